@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 ONE_CHUNK = ("create", "open", "stat", "read-eof", "rewrite", "fallocate", "unlink", "append")
 STREAMS: dict[str, float] = {"stream-records": 6, "stream-stripes": 21}
-BATCHES = {"batch": 3.5, "batch-small": 1.3}
+BATCHES = {"batch": 3.2, "batch-small": 1.2}
 
 
 class Size(NamedTuple):

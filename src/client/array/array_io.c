@@ -16,6 +16,7 @@
 #include <sys/param.h>
 
 #include "client/array/array.h"
+#include "client/array/dense.h"
 #include "client/event/event.h"
 #include "base/cleanup.h"
 #include "base/err.h"
@@ -35,6 +36,7 @@ struct array_io_args {
 	daos_array_iod_t *iod;
 	d_sg_list_t *sgl; /* NULL: punch */
 	enum { IO_READ, IO_WRITE, IO_PUNCH } kind;
+	bool dense; /* dc_array_read_dense() */
 };
 
 struct array_io;
@@ -509,6 +511,21 @@ read_finish(struct array_io *io)
 	return 0;
 }
 
+static int co_fn
+dense_part(void *arg, uint32_t i)
+{
+	struct array_io *io = arg;
+	uint64_t size;
+	int rc;
+
+	if (i < io->req_nr) {
+		rc = chunk_run(io, i);
+		return rc == 0 && io->hole_nr > 0 ? -DER_MISMATCH : rc;
+	}
+	rc = array_last(io->op, io->array, &size, &(struct obj_found){0});
+	return rc == 0 && size != io->args->iod->arr_rgs[0].rg_len ? -DER_MISMATCH : rc;
+}
+
 /* --- a failed write: the array does not grow past the first part that is missing --- */
 
 static int co_fn
@@ -641,7 +658,9 @@ array_io_run(struct op *op, struct array *array, struct array_io_args *args)
 		io.undoable = op->tx == NULL && obj_has_append(array->obj);
 		rc = io_announce(&io);
 	}
-	if (rc == 0 && io.req_nr > 0)
+	if (rc == 0 && args->dense)
+		rc = op_for_each(io.req_nr + 1, CHUNK_PAR_MAX, dense_part, &io);
+	else if (rc == 0 && io.req_nr > 0)
 		rc = op_for_each(io.req_nr, CHUNK_PAR_MAX, chunk_run, &io);
 	if (rc != 0 && io.undoable)
 		write_undo(&io);
@@ -700,4 +719,18 @@ daos_array_punch(daos_handle_t oh, daos_handle_t th, daos_array_iod_t *iod, daos
 	struct array_io_args args = {.oh = oh, .th = th, .iod = iod, .kind = IO_PUNCH};
 
 	return array_io_start(&args, ev);
+}
+
+int
+dc_array_read_dense(daos_handle_t oh, void *buf, daos_size_t size)
+{
+	d_iov_t iov = {.iov_buf = buf, .iov_buf_len = size, .iov_len = size};
+	daos_range_t range = {.rg_len = size};
+	struct array_io_args args = {.oh = oh,
+				     .iod = &(daos_array_iod_t){.arr_nr = 1, .arr_rgs = &range},
+				     .sgl = &(d_sg_list_t){.sg_nr = 1, .sg_iovs = &iov},
+				     .kind = IO_READ,
+				     .dense = true};
+
+	return array_io_start(&args, NULL);
 }

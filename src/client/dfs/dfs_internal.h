@@ -140,10 +140,10 @@ int inode_read(dfs_t *dfs, struct dfs_inode *inode, daos_handle_t th, struct ent
 /* What the lookup of a file that is to be opened brings along. */
 struct for_open {
 	struct opening opening;
-	uint8_t body[DFS_SMALL_MAX];
+	uint8_t *body; /* DFS_SMALL_MAX bytes, or NULL if the data is not wanted */
 };
 /* NULL: no memory. */
-struct for_open *for_open_create(void);
+struct for_open *for_open_create(bool with_body);
 /* It ends the opening, and accepts NULL. */
 void for_open_destroy(dfs_t *dfs, struct for_open *open);
 /* Read the inode of a name. open may be NULL. */

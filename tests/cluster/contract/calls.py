@@ -151,6 +151,8 @@ class Calls:
     def cat(self, path):
         return summary(with_file(path, contents))
 
+    sample = cat
+
     def map_after_open(self, path):
         def mapped(fd):
             st = os.fstat(fd)

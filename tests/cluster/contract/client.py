@@ -1,4 +1,5 @@
 """A client is a process that makes calls on one mount, with or without an interception library."""
+import functools
 import os
 import pickle
 import select
@@ -6,7 +7,7 @@ import subprocess
 import sys
 
 import races
-from calls import Calls
+from calls import FILE_MAX_BYTES, Calls, summary
 
 ANSWER_MAX_S = 300  # it only ends a run that hangs
 
@@ -42,8 +43,23 @@ class Client:
         return self.end()
 
 
+@functools.cache
+def pydaos_mount():
+    from pydaos._mount import Mount
+    return Mount(*os.environ["CONTRACT_CONTAINER"].split("/"), writable=False)
+
+
 class ClientCalls(Calls, races.Parts):
-    pass
+    def sample(self, path):
+        """A client without a library reads the file as a dataset of pydaos does."""
+        if os.environ.get("LD_PRELOAD") or not os.path.isfile(path) or (size := os.path.getsize(path)) >= FILE_MAX_BYTES:
+            return self.cat(path)
+        from pydaos._native import read_files
+        directory, name = pydaos_mount().place("/" + os.path.relpath(os.path.realpath(path), os.path.realpath(sys.argv[1])))
+        [data] = read_files(((directory, size, name),))
+        if isinstance(data, int):
+            raise OSError(data, "")
+        return summary(data)
 
 
 def serve(mount):

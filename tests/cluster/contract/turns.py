@@ -172,7 +172,8 @@ class Author:
     def look_by_name(self, path):
         directory = os.path.dirname(path)
         return self.client(), *self.pick([
-            ("cat", path), ("cat", path), ("stat", path), ("lstat", path), ("exists", path), ("xattrs", path), ("readlink", path),
+            ("cat", path), ("cat", path), ("sample", path),
+            ("stat", path), ("lstat", path), ("exists", path), ("xattrs", path), ("readlink", path),
             ("map_after_open", path), ("list", directory), ("stat", directory), ("same_file", path, self.path(1))])
 
     def look_by_descriptor(self, client, fd, path):

@@ -96,6 +96,17 @@ class Datasets(Case):
         data.close()
         self.assertRaisesRegex(ValueError, "closed", data.__getitem__, 0)
 
+    def test_large_files_that_change(self):
+        names, old = ("grown", "grown_far", "linked", "same", "shrunk", "sparse", "\udcff"), b"x" * 100_000
+        for name in names:
+            self.put(name, old)
+        data = Dataset("tank", "files", self.top)
+        for name, sizes in {"grown": [100_001], "grown_far": [5 * MIB], "shrunk": [99_999], "sparse": [10, 100_000]}.items():
+            for size in sizes:
+                os.truncate(self.mounted / name, size)
+        os.link(self.mounted / "linked", self.mounted / "second")
+        self.assertTrue(data.__getitems__(range(len(names))) == [(self.mounted / name).read_bytes() for name in names])
+
     def test_bad_input(self):
         self.assertRaisesRegex(FileNotFoundError, "daos://tank/files/none", Dataset, "tank", "files", "/none")
         self.assertRaisesRegex(ValueError, "cont", Dataset, "tank")

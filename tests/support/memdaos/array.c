@@ -1,4 +1,5 @@
 /* Arrays of the double. */
+#include "client/array/dense.h"
 #include "client/lib/for_dfs.h"
 #include "memdaos_internal.h"
 
@@ -221,6 +222,13 @@ dc_array_stat(daos_handle_t oh, daos_size_t *ret_size, daos_epoch_t *ret_epoch,
 		++*ret_chunk_nr;
 	pthread_mutex_unlock(&mem.lock);
 	return rc;
+}
+
+/* The double does not tell holes from zeros, so its callers always take their other way. */
+int
+dc_array_read_dense(daos_handle_t oh, void *buf, daos_size_t size)
+{
+	return -DER_MISMATCH;
 }
 
 static int

@@ -7,12 +7,16 @@
 
 #pragma GCC visibility push(default)
 
-/* Open a file, read from its beginning, and close it. A small file takes one request. The servers
- * may take the file for open until dfs_batch_end(). */
-int dfs_batch_read(dfs_t *dfs, dfs_obj_t *dir, const char *name, d_iov_t *buf,
-		   daos_size_t *ret_size);
-/* Tell each target once of the files that were closed. */
-void dfs_batch_end(dfs_t *dfs);
+struct dfs_sample {
+	dfs_obj_t *dir; /* NULL: the root */
+	const char *name;
+	void *buf;
+	daos_size_t size; /* that the file is expected to have, and of buf */
+	int rc;           /* the result, as an errno value; ERANGE: the file has another size */
+};
+
+/* Read whole files, each as if it were opened, read and closed within this call. */
+int dfs_batch_read(dfs_t *dfs, struct dfs_sample *samples, size_t nr);
 
 #pragma GCC visibility pop
 

@@ -101,27 +101,54 @@ body_give(uint8_t *body, uint32_t len, daos_array_iod_t *iod, const d_sg_list_t 
 	}
 }
 
-int
-small_read(dfs_t *dfs, struct dfs_inode *inode, daos_array_iod_t *iod, d_sg_list_t *sgl)
+/* In a snapshot, the data that came with the open is current. Later reads ask the servers, and so
+ * notice that the snapshot was destroyed. */
+static bool
+copy_is_current(const dfs_t *dfs, const struct dfs_inode *inode)
 {
-	struct entry_more more = {.body = malloc(DFS_SMALL_MAX)};
+	enum { SNAPSHOT_COPY_MS = 10 };
+	uint64_t stored_ns;
+
+	if (dfs->epoch == 0)
+		return false;
+	dfs_lock(DFS_LOCK_INODES);
+	stored_ns = inode->stored_ns;
+	dfs_unlock(DFS_LOCK_INODES);
+	return mono_ns() - stored_ns < SNAPSHOT_COPY_MS * MS_NS;
+}
+
+static int
+body_load(dfs_t *dfs, struct dfs_inode *inode, uint8_t *body, uint32_t *ret_len)
+{
 	struct dfs_entry e;
 	uint64_t serial;
-	uint32_t len = 0;
 	int rc;
 
-	if (more.body == NULL)
-		return ENOMEM;
-	rc = inode_read(dfs, inode, DAOS_TX_NONE, &more, &e, NULL);
+	if (copy_is_current(dfs, inode) && small_copy(inode, body, ret_len, &serial))
+		return 0;
+	rc = inode_read(dfs, inode, DAOS_TX_NONE, &(struct entry_more){.body = body}, &e, NULL);
 	if (rc == 0 && (e.flags & E_SMALL) == 0)
 		rc = EDIT_ARRAY;
 	else if (rc == 0)
-		len = e.body_len;
+		*ret_len = e.body_len;
 	else if (rc == ENOENT && !dfs_delegates(dfs) && (rc = file_rolled_back(dfs, inode)) == 0)
-		rc = small_copy(inode, more.body, &len, &serial) ? 0 : ESTALE;
+		rc = small_copy(inode, body, ret_len, &serial) ? 0 : ESTALE;
+	return rc;
+}
+
+int
+small_read(dfs_t *dfs, struct dfs_inode *inode, daos_array_iod_t *iod, d_sg_list_t *sgl)
+{
+	uint8_t *body = malloc(DFS_SMALL_MAX);
+	uint32_t len = 0;
+	int rc;
+
+	if (body == NULL)
+		return ENOMEM;
+	rc = body_load(dfs, inode, body, &len);
 	if (rc == 0)
-		body_give(more.body, len, iod, sgl);
-	free(more.body);
+		body_give(body, len, iod, sgl);
+	free(body);
 	return rc;
 }
 

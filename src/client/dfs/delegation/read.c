@@ -8,6 +8,9 @@ enum {
 	BODY_CREDIT = 8,     /* lookups that also read the data, after one file was read */
 	AHEAD_NR = 16,       /* small files that are read together */
 	NEAR_NR = 64,        /* names that are searched for them */
+	WHOLE_MIN = 4, /* files, and one in WHOLE_SHARE of all, that show that all will be read */
+	WHOLE_SHARE = 8,
+	WHOLE_BYTES = 32 << 20, /* more would push each other out of the cache */
 };
 
 static int
@@ -190,7 +193,7 @@ fetch(struct delegs *r, struct slot s, struct entry_more *more, struct dfs_entry
 	return rc;
 }
 
-/* --- the small files of a directory that is read in order --- */
+/* --- the small files of a directory that is read in order, or whole --- */
 
 struct ahead {
 	struct slot s;
@@ -218,6 +221,17 @@ is_next(const struct item *item)
 	return false;
 }
 
+/* Programs that sort or shuffle the names follow no order that the mount knows. */
+static bool
+is_read_whole(const struct item *item)
+{
+	const struct cached *c = item->of;
+	uint64_t name_nr = c->item_nr[ITEM_PRESENT];
+
+	return c->complete && c->body_miss_nr >= max(WHOLE_MIN, name_nr / WHOLE_SHARE) &&
+	       name_nr * item->e.body_len <= WHOLE_BYTES;
+}
+
 /* With the lock. */
 static void
 ahead_choose(struct delegs *r, struct ahead *a)
@@ -225,12 +239,18 @@ ahead_choose(struct delegs *r, struct ahead *a)
 	struct cached *c = cached_find(r, a->s.oid, false);
 	const struct item *item = c != NULL ? item_find(r, c, a->s.key, false) : NULL;
 	const struct list *pos;
+	uint32_t step_nr;
 
-	if (item == NULL || !has_data(item) || !is_next(item))
+	if (item == NULL || !has_data(item))
 		return;
+	c->body_miss_nr++;
+	step_nr = c->item_nr[ITEM_PRESENT] + 1; /* once around the list, at most */
+	if (!is_read_whole(item))
+		step_nr = is_next(item) ? min(step_nr, NEAR_NR) : 0;
 	pos = &item->link;
-	for (uint32_t i = 0; i < NEAR_NR && a->nr < AHEAD_NR && pos != &c->items;
-	     i++, pos = pos->next) {
+	for (uint32_t i = 0; i < step_nr && a->nr < AHEAD_NR; i++, pos = pos->next) {
+		if (pos == &c->items)
+			continue;
 		item = list_entry(pos, const struct item, link);
 		if (has_data(item) && item->body == NULL && item->busy_nr == 0 &&
 		    item->seq <= r->stored_seq)

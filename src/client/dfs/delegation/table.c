@@ -196,7 +196,7 @@ cached_clear(struct delegs *r, struct cached *c)
 	free(c->anchor);
 	c->anchor = NULL;
 	c->complete = c->stamp_known = false;
-	c->stamp_ns = 0;
+	c->stamp_ns = c->body_miss_nr = 0;
 	c->change_nr = c->content_nr = ++r->counter;
 }
 

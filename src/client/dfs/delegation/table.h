@@ -70,6 +70,7 @@ struct cached {
 	uint64_t seq;               /* of its last delayed change */
 	uint32_t busy_nr, punch_nr; /* changes of the servers under way: all, and of the whole */
 	uint32_t miss_nr, body_credit;
+	uint32_t body_miss_nr;   /* reads of small files that have waited for the servers */
 	uint64_t files, refused; /* a home: those that it covers, and that were refused lately */
 	bool opened;             /* DELEG_OPENED */
 

@@ -169,6 +169,8 @@ request_init(struct request *r, struct slot s, const struct dfs_entry *e,
 	uint32_t from = e != NULL && more != NULL ? more->from : 0;
 	uint32_t to = e != NULL && more != NULL ? more->to : DFS_SMALL_MAX;
 
+	if (e == NULL && more != NULL && more->room != 0)
+		to = more->room;
 	d_iov_set(&r->dkey, (void *)s.key, strlen(s.key));
 	if (e != NULL)
 		entry_encode(e, r->inode);

@@ -47,6 +47,7 @@ struct entry_more {
 	/* To read: room for DFS_SMALL_MAX bytes. To write: bytes from .. to of it. May be NULL. */
 	uint8_t *body;
 	uint32_t from, to;
+	uint32_t room;           /* entry_fetch(): not 0 if body is shorter than that */
 	bool cut;                /* remove those bytes instead */
 	uint64_t watch;          /* flags of proto/watch.h; only outside transactions */
 	struct opening *opening; /* inode_read(): it asks for that where the inode was last seen */

@@ -141,7 +141,7 @@ lookup_once(dfs_t *dfs, const dfs_obj_t *start, const char *path, int flags, dfs
 	int rc = w.path == NULL ? ENOMEM : 0;
 
 	if (rc == 0 && (flags & O_PATH) == 0) {
-		w.open = for_open_create();
+		w.open = for_open_create(true);
 		rc = w.open == NULL ? ENOMEM : 0;
 	}
 	if (rc == 0)

@@ -357,7 +357,9 @@ static int
 open_existing(dfs_t *dfs, struct dfs_inode *dir, const char *name, mode_t mode, int flags,
 	      dfs_obj_t **obj)
 {
-	struct for_open *open = for_open_create();
+	/* Every read asks the servers, so only a write or an older pool has a use for the data. */
+	struct for_open *open = for_open_create(!S_ISREG(mode) || (flags & O_ACCMODE) != O_RDONLY ||
+						!dfs_delegates(dfs));
 	int rc = open == NULL ? ENOMEM : ESTALE;
 
 	while (rc == ESTALE) { /* the file was freed right after the lookup */

@@ -398,12 +398,12 @@ inode_of_entry(dfs_t *dfs, struct dfs_entry *e, const struct sighting *seen, uin
 }
 
 struct for_open *
-for_open_create(void)
+for_open_create(bool with_body)
 {
-	struct for_open *open = malloc(sizeof(*open));
+	struct for_open *open = malloc(sizeof(*open) + (with_body ? DFS_SMALL_MAX : 0));
 
 	if (open != NULL)
-		open->opening = (struct opening){0};
+		*open = (struct for_open){.body = with_body ? (uint8_t *)(open + 1) : NULL};
 	return open;
 }
 

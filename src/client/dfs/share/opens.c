@@ -279,23 +279,6 @@ open_end(dfs_t *dfs, struct dfs_inode *inode)
 	return grant_close(dfs, inode->oid, at_home) || wanted;
 }
 
-void
-open_end_later(dfs_t *dfs, struct dfs_inode *inode)
-{
-	struct dfs_open *o = inode->open;
-	struct file_grant g = {0};
-
-	dfs_lock(DFS_LOCK_INODES);
-	if (o->user_nr == 1 && o->at_entry.grant != 0 && !o->at_home_asked) {
-		g = o->at_entry;
-		o->at_entry = (struct file_grant){0};
-		o->kept = false;
-		o->renew_ns = 0;
-	}
-	dfs_unlock(DFS_LOCK_INODES);
-	grant_close_later(dfs, inode->oid, g);
-}
-
 /* --- the client that moves or removes a file --- */
 
 /* The mount's own read delegation will no longer cover the file. */

@@ -50,8 +50,6 @@ int open_announce(dfs_t *dfs, struct dfs_inode *inode);
 bool open_lacks_home_locked(const struct dfs_inode *inode);
 /* The last user has left. Returns whether somebody has wanted to free the file. */
 bool open_end(dfs_t *dfs, struct dfs_inode *inode);
-/* A user is about to leave. If it is the last, the delegation ends with dfs_closings_send(). */
-void open_end_later(dfs_t *dfs, struct dfs_inode *inode);
 
 /* This mount is about to remove or move an inode that its threads may be opening. They wait from
  * now until leaving_end(). */

@@ -15,9 +15,16 @@ int dfs_replace(dfs_t *dfs, dfs_obj_t *parent, const char *name, const char *new
 		const struct stat *expected);
 int dfs_append_named(dfs_t *dfs, dfs_obj_t *obj, d_sg_list_t *sgl);
 int dfs_permits(dfs_obj_t *obj, int access, bool real);
-int dfs_batch_read(dfs_t *dfs, dfs_obj_t *dir, const char *name, d_iov_t *buf,
-		   daos_size_t *ret_size);
-void dfs_batch_end(dfs_t *dfs);
+
+/* client/dfs/data/batch.h */
+struct dfs_sample {
+	dfs_obj_t *dir;
+	const char *name;
+	void *buf;
+	daos_size_t size;
+	int rc;
+};
+int dfs_batch_read(dfs_t *dfs, struct dfs_sample *samples, size_t nr);
 
 #define ACL_ACCESS  "system.posix_acl_access"
 #define MOUNT       "pydaos.mount"
@@ -520,69 +527,73 @@ file_append(PyObject *module, PyObject *args)
 	return rc != 0 ? raise_errno(rc) : Py_NewRef(Py_None);
 }
 
-/* --- many files, from their beginning --- */
+/* --- many whole files --- */
 
-struct sample {
-	struct file *dir;
-	const char *name;
-	Py_buffer buffer;
-	long long result; /* bytes read, or a negative errno value */
-};
-
+/* The lists get the objects that the sample points into. Nobody clears the buffer. */
 static int
-sample_read(void *arg, size_t idx)
+sample_prepare(PyObject *request, PyObject *names, PyObject *buffers, struct dfs_sample *ret_sample,
+	       dfs_t **ret_dfs)
 {
-	struct sample *s = (struct sample *)arg + idx;
-	d_iov_t iov;
-	daos_size_t got = 0;
-	int rc;
+	PyObject *name, *buffer;
+	struct file *dir;
+	Py_ssize_t size;
 
-	d_iov_set(&iov, s->buffer.buf, s->buffer.len);
-	rc = dfs_batch_read(s->dir->dfs, s->dir->obj, s->name, &iov, &got);
-	s->result = rc != 0 ? -rc : (long long)got;
+	if (!PyArg_ParseTuple(request, "O&nO&", as_file, &dir, &size, PyUnicode_FSConverter,
+			      &name) ||
+	    list_take(names, name) != 0)
+		return -1;
+	buffer = PyByteArray_FromStringAndSize(NULL, size);
+	if (list_take(buffers, buffer) != 0)
+		return -1;
+	*ret_sample = (struct dfs_sample){.dir = dir->obj,
+					  .name = PyBytes_AsString(name),
+					  .buf = PyByteArray_AsString(buffer),
+					  .size = size};
+	*ret_dfs = dir->dfs;
 	return 0;
 }
 
-static PyObject *
-samples_read(struct sample *samples, size_t nr)
+/* The samples are of one mount. An error takes the place of its buffer. */
+static int
+samples_read(PyObject *requests, struct dfs_sample *samples, PyObject *names, PyObject *results)
 {
-	int rc = run_each(nr, nr, sample_read, samples);
-	PyObject *list = rc != 0 ? raise_either(rc) : PyList_New(0);
+	Py_ssize_t nr = PyTuple_Size(requests);
+	dfs_t *dfs = NULL;
+	int rc;
 
-	if (nr > 0) /* the samples are of one mount */
-		WITHOUT_GIL(dfs_batch_end(samples->dir->dfs));
-	for (size_t i = 0; list != NULL && i < nr; i++)
-		if (list_take(list, PyLong_FromLongLong(samples[i].result)) != 0)
-			Py_CLEAR(list);
-	return list;
+	for (Py_ssize_t i = 0; i < nr; i++)
+		if (sample_prepare(PyTuple_GetItem(requests, i), names, results, &samples[i],
+				   &dfs) != 0)
+			return -1;
+	WITHOUT_GIL(rc = dfs_batch_read(dfs, samples, nr));
+	for (Py_ssize_t i = 0; i < nr; i++) {
+		int err = rc != 0 ? rc : samples[i].rc;
+		PyObject *number = err != 0 ? PyLong_FromLong(err) : NULL;
+
+		if (err != 0 && (number == NULL || PyList_SetItem(results, i, number) != 0))
+			return -1;
+	}
+	return 0;
 }
 
 static PyObject *
 files_read(PyObject *module, PyObject *args)
 {
-	PyObject *requests, *result = NULL;
-	struct sample *samples;
-	Py_ssize_t nr, parsed_nr;
+	PyObject *requests, *names, *results;
+	struct dfs_sample *samples;
 
 	if (!PyArg_ParseTuple(args, "O!", &PyTuple_Type, &requests))
 		return NULL;
-	nr = PyTuple_Size(requests);
-	samples = calloc(nr + 1, sizeof(*samples));
+	samples = calloc(PyTuple_Size(requests) + 1, sizeof(*samples));
 	if (samples == NULL)
 		return PyErr_NoMemory();
-	for (parsed_nr = 0; parsed_nr < nr; parsed_nr++) {
-		struct sample *s = &samples[parsed_nr];
-
-		if (!PyArg_ParseTuple(PyTuple_GetItem(requests, parsed_nr), "O&yw*", as_file,
-				      &s->dir, &s->name, &s->buffer))
-			break;
-	}
-	if (parsed_nr == nr)
-		result = samples_read(samples, nr);
-	while (parsed_nr > 0)
-		PyBuffer_Release(&samples[--parsed_nr].buffer);
+	names = PyList_New(0);
+	results = names != NULL ? PyList_New(0) : NULL;
+	if (results != NULL && samples_read(requests, samples, names, results) != 0)
+		Py_CLEAR(results);
+	Py_XDECREF(names);
 	free(samples);
-	return result;
+	return results;
 }
 
 PyMethodDef file_methods[] = {

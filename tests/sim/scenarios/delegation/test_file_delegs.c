@@ -48,8 +48,9 @@ struct site {
 	struct worker workers[NODE_NR];
 	uint32_t writer[KIND_NR], word_nr[KIND_NR], owner[KIND_NR];
 	uint32_t hit_nr;
-	enum kind kind; /* of a single call */
-	bool stop;
+	enum kind kind;  /* of a single call */
+	uint8_t version; /* of the samples that are replaced */
+	bool stop, backwards;
 };
 
 static const char *const names[KIND_NR] = {"small", "large", "linked"};
@@ -181,17 +182,17 @@ files_create(void *arg)
 }
 
 static struct site *
-site_open(uint64_t seed)
+site_open_wide(uint64_t seed, uint32_t target_nr)
 {
 	const struct sc_conf conf = {.seed = seed,
 				     .engine_nr = ENGINE_NR,
-				     .target_nr = 1,
+				     .target_nr = target_nr,
 				     .client_nr = 1,
 				     .node_lease_s = LEASE_S};
 	struct site *s = calloc(1, sizeof(*s));
 
 	SC_CHECK(s != NULL);
-	sc_open_tank(&s->sc, &conf, 64 << 20, 128 << 20);
+	sc_open_tank(&s->sc, &conf, target_nr * (64ULL << 20), target_nr * (128ULL << 20));
 	for (uint32_t i = 0; i < NODE_NR; i++) {
 		struct worker *w = &s->workers[i];
 		dfs_attr_t attr = {.da_dir_oclass_id = OC_RP_2G1, .da_file_oclass_id = OC_RP_2G1};
@@ -207,6 +208,12 @@ site_open(uint64_t seed)
 	OK(on(s, NODE_NR - 1, files_create));
 	sim_run_for(s->sc.sim, SETTLED_S * SC_SEC);
 	return s;
+}
+
+static struct site *
+site_open(uint64_t seed)
+{
+	return site_open_wide(seed, 1);
 }
 
 static void
@@ -536,29 +543,29 @@ row_read(void *arg)
 	for (uint32_t i = 0; i < l->nr; i++) {
 		uint32_t least = w->site->word_nr[SMALL], word = 0;
 		uint64_t began_ns = sim_now_ns(w->site->sc.sim);
-		daos_size_t got;
-		d_iov_t iov;
+		struct dfs_sample file = {.name = l->v[w->site->backwards ? l->nr - 1 - i : i].name,
+					  .buf = &word,
+					  .size = sizeof(word)};
 
-		d_iov_set(&iov, &word, sizeof(word));
-		OK(dfs_batch_read(w->host.dfs, NULL, l->v[i].name, &iov, &got));
-		if (strncmp(l->v[i].name, "row", 3) != 0)
+		OK(dfs_batch_read(w->host.dfs, &file, 1));
+		if (strncmp(file.name, "row", 3) != 0)
 			continue;
-		SC_CHECK(got == sizeof(word) && word >= least);
+		SC_CHECK(file.rc == 0 && word >= least);
 		w->turn_nr += sim_now_ns(w->site->sc.sim) > began_ns;
 		co_sleep_ns(roll(w->site, 20 * SC_MS));
 	}
-	dfs_batch_end(w->host.dfs);
 	free(l);
 	return 0;
 }
 
 /* Few files wait for the servers, and none that came ahead outlives a write. */
 static void
-read_in_order(uint64_t seed)
+read_rows(uint64_t seed, bool backwards, uint32_t wait_max)
 {
 	struct site *s = site_open(seed);
 	struct call reading = {.fn = row_read, .arg = s->workers};
 
+	s->backwards = backwards;
 	OK(on(s, 2, row_write));
 	host_spawn(&s->workers[0].host, &reading);
 	sim_run_for(s->sc.sim, 20 * SC_MS + roll(s, 100 * SC_MS));
@@ -566,7 +573,187 @@ read_in_order(uint64_t seed)
 	OK(host_await(&s->workers[0].host, &reading, 60));
 	sim_run_for(s->sc.sim, SETTLED_S * SC_SEC);
 	OK(on(s, 0, row_read));
-	SC_CHECK(s->workers[0].turn_nr > 0 && s->workers[0].turn_nr <= 4);
+	SC_CHECK(s->workers[0].turn_nr > 0 && s->workers[0].turn_nr <= wait_max);
+	site_close(s);
+}
+
+static void
+read_in_order(uint64_t seed)
+{
+	read_rows(seed, false, 4);
+}
+
+static void
+read_backwards(uint64_t seed)
+{
+	read_rows(seed, true, 8);
+}
+
+/* --- batches, which open no file --- */
+
+enum { SAMPLE_NR = 32, SAMPLE_CHUNK = 8192, REPLACEMENT_NR = 40 };
+
+struct sample_name {
+	char text[16];
+};
+
+static struct sample_name
+sample_name(uint32_t idx)
+{
+	struct sample_name name;
+
+	snprintf(name.text, sizeof(name.text), "sample%u", idx);
+	return name;
+}
+
+static size_t
+sample_bytes(uint32_t idx)
+{
+	return idx % 2 == 0 ? LARGE_BYTES : 100 + idx;
+}
+
+/* All bytes of a sample are its version. The first has several groups, which are freed one by one.
+ */
+static void
+sample_replace(struct worker *w, uint32_t idx, uint8_t version)
+{
+	uint8_t *bytes = malloc(LARGE_BYTES);
+	dfs_obj_t *file;
+
+	SC_CHECK(bytes != NULL);
+	memset(bytes, version, LARGE_BYTES);
+	OK(dfs_open(w->host.dfs, NULL, "next", S_IFREG | 0644, O_RDWR | O_CREAT,
+		    idx == 0 ? OC_RP_2GX : 0, idx == 0 ? SAMPLE_CHUNK : 0, NULL, &file));
+	OK(io_buffer(w->host.dfs, file, bytes, sample_bytes(idx), 0, NULL, true, NULL));
+	OK(dfs_release(file));
+	OK(dfs_move(w->host.dfs, NULL, "next", NULL, sample_name(idx).text, NULL));
+	free(bytes);
+}
+
+static int
+samples_create(void *arg)
+{
+	struct worker *w = arg;
+
+	for (uint32_t i = 0; i < SAMPLE_NR; i++)
+		sample_replace(w, i, 1);
+	w->site->version = 1;
+	return 0;
+}
+
+static int
+samples_renew(void *arg)
+{
+	struct worker *w = arg;
+
+	sample_replace(w, 0, w->site->version + 1);
+	sample_replace(w, 1, w->site->version + 1);
+	w->site->version++;
+	return 0;
+}
+
+static void
+samples_check(struct worker *w, uint32_t nr)
+{
+	struct sample_name texts[SAMPLE_NR];
+	struct dfs_sample samples[SAMPLE_NR];
+	uint8_t least = w->site->version;
+
+	for (uint32_t i = 0; i < nr; i++) {
+		texts[i] = sample_name(i);
+		samples[i] = (struct dfs_sample){
+		    .name = texts[i].text, .buf = calloc(1, LARGE_BYTES), .size = sample_bytes(i)};
+	}
+	OK(dfs_batch_read(w->host.dfs, samples, nr));
+	for (uint32_t i = 0; i < nr; i++) {
+		uint8_t *bytes = samples[i].buf;
+
+		OK(samples[i].rc);
+		SC_CHECK(bytes[0] >= least && memcmp(bytes, bytes + 1, samples[i].size - 1) == 0);
+		free(bytes);
+	}
+}
+
+static int
+samples_read_all(void *arg)
+{
+	samples_check(arg, SAMPLE_NR);
+	return 0;
+}
+
+static int
+samples_read_renewed(void *arg)
+{
+	samples_check(arg, 2);
+	return 0;
+}
+
+/* A round is the requests that leave before the next answer arrives. */
+struct rounds {
+	uint32_t nr, node;
+	bool sending;
+};
+
+static void
+rounds_count(const struct sim_net_msg *msg, void *arg)
+{
+	struct rounds *r = arg;
+
+	if (msg->event == SIM_NET_ARRIVED && msg->to_node == r->node)
+		r->sending = false;
+	if (msg->event != SIM_NET_SENT ||
+	    !(sc_msg_has(msg, OPC_OBJ_FETCH, 0) || sc_msg_has(msg, OPC_OBJ_QUERY_KEY, 0) ||
+	      sc_msg_has(msg, OPC_OBJ_DELEG, 0)))
+		return;
+	r->nr += !r->sending;
+	r->sending = true;
+	r->node = msg->from_node;
+}
+
+static void
+batch_in_two_rounds(uint64_t seed)
+{
+	struct site *s = site_open(seed);
+	struct rounds rounds = {0};
+
+	OK(on(s, 2, samples_create));
+	OK(on(s, 2, samples_read_all));
+	sim_net_on_message(s->sc.sn, rounds_count, &rounds);
+	OK(on(s, 2, samples_read_all));
+	sim_net_on_message(s->sc.sn, NULL, NULL);
+	SC_CHECK(rounds.nr == 2);
+	site_close(s);
+}
+
+static bool
+loses_fetch(const struct sim_net_msg *msg, void *site)
+{
+	return msg->from_node >= SC_CLIENT_NODE && sc_msg_has(msg, OPC_OBJ_FETCH, 0) &&
+	       roll(site, 4) == 0;
+}
+
+/* A batch lacks some of its answers while its files are replaced and freed. */
+static void
+batch_beside_replacer(uint64_t seed)
+{
+	struct site *s = site_open_wide(seed, 2);
+	struct host *reader = &s->workers[2].host;
+
+	OK(on(s, 0, samples_create));
+	OK(on(s, 2, samples_read_all));
+	for (uint32_t i = 0; i < REPLACEMENT_NR; i++) {
+		struct call reading = {.fn = samples_read_renewed, .arg = &s->workers[2]};
+
+		host_spawn(reader, &reading);
+		sim_net_lose_if(s->sc.sn, loses_fetch, s);
+		sim_run_for(s->sc.sim, roll(s, 5 * SC_MS));
+		sim_net_lose_if(s->sc.sn, NULL, NULL);
+		host_absent(reader, PAUSED, true);
+		OK(on(s, 0, samples_renew));
+		sim_run_for(s->sc.sim, roll(s, 5 * SC_MS));
+		host_absent(reader, PAUSED, false);
+		OK(host_await(reader, &reading, 60));
+	}
 	site_close(s);
 }
 
@@ -576,6 +763,9 @@ main(int argc, char **argv)
 	static const struct sc_scene scenes[] = {{"one_recall", one_recall},
 						 {"removed_while_open", removed_while_open},
 						 {"read_in_order", read_in_order},
+						 {"read_backwards", read_backwards},
+						 {"batch_beside_replacer", batch_beside_replacer},
+						 {"batch_in_two_rounds", batch_in_two_rounds},
 						 {"drained", drained},
 						 {"drained_beside_paused", drained_beside_paused},
 						 {"clients_away", clients_away},

@@ -403,16 +403,17 @@ batch_create(struct job_rank *r)
 static void co_fn
 batch_read(struct job_rank *r, const char *stem, size_t len)
 {
-	daos_size_t got;
-	d_iov_t iov;
+	struct dfs_sample samples[BATCH_NR];
 
-	d_iov_set(&iov, malloc(len + 1), len + 1);
+	for (uint32_t i = 0; i < BATCH_NR; i++)
+		samples[i] = (struct dfs_sample){
+		    .name = strdup(numbered(stem, i).text), .buf = malloc(len), .size = len};
+	LARGE_RC(dfs_batch_read(r->dfs, samples, BATCH_NR));
 	for (uint32_t i = 0; i < BATCH_NR; i++) {
-		LARGE_RC(dfs_batch_read(r->dfs, NULL, numbered(stem, i).text, &iov, &got));
-		LARGE_CHECK(got == len);
+		LARGE_RC(samples[i].rc);
+		free((char *)samples[i].name);
+		free(samples[i].buf);
 	}
-	dfs_batch_end(r->dfs);
-	free(iov.iov_buf);
 }
 
 static void co_fn

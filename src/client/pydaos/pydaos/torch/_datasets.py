@@ -1,6 +1,7 @@
 """Datasets whose samples are the files below a directory."""
 from __future__ import annotations
 
+import errno
 import os
 import posixpath
 import stat
@@ -64,27 +65,25 @@ class _Files:
     def __getstate__(self) -> dict[str, Any]:
         return {**self.__dict__, "_dirs": {}}
 
-    def _place(self, path: str) -> tuple[_native.File, bytes]:
-        parent, _, name = path.rpartition("/")
-        directory = self._dirs.get(parent)
-        if directory is None:
-            directory = self._mount.place(path)[0]
-            if len(self._dirs) < self._dir_cache_size:
-                self._dirs[parent] = directory
-        return directory, os.fsencode(name)
+    def _open_parent(self, parent: str, path: str) -> _native.File:
+        directory = self._mount.place(path)[0]
+        if len(self._dirs) < self._dir_cache_size:
+            self._dirs[parent] = directory
+        return directory
+
+    def _recover(self, number: int, path: str) -> bytearray:
+        """ERANGE says that the file's size has changed since the listing."""
+        if number != errno.ERANGE:
+            raise self._mount.error(number, path)
+        return bytearray(Reader(self._mount, path).readall())
 
     def _load(self, samples: Sequence[tuple[str, int]]) -> list[Any]:
-        """All requests of a batch are in flight together. One more byte is asked for, to notice a file that has grown."""
-        buffers = [bytearray(size + 1) for _, size in samples]
-        results = _native.read_files(tuple((*self._place(path), buffer) for (path, _), buffer in zip(samples, buffers)))
-        for (path, size), buffer, result in zip(samples, buffers, results):
-            if result < 0:
-                raise self._mount.error(-result, path)
-            if result == size:
-                del buffer[size:]
-            else:
-                buffer[:] = Reader(self._mount, path).readall()
-        return [self._transform_fn(buffer) for buffer in buffers]
+        requests = []
+        for path, size in samples:
+            parent, _, name = path.rpartition("/")
+            requests.append((self._dirs.get(parent) or self._open_parent(parent, path), size, name))
+        return [self._transform_fn(result if isinstance(result, bytearray) else self._recover(result, path))
+                for (path, _), result in zip(samples, _native.read_files(tuple(requests)))]
 
     def worker_init(self, worker_id: int | None) -> None:
         """May be given to `DataLoader` as `worker_init_fn`, as DAOS's pydaos requires. Workers need no preparation here."""
