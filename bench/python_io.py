@@ -1,10 +1,9 @@
-"""One measurement of pydaos, printed as JSON:
+"""Measurements of pydaos, printed as JSON:
 
-    python_io.py dataset NR POOL CONTAINER MOUNT    NR samples: how many per second, from a Dataset and from a plain loader on the mount
+    python_io.py datasets POOL CONTAINER            an epoch for each line of input: "pydaos BYTES DIRECTORY" or "plain BYTES PATH"
     python_io.py checkpoint NR POOL CONTAINER       NR tensors: MiB per second of saving and loading, and the memory that they add
 """
 import json
-import os
 import resource
 import sys
 import time
@@ -18,7 +17,7 @@ from torch.utils.data import DataLoader
 from pydaos.torch import Checkpoint, Dataset
 
 MIB = 1 << 20
-SAMPLE_BYTES, BATCH_NR = 100 * 1024, 64
+BATCH_NR = 64
 TENSOR_MIB = 64
 
 
@@ -33,23 +32,20 @@ class PlainDataset:
         return self.paths[idx].read_bytes()
 
 
-def epoch_rate(data: Any) -> float:
-    begin = time.monotonic()
+def epoch(data: Any, size_bytes: int) -> dict[str, float]:
+    begin, cpu = time.monotonic(), time.process_time()
     read_bytes = sum(len(sample) for batch in DataLoader(data, BATCH_NR, shuffle=True, collate_fn=list) for sample in batch)
-    assert read_bytes == len(data) * SAMPLE_BYTES
-    return len(data) / (time.monotonic() - begin)
+    assert read_bytes == len(data) * size_bytes
+    return {"ops": len(data), "rate": len(data) / (time.monotonic() - begin), "cpu_s": time.process_time() - cpu}
 
 
-def dataset(nr: int, pool: str, cont: str, mount: str) -> dict[str, float]:
-    """The samples are new, so the mount's page cache does not have them. The first epoch warms the engines for both."""
-    top, sample = f"samples{os.getpid()}", os.urandom(SAMPLE_BYTES)
-    files = Checkpoint(pool, cont, top)
-    for i in range(nr):
-        with files.writer(str(i)) as file:
-            file.write(sample)
-    data = Dataset(pool, cont, top)
-    epoch_rate(data)
-    return {"pydaos": epoch_rate(data), "plain": epoch_rate(PlainDataset(Path(mount, top)))}
+def datasets(pool: str, cont: str) -> None:
+    known: dict[str, Any] = {}
+    for line in sys.stdin:
+        way, size, path = line.rstrip("\n").split(" ", 2)
+        if path not in known:
+            known[path] = Dataset(pool, cont, path) if way == "pydaos" else PlainDataset(Path(path))
+        print(json.dumps(epoch(known[path], int(size))), flush=True)
 
 
 class Discard:
@@ -87,5 +83,7 @@ def checkpoint(nr: int, pool: str, cont: str) -> dict[str, float]:
 
 
 if __name__ == "__main__":
-    kind, count, *names = sys.argv[1:]
-    print(json.dumps(dataset(int(count), *names) if kind == "dataset" else checkpoint(int(count), *names)))
+    if sys.argv[1] == "datasets":
+        datasets(*sys.argv[2:])
+    else:
+        print(json.dumps(checkpoint(int(sys.argv[2]), *sys.argv[3:])))

@@ -1,6 +1,5 @@
 """Everyday work on a tree of software, beside libfuse's passthrough_ll over the same disk."""
 import compileall
-import contextlib
 import os
 import random
 import shutil
@@ -9,7 +8,6 @@ import sys
 import tarfile
 import tempfile
 import time
-from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -18,7 +16,7 @@ from .mount import passthrough_mount
 from .procs import Failed, call, wait_quiet
 from .system import System
 from .table import Limit
-from .versus import older_prefix
+from .versus import older_system
 
 GROUP = "everyday"
 ROWS = "tar x", "git add", "second import", "du", "grep -r", "rm -rf"
@@ -113,19 +111,6 @@ class Everyday:
         self.bench = bench
         self.archive = Path()
 
-    @contextlib.contextmanager
-    def older_mount(self, *options: str) -> Iterator[Way]:
-        directory = tempfile.mkdtemp(prefix="older.", dir=self.bench.scratch)
-        system = System(older_prefix(self.bench.args.older), directory)
-        try:
-            system.configure(1, 3)
-            system.start()
-            system.create()
-            yield Way(system.mount("m", *options), system.env)
-        finally:
-            system.stop()
-            shutil.rmtree(directory)
-
     def compare(self, name: str, ours: Way, other: Way, other_name: str, goals: dict[str, float]) -> None:
         """A goal is the most that a row may take, as a multiple of the other's time."""
         runs = []
@@ -150,7 +135,8 @@ class Everyday:
         self.compare(name, preloaded, plain, "the mount", dict.fromkeys(ROWS, 1.05))
 
     def beside_older(self, name: str, *options: str) -> None:
-        with self.older_mount(*options) as older:
+        with older_system(self.bench) as system:
+            older = Way(system.mount("m", *options), system.env)
             self.compare(f"older, {name}", self.mount(f"everyday-newer-{name}", *options), older, "the older release",
                          {**dict.fromkeys(ROWS, 1.1), **({} if options else {"git add": 1 / 1.5, "rm -rf": 1 / 1.5})})
 

@@ -5,7 +5,7 @@ import os
 import statistics
 import time
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from .cluster import CLIENT
@@ -20,6 +20,7 @@ WAYS, PROCESS_NRS = ("libdfs", "mount", "library"), (1, 16)
 IN_ENTRY_BYTES = 32768
 SETTLE_S = 0.3  # for the commits and closes that follow a phase
 GRACE_S = 15  # after a new pool map, targets take every file for open
+PAUSE_S = 3  # for this long after a change, no other mount may cache the directory
 COSTS = {"requests": ("requests", 1), "flushes": ("flushes", 1), "wire": ("KB on the wire", 1e-3), "disk": ("KB to disks", 1e-3),
          "client": ("us of the client", 1e6), "servers": ("us of the servers", 1e6)}
 
@@ -67,8 +68,6 @@ WRITES = "write", "write-shared", "create"
 MOVES_DATA = *WRITES, "read", "read-shared", "load", "shuffle"
 # The most that an operation may cost in the guide's container.
 GOALS = {"ior-easy write": {"requests": 21, "disk": 1.3 * 2 * MIB}, "ior-hard write": {"requests": 6}, "64KiB create": {"requests": 16}}
-
-Results = dict[str, Counts]  # the costs of one operation, and "rate", by phase
 
 
 def size_of(workload: Workload, setting: Setting) -> int:
@@ -129,31 +128,26 @@ class Run:
         self.bench, self.setting, self.gauge, self.writers, self.readers = bench, setting, gauge, writers, readers
         self.is_ours = gauge.site.bin == os.path.join(bench.args.prefix, "bin")
         self.pids = [rank.proc.pid for rank in writers + readers]
-        self.turn_nr = 0
 
-    def phases(self, workload: Workload, op_nr: int) -> Iterator[tuple[str, Callable[[], None]]]:
-        self.turn_nr += 1
-        args = f"{op_nr // len(self.writers)} {size_of(workload, self.setting)}"
-        for phase, verb in workload.verbs.items():
-            ranks = self.writers if verb in WRITES else self.readers
-            tell(ranks, "enter", lambda idx: f"turn{self.turn_nr}.{0 if workload.shared else idx}")
-            yield f"{workload.name} {phase}", lambda ranks=ranks, verb=verb: tell(ranks, verb, lambda _: args)  # type: ignore[misc]
-
-    def op_nr(self, workload: Workload) -> int:
-        return int(math.ceil(workload.op_nr * self.setting.speed * self.bench.args.time / len(self.writers)) * len(self.writers))
+    def prepare(self, workload: Workload, phase: str, directory: str) -> tuple[int, Callable[[], None]]:
+        """The number of a phase's operations, and the function that does them."""
+        verb = workload.verbs[phase]
+        ranks = self.writers if verb in WRITES else self.readers
+        each_nr = max(2, math.ceil(workload.op_nr * self.setting.speed * self.bench.args.time / len(ranks)))
+        tell(ranks, "enter", lambda idx: f"{directory}.{workload.name}.{0 if workload.shared else idx}")
+        return each_nr * len(ranks), lambda: tell(ranks, verb, lambda _: f"{each_nr} {size_of(workload, self.setting)}")
 
     def warm_up(self) -> None:
         """Every process connects to every target."""
-        for _, work in self.phases(WORKLOADS[0], 2 * len(self.writers)):
-            work()
+        for phase in WORKLOADS[0].verbs:
+            self.prepare(replace(WORKLOADS[0], op_nr=0), phase, "warm")[1]()
 
-    def measure(self, workload: Workload) -> Results:
-        op_nr = self.op_nr(workload)
-        return {name: self.gauge.measure(self.pids, op_nr, work, self.is_ours) for name, work in self.phases(workload, op_nr)}
+    def measure(self, workload: Workload, phase: str, directory: str) -> Counts:
+        return self.gauge.measure(self.pids, *self.prepare(workload, phase, directory), self.is_ours)
 
-    def profile(self, workload: Workload) -> None:
-        for name, work in self.phases(workload, self.op_nr(workload)):
-            self.bench.profiled(name, self.pids + self.gauge.site.node_pids() + self.gauge.site.server_pids, work)
+    def profile(self, workload: Workload, phase: str) -> None:
+        pids = self.pids + self.gauge.site.node_pids() + self.gauge.site.server_pids
+        self.bench.profiled(f"{workload.name} {phase}", pids, self.prepare(workload, phase, "profile")[1])
 
     def memory_mib(self) -> float:
         return float(max(map(rss_bytes, self.pids)) / MIB)
@@ -225,14 +219,19 @@ class Io500:
         add(GROUP, f"{title}: memory of a process", ours, "MiB", Limit(older, theirs, True), None, 1.2 * theirs)
 
     def compare(self, title: str, runs: list[Run]) -> None:
+        """As in the IO500, all phases that write come first."""
         ratios, names = [], self.chosen(tuple(workload.name for workload in WORKLOADS))
-        for workload in (workload for workload in WORKLOADS if workload.name in names):
-            turns = [{run: run.measure(workload) for run in runs[::-1 if turn % 2 else 1]} for turn in range(self.bench.args.repeat)]
-            for phase, verb in zip(turns[0][runs[0]], workload.verbs.values()):
-                costs = [[turn[run][phase] for run in runs] for turn in turns]
-                ratios.append((workload, self.report(title, phase, verb, size_of(workload, self.setting), costs)))
-            if self.bench.args.profile:
-                runs[0].profile(workload)
+        for writing in True, False:
+            time.sleep(PAUSE_S if runs[0].gauge.site.dfuse_pids and not writing else 0)
+            for workload, phase, verb in ((w, *pair) for w in WORKLOADS if w.name in names for pair in w.verbs.items()):
+                if (verb in WRITES) != writing:
+                    continue
+                turns = [{run: run.measure(workload, phase, f"turn{turn}") for run in runs[::-1 if turn % 2 else 1]}
+                         for turn in range(self.bench.args.repeat)]
+                costs = [[turn[run] for run in runs] for turn in turns]
+                ratios.append((workload, self.report(title, f"{workload.name} {phase}", verb, size_of(workload, self.setting), costs)))
+                if self.bench.args.profile:
+                    runs[0].profile(workload, phase)
         if len(runs) > 1:
             self.summarise(title, runs, ratios)
 
@@ -242,7 +241,7 @@ class Io500:
         parent = "/dev/shm" if setting.in_memory else self.bench.scratch
         with contextlib.ExitStack() as stack:
             sites = [stack.enter_context(Site.running(prefix, parent, setting.server_nr, *setting.pool)) for prefix in prefixes]
-            ready = time.monotonic() + GRACE_S
+            ready = time.monotonic() + GRACE_S * (setting.server_nr > 1)
             gauges = [Gauge(site) for site in sites]
             time.sleep(max(0, ready - time.monotonic()))
             for way in self.chosen(WAYS):

@@ -93,6 +93,20 @@ def running(prefix: str, parent: str, properties: str = "cksum:off", ranks: int 
         shutil.rmtree(directory)
 
 
+@contextlib.contextmanager
+def older_system(bench: Any) -> Iterator[System]:
+    """Like bench.system(), but of the release that --older names."""
+    system = System(older_prefix(bench.args.older), tempfile.mkdtemp(prefix="older.", dir=bench.scratch))
+    try:
+        system.configure(1, 3)
+        system.start()
+        system.create()
+        yield system
+    finally:
+        system.stop()
+        shutil.rmtree(system.dir)
+
+
 def timed(pids: list[int], ops: float, work: Callable[[], object]) -> Sample:
     meter, cpu = Meter(pids), time.process_time()
     work()
