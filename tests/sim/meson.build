@@ -243,6 +243,9 @@ endforeach
 test('sim_storm_parity', test_sim_storm,
   args: ['--faults', 'power,absence', '--load', 'ec', '--shape', 'two', '--seed', '0x235b'],
   suite: ['sim', 'full'], timeout: sim_plain ? 900 : 1800, priority: 10)
+# This one an update that its leader committed while an adoption aborted it on the other members.
+test('sim_storm_adopted_while_led', test_sim_storm, args: ['--load', 'slots', '--seed', '0x2'],
+  suite: 'sim', timeout: sim_plain ? 300 : 900)
 # This one an engine whose heartbeats ended, because it destroyed a container on a drive that hung.
 test('sim_storm_hung_drive', test_sim_storm,
   args: ['--faults', 'power,absence,cut,dead-drive,slow-drive', '--load', 'slots', '--seed', '0x450'],

@@ -253,6 +253,16 @@ may_decide(const struct dtx_svc *svc, struct orphan *o, bool instead)
 	       dtx_is_self(svc, o->cont, o->group.members[o->leader].target_id);
 }
 
+/* An attempt under way here is decided by its leader alone. It may have begun while the caller
+ * waited to decide the attempt before it. */
+static bool
+is_being_led(struct dtx_svc *svc, const struct orphan *o)
+{
+	const struct dtx_change *c = dtx_active_find(svc, o->cont, o->id.client, o->id.seq);
+
+	return c != NULL && c->settled;
+}
+
 static int co_fn
 adopt_locked(struct dtx_svc *svc, struct cont_shard *cont, const struct vos_dtx_id *id,
 	     bool instead)
@@ -271,7 +281,8 @@ adopt_locked(struct dtx_svc *svc, struct cont_shard *cont, const struct vos_dtx_
 		if (rc == 0 && o->found)
 			rc = o->rc;
 		if (rc == 0 && o->found) {
-			if (cont->pool->map_ver != map_ver || !may_decide(svc, o, instead))
+			if (cont->pool->map_ver != map_ver || !may_decide(svc, o, instead) ||
+			    is_being_led(svc, o))
 				rc = -DER_AGAIN;
 			else
 				rc = decide(svc, o, vos, map_ver);
