@@ -169,9 +169,9 @@ verbs_autotest() {
 
 verbs_port_down() {
 	need_system
-	ip link set ib0 down
+	ip link set ib0 carrier off
 	eventually grep 'port 1 of RDMA adapter rxe0 went down' /tmp/engine?.log
-	ip link set ib0 up
+	ip link set ib0 carrier on
 	eventually grep 'port 1 of RDMA adapter rxe0 is active again' /tmp/engine?.log
-	eventually as_user files tank rp both 300 1 65536
+	as_user files tank rp both 300 1 65536
 }

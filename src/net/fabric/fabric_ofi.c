@@ -166,9 +166,10 @@ key_next(struct ofi_ep *ep)
 static int
 mr_register(struct ofi_ep *ep, void *buf, size_t len, uint64_t access, struct fid_mr **ret_mr)
 {
+	uint64_t flags = access & (FI_REMOTE_READ | FI_REMOTE_WRITE) ? ep->net->exposed_flags : 0;
 	int rc;
 
-	rc = fi_mr_reg(ep->domain, buf, len, access, 0, key_next(ep), 0, ret_mr, NULL);
+	rc = fi_mr_reg(ep->domain, buf, len, access, 0, key_next(ep), flags, ret_mr, NULL);
 	if (rc != 0)
 		return ofi_failed(ep->net, "fi_mr_reg", rc);
 	if ((ep->mr_mode & FI_MR_ENDPOINT) == 0)

@@ -29,8 +29,9 @@ struct ofi_net {
 	bool ip;          /* an endpoint's address is an IP address and a TCP port of our choice */
 	bool sockets;     /* it uses TCP sockets, and its addresses are those they listen on */
 	bool sleep_trick; /* the first item of the list at the top of fabric_ofi.c */
-	bool cxi;         /* Slingshot */
-	bool pins;        /* as in struct fab_ep */
+	uint64_t exposed_flags; /* for the registration of memory that peers reach */
+	bool cxi;               /* Slingshot */
+	bool pins;              /* as in struct fab_ep */
 };
 
 int ofi_err(ssize_t rc);

@@ -27,6 +27,10 @@
 
 enum { DOMAIN_LEN = 64 };
 
+/* The cache of the provider verbs keeps a closed registration open to peers. This flag bypasses it.
+ * It is in no public header, but is the same from libfabric 1.11 to 2.x. */
+#define OFI_MR_NOCACHE (1ull << 60)
+
 /* --- the library --- */
 
 static int
@@ -256,6 +260,8 @@ net_setup(struct ofi_net *net, const struct net_conf *conf, const char *provider
 	net->sleep_trick = strcmp(library_name(net), "net") == 0;
 	/* The others copy in software, from whatever is at that address. */
 	net->pins = net->cxi || strcmp(library_name(net), "verbs;ofi_rxm") == 0;
+	if (strcmp(library_name(net), "verbs;ofi_rxm") == 0)
+		net->exposed_flags = OFI_MR_NOCACHE;
 	rc = info_choose(net, interface, conf->domain);
 	if (rc == 0 && net->cxi)
 		rc = ofi_cxi_key_set(net->info, conf->auth_key);

@@ -254,10 +254,29 @@ body_late(struct rig *r)
 	rpc_bulk_destroy(bulk);
 }
 
+/* libfabric's cache would keep the registration. */
+static void
+body_late_cached(struct rig *r)
+{
+	struct iovec iov = {.iov_base = calloc(1, MIB), .iov_len = MIB};
+	const uint8_t *mem = iov.iov_base;
+	struct rpc_bulk *bulk;
+	uint8_t old[40];
+
+	assert_int_equal(rpc_bulk_create(r->c.ep, &iov, 1, RPC_BULK_WRITE, &bulk), 0);
+	assert_int_equal(rpc_bulk_describe(bulk).len, sizeof(old));
+	memcpy(old, rpc_bulk_describe(bulk).bytes, sizeof(old));
+	rpc_bulk_destroy(bulk);
+	assert_int_not_equal(move(r, T_PUSH, old, sizeof(old)), 0);
+	assert_true(mem[0] == 0 && memcmp(mem, mem + 1, MIB - 1) == 0);
+	free(iov.iov_base);
+}
+
 static void
 test_late(void **state)
 {
 	rig_run(&(struct rig){.body = body_late});
+	rig_run(&(struct rig){.body = body_late_cached, .libfabric_client = true});
 }
 
 /* --- limits --- */
