@@ -1,5 +1,8 @@
 protoc_c = find_program('protoc-c')
 protobuf_c_dep = dependency('libprotobuf-c')
+if protobuf_c_dep.version().version_compare('< 1.4')
+  protoc_c = [find_program('protoc-c-1.3.sh'), '@OUTPUT1@', protoc_c]
+endif
 
 # Control messages: .proto files to protobuf-c code; included as "proto/NAME.pb-c.h".
 proto_gen = []
