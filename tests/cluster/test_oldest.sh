@@ -11,8 +11,6 @@ setup() {
 	[ -x "$old/bin/meson" ] || return 0
 	nice "$root/tests/install/build-oldest.sh" "$old" "$client"
 	qs --ranks 2 --size 2GiB --no-copy
-	dmg pool create --size 1GiB "$pool"
-	allow_users "$pool"
 	allow_users tank
 }
 
@@ -59,23 +57,25 @@ as_old() { as_user env -C "$home1" PATH="$client/bin:/usr/bin:/bin" "$@"; }
 
 oldest_example_job() {
 	old_agent
+	dmg pool create --size 1GiB "$pool"
+	allow_users "$pool"
 	ldd "$client"/bin/{daos,dmg,dfuse,daos_agent,daos_s3} >libraries
 	grep "$old/lib/libfuse3" libraries
 	not grep -E 'libraft|libblkid|liburing|not found' libraries
 	as_old UCX_NET_DEVICES=lo HYDRA_IFACE=lo D_IL_REPORT=1 "$client/share/daos/examples/job.sh" "$pool" 2>&1 | tee job.out
 	grep '^Verified 4 files' job.out
 	[ "$(grep -cE '^\[write +\] +4$' job.out)" = 4 ]
-	"$client/bin/dmg" -o "$work/sys/etc/daos_control.yml" pool list | grep "$pool"
+	"$client/bin/dmg" -o "$work/sys/etc/daos_control.yml" pool destroy --recursive "$pool"
 }
 
 oldest_python() { # the installed package, and then a wheel
 	old_agent
 	as_old daos container create --type=PYTHON tank dicts
+	as_old daos container create --type=POSIX tank files
 	as_old PYTHONPATH="$client/lib64/python3.9/site-packages" "$old/bin/python" "$helpers/python/dicts.py"
 
 	cp -r "$root/src/client/pydaos" source
 	CC=gcc DAOS_PREFIX=$client "$old/bin/python" -m pip install --no-index --no-build-isolation --target "$work/wheel" ./source
-	as_old daos container create --type=POSIX tank files
 	as_old mkdir files
 	as_old dfuse -m files --pool tank --cont files --disable-caching
 	as_old MOUNT="$home1/files" PYTHONPATH="$work/wheel" "$old/bin/python" "$helpers/python/files.py"

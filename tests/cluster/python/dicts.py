@@ -1,4 +1,5 @@
 """DCont and DDict, in the container tank/dicts."""
+import contextlib
 import os
 import pickle
 import random
@@ -13,7 +14,9 @@ from pydaos import DCont, PyDError, _native
 
 class Dicts(unittest.TestCase):
     def setUp(self):
-        self.cont = self.enterContext(DCont("tank", "dicts"))
+        stack = contextlib.ExitStack()
+        self.addCleanup(stack.close)
+        self.cont = stack.enter_context(DCont("tank", "dicts"))
         self.name = self.id()
 
     def fails(self, code, text, function, *args, **kwargs):

@@ -14,6 +14,7 @@ from . import _native
 from ._errors import EVICTED, require_names
 
 LIST_BATCH = 128
+O_PATH = 0o10000000  # the module os lacks it in Pythons that were built for an old glibc, such as those of conda
 _LINKS_MAX = 40  # in one path, as on Linux
 _CONNECT_HINTS = {
     errno.ENOENT: "there is no such pool, container or snapshot",
@@ -103,7 +104,7 @@ class Mount:
         with self.naming("/"):
             return _native.uuids(self._connected())
 
-    def lookup(self, path: str, flags: int = os.O_PATH) -> tuple[_native.File, int]:
+    def lookup(self, path: str, flags: int = O_PATH) -> tuple[_native.File, int]:
         """The object and its mode. The flags are those of `os.open`, and the user needs the permissions that they ask for."""
         with self.naming(path):
             return _native.lookup(self._connected(), os.fsencode(path), flags)
@@ -146,14 +147,14 @@ class Mount:
         return path, own
 
     def is_link(self, path: str) -> bool:
-        return stat.S_ISLNK(self.lookup(path, os.O_PATH | os.O_NOFOLLOW)[1])
+        return stat.S_ISLNK(self.lookup(path, O_PATH | os.O_NOFOLLOW)[1])
 
     def follow(self, path: str) -> str:
         """The path of the file that a symbolic link leads to, which need not exist. Any other path stays as it is."""
         target = path
         for _ in range(_LINKS_MAX):
             try:
-                link, mode = self.lookup(target, os.O_PATH | os.O_NOFOLLOW)
+                link, mode = self.lookup(target, O_PATH | os.O_NOFOLLOW)
             except FileNotFoundError:
                 return target
             if not stat.S_ISLNK(mode):

@@ -15,7 +15,7 @@ from typing import Any, Callable
 
 from . import _native
 from ._behind import BEHIND_BYTES, WriteBehind
-from ._mount import Mount
+from ._mount import O_PATH, Mount
 
 MIB = 1024 * 1024
 GATHER_BYTES = 8 * MIB  # a multiple of the usual chunk and stripe sizes, so that writes stay aligned
@@ -155,7 +155,7 @@ class WriteBuffer(io.BufferedIOBase):
     def _check_target(self) -> _native.File | None:
         """Fail before the data is written, not at the rename. Returns the file to replace, which must be writable."""
         try:
-            old, mode = self._mount.lookup(self._path, os.O_PATH | os.O_NOFOLLOW)
+            old, mode = self._mount.lookup(self._path, O_PATH | os.O_NOFOLLOW)
         except FileNotFoundError:
             if self._options.open_flags & os.O_CREAT:
                 return None

@@ -12,7 +12,7 @@ from typing import Any
 
 from fsspec import AbstractFileSystem
 
-from ._mount import Mount, Stat, absolute, list_names
+from ._mount import O_PATH, Mount, Stat, absolute, list_names
 from ._streams import GATHER_BYTES, PARTIAL_NAME, Options, Reader
 from ._url_files import AppendFile, CachedFile, ReadFile, UpdateFile, WriteFile
 
@@ -162,7 +162,7 @@ class DaosFileSystem(AbstractFileSystem):
 
     def rmdir(self, path: str) -> None:
         mount, inner = self._locate(path, writable=True)
-        if not stat.S_ISDIR(mount.lookup(inner, os.O_PATH | os.O_NOFOLLOW)[1]):
+        if not stat.S_ISDIR(mount.lookup(inner, O_PATH | os.O_NOFOLLOW)[1]):
             raise mount.error(errno.ENOTDIR, inner)
         mount.remove(inner)
 
@@ -200,7 +200,7 @@ class DaosFileSystem(AbstractFileSystem):
             names.add(new)
         for old, new in moves:
             (mount, old_inner), (other, new_inner) = self._locate(old, writable=True), self._locate(new, writable=True)
-            mount.lookup(old_inner, os.O_PATH | os.O_NOFOLLOW)
+            mount.lookup(old_inner, O_PATH | os.O_NOFOLLOW)
             if mount is other or mount.uuids == other.uuids and "@" not in other.cont:
                 mount.makedirs(os.path.dirname(new_inner))
                 mount.rename(old_inner, new_inner)
