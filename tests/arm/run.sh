@@ -46,6 +46,7 @@ fi
 # The architecture's own algorithm of pointer authentication is slow to emulate.
 export QEMU_CPU=max,pauth-impdef=on,sve=off,sme=off QEMU_LD_PREFIX=$root/build/arm-sysroot
 export QEMU_SET_ENV=LD_PRELOAD=$build/tests/arm/libpwritev2.so
+ulimit -c 0
 ip link set lo up
 "$build/out/bin/daos" version >/dev/null 2>&1 || register_qemu ||
 	exec echo "skip tests (they need Linux 6.7, or a rule of binfmt_misc for aarch64)"

@@ -444,7 +444,7 @@ The system is up. What you can do next:
   cp -r SOMETHING $(q "$mnt")/                          use it as any file system
   export PATH=$(q "$prefix")/bin:\$PATH
   export DAOS_AGENT_DRPC_DIR=$(q "$DAOS_AGENT_DRPC_DIR")
-  module use $(q "$prefix")/share/modulefiles; module load daos   the same, by a module
+  module use $(q "$prefix")/share/modulefiles; module load daos   after that: headers, libraries and pydaos
   dmg -o $(q "$dir")/etc/daos_control.yml pool update-acl $pool -e A::USER@:rw   let USER create containers
   daos container create --type=POSIX $pool mine   another container
   daos container list $pool
