@@ -297,14 +297,28 @@ desc_ok(const struct heap_alloc *a, uint32_t idx, const struct slab_df *d)
 	}
 }
 
-static int
-index_slabs(struct heap *heap)
+/* Most slabs of a large heap are full, and are in no list. Their entries are only written, which
+ * halves the page faults. */
+static void
+index_slab(struct heap_alloc *a, uint32_t idx, const struct slab_df *d)
+{
+	if (d->kind != SLAB_OBJS || d->free_nr != 0) {
+		slab_follow(a, idx, d);
+		return;
+	}
+	a->slabs[idx] = (struct slab){.kind = d->kind, .class_idx = d->class_idx};
+	a->used_bytes += slab_used_bytes(d->kind, d->class_idx, 0);
+	mark_free(a, idx, false);
+}
+
+/* Read the descriptors of the slabs from first to before end. */
+static int co_fn
+index_range(struct heap *heap, uint32_t first, uint32_t end)
 {
 	struct heap_alloc *a = &heap->alloc;
-	uint32_t i;
+	int rc = heap_fault(heap, desc_at(a, first), desc_at(a, end) - desc_at(a, first));
 
-	/* From the end, so that low slabs come first in the lists. */
-	for (i = a->slab_nr; i-- > 0;) {
+	for (uint32_t i = end; rc == 0 && i-- > first;) {
 		struct slab_df d;
 
 		memcpy(&d, heap->region.base + desc_at(a, i), sizeof(d));
@@ -313,9 +327,27 @@ index_slabs(struct heap *heap)
 			return -DER_CSUM;
 		}
 		if (d.kind != SLAB_FREE)
-			slab_follow(a, i, &d);
+			index_slab(a, i, &d);
 	}
-	return 0;
+	return rc;
+}
+
+/* In steps, because the target serves other pools meanwhile, and these may evict pages. From the
+ * end, so that low slabs come first in the lists. */
+static int co_fn
+index_slabs(struct heap *heap)
+{
+	const uint32_t step = LOAD_RUN_MAX * HEAP_PAGE / sizeof(struct slab_df);
+
+	for (uint32_t end = heap->alloc.slab_nr;;) {
+		uint32_t first = (end - 1) / step * step;
+		int rc = index_range(heap, first, end);
+
+		if (rc != 0 || first == 0)
+			return rc;
+		end = first;
+		co_yield();
+	}
 }
 
 /* The tables and the slabs follow each other in the region. */
@@ -378,9 +410,7 @@ heap_alloc_load(struct heap *heap)
 	if (a->slab_nr % 64 != 0)
 		a->free_map[words - 1] = (1ull << (a->slab_nr % 64)) - 1;
 	a->free_slabs = a->slab_nr;
-	rc = heap_fault(heap, a->desc_off, (uint64_t)a->slab_nr * sizeof(struct slab_df));
-	if (rc == 0)
-		rc = index_slabs(heap);
+	rc = index_slabs(heap);
 	if (rc == 0) /* low slabs are taken first */
 		heap_sums_preload(heap, slab_at(a, a->slab_nr - a->free_slabs));
 	return rc;

@@ -36,6 +36,8 @@ struct place_job {
 	const uint32_t *blks;
 	uint32_t nr;
 	uint32_t next;
+	uint32_t worker_nr; /* that have begun */
+	bool copies;        /* a write returned without a wait, as on tmpfs */
 };
 
 /* One of several workers: write runs of neighbouring blocks in place. */
@@ -44,6 +46,9 @@ place_worker(void *arg)
 {
 	struct place_job *job = arg;
 
+	if (job->copies)
+		return 0;
+	job->worker_nr++;
 	while (job->next < job->nr) {
 		uint32_t first = job->next, nr = 1;
 		int rc;
@@ -58,6 +63,9 @@ place_worker(void *arg)
 			job->next = job->nr;
 			return rc;
 		}
+		job->copies = job->worker_nr == 1;
+		if (job->copies && first / CKPT_SLICE != job->next / CKPT_SLICE)
+			co_yield();
 	}
 	return 0;
 }

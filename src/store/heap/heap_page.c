@@ -591,32 +591,34 @@ heap_make_room(struct heap *heap, bool nowait)
 int co_fn
 heap_fault(struct heap *heap, uint64_t off, uint64_t len)
 {
-	uint32_t idx, last, nr;
-	int rc;
+	uint32_t idx, last, nr, pinned_end;
+	int rc = 0;
 
 	if (len == 0 || off >= heap->region.size || len > heap->region.size - off)
 		return -DER_INVAL;
 	assert(!heap->tx.open);
-	idx = off / HEAP_PAGE;
+	idx = pinned_end = off / HEAP_PAGE;
 	last = (off + len - 1) / HEAP_PAGE;
 	/* One lap leaves what the caller has just used and will need again when it starts over: it
 	 * gets on also while all other pages are dirty. */
 	if (over_limit(heap))
 		evict(heap->budget, 2 * (last - idx + 1), 1);
-	while (idx <= last) {
+	while (rc == 0 && idx <= last) {
 		if (heap->region.state[idx] & PAGE_RESIDENT) {
-			heap->region.state[idx] |= PAGE_USED;
-			idx++;
-		} else if (heap->region.state[idx] & PAGE_LOADING) {
-			co_waitq_wait(&heap->load_wq, 0);
-		} else {
-			nr = 0;
-			rc = load_run(heap, idx, last - idx + 1, &nr);
-			if (rc != 0)
-				return rc;
+			heap->region.state[idx++] |= PAGE_USED;
+			continue;
 		}
+		/* Others evict during the wait, and an evicted page reads as zeros. */
+		while (pinned_end < idx)
+			heap_page(heap, pinned_end++)->pin_nr++;
+		if (heap->region.state[idx] & PAGE_LOADING)
+			co_waitq_wait(&heap->load_wq, 0);
+		else
+			rc = load_run(heap, idx, last - idx + 1, &nr);
 	}
-	return 0;
+	while (pinned_end > off / HEAP_PAGE)
+		heap_page(heap, --pinned_end)->pin_nr--;
+	return rc;
 }
 
 bool co_fn

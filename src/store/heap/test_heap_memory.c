@@ -468,6 +468,48 @@ setup_slow(void **state)
 	return setup_sized(state, sim, 32 * MIB, 512 << 10);
 }
 
+/* --- a long range beside others who evict --- */
+
+static int
+evictor(void *arg)
+{
+	struct load *l = arg;
+
+	while (!l->done) {
+		assert_int_equal(heap_fault(l->f->heap, 24 * MIB, MIB), 0);
+		co_sleep_ns(1000);
+	}
+	return 0;
+}
+
+/* The allocator reads its descriptors like this, and would take zeros for free slabs. */
+static int
+do_range(void *arg)
+{
+	struct load *l = calloc(1, sizeof(*l));
+	struct co_group group;
+
+	l->f = arg;
+	l->f->conf.resident_max = MIB;
+	reopen(l->f, true);
+	co_group_init(&group);
+	assert_int_equal(co_group_spawn(&group, evictor, l), 0);
+	assert_int_equal(heap_fault(l->f->heap, MIB, 16 * MIB), 0);
+	assert_non_null(heap_try(l->f->heap, MIB, 16 * MIB));
+	l->done = true;
+	co_group_join(&group);
+	free(l);
+	return 0;
+}
+
+static void
+test_range(void **state)
+{
+	struct fixture *f = *state;
+
+	assert_int_equal(xs_call(f->xs, do_range, f), 0);
+}
+
 int
 main(void)
 {
@@ -475,6 +517,7 @@ main(void)
 	    cmocka_unit_test_setup_teardown(test_larger, setup_sim, teardown),
 	    cmocka_unit_test_setup_teardown(test_dirty, setup_dirty, teardown),
 	    cmocka_unit_test_setup_teardown(test_pause, setup_pause, teardown),
+	    cmocka_unit_test_setup_teardown(test_range, setup_sim, teardown),
 	    cmocka_unit_test_setup_teardown(test_slow, setup_slow, teardown),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
