@@ -498,6 +498,7 @@ usage(void)
 		"[-C CKSUM_SIZE] [-j FILE] [CASE...]\n"
 		"       vos_bench [-d DIR] [-m MIB] [-j FILE] -F FILES | -R KEYS | -G OBJECTS\n"
 		"-G: reads and CPU time of background work after 100 changes\n"
+		"-s fill|changes|rest: one step of that; the pool stays in DIR until the last\n"
 		"-u: the data device was never written before (else all of it, once)\n"
 		"-F: rate of making files, and the heap they take; -R: restart after a kill "
 		"with so many keys;\n-m: of the heap kept in memory (all)\ncases:\n");
@@ -546,7 +547,7 @@ main(int argc, char **argv)
 	int (*large)(const struct scale_conf *conf) = NULL;
 	int opt, i, rc;
 
-	while ((opt = getopt(argc, argv, "d:t:k:n:uc:C:j:F:G:R:m:h")) != -1) {
+	while ((opt = getopt(argc, argv, "d:t:k:n:uc:C:j:F:G:R:m:s:h")) != -1) {
 		if (opt == 'd')
 			b.path = optarg;
 		else if (opt == 't')
@@ -563,6 +564,8 @@ main(int argc, char **argv)
 			b.conf.csum_chunk = strtoul(optarg, NULL, 0);
 		else if (opt == 'j')
 			b.json = fopen(optarg, "w");
+		else if (opt == 's')
+			scale.step = optarg;
 		else if (opt == 'm')
 			scale.resident_bytes = strtoull(optarg, NULL, 0) << 20;
 		else if (opt == 'F' || opt == 'G' || opt == 'R') {

@@ -12,6 +12,7 @@ struct scale_conf {
 	const char *path;        /* directory for the pool */
 	uint64_t nr;             /* files, keys */
 	uint64_t resident_bytes; /* of the heap; 0 = all */
+	const char *step;        /* of scale_growth(); NULL = all */
 	FILE *json;              /* or NULL */
 };
 

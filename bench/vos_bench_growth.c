@@ -324,20 +324,20 @@ overwrites(struct growth *g)
 }
 
 static int co_fn
-growth_run(struct growth *g)
+fill(struct growth *g)
 {
-	int rc = pool_open(g);
+	int rc = vos_pool_index_changes(g->pool);
 
 	if (rc == 0)
-		rc = vos_pool_index_changes(g->pool);
-	if (rc == 0)
 		rc = write_many(g, g->conf->nr, false);
-	if (rc == 0)
-		rc = watched(g, "aggregate_hold_ms", aggregate);
-	if (rc == 0)
-		rc = changes(g);
-	if (rc == 0)
-		rc = beyond_memory(g);
+	return rc == 0 ? watched(g, "aggregate_hold_ms", aggregate) : rc;
+}
+
+static int co_fn
+rest(struct growth *g)
+{
+	int rc = beyond_memory(g);
+
 	g->budget.max_bytes = 0;
 	if (rc == 0)
 		rc = watched(g, "compact_hold_ms", compact);
@@ -346,18 +346,35 @@ growth_run(struct growth *g)
 	return rc == 0 ? watched(g, "destroy_hold_ms", destroy) : rc;
 }
 
+static bool
+has_step(const struct growth *g, const char *name)
+{
+	return g->conf->step == NULL || strcmp(g->conf->step, name) == 0;
+}
+
 static int
 growth_main(void *arg)
 {
 	struct growth *g = arg;
 	struct vos_pool_conf conf = {.name = "growth",
 				     .scm_bytes = g->conf->nr * 320 + (64ull << 20)};
-	int rc = vos_pool_create(g->dir, g->xs, &conf);
+	int rc = has_step(g, "changes") || has_step(g, "rest") ? 0 : -DER_INVAL;
 
+	if (has_step(g, "fill"))
+		rc = vos_pool_create(g->dir, g->xs, &conf);
 	if (rc == 0)
-		rc = growth_run(g);
+		rc = pool_open(g);
+	if (rc == 0 && has_step(g, "fill"))
+		rc = fill(g);
+	else if (rc == 0) /* other objects change than in the last run */
+		g->next = g->end = g->epoch = vos_pool_max_epoch(g->pool) + SECOND;
+	if (rc == 0 && has_step(g, "changes"))
+		rc = changes(g);
+	if (rc == 0 && has_step(g, "rest"))
+		rc = rest(g);
 	pool_close(g);
-	vos_pool_destroy(g->dir, g->xs, conf.name);
+	if (has_step(g, "rest"))
+		vos_pool_destroy(g->dir, g->xs, conf.name);
 	return rc;
 }
 

@@ -120,10 +120,19 @@ class Growth:
                              0.4 * alone.rate)
 
     def store_costs(self, object_nr: int) -> dict[str, float]:
-        with tempfile.TemporaryDirectory(dir="/dev/shm") as path:
+        """The store is filled in memory, which is faster. A copy on the disk gives the costs that include reading a device."""
+        def step(name: str, path: str) -> dict[str, float]:
             out = Path(path) / "costs.json"
-            call([os.path.join(self.bench.args.build, "bench/vos_bench"), "-d", path, "-j", str(out), "-G", str(object_nr)], 1200)
+            call([os.path.join(self.bench.args.build, "bench/vos_bench"), "-d", path, "-j", str(out), "-G", str(object_nr), "-s", name],
+                 1200)
             return dict(json.loads(out.read_text())[0])
+        with tempfile.TemporaryDirectory(dir="/dev/shm") as memory, tempfile.TemporaryDirectory(dir=self.bench.scratch) as disk:
+            costs = step("fill", memory)
+            shutil.copytree(memory, disk, dirs_exist_ok=True)
+            call(["sync", *map(str, Path(disk).iterdir())], 600)
+            costs.update(step("changes", disk))
+            costs.update({f"tmpfs_{key}": value for key, value in step("changes", memory).items()})
+            return {**costs, **step("rest", memory)}
 
     def sizes(self) -> list[int]:
         return [100_000, 1_000_000, 10_000_000][:3 if self.bench.args.time >= 2 else 2]
@@ -140,6 +149,8 @@ class Growth:
             for key, name in ("resync", "listing 100 changes"), ("aggregate", "aggregating them"):
                 for what, unit in ("reads", "pages"), ("cpu_ms", "CPU ms"):
                     self.at_most(f"{nr:,} objects: {name}", cost[f"{key}_{what}"], unit, 2 * costs[100_000][f"{key}_{what}"])
+                self.bench.table.add(GROUP, f"{nr:,} objects: {name}, on tmpfs", cost[f"tmpfs_{key}_cpu_ms"], "CPU ms",
+                                     Limit("100,000 objects", costs[100_000][f"tmpfs_{key}_cpu_ms"], less=True))
             for job_name in "aggregate", "compact", "destroy":
                 self.at_most(f"{nr:,} objects: longest hold, {job_name}", cost[f"{job_name}_hold_ms"], "CPU ms", 10)
             for key in "lookup", "create":

@@ -7,6 +7,7 @@ import subprocess
 import tempfile
 import time
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 
 from .procs import MIB, Failed, call, children_of, cpu_of, own_child
@@ -19,6 +20,14 @@ CACHES_MIN, BESIDE_CACHES = 16 * MIB, 48 * MIB  # of the budget of an engine wit
 LONGEST_S = 3600
 AGGREGATED_AFTER_S, AGGREGATION_PERIOD_S = 75, 12
 DIR_NR, SAMPLE_NR = 200, 2000
+
+
+def service_cpu(pid: int) -> float:
+    for thread in Path(f"/proc/{pid}/task").iterdir():
+        with contextlib.suppress(OSError):  # I/O threads come and go
+            if (thread / "comm").read_text() == "sys\n":
+                return int((thread / "schedstat").read_text().split()[0]) / 1e9
+    raise Failed("the engine has no system thread")
 
 
 class LargeEngine:
@@ -43,20 +52,22 @@ class LargeEngine:
         self.system.engines = children_of(self.system.procs[0][1].pid)
         return list(self.system.engines)
 
-    def spent(self) -> tuple[float, float]:
-        """Device reads and CPU seconds of the source since its start."""
+    def spent(self, with_service: bool) -> tuple[float, float]:
+        """Device reads and CPU seconds of the source since its start. The thread of the management service would hide a target's
+        work, and takes over twice as much when it happens to lead."""
         with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.system.telemetry_port, 60)) as connection:
             connection.request("GET", "/metrics")
             lines = connection.getresponse().read().decode().splitlines()
         self.engines()
+        pid = self.system.engine_of(SOURCE)
         return (sum(float(line.split()[-1]) for line in lines if line.startswith("daos_device_reads_total") and f'rank="{SOURCE}"' in line),
-                cpu_of(self.system.engine_of(SOURCE)))
+                cpu_of(pid) - (0 if with_service else service_cpu(pid)))
 
     @contextlib.contextmanager
     def phase(self, name: str, restarts: bool = False) -> Iterator[None]:
-        begin, before = time.monotonic(), (0, 0) if restarts else self.spent()
+        begin, before = time.monotonic(), (0, 0) if restarts else self.spent(False)
         yield
-        reads, cpu = (now - was for now, was in zip(self.spent(), before))
+        reads, cpu = (now - was for now, was in zip(self.spent(restarts), before))
         peak = max(memory([pid], "VmHWM") for pid in self.engines())
         self.results.update({f"{name} reads": reads, f"{name} CPU ms": cpu * 1000, "memory": max(peak, self.results["memory"])})
         print(f"  ({self.file_nr:,} files: {name}: {time.monotonic() - begin:.0f} s, {reads:.0f} reads, {cpu:.3f} CPU s, "
