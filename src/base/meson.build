@@ -19,6 +19,7 @@ base_src = files(
   'log_file.c',
   'log_recent.c',
   'mem.c',
+  'stripe.c',
   'vmem.c',
 )
 base_lib = static_library('base', base_src,

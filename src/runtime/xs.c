@@ -44,6 +44,7 @@
 #include "base/mem.h"
 #include "runtime/fork_gen.h"
 #include "runtime/sim.h"
+#include "runtime/turn.h"
 #include "runtime/xs_internal.h"
 
 #define MAIL_ASLEEP ((struct xs_msg *)1)
@@ -327,13 +328,20 @@ mail_take(struct xs *xs)
 
 /* --- the loop --------------------------------------------------------------------------------- */
 
+void
+turn_end_soon(void)
+{
+	co_xs()->turn_ends = true;
+}
+
 static uint32_t
 run_ready(struct xs *xs)
 {
 	uint32_t max = xs->sim != NULL ? sim_run_budget(xs->sim) : XS_RUN_MAX;
 	uint32_t nr;
 
-	for (nr = 0; nr < max && !list_empty(&xs->runq); nr++) {
+	xs->turn_ends = false;
+	for (nr = 0; nr < max && !xs->turn_ends && !list_empty(&xs->runq); nr++) {
 		struct co *co = xs->sim != NULL ? sim_pick_co(xs->sim, xs)
 						: list_entry(xs->runq.next, struct co, link);
 		struct co *next;
@@ -344,8 +352,7 @@ run_ready(struct xs *xs)
 			co_ctx_prefetch(&next->ctx);
 			__builtin_prefetch(next->link.next, 1);
 		}
-		if (co->hurried)
-			max = 0;
+		xs->turn_ends = co->hurried;
 		co->hurried = false;
 		co_resume(xs, co);
 	}

@@ -97,6 +97,7 @@ struct xs {
 	struct list *hook_next;
 	struct env *env;
 	struct sim *sim;
+	bool turn_ends; /* after the coroutine that runs */
 	bool in_turn;
 	uint32_t spin_credit;
 	uint32_t suspicion; /* short yields until the last long one is forgotten */

@@ -6,16 +6,19 @@
  * compares what arrived before the caller gets to see it: small data in the message, larger data
  * where the engine put it, piece by piece while the rest is on its way. Over which bytes a checksum
  * goes is said in base/csum.h; of a fetch over what is returned, holes left out; of an update of an
- * erasure-coded array over what its members store: see struct obj_sums.
+ * erasure-coded array over what its members store: see struct obj_sums. The pass that computes
+ * the checksums of an update also computes its parity.
  */
 #include "client/object/obj_csum.h"
 
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/iov.h"
 #include "base/mem.h"
+#include "base/stripe.h"
 
 static bool
 sums_on(const struct cont *cont)
@@ -26,7 +29,7 @@ sums_on(const struct cont *cont)
 static int
 sums_begin(struct rw_sums *s, const struct cont *cont)
 {
-	*s = (struct rw_sums){.chunk = cont->csum_chunk};
+	*s = (struct rw_sums){.chunk = sums_on(cont) ? cont->csum_chunk : UINT32_MAX};
 	s->sum = s->sum_fixed;
 	s->bytes = s->bytes_fixed;
 	return sums_on(cont) ? csum_init(&s->csum, cont->csum_type) : 0;
@@ -75,76 +78,152 @@ sums_room(struct rw_sums *s)
 
 /* --- update --- */
 
-/* Of what is written under one akey, in the order in which they travel. */
+/* It walks an update twice: to count the checksums, and to compute them and the parity. */
 struct maker {
 	struct rw_sums *s;
 	const struct ec_layout *ec; /* p 0: not coded */
-	bool parity;                /* parity cells are behind the data */
-	struct iov_iter data_at, parity_at;
-	uint8_t *sum; /* NULL: they are only counted */
-	uint64_t nr;
+	const struct ec_code *code; /* NULL: the update has no parity */
+	bool computes;
+	uint64_t nr, parity_nr; /* the next checksums of data and of parity */
+	struct iov_iter data_at;
+	uint8_t *parity;  /* the next cell */
+	uint8_t *scratch; /* for the cells that are short or in pieces */
+	uint64_t scratch_bytes;
+	bool scattered;
 };
 
+static uint8_t *
+sum_at(const struct maker *m, uint64_t idx)
+{
+	return m->s->sum + idx * m->s->csum.len;
+}
+
 static void
-make_extent(struct maker *m, const daos_recx_t *recx, uint64_t rec_size, struct iov_iter *at)
+make_one(struct maker *m, uint64_t bytes)
+{
+	if (m->computes && m->s->csum.len == 0)
+		iov_iter_skip(&m->data_at, bytes);
+	else if (m->computes)
+		csum_iov(&m->s->csum, &m->data_at, bytes, sum_at(m, m->nr));
+	m->nr++;
+}
+
+static void
+make_extent(struct maker *m, const daos_recx_t *recx, uint64_t rec_size)
 {
 	uint64_t recs = csum_chunk_recs(m->s->chunk, rec_size);
 	uint64_t pos = recx->rx_idx, end = pos + recx->rx_nr, next;
 
-	m->nr += csum_chunk_nr(pos, recx->rx_nr, recs);
-	if (m->sum == NULL)
+	if (!m->computes) {
+		m->nr += csum_chunk_nr(pos, recx->rx_nr, recs);
 		return;
-	for (; pos < end; pos = next, m->sum += m->s->csum.len) {
-		next = csum_chunk_end(pos, recs);
-		if (next > end)
-			next = end;
-		csum_iov(&m->s->csum, at, (next - pos) * rec_size, m->sum);
+	}
+	for (; pos < end; pos = next) {
+		next = MIN(csum_chunk_end(pos, recs), end);
+		make_one(m, (next - pos) * rec_size);
+	}
+}
+
+static struct stripe
+stripe_begin(struct maker *m, uint64_t cell_bytes, bool needs_scratch)
+{
+	if (needs_scratch)
+		m->scratch_bytes = MAX(m->scratch_bytes, cell_bytes * m->ec->k);
+	return (struct stripe){.code = m->code,
+			       .csum = &m->s->csum,
+			       .k = m->ec->k,
+			       .p = m->ec->p,
+			       .cell_bytes = cell_bytes};
+}
+
+/* What a short cell lacks counts as zeros. */
+static uint8_t *
+data_cell_take(struct maker *m, uint32_t member, uint64_t cell_bytes, uint64_t bytes)
+{
+	struct iov_iter at = m->data_at;
+	uint8_t *own;
+	void *buf;
+	size_t len;
+
+	if (iov_iter_next(&at, bytes, &buf, &len) && len == cell_bytes) {
+		m->data_at = at;
+		return buf;
+	}
+	own = m->scratch + member * cell_bytes;
+	iov_iter_read(&m->data_at, own, bytes);
+	memset(own + bytes, 0, cell_bytes - bytes);
+	return own;
+}
+
+/* Give a cell of so many bytes its memory, and the places of its checksums. */
+static void
+cell_place(struct maker *m, struct stripe *st, uint32_t member, uint64_t bytes, uint64_t sum_nr)
+{
+	uint64_t *next = member < st->k ? &m->nr : &m->parity_nr;
+	struct stripe_cell *cell = &st->cells[member];
+
+	*next += sum_nr;
+	if (!m->computes)
+		return;
+	cell->sums = sum_at(m, *next - sum_nr);
+	cell->sum_bytes = st->csum->len != 0 ? bytes : 0;
+	if (member < st->k) {
+		cell->buf = data_cell_take(m, member, st->cell_bytes, bytes);
+	} else {
+		cell->buf = m->parity;
+		m->parity += st->cell_bytes;
 	}
 }
 
 static void
-make_cells(struct maker *m, const daos_iod_t *iod)
+make_stripe(struct maker *m, uint64_t first_rec, uint64_t rec_size)
 {
+	const struct ec_layout *ec = m->ec;
+	uint64_t recs = csum_chunk_recs(m->s->chunk, rec_size);
+	uint64_t parity_rec = ec_parity_recx(ec, first_rec / ec_stripe_rec(ec)).rx_idx;
+	struct stripe st = stripe_begin(m, ec->cell_rec * rec_size, m->scattered);
+
+	st.chunk_bytes = recs * rec_size;
+	for (uint32_t n = 0; n < ec->k + ec->p; n++) {
+		uint64_t idx = n < ec->k ? first_rec + (uint64_t)n * ec->cell_rec : parity_rec;
+
+		st.cells[n].first_bytes = (csum_chunk_end(idx, recs) - idx) * rec_size;
+		cell_place(m, &st, n, st.cell_bytes, csum_chunk_nr(idx, ec->cell_rec, recs));
+	}
+	if (m->computes)
+		stripe_encode(&st);
+}
+
+static void
+make_cells(struct maker *m, daos_recx_t left, uint64_t rec_size)
+{
+	uint64_t stripe_rec = ec_stripe_rec(m->ec);
 	daos_recx_t cell;
 	uint32_t member;
 
-	for (uint32_t i = 0; i < iod->iod_nr; i++) {
-		daos_recx_t left = iod->iod_recxs[i];
-
-		while (ec_next_cell(m->ec, &left, &member, &cell))
-			make_extent(m, &cell, iod->iod_size, &m->data_at);
-	}
-	for (uint32_t i = 0; m->parity && i < iod->iod_nr; i++) {
-		uint64_t first, nr = ec_whole_stripes(m->ec, &iod->iod_recxs[i], &first);
-
-		for (uint64_t n = 0; n < nr * m->ec->p; n++) {
-			cell = ec_parity_recx(m->ec, first + n / m->ec->p);
-			make_extent(m, &cell, iod->iod_size, &m->parity_at);
+	while (left.rx_nr > 0) {
+		if (m->code != NULL && left.rx_idx % stripe_rec == 0 && left.rx_nr >= stripe_rec) {
+			make_stripe(m, left.rx_idx, rec_size);
+			left.rx_idx += stripe_rec;
+			left.rx_nr -= stripe_rec;
+		} else if (ec_next_cell(m->ec, &left, &member, &cell)) {
+			make_extent(m, &cell, rec_size);
 		}
 	}
 }
 
+/* A large single value is one stripe, with one checksum for each part. */
 static void
-make_one(struct maker *m, uint64_t bytes, struct iov_iter *at)
+make_parts(struct maker *m, uint64_t size)
 {
-	m->nr++;
-	if (m->sum == NULL)
-		return;
-	csum_iov(&m->s->csum, at, bytes, m->sum);
-	m->sum += m->s->csum.len;
-}
+	struct stripe st = stripe_begin(m, ec_part_max(m->ec, size), true);
 
-/* Of a single value: one, or those of its parts and of their parity. */
-static void
-make_single(struct maker *m, uint64_t size)
-{
-	if (!m->parity || !ec_single_cut(m->ec, size)) {
-		make_one(m, size, &m->data_at);
-		return;
+	for (uint32_t n = 0; n < st.k + st.p; n++) {
+		st.cells[n].first_bytes = st.cell_bytes;
+		cell_place(m, &st, n, ec_part_bytes(m->ec, size, n), 1);
 	}
-	for (uint32_t n = 0; n < m->ec->k + m->ec->p; n++)
-		make_one(m, ec_part_bytes(m->ec, size, n),
-			 ec_is_parity(m->ec, n) ? &m->parity_at : &m->data_at);
+	if (m->computes)
+		stripe_encode(&st);
 }
 
 static void
@@ -153,64 +232,89 @@ make_iod(struct maker *m, const daos_iod_t *iod)
 	if (iod->iod_size == 0)
 		return;
 	if (iod->iod_type == DAOS_IOD_SINGLE) {
-		make_single(m, iod->iod_size);
-	} else if (m->ec->p > 0) {
-		make_cells(m, iod);
-	} else {
-		for (uint32_t i = 0; i < iod->iod_nr; i++)
-			make_extent(m, &iod->iod_recxs[i], iod->iod_size, &m->data_at);
+		if (m->code != NULL && ec_single_cut(m->ec, iod->iod_size))
+			make_parts(m, iod->iod_size);
+		else
+			make_one(m, iod->iod_size);
+		return;
 	}
+	for (uint32_t i = 0; i < iod->iod_nr; i++) {
+		if (m->ec->p > 0)
+			make_cells(m, iod->iod_recxs[i], iod->iod_size);
+		else
+			make_extent(m, &iod->iod_recxs[i], iod->iod_size);
+	}
+}
+
+static struct maker
+maker_count(struct rw_sums *s, const struct obj *obj, const struct obj_io *io, uint32_t first,
+	    uint32_t nr)
+{
+	struct maker m = {.s = s,
+			  .ec = &obj->ec,
+			  .code = io->parity_bytes > 0 ? obj->code : NULL,
+			  .scattered = io->iov_nr > 2};
+
+	for (uint32_t i = first; i < first + nr; i++)
+		make_iod(&m, &io->iods[i]);
+	return m;
 }
 
 uint64_t
 rw_sums_bytes(const struct obj *obj, const struct obj_io *io)
 {
 	struct rw_sums s = {.chunk = obj->cont->csum_chunk};
-	struct maker m = {.s = &s, .ec = &obj->ec, .parity = io->parity_bytes > 0};
+	struct maker m = maker_count(&s, obj, io, 0, sums_on(obj->cont) ? io->iod_nr : 0);
 
-	for (uint32_t i = 0; sums_on(obj->cont) && i < io->iod_nr; i++)
-		make_iod(&m, &io->iods[i]);
-	return m.nr * csum_len(obj->cont->csum_type);
+	return (m.nr + m.parity_nr) * csum_len(obj->cont->csum_type);
+}
+
+/* In each iod the checksums of the parity follow those of all data. */
+static void
+make_all(struct maker *m, const struct obj *obj, const struct obj_io *io)
+{
+	iov_iter_init(&m->data_at, io->iov, (int)io->iov_nr);
+	m->parity = m->code != NULL ? io->iov[io->iov_nr - 1].iov_base : NULL;
+	m->computes = true;
+	m->nr = 0;
+	for (uint32_t i = 0; i < io->iod_nr; i++) {
+		uint64_t first = m->nr;
+
+		m->parity_nr = first + maker_count(m->s, obj, io, i, 1).nr;
+		make_iod(m, &io->iods[i]);
+		m->nr = m->parity_nr;
+		m->s->bytes[i] = (uint32_t)((m->nr - first) * m->s->csum.len);
+	}
+	assert(m->nr * m->s->csum.len == m->s->total);
 }
 
 int
 rw_sums_make(struct rw_sums *s, const struct obj *obj, const struct obj_io *io)
 {
-	struct maker m = {.s = s, .ec = &obj->ec, .parity = io->parity_bytes > 0};
-	uint64_t total = 0, data_bytes = 0;
-	uint32_t i;
-	int rc;
+	struct maker m;
+	uint64_t total;
+	int rc = sums_begin(s, obj->cont);
 
-	rc = sums_begin(s, obj->cont);
-	if (rc != 0 || s->csum.len == 0)
+	if (rc != 0 || (s->csum.len == 0 && io->parity_bytes == 0))
 		return rc;
 	if (io->iod_nr > RW_SUMS_IOD_FIXED) {
 		s->bytes = mem_calloc(io->iod_nr, sizeof(*s->bytes));
 		if (s->bytes == NULL)
 			return -DER_NOMEM;
 	}
-	for (i = 0; i < io->iod_nr; i++) {
-		m.nr = 0;
-		make_iod(&m, &io->iods[i]);
-		total += m.nr * s->csum.len;
-		if (total > OBJ_SUMS_MAX)
-			return -DER_OVERFLOW;
-		s->bytes[i] = (uint32_t)(m.nr * s->csum.len);
-		data_bytes += io->sizes[i];
-	}
+	m = maker_count(s, obj, io, 0, io->iod_nr);
+	total = (m.nr + m.parity_nr) * s->csum.len;
+	if (total > OBJ_SUMS_MAX)
+		return -DER_OVERFLOW;
 	s->total = (uint32_t)total;
 	s->in_bulk = total > OBJ_SUMS_INLINE_MAX;
 	rc = sums_room(s);
 	if (rc != 0)
 		return rc;
-	iov_iter_init(&m.data_at, io->iov, (int)io->iov_nr);
-	m.parity_at = m.data_at;
-	if (m.parity)
-		iov_iter_skip(&m.parity_at, data_bytes);
-	m.sum = s->sum;
-	for (i = 0; i < io->iod_nr; i++)
-		make_iod(&m, &io->iods[i]);
-	assert(m.sum == s->sum + s->total);
+	if (m.scratch_bytes > 0 && (m.scratch = mem_alloc(m.scratch_bytes)) == NULL)
+		return -DER_NOMEM;
+	make_all(&m, obj, io);
+	free(m.scratch);
 	return 0;
 }
 

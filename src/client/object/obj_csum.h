@@ -37,7 +37,8 @@ struct rw_sums {
 	uint32_t bytes_fixed[RW_SUMS_IOD_FIXED];
 };
 
-/* Update: how many bytes they take; compute them. */
+/* Update: how many bytes they take; compute them. With io->parity_bytes, that also fills the last
+ * piece of the memory with the parity, by obj->code. */
 uint64_t rw_sums_bytes(const struct obj *obj, const struct obj_io *io);
 int rw_sums_make(struct rw_sums *s, const struct obj *obj, const struct obj_io *io);
 /* Fetch: make room for as many as can come. */

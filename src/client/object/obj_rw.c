@@ -24,9 +24,11 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "proto/opcodes.h"
+#include "runtime/turn.h"
 
 enum {
 	INLINE_PIECES_MAX = 48, /* more are gathered before they are sent */
+	SEND_FIRST_BYTES = 512 << 10,
 };
 
 /* One update or fetch on its way. */
@@ -486,6 +488,9 @@ obj_rw_send(struct op *op, struct obj *obj, struct obj_io *io, bool change)
 			    : rw_sums_expect(&rw.sums, obj->cont, io);
 	if (change)
 		rw.rpc.data_bytes = rw.bytes;
+	/* This chunk of a large call travels while the next one is encoded. */
+	if (change && rw.bytes >= SEND_FIRST_BYTES && rw.sums.total + io->parity_bytes > 0)
+		turn_end_soon();
 	rw.bytes += io->parity_bytes;
 	if (rc == 0)
 		rc = rw_choose(&rw, !rw_fits(&rw));

@@ -1,0 +1,9 @@
+/* Ending a turn of the event loop early. */
+#ifndef RUNTIME_TURN_H
+#define RUNTIME_TURN_H
+
+/* The turn ends when the calling coroutine next waits. Its messages then leave, and the loop looks
+ * for events, before the other ready coroutines run. */
+void turn_end_soon(void);
+
+#endif
