@@ -144,6 +144,10 @@ struct fab_ops {
 	struct fab_tx *(*tx_alloc)(struct fab_ep *ep, uint32_t cap);
 	void (*tx_free)(struct fab_ep *ep, struct fab_tx *tx);
 	int (*send)(struct fab_ep *ep, struct fab_peer *peer, struct fab_tx *tx);
+	/* As send, of a message in at most FAB_RMA_IOV_MAX pieces. What cannot leave during the
+	 * call is copied to its place in tx->buf, where a piece may be already. May be NULL. */
+	int (*send_pieces)(struct fab_ep *ep, struct fab_peer *peer, struct fab_tx *tx,
+			   const struct iovec *iov, uint32_t iov_nr);
 	void (*rx_hold)(struct fab_ep *ep, struct fab_rx *rx);
 	void (*rx_put)(struct fab_ep *ep, struct fab_rx *rx);
 	int (*mr_open)(struct fab_ep *ep, void *buf, size_t len, uint32_t access,

@@ -131,8 +131,27 @@ tcp_prepare_sleep(struct xs_source *src)
 
 /* --- peers and messages ---------------------------------------------------------------------- */
 
+/* Move what has not left of a message into its own buffer. */
+static void
+rest_keep(struct tcp_item *item, const struct fab_tx *tx)
+{
+	uint8_t *end = tx->buf + tx->len, *at = end;
+
+	for (int i = item->more_nr; i >= 0; i--) {
+		const struct iovec *piece = i > 0 ? &item->more[i - 1] : &item->piece;
+
+		at -= piece->iov_len;
+		if (piece->iov_len > 0 && piece->iov_base != at)
+			memcpy(at, piece->iov_base, piece->iov_len);
+	}
+	item->piece = (struct iovec){.iov_base = at, .iov_len = end - at};
+	item->more = NULL;
+	item->more_nr = 0;
+}
+
 static int
-tcp_send(struct fab_ep *base, struct fab_peer *peer, struct fab_tx *tx)
+tcp_send_pieces(struct fab_ep *base, struct fab_peer *peer, struct fab_tx *tx,
+		const struct iovec *iov, uint32_t iov_nr)
 {
 	struct tcp_item *item = &((struct tcp_tx_priv *)tx->priv)->item;
 	struct tcp_ep *ep = tcp_ep(base);
@@ -144,12 +163,20 @@ tcp_send(struct fab_ep *base, struct fab_peer *peer, struct fab_tx *tx)
 		return rc;
 	tcp_item_init(item, ITEM_MSG);
 	tcp_head_put(item, BLOCK_MSG, tx->len);
-	item->piece = (struct iovec){.iov_base = tx->buf, .iov_len = tx->len};
+	item->more = iov;
+	item->more_nr = (uint8_t)iov_nr;
 	tcp_conn_push(conn, item);
 	/* The owner has gathered already: no reason to wait. */
 	tcp_conn_flush(conn);
+	rest_keep(item, tx);
 	ep->skip_nr = 2;
 	return 0;
+}
+
+static int
+tcp_send(struct fab_ep *base, struct fab_peer *peer, struct fab_tx *tx)
+{
+	return tcp_send_pieces(base, peer, tx, &(struct iovec){tx->buf, tx->len}, 1);
 }
 
 static int
@@ -320,6 +347,7 @@ static const struct fab_ops tcp_ops = {
     .tx_alloc = tcp_tx_alloc,
     .tx_free = tcp_tx_free,
     .send = tcp_send,
+    .send_pieces = tcp_send_pieces,
     .rx_hold = tcp_rx_hold,
     .rx_put = tcp_rx_put,
     .mr_open = tcp_mr_open,

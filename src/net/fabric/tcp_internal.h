@@ -65,9 +65,8 @@ enum {
 	TCP_WANT = 8,
 	TCP_RMA_MAX = 64 << 20, /* bytes of one transfer */
 	TCP_RX_BLOCK = 64 * 1024,
-	/* Of it per read: the largest message. What of a payload lands there is copied once more.
-	 */
-	TCP_RX_READ = TCP_HEAD + FAB_MSG_MAX,
+	TCP_RX_READ = TCP_HEAD + FAB_MSG_MAX, /* of it per read: the largest message */
+	TCP_RX_HEADS = 1024,                  /* the same while a payload is expected */
 	TCP_TURN = 1 << 20,    /* bytes moved on one connection before others have their turn */
 	TCP_ANSWER_MAX = 4096, /* of one connection, waiting to be sent */
 	TCP_RX_KEEP = 4,       /* free blocks kept */
@@ -288,6 +287,7 @@ struct tcp_ep {
 	struct htable peers;
 	struct htable by_sin; /* connections, newest first */
 	struct htable mrs;
+	uint32_t writable_nr; /* of them */
 	struct htable rmas;
 	uint64_t next_id;
 	uint64_t next_key;

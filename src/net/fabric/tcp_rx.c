@@ -347,9 +347,19 @@ tcp_conn_parse(struct tcp_conn *conn, const uint8_t *p, size_t n)
 	}
 }
 
+/* A payload that lands in the block is copied once more, so a read is short where one is likely. */
+static size_t
+block_room(const struct tcp_conn *conn, bool first)
+{
+	bool expects = !list_empty(&conn->rmas) || conn->ep->writable_nr > 0;
+
+	return expects && (conn->rx == RX_PAYLOAD ? conn->iov_nr > 0 : first) ? TCP_RX_HEADS
+									      : TCP_RX_READ;
+}
+
 /* Where the next bytes go without passing through the block; what follows them goes into it. */
 static uint32_t
-rx_gather(struct tcp_conn *conn, struct iovec *iov, size_t *ret_direct)
+rx_gather(struct tcp_conn *conn, size_t room, struct iovec *iov, size_t *ret_direct)
 {
 	uint32_t nr = 0;
 	uint32_t i;
@@ -362,7 +372,7 @@ rx_gather(struct tcp_conn *conn, struct iovec *iov, size_t *ret_direct)
 		iov[nr++] = conn->iov[i];
 	for (i = 0; i < nr; i++)
 		*ret_direct += iov[i].iov_len;
-	iov[nr++] = (struct iovec){.iov_base = conn->ep->rx->bytes, .iov_len = TCP_RX_READ};
+	iov[nr++] = (struct iovec){.iov_base = conn->ep->rx->bytes, .iov_len = room};
 	return nr;
 }
 
@@ -407,7 +417,9 @@ tcp_conn_read(struct tcp_conn *conn)
 	if (conn->tls != NULL)
 		return tcp_tls_read(conn);
 	while (total < TCP_TURN && !conn->closed && tcp_block_ready(conn->ep)) {
-		nr = rx_gather(conn, iov, &direct);
+		size_t room = block_room(conn, reads == 0);
+
+		nr = rx_gather(conn, room, iov, &direct);
 		got = tcp_stream_read(conn, iov, nr);
 		if (got < 0 && errno == EINTR)
 			continue;
@@ -424,7 +436,7 @@ tcp_conn_read(struct tcp_conn *conn)
 			tcp_conn_parse(conn, conn->ep->rx->bytes, (size_t)got - n);
 		total += (size_t)got;
 		/* Less than asked for: there is no more at present. */
-		if ((size_t)got < direct + TCP_RX_READ)
+		if ((size_t)got < direct + room)
 			break;
 	}
 	return reads;

@@ -15,6 +15,7 @@
 
 #include <daos_errno.h>
 
+#include "base/crc.h"
 #include "base/log.h"
 #include "net/fabric/fabric.h"
 #include "net/fabric/tcp_ring.h"
@@ -30,6 +31,7 @@ struct end {
 	uint32_t sent_nr;
 	uint32_t recv_nr;
 	int sent_rc;
+	uint32_t crc; /* of all messages received */
 	uint8_t last; /* first byte of the last message */
 };
 
@@ -57,6 +59,7 @@ on_recv(void *arg, struct fab_rx *rx, const uint8_t *msg, uint32_t len)
 	if (!anonymous)
 		fab_sender_proven(e->ep);
 	e->recv_nr++;
+	e->crc = crc32c(e->crc, msg, len);
 	e->last = msg[0];
 }
 
@@ -254,6 +257,35 @@ settle(struct pair *p)
 
 	for (i = 0; i < 1000; i++)
 		(void)xs_step(p->xs);
+}
+
+/* The pieces are the caller's again at once, also when the socket takes only a part of them. */
+static void
+test_send_pieces(void **state)
+{
+	enum { NR = 300, HEAD = 50, BODY = 47008 };
+	struct pair p;
+	uint32_t crc, last_nr;
+
+	pair_open(&p);
+	crc = p.b.crc;
+	last_nr = p.b.recv_nr + NR;
+	for (uint32_t i = 0; i < NR; i++) {
+		struct fab_tx *tx = fab_tx_alloc(p.a.ep, HEAD + BODY);
+		struct iovec iov[] = {{tx->buf, HEAD}, {p.a_mem + i, BODY - i}, {p.a_mem, i}};
+
+		memset(tx->buf, (int)i, HEAD);
+		memcpy(p.a_mem, p.b_mem + i, BODY);
+		crc = crc32c(crc32c(crc32c(crc, tx->buf, HEAD), p.a_mem + i, BODY - i), p.a_mem, i);
+		tx->len = HEAD + BODY;
+		tx->done = on_sent;
+		tx->arg = &p.a;
+		assert_int_equal(p.a.ep->ops->send_pieces(p.a.ep, p.a.peer, tx, iov, 3), 0);
+	}
+	while (p.b.recv_nr < last_nr && p.b.lost_nr == 0)
+		(void)xs_step(p.xs);
+	assert_int_equal(p.b.crc, crc);
+	pair_close(&p);
 }
 
 static void
@@ -737,6 +769,7 @@ main(void)
 	    cmocka_unit_test(test_taken),       cmocka_unit_test(test_toward),
 	    cmocka_unit_test(test_child_holds), cmocka_unit_test(test_borrowed),
 	    cmocka_unit_test(test_switch),      cmocka_unit_test(test_unconfirmed),
+	    cmocka_unit_test(test_send_pieces),
 	};
 	const struct CMUnitTest ring_tests[] = {
 	    cmocka_unit_test(test_move),        cmocka_unit_test(test_pieces),
@@ -744,6 +777,7 @@ main(void)
 	    cmocka_unit_test(test_cancel_late), cmocka_unit_test(test_lost),
 	    cmocka_unit_test(test_child_holds), cmocka_unit_test(test_sleepers),
 	    cmocka_unit_test(test_last_words),  cmocka_unit_test(test_garbage),
+	    cmocka_unit_test(test_send_pieces),
 	};
 	int rc;
 

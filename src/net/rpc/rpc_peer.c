@@ -36,6 +36,8 @@
 #include "base/mem.h"
 #include "net/rpc/rpc_internal.h"
 
+enum { IN_PLACE_MIN = 24 << 10 }; /* two such bodies do not share a message anyway */
+
 /* "anything://addr" -> "addr". */
 static const char *
 uri_addr(const char *uri)
@@ -356,11 +358,50 @@ rpc_peer_has_room(const struct rpc_peer *peer, uint32_t body_len)
 	       (peer->admitted ? RPC_PEER_QUEUE_MAX : RPC_STRANGER_QUEUE_MAX);
 }
 
+static void
+tx_count(struct rpc_peer *peer, const struct fab_tx *tx)
+{
+	peer->tx_nr++;
+	peer->ep->stats.packet_out_nr++;
+	peer->ep->stats.frame_out_nr += tx->frame_nr;
+}
+
+/*
+ * Send a new message now, with the body that belongs at `gap` from the caller's memory. Only
+ * servers do that: another thread of a client's program could change the bytes after their
+ * checksum.
+ */
+static bool
+tx_send_in_place(struct rpc_peer *peer, struct fab_tx *tx, uint8_t *gap, const struct iovec *body,
+		 uint32_t body_nr)
+{
+	struct fab_ep *fab = peer->ep->fab;
+	uint8_t *padding = gap + iov_total(body, (int)body_nr);
+	struct iovec iov[FAB_RMA_IOV_MAX] = {{tx->buf, gap - tx->buf}};
+
+	if (!peer->ep->accept_calls || fab->ops->send_pieces == NULL || peer->doubt ||
+	    body_nr + 2 > FAB_RMA_IOV_MAX || peer->tx_nr >= RPC_PEER_TX_MAX ||
+	    !fab_peer_watched(fab, peer->fab))
+		return false;
+	memcpy(iov + 1, body, body_nr * sizeof(*body));
+	iov[body_nr + 1] = (struct iovec){padding, tx->buf + tx->len - padding};
+	if (tx_proof(peer->ep, tx) != NULL)
+		rpc_trust_prove(peer, peer->inc, tx_proof(peer->ep, tx));
+	wire_pkt_finish_pieces(iov, body_nr + 2, tx->frame_nr, tx->len, peer->inc);
+	if (fab->ops->send_pieces(fab, peer->fab, tx, iov, body_nr + 2) != 0)
+		return false;
+	list_del(&tx->link);
+	peer->txq_bytes -= tx->len;
+	tx_count(peer, tx);
+	return true;
+}
+
 int
 rpc_peer_queue(struct rpc_peer *peer, const struct wire_frame *frame, const struct iovec *body,
 	       uint32_t body_nr)
 {
 	uint32_t size = wire_frame_size(frame->body_len);
+	bool alone = frame->body_len >= IN_PLACE_MIN && list_empty(&peer->txq);
 	struct fab_tx *tx;
 	uint8_t *p;
 	uint32_t i;
@@ -371,14 +412,16 @@ rpc_peer_queue(struct rpc_peer *peer, const struct wire_frame *frame, const stru
 	if (tx == NULL)
 		return -DER_NOMEM;
 	p = wire_frame_encode(tx->buf + tx->len, frame);
+	tx->len += size;
+	tx->frame_nr++;
+	peer->txq_bytes += size;
+	if (alone && tx_send_in_place(peer, tx, p, body, body_nr))
+		return 0;
 	for (i = 0; i < body_nr; i++) {
 		if (body[i].iov_len != 0)
 			memcpy(p, body[i].iov_base, body[i].iov_len);
 		p += body[i].iov_len;
 	}
-	tx->len += size;
-	tx->frame_nr++;
-	peer->txq_bytes += size;
 	peer_set_dirty(peer);
 	return 0;
 }
@@ -452,9 +495,7 @@ peer_flush(struct rpc_peer *peer)
 			rpc_peer_suspect(peer);
 			continue;
 		}
-		peer->tx_nr++;
-		ep->stats.packet_out_nr++;
-		ep->stats.frame_out_nr += tx->frame_nr;
+		tx_count(peer, tx);
 	}
 	peer_unblock(peer);
 }

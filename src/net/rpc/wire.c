@@ -231,12 +231,20 @@ wire_pkt_encode(void *buf, uint64_t src_inc, uint64_t dst_inc, const char *addr,
 void
 wire_pkt_finish(void *buf, uint32_t frame_nr, uint32_t len, uint64_t dst_inc)
 {
-	uint8_t *p = buf;
+	wire_pkt_finish_pieces(&(struct iovec){buf, len}, 1, frame_nr, len, dst_inc);
+}
+
+void
+wire_pkt_finish_pieces(const struct iovec *iov, uint32_t iov_nr, uint32_t frame_nr, uint32_t len,
+		       uint64_t dst_inc)
+{
+	uint8_t *p = iov[0].iov_base;
 
 	put16(p + 6, (uint16_t)frame_nr);
 	put64(p + 16, dst_inc);
 	put32(p + 24, len);
-	wire_pkt_seal(buf, len);
+	put32(p + 28, 0);
+	put32(p + 28, crc32c_iov(iov, iov_nr));
 }
 
 void *

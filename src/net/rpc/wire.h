@@ -123,6 +123,10 @@ uint32_t wire_pkt_encode(void *buf, uint64_t src_inc, uint64_t dst_inc, const ch
 void wire_pkt_seal(void *buf, size_t len);
 /* Fix the header after frames were added or changed, and seal it. */
 void wire_pkt_finish(void *buf, uint32_t frame_nr, uint32_t len, uint64_t dst_inc);
+/* The same for a packet in pieces, of which the first has the header. */
+struct iovec;
+void wire_pkt_finish_pieces(const struct iovec *iov, uint32_t iov_nr, uint32_t frame_nr,
+			    uint32_t len, uint64_t dst_inc);
 
 /* Write a frame header and the zeros after its body; returns where the body_len bytes of the body
  * belong. buf has wire_frame_size(). */
