@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 ONE_CHUNK = ("create", "open", "stat", "read-eof", "rewrite", "fallocate", "unlink", "append")
-STREAMS: dict[str, float] = {"stream-records": 6, "stream-stripes": 21}
+STREAMS: dict[str, float] = {"stream-records": 6, "stream-stripes": 21, "stream-files": 16}
 BATCHES = {"batch": 3.2, "batch-small": 1.2}
 
 

@@ -181,6 +181,9 @@ struct dfs_open {
 	_Atomic bool kept;         /* it has had an open delegation since it had a name */
 	_Atomic bool lent;         /* other processes write under that write delegation */
 	bool at_home_asked;
+	/* For data/series.h: */
+	_Atomic bool created;
+	_Atomic uint64_t written_end;
 	/* The contents of a small file, as of copy_serial; 0: there is no copy. */
 	uint64_t copy_serial;
 	uint32_t copy_len;
@@ -206,6 +209,7 @@ struct dfs_inode {
 	_Atomic uint64_t data_seq;   /* of the delayed change that has the data of its array */
 	uint64_t cover;              /* AT_SIDE: the delegs_cover() that e was read under, or 0 */
 	uint32_t change_nr;          /* of this mount's changes that a cover does not notice */
+	uint8_t series_credit;       /* of a directory: data/series.c */
 	uint64_t stored_ns;          /* when e was stored here */
 	uint64_t sure_ns;            /* when it last had a name for certain; 0: not known */
 	uint64_t strayed_ns; /* when it was found with another name, owner or mode than expected */

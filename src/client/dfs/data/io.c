@@ -8,6 +8,7 @@
 
 #include <daos/common.h>
 
+#include "client/dfs/data/series.h"
 #include "client/dfs/share/opens.h"
 
 static daos_size_t
@@ -124,6 +125,7 @@ array_io(daos_handle_t oh, struct io *io)
 
 	if (!io->write)
 		return daos_array_read(oh, DAOS_TX_NONE, &io->iod, io->sgl, NULL);
+	series_written(io->inode, &io->iod);
 	der = daos_array_write(oh, DAOS_TX_NONE, &io->iod, io->sgl, NULL);
 	rc = array_changed(io->dfs, io->inode, daos_der2errno(der));
 	return der != 0 ? der : daos_errno2der(rc);
@@ -414,6 +416,10 @@ append_array(struct appending *a, struct dfs_inode *inode)
 	if (rc != 0)
 		return rc;
 	rc = dc_array_append(oh, a->sgl, a->named != NULL ? name_check_tx : NULL, a, a->off);
+	if (rc == 0) {
+		a->range.rg_idx = *a->off;
+		series_written(inode, &a->iod);
+	}
 	return array_changed(a->dfs, inode, rc == -DER_OVERFLOW ? EFBIG : daos_der2errno(rc));
 }
 

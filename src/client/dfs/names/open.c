@@ -6,6 +6,7 @@
 
 #include <daos/common.h>
 
+#include "client/dfs/data/series.h"
 #include "client/dfs/attr/permit.h"
 #include "client/dfs/older_pools/older_pools.h"
 
@@ -312,6 +313,7 @@ file_begin(dfs_obj_t *obj, bool delayed)
 	if (rc != 0)
 		return rc;
 	obj->inode->open->delaying = delayed;
+	obj->inode->open->created = true;
 	return dfs_delegates(obj->dfs) ? 0
 				       : older_register(obj->dfs, obj->inode, false, true, NULL);
 }
@@ -325,6 +327,9 @@ create(dfs_t *dfs, struct creation *c, int flags, dfs_obj_t **ret_obj)
 
 	if (rc == 0)
 		rc = entry_prepare(dfs, c);
+	if (rc == 0 && ret_obj != NULL && (c->e.flags & (E_SMALL | E_DELAYED)) == E_SMALL &&
+	    dfs_delegates(dfs) && series_take(c->dir))
+		c->e.flags &= ~E_SMALL;
 	if (rc == 0 && ret_obj != NULL)
 		rc = obj_of_new(dfs, c, flags, &obj);
 	if (rc == 0 && obj != NULL && S_ISREG(c->e.mode)) {

@@ -69,7 +69,7 @@ int write_begin(dfs_t *dfs, struct dfs_inode *inode);
 int write_end(dfs_t *dfs, struct dfs_inode *inode, int rc);
 /* Would write_begin() do nothing? */
 bool write_is_covered(dfs_t *dfs, const struct dfs_inode *inode);
-void write_close(dfs_t *dfs, struct dfs_inode *inode);
+void write_close(dfs_t *dfs, struct dfs_inode *inode, bool later);
 /* The same two for an inode in its side object that a change of names alters. */
 int side_change_begin(dfs_t *dfs, daos_handle_t th, struct name_change *nc,
 		      const struct dfs_entry *e);

@@ -8,6 +8,7 @@
 #include <daos/common.h>
 
 #include "client/array/listed.h"
+#include "client/dfs/data/series.h"
 #include "client/dfs/older_pools/older_pools.h"
 #include "client/dfs/share/rollback.h"
 
@@ -61,7 +62,7 @@ static void
 user_leave(dfs_t *dfs, struct dfs_inode *inode)
 {
 	struct dfs_open *o = inode->open;
-	bool wanted = false, orphan = false;
+	bool wanted = false, orphan = false, later = false;
 	uint64_t user = 0;
 	struct dfs_entry e;
 
@@ -72,6 +73,7 @@ user_leave(dfs_t *dfs, struct dfs_inode *inode)
 		atomic_fetch_sub(&dfs->open_names[o->name_slot], 1);
 		user = o->user != 0 && o->user_process == this_process() ? o->user : 0;
 		orphan = inode->at == AT_ORPHAN && !inode->gone && (user != 0 || o->user == 0);
+		later = series_closed_locked(inode);
 		o->user = 0;
 		atomic_store(&o->renew_ns, 0);
 	}
@@ -82,7 +84,7 @@ user_leave(dfs_t *dfs, struct dfs_inode *inode)
 	if (user != 0)
 		dc_obj_use_end(dfs->coh, inode->oid, user, &wanted);
 	if (dfs->delegates) {
-		write_close(dfs, inode);
+		write_close(dfs, inode, later);
 		if (open_end(dfs, inode) || orphan || wanted)
 			orphan_closed(dfs, inode->oid);
 	} else if ((orphan || wanted) && dfs->amode != O_RDONLY) {
@@ -98,7 +100,7 @@ file_leave(dfs_t *dfs, struct dfs_inode *inode, bool user)
 	if (user)
 		user_leave(dfs, inode);
 	else if (dfs->delegates)
-		write_close(dfs, inode);
+		write_close(dfs, inode, false);
 	dfs_lock(DFS_LOCK_INODES);
 	o = --inode->open->open_nr == 0 ? inode->open : NULL;
 	if (o != NULL) {

@@ -116,7 +116,7 @@ write_end(dfs_t *dfs, struct dfs_inode *inode, int rc)
 }
 
 void
-write_close(dfs_t *dfs, struct dfs_inode *inode)
+write_close(dfs_t *dfs, struct dfs_inode *inode, bool later)
 {
 	struct dfs_open *o = inode->open;
 	struct file_grant g = {0};
@@ -128,7 +128,10 @@ write_close(dfs_t *dfs, struct dfs_inode *inode)
 		o->write_ns = 0;
 	}
 	dfs_unlock(DFS_LOCK_INODES);
-	grant_close_soon(dfs, inode->oid, g);
+	if (later)
+		grant_close_later(dfs, inode->oid, g);
+	else
+		grant_close_soon(dfs, inode->oid, g);
 }
 
 int

@@ -507,6 +507,69 @@ drained_beside_paused(uint64_t seed)
 	site_close(s);
 }
 
+/* --- a series of large files --- */
+
+/* Returns whether the new file began in its entry. */
+static bool
+series_add(struct worker *w, const char *name, enum kind kind)
+{
+	dfs_obj_t *file;
+	bool small;
+
+	OK(dfs_open(w->host.dfs, NULL, name, S_IFREG | 0644, O_RDWR | O_CREAT | O_EXCL, 0, 0, NULL,
+		    &file));
+	small = (inode_entry(file->inode).flags & E_SMALL) != 0;
+	OK(io_buffer(w->host.dfs, file, (char *)name, 1, size_of(kind, 0), NULL, true, NULL));
+	OK(dfs_release(file));
+	return small;
+}
+
+static int
+series_write(void *arg)
+{
+	SC_CHECK(series_add(arg, "-", SMALL));
+	for (char name[] = "a"; name[0] <= 'z'; name[0]++)
+		SC_CHECK(series_add(arg, name, LARGE) == (name[0] < 'a' + 8));
+	SC_CHECK(!series_add(arg, "1", SMALL));
+	SC_CHECK(series_add(arg, "2", SMALL));
+	return 0;
+}
+
+static int
+series_consume(void *arg)
+{
+	struct worker *w = arg;
+
+	for (char name[] = "a"; name[0] <= 'z'; name[0]++) {
+		char last[2];
+		dfs_obj_t *file;
+		daos_size_t got;
+		struct stat st;
+
+		OK(dfs_lookup_rel(w->host.dfs, NULL, name, O_RDONLY, &file, NULL, &st));
+		OK(dfs_remove(w->host.dfs, NULL, name, false, NULL));
+		OK(io_buffer(w->host.dfs, file, last, sizeof(last), LARGE_BYTES, &got, false,
+			     NULL));
+		SC_CHECK(st.st_size == LARGE_BYTES + 1 && got == 1 && last[0] == name[0]);
+		OK(dfs_release(file));
+	}
+	return 0;
+}
+
+/* The delegations that the writer has not ended yet hold up nobody. */
+static void
+series(uint64_t seed)
+{
+	struct site *s = site_open(seed);
+	uint64_t began_ns;
+
+	OK(on(s, 2, series_write));
+	began_ns = sim_now_ns(s->sc.sim);
+	OK(on(s, 0, series_consume));
+	SC_CHECK(sim_now_ns(s->sc.sim) - began_ns < 2 * SC_SEC);
+	site_close(s);
+}
+
 /* --- a directory that is read in order --- */
 
 enum { ROW_NR = 40 };
@@ -767,6 +830,7 @@ main(int argc, char **argv)
 						 {"batch_beside_replacer", batch_beside_replacer},
 						 {"batch_in_two_rounds", batch_in_two_rounds},
 						 {"drained", drained},
+						 {"series", series},
 						 {"drained_beside_paused", drained_beside_paused},
 						 {"clients_away", clients_away},
 						 {"engines_away", engines_away},

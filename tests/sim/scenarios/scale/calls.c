@@ -20,6 +20,7 @@ enum {
 	BATCH_NR = 64,
 	REPEAT_NR = 4,
 	STREAM_NR = 100,
+	STREAM_FILE_NR = 300,
 };
 
 struct name {
@@ -123,7 +124,7 @@ own_create(struct job_rank *r)
 static void co_fn
 files_stream(struct job_rank *r)
 {
-	for (uint32_t i = 0; i < STREAM_NR; i++)
+	for (uint32_t i = 0; i < STREAM_FILE_NR; i++)
 		file_write(r, NULL, numbered("new", i).text, 0, OWN_BYTES);
 }
 
@@ -456,6 +457,6 @@ const struct job_call job_calls[] = {
     {"dataset", samples_create, samples_open, samples_read, .repeat_nr = SAMPLE_NR},
     {"batch", batch_create, .run = batch_large, .repeat_nr = BATCH_NR, .rank_max = 1},
     {"batch-small", batch_create, .run = batch_small, .repeat_nr = BATCH_NR, .rank_max = 1},
-    {"stream-files", .run = files_stream, .repeat_nr = STREAM_NR, .rank_max = 1},
+    {"stream-files", .run = files_stream, .repeat_nr = STREAM_FILE_NR, .rank_max = 1},
     {0},
 };
