@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests engine_away
-full_tests coded classes
+full_tests coded classes mount_stripes
 long_tests wide_classes
 
 whole_stripes=(-t $((2 << 20)) -s $((8 << 20))) # for shared_file: the widest stripe is a chunk
@@ -140,6 +140,37 @@ coded() { # files of an erasure-coded container are written while an engine stan
 	done
 	unmount "$m"
 	dmg pool destroy --recursive coded
+}
+
+engines_written() {
+	local pid
+	for pid in $(engines); do cat "/proc/$pid/io"; done | awk '$1 == "write_bytes:" { sum += $2 } END { print int(sum / 1048576) }'
+}
+
+mount_stripes() { # large writes are right in every mode, and stripes of 2 MiB stay whole if the kernel allows it
+	local m=$work/stripes mode before mib
+	dmg pool create --size=2GiB stripes
+	daos container create --type=POSIX --chunk-size=2097152 --properties=rd_lvl:1,rd_fac:1,ec_cell_sz:1048576,cksum:crc32,srv_cksum:on \
+		--file-oclass=EC_2P1G1 --dir-oclass=RP_2G1 stripes c
+	mkdir -p "$m"
+	head -c 32M /dev/urandom >"$work/random"
+	for mode in off on all; do
+		dfuse -m "$m" --pool stripes --cont c --write-behind=$mode
+		before=$(engines_written)
+		dd if="$work/random" of="$m/$mode" bs=2M conv=fsync status=none
+		mib=$(($(engines_written) - before))
+		echo "$mode: 32 MiB took $mib MiB; whole stripes need 48, and halves 64"
+		if [ $mode = off ] && [ "$(sysctl -n fs.fuse.max_pages_limit || echo 256)" -gt 512 ]; then
+			[ $mib -lt 60 ]
+		fi
+		dd if="$work/random" of="$m/$mode.odd" bs=3000001 status=none
+		dd if="$work/random" of="$m/$mode.appended" bs=5M oflag=append conv=notrunc status=none
+		unmount "$m"
+	done
+	dfuse -m "$m" --pool stripes --cont c
+	for mode in {off,on,all}{,.odd,.appended}; do cmp "$work/random" "$m/$mode"; done
+	unmount "$m"
+	dmg pool destroy --recursive stripes
 }
 
 classes() { # real jobs on replicas and erasure code, also without as many engines as each class bears

@@ -22,7 +22,8 @@
 #include "posix/fuse/takeover/takeover.h"
 
 enum {
-	BUF_BYTES = DFUSE_MAX_IO + 4096,
+	WRITE_MAX = 2 << 20, /* a stripe of the widest classes, with cells of 128 KiB */
+	BUF_BYTES = WRITE_MAX + 4096,
 	COPY_MAX = 64 << 10, /* a smaller request leaves the large buffer to the next one */
 	SPARE_MAX = 16,      /* a stream with write-behind uses nine */
 	JOBS_MAX = 8192,     /* of one thread; further requests wait in the kernel */
@@ -617,6 +618,10 @@ init_amend(struct dfuse *d, const struct fuse_in_header *in, struct fuse_init_ou
 	d->kills_suid = (offer->flags & FUSE_HANDLE_KILLPRIV_V2) != 0;
 	d->direct_maps = (flags2 & DIRECT_IO_ALLOW_MMAP) != 0;
 	d->expires_names = (flags2 & HAS_EXPIRE_ONLY) != 0;
+	/* libfuse stops at 1 MiB. The kernel lowers this to fs.fuse.max_pages_limit. A buffer that
+	 * is not aligned has one page more. */
+	out->max_write = WRITE_MAX;
+	out->max_pages = WRITE_MAX / getpagesize() + 1;
 	if (d->kills_suid)
 		out->flags |= FUSE_HANDLE_KILLPRIV_V2;
 	if (d->direct_maps) {
