@@ -54,6 +54,8 @@ test('sim_failed_write', executable('test_sim_failed_write', 'scenarios/scale/te
   suite: 'sim', timeout: 600)
 test('sim_small_punch', executable('test_sim_small_punch', 'scenarios/scale/test_small_punch.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: 600)
+test('sim_streams', executable('test_sim_streams', 'scenarios/scale/test_streams.c', dependencies: sim_cluster_dep),
+  suite: 'sim', timeout: 600)
 test('sim_direct', executable('test_sim_direct', 'scenarios/test_direct.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
 test('sim_csum', executable('test_sim_csum', 'scenarios/test_csum.c', dependencies: sim_cluster_dep),

@@ -30,6 +30,7 @@
 #include "base/log.h"
 #include "cluster/map/ec_layout.h"
 #include "server/object/obj_internal.h"
+#include "store/vos/vos_stream.h"
 
 enum {
 	PULL_MS = 1000, /* others hold an intent meanwhile */
@@ -145,6 +146,28 @@ obj_direct_pull(struct obj_svc *svc, struct rpc_in *in, const char *uri,
 	return rc != 0 ? pull_failed(svc, uri, rc) : 0;
 }
 
+struct pull {
+	struct obj_svc *svc;
+	struct rpc_in *in;
+	const char *uri;
+	const struct rpc_bulk_desc *desc;
+};
+
+static int co_fn
+slice_pull(void *arg, uint64_t off, const struct iovec *iov, uint32_t iov_nr)
+{
+	const struct rpc_bulk_range range = {.off = off, .len = iov_total(iov, (int)iov_nr)};
+	const struct pull *p = arg;
+	struct rpc_bulk_desc slice;
+	int rc = rpc_bulk_desc_slice(p->desc, &range, 1, &slice);
+
+	if (rc != 0)
+		return rc;
+	rc = obj_direct_pull(p->svc, p->in, p->uri, &slice, iov, iov_nr);
+	free((void *)slice.bytes);
+	return rc;
+}
+
 int co_fn
 obj_direct_fill(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
 		struct vos_update *up)
@@ -160,10 +183,15 @@ obj_direct_fill(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
 	if (!(m->rw_flags & OBJ_RW_BULK) || m->sums.in_bulk)
 		return -DER_INVAL;
 	memcpy(uri, m->origin.uri, m->origin.uri_len);
-	if (update_iovs(up, m->iod_nr, &iov, &nr, &own) != 0 ||
-	    obj_direct_pull(svc, in, uri, &desc, iov, nr) != 0)
+	if (update_iovs(up, m->iod_nr, &iov, &nr, &own) != 0)
 		return -DER_AGAIN;
-	rc = vos_update_check(up);
+	rc = vos_update_streams(up)
+		 ? vos_update_stream(up, slice_pull, &(struct pull){svc, in, uri, &desc})
+		 : obj_direct_pull(svc, in, uri, &desc, iov, nr);
+	if (rc == -DER_AGAIN)
+		return rc;
+	if (rc == 0)
+		rc = vos_update_check(up);
 	if (rc == 0 && m->origin.compare && copies_crc(m, iov, nr) != m->origin.crc)
 		rc = -DER_MISMATCH;
 	return rc != 0 ? pull_failed(svc, uri, rc) : 0;

@@ -21,9 +21,11 @@
 #include "base/iov.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "cluster/map/ec_layout.h"
 #include "proto/object/dtx_proto.h"
 #include "server/object/wide/wide_internal.h"
 #include "server/quota/quota.h"
+#include "store/vos/vos_stream.h"
 
 enum { TAIL_MAX = 64 }; /* pieces of data sent along; more are pulled */
 
@@ -367,6 +369,15 @@ keep_reply(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont, int 
 		cont_leave(cont);
 }
 
+static bool
+is_parity_member(const struct cont_shard *cont, const struct obj_head *head)
+{
+	struct ec_layout l;
+
+	return obj_is_ec(head->oid) && obj_ec_layout(cont, head->oid, &l) == 0 &&
+	       ec_is_parity(&l, head->shard % (l.k + l.p));
+}
+
 static int co_fn
 keep_update(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m, struct cont_shard *cont,
 	    uint64_t bytes, uint8_t hold, uint64_t *ret_clock)
@@ -396,11 +407,14 @@ keep_update(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m, stru
 		return rc;
 	}
 	rc = m->origin.uri_len > 0 ? obj_direct_fill(svc, in, m, op.up)
-				   : update_fill(in, m, op.up, bytes);
+				   : update_stream(in, m, op.up, bytes);
 	if (rc == 0)
 		rc = obj_sums_pull(&sums, in, m);
 	if (rc == 0)
 		rc = dtx_keep(svc->dtx, cont, &m->head, in->map_ver, m->members, &op, ret_clock);
+	/* Of the parity members only the leader reads its data while the group is whole. */
+	if (op.up != NULL && is_parity_member(cont, &m->head))
+		vos_update_evict(op.up);
 	if (op.up != NULL)
 		vos_update_cancel(op.up);
 	obj_sums_end(&sums);

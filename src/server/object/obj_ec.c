@@ -377,6 +377,9 @@ update_take(struct update *u, uint64_t bytes, const struct vos_cont *vos)
 	if (bytes > 0 && (m->rw_flags & OBJ_RW_BULK) && !u->direct)
 		rc = rpc_bulk_pull(u->c.in, &desc, 0, &all, 1, u->c.in->deadline_ns);
 	vos_cont_conf_get(vos, &conf);
+	/* Copies that each member compares with the client's checksums are equal anyway. */
+	if (conf.csum_verify && csum_len(conf.csum_type) != 0 && m->sums.bytes != NULL)
+		u->copies = false;
 	conf.csum_verify &= !u->direct; /* else they are only counted here */
 	if (rc != 0 || m->sums.bytes == NULL || csum_len(conf.csum_type) == 0)
 		return rc;

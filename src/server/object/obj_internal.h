@@ -201,7 +201,11 @@ void obj_direct_ended(struct obj_svc *svc, const struct rpc_in *in, int rc);
 int co_fn obj_direct_pull(struct obj_svc *svc, struct rpc_in *in, const char *uri,
 			  const struct rpc_bulk_desc *desc, const struct iovec *iov,
 			  uint32_t iov_nr);
-/* The same as update_fill() of an update with an origin. */
+/* The same as update_fill(), but large data is stored meanwhile. A leader does not use it, because
+ * its members would wait for its disk. */
+int co_fn update_stream(struct rpc_in *in, const struct obj_rw *m, struct vos_update *up,
+			uint64_t bytes);
+/* The same of an update with an origin. */
 int co_fn obj_direct_fill(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
 			  struct vos_update *up);
 

@@ -26,6 +26,7 @@
 #include "server/object/obj_quota.h"
 #include "cluster/map/ec_layout.h"
 #include "server/object/wide/wide_internal.h"
+#include "store/vos/vos_stream.h"
 
 /* --- update --- */
 
@@ -122,6 +123,29 @@ update_fill(struct rpc_in *in, const struct obj_rw *m, struct vos_update *up, ui
 	return rc;
 }
 
+struct pull {
+	struct rpc_in *in;
+	struct rpc_bulk_desc desc;
+};
+
+static int co_fn
+slice_pull(void *arg, uint64_t off, const struct iovec *iov, uint32_t iov_nr)
+{
+	const struct pull *p = arg;
+
+	return rpc_bulk_pull(p->in, &p->desc, off, iov, iov_nr, p->in->deadline_ns);
+}
+
+int co_fn
+update_stream(struct rpc_in *in, const struct obj_rw *m, struct vos_update *up, uint64_t bytes)
+{
+	struct pull p = {.in = in, .desc = {.bytes = m->bulk, .len = m->bulk_len}};
+
+	if (m->sums.in_bulk || !vos_update_streams(up))
+		return update_fill(in, m, up, bytes);
+	return vos_update_stream(up, slice_pull, &p);
+}
+
 static int co_fn
 update_run(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m, struct cont_shard *cont,
 	   uint64_t bytes, uint64_t *ret_epoch)
@@ -157,7 +181,7 @@ update_run(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m, struc
 		obj_sums_end(&sums);
 		return rc;
 	}
-	rc = update_fill(in, m, up, bytes);
+	rc = update_stream(in, m, up, bytes);
 	if (rc == 0)
 		rc = obj_sums_pull(&sums, in, m);
 	if (rc == 0)

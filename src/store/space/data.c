@@ -24,6 +24,7 @@
 #include <daos_errno.h>
 
 #include "base/err.h"
+#include "base/iov.h"
 #include "base/list.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -374,6 +375,19 @@ data_view_put(struct data_view *view)
 	view_free(view);
 }
 
+/* The hand steps back where it can, so that the next view gets memory that is mapped and warm. */
+void
+data_view_evict(struct data_view *view)
+{
+	struct data *d = view->d;
+
+	for (uint32_t i = view->blk_nr; i-- > 0 && !d->conf.mapped;) {
+		unlink_frame(d, view->frame[i]);
+		if (d->hand == view->frame[i] + 1)
+			d->hand--;
+	}
+}
+
 int co_fn
 data_view_alloc(struct data *d, uint64_t blk, uint32_t blk_nr, struct data_view *view)
 {
@@ -646,15 +660,14 @@ data_view_show(struct data_view *view)
 }
 
 static void
-forget_view(struct data_view *view)
+forget_blocks(struct data *d, uint64_t blk, uint64_t blk_nr)
 {
-	uint32_t i, old;
+	for (uint64_t i = 0; i < blk_nr; i++) {
+		uint32_t old = lookup(d, blk + i);
 
-	for (i = 0; i < view->blk_nr; i++) {
-		recall_drop(view->d, view->blk + i);
-		old = lookup(view->d, view->blk + i);
+		recall_drop(d, blk + i);
 		if (old != FRAME_NONE)
-			unlink_frame(view->d, old);
+			unlink_frame(d, old);
 	}
 }
 
@@ -707,7 +720,7 @@ write_job_main(void *arg)
 		if (rc == 0)
 			data_view_show(req->view);
 		else
-			forget_view(req->view);
+			forget_blocks(d, req->view->blk, req->view->blk_nr);
 		req->done(req, rc);
 	}
 	free(job);
@@ -830,6 +843,19 @@ data_view_write(struct data_view *view)
 	co_future_init(&ww.done);
 	data_view_write_start(view, &ww.w);
 	return co_future_wait(&ww.done, 0);
+}
+
+int co_fn
+data_write_direct(struct data *d, uint64_t blk, const struct iovec *iov, int iov_nr)
+{
+	uint64_t bytes = iov_total(iov, iov_nr);
+	int rc = dev_writev(d->dev, blk * SPACE_BLOCK, iov, iov_nr, DEV_WRITE_SYNC);
+
+	d->stats.write_req_nr++;
+	d->stats.write_nr++;
+	d->stats.written_bytes += bytes;
+	forget_blocks(d, blk, bytes / SPACE_BLOCK);
+	return rc;
 }
 
 /* --- convenience --- */

@@ -112,6 +112,12 @@ void data_view_remember(struct data_view *view);
  * cached; what happens to the memory afterwards shows as a mismatch. d may be NULL. */
 void data_csum_update(struct data *d, struct csum *c, const void *buf, size_t len);
 
+/* Of a view that has been written and is about to be put: the cache does not keep its blocks. */
+void data_view_evict(struct data_view *view);
+
+/* Write whole blocks from aligned memory, durably and past the cache, which forgets them. */
+int co_fn data_write_direct(struct data *d, uint64_t blk, const struct iovec *iov, int iov_nr);
+
 /* Convenience for callers with memory of their own (copies; short last block is padded with zeros).
  */
 int co_fn data_write(struct data *d, uint64_t blk, const struct iovec *iov, int iov_nr);

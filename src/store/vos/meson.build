@@ -3,7 +3,7 @@ vos_lib = static_library('vos', 'vos_cont.c', 'vos_copied.c', 'vos_pool.c', 'vos
   'index/vos_key.c', 'index/vos_pair.c', 'index/vos_value.c', 'index/vos_ver.c', 'index/vos_visible.c',
   'io/vos_anchor.c', 'io/vos_change.c', 'io/vos_fetch.c', 'io/vos_fetch_csum.c', 'io/vos_fetch_unreadable.c',
   'io/vos_list.c', 'io/vos_peek.c', 'io/vos_punch.c', 'io/vos_query.c', 'io/vos_scan.c', 'io/vos_update.c', 'io/vos_update_commit.c',
-  'io/vos_diff.c', 'io/vos_update_csum.c', 'io/vos_update_write.c',
+  'io/vos_diff.c', 'io/vos_update_csum.c', 'io/vos_update_stream.c', 'io/vos_update_write.c',
   'dtx/vos_apply.c', 'dtx/vos_dtx.c', 'dtx/vos_dtx_list.c', 'dtx/vos_dtx_rec.c', 'dtx/vos_ids.c', 'dtx/vos_intent.c',
   'dtx/vos_opid.c', 'dtx/vos_order.c', 'dtx/vos_refusal.c', 'dtx/vos_ts.c',
   'aggregate/vos_aggregate.c', 'aggregate/vos_hold.c', 'aggregate/vos_merge.c',

@@ -364,7 +364,7 @@ view_get(struct vos_update *up, struct update_view *v, uint64_t blk, uint32_t bl
 {
 	*v = (struct update_view){.ext = {.blk = blk, .blk_nr = blk_nr}, .up = up};
 	if ((up->nvme_bytes > VOS_VIEWED_MAX || up->io.uncached) && !up->cont->pool->mapped) {
-		v->own = mem_alloc((size_t)blk_nr * SPACE_BLOCK);
+		v->own = mem_aligned(SPACE_BLOCK, (size_t)blk_nr * SPACE_BLOCK);
 		return v->own == NULL ? -DER_NOMEM : 0;
 	}
 	return data_view_alloc(up->cont->pool->data, blk, blk_nr, &v->view);
@@ -430,6 +430,7 @@ iov_add_view(struct vos_update *up, struct update_view *v, uint64_t bytes)
 	uint32_t i, nr = v->own != NULL ? 1 : v->view.iov_nr;
 	int rc;
 
+	v->data_bytes = (uint32_t)bytes;
 	for (i = 0; i < nr; i++) {
 		size_t n = iov[i].iov_len < bytes ? iov[i].iov_len : bytes;
 

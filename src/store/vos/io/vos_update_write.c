@@ -7,7 +7,7 @@
  * blocks, the record counts only when both are durable, and recovery looks at the blocks of the
  * last records (heap_tx_dep). The price: if the data cannot be written the whole pool fails, for
  * what was committed behind it may build on it. So it is not done where a write may fail for lack
- * of space below; nor for large data, whose checksums would cost more than the wait.
+ * of space below; nor for large data, for which all later records would wait.
  */
 #define LOG_FACILITY "vos"
 #include "store/vos/io/vos_update.h"
@@ -15,8 +15,8 @@
 #include "base/crc.h"
 
 enum {
-	WRITERS_MAX = 64,       /* pieces of one update written at the same time */
-	OVERLAP_MAX = 64 << 10, /* bytes of an update written beside its log record */
+	WRITERS_MAX = 64,        /* pieces of one update written at the same time */
+	OVERLAP_MAX = 256 << 10, /* bytes of an update written beside its log record */
 };
 
 /* --- before the transaction ------------------------------------------------------------------ */
@@ -25,11 +25,14 @@ static int co_fn
 view_write(void *arg)
 {
 	struct update_view *v = arg;
+	struct iovec own = {v->own, (size_t)v->ext.blk_nr * SPACE_BLOCK};
+	struct data *data = v->up->cont->pool->data;
 
 	if (v->own == NULL)
 		return data_view_write(&v->view);
-	return data_write(v->up->cont->pool->data, v->ext.blk,
-			  &(struct iovec){v->own, (size_t)v->ext.blk_nr * SPACE_BLOCK}, 1);
+	/* The cache merges small neighbours into one write. */
+	return own.iov_len > OVERLAP_MAX ? data_write_direct(data, v->ext.blk, &own, 1)
+					 : data_write(data, v->ext.blk, &own, 1);
 }
 
 /* All pieces at once. */

@@ -1,0 +1,18 @@
+/* Streams of updates: storing data while the rest arrives, and sparing the cache. */
+#ifndef STORE_VOS_STREAM_H
+#define STORE_VOS_STREAM_H
+
+#include "store/vos/vos.h"
+
+/* Fill iov with the update's data from byte off on. Several calls run at the same time. */
+typedef int co_fn vos_receive_fn(void *arg, uint64_t off, const struct iovec *iov, uint32_t iov_nr);
+
+bool vos_update_streams(const struct vos_update *up);
+/* For such an update, in place of filling its buffers and vos_update_check(). The checksums that
+ * came with it must be there. The caller still ends or cancels it. */
+int co_fn vos_update_stream(struct vos_update *up, vos_receive_fn *receive, void *arg);
+
+/* Nobody is likely to read the data that this update has written. */
+void vos_update_evict(struct vos_update *up);
+
+#endif
