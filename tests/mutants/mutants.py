@@ -214,7 +214,7 @@ MUTANTS = [
     ("readers do not find data that are being written beside their record", VW,
      "data_view_show(&up->views[i].view);", "(void)0;", "vos_conc"),
     ("a failed write stays in the cache", DA,
-     "if (rc == 0) data_view_show(req->view); else forget_view(req->view);", "data_view_show(req->view);", "data;faults"),
+     "if (rc == 0) data_view_show(req->view); else forget_blocks(d, req->view->blk, req->view->blk_nr);", "data_view_show(req->view);", "data;faults"),
     ("views that are not neighbours are merged", DA,
      "return job->blk + job->blk_nr == view->blk &&", "return job->blk + job->blk_nr <= view->blk &&", "data;vos"),
     # --- tree

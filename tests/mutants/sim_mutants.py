@@ -138,6 +138,7 @@ TESTS = {
     "wide": ("tests/sim/test_sim_wide", ["plain", "replicated"], {"SIM_RUNS": "60"}),
     "failed_write": ("tests/sim/test_sim_failed_write", [], SEEDS),
     "small_punch": ("tests/sim/test_sim_small_punch", [], SEEDS),
+    "streams": ("tests/sim/test_sim_streams", [], SEEDS),
     "co_share": ("src/runtime/test_co_share", []),
     "drive-slow": ("tests/sim/test_sim_devices", ["slow"]),
     "drive-late": ("tests/sim/test_sim_devices", ["late"]),
@@ -188,7 +189,9 @@ MUTANTS = [
     ("parts of stripes are not compared with what the leader got", "../server/object/obj_ec.c",
      "u->copies ? p->iov : NULL", "NULL", "direct"),
     ("a leader goes on sending members to a client that they cannot reach", "../server/object/obj_direct.c",
-     "if (rc == -DER_AGAIN)", "if (rc == -DER_INVAL)", "direct"),
+     "if (rc == -DER_AGAIN) slot_of(", "if (rc == -DER_INVAL) slot_of(", "direct"),
+    ("the slices of a large update are not flushed", "space/data.c",
+     "blk * SPACE_BLOCK, iov, iov_nr, DEV_WRITE_SYNC);", "blk * SPACE_BLOCK, iov, iov_nr, 0);", "streams"),
     ("parts of an operation do not hear of its abort", "../client/core/ctx.c",
      "if (op->whole != NULL && atomic_load(&op->whole->aborted)) atomic_store(&op->aborted, true);", "", "rollback"),
     # --- names of libdfs

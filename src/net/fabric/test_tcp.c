@@ -285,7 +285,7 @@ test_send_pieces(void **state)
 	while (p.b.recv_nr < last_nr && p.b.lost_nr == 0)
 		(void)xs_step(p.xs);
 	assert_int_equal(p.b.crc, crc);
-	pair_close(&p);
+	pair_close(&p, false);
 }
 
 static void

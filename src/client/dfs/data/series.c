@@ -8,8 +8,7 @@ enum {
 	CREDIT_EARNED = 2,
 	CREDIT_MIN = 8 * CREDIT_EARNED,
 	CREDIT_MAX = 48,
-	/* Another client cannot free a file before its delegations end, so larger ones end at once.
-	 */
+	/* Others cache a file only after its write delegation, which matters for larger ones. */
 	LINGER_MAX_BYTES = 256 << 10,
 };
 
@@ -47,6 +46,5 @@ series_closed_locked(struct dfs_inode *inode)
 		dir->series_credit = 0;
 	else if (dir->series_credit < CREDIT_MAX)
 		dir->series_credit += CREDIT_EARNED;
-	return dir->series_credit >= CREDIT_MIN && o->written_end <= LINGER_MAX_BYTES &&
-	       inode->at == AT_NAME && !o->shared;
+	return dir->series_credit >= CREDIT_MIN && o->written_end <= LINGER_MAX_BYTES;
 }

@@ -12,7 +12,7 @@
 bool series_take(struct dfs_inode *dir);
 /* These take a file that is entered. */
 void series_written(struct dfs_inode *inode, const daos_array_iod_t *iod);
-/* Its last user leaves. True: its delegations may end together with those of the next files. */
+/* Its last user leaves. True: its write delegation may end with those of the next files. */
 bool series_closed_locked(struct dfs_inode *inode);
 
 #endif
