@@ -553,18 +553,38 @@ sample_prepare(PyObject *request, PyObject *names, PyObject *buffers, struct dfs
 	return 0;
 }
 
+/* glibc would return the memory of each batch to the kernel, and the page faults of the next cost
+ * more than reading it. Once a program has freed a large block, glibc keeps twice that much. */
+static void
+heap_keep(size_t batch_bytes)
+{
+	enum { BLOCK_MAX = 31 << 20 }; /* a larger one does not count */
+	static size_t block_bytes;     /* under the GIL */
+	void *volatile block;
+
+	if (Py_MIN(batch_bytes, BLOCK_MAX) <= block_bytes)
+		return;
+	block_bytes = Py_MIN(2 * batch_bytes, BLOCK_MAX);
+	block = malloc(block_bytes);
+	free(block);
+}
+
 /* The samples are of one mount. An error takes the place of its buffer. */
 static int
 samples_read(PyObject *requests, struct dfs_sample *samples, PyObject *names, PyObject *results)
 {
 	Py_ssize_t nr = PyTuple_Size(requests);
 	dfs_t *dfs = NULL;
+	size_t bytes = 0;
 	int rc;
 
-	for (Py_ssize_t i = 0; i < nr; i++)
+	for (Py_ssize_t i = 0; i < nr; i++) {
 		if (sample_prepare(PyTuple_GetItem(requests, i), names, results, &samples[i],
 				   &dfs) != 0)
 			return -1;
+		bytes += samples[i].size;
+	}
+	heap_keep(bytes);
 	WITHOUT_GIL(rc = dfs_batch_read(dfs, samples, nr));
 	for (Py_ssize_t i = 0; i < nr; i++) {
 		int err = rc != 0 ? rc : samples[i].rc;
