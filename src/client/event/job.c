@@ -94,7 +94,7 @@ outermost(void)
 int
 dc_job_spawn(dc_job_fn_t fn, void *arg, struct dc_job **ret_job)
 {
-	struct dc_job *job = mem_new(struct dc_job);
+	struct dc_job *job = mem_alloc(sizeof(*job)); /* calloc() has no cache for each thread */
 	int rc;
 
 	if (job == NULL)
