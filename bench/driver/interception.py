@@ -19,6 +19,7 @@ from .table import Limit
 GROUP = "interception"
 TURN_S = 0.04
 EXPIRED_S = 1.2  # the kernel keeps names and attributes for a second
+PAUSE_S = 3  # for this long after another client's change, a mount may not cache the directory
 TRANSFERS = {"1 MiB": MIB, "4 KiB": 4096}
 CROWD_NR = 16
 Turn = dict[str, float]
@@ -61,7 +62,7 @@ class Crowd:
     def turn(self, phase: str) -> Turn:
         begin = time.monotonic()
         for client in self.clients:
-            client.begin(phase, (1 if phase == "stat" else 4) * TURN_S)
+            client.begin(phase, (0.25 if phase == "stat" else 4) * TURN_S)
         ops = sum(client.result()["ops"] for client in self.clients)
         return {"ops": ops, "rate": ops / (time.monotonic() - begin)}
 
@@ -143,7 +144,7 @@ class Interception:
                         os.makedirs(os.path.join(self.mount, name), exist_ok=True)
                         crowd.clients.append(self.client(way, name))
                 for phase in ("create", "stat", "unlink"):
-                    time.sleep(EXPIRED_S)
+                    time.sleep(PAUSE_S)
                     self.compare(f"{phase}, {CROWD_NR} processes, {where}", self.turns(crowds, phase), "mount", "op/s", 1)
             finally:
                 for crowd in crowds.values():

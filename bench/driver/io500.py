@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from .cluster import CLIENT
-from .interception import Client
+from .interception import PAUSE_S, Client
 from .procs import MIB, Failed, rss_bytes
 from .site import POOL, Counts, Site
 from .table import Limit, Sample, number
@@ -20,7 +20,6 @@ WAYS, PROCESS_NRS = ("libdfs", "mount", "library"), (1, 16)
 IN_ENTRY_BYTES = 32768
 SETTLE_S = 0.3  # for the commits and closes that follow a phase
 GRACE_S = 15  # after a new pool map, targets take every file for open
-PAUSE_S = 3  # for this long after a change, no other mount may cache the directory
 COSTS = {"requests": ("requests", 1), "flushes": ("flushes", 1), "wire": ("KB on the wire", 1e-3), "disk": ("KB to disks", 1e-3),
          "client": ("us of the client", 1e6), "servers": ("us of the servers", 1e6)}
 
