@@ -90,6 +90,7 @@ struct obj_io {
 	const struct iovec *iov;
 	uint32_t iov_nr;
 	bool size_only;           /* fetch: no data */
+	bool keeps_holes;         /* fetch: the caller does not clear the memory of holes */
 	bool want_recx;           /* fetch: the reply tells existing extents */
 	bool want_newest;         /* fetch: the reply tells how new each extent is */
 	bool want_part;           /* fetch: of single values that are cut, what the member keeps */

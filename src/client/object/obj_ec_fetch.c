@@ -492,6 +492,7 @@ parts_run(struct gather *g)
 		p->io.iov = p->vec.iov;
 		p->io.iov_nr = p->vec.nr;
 		p->io.size_only = g->io->size_only;
+		p->io.keeps_holes = g->io->keeps_holes;
 		p->io.want_recx = g->io->want_recx;
 		p->io.want_newest = m < EC_DATA_MAX ? g->lost != NULL && !g->rest : room_for_cut(p);
 		p->io.on_reply = part_on_reply;

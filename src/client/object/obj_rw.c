@@ -98,6 +98,8 @@ rw_bulk_create(struct rw *rw)
 	}
 	if (rw->bounce == NULL)
 		access |= RPC_BULK_OR_COPY;
+	if (rw->bounce == NULL && rw->io->keeps_holes)
+		access |= RPC_BULK_WATCHED; /* for rw_wipe() */
 	rc = rpc_bulk_create(rw->rpc.op->ctx->ep, iov, nr, access, &rw->bulk);
 	sgl_vec_init(&rw->arrived);
 	rw->arrived_more = false;

@@ -490,6 +490,7 @@ rw_args_run(struct op *op, struct obj *obj, struct rw_args *args)
 	    .iods = args->iods,
 	    .sizes = sizes_fixed,
 	    .size_only = !args->change && args->sgls == NULL,
+	    .keeps_holes = !args->change,
 	    .want_recx = args->ioms != NULL,
 	    .on_reply = fetch_on_reply,
 	    .arg = &out,

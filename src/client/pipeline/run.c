@@ -246,7 +246,8 @@ local_fetch(void *arg, uint32_t n)
 	struct local_row *row = &l->rows[n];
 	daos_key_t *dkey = &row->dkey;
 	struct iovec iov = {.iov_len = r->row_bytes};
-	struct obj_io io = {.flags = l->flags, .iod_nr = r->iod_nr, .iov = &iov, .iov_nr = 1};
+	struct obj_io io = {
+	    .flags = l->flags, .iod_nr = r->iod_nr, .iov = &iov, .iov_nr = 1, .keeps_holes = true};
 	const uint8_t *data;
 	int rc;
 

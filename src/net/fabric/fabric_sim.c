@@ -482,7 +482,7 @@ rma_tell(const struct sim_ep *to, const struct fab_rma *op)
 
 	if (op->put)
 		mr->mr.written += iov_total(op->iov, (int)op->iov_nr);
-	if (op->put && mr->mr.wrote != NULL)
+	if (op->put && to->base.ordered && mr->mr.wrote != NULL)
 		mr->mr.wrote(mr->mr.arg, mr->buf + op->addr, iov_total(op->iov, (int)op->iov_nr));
 }
 

@@ -167,6 +167,9 @@ enum rpc_bulk_access {
 	/* The caller can have the peer write into one buffer of its own instead. -DER_OVERFLOW
 	 * then asks for that if it saves registrations. */
 	RPC_BULK_OR_COPY = 32,
+	/* -DER_OVERFLOW if rpc_bulk_watch() would tell nothing. The caller then uses a buffer of
+	   its own. */
+	RPC_BULK_WATCHED = 64,
 };
 struct rpc_bulk; /* local registered memory */
 /* What travels: produced by rpc_bulk_describe(), opaque bytes inside a body. */

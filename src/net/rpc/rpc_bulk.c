@@ -211,6 +211,9 @@ rpc_bulk_create(struct rpc_ep *ep, const struct iovec *iov, uint32_t iov_nr, uin
 	uint32_t nr, rights = access & (RPC_BULK_READ | RPC_BULK_WRITE);
 	int rc;
 
+	if ((access & RPC_BULK_WATCHED) != 0 && !ep->fab->ordered)
+		return -DER_OVERFLOW;
+	access &= ~(uint32_t)RPC_BULK_WATCHED;
 	if (rights == 0 || (access & ~(rights | RPC_BULK_COUNTED | RPC_BULK_OR_COPY)) != 0)
 		return -DER_INVAL;
 	if (ep->closing)

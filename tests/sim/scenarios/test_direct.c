@@ -260,6 +260,43 @@ buffer_changes(daos_oclass_id_t class)
 	}
 }
 
+static void co_fn
+fetch_program(void *arg)
+{
+	transfer(WRITER, buf, FETCH);
+}
+
+static bool
+goes_to_writer(const struct sim_net_msg *msg, void *arg)
+{
+	return msg->to_node == SC_CLIENT_NODE + WRITER;
+}
+
+/* The data of a fetch arrives without its reply, and the next attempt finds a hole. */
+static void
+punched_between_attempts(daos_oclass_id_t class)
+{
+	struct sim_net_stats before, after;
+	daos_handle_t oh;
+
+	object_new(class);
+	(void)write_whole(1, SC_SEC);
+	memset(buf, 0, BYTES);
+	sim_net_stats(sc.sn, &before);
+	sim_net_lose_if(sc.sn, goes_to_writer, NULL);
+	sc_spawn(&sc, WRITER, fetch_program, NULL);
+	SC_CHECK(!sc_join(&sc, 100 * SC_MS));
+	sim_net_stats(sc.sn, &after);
+	SC_CHECK(after.rma_bytes >= before.rma_bytes + CELL_BYTES);
+	sc_use(&sc, READER);
+	SC_RC(daos_obj_open(sc.clients[READER].coh, oid, DAOS_OO_RW, &oh, NULL));
+	SC_RC(daos_obj_punch(oh, DAOS_TX_NONE, 0, NULL));
+	SC_RC(daos_obj_close(oh, NULL));
+	sim_net_lose_if(sc.sn, NULL, NULL);
+	heal();
+	SC_CHECK(buf[0] == 0 && memcmp(buf, buf + 1, BYTES - 1) == 0);
+}
+
 static void
 copies_compare(void)
 {
@@ -315,6 +352,8 @@ run_seed(uint64_t seed)
 	}
 	buffer_changes(OC_RP_3G1);
 	buffer_changes(OC_EC_2P1G1);
+	punched_between_attempts(OC_RP_3G1);
+	punched_between_attempts(OC_EC_2P1G1);
 	copies_compare();
 	sc_close(&sc);
 }
