@@ -29,7 +29,6 @@ class Setting:
     name: str
     server_nr: int
     in_memory: bool
-    pool: tuple[str, ...]
     container: tuple[str, ...]
     data_nr: int
     parity_nr: int
@@ -39,10 +38,10 @@ class Setting:
     cpu_goal: float | None = None
 
 
-GUIDE = Setting("guide", 20, False, ("--scm-size=96MiB", "--nvme-size=192MiB"),
+GUIDE = Setting("guide", 20, False,
                 ("--chunk-size=2097152", "--properties=rd_fac:3,ec_cell_sz:131072,cksum:crc32,srv_cksum:on", "--file-oclass=EC_16P3GX",
                  "--dir-oclass=RP_4G1"), 16, 3, 131072, 1, cpu_goal=0.5)
-MEMORY = Setting("memory", 1, True, ("--scm-size=512MiB", "--nvme-size=3GiB"), ("--properties=cksum:off",), 1, 0, MIB, 8, rate_goal=1.5)
+MEMORY = Setting("memory", 1, True, ("--properties=cksum:off",), 1, 0, MIB, 8, rate_goal=1.5)
 
 
 @dataclass(frozen=True)
@@ -64,6 +63,7 @@ WORKLOADS = (
     Workload("dataset", 128, 110_000, True, {"create": "create", "read": "shuffle"}, False),
 )
 WRITES = "write", "write-shared", "create"
+CHANGES = *WRITES, "unlink"
 MOVES_DATA = *WRITES, "read", "read-shared", "load", "shuffle"
 # The most that an operation may cost in the guide's container.
 GOALS = {"ior-easy write": {"requests": 21, "disk": 1.3 * 2 * MIB}, "ior-hard write": {"requests": 6}, "64KiB create": {"requests": 16}}
@@ -75,7 +75,7 @@ def size_of(workload: Workload, setting: Setting) -> int:
 
 def least_work(setting: Setting, verb: str, size_bytes: int) -> Counts:
     """Of one operation at a time: a request to each target that stores or supplies a part of it, and a flush where it is stored."""
-    stores = verb in (*WRITES, "unlink")
+    stores = verb in CHANGES
     extra_nr = setting.parity_nr if stores else 0
     cell_nr = math.ceil(size_bytes / setting.cell_bytes) if size_bytes > IN_ENTRY_BYTES else 0
     has_name = not verb.startswith(("write", "read"))
@@ -100,15 +100,14 @@ class Gauge:
         seconds = after["seconds"] - before["seconds"]
         return {key: max(0, after[key] - before.get(key, 0) - self.idle.get(key, 0) * seconds) for key in after if key != "seconds"}
 
-    def measure(self, pids: list[int], op_nr: int, work: Callable[[], None], counting: bool) -> Counts:
-        scraped = self.site.scraped() if counting else {}
+    def measure(self, pids: list[int], op_nr: int, work: Callable[[], None], changes: bool) -> Counts:
+        scraped = self.site.scraped()
         observed, begin = self.site.observed(pids), time.monotonic()
         work()
         rate = op_nr / (time.monotonic() - begin)
-        time.sleep(SETTLE_S if self.site.server_nr > 1 else 0)
+        time.sleep(SETTLE_S if changes and self.site.server_nr > 1 else 0)
         costs = self.spent(observed, self.site.observed(pids))
-        if counting:
-            costs.update(self.spent(scraped, self.site.scraped()))
+        costs.update(self.spent(scraped, self.site.scraped()))
         costs["cpu"] = costs["client"] + costs["servers"]
         return {**{key: cost / op_nr for key, cost in costs.items()}, "rate": rate}
 
@@ -125,7 +124,6 @@ class Run:
 
     def __init__(self, bench: Any, setting: Setting, gauge: Gauge, writers: list[Client], readers: list[Client]) -> None:
         self.bench, self.setting, self.gauge, self.writers, self.readers = bench, setting, gauge, writers, readers
-        self.is_ours = gauge.site.bin == os.path.join(bench.args.prefix, "bin")
         self.pids = [rank.proc.pid for rank in writers + readers]
 
     def prepare(self, workload: Workload, phase: str, directory: str) -> tuple[int, Callable[[], None]]:
@@ -142,7 +140,7 @@ class Run:
             self.prepare(replace(WORKLOADS[0], op_nr=0), phase, "warm")[1]()
 
     def measure(self, workload: Workload, phase: str, directory: str) -> Counts:
-        return self.gauge.measure(self.pids, *self.prepare(workload, phase, directory), self.is_ours)
+        return self.gauge.measure(self.pids, *self.prepare(workload, phase, directory), workload.verbs[phase] in CHANGES)
 
     def profile(self, workload: Workload, phase: str) -> None:
         pids = self.pids + self.gauge.site.node_pids() + self.gauge.site.server_pids
@@ -155,6 +153,8 @@ class Run:
 class Io500:
     def __init__(self, bench: Any, setting: Setting) -> None:
         self.bench, self.setting = bench, setting
+        names = self.chosen(tuple(workload.name for workload in WORKLOADS))
+        self.workloads = [workload for workload in WORKLOADS if workload.name in names]
 
     def chosen(self, names: tuple[str, ...]) -> list[str]:
         """Those of the names that --only has, or else all."""
@@ -219,10 +219,10 @@ class Io500:
 
     def compare(self, title: str, runs: list[Run]) -> None:
         """As in the IO500, all phases that write come first."""
-        ratios, names = [], self.chosen(tuple(workload.name for workload in WORKLOADS))
+        ratios = []
         for writing in True, False:
             time.sleep(PAUSE_S if runs[0].gauge.site.dfuse_pids and not writing else 0)
-            for workload, phase, verb in ((w, *pair) for w in WORKLOADS if w.name in names for pair in w.verbs.items()):
+            for workload, phase, verb in ((w, *pair) for w in self.workloads for pair in w.verbs.items()):
                 if (verb in WRITES) != writing:
                     continue
                 turns = [{run: run.measure(workload, phase, f"turn{turn}") for run in runs[::-1 if turn % 2 else 1]}
@@ -234,12 +234,21 @@ class Io500:
         if len(runs) > 1:
             self.summarise(title, runs, ratios)
 
+    def pool_sizes(self) -> tuple[str, str]:
+        """Of each server. A larger pool than the phases need would only take longer to create."""
+        args, setting = self.bench.args, self.setting
+        scale = setting.speed * args.time * (args.repeat + bool(args.profile))
+        data_mib = scale * sum(workload.op_nr * size_of(workload, setting) for workload in self.workloads) / MIB
+        bulk_mib = 1.25 * data_mib * (1 + setting.parity_nr) / setting.server_nr
+        return f"--scm-size={96 + math.ceil(4 * scale)}MiB", f"--nvme-size={160 + math.ceil(bulk_mib)}MiB"
+
     def run(self) -> None:
         args, setting = self.bench.args, self.setting
         prefixes = [args.prefix, *([older_prefix(args.older)] if args.older else [])]
+        sizes = self.pool_sizes()
         parent = "/dev/shm" if setting.in_memory else self.bench.scratch
         with contextlib.ExitStack() as stack:
-            sites = [stack.enter_context(Site.running(prefix, parent, setting.server_nr, *setting.pool)) for prefix in prefixes]
+            sites = [stack.enter_context(Site.running(prefix, parent, setting.server_nr, *sizes)) for prefix in prefixes]
             ready = time.monotonic() + GRACE_S * (setting.server_nr > 1)
             gauges = [Gauge(site) for site in sites]
             time.sleep(max(0, ready - time.monotonic()))
