@@ -406,15 +406,15 @@ keep_update(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m, stru
 		obj_sums_end(&sums);
 		return rc;
 	}
+	/* Of the parity members only the leader reads its data while the group is whole. */
+	if (is_parity_member(cont, &m->head))
+		vos_update_evict(op.up);
 	rc = m->origin.uri_len > 0 ? obj_direct_fill(svc, in, m, op.up)
 				   : update_stream(in, m, op.up, bytes);
 	if (rc == 0)
 		rc = obj_sums_pull(&sums, in, m);
 	if (rc == 0)
 		rc = dtx_keep(svc->dtx, cont, &m->head, in->map_ver, m->members, &op, ret_clock);
-	/* Of the parity members only the leader reads its data while the group is whole. */
-	if (op.up != NULL && is_parity_member(cont, &m->head))
-		vos_update_evict(op.up);
 	if (op.up != NULL)
 		vos_update_cancel(op.up);
 	obj_sums_end(&sums);

@@ -12,7 +12,7 @@ bool vos_update_streams(const struct vos_update *up);
  * came with it must be there. The caller still ends or cancels it. */
 int co_fn vos_update_stream(struct vos_update *up, vos_receive_fn *receive, void *arg);
 
-/* Nobody is likely to read the data that this update has written. */
+/* Nobody is likely to read its data, so that leaves the cache when the update ends. */
 void vos_update_evict(struct vos_update *up);
 
 #endif

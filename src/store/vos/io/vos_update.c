@@ -41,6 +41,7 @@ vos_update_alloc(struct vos_cont *cont)
 	up->buf = up->buf_inl;
 	up->sums = up->sums_inl;
 	up->written = false;
+	up->evicts = false;
 	up->owner = 0;
 	up->own_iods = NULL;
 	up->piece_nr = 0;
@@ -74,6 +75,8 @@ vos_update_release(struct vos_update *up)
 	uint32_t i, j;
 
 	for (i = 0; i < up->view_nr; i++) {
+		if (up->evicts && up->written && up->views[i].own == NULL)
+			data_view_evict(&up->views[i].view);
 		free(up->views[i].own);
 		data_view_put(&up->views[i].view);
 	}

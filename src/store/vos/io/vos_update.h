@@ -45,6 +45,7 @@ struct vos_update {
 	struct vos_key dkey;
 	bool replay;    /* VOS_ORDER_REPLAY */
 	bool written;   /* the data are on the device */
+	bool evicts;    /* vos_update_evict() */
 	uint64_t owner; /* of read timestamps, with io.order */
 	void *own_iods; /* iods and extents of an update that was decoded; else the caller's */
 	struct update_iod *iods;

@@ -107,7 +107,5 @@ vos_update_stream(struct vos_update *up, vos_receive_fn *receive, void *arg)
 void
 vos_update_evict(struct vos_update *up)
 {
-	for (uint32_t i = up->view_nr; up->written && i-- > 0;)
-		if (up->views[i].own == NULL)
-			data_view_evict(&up->views[i].view);
+	up->evicts = true;
 }

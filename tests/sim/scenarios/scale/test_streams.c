@@ -9,6 +9,9 @@
 
 #include "base/hash.h"
 #include "cluster.h"
+#include "drives.h"
+#include "server/engine/engine_internal.h"
+#include "store/vos/vos_internal.h"
 
 enum { ENGINE_NR = 3, BYTES = 6 << 20, CELL_BYTES = 80 << 10, ROUND_NR = 6 };
 
@@ -148,10 +151,43 @@ faults(uint64_t seed)
 	sc_close(&w.sc);
 }
 
+/* A partial write is stored three times. The parity member that does not lead caches nothing. */
+static void
+parity_uncached(uint64_t seed)
+{
+	static struct world w = {.rec_size = 1};
+	struct sc_conf conf = {.seed = seed, .engine_nr = 4, .target_nr = 1, .client_nr = 1};
+	daos_obj_id_t oid = {.lo = seed};
+	uint64_t written = 0, cached = 0;
+	daos_pool_info_t info = {0};
+	char pool[UUID_STR_LEN];
+
+	sc_open_tank(&w.sc, &conf, 32 << 20, 128 << 20);
+	sc_connect(&w.sc, "tank", "home", NULL);
+	SC_RC(daos_pool_query(w.sc.clients[0].poh, NULL, &info, NULL, NULL));
+	uuid_unparse(info.pi_uuid, pool);
+	SC_RC(daos_obj_generate_oid(w.sc.clients[0].coh, &oid, DAOS_OT_MULTI_HASHED, OC_EC_2P2G1, 0,
+				    0));
+	SC_RC(daos_obj_open(w.sc.clients[0].coh, oid, DAOS_OO_RW, &w.oh, NULL));
+	transfer(&w, (daos_recx_t){.rx_nr = CELL_BYTES}, true);
+	for (uint32_t i = 0; i < conf.engine_nr; i++) {
+		struct data_stats stats;
+
+		data_stats(drive_shard(&w.sc, (struct drive){.node = i}, pool)->vos->data, &stats);
+		written += stats.written_bytes;
+		cached += stats.cache_bytes;
+	}
+	SC_CHECK(written == 3ULL * CELL_BYTES && cached == 2ULL * CELL_BYTES);
+	SC_RC(daos_obj_close(w.oh, NULL));
+	sc_disconnect(&w.sc);
+	sc_close(&w.sc);
+}
+
 int
 main(int argc, char **argv)
 {
-	static const struct sc_scene scenes[] = {{"faults", faults}, {NULL, NULL}};
+	static const struct sc_scene scenes[] = {
+	    {"faults", faults}, {"parity_uncached", parity_uncached}, {NULL, NULL}};
 
 	sc_run_scenes(argc, argv, 2, scenes);
 	return 0;
