@@ -32,6 +32,7 @@ enum proto_opc {
 
 	/* Release 750b0af9 knows no opcode from here up to OPC_MS_POOL_CREATE. */
 	OPC_MS_STORAGE_ACCEPT = 0x0118,
+	OPC_MS_STORAGE_MARK = 0x0119, /* a HeartbeatReq with only the rank and its storage */
 	OPC_MS_UPGRADE = 0x0140,
 
 	OPC_MS_TARGET_OUT = 0x0120, /* the device of a target has failed, or works again */

@@ -258,6 +258,7 @@ ask_rest(struct sc *sc)
 	join.release = beat.release = release_own();
 	remember_msg(OPC_MS_JOIN, &join.base);
 	remember_msg(OPC_MS_HEARTBEAT, &beat.base);
+	remember_msg(OPC_MS_STORAGE_MARK, &beat.base);
 	query.ranks = "0-3,7";
 	remember_msg(OPC_MS_SYSTEM_QUERY, &query.base);
 	sys_stop.n_ranks = 1;

@@ -76,8 +76,9 @@ struct dtx_svc {
 	 * bytes as a whole, have what it keeps of them computed and entered. For an object that
 	 * stands beside another one (vos_anew_begin()) only what can be had at once, with
 	 * DTX_COMPUTED if that were cells of stripes: they count if the parity is still in force
-	 * afterwards. DTX_THERE: it had those cells already. */
-	int co_fn (*compute)(void *arg, struct cont_shard *cont, const struct vos_io *io);
+	 * afterwards. DTX_THERE: it had those cells already. had: it should have them, so they are
+	 * only compared. */
+	int co_fn (*compute)(void *arg, struct cont_shard *cont, const struct vos_io *io, bool had);
 	void *compute_arg;
 	/* End the pool's delegations if its shards are about to move. -DER_AGAIN: some are left. */
 	int co_fn (*hand_over)(void *arg, struct pool_shard *pool);

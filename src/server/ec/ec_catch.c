@@ -29,6 +29,8 @@
 #define LOG_FACILITY "ec"
 #include "server/ec/ec_svc.h"
 
+#include <string.h>
+
 #include "server/cont/cont_snaps.h"
 #include "server/ec/ec_internal.h"
 #include "server/rebuild/move.h"
@@ -319,10 +321,38 @@ cell_catch(const struct cell *c)
 	return rc;
 }
 
+/* This data member has confirmed its cell for a fold, but its storage may have lost that since. It
+ * keeps its own cell if the others cannot compute one. */
+static int co_fn
+cell_compare(const struct cell *c)
+{
+	uint32_t rec_size = (uint32_t)c->io->iods[0].iod_size;
+	uint64_t len = c->at.recx.rx_nr * rec_size;
+	struct vos_cont *vos = c->b->g.vos;
+	uint8_t *buf = mem_alloc(2 * len);
+	bool released;
+	int rc;
+
+	if (buf == NULL)
+		return -DER_NOMEM;
+	c->b->deadline_ns = xs_now_ns(c->b->svc->xs) + CATCH_MS * 1000000ull;
+	rc = cell_get(c, buf, &released);
+	if (rc != 0)
+		rc = released || rc == -DER_DATA_LOSS ? DTX_THERE : rc;
+	else if (ec_local_read(vos, &c->at.oid, &c->key, &c->at.recx, c->io->epoch, rec_size,
+			       buf + len, NULL, NULL) != 0 ||
+		 memcmp(buf, buf + len, len) != 0)
+		rc = enter(c, buf, false);
+	else if ((rc = vos_hold_at(vos, &c->at, c->io->epoch)) == 0 || rc == -DER_AGAIN)
+		rc = DTX_THERE; /* what has outlasted a newer write is pinned */
+	free(buf);
+	return rc;
+}
+
 /* All stripes that the parity touches. A repair cuts a cell into pieces, which come one by one: the
  * first brings the whole. */
 static int co_fn
-stripes_catch(struct ec_svc *svc, struct cont_shard *cont, const struct vos_io *io)
+stripes_catch(struct ec_svc *svc, struct cont_shard *cont, const struct vos_io *io, bool had)
 {
 	const daos_iod_t *iod = &io->iods[0];
 	const daos_recx_t *recx = &iod->iod_recxs[0];
@@ -347,7 +377,7 @@ stripes_catch(struct ec_svc *svc, struct cont_shard *cont, const struct vos_io *
 		};
 
 		c.at.recx = recx_of(&b->g.l, stripe, b->g.me);
-		rc = cell_catch(&c);
+		rc = had ? cell_compare(&c) : cell_catch(&c);
 		computed = computed || rc == DTX_COMPUTED;
 		there = there && rc == DTX_THERE;
 		rc = rc > 0 ? 0 : rc;
@@ -441,7 +471,7 @@ part_catch(struct ec_svc *svc, struct cont_shard *cont, const struct vos_io *io)
 }
 
 int co_fn
-ec_catch(void *arg, struct cont_shard *cont, const struct vos_io *io)
+ec_catch(void *arg, struct cont_shard *cont, const struct vos_io *io, bool had)
 {
 	bool single = io->iods[0].iod_type == DAOS_IOD_SINGLE;
 	struct ec_svc *svc = arg;
@@ -450,7 +480,7 @@ ec_catch(void *arg, struct cont_shard *cont, const struct vos_io *io)
 	if (svc->stopping)
 		return -DER_SHUTDOWN;
 	svc->catching_nr++;
-	rc = single ? part_catch(svc, cont, io) : stripes_catch(svc, cont, io);
+	rc = single ? part_catch(svc, cont, io) : stripes_catch(svc, cont, io, had);
 	svc->catching_nr--;
 	co_waitq_wake_all(&svc->work);
 	return rc;

@@ -84,6 +84,14 @@ stripe_load(const struct ec_group *g, const struct ec_key *key, const struct ec_
 		cells[m] = buf + m * cell_bytes;
 	if (behind != 0)
 		rc = ec_ask(&x, behind, cells, &failed);
+	/* They were released for newer parity, which this member's storage has lost. The present
+	 * cells differ from them only beneath the replicas. */
+	if (rc != 0 && failed == x.missing) {
+		struct ec_gather now = x;
+
+		now.parity = epoch;
+		rc = ec_ask(&now, x.missing, cells, &failed) == 0 && failed == 0 ? 0 : -DER_AGAIN;
+	}
 	if (rc == 0 && x.lost != 0) /* damaged: the others give them */
 		rc = ec_gather(&x, x.lost, cells);
 	for (uint32_t i = 0; rc == 0 && i < st->nr; i++) {

@@ -123,7 +123,7 @@ int co_fn ec_each_led(struct ec_svc *svc, struct cont_shard *cont, daos_obj_id_t
 int co_fn ec_each_array(struct ec_bound *b, const daos_key_t *dkey, ec_array_fn fn, void *arg);
 
 /* As dtx_svc.compute. */
-int co_fn ec_catch(void *arg, struct cont_shard *cont, const struct vos_io *io);
+int co_fn ec_catch(void *arg, struct cont_shard *cont, const struct vos_io *io, bool had);
 
 struct ec_msg;
 /* One request to a member, whose reply has len bytes. */

@@ -313,8 +313,10 @@ stop_sys(struct engine *e, bool life)
 	if (whole)
 		e->sb->whole_to = whole_to;
 	/* This also stores the newest marks. If it fails, the next start waits a little. */
-	if (whole || e->mark != 0)
+	if (whole || e->mark != 0) {
+		e->sb->closing = (engine_features(e) & FEAT_LAST_COPIES) != 0;
 		sb_write(e->sb);
+	}
 	sb_close(steal_ptr(e->sb));
 }
 

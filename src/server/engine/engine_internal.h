@@ -113,9 +113,11 @@ struct engine {
 	_Atomic uint64_t time_asked_ns; /* monotonic: the request whose answer last set the clock */
 	_Atomic bool ceiling_asked;     /* a renewal is under way */
 	_Atomic bool wrote;             /* since the last mark */
+	_Atomic uint64_t wrote_ns;      /* monotonic, coarse: the last write */
 	_Atomic bool usage_changed;     /* since the last report (usage.c) */
 	_Atomic bool ending;            /* as stopping */
-	struct xs_msg ceiling_msg;
+	_Atomic bool telling_mark;      /* with telling_msg (marks.c) */
+	struct xs_msg ceiling_msg, telling_msg;
 	_Atomic uint32_t rank;
 	_Atomic bool has_joined;                  /* since its start */
 	_Atomic bool barred;                      /* by the service, for failing probes */
@@ -226,6 +228,8 @@ void target_agg_wake(struct target *t);
 void target_index_soon(struct target *t);
 /* For struct pool_return_ops (marks.c). */
 int target_may_stamp(void *arg);
+/* The target has stored something, so a new mark is due. */
+void target_mark_soon(struct target *t);
 void target_stamped(const struct pool_shard *shard, void *arg);
 /* -DER_STALE: one is a difference to a map that the engine lacks. */
 int co_fn engine_take_maps(struct engine *e, Mgmt__PoolMap *const *maps, size_t nr);

@@ -411,22 +411,23 @@ static int co_fn
 start_mgmt(struct engine *e)
 {
 	struct mgmt_conf mc;
-	bool outdated;
+	uint64_t missed;
 	int rc;
 
 	e->hints = (struct mgmt_hints){.replica_uri = hint_uri, .arg = e};
 	mc = mgmt_conf_of(e);
 	co_mutex_lock(&e->ms_start);
-	outdated = life_replica_is_outdated(e);
+	missed = life_missed_mark(e);
 	rc = mgmt_start(&mc, &e->mgmt);
 	/* A replica that an administrator has made the only one is right by that decision. */
-	if (rc == 0 && outdated && !mgmt_is_alone(e->mgmt)) {
+	if (rc == 0 && missed != 0 && !mgmt_is_alone(e->mgmt)) {
 		log_crit(
 		    "the replica of the management service stored here is older than the others "
 		    "know it; it does not vote, and they replace it. If they have no majority, "
 		    "put the newer storage back, or run 'daos_server ms recover' where it is");
 		mgmt_stop(e->mgmt);
 		e->replica_outdated = true;
+		life_note_outdated(e, missed);
 		rc = -DER_NONEXIST;
 	}
 	if (rc != 0)

@@ -44,13 +44,15 @@ int co_fn life_ceiling_restore(struct engine *e, uint64_t mark);
 void co_fn life_mark(struct engine *e);
 void life_storage_report(struct engine *e, Mgmt__StorageReport *ret_report);
 void life_take_marks(struct engine *e, const Mgmt__StorageMarks *marks); /* may be NULL */
-/* Does the engine of another replica know that this rank has had newer storage? */
-bool co_fn life_replica_is_outdated(struct engine *e);
+/* For storage with a replica: a mark above its ceiling that the other replicas know, or 0. */
+uint64_t co_fn life_missed_mark(struct engine *e);
 
 /* --- outdated.c --- */
 
 /* The answer to a join. 0: join again at once; -DER_AGAIN: after a pause. */
 int co_fn life_outdated(struct engine *e, const Mgmt__Outdated *outdated);
+/* The storage is older than this mark. The next join says so. */
+void life_note_outdated(struct engine *e, uint64_t mark);
 
 /* --- health.c --- */
 /* For engine_helper(): takes targets out of service whose device hangs or keeps failing. */

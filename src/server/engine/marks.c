@@ -18,7 +18,7 @@
 #include "proto/opcodes.h"
 #include "server/engine/stamps.h"
 
-enum { ASK_PEER_MS = 500 };
+enum { ASK_PEER_MS = 500, PAUSE_MS = 750, COARSE_MS = 50 };
 
 static bool
 has_marks(const struct engine *e)
@@ -56,12 +56,63 @@ life_mark(struct engine *e)
 		e->first_mark = e->mark;
 }
 
+/* After a failure the heartbeats bring the mark. */
+static void co_fn
+telling_run(void *arg)
+{
+	Mgmt__HeartbeatReq req = MGMT__HEARTBEAT_REQ__INIT;
+	Mgmt__StorageReport report;
+	struct engine *e = arg;
+
+	if (e->mark != 0 && engine_ceiling_raise(e, 0) == 0 && !e->stopping) {
+		life_storage_report(e, &report);
+		req.rank = e->sb->rank;
+		req.incarnation = e->incarnation;
+		req.storage = &report;
+		(void)ms_call(e->ms, OPC_MS_STORAGE_MARK, &req.base, NULL, NULL,
+			      xs_now_ns(e->sys) + HEARTBEAT_MS * 1000000ull);
+	}
+	atomic_store(&e->telling_mark, false);
+	engine_helper_end(e);
+}
+
+static void
+telling_arrived(struct xs_msg *msg)
+{
+	struct engine *e = container_of(msg, struct engine, telling_msg);
+
+	if (engine_helper(e, telling_run, e) != 0)
+		atomic_store(&e->telling_mark, false);
+}
+
+/* A copy from any time in a pause lacks the first write after it, so that mark is sent at once. */
+void
+target_mark_soon(struct target *t)
+{
+	struct engine *e = t->engine;
+	uint64_t last = atomic_load_explicit(&e->wrote_ns, memory_order_relaxed);
+	uint64_t now = xs_now_ns(t->xs);
+
+	if (!atomic_load_explicit(&e->wrote, memory_order_relaxed))
+		atomic_store(&e->wrote, true);
+	if (now < last + COARSE_MS * 1000000ull)
+		return;
+	atomic_store(&e->wrote_ns, now);
+	if (now < last + PAUSE_MS * 1000000ull || t->stopping ||
+	    (engine_features(e) & FEAT_LAST_COPIES) == 0 || atomic_exchange(&e->telling_mark, true))
+		return;
+	e->telling_msg.fn = telling_arrived;
+	xs_post(e->sys, &e->telling_msg);
+}
+
 void
 life_storage_report(struct engine *e, Mgmt__StorageReport *ret_report)
 {
 	mgmt__storage_report__init(ret_report);
 	ret_report->ceiling = atomic_load(&e->epoch_ceiling);
 	ret_report->mark = e->mark;
+	if (e->sb->was_closed && !atomic_load(&e->has_joined))
+		ret_report->mark = ret_report->ceiling; /* no write came after it */
 	ret_report->recorded = e->sb->recorded;
 	ret_report->record_now = e->sb->recorded < e->first_mark;
 	ret_report->outdated = e->outdated_mark;
@@ -134,19 +185,20 @@ target_stamped(const struct pool_shard *shard, void *arg)
 struct peer_ask {
 	struct engine *e;
 	const char *uri;
-	bool objects;
+	uint64_t mark;
 };
 
-static bool
-objects(const struct superblock *sb, const Eng__PingRep *rep)
+/* This rank's mark as the other engine knows it, if the storage is older. Otherwise 0. */
+static uint64_t
+mark_missed(const struct superblock *sb, const Eng__PingRep *rep)
 {
 	if (rep->system_uuid.len != sizeof(uuid_t) ||
 	    uuid_compare(rep->system_uuid.data, sb->system_uuid) != 0)
-		return false;
+		return 0;
 	for (size_t i = 0; i < rep->n_mark_ranks && i < rep->n_marks; i++)
 		if (rep->mark_ranks[i] == sb->rank && rep->marks[i] > sb->epoch_ceiling)
-			return true;
-	return false;
+			return rep->marks[i];
+	return 0;
 }
 
 static int co_fn
@@ -163,7 +215,7 @@ peer_ask_run(void *arg)
 	if (rpc_call_send(ask->e->ep, peer, &call) == 0 && call.status == 0)
 		rep = eng__ping_rep__unpack(NULL, call.reply_len, call.reply);
 	if (rep != NULL) {
-		ask->objects = objects(ask->e->sb, rep);
+		ask->mark = mark_missed(ask->e->sb, rep);
 		eng__ping_rep__free_unpacked(rep, NULL);
 	}
 	rpc_call_fini(&call);
@@ -181,17 +233,17 @@ is_asked(const struct engine *e, const struct peer_ask *asks, uint32_t nr, const
 }
 
 /* The copy may not know all replicas yet, so it also asks the configured addresses. */
-bool co_fn
-life_replica_is_outdated(struct engine *e)
+uint64_t co_fn
+life_missed_mark(struct engine *e)
 {
 	struct peer_ask asks[SB_URI_MAX];
 	struct co_group group;
 	const char *uri;
 	uint32_t nr = 0;
-	bool any = false;
+	uint64_t mark = 0;
 
 	if (!has_marks(e) || !mgmt_is_stored(e->sys, e->conf.dir))
-		return false;
+		return 0;
 	co_group_init(&group);
 	for (uint32_t i = 0; nr < SB_URI_MAX && (uri = e->hints.replica_uri(i, e)) != NULL; i++) {
 		if (is_asked(e, asks, nr, uri))
@@ -201,6 +253,6 @@ life_replica_is_outdated(struct engine *e)
 	}
 	(void)co_group_join(&group);
 	for (uint32_t i = 0; i < nr; i++)
-		any |= asks[i].objects;
-	return any;
+		mark = asks[i].mark > mark ? asks[i].mark : mark;
+	return mark;
 }

@@ -209,6 +209,14 @@ discard(struct engine *e, const Mgmt__Outdated *outdated)
 	return rc;
 }
 
+void
+life_note_outdated(struct engine *e, uint64_t mark)
+{
+	log_err("the storage of this engine is older than what its rank has stored since; it "
+		"does not serve before it is resynced, see 'dmg system query'");
+	e->outdated_mark = mark;
+}
+
 int co_fn
 life_outdated(struct engine *e, const Mgmt__Outdated *outdated)
 {
@@ -217,10 +225,7 @@ life_outdated(struct engine *e, const Mgmt__Outdated *outdated)
 	if (outdated->mark <= atomic_load(&e->epoch_ceiling))
 		return -DER_PROTO;
 	if (outdated->mark != e->outdated_mark) {
-		log_err(
-		    "the storage of this engine is older than what its rank has stored since; it "
-		    "does not serve before it is resynced, see 'dmg system query'");
-		e->outdated_mark = outdated->mark;
+		life_note_outdated(e, outdated->mark);
 		return 0;
 	}
 	if (outdated->verdict == OUTDATED_DISCARD || outdated->verdict == OUTDATED_SPARE)

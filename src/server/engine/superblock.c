@@ -198,7 +198,7 @@ slot_write(struct superblock *sb, uint8_t *buf)
 	codec_wr_u32(&head, 0);
 	codec_wr_u64(&head, sb->seq + 1);
 	codec_wr_u32(&head, (uint32_t)body.len);
-	codec_wr_u32(&head, SB_TWICE);
+	codec_wr_u32(&head, SB_TWICE | (sb->closing ? SB_CLOSED : 0));
 	codec_wr_patch_u32(&head, 12,
 			   crc32c(0, buf + SB_CRC_FROM, SB_HEAD_BYTES - SB_CRC_FROM + body.len));
 	len = (SB_HEAD_BYTES + body.len + DEV_BLOCK - 1) / DEV_BLOCK * DEV_BLOCK;
@@ -254,6 +254,7 @@ sb_load(struct superblock *sb, bool *ret_new)
 		uint8_t *other = buf + !best * SB_SLOT_BYTES;
 
 		sb->seq = slots[best].seq;
+		sb->was_closed = (slots[best].flags & SB_CLOSED) != 0;
 		rc = body_decode(sb, slots[best].version, body, slots[best].body_len);
 		if (rc == 0 &&
 		    (!slots[!best].valid || slots[!best].body_len != slots[best].body_len ||

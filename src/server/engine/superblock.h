@@ -62,6 +62,8 @@ struct superblock {
 	struct dev *dev;
 	uint64_t seq;
 	bool pools_doubtful; /* when opened: the newest state may be lost, with a pool in it */
+	bool was_closed;     /* when opened: it had SB_CLOSED */
+	bool closing;        /* it is written with SB_CLOSED */
 	uint32_t pool_cap;
 	struct co_mutex lock; /* held during a write */
 };

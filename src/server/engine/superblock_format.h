@@ -26,6 +26,7 @@ enum {
 
 enum sb_flags {
 	SB_TWICE = 1, /* what was acknowledged is in both slots; earlier versions: in one of them */
+	SB_CLOSED = 2, /* with FEAT_LAST_COPIES: an orderly stop wrote this, after all shards */
 };
 
 #endif

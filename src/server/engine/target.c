@@ -133,8 +133,7 @@ svc_wrote(void *arg, struct cont_shard *cont)
 	cont_work_set(cont, CONT_DIRTY, true);
 	cont->written_ns = xs_now_ns(t->xs);
 	t->wrote_ns = cont->written_ns;
-	if (!atomic_load_explicit(&t->engine->wrote, memory_order_relaxed))
-		atomic_store(&t->engine->wrote, true);
+	target_mark_soon(t);
 	if (!t->agg_urgent && cont_snaps_view_pressed(cont)) {
 		t->agg_urgent = true;
 		co_waitq_wake_all(&t->agg_wake);

@@ -38,6 +38,8 @@ const struct ms_row ms_rows[] = {
     {OPC_MS_SYSTEM_QUERY, &mgmt__system_query_req__descriptor, svc_system_query, MS_READ},
     {OPC_MS_SYSTEM_STOP, &mgmt__system_stop_req__descriptor, svc_system_stop, MS_CHANGE},
     {OPC_MS_UPGRADE, &mgmt__upgrade_req__descriptor, svc_upgrade, MS_READ},
+    {OPC_MS_STORAGE_MARK, &mgmt__heartbeat_req__descriptor, svc_storage_mark, MS_CHANGE,
+     FEAT_LAST_COPIES},
     {OPC_MS_STORAGE_ACCEPT, &mgmt__storage_accept_req__descriptor, svc_storage_accept, MS_READ,
      FEAT_STORAGE_MARKS},
     {OPC_MS_COPY_GET, &rec__copy_get_req__descriptor, svc_copy_get, MS_READ},
@@ -492,6 +494,7 @@ beats_reset(struct mgmt *mgmt)
 		b->seen_ns = 0;
 		b->died_ns = 0;
 		b->going = false;
+		b->restart = (struct rank_restart){0};
 	}
 	for (i = 0; i < mgmt->st->rank_nr; i++) {
 		struct beat *b = ms_beat(mgmt, mgmt->st->ranks[i]->rank, true);

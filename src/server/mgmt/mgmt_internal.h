@@ -69,6 +69,10 @@ struct beat {
 	Mgmt__Encryption encryption; /* all zero: not heard yet */
 	struct rank_clock clock;
 	struct rank_storage storage;
+	struct rank_restart { /* the joins of its newest process (leader/restart.c) */
+		uint64_t incarnation;
+		uint64_t first_ns, last_ns; /* 0: it has not restarted under this leader */
+	} restart;
 };
 
 /* Creation or removal of a pool under way here; those who repeat the request wait for it. */
@@ -324,6 +328,11 @@ void co_fn ms_watch(void *arg);
 void ms_look_again(struct mgmt *mgmt);
 /* Is it certain that the rank answers no client? */
 bool ms_rank_gone(struct mgmt *mgmt, uint32_t rank);
+/* Put into the command from which epoch the rank lacks changes, and whether that is an estimate. */
+void ms_lack_describe(struct mgmt *mgmt, const struct beat *b, Ms__Cmd *cmd);
+/* Put into the command of a join whether the rank resyncs. -DER_AGAIN: the join must wait. */
+int ms_restart_plan(struct mgmt *mgmt, struct ms_req *req, const struct st_rank *rank,
+		    Ms__Cmd *cmd);
 /* Word came from a rank. */
 void ms_heard(struct mgmt *mgmt, struct beat *b);
 /* As in HeartbeatRep. */

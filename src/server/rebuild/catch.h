@@ -77,9 +77,10 @@ int co_fn catch_walk(struct catch_walk *walk);
 /* --- catch_give.c --- */
 void catch_handle(struct rpc_in *in, void *arg);
 /* -DER_AGAIN while an attempt from before that map version is undecided here. On 0 the outcomes
- * are durable. */
+ * are durable. keeps_ver: 0, or the map by which a target that resyncs keeps the intents of
+ * tx_awaits_group(). Those do not count, because they may wait for that very resync. */
 int co_fn catch_clean(struct dtx_svc *svc, struct cont_shard *cont, struct vos_cont *vos,
-		      uint32_t map_ver);
+		      uint32_t map_ver, uint32_t keeps_ver);
 /* An entry of a list of objects (CATCH_OBJS). */
 void catch_obj_put(struct codec_wr *w, const struct vos_oid *oid, const struct vos_epoch_op *punch,
 		   uint32_t punch_nr);
@@ -107,6 +108,7 @@ struct catch_into {
 	struct catch_coded coded;
 	bool was_there;     /* this member lacks only what changed while it was away */
 	uint64_t folded_to; /* move_last_copy() */
+	uint64_t marked_to; /* with was_there: its storage may have lost what came later */
 	bool computed;      /* something came of it that is DTX_COMPUTED */
 	bool full;          /* there was no room for something */
 	bool missed;        /* out: a value was left out, see move_misses_good_copy() */

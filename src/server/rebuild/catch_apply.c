@@ -386,19 +386,21 @@ was_folded(const struct apply *a, const struct vos_io *io)
 }
 
 static int co_fn
-apply_computed(struct apply *a, const struct vos_io *io)
+apply_computed(struct apply *a, const struct vos_io *io, bool had)
 {
 	struct dtx_svc *svc = a->into->svc;
 	int rc;
 
+	if (had && (a->into->folded_to != 0 || io->epoch <= a->into->marked_to))
+		return 0;
 	if (svc->stopping || svc->compute == NULL || a->into->coded.l.p == 0)
 		return -DER_AGAIN;
 	if (move_is_lost(a->into->cont, io->oid.id, vos_anew_shard(&io->oid)))
 		return 0;
-	a->into->from_others = true;
 	co_sem_get(&a->into->budget->stripes);
-	rc = svc->compute(svc->compute_arg, a->into->cont, io);
+	rc = svc->compute(svc->compute_arg, a->into->cont, io, had);
 	co_sem_put(&a->into->budget->stripes);
+	a->into->from_others |= !had || rc != DTX_THERE;
 	if (rc >= 0 && rc != DTX_THERE && io->iods->iod_recxs != NULL)
 		a->into->computed_bytes += io->iods->iod_recxs->rx_nr * io->iods->iod_size;
 	a->into->computed = a->into->computed || rc == DTX_COMPUTED;
@@ -499,7 +501,7 @@ apply_value(struct apply *a, struct change *c)
 	if (is_head(c->rec))
 		return apply_head(a, c, &io);
 	if (is_computed(c->rec))
-		return c->rec == CATCH_PARITY && was_folded(a, &io) ? 0 : apply_computed(a, &io);
+		return apply_computed(a, &io, c->rec == CATCH_PARITY && was_folded(a, &io));
 	if (lost && vos_anew_is(&io.oid))
 		return -DER_CSUM; /* the object that it would replace may still have that */
 	if (lost && !between_parity(&a->into->coded) &&

@@ -16,6 +16,7 @@
 #include <string.h>
 
 #include "base/crc.h"
+#include "server/dtx/tx/tx.h"
 #include "server/rebuild/catch.h"
 #include "server/rebuild/move.h"
 #include "server/rebuild/position.h"
@@ -25,6 +26,7 @@ struct give {
 	const struct catch_req *m;
 	struct codec_wr w; /* the stream */
 	uint64_t room;
+	uint32_t map_ver; /* of the target that asks */
 	struct catch_rep rep;
 	uint8_t pos[CATCH_POS_MAX];
 };
@@ -88,6 +90,7 @@ give_conts(struct give *g)
 struct older {
 	const struct cont_shard *cont;
 	uint32_t than;
+	uint32_t keeps_ver; /* as in catch_clean() */
 	bool found;
 };
 
@@ -129,8 +132,9 @@ is_older(const struct vos_dtx_info *info, void *arg)
 {
 	struct older *o = arg;
 
-	o->found =
-	    info->ref.map_ver < o->than && decidable(o->cont, info) && !others_give(o->cont, info);
+	o->found = info->ref.map_ver < o->than && decidable(o->cont, info) &&
+		   !others_give(o->cont, info) &&
+		   !(o->keeps_ver == o->cont->pool->map_ver && tx_awaits_group(o->cont, info));
 	return o->found ? 1 : 0;
 }
 
@@ -203,9 +207,10 @@ decide_orphaned(struct dtx_svc *svc, struct cont_shard *cont, struct vos_cont *v
 }
 
 int co_fn
-catch_clean(struct dtx_svc *svc, struct cont_shard *cont, struct vos_cont *vos, uint32_t map_ver)
+catch_clean(struct dtx_svc *svc, struct cont_shard *cont, struct vos_cont *vos, uint32_t map_ver,
+	    uint32_t keeps_ver)
 {
-	struct older o = {.cont = cont, .than = map_ver};
+	struct older o = {.cont = cont, .than = map_ver, .keeps_ver = keeps_ver};
 	struct vos_dtx_id after = {{0}};
 	int rc = decide_orphaned(svc, cont, vos, map_ver);
 
@@ -461,7 +466,7 @@ give_of_cont(struct give *g, struct cont_shard *cont, uint32_t *ret_map_ver)
 		return rc; /* nothing was ever written here */
 	switch (g->m->verb) {
 	case CATCH_CLEAN:
-		return catch_clean(svc, cont, vos, g->m->up_ver);
+		return catch_clean(svc, cont, vos, g->m->up_ver, g->m->lo != 0 ? g->map_ver : 0);
 	case CATCH_OBJS:
 		return give_objs(g, vos);
 	case CATCH_IDS:
@@ -523,6 +528,7 @@ catch_handle(struct rpc_in *in, void *arg)
 	if (rc == 0) {
 		g->svc = arg;
 		g->m = &m;
+		g->map_ver = in->map_ver;
 		codec_wr_init(&g->w, (size_t)CATCH_BUF_MAX + (1 << 20));
 		rc = give_serve(g, in, &map_ver);
 		if (rc == 0)

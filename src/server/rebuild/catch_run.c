@@ -27,13 +27,15 @@
 /*
  * Who went away after this target may have what nobody else here has: it must be back first. (A
  * group of which nobody is left takes no changes; of those that went, the last one has them all.)
- * Targets of one rank share no group, so none waits for another's failed device.
+ * Targets of one rank share no group, so none waits for another's failed device while all other
+ * ranks are up to date.
  */
 bool
 dtx_others_first(const struct dtx_svc *svc, const struct pool_shard *pool)
 {
 	uint32_t nr = pool_map_target_nr(pool->map);
 	struct map_target own = {0};
+	bool later = false, needed = false;
 
 	for (uint32_t i = 0; i < nr; i++) {
 		struct map_target t = pool_map_target(pool->map, i);
@@ -44,11 +46,12 @@ dtx_others_first(const struct dtx_svc *svc, const struct pool_shard *pool)
 	for (uint32_t i = 0; i < nr; i++) {
 		struct map_target t = pool_map_target(pool->map, i);
 
-		if (t.lacks_from != 0 && t.fseq > own.fseq &&
-		    (t.rank != own.rank || t.state != TGT_ST_DOWN))
-			return true;
+		if (t.lacks_from == 0)
+			continue;
+		later |= t.fseq > own.fseq;
+		needed |= t.rank != own.rank || (t.fseq > own.fseq && t.state != TGT_ST_DOWN);
 	}
-	return false;
+	return later && needed;
 }
 
 static bool

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "server/dtx/tx/tx.h"
 #include "server/rebuild/catch_pass.h"
 
 enum { STALE_NR = 64 };
@@ -147,7 +148,7 @@ static int
 stale_see(const struct vos_dtx_info *info, void *arg)
 {
 	struct stale *s = arg;
-	bool known = true, salvaged = false;
+	bool known = s->p->lo == 0 || !tx_awaits_group(s->cont, info), salvaged = false;
 
 	if (info->ref.map_ver >= s->p->up_ver)
 		return 0;

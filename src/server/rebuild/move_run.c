@@ -168,7 +168,7 @@ clean_cont(struct pass *p, struct cont_shard *cont, struct vos_cont *vos)
 
 	if (settled < p->pool->move.settled)
 		p->pool->move.settled = settled;
-	return catch_clean(p->svc, cont, vos, p->map_ver);
+	return catch_clean(p->svc, cont, vos, p->map_ver, 0);
 }
 
 /* Afterwards the index here has every write of older maps, and a crash does not change that. */

@@ -65,6 +65,39 @@ tx_decider(const struct cont_shard *cont, const void *who, uint32_t who_len)
 	return PLACE_NONE;
 }
 
+/* As fate_of_group() judges it. */
+bool
+tx_awaits_group(const struct cont_shard *cont, const struct vos_dtx_info *info)
+{
+	uint32_t among, nr = 0, live_nr = 0, absent_nr = 0, bears = UINT32_MAX;
+
+	if (dtx_of_group(info, &among) || !tx_who_valid(info->part, info->part_len))
+		return false;
+	for (uint32_t i = 0; i < info->part_len / sizeof(uint32_t); i++) {
+		uint32_t id = tx_who_at(info->part, i);
+
+		if (id == PLACE_NONE) {
+			if (nr > 1 && (live_nr == 0 || absent_nr > bears))
+				return true;
+			nr = live_nr = absent_nr = 0;
+			bears = UINT32_MAX;
+		} else if ((id & TX_WHO_BEARS) == TX_WHO_BEARS) {
+			bears = id & TX_WHO_VALUE;
+		} else {
+			struct map_target t =
+			    pool_map_target_find(cont->pool->map, id & TX_WHO_VALUE);
+
+			/* One that has left the layout brings no decision back. */
+			if (t.id == MAP_NO_TARGET || t.role != TGT_ROLE_IN)
+				return false;
+			nr++;
+			absent_nr += !lacks_nothing(&t);
+			live_nr += lacks_nothing(&t) && (id & TX_WHO_OTHER) == 0;
+		}
+	}
+	return false;
+}
+
 /* --- what they have --- */
 
 struct fellow {

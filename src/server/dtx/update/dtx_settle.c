@@ -70,6 +70,7 @@ kept(struct dtx_svc *svc, struct cont_shard *cont, const struct obj_head *head, 
 	switch (rc) {
 	case 0:
 		dtx_intents_there(svc, cont);
+		svc->ops->wrote(svc->ops_arg, cont);
 		return 0;
 	case -DER_ALREADY:
 		return 0;

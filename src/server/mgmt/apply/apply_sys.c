@@ -137,6 +137,9 @@ join(struct ap *a, const Mgmt__JoinReq *req)
 	rank->state = SYS_ST_JOINED;
 	if (moved)
 		rank_moved(st, rank);
+	if (a->cmd->number != 0) /* leader/restart.c */
+		state_rank_doubt(st, rank, a->cmd->number, a->cmd->state != 0, a->cmd->ranks,
+				 (uint32_t)a->cmd->n_ranks);
 	state_rank_up(st, rank, req->whole_to);
 	rank->handed_over = false;
 	ap_reply_rep(a, rank->rank, NULL);

@@ -1,10 +1,12 @@
 /*
  * Storage from the past: a reverted virtual machine, a restored backup.
  *
- * After every write an engine raises its stored epoch ceiling, and reports that *mark* with its
- *next heartbeat. Its ceiling never falls below a mark. So storage with a lower ceiling than the
- *rank's highest mark is a copy that lacks writes. The leader logs the marks every RECORD_EVERY_MS
- *while they change, and the first one of each run of an engine before it grants a lease.
+ * After every write an engine raises its stored epoch ceiling, and reports that mark with a
+ * heartbeat. Its ceiling never falls below a mark. So storage with a lower ceiling than the rank's
+ * highest mark is a copy that lacks writes. The leader logs the marks every RECORD_EVERY_MS while
+ * they change, and the first one of each run of an engine before it grants a lease. The mark of the
+ * first write after a pause is sent and logged at once. restart.c covers writes after the last
+ *mark.
  *
  * A rank with such storage does not join. It goes through these steps, and a crash repeats them:
  *
@@ -148,19 +150,51 @@ ms_marks_record(struct mgmt *mgmt)
 static void co_fn
 record_run(void *arg)
 {
-	(void)ms_marks_record(arg);
-	ms_leave(arg);
+	struct mgmt *mgmt = arg;
+
+	do {
+		mgmt->marks.recorded_ns = xs_now_ns(mgmt->xs);
+		mgmt->marks.unrecorded = mgmt->marks.urgent = false;
+	} while (ms_marks_record(mgmt) == 0 && mgmt->marks.urgent);
+	mgmt->marks.recording = false;
+	ms_leave(mgmt);
 }
 
 static void
 record_if_due(struct mgmt *mgmt)
 {
-	uint64_t now = xs_now_ns(mgmt->xs);
+	struct ms_marks *m = &mgmt->marks;
 
-	if (!mgmt->marks.unrecorded || now - mgmt->marks.recorded_ns < RECORD_EVERY_MS * 1000000ull)
-		return;
-	mgmt->marks.recorded_ns = now;
-	mgmt->marks.unrecorded = ms_spawn(mgmt, record_run, mgmt) != 0;
+	if (m->unrecorded && !m->recording &&
+	    (m->urgent || xs_now_ns(mgmt->xs) - m->recorded_ns >= RECORD_EVERY_MS * 1000000ull))
+		m->recording = ms_spawn(mgmt, record_run, mgmt) == 0;
+}
+
+int co_fn
+svc_storage_mark(struct mgmt *mgmt, struct ms_req *req)
+{
+	const Mgmt__HeartbeatReq *msg = req->msg;
+	const struct st_rank *rank = state_rank(mgmt->st, msg->rank);
+	struct rank_storage *s = rank != NULL ? storage_of(mgmt, msg->rank, false) : NULL;
+
+	if (s == NULL || msg->storage == NULL || rank->incarnation != msg->incarnation ||
+	    judge(mgmt, rank, msg->storage) != STORAGE_CURRENT ||
+	    msg->storage->mark <= mark_of(mgmt, rank))
+		return 0;
+	s->overtaken = mark_of(mgmt, rank);
+	s->overtaken_ns = xs_now_ns(mgmt->xs);
+	s->mark = msg->storage->mark;
+	mgmt->marks.unrecorded = mgmt->marks.urgent = true;
+	record_if_due(mgmt);
+	return 0;
+}
+
+/* A heartbeat waits for the confirmation of the leadership, and a mark does not. */
+static bool
+is_overtaken(struct mgmt *mgmt, const struct rank_storage *s, const Mgmt__StorageReport *report)
+{
+	return s->overtaken_ns != 0 && report->ceiling >= s->overtaken &&
+	       xs_now_ns(mgmt->xs) - s->overtaken_ns < 2 * HEARTBEAT_MS * 1000000ull;
 }
 
 int co_fn
@@ -177,7 +211,7 @@ ms_marks_beat(struct mgmt *mgmt, const Mgmt__HeartbeatReq *msg)
 	s = storage_of(mgmt, rank->rank, true);
 	if (s == NULL)
 		return -DER_NOMEM;
-	age = judge(mgmt, rank, report);
+	age = is_overtaken(mgmt, s, report) ? STORAGE_CURRENT : judge(mgmt, rank, report);
 	/* It was reverted with its memory, or this heartbeat was overtaken. Its join tells. */
 	if (age == STORAGE_OUTDATED)
 		return -DER_STALE;
@@ -188,6 +222,7 @@ ms_marks_beat(struct mgmt *mgmt, const Mgmt__HeartbeatReq *msg)
 	if (report->mark > s->mark) {
 		s->mark = report->mark;
 		mgmt->marks.unrecorded = true;
+		mgmt->marks.urgent |= rank->rank == ms_leader_rank(mgmt); /* both end together */
 	}
 	if (report->record_now && report->mark > rank->mark)
 		return marks_commit(mgmt, &(uint32_t){msg->rank}, &(uint64_t){report->mark}, 1);
@@ -431,6 +466,8 @@ ms_marks_join(struct mgmt *mgmt, struct ms_req *req, uint32_t rank_nr)
 	s = storage_of(mgmt, rank_nr, true);
 	if (s == NULL)
 		return -DER_NOMEM;
+	if (msg->storage->outdated > msg->storage->ceiling && msg->storage->outdated > s->mark)
+		s->mark = msg->storage->outdated; /* other engines have it from an earlier leader */
 	age = judge(mgmt, rank, msg->storage);
 	if (age != STORAGE_OUTDATED) {
 		s->age = age;

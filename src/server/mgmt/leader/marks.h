@@ -19,6 +19,8 @@ enum storage_age {
 /* What a rank has said of its storage. */
 struct rank_storage {
 	uint64_t mark; /* the highest; the log may not have it yet */
+	uint64_t overtaken,
+	    overtaken_ns; /* the mark before the last OPC_MS_STORAGE_MARK, and when that came */
 	enum storage_age age;
 	uint64_t judged_ns; /* monotonic: its last heartbeat, or since when it is outdated */
 	uint64_t tested_ns; /* monotonic: when the engines last tested their devices for its sake */
@@ -29,7 +31,9 @@ struct ms_marks {
 	uint64_t epoch;       /* of the leadership that the rest is about */
 	uint64_t recorded_ns; /* monotonic: when the marks were last put into the log */
 	bool unrecorded;      /* some rank has reported a mark since */
-	bool any_newer;       /* some rank may be STORAGE_NEWER */
+	bool urgent;          /* that one is to be logged at once */
+	bool recording;
+	bool any_newer; /* some rank may be STORAGE_NEWER */
 };
 
 struct mgmt;
@@ -52,6 +56,7 @@ int co_fn ms_marks_record(struct mgmt *mgmt);
 enum storage_age ms_storage_age(struct mgmt *mgmt, uint32_t rank);
 /* What it would cost if this outdated rank discarded its redundant data: enum loss_cost. */
 uint32_t ms_storage_cost(struct mgmt *mgmt, uint32_t rank);
+int co_fn svc_storage_mark(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_storage_accept(struct mgmt *mgmt, struct ms_req *req);
 
 #endif

@@ -199,17 +199,11 @@ cause_of(const struct beat *b)
 	return b->left ? "it was stopped" : "its process has ended";
 }
 
-static int co_fn
-put_down(struct mgmt *mgmt, uint32_t rank)
+void
+ms_lack_describe(struct mgmt *mgmt, const struct beat *b, Ms__Cmd *cmd)
 {
-	const struct st_rank *r = state_rank(mgmt->st, rank);
-	struct beat *b = ms_beat(mgmt, rank, false);
 	uint64_t back = (uint64_t)MS_LACKS_MS * 1000000 * HLC_UNITS_PER_NS;
 	uint64_t since;
-	uint64_t changed = 0;
-	const char *cause = cause_of(b);
-	Ms__Cmd cmd;
-	int rc;
 
 	if (b->seen_ns != 0) {
 		since = b->seen_hlc;
@@ -219,11 +213,24 @@ put_down(struct mgmt *mgmt, uint32_t rank)
 		since = hlc_from_ns(
 		    env_unstepped_ns(xs_env(mgmt->xs), led / 1000000 + MS_LACKS_MS) - led);
 	}
+	cmd->number = since > back ? since - back : 1;
+	cmd->state = b->seen_ns == 0;
+}
+
+static int co_fn
+put_down(struct mgmt *mgmt, uint32_t rank)
+{
+	const struct st_rank *r = state_rank(mgmt->st, rank);
+	struct beat *b = ms_beat(mgmt, rank, false);
+	uint64_t changed = 0;
+	const char *cause = cause_of(b);
+	Ms__Cmd cmd;
+	int rc;
+
 	ms_cmd_start(mgmt, &cmd, MS_CMD_RANK_DOWN);
 	cmd.rank = rank;
 	cmd.incarnation = r->incarnation;
-	cmd.number = since > back ? since - back : 1;
-	cmd.state = b->seen_ns == 0;
+	ms_lack_describe(mgmt, b, &cmd);
 	cmd.handed_over = b->died_ns != 0 && b->left;
 	b->going = true;
 	rc = ms_commit_number(mgmt, &cmd, &changed);

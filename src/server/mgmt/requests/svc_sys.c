@@ -178,6 +178,10 @@ svc_join(struct mgmt *mgmt, struct ms_req *req)
 		return rc < 0 ? rc : 0;
 	if (rank != NULL && ms_reach_join(mgmt, rank->rank, msg) != 0)
 		return -DER_OOG;
+	ms_cmd_start(mgmt, &cmd, MS_CMD_JOIN);
+	rc = is_known ? ms_restart_plan(mgmt, req, rank, &cmd) : 0;
+	if (rc != 0)
+		return rc;
 	if (rank != NULL && ms_snap_blocks(mgmt, rank->rank, true))
 		return -DER_AGAIN;
 	b = rank != NULL ? ms_beat(mgmt, rank->rank, false) : NULL;
@@ -187,7 +191,6 @@ svc_join(struct mgmt *mgmt, struct ms_req *req)
 		return -DER_AGAIN;
 	was_down = rank != NULL && state_rank_is_down(mgmt->st, rank->rank);
 	if (was_down || join_is_news(rank, msg)) {
-		ms_cmd_start(mgmt, &cmd, MS_CMD_JOIN);
 		rc = ms_join_body(mgmt, req, rank, &cmd.req);
 		mgmt->newcomer_nr += !is_known;
 		if (rc == 0)
@@ -227,7 +230,7 @@ svc_join(struct mgmt *mgmt, struct ms_req *req)
 	ms_clock_heard(mgmt, rank->rank, msg->clock, true);
 	log_info("rank %u joined: %s", rank->rank, rank->uri);
 	rc = join_reply(mgmt, req, rank);
-	if (was_down || msg->replace)
+	if (was_down || cmd.number != 0 || msg->replace)
 		ms_maps_spread(mgmt, rank->rank);
 	ms_kick(mgmt);
 	return rc;

@@ -163,6 +163,11 @@ can_do_without(const struct state *st, const struct st_pool *pool, const uint32_
 	by_domain = units(st, pool, target_member, MGMT_RANK_NONE, true) >= DOMAINS_MIN;
 	all = units(st, pool, target_member, MGMT_RANK_NONE, by_domain);
 	away = units_with(st, pool, target_away, ranks, nr, by_domain);
+	/* More may resync than the bound allows (state_rank_doubt()). They must not wait for one of
+	 * them that fails again. */
+	if ((st->features & FEAT_LAST_COPIES) != 0 && away < all &&
+	    away == units(st, pool, target_away, MGMT_RANK_NONE, by_domain))
+		return true;
 	return away < all && away <= state_pool_tolerated(pool);
 }
 
@@ -274,6 +279,40 @@ state_rank_down(struct state *st, const struct st_rank *rank, uint64_t lacks_fro
 		state_move_plan(st, pool, false);
 	}
 	return nr;
+}
+
+/* Has the rank sources for a resync, and do all of them answer? */
+static bool
+can_resync(const struct st_pool *pool, uint32_t rank, const uint32_t *absent, uint32_t absent_nr)
+{
+	bool any = false;
+
+	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
+		if (t->rank == rank || t->state != TGT_ST_UPIN || !map_role_has_shards(t->role))
+			continue;
+		if (t->failed || u32s_has(absent, absent_nr, t->rank))
+			return false;
+		any = true;
+	}
+	return any;
+}
+
+/* No write goes on without the rank, so the bound on the ranks that are away does not apply. */
+void
+state_rank_doubt(struct state *st, const struct st_rank *rank, uint64_t lacks_from, bool unsure,
+		 const uint32_t *absent, uint32_t absent_nr)
+{
+	for (uint32_t i = 0; i < st->pools.nr; i++) {
+		struct st_pool *pool = st->pools.v[i];
+
+		if (pool->state != POOL_ST_READY || !rank_has(pool, rank->rank, target_in) ||
+		    !can_resync(pool, rank->rank, absent, absent_nr))
+			continue;
+		state_map_changed(st, pool);
+		for (uint32_t k = 0; k < pool->target_nr; k++)
+			if (pool->targets[k].rank == rank->rank && target_in(&pool->targets[k]))
+				go_down(st, pool, &pool->targets[k], lacks_from, unsure);
+	}
 }
 
 bool
@@ -450,6 +489,18 @@ state_target_anew(struct state *st, struct st_pool *pool, uint32_t rank, uint32_
 	return rc;
 }
 
+/* Is it vacant in groups whose kept member is down? It has then resynced nothing of them. */
+static bool
+awaits_kept(const struct st_pool *pool, const struct st_target *t)
+{
+	for (const struct st_target *o = pool->targets;
+	     t->role == TGT_ROLE_PARTIAL && o < pool->targets + pool->target_nr; o++)
+		if (o->role == TGT_ROLE_PARTIAL && o->state == TGT_ST_DOWN &&
+		    o->out_seq == t->out_seq && o->fseq > t->fseq)
+			return true;
+	return false;
+}
+
 int
 state_rank_caught_up(struct state *st, struct st_pool *pool, uint32_t rank, uint32_t up_ver)
 {
@@ -482,8 +533,9 @@ state_rank_caught_up(struct state *st, struct st_pool *pool, uint32_t rank, uint
 		}
 		t->state = TGT_ST_UPIN;
 		t->lacks_from = 0;
-		t->blank = false;
-		st_target_forget_copy(t);
+		t->blank = t->needed = false;
+		if (!awaits_kept(pool, t))
+			st_target_forget_copy(t);
 	}
 	state_move_plan(st, pool, false);
 	return 0;

@@ -408,6 +408,9 @@ bool state_ranks_may_go(const struct state *st, const uint32_t *ranks, uint32_t 
  * changed. */
 uint32_t state_rank_down(struct state *st, const struct st_rank *rank, uint64_t lacks_from,
 			 bool unsure);
+/* The same just before state_rank_up(), wherever it can resync without the absent ranks. */
+void state_rank_doubt(struct state *st, const struct st_rank *rank, uint64_t lacks_from,
+		      bool unsure, const uint32_t *absent, uint32_t absent_nr);
 /* It is back: UP wherever it is DOWN. whole_to: what it says itself, 0 = nothing. */
 uint32_t state_rank_up(struct state *st, const struct st_rank *rank, uint64_t whole_to);
 /* Its engine has started again, and may be able to open what it could not. */

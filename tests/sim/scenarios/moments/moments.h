@@ -113,6 +113,9 @@ void scene_client_clock(uint64_t seed);
 /* past.c */
 void scene_restored(uint64_t seed);
 void scene_reverted(uint64_t seed);
+void scene_just_reverted(uint64_t seed);
+void scene_just_reverted_alone(uint64_t seed);
+void scene_just_reverted_coded(uint64_t seed);
 void scene_reverted_running(uint64_t seed);
 void scene_restored_pools(uint64_t seed);
 void scene_two_restored(uint64_t seed);

@@ -1,4 +1,6 @@
 /* Scenes: an engine comes back with an older copy of its storage. */
+#include <string.h>
+
 #include "findings.h"
 #include "moments.h"
 #include "proto/opcodes.h"
@@ -164,6 +166,138 @@ scene_reverted(uint64_t seed)
 		SC_CHECK(sc_wait_finding(sc, NULL, SC_ANY_NODE, false, 10 * SC_SEC));
 		SC_CHECK(sc_wait_replicas(sc, 3, 60 * SC_SEC));
 	}
+	stage_close(s);
+}
+
+/* The copy is made between two writes, and no mark shows that. Every other seed has a second rank
+ * down, so that the pool cannot mark this one down. */
+void
+scene_just_reverted(uint64_t seed)
+{
+	static const daos_oclass_id_t wide[] = {OC_RP_3G1, OC_EC_2P2G1};
+	struct stage *s = stage_open(seed, 5, 1, seed % 2 == 0 ? redundant : wide, 2, OBJ_NR);
+	struct sc *sc = &s->sc;
+	uint32_t down = node_of(s, 4);
+
+	for (uint32_t rank = 0; rank < 4; rank++) {
+		uint32_t node = node_of(s, rank);
+		struct mem_disk *copy;
+
+		if (seed % 2 != 0)
+			sc_crash(sc, down);
+		for (uint64_t nr = 2 + sim_rand_below(sc->sim, 8); nr > 0; nr--) {
+			sim_run_for(sc->sim, 100 * SC_MS);
+			put_all(s, 0, 1);
+		}
+		copy = copy_of(s, node);
+		put_all(s, 0, 2);
+		revert(s, node, copy);
+		sc_start(sc, node);
+		sim_run_for(sc->sim, 5 * SC_SEC);
+		if (seed % 2 != 0)
+			sc_start(sc, down);
+		if (seed % 2 != 0 && is_told(sc->nodes[node].engine))
+			accept_storage(sc, node);
+		expect_two(s);
+		SC_CHECK(sc_wait_whole(sc, "tank", 60 * SC_SEC));
+		SC_CHECK(sc_wait_replicas(sc, 3, 60 * SC_SEC));
+	}
+	without_each(s, expect_two);
+	stage_close(s);
+}
+
+/* No other rank has the write, and all engines end right after it. */
+void
+scene_just_reverted_alone(uint64_t seed)
+{
+	static const daos_oclass_id_t plain = OC_S1;
+	struct stage *s = stage_open(seed, 4, 0, &plain, 1, OBJ_NR);
+	struct sc *sc = &s->sc;
+	uint32_t node = node_of(s, 3);
+	struct mem_disk *copy;
+
+	put_all(s, 0, 1);
+	sim_run_for(sc->sim, 4 * SC_SEC + sim_rand_below(sc->sim, SC_SEC));
+	copy = copy_of(s, node);
+	put_all(s, 0, 2);
+	sim_run_for(sc->sim, 10 * SC_MS);
+	for (uint32_t i = 0; i < 4; i++)
+		sc_crash(sc, i);
+	sc_restore(sc, node, copy);
+	for (uint32_t i = 0; i < 4; i++)
+		sc_start(sc, i);
+	SC_CHECK(sc_wait_finding(sc, "data_older", SC_ANY_NODE, true, 30 * SC_SEC));
+	stage_close(s);
+}
+
+enum { PIECE_REC = 100 };
+
+/* Piece 0 is the whole stripe. The others lie side by side in its first cell. */
+static void
+pieces_write(struct stage *s, uint8_t piece)
+{
+	uint8_t buf[2 * CELL_REC];
+
+	memset(buf, piece + 1, sizeof(buf));
+	for (struct obj *o = s->objs; o < s->objs + s->obj_nr; o++)
+		SC_RC(cells_io(o, 0, DAOS_TX_NONE, true, piece * PIECE_REC,
+			       piece == 0 ? sizeof(buf) : PIECE_REC, buf));
+}
+
+static void
+expect_pieces(struct stage *s)
+{
+	uint8_t buf[2 * CELL_REC];
+
+	for (struct obj *o = s->objs; o < s->objs + s->obj_nr; o++) {
+		SC_RC(cells_io(o, 1, DAOS_TX_NONE, false, 0, sizeof(buf), buf));
+		for (uint32_t i = 0; i < sizeof(buf); i++)
+			SC_CHECK(buf[i] == (i < 3 * PIECE_REC ? i / PIECE_REC + 1 : 1));
+	}
+}
+
+static bool
+has_ceiling(void *arg)
+{
+	const struct engine *e = arg;
+
+	return e->epoch_ceiling != 0;
+}
+
+/* The copy lacks an EC aggregation, and with every other seed also the write before it. In a full
+ * pool both fit between two marks. Here the engine gets its last ceiling back instead. */
+void
+scene_just_reverted_coded(uint64_t seed)
+{
+	static const daos_oclass_id_t coded[] = {OC_EC_2P1G1, OC_EC_2P2G1};
+	struct stage *s = stage_open(seed, 4, 1, coded, 2, OBJ_NR);
+	struct sc *sc = &s->sc;
+	uint32_t node = node_of(s, 3);
+	struct mem_disk *copy = NULL;
+	struct engine *e;
+	uint64_t ceiling;
+
+	pieces_write(s, 0);
+	if (seed % 2 == 0)
+		copy = copy_of(s, node);
+	pieces_write(s, 1);
+	sim_run_for(sc->sim, 2 * SC_SEC);
+	if (copy == NULL)
+		copy = copy_of(s, node);
+	sim_run_for(sc->sim, 2500 * SC_MS);
+	e = sc->nodes[node].engine;
+	SC_CHECK(e->targets[0].ec.stats.folded_nr > 0);
+	ceiling = e->epoch_ceiling;
+	revert(s, node, copy);
+	sc_start(sc, node);
+	e = sc->nodes[node].engine;
+	SC_RC(sim_run_until(sc->sim, has_ceiling, e, sim_now_ns(sc->sim) + 5 * SC_SEC));
+	e->epoch_ceiling = e->sb->epoch_ceiling = ceiling;
+	SC_CHECK(sc_wait_whole(sc, "tank", 60 * SC_SEC));
+	SC_CHECK(!is_told(e));
+	pieces_write(s, 2);
+	sim_run_for(sc->sim, 10 * SC_SEC);
+	without_each(s, expect_pieces);
 	stage_close(s);
 }
 

@@ -5,7 +5,10 @@
 
 #include "cluster/map/ec_layout.h"
 #include "cluster/map/map.h"
+#include "net/rpc/wire.h"
 #include "pairs.h"
+#include "proto/object/ec_proto.h"
+#include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
 
 enum { SMALL_BYTES = 16, LARGE_BYTES = 3 * CELL_BYTES, STRIPE = SLOT_NR, WRONG = -1 };
@@ -71,6 +74,18 @@ model_look(struct run *r)
 	}
 }
 
+bool
+model_has_resynced(struct run *r, uint32_t node)
+{
+	const struct pool_map *map = newest_map(r);
+
+	for (uint32_t i = 0; i < pool_map_target_nr(map); i++)
+		if (pool_map_target(map, i).rank == r->sc.nodes[node].rank)
+			return r->sc.nodes[node].state == SYS_ST_JOINED &&
+			       pool_map_target(map, i).state == TGT_ST_UPIN;
+	return false;
+}
+
 void
 model_rebuilt(struct run *r)
 {
@@ -126,6 +141,7 @@ write_one(struct obj *o, uint32_t kind)
 	for (uint32_t k = first; k <= last; k++) {
 		fill(words + (k - first) * CELL_BYTES / sizeof(*words), k, version);
 		o->slots[k].tried = version;
+		o->slots[k].encoded_at = kind == STRIPE ? version : UINT32_MAX;
 	}
 	rc = transfer(o, kind, true, words);
 	for (uint32_t k = first; rc == 0 && k <= last; k++) {
@@ -172,6 +188,37 @@ read_one(struct obj *o, uint32_t kind)
 	return words[0] != 0 && memcmp(words, want, slot_bytes[kind]) == 0 ? (int)words[0] : WRONG;
 }
 
+static void
+fold_note(struct run *r, daos_obj_id_t oid)
+{
+	for (struct obj *o = r->objs; o < r->objs + OBJ_NR; o++) {
+		if (o->oid.lo != oid.lo)
+			continue;
+		o->folded_at = r->version;
+		for (uint32_t k = SLOT_CELL0; k <= SLOT_CELL1; k++)
+			o->slots[k].encoded_at = MIN(o->slots[k].encoded_at, r->version);
+	}
+}
+
+/* Every EC aggregation has the data members pin their cells. No message is lost here. */
+static bool
+folds_watch(const struct sim_net_msg *msg, void *arg)
+{
+	static uint64_t needed[EC_NEEDED_MAX];
+	struct wire_frame f;
+	struct wire_pkt pkt;
+	struct ec_msg m;
+	bool known;
+
+	if (wire_pkt_decode(msg->buf, msg->len, &pkt) != 0)
+		return false;
+	while (wire_frame_next(&pkt, &f, &known) == 1)
+		if (f.type == WIRE_REQUEST && f.opc_status == OPC_EC_HOLD &&
+		    ec_msg_decode(f.body, f.body_len, needed, &m) == 0)
+			fold_note(arg, m.oid);
+	return false;
+}
+
 void
 model_begin(struct run *r)
 {
@@ -182,6 +229,7 @@ model_begin(struct run *r)
 	daos_handle_t coh = r->sc.clients[0].coh;
 	uint64_t serial = roll(r, 1000000);
 
+	sim_net_lose_if(r->sc.sn, folds_watch, r);
 	sc_use(&r->sc, 0);
 	for (uint32_t i = 0; i < OBJ_NR; i++) {
 		struct obj *o = &r->objs[i];
@@ -269,21 +317,44 @@ is_stored_plain(const struct obj *o, uint32_t kind, uint32_t lacking)
 	return (o->ever_at[one] & lacking) == 0 || (o->ever_at[o->data_nr] & lacking) == 0;
 }
 
-/* A cell can be computed only from shards of one time. EC aggregation replaces those after a write
- * to the other cell. It waits for a member that is down, but not for storage from the past. */
+/* Has the parity member a replica of the cell, on storage from before its EC aggregation? */
+static bool
+has_replica(const struct obj *o, uint32_t kind)
+{
+	const struct slot *s = &o->slots[kind];
+	uint32_t parity = o->ever_at[o->data_nr];
+
+	return (lacking_at(o, changed_at(s)) & parity) == 0 &&
+	       (lacking_at(o, s->encoded_at) & parity) != 0;
+}
+
+/*
+ * From when on a shard helps to compute a lost cell B. EC aggregation waits for a member that is
+ * down, but not for a copy of its storage. Let it have replaced P(A, B) by P(A', B) after the copy.
+ *
+ *	- A copy of the parity has P(A, B), and the other data member has released A.
+ *	- A copy of that data member has some cell X. Nothing that is left says whether X is A'. For
+ *	  every other A' there is a B with the same parity, so the shards do not determine B.
+ */
 static uint32_t
 stripe_changed_at(const struct obj *o, uint32_t kind)
 {
-	bool past = false;
+	uint32_t at = changed_at(&o->slots[kind]);
+	bool past = has_former(o);
 
 	for (const struct victim *v = o->run->victims; v < o->run->victims + 2; v++)
 		past |= v->struck && v->lost_at != 0 && v->has_until != 0;
-	if ((!past && !has_former(o)) || o->data_nr == 0 || kind > SLOT_CELL1)
-		return changed_at(&o->slots[kind]);
-	/* The disk may have been copied between a partial write and its aggregation. */
-	if (past && o->slots[SLOT_CELL0].tried != o->slots[SLOT_CELL1].tried)
-		return UINT32_MAX - 1;
-	return MAX(changed_at(&o->slots[SLOT_CELL0]), changed_at(&o->slots[SLOT_CELL1]));
+	if (!past || o->data_nr == 0 || kind > SLOT_CELL1 || has_replica(o, kind))
+		return at;
+	return MAX(at, o->folded_at);
+}
+
+/* A dead drive refuses all but the small values, which go to the metadata tier. Those last until
+ * the operator replaces the drive by force, which deletes the target's files of both tiers. */
+static uint32_t
+lost_at(const struct victim *v, uint32_t kind)
+{
+	return kind == SLOT_SMALL ? MAX(v->lost_at, v->formatted_at) : v->lost_at;
 }
 
 /* This uses only what the test has done to the engines, and nothing that the service believes. */
@@ -296,7 +367,7 @@ demand_of(const struct obj *o, uint32_t kind)
 	bool lost = false;
 
 	for (const struct victim *v = victims; v < victims + 2; v++)
-		lost |= (lacking_at(o, at) >> v->node & 1) != 0 && s->acked < v->lost_at;
+		lost |= (lacking_at(o, at) >> v->node & 1) != 0 && s->acked < lost_at(v, kind);
 	if (!lost || !exceeds(o, lacking_at(o, at)))
 		return NEWEST;
 	if (has_former(o) && at < o->run->former.has_until)

@@ -137,9 +137,8 @@ static void
 replace(struct run *r, const Health__Finding *f, uint32_t node)
 {
 	if (strcmp(f->kind, "device_failed") == 0) {
-		/* Until now its metadata tier has taken small values. */
 		for (struct victim *v = r->victims; v < r->victims + 2; v++)
-			v->lost_at = v->node == node ? ++r->version : v->lost_at;
+			v->formatted_at = v->node == node ? ++r->version : v->formatted_at;
 		drive_replace(&r->sc, (struct drive){node}, r->pool);
 	} else if (r->states[node] == NODE_EMPTY) {
 		r->states[node] = NODE_WORKS;

@@ -12,6 +12,7 @@ enum slot_kind { SLOT_CELL0, SLOT_CELL1, SLOT_SMALL, SLOT_LARGE, SLOT_NR };
 struct slot {
 	uint32_t acked, tried; /* versions, which count up through the whole run */
 	uint32_t acked_at;     /* the run's version at the acknowledgement */
+	uint32_t encoded_at;   /* when parity came for its last write; UINT32_MAX: not yet */
 	uint32_t seen;         /* by the last check; 0: an error */
 };
 
@@ -24,6 +25,7 @@ struct obj {
 	uint32_t ever;               /* mask of the nodes that have been members */
 	uint32_t ever_at[ENGINE_NR]; /* the same for each member */
 	uint32_t heir;               /* mask of the node that got the shard of run.former */
+	uint32_t folded_at;          /* the run's version at its last EC aggregation */
 	bool busy;                   /* a write is under way, or one has failed */
 	struct slot slots[SLOT_NR];
 };
@@ -31,8 +33,9 @@ struct obj {
 /* What a fault has done to an engine. Times are the run's versions. */
 struct victim {
 	uint32_t node;
-	uint32_t has_until; /* its storage has the writes that were acknowledged before */
-	uint32_t lost_at;   /* not 0: then it lost the others */
+	uint32_t has_until;    /* its storage has the writes that were acknowledged before */
+	uint32_t lost_at;      /* not 0: then it lost the others */
+	uint32_t formatted_at; /* not 0: then its metadata tier followed its dead drive */
 	bool struck;
 };
 
@@ -73,6 +76,8 @@ void model_begin(struct run *r);
 void model_write(struct run *r, uint32_t one_in);
 /* Call this often enough to see each layout. */
 void model_look(struct run *r);
+/* Does the pool count on the engine's shards again? */
+bool model_has_resynced(struct run *r, uint32_t node);
 /* The shards of run.former have moved. */
 void model_rebuilt(struct run *r);
 /* Read everything, and compare it with what the surviving storage can give. */

@@ -31,7 +31,6 @@ enum {
 	SCM_BYTES = 16 << 20, /* per target */
 	NVME_BYTES = 16 << 20,
 	REBUILD_DELAY_SEC = 5,
-	MARKED_SEC = 3,     /* then the service recognizes a copy that lacks a write */
 	CONFIRMED_SEC = 30, /* then it knows that an engine has all earlier writes */
 	ROUNDS_MAX = 120,
 };
@@ -202,17 +201,17 @@ copy_disk(struct strike *s)
 	r->version++;
 	pass_ms(r, 1000);
 	model_write(r, 2);
-	sc_join(&r->sc, 5 * SC_SEC); /* they may wait until the first victim is down */
-	pass_ms(r, MARKED_SEC * 1000);
+	pass_ms(r, 10u << roll(r, 10));
 }
 
-/* Storage from the past is given up as soon as the other engines have shown that they have newer.
- */
+/* Storage from the past is deleted as soon as the other engines have shown that they have newer.
+ * That is decided under a single fault, and none of its shards is left for a later one. */
 static bool
 has_discarded(struct run *r, const struct victim *v)
 {
 	const struct sc_node *node = &r->sc.nodes[v->node];
-	bool yes = v->lost_at != 0 && node->state == SYS_ST_JOINED;
+	bool yes = v->lost_at != 0 && node->state == SYS_ST_JOINED && node->engine != NULL &&
+		   node->engine->outdated_mark != 0;
 
 	for (const struct sc_node *n = r->sc.nodes; n < r->sc.nodes + ENGINE_NR; n++)
 		if (v->lost_at != 0 && n->engine != NULL && n->engine->mgmt != NULL &&
@@ -233,8 +232,10 @@ strike(struct strike *s, const struct fault *fault)
 		sim_run_for(r->sc.sim, roll(r, 600) * SC_MS / 1000);
 	}
 	note(r, "node %u (rank %u): %s", s->v->node, r->sc.nodes[s->v->node].rank, fault->name);
-	if (has_discarded(r, &r->victims[0]))
+	if (has_discarded(r, &r->victims[0])) {
 		r->victims[0].has_until = 0;
+		r->victims[0].struck &= !model_has_resynced(r, r->victims[0].node);
+	}
 	/* The replacement of an empty disk was harmless when it was ordered, and takes effect now.
 	 */
 	r->warned |= r->victims[0].struck && first->replace && first->engine != NULL &&

@@ -1,0 +1,92 @@
+/*
+ * Ranks that restart without having been marked down.
+ *
+ * Their storage may be a copy that is too recent for the marks (marks.c). So they resync before
+ * they serve redundant data, like ranks that were down, and other members decide their attempts.
+ * Storage that was closed in order joins with a mark, and needs no resync: the next run logs a
+ * higher mark before its first write.
+ *
+ * A resync needs all ranks that the pool counts on. The join therefore waits until each of them has
+ * been heard or marked down, and leaves out the pools that wait for a rank that is gone.
+ * When all ranks have restarted together, none is more credible than another, and none resyncs.
+ */
+#include <daos_errno.h>
+
+#include "server/mgmt/mgmt_internal.h"
+
+enum { ALL_HEARD_MS = 2 * HEARTBEAT_MS }; /* after an election, for ranks that run */
+
+/* Did the service or another rank outlive the rank's last process? */
+static bool
+was_outlived(const struct mgmt *mgmt, const struct beat *own)
+{
+	for (const struct beat *b = mgmt->beats; b < mgmt->beats + mgmt->beat_nr; b++)
+		if (b->seen_ns != 0 && (b == own || b->restart.first_ns == 0))
+			return true;
+	return false;
+}
+
+static bool
+is_heard_since(const struct beat *b, uint64_t since_ns)
+{
+	return b != NULL && (b->seen_ns >= since_ns || b->restart.last_ns >= since_ns);
+}
+
+static bool
+may_yet_be_outlived(struct mgmt *mgmt)
+{
+	if (xs_now_fresh_ns(mgmt->xs) - mgmt->lead_since_ns > ALL_HEARD_MS * 1000000ull)
+		return false;
+	for (uint32_t i = 0; i < mgmt->st->rank_nr; i++) {
+		const struct st_rank *rank = mgmt->st->ranks[i];
+
+		if (rank->state == SYS_ST_JOINED &&
+		    !is_heard_since(ms_beat(mgmt, rank->rank, false), mgmt->lead_since_ns))
+			return true;
+	}
+	return false;
+}
+
+/* The ranks that are gone, and cannot be marked down. -DER_AGAIN: that is not known yet. */
+static int
+absent_list(struct mgmt *mgmt, struct arena *a, uint64_t since_ns, Ms__Cmd *cmd)
+{
+	cmd->ranks = arena_alloc(a, mgmt->st->rank_nr * sizeof(*cmd->ranks));
+	if (cmd->ranks == NULL)
+		return -DER_NOMEM;
+	for (uint32_t i = 0; i < mgmt->st->rank_nr; i++) {
+		uint32_t rank = mgmt->st->ranks[i]->rank;
+
+		if (is_heard_since(ms_beat(mgmt, rank, false), since_ns))
+			continue;
+		if (!ms_rank_gone(mgmt, rank) || state_rank_may_go(mgmt->st, rank))
+			return -DER_AGAIN;
+		cmd->ranks[cmd->n_ranks++] = rank;
+	}
+	return 0;
+}
+
+int
+ms_restart_plan(struct mgmt *mgmt, struct ms_req *req, const struct st_rank *rank, Ms__Cmd *cmd)
+{
+	const Mgmt__JoinReq *msg = req->msg;
+	uint64_t now = xs_now_fresh_ns(mgmt->xs);
+	struct beat *b = ms_beat(mgmt, rank->rank, false);
+
+	if ((mgmt->st->features & FEAT_LAST_COPIES) == 0 || rank->incarnation == msg->incarnation)
+		return 0;
+	if (mgmt->watch_epoch != mgmt->epoch || b == NULL)
+		return -DER_AGAIN; /* a new leader is about to forget all that it has heard */
+	if (b->restart.first_ns == 0 || b->restart.incarnation != msg->incarnation)
+		b->restart =
+		    (struct rank_restart){.incarnation = msg->incarnation, .first_ns = now};
+	b->restart.last_ns = now;
+	if (msg->storage == NULL || msg->storage->mark != 0 ||
+	    !state_rank_is_in(mgmt->st, rank->rank))
+		return 0;
+	b->heard_ns = now; /* it must not be marked down in the place of one that it waits for */
+	if (!was_outlived(mgmt, b))
+		return may_yet_be_outlived(mgmt) ? -DER_AGAIN : 0;
+	ms_lack_describe(mgmt, b, cmd);
+	return absent_list(mgmt, &req->arena, b->restart.first_ns, cmd);
+}
