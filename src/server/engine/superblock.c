@@ -194,7 +194,7 @@ slot_write(struct superblock *sb, uint8_t *buf)
 		return -DER_NOSPACE;
 	codec_wr_init_fixed(&head, buf, SB_HEAD_BYTES);
 	codec_wr_u64(&head, SB_MAGIC);
-	codec_wr_u32(&head, sb->features != 0 ? SB_VERSION : SB_PLAIN);
+	codec_wr_u32(&head, sb->closing ? SB_VERSION : sb->features != 0 ? SB_UNCLOSED : SB_PLAIN);
 	codec_wr_u32(&head, 0);
 	codec_wr_u64(&head, sb->seq + 1);
 	codec_wr_u32(&head, (uint32_t)body.len);

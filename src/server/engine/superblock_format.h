@@ -17,8 +17,9 @@
 #define SB_MAGIC 0x31424e4745534f44ull /* "DOSEGNB1" */
 
 enum {
-	SB_VERSION = 2,
-	SB_PLAIN = 1, /* the version while the system has no features */
+	SB_VERSION = 3,
+	SB_UNCLOSED = 2, /* the version without the flag SB_CLOSED */
+	SB_PLAIN = 1,    /* the version while the system has no features */
 	SB_SLOT_BYTES = 64 * 1024,
 	SB_HEAD_BYTES = 32,
 	SB_CRC_FROM = 16, /* first byte covered */
