@@ -15,6 +15,7 @@
 
 #include "server/dtx/dtx_internal.h"
 #include "server/dtx/tx/tx.h"
+#include "server/rebuild/move.h"
 #include "store/vos/vos.h"
 
 struct vos_dtx_ref
@@ -96,6 +97,7 @@ struct orphan {
 	struct dtx_group group;
 	uint32_t leader;
 	uint32_t among;
+	bool lost; /* its group is: members with new storage count as up to date, but are empty */
 	int rc;
 };
 
@@ -110,6 +112,8 @@ orphan_see(const struct vos_dtx_info *info, void *arg)
 	o->found = true;
 	o->ref = dtx_wire_ref(&info->ref);
 	o->rc = group_of(o->cont, info, &o->group, &o->among, &o->leader);
+	o->lost =
+	    o->rc == 0 && move_is_lost(o->cont, info->keys[0].oid.id, info->keys[0].oid.shard);
 	/* kept by an older version, which did not say whom it concerns: its leader knows */
 	if (o->rc == 0 && o->group.shape.parity_nr > 0 && info->part_len != sizeof(struct dtx_part))
 		o->rc = -DER_AGAIN;
@@ -183,7 +187,7 @@ collect(struct dtx_svc *svc, struct orphan *o, uint32_t map_ver, enum fate *ret_
 				*ret_fate = FATE_COMMIT;
 				return 0;
 			}
-			one = fate_by(&t, m->behind, &o->ref, state);
+			one = fate_by(&t, m->behind || o->lost, &o->ref, state);
 		}
 		if (one == FATE_WAIT || (one == FATE_ABORT && fate == FATE_COMMIT))
 			fate = one;

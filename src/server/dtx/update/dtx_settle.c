@@ -13,6 +13,7 @@
 
 #include "base/hlc.h"
 #include "server/dtx/dtx_internal.h"
+#include "server/rebuild/move.h"
 #include "store/vos/vos.h"
 
 /* --- keeping --- */
@@ -172,6 +173,7 @@ struct found {
 	bool all;           /* those too, but nobody is to be asked about them */
 	struct dtx_ref refs[ASK_NR];
 	uint32_t leaders[ASK_NR];
+	bool emptied[ASK_NR]; /* leader_is_emptied() */
 };
 
 /* Does it change anything of which there is no other copy? Then it was not refused without us. */
@@ -209,6 +211,17 @@ is_about(const struct vos_dtx_info *info, const daos_obj_id_t *oid)
 	return oid == NULL;
 }
 
+/* In a lost group, a leader with new storage knows nothing of what it has committed before. */
+static bool
+leader_is_emptied(const struct cont_shard *cont, const struct vos_dtx_info *info, uint32_t leader)
+{
+	uint32_t among;
+
+	return cont->losses.nr > 0 && leader != PLACE_NONE && dtx_of_group(info, &among) &&
+	       info->ref.map_ver < pool_map_target_find(cont->pool->map, leader).up_ver &&
+	       move_is_lost(cont, info->keys[0].oid.id, info->keys[0].oid.shard);
+}
+
 static int
 found_add(const struct vos_dtx_info *info, void *arg)
 {
@@ -221,6 +234,7 @@ found_add(const struct vos_dtx_info *info, void *arg)
 	    (stale && !f->all) || !is_about(info, f->oid))
 		return 0;
 	f->leaders[f->nr] = stale ? PLACE_NONE : dtx_decider(f->cont, info);
+	f->emptied[f->nr] = leader_is_emptied(f->cont, info, f->leaders[f->nr]);
 	f->refs[f->nr++] = dtx_wire_ref(&info->ref);
 	return 0;
 }
@@ -240,7 +254,8 @@ ask_leader(struct dtx_svc *svc, struct cont_shard *cont, struct found *f, uint32
 		return dtx_state_of(svc, cont, &f->refs[i], ret_state);
 	rc = dtx_resolve_call(svc, cont, leader, DTX_ASK, &f->refs[i], 1, f->map_ver, deadline,
 			      ret_state);
-	if (rc == -DER_CSUM) { /* damaged there, not here */
+	/* damaged or lost there, not here */
+	if (rc == -DER_CSUM || (rc == 0 && *ret_state == DTX_ST_UNKNOWN && f->emptied[i])) {
 		struct vos_dtx_ref ref = dtx_vos_ref(&f->refs[i]);
 
 		(void)dtx_adopt_instead(svc, cont, &ref.id);

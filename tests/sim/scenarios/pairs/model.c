@@ -324,7 +324,7 @@ has_replica(const struct obj *o, uint32_t kind)
 	const struct slot *s = &o->slots[kind];
 	uint32_t parity = o->ever_at[o->data_nr];
 
-	return (lacking_at(o, changed_at(s)) & parity) == 0 &&
+	return s->tried == s->acked && (lacking_at(o, s->acked_at) & parity) == 0 &&
 	       (lacking_at(o, s->encoded_at) & parity) != 0;
 }
 
