@@ -30,7 +30,7 @@ enum {
 	UNASKED_MS = 10000,
 	REST_FACTOR = 10, /* a check rests for so many times its duration, */
 	REST_MAX_MS = 1000,
-	WROTE_MS = 100, /* a device that has taken a write within this needs no probe */
+	WROTE_MS = 1, /* a device that has taken a write within this needs no probe */
 	PROBE_NR = 5,
 	PROBE_PAUSE_MS = 200,
 	ROOM_BYTES = 8 << 20, /* for a segment of the replica's log, and a copy of the state */
