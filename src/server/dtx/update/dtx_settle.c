@@ -211,15 +211,22 @@ is_about(const struct vos_dtx_info *info, const daos_obj_id_t *oid)
 	return oid == NULL;
 }
 
-/* In a lost group, a leader with new storage knows nothing of what it has committed before. */
+/* In a lost group, a leader with new storage knows nothing of what it has committed before. A
+ * member then decides in its place, which the last owner of a vacant one cannot. */
 static bool
 leader_is_emptied(const struct cont_shard *cont, const struct vos_dtx_info *info, uint32_t leader)
 {
+	const struct vos_oid *oid;
+	struct dtx_group g;
 	uint32_t among;
 
-	return cont->losses.nr > 0 && leader != PLACE_NONE && dtx_of_group(info, &among) &&
-	       info->ref.map_ver < pool_map_target_find(cont->pool->map, leader).up_ver &&
-	       move_is_lost(cont, info->keys[0].oid.id, info->keys[0].oid.shard);
+	if (cont->losses.nr == 0 || leader == PLACE_NONE || !dtx_of_group(info, &among))
+		return false;
+	oid = &info->keys[0].oid;
+	return info->ref.map_ver < pool_map_target_find(cont->pool->map, leader).up_ver &&
+	       move_is_lost(cont, oid->id, oid->shard) &&
+	       dtx_group_of(cont, oid->id, oid->shard, &g) == 0 &&
+	       g.members[oid->shard - g.first].target_id == cont->pool->self_id;
 }
 
 static int
