@@ -49,6 +49,26 @@ is_handed_over(const struct pool_shard *shard, const struct pool_map *next)
 }
 
 void
+pool_owners_fini(struct pool_owners *o)
+{
+	for (int i = 0; i < FORMER_LAYOUTS; i++)
+		pool_map_put(o->former[i].map);
+}
+
+static void
+former_add(struct pool_owners *o, struct pool_map *map, uint64_t now_ns)
+{
+	const struct former_layout *oldest = &o->former[FORMER_LAYOUTS - 1];
+
+	if (oldest->until_ns > o->opens_ns)
+		o->opens_ns = oldest->until_ns;
+	pool_map_put(oldest->map);
+	for (int i = FORMER_LAYOUTS - 1; i > 0; i--)
+		o->former[i] = o->former[i - 1];
+	o->former[0] = (struct former_layout){pool_map_get(map), now_ns};
+}
+
+void
 pool_owners_note(struct pool_shard *shard, const struct pool_map *next, uint64_t now_ns)
 {
 	const struct pool_map *old = shard->map;
@@ -67,6 +87,10 @@ pool_owners_note(struct pool_shard *shard, const struct pool_map *next, uint64_t
 		reads = d.members || (d.layout && !is_handed_over(shard, next));
 		drops = d.layout && (reads || !pool_owners_present(old));
 	}
+	if (old == NULL || reads || drops || pool_map_features(old) != pool_map_features(next))
+		o->opens_ns = old == NULL && shard->is_new ? 0 : now_ns;
+	else if (d.layout)
+		former_add(o, shard->map, now_ns);
 	if (d.members)
 		o->unannounced = old == NULL && !shard->is_new;
 	if (reads)

@@ -90,6 +90,7 @@ pool_shard_put(struct pool_shard *shard)
 		return;
 	assert(shard->user_nr == 0 && shard->vos == NULL);
 	pool_map_put(shard->map);
+	pool_owners_fini(&shard->owners);
 	free(shard->sleep.conts);
 	free(shard);
 }

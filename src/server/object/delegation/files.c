@@ -10,6 +10,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "server/dtx/dtx_internal.h"
 #include "server/object/delegation/table.h"
 
 enum {
@@ -179,21 +180,59 @@ file_delegs_clear(struct obj_delegs *t, const struct domain *d)
 	}
 }
 
-/* Has the table lacked delegations within the last ms? */
+/* Has the table lacked delegations within the last ms? By the maps it has up to until_ns. */
 static bool
-was_incomplete(struct obj_svc *svc, const struct cont_shard *cont, uint64_t ms)
+was_incomplete(struct obj_svc *svc, const struct cont_shard *cont, uint64_t until_ns, uint64_t ms)
 {
 	const struct domain *d = domain_find(svc, cont, false);
 	uint64_t now_ns = xs_now_ns(svc->xs);
 
-	return is_within(now_ns, cont->pool->map_ns, ms) ||
+	return is_within(now_ns, until_ns, ms) ||
 	       (d != NULL && is_within(now_ns, d->crowded_ns, ms));
 }
 
 bool
 opens_unknown(struct obj_svc *svc, const struct cont_shard *cont)
 {
-	return was_incomplete(svc, cont, DELEG_REOPEN_MS);
+	return was_incomplete(svc, cont, cont->pool->map_ns, DELEG_REOPEN_MS);
+}
+
+static bool
+group_was_same(const struct cont_shard *cont, const struct obj_head *head,
+	       const struct pool_map *former)
+{
+	struct place_shard then[PLACE_SHARD_MAX];
+	struct oclass_shape shape;
+	struct dtx_group g;
+
+	if (dtx_group_of(cont, head->oid, head->shard, &g) != 0 ||
+	    oclass_shape(former, daos_obj_id2class(head->oid), cont->rank_level, &shape) != 0 ||
+	    shape.group_size != g.shape.group_size ||
+	    dtx_place(former, head->oid, &shape, head->shard / shape.group_size, then) != 0)
+		return false;
+	for (uint32_t m = 0; m < shape.group_size; m++)
+		if (then[m].target_id != g.members[m].target_id ||
+		    then[m].absent != g.members[m].absent)
+			return false;
+	return true;
+}
+
+/* opens_unknown() for one group. The many maps of a rebuild must not keep orphans from being freed.
+ */
+static bool
+group_opens_unknown(struct obj_svc *svc, const struct cont_shard *cont, const struct obj_head *head)
+{
+	const struct pool_owners *o = &cont->pool->owners;
+
+	if (!opens_unknown(svc, cont))
+		return false;
+	if (cont->losses.nr > 0 || was_incomplete(svc, cont, o->opens_ns, DELEG_REOPEN_MS))
+		return true;
+	for (const struct former_layout *f = o->former; f < o->former + FORMER_LAYOUTS; f++)
+		if (f->map != NULL && is_within(xs_now_ns(svc->xs), f->until_ns, DELEG_REOPEN_MS) &&
+		    !group_was_same(cont, head, f->map))
+			return true;
+	return false;
 }
 
 static uint64_t *
@@ -272,7 +311,7 @@ files_unwritten(struct call *c, struct record *r, uint64_t files)
 {
 	struct obj_delegs *t = &c->svc->delegs;
 
-	if (was_incomplete(c->svc, c->cont, WRITES_UNKNOWN_MS))
+	if (was_incomplete(c->svc, c->cont, c->cont->pool->map_ns, WRITES_UNKNOWN_MS))
 		return 0;
 	room_make(t, xs_now_ns(c->svc->xs));
 	for (uint32_t key = 0; r->file_nr[FILE_WRITE] > 0 && key < DELEG_HOME_FILES; key++) {
@@ -385,7 +424,7 @@ may_free(struct call *c)
 
 	users_tell(c, r, c->m.key);
 	users_tell(c, r, DELEG_KEY_ALL);
-	if (opens_unknown(c->svc, c->cont))
+	if (group_opens_unknown(c->svc, c->cont, &c->m.head))
 		c->rep.flags |= DELEG_OPENED;
 	if ((c->rep.flags & DELEG_OPENED) == 0)
 		c->svc->delegs.freed[file_hash(c) % DELEG_REMOVAL_SLOTS] = file_hash(c);

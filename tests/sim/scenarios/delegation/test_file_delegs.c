@@ -507,6 +507,26 @@ drained_beside_paused(uint64_t seed)
 	site_close(s);
 }
 
+/* The new owners have not heard of the open files yet. */
+static void
+removed_after_drain(uint64_t seed)
+{
+	for (uint32_t engine = 0; engine < ENGINE_NR; engine++) {
+		struct site *s = site_open(seed);
+
+		OK(on(s, 2, files_open));
+		host_absent(&s->workers[2].host, PAUSED, true);
+		SC_RC(sc_targets(&s->sc, "tank", TARGETS_DRAIN, 1u << engine, false, PATIENCE_NS));
+		SC_CHECK(sc_wait_rebuilt(&s->sc, "tank", PATIENCE_NS));
+		OK(on(s, 1, names_remove));
+		sim_run_for(s->sc.sim, 2 * SC_SEC);
+		host_absent(&s->workers[2].host, PAUSED, false);
+		for (s->kind = 0; s->kind < KIND_NR; s->kind++)
+			OK(on(s, 2, last_word_check));
+		site_close(s);
+	}
+}
+
 /* --- a series of large files --- */
 
 /* Returns whether the new file began in its entry. */
@@ -830,6 +850,7 @@ main(int argc, char **argv)
 						 {"batch_beside_replacer", batch_beside_replacer},
 						 {"batch_in_two_rounds", batch_in_two_rounds},
 						 {"drained", drained},
+						 {"removed_after_drain", removed_after_drain},
 						 {"series", series},
 						 {"drained_beside_paused", drained_beside_paused},
 						 {"clients_away", clients_away},
