@@ -123,8 +123,7 @@ share_of(struct mgmt *mgmt, struct ledger *l, uint32_t rank, const Quota__Accoun
 }
 
 static int
-figures_take(struct mgmt *mgmt, struct ledger *l, const struct ledger_rank *r,
-	     const Quota__Account *m)
+figures_take(struct mgmt *mgmt, struct ledger *l, struct ledger_rank *r, const Quota__Account *m)
 {
 	struct share *share,
 	    to = {r->rank, r->whole_nr, m->scm_bytes, m->nvme_bytes, m->entries, m->uncounted};
@@ -135,6 +134,13 @@ figures_take(struct mgmt *mgmt, struct ledger *l, const struct ledger_rank *r,
 		return rc;
 	for (int u = 0; u < QUOTA_UNIT_NR; u++)
 		to.held[u] = quota_amount_get(m->unspent, u) + quota_amount_get(m->lent, u);
+	if (to.scm_bytes + to.nvme_bytes < share->scm_bytes + share->nvme_bytes &&
+	    ledger_holds_back(a, r)) {
+		to.scm_bytes = share->scm_bytes;
+		to.nvme_bytes = share->nvme_bytes;
+	}
+	if (to.entries < share->entries && ledger_holds_back(a, r))
+		to.entries = share->entries;
 	ledger_share_set(a, share, &to);
 	ledger_spend(l, a, m->spent);
 	ledger_share_put(l, a, share);

@@ -367,9 +367,18 @@ ledger_share_put(struct ledger *l, struct account *a, struct share *s)
 	account_put(l, a);
 }
 
+bool
+ledger_holds_back(const struct account *a, struct ledger_rank *rank)
+{
+	bool behind = u32s_has(a->pool->behind, a->pool->behind_nr, rank->rank);
+
+	rank->held_back |= behind;
+	return behind;
+}
+
 struct sweep {
 	struct ledger *l;
-	const struct ledger_rank *rank;
+	struct ledger_rank *rank;
 };
 
 static int
@@ -381,14 +390,19 @@ sweep_one(struct hnode *n, void *arg)
 
 	if (pos < a->share_nr && a->shares[pos].rank == s->rank->rank &&
 	    a->shares[pos].whole_nr != s->rank->whole_nr) {
-		share_remove(a, &a->shares[pos]);
-		account_put(s->l, a);
+		struct share to = {.rank = s->rank->rank};
+
+		if (ledger_holds_back(a, s->rank))
+			to = a->shares[pos];
+		to.held[QUOTA_BYTES] = to.held[QUOTA_FILES] = 0;
+		ledger_share_set(a, &a->shares[pos], &to);
+		ledger_share_put(s->l, a, &a->shares[pos]);
 	}
 	return 0;
 }
 
 void
-ledger_sweep(struct ledger *l, const struct ledger_rank *rank)
+ledger_sweep(struct ledger *l, struct ledger_rank *rank)
 {
 	htable_walk(&l->accounts, sweep_one, &(struct sweep){l, rank});
 }
@@ -445,6 +459,36 @@ pool_drop_ranks(struct ledger *l, struct ledger_pool *p, const struct st_pool *p
 	}
 	free(ranks);
 	p->map_version = pool->map_version;
+	return 0;
+}
+
+/* The targets of a rank are neighbours. */
+static int
+behind_follow(struct ledger *l, struct ledger_pool *p, const struct st_pool *pool)
+{
+	const struct st_target *t = pool->targets, *end = t + pool->target_nr;
+	uint32_t *ranks = mem_calloc(pool->rank_nr + 1, sizeof(*ranks));
+
+	if (ranks == NULL)
+		return -DER_NOMEM;
+	free(p->behind);
+	p->behind = ranks;
+	p->behind_nr = 0;
+	while (t < end && p->behind_nr < pool->rank_nr) {
+		bool owns = false, serves = false, resyncs = false;
+		uint32_t rank = t->rank;
+
+		for (; t < end && t->rank == rank; t++) {
+			owns |= t->role == TGT_ROLE_IN;
+			serves |= t->state == TGT_ST_UPIN;
+			resyncs |= t->role == TGT_ROLE_IN && t->state == TGT_ST_UP;
+		}
+		if (resyncs || (owns && !serves))
+			ranks[p->behind_nr++] = rank;
+	}
+	for (struct ledger_rank *r = l->ranks; r < l->ranks + l->rank_nr; r++)
+		if (r->held_back)
+			r->held_back = r->known = r->listing = false;
 	return 0;
 }
 
@@ -561,13 +605,14 @@ pool_follow(struct ledger *l, struct ledger_pool *p, const struct st_pool *pool,
 		htable_walk(&p->owners, owner_free, &p->owners);
 		htable_fini(&p->owners);
 		uvec_remove(&l->pools, p->uuid);
+		free(p->behind);
 		free(p);
 		return 0;
 	}
 	if (p->map_version != pool->map_version) {
 		cap_begin(l, p, pool, now_ns);
 		p->last_out_seq = last_out_seq(pool);
-		if (pool_drop_ranks(l, p, pool) != 0)
+		if (behind_follow(l, p, pool) != 0 || pool_drop_ranks(l, p, pool) != 0)
 			return -DER_NOMEM;
 	}
 	return p->limits_version != pool->limits.version ? pool_relink(l, p, pool) : 0;
@@ -601,7 +646,7 @@ ledger_new(struct mgmt *mgmt)
 	list_init(&l->spending);
 	l->ended_round = rnode_term(rdb_node(mgmt->rdb)) << ROUND_TERM_SHIFT;
 	l->round = l->ended_round + 1;
-	l->began_ns = xs_now_fresh_ns(mgmt->xs);
+	l->created_ns = l->began_ns = xs_now_fresh_ns(mgmt->xs);
 	return l;
 }
 

@@ -71,6 +71,9 @@ struct ledger_pool {
 	/* Not 0: shards have changed owners, and until then some engines may not have heard of it.
 	 * The figures are ignored, and nobody is refused. */
 	uint64_t unsure_until_ns;
+	/* Ranks that are away or resyncing. Their shares do not shrink: what they lack will return.
+	 */
+	uint32_t *behind, behind_nr;
 };
 
 struct ledger_rank {
@@ -79,11 +82,13 @@ struct ledger_rank {
 	uint64_t round;            /* in which it has reported last */
 	uint32_t whole_nr;         /* lists of all its accounts that it has begun */
 	bool listing;              /* the last of those has not ended */
+	bool held_back;            /* a share is larger than it has reported */
 	bool known;                /* one has ended, and still holds */
 };
 
 struct ledger {
 	uint64_t epoch; /* of the leadership */
+	uint64_t created_ns;
 	uint64_t sys_version;
 	struct htable accounts;
 	struct uvec pools;
@@ -113,7 +118,10 @@ void ledger_share_set(struct account *a, struct share *share, const struct share
 /* Remove the share if it has nothing, and then the account. */
 void ledger_share_put(struct ledger *l, struct account *a, struct share *share);
 /* Remove the shares that the rank has not named in its last list. */
-void ledger_sweep(struct ledger *l, const struct ledger_rank *rank);
+void ledger_sweep(struct ledger *l, struct ledger_rank *rank);
+/* Does the rank's share keep its figures, although it reports less? It is then asked again later.
+ */
+bool ledger_holds_back(const struct account *a, struct ledger_rank *rank);
 void ledger_spend(struct ledger *l, struct account *a, const Quota__Amount *spent);
 /* A round begins, or ends. */
 void ledger_settle_begin(struct ledger *l);

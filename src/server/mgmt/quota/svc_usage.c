@@ -10,6 +10,8 @@
 
 enum {
 	FRESH_WAIT_MS = 1000,
+	RESTART_MS = 10000, /* a new leader expects the former one back within this time */
+	RESTART_LOOK_MS = 200,
 	FRESH_LOOK_US = 500,
 	PAGE_BYTES = RPC_REPLY_MAX / 2,
 };
@@ -313,14 +315,28 @@ page_make(struct ms_req *req, const struct listing *s)
 		   : 0;
 }
 
+/* A user's question waits for a rank of which a new leader has no figures yet. */
+static bool
+awaits_restart(struct mgmt *mgmt, const struct listing *s)
+{
+	return s->missing_nr > 0 && s->msg->fresh && s->msg->cont_handle.len != 0 &&
+	       xs_now_fresh_ns(mgmt->xs) - s->ledger->created_ns < RESTART_MS * 1000000ull;
+}
+
 int co_fn
 svc_usage_query(struct mgmt *mgmt, struct ms_req *req)
 {
 	struct listing s = {.arena = &req->arena, .msg = req->msg};
-	int rc = figures_await(mgmt, s.msg->fresh, &s.ledger);
+	int rc;
 
-	if (rc == 0)
-		rc = rows_list(mgmt, req, &s);
+	for (;; co_sleep_ns(RESTART_LOOK_MS * 1000000ull)) {
+		s.nr = s.missing_nr = 0;
+		rc = figures_await(mgmt, s.msg->fresh, &s.ledger);
+		if (rc == 0)
+			rc = rows_list(mgmt, req, &s);
+		if (rc != 0 || !awaits_restart(mgmt, &s))
+			break;
+	}
 	if (rc == 0)
 		rc = page_make(req, &s);
 	free(s.rows);
