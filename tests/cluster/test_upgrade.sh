@@ -205,7 +205,7 @@ upgrade_from_5e59c7e2() { # the steps of docs/upgrade.md, with mounts that cache
 
 	ln -sfn "$prefix" "$work/installed"
 	new=$(dmg -j version | jq -r .response.release)
-	dmg system restart --rolling --ranks=0-3
+	says "waiting 10 s for the mounts" dmg system restart --rolling --ranks=0-3
 	fails_with 2.8.0-3 dmg pool upgrade tank # whichever release leads the service
 	dmg system restart --rolling --ranks=4
 	releases_are "$new"{,,,,}
