@@ -43,7 +43,7 @@ few_files() { # whichever descriptor is one too many, the limit is named
 }
 
 long_attributes() { # the commands take the longest name and value that the API takes
-	local name value
+	local name names value
 	name=$(printf %0511d 1) value=$(printf %032768d 2)
 	daos container create --attrs="first:$value" tank long
 	daos container set-attr tank long "$name:$value,last:1"
@@ -55,7 +55,10 @@ long_attributes() { # the commands take the longest name and value that the API 
 	not daos container set-attr tank long "new:1,last:x$value" 2>"$work/said"
 	grep 'value of attribute "last" .*at most 32768 bytes' "$work/said"
 	says 'len(r) == 4' daos -j container list-attrs tank long
-	daos container destroy tank long
+	names=$(seq -s , -f %0400g 200) # more than one request holds
+	daos container set-attr tank long "${names//,/:1,}:1"
+	says 'len(r) == 200' daos -j container get-attr tank long "$names"
+	D_INTERFACE='' D_PROVIDER='' daos container destroy tank long
 	daos pool set-attr tank "$name:$value"
 	[ "$(daos pool get-attr tank "$name" | grep -cF "$value")" = 1 ]
 	daos pool del-attr tank "$name"

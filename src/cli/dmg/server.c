@@ -17,6 +17,9 @@ run_server_version(struct cli *cli)
 	if (rc != 0)
 		return rc;
 	fprintf(cli_out(cli), "DAOS Control Server version %s\n", json_str(rep, "version"));
+	fflush(cli_out(cli));
+	if (!cli_json(cli) && json_str(rep, "release")[0] != '\0')
+		fprintf(stderr, "DAOS in C %s\n", json_str(rep, "release"));
 	cli_respond(cli, json_pack("{s:s,s:s,s:O*}", "name", "DAOS Control Server", "version",
 				   json_str(rep, "version"), "release",
 				   json_object_get(rep, "release")));

@@ -299,6 +299,7 @@ mkdir -p "$dir"/{etc,log,run,storage,run/agent} || die "cannot create directorie
 has_key() { grep -qsE '^[ -]*encryption_key_(file|command):' "$dir/etc/daos_server.yml"; }
 if [ ! -s "$dir/etc/daos_server.yml" ] || { [ -n "$port$ranks" ] && [ -z "$(ls -A "$dir/storage")" ]; }; then
 	! has_key || encrypt=true
+	stop_pid "$agent_pid_file" daos_agent 10 # a failed start leaves one with the former port
 	write_config
 	if $encrypt && [ ! -s "$storage_key" ]; then
 		(umask 077 && od -An -N32 -tx1 -w32 /dev/urandom | tr -d ' ' >"$storage_key" && sync "$storage_key" "$dir/etc") ||

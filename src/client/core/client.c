@@ -517,27 +517,36 @@ encryption_take(struct net *net, const Mgmt__AttachInfoRep *info)
 	return info->encrypt_fabric ? net_encrypt(net) : 0;
 }
 
+/* Job scripts clear a variable by making it empty. */
+static const char *
+fabric_setting(const char *name)
+{
+	const char *value = getenv(name);
+
+	return value != NULL && value[0] != '\0' ? value : NULL;
+}
+
 static int
 client_open_net_locked(struct client *client)
 {
-	struct net_conf conf = {.interface = getenv("D_INTERFACE")};
+	struct net_conf conf = {.interface = fabric_setting("D_INTERFACE")};
 	int rc;
 
 	if (client->net != NULL && (!client->net_owned || client->net_fork_gen == fork_gen()))
 		return 0;
 	if (conf.interface == NULL)
-		conf.interface = getenv("OFI_INTERFACE");
+		conf.interface = fabric_setting("OFI_INTERFACE");
 	if (client->info != NULL && client->info->n_ranks > 0)
 		conf.toward = client->info->ranks[0]->uri;
-	conf.domain = getenv("D_DOMAIN");
+	conf.domain = fabric_setting("D_DOMAIN");
 	if (conf.interface == NULL && client->info != NULL && client->info->interface[0] != '\0') {
 		conf.interface = client->info->interface;
 		if (conf.domain == NULL && client->info->domain[0] != '\0')
 			conf.domain = client->info->domain;
 	}
 	conf.conn_max = net_conn_max_from_env();
-	conf.auth_key = getenv("D_PROVIDER_AUTH_KEY");
-	conf.provider = getenv("D_PROVIDER");
+	conf.auth_key = fabric_setting("D_PROVIDER_AUTH_KEY");
+	conf.provider = fabric_setting("D_PROVIDER");
 	if (conf.provider == NULL && client->info != NULL && client->info->provider[0] != '\0')
 		conf.provider = client->info->provider;
 	rc = net_open_fabric(&conf, &client->net);

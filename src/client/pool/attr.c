@@ -168,18 +168,12 @@ attr_find(const Mgmt__AttrRep *rep, const char *name)
 	return NULL;
 }
 
-int co_fn
-attr_get_op(struct op *op, void *arg)
+static int co_fn
+part_get(struct op *op, const struct attr_args *args)
 {
-	struct attr_args *args = arg;
 	Mgmt__AttrRep *rep = NULL;
-	int i, rc;
+	int i, rc = attr_call(op, args, OPC_MS_POOL_ATTR_GET, OPC_MS_CONT_ATTR_GET, &rep);
 
-	rc = names_check(args);
-	if (rc == 0 && args->sizes == NULL)
-		rc = -DER_INVAL;
-	if (rc == 0)
-		rc = attr_call(op, args, OPC_MS_POOL_ATTR_GET, OPC_MS_CONT_ATTR_GET, &rep);
 	if (rc != 0)
 		return rc;
 	rc = -DER_NONEXIST; /* unless one of them is there */
@@ -212,31 +206,59 @@ fitting_nr(const struct attr_args *args, int nr)
 	size_t bytes = 0;
 
 	for (int i = 0; i < nr; i++) {
-		bytes += ATTR_HEAD_BYTES + strlen(args->names[i]) + args->sizes[i];
+		bytes += ATTR_HEAD_BYTES + strlen(args->names[i]) +
+			 (args->values != NULL ? args->sizes[i] : 0);
 		if (bytes > PART_BYTES)
 			return i;
 	}
 	return nr;
 }
 
-/* Attributes that do not fit into one request are set in several, in their order. */
+/* Attributes that do not fit into one request go in several, in their order. A get succeeds if any
+ * part finds a name. */
 static int co_fn
-set_in_parts(struct op *op, const struct attr_args *args)
+in_parts(struct op *op, const struct attr_args *args,
+	 int (*fn)(struct op *op, const struct attr_args *part))
 {
 	struct attr_args part = *args;
+	int result = -DER_NONEXIST;
 
-	for (int left = args->nr; left > 0; left -= part.nr) {
+	for (int done = 0; done < args->nr; done += part.nr) {
 		int rc;
 
-		part.nr = fitting_nr(&part, left);
-		rc = attr_call(op, &part, OPC_MS_POOL_ATTR_SET, OPC_MS_CONT_ATTR_SET, NULL);
-		if (rc != 0)
+		part.names = args->names + done;
+		part.values = args->values != NULL ? args->values + done : NULL;
+		part.buffers = args->buffers != NULL ? args->buffers + done : NULL;
+		part.sizes = args->sizes != NULL ? args->sizes + done : NULL;
+		part.nr = fitting_nr(&part, args->nr - done);
+		rc = fn(op, &part);
+		if (rc == 0)
+			result = 0;
+		else if (rc != -DER_NONEXIST || fn != part_get)
 			return rc;
-		part.names += part.nr;
-		part.values += part.nr;
-		part.sizes += part.nr;
 	}
-	return 0;
+	return result;
+}
+
+int co_fn
+attr_get_op(struct op *op, void *arg)
+{
+	struct attr_args *args = arg;
+	int rc = args->sizes == NULL ? -DER_INVAL : names_check(args);
+
+	return rc != 0 ? rc : in_parts(op, args, part_get);
+}
+
+static int co_fn
+part_set(struct op *op, const struct attr_args *part)
+{
+	return attr_call(op, part, OPC_MS_POOL_ATTR_SET, OPC_MS_CONT_ATTR_SET, NULL);
+}
+
+static int co_fn
+part_del(struct op *op, const struct attr_args *part)
+{
+	return attr_call(op, part, OPC_MS_POOL_ATTR_DEL, OPC_MS_CONT_ATTR_DEL, NULL);
 }
 
 int co_fn
@@ -252,7 +274,7 @@ attr_set_op(struct op *op, void *arg)
 			rc = -DER_INVAL;
 	if (rc != 0)
 		return rc;
-	return set_in_parts(op, args);
+	return in_parts(op, args, part_set);
 }
 
 int co_fn
@@ -263,7 +285,7 @@ attr_del_op(struct op *op, void *arg)
 
 	if (rc != 0)
 		return rc;
-	return attr_call(op, args, OPC_MS_POOL_ATTR_DEL, OPC_MS_CONT_ATTR_DEL, NULL);
+	return in_parts(op, args, part_del);
 }
 
 /* --- public functions --- */

@@ -63,7 +63,7 @@ info_from_rep(struct pool *pool, const Mgmt__PoolQueryRep *rep, daos_pool_info_t
 		rs->rs_version = info->pi_map_ver;
 		rs->rs_state = (int32_t)rep->rebuild_state;
 		rs->rs_errno = rep->rebuild_status;
-		if (rep->rebuild_stopped && rs->rs_state == DRS_IN_PROGRESS) {
+		if (rep->rebuild_stopped && (rs->rs_state == DRS_IN_PROGRESS || rep->degraded)) {
 			rs->rs_state = DRS_NOT_STARTED;
 			rs->rs_errno = -DER_OP_CANCELED;
 		}

@@ -30,7 +30,9 @@ replace_ask(const char *mountpoint)
 	char text[PATH_MAX];
 
 	if (fd < 0)
-		return start_fail("--replace %s: %s", mountpoint, strerror(errno));
+		return start_fail("--replace %s: %s%s", mountpoint, strerror(errno),
+				  errno == EACCES ? "; run this as the user who has mounted it"
+						  : "");
 	memcpy(text, state_get()->program, sizeof(text));
 	err = ioctl(fd, REPLACE_IOC, text) != 0 ? errno : 0;
 	close(fd);

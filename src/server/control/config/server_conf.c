@@ -242,7 +242,8 @@ check_auth_key(struct server_conf *conf, unsigned idx, char err[CONF_ERR_LEN])
 	rc = net_auth_key_check(e->provider, e->fabric_auth_key);
 	if (rc == -DER_INVAL)
 		return conf_bad(err, conf->file, key,
-				"it must be two numbers or three, SERVICE_ID:VNI[:INDEX]");
+				"it must be two numbers or three, SERVICE_ID:VNI[:INDEX], with a "
+				"VNI below 65536");
 	if (rc != 0 && (!shared || idx == 0))
 		conf_warn(conf->file, key, "it has an effect only with provider ofi+cxi");
 	return 0;
