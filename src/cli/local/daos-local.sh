@@ -171,7 +171,9 @@ check_start() { # what can be known before anything is started
 	# "remove" deletes what is there
 	[ -e "$dir/etc/daos_server.yml" ] || [ ! -e "$dir" ] || [ -z "$(find "$dir" ! -type d -print -quit)" ] ||
 		die "$dir has files, but no system: choose a directory that is empty or does not exist"
-	mounted "$mnt" || creatable "$mnt" || die "cannot mount at $mnt, which you cannot write; choose another place with --mount"
+	# start-dfuse.sh write-protects the mount point, and its owner can still mount there
+	mounted "$mnt" || [[ -d $mnt && -O $mnt ]] || creatable "$mnt" ||
+		die "cannot mount at $mnt, which you cannot write; choose another place with --mount"
 }
 status() {
 	local program rc=0
