@@ -92,6 +92,7 @@ deleted_storage_is_drained() {
 	follow system drain --ranks="$rank"
 	follow system stop --ranks="$rank"
 	same_tree
+	find "$sys/storage/engine0" -type f | grep . # the engine has created files since
 	dmg storage format --replace
 	eventually dmg system reintegrate --ranks="$rank" --wait
 	eventually finds
@@ -99,7 +100,9 @@ deleted_storage_is_drained() {
 }
 
 replica_domains() {
-	[ "$(dmg -j system query | jq -r '.response | [.members[.replicas[]].fault_domain] | sort | join(" ")')" = "$*" ]
+	local ranks
+	ranks=$(daos_server ms status -j -o "$work/four.yml" | jq -c '[.response.ranks[] | select(.is_replica).rank]') || return
+	[ "$(dmg -j system query | jq -r --argjson ranks "$ranks" '[.response.members[$ranks[]].fault_domain] | sort | join(" ")')" = "$*" ]
 }
 
 # The third fault domain joins when the service has all its replicas.

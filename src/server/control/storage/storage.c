@@ -18,8 +18,43 @@
 #include "server/control/storage/disks.h"
 #include "server/control/storage/storage_internal.h"
 #include "server/control/storage/volume.h"
+#include "server/engine/superblock.h"
+#include "server/mgmt/mgmt.h"
+#include "server/mgmt/recovery/image.h"
 
 #define SET_FILE ".bdev_set" /* in the metadata tier: the 16 bytes of the set */
+
+/*
+ * An engine whose files were deleted goes on creating these until it stops. They hold no data of
+ * pools, and nothing can use them without the other files.
+ */
+static bool
+is_leftover(const char *name)
+{
+	static const char *const prefixes[] = {COPY_FILE, NEWS_FILE, STAMPS_FILE, MS_PREFIX "."};
+
+	for (size_t i = 0; i < sizeof(prefixes) / sizeof(*prefixes); i++)
+		if (strncmp(name, prefixes[i], strlen(prefixes[i])) == 0)
+			return strcmp(name, MS_PREFIX ".meta") != 0;
+	return false;
+}
+
+static int
+leftovers_remove(const char *dir, char err[CONF_ERR_LEN])
+{
+	DIR *d = opendir(dir);
+	struct dirent *e;
+	int rc = 0;
+
+	if (d == NULL)
+		return 0;
+	while (rc == 0 && (e = readdir(d)) != NULL)
+		if (is_leftover(e->d_name) && unlinkat(dirfd(d), e->d_name, 0) != 0)
+			rc = refuse(err, -DER_IO, "cannot remove %.200s/%.60s: %s", dir, e->d_name,
+				    strerror(errno));
+	closedir(d);
+	return rc;
+}
 
 bool
 storage_formatted(const char *dir)
@@ -29,7 +64,8 @@ storage_formatted(const char *dir)
 	bool found = false;
 
 	while (d != NULL && !found && (e = readdir(d)) != NULL)
-		found = e->d_name[0] != '.' && strcmp(e->d_name, "lost+found") != 0;
+		found = e->d_name[0] != '.' && strcmp(e->d_name, "lost+found") != 0 &&
+			!is_leftover(e->d_name);
 	if (d != NULL)
 		closedir(d);
 	return found;
@@ -272,6 +308,8 @@ storage_format(const struct server_conf *conf, const struct conf_engine *e, stru
 	bool anew = !storage_formatted(e->scm_dir);
 	int rc = storage_format_check(conf, e, opts, err);
 
+	if (rc == 0 && anew)
+		rc = leftovers_remove(e->scm_dir, err);
 	if (rc == 0)
 		rc = scm_format(e, err);
 	if (rc == 0 && anew)
