@@ -173,9 +173,10 @@ restored_from_backup() {
 	on c1 daos container create --type=POSIX --file-oclass=SX late plain
 	put late plain a
 	dmg pool drain --wait --ranks="$(rank_list "${with[1]}")" late
+	with_mount c1 tank rp mkdir /srv/mnt/d # the engines' copies learn of its object id with the snapshot
 	on c1 daos container create-snap --snap=kept tank rp
 	with_mount c1 tank rp rm -r /srv/mnt/a
-	put tank rp b
+	put tank rp b # no copy need know these ids
 	mount_on c1 tank rp --disable-caching
 	wipe "${with[@]}"
 

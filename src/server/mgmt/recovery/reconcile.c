@@ -300,7 +300,7 @@ cont_compare(const struct st_cont *old, const struct st_cont *cont, const struct
 		note(notes, "container %s: snapshots: %u created, %u destroyed", name,
 		     cont->snap_nr - common_nr, old->snap_nr - common_nr);
 	if (cont->oid_next > old->oid_next)
-		note(notes, "container %s: object ids given out: %" PRIu64, name,
+		note(notes, "container %s: object ids given out: %" PRIu64 " or more", name,
 		     cont->oid_next - old->oid_next);
 }
 
