@@ -208,9 +208,10 @@ df_of_full_metadata() {
 	python3 - "$work/a" <<'END'
 import errno, os, sys, time
 try:
-    for i in range(20000):
+    for i in range(40000):
         with open(f'{sys.argv[1]}/f{i}', 'wb') as f:
-            f.write(b'x' * 3000)
+            f.write(b'x' * 480)  # too small for the bulk tier
+    sys.exit('the metadata tier did not fill')
 except OSError as e:
     assert e.errno == errno.ENOSPC
 time.sleep(1.1)

@@ -27,9 +27,9 @@ s3_key_limits() {
 	grep 'verifies no checksums' said
 	# A copy goes into a key's own prefix while that is empty.
 	for from in part part/lib.sh; do
-		eval "$(daos s3 key create tank --buckets home --prefix "own/${from#*/}/")"
-		daos filesystem copy --src $from --dst "s3://home/own/${from#*/}/"
-		daos filesystem copy --src "s3://home/own/${from#*/}/lib.sh" --dst "back.${from#*/}"
+		eval "$(daos s3 key create tank --buckets home --prefix "empty-prefix/${from#*/}/")"
+		daos filesystem copy --src $from --dst "s3://home/empty-prefix/${from#*/}/"
+		daos filesystem copy --src "s3://home/empty-prefix/${from#*/}/lib.sh" --dst "back.${from#*/}"
 		cmp part/lib.sh "back.${from#*/}"
 	done
 	# More long keys than one reply holds.
