@@ -1,9 +1,14 @@
 #!/usr/bin/env bash
 # Add a sample of today's formats, after the version in a format header was raised. The earlier samples stay.
 #
-#   tests/formats/add_sample.sh BUILDDIR
+#   tests/formats/add_sample.sh [--extended] BUILDDIR     (--extended: a version has gained a structure)
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
+extended=false
+if [ "${1:-}" = --extended ]; then
+	extended=true
+	shift
+fi
 if [ $# -ne 1 ] || [ ! -d "$1" ]; then
 	sed -n '2,4s/^# \{0,1\}//p' "$0" >&2
 	exit 2
@@ -13,7 +18,7 @@ python3 "$here/headers.py" update
 versions=$(python3 "$here/headers.py" versions)
 for ((n = 1; ; n++)); do
 	[ -d "$here/samples/$n" ] || break
-	if [ "$versions" = "$(cat "$here/samples/$n/versions.txt")" ]; then
+	if ! $extended && [ "$versions" = "$(cat "$here/samples/$n/versions.txt")" ]; then
 		echo "samples/$n has today's format versions already, and a sample is never replaced" >&2
 		exit 1
 	fi

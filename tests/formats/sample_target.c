@@ -24,6 +24,21 @@ enum {
 };
 
 static const uuid_t history = {0xaa, 1}, summed = {0xbb, 2}, gone = {0xcc, 3}, counted = {0xdd, 4};
+/* An empty container. The samples that have it also have the positions. */
+static const uuid_t copied = {0xee, 5};
+
+static struct vos_copied_df
+position_of(enum vos_copy_kind kind)
+{
+	return (struct vos_copied_df){.context = 0x0102030405060708 + kind,
+				      .epoch = 510 + kind,
+				      .work = 77,
+				      .source = 2,
+				      .flags = 1,
+				      .cont = {0xee, 5},
+				      .obj_hi = 3ull << 56,
+				      .obj_lo = 9};
+}
 
 static daos_key_t
 skey(const char *s)
@@ -292,9 +307,9 @@ target_make(struct dev_dir *dir, struct xs *xs)
 	check_rc(fill_one(pool, summed, fill_indexed), 0);
 	check_rc(vos_scrub_pos_set(pool, &(struct vos_scrub_pos){.stage = 1, .bytes = 4096}), 0);
 	check_rc(vos_compact(pool, 0, true, &(bool){false}), 0); /* it stores its position */
-	check_rc(vos_copied_set(pool, VOS_COPY_REBUILD,
-				(struct vos_copied_df){.context = 1, .epoch = 2, .obj_lo = 3}),
-		 0);
+	check_rc(vos_cont_create(pool, copied), 0);
+	check_rc(vos_copied_set(pool, VOS_COPY_RESYNC, position_of(VOS_COPY_RESYNC)), 0);
+	check_rc(vos_copied_set(pool, VOS_COPY_REBUILD, position_of(VOS_COPY_REBUILD)), 0);
 	return vos_cont_destroy(pool, gone);
 }
 
@@ -368,9 +383,30 @@ check_usage(const uuid_t cont, uint32_t project, const struct vos_usage *usage, 
 	return 0;
 }
 
+/* In an earlier sample, a copy starts from the beginning. */
+static int co_fn
+check_position(struct vos_pool *pool, enum vos_copy_kind kind)
+{
+	struct vos_copied_df found = vos_copied_get(pool, kind), want = {0};
+	struct vos_cont *cont;
+	int rc = vos_cont_open(pool, copied, &cont);
+
+	check(rc == 0 || rc == -DER_NONEXIST);
+	if (rc == 0) {
+		vos_cont_close(cont);
+		want = position_of(kind);
+	} else if (kind == VOS_COPY_REBUILD && found.context != 0) { /* only sample 7 */
+		want = (struct vos_copied_df){.context = 1, .epoch = 2, .obj_lo = 3};
+	}
+	check(memcmp(&found, &want, sizeof(want)) == 0);
+	return 0;
+}
+
 static int co_fn
 check_all(struct vos_pool *pool)
 {
+	check_rc(check_position(pool, VOS_COPY_RESYNC), 0);
+	check_rc(check_position(pool, VOS_COPY_REBUILD), 0);
 	check_rc(vos_pool_verify(pool), 0);
 	check_rc(fill_one(pool, history, check_history), 0);
 	check_rc(fill_one(pool, summed, check_summed), 0);
