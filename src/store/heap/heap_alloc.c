@@ -311,13 +311,34 @@ index_slab(struct heap_alloc *a, uint32_t idx, const struct slab_df *d)
 	mark_free(a, idx, false);
 }
 
+/* Whether neither the device nor the log has content for a range. False after an error. */
+static bool co_fn
+never_written(struct heap *heap, uint64_t off, uint64_t len)
+{
+	for (uint32_t page = off / HEAP_PAGE; page <= (off + len - 1) / HEAP_PAGE; page++) {
+		struct heap_sum_df *sum;
+
+		/* A page that is loaded has taken over its changes from the log. */
+		if (heap_sum_load(heap, page, &sum) != 0 ||
+		    sum->page_crc[page % HEAP_SUM_PER_BLK] != 0 || heap_pending_has(heap, page) ||
+		    heap_page(heap, page)->dirty)
+			return false;
+	}
+	return true;
+}
+
 /* Read the descriptors of the slabs from first to before end. */
 static int co_fn
 index_range(struct heap *heap, uint32_t first, uint32_t end)
 {
 	struct heap_alloc *a = &heap->alloc;
-	int rc = heap_fault(heap, desc_at(a, first), desc_at(a, end) - desc_at(a, first));
+	uint64_t off = desc_at(a, first), len = desc_at(a, end) - off;
+	int rc;
 
+	/* The next allocation would load the lowest ones anyway. */
+	if (first > 0 && never_written(heap, off, len))
+		return 0;
+	rc = heap_fault(heap, off, len);
 	for (uint32_t i = end; rc == 0 && i-- > first;) {
 		struct slab_df d;
 

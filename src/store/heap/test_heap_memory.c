@@ -510,6 +510,54 @@ test_range(void **state)
 	assert_int_equal(xs_call(f->xs, do_range, f), 0);
 }
 
+/* --- the start of a large heap --- */
+
+static int
+take_mib(struct heap_tx *tx, void *ret_off)
+{
+	return heap_alloc(tx, MIB, HEAP_ALLOC_RAW, ret_off);
+}
+
+/* The descriptors of the upper half are first unwritten, then in the log, and then in pages. */
+static int
+do_unused(void *arg)
+{
+	enum { TAKEN_MIB = 600 };
+	struct fixture *f = arg;
+	struct heap_stats st;
+	uint64_t off, lsn;
+
+	f->conf.shadow = false;
+	f->conf.ckpt_idle_ms = HEAP_CKPT_NEVER;
+	reopen(f, true);
+	heap_stats(f->heap, &st);
+	assert_in_range(st.resident_bytes, 1, 70 * HEAP_PAGE);
+	for (int i = 0; i < TAKEN_MIB; i++)
+		assert_int_equal(heap_tx_run(f->heap, 0, 0, 0, take_mib, &off, &lsn), 0);
+	assert_int_equal(heap_wait_durable(f->heap, lsn), 0);
+	for (int checkpoint = 0; checkpoint < 2; checkpoint++) {
+		reopen(f, checkpoint);
+		heap_stats(f->heap, &st);
+		assert_int_equal(st.used_bytes, TAKEN_MIB * MIB);
+		assert_int_equal(heap_verify(f->heap, NULL, NULL), 0);
+	}
+	return 0;
+}
+
+static void
+test_unused(void **state)
+{
+	struct fixture *f = *state;
+
+	assert_int_equal(xs_call(f->xs, do_unused, f), 0);
+}
+
+static int
+setup_large(void **state)
+{
+	return setup_sized(state, NULL, 1000 * MIB, 8 * MIB);
+}
+
 int
 main(void)
 {
@@ -519,6 +567,7 @@ main(void)
 	    cmocka_unit_test_setup_teardown(test_pause, setup_pause, teardown),
 	    cmocka_unit_test_setup_teardown(test_range, setup_sim, teardown),
 	    cmocka_unit_test_setup_teardown(test_slow, setup_slow, teardown),
+	    cmocka_unit_test_setup_teardown(test_unused, setup_large, teardown),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
