@@ -146,6 +146,9 @@ class Growth:
             write_us = (job.sequence(["write-4096"])["write-4096"].cpu or 0) * 1e6
         costs = {nr: self.store_costs(nr) for nr in self.sizes()}
         for nr, cost in costs.items():
+            for what, unit in ("reads", "pages"), ("cpu_ms", "CPU ms"):
+                self.bench.table.add(GROUP, f"{nr:,} objects: opening the store", cost[f"start_{what}"], unit,
+                                     Limit("100,000 objects", costs[100_000][f"start_{what}"], less=True))
             for key, name in ("resync", "listing 100 changes"), ("aggregate", "aggregating them"):
                 for what, unit in ("reads", "pages"), ("cpu_ms", "CPU ms"):
                     self.at_most(f"{nr:,} objects: {name}", cost[f"{key}_{what}"], unit, 2 * costs[100_000][f"{key}_{what}"])
