@@ -16,7 +16,7 @@ enum {
 	DEFAULT_CACHES_LEAST = 32 << 20, /* of a target */
 	/* Of a pool on one target. A quarter of each limit stays for connections and stacks. */
 	SHARD_FILES = 3,
-	SHARD_MAPPINGS = 6,
+	SHARD_MAPPINGS = 8,
 };
 
 /* UINT64_MAX if the file is missing, or says "max". */

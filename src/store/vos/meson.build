@@ -61,3 +61,5 @@ test('vos_tiers', executable('test_vos_tiers', 'test_vos_tiers.c', include_direc
   dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
 test('vos_budget', executable('test_vos_budget', 'test_vos_budget.c', include_directories: inc,
   dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
+test('vos_closed', executable('test_vos_closed', 'test_vos_closed.c', include_directories: inc,
+  dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)

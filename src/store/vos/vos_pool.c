@@ -15,6 +15,7 @@
 #include "base/crc.h"
 #include "base/err.h"
 #include "base/log.h"
+#include "base/vmem.h"
 #include "store/vos/aggregate/vos_compact.h"
 #include "store/vos/usage/vos_usage.h"
 #include "store/vos/vos_reserve.h"
@@ -585,7 +586,7 @@ close_all(struct vos_pool *pool, bool checkpoint)
 	vos_strays_forget(pool);
 	htable_fini(&pool->conts_by_uuid);
 	free(pool->notes.v);
-	free(pool->cache);
+	vmem_unmap(pool->cache, VOS_CACHE_SLOTS * sizeof(*pool->cache));
 	free(pool);
 }
 
@@ -631,7 +632,7 @@ vos_pool_open(struct dev_dir *dir, struct xs *xs, const struct vos_pool_conf *co
 	co_waitq_init(&pool->reclaim_gathering);
 	co_waitq_init(&pool->reclaim_done);
 	co_waitq_init(&pool->cont_loaded);
-	pool->cache = mem_calloc(VOS_CACHE_SLOTS, sizeof(*pool->cache));
+	pool->cache = vmem_map(VOS_CACHE_SLOTS * sizeof(*pool->cache));
 	rc = pool->cache == NULL ? -DER_NOMEM : open_all(pool, conf);
 	if (rc != 0) {
 		close_all(pool, false);

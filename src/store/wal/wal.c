@@ -26,6 +26,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/vmem.h"
 #include "runtime/xs.h"
 #include "store/wal/wal_internal.h"
 
@@ -36,6 +37,21 @@ round_up(uint64_t v, uint64_t to)
 }
 
 /* --- buffers --- */
+
+static const size_t own_bytes = (size_t)WAL_BUF_CACHE * WAL_BUF_BYTES;
+
+/* The buffers that are reused have a mapping, which goes back to the system at the close. malloc()
+ * would keep them resident, and does not reuse the hole of an aligned buffer for an equal one. */
+static int
+bufs_map(struct wal *wal)
+{
+	wal->own_bufs = vmem_map(own_bytes);
+	if (wal->own_bufs == NULL)
+		return -DER_NOMEM;
+	for (size_t off = 0; off < own_bytes; off += WAL_BUF_BYTES)
+		wal->buf_cache[wal->buf_cache_nr++] = wal->own_bufs + off;
+	return 0;
+}
 
 static uint8_t *
 buf_get(struct wal *wal, uint32_t cap)
@@ -48,7 +64,7 @@ buf_get(struct wal *wal, uint32_t cap)
 static void
 buf_put(struct wal *wal, uint8_t *buf, uint32_t cap)
 {
-	if (cap == WAL_BUF_BYTES && wal->buf_cache_nr < WAL_BUF_CACHE)
+	if ((uintptr_t)buf - (uintptr_t)wal->own_bufs < own_bytes)
 		wal->buf_cache[wal->buf_cache_nr++] = buf;
 	else
 		dev_buf_free(buf, cap);
@@ -620,8 +636,7 @@ wal_free(struct wal *wal)
 {
 	while (!list_empty(&wal->batches))
 		batch_free(wal, list_first(&wal->batches, struct wal_batch, link));
-	while (wal->buf_cache_nr > 0)
-		dev_buf_free(wal->buf_cache[--wal->buf_cache_nr], WAL_BUF_BYTES);
+	vmem_unmap(wal->own_bufs, own_bytes);
 	free(wal);
 }
 
@@ -715,7 +730,9 @@ wal_open(const struct wal_conf *conf, struct dev *dev, struct wal **ret_wal)
 	co_waitq_init(&wal->work);
 	xs_timer_init(&wal->linger, linger_due, wal);
 	co_group_init(&wal->writers);
-	rc = wal_replay(wal);
+	rc = bufs_map(wal);
+	if (rc == 0)
+		rc = wal_replay(wal);
 	if (rc == 0 && conf->accept != NULL)
 		rc = conf->accept(conf->arg, wal->note, wal->end_lsn);
 	if (rc == 0 && !conf->read_only) {

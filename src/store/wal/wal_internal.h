@@ -67,9 +67,10 @@ struct wal {
 	uint64_t wanted_lsn;    /* up to here somebody waits for it */
 	struct xs_timer linger; /* armed: for the open batch, or an earlier one */
 	uint32_t writing_nr;
-	uint32_t sleeper_nr;     /* in wal_wait() */
-	uint64_t write_start_ns; /* of the latest write */
-	uint8_t *buf_cache[WAL_BUF_CACHE];
+	uint32_t sleeper_nr;               /* in wal_wait() */
+	uint64_t write_start_ns;           /* of the latest write */
+	uint8_t *own_bufs;                 /* WAL_BUF_CACHE buffers in one mapping */
+	uint8_t *buf_cache[WAL_BUF_CACHE]; /* those of them that are free */
 	uint32_t buf_cache_nr;
 
 	struct list cbs;           /* durable_cb, by lsn */
