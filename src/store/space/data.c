@@ -1012,6 +1012,8 @@ data_free(struct data *d)
 	vmem_unmap(d->mem, (uint64_t)d->frame_max * SPACE_BLOCK);
 	vmem_unmap(d->frames, d->frame_max * sizeof(*d->frames));
 	vmem_unmap(d->recalls, d->recall_nr * sizeof(*d->recalls));
+	if (d->buckets != NULL) /* free() would leave them resident */
+		vmem_clear(d->buckets, ((size_t)d->bucket_mask + 1) * sizeof(*d->buckets));
 	free(d->buckets);
 	free(d);
 }

@@ -10,6 +10,7 @@
 #include "store/vos/dtx/vos_ts.h"
 
 #include "base/hash.h"
+#include "base/vmem.h"
 
 enum {
 	BUCKET_ENTRIES = 4,
@@ -194,6 +195,8 @@ vos_ts_write(const struct vos_cont *cont, const struct vos_scope *scope, uint64_
 void
 vos_ts_fini(struct vos_pool *pool)
 {
+	if (pool->ts != NULL) /* free() would leave it resident */
+		vmem_clear(pool->ts->bucket, (pool->ts->mask + 1) * sizeof(struct bucket));
 	free(pool->ts);
 	pool->ts = NULL;
 }
