@@ -210,7 +210,7 @@ release_formers(struct st_pool *pool)
 /* As cluster/map has computed the goal: those that leave do so after all that left or entered
  * before, and new ones enter after that. */
 static void
-reach_goals(struct st_pool *pool)
+reach_goals(const struct state *st, struct st_pool *pool)
 {
 	bool kept = false, partial = false;
 	uint32_t last_seq = 0;
@@ -230,6 +230,10 @@ reach_goals(struct st_pool *pool)
 			t->lacks_unsure = false;
 			if (t->state == TGT_ST_UP)
 				t->state = TGT_ST_UPIN;
+			/* Only a return from now on makes vacant members delete their shards. */
+			if (t->goal == TGT_ROLE_PARTIAL && t->state == TGT_ST_DOWN &&
+			    (st->features & FEAT_LAST_COPIES) != 0)
+				t->up_ver = MIN(t->up_ver, t->fseq);
 		}
 		if (t->goal != TGT_ROLE_PARTIAL && !t->former)
 			st_target_forget_copy(t);
@@ -257,7 +261,7 @@ state_move_step(struct state *st, struct st_pool *pool, uint32_t next, uint64_t 
 	if (copied_to > move->copied_to)
 		move->copied_to = copied_to;
 	if (cut_over) {
-		reach_goals(pool);
+		reach_goals(st, pool);
 		state_move_plan(st, pool, false);
 	}
 }
