@@ -308,7 +308,8 @@ bind_group(struct ec_svc *svc, struct cont_shard *cont, daos_obj_id_t oid, uint3
 	b->first = group.first;
 	b->map_ver = cont->pool->map_ver;
 	b->g.me = shard - group.first;
-	b->moves = move_concerns(cont, oid, shard);
+	/* In a lost group, EC aggregation would drop replicas that are the last copies. */
+	b->moves = move_concerns(cont, oid, shard) || move_is_lost(cont, oid, shard);
 	b->coming = or_coming && move_comes_here(svc->dtx, cont, oid, shard);
 	if (b->g.me >= b->g.l.k + b->g.l.p ||
 	    !(b->coming || dtx_is_self(svc->dtx, cont, group.members[b->g.me].target_id)))

@@ -61,7 +61,7 @@ struct ec_bound {
 	uint32_t map_ver;
 	uint32_t away;        /* mask: by that map */
 	uint32_t unpinned;    /* mask: in the present fold, these have nothing to release */
-	bool moves;           /* a rebuild moves a member of the group: nothing is folded */
+	bool moves;           /* a member moves, or the group is lost: nothing is folded */
 	bool coming;          /* this target is only the future owner of the shard */
 	uint64_t deadline_ns; /* of what is asked of others */
 };
