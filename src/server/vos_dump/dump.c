@@ -350,9 +350,11 @@ dump_target(struct dump *d, const struct target_name **ret_target)
 }
 
 int co_fn
-dump_pool_open(struct dump *d, const struct target_name *target, struct vos_pool **ret_pool)
+dump_pool_open(struct dump *d, const struct target_name *target, bool data_optional,
+	       struct vos_pool **ret_pool)
 {
-	struct vos_pool_conf conf = {.name = target->name, .read_only = true};
+	struct vos_pool_conf conf = {
+	    .name = target->name, .read_only = true, .data_optional = data_optional};
 	int rc;
 
 	rc = vos_pool_open(d->dir, d->xs, &conf, ret_pool);

@@ -38,7 +38,7 @@ int dump_add_missing(struct dump *d);
  * when there is no such argument. */
 int dump_target(struct dump *d, const struct target_name **ret_target);
 /* The pool of a target, read-only. Reports failures. */
-int co_fn dump_pool_open(struct dump *d, const struct target_name *target,
+int co_fn dump_pool_open(struct dump *d, const struct target_name *target, bool data_optional,
 			 struct vos_pool **ret_pool);
 
 /* --- text.c: how things are written, and read from the command line --- */

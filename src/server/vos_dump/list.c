@@ -171,7 +171,7 @@ list_conts(struct dump *d, const struct target_name *target)
 	struct vos_pool *pool;
 	int rc;
 
-	rc = dump_pool_open(d, target, &pool);
+	rc = dump_pool_open(d, target, true, &pool);
 	if (rc == 0) {
 		rc = vos_inspect_conts(pool, list_cont, &cl);
 		if (rc != 0)
@@ -393,9 +393,13 @@ show_value(struct tree *t, const struct vos_inspect_ver *ver, json_t *o)
 	if (buf == NULL)
 		return -DER_NOMEM;
 	rc = vos_inspect_read(t->pool, ver, 0, buf, len);
+	snprintf(ind, sizeof(ind), "%s  ", indent_of(t, VOS_INSPECT_VALUE));
+	if (rc == -DER_NONEXIST) {
+		fprintf(t->out, "%s(the data file is missing)\n", ind);
+		return 0;
+	}
 	if (rc != 0)
 		return rc;
-	snprintf(ind, sizeof(ind), "%s  ", indent_of(t, VOS_INSPECT_VALUE));
 	hex_dump(t->out, ind, 0, buf, len);
 	if (len < ver->bytes)
 		fprintf(t->out, "%s... %" PRIu64 " more\n", ind, ver->bytes - len);
@@ -548,7 +552,7 @@ walk(struct tree *t, const struct where *w, const struct target_name *target)
 
 	t->beneath[t->named] = top;
 	t->out = cli_out(t->d->cli);
-	rc = dump_pool_open(t->d, target, &t->pool);
+	rc = dump_pool_open(t->d, target, true, &t->pool);
 	if (rc == 0) {
 		rc = show_dtxs(t, w, dtxs);
 		if (rc == 0)

@@ -92,7 +92,7 @@ space_of(struct dump *d, const struct target_name *target, json_t *all)
 	struct vos_pool *pool;
 	int rc;
 
-	rc = dump_pool_open(d, target, &pool);
+	rc = dump_pool_open(d, target, false, &pool);
 	if (rc != 0)
 		return rc;
 	vos_inspect_figures(pool, &fig);

@@ -37,6 +37,17 @@ for file in "$pool.0.heap" "$pool.0.wal" "$pool.0.data"; do
 	finds "$file is gone" "$file is missing" "$pool.0"
 	fresh
 done
+# Without the data file, the values of the metadata tier read as before.
+values() {
+	for cont in $("$vos_dump" -j list "$dir/scm" "$pool" | jq -r '.response.containers[] | select(.destroyed | not).container'); do
+		"$vos_dump" -j show --value "$dir/scm" "$pool" "$cont" | jq -c '.. | objects | select(.value_hex)'
+	done
+}
+values >"$dir/all"
+grep -qi nvme "$dir/all"
+grep -vi nvme "$dir/all" >"$dir/small"
+rm "$dir/scm/$pool.0.data"
+values | diff -u "$dir/small" -
 rm "$dir/scm/$pool".*
 finds "the target is gone" "$pool.0.heap is missing"
 finds "the target is gone" '"status": -1005' -j

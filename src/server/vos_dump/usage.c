@@ -43,7 +43,7 @@ dump_usage(struct dump *d)
 
 		if (one != NULL && one != s.target)
 			continue;
-		rc = dump_pool_open(d, s.target, &pool);
+		rc = dump_pool_open(d, s.target, false, &pool);
 		if (rc != 0)
 			break;
 		rc = vos_usage_list(pool, usage_show, &s);

@@ -47,6 +47,7 @@ struct vos_pool_conf {
 	/* open: change no byte of the devices; what the log holds is replayed in memory only, what
 	 * was destroyed stays as far as it was reclaimed, and every change is refused */
 	bool read_only;
+	bool data_optional; /* with read_only, for vos_inspect.h: the data device may be missing */
 	/* open: give freed space of the NVMe tier back to the file system or device below. The pool
 	 * then no longer owns all of its size: when others have taken the space, a write gets
 	 * -DER_NOSPACE before the pool is full. false: it keeps what it reserved when it was
@@ -755,6 +756,7 @@ struct vos_dtx_info {
 	uint32_t part_len;
 	uint32_t key_nr;
 	const struct vos_dtx_key *keys;
+	bool given_up; /* by vos_dtx_unled(), since the container was opened */
 };
 /* UNKNOWN is an answer, not an error. */
 int co_fn vos_dtx_status(struct vos_cont *cont, const struct vos_dtx_id *id,

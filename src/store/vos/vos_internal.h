@@ -129,6 +129,7 @@ struct vos_pool {
 	uint64_t merged_nr;
 	uint64_t merged_bytes;
 	bool read_only;
+	bool data_optional;
 	struct list conts; /* open containers */
 	struct htable conts_by_uuid;
 	struct co_waitq cont_loaded;

@@ -317,7 +317,7 @@ open_data(struct vos_pool *pool, const struct vos_pool_conf *conf)
 	int rc;
 
 	if (pool->dev_data == NULL)
-		return dev_missing(pool, "data");
+		return pool->data_optional ? 0 : dev_missing(pool, "data");
 	if (pool->dev_data->size_bytes < pool->df->nvme_bytes) {
 		log_err("%s: cut short: %lu of %lu bytes", pool->dev_data->name,
 			(unsigned long)pool->dev_data->size_bytes,
@@ -348,7 +348,7 @@ dep_check(void *arg, const struct heap_dep *dep)
 	int rc;
 
 	if (pool->dev_data == NULL)
-		return dev_missing(pool, "data");
+		return pool->data_optional ? 0 : dev_missing(pool, "data");
 	if (dep->blk_nr > SPACE_EXT_BLOCKS_MAX)
 		return -DER_DF_INVAL;
 	buf = dev_buf_alloc(len);
@@ -619,6 +619,7 @@ vos_pool_open(struct dev_dir *dir, struct xs *xs, const struct vos_pool_conf *co
 	pool->xs = xs;
 	strcpy(pool->name, conf->name);
 	pool->read_only = conf->read_only;
+	pool->data_optional = conf->read_only && conf->data_optional;
 	vos_pool_set_data_thresh(pool, conf->data_thresh);
 	pool->ts_floor = conf->ts_floor;
 	pool->ts_entries = conf->ts_entries;

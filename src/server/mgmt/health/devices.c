@@ -55,6 +55,18 @@ has_failed_device(const void *arg, const struct st_target *t)
 	return t->index < engine->n_targets && engine->targets[t->index]->bulk_failed;
 }
 
+/* The price of a replacement includes bytes that can still be read. */
+static void
+warn_of_remains(struct health *h, struct finding *f)
+{
+	if (f->loses != NULL)
+		f->text = health_text(
+		    h,
+		    "%s A replacement also deletes the keys and small values that the failed "
+		    "targets still have in scm_mount, which 'vos_dump show' can read until then.",
+		    f->text);
+}
+
 static void
 device_judge(struct health *h, struct health_rank *r, size_t device, size_t device_nr)
 {
@@ -92,6 +104,7 @@ device_judge(struct health *h, struct health_rank *r, size_t device, size_t devi
 		f.command = health_text(
 		    h, "dmg storage replace nvme --host=%s --old-uuid=OLD --new-uuid=NEW",
 		    r->rank->control_addr);
+	warn_of_remains(h, &f);
 	health_add(h, &f);
 }
 
@@ -172,6 +185,7 @@ failed_target_judge(struct health *h, const struct health_rank *r)
 		f.command =
 		    health_text(h, "dmg -l %s storage format --replace%s", r->rank->control_addr,
 				(cost.flags & (COST_GONE | COST_AT_RISK)) != 0 ? " --force" : "");
+	warn_of_remains(h, &f);
 	health_add(h, &f);
 }
 

@@ -781,7 +781,7 @@ vos_inspect_read(struct vos_pool *pool, const struct vos_inspect_ver *ver, uint6
 	if (ver->place == VOS_PLACE_HEAP)
 		return take(pool->heap, ver->heap_off + off, buf, len);
 	if (pool->data == NULL)
-		return -DER_CSUM;
+		return pool->df->nvme_bytes != 0 ? -DER_NONEXIST : -DER_CSUM;
 	for (i = 0; rc == 0 && len > 0 && i < ver->run_nr; i++) {
 		uint64_t have = ver->runs[i].bytes, n;
 

@@ -136,8 +136,10 @@ stop(struct run *r, uint32_t node)
 static void
 replace(struct run *r, const Health__Finding *f, uint32_t node)
 {
+	if (f->loses[0] != '\0' && strcmp(f->kind, "rank_empty") != 0)
+		SC_CHECK(strstr(f->text, "small values") != NULL);
 	if (strcmp(f->kind, "device_failed") == 0) {
-		for (struct victim *v = r->victims; v < r->victims + 2; v++)
+		for (struct victim *v = r->victims; f->loses[0] != '\0' && v < r->victims + 2; v++)
 			v->formatted_at = v->node == node ? ++r->version : v->formatted_at;
 		drive_replace(&r->sc, (struct drive){node}, r->pool);
 	} else if (r->states[node] == NODE_EMPTY) {
