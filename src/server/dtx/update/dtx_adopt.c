@@ -98,8 +98,37 @@ struct orphan {
 	uint32_t leader;
 	uint32_t among;
 	bool lost; /* its group is: members with new storage count as up to date, but are empty */
+	bool dispensable; /* is_dispensable() */
 	int rc;
 };
+
+/* Does this member lead the key whenever it is up to date? */
+static bool
+leads_first(struct dtx_group group, const struct vos_dtx_key *key)
+{
+	for (uint32_t i = 0; i < group.shape.group_size; i++)
+		group.members[i].absent = group.members[i].behind = false;
+	return key->oid.shard == group.first + dtx_leader_of(&group, key->oid.id, key->dkey,
+							     key->dkey != NULL ? key->dkey_len : 0,
+							     0);
+}
+
+/*
+ * This parity member has given the attempt up, and has been the leader ever since, so nobody
+ * has acknowledged it. Its group has then lost storage. If no other member holds it, a commit would
+ * hide readable cells behind parity from which nothing can be computed.
+ */
+static bool
+is_dispensable(const struct orphan *o, const struct vos_dtx_info *info)
+{
+	const struct pool_shard *pool = o->cont->pool;
+	const struct vos_oid *oid = &info->keys[0].oid;
+
+	return info->given_up && o->group.shape.parity_nr > 0 &&
+	       leads_first(o->group, &info->keys[0]) &&
+	       info->ref.map_ver >= pool_map_target_find(pool->map, pool->self_id).up_ver &&
+	       move_went_back(o->cont, oid->id, oid->shard, info->ref.epoch);
+}
 
 static int
 orphan_see(const struct vos_dtx_info *info, void *arg)
@@ -114,6 +143,7 @@ orphan_see(const struct vos_dtx_info *info, void *arg)
 	o->rc = group_of(o->cont, info, &o->group, &o->among, &o->leader);
 	o->lost =
 	    o->rc == 0 && move_is_lost(o->cont, info->keys[0].oid.id, info->keys[0].oid.shard);
+	o->dispensable = o->rc == 0 && is_dispensable(o, info);
 	/* kept by an older version, which did not say whom it concerns: its leader knows */
 	if (o->rc == 0 && o->group.shape.parity_nr > 0 && info->part_len != sizeof(struct dtx_part))
 		o->rc = -DER_AGAIN;
@@ -160,6 +190,7 @@ collect(struct dtx_svc *svc, struct orphan *o, uint32_t map_ver, enum fate *ret_
 	uint64_t deadline = xs_now_ns(svc->xs) + DTX_ASK_MS * 1000000ull;
 	struct cont_shard *cont = o->cont;
 	enum fate fate = FATE_COMMIT;
+	bool shared = false;
 
 	for (uint32_t i = 0; i < o->group.shape.group_size; i++) {
 		const struct place_shard *m = &o->group.members[i];
@@ -187,12 +218,13 @@ collect(struct dtx_svc *svc, struct orphan *o, uint32_t map_ver, enum fate *ret_
 				*ret_fate = FATE_COMMIT;
 				return 0;
 			}
+			shared |= state == DTX_ST_PREPARED;
 			one = fate_by(&t, m->behind || o->lost, &o->ref, state);
 		}
 		if (one == FATE_WAIT || (one == FATE_ABORT && fate == FATE_COMMIT))
 			fate = one;
 	}
-	*ret_fate = fate;
+	*ret_fate = fate == FATE_COMMIT && o->dispensable && !shared ? FATE_ABORT : fate;
 	return 0;
 }
 

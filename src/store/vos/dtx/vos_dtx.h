@@ -76,7 +76,8 @@ struct vos_intent {
 	struct vos_dtx_ref ref;
 	uint32_t refs; /* being in the table is one */
 	bool gone;
-	bool led; /* being decided by who kept it: has not happened yet */
+	bool led;      /* being decided by who kept it: has not happened yet */
+	bool given_up; /* it was led, and left undecided */
 	uint64_t
 	    arrival; /* ascending, of the first attempt kept here; 0: before the pool was opened */
 	uint64_t low_seq;

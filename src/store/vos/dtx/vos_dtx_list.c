@@ -92,6 +92,7 @@ show_keys(const struct vos_intent *in, struct vos_dtx_info *info, struct vos_dtx
 	info->part = in->part;
 	info->part_len = in->part_len;
 	info->keys = keys;
+	info->given_up = in->given_up;
 	info->key_nr = in->touch_nr;
 	*ret_keys = keys;
 	return 0;

@@ -305,8 +305,10 @@ vos_dtx_unled(struct vos_cont *cont, const struct vos_dtx_id *id)
 {
 	struct vos_intent *in = vos_intent_find(cont, id);
 
-	if (in != NULL)
-		in->led = false;
+	if (in == NULL)
+		return;
+	in->given_up |= in->led;
+	in->led = false;
 }
 
 static void

@@ -86,6 +86,30 @@ model_has_resynced(struct run *r, uint32_t node)
 	return false;
 }
 
+static uint32_t
+far_ends_down(struct run *r)
+{
+	const struct pool_map *map = newest_map(r);
+	uint32_t mask = 0;
+
+	for (uint32_t i = 0; i < pool_map_target_nr(map); i++)
+		for (uint32_t n = 0; n < ENGINE_NR; n++)
+			if (pool_map_target(map, i).rank == r->sc.nodes[n].rank &&
+			    pool_map_target(map, i).state == TGT_ST_DOWN)
+				mask |= 1u << n;
+	return mask & r->far_ends;
+}
+
+void
+model_note_returns(struct run *r)
+{
+	uint32_t down = far_ends_down(r);
+
+	for (struct obj *o = r->objs; o < r->objs + OBJ_NR; o++)
+		for (struct slot *s = o->slots; s < o->slots + SLOT_NR; s++)
+			s->skipped &= down;
+}
+
 void
 model_rebuilt(struct run *r)
 {
@@ -147,6 +171,7 @@ write_one(struct obj *o, uint32_t kind)
 	for (uint32_t k = first; rc == 0 && k <= last; k++) {
 		o->slots[k].acked = version;
 		o->slots[k].acked_at = o->run->version;
+		o->slots[k].skipped = far_ends_down(o->run);
 	}
 	return rc;
 }
@@ -350,25 +375,31 @@ stripe_changed_at(const struct obj *o, uint32_t kind)
 }
 
 /* A dead drive refuses all but the small values, which go to the metadata tier. Those last until
- * the operator replaces the drive by force, which deletes the target's files of both tiers. */
+ * the operator replaces the drive, after health has said that this deletes them. */
 static uint32_t
 lost_at(const struct victim *v, uint32_t kind)
 {
 	return kind == SLOT_SMALL ? MAX(v->lost_at, v->formatted_at) : v->lost_at;
 }
 
-/* This uses only what the test has done to the engines, and nothing that the service believes. */
+/* This uses only what the test has done to the engines, and which of them the writes left out. */
 static enum demand
 demand_of(const struct obj *o, uint32_t kind)
 {
 	const struct victim *victims = o->run->victims;
 	const struct slot *s = &o->slots[kind];
 	uint32_t at = stripe_changed_at(o, kind);
-	bool lost = false;
+	uint32_t skipped = s->skipped & o->ever, lost = 0;
 
 	for (const struct victim *v = victims; v < victims + 2; v++)
-		lost |= (lacking_at(o, at) >> v->node & 1) != 0 && s->acked < lost_at(v, kind);
-	if (!lost || !exceeds(o, lacking_at(o, at)))
+		if (s->acked < lost_at(v, kind))
+			lost |= lacking_at(o, at) & 1u << v->node;
+	/* No leader sends a write to a member that is down. */
+	if (lost != 0 && skipped != 0 && exceeds(o, lost | skipped))
+		return o->data_nr == 0                            ? MAY_BE_OLDER
+		       : is_stored_plain(o, kind, lost | skipped) ? NEWEST
+								  : MAY_FAIL;
+	if (lost == 0 || !exceeds(o, lacking_at(o, at)))
 		return NEWEST;
 	if (has_former(o) && at < o->run->former.has_until)
 		return NEWEST;

@@ -13,6 +13,7 @@ struct slot {
 	uint32_t acked, tried; /* versions, which count up through the whole run */
 	uint32_t acked_at;     /* the run's version at the acknowledgement */
 	uint32_t encoded_at;   /* when parity came for its last write; UINT32_MAX: not yet */
+	uint32_t skipped;      /* mask of the run.far_ends that have never got the write */
 	uint32_t seen;         /* by the last check; 0: an error */
 };
 
@@ -54,6 +55,7 @@ struct run {
 	struct obj objs[OBJ_NR];
 	struct victim victims[2];
 	struct victim former; /* if struck: it was rebuilt elsewhere before the faults */
+	uint32_t far_ends;    /* mask of the nodes to which a victim has lost its links */
 	enum node_state states[ENGINE_NR];
 	uint32_t vain_starts[ENGINE_NR];
 	bool warned;   /* the operator has run a command of which it knew that it loses data */
@@ -78,6 +80,8 @@ void model_write(struct run *r, uint32_t one_in);
 void model_look(struct run *r);
 /* Does the pool count on the engine's shards again? */
 bool model_has_resynced(struct run *r, uint32_t node);
+/* Call this before each fault. */
+void model_note_returns(struct run *r);
 /* The shards of run.former have moved. */
 void model_rebuilt(struct run *r);
 /* Read everything, and compare it with what the surviving storage can give. */

@@ -109,14 +109,19 @@ cut_off(struct strike *s)
 	}
 }
 
-/* The links to two other engines, so that the service takes out this one. */
+/* The links to two other engines, so that the service takes out this one. If it leads the
+ * service, those two may go instead. */
 static void
 severed(struct strike *s)
 {
 	uint32_t first = roll(s->r, ENGINE_NR - 2);
 
-	for (uint32_t i = first; i < first + 2; i++)
-		SC_RC(sim_net_cut(s->r->sc.sn, s->v->node, (s->v->node + 1 + i) % ENGINE_NR, true));
+	for (uint32_t i = first; i < first + 2; i++) {
+		uint32_t other = (s->v->node + 1 + i) % ENGINE_NR;
+
+		SC_RC(sim_net_cut(s->r->sc.sn, s->v->node, other, true));
+		s->r->far_ends |= 1u << other;
+	}
 }
 
 static void
@@ -232,6 +237,7 @@ strike(struct strike *s, const struct fault *fault)
 		sim_run_for(r->sc.sim, roll(r, 600) * SC_MS / 1000);
 	}
 	note(r, "node %u (rank %u): %s", s->v->node, r->sc.nodes[s->v->node].rank, fault->name);
+	model_note_returns(r);
 	if (has_discarded(r, &r->victims[0])) {
 		r->victims[0].has_until = 0;
 		r->victims[0].struck &= !model_has_resynced(r, r->victims[0].node);
