@@ -134,6 +134,14 @@ went_back(const struct ec_bound *b, const struct vos_io *io)
 	       move_went_back(b->cont, b->oid, b->first, io->epoch);
 }
 
+/* Only a group that has all its data can check a member's bytes. */
+static bool
+is_doubted(const struct ec_bound *b, const struct vos_io *io)
+{
+	return !b->coming && dtx_catch_doubts(b->cont, b->g.vos, io) &&
+	       !move_went_back(b->cont, b->oid, b->first, io->epoch);
+}
+
 static int co_fn
 write_unless_kept(const struct ec_bound *b, const struct vos_io *io, const uint8_t *data)
 {
@@ -321,10 +329,10 @@ cell_catch(const struct cell *c)
 	return rc;
 }
 
-/* This data member has confirmed its cell for a fold, but its storage may have lost that since. It
- * keeps its own cell if the others cannot compute one. */
+/* This member has stored its cell, or confirmed it for a fold, but its storage may have lost that
+ * since. It keeps its own cell if the others cannot compute one. */
 static int co_fn
-cell_compare(const struct cell *c)
+cell_compare(const struct cell *c, bool folded)
 {
 	uint32_t rec_size = (uint32_t)c->io->iods[0].iod_size;
 	uint64_t len = c->at.recx.rx_nr * rec_size;
@@ -343,7 +351,7 @@ cell_compare(const struct cell *c)
 			       buf + len, NULL, NULL) != 0 ||
 		 memcmp(buf, buf + len, len) != 0)
 		rc = enter(c, buf, false);
-	else if ((rc = vos_hold_at(vos, &c->at, c->io->epoch)) == 0 || rc == -DER_AGAIN)
+	else if (!folded || (rc = vos_hold_at(vos, &c->at, c->io->epoch)) == 0 || rc == -DER_AGAIN)
 		rc = DTX_THERE; /* what has outlasted a newer write is pinned */
 	free(buf);
 	return rc;
@@ -377,7 +385,9 @@ stripes_catch(struct ec_svc *svc, struct cont_shard *cont, const struct vos_io *
 		};
 
 		c.at.recx = recx_of(&b->g.l, stripe, b->g.me);
-		rc = had ? cell_compare(&c) : cell_catch(&c);
+		rc = had ? cell_compare(&c, true) : cell_catch(&c);
+		if (!had && rc == DTX_THERE && is_doubted(b, io))
+			rc = cell_compare(&c, false);
 		computed = computed || rc == DTX_COMPUTED;
 		there = there && rc == DTX_THERE;
 		rc = rc > 0 ? 0 : rc;
@@ -426,13 +436,15 @@ part_get(struct ec_bound *b, const struct vos_io *io, uint8_t *buf, uint64_t len
 	bool here = false;
 	int rc = part_is_here(b, io, &here);
 
-	if (rc != 0 || here)
+	if (rc != 0 || (here && !is_doubted(b, io)))
 		return rc;
 	for (uint32_t n = 0;; n++) {
 		b->deadline_ns = xs_now_ns(b->svc->xs) + CATCH_MS * 1000000ull;
 		rc = ec_part_compute(b, &key, io->epoch, whole, buf);
 		if (rc == 0)
 			return part_enter(b, io, buf, len, false);
+		if (here && rc == -DER_DATA_LOSS)
+			return 0;
 		if ((rc == -DER_NONEXIST || rc == -DER_DATA_LOSS) && !vos_anew_is(&io->oid) &&
 		    went_back(b, io))
 			return part_enter(b, io, buf, len, true);

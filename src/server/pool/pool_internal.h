@@ -55,6 +55,8 @@ void pool_room_give(struct pool_tab *tab);
 
 /* --- pool_stamp.c --- */
 
+/* It has just been opened. Its data file may be a copy that lacks the last writes. */
+void pool_stamp_note_gap(struct pool_shard *shard);
 /* Stamp it after the delay, and from then on whenever it has changed. */
 void pool_stamp_begin(struct pool_shard *shard, uint32_t delay_ms);
 

@@ -240,8 +240,10 @@ device_failed(void *arg, int rc)
 void
 pool_shard_opened(struct pool_shard *shard)
 {
-	if (shard->state != POOL_SHARD_ASLEEP)
+	if (shard->state != POOL_SHARD_ASLEEP) {
 		shard->resync = (struct resync_pos){0};
+		pool_stamp_note_gap(shard);
+	}
 	shard->state = POOL_SHARD_OPEN;
 	free(shard->sleep.conts);
 	shard->sleep = (struct shard_sleep){.used_ns = shard->sleep.used_ns,

@@ -226,6 +226,7 @@ struct pool_shard {
 	bool usage_noted;      /* server/quota knows the shard, */
 	uint32_t usage_ver;    /* and has read its usage by this map version */
 	uint64_t stamp_due_ns; /* monotonic */
+	uint64_t unstamped_from, unstamped_to; /* the epochs that no stamp covered at its open */
 	/* pool_anew.c */
 	bool written_off;     /* FAILED or LOST, and DOWN by its map */
 	bool damage_met;      /* since it was examined */

@@ -9,11 +9,24 @@
 #include "server/pool/pool_internal.h"
 
 #include "base/err.h"
+#include "base/hlc.h"
 #include "base/log.h"
 #include "runtime/xs.h"
 #include "store/vos/integrity/vos_stamp.h"
 
-enum { STAMP_DELAY_MS = 1000 };
+enum {
+	STAMP_DELAY_MS = 1000,
+	WRITE_MS = 500, /* from the epoch of an update until its data is on the device */
+};
+
+void
+pool_stamp_note_gap(struct pool_shard *shard)
+{
+	if (shard->conf.stamp <= WRITE_MS || shard->conf.nvme_bytes == 0)
+		return;
+	shard->unstamped_from = hlc_from_ns((shard->conf.stamp - WRITE_MS) * 1000000);
+	shard->unstamped_to = vos_pool_max_epoch(shard->vos);
+}
 
 /* Returns whether another stamp is due. The time keeps apart two copies that have both run. */
 static bool co_fn

@@ -245,6 +245,18 @@ dtx_catch_write(struct vos_cont *vos, const struct vos_io *io, const uint8_t *da
 	return dtx_catch_write(vos, &part, data);
 }
 
+bool
+dtx_catch_doubts(const struct cont_shard *cont, struct vos_cont *vos, const struct vos_io *io)
+{
+	struct vos_cont_conf conf;
+
+	if (io->epoch <= cont->pool->unstamped_from || io->epoch > cont->pool->unstamped_to ||
+	    vos_anew_is(&io->oid))
+		return false;
+	vos_cont_conf_get(vos, &conf);
+	return conf.csum_type == DAOS_PROP_CO_CSUM_OFF;
+}
+
 /* One run. */
 struct apply {
 	struct catch_into *into;
@@ -328,6 +340,27 @@ parity_doubt(const struct apply *a, bool pins, const struct vos_range *parity,
 	return rc == -DER_INVAL ? 0 : rc;
 }
 
+/* The parity that came with a copy's stripe is here. Compute it again if its bytes may not be. */
+static int co_fn
+parity_renew(const struct apply *a, const struct vos_range *parity, const struct vos_io *copy)
+{
+	const struct catch_into *into = a->into;
+	daos_recx_t recx = parity->recx;
+	daos_iod_t iod = copy->iods[0];
+	struct vos_io io = *copy;
+	int rc;
+
+	if (into->coded.from != 0 || into->svc->compute == NULL ||
+	    !dtx_catch_doubts(into->cont, into->vos, copy))
+		return 0;
+	iod.iod_recxs = &recx;
+	io.iods = &iod;
+	co_sem_get(&into->budget->stripes);
+	rc = into->svc->compute(into->svc->compute_arg, into->cont, &io, false);
+	co_sem_put(&into->budget->stripes);
+	return rc > 0 ? 0 : rc;
+}
+
 /*
  * A copy of records, to a member with parity. They may have come with a whole stripe of which it
  * has entered the parity. From a member with data the copy is not needed then. Another one with
@@ -349,7 +382,7 @@ apply_copy(const struct apply *a, const struct vos_range *parity, struct vos_io 
 	if (rc == -DER_NONEXIST || rc == -DER_INVAL) /* or it is still a single value here */
 		return dtx_catch_write(into->vos, io, data);
 	if (rc == 0 && !part.hole && !ec_is_parity(&into->coded.l, into->coded.from))
-		return 0;
+		return parity_renew(a, parity, io);
 	if (rc == 0 && !part.hole)
 		rc = parity_punch(into->vos, parity, io);
 	if (io->lost && io->op_nr == 0) /* else the hole would stay, as what is here already */
@@ -499,7 +532,8 @@ apply_value(struct apply *a, struct change *c)
 	struct vos_range parity;
 
 	if (is_head(c->rec))
-		return apply_head(a, c, &io);
+		return dtx_catch_doubts(a->into->cont, a->into->vos, &io) ? CATCH_MISSING
+									  : apply_head(a, c, &io);
 	if (is_computed(c->rec))
 		return apply_computed(a, &io, c->rec == CATCH_PARITY && was_folded(a, &io));
 	if (lost && vos_anew_is(&io.oid))

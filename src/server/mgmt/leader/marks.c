@@ -6,14 +6,14 @@
  * highest mark is a copy that lacks writes. The leader logs the marks every RECORD_EVERY_MS while
  * they change, and the first one of each run of an engine before it grants a lease. The mark of the
  * first write after a pause is sent and logged at once. restart.c covers writes after the last
- *mark.
+ * mark.
  *
  * A rank with such storage does not join. It goes through these steps, and a crash repeats them:
  *
  *	1. The leader names the mark, and the engine confirms it. A late copy of an old request thus
  *	   changes nothing.
  *	2. When the other ranks are known to have all redundant data, the leader records that the
- *rank lacks everything.
+ *	   rank lacks everything.
  *	3. The engine discards its redundant data, raises its ceiling to the mark, and joins.
  *
  * If the others may not have everything, step 2 waits for an administrator. The engine then spares

@@ -116,6 +116,7 @@ void scene_reverted(uint64_t seed);
 void scene_just_reverted(uint64_t seed);
 void scene_just_reverted_alone(uint64_t seed);
 void scene_just_reverted_coded(uint64_t seed);
+void scene_file_reverted(uint64_t seed);
 void scene_reverted_running(uint64_t seed);
 void scene_restored_pools(uint64_t seed);
 void scene_two_restored(uint64_t seed);

@@ -1,10 +1,14 @@
 /* Scenes: an engine comes back with an older copy of its storage. */
+#include <stdio.h>
 #include <string.h>
+
+#include <daos_prop.h>
 
 #include "findings.h"
 #include "moments.h"
 #include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
+#include "stores.h"
 
 enum { OBJ_NR = 32 };
 
@@ -298,6 +302,104 @@ scene_just_reverted_coded(uint64_t seed)
 	pieces_write(s, 2);
 	sim_run_for(sc->sim, 10 * SC_SEC);
 	without_each(s, expect_pieces);
+	stage_close(s);
+}
+
+struct restoring {
+	struct mem_disk *disks[2]; /* from, to */
+	char name[64];
+};
+
+static int co_fn
+file_restore(struct sc *sc, void *arg)
+{
+	const struct restoring *r = arg;
+	struct dev_dir *dirs[2];
+	struct dev *devs[2];
+	uint64_t bytes;
+	void *buf;
+
+	for (int i = 0; i < 2; i++) {
+		SC_RC(mem_disk_open(r->disks[i], &dirs[i]));
+		SC_RC(dirs[i]->ops->open(dirs[i], sc->admin_xs, r->name, i == 0, &devs[i]));
+	}
+	bytes = devs[0]->size_bytes;
+	buf = dev_buf_alloc(bytes);
+	SC_RC(dev_read(devs[0], 0, buf, bytes));
+	SC_RC(dev_write(devs[1], 0, buf, bytes, DEV_WRITE_SYNC));
+	dev_buf_free(buf, bytes);
+	for (int i = 0; i < 2; i++) {
+		dev_close(devs[i]);
+		dev_dir_close(dirs[i]);
+	}
+	return 0;
+}
+
+/* Write or check a stripe and a large single value of each object. */
+static void
+bulk_io(struct stage *s, bool write, uint8_t version)
+{
+	uint8_t want[3 * CELL_REC], got[3 * CELL_REC], *buf = write ? want : got;
+	struct sc_value v;
+
+	for (uint32_t i = 0; i < sizeof(want); i++)
+		want[i] = version + i % 251;
+	for (struct obj *o = s->objs; o < s->objs + s->obj_nr; o++) {
+		memset(got, 0, sizeof(got));
+		SC_RC(cells_io(o, 0, DAOS_TX_NONE, write, 0, 2 * CELL_REC, buf));
+		SC_CHECK(memcmp(buf, want, 2 * CELL_REC) == 0);
+		sc_value_init(&v, buf, sizeof(want));
+		SC_RC(write ? daos_obj_update(o->oh[0], DAOS_TX_NONE, 0, &v.dkey, 1, &v.iod, &v.sgl,
+					      NULL)
+			    : daos_obj_fetch(o->oh[0], DAOS_TX_NONE, 0, &v.dkey, 1, &v.iod, &v.sgl,
+					     NULL, NULL));
+		SC_CHECK(memcmp(buf, want, sizeof(want)) == 0);
+	}
+}
+
+static void
+expect_bulk(struct stage *s)
+{
+	bulk_io(s, false, 2);
+}
+
+/* One file alone lacks the writes after the last stamp, and the container has no checksums. */
+void
+scene_file_reverted(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_RP_2G1, OC_EC_2P1G1, OC_EC_2P2G1};
+	static const char *const files[] = {"heap", "data", "wal"};
+	struct daos_prop_entry props[] = {
+	    {.dpe_type = DAOS_PROP_CO_REDUN_FAC, .dpe_val = 1},
+	    {.dpe_type = DAOS_PROP_CO_EC_CELL_SZ, .dpe_val = CELL_REC},
+	    {.dpe_type = DAOS_PROP_CO_CSUM, .dpe_val = DAOS_PROP_CO_CSUM_OFF}};
+	struct stage *s = stage_open_with(seed, 4, 1, classes, 3, OBJ_NR, 16 << 20);
+	struct sc *sc = &s->sc;
+	uint32_t node = node_of(s, 3);
+	struct restoring r = {.disks[1] = sc->nodes[node].disk};
+	char pool[37];
+
+	stage_leave(s);
+	sc_connect(sc, "tank", "unchecked", &(daos_prop_t){.dpp_nr = 3, .dpp_entries = props});
+	for (uint32_t c = 0; c < CLIENT_NR; c++) {
+		sc_use(sc, c);
+		for (struct obj *o = s->objs; o < s->objs + s->obj_nr; o++)
+			SC_RC(
+			    daos_obj_open(sc->clients[c].coh, o->oid, DAOS_OO_RW, &o->oh[c], NULL));
+	}
+	stores_pool(sc, node, pool);
+	snprintf(r.name, sizeof(r.name), "%s.0.%s", pool, files[seed % 3]);
+	bulk_io(s, true, 1);
+	sim_run_for(sc->sim, 4 * SC_SEC);
+	r.disks[0] = copy_of(s, node);
+	bulk_io(s, true, 2);
+	sim_run_for(sc->sim, sim_rand_below(sc->sim, 900) * SC_MS);
+	sc_crash(sc, node);
+	SC_RC(sc_admin(sc, file_restore, &r));
+	mem_disk_destroy(r.disks[0]);
+	sc_start(sc, node);
+	SC_CHECK(sc_wait_whole(sc, "tank", 60 * SC_SEC));
+	without_each(s, expect_bulk);
 	stage_close(s);
 }
 

@@ -69,6 +69,7 @@ static const struct sc_scene scenes[] = {
     {"just-reverted", scene_just_reverted},
     {"just-reverted-alone", scene_just_reverted_alone},
     {"just-reverted-coded", scene_just_reverted_coded},
+    {"file-reverted", scene_file_reverted},
     {"reverted-running", scene_reverted_running},
     {"restored-pools", scene_restored_pools},
     {"two-restored", scene_two_restored},
