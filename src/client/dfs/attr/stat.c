@@ -6,6 +6,7 @@
 
 #include "client/array/listed.h"
 #include "client/dfs/atime/atime.h"
+#include "client/dfs/attr/found.h"
 #include "client/dfs/attr/idmap.h"
 #include "client/dfs/dfs_internal.h"
 #include "client/dfs/mount/snapshots.h"
@@ -319,6 +320,29 @@ dfs_ostat(dfs_t *dfs, dfs_obj_t *obj, struct stat *stbuf)
 	return rc;
 }
 
+/* An array is freed in whole chunks, and only after its last name has gone. */
+static int
+stat_found(dfs_t *dfs, struct dfs_inode *inode, struct stat *st)
+{
+	int rc = inode_measure(dfs, inode);
+	struct dfs_entry e = inode_entry(inode);
+
+	if (rc != 0)
+		return rc;
+	inode_stat(dfs, inode, st);
+	if (!S_ISREG(e.mode) || !entry_is_measured(&e) || st->st_size % st->st_blksize != 0 ||
+	    dfs->epoch != 0 || file_has_users(dfs, e.oid))
+		return 0;
+	rc = inode_read(dfs, inode, DAOS_TX_NONE, NULL, &e, NULL);
+	return rc == ENOENT || (rc == 0 && e.nlink == 0) ? ESTALE : 0;
+}
+
+int
+dfs_stat_found(dfs_obj_t *obj, struct stat *ret_st)
+{
+	return stat_found(obj->dfs, obj->inode, ret_st);
+}
+
 int
 dfs_stat(dfs_t *dfs, dfs_obj_t *parent, const char *name, struct stat *stbuf)
 {
@@ -339,12 +363,13 @@ dfs_stat(dfs_t *dfs, dfs_obj_t *parent, const char *name, struct stat *stbuf)
 	parent = dir_or_root(dfs, parent);
 	if (!S_ISDIR(parent->mode))
 		return ENOTDIR;
-	rc = inode_lookup(dfs, parent->inode, name, NULL, &e, &inode);
-	if (rc != 0)
-		return rc;
-	rc = inode_measure(dfs, inode);
-	if (rc == 0)
-		inode_stat(dfs, inode, stbuf);
-	inode_put(dfs, inode);
-	return rc;
+	for (daos_obj_id_t missed = {0};; missed = e.oid) {
+		rc = inode_lookup(dfs, parent->inode, name, NULL, &e, &inode);
+		if (rc != 0)
+			return rc;
+		rc = stat_found(dfs, inode, stbuf);
+		inode_put(dfs, inode);
+		if (rc != ESTALE || same_oid(e.oid, missed))
+			return rc;
+	}
 }

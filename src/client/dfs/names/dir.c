@@ -5,6 +5,7 @@
 
 #include <daos/common.h>
 
+#include "client/dfs/attr/found.h"
 #include "client/dfs/attr/permit.h"
 #include "client/dfs/dfs_internal.h"
 
@@ -207,7 +208,7 @@ dir_entries_read(const dfs_t *dfs, daos_handle_t oh, daos_anchor_t *anchor, uint
 /* The objects of listed entries. */
 struct listed {
 	dfs_obj_t *dir;
-	const struct dirent *dirs;
+	struct dirent *dirs;
 	struct dfs_entry *entries;
 	dfs_obj_t **objs;
 	uint64_t began_ns;
@@ -215,6 +216,29 @@ struct listed {
 	uint32_t slow_nr, next;
 	int rc; /* the first error but ENOENT */
 };
+
+/* A file that was replaced since the listing gives way to the new one. */
+static int
+listed_measure(struct listed *l, uint32_t i)
+{
+	dfs_t *dfs = l->dir->dfs;
+	dfs_obj_t *successor;
+	struct stat st;
+	int rc = dfs_stat_found(l->objs[i], &st);
+
+	if (rc != ESTALE)
+		return rc;
+	rc = dfs_lookup_rel(dfs, l->dir, l->dirs[i].d_name, dfs->amode | O_PATH | O_NOFOLLOW,
+			    &successor, NULL, &st);
+	if (rc != 0)
+		return rc == ENOENT ? 0 : rc;
+	dfs_release(l->objs[i]);
+	l->objs[i] = successor;
+	l->entries[i] = inode_entry(successor->inode);
+	l->dirs[i].d_type = IFTODT(st.st_mode);
+	l->dirs[i].d_ino = st.st_ino;
+	return 0;
+}
 
 static void
 listed_open(struct listed *l, uint32_t i)
@@ -232,7 +256,7 @@ listed_open(struct listed *l, uint32_t i)
 		rc = obj_new(dfs, inode, dfs->amode | O_PATH, &l->objs[i]);
 	/* The kernel asks dfuse for a directory's attributes in any case. */
 	if (rc == 0 && !(dfs->serves && S_ISDIR(inode->type)))
-		rc = inode_measure(dfs, inode);
+		rc = listed_measure(l, i);
 	if (rc != 0 && l->objs[i] != NULL) {
 		dfs_release(l->objs[i]);
 		l->objs[i] = NULL;

@@ -9,6 +9,7 @@
 
 #include <daos/common.h>
 
+#include "client/dfs/attr/found.h"
 #include "client/dfs/attr/permit.h"
 #include "client/dfs/dfs_internal.h"
 
@@ -161,22 +162,25 @@ static int
 lookup(dfs_t *dfs, const dfs_obj_t *start, const char *path, int flags, dfs_obj_t **obj,
        mode_t *mode, struct stat *stbuf)
 {
+	daos_obj_id_t missed, found = {0};
 	int rc;
 
 	*obj = NULL;
-	do
-		rc = lookup_once(dfs, start, path, flags, obj);
-	while (rc == ESTALE);
-	if (rc == 0 && stbuf != NULL)
-		rc = inode_measure(dfs, (*obj)->inode);
-	if (rc == 0 && stbuf != NULL)
-		inode_stat(dfs, (*obj)->inode, stbuf);
+	do {
+		do
+			rc = lookup_once(dfs, start, path, flags, obj);
+		while (rc == ESTALE);
+		if (rc == 0 && stbuf != NULL)
+			rc = dfs_stat_found(*obj, stbuf);
+		missed = found;
+		if (rc != 0 && *obj != NULL) {
+			found = (*obj)->oid;
+			dfs_release(*obj);
+			*obj = NULL;
+		}
+	} while (rc == ESTALE && !same_oid(found, missed));
 	if (rc == 0 && mode != NULL)
 		*mode = (*obj)->mode;
-	if (rc != 0 && *obj != NULL) {
-		dfs_release(*obj);
-		*obj = NULL;
-	}
 	return rc;
 }
 
