@@ -4,7 +4,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/interception/old_glibc.sh"
 
 default_tests il_system_calls il_random_calls il_same_calls il_reports il_untouched il_fs_type il_no_mount il_exec il_space_freed il_two_mounts \
-	il_bad_input il_few_descriptors il_read_only il_mount_dies
+	il_replaced il_bad_input il_few_descriptors il_read_only il_mount_dies
 full_tests il_programs il_rollback il_random_calls_long il_same_calls_long il_same_calls_no_mount il_programs_ioil il_uncached il_servers_silent
 default_tests il_symbol_versions
 full_tests il_glibc_2_34 il_glibc_2_28
@@ -205,6 +205,10 @@ il_no_mount() {
 	[[ $(user1=$user3 unmounted il dd if=none/by_acl iflag=noatime 2>&1) = *"not permitted"* ]]
 	# A mount at that place serves all calls.
 	as_user env LD_PRELOAD="$pil4dfs" D_IL_MOUNT_POINT="$place" D_IL_POOL=tank D_IL_CONTAINER=il flock "$place/a/b/lines" true
+}
+il_replaced() {
+	need_users
+	unmounted il /usr/bin/python3 "$sources/replaced.py" "$place" none 50
 }
 il_rollback() { # open files that a rollback removes, through dfuse, both libraries, and libdfs without a mount
 	need_users

@@ -158,6 +158,27 @@ call_work(struct call *c, struct target *t)
 	return err == EPERM && t->dfs->amode == O_RDONLY ? EROFS : err;
 }
 
+/* Another client may free a file between the walk and the work. The call then applies to whatever
+ * has the name now. */
+static int
+call_work_on_latest(struct call *c, struct target *t)
+{
+	for (;;) {
+		int err = call_work(c, t), find_err;
+		daos_obj_id_t missed;
+
+		if ((err != ENOENT && err != ESTALE) || t->obj == NULL || t->dir == NULL)
+			return err;
+		missed = t->obj->oid;
+		target_close(t);
+		find_err = target_find(c, t);
+		if (find_err != 0)
+			return find_err;
+		if (t->obj != NULL && t->obj->oid.lo == missed.lo && t->obj->oid.hi == missed.hi)
+			return err;
+	}
+}
+
 /* Only one of two paths is in the container, or none. */
 static int
 second_only(struct call *c)
@@ -178,7 +199,7 @@ call_guarded(void *arg)
 	c->result = 0;
 	c->err = target_find(c, &t);
 	if (c->err == 0)
-		c->err = call_work(c, &t);
+		c->err = call_work_on_latest(c, &t);
 	else if (c->err == TARGET_OUTSIDE && c->second != NULL)
 		c->err = second_only(c);
 	target_close(&t);

@@ -68,17 +68,20 @@ description_read(int fd, struct description *d)
 }
 
 /* Without a dfuse, the process itself has to keep its open files from being freed. */
-static dfs_obj_t *
-object_keep(dfs_obj_t *obj, enum dfs_reopen how)
+static int
+object_keep(dfs_obj_t **obj, enum dfs_reopen how)
 {
 	dfs_obj_t *kept;
+	int err;
 
-	if (obj == NULL || !S_ISREG(obj->mode) || obj->is_user)
-		return obj;
-	if (libdfs.dfs_reopen(obj, how, &kept) != 0)
-		kept = NULL;
-	libdfs.dfs_release(obj);
-	return kept;
+	if (!S_ISREG((*obj)->mode) || (*obj)->is_user)
+		return 0;
+	err = libdfs.dfs_reopen(*obj, how, &kept);
+	if (err != 0)
+		return err;
+	libdfs.dfs_release(*obj);
+	*obj = kept;
+	return 0;
 }
 
 /* f->obj is NULL if the container cannot be reached, or the file is gone. */
@@ -87,6 +90,7 @@ file_of(int fd, const struct statx *stx, enum dfs_reopen how)
 {
 	struct file *f = standalone_configured() ? fd_table_ref(fd) : NULL;
 	struct description d;
+	dfs_obj_t *obj = NULL;
 	dfs_t *dfs;
 
 	if (f != NULL && f->mount == NULL && f->dev == dev_of(stx) && f->ino == stx->stx_ino)
@@ -102,7 +106,11 @@ file_of(int fd, const struct statx *stx, enum dfs_reopen how)
 	f->object = d.object;
 	f->path = strdup(d.path);
 	if (f->path != NULL && standalone_connect(&dfs) == 0)
-		f->obj = object_keep(object_open(dfs, &f->object), how);
+		obj = object_open(dfs, &f->object);
+	if (obj != NULL && object_keep(&obj, how) != 0)
+		libdfs.dfs_release(obj);
+	else
+		f->obj = obj;
 	f->refs++;
 	fd_table_set(fd, f);
 	return f;
@@ -145,7 +153,7 @@ open_existing(struct target *t, int flags)
 	if (S_ISLNK(t->entry.mode))
 		return (flags & O_PATH) != 0 ? ENOTSUP : ELOOP;
 	if ((flags & O_PATH) != 0)
-		return 0;
+		return object_keep(&t->obj, DFS_REOPEN_KNOWN);
 	if (S_ISDIR(t->entry.mode) && (writes || (flags & O_CREAT) != 0))
 		return EISDIR;
 	if (writes && t->dfs->amode == O_RDONLY)
@@ -154,6 +162,8 @@ open_existing(struct target *t, int flags)
 	    t->obj, ((flags & O_ACCMODE) != O_WRONLY ? R_OK : 0) | (writes ? W_OK : 0), false);
 	if (err == 0 && (flags & O_NOATIME) != 0)
 		err = owner_check(&t->entry);
+	if (err == 0)
+		err = object_keep(&t->obj, DFS_REOPEN_KNOWN);
 	if (err == 0 && (flags & O_TRUNC) != 0)
 		err = libdfs.dfs_osetattr(t->dfs, t->obj, &(struct stat){0}, DFS_SET_ATTR_SIZE);
 	if (err == 0)
@@ -161,15 +171,18 @@ open_existing(struct target *t, int flags)
 	return err;
 }
 
-/* Another process may create the name first. */
+/* Another process may create the name first, and remove it again. */
 static int
 open_new(struct target *t, int flags, mode_t mode)
 {
-	int err = t->wants_dir ? EISDIR : target_create(t, S_IFREG | (mode & 07777), NULL);
+	int err;
 
-	if (err != EEXIST || (flags & O_EXCL) != 0)
-		return err;
-	err = target_lookup(t);
+	do {
+		err = t->wants_dir ? EISDIR : target_create(t, S_IFREG | (mode & 07777), NULL);
+		if (err != EEXIST || (flags & O_EXCL) != 0)
+			return err;
+		err = target_lookup(t);
+	} while (err == ENOENT);
 	return err == 0 ? open_existing(t, flags) : err;
 }
 
@@ -192,8 +205,8 @@ work_open(struct target *t, struct call *c)
 		err = descriptor_create(&d, &fd);
 	if (err != 0)
 		return err;
-	/* From here on the file is open. */
-	f = identify(fd, "", &stx) ? file_of(fd, &stx, DFS_REOPEN_KNOWN) : NULL;
+	/* The descriptor takes over from t->obj, which keeps the file so far. */
+	f = identify(fd, "", &stx) ? file_of(fd, &stx, DFS_REOPEN_LOCAL) : NULL;
 	if (f != NULL)
 		file_put(f);
 	count(COUNT_OPEN);

@@ -9,7 +9,8 @@ enum { BLOCK_BYTES = 4096 };
 static int
 target_stat(const struct target *t, struct stat *st)
 {
-	int err = libdfs.dfs_ostat(t->dfs, t->obj, st);
+	int err = t->dir != NULL ? libdfs.dfs_stat_found(t->obj, st)
+				 : libdfs.dfs_ostat(t->dfs, t->obj, st);
 	daos_size_t size = 0;
 
 	if (err != ENOENT || t->file == NULL)
