@@ -249,7 +249,7 @@ def main():
         return 1 if bad else 0
 
     try:
-        build = Build(top, a.build, sorted({test[0] for s in suites for test in s.tests.values()}))
+        build = Build(top, a.build, sorted({s.tests[t][0] for s in suites for r in s.rows for t in s.order(r)}))
     except subprocess.CalledProcessError as e:
         print(f"{e.stdout[-3000:]}{e.stderr}planted: {a.build} cannot be built")
         return 1

@@ -70,6 +70,7 @@ void scene_fetched_twice(uint64_t seed);
 void scene_order(uint64_t seed);
 void scene_given_up(uint64_t seed);
 void scene_last_to_go(uint64_t seed);
+void scene_adopted_while_led(uint64_t seed);
 void scene_deaf(uint64_t seed);
 void scene_seen(uint64_t seed);
 

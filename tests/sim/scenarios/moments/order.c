@@ -4,6 +4,8 @@
 #include "moments.h"
 #include "proto/object/dtx_proto.h"
 #include "proto/opcodes.h"
+#include "server/dtx/dtx_internal.h"
+#include "server/engine/engine_internal.h"
 #include "stores.h"
 
 enum {
@@ -381,4 +383,72 @@ scene_seen(uint64_t seed)
 	sim_net_lose_if(s->sc.sn, NULL, NULL);
 	SC_CHECK(sc_join(&s->sc, 60 * SC_SEC));
 	stage_close(s);
+}
+
+static bool
+abort_to_deaf(const struct sim_net_msg *msg, void *arg)
+{
+	const struct stage *s = arg;
+
+	return msg->to_node == s->deaf && sc_msg_has(msg, OPC_DTX_RESOLVE, DTX_ABORT);
+}
+
+/* This stands for an adoption that was meant for an earlier attempt, and gets its lock only now. */
+static int co_fn
+adopt_active(void *arg)
+{
+	struct dtx_svc *svc = arg;
+	const struct dtx_change *c;
+	struct vos_dtx_id id;
+
+	SC_CHECK(!list_empty(&svc->by_age));
+	c = list_entry(svc->by_age.next, struct dtx_change, age);
+	id = (struct vos_dtx_id){.client = {c->head->client[0], c->head->client[1]},
+				 .seq = c->head->seq};
+	return dtx_adopt(svc, c->cont, &id);
+}
+
+static void
+adopted_while_led(uint64_t seed, uint32_t late, uint32_t holder)
+{
+	static const daos_oclass_id_t classes[] = {OC_RP_3G1};
+	enum { BEGUN_MS = 10, LATE_MS = 50 };
+	struct sim_link slow = {
+	    .delay_min_ns = LATE_MS * SC_MS, .delay_max_ns = LATE_MS * SC_MS, .reorder = 1};
+	struct stage *s = stage_open(seed, 3, 1, classes, 1, 1);
+	uint32_t nodes[SC_ENGINES_MAX], value;
+	struct target *leader;
+	struct sc_value v;
+
+	put_all(s, 0, 1);
+	sim_run_for(s->sc.sim, 2 * SC_SEC);
+	sc_value_init(&v, &value, sizeof(value));
+	sc_members(&s->sc, s->objs[0].oid, &v.dkey, nodes);
+	leader = &s->sc.nodes[nodes[0]].engine->targets[0];
+	s->deaf = nodes[late];
+	sim_net_lose_if(s->sc.sn, abort_to_deaf, s);
+	SC_RC(sim_net_set_link(s->sc.sn, nodes[0], nodes[late], &slow));
+	spawn_writer(&s->objs[0], 2, false);
+	sim_run_for(s->sc.sim, BEGUN_MS * SC_MS);
+	SC_RC(sim_net_set_link(s->sc.sn, nodes[0], nodes[late], &sim_link_default));
+	SC_CHECK(stores_undecided(&s->sc, nodes[holder]) && !stores_undecided(&s->sc, nodes[late]));
+	(void)xs_call(leader->xs, adopt_active, &leader->dtx);
+	SC_CHECK(sc_join(&s->sc, 60 * SC_SEC));
+	sim_run_for(s->sc.sim, 2 * SC_SEC);
+	sim_net_lose_if(s->sc.sn, NULL, NULL);
+	SC_RC(sim_net_cut(s->sc.sn, SC_CLIENT_NODE + 1, nodes[0], true));
+	SC_RC(sim_net_cut(s->sc.sn, SC_CLIENT_NODE + 1, nodes[late], true));
+	expect_all(s, DAOS_TX_NONE, 2, "on the member that voted first");
+	SC_RC(sim_net_cut(s->sc.sn, SC_CLIENT_NODE + 1, nodes[0], false));
+	SC_RC(sim_net_cut(s->sc.sn, SC_CLIENT_NODE + 1, nodes[late], false));
+	stage_close(s);
+}
+
+/* One member has voted for an update that is still on its way to the other. An adoption must not
+ * abort it, because the leader is about to commit it. */
+void
+scene_adopted_while_led(uint64_t seed)
+{
+	adopted_while_led(seed, 1, 2);
+	adopted_while_led(seed, 2, 1);
 }

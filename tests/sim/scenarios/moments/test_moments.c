@@ -18,6 +18,7 @@ static const struct sc_scene scenes[] = {
     {"order", scene_order},
     {"back", scene_back},
     {"given-up", scene_given_up},
+    {"adopted-while-led", scene_adopted_while_led},
     {"last-to-go", scene_last_to_go},
     {"commit-lost", scene_commit_lost},
     {"abandoned", scene_abandoned},
