@@ -108,7 +108,6 @@ struct catch_into {
 	struct catch_coded coded;
 	bool was_there;     /* this member lacks only what changed while it was away */
 	uint64_t folded_to; /* move_last_copy() */
-	uint64_t marked_to; /* with was_there: its storage may have lost what came later */
 	bool computed;      /* something came of it that is DTX_COMPUTED */
 	bool full;          /* there was no room for something */
 	bool missed;        /* out: a value was left out, see move_misses_good_copy() */

@@ -15,9 +15,6 @@ enum {
 	HEADS_TRIES = 4,
 	STORE_OBJ_NR = 64, /* a resync stores its position after so many objects, */
 	STORE_MS = 1000,   /* or after this time */
-	/* A resync begins 20 s before the service last heard of the rank. It has logged the marks
-	 * of storage for all but the last seconds of these. */
-	MARKED_MS = 15000,
 	/* An answer that takes longer than this has waited behind clients, and not delayed them. */
 	WORK_FIXED_NS = 20000000,
 	WORK_BYTE_NS = 100,
@@ -174,7 +171,6 @@ fetch_obj(struct fetch *f)
 		return rc;
 	if (f->p->wants == NULL && !vos_anew_is(&f->to)) {
 		into.folded_to = move_last_copy(f->cont, f->to.id, f->to.shard, f->p->lo);
-		into.marked_to = f->p->lo + hlc_from_ns(MARKED_MS * 1000000ull);
 		into.was_there |= into.folded_to == UINT64_MAX;
 	}
 	if (f->p->listing != NULL && into.coded.l.p > 0)

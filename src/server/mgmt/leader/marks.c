@@ -331,7 +331,7 @@ static int
 spare(struct mgmt *mgmt, struct arena *a, Ms__Cmd *cmd)
 {
 	uint64_t since_ns = storage_of(mgmt, cmd->rank, false)->judged_ns;
-	uint64_t ahead = hlc_from_ns(CEILING_AHEAD_MS * 1000000ull);
+	uint64_t ahead = CEILING_AHEAD_MS * 1000000ull * HLC_UNITS_PER_NS;
 
 	cmd->state = MARK_SPARING;
 	cmd->number = cmd->number > ahead ? cmd->number - ahead : 1;
