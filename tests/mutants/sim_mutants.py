@@ -668,7 +668,7 @@ MUTANTS = [
     ("recent copy: a rank that has crashed does not resync", "../server/mgmt/leader/restart.c",
      "ms_lack_describe(mgmt, b, cmd);", "", "just-reverted"),
     ("recent copy: cells of the last EC aggregations are trusted", CA,
-     "if (had && a->into->folded_to != 0)", "if (had)", "just-reverted"),
+     "io->epoch <= a->into->stamped_to", "true", "just-reverted"),
     ("recent copy: bytes after the last stamp are trusted", "../server/pool/pool_shard.c",
      "pool_stamp_note_gap(shard);", "", "file-reverted"),
     ("a write makes no mark", "../server/engine/target.c",

@@ -22,10 +22,12 @@ enum {
 void
 pool_stamp_note_gap(struct pool_shard *shard)
 {
-	if (shard->conf.stamp <= WRITE_MS || shard->conf.nvme_bytes == 0)
+	uint64_t stamp_ms = vos_pool_last_stamp(shard->vos);
+
+	if (stamp_ms <= WRITE_MS)
 		return;
-	shard->unstamped_from = hlc_from_ns((shard->conf.stamp - WRITE_MS) * 1000000);
-	shard->unstamped_to = vos_pool_max_epoch(shard->vos);
+	shard->unstamped_from = hlc_from_ns((stamp_ms - WRITE_MS) * 1000000);
+	shard->unstamped_to = shard->conf.nvme_bytes != 0 ? vos_pool_max_epoch(shard->vos) : 0;
 }
 
 /* Returns whether another stamp is due. The time keeps apart two copies that have both run. */

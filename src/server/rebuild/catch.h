@@ -106,12 +106,13 @@ struct catch_into {
 	struct vos_cont *vos;
 	struct vos_oid oid;
 	struct catch_coded coded;
-	bool was_there;     /* this member lacks only what changed while it was away */
-	uint64_t folded_to; /* move_last_copy() */
-	bool computed;      /* something came of it that is DTX_COMPUTED */
-	bool full;          /* there was no room for something */
-	bool missed;        /* out: a value was left out, see move_misses_good_copy() */
-	bool from_others;   /* out: something was to be computed from what other members keep */
+	bool was_there;      /* this member lacks only what changed while it was away */
+	uint64_t folded_to;  /* move_last_copy() */
+	uint64_t stamped_to; /* with was_there: its storage may have lost what came later */
+	bool computed;       /* something came of it that is DTX_COMPUTED */
+	bool full;           /* there was no room for something */
+	bool missed;         /* out: a value was left out, see move_misses_good_copy() */
+	bool from_others;    /* out: something was to be computed from what other members keep */
 	uint64_t computed_bytes; /* out: of cells, which are not in the stream */
 	uint64_t rec_nr;         /* out: values that were entered */
 	uint64_t work;           /* out: move_work() of all values, also of those that were here */

@@ -424,7 +424,7 @@ apply_computed(struct apply *a, const struct vos_io *io, bool had)
 	struct dtx_svc *svc = a->into->svc;
 	int rc;
 
-	if (had && a->into->folded_to != 0)
+	if (had && (a->into->folded_to != 0 || io->epoch <= a->into->stamped_to))
 		return 0;
 	if (svc->stopping || svc->compute == NULL || a->into->coded.l.p == 0)
 		return -DER_AGAIN;

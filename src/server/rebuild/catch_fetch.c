@@ -15,6 +15,7 @@ enum {
 	HEADS_TRIES = 4,
 	STORE_OBJ_NR = 64, /* a resync stores its position after so many objects, */
 	STORE_MS = 1000,   /* or after this time */
+	HEARD_MS = 20000,  /* a resync begins at least this long before the rank was last heard */
 	/* An answer that takes longer than this has waited behind clients, and not delayed them. */
 	WORK_FIXED_NS = 20000000,
 	WORK_BYTE_NS = 100,
@@ -151,6 +152,16 @@ fetch_gently(struct fetch *f, struct ask *a, struct catch_into *into)
 	return rc;
 }
 
+/* The storage is no copy from before this epoch. A stamp from after the rank went down proves
+ * nothing, because a copy gets one too when it is opened. */
+static uint64_t
+stamped_to(const struct pass *p)
+{
+	uint64_t heard = p->lo + HEARD_MS * 1000000ull * HLC_UNITS_PER_NS;
+
+	return p->pool->unstamped_from <= heard ? p->pool->unstamped_from : 0;
+}
+
 static int co_fn
 fetch_obj(struct fetch *f)
 {
@@ -171,6 +182,7 @@ fetch_obj(struct fetch *f)
 		return rc;
 	if (f->p->wants == NULL && !vos_anew_is(&f->to)) {
 		into.folded_to = move_last_copy(f->cont, f->to.id, f->to.shard, f->p->lo);
+		into.stamped_to = stamped_to(f->p);
 		into.was_there |= into.folded_to == UINT64_MAX;
 	}
 	if (f->p->listing != NULL && into.coded.l.p > 0)

@@ -38,6 +38,12 @@ vos_stamp_init(struct heap_tx *tx, uint64_t stamp)
 	return stamp != 0 ? record_set(tx, &(struct vos_stamp_df){.stamp = stamp}) : 0;
 }
 
+uint64_t
+vos_pool_last_stamp(const struct vos_pool *pool)
+{
+	return record_of(pool->heap)->stamp;
+}
+
 uint32_t
 vos_stamp_blocks(const struct vos_pool *pool, uint64_t *ret_blk)
 {

@@ -10,6 +10,8 @@
 
 #include "store/vos/vos.h"
 
+/* 0: it has none. */
+uint64_t vos_pool_last_stamp(const struct vos_pool *pool);
 /* Stores a higher stamp, which is at least `least`, durably. One call runs at a time.
  * *ret_behind: something else has changed meanwhile, which this stamp may not cover. */
 int co_fn vos_pool_stamp(struct vos_pool *pool, uint64_t least, uint64_t *ret_stamp,
