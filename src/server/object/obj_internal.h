@@ -83,9 +83,17 @@ obj_oid(const struct obj_head *head)
 /* A client's request waits for its turn. If that takes too long, it fails as rpc_ep_admit(). */
 int co_fn obj_queue_wait(struct obj_svc *svc, const struct rpc_in *in, struct byte_sem *queue,
 			 uint64_t bytes, uint64_t *ret_taken);
-/* The same for leading a change of a redundant object. */
-int co_fn obj_lead_enter(struct obj_svc *svc, const struct rpc_in *in);
-void obj_lead_leave(struct obj_svc *svc);
+/* The same for leading a change of a redundant object. obj_lead_leave() takes the result of the
+ * change, and returns the answer. */
+struct obj_turn {
+	const struct pool_shard *pool;
+	uint32_t map_ver; /* when it began to wait */
+	bool waited_long;
+};
+int co_fn obj_lead_enter(struct obj_svc *svc, const struct rpc_in *in,
+			 const struct cont_shard *cont, struct obj_turn *ret_turn);
+int obj_lead_leave(struct obj_svc *svc, const struct rpc_in *in, const struct obj_turn *turn,
+		   int rc);
 /* A change is refused before anybody looked at its identity (for want of space): an earlier
  * attempt, whose answer was lost, may have been done. 0: it was; -DER_AGAIN: it is under way; else
  * `why`, and no copy that comes later is done. */

@@ -77,13 +77,14 @@ obj_punch_entered(struct obj_svc *svc, struct rpc_in *in, const struct obj_punch
 	int rc;
 
 	if (dtx_redundant(m->head.oid)) {
-		rc = obj_lead_enter(svc, in);
+		struct obj_turn turn;
+
+		rc = obj_lead_enter(svc, in, cont, &turn);
 		if (rc != 0)
 			return rc;
 		rc = obj_punch_lead(svc, in, m, cont, &rep->epoch);
-		obj_lead_leave(svc);
 		rep->done = true;
-		return rc;
+		return obj_lead_leave(svc, in, &turn, rc);
 	}
 	map_ver = pool_plain_begin(cont->pool);
 	rc = cont_vos(cont, false, &vos);

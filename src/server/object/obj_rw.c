@@ -226,7 +226,8 @@ update_admitted(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
 		struct cont_shard *cont, uint64_t bytes, int refusal, uint64_t *ret_epoch)
 {
 	bool redundant = dtx_redundant(m->head.oid);
-	int rc = redundant ? obj_lead_enter(svc, in) : refusal;
+	struct obj_turn turn;
+	int rc = redundant ? obj_lead_enter(svc, in, cont, &turn) : refusal;
 	uint64_t taken = 0;
 
 	if (rc != 0)
@@ -239,9 +240,7 @@ update_admitted(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
 	else if (rc == 0)
 		rc = update_run(svc, in, m, cont, bytes, ret_epoch);
 	byte_sem_put(&svc->bufs, taken);
-	if (redundant)
-		obj_lead_leave(svc);
-	return rc;
+	return redundant ? obj_lead_leave(svc, in, &turn, rc) : rc;
 }
 
 static int co_fn

@@ -281,23 +281,33 @@ obj_queue_wait(struct obj_svc *svc, const struct rpc_in *in, struct byte_sem *qu
 }
 
 int co_fn
-obj_lead_enter(struct obj_svc *svc, const struct rpc_in *in)
+obj_lead_enter(struct obj_svc *svc, const struct rpc_in *in, const struct cont_shard *cont,
+	       struct obj_turn *ret_turn)
 {
+	enum { LONG_MS = 1000 };
 	int rc = rpc_ep_admit(in->ep, svc->led_waiting_nr, OBJ_LED_WAITING_MAX);
-	uint64_t taken;
+	uint64_t since_ns = xs_now_ns(svc->xs), taken;
 
 	if (rc != 0)
 		return rc;
+	*ret_turn = (struct obj_turn){.pool = cont->pool, .map_ver = cont->pool->map_ver};
 	svc->led_waiting_nr++;
 	rc = obj_queue_wait(svc, in, &svc->led, 1, &taken);
 	svc->led_waiting_nr--;
+	ret_turn->waited_long = xs_now_ns(svc->xs) - since_ns > LONG_MS * 1000000ull;
 	return rc;
 }
 
-void
-obj_lead_leave(struct obj_svc *svc)
+/* A new map may send a request back after its wait. The client must not take that time for a sign
+ * that the target is stuck. */
+int
+obj_lead_leave(struct obj_svc *svc, const struct rpc_in *in, const struct obj_turn *turn, int rc)
 {
 	byte_sem_put(&svc->led, 1);
+	if (turn->waited_long && turn->map_ver != turn->pool->map_ver &&
+	    (rc == -DER_AGAIN || rc == -DER_STALE))
+		return rpc_ep_admit(in->ep, 1, 1);
+	return rc;
 }
 
 int co_fn
