@@ -153,7 +153,7 @@ fuzz_stream(struct fuzz *f, struct tcp_conn *conn, const uint8_t *data, size_t s
 		if (!tcp_block_ready(ep))
 			abort();
 		/* As tcp_conn_read(), with the bytes from here. */
-		(void)rx_gather(conn, iov, &direct);
+		(void)rx_gather(conn, TCP_RX_READ, iov, &direct);
 		left = direct < n ? direct : n;
 		for (i = 0; left > 0; i++) {
 			size_t m = iov[i].iov_len < left ? iov[i].iov_len : left;
