@@ -25,6 +25,7 @@ static uint32_t node_nr;
 
 static struct counts {
 	uint64_t client_nr, engine_nr, service_nr;
+	uint64_t mark_nr, began_ns;
 	uint64_t by_opc[OPC_END];
 	uint64_t *by_target;
 } counts;
@@ -37,13 +38,27 @@ is_periodic(uint32_t opc)
 	       opc == OPC_ENG_COPY_DUE;
 }
 
+/* An engine reports its storage mark after a pause in its writes. Time bounds these reports,
+ * whatever the number of calls. */
+static void
+mark_count(void)
+{
+	const uint64_t pause_ns = 750 * 1000000ull;
+	uint64_t pause_nr = 1 + (sim_now_ns(world.sim) - counts.began_ns) / pause_ns;
+
+	counts.mark_nr++;
+	LARGE_CHECK(counts.mark_nr <= world.conf.server_nr * pause_nr);
+}
+
 static void
 on_request(const struct large_request *req)
 {
 	if (req->opc >= OPC_END || is_periodic(req->opc))
 		return;
 	counts.by_opc[req->opc]++;
-	if (req->opc < OPC_RAFT_MSG)
+	if (req->opc == OPC_MS_STORAGE_MARK)
+		mark_count();
+	else if (req->opc < OPC_RAFT_MSG)
 		counts.service_nr++;
 	else if (req->from_client)
 		counts.client_nr++;
@@ -124,6 +139,7 @@ call_count(const struct job_call *call, struct job_rank *ranks, uint32_t nr)
 	large_settle(&world);
 	step_run(ranks, nr, call->prepare);
 	counts = (struct counts){
+	    .began_ns = sim_now_ns(world.sim),
 	    .by_target = calloc(world.conf.server_nr, world.conf.target_nr * sizeof(uint64_t))};
 	LARGE_CHECK(counts.by_target != NULL);
 	world.on_request = on_request;
