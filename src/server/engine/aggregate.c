@@ -74,7 +74,10 @@ agg_pause(struct target *t, const struct pool_shard *pool)
 static bool
 somebody_may_lack(const struct target *t, const struct pool_map *map)
 {
-	if (xs_now_ns(t->xs) >= atomic_load(&t->engine->all_heard_ns) + AGG_SILENT_MS * 1000000ull)
+	uint64_t heard_ns = atomic_load(&t->engine->all_heard_ns);
+
+	/* 0 means never, also on a machine that has just booted. */
+	if (heard_ns == 0 || xs_now_ns(t->xs) >= heard_ns + AGG_SILENT_MS * 1000000ull)
 		return true;
 	for (uint32_t i = 0; i < pool_map_target_nr(map); i++)
 		if (pool_map_target(map, i).lacks_unsure)

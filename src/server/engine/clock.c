@@ -182,13 +182,22 @@ engine_whole_to(const struct engine *e)
 				 WHOLE_BEFORE_MS);
 }
 
+bool
+life_ceiling_is_due(const struct engine *e)
+{
+	uint64_t now = xs_now_ns(e->sys);
+
+	return e->time_is_final && now > e->ceiling_due_ns && now < atomic_load(&e->lease_until_ns);
+}
+
 static int co_fn
 ceiling_store_locked(struct engine *e, uint64_t ceiling)
 {
 	uint64_t stored = e->sb->epoch_ceiling;
+	bool leased = xs_now_ns(e->sys) < atomic_load(&e->lease_until_ns);
 	int rc;
 
-	if (xs_now_ns(e->sys) < atomic_load(&e->lease_until_ns))
+	if (leased)
 		e->sb->whole_to = engine_whole_to(e);
 	e->sb->epoch_ceiling = ceiling;
 	rc = sb_write(e->sb);
@@ -197,7 +206,8 @@ ceiling_store_locked(struct engine *e, uint64_t ceiling)
 		return rc;
 	}
 	atomic_store(&e->epoch_ceiling, ceiling);
-	e->ceiling_ns = xs_now_ns(e->sys);
+	if (leased)
+		e->ceiling_due_ns = xs_now_ns(e->sys) + CEILING_ALIVE_MS * 1000000ull;
 	return 0;
 }
 
@@ -216,7 +226,7 @@ engine_ceiling_raise(struct engine *e, uint64_t epoch)
 	marks = (engine_features(e) & FEAT_STORAGE_MARKS) != 0 && atomic_exchange(&e->wrote, false);
 	if (e->sb == NULL)
 		rc = -DER_SHUTDOWN;
-	else if (marks || epoch > was ||
+	else if (marks || epoch > was || life_ceiling_is_due(e) ||
 		 want > was + ms_to_hlc(CEILING_AHEAD_MS - CEILING_RENEW_MS) / 2)
 		rc = ceiling_store_locked(e, want > was ? want : was + 1);
 	if (marks && rc == 0)

@@ -144,7 +144,7 @@ struct engine {
 	struct pool_map **maps; /* maps.c */
 	uint32_t map_nr, map_cap;
 	uint64_t whole_to;         /* epoch: as told when it joins */
-	uint64_t ceiling_ns;       /* when it was moved on last */
+	uint64_t ceiling_due_ns;   /* when it is next stored with a lease */
 	uint64_t periods_ns;       /* life_next_period_ns() counts from it */
 	bool down;                 /* a map has this rank as away */
 	bool missing;              /* it leads the service, and a rank is away */

@@ -575,8 +575,7 @@ life_heartbeats(struct engine *e)
 			cut_off(e);
 			return;
 		}
-		if (e->time_is_final && begin - e->ceiling_ns > CEILING_ALIVE_MS * 1000000ull &&
-		    begin < atomic_load(&e->lease_until_ns))
+		if (life_ceiling_is_due(e))
 			engine_ceiling_raise(e, 0);
 		life_mark(e);
 		switch (beat_once(e)) {

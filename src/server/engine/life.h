@@ -31,6 +31,8 @@ uint64_t life_epoch_before(uint64_t epoch, uint64_t ms);
 int co_fn life_set_clock(struct engine *e);
 /* After the pools are open. */
 int co_fn life_note_stored(struct engine *e);
+/* Must it store its whole_to before the next heartbeat? The others then drop older history. */
+bool life_ceiling_is_due(const struct engine *e);
 void life_clock_report(struct engine *e, Mgmt__ClockReport *ret_report);
 /* The service has answered a request that left at sent_ns. time is NULL if its release has none. */
 void life_take_time(struct engine *e, const Mgmt__SystemTime *time, uint64_t sent_ns);

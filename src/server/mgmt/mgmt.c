@@ -491,7 +491,7 @@ beats_reset(struct mgmt *mgmt)
 		struct beat *b = &mgmt->beats[i];
 
 		b->heard_ns = now;
-		b->seen_ns = 0;
+		b->seen_ns = b->served_ns = 0;
 		b->died_ns = 0;
 		b->going = false;
 		b->restart = (struct rank_restart){0};

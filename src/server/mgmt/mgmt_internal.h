@@ -56,6 +56,7 @@ struct beat {
 	uint64_t features;          /* of its release */
 	char release[RELEASE_NAME_LEN]; /* "": not heard yet */
 	uint64_t seen_ns;               /* as heard_ns, but 0 until it was really heard of */
+	uint64_t served_ns;             /* the same, of a heartbeat that it sent with a lease */
 	uint64_t seen_hlc;              /* the same moment */
 	uint64_t died_ns;               /* its process is known to have ended; 0 = no */
 	uint64_t incarnation;           /* ... this one, the last that was heard of */

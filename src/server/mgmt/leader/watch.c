@@ -36,7 +36,8 @@ ms_heard(struct mgmt *mgmt, struct beat *b)
 	b->seen_hlc = hlc_from_ns(env_unstepped_ns(xs_env(mgmt->xs), MS_LACKS_MS));
 }
 
-/* The first of those moments when a rank was heard of last that is still counted on. */
+/* The first of those moments when a rank was heard of last that is still counted on. Only
+ * an engine with a lease has stored until when it lacks nothing, which a later leader goes by. */
 static uint64_t
 silent_since(struct mgmt *mgmt)
 {
@@ -45,7 +46,7 @@ silent_since(struct mgmt *mgmt)
 	for (uint32_t i = 0; i < mgmt->st->rank_nr; i++) {
 		uint32_t rank = mgmt->st->ranks[i]->rank;
 		const struct beat *b = ms_beat(mgmt, rank, false);
-		uint64_t seen = b != NULL ? b->seen_ns : 0;
+		uint64_t seen = b != NULL ? b->served_ns : 0;
 
 		if (seen < since && state_rank_is_in(mgmt->st, rank))
 			since = seen;

@@ -277,6 +277,8 @@ svc_heartbeat(struct mgmt *mgmt, struct ms_req *req)
 	if (b->going)
 		return -DER_AGAIN;
 	ms_heard(mgmt, b);
+	if (!msg->no_lease)
+		b->served_ns = b->seen_ns;
 	b->incarnation = rank->incarnation;
 	b->scm_free = msg->scm_free;
 	b->nvme_free = msg->nvme_free;

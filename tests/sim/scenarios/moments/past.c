@@ -305,6 +305,28 @@ scene_just_reverted_coded(uint64_t seed)
 	stage_close(s);
 }
 
+/* The copy of the service's leader lacks no write, but is older than the history that the others
+ * keep. */
+void
+scene_idle_reverted(uint64_t seed)
+{
+	struct stage *s = stage_open(seed, 4, 1, redundant, 2, OBJ_NR);
+	struct sc *sc = &s->sc;
+	uint32_t node = node_of(s, 0);
+	struct mem_disk *copy;
+
+	put_all(s, 0, 1);
+	put_all(s, 0, 2);
+	sim_run_for(sc->sim, (5 + seed % 4 * 25) * SC_SEC);
+	copy = copy_of(s, node);
+	sim_run_for(sc->sim, 150 * SC_SEC);
+	revert(s, node, copy);
+	sc_start(sc, node);
+	SC_CHECK(sc_wait_whole(sc, "tank", 60 * SC_SEC));
+	without_each(s, expect_two);
+	stage_close(s);
+}
+
 struct restoring {
 	struct mem_disk *disks[2]; /* from, to */
 	char name[64];

@@ -128,6 +128,35 @@ scene_unheard(uint64_t seed)
 	stage_close(s);
 }
 
+/* After a long outage a rank is back for only a moment, and then the leader changes. The others
+ * still have the history from which it resyncs. */
+void
+scene_briefly_back(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_RP_2G1};
+	struct stage *s = stage_open(seed, 3, 1, classes, 1, 16);
+	struct sc *sc = &s->sc;
+
+	put_all(s, 0, 1);
+	put_all(s, 0, 2);
+	sc_pool_set(sc, "tank", DAOS_PROP_PO_SELF_HEAL, 0); /* no rank is marked down */
+	for (uint32_t i = 0; i < 3; i++)
+		sc_crash(sc, i);
+	sim_run_for(sc->sim, 200 * SC_SEC);
+	for (uint32_t i = 0; i < 3; i++)
+		sc_start(sc, i);
+	SC_CHECK(sc_wait_joined(sc, 60 * SC_SEC));
+	sim_run_for(sc->sim, (1u << seed % 10) * 10 * SC_MS);
+	sc_crash(sc, seed % 3);
+	sim_run_for(sc->sim, 15 * SC_SEC);
+	sc_crash(sc, (seed + 1) % 3);
+	sc_start(sc, seed % 3);
+	sc_start(sc, (seed + 1) % 3);
+	SC_CHECK(sc_wait_whole(sc, "tank", 60 * SC_SEC));
+	expect_all(s, DAOS_TX_NONE, 2, "after the return");
+	stage_close(s);
+}
+
 /* Long after the last write it is stopped without a lease, and the service has lost its leader:
  * only the engine knows until when it had everything. That is not before what the others have kept.
  */
