@@ -786,6 +786,8 @@ sc_open(struct sc *sc, const struct sc_conf *conf)
 	sc->conf = *conf;
 	SC_RC(sim_create(conf->seed, &sc->sim));
 	SC_RC(sim_net_create(sc->sim, &sc->sn));
+	if (conf->ordered)
+		sim_net_set_kind(sc->sn, SIM_NET_REVOKES);
 	sim_on_turn(sc->sim, around_turn, sc);
 	memcpy(sc->system_key.bytes, &conf->seed, sizeof(conf->seed));
 	if (conf->secure)

@@ -67,6 +67,7 @@ struct sc_conf {
 	uint32_t spare_nr;        /* new pools leave out so many engines, the last ones */
 	uint32_t open_pool_max;   /* of each engine; 0 = no bound */
 	bool secure;              /* engines, the administrator and agents have keys */
+	bool ordered;             /* every endpoint is like TCP; else the seed decides */
 };
 
 struct sc {

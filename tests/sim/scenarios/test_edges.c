@@ -37,9 +37,10 @@ struct world {
 };
 
 static void
-world_open(struct world *w)
+world_open(struct world *w, bool ordered)
 {
-	struct sc_conf conf = {.seed = 1, .engine_nr = ENGINE_NR, .target_nr = 1, .client_nr = 2};
+	struct sc_conf conf = {
+	    .seed = 1, .engine_nr = ENGINE_NR, .target_nr = 1, .client_nr = 2, .ordered = ordered};
 	daos_prop_t *prop = daos_prop_alloc(2);
 
 	sc_open_tank(&w->sc, &conf, 48 << 20, 64 << 20);
@@ -967,7 +968,8 @@ main(int argc, char **argv)
 			continue;
 		sc_fail_hint(scenes[i].name);
 		memset(&w, 0, sizeof(w));
-		world_open(&w);
+		/* Other networks fetch through a copy (test_direct.c). */
+		world_open(&w, scenes[i].run == lost_answer);
 		scenes[i].run(&w);
 		world_close(&w);
 		run_nr++;
