@@ -247,6 +247,23 @@ move_went_back(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard,
 }
 
 bool
+move_took_part(const struct cont_shard *cont, uint32_t target_id, uint32_t map_ver)
+{
+	bool any = false;
+
+	for (uint32_t i = 0; i < cont->losses.nr; i++) {
+		struct map_target t = pool_map_target_find(cont->losses.v[i].map, target_id);
+
+		if (pool_map_version(cont->losses.v[i].map) <= map_ver)
+			continue;
+		if (t.fseq <= map_ver || t.state == TGT_ST_DOWN || t.lacks_unsure)
+			return false;
+		any = true;
+	}
+	return any && (pool_map_target_find(cont->pool->map, target_id).copy & TGT_COPY_KEPT) != 0;
+}
+
+bool
 move_misses_good_copy(const struct dtx_svc *svc, const struct cont_shard *cont,
 		      const struct vos_io *io)
 {

@@ -98,6 +98,7 @@ struct orphan {
 	uint32_t leader;
 	uint32_t among;
 	bool lost; /* its group is: members with new storage count as up to date, but are empty */
+	bool went_back;   /* its group is coded, and goes on with older copies */
 	bool dispensable; /* is_dispensable() */
 	int rc;
 };
@@ -122,12 +123,9 @@ static bool
 is_dispensable(const struct orphan *o, const struct vos_dtx_info *info)
 {
 	const struct pool_shard *pool = o->cont->pool;
-	const struct vos_oid *oid = &info->keys[0].oid;
 
-	return info->given_up && o->group.shape.parity_nr > 0 &&
-	       leads_first(o->group, &info->keys[0]) &&
-	       info->ref.map_ver >= pool_map_target_find(pool->map, pool->self_id).up_ver &&
-	       move_went_back(o->cont, oid->id, oid->shard, info->ref.epoch);
+	return info->given_up && leads_first(o->group, &info->keys[0]) &&
+	       info->ref.map_ver >= pool_map_target_find(pool->map, pool->self_id).up_ver;
 }
 
 static int
@@ -143,7 +141,10 @@ orphan_see(const struct vos_dtx_info *info, void *arg)
 	o->rc = group_of(o->cont, info, &o->group, &o->among, &o->leader);
 	o->lost =
 	    o->rc == 0 && move_is_lost(o->cont, info->keys[0].oid.id, info->keys[0].oid.shard);
-	o->dispensable = o->rc == 0 && is_dispensable(o, info);
+	o->went_back =
+	    o->rc == 0 && o->group.shape.parity_nr > 0 &&
+	    move_went_back(o->cont, info->keys[0].oid.id, info->keys[0].oid.shard, info->ref.epoch);
+	o->dispensable = o->went_back && is_dispensable(o, info);
 	/* kept by an older version, which did not say whom it concerns: its leader knows */
 	if (o->rc == 0 && o->group.shape.parity_nr > 0 && info->part_len != sizeof(struct dtx_part))
 		o->rc = -DER_AGAIN;
@@ -184,6 +185,16 @@ fate_by(const struct map_target *t, bool behind, const struct dtx_ref *ref, uint
 	}
 }
 
+/* May the member lack an attempt that was acknowledged? After a loss, nobody could give a coded
+ * member its part, so the word of one that had to vote counts. */
+static bool
+is_excused(const struct orphan *o, const struct place_shard *m)
+{
+	if (o->went_back && move_took_part(o->cont, m->target_id, o->ref.map_ver))
+		return false;
+	return m->behind || o->lost;
+}
+
 static int co_fn
 collect(struct dtx_svc *svc, struct orphan *o, uint32_t map_ver, enum fate *ret_fate)
 {
@@ -219,7 +230,7 @@ collect(struct dtx_svc *svc, struct orphan *o, uint32_t map_ver, enum fate *ret_
 				return 0;
 			}
 			shared |= state == DTX_ST_PREPARED;
-			one = fate_by(&t, m->behind || o->lost, &o->ref, state);
+			one = fate_by(&t, is_excused(o, m), &o->ref, state);
 		}
 		if (one == FATE_WAIT || (one == FATE_ABORT && fate == FATE_COMMIT))
 			fate = one;

@@ -585,6 +585,18 @@ look_around(struct attempt *at, bool *ret_done)
 	return rc;
 }
 
+/* The members that were left after a loss may have committed only their own cells of a request. A
+ * client that has been repeating it since must not hear of a success. */
+static bool
+may_be_incomplete(const struct dtx_svc *svc, const struct dtx_change *c)
+{
+	enum { REPEATED_MS = 300000 };
+	uint64_t since_ns = env_real_ns(xs_env(svc->xs)) - REPEATED_MS * 1000000ull;
+
+	return oclass_is_ec(daos_obj_id2class(c->head->oid)) &&
+	       move_went_back(c->cont, c->head->oid, c->head->shard, hlc_from_ns(since_ns));
+}
+
 /* An attempt that was given up: our own part stays in the way of reads until it is decided. */
 static void co_fn
 leave_undecided(struct attempt *at)
@@ -620,7 +632,9 @@ dtx_lead(struct dtx_svc *svc, struct dtx_change *c, uint64_t *ret_epoch)
 	if (rc == 0 && !done && (at->outsider || c->parts_vary))
 		rc = look_around(at, &done);
 	rc = not_if_mended(svc, c, rc); /* what is left of an earlier attempt cannot be entered */
-	if (rc == 0 && done) {
+	if (rc == 0 && done && may_be_incomplete(svc, c)) {
+		rc = -DER_DATA_LOSS;
+	} else if (rc == 0 && done) {
 		/* not c->epoch: members that ask would take theirs for an older attempt */
 		rc = svc->ops->epoch(svc->ops_arg, ret_epoch);
 	} else if (rc == 0) {
