@@ -16,6 +16,7 @@
 #include "proto/object/catch_proto.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
+#include "server/mgmt/health/health.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/state/state_move.h"
 
@@ -332,6 +333,28 @@ round_ended(struct driver *d, const struct poll *poll, uint64_t took_ms)
 	step(d, last ? MOVE_SWITCH : MOVE_COPY, poll->copied_to, 0);
 }
 
+/* Former owners that run delete their shards after a purge. A member whose device has just died
+ * still answers, so the devices are tested first. A dead one soon leaves the map. */
+static bool co_fn
+may_need_formers(struct driver *d, const struct st_pool *pool, uint64_t took_ms)
+{
+	enum { LEFT_MS = 60000 };
+	bool any = false;
+
+	for (uint32_t i = 0; i < pool->target_nr; i++)
+		any |= pool->targets[i].former && pool->targets[i].state == TGT_ST_UPIN;
+	if (!any || took_ms > LEFT_MS)
+		return false;
+	pool = health_survey(d->mgmt) == 0 ? driven(d) : NULL;
+	if (pool == NULL || pool->map_version != d->map_ver)
+		return true;
+	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
+		if (t->role == TGT_ROLE_IN && t->state == TGT_ST_UPIN &&
+		    health_device_doubted(d->mgmt, t->rank, t->index))
+			return true;
+	return false;
+}
+
 static void co_fn
 advance(struct driver *d, const struct st_pool *pool, const struct poll *poll)
 {
@@ -346,7 +369,10 @@ advance(struct driver *d, const struct st_pool *pool, const struct poll *poll)
 		d->switch_ms *= 2;
 		step(d, MOVE_COPY, 0, 0);
 	} else if (poll->all_done && phase == MOVE_PURGE) {
-		step(d, state_move_has_goal(pool) ? MOVE_COPY : MOVE_NONE, 0, 0);
+		uint32_t next = state_move_has_goal(pool) ? MOVE_COPY : MOVE_NONE;
+
+		if (!may_need_formers(d, pool, took_ms))
+			step(d, next, 0, 0);
 	} else if (poll->all_done && phase == MOVE_COPY) {
 		round_ended(d, poll, took_ms);
 	} else if (poll->all_done) {
