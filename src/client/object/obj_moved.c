@@ -118,14 +118,14 @@ serving_find(const struct pool_map *map, const struct obj_target *who, struct ma
 /*
  * More members record a change than the class may lose, so "no" from as many as it needs for its
  * data is the answer. A member that was down and has left the layout has never caught up, and its
- * "no" does not count.
+ * "no" counts only if all members say so, and none can have got new storage after the move.
  */
 static int co_fn
 former_members_ask(struct obj_rpc *r, const struct op_ident *ident, struct obj_sent *sent,
 		   const struct pool_map *map)
 {
 	const struct oclass_shape *shape = &r->obj->shape;
-	uint32_t no_nr = 0;
+	uint32_t no_nr = 0, unaware_nr = 0;
 
 	for (uint32_t m = 0; m < shape->group_size && !sent->executed; m++) {
 		struct obj_target former;
@@ -144,7 +144,10 @@ former_members_ask(struct obj_rpc *r, const struct op_ident *ident, struct obj_s
 		sent->executed = rc == 0;
 		no_nr += rc == -DER_NONEXIST && (shape->group_size == 1 || t.role == TGT_ROLE_IN ||
 						 t.up_ver <= sent->first_ver);
+		unaware_nr += rc == -DER_NONEXIST && t.up_ver < pool_map_move(map)->layout_ver;
 	}
+	if (unaware_nr == shape->group_size)
+		return 0;
 	return sent->executed || no_nr >= shape->data_nr ? 0 : -DER_UNREACH;
 }
 
