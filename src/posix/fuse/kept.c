@@ -276,6 +276,7 @@ recall_collect(struct recall *r)
 	expired_free_locked(d, dfuse_now_ns());
 	list_for_each (pos, &d->kept) {
 		const struct kept *k = list_entry(pos, struct kept, link);
+		/* NOLINTNEXTLINE: a list has no NULL links */
 		size_t bytes = sizeof(*k) + strlen(k->name) + 1;
 		struct kept *copy;
 

@@ -527,6 +527,7 @@ static void
 request_start(struct worker *w, struct fuse_in_header *in, struct request_buffer *buffer)
 {
 	bool large = buffer != NULL && in->len > COPY_MAX;
+	/* NOLINTNEXTLINE: in is never NULL */
 	struct job *job = malloc(sizeof(*job) + (large ? 0 : in->len));
 
 	if (job != NULL) {

@@ -52,6 +52,7 @@ fill(struct with_pool *w)
 	check_rc(rc, -DER_NOSPACE);
 	check(value_nr * VALUE > (uint64_t)(SCM + NVME) / 100 * 85);
 	for (uint64_t n = 0; n < value_nr; n += 7) {
+		data[0] = (uint8_t)~n;
 		check(tget(w->cont, toid(DAOS_OT_MULTI_HASHED, n), UINT64_MAX, 0, skey("d"), "a",
 			   NULL, data, VALUE, NULL) == VALUE);
 		check(data[0] == (uint8_t)n && memcmp(data, data + 1, VALUE - 1) == 0);

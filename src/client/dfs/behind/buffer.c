@@ -94,7 +94,7 @@ static void
 queue_run(struct behind *b, uint64_t up_to_seq)
 {
 	while (!list_empty(&b->queue) && b->passed_seq < up_to_seq)
-		sealed_run(list_first(&b->queue, struct buffer, link));
+		sealed_run(list_entry(b->queue.next, struct buffer, link));
 	b->running = false;
 }
 
@@ -328,9 +328,9 @@ buffer_add(struct buffer *buf, const char *data, size_t size, off_t off)
 	if (!ranges_grow(buf) || !data_append(buf, data, size))
 		return ENOMEM;
 	last = buf->nr > 0 ? &buf->ranges[buf->nr - 1] : NULL;
-	buf->low = last == NULL ? off : min(buf->low, off);
+	buf->low = buf->nr == 0 ? off : min(buf->low, off);
 	buf->high = max(buf->high, off + (off_t)size);
-	if (last != NULL && last->rg_idx + last->rg_len == (daos_off_t)off)
+	if (buf->nr > 0 && last->rg_idx + last->rg_len == (daos_off_t)off)
 		last->rg_len += size;
 	else
 		buf->ranges[buf->nr++] = (daos_range_t){.rg_idx = off, .rg_len = size};

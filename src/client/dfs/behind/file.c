@@ -340,7 +340,7 @@ dfs_delay_resized(dfs_obj_t *obj, off_t size, bool only_up)
 
 	if (b != NULL && size == 0 && !only_up)
 		loss_forget(b, obj->oid);
-	if (obj->inode->delay == NULL)
+	if (b == NULL || obj->inode->delay == NULL)
 		return;
 	behind_lock(b);
 	dl = obj->inode->delay;

@@ -67,7 +67,7 @@ loss_add(const struct losing *losing, daos_obj_id_t oid, bool told)
 		list_push_back(&b->losses_by_age, &l->link);
 	}
 	if (htable_nr(&b->losses) > LOSSES_MAX)
-		loss_free(b, list_first(&b->losses_by_age, struct loss, link));
+		loss_free(b, list_entry(b->losses_by_age.next, struct loss, link));
 	behind_unlock(b);
 }
 

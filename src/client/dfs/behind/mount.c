@@ -172,7 +172,8 @@ dfs_behind_check(dfs_t *dfs)
 	log_check(dfs);
 	behind_lock(b);
 	/* A mount has one live session, so the oldest file stands for all. */
-	session = list_empty(&b->delays) ? 0 : list_first(&b->delays, struct delay, link)->session;
+	session =
+	    list_empty(&b->delays) ? 0 : list_entry(b->delays.next, struct delay, link)->session;
 	behind_unlock(b);
 	if (!session_is_fenced(b, session))
 		return;

@@ -165,7 +165,7 @@ static int
 chunk_note(daos_handle_t oh, daos_key_t *dkey, void *arg)
 {
 	struct chunks *c = arg;
-	uint64_t number, end;
+	uint64_t number, end = 0;
 	int rc = dkey->iov_len == sizeof(number) ? bytes_end(oh, dkey, CELL_AKEY, &end) : ENOENT;
 
 	if (rc != 0)

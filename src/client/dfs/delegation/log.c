@@ -170,6 +170,7 @@ change_apply(struct delegs *r, struct change *ch)
 	struct list *pos;
 
 	if (ch->kind == CHANGE_DATA) {
+		/* NOLINTNEXTLINE: a change of data has an inode */
 		ch->inode->data_seq = ch->seq;
 		return;
 	}

@@ -91,8 +91,8 @@ is_behind(const struct loss *loss, const struct st_target *t)
 static uint64_t
 older_copy(const struct loss *loss, const struct st_target *t)
 {
-	if (!is_behind(loss, t) ||
-	    (t->role == TGT_ROLE_PARTIAL && loss->kept->up_ver > loss->kept->fseq))
+	if (!is_behind(loss, t) || (t->role == TGT_ROLE_PARTIAL && loss->kept != NULL &&
+				    loss->kept->up_ver > loss->kept->fseq))
 		return 0;
 	return copy_of(loss->st, t);
 }

@@ -46,7 +46,7 @@ static int co_fn
 file_check(struct with_pool *w, uint32_t n, uint64_t at)
 {
 	daos_recx_t recx = {.rx_nr = BODY_MAX >> n % 3};
-	uint8_t data[BODY_MAX];
+	uint8_t data[BODY_MAX] = {0};
 
 	check(tget(w->cont, dir_of(n), at, 0, name_of(n), "body", &recx, data, BODY_MAX, NULL) ==
 	      (int64_t)recx.rx_nr);

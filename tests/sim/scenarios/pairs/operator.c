@@ -68,7 +68,7 @@ nodes_of(struct run *r, const Health__Finding *f)
 	for (size_t i = 0; list == NULL && i < f->n_ranks; i++)
 		ranks |= 1u << f->ranks[i];
 	for (const char *p = list != NULL ? strchr(list, '=') + 1 : ""; *p != '\0'; p++)
-		if (*p == '-')
+		if (*p == '-' && p[-1] >= '0' && p[1] >= '0')
 			ranks |= (1u << (p[1] - '0')) - (1u << (p[-1] - '0'));
 		else if (*p >= '0' && *p <= '9')
 			ranks |= 1u << (*p - '0');

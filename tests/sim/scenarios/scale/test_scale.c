@@ -218,7 +218,7 @@ striped_servers(const struct striped *s, uint32_t group, uint32_t *ret_servers)
 static uint32_t
 striped_lose(const struct striped *s, uint32_t nr)
 {
-	uint32_t servers[PLACE_SHARD_MAX], m;
+	uint32_t servers[PLACE_SHARD_MAX] = {0}, m;
 
 	striped_servers(s, 0, servers);
 	for (m = 0; nr > 0; m++) {
