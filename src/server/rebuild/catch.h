@@ -27,7 +27,7 @@ enum {
 	CATCH_SEARCH_MS = 500, /* a source looks so long for changes, and then says how far it is */
 	CATCH_SETTLE_NR = 32,  /* lists of objects between two positions of a resync */
 	CATCH_TRIES = 5,       /* of one that gets lost */
-	CATCH_AGAIN_MS = 500,  /* after one that failed */
+	CATCH_AGAIN_MS = 500,  /* the longest pause after one that failed */
 	CATCH_LATE_MS = 10000, /* of failing by the same map: the log says why */
 	CATCH_OP_VOID = 2 * EC_OP_FOLD - 2,  /* of parity that is given up: above its repairs */
 	CATCH_PUNCH_MAX = 64 * 1024,         /* of one key */

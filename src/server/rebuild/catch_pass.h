@@ -50,4 +50,7 @@ int co_fn each_cont(struct pass *p, catch_cont_fn *fn);
 /* Commit or abort the transactions that this target prepared before it went down. */
 int co_fn drop_all_stale(struct pass *p);
 
+/* catch_run.c: how long to wait after a pass that ended with rc, when so many failed before it. */
+uint64_t catch_pause_ns(uint32_t failed_nr, int rc);
+
 #endif

@@ -20,6 +20,7 @@
 #define LOG_FACILITY "dtx"
 
 #include <stdio.h>
+#include <sys/param.h>
 
 #include "server/rebuild/catch_pass.h"
 #include "server/rebuild/position.h"
@@ -174,11 +175,18 @@ pick_behind(struct pool_shard *pool, void *arg)
 		pick->pool = pool;
 }
 
-/* One attempt at each pool that is behind. Returns whether there were any. */
-static bool co_fn
-catch_round(struct dtx_svc *svc, bool late)
+/* The first passes of a map fail until it has reached all targets, which takes milliseconds. */
+uint64_t
+catch_pause_ns(uint32_t failed_nr, int rc)
 {
-	bool any = false;
+	return (rc == -DER_NOSPACE || failed_nr > 8 ? CATCH_AGAIN_MS : 1 << failed_nr) * 1000000ull;
+}
+
+/* One attempt at each pool that is behind. Returns the pause before the next, or 0 if none was. */
+static uint64_t co_fn
+catch_round(struct dtx_svc *svc, bool late, uint32_t round_nr)
+{
+	uint64_t pause_ns = 0;
 
 	for (uint32_t n = 0; !svc->stopping; n++) {
 		struct pick pick = {.svc = svc, .skip = n};
@@ -188,26 +196,33 @@ catch_round(struct dtx_svc *svc, bool late)
 		pool_tab_walk(svc->conts->pools, pick_behind, &pick);
 		if (pick.pool == NULL)
 			break;
-		any = true;
 		rc = pass_begin(&p, svc, pick.pool) ? pass_run(&p) : 0;
 		if (rc != 0)
 			pass_failed(&p, rc, late);
 		pool_shard_leave(pick.pool);
+		pause_ns = MAX(pause_ns, catch_pause_ns(round_nr, rc));
 	}
-	return any;
+	return pause_ns;
 }
 
 void co_fn
 dtx_catch_run(struct dtx_svc *svc)
 {
 	uint64_t since = xs_now_ns(svc->xs); /* the map is the same */
+	uint32_t round_nr = 0;
 
 	while (!svc->stopping) {
-		if (svc->map_changed)
+		uint64_t pause_ns;
+
+		if (svc->map_changed) {
 			since = xs_now_ns(svc->xs);
+			round_nr = 0;
+		}
 		svc->map_changed = false;
-		if (catch_round(svc, xs_now_ns(svc->xs) - since > CATCH_LATE_MS * 1000000ull)) {
-			uint64_t until = xs_now_ns(svc->xs) + CATCH_AGAIN_MS * 1000000ull;
+		pause_ns = catch_round(svc, xs_now_ns(svc->xs) - since > CATCH_LATE_MS * 1000000ull,
+				       round_nr++);
+		if (pause_ns != 0) {
+			uint64_t until = xs_now_ns(svc->xs) + pause_ns;
 
 			while (!svc->stopping && !svc->map_changed && xs_now_ns(svc->xs) < until)
 				co_waitq_wait(&svc->catch_wake, until);

@@ -16,9 +16,8 @@
 #include "store/vos/usage/vos_usage.h"
 
 enum {
-	AGAIN_MIN_MS = 5, /* after a pass that failed; doubled up to CATCH_AGAIN_MS */
-	FULL_TRIES = 4,   /* passes in a row without room, after which the rebuild fails */
-	STRAY_NR = 256,   /* objects that are looked at between two yields */
+	FULL_TRIES = 4, /* passes in a row without room, after which the rebuild fails */
+	STRAY_NR = 256, /* objects that are looked at between two yields */
 };
 
 static bool
@@ -277,8 +276,7 @@ static void co_fn
 pause_after(struct mover *m, const struct pass *p, int rc)
 {
 	uint64_t now = xs_now_ns(m->svc->xs);
-	uint64_t ms = m->failed_nr < 8 ? (uint64_t)AGAIN_MIN_MS << m->failed_nr : CATCH_AGAIN_MS;
-	uint64_t until = now + (rc == -DER_NOSPACE ? CATCH_AGAIN_MS : ms) * 1000000;
+	uint64_t until = now + catch_pause_ns(m->failed_nr, rc);
 
 	if (m->failed_nr++ == 0)
 		m->since_ns = now;
