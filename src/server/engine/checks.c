@@ -1,6 +1,6 @@
 /*
  * Would this engine do its part after the next fault? It must be able to start again, and its
- * devices must work although nobody has used them lately.
+ * devices and links must work although nobody has used them lately.
  *
  * Each check is a coroutine of its own, because any of them may hang. Heartbeats and metrics only
  * read the last results. A check changes nothing about the engine's service: deleted files still
@@ -347,7 +347,10 @@ check_start(struct check *check)
 void
 engine_checks_start(struct engine *e)
 {
-	for (uint32_t i = 0; atomic_load(&e->has_joined) && i < e->checks->nr; i++)
+	if (!atomic_load(&e->has_joined))
+		return;
+	life_reach_check(e);
+	for (uint32_t i = 0; i < e->checks->nr; i++)
 		check_start(&e->checks->all[i]);
 }
 
@@ -402,6 +405,7 @@ engine_checks_describe(struct engine *e, Met__Reply *rep, Met__Checks *msg)
 	msg->lost_file = c->lost[c->lost[DEV_TIER_META][0] != '\0' ? DEV_TIER_META : DEV_TIER_BULK];
 	msg->key_error = c->key_error;
 	msg->replica_damaged = e->mgmt != NULL && mgmt_raft_id(e->mgmt) == c->damaged_raft_id;
+	msg->n_unanswered = life_reach_unanswered(e, &msg->unanswered);
 	rep->checks = msg;
 }
 

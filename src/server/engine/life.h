@@ -67,6 +67,10 @@ void co_fn life_hand_over(struct engine *e);
 int life_reach_start(struct engine *e);
 /* The probes that fail, for a heartbeat or a join. The list is valid until the next call. */
 size_t life_reach_report(struct engine *e, Mgmt__Unreached ***ret_list);
+/* Start the probes for a judgement of the health. */
+void life_reach_check(struct engine *e);
+/* The ranks that have not answered those yet. The list is valid until the next call. */
+size_t life_reach_unanswered(struct engine *e, uint32_t **ret_ranks);
 void life_reach_take(struct engine *e, const Mgmt__HeartbeatRep *rep);
 /* An attempt to join has ended with rc. */
 void life_reach_joined(struct engine *e, int rc);

@@ -6,6 +6,7 @@
  *
  *	- when a request of one of this engine's targets waits for it, or has failed;
  *	- when the service suspects its rank;
+ *	- when the service judges the health, if its rank is one of the next CHECKED_NR;
  *	- in turn, one every two seconds. A client's large request may be lost before any engine
  *	  has seen it.
  *
@@ -30,7 +31,8 @@ enum {
 	/* Longer than the RPC layer waits for a silent peer, so that it breaks the connection. */
 	PROBE_MS = 4000,
 	ROUTINE_MS = 2000,
-	RING_NR = 4,       /* the routine visits only so many ranks, to keep the connections few */
+	RING_NR = 4, /* the routine visits only so many ranks, to keep the connections few */
+	CHECKED_NR = UNREACHED_MAX / 2,
 	WANTED_MS = 5000,  /* after the service has named it, also a rank that is down is probed */
 	IN_USE_MS = 15000, /* after a request has waited for it */
 };
@@ -42,6 +44,7 @@ struct probe {
 	/* Heartbeat periods without an answer. A suspended engine counts none. */
 	uint32_t tick_nr;
 	bool running, failed, only_large;
+	bool checked;          /* a judgement of the health has asked for it */
 	struct rpc_call *call; /* under way */
 	uint64_t wanted_ns, used_ns;
 };
@@ -54,6 +57,7 @@ struct reach {
 	uint64_t routine_ns;
 	/* The last report, which a request refers to until it is packed. */
 	Mgmt__Unreached msgs[UNREACHED_MAX], *list[UNREACHED_MAX];
+	uint32_t unanswered[UNREACHED_MAX];
 };
 
 /* --- one probe --- */
@@ -161,6 +165,17 @@ probe_of(struct reach *r, uint32_t rank, uint32_t target)
 	return slot;
 }
 
+static uint32_t
+own_place(const struct engine *e, const struct pool_map *map)
+{
+	uint32_t own = 0;
+
+	while (own < pool_map_rank_nr(map) &&
+	       pool_map_rank(map, own)->rank != atomic_load(&e->rank))
+		own++;
+	return own;
+}
+
 /* All engines take the turn from the wall clock, so that each is visited in each turn. */
 static void
 probe_in_turn(struct reach *r)
@@ -168,14 +183,13 @@ probe_in_turn(struct reach *r)
 	const struct engine *e = r->engine;
 	uint64_t turn = env_real_ns(e->env) / (ROUTINE_MS * 1000000ull);
 	const struct pool_map *map = e->map_nr > 0 ? e->maps[turn % e->map_nr] : NULL;
-	uint32_t nr = map != NULL ? pool_map_rank_nr(map) : 0, own = 0, target;
+	uint32_t nr = map != NULL ? pool_map_rank_nr(map) : 0, own, target;
 	const struct map_rank *other;
 
 	if (nr < 2)
 		return;
 	turn /= e->map_nr;
-	while (own < nr && pool_map_rank(map, own)->rank != atomic_load(&e->rank))
-		own++;
+	own = own_place(e, map);
 	other = pool_map_rank(map, (own + 1 + turn % (nr - 1 < RING_NR ? nr - 1 : RING_NR)) % nr);
 	target = other->target_nr > 0 ? (uint32_t)(turn % other->target_nr) : 0;
 	if (map_counts_on(map, other->rank, target))
@@ -309,6 +323,48 @@ target_reach_open(struct target *t)
 }
 
 /* --- with the service --- */
+
+/* The ranks that follow this engine's in a pool's ring. Returns how many it has added. */
+static uint32_t
+check_ring(struct reach *r, const struct pool_map *map, uint32_t most)
+{
+	uint32_t nr = pool_map_rank_nr(map), own = own_place(r->engine, map), added = 0;
+
+	for (uint32_t i = 1; i < nr && added < most; i++) {
+		uint32_t rank = pool_map_rank(map, (own + i) % nr)->rank;
+		struct probe *p = map_counts_on(map, rank, 0) ? probe_of(r, rank, 0) : NULL;
+
+		if (p != NULL) {
+			added += !p->checked;
+			p->checked = true;
+		}
+	}
+	return added;
+}
+
+void
+life_reach_check(struct engine *e)
+{
+	uint32_t left = CHECKED_NR;
+
+	for (uint32_t i = 0; e->reach != NULL && i < UNREACHED_MAX; i++)
+		e->reach->probes[i].checked = false;
+	for (uint32_t m = 0; e->reach != NULL && m < e->map_nr && left > 0; m++)
+		left -= check_ring(e->reach, e->maps[m], left);
+}
+
+size_t
+life_reach_unanswered(struct engine *e, uint32_t **ret_ranks)
+{
+	struct reach *r = e->reach;
+	size_t nr = 0;
+
+	for (uint32_t i = 0; r != NULL && i < UNREACHED_MAX; i++)
+		if (r->probes[i].reach != NULL && r->probes[i].checked)
+			r->unanswered[nr++] = r->probes[i].rank;
+	*ret_ranks = r != NULL ? r->unanswered : NULL;
+	return nr;
+}
 
 size_t
 life_reach_report(struct engine *e, Mgmt__Unreached ***ret_list)

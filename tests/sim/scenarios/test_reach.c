@@ -227,6 +227,23 @@ no_lease(uint64_t seed)
 	end(r);
 }
 
+/* Health does not wait for the routine probes to meet the link. */
+static void
+just_cut(uint64_t seed)
+{
+	struct run *r = begin(seed);
+
+	for (uint32_t a = 1; a < ENGINE_NR; a++) {
+		for (uint32_t b = a + 1; b < ENGINE_NR; b++) {
+			SC_RC(sim_net_cut(r->sc.sn, other(r, a), other(r, b), true));
+			SC_CHECK(sc_finding_nr(&r->sc, NULL, SC_ANY_NODE) == 1);
+			sim_net_heal(r->sc.sn);
+			SC_CHECK(sc_wait_finding(&r->sc, NULL, SC_ANY_NODE, false, 10 * SC_SEC));
+		}
+	}
+	end(r);
+}
+
 /* No request needs the link, so all ranks stay. */
 static void
 idle_link(uint64_t seed)
@@ -326,6 +343,7 @@ main(int argc, char **argv)
 	    {"hung-target", hung_target},
 	    {"no-memory", no_memory},
 	    {"no-lease", no_lease},
+	    {"just-cut", just_cut},
 	    {"idle-link", idle_link},
 	    {"beyond-redundancy", beyond_redundancy},
 	    {"planned-stop", planned_stop},

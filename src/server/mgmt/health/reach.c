@@ -100,14 +100,46 @@ rank_judge(struct health *h, uint32_t rank, struct finding f, const char *conseq
 	health_add(h, &f);
 }
 
-void
-health_reach(struct health *h)
+static bool
+serves(const struct health_rank *r)
+{
+	return r != NULL && r->state == SYS_ST_JOINED && r->engine != NULL && !r->unchecked;
+}
+
+/* The first link whose probe has had no answer, before the heartbeats have reported a fault. */
+static void
+links_judge(struct health *h)
+{
+	for (const struct health_rank *r = h->ranks; r < h->ranks + h->st->rank_nr; r++) {
+		const Met__Checks *checks = serves(r) ? r->engine->checks : NULL;
+
+		for (size_t i = 0; checks != NULL && i < checks->n_unanswered; i++) {
+			struct finding f = {.kind = "rank_unchecked",
+					    .severity = HEALTH_WARNING,
+					    .ranks = &checks->unanswered[i],
+					    .rank_nr = 1};
+
+			if (!serves(health_rank(h, f.ranks[0])))
+				continue;
+			f.text = health_text(h,
+					     "Rank %u has not answered rank %u in time. If this "
+					     "lasts, check the network between their servers.",
+					     f.ranks[0], r->rank->rank);
+			health_add(h, &f);
+			return;
+		}
+	}
+}
+
+/* Returns whether the heartbeats report a fault between ranks that are in service. */
+static bool
+reports_judge(struct health *h)
 {
 	const struct reach *reach = ms_reach(h->mgmt);
 	struct reach_choice all, urgent;
 
 	if (reach == NULL)
-		return;
+		return false;
 	for (const struct reach_rank *r = reach->ranks; r < reach->ranks + reach->nr; r++) {
 		struct health_rank *known = health_rank(h, r->rank);
 
@@ -136,7 +168,7 @@ health_reach(struct health *h)
 	if (ms_reach_choose(h->mgmt, true, &all) != 0 ||
 	    ms_reach_choose(h->mgmt, false, &urgent) != 0) {
 		h->findings->failed = true;
-		return;
+		return false;
 	}
 	for (uint32_t i = 0; i < all.nr; i++) {
 		bool holds_up = u32s_has(urgent.ranks, urgent.nr, all.ranks[i]);
@@ -149,4 +181,12 @@ health_reach(struct health *h)
 				     : "Requests wait, because a pool cannot do without "
 				       "another rank.");
 	}
+	return all.nr > 0;
+}
+
+void
+health_reach(struct health *h)
+{
+	if (!reports_judge(h))
+		links_judge(h);
 }

@@ -83,8 +83,12 @@ static bool
 is_pending(struct mgmt *mgmt, const struct ms_answer *answer)
 {
 	const Met__Reply *rep = (const Met__Reply *)answer->rep;
+	const Met__Checks *checks = rep != NULL ? rep->checks : NULL;
 
-	return (rep != NULL && rep->checks != NULL && rep->checks->pending) ||
+	for (size_t i = 0; checks != NULL && rep->serving && i < checks->n_unanswered; i++)
+		if (heard_lately(mgmt, checks->unanswered[i]))
+			return true;
+	return (checks != NULL && checks->pending) ||
 	       (lacks_evidence(answer) && heard_lately(mgmt, answer->rank));
 }
 
