@@ -33,6 +33,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include <daos_errno.h>
 
@@ -497,6 +498,47 @@ can_give(const struct mend *m, const struct ec_layout *ec, uint32_t member)
 		member == ec_single_member(d->oid.id, ec, d->dkey.iov_buf, d->dkey.iov_len));
 }
 
+/* Is it an array's record on a parity member, as a snapshot sees it? */
+static bool
+is_past_replica(const struct mend *m, const struct dtx_group *group)
+{
+	const struct vos_damage *d = &m->it->d;
+
+	return group->shape.parity_nr > 0 && d->oid.shard - group->first >= group->shape.data_nr &&
+	       !d->single && d->recx.rx_idx < EC_PARITY_BIT && m->seen.at != 0 && !m->held;
+}
+
+/* Leaves all parts beyond the first cell for the next look, so that one data member has them. */
+static int
+seen_cut_to_cell(struct mend *m)
+{
+	struct vos_damage_seen *seen = &m->seen;
+	daos_recx_t *last = &seen->recxs[seen->nr - 1];
+	struct ec_layout ec;
+	uint64_t end;
+	int rc = obj_ec_layout(m->cont, m->it->d.oid.id, &ec);
+
+	if (rc != 0)
+		return rc;
+	end = (seen->recxs[0].rx_idx / ec.cell_rec + 1) * ec.cell_rec;
+	seen->more |= last->rx_idx + last->rx_nr > end;
+	for (; last->rx_idx >= end; last--)
+		seen->nr--;
+	last->rx_nr = MIN(last->rx_nr, end - last->rx_idx);
+	return 0;
+}
+
+/* An ordinary read fails when the snapshot is gone, so its result needs no proof. The checksum
+ * here gives none if it also covers damaged records that were overwritten. */
+static bool co_fn
+mend_past_replica(struct mend *m, const struct dtx_group *group, const struct ec_layout *ec)
+{
+	const struct place_shard *owner =
+	    &group->members[ec_member_of(ec, m->seen.recxs[0].rx_idx)];
+
+	return !owner->absent && mend_from(m, owner->target_id, owner->shard) == 0;
+}
+
 /* The other members, one after the other. */
 static int co_fn
 mend_from_any(struct mend *m, const struct dtx_group *group)
@@ -514,6 +556,8 @@ mend_from_any(struct mend *m, const struct dtx_group *group)
 		rc = obj_ec_layout(m->cont, m->it->d.oid.id, &ec);
 		if (rc != 0)
 			return rc;
+		if (is_past_replica(m, group) && mend_past_replica(m, group, &ec))
+			return 0;
 		if (m->it->d.single ? m->seen.whole != 0 : m->held || ec_is_parity(&ec, self))
 			return mend_own(m, can_give(m, &ec, self));
 		m->lost = m->it->d.single ? 0 : 1u << self;
@@ -557,6 +601,8 @@ mend_parts(struct mend *m, const struct vos_damage *d)
 	if (group == NULL)
 		return -DER_NOMEM;
 	rc = dtx_group_of(m->cont, m->it->d.oid.id, m->it->d.oid.shard, group);
+	if (rc == 0 && is_past_replica(m, group))
+		rc = seen_cut_to_cell(m);
 	if (rc == 0)
 		rc = mend_prepare(m);
 	if (rc == 0)

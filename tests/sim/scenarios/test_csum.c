@@ -73,7 +73,6 @@ struct world {
 	uint32_t serial;
 	bool in_tx;
 	enum mem_rot rot;
-	uint32_t left_nr;      /* engines on which damage of the past stayed */
 	daos_handle_t reading; /* a snapshot; DAOS_TX_NONE */
 	uint64_t write_nr, read_nr;
 	uint64_t met_nr; /* damage that reads and writes met */
@@ -627,9 +626,6 @@ static void
 snapshots(struct world *w, uint32_t node, uint32_t first, uint32_t obj_nr)
 {
 	enum { SNAP_NR = 2 };
-	/* Cells of the past are taken only if the checksum here proves them. It cannot where it
-	 * also covers records that were overwritten, and that cannot be read. */
-	bool all = first != CODED || w->rot == MEM_ROT_BIT;
 	struct snap snaps[SNAP_NR];
 	uint64_t found;
 
@@ -648,13 +644,11 @@ snapshots(struct world *w, uint32_t node, uint32_t first, uint32_t obj_nr)
 	sim_run_for(w->sc.sim, 40 * SC_SEC);
 	found = stores_repairs(&w->sc).found_nr;
 	SC_RC(sc_admin(&w->sc, scrub_all, NULL));
-	w->left_nr += stores_repairs(&w->sc).found_nr != found;
 	for (uint32_t i = 0; i < SNAP_NR; i++)
 		snap_read(w, &snaps[i]);
 	read_all(w);
-	SC_CHECK(!all || stores_repairs(&w->sc).found_nr == found);
-	for (uint32_t other = 0; all && other < ENGINE_NR;
-	     other++) { /* what was repaired is right */
+	SC_CHECK(stores_repairs(&w->sc).found_nr == found);
+	for (uint32_t other = 0; other < ENGINE_NR; other++) { /* what was repaired is right */
 		sc_stop(&w->sc, other);
 		for (uint32_t i = 0; i < SNAP_NR; i++)
 			snap_read(w, &snaps[i]);
@@ -864,7 +858,6 @@ rotten_disks(struct world *w)
 		snapshots(w, node, COPIES, CODED - COPIES);
 		snapshots(w, node, CODED, 1);
 	}
-	SC_CHECK(w->left_nr <= 1); /* the one with parity */
 	lost(w, CODED);
 	lost(w, PLAIN);
 }
