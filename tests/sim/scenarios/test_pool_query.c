@@ -41,6 +41,16 @@ expect(struct sc *sc, uint32_t gone_nr, int state, int error)
 	}
 }
 
+static uint32_t
+seconds_after(struct sc *sc, uint64_t pause_ns)
+{
+	daos_pool_info_t info = {.pi_bits = DPI_REBUILD_STATUS};
+
+	sim_run_for(sc->sim, pause_ns);
+	SC_RC(daos_pool_query(sc->clients[0].poh, NULL, &info, NULL, NULL));
+	return info.pi_rebuild_st.rs_seconds;
+}
+
 static void
 begin(struct sc *sc, uint64_t seed)
 {
@@ -74,8 +84,10 @@ excluded(uint64_t seed)
 	expect(&sc, 0, DRS_NOT_STARTED, -DER_OP_CANCELED);
 	ask(&sc, TARGETS_EXCLUDE);
 	expect(&sc, 1, DRS_NOT_STARTED, -DER_OP_CANCELED);
+	SC_CHECK(seconds_after(&sc, 20 * SC_SEC) == 0);
 	ask(&sc, TARGETS_REBUILD_START);
 	SC_CHECK(sc_wait_rebuilt(&sc, "tank", PATIENCE_NS));
+	SC_CHECK(seconds_after(&sc, 60 * SC_SEC) / 10 == 2);
 	expect(&sc, 1, DRS_COMPLETED, 0);
 	reintegrate_and_end(&sc);
 }
@@ -89,9 +101,12 @@ resynced(uint64_t seed)
 	sc_stop(&sc, LAST);
 	sim_run_for(sc.sim, 30 * SC_SEC);
 	expect(&sc, 1, DRS_NOT_STARTED, 0);
+	ask(&sc, TARGETS_REBUILD_STOP);
+	expect(&sc, 1, DRS_NOT_STARTED, -DER_OP_CANCELED);
 	sc_start(&sc, LAST);
 	SC_CHECK(sc_wait_whole(&sc, "tank", PATIENCE_NS));
 	expect(&sc, 0, DRS_COMPLETED, 0);
+	ask(&sc, TARGETS_REBUILD_START);
 	reintegrate_and_end(&sc);
 }
 

@@ -138,7 +138,7 @@ replace(struct ap *a, struct st_pool *pool, const struct target_set *set)
 static int
 rebuild_stop(struct state *st, struct st_pool *pool, bool stop)
 {
-	pool->move.stopped = stop;
+	state_move_stop(st, &pool->move, stop);
 	replan(st, pool);
 	return 0;
 }

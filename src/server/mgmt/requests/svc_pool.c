@@ -617,11 +617,11 @@ query_rebuild(struct mgmt *mgmt, struct arena *a, const struct st_pool *pool,
 	rep->rebuild_recs = done.rec_nr;
 	rep->rebuild_bytes = done.bytes;
 	rep->rebuild_stopped = pool->move.stopped;
+	if (pool->move.begin_ver != 0 && (!busy || pool->move.phase != MOVE_NONE))
+		rep->rebuild_seconds = (uint32_t)(state_move_ran_ms(&pool->move, now_ms) / 1000);
 	if (!busy || pool->move.status != 0)
 		return 0;
 	rep->rebuild_state = DRS_IN_PROGRESS;
-	if (pool->move.phase != MOVE_NONE && now_ms > pool->move.begin_ms)
-		rep->rebuild_seconds = (uint32_t)((now_ms - pool->move.begin_ms) / 1000);
 	rep->rebuild_seconds_left = done.seconds_left;
 	if (missing == NULL || missing->state == TGT_ST_UP)
 		return 0;

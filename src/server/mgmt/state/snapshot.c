@@ -123,6 +123,7 @@ move_msg(const struct st_move *move)
 	m.copied_to = move->copied_to;
 	m.begin_ver = move->begin_ver;
 	m.begin_ms = move->begin_ms;
+	m.step_ms = move->step_ms;
 	m.layout_ver = move->layout_ver;
 	m.loss_ver = move->loss_ver;
 	m.width = move->width;
@@ -516,6 +517,7 @@ move_of(const Ms__SnapMove *m)
 	    .copied_to = m->copied_to,
 	    .begin_ver = m->begin_ver,
 	    .begin_ms = m->begin_ms,
+	    .step_ms = m->step_ms,
 	    .layout_ver = m->layout_ver,
 	    .width = m->width,
 	    .goal_width = m->goal_width,

@@ -177,6 +177,7 @@ struct st_move {
 	uint32_t partial_fac[2];
 	uint32_t goal_width; /* the width that the sources have found for the goal so far */
 	uint64_t begin_ms;   /* wall clock */
+	uint64_t step_ms;    /* when its last phase ended, or it was stopped; 0: unknown */
 	bool stopped;        /* by an administrator */
 	int status;          /* not 0: it has failed, and no other begins until something changes */
 	uint64_t obj_nr, rec_nr, bytes;

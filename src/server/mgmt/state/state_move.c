@@ -245,6 +245,29 @@ reach_goals(const struct state *st, struct st_pool *pool)
 	pool->move.copied_to = 0;
 }
 
+static void
+note_step(const struct state *st, struct st_move *move)
+{
+	if ((st->features & FEAT_LAST_COPIES) != 0)
+		move->step_ms = st->now_ms;
+}
+
+uint64_t
+state_move_ran_ms(const struct st_move *move, uint64_t now_ms)
+{
+	uint64_t end_ms = move->phase == MOVE_NONE || move->stopped ? move->step_ms : now_ms;
+
+	return end_ms > move->begin_ms ? end_ms - move->begin_ms : 0;
+}
+
+void
+state_move_stop(const struct state *st, struct st_move *move, bool stop)
+{
+	if (move->phase != MOVE_NONE && stop && !move->stopped)
+		note_step(st, move);
+	move->stopped = stop;
+}
+
 void
 state_move_step(struct state *st, struct st_pool *pool, uint32_t next, uint64_t copied_to)
 {
@@ -252,6 +275,7 @@ state_move_step(struct state *st, struct st_pool *pool, uint32_t next, uint64_t 
 	bool cut_over = move->phase == MOVE_SWITCH && next == MOVE_PURGE;
 
 	state_map_changed(st, pool);
+	note_step(st, move);
 	/* Each of these has done a phase, so it has its storage. */
 	for (uint32_t i = 0; i < pool->target_nr; i++)
 		if (pool->targets[i].state == TGT_ST_UPIN && !pool->targets[i].failed)

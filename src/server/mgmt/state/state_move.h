@@ -100,6 +100,9 @@ const struct st_target *state_move_waits_for(const struct st_pool *pool);
 /* All targets have ended the present phase; next follows. After MOVE_SWITCH, MOVE_PURGE gives the
  * shards to their new owners. */
 void state_move_step(struct state *st, struct st_pool *pool, uint32_t next, uint64_t copied_to);
+void state_move_stop(const struct state *st, struct st_move *move, bool stop);
+/* From the beginning of the last rebuild until its end, its stop, or now. */
+uint64_t state_move_ran_ms(const struct st_move *move, uint64_t now_ms);
 /* A target cannot do its part, for this reason: the rebuild ends. */
 void state_move_fail(struct state *st, struct st_pool *pool, int rc);
 
