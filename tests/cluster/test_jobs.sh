@@ -71,6 +71,12 @@ modules() {
 		echo 'int main(void) { return 0; }' | gcc -xc - -o linked -Wl,--no-as-needed -ldaos -lgurt -lcart -lduns -ldfs -ldaos_common
 		./linked"
 
+	with_modules "mkdir -p venv/lib/python3.11/site-packages/pydaos
+		export VIRTUAL_ENV=\$PWD/venv
+		module load daos
+		[ -z \"\${PYTHONPATH:-}\" ]
+		rm -r venv"
+
 	# A second system. Its directory is another name for the same agent's.
 	ln -s "$DAOS_AGENT_DRPC_DIR" "$work/perf agent"
 	printf '\xef\xbb\xbfruntime_dir: "%s" # comment\r\nname: perf\r\n' "$work/perf agent" >"$prefix/etc/daos/daos_agent_perf.yml"

@@ -20,7 +20,10 @@ if {[module-info mode load] && [is-loaded @other@]} {
 }
 
 setenv DAOS_PREFIX $prefix
-if {"@site_packages@" ne ""} {
+# PYTHONPATH would hide the wheel in an active virtual environment.
+set has_wheel [expr {[module-info mode load] && [info exists env(VIRTUAL_ENV)] &&
+    [llength [glob -nocomplain -directory $env(VIRTUAL_ENV) lib/python*/site-packages/pydaos]] > 0}]
+if {"@site_packages@" ne "" && !$has_wheel} {
     prepend-path PYTHONPATH $prefix/@site_packages@
 }
 # The system's directories are searched anyway, and must not come before those of other modules.
