@@ -91,6 +91,11 @@ candidates_by_route(const struct agent_conf *conf, const char *server_uri, struc
 		if (in_subnet(ifa, &routed))
 			candidate_add(conf, all, ifa->ifa_name, NULL, NULL);
 	freeifaddrs(ifs);
+	if (all->nr == 0 && conf->exclude_fabric_ifaces_count > 0)
+		log_every(60000, LOG_LVL_WARN,
+			  "exclude_fabric_ifaces leaves no interface in the subnet of the route to "
+			  "%s, so clients take that route anyway; change the list or the route",
+			  server_uri);
 }
 
 static void

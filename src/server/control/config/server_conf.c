@@ -292,6 +292,12 @@ check_engine(struct server_conf *conf, unsigned idx, char err[CONF_ERR_LEN])
 	char key[KEY_LEN];
 	int rc = check_ports(conf, idx, err);
 
+	if (e->provider != NULL && strcmp(e->provider, "ofi+") == 0)
+		conf_warn(conf->file,
+			  e->provider == conf->provider ? "provider"
+							: engine_key(key, idx, "provider"),
+			  "'ofi+' names no provider, so libfabric chooses one; use a name such as "
+			  "ofi+tcp");
 	if (rc == 0)
 		rc = check_auth_key(conf, idx, err);
 	if (rc == 0)
