@@ -391,6 +391,16 @@ step_moves(struct mgmt *mgmt, const struct rnode_server *servers, uint32_t nr)
 	return worst != NULL ? move_from(mgmt, worst, nr, worst_cost == UNSOUND) : -DER_NONEXIST;
 }
 
+/* The pause after a failure does not hold up a rank on which no replica has failed. */
+static bool
+may_grow(struct mgmt *mgmt)
+{
+	const struct st_rank *rank = candidate(mgmt);
+
+	return rank != NULL &&
+	       (failed_ns(mgmt, rank) == 0 || xs_now_fresh_ns(mgmt->xs) >= mgmt->grow_after_ns);
+}
+
 /* One step; 0 when there was one and it worked, -DER_NONEXIST when there is nothing to do. */
 static int co_fn
 step(struct mgmt *mgmt)
@@ -434,7 +444,7 @@ step(struct mgmt *mgmt)
 		if (rank->raft_id != 0 && server_find(servers, nr, rank->raft_id) == NULL)
 			return drop(mgmt, rank->raft_id);
 	}
-	if (voters < ms_replicas_wanted(mgmt) && xs_now_fresh_ns(mgmt->xs) >= mgmt->grow_after_ns) {
+	if (voters < ms_replicas_wanted(mgmt) && may_grow(mgmt)) {
 		rc = grow(mgmt);
 		/* A rank that becomes available gets its replica at once. */
 		if (rc != 0 && rc != -DER_NONEXIST)
