@@ -238,11 +238,28 @@ do_keep(struct run *r)
 
 static int co_fn do_restart(struct run *r);
 
+/* A pass that begins now stays below the prepared transactions. */
+static uint64_t
+pass_reach(const struct run *r, uint64_t below)
+{
+	uint64_t oldest = vos_dtx_oldest(r->cont);
+
+	return oldest <= below ? oldest - 1 : below;
+}
+
+static void
+note_aggregated(struct run *r, uint64_t below)
+{
+	r->below = below;
+	if (below > r->closed)
+		r->closed = below;
+}
+
 static int co_fn
 do_aggregate(struct run *r, const struct step *s)
 {
-	uint64_t below = r->now - rnd(r, LAG + 60), oldest = vos_dtx_oldest(r->cont);
-	uint64_t actual = oldest <= below ? oldest - 1 : below, keep[KEEP_MAX], budget_ns;
+	uint64_t below = r->now - rnd(r, LAG + 60);
+	uint64_t actual = pass_reach(r, below), keep[KEEP_MAX], budget_ns;
 	uint32_t keep_nr, op_nr = 0, i;
 	bool more;
 
@@ -253,9 +270,7 @@ do_aggregate(struct run *r, const struct step *s)
 		if (rnd(r, 3) != 0)
 			r->keep[r->keep_nr++] = r->keep[i];
 	keep_add(r, r->below + 1 + rnd(r, actual - r->below - 1));
-	r->below = actual;
-	if (actual > r->closed)
-		r->closed = actual;
+	note_aggregated(r, actual);
 	/* an operation between two parts may not see others than these */
 	memcpy(keep, r->keep, sizeof(keep));
 	keep_nr = r->keep_nr;
@@ -268,8 +283,10 @@ do_aggregate(struct run *r, const struct step *s)
 		if (more && rnd(r, 2 + op_nr / 2) == 0) {
 			op_nr++;
 			check_rc(do_op(r, s), 0);
-			if (op_nr == 2 && r->now % 8 == 0)
+			if (op_nr == 2 && r->now % 8 == 0) {
 				check_rc(do_restart(r), 0);
+				note_aggregated(r, pass_reach(r, below));
+			}
 		}
 	} while (more);
 	return 0;
