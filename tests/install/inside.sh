@@ -78,6 +78,38 @@ find_data() {
 	daos-local remove
 }
 
+fetch_upgrade() { install --download-only /srv/new/*.deb; }
+upgrade_services() { # as docs/upgrade.md describes it
+	local mount=/home/user/mine
+	trap 'journalctl -n 40 -u daos_server -u daos_agent' EXIT
+	echo '# edited' >>/etc/daos/daos_server.yml
+	daos_server generate-certs
+	systemctl enable --now daos_server daos_agent
+	dmg storage format
+	dmg pool create --size 1GiB --user user@ tank
+	as_user daos container create --type=POSIX tank mine
+	as_user mkdir $mount
+	as_user dfuse -m $mount --pool tank --cont mine --disable-caching
+	as_user cp /bin/bash $mount/before
+
+	install -o Dpkg::Options::=--force-confold /srv/new/*.deb
+	grep -x '# edited' /etc/daos/daos_server.yml
+	dmg system query -v | grep -F 2.8.0-3
+	dmg system restart --rolling --force
+	dmg system query -v | grep -F "$(dpkg-query -Wf '${Version}' daos-server)"
+	systemctl restart daos_agent
+	as_user cp /bin/bash $mount/between
+	as_user fusermount3 -u $mount
+	as_user dfuse -m $mount --pool tank --cont mine --disable-caching
+	dmg system upgrade
+	dmg pool upgrade tank
+	as_user cmp /bin/bash $mount/before
+	as_user cmp /bin/bash $mount/between
+	as_user fusermount3 -u $mount
+	as_user env -C /home/user /usr/share/daos/examples/job.sh
+	trap - EXIT
+}
+
 install_rpms() {
 	local libraries
 	mapfile -t libraries < <(grep -e '-dev$' /srv/packages.txt)

@@ -5,6 +5,7 @@
 #
 #   packages        build the Debian packages; use them in a bare Debian 12, then remove them
 #   rpm             the same with the RPM packages, which rpm installs there without their dependencies
+#   upgrade         replace the Debian packages of the last release while its services and a mount run
 #   prefix          in a bare Debian 12, clone a file:// URL and install it to a prefix, as an ordinary user
 #   debian13        build in Debian 13 and run the unit tests
 #
@@ -13,6 +14,7 @@ set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 top=${here%/tests/install}
 roots=${DAOS_TEST_ROOTS:-$top/build/roots}
+last_release=5e59c7e2
 die() { echo "ERROR: $1" >&2; exit 2; }
 
 new_root() { # new_root RELEASE: sets root to a fresh copy, with the user "user", this clone as /srv/daos.git, and inside.sh
@@ -102,6 +104,24 @@ check_rpm() {
 	inside offline user find_data
 }
 
+check_upgrade() {
+	local old=$top/build/packages-$last_release
+	if ! compgen -G "$old/build/packages/*.deb" >/dev/null; then
+		mkdir -p "$old"
+		git -C "$top" archive $last_release | tar -x -C "$old"
+		"$old/tools/build-packages.sh"
+	fi
+	"$top/tools/build-packages.sh"
+	new_root bookworm
+	mkdir "$root/srv/new"
+	cp "$old"/build/packages/*.deb "$root/srv"
+	cp "$top"/build/packages/*.deb "$root/srv/new"
+	rm -f "$root"/srv/new/*-dbgsym_*
+	inside online root install_packages
+	inside online root fetch_upgrade
+	booted upgrade_services
+}
+
 check_prefix() {
 	new_root bookworm
 	inside online root install_git
@@ -121,8 +141,8 @@ check_debian13() {
 [ $# -gt 0 ] || set -- --help
 for check in "$@"; do
 	case $check in
-	packages | rpm | prefix | debian13) [ "$EUID" = 0 ] || die "run it as root: it mounts, and enters other systems" ;;
-	-h | --help) exec sed -n '2,11s/^# \{0,1\}//p' "$0" ;;
+	packages | rpm | upgrade | prefix | debian13) [ "$EUID" = 0 ] || die "run it as root: it mounts, and enters other systems" ;;
+	-h | --help) exec sed -n '2,12s/^# \{0,1\}//p' "$0" ;;
 	*) die "no check is called '$check' (--help shows them)" ;;
 	esac
 done
