@@ -55,6 +55,9 @@ bool move_is_lost(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t sha
 /* Do the records of later losses show that the target took part in the writes of this map version,
  * and has kept its storage? */
 bool move_took_part(const struct cont_shard *cont, uint32_t target_id, uint32_t map_ver);
+/* Was the group lost after this map version, and this shard with it? Its owner is then empty. */
+bool move_lost_since(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard,
+		     uint32_t map_ver);
 /* The same for a client, who also may not use older copies that nobody has accepted. */
 int move_check_loss(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard);
 /* Put the former owners into the group that stand in for its lost members. Are there any? */

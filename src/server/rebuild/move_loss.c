@@ -235,6 +235,19 @@ move_is_lost(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard)
 }
 
 bool
+move_lost_since(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard, uint32_t map_ver)
+{
+	struct then g;
+
+	then_first(&g, cont, oid, shard);
+	for (uint32_t i = 0; i < cont->losses.nr; i++)
+		if (fate_next(&g, i) == FATE_LOST && pool_map_version(g.loss->map) > map_ver &&
+		    g.members[shard % g.shape.group_size].absent)
+			return true;
+	return false;
+}
+
+bool
 move_went_back(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard, uint64_t epoch)
 {
 	struct then g;

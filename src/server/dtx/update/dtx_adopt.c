@@ -94,6 +94,7 @@ struct orphan {
 	bool found;
 	struct cont_shard *cont;
 	struct dtx_ref ref;
+	daos_obj_id_t oid;
 	struct dtx_group group;
 	uint32_t leader;
 	uint32_t among;
@@ -139,6 +140,8 @@ orphan_see(const struct vos_dtx_info *info, void *arg)
 	o->found = true;
 	o->ref = dtx_wire_ref(&info->ref);
 	o->rc = group_of(o->cont, info, &o->group, &o->among, &o->leader);
+	if (o->rc == 0)
+		o->oid = info->keys[0].oid.id;
 	o->lost =
 	    o->rc == 0 && move_is_lost(o->cont, info->keys[0].oid.id, info->keys[0].oid.shard);
 	o->went_back =
@@ -229,6 +232,9 @@ collect(struct dtx_svc *svc, struct orphan *o, uint32_t map_ver, enum fate *ret_
 				*ret_fate = FATE_COMMIT;
 				return 0;
 			}
+			if (state == DTX_ST_UNKNOWN &&
+			    move_lost_since(cont, o->oid, o->group.first + i, o->ref.map_ver))
+				continue;
 			shared |= state == DTX_ST_PREPARED;
 			one = fate_by(&t, is_excused(o, m), &o->ref, state);
 		}
