@@ -447,6 +447,7 @@ write_anew(void *arg)
 	struct site *s = arg;
 	dfs_obj_t *obj;
 
+	dfs_behind_check(s->writer.host.dfs); /* as dfuse does before a creation */
 	OK(file_create(s->writer.dirs[0], "anew", &obj));
 	OK(file_write(obj, "x", 1, 0));
 	OK(dfs_delay_flush(obj, DFS_FLUSH_END));
