@@ -18,7 +18,7 @@ static struct delay *
 delay_enter(const dfs_obj_t *obj, int *ret_rc)
 {
 	struct behind *b = obj->dfs->behind;
-	struct delay *dl;
+	struct delay *dl = NULL;
 	bool fenced;
 
 	*ret_rc = 0;
