@@ -319,6 +319,14 @@ partial_note(const struct state *st, struct st_pool *pool, bool rank_level)
 	pool->move.partial_fac[rank_level] = MAX(pool->move.partial_fac[rank_level], fac);
 }
 
+/* Its rebuild has begun, and now cannot complete every group. As OUT it would give up copies that
+ * may be the last ones. */
+static bool
+is_half_rebuilt(const struct st_target *t)
+{
+	return t->role == TGT_ROLE_IN && t->leave != 0 && !t->retire && t->copy_to != 0;
+}
+
 void
 state_targets_leave(struct state *st, struct st_pool *pool, const struct target_set *set)
 {
@@ -343,7 +351,7 @@ state_targets_leave(struct state *st, struct st_pool *pool, const struct target_
 		go_first(pool, set);
 	}
 	for (struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
-		if (target_set_has(set, t))
+		if (target_set_has(set, t) || (role == TGT_ROLE_PARTIAL && is_half_rebuilt(t)))
 			t->leave = t->role == TGT_ROLE_PARTIAL ? TGT_ROLE_PARTIAL : role;
 	pool->move.status = 0;
 	state_move_plan(st, pool, true);
