@@ -399,6 +399,10 @@ target_describe(const struct st_pool *pool, const struct loss *loss, const struc
 	m->in_seq = t->in_seq;
 	if ((pool->features & FEAT_PARTIAL_REBUILD) != 0)
 		m->fseq = moves_first(loss, t) ? vacant_fseq(pool, loss, t) : t->fseq;
+	/* A member that is not away has taken part in all attempts so far (move_took_part()). */
+	if ((loss->st->features & FEAT_LAST_COPIES) != 0 && t->role == TGT_ROLE_IN &&
+	    !st_target_away(t))
+		m->fseq = pool->map_version;
 	m->state = TGT_ST_UPIN;
 	if (in_set(loss, t)) {
 		m->state = TGT_ST_DOWN;
