@@ -631,7 +631,7 @@ MUTANTS = [
      "classes"),
     ("a fold gives the third parity member the first one's cell", EF,
      "f->data + i * f->data_bytes : f->data;", "f->data + i % 2 * f->data_bytes : f->data;", "classes"),
-    ("a fold has no cells held", EF, "rc = cells_hold(g, key, stripe, epoch);", "rc = 0 ? cells_hold(g, key, stripe, epoch) : 0;", "stripes"),
+    ("a fold has no cells held", EF, "rc = cells_hold(g, key, stripe, epoch);", "rc = 0 ? cells_hold(g, key, stripe, epoch) : 0;", "ec_group;stripes"),
     ("an unfolded stripe keeps its parity", EF,
      "f->recxs[f->data_nr + f->punch_nr++] = ec_parity_recx(&g->l, f->stripe);", "", "ec_group"),
     ("a fold encodes a cell that is damaged", EF, "if (rc == 0 && x.lost != 0)", "if (false)", "ec_group"),

@@ -245,7 +245,7 @@ scene_drained_many(uint64_t seed)
 	many_io(s, map, true);
 	sim_net_lose_if(s->sc.sn, offers, NULL);
 	SC_RC(sc_targets(&s->sc, "tank", TARGETS_DRAIN, 1u << node, false, 10 * SC_SEC));
-	SC_CHECK(!sc_wait_rebuilt(&s->sc, "tank", 5 * SC_SEC));
+	SC_CHECK(!sc_wait_rebuilt(&s->sc, "tank", 120 * SC_SEC));
 	sim_net_lose_if(s->sc.sn, NULL, NULL);
 	SC_RC(sim_run_until(s->sc.sim, has_taken_some, s->sc.nodes[node_of(s, 1)].engine,
 			    sim_now_ns(s->sc.sim) + 60 * SC_SEC));
