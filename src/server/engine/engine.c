@@ -323,7 +323,11 @@ stop_sys(struct engine *e, bool life)
 static int co_fn
 stop_running(void *arg)
 {
-	stop_sys(arg, true);
+	struct engine *e = arg;
+
+	stop_sys(e, true);
+	while (atomic_load(&e->stamp_msg_nr) > 0)
+		co_sleep_ns(100000);
 	return 0;
 }
 

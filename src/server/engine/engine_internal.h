@@ -117,6 +117,7 @@ struct engine {
 	_Atomic bool usage_changed;     /* since the last report (usage.c) */
 	_Atomic bool ending;            /* as stopping */
 	_Atomic bool telling_mark;      /* with telling_msg (marks.c) */
+	atomic_uint stamp_msg_nr;       /* on their way from the targets */
 	struct xs_msg ceiling_msg, telling_msg;
 	_Atomic uint32_t rank;
 	_Atomic bool has_joined;                  /* since its start */

@@ -164,6 +164,7 @@ stamp_arrived(struct xs_msg *msg)
 
 	if (m->e->sb != NULL && sb_stamp_set(m->e->sb, &m->stamp) == 0)
 		atomic_store(&m->e->wrote, true);
+	atomic_fetch_sub(&m->e->stamp_msg_nr, 1);
 	free(m);
 }
 
@@ -179,6 +180,7 @@ target_stamped(const struct pool_shard *shard, void *arg)
 	m->e = t->engine;
 	m->stamp = (struct sb_stamp){.target = t->idx, .stamp = shard->conf.stamp};
 	uuid_copy(m->stamp.pool, shard->uuid);
+	atomic_fetch_add(&t->engine->stamp_msg_nr, 1);
 	xs_post(t->engine->sys, &m->msg);
 }
 
