@@ -61,14 +61,16 @@ edge_add(struct graph *g, uint32_t from, uint32_t to, bool in_use, bool ripe)
 	e->ripe |= ripe;
 }
 
+/* The reports about a rank that has just returned are of its absence. They are never ripe, but
+ * health must not advise a restart for them either. */
 static void
-edges_add(struct graph *g, const struct reach_rank *r)
+edges_add(struct graph *g, const struct reach_rank *r, bool for_health)
 {
 	uint64_t now = xs_now_fresh_ns(g->mgmt->xs), ripe_ns = REACH_RIPE_MS * 1000000ull;
 	uint64_t fault_ns = REACH_FAULT_S * 1000000000ull;
 
 	for (const struct reach_fault *f = r->faults; f < r->faults + r->fault_nr; f++)
-		if (f->failing_s >= REACH_FAULT_S)
+		if (f->failing_s >= REACH_FAULT_S && (!for_health || now - f->known_ns >= fault_ns))
 			edge_add(g, r->rank, f->rank, f->in_use, now - f->known_ns >= ripe_ns);
 	if (r->unleased_ns != 0 && r->granted_ns >= r->unleased_ns + fault_ns)
 		edge_add(g, r->rank, r->rank, true,
@@ -202,7 +204,7 @@ ms_reach_choose(struct mgmt *mgmt, bool all, struct reach_choice *choice)
 	for (uint32_t i = 0; i < mgmt->st->rank_nr; i++)
 		vertices[i].rank = mgmt->st->ranks[i];
 	for (uint32_t i = 0; i < reach->nr; i++)
-		edges_add(&g, &reach->ranks[i]);
+		edges_add(&g, &reach->ranks[i], all);
 	if (!all)
 		drop_harmless(&g);
 	for (uint32_t i = 0; i < g.edge_nr; i++)
