@@ -115,11 +115,8 @@ leads_first(struct dtx_group group, const struct vos_dtx_key *key)
 							     0);
 }
 
-/*
- * This parity member has given the attempt up, and has been the leader ever since, so nobody
- * has acknowledged it. Its group has then lost storage. If no other member holds it, a commit would
- * hide readable cells behind parity from which nothing can be computed.
- */
+/* This member has given the attempt up, and has been the leader ever since, so nobody has
+ * acknowledged it. */
 static bool
 is_dispensable(const struct orphan *o, const struct vos_dtx_info *info)
 {
@@ -147,7 +144,7 @@ orphan_see(const struct vos_dtx_info *info, void *arg)
 	o->went_back =
 	    o->rc == 0 && o->group.shape.parity_nr > 0 &&
 	    move_went_back(o->cont, info->keys[0].oid.id, info->keys[0].oid.shard, info->ref.epoch);
-	o->dispensable = o->went_back && is_dispensable(o, info);
+	o->dispensable = o->rc == 0 && is_dispensable(o, info);
 	/* kept by an older version, which did not say whom it concerns: its leader knows */
 	if (o->rc == 0 && o->group.shape.parity_nr > 0 && info->part_len != sizeof(struct dtx_part))
 		o->rc = -DER_AGAIN;
@@ -193,7 +190,8 @@ fate_by(const struct map_target *t, bool behind, const struct dtx_ref *ref, uint
 static bool
 is_excused(const struct orphan *o, const struct place_shard *m)
 {
-	if (o->went_back && move_took_part(o->cont, m->target_id, o->ref.map_ver))
+	if (o->dispensable ||
+	    (o->went_back && move_took_part(o->cont, m->target_id, o->ref.map_ver)))
 		return false;
 	return m->behind || o->lost;
 }
@@ -241,7 +239,10 @@ collect(struct dtx_svc *svc, struct orphan *o, uint32_t map_ver, enum fate *ret_
 		if (one == FATE_WAIT || (one == FATE_ABORT && fate == FATE_COMMIT))
 			fate = one;
 	}
-	*ret_fate = fate == FATE_COMMIT && o->dispensable && !shared ? FATE_ABORT : fate;
+	/* A commit here alone would hide readable cells behind parity from which nothing can be
+	 * computed. */
+	*ret_fate =
+	    fate == FATE_COMMIT && o->went_back && o->dispensable && !shared ? FATE_ABORT : fate;
 	return 0;
 }
 
