@@ -31,6 +31,8 @@ test('sim_pairs', test_sim_pairs, env: unperturbed, suite: 'sim', timeout: sim_p
 test('sim_pairs_last_copy', test_sim_pairs, args: ['stopped', 'disk-lost'], env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)
 test('sim_pairs_rebuilt', test_sim_pairs, args: ['rebuilt', 'disk-lost', 'disk-lost'], env: unperturbed, suite: ['sim', 'sanitized'], timeout: sim_plain ? 120 : 600)
 test('sim_pairs_rebuilt_many', test_sim_pairs, args: ['rebuilt'], env: {'SIM_RUNS': sim_plain ? '288' : '8'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
+test('sim_pairs_copying', test_sim_pairs, args: ['copying', 'drive-dies', 'reverted'], env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)
+test('sim_pairs_copying_many', test_sim_pairs, args: ['copying'], env: {'SIM_RUNS': sim_plain ? '576' : '8'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
 test('sim_corrupt', executable('test_sim_corrupt', 'scenarios/pairs/test_corrupt.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)
 test('sim_pairs_many', test_sim_pairs, env: {'SIM_RUNS': sim_plain ? '1008' : '16'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)

@@ -152,6 +152,7 @@ struct pass {
 		uint64_t ns; /* 0: none */
 	} reached;           /* by a source of a rebuild, and not stored yet */
 	char at[80];         /* for the log: the step, or the object that failed */
+	bool keeps_recent;   /* during drop_old_stale() */
 };
 /* Copy those of a source's listed objects that the pass wants. The pass has a budget. */
 int co_fn catch_listed(struct pass *p, uint32_t target_id, struct cont_shard *cont,
@@ -176,6 +177,10 @@ bool catch_salvages(const struct pass *p, const struct cont_shard *cont, daos_ob
 int co_fn catch_object(struct dtx_svc *svc, struct cont_shard *cont, const struct dtx_group *g,
 		       uint32_t from, uint32_t self, daos_obj_id_t id, const struct vos_oid *to,
 		       uint64_t settled, uint64_t lo);
+/* catch_mend.c: empty a shard of an available group, beside writes. Its source has then entered all
+ * writes of the group that the shard had. */
+int co_fn catch_empty(struct dtx_svc *svc, struct cont_shard *cont, struct vos_cont *vos,
+		      const struct vos_oid *oid);
 /* Only have everything up to `settled` decided there. Of coded data also every fold that is led
  * there, and everything up to that member's own clock. */
 int co_fn catch_settle(struct dtx_svc *svc, struct cont_shard *cont, const struct dtx_group *g,

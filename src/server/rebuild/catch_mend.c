@@ -71,6 +71,7 @@ struct copy {
 	struct vos_oid oid, beside;
 	uint64_t lo; /* what changed up to then is in the copy */
 	bool closed; /* nobody begins to change the object */
+	bool empty;  /* the copy stays so */
 	bool taken;  /* it is the object */
 };
 
@@ -97,8 +98,11 @@ copy_changes(const struct copy *c, uint64_t upto)
 	int rc = 0;
 
 	for (; rc == 0 && m < end; m++) {
-		rc = catch_object(c->svc, c->cont, &c->g, m, c->self, c->oid.id, &c->beside, upto,
-				  c->lo);
+		if (c->empty)
+			rc = catch_settle(c->svc, c->cont, &c->g, m, c->oid.id, upto);
+		else
+			rc = catch_object(c->svc, c->cont, &c->g, m, c->self, c->oid.id, &c->beside,
+					  upto, c->lo);
 		computed = computed || rc == DTX_COMPUTED;
 		rc = rc == DTX_COMPUTED ? 0 : rc;
 	}
@@ -197,6 +201,21 @@ copy_from_others(struct copy *c)
 		c->from = catch_giver_after(&c->g, c->self, c->from);
 	}
 	return rc;
+}
+
+int co_fn
+catch_empty(struct dtx_svc *svc, struct cont_shard *cont, struct vos_cont *vos,
+	    const struct vos_oid *oid)
+{
+	struct copy c = {.svc = svc, .cont = cont, .vos = vos, .oid = *oid, .empty = true};
+	int rc = dtx_group_of(cont, oid->id, oid->shard, &c.g);
+
+	if (rc != 0 || !place_goes_on(&c.g.shape, c.g.members))
+		return rc;
+	c.self = oid->shard - c.g.first;
+	c.from = catch_giver_after(&c.g, c.self, c.self);
+	rc = changes_end(&c);
+	return rc != 0 ? rc : copy_make(&c);
 }
 
 /* 0: there is nothing wrong with it. */

@@ -49,8 +49,19 @@ int co_fn each_cont(struct pass *p, catch_cont_fn *fn);
 
 /* Commit or abort the transactions that this target prepared before it went down. */
 int co_fn drop_all_stale(struct pass *p);
+/* The same, except for those that the copy of the objects replaces. */
+int co_fn drop_old_stale(struct pass *p);
 
-/* catch_run.c: how long to wait after a pass that ended with rc, when so many failed before it. */
+/* --- catch_undo.c --- */
+
+int co_fn undo_half_filled(struct pass *p);
+
+/* --- catch_run.c --- */
+
+/* fn for every container that this target stores. */
+int co_fn each_own_cont(struct pass *p, int co_fn (*fn)(struct pass *p, struct cont_shard *cont,
+							struct vos_cont *vos));
+/* How long to wait after a pass that ended with rc, when so many failed before it. */
 uint64_t catch_pause_ns(uint32_t failed_nr, int rc);
 
 #endif

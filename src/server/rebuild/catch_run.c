@@ -5,21 +5,13 @@
  * (struct resync_pos, and position.h after a restart). What only finds no room is passed over, and
  *the step then starts over: what the others removed goes here too, and makes room.
  *
- *	1. every other target that lacks nothing is clean, in every container (catch_give.c)
- *	2. intents here from before: those that their groups decided without it are dropped, what
- *	   came of them comes with the rest; of those that are older than the rest a live member
- *	   knows what came. Others stay: nobody decided them without this target. Parity
- *	   that might not come with the rest is committed
- *	3. of each object that changed there and has a shard here, what changed since the epoch from
- *	   which this target lacks changes, from one of those targets; then identities of operations
- *	4. the clock goes above all that came
- *
  * Versions come with their epochs and are entered as such, so all of this may be done twice, and
  * beside the changes that this target takes part in meanwhile.
  */
 #define LOG_FACILITY "dtx"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/param.h>
 
 #include "server/rebuild/catch_pass.h"
@@ -77,6 +69,44 @@ at(struct pass *p, const char *step)
 	return p;
 }
 
+int co_fn
+each_own_cont(struct pass *p,
+	      int co_fn (*fn)(struct pass *p, struct cont_shard *cont, struct vos_cont *vos))
+{
+	struct catch_conts conts = {0};
+	int rc = vos_cont_list(p->pool->vos, catch_conts_add, &conts);
+
+	for (uint32_t i = 0; rc == 0 && i < conts.nr; i++) {
+		struct cont_shard *cont;
+		struct vos_cont *vos = NULL;
+
+		rc = cont_enter_known(p->svc->conts, p->pool->uuid, conts.v[i], &cont);
+		if (rc == 0) {
+			rc = dtx_know(p->svc, cont);
+			if (rc == 0)
+				rc = cont_vos(cont, false, &vos);
+			if (rc == 0 && vos != NULL)
+				rc = fn(p, cont, vos);
+			cont_leave(cont);
+		}
+		if (rc == -DER_NO_HDL) /* destroyed */
+			rc = 0;
+	}
+	free(conts.v);
+	return rc;
+}
+
+/* A full target has no room for both a prepared write and its copy. */
+static int co_fn
+copy_objects(struct pass *p)
+{
+	int rc = catch_all_objects(p);
+
+	if (rc == -DER_NOSPACE)
+		(void)drop_all_stale(p);
+	return rc;
+}
+
 static int co_fn
 steps_run(struct pass *p)
 {
@@ -85,8 +115,10 @@ steps_run(struct pass *p)
 		int co_fn (*run)(struct pass *p);
 	} steps[] = {
 	    {"undecided changes of others", catch_all_clean},
+	    {"undecided changes here", drop_old_stale},
+	    {"half-filled shards", undo_half_filled},
+	    {"list of objects", copy_objects},
 	    {"undecided changes here", drop_all_stale},
-	    {"list of objects", catch_all_objects},
 	    {"identities of operations", catch_all_ids},
 	};
 	struct resync_pos *pos = &p->pool->resync;

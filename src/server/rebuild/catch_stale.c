@@ -160,6 +160,9 @@ stale_see(const struct vos_dtx_info *info, void *arg)
 	}
 	if (!known && !salvaged)
 		return 0;
+	if (!salvaged && s->p->keeps_recent && info->ref.epoch > s->p->lo &&
+	    stale_kind(s, info) == STALE_ANY)
+		return 0;
 	if (s->nr == STALE_NR)
 		return 1;
 	s->v[s->nr].ref = info->ref;
@@ -332,15 +335,14 @@ settle_stale(const struct stale *s, struct vos_cont *vos, uint32_t i)
 }
 
 static int co_fn
-drop_stale(struct pass *p, struct cont_shard *cont)
+drop_stale(struct pass *p, struct cont_shard *cont, struct vos_cont *vos)
 {
 	struct stale *s = mem_new(struct stale);
 	struct vos_dtx_id after = {{0}};
-	struct vos_cont *vos;
 	bool full = true;
-	int rc = s == NULL ? -DER_NOMEM : cont_vos(cont, false, &vos);
+	int rc = s == NULL ? -DER_NOMEM : 0;
 
-	while (rc == 0 && vos != NULL && full) {
+	while (rc == 0 && full && !over(p)) {
 		*s = (struct stale){.p = p, .cont = cont};
 		rc = vos_dtx_list(vos, 1u << VOS_DTX_PREPARED, &after, stale_see, s);
 		for (uint32_t i = 0; rc == 0 && i < s->nr; i++)
@@ -356,22 +358,21 @@ drop_stale(struct pass *p, struct cont_shard *cont)
 int co_fn
 drop_all_stale(struct pass *p)
 {
-	struct catch_conts c = {0};
-	int rc = vos_cont_list(p->pool->vos, catch_conts_add, &c);
+	int rc = each_own_cont(p, drop_stale);
 
-	for (uint32_t i = 0; rc == 0 && i < c.nr && !over(p); i++) {
-		struct cont_shard *cont;
+	return rc == 0 && over(p) ? -DER_AGAIN : rc;
+}
 
-		rc = cont_enter_known(p->svc->conts, p->pool->uuid, c.v[i], &cont);
-		if (rc == 0) {
-			rc = dtx_know(p->svc, cont);
-			if (rc == 0)
-				rc = drop_stale(p, cont);
-			cont_leave(cont);
-		}
-		if (rc == -DER_NO_HDL)
-			rc = 0;
-	}
-	free(c.v);
-	return rc != 0 ? rc : over(p) ? -DER_AGAIN : 0;
+/* Should the source be lost before the copy has ended, these are all that is left of their writes.
+ */
+int co_fn
+drop_old_stale(struct pass *p)
+{
+	int rc;
+
+	p->keeps_recent =
+	    (pool_map_target_find(p->pool->map, p->pool->self_id).copy & TGT_COPY_KEPT) != 0;
+	rc = drop_all_stale(p);
+	p->keeps_recent = false;
+	return rc;
 }

@@ -259,6 +259,32 @@ move_went_back(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard,
 	return false;
 }
 
+enum move_copy
+move_copy_then(const struct cont_shard *cont, const struct vos_oid *oid)
+{
+	enum move_copy was = MOVE_COPY_PLAIN;
+	struct then g;
+
+	then_first(&g, cont, oid->id, oid->shard);
+	for (uint32_t i = 0; i < cont->losses.nr; i++) {
+		enum fate fate = fate_next(&g, i);
+		struct map_target t;
+
+		if (fate == FATE_LOST)
+			return MOVE_COPY_PLAIN;
+		if (fate == FATE_WHOLE)
+			continue;
+		t = target_of(&g, oid->shard % g.shape.group_size);
+		if (t.id != cont->pool->self_id || t.state != TGT_ST_UP)
+			was = MOVE_COPY_PLAIN;
+		else if (t.lacks_from == 0)
+			was = MOVE_COPY_HALF;
+		else
+			was = (t.copy & TGT_COPY_MIXED) != 0 ? MOVE_COPY_MIXED : MOVE_COPY_PLAIN;
+	}
+	return was;
+}
+
 bool
 move_took_part(const struct cont_shard *cont, uint32_t target_id, uint32_t map_ver)
 {

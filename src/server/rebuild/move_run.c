@@ -32,34 +32,6 @@ outdated(const struct pass *p)
 	return stopped(p) || p->pool->map_ver != p->map_ver;
 }
 
-/* fn for every container that is stored here. */
-static int co_fn
-each_own_cont(struct pass *p,
-	      int co_fn (*fn)(struct pass *p, struct cont_shard *cont, struct vos_cont *vos))
-{
-	struct catch_conts conts = {0};
-	int rc = vos_cont_list(p->pool->vos, catch_conts_add, &conts);
-
-	for (uint32_t i = 0; rc == 0 && i < conts.nr; i++) {
-		struct cont_shard *cont;
-		struct vos_cont *vos = NULL;
-
-		rc = cont_enter_known(p->svc->conts, p->pool->uuid, conts.v[i], &cont);
-		if (rc == 0) {
-			rc = dtx_know(p->svc, cont);
-			if (rc == 0)
-				rc = cont_vos(cont, false, &vos);
-			if (rc == 0 && vos != NULL)
-				rc = fn(p, cont, vos);
-			cont_leave(cont);
-		}
-		if (rc == -DER_NO_HDL) /* destroyed */
-			rc = 0;
-	}
-	free(conts.v);
-	return rc;
-}
-
 /* --- purge --- */
 
 struct strays {

@@ -279,6 +279,36 @@ is_ordered(const struct st_target *t)
 	return t->role == TGT_ROLE_IN && st_target_away(t);
 }
 
+/* Has a resync added later writes to its copy? */
+static bool
+is_mixed(const struct st_target *t)
+{
+	return is_ordered(t) && (t->state == TGT_ST_UP || t->up_ver > t->fseq);
+}
+
+static bool
+is_other_away(const void *loss, const struct st_target *t)
+{
+	return is_ordered(t) && !in_set(loss, t);
+}
+
+/* A mixed copy that is older than the storage from the past also has writes which that lacks, so
+ * the two would never agree. It counts as empty, if no group can need it. */
+static void
+forget_mixed(struct st_pool *pool, const struct loss *loss)
+{
+	for (uint32_t i = 0; i < pool->conts.nr; i++)
+		if (!state_cont_bears(loss->st, pool->conts.v[i], is_other_away, loss))
+			return;
+	for (struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
+		if (is_mixed(t) && is_behind(loss, t) && !t->needed &&
+		    !reaches(loss->st, t, loss->reverted_to)) {
+			st_target_forget_copy(t);
+			t->lacks_from = 1;
+		}
+	}
+}
+
 /* Targets that have left may share an fseq, and the set has that of the first newer copy. */
 static bool
 precedes(const struct loss *loss, const struct st_target *a, const struct st_target *b)
@@ -412,6 +442,8 @@ target_describe(const struct st_pool *pool, const struct loss *loss, const struc
 		m->state = TGT_ST_UP;
 		m->lacks_from = older_copy(loss, t);
 		m->lacks_unsure = t->reverted;
+		if (m->lacks_from != 0 && is_mixed(t))
+			m->copy |= TGT_COPY_MIXED;
 		m->up_ver = loss->reverted_to != 0 && !is_in_doubt(loss, t) &&
 			    reaches(loss->st, t, loss->reverted_to);
 	} else if (is_member_in_doubt(loss, t)) {
@@ -528,6 +560,7 @@ state_loss_record_reverted(const struct state *st, struct st_pool *pool,
 
 	loss.reverted_to = m.from = epoch;
 	m.to = epoch_of_ms(st->now_ms + EPOCH_AHEAD_MS);
+	forget_mixed(pool, &loss);
 	m.map = loss_map(&arena, pool, &loss);
 	for (uint32_t i = 0; i < pool->conts.nr; i++) {
 		struct st_cont *cont = pool->conts.v[i];
@@ -560,6 +593,11 @@ state_loss_record_reverted(const struct state *st, struct st_pool *pool,
 	}
 	renumber(pool, &loss);
 	resync_needed(pool);
+	/* Resyncs begin again, because their targets may have prepared writes that are now given
+	 * up. */
+	for (struct st_target *t = pool->targets; t < end; t++)
+		if (t->state == TGT_ST_UP)
+			t->up_ver = pool->map_version;
 }
 
 void

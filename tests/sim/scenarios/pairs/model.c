@@ -10,6 +10,7 @@
 #include "proto/object/ec_proto.h"
 #include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
+#include "server/rebuild/catch.h"
 
 enum { SMALL_BYTES = 16, LARGE_BYTES = 3 * CELL_BYTES, STRIPE = SLOT_NR, WRONG = -1 };
 
@@ -225,8 +226,8 @@ fold_note(struct run *r, daos_obj_id_t oid)
 	}
 }
 
-/* Every EC aggregation has the data members pin their cells. No message is lost here. */
-static bool
+/* Every EC aggregation has the data members pin their cells. */
+static void
 folds_watch(const struct sim_net_msg *msg, void *arg)
 {
 	static uint64_t needed[EC_NEEDED_MAX];
@@ -236,11 +237,25 @@ folds_watch(const struct sim_net_msg *msg, void *arg)
 	bool known;
 
 	if (wire_pkt_decode(msg->buf, msg->len, &pkt) != 0)
-		return false;
+		return;
 	while (wire_frame_next(&pkt, &f, &known) == 1)
 		if (f.type == WIRE_REQUEST && f.opc_status == OPC_EC_HOLD &&
 		    ec_msg_decode(f.body, f.body_len, needed, &m) == 0)
 			fold_note(arg, m.oid);
+}
+
+static bool
+is_lost_message(const struct sim_net_msg *msg, void *arg)
+{
+	struct run *r = arg;
+
+	folds_watch(msg, r);
+	if (!r->stalls ||
+	    !(sc_msg_has(msg, OPC_CATCH, CATCH_PULL) || sc_msg_has(msg, OPC_CATCH, CATCH_HEADS)))
+		return false;
+	if (r->pull_nr == 0)
+		return true;
+	r->pull_nr--;
 	return false;
 }
 
@@ -254,7 +269,7 @@ model_begin(struct run *r)
 	daos_handle_t coh = r->sc.clients[0].coh;
 	uint64_t serial = roll(r, 1000000);
 
-	sim_net_lose_if(r->sc.sn, folds_watch, r);
+	sim_net_lose_if(r->sc.sn, is_lost_message, r);
 	sc_use(&r->sc, 0);
 	for (uint32_t i = 0; i < OBJ_NR; i++) {
 		struct obj *o = &r->objs[i];

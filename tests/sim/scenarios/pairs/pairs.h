@@ -60,6 +60,8 @@ struct run {
 	uint32_t vain_starts[ENGINE_NR];
 	bool warned;   /* the operator has run a command of which it knew that it loses data */
 	bool accepted; /* and one that accepts older data */
+	bool stalls;   /* rebuilds and resyncs stand still after pull_nr more requests for data */
+	uint32_t pull_nr;
 	bool verbose;
 };
 

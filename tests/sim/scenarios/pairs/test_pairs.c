@@ -8,9 +8,10 @@
  *	4. Health says "healthy" in the end. Whenever it does, one more fault costs nothing.
  *
  * Consecutive seeds go through every ordered pair of the faults. With "rebuilt", a third engine
- * has failed before them, and its shards were rebuilt elsewhere.
+ * has failed before them, and its shards were rebuilt elsewhere. With "copying", the rebuild or
+ *resync after the first fault is half done at the second one, as in a large pool.
  *
- *	test_sim_pairs [rebuilt] [FAULT FAULT]
+ *	test_sim_pairs [rebuilt | copying] [FAULT FAULT]
  *
  * SIM_SEED, SIM_FIRST and SIM_RUNS choose the seeds. SIM_VERBOSE shows findings and commands.
  */
@@ -191,7 +192,7 @@ static const struct fault {
 enum { FAULT_NR = sizeof(faults) / sizeof(faults[0]) };
 
 static const struct fault *named[2];
-static bool with_former;
+static bool with_former, while_copying;
 
 /* --- a run --- */
 
@@ -322,6 +323,7 @@ between(struct run *r)
 	static const uint32_t pauses_ms[] = {0, 500, 4000, 4000, 8500, 10000};
 	uint32_t rounds = roll(r, 3) == 0 && !with_former ? roll(r, 6) : 0;
 
+	rounds += while_copying ? 2 : 0;
 	pass_ms(r, pauses_ms[roll(r, 6)] + roll(r, 100));
 	if (roll(r, 4) != 0)
 		model_write(r, 2);
@@ -396,11 +398,14 @@ run(uint64_t seed)
 		copy_disk(&strikes[1]);
 	if (first->strike == reverted)
 		copy_disk(&strikes[0]);
+	r->stalls = while_copying;
+	r->pull_nr = while_copying ? roll(r, 6) : 0;
 	strike(&strikes[0], first);
 	between(r);
 	if (second->strike == reverted && !copy_early)
 		copy_disk(&strikes[1]);
 	strike(&strikes[1], second);
+	r->stalls = false;
 	pass_ms(r, roll(r, 3) * roll(r, 5000));
 	mend(r);
 	SC_CHECK(sc_join(&r->sc, 150 * SC_SEC));
@@ -417,22 +422,27 @@ run(uint64_t seed)
 int
 main(int argc, char **argv)
 {
-	const char *program = argv[0];
+	const char *program = argv[0], *mode = "";
 	char command[160];
 
 	with_former = argc > 1 && strcmp(argv[1], "rebuilt") == 0;
-	argc -= with_former;
-	argv += with_former;
+	while_copying = argc > 1 && strcmp(argv[1], "copying") == 0;
+	if (with_former || while_copying) {
+		mode = *++argv;
+		argc--;
+	}
 	for (int i = 0; argc == 3 && i < 2; i++)
 		for (const struct fault *f = faults; f < faults + FAULT_NR; f++)
 			named[i] = strcmp(f->name, argv[i + 1]) == 0 ? f : named[i];
 	if (argc != 1 && (named[0] == NULL || named[1] == NULL)) {
-		fprintf(stderr, "usage: %s [rebuilt] [FAULT FAULT], with two faults of its table\n",
-			program);
+		fprintf(
+		    stderr,
+		    "usage: %s [rebuilt | copying] [FAULT FAULT], with two faults of its table\n",
+		    program);
 		return 2;
 	}
-	snprintf(command, sizeof(command), "%s %s %s %s", program, with_former ? "rebuilt" : "",
-		 argc == 3 ? argv[1] : "", argc == 3 ? argv[2] : "");
+	snprintf(command, sizeof(command), "%s %s %s %s", program, mode, argc == 3 ? argv[1] : "",
+		 argc == 3 ? argv[2] : "");
 	sc_run_seeds(command, argc == 3 ? 12 : 6, run);
 	return 0;
 }

@@ -1,0 +1,71 @@
+/*
+ * Shards that were half filled when their groups went back to older copies. They have some of the
+ * writes that were given up, so the members would disagree. The resync empties them first.
+ */
+#include <stdlib.h>
+
+#include "proto/object/obj_groups.h"
+#include "server/rebuild/catch_pass.h"
+#include "server/rebuild/move.h"
+#include "server/rebuild/position.h"
+
+enum { BATCH_NR = 32 };
+
+struct batch {
+	uint32_t nr;
+	struct vos_oid oids[BATCH_NR];
+};
+
+static int
+batch_add(const struct vos_change *ch, void *arg)
+{
+	struct batch *b = arg;
+
+	if (b->nr == BATCH_NR)
+		return 1;
+	b->oids[b->nr++] = ch->oid;
+	return 0;
+}
+
+static int co_fn
+undo_shard(struct pass *p, struct cont_shard *cont, struct vos_cont *vos, const struct vos_oid *oid)
+{
+	int rc = 0;
+
+	if (!dtx_redundant(oid->id) || oid->shard == OBJ_SHARD_GROUPS ||
+	    move_copy_then(cont, oid) != MOVE_COPY_HALF)
+		return 0;
+	/* A later map could make the stored position valid again. */
+	if (vos_copied_get(p->pool->vos, VOS_COPY_RESYNC).epoch != 0)
+		rc = vos_copied_set(p->pool->vos, VOS_COPY_RESYNC, (struct vos_copied_df){0});
+	return rc != 0 ? rc : catch_empty(p->svc, cont, vos, oid);
+}
+
+static int co_fn
+undo_cont(struct pass *p, struct cont_shard *cont, struct vos_cont *vos)
+{
+	static const struct vos_order blind = {.flags = VOS_ORDER_IGNORE};
+	struct vos_changes all = {.kind = VOS_LIST_OBJ, .hi = UINT64_MAX, .order = &blind};
+	struct vos_anchor anchor = {0};
+	int rc = 0;
+
+	while (rc == 0 && cont->losses.nr > 0 && anchor.state != 2) {
+		struct batch b = {.nr = 0};
+
+		rc = vos_changes(vos, &all, &anchor, batch_add, &b);
+		for (uint32_t i = 0; rc == 0 && i < b.nr; i++)
+			rc = over(p) ? -DER_AGAIN : undo_shard(p, cont, vos, &b.oids[i]);
+		co_yield();
+	}
+	return rc;
+}
+
+/* A position that holds was stored after the last loss, and thus after this step. */
+int co_fn
+undo_half_filled(struct pass *p)
+{
+	if (p->lo != 0 || pool_map_move(p->pool->map)->loss_ver == 0 ||
+	    position_load(p, VOS_COPY_RESYNC).epoch != 0)
+		return 0;
+	return each_own_cont(p, undo_cont);
+}
