@@ -28,7 +28,7 @@ enum tgt_copy {
 	TGT_COPY_KEPT = 1,     /* nobody has given up its storage */
 	TGT_COPY_FORMER = 2,   /* it was rebuilt elsewhere, and still has the shards of that time */
 	TGT_COPY_RECALLED = 4, /* it stands in for lost members until the next rebuild ends */
-	TGT_COPY_MIXED = 8, /* only in the record of a loss: a resync had added some later writes */
+	TGT_COPY_MIXED = 8, /* only in the record of a loss: a resync may have added later writes */
 };
 
 #define MAP_NO_TARGET UINT32_MAX

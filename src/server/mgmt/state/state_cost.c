@@ -442,7 +442,8 @@ target_describe(const struct st_pool *pool, const struct loss *loss, const struc
 		m->state = TGT_ST_UP;
 		m->lacks_from = older_copy(loss, t);
 		m->lacks_unsure = t->reverted;
-		if (m->lacks_from != 0 && is_mixed(t))
+		/* Nothing shows whether a PARTIAL target had begun a resync before it left. */
+		if (m->lacks_from != 0 && (is_mixed(t) || t->role == TGT_ROLE_PARTIAL))
 			m->copy |= TGT_COPY_MIXED;
 		m->up_ver = loss->reverted_to != 0 && !is_in_doubt(loss, t) &&
 			    reaches(loss->st, t, loss->reverted_to);
