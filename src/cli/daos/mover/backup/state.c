@@ -12,7 +12,7 @@
 #define STATE_FILE "state.json"
 #define STATE_TEMP "state.new"
 
-enum { STATE_VERSION = 2, STATE_BYTES_MAX = 16 << 10 };
+enum { STATE_VERSION = 2, STATE_BYTES_MAX = 16 << 10, READ_TRIES = 20 };
 
 static json_t *
 hex_json(uint64_t number)
@@ -97,9 +97,8 @@ state_decode(json_t *o, struct backup_state *s)
 	       (s->target == 0 || s->target > s->base);
 }
 
-int
-state_file_read(const struct fs_node *dir, const char *name, uint64_t max_bytes,
-		struct fs_range *ret)
+static int
+file_read(const struct fs_node *dir, const char *name, uint64_t max_bytes, struct fs_range *ret)
 {
 	const struct fs_ops *ops = dir->fs->ops;
 	struct fs_node file = {0};
@@ -118,6 +117,23 @@ state_file_read(const struct fs_node *dir, const char *name, uint64_t max_bytes,
 	}
 	fs_close(&file);
 	return rc;
+}
+
+/* Another part of the backup may replace the file between its opening and its reading. */
+int
+state_file_read(const struct fs_node *dir, const char *name, uint64_t max_bytes,
+		struct fs_range *ret)
+{
+	for (int tries = 1;; tries++) {
+		int rc;
+
+		*ret = (struct fs_range){0};
+		rc = file_read(dir, name, max_bytes, ret);
+		if (rc != ESTALE || tries == READ_TRIES)
+			return rc;
+		free(ret->buf);
+		s3_trouble_forget(dir->fs);
+	}
 }
 
 int
