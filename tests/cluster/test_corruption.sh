@@ -187,8 +187,8 @@ flipped_twice() { flip_under_load rot4 RP_3G1 1 2; }
 flipped_in_memory() { # storage on tmpfs is mapped: it survives killed engines, and a changed byte is never returned
 	local ram=$work/ram m=$work/ram-mount
 	in_memory() { daos-local "$1" --dir "$ram/sys" "${@:2}"; }
-	change() { # change N: line 2000 of the first N copies
-		grep -obUaH 'line 02000 of' "$ram"/sys/storage/engine*/nvme/*.data | head -n "$1" | while IFS=: read -r file at _; do
+	change() { # line 2000 of every copy; a resync may have left one more in free space
+		grep -obUaH 'line 02000 of' "$ram"/sys/storage/engine*/nvme/*.data | while IFS=: read -r file at _; do
 			printf L | dd of="$file" bs=1 seek="$at" conv=notrunc status=none
 		done
 	}
@@ -207,7 +207,7 @@ flipped_in_memory() { # storage on tmpfs is mapped: it survives killed engines, 
 	dd if="$m/file" bs=1M | cmp - "$work/lines"
 	whole tank
 	copies 2
-	change 2
+	change
 	not dd if="$m/file" of=/dev/null bs=1M count=1
 	not dd if="$m/file" of=/dev/null bs=100 skip=600 count=1
 	dd if="$m/file" bs=1M skip=1 | cmp - <(tail -c +1048577 "$work/lines")
