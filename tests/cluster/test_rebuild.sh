@@ -165,6 +165,14 @@ extended_while_down() {
 	dmg pool destroy --recursive --force wider
 }
 
+spoil_values() { # spoil_values FILE: overwrite the blocks in use, except the first one and the stamps
+	python3 -c 'import os, sys
+fd = os.open(sys.argv[1], os.O_RDWR)
+for at in range(4096, os.fstat(fd).st_size, 4096):
+    if os.pread(fd, 4, at) not in (b"STMP", bytes(4)):
+        os.pwrite(fd, os.urandom(4096), at)
+os.fsync(fd)' "$1"
+}
 damaged_by_default() { # a container with default properties gives no wrong bytes
 	local file status=0
 	dmg pool create --size=1GiB --properties=self_heal:exclude rot
@@ -173,7 +181,7 @@ damaged_by_default() { # a container with default properties gives no wrong byte
 	daos container check rot c | grep -x 'inconsistent: 0'
 	[ "$(nvme_used rot "$(ranks_of 2)")" -gt 0 ]
 	file=$(echo "$storage/engine2/nvme/$(uuid_of rot)"*.data)
-	without stopped 2 dd if=/dev/urandom of="$file" bs=4k seek=1 count=8192 conv=notrunc
+	without stopped 2 spoil_values "$file"
 	whole rot
 	mounted rot c never_wrong
 	daos container check rot c >"$work/said" || status=$?
