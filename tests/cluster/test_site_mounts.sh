@@ -139,8 +139,10 @@ apptainer_fusemount() {
 	command -v apptainer || skip "Apptainer is not installed; conda-forge has it"
 	as_user daos container create --type=POSIX tank app
 	as_user sh -c 'cd; mkdir -p image/usr image/etc image/tmp image/results; cp -P /bin /lib /lib64 image'
+	# The program is there before dfuse.
+	printf '#!/bin/sh\nsleep 1\nexec %s "$@"\n' "$prefix/bin/dfuse" | install -m 755 /dev/stdin "$home1/late-dfuse"
 	as_user env -C "$home1" "$(command -v apptainer)" exec --bind /usr \
-		--fusemount "host:$prefix/bin/dfuse --pool tank --cont app --agent-dir $DAOS_AGENT_DRPC_DIR /results" image \
+		--fusemount "host:$home1/late-dfuse --pool tank --cont app --agent-dir $DAOS_AGENT_DRPC_DIR /results" image \
 		sh -c 'echo hello >/results/file'
 	[ "$(as_user daos filesystem find daos://tank/app -type f -printf '%u %s')" = "$user1 6" ]
 }

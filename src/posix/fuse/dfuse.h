@@ -262,6 +262,7 @@ struct dfuse {
 	uid_t uid;
 	struct volume *home; /* that of the root */
 	struct node *root;
+	_Atomic bool root_known; /* the kernel has asked for its attributes, or was made to */
 	/* What the kernel has offered: */
 	bool kills_suid;    /* it says when set-user-id has to go */
 	bool direct_maps;   /* handles without a page cache stay coherent with it */

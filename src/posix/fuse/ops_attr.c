@@ -282,6 +282,8 @@ op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	struct stat st = {0};
 	int rc = 0;
 
+	if (ino == FUSE_ROOT_ID)
+		dfuse_of(req)->root_known = true;
 	if (n->obj == NULL || (fi == NULL && walker_just_looked(req, n)) ||
 	    dfs_delay_stat(n->obj, &st)) {
 		for_read = false;

@@ -9,6 +9,7 @@
 #include "posix/fuse/kept.h"
 #include "posix/fuse/snapshots/snapshots.h"
 #include "posix/fuse/takeover/takeover.h"
+#include "posix/fuse/start/start.h"
 
 enum { GROUPS_MAX = 1024 };
 
@@ -123,6 +124,16 @@ lookup_in(fuse_req_t req, struct node *dir, const char *name)
 		node_close(n);
 }
 
+/* A caller that passes its own mount may use it before FUSE_INIT. The kernel then takes root for
+ * the owner of the top directory, and in a user namespace refuses to create anything there. After
+ * ESTALE it walks the path again, and asks. */
+static bool
+is_too_early(struct dfuse *d)
+{
+	return !d->root_known && mountpoint_descriptor(d->conf.mountpoint) >= 0 &&
+	       !atomic_exchange(&d->root_known, true);
+}
+
 void
 op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
@@ -133,6 +144,8 @@ op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 		export_lookup(req, parent, name[1] != '\0');
 	} else if (strlen(name) > DFS_MAX_NAME) {
 		fuse_reply_err(req, ENAMETOOLONG);
+	} else if (parent == FUSE_ROOT_ID && is_too_early(dfuse_of(req))) {
+		fuse_reply_err(req, ESTALE);
 	} else if (dir->obj != NULL) {
 		if (!bypass_lookup(req, dir, name))
 			lookup_in(req, dir, name);
