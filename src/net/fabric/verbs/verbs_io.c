@@ -57,6 +57,7 @@ request_post(struct verbs_conn *conn, struct verbs_buf *buf, struct ibv_send_wr 
 	conn->rma_nr += buf->pool == &conn->ep->stage;
 	if (conn->state == VERBS_READY && ibv_post_send(conn->qp, wr, &bad) != 0)
 		verbs_conn_close(conn, true);
+	wr->sg_list = NULL; /* sge ends here */
 }
 
 static void
