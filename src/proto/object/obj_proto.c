@@ -465,6 +465,11 @@ rd_head(struct codec_rd *rd, struct obj_head *ret_h)
 		h->seq = rd_var(rd);
 		h->low_seq = rd_var(rd);
 	}
+	/* wr_head() leaves these out. */
+	if (((bits & HEAD_EPOCH) && (h->epoch == 0 || h->epoch == UINT64_MAX)) ||
+	    ((bits & HEAD_FLAGS) && h->flags == 0) ||
+	    ((bits & HEAD_OPID) && (h->client[0] | h->client[1] | h->seq | h->low_seq) == 0))
+		codec_rd_fail(rd);
 	if (bits & HEAD_SEEN) {
 		rd_key(rd, &h->seen.akey);
 		h->seen.idx = rd_var(rd);
