@@ -145,12 +145,22 @@ class WriteBuffer(io.BufferedIOBase):
             self._open = directory, _native.create(directory, self._partial_name, stat.S_IFREG | stat.S_IMODE(mode),
                                                    options.class_id, options.file_chunk_bytes)
             try:
-                if old is not None:
-                    with suppress(FileNotFoundError):  # another writer has just replaced it
-                        _native.copy_permissions(old, self._open[1])
+                self._take_permissions(old)
             except BaseException:
                 self.discard()
                 raise
+
+    def _take_permissions(self, old: _native.File | None) -> None:
+        """Those of the file to replace, or of its successor if another writer has just replaced it."""
+        for _ in range(20):
+            try:
+                if old is not None:
+                    _native.copy_permissions(old, self._opened()[1])
+                return
+            except OSError as error:
+                if error.errno not in (errno.ENOENT, errno.ESTALE):
+                    raise
+            old = self._check_target()
 
     def _check_target(self) -> _native.File | None:
         """Fail before the data is written, not at the rename. Returns the file to replace, which must be writable."""
