@@ -101,9 +101,13 @@ create_there(struct target *t, void *arg)
 
 	conf.discard = t->engine->conf.nvme_discard;
 	rc = pool_shard_create(&t->pools, w->uuid, &conf);
-	if (rc == 0)
-		scrub_look(t, w->uuid); /* its settings may have come meanwhile */
-	return rc;
+	if (rc != 0)
+		return rc;
+	/* Its settings and its map may have come meanwhile. */
+	scrub_look(t, w->uuid);
+	if (pool_shard_find(&t->pools, w->uuid)->map != NULL)
+		dtx_map_changed(&t->dtx);
+	return 0;
 }
 
 static void
