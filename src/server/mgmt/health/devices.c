@@ -164,6 +164,21 @@ has_failed(const void *arg, const struct st_target *t)
 	return t->failed;
 }
 
+/* The service records a failed target a moment after the engine has reported it. */
+static bool
+is_failure_recorded(const struct health *h, const struct st_rank *rank)
+{
+	for (uint32_t p = 0; p < h->pool_nr; p++) {
+		for (uint32_t i = 0; i < rank->target_nr; i++) {
+			const struct st_target *t = state_target(h->pools[p], rank->rank, i);
+
+			if (t != NULL && t->failed)
+				return true;
+		}
+	}
+	return false;
+}
+
 /* The ranks that could make the replacement harmless come first, if they can be started. */
 static void
 failed_target_judge(struct health *h, const struct health_rank *r)
@@ -172,7 +187,9 @@ failed_target_judge(struct health *h, const struct health_rank *r)
 			    .severity = HEALTH_WARNING,
 			    .ranks = &r->rank->rank,
 			    .rank_nr = 1};
-	struct target_set set = {.ranks = f.ranks, .rank_nr = 1, .only = has_failed};
+	struct target_set set = {.ranks = f.ranks,
+				 .rank_nr = 1,
+				 .only = is_failure_recorded(h, r->rank) ? has_failed : NULL};
 	struct ms_cost cost = health_cost(h, &set, &f);
 
 	f.text =
