@@ -264,6 +264,7 @@ delegs_refused_write() { # it leaves no trace in times or pages, and renames and
 	head -c 32768 /dev/zero >refusing/small
 	mkdir refusing/{0..6}
 	touch -d @5 refusing/file refusing/0/moved
+	daos filesystem set-attr --path="$work/refusing/ballast" --oclass=RP_2G1 # EC aggregation would free some of the quota
 	not dd if=/dev/zero of=refusing/ballast bs=64k
 	not dd if=/dev/zero of=refusing/file bs=512k seek=1 count=1 conv=notrunc
 	[ "$(stat -c '%s %Y' refusing/file)" = "100000 5" ]
