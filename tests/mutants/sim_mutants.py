@@ -72,6 +72,9 @@ TESTS = {
     "last-copy-reverted": ("tests/sim/test_sim_pairs", ["reverted", "disk-lost"], SEEDS),
     "half-resynced": ("tests/sim/test_sim_pairs", ["copying", "restarted", "disk-lost"], SEEDS),
     "half-rebuilt": ("tests/sim/test_sim_pairs", ["copying", "cut-off", "drive-dies"], {"SIM_RUNS": "100"}),
+    "third-stopped": ("tests/sim/test_sim_pairs", ["third-stopped", "restarted", "reverted"], {"SIM_RUNS": "40"}),
+    "third-lost": ("tests/sim/test_sim_pairs", ["third-lost", "restarted", "reverted"], {"SIM_RUNS": "40"}),
+    "full-last-copy": ("tests/sim/test_sim_full", ["last-copy"]),
     "half-filled": ("tests/sim/test_sim_pairs", ["copying", "drive-dies", "reverted"], SEEDS),
     "just-cut": ("tests/sim/test_sim_reach", ["just-cut"]),
     "recalled": ("tests/sim/test_sim_pairs", ["rebuilt", "disk-lost", "disk-lost"], SEEDS),
@@ -839,4 +842,8 @@ MUTANTS = [
     ("mid-copy: a half-rebuilt target gives up its copies", SC, "role == TGT_ROLE_PARTIAL && is_half_rebuilt(t)", "0 && is_half_rebuilt(t)",
      "half-rebuilt"),
     ("health probes no link", "../server/engine/checks.c", "life_reach_check(e);", "", "just-cut"),
+    ("mid-copy: a full target drops its prepared writes", CR, "p->asks_recent = true;", "", "full-last-copy"),
+    ("mid-copy: a diverged copy stays", SC, "m->copy |= TGT_COPY_DIVERGED;", "m->copy |= 0;", "third-stopped"),
+    ("mid-copy: the later writes of a needed copy are ignored", CR, "|| !has_emptied_target(map)", "|| has_emptied_target(map)", "third-lost"),
+    ("a map that comes during the creation of a pool starts no resync", "../server/engine/ctl.c", "dtx_map_changed(&t->dtx);", "(void)t;", "third-stopped"),
 ]

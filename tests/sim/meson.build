@@ -33,6 +33,10 @@ test('sim_pairs_rebuilt', test_sim_pairs, args: ['rebuilt', 'disk-lost', 'disk-l
 test('sim_pairs_rebuilt_many', test_sim_pairs, args: ['rebuilt'], env: {'SIM_RUNS': sim_plain ? '288' : '8'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
 test('sim_pairs_copying', test_sim_pairs, args: ['copying', 'drive-dies', 'reverted'], env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)
 test('sim_pairs_copying_many', test_sim_pairs, args: ['copying'], env: {'SIM_RUNS': sim_plain ? '576' : '8'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
+foreach mode, faults : {'plain': ['file-lost', 'crashed'], 'third-stopped': ['restarted', 'reverted'], 'third-lost': ['restarted', 'reverted']}
+  test('sim_pairs_' + mode.underscorify(), test_sim_pairs, args: [mode, faults], env: {'SIM_RUNS': sim_plain ? '40' : '4'}, suite: ['sim', 'full'], timeout: 600)
+endforeach
+test('sim_pairs_third_many', test_sim_pairs, args: ['third-stopped'], env: {'SIM_RUNS': sim_plain ? '432' : '8'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
 test('sim_corrupt', executable('test_sim_corrupt', 'scenarios/pairs/test_corrupt.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)
 test('sim_pairs_many', test_sim_pairs, env: {'SIM_RUNS': sim_plain ? '1008' : '16'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)

@@ -29,6 +29,7 @@ enum tgt_copy {
 	TGT_COPY_FORMER = 2,   /* it was rebuilt elsewhere, and still has the shards of that time */
 	TGT_COPY_RECALLED = 4, /* it stands in for lost members until the next rebuild ends */
 	TGT_COPY_MIXED = 8, /* only in the record of a loss: a resync may have added later writes */
+	TGT_COPY_DIVERGED = 16, /* the same, and a newer copy may lack those writes */
 };
 
 #define MAP_NO_TARGET UINT32_MAX

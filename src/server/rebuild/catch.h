@@ -149,10 +149,12 @@ struct pass {
 	struct {
 		uuid_t cont;
 		daos_obj_id_t id;
-		uint64_t ns; /* 0: none */
-	} reached;           /* by a source of a rebuild, and not stored yet */
-	char at[80];         /* for the log: the step, or the object that failed */
-	bool keeps_recent;   /* during drop_old_stale() */
+		uint64_t ns;    /* 0: none */
+	} reached;              /* by a source of a rebuild, and not stored yet */
+	char at[80];            /* for the log: the step, or the object that failed */
+	uint64_t diverged_from; /* during catch_diverged() */
+	bool keeps_recent;      /* during drop_old_stale() */
+	bool asks_recent;       /* during settle_uncopied() */
 };
 /* Copy those of a source's listed objects that the pass wants. The pass has a budget. */
 int co_fn catch_listed(struct pass *p, uint32_t target_id, struct cont_shard *cont,

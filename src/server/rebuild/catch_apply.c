@@ -324,7 +324,7 @@ parity_doubt(const struct apply *a, bool pins, const struct vos_range *parity,
 	replica.recx = *iod.iod_recxs;
 	/* A replica shows a partial write, unless an interrupted resync may have brought it. */
 	if (into->folded_to == UINT64_MAX &&
-	    move_copy_then(into->cont, &io.oid) != MOVE_COPY_MIXED &&
+	    move_copy_then(into->cont, &io.oid, into->cont->pool->self_id) != MOVE_COPY_MIXED &&
 	    vos_first_at(into->vos, &replica, io.epoch, &blind, &part) == 0)
 		return 0;
 	rc = vos_since(into->vos, parity, 0, UINT64_MAX, 1, &blind, &old, &nr);

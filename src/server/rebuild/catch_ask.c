@@ -25,7 +25,7 @@ ask_init(struct ask *a, struct pass *p, uint32_t target_id, uint8_t verb, const 
 	a->target_id = target_id;
 	a->m.verb = verb;
 	a->m.up_ver = p->up_ver;
-	a->m.lo = p->lo;
+	a->m.lo = p->diverged_from != 0 ? p->diverged_from : p->lo;
 	uuid_copy(a->m.pool, p->pool->uuid);
 	if (cont != NULL)
 		uuid_copy(a->m.cont, cont);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/hlc.h"
 #include "proto/feature.h"
@@ -279,7 +280,7 @@ listing_leave(struct listing *l, struct fetch *f, int rc)
 
 	list_del(&f->link);
 	l->failed |= rc != 0;
-	if (l->failed ||
+	if (l->failed || f->p->diverged_from != 0 ||
 	    (++l->done_nr % STORE_OBJ_NR != 0 && now_ns - l->stored_ns < STORE_MS * 1000000ull))
 		return;
 	l->stored_ns = now_ns;
@@ -317,15 +318,19 @@ wanted(const struct pass *p, const struct cont_shard *cont, uint32_t target_id,
 		if (dtx_is_self(p->svc, cont, g.members[i].target_id))
 			self = i;
 	}
+	m = from->shard - g.first;
+	*ret_shard = g.first + self;
+	*ret_member = self;
+	if (self != PLACE_NONE && p->diverged_from != 0)
+		return g.shape.parity_nr > 0 && MAX(self, m) >= g.shape.data_nr &&
+		       move_copy_then(cont, from, target_id) == MOVE_COPY_MIXED &&
+		       move_last_copy(cont, from->id, *ret_shard, p->lo) != 0;
 	/* a group that does not go on did not without us (known_elsewhere()) */
 	if (self == PLACE_NONE ||
 	    (!place_goes_on(&g.shape, g.members) && !catch_salvages(p, cont, from->id, &g, self)))
 		return false;
 	if (move_is_lost(cont, from->id, from->shard))
 		return false;
-	*ret_shard = g.first + self;
-	*ret_member = self;
-	m = from->shard - g.first;
 	giver = catch_giver_after(&g, self, self);
 	return g.members[m].target_id == target_id && !g.members[m].absent &&
 	       (giver == m || giver == PLACE_NONE);
@@ -453,7 +458,7 @@ fetch_from(struct pass *p, uint32_t target_id, struct cont_shard *cont, struct v
 	list_init(&listing.fetches);
 	p->listing = &listing;
 	memcpy(a.pos, anchor, sizeof(*anchor));
-	a.m.lo = end != NULL ? end->epoch : p->lo;
+	a.m.lo = end != NULL ? end->epoch : a.m.lo;
 	a.m.pos = a.pos;
 	a.m.pos_len = sizeof(*anchor);
 	a.more = true;
@@ -519,6 +524,22 @@ catch_all_objects(struct pass *p)
 	catch_budget_init(&budget, p->lo == 0 ? CATCH_MOVE_WIDTH : CATCH_WIDTH);
 	p->budget = &budget;
 	rc = each_cont(p, fetch_one);
+	p->budget = NULL;
+	return rc == 0 && p->full ? -DER_NOSPACE : rc;
+}
+
+int co_fn
+catch_diverged(struct pass *p, uint32_t target_id, struct cont_shard *cont, uint64_t from)
+{
+	struct vos_anchor anchor = {0};
+	struct catch_budget budget;
+	int rc;
+
+	catch_budget_init(&budget, CATCH_WIDTH);
+	p->budget = &budget;
+	p->diverged_from = from;
+	rc = fetch_from(p, target_id, cont, &anchor, NULL);
+	p->diverged_from = 0;
 	p->budget = NULL;
 	return rc == 0 && p->full ? -DER_NOSPACE : rc;
 }

@@ -443,6 +443,14 @@ give_was(struct give *g, struct vos_cont *vos)
 
 /* --- frame --- */
 
+/* A target with the same map knows that this one is behind, and asks only in catch_diverged(). */
+static bool
+gives_diverged(const struct give *g, const struct cont_shard *cont)
+{
+	return cont->losses.nr > 0 && g->map_ver == cont->pool->map_ver &&
+	       dtx_self_of(g->svc, cont->pool, NULL) == DTX_SELF_BEHIND;
+}
+
 static int co_fn
 give_of_cont(struct give *g, struct cont_shard *cont, uint32_t *ret_map_ver)
 {
@@ -455,7 +463,7 @@ give_of_cont(struct give *g, struct cont_shard *cont, uint32_t *ret_map_ver)
 		svc->ops->map_behind(svc->ops_arg, cont->pool, g->m->up_ver);
 		return -DER_AGAIN;
 	}
-	if (dtx_self_of(svc, cont->pool, NULL) != DTX_SELF_LIVE)
+	if (dtx_self_of(svc, cont->pool, NULL) != DTX_SELF_LIVE && !gives_diverged(g, cont))
 		return -DER_AGAIN;
 	if (g->m->verb == CATCH_SETTLE)
 		return give_settled(g, cont);

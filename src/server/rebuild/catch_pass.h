@@ -51,10 +51,23 @@ int co_fn each_cont(struct pass *p, catch_cont_fn *fn);
 int co_fn drop_all_stale(struct pass *p);
 /* The same, except for those that the copy of the objects replaces. */
 int co_fn drop_old_stale(struct pass *p);
+/* The same after a copy that found no room: what another member has is committed. */
+int co_fn settle_uncopied(struct pass *p);
 
 /* --- catch_undo.c --- */
 
 int co_fn undo_half_filled(struct pass *p);
+
+/* --- catch_diverged.c --- */
+
+int co_fn copy_diverged(struct pass *p);
+
+/* --- catch_fetch.c --- */
+
+/* Copy what a target that is behind has from after that epoch, in the coded groups that need both.
+ */
+int co_fn catch_diverged(struct pass *p, uint32_t target_id, struct cont_shard *cont,
+			 uint64_t from);
 
 /* --- catch_run.c --- */
 

@@ -3,7 +3,7 @@
  *
  * A pass is for one pool and one map. After a failure the next pass continues at its position
  * (struct resync_pos, and position.h after a restart). What only finds no room is passed over, and
- *the step then starts over: what the others removed goes here too, and makes room.
+ * the step then starts over: what the others removed goes here too, and makes room.
  *
  * Versions come with their epochs and are entered as such, so all of this may be done twice, and
  * beside the changes that this target takes part in meanwhile.
@@ -96,14 +96,14 @@ each_own_cont(struct pass *p,
 	return rc;
 }
 
-/* A full target has no room for both a prepared write and its copy. */
+/* A full target has no room for both a prepared write and its copy, so it asks for the outcome. */
 static int co_fn
 copy_objects(struct pass *p)
 {
 	int rc = catch_all_objects(p);
 
 	if (rc == -DER_NOSPACE)
-		(void)drop_all_stale(p);
+		(void)settle_uncopied(p);
 	return rc;
 }
 
@@ -118,6 +118,7 @@ steps_run(struct pass *p)
 	    {"undecided changes here", drop_old_stale},
 	    {"half-filled shards", undo_half_filled},
 	    {"list of objects", copy_objects},
+	    {"later writes of older copies", copy_diverged},
 	    {"undecided changes here", drop_all_stale},
 	    {"identities of operations", catch_all_ids},
 	};

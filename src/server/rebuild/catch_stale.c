@@ -169,7 +169,7 @@ stale_see(const struct vos_dtx_info *info, void *arg)
 	s->v[s->nr].kind = salvaged ? STALE_SALVAGED : stale_kind(s, info);
 	s->v[s->nr].fold = is_fold(s, info);
 	s->v[s->nr++].oid = info->keys[0].oid;
-	if (info->ref.epoch > s->p->lo && s->v[s->nr - 1].kind == STALE_ANY)
+	if (info->ref.epoch > s->p->lo && s->v[s->nr - 1].kind == STALE_ANY && !s->p->asks_recent)
 		return 0;
 	return stale_values(s, info);
 }
@@ -193,7 +193,7 @@ has_value(const struct stale *s, uint64_t epoch, const struct stale_value *value
 		rc = ask_next(&a);
 	ask_fini(&a);
 	/* it has, as far as anybody still knows, if it is aggregated there */
-	*ret_yes = rc == -DER_TX_RESTART || a.found;
+	*ret_yes = (rc == -DER_TX_RESTART && !s->p->asks_recent) || a.found;
 	return rc == -DER_TX_RESTART ? 0 : rc;
 }
 
@@ -284,6 +284,25 @@ givers_have(const struct stale *s, uint32_t i, bool *ret_yes)
 	return rc;
 }
 
+/* Has any up-to-date member a value of exactly this attempt? */
+static int co_fn
+any_member_has(const struct stale *s, uint32_t i, bool *ret_yes)
+{
+	int rc = 0;
+
+	*ret_yes = false;
+	for (uint32_t k = 0; rc == 0 && !*ret_yes && k < s->v[i].value_nr; k++) {
+		const struct stale_value *value = &s->v[i].values[k];
+		struct dtx_group g;
+
+		rc = dtx_group_of(s->cont, value->oid.id, value->oid.shard, &g);
+		for (uint32_t m = 0; rc == 0 && !*ret_yes && m < g.shape.group_size; m++)
+			if (!g.members[m].absent)
+				rc = has_value(s, s->v[i].ref.epoch, value, &g, m, ret_yes);
+	}
+	return rc;
+}
+
 /* Commit what another member has entered, and new parity that no data member votes on. Parity that
  * came later would escape the check against the others' cells. The group's next leader decides the
  * rest. */
@@ -293,15 +312,8 @@ settle_salvaged(const struct stale *s, struct vos_cont *vos, uint32_t i)
 	bool committed = s->v[i].fold;
 	int rc = committed ? 0 : old_committed(s, i, &committed);
 
-	for (uint32_t k = 0; rc == 0 && !committed && k < s->v[i].value_nr; k++) {
-		const struct stale_value *value = &s->v[i].values[k];
-		struct dtx_group g;
-
-		rc = dtx_group_of(s->cont, value->oid.id, value->oid.shard, &g);
-		for (uint32_t m = 0; rc == 0 && !committed && m < g.shape.group_size; m++)
-			if (!g.members[m].absent)
-				rc = has_value(s, s->v[i].ref.epoch, value, &g, m, &committed);
-	}
+	if (rc == 0 && !committed)
+		rc = any_member_has(s, i, &committed);
 	if (rc != 0 || !committed)
 		return rc;
 	rc = vos_dtx_commit(vos, &s->v[i].ref);
@@ -314,6 +326,7 @@ static int co_fn
 settle_stale(const struct stale *s, struct vos_cont *vos, uint32_t i)
 {
 	const struct vos_dtx_ref *ref = &s->v[i].ref;
+	bool uncopied = s->p->asks_recent && s->v[i].kind == STALE_ANY && ref->epoch > s->p->lo;
 	bool committed = false;
 	int rc = 0;
 
@@ -323,6 +336,14 @@ settle_stale(const struct stale *s, struct vos_cont *vos, uint32_t i)
 		rc = old_committed(s, i, &committed);
 	else if (s->v[i].kind != STALE_ANY)
 		rc = givers_have(s, i, &committed);
+	else if (uncopied)
+		rc = any_member_has(s, i, &committed);
+	if (rc == 0 && uncopied && s->v[i].value_nr == 0)
+		return 0; /* nobody can be asked for its punches, so it stays until they are copied
+			   */
+	if (rc == 0 && !committed && s->p->keeps_recent && ref->epoch > s->p->lo &&
+	    s->v[i].kind == STALE_PARITY)
+		return 0; /* what has overwritten it is not here yet */
 	if (rc == -DER_CSUM && s->v[i].kind == STALE_FOLD_KNOWN)
 		rc = 0; /* fetching has that giver mended, and finds another */
 	if (rc == 0)
@@ -374,5 +395,16 @@ drop_old_stale(struct pass *p)
 	    (pool_map_target_find(p->pool->map, p->pool->self_id).copy & TGT_COPY_KEPT) != 0;
 	rc = drop_all_stale(p);
 	p->keeps_recent = false;
+	return rc;
+}
+
+int co_fn
+settle_uncopied(struct pass *p)
+{
+	int rc;
+
+	p->asks_recent = true;
+	rc = drop_all_stale(p);
+	p->asks_recent = false;
 	return rc;
 }

@@ -55,13 +55,14 @@ bool move_is_lost(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t sha
 /* Do the records of later losses show that the target took part in the writes of this map version,
  * and has kept its storage? */
 bool move_took_part(const struct cont_shard *cont, uint32_t target_id, uint32_t map_ver);
-/* What this target had of the shard when its group last went back to older copies. */
+/* What a target had of the shard when its group last went back to older copies. */
 enum move_copy {
 	MOVE_COPY_PLAIN, /* or the group never did */
 	MOVE_COPY_MIXED, /* an older copy, and some later writes */
-	MOVE_COPY_HALF,  /* only what an unfinished resync had brought */
+	MOVE_COPY_HALF,  /* what an unfinished resync had brought, and no copy that counts */
 };
-enum move_copy move_copy_then(const struct cont_shard *cont, const struct vos_oid *oid);
+enum move_copy move_copy_then(const struct cont_shard *cont, const struct vos_oid *oid,
+			      uint32_t target_id);
 /* Was the group lost after this map version, and this shard with it? Its owner is then empty. */
 bool move_lost_since(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard,
 		     uint32_t map_ver);

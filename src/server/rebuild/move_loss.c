@@ -85,6 +85,27 @@ target_of(const struct then *g, uint32_t member)
 	return pool_map_target_find(g->loss->map, g->members[member].target_id);
 }
 
+/* Has one of the earlier losses made the member give up the copy that it still claims? */
+static bool
+was_dropped(const struct then *g, uint32_t member)
+{
+	struct map_target now = target_of(g, member);
+	const struct cont_loss *first = g->cont->losses.v;
+	struct then old;
+
+	for (uint32_t i = (uint32_t)(g->loss - first); i-- > 0;) {
+		struct map_target t = pool_map_target_find(first[i].map, now.id);
+
+		if ((t.copy & TGT_COPY_DIVERGED) == 0 || t.lacks_from != now.lacks_from)
+			continue;
+		then_first(&old, g->cont, g->oid, g->shard);
+		then_skip_to(&old, i);
+		if (fate_next(&old, i) == FATE_OLDER)
+			return old.members[member].absent;
+	}
+	return false;
+}
+
 /* Did the target, whose storage was from the past, keep its shard? It did if the group could not
  * go on with the members that were known to have newer data. */
 static bool
@@ -103,7 +124,8 @@ was_spared(const struct cont_shard *cont, uint32_t loss_nr, uint32_t target_id, 
 		if (!then_place(&g, loss_nr))
 			return false;
 		for (uint32_t m = 0; m < g.shape.group_size; m++)
-			g.members[m].absent &= g.members[m].vacant || target_of(&g, m).up_ver == 0;
+			g.members[m].absent &= g.members[m].vacant ||
+					       target_of(&g, m).up_ver == 0 || was_dropped(&g, m);
 		return !place_goes_on(&g.shape, g.members);
 	}
 	return false;
@@ -141,6 +163,28 @@ recall(struct then *g)
 	return true;
 }
 
+/* A diverged copy counts as empty if the members that went later suffice. Otherwise the group has
+ * taken no write since that member went, and its shard is a plain older copy. */
+static void
+drop_diverged(struct then *g)
+{
+	struct place_shard later[PLACE_SHARD_MAX];
+
+	for (uint32_t m = 0; m < g->shape.group_size; m++) {
+		struct map_target t = target_of(g, m);
+
+		if ((t.copy & TGT_COPY_DIVERGED) == 0)
+			continue;
+		for (uint32_t i = 0; i < g->shape.group_size; i++) {
+			struct map_target other = target_of(g, i);
+
+			later[i] = g->members[i];
+			later[i].absent |= other.state == TGT_ST_UP && other.fseq <= t.fseq;
+		}
+		g->members[m].absent |= place_goes_on(&g->shape, later);
+	}
+}
+
 /* *g then has as absent only the members without any copy. */
 static enum fate
 fate_next(struct then *g, uint32_t idx)
@@ -156,11 +200,13 @@ fate_next(struct then *g, uint32_t idx)
 		/* Members that were only behind come back with what they have. */
 		hit |= t.state == TGT_ST_DOWN && (!member->vacant || g->loss->to != 0);
 		if (member->absent && !member->vacant && t.lacks_from != 0 && g->loss->to != 0)
-			member->absent = t.lacks_unsure && (t.copy & TGT_COPY_FORMER) == 0 &&
-					 !was_spared(g->cont, idx + 1, t.id, g->oid, g->shard);
+			member->absent = was_dropped(g, m) ||
+					 (t.lacks_unsure && (t.copy & TGT_COPY_FORMER) == 0 &&
+					  !was_spared(g->cont, idx + 1, t.id, g->oid, g->shard));
 	}
 	if (!hit)
 		return FATE_WHOLE;
+	drop_diverged(g);
 	if (place_goes_on(&g->shape, g->members))
 		return FATE_OLDER;
 	return g->shape.group_size > 1 && g->loss->to != 0 && recall(g) ? FATE_OLDER : FATE_LOST;
@@ -260,7 +306,7 @@ move_went_back(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard,
 }
 
 enum move_copy
-move_copy_then(const struct cont_shard *cont, const struct vos_oid *oid)
+move_copy_then(const struct cont_shard *cont, const struct vos_oid *oid, uint32_t target_id)
 {
 	enum move_copy was = MOVE_COPY_PLAIN;
 	struct then g;
@@ -269,15 +315,17 @@ move_copy_then(const struct cont_shard *cont, const struct vos_oid *oid)
 	for (uint32_t i = 0; i < cont->losses.nr; i++) {
 		enum fate fate = fate_next(&g, i);
 		struct map_target t;
+		uint32_t m;
 
 		if (fate == FATE_LOST)
 			return MOVE_COPY_PLAIN;
 		if (fate == FATE_WHOLE)
 			continue;
-		t = target_of(&g, oid->shard % g.shape.group_size);
-		if (t.id != cont->pool->self_id || t.state != TGT_ST_UP)
+		m = oid->shard % g.shape.group_size;
+		t = target_of(&g, m);
+		if (t.id != target_id || t.state != TGT_ST_UP)
 			was = MOVE_COPY_PLAIN;
-		else if (t.lacks_from == 0)
+		else if (t.lacks_from == 0 || (g.members[m].absent && !g.members[m].vacant))
 			was = MOVE_COPY_HALF;
 		else
 			was = (t.copy & TGT_COPY_MIXED) != 0 ? MOVE_COPY_MIXED : MOVE_COPY_PLAIN;

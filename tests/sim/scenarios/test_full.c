@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include <daos_array.h>
+#include <daos_prop.h>
 
 #include "cluster.h"
 #include "proto/object/atime_defs.h"
@@ -409,6 +410,91 @@ scene_late(uint64_t seed)
 	world_close(w);
 }
 
+/* An engine prepares changes, and never learns their outcome. */
+static bool
+no_outcome(const struct sim_net_msg *msg, void *arg)
+{
+	const struct world *w = arg;
+
+	return (msg->to_node == w->deaf || msg->from_node == w->deaf) &&
+	       sc_msg_has(msg, OPC_DTX_RESOLVE, 0);
+}
+
+/* A full engine crashes with an acknowledged write that it has only prepared. Returns what fills
+ * it. */
+static daos_handle_t
+crash_prepared(struct world *w, daos_oclass_id_t class, uint32_t position)
+{
+	uint32_t members[] = {w->nodes[2], w->nodes[1], w->nodes[0]};
+	daos_handle_t ballast = open_at(w, OC_S1, &w->nodes[3], 1);
+
+	w->deaf = members[position] = w->nodes[3];
+	w->oh = open_at(w, class, members, position + 1);
+	sim_net_lose_if(w->sc.sn, no_outcome, w);
+	SC_RC(put(w, w->oh, 0, LARGE));
+	(void)fill(w, ballast);
+	SC_CHECK(stores_undecided(&w->sc, w->deaf));
+	sc_crash(&w->sc, w->deaf);
+	sim_net_lose_if(w->sc.sn, NULL, NULL);
+	sim_run_for(w->sc.sim, 8 * SC_SEC);
+	return ballast;
+}
+
+/* It has no room for a second copy of that write, and its resync still ends. */
+static void
+scene_prepared(uint64_t seed)
+{
+	static const struct {
+		daos_oclass_id_t class;
+		uint32_t position;
+	} cases[] = {{OC_RP_2G1, 1}, {OC_EC_2P1G1, 1}, {OC_EC_2P2G1, 1}, {OC_EC_2P2G1, 2}};
+
+	for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+		struct world *w = world_open(seed);
+		daos_handle_t ballast = crash_prepared(w, cases[i].class, cases[i].position);
+
+		sc_start(&w->sc, w->deaf);
+		SC_CHECK(sc_wait_whole(&w->sc, "tank", 120 * SC_SEC));
+		SC_CHECK(get(w, w->oh, 0) == LARGE);
+		SC_RC(daos_obj_close(w->oh, NULL));
+		SC_RC(daos_obj_close(ballast, NULL));
+		world_close(w);
+	}
+}
+
+/* Later writes do not fit, so the resync cannot end. When the source then loses its disk, the
+ * prepared write is the last copy. */
+static void
+scene_last_copy(uint64_t seed)
+{
+	struct daos_prop_entry status = {.dpe_type = DAOS_PROP_CO_STATUS,
+					 .dpe_val =
+					     DAOS_PROP_CO_STATUS_VAL(DAOS_PROP_CO_HEALTHY, 0, 0)};
+	struct world *w = world_open(seed);
+	uint32_t source = w->nodes[2];
+	daos_handle_t later = open_at(w, OC_RP_2G1, (uint32_t[]){w->nodes[1], w->nodes[3]}, 2);
+	daos_handle_t ballast = crash_prepared(w, OC_RP_2G1, 1);
+
+	for (uint64_t n = 0; n < 40; n++)
+		SC_RC(put(w, later, n, LARGE));
+	sc_start(&w->sc, w->deaf);
+	SC_CHECK(!sc_wait_whole(&w->sc, "tank", 20 * SC_SEC));
+	sc_crash(&w->sc, source);
+	sc_wipe(&w->sc, source);
+	sim_run_for(w->sc.sim, 8 * SC_SEC);
+	sc_start(&w->sc, source);
+	sim_run_for(w->sc.sim, 8 * SC_SEC);
+	SC_RC(sc_resize(&w->sc, "tank", SCM_BYTES, 4 * NVME_BYTES, 30 * SC_SEC));
+	SC_CHECK(sc_wait_whole(&w->sc, "tank", 120 * SC_SEC));
+	SC_RC(daos_cont_set_prop(w->sc.clients[0].coh,
+				 &(daos_prop_t){.dpp_nr = 1, .dpp_entries = &status}, NULL));
+	SC_CHECK(get(w, w->oh, 0) == LARGE);
+	SC_RC(daos_obj_close(w->oh, NULL));
+	SC_RC(daos_obj_close(later, NULL));
+	SC_RC(daos_obj_close(ballast, NULL));
+	world_close(w);
+}
+
 /* A second copy of a refused request comes when there is room: the client was told that nothing
  * happened, so nothing does. */
 static void
@@ -632,19 +718,11 @@ scene_reader(uint64_t seed)
 /* --- */
 
 static const struct sc_scene scenes[] = {
-    {"member", scene_member},
-    {"back", scene_back},
-    {"cut", scene_cut},
-    {"marks", scene_marks},
-    {"late", scene_late},
-    {"twice", scene_twice},
-    {"beside", scene_beside},
-    {"crowd", scene_crowd},
-    {"viewed", scene_viewed},
-    {"kept", scene_kept},
-    {"futile", scene_futile},
-    {"reader", scene_reader},
-    {NULL, NULL},
+    {"member", scene_member},     {"back", scene_back},           {"cut", scene_cut},
+    {"marks", scene_marks},       {"late", scene_late},           {"twice", scene_twice},
+    {"beside", scene_beside},     {"crowd", scene_crowd},         {"viewed", scene_viewed},
+    {"kept", scene_kept},         {"futile", scene_futile},       {"reader", scene_reader},
+    {"prepared", scene_prepared}, {"last-copy", scene_last_copy}, {NULL, NULL},
 };
 
 int

@@ -292,20 +292,45 @@ is_other_away(const void *loss, const struct st_target *t)
 	return is_ordered(t) && !in_set(loss, t);
 }
 
-/* A mixed copy that is older than the storage from the past also has writes which that lacks, so
- * the two would never agree. It counts as empty, if no group can need it. */
-static void
-forget_mixed(struct st_pool *pool, const struct loss *loss)
+static bool
+was_being_filled(const void *arg, const struct st_target *t)
 {
-	for (uint32_t i = 0; i < pool->conts.nr; i++)
-		if (!state_cont_bears(loss->st, pool->conts.v[i], is_other_away, loss))
-			return;
+	const struct loss *loss = arg;
+
+	return in_set(loss, t) && is_ordered(t) && copy_of(loss->st, t) == 0;
+}
+
+/* A mixed copy has writes that a newer copy lacks, if that is not up to date either. The two would
+ * never agree. */
+static bool
+diverges(const struct st_pool *pool, const struct loss *loss, const struct st_target *t)
+{
+	if (!is_mixed(t) || t->former || older_copy(loss, t) == 0)
+		return false;
+	if (loss->reverted_to != 0 && !reaches(loss->st, t, loss->reverted_to))
+		return !t->needed || !any_target(pool, was_being_filled, loss);
+	for (const struct st_target *o = pool->targets; o < pool->targets + pool->target_nr; o++)
+		if (o->fseq > t->fseq && o->rank != t->rank && older_copy(loss, o) != 0)
+			return true;
+	return false;
+}
+
+/* Such a target empties the shards that their groups do not need, and copies them from the
+ * beginning. If no group can need any, it counts as empty. */
+static void
+restart_diverged(struct st_pool *pool, const struct loss *loss)
+{
+	bool useless = loss->reverted_to != 0;
+
+	for (uint32_t i = 0; useless && i < pool->conts.nr; i++)
+		useless = state_cont_bears(loss->st, pool->conts.v[i], is_other_away, loss);
 	for (struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
-		if (is_mixed(t) && is_behind(loss, t) && !t->needed &&
-		    !reaches(loss->st, t, loss->reverted_to)) {
+		if (!diverges(pool, loss, t))
+			continue;
+		t->copy_to = copy_of(loss->st, t);
+		t->lacks_from = 1;
+		if (useless && !t->needed && !reaches(loss->st, t, loss->reverted_to))
 			st_target_forget_copy(t);
-			t->lacks_from = 1;
-		}
 	}
 }
 
@@ -445,6 +470,8 @@ target_describe(const struct st_pool *pool, const struct loss *loss, const struc
 		/* Nothing shows whether a PARTIAL target had begun a resync before it left. */
 		if (m->lacks_from != 0 && (is_mixed(t) || t->role == TGT_ROLE_PARTIAL))
 			m->copy |= TGT_COPY_MIXED;
+		if (diverges(pool, loss, t))
+			m->copy |= TGT_COPY_DIVERGED;
 		m->up_ver = loss->reverted_to != 0 && !is_in_doubt(loss, t) &&
 			    reaches(loss->st, t, loss->reverted_to);
 	} else if (is_member_in_doubt(loss, t)) {
@@ -532,8 +559,10 @@ state_loss_record(const struct state *st, struct st_pool *pool, const struct tar
 		recent |= m.to != 0;
 	}
 	arena_fini(&arena);
-	if (recent)
+	if (recent) {
+		restart_diverged(pool, &loss);
 		need_copies(pool, &loss);
+	}
 	move_first(pool, loss);
 	for (struct st_target *t = pool->targets; t < end; t++) {
 		if (!in_set(&loss, t))
@@ -561,7 +590,7 @@ state_loss_record_reverted(const struct state *st, struct st_pool *pool,
 
 	loss.reverted_to = m.from = epoch;
 	m.to = epoch_of_ms(st->now_ms + EPOCH_AHEAD_MS);
-	forget_mixed(pool, &loss);
+	restart_diverged(pool, &loss);
 	m.map = loss_map(&arena, pool, &loss);
 	for (uint32_t i = 0; i < pool->conts.nr; i++) {
 		struct st_cont *cont = pool->conts.v[i];

@@ -316,7 +316,7 @@ lacking_at(const struct obj *o, uint32_t at)
 {
 	uint32_t mask = 0;
 
-	for (const struct victim *v = o->run->victims; v < o->run->victims + 2; v++)
+	for (const struct victim *v = o->run->victims; v < o->run->victims + VICTIM_NR; v++)
 		if (v->struck && at >= v->has_until)
 			mask |= 1u << v->node;
 	return mask & o->ever;
@@ -382,7 +382,7 @@ stripe_changed_at(const struct obj *o, uint32_t kind)
 	uint32_t at = changed_at(&o->slots[kind]);
 	bool past = has_former(o);
 
-	for (const struct victim *v = o->run->victims; v < o->run->victims + 2; v++)
+	for (const struct victim *v = o->run->victims; v < o->run->victims + VICTIM_NR; v++)
 		past |= v->struck && v->lost_at != 0 && v->has_until != 0;
 	if (!past || o->data_nr == 0 || kind > SLOT_CELL1 || has_replica(o, kind))
 		return at;
@@ -406,7 +406,7 @@ demand_of(const struct obj *o, uint32_t kind)
 	uint32_t at = stripe_changed_at(o, kind);
 	uint32_t skipped = s->skipped & o->ever, lost = 0;
 
-	for (const struct victim *v = victims; v < victims + 2; v++)
+	for (const struct victim *v = victims; v < victims + VICTIM_NR; v++)
 		if (s->acked < lost_at(v, kind))
 			lost |= lacking_at(o, at) & 1u << v->node;
 	/* No leader sends a write to a member that is down. */

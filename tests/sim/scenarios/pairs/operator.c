@@ -139,7 +139,8 @@ replace(struct run *r, const Health__Finding *f, uint32_t node)
 	if (f->loses[0] != '\0' && strcmp(f->kind, "rank_empty") != 0)
 		SC_CHECK(strstr(f->text, "small values") != NULL);
 	if (strcmp(f->kind, "device_failed") == 0) {
-		for (struct victim *v = r->victims; f->loses[0] != '\0' && v < r->victims + 2; v++)
+		for (struct victim *v = r->victims;
+		     f->loses[0] != '\0' && v < r->victims + VICTIM_NR; v++)
 			v->formatted_at = v->node == node ? ++r->version : v->formatted_at;
 		drive_replace(&r->sc, (struct drive){node}, r->pool);
 	} else if (r->states[node] == NODE_EMPTY) {
@@ -163,15 +164,18 @@ accept_storage(struct run *r, uint32_t node)
 }
 
 static void
-accept_loss(struct run *r, const char *label)
+accept_loss(struct run *r, const Health__Finding *f)
 {
+	const char *label = f->container;
 	struct daos_prop_entry status = {.dpe_type = DAOS_PROP_CO_STATUS,
 					 .dpe_val =
 					     DAOS_PROP_CO_STATUS_VAL(DAOS_PROP_CO_HEALTHY, 0, 0)};
 	daos_handle_t coh;
 
-	/* Health has named the price of whatever has made the container UNCLEAN. */
-	SC_CHECK(r->warned);
+	/* Health has named the price of whatever has made the container UNCLEAN. One with rd_fac 0
+	 * is also UNCLEAN while a rank that has left keeps its data. */
+	SC_CHECK(r->warned || (strcmp(label, "plain") == 0 &&
+			       strstr(f->text, "Bring their ranks back") != NULL));
 	r->accepted |= strcmp(label, "c") == 0;
 	sc_use(&r->sc, 0);
 	SC_RC(daos_cont_open(r->sc.clients[0].poh, label, DAOS_COO_RW | DAOS_COO_FORCE, &coh, NULL,
@@ -188,7 +192,7 @@ follow(struct run *r, const Health__Finding *f)
 	note(r, "runs %s", f->command);
 	r->warned |= f->loses[0] != '\0' && !says(f, "system start");
 	if (says(f, "status:HEALTHY"))
-		accept_loss(r, f->container);
+		accept_loss(r, f);
 	else if (says(f, " drain "))
 		targets(r, TARGETS_DRAIN, nodes, false);
 	else if (says(f, " reintegrate "))
@@ -235,6 +239,8 @@ operate(struct run *r)
 		const Health__Finding *f = rep->findings[i];
 
 		note(r, "  %s: %s", f->kind, f->text);
+		if (r->has_plain && strcmp(f->kind, "target_failed") == 0)
+			SC_CHECK(f->loses[0] != '\0');
 		if (is_final(f))
 			continue;
 		trouble_nr +=

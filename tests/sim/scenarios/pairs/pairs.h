@@ -4,7 +4,7 @@
 
 #include "cluster.h"
 
-enum { ENGINE_NR = 6, OBJ_NR = 28, CELL_BYTES = 4096 };
+enum { ENGINE_NR = 6, VICTIM_NR = 3, OBJ_NR = 28, CELL_BYTES = 4096 };
 
 /* What an object stores: two cells of an array, which are one stripe, and two single values. */
 enum slot_kind { SLOT_CELL0, SLOT_CELL1, SLOT_SMALL, SLOT_LARGE, SLOT_NR };
@@ -53,7 +53,7 @@ struct run {
 	char pool[37];
 	uint32_t version;
 	struct obj objs[OBJ_NR];
-	struct victim victims[2];
+	struct victim victims[VICTIM_NR]; /* the last one is struck between the others, or never */
 	struct victim former; /* if struck: it was rebuilt elsewhere before the faults */
 	uint32_t far_ends;    /* mask of the nodes to which a victim has lost its links */
 	enum node_state states[ENGINE_NR];
@@ -62,6 +62,7 @@ struct run {
 	bool accepted; /* and one that accepts older data */
 	bool stalls;   /* rebuilds and resyncs stand still after pull_nr more requests for data */
 	uint32_t pull_nr;
+	bool has_plain; /* the pool has a container with rd_fac 0 */
 	bool verbose;
 };
 

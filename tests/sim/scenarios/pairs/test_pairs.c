@@ -7,11 +7,15 @@
  *	3. Nothing is lost by a command of which health has not said so.
  *	4. Health says "healthy" in the end. Whenever it does, one more fault costs nothing.
  *
- * Consecutive seeds go through every ordered pair of the faults. With "rebuilt", a third engine
- * has failed before them, and its shards were rebuilt elsewhere. With "copying", the rebuild or
- *resync after the first fault is half done at the second one, as in a large pool.
+ * Consecutive seeds go through every ordered pair of the faults.
  *
- *	test_sim_pairs [rebuilt | copying] [FAULT FAULT]
+ *	test_sim_pairs [MODE] [FAULT FAULT]
+ *
+ *	rebuilt		a third engine has failed before, and its shards were rebuilt elsewhere
+ *	copying		the rebuild or resync is half done at the second fault, as in a large pool
+ *	plain		the same, and the pool also has a container with rd_fac 0
+ *	third-stopped	as copying, and a third engine stops between the faults
+ *	third-lost	as copying, and a third engine loses its disk between the faults
  *
  * SIM_SEED, SIM_FIRST and SIM_RUNS choose the seeds. SIM_VERBOSE shows findings and commands.
  */
@@ -192,7 +196,29 @@ static const struct fault {
 enum { FAULT_NR = sizeof(faults) / sizeof(faults[0]) };
 
 static const struct fault *named[2];
-static bool with_former, while_copying;
+
+static const struct mode {
+	const char *name;
+	bool former, copying, plain;
+	const char *third;
+} modes[] = {
+    {.name = ""},
+    {"rebuilt", .former = true},
+    {"copying", .copying = true},
+    {"plain", .copying = true, .plain = true},
+    {"third-stopped", .copying = true, .third = "stopped"},
+    {"third-lost", .copying = true, .third = "disk-lost"},
+};
+static const struct mode *mode = modes;
+
+static const struct fault *
+fault_named(const char *name)
+{
+	for (const struct fault *f = faults; f < faults + FAULT_NR; f++)
+		if (strcmp(f->name, name) == 0)
+			return f;
+	return NULL;
+}
 
 /* --- a run --- */
 
@@ -258,6 +284,7 @@ begin(uint64_t seed)
 {
 	struct run *r = calloc(1, sizeof(*r));
 	uint64_t variant = hash_u64(seed);
+	bool two_may_go = mode->third != NULL || variant / 8 % 3 == 0;
 	struct sc_conf conf = {.seed = seed,
 			       .engine_nr = ENGINE_NR,
 			       .target_nr = 1,
@@ -273,16 +300,19 @@ begin(uint64_t seed)
 	r->verbose = getenv("SIM_VERBOSE") != NULL;
 	sc_open_tank(&r->sc, &conf, SCM_BYTES, NVME_BYTES);
 	sc_connect(&r->sc, "tank", "c", &(daos_prop_t){.dpp_nr = 3, .dpp_entries = props});
-	if (variant / 8 % 3 == 0)
+	if (two_may_go)
 		sc_let_two_go(&r->sc);
+	r->has_plain = mode->plain;
+	if (mode->plain)
+		SC_RC(daos_cont_create_with_label(r->sc.clients[0].poh, "plain", NULL, NULL, NULL));
 	note(r, "rebuild_delay %u, checksums %u, two may go: %u", conf.rebuild_delay_s,
-	     (unsigned)props[2].dpe_val, variant / 8 % 3 == 0);
+	     (unsigned)props[2].dpe_val, two_may_go);
 	SC_CHECK(sc_wait_replicas(&r->sc, 5, 60 * SC_SEC));
 	stores_pool(&r->sc, 0, r->pool);
 	r->victims[0].node = roll(r, ENGINE_NR);
 	r->victims[1].node = (r->victims[0].node + 1 + roll(r, ENGINE_NR - 1)) % ENGINE_NR;
-	r->former.struck = with_former;
-	while (with_former &&
+	r->former.struck = mode->former;
+	while (mode->former &&
 	       (r->former.node == r->victims[0].node || r->former.node == r->victims[1].node))
 		r->former.node = roll(r, ENGINE_NR);
 	model_begin(r);
@@ -321,9 +351,9 @@ static void
 between(struct run *r)
 {
 	static const uint32_t pauses_ms[] = {0, 500, 4000, 4000, 8500, 10000};
-	uint32_t rounds = roll(r, 3) == 0 && !with_former ? roll(r, 6) : 0;
+	uint32_t rounds = roll(r, 3) == 0 && !mode->former ? roll(r, 6) : 0;
 
-	rounds += while_copying ? 2 : 0;
+	rounds += mode->copying ? 2 : 0;
 	pass_ms(r, pauses_ms[roll(r, 6)] + roll(r, 100));
 	if (roll(r, 4) != 0)
 		model_write(r, 2);
@@ -335,6 +365,19 @@ between(struct run *r)
 		}
 		pass_ms(r, roll(r, 700));
 	}
+}
+
+static void
+strike_third(struct run *r)
+{
+	struct victim *third = &r->victims[2];
+
+	do
+		third->node = roll(r, ENGINE_NR);
+	while (third->node == r->victims[0].node || third->node == r->victims[1].node);
+	strike(&(struct strike){r, third}, fault_named(mode->third));
+	between(r);
+	pass_ms(r, 5000);
 }
 
 static void
@@ -392,18 +435,20 @@ run(uint64_t seed)
 	struct strike strikes[2] = {{r, &r->victims[0]}, {r, &r->victims[1]}};
 	bool copy_early = roll(r, 2) == 0;
 
-	if (with_former)
+	if (mode->former)
 		rebuild_former(r);
 	if (second->strike == reverted && copy_early)
 		copy_disk(&strikes[1]);
 	if (first->strike == reverted)
 		copy_disk(&strikes[0]);
-	r->stalls = while_copying;
-	r->pull_nr = while_copying ? roll(r, 6) : 0;
+	r->stalls = mode->copying;
+	r->pull_nr = mode->copying ? roll(r, 6) : 0;
 	strike(&strikes[0], first);
 	between(r);
 	if (second->strike == reverted && !copy_early)
 		copy_disk(&strikes[1]);
+	if (mode->third != NULL)
+		strike_third(r);
 	strike(&strikes[1], second);
 	r->stalls = false;
 	pass_ms(r, roll(r, 3) * roll(r, 5000));
@@ -422,27 +467,24 @@ run(uint64_t seed)
 int
 main(int argc, char **argv)
 {
-	const char *program = argv[0], *mode = "";
+	const char *program = argv[0];
 	char command[160];
 
-	with_former = argc > 1 && strcmp(argv[1], "rebuilt") == 0;
-	while_copying = argc > 1 && strcmp(argv[1], "copying") == 0;
-	if (with_former || while_copying) {
-		mode = *++argv;
+	for (size_t i = 1; argc > 1 && i < sizeof(modes) / sizeof(*modes); i++)
+		mode = strcmp(argv[1], modes[i].name) == 0 ? &modes[i] : mode;
+	if (mode != modes) {
+		argv++;
 		argc--;
 	}
 	for (int i = 0; argc == 3 && i < 2; i++)
-		for (const struct fault *f = faults; f < faults + FAULT_NR; f++)
-			named[i] = strcmp(f->name, argv[i + 1]) == 0 ? f : named[i];
+		named[i] = fault_named(argv[i + 1]);
 	if (argc != 1 && (named[0] == NULL || named[1] == NULL)) {
-		fprintf(
-		    stderr,
-		    "usage: %s [rebuilt | copying] [FAULT FAULT], with two faults of its table\n",
-		    program);
+		fprintf(stderr, "usage: %s [MODE] [FAULT FAULT], with names from its tables\n",
+			program);
 		return 2;
 	}
-	snprintf(command, sizeof(command), "%s %s %s %s", program, mode, argc == 3 ? argv[1] : "",
-		 argc == 3 ? argv[2] : "");
+	snprintf(command, sizeof(command), "%s %s %s %s", program, mode->name,
+		 argc == 3 ? argv[1] : "", argc == 3 ? argv[2] : "");
 	sc_run_seeds(command, argc == 3 ? 12 : 6, run);
 	return 0;
 }

@@ -1,0 +1,69 @@
+/*
+ * A coded group can need both storage from the past and an older copy that took later writes during
+ * its resync. Each lacks writes of the other, so the storage from the past copies those first.
+ */
+#include "server/rebuild/catch_pass.h"
+
+/* The map of the loss in which this target's storage was accepted, or NULL. */
+static const struct pool_map *
+reverted_map(const struct cont_shard *cont)
+{
+	for (uint32_t i = cont->losses.nr; i-- > 0;) {
+		const struct pool_map *map = cont->losses.v[i].map;
+		struct map_target t = pool_map_target_find(map, cont->pool->self_id);
+
+		if (t.id != MAP_NO_TARGET && t.state == TGT_ST_DOWN)
+			return t.lacks_from != 0 ? map : NULL;
+	}
+	return NULL;
+}
+
+/* Without such a target, every group that took the later writes can do without the older copy. */
+static bool
+has_emptied_target(const struct pool_map *map)
+{
+	for (uint32_t i = 0; i < pool_map_target_nr(map); i++) {
+		struct map_target t = pool_map_target(map, i);
+
+		if (t.state == TGT_ST_UP && (t.lacks_from == 0 || t.lacks_unsure))
+			return true;
+	}
+	return false;
+}
+
+static bool
+starts_over_with_copy(const struct pass *p, uint32_t target_id)
+{
+	struct map_target t = pool_map_target_find(p->pool->map, target_id);
+
+	return t.lacks_from == 1 && (t.copy & TGT_COPY_KEPT) != 0;
+}
+
+static int co_fn
+copy_cont(struct pass *p, struct cont_shard *cont, struct vos_cont *vos)
+{
+	const struct pool_map *map = reverted_map(cont);
+	int rc = 0;
+
+	if (map == NULL || !has_emptied_target(map))
+		return 0;
+	for (uint32_t i = 0; rc == 0 && map != NULL && i < pool_map_target_nr(map); i++) {
+		struct map_target t = pool_map_target(map, i);
+
+		if ((t.copy & TGT_COPY_DIVERGED) == 0 || !starts_over_with_copy(p, t.id))
+			continue;
+		rc = catch_diverged(p, t.id, cont,
+				    pool_map_target_find(map, p->pool->self_id).lacks_from);
+		map = reverted_map(cont); /* the records may have been loaded again */
+	}
+	return rc;
+}
+
+int co_fn
+copy_diverged(struct pass *p)
+{
+	if (pool_map_move(p->pool->map)->loss_ver == 0 ||
+	    !starts_over_with_copy(p, p->pool->self_id))
+		return 0;
+	return each_own_cont(p, copy_cont);
+}
