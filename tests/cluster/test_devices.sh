@@ -292,4 +292,11 @@ client_interfaces() {
 	YAML
 	start_agent client
 	clients_get "eth0 eth0 eth3 eth3" taskset -c 1
+
+	kill "$(cat "$nodes/client.daos_agent.pid")"
+	wait "$(cat "$nodes/client.daos_agent.pid")"
+	on client sed -i '/^fabric_ifaces:/,$d; s/\[eth2\]/[eth0, eth1, eth2, eth3, eth4, eth5, eth6, eth7]/' /etc/daos/daos_agent.yml
+	start_agent client --logfile="$nodes/excluding.log"
+	on client daos pool query tank
+	grep "exclude_fabric_ifaces leaves no interface" "$nodes/excluding.log"
 }
