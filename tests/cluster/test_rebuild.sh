@@ -36,13 +36,14 @@ intact() { # intact POOL CONTAINER...
 }
 never_wrong() { # each file on $work/m has its bytes or gives an I/O error, and both happen
 	local f good=0
-	bad=0
+	bad=0 bad_small=0
 	for f in "$work"/files/*; do
 		if cmp "$f" "$work/m/files/${f##*/}" 2>"$work/cmp"; then
 			good=$((good + 1))
 		else
 			grep -q 'Input/output error' "$work/cmp"
 			bad=$((bad + 1))
+			[ "$(stat -c %s "$f")" -gt 32768 ] || bad_small=$((bad_small + 1))
 		fi
 	done
 	echo "$good files are whole, $bad give an error"
@@ -186,7 +187,7 @@ damaged_by_default() { # a container with default properties gives no wrong byte
 	mounted rot c never_wrong
 	daos container check rot c >"$work/said" || status=$?
 	[ $status = 1 ]
-	grep -x "inconsistent: $bad" "$work/said"
+	grep -x "inconsistent: $((bad - bad_small + (bad_small > 0)))" "$work/said" # the directory's object has all small files
 	dmg pool destroy --recursive --force rot
 }
 
