@@ -74,7 +74,9 @@ takeover_once() { # no call fails or is carried out twice
 	once_across crash 2 "$preload"
 	unmount "$m"
 	mount_at uncached --disable-caching # no lease has to end, so there is time for more
-	once_across crash 40
+	# An append can wait for a dead holder's lock through many kills, and dfuse fails a call that has outlasted 32.
+	once_across crash 20
+	once_across crash 20 ROUND=2
 	unmount "$m"
 	mount_at delayed --write-behind=all
 	once_across replace 3
