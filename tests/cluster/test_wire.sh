@@ -92,6 +92,7 @@ fabric_changes_over() {
 	stop_writers
 	record on c1 sh -c 'echo firstwords >/srv/rp/firstwords'
 	not grep -qaF firstwords "$work/frames"
+	sleep 10 # until the agent's cache has expired, a new program may begin with a plain connection
 	markers_are_hidden switched
 
 	# A plain connection gets an alert of TLS, and nothing else.
