@@ -2,7 +2,7 @@
 # Metrics of servers and clients, and the commands of dmg for finding faults.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-default_tests server_metrics service_requests idle_connections client_metrics collect_log
+default_tests server_metrics service_requests marked_handles idle_connections client_metrics collect_log
 full_tests collect_log_options system_commands log_masks
 full_tests agent_metrics telemetry_settings page_stays_on_loopback corruption_is_counted
 
@@ -63,6 +63,14 @@ service_requests() { # intercepted processes ask an engine, which asks the servi
 	between 12 $(($(sum daos_engine_requests_total kind=client op=eng_relay) - relayed)) 48
 	between 0 $(($(sum daos_engine_requests_total kind=service op=ms_relayed) - asked)) 4
 	between 1 "$(sum daos_engine_connections)" "$(sum daos_engine_connections_total)"
+}
+
+marked_handles() { # the agent marks a handle if its round falls between the hold and the open
+	local pid hold holds
+	pid=$(pgrep -f -- "^([^ ]*/)?dfuse .*$mnt( |\$)")
+	holds=$(grep -o '/dev/shm/daos_agent\..*' "/proc/$pid/maps")
+	for hold in $holds; do printf '\1' 1<>"$hold"; done
+	service_requests
 }
 
 idle_connections() { # many more than the port takes, of which some have sent half a request

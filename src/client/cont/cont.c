@@ -28,6 +28,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "proto/feature.h"
+#include "proto/mgmt_defs.h"
 #include "proto/msg.h"
 #include "proto/object/summary_defs.h"
 #include "proto/opcodes.h"
@@ -312,8 +313,10 @@ cont_get_cap(struct op *op, struct cont *cont, struct cont_cap *ret_cap)
 		cont->doubts_seen = doubts;
 	}
 	pthread_mutex_unlock(cont->lock);
+	/* Each process that imports the handle sees old doubts too, so they share an answer. If
+	 * that is out of date, the agent doubts the handle again in its next round. */
 	if (renew)
-		rc = cap_fetch(op, cont, doubted ? 0 : RELAY_LASTING_MS,
+		rc = cap_fetch(op, cont, doubted ? NODE_RENEW_MAX_MS : RELAY_LASTING_MS,
 			       now + RENEW_DEADLINE_MS * 1000000ull);
 
 	pthread_mutex_lock(cont->lock);

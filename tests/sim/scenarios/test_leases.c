@@ -8,6 +8,7 @@
 
 #include "nodes.h"
 #include "proto/mgmt_defs.h"
+#include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
 #include "server/mgmt/mgmt_internal.h"
 
@@ -225,13 +226,53 @@ dead_node(uint64_t seed)
 	site_close(s);
 }
 
+static uint64_t
+service_requests(const struct site *s)
+{
+	uint64_t nr = 0;
+
+	for (uint32_t i = 0; i < ENGINE_NR; i++)
+		nr += rpc_ep_received(s->sc.nodes[i].engine->ep, OPC_MS_RELAYED) +
+		      rpc_ep_received(s->sc.nodes[i].engine->ep, OPC_MS_CONT_RENEW);
+	return nr;
+}
+
+/* The agent's mark stays on a handle that is open again. Later processes share one check of it. */
+static void
+imports_after_expiry(uint64_t seed)
+{
+	struct site *s = site_open(seed, LEASE_S);
+	struct process mount, job;
+
+	open_home(&mount, s->nodes[0], true);
+	node_cut(s->nodes[0], true);
+	wait_ns(s, EXPIRED_NS);
+	node_cut(s->nodes[0], false);
+	wait_ns(s, 15 * SC_SEC);
+	SC_RC(store(&mount));
+	for (uint32_t process_nr = 4; process_nr <= 40; process_nr *= 10) {
+		uint64_t before;
+
+		wait_ns(s, CLOSED_NS);
+		before = service_requests(s);
+		for (uint32_t i = 0; i < process_nr; i++) {
+			import(&job, s->nodes[0], &mount);
+			SC_RC(store(&job));
+			process_kill(&job);
+		}
+		SC_CHECK(service_requests(s) - before <= 2);
+	}
+	process_kill(&mount);
+	site_close(s);
+}
+
 /* An exclusive handle is not opened again. Its process learns that long before the capability ends.
  */
 static void
 exclusive_expires(uint64_t seed)
 {
 	struct site *s = site_open(seed, LEASE_S);
-	struct process a;
+	struct process a, late;
 
 	process_start(&a, s->nodes[0], true);
 	SC_RC(daos_pool_connect("tank", NULL, DAOS_PC_RW, &a.poh, NULL, NULL));
@@ -241,6 +282,9 @@ exclusive_expires(uint64_t seed)
 	wait_ns(s, EXPIRED_NS);
 	node_cut(s->nodes[0], false);
 	wait_ns(s, 15 * SC_SEC);
+	import(&late, s->nodes[0], &a);
+	SC_CHECK(store(&late) == -DER_NO_HDL);
+	process_kill(&late);
 	SC_CHECK(store(&a) == -DER_NO_HDL && store(&a) == -DER_NO_HDL);
 	process_kill(&a);
 	site_close(s);
@@ -477,6 +521,7 @@ main(int argc, char **argv)
 	static const struct sc_scene scenes[] = {{"killed", killed},
 						 {"silent", silent},
 						 {"dead_node", dead_node},
+						 {"imports_after_expiry", imports_after_expiry},
 						 {"exclusive_expires", exclusive_expires},
 						 {"no_expiry", no_expiry},
 						 {"shared", shared},
