@@ -66,6 +66,12 @@ struct cont_loss {
 	struct pool_map *map; /* of that moment; the lost targets are DOWN in it */
 	uint64_t oid_from;    /* objects whose id has at least this low word are newer */
 	uint64_t to;          /* as in Mgmt.Loss */
+	/* Working space of rebuild/move_loss.c: what this loss meant for the group in question. */
+	struct {
+		bool spared; /* storage from the past kept its shard */
+		bool older;  /* the group went on with older copies, but without these members: */
+		bool absent[PLACE_SHARD_MAX];
+	} group;
 };
 struct cont_losses {
 	uint32_t loss_ver;     /* they are complete up to this map version */

@@ -31,5 +31,7 @@ test('engine', executable('test_engine', 'test_engine.c', 'test_engine_io.c', 't
   dependencies: [engine_dep, cmocka_dep]), suite: 'server', timeout: 120)
 test('catch_walk', executable('test_catch_walk', '../rebuild/test_catch_walk.c',
   dependencies: [engine_dep, cmocka_dep]), suite: 'server')
+test('move_loss', executable('test_move_loss', '../rebuild/test_move_loss.c', '../../cluster/map/map_testing.c',
+  link_args: '-Wl,--wrap=place_group', dependencies: [engine_dep, cmocka_dep]), suite: 'server')
 test('machine', executable('test_machine', 'test_machine.c', 'machine.c', include_directories: inc,
   dependencies: cmocka_dep), suite: 'server')

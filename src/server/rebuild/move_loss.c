@@ -14,7 +14,8 @@ enum fate {
 	FATE_LOST,
 };
 
-/* A group as it was at one loss after another. Begin with then_first(). */
+/* A group as it was at one loss after another. Begin with then_first(), and pass every loss in
+ * order without yielding, because each leaves its result in cont_loss.group for the later ones. */
 struct then {
 	const struct cont_shard *cont;
 	daos_obj_id_t oid;
@@ -25,8 +26,6 @@ struct then {
 	uint32_t recall_ver; /* the layout in which former owners stand in; 0: none do */
 	uint32_t stand_ins[PLACE_SHARD_MAX]; /* by member, or MAP_NO_TARGET */
 };
-
-static enum fate fate_next(struct then *g, uint32_t idx);
 
 static void
 then_first(struct then *g, const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard)
@@ -70,15 +69,6 @@ then_place(struct then *g, uint32_t idx)
 	return true;
 }
 
-/* Pass over the losses before this one. */
-static void
-then_skip_to(struct then *g, uint32_t idx)
-{
-	for (uint32_t i = 0; i < idx; i++)
-		if (pool_map_move(g->cont->losses.v[i].map)->recalls)
-			fate_next(g, i);
-}
-
 static struct map_target
 target_of(const struct then *g, uint32_t member)
 {
@@ -91,42 +81,42 @@ was_dropped(const struct then *g, uint32_t member)
 {
 	struct map_target now = target_of(g, member);
 	const struct cont_loss *first = g->cont->losses.v;
-	struct then old;
 
 	for (uint32_t i = (uint32_t)(g->loss - first); i-- > 0;) {
 		struct map_target t = pool_map_target_find(first[i].map, now.id);
 
-		if ((t.copy & TGT_COPY_DIVERGED) == 0 || t.lacks_from != now.lacks_from)
-			continue;
-		then_first(&old, g->cont, g->oid, g->shard);
-		then_skip_to(&old, i);
-		if (fate_next(&old, i) == FATE_OLDER)
-			return old.members[member].absent;
+		if ((t.copy & TGT_COPY_DIVERGED) != 0 && t.lacks_from == now.lacks_from &&
+		    first[i].group.older)
+			return first[i].group.absent[member];
 	}
 	return false;
 }
 
-/* Did the target, whose storage was from the past, keep its shard? It did if the group could not
- * go on with the members that were known to have newer data. */
+/* Can the group go on with the members that are known to have newer data? */
 static bool
-was_spared(const struct cont_shard *cont, uint32_t loss_nr, uint32_t target_id, daos_obj_id_t oid,
-	   uint32_t shard)
+newer_copies_suffice(const struct then *g)
 {
-	struct then g;
+	struct place_shard newer[PLACE_SHARD_MAX];
 
-	while (loss_nr-- > 0) {
-		struct map_target t = pool_map_target_find(cont->losses.v[loss_nr].map, target_id);
+	for (uint32_t m = 0; m < g->shape.group_size; m++) {
+		newer[m] = g->members[m];
+		newer[m].absent &=
+		    newer[m].vacant || target_of(g, m).up_ver == 0 || was_dropped(g, m);
+	}
+	return place_goes_on(&g->shape, newer);
+}
 
-		if (t.id == MAP_NO_TARGET || t.state != TGT_ST_DOWN || t.lacks_from == 0)
-			continue;
-		then_first(&g, cont, oid, shard);
-		then_skip_to(&g, loss_nr);
-		if (!then_place(&g, loss_nr))
-			return false;
-		for (uint32_t m = 0; m < g.shape.group_size; m++)
-			g.members[m].absent &= g.members[m].vacant ||
-					       target_of(&g, m).up_ver == 0 || was_dropped(&g, m);
-		return !place_goes_on(&g.shape, g.members);
+/* Did the target, whose storage was from the past, keep its shard? */
+static bool
+was_spared(const struct then *g, uint32_t target_id)
+{
+	const struct cont_loss *first = g->cont->losses.v;
+
+	for (uint32_t i = (uint32_t)(g->loss - first) + 1; i-- > 0;) {
+		struct map_target t = pool_map_target_find(first[i].map, target_id);
+
+		if (t.id != MAP_NO_TARGET && t.state == TGT_ST_DOWN && t.lacks_from != 0)
+			return first[i].group.spared;
 	}
 	return false;
 }
@@ -189,10 +179,13 @@ drop_diverged(struct then *g)
 static enum fate
 fate_next(struct then *g, uint32_t idx)
 {
+	struct cont_loss *loss = &g->cont->losses.v[idx];
 	bool hit = false;
 
+	loss->group.spared = loss->group.older = false;
 	if (!then_place(g, idx) || place_goes_on(&g->shape, g->members))
 		return FATE_WHOLE;
+	loss->group.spared = !newer_copies_suffice(g);
 	for (uint32_t m = 0; m < g->shape.group_size; m++) {
 		struct place_shard *member = &g->members[m];
 		struct map_target t = target_of(g, m);
@@ -202,14 +195,24 @@ fate_next(struct then *g, uint32_t idx)
 		if (member->absent && !member->vacant && t.lacks_from != 0 && g->loss->to != 0)
 			member->absent = was_dropped(g, m) ||
 					 (t.lacks_unsure && (t.copy & TGT_COPY_FORMER) == 0 &&
-					  !was_spared(g->cont, idx + 1, t.id, g->oid, g->shard));
+					  !was_spared(g, t.id));
 	}
 	if (!hit)
 		return FATE_WHOLE;
 	drop_diverged(g);
-	if (place_goes_on(&g->shape, g->members))
-		return FATE_OLDER;
-	return g->shape.group_size > 1 && g->loss->to != 0 && recall(g) ? FATE_OLDER : FATE_LOST;
+	loss->group.older = place_goes_on(&g->shape, g->members) ||
+			    (g->shape.group_size > 1 && loss->to != 0 && recall(g));
+	for (uint32_t m = 0; m < g->shape.group_size; m++)
+		loss->group.absent[m] = g->members[m].absent;
+	return loss->group.older ? FATE_OLDER : FATE_LOST;
+}
+
+/* Pass over the losses before this one. */
+static void
+then_skip_to(struct then *g, uint32_t idx)
+{
+	for (uint32_t i = 0; i < idx; i++)
+		fate_next(g, i);
 }
 
 bool
@@ -403,15 +406,18 @@ bool
 move_spares(const struct cont_shard *cont, uint32_t rank, uint32_t index, const struct vos_oid *oid)
 {
 	const struct pool_map *map;
+	struct then g;
 
 	if (cont->losses.nr == 0)
 		return false;
-	map = cont->losses.v[cont->losses.nr - 1].map;
+	then_first(&g, cont, oid->id, oid->shard);
+	then_skip_to(&g, cont->losses.nr);
+	map = g.loss->map;
 	for (uint32_t i = 0; i < pool_map_target_nr(map); i++) {
 		struct map_target t = pool_map_target(map, i);
 
 		if (t.rank == rank && t.index == index)
-			return was_spared(cont, cont->losses.nr, t.id, oid->id, oid->shard);
+			return was_spared(&g, t.id);
 	}
 	return false;
 }
