@@ -36,6 +36,7 @@ test('sim_pairs_copying_many', test_sim_pairs, args: ['copying'], env: {'SIM_RUN
 foreach mode, faults : {'plain': ['file-lost', 'crashed'], 'third-stopped': ['restarted', 'reverted'], 'third-lost': ['restarted', 'reverted']}
   test('sim_pairs_' + mode.underscorify(), test_sim_pairs, args: [mode, faults], env: {'SIM_RUNS': sim_plain ? '40' : '4'}, suite: ['sim', 'full'], timeout: 600)
 endforeach
+test('sim_pairs_waiting_copy', test_sim_pairs, args: ['third-lost', 'cut-off', 'disk-lost'], env: {'SIM_RUNS': sim_plain ? '100' : '4'}, suite: ['sim', 'full'], timeout: 600)
 test('sim_pairs_third_many', test_sim_pairs, args: ['third-stopped'], env: {'SIM_RUNS': sim_plain ? '432' : '8'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
 test('sim_corrupt', executable('test_sim_corrupt', 'scenarios/pairs/test_corrupt.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)

@@ -13,7 +13,7 @@ reverted_map(const struct cont_shard *cont)
 		struct map_target t = pool_map_target_find(map, cont->pool->self_id);
 
 		if (t.id != MAP_NO_TARGET && t.state == TGT_ST_DOWN)
-			return t.lacks_from != 0 ? map : NULL;
+			return t.lacks_unsure ? map : NULL;
 	}
 	return NULL;
 }

@@ -69,13 +69,38 @@ then_place(struct then *g, uint32_t idx)
 	return true;
 }
 
+/* With the copy that it has left after the loss. */
 static struct map_target
 target_of(const struct then *g, uint32_t member)
 {
-	return pool_map_target_find(g->loss->map, g->members[member].target_id);
+	struct map_target t = pool_map_target_find(g->loss->map, g->members[member].target_id);
+
+	if (t.state == TGT_ST_DOWN && !t.lacks_unsure)
+		t.lacks_from = 0;
+	return t;
 }
 
-/* Has one of the earlier losses made the member give up the copy that it still claims? */
+/* Has the target waited since that earlier loss for a member whose resync comes first? It has then
+ * emptied nothing yet. */
+static bool
+has_waited(const struct then *g, const struct pool_map *earlier, uint32_t target_id)
+{
+	uint32_t fseq_then = pool_map_target_find(earlier, target_id).fseq;
+	uint32_t fseq_now = pool_map_target_find(g->loss->map, target_id).fseq;
+
+	for (uint32_t m = 0; m < g->shape.group_size; m++) {
+		struct map_target then = pool_map_target_find(earlier, g->members[m].target_id);
+		struct map_target now = pool_map_target_find(g->loss->map, g->members[m].target_id);
+
+		if (then.state == TGT_ST_UP && then.role == TGT_ROLE_IN && then.lacks_from > 1 &&
+		    (now.copy & TGT_COPY_KEPT) != 0 && now.lacks_from == then.lacks_from &&
+		    then.fseq > fseq_then && now.fseq > fseq_now)
+			return true;
+	}
+	return false;
+}
+
+/* May one of the earlier losses have made the member give up the copy that it still claims? */
 static bool
 was_dropped(const struct then *g, uint32_t member)
 {
@@ -85,9 +110,12 @@ was_dropped(const struct then *g, uint32_t member)
 	for (uint32_t i = (uint32_t)(g->loss - first); i-- > 0;) {
 		struct map_target t = pool_map_target_find(first[i].map, now.id);
 
-		if ((t.copy & TGT_COPY_DIVERGED) != 0 && t.lacks_from == now.lacks_from &&
-		    first[i].group.older)
-			return first[i].group.absent[member];
+		if (!first[i].group.older || t.lacks_from != now.lacks_from)
+			continue;
+		if (!first[i].group.absent[member])
+			return false;
+		if ((t.copy & TGT_COPY_DIVERGED) != 0 && !has_waited(g, first[i].map, now.id))
+			return true;
 	}
 	return false;
 }
@@ -115,7 +143,7 @@ was_spared(const struct then *g, uint32_t target_id)
 	for (uint32_t i = (uint32_t)(g->loss - first) + 1; i-- > 0;) {
 		struct map_target t = pool_map_target_find(first[i].map, target_id);
 
-		if (t.id != MAP_NO_TARGET && t.state == TGT_ST_DOWN && t.lacks_from != 0)
+		if (t.id != MAP_NO_TARGET && t.state == TGT_ST_DOWN && t.lacks_unsure)
 			return first[i].group.spared;
 	}
 	return false;

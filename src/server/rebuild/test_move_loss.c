@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 #include <cmocka.h>
 
 #include "base/mem.h"
@@ -31,6 +32,7 @@ counted_place_group(const struct pool_map *map, daos_obj_id_t id, const struct o
 /*
  * One letter for each target, in the order of their failures. L: lost now. E: empty. O: an older
  * copy. D: a diverged copy. R: storage from the past. N: a copy that is newer than that storage.
+ * W: an older copy that is lost now, before its resync.
  */
 static void
 loss_add(struct cont_shard *cont, const char *targets)
@@ -44,11 +46,13 @@ loss_add(struct cont_shard *cont, const char *targets)
 		Mgmt__Target *t = tm.msg->targets[i];
 		char kind = targets[i];
 
-		test_map_state(&tm, i, kind == 'L' || kind == 'R' ? TGT_ST_DOWN : TGT_ST_UP, 1 + i);
+		test_map_state(&tm, i, strchr("LRW", kind) != NULL ? TGT_ST_DOWN : TGT_ST_UP,
+			       1 + i);
 		t->lacks_from = kind == 'L' || kind == 'E' ? 0 : EPOCH + i;
 		t->lacks_unsure = kind == 'R';
 		t->up_ver = kind == 'N';
-		t->copy = kind == 'D' ? TGT_COPY_DIVERGED : 0;
+		t->copy = (kind == 'D' ? TGT_COPY_DIVERGED : 0) |
+			  (strchr("ER", kind) == NULL ? TGT_COPY_KEPT : 0);
 	}
 	all->v = mem_realloc(all->v, all->nr + 1, sizeof(*all->v));
 	assert_non_null(all->v);
@@ -57,7 +61,6 @@ loss_add(struct cont_shard *cont, const char *targets)
 	test_map_fini(&tm);
 }
 
-/* The losses between the two take nothing from this group. */
 static bool
 is_lost_after(const char *first, const char *between, uint32_t between_nr, const char *last)
 {
@@ -84,6 +87,9 @@ test_diverged_copy(void **state)
 		assert_true(is_lost_after("DOL", "DOE", nr, "DLE"));
 		assert_false(is_lost_after("ODL", "ODE", nr, "LDE"));
 		assert_false(is_lost_after("OOL", "OOE", nr, "OLE"));
+		/* It is intact as long as it waits for that one. */
+		assert_false(is_lost_after("DOL", "DOE", nr, "OWE"));
+		assert_false(is_lost_after("DOL", "OWE", nr, "OEL"));
 	}
 }
 

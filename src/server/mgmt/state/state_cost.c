@@ -461,7 +461,9 @@ target_describe(const struct st_pool *pool, const struct loss *loss, const struc
 	m->state = TGT_ST_UPIN;
 	if (in_set(loss, t)) {
 		m->state = TGT_ST_DOWN;
-		m->lacks_from = loss->reverted_to;
+		m->lacks_from = loss->reverted_to != 0 ? loss->reverted_to
+				: t->needed            ? t->copy_to
+						       : 0;
 		m->lacks_unsure = loss->reverted_to != 0;
 	} else if (is_behind(loss, t)) {
 		m->state = TGT_ST_UP;
