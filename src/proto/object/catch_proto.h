@@ -18,7 +18,8 @@
  *		  PART: as SINGLE, without data: a value of so many bytes was written, of which
  *		  each member keeps a part of its own
  *		  LOST, LOST_SINGLE: as RECX and SINGLE, without data: it is damaged here
- *		  PINNING: as RECX, of a partial write. Only in a group that uses older copies
+ *		  PINNING: as RECX, with an epoch 8 before the data: this write has dropped no cell
+ *		  for parity up to that epoch. Only in a group that uses older copies
  *		AKEY lies below the last DKEY, values below the last AKEY.
  *	HEADS	the same, and
  *		  HEAD, HEAD_SINGLE: as RECX and SINGLE with op 0, without data

@@ -94,6 +94,7 @@ struct change {
 	uint16_t op_nr;
 	daos_recx_t recx;
 	uint64_t size, len;  /* of a record or value; of all */
+	uint64_t pins_to;    /* the epoch of CATCH_PINNING, or 0 */
 	const uint8_t *data; /* in the stream */
 };
 
@@ -155,6 +156,8 @@ value_read(struct reader *r, struct change *c)
 		c->recx.rx_nr = codec_rd_varint(&r->rd);
 	}
 	c->size = codec_rd_varint(&r->rd);
+	if (c->rec == CATCH_PINNING)
+		c->pins_to = codec_rd_u64(&r->rd);
 	if (r->akey.iov_len == 0 || (c->rec == CATCH_HELD && c->size != 0))
 		return -DER_PROTO;
 	if (is_computed(c->rec))
@@ -302,10 +305,12 @@ parity_punch(struct vos_cont *vos, const struct vos_range *parity, const struct 
  * without it. That member may have dropped the cell that the parity encodes. It usually says so
  * when it is asked for that cell, but beneath a snapshot it would give the snapshot's instead. The
  * parity then counts as lost. A partial write pins what it hides, and says so until a fold begins.
- * Only storage from the past can have missed the end of that fold.
+ * Only storage from the past can have missed the end of that fold. Any write also names the pinned
+ * version beneath it, which is the cell itself if it has the parity's epoch. A newer one is judged
+ * when it comes.
  */
 static int co_fn
-parity_doubt(const struct apply *a, bool pins, const struct vos_range *parity,
+parity_doubt(const struct apply *a, uint64_t pins_to, const struct vos_range *parity,
 	     const struct vos_io *copy)
 {
 	const struct catch_into *into = a->into;
@@ -317,8 +322,8 @@ parity_doubt(const struct apply *a, bool pins, const struct vos_range *parity,
 	uint32_t nr = 0;
 	int rc;
 
-	if (into->folded_to == 0 || ec_is_parity(&into->coded.l, into->coded.from) || pins ||
-	    !cont_snaps_ever(into->cont) ||
+	if (into->folded_to == 0 || ec_is_parity(&into->coded.l, into->coded.from) ||
+	    pins_to >= copy->epoch || !cont_snaps_ever(into->cont) ||
 	    !move_went_back(into->cont, io.oid.id, io.oid.shard, io.epoch))
 		return 0;
 	replica.recx = *iod.iod_recxs;
@@ -328,7 +333,7 @@ parity_doubt(const struct apply *a, bool pins, const struct vos_range *parity,
 	    vos_first_at(into->vos, &replica, io.epoch, &blind, &part) == 0)
 		return 0;
 	rc = vos_since(into->vos, parity, 0, UINT64_MAX, 1, &blind, &old, &nr);
-	if (rc == 0 && nr > 0 && !old->hole && old->epoch < copy->epoch) {
+	if (rc == 0 && nr > 0 && !old->hole && old->epoch < copy->epoch && old->epoch > pins_to) {
 		iod.iod_size = old->rec_size;
 		iod.iod_recxs = &recx;
 		io.iods = &iod;
@@ -377,7 +382,7 @@ apply_copy(const struct apply *a, const struct vos_range *parity, struct vos_io 
 	const struct catch_into *into = a->into;
 	const uint8_t *data = c->data;
 	struct vos_part part;
-	int rc = parity_doubt(a, c->rec == CATCH_PINNING, parity, io);
+	int rc = parity_doubt(a, c->pins_to, parity, io);
 
 	if (rc == 0)
 		rc = vos_first_at(into->vos, parity, io->epoch, &blind, &part);

@@ -117,7 +117,8 @@ holds_some(const struct fetch *f, const struct catch_into *into)
 		return false;
 	/* A replica that a returning parity member receives can also remove parity (apply_copy()).
 	 */
-	if (into->was_there && into->coded.l.p > 0 && ec_is_parity(&into->coded.l, into->coded.to))
+	if ((into->was_there || into->folded_to != 0) && into->coded.l.p > 0 &&
+	    ec_is_parity(&into->coded.l, into->coded.to))
 		return false;
 	return vos_changes(into->vos, &q, &anchor, stop_at_first, &found) == 0 && found;
 }

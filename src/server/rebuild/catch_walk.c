@@ -116,6 +116,8 @@ value_head(struct catch_walk *k, enum catch_rec rec, const struct vos_change *ch
 		codec_wr_varint(k->w, nr);
 	}
 	codec_wr_varint(k->w, ch->punched ? 0 : rec == CATCH_PART ? ch->whole : ch->rec_size);
+	if (rec == CATCH_PINNING)
+		codec_wr_u64(k->w, ch->pins ? ch->at.epoch : ch->kept_below);
 }
 
 /* The pieces of a version that are still there, each a value of its own. */
@@ -154,8 +156,8 @@ value_pieces(struct catch_walk *k, const struct vos_change *ch, uint64_t idx, st
 		if (len % size != 0)
 			return -DER_MISC;
 		if (!hole)
-			value_head(k, k->tells_pins && ch->pins ? CATCH_PINNING : CATCH_RECX, ch,
-				   idx, len / size);
+			value_head(k, k->tells_pins ? CATCH_PINNING : CATCH_RECX, ch, idx,
+				   len / size);
 		for (uint32_t p = i; !hole && p < j; p++)
 			codec_wr_bytes(k->w, iov[p].iov_base, iov[p].iov_len);
 		idx += len / size;

@@ -812,9 +812,10 @@ struct vos_change {
 	struct vos_epoch_op at; /* SINGLE, RECX: of the version */
 	bool kept;              /* RECX: held until vos_release() */
 	bool pins;              /* RECX: written with VOS_HOLD_HIDDEN */
-	daos_recx_t recx;       /* RECX */
-	uint64_t rec_size;      /* SINGLE: bytes of the value; RECX: of a record */
-	uint32_t whole;         /* SINGLE: not 0: they are a part of a value of so many bytes */
+	uint64_t kept_below; /* RECX: the epoch of the next older version if that is kept, or 0 */
+	daos_recx_t recx;    /* RECX */
+	uint64_t rec_size;   /* SINGLE: bytes of the value; RECX: of a record */
+	uint32_t whole;      /* SINGLE: not 0: they are a part of a value of so many bytes */
 };
 /*
  * Calls fn for each key that changed in the range (those that did not are passed over without a

@@ -178,7 +178,7 @@ static int
 change_segment(struct changer *c, const struct vos_seg *seg, struct place *at, bool *ret_go)
 {
 	struct heap *heap = c->scan.cont->pool->heap;
-	struct vos_ver_df ver = seg->df.ver;
+	struct vos_ver_df ver = seg->df.ver, older = {0};
 	uint64_t off;
 	int rc;
 
@@ -196,6 +196,15 @@ change_segment(struct changer *c, const struct vos_seg *seg, struct place *at, b
 
 		if (ver.epoch <= c->q->lo)
 			return 0;
+		rc = vos_hist_first(heap, ver.older, &off);
+		if (rc != 0)
+			return rc;
+		if (off != 0) {
+			if (heap_try(heap, off, sizeof(older)) == NULL)
+				return HEAP_MISS;
+			memcpy(&older, heap_ptr(heap, off), sizeof(older));
+			change.kept_below = (older.op_kept & VOS_VER_KEPT) != 0 ? older.epoch : 0;
+		}
 		if (wanted(c, vos_ver_ord(&ver), at->ord)) {
 			*ret_go = show(c, &change);
 			if (!*ret_go)
@@ -203,12 +212,9 @@ change_segment(struct changer *c, const struct vos_seg *seg, struct place *at, b
 			at->ord = vos_ver_ord(&ver);
 			place_set(c->scan.anchor, *at);
 		}
-		rc = vos_hist_first(heap, ver.older, &off);
-		if (rc != 0 || off == 0)
-			return rc;
-		if (heap_try(heap, off, sizeof(ver)) == NULL)
-			return HEAP_MISS;
-		memcpy(&ver, heap_ptr(heap, off), sizeof(ver));
+		if (off == 0)
+			return 0;
+		ver = older;
 	}
 }
 
