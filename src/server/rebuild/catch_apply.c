@@ -322,8 +322,7 @@ parity_doubt(const struct apply *a, uint64_t pins_to, const struct vos_range *pa
 	uint32_t nr = 0;
 	int rc;
 
-	if (into->folded_to == 0 || ec_is_parity(&into->coded.l, into->coded.from) ||
-	    pins_to >= copy->epoch || !cont_snaps_ever(into->cont) ||
+	if (into->folded_to == 0 || pins_to >= copy->epoch || !cont_snaps_ever(into->cont) ||
 	    !move_went_back(into->cont, io.oid.id, io.oid.shard, io.epoch))
 		return 0;
 	replica.recx = *iod.iod_recxs;

@@ -350,6 +350,31 @@ cells_give(struct catch_walk *k, const struct vos_change *ch, const daos_key_t *
 	return rc;
 }
 
+/* Another parity member may have the same parity as this one. It can rely on that unless this
+ * member has given it up (catch_apply.c). */
+static int co_fn
+replica_give(struct catch_walk *k, const struct vos_change *ch, const daos_key_t *dkey,
+	     const daos_key_t *akey, bool *ret_full)
+{
+	const struct ec_layout *l = &k->coded.l;
+	struct vos_range range = {.oid = k->oid,
+				  .dkey = dkey,
+				  .akey = akey,
+				  .recx = ec_parity_recx(l, ec_stripe_of(l, ch->recx.rx_idx))};
+	struct vos_change replica = *ch;
+	struct vos_part *parity = NULL;
+	uint32_t nr = 0;
+	int rc = vos_since(k->vos, &range, 0, UINT64_MAX, 1, &blind, &parity, &nr);
+
+	if (rc != 0)
+		return rc;
+	replica.pins = false;
+	replica.kept_below =
+	    nr > 0 && !parity->hole && parity->op < CATCH_OP_VOID ? parity->epoch : 0;
+	free(parity);
+	return value_give(k, &replica, dkey, akey, ret_full);
+}
+
 static int co_fn
 share_give(struct catch_walk *k, const struct vos_change *ch, const daos_key_t *dkey,
 	   const daos_key_t *akey, bool *ret_full)
@@ -367,6 +392,9 @@ share_give(struct catch_walk *k, const struct vos_change *ch, const daos_key_t *
 	case SHARE_PART:
 		return mark_give(k, CATCH_PART, ch, ret_full);
 	default:
+		if (k->tells_pins && !ch->single && !ch->punched && k->coded.l.p > 0 &&
+		    ec_is_parity(&k->coded.l, k->coded.from))
+			return replica_give(k, ch, dkey, akey, ret_full);
 		return value_give(k, ch, dkey, akey, ret_full);
 	}
 }

@@ -197,7 +197,7 @@ drop_diverged(struct then *g)
 			struct map_target other = target_of(g, i);
 
 			later[i] = g->members[i];
-			later[i].absent |= other.state == TGT_ST_UP && other.fseq <= t.fseq;
+			later[i].absent |= other.state != TGT_ST_UPIN && other.fseq <= t.fseq;
 		}
 		g->members[m].absent |= place_goes_on(&g->shape, later);
 	}

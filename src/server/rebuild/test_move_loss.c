@@ -90,6 +90,9 @@ test_diverged_copy(void **state)
 		/* It is intact as long as it waits for that one. */
 		assert_false(is_lost_after("DOL", "DOE", nr, "OWE"));
 		assert_false(is_lost_after("DOL", "OWE", nr, "OEL"));
+		/* It gives way only to storage from the past that is newer. */
+		assert_true(is_lost_after("DRE", "DOE", nr, "OLE"));
+		assert_false(is_lost_after("RDE", "ODE", nr, "LOE"));
 	}
 }
 

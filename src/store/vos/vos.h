@@ -861,7 +861,8 @@ struct vos_part {
 	daos_recx_t recx;
 	uint64_t epoch; /* of the version, or of the punch */
 	uint64_t rec_size;
-	bool hole; /* punched, as an extent or with a key above it */
+	uint32_t op; /* of its first record; only from vos_since() */
+	bool hole;   /* punched, as an extent or with a key above it */
 };
 /*
  * The parts of a range whose newest version (or punch) at or below hi is newer than lo, ascending;

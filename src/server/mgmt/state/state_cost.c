@@ -279,6 +279,18 @@ is_ordered(const struct st_target *t)
 	return t->role == TGT_ROLE_IN && st_target_away(t);
 }
 
+/* The place of storage from the past, which it shares with the first newer copy. */
+static uint32_t
+reverted_fseq(const struct st_pool *pool, const struct loss *loss)
+{
+	uint32_t fseq = pool->map_version;
+
+	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
+		if (is_ordered(t) && !in_set(loss, t) && reaches(loss->st, t, loss->reverted_to))
+			fseq = MIN(fseq, t->fseq);
+	return fseq;
+}
+
 /* Has a resync added later writes to its copy? */
 static bool
 is_mixed(const struct st_target *t)
@@ -465,6 +477,8 @@ target_describe(const struct st_pool *pool, const struct loss *loss, const struc
 				: t->needed            ? t->copy_to
 						       : 0;
 		m->lacks_unsure = loss->reverted_to != 0;
+		if (m->lacks_unsure && t->role == TGT_ROLE_IN)
+			m->fseq = reverted_fseq(pool, loss);
 	} else if (is_behind(loss, t)) {
 		m->state = TGT_ST_UP;
 		m->lacks_from = older_copy(loss, t);
@@ -586,7 +600,6 @@ state_loss_record_reverted(const struct state *st, struct st_pool *pool,
 {
 	struct st_target *end = pool->targets + pool->target_nr;
 	struct loss loss = loss_of(st, pool, q);
-	uint32_t fseq = pool->map_version;
 	Mgmt__Loss m = MGMT__LOSS__INIT;
 	struct arena arena = {0};
 
@@ -607,9 +620,6 @@ state_loss_record_reverted(const struct state *st, struct st_pool *pool,
 	arena_fini(&arena);
 	need_copies(pool, &loss);
 	move_first(pool, loss);
-	for (const struct st_target *t = pool->targets; t < end; t++)
-		if (is_ordered(t) && !in_set(&loss, t) && reaches(st, t, epoch))
-			fseq = MIN(fseq, t->fseq);
 	for (struct st_target *t = pool->targets; t < end; t++) {
 		if (!in_set(&loss, t) || (t->role != TGT_ROLE_IN && t->role != TGT_ROLE_PARTIAL))
 			continue;
@@ -617,7 +627,7 @@ state_loss_record_reverted(const struct state *st, struct st_pool *pool,
 		t->reverted = t->needed = true;
 		if (t->role == TGT_ROLE_IN) {
 			t->state = TGT_ST_DOWN;
-			t->fseq = fseq;
+			t->fseq = reverted_fseq(pool, &loss);
 			t->lacks_from = 1;
 			t->lacks_unsure = false;
 			t->leave = 0;

@@ -276,13 +276,13 @@ struct since {
 
 /* Records [a, b), merged with what is before if nothing tells them apart. */
 static int
-part_add(struct since *s, uint64_t a, uint64_t b, uint64_t epoch, uint64_t rec_size, bool hole)
+part_add(struct since *s, uint64_t a, uint64_t b, struct vos_ord at, uint64_t rec_size, bool hole)
 {
 	struct vos_part *last = s->nr > 0 ? &s->part[s->nr - 1] : NULL, *p;
 
-	if (a >= b || epoch <= s->lo)
+	if (a >= b || at.epoch <= s->lo)
 		return 0;
-	if (last != NULL && last->recx.rx_idx + last->recx.rx_nr == a && last->epoch == epoch &&
+	if (last != NULL && last->recx.rx_idx + last->recx.rx_nr == a && last->epoch == at.epoch &&
 	    last->rec_size == rec_size && last->hole == hole) {
 		last->recx.rx_nr += b - a;
 		return 0;
@@ -298,7 +298,8 @@ part_add(struct since *s, uint64_t a, uint64_t b, uint64_t epoch, uint64_t rec_s
 	}
 	s->part[s->nr++] = (struct vos_part){
 	    .recx = {.rx_idx = a, .rx_nr = b - a},
-	    .epoch = epoch,
+	    .epoch = at.epoch,
+	    .op = at.op,
 	    .rec_size = rec_size,
 	    .hole = hole,
 	};
@@ -321,14 +322,14 @@ since_seg(struct since *s, const struct vos_seg *seg, uint64_t a, uint64_t b, st
 		if (rc != 0)
 			return rc;
 		if (off == 0)
-			return part_add(s, a, b, hidden.epoch, 0, true);
+			return part_add(s, a, b, hidden, 0, true);
 		ver = *(const struct vos_ver_df *)heap_ptr(heap, off);
 	}
 	if (vos_ord_cmp(vos_ver_ord(&ver), hidden) < 0)
-		return part_add(s, a, b, hidden.epoch, 0, true);
+		return part_add(s, a, b, hidden, 0, true);
 	if (ver.kind == VOS_VER_PUNCH)
-		return part_add(s, a, b, ver.epoch, 0, true);
-	return part_add(s, a, b, ver.epoch, ver.rec_size, false);
+		return part_add(s, a, b, vos_ver_ord(&ver), 0, true);
+	return part_add(s, a, b, vos_ver_ord(&ver), ver.rec_size, false);
 }
 
 static int
@@ -354,7 +355,7 @@ since_array(struct since *s, const struct vos_krec *k, struct vos_ord hidden)
 		a = seg.start > pos ? seg.start : pos;
 		b = seg.start + seg.df.len < end ? seg.start + seg.df.len : end;
 		if (a < b) {
-			rc = part_add(s, pos, a, hidden.epoch, 0, true);
+			rc = part_add(s, pos, a, hidden, 0, true);
 			if (rc == 0)
 				rc = since_seg(s, &seg, a, b, hidden);
 			pos = b;
@@ -365,7 +366,7 @@ since_array(struct since *s, const struct vos_krec *k, struct vos_ord hidden)
 	vos_seg_iter_fini(&it);
 	if (rc != 0 && rc != -DER_NONEXIST)
 		return rc;
-	return part_add(s, pos, end, hidden.epoch, 0, true);
+	return part_add(s, pos, end, hidden, 0, true);
 }
 
 /* One attempt, without a yield. */
@@ -411,7 +412,7 @@ since_look(struct since *s)
 		rc = since_array(s, &k, hidden); /* -DER_INVAL: a single value */
 	else
 		rc = part_add(s, s->range->recx.rx_idx,
-			      s->range->recx.rx_idx + s->range->recx.rx_nr, hidden.epoch, 0, true);
+			      s->range->recx.rx_idx + s->range->recx.rx_nr, hidden, 0, true);
 	return rc == PARTS_FULL ? 0 : rc;
 }
 
