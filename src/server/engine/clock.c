@@ -226,6 +226,8 @@ engine_ceiling_raise(struct engine *e, uint64_t epoch)
 	marks = (engine_features(e) & FEAT_STORAGE_MARKS) != 0 && atomic_exchange(&e->wrote, false);
 	if (e->sb == NULL)
 		rc = -DER_SHUTDOWN;
+	else if (!e->storage_passed)
+		rc = -DER_AGAIN;
 	else if (marks || epoch > was || life_ceiling_is_due(e) ||
 		 want > was + ms_to_hlc(CEILING_AHEAD_MS - CEILING_RENEW_MS) / 2)
 		rc = ceiling_store_locked(e, want > was ? want : was + 1);

@@ -162,8 +162,9 @@ struct engine {
 	/* marks.c */
 	uint64_t mark, first_mark; /* of this run; 0: none yet */
 	uint64_t marked_version;   /* sys_version at the last mark */
-	uint64_t outdated_mark;    /* the service has said that the storage is older than this */
-	bool replica_outdated;     /* so the one that is stored here was not started */
+	bool storage_passed; /* the service has let it join since its start, and since that mark: */
+	uint64_t outdated_mark; /* the service has said that the storage is older than this */
+	bool replica_outdated;  /* so the one that is stored here was not started */
 	uint8_t cap_key[CAP_KEY_BYTES];
 	bool has_key;
 	struct co_mutex pool_ops;              /* one creation or destruction of a pool at a time */
@@ -215,7 +216,8 @@ void engine_helper_end(struct engine *e);
 
 /* --- life.c, clock.c, heartbeat.c, ask.c --- */
 void co_fn engine_life(void *arg);
-/* Persist a higher ceiling; on the system xstream. */
+/* Persist a higher ceiling; on the system xstream. -DER_AGAIN: the service has yet to judge the
+ * storage by it. */
 int co_fn engine_ceiling_raise(struct engine *e, uint64_t epoch);
 void engine_ceiling_msg(struct xs_msg *msg);
 uint64_t engine_whole_to(const struct engine *e);

@@ -322,6 +322,7 @@ take_join(struct engine *e, const Mgmt__JoinRep *rep, uint64_t sent_ns)
 	}
 	if (rep->cap_key.len != CAP_KEY_BYTES || rep->rank == MGMT_RANK_NONE)
 		return -DER_PROTO;
+	e->storage_passed = true;
 	life_take_time(e, rep->time, sent_ns);
 	if (rep->system_uuid.len == 16 && uuid_is_null(e->sb->system_uuid)) {
 		uuid_copy(e->sb->system_uuid, rep->system_uuid.data);

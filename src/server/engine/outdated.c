@@ -215,6 +215,7 @@ life_note_outdated(struct engine *e, uint64_t mark)
 	log_err("the storage of this engine is older than what its rank has stored since; it "
 		"does not serve before it is resynced, see 'dmg system query'");
 	e->outdated_mark = mark;
+	e->storage_passed = false;
 }
 
 int co_fn

@@ -507,6 +507,16 @@ scene_two_restored(uint64_t seed)
 	stage_close(s);
 }
 
+/* As EC aggregation does, which needs no lease to begin. */
+static int co_fn
+draw_epoch(void *arg)
+{
+	struct target *t = arg;
+	uint64_t epoch;
+
+	return obj_epoch_next(&t->objs, &epoch);
+}
+
 /* The rank had the only copy of some writes, because another one was down. When an administrator
  * accepts their loss, the other rank's data wins over the older copy. */
 void
@@ -526,6 +536,9 @@ scene_restored_beside_down(uint64_t seed)
 	sc_start(sc, node);
 	sc_start(sc, down);
 	sim_run_for(sc->sim, 15 * SC_SEC);
+	(void)xs_call(sc->nodes[node].engine->targets->xs, draw_epoch,
+		      sc->nodes[node].engine->targets);
+	sim_run_for(sc->sim, 5 * SC_SEC);
 	SC_CHECK(!serves(sc, node) && sc_finding_nr(sc, "storage_outdated", node) == 1);
 	accept_storage(sc, node);
 	SC_CHECK(sc_wait_whole(sc, "tank", 60 * SC_SEC));
