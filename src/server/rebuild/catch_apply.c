@@ -414,14 +414,15 @@ hold_of(const struct apply *a, enum catch_rec rec)
 }
 
 /* Is it parity of what this member has? Nothing is folded while somebody is away, and before a fold
- * every data member had its cell. */
+ * every data member had its cell. Parity that is lost no longer tells where it came from. */
 static bool
 was_folded(const struct apply *a, const struct vos_io *io)
 {
 	const struct catch_into *into = a->into;
 
 	return (into->was_there || io->epoch <= into->folded_to) && io->op_nr >= EC_OP_FOLD &&
-	       into->coded.l.p > 0 && !ec_is_parity(&into->coded.l, into->coded.to);
+	       io->op_nr < CATCH_OP_VOID && into->coded.l.p > 0 &&
+	       !ec_is_parity(&into->coded.l, into->coded.to);
 }
 
 static int co_fn
@@ -540,6 +541,8 @@ apply_value(struct apply *a, struct change *c)
 	if (is_head(c->rec))
 		return dtx_catch_doubts(a->into->cont, a->into->vos, &io) ? CATCH_MISSING
 									  : apply_head(a, c, &io);
+	if (c->rec == CATCH_PARITY && io.op_nr > CATCH_OP_VOID)
+		io.op_nr = CATCH_OP_VOID; /* the store would take a computed cell for lost too */
 	if (is_computed(c->rec))
 		return apply_computed(a, &io, c->rec == CATCH_PARITY && was_folded(a, &io));
 	if (lost && vos_anew_is(&io.oid))

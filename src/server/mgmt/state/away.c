@@ -238,8 +238,10 @@ go_down(const struct state *st, struct st_pool *pool, struct st_target *t, uint6
 		t->fseq = pool->map_version;
 		t->lacks_from = lacks_from != 0 ? lacks_from : 1;
 		t->lacks_unsure = unsure;
-		if ((st->features & FEAT_LAST_COPIES) != 0)
+		if ((st->features & FEAT_LAST_COPIES) != 0) {
 			t->copy_to = t->lacks_from;
+			t->first_down_ms = st->now_ms;
+		}
 		share_lack(pool, t);
 	}
 	t->state = TGT_ST_DOWN;

@@ -171,6 +171,7 @@ put_pool(struct codec_wr *wr, const struct st_pool *pool)
 		t[i].excluded = pool->targets[i].excluded;
 		t[i].failed = pool->targets[i].failed;
 		t[i].blank = pool->targets[i].blank;
+		t[i].first_down_ms = pool->targets[i].first_down_ms;
 		t[i].down_ms = pool->targets[i].down_ms;
 		t[i].copy_to = pool->targets[i].copy_to;
 		t[i].reverted = pool->targets[i].reverted;
@@ -587,6 +588,7 @@ get_pool(struct state *st, const Ms__SnapPool *m)
 		    .excluded = m->targets[i]->excluded,
 		    .failed = m->targets[i]->failed,
 		    .blank = m->targets[i]->blank,
+		    .first_down_ms = m->targets[i]->first_down_ms,
 		    .down_ms = m->targets[i]->down_ms,
 		    .copy_to = m->targets[i]->copy_to,
 		    .reverted = m->targets[i]->reverted,

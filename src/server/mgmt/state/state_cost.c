@@ -236,7 +236,9 @@ state_loss_hits(const struct state *st, const struct st_pool *pool, const struct
 static bool
 reaches(const struct state *st, const struct st_target *t, uint64_t epoch)
 {
-	return copy_of(st, t) != 0 && (t->reverted ? t->copy_to : epoch_of_ms(t->down_ms)) >= epoch;
+	uint64_t down_ms = t->first_down_ms != 0 ? t->first_down_ms : t->down_ms;
+
+	return copy_of(st, t) != 0 && (t->reverted ? t->copy_to : epoch_of_ms(down_ms)) >= epoch;
 }
 
 /* The place of a PARTIAL target of the set. It counts as the first to have failed, so placement

@@ -38,7 +38,7 @@ st_target_away(const struct st_target *t)
 static inline void
 st_target_forget_copy(struct st_target *t)
 {
-	t->copy_to = 0;
+	t->copy_to = t->first_down_ms = 0;
 	t->reverted = t->needed = t->given_up = t->former = false;
 	if (t->role != TGT_ROLE_IN)
 		t->lacks_from = 0;
