@@ -39,6 +39,9 @@ endforeach
 test('sim_pairs_waiting_copy', test_sim_pairs, args: ['third-lost', 'cut-off', 'disk-lost'], env: {'SIM_RUNS': sim_plain ? '100' : '4'}, suite: ['sim', 'full'], timeout: 600)
 test('sim_pairs_abandoned_fold', test_sim_pairs, args: ['third-lost', 'severed', 'file-lost'], env: {'SIM_RUNS': sim_plain ? '200' : '4'}, suite: ['sim', 'full'], timeout: 900)
 test('sim_pairs_down_twice', test_sim_pairs, args: ['third-stopped', 'severed', 'reverted'], env: {'SIM_RUNS': sim_plain ? '432' : '4'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
+foreach name, seed : {'idle_source': '0x7dc', 'renumbered': '0x885'}
+  test('sim_pairs_' + name, test_sim_pairs, args: ['third-lost', 'severed', 'reverted'], env: {'SIM_SEED': seed}, suite: ['sim', 'full'], timeout: 600)
+endforeach
 test('sim_pairs_third_many', test_sim_pairs, args: ['third-stopped'], env: {'SIM_RUNS': sim_plain ? '1008' : '8'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
 test('sim_corrupt', executable('test_sim_corrupt', 'scenarios/pairs/test_corrupt.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)

@@ -447,8 +447,9 @@ give_was(struct give *g, struct vos_cont *vos)
 static bool
 gives_diverged(const struct give *g, const struct cont_shard *cont)
 {
-	return cont->losses.nr > 0 && g->map_ver == cont->pool->map_ver &&
-	       dtx_self_of(g->svc, cont->pool, NULL) == DTX_SELF_BEHIND;
+	return g->map_ver == cont->pool->map_ver &&
+	       dtx_self_of(g->svc, cont->pool, NULL) == DTX_SELF_BEHIND &&
+	       pool_map_move(cont->pool->map)->loss_ver != 0;
 }
 
 static int co_fn

@@ -157,9 +157,9 @@ struct st_target {
 	bool failed;   /* as in Mgmt.Target */
 	bool blank;    /* nothing that it stores counts, so its storage may be formatted */
 	/* The rest is for the loss of other targets (state_cost.c), with FEAT_LAST_COPIES. */
-	uint64_t first_down_ms; /* with copy_to: it has missed writes from then on; 0: unknown */
-	uint64_t copy_to;  /* away or PARTIAL: its storage has all writes up to this epoch, or 0 */
-	bool reverted;     /* that storage is from the past */
+	uint64_t copy_to; /* away or PARTIAL: its storage has all writes up to this epoch, or 0 */
+	uint64_t first_down_ms; /* when it went DOWN with that copy; 0: unknown */
+	bool reverted;          /* that storage is from the past */
 	bool needed;       /* it has the last copy of some groups, and has not resynced since */
 	bool given_up;     /* an older copy has taken its place, so it must not serve again */
 	bool former;       /* it was rebuilt elsewhere, and its copy is from before that */

@@ -297,7 +297,10 @@ reverted_fseq(const struct st_pool *pool, const struct loss *loss)
 static bool
 is_mixed(const struct st_target *t)
 {
-	return is_ordered(t) && (t->state == TGT_ST_UP || t->up_ver > t->fseq);
+	/* After renumber() its fseq no longer shows that. */
+	bool went_twice = t->first_down_ms != 0 && t->down_ms > t->first_down_ms;
+
+	return is_ordered(t) && (t->state == TGT_ST_UP || t->up_ver > t->fseq || went_twice);
 }
 
 static bool
@@ -626,6 +629,7 @@ state_loss_record_reverted(const struct state *st, struct st_pool *pool,
 		if (!in_set(&loss, t) || (t->role != TGT_ROLE_IN && t->role != TGT_ROLE_PARTIAL))
 			continue;
 		t->copy_to = epoch;
+		t->first_down_ms = st->now_ms;
 		t->reverted = t->needed = true;
 		if (t->role == TGT_ROLE_IN) {
 			t->state = TGT_ST_DOWN;
