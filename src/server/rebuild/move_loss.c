@@ -181,26 +181,42 @@ recall(struct then *g)
 	return true;
 }
 
-/* A diverged copy counts as empty if the members that went later suffice. Otherwise the group has
- * taken no write since that member went, and its shard is a plain older copy. */
-static void
-drop_diverged(struct then *g)
+/* Can the group go on with the members that went later than this target, and so resync before it?
+ */
+static bool
+later_ones_suffice(const struct then *g, const struct map_target *t)
 {
 	struct place_shard later[PLACE_SHARD_MAX];
 
 	for (uint32_t m = 0; m < g->shape.group_size; m++) {
+		struct map_target other = target_of(g, m);
+
+		later[m] = g->members[m];
+		later[m].absent |= other.state != TGT_ST_UPIN && other.fseq <= t->fseq;
+	}
+	return place_goes_on(&g->shape, later);
+}
+
+/*
+ * A diverged copy counts as empty if the members that went later suffice. Otherwise the group has
+ * taken no write since that member went, and its shard is a plain older copy.
+ *
+ * False: a member that an earlier loss has emptied finds no source when its turn comes. It would
+ * then serve as if nothing had been written.
+ */
+static bool
+drop_diverged(struct then *g)
+{
+	for (uint32_t m = 0; m < g->shape.group_size; m++) {
 		struct map_target t = target_of(g, m);
 
-		if ((t.copy & TGT_COPY_DIVERGED) == 0)
-			continue;
-		for (uint32_t i = 0; i < g->shape.group_size; i++) {
-			struct map_target other = target_of(g, i);
-
-			later[i] = g->members[i];
-			later[i].absent |= other.state != TGT_ST_UPIN && other.fseq <= t.fseq;
-		}
-		g->members[m].absent |= place_goes_on(&g->shape, later);
+		if ((t.copy & TGT_COPY_DIVERGED) != 0)
+			g->members[m].absent |= later_ones_suffice(g, &t);
+		if (g->members[m].absent && t.state == TGT_ST_UP && t.role == TGT_ROLE_IN &&
+		    t.lacks_from != 0 && !later_ones_suffice(g, &t))
+			return false;
 	}
+	return true;
 }
 
 /* *g then has as absent only the members without any copy. */
@@ -227,7 +243,8 @@ fate_next(struct then *g, uint32_t idx)
 	}
 	if (!hit)
 		return FATE_WHOLE;
-	drop_diverged(g);
+	if (!drop_diverged(g))
+		return FATE_LOST;
 	loss->group.older = place_goes_on(&g->shape, g->members) ||
 			    (g->shape.group_size > 1 && loss->to != 0 && recall(g));
 	for (uint32_t m = 0; m < g->shape.group_size; m++)

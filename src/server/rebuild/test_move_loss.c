@@ -93,6 +93,8 @@ test_diverged_copy(void **state)
 		/* It gives way only to storage from the past that is newer. */
 		assert_true(is_lost_after("DRE", "DOE", nr, "OLE"));
 		assert_false(is_lost_after("RDE", "ODE", nr, "LOE"));
+		/* The emptied member would resync before the only copy that is left. */
+		assert_true(is_lost_after("LDO", "EDO", nr, "ROE"));
 	}
 }
 
