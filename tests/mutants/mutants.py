@@ -381,8 +381,8 @@ MUTANTS = [
      "return epoch > c->q->lo && epoch <= c->q->hi;", "return epoch > c->q->lo + 1 && epoch <= c->q->hi;",
      "vos_model"),
     ("only the newest version of an extent counts as a change", VG,
-     "rc = vos_hist_first(heap, ver.older, &off); if (rc != 0 || off == 0) return rc;",
-     "rc = vos_hist_first(heap, ver.older, &off); if (rc != 0 || off <= UINT64_MAX) return rc;", "vos_model"),
+     "if (off == 0) return 0; ver = older;",
+     "if (off <= UINT64_MAX) return 0; ver = older;", "vos_model"),
 
     # --- erasure code: what is held, degraded reads, folding
     ("what an update with hold hides is not held", VA,
@@ -425,7 +425,7 @@ MUTANTS = [
     ("a repair lets go of what was held", VA,
      "(t->hold & (VOS_HOLD_HIDDEN | VOS_HOLD_AS_IS)) == 0", "(t->hold & VOS_HOLD_HIDDEN) == 0", "vos_hold"),
     ("what is newer: holes count as nothing", VH,
-     "if (ver.kind == VOS_VER_PUNCH) return part_add(s, a, b, ver.epoch, 0, true);",
+     "if (ver.kind == VOS_VER_PUNCH) return part_add(s, a, b, vos_ver_ord(&ver), 0, true);",
      "if (ver.kind == VOS_VER_PUNCH) return 0;", "vos_hold;ec_group"),
     ("a degraded read passes by replicas", ER,
      "rc = part->hole ? data_add(d, next, part->recx.rx_nr, NULL) : take_replica(g, key, part, epoch, d);",
