@@ -88,12 +88,14 @@ redundancy_is() { dmg pool query "$1" | grep "Data redundancy: $2" >/dev/null; }
 
 # --- faults ---
 
+engine_ports_are_free() { [ -z "$(on "$1" ss -Hltun '( sport >= :31416 and sport < :31480 )')" ]; }
 kill_server() { # with its engine; start_server starts it again
 	local server
 	server=$(server_pid "$1")
 	# shellcheck disable=SC2046
 	kill -KILL "$server" $(engine_pid "$1")
 	wait "$server" || true
+	eventually engine_ports_are_free "$1"
 }
 lose() { on_switch nft add rule bridge faults lose "$@" drop; } # lose NFT-MATCH...
 drop() { # drop FROM TO...: in one direction
