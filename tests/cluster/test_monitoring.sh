@@ -37,12 +37,15 @@ restart_with() { # restart_with FILE LINE...: added to that configuration
 	start_system
 }
 
+every_update_is_timed() { # a delayed write of the mount may come between the two queries
+	[ "$(sum daos_target_request_duration_seconds op=update)" = "$(sum daos_target_requests_total op=update)" ]
+}
 server_metrics() {
 	local before
 	before=$(sum daos_target_request_bytes_total pool=tank op=update)
 	write_mib 3 "$mnt/counted"
 	between $((3 << 20)) $(($(sum daos_target_request_bytes_total pool=tank op=update) - before)) $(((3 << 20) + 4096))
-	[ "$(sum daos_target_request_duration_seconds op=update)" = "$(sum daos_target_requests_total op=update)" ]
+	eventually every_update_is_timed
 	[ "$(sum daos_target_request_errors_total) $(sum daos_engine_up) $(sum daos_rank_up)" = "0 4 4" ]
 	[ "$(sum daos_device_written_bytes_total)" -ge $((3 << 20)) ]
 	dmg telemetry metrics list -p "$(telemetry_port)" | grep '^daos_target_free_bytes  *Gauge'
