@@ -123,6 +123,18 @@ if cc.has_multi_arguments('-mtune=icelake-server', '-mstringop-strategy=libcall'
   add_project_arguments('-mtune=icelake-server', '-mstringop-strategy=libcall', language: 'c')
 endif
 
+# A release optimizes only the code that reads, writes and name operations run through. Commands, management and recovery wait
+# for other code most of the time. They take cold_args, with which they compile twice as fast.
+cold_args = []
+if get_option('optimization') == '3'
+  add_project_arguments('-O2', language: 'c')
+  if host_machine.cpu_family() == 'x86_64' # these processors reorder instructions themselves
+    add_project_arguments(cc.get_supported_arguments('-fno-schedule-insns2'), language: 'c')
+  endif
+  # At this level gcc does not follow conditions far enough for that warning. The build with sanitizers in --full gives it.
+  cold_args = ['-Og'] + cc.get_supported_arguments('-Wno-maybe-uninitialized')
+endif
+
 # Every file tells the fuzzer what it runs through, so only the fuzz targets can be linked: ninja fuzzers.
 fuzz_args = ['-fsanitize=fuzzer']
 fuzzers = []

@@ -68,6 +68,8 @@ import json, os, sys
 for target in json.load(sys.stdin):
     if target["installed"]:
         print(*(os.path.relpath(name, "build/quick") for name in target["filename"]), sep="\n")')
+	# With huge pages, and with freed memory kept in the process, the compiler has far fewer page faults.
+	local -x GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.mmap_threshold=0x2000000:glibc.malloc.trim_threshold=0x40000000
 	ninja -C build/quick "${files[@]}" 2>&1 | tee -a build/quick.log | while read -r line; do
 		[[ -t 1 && $line =~ ^\[([0-9]+)/([0-9]+)\] ]] &&
 			printf '\r  built %d of %d files   ' "${BASH_REMATCH[1]}" "${BASH_REMATCH[2]}"

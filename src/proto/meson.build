@@ -20,7 +20,7 @@ endforeach
 proto_gen_lib = static_library('proto_gen', proto_gen,
   include_directories: inc,
   dependencies: protobuf_c_dep,
-  c_args: ['-w'],
+  c_args: ['-w', cold_args],
   pic: true)
 
 proto_lib = static_library('proto', 'object/obj_proto.c', 'object/obj_groups.c', 'object/wide_proto.c', 'object/use_proto.c', 'object/reserve_proto.c', 'object/lock_proto.c', 'deleg_proto.c', 'object/dtx_proto.c', 'object/ec_proto.c', 'object/tx_proto.c', 'object/catch_proto.c', 'capability.c',

@@ -1,12 +1,16 @@
 # Storage: devices, encryption, log, heap, tree and space make store_low_dep, on which vos builds.
 store_low_src = []
+store_cold_src = []
 store_tests = {}
 foreach d : ['dev', 'crypt', 'wal', 'budget', 'heap', 'tree', 'space']
   if fs.exists(d / 'meson.build')
     subdir(d)
   endif
 endforeach
+store_low_cold = static_library('store_low_cold', store_cold_src,
+  c_args: cold_args, include_directories: inc, dependencies: [runtime_dep, crypto_dep, dependency('blkid'), dependency('uuid')])
 store_low_lib = static_library('store_low', store_low_src,
+  link_whole: store_low_cold,
   include_directories: inc, dependencies: [runtime_dep, crypto_dep, dependency('blkid'), dependency('uuid')])
 store_low_dep = declare_dependency(link_with: store_low_lib,
   include_directories: inc, dependencies: [runtime_dep, dependency('uuid')])

@@ -15,12 +15,12 @@ if is_variable('cluster_dep')
 endif
 
 if is_variable('cluster_dep') and is_variable('dfs_sources')
-  test_api_dfs = executable('test_api_dfs', 'test_dfs.c', '../support/dfs_model.c', objects: libdfs.extract_all_objects(recursive: false),
+  test_api_dfs = executable('test_api_dfs', 'test_dfs.c', '../support/dfs_model.c', objects: dfs_all_objects,
     dependencies: [cluster_dep, cmocka_dep])
   foreach seed : ['1', '2']
     test('api_dfs_' + seed, test_api_dfs, args: seed, suite: seed == '1' ? 'api' : ['api', 'full'], timeout: 120)
   endforeach
-  test('api_pipeline', executable('test_pipeline', 'test_pipeline.c', objects: libdfs.extract_all_objects(recursive: false),
+  test('api_pipeline', executable('test_pipeline', 'test_pipeline.c', objects: dfs_all_objects,
     link_with: client_scenes_lib, dependencies: [cluster_dep, cmocka_dep]), suite: 'api', timeout: 120)
   test('api_fork', executable('test_api_fork', 'test_fork.c', objects: dfs_objects,
     dependencies: [cluster_dep, cmocka_dep]), suite: ['api', 'plain'], timeout: 120, is_parallel: false)

@@ -282,7 +282,7 @@ test('sim_scale_lock', test_sim_scale, args: ['lock', '8', '2', '2'], suite: 'si
 test('sim_scale_lock_4096', test_sim_scale, args: ['lock', '128', '32', '2'], suite: ['sim', 'full', 'bulk'], timeout: 1200)
 test('sim_scale_maps_1024', test_sim_scale, args: ['maps', '1024', '32'], suite: ['sim', 'full', 'bulk'], timeout: 1200)
 test_sim_counts = executable('test_sim_counts', 'scenarios/scale/test_counts.c', 'scenarios/scale/calls.c', 'scenarios/scale/job.c',
-  'harness/large.c', 'harness/large_light.c', opc_names, objects: libdfs.extract_objects('mount/space.c'),
+  'harness/large.c', 'harness/large_light.c', opc_names, objects: dfs_cold.extract_objects('mount/space.c'),
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, daos_common_dep, gurt_dep])
 executable('real_job', 'scenarios/scale/real_job.c', 'scenarios/scale/calls.c', 'scenarios/scale/job.c',
   dependencies: [sim_cluster_dep.partial_dependency(compile_args: true, includes: true, sources: true), libdfs_dep, libdaos_dep, threads_dep])

@@ -11,6 +11,7 @@ executable('daos', 'main.c', 'attr.c', 'autotest.c', 'cont.c', 'cont_acl.c', 'co
   'mover/backup/backup.c', 'mover/backup/lock.c', 'mover/backup/send.c', 'mover/backup/shape.c', 'mover/backup/state.c',
   'mover/backup/tidy.c',
   s3_config_files, 'mover/s3/meta.c', 'mover/s3/read.c', 'mover/s3/request.c', 'mover/s3/write.c',
+  c_args: cold_args,
   include_directories: inc,
   dependencies: [client_cmdline_dep, client_health_dep, client_quota_dep, cli_pool_dep, cli_props_dep, cli_acl_dep, base_dep, proto_dep, libdaos_dep, libdfs_dep, libduns_dep, gurt_dep,
     s3_keys_dep, daos_common_dep, curl_dep, s3_wire_dep, dependency('uuid'), dependency('threads'), cc.find_library('m')],

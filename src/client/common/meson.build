@@ -5,10 +5,14 @@ common_tables = static_library(
   include_directories: inc,
   pic: true)
 
+daos_common_cold = static_library('daos_common_cold',
+  'acl.c', 'acl_principal.c', 'acl_text.c', 'cmd_parser.c', 'prop.c',
+  c_args: cold_args, include_directories: inc, dependencies: gurt_dep)
 # libdaos_common: properties, access control lists, the task engine. Its name carries no version.
 libdaos_common = shared_library(
   'daos_common',
-  files('acl.c', 'acl_principal.c', 'acl_text.c', 'cmd_parser.c', 'misc.c', 'prop.c', 'tse.c'),
+  files('misc.c', 'tse.c'),
+  link_whole: daos_common_cold,
   include_directories: inc,
   link_with: common_tables,
   dependencies: gurt_dep,

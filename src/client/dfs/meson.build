@@ -16,15 +16,21 @@ dfs_sources = files(
   'share/lock.c', 'share/orphan.c', 'share/rollback.c', 'share/set_id.c', 'share/sweep.c', 'share/users.c',
 )
 
+dfs_cold = static_library('dfs_cold',
+  'check/check.c', 'check/fix.c', 'check/leak.c', 'diff/diff.c', 'diff/graph.c', 'export/number.c', 'mount/resume.c',
+  'mount/space.c',
+  c_args: cold_args, include_directories: inc, dependencies: [base_dep, libdaos_dep])
 # No soversion: clients know the library as libdfs.so. Calls of libdaos go through the dynamic symbol table, so that tools
 # can wrap them.
-libdfs = shared_library('dfs', dfs_sources, 'check/check.c', 'check/fix.c', 'check/leak.c', 'diff/diff.c', 'diff/graph.c',
-  'export/hints.c', 'export/number.c', 'export/position.c', 'mount/resume.c',
-  'find/filtered.c', 'find/pipeline.c', 'find/walk.c', 'mount/space.c', 'names/whole.c',
+libdfs = shared_library('dfs', dfs_sources,
+  'export/hints.c', 'export/position.c',
+  'find/filtered.c', 'find/pipeline.c', 'find/walk.c', 'names/whole.c',
+  link_whole: dfs_cold,
   include_directories: inc,
   dependencies: [base_dep, libdaos_dep, daos_common_dep, gurt_dep, dependency('threads'), dependency('uuid')],
   install: true, install_rpath: '$ORIGIN')
 dfs_objects = libdfs.extract_objects(dfs_sources) # for tests that put something else below it; without check/, diff/ and find/
+dfs_all_objects = [libdfs.extract_all_objects(recursive: false), dfs_cold.extract_all_objects(recursive: false)]
 libdfs_dep = declare_dependency(link_with: libdfs, include_directories: inc,
   dependencies: [libdaos_dep, daos_common_dep, gurt_dep])
 

@@ -1,4 +1,5 @@
 libduns = shared_library('duns', 'duns.c',
+  c_args: cold_args,
   include_directories: inc,
   dependencies: [libdaos_dep, libdfs_dep, daos_common_dep, gurt_dep, dependency('uuid')],
   install: true, install_rpath: '$ORIGIN')

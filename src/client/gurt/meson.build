@@ -1,28 +1,25 @@
 # libgurt: general helpers of the public interface. Depends on nothing else of the project.
 gurt_sources = files(
-  'env.c',
-  'errno.c',
-  'fault.c',
   'hash_fn.c',
   'hash_handle.c',
   'hash_table.c',
   'heap.c',
   'hlc.c',
-  'log.c',
   'mem.c',
   'misc.c',
-  'rank_list.c',
-  'signal.c',
-  'slab.c',
-  'telemetry.c')
+  'slab.c')
 
 gurt_deps = [dependency('yaml-0.1'), dependency('threads'), dependency('uuid'), cc.find_library('m')]
 
+gurt_cold = static_library('gurt_cold',
+  'env.c', 'errno.c', 'fault.c', 'log.c', 'rank_list.c', 'signal.c', 'telemetry.c',
+  c_args: cold_args, include_directories: inc, dependencies: gurt_deps)
 # Everything public is marked in the headers; the rest is hidden.
 libgurt = shared_library(
   'gurt', gurt_sources,
   version: '4.9.0',
   soversion: '4',
+  link_whole: gurt_cold,
   include_directories: inc,
   dependencies: gurt_deps,
   install: true)

@@ -20,6 +20,7 @@ raft_lib_dep = declare_dependency(dependencies: raft_pkg, compile_args: raft_arg
 raft_lib = static_library('cluster_raft',
   'rheap.c', 'rlib.c', 'rlog.c', 'rlog_replay.c', 'rlog_snap.c', 'rcodec.c', 'rnode.c', 'rnode_conf.c', 'rnode_handover.c', 'rnode_io.c', 'rnode_net.c',
   'rnode_offline.c',
+  c_args: cold_args,
   include_directories: inc,
   dependencies: [base_dep, runtime_dep, store_low_dep, net_dep, proto_dep, raft_lib_dep])
 

@@ -1,4 +1,5 @@
 rdb_lib = static_library('cluster_rdb', 'rdb.c',
+  c_args: cold_args,
   include_directories: inc,
   dependencies: [raft_dep])
 rdb_dep = declare_dependency(

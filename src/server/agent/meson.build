@@ -1,13 +1,16 @@
 # The part that the simulator runs too.
 agent_lease_dep = declare_dependency(
   link_with: static_library('agent_lease', 'lease.c',
+    c_args: cold_args,
     include_directories: inc, dependencies: [client_core_dep, dependency('uuid')]),
   dependencies: [client_core_dep, dependency('uuid')])
 agent_lib = static_library('agent', 'agent.c', 'agent_conf.c', 'attach.c', 'credential.c', 'holds.c', 'keeper.c',
   'nics.c',
+  c_args: cold_args,
   include_directories: inc,
   dependencies: [base_dep, proto_dep, client_control_dep, agent_lease_dep, topo_dep, dependency('threads')])
 executable('daos_agent', 'main.c', 'exporter.c',
+  c_args: cold_args,
   include_directories: inc, link_with: agent_lib,
   dependencies: [base_dep, proto_dep, client_control_dep, topo_dep, web_dep, client_metrics_dep],
   install: true, install_rpath: '$ORIGIN/../lib64')

@@ -44,8 +44,10 @@ control_server_lib = static_library('control_server',
   'storage/storage_space.c',
   'storage/volume.c',
   monitor_sources,
+  c_args: cold_args,
   include_directories: inc, dependencies: control_server_deps)
 executable('daos_server', 'main.c',
+  c_args: cold_args,
   include_directories: inc, link_with: control_server_lib,
   dependencies: control_server_deps,
   install: true, install_rpath: '$ORIGIN/../lib64')

@@ -3,13 +3,14 @@ if not is_variable('mgmt_dep')
   subdir_done()
 endif
 
-superblock_lib = static_library('superblock', 'superblock.c', include_directories: inc,
+superblock_lib = static_library('superblock', 'superblock.c', c_args: cold_args, include_directories: inc,
   dependencies: [base_dep, runtime_dep, store_low_dep, proto_dep, dependency('uuid')], pic: true)
 superblock_dep = declare_dependency(link_with: superblock_lib, include_directories: inc,
   dependencies: [base_dep, runtime_dep, store_low_dep, proto_dep, dependency('uuid')])
 
 engine_lib = static_library('engine',
   'engine.c', 'life.c', 'machine.c', 'maps.c', 'clock.c', 'copy.c', 'marks.c', 'outdated.c', 'handover.c', 'heartbeat.c', 'health.c', 'checks.c', 'devices.c', 'keys.c', 'ask.c', 'ctl.c', 'probe.c', 'reach.c', 'relay.c', 'metrics.c', 'snap.c', 'stamps.c', 'target.c', 'aggregate.c', 'scrub.c', 'usage.c',
+  c_args: cold_args,
   include_directories: inc,
   dependencies: [base_dep, runtime_dep, net_dep, proto_dep, client_core_dep, obj_svc_dep, mgmt_dep,
     superblock_dep],
@@ -21,6 +22,7 @@ engine_dep = declare_dependency(
     superblock_dep])
 
 executable('daos_engine', 'main.c',
+  c_args: cold_args,
   dependencies: engine_dep,
   install: true)
 

@@ -7,9 +7,9 @@ ms_cmd_gen = custom_target('mscmd_proto',
 ms_cmd_lib = static_library('mscmd', ms_cmd_gen,
   include_directories: inc,
   dependencies: protobuf_c_dep,
-  c_args: ['-w'])
+  c_args: ['-w', cold_args])
 
-findings_lib = static_library('findings', 'health/findings.c', include_directories: inc, dependencies: proto_dep)
+findings_lib = static_library('findings', 'health/findings.c', c_args: cold_args, include_directories: inc, dependencies: proto_dep)
 
 mgmt_lib = static_library('mgmt',
   'mgmt.c',
@@ -97,6 +97,7 @@ mgmt_lib = static_library('mgmt',
   'state/state_node.c',
   'state/state_snap.c',
   ms_cmd_gen[1],
+  c_args: cold_args,
   include_directories: inc,
   dependencies: [rdb_dep, proto_dep, map_dep, dependency('uuid')])
 
