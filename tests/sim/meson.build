@@ -23,6 +23,10 @@ test('sim_pool_query',
 test('sim_devices',
   executable('test_sim_devices', 'scenarios/test_devices.c', 'workloads/workload.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200)
+test_sim_busy = executable('test_sim_busy', 'scenarios/fair/test_busy.c', 'scenarios/fair/jobs.c', dependencies: sim_cluster_dep)
+test('sim_busy_shared', test_sim_busy, args: 'shared-drive', env: unperturbed, suite: ['sim', 'full'], timeout: 600)
+test('sim_busy', test_sim_busy, args: ['reads', 'slow', 'slow-unprotected'],
+  env: unperturbed, suite: 'sim', timeout: 300)
 test('sim_survival', executable('test_sim_survival', 'scenarios/test_survival.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: ['sim', 'sanitized'], timeout: sim_plain ? 300 : 1200)
 test_sim_pairs = executable('test_sim_pairs', 'scenarios/pairs/test_pairs.c', 'scenarios/pairs/model.c', 'scenarios/pairs/operator.c',

@@ -20,6 +20,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "runtime/io_thread.h"
+#include "server/engine/devices.h"
 #include "server/engine/life.h"
 #include "server/mgmt/recovery/image.h"
 #include "store/crypt/crypt.h"
@@ -46,6 +47,7 @@ struct check {
 	uint32_t kind;
 	bool running;
 	uint64_t begin_ns, rest_until_ns;
+	uint64_t work_ns;     /* drive_work_ns() at its beginning */
 	Met__Trouble trouble; /* of a probe */
 };
 
@@ -332,6 +334,16 @@ check_run(void *arg)
 	engine_helper_end(e);
 }
 
+static uint64_t
+drive_work_ns(const struct check *check)
+{
+	struct engine *e = check->engine;
+
+	if (check->kind < CHECK_BULK)
+		return atomic_load(&e->meta_drive.work_ns);
+	return atomic_load(&target_drive(&e->targets[check->kind - CHECK_BULK])->work_ns);
+}
+
 static void
 check_start(struct check *check)
 {
@@ -340,6 +352,7 @@ check_start(struct check *check)
 	if (check->running || now < check->rest_until_ns)
 		return;
 	check->begin_ns = now;
+	check->work_ns = drive_work_ns(check);
 	check->running = engine_helper(check->engine, check_run, check) == 0;
 }
 
@@ -382,7 +395,11 @@ engine_checks_await(struct engine *e)
 static Met__Trouble
 trouble_of(const struct check *check, bool keeps_stalling)
 {
-	return is_overdue(check) || keeps_stalling ? MET__TROUBLE__STALLS : check->trouble;
+	bool unexplained = is_overdue(check) && xs_now_ns(check->engine->sys) - check->begin_ns >=
+						    drive_work_ns(check) - check->work_ns +
+							DEV_WATCH_SLOW_MS * NS_PER_MS;
+
+	return unexplained || keeps_stalling ? MET__TROUBLE__STALLS : check->trouble;
 }
 
 void

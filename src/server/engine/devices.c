@@ -21,6 +21,7 @@
 enum {
 	CLOSE_MS = 10000, /* for the targets to close their files */
 	CLOSE_POLL_MS = 20,
+	ASK_SLOW_MS = 500, /* the search for devices that hang waits meanwhile */
 };
 
 int
@@ -43,6 +44,14 @@ engine_devices_fini(struct engine *e)
 	for (uint32_t i = 0; e->device_paths != NULL && i < e->conf.device_nr; i++)
 		free(e->device_paths[i]);
 	free(e->device_paths);
+}
+
+struct dev_drive *
+target_drive(const struct target *t)
+{
+	uint32_t nr = t->engine->conf.device_nr;
+
+	return &t->engine->targets[nr > 0 ? t->idx % nr : 0].drive;
 }
 
 static bool
@@ -276,4 +285,16 @@ target_tell_out(struct target *t, struct pool_shard *shard, bool back)
 	tell.req.back = back;
 	rc = xs_call_remote(t->engine->sys, tell_service, &tell);
 	return rc == 0 && shard->map_ver < tell.version ? -DER_AGAIN : rc;
+}
+
+/* The service of an earlier release refuses the question, because it names no pool. */
+bool co_fn
+engine_may_drop_slow(struct engine *e)
+{
+	Mgmt__TargetOutReq req = MGMT__TARGET_OUT_REQ__INIT;
+
+	req.rank = atomic_load(&e->rank);
+	req.only_slow = true;
+	return e->ms != NULL && ms_call(e->ms, OPC_MS_TARGET_OUT, &req.base, NULL, NULL,
+					xs_now_ns(e->sys) + ASK_SLOW_MS * 1000000ull) == 0;
 }

@@ -10,6 +10,10 @@ void engine_devices_fini(struct engine *e);
 int engine_devices_register(struct engine *e);
 /* Is a device detached, or a shard out of service for one? */
 bool engine_device_failed(const struct engine *e);
+/* The drive of its bulk tier. */
+struct dev_drive *target_drive(const struct target *t);
+/* May this rank take targets out of service because their device is slow? */
+bool co_fn engine_may_drop_slow(struct engine *e);
 
 /* The rest runs on the target's xstream. */
 void target_devices_describe(struct target *t, Met__Target *msg);

@@ -207,7 +207,7 @@ sys_open(void *arg)
 	};
 	int rc;
 
-	dev_watch_init(&e->watch, e->dir, e->sys);
+	dev_watch_init(&e->watch, e->dir, e->sys, &e->meta_drive, &e->meta_drive);
 	rc = rpc_ep_open(&conf, &e->ep);
 	if (rc != 0) {
 		e->ep = NULL;

@@ -48,9 +48,10 @@ struct target {
 	struct xs *xs;
 	struct rpc_ep *ep;
 	struct dev_watch watch;          /* of the devices of its pools */
+	struct dev_drive drive;          /* in use for the first target of each: target_drive() */
 	struct dev_watch_stats replaced; /* of its bulk tier, when it got a new device */
 	struct tier_seen {               /* what health.c saw there last; system xstream only */
-		uint64_t oldest, quick_nr, slow_nr;
+		uint64_t oldest, quick_nr, slow_nr, backlog_ns;
 		uint32_t same_nr, sluggish_nr; /* looks in a row */
 		uint32_t failing_nr;
 	} seen[DEV_TIER_NR];
@@ -107,6 +108,7 @@ struct engine {
 	char uri[RPC_URI_MAX];
 
 	/* read by targets */
+	struct dev_drive meta_drive;
 	_Atomic uint64_t lease_until_ns; /* monotonic */
 	_Atomic uint64_t all_heard_ns;   /* then nobody was silent but who is away by the maps */
 	_Atomic uint64_t epoch_ceiling;

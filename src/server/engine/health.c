@@ -5,6 +5,9 @@
  * write stops the store (server/pool). A system that has not been upgraded cannot take a target in
  * again, so there the whole engine withdraws: it stops its heartbeats, and joins again when the
  * device works.
+ *
+ * A slow device still has its data. It leaves only with the consent of the management service,
+ * which knows whether every container can do without it.
  */
 #define LOG_FACILITY "engine"
 
@@ -27,6 +30,17 @@ enum {
 	RELAPSE_MS = 600000,
 };
 
+static const char too_slow[] = "is too slow";
+
+/* Has the drive completed requests that stood in its queue before the tier's oldest one? */
+static bool
+works_off_backlog(struct dev_watch_tier *tier, const struct tier_seen *before,
+		  const struct tier_seen *now)
+{
+	return now->backlog_ns != before->backlog_ns &&
+	       now->backlog_ns <= atomic_load(&tier->oldest_ns);
+}
+
 /* What is wrong with the tier's device, or NULL. */
 static const char *
 tier_look(struct dev_watch_tier *tier, struct tier_seen *seen)
@@ -35,11 +49,12 @@ tier_look(struct dev_watch_tier *tier, struct tier_seen *seen)
 	    .oldest = atomic_load(&tier->oldest),
 	    .quick_nr = atomic_load(&tier->quick_nr),
 	    .slow_nr = atomic_load(&tier->slow_nr),
+	    .backlog_ns = atomic_load(&tier->drive->backlog_ns),
 	    .failing_nr = atomic_load(&tier->failing_nr),
 	};
 	bool unreadable = now.failing_nr != seen->failing_nr;
 
-	if (now.oldest != 0 && now.oldest == seen->oldest)
+	if (now.oldest != 0 && now.oldest == seen->oldest && !works_off_backlog(tier, seen, &now))
 		now.same_nr = seen->same_nr + 1;
 	/* One quick request clears it: a device that is merely busy serves some at once. */
 	if (now.quick_nr == seen->quick_nr && (now.same_nr > 0 || now.slow_nr != seen->slow_nr))
@@ -49,9 +64,36 @@ tier_look(struct dev_watch_tier *tier, struct tier_seen *seen)
 	*seen = now;
 	if (now.same_nr >= HANG_LOOK_NR)
 		return "hangs";
+	if (unreadable)
+		return "keeps failing";
 	if (now.sluggish_nr >= HANG_LOOK_NR)
-		return "is too slow";
-	return unreadable ? "keeps failing" : NULL;
+		return too_slow;
+	return NULL;
+}
+
+static const char *
+worse_of(const char *a, const char *b)
+{
+	return a == NULL || (a == too_slow && b != NULL) ? b : a;
+}
+
+/* The service is asked at most once in a look. */
+enum consent { UNASKED, GIVEN, REFUSED };
+
+static bool co_fn
+has_to_go(struct engine *e, const char *trouble, enum consent *consent)
+{
+	/* Without other ranks nobody takes over, and errors serve programs better. */
+	if (trouble == NULL || !e->has_peers)
+		return false;
+	if (trouble != too_slow)
+		return true;
+	if (*consent == UNASKED)
+		*consent = engine_may_drop_slow(e) ? GIVEN : REFUSED;
+	if (*consent == REFUSED)
+		log_every(60000, LOG_LVL_WARN,
+			  "a device is too slow, but stays in service because pools may need it");
+	return *consent == GIVEN;
 }
 
 /* No target can issue epochs while the superblock cannot be written. */
@@ -86,17 +128,16 @@ take_out_there(void *arg)
 }
 
 static void co_fn
-take_out_troubled(struct target *t, const char *of_superblock)
+take_out_troubled(struct target *t, const char *of_superblock, enum consent *consent)
 {
 	bool out = false; /* the metadata tier comes first, and keeps the blame */
 
 	for (enum dev_tier tier = 0; tier < DEV_TIER_NR; tier++) {
 		const char *trouble = tier_look(&t->watch.tiers[tier], &t->seen[tier]);
 
-		if (trouble == NULL && tier == DEV_TIER_META)
-			trouble = of_superblock;
-		/* Without other ranks nobody takes over, and errors serve programs better. */
-		if (trouble == NULL || !t->engine->has_peers || out)
+		if (tier == DEV_TIER_META)
+			trouble = worse_of(trouble, of_superblock);
+		if (out || !has_to_go(t->engine, trouble, consent))
 			continue;
 		out = true;
 		log_every(60000, LOG_LVL_ERR, "the %s device of target %u %s",
@@ -118,7 +159,7 @@ target_look(struct target *t)
 	for (int tier = 0; tier < DEV_TIER_NR; tier++) {
 		const char *found = tier_look(&t->watch.tiers[tier], &t->seen[tier]);
 
-		trouble = found != NULL ? found : trouble;
+		trouble = worse_of(found, trouble);
 	}
 	return trouble;
 }
@@ -131,7 +172,7 @@ look(struct engine *e, uint32_t *ret_idx)
 	for (uint32_t i = 0; i < e->target_nr; i++) {
 		const char *found = target_look(&e->targets[i]);
 
-		if (found != NULL) {
+		if (worse_of(trouble, found) != trouble) {
 			trouble = found;
 			*ret_idx = i;
 		}
@@ -198,10 +239,11 @@ life_watch_devices(void *arg)
 	for (await_look(e); !e->stopping; await_look(e)) {
 		bool alone = (engine_features(e) & FEAT_TARGET_OUT) != 0;
 		const char *trouble = alone ? superblock_look(e) : look(e, &idx);
+		enum consent consent = UNASKED;
 
 		for (uint32_t i = 0; alone && i < e->target_nr; i++)
-			take_out_troubled(&e->targets[i], trouble);
-		if (alone || trouble == NULL || !e->has_peers)
+			take_out_troubled(&e->targets[i], trouble, &consent);
+		if (alone || !has_to_go(e, trouble, &consent))
 			continue;
 		if (back_ns == 0 || xs_now_ns(e->sys) - back_ns > RELAPSE_MS * 1000000ull)
 			away_ms = AWAY_MIN_MS;

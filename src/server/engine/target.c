@@ -511,7 +511,7 @@ target_open(struct target *t)
 
 	co_waitq_init(&t->agg_wake);
 	co_future_init(&t->agg_done);
-	dev_watch_init(&t->watch, t->engine->dir, t->xs);
+	dev_watch_init(&t->watch, t->engine->dir, t->xs, &t->engine->meta_drive, target_drive(t));
 	pool_tab_init(&t->pools, t->xs, &t->watch.dir, t->idx);
 	t->pools.budget.max_bytes = t->engine->conf.memory_bytes / t->engine->conf.target_nr;
 	t->pools.room.open_max = t->engine->conf.open_pool_max;

@@ -48,6 +48,7 @@ struct beat {
 	uint64_t heard_ns; /* 0 = not since this replica leads */
 	uint64_t scm_free;
 	uint64_t nvme_free;
+	uint64_t slow_ns; /* when it was last allowed to take slow targets out; 0 = never */
 	bool device_failed;
 	bool lost_files;
 	bool unfit_for_replica; /* with the next as in Mgmt.HeartbeatReq */

@@ -188,6 +188,10 @@ void mem_disk_mute(struct mem_disk *disk, const char *part);
 /* From now on, until part is NULL: requests to devices with part in their name take about so long.
  * Those that are under way end within a second after that. */
 void mem_disk_slow(struct mem_disk *disk, const char *part, uint64_t ns);
+/* The bulk tier becomes a sound drive that serves lane_nr requests at a time, in the order of their
+ * arrival. Each takes request_ns, and mib_ns for each MiB. No lanes: it has no bound. */
+enum { MEM_LANES_MAX = 64 };
+void mem_disk_speed(struct mem_disk *disk, uint32_t lane_nr, uint64_t request_ns, uint64_t mib_ns);
 /* Devices with part in their name are gone, and the faults above end. -DER_BUSY: one is open, and
  * nothing has changed. */
 int mem_disk_replace(struct mem_disk *disk, const char *part);

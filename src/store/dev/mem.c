@@ -26,6 +26,7 @@
 
 #include <daos_errno.h>
 
+#include "base/iov.h"
 #include "base/list.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -79,6 +80,8 @@ struct mem_disk {
 	char mute[32]; /* the same: cannot be read */
 	char slow[32]; /* the same: each request takes slow_ns */
 	uint64_t slow_ns;
+	uint32_t lane_nr; /* mem_disk_speed() */
+	uint64_t request_ns, mib_ns, lane_free_ns[MEM_LANES_MAX];
 	uint64_t read_ns, write_ns, sync_ns;
 };
 
@@ -152,6 +155,26 @@ take_time(const struct mem_dev *md, uint64_t ns)
 	for (uint64_t done = 0; is_slow(disk, md->file) && done < disk->slow_ns; done += step_ns)
 		sim_delay(disk->sim, step_ns);
 	sim_delay(disk->sim, ns);
+}
+
+static void co_fn
+transfer(const struct mem_dev *md, uint64_t ns, uint64_t bytes)
+{
+	struct mem_disk *disk = md->disk;
+	uint64_t *free_ns = disk->lane_free_ns, now_ns;
+
+	if (disk->lane_nr == 0 || disk->stopped || dev_tier_of(md->file->name) != DEV_TIER_BULK) {
+		take_time(md, ns);
+		return;
+	}
+	for (uint32_t i = 1; i < disk->lane_nr; i++)
+		if (disk->lane_free_ns[i] < *free_ns)
+			free_ns = &disk->lane_free_ns[i];
+	now_ns = sim_now_ns(disk->sim);
+	if (*free_ns < now_ns)
+		*free_ns = now_ns;
+	*free_ns += disk->request_ns + (bytes * disk->mib_ns >> 20);
+	co_sleep_ns(*free_ns - now_ns);
 }
 
 /* --- images ---------------------------------------------------------------------------------- */
@@ -323,7 +346,7 @@ mem_readv(struct dev *dev, uint64_t off, const struct iovec *iov, int iov_nr)
 	pthread_mutex_lock(&disk->lock);
 	rc = count_read(disk, md->file);
 	pthread_mutex_unlock(&disk->lock);
-	take_time(md, disk->read_ns);
+	transfer(md, disk->read_ns, iov_total(iov, iov_nr));
 	if (rc != 0)
 		return rc;
 	pthread_mutex_lock(&disk->lock);
@@ -366,7 +389,7 @@ mem_writev(struct dev *dev, uint64_t off, const struct iovec *iov, int iov_nr, u
 			rc = -DER_NOMEM;
 	}
 	pthread_mutex_unlock(&disk->lock);
-	take_time(md, disk->write_ns);
+	transfer(md, disk->write_ns, len);
 	if (rc != 0)
 		return rc;
 	pthread_mutex_lock(&disk->lock);
@@ -1146,6 +1169,15 @@ mem_disk_slow(struct mem_disk *disk, const char *part, uint64_t ns)
 	snprintf(disk->slow, sizeof(disk->slow), "%s", part != NULL ? part : "");
 	disk->slow_ns = ns;
 	pthread_mutex_unlock(&disk->lock);
+}
+
+void
+mem_disk_speed(struct mem_disk *disk, uint32_t lane_nr, uint64_t request_ns, uint64_t mib_ns)
+{
+	assert(lane_nr <= MEM_LANES_MAX);
+	disk->lane_nr = lane_nr;
+	disk->request_ns = request_ns;
+	disk->mib_ns = mib_ns;
 }
 
 int

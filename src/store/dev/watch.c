@@ -11,6 +11,14 @@
 #include "base/mem.h"
 #include "runtime/xs.h"
 
+enum {
+	/* A quicker request has stood in no queue that matters. Fast drives thus share no writes.
+	 */
+	QUEUED_MS = 10,
+	MIB = 1 << 20,
+};
+#define NS_PER_MS 1000000ull
+
 /* Requests that have failed in a row. */
 struct failures {
 	uint32_t nr;
@@ -29,6 +37,8 @@ struct request {
 	struct list link; /* tier->requests */
 	uint64_t serial;
 	uint64_t begin_ns;
+	uint64_t work_ns; /* of the drive, at that time */
+	uint64_t late_ns; /* at its end: how long it took, or 0 if the load explains that */
 	bool read;
 };
 
@@ -43,6 +53,8 @@ publish_oldest(struct dev_watch_tier *tier)
 {
 	const struct request *first = list_first(&tier->requests, struct request, link);
 
+	if (first != NULL)
+		atomic_store_explicit(&tier->oldest_ns, first->begin_ns, memory_order_relaxed);
 	atomic_store_explicit(&tier->oldest, first != NULL ? first->serial : 0,
 			      memory_order_relaxed);
 }
@@ -54,9 +66,38 @@ request_begin(struct dev *dev, struct request *req)
 	struct watched *w = watched(dev);
 
 	*req = (struct request){.serial = ++w->watch->serial, .begin_ns = xs_now_ns(w->watch->xs)};
+	req->work_ns = atomic_load_explicit(&w->tier->drive->work_ns, memory_order_relaxed);
 	list_push_back(&w->tier->requests, &req->link);
 	publish_oldest(w->tier);
 	return w->lower;
+}
+
+static uint64_t
+transfer_ns(uint64_t bytes)
+{
+	return bytes * (DEV_WATCH_MIB_MS * NS_PER_MS / MIB);
+}
+
+/* Sets req->late_ns. The limits of the watch allow for the first MiB of the request itself. */
+static void
+request_judge(struct watched *w, struct request *req, uint64_t bytes)
+{
+	struct dev_drive *drive = w->tier->drive, *meta = w->watch->tiers[DEV_TIER_META].drive;
+	uint64_t took_ns = xs_now_ns(w->watch->xs) - req->begin_ns, own_ns, explained_ns;
+
+	if (took_ns < QUEUED_MS * NS_PER_MS)
+		return;
+	own_ns = DEV_WATCH_REQUEST_MS * NS_PER_MS + transfer_ns(bytes);
+	explained_ns = atomic_fetch_add(&drive->work_ns, own_ns) - req->work_ns +
+		       transfer_ns(bytes > MIB ? bytes - MIB : 0);
+	if (drive != meta) /* both tiers may lie on one drive */
+		atomic_fetch_add(&meta->work_ns, own_ns);
+	if (took_ns >= explained_ns + DEV_WATCH_STALL_MS * NS_PER_MS) {
+		req->late_ns = took_ns;
+	} else if (took_ns > DEV_WATCH_SLOW_MS * NS_PER_MS) {
+		atomic_store(&drive->backlog_ns, req->begin_ns);
+		atomic_store(&meta->backlog_ns, req->begin_ns);
+	}
 }
 
 static int
@@ -64,7 +105,7 @@ request_end(struct dev *dev, struct request *req, int rc)
 {
 	struct watched *w = watched(dev);
 	struct dev_watch_tier *tier = w->tier;
-	bool slow = xs_now_ns(w->watch->xs) - req->begin_ns > DEV_WATCH_SLOW_MS * 1000000ull;
+	bool slow = req->late_ns > DEV_WATCH_SLOW_MS * NS_PER_MS;
 	_Atomic uint64_t *ended = slow ? &tier->slow_nr : &tier->quick_nr;
 
 	list_del(&req->link);
@@ -106,7 +147,7 @@ count_stalls(struct watched *w, const struct request *req, int rc)
 {
 	const uint64_t now = xs_now_ns(w->watch->xs), limit = DEV_WATCH_STALL_MS * 1000000ull;
 	struct dev_watch_tier *tier = w->tier;
-	bool quick = now - req->begin_ns < limit;
+	bool quick = req->late_ns == 0;
 
 	if (!req->read)
 		tier->wrote_ns = quick && rc == 0 ? now : 0;
@@ -135,10 +176,12 @@ watched_readv(struct dev *dev, uint64_t off, const struct iovec *iov, int iov_nr
 	struct request req;
 	struct dev *lower = request_begin(dev, &req);
 	int rc = lower->ops->readv(lower, off, iov, iov_nr);
+	uint64_t bytes = iov_total(iov, iov_nr);
 
 	req.read = true;
+	request_judge(watched(dev), &req, bytes);
 	watched(dev)->tier->stats.read_nr++;
-	watched(dev)->tier->stats.read_bytes += iov_total(iov, iov_nr);
+	watched(dev)->tier->stats.read_bytes += bytes;
 	count_stalls(watched(dev), &req, rc);
 	count_failures(watched(dev), &watched(dev)->reads, rc, DEV_WATCH_FAIL_NR,
 		       DEV_WATCH_FAIL_MS);
@@ -151,10 +194,12 @@ watched_writev(struct dev *dev, uint64_t off, const struct iovec *iov, int iov_n
 	struct request req;
 	struct dev *lower = request_begin(dev, &req);
 	int rc = lower->ops->writev(lower, off, iov, iov_nr, flags);
+	uint64_t bytes = iov_total(iov, iov_nr);
 
+	request_judge(watched(dev), &req, bytes);
 	watched(dev)->tier->stats.write_nr++;
 	watched(dev)->tier->stats.flush_nr += (flags & DEV_WRITE_SYNC) != 0;
-	watched(dev)->tier->stats.write_bytes += iov_total(iov, iov_nr);
+	watched(dev)->tier->stats.write_bytes += bytes;
 	count_stalls(watched(dev), &req, rc);
 	count_failures(watched(dev), &watched(dev)->writes, rc, DEV_WATCH_WRITE_FAIL_NR,
 		       DEV_WATCH_WRITE_FAIL_MS);
@@ -166,9 +211,11 @@ watched_sync(struct dev *dev)
 {
 	struct request req;
 	struct dev *lower = request_begin(dev, &req);
+	int rc = dev_sync(lower);
 
+	request_judge(watched(dev), &req, 0);
 	watched(dev)->tier->stats.flush_nr++;
-	return request_end(dev, &req, dev_sync(lower));
+	return request_end(dev, &req, rc);
 }
 
 static int co_fn
@@ -176,8 +223,10 @@ watched_discard(struct dev *dev, uint64_t off, uint64_t len)
 {
 	struct request req;
 	struct dev *lower = request_begin(dev, &req);
+	int rc = dev_discard(lower, off, len);
 
-	return request_end(dev, &req, dev_discard(lower, off, len));
+	request_judge(watched(dev), &req, 0);
+	return request_end(dev, &req, rc);
 }
 
 static bool co_fn
@@ -298,7 +347,8 @@ watch_space(struct dev_dir *dir, uint64_t *ret_free, uint64_t *ret_total)
 }
 
 void
-dev_watch_init(struct dev_watch *watch, struct dev_dir *lower, struct xs *xs)
+dev_watch_init(struct dev_watch *watch, struct dev_dir *lower, struct xs *xs,
+	       struct dev_drive *meta, struct dev_drive *bulk)
 {
 	static const struct dev_dir_ops ops = {
 	    .create = watch_create,
@@ -311,6 +361,8 @@ dev_watch_init(struct dev_watch *watch, struct dev_dir *lower, struct xs *xs)
 	};
 
 	*watch = (struct dev_watch){.dir.ops = &ops, .lower = lower, .xs = xs};
+	watch->tiers[DEV_TIER_META].drive = meta;
+	watch->tiers[DEV_TIER_BULK].drive = bulk;
 	for (int i = 0; i < DEV_TIER_NR; i++)
 		list_init(&watch->tiers[i].requests);
 }

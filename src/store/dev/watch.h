@@ -1,6 +1,10 @@
 /*
  * A directory that watches the devices opened through it, for requests that are slow or never end,
  * and for those that keep failing.
+ *
+ * A busy drive is not a slow drive. Each request that a drive completes counts as work: the time
+ * that the slowest sound drive would need for it. A wait is held against the drive only if the work
+ * that it has completed meanwhile, for all of its targets, does not explain the wait.
  */
 #ifndef STORE_DEV_WATCH_H
 #define STORE_DEV_WATCH_H
@@ -24,6 +28,15 @@ enum {
 	DEV_WATCH_STALL_MS = 400,
 	DEV_WATCH_STALL_NR = 5,
 	DEV_WATCH_STALL_GAP_MS = 10000,
+	/* The slowest sound drive. */
+	DEV_WATCH_REQUEST_MS = 50,
+	DEV_WATCH_MIB_MS = 350,
+};
+
+/* What the threads that use one drive share. It starts as all zero. */
+struct dev_drive {
+	_Atomic uint64_t work_ns;
+	_Atomic uint64_t backlog_ns; /* when the last request began whose long wait was explained */
 };
 
 struct dev_watch_stats {
@@ -36,6 +49,8 @@ struct dev_watch_stats {
 struct dev_watch_tier {
 	struct list requests; /* under way, the oldest first */
 	struct dev_watch_stats stats;
+	struct dev_drive *drive;
+	_Atomic uint64_t oldest_ns;  /* when the first of the requests began */
 	_Atomic uint64_t oldest;     /* serial number of that request; 0 = none is under way */
 	_Atomic uint32_t failing_nr; /* how often a device was found to keep failing */
 	_Atomic uint64_t quick_nr, slow_nr; /* requests that have ended */
@@ -57,7 +72,8 @@ struct dev_watch {
 };
 
 /* lower stays the caller's, and must outlive all devices that are opened through the watch. */
-void dev_watch_init(struct dev_watch *watch, struct dev_dir *lower, struct xs *xs);
+void dev_watch_init(struct dev_watch *watch, struct dev_dir *lower, struct xs *xs,
+		    struct dev_drive *meta, struct dev_drive *bulk);
 bool dev_watch_keeps_stalling(const struct dev_watch *watch, enum dev_tier tier);
 
 #endif

@@ -89,6 +89,7 @@ sc_start(struct sc *sc, uint32_t node)
 	    .node_lease_s = sc->conf.node_lease_s,
 	    .scm_bytes = 256ull << 20,
 	    .nvme_bytes = 1ull << 30,
+	    .memory_bytes = sc->conf.memory_bytes,
 	    .open_pool_max = sc->conf.open_pool_max,
 	    .first_core = -1,
 	    .on_state = on_state,
@@ -688,6 +689,8 @@ client_open(struct sc *sc, uint32_t idx)
 
 	for (uint32_t i = 0; i < sc->conf.engine_nr; i++)
 		uris[conf.ms_uri_nr++] = sc->nodes[i].uri;
+	if (sc->conf.users != NULL)
+		conf.user = sc->conf.users[idx];
 	c->sc = sc;
 	SC_RC(net_open_sim(sc->sn, SC_CLIENT_NODE + idx, &c->net));
 	conf.env = sim_env_create(sc->sim, 0);

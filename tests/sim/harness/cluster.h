@@ -66,6 +66,8 @@ struct sc_conf {
 	uint32_t rebuild_delay_s; /* 0 = nothing is rebuilt unasked */
 	uint32_t spare_nr;        /* new pools leave out so many engines, the last ones */
 	uint32_t open_pool_max;   /* of each engine; 0 = no bound */
+	uint64_t memory_bytes;    /* for the caches of each engine; 0 = no bound */
+	const char *const *users; /* of each client; NULL: all are the owner of the pools */
 	bool secure;              /* engines, the administrator and agents have keys */
 	bool ordered;             /* every endpoint is like TCP; else the seed decides */
 };

@@ -1,4 +1,4 @@
-/* An engine says that the device of one of its targets has failed, or works again. */
+/* An engine says that the device of one of its targets has failed, is slow, or works again. */
 #define LOG_FACILITY "mgmt"
 
 #include <daos_errno.h>
@@ -7,6 +7,10 @@
 #include "proto/msg.h"
 #include "runtime/system_clock.h"
 #include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/state/state_move.h"
+
+/* Within this time after a consent, the rank has reported its targets, or is silent. */
+enum { CONSENT_MS = MS_SILENT_MS + LEASE_MS };
 
 bool
 ms_device_failed(struct mgmt *mgmt, uint32_t rank)
@@ -23,6 +27,63 @@ target_of(struct mgmt *mgmt, const Mgmt__TargetOutReq *msg, const struct st_pool
 	return *ret_pool != NULL ? state_target(*ret_pool, msg->rank, msg->index) : NULL;
 }
 
+struct slow_rank {
+	struct mgmt *mgmt;
+	uint32_t rank;
+};
+
+static bool
+is_recent(const struct mgmt *mgmt, uint64_t ns)
+{
+	return ns != 0 && xs_now_ns(mgmt->xs) - ns < CONSENT_MS * 1000000ull;
+}
+
+static bool
+may_be_missing(const void *arg, const struct st_target *t)
+{
+	const struct slow_rank *slow = arg;
+	const struct beat *b = ms_beat(slow->mgmt, t->rank, false);
+
+	if (t->role != TGT_ROLE_IN && !map_role_keeps(t->role))
+		return false;
+	return t->rank == slow->rank || t->state != TGT_ST_UPIN || t->failed || b == NULL ||
+	       is_recent(slow->mgmt, b->slow_ns) ||
+	       !ms_rank_runs(slow->mgmt, state_rank(slow->mgmt->st, t->rank));
+}
+
+static bool
+is_covered(const struct st_cont *cont, const struct slow_rank *slow)
+{
+	return prop_num(&cont->props, DAOS_PROP_CO_REDUN_FAC, 0) != 0 &&
+	       state_cont_bears(slow->mgmt->st, cont, may_be_missing, slow);
+}
+
+/* Slowness alone never makes data unreadable. Consents are not stored, so a new leader first waits
+ * until those of its predecessor have had their effect. */
+static int co_fn
+consent_to_slow(struct mgmt *mgmt, uint32_t rank)
+{
+	struct slow_rank slow = {mgmt, rank};
+	int rc = ms_confirm(mgmt, false);
+	struct beat *b = ms_beat(mgmt, rank, false);
+
+	if (rc != 0)
+		return rc;
+	if (b == NULL || is_recent(mgmt, mgmt->lead_since_ns) ||
+	    !state_ranks_may_go(mgmt->st, &rank, 1))
+		return -DER_BUSY;
+	for (uint32_t p = 0; p < mgmt->st->pools.nr; p++) {
+		const struct st_pool *pool = mgmt->st->pools.v[p];
+		uint32_t cont_nr = state_pool_needs(pool, rank) ? pool->conts.nr : 0;
+
+		for (uint32_t c = 0; c < cont_nr; c++)
+			if (!is_covered(pool->conts.v[c], &slow))
+				return -DER_BUSY;
+	}
+	b->slow_ns = xs_now_ns(mgmt->xs);
+	return 0;
+}
+
 int co_fn
 svc_target_out(struct mgmt *mgmt, struct ms_req *req)
 {
@@ -37,6 +98,8 @@ svc_target_out(struct mgmt *mgmt, struct ms_req *req)
 
 	if (rep == NULL)
 		return -DER_NOMEM;
+	if (msg->only_slow)
+		return consent_to_slow(mgmt, msg->rank);
 	if (msg->pool.len != sizeof(uuid_t))
 		return -DER_INVAL;
 	t = target_of(mgmt, msg, &pool);
