@@ -18,6 +18,8 @@ enum {
 	/* A target that may have lost open delegations gives their holders this long to ask again.
 	 */
 	DELEG_REOPEN_MS = 15000,
+	DELEG_REPORT_MS =
+	    10000,             /* no delegation is used for longer after its holder's last report */
 	DELEG_HOME_FILES = 64, /* files that share a home */
 	DELEG_LIST_MAX = 128,
 	DELEG_MEMBERS_MAX = 8, /* a group with more grants no write delegation */
@@ -27,6 +29,8 @@ enum {
 #define SESSION_MAY_CACHE (1ull << 1)
 #define SESSION_MAY_DELAY (1ull << 2)
 #define SESSION_KINDS     (SESSION_MAY_CACHE | SESSION_MAY_DELAY)
+/* Its holder sends no reports. Release 4.0.0 and earlier ones always set this bit. */
+#define SESSION_UNREPORTED 1ull
 
 enum deleg_op {
 	/* Of a session, which answers recalls: */

@@ -12,6 +12,7 @@ const struct feature feature_rows[] = {
     {FEAT_FENCING, "fencing", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 2},
     {FEAT_RIGHTS, "rights", FEATURE_OF_POOL, 2},
     {FEAT_DELEGATIONS, "file delegations", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 3},
+    {FEAT_HOLDER_REPORTS, "holder reports", FEATURE_OF_SYSTEM},
 
     {FEAT_PARTIAL_REBUILD, "partial rebuild", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 2},
     {FEAT_POOL_RESIZE, "resize", FEATURE_OF_POOL, 2},

@@ -33,6 +33,8 @@
 #define FEAT_RIGHTS      (1ull << 5) /* delegations of whole directories */
 #define FEAT_DELEGATIONS (1ull << 6) /* also of entries, side objects and the data of files */
 
+#define FEAT_HOLDER_REPORTS (1ull << 7) /* the reports of mounts end the wait after a failure */
+
 #define FEAT_PARTIAL_REBUILD (1ull << 24) /* the role PARTIAL, vacant members, CATCH_HEADS */
 #define FEAT_POOL_RESIZE     (1ull << 25) /* heaps that have grown */
 #define FEAT_RANK_REMOVAL    (1ull << 26) /* SYS_ST_REMOVED */

@@ -15,7 +15,7 @@
 #include "base/err.h"
 #include "client/cont/cont_internal.h"
 #include "client/event/event.h"
-#include "client/lib/for_dfs.h"
+#include "client/lib/delegation.h"
 #include "proto/feature.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
@@ -58,10 +58,10 @@ answer_note_locked(struct cont_session *s, const Mgmt__SessionRep *rep, uint64_t
 }
 
 /* -DER_EVICTED: the session has ended. A process that has joined another's session can do with an
- * older answer if it needs only the capability. */
+ * older answer if it needs only the capability. report may be NULL. */
 static int co_fn
 session_renew(struct op *op, struct cont *cont, uint64_t id, uint32_t max_age_ms,
-	      uint64_t deadline_ns)
+	      uint64_t deadline_ns, struct dc_report *report)
 {
 	uint64_t sent_ns = xs_now_fresh_ns(op->ctx->xs);
 	Mgmt__SessionReq req = MGMT__SESSION_REQ__INIT;
@@ -78,9 +78,15 @@ session_renew(struct op *op, struct cont *cont, uint64_t id, uint32_t max_age_ms
 
 	req.cont_handle = msg_uuid(cont->handle);
 	req.session = id;
+	if (report != NULL) {
+		req.confirmed_version = report->map_ver;
+		req.idle_ticket = report->ticket;
+	}
 	if (max_age_ms == 0 || !cont->from_global ||
 	    !pool_relay(op, cont->pool, &r, max_age_ms, &age_ns))
 		rc = ms_request_send(op, &r);
+	if (rc == 0 && report != NULL)
+		*report = (struct dc_report){rep->map_version, rep->ticket};
 	sent_ns = sent_ns > age_ns ? sent_ns - age_ns : 0;
 	pthread_mutex_lock(cont->lock);
 	if (s->id == id && (rc == -DER_NONEXIST || rc == -DER_NO_HDL)) {
@@ -117,9 +123,9 @@ session_get_cap(struct op *op, struct cont *cont, uint64_t id, struct cont_cap *
 		s->renew_ns = now_ns + AGAIN_MS * MS;
 	pthread_mutex_unlock(cont->lock);
 	if (joined)
-		rc = session_renew(op, cont, id, RELAY_LASTING_MS, 0);
+		rc = session_renew(op, cont, id, RELAY_LASTING_MS, 0, NULL);
 	else if (due)
-		(void)session_renew(op, cont, id, RELAY_LASTING_MS, now_ns + BRIEF_MS * MS);
+		(void)session_renew(op, cont, id, RELAY_LASTING_MS, now_ns + BRIEF_MS * MS, NULL);
 	if (rc != 0)
 		return rc;
 	pthread_mutex_lock(cont->lock);
@@ -138,7 +144,7 @@ session_renew_cap(struct op *op, struct cont *cont, uint64_t id, uint64_t renewe
 	changed =
 	    session_at(cont, id)->id != id || session_at(cont, id)->cap.renewed_nr != renewed_nr;
 	pthread_mutex_unlock(cont->lock);
-	return changed ? 0 : session_renew(op, cont, id, 0, 0);
+	return changed ? 0 : session_renew(op, cont, id, 0, 0, NULL);
 }
 
 /* --- opening --- */
@@ -157,6 +163,8 @@ session_open(struct op *op, struct cont *cont, uint64_t kinds, uint64_t deadline
 	uuid_t uuid;
 	int rc;
 
+	if (kinds != 0)
+		fresh.id &= ~SESSION_UNREPORTED;
 	session_uuid(cont->uuid, fresh.id, uuid);
 	rc = client_try_hold(cont->client, uuid, &fresh.hold) == 0 ? 0 : -DER_AGAIN;
 	req.cont_handle = msg_uuid(cont->handle);
@@ -215,7 +223,7 @@ session_get(struct op *op, struct cont *cont, uint64_t kinds, uint64_t *ret_id)
 		if (sure || silent)
 			return sure ? 0 : -DER_AGAIN;
 		if (id != 0)
-			rc = session_renew(op, cont, id, 0, 0);
+			rc = session_renew(op, cont, id, 0, 0, NULL);
 		else
 			rc = opens ? session_open(op, cont, kinds, 0)
 				   : op_sleep(op, OPENING_MS * MS);
@@ -263,7 +271,7 @@ session_check(struct op *op, struct cont *cont, uint64_t id)
 	ask = open && now_ns >= s->sure_ns && !asked_lately(s, now_ns);
 	pthread_mutex_unlock(cont->lock);
 	if (ask)
-		open = session_renew(op, cont, id, 0, now_ns + BRIEF_MS * MS) != -DER_EVICTED;
+		open = session_renew(op, cont, id, 0, now_ns + BRIEF_MS * MS, NULL) != -DER_EVICTED;
 	return open ? 0 : -DER_EVICTED;
 }
 
@@ -313,10 +321,11 @@ cont_sessions_end(struct op *op, struct cont *cont)
 /* --- for libdfs and dfuse --- */
 
 struct asking {
-	enum { ASK_GET, ASK_HOLDER, ASK_CHECK, ASK_FENCE, ASK_ABANDON } what;
+	enum { ASK_GET, ASK_HOLDER, ASK_CHECK, ASK_FENCE, ASK_ABANDON, ASK_REPORT } what;
 	daos_handle_t coh;
 	uint64_t token;
 	bool force;
+	struct dc_report *report;
 };
 
 static int co_fn
@@ -332,6 +341,9 @@ ask_op(struct op *op, void *arg)
 		rc = session_fence(op, cont, a->token, a->force);
 	else if (a->what == ASK_ABANDON)
 		rc = session_abandon(op, cont, a->token);
+	else if (a->what == ASK_REPORT)
+		rc = session_renew(op, cont, a->token, 0,
+				   xs_now_fresh_ns(op->ctx->xs) + BRIEF_MS * MS, a->report);
 	else if (a->what == ASK_CHECK)
 		rc = session_check(op, cont, a->token);
 	else if ((pool_features(cont->pool) & FEAT_FENCING) != 0)
@@ -363,6 +375,14 @@ int
 dc_holder_get(daos_handle_t coh, uint64_t *ret_token)
 {
 	return token_get((struct asking){.what = ASK_HOLDER, .coh = coh}, ret_token);
+}
+
+int
+dc_holder_report(daos_handle_t coh, uint64_t session, struct dc_report *report)
+{
+	struct asking a = {.what = ASK_REPORT, .coh = coh, .token = session, .report = report};
+
+	return op_run(NULL, ask_op, &a, sizeof(a));
 }
 
 bool

@@ -109,7 +109,8 @@ struct dfs {
 	struct leaving_slot leaving[DFS_LEAVING_SLOTS];
 	_Atomic uint32_t left_nr;
 	/* Under DFS_LOCK_MOUNTS: */
-	uint64_t down_home, down_since_ns, down_seen_ns; /* the last home that was out of service */
+	uint32_t down_map_ver;  /* the last pool map in which a home was out of service, */
+	uint64_t down_since_ns; /* and when the mount first met that */
 	char *prefix;
 	size_t prefix_len;
 	daos_obj_id_t next_oid; /* lo 0: none reserved */

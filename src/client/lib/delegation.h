@@ -21,6 +21,7 @@ struct dc_deleg {
 	uint64_t key;     /* at a home: the file that it is for */
 	uint8_t flags;    /* enum deleg_req_flags */
 	uint64_t version; /* that the caller has a copy of, or 0; then the present one */
+	uint32_t map_ver; /* of the pool map by which it was asked for */
 	bool unchanged;
 	bool opened;             /* DELEG_OPENED, of any member */
 	uint64_t files, time_ns; /* as in struct deleg_rep */
@@ -41,12 +42,25 @@ int dc_rights_intend(daos_handle_t coh, uint64_t kinds);
 bool dc_right_possible(daos_handle_t coh, daos_obj_id_t oid, bool write);
 /* -DER_BUSY: it is refused. */
 int dc_right_get(daos_handle_t coh, daos_obj_id_t oid, struct dc_deleg *deleg);
-/* -DER_NONEXIST from these two: the target is down, and has no delegations any more. */
+/* -DER_NONEXIST from these two: the target is down, and has no delegations any more. *map_ver is
+ * the pool map of the last WAIT, and becomes that of this one. With a newer map it returns at once.
+ */
 int dc_rights_wait(daos_handle_t coh, uint64_t session, struct dc_deleg_target target, bool at_once,
-		   struct deleg_rep *ret_rep);
+		   uint32_t *map_ver, struct deleg_rep *ret_rep);
 /* Release those of the list, and all whose grant is at most up_to. */
 int dc_rights_release(daos_handle_t coh, uint64_t session, uint64_t user,
 		      struct dc_deleg_target target, const struct deleg_list *list, uint64_t up_to);
+
+/* The version of the pool map that this process has; 0: the handle is closed. */
+uint32_t dc_map_version(daos_handle_t coh);
+
+/* As in mgmt.SessionReq, and afterwards as in mgmt.SessionRep. */
+struct dc_report {
+	uint32_t map_ver;
+	uint64_t ticket;
+};
+/* -DER_EVICTED: the session has ended. */
+int dc_holder_report(daos_handle_t coh, uint64_t session, struct dc_report *report);
 
 /* A flag of daos_tx_open(): the changes were delayed under write delegations. The commit fails with
  * -DER_NO_PERM if the session has lost one of them. */

@@ -220,6 +220,7 @@ get_fn(struct call *c)
 		     : -DER_NOSYS;
 
 	g->rc = 0;
+	deleg->map_ver = c->map_ver;
 	if (rc == 0)
 		rc = op_for_each(deleg->target_nr, deleg->target_nr, member_ask, g);
 	if (rc != 0)
@@ -299,11 +300,24 @@ dc_rights_intend(daos_handle_t coh, uint64_t kinds)
 	return rc;
 }
 
+uint32_t
+dc_map_version(daos_handle_t coh)
+{
+	struct client *client = client_default();
+	struct cont *cont = client == NULL ? NULL : cont_hdl_get(client, coh);
+	uint32_t version = cont != NULL ? atomic_load(&cont->pool->map_ver) : 0;
+
+	if (cont != NULL)
+		cont_hdl_put(client, coh);
+	return version;
+}
+
 /* --- requests about all delegations on a target --- */
 
 struct telling {
 	struct call call;
 	uint64_t session;
+	uint32_t waited_ver; /* WAIT: the map of the last one */
 	struct ask ask;
 };
 
@@ -325,8 +339,11 @@ static int co_fn
 tell_fn(struct call *c)
 {
 	struct telling *t = container_of(c, struct telling, call);
-	int rc = ask_send(c->op, c->obj, t->session, c->map_ver, &t->ask);
+	int rc;
 
+	if (t->ask.m.op == DELEG_WAIT && c->map_ver > t->waited_ver)
+		t->ask.m.flags |= DELEG_AT_ONCE;
+	rc = ask_send(c->op, c->obj, t->session, c->map_ver, &t->ask);
 	return rc != 0 && rc != -DER_STALE && is_down(obj_layout_map(c->layout), t->ask.target.rank)
 		   ? -DER_NONEXIST
 		   : rc;
@@ -344,14 +361,17 @@ tell(daos_handle_t coh, struct dc_deleg_target target, uint32_t ms, struct telli
 
 int
 dc_rights_wait(daos_handle_t coh, uint64_t session, struct dc_deleg_target target, bool at_once,
-	       struct deleg_rep *ret_rep)
+	       uint32_t *map_ver, struct deleg_rep *ret_rep)
 {
 	struct telling t = {
+	    .waited_ver = *map_ver,
 	    .session = session,
 	    .ask = {.m = {.op = DELEG_WAIT, .flags = at_once ? DELEG_AT_ONCE : 0}, .rep = ret_rep},
 	};
+	int rc = tell(coh, target, DELEG_WAIT_MS + ANSWER_MS, &t);
 
-	return tell(coh, target, DELEG_WAIT_MS + ANSWER_MS, &t);
+	*map_ver = t.call.map_ver;
+	return rc;
 }
 
 int

@@ -221,6 +221,7 @@ sessions_ask_run(void *arg)
 	req.fence = ask->q->fence;
 	req.force = ask->q->force;
 	req.age_ms = ask->q->age_ms;
+	req.map_version = ask->q->map_ver;
 	rc = ask_service(ask->engine, OPC_MS_CONT_SESSIONS, &req.base,
 			 &delegs__sessions_rep__descriptor, &msg);
 	if (rc != 0)

@@ -58,6 +58,7 @@ map_there(struct target *t, void *arg)
 {
 	pool_tab_set_map(&t->pools, arg, hlc_now(&t->objs.hlc, env_real_ns(xs_env(t->xs))));
 	dtx_map_changed(&t->dtx);
+	obj_delegs_map_changed(&t->objs.delegs, arg);
 	target_index_soon(t);
 	return 0;
 }

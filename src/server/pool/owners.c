@@ -100,5 +100,9 @@ pool_owners_note(struct pool_shard *shard, const struct pool_map *next, uint64_t
 	if (reads || drops) {
 		o->writes_ns = now_ns;
 		o->unknown_ver = pool_map_version(next);
+		/* Before a restart, the target may have granted by the same map. */
+		o->confirm_ver = old != NULL && (pool_map_features(old) & FEAT_DELEGATIONS) != 0
+				     ? o->unknown_ver
+				     : 0;
 	}
 }

@@ -25,7 +25,7 @@ dc_right_get(daos_handle_t coh, daos_obj_id_t oid, struct dc_deleg *deleg)
 
 int
 dc_rights_wait(daos_handle_t coh, uint64_t session, struct dc_deleg_target target, bool at_once,
-	       struct deleg_rep *ret_rep)
+	       uint32_t *map_ver, struct deleg_rep *ret_rep)
 {
 	return -DER_NOSYS;
 }
@@ -33,6 +33,18 @@ dc_rights_wait(daos_handle_t coh, uint64_t session, struct dc_deleg_target targe
 int
 dc_rights_release(daos_handle_t coh, uint64_t session, uint64_t user, struct dc_deleg_target target,
 		  const struct deleg_list *list, uint64_t up_to)
+{
+	return -DER_NOSYS;
+}
+
+uint32_t
+dc_map_version(daos_handle_t coh)
+{
+	return 1;
+}
+
+int
+dc_holder_report(daos_handle_t coh, uint64_t session, struct dc_report *report)
 {
 	return -DER_NOSYS;
 }

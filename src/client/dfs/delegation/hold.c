@@ -84,6 +84,12 @@ deleg_leave(struct delegs *r, struct cached *c, bool lost)
 		return;
 	if (lost && c->write && c->claim == 0 && c->seq > r->stored_seq)
 		claim_add(r, c, DELEG_RECLAIM, 0);
+	if (lost)
+		r->granted_ns = 0;
+	if (c->state == DELEG_HELD && c->delay == NULL && !c->draining) {
+		c->draining = true;
+		r->draining_nr++;
+	}
 	if (c->delay != NULL) {
 		c->recalled = true;
 		delay_recalled(c->delay);
@@ -131,8 +137,10 @@ session_choose(struct delegs *r, bool write, uint64_t *session)
 	delegs_lock(r);
 	if (rc == 0 && (r->session == 0 || (r->deleg_nr == 0 && r->getting_nr == 1 && !r->first))) {
 		/* A rollback ends all sessions, and changes files without their delegations. */
-		if (r->session != 0 && r->session != *session)
+		if (r->session != 0 && r->session != *session) {
 			table_outdate(r);
+			r->report = (struct report){0};
+		}
 		r->session = *session;
 	}
 	if (rc != 0 && rc != -DER_OP_CANCELED)
@@ -144,7 +152,7 @@ session_choose(struct delegs *r, bool write, uint64_t *session)
 }
 
 static void
-granted(struct delegs *r, struct cached *c, const struct dc_deleg *deleg, uint64_t sent_ns)
+granted(struct delegs *r, struct cached *c, const struct dc_deleg *deleg, uint64_t until_ns)
 {
 	if (!deleg->unchanged || c->version == 0) {
 		cached_clear(r, c);
@@ -162,7 +170,12 @@ granted(struct delegs *r, struct cached *c, const struct dc_deleg *deleg, uint64
 	c->grantor = deleg->targets[0];
 	c->files = deleg->files;
 	c->opened = deleg->opened;
-	c->until_ns = sent_ns + ((deleg->flags & DELEG_BRIEF) != 0 ? BRIEF_NS : LEASE_NS);
+	c->until_ns = until_ns;
+	if ((deleg->flags & DELEG_BRIEF) == 0)
+		return;
+	if (mono_ns() >= r->brief_until_ns)
+		r->brief_ver = deleg->map_ver;
+	r->brief_until_ns = max(r->brief_until_ns, until_ns);
 }
 
 static void
@@ -183,7 +196,11 @@ answer_note(struct delegs *r, struct cached *c, const struct dc_deleg *deleg, ui
 	    int rc)
 {
 	bool write = (deleg->flags & DELEG_WRITE) != 0;
+	uint64_t lease_ns = (deleg->flags & DELEG_BRIEF) != 0 ? BRIEF_NS : LEASE_NS;
+	uint64_t until_ns = report_limit(r, deleg->map_ver, sent_ns + lease_ns);
 
+	if (rc == 0 && until_ns == 0)
+		rc = -DER_BUSY;
 	c->getting = false;
 	r->getting_nr--;
 	if (deleg->target_nr > 0) {
@@ -194,7 +211,7 @@ answer_note(struct delegs *r, struct cached *c, const struct dc_deleg *deleg, ui
 	if (!stakes_add(r, c, deleg))
 		rc = -DER_NOMEM;
 	if (rc == 0)
-		granted(r, c, deleg, sent_ns);
+		granted(r, c, deleg, until_ns);
 	else
 		refused(c, deleg, rc);
 	if (c->recalled || (rc != 0 && deleg->target_nr > 0))
@@ -283,6 +300,9 @@ obtain(struct slot s, enum want want, uint64_t key)
 	if (deleg.flags == DELEG_BRIEF)
 		deleg.target_nr = 0;
 	delegs_lock(r);
+	r->map_ver = max(r->map_ver, deleg.map_ver);
+	if (rc == 0 && !report_holding(r))
+		r->retry_ns = mono_ns() + REFUSED_MS * MS_NS;
 	if (rc == 0 && deleg.unchanged)
 		regain_count(r);
 	further_note(r, &deleg, sent_ns, rc);
@@ -358,7 +378,8 @@ claim_make(void *arg, uint32_t i)
 	delegs_unlock(r);
 	if (needed)
 		rc = dc_right_get(r->dfs->coh, c->oid, &deleg);
-	whole = dc_right_possible(r->dfs->coh, c->oid, true);
+	whole = dc_right_possible(r->dfs->coh, c->oid, true) &&
+		dc_map_version(r->dfs->coh) == deleg.map_ver;
 	delegs_lock(r);
 	c->getting = false;
 	r->getting_nr--;
@@ -367,7 +388,7 @@ claim_make(void *arg, uint32_t i)
 		rc = -DER_NOMEM;
 	if (c->claim == DELEG_NEW && rc == 0) {
 		c->version = deleg.version;
-		c->until_ns = sent_ns + LEASE_NS;
+		c->until_ns = report_limit(r, deleg.map_ver, sent_ns + LEASE_NS);
 	}
 	if (rc == 0 || rc == -DER_BUSY || rc == -DER_EVICTED) {
 		c->claim = 0;
@@ -476,6 +497,13 @@ delegs_leave(struct delegs *r, bool write)
 	}
 	if (r->ops->recall != NULL)
 		r->ops->recall(r->host, l.oids, l.nr);
+	/* The targets may hold up the next requests until the mount has reported. */
+	delegs_lock(r);
+	for (uint32_t i = 0; i < l.nr; i++)
+		l.v[i]->draining = false;
+	r->draining_nr -= l.nr;
+	delegs_unlock(r);
+	jobs_start(r);
 	if (!r->ops->ending(r->host))
 		files_announce(r->dfs, is_leaving, &l);
 	stakes_release(r, l.v, l.nr);

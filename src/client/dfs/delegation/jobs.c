@@ -2,7 +2,6 @@
 #include "client/dfs/delegation/table.h"
 
 enum {
-	TICK_MS = 100,
 	DELAY_MS = 500, /* after this a change is stored, whether or not a batch is full */
 	IDLE_MS = 4000, /* after this an unused delegation is given up */
 	EXPIRE_TICKS = 10,
@@ -15,10 +14,13 @@ keep(struct delegs *r, uint32_t tick)
 {
 	uint64_t now_ns, session;
 	struct cached *c;
+	uint32_t map_ver;
 	bool all;
 
-	r->ops->sleep(r->host, TICK_MS * MS_NS);
+	r->ops->sleep(r->host, DELEGS_TICK_MS * MS_NS);
+	map_ver = dc_map_version(r->dfs->coh);
 	delegs_lock(r);
+	r->map_ver = max(r->map_ver, map_ver);
 	session = r->session;
 	r->ending |= r->ops->ending(r->host);
 	all = r->ending;
@@ -45,7 +47,10 @@ has_work(const struct delegs *r, enum job job)
 {
 	switch (job) {
 	case JOB_KEEP:
-		return r->deleg_nr > 0 || r->first != NULL;
+		return r->deleg_nr > 0 || r->first != NULL ||
+		       (r->report.sent_ns != 0 && !r->ending);
+	case JOB_REPORT:
+		return report_is_due(r);
 	case JOB_STORE:
 		return log_is_due(r);
 	case JOB_CLAIM:
@@ -67,6 +72,8 @@ job_loop(struct delegs *r, enum job job)
 			log_store(r);
 		else if (job == JOB_CLAIM)
 			claims_make(r);
+		else if (job == JOB_REPORT)
+			report_job(r);
 		else
 			delegs_leave(r, job == JOB_LEAVE_WRITE);
 		jobs_start(r);

@@ -38,21 +38,24 @@ stake_free(struct stake *s)
 
 /* --- the job --- */
 
-/* A delegation that was granted after the request left may be of a later era than the answer. */
+/* A delegation that was granted after the request left may be of a later era than the answer. An
+ * answer by a newer map has to decide about all. */
 static void
-losses_leave(struct link *l, uint64_t sent_ns, int rc)
+losses_leave(struct link *l, uint64_t sent_ns, uint32_t map_ver, int rc)
 {
 	struct list *pos, *next;
 
 	list_for_each_safe (pos, next, &l->stakes) {
 		struct stake *s = list_entry(pos, struct stake, of_link);
 
-		if (s->since_ns >= sent_ns || (rc == 0 && s->era == l->era))
+		if ((s->since_ns >= sent_ns && map_ver <= l->map_ver) ||
+		    (rc == 0 && s->era == l->era))
 			continue;
 		deleg_leave(l->delegs, s->cached, true);
 		if (rc == -DER_NONEXIST)
 			stake_free(s);
 	}
+	l->map_ver = max(l->map_ver, map_ver);
 }
 
 /* What is left in the list are delegations that the mount does not know of. */
@@ -74,12 +77,12 @@ recalls_leave(struct delegs *r, struct deleg_list *list)
 
 /* Returns whether the next request may wait at the target. */
 static bool
-link_renew(struct link *l, bool waits)
+link_renew(struct link *l, bool waits, uint32_t map_ver)
 {
 	struct delegs *r = l->delegs;
 	struct deleg_rep rep = {0};
 	uint64_t sent_ns = mono_ns();
-	int rc = dc_rights_wait(r->dfs->coh, l->session, l->target, !waits, &rep);
+	int rc = dc_rights_wait(r->dfs->coh, l->session, l->target, !waits, &map_ver, &rep);
 
 	delegs_lock(r);
 	recalls_leave(r, &rep.recalled);
@@ -87,8 +90,8 @@ link_renew(struct link *l, bool waits)
 		l->until_ns = 0;
 	l->era = rep.era;
 	if (rc == 0 && (rep.flags & DELEG_GRANTED) != 0)
-		l->until_ns = sent_ns + LEASE_NS;
-	losses_leave(l, sent_ns, rc);
+		l->until_ns = report_limit(r, map_ver, sent_ns + LEASE_NS);
+	losses_leave(l, sent_ns, map_ver, rc);
 	delegs_unlock(r);
 	jobs_start(r);
 	if (rep.recalled.nr > 0)
@@ -131,11 +134,12 @@ link_run(void *arg)
 	while (!list_empty(&l->stakes) || l->pin_nr > 0 ||
 	       (l->doubt && !r->ending && !r->ops->ending(r->host))) {
 		uint64_t up_to = r->getting_nr == 0 ? r->grant : 0;
+		uint32_t map_ver = l->map_ver;
 		bool renews = !list_empty(&l->stakes), releasing = l->pin_nr > 0;
 
 		delegs_unlock(r);
 		if (renews)
-			waits = link_renew(l, waits);
+			waits = link_renew(l, waits, map_ver);
 		else if (releasing)
 			dc_sleep(MS_NS);
 		else
@@ -157,7 +161,8 @@ link_get(struct delegs *r, uint64_t session, struct dc_deleg_target target)
 
 	if (l != NULL || (l = malloc(sizeof(*l))) == NULL)
 		return l;
-	*l = (struct link){.delegs = r, .session = session, .target = target};
+	*l =
+	    (struct link){.delegs = r, .session = session, .target = target, .map_ver = UINT32_MAX};
 	list_init(&l->stakes);
 	if (r->ops->start(r->host, link_run, l) != 0) {
 		free(l);
@@ -195,6 +200,7 @@ stakes_add(struct delegs *r, struct cached *c, const struct dc_deleg *deleg)
 
 		if (s == NULL)
 			return false;
+		l->map_ver = min(l->map_ver, deleg->map_ver);
 		s->era = deleg->eras[i];
 		s->since_ns = mono_ns();
 	}

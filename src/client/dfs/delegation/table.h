@@ -17,6 +17,7 @@
 #include "client/dfs/dfs_internal.h"
 #include "client/lib/delegation.h"
 
+enum { DELEGS_TICK_MS = 100 };
 enum { STAMP_LATE_MS = 1000 }; /* a changer stores the directory's time within this */
 
 /* Bytes that never change. */
@@ -76,6 +77,7 @@ struct cached {
 
 	uint8_t state; /* enum tenure */
 	bool getting, recalled;
+	bool draining; /* it has to be given up, but the host or the log may still rely on it */
 	bool write;    /* a target may have granted the write delegation, ... */
 	bool writable; /* ... all have, and the directory exists */
 	uint8_t
@@ -105,6 +107,8 @@ struct link {
 	struct dc_deleg_target target;
 	struct list stakes;
 	uint64_t era, until_ns;
+	uint32_t
+	    map_ver; /* by this pool map the target knew all delegations that are not leaving */
 	uint32_t pin_nr;
 	bool doubt; /* a release has failed */
 };
@@ -138,11 +142,19 @@ struct change {
 	char name[];
 };
 
-enum job { JOB_KEEP, JOB_STORE, JOB_CLAIM, JOB_LEAVE_READ, JOB_LEAVE_WRITE, JOB_NR };
+enum job { JOB_KEEP, JOB_STORE, JOB_CLAIM, JOB_LEAVE_READ, JOB_LEAVE_WRITE, JOB_REPORT, JOB_NR };
 
 struct job_state {
 	struct delegs *delegs;
 	bool running;
+};
+
+/* What the management service knows of the session's delegations (report.c). */
+struct report {
+	uint64_t sent_ns; /* of the last report that has made it a holder; 0: it is none */
+	uint64_t ticket;
+	uint32_t map_ver; /* that it has confirmed */
+	bool idle;        /* the service may have heard that it has no delegation */
 };
 
 struct delegs {
@@ -163,6 +175,13 @@ struct delegs {
 	uint32_t
 	    streak_nr; /* copies that were confirmed in close succession, and when the last was */
 	uint64_t streak_ns;
+	struct report report;
+	bool reporting;
+	uint32_t map_ver; /* the newest pool map that it knows of */
+	uint32_t draining_nr;
+	uint32_t brief_ver;      /* no brief delegation is by an older map, */
+	uint64_t brief_until_ns; /* and none lasts longer */
+	uint64_t granted_ns;     /* of the last delegation; 0: one has been lost since */
 	struct job_state jobs[JOB_NR];
 	bool ending;
 
@@ -264,6 +283,17 @@ void delegs_leave(struct delegs *r, bool write);
 void regain_choose(struct delegs *r, const struct cached *c, struct deleg_list *list);
 /* A GET has confirmed a copy. */
 void regain_count(struct delegs *r);
+
+/* --- report.c --- */
+
+/* With the lock, which it may release: be a holder, before a new delegation is used. False: the
+ * service does not answer. */
+bool report_holding(struct delegs *r);
+/* With the lock: how much of a lease may be used, which a target has granted by this map. */
+uint64_t report_limit(struct delegs *r, uint32_t map_ver, uint64_t until_ns);
+/* With the lock. */
+bool report_is_due(const struct delegs *r);
+void report_job(struct delegs *r);
 
 /* --- link.c --- */
 

@@ -13,17 +13,19 @@ enum {
 	SURE_NS = DELEG_WRITE_MS * 900000ULL, /* clocks run at different speeds */
 };
 
-/* A home that is out of service grants nothing, but what it has granted may still hold. */
+/* A home that is out of service grants nothing, but what it has granted may still hold. One wait
+ * serves all homes that are down in the same pool map. */
 static int
-home_outlast(dfs_t *dfs, daos_obj_id_t home)
+home_outlast(dfs_t *dfs)
 {
-	uint64_t now_ns = mono_ns(), key = hash_combine(home.lo, home.hi), until_ns;
+	uint32_t map_ver = dc_map_version(dfs->coh);
+	uint64_t now_ns = mono_ns(), until_ns;
 
 	dfs_lock(DFS_LOCK_MOUNTS);
-	if (dfs->down_home != key || now_ns - dfs->down_seen_ns > DELEG_WRITE_MS * MS_NS)
+	if (map_ver > dfs->down_map_ver) {
+		dfs->down_map_ver = map_ver;
 		dfs->down_since_ns = now_ns;
-	dfs->down_home = key;
-	dfs->down_seen_ns = now_ns;
+	}
 	until_ns = dfs->down_since_ns + DELEG_LEASE_MS * MS_NS;
 	dfs_unlock(DFS_LOCK_MOUNTS);
 	for (; now_ns < until_ns; now_ns = mono_ns())
@@ -40,7 +42,7 @@ change_send(dfs_t *dfs, struct dc_deleg_call *call)
 	if (rc != -DER_NONEXIST)
 		return daos_der2errno(rc);
 	call->flags = DELEG_OPENED;
-	return home_outlast(dfs, call->oid);
+	return home_outlast(dfs);
 }
 
 /* Nothing that the mount has read of the file so far may be used again. */

@@ -17,10 +17,10 @@
 #include "base/mem.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
-#include "proto/deleg_defs.h"
 #include "proto/delegs.pb-c.h"
 #include "proto/session.h"
 #include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/requests/svc_holders.h"
 #include "server/mgmt/state/state_fence.h"
 
 enum {
@@ -50,8 +50,7 @@ svc_session_renew(struct mgmt *mgmt, struct ms_req *req)
 {
 	const Mgmt__SessionReq *msg = req->msg;
 	Mgmt__SessionRep *rep = ms_new(req, Mgmt__SessionRep, mgmt__session_rep__init);
-	const struct st_handle *session;
-	struct st_handle *h;
+	struct st_handle *h, *session;
 	int rc = cont_handle_get(mgmt, &msg->cont_handle, &h);
 
 	if (rc != 0)
@@ -61,6 +60,8 @@ svc_session_renew(struct mgmt *mgmt, struct ms_req *req)
 	session = state_cont_session(mgmt->st, h->cont, msg->session);
 	if (session == NULL || session->up != h)
 		return -DER_NONEXIST;
+	if (msg->confirmed_version != 0)
+		ms_holder_report(mgmt, session, msg, rep);
 	rep->cap_expire_ms = CAP_LIFE_MS;
 	rep->silent_ms = ms_session_silence(mgmt, session);
 	req->reply = &rep->base;
@@ -263,38 +264,6 @@ svc_session_fence(struct mgmt *mgmt, struct ms_req *req)
 				 : silent_fence(mgmt, h->cont, msg->session, msg->force);
 }
 
-/* A session that is younger than the target's loss of its table has told it of all its rights. */
-static uint64_t
-kinds_of(struct mgmt *mgmt, const struct st_cont *cont, uint32_t age_ms)
-{
-	enum { TRANSIT_MS = 200 };
-	const struct list *pos;
-	uint64_t kinds = 0;
-	Ms__Cmd now;
-
-	ms_cmd_start(mgmt, &now, 0);
-	list_for_each (pos, &cont->sessions) {
-		const struct st_handle *h = list_entry(pos, const struct st_handle, link);
-
-		if (h->opened_ms > now.now_ms || now.now_ms - h->opened_ms + TRANSIT_MS >= age_ms)
-			kinds |= session_of_uuid(h->uuid) & SESSION_KINDS;
-	}
-	return kinds;
-}
-
-/* No target lacks a delegation if all ranks that have lately left or returned had handed over. */
-static bool
-is_settled(struct mgmt *mgmt, const struct st_pool *pool)
-{
-	/* A target may have granted for as long as its lease, by an earlier map. */
-	enum { SETTLED_MS = SESSION_SILENT_MS + LEASE_MS + 1000 };
-	Ms__Cmd now;
-
-	ms_cmd_start(mgmt, &now, 0);
-	return (pool->features & FEAT_DELEGATIONS) != 0 &&
-	       now.now_ms > pool->unsettled_ms + SETTLED_MS;
-}
-
 int co_fn
 svc_cont_sessions(struct mgmt *mgmt, struct ms_req *req)
 {
@@ -309,8 +278,8 @@ svc_cont_sessions(struct mgmt *mgmt, struct ms_req *req)
 		return -DER_INVAL;
 	pool = state_pool(mgmt->st, msg->pool.data);
 	cont = pool != NULL ? state_cont(pool, msg->cont.data) : NULL;
-	if (cont != NULL && !is_settled(mgmt, pool))
-		rep->kinds = kinds_of(mgmt, cont, msg->age_ms);
+	if (cont != NULL)
+		rep->kinds = ms_holders_unknown(mgmt, cont, msg->age_ms, msg->map_version);
 	req->reply = &rep->base;
 	return cont != NULL && msg->fence != 0 ? silent_fence(mgmt, cont, msg->fence, msg->force)
 					       : 0;

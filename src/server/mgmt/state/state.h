@@ -285,6 +285,11 @@ struct st_handle {   /* of a pool, or of a container (cont != NULL) */
 	struct list orphan_link; /* state.orphans */
 	bool lapsed;             /* a node has lost it because the node's lease expired */
 	bool is_session;         /* state_fence.h; up is then a container handle */
+	/* A session's last report. Only the leader has it (requests/svc_holders.c). */
+	struct st_report {
+		uint64_t heard_ns, ticket;
+		uint32_t confirmed_ver;
+	} report;
 };
 
 /* A client node. The record exists while the node holds at least one handle. */

@@ -26,39 +26,52 @@ unknown_kinds(const struct domain *d, const struct pool_owners *o, uint64_t now_
 		(is_within(now_ns, o->writes_ns, SESSION_SILENT_MS) ? SESSION_MAY_DELAY : 0));
 }
 
-int co_fn
-delegs_unknown(struct obj_svc *svc, struct cont_shard *cont, uint64_t *ret_kinds)
+/* The pauses grow, because thousands of targets may be waiting for one silent holder. */
+static int co_fn
+service_ask(struct obj_svc *svc, struct cont_shard *cont, struct domain *d)
 {
-	uint64_t now_ns = xs_now_ns(svc->xs), since_ns;
-	const struct pool_owners *o = &cont->pool->owners;
-	struct delegs_question q = {0};
-	struct domain *d;
+	uint64_t since_ns = d->since_ns, age_ns = xs_now_ns(svc->xs) - since_ns;
+	struct delegs_question q = {.age_ms = age_ns / MS,
+				    .map_ver = cont->pool->owners.confirm_ver};
 	int rc;
+
+	d->asking = true;
+	rc = svc->ops->sessions(svc->ops_arg, cont, &q);
+	d->asking = false;
+	d->ask_ns = xs_now_ns(svc->xs) + LOOK_MS * MS / 2 + age_ns / 4;
+	co_waitq_wake_all(&svc->delegs.released);
+	if (rc != 0 || domain_find(svc, cont, false)->since_ns != since_ns)
+		return -DER_AGAIN;
+	d->kinds = d->asked ? d->kinds & q.kinds : q.kinds;
+	d->asked = true;
+	return 0;
+}
+
+int co_fn
+delegs_unknown(struct obj_svc *svc, struct cont_shard *cont, uint64_t awaited, uint64_t *ret_kinds)
+{
+	const struct pool_owners *o = &cont->pool->owners;
+	uint64_t now_ns = xs_now_ns(svc->xs);
+	struct domain *d;
 
 	*ret_kinds = 0;
 	if (cont->pool->map_ns == 0 || !is_within(now_ns, o->writes_ns, SESSION_SILENT_MS) ||
 	    (pool_map_features(cont->pool->map) & FEAT_RIGHTS) == 0)
 		return 0;
-	d = domain_find(svc, cont, true);
-	while (d != NULL && d->asking && xs_now_ns(svc->xs) - now_ns < PATIENCE_MS * MS) {
+	while ((d = domain_find(svc, cont, true)) != NULL && d->asking && !d->asked) {
+		if (xs_now_ns(svc->xs) - now_ns >= PATIENCE_MS * MS)
+			return -DER_AGAIN;
 		co_waitq_wait(&svc->delegs.released, now_ns + PATIENCE_MS * MS);
-		d = domain_find(svc, cont, true);
 	}
-	if (d == NULL || d->asking)
+	if (d == NULL)
 		return -DER_AGAIN;
 	now_ns = xs_now_ns(svc->xs);
-	if (!d->asked && unknown_kinds(d, o, now_ns) != 0) {
-		since_ns = d->since_ns;
-		q.age_ms = (now_ns - since_ns) / MS;
-		d->asking = true;
-		rc = svc->ops->sessions(svc->ops_arg, cont, &q);
-		d->asking = false;
-		co_waitq_wake_all(&svc->delegs.released);
-		if (rc != 0 || domain_find(svc, cont, false)->since_ns != since_ns)
-			return -DER_AGAIN;
-		d->asked = true;
-		d->kinds = q.kinds;
-	}
+	if (!d->asked)
+		awaited = SESSION_KINDS;
+	else if (d->asking || now_ns < d->ask_ns)
+		awaited = 0;
+	if ((unknown_kinds(d, o, now_ns) & awaited) != 0 && service_ask(svc, cont, d) != 0)
+		return -DER_AGAIN;
 	*ret_kinds = unknown_kinds(d, o, xs_now_ns(svc->xs));
 	return 0;
 }
@@ -156,8 +169,8 @@ attempt(const struct access *a)
 	bool relies = a->head->relies && a->change && !deleg_is_super(a->oid);
 	struct deleg *own, *other;
 	struct record *r;
-	uint64_t unknown;
-	int rc = delegs_unknown(a->svc, a->cont, &unknown);
+	uint64_t unknown, awaited = relies ? 0 : a->change ? SESSION_KINDS : SESSION_MAY_DELAY;
+	int rc = delegs_unknown(a->svc, a->cont, awaited, &unknown);
 
 	if (rc != 0)
 		return rc;
@@ -169,7 +182,7 @@ attempt(const struct access *a)
 		return -DER_NO_PERM;
 	else if (deleg_is_super(a->oid))
 		unknown &= SESSION_MAY_CACHE;
-	if (!relies && (unknown & (a->change ? SESSION_KINDS : SESSION_MAY_DELAY)) != 0)
+	if ((unknown & awaited) != 0)
 		return -DER_BUSY;
 	other = r != NULL ? conflicts_recall(a, r) : NULL;
 	if (other != NULL && other->write)
@@ -332,7 +345,7 @@ delegs_recall(struct call *c, uint64_t files)
 	uint64_t until_ns = xs_now_ns(svc->xs) + PATIENCE_MS * MS, unknown;
 	int rc;
 
-	while ((rc = delegs_unknown(svc, c->cont, &unknown)) == 0) {
+	while ((rc = delegs_unknown(svc, c->cont, SESSION_MAY_CACHE, &unknown)) == 0) {
 		struct record *r = record_of(svc, c->cont, c->m.head.oid, false);
 
 		if (!(r != NULL && home_recall(c, r, files)) && (unknown & SESSION_MAY_CACHE) == 0)

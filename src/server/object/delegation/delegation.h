@@ -49,6 +49,7 @@ struct delegs_question {
 	uint64_t fence; /* not 0: fence this session. -DER_BUSY: its node is not silent. */
 	bool force;
 	uint32_t age_ms; /* else: which SESSION_KINDS have the sessions that are at least so old? */
+	uint32_t map_ver; /* and have not confirmed this map, unless it is 0 */
 	uint64_t kinds;
 };
 
@@ -58,6 +59,8 @@ int co_fn target_ask_sessions(void *target, const struct cont_shard *cont,
 
 void obj_delegs_init(struct obj_delegs *t);
 void obj_delegs_fini(struct obj_delegs *t);
+/* Answer the WAITs of the pool, so that its holders learn of the map. */
+void obj_delegs_map_changed(struct obj_delegs *t, const struct pool_map *map);
 /* Grant nothing more, and recall all read and write delegations. -DER_BUSY: a holder that may have
  * delayed changes has not answered within a lease. */
 int co_fn obj_delegs_hand_over(struct obj_svc *svc);

@@ -194,7 +194,7 @@ get(struct call *c)
 		       (m->flags & ~(DELEG_EXTENDED | DELEG_BRIEF)) != 0
 		 : !deleg_possible(m->head.oid))
 		return -DER_INVAL;
-	rc = delegs_unknown(c->svc, c->cont, &unknown);
+	rc = delegs_unknown(c->svc, c->cont, 0, &unknown);
 	if (rc != 0)
 		return rc;
 	if (c->in->map_ver < c->cont->pool->map_ver) /* the handover may be over by now */
@@ -338,6 +338,9 @@ call_serve(struct call *c)
 	c->session = cont_cap_session(c->svc->conts, m->head.cap_id);
 	if ((c->session & (write ? SESSION_MAY_DELAY : SESSION_MAY_CACHE)) == 0)
 		return -DER_NO_PERM;
+	/* The holder takes the answer for one by its own map. */
+	if (m->op != DELEG_RELEASE && c->in->map_ver > c->cont->pool->map_ver)
+		return -DER_AGAIN;
 	if (m->op == DELEG_GET)
 		return get(c);
 	if (m->op == DELEG_WAIT)

@@ -405,6 +405,22 @@ domain_find(struct obj_svc *svc, const struct cont_shard *cont, bool create)
 }
 
 void
+obj_delegs_map_changed(struct obj_delegs *t, const struct pool_map *map)
+{
+	struct list *pos;
+	uuid_t pool;
+
+	pool_map_uuid(map, pool);
+	list_for_each (pos, &t->by_renewal) {
+		struct holder *h = list_entry(pos, struct holder, by_renewal);
+
+		if (h->domain->map_ver < pool_map_version(map) &&
+		    uuid_compare(h->domain->pool, pool) == 0)
+			co_waitq_wake_all(&h->recalls);
+	}
+}
+
+void
 obj_delegs_init(struct obj_delegs *t)
 {
 	htable_init(&t->domains);

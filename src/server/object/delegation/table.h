@@ -26,7 +26,8 @@ struct domain {
 	uint64_t
 	    since_ns; /* delegations from before then are not in the table; 0: there are none */
 	bool asking, asked;
-	uint64_t kinds; /* SESSION_KINDS of the sessions that may have such delegations */
+	uint64_t ask_ns; /* when the service may be asked again */
+	uint64_t kinds;  /* SESSION_KINDS of the sessions that may have such delegations */
 };
 
 /* When it was last used, and when by somebody else than that user. */
@@ -160,8 +161,9 @@ void visit_note(struct visits *v, uint64_t by, uint64_t now_ns);
 /* --- admit.c --- */
 
 /* Which SESSION_KINDS may have delegations that the table lacks? -DER_AGAIN: that is not known yet.
- */
-int co_fn delegs_unknown(struct obj_svc *svc, struct cont_shard *cont, uint64_t *ret_kinds);
+ * The caller waits for the awaited kinds, so the service is asked about them again. */
+int co_fn delegs_unknown(struct obj_svc *svc, struct cont_shard *cont, uint64_t awaited,
+			 uint64_t *ret_kinds);
 /* Recall the read delegations of these files at the call's home, and wait until they have ended.
  * -DER_AGAIN: they have not yet. */
 int co_fn delegs_recall(struct call *c, uint64_t files);

@@ -1,0 +1,78 @@
+/*
+ * The reports of the mounts that hold delegations (server/object/delegation/README.md).
+ *
+ * They stay in the leader's memory, so that reading a directory writes nothing to the log. A report
+ * is a lease, and a new leader therefore knows all holders after DELEG_REPORT_MS.
+ */
+#include "server/mgmt/requests/svc_holders.h"
+
+#include "proto/deleg_defs.h"
+#include "proto/session.h"
+
+static bool
+has_reported(const struct mgmt *mgmt, const struct st_handle *session)
+{
+	return mgmt->watch_epoch == mgmt->epoch && session->report.heard_ns > mgmt->lead_since_ns;
+}
+
+/* The ticket keeps a report of idleness that arrives late from undoing a newer report. */
+void
+ms_holder_report(struct mgmt *mgmt, struct st_handle *session, const Mgmt__SessionReq *req,
+		 Mgmt__SessionRep *rep)
+{
+	struct st_report *report = &session->report;
+	bool idle = req->idle_ticket != 0 && req->idle_ticket == report->ticket &&
+		    has_reported(mgmt, session);
+
+	report->heard_ns = xs_now_fresh_ns(mgmt->xs);
+	report->ticket = idle ? 0 : env_rand_u64(xs_env(mgmt->xs)) | 1;
+	if (req->confirmed_version > report->confirmed_ver)
+		report->confirmed_ver = req->confirmed_version;
+	rep->ticket = report->ticket;
+	rep->map_version = session->pool->map_version;
+}
+
+/* Does the session use no delegation that the targets of this map lack? */
+static bool
+has_confirmed(const struct mgmt *mgmt, const struct st_handle *session, uint32_t map_ver)
+{
+	const struct st_report *report = &session->report;
+	bool reported = has_reported(mgmt, session);
+	uint64_t heard_ns = reported ? report->heard_ns : mgmt->lead_since_ns;
+
+	if (map_ver == 0 || (mgmt->st->features & FEAT_HOLDER_REPORTS) == 0 ||
+	    (session_of_uuid(session->uuid) & SESSION_UNREPORTED) != 0 ||
+	    mgmt->watch_epoch != mgmt->epoch)
+		return false;
+	return (reported && (report->ticket == 0 || report->confirmed_ver >= map_ver)) ||
+	       xs_now_ns(mgmt->xs) > heard_ns + DELEG_REPORT_MS * 1000000ull;
+}
+
+/* A session that is younger than the target's loss has told it of all its delegations. Nothing is
+ * lost if all ranks that have lately left or returned had handed over. */
+uint64_t
+ms_holders_unknown(struct mgmt *mgmt, const struct st_cont *cont, uint32_t age_ms, uint32_t map_ver)
+{
+	enum {
+		TRANSIT_MS = 200,
+		/* A target may have granted for as long as its lease, by an earlier map. */
+		SETTLED_MS = SESSION_SILENT_MS + LEASE_MS + 1000,
+	};
+	const struct list *pos;
+	uint64_t kinds = 0;
+	Ms__Cmd now;
+
+	ms_cmd_start(mgmt, &now, 0);
+	if ((cont->pool->features & FEAT_DELEGATIONS) != 0 &&
+	    now.now_ms > cont->pool->unsettled_ms + SETTLED_MS)
+		return 0;
+	list_for_each (pos, &cont->sessions) {
+		const struct st_handle *h = list_entry(pos, const struct st_handle, link);
+		bool old =
+		    h->opened_ms > now.now_ms || now.now_ms - h->opened_ms + TRANSIT_MS >= age_ms;
+
+		if (old && !has_confirmed(mgmt, h, map_ver))
+			kinds |= session_of_uuid(h->uuid) & SESSION_KINDS;
+	}
+	return kinds;
+}
