@@ -41,7 +41,7 @@ enum deleg_op {
 	DELEG_LOOK,   /* only learn the time of a directory */
 	DELEG_OPEN,   /* get the open delegation of a file at its home */
 	DELEG_CHANGE, /* get or renew its write delegation there */
-	DELEG_RECALL, /* only recall its read delegations */
+	DELEG_RECALL, /* only recall its read delegations; with a tag, it has got a set-id bit */
 	DELEG_CLOSE,  /* end open and write delegations of files */
 	DELEG_FREE,   /* may a file be freed? */
 	DELEG_OP_NR,
@@ -66,6 +66,8 @@ enum deleg_rep_flags {
 	 */
 	DELEG_OPENED = 1 << 3,
 	DELEG_FREED = 1 << 4, /* OPEN: this target has allowed the file to be freed */
+	/* CHANGE: the file may have got a set-id bit lately. RECALL: the target has noted that. */
+	DELEG_SET_ID = 1 << 5,
 };
 
 /* A holder numbers its grants in ascending order, so that a late release ends no newer one. */

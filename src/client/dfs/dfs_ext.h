@@ -174,8 +174,6 @@ int dfs_obj_measure(dfs_obj_t *obj);
 /* Renew the registration of an open file if that is due. With ret_others, register in any case and
  * tell whether somebody else has. */
 int dfs_obj_renew(dfs_obj_t *obj, bool *ret_others);
-/* Recall the read delegations that other mounts have of a file. ENOTSUP: the pool has none. */
-int dfs_obj_recall(dfs_obj_t *obj);
 /* Tell the servers of the files that were closed. Returns whether that has to be repeated.
  * *ret_orphans: dfs_orphans_tend() has new work. */
 bool dfs_closings_send(dfs_t *dfs, bool *ret_orphans);

@@ -378,7 +378,7 @@ ioctl_write(fuse_req_t req, struct handle *h)
 		reply_rc(req, rc);
 		return;
 	}
-	mode = node_mode_within(n, SET_ID_LENT_MS);
+	mode = node_mode_within(n, SET_ID_LEASE_MS);
 	dfuse_lock(n->vol->d);
 	n->mode = mode;
 	publish_locked(n);

@@ -333,9 +333,9 @@ node_mode_within(struct node *n, uint32_t age_ms)
 
 /* A stale mode must not decide this, so libdfs applies it to the stored one. */
 static int
-kill_flag(struct node *n)
+kill_flag(struct node *n, uint32_t age_ms)
 {
-	mode_t mode = node_mode_within(n, SET_ID_LEASE_MS);
+	mode_t mode = node_mode_within(n, age_ms);
 
 	return (mode & (S_ISUID | S_ISGID)) != 0 ? DFS_SET_ATTR_KILL_SUID : 0;
 }
@@ -344,7 +344,8 @@ int
 node_kill_suid(struct node *n)
 {
 	struct stat st = {0};
-	int rc = kill_flag(n) != 0 ? attrs_set(n, &st, DFS_SET_ATTR_KILL_SUID) : -1;
+	int rc =
+	    kill_flag(n, SET_ID_LEASE_MS) != 0 ? attrs_set(n, &st, DFS_SET_ATTR_KILL_SUID) : -1;
 
 	if (rc == 0)
 		node_attrs_check(n);
@@ -376,9 +377,10 @@ flags_of(struct node *n, int to_set, struct stat *st)
 	if (!n->vol->d->kills_suid)
 		kill = (flags & (DFS_SET_ATTR_UID | DFS_SET_ATTR_GID | DFS_SET_ATTR_SIZE)) != 0;
 	if (kill && !S_ISDIR(n->obj->mode))
-		flags |= (flags & DFS_SET_ATTR_SIZE) != 0 ? kill_flag(n) : DFS_SET_ATTR_KILL_SUID;
+		flags |=
+		    (flags & DFS_SET_ATTR_SIZE) != 0 ? kill_flag(n, 0) : DFS_SET_ATTR_KILL_SUID;
 	/* chown(-1, -1) */
-	return flags != 0 || S_ISDIR(n->obj->mode) ? flags : kill_flag(n);
+	return flags != 0 || S_ISDIR(n->obj->mode) ? flags : kill_flag(n, 0);
 }
 
 /* The kernel allows these changes to the owner that it last saw, without asking again. */

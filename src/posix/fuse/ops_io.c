@@ -420,6 +420,8 @@ op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t of
 	if (rc == 0 && size > 0 && !dfs_delay_write(n->obj, data, size, &at, append, &rc) &&
 	    h->holder.loss == LOST_NOTHING)
 		rc = write_now(h, data, size, &at, append);
+	if (rc == 0 && kill && !fi->writepage) /* the write may have met a new set-id bit */
+		rc = node_kill_suid(n);
 	/* The request's flags include those of pwritev2() and fcntl(). No fsync follows a direct
 	 * write. */
 	if (rc == 0 && ((h->flags | fi->flags) & (O_SYNC | O_DSYNC | O_DIRECT)) != 0)

@@ -48,8 +48,6 @@ bool dfs_data_trust(dfs_obj_t *obj, struct dfs_trust *ret_trust);
 /* A number that stays the same while no other client can have changed the file's array. 0: the
  * mount has no read delegation of the file. obtain: ask for one. */
 uint64_t dfs_obj_cover(dfs_obj_t *obj, bool obtain);
-/* What recall() names for that delegation. */
-daos_obj_id_t dfs_obj_home(dfs_obj_t *obj);
 
 /* NULL: the directory has to be listed by the servers. The caller frees the result. */
 struct dfs_listing *dfs_listing_get(dfs_obj_t *dir);

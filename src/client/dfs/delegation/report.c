@@ -2,8 +2,9 @@
  * The mount's reports to the management service. After a failure, they tell the targets that the
  * mount no longer uses the delegations of the failed one, so no change has to outwait their leases.
  *
- * The mount uses a delegation only within DELEG_REPORT_MS of a report that it holds some. It accepts
- * no lease by an older pool map than it has confirmed, or than the service had at that report.
+ * The mount uses a delegation only within DELEG_REPORT_MS of a report that it holds some. It
+ * accepts no lease by an older pool map than it has confirmed, or than the service had at that
+ * report.
  */
 #include "client/dfs/delegation/table.h"
 
@@ -12,14 +13,16 @@
 static bool
 is_holder(const struct delegs *r)
 {
-	return r->report.sent_ns != 0 && !r->report.idle && mono_ns() < r->report.sent_ns + LEASE_NS;
+	return r->report.sent_ns != 0 && !r->report.idle &&
+	       mono_ns() < r->report.sent_ns + LEASE_NS;
 }
 
 uint64_t
 report_limit(struct delegs *r, uint32_t map_ver, uint64_t until_ns)
 {
 	r->map_ver = max(r->map_ver, map_ver);
-	return map_ver == r->map_ver && is_holder(r) ? min(until_ns, r->report.sent_ns + LEASE_NS) : 0;
+	return map_ver == r->map_ver && is_holder(r) ? min(until_ns, r->report.sent_ns + LEASE_NS)
+						     : 0;
 }
 
 static bool

@@ -68,12 +68,6 @@ dfs_obj_cover(dfs_obj_t *obj, bool obtain)
 	return delegs_cover(obj->dfs, obj->oid, obtain ? COVER_OBTAIN : COVER_KNOWN);
 }
 
-daos_obj_id_t
-dfs_obj_home(dfs_obj_t *obj)
-{
-	return file_home(obj->dfs, obj->oid, NULL);
-}
-
 /* --- for the host --- */
 
 static bool

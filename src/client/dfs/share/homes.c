@@ -60,16 +60,3 @@ home_call(dfs_t *dfs, daos_obj_id_t oid, enum deleg_op op)
 	call.oid = file_home(dfs, oid, &call.key);
 	return call;
 }
-
-int
-dfs_obj_recall(dfs_obj_t *obj)
-{
-	struct dc_deleg_call call;
-	int rc;
-
-	if (!dfs_delegates(obj->dfs))
-		return ENOTSUP;
-	call = home_call(obj->dfs, obj->oid, DELEG_RECALL);
-	rc = dc_deleg_call(obj->dfs->coh, &call);
-	return rc == -DER_NONEXIST ? 0 : daos_der2errno(rc);
-}

@@ -5,9 +5,7 @@
 
 #include "client/dfs/share/opens.h"
 
-enum { OUTWAIT_MS = SET_ID_LENT_MS + DELEG_WRITE_MS };
-
-static_assert(OUTWAIT_MS * 10 >= SET_ID_LEASE_MS * 11, "clocks run at different speeds");
+static_assert((int)SET_ID_LEASE_MS <= DELEG_WRITE_MS, "a home remembers a new bit for long enough");
 
 /* At an entry FREE only asks. At a home it would keep others from opening the file as an orphan. */
 static bool
@@ -27,16 +25,30 @@ others_may_have_open(dfs_t *dfs, struct dfs_inode *inode)
 	return rc != 0 || (call.flags & DELEG_OPENED) != 0;
 }
 
+/* A home of an earlier release does not note the bit. */
+static bool
+others_may_write(dfs_t *dfs, const struct dfs_inode *inode)
+{
+	struct dc_deleg_call call = home_call(dfs, inode->oid, DELEG_RECALL);
+
+	call.tag = file_tag(inode->oid);
+	return dc_deleg_call(dfs->coh, &call) != 0 || call.flags != DELEG_SET_ID;
+}
+
 int
 set_id_outwait(dfs_t *dfs, struct dfs_inode *inode)
 {
-	uint64_t until_ns = mono_ns() + OUTWAIT_MS * MS_NS;
+	const uint64_t lease_ns = DELEG_WRITE_MS * 1100000ULL; /* clocks run at different speeds */
+	uint64_t began_ns, waited_ns = 0;
 
 	if (!dfs_delegates(dfs) || inode_entry(inode).nlink == 0 ||
-	    !others_may_have_open(dfs, inode))
+	    !others_may_have_open(dfs, inode) || !others_may_write(dfs, inode))
 		return 0;
-	for (uint64_t now_ns = mono_ns(); now_ns < until_ns; now_ns = mono_ns())
-		if (dc_sleep(until_ns - now_ns) != 0)
+	began_ns = mono_ns();
+	do {
+		if (dc_sleep(min(MS_NS + waited_ns / 4, lease_ns - waited_ns)) != 0)
 			return ECANCELED;
+		waited_ns = mono_ns() - began_ns;
+	} while (waited_ns < lease_ns && others_may_write(dfs, inode));
 	return 0;
 }

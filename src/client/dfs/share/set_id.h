@@ -1,7 +1,8 @@
 /*
  * A write clears the set-user-id and set-group-id bits, but a write to an array does not pass the
- * inode. A writer therefore trusts the mode that it has read for a lease. A client that sets one of
- * the bits while another has the file open outwaits that lease.
+ * inode. A writer therefore trusts the mode that it has read for a lease, and looks at it before
+ * and after each write. A client that sets one of the bits tells the file's home, which makes new
+ * writers read the inode. It then waits only for the write delegations that others have already.
  */
 #ifndef CLIENT_DFS_SET_ID_H
 #define CLIENT_DFS_SET_ID_H
@@ -10,7 +11,6 @@
 
 enum {
 	SET_ID_LEASE_MS = 5000, /* longer than an open file goes without reading its inode anyway */
-	SET_ID_LENT_MS = 500, /* the mode's greatest age when a library gets the write delegation */
 };
 
 /* Call after such a bit was set. */

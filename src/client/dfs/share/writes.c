@@ -41,7 +41,7 @@ change_send(dfs_t *dfs, struct dc_deleg_call *call)
 
 	if (rc != -DER_NONEXIST)
 		return daos_der2errno(rc);
-	call->flags = DELEG_OPENED;
+	call->flags = DELEG_OPENED | DELEG_SET_ID;
 	return home_outlast(dfs);
 }
 
@@ -71,6 +71,9 @@ write_renew(dfs_t *dfs, struct dfs_inode *inode)
 	call.grant = o->writing.grant;
 	dfs_unlock(DFS_LOCK_INODES);
 	rc = change_send(dfs, &call);
+	/* See set_id.h. Nobody else changes the mode of a delayed file. */
+	if (rc == 0 && (call.flags & DELEG_SET_ID) != 0 && !o->delaying)
+		(void)inode_read(dfs, inode, DAOS_TX_NONE, NULL, &(struct dfs_entry){0}, NULL);
 	dfs_lock(DFS_LOCK_INODES);
 	if (rc == 0 && o->writing.grant == call.grant && sent_ns > o->write_ns) {
 		o->writing.target = call.target;

@@ -356,6 +356,16 @@ home_open(struct call *c, struct record *r)
 	return file_deleg_add(t, &like, xs_now_ns(c->svc->xs)) != NULL ? 0 : -DER_NOMEM;
 }
 
+/* May the home lack write delegations, or the news of a set-id bit? */
+static bool
+writes_unknown(struct call *c)
+{
+	const struct pool_owners *o = &c->cont->pool->owners;
+
+	return was_incomplete(c->svc, c->cont, o->opens_ns, WRITES_UNKNOWN_MS) ||
+	       is_within(xs_now_ns(c->svc->xs), o->former[0].until_ns, WRITES_UNKNOWN_MS);
+}
+
 /* The delegation comes first, so that no new reader gets in the way. */
 static int co_fn
 home_change(struct call *c, struct record *r)
@@ -371,16 +381,23 @@ home_change(struct call *c, struct record *r)
 	if (others_open(t, record_of(c->svc, c->cont, c->m.head.oid, false), DELEG_KEY_ALL,
 			c->m.user))
 		c->rep.flags |= DELEG_OPENED;
+	if (is_within(xs_now_ns(c->svc->xs), t->set_id_ns, WRITES_UNKNOWN_MS) || writes_unknown(c))
+		c->rep.flags |= DELEG_SET_ID;
 	return rc;
 }
 
-/* Whoever waits for a delayed file learns whether its mount may still be storing it. */
+/* The caller learns whether another user may be writing the file, or storing its delayed changes.
+ */
 static int co_fn
 home_recall_tell(struct call *c)
 {
-	int rc = delegs_recall(c, 1ull << c->m.key);
+	int rc = c->m.tag == 0 ? delegs_recall(c, 1ull << c->m.key) : 0;
 	struct record *r = record_of(c->svc, c->cont, c->m.head.oid, false);
 
+	if (c->m.tag != 0) {
+		c->svc->delegs.set_id_ns = xs_now_ns(c->svc->xs);
+		c->rep.flags |= DELEG_SET_ID | (writes_unknown(c) ? DELEG_OPENED : 0);
+	}
 	if (r != NULL && r->file_nr[FILE_WRITE] > 0 && files_unwritten(c, r, 1ull << c->m.key) == 0)
 		c->rep.flags |= DELEG_OPENED;
 	return rc;
