@@ -72,6 +72,7 @@ enum {
 	DFS_MAX_LINKS = 40, /* symbolic links followed in one lookup */
 	DFS_NAME_SLOTS = 1024,
 	DFS_LEAVING_SLOTS = 256,
+	DFS_ABSENT_NR = 32,
 	/* A client may rely on a directory's name for this long after it has read the entry. */
 	DFS_DIR_NAME_MS = 20,
 	DFS_USE_RENEW_MS = 4000,
@@ -111,6 +112,11 @@ struct dfs {
 	/* Under DFS_LOCK_MOUNTS: */
 	uint32_t down_map_ver;  /* the last pool map in which a home was out of service, */
 	uint64_t down_since_ns; /* and when the mount first met that */
+	/* The last delayers that a read-only mount has waited for in vain (behind/recall.c). */
+	struct absent_delayer {
+		uint64_t delayer, since_ns; /* wall clock */
+	} absent[DFS_ABSENT_NR];
+	uint32_t absent_nr;
 	char *prefix;
 	size_t prefix_len;
 	daos_obj_id_t next_oid; /* lo 0: none reserved */

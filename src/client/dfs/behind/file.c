@@ -12,6 +12,13 @@ enum {
 	CHUNKS_MAX = 1024, /* of one delayed write */
 };
 
+/* A read-only mount may have stopped waiting for the file meanwhile, without a fence. */
+static bool
+was_absent(const struct delay *dl)
+{
+	return mono_ns() > dl->watched_ns + DELEG_LEASE_MS * MS_NS;
+}
+
 /* Takes the lock and returns the file's delay, once nobody is ending it. NULL: there is none, and
  * the lock is not held. */
 static struct delay *
@@ -27,7 +34,7 @@ delay_enter(const dfs_obj_t *obj, int *ret_rc)
 	fenced = session_is_fenced(b, inode_entry(obj->inode).delayer);
 	behind_lock(b);
 	while (*ret_rc == 0 && (dl = obj->inode->delay) != NULL &&
-	       (dl->ending || dl->failed || fenced)) {
+	       (dl->ending || dl->failed || fenced || was_absent(dl))) {
 		if (dl->ending)
 			*ret_rc = behind_wait(b, obj->inode, 0);
 		else
@@ -400,7 +407,8 @@ dfs_delay_begin(dfs_obj_t *obj)
 				     .oid = obj->oid,
 				     .inode = obj->inode,
 				     .session = inode_entry(obj->inode).delayer,
-				     .changed_ns = mono_ns()};
+				     .changed_ns = mono_ns(),
+				     .watched_ns = mono_ns()};
 		list_init(&dl->sealed);
 		dfs_stat_known(obj, &dl->st);
 		dl->buffer_bytes =

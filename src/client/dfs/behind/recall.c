@@ -56,21 +56,53 @@ delay_break_fn(struct edit *ed, void *arg)
 struct waiting {
 	uint64_t pause_ns, began_ns, checked_ns, claimed_ns;
 	uint8_t *body;
+	bool busy; /* the mount has given a sign */
 };
+
+/* A read-only mount cannot clear the flag, so it remembers whom it has waited for. A delayer that
+ * returns ends the delays from before its absence, but it may begin new ones. */
+static bool
+was_awaited(const dfs_t *dfs, const struct dfs_entry *e)
+{
+	bool found = false;
+
+	dfs_lock(DFS_LOCK_MOUNTS);
+	for (const struct absent_delayer *a = dfs->absent; a < dfs->absent + DFS_ABSENT_NR; a++)
+		found |= a->delayer == e->delayer && ns_of_time(e->ctime) <= a->since_ns;
+	dfs_unlock(DFS_LOCK_MOUNTS);
+	return found;
+}
+
+static void
+awaited_note(dfs_t *dfs, const struct dfs_entry *e, const struct waiting *w)
+{
+	uint64_t since_ns = dc_clock_ns(true) - (mono_ns() - w->began_ns);
+
+	if (was_awaited(dfs, e))
+		return;
+	dfs_lock(DFS_LOCK_MOUNTS);
+	dfs->absent[dfs->absent_nr++ % DFS_ABSENT_NR] =
+	    (struct absent_delayer){e->delayer, max(since_ns, ns_of_time(e->ctime))};
+	dfs_unlock(DFS_LOCK_MOUNTS);
+}
 
 /*
  * Take the file from a mount that is dead, or gives no sign of it. EBUSY: wait for it instead. A
- * mount without an agent may still store its writes, so it gets the time to notice this one. A
- * mount that cannot write takes nothing, and only stops waiting.
+ * mount without an agent may still store its writes, so it gets the time to notice this one, unless
+ * the recall has waited for it. A mount that cannot write takes nothing, and only stops waiting.
  */
 static int
-delay_break(dfs_t *dfs, struct dfs_inode *inode, struct waiting *w, uint64_t delayer)
+delay_break(dfs_t *dfs, struct dfs_inode *inode, struct waiting *w, const struct dfs_entry *e)
 {
-	uint64_t now_ns = mono_ns();
+	uint64_t now_ns = mono_ns(), delayer = e->delayer;
+	bool noticed =
+	    now_ns - w->began_ns >= NOTICE_MS * MS_NS || (delays_are_recalled(dfs) && !w->busy);
 	bool unclaimed = now_ns - w->claimed_ns >= UNCLAIMED_MS * MS_NS;
 	uint32_t silent_ms = 0;
 	int rc = 0;
 
+	if (!w->busy && was_awaited(dfs, e))
+		return 0;
 	if (!unclaimed && now_ns - w->checked_ns >= ALIVE_CHECK_MS * MS_NS) {
 		w->checked_ns = now_ns;
 		rc = daos_der2errno(dc_cont_silence(dfs->coh, delayer, &silent_ms));
@@ -78,10 +110,13 @@ delay_break(dfs_t *dfs, struct dfs_inode *inode, struct waiting *w, uint64_t del
 	if (rc != 0)
 		return rc;
 	if (!unclaimed && silent_ms != DC_CLIENT_ENDED &&
-	    (silent_ms < SESSION_SILENT_MS || now_ns - w->began_ns < NOTICE_MS * MS_NS))
+	    (silent_ms < SESSION_SILENT_MS || !noticed))
 		return EBUSY;
-	if (dfs->amode == O_RDONLY)
+	if (dfs->amode == O_RDONLY) {
+		if (unclaimed)
+			awaited_note(dfs, e, w);
 		return 0;
+	}
 	if (dc_session_ended(dfs->coh, delayer, false)) /* it is not this process's own */
 		rc = daos_der2errno(dc_session_fence(dfs->coh, delayer, unclaimed));
 	if (rc == 0)
@@ -97,13 +132,14 @@ delay_wait(dfs_t *dfs, struct dfs_inode *inode, struct waiting *w, struct dfs_en
 	bool busy = false;
 	int rc = delay_ask(dfs, inode, &busy);
 
+	w->busy |= busy;
 	if (busy)
 		w->claimed_ns = mono_ns();
 	if (rc == 0)
 		rc = inode_read(dfs, inode, DAOS_TX_NONE, &more, e, NULL);
 	if (rc != 0 || (e->flags & E_DELAYED) == 0)
 		return rc;
-	rc = delay_break(dfs, inode, w, e->delayer);
+	rc = delay_break(dfs, inode, w, e);
 	if (rc != EBUSY)
 		return rc == 0 ? inode_read(dfs, inode, DAOS_TX_NONE, &more, e, NULL) : rc;
 	rc = daos_der2errno(dc_sleep(w->pause_ns));

@@ -146,6 +146,8 @@ watch_round(struct delay *dl)
 		b->ops->wake(dl->inode);
 	else if (ends)
 		end_soon(dl);
+	else
+		dl->watched_ns = now_ns;
 }
 
 static void
