@@ -107,6 +107,13 @@ deleg_lapsed_grant(daos_obj_id_t oid)
 	return oid.lo * 0x9e3779b97f4a7c15ULL ^ oid.hi;
 }
 
+/* A dfuse that takes a mount over is the next odd user. Is other one of the nr users before it? */
+static inline bool
+deleg_user_precedes(uint64_t other, uint64_t user, uint32_t nr)
+{
+	return other != user && user - other <= 2ULL * (nr < UINT16_MAX ? nr : UINT16_MAX);
+}
+
 /* Directories and the superblock are of this type. */
 static inline bool
 deleg_possible(daos_obj_id_t oid)

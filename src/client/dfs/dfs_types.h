@@ -107,6 +107,10 @@ struct dfs {
 	struct behind *behind;         /* dfs_behind_begin(), else NULL */
 	_Atomic bool delegates;        /* dfs_delegates() has said so */
 	_Atomic uint64_t user_process; /* of dfs_user() */
+	_Atomic bool hands_over;       /* dfs_hand_over() */
+	uint32_t predecessor_nr;       /* processes that have had this mount (mount/resume.h) */
+	bool predecessors_open;        /* the targets may still have their open delegations */
+	_Atomic uint32_t resumed_nr;   /* open files that depend on those */
 	struct leaving_slot leaving[DFS_LEAVING_SLOTS];
 	_Atomic uint32_t left_nr;
 	/* Under DFS_LOCK_MOUNTS: */
@@ -188,6 +192,7 @@ struct dfs_open {
 	_Atomic bool kept;         /* it has had an open delegation since it had a name */
 	_Atomic bool lent;         /* other processes write under that write delegation */
 	bool at_home_asked;
+	_Atomic bool resumed; /* counted in dfs.resumed_nr */
 	/* For data/series.h: */
 	_Atomic bool created;
 	_Atomic uint64_t written_end;

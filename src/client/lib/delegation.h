@@ -102,6 +102,8 @@ int dc_deleg_call(daos_handle_t coh, struct dc_deleg_call *call);
  * target is down. */
 int dc_deleg_close(daos_handle_t coh, uint64_t user, struct dc_deleg_target target,
 		   struct deleg_list *list);
+/* End the open delegations of the user's nr predecessors, at all targets of the pool. */
+int dc_deleg_close_former(daos_handle_t coh, uint64_t user, uint32_t nr);
 
 #pragma GCC visibility pop
 

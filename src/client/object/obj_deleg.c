@@ -408,6 +408,55 @@ dc_deleg_close(daos_handle_t coh, uint64_t user, struct dc_deleg_target target,
 	return rc;
 }
 
+struct succession {
+	struct call call;
+	uint64_t user;
+	uint32_t nr;
+	int rc;
+};
+
+static int co_fn
+former_close_at(void *arg, uint32_t i)
+{
+	struct succession *s = arg;
+	struct map_target t = pool_map_target(obj_layout_map(s->call.layout), i);
+	struct deleg_rep rep;
+	struct ask a = {.target = {.rank = t.rank, .index = t.index},
+			.m = {.op = DELEG_CLOSE, .user = s->user, .tag = s->nr},
+			.rep = &rep};
+	int rc = map_role_has_shards(t.role) && t.state != TGT_ST_DOWN
+		     ? ask_send(s->call.op, s->call.obj, 0, s->call.map_ver, &a)
+		     : 0;
+
+	s->rc = rc != 0 ? rc : s->rc;
+	return 0;
+}
+
+static int co_fn
+former_close_fn(struct call *c)
+{
+	enum { AT_ONCE = 16 };
+	struct succession *s = container_of(c, struct succession, call);
+	int rc;
+
+	s->rc = 0;
+	rc =
+	    op_for_each(pool_map_target_nr(obj_layout_map(c->layout)), AT_ONCE, former_close_at, s);
+	return rc != 0 ? rc : s->rc;
+}
+
+int
+dc_deleg_close_former(daos_handle_t coh, uint64_t user, uint32_t nr)
+{
+	struct succession s = {.call = {.coh = coh,
+					.oid = oid_make(DAOS_OT_DKEY_LEXICAL, OC_S1, 0),
+					.fn = former_close_fn},
+			       .user = user,
+			       .nr = nr};
+
+	return call_run(&s.call);
+}
+
 /* --- requests of any user about one file or directory --- */
 
 bool

@@ -13,4 +13,6 @@ executable('dfuse', 'ahead.c', 'bypass.c', 'bypass_files.c', 'bypass_names.c', '
   link_whole: dfuse_cold,
   include_directories: inc,
   dependencies: [fuse3_dep, libdfs_dep, libduns_dep, libdaos_dep, gurt_dep, dependency('threads'), dependency('uuid')],
+  # A successor inherits the old release's LD_LIBRARY_PATH. RPATH comes before that, for the libraries that dfuse itself names.
+  link_args: '-Wl,--disable-new-dtags', override_options: ['b_asneeded=false'],
   install: true, install_rpath: '$ORIGIN/../lib64')

@@ -230,7 +230,7 @@ volume_reconnect(struct volume *vol, struct saved_volume *s, char *err, size_t e
 		rc = volume_connect(vol, s->pool_uuid, s->cont_uuid, err, err_len);
 	}
 	if (rc == 0)
-		vol->dfs->id = s->mount_id;
+		dfs_resume(vol->dfs, s->mount_id, state_get()->start_nr);
 	return rc;
 }
 

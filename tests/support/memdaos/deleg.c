@@ -68,6 +68,12 @@ dc_deleg_call(daos_handle_t coh, struct dc_deleg_call *call)
 }
 
 int
+dc_deleg_close_former(daos_handle_t coh, uint64_t user, uint32_t nr)
+{
+	return -DER_NOSYS;
+}
+
+int
 dc_deleg_close(daos_handle_t coh, uint64_t user, struct dc_deleg_target target,
 	       struct deleg_list *list)
 {

@@ -504,7 +504,7 @@ delegs_leave(struct delegs *r, bool write)
 	r->draining_nr -= l.nr;
 	delegs_unlock(r);
 	jobs_start(r);
-	if (!r->ops->ending(r->host))
+	if (!r->ops->ending(r->host) || r->dfs->hands_over)
 		files_announce(r->dfs, is_leaving, &l);
 	stakes_release(r, l.v, l.nr);
 

@@ -3,7 +3,27 @@
 
 #include <string.h>
 
-#include "client/dfs/dfs_internal.h"
+#include "client/dfs/share/opens.h"
+
+bool
+dfs_build_matches(const char *release, uint64_t sizes)
+{
+	return strcmp(release, RELEASE_NAME) == 0 && sizes == DFS_STRUCT_SIZES;
+}
+
+void
+dfs_resume(dfs_t *dfs, uint64_t id, uint32_t predecessor_nr)
+{
+	dfs->id = id;
+	dfs->predecessor_nr = predecessor_nr;
+	dfs->predecessors_open = dfs_delegates(dfs);
+}
+
+void
+dfs_hand_over(dfs_t *dfs)
+{
+	dfs->hands_over = true;
+}
 
 daos_obj_id_t
 dfs_obj_place(const dfs_obj_t *obj, char name[DFS_MAX_NAME + 1])
@@ -81,6 +101,8 @@ dfs_obj_resume(dfs_obj_t *obj, const struct dfs_open_grants *grants, dfs_obj_t *
 	dfs_lock(DFS_LOCK_INODES);
 	o = obj->inode->open;
 	o->kept = true;
+	if (obj->dfs->predecessors_open && !atomic_exchange(&o->resumed, true))
+		obj->dfs->resumed_nr++;
 	o->at_entry = grants->at_entry;
 	o->at_home = grants->at_home;
 	o->at_home_asked = o->at_home.grant != 0;

@@ -1,10 +1,13 @@
 /*
- * For a dfuse that continues the mount of another process, under the same dfs->id. Results are
- * errno values. Only dfs_obj_load() makes requests.
+ * For a dfuse that continues the mount of another process. Results are errno values.
+ *
+ * Each process is another user of open delegations. It gets its own for the files that it has
+ * resumed, and then dfs_orphans_tend() ends all those of its predecessors.
  */
 #ifndef CLIENT_DFS_RESUME_H
 #define CLIENT_DFS_RESUME_H
 
+#include "base/release.h"
 #include "client/dfs/dfs_types.h"
 
 /* The open delegations of a file, which somebody has to close. */
@@ -13,6 +16,17 @@ struct dfs_open_grants {
 };
 
 #pragma GCC visibility push(default)
+
+/* Was the library built from the same release and structs as the caller? */
+#define DFS_BUILD_MATCHES() dfs_build_matches(RELEASE_NAME, DFS_STRUCT_SIZES)
+#define DFS_STRUCT_SIZES                                                                           \
+	(sizeof(struct dfs) << 32 | sizeof(struct dfs_inode) << 16 | sizeof(struct dfs_open))
+bool dfs_build_matches(const char *release, uint64_t sizes);
+
+/* Call first: this is the mount with that dfs->id, which at most so many processes have had. */
+void dfs_resume(dfs_t *dfs, uint64_t id, uint32_t predecessor_nr);
+/* The host is about to end, but its files stay open. */
+void dfs_hand_over(dfs_t *dfs);
 
 /* The directory and the name that obj last had; zero and "" if they are unknown. */
 daos_obj_id_t dfs_obj_place(const dfs_obj_t *obj, char name[DFS_MAX_NAME + 1]);

@@ -64,7 +64,9 @@ closing_add(dfs_t *dfs, daos_obj_id_t oid, const struct file_grant *g, bool now)
 	struct closing *c, *oldest;
 
 	/* A child of fork() leaves its parent's delegations alone. */
-	if (g->grant == 0 || dfs->unmounted || g->user != dfs_user(dfs))
+	if (g->grant == 0 || dfs->unmounted ||
+	    (g->user != dfs_user(dfs) &&
+	     !deleg_user_precedes(g->user, dfs_user(dfs), dfs->predecessor_nr)))
 		return NULL;
 	dfs_lock(DFS_LOCK_MOUNTS);
 	c = closing_find_locked(t, g);
@@ -190,6 +192,18 @@ dfs_closings_send(dfs_t *dfs, bool *ret_orphans)
 	f.owner->added = false;
 	dfs_unlock(DFS_LOCK_MOUNTS);
 	return left;
+}
+
+/* A predecessor that has crashed leaves delegations that nobody has a record of, and orphans. */
+bool
+predecessors_close(dfs_t *dfs)
+{
+	if (dfs->predecessors_open && dfs->resumed_nr == 0 &&
+	    dc_deleg_close_former(dfs->coh, dfs_user(dfs), dfs->predecessor_nr) == 0) {
+		dfs->predecessors_open = false;
+		atomic_store(&dfs->orphans->swept_ns, 0);
+	}
+	return dfs->predecessors_open;
 }
 
 void

@@ -22,7 +22,8 @@ dfs_user(dfs_t *dfs)
 
 	if (process == 0 || is_of_a_parent(process))
 		dfs->user_process = process = this_process();
-	return hash_combine(dfs->id, process >> 32 != 0 ? process : 0) | 1;
+	return (hash_combine(dfs->id, process >> 32 != 0 ? process : 0) | 1) +
+	       2ULL * dfs->predecessor_nr;
 }
 
 uint32_t

@@ -140,15 +140,16 @@ home_ask(dfs_t *dfs, struct dfs_inode *inode, bool *ret_freed)
 	int rc;
 
 	dfs_lock(DFS_LOCK_INODES);
+	old = *g;
 	if (g->grant == 0 || g->user != call.user)
 		*g = (struct file_grant){.user = call.user, .grant = dc_random() | 1};
-	old = *g;
+	call.grant = g->grant;
 	dfs_unlock(DFS_LOCK_INODES);
-	call.grant = old.grant;
 	rc = dc_deleg_call(dfs->coh, &call);
 	dfs_lock(DFS_LOCK_INODES);
 	if (!inode->open->at_home_asked || !call.sent ||
-	    memcmp(&old.target, &call.target, sizeof(old.target)) == 0)
+	    (old.user != call.user ? rc != 0
+				   : memcmp(&old.target, &call.target, sizeof(old.target)) == 0))
 		old.grant = 0;
 	if (call.sent)
 		g->target = call.target;
@@ -156,7 +157,9 @@ home_ask(dfs_t *dfs, struct dfs_inode *inode, bool *ret_freed)
 	dfs_unlock(DFS_LOCK_INODES);
 	grant_close_later(dfs, inode->oid, old);
 	*ret_freed = (call.flags & DELEG_FREED) != 0;
-	return rc == -DER_NONEXIST || rc == -DER_UNREACH ? 0 : daos_der2errno(rc);
+	return rc == -DER_NONEXIST || (rc == -DER_UNREACH && !inode->open->resumed)
+		   ? 0
+		   : daos_der2errno(rc);
 }
 
 /* A file that has a name after the request cannot have been freed before it. */
@@ -178,6 +181,14 @@ home_keep(dfs_t *dfs, struct dfs_inode *inode, uint8_t *body)
 }
 
 /* --- either --- */
+
+/* The file no longer needs the delegation of a predecessor. */
+static void
+resumed_end(dfs_t *dfs, struct dfs_open *o)
+{
+	if (o->resumed && atomic_exchange(&o->resumed, false))
+		dfs->resumed_nr--;
+}
 
 static int
 keep_now(dfs_t *dfs, struct dfs_inode *inode, uint8_t *body)
@@ -218,6 +229,8 @@ open_keep(dfs_t *dfs, struct dfs_inode *inode, uint8_t *body)
 	if (lost || !due)
 		return lost ? ESTALE : 0;
 	rc = keep_now(dfs, inode, body);
+	if (rc == 0 || rc == ENOENT)
+		resumed_end(dfs, o);
 	if (rc == ENOENT)
 		return ESTALE;
 	/* The data may be within reach while the directory is not. */
@@ -268,6 +281,7 @@ open_end(dfs_t *dfs, struct dfs_inode *inode)
 		at_home = o->at_home_asked ? o->at_home : at_home;
 		o->at_entry = o->at_home = (struct file_grant){0};
 		o->kept = o->at_home_asked = false;
+		resumed_end(dfs, o);
 	}
 	small = (inode->e.flags & E_SMALL) != 0 && !needs_home_locked(inode);
 	dfs_unlock(DFS_LOCK_INODES);

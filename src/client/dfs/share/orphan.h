@@ -30,6 +30,8 @@ int orphan_found(dfs_t *dfs, const struct dfs_entry *e, bool force);
 void orphans_add(struct orphans *t, daos_obj_id_t oid, uint32_t pause_ms);
 void orphans_put(struct orphans *t);
 void closings_free(struct orphans *t);
+/* End the open delegations of former processes, once no file needs them. True: try again later. */
+bool predecessors_close(dfs_t *dfs);
 /* Try the waiting ones again. Returns whether some are left. */
 bool orphans_retry(dfs_t *dfs);
 /* Sweep a few of the objects that hold orphans. */

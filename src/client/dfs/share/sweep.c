@@ -205,11 +205,12 @@ bool
 dfs_orphans_tend(dfs_t *dfs)
 {
 	struct orphans *t = dfs->orphans;
+	bool evicted = dc_cont_evicted(dfs->coh), again = !evicted && predecessors_close(dfs);
 	uint64_t swept_ns = atomic_load(&t->swept_ns);
 	int rc;
 
-	if (dfs->amode == O_RDONLY || dc_cont_evicted(dfs->coh))
-		return false;
+	if (dfs->amode == O_RDONLY || evicted)
+		return again;
 	if (t->wanted_ns == 0 && (swept_ns == 0 || mono_ns() - swept_ns > AGAIN_MS * MS_NS))
 		t->wanted_ns = dc_clock_ns(true);
 	if (t->wanted_ns != 0) {
@@ -221,5 +222,5 @@ dfs_orphans_tend(dfs_t *dfs)
 		if (rc == 0 || rc == EALREADY || rc == EIO)
 			t->wanted_ns = 0;
 	}
-	return orphans_retry(dfs) || t->wanted_ns != 0 || atomic_load(&t->swept_ns) == 0;
+	return orphans_retry(dfs) || again || t->wanted_ns != 0 || atomic_load(&t->swept_ns) == 0;
 }

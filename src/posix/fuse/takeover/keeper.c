@@ -43,6 +43,43 @@ command_keep(int argc, char **argv)
 	return 0;
 }
 
+/* dfuse reads the private structs of libdfs. A keeper's own program may meet a newer library. */
+static int
+library_check(void)
+{
+	if (DFS_BUILD_MATCHES())
+		return 0;
+	snprintf(state_get()->reason, REASON_BYTES,
+		 "libdfs.so is not of the same build as dfuse " RELEASE_NAME
+		 "; install the two together");
+	return start_fail("%s", state_get()->reason);
+}
+
+/* The mount's first environment may preload an interception library of the old release. */
+static void
+preload_drop(char **argv)
+{
+	const char *list = getenv("LD_PRELOAD");
+	char *kept = list != NULL ? calloc(1, strlen(list) + 1) : NULL;
+	bool dropped = false;
+
+	while (kept != NULL && *list != '\0') {
+		size_t len = strcspn(list, ": ");
+		char *item = kept + strlen(kept);
+
+		len += list[len] != '\0';
+		snprintf(item, len + 1, "%s", list);
+		list += len;
+		if (strstr(item, "libpil4dfs.so") != NULL || strstr(item, "libioil.so") != NULL) {
+			*item = '\0';
+			dropped = true;
+		}
+	}
+	if (dropped && setenv("LD_PRELOAD", kept, 1) == 0)
+		execv(OWN_PROGRAM, argv);
+	free(kept);
+}
+
 int
 takeover_init(int argc, char **argv, struct dfuse_conf *conf)
 {
@@ -55,8 +92,9 @@ takeover_init(int argc, char **argv, struct dfuse_conf *conf)
 	if (text == NULL) {
 		if (readlink(OWN_PROGRAM, state_get()->program, PATH_MAX - 1) < 0)
 			snprintf(state_get()->program, PATH_MAX, "%s", argv[0]);
-		return 0;
+		return library_check();
 	}
+	preload_drop(argv);
 	conf->role = strtol(text, &comma, 10) == ROLE_TRIAL ? ROLE_TRIAL : ROLE_SUCCESSOR;
 	rc = *comma == ',' ? state_attach((int)strtol(comma + 1, NULL, 10)) : EBADF;
 	if (rc == EPROTO) {
@@ -67,6 +105,8 @@ takeover_init(int argc, char **argv, struct dfuse_conf *conf)
 	}
 	if (rc != 0)
 		return start_fail(STATE_VARIABLE " is set, but names no mount; unset it");
+	if (library_check() != 0)
+		return 1;
 	unsetenv(STATE_VARIABLE);
 	prctl(PR_SET_NAME, "dfuse");
 	if (conf->role == ROLE_SUCCESSOR) {

@@ -143,25 +143,39 @@ requests_drain(struct dfuse *d)
 
 /* --- making way --- */
 
-struct flushing {
+struct each {
 	const struct list *end, *next;
+	void (*fn)(struct handle *h);
 };
 
-/* No request runs, so the list does not change. A handle keeps the error of what it has lost. */
 static int
-flush_worker(void *arg, uint32_t worker)
+each_worker(void *arg, uint32_t worker)
 {
-	struct flushing *f = arg;
+	struct each *e = arg;
 
-	while (f->next != f->end) {
-		struct handle *h = list_entry(f->next, struct handle, link);
+	while (e->next != e->end) {
+		struct handle *h = list_entry(e->next, struct handle, link);
 
-		f->next = f->next->next;
-		delay_end(h->node);
-		bypass_writes_note(h->node);
-		dfs_obj_flush(h->obj);
+		e->next = e->next->next;
+		e->fn(h);
 	}
 	return 0;
+}
+
+void
+handles_each(struct dfuse *d, void (*fn)(struct handle *h))
+{
+	dc_together(AT_ONCE, each_worker, &(struct each){&d->handles, d->handles.next, fn});
+}
+
+/* A handle keeps the error of what it has lost. */
+static void
+handle_hand_over(struct handle *h)
+{
+	delay_end(h->node);
+	bypass_writes_note(h->node);
+	dfs_obj_flush(h->obj);
+	dfs_hand_over(h->obj->dfs);
 }
 
 static const char *
@@ -176,7 +190,7 @@ way_make(struct dfuse *d, const char *program)
 	if (reason != NULL)
 		return reason;
 	bypass_unmounted(d);
-	dc_together(AT_ONCE, flush_worker, &(struct flushing){&d->handles, d->handles.next});
+	handles_each(d, handle_hand_over);
 	closings_send(d);
 	return NULL;
 }

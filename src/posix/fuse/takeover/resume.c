@@ -135,6 +135,16 @@ handles_resume(struct dfuse *d)
 	return 0;
 }
 
+/* Release 4.0.0 gives up its read delegations without getting the open ones that they include. */
+static void
+unprotected_renew(struct handle *h)
+{
+	struct dfs_open_grants grants = dfs_obj_grants(h->obj);
+
+	if (grants.at_entry.grant == 0 && grants.at_home.grant == 0 && h->obj->dfs->delegates)
+		dfs_obj_renew(h->obj, NULL);
+}
+
 static int
 locks_resume(void)
 {
@@ -225,7 +235,9 @@ mount_resume(struct dfuse *d)
 		rc = locks_resume();
 	if (rc != 0)
 		return rc;
-	if (!clean)
+	if (clean)
+		handles_each(d, unprotected_renew);
+	else
 		requests_fence(d);
 	changed_nr = losses_resume(d);
 	references_drop();
@@ -235,6 +247,7 @@ mount_resume(struct dfuse *d)
 	replace_answer();
 	state_get()->failure_nr = 0;
 	journal_resume();
+	tend_soon(d, true);
 	if (!clean)
 		crash_tell(d, changed_nr);
 	return 0;

@@ -80,6 +80,8 @@ void successor_fail(const struct dfuse *d, const char *reason) __attribute__((no
 /* The command. Returns its exit status. */
 int replace_ask(const char *mountpoint);
 void replace_serve(fuse_req_t req, const char *program);
+/* Call fn for all open files, several at a time. No request may run. */
+void handles_each(struct dfuse *d, void (*fn)(struct handle *h));
 /* Call after serve() if d->leaving is LEAVING_NOW. */
 void replace_finish(struct dfuse *d) __attribute__((noreturn));
 /* In the successor: answer the command, if there is one. */

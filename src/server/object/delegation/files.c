@@ -457,12 +457,21 @@ close_all(struct call *c)
 	for (uint32_t i = 0; d != NULL && i < list->nr; i++)
 		if (file_deleg_end(&c->svc->delegs, d, c->m.user, list->v[i].grant))
 			c->rep.recalled.v[c->rep.recalled.nr++] = list->v[i];
-	if (c->m.grant == 0)
+	if (d == NULL || (c->m.grant == 0 && c->m.tag == 0))
 		return;
+	/* The read delegations of predecessors keep their leases, but become no open ones. */
+	list_for_each (pos, &d->holders) {
+		struct holder *h = list_entry(pos, struct holder, of_domain);
+
+		if (deleg_user_precedes(h->user, c->m.user, c->m.tag))
+			h->user = 0;
+	}
 	list_for_each_safe (pos, next, &c->svc->delegs.files_by_age[FILE_OPEN]) {
 		struct file_deleg *f = list_entry(pos, struct file_deleg, by_age);
+		bool lapsed = c->m.grant != 0 && f->key == DELEG_KEY_ALL && f->user == c->m.user;
 
-		if (f->key == DELEG_KEY_ALL && f->user == c->m.user && f->record->domain == d)
+		if ((lapsed || deleg_user_precedes(f->user, c->m.user, c->m.tag)) &&
+		    f->record->domain == d)
 			file_deleg_free(&c->svc->delegs, f);
 	}
 }
