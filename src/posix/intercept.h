@@ -41,13 +41,14 @@ enum {
 #define IL_XATTR_DFS     IL_XATTR "dfs"     /* and that of the DFS mount */
 #define IL_XATTR_OBJECT  IL_XATTR "object"  /* struct il_object of the path */
 #define IL_XATTR_CHANGED IL_XATTR "changed" /* + a mailbox number: see struct il_change */
+#define IL_XATTR_CREATES IL_XATTR "creates" /* the same: open its file, before that has a name */
 
 /* Requests by ioctl() on an open file. */
 #define IL_IOC_ADOPT  _IOR(0xA3, 1, struct il_object) /* the library does this handle's I/O */
 #define IL_IOC_DISOWN _IO(0xA3, 2)                    /* from now on the kernel does it */
 #define IL_IOC_WRITE  _IO(0xA3, 3)                    /* clear IL_FILE_CACHED, and renew write_ms */
 #define IL_IOC_READ   _IO(0xA3, 4)                    /* renew read_ms */
-#define IL_IOC_KEEP   _IO(0xA3, 5)                    /* tell the servers that a new file is open */
+#define IL_IOC_KEEP   _IO(0xA3, 5)                    /* sent by release 4.0.0; it does nothing */
 
 /* Hints on whether the mount is the faster way to a directory. The deadline lasts IL_HINT_MS. */
 struct il_dir {

@@ -164,7 +164,7 @@ enum dfs_reopen {
 	DFS_REOPEN_READ,
 	DFS_REOPEN_KNOWN, /* the caller has just read the inode */
 	DFS_REOPEN_NEW,   /* another process is creating the file at this moment */
-	DFS_REOPEN_LOCAL, /* the same without a request; DFS_REOPEN_NEW has to follow */
+	DFS_REOPEN_LOCAL, /* without a request; the caller has it open */
 };
 int dfs_reopen(dfs_obj_t *obj, enum dfs_reopen how, dfs_obj_t **ret_obj);
 /* Read the inode alone. */

@@ -195,6 +195,9 @@ bypass_getxattr(fuse_req_t req, struct node *n, const char *name, size_t size)
 		unsigned long idx = strtoul(name + changed_len, NULL, 10);
 
 		bypass_changed(req, &d->bypass.shared->mailboxes[idx % IL_MAILBOX_NR]);
+	} else if (strncmp(name, IL_XATTR_CREATES, strlen(IL_XATTR_CREATES)) == 0) {
+		bypass_creates(req,
+			       strtoul(name + strlen(IL_XATTR_CREATES), NULL, 10) % IL_MAILBOX_NR);
 	} else if (strcmp(name, IL_XATTR_OBJECT) != 0) {
 		reply_handle(req, name, size);
 	} else if (bypass_describe(n, &object) == 0) {

@@ -22,6 +22,7 @@ struct bypass {
 	uint32_t file_nr;     /* records of shared->files that were ever used */
 	uint32_t *free_files; /* those among them that are free */
 	uint32_t free_nr;
+	dfs_obj_t *_Atomic creating[IL_MAILBOX_NR]; /* opened for that mailbox, or NULL */
 };
 
 /* Of an open node; under the mount's lock. */
@@ -73,6 +74,10 @@ void usage_getxattr(fuse_req_t req, struct node *n, const char *name, size_t siz
 
 /* --- bypass_names.c: names that libraries change --- */
 
+/* Answer IL_XATTR_CREATES. */
+void bypass_creates(fuse_req_t req, uint32_t mailbox_idx);
+/* Close the files whose creation has failed, or all. Returns whether some are left. */
+bool bypass_creations_end(struct dfuse *d, bool all);
 /* Answer a lookup or a create if the requesting thread's library is creating that name. */
 bool bypass_lookup(fuse_req_t req, struct node *dir, const char *name);
 bool bypass_create(fuse_req_t req, struct node *dir, const char *name, struct fuse_file_info *fi);

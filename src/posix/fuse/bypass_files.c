@@ -415,20 +415,6 @@ ioctl_read(fuse_req_t req, struct handle *h)
 	fuse_reply_ioctl(req, 0, NULL, 0);
 }
 
-static void
-ioctl_keep(fuse_req_t req, struct handle *h)
-{
-	dfs_obj_t *obj;
-	int rc = dfs_reopen(h->obj, DFS_REOPEN_NEW, &obj);
-
-	if (rc != 0) {
-		reply_rc(req, rc);
-		return;
-	}
-	dfs_release(obj);
-	fuse_reply_ioctl(req, 0, NULL, 0);
-}
-
 void
 op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned int cmd, void *arg, struct fuse_file_info *fi,
 	 unsigned flags, const void *in_buf, size_t in_bytes, size_t out_bytes)
@@ -445,7 +431,7 @@ op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned int cmd, void *arg, struct fus
 	else if (ours && cmd == IL_IOC_READ)
 		ioctl_read(req, handle_of(fi));
 	else if (ours && cmd == IL_IOC_KEEP)
-		ioctl_keep(req, handle_of(fi));
+		fuse_reply_ioctl(req, 0, NULL, 0);
 	else if (cmd == REPLACE_IOC && in_bytes == PATH_MAX)
 		replace_serve(req, in_buf);
 	else

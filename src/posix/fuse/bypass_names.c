@@ -37,20 +37,85 @@ bypass_lookup(fuse_req_t req, struct node *dir, const char *name)
 }
 
 static int
+object_import(dfs_t *dfs, struct il_object object, dfs_obj_t **ret_obj)
+{
+	d_iov_t global;
+
+	d_iov_set(&global, object.global, sizeof(object.global));
+	return dfs_obj_global2local(dfs, O_RDWR | O_PATH, global, ret_obj);
+}
+
+static void
+creating_set(struct dfuse *d, size_t mailbox_idx, dfs_obj_t *obj)
+{
+	dfuse_lock(d);
+	obj = atomic_exchange(&d->bypass.creating[mailbox_idx], obj);
+	dfuse_unlock(d);
+	if (obj != NULL)
+		dfs_release(obj);
+}
+
+static bool
+is_creating(const struct il_mailbox *mailbox)
+{
+	return mailbox->purpose == IL_CREATES && il_claim_holds(mailbox->claim);
+}
+
+void
+bypass_creates(fuse_req_t req, uint32_t mailbox_idx)
+{
+	struct dfuse *d = dfuse_of(req);
+	const struct il_mailbox *mailbox = &d->bypass.shared->mailboxes[mailbox_idx];
+	dfs_obj_t *named, *opened = NULL;
+	int rc =
+	    is_creating(mailbox) ? object_import(d->home->dfs, mailbox->object, &named) : EINVAL;
+
+	if (rc == 0) {
+		rc = S_ISREG(named->mode) ? dfs_reopen(named, DFS_REOPEN_NEW, &opened) : EINVAL;
+		dfs_release(named);
+	}
+	if (rc != 0) {
+		reply_rc(req, rc);
+		return;
+	}
+	creating_set(d, mailbox_idx, opened);
+	tend_soon(d, false);
+	fuse_reply_buf(req, NULL, 0);
+}
+
+bool
+bypass_creations_end(struct dfuse *d, bool all)
+{
+	bool left = false;
+
+	for (uint32_t i = 0; i < IL_MAILBOX_NR; i++) {
+		dfs_obj_t *obj = NULL;
+
+		if (d->bypass.creating[i] == NULL)
+			continue;
+		dfuse_lock(d);
+		if (all || !is_creating(&d->bypass.shared->mailboxes[i]))
+			obj = atomic_exchange(&d->bypass.creating[i], NULL);
+		dfuse_unlock(d);
+		left |= obj == NULL;
+		if (obj != NULL)
+			dfs_release(obj);
+	}
+	return left;
+}
+
+static int
 tentative_node(struct node *dir, struct il_object object, struct node **ret_node,
 	       dfs_obj_t **ret_obj)
 {
 	dfs_obj_t *obj;
-	d_iov_t global;
-	int rc;
+	int rc = object_import(dir->vol->dfs, object, &obj);
 
-	d_iov_set(&global, object.global, sizeof(object.global));
-	rc = dfs_obj_global2local(dir->vol->dfs, O_RDWR | O_PATH, global, &obj);
 	if (rc == 0)
 		rc = node_get(dir->vol, obj, ret_node);
 	if (rc != 0)
 		return rc;
-	rc = dfs_reopen((*ret_node)->obj, DFS_REOPEN_LOCAL, ret_obj);
+	rc = dfs_reopen((*ret_node)->obj, DFS_REOPEN_NEW, ret_obj);
 	if (rc == 0 && (rc = node_open(*ret_node)) != 0)
 		dfs_release(*ret_obj);
 	if (rc != 0) {
@@ -78,6 +143,7 @@ bypass_create(fuse_req_t req, struct node *dir, const char *name, struct fuse_fi
 	if (mailbox == NULL)
 		return false;
 	rc = tentative_node(dir, mailbox->object, &n, &obj);
+	creating_set(dir->vol->d, mailbox - dir->vol->d->bypass.shared->mailboxes, NULL);
 	if (rc != 0) {
 		fuse_reply_err(req, rc);
 		return true;

@@ -213,6 +213,7 @@ dfuse_run(const struct dfuse_conf *conf, int ready_fd, char *err, size_t err_len
 		rc = session_serve(d, err, err_len);
 	if (d->session != NULL)
 		fuse_session_destroy(d->session);
+	bypass_creations_end(d, true);
 	bypass_fini(d);
 	handles_close(d);
 	kept_free(d);

@@ -156,7 +156,8 @@ tend(void *arg)
 		sessions_tend(d);
 		rollbacks_tend(d);
 		renew_all(d);
-		more = closings_send(d);
+		more = bypass_creations_end(d, false);
+		more |= closings_send(d);
 		dfuse_lock(d);
 		more = d->tending = more || d->tend_due;
 		dfuse_unlock(d);

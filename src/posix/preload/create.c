@@ -8,7 +8,7 @@
  * The kernel holds the directory's lock only for its own part, so processes that create files in
  * one directory do not wait for each other's requests.
  */
-#include <sys/ioctl.h>
+#include <stdio.h>
 
 #include "posix/preload/names.h"
 
@@ -50,6 +50,19 @@ announce(struct creation *c)
 	return mailbox != NULL ? 0 : PASS;
 }
 
+/* Anybody may remove the name as soon as it exists, so dfuse opens the file first. The top of the
+ * mount needs no lookup, but this process may know it by another path. */
+static bool
+dfuse_opens(const struct creation *c)
+{
+	const struct name *n = c->name;
+	char request[64];
+
+	snprintf(request, sizeof(request), IL_XATTR_CREATES "%u", c->opening.tid % IL_MAILBOX_NR);
+	return mount_ask((struct spot){AT_FDCWD, n->mount->info.path}, request, request, 1) == 0 ||
+	       mount_ask(n->spot, request, request, 1) == 0;
+}
+
 /* 0: this call has created the file, though c->fd may be -1. */
 static int
 create_work(struct name *n, void *arg)
@@ -60,16 +73,12 @@ create_work(struct name *n, void *arg)
 
 	if (err != 0)
 		return err;
+	if (!dfuse_opens(c))
+		return PASS;
 	err = libdfs.dfs_create_commit(n->dfs, n->parent, n->last, &c->entry);
 	if (err != 0)
 		return err;
 	c->fd = REAL(openat)(c->dir_fd, c->path, c->flags | O_EXCL, c->mode);
-	/* This takes a request, which dfuse leaves until the directory's lock is free. */
-	if (c->fd >= 0 && ioctl(c->fd, IL_IOC_KEEP) != 0) {
-		REAL(close)(c->fd);
-		c->fd = -1;
-		errno = EIO;
-	}
 	if (c->fd < 0) {
 		change.time_ns = ns_of_time(c->entry.ctime);
 		/* After dfuse's refusal the kernel has no entry that says the name is free. */

@@ -258,6 +258,19 @@ reopen(dfs_obj_t *obj, bool known)
 	return rc;
 }
 
+static int
+reopen_new(dfs_t *dfs, struct dfs_inode *inode)
+{
+	int rc;
+
+	if (!dfs_delegates(dfs))
+		return older_register(dfs, inode, false, true, NULL);
+	rc = inode->open->kept ? 0 : open_announce(dfs, inode);
+	if (rc == 0)
+		inode->open->kept = true;
+	return rc;
+}
+
 int
 dfs_reopen(dfs_obj_t *obj, enum dfs_reopen how, dfs_obj_t **ret_obj)
 {
@@ -270,9 +283,7 @@ dfs_reopen(dfs_obj_t *obj, enum dfs_reopen how, dfs_obj_t **ret_obj)
 	if (rc == 0 && how != DFS_REOPEN_NEW && how != DFS_REOPEN_LOCAL)
 		rc = reopen(*ret_obj, how == DFS_REOPEN_KNOWN);
 	else if (rc == 0 && how == DFS_REOPEN_NEW)
-		rc = dfs_delegates(obj->dfs)
-			 ? open_announce(obj->dfs, obj->inode)
-			 : older_register(obj->dfs, obj->inode, false, true, NULL);
+		rc = reopen_new(obj->dfs, obj->inode);
 	if (rc == ENOENT && was_open)
 		rc = 0;
 	/* A file whose size cannot be had may still be readable in part. */
