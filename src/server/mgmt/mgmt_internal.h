@@ -198,6 +198,7 @@ struct mgmt {
 	struct ms_copies copies;
 	struct map_log *map_logs; /* map_send.c */
 	uint64_t map_logs_epoch;
+	uint64_t idle_paid_ns;         /* the rate of MS_CMD_SESSION_IDLE is used up until then */
 	struct reach *reach;           /* leader/reach.h */
 	struct health_sources *health; /* health/sources.c */
 	struct ledger *ledger;         /* quota/ledger.h */

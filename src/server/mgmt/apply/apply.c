@@ -100,6 +100,7 @@ static const apply_fn apply_fns[] = {
     [MS_CMD_NODE_EXPIRE] = apply_node_expire,
     [MS_CMD_ORPHANS_CLOSE] = apply_orphans_close,
     [MS_CMD_SESSION_OPEN] = apply_session_open,
+    [MS_CMD_SESSION_IDLE] = apply_session_idle,
     [MS_CMD_SESSION_FENCE] = apply_session_fence,
     [MS_CMD_FENCE_CONFIRMED] = apply_fence_confirmed,
     [MS_CMD_SESSIONS_END] = apply_sessions_end,

@@ -161,6 +161,7 @@ void ap_lapsed_evict_cont(struct state *st, const struct st_cont *cont, const ch
 
 /* handle: that of the container; number: the session. */
 int apply_session_open(struct ap *a);
+int apply_session_idle(struct ap *a);
 /* handle: the uuid of the session. */
 int apply_session_fence(struct ap *a);
 int apply_fence_confirmed(struct ap *a);

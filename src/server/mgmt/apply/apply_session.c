@@ -88,3 +88,17 @@ apply_ended_forget(struct ap *a)
 	state_ended_forget(a->st, a->cmd->number, a->cmd->lapsed_before_ms);
 	return 0;
 }
+
+/* number: whether the session is idle. */
+int
+apply_session_idle(struct ap *a)
+{
+	uuid_t uuid;
+	struct st_handle *h =
+	    uuid_of(&a->cmd->handle, uuid) ? state_handle_or_session(a->st, uuid) : NULL;
+
+	if (h == NULL || !h->is_session)
+		return -DER_NONEXIST;
+	h->idle = a->cmd->number != 0;
+	return 0;
+}

@@ -1,13 +1,19 @@
 /*
  * The reports of the mounts that hold delegations (server/object/delegation/README.md).
  *
- * They stay in the leader's memory, so that reading a directory writes nothing to the log. A report
- * is a lease, and a new leader therefore knows all holders after DELEG_REPORT_MS.
+ * They stay in the leader's memory. A report is a lease, so a new leader knows all holders after
+ * DELEG_REPORT_MS. It would have to wait that long for an idle mount, which sends nothing, so the
+ * leader stores idleness too. It does that at a bounded rate, because mere readers cause it.
  */
 #include "server/mgmt/requests/svc_holders.h"
 
+#include <daos_errno.h>
+
 #include "proto/deleg_defs.h"
+#include "proto/feature.h"
+#include "proto/msg.h"
 #include "proto/session.h"
+#include "server/mgmt/state/state_fence.h"
 
 static bool
 has_reported(const struct mgmt *mgmt, const struct st_handle *session)
@@ -15,8 +21,39 @@ has_reported(const struct mgmt *mgmt, const struct st_handle *session)
 	return mgmt->watch_epoch == mgmt->epoch && session->report.heard_ns > mgmt->lead_since_ns;
 }
 
+static bool
+may_store_idle(struct mgmt *mgmt)
+{
+	const uint64_t each_ns = 20000000, burst_ns = 1000 * each_ns, now_ns = xs_now_ns(mgmt->xs);
+
+	if ((mgmt->st->features & FEAT_HOLDER_REPORTS) == 0 ||
+	    mgmt->idle_paid_ns > now_ns + burst_ns)
+		return false;
+	mgmt->idle_paid_ns = (mgmt->idle_paid_ns > now_ns ? mgmt->idle_paid_ns : now_ns) + each_ns;
+	return true;
+}
+
+static int co_fn
+idle_store(struct mgmt *mgmt, struct st_handle *session, bool idle)
+{
+	uuid_t uuid;
+	Ms__Cmd cmd;
+	int rc;
+
+	uuid_copy(uuid, session->uuid);
+	ms_cmd_start(mgmt, &cmd, MS_CMD_SESSION_IDLE);
+	cmd.handle = msg_uuid(uuid);
+	cmd.number = idle;
+	session->report.storing = true;
+	rc = ms_commit(mgmt, &cmd, NULL);
+	session = state_handle_or_session(mgmt->st, uuid);
+	if (session != NULL)
+		session->report.storing = false;
+	return rc;
+}
+
 /* The ticket keeps a report of idleness that arrives late from undoing a newer report. */
-void
+int co_fn
 ms_holder_report(struct mgmt *mgmt, struct st_handle *session, const Mgmt__SessionReq *req,
 		 Mgmt__SessionRep *rep)
 {
@@ -24,12 +61,17 @@ ms_holder_report(struct mgmt *mgmt, struct st_handle *session, const Mgmt__Sessi
 	bool idle = req->idle_ticket != 0 && req->idle_ticket == report->ticket &&
 		    has_reported(mgmt, session);
 
+	if (report->storing)
+		return -DER_AGAIN;
 	report->heard_ns = xs_now_fresh_ns(mgmt->xs);
 	report->ticket = idle ? 0 : env_rand_u64(xs_env(mgmt->xs)) | 1;
 	if (req->confirmed_version > report->confirmed_ver)
 		report->confirmed_ver = req->confirmed_version;
 	rep->ticket = report->ticket;
 	rep->map_version = session->pool->map_version;
+	return idle != session->idle && (!idle || may_store_idle(mgmt))
+		   ? idle_store(mgmt, session, idle)
+		   : 0;
 }
 
 /* Does the session use no delegation that the targets of this map lack? */
@@ -44,7 +86,8 @@ has_confirmed(const struct mgmt *mgmt, const struct st_handle *session, uint32_t
 	    (session_of_uuid(session->uuid) & SESSION_UNREPORTED) != 0 ||
 	    mgmt->watch_epoch != mgmt->epoch)
 		return false;
-	return (reported && (report->ticket == 0 || report->confirmed_ver >= map_ver)) ||
+	return (session->idle && !report->storing) ||
+	       (reported && (report->ticket == 0 || report->confirmed_ver >= map_ver)) ||
 	       xs_now_ns(mgmt->xs) > heard_ns + DELEG_REPORT_MS * 1000000ull;
 }
 

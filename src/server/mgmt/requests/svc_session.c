@@ -60,12 +60,12 @@ svc_session_renew(struct mgmt *mgmt, struct ms_req *req)
 	session = state_cont_session(mgmt->st, h->cont, msg->session);
 	if (session == NULL || session->up != h)
 		return -DER_NONEXIST;
-	if (msg->confirmed_version != 0)
-		ms_holder_report(mgmt, session, msg, rep);
 	rep->cap_expire_ms = CAP_LIFE_MS;
 	rep->silent_ms = ms_session_silence(mgmt, session);
 	req->reply = &rep->base;
-	return ms_capability(mgmt, &req->arena, session, &rep->capability);
+	rc = ms_capability(mgmt, &req->arena, session, &rep->capability);
+	return rc == 0 && msg->confirmed_version != 0 ? ms_holder_report(mgmt, session, msg, rep)
+						      : rc;
 }
 
 int co_fn

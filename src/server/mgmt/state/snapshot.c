@@ -309,6 +309,7 @@ put_handle(struct codec_wr *wr, const struct st_handle *h)
 	m.orphan_seq = h->orphan_seq;
 	m.is_session = h->is_session;
 	m.lapsed = h->lapsed;
+	m.idle = h->idle;
 	m.nodes.len = h->nodes.nr * sizeof(uuid_t);
 	m.nodes.data = mem_alloc(m.nodes.len + 1);
 	if (m.nodes.data == NULL) {
@@ -722,6 +723,7 @@ get_handle(struct state *st, const Ms__SnapHandle *m)
 		goto bad;
 	h->is_session = m->is_session;
 	h->lapsed = m->lapsed;
+	h->idle = m->idle;
 	h->flags = m->flags;
 	h->rights = m->rights;
 	h->opened_ms = m->opened_ms;

@@ -73,6 +73,7 @@ enum ms_cmd_kind { /* part of the log's format: never reused */
 		   MS_CMD_FENCE_CONFIRMED = 72,
 		   MS_CMD_SESSIONS_END = 73,
 		   MS_CMD_ENDED_FORGET = 74,
+		   MS_CMD_SESSION_IDLE = 75,
 
 		   MS_CMD_POOL_RESIZE = 110,
 		   MS_CMD_RANK_REMOVE = 111,
@@ -285,10 +286,12 @@ struct st_handle {   /* of a pool, or of a container (cont != NULL) */
 	struct list orphan_link; /* state.orphans */
 	bool lapsed;             /* a node has lost it because the node's lease expired */
 	bool is_session;         /* state_fence.h; up is then a container handle */
+	bool idle;               /* a session that is known to use no delegation */
 	/* A session's last report. Only the leader has it (requests/svc_holders.c). */
 	struct st_report {
 		uint64_t heard_ns, ticket;
 		uint32_t confirmed_ver;
+		bool storing; /* a command is under way that sets or clears idle */
 	} report;
 };
 

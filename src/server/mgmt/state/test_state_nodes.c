@@ -161,6 +161,11 @@ test_session(void **state)
 	commit(t, &open);
 	assert_non_null(state_handle_or_session(t->b, uuid));
 	assert_null(state_handle(t->b, uuid));
+	start(&cmd, t, MS_CMD_SESSION_IDLE);
+	bytes16(&cmd.handle, uuid);
+	cmd.number = true;
+	commit(t, &cmd);
+	assert_true(state_handle_or_session(t->b, uuid)->idle);
 	expire(t, N2);
 	close_orphans(t, UINT64_MAX);
 	assert_true(state_fence(t->b, uuid)->ended);
