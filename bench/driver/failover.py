@@ -4,13 +4,14 @@ import os
 import random
 import signal
 import subprocess
+import sys
 import time
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from .cluster import CLIENT, FABRIC_PORT, Cluster, wait_for
-from .procs import Failed, own_child
+from .procs import Failed, call, own_child
 from .system import end_process
 from .table import Limit
 
@@ -104,12 +105,21 @@ class Failover:
         self.bench.table.add(GROUP, name, during, "s", limit, goal=fault.leader_goal_s if of_leader else fault.goal_s)
         self.bench.table.add(GROUP, name + ", return", back, "s", limit, goal=RETURN_GOAL_S)
 
+    def prepare_writer(self) -> list[str]:
+        """Returns its command."""
+        self.cluster.call("daos", "container", "create", "--properties=rd_fac:1", POOL, CONT)
+        return [self.bench.tool("obj_pause"), POOL, CONT]
+
+    def stop(self) -> None:
+        if self.writer:
+            end_process(self.writer, 1)
+        self.cluster.stop()
+
     def start(self) -> None:
         c = self.cluster
         c.start()
         c.dmg("pool", "create", "--size=3GiB", "--tier-ratio=10,90", "--properties=self_heal:exclude", POOL)
-        c.call("daos", "container", "create", "--properties=rd_fac:1", POOL, CONT)
-        self.writer = subprocess.Popen(c.inside(CLIENT) + [self.bench.tool("obj_pause"), POOL, CONT], stdin=subprocess.PIPE,
+        self.writer = subprocess.Popen(c.inside(CLIENT) + self.prepare_writer(), stdin=subprocess.PIPE,
                                        stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
                                        env=dict(c.env, D_LOG_FILE=c.path("writer.log")), preexec_fn=own_child)
         self.longest_write(WRITES_AFTER)
@@ -124,9 +134,38 @@ class Failover:
         except Failed as e:
             self.bench.table.fail(GROUP, "five servers", e)
         finally:
-            if self.writer:
-                end_process(self.writer, 1)
-            self.cluster.stop()
+            self.stop()
+
+
+class MountFailover(Failover):
+    """The same through a mount, beside another mount that holds delegations."""
+    directory = "mounted"
+
+    def faults(self) -> list[Fault]:
+        return [replace(fault, name="a mount: " + fault.name) for fault in super().faults()
+                if fault.name in ("dmg system stop", "engine killed", "server frozen")]
+
+    def prepare_writer(self) -> list[str]:
+        c = self.cluster
+        c.call("daos", "container", "create", "--type=POSIX", "--properties=rd_fac:1", "--file-oclass=RP_3G1", POOL, CONT)
+        for name in "writer", "reader":
+            os.mkdir(c.path(name))
+            c.call("dfuse", "-m", c.path(name), "--pool", POOL, "--cont", CONT)
+            c.mounts.append(c.path(name))
+        return [sys.executable, os.path.join(os.path.dirname(__file__), "..", "mount_pause.py"), *c.mounts]
+
+    def stop(self) -> None:
+        """dfuse needs the servers to end."""
+        c = self.cluster
+        if self.writer:
+            end_process(self.writer, 1)
+        try:
+            if c.mounts:
+                call(["umount", "-l", *c.mounts])
+                c.mounts = []
+                wait_for("the end of the mounts", lambda: bool(c.call("daos", "container", "destroy", POOL, CONT)))
+        finally:
+            c.stop()
 
 
 class HungStorage(Failover):
