@@ -6,7 +6,7 @@
 default_tests il_system_calls il_random_calls il_same_calls il_reports il_untouched il_fs_type il_no_mount il_exec il_space_freed il_two_mounts \
 	il_replaced il_bad_input il_few_descriptors il_read_only il_mount_dies
 full_tests il_programs il_rollback il_random_calls_long il_same_calls_long il_same_calls_no_mount il_programs_ioil il_uncached il_servers_silent
-default_tests il_symbol_versions
+default_tests il_symbol_versions il_removed_at_birth
 full_tests il_glibc_2_34 il_glibc_2_28
 
 sources=$helpers/interception
@@ -54,6 +54,15 @@ il_system_calls() {
 		under "$library" "$work/descriptors"
 		under "$library" "$work/kernel_paths"
 	done
+}
+il_removed_at_birth() { # a new descriptor works, however soon this mount or another removes its name
+	local remover
+	need_users
+	user_mount "$home1/remover" il
+	for remover in "$place" "$home1/remover"; do
+		under "$pil4dfs" /usr/bin/python3 "$sources/removed_at_birth.py" "$remover" 150
+	done
+	unmount "$home1/remover"
 }
 il_random_calls() {
 	need_users

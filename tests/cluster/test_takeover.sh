@@ -2,7 +2,8 @@
 # Replacing dfuse under running programs, and the keeper.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-default_tests takeover_locks
+default_tests takeover_locks takeover_libraries
+full_tests takeover_open_files
 full_tests takeover_once takeover_late takeover_losses takeover_fails takeover_volumes takeover_old_kernel takeover_programs
 
 mount_at() { # mount_at NAME [OPTION...]: a new container at $m
@@ -48,6 +49,48 @@ takeover_locks() { # a replacement keeps the process id, locks and their waiters
 	locks_survive locks
 	unmount "$m"
 	daos container destroy tank locks
+}
+
+takeover_libraries() { # the successor runs nothing of the installation that the mount's environment names
+	local old=$work/old
+	mkdir -p "$old/bin" "$old/lib64"
+	cp "$prefix/bin/dfuse" "$old/bin"
+	cp -P "$prefix"/lib64/*.so* "$old/lib64"
+	PATH=$old/bin:$PATH LD_LIBRARY_PATH=$old/lib64 LD_PRELOAD=$old/lib64/libioil.so mount_at libraries
+	grep -F "$old/lib64/libdfs.so" "/proc/$(server)/maps"
+	replace
+	not grep -F "$old/" "/proc/$(server)/maps"
+	unmount "$m"
+}
+
+takeover_open_files() { # another node's removal frees the closed files, and the open ones after their close
+	local action before other=$work/open.other
+	mount_at open
+	mkdir "$other"
+	dfuse -m "$other" --pool tank --cont open
+	available() { df -m --output=avail "$other" | tail -n 1; }
+	has_lost() { [ "$(available)" -lt $((before - $1)) ]; }
+	head -c 32M /dev/urandom >data
+	for action in replace crash; do
+		before=$(available)
+		mkdir "$other/$action"
+		echo text >"$other/$action/small"
+		cp data "$other/$action/open"
+		cp data "$other/$action/closed"
+		eventually has_lost 48
+		sleep 2 # the directory has to be quiet for a read delegation
+		ls "$m/$action"
+		exec 7<"$m/$action/small" 8<"$m/$action/open"
+		"$action"
+		rm "$other/$action"/*
+		eventually not has_lost 48
+		[ "$(cat <&7)" = text ]
+		cmp data - <&8
+		exec 7<&- 8<&-
+		eventually not has_lost 16
+	done
+	unmount "$other"
+	unmount "$m"
 }
 
 once_across() { # once_across ACTION TIMES [VARIABLE=VALUE]

@@ -168,6 +168,10 @@ test_sim_file_delegs = executable('test_sim_file_delegs', 'scenarios/delegation/
   'harness/nodes.c', link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
 test('sim_file_delegs', test_sim_file_delegs, suite: ['sim', 'sanitized'], timeout: sim_plain ? 120 : 600)
 test('sim_file_delegs_many', test_sim_file_delegs, env: {'SIM_RUNS': '250'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
+test_sim_waits = executable('test_sim_waits', 'scenarios/delegation/test_waits.c', 'scenarios/delegation/host.c',
+  'harness/nodes.c', link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
+test('sim_waits', test_sim_waits, suite: ['sim', 'sanitized'], timeout: sim_plain ? 120 : 600)
+test('sim_waits_many', test_sim_waits, env: {'SIM_RUNS': '60'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
 test_sim_by_name = executable('test_sim_by_name', 'scenarios/delegation/test_by_name.c', 'scenarios/delegation/host.c',
   'harness/nodes.c', link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
 test('sim_by_name', test_sim_by_name, env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)
