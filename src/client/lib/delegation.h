@@ -53,6 +53,7 @@ int dc_rights_release(daos_handle_t coh, uint64_t session, uint64_t user,
 
 /* The version of the pool map that this process has; 0: the handle is closed. */
 uint32_t dc_map_version(daos_handle_t coh);
+bool dc_rank_is_down(daos_handle_t coh, uint32_t rank);
 
 /* As in mgmt.SessionReq, and afterwards as in mgmt.SessionRep. */
 struct dc_report {

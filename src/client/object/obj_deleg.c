@@ -335,6 +335,23 @@ is_down(const struct pool_map *map, uint32_t rank)
 	return true;
 }
 
+bool
+dc_rank_is_down(daos_handle_t coh, uint32_t rank)
+{
+	struct client *client = client_default();
+	struct cont *cont = client == NULL ? NULL : cont_hdl_get(client, coh);
+	struct pool_map *map;
+	bool down;
+
+	if (cont == NULL)
+		return false;
+	map = pool_cur_map(cont->pool);
+	down = is_down(map, rank);
+	pool_map_put(map);
+	cont_hdl_put(client, coh);
+	return down;
+}
+
 static int co_fn
 tell_fn(struct call *c)
 {

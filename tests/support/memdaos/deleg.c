@@ -43,6 +43,12 @@ dc_map_version(daos_handle_t coh)
 	return 1;
 }
 
+bool
+dc_rank_is_down(daos_handle_t coh, uint32_t rank)
+{
+	return false;
+}
+
 int
 dc_holder_report(daos_handle_t coh, uint64_t session, struct dc_report *report)
 {

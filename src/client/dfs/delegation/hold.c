@@ -477,33 +477,47 @@ time_store(void *arg, uint32_t i)
 	return 0;
 }
 
+static void
+leaving_choose(struct delegs *r, struct list *from, struct leaving *l)
+{
+	delegs_lock(r);
+	for (struct list *pos = from->next; pos != from && l->nr < DELEG_LIST_MAX;
+	     pos = pos->next) {
+		l->v[l->nr] = list_entry(pos, struct cached, of_state);
+		l->oids[l->nr] = l->v[l->nr]->oid;
+		l->nr++;
+	}
+	delegs_unlock(r);
+}
+
 void
 delegs_leave(struct delegs *r, bool write)
 {
 	struct leaving l = {.dfs = r->dfs};
-	struct list *pos;
 
-	delegs_lock(r);
-	for (pos = r->leaving[write].next; pos != &r->leaving[write] && l.nr < DELEG_LIST_MAX;
-	     pos = pos->next) {
-		l.v[l.nr] = list_entry(pos, struct cached, of_state);
-		l.oids[l.nr] = l.v[l.nr]->oid;
-		l.nr++;
-	}
-	delegs_unlock(r);
+	leaving_choose(r, &r->leaving[write], &l);
 	if (write) {
 		changes_store(r, &l);
 		together(l.nr, time_store, &l);
 	}
 	if (r->ops->recall != NULL)
 		r->ops->recall(r->host, l.oids, l.nr);
-	/* The targets may hold up the next requests until the mount has reported. */
 	delegs_lock(r);
-	for (uint32_t i = 0; i < l.nr; i++)
+	for (uint32_t i = 0; i < l.nr; i++) {
 		l.v[i]->draining = false;
+		list_del(&l.v[i]->of_state);
+		list_push_back(&r->releasing[write], &l.v[i]->of_state);
+	}
 	r->draining_nr -= l.nr;
 	delegs_unlock(r);
-	jobs_start(r);
+}
+
+void
+delegs_release(struct delegs *r, bool write)
+{
+	struct leaving l = {.dfs = r->dfs};
+
+	leaving_choose(r, &r->releasing[write], &l);
 	if (!r->ops->ending(r->host) || r->dfs->hands_over)
 		files_announce(r->dfs, is_leaving, &l);
 	stakes_release(r, l.v, l.nr);

@@ -14,13 +14,11 @@ keep(struct delegs *r, uint32_t tick)
 {
 	uint64_t now_ns, session;
 	struct cached *c;
-	uint32_t map_ver;
 	bool all;
 
 	r->ops->sleep(r->host, DELEGS_TICK_MS * MS_NS);
-	map_ver = dc_map_version(r->dfs->coh);
 	delegs_lock(r);
-	r->map_ver = max(r->map_ver, map_ver);
+	links_follow_map(r);
 	session = r->session;
 	r->ending |= r->ops->ending(r->host);
 	all = r->ending;
@@ -55,6 +53,9 @@ has_work(const struct delegs *r, enum job job)
 		return log_is_due(r);
 	case JOB_CLAIM:
 		return !list_empty(&r->claims);
+	case JOB_RELEASE_READ:
+	case JOB_RELEASE_WRITE:
+		return !list_empty(&r->releasing[job == JOB_RELEASE_WRITE]);
 	default:
 		return !list_empty(&r->leaving[job == JOB_LEAVE_WRITE]);
 	}
@@ -74,6 +75,8 @@ job_loop(struct delegs *r, enum job job)
 			claims_make(r);
 		else if (job == JOB_REPORT)
 			report_job(r);
+		else if (job == JOB_RELEASE_READ || job == JOB_RELEASE_WRITE)
+			delegs_release(r, job == JOB_RELEASE_WRITE);
 		else
 			delegs_leave(r, job == JOB_LEAVE_WRITE);
 		jobs_start(r);
@@ -127,9 +130,9 @@ dfs_rights_begin(dfs_t *dfs, const struct dfs_host *ops, void *host, bool delays
 	pthread_mutex_init(&r->lock, NULL);
 	htable_init(&r->objects);
 	htable_init(&r->items);
-	for (struct list **l =
-		 (struct list *[]){&r->by_use, &r->txns, &r->held, &r->leaving[0], &r->leaving[1],
-				   &r->claims, &r->links, &dfs->opens, NULL};
+	for (struct list **l = (struct list *[]){&r->by_use, &r->txns, &r->held, &r->leaving[0],
+						 &r->leaving[1], &r->releasing[0], &r->releasing[1],
+						 &r->claims, &r->links, &dfs->opens, NULL};
 	     *l != NULL; l++)
 		list_init(*l);
 	for (enum job job = 0; job < JOB_NR; job++)

@@ -58,6 +58,25 @@ losses_leave(struct link *l, uint64_t sent_ns, uint32_t map_ver, int rc)
 	l->map_ver = max(l->map_ver, map_ver);
 }
 
+/* The WAIT at such a target may go without an answer for seconds. */
+void
+links_follow_map(struct delegs *r)
+{
+	uint32_t map_ver = dc_map_version(r->dfs->coh);
+	struct list *pos;
+
+	if (map_ver <= r->followed_ver)
+		return;
+	r->followed_ver = map_ver;
+	r->map_ver = max(r->map_ver, map_ver);
+	list_for_each (pos, &r->links) {
+		struct link *l = list_entry(pos, struct link, link);
+
+		if (l->map_ver < map_ver && dc_rank_is_down(r->dfs->coh, l->target.rank))
+			losses_leave(l, 0, map_ver, -DER_NONEXIST);
+	}
+}
+
 /* What is left in the list are delegations that the mount does not know of. */
 static void
 recalls_leave(struct delegs *r, struct deleg_list *list)
@@ -92,6 +111,7 @@ link_renew(struct link *l, bool waits, uint32_t map_ver)
 	if (rc == 0 && (rep.flags & DELEG_GRANTED) != 0)
 		l->until_ns = report_limit(r, map_ver, sent_ns + LEASE_NS);
 	losses_leave(l, sent_ns, map_ver, rc);
+	links_follow_map(r);
 	delegs_unlock(r);
 	jobs_start(r);
 	if (rep.recalled.nr > 0)

@@ -51,7 +51,7 @@ enum tenure { DELEG_NONE, DELEG_HELD, DELEG_LEAVING };
 struct cached {
 	struct hnode node;
 	struct list by_use;
-	struct list of_state; /* delegations.held by use, or delegations.leaving */
+	struct list of_state; /* delegs.held by use, delegs.leaving or delegs.releasing */
 	struct list of_claims;
 	daos_obj_id_t oid;
 	uint32_t pin_nr;
@@ -142,7 +142,17 @@ struct change {
 	char name[];
 };
 
-enum job { JOB_KEEP, JOB_STORE, JOB_CLAIM, JOB_LEAVE_READ, JOB_LEAVE_WRITE, JOB_REPORT, JOB_NR };
+enum job {
+	JOB_KEEP,
+	JOB_STORE,
+	JOB_CLAIM,
+	JOB_LEAVE_READ,
+	JOB_LEAVE_WRITE,
+	JOB_RELEASE_READ,
+	JOB_RELEASE_WRITE,
+	JOB_REPORT,
+	JOB_NR
+};
 
 struct job_state {
 	struct delegs *delegs;
@@ -170,14 +180,15 @@ struct delegs {
 	uint64_t counter;
 
 	uint64_t session, grant, retry_ns;
-	struct list held, leaving[2], claims, links;
+	struct list held, leaving[2], releasing[2], claims, links;
 	uint32_t deleg_nr, getting_nr, link_nr;
 	uint32_t
 	    streak_nr; /* copies that were confirmed in close succession, and when the last was */
 	uint64_t streak_ns;
 	struct report report;
 	bool reporting;
-	uint32_t map_ver; /* the newest pool map that it knows of */
+	uint32_t map_ver;      /* the newest pool map that it knows of */
+	uint32_t followed_ver; /* of links_follow_map() */
 	uint32_t draining_nr;
 	uint32_t brief_ver;      /* no brief delegation is by an older map, */
 	uint64_t brief_until_ns; /* and none lasts longer */
@@ -275,7 +286,10 @@ void deleg_of_new(struct delegs *r, struct cached *c, uint64_t seq);
 /* With the lock: give it up. lost: a target may no longer know of it. */
 void deleg_leave(struct delegs *r, struct cached *c, bool lost);
 void claims_make(struct delegs *r);
+/* Stop relying on some delegations; then tell their targets. The first step never waits for the
+ * second, whose requests the targets may hold up until the mount has reported. */
 void delegs_leave(struct delegs *r, bool write);
+void delegs_release(struct delegs *r, bool write);
 
 /* --- regain.c; with the lock --- */
 
@@ -299,6 +313,8 @@ void report_job(struct delegs *r);
 
 /* With the lock. False: no memory. */
 bool stakes_add(struct delegs *r, struct cached *c, const struct dc_deleg *deleg);
+/* With the lock: give up what the targets have granted that are down in a new pool map. */
+void links_follow_map(struct delegs *r);
 /* Tell the targets of these objects, and remove their stakes. */
 void stakes_release(struct delegs *r, struct cached **v, uint32_t nr);
 

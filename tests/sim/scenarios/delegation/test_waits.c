@@ -1,6 +1,6 @@
 /*
- * How long mounts wait for each other. While all nodes answer, no call outwaits a lease. A node that
- * does not answer is waited for once, and no change returns while that node may use its cache.
+ * How long mounts wait for each other. While all nodes answer, no call outwaits a lease. A node
+ * that does not answer is waited for once, and no change returns while that node may use its cache.
  */
 #include <stdlib.h>
 
@@ -16,7 +16,9 @@ enum {
 enum { WRITER, READER, IDLER, NODE_NR };
 
 #define PATIENCE_NS (180 * SC_SEC)
-#define QUICK_NS    (300 * SC_MS)
+/* Well below a lease. This network resets no connection, so finding a new leader can take a second.
+ */
+#define QUICK_NS (1500 * SC_MS)
 
 struct mount {
 	struct host host; /* first */
@@ -29,7 +31,7 @@ struct mount {
 struct site {
 	struct sc sc;
 	struct mount mounts[NODE_NR];
-	uint32_t byte_nr;    /* that each file has grown by */
+	uint32_t byte_nr; /* that each file has grown by */
 };
 
 /* Returns how long it took. */
@@ -76,7 +78,8 @@ files_create(void *arg)
 		struct stat st;
 		dfs_obj_t *dir;
 
-		OK(dfs_open(m->host.dfs, NULL, name, S_IFDIR | 0755, O_RDWR | O_CREAT, 0, 0, NULL, &dir));
+		OK(dfs_open(m->host.dfs, NULL, name, S_IFDIR | 0755, O_RDWR | O_CREAT, 0, 0, NULL,
+			    &dir));
 		what.delayer = m->host.dfs->behind != NULL ? dfs_delay_session(dir, "f") : 0;
 		OK(dfs_create_as(m->host.dfs, dir, "f", &what, &m->files[i], &st));
 		SC_CHECK(what.delayer == 0 || dfs_delay_begin(m->files[i]));
@@ -143,7 +146,11 @@ files_grow(void *arg)
 static struct site *
 site_open(uint64_t seed, enum host_mode writer, enum host_mode others)
 {
-	const struct sc_conf conf = {.seed = seed, .engine_nr = ENGINE_NR, .target_nr = 1, .client_nr = 1, .node_lease_s = 300};
+	const struct sc_conf conf = {.seed = seed,
+				     .engine_nr = ENGINE_NR,
+				     .target_nr = 1,
+				     .client_nr = 1,
+				     .node_lease_s = 300};
 	struct site *s = calloc(1, sizeof(*s));
 
 	SC_CHECK(s != NULL);
@@ -261,7 +268,8 @@ bits_set(void *arg)
 	struct mount *m = arg;
 
 	for (int i = 0; i < FILE_NR; i++)
-		OK(dfs_osetattr(m->host.dfs, m->files[i], &(struct stat){.st_mode = S_IFREG | 02775}, DFS_SET_ATTR_MODE));
+		OK(dfs_osetattr(m->host.dfs, m->files[i],
+				&(struct stat){.st_mode = S_IFREG | 02775}, DFS_SET_ATTR_MODE));
 	return 0;
 }
 
