@@ -141,3 +141,13 @@ store() { # store NODE POOL CONT: a tree and a large file
 	with_mount "$@" cp -r "$work/in" /srv/mnt/
 }
 verify() { with_mount "$@" diff -r --no-dereference "$work/in" /srv/mnt/in; } # verify NODE POOL CONT: what store has stored
+configure_tiers() { # configure_tiers NODE TIER...: a system of this server alone, with four targets
+	configure_site 's/srv\[1-2\]/srv1/; s/targets: 2/targets: 4/; /^  - class/,$d' "$1"
+	printf '  - %s\n' "${@:2}" | on "$1" tee -a /etc/daos/daos_server.yml >/dev/null
+}
+fill() { # fill POOL-OPTION...: pool tank on srv1, with files
+	start_agent srv1
+	on srv1 dmg pool create "$@" tank
+	on srv1 daos container create --type=POSIX tank files
+	store srv1 tank files
+}

@@ -6,18 +6,8 @@ full_tests three_servers_job device_guards replaced_device resized_pool mounted_
 
 setup() { :; }
 
-configure_tiers() { # configure_tiers NODE TIER...: a system of this server alone, with four targets
-	configure_site 's/srv\[1-2\]/srv1/; s/targets: 2/targets: 4/; /^  - class/,$d' "$1"
-	printf '  - %s\n' "${@:2}" | on "$1" tee -a /etc/daos/daos_server.yml >/dev/null
-}
 on_devices() { echo "s|bdev_list:.*|bdev_list: [$1]|; /bdev_size/d; /scm_mount/{n;s/file/kdev/}"; } # a script for configure_site
 scm='{class: file, scm_mount: /srv/daos/scm, scm_size: 1}'
-fill() { # fill POOL-OPTION...: pool tank on srv1, with files
-	start_agent srv1
-	on srv1 dmg pool create "$@" tank
-	on srv1 daos container create --type=POSIX tank files
-	store srv1 tank files
-}
 
 # A job on two client nodes writes and reads erasure-coded files while a server is cut off.
 three_servers_job() {

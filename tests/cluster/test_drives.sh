@@ -3,6 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/cluster.sh"
 
 full_tests drive_replaced drive_marked_faulty drive_with_only_copy drive_from_the_past drive_taken_over directory_replaced
+full_tests drives_with_roles_replaced
 
 target_nr=2
 
@@ -25,8 +26,10 @@ start_with_drives() { # sets a and b
 	start_with kdev "$a" "$b"
 }
 pull() { # pull DEVICE: the kernel sets its size to zero, as for a drive that is gone
-	truncate -s 0 "$(file_of "$1")"
-	losetup --set-capacity "$1"
+	until [ "$(blockdev --getsize64 "$1")" = 0 ]; do # a write between these two extends the file again
+		truncate -s 0 "$(file_of "$1")"
+		losetup --set-capacity "$1"
+	done
 }
 drive() { # drive NAME STATE [FIELD]: prints its uuid, or that field; fails if s3 lists no such device
 	dmg -j -l s3 storage query list-devices --health | jq -er --arg name "$1" --arg state "$2" \
@@ -65,6 +68,38 @@ drive_replaced() { # under verifying writers, without a restart
 	not finding Device
 	only_s3_has_it
 	on c1 cmp "$work/large" /srv/rp/meanwhile
+}
+
+drives_with_roles_replaced() { # first the drive with the logs of both targets, then one with the metadata and data of one
+	local log a b new failing others out old
+	make_cluster 3
+	make_device log 100M
+	make_device a 250M
+	make_device b 250M
+	on s3 tee -a /etc/daos/daos_server.yml <<<"    bdev_roles: [meta, data]
+  - {class: kdev, 'bdev_list': [$log], bdev_roles: [wal]}"
+	start_with kdev "$a" "$b"
+	start_writers
+	out=0,1 others=$b
+	for failing in "$log" "$b"; do
+		make_device new 250M
+		old=$(drive "$failing" NORMAL)
+		pull "$failing"
+		eventually finding "Device $failing of rank 2 .* out of service: $out\."
+		drive "$a" NORMAL
+		drive "$others" NORMAL
+		on c1 cp "$work/large" "/srv/rp/without$out"
+		on s3 sed -i "s|$failing]|$new]|" /etc/daos/daos_server.yml
+		dmg storage replace nvme --host=s3 --old-uuid="$old" --new-uuid="$(drive "$new" NEW)"
+		eventually all_back
+		out=1 others=$new
+	done
+	stop_writers
+	stop_server s3
+	start_server s3
+	eventually rank_is 2 joined
+	eventually all_back
+	only_s3_has_it
 }
 
 drive_marked_faulty() {

@@ -157,6 +157,7 @@ args_fill(const struct sup *sup, uint32_t idx, int status_fd, int ms_fd, struct 
 	const struct server_conf *sc = sup->c.conf;
 	const struct conf_engine *e = &sc->engines[idx];
 	struct peers_view others;
+	char roles[DEV_ROLES_DEVICE_MAX + 1];
 	uint32_t i, siblings = 0;
 
 	arg_add(a, "%s", sup->c.engine_path);
@@ -178,6 +179,10 @@ args_fill(const struct sup *sup, uint32_t idx, int status_fd, int ms_fd, struct 
 		disks_path("/sys", e->bulk[i].name, path);
 		arg_add(a, "--nvme%s=%s", sup->children[idx].detached[i] ? "-detached" : "", path);
 	}
+	if (e->by_roles)
+		arg_add(a, "--nvme-roles=%s", dev_roles_text(&e->roles, roles));
+	if (e->roles_differ)
+		arg_add(a, "--roles-differ");
 	if (e->nvme_bytes != 0)
 		arg_add(a, "--nvme-bytes=%llu", (unsigned long long)e->nvme_bytes);
 	if (e->nvme_discard)

@@ -24,6 +24,7 @@
 #include "server/engine/life.h"
 #include "server/mgmt/recovery/image.h"
 #include "store/crypt/crypt.h"
+#include "store/dev/spread.h"
 
 enum {
 	AWAIT_MS = 400,
@@ -58,6 +59,7 @@ struct tier_space {
 struct engine_checks {
 	struct co_waitq ended;
 	struct tier_space space[DEV_TIER_NR];
+	struct tier_space own_space; /* of the engine's directory */
 	char lost[DEV_TIER_NR][LOST_NAME_LEN];
 	uint64_t damaged_raft_id;
 	char key_error[CRYPT_ERR_LEN];
@@ -108,8 +110,13 @@ space_ask(struct engine *e, enum dev_tier tier)
 	struct dev_dir *dir = dir_of(e, tier);
 	struct tier_space s;
 
-	if (dir->ops->space(dir, &s.free_bytes, &s.total_bytes) == 0)
-		e->checks->space[tier] = s;
+	if (dir->ops->space(dir, &s.free_bytes, &s.total_bytes) != 0)
+		return;
+	if (tier == DEV_TIER_META)
+		e->checks->own_space = s;
+	if (tier == DEV_TIER_META && (dev_roles_any(engine_roles(e)) & DEV_ROLE_META) != 0)
+		dev_spread_space(e->conf.bulk_dir, DEV_ROLE_META, &s.free_bytes, &s.total_bytes);
+	e->checks->space[tier] = s;
 }
 
 void co_fn
@@ -149,8 +156,7 @@ engine_space(struct engine *e, uint64_t *scm_total, uint64_t *scm_free, uint64_t
 static bool
 meta_is_full(const struct engine_checks *c)
 {
-	return c->space[DEV_TIER_META].total_bytes != 0 &&
-	       c->space[DEV_TIER_META].free_bytes < ROOM_BYTES;
+	return c->own_space.total_bytes != 0 && c->own_space.free_bytes < ROOM_BYTES;
 }
 
 /* --- files --- */

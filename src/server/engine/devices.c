@@ -1,11 +1,13 @@
 /*
  * The devices of the bulk tier, which daos_server detaches and attaches while the engine runs.
- * Target t has its data on device t % device_nr. The targets of a device that is not attached are
+ * Their roles say which ones a target uses. The targets of a device that is not attached are
  * out of service like those of one that fails (server/pool).
  */
 #define LOG_FACILITY "engine"
 
 #include "server/engine/devices.h"
+
+#include <sys/param.h>
 
 #include <daos_errno.h>
 
@@ -19,7 +21,8 @@
 #include "store/dev/spread.h"
 
 enum {
-	CLOSE_MS = 10000, /* for the targets to close their files */
+	LOG_BYTES_MAX = 32 << 20, /* of a shard (store/vos) */
+	CLOSE_MS = 10000,         /* for the targets to close their files */
 	CLOSE_POLL_MS = 20,
 	ASK_SLOW_MS = 500, /* the search for devices that hang waits meanwhile */
 };
@@ -46,27 +49,44 @@ engine_devices_fini(struct engine *e)
 	free(e->device_paths);
 }
 
+/* The first target with data on a device keeps the record of it. */
 struct dev_drive *
 target_drive(const struct target *t)
 {
-	uint32_t nr = t->engine->conf.device_nr;
+	const struct dev_roles *roles = engine_roles(t->engine);
+	uint32_t device = dev_roles_device(roles, DEV_ROLE_DATA, t->idx), first = 0;
 
-	return &t->engine->targets[nr > 0 ? t->idx % nr : 0].drive;
+	while (dev_roles_device(roles, DEV_ROLE_DATA, first) != device)
+		first++;
+	return &t->engine->targets[first].drive;
 }
 
-static bool
-is_detached(const struct target *t)
+const struct dev_roles *
+engine_roles(const struct engine *e)
 {
-	const struct engine_conf *conf = &t->engine->conf;
+	static const struct dev_roles one_for_data = {.nr = 1, .of = {DEV_ROLE_DATA}};
 
-	return conf->device_nr > 0 && !dev_spread_has(conf->bulk_dir, t->idx % conf->device_nr);
+	return e->conf.device_nr > 0 ? dev_spread_roles(e->conf.bulk_dir) : &one_for_data;
+}
+
+/* The roles for which the target lacks its device. */
+static uint32_t
+detached_roles(const struct target *t)
+{
+	uint32_t roles = 0;
+
+	for (uint32_t i = 0; i < t->engine->conf.device_nr; i++)
+		if (!dev_spread_has(t->engine->conf.bulk_dir, i))
+			roles |= dev_roles_for(engine_roles(t->engine), i, t->idx);
+	return roles;
 }
 
 bool
 engine_device_failed(const struct engine *e)
 {
 	for (uint32_t i = 0; i < e->target_nr; i++)
-		if (is_detached(&e->targets[i]) || atomic_load(&e->targets[i].pools.lost_nr) > 0)
+		if (detached_roles(&e->targets[i]) != 0 ||
+		    atomic_load(&e->targets[i].pools.lost_nr) > 0)
 			return true;
 	return false;
 }
@@ -76,6 +96,7 @@ target_devices_describe(struct target *t, Met__Target *msg)
 {
 	const struct dev_watch_stats *meta = &t->watch.tiers[DEV_TIER_META].stats;
 	const struct dev_watch_stats *bulk = &t->watch.tiers[DEV_TIER_BULK].stats;
+	uint32_t on_devices = dev_roles_any(engine_roles(t->engine));
 	bool lost = atomic_load(&t->pools.lost_nr) > 0;
 
 	msg->device_errors =
@@ -89,9 +110,11 @@ target_devices_describe(struct target *t, Met__Target *msg)
 	msg->bulk_write_bytes = bulk->write_bytes - t->replaced.write_bytes;
 	msg->bulk_read_errors = bulk->read_error_nr - t->replaced.read_error_nr;
 	msg->bulk_write_errors = bulk->write_error_nr - t->replaced.write_error_nr;
-	msg->bulk_detached = is_detached(t);
-	msg->bulk_failed = msg->bulk_detached || (lost && t->watch.blamed == DEV_TIER_BULK);
-	msg->meta_failed = lost && t->watch.blamed == DEV_TIER_META && !msg->bulk_detached;
+	msg->detached_roles = detached_roles(t);
+	msg->failed_roles = msg->detached_roles | (lost ? t->watch.blamed & on_devices : 0);
+	msg->bulk_detached = msg->detached_roles != 0;
+	msg->bulk_failed = msg->failed_roles != 0;
+	msg->meta_failed = lost && !msg->bulk_failed;
 	if (dev_watch_keeps_stalling(&t->watch, DEV_TIER_BULK))
 		msg->bulk_trouble = MET__TROUBLE__STALLS;
 	msg->meta_stalls = dev_watch_keeps_stalling(&t->watch, DEV_TIER_META);
@@ -100,30 +123,40 @@ target_devices_describe(struct target *t, Met__Target *msg)
 
 /* --- detaching --- */
 
-static bool
-is_on(const struct target *t, const Eng__DeviceReq *req)
+/* What the device holds for the target; 0: nothing. */
+static uint32_t
+roles_on(const struct target *t, const Eng__DeviceReq *req)
 {
-	return t->idx % t->engine->conf.device_nr == req->index;
+	return dev_roles_for(engine_roles(t->engine), req->index, t->idx);
 }
+
+struct shard_search {
+	bool bulk_only;
+	bool open;
+};
 
 static void
 note_open(struct pool_shard *shard, void *arg)
 {
-	*(bool *)arg |= shard->conf.nvme_bytes > 0 &&
-			(shard->vos != NULL || shard->state == POOL_SHARD_OPENING);
+	struct shard_search *s = arg;
+
+	s->open |= (!s->bulk_only || shard->conf.nvme_bytes > 0) &&
+		   (shard->vos != NULL || shard->state == POOL_SHARD_OPENING);
 }
 
 /* A shard that was just being opened is taken out at a later look. */
 static int co_fn
 let_go_there(struct target *t, void *arg)
 {
-	for (uint32_t ms = 0; is_on(t, arg); ms += CLOSE_POLL_MS) {
-		bool open = false;
+	uint32_t roles = roles_on(t, arg);
 
-		t->watch.blamed = DEV_TIER_BULK;
-		pool_tab_take_out(&t->pools, true);
-		pool_tab_walk_all(&t->pools, note_open, &open);
-		if (!open)
+	for (uint32_t ms = 0; roles != 0; ms += CLOSE_POLL_MS) {
+		struct shard_search s = {.bulk_only = roles == DEV_ROLE_DATA};
+
+		t->watch.blamed = roles;
+		pool_tab_take_out(&t->pools, s.bulk_only);
+		pool_tab_walk_all(&t->pools, note_open, &s);
+		if (!s.open)
 			break;
 		if (ms >= CLOSE_MS)
 			return -DER_BUSY;
@@ -151,11 +184,19 @@ retry_there(struct target *t, void *arg)
 {
 	const Eng__DeviceReq *req = arg;
 
-	if (is_on(t, req) && req->is_new)
+	if ((roles_on(t, req) & DEV_ROLE_DATA) != 0 && req->is_new)
 		t->replaced = t->watch.tiers[DEV_TIER_BULK].stats;
-	if (is_on(t, req))
+	if (roles_on(t, req) != 0)
 		pool_tab_retry(&t->pools);
 	return 0;
+}
+
+static uint64_t
+shard_bytes(const struct sb_pool *p, uint32_t roles)
+{
+	return ((roles & DEV_ROLE_DATA) != 0 ? p->nvme_bytes : 0) +
+	       ((roles & DEV_ROLE_META) != 0 ? p->scm_bytes : 0) +
+	       ((roles & DEV_ROLE_WAL) != 0 ? MIN(p->scm_bytes / 2, LOG_BYTES_MAX) : 0);
 }
 
 static bool co_fn
@@ -163,9 +204,12 @@ has_room(const struct engine *e, uint32_t index, struct dev_dir *part)
 {
 	uint64_t needed = 0, free_bytes, total;
 
-	for (uint32_t t = index; e->sb != NULL && t < e->target_nr; t += e->conf.device_nr)
+	for (uint32_t t = 0; e->sb != NULL && t < e->target_nr; t++) {
+		uint32_t roles = dev_roles_for(engine_roles(e), index, t);
+
 		for (uint32_t i = 0; i < e->sb->pool_nr; i++)
-			needed += e->sb->pools[i].nvme_bytes;
+			needed += shard_bytes(&e->sb->pools[i], roles);
+	}
 	return part->ops->space(part, &free_bytes, &total) == 0 && free_bytes >= needed;
 }
 
@@ -208,7 +252,7 @@ attach(struct engine *e, Eng__DeviceReq *req)
 	dev_spread_attach(e->conf.bulk_dir, req->index, part);
 	log_note("device %s is attached", path);
 	for (uint32_t i = 0; i < e->target_nr; i++)
-		if (is_on(&e->targets[i], req))
+		if (roles_on(&e->targets[i], req) != 0)
 			target_device_changed(&e->targets[i]);
 	return engine_each_target(e, retry_there, req);
 }

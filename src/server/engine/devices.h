@@ -4,9 +4,11 @@
 
 #include "proto/metrics.pb-c.h"
 #include "server/engine/engine_internal.h"
+#include "store/dev/roles.h"
 
 int engine_devices_init(struct engine *e);
 void engine_devices_fini(struct engine *e);
+const struct dev_roles *engine_roles(const struct engine *e);
 int engine_devices_register(struct engine *e);
 /* Is a device detached, or a shard out of service for one? */
 bool engine_device_failed(const struct engine *e);

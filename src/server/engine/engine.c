@@ -389,6 +389,9 @@ engine_start(const struct engine_conf *conf, struct engine **ret_engine)
 	if (rc == 0 && conf->bulk_dir != NULL) {
 		rc = dev_dir_tiers(conf->dir, conf->bulk_dir, &e->tiers);
 		e->dir = e->tiers;
+		if (rc == 0)
+			dev_tiers_set_roles(e->tiers,
+					    DEV_ROLE_DATA | dev_roles_any(engine_roles(e)));
 	}
 	if (rc == 0)
 		rc = engine_keys_init(e);

@@ -108,8 +108,10 @@ superblock_look(struct engine *e)
 void
 target_device_changed(struct target *t)
 {
-	(void)tier_look(&t->watch.tiers[DEV_TIER_BULK], &t->seen[DEV_TIER_BULK]);
-	t->seen[DEV_TIER_BULK].same_nr = t->seen[DEV_TIER_BULK].sluggish_nr = 0;
+	for (enum dev_tier tier = 0; tier < DEV_TIER_NR; tier++) {
+		(void)tier_look(&t->watch.tiers[tier], &t->seen[tier]);
+		t->seen[tier].same_nr = t->seen[tier].sluggish_nr = 0;
+	}
 }
 
 struct take_out {
@@ -122,7 +124,7 @@ take_out_there(void *arg)
 {
 	const struct take_out *out = arg;
 
-	out->target->watch.blamed = out->tier;
+	dev_watch_blame(&out->target->watch, out->tier);
 	pool_tab_take_out(&out->target->pools, out->tier == DEV_TIER_BULK);
 	return 0;
 }

@@ -88,7 +88,7 @@ is_named(const uuid_t pool, void *sb)
 int co_fn
 engine_keys_prune(struct engine *e)
 {
-	return e->keys != NULL ? keyring_prune(e->keys->ring, e->conf.dir, is_named, e->sb) : 0;
+	return e->keys != NULL ? keyring_prune(e->keys->ring, e->dir, is_named, e->sb) : 0;
 }
 
 void co_fn

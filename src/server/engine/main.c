@@ -46,6 +46,7 @@ struct options {
 	const char *scm_path;
 	const char *nvme_paths[BULK_MAX];
 	bool nvme_detached[BULK_MAX];
+	const char *nvme_roles;
 	uint32_t nvme_nr;
 	int cores[TARGETS_MAX];
 	uint32_t core_nr;
@@ -174,6 +175,8 @@ enum option_id {
 	OPT_SCM_BYTES,
 	OPT_NVME,
 	OPT_NVME_DETACHED,
+	OPT_NVME_ROLES,
+	OPT_ROLES_DIFFER,
 	OPT_NVME_BYTES,
 	OPT_NVME_DISCARD,
 	OPT_MEMORY_BYTES,
@@ -210,6 +213,8 @@ static const struct option long_options[] = {
     {"scm-bytes", required_argument, NULL, OPT_SCM_BYTES},
     {"nvme", required_argument, NULL, OPT_NVME},
     {"nvme-detached", required_argument, NULL, OPT_NVME_DETACHED},
+    {"nvme-roles", required_argument, NULL, OPT_NVME_ROLES},
+    {"roles-differ", no_argument, NULL, OPT_ROLES_DIFFER},
     {"nvme-bytes", required_argument, NULL, OPT_NVME_BYTES},
     {"nvme-discard", no_argument, NULL, OPT_NVME_DISCARD},
     {"memory-bytes", required_argument, NULL, OPT_MEMORY_BYTES},
@@ -251,6 +256,8 @@ usage(FILE *f)
 		   "  --scm-bytes N          capacity offered; default: that of the file system\n"
 		   "  --nvme PATH            directory or device of bulk data (repeatable)\n"
 		   "  --nvme-detached NAME   in the place of one that is not to be opened\n"
+		   "  --nvme-roles DIGITS    for each, the sum of 1 (data), 2 (meta) and 4 (wal)\n"
+		   "  --roles-differ         report that the configuration asks for others\n"
 		   "  --nvme-bytes N\n"
 		   "  --nvme-discard         give freed space back to its file system\n"
 		   "  --memory-bytes N       its budget; default: a share of the memory\n"
@@ -396,6 +403,12 @@ option_set(int id, const char *text, struct options *o)
 		o->nvme_detached[o->nvme_nr] = id == OPT_NVME_DETACHED;
 		o->nvme_paths[o->nvme_nr++] = text;
 		return true;
+	case OPT_NVME_ROLES:
+		o->nvme_roles = text;
+		return true;
+	case OPT_ROLES_DIFFER:
+		o->conf.roles_differ = true;
+		return true;
 	case OPT_CORES:
 		return option_cores(text, o);
 	case OPT_NVME_DISCARD:
@@ -508,6 +521,12 @@ options_parse(int argc, char **argv, struct options *o)
 		fprintf(stderr, "daos_engine: --cores must name one core for each target\n");
 		return -1;
 	}
+	if (o->nvme_roles != NULL && (o->nvme_nr == 0 || strlen(o->nvme_roles) != o->nvme_nr ||
+				      strspn(o->nvme_roles, "1234567") != o->nvme_nr)) {
+		fprintf(stderr,
+			"daos_engine: --nvme-roles needs a digit from 1 to 7 for each --nvme\n");
+		return -1;
+	}
 	o->conf.ms_uris = o->uris;
 	o->net.conn_max = net_conn_max_from_env();
 	o->net.auth_key = getenv("D_PROVIDER_AUTH_KEY"); /* other users can read a command line */
@@ -561,6 +580,8 @@ bulk_failed(struct process *p, const struct options *o, struct dev_dir **ret_dir
 	const char *path = "";
 	int rc = o->nvme_nr == 0 ? 0 : dev_spread_create(o->nvme_nr, o->conf.target_nr, ret_dir);
 
+	if (rc == 0 && o->nvme_roles != NULL)
+		dev_spread_set_roles(*ret_dir, o->nvme_roles);
 	for (uint32_t i = 0; rc == 0 && i < o->nvme_nr; i++) {
 		struct dev_dir *part = NULL;
 

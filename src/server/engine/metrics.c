@@ -235,6 +235,7 @@ metrics_reply(struct engine *e, struct rpc_in *in, struct target_copy *targets,
 	uint8_t *buf = NULL;
 	Met__Reply rep = MET__REPLY__INIT;
 	Met__Checks checks;
+	char roles[DEV_ROLES_DEVICE_MAX + 1];
 
 	if (list == NULL || received == NULL || received_list == NULL ||
 	    (req->summary && sum == NULL))
@@ -251,6 +252,8 @@ metrics_reply(struct engine *e, struct rpc_in *in, struct target_copy *targets,
 	rep.withdrawn = e->withdrawn;
 	rep.devices = e->device_paths;
 	rep.n_devices = e->conf.device_nr;
+	rep.device_roles = dev_roles_text(engine_roles(e), roles);
+	rep.roles_differ = e->conf.roles_differ;
 	rep.ms_replica = e->mgmt != NULL;
 	if (e->sb != NULL)
 		engine_space(e, &rep.scm_total, &rep.scm_free, &rep.nvme_total, &rep.nvme_free);

@@ -231,6 +231,13 @@ open_bulk(struct dump *d)
 }
 
 static int
+note_role(const char *name, uint64_t size, void *arg)
+{
+	*(uint32_t *)arg |= dev_role_of(name);
+	return 0;
+}
+
+static int
 open_dirs(struct dump *d)
 {
 	struct key_source keys = key_options(d);
@@ -245,10 +252,16 @@ open_dirs(struct dump *d)
 		return rc;
 	rc = find_nvme(d);
 	if (rc == 0 && d->nvme_path != NULL) {
+		uint32_t roles = DEV_ROLE_DATA;
+
 		rc = open_bulk(d);
 		if (rc != 0)
 			return rc;
 		rc = dev_dir_tiers(d->scm, d->nvme, &d->tiers);
+		if (rc == 0)
+			rc = d->nvme->ops->list(d->nvme, note_role, &roles);
+		if (rc == 0)
+			dev_tiers_set_roles(d->tiers, roles);
 	}
 	if (rc != 0)
 		return cli_fail_der(d->cli, rc, "%s", d->path);

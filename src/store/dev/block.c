@@ -488,6 +488,7 @@ dev_block_look(const char *path, struct dev_block_info *ret_info)
 	*ret_info = (struct dev_block_info){
 	    .label_rc = rc == 0 && unit_nr < label.unit_nr ? -DER_DF_INVAL : rc,
 	    .id.generation = label.seq >> BLOCK_GENERATION_SHIFT,
+	    .size_bytes = unit_nr * BLOCK_UNIT_BYTES,
 	    .has_files = label.file_nr > 0,
 	};
 	memcpy(ret_info->id.set, label.set, sizeof(label.set));

@@ -21,6 +21,7 @@ int dev_block_format(const char *path, const struct dev_block_id *id);
 struct dev_block_info {
 	int label_rc; /* as of dev_dir_open_block() */
 	struct dev_block_id id;
+	uint64_t size_bytes;
 	bool has_files;
 	/* Somebody else has written this signature. "": nobody. */
 	char foreign[DEV_SIGNATURE_LEN];

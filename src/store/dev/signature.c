@@ -6,11 +6,36 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
 
 #include <daos_errno.h>
 
 #include "base/cleanup.h"
 #include "base/err.h"
+
+/* DAOS keeps a blobstore of SPDK on each SSD, which libblkid does not know. */
+#define BLOBSTORE_MAGIC "SPDKBLOB"
+enum { BLOBSTORE_MAGIC_BYTES = sizeof(BLOBSTORE_MAGIC) - 1 };
+
+static const struct dev_signature blobstore = {.type = "data of DAOS (an SPDK blobstore)"};
+
+static bool
+is_blobstore(int fd)
+{
+	char magic[BLOBSTORE_MAGIC_BYTES];
+
+	return pread(fd, magic, sizeof(magic), 0) == sizeof(magic) &&
+	       memcmp(magic, BLOBSTORE_MAGIC, sizeof(magic)) == 0;
+}
+
+static bool
+blobstore_wipe(int fd)
+{
+	const char zeros[BLOBSTORE_MAGIC_BYTES] = {0};
+
+	return pwrite(fd, zeros, sizeof(zeros), 0) == sizeof(zeros) && fsync(fd) == 0;
+}
 
 static blkid_probe
 probe_open(int fd)
@@ -59,6 +84,10 @@ dev_signature_find(const char *path, bool (*test)(const struct dev_signature *si
 
 	if (fd < 0)
 		return err_from_errno(errno);
+	if (is_blobstore(fd) && test(&blobstore, arg)) {
+		*ret_sig = blobstore;
+		return 1;
+	}
 	probe = probe_open(fd);
 	while (probe != NULL && (rc = blkid_do_probe(probe)) == 0) {
 		struct dev_signature sig = signature_of(probe);
@@ -82,6 +111,8 @@ dev_signatures_wipe(const char *path)
 
 	if (fd < 0)
 		return errno == EBUSY ? -DER_BUSY : err_from_errno(errno);
+	if (is_blobstore(fd) && !blobstore_wipe(fd))
+		return -DER_IO;
 	probe = probe_open(fd);
 	rc = probe != NULL ? 0 : -DER_IO;
 	while (rc == 0 && blkid_do_probe(probe) == 0)

@@ -1,4 +1,4 @@
-/* What libblkid recognizes on a device: file systems, partition tables, RAID members and so on. */
+/* What others have put on a device: file systems, partition tables, pools of DAOS and so on. */
 #ifndef STORE_DEV_SIGNATURE_H
 #define STORE_DEV_SIGNATURE_H
 

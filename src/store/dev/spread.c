@@ -29,6 +29,7 @@ struct spread {
 	pthread_mutex_t lock; /* of the parts; never held across a call to one */
 	uint32_t target_nr;
 	uint32_t nr;
+	struct dev_roles roles;
 	struct part parts[];
 };
 
@@ -90,10 +91,12 @@ part_of(struct dev_dir *dir, const char *name)
 {
 	struct spread *s = to_spread(dir);
 	const char *dot = strchr(name, '.');
-	uint32_t own;
+	uint32_t target = dot != NULL ? strtoul(dot + 1, NULL, 10) : 0;
+	uint32_t own = dev_roles_device(&s->roles, dev_role_of(name), target);
 
 	assert(s->nr > 0);
-	own = dot != NULL ? strtoul(dot + 1, NULL, 10) % s->nr : 0;
+	if (own == s->nr)
+		own = target % s->nr;
 	for (uint32_t i = 0; s->nr > 1 && i < s->nr; i++) {
 		struct use use = use_begin(s, (own + i) % s->nr);
 
@@ -184,18 +187,20 @@ spread_list(struct dev_dir *dir, int (*fn)(const char *name, uint64_t size, void
 	return rc;
 }
 
-static int co_fn
-spread_space(struct dev_dir *dir, uint64_t *ret_free, uint64_t *ret_total)
+void co_fn
+dev_spread_space(struct dev_dir *dir, uint32_t role, uint64_t *ret_free, uint64_t *ret_total)
 {
 	struct spread *s = to_spread(dir);
 	uint64_t each_free = UINT64_MAX, each_total = UINT64_MAX;
 
-	for (uint32_t i = 0; i < s->nr && i < s->target_nr; i++) {
-		uint32_t targets = s->target_nr / s->nr + (i < s->target_nr % s->nr);
+	for (uint32_t i = 0; i < s->nr; i++) {
+		uint32_t targets = dev_roles_load(&s->roles, i, role, s->target_nr);
 		CLEANUP(use_end)
 		struct use part = use_begin(s, i);
 		uint64_t free_bytes, total;
 
+		if (targets == 0)
+			continue;
 		if (part.dir == NULL || part.dir->ops->space(part.dir, &free_bytes, &total) != 0) {
 			each_free = 0;
 			continue;
@@ -205,8 +210,14 @@ spread_space(struct dev_dir *dir, uint64_t *ret_free, uint64_t *ret_total)
 		if (total / targets < each_total)
 			each_total = total / targets;
 	}
-	*ret_free = each_free * s->target_nr;
+	*ret_free = each_free != UINT64_MAX ? each_free * s->target_nr : 0;
 	*ret_total = each_total != UINT64_MAX ? each_total * s->target_nr : 0;
+}
+
+static int co_fn
+spread_space(struct dev_dir *dir, uint64_t *ret_free, uint64_t *ret_total)
+{
+	dev_spread_space(dir, DEV_ROLE_DATA, ret_free, ret_total);
 	return 0;
 }
 
@@ -261,8 +272,21 @@ dev_spread_create(uint32_t nr, uint32_t target_nr, struct dev_dir **ret_dir)
 	pthread_mutex_init(&s->lock, NULL);
 	s->target_nr = target_nr;
 	s->nr = nr;
+	s->roles = dev_roles_parse("", nr);
 	*ret_dir = &s->dir;
 	return 0;
+}
+
+void
+dev_spread_set_roles(struct dev_dir *dir, const char *digits)
+{
+	to_spread(dir)->roles = dev_roles_parse(digits, to_spread(dir)->nr);
+}
+
+const struct dev_roles *
+dev_spread_roles(struct dev_dir *dir)
+{
+	return &to_spread(dir)->roles;
 }
 
 void

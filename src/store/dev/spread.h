@@ -1,7 +1,7 @@
 /*
  * Several directories or block devices, the parts, as one dev_dir. It creates the files of target
- * t, which are named *.t.*, on part t % nr, and finds a file on any part. Its space is what all
- * targets can take in equal shares. Thread-safe.
+ * t, which are named *.t.*, on the part that has their role for it (roles.h), and finds a file on
+ * any part. Its space is what all targets can take in equal shares. Thread-safe.
  *
  * A part may be absent or fail without harm to the others. While it is absent, its targets' files
  * give -DER_IO and are not listed, unlinking them gives -DER_NONEXIST, and no space is free.
@@ -10,9 +10,16 @@
 #define STORE_DEV_SPREAD_H
 
 #include "store/dev/dev.h"
+#include "store/dev/roles.h"
 
 /* All parts are absent. Closing it closes those that are attached. */
 int dev_spread_create(uint32_t nr, uint32_t target_nr, struct dev_dir **ret_dir);
+/* Before its first use. Until then every part has the role "data". */
+void dev_spread_set_roles(struct dev_dir *dir, const char *digits);
+const struct dev_roles *dev_spread_roles(struct dev_dir *dir);
+/* The space for one role. Roles that share a part each count all of it. */
+void co_fn dev_spread_space(struct dev_dir *dir, uint32_t role, uint64_t *ret_free,
+			    uint64_t *ret_total);
 /* Takes the part over, which must be absent. */
 void dev_spread_attach(struct dev_dir *dir, uint32_t idx, struct dev_dir *part);
 /* Closes the part, if it is there, when no call uses it. Its open files stay open. */

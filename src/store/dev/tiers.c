@@ -1,6 +1,6 @@
 /*
  * Two directories as one: what is named *.data (the NVMe tier of a pool shard) lives in the second,
- * everything else in the first.
+ * everything else in the first. The second can also take logs and metadata (roles.h).
  */
 #include "store/dev/dev.h"
 
@@ -12,11 +12,13 @@
 #include "base/list.h"
 #include "base/mem.h"
 #include "store/dev/dev_internal.h"
+#include "store/dev/roles.h"
 
 struct tier_dir {
 	struct dev_dir dir;
 	struct dev_dir *scm;
 	struct dev_dir *nvme;
+	uint32_t roles; /* of nvme */
 };
 
 static struct tier_dir *
@@ -36,7 +38,7 @@ dev_tier_of(const char *name)
 static struct dev_dir *
 route(struct dev_dir *dir, const char *name)
 {
-	return dev_tier_of(name) == DEV_TIER_BULK ? tier(dir)->nvme : tier(dir)->scm;
+	return (dev_role_of(name) & tier(dir)->roles) != 0 ? tier(dir)->nvme : tier(dir)->scm;
 }
 
 static int co_fn
@@ -162,6 +164,13 @@ dev_dir_tiers(struct dev_dir *scm, struct dev_dir *nvme, struct dev_dir **ret_di
 	td->dir.ops = &ops;
 	td->scm = scm;
 	td->nvme = nvme;
+	td->roles = DEV_ROLE_DATA;
 	*ret_dir = &td->dir;
 	return 0;
+}
+
+void
+dev_tiers_set_roles(struct dev_dir *dir, uint32_t mask)
+{
+	tier(dir)->roles = mask;
 }

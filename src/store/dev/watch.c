@@ -9,6 +9,7 @@
 #include "base/iov.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "store/dev/roles.h"
 #include "runtime/xs.h"
 
 enum {
@@ -30,11 +31,13 @@ struct watched {
 	struct dev *lower;
 	struct dev_watch *watch;
 	struct dev_watch_tier *tier;
+	uint32_t role;
 	struct failures reads, writes;
 };
 
 struct request {
 	struct list link; /* tier->requests */
+	uint32_t role;
 	uint64_t serial;
 	uint64_t begin_ns;
 	uint64_t work_ns; /* of the drive, at that time */
@@ -68,6 +71,7 @@ request_begin(struct dev *dev, struct request *req)
 	*req = (struct request){.serial = ++w->watch->serial, .begin_ns = xs_now_ns(w->watch->xs)};
 	req->work_ns = atomic_load_explicit(&w->tier->drive->work_ns, memory_order_relaxed);
 	list_push_back(&w->tier->requests, &req->link);
+	req->role = w->role;
 	publish_oldest(w->tier);
 	return w->lower;
 }
@@ -116,9 +120,28 @@ request_end(struct dev *dev, struct request *req, int rc)
 	if (rc == -DER_IO) {
 		tier->stats.read_error_nr += req->read;
 		tier->stats.write_error_nr += !req->read;
-		w->watch->blamed = dev_tier_of(dev->name);
+		w->watch->blamed = w->role;
 	}
+	if (rc == -DER_IO || slow)
+		tier->suspect = w->role;
+	else if (tier->suspect == w->role)
+		tier->suspect = 0;
 	return rc;
+}
+
+void
+dev_watch_blame(struct dev_watch *watch, enum dev_tier tier)
+{
+	const struct request *first =
+	    list_first(&watch->tiers[tier].requests, struct request, link);
+
+	if (tier == DEV_TIER_BULK)
+		watch->blamed = DEV_ROLE_DATA;
+	else if (first != NULL &&
+		 xs_now_ns(watch->xs) - first->begin_ns > DEV_WATCH_SLOW_MS * 1000000ull)
+		watch->blamed = first->role;
+	else
+		watch->blamed = watch->tiers[tier].suspect;
 }
 
 /* A single bad block does not count: dev_read_block() reads its neighbours in between. */
@@ -271,13 +294,14 @@ wrap(struct dev_dir *dir, const char *name, struct watched *w, int rc, struct de
 	};
 
 	if (rc != 0) {
-		watch_of(dir)->blamed = dev_tier_of(name);
+		watch_of(dir)->blamed = dev_role_of(name);
 		free(w);
 		return rc;
 	}
 	w->dev = *w->lower;
 	w->dev.ops = &ops;
 	w->watch = watch_of(dir);
+	w->role = dev_role_of(name);
 	w->tier = &w->watch->tiers[dev_tier_of(name)];
 	*ret_dev = &w->dev;
 	return 0;

@@ -54,6 +54,7 @@ struct dev_watch_tier {
 	_Atomic uint64_t oldest;     /* serial number of that request; 0 = none is under way */
 	_Atomic uint32_t failing_nr; /* how often a device was found to keep failing */
 	_Atomic uint64_t quick_nr, slow_nr; /* requests that have ended */
+	uint32_t suspect; /* the role whose last request failed or was slow, or 0 */
 	/* Monotonic times. */
 	uint64_t wrote_ns;    /* the last write was quick and succeeded then; 0 = it did not */
 	uint64_t moved_ns[2]; /* of writes and reads: the end of a quick one, or of a stall */
@@ -68,12 +69,14 @@ struct dev_watch {
 	struct xs *xs;
 	uint64_t serial;
 	struct dev_watch_tier tiers[DEV_TIER_NR];
-	enum dev_tier blamed; /* the last one that had an error */
+	uint32_t blamed; /* the role (roles.h) of the last file that had an error, or 0 */
 };
 
 /* lower stays the caller's, and must outlive all devices that are opened through the watch. */
 void dev_watch_init(struct dev_watch *watch, struct dev_dir *lower, struct xs *xs,
 		    struct dev_drive *meta, struct dev_drive *bulk);
 bool dev_watch_keeps_stalling(const struct dev_watch *watch, enum dev_tier tier);
+/* The tier is in trouble: set blamed to the role of the file that has shown it. */
+void dev_watch_blame(struct dev_watch *watch, enum dev_tier tier);
 
 #endif

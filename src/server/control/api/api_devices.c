@@ -154,19 +154,25 @@ place_sum(const struct rank *r, struct place *p)
 {
 	p->sum = (Met__Target){.bulk_failed = false};
 	p->shard_failed = false;
-	for (size_t t = p->idx; r->reply != NULL && t < r->reply->n_targets;
-	     t += r->conf->bulk_nr) {
+	for (size_t t = 0; r->reply != NULL && t < r->reply->n_targets; t++) {
 		const Met__Target *target = r->reply->targets[t];
+		uint32_t roles = dev_roles_for(&r->conf->roles, p->idx, t);
 
-		p->sum.bulk_failed |= target->bulk_failed;
-		p->sum.bulk_detached |= target->bulk_detached;
+		if (roles == 0)
+			continue;
+		p->sum.bulk_failed |= (target->failed_roles & roles) != 0;
+		p->sum.bulk_detached |= (target->detached_roles & roles) != 0;
+		/* A target may also wait for another of its devices. */
+		for (size_t s = 0; (target->failed_roles & ~roles) == 0 && s < target->n_shards;
+		     s++)
+			p->shard_failed |= target->shards[s]->failed;
+		if ((roles & DEV_ROLE_DATA) == 0)
+			continue;
 		p->sum.bulk_read_bytes += target->bulk_read_bytes;
 		p->sum.bulk_write_bytes += target->bulk_write_bytes;
 		p->sum.bulk_read_errors += target->bulk_read_errors;
 		p->sum.bulk_write_errors += target->bulk_write_errors;
 		p->sum.csum_found += target->csum_found;
-		for (size_t s = 0; s < target->n_shards; s++)
-			p->shard_failed |= target->shards[s]->failed;
 	}
 }
 
@@ -220,7 +226,7 @@ place_list(const struct rank *r, const struct place *p, json_t *devices, json_t 
 	    .name = r->conf->bulk[p->idx].name,
 	    .rank = r->process.rank == MGMT_RANK_NONE ? -1 : (int64_t)r->process.rank,
 	    .state = p->kind == BULK_OWN ? "EVICTED" : "UNPLUGGED",
-	    .first_target = p->idx,
+	    .place = p->idx,
 	};
 	json_t *device;
 
@@ -235,7 +241,7 @@ place_list(const struct rank *r, const struct place *p, json_t *devices, json_t 
 	json_array_append_new(devices, device);
 	if (p->kind != BULK_OTHER || !storage_formatted(r->conf->scm_dir))
 		return;
-	d = (struct smd_device){p->next_uuid, p->name, d.rank, "NEW", UINT32_MAX};
+	d = (struct smd_device){p->next_uuid, p->name, d.rank, "NEW", p->idx, true};
 	json_array_append_new(devices, smd_device(r->conf, &d, pools));
 }
 
@@ -375,15 +381,16 @@ await_targets(struct call *call, struct rank *r, struct place *p, bool give_up, 
 
 	if (indexes == NULL)
 		return fail(call, -DER_NOMEM, "out of memory");
-	for (uint32_t t = p->idx; t < *r->conf->targets; t += r->conf->bulk_nr)
-		indexes[req.n_indexes++] = t;
+	for (uint32_t t = 0; t < *r->conf->targets; t++)
+		if (dev_roles_for(&r->conf->roles, p->idx, t) != 0)
+			indexes[req.n_indexes++] = t;
 	req.indexes = indexes;
 	req.ranks = &rank;
 	req.n_ranks = 1;
 	req.force = true; /* the old device has been exchanged */
 	for (uint32_t ms = 0; ms < RETURN_MS; ms += RETURN_POLL_MS) {
 		uint32_t nr = 0;
-		int rc = give_up ? pools_replace(call, &req, &nr) : 0;
+		int rc = give_up && req.n_indexes > 0 ? pools_replace(call, &req, &nr) : 0;
 
 		if (rc != 0)
 			return rc;

@@ -59,12 +59,20 @@ static const char *const status_page_words[] = {[STATUS_PAGE_LOOPBACK] = "loopba
 						[STATUS_PAGE_OFF] = "off",
 						NULL};
 
+static const struct conf_field control_metadata_fields[] = {
+    {CONF_KEY(CONF_STRING, struct conf_control_metadata, path)},
+    {"device", CONF_UNUSED},
+    {0},
+};
+
 static const struct conf_field server_fields[] = {
     {SERVER(CONF_STRING, name)},
     {CONF_LIST_KEY(CONF_HOSTS, struct server_conf, mgmt_svc_replicas)},
     {CONF_LIST_KEY(CONF_HOSTS, struct server_conf, access_points)},
     {CONF_PORT_KEY(struct server_conf, port)},
     {SERVER(CONF_STRING, control_iface)},
+    {SERVER(CONF_SECTION, control_metadata), .fields = control_metadata_fields,
+     .size = sizeof(struct conf_control_metadata)},
     {SERVER(CONF_NUMBER, telemetry_port), .max = UINT16_MAX, .what = "a port"},
     {SERVER(CONF_STRING, telemetry_iface)},
     {SERVER(CONF_BOOL, telemetry_owners)},
@@ -92,7 +100,6 @@ static const struct conf_field server_fields[] = {
     {"bypass_health_chk", CONF_UNUSED},
     {"client_env_vars", CONF_UNUSED},
     {"control_log_json", CONF_UNUSED},
-    {"control_metadata", CONF_UNUSED},
     {"core_dump_filter", CONF_UNUSED},
     {"crt_timeout", CONF_UNUSED},
     {"disable_hotplug", CONF_UNUSED},
@@ -358,6 +365,7 @@ static int
 check(struct server_conf *conf, const struct server_overrides *over, char err[CONF_ERR_LEN])
 {
 	int rc = conf_name_check(conf->file, conf->name, err);
+	uint32_t roles = 0;
 
 	if (rc == 0 && *conf->client_lease_timeout != 0 &&
 	    *conf->client_lease_timeout < NODE_LEASE_MIN_S)
@@ -376,13 +384,19 @@ check(struct server_conf *conf, const struct server_overrides *over, char err[CO
 		    err, conf->file, "engines",
 		    "--storage needs a single engine, and there are %u; set scm_mount here",
 		    conf->engines_count);
-	for (unsigned i = 0; rc == 0 && i < conf->engines_count; i++)
+	if (rc == 0 && over->scm_mount != NULL)
+		conf->engines[0].scm_mount = over->scm_mount;
+	for (unsigned i = 0; rc == 0 && i < conf->engines_count; i++) {
 		rc = check_engine(conf, i, err);
+		roles |= dev_roles_any(&conf->engines[i].roles);
+	}
 	if (rc == 0 && !over->ignore_transport)
 		rc = conf_transport_settle(conf->file, &conf->transport_config, over->insecure,
 					   CERT_SERVER, err);
-	if (rc == 0 && over->scm_mount != NULL)
-		conf->engines[0].scm_dir = over->scm_mount;
+	if (conf->control_metadata != NULL && (roles & DEV_ROLE_META) == 0)
+		conf_warn(conf->file, "control_metadata",
+			  "it has no effect unless storage is formatted with the role meta in "
+			  "'bdev_roles'");
 	if (conf->engines_count == 0)
 		conf_warn(
 		    conf->file, "engines",

@@ -8,6 +8,7 @@
 #include "client/control/conf.h"
 #include "net/rpc/rpc.h"
 #include "store/crypt/crypt.h"
+#include "store/dev/roles.h"
 
 enum {
 	SERVER_ENGINE_MAX = 64,  /* engines of one server */
@@ -61,19 +62,27 @@ struct conf_engine {
 	unsigned storage_count;
 	/* derived by server_conf_load() */
 	uint64_t memory_bytes; /* 0: the engine chooses */
-	const char *scm_dir;
+	const char *scm_mount;
+	const char *scm_dir; /* of the engine's own files: scm_mount, unless by_roles */
 	uint64_t scm_bytes;
 	const char *scm_device;   /* to be mounted on scm_dir, named as in conf_bulk; or NULL */
 	bool scm_device_required; /* else scm_dir may stand in for a device that is missing */
 	bool scm_in_ram;          /* a tmpfs is to be mounted there */
 	const char *scm_key;      /* what asks for either */
 	struct conf_bulk bulk[SERVER_BULK_MAX];
-	unsigned bulk_nr; /* 0: no second tier */
+	unsigned bulk_nr;       /* 0: no second tier */
+	struct dev_roles roles; /* of the places in bulk */
+	bool by_roles;          /* logs or metadata are on those devices (storage/layout.h) */
+	bool roles_differ;      /* the storage was formatted otherwise than bdev_roles says */
 	uint64_t nvme_bytes;
 	bool nvme_discard;
 	struct key_source keys; /* its own, or else the server's */
 	const char *domain;
 	const char *cores; /* of the targets, "3,2,1", by pinning_plan(); or NULL */
+};
+
+struct conf_control_metadata {
+	char *path;
 };
 
 /* Who may see it. */
@@ -90,6 +99,7 @@ struct server_conf {
 	unsigned access_points_count;
 	uint32_t *port;
 	char *control_iface;
+	struct conf_control_metadata *control_metadata;
 	uint32_t *telemetry_port;                /* NULL or 0: none */
 	char *telemetry_iface;                   /* NULL: control_iface */
 	enum conf_bool telemetry_owners;         /* metrics and page name owners and directories */

@@ -5,6 +5,7 @@
 #include <daos_errno.h>
 
 #include "server/control/storage/disks.h"
+#include "server/control/storage/layout.h"
 #include "server/control/config/server_conf.h"
 
 #define GIB                  (1ull << 30)
@@ -36,6 +37,7 @@ struct tier {
 	struct conf_engine *engine;
 	const struct conf_storage *s;
 	unsigned engine_idx, idx;
+	bool has_scm; /* an earlier tier had scm_mount */
 	char key[64];
 	char *err;
 };
@@ -64,14 +66,34 @@ has_role(const struct conf_storage *s, const char *role)
 	return false;
 }
 
-/* With these roles DAOS keeps the metadata on the devices, and memory is only a cache. */
-static bool
-wants_durable_metadata(const struct conf_engine *e)
+static uint32_t
+roles_named(const struct conf_storage *s)
 {
+	return (has_role(s, "data") ? DEV_ROLE_DATA : 0) |
+	       (has_role(s, "meta") ? DEV_ROLE_META : 0) | (has_role(s, "wal") ? DEV_ROLE_WAL : 0);
+}
+
+/* Those of "meta" and "wal" that any tier of devices has. */
+static uint32_t
+roles_wanted(const struct conf_engine *e)
+{
+	uint32_t roles = 0;
+
 	for (unsigned i = 0; i < e->storage_count; i++)
-		if (has_role(&e->storage[i], "meta") || has_role(&e->storage[i], "wal"))
-			return true;
-	return false;
+		if (e->storage[i].scm_mount == NULL)
+			roles |= roles_named(&e->storage[i]);
+	return roles & ~DEV_ROLE_DATA;
+}
+
+/* If no tier has "wal", the logs go with the metadata. */
+static uint32_t
+roles_of(const struct conf_engine *e, const struct conf_storage *s)
+{
+	uint32_t roles = e->by_roles ? roles_named(s) : 0;
+
+	if ((roles & DEV_ROLE_META) != 0 && roles_wanted(e) == DEV_ROLE_META)
+		roles |= DEV_ROLE_WAL;
+	return roles != 0 ? roles : DEV_ROLE_DATA;
 }
 
 static int
@@ -98,7 +120,7 @@ check_scm(struct tier *t)
 	if (s->class == STORAGE_NVME || s->class == STORAGE_KDEV)
 		return conf_bad(t->err, t->file, key(t, "scm_mount"),
 				"it goes only with the classes file, ram and dcpm");
-	if (t->engine->scm_dir != NULL)
+	if (t->has_scm)
 		return conf_bad(t->err, t->file, key(t, "scm_mount"),
 				"only one tier of an engine may have it");
 	warn_if(t, s->bdev_list_count > 0, "bdev_list", beside);
@@ -112,12 +134,17 @@ check_scm(struct tier *t)
 	if (s->class == STORAGE_DCPM && s->scm_list_count > 0 && t->engine->scm_device == NULL) {
 		t->engine->scm_device = s->scm_list[0];
 		t->engine->scm_key = key_kept(t, "scm_list");
-	} else if (s->class == STORAGE_RAM && !wants_durable_metadata(t->engine)) {
+	} else if (s->class == STORAGE_RAM && !t->engine->by_roles &&
+		   (roles_wanted(t->engine) | (roles_named(s) & ~DEV_ROLE_DATA)) == 0) {
 		t->engine->scm_in_ram = true;
 		t->engine->scm_key = key_kept(t, "class");
 	}
-	t->engine->scm_dir = s->scm_mount;
-	t->engine->scm_bytes = s->scm_size != NULL ? *s->scm_size * GIB : 0;
+	t->has_scm = true;
+	if (t->engine->by_roles && (roles_wanted(t->engine) & DEV_ROLE_META) != 0)
+		warn_if(t, s->scm_size != NULL, "scm_size",
+			"with metadata on devices; 'memory_budget' limits the memory");
+	else if (s->scm_size != NULL)
+		t->engine->scm_bytes = *s->scm_size * GIB;
 	return check_path(t, "scm_mount", s->scm_mount);
 }
 
@@ -147,7 +174,7 @@ check_names(struct tier *t)
 	return rc;
 }
 
-/* Devices without the role "data". The metadata tier, with its logs, takes one of them. */
+/* Devices without the role "data", unless by_roles. scm_mount takes one of them. */
 static void
 take_for_metadata(struct tier *t)
 {
@@ -173,6 +200,9 @@ check_bulk(struct tier *t)
 	const struct conf_storage *s = t->s;
 	bool device = s->class != STORAGE_FILE;
 	struct conf_engine *e = t->engine;
+	uint32_t roles = roles_of(e, s), data_nr = 0;
+	uint32_t first = dev_roles_device(&e->roles, DEV_ROLE_DATA, 0);
+	bool data = (roles & DEV_ROLE_DATA) != 0;
 	int rc;
 
 	if (s->class == STORAGE_RAM || s->class == STORAGE_DCPM)
@@ -184,30 +214,58 @@ check_bulk(struct tier *t)
 	warn_if(t, s->scm_list_count > 0, "scm_list", "without 'scm_mount'");
 	warn_if(t, device && s->bdev_size != NULL, "bdev_size",
 		"on a device, all of which is used");
-	if (device && s->bdev_roles_count > 0 && !has_role(s, "data")) {
+	if (!e->by_roles && device && s->bdev_roles_count > 0 && !has_role(s, "data")) {
 		take_for_metadata(t);
 		return 0;
 	}
-	warn_if(t, has_role(s, "meta") || has_role(s, "wal"), "bdev_roles",
+	warn_if(t, !e->by_roles && (has_role(s, "meta") || has_role(s, "wal")), "bdev_roles",
 		"beyond 'data': metadata and logs stay on the file system of 'scm_mount'");
+	for (unsigned i = 0; i < e->bulk_nr; i++)
+		data_nr += (e->roles.of[i] & DEV_ROLE_DATA) != 0;
 	if (e->bulk_nr + s->bdev_list_count > SERVER_BULK_MAX ||
-	    e->bulk_nr + s->bdev_list_count > *e->targets)
+	    (data && data_nr + s->bdev_list_count > *e->targets))
 		return conf_bad(t->err, t->file, key(t, "bdev_list"),
 				"an engine may have one for each of its %u targets, and at most %d",
 				*e->targets, SERVER_BULK_MAX);
-	if (e->bulk_nr > 0 && (e->bulk[0].device != device ||
-			       (!device && (s->bdev_size != NULL) != (e->nvme_bytes != 0))))
+	if (data && data_nr > 0 &&
+	    (e->bulk[first].device != device ||
+	     (!device && (s->bdev_size != NULL) != (e->nvme_bytes != 0))))
 		return conf_bad(
 		    t->err, t->file, key(t, "class"),
 		    "all bulk tiers of an engine must be devices, or directories with 'bdev_size', "
 		    "or directories without it");
-	for (unsigned i = 0; i < s->bdev_list_count; i++)
+	for (unsigned i = 0; i < s->bdev_list_count; i++) {
+		e->roles.of[e->roles.nr++] = (uint8_t)roles;
 		e->bulk[e->bulk_nr++] =
 		    (struct conf_bulk){s->bdev_list[i], key_kept(t, "bdev_list"), device};
-	if (!device && s->bdev_size != NULL)
+	}
+	warn_if(t, !data && !device && s->bdev_size != NULL, "bdev_size",
+		"without the role 'data'");
+	if (data && !device && s->bdev_size != NULL)
 		e->nvme_bytes += *s->bdev_size * GIB * s->bdev_list_count;
 	e->nvme_discard |= s->bdev_discard == CONF_TRUE;
 	return 0;
+}
+
+/* What the tiers mean depends on how the storage was formatted, so this comes first. */
+static int
+check_layout(struct server_conf *conf, struct conf_engine *e, char err[CONF_ERR_LEN])
+{
+	const char *meta_device = NULL;
+	bool pmem = false;
+
+	for (const struct conf_storage *s = e->storage; s < e->storage + e->storage_count; s++) {
+		if (e->scm_mount == NULL)
+			e->scm_mount = s->scm_mount;
+		pmem |= s->class == STORAGE_DCPM && s->scm_list_count > 0;
+		if (meta_device == NULL && s->class != STORAGE_FILE && s->bdev_list_count > 0 &&
+		    has_role(s, "meta") && !has_role(s, "data"))
+			meta_device = s->bdev_list[0];
+	}
+	e->scm_dir = e->scm_mount;
+	if (e->scm_mount == NULL || pmem)
+		return 0;
+	return layout_choose(conf, e, roles_wanted(e), meta_device, err);
 }
 
 int
@@ -215,21 +273,20 @@ storage_conf_check(struct server_conf *conf, unsigned idx, char err[CONF_ERR_LEN
 {
 	struct conf_engine *e = &conf->engines[idx];
 	struct tier t = {.file = conf->file, .engine = e, .engine_idx = idx, .err = err};
+	int rc = check_layout(conf, e, err);
 
-	for (t.idx = 0; t.idx < e->storage_count; t.idx++) {
-		int rc;
-
+	for (t.idx = 0; rc == 0 && t.idx < e->storage_count; t.idx++) {
 		t.s = &e->storage[t.idx];
 		rc = t.s->scm_mount != NULL ? check_scm(&t) : check_bulk(&t);
-		if (rc != 0)
-			return rc;
 	}
+	if (rc != 0)
+		return rc;
 	snprintf(t.key, sizeof(t.key), "engines[%u].storage", idx);
-	if (e->scm_dir == NULL)
+	if (!t.has_scm || e->scm_mount == NULL)
 		return conf_bad(err, t.file, t.key, "no tier has 'scm_mount'");
 	for (unsigned i = 0; i < idx; i++)
-		if (strcmp(conf->engines[i].scm_dir, e->scm_dir) == 0)
+		if (strcmp(conf->engines[i].scm_mount, e->scm_mount) == 0)
 			return conf_bad(err, t.file, t.key, "'%.200s' is engines[%u]'s too",
-					e->scm_dir, i);
-	return 0;
+					e->scm_mount, i);
+	return layout_restore(conf, e, t.key, err);
 }

@@ -3,6 +3,7 @@
 
 #include "client/control/conf_testing.h"
 #include "server/control/config/server_conf.h"
+#include "server/control/storage/bulk.h"
 
 static int
 load(const char *text, struct server_conf **ret, char err[CONF_ERR_LEN])
@@ -62,19 +63,18 @@ test_unused(void **state)
 		 "    bdev_busid_range: 0x80-0x8f\n",
 		 &conf, err) != 0)
 		fail_msg("%s", err);
-	assert_string_equal(
-	    conf_test_warned(conf->file),
-	    "socket_dir control_metadata support_config client_env_vars "
-	    "fault_cb crt_timeout disable_srx "
-	    "bdev_exclude disable_vfio disable_vmd disable_hotplug "
-	    "nr_hugepages disable_hugepages allow_numa_imbalance "
-	    "allow_thp system_ram_reserved hyperthreads core_dump_filter "
-	    "helper_log_file firmware_helper_log_file "
-	    "engines[0].nr_xs_helpers "
-	    "engines[0].bypass_health_chk engines[0].bdev_auto_faulty "
-	    "engines[0].storage[0].scm_hugepages_disabled "
-	    "engines[0].storage[1].bdev_busid_range "
-	    "fabric_auth_key engines[0].storage[0].bdev_list engines[0].storage[1].bdev_roles ");
+	assert_string_equal(conf_test_warned(conf->file),
+			    "socket_dir control_metadata.device support_config client_env_vars "
+			    "fault_cb crt_timeout disable_srx "
+			    "bdev_exclude disable_vfio disable_vmd disable_hotplug "
+			    "nr_hugepages disable_hugepages allow_numa_imbalance "
+			    "allow_thp system_ram_reserved hyperthreads core_dump_filter "
+			    "helper_log_file firmware_helper_log_file "
+			    "engines[0].nr_xs_helpers "
+			    "engines[0].bypass_health_chk engines[0].bdev_auto_faulty "
+			    "engines[0].storage[0].scm_hugepages_disabled "
+			    "engines[0].storage[1].bdev_busid_range "
+			    "fabric_auth_key engines[0].storage[0].bdev_list ");
 	conf_free(conf->file);
 }
 
@@ -178,10 +178,13 @@ test_tiers(void **state)
 	    0);
 	e = &conf->engines[0];
 	assert_false(e->scm_in_ram);
-	assert_string_equal(e->scm_device, "82:00.0");
-	assert_int_equal(e->bulk_nr, 2);
-	assert_string_equal(e->bulk[1].name, "84:00.0");
-	assert_string_equal(conf_test_warned(conf->file), "engines[0].storage[1].bdev_list ");
+	assert_null(e->scm_device);
+	assert_int_equal(e->bulk_nr, 4);
+	assert_string_equal(bulk_name_for(e, DEV_ROLE_WAL, 1), "81:00.0");
+	assert_string_equal(bulk_name_for(e, DEV_ROLE_META, 1), "82:00.0");
+	assert_string_equal(bulk_name_for(e, DEV_ROLE_DATA, 0), "83:00.0");
+	assert_string_equal(bulk_name_for(e, DEV_ROLE_DATA, 1), "84:00.0");
+	assert_string_equal(conf_test_warned(conf->file), "");
 	conf_free(conf->file);
 }
 

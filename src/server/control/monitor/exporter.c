@@ -15,6 +15,7 @@
 #include "client/metrics/prom.h"
 #include "proto/mgmt_defs.h"
 #include "server/control/monitor/monitor_internal.h"
+#include "server/control/storage/bulk.h"
 
 struct scrape {
 	FILE *out;
@@ -270,12 +271,13 @@ devices_write(const struct scrape *s)
 	for (struct cursor at = {0}; next_target(s, &at);) {
 		const struct conf_engine *e = &s->conf->engines[at.engine];
 
-		for (int bulk = 0; bulk <= (e->bulk_nr > 0); bulk++) {
+		for (int bulk = 0; bulk <= ((dev_roles_any(&e->roles) & DEV_ROLE_DATA) != 0);
+		     bulk++) {
 			label_target(s, &at);
 			prom_label(&at.labels, "tier", bulk ? "nvme" : "scm");
 			prom_label(&at.labels, "device",
-				   bulk ? e->bulk[(at.target_nr - 1) % e->bulk_nr].name
-					: e->scm_dir);
+				   bulk_name_for(e, bulk ? DEV_ROLE_DATA : DEV_ROLE_META,
+						 at.target_nr - 1));
 			prom_sample(s->out, "daos_device_info", &at.labels, 1);
 		}
 	}

@@ -88,49 +88,58 @@ bulk_next_generation(const struct conf_engine *e, unsigned idx)
 
 /* --- what is there --- */
 
-/* Returns one more than the target of the first data file. */
+/* Returns one more than the place of the first file that belongs on a device. */
 static int
-first_target(const char *name, uint64_t size, void *arg)
+first_place(const char *name, uint64_t size, void *arg)
 {
-	const char *dot = strchr(name, '.');
+	const struct dev_roles *roles = arg;
+	uint32_t role = dev_role_of(name) & dev_roles_any(roles);
 
-	return dev_tier_of(name) == DEV_TIER_BULK ? 1 + (int)(strtoul(dot + 1, NULL, 10) & 0xffff)
-						  : 0;
+	if (role == 0)
+		return 0;
+	return 1 + (int)dev_roles_device(roles, role, strtoul(strchr(name, '.') + 1, NULL, 10));
 }
 
-/* 0: it has no data files. */
+/* 0: it has no such files. */
 static int
-targets_first(const char *path)
+places_first(const struct conf_engine *e, const char *path)
 {
 	struct dev_dir *dir;
 	int rc = dev_dir_open_part(path, true, &dir);
 
 	if (rc != 0)
 		return rc;
-	rc = dir->ops->list(dir, first_target, NULL);
+	rc = dir->ops->list(dir, first_place, (void *)&e->roles);
 	dev_dir_close(dir);
 	return rc;
 }
 
 static int
-is_heap(const char *name, uint64_t size, void *arg)
+is_of_pool(const char *name, uint64_t size, void *arg)
 {
-	const char *dot = strrchr(name, '.');
+	return dev_role_of(name) != 0;
+}
 
-	return dot != NULL && strcmp(dot, ".heap") == 0;
+static bool
+holds_pools(const char *path)
+{
+	struct dev_dir *dir;
+	bool any;
+
+	if (dev_dir_open_files_ro(path, true, &dir) != 0)
+		return false;
+	any = dir->ops->list(dir, is_of_pool, NULL) == 1;
+	dev_dir_close(dir);
+	return any;
 }
 
 static bool
 has_pools(const struct conf_engine *e)
 {
-	struct dev_dir *dir;
-	bool any;
-
-	if (dev_dir_open_files_ro(e->scm_dir, true, &dir) != 0)
-		return false;
-	any = dir->ops->list(dir, is_heap, NULL) == 1;
-	dev_dir_close(dir);
-	return any;
+	for (unsigned i = 0; e->by_roles && i < e->bulk_nr; i++)
+		if (!e->bulk[i].device && holds_pools(e->bulk[i].name))
+			return true;
+	return holds_pools(e->scm_dir);
 }
 
 bool
@@ -166,7 +175,7 @@ bulk_look(const struct conf_engine *e, unsigned idx, const char *name, char why[
 		return refuse(why, BULK_MISSING, "%.200s cannot be read", name);
 	if (e->bulk[idx].device)
 		return bulk_is_own(e, idx, &d, why) ? BULK_OWN : BULK_OTHER;
-	rc = targets_first(name);
+	rc = places_first(e, name);
 	if (rc < 0)
 		return refuse(why, BULK_MISSING, "%.200s: %s", name, err_text(rc));
 	if (rc == 0 && has_pools(e))
@@ -187,6 +196,16 @@ bulk_usable(const struct conf_engine *e, unsigned idx, char why[CONF_ERR_LEN])
 
 /* --- places --- */
 
+const char *
+bulk_name_for(const struct conf_engine *e, uint32_t role, uint32_t target)
+{
+	uint32_t idx = dev_roles_device(&e->roles, role, target);
+
+	if (idx < e->bulk_nr)
+		return e->bulk[idx].name;
+	return role == DEV_ROLE_DATA ? "" : e->scm_dir;
+}
+
 /* bulk_nr: nothing tells. */
 static unsigned
 place_of(const struct conf_engine *e, const struct conf_bulk *b)
@@ -199,8 +218,8 @@ place_of(const struct conf_engine *e, const struct conf_bulk *b)
 		return e->bulk_nr;
 	if (b->device && d.info.id.generation != 0)
 		return (d.info.id.generation - 1) % SERVER_BULK_MAX;
-	first = targets_first(b->device ? d.path : b->name);
-	return first > 0 ? (unsigned)(first - 1) % e->bulk_nr : e->bulk_nr;
+	first = places_first(e, b->device ? d.path : b->name);
+	return first > 0 ? (unsigned)(first - 1) : e->bulk_nr;
 }
 
 void
@@ -297,5 +316,7 @@ bulk_format(const struct server_conf *conf, const struct conf_engine *e, unsigne
 	rc = device_look(name, &d, err);
 	if (rc == 0)
 		rc = device_may_overwrite(conf, e, &d, opts, err);
+	if (rc == 0)
+		rc = device_check_size(e, idx, &d, err);
 	return rc != 0 || check ? rc : device_format(e, &d, bulk_next_generation(e, idx), err);
 }

@@ -1,8 +1,8 @@
 /*
  * The devices of an engine's bulk tier, one by one. Here a directory also counts as a device.
  *
- * Each has a place: target t stores its data on the device at place t % bulk_nr. The metadata tier
- * records a mark for each place. Its generation rises when the device is replaced, so the old
+ * Each has a place, which says what it holds for which targets (store/dev/roles.h). The metadata
+ * tier records a mark for each place. Its generation rises when the device is replaced, so the old
  * device is not taken for the new one if it turns up again.
  */
 #ifndef SERVER_CONTROL_BULK_H
@@ -32,6 +32,8 @@ enum bulk_kind bulk_look(const struct conf_engine *e, unsigned idx, const char *
 /* May the engine open the device at its start? */
 bool bulk_usable(const struct conf_engine *e, unsigned idx, char why[CONF_ERR_LEN]);
 
+/* Where the target has its files of this role; "" if it has none. */
+const char *bulk_name_for(const struct conf_engine *e, uint32_t role, uint32_t target);
 /* The name that the configuration file has for this place now. */
 void bulk_name_in_file(const struct server_conf *conf, unsigned engine_idx, unsigned idx,
 		       char name[PATH_MAX]);

@@ -94,11 +94,13 @@ smd_device(const struct conf_engine *e, const struct smd_device *d, json_t *pool
 		dir->ops->list(dir, shard_add, &l);
 	}
 	dev_dir_close(dir);
-	for (uint32_t t = d->first_target; t < *e->targets; t += e->bulk_nr)
-		json_array_append_new(targets, json_integer(t));
+	for (uint32_t t = 0; !d->is_new && t < *e->targets; t++)
+		if (dev_roles_for(&e->roles, d->place, t) != 0)
+			json_array_append_new(targets, json_integer(t));
 	return json_pack("{s:s,s:o,s:I,s:I,s:I,s:s,s:b,s:I,s:{s:s,s:s,s:s}}", "uuid", d->uuid,
 			 "tgt_ids", targets, "rank", (json_int_t)d->rank, "total_bytes",
-			 (json_int_t)total, "avail_bytes", (json_int_t)avail, "roles", "data",
-			 "has_sys_xs", 0, "ctrlr_namespace_id", (json_int_t)0, "ctrlr", "pci_addr",
-			 d->name, "dev_state", state, "led_state", "NA");
+			 (json_int_t)total, "avail_bytes", (json_int_t)avail, "roles",
+			 dev_role_names(e->roles.of[d->place]), "has_sys_xs", 0,
+			 "ctrlr_namespace_id", (json_int_t)0, "ctrlr", "pci_addr", d->name,
+			 "dev_state", state, "led_state", "NA");
 }

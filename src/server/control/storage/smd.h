@@ -10,8 +10,9 @@ struct smd_device {
 	const char *uuid;
 	const char *name;
 	int64_t rank;
-	const char *state;     /* NULL: it is in use. Only then it is read */
-	uint32_t first_target; /* UINT32_MAX: it has none */
+	const char *state; /* NULL: it is in use. Only then it is read */
+	uint32_t place;
+	bool is_new; /* no target uses it yet */
 };
 /* Describe it, and add to pools one object for each pool with files there: uuid, rank, tgt_ids and
  * blobs (inode numbers in the same order; 0 on a block device). */

@@ -16,6 +16,7 @@
 #include "client/control/host.h"
 #include "server/control/storage/bulk.h"
 #include "server/control/storage/disks.h"
+#include "server/control/storage/layout.h"
 #include "server/control/storage/storage_internal.h"
 #include "server/control/storage/volume.h"
 #include "server/engine/superblock.h"
@@ -65,10 +66,11 @@ storage_formatted(const char *dir)
 
 	while (d != NULL && !found && (e = readdir(d)) != NULL)
 		found = e->d_name[0] != '.' && strcmp(e->d_name, "lost+found") != 0 &&
+			strncmp(e->d_name, LAYOUT_DIR, strlen(LAYOUT_DIR)) != 0 &&
 			!is_leftover(e->d_name);
 	if (d != NULL)
 		closedir(d);
-	return found;
+	return found && !original_found(dir);
 }
 
 bool
@@ -127,7 +129,7 @@ device_look(const char *name, struct device *d, char err[CONF_ERR_LEN])
 		return refuse(
 		    err, -DER_NONEXIST,
 		    "the kernel's nvme driver has no namespace at %s; 'dmg storage scan -v' "
-		    "lists the devices",
+		    "lists the devices, and 'daos_server nvme reset' takes one back from SPDK",
 		    name);
 	if (stat(d->path, &st) != 0 || access(d->path, R_OK | W_OK) != 0)
 		return refuse(err, -DER_NONEXIST, "%.200s: %s", d->path, strerror(errno));
@@ -222,7 +224,9 @@ bulk_check(const struct server_conf *conf, const struct conf_engine *e, const st
 
 	*ret_needed = rc == 0 && b->device &&
 		      !(storage_formatted(e->scm_dir) && bulk_is_own(e, b - e->bulk, d, err));
-	return *ret_needed ? device_may_overwrite(conf, e, d, opts, err) : rc;
+	if (*ret_needed)
+		rc = device_may_overwrite(conf, e, d, opts, err);
+	return rc == 0 && *ret_needed ? device_check_size(e, b - e->bulk, d, err) : rc;
 }
 
 int
@@ -233,7 +237,15 @@ storage_format_check(const struct server_conf *conf, const struct conf_engine *e
 	bool needed;
 	int rc = 0;
 
-	if (e->scm_device != NULL && scm_needs_mount(e)) {
+	if (!storage_formatted(e->scm_dir)) {
+		if (!opts.force && original_found(e->scm_mount))
+			return refuse(err, -DER_EXIST,
+				      "%.200s holds data of DAOS, which this server cannot read; "
+				      "to erase it, add --force",
+				      e->scm_mount);
+		rc = layout_check(e, err);
+	}
+	if (rc == 0 && e->scm_device != NULL && scm_needs_mount(e)) {
 		rc = device_look(e->scm_device, &d, err);
 		if (rc == 0)
 			rc = device_may_overwrite(conf, e, &d, opts, err);
@@ -306,23 +318,28 @@ storage_format(const struct server_conf *conf, const struct conf_engine *e, stru
 	       char err[CONF_ERR_LEN])
 {
 	bool anew = !storage_formatted(e->scm_dir);
+	bool numbered = !anew || e->by_roles; /* the label tells the place, and so the roles */
 	int rc = storage_format_check(conf, e, opts, err);
 
+	if (rc == 0 && anew && opts.force && original_found(e->scm_mount))
+		rc = original_erase(e, err);
 	if (rc == 0 && anew)
 		rc = leftovers_remove(e->scm_dir, err);
 	if (rc == 0)
 		rc = scm_format(e, err);
 	if (rc == 0 && anew)
+		rc = layout_store(e, err);
+	if (rc == 0 && anew)
 		bulk_marks_forget(e);
 	for (unsigned i = 0; rc == 0 && i < e->bulk_nr; i++) {
-		struct bulk_mark mark = {.generation = anew ? 0 : bulk_next_generation(e, i)};
+		struct bulk_mark mark = {.generation = numbered ? bulk_next_generation(e, i) : 0};
 		struct device d;
 		bool needed;
 
 		rc = bulk_check(conf, e, &e->bulk[i], opts, &d, &needed, err);
 		if (rc == 0 && needed)
 			rc = device_format(e, &d, mark.generation, err);
-		if (rc == 0 && needed && !anew)
+		if (rc == 0 && needed && numbered)
 			rc = bulk_mark_set(e, i, mark, err);
 	}
 	return rc;

@@ -1,4 +1,4 @@
-/* What storage.c and bulk.c share. */
+/* What the files of this folder share. */
 #ifndef SERVER_CONTROL_STORAGE_INTERNAL_H
 #define SERVER_CONTROL_STORAGE_INTERNAL_H
 
@@ -26,6 +26,16 @@ int device_may_overwrite(const struct server_conf *conf, const struct conf_engin
 			 const struct device *d, struct format_opts opts, char err[CONF_ERR_LEN]);
 int device_format(const struct conf_engine *e, const struct device *d, uint32_t generation,
 		  char err[CONF_ERR_LEN]);
+
+/* --- original.c --- */
+/* Does the directory hold files of the original DAOS, and none of ours? */
+bool original_found(const char *dir);
+int original_erase(const struct conf_engine *e, char err[CONF_ERR_LEN]);
+
+/* --- storage_space.c --- */
+/* Fails if the device cannot hold its part of even a small pool. */
+int device_check_size(const struct conf_engine *e, unsigned idx, const struct device *d,
+		      char err[CONF_ERR_LEN]);
 
 /* --- bulk.c --- */
 /* Is it the device that belongs at this place? If not, why says what it is. */

@@ -8,9 +8,11 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include <daos_errno.h>
+
 #include "server/control/storage/bulk.h"
 #include "server/control/storage/disks.h"
-#include "server/control/storage/storage.h"
+#include "server/control/storage/storage_internal.h"
 #include "store/dev/spread.h"
 
 #define MIB (1ull << 20)
@@ -18,6 +20,8 @@
 enum {
 	LOG_MIB = 32,     /* a target's log is half of its metadata, and at most this (store/vos) */
 	SERVICE_MIB = 64, /* for a replica of the management service */
+	LEAST_MIB = 16,   /* of a target's metadata, and of its data */
+	META_PART = 16,   /* of a device that also holds data; about the default of a pool */
 	FILE_SYSTEM_PART = 256, /* one part in so many is for the file system's own records */
 };
 
@@ -112,38 +116,93 @@ within(struct tier_space s, uint64_t configured, uint64_t taken)
 	return (struct tier_space){configured, smaller(s.avail_bytes, minus(configured, taken))};
 }
 
+static uint64_t
+load_of(const struct conf_engine *e, unsigned idx, uint32_t role)
+{
+	return dev_roles_load(&e->roles, idx, role, *e->targets);
+}
+
+int
+device_check_size(const struct conf_engine *e, unsigned idx, const struct device *d,
+		  char err[CONF_ERR_LEN])
+{
+	uint64_t least = DEV_BLOCK_DEVICE_MIN;
+
+	if (e->by_roles)
+		least += MIB * (load_of(e, idx, DEV_ROLE_WAL) * LOG_MIB +
+				(load_of(e, idx, DEV_ROLE_META) + load_of(e, idx, DEV_ROLE_DATA)) *
+				    LEAST_MIB);
+	if (d->info.size_bytes >= least)
+		return 0;
+	return refuse(err, -DER_NOSPACE,
+		      "%.200s is too small for the roles %s: it has %llu MiB, and needs %llu; use "
+		      "a larger device",
+		      d->name, dev_role_names(e->roles.of[idx]), d->info.size_bytes / MIB,
+		      least / MIB);
+}
+
+/* What so many bytes of a device leave for the role "meta" or "data". */
+static uint64_t
+role_share(const struct conf_engine *e, unsigned idx, uint32_t role, uint64_t bytes)
+{
+	uint64_t room = minus(bytes, load_of(e, idx, DEV_ROLE_WAL) * LOG_MIB * MIB);
+	uint64_t meta = load_of(e, idx, DEV_ROLE_META) * LEAST_MIB * MIB;
+
+	if (meta == 0 || load_of(e, idx, DEV_ROLE_DATA) == 0)
+		return room;
+	meta = meta > room / META_PART ? smaller(meta, room) : room / META_PART;
+	return role == DEV_ROLE_META ? meta : room - meta;
+}
+
+/* All targets take the same, so the fullest part decides. */
+static struct tier_space
+role_space(const struct server_conf *conf, const struct conf_engine *e, uint32_t role, bool sized,
+	   struct taken *taken)
+{
+	struct tier_space each = {UINT64_MAX, UINT64_MAX};
+
+	for (unsigned i = 0; i < e->bulk_nr; i++) {
+		uint64_t nr = load_of(e, i, role);
+		struct tier_space s;
+
+		if (nr == 0)
+			continue;
+		s = part_space(conf, &e->bulk[i], sized, taken);
+		if (bulk_mark(e, i).faulty)
+			s.avail_bytes = 0;
+		each.total_bytes =
+		    smaller(each.total_bytes, role_share(e, i, role, s.total_bytes) / nr);
+		each.avail_bytes =
+		    smaller(each.avail_bytes, role_share(e, i, role, s.avail_bytes) / nr);
+	}
+	if (e->by_roles) /* a file takes whole MiB of a device */
+		each.avail_bytes -= each.avail_bytes % MIB;
+	return (struct tier_space){each.total_bytes * *e->targets, each.avail_bytes * *e->targets};
+}
+
 struct tier_space
 storage_scm_space(const struct server_conf *conf, const struct conf_engine *e)
 {
 	struct taken taken = {.suffix = ".heap"};
-	struct tier_space s =
-	    part_space(conf, &(struct conf_bulk){.name = e->scm_dir}, e->scm_bytes != 0, &taken);
-	uint64_t room = minus(s.avail_bytes, SERVICE_MIB * MIB);
+	struct tier_space s;
+	uint64_t room;
 
+	if ((dev_roles_any(&e->roles) & DEV_ROLE_META) != 0)
+		return role_space(conf, e, DEV_ROLE_META, false, &taken);
+	s = part_space(conf, &(struct conf_bulk){.name = e->scm_dir}, e->scm_bytes != 0, &taken);
+	room = minus(s.avail_bytes, SERVICE_MIB * MIB);
 	s.avail_bytes = room - smaller(room / 3, *e->targets * LOG_MIB * MIB);
 	return within(s, e->scm_bytes, taken.bytes);
 }
 
-/* All targets take the same, so the fullest part decides. */
 struct tier_space
 storage_bulk_space(const struct server_conf *conf, const struct conf_engine *e)
 {
-	struct tier_space each = {UINT64_MAX, UINT64_MAX};
 	struct taken taken = {.suffix = ".data"};
-	uint32_t target_nr = *e->targets;
+	struct tier_space s;
 
-	if (e->bulk_nr == 0)
+	if ((dev_roles_any(&e->roles) & DEV_ROLE_DATA) == 0)
 		return (struct tier_space){0};
-	for (unsigned i = 0; i < e->bulk_nr; i++) {
-		struct tier_space s = part_space(conf, &e->bulk[i], e->nvme_bytes != 0, &taken);
-		uint32_t nr = target_nr / e->bulk_nr + (i < target_nr % e->bulk_nr);
-
-		if (bulk_mark(e, i).faulty)
-			s.avail_bytes = 0;
-		each.total_bytes = smaller(each.total_bytes, s.total_bytes / nr);
-		each.avail_bytes = smaller(each.avail_bytes, s.avail_bytes / nr);
-	}
-	each.total_bytes *= target_nr;
-	each.avail_bytes *= target_nr;
-	return within(each, e->nvme_bytes, taken.bytes);
+	s = role_space(conf, e, DEV_ROLE_DATA, e->nvme_bytes != 0, &taken);
+	return within(s, e->nvme_bytes, taken.bytes);
 }

@@ -1,5 +1,6 @@
 /* Devices that fail, and data that they have corrupted. The engines' answers tell of both. */
 #include "server/mgmt/health/health.h"
+#include "store/dev/roles.h"
 
 static bool
 is_withdrawn(const struct health_rank *r)
@@ -78,12 +79,17 @@ device_judge(struct health *h, struct health_rank *r, size_t device, size_t devi
 			    .rank_nr = 1};
 	struct target_set set = {
 	    .ranks = f.ranks, .rank_nr = 1, .only = has_failed_device, .arg = engine};
+	struct dev_roles roles = dev_roles_parse(engine->device_roles, device_nr);
 	Met__Trouble trouble = MET__TROUBLE__NONE;
 
-	for (size_t t = device; t < engine->n_targets; t += device_nr) {
-		if (engine->targets[t]->bulk_trouble > trouble)
+	for (size_t t = 0; t < engine->n_targets; t++) {
+		uint32_t here = dev_roles_for(&roles, device, t);
+		uint32_t failed = engine->targets[t]->failed_roles;
+
+		if ((here & DEV_ROLE_DATA) != 0 && engine->targets[t]->bulk_trouble > trouble)
 			trouble = engine->targets[t]->bulk_trouble;
-		if (engine->targets[t]->bulk_failed)
+		if (engine->targets[t]->bulk_failed &&
+		    (here & (failed != 0 ? failed : DEV_ROLE_DATA)) != 0)
 			targets = health_text(h, "%s%s%zu", targets, targets[0] ? "," : "", t);
 	}
 	if (targets[0] == '\0') {
@@ -104,7 +110,8 @@ device_judge(struct health *h, struct health_rank *r, size_t device, size_t devi
 		f.command = health_text(
 		    h, "dmg storage replace nvme --host=%s --old-uuid=OLD --new-uuid=NEW",
 		    r->rank->control_addr);
-	warn_of_remains(h, &f);
+	if (dev_roles_any(&roles) == DEV_ROLE_DATA)
+		warn_of_remains(h, &f);
 	health_add(h, &f);
 }
 
@@ -276,4 +283,22 @@ health_io_threads(struct health *h)
 			 (struct finding){.kind = "io_threads", .severity = HEALTH_NOTICE},
 			 "has no io_uring and uses I/O threads, which take more CPU time.",
 			 "have no io_uring and use I/O threads, which take more CPU time.");
+}
+
+static bool
+has_other_roles(const struct health_rank *r)
+{
+	return r->engine != NULL && r->engine->roles_differ;
+}
+
+void
+health_device_roles(struct health *h)
+{
+	health_add_ranks(
+	    h, has_other_roles,
+	    (struct finding){.kind = "roles_not_applied", .severity = HEALTH_NOTICE},
+	    "keeps its logs and metadata where formatting put them, and not where bdev_roles says. "
+	    "To move them, replace its storage.",
+	    "keep their logs and metadata where formatting put them, and not where bdev_roles "
+	    "says. To move them, replace the storage of one rank at a time.");
 }

@@ -86,6 +86,7 @@ void health_damage(struct health *h);
 void health_lost_values(struct health *h);
 void health_metadata_devices(struct health *h);
 void health_io_threads(struct health *h);
+void health_device_roles(struct health *h);
 
 /* survival.c */
 void health_unchecked(struct health *h);

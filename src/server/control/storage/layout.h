@@ -1,0 +1,30 @@
+/*
+ * Where an engine keeps the logs and the metadata of its pools.
+ *
+ * By default they are in scm_mount, beside the engine's own files. With the roles "wal" and "meta"
+ * they are on the devices (by_roles), and the engine's own files have a directory of their own.
+ * Earlier releases do not look there, so they refuse the devices.
+ *
+ * Invariant: formatting fixes the layout. No later bdev_roles moves a file or hides one.
+ */
+#ifndef SERVER_CONTROL_LAYOUT_H
+#define SERVER_CONTROL_LAYOUT_H
+
+#include "server/control/config/server_conf.h"
+
+/* The name of that directory. In control_metadata, the engine's index follows. */
+#define LAYOUT_DIR "daos_engine"
+
+/* Sets scm_dir and by_roles. wanted: the roles besides "data" that the configuration names.
+ * meta_device: the one that releases up to 4.0.0 would mount on scm_mount, or NULL. */
+int layout_choose(struct server_conf *conf, struct conf_engine *e, uint32_t wanted,
+		  const char *meta_device, char err[CONF_ERR_LEN]);
+/* Replace the configured roles by those that the storage was formatted with. */
+int layout_restore(const struct server_conf *conf, struct conf_engine *e, const char *key,
+		   char err[CONF_ERR_LEN]);
+
+/* For an engine that is being formatted. The first changes nothing. */
+int layout_check(const struct conf_engine *e, char err[CONF_ERR_LEN]);
+int layout_store(const struct conf_engine *e, char err[CONF_ERR_LEN]);
+
+#endif

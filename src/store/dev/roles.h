@@ -1,0 +1,47 @@
+/*
+ * The roles of an engine's devices, as in bdev_roles. For each role, target t uses number t % n of
+ * the n devices that have it. Files of a role that no device has stay in the engine's directory.
+ */
+#ifndef STORE_DEV_ROLES_H
+#define STORE_DEV_ROLES_H
+
+#include <stdint.h>
+
+/* The numbers are stored, and are part of proto/metrics.proto. */
+enum dev_role {
+	DEV_ROLE_DATA = 1,
+	DEV_ROLE_META = 2,
+	DEV_ROLE_WAL = 4,
+	DEV_ROLE_ALL = 7,
+};
+enum { DEV_ROLES_DEVICE_MAX = 128 };
+
+struct dev_roles {
+	uint32_t nr;
+	uint8_t of[DEV_ROLES_DEVICE_MAX]; /* each device */
+};
+
+/* Of a file, by its name. 0: it is no file of a pool. */
+uint32_t dev_role_of(const char *name);
+/* As in "data,meta,wal". */
+const char *dev_role_names(uint32_t mask);
+
+/* As text, roles are one digit for each device. Devices without a digit have only "data". */
+struct dev_roles dev_roles_parse(const char *digits, uint32_t nr);
+char *dev_roles_text(const struct dev_roles *roles, char digits[DEV_ROLES_DEVICE_MAX + 1]);
+
+/* Those that any device has. */
+uint32_t dev_roles_any(const struct dev_roles *roles);
+/* The device that has this role for the target; roles->nr if there is none. */
+uint32_t dev_roles_device(const struct dev_roles *roles, uint32_t role, uint32_t target);
+/* The roles that the device has for this target. 0: the target does not use it. */
+uint32_t dev_roles_for(const struct dev_roles *roles, uint32_t device, uint32_t target);
+/* For how many of the targets the device has this role. */
+uint32_t dev_roles_load(const struct dev_roles *roles, uint32_t device, uint32_t role,
+			uint32_t target_nr);
+
+struct dev_dir;
+/* Before the first use of dev_dir_tiers(): files of these roles are in its second directory. */
+void dev_tiers_set_roles(struct dev_dir *dir, uint32_t mask);
+
+#endif
