@@ -42,6 +42,7 @@ build_rpm() {
 	sed "s/@VERSION@/$version/" rpm/daos.spec.in >"$work/daos.spec"
 	options=(--define "_topdir $work" --define "_sourcedir $work" ${client:+--without server})
 	! has dpkg || options+=(--nodeps) # rpm does not know what dpkg has installed
+	if pkg-config --exists raft && ! rpm --quiet -q --whatprovides 'pkgconfig(raft)'; then options+=(--without packaged_raft); fi
 	rpmbuild -ba "${options[@]}" "$work/daos.spec"
 	mv "$work"/RPMS/*/*.rpm "$out"
 }
