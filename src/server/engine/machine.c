@@ -35,12 +35,14 @@ file_number(const char *path)
 	return number;
 }
 
-/* The lowest value of a file in the group and in those above it. Shortens group. */
+/* The lowest value of a file in the group and in those above it. */
 static uint64_t
-group_limit(const char *root, const char *mount, char *group, const char *name)
+group_limit(const char *root, const char *mount, const char *own, const char *name)
 {
 	uint64_t least = UINT64_MAX;
+	char group[PATH_MAX];
 
+	snprintf(group, sizeof(group), "%s", own);
 	for (char *end = group + strlen(group); end != NULL; end = strrchr(group, '/')) {
 		char path[2 * PATH_MAX];
 		uint64_t limit;
@@ -69,7 +71,8 @@ machine_memory(const char *root)
 
 		line[strcspn(line, "\n")] = '\0';
 		if (strncmp(line, "0::", 3) == 0)
-			limit = group_limit(root, "", line + 3, "memory.max");
+			limit = MIN(group_limit(root, "", line + 3, "memory.max"),
+				    group_limit(root, "", line + 3, "memory.high"));
 		else if (v1 != NULL)
 			limit = group_limit(root, "/memory", v1 + strlen(":memory:"),
 					    "memory.limit_in_bytes");

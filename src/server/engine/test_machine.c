@@ -48,6 +48,8 @@ test_control_groups(void **state)
 	assert_int_equal(machine_memory(root), all);
 	put(root, "sys/fs/cgroup/system.slice/memory.max", "3000000\n");
 	assert_int_equal(machine_memory(root), 3000000);
+	put(root, "sys/fs/cgroup/system.slice/daos.service/memory.high", "2500000\n");
+	assert_int_equal(machine_memory(root), 2500000);
 	put(root, "sys/fs/cgroup/memory.max", "2000000\n"); /* as in a container */
 	assert_int_equal(machine_memory(root), 2000000);
 	put(root, "proc/self/cgroup", "5:cpu:/other\n4:memory:/job\n");
