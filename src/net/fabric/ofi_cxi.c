@@ -69,7 +69,7 @@ ofi_cxi_domain_set(const struct ofi_net *net, struct fid_domain *domain)
 
 	for (size_t i = 0; rc == 0 && i < sizeof(protections) / sizeof(protections[0]); i++)
 		rc = protect(net, domain, &protections[i]);
-	/* Up to libfabric 2.1 only the variable counts. */
+	/* Up to libfabric 2.3 only the variable counts. */
 	if (rc == 0 && mode != NULL)
 		(void)fi_control(&domain->fid, CXI_SET_RX_MATCH_MODE, mode);
 	return rc;
