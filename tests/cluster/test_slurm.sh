@@ -68,6 +68,13 @@ slurm_steps() {
 	test -e "$home1/first"
 	grep nosuch "$home1/said"
 
+	# With logins, the prologue has run on the other node before the first command does.
+	printf '#!/bin/sh\nshift 3\nexec sh -c "$1"\n' | install -D /dev/stdin logins/ssh
+	sed -i '1a touch '"$work"'/prologue.$SLURMD_NODENAME' prologue
+	submit "PATH=$work/logins:\$PATH DAOS_REMOTE_SHELL=ssh job-nodes.sh test -e $work/prologue.b && touch second"
+	eventually is_idle
+	test -e "$home1/second"
+
 	# As at the time limit, all processes get SIGTERM, srun too. Both nodes still have their mounts, until the epilogue.
 	job=$(submit 'launch-dfuse.sh $pool:job || exit
 		trap "sleep 5; touch $dir/checkpoint; until [ -e seen ]; do sleep 0.1; done; exit" TERM

@@ -100,11 +100,12 @@ srun_leave() {
 	for child in $(cat "/proc/$1"/task/*/children 2>/dev/null || pgrep -P "$1") "$1"; do kill -KILL "$child"; done
 }
 
+step=(env -u LD_PRELOAD -u SLURM_LABELIO srun --job-name=daos --nodes="${#nodes[@]}" --ntasks="${#nodes[@]}" --ntasks-per-node=1
+	--overlap --whole --cpu-bind=none --mpi=none --kill-on-bad-exit=0 --wait=0 --export=ALL --chdir=/)
+
 by_srun() {
 	local mark=daos-$$-$RANDOM$RANDOM line pid mounts="" left=${#nodes[@]} rc=0
-	exec 3< <(exec env -u LD_PRELOAD -u SLURM_LABELIO srun --job-name=daos --nodes="$left" --ntasks="$left" --ntasks-per-node=1 \
-		--overlap --whole --cpu-bind=none --mpi=none --kill-on-bad-exit=0 --wait=0 --export=ALL --chdir=/ \
-		"$(realpath "$0")" --task "$mark" "$@" 2>"$scratch")
+	exec 3< <(exec "${step[@]}" "$(realpath "$0")" --task "$mark" "$@" 2>"$scratch")
 	pid=$!
 	while [ "$left" -gt 0 ] && IFS= read -r -u 3 line; do
 		printf %s "${line%%"$mark "*}"
@@ -145,4 +146,9 @@ trap 'rm -f "$scratch"' EXIT
 if [ -z "${DAOS_REMOTE_SHELL:-}" ] && [ -n "${SLURM_JOB_ID:-}" ] && command -v srun >/dev/null && ! login_works; then shell=srun; fi
 [ "$shell" != srun ] || [ -n "${SLURM_JOB_ID:-}" ] || die "DAOS_REMOTE_SHELL is srun, but this is no job of Slurm"
 command -v "$shell" >/dev/null || die "the job has other nodes than this one, but $shell is not in PATH; install clush, pdsh or ssh"
+# Without PrologFlags=Alloc, Slurm runs a node's prologue, which starts the agent, only for the job's first step there.
+# If this step fails, the command itself says what is missing.
+if [ "$shell" != srun ] && [ -n "${SLURM_JOB_ID:-}" ] && command -v srun >/dev/null; then
+	"${step[@]}" --immediate=60 true </dev/null >/dev/null 2>&1
+fi
 run "$@" || exit 1
