@@ -82,7 +82,7 @@ log_of() { echo "$work/sys/log/$1.$2.log"; } # log_of NODE PROGRAM
 start_server() { # start_server NODE OPTION...: returns once it answers
 	local said deadline=$((SECONDS + 60))
 	launch "$1" daos_server start "${@:2}"
-	until said=$(on "$1" sh -c 'dmg -l localhost system query || dmg -i -l localhost system query' 2>&1); do
+	until said=$(on "$1" sh -c 'dmg -l localhost system query || dmg -i -l localhost system query' 2>&1) || [[ $said = *uninitialized* ]]; do
 		{ kill -0 $! && [ $SECONDS -lt $deadline ]; } || { echo "$said"; cat "$(log_of "$1" daos_server)"; return 1; }
 		sleep 0.05
 	done

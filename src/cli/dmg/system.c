@@ -269,6 +269,17 @@ print_members(struct cli *cli, const json_t *members)
 	fprintf(cli_out(cli), "\n");
 }
 
+/* A server advises a plain format only if no other server may have a system. Playbooks format when
+ * they see the error, so it must not appear otherwise. */
+static bool
+is_uninitialized(const json_t *system)
+{
+	const json_t *first = json_array_get(json_object_get(system, "findings"), 0);
+
+	return strcmp(json_str(first, "kind"), "server_empty") == 0 &&
+	       strcmp(json_str(first, "command"), "dmg storage format") == 0;
+}
+
 static int
 run_query(struct cli *cli)
 {
@@ -294,7 +305,9 @@ run_query(struct cli *cli)
 		free(v);
 		return rc;
 	}
-	if (!json_is_true(json_object_get(rep, "service_up")))
+	if (is_uninitialized(rep))
+		rc = cli_fail(cli, -DER_MISC, "system is uninitialized (storage format required?)");
+	else if (!json_is_true(json_object_get(rep, "service_up")))
 		fprintf(stderr, "NOTE: the management service does not answer; this is what the "
 				"server itself knows of its ranks\n");
 	members = json_object_get(rep, "members");
@@ -317,7 +330,7 @@ run_query(struct cli *cli)
 	json_object_del(rep, "service_up");
 	json_object_del(rep, "servers");
 	cli_respond(cli, rep);
-	return 0;
+	return rc;
 }
 
 static int

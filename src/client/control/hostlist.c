@@ -2,6 +2,7 @@
 #include <arpa/inet.h>
 #include <ctype.h>
 #include <ifaddrs.h>
+#include <net/if.h>
 #include <netdb.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -264,4 +265,43 @@ hosts_same(const char *name, const char *other)
 	resolved_free(these);
 	resolved_free(those);
 	return found || (host_is_local(name) && host_is_local(other));
+}
+
+static bool
+source_toward(const struct addrinfo *to, struct sockaddr_storage *ret_source)
+{
+	int fd = socket(to->ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	socklen_t len = sizeof(*ret_source);
+	bool found;
+
+	if (fd < 0)
+		return false;
+	found = connect(fd, to->ai_addr, to->ai_addrlen) == 0 &&
+		getsockname(fd, (struct sockaddr *)ret_source, &len) == 0;
+	close(fd);
+	return found;
+}
+
+bool
+host_interface_toward(const char *name, char *iface)
+{
+	struct addrinfo *all = resolve(name);
+	struct ifaddrs *ifs = NULL;
+	bool found = false;
+
+	if (getifaddrs(&ifs) != 0)
+		ifs = NULL;
+	for (const struct addrinfo *ai = all; ai != NULL && !found; ai = ai->ai_next) {
+		struct sockaddr_storage source = {0};
+
+		if (host_addr_is_loopback(ai->ai_addr) || !source_toward(ai, &source))
+			continue;
+		for (const struct ifaddrs *i = ifs; i != NULL && !found; i = i->ifa_next) {
+			found = addr_equal((struct sockaddr *)&source, i->ifa_addr);
+			snprintf(iface, IF_NAMESIZE, "%s", i->ifa_name);
+		}
+	}
+	freeifaddrs(ifs);
+	resolved_free(all);
+	return found;
 }

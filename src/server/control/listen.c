@@ -1,5 +1,8 @@
 /* The network of a starting server: see listen.h. */
+#include <net/if.h>
 #include <stdio.h>
+#include <string.h>
+#include <strings.h>
 
 #include <daos_errno.h>
 
@@ -8,17 +11,52 @@
 #include "runtime/xs.h"
 #include "server/control/listen.h"
 
+static bool
+names_loopback(const char *host)
+{
+	char name[HOST_NAME_LEN];
+	uint16_t port;
+
+	return host_split(host, name, &port) &&
+	       (strcasecmp(name, "localhost") == 0 || strncmp(name, "127.", 4) == 0 ||
+		strcmp(name, "::1") == 0);
+}
+
+/* The server's own entry comes first, because the others call it by that name. */
+static const char *
+interface_choose(struct server_conf *conf)
+{
+	char name[HOST_NAME_LEN], iface[IF_NAMESIZE];
+	uint16_t port;
+
+	if (conf->control_iface != NULL)
+		return conf->control_iface;
+	for (int own = 1; conf->transport_config != NULL && own >= 0; own--)
+		for (unsigned i = 0; i < conf->mgmt_svc_replicas_count; i++)
+			if (host_split(conf->mgmt_svc_replicas[i], name, &port) &&
+			    (!own || host_is_local(name)) && host_interface_toward(name, iface))
+				return conf_printf(conf->file, "%s", iface);
+	if (conf->mgmt_svc_replicas_count > 0 && !names_loopback(conf->mgmt_svc_replicas[0]))
+		conf_warn(
+		    conf->file,
+		    conf->access_points_count != 0 ? "access_points" : "mgmt_svc_replicas",
+		    "other machines cannot reach this server, which listens on loopback only; "
+		    "name an interface in 'control_iface'");
+	return NULL;
+}
+
 int
-listen_for_api(const struct server_conf *conf, struct listeners *ret, char err[CONF_ERR_LEN])
+listen_for_api(struct server_conf *conf, struct listeners *ret, char err[CONF_ERR_LEN])
 {
 	struct listeners_conf where = {
 	    .file = conf->file,
 	    .iface_key = "control_iface",
-	    .iface = conf->control_iface,
+	    .iface = interface_choose(conf),
 	    .port_key = "port",
 	    .port = *conf->port,
 	};
 
+	conf->api_iface = where.iface;
 	return listeners_open(&where, ret, err);
 }
 

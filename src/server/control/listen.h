@@ -5,9 +5,9 @@
 #include "client/control/listeners.h"
 #include "server/control/config/server_conf.h"
 
-/* Listen on the addresses of control_iface, if there is one, and on loopback. Only a failure of the
- * first address is an error; the others give warnings. */
-int listen_for_api(const struct server_conf *conf, struct listeners *ret, char err[CONF_ERR_LEN]);
+/* Listen on loopback, and on control_iface. With certificates, its default is the interface that
+ * leads to the access points. Only a failure of the first address is an error. */
+int listen_for_api(struct server_conf *conf, struct listeners *ret, char err[CONF_ERR_LEN]);
 
 /* Could this engine open its provider, interface and ports? Not for coroutines. */
 int listen_try_engine(const struct server_conf *conf, uint32_t idx, char err[CONF_ERR_LEN]);

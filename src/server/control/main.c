@@ -182,7 +182,7 @@ static int
 open_network(struct server *s)
 {
 	const struct server_conf *conf = s->conf;
-	int rc = listen_for_api(conf, &s->listeners, s->err);
+	int rc = listen_for_api(s->conf, &s->listeners, s->err);
 
 	for (uint32_t i = 0; rc == 0 && i < conf->engines_count; i++)
 		if (!storage_formatted(conf->engines[i].scm_dir))

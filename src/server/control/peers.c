@@ -493,7 +493,7 @@ list_sort(struct peers *peers)
 		relations[i] = relation_to(conf, conf->mgmt_svc_replicas[i]);
 		has_entry |= relations[i] == THIS_HOST_AND_PORT;
 	}
-	peers->alone = conf->control_iface == NULL && nr <= 1 &&
+	peers->alone = conf->api_iface == NULL && nr <= 1 &&
 		       (nr == 0 || strchr(conf->mgmt_svc_replicas[0], ':') == NULL);
 	peers->first_unless_answered = nr > 0 && !has_entry && relations[0] == THIS_HOST;
 	peers->first =

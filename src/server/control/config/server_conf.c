@@ -5,7 +5,6 @@
  */
 #include <stdio.h>
 #include <string.h>
-#include <strings.h>
 #include <unistd.h>
 
 #include <daos_errno.h>
@@ -43,6 +42,7 @@ static const struct conf_field engine_fields[] = {
     {"acceleration", CONF_UNUSED},
     {"bdev_auto_faulty", CONF_UNUSED},
     {"bypass_health_chk", CONF_UNUSED},
+    {"crt_ctx_share_addr", CONF_UNUSED},
     {"crt_timeout", CONF_UNUSED},
     {"disable_srx", CONF_UNUSED},
     {"env_pass_through", CONF_UNUSED},
@@ -101,6 +101,7 @@ static const struct conf_field server_fields[] = {
     {"client_env_vars", CONF_UNUSED},
     {"control_log_json", CONF_UNUSED},
     {"core_dump_filter", CONF_UNUSED},
+    {"crt_ctx_share_addr", CONF_UNUSED},
     {"crt_timeout", CONF_UNUSED},
     {"disable_hotplug", CONF_UNUSED},
     {"disable_hugepages", CONF_UNUSED},
@@ -108,6 +109,7 @@ static const struct conf_field server_fields[] = {
     {"disable_vfio", CONF_UNUSED},
     {"disable_vmd", CONF_UNUSED},
     {"enable_hotplug", CONF_UNUSED},
+    {"enable_vmd", CONF_UNUSED},
     {"fault_cb", CONF_UNUSED},
     {"firmware_helper_log_file", CONF_UNUSED},
     {"helper_log_file", CONF_UNUSED},
@@ -138,12 +140,23 @@ number_default(struct server_conf *conf, uint32_t **member, uint32_t value)
 	return *member != NULL || number_set(conf, member, value);
 }
 
+/* Templates write "" for a key that a site has not set. */
+static void
+unset_if_empty(char **const members[])
+{
+	for (size_t i = 0; members[i] != NULL; i++)
+		if (*members[i] != NULL && **members[i] == '\0')
+			*members[i] = NULL;
+}
+
 static bool
 engine_complete(struct server_conf *conf, struct conf_engine *e,
 		const struct server_overrides *over)
 {
 	char host[HOST_NAME_LEN] = "localhost";
 
+	unset_if_empty((char **const[]){&e->fault_path, &e->provider, &e->fabric_auth_key,
+					&e->log_mask, &e->log_file, NULL});
 	gethostname(host, sizeof(host) - 1);
 	host[strcspn(host, ".")] = '\0';
 	e->domain = e->fault_path != NULL ? e->fault_path : conf->fault_path;
@@ -168,6 +181,9 @@ engine_complete(struct server_conf *conf, struct conf_engine *e,
 static bool
 complete(struct server_conf *conf, const struct server_overrides *over)
 {
+	unset_if_empty((char **const[]){&conf->fault_path, &conf->provider, &conf->fabric_auth_key,
+					&conf->control_iface, &conf->control_log_mask,
+					&conf->control_log_file, NULL});
 	if (over->name != NULL)
 		conf->name = over->name;
 	if (conf->name == NULL)
@@ -328,17 +344,6 @@ check_engine(struct server_conf *conf, unsigned idx, char err[CONF_ERR_LEN])
 	return rc;
 }
 
-static bool
-names_loopback(const char *host)
-{
-	char name[HOST_NAME_LEN];
-	uint16_t port;
-
-	return host_split(host, name, &port) &&
-	       (strcasecmp(name, "localhost") == 0 || strncmp(name, "127.", 4) == 0 ||
-		strcmp(name, "::1") == 0);
-}
-
 static int
 check_replicas(struct server_conf *conf, char err[CONF_ERR_LEN])
 {
@@ -352,12 +357,6 @@ check_replicas(struct server_conf *conf, char err[CONF_ERR_LEN])
 		conf->mgmt_svc_replicas = conf->access_points;
 		conf->mgmt_svc_replicas_count = conf->access_points_count;
 	}
-	if (conf->control_iface == NULL && conf->mgmt_svc_replicas_count > 0 &&
-	    !names_loopback(conf->mgmt_svc_replicas[0]))
-		conf_warn(
-		    conf->file, key,
-		    "other machines cannot reach this server, which listens on loopback only; "
-		    "name an interface in 'control_iface'");
 	return 0;
 }
 

@@ -99,6 +99,7 @@ struct server_conf {
 	unsigned access_points_count;
 	uint32_t *port;
 	char *control_iface;
+	const char *api_iface; /* that one, or the choice of listen_for_api(); NULL: loopback */
 	struct conf_control_metadata *control_metadata;
 	uint32_t *telemetry_port;                /* NULL or 0: none */
 	char *telemetry_iface;                   /* NULL: control_iface */
