@@ -6,7 +6,7 @@ find "$1" ! -type d -printf '/%P\n' | sort | while read -r path; do
 	/usr/lib*/python3*) part=python ;;
 	/usr/share/daos/examples/*) part=examples ;;
 	/usr/include/* | /usr/share/pkgconfig/*) part=dev ;; # not the links *.so: the interception libraries load libdfs.so
-	*/daos_server* | */daos_engine* | */vos_dump* | */daos-local* | */local-trial* | /usr/share/daos/monitoring/*) part=server ;;
+	*/daos_server* | */daos_engine* | */vos_dump* | */daos-local* | */local-trial* | */certgen/* | /usr/share/daos/monitoring/*) part=server ;;
 	*/daos_s3*) part=s3 ;;
 	*) part=client ;;
 	esac

@@ -5,6 +5,7 @@
 #include <jansson.h>
 
 #include "client/cmdline/cli.h"
+#include "client/cmdline/json_fields.h"
 #include "client/control/http.h"
 
 #define DMG_OPT_MEM_RATIO                                                                          \
@@ -49,8 +50,6 @@ int dmg_answers_status(struct cli *cli, const struct dmg_answers *answers);
 /* --ranks as a JSON array, or NULL in *ret when not given. */
 int dmg_ranks_opt(struct cli *cli, json_t **ret);
 
-uint64_t json_u64(const json_t *o, const char *key);
-const char *json_str(const json_t *o, const char *key); /* "" when absent */
 /* Array of integers to ranks; malloced. */
 uint32_t *json_ranks(const json_t *a, uint32_t *ret_nr);
 

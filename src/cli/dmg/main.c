@@ -31,20 +31,6 @@ dmg_ranks_opt(struct cli *cli, json_t **ret)
 	return 0;
 }
 
-uint64_t
-json_u64(const json_t *o, const char *key)
-{
-	return json_integer_value(json_object_get(o, key));
-}
-
-const char *
-json_str(const json_t *o, const char *key)
-{
-	const char *s = json_string_value(json_object_get(o, key));
-
-	return s == NULL ? "" : s;
-}
-
 uint32_t *
 json_ranks(const json_t *a, uint32_t *ret_nr)
 {

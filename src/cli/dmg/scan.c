@@ -1,4 +1,4 @@
-/* dmg storage scan and dmg network scan: the hardware of the servers. */
+/* dmg storage scan, network scan and config generate: the hardware of the servers. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -6,19 +6,9 @@
 
 #include "base/bytes.h"
 #include "cli/dmg/dmg.h"
+#include "client/hardware/hardware.h"
 
 /* --- storage --- */
-
-static uint64_t
-device_bytes(const json_t *device)
-{
-	const json_t *namespaces = json_object_get(device, "namespaces");
-	uint64_t bytes = json_u64(device, "size");
-
-	for (size_t i = 0; i < json_array_size(namespaces); i++)
-		bytes += json_u64(json_array_get(namespaces, i), "size");
-	return bytes;
-}
 
 /* "6.4 TB (2 controllers)" */
 static const char *
@@ -29,65 +19,10 @@ total_text(const json_t *devices, const char *noun, char text[64])
 	uint64_t bytes = 0;
 
 	for (size_t i = 0; i < nr; i++)
-		bytes += device_bytes(json_array_get(devices, i));
+		bytes += hardware_device_bytes(json_array_get(devices, i));
 	snprintf(text, 64, "%s (%zu %s%s)", bytes_fmt_dec(bytes, size), nr, noun,
 		 nr == 1 ? "" : "s");
 	return text;
-}
-
-static const char *
-use_text(const json_t *device)
-{
-	return json_is_true(json_object_get(device, "in_use")) ? "yes" : "no";
-}
-
-static void
-table_end(FILE *out, struct cli_table *t, const json_t *devices, const char *none)
-{
-	if (json_array_size(devices) > 0)
-		cli_table_print(t, out, "");
-	else
-		fprintf(out, "  No %s found\n", none);
-	fprintf(out, "\n");
-	cli_table_destroy(t);
-}
-
-static void
-blockdevs_print(FILE *out, const json_t *devices, const char *title, const char *none)
-{
-	const char *const titles[] = {title, "Socket", "Capacity", "In Use"};
-	struct cli_table *t = cli_table_create(titles, 4);
-
-	for (size_t i = 0; i < json_array_size(devices); i++) {
-		const json_t *d = json_array_get(devices, i);
-		char node[16], size[BYTES_STR_LEN];
-
-		snprintf(node, sizeof(node), "%u", (unsigned)json_u64(d, "numa_node"));
-		cli_table_row(t,
-			      (const char *[]){json_str(d, "blockdev"), node,
-					       bytes_fmt_dec(device_bytes(d), size), use_text(d)});
-	}
-	table_end(out, t, devices, none);
-}
-
-static void
-controllers_print(FILE *out, const json_t *devices)
-{
-	static const char *const titles[] = {"NVMe PCI", "Model",    "FW Revision",
-					     "Socket",   "Capacity", "In Use"};
-	struct cli_table *t = cli_table_create(titles, 6);
-
-	for (size_t i = 0; i < json_array_size(devices); i++) {
-		const json_t *d = json_array_get(devices, i);
-		char node[16], size[BYTES_STR_LEN];
-
-		snprintf(node, sizeof(node), "%u", (unsigned)json_u64(d, "socket_id"));
-		cli_table_row(t,
-			      (const char *[]){json_str(d, "pci_addr"), json_str(d, "model"),
-					       json_str(d, "fw_rev"), node,
-					       bytes_fmt_dec(device_bytes(d), size), use_text(d)});
-	}
-	table_end(out, t, devices, "NVMe devices");
 }
 
 static void
@@ -145,10 +80,10 @@ run_storage_scan(struct cli *cli)
 		if (!cli_flag(cli, "verbose"))
 			continue;
 		cli_heading_print(out, "", a->host);
-		blockdevs_print(out, scm, "SCM Namespace", "SCM modules");
-		controllers_print(out, nvme);
-		blockdevs_print(out, json_object_get(storage, "block_devices"), "Block Device",
-				"other block devices");
+		hardware_blockdevs_print(out, scm, "SCM Namespace", "SCM modules");
+		hardware_controllers_print(out, nvme);
+		hardware_blockdevs_print(out, json_object_get(storage, "block_devices"),
+					 "Block Device", "other block devices");
 	}
 	if (!cli_flag(cli, "verbose") && json_object_size(hosts) > 0)
 		cli_table_print(t, out, "");
@@ -194,5 +129,33 @@ static const struct cli_opt network_opts[] = {
 const struct cli_cmd dmg_network_cmds[] = {
     {"scan", NULL, "interfaces and providers of the servers", NULL, network_opts, NULL,
      run_network_scan, 0, 0},
+    {0},
+};
+
+/* --- a configuration for them --- */
+
+static int
+run_generate(struct cli *cli)
+{
+	struct dmg_answers network = {0}, storage = {0};
+	json_auto_t *hosts = NULL;
+	int rc = dmg_hosts(cli, &hosts);
+
+	if (rc == 0)
+		rc = dmg_network_scan(cli, cli_value(cli, "net-provider"), &network);
+	if (rc == 0)
+		rc = dmg_call_all(cli, NULL, "storage-scan", NULL, DMG_QUERY_MS, &storage);
+	if (rc == 0)
+		rc =
+		    hardware_generate(cli, &(struct hardware_scans){hosts, network.all, storage.all,
+								    network.nr, http_has_certs()});
+	dmg_answers_free(&network);
+	dmg_answers_free(&storage);
+	return rc;
+}
+
+const struct cli_cmd dmg_config_cmds[] = {
+    {"generate", "gen", "print a daos_server.yml for the hardware of the servers", NULL,
+     hardware_generate_opts, NULL, run_generate, 0, 0},
     {0},
 };

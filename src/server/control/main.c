@@ -33,6 +33,7 @@
 #include "server/control/recovery/commands.h"
 #include "server/control/recovery/recover.h"
 #include "server/control/config/server_conf.h"
+#include "server/control/storage/commands.h"
 #include "server/control/storage/keys.h"
 #include "server/control/supervise.h"
 #include "server/topo/topo.h"
@@ -438,6 +439,14 @@ run_generate_certs(struct cli *cli)
 }
 
 static int
+run_support(struct cli *cli)
+{
+	return cli_fail(
+	    cli, -DER_NOTSUPPORTED,
+	    "collect the logs of this server with 'dmg -l localhost support collect-log'");
+}
+
+static int
 run_version(struct cli *cli)
 {
 	cli_version(cli, "DAOS Control Server", "");
@@ -502,14 +511,20 @@ static const struct cli_cmd network_cmds[] = {
     {0},
 };
 static const struct cli_cmd cmds[] = {
+    {"config", "cfg", "write a configuration", NULL, NULL, storage_config_cmds, NULL, 0, 0},
     {"dump-topology", NULL, "cores and interfaces of each NUMA node", NULL, topo_dump_opts, NULL,
      topo_run_dump, 0, 0},
     {"generate-certs", NULL, "create or renew the certificates of a system", NULL, certs_opts, NULL,
      run_generate_certs, 0, 0},
     {"ms", NULL, "recover the management service", NULL, NULL, recovery_cmds, NULL, 0, 0},
     {"network", NULL, "the network of this machine", NULL, NULL, network_cmds, NULL, 0, 0},
+    {"nvme", NULL, "the SSDs of this machine", NULL, NULL, storage_nvme_cmds, NULL, 0, 0},
+    {"scm", NULL, "the persistent memory of this machine", NULL, NULL, storage_scm_cmds, NULL, 0,
+     0},
     {"start", NULL, "start and supervise the engines of this server", NULL, start_opts, NULL,
      run_start, 0, 0},
+    {"support", NULL, "refused: dmg collects the logs", "...", NULL, NULL, run_support, 0, 32,
+     "The options of DAOS are accepted."},
     {"version", NULL, "print the version", NULL, NULL, NULL, run_version, 0, 0},
     {0},
 };

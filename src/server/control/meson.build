@@ -1,7 +1,7 @@
 microhttpd_dep = dependency('libmicrohttpd')
 control_server_deps = [base_dep, runtime_dep, net_dep, proto_dep, client_control_dep, client_core_dep, client_cmdline_dep,
   client_health_dep, client_quota_dep, declare_dependency(link_with: findings_lib),
-  mgmt_dep, superblock_dep, store_low_dep, topo_dep, web_dep, client_metrics_dep,
+  mgmt_dep, superblock_dep, store_low_dep, topo_dep, hardware_dep, web_dep, client_metrics_dep,
   microhttpd_dep, dependency('gnutls'), jansson_dep, daos_common_dep, dependency('uuid'), dependency('threads')]
 subdir('monitor')
 control_server_lib = static_library('control_server',
@@ -37,6 +37,7 @@ control_server_lib = static_library('control_server',
   'recovery/recover.c',
   'recovery/survey.c',
   'storage/bulk.c',
+  'storage/commands.c',
   'storage/disks.c',
   'storage/keys.c',
   'storage/layout.c',
@@ -63,3 +64,5 @@ test('server_conf', executable('test_server_conf', 'config/test_server_conf.c',
 test('verdict', executable('test_verdict', 'health/test_verdict.c',
   include_directories: inc, link_with: control_server_lib, dependencies: control_server_deps + [cmocka_dep]),
   suite: 'server')
+
+install_data('certs/gen_certificates.sh', install_dir: get_option('libdir') / 'daos/certgen', install_mode: 'rwxr-xr-x')

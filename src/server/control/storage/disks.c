@@ -1,9 +1,12 @@
 /* The machine's block devices: see disks.h. */
+#include <errno.h>
+#include <fcntl.h>
 #include <glob.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "server/control/storage/disks.h"
 
@@ -209,4 +212,87 @@ disks_scan(const char *sysfs)
 	globfree(&g);
 	return json_pack("{s:o,s:o,s:o}", "nvme_devices", or_null(nvme), "scm_namespaces",
 			 or_null(pmem), "block_devices", or_null(others));
+}
+
+/* --- drivers --- */
+
+json_t *
+disks_taken(const char *sysfs)
+{
+	json_t *addresses = json_array();
+	char class[VALUE_LEN], driver[VALUE_LEN];
+	glob_t g;
+
+	paths_find(&g, "%s/bus/pci/devices/*", sysfs);
+	for (size_t i = 0; i < g.gl_pathc; i++) {
+		value_of(g.gl_pathv[i], "uevent", "DRIVER=", driver);
+		if (strcmp(value_of(g.gl_pathv[i], "class", "", class), "0x010802") == 0 &&
+		    (strcmp(driver, "vfio-pci") == 0 || strstr(driver, "uio") != NULL))
+			json_array_append_new(addresses,
+					      json_string(strrchr(g.gl_pathv[i], '/') + 1));
+	}
+	globfree(&g);
+	return addresses;
+}
+
+bool
+disks_same_address(const char *a, const char *b)
+{
+	char one[VALUE_LEN], other[VALUE_LEN];
+
+	return pci_normalize(a, one) && pci_normalize(b, other) && strcmp(one, other) == 0;
+}
+
+static int
+value_set(const char *dir, const char *name, const char *value)
+{
+	char path[PATH_MAX];
+	int fd, rc;
+
+	snprintf(path, sizeof(path), "%s/%s", dir, name);
+	fd = open(path, O_WRONLY | O_CLOEXEC);
+	if (fd < 0)
+		return -errno;
+	rc = dprintf(fd, "%s\n", value) < 0 ? -errno : 0;
+	close(fd);
+	return rc;
+}
+
+/* Has any process the file open that is named like the match in sysfs, but lies in dev_dir? */
+static bool
+node_is_open(const char *dir, const char *pattern, const char *dev_dir)
+{
+	char node[PATH_MAX] = "", target[PATH_MAX];
+	bool open = false;
+	glob_t g;
+
+	paths_find(&g, "%s/%s", dir, pattern);
+	if (g.gl_pathc > 0 && realpath(g.gl_pathv[0], target) != NULL)
+		snprintf(node, sizeof(node), "%s%s", dev_dir, strrchr(target, '/'));
+	globfree(&g);
+	if (node[0] == '\0')
+		return false;
+	paths_find(&g, "/proc/[0-9]*/fd/*");
+	for (size_t i = 0; !open && i < g.gl_pathc; i++)
+		open = readlink(g.gl_pathv[i], target, sizeof(target)) == (ssize_t)strlen(node) &&
+		       memcmp(target, node, strlen(node)) == 0;
+	globfree(&g);
+	return open;
+}
+
+int
+disks_give_back(const char *sysfs, const char *address)
+{
+	char dir[PATH_MAX];
+	int rc;
+
+	snprintf(dir, sizeof(dir), "%s/bus/pci/devices/%s", sysfs, address);
+	if (node_is_open(dir, "iommu_group", "/dev/vfio") || node_is_open(dir, "uio/uio*", "/dev"))
+		return -EBUSY;
+	/* SPDK may have registered the device's id with its own driver, which would take it again.
+	 */
+	rc = value_set(dir, "driver_override", "nvme");
+	if (rc == 0)
+		rc = value_set(dir, "driver/unbind", address);
+	return rc != 0 ? rc : value_set(sysfs, "bus/pci/drivers_probe", address);
 }

@@ -16,4 +16,11 @@ bool disks_path(const char *sysfs, const char *name, char path[PATH_MAX]);
  * array or null. It opens no device. */
 json_t *disks_scan(const char *sysfs);
 
+/* The NVMe controllers that SPDK has taken from the kernel's driver: their PCI addresses. */
+json_t *disks_taken(const char *sysfs);
+bool disks_same_address(const char *a, const char *b);
+/* Give one back to the kernel, which changes none of its data. Returns 0 or -errno; -EBUSY: a
+ * process uses it. */
+int disks_give_back(const char *sysfs, const char *address);
+
 #endif

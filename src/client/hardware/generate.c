@@ -1,5 +1,5 @@
 /*
- * dmg config generate: a daos_server.yml for the hardware of the servers.
+ * "config generate" of dmg and of daos_server: a daos_server.yml for the hardware of the servers.
  *
  * Each NUMA node with a suitable interface gets one engine, with the unused NVMe devices and the
  * persistent memory of that node. The file is written for each server, and all must be the same.
@@ -11,13 +11,14 @@
 #include <daos_errno.h>
 
 #include "client/control/http.h"
-#include "cli/dmg/dmg.h"
 #include "client/control/hostlist.h"
+#include "client/hardware/hardware.h"
 
 enum { ENGINES_MAX = 64, TARGETS_MAX = 128, FIRST_PORT = 31416, PORT_STEP = 200 };
 
 struct plan {
 	struct cli *cli;
+	bool secure;
 	const char *host;
 	const json_t *fabric, *storage;
 	const json_t *interfaces[ENGINES_MAX]; /* one for each engine */
@@ -121,8 +122,10 @@ storage_write(FILE *out, const struct plan *p, uint32_t idx)
 {
 	json_t *pmem = devices_of(p, idx, "scm_namespaces", "numa_node"),
 	       *nvme = controllers_of(p, idx);
+	bool on_ssds =
+	    cli_value(p->cli, "control-metadata-path") != NULL && json_array_size(nvme) > 0;
 
-	if (cli_flag(p->cli, "use-tmpfs-scm"))
+	if (on_ssds || cli_flag(p->cli, "use-tmpfs-scm"))
 		fprintf(out, "  - class: ram\n    scm_mount: /mnt/daos%u\n", idx);
 	else if (json_array_size(pmem) > 0)
 		fprintf(out,
@@ -134,8 +137,22 @@ storage_write(FILE *out, const struct plan *p, uint32_t idx)
 		fprintf(out, "  - class: nvme\n    bdev_list:\n");
 	for (size_t i = 0; i < json_array_size(nvme); i++)
 		fprintf(out, "    - \"%s\"\n", json_str(json_array_get(nvme, i), "pci_addr"));
+	if (on_ssds)
+		fprintf(out, "    bdev_roles: [wal, meta, data]\n");
 	json_decref(pmem);
 	json_decref(nvme);
+}
+
+static void
+control_metadata_write(FILE *out, const char *path)
+{
+	json_auto_t *text = cli_json_text(path);
+
+	if (path == NULL)
+		return;
+	fputs("control_metadata:\n  path: ", out);
+	json_dumpf(text, out, JSON_ENCODE_ANY);
+	fputc('\n', out);
 }
 
 static void
@@ -149,8 +166,9 @@ file_write(FILE *out, const struct plan *p, const json_t *replicas, const json_t
 		control[0] != '\0' ? control : json_str(p->interfaces[0], "Device"),
 		json_str(p->interfaces[0], "Provider"));
 	free(list);
+	control_metadata_write(out, cli_value(p->cli, "control-metadata-path"));
 	fprintf(out, "transport_config:\n  allow_insecure: %s\nengines:\n",
-		http_has_certs() ? "false" : "true");
+		p->secure ? "false" : "true");
 	for (uint32_t i = 0; i < p->engine_nr; i++) {
 		fprintf(out,
 			"- targets: %u\n  pinned_numa_node: %u\n  fabric_iface: %s\n"
@@ -195,20 +213,19 @@ options_read(struct cli *cli, struct plan *p)
 
 /* Those of the option, or the first three servers. */
 static int
-replicas_read(struct cli *cli, json_t **ret)
+replicas_read(struct cli *cli, const struct hardware_scans *scans, json_t **ret)
 {
 	const char *list = cli_value(cli, "ms-replicas");
 	char **hosts = NULL;
 	uint32_t nr = 0;
-	int rc;
 
 	if (list == NULL)
 		list = cli_value(cli, "access-points");
 	if (list == NULL) {
-		rc = dmg_hosts(cli, ret);
+		*ret = json_deep_copy(scans->hosts);
 		while (json_array_size(*ret) > 3)
 			json_array_remove(*ret, 3);
-		return rc;
+		return 0;
 	}
 	if (hosts_expand(list, &hosts, &nr) != 0)
 		return cli_fail(cli, -DER_INVAL, "--ms-replicas: '%s' is not a list of hosts",
@@ -243,31 +260,26 @@ host_generate(struct plan *p, const json_t *replicas, const struct http_answer *
 	return out != NULL && fclose(out) == 0 ? 0 : cli_fail(p->cli, -DER_NOMEM, "out of memory");
 }
 
-static int
-run_generate(struct cli *cli)
+int
+hardware_generate(struct cli *cli, const struct hardware_scans *scans)
 {
-	struct dmg_answers network = {0}, storage = {0};
-	struct plan p = {.cli = cli};
+	struct plan p = {.cli = cli, .secure = scans->secure};
 	json_t *replicas = NULL;
 	char *first = NULL;
 	int rc = options_read(cli, &p);
 
 	if (rc == 0)
-		rc = replicas_read(cli, &replicas);
-	if (rc == 0)
-		rc = dmg_network_scan(cli, cli_value(cli, "net-provider"), &network);
-	if (rc == 0)
-		rc = dmg_call_all(cli, NULL, "storage-scan", NULL, DMG_QUERY_MS, &storage);
-	for (uint32_t i = 0; rc == 0 && i < network.nr; i++) {
+		rc = replicas_read(cli, scans, &replicas);
+	for (uint32_t i = 0; rc == 0 && i < scans->nr; i++) {
 		char *text = NULL;
 
-		rc = host_generate(&p, replicas, &network.all[i], &storage.all[i],
+		rc = host_generate(&p, replicas, &scans->network[i], &scans->storage[i],
 				   i == 0 ? &first : &text);
 		if (rc == 0 && text != NULL && first != NULL && strcmp(text, first) != 0)
 			rc = cli_fail(cli, -DER_MISMATCH,
 				      "%s and %s have different hardware; generate a file for each "
 				      "kind, with -l",
-				      network.all[0].host, network.all[i].host);
+				      scans->network[0].host, scans->network[i].host);
 		free(text);
 	}
 	if (rc == 0 && first != NULL) {
@@ -277,12 +289,10 @@ run_generate(struct cli *cli)
 	free(first);
 	free(p.ports);
 	json_decref(replicas);
-	dmg_answers_free(&network);
-	dmg_answers_free(&storage);
 	return rc;
 }
 
-static const struct cli_opt generate_opts[] = {
+const struct cli_opt hardware_generate_opts[] = {
     {"ms-replicas", 'r', "HOSTS", "mgmt_svc_replicas (default: the first three servers)", false},
     {"access-points", 'a', "HOSTS", "the old name of --ms-replicas", false},
     {"num-engines", 'e', "N", "engines of a server (default: one for each NUMA node)", false},
@@ -292,15 +302,14 @@ static const struct cli_opt generate_opts[] = {
     {"net-provider", 'p', "NAME", "the provider (default: the fastest)", false},
     {"use-tmpfs-scm", 't', NULL, "keep metadata in memory, where a reboot loses it", false},
     {"fabric-ports", 'f', "PORTS", "the first port of each engine, as in 31416,32416", false},
-    {.name = "control-metadata-path",
-     .letter = 'm',
-     .value = "DIR",
-     .help = "where daos_server keeps its data",
-     .no_effect = "daos_server stores nothing"},
-    {0},
-};
-const struct cli_cmd dmg_config_cmds[] = {
-    {"generate", "gen", "print a daos_server.yml for the hardware of the servers", NULL,
-     generate_opts, NULL, run_generate, 0, 0},
+    {"control-metadata-path", 'm', "DIR",
+     "keep logs and metadata on the SSDs, and the engines' own files here", false},
+    {.name = "skip-prep",
+     .help = "leave the drivers of the SSDs alone",
+     .no_effect = "a scan changes no driver"},
+    {.name = "helper-log-file",
+     .value = "FILE",
+     .help = "log of the privileged helper",
+     .no_effect = "there is no helper"},
     {0},
 };

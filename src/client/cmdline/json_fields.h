@@ -1,0 +1,22 @@
+/* Members of a JSON object. Those that are absent give 0 and "". */
+#ifndef CLIENT_CMDLINE_JSON_FIELDS_H
+#define CLIENT_CMDLINE_JSON_FIELDS_H
+
+#include <jansson.h>
+#include <stdint.h>
+
+static inline uint64_t
+json_u64(const json_t *o, const char *key)
+{
+	return json_integer_value(json_object_get(o, key));
+}
+
+static inline const char *
+json_str(const json_t *o, const char *key)
+{
+	const char *s = json_string_value(json_object_get(o, key));
+
+	return s == NULL ? "" : s;
+}
+
+#endif

@@ -1,0 +1,9 @@
+/* The commands of daos_server for this machine's drives. They need no running server. */
+#ifndef SERVER_CONTROL_STORAGE_COMMANDS_H
+#define SERVER_CONTROL_STORAGE_COMMANDS_H
+
+#include "client/cmdline/cli.h"
+
+extern const struct cli_cmd storage_config_cmds[], storage_nvme_cmds[], storage_scm_cmds[];
+
+#endif
