@@ -5,6 +5,7 @@ subdir('acl')
 subdir('dmg')
 subdir('metrics')
 subdir('scripts')
+subdir('self_test')
 if have['server']
   subdir('local')
 endif

@@ -120,8 +120,9 @@ enum proto_opc {
 	OPC_ENG_USAGE_DUE = 0x0378, /* proto/quota.proto */
 
 	/* probes: any tag of any rank */
-	OPC_ENG_ECHO = 0x0361,    /* the reply is the request */
-	OPC_ENG_VERSION = 0x0362, /* the reply is text, as in 2.8.0 */
+	OPC_ENG_ECHO = 0x0361,     /* the reply is the request */
+	OPC_ENG_VERSION = 0x0362,  /* the reply is text, as in 2.8.0 */
+	OPC_ENG_TRANSFER = 0x0363, /* proto/transfer.proto */
 
 	/* monitoring (proto/metrics.proto): tag 0 of any rank */
 	OPC_ENG_METRICS = 0x0381,

@@ -25,6 +25,7 @@
 #include "proto/deleg_proto.h"
 #include "proto/relay.pb-c.h"
 #include "proto/senders.h"
+#include "proto/transfer.pb-c.h"
 #include "proto/object/reserve_proto.h"
 #include "proto/object/tx_proto.h"
 #include "proto/object/lock_proto.h"
@@ -86,6 +87,8 @@ control_encode(struct codec_wr *w, uint32_t opc, int variant)
 
 	for (uint32_t i = 0; i < ms_row_nr; i++)
 		desc = ms_rows[i].opc == opc ? ms_rows[i].desc : desc;
+	if (opc == OPC_ENG_TRANSFER)
+		desc = &transfer__request__descriptor;
 	must(desc->sizeof_message <= sizeof(msg), "a message is too large");
 	protobuf_c_message_init(desc, msg);
 	for (unsigned i = 0; i < desc->n_fields; i++)
@@ -176,7 +179,9 @@ object_encode(struct codec_wr *w, uint32_t opc, int variant)
 static int
 refusal_of(const struct sender_row *row, int variant)
 {
-	if ((row->opc == OPC_MS_POOL_LIST || row->opc == OPC_MS_HEALTH) && variant == OWN_CRED)
+	if ((row->opc == OPC_MS_POOL_LIST || row->opc == OPC_MS_HEALTH ||
+	     row->opc == OPC_ENG_TRANSFER) &&
+	    variant == OWN_CRED)
 		return 0; /* without any pool */
 	if (row->sender == SENDER_CREDENTIAL && variant == EXPIRED_CRED)
 		return -DER_HLC_SYNC;
