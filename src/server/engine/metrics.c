@@ -21,6 +21,7 @@
 #include "proto/senders.h"
 #include "server/engine/checks.h"
 #include "server/engine/devices.h"
+#include "server/mgmt/counts.h"
 
 /* The counters of all kinds, with the messages that refer to them. */
 struct ops_copy {
@@ -233,6 +234,8 @@ metrics_reply(struct engine *e, struct rpc_in *in, struct target_copy *targets,
 	Met__Received **received_list = mem_calloc(opcode_nr() + 1, sizeof(Met__Received *));
 	CLEANUP(freep)
 	uint8_t *buf = NULL;
+	CLEANUP(freep)
+	void *counts = NULL;
 	Met__Reply rep = MET__REPLY__INIT;
 	Met__Checks checks;
 	char roles[DEV_ROLES_DEVICE_MAX + 1];
@@ -254,6 +257,8 @@ metrics_reply(struct engine *e, struct rpc_in *in, struct target_copy *targets,
 	rep.n_devices = e->conf.device_nr;
 	rep.device_roles = dev_roles_text(engine_roles(e), roles);
 	rep.roles_differ = e->conf.roles_differ;
+	if (!req->summary && !req->brief)
+		counts = mgmt_counts_describe(e->mgmt, &rep);
 	rep.ms_replica = e->mgmt != NULL;
 	if (e->sb != NULL)
 		engine_space(e, &rep.scm_total, &rep.scm_free, &rep.nvme_total, &rep.nvme_free);

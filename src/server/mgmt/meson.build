@@ -12,6 +12,7 @@ ms_cmd_lib = static_library('mscmd', ms_cmd_gen,
 findings_lib = static_library('findings', 'health/findings.c', c_args: cold_args, include_directories: inc, dependencies: proto_dep)
 
 mgmt_lib = static_library('mgmt',
+  'counts.c',
   'mgmt.c',
   'apply/apply.c',
   'apply/apply_attr.c',

@@ -158,8 +158,9 @@ struct mgmt {
 	char *provider;
 	struct rdb *rdb;
 	struct state *st;
-	bool opened;   /* rdb is valid */
-	bool applying; /* a command, which cannot do without memory: tests leave it that */
+	bool opened;           /* rdb is valid */
+	bool applying;         /* a command, which cannot do without memory: tests leave it that */
+	uint64_t dead_rank_nr; /* for metrics */
 	bool leading;
 	bool stopping;
 	int failed_rc;

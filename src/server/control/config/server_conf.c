@@ -74,6 +74,7 @@ static const struct conf_field server_fields[] = {
     {SERVER(CONF_SECTION, control_metadata), .fields = control_metadata_fields,
      .size = sizeof(struct conf_control_metadata)},
     {SERVER(CONF_NUMBER, telemetry_port), .max = UINT16_MAX, .what = "a port"},
+    {SERVER(CONF_BOOL, telemetry_daos_names)},
     {SERVER(CONF_STRING, telemetry_iface)},
     {SERVER(CONF_BOOL, telemetry_owners)},
     {SERVER(CONF_WORD, status_page), .words = status_page_words},

@@ -102,6 +102,7 @@ struct server_conf {
 	const char *api_iface; /* that one, or the choice of listen_for_api(); NULL: loopback */
 	struct conf_control_metadata *control_metadata;
 	uint32_t *telemetry_port;                /* NULL or 0: none */
+	enum conf_bool telemetry_daos_names;     /* also the metrics engine_* */
 	char *telemetry_iface;                   /* NULL: control_iface */
 	enum conf_bool telemetry_owners;         /* metrics and page name owners and directories */
 	int status_page;                         /* enum status_page */

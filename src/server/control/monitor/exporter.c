@@ -492,6 +492,8 @@ exporter_write(struct exporter *exporter, struct api *api, FILE *out)
 	round_wait(&round);
 	s->labels = labels_update(exporter, list);
 	system_write(s, api, list);
+	if (s->conf->telemetry_daos_names == CONF_TRUE)
+		daos_names_write(out, s->engines, s->answers, round.nr);
 	engine_states_write(s);
 	engine_fields_write(s);
 	engine_requests_write(s);

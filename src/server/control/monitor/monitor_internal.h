@@ -66,6 +66,11 @@ struct exporter {
 };
 int exporter_write(struct exporter *exporter, struct api *api, FILE *out);
 
+/* --- daos_names.c --- */
+
+void daos_names_write(FILE *out, const struct sup_engine *engines,
+		      const struct engine_answer *answers, uint32_t nr);
+
 /* --- rates.c --- */
 
 struct rates {

@@ -78,6 +78,7 @@ apply_cont_destroy(struct ap *a)
 	state_drop_removed(a->st, tomb->pending, &tomb->pending_nr);
 	list_push_back(&st->tombs, &tomb->link);
 	st->tomb_nr++;
+	cont->pool->cont_destroy_nr++;
 	ap_reply_rep(a, 0, cont->uuid);
 	state_cont_free(st, cont);
 	return 0;

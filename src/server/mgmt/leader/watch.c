@@ -240,6 +240,7 @@ put_down(struct mgmt *mgmt, uint32_t rank)
 		b->going = false;
 	if (rc != 0)
 		return rc;
+	mgmt->dead_rank_nr += !cmd.handed_over;
 	log_note("rank %u is down in %lu pool%s: %s", rank, (unsigned long)changed,
 		 changed == 1 ? "" : "s", cause);
 	if (changed != 0)

@@ -191,11 +191,13 @@ state_handle_link(struct state *st, struct st_handle *h)
 	} else if (h->cont != NULL) {
 		list_push_back(&h->cont->handles, &h->link);
 		h->cont->handle_nr++;
+		h->cont->pool->cont_open_nr++;
 		if (h->up != NULL)
 			list_push_back(&h->up->children, &h->child_link);
 	} else {
 		list_push_back(&h->pool->handles, &h->link);
 		h->pool->handle_nr++;
+		h->pool->connect_nr++;
 	}
 }
 

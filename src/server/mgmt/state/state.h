@@ -225,6 +225,7 @@ struct st_pool {
 	struct st_limits limits;
 	struct list handles; /* st_handle.link of pool handles */
 	uint32_t handle_nr;
+	uint64_t connect_nr, cont_open_nr, cont_destroy_nr; /* for metrics; not stored */
 };
 
 struct st_snap {
