@@ -150,13 +150,18 @@ unperturbed = 'MALLOC_PERTURB_=0'
 # that compute much themselves ask for searching_args.
 optimised = get_option('optimization') not in ['0', 'g', 'plain']
 searching_args = optimised ? ['-O' + {'none': '2'}.get(get_option('b_sanitize'), '1')] : []
-# Without tests, meson leaves out every target that depends on one of these two.
-tests_only = get_option('tests') ? declare_dependency() : disabler()
+
+inc = include_directories('src', 'include')
+
+# Without tests, meson leaves out every target that depends on one of these two. Both bring the simulated scheduler, network and disk.
+tests_only = disabler()
+if get_option('tests')
+  tests_only = declare_dependency(
+    link_with: static_library('sim', 'src/runtime/sim.c', 'src/net/fabric/fabric_sim.c', 'src/store/dev/mem.c', include_directories: inc))
+endif
 cmocka_dep = declare_dependency(dependencies: [tests_only, dependency('cmocka', required: false)],
   compile_args: optimised ? ['-Og', '-g1'] : [],
   link_args: cc.get_supported_link_arguments('-fuse-ld=gold'))
-
-inc = include_directories('src', 'include')
 
 subdir('include')
 subdir('src')

@@ -7,7 +7,6 @@ net_src = files(
   'fabric/absent.c',
   'fabric/cxi_key.c',
   'fabric/fabric.c',
-  'fabric/fabric_sim.c',
   'fabric/fabric_tcp.c',
   'fabric/ip.c',
   'fabric/tcp_bound.c',
@@ -102,8 +101,8 @@ test('fuzz_tcp_corpus',
     c_args: '-DFUZZ_CORPUS_MAIN', dependencies: [net_dep, tests_only]),
   args: [meson.current_source_dir() / 'fabric' / 'corpus_tcp'], suite: 'net')
 if get_option('fuzz')
-  fuzzers += executable('fuzz_wire', 'rpc/fuzz_wire.c', link_args: fuzz_args, dependencies: net_dep)
-  fuzzers += executable('fuzz_tcp', 'fabric/fuzz_tcp.c', link_args: fuzz_args, dependencies: net_dep)
+  fuzzers += executable('fuzz_wire', 'rpc/fuzz_wire.c', link_args: fuzz_args, dependencies: [net_dep, tests_only])
+  fuzzers += executable('fuzz_tcp', 'fabric/fuzz_tcp.c', link_args: fuzz_args, dependencies: [net_dep, tests_only])
 endif
 
 test_rpc_fabric = executable('test_rpc_fabric', 'rpc/test_rpc_fabric.c',

@@ -261,7 +261,8 @@ co_may_yield(void)
 {
 	struct co *self = co_self();
 
-	if (self != NULL && self->xs->sim != NULL && sim_may_yield(self->xs->sim))
+	if (self != NULL && self->xs->sim != NULL &&
+	    sim_ops(self->xs->sim)->may_yield(self->xs->sim))
 		co_yield();
 }
 

@@ -7,7 +7,6 @@ runtime_src = files(
   'co_switch.c',
   'env.c',
   'io_thread.c',
-  'sim.c',
   'system_clock.c',
   'timer.c',
   'xs.c',
@@ -38,7 +37,7 @@ endforeach
 
 # the portable switch, too
 test('co_ucontext',
-  executable('test_co_ucontext', 'test_co.c', runtime_src,
+  executable('test_co_ucontext', 'test_co.c', 'sim.c', runtime_src,
     c_args: '-DCO_FORCE_UCONTEXT',
     include_directories: inc,
     dependencies: [base_dep, uring_dep, threads_dep, cmocka_dep]),

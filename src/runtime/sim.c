@@ -65,7 +65,10 @@ struct sim_node {
 	int64_t skew_ns;
 };
 
+static const struct sim_ops ops;
+
 struct sim {
+	struct sim_ops ops; /* first: sim_ops() */
 	uint64_t seed;
 	uint64_t now_ns;
 	uint64_t hash;
@@ -95,6 +98,7 @@ sim_create(uint64_t seed, struct sim **ret_sim)
 
 	if (sim == NULL)
 		return -DER_NOMEM;
+	sim->ops = ops;
 	sim->seed = seed;
 	sim->rng.state = hash_u64(seed);
 	sim->hash = hash_u64(seed);
@@ -350,7 +354,7 @@ fire_event(struct sim *sim)
 
 /* --- xstreams --------------------------------------------------------------------------------- */
 
-void
+static void
 sim_xs_attach(struct sim *sim, struct xs *xs)
 {
 	if (sim->xs_nr == sim->xs_cap) {
@@ -367,7 +371,7 @@ sim_xs_attach(struct sim *sim, struct xs *xs)
 	list_push_back(&sim->xss, &xs->sim_link);
 }
 
-void
+static void
 sim_xs_detach(struct sim *sim, struct xs *xs)
 {
 	sim_notify(xs);
@@ -431,7 +435,7 @@ sim_on_turn(struct sim *sim, void (*fn)(struct xs *xs, void *arg), void *arg)
 	sim->on_turn_arg = arg;
 }
 
-void
+static void
 sim_post(struct sim *sim, struct xs *to, struct xs_msg *msg)
 {
 	uint64_t spread = MAIL_SPREAD_NS;
@@ -458,7 +462,7 @@ mail_next_ns(const struct xs *xs)
 }
 
 /* Deliver what has arrived, in order of arrival. */
-uint32_t
+static uint32_t
 sim_mail_take(struct sim *sim, struct xs *xs)
 {
 	uint32_t nr;
@@ -477,7 +481,7 @@ sim_mail_take(struct sim *sim, struct xs *xs)
 	return nr;
 }
 
-struct co *
+static struct co *
 sim_pick_co(struct sim *sim, struct xs *xs)
 {
 	struct list *l;
@@ -494,13 +498,13 @@ sim_pick_co(struct sim *sim, struct xs *xs)
 	return list_entry(l, struct co, link);
 }
 
-uint32_t
+static uint32_t
 sim_run_budget(struct sim *sim)
 {
 	return 1 + (uint32_t)sim_rand_below(sim, RUN_BUDGET_MAX);
 }
 
-bool
+static bool
 sim_may_yield(struct sim *sim)
 {
 	return sim_rand_below(sim, YIELD_ONE_IN) == 0;
@@ -626,7 +630,7 @@ sim_loop(struct sim *sim, struct xs *xs, bool (*done)(void *arg), void *arg, uin
 	return rc;
 }
 
-int
+static int
 sim_drive(struct sim *sim, struct xs *xs, bool (*done)(void *arg), void *arg, uint64_t deadline_ns)
 {
 	int rc;
@@ -654,3 +658,14 @@ sim_run_for(struct sim *sim, uint64_t ns)
 	notify_all(sim);
 	sim_loop(sim, NULL, NULL, NULL, sim->now_ns + ns);
 }
+
+static const struct sim_ops ops = {
+    .xs_attach = sim_xs_attach,
+    .xs_detach = sim_xs_detach,
+    .post = sim_post,
+    .mail_take = sim_mail_take,
+    .pick_co = sim_pick_co,
+    .run_budget = sim_run_budget,
+    .may_yield = sim_may_yield,
+    .drive = sim_drive,
+};

@@ -111,7 +111,7 @@ xs_create(const struct xs_conf *conf, struct xs **ret_xs)
 			return rc;
 		}
 	} else {
-		sim_xs_attach(xs->sim, xs);
+		sim_ops(xs->sim)->xs_attach(xs->sim, xs);
 	}
 	xs->now_ns = env_mono_ns(xs->env);
 	*ret_xs = xs;
@@ -156,7 +156,7 @@ xs_destroy(struct xs *xs)
 	else if (!xs->in_turn && xs->uring != NULL)
 		xs->uring_destroy(xs);
 	if (xs->sim != NULL)
-		sim_xs_detach(xs->sim, xs);
+		sim_ops(xs->sim)->xs_detach(xs->sim, xs);
 	if (xs->epoll_fd >= 0)
 		close(xs->epoll_fd);
 	if (xs->event_fd >= 0)
@@ -265,7 +265,7 @@ xs_post(struct xs *to, struct xs_msg *msg)
 	struct xs_msg *old;
 
 	if (to->sim != NULL) {
-		sim_post(to->sim, to, msg);
+		sim_ops(to->sim)->post(to->sim, to, msg);
 		return;
 	}
 	MODEL_POINT();
@@ -302,7 +302,7 @@ mail_take(struct xs *xs)
 	uint32_t nr = 0;
 
 	if (xs->sim != NULL)
-		return sim_mail_take(xs->sim, xs);
+		return sim_ops(xs->sim)->mail_take(xs->sim, xs);
 	MODEL_POINT();
 	if (atomic_load_explicit(&xs->mail, memory_order_relaxed) == NULL)
 		return 0;
@@ -337,12 +337,12 @@ turn_end_soon(void)
 static uint32_t
 run_ready(struct xs *xs)
 {
-	uint32_t max = xs->sim != NULL ? sim_run_budget(xs->sim) : XS_RUN_MAX;
+	uint32_t max = xs->sim != NULL ? sim_ops(xs->sim)->run_budget(xs->sim) : XS_RUN_MAX;
 	uint32_t nr;
 
 	xs->turn_ends = false;
 	for (nr = 0; nr < max && !xs->turn_ends && !list_empty(&xs->runq); nr++) {
-		struct co *co = xs->sim != NULL ? sim_pick_co(xs->sim, xs)
+		struct co *co = xs->sim != NULL ? sim_ops(xs->sim)->pick_co(xs->sim, xs)
 						: list_entry(xs->runq.next, struct co, link);
 		struct co *next;
 
@@ -582,7 +582,7 @@ xs_run_until(struct xs *xs, bool (*done)(void *arg), void *arg, uint64_t deadlin
 	if (xs_is_stale(xs))
 		return -DER_UNINIT;
 	if (xs->sim != NULL)
-		return sim_drive(xs->sim, xs, done, arg, deadline_ns);
+		return sim_ops(xs->sim)->drive(xs->sim, xs, done, arg, deadline_ns);
 	return xs_loop(xs, done, arg, deadline_ns);
 }
 
@@ -595,7 +595,7 @@ xs_run(struct xs *xs)
 		abort();
 	}
 	if (xs->sim != NULL)
-		sim_drive(xs->sim, xs, xs_stop_asked, xs, 0);
+		sim_ops(xs->sim)->drive(xs->sim, xs, xs_stop_asked, xs, 0);
 	else
 		xs_loop(xs, NULL, NULL, 0);
 }

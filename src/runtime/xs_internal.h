@@ -176,15 +176,25 @@ bool xs_has_work(struct xs *xs);
 /* io_thread.c */
 void io_threads_end(struct xs *xs);
 
-/* sim.c: what the loop asks the simulator to do. */
-void sim_xs_attach(struct sim *sim, struct xs *xs);
-void sim_xs_detach(struct sim *sim, struct xs *xs);
-void sim_post(struct sim *sim, struct xs *to, struct xs_msg *msg);
-uint32_t sim_mail_take(struct sim *sim, struct xs *xs);
-struct co *sim_pick_co(struct sim *sim, struct xs *xs);
-uint32_t sim_run_budget(struct sim *sim);
-bool sim_may_yield(struct sim *sim);
-int sim_drive(struct sim *sim, struct xs *xs, bool (*done)(void *arg), void *arg,
-	      uint64_t deadline_ns);
+/* What the loop asks the simulator to do. It calls through a table, so that only tests link sim.c.
+ */
+struct sim_ops {
+	void (*xs_attach)(struct sim *sim, struct xs *xs);
+	void (*xs_detach)(struct sim *sim, struct xs *xs);
+	void (*post)(struct sim *sim, struct xs *to, struct xs_msg *msg);
+	uint32_t (*mail_take)(struct sim *sim, struct xs *xs);
+	struct co *(*pick_co)(struct sim *sim, struct xs *xs);
+	uint32_t (*run_budget)(struct sim *sim);
+	bool (*may_yield)(struct sim *sim);
+	int (*drive)(struct sim *sim, struct xs *xs, bool (*done)(void *arg), void *arg,
+		     uint64_t deadline_ns);
+};
+
+/* The table is the first member of a struct sim. */
+static inline const struct sim_ops *
+sim_ops(const struct sim *sim)
+{
+	return (const struct sim_ops *)sim;
+}
 
 #endif

@@ -6,7 +6,7 @@ if is_variable('engine_dep')
   cluster_dep = declare_dependency(
     link_with: cluster_lib,
     include_directories: [inc, include_directories('..')],
-    dependencies: [engine_dep, client_dep])
+    dependencies: [engine_dep, client_dep, tests_only])
 endif
 
 # Scenarios of the public API. tests/client runs them against a fake system, tests/api against real engines.

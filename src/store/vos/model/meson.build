@@ -1,9 +1,9 @@
 # The reference model; also for the tests under tests/.
-vos_model_dep = declare_dependency(include_directories: inc, dependencies: [vos_dep],
+vos_model_dep = declare_dependency(include_directories: inc, dependencies: [vos_dep, tests_only],
   link_with: static_library('vos_model', 'vos_model.c', 'vos_model_op.c', 'vos_model_compare.c', 'vos_model_akey.c',
   'vos_model_diff.c',
   include_directories: inc,
-    dependencies: [vos_dep]))
+    dependencies: [vos_dep, tests_only]))
 
 test_vos_model = executable('test_vos_model', 'test_vos_model.c', 'vos_model_steps.c',
   'vos_model_txn.c', 'vos_model_copy.c', 'vos_model_survey.c', include_directories: inc,
