@@ -20,12 +20,14 @@ dfs_cold = static_library('dfs_cold',
   'check/check.c', 'check/fix.c', 'check/leak.c', 'diff/diff.c', 'diff/graph.c', 'export/number.c', 'mount/resume.c',
   'mount/space.c',
   c_args: cold_args, include_directories: inc, dependencies: [base_dep, libdaos_dep])
+dfs_versions = custom_target(input: 'libdfs.symbols', output: 'libdfs.map', command: [private_symbols, '@INPUT@'], capture: true)
 # No soversion: clients know the library as libdfs.so. Calls of libdaos go through the dynamic symbol table, so that tools
 # can wrap them.
 libdfs = shared_library('dfs', dfs_sources,
   'export/hints.c', 'export/position.c',
   'find/filtered.c', 'find/pipeline.c', 'find/walk.c', 'names/whole.c',
   link_whole: dfs_cold,
+  link_args: '-Wl,--version-script=' + dfs_versions.full_path(), link_depends: dfs_versions,
   include_directories: inc,
   dependencies: [base_dep, libdaos_dep, daos_common_dep, gurt_dep, dependency('threads'), dependency('uuid')],
   install: true, install_rpath: '$ORIGIN')

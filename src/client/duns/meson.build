@@ -1,5 +1,7 @@
+duns_versions = custom_target(input: 'libduns.symbols', output: 'libduns.map', command: [private_symbols, '@INPUT@'], capture: true)
 libduns = shared_library('duns', 'duns.c',
   c_args: cold_args,
+  link_args: '-Wl,--version-script=' + duns_versions.full_path(), link_depends: duns_versions,
   include_directories: inc,
   dependencies: [libdaos_dep, libdfs_dep, daos_common_dep, gurt_dep, dependency('uuid')],
   install: true, install_rpath: '$ORIGIN')

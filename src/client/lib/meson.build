@@ -82,13 +82,16 @@ client_dep = declare_dependency(
   include_directories: inc,
   dependencies: client_deps)
 
+private_symbols = find_program('private_symbols.sh')
+
+daos_versions = custom_target(input: 'libdaos.symbols', output: 'libdaos.map', command: [private_symbols, '@INPUT@'], capture: true)
 # Only what the public headers declare is exported. Never unloaded: threads keep destructors in it.
 libdaos = shared_library('daos',
   version: '2.8.0',
   soversion: '2',
+  link_args: ['-Wl,-z,nodelete', '-Wl,--version-script=' + daos_versions.full_path()], link_depends: daos_versions,
   include_directories: inc,
   link_whole: client_lib,
-  link_args: ['-Wl,-z,nodelete'],
   dependencies: client_deps,
   install: true,
   install_rpath: '$ORIGIN')
