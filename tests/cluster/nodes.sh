@@ -142,6 +142,7 @@ store() { # store NODE POOL CONT: a tree and a large file
 }
 verify() { with_mount "$@" diff -r --no-dereference "$work/in" /srv/mnt/in; } # verify NODE POOL CONT: what store has stored
 configure_tiers() { # configure_tiers NODE TIER...: a system of this server alone, with four targets
+	# shellcheck disable=SC2016
 	configure_site 's/srv\[1-2\]/srv1/; s/targets: 2/targets: 4/; /^  - class/,$d' "$1"
 	printf '  - %s\n' "${@:2}" | on "$1" tee -a /etc/daos/daos_server.yml >/dev/null
 }

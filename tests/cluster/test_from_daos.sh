@@ -1,0 +1,111 @@
+# shellcheck shell=bash disable=SC2016
+# The files, scripts and habits of a site that comes from the original DAOS.
+. "$(dirname "${BASH_SOURCE[0]}")/nodes.sh"
+
+default_tests site_playbook ssds_given_back
+full_tests original_package_stays container_moved
+
+setup() { :; }
+
+sample() { # sample NAME: the sum of that metric on srv1
+	on srv1 curl -sf --noproxy '*' http://127.0.0.1:9191/metrics | awk -v name="$1{" 'index($0, name) == 1 { sum += $NF; nr++ } END { if (nr) print sum }'
+}
+handles_are() { [ $(($(sample engine_pool_ops_cont_open) - $(sample engine_pool_ops_cont_close))) = "$1" ]; }
+
+site_playbook() {
+	local name
+	make_nodes srv1 srv2 client
+	"$prefix/lib64/daos/certgen/gen_certificates.sh" "$nodes"
+	fails_with "daosCA exists" "$prefix/lib64/daos/certgen/gen_certificates.sh" "$nodes"
+	ls "$nodes"/daosCA/{private/daosCA.key,certs/clients/agent.crt}
+	cp -aT "$nodes/daosCA/certs" "$work/certs"
+	configure_site 's/^control_iface:.*/fault_path: ""\ntelemetry_port: 9191\ntelemetry_daos_names: true/; /^mgmt_svc/s/srv\[1-2\]/srv1/' srv1 srv2 client
+	start_server srv1 --insecure
+	not says 10.0.0.1: on srv1 ss -Hltn
+	stop_server srv1
+
+	start_server srv1
+	start_server srv2
+	not says 10.0.0.1:9191 on srv1 ss -Hltn
+	fails_with '"error": "system is uninitialized (storage format required?)"' on client dmg -j system query
+	on client dmg storage format
+	eventually joined client 2
+
+	fill --scm-size=64MiB --nvme-size=100MiB
+	verify srv1 tank files
+	on srv1 daos container destroy tank files
+	eventually handles_are 0
+	[ "$(sample engine_rank) $(sample engine_events_dead_ranks) $(sample engine_pool_ops_cont_destroy)" = "0 0 1" ]
+	for name in pool_{ops,xferred}_{fetch,update} io_latency_{fetch,update}_mean pool_ops_{cont_open,pool_{,dis}connect}; do
+		[ "$(sample "engine_$name")" -gt 0 ]
+	done
+
+	on srv1 self_test -j -u --group-name daos_server --endpoint 0-1:0,3 --repetitions 3 --message-size '(0 0) (b5000000 0),i100 b1048578,b9' |
+		jq -e '[.response[].size] == ["i0 i0", "b5000000 i0", "i100 b1048578", "b9 b9"] and ([.response[].endpoints[].rpcs] | add) == 48'
+	for name in rx tx; do [ "$(on srv2 cat /sys/class/net/eth0/statistics/${name}_bytes)" -gt 8000000 ]; done
+	fails_with "there is no rank 7" on srv1 self_test -e 7:0
+	fails_with "is not a list such as" on srv1 self_test -s '1 2 3'
+	fails_with "endpoint 1:9" on srv1 self_test -e 1:9 -s 0
+}
+
+ssds_given_back() { # in a /sys of the node's own
+	local pci=/sys/bus/pci
+	make_nodes srv1
+	on srv1 daos_server config generate --ms-replicas=srv1 --control-metadata-path='/srv/a: b' | configure srv1 server
+	on srv1 daos_server start --check --insecure
+	on srv1 sh -ec 'mount -t tmpfs tmpfs /sys; mkdir -p $1/devices; cd $1/devices; : >../drivers_probe
+		for d in 0000:01:00.0 0000:02:00.0 0000:03:00.0; do
+			mkdir -p $d/driver; touch $d/driver/unbind $d/driver_override; echo DRIVER=vfio-pci >$d/uevent; echo 0x010802 >$d/class
+		done
+		echo 0x020000 >$d/class' - $pci
+	says "SPDK has the SSD 0000:02:00.0" on srv1 daos_server nvme scan --ignore-config
+	says "need no preparation" on srv1 daos_server nvme prepare
+	fails_with "by their PCI addresses" on srv1 daos_server nvme reset nvme0
+	on srv1 daos_server nvme reset --pci-block-list=01:00.0
+	[ "$(on srv1 sh -c "cat $pci/devices/*/driver/unbind $pci/devices/*/driver_override $pci/drivers_probe" | xargs)" = "0000:02:00.0 nvme 0000:02:00.0" ]
+	fails_with ndctl on srv1 daos_server scm prepare --force
+	fails_with "dmg -l localhost support" on srv1 daos_server support collect-log --archive
+}
+
+install_package() { # install_package VERSION MAINTAINER-LINE: an empty daos-server, into a root of the test's own
+	printf '%s\n' "Package: daos-server" "Version: $1" "$2" "Architecture: all" "Description: test" >deb/DEBIAN/control
+	dpkg-deb --build deb server.deb && dpkg --root="$work/dpkg" --log=/dev/null --force-script-chrootless --install server.deb
+}
+original_package_stays() {
+	local ours
+	ours=$(grep ^Maintainer "$root/debian/control")
+	mkdir -p deb/DEBIAN "$work"/dpkg/var/lib/dpkg/{info,updates}
+	install_package 2.6.4 "Maintainer: other <other@other.invalid>"
+	cp "$root/debian/daos-server.preinst" deb/DEBIAN/preinst
+	fails_with "daos-server 2.6.4 is the original DAOS" install_package 4.0.0 "$ours"
+	says "2.6.4 installed" dpkg-query --root="$work/dpkg" -Wf '${Version} ${db:Status-Status}' daos-server
+	dpkg --root="$work/dpkg" --log=/dev/null --remove daos-server
+	install_package 2.8.0 "$ours"
+	install_package 4.0.0 "$ours"
+}
+
+container_moved() { # by the commands of the manual; a second system stands in for the original
+	local dir=$work/old
+	trap 'umount -l "$work"/mnt-{old,new} || true; daos-local remove --dir "$work/old"' EXIT
+	rm -rf "$work/sys" # the logs of other tests
+	qs --ranks 2 --size 1GiB --no-copy
+	daos-local start --dir "$dir" --mount "$dir.mnt" --port $((port + 1)) --ranks 2 --size 1GiB
+	old() { DAOS_AGENT_DRPC_DIR=$dir/run/agent "$@"; }
+	new() { "$@"; }
+	old daos container create --type=POSIX --properties=rd_fac:1,cksum:crc32 tank results
+	old daos container update-acl tank results --entry=A::bin@:rt
+	old daos container set-attr tank results --attr="my note" --value="a, b: c"
+	mkdir "$work/mnt-old"
+	old dfuse -m "$work/mnt-old" --pool tank --cont results
+	cp -a "$small_tree" "$work/mnt-old/tree"
+	setfattr -n user.colour -v blue "$work/mnt-old/tree"
+	unmount "$work/mnt-old"
+
+	eval "$(awk '/^## / { here = /Move a POSIX container/ } /^```/ { inside = /sh/; next } here && inside' "$root/docs/from-daos.md" |
+		sed "s|/mnt/|$work/mnt-|g")"
+	diff -r --no-dereference "$small_tree" "$work/mnt-new/tree"
+	[ "$(getfattr --only-values -n user.colour "$work/mnt-new/tree")" = blue ]
+	says "a, b: c" daos container get-attr tank results "my note"
+	says A::bin@:rt daos container get-acl tank results
+	says crc32 daos container get-prop tank results
+}
