@@ -123,10 +123,13 @@ if cc.has_multi_arguments('-mtune=icelake-server', '-mstringop-strategy=libcall'
   add_project_arguments('-mtune=icelake-server', '-mstringop-strategy=libcall', language: 'c')
 endif
 
-# A release optimizes only the code that reads, writes and name operations run through. Commands, management and recovery wait
-# for other code most of the time. They take cold_args, with which they compile twice as fast.
-cold_args = []
+# A release spends the compiler's time where a profile shows the program's. The default is -O2.
+hot_args = []  # the inner loops: the store, checksums and placement
+warm_args = [] # every request passes through once; -O2 would save about 1 % of its instructions
+cold_args = [] # commands, management and recovery
 if get_option('optimization') == '3'
+  hot_args = ['-O3']
+  warm_args = ['-O1']
   add_project_arguments('-O2', language: 'c')
   if host_machine.cpu_family() == 'x86_64' # these processors reorder instructions themselves
     add_project_arguments(cc.get_supported_arguments('-fno-schedule-insns2'), language: 'c')

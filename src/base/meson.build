@@ -23,6 +23,7 @@ base_src = files(
   'vmem.c',
 )
 base_lib = static_library('base', base_src,
+  c_args: hot_args,
   include_directories: inc,
   dependencies: [isal_dep, crypto_dep, xxhash_dep, dependency('threads')],
   pic: true)

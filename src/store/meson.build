@@ -11,6 +11,7 @@ store_low_cold = static_library('store_low_cold', store_cold_src,
   c_args: cold_args, include_directories: inc, dependencies: [runtime_dep, crypto_dep, dependency('blkid'), dependency('uuid')])
 store_low_lib = static_library('store_low', store_low_src,
   link_whole: store_low_cold,
+  c_args: hot_args,
   include_directories: inc, dependencies: [runtime_dep, crypto_dep, dependency('blkid'), dependency('uuid')])
 store_low_dep = declare_dependency(link_with: store_low_lib,
   include_directories: inc, dependencies: [runtime_dep, dependency('uuid')])

@@ -2,6 +2,7 @@
 common_tables = static_library(
   'common_tables',
   files('acl_eval.c', 'oclass.c', 'prop_desc.c', 'schedule_text.c'),
+  c_args: warm_args,
   include_directories: inc,
   pic: true)
 
@@ -13,6 +14,7 @@ libdaos_common = shared_library(
   'daos_common',
   files('misc.c', 'tse.c'),
   link_whole: daos_common_cold,
+  c_args: warm_args,
   include_directories: inc,
   link_with: common_tables,
   dependencies: gurt_dep,

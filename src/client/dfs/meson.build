@@ -28,6 +28,7 @@ libdfs = shared_library('dfs', dfs_sources,
   'find/filtered.c', 'find/pipeline.c', 'find/walk.c', 'names/whole.c',
   link_whole: dfs_cold,
   link_args: '-Wl,--version-script=' + dfs_versions.full_path(), link_depends: dfs_versions,
+  c_args: warm_args,
   include_directories: inc,
   dependencies: [base_dep, libdaos_dep, daos_common_dep, gurt_dep, dependency('threads'), dependency('uuid')],
   install: true, install_rpath: '$ORIGIN')

@@ -74,6 +74,7 @@ client_cold = static_library('client_cold',
   c_args: cold_args, include_directories: inc, dependencies: client_deps)
 client_lib = static_library('client', client_sources,
   link_whole: client_cold,
+  c_args: warm_args,
   include_directories: inc,
   dependencies: client_deps,
   pic: true)

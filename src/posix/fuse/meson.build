@@ -11,6 +11,7 @@ executable('dfuse', 'ahead.c', 'bypass.c', 'bypass_files.c', 'bypass_names.c', '
   'takeover/journal.c', 'takeover/state.c',
   'atime.c', 'bypass_memory.c',
   link_whole: dfuse_cold,
+  c_args: warm_args,
   include_directories: inc,
   dependencies: [fuse3_dep, libdfs_dep, libduns_dep, libdaos_dep, gurt_dep, dependency('threads'), dependency('uuid')],
   # A successor inherits the old release's LD_LIBRARY_PATH. RPATH comes before that, for the libraries that dfuse itself names.

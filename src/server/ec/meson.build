@@ -3,6 +3,7 @@ ec_svc_cold = static_library('ec_svc_cold',
   c_args: cold_args, include_directories: inc, dependencies: dtx_svc_dep)
 ec_svc_lib = static_library('ec_svc', 'ec_bg.c', 'ec_note.c', 'ec_fold.c', 'ec_gather.c', 'ec_local.c', 'ec_part.c', 'ec_read.c', 'ec_scan.c', 'ec_svc.c', 'ec_void.c', 'ec_walk.c',
   link_whole: ec_svc_cold,
+  c_args: warm_args,
   include_directories: inc,
   dependencies: [base_dep, runtime_dep, net_dep, vos_dep, proto_dep, map_dep, cont_svc_dep, dtx_svc_dep],
   pic: true)

@@ -4,6 +4,7 @@ pool_svc_cold = static_library('pool_svc_cold',
 pool_svc_lib = static_library('pool_svc', 'owners.c', 'pool_shard.c',
   'pool_sleep.c',
   link_whole: pool_svc_cold,
+  c_args: warm_args,
   include_directories: inc,
   dependencies: [base_dep, runtime_dep, vos_dep, map_dep],
   pic: true)

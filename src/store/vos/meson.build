@@ -18,6 +18,7 @@ vos_lib = static_library('vos', 'vos_cont.c', 'vos_pool.c', 'vos_tx.c',
   'integrity/vos_scrub.c',
   'usage/vos_charge.c', 'usage/vos_usage.c',
   link_whole: vos_cold,
+  c_args: hot_args,
   include_directories: inc, dependencies: [store_low_dep, dependency('uuid')])
 vos_dep = declare_dependency(link_with: vos_lib, include_directories: inc,
   dependencies: [store_low_dep, dependency('uuid')])
