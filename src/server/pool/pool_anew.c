@@ -35,6 +35,18 @@ is_damage(int rc)
 	return rc == -DER_CSUM || rc == -DER_DF_INVAL || rc == -DER_NONEXIST;
 }
 
+/* A drive that returned garbage may now be dead. Its groups would wait for the shard for ever. */
+static void
+report_device(struct pool_shard *shard)
+{
+	if (shard->state == POOL_SHARD_CLOSING || shard->out.reporting)
+		return;
+	shard->state = POOL_SHARD_LOST;
+	shard->open_rc = -DER_IO;
+	shard->written_off = false;
+	pool_out_begin(shard);
+}
+
 /* The map says that it has nothing. */
 static int co_fn
 begin_anew(struct pool_shard *shard)
@@ -48,6 +60,8 @@ begin_anew(struct pool_shard *shard)
 		if (rc != 0)
 			log_every(60000, LOG_LVL_ERR, "a shard cannot be created again: " ERR_F,
 				  ERR_P(rc));
+		if (rc == -DER_IO)
+			report_device(shard);
 	} while (rc != 0 && pool_shard_pause(shard));
 	return rc;
 }
@@ -103,8 +117,9 @@ anew_run(void *arg)
 	} while (rc != 0 && await_news(shard, version));
 	if (rc == 0 && shard->state == POOL_SHARD_FAILED)
 		rc = begin_anew(shard);
+	pool_out_end(shard, rc == 0);
 	shard->returning = false;
-	if (rc == 0 && shard->state == POOL_SHARD_FAILED)
+	if (rc == 0 && shard->state != POOL_SHARD_CLOSING)
 		pool_shard_back(shard, lost_ns);
 	co_waitq_wake_all(&shard->idle);
 	pool_shard_put(shard);

@@ -10,7 +10,7 @@
 #include "proto/feature.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
-#include "server/engine/engine_internal.h"
+#include "server/engine/devices.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "stores.h"
 #include "workload.h"
@@ -198,6 +198,28 @@ one_replaced(uint64_t seed)
 	one_is_back(r);
 }
 
+/* The log reads as garbage, so the target is to begin empty, and the drive refuses that too. */
+static void
+one_garbled(uint64_t seed)
+{
+	struct run *r = begin_with(seed, 2, 0);
+	char log[64];
+
+	snprintf(log, sizeof(log), "%s.%u.wal", r->pool, r->drive.target);
+	mem_disk_break(r->disk, log + strlen(r->pool), -DER_IO);
+	for (uint32_t turn = 0; !engine_device_failed(r->sc.nodes[r->drive.node].engine); turn++) {
+		SC_CHECK(turn < 1000);
+		wl_turn(&r->wl, 8, SC_MS);
+		sim_run_for(r->sc.sim, 20 * SC_MS);
+	}
+	for (uint64_t copy = 0; copy < 2; copy++)
+		SC_RC(mem_disk_flip_bit(r->disk, log, copy * DEV_BLOCK * 8));
+	work(r, OUT_SEC / 2);
+	SC_CHECK(is_out(r) && wl_drain(&r->wl, 30 * SC_SEC));
+	mem_disk_break(r->disk, NULL, 0);
+	one_is_back(r);
+}
+
 /* The new drive comes when the pool has been rebuilt without the target. */
 static void
 one_rebuilt(uint64_t seed)
@@ -275,10 +297,16 @@ not_upgraded(uint64_t seed)
 int
 main(int argc, char **argv)
 {
-	static const struct sc_scene scenes[] = {
-	    {"writes", writes_fail},     {"reads", reads_fail},          {"hangs", hangs},
-	    {"replaced", one_replaced},  {"rebuilt", one_rebuilt},       {"slow", one_slow},
-	    {"late", one_reported_late}, {"not-upgraded", not_upgraded}, {0}};
+	static const struct sc_scene scenes[] = {{"writes", writes_fail},
+						 {"reads", reads_fail},
+						 {"hangs", hangs},
+						 {"replaced", one_replaced},
+						 {"rebuilt", one_rebuilt},
+						 {"slow", one_slow},
+						 {"late", one_reported_late},
+						 {"not-upgraded", not_upgraded},
+						 {"garbled", one_garbled},
+						 {0}};
 
 	sc_run_scenes(argc, argv, 2, scenes);
 	return 0;
