@@ -276,7 +276,8 @@ is_uninitialized(const json_t *system)
 {
 	const json_t *first = json_array_get(json_object_get(system, "findings"), 0);
 
-	return strcmp(json_str(first, "kind"), "server_empty") == 0 &&
+	return !json_is_true(json_object_get(system, "formatted")) &&
+	       strcmp(json_str(first, "kind"), "server_empty") == 0 &&
 	       strcmp(json_str(first, "command"), "dmg storage format") == 0;
 }
 
@@ -327,6 +328,7 @@ run_query(struct cli *cli)
 		findings_print(stderr, json_object_get(rep, "findings"));
 	json_object_del(rep, "replicas");
 	json_object_del(rep, "leader");
+	json_object_del(rep, "formatted");
 	json_object_del(rep, "service_up");
 	json_object_del(rep, "servers");
 	cli_respond(cli, rep);

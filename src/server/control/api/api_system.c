@@ -203,6 +203,8 @@ do_system_query(struct call *call)
 	    "sys_self_heal_policy", "exclude;pool_exclude;pool_rebuild", "replicas", replicas,
 	    "leader", leader == MGMT_RANK_NONE ? (json_int_t)-1 : (json_int_t)leader, "service_up",
 	    rc == 0, "servers", peers_servers(call->api->c.peers));
+	json_object_set_new(call->response, "formatted",
+			    json_boolean(sup_is_member(call->api->c.sup)));
 	if (bool_of(call, "health"))
 		verdict_add(call->api, rc == 0 ? s : NULL, call->response);
 	call_session_end(call, s);
