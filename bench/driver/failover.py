@@ -147,7 +147,8 @@ class MountFailover(Failover):
 
     def prepare_writer(self) -> list[str]:
         c = self.cluster
-        c.call("daos", "container", "create", "--type=POSIX", "--properties=rd_fac:1", "--file-oclass=RP_3G1", POOL, CONT)
+        c.call("daos", "container", "create", "--type=POSIX", "--properties=rd_fac:1", "--file-oclass=RP_3G1",
+               "--dir-oclass=RP_3G1", POOL, CONT)
         for name in "writer", "reader":
             os.mkdir(c.path(name))
             c.call("dfuse", "-m", c.path(name), "--pool", POOL, "--cont", CONT)
