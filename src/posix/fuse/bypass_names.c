@@ -55,20 +55,15 @@ creating_set(struct dfuse *d, size_t mailbox_idx, dfs_obj_t *obj)
 		dfs_release(obj);
 }
 
-static bool
-is_creating(const struct il_mailbox *mailbox)
-{
-	return mailbox->purpose == IL_CREATES && il_claim_holds(mailbox->claim);
-}
-
 void
 bypass_creates(fuse_req_t req, uint32_t mailbox_idx)
 {
 	struct dfuse *d = dfuse_of(req);
 	const struct il_mailbox *mailbox = &d->bypass.shared->mailboxes[mailbox_idx];
 	dfs_obj_t *named, *opened = NULL;
-	int rc =
-	    is_creating(mailbox) ? object_import(d->home->dfs, mailbox->object, &named) : EINVAL;
+	int rc = mailbox->purpose == IL_CREATES && il_claim_holds(mailbox->claim)
+		     ? object_import(d->home->dfs, mailbox->object, &named)
+		     : EINVAL;
 
 	if (rc == 0) {
 		rc = S_ISREG(named->mode) ? dfs_reopen(named, DFS_REOPEN_NEW, &opened) : EINVAL;
@@ -94,7 +89,7 @@ bypass_creations_end(struct dfuse *d, bool all)
 		if (d->bypass.creating[i] == NULL)
 			continue;
 		dfuse_lock(d);
-		if (all || !is_creating(&d->bypass.shared->mailboxes[i]))
+		if (all || !il_claim_holds(d->bypass.shared->mailboxes[i].claim))
 			obj = atomic_exchange(&d->bypass.creating[i], NULL);
 		dfuse_unlock(d);
 		left |= obj == NULL;

@@ -63,6 +63,24 @@ dfuse_opens(const struct creation *c)
 	       mount_ask(n->spot, request, request, 1) == 0;
 }
 
+/* Another process has made the kernel look the new name up. If that process has also removed it,
+ * this call gets the removed file, and must not create a second one. */
+static int
+open_known(const struct creation *c)
+{
+	struct il_mailbox *mailbox = c->opening.mailboxes[0];
+	int fd;
+
+	if (mailbox->claim >> 32 != c->opening.tid || !il_claim_holds(mailbox->claim))
+		return -1;
+	atomic_store(&mailbox->purpose, IL_OPENS);
+	fd = REAL(openat)(c->dir_fd, c->path, c->flags & ~(O_CREAT | O_EXCL), 0);
+	if (fd >= 0 || (errno != ENOENT && errno != ESTALE) || mailbox->object.ino != 0)
+		return fd;
+	atomic_store(&mailbox->purpose, IL_CREATES);
+	return REAL(openat)(c->dir_fd, c->path, c->flags | O_EXCL, c->mode);
+}
+
 /* 0: this call has created the file, though c->fd may be -1. */
 static int
 create_work(struct name *n, void *arg)
@@ -85,6 +103,7 @@ create_work(struct name *n, void *arg)
 		if (errno == EINTR)
 			change.name[0] = '\0';
 		mount_changed(n->mount, n->spot, &change, 1);
+		c->fd = open_known(c);
 	}
 	return 0;
 }

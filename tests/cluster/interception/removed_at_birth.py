@@ -9,6 +9,8 @@ def remove_all(directory: str, rounds: int, done: int) -> None:
     for i in range(rounds):
         while os.getppid() == parent:
             with contextlib.suppress(FileNotFoundError):
+                if i % 2 == 1:  # the kernel learns the name
+                    os.close(os.open(f"{directory}/{i}", os.O_PATH))
                 os.unlink(f"{directory}/{i}")
                 break
         os.write(done, b".")
