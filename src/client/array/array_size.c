@@ -107,8 +107,9 @@ cell_io_init(struct cell_io *c, const struct array *array, uint64_t cell, void *
 	c->io.iov_nr = 1;
 }
 
-int co_fn
-array_mark_end(struct op *op, struct array *array, uint64_t cell)
+/* The condition keeps the zeros off a cell that another client writes at the same moment. */
+static int co_fn
+mark_end_if(struct op *op, struct array *array, uint64_t cell, uint64_t condition, uint64_t epoch)
 {
 	CLEANUP(freep)
 	void *zeros = mem_calloc(1, array->cell_bytes);
@@ -117,7 +118,25 @@ array_mark_end(struct op *op, struct array *array, uint64_t cell)
 	if (zeros == NULL)
 		return -DER_NOMEM;
 	cell_io_init(&c, array, cell, zeros);
+	if (op->tx == NULL && obj_has_append(array->obj)) {
+		c.io.flags = condition;
+		c.io.unchanged_since = epoch;
+	}
 	return obj_update(op, array->obj, &c.io);
+}
+
+int co_fn
+array_mark_end(struct op *op, struct array *array, uint64_t cell)
+{
+	return mark_end_if(op, array, cell, 0, 0);
+}
+
+static int co_fn
+array_extend(struct op *op, struct array *array, uint64_t size)
+{
+	int rc = mark_end_if(op, array, size - 1, OBJ_COND_PAST_END, 0);
+
+	return rc == -DER_NONEXIST ? 0 : rc;
 }
 
 static void
@@ -263,7 +282,7 @@ array_shrink(struct op *op, struct array *array, uint64_t size, uint64_t cur,
 	uint64_t kept = size / chunk_cells + (size % chunk_cells != 0);
 	uint64_t first = kept + 1; /* dkey that goes whole */
 	uint64_t last = (cur - 1) / chunk_cells + 1;
-	bool there = true;
+	bool there = true, unmarked;
 	int rc;
 
 	if (size == 0 && !has_meta)
@@ -271,14 +290,17 @@ array_shrink(struct op *op, struct array *array, uint64_t size, uint64_t cur,
 	/* What may need room comes first: if there is none the array stays as it is. */
 	rc = size > 0 ? cell_exists(op, array, size - 1, &there) : 0;
 	if (rc == 0 && !there)
-		rc = array_mark_end(op, array, size - 1);
-	if (rc != 0)
+		rc = mark_end_if(op, array, size - 1, OBJ_COND_UNCHANGED, found->max_epoch);
+	unmarked = rc == -DER_NONEXIST;
+	if (rc != 0 && !unmarked)
 		return rc;
 	if (last >= first && last - first >= by_number_max(op, found))
 		rc = punch_listed(op, array, first);
 	else
 		rc = punch_range(op, array, found, first, last);
-	return rc != 0 ? rc : trim_chunk(op, array, size);
+	if (rc == 0)
+		rc = trim_chunk(op, array, size);
+	return rc == 0 && unmarked ? array_extend(op, array, size) : rc;
 }
 
 /* --- public calls --- */
@@ -335,7 +357,7 @@ array_resize(struct op *op, struct array *array, uint64_t size)
 
 	if (rc != 0 || size == cur)
 		return rc;
-	return size > cur ? array_mark_end(op, array, size - 1)
+	return size > cur ? array_extend(op, array, size)
 			  : array_shrink(op, array, size, cur, &found);
 }
 

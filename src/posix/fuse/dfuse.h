@@ -127,14 +127,35 @@ struct opened {
 	int page_error;        /* of the last mapped page that could not be written */
 	uint64_t lock_session; /* in which this mount holds locks on it; 0: it holds none */
 	uint32_t lost_nr, lost_writer_nr; /* handles that have lost something */
-	struct list turns;  /* the writes that are under way (write_turn.h), oldest first */
-	uint32_t reader_nr; /* handles that can be read or mapped */
-	uint32_t mapper_nr; /* of them, those that allow a writable mapping */
-	uint32_t page_write_nr,
-	    page_written_nr; /* writes through the page cache: begun, and ended */
-	bool pages_read;     /* a reader has loaded pages */
+	struct list turns;                /* what is under way (write_turn.h), oldest first */
+	uint32_t reader_nr;               /* handles that can be read or mapped */
+	uint32_t mapper_nr;               /* of them, those that allow a writable mapping */
+	uint32_t cached_nr;               /* handles that are not direct */
+	uint32_t distrust_nr;             /* calls of pages_distrust() */
+	_Atomic uint32_t drop_nr;         /* notifications about its pages that are under way */
+	_Atomic bool overtaken; /* the kernel has heard of it since size_check_read() last failed */
+	uint64_t refused_off,
+	    refused_end;   /* of that read; a read within it is its second attempt */
+	bool shrunk;       /* its size has been too large, and no write has shown it right since */
+	bool written_back; /* a mapping has changed the file */
+	uint32_t short_nr; /* reads of pages that have ended early */
+	uint32_t raise_nr, setter_nr; /* requests within size_raise(), and size_set_begin() */
+	pid_t setter; /* the thread of the last of those, and when it was answered */
+	uint64_t set_ns;
+	uint64_t zeroed_off; /* a smaller size that the thread zeroed_by was given; 0: none */
+	pid_t zeroed_by;
+	uint32_t zeroing_nr; /* answers with it that the kernel may be applying */
 	struct bypass_file bypass;
 };
+
+/* The kernel's size of a file lies from least to most, because it may have ignored an answer. */
+struct kernel_size {
+	uint64_t least, newest, most;
+	uint64_t grown_ns, shrunk_ns; /* when newest last changed */
+	bool too_large;               /* the file has shrunk, and no answer has said so */
+};
+
+#define SIZE_UNKNOWN UINT64_MAX /* most, after a takeover */
 
 /* The name that the kernel was last given for a directory. */
 struct dir_name {
@@ -169,7 +190,7 @@ struct node {
 	union {
 		struct { /* files: the data that the kernel's pages are of, and since when */
 			uint64_t version, cover, data_ns;
-			uint64_t least_size, most_size; /* that the kernel may have */
+			struct kernel_size size;
 		};
 		struct { /* directories: st_nlink, and the time stamp it goes with; 0: not known */
 			uint64_t counted_ns;
@@ -225,6 +246,7 @@ struct handle {
 	int flags;
 	enum { HANDLE_KERNEL, HANDLE_LIBRARY, HANDLE_DISOWNED } user;
 	bool direct;  /* its reads and writes bypass the page cache */
+	bool in_read; /* the kernel has prepared a read() since its last lock */
 	bool delays;  /* it has created a file with write-behind */
 	pid_t opener; /* the thread */
 	uint64_t opened_ns;
@@ -266,6 +288,7 @@ struct dfuse {
 	/* What the kernel has offered: */
 	bool kills_suid;    /* it says when set-user-id has to go */
 	bool direct_maps;   /* handles without a page cache stay coherent with it */
+	bool async_direct;  /* it sends asynchronous I/O in the background even without O_DIRECT */
 	bool expires_names; /* it can drop a name without dropping what is mounted there */
 	struct server *server;
 	pthread_mutex_t lock; /* of all below, and of all nodes */
@@ -451,6 +474,12 @@ const void *request_body(void);
 struct request_buffer *request_hold(const char *data, size_t size, size_t room);
 void request_release(struct request_buffer *buffer);
 uint64_t request_began_ns(void);
+/* May the running request take one of the DFUSE_BACKGROUND_NR places? */
+bool request_may_be_async(void);
+/* Wait until all that the kernel has sent is read, and each writeback has called
+ * writeback_arrived(). */
+void writebacks_await(struct dfuse *d);
+void writeback_arrived(void);
 /* What it has noted of its change, in this process or a predecessor. */
 struct intent *request_intent(void);
 bool request_is_repeated(void);
@@ -547,26 +576,6 @@ void walker_done(fuse_req_t req);
 /* Is this the thread's second attempt to rename the name? If not, its next one is. */
 bool walker_renames_again(fuse_req_t req, const struct node *dir, const char *name);
 
-/* --- pages.c: the kernel's pages --- */
-
-/* Are they of the data that the mount knows? */
-bool pages_are_good_locked(struct node *n);
-/* With cache times: the same, within the time for data. The caller drops them otherwise. */
-bool pages_still_good(struct node *n);
-/* Without: drop those of an open file unless they are. False: the kernel has not done so yet. */
-bool pages_refresh(struct node *n);
-/* The same before the attributes for a read are sent, which the kernel may ignore. */
-void pages_before_read(struct handle *h);
-void pages_before_copy(struct handle *h);
-/* A write whose data the kernel has already put into its pages. Pass what was known before it. */
-void pages_write_begin(struct node *n, struct dfs_known *ret_before);
-void pages_write_end(struct node *n, const struct dfs_known *before, int rc);
-/* Wait for those that are under way. */
-void pages_writes_await(struct node *n);
-/* The kernel is being told this size; it has written up to there. */
-void size_told_locked(struct node *n, uint64_t size);
-void size_written(struct node *n, uint64_t end);
-
 /* --- delay.c: write-behind --- */
 
 /* Call after the volume has its delegations. */
@@ -594,7 +603,7 @@ delay_end(struct node *n)
 /* Call once the volume has its cache settings. */
 void delegs_begin(struct volume *vol);
 
-/* --- ahead.c: read-ahead --- */
+/* --- pages/ahead.c: read-ahead --- */
 
 /* Answer a read from what was read ahead, if that is possible. */
 bool ahead_read(fuse_req_t req, struct handle *h, size_t size, off_t off);

@@ -298,18 +298,20 @@ recall_collect(struct recall *r)
 	return sent;
 }
 
-/* The thread that has asked applies the answer when it next runs, which would undo an earlier
- * notification. */
-static void
-answer_await(const struct dfuse *d, const struct kept *k)
+int
+answer_await(const struct dfuse *d, pid_t tid, uint64_t sent_ns)
 {
-	while (k->tid != 0 && dfuse_now_ns() < k->sent_ns + APPLY_MS * MS_NS) {
-		uint64_t last = d->requests[(uint32_t)k->tid % WALKER_NR];
+	int rc = 0;
 
-		if ((last >> 32 == (uint32_t)k->tid && (int32_t)(last - (k->sent_ns >> 10)) > 0) ||
-		    !caller_may_run(k->tid) || job_wait(k, LOOK_NS) != 0)
-			return;
+	while (rc == 0 && tid != 0 && dfuse_now_ns() < sent_ns + APPLY_MS * MS_NS) {
+		uint64_t last = d->requests[(uint32_t)tid % WALKER_NR];
+
+		if ((last >> 32 == (uint32_t)tid && (int32_t)(last - (sent_ns >> 10)) > 0) ||
+		    !caller_may_run(tid))
+			break;
+		rc = job_wait(&rc, LOOK_NS);
 	}
+	return rc;
 }
 
 struct expiry {
@@ -379,8 +381,11 @@ kept_recall(void *vol, const daos_obj_id_t *oids, uint32_t nr)
 	list_init(&r.kept);
 	while (!recall_collect(&r) && job_wait(&r, LOOK_NS) == 0)
 		;
-	for (struct list *pos = r.kept.prev; pos != &r.kept; pos = pos->prev)
-		answer_await(d, list_entry(pos, struct kept, link));
+	for (struct list *pos = r.kept.prev; pos != &r.kept; pos = pos->prev) {
+		const struct kept *k = list_entry(pos, struct kept, link);
+
+		answer_await(d, k->tid, k->sent_ns);
+	}
 	dropped = r.until_ns == 0 || recall_notify(&r);
 	while (!dropped && (now_ns = dfuse_now_ns()) < r.until_ns && !serve_ending(d))
 		job_wait(&r, r.until_ns - now_ns);

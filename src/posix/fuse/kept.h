@@ -24,6 +24,9 @@ bool keep_moved(const struct node *from, const char *name, const struct node *to
 void kept_sent(struct dfuse *d, struct kept **first);
 /* A request of this thread has arrived. */
 void kept_applied(struct dfuse *d, pid_t tid, uint64_t now_ns);
+/* Wait until a thread has applied its answer. It does so when it next runs, which would undo an
+ * earlier notification. */
+int answer_await(const struct dfuse *d, pid_t tid, uint64_t sent_ns);
 /* For dfs_host.recall. */
 void kept_recall(void *vol, const daos_obj_id_t *oids, uint32_t nr);
 /* Once d->leaving is set: wait until the kernel keeps nothing. */

@@ -17,7 +17,7 @@
 
 #include <daos/common.h>
 
-#include "posix/fuse/dfuse.h"
+#include "posix/fuse/pages/pages.h"
 #include "posix/fuse/takeover/takeover.h"
 
 enum {
@@ -418,7 +418,7 @@ pages_write(struct node *n)
 	dirty = n->paged && n->opened->bypass.kernel_writer_nr > 0;
 	n->opened->page_error = 0;
 	dfuse_unlock(n->vol->d);
-	rc = dirty ? notify_flush(n) : 0;
+	rc = dirty ? pages_evict(n, 0, 0) : 0;
 	dfuse_lock(n->vol->d);
 	rc = rc != 0 ? rc : n->opened->page_error;
 	dfuse_unlock(n->vol->d);
@@ -789,22 +789,24 @@ static void
 reply_taken(fuse_req_t req, struct handle *h)
 {
 	struct node *n = h->node;
+	uint64_t asked_ns = dfuse_now_ns();
+	struct file_state state;
 	bool good, queued;
 	struct stat st;
 
 	request_insist();
-	if (others_may_write(n->vol)) { /* only mappings need this */
-		struct dfs_known known;
-
-		/* A page of a small file may be loaded from the mount's copy. */
-		dfs_obj_known(n->obj, &known);
-		if ((n->paged || (known.e.flags & E_SMALL) != 0) &&
-		    dfs_ostat(n->vol->dfs, h->obj, &st) == 0)
-			pages_refresh(n);
+	h->in_read = false;
+	good = dfs_ostat(n->vol->dfs, h->obj, &st) == 0;
+	/* Without an answer the pages go, and whoever needs them gets the error. */
+	if (!good)
+		pages_distrust(n);
+	state = file_state_known(n, good ? asked_ns : 0);
+	pages_refresh(n, &state, FOR_MAPPING);
+	if (others_may_write(n->vol)) {
 		fuse_reply_err(req, 0);
 		return;
 	}
-	good = dfs_ostat(n->vol->dfs, h->obj, &st) == 0 && pages_still_good(n);
+	good = good && pages_still_good(n);
 	queued = names_drop(h);
 	if (good && !queued) {
 		node_attrs_check(n);

@@ -405,6 +405,8 @@ resume_locked(struct node *n, struct saved_node *s)
 	n->unlinked = s->name_hash == 0;
 	n->unread = n->obj != NULL;
 	n->paged = S_ISREG(n->mode);
+	if (n->paged)
+		n->size.most = SIZE_UNKNOWN;
 	n->told = UINT64_MAX;
 }
 

@@ -12,7 +12,7 @@
 
 #include "posix/fuse/dfuse.h"
 
-enum { CROWDED_WAIT_S = 5 };
+enum { CROWDED_WAIT_MS = 100 };
 
 struct notice_wait {
 	void *worker;
@@ -40,6 +40,7 @@ notifier_run(void *arg)
 			return NULL;
 		notice->send(t->d, notice);
 		pthread_mutex_lock(&t->lock);
+		t->unsent_nr--;
 		if (notice->wait != NULL) {
 			notice->wait->done = true;
 			job_kick(notice->wait->worker);
@@ -51,13 +52,23 @@ notifier_run(void *arg)
 }
 
 static int
-thread_start(struct dfuse *d, struct notifier *t)
+thread_add(struct notifier *t)
+{
+	int rc = pthread_create(&t->threads[t->thread_nr], NULL, notifier_run, t);
+
+	t->thread_nr += rc == 0;
+	return rc;
+}
+
+static int
+thread_start(struct dfuse *d, struct notifier *t, uint32_t thread_max)
 {
 	pthread_mutex_init(&t->lock, NULL);
 	pthread_cond_init(&t->cond, NULL);
 	t->d = d;
 	t->last = &t->first;
-	return pthread_create(&t->thread, NULL, notifier_run, t);
+	t->thread_max = thread_max;
+	return thread_add(t);
 }
 
 static void
@@ -66,16 +77,17 @@ thread_stop(struct notifier *t)
 	pthread_mutex_lock(&t->lock);
 	t->ending = true;
 	pthread_mutex_unlock(&t->lock);
-	pthread_cond_signal(&t->cond);
-	pthread_join(t->thread, NULL);
+	pthread_cond_broadcast(&t->cond);
+	while (t->thread_nr > 0)
+		pthread_join(t->threads[--t->thread_nr], NULL);
 }
 
 int
 notifier_start(struct dfuse *d)
 {
-	int rc = thread_start(d, &d->notifier);
+	int rc = thread_start(d, &d->notifier, 1);
 
-	if (rc == 0 && (rc = thread_start(d, &d->range_notifier)) != 0)
+	if (rc == 0 && (rc = thread_start(d, &d->range_notifier, NOTIFIER_THREADS_MAX)) != 0)
 		thread_stop(&d->notifier);
 	return rc;
 }
@@ -95,6 +107,8 @@ enqueue(struct notifier *t, struct notice *notice)
 	pthread_mutex_lock(&t->lock);
 	*t->last = notice;
 	t->last = &notice->next;
+	if (++t->unsent_nr > t->thread_nr && t->thread_nr < t->thread_max && !t->ending)
+		thread_add(t);
 	pthread_mutex_unlock(&t->lock);
 	pthread_cond_signal(&t->cond);
 }
@@ -191,7 +205,6 @@ struct flush {
 	struct notice notice;
 	fuse_ino_t id;
 	off_t off, len;
-	char byte;
 };
 
 static void
@@ -202,70 +215,61 @@ flush_send(struct dfuse *d, struct notice *notice)
 	fuse_lowlevel_notify_inval_inode(d->session, flush->id, flush->off, flush->len);
 }
 
-/* The byte may be out of date by now, so it does not stay. */
+/* FUSE raises a size only to store bytes up to it. It raises the size first, so the store of a byte
+ * without an address does just that, and ends with EFAULT. */
 static void
-byte_send(struct dfuse *d, struct notice *notice)
+size_send(struct dfuse *d, struct notice *notice)
 {
-	struct flush *flush = (struct flush *)notice;
-	struct fuse_bufvec buf = FUSE_BUFVEC_INIT(1);
+	const struct flush *flush = (struct flush *)notice;
+	struct {
+		struct fuse_out_header out;
+		struct fuse_notify_store_out store;
+	} m = {.out = {.len = sizeof(m) + 1, .error = FUSE_NOTIFY_STORE},
+	       .store = {.nodeid = flush->id, .offset = flush->off, .size = 1}};
+	const struct iovec iov[] = {{&m, sizeof(m)}, {NULL, 1}};
 
-	buf.buf[0].mem = &flush->byte;
-	fuse_lowlevel_notify_store(d->session, flush->id, flush->off, &buf, 0);
-	flush_send(d, notice);
-}
-
-/* FUSE has no other way to ask for dirty pages than to drop them. A len of 0 means all. */
-static int
-flush_until(struct notifier *t, struct flush like, uint64_t deadline_ns)
-{
-	struct flush *flush = malloc(sizeof(*flush));
-
-	if (flush == NULL)
-		return ENOMEM;
-	*flush = like;
-	return enqueue_until(t, &flush->notice, deadline_ns) ? 0 : EIO;
-}
-
-int
-notify_flush(struct node *n)
-{
-	return flush_until(&n->vol->d->notifier,
-			   (struct flush){.notice.send = flush_send, .id = node_id(n)}, UINT64_MAX);
+	if (writev(fuse_session_fd(d->session), iov, 2) < 0)
+		return;
 }
 
 /*
- * Ranges have a thread of their own: the other one may wait for the lock of a directory, whose
+ * Ranges have threads of their own: the other one may wait for the lock of a directory, whose
  * holder waits for the caller's file. Asynchronous writes that wait here could also take all the
  * places that the kernel has for the requests of the pages, so only half as many wait without
  * limit.
  */
-static bool
-range_send(struct dfuse *d, struct flush like)
+static int
+range_send(struct node *n, struct flush like)
 {
-	bool crowded = atomic_fetch_add(&d->range_waiter_nr, 1) >= DFUSE_BACKGROUND_NR / 2;
-	int rc = flush_until(&d->range_notifier, like,
-			     crowded ? dfuse_now_ns() + CROWDED_WAIT_S * SECOND_NS : UINT64_MAX);
+	struct flush *flush = malloc(sizeof(*flush));
+	bool async = request_may_be_async(), sent;
+	struct dfuse *d = n->vol->d;
+	uint64_t until_ns = UINT64_MAX;
 
-	atomic_fetch_sub(&d->range_waiter_nr, 1);
-	return rc == 0;
+	if (flush == NULL)
+		return ENOMEM;
+	*flush = like;
+	flush->id = node_id(n);
+	if (async && d->range_waiter_nr++ >= DFUSE_BACKGROUND_NR / 2)
+		until_ns = dfuse_now_ns() + CROWDED_WAIT_MS * MS_NS;
+	n->opened->drop_nr++;
+	sent = enqueue_until(&d->range_notifier, &flush->notice, until_ns);
+	n->opened->overtaken = true;
+	n->opened->drop_nr--;
+	d->range_waiter_nr -= async;
+	return sent ? 0 : EIO;
 }
 
-bool
+int
 notify_range(struct node *n, off_t off, off_t len)
 {
-	return range_send(
-	    n->vol->d,
-	    (struct flush){.notice.send = flush_send, .id = node_id(n), .off = off, .len = len});
+	return range_send(n, (struct flush){.notice.send = flush_send, .off = off, .len = len});
 }
 
-bool
-notify_last_byte(struct node *n, uint64_t size, char byte)
+int
+notify_size(struct node *n, uint64_t size)
 {
-	return range_send(n->vol->d, (struct flush){.notice.send = byte_send,
-						    .id = node_id(n),
-						    .off = (off_t)size - 1,
-						    .len = 1,
-						    .byte = byte});
+	return range_send(n, (struct flush){.notice.send = size_send, .off = (off_t)size - 1});
 }
 
 void

@@ -16,9 +16,13 @@ struct notice {
 	struct notice_wait *wait; /* under the notifier's lock; NULL: no job waits for it */
 };
 
+enum { NOTIFIER_THREADS_MAX = 32 };
+
+/* It starts another thread when all are busy. With one thread it keeps the order. */
 struct notifier {
 	struct dfuse *d;
-	pthread_t thread;
+	pthread_t threads[NOTIFIER_THREADS_MAX];
+	uint32_t thread_nr, thread_max, unsent_nr;
 	pthread_mutex_t lock;
 	pthread_cond_t cond;
 	struct notice *first, **last;
@@ -36,13 +40,12 @@ bool notify_until(struct dfuse *d, struct notice *notice, uint64_t until_ns);
 void name_expire(struct dfuse *d, fuse_ino_t dir, const char *name);
 /* Drop the kernel's pages and attributes of n, and then answer req, if any, with success. */
 void notify_pages(struct node *n, fuse_req_t req);
-/* In a job: the same, and wait until the kernel has written the dirty pages among them. */
-int notify_flush(struct node *n);
-/* The same for a range. The caller's request may hold the kernel's lock of the file. False: the
- * kernel has not done it yet. */
-bool notify_range(struct node *n, off_t off, off_t len);
-/* The same: raise the size that the kernel has of an open file. */
-bool notify_last_byte(struct node *n, uint64_t size, char byte);
+/* In a job: the same for a range of an open file, and wait until the kernel has written the dirty
+ * pages in it. A len of 0 means all. The caller's request may hold the kernel's lock of the file.
+ */
+int notify_range(struct node *n, off_t off, off_t len);
+/* In a job: raise the size that the kernel has of an open file. No page changes. */
+int notify_size(struct node *n, uint64_t size);
 /* Make the kernel forget a name. Notifications are sent in order. */
 void notify_entry(struct node *dir, const char *name);
 /* Make the kernel forget the name of the directory n. */

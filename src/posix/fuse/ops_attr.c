@@ -4,6 +4,7 @@
 #include "client/dfs/attr/removed.h"
 #include "client/dfs/share/set_id.h"
 #include "posix/fuse/kept.h"
+#include "posix/fuse/pages/pages.h"
 
 enum {
 	SETTLED_MS = 100, /* a directory's time stamp covers the changes of its tick */
@@ -59,9 +60,10 @@ attr_timeout_locked(struct node *n, uint64_t asked_ns)
 	return keep_attrs_locked(n);
 }
 
-/* The timeout comes first, so that it is not for older attributes than a delegation vouches for. */
-double
-node_stat(struct node *n, uint64_t asked_ns, struct stat *st)
+/* The timeout comes first, so that it is not for older attributes than a delegation vouches for.
+ * shown has the size of a file if a program sees it. */
+static double
+attrs_give(struct node *n, uint64_t asked_ns, const struct file_state *shown, struct stat *st)
 {
 	double timeout;
 
@@ -69,19 +71,29 @@ node_stat(struct node *n, uint64_t asked_ns, struct stat *st)
 	timeout = attr_timeout_locked(n, asked_ns);
 	dfuse_unlock(n->vol->d);
 	stat_known(n, st);
+	if (shown != NULL && (uint64_t)st->st_size != shown->size) {
+		st->st_size = (off_t)shown->size;
+		timeout = 0;
+	}
+	if (S_ISREG(st->st_mode) && !size_answer(n, &st->st_size, asked_ns, shown != NULL))
+		timeout = 0;
 	dfuse_lock(n->vol->d);
 	if (S_ISDIR(st->st_mode) && n->obj != NULL) {
 		if (st->st_nlink != 0)
 			st->st_nlink = n->nlink != 0 ? n->nlink : 1;
 		defaults_note_locked(n);
-	} else if (S_ISREG(st->st_mode)) {
-		size_told_locked(n, st->st_size);
 	}
 	n->mode = st->st_mode;
 	n->told = digest(st);
 	n->told_uid = st->st_uid;
 	dfuse_unlock(n->vol->d);
 	return timeout;
+}
+
+double
+node_stat(struct node *n, uint64_t asked_ns, struct stat *st)
+{
+	return attrs_give(n, asked_ns, NULL, st);
 }
 
 /* As on ext4, a link count of 1 says that a directory's subdirectories are not counted. The count
@@ -126,6 +138,8 @@ node_attrs_drop(struct node *n)
 {
 	dfuse_lock(n->vol->d);
 	n->echo = false;
+	if (n->opened != NULL)
+		n->opened->overtaken = true;
 	dfuse_unlock(n->vol->d);
 	fuse_lowlevel_notify_inval_inode(n->vol->d->session, node_id(n), -1, 0);
 }
@@ -146,11 +160,11 @@ node_attrs_check(struct node *n)
 }
 
 static void
-reply_attr(fuse_req_t req, struct node *n, uint64_t asked_ns)
+reply_attr(fuse_req_t req, struct node *n, uint64_t asked_ns, const struct file_state *shown)
 {
 	double age = (double)(request_began_ns() - asked_ns) / SECOND_NS;
 	struct stat st;
-	double timeout = node_stat(n, asked_ns, &st);
+	double timeout = attrs_give(n, asked_ns, shown, &st);
 
 	fuse_reply_attr(req, &st, timeout > age ? timeout - age : 0);
 }
@@ -233,37 +247,42 @@ look(struct node *n)
 	return l.rc[0];
 }
 
-/* No program sees the attributes that the kernel wants for a read, or for the permission check of a
- * library's open. Where it cannot keep them, the part that it needs will do. */
-static int
-look_enough(fuse_req_t req, struct node *n, bool for_read)
+/*
+ * No program sees the attributes that the kernel wants for a read. Where it cannot keep them, the
+ * size of the array will do. Without the time, that needs only the last group of a file that is
+ * appended to. Returns false if the inode has to be read.
+ */
+static bool
+size_is_enough(struct handle *h, struct file_state *state)
 {
-	struct dfs_known known;
-	struct dfs_trust trust;
+	struct node *n = h->node;
 
-	if (!others_may_write(n->vol))
-		return look(n);
-	dfs_obj_known(n->obj, &known);
-	if (for_read && (known.e.flags & E_SMALL) == 0 && n->vol->dfs->delegates &&
-	    !dfs_obj_trust(n->obj, false, &trust)) {
-		/* A rollback may have removed the file or made it small. Its array only looks
-		 * empty. */
-		if (dfs_obj_renew(n->obj, NULL) == ESTALE)
-			return ESTALE;
-		if (dfs_obj_measure(n->obj) == 0)
-			return 0;
+	/* A rollback may have removed the file or made it small. Its array only looks empty. */
+	if (!others_may_write(n->vol) || !n->vol->dfs->delegates ||
+	    dfs_obj_renew(n->obj, NULL) != 0)
+		return false;
+	*state = file_state_known(n, request_began_ns());
+	if ((state->known.e.flags & (E_SMALL | E_DELAYED)) != 0)
+		return false;
+	if (dfs_obj_cover(n->obj, true) == 0 && !n->vol->cache.delays_all) {
+		state->known.cover = 0;
+		return dfs_get_size(n->vol->dfs, h->obj, &state->size) == 0;
 	}
-	if (S_ISDIR(n->mode) && bypass_opener(req) != NULL &&
-	    !dfs_name_trust(n->obj, NULL, n->obj->oid, &trust))
-		return dfs_obj_check(n->obj);
-	return look(n);
+	if (dfs_obj_trust(n->obj, false, &(struct dfs_trust){0}) || dfs_obj_measure(n->obj) != 0)
+		return false;
+	*state = file_state_known(n, request_began_ns());
+	return true;
 }
 
+/* The permission check of a library's open needs only the inode of a directory. */
 static int
-refresh(fuse_req_t req, struct node *n, bool for_read)
+refresh(fuse_req_t req, struct node *n)
 {
+	bool for_library = S_ISDIR(n->mode) && others_may_write(n->vol) &&
+			   bypass_opener(req) != NULL &&
+			   !dfs_name_trust(n->obj, NULL, n->obj->oid, &(struct dfs_trust){0});
+	int rc = for_library ? dfs_obj_check(n->obj) : look(n);
 	struct dfs_known known;
-	int rc = look_enough(req, n, for_read);
 
 	dfs_obj_known(n->obj, &known);
 	if ((rc != 0 && rc != ENOENT) || !known.gone)
@@ -273,30 +292,54 @@ refresh(fuse_req_t req, struct node *n, bool for_read)
 	return is_held(n) ? 0 : stale_once(req, n, 0);
 }
 
+/* The kernel names a handle for a read, and for a seek to the end. */
+static void
+file_getattr(fuse_req_t req, struct node *n, struct handle *h)
+{
+	struct file_state state = {.asked_ns = request_began_ns()};
+	struct stat st = {0};
+	int rc = 0;
+
+	if (h != NULL)
+		h->in_read = !h->direct;
+	if (dfs_delay_stat(n->obj, &st)) {
+		state.size = st.st_size;
+		h = NULL; /* only this mount can have changed it */
+	} else if (h == NULL || !size_is_enough(h, &state)) {
+		if (h != NULL || n->opened != NULL || !walker_just_looked(req, n))
+			rc = refresh(req, n);
+		state = file_state_known(n, request_began_ns());
+	}
+	if (rc == 0)
+		rc = pages_refresh(n, &state, h != NULL ? FOR_READ : FOR_STAT);
+	if (rc != 0)
+		reply_rc(req, rc);
+	else
+		reply_attr(req, n, request_began_ns(), &state);
+	size_set_end(state.setting);
+}
+
 void
 op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	struct node *n = node_of(dfuse_of(req), ino);
-	bool for_read = fi != NULL && S_ISREG(n->mode) && others_may_write(n->vol);
 	uint64_t asked_ns = request_began_ns();
-	struct stat st = {0};
 	int rc = 0;
 
+	if (S_ISREG(n->mode)) {
+		file_getattr(req, n, fi != NULL ? handle_of(fi) : NULL);
+		return;
+	}
 	if (ino == FUSE_ROOT_ID)
 		dfuse_of(req)->root_known = true;
-	if (n->obj == NULL || (fi == NULL && walker_just_looked(req, n)) ||
-	    dfs_delay_stat(n->obj, &st)) {
-		for_read = false;
-	} else if (!echoes(n, &asked_ns)) {
+	if (n->obj != NULL && !walker_just_looked(req, n) && !echoes(n, &asked_ns)) {
 		asked_ns = request_began_ns();
-		rc = refresh(req, n, for_read);
+		rc = refresh(req, n);
 	}
-	if (rc == 0 && for_read)
-		pages_before_read(handle_of(fi));
 	if (rc != 0)
 		reply_rc(req, rc);
 	else
-		reply_attr(req, n, asked_ns);
+		reply_attr(req, n, asked_ns, NULL);
 }
 
 static int
@@ -415,6 +458,7 @@ void
 op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to_set, struct fuse_file_info *fi)
 {
 	struct node *n = node_of(dfuse_of(req), ino);
+	struct node *setting = size_set_begin(n);
 	struct stat st = *attr;
 	int flags = flags_of(n, to_set, &st), rc;
 
@@ -422,18 +466,19 @@ op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to_set, struct
 	rc = change_result(req, n, attrs_set(n, &st, flags));
 	if (rc == ENOENT)
 		rc = dfs_removed_setattr(n->obj, &st, flags);
-	if (rc != 0) {
+	if (rc == 0) {
+		stat_known(n, &st);
+		dfuse_lock(n->vol->d);
+		n->mode = st.st_mode;
+		dfuse_unlock(n->vol->d);
+		node_changed(n);
+		if ((to_set & FUSE_SET_ATTR_SIZE) != 0 && S_ISREG(st.st_mode))
+			size_set(n, attr->st_size);
+		reply_attr(req, n, request_began_ns(), NULL);
+	} else {
 		reply_rc(req, rc);
-		return;
 	}
-	stat_known(n, &st);
-	dfuse_lock(n->vol->d);
-	n->mode = st.st_mode;
-	dfuse_unlock(n->vol->d);
-	node_changed(n);
-	if ((to_set & FUSE_SET_ATTR_SIZE) != 0 && S_ISREG(st.st_mode))
-		size_written(n, attr->st_size);
-	reply_attr(req, n, request_began_ns());
+	size_set_end(setting);
 }
 
 void

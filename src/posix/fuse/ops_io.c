@@ -5,7 +5,8 @@
 #include <sys/param.h>
 
 #include "posix/fuse/atime.h"
-#include "posix/fuse/write_turn.h"
+#include "posix/fuse/pages/pages.h"
+#include "posix/fuse/pages/write_turn.h"
 #include "posix/fuse/takeover/takeover.h"
 
 static bool
@@ -20,32 +21,13 @@ reads(int flags)
 	return (flags & O_ACCMODE) != O_WRONLY;
 }
 
-static bool
-has_readers(const struct node *n)
-{
-	bool any;
-
-	dfuse_lock(n->vol->d);
-	any = n->opened->reader_nr > 0;
-	dfuse_unlock(n->vol->d);
-	return any;
-}
-
-/*
- * The page cache would split an append, and put it where the kernel believes the end to be. A
- * file that nobody can read or map has no use for it: the cache would send the first
- * partial page of each write as a request of its own, with a flush of its own.
- */
+/* A descriptor that cannot be read cannot be mapped either. */
 static bool
 is_direct(const struct node *n, int flags)
 {
-	bool write_only = (flags & O_ACCMODE) == O_WRONLY;
-
-	if (!n->vol->cache.pages)
-		return true;
-	if ((flags & O_APPEND) != 0 && writes(flags))
-		return write_only || n->vol->d->direct_maps;
-	return write_only && n->vol->d->direct_maps && !has_readers(n);
+	/* O_DIRECT bypasses the cache anyway, and asks for the size before an asynchronous read. */
+	return !n->vol->cache.pages || !reads(flags) ||
+	       (writes(flags) && n->vol->d->direct_maps && (flags & O_DIRECT) == 0);
 }
 
 /* With cache times, a later lock has to drop that name from the kernel's cache, if it has gone by
@@ -76,6 +58,7 @@ handle_link_locked(struct handle *h)
 	list_push_back(&h->node->vol->d->handles, &h->link);
 	h->node->opened->reader_nr += reads(h->flags);
 	h->node->opened->mapper_nr += reads(h->flags) && writes(h->flags);
+	h->node->opened->cached_nr += !h->direct;
 }
 
 struct handle *
@@ -99,7 +82,6 @@ handle_resume(struct node *n, const struct saved_handle *s)
 			     .name = name_remember(n)};
 	dfuse_lock(n->vol->d);
 	handle_link_locked(h);
-	n->opened->pages_read |= reads(h->flags);
 	bypass_resume_locked(h, s->shm_id, s->file_idx);
 	holder_resume_locked(h, s);
 	dfuse_unlock(n->vol->d);
@@ -174,8 +156,8 @@ handle_release(struct handle *h)
 	dfuse_lock(d);
 	list_del(&h->link);
 	n->opened->mapper_nr -= reads(h->flags) && writes(h->flags);
-	if (reads(h->flags) && --n->opened->reader_nr == 0)
-		n->opened->pages_read = false;
+	n->opened->reader_nr -= reads(h->flags);
+	n->opened->cached_nr -= !h->direct;
 	holder_end_locked(h);
 	dfuse_unlock(d);
 	dfs_obj_known(h->obj, &known);
@@ -196,28 +178,36 @@ node_truncate(struct node *n, dfs_obj_t *obj)
 
 	if (rc == 0)
 		rc = dfs_punch(n->vol->dfs, obj, 0, DFS_MAX_FSIZE);
-	if (rc == 0)
+	if (rc == 0) {
 		dfs_delay_resized(n->obj, 0, false);
-	dfuse_lock(n->vol->d);
-	if (rc == 0)
-		size_told_locked(n, 0);
-	dfuse_unlock(n->vol->d);
+		size_set(n, 0);
+	}
 	node_changed(n);
 	return rc;
 }
 
 static int
-open_truncate(struct node *n, dfs_obj_t *obj)
+open_truncate(struct node *n, dfs_obj_t *obj, struct node **ret_setting)
 {
 	const struct fuse_open_in *in = request_body();
 	bool kill = !n->vol->d->kills_suid || (in->open_flags & FUSE_OPEN_KILL_SUIDGID) != 0;
-	int rc = node_truncate(n, obj);
+	int rc = node_open(n);
 
+	if (rc != 0)
+		return rc;
+	*ret_setting = size_set_begin(n);
+	node_close(n);
+	rc = node_truncate(n, obj);
+	dfuse_lock(n->vol->d);
+	if (rc == 0 && n->opened->handle_nr == 1)
+		n->paged = false; /* the kernel drops them all */
+	dfuse_unlock(n->vol->d);
 	return rc == 0 && kill ? node_kill_suid(n) : rc;
 }
 
 static int
-open_now(fuse_req_t req, struct node *n, int flags, dfs_obj_t **ret_obj)
+open_now(fuse_req_t req, struct node *n, int flags, dfs_obj_t **ret_obj,
+	 struct file_state *ret_state)
 {
 	const struct dfuse_cache *cache = &n->vol->cache;
 	bool asks = (cache->coherent || (cache->data > 0 && (flags & O_TRUNC) == 0)) &&
@@ -226,35 +216,50 @@ open_now(fuse_req_t req, struct node *n, int flags, dfs_obj_t **ret_obj)
 
 	if (rc != 0)
 		return rc == ENOENT ? stale_once(req, n, ESTALE) : rc;
+	*ret_state = file_state_known(n, asks && (flags & O_TRUNC) == 0 ? request_began_ns() : 0);
 	node_attrs_check(n);
 	walker_done(req);
 	return 0;
 }
 
+/* Each direct write would have to drop the pages that earlier descriptors have left. */
+static int
+open_pages(struct handle *h, struct file_state *state, struct fuse_file_info *fi)
+{
+	struct node *n = h->node;
+
+	if (h->direct && n->paged && n->opened->handle_nr == 1)
+		pages_distrust(n);
+	fi->keep_cache = others_may_write(n->vol) || pages_still_good(n);
+	return pages_refresh(n, state, FOR_MAPPING);
+}
+
 void
 op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
-	struct node *n = node_of(dfuse_of(req), ino);
-	bool truncates = (fi->flags & O_TRUNC) != 0, keep_pages;
+	struct node *n = node_of(dfuse_of(req), ino), *setting = NULL;
+	bool truncates = (fi->flags & O_TRUNC) != 0;
+	struct file_state state;
 	dfs_obj_t *obj;
 	int rc = EROFS;
 
 	if (n->vol->dfs->amode != O_RDONLY || !(writes(fi->flags) || truncates))
-		rc = open_now(req, n, fi->flags, &obj);
-	if (rc == 0 && truncates && (rc = open_truncate(n, obj)) != 0)
+		rc = open_now(req, n, fi->flags, &obj, &state);
+	if (rc == 0 && truncates && (rc = open_truncate(n, obj, &setting)) != 0)
 		dfs_release(obj);
-	keep_pages = rc == 0 && !truncates && (others_may_write(n->vol) || pages_still_good(n));
 	if (rc == 0)
 		rc = handle_open(req, n, obj, fi, false);
-	if (rc != 0) {
-		reply_rc(req, rc);
-		return;
-	}
-	fi->keep_cache = keep_pages && (!others_may_write(n->vol) || pages_refresh(n));
-	access_note(n->vol, n->obj, fi->flags);
-	job_wake(n); /* a lookup that has kept the file open */
-	if (fuse_reply_open(req, fi) == -ENOENT)
+	if (rc == 0 && !truncates && (rc = open_pages(handle_of(fi), &state, fi)) != 0)
 		handle_release(handle_of(fi));
+	if (rc == 0) {
+		access_note(n->vol, n->obj, fi->flags);
+		job_wake(n); /* a lookup that has kept the file open */
+		if (fuse_reply_open(req, fi) == -ENOENT)
+			handle_release(handle_of(fi));
+	} else {
+		reply_rc(req, rc);
+	}
+	size_set_end(setting);
 }
 
 static int
@@ -331,45 +336,69 @@ read_bytes(struct handle *h, size_t size, off_t off)
 	return off < st.st_size ? MIN(size, (size_t)(st.st_size - off)) : size;
 }
 
-static void
-pages_will_load(struct node *n)
+static int
+read_now(struct handle *h, char *buf, size_t size, off_t off, daos_size_t *ret_size)
 {
-	dfuse_lock(n->vol->d);
-	n->opened->pages_read = true;
-	dfuse_unlock(n->vol->d);
-	pages_writes_await(n);
+	d_iov_t iov;
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
+
+	d_iov_set(&iov, buf, read_bytes(h, size, off));
+	return read_known(h, buf, iov.iov_len, off, ret_size)
+		   ? 0
+		   : dfs_read(h->node->vol->dfs, h->obj, &sgl, off, ret_size, NULL);
 }
 
+/* Returns false if the read has to be repeated. */
+static bool
+read_answer(fuse_req_t req, struct handle *h, size_t size, off_t off, bool loads)
+{
+	struct write_turn turn = {.kind = TURN_LOAD, .size = size, .off = off};
+	struct node *n = h->node;
+	int rc = loads ? write_turn_begin(n, &turn) : 0;
+	uint64_t asked_ns = dfuse_now_ns();
+	bool answered, again = false;
+	daos_size_t got = 0;
+	char *buf = NULL;
+
+	if (rc == 0)
+		rc = delay_drain(n);
+	if (h->holder.loss != LOST_NOTHING)
+		rc = EIO;
+	answered = rc == 0 && ahead_read(req, h, size, off);
+	if (rc == 0 && !answered) {
+		buf = malloc(size + 1);
+		rc = buf != NULL ? read_now(h, buf, size, off, &got) : ENOMEM;
+		if (rc == 0 && loads && got < size) {
+			rc = size_check_read(h, &turn, off + got, asked_ns);
+			again = rc == EAGAIN;
+		}
+	}
+	if (loads)
+		write_turn_end(n, &turn, off, rc);
+	again = !answered && (again || (rc == 0 && turn.stale));
+	if (!again && rc != 0)
+		reply_rc(req, rc);
+	else if (!again && !answered)
+		fuse_reply_buf(req, buf, got);
+	size_set_end(turn.setting);
+	free(buf);
+	return !again;
+}
+
+/* The kernel names a lock owner only in reads that bypass its cache. */
 void
 op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi)
 {
 	const struct fuse_read_in *in = request_body();
+	bool loads = (in->read_flags & FUSE_READ_LOCKOWNER) == 0;
 	struct handle *h = handle_of(fi);
-	daos_size_t got = 0;
-	d_iov_t iov;
-	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
-	int rc;
+	struct node *n = h->node;
 
-	/* The kernel names a lock owner only in reads that bypass its cache. */
-	if ((in->read_flags & FUSE_READ_LOCKOWNER) == 0)
-		pages_will_load(h->node);
-	rc = delay_drain(h->node);
-	if (h->holder.loss != LOST_NOTHING)
-		rc = EIO;
-	bypass_page_io(h->node, true);
-	if (rc == 0 && ahead_read(req, h, size, off))
-		return;
-	size = read_bytes(h, size, off);
-	d_iov_set(&iov, malloc(size + 1), size);
-	if (rc == 0 && iov.iov_buf == NULL)
-		rc = ENOMEM;
-	if (rc == 0 && !read_known(h, iov.iov_buf, size, off, &got))
-		rc = dfs_read(h->node->vol->dfs, h->obj, &sgl, off, &got, NULL);
-	if (rc != 0)
-		reply_rc(req, rc);
-	else
-		fuse_reply_buf(req, iov.iov_buf, got);
-	free(iov.iov_buf);
+	node_open(n); /* the handle may end as soon as the kernel has the answer */
+	bypass_page_io(n, loads);
+	while (!read_answer(req, h, size, off, loads))
+		;
+	node_close(n);
 }
 
 static int
@@ -396,6 +425,24 @@ pages_failed(struct node *n, int rc)
 	dfuse_unlock(n->vol->d);
 }
 
+/* The kernel writes a page back up to its own size, which must not make the file longer. */
+static int
+writeback_cut(struct handle *h, off_t off, size_t *len)
+{
+	struct node *n = h->node;
+	daos_size_t size;
+	int rc;
+
+	if (off + *len <= n->size.newest)
+		return 0;
+	rc = delay_drain(n);
+	if (rc == 0)
+		rc = dfs_get_size(n->vol->dfs, h->obj, &size);
+	if (rc == 0)
+		*len = size > (daos_size_t)off ? MIN(*len, size - off) : 0;
+	return rc;
+}
+
 void
 op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t off,
 	 struct fuse_file_info *fi)
@@ -406,20 +453,26 @@ op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t of
 	bool append = (fi->flags & O_APPEND) != 0 && !fi->writepage;
 	bool kill = !n->vol->d->kills_suid || (in->write_flags & FUSE_WRITE_KILL_SUIDGID) != 0;
 	int rc = kill && !fi->writepage ? node_kill_suid(n) : 0;
-	bool takes_turn = fi->writepage || h->direct;
-	struct write_turn turn = {
-	    .data = (char *)data, .size = size, .off = off, .of_pages = fi->writepage};
-	struct dfs_known before;
+	struct write_turn turn = {.kind = fi->writepage ? TURN_WRITEBACK : TURN_CACHED,
+				  .data = (char *)data,
+				  .size = size,
+				  .off = off};
+	size_t len = size;
 	off_t at = off;
 
-	if (!takes_turn)
-		pages_write_begin(n, &before);
-	if (takes_turn && write_turn_begin(n, &turn) != 0)
+	/* As for reads. O_DIRECT also bypasses the cache. */
+	if ((in->write_flags & FUSE_WRITE_LOCKOWNER) != 0)
+		turn.kind = TURN_DIRECT;
+	if (write_turn_begin(n, &turn) != 0)
 		rc = ECANCELED;
-	bypass_page_io(n, !h->direct || fi->writepage);
-	if (rc == 0 && size > 0 && !dfs_delay_write(n->obj, data, size, &at, append, &rc) &&
+	bypass_page_io(n, turn.kind != TURN_DIRECT);
+	if (rc == 0 && turn.kind == TURN_CACHED)
+		rc = size_check_write(n, data, off, size);
+	if (rc == 0 && turn.kind == TURN_WRITEBACK)
+		rc = writeback_cut(h, off, &len);
+	if (rc == 0 && len > 0 && !dfs_delay_write(n->obj, data, len, &at, append, &rc) &&
 	    h->holder.loss == LOST_NOTHING)
-		rc = write_now(h, data, size, &at, append);
+		rc = write_now(h, data, len, &at, append);
 	/* The request's flags include those of pwritev2() and fcntl(). No fsync follows a direct
 	 * write. */
 	if (rc == 0 && ((h->flags | fi->flags) & (O_SYNC | O_DSYNC | O_DIRECT)) != 0)
@@ -429,21 +482,14 @@ op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t of
 	if (rc != 0 && fi->writepage)
 		pages_failed(n, rc);
 	node_changed(n);
-	if (takes_turn)
-		rc = write_turn_end(n, &turn, at, rc);
-	else
-		pages_write_end(n, &before, rc);
+	rc = write_turn_end(n, &turn, at, rc);
 	if (rc == ENOSPC || rc == EDQUOT)
 		tend_soon(n->vol->d, true);
-	if (rc != 0) {
+	if (rc != 0)
 		reply_rc(req, delay_error(h) != 0 ? delay_error(h) : rc);
-		return;
-	}
-	/* Others have appended, so the kernel's size and its last page are wrong. */
-	if (at != off)
-		notify_pages(n, NULL);
-	size_written(n, off + size);
-	fuse_reply_write(req, size);
+	else
+		fuse_reply_write(req, size);
+	size_set_end(turn.setting);
 }
 
 static int
@@ -484,6 +530,8 @@ op_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t offset, off_t lengt
 	if (rc == 0 && !keep_size)
 		dfs_delay_resized(h->node->obj, offset + length, true);
 	node_changed(h->node);
+	if (rc == 0 && !keep_size)
+		rc = pages_extend(h->node, offset + length);
 	reply_rc(req, rc);
 }
 
@@ -499,9 +547,12 @@ op_copy_file_range(fuse_req_t req, fuse_ino_t ino_in, off_t off_in, struct fuse_
 	int rc = 0;
 
 	if (others_may_write(n->vol) && !dfs_delay_stat(n->obj, &st)) {
+		struct file_state state;
+
 		rc = dfs_ostat(n->vol->dfs, h->obj, &st);
+		state = file_state_known(n, request_began_ns());
 		if (rc == 0)
-			pages_before_copy(h);
+			rc = pages_refresh(n, &state, FOR_MAPPING);
 	}
 	reply_rc(req, rc != 0 ? rc : EOPNOTSUPP);
 }

@@ -7,6 +7,7 @@
 
 #include "posix/fuse/atime.h"
 #include "posix/fuse/kept.h"
+#include "posix/fuse/pages/pages.h"
 #include "posix/fuse/snapshots/snapshots.h"
 #include "posix/fuse/takeover/takeover.h"
 #include "posix/fuse/start/start.h"
@@ -296,6 +297,7 @@ op_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t newparent, const char *newnam
 {
 	struct node *n = node_of(dfuse_of(req), ino), *dir = node_of(dfuse_of(req), newparent);
 	int rc = n->vol != dir->vol ? EXDEV : name_prepare_in(dir, newname);
+	struct node *setting;
 
 	if (rc == 0)
 		rc = link_once(n, dir, newname);
@@ -306,24 +308,32 @@ op_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t newparent, const char *newnam
 	dir_changed(dir, 0);
 	node_changed(n);
 	node_ref(n);
+	setting = size_set_begin(n);
 	reply_entry(req, dir, newname, n, NULL);
+	size_set_end(setting);
 }
 
 void
 reply_created(fuse_req_t req, const struct node *dir, const char *name, struct node *n,
 	      dfs_obj_t *obj, struct fuse_file_info *fi, bool delayed, bool cache_name)
 {
+	struct file_state state = file_state_known(n, 0);
 	struct fuse_entry_param e;
+	struct node *setting;
 	int rc = handle_open(req, n, obj, fi, delayed);
 
-	if (rc == 0 && others_may_write(n->vol))
-		pages_refresh(n);
 	if (rc != 0) {
 		node_forget(n, 1);
 		reply_rc(req, rc);
 		return;
 	}
+	if (n->told != 0 && (fi->flags & O_TRUNC) == 0)
+		state.asked_ns = request_began_ns();
+	pages_refresh(n, &state, FOR_MAPPING);
+	setting = n->told != 0 ? size_set_begin(n) : NULL;
 	entry_fill(dir, name, n, request_began_ns(), &e);
+	if ((fi->flags & O_TRUNC) != 0)
+		size_set(n, 0);
 	if (!cache_name) {
 		e.entry_timeout = 0;
 		bypass_name_cached(dir, name, n, 0);
@@ -332,6 +342,7 @@ reply_created(fuse_req_t req, const struct node *dir, const char *name, struct n
 		handle_release(handle_of(fi));
 		node_forget(n, 1);
 	}
+	size_set_end(setting);
 }
 
 static bool

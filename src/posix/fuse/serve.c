@@ -7,6 +7,7 @@
  * Another joins it while requests queue up, and leaves when they no longer do.
  */
 #include <fcntl.h>
+#include <poll.h>
 #include <sched.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -44,6 +45,9 @@ enum {
 /* The same for resending requests (Linux 6.9). */
 #define HAS_RESEND (1U << 7)
 
+/* In open_flags: direct writes within the size share the file's lock (Linux 6.2). */
+#define PARALLEL_DIRECT_WRITES (1U << 6)
+
 /* Requests are read into these. */
 struct request_buffer {
 	_Atomic uint64_t holder_nr;
@@ -65,6 +69,7 @@ struct job {
 	fuse_req_t interruptible; /* request_interruptible(), or NULL */
 	bool given_up;
 	bool lasting;
+	bool arriving; /* it counts in the server's arriving_nr */
 	bool answered;
 	bool left_behind; /* its program was answered early, and it holds what its request names */
 	struct admission admission;
@@ -92,6 +97,8 @@ struct server {
 	_Atomic bool ending;
 	_Atomic int error;
 	_Atomic uint32_t started_nr; /* threads that have read requests */
+	_Atomic uint32_t
+	    arriving_nr; /* requests that are being read, and writebacks without a turn */
 	uint32_t worker_nr;
 	struct worker workers[];
 };
@@ -155,6 +162,39 @@ request_began_ns(void)
 	return job_self()->began_ns;
 }
 
+bool
+request_may_be_async(void)
+{
+	const struct fuse_in_header *in = job_self()->in;
+
+	return in != NULL && in->opcode == FUSE_WRITE &&
+	       ((((const struct fuse_write_in *)(in + 1))->flags & O_DIRECT) != 0 ||
+		job_self()->worker->d->async_direct);
+}
+
+void
+writeback_arrived(void)
+{
+	struct job *job = job_self();
+
+	if (job->arriving)
+		job->worker->d->server->arriving_nr--;
+	job->arriving = false;
+}
+
+/* Before Linux 6.16 a writeback is a copy, so dropping its page does not wait for it. Each turn of
+ * the event loop reads one request. */
+void
+writebacks_await(struct dfuse *d)
+{
+	struct pollfd device = {.fd = d->server->fd, .events = POLLIN};
+
+	for (uint32_t i = 0; i < JOBS_MAX; i++)
+		if ((poll(&device, 1, 0) == 0 && d->server->arriving_nr == 0) ||
+		    job_wait(&device, 1) != 0)
+			return;
+}
+
 struct intent *
 request_intent(void)
 {
@@ -170,7 +210,7 @@ request_is_repeated(void)
 pid_t
 request_tid(void)
 {
-	return job_self()->in->pid != 0 ? (pid_t)job_self()->in->pid : -1;
+	return job_self()->in != NULL && job_self()->in->pid != 0 ? (pid_t)job_self()->in->pid : -1;
 }
 
 struct kept **
@@ -401,6 +441,7 @@ request_run(struct job *job)
 		reply_raw(job->in, refusal == REPEAT_DONE ? 0 : job->given_up ? EINTR : refusal);
 	else
 		fuse_session_process_buf(d->session, &buf);
+	writeback_arrived();
 	dc_receipt_bind(NULL);
 	job->answered = true;
 	kept_sent(d, &job->kept);
@@ -545,6 +586,9 @@ request_start(struct worker *w, struct fuse_in_header *in, struct request_buffer
 		reply_raw(in, ENOMEM);
 		return;
 	}
+	job->arriving = in->opcode == FUSE_WRITE &&
+			(((struct fuse_write_in *)(in + 1))->write_flags & FUSE_WRITE_CACHE) != 0;
+	w->d->server->arriving_nr += job->arriving;
 	w->spare_nr -= large;
 	if (!w->watching)
 		w->watching = job_start_on(w, callers_watch, w, false) == 0;
@@ -576,6 +620,7 @@ device_poll(void *arg)
 {
 	struct worker *w = arg;
 	struct server *s = w->d->server;
+	struct request_buffer *buffer;
 	ssize_t len;
 
 	if (atomic_load(&s->ending) || w->d->leaving >= LEAVING_PAUSED || w->job_nr >= JOBS_MAX ||
@@ -585,11 +630,13 @@ device_poll(void *arg)
 		w->spare_nr = 1;
 	if (w->spare_nr == 0)
 		return -1;
-	len = journal_read(w - s->workers, w->spares[w->spare_nr - 1]->bytes, BUF_BYTES);
-	if (len >= (ssize_t)sizeof(struct fuse_in_header)) {
-		struct request_buffer *buffer = w->spares[w->spare_nr - 1];
-
+	buffer = w->spares[w->spare_nr - 1];
+	s->arriving_nr++;
+	len = journal_read(w - s->workers, buffer->bytes, BUF_BYTES);
+	if (len >= (ssize_t)sizeof(struct fuse_in_header))
 		request_start(w, (struct fuse_in_header *)buffer->bytes, buffer);
+	s->arriving_nr--;
+	if (len >= (ssize_t)sizeof(struct fuse_in_header)) {
 		if (++w->run_nr % BACKLOG_NR == 0 || (len > COPY_MAX && w->run_nr > 1))
 			backlog_met(w);
 		return 1;
@@ -618,6 +665,7 @@ init_amend(struct dfuse *d, const struct fuse_in_header *in, struct fuse_init_ou
 	memmove(&state_get()->init, in, MIN(in->len, sizeof(struct short_request)));
 	d->kills_suid = (offer->flags & FUSE_HANDLE_KILLPRIV_V2) != 0;
 	d->direct_maps = (flags2 & DIRECT_IO_ALLOW_MMAP) != 0;
+	d->async_direct = offer->minor >= 42; /* Linux 6.14 */
 	d->expires_names = (flags2 & HAS_EXPIRE_ONLY) != 0;
 	/* libfuse stops at 1 MiB. The kernel lowers this to fs.fuse.max_pages_limit. A buffer that
 	 * is not aligned has one page more. */
@@ -629,6 +677,17 @@ init_amend(struct dfuse *d, const struct fuse_in_header *in, struct fuse_init_ou
 		out->flags |= FUSE_INIT_EXT;
 		out->flags2 |= DIRECT_IO_ALLOW_MMAP;
 	}
+}
+
+/* Not every libfuse knows the flag. */
+static void
+open_amend(const struct iovec *body)
+{
+	struct fuse_open_out *out =
+	    (struct fuse_open_out *)((char *)body->iov_base + body->iov_len) - 1;
+
+	if ((out->open_flags & FOPEN_DIRECT_IO) != 0)
+		out->open_flags |= PARALLEL_DIRECT_WRITES;
 }
 
 /* The descriptors that have lost their locks fail before their program hears of the first error.
@@ -670,6 +729,8 @@ reply_write(int fd, struct iovec *iov, int nr, void *userdata)
 		if (job->in->opcode == FUSE_INIT && nr == 2 &&
 		    iov[1].iov_len >= sizeof(struct fuse_init_out))
 			init_amend(userdata, job->in, iov[1].iov_base);
+		if ((job->in->opcode == FUSE_OPEN || job->in->opcode == FUSE_CREATE) && nr == 2)
+			open_amend(&iov[1]);
 		job_insist(job);
 	}
 	len = syscall(SYS_writev, fd, iov, nr);

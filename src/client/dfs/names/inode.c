@@ -253,6 +253,18 @@ strays_locked(const struct dfs_inode *inode, const struct dfs_entry *e, const st
 	       (((was->flags | e->flags) & E_XATTRS) != 0 && time_after(e->ctime, was->ctime));
 }
 
+/* One request can find a file small while another learns that it has moved to its array. Until the
+ * array is measured, the first must not get a size of 0. */
+static void
+last_small_size_note_locked(struct dfs_inode *inode, const struct dfs_entry *e)
+{
+	const struct dfs_entry *small = (e->flags & E_SMALL) != 0 ? e : &inode->e;
+
+	if (inode->at != AT_UNKNOWN && ((e->flags ^ inode->e.flags) & E_SMALL) != 0 &&
+	    !inode->measure.told && inode->measure.size < small->body_len)
+		inode->measure.size = small->body_len;
+}
+
 void
 inode_note(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e,
 	   const struct dfs_entry *old, const struct sighting *seen)
@@ -261,6 +273,7 @@ inode_note(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e,
 	uint64_t now_ns = mono_ns();
 
 	dfs_lock(DFS_LOCK_INODES);
+	last_small_size_note_locked(inode, e);
 	/* A request that began after the last answer is right even if a rollback has lowered the
 	 * serial number. */
 	if (inode->at == AT_UNKNOWN || seen->began_ns > inode->stored_ns ||

@@ -1,0 +1,187 @@
+/*
+ * The kernel's pages of a file. They need no recall: without attributes the kernel asks dfuse
+ * before each read, and dfuse first drops the pages if the file may have changed.
+ */
+#include "posix/fuse/pages/pages.h"
+
+struct file_state
+file_state_known(struct node *n, uint64_t asked_ns)
+{
+	struct file_state state = {.asked_ns = asked_ns};
+	struct stat st = {0};
+
+	dfs_obj_known(n->obj, &state.known);
+	if (!dfs_delay_stat(n->obj, &st))
+		dfs_stat_known(n->obj, &st);
+	state.size = st.st_size;
+	return state;
+}
+
+/*
+ * The version of an array is its size and its newest epoch. Without a cover that misses a write
+ * whose target has a slower clock. An older pool has no covers, and takes that risk for files that
+ * are open only for reading.
+ */
+static bool
+is_same_locked(const struct node *n, const struct dfs_known *known)
+{
+	bool same = n->data_ns != 0 && n->version == known->version;
+
+	if ((known->e.flags & E_SMALL) != 0 || !others_may_write(n->vol))
+		return same;
+	if (!n->vol->dfs->delegates)
+		return same && (n->opened == NULL || n->opened->mapper_nr == 0);
+	return n->cover != 0 && known->cover != 0 && (same || n->cover == known->cover);
+}
+
+bool
+pages_are_good_locked(struct node *n)
+{
+	struct dfs_known known;
+
+	dfs_obj_known(n->obj, &known);
+	return is_same_locked(n, &known);
+}
+
+static void
+version_note_locked(struct node *n, const struct dfs_known *known)
+{
+	n->data_ns = dfuse_now_ns();
+	n->version = known->version;
+	n->cover = known->cover;
+}
+
+bool
+pages_still_good(struct node *n)
+{
+	struct dfs_known known;
+	bool good;
+
+	dfs_obj_known(n->obj, &known);
+	dfuse_lock(n->vol->d);
+	good = is_same_locked(n, &known) &&
+	       (double)(dfuse_now_ns() - n->data_ns) / SECOND_NS < n->vol->cache.data;
+	version_note_locked(n, &known);
+	dfuse_unlock(n->vol->d);
+	return good;
+}
+
+void
+pages_distrust(struct node *n)
+{
+	dfuse_lock(n->vol->d);
+	n->data_ns = n->cover = 0;
+	n->opened->distrust_nr++;
+	dfuse_unlock(n->vol->d);
+}
+
+/* A load that finds the file shorter needs two attempts. */
+int
+pages_evict(struct node *n, off_t off, off_t len)
+{
+	dfuse_lock(n->vol->d);
+	for (int attempt = 0; attempt < 2 && n->opened->shrunk; attempt++) {
+		dfuse_unlock(n->vol->d);
+		writebacks_await(n->vol->d);
+		dfuse_lock(n->vol->d);
+		loads_await_locked(n);
+		size_await_locked(n);
+	}
+	dfuse_unlock(n->vol->d);
+	return notify_range(n, off, len);
+}
+
+/* A notification would make the kernel ignore the answer, which alone can lower the size at once.
+ * With a new size the kernel drops the pages by itself. */
+static bool
+is_left_to_answer_locked(const struct node *n, uint64_t size)
+{
+	return n->size.too_large && size >= n->size.newest && size < n->size.most &&
+	       n->changed_ns < request_began_ns() && n->opened->drop_nr == 0 &&
+	       list_empty(&n->opened->turns);
+}
+
+/* The version counts only once the pages are gone, because other requests rely on it at once. */
+static int
+refresh_once(struct node *n, struct file_state *state, enum refresh_for purpose)
+{
+	bool checks = purpose != FOR_STAT && others_may_write(n->vol), stale, paged, left;
+	struct dfuse *d = n->vol->d;
+	struct opened *o = n->opened;
+	uint32_t io_nr, distrust_nr;
+	uint64_t least;
+	int rc = 0;
+
+	dfuse_lock(d);
+	if (n->size.most > n->size.newest)
+		rc = size_await_locked(n);
+	if (state->asked_ns == 0)
+		state->size = n->size.newest;
+	size_found_locked(n, state->size, state->asked_ns);
+	left = rc == 0 && purpose != FOR_MAPPING && is_left_to_answer_locked(n, state->size);
+	if (left) {
+		n->size.newest = state->size;
+		if (o->bypass.kernel_writer_nr == 0)
+			n->size.most = state->size; /* nothing will overtake the answer */
+		state->setting = size_set_begin_locked(n);
+	}
+	least = n->size.least;
+	stale = (checks || state->size > least) && !is_same_locked(n, &state->known);
+	paged = n->paged;
+	io_nr = o->bypass.page_io_nr;
+	distrust_nr = o->distrust_nr;
+	dfuse_unlock(d);
+	if (stale || left)
+		node_outdated(n);
+	if (left || rc != 0)
+		return rc;
+	if (paged && (stale || state->size > least))
+		rc = pages_evict(n, stale ? 0 : (off_t)least, 0);
+	if (rc == 0 && state->size > least)
+		rc = size_raise(n, state->size, state->asked_ns);
+	dfuse_lock(d);
+	if (rc == 0 && stale && io_nr == o->bypass.page_io_nr)
+		n->paged = false;
+	if (rc == 0 && checks && distrust_nr == o->distrust_nr)
+		version_note_locked(n, &state->known);
+	dfuse_unlock(d);
+	return rc;
+}
+
+int
+pages_refresh(struct node *n, struct file_state *state, enum refresh_for purpose)
+{
+	struct stat st;
+	bool in_use;
+	int rc;
+
+	dfuse_lock(n->vol->d);
+	in_use = n->opened != NULL || n->paged;
+	dfuse_unlock(n->vol->d);
+	rc = in_use ? node_open(n) : 0;
+	if (!in_use || rc != 0)
+		return rc;
+	while (rc == 0 && (rc = refresh_once(n, state, purpose)) == EAGAIN) {
+		uint64_t asked_ns = dfuse_now_ns();
+
+		rc = dfs_ostat(n->vol->dfs, n->obj, &st);
+		*state = file_state_known(n, asked_ns);
+	}
+	node_close(n);
+	return rc;
+}
+
+int
+pages_extend(struct node *n, uint64_t size)
+{
+	uint64_t least;
+	bool paged;
+	int rc;
+
+	dfuse_lock(n->vol->d);
+	least = n->size.least;
+	paged = n->paged;
+	dfuse_unlock(n->vol->d);
+	rc = paged && size > least ? pages_evict(n, (off_t)least, 0) : 0;
+	return rc == 0 && size > least ? size_raise(n, size, UINT64_MAX) : rc;
+}

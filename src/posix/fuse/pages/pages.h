@@ -1,0 +1,64 @@
+/* The kernel's pages of a file, and its size of the file. README.md has the rule. */
+#ifndef POSIX_FUSE_PAGES_H
+#define POSIX_FUSE_PAGES_H
+
+#include "posix/fuse/pages/write_turn.h"
+
+/* --- pages.c --- */
+
+/* The state of a file at asked_ns or later. With asked_ns 0, the size is the one last given. */
+struct file_state {
+	uint64_t asked_ns, size;
+	struct dfs_known known;
+	struct node *setting; /* for size_set_end(), after the answer with this size */
+};
+
+enum refresh_for {
+	FOR_STAT,    /* only the size matters, and the answer has it */
+	FOR_READ,    /* the pages matter too */
+	FOR_MAPPING, /* both matter, and the answer has no size */
+};
+
+/* What the mount knows, if it has asked the servers at asked_ns. */
+struct file_state file_state_known(struct node *n, uint64_t asked_ns);
+/* Are the pages of the data that the mount knows? */
+bool pages_are_good_locked(struct node *n);
+/* With cache times: the same, within the time for data. The caller drops them otherwise. */
+bool pages_still_good(struct node *n);
+/* The pages of an open file may differ from it, so the next refresh drops them. */
+void pages_distrust(struct node *n);
+/* notify_range(), without keeping the kernel from taking a smaller size. */
+int pages_evict(struct node *n, off_t off, off_t len);
+/* Bring the kernel up to that state, or to a newer one that replaces *state. */
+int pages_refresh(struct node *n, struct file_state *state, enum refresh_for purpose);
+/* The running request has made an open file at least this long. */
+int pages_extend(struct node *n, uint64_t size);
+
+/* --- size.c --- */
+
+/* The file had this size at asked_ns or later. */
+void size_found_locked(struct node *n, uint64_t size, uint64_t asked_ns);
+/* Raise the size of an open file. The caller has dropped the last page since it learned the size.
+ * EAGAIN: the file was truncated after asked_ns. */
+int size_raise(struct node *n, uint64_t size, uint64_t asked_ns);
+/* Call before an answer with *size, which may change unless it is shown to a program. Returns
+ * whether the kernel may keep the attributes. */
+bool size_answer(struct node *n, off_t *size, uint64_t asked_ns, bool shown);
+/* Call both around a request whose answer sets the size whatever has happened meanwhile. The first
+ * returns the argument of the second. */
+struct node *size_set_begin(struct node *n);
+void size_set_end(struct node *n);
+/* The same for an open file whose size nobody is raising. */
+struct node *size_set_begin_locked(struct node *n);
+/* Wait, with the lock released, until the kernel has applied those answers. */
+int size_await_locked(struct node *n);
+/* The answer to such a request has this size. */
+void size_set(struct node *n, uint64_t size);
+/* The kernel believes that it has written len bytes at off. They went to `at`. */
+void size_written_locked(struct node *n, uint64_t off, uint64_t at, uint64_t len);
+/* A read of pages that began at asked_ns has ended early. EAGAIN: repeat it. EINTR: fail it. */
+int size_check_read(struct handle *h, struct write_turn *load, uint64_t end, uint64_t asked_ns);
+/* EINTR if the kernel may have replaced the data of this write through its cache by zeros. */
+int size_check_write(struct node *n, const char *data, uint64_t off, size_t len);
+
+#endif

@@ -1,0 +1,311 @@
+/* The size that the kernel has of a file (struct kernel_size). README.md gives the reasons. */
+#include <sys/param.h>
+#include <unistd.h>
+
+#include "posix/fuse/kept.h"
+#include "posix/fuse/pages/pages.h"
+
+static void
+grown_locked(struct kernel_size *s, uint64_t size)
+{
+	if (size <= s->newest)
+		return;
+	s->newest = size;
+	s->most = MAX(s->most, size);
+	s->grown_ns = dfuse_now_ns();
+}
+
+static void
+set_locked(struct kernel_size *s, uint64_t size)
+{
+	grown_locked(s, size);
+	s->least = s->newest = s->most = size;
+	s->too_large = false;
+}
+
+void
+size_found_locked(struct node *n, uint64_t size, uint64_t asked_ns)
+{
+	struct kernel_size *s = &n->size;
+
+	if (size >= s->newest || asked_ns <= s->grown_ns)
+		return;
+	s->newest = size;
+	s->least = MIN(s->least, size);
+	s->shrunk_ns = dfuse_now_ns();
+	s->too_large = true;
+	if (n->opened != NULL)
+		n->opened->shrunk = true;
+}
+
+int
+size_await_locked(struct node *n)
+{
+	struct dfuse *d = n->vol->d;
+	struct opened *o = n->opened;
+	int rc = 0;
+
+	while (rc == 0 && (o->setter_nr > 0 || o->set_ns != 0)) {
+		uint64_t set_ns = o->setter_nr > 0 ? 0 : o->set_ns;
+		pid_t tid = o->setter > 0 && o->setter == request_tid() ? 0 : o->setter;
+
+		dfuse_unlock(d);
+		rc = set_ns != 0 ? answer_await(d, tid, set_ns) : job_await(&o->setter_nr);
+		dfuse_lock(d);
+		if (rc == 0 && o->set_ns == set_ns)
+			o->set_ns = 0;
+	}
+	return rc;
+}
+
+int
+size_raise(struct node *n, uint64_t size, uint64_t asked_ns)
+{
+	struct kernel_size *s = &n->size;
+	struct dfuse *d = n->vol->d;
+	struct opened *o = n->opened;
+	bool drops = false;
+	int rc;
+
+	dfuse_lock(d);
+	rc = size_await_locked(n);
+	if (rc == 0 && size > s->newest && asked_ns <= s->shrunk_ns)
+		rc = EAGAIN;
+	if (rc == 0 && size > s->least) {
+		uint64_t shrunk_ns = s->shrunk_ns;
+
+		grown_locked(s, size);
+		o->raise_nr++;
+		dfuse_unlock(d);
+		rc = notify_size(n, size);
+		dfuse_lock(d);
+		o->raise_nr--;
+		s->most = MAX(s->most, size);
+		if (rc == 0 && s->shrunk_ns == shrunk_ns)
+			s->least = MAX(s->least, size);
+		job_wake(&o->raise_nr);
+		drops = o->cached_nr > 0;
+	}
+	dfuse_unlock(d);
+	/* The raise has left an empty page, for which the kernel would not repeat a failed read. */
+	return rc == 0 && drops ? pages_evict(n, (off_t)size - 1, 1) : rc;
+}
+
+struct node *
+size_set_begin_locked(struct node *n)
+{
+	n->opened->handle_nr++;
+	n->opened->setter_nr++;
+	n->refs++;
+	return n;
+}
+
+/* A raise sets the size and then waits for a page. That page may wait for this truncation, so the
+ * wait here has an end. */
+struct node *
+size_set_begin(struct node *n)
+{
+	uint64_t until_ns = dfuse_now_ns() + SECOND_NS;
+	struct dfuse *d = n->vol->d;
+	struct opened *o;
+
+	dfuse_lock(d);
+	o = S_ISREG(n->mode) ? n->opened : NULL;
+	if (o != NULL)
+		size_set_begin_locked(n);
+	while (o != NULL && o->raise_nr > 0 && dfuse_now_ns() < until_ns) {
+		dfuse_unlock(d);
+		if (job_await(&o->raise_nr) != 0)
+			request_insist();
+		dfuse_lock(d);
+	}
+	dfuse_unlock(d);
+	return o != NULL ? n : NULL;
+}
+
+void
+size_set_end(struct node *n)
+{
+	if (n == NULL)
+		return;
+	dfuse_lock(n->vol->d);
+	n->opened->setter_nr--;
+	n->opened->overtaken = true;
+	n->opened->setter = request_tid();
+	n->opened->set_ns = dfuse_now_ns();
+	dfuse_unlock(n->vol->d);
+	job_wake(&n->opened->setter_nr);
+	node_close(n);
+}
+
+void
+size_set(struct node *n, uint64_t size)
+{
+	dfuse_lock(n->vol->d);
+	set_locked(&n->size, size);
+	n->size.shrunk_ns = dfuse_now_ns();
+	dfuse_unlock(n->vol->d);
+}
+
+/* The thread clears the page when it has applied the answer, and has got the page's lock. A write
+ * that this has damaged is in the kernel's queue by then. */
+static void
+zeroing_watch(void *arg)
+{
+	struct node *n = arg;
+	struct dfuse *d = n->vol->d;
+	struct opened *o = n->opened;
+	uint64_t sent_ns = dfuse_now_ns(), off = o->zeroed_off;
+	pid_t tid = o->zeroed_by;
+
+	answer_await(d, tid, sent_ns);
+	if (!serve_ending(d))
+		notify_range(n, (off_t)off, 1);
+	answer_await(d, tid, sent_ns);
+	writebacks_await(d);
+	dfuse_lock(d);
+	if (--o->zeroing_nr == 0)
+		o->zeroed_off = 0;
+	dfuse_unlock(d);
+	node_close(n);
+}
+
+/* The answer has the newest size, and the kernel may take it. */
+static void
+answered_locked(struct node *n)
+{
+	struct kernel_size *s = &n->size;
+	struct opened *o = n->opened;
+
+	if (o == NULL || o->reader_nr == 0 || s->most == SIZE_UNKNOWN) {
+		s->most = s->newest;
+	} else if (s->most > s->newest && (s->too_large || o->shrunk) && o->cached_nr > 0 &&
+		   o->mapper_nr > 0 && job_start(zeroing_watch, n) == 0) {
+		o->handle_nr++;
+		n->refs++;
+		o->zeroing_nr++;
+		o->zeroed_off = s->newest;
+		o->zeroed_by = request_tid();
+	}
+	s->too_large = false;
+}
+
+bool
+size_answer(struct node *n, off_t *size, uint64_t asked_ns, bool shown)
+{
+	struct kernel_size *s = &n->size;
+	bool raising, same, ignored;
+
+	dfuse_lock(n->vol->d);
+	if (n->told == 0 && s->most == 0) {
+		set_locked(s, *size);
+	} else if (n->opened == NULL && !n->paged) {
+		size_found_locked(n, *size, asked_ns);
+		if (asked_ns > s->shrunk_ns)
+			grown_locked(s, *size);
+	}
+	raising = n->opened != NULL && n->opened->raise_nr > 0;
+	same = (uint64_t)*size == s->newest;
+	ignored = raising || (!same && (shown || s->most == SIZE_UNKNOWN));
+	if (!shown && (s->most != SIZE_UNKNOWN || (uint64_t)*size < s->newest))
+		*size = (off_t)s->newest;
+	if (!ignored)
+		answered_locked(n);
+	same &= s->most == s->newest;
+	dfuse_unlock(n->vol->d);
+	if (ignored)
+		node_attrs_drop(n);
+	return same && !ignored;
+}
+
+/* The kernel raises its size only when the call ends. Until then a reader may miss this write, but
+ * not the bytes of another node before it. */
+void
+size_written_locked(struct node *n, uint64_t off, uint64_t at, uint64_t len)
+{
+	struct kernel_size *s = &n->size;
+
+	if (at < off)
+		size_found_locked(n, at + len, request_began_ns());
+	else if (at == off && off <= s->least)
+		s->least = MAX(s->least, off + len);
+	grown_locked(s, MIN(at, off) + len);
+	s->most = MAX(s->most, off + len);
+	s->too_large |= at < off;
+	n->opened->shrunk |= at < off;
+}
+
+/* The lowest pages count, because the reader waits for those. */
+static void
+refusal_note_locked(struct opened *o, const struct write_turn *load)
+{
+	if (o->overtaken || (uint64_t)load->off < o->refused_off || o->refused_end == 0) {
+		o->refused_off = load->off;
+		o->refused_end = load->off + load->size;
+	}
+	o->overtaken = false;
+	o->setter = request_tid();
+	o->set_ns = dfuse_now_ns();
+}
+
+/* Only for a second attempt does dfuse know all that has happened since the kernel asked. A page
+ * fault must not fail, and may have zeros beyond the end. */
+int
+size_check_read(struct handle *h, struct write_turn *load, uint64_t end, uint64_t asked_ns)
+{
+	bool must_succeed = !h->in_read && load->size <= (size_t)getpagesize();
+	bool found = false, unsure = false;
+	struct node *n = h->node;
+	struct kernel_size *s = &n->size;
+	struct opened *o = n->opened;
+	int rc;
+
+	dfuse_lock(n->vol->d);
+	/* A setter may be waiting for a raise, and that for this page. */
+	rc = o->raise_nr == 0 ? size_await_locked(n) : 0;
+	if (rc == 0 && end < s->newest && asked_ns <= s->grown_ns) {
+		rc = EAGAIN;
+	} else if (rc == 0 && end < (s->most != SIZE_UNKNOWN ? s->most : s->newest)) {
+		found = end < s->newest;
+		size_found_locked(n, end, asked_ns);
+		unsure = found || o->overtaken || o->drop_nr > 0 || has_cached_write_locked(o) ||
+			 (uint64_t)load->off < o->refused_off ||
+			 (uint64_t)load->off >= o->refused_end;
+		if (unsure && !must_succeed) {
+			refusal_note_locked(o, load);
+			rc = EINTR;
+		} else {
+			s->most = unsure ? s->most : end;
+			load->setting = size_set_begin_locked(n);
+		}
+	}
+	o->short_nr += rc == 0;
+	dfuse_unlock(n->vol->d);
+	if (rc == 0 && unsure)
+		pages_distrust(n);
+	else if (found) /* so that no earlier answer disturbs the second attempt */
+		fuse_lowlevel_notify_inval_inode(n->vol->d->session, node_id(n), -1, 0);
+	return rc;
+}
+
+/* A refusal ends the suspicion, because the program may really be writing zeros. */
+int
+size_check_write(struct node *n, const char *data, uint64_t off, size_t len)
+{
+	struct opened *o = n->opened;
+	uint64_t from, to;
+	bool zeroed;
+
+	dfuse_lock(n->vol->d);
+	if (o->zeroed_by > 0 && o->zeroed_by == request_tid())
+		o->zeroed_off = 0;
+	from = MAX(off, o->zeroed_off);
+	to = MIN(off + len, roundup(o->zeroed_off, getpagesize()));
+	zeroed = from < to;
+	for (; zeroed && from < to; from++)
+		zeroed = data[from - off] == 0;
+	if (zeroed)
+		o->zeroed_off = 0;
+	dfuse_unlock(n->vol->d);
+	return zeroed ? EINTR : 0;
+}

@@ -1,0 +1,85 @@
+"""pages.py CASE DIR DIR: the page cache and the size of a file, seen through two mounts."""
+import ctypes
+import fcntl
+import mmap
+import multiprocessing
+import os
+import sys
+import threading
+from pathlib import Path
+
+case = sys.argv[1]
+here, there = (Path(top, case) for top in sys.argv[2:4])
+
+
+def opened(path, flags=os.O_RDWR):
+    return os.open(path, flags | os.O_CREAT)
+
+
+def dirty_last_byte():
+    for size in 5000, 300_001:
+        reader = opened(here, os.O_RDONLY)
+        there.write_bytes(b"-" * size)
+        with mmap.mmap(opened(here), size) as mapping:
+            mapping[-1] = ord("+")
+            os.utime(there)  # the next read asks dfuse
+            assert os.pread(reader, 1, 0) == b"-"
+            mapping.flush()
+        assert there.read_bytes()[-2:] == b"-+"
+
+
+def lock_gives_size():
+    libc = ctypes.CDLL(None)
+    libc.mmap.restype = ctypes.c_void_p
+    own, other = (opened(path, os.O_RDWR | os.O_APPEND) for path in (here, there))
+    base = libc.mmap(None, ctypes.c_size_t(1 << 20), mmap.PROT_READ, mmap.MAP_SHARED, own, ctypes.c_long(0))
+    for turn in range(1, 9):
+        os.write(other, bytes([turn]) * 9999)
+        fcntl.lockf(own, fcntl.LOCK_EX)
+        assert ctypes.string_at(base + turn * 10000 - 2, 1)[0] == turn
+        os.write(own, b"\n")
+        assert os.lseek(own, 0, os.SEEK_CUR) == turn * 10000
+        fcntl.lockf(own, fcntl.LOCK_UN)
+
+
+def write_records(rank):
+    fd, reader = (opened((here, there)[rank % 2], flags) for flags in (os.O_RDWR, os.O_RDONLY))
+    for _ in range(150):
+        with next_off.get_lock():
+            off, next_off.value = next_off.value, next_off.value + 90
+        os.pwrite(fd, b"r" * 90, off)
+        assert os.pread(reader, 90, off) == b"r" * 90
+        assert os.fstat(fd).st_size >= off + 90
+
+
+def shared_last_page():
+    with multiprocessing.get_context("fork").Pool(6) as ranks:
+        ranks.map(write_records, range(6))
+    assert here.read_bytes() == b"r" * next_off.value
+
+
+def shrunk_beside_writers():
+    def overwrite():
+        while not done:
+            os.pwrite(own, b"-", 0)
+
+    own, reader, other, done = opened(here), opened(here, os.O_RDONLY), opened(there), False
+    writers = [threading.Thread(target=overwrite, daemon=True) for _ in range(2)]
+    for writer in writers:
+        writer.start()
+    for _ in range(15):
+        os.pwrite(other, b"-" * 90000, 0)
+        with mmap.mmap(own, 90000) as mapping:
+            os.ftruncate(other, 50000)
+            fcntl.flock(own, fcntl.LOCK_EX)
+            mapping[49999] = ord("+")
+            fcntl.flock(own, fcntl.LOCK_UN)
+        assert os.fstat(other).st_size == 50000
+        assert os.pread(reader, 9000, 49998) == b"-+"
+    done = True
+    for writer in writers:
+        writer.join()
+
+
+next_off = multiprocessing.Value("l")
+globals()[case]()
