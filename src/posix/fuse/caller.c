@@ -1,4 +1,9 @@
-/* What /proc tells of the program behind a request. */
+/*
+ * What /proc tells of the program behind a request.
+ *
+ * The kernel names a thread by its id in the PID namespace of whoever has mounted, and by 0 outside
+ * of it. /proc has no entry 0, so each function here finds such a caller unknown.
+ */
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -10,6 +15,7 @@
 #include <unistd.h>
 
 #include "posix/fuse/dfuse.h"
+#include "posix/fuse/start/start.h"
 
 /*
  * Signals that ask a program to end. It may want to write something first, so one must not cut off
@@ -20,17 +26,36 @@
 	(SIGNAL_BIT(SIGHUP) | SIGNAL_BIT(SIGINT) | SIGNAL_BIT(SIGQUIT) | SIGNAL_BIT(SIGTERM))
 #define SIGNAL_WAIT_NS 10000000000ull
 
+/* NSpid has one id for each namespace from that of /proc to this process's own. */
 bool
-caller_has_left(pid_t pid, uint64_t began_ns)
+callers_are_visible(const struct dfuse_conf *conf)
 {
+	FILE *f = fopen("/proc/self/status", "re");
+	bool nested = false;
+	char line[256];
+	int id;
+
+	if (f == NULL)
+		return false;
+	while (fgets(line, sizeof(line), f) != NULL)
+		nested |= sscanf(line, "NSpid: %*d %d", &id) == 1;
+	fclose(f);
+	return !nested && mountpoint_descriptor(conf->mountpoint) < 0;
+}
+
+/* The kernel reports only the first signal of a request, and does not say which it is. */
+bool
+caller_has_left(pid_t tid, bool interrupted, uint64_t began_ns)
+{
+	bool late = dfuse_now_ns() - began_ns > SIGNAL_WAIT_NS;
 	unsigned long long set, pending = 0, blocked = 0;
 	char path[32], line[256];
 	FILE *f;
 
-	snprintf(path, sizeof(path), "/proc/%d/status", pid);
+	snprintf(path, sizeof(path), "/proc/%d/status", tid);
 	f = fopen(path, "re");
-	if (f == NULL) /* gone, or not for our eyes */
-		return kill(pid, 0) != 0 && errno == ESRCH;
+	if (f == NULL)
+		return interrupted && late;
 	while (fgets(line, sizeof(line), f) != NULL) {
 		if (sscanf(line, "SigPnd: %llx", &set) == 1 ||
 		    sscanf(line, "ShdPnd: %llx", &set) == 1)
@@ -39,8 +64,32 @@ caller_has_left(pid_t pid, uint64_t began_ns)
 			blocked = set;
 	}
 	fclose(f);
-	return (pending & SIGNAL_BIT(SIGKILL)) != 0 || ((pending & ~blocked & SIGNALS_END) != 0 &&
-							dfuse_now_ns() - began_ns > SIGNAL_WAIT_NS);
+	return (pending & SIGNAL_BIT(SIGKILL)) != 0 ||
+	       ((pending & ~blocked & SIGNALS_END) != 0 && late);
+}
+
+bool
+caller_is_gone(pid_t tid)
+{
+	return tid != 0 && kill(tid, 0) != 0 && errno == ESRCH;
+}
+
+int
+caller_in_group(fuse_req_t req, gid_t gid)
+{
+	const struct fuse_ctx *ctx = fuse_req_ctx(req);
+	int nr = -1, found = 0;
+	gid_t *groups;
+
+	if (gid == ctx->gid)
+		return 1;
+	groups = malloc(NGROUPS_MAX * sizeof(*groups));
+	if (groups != NULL && caller_id(dfuse_of(req), ctx->pid) != 0)
+		nr = fuse_req_getgroups(req, NGROUPS_MAX, groups);
+	for (int i = 0; i < nr && i < NGROUPS_MAX; i++)
+		found |= groups[i] == gid;
+	free(groups);
+	return nr < 0 ? -1 : found;
 }
 
 bool
@@ -53,8 +102,8 @@ caller_may_run(pid_t tid)
 
 	snprintf(text, sizeof(text), "/proc/%d/stat", tid);
 	fd = open(text, O_RDONLY | O_CLOEXEC);
-	if (fd < 0) /* gone, or not for our eyes */
-		return tid < 0 || kill(tid, 0) == 0 || errno != ESRCH;
+	if (fd < 0)
+		return !caller_is_gone(tid);
 	len = read(fd, text, sizeof(text) - 1);
 	close(fd);
 	text[len > 0 ? len : 0] = '\0';
@@ -95,11 +144,13 @@ caller_lineage(pid_t tid, pid_t ret_pids[LINEAGE_MAX])
 	uint64_t now_ns = dfuse_now_ns();
 	uint32_t nr = 0;
 
-	while (tid > 1 && nr < LINEAGE_MAX) {
+	while (tid > 0 && nr < LINEAGE_MAX) {
 		struct relative *r = &known[(uint32_t)tid % RELATIVE_NR];
 
 		if (r->tid != tid || now_ns > r->read_ns + SECOND_NS)
 			*r = relative_read(tid);
+		if (nr == 0 && r->process == 0)
+			break;
 		ret_pids[nr++] = r->process != 0 ? r->process : tid;
 		tid = r->parent;
 	}

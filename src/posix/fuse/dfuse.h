@@ -35,8 +35,8 @@ enum {
 	DFUSE_THREADS_DEFAULT = 8, /* or half of the processors, if that is less */
 	DFUSE_MAX_IO = 1 << 20,    /* bytes of one read or write request */
 	DFUSE_BACKGROUND_NR = 64,  /* asynchronous requests that the kernel sends at a time */
-	WALKER_NR = 1024,
-	KEPT_NAME_NR = 16384,
+	THREAD_SLOT_NR = 1024,
+	NAME_SLOT_NR = 4096,
 	HOLDER_BUCKET_NR = 64,
 	LINEAGE_MAX = 64,
 };
@@ -78,8 +78,10 @@ struct dfuse_conf {
 	uint64_t snap_epoch;   /* ... its epoch; 0 = none */
 	bool foreground, read_only, multi_user;
 	bool disable_caching, local_locks;
-	bool hard;   /* calls wait for absent servers without limit */
-	bool of_job; /* no signal ends it but SIGKILL */
+	bool atomic_append; /* descriptors that append are direct, even if they cannot be mapped
+			       then */
+	bool hard;          /* calls wait for absent servers without limit */
+	bool of_job;        /* no signal ends it but SIGKILL */
 	bool no_atime;
 	uint32_t wait_s;      /* for the agent and the servers, before mounting */
 	const char *source;   /* as the table of mounts shows it; NULL: dfuse */
@@ -145,6 +147,7 @@ struct opened {
 	uint64_t zeroed_off; /* a smaller size that the thread zeroed_by was given; 0: none */
 	pid_t zeroed_by;
 	uint32_t zeroing_nr; /* answers with it that the kernel may be applying */
+	uint64_t looked_ns; /* of the last lookup that keeps it open (gone.c); 0: none does */
 	struct bypass_file bypass;
 };
 
@@ -181,6 +184,7 @@ struct node {
 	bool shared;    /* directories: the mount had no delegation at its last look */
 	bool stamping;  /* directories: a job will store the time */
 	_Atomic bool unread; /* this successor has yet to read the inode */
+	uint16_t name_slot;  /* of the name that the kernel was last given */
 	bool paged;          /* the kernel may hold pages */
 	uint64_t
 	    changed_ns; /* of the last change through this mount, or when caches were dropped */
@@ -197,7 +201,10 @@ struct node {
 			uint32_t nlink, counted_s;
 			uint64_t defaults; /* a digest of what its new files inherit */
 			uint64_t
-			    stamped_ns; /* when a request last waited for its time to be stored */
+			    stamped_ns;   /* when a request last waited for its time to be stored */
+			uint64_t kept_ns; /* when the kernel last got time for a name in it */
+			uint64_t moving_ns; /* until then it gets none, because of a rename */
+			bool renaming;      /* nor does it get any during one */
 			struct dir_name *dir_name; /* may be NULL */
 		};
 	};
@@ -260,23 +267,7 @@ struct handle {
 	size_t run_bytes; /* read in sequence up to there */
 };
 
-/* A thread of some program, as its last path walks have shown it. */
-struct walker {
-	pid_t pid;
-	bool echoed; /* its last lookup has answered a further request */
-	ino_t stale_ino, looked_ino;
-	uint64_t moving;              /* the name that it is renaming again, after an ESTALE */
-	uint64_t stale_ns, looked_ns; /* when it last got ESTALE, and looked up a file */
-	uint32_t open_nr;             /* files that its lookups have opened since the ESTALE */
-};
-
 struct kept;
-
-/* What the kernel may keep of the names with one hash. */
-struct kept_name {
-	uint64_t until_ns;
-	uint64_t moving_ns; /* until then, it gets no time for them */
-};
 
 struct dfuse {
 	struct dfuse_conf conf;
@@ -290,6 +281,8 @@ struct dfuse {
 	bool direct_maps;   /* handles without a page cache stay coherent with it */
 	bool async_direct;  /* it sends asynchronous I/O in the background even without O_DIRECT */
 	bool expires_names; /* it can drop a name without dropping what is mounted there */
+	_Atomic bool told_of_appends;
+	bool sees_callers; /* the ids in requests are those of /proc */
 	struct server *server;
 	pthread_mutex_t lock; /* of all below, and of all nodes */
 	struct node **buckets, **name_buckets;
@@ -298,13 +291,12 @@ struct dfuse {
 	struct list due_times;                 /* see tend.c */
 	struct list holders[HOLDER_BUCKET_NR]; /* by the values of their keys */
 	_Atomic uint32_t holder_nr;
-	_Atomic uint32_t inherited_nr;        /* holders with the key BY_DESCRIPTOR */
-	_Atomic uint32_t lost_nr;             /* handles that have lost something */
-	uint32_t volume_nr;                   /* ever opened */
-	struct walker walkers[WALKER_NR];     /* by thread id */
-	_Atomic uint64_t requests[WALKER_NR]; /* the same: a thread, and when it last asked */
+	_Atomic uint32_t inherited_nr;               /* holders with the key BY_DESCRIPTOR */
+	_Atomic uint32_t lost_nr;                    /* handles that have lost something */
+	uint32_t volume_nr;                          /* ever opened */
+	_Atomic uint64_t requests[THREAD_SLOT_NR];   /* a thread, and when it last asked */
+	_Atomic uint64_t contested_ns[NAME_SLOT_NR]; /* until when; see gone.c */
 	struct list kept;
-	struct kept_name kept_names[KEPT_NAME_NR];
 	size_t ahead_bytes;
 	_Atomic uint32_t loss_nr; /* how often delayed changes were lost */
 	bool tending, tend_due, sweeping, sweep_due;
@@ -494,15 +486,29 @@ const struct admission *request_admission(void);
 /* From here on the request must be finished, whoever waits. */
 void request_insist(void);
 /* While this is on, any signal to the program cancels the request's calls at once. */
-void request_interruptible(fuse_req_t req, bool on);
+void request_interruptible(bool on);
+bool request_is_interrupted(void);
 
 /* --- caller.c --- */
 
-/* Has the thread that waits for a request since began_ns been killed, or asked to end? */
-bool caller_has_left(pid_t pid, uint64_t began_ns);
+/* For dfuse.sees_callers. */
+bool callers_are_visible(const struct dfuse_conf *conf);
+/* The id in /proc of a thread that the kernel has named, or 0. The functions below take these. */
+static inline pid_t
+caller_id(const struct dfuse *d, pid_t tid)
+{
+	return d->sees_callers && tid > 0 ? tid : 0;
+}
+
+/* Has the thread that waits for a request since began_ns been killed, or asked to end?
+ * interrupted: the kernel has reported a signal. */
+bool caller_has_left(pid_t tid, bool interrupted, uint64_t began_ns);
+bool caller_is_gone(pid_t tid);
+/* 1 or 0, and -1 if the groups of the requesting thread cannot be known. */
+int caller_in_group(fuse_req_t req, gid_t gid);
 /* False if the thread is asleep or gone. */
 bool caller_may_run(pid_t tid);
-/* The process of a thread, and then its ancestors. Returns how many it has found. */
+/* The process of a thread, and then its ancestors. Returns how many, or 0 if unknown. */
 uint32_t caller_lineage(pid_t tid, pid_t ret_pids[LINEAGE_MAX]);
 /* The inode numbers of the descriptors of a process, on any file system. They may be a second
  * old, and are valid until the next call. There are none before Linux 5.14. */
@@ -553,28 +559,16 @@ void tend_dir(struct node *dir);
 /* Store now all times of directories that are still due. */
 int dir_times_store(struct volume *vol);
 
-/* --- walker.c: the requests of one system call --- */
+/* --- gone.c: files that go during a system call --- */
 
-/* The requesting thread has looked up n. */
-void walker_looked(fuse_req_t req, struct node *n);
-/* Has it just done so, with nothing changed since? True only once. */
-bool walker_just_looked(fuse_req_t req, struct node *n);
-/* Is the kernel repeating the thread's system call? */
-bool walker_retries(fuse_req_t req);
-/* A lookup of that walk has opened a file. */
-struct walker walker_opened(fuse_req_t req);
-/* Wait until that walk no longer needs the file. */
-void walker_await(struct node *n, const struct walker *then);
-/* The same where a wrong no would give the program ESTALE, and a wrong yes costs little. */
-bool walker_may_retry(fuse_req_t req);
-/* ESTALE, unless the requesting thread's last ESTALE was for this node too. */
-int stale_once(fuse_req_t req, const struct node *n, int otherwise);
-/* Has it done so, whatever it has asked since? */
-bool walker_has_looked(fuse_req_t req, struct node *n);
-/* The thread's system call is over. */
-void walker_done(fuse_req_t req);
-/* Is this the thread's second attempt to rename the name? If not, its next one is. */
-bool walker_renames_again(fuse_req_t req, const struct node *dir, const char *name);
+/* The answer to a request that has found n gone: ESTALE if the kernel should repeat the call. */
+int gone_error(struct node *n, int otherwise);
+uint16_t name_slot(const char *name);
+/* Returns ESTALE. Lookups of the name keep their files open from now on. */
+int name_contest(struct dfuse *d, uint16_t slot);
+bool name_is_contested(const struct dfuse *d, const char *name);
+/* After such a lookup: wait until no call can need the file. */
+void contested_hold(struct node *n);
 
 /* --- delay.c: write-behind --- */
 
@@ -639,7 +633,7 @@ mode_t node_mode_within(struct node *n, uint32_t age_ms);
 int node_kill_suid(struct node *n);
 void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
 /* What a change of n gives if it has returned rc, which may say that n has gone meanwhile. */
-int change_result(fuse_req_t req, struct node *n, int rc);
+int change_result(struct node *n, int rc);
 void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to_set,
 		struct fuse_file_info *fi);
 void op_statfs(fuse_req_t req, fuse_ino_t ino);
@@ -647,10 +641,10 @@ void op_statfs(fuse_req_t req, fuse_ino_t ino);
 /* --- ops_name.c --- */
 
 /* Describe n as name in dir to the kernel, which gets the caller's reference. */
-void entry_fill(const struct node *dir, const char *name, struct node *n, uint64_t asked_ns,
+void entry_fill(struct node *dir, const char *name, struct node *n, uint64_t asked_ns,
 		struct fuse_entry_param *e);
 /* Answer a create. The kernel gets the reference to n, and the new handle gets obj. */
-void reply_created(fuse_req_t req, const struct node *dir, const char *name, struct node *n,
+void reply_created(fuse_req_t req, struct node *dir, const char *name, struct node *n,
 		   dfs_obj_t *obj, struct fuse_file_info *fi, bool delayed, bool cache_name);
 void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name);
 void op_forget(fuse_req_t req, fuse_ino_t ino, uint64_t nlookup);

@@ -5,7 +5,8 @@
  *
  * Dropping attributes never waits. Dropping a name waits for the lock of its directory, whose
  * holder may be waiting for another node's recall, which may be waiting for this one. A recall
- * therefore waits no longer than until the kernel would have dropped the name by itself.
+ * therefore waits no longer than until the kernel would have dropped the name by itself. That time
+ * counts from when the asking thread next runs, so the record of a name is kept much longer.
  */
 #include "posix/fuse/kept.h"
 
@@ -13,12 +14,9 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "client/dfs/mount/resume.h"
-
 enum {
 	KEEP_MS = 1000,
-	/* Before Linux 6.2, dropping a name also unmounts what is below it, and breaks getcwd(). */
-	NAME_BRIEF_MS = 100,
+	NAME_MS = 80,   /* with TICKS_MS, the longest wait of a recall or a rename */
 	TICKS_MS = 20,  /* the kernel rounds the time up to its ticks */
 	APPLY_MS = 100, /* a thread that keeps running has taken its answer by then */
 	LOOK_NS = 200000,
@@ -50,7 +48,7 @@ expired_free_locked(struct dfuse *d, uint64_t now_ns)
 	struct kept *k;
 
 	while ((k = list_first(&d->kept, struct kept, link)) != NULL && k->sent_ns != 0 &&
-	       k->until_ns + TICKS_MS * MS_NS < now_ns) {
+	       k->sent_ns + (KEEP_MS + TICKS_MS) * MS_NS < now_ns) {
 		list_del(&k->link);
 		free(k);
 	}
@@ -94,33 +92,22 @@ kept_answer_locked(struct kept *k)
 	return seconds;
 }
 
-static struct kept_name *
-name_of(const struct node *dir, const char *name)
-{
-	return &dir->vol->d->kept_names[(il_name_hash(node_ino(dir), name) >> 32) % KEPT_NAME_NR];
-}
-
 static struct kept *
-name_add_locked(const struct node *dir, const char *name, const struct dfs_trust *t)
+name_add_locked(struct node *dir, const char *name, const struct dfs_trust *t)
 {
-	struct kept *k =
-	    kept_add_locked(dir, name, t, dir->vol->d->expires_names ? KEEP_MS : NAME_BRIEF_MS);
-	struct kept_name *slot = name_of(dir, name);
-
-	if (k != NULL)
-		slot->until_ns = MAX(slot->until_ns, k->until_ns);
-	return k;
+	dir->kept_ns = dfuse_now_ns();
+	return kept_add_locked(dir, name, t, NAME_MS);
 }
 
 double
-keep_name(const struct node *dir, const char *name, daos_obj_id_t oid)
+keep_name(struct node *dir, const char *name, daos_obj_id_t oid)
 {
 	struct dfuse *d = dir->vol->d;
 	struct dfs_trust trust;
 	double seconds = 0;
 
 	dfuse_lock(d);
-	if (name_of(dir, name)->moving_ns < dfuse_now_ns() &&
+	if (!dir->renaming && dir->moving_ns < dfuse_now_ns() &&
 	    dfs_name_trust(dir->obj, name, oid, &trust))
 		seconds = kept_answer_locked(name_add_locked(dir, name, &trust));
 	dfuse_unlock(d);
@@ -152,36 +139,49 @@ keep_data_locked(struct node *n, struct il_file *file)
 	file->read_ms = (uint32_t)(k->until_ns / MS_NS) - TICKS_MS;
 }
 
-/* overlayfs takes a new temporary name for each attempt, so it cannot repeat a rename. It also
- * allows no other node to change its directories. */
-static bool
-is_of_overlayfs(const struct node *dir, const char *name)
+static void
+sleep_until(struct dfuse *d, uint64_t until_ns)
 {
-	char dir_name[DFS_MAX_NAME + 1];
+	uint64_t now_ns;
 
-	if (name[0] != '#' || name[1 + strspn(name + 1, "0123456789abcdef")] != '\0')
-		return false;
-	dfs_obj_place(dir->obj, dir_name);
-	return strcmp(dir_name, "work") == 0 || strcmp(dir_name, "index") == 0;
+	while ((now_ns = dfuse_now_ns()) < until_ns && !serve_ending(d))
+		job_wait(&now_ns, until_ns - now_ns);
 }
 
-bool
-keep_moved(const struct node *from, const char *name, const struct node *to, const char *new_name)
+/* Names tend to leave one after another, so only the first of them waits. */
+void
+keep_move_begin(struct node *from, struct node *to, const char *new_name)
 {
-	struct kept_name *slot = name_of(from, name);
-	uint64_t now_ns = dfuse_now_ns();
+	struct dfuse *d = from->vol->d;
+	uint64_t now_ns = dfuse_now_ns(), until_ns = now_ns + (NAME_MS + TICKS_MS) * MS_NS;
 	struct dfs_trust trust;
-	bool safe;
+	bool kept, safe;
 
+	dfuse_lock(d);
+	from->renaming = true;
+	kept = from->kept_ns + KEEP_MS * MS_NS > now_ns;
+	dfuse_unlock(d);
+	/* A further lookup asks for the delegation. */
+	if (kept && !dfs_name_trust(to->obj, NULL, to->obj->oid, &trust))
+		dfs_entry_get(to->vol->dfs, to->obj, new_name, &(struct dfs_entry){0});
+	dfuse_lock(d);
+	safe = dfs_name_trust(to->obj, NULL, to->obj->oid, &trust) && trust.until_ns >= until_ns &&
+	       (!kept || name_add_locked(to, new_name, &trust) != NULL);
+	if (!safe) {
+		from->moving_ns = now_ns + KEEP_MS * MS_NS;
+		from->kept_ns = 0;
+	}
+	dfuse_unlock(d);
+	if (kept && !safe)
+		sleep_until(d, until_ns);
+}
+
+void
+keep_move_end(struct node *from)
+{
 	dfuse_lock(from->vol->d);
-	safe = slot->until_ns + TICKS_MS * MS_NS < now_ns ||
-	       (dfs_name_trust(to->obj, NULL, to->obj->oid, &trust) &&
-		trust.until_ns >= slot->until_ns + TICKS_MS * MS_NS &&
-		name_add_locked(to, new_name, &trust) != NULL);
-	if (!safe)
-		slot->moving_ns = now_ns + KEEP_MS * MS_NS;
+	from->renaming = false;
 	dfuse_unlock(from->vol->d);
-	return safe || is_of_overlayfs(from, name) || is_of_overlayfs(to, new_name);
 }
 
 void
@@ -201,7 +201,7 @@ kept_sent(struct dfuse *d, struct kept **first)
 void
 kept_applied(struct dfuse *d, pid_t tid, uint64_t now_ns)
 {
-	atomic_store_explicit(&d->requests[(uint32_t)tid % WALKER_NR],
+	atomic_store_explicit(&d->requests[(uint32_t)tid % THREAD_SLOT_NR],
 			      (uint64_t)tid << 32 | (uint32_t)(now_ns >> 10), memory_order_relaxed);
 }
 
@@ -298,19 +298,24 @@ recall_collect(struct recall *r)
 	return sent;
 }
 
+/* When the thread has last asked for something, if that was after since_ns; else 0. */
+static uint64_t
+asked_again_ns(const struct dfuse *d, pid_t tid, uint64_t since_ns)
+{
+	uint64_t last = d->requests[(uint32_t)tid % THREAD_SLOT_NR];
+	int32_t later = (int32_t)(last - (since_ns >> 10));
+
+	return last >> 32 == (uint32_t)tid && later > 0 ? since_ns + ((uint64_t)later << 10) : 0;
+}
+
 int
 answer_await(const struct dfuse *d, pid_t tid, uint64_t sent_ns)
 {
 	int rc = 0;
 
-	while (rc == 0 && tid != 0 && dfuse_now_ns() < sent_ns + APPLY_MS * MS_NS) {
-		uint64_t last = d->requests[(uint32_t)tid % WALKER_NR];
-
-		if ((last >> 32 == (uint32_t)tid && (int32_t)(last - (sent_ns >> 10)) > 0) ||
-		    !caller_may_run(tid))
-			break;
+	while (rc == 0 && tid != 0 && dfuse_now_ns() < sent_ns + APPLY_MS * MS_NS &&
+	       asked_again_ns(d, tid, sent_ns) == 0 && caller_may_run(caller_id(d, tid)))
 		rc = job_wait(&rc, LOOK_NS);
-	}
 	return rc;
 }
 
@@ -339,7 +344,7 @@ recall_notify(struct recall *r)
 	struct dfuse *d = r->vol->d;
 	struct expiry *e = malloc(sizeof(*e));
 	struct list *pos, *next;
-	uint64_t until_ns = 0;
+	uint64_t until_ns = 0, applied_ns;
 
 	if (e == NULL)
 		return false;
@@ -352,13 +357,17 @@ recall_notify(struct recall *r)
 			fuse_lowlevel_notify_inval_inode(d->session, k->id, -1, 0);
 			continue;
 		}
-		until_ns = MAX(until_ns, k->until_ns + TICKS_MS * MS_NS);
+		applied_ns = k->tid != 0 ? asked_again_ns(d, k->tid, k->sent_ns) : k->sent_ns;
+		if (applied_ns == 0)
+			applied_ns = dfuse_now_ns();
+		until_ns = MAX(until_ns, applied_ns + (NAME_MS + TICKS_MS) * MS_NS);
 		list_del(&k->link);
 		list_push_back(&e->names, &k->link);
 	}
 	if (r->whole)
 		r->until_ns = until_ns;
-	if (until_ns != 0 && d->expires_names)
+	/* Before Linux 6.2, dropping a name also unmounts what is below it, and breaks getcwd(). */
+	if (until_ns > dfuse_now_ns() && d->expires_names)
 		return notify_until(d, &e->notice, until_ns) && r->whole;
 	copies_free(&e->names);
 	free(e);
@@ -370,8 +379,6 @@ kept_recall(void *vol, const daos_obj_id_t *oids, uint32_t nr)
 {
 	struct recall r = {.vol = vol, .nr = nr};
 	struct dfuse *d = r.vol->d;
-	uint64_t now_ns;
-	bool dropped;
 
 	if (serve_ending(d))
 		return;
@@ -386,8 +393,7 @@ kept_recall(void *vol, const daos_obj_id_t *oids, uint32_t nr)
 
 		answer_await(d, k->tid, k->sent_ns);
 	}
-	dropped = r.until_ns == 0 || recall_notify(&r);
-	while (!dropped && (now_ns = dfuse_now_ns()) < r.until_ns && !serve_ending(d))
-		job_wait(&r, r.until_ns - now_ns);
+	if (r.until_ns != 0 && !recall_notify(&r))
+		sleep_until(d, r.until_ns);
 	copies_free(&r.kept);
 }

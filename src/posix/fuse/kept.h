@@ -10,15 +10,15 @@
 #include "posix/fuse/dfuse.h"
 
 /* That name in dir leads to oid. */
-double keep_name(const struct node *dir, const char *name, daos_obj_id_t oid);
+double keep_name(struct node *dir, const char *name, daos_obj_id_t oid);
 /* The attributes of n, as the mount knows them after this call. With the mount's lock. */
 double keep_attrs_locked(struct node *n);
 /* The data of an open file, in the libraries. With the mount's lock. */
 void keep_data_locked(struct node *n, struct il_file *file);
-/* Before a rename, with which the kernel moves a name that it keeps. False: no delegation vouches
- * for the new name, and the kernel gets no more time for the old one. */
-bool keep_moved(const struct node *from, const char *name, const struct node *to,
-		const char *new_name);
+/* Call both around a rename, with which the kernel moves a name that it keeps. The first waits
+ * until the name has expired, unless a delegation vouches for the new one. */
+void keep_move_begin(struct node *from, struct node *to, const char *new_name);
+void keep_move_end(struct node *from);
 
 /* The running request has been answered. */
 void kept_sent(struct dfuse *d, struct kept **first);

@@ -595,10 +595,11 @@ is_deadlock(const struct waiter *cycle, uint32_t nr)
 static int
 wait_for(fuse_req_t req, const struct lock *wanted, const struct refusal *r, uint64_t pause_ns)
 {
-	struct waiter cycle[CHAIN_MAX], me = {.owner = wanted->owner,
-					      .blocker = r->owner,
-					      .tid = fuse_req_ctx(req)->pid,
-					      .pid = (pid_t)wanted->range.pid};
+	struct waiter cycle[CHAIN_MAX],
+	    me = {.owner = wanted->owner,
+		  .blocker = r->owner,
+		  .tid = caller_id(dfuse_of(req), fuse_req_ctx(req)->pid),
+		  .pid = (pid_t)wanted->range.pid};
 	struct dfuse *d = dfuse_of(req);
 	uint32_t cycle_nr = 0;
 	int rc;
@@ -616,9 +617,8 @@ wait_for(fuse_req_t req, const struct lock *wanted, const struct refusal *r, uin
 	dfuse_lock(d);
 	list_del(&me.link);
 	dfuse_unlock(d);
-	return rc == ECANCELED || (rc == 0 && (fuse_req_interrupted(req) || serve_ending(d)))
-		   ? EINTR
-		   : rc;
+	return rc == ECANCELED || (rc == 0 && (request_is_interrupted() || serve_ending(d))) ? EINTR
+											     : rc;
 }
 
 /* False: a request for the same range is in the target's queue already. */
@@ -660,17 +660,17 @@ wait_for_node(fuse_req_t req, const struct lock *wanted, const struct refusal *r
 	int rc = 0;
 
 	for (; !queue_enter(d, r->locks, &me); behind = true)
-		if (job_wait(&r->locks->queued, PAUSE_MAX_NS) != 0 || fuse_req_interrupted(req) ||
+		if (job_wait(&r->locks->queued, PAUSE_MAX_NS) != 0 || request_is_interrupted() ||
 		    serve_ending(d))
 			return EINTR;
 	if (!behind) {
-		request_interruptible(req, true);
+		request_interruptible(true);
 		rc = dfs_lock_wait(wanted->handle->obj, r->session, &wanted->range,
 				   (dfuse_now_ns() - request_began_ns()) / MS_NS);
-		request_interruptible(req, false);
+		request_interruptible(false);
 	}
 	queue_leave(d, r->locks, &me);
-	if (fuse_req_interrupted(req) || serve_ending(d))
+	if (request_is_interrupted() || serve_ending(d))
 		return EINTR;
 	return rc == 0 ? 0 : wait_for(req, wanted, r, pause_ns);
 }
@@ -716,7 +716,7 @@ block(fuse_req_t req, const struct lock *wanted, const struct refusal *r, uint64
 		d->blocked_nr++;
 		rc = job_wait(d, PAUSE_MAX_NS);
 	}
-	return d->leaving == LEAVING_NOW && !fuse_req_interrupted(req) ? ERESTART : rc;
+	return d->leaving == LEAVING_NOW && !request_is_interrupted() ? ERESTART : rc;
 }
 
 static int

@@ -187,6 +187,7 @@ dfuse_run(const struct dfuse_conf *conf, int ready_fd, char *err, size_t err_len
 	d->conf = *conf;
 	d->ready_fd = ready_fd;
 	d->uid = getuid();
+	d->sees_callers = callers_are_visible(conf);
 	d->resuming = conf->role != ROLE_FIRST;
 	pthread_mutex_init(&d->lock, NULL);
 	list_init(&d->volumes);

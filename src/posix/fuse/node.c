@@ -336,6 +336,8 @@ node_named(struct node *n, const struct node *dir, const char *name)
 
 	dfuse_lock(d);
 	n->unlinked |= dir == NULL;
+	if (dir != NULL)
+		n->name_slot = name_slot(name);
 	if (n->obj != NULL && n->name_hash != hash) {
 		name_unlink_locked(d, n);
 		n->name_hash = hash;
@@ -395,6 +397,7 @@ resume_locked(struct node *n, struct saved_node *s)
 	n->id = s->id;
 	link_locked(d, n);
 	n->name_hash = s->name_hash;
+	n->name_slot = name_slot(s->name);
 	if (n->name_hash != 0)
 		name_link_locked(d, n);
 	if (S_ISDIR(n->mode) && s->name[0] != '\0')

@@ -289,7 +289,7 @@ refresh(fuse_req_t req, struct node *n)
 		return rc;
 	/* A path walk that ends at a name which another node has removed or replaced begins again.
 	 */
-	return is_held(n) ? 0 : stale_once(req, n, 0);
+	return is_held(n) ? 0 : gone_error(n, 0);
 }
 
 /* The kernel names a handle for a read, and for a seek to the end. */
@@ -306,9 +306,10 @@ file_getattr(fuse_req_t req, struct node *n, struct handle *h)
 		state.size = st.st_size;
 		h = NULL; /* only this mount can have changed it */
 	} else if (h == NULL || !size_is_enough(h, &state)) {
-		if (h != NULL || n->opened != NULL || !walker_just_looked(req, n))
-			rc = refresh(req, n);
+		rc = refresh(req, n);
 		state = file_state_known(n, request_began_ns());
+		if (state.known.gone && n->opened == NULL)
+			state.size = n->size.newest; /* its array may have been freed */
 	}
 	if (rc == 0)
 		rc = pages_refresh(n, &state, h != NULL ? FOR_READ : FOR_STAT);
@@ -332,7 +333,7 @@ op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	}
 	if (ino == FUSE_ROOT_ID)
 		dfuse_of(req)->root_known = true;
-	if (n->obj != NULL && !walker_just_looked(req, n) && !echoes(n, &asked_ns)) {
+	if (n->obj != NULL && !echoes(n, &asked_ns)) {
 		asked_ns = request_began_ns();
 		rc = refresh(req, n);
 	}
@@ -447,13 +448,13 @@ owner_flag(fuse_req_t req, const struct node *n, int to_set, struct stat *st)
 /* The name led to the file during this call, which therefore comes before the removal. A cached
  * name may be older. */
 int
-change_result(fuse_req_t req, struct node *n, int rc)
+change_result(struct node *n, int rc)
 {
 	if (rc != ENOENT)
 		return rc;
 	if (others_may_write(n->vol) && !S_ISDIR(n->mode))
 		return 0;
-	return is_held(n) ? rc : stale_once(req, n, ENOENT);
+	return is_held(n) ? rc : gone_error(n, ENOENT);
 }
 
 void
@@ -465,7 +466,7 @@ op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to_set, struct
 	int flags = flags_of(n, to_set, &st), rc;
 
 	flags |= owner_flag(req, n, to_set, &st);
-	rc = change_result(req, n, attrs_set(n, &st, flags));
+	rc = change_result(n, attrs_set(n, &st, flags));
 	if (rc == ENOENT)
 		rc = dfs_removed_setattr(n->obj, &st, flags);
 	if (rc == 0) {

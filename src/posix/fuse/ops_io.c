@@ -25,9 +25,11 @@ reads(int flags)
 static bool
 is_direct(const struct node *n, int flags)
 {
-	/* O_DIRECT bypasses the cache anyway, and asks for the size before an asynchronous read. */
-	return !n->vol->cache.pages || !reads(flags) ||
-	       (writes(flags) && n->vol->d->direct_maps && (flags & O_DIRECT) == 0);
+	const struct dfuse *d = n->vol->d;
+	bool appends = (flags & O_APPEND) != 0 && d->conf.atomic_append;
+
+	return !n->vol->cache.pages ||
+	       (writes(flags) && (!reads(flags) || d->direct_maps || appends));
 }
 
 /* With cache times, a later lock has to drop that name from the kernel's cache, if it has gone by
@@ -206,19 +208,18 @@ open_truncate(struct node *n, dfs_obj_t *obj, struct node **ret_setting)
 }
 
 static int
-open_now(fuse_req_t req, struct node *n, int flags, dfs_obj_t **ret_obj,
-	 struct file_state *ret_state)
+open_now(struct node *n, int flags, dfs_obj_t **ret_obj, struct file_state *ret_state)
 {
 	const struct dfuse_cache *cache = &n->vol->cache;
-	bool asks = (cache->coherent || (cache->data > 0 && (flags & O_TRUNC) == 0)) &&
-		    !walker_has_looked(req, n);
+	/* Without cache times, the kernel's permission check has just had the attributes confirmed.
+	 */
+	bool asks = !cache->coherent && cache->data > 0 && (flags & O_TRUNC) == 0;
 	int rc = dfs_reopen(n->obj, asks ? DFS_REOPEN_READ : DFS_REOPEN_KNOWN, ret_obj);
 
 	if (rc != 0)
-		return rc == ENOENT ? stale_once(req, n, ESTALE) : rc;
-	*ret_state = file_state_known(n, asks && (flags & O_TRUNC) == 0 ? request_began_ns() : 0);
+		return rc == ENOENT ? gone_error(n, ESTALE) : rc;
+	*ret_state = file_state_known(n, asks ? request_began_ns() : 0);
 	node_attrs_check(n);
-	walker_done(req);
 	return 0;
 }
 
@@ -244,7 +245,7 @@ op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	int rc = EROFS;
 
 	if (n->vol->dfs->amode != O_RDONLY || !(writes(fi->flags) || truncates))
-		rc = open_now(req, n, fi->flags, &obj, &state);
+		rc = open_now(n, fi->flags, &obj, &state);
 	if (rc == 0 && truncates && (rc = open_truncate(n, obj, &setting)) != 0)
 		dfs_release(obj);
 	if (rc == 0)
@@ -253,7 +254,6 @@ op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 		handle_release(handle_of(fi));
 	if (rc == 0) {
 		access_note(n->vol, n->obj, fi->flags);
-		job_wake(n); /* a lookup that has kept the file open */
 		if (fuse_reply_open(req, fi) == -ENOENT)
 			handle_release(handle_of(fi));
 	} else {
@@ -443,6 +443,23 @@ writeback_cut(struct handle *h, off_t off, size_t *len)
 	return rc;
 }
 
+/* The kernel sends an append through its cache in two parts, and does not say that one follows. */
+static void
+appends_tell(struct node *n)
+{
+	char name[DFS_MAX_NAME + 1] = "", text[DFS_MAX_NAME + 256];
+
+	if (atomic_exchange(&n->vol->d->told_of_appends, true))
+		return;
+	node_parent_id(n, name);
+	snprintf(text, sizeof(text),
+		 "several nodes append to '%s', and a program here has it open for reading too "
+		 "(mode a+). Before Linux 6.6 its records can be split by those of other nodes; "
+		 "mount with --atomic-append",
+		 name);
+	user_tell(n->vol->d, text);
+}
+
 void
 op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t off,
 	 struct fuse_file_info *fi)
@@ -485,6 +502,8 @@ op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t of
 		pages_failed(n, rc);
 	node_changed(n);
 	rc = write_turn_end(n, &turn, at, rc);
+	if (rc == 0 && turn.kind == TURN_CACHED && at > off)
+		appends_tell(n);
 	if (rc == ENOSPC || rc == EDQUOT)
 		tend_soon(n->vol->d, true);
 	if (rc != 0)

@@ -12,11 +12,9 @@
 #include "posix/fuse/takeover/takeover.h"
 #include "posix/fuse/start/start.h"
 
-enum { GROUPS_MAX = 1024 };
-
 /* oid is what the entry has, which for a link to another container is not n. */
 static void
-entry_fill_via(const struct node *dir, const char *name, daos_obj_id_t oid, struct node *n,
+entry_fill_via(struct node *dir, const char *name, daos_obj_id_t oid, struct node *n,
 	       uint64_t asked_ns, struct fuse_entry_param *e)
 {
 	const struct dfuse_cache *cache = &dir->vol->cache;
@@ -38,7 +36,7 @@ oid_of(const struct node *n)
 }
 
 void
-entry_fill(const struct node *dir, const char *name, struct node *n, uint64_t asked_ns,
+entry_fill(struct node *dir, const char *name, struct node *n, uint64_t asked_ns,
 	   struct fuse_entry_param *e)
 {
 	entry_fill_via(dir, name, oid_of(n), n, asked_ns, e);
@@ -46,16 +44,13 @@ entry_fill(const struct node *dir, const char *name, struct node *n, uint64_t as
 
 /* found: what a lookup has found in the entry, or NULL. */
 static void
-reply_entry(fuse_req_t req, const struct node *dir, const char *name, struct node *n,
+reply_entry(fuse_req_t req, struct node *dir, const char *name, struct node *n,
 	    const dfs_obj_t *found)
 {
 	struct fuse_entry_param e;
 
 	entry_fill_via(dir, name, found != NULL ? found->oid : oid_of(n), n, request_began_ns(),
 		       &e);
-	if (found != NULL && n->vol == dir->vol && e.attr_timeout == 0 &&
-	    (n->vol->cache.attr == 0 || others_may_write(n->vol)))
-		walker_looked(req, n);
 	if (fuse_reply_entry(req, &e) == -ENOENT)
 		node_forget(n, 1); /* the asker is gone, and with it the reference */
 }
@@ -87,27 +82,21 @@ node_of_obj(struct volume *vol, dfs_obj_t *obj, struct node **ret_node)
 	return rc == 0 ? node_get(vol, name_only, ret_node) : rc;
 }
 
-/*
- * A file may be replaced and freed between its lookup and its open, which makes the kernel walk
- * again. The second time the lookup opens the file, so that it cannot happen twice.
- */
 static void
 lookup_in(fuse_req_t req, struct node *dir, const char *name)
 {
 	struct volume *vol = dir->vol;
-	int flags = vol->dfs->amode | O_NOFOLLOW | (walker_retries(req) ? 0 : O_PATH);
-	bool pending = bypass_name_pending(dir, name), parked;
+	bool contested = name_is_contested(vol->d, name);
+	int flags = vol->dfs->amode | O_NOFOLLOW | (contested ? 0 : O_PATH);
+	bool pending = bypass_name_pending(dir, name), held;
 	struct node *n = NULL;
 	dfs_obj_t *obj = NULL;
-	struct walker walker = {0};
 	struct stat st;
 	int rc = dfs_lookup_rel(vol->dfs, dir->obj, name, flags, &obj, NULL, &st);
 
 	if (rc == 0 && volume_follow(vol, obj, &n) != 0)
 		rc = node_of_obj(vol, obj, &n);
-	parked = rc == 0 && obj->is_open && node_open(n) == 0;
-	if (parked)
-		walker = walker_opened(req);
+	held = rc == 0 && obj->is_open && node_open(n) == 0;
 	if (rc == 0) {
 		node_count(n);
 		reply_entry(req, dir, name, n, obj);
@@ -117,11 +106,11 @@ lookup_in(fuse_req_t req, struct node *dir, const char *name)
 	} else {
 		reply_rc(req, rc);
 	}
-	if (parked)
-		walker_await(n, &walker);
+	if (held)
+		contested_hold(n);
 	if (obj != NULL)
 		dfs_release(obj);
-	if (parked)
+	if (held)
 		node_close(n);
 }
 
@@ -169,6 +158,8 @@ forget(struct dfuse *d, fuse_ino_t ino, uint64_t nr)
 	if (n == NULL)
 		return;
 	node_lookups_add(n, -(int64_t)nr);
+	if (n->opened != NULL)
+		job_wake(n); /* contested_hold() */
 	node_forget(n, nr);
 }
 
@@ -197,7 +188,7 @@ op_readlink(fuse_req_t req, fuse_ino_t ino)
 
 	access_note(n->vol, n->obj, O_RDONLY);
 	if (rc != 0)
-		reply_rc(req, rc == ENOENT ? stale_once(req, n, ENOENT) : rc);
+		reply_rc(req, rc == ENOENT ? gone_error(n, ESTALE) : rc);
 	else
 		fuse_reply_readlink(req, buf);
 }
@@ -247,7 +238,7 @@ make(fuse_req_t req, struct node *dir, const char *name, struct dfs_new *what,
 	rc = create_once(dir, name, what, ret_obj);
 	/* Another node has removed the directory, and may have made a new one of that name. */
 	if (rc != 0)
-		return rc == ENOENT && stale_once(req, dir, 0) != 0 ? ESTALE : rc;
+		return rc == ENOENT ? gone_error(dir, rc) : rc;
 	dir_changed(dir, S_ISDIR(what->mode));
 	rc = node_of_obj(dir->vol, *ret_obj, ret_node);
 	if (rc != 0)
@@ -302,7 +293,7 @@ op_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t newparent, const char *newnam
 	if (rc == 0)
 		rc = link_once(n, dir, newname);
 	if (rc != 0) {
-		reply_rc(req, rc == ENOENT ? stale_once(req, n, ENOENT) : rc);
+		reply_rc(req, rc == ENOENT ? gone_error(n, ENOENT) : rc);
 		return;
 	}
 	dir_changed(dir, 0);
@@ -314,8 +305,8 @@ op_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t newparent, const char *newnam
 }
 
 void
-reply_created(fuse_req_t req, const struct node *dir, const char *name, struct node *n,
-	      dfs_obj_t *obj, struct fuse_file_info *fi, bool delayed, bool cache_name)
+reply_created(fuse_req_t req, struct node *dir, const char *name, struct node *n, dfs_obj_t *obj,
+	      struct fuse_file_info *fi, bool delayed, bool cache_name)
 {
 	struct file_state state = file_state_known(n, 0);
 	struct fuse_entry_param e;
@@ -345,23 +336,26 @@ reply_created(fuse_req_t req, const struct node *dir, const char *name, struct n
 	size_set_end(setting);
 }
 
-static bool
-in_group(void *req, gid_t gid)
-{
-	gid_t groups[GROUPS_MAX];
-	int nr = fuse_req_getgroups(req, GROUPS_MAX, groups);
+struct asker {
+	fuse_req_t req;
+	bool unknown; /* its groups were needed, and cannot be known */
+};
 
-	for (int i = 0; i < MIN(nr, GROUPS_MAX); i++)
-		if (groups[i] == gid)
-			return true;
-	return gid == fuse_req_ctx(req)->gid;
+static bool
+in_group(void *arg, gid_t gid)
+{
+	struct asker *a = arg;
+	int member = caller_in_group(a->req, gid);
+
+	a->unknown |= member < 0;
+	return member == 1;
 }
 
 /* ENODATA: the file has no ACL. */
 static int
-acl_permits(fuse_req_t req, dfs_obj_t *obj, gid_t file_gid, int access)
+acl_permits(struct asker *a, dfs_obj_t *obj, gid_t file_gid, int access)
 {
-	struct dfs_user user = {fuse_req_ctx(req)->uid, in_group, req};
+	struct dfs_user user = {fuse_req_ctx(a->req)->uid, in_group, a};
 	daos_size_t len = DFS_MAX_XATTR_LEN;
 	void *acl = malloc(len);
 	int rc = acl == NULL ? ENOMEM : dfs_getxattr(obj->dfs, obj, ACL_ACCESS, acl, &len);
@@ -374,15 +368,17 @@ acl_permits(fuse_req_t req, dfs_obj_t *obj, gid_t file_gid, int access)
 
 /*
  * The kernel checks no permissions on a file that it believes to be new. ESTALE makes it look the
- * file up and check, but only once in a system call. After that the mode and the ACL decide here.
+ * file up and check, but only once in a system call. While the name is contested, the mode and the
+ * ACL decide here.
  */
 static int
-existing_permits(fuse_req_t req, dfs_obj_t *obj, int flags)
+existing_permits(fuse_req_t req, const char *name, dfs_obj_t *obj, int flags)
 {
 	mode_t wanted = ((flags & O_ACCMODE) != O_WRONLY ? S_IROTH : 0) |
 			((flags & O_ACCMODE) != O_RDONLY || (flags & O_TRUNC) != 0 ? S_IWOTH : 0);
 	uid_t uid = fuse_req_ctx(req)->uid;
 	struct dfs_known known;
+	struct asker a = {req};
 	mode_t granted;
 	int rc;
 
@@ -391,15 +387,17 @@ existing_permits(fuse_req_t req, dfs_obj_t *obj, int flags)
 		return ESTALE;
 	if (known.e.uid == uid && (wanted & ~(known.e.mode >> 6)) == 0)
 		return 0;
-	if (!walker_may_retry(req))
+	if (!name_is_contested(dfuse_of(req), name))
 		return ESTALE;
 	/* As in Linux, an ACL does not count while its mask is empty. */
 	if (uid != 0 && uid != known.e.uid && (known.e.flags & E_XATTRS) != 0 &&
 	    (known.e.mode & S_IRWXG) != 0 &&
-	    (rc = acl_permits(req, obj, known.e.gid, (int)wanted)) != ENODATA)
-		return rc;
-	granted = known.e.mode >> (known.e.uid == uid ? 6 : in_group(req, known.e.gid) ? 3 : 0);
-	return uid == 0 || (wanted & ~granted) == 0 ? 0 : EACCES;
+	    (rc = acl_permits(&a, obj, known.e.gid, (int)wanted)) != ENODATA)
+		return a.unknown ? ESTALE : rc;
+	if (uid == 0 || (known.e.uid != uid && (wanted & ~(known.e.mode & known.e.mode >> 3)) == 0))
+		return 0;
+	granted = known.e.mode >> (known.e.uid == uid ? 6 : in_group(&a, known.e.gid) ? 3 : 0);
+	return a.unknown ? ESTALE : (wanted & ~granted) == 0 ? 0 : EACCES;
 }
 
 /* A create without O_EXCL has found its name taken. */
@@ -413,7 +411,9 @@ create_existing(fuse_req_t req, struct node *dir, const char *name, int flags,
 
 	if (rc != 0)
 		return rc;
-	rc = existing_permits(req, *ret_obj, flags);
+	rc = existing_permits(req, name, *ret_obj, flags);
+	if (rc == ESTALE)
+		name_contest(dir->vol->d, name_slot(name));
 	if (rc == 0)
 		rc = node_of_obj(dir->vol, *ret_obj, ret_node);
 	if (rc == 0 && (flags & O_TRUNC) != 0 && (rc = node_truncate(*ret_node, *ret_obj)) != 0)
@@ -524,33 +524,25 @@ name_arrived(struct node *dir, const char *name, const struct dfs_entry *e)
 	node_forget(n, 1);
 }
 
-/* After ESTALE the kernel looks the names up again, and gets no time for one that it may not move.
- */
-static int
-names_keep(fuse_req_t req, const struct node *from, const char *name, const struct node *to,
-	   const char *new_name, unsigned int flags)
-{
-	bool safe = keep_moved(from, name, to, new_name);
-
-	if (flags == RENAME_EXCHANGE)
-		safe &= keep_moved(to, new_name, from, name);
-	return safe || walker_renames_again(req, from, name) ? 0 : ESTALE;
-}
-
 void
 op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t newparent,
 	  const char *newname, unsigned int flags)
 {
 	struct node *from = node_of(dfuse_of(req), parent), *to = node_of(dfuse_of(req), newparent);
 	int rc = from->vol != to->vol ? EXDEV : name_prepare_in(to, newname);
+	bool keeps = rc == 0 && others_may_write(from->vol);
 	struct dfs_entry e[2];
 	int moved, back;
 
-	if (rc == 0 && others_may_write(from->vol))
-		rc = names_keep(req, from, name, to, newname, flags);
 	request_insist(); /* who gives up does not learn which name it has */
+	if (keeps)
+		keep_move_begin(from, to, newname);
+	if (keeps && flags == RENAME_EXCHANGE)
+		keep_move_begin(to, from, name);
 	if (rc == 0)
 		rc = dfs_rename(from->vol->dfs, from->obj, name, to->obj, newname, flags, e);
+	keep_move_end(from);
+	keep_move_end(to);
 	if (rc != 0) {
 		reply_rc(req, rc);
 		return;

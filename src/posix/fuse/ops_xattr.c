@@ -59,7 +59,7 @@ reply_changed(fuse_req_t req, struct node *n, const char *name, int rc)
 	/* The directory leads to another container now, or no longer does. */
 	if (rc == 0 && S_ISDIR(n->obj->mode) && strcmp(name, DUNS_XATTR_NAME) == 0)
 		notify_name(n);
-	reply_rc(req, change_result(req, n, rc));
+	reply_rc(req, change_result(n, rc));
 }
 
 /* cp -p sets the mode by an ACL that says no more. */
@@ -131,7 +131,7 @@ op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t size)
 		rc = buf == NULL ? ENOMEM : dfs_getxattr(n->vol->dfs, n->obj, name, buf, &len);
 		/* The kernel asks for the ACL of a file that it is about to find stale. */
 		if (rc == ENOENT)
-			rc = is_acl(name) ? ENODATA : stale_once(req, n, ENODATA);
+			rc = is_acl(name) ? ENODATA : gone_error(n, ENODATA);
 		reply_value(req, rc, buf, len, size);
 		free(buf);
 	}
@@ -145,7 +145,7 @@ op_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size)
 	char *buf = malloc(size + 1);
 	int rc = buf == NULL ? ENOMEM : dfs_listxattr(n->vol->dfs, n->obj, buf, &len);
 
-	reply_value(req, rc == ENOENT ? stale_once(req, n, ENOENT) : rc, buf, len, size);
+	reply_value(req, rc == ENOENT ? gone_error(n, ENOENT) : rc, buf, len, size);
 	free(buf);
 }
 

@@ -36,6 +36,10 @@ enum {
 	END_MS = 5000,    /* jobs get this long to finish at the end, before they are cancelled */
 };
 
+/* With this flag, FUSE_INIT has a second word of flags (Linux 5.17). Older headers lack both. */
+#define INIT_EXT (1U << 30)
+enum { OFFER_FLAGS2_IDX = 4, ANSWER_FLAGS2_IDX = 8 };
+
 /* In flags2: files without a page cache may be mapped shared (Linux 6.6; libfuse 3.16 names it). */
 #define DIRECT_IO_ALLOW_MMAP (1U << 4)
 
@@ -64,9 +68,10 @@ struct job {
 	void *arg;
 	struct fuse_in_header *in;
 	struct request_buffer *buffer; /* that in points into; NULL: the job has a copy */
-	uint64_t began_ns;
-	pid_t pid;                /* the thread that waits; 0: none, or none that matters */
-	fuse_req_t interruptible; /* request_interruptible(), or NULL */
+	uint64_t unique, began_ns;
+	bool optional;            /* it may end when its caller has left */
+	bool interruptible;       /* request_interruptible() */
+	_Atomic bool interrupted; /* its caller has had a signal */
 	bool given_up;
 	bool lasting;
 	bool arriving; /* it counts in the server's arriving_nr */
@@ -84,6 +89,7 @@ struct worker {
 	_Atomic uint64_t kick_nr;
 	_Atomic bool reading;
 	struct job main;
+	pthread_mutex_t jobs_lock; /* for changing that list, and for other threads */
 	struct list jobs, waiting;
 	uint32_t job_nr, run_nr;
 	bool watching; /* the job that looks after waiting programs exists */
@@ -230,26 +236,24 @@ request_admission(void)
 static void
 job_insist(struct job *job)
 {
-	job->pid = 0;
+	job->optional = false;
 	dc_job_cancel(job->dc, false);
 	job->given_up = false;
 }
 
-static void
-interrupt_arrived(fuse_req_t req, void *worker)
+bool
+request_is_interrupted(void)
 {
-	worker_kick(worker);
+	return job_self()->interrupted;
 }
 
 void
-request_interruptible(fuse_req_t req, bool on)
+request_interruptible(bool on)
 {
 	struct job *job = job_self();
 
-	job->interruptible = on ? req : NULL;
-	fuse_req_interrupt_func(req, on ? interrupt_arrived : NULL, job->worker);
-	if (!on && !job->given_up)
-		dc_job_cancel(job->dc, false);
+	job->interruptible = on;
+	dc_job_cancel(job->dc, job->given_up || (on && job->interrupted));
 }
 
 static void
@@ -260,8 +264,7 @@ interrupted_cancel(struct worker *w)
 	list_for_each (pos, &w->jobs) {
 		const struct job *job = list_entry(pos, struct job, link);
 
-		if (job->interruptible != NULL &&
-		    (serve_ending(w->d) || fuse_req_interrupted(job->interruptible)))
+		if (job->interruptible && (serve_ending(w->d) || job->interrupted))
 			dc_job_cancel(job->dc, true);
 	}
 }
@@ -459,7 +462,9 @@ job_run(void *arg)
 		job->fn(job->arg);
 	else
 		request_run(job);
+	pthread_mutex_lock(&job->worker->jobs_lock);
 	list_del(&job->link);
+	pthread_mutex_unlock(&job->worker->jobs_lock);
 	if (--job->worker->job_nr == 0 && serve_ending(job->worker->d))
 		worker_wake(job->worker, job->worker);
 	free(job);
@@ -475,7 +480,9 @@ job_spawn(struct worker *w, struct job *job)
 		free(job);
 		return ENOMEM;
 	}
+	pthread_mutex_lock(&w->jobs_lock);
 	list_push_back(&w->jobs, &job->link);
+	pthread_mutex_unlock(&w->jobs_lock);
 	w->job_nr++;
 	return 0;
 }
@@ -503,6 +510,26 @@ job_start_lasting(void (*fn)(void *arg), void *arg)
 	return job_start_on(job_self()->worker, fn, arg, true);
 }
 
+static bool
+has_caller(const struct fuse_in_header *in)
+{
+	return in->nodeid != 0 && in->opcode != FUSE_FORGET && in->opcode != FUSE_RELEASE &&
+	       in->opcode != FUSE_RELEASEDIR;
+}
+
+/* Read-ahead outlives its thread, and keeps pages locked. */
+static bool
+is_abandoned(const struct job *job)
+{
+	const struct fuse_read_in *read = (const void *)(job->in + 1);
+	pid_t tid = caller_id(job->worker->d, (pid_t)job->in->pid);
+
+	if (job->in->opcode == FUSE_READ && (read->read_flags & FUSE_READ_LOCKOWNER) == 0 &&
+	    caller_is_gone(tid))
+		return true;
+	return caller_has_left(tid, job->interrupted, job->began_ns);
+}
+
 /* On a hard mount, a request that must be finished may take for ever. It goes on without its
  * program. Returns whether that still waits. */
 static bool
@@ -510,12 +537,10 @@ insisting_watch(struct job *job, uint64_t now_ns)
 {
 	struct dfuse *d = job->worker->d;
 
-	if (!d->conf.hard || job->in == NULL || job->in->pid == 0 || job->answered ||
-	    job->left_behind || job->in->opcode == FUSE_RELEASE || job->in->opcode == FUSE_IOCTL ||
-	    job->in->opcode == FUSE_FORGET || job->in->nodeid == 0 || is_by_handle(job->in))
+	if (!d->conf.hard || job->in == NULL || !has_caller(job->in) || job->answered ||
+	    job->left_behind || job->in->opcode == FUSE_IOCTL || is_by_handle(job->in))
 		return false;
-	if (now_ns - job->began_ns < WATCH_MS * MS_NS ||
-	    !caller_has_left((pid_t)job->in->pid, job->began_ns))
+	if (now_ns - job->began_ns < WATCH_MS * MS_NS || !is_abandoned(job))
 		return true;
 	request_pin(d, job->in, true);
 	job->left_behind = true;
@@ -541,11 +566,11 @@ callers_watch(void *arg)
 		list_for_each (pos, &w->jobs) {
 			struct job *job = list_entry(pos, struct job, link);
 
-			any |= job->pid != 0 || insisting_watch(job, now_ns);
-			if (job->pid == 0 || job->given_up ||
+			any |= job->optional || insisting_watch(job, now_ns);
+			if (!job->optional || job->given_up ||
 			    now_ns - job->began_ns < WATCH_MS * MS_NS / 2)
 				continue;
-			job->given_up = caller_has_left(job->pid, job->began_ns);
+			job->given_up = is_abandoned(job);
 			if (job->given_up)
 				dc_job_cancel(job->dc, true);
 		}
@@ -563,6 +588,30 @@ is_awaited(uint32_t opcode)
 	       opcode != FUSE_RELEASEDIR;
 }
 
+/* After EAGAIN the kernel sends the interrupt again, unless the request has its answer. */
+static void
+interrupt_serve(struct server *s, const struct fuse_in_header *in)
+{
+	uint64_t unique = ((const struct fuse_interrupt_in *)(in + 1))->unique;
+	bool found = false;
+	struct list *pos;
+
+	for (struct worker *w = s->workers; !found && w < s->workers + s->worker_nr; w++) {
+		pthread_mutex_lock(&w->jobs_lock);
+		list_for_each (pos, &w->jobs) {
+			struct job *job = list_entry(pos, struct job, link);
+
+			if (job->unique == unique)
+				found = job->interrupted = true;
+		}
+		pthread_mutex_unlock(&w->jobs_lock);
+		if (found)
+			worker_kick(w);
+	}
+	if (!found)
+		device_send(in->unique, -EAGAIN, NULL, 0);
+}
+
 /* buffer is the worker's top spare one, which has the request, or NULL. */
 static void
 request_start(struct worker *w, struct fuse_in_header *in, struct request_buffer *buffer)
@@ -574,11 +623,12 @@ request_start(struct worker *w, struct fuse_in_header *in, struct request_buffer
 	if (job != NULL) {
 		*job = (struct job){.in = large ? in : memcpy(job + 1, in, in->len),
 				    .buffer = large ? buffer : NULL,
+				    .unique = in->unique,
 				    .began_ns = dfuse_now_ns(),
 				    .saved = journal_begin(in),
-				    .pid = (pid_t)in->pid};
+				    .optional = has_caller(in)};
 		if (is_awaited(in->opcode))
-			kept_applied(w->d, job->pid, job->began_ns);
+			kept_applied(w->d, (pid_t)in->pid, job->began_ns);
 	}
 	if (large)
 		atomic_init(&buffer->holder_nr, 1);
@@ -621,6 +671,7 @@ device_poll(void *arg)
 	struct worker *w = arg;
 	struct server *s = w->d->server;
 	struct request_buffer *buffer;
+	struct fuse_in_header *in;
 	ssize_t len;
 
 	if (atomic_load(&s->ending) || w->d->leaving >= LEAVING_PAUSED || w->job_nr >= JOBS_MAX ||
@@ -633,10 +684,13 @@ device_poll(void *arg)
 	buffer = w->spares[w->spare_nr - 1];
 	s->arriving_nr++;
 	len = journal_read(w - s->workers, buffer->bytes, BUF_BYTES);
-	if (len >= (ssize_t)sizeof(struct fuse_in_header))
-		request_start(w, (struct fuse_in_header *)buffer->bytes, buffer);
+	in = len >= (ssize_t)sizeof(*in) ? (struct fuse_in_header *)buffer->bytes : NULL;
+	if (in != NULL && in->opcode == FUSE_INTERRUPT)
+		interrupt_serve(s, in);
+	else if (in != NULL)
+		request_start(w, in, buffer);
 	s->arriving_nr--;
-	if (len >= (ssize_t)sizeof(struct fuse_in_header)) {
+	if (in != NULL) {
 		if (++w->run_nr % BACKLOG_NR == 0 || (len > COPY_MAX && w->run_nr > 1))
 			backlog_met(w);
 		return 1;
@@ -657,9 +711,7 @@ init_amend(struct dfuse *d, const struct fuse_in_header *in, struct fuse_init_ou
 {
 	const struct fuse_init_in *offer = (const struct fuse_init_in *)(in + 1);
 	uint32_t flags2 =
-	    in->len >= sizeof(*in) + sizeof(*offer) && (offer->flags & FUSE_INIT_EXT) != 0
-		? offer->flags2
-		: 0;
+	    (offer->flags & INIT_EXT) != 0 ? ((const uint32_t *)offer)[OFFER_FLAGS2_IDX] : 0;
 
 	state_get()->resends = (flags2 & HAS_RESEND) != 0 && getenv("DAOS_TEST_NO_RESEND") == NULL;
 	memmove(&state_get()->init, in, MIN(in->len, sizeof(struct short_request)));
@@ -674,8 +726,8 @@ init_amend(struct dfuse *d, const struct fuse_in_header *in, struct fuse_init_ou
 	if (d->kills_suid)
 		out->flags |= FUSE_HANDLE_KILLPRIV_V2;
 	if (d->direct_maps) {
-		out->flags |= FUSE_INIT_EXT;
-		out->flags2 |= DIRECT_IO_ALLOW_MMAP;
+		out->flags |= INIT_EXT;
+		((uint32_t *)out)[ANSWER_FLAGS2_IDX] |= DIRECT_IO_ALLOW_MMAP;
 	}
 }
 
@@ -955,6 +1007,7 @@ serve(struct dfuse *d)
 
 		w->d = d;
 		w->main.worker = w;
+		pthread_mutex_init(&w->jobs_lock, NULL);
 		list_init(&w->jobs);
 		list_init(&w->waiting);
 		w->event_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);

@@ -9,7 +9,8 @@
  * A handle that has lost a lock or delayed writes fails until it is closed. Its process does not
  * know of the loss at first, and a lock often protects other files too, such as SQLite's journal.
  * So until that close, the process cannot change a file that somebody else has changed since the
- * lock was taken. A newer lock exempts only the file that it locks.
+ * lock was taken. A newer lock exempts only the file that it locks. A caller that dfuse cannot
+ * see in /proc counts as the process of every handle.
  */
 #include <fcntl.h>
 #include <stdio.h>
@@ -106,7 +107,8 @@ holder_add_opener(struct handle *h, pid_t pid)
 {
 	pid_t pids[LINEAGE_MAX];
 
-	if (h->opener == pid || caller_lineage(h->opener, pids) == 0 || pids[0] == pid)
+	if (h->opener == pid || caller_lineage(caller_id(h->node->vol->d, h->opener), pids) == 0 ||
+	    pids[0] == pid)
 		return;
 	dfuse_lock(h->node->vol->d);
 	if (has_key(h, BY_LOCKER))
@@ -480,6 +482,18 @@ standing_find_locked(struct standing *s, const struct request *r, uint64_t value
 	}
 }
 
+/* An unknown caller may have any handle. It gets the duties of all, and the exemptions of none. */
+static void
+standing_assume_locked(struct standing *s, const struct request *r)
+{
+	const struct list *pos;
+
+	for (uint32_t b = 0; b < HOLDER_BUCKET_NR; b++)
+		list_for_each (pos, &r->node->vol->d->holders[b])
+			standing_add(s, r, list_entry(pos, struct holder_key, link)->handle);
+	s->locked = s->same_file = false;
+}
+
 /* A daemon, for one, keeps the lock of a parent that has ended. */
 static void
 standing_inherit(struct standing *s, const struct request *r)
@@ -519,6 +533,8 @@ standing_of(const struct request *r)
 	} else if (h != NULL && h->holder.session != 0) {
 		s.session = h->holder.session;
 		s.locked = true;
+	} else if (r->changes && r->pid_nr == 0) {
+		standing_assume_locked(&s, r);
 	} else {
 		for (uint32_t i = 0; i < r->pid_nr; i++)
 			standing_find_locked(&s, r, (uint64_t)r->pids[i], false);
@@ -619,7 +635,7 @@ session_admit(struct dfuse *d, const struct fuse_in_header *in, struct admission
 	if ((d->holder_nr == 0 && d->lost_nr == 0) || (r.handle == NULL && !r.changes))
 		return 0;
 	if (r.changes)
-		r.pid_nr = caller_lineage((pid_t)in->pid, r.pids);
+		r.pid_nr = caller_lineage(caller_id(d, (pid_t)in->pid), r.pids);
 	s = standing_of(&r);
 	if (!s.refused && session_lost(r.node->vol, s.session, true))
 		s = standing_of(&r);

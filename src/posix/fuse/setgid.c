@@ -7,23 +7,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/param.h>
 
 #include "posix/fuse/dfuse.h"
-
-static bool
-in_group(fuse_req_t req, gid_t gid)
-{
-	int room = fuse_req_getgroups(req, 0, NULL), nr;
-	gid_t *groups = room > 0 ? calloc(room, sizeof(*groups)) : NULL;
-	bool found = gid == fuse_req_ctx(req)->gid;
-
-	nr = groups != NULL ? fuse_req_getgroups(req, room, groups) : 0;
-	for (int i = 0; i < MIN(nr, room); i++)
-		found |= groups[i] == gid;
-	free(groups);
-	return found;
-}
 
 /* The root of a user namespace has capabilities, but not over these files. */
 static bool
@@ -36,7 +21,7 @@ is_privileged(fuse_req_t req)
 
 	if (ctx->uid != 0)
 		return false;
-	snprintf(path, sizeof(path), "/proc/%d/status", ctx->pid);
+	snprintf(path, sizeof(path), "/proc/%d/status", caller_id(dfuse_of(req), ctx->pid));
 	status = fopen(path, "re");
 	while (status != NULL && fgets(line, sizeof(line), status) != NULL)
 		if (strncmp(line, "CapEff:", strlen("CapEff:")) == 0)
@@ -54,7 +39,8 @@ setgid_before_acl(fuse_req_t req, struct node *n)
 
 	dfs_stat_known(n->obj, &st);
 	dfs_delay_stat(n->obj, &st);
-	if ((st.st_mode & S_ISGID) == 0 || in_group(req, st.st_gid) || is_privileged(req))
+	if ((st.st_mode & S_ISGID) == 0 || caller_in_group(req, st.st_gid) == 1 ||
+	    is_privileged(req))
 		return 0;
 	rc = delay_end(n);
 	st.st_mode &= ~(mode_t)S_ISGID;

@@ -15,8 +15,7 @@ enum { SEARCH_BY_ALL = S_IXUSR | S_IXGRP | S_IXOTH };
 
 struct caller {
 	fuse_req_t req;
-	gid_t *groups; /* NULL: they were not needed yet */
-	int group_nr;  /* negative: they cannot be known */
+	bool unknown; /* its groups were needed, and cannot be known */
 };
 
 /* A caller whose groups are unknown is refused, because a group may have fewer rights than others.
@@ -24,17 +23,10 @@ struct caller {
 static bool
 in_group(struct caller *c, gid_t gid)
 {
-	if (gid == fuse_req_ctx(c->req)->gid)
-		return true;
-	if (c->groups == NULL) {
-		c->groups = malloc(NGROUPS_MAX * sizeof(gid_t));
-		c->group_nr =
-		    c->groups != NULL ? fuse_req_getgroups(c->req, NGROUPS_MAX, c->groups) : -1;
-	}
-	for (int i = 0; i < MIN(c->group_nr, NGROUPS_MAX); i++)
-		if (c->groups[i] == gid)
-			return true;
-	return false;
+	int member = caller_in_group(c->req, gid);
+
+	c->unknown |= member < 0;
+	return member == 1;
 }
 
 /* For a caller who is not the owner. The group bits of the mode are the mask. */
@@ -58,7 +50,7 @@ acl_lets_search(struct caller *c, const struct dfs_entry *e, const void *acl, si
 			by_group |= grants;
 		}
 	}
-	return in_a_group ? by_group : (e->mode & S_IXOTH) != 0 && c->group_nr >= 0;
+	return in_a_group ? by_group : (e->mode & S_IXOTH) != 0 && !c->unknown;
 }
 
 /* ENODATA: the directory has no ACL. */
@@ -93,7 +85,7 @@ dir_permits(struct caller *c, dfs_obj_t *dir)
 		return 0;
 	if (in_group(c, e->gid))
 		return (e->mode & S_IXGRP) != 0 ? 0 : EACCES;
-	return (e->mode & S_IXOTH) != 0 && c->group_nr >= 0 ? 0 : EACCES;
+	return (e->mode & S_IXOTH) != 0 && !c->unknown ? 0 : EACCES;
 }
 
 int
@@ -119,6 +111,5 @@ ancestors_permit(fuse_req_t req, dfs_obj_t *dir)
 	}
 	if (at != dir)
 		dfs_release(at);
-	free(c.groups);
 	return rc;
 }

@@ -22,6 +22,7 @@ enum opt {
 	OPT_DISABLE_WB,
 	OPT_WRITE_BEHIND,
 	OPT_FLOCK,
+	OPT_ATOMIC_APPEND,
 	OPT_MULTI_USER,
 	OPT_READ_ONLY,
 	OPT_SNAP,
@@ -61,6 +62,7 @@ static const struct option options[] = {
     {"disable-wb-cache", no_argument, NULL, OPT_DISABLE_WB},
     {"write-behind", required_argument, NULL, OPT_WRITE_BEHIND},
     {"enable-local-flock", no_argument, NULL, OPT_FLOCK},
+    {"atomic-append", no_argument, NULL, OPT_ATOMIC_APPEND},
     {"multi-user", no_argument, NULL, OPT_MULTI_USER},
     {"read-only", no_argument, NULL, OPT_READ_ONLY},
     {"hard", no_argument, NULL, OPT_HARD},
@@ -153,6 +155,9 @@ usage(FILE *out)
 	    "and\n"
 	    "                          changes of names, until fsync or for 5 s at most\n"
 	    "     --enable-local-flock locks hold on this node only\n"
+	    "     --atomic-append      before Linux 6.6: keep appends in mode a+ whole, and "
+	    "refuse\n"
+	    "                          shared mappings of such descriptors\n"
 	    "     --multi-user         let other users in (needs user_allow_other in fuse.conf)\n"
 	    "     --export             for NFS servers: find files by their handles quickly\n"
 	    "     --read-only          mount read-only\n"
@@ -258,6 +263,9 @@ flag_set(struct parser *p, int opt)
 		break;
 	case OPT_FLOCK:
 		c->local_locks = true;
+		break;
+	case OPT_ATOMIC_APPEND:
+		c->atomic_append = true;
 		break;
 	case OPT_MULTI_USER:
 		c->multi_user = true;
