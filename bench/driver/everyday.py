@@ -1,5 +1,6 @@
 """Everyday work on a tree of software, beside libfuse's passthrough_ll over the same disk."""
 import compileall
+import json
 import os
 import random
 import shutil
@@ -140,6 +141,18 @@ class Everyday:
             self.compare(f"older, {name}", self.mount(f"everyday-newer-{name}", *options), older, "the older release",
                          {**dict.fromkeys(ROWS, 1.1), **({} if options else {"git add": 1 / 1.5, "rm -rf": 1 / 1.5})})
 
+    def databases(self, name: str, other: Way, other_name: str, goal: float | None) -> None:
+        ways = self.mount("everyday-" + name.replace(", ", "-")), other
+        program = ["/usr/bin/python3", str(Path(__file__).parents[1] / "databases.py")]
+        runs = [[json.loads(call([*program, way.where], 900, env=way.env)) for way in ways] for _ in range(self.bench.args.repeat)]
+        for row in runs[0][0]:
+            value, base = (statistics.median(run[side][row] for run in runs) for side in (0, 1))
+            self.bench.table.add(GROUP, f"{name}: {row}", value, "s", Limit(other_name, base, True), None, goal * base if goal else None)
+
+    def databases_beside_older(self) -> None:
+        with older_system(self.bench) as system:
+            self.databases("older, databases", Way(system.mount("m"), system.env), "the older release", 1.1)
+
     def run(self) -> None:
         if shutil.which("git") is None:
             raise Failed("git is missing")
@@ -158,9 +171,11 @@ class Everyday:
                 "default mode": lambda: beside_passthrough("default mode", self.mount("everyday-default"), None),
                 "library, default": lambda: self.library("library, default"),
                 "library, all": lambda: self.library("library, all", ALL),
+                "databases": lambda: self.databases("databases", passthrough, "passthrough_ll", None),
             }
             if self.bench.args.older:
                 cases["older, default"] = lambda: self.beside_older("default")
                 cases["older, all"] = lambda: self.beside_older("all", ALL)
+                cases["older, databases"] = self.databases_beside_older
             for name, case in cases.items():
                 self.bench.attempt(GROUP, name, case)

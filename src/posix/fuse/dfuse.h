@@ -263,6 +263,7 @@ struct handle {
 	struct holder holder;
 	struct dir_name *name; /* by which it was opened, if locks are stored; may be NULL */
 	struct ahead *ahead;
+	uint64_t read_ns;
 	off_t read_end;   /* of the last read */
 	size_t run_bytes; /* read in sequence up to there */
 };

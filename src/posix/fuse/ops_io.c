@@ -21,15 +21,29 @@ reads(int flags)
 	return (flags & O_ACCMODE) != O_WRONLY;
 }
 
+/* Databases lock their files, write them in turns, and read them again and again. */
+static bool
+is_private_database(const struct node *n, int flags)
+{
+	struct dfs_known known;
+
+	dfs_obj_known(n->obj, &known);
+	return (flags & (O_APPEND | O_TRUNC | O_DIRECT)) == 0 && (known.e.flags & E_LOCKS) != 0 &&
+	       dfs_data_trust(n->obj, &(struct dfs_trust){0});
+}
+
 /* A descriptor that cannot be read cannot be mapped either. */
 static bool
 is_direct(const struct node *n, int flags)
 {
 	const struct dfuse *d = n->vol->d;
-	bool appends = (flags & O_APPEND) != 0 && d->conf.atomic_append;
 
-	return !n->vol->cache.pages ||
-	       (writes(flags) && (!reads(flags) || d->direct_maps || appends));
+	if (!n->vol->cache.pages || !reads(flags))
+		return true;
+	if (!writes(flags))
+		return false;
+	return d->direct_maps ? !is_private_database(n, flags)
+			      : (flags & O_APPEND) != 0 && d->conf.atomic_append;
 }
 
 /* With cache times, a later lock has to drop that name from the kernel's cache, if it has gone by

@@ -1,7 +1,7 @@
 /*
  * Read-ahead. The kernel reads ahead in requests of 128 KiB, two at a time, which leaves the
- * network idle. For a file that is open only for reading and is read in sequence, dfuse keeps the
- * next windows of 1 MiB in flight. A window is as old as a page in the kernel's cache may be.
+ * network idle, and not at all for a direct descriptor. For a file that is read in sequence, dfuse
+ * keeps the next windows of 1 MiB in flight. A window is as old as a page in the kernel's cache may be.
  */
 #include <fcntl.h>
 #include <stdlib.h>
@@ -13,6 +13,7 @@ enum {
 	WINDOW_BYTES = DFUSE_MAX_IO,
 	WINDOW_NR = 4,
 	START_BYTES = 256 << 10, /* read in sequence, before read-ahead begins */
+	COUNTED_MIN_BYTES = 32 << 10, /* a smaller direct read takes about as long */
 	SLACK_BYTES = 512 << 10, /* the kernel's requests may overtake each other by this much */
 	MOUNT_MAX_BYTES = 128 << 20,
 };
@@ -22,7 +23,7 @@ struct window {
 	char *data;
 	off_t off; /* -1: it holds nothing */
 	daos_size_t len;
-	uint64_t asked_ns;
+	uint64_t asked_ns, cover;
 	bool flying;
 	uint32_t reader_nr; /* requests that wait for it, or answer from it */
 };
@@ -58,13 +59,23 @@ window_of(struct ahead *a, off_t off)
 	return &a->windows[off / WINDOW_BYTES % WINDOW_NR];
 }
 
+/* Nobody drops a window of a direct descriptor, so a delegation has to vouch for it. */
+static bool
+is_current_locked(const struct window *w, const struct node *n, uint64_t cover)
+{
+	return n->changed_ns < w->asked_ns && w->cover == cover &&
+	       (cover != 0 ||
+		(double)(dfuse_now_ns() - w->asked_ns) / SECOND_NS < MAX(n->vol->cache.attr, 1));
+}
+
 static void
-window_start_locked(struct ahead *a, off_t off)
+window_start_locked(struct ahead *a, off_t off, uint64_t cover)
 {
 	struct dfuse *d = a->handle->node->vol->d;
 	struct window *w = window_of(a, off);
 
-	if (w->off == off || w->flying || w->reader_nr > 0)
+	if (w->flying || w->reader_nr > 0 ||
+	    (w->off == off && (cover == 0 || is_current_locked(w, a->handle->node, cover))))
 		return;
 	if (w->data == NULL && d->ahead_bytes < MOUNT_MAX_BYTES &&
 	    (w->data = malloc(WINDOW_BYTES)) != NULL)
@@ -72,6 +83,7 @@ window_start_locked(struct ahead *a, off_t off)
 	w->flying = w->data != NULL && job_start(window_fill, w) == 0;
 	w->off = w->flying ? off : -1;
 	w->asked_ns = dfuse_now_ns();
+	w->cover = cover;
 }
 
 static void
@@ -91,7 +103,10 @@ sequence_locked(struct handle *h, size_t size, off_t off)
 {
 	bool near = off + SLACK_BYTES >= h->read_end && off <= h->read_end + SLACK_BYTES;
 
-	h->run_bytes = near ? h->run_bytes + size : 0;
+	if (h->direct && h->node->changed_ns > h->read_ns)
+		near = false;
+	h->read_ns = request_began_ns();
+	h->run_bytes = near ? h->run_bytes + MAX(size, h->direct ? COUNTED_MIN_BYTES : 0) : 0;
 	h->read_end = near ? MAX(h->read_end, off + (off_t)size) : off + (off_t)size;
 	if (h->run_bytes < START_BYTES)
 		return false;
@@ -103,53 +118,73 @@ sequence_locked(struct handle *h, size_t size, off_t off)
 	return h->ahead != NULL;
 }
 
+/* A read lies in one window or in two. The lock is released meanwhile. */
 static bool
-window_serves_locked(const struct window *w, const struct node *n, size_t size, off_t off)
+windows_serve_locked(fuse_req_t req, struct handle *h, size_t size, off_t off, uint64_t cover)
 {
-	return !w->flying && off + size <= w->off + w->len && n->changed_ns < w->asked_ns &&
-	       (double)(dfuse_now_ns() - w->asked_ns) / SECOND_NS < MAX(n->vol->cache.attr, 1);
+	struct dfuse *d = h->node->vol->d;
+	struct window *used[2];
+	struct iovec iov[2];
+	bool good = true;
+	int nr;
+
+	for (nr = 0; good && size > 0 && nr < 2; nr++) {
+		size_t skip = off % WINDOW_BYTES, len = MIN(size, WINDOW_BYTES - skip);
+		struct window *w = used[nr] = window_of(h->ahead, off);
+
+		w->reader_nr++;
+		for (good = w->off == off - (off_t)skip; good && w->flying; dfuse_lock(d)) {
+			dfuse_unlock(d);
+			good = job_await(w) == 0;
+		}
+		good = good && skip + len <= w->len && is_current_locked(w, h->node, cover);
+		iov[nr] = (struct iovec){good ? w->data + skip : NULL, len};
+		off += (off_t)len;
+		size -= len;
+	}
+	good = good && size == 0;
+	dfuse_unlock(d);
+	if (good)
+		fuse_reply_iov(req, iov, nr);
+	dfuse_lock(d);
+	while (nr-- > 0)
+		if (--used[nr]->reader_nr == 0)
+			job_wake(used[nr]);
+	return good;
 }
 
 bool
 ahead_read(fuse_req_t req, struct handle *h, size_t size, off_t off)
 {
-	off_t base = off - off % WINDOW_BYTES;
+	off_t base = off - off % WINDOW_BYTES, left;
 	struct node *n = h->node;
-	struct window *w = NULL;
-	bool served = false;
-	struct stat st;
+	bool coherent = others_may_write(n->vol), wanted;
+	uint64_t cover = 0;
 
-	if ((h->flags & (O_ACCMODE | O_DIRECT)) != O_RDONLY || !n->vol->cache.pages)
-		return false;
-	dfs_stat_known(h->obj, &st);
-	if (st.st_size <= WINDOW_BYTES)
+	if ((h->flags & O_DIRECT) != 0 || !n->vol->cache.pages ||
+	    (!h->direct && (h->flags & O_ACCMODE) != O_RDONLY))
 		return false;
 	dfuse_lock(n->vol->d);
-	if (sequence_locked(h, size, off) && !n->opened->bypass.written &&
-	    (n->cover != 0 || !others_may_write(n->vol) || !n->vol->dfs->delegates)) {
-		for (off_t i = 1; i < WINDOW_NR && i * WINDOW_BYTES < st.st_size - base; i++)
-			window_start_locked(h->ahead, base + i * WINDOW_BYTES);
-		w = window_of(h->ahead, off);
-	}
-	if (w != NULL && w->off == base) {
-		int rc = 0;
-
-		w->reader_nr++;
-		while (rc == 0 && w->flying) {
-			dfuse_unlock(n->vol->d);
-			rc = job_await(w);
-			dfuse_lock(n->vol->d);
-		}
-		served = window_serves_locked(w, n, size, off);
-		dfuse_unlock(n->vol->d);
-		if (served)
-			fuse_reply_buf(req, w->data + (off - base), size);
-		dfuse_lock(n->vol->d);
-		if (--w->reader_nr == 0)
-			job_wake(w);
-	}
+	left = (off_t)n->size.newest - base;
+	wanted = n->size.newest > (h->direct ? START_BYTES : WINDOW_BYTES) &&
+		 sequence_locked(h, size, off) && !n->opened->bypass.written &&
+		 (h->direct || n->cover != 0 || !coherent || !n->vol->dfs->delegates);
 	dfuse_unlock(n->vol->d);
-	return served;
+	if (wanted && h->direct && coherent) {
+		struct dfs_known known;
+
+		dfs_obj_known(h->obj, &known);
+		cover = (known.e.flags & E_SMALL) == 0 ? dfs_obj_cover(h->obj, true) : 0;
+		wanted = cover != 0 && dfs_data_trust(h->obj, &(struct dfs_trust){0});
+	}
+	if (!wanted)
+		return false;
+	dfuse_lock(n->vol->d);
+	for (off_t i = h->direct ? 0 : 1; i < WINDOW_NR && i * WINDOW_BYTES < left; i++)
+		window_start_locked(h->ahead, base + i * WINDOW_BYTES, cover);
+	wanted = windows_serve_locked(req, h, size, off, cover);
+	dfuse_unlock(n->vol->d);
+	return wanted;
 }
 
 void
