@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests dirty_last_byte lock_gives_size shared_last_page unaligned_write_is_one_update tail_asks_few_groups
-default_tests shrunk_beside_writers async_writes_beside_reader
+default_tests shrunk_beside_writers async_writes_beside_reader appends_on_older_kernel
 
 setup() {
 	qs --ranks 6 --size 3GiB --no-copy
@@ -39,4 +39,17 @@ tail_asks_few_groups() { # the size of a file that is appended to needs its firs
 	before=$(metric daos_target_requests_total query)
 	dd bs=100 count=100 of=/dev/null <&8
 	[ $(($(metric daos_target_requests_total query) - before)) -lt 300 ]
+}
+
+appends_on_older_kernel() { # dfuse names the option when it is needed
+	gcc -U_FORTIFY_SOURCE -shared -fPIC -o channel.so "$helpers/programs/fuse_channel.c" -ldl
+	mkdir older
+	CHANNEL_KERNEL=6.1 LD_PRELOAD=$work/channel.so dfuse -f -m "$work/older" --pool tank --cont home 2>older.log &
+	eventually mountpoint -q older
+	python3 -c 'open("older/log", "ab+", 0).write(b"alone")'
+	not grep -e --atomic-append older.log
+	python3 -c 'import sys; own = open("older/log", "ab+", 0); open(sys.argv[1], "ab", 0).write(b"other"); own.write(b"own")' "$mnt/log"
+	grep -e "'log'.*--atomic-append" older.log
+	[ "$(cat older/log)" = aloneotherown ]
+	unmount "$work/older"
 }
