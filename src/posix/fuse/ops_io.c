@@ -28,7 +28,7 @@ is_private_database(const struct node *n, int flags)
 	struct dfs_known known;
 
 	dfs_obj_known(n->obj, &known);
-	return (flags & (O_APPEND | O_TRUNC | O_DIRECT)) == 0 && (known.e.flags & E_LOCKS) != 0 &&
+	return (flags & (O_APPEND | O_TRUNC)) == 0 && (known.e.flags & E_LOCKS) != 0 &&
 	       dfs_data_trust(n->obj, &(struct dfs_trust){0});
 }
 
@@ -40,7 +40,8 @@ is_direct(const struct node *n, int flags)
 
 	if (!n->vol->cache.pages || !reads(flags))
 		return true;
-	if (!writes(flags))
+	/* O_DIRECT bypasses the cache anyway, and asks for the size before an asynchronous read. */
+	if (!writes(flags) || (flags & O_DIRECT) != 0)
 		return false;
 	return d->direct_maps ? !is_private_database(n, flags)
 			      : (flags & O_APPEND) != 0 && d->conf.atomic_append;

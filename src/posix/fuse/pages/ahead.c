@@ -1,7 +1,8 @@
 /*
  * Read-ahead. The kernel reads ahead in requests of 128 KiB, two at a time, which leaves the
  * network idle, and not at all for a direct descriptor. For a file that is read in sequence, dfuse
- * keeps the next windows of 1 MiB in flight. A window is as old as a page in the kernel's cache may be.
+ * keeps the next windows of 1 MiB in flight. A window is as old as a page in the kernel's cache may
+ * be.
  */
 #include <fcntl.h>
 #include <stdlib.h>
@@ -13,7 +14,6 @@ enum {
 	WINDOW_BYTES = DFUSE_MAX_IO,
 	WINDOW_NR = 4,
 	START_BYTES = 256 << 10, /* read in sequence, before read-ahead begins */
-	COUNTED_MIN_BYTES = 32 << 10, /* a smaller direct read takes about as long */
 	SLACK_BYTES = 512 << 10, /* the kernel's requests may overtake each other by this much */
 	MOUNT_MAX_BYTES = 128 << 20,
 };
@@ -106,7 +106,7 @@ sequence_locked(struct handle *h, size_t size, off_t off)
 	if (h->direct && h->node->changed_ns > h->read_ns)
 		near = false;
 	h->read_ns = request_began_ns();
-	h->run_bytes = near ? h->run_bytes + MAX(size, h->direct ? COUNTED_MIN_BYTES : 0) : 0;
+	h->run_bytes = near ? h->run_bytes + size : 0;
 	h->read_end = near ? MAX(h->read_end, off + (off_t)size) : off + (off_t)size;
 	if (h->run_bytes < START_BYTES)
 		return false;
