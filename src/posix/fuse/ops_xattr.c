@@ -145,7 +145,14 @@ op_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size)
 	char *buf = malloc(size + 1);
 	int rc = buf == NULL ? ENOMEM : dfs_listxattr(n->vol->dfs, n->obj, buf, &len);
 
-	reply_value(req, rc == ENOENT ? gone_error(n, ENOENT) : rc, buf, len, size);
+	if (rc == ENOENT) {
+		struct dfs_known known;
+
+		dfs_obj_known(n->obj, &known);
+		rc = gone_error(n, (known.e.flags & E_XATTRS) != 0 ? ESTALE : 0);
+		len = 0;
+	}
+	reply_value(req, rc, buf, len, size);
 	free(buf);
 }
 
