@@ -39,6 +39,7 @@ enum {
 #define IL_XATTR_POOL    IL_XATTR "pool"    /* global handles: the pool's, */
 #define IL_XATTR_CONT    IL_XATTR "cont"    /* the container's, */
 #define IL_XATTR_DFS     IL_XATTR "dfs"     /* and that of the DFS mount */
+#define IL_XATTR_CALLER  IL_XATTR "caller"  /* the pid_t by which dfuse knows the thread */
 #define IL_XATTR_OBJECT  IL_XATTR "object"  /* struct il_object of the path */
 #define IL_XATTR_CHANGED IL_XATTR "changed" /* + a mailbox number: see struct il_change */
 #define IL_XATTR_CREATES IL_XATTR "creates" /* the same: open its file, before that has a name */

@@ -19,6 +19,8 @@ hidden_callers_succeed() {
 	local case
 	mount_hidden plain
 	for case in renames replaced fifo stat_after_lookup; do python3 "$helpers/programs/callers.py" $case "$work/plain" "$mnt"; done
+	LD_PRELOAD=$prefix/lib64/libpil4dfs.so cp -r "$helpers/programs" plain/copy
+	diff -r "$helpers/programs" "$mnt/copy"
 	fusermount3 -u plain
 	wait "$pid"
 }

@@ -183,6 +183,8 @@ bypass_getxattr(fuse_req_t req, struct node *n, const char *name, size_t size)
 
 	if (strcmp(name, IL_XATTR_MOUNT) == 0) {
 		reply_mount(req, size);
+	} else if (strcmp(name, IL_XATTR_CALLER) == 0) {
+		reply_value(req, &fuse_req_ctx(req)->pid, sizeof(pid_t), size);
 	} else if (strncmp(name, USAGE_XATTR, strlen(USAGE_XATTR)) == 0) {
 		usage_getxattr(req, n, name, size);
 	} else if (strcmp(name, SNAPSHOT_XATTR) == 0) {

@@ -139,13 +139,16 @@ mount_publish(struct mount *m)
 }
 
 static void
-mount_add(dev_t dev, const struct il_mount *info)
+mount_add(dev_t dev, struct spot spot, const struct il_mount *info)
 {
 	struct mount *m = calloc(1, sizeof(*m));
+	pid_t tid;
 
 	if (m == NULL)
 		return;
 	m->dev = dev;
+	m->other_tids =
+	    mount_ask(spot, IL_XATTR_CALLER, &tid, sizeof(tid)) == sizeof(tid) && tid != gettid();
 	m->info = *info;
 	m->info.path[sizeof(m->info.path) - 1] = '\0';
 	m->info.agent_dir[sizeof(m->info.agent_dir) - 1] = '\0';
@@ -179,7 +182,7 @@ mount_probe(dev_t dev, struct spot spot, const struct mount *ended)
 	ssize_t len = mount_ask(spot, IL_XATTR_MOUNT, &info, sizeof(info));
 
 	if (len == sizeof(info) && info.version == IL_VERSION) {
-		mount_add(dev, &info);
+		mount_add(dev, spot, &info);
 		return;
 	}
 	if (len < 0 && (errno == ENOTCONN || errno == ECONNABORTED) && ended != NULL)
@@ -344,7 +347,7 @@ mailbox_claim(struct mount *m, uint32_t tid, enum il_purpose purpose)
 {
 	struct il_mailbox *mailbox = &m->shared->mailboxes[tid % IL_MAILBOX_NR];
 
-	if (!mailbox_take(mailbox, tid))
+	if (m->other_tids || !mailbox_take(mailbox, tid))
 		return NULL;
 	mailbox->object.ino = 0;
 	atomic_store(&mailbox->purpose, purpose);

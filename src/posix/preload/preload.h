@@ -21,6 +21,7 @@ struct mount {
 	struct il_shared *shared; /* NULL: the mount refused */
 	const struct il_state *state;
 	bool same_ids;        /* this process and dfuse number users and groups alike */
+	bool other_tids;      /* dfuse knows threads by their ids in another PID namespace */
 	_Atomic bool retired; /* its dfuse has ended */
 	_Atomic bool failed;  /* connecting failed */
 	dfs_t *_Atomic dfs;
