@@ -2,6 +2,7 @@
 # The kernel's pages and sizes of files that two mounts share.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
+default_tests rewritten_under_dirty_page
 default_tests dirty_last_byte lock_gives_size shared_last_page unaligned_write_is_one_update tail_asks_few_groups
 default_tests shrunk_beside_writers async_writes_beside_reader
 
@@ -14,6 +15,7 @@ pages() { python3 "$helpers/programs/pages.py" "${FUNCNAME[1]}" "$mnt" "$work/ot
 dirty_last_byte() { pages; }
 lock_gives_size() { pages; }
 shared_last_page() { pages; }
+rewritten_under_dirty_page() { pages; }
 shrunk_beside_writers() { pages; }
 
 async_writes_beside_reader() { # the writes can take all places that the kernel has for read-ahead

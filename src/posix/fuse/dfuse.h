@@ -126,13 +126,13 @@ struct opened {
 	struct locks *locks;   /* NULL: there have been none */
 	int page_error;        /* of the last mapped page that could not be written */
 	uint64_t lock_session; /* in which this mount holds locks on it; 0: it holds none */
-	uint32_t lost_nr, lost_writer_nr; /* handles that have lost something */
-	struct list turns;                /* what is under way (write_turn.h), oldest first */
-	uint32_t reader_nr;               /* handles that can be read or mapped */
-	uint32_t mapper_nr;               /* of them, those that allow a writable mapping */
-	uint32_t cached_nr;               /* handles that are not direct */
-	uint32_t distrust_nr;             /* calls of pages_distrust() */
-	_Atomic uint32_t drop_nr;         /* notifications about its pages that are under way */
+	uint32_t lost_nr, lost_writer_nr;     /* handles that have lost something */
+	struct list turns;                    /* what is under way (write_turn.h), oldest first */
+	uint32_t reader_nr;                   /* handles that can be read or mapped */
+	uint32_t mapper_nr;                   /* of them, those that allow a writable mapping */
+	uint32_t cached_writer_nr, cached_nr; /* handles that are not direct */
+	uint32_t distrust_nr;                 /* calls of pages_distrust() */
+	_Atomic uint32_t drop_nr;             /* notifications about its pages that are under way */
 	_Atomic bool overtaken; /* the kernel has heard of it since size_check_read() last failed */
 	uint64_t refused_off,
 	    refused_end;   /* of that read; a read within it is its second attempt */
@@ -142,6 +142,8 @@ struct opened {
 	uint32_t raise_nr, setter_nr; /* requests within size_raise(), and size_set_begin() */
 	pid_t setter; /* the thread of the last of those, and when it was answered */
 	uint64_t set_ns;
+	bool set_by_write;
+	uint64_t wrote_ns;   /* when the last write() ended */
 	uint64_t zeroed_off; /* a smaller size that the thread zeroed_by was given; 0: none */
 	pid_t zeroed_by;
 	uint32_t zeroing_nr; /* answers with it that the kernel may be applying */

@@ -19,8 +19,7 @@ enum {
 	KEEP_MS = 1000,
 	/* Before Linux 6.2, dropping a name also unmounts what is below it, and breaks getcwd(). */
 	NAME_BRIEF_MS = 100,
-	TICKS_MS = 20,  /* the kernel rounds the time up to its ticks */
-	APPLY_MS = 100, /* a thread that keeps running has taken its answer by then */
+	TICKS_MS = 20, /* the kernel rounds the time up to its ticks */
 	LOOK_NS = 200000,
 };
 

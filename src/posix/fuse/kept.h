@@ -9,6 +9,8 @@
 
 #include "posix/fuse/dfuse.h"
 
+enum { APPLY_MS = 100 }; /* a thread that keeps running has taken its answer by then */
+
 /* That name in dir leads to oid. */
 double keep_name(const struct node *dir, const char *name, daos_obj_id_t oid);
 /* The attributes of n, as the mount knows them after this call. With the mount's lock. */

@@ -59,6 +59,7 @@ handle_link_locked(struct handle *h)
 	h->node->opened->reader_nr += reads(h->flags);
 	h->node->opened->mapper_nr += reads(h->flags) && writes(h->flags);
 	h->node->opened->cached_nr += !h->direct;
+	h->node->opened->cached_writer_nr += !h->direct && writes(h->flags);
 }
 
 struct handle *
@@ -158,6 +159,7 @@ handle_release(struct handle *h)
 	n->opened->mapper_nr -= reads(h->flags) && writes(h->flags);
 	n->opened->reader_nr -= reads(h->flags);
 	n->opened->cached_nr -= !h->direct;
+	n->opened->cached_writer_nr -= !h->direct && writes(h->flags);
 	holder_end_locked(h);
 	dfuse_unlock(d);
 	dfs_obj_known(h->obj, &known);
@@ -433,7 +435,9 @@ writeback_cut(struct handle *h, off_t off, size_t *len)
 	daos_size_t size;
 	int rc;
 
-	if (off + *len <= n->size.newest)
+	if (off + *len <= n->size.newest &&
+	    (dfs_is_delaying(n->obj) ||
+	     (n->cover != 0 && n->cover == dfs_obj_cover(n->obj, false))))
 		return 0;
 	rc = delay_drain(n);
 	if (rc == 0)

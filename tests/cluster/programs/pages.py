@@ -81,5 +81,14 @@ def shrunk_beside_writers():
         writer.join()
 
 
+def rewritten_under_dirty_page():
+    here.write_bytes(b"-" * 70000)
+    with mmap.mmap(opened(here), 70000) as mapping:
+        mapping[60000] = ord("+")
+        there.write_bytes(b"short")
+        mapping.flush()
+    assert there.read_bytes() == b"short"
+
+
 next_off = multiprocessing.Value("l")
 globals()[case]()

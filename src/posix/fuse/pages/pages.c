@@ -121,7 +121,7 @@ refresh_once(struct node *n, struct file_state *state, enum refresh_for purpose)
 	left = rc == 0 && purpose != FOR_MAPPING && is_left_to_answer_locked(n, state->size);
 	if (left) {
 		n->size.newest = state->size;
-		if (o->bypass.kernel_writer_nr == 0)
+		if (!is_being_written_locked(o))
 			n->size.most = state->size; /* nothing will overtake the answer */
 		state->setting = size_set_begin_locked(n);
 	}

@@ -38,6 +38,8 @@ int pages_extend(struct node *n, uint64_t size);
 
 /* The file had this size at asked_ns or later. */
 void size_found_locked(struct node *n, uint64_t size, uint64_t asked_ns);
+/* Is a write() under way, or may the kernel still have to apply the answer to one? */
+bool is_being_written_locked(const struct opened *o);
 /* Raise the size of an open file. The caller has dropped the last page since it learned the size.
  * EAGAIN: the file was truncated after asked_ns. */
 int size_raise(struct node *n, uint64_t size, uint64_t asked_ns);

@@ -38,6 +38,13 @@ size_found_locked(struct node *n, uint64_t size, uint64_t asked_ns)
 		n->opened->shrunk = true;
 }
 
+bool
+is_being_written_locked(const struct opened *o)
+{
+	return has_turn_locked(o, TURN_DIRECT) || has_turn_locked(o, TURN_CACHED) ||
+	       request_began_ns() < o->wrote_ns + APPLY_MS * MS_NS;
+}
+
 int
 size_await_locked(struct node *n)
 {
@@ -132,6 +139,8 @@ size_set_end(struct node *n)
 	n->opened->setter_nr--;
 	n->opened->overtaken = true;
 	n->opened->setter = request_tid();
+	n->opened->set_by_write =
+	    ((const struct fuse_in_header *)request_body())[-1].opcode == FUSE_WRITE;
 	n->opened->set_ns = dfuse_now_ns();
 	dfuse_unlock(n->vol->d);
 	job_wake(&n->opened->setter_nr);
@@ -155,12 +164,13 @@ zeroing_watch(void *arg)
 	struct node *n = arg;
 	struct dfuse *d = n->vol->d;
 	struct opened *o = n->opened;
-	uint64_t sent_ns = dfuse_now_ns(), off = o->zeroed_off;
+	uint64_t sent_ns = dfuse_now_ns();
 	pid_t tid = o->zeroed_by;
 
 	answer_await(d, tid, sent_ns);
-	if (!serve_ending(d))
-		notify_range(n, (off_t)off, 1);
+	dfuse_lock(d);
+	loads_await_locked(n);
+	dfuse_unlock(d);
 	answer_await(d, tid, sent_ns);
 	writebacks_await(d);
 	dfuse_lock(d);
@@ -179,8 +189,8 @@ answered_locked(struct node *n)
 
 	if (o == NULL || o->reader_nr == 0 || s->most == SIZE_UNKNOWN) {
 		s->most = s->newest;
-	} else if (s->most > s->newest && (s->too_large || o->shrunk) && o->cached_nr > 0 &&
-		   o->mapper_nr > 0 && job_start(zeroing_watch, n) == 0) {
+	} else if ((s->too_large || s->most > s->newest) && o->cached_writer_nr > 0 &&
+		   job_start(zeroing_watch, n) == 0) {
 		o->handle_nr++;
 		n->refs++;
 		o->zeroing_nr++;
@@ -245,15 +255,23 @@ refusal_note_locked(struct opened *o, const struct write_turn *load)
 	}
 	o->overtaken = false;
 	o->setter = request_tid();
+	o->set_by_write = false;
 	o->set_ns = dfuse_now_ns();
 }
 
-/* Only for a second attempt does dfuse know all that has happened since the kernel asked. A page
- * fault must not fail, and may have zeros beyond the end. */
+static bool
+is_undisturbed_locked(const struct opened *o, const struct write_turn *load)
+{
+	return !o->overtaken && o->drop_nr == 0 && !has_turn_locked(o, TURN_CACHED) &&
+	       (uint64_t)load->off >= o->refused_off && (uint64_t)load->off < o->refused_end;
+}
+
+/* Beside writes, dfuse knows only for a second attempt what has happened since the kernel asked. A
+ * page fault must not fail, and may have zeros beyond the end. */
 int
 size_check_read(struct handle *h, struct write_turn *load, uint64_t end, uint64_t asked_ns)
 {
-	bool must_succeed = !h->in_read && load->size <= (size_t)getpagesize();
+	bool must_succeed = (!h->in_read || h->holder.keeps) && load->size <= (size_t)getpagesize();
 	bool found = false, unsure = false;
 	struct node *n = h->node;
 	struct kernel_size *s = &n->size;
@@ -268,14 +286,12 @@ size_check_read(struct handle *h, struct write_turn *load, uint64_t end, uint64_
 	} else if (rc == 0 && end < (s->most != SIZE_UNKNOWN ? s->most : s->newest)) {
 		found = end < s->newest;
 		size_found_locked(n, end, asked_ns);
-		unsure = found || o->overtaken || o->drop_nr > 0 || has_cached_write_locked(o) ||
-			 (uint64_t)load->off < o->refused_off ||
-			 (uint64_t)load->off >= o->refused_end;
+		unsure = found || (is_being_written_locked(o) && !is_undisturbed_locked(o, load));
 		if (unsure && !must_succeed) {
 			refusal_note_locked(o, load);
 			rc = EINTR;
 		} else {
-			s->most = unsure ? s->most : end;
+			s->most = unsure || o->drop_nr > 0 ? s->most : end;
 			load->setting = size_set_begin_locked(n);
 		}
 	}

@@ -58,7 +58,8 @@ write_turn_begin(struct node *n, struct write_turn *turn)
 	list_push_back(&o->turns, &turn->link);
 	writeback_arrived();
 	o->written_back |= turn->kind == TURN_WRITEBACK;
-	if (!o->shrunk && (turn->kind == TURN_DIRECT || turn->kind == TURN_CACHED))
+	if ((!o->shrunk || o->set_by_write) &&
+	    (turn->kind == TURN_DIRECT || turn->kind == TURN_CACHED))
 		o->set_ns = 0; /* it has the file's lock, which the last setter has released */
 	while (rc == 0 && must_wait_locked(o, turn)) {
 		dfuse_unlock(d);
@@ -112,12 +113,12 @@ direct_finish(struct node *n, struct write_turn *turn, off_t at)
 }
 
 bool
-has_cached_write_locked(const struct opened *o)
+has_turn_locked(const struct opened *o, enum turn_kind kind)
 {
 	const struct list *pos;
 
 	list_for_each (pos, &o->turns)
-		if (list_entry(pos, struct write_turn, link)->kind == TURN_CACHED)
+		if (list_entry(pos, struct write_turn, link)->kind == kind)
 			return true;
 	return false;
 }
@@ -148,8 +149,10 @@ static void
 shrunk_finish_locked(struct node *n, struct write_turn *turn, uint64_t end)
 {
 	struct opened *o = n->opened;
-	bool drops = n->paged && turn->kind == TURN_DIRECT;
+	bool drops;
 
+	size_await_locked(n);
+	drops = n->paged && turn->kind == TURN_DIRECT;
 	while (drops) {
 		uint32_t short_nr = o->short_nr;
 		off_t least = (off_t)n->size.least;
@@ -185,7 +188,10 @@ write_turn_end(struct node *n, struct write_turn *turn, off_t at, int rc)
 		size_written_locked(n, off, at, turn->size);
 	if (is_call && rc == 0 && o->shrunk)
 		shrunk_finish_locked(n, turn, off + turn->size);
-	o->overtaken |= is_call;
+	if (is_call) {
+		o->overtaken = true;
+		o->wrote_ns = dfuse_now_ns();
+	}
 	list_del(&turn->link);
 	others = !list_empty(&o->turns);
 	dfuse_unlock(n->vol->d);

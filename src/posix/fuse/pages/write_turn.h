@@ -37,6 +37,6 @@ int write_turn_begin(struct node *n, struct write_turn *turn);
 int write_turn_end(struct node *n, struct write_turn *turn, off_t at, int rc);
 /* Wait, with the lock released, for the loads that are under way. */
 void loads_await_locked(struct node *n);
-bool has_cached_write_locked(const struct opened *o);
+bool has_turn_locked(const struct opened *o, enum turn_kind kind);
 
 #endif
