@@ -16,9 +16,8 @@
 
 enum {
 	KEEP_MS = 1000,
-	NAME_MS = 80,   /* with TICKS_MS, the longest wait of a recall or a rename */
-	TICKS_MS = 20,  /* the kernel rounds the time up to its ticks */
-	APPLY_MS = 100, /* a thread that keeps running has taken its answer by then */
+	NAME_MS = 80,  /* with TICKS_MS, the longest wait of a recall or a rename */
+	TICKS_MS = 20, /* the kernel rounds the time up to its ticks */
 	LOOK_NS = 200000,
 };
 
