@@ -135,16 +135,17 @@ struct opened {
 	_Atomic uint32_t drop_nr;             /* notifications about its pages that are under way */
 	_Atomic bool overtaken; /* the kernel has heard of it since size_check_read() last failed */
 	uint64_t refused_off,
-	    refused_end;   /* of that read; a read within it is its second attempt */
-	bool shrunk;       /* its size has been too large, and no write has shown it right since */
-	bool written_back; /* a mapping has changed the file */
-	uint32_t short_nr; /* reads of pages that have ended early */
+	    refused_end; /* of that read; a read within it is its second attempt */
+	bool shrunk;     /* its size has been too large, and no write has shown it right since */
+	uint64_t written_back_ns;     /* when a mapping last sent changes */
+	uint32_t short_nr;            /* reads of pages that have ended early */
 	uint32_t raise_nr, setter_nr; /* requests within size_raise(), and size_set_begin() */
 	pid_t setter; /* the thread of the last of those, and when it was answered */
 	uint64_t set_ns;
 	bool set_by_write;
-	uint64_t wrote_ns;   /* when the last write() ended */
-	uint64_t zeroed_off; /* a smaller size that the thread zeroed_by was given; 0: none */
+	uint32_t awaiting_nr; /* requests that wait for the setters */
+	uint64_t wrote_ns;    /* when the last write() ended */
+	uint64_t zeroed_off;  /* a smaller size that the thread zeroed_by was given; 0: none */
 	pid_t zeroed_by;
 	uint32_t zeroing_nr; /* answers with it that the kernel may be applying */
 	struct bypass_file bypass;

@@ -179,6 +179,7 @@ pages_extend(struct node *n, uint64_t size)
 	int rc;
 
 	dfuse_lock(n->vol->d);
+	n->opened->set_ns = 0; /* as for a write */
 	least = n->size.least;
 	paged = n->paged;
 	dfuse_unlock(n->vol->d);

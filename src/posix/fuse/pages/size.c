@@ -52,6 +52,7 @@ size_await_locked(struct node *n)
 	struct opened *o = n->opened;
 	int rc = 0;
 
+	o->awaiting_nr++;
 	while (rc == 0 && (o->setter_nr > 0 || o->set_ns != 0)) {
 		uint64_t set_ns = o->setter_nr > 0 ? 0 : o->set_ns;
 		pid_t tid = o->setter > 0 && o->setter == request_tid() ? 0 : o->setter;
@@ -62,6 +63,8 @@ size_await_locked(struct node *n)
 		if (rc == 0 && o->set_ns == set_ns)
 			o->set_ns = 0;
 	}
+	if (--o->awaiting_nr == 0)
+		job_wake(&o->awaiting_nr);
 	return rc;
 }
 
@@ -109,22 +112,34 @@ size_set_begin_locked(struct node *n)
 
 /* A raise sets the size and then waits for a page. That page may wait for this truncation, so the
  * wait here has an end. */
+static void
+none_await_locked(struct dfuse *d, const uint32_t *nr)
+{
+	uint64_t until_ns = dfuse_now_ns() + SECOND_NS;
+
+	while (*nr > 0 && dfuse_now_ns() < until_ns) {
+		dfuse_unlock(d);
+		if (job_await(nr) != 0)
+			request_insist();
+		dfuse_lock(d);
+	}
+}
+
+/* Those who have waited for the last setter come first. */
 struct node *
 size_set_begin(struct node *n)
 {
-	uint64_t until_ns = dfuse_now_ns() + SECOND_NS;
 	struct dfuse *d = n->vol->d;
 	struct opened *o;
 
 	dfuse_lock(d);
 	o = S_ISREG(n->mode) ? n->opened : NULL;
-	if (o != NULL)
-		size_set_begin_locked(n);
-	while (o != NULL && o->raise_nr > 0 && dfuse_now_ns() < until_ns) {
-		dfuse_unlock(d);
-		if (job_await(&o->raise_nr) != 0)
-			request_insist();
-		dfuse_lock(d);
+	if (o != NULL) {
+		o->handle_nr++;
+		n->refs++;
+		none_await_locked(d, &o->awaiting_nr);
+		o->setter_nr++;
+		none_await_locked(d, &o->raise_nr);
 	}
 	dfuse_unlock(d);
 	return o != NULL ? n : NULL;

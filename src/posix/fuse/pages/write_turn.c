@@ -57,7 +57,8 @@ write_turn_begin(struct node *n, struct write_turn *turn)
 	}
 	list_push_back(&o->turns, &turn->link);
 	writeback_arrived();
-	o->written_back |= turn->kind == TURN_WRITEBACK;
+	if (turn->kind == TURN_WRITEBACK)
+		o->written_back_ns = dfuse_now_ns();
 	if ((!o->shrunk || o->set_by_write) &&
 	    (turn->kind == TURN_DIRECT || turn->kind == TURN_CACHED))
 		o->set_ns = 0; /* it has the file's lock, which the last setter has released */
@@ -109,7 +110,8 @@ direct_finish(struct node *n, struct write_turn *turn, off_t at)
 		size_raise(n, end, request_began_ns());
 	if (rc != 0)
 		pages_distrust(n);
-	return o->written_back ? rc : 0; /* a mapping could still undo the write */
+	/* A mapping that is in use could still undo the write. */
+	return o->written_back_ns > request_began_ns() ? rc : 0;
 }
 
 bool
