@@ -21,14 +21,16 @@ reads(int flags)
 	return (flags & O_ACCMODE) != O_WRONLY;
 }
 
-/* Databases lock their files, write them in turns, and read them again and again. */
+/* Databases lock their files, write them in turns, and read them again and again. fcntl() can
+ * still add O_APPEND. */
 static bool
 is_private_database(const struct node *n, int flags)
 {
 	struct dfs_known known;
 
 	dfs_obj_known(n->obj, &known);
-	return (flags & (O_APPEND | O_TRUNC)) == 0 && (known.e.flags & E_LOCKS) != 0 &&
+	return (flags & (O_APPEND | O_TRUNC)) == 0 &&
+	       (known.e.flags & (E_LOCKS | E_SMALL)) == E_LOCKS && !n->vol->d->conf.atomic_append &&
 	       dfs_data_trust(n->obj, &(struct dfs_trust){0});
 }
 
@@ -236,7 +238,8 @@ open_now(struct node *n, int flags, dfs_obj_t **ret_obj, struct file_state *ret_
 	if (rc != 0)
 		return rc == ENOENT ? gone_error(n, ESTALE) : rc;
 	*ret_state = file_state_known(n, asks ? request_began_ns() : 0);
-	node_attrs_check(n);
+	if (!cache->coherent)
+		node_attrs_check(n);
 	return 0;
 }
 
@@ -473,7 +476,7 @@ appends_tell(struct node *n)
 	node_parent_id(n, name);
 	snprintf(text, sizeof(text),
 		 "several nodes append to '%s', and a program here has it open for reading too "
-		 "(mode a+). Before Linux 6.6 its records can be split by those of other nodes; "
+		 "(mode a+). Its records can be split by those of other nodes; "
 		 "mount with --atomic-append",
 		 name);
 	user_tell(n->vol->d, text);
@@ -567,6 +570,9 @@ op_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t offset, off_t lengt
 		rc = dfs_zero(h->node->vol->dfs, h->obj, offset, length, !keep_size);
 	else if (rc == 0)
 		rc = ENOTSUP;
+	/* The kernel has judged by a mode that may be old. */
+	if (rc == 0 && fuse_req_ctx(req)->uid != 0)
+		rc = node_kill_suid(h->node);
 	if (rc == 0 && !keep_size)
 		dfs_delay_resized(h->node->obj, offset + length, true);
 	node_changed(h->node);

@@ -602,7 +602,7 @@ interrupt_serve(struct server *s, const struct fuse_in_header *in)
 			struct job *job = list_entry(pos, struct job, link);
 
 			if (job->unique == unique)
-				found = job->interrupted = true;
+				job->interrupted = found = true;
 		}
 		pthread_mutex_unlock(&w->jobs_lock);
 		if (found)
