@@ -143,6 +143,8 @@ struct opened {
 	pid_t setter; /* the thread of the last of those, and when it was answered */
 	uint64_t set_ns;
 	bool set_by_write;
+	pid_t asker; /* the thread that last got attributes; when it did, and when another did */
+	uint64_t asker_ns, other_asker_ns;
 	uint32_t awaiting_nr; /* requests that wait for the setters */
 	uint64_t wrote_ns;    /* when the last write() ended */
 	uint64_t zeroed_off;  /* a smaller size that the thread zeroed_by was given; 0: none */

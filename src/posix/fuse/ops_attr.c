@@ -311,7 +311,7 @@ file_getattr(fuse_req_t req, struct node *n, struct handle *h)
 		state = file_state_known(n, request_began_ns());
 	}
 	if (rc == 0)
-		rc = pages_refresh(n, &state, h != NULL ? FOR_READ : FOR_STAT);
+		rc = pages_refresh(n, &state, h != NULL && !h->direct ? FOR_READ : FOR_STAT);
 	if (rc != 0)
 		reply_rc(req, rc);
 	else

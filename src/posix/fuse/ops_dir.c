@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "posix/fuse/dfuse.h"
+#include "posix/fuse/pages/pages.h"
 #include "posix/fuse/takeover/takeover.h"
 
 enum { PAGE_NR = 128, DOT_NR = 2, TRIM_BYTES = 1 << 20 };
@@ -222,7 +222,7 @@ name_node(struct listing *l, const struct name *name)
 	l->objs[name->idx] = NULL;
 	if (node_get(l->dir->vol, obj, &n) != 0)
 		return NULL;
-	if (!changed_since(n, l->asked_ns))
+	if (!changed_since(n, l->asked_ns) && !size_is_falling(n))
 		return n;
 	node_forget(n, 1);
 	return NULL;

@@ -425,6 +425,8 @@ pages_failed(struct node *n, int rc)
 	dfuse_lock(n->vol->d);
 	n->opened->page_error = rc;
 	dfuse_unlock(n->vol->d);
+	pages_distrust(n);
+	node_attrs_drop(n);
 }
 
 /* The kernel writes a page back up to its own size, which must not make the file longer. */

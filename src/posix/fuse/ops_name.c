@@ -110,6 +110,7 @@ lookup_in(fuse_req_t req, struct node *dir, const char *name)
 		walker = walker_opened(req);
 	if (rc == 0) {
 		node_count(n);
+		size_fall_await(n);
 		reply_entry(req, dir, name, n, obj);
 	} else if (rc == ENOENT && !pending) {
 		if (!snapdir_reply(req, dir, name))

@@ -105,7 +105,7 @@ is_left_to_answer_locked(const struct node *n, uint64_t size)
 static int
 refresh_once(struct node *n, struct file_state *state, enum refresh_for purpose)
 {
-	bool checks = purpose != FOR_STAT && others_may_write(n->vol), stale, paged, left;
+	bool checks = purpose != FOR_STAT && others_may_write(n->vol), stale, paged, left, alone;
 	struct dfuse *d = n->vol->d;
 	struct opened *o = n->opened;
 	uint32_t io_nr, distrust_nr;
@@ -113,15 +113,18 @@ refresh_once(struct node *n, struct file_state *state, enum refresh_for purpose)
 	int rc = 0;
 
 	dfuse_lock(d);
-	if (n->size.most > n->size.newest)
+	if (o->shrunk)
 		rc = size_await_locked(n);
 	if (state->asked_ns == 0)
 		state->size = n->size.newest;
 	size_found_locked(n, state->size, state->asked_ns);
 	left = rc == 0 && purpose != FOR_MAPPING && is_left_to_answer_locked(n, state->size);
+	alone = left && !is_being_written_locked(o) && !has_other_askers_locked(o);
+	if (checks && n->paged && has_other_askers_locked(o))
+		left = false; /* if the answer were overtaken, the old pages would be read */
 	if (left) {
 		n->size.newest = state->size;
-		if (!is_being_written_locked(o))
+		if (alone)
 			n->size.most = state->size; /* nothing will overtake the answer */
 		state->setting = size_set_begin_locked(n);
 	}

@@ -40,6 +40,11 @@ int pages_extend(struct node *n, uint64_t size);
 void size_found_locked(struct node *n, uint64_t size, uint64_t asked_ns);
 /* Is a write() under way, or may the kernel still have to apply the answer to one? */
 bool is_being_written_locked(const struct opened *o);
+/* The same for an answer with attributes to another thread than the requesting one. */
+bool has_other_askers_locked(const struct opened *o);
+/* May the kernel be about to take a smaller size? No other answer must overtake that one. */
+bool size_is_falling(struct node *n);
+void size_fall_await(struct node *n);
 /* Raise the size of an open file. The caller has dropped the last page since it learned the size.
  * EAGAIN: the file was truncated after asked_ns. */
 int size_raise(struct node *n, uint64_t size, uint64_t asked_ns);

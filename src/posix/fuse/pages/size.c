@@ -45,6 +45,18 @@ is_being_written_locked(const struct opened *o)
 	       request_began_ns() < o->wrote_ns + APPLY_MS * MS_NS;
 }
 
+static uint64_t
+other_asker_ns_locked(const struct opened *o)
+{
+	return o->asker > 0 && o->asker == request_tid() ? o->other_asker_ns : o->asker_ns;
+}
+
+bool
+has_other_askers_locked(const struct opened *o)
+{
+	return request_began_ns() < other_asker_ns_locked(o) + APPLY_MS * MS_NS;
+}
+
 int
 size_await_locked(struct node *n)
 {
@@ -66,6 +78,29 @@ size_await_locked(struct node *n)
 	if (--o->awaiting_nr == 0)
 		job_wake(&o->awaiting_nr);
 	return rc;
+}
+
+bool
+size_is_falling(struct node *n)
+{
+	bool falling;
+
+	dfuse_lock(n->vol->d);
+	falling = n->opened != NULL && n->opened->shrunk &&
+		  (n->opened->setter_nr > 0 || n->opened->set_ns != 0);
+	dfuse_unlock(n->vol->d);
+	return falling;
+}
+
+void
+size_fall_await(struct node *n)
+{
+	if (!size_is_falling(n) || node_open(n) != 0)
+		return;
+	dfuse_lock(n->vol->d);
+	size_await_locked(n);
+	dfuse_unlock(n->vol->d);
+	node_close(n);
 }
 
 int
@@ -132,6 +167,7 @@ size_set_begin(struct node *n)
 	struct dfuse *d = n->vol->d;
 	struct opened *o;
 
+	size_fall_await(n);
 	dfuse_lock(d);
 	o = S_ISREG(n->mode) ? n->opened : NULL;
 	if (o != NULL) {
@@ -228,6 +264,11 @@ size_answer(struct node *n, off_t *size, uint64_t asked_ns, bool shown)
 		size_found_locked(n, *size, asked_ns);
 		if (asked_ns > s->shrunk_ns)
 			grown_locked(s, *size);
+	}
+	if (n->opened != NULL) {
+		n->opened->other_asker_ns = other_asker_ns_locked(n->opened);
+		n->opened->asker = request_tid();
+		n->opened->asker_ns = dfuse_now_ns();
 	}
 	raising = n->opened != NULL && n->opened->raise_nr > 0;
 	same = (uint64_t)*size == s->newest;
