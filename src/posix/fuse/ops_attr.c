@@ -312,7 +312,7 @@ file_getattr(fuse_req_t req, struct node *n, struct handle *h)
 			state.size = n->size.newest; /* its array may have been freed */
 	}
 	if (rc == 0)
-		rc = pages_refresh(n, &state, h != NULL ? FOR_READ : FOR_STAT);
+		rc = pages_refresh(n, &state, h != NULL && !h->direct ? FOR_READ : FOR_STAT);
 	if (rc != 0)
 		reply_rc(req, rc);
 	else
