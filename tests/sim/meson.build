@@ -2,26 +2,31 @@
 sim_cluster_lib = static_library('sim_cluster', 'harness/cluster.c', 'harness/drives.c', 'harness/findings.c', 'harness/service.c', 'harness/stores.c', c_args: searching_args,
   include_directories: inc,
   dependencies: [engine_dep, client_dep, cmocka_dep])
+# What many scenarios share. The linker takes only the files that a program uses.
+sim_shared_lib = static_library('sim_shared',
+  'harness/large.c', 'harness/large_light.c', 'harness/nodes.c', 'scenarios/delegation/host.c', 'workloads/workload.c',
+  include_directories: [inc, include_directories('harness', 'workloads')],
+  dependencies: [engine_dep, client_dep, cmocka_dep])
 sim_cluster_dep = declare_dependency(
-  link_with: sim_cluster_lib,
+  link_with: [sim_cluster_lib, sim_shared_lib],
   include_directories: [inc, include_directories('harness', 'workloads')],
   dependencies: [engine_dep, client_dep, cmocka_dep])
 
 sim_plain = get_option('b_sanitize') == 'none'
 test('sim_cluster',
-  executable('test_sim_cluster', 'scenarios/test_cluster.c', 'workloads/workload.c', dependencies: sim_cluster_dep),
+  executable('test_sim_cluster', 'scenarios/test_cluster.c', dependencies: sim_cluster_dep),
   suite: ['sim', 'sanitized'], timeout: sim_plain ? 600 : 1200, priority: 10)
 test('sim_away',
-  executable('test_sim_away', 'scenarios/test_away.c', 'workloads/workload.c', dependencies: sim_cluster_dep),
+  executable('test_sim_away', 'scenarios/test_away.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_disks',
-  executable('test_sim_disks', 'scenarios/test_disks.c', 'workloads/workload.c', dependencies: sim_cluster_dep),
+  executable('test_sim_disks', 'scenarios/test_disks.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_pool_query',
   executable('test_sim_pool_query', 'scenarios/test_pool_query.c', dependencies: [sim_cluster_dep, gurt_dep]),
   env: unperturbed, suite: 'sim', timeout: 300)
 test('sim_devices',
-  executable('test_sim_devices', 'scenarios/test_devices.c', 'workloads/workload.c', dependencies: sim_cluster_dep),
+  executable('test_sim_devices', 'scenarios/test_devices.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200)
 test_sim_busy = executable('test_sim_busy', 'scenarios/fair/test_busy.c', 'scenarios/fair/jobs.c', dependencies: sim_cluster_dep)
 test('sim_busy_shared', test_sim_busy, args: 'shared-drive', env: unperturbed, suite: ['sim', 'full'], timeout: 600)
@@ -55,7 +60,7 @@ test('sim_reach', executable('test_sim_reach', 'scenarios/test_reach.c', depende
 test('sim_shared', executable('test_sim_shared', 'scenarios/test_shared.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 300 : 1200)
 test('sim_leases',
-  executable('test_sim_leases', 'scenarios/test_leases.c', 'harness/nodes.c', dependencies: [sim_cluster_dep, agent_lease_dep]),
+  executable('test_sim_leases', 'scenarios/test_leases.c', dependencies: [sim_cluster_dep, agent_lease_dep]),
   suite: 'sim', timeout: sim_plain ? 120 : 600)
 test('sim_revoke', executable('test_sim_revoke', 'scenarios/test_revoke.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 120 : 600)
@@ -145,37 +150,37 @@ test('sim_clocks',
   suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
 
 test('sim_files',
-  executable('test_sim_files', 'scenarios/test_files.c', 'harness/nodes.c', link_with: sim_dfs_lib,
+  executable('test_sim_files', 'scenarios/test_files.c', link_with: sim_dfs_lib,
     dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep]),
   suite: ['sim', 'sanitized'], timeout: sim_plain ? 120 : 600)
-test_sim_sharing = executable('test_sim_sharing', 'scenarios/scale/test_sharing.c', 'harness/nodes.c', link_with: sim_dfs_lib,
+test_sim_sharing = executable('test_sim_sharing', 'scenarios/scale/test_sharing.c', link_with: sim_dfs_lib,
   dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
 test('sim_sharing', test_sim_sharing, env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)
 test('sim_sharing_many', test_sim_sharing, args: ['lock_storm', 'orphan_storm'], env: {'SIM_RUNS': '500'},
   suite: ['sim', 'full', 'bulk'], timeout: 3600)
-test_sim_sessions = executable('test_sim_sessions', 'scenarios/test_sessions.c', 'harness/nodes.c', link_with: sim_dfs_lib,
+test_sim_sessions = executable('test_sim_sessions', 'scenarios/test_sessions.c', link_with: sim_dfs_lib,
   dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
 test('sim_sessions', test_sim_sessions, suite: ['sim', 'sanitized'], timeout: sim_plain ? 120 : 600)
 test('sim_sessions_many', test_sim_sessions, args: ['random_faults'], env: {'SIM_RUNS': '500'},
   suite: ['sim', 'full', 'bulk'], timeout: 3600)
-test_sim_delegs = executable('test_sim_delegs', 'scenarios/delegation/test_delegs.c', 'scenarios/delegation/host.c', 'harness/nodes.c',
+test_sim_delegs = executable('test_sim_delegs', 'scenarios/delegation/test_delegs.c',
   link_with: sim_dfs_lib,
   dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
 test('sim_delegs', test_sim_delegs, suite: ['sim', 'sanitized'], timeout: sim_plain ? 120 : 600)
 test('sim_delegs_many', test_sim_delegs, args: ['clients_away', 'engines_away'], env: {'SIM_RUNS': '100'},
   suite: ['sim', 'full', 'bulk'], timeout: 3600)
-test_sim_file_delegs = executable('test_sim_file_delegs', 'scenarios/delegation/test_file_delegs.c', 'scenarios/delegation/host.c',
-  'harness/nodes.c', link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
+test_sim_file_delegs = executable('test_sim_file_delegs', 'scenarios/delegation/test_file_delegs.c',
+  link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
 test('sim_file_delegs', test_sim_file_delegs, suite: ['sim', 'sanitized'], timeout: sim_plain ? 120 : 600)
 test('sim_file_delegs_many', test_sim_file_delegs, env: {'SIM_RUNS': '250'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
-test_sim_waits = executable('test_sim_waits', 'scenarios/delegation/test_waits.c', 'scenarios/delegation/host.c',
-  'harness/nodes.c', link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
+test_sim_waits = executable('test_sim_waits', 'scenarios/delegation/test_waits.c',
+  link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
 test('sim_waits', test_sim_waits, suite: ['sim', 'sanitized'], timeout: sim_plain ? 120 : 600)
 test('sim_waits_many', test_sim_waits, env: {'SIM_RUNS': '60'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
-test_sim_by_name = executable('test_sim_by_name', 'scenarios/delegation/test_by_name.c', 'scenarios/delegation/host.c',
-  'harness/nodes.c', link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
+test_sim_by_name = executable('test_sim_by_name', 'scenarios/delegation/test_by_name.c',
+  link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
 test('sim_by_name', test_sim_by_name, env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)
-test_sim_behind = executable('test_sim_behind', 'scenarios/delegation/test_behind.c', 'scenarios/delegation/host.c', 'harness/nodes.c',
+test_sim_behind = executable('test_sim_behind', 'scenarios/delegation/test_behind.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
 test('sim_behind', test_sim_behind, suite: ['sim', 'sanitized'], timeout: sim_plain ? 120 : 600)
 test('sim_behind_many', test_sim_behind, env: {'SIM_RUNS': '250'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
@@ -280,7 +285,7 @@ test('sim_storm_joint', test_sim_storm,
   args: ['--load', 'registers', '--shape', 'two', '--seed', '0x139c3'],
   suite: ['sim', 'full'], timeout: sim_plain ? 900 : 1800, priority: 10)
 
-test_sim_scale = executable('test_sim_scale', 'scenarios/scale/test_scale.c', 'scenarios/scale/job.c', 'harness/large.c', 'harness/large_light.c',
+test_sim_scale = executable('test_sim_scale', 'scenarios/scale/test_scale.c', 'scenarios/scale/job.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, daos_common_dep, gurt_dep])
 test('sim_scale_maps', test_sim_scale, args: ['maps', '40', '2'], suite: 'sim', timeout: 600)
 test('sim_scale_rebuild', test_sim_scale, args: ['job', '26', '2', '8'], suite: 'sim', timeout: 600)
@@ -290,13 +295,13 @@ test('sim_scale_lock', test_sim_scale, args: ['lock', '8', '2', '2'], suite: 'si
 test('sim_scale_lock_4096', test_sim_scale, args: ['lock', '128', '32', '2'], suite: ['sim', 'full', 'bulk'], timeout: 1200)
 test('sim_scale_maps_1024', test_sim_scale, args: ['maps', '1024', '32'], suite: ['sim', 'full', 'bulk'], timeout: 1200)
 test_sim_counts = executable('test_sim_counts', 'scenarios/scale/test_counts.c', 'scenarios/scale/calls.c', 'scenarios/scale/job.c',
-  'harness/large.c', 'harness/large_light.c', opc_names, objects: dfs_cold.extract_objects('mount/space.c'),
+  opc_names, objects: dfs_cold.extract_objects('mount/space.c'),
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, daos_common_dep, gurt_dep])
 executable('real_job', 'scenarios/scale/real_job.c', 'scenarios/scale/calls.c', 'scenarios/scale/job.c',
   dependencies: [sim_cluster_dep.partial_dependency(compile_args: true, includes: true, sources: true), libdfs_dep, libdaos_dep, threads_dep])
 test('sim_counts', files('../../bench/driver/counts.py')[0], args: test_sim_counts, suite: 'sim', timeout: 600)
 
-test_sim_quota = executable('test_sim_quota', 'scenarios/quota/test_quota.c', 'harness/large.c', 'harness/large_light.c',
+test_sim_quota = executable('test_sim_quota', 'scenarios/quota/test_quota.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, daos_common_dep, gurt_dep])
 test('sim_quota', test_sim_quota, args: ['5', '2', '2', '24'], suite: ['sim', 'sanitized'], timeout: 600)
 # A scene needs up to 11 GB at this size, so each has a process, and they run alone.
