@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/cluster.sh"
 
 full_tests drive_replaced drive_marked_faulty drive_with_only_copy drive_from_the_past drive_taken_over directory_replaced
-full_tests drives_with_roles_replaced
+full_tests drives_with_roles_replaced roles_applied_later
 
 target_nr=2
 
@@ -99,6 +99,24 @@ drives_with_roles_replaced() { # first the drive with the logs of both targets, 
 	start_server s3
 	eventually rank_is 2 joined
 	eventually all_back
+	only_s3_has_it
+}
+
+roles_applied_later() { # by the steps of the manual
+	local a b
+	make_cluster 3
+	make_device a 250M
+	make_device b 250M
+	start_with kdev "$a" "$b"
+	eventually has_replicas 3
+	stop_server s3
+	on s3 tee -a /etc/daos/daos_server.yml <<<"    bdev_roles: [wal, meta, data]"
+	on s3 find /srv/daos/scm -mindepth 1 -delete
+	start_server s3
+	dmg -l s3 storage format --replace
+	eventually all_back
+	[ "$(drive "$a" NORMAL roles)" = data,meta,wal ]
+	eventually has_replicas 3
 	only_s3_has_it
 }
 
