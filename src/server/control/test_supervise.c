@@ -113,6 +113,7 @@ test_died(void **state)
 	for (uint32_t i = 0; i < ENGINE_NR; i++) {
 		snprintf(scm[i], sizeof(scm[i]), "%s/%u", dir, i);
 		engines[i] = (struct conf_engine){.rank = &ranks[i],
+						  .scm_mount = scm[i],
 						  .scm_dir = scm[i],
 						  .domain = "/",
 						  .targets = &one,
