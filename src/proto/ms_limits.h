@@ -10,8 +10,8 @@ enum {
 };
 
 #define MS_RECORDS_FULL_TEXT                                                                       \
-	"the system has reached its limit of 256 MiB for records of pools, containers, snapshots " \
-	"and attributes; destroy some, or shorten a snap_schedule"
+	"the owner, the pool or the system has used its share of the 256 MiB for records of "      \
+	"containers, snapshots and attributes; destroy some, or shorten a snap_schedule"
 
 /* For the message of a command that adds a record. */
 static inline const char *

@@ -622,6 +622,7 @@ mgmt_free(struct mgmt *mgmt)
 	ms_schedules_forget(mgmt);
 	ms_leases_forget(mgmt);
 	ms_health_forget(mgmt);
+	ms_room_forget(mgmt);
 	ms_usage_forget(mgmt);
 	free(mgmt->system_name);
 	free(mgmt->provider);

@@ -1,9 +1,10 @@
 /* What the service refuses because the system could not carry it, in the simulator. */
 #include "server/mgmt/test_cluster.h"
 
+#include "proto/health.pb-c.h"
 #include "proto/snap_schedule.h"
 
-static const uint8_t ph[16] = {1};
+static uint8_t ph[16] = {1};
 
 static int
 create_keeping(struct tc *tc, const uuid_t pool, uint32_t nr, uint64_t snap_nr)
@@ -17,11 +18,41 @@ create_keeping(struct tc *tc, const uuid_t pool, uint32_t nr, uint64_t snap_nr)
 	return tc_cont_create_with(tc, pool, ph, uuid, &one, 1);
 }
 
+static bool
+is_warned(struct tc *tc)
+{
+	Health__Request req = HEALTH__REQUEST__INIT;
+	Health__Reply *rep = NULL;
+	bool found = false;
+
+	assert_int_equal(
+	    TC_CALL(tc, OPC_MS_HEALTH, &req, Health__Reply, &health__reply__descriptor, &rep), 0);
+	for (size_t i = 0; i < rep->n_findings; i++)
+		found |= strcmp(rep->findings[i]->kind, "service_records_full") == 0;
+	health__reply__free_unpacked(rep, NULL);
+	return found;
+}
+
+static int
+create_for(struct tc *tc, const uuid_t pool, uint32_t nr)
+{
+	const uint8_t uuid[16] = {6, nr >> 8, nr & 255};
+	Mgmt__Prop prop = MGMT__PROP__INIT, *one = &prop;
+	char owner[32];
+
+	snprintf(owner, sizeof(owner), "user%u@", nr);
+	prop.type = DAOS_PROP_CO_OWNER;
+	prop.kind = PROP_KIND_STR;
+	prop.str = owner;
+	return tc_cont_create_with(tc, pool, ph, uuid, &one, 1);
+}
+
 static void
 body_records(struct tc *tc)
 {
 	uint32_t nr = 0;
 	uuid_t pool, other;
+	char label[16];
 	int rc;
 
 	tc_settle(tc, 1, 1);
@@ -39,15 +70,32 @@ body_records(struct tc *tc)
 	tc_up(tc, 0);
 	tc_settle(tc, 1, 1);
 	assert_int_equal(create_keeping(tc, pool, nr, 0), -DER_QUOTA_LIMIT);
-	assert_int_equal(tc_pool_create(tc, "other", TC_GIB, other), -DER_QUOTA_LIMIT);
-	assert_int_equal(tc_pool_destroy(tc, "tank", true, true), 0);
+	assert_true(is_warned(tc));
+
+	/* Other owners go on until the pool has used its share, and other pools after that. */
+	for (nr = 0; nr < 1000 && create_for(tc, pool, nr) == 0; nr++)
+		;
+	assert_in_range(nr, 20, 100);
 	assert_int_equal(tc_pool_create(tc, "other", TC_GIB, other), 0);
+	ph[0]++;
+	assert_int_equal(tc_connect(tc, "other", ph, DAOS_PC_RW), 0);
+	assert_int_equal(create_for(tc, other, nr), 0);
+
+	/* The administrator's reserve has an end too. */
+	do {
+		snprintf(label, sizeof(label), "p%u", nr++);
+		rc = tc_pool_create(tc, label, TC_GIB / 16, pool);
+	} while (rc == 0);
+	assert_int_equal(rc, -DER_QUOTA_LIMIT);
+	assert_int_equal(tc_pool_destroy(tc, "tank", true, true), 0);
+	assert_int_equal(create_keeping(tc, other, nr, 0), 0);
+	assert_false(is_warned(tc));
 }
 
 static void
 test_records(void **state)
 {
-	tc_records_max_bytes = 100000;
+	tc_records_max_bytes = 132000; /* three quarters hold one full schedule */
 	tc_run(1, 1, body_records);
 	tc_records_max_bytes = 0;
 }

@@ -121,6 +121,9 @@ bool health_rebuild_stranded(struct health *h, const struct st_pool *pool);
 void health_unreadable(struct health *h, const struct st_pool *pool);
 void health_too_wide(struct health *h, const struct st_pool *pool);
 
+/* records.c */
+void health_records(struct health *h);
+
 /* schedules.c */
 void health_schedules(struct health *h, const struct st_pool *pool);
 

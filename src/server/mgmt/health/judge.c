@@ -15,6 +15,7 @@ static void (*const system_kinds[])(struct health *h) = {
     health_certificates,    health_system_upgrade,
     health_rolling_restart, health_clocks,
     health_io_threads,      health_device_roles,
+    health_records,
 };
 
 static void (*const pool_kinds[])(struct health *h, const struct st_pool *pool) = {

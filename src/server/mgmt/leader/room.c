@@ -2,6 +2,11 @@
  * Every replica holds all records in memory, and encodes them in one go, so they need a bound. The
  * leader adds up what it admits, and counts the records again only when that sum reaches the bound.
  * A schedule counts with all the snapshots that it will keep, so it never fails for lack of room.
+ *
+ * The shares are dynamic thresholds: an owner may hold three times what is free, and a pool seven
+ * times. One of them can thus use most of a system, but always leaves room for the others. A
+ * reserve lies beyond the bound, so a system that an earlier release has filled has it too. Small
+ * pools may use half of it, and the administrator all.
  */
 #define LOG_FACILITY "mgmt"
 
@@ -9,6 +14,7 @@
 
 #include <daos_errno.h>
 
+#include "base/hash.h"
 #include "base/log.h"
 #include "proto/ms_limits.h"
 #include "proto/snap_schedule.h"
@@ -22,6 +28,15 @@ enum {
 	SCHEDULED_BYTES = ROOM_SNAP_BYTES + sizeof("auto-2000-01-01T000000Z") - 1,
 	SMALL_PROPS_BYTES = 1024,   /* a full system can still change an owner or a short ACL */
 	COUNTED_BYTES_PER_US = 256, /* the pause between two counts: a second at the bound */
+	OWNER_TIMES = 3,
+	POOL_TIMES = 7,
+	RESERVE_PART = 16, /* of the bound, like the next */
+	SMALL_POOL_PART = 256,
+};
+
+struct holder {
+	struct hnode node; /* the hash of its uuid or name stands for it */
+	uint64_t bytes;
 };
 
 static uint64_t
@@ -83,41 +98,188 @@ cont_bytes(const struct st_cont *cont)
 }
 
 static uint64_t
-records_bytes(const struct state *st)
+pool_key(const struct st_pool *pool)
 {
-	uint64_t bytes = 0;
+	return hash_bytes(pool->uuid, sizeof(uuid_t), 1);
+}
 
-	for (uint32_t i = 0; i < st->pools.nr; i++) {
-		const struct st_pool *pool = st->pools.v[i];
+static uint64_t
+owner_key(const struct blob *cont_props)
+{
+	size_t len;
+	const char *name = prop_chars(cont_props, DAOS_PROP_CO_OWNER, &len);
 
-		bytes += POOL_BYTES + (uint64_t)pool->target_nr * TARGET_BYTES + pool->props.len +
-			 pool->attrs.len + limits_bytes(&pool->limits);
-		for (uint32_t k = 0; k < pool->conts.nr; k++)
-			bytes += cont_bytes(pool->conts.v[k]);
+	return hash_bytes(name, len, 0);
+}
+
+static uint64_t
+held_by(const struct ms_room *room, uint64_t key)
+{
+	const struct hnode *n = htable_first(&room->holders, key);
+
+	return n != NULL ? container_of(n, struct holder, node)->bytes : 0;
+}
+
+static void
+held_add(struct ms_room *room, uint64_t key, uint64_t bytes)
+{
+	struct hnode *n = htable_first(&room->holders, key);
+	struct holder *h =
+	    n != NULL ? container_of(n, struct holder, node) : mem_new(struct holder);
+
+	if (h == NULL) {
+		room->epoch = 0; /* the next request counts again */
+		return;
 	}
-	return bytes;
+	if (n == NULL)
+		htable_insert(&room->holders, &h->node, key);
+	h->bytes += bytes;
+}
+
+static int
+holder_free(struct hnode *n, void *arg)
+{
+	htable_remove(arg, n);
+	free(container_of(n, struct holder, node));
+	return 0;
+}
+
+void
+ms_room_forget(struct mgmt *mgmt)
+{
+	struct htable *holders = &mgmt->room.holders;
+
+	if (htable_nr(holders) > 0) {
+		(void)htable_walk(holders, holder_free, holders);
+		htable_fini(holders);
+	}
+	mgmt->room = (struct ms_room){0};
+}
+
+static void
+records_count(struct mgmt *mgmt)
+{
+	struct ms_room *room = &mgmt->room;
+
+	ms_room_forget(mgmt);
+	*room = (struct ms_room){.epoch = mgmt->epoch, .counted_ns = xs_now_ns(mgmt->xs)};
+	htable_init(&room->holders);
+	for (uint32_t i = 0; i < mgmt->st->pools.nr; i++) {
+		const struct st_pool *pool = mgmt->st->pools.v[i];
+		uint64_t bytes = POOL_BYTES + (uint64_t)pool->target_nr * TARGET_BYTES +
+				 pool->props.len + pool->attrs.len + limits_bytes(&pool->limits);
+
+		for (uint32_t k = 0; k < pool->conts.nr; k++) {
+			const struct st_cont *cont = pool->conts.v[k];
+			uint64_t its = cont_bytes(cont);
+
+			held_add(room, owner_key(&cont->props), its);
+			bytes += its;
+		}
+		held_add(room, pool_key(pool), bytes);
+		room->bytes += bytes;
+	}
+}
+
+static uint64_t
+bound_of(const struct mgmt *mgmt)
+{
+	return mgmt->conf.records_max_bytes ?: (uint64_t)MS_RECORDS_MAX_MIB << 20;
+}
+
+static bool
+count_is_old(const struct mgmt *mgmt)
+{
+	return (xs_now_ns(mgmt->xs) - mgmt->room.counted_ns) / 1000 >=
+	       bound_of(mgmt) / COUNTED_BYTES_PER_US;
+}
+
+/* How much it may hold while the others keep what they have. */
+static uint64_t
+share_of(const struct mgmt *mgmt, uint64_t held, uint32_t times)
+{
+	uint64_t others = MIN(mgmt->room.bytes - held, bound_of(mgmt));
+
+	return (bound_of(mgmt) - others) / (times + 1) * times;
+}
+
+static bool
+fits(const struct mgmt *mgmt, const struct st_pool *pool, const struct blob *cont_props,
+     uint64_t bytes)
+{
+	const struct ms_room *room = &mgmt->room;
+	uint64_t max = bound_of(mgmt), of_pool, of_owner;
+
+	if (pool == NULL)
+		return room->bytes + bytes <= max + max / RESERVE_PART;
+	of_pool = held_by(room, pool_key(pool));
+	if (of_pool + bytes <= max / SMALL_POOL_PART)
+		return room->bytes + bytes <= max + max / RESERVE_PART / 2;
+	of_owner = cont_props != NULL ? held_by(room, owner_key(cont_props)) : 0;
+	return of_pool + bytes <= share_of(mgmt, of_pool, POOL_TIMES) &&
+	       of_owner + bytes <= share_of(mgmt, of_owner, OWNER_TIMES);
 }
 
 int
-ms_room_take(struct mgmt *mgmt, const Mgmt__CmdId *id, uint64_t bytes)
+ms_room_take(struct mgmt *mgmt, const Mgmt__CmdId *id, const struct st_pool *pool,
+	     const struct blob *cont_props, uint64_t bytes)
 {
-	uint64_t max = mgmt->conf.records_max_bytes ?: (uint64_t)MS_RECORDS_MAX_MIB << 20;
-	uint64_t now_ns = xs_now_ns(mgmt->xs);
 	struct ms_room *room = &mgmt->room;
 
 	if (bytes == 0 || state_result_known(mgmt->st, id))
 		return 0;
 	if (room->epoch != mgmt->epoch ||
-	    (room->bytes + bytes > max &&
-	     (now_ns - room->counted_ns) / 1000 >= max / COUNTED_BYTES_PER_US))
-		*room = (struct ms_room){
-		    .epoch = mgmt->epoch, .counted_ns = now_ns, .bytes = records_bytes(mgmt->st)};
-	if (room->bytes + bytes > max) {
+	    (!fits(mgmt, pool, cont_props, bytes) && count_is_old(mgmt)))
+		records_count(mgmt);
+	if (!fits(mgmt, pool, cont_props, bytes)) {
 		log_every(60000, LOG_LVL_WARN, MS_RECORDS_FULL_TEXT);
 		return -DER_QUOTA_LIMIT;
 	}
 	room->bytes += bytes;
+	if (pool != NULL)
+		held_add(room, pool_key(pool), bytes);
+	if (cont_props != NULL)
+		held_add(room, owner_key(cont_props), bytes);
 	return 0;
+}
+
+bool
+room_attrs_grow(const struct blob *stored, Mgmt__Attr *const *attrs, size_t nr)
+{
+	Mgmt__AttrRep *old = mgmt__attr_rep__unpack(NULL, stored->len, stored->data);
+	bool grow = old == NULL;
+
+	for (size_t i = 0; !grow && i < nr; i++) {
+		const Mgmt__Attr *was = attr_find(old->attrs, old->n_attrs, attrs[i]->name);
+
+		grow = was == NULL || was->value.len < attrs[i]->value.len;
+	}
+	if (old != NULL)
+		mgmt__attr_rep__free_unpacked(old, NULL);
+	return grow;
+}
+
+/* Below half of the bound, no share can be nearly used up. */
+uint32_t
+ms_room_used_pct(struct mgmt *mgmt)
+{
+	if (mgmt->room.epoch != mgmt->epoch ||
+	    (mgmt->room.bytes > bound_of(mgmt) / 2 && count_is_old(mgmt)))
+		records_count(mgmt);
+	return mgmt->room.bytes * 100 / bound_of(mgmt);
+}
+
+uint32_t
+ms_room_share_pct(struct mgmt *mgmt, const struct st_pool *pool, const struct st_cont *cont)
+{
+	uint64_t held = held_by(&mgmt->room, pool_key(pool));
+
+	if (held < bound_of(mgmt) / SMALL_POOL_PART / 2)
+		return 0;
+	if (cont != NULL)
+		held = held_by(&mgmt->room, owner_key(&cont->props));
+	return MIN(held * 100 / (share_of(mgmt, held, cont != NULL ? OWNER_TIMES : POOL_TIMES) + 1),
+		   100);
 }
 
 /* Whoever has made room does not wait for the next count. */
@@ -139,5 +301,5 @@ ms_room_take_pool(struct mgmt *mgmt, const uint32_t *ranks, size_t rank_nr, size
 		return -DER_OVERFLOW;
 	for (size_t i = 0; i < rank_nr; i++)
 		bytes += (uint64_t)state_rank(mgmt->st, ranks[i])->target_nr * TARGET_BYTES;
-	return ms_room_take(mgmt, NULL, bytes);
+	return ms_room_take(mgmt, NULL, NULL, NULL, bytes);
 }

@@ -90,7 +90,8 @@ svc_quota_set(struct mgmt *mgmt, struct ms_req *req)
 	if (rep == NULL || l == NULL)
 		return -DER_NOMEM;
 	if (msg->limit->kind == QUOTA_PROJECT && msg->limit->project == 0)
-		rc = ms_room_take(mgmt, msg->id, req->body_len);
+		rc = ms_room_take(mgmt, msg->id, pool, cont != NULL ? &cont->props : NULL,
+				  req->body_len);
 	if (rc != 0)
 		return rc;
 	ms_cmd_start(mgmt, &cmd, MS_CMD_QUOTA_SET);

@@ -265,7 +265,7 @@ svc_cont_create(struct mgmt *mgmt, struct ms_req *req)
 	if (encrypted)
 		rc = ms_encryption_check_ranks(mgmt);
 	if (rc == 0)
-		rc = ms_room_take(mgmt, msg->id,
+		rc = ms_room_take(mgmt, msg->id, ph->pool, &props,
 				  ROOM_CONT_BYTES + strlen(label) + props.len +
 				      room_of_schedule(&props));
 	if (rc == 0) {

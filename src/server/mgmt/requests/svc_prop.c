@@ -69,6 +69,13 @@ target_of(struct mgmt *mgmt, const struct ms_req *req, const char *pool, const c
 	return t->handle != NULL || req->from_member ? 0 : -DER_NO_PERM;
 }
 
+static int
+room_take(struct mgmt *mgmt, const Mgmt__CmdId *id, const struct target *t, uint64_t bytes)
+{
+	return ms_room_take(mgmt, id, t->handle != NULL ? t->pool : NULL,
+			    t->cont != NULL ? &t->cont->props : NULL, bytes);
+}
+
 static bool
 may(const struct target *t, uint64_t perms)
 {
@@ -162,9 +169,9 @@ svc_set_prop(struct mgmt *mgmt, struct ms_req *req)
 		return -DER_NO_PERM;
 	if (!ms_schedule_allowed(mgmt, msg->props, msg->n_props))
 		return -DER_NOTSUPPORTED;
-	rc = ms_room_take(mgmt, msg->id,
-			  room_of_props(t.cont != NULL ? &t.cont->props : &t.pool->props,
-					msg->props, msg->n_props));
+	rc = room_take(mgmt, msg->id, &t,
+		       room_of_props(t.cont != NULL ? &t.cont->props : &t.pool->props, msg->props,
+				     msg->n_props));
 	if (rc != 0)
 		return rc;
 	/* Declared healthy: failures count from the present map on. */
@@ -314,8 +321,9 @@ attr_change(struct mgmt *mgmt, struct ms_req *req, bool del)
 		    msg->attrs[i]->value.len > ST_ATTR_VALUE_MAX)
 			return -DER_INVAL;
 	}
-	rc = del ? 0 : ms_room_take(mgmt, msg->id, req->body_len);
-	if (rc != 0)
+	rc = del ? 0 : room_take(mgmt, msg->id, &t, req->body_len);
+	if (rc != 0 && room_attrs_grow(t.cont != NULL ? &t.cont->attrs : &t.pool->attrs, msg->attrs,
+				       msg->n_attrs))
 		return rc;
 	if (t.cont != NULL)
 		ms_cmd_start(mgmt, &cmd, del ? MS_CMD_CONT_ATTR_DEL : MS_CMD_CONT_ATTR_SET);

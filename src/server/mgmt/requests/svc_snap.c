@@ -391,7 +391,8 @@ svc_cont_snap_create(struct mgmt *mgmt, struct ms_req *req)
 		return -DER_NO_HDL;
 	if ((h->rights & DAOS_ACL_PERM_WRITE) == 0)
 		return -DER_NO_PERM;
-	rc = ms_room_take(mgmt, msg->id, ROOM_SNAP_BYTES + strlen(msg->name));
+	rc = ms_room_take(mgmt, msg->id, h->pool, &h->cont->props,
+			  ROOM_SNAP_BYTES + strlen(msg->name));
 	if (rc != 0)
 		return rc;
 	/* Whether the record is refused (name, number) shows when it is applied: only then is it
