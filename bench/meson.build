@@ -11,6 +11,8 @@ executable('dfs_fill', 'dfs_fill.c', include_directories: inc, dependencies: ben
 executable('dfs_crowd', 'dfs_crowd.c', include_directories: inc, dependencies: bench_dfs)
 executable('dfs_tree', 'dfs_tree.c', include_directories: inc, dependencies: bench_dfs)
 executable('obj_crowd', 'obj_crowd.c', 'phase.c', include_directories: inc, dependencies: bench_dfs)
+executable('dfs_reader', 'dfs_reader.c', 'phase.c', include_directories: inc, dependencies: bench_dfs)
+executable('paced_drive', 'paced_drive.c', dependencies: dependency('fuse3'))
 executable('dfs_io', 'dfs_io.c', 'phase.c', include_directories: inc, dependencies: bench_dfs)
 executable('dfs_stream', 'dfs_stream.c', 'phase.c', include_directories: inc, dependencies: bench_dfs)
 foreach load : ['intercept', 'job']

@@ -21,6 +21,7 @@ GROUPS = {
     "redundancy": "replicas and erasure code beside unprotected data, through libdfs, one operation after the other unless it says so",
     "rebuild": "three ranks rebuild the data of a fourth: large files, small files, and beside a client",
     "failover": "the longest pause of a writer on three replicas while one of five servers fails",
+    "fair": "two users on a busy drive, limits of rates, and one user alone",
     "takeover": "the pause while dfuse is replaced",
     "usage": "what quotas cost and how exact they are; how fast a user learns who uses the space; find and du; two users on one target",
 }

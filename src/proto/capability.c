@@ -21,6 +21,8 @@
 #include <daos_errno.h>
 
 #include "base/codec.h"
+#include "base/hash.h"
+#include "proto/load.h"
 
 enum { CAP_BODY_BYTES = CAP_BYTES - CAP_SIG_BYTES };
 static_assert(CAP_BODY_BYTES == 87, "layout of a capability");
@@ -106,4 +108,17 @@ void
 cap_id(const uint8_t *encoded, uint8_t ret_id[16])
 {
 	memcpy(ret_id, encoded + CAP_BODY_BYTES, 16);
+}
+
+uint64_t
+cap_who(const char *user, const char *job)
+{
+	uint64_t of_user = (uint32_t)hash_bytes(user, strlen(user), 0) ?: 1, of_job = 0;
+	char text[NAME_TEXT_LEN];
+
+	if (job != NULL && job[0] != '\0')
+		of_job =
+		    (uint32_t)hash_bytes(text, strlen(name_escape(job, text)), 0) >> CAP_JOB_SHIFT
+			?: 1;
+	return of_user << CAP_USER_SHIFT | of_job << CAP_JOB_SHIFT;
 }

@@ -26,14 +26,13 @@ enum cap_rights {
 	CAP_SESSION = 4, /* handle is the uuid of a session (proto/session.h) */
 	CAP_ATIME = 8,   /* it may record access times (proto/object/atime_defs.h) */
 };
-/* The upper half of the rights is a hash of the user's name, by which targets share their time. It
- * is 0 if the service has not stated it. */
-enum { CAP_USER_SHIFT = 32 };
-static inline uint32_t
-cap_user(uint64_t rights)
-{
-	return (uint32_t)(rights >> CAP_USER_SHIFT);
-}
+/* The upper half of the rights is a hash of the user's name, and the 24 bits below it are a hash of
+ * the job's. Targets share their time by them. Each is 0 if the service has not stated it. */
+enum { CAP_USER_SHIFT = 32, CAP_JOB_SHIFT = 8 };
+#define CAP_USER_MASK (UINT64_MAX << CAP_USER_SHIFT)
+#define CAP_WHO_MASK  (UINT64_MAX << CAP_JOB_SHIFT)
+/* Those bits. job may be NULL or empty. Its name_escape() gives the same bits. */
+uint64_t cap_who(const char *user, const char *job);
 
 struct capability {
 	uuid_t pool;

@@ -47,6 +47,8 @@ const struct feature feature_rows[] = {
     {FEAT_QUOTAS, "quotas", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 2},
     {FEAT_RESERVATIONS, "reservations", FEATURE_OF_POOL, 3},
 
+    {FEAT_JOB_LIMITS, "job limits", FEATURE_OF_SYSTEM},
+
     {FEAT_LARGE_TARGETS, "large targets", FEATURE_OF_SYSTEM},
 
     {FEAT_CHANGE_INDEX, "index of changes", FEATURE_OF_POOL, 3},

@@ -7,7 +7,7 @@ endif
 # Control messages: .proto files to protobuf-c code; included as "proto/NAME.pb-c.h".
 proto_gen = []
 proto_gen_headers = []
-foreach name : ['mgmt', 'engine', 'agent', 'transfer', 'metrics', 'health', 'recovery', 'quota', 'relay', 'delegs']
+foreach name : ['mgmt', 'engine', 'agent', 'transfer', 'metrics', 'health', 'recovery', 'quota', 'relay', 'share', 'delegs']
   gen = custom_target('proto_' + name,
     input: name + '.proto',
     output: [name + '.pb-c.c', name + '.pb-c.h'],
@@ -24,7 +24,7 @@ proto_gen_lib = static_library('proto_gen', proto_gen,
   pic: true)
 
 proto_lib = static_library('proto', 'object/obj_proto.c', 'object/obj_groups.c', 'object/wide_proto.c', 'object/use_proto.c', 'object/reserve_proto.c', 'object/lock_proto.c', 'deleg_proto.c', 'object/dtx_proto.c', 'object/ec_proto.c', 'object/tx_proto.c', 'object/catch_proto.c', 'capability.c',
-  'credential.c', 'feature.c', 'metrics_pages.c', 'op_stats.c', 'senders.c', 'object/diff_proto.c', proto_gen_headers,
+  'credential.c', 'feature.c', 'load.c', 'metrics_pages.c', 'op_stats.c', 'senders.c', 'object/diff_proto.c', proto_gen_headers,
   'pipeline/filter_decode.c', 'pipeline/filter_eval.c', 'pipeline/pipeline_proto.c',
   include_directories: inc,
   dependencies: [base_dep, protobuf_c_dep, openssl_crypto_dep, dependency('threads')],

@@ -52,6 +52,10 @@ enum proto_opc {
 	OPC_MS_QUOTA_SET,
 	OPC_MS_CONT_HANDLES,
 
+	OPC_MS_TOP = 0x0158, /* proto/share.proto */
+	OPC_MS_LIMITS,
+	OPC_MS_EVICT_JOB,
+
 	OPC_MS_POOL_CREATE = 0x0181,
 	OPC_MS_POOL_DESTROY,
 	OPC_MS_POOL_LIST,
@@ -118,6 +122,8 @@ enum proto_opc {
 	OPC_ENG_REVOKE = 0x0351, /* Mgmt__Revocation */
 
 	OPC_ENG_USAGE_DUE = 0x0378, /* proto/quota.proto */
+
+	OPC_ENG_TOP = 0x0388, /* proto/share.proto */
 
 	/* probes: any tag of any rank */
 	OPC_ENG_ECHO = 0x0361,     /* the reply is the request */

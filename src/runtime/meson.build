@@ -6,6 +6,7 @@ runtime_src = files(
   'co_share.c',
   'co_switch.c',
   'env.c',
+  'fair.c',
   'io_thread.c',
   'system_clock.c',
   'timer.c',
@@ -28,7 +29,7 @@ runtime_dep = declare_dependency(
   include_directories: inc,
   dependencies: [base_dep, uring_dep, threads_dep])
 
-foreach t : ['answers', 'co', 'co_share', 'io_thread', 'mail_model', 'xs'] + uring_tests
+foreach t : ['answers', 'co', 'co_share', 'fair', 'io_thread', 'mail_model', 'xs'] + uring_tests
   test(t,
     executable('test_' + t, 'test_' + t + '.c',
       dependencies: [runtime_dep, cmocka_dep]),

@@ -35,6 +35,7 @@
 #include "proto/recovery.pb-c.h"
 #include "proto/relay.pb-c.h"
 #include "proto/senders.h"
+#include "proto/share.pb-c.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "tests/fuzz/fuzz_msg.h"
 #include "tests/fuzz/fuzz_runs.h"
@@ -367,6 +368,24 @@ ask_quotas(struct sc *sc, const Mgmt__ContQueryReq *query)
 	mgmt__cont_create_req__free_unpacked(create, NULL);
 }
 
+static void
+remember_jobs(void)
+{
+	Share__TopReq top = SHARE__TOP_REQ__INIT;
+	Share__LimitsReq limits = SHARE__LIMITS_REQ__INIT;
+	Share__Limit limit = SHARE__LIMIT__INIT;
+	Share__EvictReq evict = SHARE__EVICT_REQ__INIT;
+
+	limit.user = evict.user = "you@";
+	limit.job = evict.job = "17";
+	limit.bytes = 1 << 30;
+	limits.limit = &limit;
+	remember_msg(OPC_MS_TOP, &top.base);
+	remember_msg(OPC_ENG_TOP, &top.base);
+	remember_msg(OPC_MS_LIMITS, &limits.base);
+	remember_msg(OPC_MS_EVICT_JOB, &evict.base);
+}
+
 /* Of sessions, health, devices, and the upkeep of a system. */
 static void
 ask_upkeep(struct sc *sc)
@@ -459,6 +478,7 @@ begin(void)
 	ask_all(&sc);
 	ask_rest(&sc);
 	ask_upkeep(&sc);
+	remember_jobs();
 	sim_net_on_message(sc.sn, NULL, NULL);
 	remember_like(OPC_MS_CONT_RENEW, OPC_MS_CONT_QUERY);
 	remember_like(OPC_MS_CONT_GET_PROP, OPC_MS_POOL_GET_PROP);

@@ -32,6 +32,12 @@ test_sim_busy = executable('test_sim_busy', 'scenarios/fair/test_busy.c', 'scena
 test('sim_busy_shared', test_sim_busy, args: 'shared-drive', env: unperturbed, suite: ['sim', 'full'], timeout: 600)
 test('sim_busy', test_sim_busy, args: ['reads', 'slow', 'slow-unprotected'],
   env: unperturbed, suite: 'sim', timeout: 300)
+test_sim_fair = executable('test_sim_fair', 'scenarios/fair/test_fair.c', 'scenarios/fair/jobs.c', dependencies: sim_cluster_dep)
+test('sim_fair', test_sim_fair, env: unperturbed, suite: 'sim', timeout: 600)
+test_sim_limits = executable('test_sim_limits', 'scenarios/fair/test_limits.c', 'scenarios/fair/jobs.c', dependencies: sim_cluster_dep)
+test('sim_limits', test_sim_limits, env: unperturbed, suite: 'sim', timeout: 600)
+test('sim_limits_storms', test_sim_limits, args: 'storm', env: {'SIM_RUNS': sim_plain ? '300' : '4', 'MALLOC_PERTURB_': '0'},
+  suite: ['sim', 'full'], timeout: 1200)
 test('sim_survival', executable('test_sim_survival', 'scenarios/test_survival.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: ['sim', 'sanitized'], timeout: sim_plain ? 300 : 1200)
 test_sim_pairs = executable('test_sim_pairs', 'scenarios/pairs/test_pairs.c', 'scenarios/pairs/model.c', 'scenarios/pairs/operator.c',

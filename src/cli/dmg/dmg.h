@@ -77,6 +77,19 @@ extern const struct cli_opt dmg_set_quota_opts[];
 int run_pool_set_quota(struct cli *cli);
 int run_pool_list_quotas(struct cli *cli);
 
+/* --- top.c, limits.c --- */
+extern const struct cli_opt dmg_top_opts[], dmg_job_opts[], dmg_set_limit_opts[];
+/* A table of loads or limits, or else the line `none`. */
+void dmg_jobs_print(FILE *out, const json_t *rows, const char *none);
+/* From 1 to max; the unit may follow it. *number stays if the option is not given. */
+int dmg_number_opt(struct cli *cli, const char *opt, const char *unit, uint64_t max,
+		   uint64_t *number);
+int run_system_top(struct cli *cli);
+int run_system_set_limit(struct cli *cli);
+int run_system_del_limit(struct cli *cli);
+int run_system_list_limits(struct cli *cli);
+int run_system_evict(struct cli *cli);
+
 /* --- targets.c --- */
 int run_pool_exclude(struct cli *cli);
 int run_pool_drain(struct cli *cli);

@@ -1,4 +1,4 @@
-executable('dmg', 'backup.c', 'devices.c', 'main.c', 'pool.c', 'pool_meta.c', 'quota.c', 'scan.c', 'servers.c',
+executable('dmg', 'backup.c', 'devices.c', 'main.c', 'pool.c', 'pool_meta.c', 'quota.c', 'limits.c', 'top.c', 'scan.c', 'servers.c',
   'start_stop.c', 'storage.c', 'system.c', 'targets.c', 'upgrade.c', 'restart.c',
   'inapplicable.c', 'log_filter.c', 'server.c', 'support.c', 'system_meta.c', 'system_pools.c', 'telemetry.c',
   c_args: cold_args,

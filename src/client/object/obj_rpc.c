@@ -495,7 +495,7 @@ attempt_pause(struct attempt *at, int rc)
 
 	if (now >= at->log_ns) {
 		/* thousands may wait for the same */
-		log_every(1000, LOG_LVL_ERR,
+		log_every(1000, rc == -DER_OVERLOAD_RETRY ? LOG_LVL_WARN : LOG_LVL_ERR,
 			  "object %016lx.%016lx waits for rank %u since %.0f s: " ERR_F,
 			  r->obj->oid.hi, r->obj->oid.lo, at->rank,
 			  (double)(now - at->begin_ns) / 1e9, ERR_P(rc));
@@ -598,6 +598,8 @@ attempt_recover(struct attempt *at, enum verdict verdict, int rc)
 		return attempt_damaged(at);
 	at->put_off |= verdict == V_AGAIN;
 	r->held_up |= rc == -DER_TIMEDOUT || verdict == V_AGAIN;
+	if (rc == -DER_OVERLOAD_RETRY) /* also if the last member to be asked is away */
+		at->since_ns = xs_now_ns(r->op->ctx->xs);
 	if (attempt_elsewhere(at, verdict, rc))
 		return 0;
 	if (r->no_wait && verdict == V_REFRESH &&

@@ -16,6 +16,7 @@
 #include "base/list.h"
 #include "net/fabric/fabric.h"
 #include "net/rpc/rpc.h"
+#include "net/rpc/rpc_host.h"
 #include "net/rpc/wire.h"
 #include "runtime/co.h"
 #include "runtime/xs.h"
@@ -148,6 +149,7 @@ struct rpc_peer {
 	struct hnode uri_node;
 	uint32_t ref;
 	char uri[RPC_URI_MAX];
+	struct rpc_host host; /* filled in at its first use */
 	struct fab_peer *fab;
 	uint64_t inc;     /* 0 = nothing heard yet */
 	uint64_t old_inc; /* the one before, whose stragglers are dropped */

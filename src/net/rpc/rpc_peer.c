@@ -168,6 +168,22 @@ rpc_peer_get(struct rpc_ep *ep, const char *uri, struct rpc_peer **ret_peer)
 	return 0;
 }
 
+const struct rpc_host *
+rpc_peer_host(struct rpc_peer *peer)
+{
+	struct rpc_host *host = &peer->host;
+	const char *scheme, *port;
+
+	if (host->name != NULL)
+		return host;
+	scheme = strstr(peer->uri, "://");
+	host->name = scheme != NULL ? scheme + strlen("://") : peer->uri;
+	port = strrchr(host->name, ':');
+	host->len = port != NULL ? (size_t)(port - host->name) : strlen(host->name);
+	host->hash = hash_bytes(host->name, host->len, 0);
+	return host;
+}
+
 const char *
 rpc_peer_uri(const struct rpc_peer *peer)
 {

@@ -443,6 +443,22 @@ cap_learn(struct cont_tab *tab, const uint8_t *encoded, uint32_t len, uint64_t n
 	return 0;
 }
 
+/* A capability whose id, as the client has given it, is not known. */
+static int
+cap_take(struct cont_tab *tab, const uint8_t *cap, uint32_t cap_len, uint64_t now_ms,
+	 struct cap_ent **ret_ent)
+{
+	uint8_t real_id[16];
+
+	if (cap == NULL)
+		return -DER_NO_HDL;
+	if (cap_len != CAP_BYTES)
+		return -DER_INVAL;
+	cap_id(cap, real_id);
+	*ret_ent = cap_find(tab, real_id);
+	return *ret_ent != NULL ? 0 : cap_learn(tab, cap, cap_len, now_ms, ret_ent);
+}
+
 int
 cont_enter(struct cont_tab *tab, const uint8_t id[16], const uint8_t *cap, uint32_t cap_len,
 	   uint64_t rights, uint64_t now_ms, struct cont_update *update,
@@ -451,21 +467,9 @@ cont_enter(struct cont_tab *tab, const uint8_t id[16], const uint8_t *cap, uint3
 	struct cap_ent *e = cap_find(tab, id);
 	int rc;
 
-	if (e == NULL) {
-		uint8_t real_id[16];
-
-		if (cap == NULL)
-			return -DER_NO_HDL;
-		if (cap_len != CAP_BYTES)
-			return -DER_INVAL;
-		cap_id(cap, real_id);
-		e = cap_find(tab, real_id);
-		if (e == NULL) {
-			rc = cap_learn(tab, cap, cap_len, now_ms, &e);
-			if (rc != 0)
-				return rc;
-		}
-	}
+	rc = e == NULL ? cap_take(tab, cap, cap_len, now_ms, &e) : 0;
+	if (rc != 0)
+		return rc;
 	if (cap_expired(e->expires_ms, now_ms) ||
 	    cont_revoked_session(&tab->revoked, e->cont->pool->uuid, e->cont->uuid, e->session)) {
 		cap_forget(tab, e);
@@ -488,12 +492,17 @@ cont_enter(struct cont_tab *tab, const uint8_t id[16], const uint8_t *cap, uint3
 	return 0;
 }
 
-uint32_t
-cont_cap_user(struct cont_tab *tab, const uint8_t id[16])
+const struct cont_shard *
+cont_cap_peek(struct cont_tab *tab, const uint8_t id[16], const uint8_t *cap, uint32_t cap_len,
+	      uint64_t *ret_who)
 {
-	const struct cap_ent *e = cap_find(tab, id);
+	struct cap_ent *e = cap_find(tab, id);
 
-	return e != NULL ? cap_user(e->rights) : 0;
+	if (e == NULL &&
+	    cap_take(tab, cap, cap_len, env_real_ns(xs_env(tab->xs)) / 1000000, &e) != 0)
+		return NULL;
+	*ret_who = e->rights & CAP_WHO_MASK;
+	return e->cont;
 }
 
 bool

@@ -39,6 +39,8 @@ struct dtx_svc_ops {
 	int co_fn (*learn)(void *arg, struct cont_shard *cont);
 	/* Has a client asked for something a moment ago? */
 	bool (*busy)(void *arg);
+	/* The share of a rebuild beside such clients, from 1 to 99. */
+	uint32_t (*rebuild_pct)(void *arg);
 };
 struct dtx_stats {
 	uint64_t led_nr;     /* changes committed as leader */

@@ -25,6 +25,7 @@
 #include "proto/object/ec_proto.h"
 #include "proto/object/obj_text.h"
 #include "proto/opcodes.h"
+#include "runtime/fair.h"
 #include "server/cont/cont_snaps.h"
 #include "server/dtx/dtx_internal.h"
 #include "server/ec/ec_note.h"
@@ -576,6 +577,7 @@ bg_run(void *arg)
 	struct ec_svc *svc = arg;
 	struct ec_noted *e;
 
+	fair_work_as(FAIR_AGGREGATION);
 	while ((e = ec_noted_next(svc)) != NULL) {
 		daos_key_t dkey = {.iov_buf = e->dkey, .iov_len = e->len};
 		struct cont_shard *cont;

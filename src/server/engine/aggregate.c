@@ -449,6 +449,7 @@ target_agg_run(void *arg)
 	struct target *t = arg;
 	uint32_t round = 0;
 
+	fair_work_as(FAIR_AGGREGATION);
 	t->agg_wanted = true; /* for what was left when the engine stopped */
 	while (!t->stopping) {
 		if (!t->agg_wanted) {

@@ -154,6 +154,7 @@ engine_free(struct engine *e)
 	engine_maps_fini(e);
 	answers_destroy(e->answers);
 	engine_devices_fini(e);
+	share_limits_fini(&e->limits);
 	engine_checks_fini(e);
 	engine_copy_fini(e);
 	engine_usage_fini(e);
@@ -227,6 +228,7 @@ target_open_call(void *arg)
 static int
 start_targets(struct engine *e)
 {
+	share_limits_init(&e->limits);
 	e->targets = mem_calloc(e->conf.target_nr, sizeof(*e->targets));
 	if (e->targets == NULL)
 		return -DER_NOMEM;

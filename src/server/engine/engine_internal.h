@@ -15,6 +15,7 @@
 #include "server/ec/ec_svc.h"
 #include "server/object/obj_svc.h"
 #include "server/quota/quota.h"
+#include "server/share/buckets.h"
 #include "store/dev/watch.h"
 
 enum {
@@ -47,7 +48,8 @@ struct target {
 	uint32_t idx;
 	struct xs *xs;
 	struct rpc_ep *ep;
-	struct dev_watch watch;          /* of the devices of its pools */
+	struct dev_watch watch; /* of the devices of its pools */
+	struct dev_queue queue;
 	struct dev_drive drive;          /* in use for the first target of each: target_drive() */
 	struct dev_watch_stats replaced; /* of its bulk tier, when it got a new device */
 	struct tier_seen {               /* what health.c saw there last; system xstream only */
@@ -109,6 +111,7 @@ struct engine {
 
 	/* read by targets */
 	struct dev_drive meta_drive;
+	struct share_limits limits;
 	_Atomic uint64_t lease_until_ns; /* monotonic */
 	_Atomic uint64_t all_heard_ns;   /* then nobody was silent but who is away by the maps */
 	_Atomic uint64_t epoch_ceiling;
@@ -278,6 +281,9 @@ int co_fn engine_pool_destroy_locked(struct engine *e, const uuid_t uuid);
 /* The pool has these sizes on each target. If it is smaller here, it grows in the background. */
 int engine_take_sizes(struct engine *e, const uuid_t pool, uint64_t scm_bytes, uint64_t nvme_bytes);
 void engine_reply_msg(struct rpc_in *in, int status, const ProtobufCMessage *msg);
+
+/* --- top.c --- */
+int engine_top_register(struct engine *e);
 
 /* --- relay.c --- */
 int engine_relay_register(struct engine *e);

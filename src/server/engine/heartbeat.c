@@ -458,6 +458,17 @@ enum beat {
 	BEAT_FAILED,
 };
 
+static int
+take_shares(struct engine *e, const Mgmt__HeartbeatRep *rep)
+{
+	uint32_t pct =
+	    rep->rebuild_pct > 0 && rep->rebuild_pct < 100 ? rep->rebuild_pct : FAIR_REBUILD_PCT;
+
+	for (uint32_t i = 0; i < e->target_nr; i++)
+		e->targets[i].queue.waiters.rebuild_pct = pct;
+	return share_limits_set(&e->limits, rep->rates, rep->n_rates, xs_now_ns(e->sys));
+}
+
 static enum beat co_fn
 take_beat(struct engine *e, const Mgmt__HeartbeatRep *rep, uint64_t sent_ns)
 {
@@ -471,6 +482,8 @@ take_beat(struct engine *e, const Mgmt__HeartbeatRep *rep, uint64_t sent_ns)
 	life_take_time(e, rep->time, sent_ns);
 	life_take_marks(e, rep->marks);
 	rc = take_features(e, rep->features);
+	if (rc == 0)
+		rc = take_shares(e, rep);
 	if (rc == 0)
 		rc = take_key(e, &rep->cap_key);
 	if (rc == 0)
@@ -539,8 +552,10 @@ beat_once(struct engine *e)
 	req.release = release_own();
 	req.encryption = engine_encryption(e, &encryption);
 	engine_space(e, &scm_total, &req.scm_free, &nvme_total, &req.nvme_free);
+	req.rates = share_limits_report(&e->limits, &req.n_rates);
 	rc = ms_call(e->ms, OPC_MS_HEARTBEAT, &req.base, &mgmt__heartbeat_rep__descriptor, &rep,
 		     sent_ns + HEARTBEAT_DEADLINE_MS * 1000000ull);
+	free((void *)req.rates);
 	search_set(e, rc != 0);
 	missing_look(e);
 	if (rc != 0) {

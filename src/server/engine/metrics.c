@@ -185,6 +185,7 @@ target_copy(struct target *t, void *arg)
 	copy->msg.csum_repaired = repair->repaired_nr;
 	copy->msg.csum_lost = repair->lost_nr;
 	target_devices_describe(t, &copy->msg);
+	copy->msg.put_off = t->objs.share.put_off_nr;
 	copy->msg.memory_budget = t->pools.budget.max_bytes;
 	copy->msg.memory_meta = t->pools.budget.heap_bytes;
 	copy->msg.memory_bulk = t->pools.budget.block_bytes;
@@ -336,5 +337,7 @@ engine_metrics_register(struct engine *e)
 {
 	int rc = rpc_register(e->ep, OPC_ENG_METRICS, metrics_handle, e);
 
+	if (rc == 0)
+		rc = engine_top_register(e);
 	return rc != 0 ? rc : rpc_register(e->ep, OPC_ENG_LOG_MASK, log_mask_handle, e);
 }

@@ -454,6 +454,7 @@ scrub_run(void *arg)
 	struct scrubber *s = arg;
 	struct pool_shard *shard = s->shard;
 
+	fair_work_as(FAIR_SCRUB);
 	if (shard->scrub.passed)
 		pass_await(s);
 	while (wanted(s)) {

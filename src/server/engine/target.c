@@ -1,6 +1,8 @@
 /* One target: an xstream with its endpoint, its shards of every pool and the object service. */
 #define LOG_FACILITY "engine"
 
+#include <sys/param.h>
+
 #include <daos_errno.h>
 #include <daos_prop.h>
 
@@ -243,6 +245,14 @@ dtx_busy(void *arg)
 	return t->asked_ns != 0 && xs_now_ns(t->xs) - t->asked_ns < BUSY_MS * 1000000ull;
 }
 
+static uint32_t
+dtx_rebuild_pct(void *arg)
+{
+	const struct target *t = arg;
+
+	return t->queue.waiters.rebuild_pct;
+}
+
 static int co_fn
 caught_up_run(void *arg)
 {
@@ -270,6 +280,7 @@ static const struct dtx_svc_ops dtx_ops = {
     .clock = dtx_clock,
     .floor = dtx_floor,
     .busy = dtx_busy,
+    .rebuild_pct = dtx_rebuild_pct,
     .wrote = svc_wrote,
     .map_behind = svc_map_behind,
     .learn = dtx_learn,
@@ -512,6 +523,9 @@ target_open(struct target *t)
 	co_waitq_init(&t->agg_wake);
 	co_future_init(&t->agg_done);
 	dev_watch_init(&t->watch, t->engine->dir, t->xs, &t->engine->meta_drive, target_drive(t));
+	dev_queue_init(&t->queue, t->xs, &target_drive(t)->gauge,
+		       howmany(t->engine->conf.target_nr, MAX(t->engine->conf.device_nr, 1)));
+	t->watch.queue = &t->queue;
 	pool_tab_init(&t->pools, t->xs, &t->watch.dir, t->idx);
 	t->pools.budget.max_bytes = t->engine->conf.memory_bytes / t->engine->conf.target_nr;
 	t->pools.room.open_max = t->engine->conf.open_pool_max;
@@ -530,6 +544,7 @@ target_open(struct target *t)
 	rc = dtx_svc_init(&t->dtx, t->ep, t->xs, &t->conts, &dtx_ops, t);
 	if (rc == 0)
 		rc = obj_svc_init(&t->objs, t->ep, &t->conts, &t->dtx, &svc_ops, t);
+	t->objs.share.limits = &t->engine->limits;
 	t->objs.ec = &t->ec;
 	t->objs.quota = &t->quota;
 	if (rc == 0)
@@ -557,10 +572,12 @@ target_close(struct target *t)
 	struct hnode *n;
 
 	t->stopping = true;
+	t->engine->limits.closed = true;
 	co_waitq_wake_all(&t->agg_wake);
 	co_future_wait(&t->agg_done, 0);
 	obj_repair_stop(&t->objs.repair);
 	services_end(t);
+	share_target_fini(&t->objs.share);
 	obj_users_fini(&t->objs.users);
 	obj_delegs_fini(&t->objs.delegs);
 	free(t->objs.watches);

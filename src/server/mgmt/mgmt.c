@@ -28,6 +28,7 @@
 #include "runtime/answers.h"
 #include "runtime/io_thread.h"
 #include "server/mgmt/leader/reach.h"
+#include "server/mgmt/jobs/jobs.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/schedule/schedule.h"
 #include "server/mgmt/quota/svc.h"
@@ -68,6 +69,10 @@ const struct ms_row ms_rows[] = {
     {OPC_MS_USAGE_QUERY, &quota__usage_req__descriptor, svc_usage_query, MS_READ, FEAT_USAGE},
     {OPC_MS_QUOTA_SET, &quota__set_req__descriptor, svc_quota_set, MS_CHANGE, FEAT_USAGE},
     {OPC_MS_CONT_HANDLES, &quota__handles_req__descriptor, svc_cont_handles, MS_READ},
+
+    {OPC_MS_TOP, &share__top_req__descriptor, svc_top, MS_READ, FEAT_JOB_LIMITS},
+    {OPC_MS_LIMITS, &share__limits_req__descriptor, svc_limits, MS_READ, FEAT_JOB_LIMITS},
+    {OPC_MS_EVICT_JOB, &share__evict_req__descriptor, svc_evict_job, MS_READ, FEAT_JOB_LIMITS},
 
     {OPC_MS_POOL_CREATE, &mgmt__pool_create_req__descriptor, svc_pool_create, MS_CHANGE},
     {OPC_MS_POOL_DESTROY, &mgmt__pool_destroy_req__descriptor, svc_pool_destroy, MS_CHANGE},
@@ -623,6 +628,8 @@ mgmt_free(struct mgmt *mgmt)
 	ms_leases_forget(mgmt);
 	ms_health_forget(mgmt);
 	ms_room_forget(mgmt);
+	ms_names_forget(mgmt);
+	free(mgmt->limits);
 	ms_usage_forget(mgmt);
 	free(mgmt->system_name);
 	free(mgmt->provider);
@@ -645,6 +652,7 @@ mgmt_alloc(const struct mgmt_conf *conf, struct mgmt **ret_mgmt)
 	co_waitq_init(&mgmt->lease_wq);
 	co_waitq_init(&mgmt->copies.wq);
 	co_mutex_init(&mgmt->members_lock);
+	co_mutex_init(&mgmt->limits_lock);
 	list_init(&mgmt->ops);
 	list_init(&mgmt->drivers);
 	list_init(&mgmt->long_calls);

@@ -174,6 +174,9 @@ struct mgmt {
 	struct ms_clock clock;
 	struct ms_marks marks;
 	struct ms_room room;
+	struct recent_name *names; /* jobs/jobs.h, like the next two */
+	struct ms_limits *limits;
+	struct co_mutex limits_lock;
 	struct ms_bound *bound;
 	uint32_t busy_nr; /* coroutines that use this struct */
 	struct co_waitq idle_wq;

@@ -40,7 +40,7 @@
 enum {
 	TC_NODES = 5,
 	TC_PORT = 31416,
-	TC_POOLS = 16,
+	TC_POOLS = 64,
 	TC_TARGETS = 4,
 	TC_CLIENT = 100, /* simulated host of the client */
 };

@@ -1,5 +1,5 @@
 obj_svc_lib = static_library('obj_svc', 'obj_svc.c', 'obj_rw.c', 'obj_key.c', 'obj_list.c', 'obj_joint.c',
-  'obj_newest.c', 'obj_pipeline.c', 'obj_quota.c', 'obj_turns.c', 'obj_direct.c', 'obj_count.c', 'obj_diff.c',
+  'obj_newest.c', 'obj_pipeline.c', 'obj_quota.c', 'obj_direct.c', 'obj_count.c', 'obj_diff.c',
   'obj_groups.c', 'obj_csum.c', 'obj_dtx.c', 'obj_ec.c', 'obj_ec_csum.c', 'obj_ec_fetch.c', 'obj_ec_parts.c', 'obj_ec_query.c',
   'obj_atime.c', 'obj_ec_punch.c',
   'obj_executed.c', 'obj_fence.c', 'obj_flight.c', 'obj_repair.c', 'obj_seen.c', 'obj_tx.c', 'older_pools/users.c', 'older_pools/watches.c', 'byte_sem.c',
@@ -8,14 +8,14 @@ obj_svc_lib = static_library('obj_svc', 'obj_svc.c', 'obj_rw.c', 'obj_key.c', 'o
   'delegation/admit.c', 'delegation/handover.c', 'delegation/files.c', 'delegation/serve.c', 'delegation/table.c',
   c_args: warm_args,
   include_directories: inc,
-  dependencies: [base_dep, runtime_dep, net_dep, vos_dep, proto_dep, cont_svc_dep, quota_dep, dtx_svc_dep, ec_svc_dep],
+  dependencies: [base_dep, runtime_dep, net_dep, vos_dep, proto_dep, cont_svc_dep, quota_dep, share_dep, dtx_svc_dep, ec_svc_dep],
   pic: true)
 obj_svc_dep = declare_dependency(
   link_with: obj_svc_lib,
   include_directories: inc,
-  dependencies: [base_dep, runtime_dep, net_dep, vos_dep, proto_dep, cont_svc_dep, quota_dep, dtx_svc_dep, ec_svc_dep])
+  dependencies: [base_dep, runtime_dep, net_dep, vos_dep, proto_dep, cont_svc_dep, quota_dep, share_dep, dtx_svc_dep, ec_svc_dep])
 
-test('obj_turns', executable('test_obj_turns', 'test_obj_turns.c',
+test('share', executable('test_share', '../share/test_share.c', link_args: '-Wl,--wrap=rpc_peer_host,--wrap=rpc_ep_admit',
   dependencies: [obj_svc_dep, cmocka_dep]), suite: 'server')
 test('byte_sem', executable('test_byte_sem', 'test_byte_sem.c',
   dependencies: [obj_svc_dep, cmocka_dep]), suite: 'server')

@@ -15,6 +15,8 @@ obj_count_handle(struct rpc_in *in, void *arg)
 	list_init(&frame.pass.link);
 	in->priv = &frame;
 	handler->fn(in, handler->svc);
+	if (frame.share.source != NULL)
+		share_leave(&handler->svc->share, &frame.share);
 	list_del(&frame.update.link);
 	list_del(&frame.pass.link);
 	in->priv = NULL;
@@ -46,6 +48,8 @@ obj_count_bytes(const struct rpc_in *in, struct cont_shard *cont, uint64_t bytes
 {
 	enum op_kind kind = op_kind_of(in->opc);
 
+	if (in->priv != NULL)
+		obj_share(in)->moved_bytes = bytes;
 	if (kind != OP_KIND_NR)
 		cont->pool->ops[kind].bytes += bytes;
 }

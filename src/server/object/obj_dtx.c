@@ -468,7 +468,7 @@ obj_keep_update_handle(struct rpc_in *in, void *arg)
 		rc = keep_fence(svc, cont, &m.head, &m.dkey);
 	}
 	if (rc == 0) {
-		taken = byte_sem_get_for(&svc->member_bufs, bytes, obj_user(in));
+		taken = byte_sem_get(&svc->member_bufs, bytes);
 		rc = keep_update(svc, in, &m, cont, bytes, hold, &clock);
 		byte_sem_put(&svc->member_bufs, taken);
 	}

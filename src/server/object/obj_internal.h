@@ -13,8 +13,8 @@
 /* What a request has while its handler runs: rpc_in.priv. */
 struct obj_frame {
 	uint64_t begin_ns;
-	uint32_t user; /* cap_user(), from obj_begin() on */
-	bool remains;  /* a fetch from a lost group */
+	struct share_request share;
+	bool remains; /* a fetch from a lost group */
 	struct cont_update update;
 	struct delegs_pass pass;
 };
@@ -29,10 +29,10 @@ obj_of_remains(const struct rpc_in *in)
  * from it gives -DER_DATA_LOSS unless it has found plain data for all that it asks. */
 int obj_remains_check(const struct obj_rw *m, const uint32_t *piece_nr, const uint64_t *piece_len);
 
-static inline uint32_t
-obj_user(const struct rpc_in *in)
+static inline struct share_request *
+obj_share(const struct rpc_in *in)
 {
-	return ((const struct obj_frame *)in->priv)->user;
+	return &((struct obj_frame *)in->priv)->share;
 }
 
 /*
@@ -88,6 +88,7 @@ int co_fn obj_queue_wait(struct obj_svc *svc, const struct rpc_in *in, struct by
 struct obj_turn {
 	const struct pool_shard *pool;
 	uint32_t map_ver; /* when it began to wait */
+	uint64_t taken;
 	bool waited_long;
 };
 int co_fn obj_lead_enter(struct obj_svc *svc, const struct rpc_in *in,

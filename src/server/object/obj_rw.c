@@ -314,6 +314,7 @@ obj_update_handle(struct rpc_in *in, void *arg)
 	rc = obj_rw_decode(in->body, in->body_len, &scratch, &m);
 	if (rc == 0) {
 		obj_rw_from_client(&m);
+		(void)obj_rw_bytes(&m, &obj_share(in)->bytes);
 		rc = obj_begin(svc, in, &m.head, CAP_WRITE, &cont);
 	}
 	if (rc == 0)
@@ -670,6 +671,7 @@ static void
 fetch_reply(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m, struct cont_shard *cont,
 	    int rc, struct fetch_out *out)
 {
+	enum { SHORT_REPLY_BYTES = 256 };
 	bool with_data = rc == 0 && !(m->rw_flags & (OBJ_RW_BULK | OBJ_RW_SIZE_ONLY));
 	uint8_t fixed[1024];
 	struct codec_wr wr;
@@ -697,6 +699,10 @@ fetch_reply(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m, stru
 	err = codec_wr_err(&wr);
 	if (err == 0 && wr.len + out->rep.inl_len > RPC_INLINE_MAX)
 		err = -DER_OVERFLOW;
+	/* A reply that finds the client's queue full is dropped, and the client waits for it. */
+	if (err == 0 && out->rep.inl_len > SHORT_REPLY_BYTES && in->opc == OPC_OBJ_FETCH &&
+	    !rpc_reply_has_room(in, SHARE_REQUESTS_MAX * SHORT_REPLY_BYTES))
+		err = -DER_OVERLOAD_RETRY;
 	if (err != 0) {
 		obj_reply(svc, in, cont, err, NULL, 0);
 	} else {
@@ -819,6 +825,8 @@ obj_fetch_handle(struct rpc_in *in, void *arg)
 
 	obj_scratch_init(&scratch);
 	rc = obj_rw_decode(in->body, in->body_len, &scratch, &m);
+	for (uint32_t i = 0; rc == 0 && m.data_sizes != NULL && i < m.iod_nr; i++)
+		obj_share(in)->bytes += m.data_sizes[i];
 	if (rc == 0)
 		rc = obj_begin(svc, in, &m.head, CAP_READ, &cont);
 	if (rc == 0)

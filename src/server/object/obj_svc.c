@@ -111,6 +111,36 @@ entered(struct obj_svc *svc, const struct obj_head *head, uint64_t now_ns, int r
 	return rc;
 }
 
+static enum share_urgency
+urgency_of(uint32_t opc, const struct obj_head *head)
+{
+	if (is_handed(opc) || opc == OPC_OBJ_DELEG || opc == OPC_OBJ_LOCK ||
+	    opc == OPC_OBJ_APPEND_LOCK || opc == OPC_OBJ_USE || opc == OPC_OBJ_RESERVE ||
+	    opc == OPC_OBJ_EXECUTED)
+		return SHARE_AWAITED;
+	return opc == OPC_TX_COMMIT && head->relies ? SHARE_PRESSING : SHARE_ORDINARY;
+}
+
+/* It comes before all checks, so a request that waits holds nothing and relies on nothing. One
+ * without a good capability has no owner, and cont_enter() refuses it. */
+static int co_fn
+admit(struct obj_svc *svc, struct rpc_in *in, const struct obj_head *head)
+{
+	const uint8_t *cap =
+	    head->cap != NULL && svc->ops->may_serve(svc->ops_arg) ? head->cap : NULL;
+	const struct cont_shard *cont;
+	uint64_t who;
+
+	if (obj_share(in)->source != NULL)
+		return 0;
+	cont = cont_cap_peek(svc->conts, head->cap_id, cap, head->cap_len, &who);
+	if (cont == NULL)
+		return 0;
+	rpc_peer_admit(in->peer);
+	return share_enter(&svc->share, obj_share(in), in, cont->pool->uuid, cont->uuid, who,
+			   urgency_of(in->opc, head));
+}
+
 static int co_fn
 begin(struct obj_svc *svc, struct rpc_in *in, const struct obj_head *head, uint64_t rights,
       bool of_object, struct cont_shard **ret_cont)
@@ -121,10 +151,11 @@ begin(struct obj_svc *svc, struct rpc_in *in, const struct obj_head *head, uint6
 	uint32_t map_ver;
 	int rc;
 
-	frame->user = cont_cap_user(svc->conts, head->cap_id);
-	obj_turns_wait(&svc->turns, frame->user);
+	rc = admit(svc, in, head);
 	now_ns = env_real_ns(xs_env(svc->xs));
 	rpc_reply_set(in, 0, svc->hlc.last);
+	if (rc != 0)
+		return rc;
 	if (!svc->ops->may_serve(svc->ops_arg))
 		return -DER_AGAIN;
 	rc = stamp_recv(svc, now_ns, in->hlc);
@@ -139,7 +170,6 @@ begin(struct obj_svc *svc, struct rpc_in *in, const struct obj_head *head, uint6
 		rc = -DER_SHUTDOWN;
 	if (rc != 0)
 		return rc;
-	rpc_peer_admit(in->peer);
 	if (!is_handed(in->opc))
 		(void)dtx_know(svc->dtx, cont); /* its losses; of_group() fails without them */
 	map_ver = cont->pool->map_ver;
@@ -241,6 +271,8 @@ obj_reply(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont, int s
 	} else {
 		svc->stats.refused_nr++;
 	}
+	if (in->priv != NULL)
+		obj_share(in)->status = status;
 	rpc_reply(in, status, body, body_nr);
 }
 
@@ -274,8 +306,8 @@ obj_queue_wait(struct obj_svc *svc, const struct rpc_in *in, struct byte_sem *qu
 	       uint64_t *ret_taken)
 {
 	enum { WAIT_MS = RPC_DEADLINE_DEFAULT_MS / 4 };
-	int rc = byte_sem_get_until(queue, bytes, obj_user(in),
-				    xs_now_ns(svc->xs) + WAIT_MS * 1000000ull, ret_taken);
+	int rc =
+	    byte_sem_get_until(queue, bytes, xs_now_ns(svc->xs) + WAIT_MS * 1000000ull, ret_taken);
 
 	return rc == 0 ? 0 : rpc_ep_admit(in->ep, 1, 1);
 }
@@ -285,15 +317,11 @@ obj_lead_enter(struct obj_svc *svc, const struct rpc_in *in, const struct cont_s
 	       struct obj_turn *ret_turn)
 {
 	enum { LONG_MS = 1000 };
-	int rc = rpc_ep_admit(in->ep, svc->led_waiting_nr, OBJ_LED_WAITING_MAX);
-	uint64_t since_ns = xs_now_ns(svc->xs), taken;
+	uint64_t since_ns = xs_now_ns(svc->xs);
+	int rc;
 
-	if (rc != 0)
-		return rc;
 	*ret_turn = (struct obj_turn){.pool = cont->pool, .map_ver = cont->pool->map_ver};
-	svc->led_waiting_nr++;
-	rc = obj_queue_wait(svc, in, &svc->led, 1, &taken);
-	svc->led_waiting_nr--;
+	rc = obj_queue_wait(svc, in, &svc->led, 1, &ret_turn->taken);
 	ret_turn->waited_long = xs_now_ns(svc->xs) - since_ns > LONG_MS * 1000000ull;
 	return rc;
 }
@@ -303,7 +331,7 @@ obj_lead_enter(struct obj_svc *svc, const struct rpc_in *in, const struct cont_s
 int
 obj_lead_leave(struct obj_svc *svc, const struct rpc_in *in, const struct obj_turn *turn, int rc)
 {
-	byte_sem_put(&svc->led, 1);
+	byte_sem_put(&svc->led, turn->taken);
 	if (turn->waited_long && turn->map_ver != turn->pool->map_ver &&
 	    (rc == -DER_AGAIN || rc == -DER_STALE))
 		return rpc_ep_admit(in->ep, 1, 1);
@@ -424,7 +452,7 @@ obj_svc_init(struct obj_svc *svc, struct rpc_ep *ep, struct cont_tab *conts, str
 	    .ops = ops,
 	    .ops_arg = ops_arg,
 	};
-	obj_turns_init(&svc->turns);
+	share_target_init(&svc->share, svc->xs);
 	byte_sem_init(&svc->bufs, OBJ_BUF_BYTES);
 	byte_sem_init(&svc->led, OBJ_LED_MAX);
 	list_init(&svc->flights);

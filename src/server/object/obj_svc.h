@@ -17,19 +17,16 @@
 #include "server/object/byte_sem.h"
 #include "server/object/locks/locks.h"
 #include "server/object/obj_repair.h"
-#include "server/object/obj_turns.h"
 #include "server/object/older_pools/users.h"
 #include "server/object/delegation/delegation.h"
 #include "server/object/wide/wide.h"
+#include "server/share/share.h"
 
 enum {
 	OBJ_BUF_BYTES = 32 * 1024 * 1024, /* data of requests under way at a time, per target */
 	/* Changes that a target leads at a time; more wait. Each holds heap space on all members,
 	 * and is too old after some seconds. */
 	OBJ_LED_MAX = 128,
-	/* More than these are told to come again: the endpoint's other handlers are for members'
-	 * parts, without which no leader gets on. */
-	OBJ_LED_WAITING_MAX = 2048,
 	OBJ_GROUP_SLOTS = 1024, /* objects share them by hash */
 };
 
@@ -84,10 +81,9 @@ struct obj_svc {
 	const struct obj_svc_ops *ops;
 	void *ops_arg;
 	struct hlc hlc; /* epochs of this target */
-	struct obj_turns turns;
+	struct share_target share;
 	struct byte_sem bufs;
 	struct byte_sem led; /* counts changes of redundant objects that are led here */
-	uint32_t led_waiting_nr;
 	struct list flights; /* changes of plain objects that have an epoch, in its order */
 	struct co_waitq landed;
 	struct obj_group_tab groups;

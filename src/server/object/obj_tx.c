@@ -236,7 +236,7 @@ list_get(struct obj_svc *svc, struct tx_list *l, struct rpc_in *in, const struct
 
 	*l = (struct tx_list){.m = m, .cont = cont, .quota = svc->quota, .whole = whole};
 	obj_scratch_init(&l->scratch);
-	l->taken = byte_sem_get_for(sem, m->list_len * 2ull, obj_user(in));
+	l->taken = byte_sem_get(sem, m->list_len * 2ull);
 	l->sem = sem;
 	if (m->bulk != NULL || m->direct.nr > 0)
 		rc = list_pull(svc, l, in, &buf);
@@ -780,8 +780,10 @@ obj_tx_commit_handle(struct rpc_in *in, void *arg)
 	int rc;
 
 	rc = tx_msg_decode(in->body, in->body_len, &m);
-	if (rc == 0)
+	if (rc == 0) {
+		obj_share(in)->bytes = m.list_len;
 		rc = obj_begin_cont(svc, in, &m.head, CAP_WRITE | CAP_READ, &cont);
+	}
 	if (rc == 0)
 		rc = commit_serve(svc, in, &m, cont, &rep.epoch);
 	if (rc == 0)

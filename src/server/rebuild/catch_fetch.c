@@ -129,13 +129,13 @@ clients_busy(const struct pass *p)
 	return p->svc->ops->busy(p->svc->ops_arg) || xs_now_ns(p->svc->xs) < p->source_busy_ns;
 }
 
-/* While clients use this target or a source, one answer at a time, and for only a quarter of the
- * time. */
+/* While clients use this target or a source, one answer at a time, and for only the rebuild's share
+ * of the time. */
 static int co_fn
 fetch_gently(struct fetch *f, struct ask *a, struct catch_into *into)
 {
 	struct dtx_svc *svc = f->p->svc;
-	uint64_t begin_ns, took_ns, work_ns;
+	uint64_t begin_ns, took_ns, work_ns, pct;
 	int rc;
 
 	if (f->p->throttle == NULL || !clients_busy(f->p))
@@ -148,8 +148,9 @@ fetch_gently(struct fetch *f, struct ask *a, struct catch_into *into)
 	rc = fetch_answer(f, a, into);
 	took_ns = xs_now_fresh_ns(svc->xs) - begin_ns;
 	work_ns = WORK_FIXED_NS + (a->len + into->computed_bytes) * WORK_BYTE_NS;
+	pct = svc->ops->rebuild_pct(svc->ops_arg);
 	if (rc == 0 && clients_busy(f->p))
-		co_sleep_ns(3 * (took_ns < work_ns ? took_ns : work_ns));
+		co_sleep_ns(MIN(took_ns, work_ns) * (100 - pct) / pct);
 	co_mutex_unlock(f->p->throttle);
 	return rc;
 }
@@ -295,6 +296,7 @@ fetch_run(void *arg)
 	struct fetch *f = arg;
 	int rc;
 
+	fair_work_as(FAIR_REBUILD);
 	do
 		rc = fetch_obj(f);
 	while ((rc == -DER_CSUM || rc == -DER_RF) && other_giver(f));

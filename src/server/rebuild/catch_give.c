@@ -539,6 +539,7 @@ catch_handle(struct rpc_in *in, void *arg)
 		g->m = &m;
 		g->map_ver = in->map_ver;
 		codec_wr_init(&g->w, (size_t)CATCH_BUF_MAX + (1 << 20));
+		fair_work_as(FAIR_REBUILD);
 		rc = give_serve(g, in, &map_ver);
 		if (rc == 0)
 			catch_rep_encode(&w, &g->rep);

@@ -55,6 +55,9 @@ struct dev {
 	 * synchronous write, but a crash may tear it at any byte. Not for use after a discard. */
 	uint8_t *map;
 	char name[64]; /* for messages */
+	/* NULL, or where transfers wait for their turn (queue.h). Reads do that by themselves. A
+	 * writer takes its ticket before a log record can depend on the write. */
+	struct dev_queue *queue;
 };
 
 int co_fn dev_read(struct dev *dev, uint64_t off, void *buf, size_t len);

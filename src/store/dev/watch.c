@@ -194,12 +194,11 @@ dev_watch_keeps_stalling(const struct dev_watch *watch, enum dev_tier tier)
 }
 
 static int co_fn
-watched_readv(struct dev *dev, uint64_t off, const struct iovec *iov, int iov_nr)
+read_now(struct dev *dev, uint64_t off, const struct iovec *iov, int iov_nr, uint64_t bytes)
 {
 	struct request req;
 	struct dev *lower = request_begin(dev, &req);
 	int rc = lower->ops->readv(lower, off, iov, iov_nr);
-	uint64_t bytes = iov_total(iov, iov_nr);
 
 	req.read = true;
 	request_judge(watched(dev), &req, bytes);
@@ -209,6 +208,19 @@ watched_readv(struct dev *dev, uint64_t off, const struct iovec *iov, int iov_nr
 	count_failures(watched(dev), &watched(dev)->reads, rc, DEV_WATCH_FAIL_NR,
 		       DEV_WATCH_FAIL_MS);
 	return request_end(dev, &req, rc);
+}
+
+static int co_fn
+watched_readv(struct dev *dev, uint64_t off, const struct iovec *iov, int iov_nr)
+{
+	uint64_t bytes = iov_total(iov, iov_nr);
+	struct dev_ticket ticket;
+	int rc;
+
+	dev_queue_enter(dev->queue, false, bytes, &ticket);
+	rc = read_now(dev, off, iov, iov_nr, bytes);
+	dev_queue_leave(dev->queue, &ticket);
+	return rc;
 }
 
 static int co_fn
@@ -303,6 +315,8 @@ wrap(struct dev_dir *dir, const char *name, struct watched *w, int rc, struct de
 	w->watch = watch_of(dir);
 	w->role = dev_role_of(name);
 	w->tier = &w->watch->tiers[dev_tier_of(name)];
+	if (dev_tier_of(name) == DEV_TIER_BULK)
+		w->dev.queue = w->watch->queue;
 	*ret_dev = &w->dev;
 	return 0;
 }

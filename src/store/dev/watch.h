@@ -13,6 +13,7 @@
 
 #include "base/list.h"
 #include "store/dev/dev.h"
+#include "store/dev/queue.h"
 
 enum {
 	/* A device keeps failing if it refuses so many reads in a row, over at least this time. */
@@ -35,6 +36,7 @@ enum {
 
 /* What the threads that use one drive share. It starts as all zero. */
 struct dev_drive {
+	struct dev_gauge gauge;
 	_Atomic uint64_t work_ns;
 	_Atomic uint64_t backlog_ns; /* when the last request began whose long wait was explained */
 };
@@ -68,6 +70,7 @@ struct dev_watch {
 	struct dev_dir *lower;
 	struct xs *xs;
 	uint64_t serial;
+	struct dev_queue *queue; /* for the devices of the bulk tier; may be NULL */
 	struct dev_watch_tier tiers[DEV_TIER_NR];
 	uint32_t blamed; /* the role (roles.h) of the last file that had an error, or 0 */
 };

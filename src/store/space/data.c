@@ -29,6 +29,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/vmem.h"
+#include "store/dev/queue.h"
 #include "store/space/data_internal.h"
 
 enum {
@@ -244,7 +245,9 @@ claim(struct data *d, uint32_t blk_nr)
 	int rc;
 
 	idle_arm(d);
-	if (claim_is_free(d, blk_nr)) {
+	/* A backlog at the drive holds its frames. Waiting for them would undo the fair order. */
+	if (claim_is_free(d, blk_nr) ||
+	    (dev_queue_is_contended(d->dev->queue) && d->claimed_nr + blk_nr <= d->frame_max / 2)) {
 		d->claimed_nr += blk_nr;
 		return 0;
 	}
@@ -837,20 +840,30 @@ int co_fn
 data_view_write(struct data_view *view)
 {
 	struct waiting_write ww = {.w.done = wake_waiting};
+	struct dev_queue *queue = view->d->dev->queue;
+	struct dev_ticket ticket;
+	int rc;
 
 	if (view->d->conf.mapped)
 		return 0;
 	co_future_init(&ww.done);
+	dev_queue_enter(queue, true, (uint64_t)view->blk_nr * SPACE_BLOCK, &ticket);
 	data_view_write_start(view, &ww.w);
-	return co_future_wait(&ww.done, 0);
+	rc = co_future_wait(&ww.done, 0);
+	dev_queue_leave(queue, &ticket);
+	return rc;
 }
 
 int co_fn
 data_write_direct(struct data *d, uint64_t blk, const struct iovec *iov, int iov_nr)
 {
 	uint64_t bytes = iov_total(iov, iov_nr);
-	int rc = dev_writev(d->dev, blk * SPACE_BLOCK, iov, iov_nr, DEV_WRITE_SYNC);
+	struct dev_ticket ticket;
+	int rc;
 
+	dev_queue_enter(d->dev->queue, true, bytes, &ticket);
+	rc = dev_writev(d->dev, blk * SPACE_BLOCK, iov, iov_nr, DEV_WRITE_SYNC);
+	dev_queue_leave(d->dev->queue, &ticket);
 	d->stats.write_req_nr++;
 	d->stats.write_nr++;
 	d->stats.written_bytes += bytes;

@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "runtime/co.h"
 #include "runtime/xs.h"
+#include "runtime/fair.h"
 #include "store/dev/dev.h"
 #include "store/heap/heap.h"
 #include "store/space/data.h"
@@ -133,7 +134,7 @@ struct vos_pool {
 	struct list conts; /* open containers */
 	struct htable conts_by_uuid;
 	struct co_waitq cont_loaded;
-	struct co_mutex big; /* held while an operation gathers more than one view */
+	struct fair_mutex big; /* held while an operation gathers more than one view */
 	struct vos_cache_ent *cache;
 	uint8_t cache_asked[VOS_CACHE_SLOTS]; /* a hash of what each slot was last asked for */
 	struct vos_cache_ent *cache_tx[VOS_CACHE_TX]; /* filled by the transaction under way */

@@ -629,7 +629,7 @@ vos_pool_open(struct dev_dir *dir, struct xs *xs, const struct vos_pool_conf *co
 	list_init(&pool->update_free);
 	list_init(&pool->fetch_free);
 	list_init(&pool->reclaim);
-	co_mutex_init(&pool->big);
+	fair_mutex_init(&pool->big);
 	co_waitq_init(&pool->reclaim_gathering);
 	co_waitq_init(&pool->reclaim_done);
 	co_waitq_init(&pool->cont_loaded);

@@ -72,13 +72,15 @@ def rules_and_panels_name_real_metrics():
     subprocess.run(["promtool", "check", "metrics"], input=metrics, check=True)
     known = set(re.findall(r"^\w+", metrics.decode(), re.M))
     known |= {"daos_client_request_bytes_total", "daos_health_finding", "daos_quota_fullest_percent"}
+    known |= set(re.findall(r"^# TYPE (daos_job_\w+)", metrics.decode(), re.M))  # they have samples only under load
     with open(f"{prefix}/share/daos/monitoring/dashboard.json") as file:
         panels = [target["expr"] for panel in json.load(file)["panels"] for target in panel["targets"]]
     with open(f"{prefix}/share/daos/monitoring/alerts.yml") as file:
         rules = re.findall(r"expr: (.*)", file.read())
     assert set(re.findall(r"daos_\w+", " ".join(panels + rules))) <= known
     panels = [text.replace("$pool", "tank").replace("$__rate_interval", "5m") for text in panels]
-    await_all(panels_have_data=lambda: all(query(text) for text in panels if "daos_client" not in text))
+    await_all(jobs_shown=lambda: writes_are_plotted() and "requests/s" in page.texts("#jobs")[0],
+              panels_have_data=lambda: writes_are_plotted() and all(query(text) for text in panels if "daos_client" not in text))
 
 
 LARGE_SYSTEM = """(() => {

@@ -23,6 +23,7 @@
 #include "proto/opcodes.h"
 #include "server/control/api/api.h"
 #include "server/control/api/api_internal.h"
+#include "server/control/api/api_jobs.h"
 #include "server/control/api/api_quota.h"
 #include "server/control/api/callers.h"
 #include "server/control/certs/identity.h"
@@ -51,6 +52,9 @@ static const struct method {
     {"server-restart-check", do_server_restart_check, CERT_ADMIN},
     {"server-restart", do_server_restart, CERT_ADMIN},
     {"upgrade", do_upgrade, CERT_ADMIN},
+    {"system-top", do_system_top, CERT_ADMIN},
+    {"system-limits", do_system_limits, CERT_ADMIN},
+    {"system-evict", do_system_evict, CERT_ADMIN},
     {"pool-list-quotas", do_pool_list_quotas, CERT_ADMIN},
     {"pool-set-quota", do_pool_set_quota, CERT_ADMIN},
     {"storage-format", do_storage_format, CERT_ADMIN},

@@ -239,6 +239,8 @@ targets_write(const struct scrape *s)
 	     FIELD(device_write_bytes)},
 	    {"daos_device_flushes_total", "Syncs and synchronous writes of the target's devices.",
 	     FIELD(device_flushes)},
+	    {"daos_target_requests_put_off_total",
+	     "Requests that were told to come again, for overload or a limit.", FIELD(put_off)},
 	    {"daos_device_errors_total", "I/O errors of the target's devices.",
 	     FIELD(device_errors)},
 	    {"daos_cache_budget_bytes", "The target's share of the engine's memory_budget.",
@@ -442,6 +444,7 @@ system_write(const struct scrape *s, struct api *api, const Mgmt__PoolListRep *l
 	pools_write(s->out, pools);
 	pools_free(pools);
 	usage_write(s->out, api);
+	jobs_write(s->out, api);
 }
 
 /* list: NULL keeps the labels that are known. Returns a copy. */

@@ -1,4 +1,4 @@
-monitor_sources = files('ask.c', 'daos_names.c', 'events.c', 'exporter.c', 'monitor.c', 'rates.c', 'status.c', 'usage.c')
+monitor_sources = files('ask.c', 'daos_names.c', 'events.c', 'exporter.c', 'jobs.c', 'monitor.c', 'rates.c', 'status.c', 'usage.c')
 foreach name : ['index.html', 'status.css', 'status.js']
   monitor_sources += custom_target(name + '.inc', input: 'page' / name, output: name + '.inc', capture: true,
     command: ['sh', '-c', 'od -An -v -tu1 "$1" | sed "s/[0-9][0-9]*/&,/g"', 'sh', '@INPUT@'])

@@ -94,6 +94,12 @@ void usage_write(FILE *out, struct api *api);
 /* The rows that the page shows, or JSON's null. */
 json_t *usage_json(struct api *api);
 
+/* --- jobs.c --- */
+
+void jobs_write(FILE *out, struct api *api);
+/* As usage_json(). */
+json_t *jobs_json(struct api *api);
+
 /* --- status.c --- */
 
 struct status {

@@ -173,6 +173,7 @@ document_make(struct status *status, struct api *api)
 	json_object_set_new(doc, "release", json_string(RELEASE_NAME));
 	if (json_object_set(doc, "problems", json_object_get(system, "findings")) != 0)
 		return NULL;
+	json_object_set_new(doc, "jobs", service_up ? jobs_json(api) : json_null());
 	json_object_set_new(doc, "usage", service_up ? usage_json(api) : json_null());
 	return json_dumps(doc, JSON_COMPACT | JSON_REAL_PRECISION(5));
 }

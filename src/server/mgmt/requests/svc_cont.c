@@ -17,12 +17,12 @@
 #include <daos_security.h>
 
 #include "base/csum.h"
-#include "base/hash.h"
 #include "base/mem.h"
 #include "proto/object/summary_defs.h"
 #include "proto/capability.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
+#include "server/mgmt/jobs/jobs.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/schedule/schedule.h"
 #include "server/mgmt/quota/svc.h"
@@ -106,17 +106,13 @@ capability_conf(const struct st_cont *cont, struct capability *cap)
 	cap->ec_cell = (uint32_t)prop_num(props, DAOS_PROP_CO_EC_CELL_SZ, 0);
 }
 
-/* For cap_user(). A handle that has lost its pool handle counts as a user of its own. */
+/* Handles that have lost their pool handle count as one user. */
 static uint64_t
-user_bits(const struct st_handle *h)
+user_bits(struct mgmt *mgmt, const struct st_handle *h)
 {
-	uint32_t hash;
-
 	while (h->up != NULL)
 		h = h->up;
-	hash = (uint32_t)(h->user != NULL ? hash_bytes(h->user, strlen(h->user), 0)
-					  : hash_bytes(h->uuid, sizeof(uuid_t), 0));
-	return (uint64_t)(hash != 0 ? hash : 1) << CAP_USER_SHIFT;
+	return ms_names_note(mgmt, h);
 }
 
 static uint64_t
@@ -135,7 +131,7 @@ ms_capability(struct mgmt *mgmt, struct arena *a, const struct st_handle *h,
 {
 	struct capability cap = {
 	    .rights = (h->rights & (CAP_READ | CAP_WRITE)) | (h->is_session ? CAP_SESSION : 0) |
-		      atime_bit(h) | user_bits(h),
+		      atime_bit(h) | user_bits(mgmt, h),
 	    .expires_ms = env_real_ns(xs_env(mgmt->xs)) / 1000000 + CAP_LIFE_MS,
 	    .generation = mgmt->st->sys_version,
 	};

@@ -22,6 +22,7 @@
 #include "proto/opcodes.h"
 #include "server/mgmt/leader/cost.h"
 #include "server/mgmt/leader/reach.h"
+#include "server/mgmt/jobs/jobs.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/quota/svc.h"
 #include "server/mgmt/recovery/image.h"
@@ -296,7 +297,7 @@ svc_heartbeat(struct mgmt *mgmt, struct ms_req *req)
 		return -DER_AGAIN;
 	rep->marks = ms_marks_msg(mgmt, &req->arena, rank->rank);
 	rep->time = ms_time_msg(mgmt, &req->arena);
-	if (ms_reach_grant(mgmt, req, rep) != 0)
+	if (ms_reach_grant(mgmt, req, rep) != 0 || ms_rates_beat(mgmt, req, rep) != 0)
 		return -DER_NOMEM;
 	rep->lease_ms = LEASE_MS;
 	rep->needs_server = ms_needs_server_of(mgmt, rank);

@@ -797,13 +797,13 @@ views_read(struct vos_fetch *f)
 		return view_read(&f->views[0]);
 	f->view_next = 0;
 	if (!own)
-		co_mutex_lock(&pool->big); /* see vos_update.c */
+		fair_mutex_lock(&pool->big, f->nvme_bytes); /* see vos_update.c */
 	co_group_init(&group);
 	for (i = 0; rc == 0 && i < f->view_nr && i < READERS_MAX; i++)
 		rc = co_group_spawn(&group, view_reader, f);
 	rc2 = co_group_join(&group);
 	if (!own)
-		co_mutex_unlock(&pool->big);
+		fair_mutex_unlock(&pool->big);
 	return rc != 0 ? rc : rc2;
 }
 

@@ -393,7 +393,7 @@ views_get(struct vos_update *up)
 	/* one gatherer at a time: all others hold what they need and will end */
 	big = nr > 1 && up->nvme_bytes <= VOS_VIEWED_MAX;
 	if (big)
-		co_mutex_lock(&pool->big);
+		fair_mutex_lock(&pool->big, up->nvme_bytes);
 	for (i = 0; rc == 0 && i < up->ext_nr; i++) {
 		const struct space_ext *ext = &up->exts[i];
 
@@ -409,7 +409,7 @@ views_get(struct vos_update *up)
 		}
 	}
 	if (big)
-		co_mutex_unlock(&pool->big);
+		fair_mutex_unlock(&pool->big);
 	return rc;
 }
 

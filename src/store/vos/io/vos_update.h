@@ -6,6 +6,7 @@
 #ifndef STORE_VOS_UPDATE_H
 #define STORE_VOS_UPDATE_H
 
+#include "store/dev/queue.h"
 #include "store/vos/index/vos_early.h"
 
 /* What a context holds without further allocations. */
@@ -67,6 +68,7 @@ struct vos_update {
 	struct vos_found found;
 	/* written beside its transaction (vos_update_write.c): */
 	bool overlapped;
+	struct dev_ticket ticket;
 	uint32_t writes_left;
 	int write_rc;
 	uint64_t dep_lsn; /* committed, heap_dep_done() to come; 0: neither */

@@ -100,6 +100,7 @@ view_written(struct data_write *w, int rc)
 		up->write_rc = rc;
 	if (--up->writes_left > 0)
 		return;
+	dev_queue_leave(up->cont->pool->dev_data->queue, &up->ticket);
 	vos_update_settle(up);
 	co_future_complete(&up->writes_done, 0);
 }
@@ -156,6 +157,7 @@ vos_update_write_start(struct vos_update *up)
 	rc = vos_update_sums_fill(up);
 	if (rc != 0)
 		return rc;
+	dev_queue_enter(up->cont->pool->dev_data->queue, true, up->nvme_bytes, &up->ticket);
 	up->overlapped = true;
 	up->writes_left = up->view_nr;
 	up->write_rc = 0;

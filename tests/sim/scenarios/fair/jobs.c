@@ -8,8 +8,8 @@
 enum {
 	SCM_BYTES = 24 << 20,
 	NVME_BYTES = 512 << 20,
-	KEYS_MAX = 1024,
-	CACHE_BYTES = 4 << 20,
+	KEYS_MAX = 1536, /* no measurement reads a value twice */
+	CACHE_BYTES = 16 << 20,
 	STORED_BYTES = 64 << 20, /* for a job that reads */
 };
 
@@ -42,7 +42,8 @@ job_open(struct site *s, uint32_t idx)
 
 	SC_CHECK(buf != NULL && setenv("DAOS_JOBID", job->name, 1) == 0);
 	job->site = s;
-	job->key_nr = MIN(KEYS_MAX, STORED_BYTES / job->bytes);
+	if (job->key_nr == 0)
+		job->key_nr = MIN(KEYS_MAX, STORED_BYTES / job->bytes);
 	if (job->pool != NULL)
 		SC_RC(sc_pool_create(&s->sc, job->pool, (uint64_t)SCM_BYTES * s->conf.target_nr,
 				     (uint64_t)STORED_BYTES * 2 * s->conf.target_nr));
@@ -63,9 +64,13 @@ site_open(struct site *s)
 {
 	for (const struct job *job = s->jobs; job->user != NULL; job++)
 		s->users[s->conf.client_nr++] = job->user;
-	s->conf.memory_bytes = (uint64_t)CACHE_BYTES * s->conf.target_nr;
+	for (const struct job *job = s->jobs; job->user != NULL; job++)
+		if (!job->writes && job->key_nr == 0)
+			s->conf.memory_bytes = (uint64_t)CACHE_BYTES * s->conf.target_nr;
 	s->conf.users = s->users;
-	sc_open_tank(&s->sc, &s->conf, SCM_BYTES, NVME_BYTES / s->conf.target_nr);
+	sc_open(&s->sc, &s->conf);
+	SC_CHECK(sc_wait_replicas(&s->sc, s->conf.engine_nr < 3 ? 1 : 3, 60 * SC_SEC));
+	SC_RC(sc_pool_create(&s->sc, "tank", (uint64_t)SCM_BYTES * s->conf.target_nr, NVME_BYTES));
 	for (uint32_t i = 0; i < s->conf.client_nr; i++)
 		job_open(s, i);
 }

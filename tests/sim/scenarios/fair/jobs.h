@@ -11,13 +11,14 @@ struct job {
 	const char *user, *name; /* user NULL: the end of the list */
 	const char *pool;        /* NULL: "tank" */
 	uint32_t depth, bytes;
+	uint32_t key_nr; /* 0: more than the caches hold */
 	bool writes;
 	/* results, since site_measure() began */
 	uint64_t done_nr, longest_ns;
 	/* private */
 	struct site *site;
 	daos_handle_t oh;
-	uint64_t next_key, key_nr;
+	uint64_t next_key;
 };
 
 struct site {

@@ -192,6 +192,19 @@ function drawPools(pools) {
   else show("pools", el("p", "none dim", pools ? "There is no pool yet. Create one with dmg pool create." : "The pools are not known."));
 }
 
+// --- jobs ---
+
+// The bar shows a job's part of the load, in which a request counts as 64 KiB.
+function drawJobs(rows) {
+  const load = (row) => row.bytes_per_second + 65536 * row.requests_per_second;
+  const total = rows?.reduce((sum, row) => sum + load(row), 0) || 1;
+  if (!(rows?.length > 0)) show("jobs", el("p", "none dim", rows ? "No job has sent a request in the last seconds." : "The jobs are not known."));
+  else show("jobs", ...rows.map((row) => meter(row.limited ? "notice" : "good",
+    el("span", "", el("bdi", "", row.job || "No job id"), row.user ? ` · ${row.user}` : null, row.limited ? " · limited" : null),
+    [`${count(row.requests_per_second)} requests/s`, `${bytes(row.bytes_per_second)}/s`, `${latency(row.wait_seconds * 1e9)} each`,
+      `${count(row.in_flight)} in flight`].join(" · "), load(row) / total, 0)));
+}
+
 // --- usage ---
 
 // The bar shows how much of a quota is used, so a row without one has none.
@@ -314,6 +327,7 @@ function draw(status) {
   drawHealth(status.problems, summaryOf(status));
   drawPlots(status);
   drawPools(status.pools);
+  drawJobs(status.jobs);
   drawUsage(status.usage);
   drawRanks(status);
   drawEncryption(status.ranks);

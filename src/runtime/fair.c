@@ -1,0 +1,208 @@
+/* See fair.h. A flow is a node of the tree, and exists while it has waiters below it. */
+#include "runtime/fair.h"
+
+#include <stdlib.h>
+
+#include <daos_errno.h>
+
+#include "base/hash.h"
+#include "base/mem.h"
+
+enum {
+	QUANTUM = FAIR_REQUEST_COST / 4,
+	AGGREGATION_PCT = 10,
+	SCRUB_PCT = 5,
+};
+
+struct fair_flow {
+	struct hnode node; /* the hash is a bijection of the prefix */
+	struct list link;  /* among its siblings; the first has the turn */
+	struct list below; /* flows, or the waiters of a job */
+	struct fair_flow *parent;
+	uint64_t credit;
+	enum fair_level level;
+};
+
+uint64_t
+fair_prefix(uint64_t owner, enum fair_level level)
+{
+	static const uint8_t shifts[] = {FAIR_CLASS_SHIFT, FAIR_POOL_SHIFT, FAIR_USER_SHIFT};
+
+	/* No class has all of its bits set, so these differ from every owner. */
+	return level == FAIR_JOB ? owner : ~((owner >> shifts[level]) * FAIR_LEVEL_NR + level);
+}
+
+void
+fair_init(struct fair_queue *q)
+{
+	*q = (struct fair_queue){.rebuild_pct = FAIR_REBUILD_PCT};
+	list_init(&q->classes);
+	htable_init(&q->flows);
+}
+
+bool
+fair_has(const struct fair_queue *q, uint64_t owner)
+{
+	return htable_first(&q->flows, hash_u64(owner)) != NULL;
+}
+
+static void
+flows_prune(struct fair_queue *q, struct fair_flow *f)
+{
+	while (f != NULL && list_empty(&f->below)) {
+		struct fair_flow *parent = f->parent;
+
+		q->flow_nr[f->level]--;
+		htable_remove(&q->flows, &f->node);
+		list_del(&f->link);
+		free(f);
+		f = parent;
+	}
+	if (fair_empty(q)) {
+		htable_fini(&q->flows);
+		htable_init(&q->flows);
+	}
+}
+
+/* A new flow is the first to get credit, so it wins a tie against those that were served before. */
+static struct fair_flow *
+flow_get(struct fair_queue *q, struct fair_flow *parent, uint64_t owner, enum fair_level level)
+{
+	uint64_t hash = hash_u64(fair_prefix(owner, level));
+	struct hnode *n = htable_first(&q->flows, hash);
+	struct fair_flow *f =
+	    n != NULL ? container_of(n, struct fair_flow, node) : mem_new(struct fair_flow);
+
+	if (n != NULL || f == NULL)
+		return f;
+	f->parent = parent;
+	f->level = level;
+	list_init(&f->below);
+	list_push_front(parent != NULL ? &parent->below : &q->classes, &f->link);
+	htable_insert(&q->flows, &f->node, hash);
+	q->flow_nr[level]++;
+	return f;
+}
+
+static struct fair_flow *
+job_get(struct fair_queue *q, uint64_t owner)
+{
+	struct fair_flow *f = NULL;
+
+	for (enum fair_level level = 0; level < FAIR_LEVEL_NR; level++) {
+		struct fair_flow *child = flow_get(q, f, owner, level);
+
+		if (child == NULL) {
+			flows_prune(q, f);
+			return fair_empty(q) ? NULL : fair_next(q)->flow;
+		}
+		f = child;
+	}
+	return f;
+}
+
+bool
+fair_push(struct fair_queue *q, struct fair_waiter *w)
+{
+	w->flow = job_get(q, w->owner);
+	if (w->flow == NULL)
+		return false;
+	co_waitq_init(&w->wake);
+	list_push_back(&w->flow->below, &w->link);
+	return true;
+}
+
+static void
+waiter_remove(struct fair_queue *q, struct fair_waiter *w)
+{
+	list_del(&w->link);
+	flows_prune(q, w->flow);
+	w->flow = NULL;
+}
+
+int co_fn
+fair_wait(struct fair_queue *q, struct fair_waiter *w, uint64_t deadline_ns)
+{
+	while (w->flow != NULL && co_waitq_wait(&w->wake, deadline_ns) == 0)
+		;
+	if (w->flow == NULL)
+		return 0;
+	waiter_remove(q, w);
+	return -DER_TIMEDOUT;
+}
+
+static uint32_t
+class_pct(const struct fair_queue *q, uint64_t owner)
+{
+	switch (owner >> FAIR_CLASS_SHIFT) {
+	case FAIR_CLIENTS:
+		return 100 - q->rebuild_pct;
+	case FAIR_REBUILD:
+		return q->rebuild_pct;
+	case FAIR_AGGREGATION:
+		return AGGREGATION_PCT;
+	case FAIR_SCRUB:
+		return SCRUB_PCT;
+	default:
+		return 100;
+	}
+}
+
+/* The waiter that the first flows of all levels lead to is next, if each of them can pay for it or
+ * has no sibling. Otherwise the lowest that cannot gets a quantum, and passes the turn on. */
+struct fair_waiter *
+fair_next(struct fair_queue *q)
+{
+	while (!fair_empty(q)) {
+		struct list *below = &q->classes;
+		struct fair_waiter *w;
+		struct fair_flow *f;
+
+		for (int level = 0; level < FAIR_LEVEL_NR; level++)
+			below = &list_entry(below->next, struct fair_flow, link)->below;
+		w = list_entry(below->next, struct fair_waiter, link);
+		for (f = w->flow; f->credit >= w->cost || f->link.next == f->link.prev;
+		     f = f->parent)
+			if (f->parent == NULL)
+				return w;
+		f->credit += f->parent != NULL ? QUANTUM : QUANTUM * class_pct(q, w->owner) / 100;
+		list_del(&f->link);
+		list_push_back(f->parent != NULL ? &f->parent->below : &q->classes, &f->link);
+	}
+	return NULL;
+}
+
+void
+fair_serve(struct fair_queue *q, struct fair_waiter *w)
+{
+	for (struct fair_flow *f = w->flow; f != NULL; f = f->parent)
+		f->credit = f->credit > w->cost ? f->credit - w->cost : 0;
+	waiter_remove(q, w);
+	co_waitq_wake_all(&w->wake);
+}
+
+void
+fair_mutex_init(struct fair_mutex *m)
+{
+	fair_init(&m->waiters);
+	m->held = false;
+}
+
+void co_fn
+fair_mutex_lock(struct fair_mutex *m, uint64_t bytes)
+{
+	struct fair_waiter w = {.owner = fair_self(), .cost = FAIR_REQUEST_COST + bytes};
+
+	while (m->held && !fair_push(&m->waiters, &w))
+		co_sleep_ns(FAIR_NO_MEMORY_NS);
+	(void)fair_wait(&m->waiters, &w, 0);
+	m->held = true;
+}
+
+void
+fair_mutex_unlock(struct fair_mutex *m)
+{
+	m->held = !fair_empty(&m->waiters);
+	if (m->held)
+		fair_serve(&m->waiters, fair_next(&m->waiters));
+}

@@ -1,0 +1,60 @@
+/* The service's part in showing, limiting and evicting jobs: see server/share/README.md. */
+#ifndef MGMT_JOBS_H
+#define MGMT_JOBS_H
+
+#include "proto/load.h"
+#include "server/mgmt/mgmt_internal.h"
+
+/* --- names.c --- */
+/* cap_who() of a pool handle. Its names are remembered for a while after it is closed. */
+uint64_t ms_names_note(struct mgmt *mgmt, const struct st_handle *h);
+/* Sets user, and with_job also job, where they are known. */
+void ms_names_fill(struct mgmt *mgmt, struct arena *a, Share__Load **rows, size_t nr,
+		   bool with_job);
+void ms_names_forget(struct mgmt *mgmt);
+
+/* What an administrator has named. */
+struct job_subject {
+	char user[DAOS_ACL_MAX_PRINCIPAL_BUF_LEN];
+	char job[NAME_TEXT_LEN]; /* escaped; empty: all */
+};
+/* An empty user becomes the one who has that job open, or a limit for it. -DER_NONEXIST: nobody
+ * has; -DER_MISMATCH: several have; -DER_INVAL. */
+int ms_subject_find(struct mgmt *mgmt, const char *user, const char *job, struct job_subject *ret);
+bool ms_subject_has(const struct job_subject *subject, const struct st_handle *pool_handle);
+
+/* --- limits.c --- */
+enum { RATE_RANK_BITS = 1024 };
+struct rate_limit {
+	struct job_subject subject;
+	uint64_t who;
+	uint64_t step_ns;                    /* when the present step began */
+	uint64_t ranks[RATE_RANK_BITS / 64]; /* that have reported in it, by hash */
+	struct rate_control {
+		uint64_t limit;  /* 0: none */
+		double part;     /* of the limit, that each engine may serve */
+		double credit_s; /* what was used too little, in seconds of the limit */
+		double used;     /* in this step */
+		bool waited;
+	} units[RATE_UNIT_NR];
+};
+struct ms_limits {
+	uint64_t attrs_hash;  /* of what they were read from */
+	uint32_t rebuild_pct; /* 0: the default */
+	uint32_t nr;
+	struct rate_limit all[];
+};
+/* Valid until the next yield. NULL: no memory. */
+struct ms_limits *ms_limits(struct mgmt *mgmt);
+struct rate_limit *ms_limit_find(struct ms_limits *limits, uint64_t who);
+int co_fn svc_limits(struct mgmt *mgmt, struct ms_req *req);
+
+/* --- rates.c --- */
+/* Takes what an engine has used, and tells it what it may serve. -DER_NOMEM. */
+int ms_rates_beat(struct mgmt *mgmt, struct ms_req *req, Mgmt__HeartbeatRep *rep);
+
+/* --- top.c, evict.c --- */
+int co_fn svc_top(struct mgmt *mgmt, struct ms_req *req);
+int co_fn svc_evict_job(struct mgmt *mgmt, struct ms_req *req);
+
+#endif

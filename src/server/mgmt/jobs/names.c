@@ -1,0 +1,158 @@
+/* Engines know users and jobs only as hashes. The pool handles have their names. */
+#include <stdio.h>
+
+#include <daos_errno.h>
+
+#include "base/hash.h"
+#include "server/mgmt/jobs/jobs.h"
+
+enum { RECENT_NR = 1024 };
+
+/* A job of short processes may have no handle at the moment of a question. */
+struct recent_name {
+	uint64_t who;
+	char user[DAOS_ACL_MAX_PRINCIPAL_BUF_LEN], job[HANDLE_JOB_MAX + 1];
+};
+
+uint64_t
+ms_names_note(struct mgmt *mgmt, const struct st_handle *h)
+{
+	uint64_t who = cap_who(h->user ?: "", h->job);
+	struct recent_name *name;
+
+	if (mgmt->names == NULL)
+		mgmt->names = mem_calloc(RECENT_NR, sizeof(*name));
+	name = mgmt->names != NULL ? &mgmt->names[hash_u64(who) % RECENT_NR] : NULL;
+	if (name != NULL && name->who != who) {
+		name->who = who;
+		snprintf(name->user, sizeof(name->user), "%s", h->user ?: "");
+		snprintf(name->job, sizeof(name->job), "%s", h->job ?: "");
+	}
+	return who;
+}
+
+void
+ms_names_forget(struct mgmt *mgmt)
+{
+	free(mgmt->names);
+	mgmt->names = NULL;
+}
+
+/* Calls fn for the recent names and then for all handles, until it returns false. */
+static void
+names_walk(struct mgmt *mgmt, bool (*fn)(const char *user, const char *job, void *arg), void *arg)
+{
+	struct list *pos;
+
+	for (uint32_t i = 0; mgmt->names != NULL && i < RECENT_NR; i++)
+		if (mgmt->names[i].who != 0 && !fn(mgmt->names[i].user, mgmt->names[i].job, arg))
+			return;
+	for (uint32_t p = 0; p < mgmt->st->pools.nr; p++) {
+		struct st_pool *pool = mgmt->st->pools.v[p];
+
+		list_for_each (pos, &pool->handles) {
+			const struct st_handle *h = list_entry(pos, struct st_handle, link);
+
+			if (!fn(h->user ?: "", h->job ?: "", arg))
+				return;
+		}
+	}
+}
+
+struct filling {
+	struct arena *arena;
+	Share__Load *missing[LOAD_ROWS_MAX];
+	size_t nr;
+	bool with_job;
+};
+
+static bool
+row_fill(const char *user, const char *job, void *arg)
+{
+	struct filling *f = arg;
+	uint64_t who = cap_who(user, f->with_job ? job : NULL);
+
+	for (size_t i = 0; i < f->nr; i++) {
+		if (f->missing[i]->who != who)
+			continue;
+		f->missing[i]->user = arena_str(f->arena, user);
+		f->missing[i]->job = arena_str(f->arena, f->with_job ? job : "");
+		f->missing[i] = f->missing[--f->nr];
+		break;
+	}
+	return f->nr > 0;
+}
+
+void
+ms_names_fill(struct mgmt *mgmt, struct arena *a, Share__Load **rows, size_t nr, bool with_job)
+{
+	struct filling f = {.arena = a, .with_job = with_job};
+
+	for (size_t i = 0; i < nr; i++)
+		if (rows[i]->who != 0)
+			f.missing[f.nr++] = rows[i];
+	names_walk(mgmt, row_fill, &f);
+}
+
+struct search {
+	struct job_subject *subject;
+	int rc;
+};
+
+static bool
+user_match(const char *user, const char *job, void *arg)
+{
+	struct search *s = arg;
+	char text[NAME_TEXT_LEN];
+
+	if (strcmp(name_escape(job, text), s->subject->job) != 0)
+		return true;
+	if (s->rc == -DER_NONEXIST) {
+		snprintf(s->subject->user, sizeof(s->subject->user), "%s", user);
+		s->rc = 0;
+	} else if (strcmp(user, s->subject->user) != 0) {
+		s->rc = -DER_MISMATCH;
+	}
+	return s->rc == 0;
+}
+
+/* A handle records only the beginning of a long name. */
+static void
+job_cut(char *escaped)
+{
+	for (int nr = 0; *escaped != '\0' && nr < HANDLE_JOB_MAX; nr++)
+		escaped += strncmp(escaped, "\\x", 2) == 0 ? strnlen(escaped, 4) : 1;
+	*escaped = '\0';
+}
+
+int
+ms_subject_find(struct mgmt *mgmt, const char *user, const char *job, struct job_subject *ret)
+{
+	const struct ms_limits *limits = ms_limits(mgmt);
+	struct search search = {ret, -DER_NONEXIST};
+
+	if (limits == NULL)
+		return -DER_NOMEM;
+	if ((user[0] == '\0' && job[0] == '\0') || strlen(user) >= sizeof(ret->user) ||
+	    strchr(user, ':') != NULL)
+		return -DER_INVAL;
+	snprintf(ret->user, sizeof(ret->user), "%s", user);
+	(void)name_escape(job, ret->job);
+	job_cut(ret->job);
+	if (user[0] != '\0')
+		return 0;
+	for (uint32_t i = 0; i < limits->nr; i++)
+		(void)user_match(limits->all[i].subject.user, limits->all[i].subject.job, &search);
+	names_walk(mgmt, user_match, &search);
+	return search.rc;
+}
+
+bool
+ms_subject_has(const struct job_subject *subject, const struct st_handle *pool_handle)
+{
+	char text[NAME_TEXT_LEN];
+
+	return strcmp(pool_handle->user ?: "", subject->user) == 0 &&
+	       (subject->job[0] == '\0' ||
+		strcmp(name_escape(pool_handle->job ?: "", text), subject->job) == 0);
+}

@@ -1,0 +1,173 @@
+/* The beginning and the end of a client's request: who is put off, and who begins when. */
+#include <sys/param.h>
+
+#include <daos_errno.h>
+
+#include "proto/object/obj_proto.h"
+#include "server/share/buckets.h"
+#include "server/share/sources.h"
+
+enum {
+	TURN_MAX_NR = 32,
+	SHARED_MS = 1000,
+};
+
+/* --- turns of the event loop --- */
+
+/* Short turns cost some throughput, which is spent only on keeping users apart. */
+static uint32_t
+turn_length(const struct share_target *t)
+{
+	if (xs_now_ns(t->xs) >= t->users_until_ns)
+		return TURN_MAX_NR;
+	return MIN(SHARE_TURN_NR * MAX(t->waiters.flow_nr[FAIR_USER], 1), TURN_MAX_NR);
+}
+
+static void
+turn_ended(struct xs_hook *hook)
+{
+	struct share_target *t = hook->arg;
+	uint32_t nr = turn_length(t);
+
+	for (t->begun_nr = 0; t->begun_nr < nr && !fair_empty(&t->waiters); t->begun_nr++)
+		fair_serve(&t->waiters, fair_next(&t->waiters));
+	if (t->begun_nr == 0)
+		xs_hook_del(t->xs, hook);
+}
+
+static void
+owner_changed(struct share_target *t, uint64_t owner)
+{
+	if (t->last_owner != 0) {
+		t->jobs_until_ns = xs_now_ns(t->xs) + SHARED_MS * 1000000ull;
+		if ((owner ^ t->last_owner) >> FAIR_USER_SHIFT != 0)
+			t->users_until_ns = t->jobs_until_ns;
+	}
+	t->last_owner = owner;
+}
+
+static void co_fn
+turn_await(struct share_target *t, uint64_t owner, uint64_t bytes)
+{
+	struct fair_waiter w = {.owner = owner, .cost = FAIR_REQUEST_COST + bytes};
+
+	if ((!fair_empty(&t->waiters) || t->begun_nr >= turn_length(t)) &&
+	    fair_push(&t->waiters, &w))
+		(void)fair_wait(&t->waiters, &w, 0);
+	else if (t->begun_nr++ == 0)
+		xs_hook_add(t->xs, &t->turn_end);
+}
+
+/* --- overload --- */
+
+/*
+ * Dynamic thresholds (Choudhury and Hahne, 1998): a job may hold twice as many handlers as are
+ * free, a user four times, and a pool eight times. Whoever holds the most is thus put off first,
+ * and some handlers stay free for a newcomer.
+ */
+static int
+room_check(const struct share_target *t, const struct share_account *job, const struct rpc_in *in,
+	   enum share_urgency urgency)
+{
+	uint32_t free_nr = SHARE_REQUESTS_MAX - MIN(t->held_nr, SHARE_REQUESTS_MAX);
+	uint32_t held_nr =
+	    MAX(job->held_nr, MAX(job->parent->held_nr / 2, job->parent->parent->held_nr / 4));
+
+	if (urgency == SHARE_PRESSING)
+		held_nr /= 2;
+	return rpc_ep_admit(in->ep, held_nr, 2 * free_nr);
+}
+
+static void
+held_add(struct share_target *t, struct share_source *s, int nr)
+{
+	t->held_nr += nr;
+	s->held_nr += nr;
+	s->job->held_nr += nr;
+	s->job->parent->held_nr += nr;
+	s->job->parent->parent->held_nr += nr;
+}
+
+/* --- requests --- */
+
+static bool
+is_limited(const struct share_target *t, struct share_source *s)
+{
+	uint32_t version = atomic_load_explicit(&t->limits->version, memory_order_relaxed);
+
+	if (s->limits_version != version) {
+		s->limits_version = version;
+		s->limited = share_limits_cover(t->limits, s->who);
+	}
+	return s->limited;
+}
+
+void
+share_target_init(struct share_target *t, struct xs *xs)
+{
+	*t = (struct share_target){.xs = xs, .turn_end = {.fn = turn_ended, .arg = t}};
+	htable_init(&t->sources);
+	htable_init(&t->accounts);
+	list_init(&t->sources_by_age);
+	fair_init(&t->waiters);
+}
+
+int co_fn
+share_enter(struct share_target *t, struct share_request *req, const struct rpc_in *in,
+	    const uuid_t pool, const uuid_t cont, uint64_t who, enum share_urgency urgency)
+{
+	const struct rpc_host *host;
+	struct share_source *s;
+	struct hnode *n;
+	int rc = 0;
+
+	if (urgency == SHARE_AWAITED) {
+		fair_work_for(source_owner(pool, who));
+		return 0;
+	}
+	host = rpc_peer_host(in->peer);
+	n = htable_first(&t->sources, source_hash(pool, cont, who, host->hash));
+	s = n != NULL ? container_of(n, struct share_source, node)
+		      : source_add(t, pool, cont, who, host);
+	if (s == NULL)
+		return -DER_NOMEM;
+	req->source = s;
+	req->begin_ns = xs_now_ns(t->xs);
+	req->bytes = MIN(req->bytes, OBJ_IO_BYTES_MAX); /* nobody has checked the request yet */
+	held_add(t, s, 1);
+	fair_work_for(s->owner);
+	if (t->held_nr >= SHARE_REQUESTS_MAX / 2)
+		rc = room_check(t, s->job, in, urgency);
+	if (rc == 0 && is_limited(t, s))
+		rc = share_limits_await(t->limits, req, who, in->deadline_ns, urgency);
+	if (rc != 0)
+		return rc;
+	if (s->owner != t->last_owner)
+		owner_changed(t, s->owner);
+	if (req->begin_ns < t->jobs_until_ns)
+		turn_await(t, s->owner, req->bytes);
+	return 0;
+}
+
+void
+share_leave(struct share_target *t, const struct share_request *req)
+{
+	uint64_t now_ns = xs_now_ns(t->xs), bytes = MIN(req->moved_bytes, req->bytes);
+	struct share_source *s = req->source;
+
+	if (req->status == -DER_OVERLOAD_RETRY)
+		bytes = 0;
+	if (req->charged != 0)
+		share_limits_settle(t->limits, req, s->who, bytes);
+	held_add(t, s, -1);
+	if (s->period != now_ns >> SOURCE_PERIOD_SHIFT)
+		source_renew(t, s, now_ns >> SOURCE_PERIOD_SHIFT);
+	s->now.wait_ns += now_ns - req->begin_ns;
+	if (req->status == -DER_OVERLOAD_RETRY) {
+		s->now.put_off_nr++;
+		t->put_off_nr++;
+	} else {
+		s->now.request_nr++;
+		s->now.bytes += bytes;
+	}
+}

@@ -1,0 +1,267 @@
+/*
+ * See buckets.h. A bucket counts what was taken and what time has granted. A request takes its cost
+ * at once, and begins when all that was taken before it has been granted. So the targets need no
+ * common queue to keep the order, and a request of any size gets its turn.
+ */
+#include "server/share/buckets.h"
+
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include <daos_errno.h>
+
+#include "base/mem.h"
+#include "proto/capability.h"
+
+enum {
+	BURST_MS = 500,
+	/* A request that would wait between once and twice as long is put off. The client pauses
+	 * for at most this time, so the bucket does not fill meanwhile. */
+	QUEUE_MS = 4000,
+	PRESSING_MS = 1000,
+	LOOK_MS = 250, /* for a new rate, and for what others have given back */
+};
+#define NS_PER_MS 1000000ull
+
+struct bucket {
+	double rate; /* 0: any */
+	double taken, granted;
+	double used; /* since the last report */
+};
+
+struct share_limit {
+	uint64_t who, granted_ns;
+	uint32_t version; /* at which it came */
+	uint32_t waited;  /* as in Mgmt.Rate */
+	struct bucket buckets[RATE_UNIT_NR];
+};
+
+/* The place of a request in the buckets of one limit. */
+struct place {
+	uint64_t who;
+	uint32_t version;
+	double behind[RATE_UNIT_NR];
+};
+
+static struct share_limit *
+find_locked(const struct share_limits *l, uint64_t who)
+{
+	for (uint32_t i = 0; i < l->nr; i++)
+		if (l->all[i].who == who)
+			return &l->all[i];
+	return NULL;
+}
+
+/* The clocks of the xstreams lag a little behind each other. */
+static void
+grant(struct share_limit *limit, uint64_t now_ns)
+{
+	double seconds =
+	    now_ns > limit->granted_ns ? (double)(now_ns - limit->granted_ns) / 1e9 : 0;
+
+	limit->granted_ns = MAX(now_ns, limit->granted_ns);
+	for (struct bucket *b = limit->buckets; b < limit->buckets + RATE_UNIT_NR; b++)
+		b->granted = b->rate > 0 ? MIN(b->granted + b->rate * seconds,
+					       b->taken + b->rate * BURST_MS / 1000)
+					 : b->taken;
+}
+
+void
+share_limits_init(struct share_limits *l)
+{
+	*l = (struct share_limits){.lock = PTHREAD_MUTEX_INITIALIZER};
+}
+
+void
+share_limits_fini(struct share_limits *l)
+{
+	free(l->all);
+}
+
+int
+share_limits_set(struct share_limits *l, Mgmt__Rate *const *rates, size_t nr, uint64_t now_ns)
+{
+	struct share_limit *all = nr > 0 ? mem_calloc(nr, sizeof(*all)) : NULL;
+	bool changed;
+
+	if (nr > 0 && all == NULL)
+		return -DER_NOMEM;
+	pthread_mutex_lock(&l->lock);
+	changed = nr != l->nr;
+	for (size_t i = 0; i < nr; i++) {
+		const struct share_limit *old = find_locked(l, rates[i]->who);
+
+		changed |= old == NULL;
+		all[i] = old != NULL ? *old
+				     : (struct share_limit){.who = rates[i]->who,
+							    .version = l->version + 1};
+		grant(&all[i], now_ns);
+		all[i].buckets[RATE_BYTES].rate = rates[i]->bytes;
+		all[i].buckets[RATE_REQUESTS].rate = rates[i]->requests;
+	}
+	free(l->all);
+	l->all = all;
+	l->nr = nr;
+	if (changed)
+		l->version++;
+	pthread_mutex_unlock(&l->lock);
+	return 0;
+}
+
+Mgmt__Rate **
+share_limits_report(struct share_limits *l, size_t *ret_nr)
+{
+	Mgmt__Rate **rates = NULL;
+
+	*ret_nr = 0;
+	pthread_mutex_lock(&l->lock);
+	if (l->nr > 0)
+		rates = (Mgmt__Rate **)mem_calloc(l->nr, sizeof(Mgmt__Rate *) + sizeof(Mgmt__Rate));
+	for (uint32_t i = 0; rates != NULL && i < l->nr; i++) {
+		Mgmt__Rate *rate = (Mgmt__Rate *)(rates + l->nr) + i;
+		struct share_limit *limit = &l->all[i];
+
+		mgmt__rate__init(rate);
+		rate->who = limit->who;
+		rate->bytes = limit->buckets[RATE_BYTES].used;
+		rate->requests = limit->buckets[RATE_REQUESTS].used;
+		rate->waited = limit->waited;
+		limit->buckets[RATE_BYTES].used = limit->buckets[RATE_REQUESTS].used = 0;
+		limit->waited = 0;
+		if (rate->requests > 0 || rate->waited != 0)
+			rates[(*ret_nr)++] = rate;
+	}
+	pthread_mutex_unlock(&l->lock);
+	return rates;
+}
+
+bool
+share_limits_cover(struct share_limits *l, uint64_t who)
+{
+	bool found;
+
+	pthread_mutex_lock(&l->lock);
+	found = find_locked(l, who) != NULL || find_locked(l, who & CAP_USER_MASK) != NULL;
+	pthread_mutex_unlock(&l->lock);
+	return found;
+}
+
+/* Nanoseconds, at the present rates. */
+static double
+time_to(struct share_limit *limit, const struct place *place)
+{
+	double most = 0;
+
+	for (int unit = 0; unit < RATE_UNIT_NR; unit++) {
+		const struct bucket *b = &limit->buckets[unit];
+
+		if (b->rate > 0 && place->behind[unit] > b->granted) {
+			limit->waited |= 1u << unit;
+			most = MAX(most, (place->behind[unit] - b->granted) / b->rate * 1e9);
+		}
+	}
+	return most;
+}
+
+/* False: its turn would come after most_ns. place->version stays 0 if there is no such limit. */
+static bool
+place_take(struct share_limits *l, struct place *place, uint64_t bytes, uint64_t most_ns)
+{
+	struct share_limit *limit;
+	bool soon = true;
+
+	pthread_mutex_lock(&l->lock);
+	limit = find_locked(l, place->who);
+	if (limit != NULL) {
+		grant(limit, xs_now_ns(co_xs()));
+		place->behind[RATE_BYTES] = bytes > 0 ? limit->buckets[RATE_BYTES].taken : 0;
+		place->behind[RATE_REQUESTS] = limit->buckets[RATE_REQUESTS].taken;
+		soon = time_to(limit, place) <= (double)most_ns;
+	}
+	if (limit != NULL && soon) {
+		place->version = limit->version;
+		limit->buckets[RATE_BYTES].taken += (double)bytes;
+		limit->buckets[RATE_REQUESTS].taken++;
+	}
+	pthread_mutex_unlock(&l->lock);
+	return soon;
+}
+
+/* False: its turn has not come in time. */
+static bool co_fn
+place_await(struct share_limits *l, const struct place *place, uint64_t until_ns)
+{
+	for (;;) {
+		uint64_t now_ns = xs_now_ns(co_xs());
+		struct share_limit *limit;
+		double ns = 0;
+
+		pthread_mutex_lock(&l->lock);
+		limit = find_locked(l, place->who);
+		if (limit != NULL && limit->version == place->version) {
+			grant(limit, now_ns);
+			ns = time_to(limit, place);
+		}
+		pthread_mutex_unlock(&l->lock);
+		if (ns < NS_PER_MS)
+			return true;
+		if (now_ns >= until_ns || l->closed)
+			return false;
+		co_sleep_ns((uint64_t)MIN(ns, LOOK_MS * NS_PER_MS));
+	}
+}
+
+/* A request passes the limit of its job, and then that of its user. 0: it has no such subject. */
+static uint64_t
+subject_of(uint64_t who, uint32_t step)
+{
+	if (step == 1)
+		return who & CAP_USER_MASK;
+	return (who & ~CAP_USER_MASK) != 0 ? who : 0;
+}
+
+int co_fn
+share_limits_await(struct share_limits *l, struct share_request *req, uint64_t who,
+		   uint64_t deadline_ns, enum share_urgency urgency)
+{
+	bool pressing = urgency == SHARE_PRESSING;
+	uint64_t left_ns = deadline_ns - MIN(deadline_ns, req->begin_ns);
+	uint64_t queue_ns = MIN(QUEUE_MS * NS_PER_MS, left_ns / 8);
+	uint64_t until_ns = req->begin_ns + (pressing ? PRESSING_MS * NS_PER_MS : 4 * queue_ns);
+
+	/* At random, or those who were just served would always get the free places. */
+	queue_ns += env_rand_below(xs_env(co_xs()), queue_ns + 1);
+	for (uint32_t step = 0; step < 2; step++) {
+		struct place place = {.who = subject_of(who, step)};
+
+		if (!place_take(l, &place, req->bytes, pressing ? UINT64_MAX : queue_ns))
+			return -DER_OVERLOAD_RETRY;
+		if (place.version == 0)
+			continue;
+		req->charged |= 1u << step;
+		if (!place_await(l, &place, until_ns) && !pressing)
+			return -DER_OVERLOAD_RETRY;
+	}
+	return 0;
+}
+
+void
+share_limits_settle(struct share_limits *l, const struct share_request *req, uint64_t who,
+		    uint64_t bytes)
+{
+	bool served = req->status != -DER_OVERLOAD_RETRY;
+
+	pthread_mutex_lock(&l->lock);
+	for (uint32_t step = 0; step < 2; step++) {
+		struct share_limit *limit =
+		    req->charged >> step & 1 ? find_locked(l, subject_of(who, step)) : NULL;
+
+		if (limit == NULL)
+			continue;
+		limit->buckets[RATE_BYTES].used += (double)bytes;
+		limit->buckets[RATE_BYTES].granted += (double)(req->bytes - bytes);
+		limit->buckets[RATE_REQUESTS].used += served;
+		limit->buckets[RATE_REQUESTS].granted += !served;
+	}
+	pthread_mutex_unlock(&l->lock);
+}

@@ -1,0 +1,35 @@
+/* An engine's part of the limits of rates: token buckets that all of its targets draw from. */
+#ifndef SERVER_SHARE_BUCKETS_H
+#define SERVER_SHARE_BUCKETS_H
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+#include "proto/load.h"
+#include "server/share/share.h"
+
+struct share_limits {
+	_Atomic uint32_t version; /* of the set of those who are limited */
+	_Atomic bool closed;      /* the engine stops, so nobody may wait */
+	pthread_mutex_t lock;     /* of the rest; only limited requests take it */
+	uint32_t nr;
+	struct share_limit *all;
+};
+
+void share_limits_init(struct share_limits *l);
+void share_limits_fini(struct share_limits *l);
+/* Replaces all limits. -DER_NOMEM. */
+int share_limits_set(struct share_limits *l, Mgmt__Rate *const *rates, size_t nr, uint64_t now_ns);
+/* What was used since the last call, in one allocation; or NULL. */
+Mgmt__Rate **share_limits_report(struct share_limits *l, size_t *ret_nr);
+
+/* --- for admit.c --- */
+bool share_limits_cover(struct share_limits *l, uint64_t who);
+/* Charges the request, and waits until that is paid for. -DER_OVERLOAD_RETRY. */
+int co_fn share_limits_await(struct share_limits *l, struct share_request *req, uint64_t who,
+			     uint64_t deadline_ns, enum share_urgency urgency);
+/* Gives back what a request with req->charged has not used. */
+void share_limits_settle(struct share_limits *l, const struct share_request *req, uint64_t who,
+			 uint64_t bytes);
+
+#endif

@@ -1,0 +1,68 @@
+/* Where a target's requests come from, and what each source has asked for lately. */
+#ifndef SERVER_SHARE_SOURCES_H
+#define SERVER_SHARE_SOURCES_H
+
+#include <string.h>
+
+#include "net/rpc/rpc_host.h"
+#include "proto/capability.h"
+#include "server/share/share.h"
+
+enum {
+	SOURCE_PERIOD_SHIFT = 31, /* of nanoseconds: about 2 s */
+	SOURCE_NODES_MAX = 10240, /* with so many sources, new ones do not tell nodes apart */
+	SOURCE_MAX = 11264,       /* with so many, a new one replaces the oldest that is idle */
+	SOURCE_NODE_LEN = 43,
+};
+
+/* A pool, a user in it, or a job of that user. It exists while it has sources. */
+struct share_account {
+	struct hnode node;
+	struct share_account *parent;
+	uint32_t ref_nr, held_nr;
+};
+
+struct share_counts {
+	uint32_t request_nr, put_off_nr;
+	uint64_t bytes, wait_ns;
+};
+
+/* The requests of one job from one node to one container. */
+struct share_source {
+	struct hnode node; /* the hash of those stands for them */
+	struct list age;
+	struct share_account *job;
+	uint64_t who, owner;
+	uint32_t held_nr, period;
+	struct share_counts now, before; /* in that period, and in the one before it */
+	uint32_t limits_version;         /* at which `limited` was found */
+	bool limited;
+	uuid_t pool, cont;
+	char host[SOURCE_NODE_LEN]; /* empty: several */
+};
+
+static inline uint64_t
+uuid_fold(const uuid_t uuid)
+{
+	uint64_t words[2];
+
+	memcpy(words, uuid, sizeof(words));
+	return words[0] * 0x9e3779b97f4a7c15ull + words[1];
+}
+
+static inline uint64_t
+source_hash(const uuid_t pool, const uuid_t cont, uint64_t who, uint64_t host)
+{
+	uint64_t sum = (uuid_fold(pool) * 3 + uuid_fold(cont) + host) ^ who * 0xbf58476d1ce4e5b9ull;
+
+	return sum ^ sum >> 32;
+}
+
+uint64_t source_owner(const uuid_t pool, uint64_t who);
+/* For a source_hash() that the table lacks. NULL: no memory. */
+struct share_source *source_add(struct share_target *t, const uuid_t pool, const uuid_t cont,
+				uint64_t who, const struct rpc_host *host);
+/* A later period has begun. */
+void source_renew(struct share_target *t, struct share_source *s, uint32_t period);
+
+#endif

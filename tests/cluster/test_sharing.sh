@@ -1,0 +1,67 @@
+# shellcheck shell=bash disable=SC2154,SC2016
+# The steps of docs/sharing.md, with the jobs of three users.
+. "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+
+full_tests greedy_job_is_slowed limit_refusals
+
+odd_job=$'<b>"\e[2J\xff'
+
+start_job() { # start_job USER JOB BLOCK PAUSE: it writes under a lock until a write fails
+	dmg pool update-acl tank -e "A::$1@:rw"
+	run_as "$1" daos container create --type=POSIX tank "$1"
+	run_as "$1" mkdir "$work/$1/m"
+	run_as "$1" env SLURM_JOB_ID="$2" dfuse -m "$work/$1/m" --pool tank --cont "$1" --disable-caching
+	run_as "$1" bash -c 'flock ~/m/lock sh -c "$0"; touch ~/ended' \
+		"while [ ! -e ~/stop ] && dd if=/dev/zero of=\$HOME/m/f bs=$3 count=4 conv=notrunc,fsync status=none; do sleep $4; done" &
+}
+
+top_has() { dmg -j system top "${@:2}" | jq -e ".response.rows | $1"; }
+
+greedy_job_is_slowed() {
+	local user
+	need_users
+	start_job "$user1" 4711 512K 0.1
+	start_job "$user2" 4712 1K 2
+	start_job "$user3" "$odd_job" 1K 2
+	eventually top_has ".[0].job == \"4711\" and .[0].user == \"$user1@\" and .[0].bytes_per_second > 1e6 and length >= 3"
+	top_has ".[0].container == \"$user1\"" --by container
+	top_has ".[0].user == \"$user1@\"" --by user
+	top_has 'length == 1 and .[0].node != ""' --by node
+	eventually eval 'dmg system top | grep -F "<b>\"\\x1b[2J\\xff"'
+	[ "$(metric daos_job_bytes_per_second 4711)" -gt 0 ]
+
+	dmg system set-limit --job 4711 --bytes 400kB
+	dmg system set-limit --job 4711 --requests 1000
+	dmg -j system list-limits | jq -e '.response.limits | map([.bytes_per_second, .requests_per_second]) == [[400000, 1000]]'
+	eventually top_has 'any(.job == "4711" and .limited and .bytes_per_second < 6e5 and .wait_seconds > 0.1)'
+	not run_as "$user1" flock -n "$work/$user1/m/lock" true
+	dmg system del-limit --job 4711 | grep 'No user or job'
+	eventually top_has '.[0].bytes_per_second > 1e6'
+
+	dmg system evict --job '<b>"\x1b[2J\xff' | grep 'evicted: 1'
+	eventually test -e "$work/$user3/ended"
+	not test -e "$work/$user1/ended" -o -e "$work/$user2/ended"
+	for user in "$user1" "$user2" "$user3"; do
+		touch "$work/$user/stop"
+		eventually test -e "$work/$user/ended"
+		run_as "$user" fusermount3 -u "$work/$user/m"
+	done
+}
+
+refused() { # refused PATTERN ARGUMENT...
+	not dmg system "${@:2}" 2>"$work/said"
+	grep -- "$1" "$work/said"
+}
+
+limit_refusals() {
+	refused 'give --user, --job or both' evict
+	refused '--job is empty' evict --user root --job ''
+	refused 'no job "0" is connected' set-limit --job 0 --bytes 1MB
+	refused 'nothing to set' set-limit --user ann
+	refused 'size above 0' set-limit --user ann --bytes 0
+	refused 'number from 1' set-limit --user ann --requests=-1
+	refused 'from 1 to 99' set-limit --rebuild-share 100
+	refused 'job, user, container or node' top --by color
+	dmg system set-limit --rebuild-share 60%
+	dmg -j system list-limits | jq -e '.response == {limits: [], rebuild_share: 60}'
+}
