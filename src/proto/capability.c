@@ -104,6 +104,15 @@ cap_decode(const uint8_t *buf, size_t len, const uint8_t key[CAP_KEY_BYTES],
 	return 0;
 }
 
+uint64_t
+cap_rights(const uint8_t *encoded)
+{
+	uint64_t rights;
+
+	memcpy(&rights, encoded + 49, sizeof(rights));
+	return le64toh(rights);
+}
+
 void
 cap_id(const uint8_t *encoded, uint8_t ret_id[16])
 {

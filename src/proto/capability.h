@@ -23,8 +23,9 @@ enum {
 enum cap_rights {
 	CAP_READ = 1,
 	CAP_WRITE = 2,
-	CAP_SESSION = 4, /* handle is the uuid of a session (proto/session.h) */
-	CAP_ATIME = 8,   /* it may record access times (proto/object/atime_defs.h) */
+	CAP_SESSION = 4,   /* handle is the uuid of a session (proto/session.h) */
+	CAP_ATIME = 8,     /* it may record access times (proto/object/atime_defs.h) */
+	CAP_CALLERS = 128, /* its requests may name a caller (proto/caller.h) */
 };
 /* The upper half of the rights is a hash of the user's name, and the 24 bits below it are a hash of
  * the job's. Targets share their time by them. Each is 0 if the service has not stated it. */
@@ -59,6 +60,8 @@ int cap_encode(const struct capability *cap, const uint8_t key[CAP_KEY_BYTES],
 /* -DER_INVAL malformed, -DER_NO_PERM wrong signature. Expiry is the caller's to check. */
 int cap_decode(const uint8_t *buf, size_t len, const uint8_t key[CAP_KEY_BYTES],
 	       struct capability *ret_cap);
+/* The rights that an encoded capability claims. */
+uint64_t cap_rights(const uint8_t *encoded);
 /* Short name of an encoded capability: the first 16 bytes of its signature. */
 void cap_id(const uint8_t *encoded, uint8_t ret_id[16]);
 

@@ -37,7 +37,7 @@ client_sources = files(
   '../object/obj_rw_call.c',
   '../object/obj_lock.c',
   '../object/obj_moved.c',
-  '../object/receipt.c',
+  '../object/caller.c', '../object/receipt.c',
   '../object/obj_use.c',
   '../object/obj_deleg.c',
   '../object/obj_grant.c',

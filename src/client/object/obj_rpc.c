@@ -138,8 +138,12 @@ static void
 head_fill(const struct attempt *at, struct obj_head *head)
 {
 	const struct obj_rpc *r = at->r;
+	const struct op *outermost = co_local();
 
 	memset(head, 0, sizeof(*head));
+	if (outermost != NULL && outermost->caller != NULL &&
+	    (cap_rights(at->cap.cap) & CAP_CALLERS) != 0)
+		head->caller = *outermost->caller;
 	memcpy(head->cap_id, at->cap.id, sizeof(head->cap_id));
 	if (at->send_cap) {
 		head->cap = at->cap.cap;

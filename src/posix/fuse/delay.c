@@ -1,13 +1,14 @@
 /* dfuse as the host of a mount's write-behind (client/dfs/behind/README.md). */
 #include <fcntl.h>
 
+#include "posix/fuse/charge.h"
 #include "posix/fuse/dfuse.h"
 #include "posix/fuse/takeover/takeover.h"
 
 static int
 host_start(void *host, void (*fn)(void *arg), void *arg)
 {
-	return job_start(fn, arg);
+	return job_start_charged(fn, arg);
 }
 
 static bool

@@ -9,7 +9,7 @@ executable('dfuse', 'bypass.c', 'bypass_files.c', 'bypass_names.c', 'cache.c', '
   'ops_name.c', 'ops_xattr.c', 'kept.c', 'gone.c', 'delegation.c', 'serve.c', 'session.c', 'setgid.c', 'tend.c', 'volume.c',
   'export.c', 'pages/ahead.c', 'pages/pages.c', 'pages/size.c', 'pages/write_turn.c',
   'takeover/journal.c', 'takeover/state.c',
-  'atime.c', 'bypass_memory.c',
+  'atime.c', 'bypass_memory.c', 'charge.c',
   link_whole: dfuse_cold,
   c_args: warm_args,
   include_directories: inc,

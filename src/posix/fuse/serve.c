@@ -18,6 +18,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+#include "posix/fuse/charge.h"
 #include "posix/fuse/kept.h"
 #include "posix/fuse/snapshots/snapshots.h"
 #include "posix/fuse/takeover/takeover.h"
@@ -440,6 +441,8 @@ request_run(struct job *job)
 	struct fuse_buf buf = {.mem = job->in, .size = job->in->len};
 	int refusal = request_admit(d, job);
 
+	if (d->conf.multi_user)
+		charge_to(job->in->uid);
 	if (refusal != 0)
 		reply_raw(job->in, refusal == REPEAT_DONE ? 0 : job->given_up ? EINTR : refusal);
 	else

@@ -349,7 +349,7 @@ rd_sums(struct codec_rd *rd, struct obj_scratch *s, uint32_t iod_nr, struct obj_
 /* --- head --- */
 
 /* After the holder. */
-enum { HOLDER_RELIES = 1, HOLDER_NOTE = 2 };
+enum { HOLDER_RELIES = 1, HOLDER_NOTE = 2, HOLDER_CALLER = 64 };
 
 static void
 wr_note(struct codec_wr *w, const struct deleg_note *n)
@@ -382,6 +382,15 @@ rd_note(struct codec_rd *rd, struct deleg_note *n)
 }
 
 static void
+rd_caller(struct codec_rd *rd, struct obj_caller *caller)
+{
+	caller->user = codec_rd_u32(rd);
+	codec_rd_bytes(rd, caller->name, CALLER_NAME_LEN);
+	if (caller->user == 0)
+		codec_rd_fail(rd);
+}
+
+static void
 wr_head(struct codec_wr *w, const struct obj_head *h)
 {
 	uint8_t bits = 0;
@@ -400,7 +409,7 @@ wr_head(struct codec_wr *w, const struct obj_head *h)
 		bits |= HEAD_SEEN;
 	if (h->view)
 		bits |= HEAD_VIEW;
-	if (h->holder != 0 || h->note.user != 0)
+	if (h->holder != 0 || h->note.user != 0 || h->caller.user != 0)
 		bits |= HEAD_HOLDER;
 
 	codec_wr_u8(w, bits);
@@ -428,10 +437,15 @@ wr_head(struct codec_wr *w, const struct obj_head *h)
 	if (bits & HEAD_HOLDER) {
 		codec_wr_u64(w, h->holder);
 		codec_wr_u8(w, (h->relies ? HOLDER_RELIES : 0) |
-				   (h->note.user != 0 ? HOLDER_NOTE : 0));
+				   (h->note.user != 0 ? HOLDER_NOTE : 0) |
+				   (h->caller.user != 0 ? HOLDER_CALLER : 0));
 	}
 	if (h->note.user != 0)
 		wr_note(w, &h->note);
+	if (h->caller.user != 0) {
+		codec_wr_u32(w, h->caller.user);
+		codec_wr_bytes(w, h->caller.name, CALLER_NAME_LEN);
+	}
 }
 
 static void
@@ -479,11 +493,13 @@ rd_head(struct codec_rd *rd, struct obj_head *ret_h)
 	}
 	if (bits & HEAD_HOLDER) {
 		h->holder = codec_rd_u64(rd);
-		bits = rd_bits(rd, HOLDER_RELIES | HOLDER_NOTE);
+		bits = rd_bits(rd, HOLDER_RELIES | HOLDER_NOTE | HOLDER_CALLER);
 		h->relies = (bits & HOLDER_RELIES) != 0;
 		if (bits & HOLDER_NOTE)
 			rd_note(rd, &h->note);
-		if (h->holder == 0 && bits != HOLDER_NOTE)
+		if (bits & HOLDER_CALLER)
+			rd_caller(rd, &h->caller);
+		if (h->holder == 0 && (bits == 0 || h->relies))
 			codec_rd_fail(rd);
 	}
 }

@@ -55,6 +55,7 @@
 
 #include "base/codec.h"
 #include "proto/object/obj_groups.h"
+#include "proto/caller.h"
 #include "proto/deleg_note.h"
 
 enum {
@@ -102,7 +103,8 @@ struct obj_head {
 	uint64_t holder; /* the session whose rights this request does not recall, or 0 */
 	bool relies;     /* a commit of changes that were delayed under its rights */
 	struct deleg_note note;
-	uint64_t client[2]; /* operation identity, 0 when not recorded */
+	struct obj_caller caller; /* it counts only with CAP_CALLERS */
+	uint64_t client[2];       /* operation identity, 0 when not recorded */
 	uint64_t seq;
 	uint64_t low_seq;
 };

@@ -494,14 +494,14 @@ cont_enter(struct cont_tab *tab, const uint8_t id[16], const uint8_t *cap, uint3
 
 const struct cont_shard *
 cont_cap_peek(struct cont_tab *tab, const uint8_t id[16], const uint8_t *cap, uint32_t cap_len,
-	      uint64_t *ret_who)
+	      uint64_t *ret_rights)
 {
 	struct cap_ent *e = cap_find(tab, id);
 
 	if (e == NULL &&
 	    cap_take(tab, cap, cap_len, env_real_ns(xs_env(tab->xs)) / 1000000, &e) != 0)
 		return NULL;
-	*ret_who = e->rights & CAP_WHO_MASK;
+	*ret_rights = e->rights;
 	return e->cont;
 }
 

@@ -136,10 +136,10 @@ int cont_tab_fence(struct cont_tab *tab, const uuid_t pool, const uuid_t cont, u
 int cont_enter(struct cont_tab *tab, const uint8_t cap_id[16], const uint8_t *cap, uint32_t cap_len,
 	       uint64_t rights, uint64_t now_ms, struct cont_update *update,
 	       struct cont_shard **ret_cont);
-/* The container of a genuine capability, valid until the next yield, and its cap_who(). Else NULL.
+/* The container of a genuine capability, valid until the next yield, and its rights. Else NULL.
  */
 const struct cont_shard *cont_cap_peek(struct cont_tab *tab, const uint8_t cap_id[16],
-				       const uint8_t *cap, uint32_t cap_len, uint64_t *ret_who);
+				       const uint8_t *cap, uint32_t cap_len, uint64_t *ret_rights);
 bool cont_cap_may_write(struct cont_tab *tab, const uint8_t cap_id[16]);
 void cont_leave(struct cont_shard *cont);
 /* The session of a capability that cont_enter() has accepted, or 0. */

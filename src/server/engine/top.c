@@ -22,7 +22,7 @@ struct survey {
 struct row {
 	Share__Load msg;
 	uuid_t pool, cont;
-	char host[SOURCE_NODE_LEN];
+	char host[SOURCE_NODE_LEN], caller[CALLER_NAME_LEN + 1];
 };
 
 static void
@@ -35,6 +35,7 @@ row_name(struct row *row, const struct share_source *s, enum load_by by)
 		row->msg.pool_uuid = msg_uuid(memcpy(row->pool, s->pool, sizeof(uuid_t)));
 		row->msg.cont_uuid = msg_uuid(memcpy(row->cont, s->cont, sizeof(uuid_t)));
 	} else {
+		row->msg.user = memcpy(row->caller, s->caller, CALLER_NAME_LEN);
 		row->msg.who = by == LOAD_BY_USER ? s->who & CAP_USER_MASK : s->who;
 	}
 }

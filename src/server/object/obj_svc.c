@@ -129,14 +129,19 @@ admit(struct obj_svc *svc, struct rpc_in *in, const struct obj_head *head)
 	const uint8_t *cap =
 	    head->cap != NULL && svc->ops->may_serve(svc->ops_arg) ? head->cap : NULL;
 	const struct cont_shard *cont;
-	uint64_t who;
+	uint64_t rights, who;
 
 	if (obj_share(in)->source != NULL)
 		return 0;
-	cont = cont_cap_peek(svc->conts, head->cap_id, cap, head->cap_len, &who);
+	cont = cont_cap_peek(svc->conts, head->cap_id, cap, head->cap_len, &rights);
 	if (cont == NULL)
 		return 0;
 	rpc_peer_admit(in->peer);
+	who = rights & CAP_WHO_MASK;
+	if (head->caller.user != 0 && (rights & CAP_CALLERS) != 0) {
+		who = (uint64_t)head->caller.user << CAP_USER_SHIFT;
+		obj_share(in)->caller = head->caller.name;
+	}
 	return share_enter(&svc->share, obj_share(in), in, cont->pool->uuid, cont->uuid, who,
 			   urgency_of(in->opc, head));
 }

@@ -131,6 +131,8 @@ share_enter(struct share_target *t, struct share_request *req, const struct rpc_
 		      : source_add(t, pool, cont, who, host);
 	if (s == NULL)
 		return -DER_NOMEM;
+	if (req->caller != NULL)
+		memcpy(s->caller, req->caller, CALLER_NAME_LEN);
 	req->source = s;
 	req->begin_ns = xs_now_ns(t->xs);
 	req->bytes = MIN(req->bytes, OBJ_IO_BYTES_MAX); /* nobody has checked the request yet */

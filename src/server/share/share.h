@@ -39,6 +39,7 @@ struct share_target {
 /* It starts as all zero. */
 struct share_request {
 	uint64_t bytes;       /* before share_enter(): at most so many of the program's will move */
+	const char *caller;   /* likewise: obj_caller.name if `who` is that user, or NULL */
 	uint64_t moved_bytes; /* before share_leave(), like status */
 	int status;
 	uint32_t charged;            /* a bit for each limit */

@@ -5,13 +5,14 @@
 #include <string.h>
 
 #include "net/rpc/rpc_host.h"
+#include "proto/caller.h"
 #include "proto/capability.h"
 #include "server/share/share.h"
 
 enum {
 	SOURCE_PERIOD_SHIFT = 31, /* of nanoseconds: about 2 s */
 	SOURCE_NODES_MAX = 10240, /* with so many sources, new ones do not tell nodes apart */
-	SOURCE_MAX = 11264,       /* with so many, a new one replaces the oldest that is idle */
+	SOURCE_MAX = 10752,       /* with so many, a new one replaces the oldest that is idle */
 	SOURCE_NODE_LEN = 43,
 };
 
@@ -38,7 +39,8 @@ struct share_source {
 	uint32_t limits_version;         /* at which `limited` was found */
 	bool limited;
 	uuid_t pool, cont;
-	char host[SOURCE_NODE_LEN]; /* empty: several */
+	char host[SOURCE_NODE_LEN];   /* empty: several */
+	char caller[CALLER_NAME_LEN]; /* a name that the management service may not know */
 };
 
 static inline uint64_t

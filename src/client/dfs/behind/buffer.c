@@ -7,6 +7,7 @@
  * pass through one queue. They thus reach the log in the order of their calls.
  */
 #include "client/dfs/behind/state.h"
+#include "client/object/caller.h"
 
 enum { RANGES_MAX = 256, SEALED_MAX = 8, BUFFER_MIN_BYTES = 4096, PAUSE_MIN_NS = 10000 };
 
@@ -103,6 +104,7 @@ queue_job(void *arg)
 {
 	struct behind *b = arg;
 
+	(void)dc_caller_bind(NULL); /* the queue has the buffers of all users */
 	behind_lock(b);
 	queue_run(b, UINT64_MAX);
 	behind_unlock(b);

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "posix/fuse/charge.h"
 #include "posix/fuse/dfuse.h"
 
 enum {
@@ -80,7 +81,7 @@ window_start_locked(struct ahead *a, off_t off, uint64_t cover)
 	if (w->data == NULL && d->ahead_bytes < MOUNT_MAX_BYTES &&
 	    (w->data = malloc(WINDOW_BYTES)) != NULL)
 		d->ahead_bytes += WINDOW_BYTES;
-	w->flying = w->data != NULL && job_start(window_fill, w) == 0;
+	w->flying = w->data != NULL && job_start_charged(window_fill, w) == 0;
 	w->off = w->flying ? off : -1;
 	w->asked_ns = dfuse_now_ns();
 	w->cover = cover;

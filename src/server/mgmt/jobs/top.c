@@ -25,6 +25,7 @@ row_copy(struct mgmt *mgmt, struct ms_req *req, const Share__Load *from)
 	if (row == NULL)
 		return NULL;
 	row->who = from->who;
+	row->user = arena_str(&req->arena, from->user);
 	row->node = arena_str(&req->arena, from->node);
 	row->requests = from->requests;
 	row->bytes = from->bytes;

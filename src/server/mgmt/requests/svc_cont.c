@@ -112,6 +112,9 @@ user_bits(struct mgmt *mgmt, const struct st_handle *h)
 {
 	while (h->up != NULL)
 		h = h->up;
+	if ((mgmt->st->features & FEAT_JOB_LIMITS) != 0 && h->user != NULL &&
+	    strcmp(h->user, "root@") == 0)
+		return ms_names_note(mgmt, h) | CAP_CALLERS;
 	return ms_names_note(mgmt, h);
 }
 

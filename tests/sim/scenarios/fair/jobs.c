@@ -5,6 +5,9 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "client/lib/for_dfs.h"
+#include "client/object/caller.h"
+
 enum {
 	SCM_BYTES = 24 << 20,
 	NVME_BYTES = 512 << 20,
@@ -100,13 +103,34 @@ job_run(void *arg)
 	free(buf);
 }
 
+static int co_fn
+run_bound(void *arg)
+{
+	const struct job *job = arg;
+	struct obj_caller caller;
+
+	dc_caller_init(&caller, job->caller);
+	(void)dc_caller_bind(&caller);
+	job_run(arg);
+	(void)dc_caller_bind(NULL);
+	return 0;
+}
+
+static void co_fn
+job_run_for_caller(void *arg)
+{
+	SC_RC(dc_job_launch(NULL, run_bound, arg));
+}
+
 void
 site_start(struct site *s)
 {
 	s->ending = false;
 	for (uint32_t i = 0; i < s->conf.client_nr; i++)
 		for (uint32_t k = 0; k < s->jobs[i].depth; k++)
-			sc_spawn(&s->sc, i, job_run, &s->jobs[i]);
+			sc_spawn(&s->sc, i,
+				 s->jobs[i].caller != NULL ? job_run_for_caller : job_run,
+				 &s->jobs[i]);
 }
 
 void

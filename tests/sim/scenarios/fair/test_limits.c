@@ -133,6 +133,24 @@ user(uint64_t seed)
 	site_close(&s);
 }
 
+/* Root charges ann, but ann cannot charge anybody else. */
+static void
+callers(uint64_t seed)
+{
+	struct site s = {
+	    .conf = {.seed = seed, .engine_nr = 3, .target_nr = 1},
+	    .class = OC_RP_2GX,
+	    .jobs = {{"root@", "", .depth = 4, .bytes = BYTES, .caller = "ann@", .writes = true},
+		     {"ann@", "", .depth = 4, .bytes = BYTES, .key_nr = KEY_NR, .caller = "bob@"}}};
+
+	site_open(&s);
+	SC_RC(limit(&s, "ann@", "", 0, RATE));
+	sim_run_for(s.sc.sim, SC_SEC);
+	site_start(&s);
+	check_rate(&s);
+	site_close(&s);
+}
+
 /* Calls wait for many minutes while one of their two members is away. */
 static void
 severe(uint64_t seed)
@@ -222,6 +240,7 @@ main(int argc, char **argv)
 						 {"all-targets", all_targets},
 						 {"one-at-a-time", one_at_a_time},
 						 {"user", user},
+						 {"callers", callers},
 						 {"severe", severe},
 						 {"storm", storm},
 						 {0}};

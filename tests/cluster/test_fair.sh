@@ -2,7 +2,7 @@
 # The steps of docs/sharing.md, with the jobs of three users.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-full_tests greedy_job_is_slowed limit_refusals
+full_tests greedy_job_is_slowed site_mount_charges_caller limit_refusals
 
 odd_job=$'<b>"\e[2J\xff'
 
@@ -46,6 +46,22 @@ greedy_job_is_slowed() {
 		eventually test -e "$work/$user/ended"
 		run_as "$user" fusermount3 -u "$work/$user/m"
 	done
+}
+
+site_mount_charges_caller() {
+	need_users
+	daos container create --type=POSIX tank site
+	mkdir "$work/site"
+	dfuse -m "$work/site" --pool tank --cont site --multi-user
+	chmod 777 "$work/site"
+	dmg system set-limit --user "$user2" --bytes 2MB
+	as_other_user sh -c 'while [ ! -e "$0/stop" ]; do dd if=/dev/zero of="$0/f" bs=128K count=16 conv=fsync status=none || exit; done' "$work/site" &
+	eventually top_has "any(.user == \"$user2@\" and .limited and .bytes_per_second > 1e6 and .wait_seconds > 0.02)" --by user
+	top_has 'all(.user != "root@" or .bytes_per_second < 1e6)'
+	dmg system del-limit --user "$user2"
+	touch "$work/site/stop"
+	wait $!
+	unmount "$work/site"
 }
 
 refused() { # refused PATTERN ARGUMENT...

@@ -1,0 +1,27 @@
+/* See caller.h. */
+#include "client/object/caller.h"
+
+#include <string.h>
+
+#include "client/core/client.h"
+#include "proto/capability.h"
+
+void
+dc_caller_init(struct obj_caller *caller, const char *principal)
+{
+	*caller = (struct obj_caller){.user = cap_who(principal, NULL) >> CAP_USER_SHIFT};
+	memcpy(caller->name, principal, strnlen(principal, CALLER_NAME_LEN));
+}
+
+const struct obj_caller *
+dc_caller_bind(const struct obj_caller *caller)
+{
+	struct op *outermost = co_self() != NULL ? co_local() : NULL;
+	const struct obj_caller *was;
+
+	if (outermost == NULL)
+		return NULL;
+	was = outermost->caller;
+	outermost->caller = caller;
+	return was;
+}

@@ -1,0 +1,17 @@
+/* Charging the requests of a job to another user. The servers accept that only from root. */
+#ifndef CLIENT_OBJECT_CALLER_H
+#define CLIENT_OBJECT_CALLER_H
+
+#include "proto/caller.h"
+
+#pragma GCC visibility push(default)
+
+/* principal: "name@". */
+void dc_caller_init(struct obj_caller *caller, const char *principal);
+/* Inside a job: its requests are this caller's from now on, or with NULL its own. The caller must
+ * outlive the job. Returns the former one. */
+const struct obj_caller *dc_caller_bind(const struct obj_caller *caller);
+
+#pragma GCC visibility pop
+
+#endif

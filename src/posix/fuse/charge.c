@@ -1,0 +1,113 @@
+/* See charge.h. A user's name is looked up at the first request, and is kept as long as the mount.
+ */
+#include "posix/fuse/charge.h"
+
+#include <errno.h>
+#include <pwd.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "client/object/caller.h"
+#include "posix/fuse/dfuse.h"
+
+enum { CHAIN_NR = 256, RECORD_BYTES = 16384 };
+
+struct user {
+	const struct user *next;
+	uid_t uid;
+	_Atomic bool named;
+	struct obj_caller caller;
+};
+
+/* They only grow, so readers need no lock. Two threads may add the same user. */
+static const struct user *_Atomic chains[CHAIN_NR];
+
+/* The name is the one that the agent puts into credentials. */
+static void *
+user_name(void *arg)
+{
+	char record[RECORD_BYTES], principal[DAOS_ACL_MAX_PRINCIPAL_BUF_LEN];
+	struct passwd entry, *found = NULL;
+	struct user *u = arg;
+
+	if (getpwuid_r(u->uid, &entry, record, sizeof(record), &found) != 0 || found == NULL)
+		snprintf(principal, sizeof(principal), "%u@", u->uid);
+	else
+		snprintf(principal, sizeof(principal), "%s%s", entry.pw_name,
+			 strchr(entry.pw_name, '@') != NULL ? "" : "@");
+	dc_caller_init(&u->caller, principal);
+	u->named = true;
+	return NULL;
+}
+
+/* A directory service may be slow, so no request waits for it. */
+static void
+user_add(const struct user *_Atomic *chain, uid_t uid)
+{
+	struct user *u = calloc(1, sizeof(*u));
+	pthread_t thread;
+
+	if (u == NULL)
+		return;
+	u->uid = uid;
+	if (pthread_create(&thread, NULL, user_name, u) != 0) {
+		free(u);
+		return;
+	}
+	pthread_detach(thread);
+	while (!atomic_compare_exchange_weak(chain, &u->next, u))
+		;
+}
+
+/* The kernel's own requests have no user. */
+void
+charge_to(uid_t uid)
+{
+	const struct user *u = chains[uid % CHAIN_NR];
+
+	if (uid == 0 || uid == (uid_t)-1)
+		return;
+	while (u != NULL && u->uid != uid)
+		u = u->next;
+	if (u == NULL)
+		user_add(&chains[uid % CHAIN_NR], uid);
+	else if (u->named)
+		(void)dc_caller_bind(&u->caller);
+}
+
+struct charged {
+	const struct obj_caller *caller;
+	void (*fn)(void *arg);
+	void *arg;
+};
+
+static void
+charged_run(void *arg)
+{
+	struct charged c = *(struct charged *)arg;
+
+	free(arg);
+	(void)dc_caller_bind(c.caller);
+	c.fn(c.arg);
+}
+
+int
+job_start_charged(void (*fn)(void *arg), void *arg)
+{
+	const struct obj_caller *caller = dc_caller_bind(NULL);
+	struct charged *c;
+	int rc;
+
+	if (caller == NULL)
+		return job_start(fn, arg);
+	(void)dc_caller_bind(caller);
+	c = malloc(sizeof(*c));
+	if (c == NULL)
+		return ENOMEM;
+	*c = (struct charged){caller, fn, arg};
+	rc = job_start(charged_run, c);
+	if (rc != 0)
+		free(c);
+	return rc;
+}
