@@ -609,11 +609,11 @@ attempt_recover(struct attempt *at, enum verdict verdict, int rc)
 	if (r->no_wait && verdict == V_REFRESH &&
 	    (rc == -DER_UNREACH || (r->from == OBJ_FROM_ONE && rc != -DER_STALE)))
 		return rc;
-	if (r->obj->one_witness &&
-	    xs_now_ns(r->op->ctx->xs) - at->begin_ns > WITNESS_WAIT_MS * 1000000ull)
-		return -DER_UNREACH;
 	if (rc == -DER_OVERLOAD_RETRY)
 		return attempt_overloaded(at);
+	if (r->obj->one_witness &&
+	    xs_now_ns(r->op->ctx->xs) - at->since_ns > WITNESS_WAIT_MS * 1000000ull)
+		return -DER_UNREACH;
 	r->last_rank = at->rank;
 	r->last_rc = rc;
 	rc2 = obj_rpc_hopeless(r, at->since_ns, at->put_off);
