@@ -23,17 +23,17 @@ enum {
 enum cap_rights {
 	CAP_READ = 1,
 	CAP_WRITE = 2,
-	CAP_SESSION = 4, /* handle is the uuid of a session (proto/session.h) */
-	CAP_ATIME = 8,   /* it may record access times (proto/object/atime_defs.h) */
+	CAP_SESSION = 4,   /* handle is the uuid of a session (proto/session.h) */
+	CAP_ATIME = 8,     /* it may record access times (proto/object/atime_defs.h) */
+	CAP_CALLERS = 128, /* its requests may name a caller (proto/caller.h) */
 };
-/* The upper half of the rights is a hash of the user's name, by which targets share their time. It
- * is 0 if the service has not stated it. */
-enum { CAP_USER_SHIFT = 32 };
-static inline uint32_t
-cap_user(uint64_t rights)
-{
-	return (uint32_t)(rights >> CAP_USER_SHIFT);
-}
+/* The upper half of the rights is a hash of the user's name, and the 24 bits below it are a hash of
+ * the job's. Targets share their time by them. Each is 0 if the service has not stated it. */
+enum { CAP_USER_SHIFT = 32, CAP_JOB_SHIFT = 8 };
+#define CAP_USER_MASK (UINT64_MAX << CAP_USER_SHIFT)
+#define CAP_WHO_MASK  (UINT64_MAX << CAP_JOB_SHIFT)
+/* Those bits. job may be NULL or empty. Its name_escape() gives the same bits. */
+uint64_t cap_who(const char *user, const char *job);
 
 struct capability {
 	uuid_t pool;
@@ -60,6 +60,8 @@ int cap_encode(const struct capability *cap, const uint8_t key[CAP_KEY_BYTES],
 /* -DER_INVAL malformed, -DER_NO_PERM wrong signature. Expiry is the caller's to check. */
 int cap_decode(const uint8_t *buf, size_t len, const uint8_t key[CAP_KEY_BYTES],
 	       struct capability *ret_cap);
+/* The rights that an encoded capability claims. */
+uint64_t cap_rights(const uint8_t *encoded);
 /* Short name of an encoded capability: the first 16 bytes of its signature. */
 void cap_id(const uint8_t *encoded, uint8_t ret_id[16]);
 

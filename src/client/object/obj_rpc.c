@@ -138,8 +138,12 @@ static void
 head_fill(const struct attempt *at, struct obj_head *head)
 {
 	const struct obj_rpc *r = at->r;
+	const struct op *outermost = co_local();
 
 	memset(head, 0, sizeof(*head));
+	if (outermost != NULL && outermost->caller != NULL &&
+	    (cap_rights(at->cap.cap) & CAP_CALLERS) != 0)
+		head->caller = *outermost->caller;
 	memcpy(head->cap_id, at->cap.id, sizeof(head->cap_id));
 	if (at->send_cap) {
 		head->cap = at->cap.cap;
@@ -495,7 +499,7 @@ attempt_pause(struct attempt *at, int rc)
 
 	if (now >= at->log_ns) {
 		/* thousands may wait for the same */
-		log_every(1000, LOG_LVL_ERR,
+		log_every(1000, rc == -DER_OVERLOAD_RETRY ? LOG_LVL_WARN : LOG_LVL_ERR,
 			  "object %016lx.%016lx waits for rank %u since %.0f s: " ERR_F,
 			  r->obj->oid.hi, r->obj->oid.lo, at->rank,
 			  (double)(now - at->begin_ns) / 1e9, ERR_P(rc));
@@ -598,16 +602,18 @@ attempt_recover(struct attempt *at, enum verdict verdict, int rc)
 		return attempt_damaged(at);
 	at->put_off |= verdict == V_AGAIN;
 	r->held_up |= rc == -DER_TIMEDOUT || verdict == V_AGAIN;
+	if (rc == -DER_OVERLOAD_RETRY) /* also if the last member to be asked is away */
+		at->since_ns = xs_now_ns(r->op->ctx->xs);
 	if (attempt_elsewhere(at, verdict, rc))
 		return 0;
 	if (r->no_wait && verdict == V_REFRESH &&
 	    (rc == -DER_UNREACH || (r->from == OBJ_FROM_ONE && rc != -DER_STALE)))
 		return rc;
-	if (r->obj->one_witness &&
-	    xs_now_ns(r->op->ctx->xs) - at->begin_ns > WITNESS_WAIT_MS * 1000000ull)
-		return -DER_UNREACH;
 	if (rc == -DER_OVERLOAD_RETRY)
 		return attempt_overloaded(at);
+	if (r->obj->one_witness &&
+	    xs_now_ns(r->op->ctx->xs) - at->since_ns > WITNESS_WAIT_MS * 1000000ull)
+		return -DER_UNREACH;
 	r->last_rank = at->rank;
 	r->last_rc = rc;
 	rc2 = obj_rpc_hopeless(r, at->since_ns, at->put_off);

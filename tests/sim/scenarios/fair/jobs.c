@@ -5,11 +5,14 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "client/lib/for_dfs.h"
+#include "client/object/caller.h"
+
 enum {
 	SCM_BYTES = 24 << 20,
 	NVME_BYTES = 512 << 20,
-	KEYS_MAX = 1024,
-	CACHE_BYTES = 4 << 20,
+	KEYS_MAX = 1536, /* no measurement reads a value twice */
+	CACHE_BYTES = 16 << 20,
 	STORED_BYTES = 64 << 20, /* for a job that reads */
 };
 
@@ -42,7 +45,8 @@ job_open(struct site *s, uint32_t idx)
 
 	SC_CHECK(buf != NULL && setenv("DAOS_JOBID", job->name, 1) == 0);
 	job->site = s;
-	job->key_nr = MIN(KEYS_MAX, STORED_BYTES / job->bytes);
+	if (job->key_nr == 0)
+		job->key_nr = MIN(KEYS_MAX, STORED_BYTES / job->bytes);
 	if (job->pool != NULL)
 		SC_RC(sc_pool_create(&s->sc, job->pool, (uint64_t)SCM_BYTES * s->conf.target_nr,
 				     (uint64_t)STORED_BYTES * 2 * s->conf.target_nr));
@@ -63,9 +67,13 @@ site_open(struct site *s)
 {
 	for (const struct job *job = s->jobs; job->user != NULL; job++)
 		s->users[s->conf.client_nr++] = job->user;
-	s->conf.memory_bytes = (uint64_t)CACHE_BYTES * s->conf.target_nr;
+	for (const struct job *job = s->jobs; job->user != NULL; job++)
+		if (!job->writes && job->key_nr == 0)
+			s->conf.memory_bytes = (uint64_t)CACHE_BYTES * s->conf.target_nr;
 	s->conf.users = s->users;
-	sc_open_tank(&s->sc, &s->conf, SCM_BYTES, NVME_BYTES / s->conf.target_nr);
+	sc_open(&s->sc, &s->conf);
+	SC_CHECK(sc_wait_replicas(&s->sc, s->conf.engine_nr < 3 ? 1 : 3, 60 * SC_SEC));
+	SC_RC(sc_pool_create(&s->sc, "tank", (uint64_t)SCM_BYTES * s->conf.target_nr, NVME_BYTES));
 	for (uint32_t i = 0; i < s->conf.client_nr; i++)
 		job_open(s, i);
 }
@@ -95,13 +103,34 @@ job_run(void *arg)
 	free(buf);
 }
 
+static int co_fn
+run_bound(void *arg)
+{
+	const struct job *job = arg;
+	struct obj_caller caller;
+
+	dc_caller_init(&caller, job->caller);
+	(void)dc_caller_bind(&caller);
+	job_run(arg);
+	(void)dc_caller_bind(NULL);
+	return 0;
+}
+
+static void co_fn
+job_run_for_caller(void *arg)
+{
+	SC_RC(dc_job_launch(NULL, run_bound, arg));
+}
+
 void
 site_start(struct site *s)
 {
 	s->ending = false;
 	for (uint32_t i = 0; i < s->conf.client_nr; i++)
 		for (uint32_t k = 0; k < s->jobs[i].depth; k++)
-			sc_spawn(&s->sc, i, job_run, &s->jobs[i]);
+			sc_spawn(&s->sc, i,
+				 s->jobs[i].caller != NULL ? job_run_for_caller : job_run,
+				 &s->jobs[i]);
 }
 
 void
