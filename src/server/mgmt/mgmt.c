@@ -548,18 +548,26 @@ struct beat *
 ms_beat(struct mgmt *mgmt, uint32_t rank, bool make)
 {
 	struct beat *b;
-	uint32_t i;
+	uint32_t i = 0, end = mgmt->beat_nr;
 
-	for (i = 0; i < mgmt->beat_nr; i++)
-		if (mgmt->beats[i].rank == rank)
-			return &mgmt->beats[i];
+	while (i < end) {
+		uint32_t mid = i + (end - i) / 2;
+
+		if (mgmt->beats[mid].rank < rank)
+			i = mid + 1;
+		else
+			end = mid;
+	}
+	if (i < mgmt->beat_nr && mgmt->beats[i].rank == rank)
+		return &mgmt->beats[i];
 	if (!make)
 		return NULL;
 	b = mem_realloc(mgmt->beats, mgmt->beat_nr + 1, sizeof(*b));
 	if (b == NULL)
 		return NULL;
 	mgmt->beats = b;
-	b = &mgmt->beats[mgmt->beat_nr++];
+	b += i;
+	memmove(b + 1, b, (mgmt->beat_nr++ - i) * sizeof(*b));
 	*b = (struct beat){.rank = rank};
 	return b;
 }

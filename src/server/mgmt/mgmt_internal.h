@@ -187,7 +187,7 @@ struct mgmt {
 	uint64_t silent_since_ns;
 	bool kicked;
 	uint32_t upgrade_nr; /* upgrades of pools under way */
-	struct beat *beats;
+	struct beat *beats; /* by rank */
 	uint32_t beat_nr;
 	struct list ops;         /* pool_op */
 	struct list drivers;     /* of rebuilds (rebuild.c) */

@@ -38,11 +38,11 @@ unused_targets(struct health *h, const struct st_pool *pool)
 	uint32_t nr = 0;
 
 	for (uint32_t i = 0; i < pool->rank_nr; i++) {
+		struct target_span span = state_rank_targets(pool, pool->ranks[i]);
 		bool unused = false;
 
-		for (uint32_t k = 0; k < pool->target_nr; k++)
-			unused |= pool->targets[k].rank == pool->ranks[i] &&
-				  pool->targets[k].role != TGT_ROLE_IN && !pool->targets[k].failed;
+		for (const struct st_target *t = span.first; t < span.end; t++)
+			unused |= t->role != TGT_ROLE_IN && !t->failed;
 		if (unused && serves(h, pool->ranks[i]))
 			h->scratch[nr++] = pool->ranks[i];
 	}
@@ -81,12 +81,11 @@ good_copy_judge(struct health *h, const struct st_pool *pool, struct finding *f)
 	uint32_t nr = 0;
 
 	for (uint32_t i = 0; i < pool->rank_nr; i++) {
+		struct target_span span = state_rank_targets(pool, pool->ranks[i]);
 		bool down = false;
 
-		for (uint32_t k = 0; k < pool->target_nr; k++)
-			down |= pool->targets[k].rank == pool->ranks[i] &&
-				pool->targets[k].role == TGT_ROLE_IN &&
-				pool->targets[k].state == TGT_ST_DOWN;
+		for (const struct st_target *t = span.first; t < span.end; t++)
+			down |= t->role == TGT_ROLE_IN && t->state == TGT_ST_DOWN;
 		if (down)
 			h->scratch[nr++] = pool->ranks[i];
 	}

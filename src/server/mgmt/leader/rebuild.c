@@ -127,17 +127,23 @@ driven(const struct driver *d)
 	return pool != NULL && pool->state == POOL_ST_READY && needs_driver(pool) ? pool : NULL;
 }
 
+static int
+answer_compare(const void *key, const void *answer)
+{
+	uint32_t x = *(const uint32_t *)key, y = ((const struct ms_answer *)answer)->rank;
+
+	return x < y ? -1 : x > y;
+}
+
 static const Eng__TargetSpace *
 answer_of(const struct ms_answer *answers, uint32_t nr, const struct st_target *t)
 {
-	for (uint32_t i = 0; i < nr; i++) {
-		const Eng__PoolQueryRep *rep = (const Eng__PoolQueryRep *)answers[i].rep;
+	const struct ms_answer *a = bsearch(&t->rank, answers, nr, sizeof(*a), answer_compare);
+	const Eng__PoolQueryRep *rep = a != NULL ? (const Eng__PoolQueryRep *)a->rep : NULL;
 
-		for (size_t k = 0; rep != NULL && answers[i].rank == t->rank && k < rep->n_targets;
-		     k++)
-			if (rep->targets[k]->index == t->index)
-				return rep->targets[k];
-	}
+	for (size_t k = 0; rep != NULL && k < rep->n_targets; k++)
+		if (rep->targets[k]->index == t->index)
+			return rep->targets[k];
 	return NULL;
 }
 

@@ -653,15 +653,14 @@ query_ranks(struct mgmt *mgmt, struct arena *a, const struct st_pool *pool, Mgmt
 	}
 	for (i = 0; i < pool->rank_nr; i++) {
 		const struct st_rank *rank = state_rank(mgmt->st, pool->ranks[i]);
+		struct target_span span = state_rank_targets(pool, pool->ranks[i]);
 		bool disabled = false;
 
 		if (state_rank_is_removed(mgmt->st, pool->ranks[i]))
 			continue;
 		rep->rank_nr++;
-		for (k = 0; k < pool->target_nr; k++)
-			if (pool->targets[k].rank == pool->ranks[i] &&
-			    is_disabled(&pool->targets[k]))
-				disabled = true;
+		for (const struct st_target *t = span.first; t < span.end; t++)
+			disabled |= is_disabled(t);
 		if (disabled)
 			rep->disabled_ranks[rep->n_disabled_ranks++] = pool->ranks[i];
 		else

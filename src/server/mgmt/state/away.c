@@ -50,10 +50,10 @@ target_away(const struct st_target *t)
 static bool
 rank_has(const struct st_pool *pool, uint32_t rank, bool (*test)(const struct st_target *t))
 {
-	uint32_t i;
+	struct target_span span = state_rank_targets(pool, rank);
 
-	for (i = 0; i < pool->target_nr; i++)
-		if (pool->targets[i].rank == rank && test(&pool->targets[i]))
+	for (const struct st_target *t = span.first; t < span.end; t++)
+		if (test(t))
 			return true;
 	return false;
 }
@@ -101,10 +101,18 @@ state_pool_tolerated(const struct st_pool *pool)
 	return most;
 }
 
+struct selection {
+	bool (*test)(const struct st_target *t);
+	const uint32_t *besides;
+	uint32_t besides_nr;
+};
+
 static bool
-same_unit(const struct st_rank *a, const struct st_rank *b, bool by_domain)
+is_selected(const void *arg, const struct st_target *t)
 {
-	return a == b || (by_domain && strcmp(a->fault_domain, b->fault_domain) == 0);
+	const struct selection *s = arg;
+
+	return s->test(t) || (t->index == 0 && u32s_has(s->besides, s->besides_nr, t->rank));
 }
 
 /* Distinct units among the pool's ranks that pass the test, and these ranks besides. */
@@ -113,27 +121,9 @@ units_with(const struct state *st, const struct st_pool *pool,
 	   bool (*test)(const struct st_target *t), const uint32_t *besides, uint32_t besides_nr,
 	   bool by_domain)
 {
-	uint32_t nr = 0;
-	uint32_t i;
-	uint32_t k;
+	struct selection s = {test, besides, besides_nr};
 
-	for (i = 0; i < pool->rank_nr; i++) {
-		const struct st_rank *a = state_rank(st, pool->ranks[i]);
-
-		if (a == NULL ||
-		    (!u32s_has(besides, besides_nr, a->rank) && !rank_has(pool, a->rank, test)))
-			continue;
-		for (k = 0; k < i; k++) {
-			const struct st_rank *b = state_rank(st, pool->ranks[k]);
-
-			if (b != NULL && same_unit(a, b, by_domain) &&
-			    (u32s_has(besides, besides_nr, b->rank) ||
-			     rank_has(pool, b->rank, test)))
-				break;
-		}
-		nr += k == i;
-	}
-	return nr;
+	return state_census(st, pool, by_domain ? BY_PATH : BY_RANK, is_selected, &s);
 }
 
 static uint32_t
@@ -213,20 +203,31 @@ state_rank_may_go(const struct state *st, uint32_t rank)
 	return false;
 }
 
+void
+state_resync_again(struct st_pool *pool, uint32_t rank)
+{
+	struct target_span span = state_rank_targets(pool, rank);
+
+	for (struct st_target *t = span.first; t < span.end; t++)
+		if (target_behind(t))
+			t->up_ver = pool->map_version;
+}
+
 /* All who went before that target lack what it lacks. Who is catching up begins again. */
 static void
 share_lack(struct st_pool *pool, const struct st_target *later)
 {
+	/* The rank's previous target has just done the same. */
+	if (later->index > 0 && target_away(later - 1) && later[-1].fseq == pool->map_version &&
+	    later->fseq == pool->map_version && later[-1].lacks_from == later->lacks_from)
+		return;
 	for (uint32_t i = 0; i < pool->target_nr; i++) {
 		struct st_target *t = &pool->targets[i];
 
 		if (!target_away(t) || t->fseq >= later->fseq || t->lacks_from <= later->lacks_from)
 			continue;
 		t->lacks_from = later->lacks_from;
-		/* a rank tells of all of its targets at once */
-		for (uint32_t k = 0; k < pool->target_nr; k++)
-			if (pool->targets[k].rank == t->rank && target_behind(&pool->targets[k]))
-				pool->targets[k].up_ver = pool->map_version;
+		state_resync_again(pool, t->rank);
 	}
 }
 
@@ -397,10 +398,7 @@ state_rank_up(struct state *st, const struct st_rank *rank, uint64_t whole_to)
 			was_left |= t->leave != 0;
 			t->leave = 0;
 		}
-		/* A rank reports all of its targets that resync at once. */
-		for (k = 0; k < pool->target_nr; k++)
-			if (pool->targets[k].rank == rank->rank && target_behind(&pool->targets[k]))
-				pool->targets[k].up_ver = pool->map_version;
+		state_resync_again(pool, rank->rank);
 		if (was_left) {
 			pool->move.status = 0;
 			state_unclean_clear(pool);

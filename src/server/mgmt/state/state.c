@@ -14,6 +14,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "server/mgmt/state/census.h"
 #include "server/mgmt/quota/limits.h"
 #include "proto/cont_alias.h"
 
@@ -759,9 +760,11 @@ state_destroy(struct state *st)
 struct st_target *
 state_target(const struct st_pool *pool, uint32_t rank, uint32_t index)
 {
-	for (uint32_t i = 0; i < pool->target_nr; i++)
-		if (pool->targets[i].rank == rank && pool->targets[i].index == index)
-			return &pool->targets[i];
+	struct target_span span = state_rank_targets(pool, rank);
+
+	for (struct st_target *t = span.first; t < span.end; t++)
+		if (t->index == index)
+			return t;
 	return NULL;
 }
 

@@ -410,10 +410,7 @@ resync_begin(struct st_pool *pool, struct st_target *t)
 {
 	t->state = TGT_ST_UP;
 	t->lacks_from = 1;
-	/* A rank reports all of its targets that resync at once. */
-	for (struct st_target *o = pool->targets; o < pool->targets + pool->target_nr; o++)
-		if (o->rank == t->rank && o->state == TGT_ST_UP)
-			o->up_ver = pool->map_version;
+	state_resync_again(pool, t->rank);
 }
 
 /* A PARTIAL target that runs has not resynced, because it was vacant. */

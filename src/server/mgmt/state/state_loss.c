@@ -19,37 +19,16 @@
 
 /* --- what containers can do without --- */
 
-static bool
-same_domain(const struct state *st, uint32_t a, uint32_t b, bool rank_level)
-{
-	const char *path = state_rank(st, a)->fault_domain;
-
-	return a == b || (!rank_level && path[0] != '\0' &&
-			  strcmp(path, state_rank(st, b)->fault_domain) == 0);
-}
-
 /* The fault domains that have a target which passes the test, or `enough` if there are more. */
 static uint32_t
 domains_with(const struct state *st, const struct st_pool *pool, bool rank_level,
 	     bool (*test)(const void *arg, const struct st_target *t), const void *arg,
 	     uint32_t enough)
 {
-	uint32_t nr = 0, last_rank = MGMT_RANK_NONE;
+	uint32_t nr =
+	    enough > 0 ? state_census(st, pool, rank_level ? BY_RANK : BY_DOMAIN, test, arg) : 0;
 
-	/* the targets of a rank are adjacent */
-	for (uint32_t i = 0; i < pool->target_nr && nr < enough; i++) {
-		const struct st_target *t = &pool->targets[i];
-		uint32_t k = 0;
-
-		if (t->rank == last_rank || !test(arg, t))
-			continue;
-		last_rank = t->rank;
-		while (k < i && !(test(arg, &pool->targets[k]) &&
-				  same_domain(st, t->rank, pool->targets[k].rank, rank_level)))
-			k++;
-		nr += k == i;
-	}
-	return nr;
+	return MIN(nr, enough);
 }
 
 static uint64_t

@@ -6,7 +6,7 @@
 #define MGMT_STATE_MOVE_H
 
 #include "cluster/map/map.h"
-#include "server/mgmt/state/state.h"
+#include "server/mgmt/state/census.h"
 
 /* Some targets of a pool: those of the listed ranks with the listed indexes. An empty list stands
  * for all. */
@@ -81,6 +81,11 @@ st_target_stranded(const struct st_target *t)
 {
 	return map_role_keeps(t->role) && t->state == TGT_ST_DOWN;
 }
+
+/* --- away.c --- */
+
+/* The rank's targets begin their resync again, all of them, because it reports them at once. */
+void state_resync_again(struct st_pool *pool, uint32_t rank);
 
 /* --- state_move.c --- */
 

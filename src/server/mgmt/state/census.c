@@ -1,0 +1,89 @@
+/* Finding and counting the targets of a pool: see census.h. */
+#define LOG_FACILITY "mgmt"
+
+#include "server/mgmt/state/census.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "server/mgmt/apply/apply.h"
+
+static int
+rank_compare(const void *a, const void *b)
+{
+	uint32_t x = *(const uint32_t *)a, y = *(const uint32_t *)b;
+
+	return x < y ? -1 : x > y;
+}
+
+/* The targets are in the order of their ranks, unless an extension has added a lower rank. */
+static uint32_t
+first_of(const struct st_pool *pool, uint32_t rank)
+{
+	uint32_t lo = 0, hi = pool->target_nr;
+
+	while (lo < hi) {
+		uint32_t mid = lo + (hi - lo) / 2;
+
+		if (pool->targets[mid].rank < rank)
+			lo = mid + 1;
+		else
+			hi = mid;
+	}
+	if (lo < pool->target_nr && pool->targets[lo].rank == rank)
+		return lo;
+	for (lo = 0; lo < pool->target_nr && pool->targets[lo].rank != rank;)
+		lo++;
+	return lo;
+}
+
+struct target_span
+state_rank_targets(const struct st_pool *pool, uint32_t rank)
+{
+	struct target_span span = {pool->targets, pool->targets};
+
+	if (pool->target_nr == 0 ||
+	    bsearch(&rank, pool->ranks, pool->rank_nr, sizeof(rank), rank_compare) == NULL)
+		return span;
+	span.first = span.end = pool->targets + first_of(pool, rank);
+	while (span.end < pool->targets + pool->target_nr && span.end->rank == rank)
+		span.end++;
+	return span;
+}
+
+static int
+path_compare(const void *a, const void *b)
+{
+	return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+uint32_t
+state_census(const struct state *st, const struct st_pool *pool, enum census_unit unit,
+	     bool (*test)(const void *arg, const struct st_target *t), const void *arg)
+{
+	enum { STACK_NR = 256 };
+	const char *few[STACK_NR], **paths = few;
+	uint32_t nr = 0, path_nr = 0, last_rank = MGMT_RANK_NONE;
+
+	if (pool->rank_nr > STACK_NR)
+		paths = must(mem_calloc(pool->rank_nr, sizeof(*paths)));
+	for (uint32_t i = 0; i < pool->target_nr; i++) {
+		const struct st_target *t = &pool->targets[i];
+		const char *path;
+
+		if (t->rank == last_rank || !test(arg, t))
+			continue;
+		last_rank = t->rank;
+		path = state_rank(st, t->rank)->fault_domain;
+		if (unit == BY_RANK || (unit == BY_DOMAIN && path[0] == '\0'))
+			nr++;
+		else
+			paths[path_nr++] = path;
+	}
+	qsort(paths, path_nr, sizeof(*paths), path_compare);
+	for (uint32_t i = 0; i < path_nr; i++)
+		nr += i == 0 || strcmp(paths[i - 1], paths[i]) != 0;
+	if (paths != few)
+		free(paths);
+	return nr;
+}

@@ -1,0 +1,23 @@
+/* Finding and counting the targets of a pool without comparing each with all others. Pure. */
+#ifndef MGMT_STATE_CENSUS_H
+#define MGMT_STATE_CENSUS_H
+
+#include "server/mgmt/state/state.h"
+
+/* The targets of a rank are adjacent. */
+struct target_span {
+	struct st_target *first, *end;
+};
+/* It is empty if the rank is not in the pool. */
+struct target_span state_rank_targets(const struct st_pool *pool, uint32_t rank);
+
+enum census_unit {
+	BY_RANK,
+	BY_DOMAIN, /* as in placement: a rank without a path is a domain of its own */
+	BY_PATH,   /* all ranks without a path count as one */
+};
+/* How many units have a target that passes the test? */
+uint32_t state_census(const struct state *st, const struct st_pool *pool, enum census_unit unit,
+		      bool (*test)(const void *arg, const struct st_target *t), const void *arg);
+
+#endif
