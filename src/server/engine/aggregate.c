@@ -72,9 +72,10 @@ agg_pause(struct target *t, const struct pool_shard *pool)
 /* Is somebody silent who may turn out to lack changes since then, or away, and only he knows since
  * when? */
 static bool
-somebody_may_lack(const struct target *t, const struct pool_map *map)
+somebody_may_lack(const struct target *t, const struct pool_shard *pool)
 {
-	uint64_t heard_ns = atomic_load(&t->engine->all_heard_ns);
+	uint64_t heard_ns = heard_all_ns(&t->engine->heard, pool->uuid);
+	const struct pool_map *map = pool->map;
 
 	/* 0 means never, also on a machine that has just booted. */
 	if (heard_ns == 0 || xs_now_ns(t->xs) >= heard_ns + AGG_SILENT_MS * 1000000ull)
@@ -89,7 +90,7 @@ somebody_may_lack(const struct target *t, const struct pool_map *map)
 static bool
 agg_safe(const struct target *t, const struct pool_shard *pool)
 {
-	return target_may_serve((void *)t) && pool->map != NULL && !somebody_may_lack(t, pool->map);
+	return target_may_serve((void *)t) && pool->map != NULL && !somebody_may_lack(t, pool);
 }
 
 /* Does the pool's property allow work now? *ret_later: not now, but without being told again. */

@@ -10,6 +10,7 @@
 #include "proto/mgmt.pb-c.h"
 #include "runtime/system_clock.h"
 #include "server/engine/engine.h"
+#include "server/engine/heard.h"
 #include "server/engine/superblock.h"
 #include "server/mgmt/mgmt.h"
 #include "server/ec/ec_svc.h"
@@ -113,7 +114,7 @@ struct engine {
 	struct dev_drive meta_drive;
 	struct share_limits limits;
 	_Atomic uint64_t lease_until_ns; /* monotonic */
-	_Atomic uint64_t all_heard_ns;   /* then nobody was silent but who is away by the maps */
+	struct heard heard;
 	_Atomic uint64_t epoch_ceiling;
 	_Atomic uint64_t time_asked_ns; /* monotonic: the request whose answer last set the clock */
 	_Atomic bool ceiling_asked;     /* a renewal is under way */

@@ -472,7 +472,7 @@ take_shares(struct engine *e, const Mgmt__HeartbeatRep *rep)
 static enum beat co_fn
 take_beat(struct engine *e, const Mgmt__HeartbeatRep *rep, uint64_t sent_ns)
 {
-	uint64_t lease_ms = rep->lease_ms < LEASE_MS ? rep->lease_ms : LEASE_MS, silent_ns;
+	uint64_t lease_ms = rep->lease_ms < LEASE_MS ? rep->lease_ms : LEASE_MS;
 	bool changed = false, draining;
 	int rc;
 
@@ -513,8 +513,7 @@ take_beat(struct engine *e, const Mgmt__HeartbeatRep *rep, uint64_t sent_ns)
 		return BEAT_MORE;
 	if (engine_snaps_current(e, sent_ns, rep->snap_busy) != 0)
 		return BEAT_FAILED;
-	silent_ns = rep->silent_s * 1000000000ull;
-	atomic_store(&e->all_heard_ns, silent_ns < sent_ns ? sent_ns - silent_ns : 0);
+	heard_take(&e->heard, rep, sent_ns);
 	e->service_needs_server = rep->needs_server;
 	if (!e->stopping && !e->left)
 		atomic_store(&e->lease_until_ns, sent_ns + lease_ms * 1000000);

@@ -490,7 +490,7 @@ beats_reset(struct mgmt *mgmt)
 
 	mgmt->lead_since_ns = now;
 	mgmt->looked_ns = now;
-	mgmt->silent_at_ns = 0;
+	mgmt->silence.at_ns = 0;
 	(void)ms_reach(mgmt); /* forgets the bars of an earlier leadership */
 	for (i = 0; i < mgmt->beat_nr; i++) {
 		struct beat *b = &mgmt->beats[i];

@@ -7,6 +7,7 @@
 #include "cluster/rdb/rdb.h"
 #include "proto/engine.pb-c.h"
 #include "proto/mgmt.pb-c.h"
+#include "proto/silence.h"
 #include "runtime/xs.h"
 #include "server/mgmt/arena.h"
 #include "server/mgmt/leader/clock.h"
@@ -183,8 +184,12 @@ struct mgmt {
 	struct co_waitq lead_wq;
 	struct co_waitq watch_wq;
 	uint64_t watch_epoch;  /* of the leadership for which beats were reset */
-	uint64_t silent_at_ns; /* when silent_since_ns was found; 0 = not since then */
-	uint64_t silent_since_ns;
+	struct silence { /* leader/silence.c */
+		uint64_t at_ns; /* when the rest was found; 0 = not under this leadership */
+		uint64_t since_ns, others_since_ns;
+		uint64_t pools[SILENT_POOLS_MAX];
+		uint32_t pool_nr;
+	} silence;
 	bool kicked;
 	uint32_t upgrade_nr; /* upgrades of pools under way */
 	struct beat *beats; /* by rank */
@@ -342,8 +347,8 @@ int ms_restart_plan(struct mgmt *mgmt, struct ms_req *req, const struct st_rank 
 		    Ms__Cmd *cmd);
 /* Word came from a rank. */
 void ms_heard(struct mgmt *mgmt, struct beat *b);
-/* As in HeartbeatRep. */
-uint32_t ms_silent_s(struct mgmt *mgmt);
+/* Say which pools count on a silent rank, and since when. */
+void ms_silence_tell(struct mgmt *mgmt, struct arena *a, Mgmt__HeartbeatRep *rep);
 /* Send the map of a pool to those of its ranks that are there, without waiting. */
 void ms_map_spread(struct mgmt *mgmt, const uuid_t pool);
 /* The same for all pools that a rank has targets in. */

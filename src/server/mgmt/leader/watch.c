@@ -36,37 +36,6 @@ ms_heard(struct mgmt *mgmt, struct beat *b)
 	b->seen_hlc = hlc_from_ns(env_unstepped_ns(xs_env(mgmt->xs), MS_LACKS_MS));
 }
 
-/* The first of those moments when a rank was heard of last that is still counted on. Only
- * an engine with a lease has stored until when it lacks nothing, which a later leader goes by. */
-static uint64_t
-silent_since(struct mgmt *mgmt)
-{
-	uint64_t since = xs_now_fresh_ns(mgmt->xs);
-
-	for (uint32_t i = 0; i < mgmt->st->rank_nr; i++) {
-		uint32_t rank = mgmt->st->ranks[i]->rank;
-		const struct beat *b = ms_beat(mgmt, rank, false);
-		uint64_t seen = b != NULL ? b->served_ns : 0;
-
-		if (seen < since && state_rank_is_in(mgmt->st, rank))
-			since = seen;
-	}
-	return since;
-}
-
-uint32_t
-ms_silent_s(struct mgmt *mgmt)
-{
-	uint64_t now = xs_now_fresh_ns(mgmt->xs);
-
-	if (mgmt->silent_at_ns == 0 || now - mgmt->silent_at_ns >= 1000000000) {
-		mgmt->silent_at_ns = now;
-		mgmt->silent_since_ns = silent_since(mgmt);
-	}
-	return mgmt->silent_since_ns == 0 ? UINT32_MAX
-					  : (uint32_t)((now - mgmt->silent_since_ns) / 1000000000);
-}
-
 /* --- new maps -------------------------------------------------------------------------------- */
 
 struct spread {

@@ -303,7 +303,7 @@ svc_heartbeat(struct mgmt *mgmt, struct ms_req *req)
 	rep->needs_server = ms_needs_server_of(mgmt, rank);
 	rep->features = mgmt->st->features;
 	rep->snap_busy = !list_empty(&mgmt->snap_ops);
-	rep->silent_s = ms_silent_s(mgmt);
+	ms_silence_tell(mgmt, &req->arena, rep);
 	rep->usage_round = ms_usage_round(mgmt, rank);
 	rep->sys_version = mgmt->st->sys_version;
 	if (msg->sys_version == mgmt->st->sys_version)

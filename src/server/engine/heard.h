@@ -1,0 +1,26 @@
+/*
+ * When the management service last heard from all ranks that a pool's map counts on. The system
+ * xstream writes this, and the targets read it without a lock.
+ */
+#ifndef SERVER_ENGINE_HEARD_H
+#define SERVER_ENGINE_HEARD_H
+
+#include <stdatomic.h>
+
+#include "proto/mgmt.pb-c.h"
+#include "proto/silence.h"
+
+struct heard {
+	_Atomic uint64_t all_ns; /* holds for every pool; 0: never */
+	_Atomic uint32_t seq;    /* odd while the rest changes */
+	_Atomic uint64_t others_ns; /* holds for the pools that are not listed */
+	_Atomic uint64_t pools[SILENT_POOLS_MAX];
+	_Atomic uint32_t pool_nr;
+};
+
+/* The answer to a heartbeat that was sent at this time. */
+void heard_take(struct heard *h, const Mgmt__HeartbeatRep *rep, uint64_t sent_ns);
+/* Monotonic; 0: never. It may be too early, but never too late. */
+uint64_t heard_all_ns(struct heard *h, const uuid_t pool);
+
+#endif
