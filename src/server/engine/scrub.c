@@ -23,7 +23,8 @@
  * Damage seldom comes alone. When a reader meets some, scrubbing becomes urgent: it takes a step
  * every LAZY_PAUSE_MS whatever the mode, and repeats whole passes while they find less and less.
  *
- * A pass stores its position once a minute, and continues at that object after a restart.
+ * A pass stores its position at least once a minute, and when the engine stops. It continues at
+ * that dkey after a restart.
  * A shard that has slept keeps the schedule of its pass, and so takes the steps that it has missed.
  *
  * The coroutine counts as a user of the pool, so the pool stays open under it; closing the pool,
@@ -41,6 +42,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "server/engine/engine_internal.h"
+#include "store/vos/vos_scrub_dkey.h"
 
 enum {
 	STEP_BYTES = 256 << 10,
@@ -49,6 +51,7 @@ enum {
 	META_PAUSE_MS = 5,
 	IDLE_MS = 500,
 	STORE_S = 60,           /* between two stored positions */
+	STORE_NR = 16, /* positions in each scrub_freq, at least */
 	PARITY_CALL_MS = 10000, /* for one stripe */
 	URGENT_PAUSE_S = 2,     /* between urgent passes, for the repairs */
 	QUIET_S = 60,           /* after them at least, since lost values are met again and again */
@@ -67,8 +70,10 @@ struct scrubber {
 	uint64_t stepped_ns;      /* the end of the last step */
 	uuid_t *conts;            /* of this pass */
 	uint32_t cont_nr, cont_cap;
-	struct vos_scrub_pos
-	    pos; /* its bytes are those before its object, which a resumption repeats */
+	/* After STAGE_META its page is the tag of a dkey. Its bytes are those before that dkey, which
+	 * a resumption repeats. */
+	struct vos_scrub_pos pos;
+	bool skips; /* STAGE_PARITY has not come to the stored dkey yet */
 	uint64_t stored_ns;
 	uint64_t urgent_bad_nr; /* found by the urgent pass before this one; 0: there was none */
 };
@@ -139,7 +144,10 @@ position_store(struct scrubber *s)
 static bool co_fn
 pace(struct scrubber *s)
 {
-	if (xs_now_ns(s->t->xs) - s->stored_ns >= STORE_S * NS_PER_SEC)
+	uint64_t unstored_ns = xs_now_ns(s->t->xs) - s->stored_ns;
+
+	if (unstored_ns >= STORE_S * NS_PER_SEC ||
+	    unstored_ns >= later(period_ns(s) / STORE_NR, NS_PER_SEC))
 		position_store(s);
 	while (wanted(s)) {
 		uint64_t now = xs_now_ns(s->t->xs), due = step_due(s);
@@ -156,11 +164,28 @@ pace(struct scrubber *s)
 	if (s->shard->state == POOL_SHARD_ASLEEP && !s->shard->scrub.interrupted) {
 		s->shard->scrub.interrupted = true;
 		position_store(s);
+	} else if (s->t->stopping && s->stepped_ns > s->stored_ns) {
+		position_store(s);
 	}
 	return false;
 }
 
 /* --- a pass --- */
+
+static bool
+is_at_object(const struct scrubber *s, const struct vos_oid *oid)
+{
+	return oid->id.lo == s->pos.oid.id.lo && oid->id.hi == s->pos.oid.id.hi;
+}
+
+static void
+position_move(struct scrubber *s, const struct vos_oid *oid, uint32_t tag)
+{
+	if (!is_at_object(s, oid) || tag != s->pos.page)
+		s->pos.bytes = s->shard->scrub.bytes;
+	s->pos.oid = *oid;
+	s->pos.page = tag;
+}
 
 static int co_fn
 step(struct scrubber *s, struct vos_scrub *scrub, bool *ret_more)
@@ -175,10 +200,8 @@ step(struct scrubber *s, struct vos_scrub *scrub, bool *ret_more)
 	rc = vos_scrub_step(scrub, STEP_BYTES, &bytes, ret_more);
 	vos_pool_csum_stats(s->shard->vos, &after);
 	at = vos_scrub_at(scrub);
-	if (at.id.lo != s->pos.oid.id.lo || at.id.hi != s->pos.oid.id.hi)
-		s->pos.bytes = st->bytes + bytes;
-	s->pos.oid = at;
 	st->bytes += bytes;
+	position_move(s, &at, vos_scrub_dkey_at(scrub));
 	st->total_bytes += bytes;
 	st->sum_nr += after.scrub_sum_nr - before.scrub_sum_nr;
 	st->total_sum_nr += after.scrub_sum_nr - before.scrub_sum_nr;
@@ -208,6 +231,7 @@ scrub_cont(struct scrubber *s, const uuid_t uuid)
 	if (rc != 0)
 		return rc;
 	rc = vos_scrub_seek(scrub, &s->pos.oid);
+	vos_scrub_dkey_seek(scrub, s->pos.page);
 	while (rc == 0 && more && pace(s))
 		rc = step(s, scrub, &more);
 	vos_scrub_destroy(scrub);
@@ -284,18 +308,28 @@ static int co_fn
 compare_dkey(struct ec_bound *b, const daos_key_t *dkey, void *arg)
 {
 	struct scrubber *s = arg;
+	uint32_t tag = vos_dkey_tag(dkey->iov_buf, dkey->iov_len);
 
-	if (b->g.oid.id.lo != s->pos.oid.id.lo || b->g.oid.id.hi != s->pos.oid.id.hi)
-		s->pos.bytes = s->shard->scrub.bytes;
-	s->pos.oid = b->g.oid;
+	if (s->skips && !is_at_object(s, &b->g.oid))
+		return -DER_CANCELED;
+	if (s->skips && (b->g.oid.shard != s->pos.oid.shard || tag != s->pos.page))
+		return 0;
+	s->skips = false;
+	position_move(s, &b->g.oid, tag);
 	return ec_each_array(b, dkey, compare_array, s);
 }
 
 static int co_fn
 scrub_parity(struct scrubber *s)
 {
-	int rc = ec_each_led(&s->t->ec, s->cont, s->pos.oid.id, 0, compare_dkey, s);
+	int rc;
 
+	s->skips = s->pos.page != 0;
+	rc = ec_each_led(&s->t->ec, s->cont, s->pos.oid.id, 0, compare_dkey, s);
+	if (s->skips) { /* the dkey is gone, so its object begins again */
+		s->skips = false;
+		rc = ec_each_led(&s->t->ec, s->cont, s->pos.oid.id, 0, compare_dkey, s);
+	}
 	/* ended, or something cannot be looked at now: another time */
 	return rc == -DER_CANCELED || rc == -DER_AGAIN ? 0 : rc;
 }
@@ -318,6 +352,7 @@ scrub_wanted_cont(struct scrubber *s, const uuid_t uuid)
 	if (s->pos.stage == STAGE_VALUES) {
 		rc = scrub_cont(s, uuid);
 		s->pos.stage = STAGE_PARITY;
+		s->pos.page = 0;
 		s->pos.oid = (struct vos_oid){{0}};
 	}
 	if ((rc == 0 || rc == -DER_CSUM) && wanted(s))

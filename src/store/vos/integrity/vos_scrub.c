@@ -14,7 +14,9 @@
 #define LOG_FACILITY "vos"
 #include "store/vos/integrity/vos_scrub.h"
 
+#include "base/crc.h"
 #include "base/log.h"
+#include "store/vos/vos_scrub_dkey.h"
 
 enum {
 	TURN_VISITS = 256,      /* keys and versions looked at without a yield */
@@ -37,6 +39,8 @@ visit(struct vos_scrub *s)
 static void
 level_reset(struct vos_scrub *s, int level)
 {
+	if (level == SCRUB_OBJ)
+		s->skip_to = 0;
 	for (; level < SCRUB_LEVELS; level++)
 		s->level[level].set = false;
 	s->seg_set = false;
@@ -323,14 +327,22 @@ scan_akeys(struct vos_scrub *s, uint64_t dkey)
 static int
 scan_dkeys(struct vos_scrub *s, uint64_t obj)
 {
+	const struct vos_keybuf *key = &s->level[SCRUB_DKEY].key;
 	uint64_t dkey;
 	int rc;
 
 	for (;;) {
 		rc = child_at(s, SCRUB_DKEY, obj, VOS_KEY_OBJ, vos_dkey_kind(s->oid.id), &dkey);
+		if (rc == -DER_NONEXIST && s->skip_to != 0) {
+			s->skip_to = 0;
+			level_reset(s, SCRUB_DKEY);
+			continue;
+		}
 		if (rc != 0)
 			return rc == -DER_NONEXIST ? 0 : rc;
-		rc = visit(s) ? scan_akeys(s, dkey) : PAUSED;
+		if (s->skip_to != 0 && s->skip_to == vos_dkey_tag(key->buf, key->len))
+			s->skip_to = 0;
+		rc = !visit(s) ? PAUSED : s->skip_to != 0 ? 0 : scan_akeys(s, dkey);
 		if (rc != 0)
 			return rc;
 		level_leave(s, SCRUB_DKEY);
@@ -682,6 +694,26 @@ vos_scrub_seek(struct vos_scrub *s, const struct vos_oid *oid)
 	vos_oid_encode(oid, buf);
 	s->oid = *oid;
 	return level_enter(s, SCRUB_OBJ, &(struct vos_key){.buf = buf, .len = sizeof(buf)});
+}
+
+uint32_t
+vos_dkey_tag(const void *dkey, size_t len)
+{
+	return crc32c(0, dkey, len) | 1;
+}
+
+uint32_t
+vos_scrub_dkey_at(const struct vos_scrub *s)
+{
+	const struct scrub_level *lv = &s->level[SCRUB_DKEY];
+
+	return lv->set ? vos_dkey_tag(lv->key.buf, lv->key.len) : 0;
+}
+
+void
+vos_scrub_dkey_seek(struct vos_scrub *s, uint32_t tag)
+{
+	s->skip_to = tag;
 }
 
 void

@@ -32,6 +32,7 @@ struct vos_scrub {
 	struct vos_oid oid; /* of the object held */
 	bool one_obj;       /* no other than this one: */
 	struct vos_oid only;
+	uint32_t skip_to; /* not 0: this object is done before the dkey with that tag */
 	/* arrays: the segment being looked at, or (not inside) the last one that is done */
 	bool seg_set, seg_inside;
 	uint64_t seg;
