@@ -9,6 +9,7 @@
 #include "proto/feature.h"
 #include "proto/mgmt.pb-c.h"
 #include "runtime/system_clock.h"
+#include "server/engine/crawl.h"
 #include "server/engine/engine.h"
 #include "server/engine/heard.h"
 #include "server/engine/superblock.h"
@@ -115,6 +116,7 @@ struct engine {
 	struct share_limits limits;
 	_Atomic uint64_t lease_until_ns; /* monotonic */
 	struct heard heard;
+	struct crawl crawl; /* only for the system xstream */
 	_Atomic uint64_t epoch_ceiling;
 	_Atomic uint64_t time_asked_ns; /* monotonic: the request whose answer last set the clock */
 	_Atomic bool ceiling_asked;     /* a renewal is under way */

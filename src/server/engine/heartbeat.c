@@ -391,6 +391,7 @@ join_once(struct engine *e)
 	req.replace = e->conf.replace && e->sb->rank == MGMT_RANK_NONE;
 	req.n_unreached = life_reach_report(e, &req.unreached);
 	req.bar_id = e->bar_id;
+	req.crawls = e->crawl.crawls;
 	req.news_pos = &first_page;
 	req.control_addr = (char *)(e->conf.control_addr != NULL ? e->conf.control_addr : "");
 	engine_space(e, &req.scm_total, &scm_free, &req.nvme_total, &nvme_free);
@@ -402,6 +403,16 @@ join_once(struct engine *e)
 	if (rep != NULL)
 		protobuf_c_message_free_unpacked(rep, NULL);
 	return rc;
+}
+
+/* The pause between two requests to the service. */
+static void co_fn
+pause_until(struct engine *e, uint64_t until_ns)
+{
+	uint64_t now_ns = xs_now_ns(e->sys);
+
+	life_sleep(e, until_ns);
+	crawl_note(&e->crawl, until_ns > now_ns ? until_ns : now_ns, xs_now_ns(e->sys));
 }
 
 /* Waits while the engine is withdrawn, or has handed over. False: it is stopping. */
@@ -444,7 +455,7 @@ life_join(struct engine *e)
 				  "this engine cannot join the system, and tries again: " ERR_F,
 				  ERR_P(rc));
 		life_revive_mgmt(e);
-		life_sleep(e, xs_now_ns(e->sys) + RETRY_MS * 1000000ull);
+		pause_until(e, xs_now_ns(e->sys) + RETRY_MS * 1000000ull);
 	}
 	return false;
 }
@@ -541,6 +552,7 @@ beat_once(struct engine *e)
 	req.sys_version = e->sys_version;
 	req.news_pos = news_wanted(e, &news_pos);
 	req.n_unreached = life_reach_report(e, &req.unreached);
+	req.crawls = e->crawl.crawls;
 	req.no_lease = atomic_load(&e->lease_until_ns) <= sent_ns;
 	life_clock_report(e, &clock);
 	req.clock = &clock;
@@ -603,7 +615,7 @@ life_heartbeats(struct engine *e)
 		case BEAT_OK:
 		case BEAT_FAILED:
 			life_end_mgmt(e, true);
-			life_sleep(e, life_next_period_ns(e, begin, HEARTBEAT_MS));
+			pause_until(e, life_next_period_ns(e, begin, HEARTBEAT_MS));
 			break;
 		}
 	}

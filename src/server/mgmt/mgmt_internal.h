@@ -13,6 +13,7 @@
 #include "server/mgmt/leader/clock.h"
 #include "server/mgmt/leader/marks.h"
 #include "server/mgmt/leader/room.h"
+#include "server/mgmt/leader/steady.h"
 #include "server/mgmt/mgmt.h"
 #include "server/mgmt/mscmd.pb-c.h"
 #include "server/mgmt/state/prop.h"
@@ -72,6 +73,7 @@ struct beat {
 	Mgmt__Encryption encryption; /* all zero: not heard yet */
 	struct rank_clock clock;
 	struct rank_storage storage;
+	struct rank_steady steady;
 	struct rank_restart { /* the joins of its newest process (leader/restart.c) */
 		uint64_t incarnation;
 		uint64_t first_ns, last_ns; /* 0: it has not restarted under this leader */

@@ -96,6 +96,7 @@ void health_service_after_failure(struct health *h);
 void health_pool_after_failure(struct health *h, const struct st_pool *pool);
 
 /* ranks.c */
+void health_unsteady_ranks(struct health *h);
 void health_rank_states(struct health *h);
 /* The command that starts those of the ranks that it can help. NULL: there are none, and the
  * findings about the ranks or their devices have the remedies. */

@@ -7,7 +7,7 @@
 static void (*const system_kinds[])(struct health *h) = {
     health_device_faults,   health_metadata_devices,
     health_reach,           health_storage_ages,
-    health_empty_ranks,     health_rank_states,
+    health_empty_ranks, health_unsteady_ranks, health_rank_states,
     health_failed_devices,  health_failed_targets,
     health_damage,          health_lost_values,
     health_unchecked,       health_after_restart,

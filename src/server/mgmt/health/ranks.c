@@ -1,5 +1,26 @@
-/* Ranks that do not serve, and for which no other finding gives a cause. */
+/* Ranks that are unsteady, or that do not serve although no other finding gives a cause. */
 #include "server/mgmt/health/health.h"
+
+void
+health_unsteady_ranks(struct health *h)
+{
+	for (const struct health_rank *r = h->ranks; r < h->ranks + h->st->rank_nr; r++) {
+		enum steadiness verdict = ms_steadiness(h->mgmt, r->rank->rank);
+		struct finding f = {.severity = HEALTH_WARNING, .ranks = &r->rank->rank, .rank_nr = 1};
+
+		if (verdict == RANK_STEADY || r->explained ||
+		    (r->state != SYS_ST_JOINED && r->state != SYS_ST_UNRESPONSIVE))
+			continue;
+		f.kind = verdict == RANK_FLAPS ? "rank_flapping" : "rank_slow";
+		f.explains_ranks = ms_beat(h->mgmt, r->rank->rank, false)->steady.kept_out;
+		f.text = health_text(
+		    h, "Rank %u %s. %s. Check its log, and its server's memory, load and network.",
+		    r->rank->rank, verdict == RANK_FLAPS ? "fails again and again" : "runs too slowly",
+		    f.explains_ranks ? "It is kept out of service until it runs steadily"
+				     : "It stays in service because some data needs it");
+		health_add(h, &f);
+	}
+}
 
 void
 health_rank_states(struct health *h)

@@ -179,6 +179,8 @@ svc_join(struct mgmt *mgmt, struct ms_req *req)
 		return rc < 0 ? rc : 0;
 	if (rank != NULL && ms_reach_join(mgmt, rank->rank, msg) != 0)
 		return -DER_OOG;
+	if (is_known && !ms_steady_admit(mgmt, rank->rank, msg->incarnation, msg->crawls))
+		return -DER_OOG;
 	ms_cmd_start(mgmt, &cmd, MS_CMD_JOIN);
 	rc = is_known ? ms_restart_plan(mgmt, req, rank, &cmd) : 0;
 	if (rc != 0)
@@ -268,6 +270,9 @@ svc_heartbeat(struct mgmt *mgmt, struct ms_req *req)
 		return 0;
 	}
 	if (ms_reach_heartbeat(mgmt, msg, rep))
+		return 0;
+	rep->rejoin = !ms_steady_admit(mgmt, rank->rank, msg->incarnation, msg->crawls);
+	if (rep->rejoin)
 		return 0;
 	if (ms_snap_blocks(mgmt, rank->rank, false))
 		return -DER_AGAIN;

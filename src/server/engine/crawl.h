@@ -1,0 +1,40 @@
+/*
+ * An engine that runs only now and then, for example on a machine that swaps, keeps its lease and
+ * holds up every write. It notices that by how late it wakes up between its heartbeats.
+ */
+#ifndef SERVER_ENGINE_CRAWL_H
+#define SERVER_ENGINE_CRAWL_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+enum {
+	CRAWL_LATE_MS = 100,     /* a shorter delay is normal on a busy machine */
+	CRAWL_WINDOW_MS = 10000, /* a window is bad if the delays add up to a tenth of it */
+	CRAWL_WINDOW_NR = 3,     /* so many in a row change the verdict */
+};
+
+struct crawl {
+	uint64_t since_ns, late_ns; /* of this window */
+	uint32_t contrary_nr;       /* windows in a row that contradict the verdict */
+	bool crawls;
+};
+
+static inline void
+crawl_note(struct crawl *c, uint64_t due_ns, uint64_t now_ns)
+{
+	bool bad;
+
+	if (now_ns > due_ns + CRAWL_LATE_MS * 1000000ull)
+		c->late_ns += now_ns - due_ns;
+	if (now_ns - c->since_ns < CRAWL_WINDOW_MS * 1000000ull)
+		return;
+	bad = c->late_ns > (now_ns - c->since_ns) / 10;
+	c->contrary_nr = bad == c->crawls ? 0 : c->contrary_nr + 1;
+	if (c->contrary_nr == CRAWL_WINDOW_NR)
+		*c = (struct crawl){.crawls = bad};
+	c->since_ns = now_ns;
+	c->late_ns = 0;
+}
+
+#endif

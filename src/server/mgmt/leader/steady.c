@@ -1,0 +1,145 @@
+/*
+ * Ranks that fail again and again, or that crawl. Each of their failures holds up the writers for
+ * the length of a lease, and each return starts rebuild_delay again.
+ *
+ * A run of a rank ends when its process changes, or when it is silent for longer than its lease. A
+ * rank flaps after five short runs in a row, until one has lasted twice as long as the longest of
+ * them. An orderly stop clears the count. A rank crawls if it says so, and most others do not.
+ *
+ * Such a rank gets no lease while every container can do without it. It is then marked down and
+ * rebuilt like any other. The leader decides that at each of its messages, so it returns as soon as
+ * another failure makes it necessary. Nothing is replicated: a new leader counts from zero.
+ */
+#define LOG_FACILITY "mgmt"
+
+#include <sys/param.h>
+
+#include <daos_errno.h>
+
+#include "base/log.h"
+#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/state/state_move.h"
+
+enum {
+	FLAP_NR = 5,
+	SHORT_RUN_MS = 60000,
+	PROOF_MS = 5000, /* besides twice the longest run */
+};
+#define NS_PER_MS 1000000ull
+
+static void
+run_note(struct beat *b, uint64_t incarnation, uint64_t now_ns)
+{
+	struct rank_steady *s = &b->steady;
+	uint64_t run_ns = s->heard_ns - s->since_ns;
+
+	if (s->heard_ns == 0 || (b->died_ns != 0 && b->left)) {
+		*s = (struct rank_steady){.since_ns = now_ns};
+	} else if (s->incarnation != incarnation || now_ns - s->heard_ns > MS_GONE_MS * NS_PER_MS) {
+		if (run_ns > MAX(SHORT_RUN_MS * NS_PER_MS, 2 * s->longest_ns))
+			s->longest_ns = s->failure_nr = 0;
+		else if (s->failure_nr > 0) /* the first run may have begun with this leadership */
+			s->longest_ns = MIN(MAX(s->longest_ns, run_ns), SHORT_RUN_MS * NS_PER_MS);
+		s->failure_nr++;
+		s->since_ns = now_ns;
+	}
+	s->incarnation = incarnation;
+	s->heard_ns = now_ns;
+}
+
+/* If many crawl, the cause is their load or their common machine. */
+static bool
+few_crawl(const struct mgmt *mgmt)
+{
+	uint32_t nr = 0;
+
+	for (uint32_t i = 0; i < mgmt->beat_nr; i++)
+		nr += mgmt->beats[i].steady.crawls;
+	return 3 * nr <= mgmt->st->rank_nr;
+}
+
+enum steadiness
+ms_steadiness(struct mgmt *mgmt, uint32_t rank)
+{
+	const struct beat *b = ms_beat(mgmt, rank, false);
+	const struct rank_steady *s = b != NULL ? &b->steady : NULL;
+
+	if (s == NULL || xs_now_fresh_ns(mgmt->xs) - s->heard_ns > SHORT_RUN_MS * NS_PER_MS)
+		return RANK_STEADY;
+	if (s->failure_nr >= FLAP_NR &&
+	    s->heard_ns - s->since_ns < 2 * s->longest_ns + PROOF_MS * NS_PER_MS)
+		return RANK_FLAPS;
+	return s->crawls && few_crawl(mgmt) ? RANK_CRAWLS : RANK_STEADY;
+}
+
+struct candidate {
+	struct mgmt *mgmt;
+	uint32_t rank;
+};
+
+static bool
+would_be_absent(const void *arg, const struct st_target *t)
+{
+	const struct candidate *c = arg;
+	const struct beat *b = t->index == 0 ? ms_beat(c->mgmt, t->rank, false) : NULL;
+
+	return t->role == TGT_ROLE_IN &&
+	       (t->rank == c->rank || t->state != TGT_ST_UPIN || t->failed ||
+		(b != NULL && (b->barred || b->steady.kept_out || ms_rank_gone(c->mgmt, t->rank))));
+}
+
+static bool
+pool_spares(const struct candidate *c, const struct st_pool *pool)
+{
+	struct target_span span = state_rank_targets(pool, c->rank);
+	bool member = false;
+
+	for (const struct st_target *t = span.first; t < span.end; t++) {
+		if (t->needed || map_role_keeps(t->role))
+			return false;
+		member |= t->role == TGT_ROLE_IN;
+	}
+	for (uint32_t i = 0; member && i < pool->conts.nr; i++) {
+		const struct st_cont *cont = pool->conts.v[i];
+
+		if (prop_num(&cont->props, DAOS_PROP_CO_REDUN_FAC, 0) == 0 ||
+		    !state_cont_bears(c->mgmt->st, cont, would_be_absent, c))
+			return false;
+	}
+	return !member || pool->move.status != -DER_RF;
+}
+
+static bool
+all_spare(struct mgmt *mgmt, uint32_t rank)
+{
+	struct candidate c = {mgmt, rank};
+
+	for (uint32_t i = 0; i < mgmt->st->pools.nr; i++)
+		if (!pool_spares(&c, mgmt->st->pools.v[i]))
+			return false;
+	return state_ranks_may_go(mgmt->st, &rank, 1);
+}
+
+bool
+ms_steady_admit(struct mgmt *mgmt, uint32_t rank, uint64_t incarnation, bool crawls)
+{
+	struct beat *b = ms_beat(mgmt, rank, false);
+	enum steadiness verdict;
+	bool out;
+
+	if (b == NULL)
+		return true;
+	run_note(b, incarnation, xs_now_fresh_ns(mgmt->xs));
+	b->steady.crawls = crawls;
+	verdict = ms_steadiness(mgmt, rank);
+	/* A rank that was let in keeps its lease until it fails again. */
+	out = (verdict == RANK_CRAWLS ||
+	       (verdict == RANK_FLAPS &&
+		(b->steady.kept_out || b->steady.since_ns == b->steady.heard_ns))) &&
+	      all_spare(mgmt, rank);
+	if (out && !b->steady.kept_out)
+		log_warn("rank %u is kept out of service: it %s", rank,
+			 verdict == RANK_FLAPS ? "fails again and again" : "runs too slowly");
+	b->steady.kept_out = out;
+	return !out;
+}
