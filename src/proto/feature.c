@@ -18,6 +18,7 @@ const struct feature feature_rows[] = {
     {FEAT_POOL_RESIZE, "resize", FEATURE_OF_POOL, 2},
     {FEAT_RANK_REMOVAL, "rank removal", FEATURE_OF_SYSTEM},
     {FEAT_LAST_COPIES, "last copies", FEATURE_OF_SYSTEM},
+    {FEAT_ABSENCES, "absences", FEATURE_OF_SYSTEM},
     {FEAT_SYSTEM_TIME, "system time", FEATURE_OF_SYSTEM},
     {FEAT_STORAGE_MARKS, "storage marks", FEATURE_OF_SYSTEM},
 

@@ -44,6 +44,10 @@
 #define FEAT_SYSTEM_TIME   (1ull << 12) /* a step of the system time ends no session */
 #define FEAT_STORAGE_MARKS (1ull << 13) /* the service and the superblock record storage marks */
 
+/* Every rank without a lease is marked down, OPC_MS_ABSENCE_CONFIRM, and copies that outlast a
+ * change of the goals. */
+#define FEAT_ABSENCES (1ull << 28)
+
 #define FEAT_PIPELINES     (1ull << 47) /* OPC_OBJ_PIPELINE */
 #define FEAT_SNAP_SCHEDULE (1ull << 49) /* the service takes snapshots by a schedule */
 #define FEAT_SNAPSHOT_DIFF (1ull << 51) /* OPC_OBJ_DIFF */

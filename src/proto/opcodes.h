@@ -36,6 +36,7 @@ enum proto_opc {
 	OPC_MS_UPGRADE = 0x0140,
 
 	OPC_MS_TARGET_OUT = 0x0120, /* the device of a target has failed, or works again */
+	OPC_MS_ABSENCE_CONFIRM = 0x0124, /* a group is about to go on without a member */
 
 	OPC_MS_HEALTH = 0x0128,        /* proto/health.proto */
 	OPC_MS_SERVER_REPORT = 0x0129, /* likewise */

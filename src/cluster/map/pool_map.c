@@ -569,6 +569,8 @@ pool_map_from_msg(const struct Mgmt__PoolMap *msg, struct pool_map **ret_map)
 	    .width = msg->width,
 	    .partial_fac = {msg->partial_node_fac, msg->partial_rank_fac},
 	    .recalls = recalls,
+	    .unconfirmed = msg->unconfirmed,
+	    .kept_ver = msg->kept_ver,
 	};
 	map->features = msg->features;
 	map->packed_len = mgmt__pool_map__get_packed_size(msg);

@@ -105,6 +105,50 @@ engine_caught_up(struct engine *e, const uuid_t pool, uint32_t up_ver)
 	return ask_service(e, OPC_MS_CAUGHT_UP, &req.base, NULL, NULL);
 }
 
+static bool
+includes(const struct confirmation *a, const struct confirmation *b)
+{
+	return uuid_compare(a->pool, b->pool) == 0 && a->map_ver == b->map_ver &&
+	       a->tolerated <= b->tolerated && (a->epoch != 0) == (b->epoch != 0);
+}
+
+/* Was the attempt under way when this engine last lost its lease? The pool has kept its history
+ * from then on, for the ranks that have been silent since. */
+static bool
+was_interrupted(const struct engine *e, uint64_t epoch)
+{
+	return epoch > e->whole_to &&
+	       epoch - e->whole_to < AGG_SETTLED_MS * 1000000ull * HLC_UNITS_PER_NS;
+}
+
+/* All writers of all targets ask at once. Those that have waited for a request share its result. */
+int co_fn
+engine_absence_confirm(struct engine *e, const struct confirmation *c)
+{
+	Mgmt__AbsenceConfirmReq req = MGMT__ABSENCE_CONFIRM_REQ__INIT;
+	uint64_t until_ns = xs_now_ns(e->sys) + LEASE_MS * 1000000ull;
+	uint32_t nr = e->absence.nr;
+	int rc = -DER_AGAIN;
+
+	if (c->epoch != 0 &&
+	    ((engine_features(e) & FEAT_ABSENCES) == 0 || !was_interrupted(e, c->epoch)))
+		return rc;
+	req.pool = msg_uuid(c->pool);
+	req.map_version = c->map_ver;
+	req.tolerated = c->tolerated;
+	req.epoch = c->epoch != 0 ? e->whole_to + 1 : 0; /* for its other attempts too */
+	co_mutex_lock(&e->absence.lock);
+	if (includes(&e->absence.asked, c) && (e->absence.rc == 0 || e->absence.nr != nr)) {
+		rc = e->absence.rc;
+	} else if (xs_now_ns(e->sys) < until_ns) {
+		rc = e->absence.rc = ask_service(e, OPC_MS_ABSENCE_CONFIRM, &req.base, NULL, NULL);
+		e->absence.asked = *c;
+		e->absence.nr++;
+	}
+	co_mutex_unlock(&e->absence.lock);
+	return rc;
+}
+
 int co_fn
 engine_target_anew(struct engine *e, const uuid_t pool, uint32_t index, enum anew_how how,
 		   uint32_t *ret_version)

@@ -378,6 +378,7 @@ engine_start(const struct engine_conf *conf, struct engine **ret_engine)
 	co_mutex_init(&e->pool_ops);
 	co_mutex_init(&e->ceiling_ops);
 	co_mutex_init(&e->ms_start);
+	co_mutex_init(&e->absence.lock);
 	list_init(&e->copy.news);
 	htable_init(&e->copy.news_by_id);
 	co_waitq_init(&e->wake);

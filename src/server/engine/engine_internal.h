@@ -97,6 +97,13 @@ struct news_pos {
 	uuid_t pool, id;
 };
 
+/* As in Mgmt.AbsenceConfirmReq. */
+struct confirmation {
+	uuid_t pool;
+	uint32_t map_ver, tolerated;
+	uint64_t epoch;
+};
+
 struct engine {
 	struct engine_conf conf; /* its strings are copies */
 	char **uris;             /* conf.ms_uris */
@@ -117,6 +124,12 @@ struct engine {
 	_Atomic uint64_t lease_until_ns; /* monotonic */
 	struct heard heard;
 	struct crawl crawl; /* only for the system xstream */
+	struct { /* likewise: the last OPC_MS_ABSENCE_CONFIRM */
+		struct co_mutex lock;
+		struct confirmation asked;
+		uint32_t nr;
+		int rc;
+	} absence;
 	_Atomic uint64_t epoch_ceiling;
 	_Atomic uint64_t time_asked_ns; /* monotonic: the request whose answer last set the clock */
 	_Atomic bool ceiling_asked;     /* a renewal is under way */
@@ -251,6 +264,7 @@ int co_fn engine_take_revoked(struct engine *e, Mgmt__Revocation *const *revoked
 void co_fn engine_refresh_map(struct engine *e, const uuid_t pool, uint32_t known);
 /* A target has caught up in a pool: if all have, the management service is told. */
 int co_fn engine_caught_up(struct engine *e, const uuid_t pool, uint32_t up_ver);
+int co_fn engine_absence_confirm(struct engine *e, const struct confirmation *c);
 /* What a target had of a pool is lost. 0: from *ret_version on the maps say so, and the targets
  * have been given one. -DER_NO_PERM: not all of it is elsewhere. */
 enum anew_how { ANEW_IF_SAFE, ANEW_ONLY_ASK, ANEW_FAILED }; /* as in Mgmt.TargetAnewReq */

@@ -273,6 +273,30 @@ dtx_caught_up(void *arg, struct pool_shard *pool, uint32_t up_ver)
 	return xs_call_remote(t->engine->sys, caught_up_run, &ask);
 }
 
+struct confirm_ask {
+	struct engine *engine;
+	struct confirmation what;
+};
+
+static int co_fn
+confirm_run(void *arg)
+{
+	struct confirm_ask *ask = arg;
+
+	return engine_absence_confirm(ask->engine, &ask->what);
+}
+
+static int co_fn
+dtx_confirm(void *arg, struct pool_shard *pool, uint32_t tolerated, uint64_t epoch)
+{
+	struct target *t = arg;
+	struct confirm_ask ask = {
+	    t->engine, {.map_ver = pool->map_ver, .tolerated = tolerated, .epoch = epoch}};
+
+	uuid_copy(ask.what.pool, pool->uuid);
+	return xs_call_remote(t->engine->sys, confirm_run, &ask);
+}
+
 static const struct dtx_svc_ops dtx_ops = {
     .may_serve = target_may_serve,
     .is_self = dtx_is_us,
@@ -285,6 +309,7 @@ static const struct dtx_svc_ops dtx_ops = {
     .map_behind = svc_map_behind,
     .learn = dtx_learn,
     .caught_up = dtx_caught_up,
+    .confirm = dtx_confirm,
 };
 
 /* --- shards that were lost and come back --- */

@@ -192,6 +192,7 @@ struct mgmt {
 		uint64_t pools[SILENT_POOLS_MAX];
 		uint32_t pool_nr;
 	} silence;
+	struct co_mutex absence_lock; /* svc_absence.c */
 	bool kicked;
 	uint32_t upgrade_nr; /* upgrades of pools under way */
 	struct beat *beats; /* by rank */
@@ -400,6 +401,8 @@ struct ms_progress {
 void co_fn ms_rebuilds_look(struct mgmt *mgmt);
 /* Is dmg restarting the ranks one after the other? That lengthens rebuild_delay. */
 bool ms_rolling_restart(const struct mgmt *mgmt);
+/* For how many seconds a rank of the pool may stay down before it is rebuilt. */
+uint64_t ms_rebuild_delay_s(const struct mgmt *mgmt, const struct st_pool *pool);
 /* Does its self_heal start a rebuild without a command? */
 bool ms_heals_itself(const struct st_pool *pool);
 /* Has rebuild_delay passed since then (monotonic), under this leader? */
@@ -462,6 +465,7 @@ int svc_attrs_reply(struct ms_req *req, const struct blob *list, bool names_only
 
 /* --- handlers (svc_*.c) ---------------------------------------------------------------------- */
 int co_fn svc_caught_up(struct mgmt *mgmt, struct ms_req *req);
+int co_fn svc_absence_confirm(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_target_anew(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_target_out(struct mgmt *mgmt, struct ms_req *req); /* svc_device.c */
 bool ms_device_failed(struct mgmt *mgmt, uint32_t rank);

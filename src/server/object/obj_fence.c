@@ -20,6 +20,7 @@
 
 #include "base/mem.h"
 #include "server/cont/cont_snaps.h"
+#include "server/dtx/dtx_absence.h"
 #include "server/dtx/dtx_internal.h"
 #include "server/dtx/tx/tx.h"
 #include "server/object/obj_internal.h"
@@ -190,6 +191,8 @@ fence_run(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 	uint32_t data_nr;
 	int rc = dtx_group_of(cont, head->oid, head->shard, &group);
 
+	if (rc == 0)
+		rc = dtx_absence_confirm(svc->dtx, cont->pool, f.map_ver, dtx_absence_of(&group));
 	if (rc != 0)
 		return rc;
 	if (dkey != NULL)

@@ -123,6 +123,7 @@ struct pool_settings {
 	uint32_t checkpoint;        /* DAOS_CHECKPOINT_* */
 	uint32_t checkpoint_freq;   /* seconds */
 	uint32_t checkpoint_thresh; /* percent of the log */
+	uint32_t space_rb; /* percent of each tier */
 	uint64_t quota_version;     /* of the pool's limits; 0 = it never had any */
 };
 
@@ -257,6 +258,9 @@ struct pool_shard {
 	uint32_t self_up_ver;
 	/* it has caught up with what it lacked when it came back by this one */
 	uint32_t caught_ver;
+	/* By this map version the service knows that groups which tolerate so many failures, or more,
+	 * go on without members (server/dtx/dtx_absence.c). */
+	uint32_t confirmed_ver, confirmed_tolerated;
 	struct resync_pos resync;
 	uint32_t folded_ver;   /* by this map all stripes led here were looked at (server/ec) */
 	bool unnoted;          /* since that scan began, something was written that nobody noted */

@@ -21,7 +21,7 @@
  * Who went away after this target may have what nobody else here has: it must be back first. (A
  * group of which nobody is left takes no changes; of those that went, the last one has them all.)
  * Targets of one rank share no group, so none waits for another's failed device while all other
- * ranks are up to date.
+ * ranks are up to date. The service says when it needs none of them for another reason.
  */
 bool
 dtx_others_first(const struct dtx_svc *svc, const struct pool_shard *pool)
@@ -44,7 +44,7 @@ dtx_others_first(const struct dtx_svc *svc, const struct pool_shard *pool)
 		later |= t.fseq > own.fseq;
 		needed |= t.rank != own.rank || (t.fseq > own.fseq && t.state != TGT_ST_DOWN);
 	}
-	return later && needed;
+	return later && needed && (own.copy & TGT_COPY_OVERTAKES) == 0;
 }
 
 static bool

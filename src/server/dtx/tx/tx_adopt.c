@@ -21,7 +21,10 @@
 #define LOG_FACILITY "dtx"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
+#include "cluster/map/absence.h"
+#include "server/dtx/dtx_absence.h"
 #include "server/dtx/dtx_internal.h"
 #include "server/dtx/dtx_vote.h"
 #include "server/dtx/tx/tx.h"
@@ -297,6 +300,32 @@ fate_of(const struct orphan *o)
 	return fate;
 }
 
+/* As dtx_absence_of(), or less: the list leaves out the replicas that were down from the start. */
+static uint32_t
+absence_of(const struct orphan *o)
+{
+	uint32_t least = DTX_NOBODY_ABSENT, nr = 0, bears = UINT32_MAX;
+	bool absent = false;
+
+	for (uint32_t i = 0; i < o->who_len / sizeof(uint32_t); i++) {
+		uint32_t id = tx_who_at(o->who, i);
+
+		if (id == PLACE_NONE) {
+			if (absent && nr > 1)
+				least = MIN(least, MAX(MIN(bears, nr - 1), 1));
+			nr = 0;
+			bears = UINT32_MAX;
+			absent = false;
+		} else if ((id & TX_WHO_BEARS) == TX_WHO_BEARS) {
+			bears = id & TX_WHO_VALUE;
+		} else {
+			nr++;
+			absent |= is_absent(o, id & TX_WHO_VALUE);
+		}
+	}
+	return least == DTX_NOBODY_ABSENT ? least : MIN(least, ABSENCE_TOLERATED_MAX);
+}
+
 int co_fn
 tx_abandon(struct cont_shard *cont, const struct vos_dtx_id *id)
 {
@@ -322,6 +351,10 @@ decide(struct orphan *o)
 	if (!o->abandoned || o->ref.map_ver < o->fellows[0].t.up_ver)
 		(void)fellows_call(o, DTX_COLLECT);
 	fate = fate_of(o);
+	for (uint32_t i = 0; fate == FATE_NOT_NOW && i < o->nr; i++)
+		dtx_absence_cover(svc, o->cont->pool, &o->fellows[i].t, o->ref.epoch);
+	if (dtx_absence_confirm(svc, o->cont->pool, o->map_ver, absence_of(o)) != 0)
+		return -DER_AGAIN;
 	if (fate == FATE_ABORT && o->begun_here &&
 	    (o->cont->pool->map_ver != o->map_ver || tx_abandon(o->cont, &o->id) != 0))
 		return -DER_AGAIN;

@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "base/crc.h"
+#include "server/dtx/dtx_absence.h"
 #include "server/dtx/dtx_internal.h"
 #include "server/dtx/dtx_vote.h"
 #include "server/dtx/tx/tx.h"
@@ -485,7 +486,9 @@ tx_lead(struct dtx_svc *svc, struct dtx_tx *tx, uint64_t *ret_epoch)
 		at->members[i] = (struct member){.at = at, .part = &plan->part[i]};
 	c->map_ver = plan->map_ver;
 	dtx_active_enter(svc, c);
-	rc = look_back(svc, c, &done);
+	rc = dtx_absence_confirm(svc, c->cont->pool, plan->map_ver, plan->absence);
+	if (rc == 0)
+		rc = look_back(svc, c, &done);
 	if (rc != 0 && rc != -DER_TX_ID_REUSED && rc != -DER_TX_RESTART && rc != -DER_NO_HDL &&
 	    rc != -DER_CSUM)
 		rc = -DER_AGAIN;

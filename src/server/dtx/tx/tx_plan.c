@@ -13,6 +13,7 @@
 
 #include <stdlib.h>
 
+#include "server/dtx/dtx_absence.h"
 #include "server/dtx/dtx_internal.h"
 #include "server/dtx/tx/tx.h"
 #include "server/dtx/tx/tx_who.h"
@@ -234,12 +235,15 @@ tx_plan_create(struct dtx_svc *svc, const struct cont_shard *cont, const struct 
 	if (plan == NULL)
 		return -DER_NOMEM;
 	plan->map_ver = cont->pool->map_ver;
+	plan->absence = DTX_NOBODY_ABSENT;
 	plan->who = mem_alloc(TX_WHO_MAX);
 	rc = plan->who == NULL ? -DER_NOMEM : place_of(cont, &items[lead], &p);
 	if (rc == 0)
 		rc = lead_add(plan, &p);
 	for (uint32_t i = 0; rc == 0 && i < nr; i++) {
 		rc = place_of(cont, &items[i], &p);
+		if (rc == 0 && dtx_absence_of(&p.group) < plan->absence)
+			plan->absence = dtx_absence_of(&p.group);
 		if (rc == 0)
 			rc = items[i].read ? read_add(plan, &p, i) : change_add(plan, &p, i);
 	}

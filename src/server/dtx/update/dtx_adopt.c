@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "server/dtx/dtx_absence.h"
 #include "server/dtx/dtx_internal.h"
 #include "server/dtx/tx/tx.h"
 #include "server/rebuild/move.h"
@@ -217,6 +218,7 @@ collect(struct dtx_svc *svc, struct orphan *o, uint32_t map_ver, enum fate *ret_
 		t = pool_map_target_find(cont->pool->map, m->target_id);
 		if (!dtx_takes_part(m)) {
 			one = fate_without(&t, &o->ref);
+			dtx_absence_cover(svc, cont->pool, &t, o->ref.epoch);
 		} else {
 			int rc = dtx_resolve_call(svc, cont, m->target_id, DTX_COLLECT, &o->ref, 1,
 						  map_ver, deadline, &state);
@@ -267,9 +269,11 @@ static int co_fn
 decide(struct dtx_svc *svc, struct orphan *o, struct vos_cont *vos, uint32_t map_ver)
 {
 	struct vos_dtx_ref vref = dtx_vos_ref(&o->ref);
-	enum fate fate;
-	int rc = collect(svc, o, map_ver, &fate);
+	enum fate fate = FATE_WAIT;
+	int rc = dtx_absence_confirm(svc, o->cont->pool, map_ver, dtx_absence_of(&o->group));
 
+	if (rc == 0)
+		rc = collect(svc, o, map_ver, &fate);
 	if (rc == 0 && fate == FATE_WAIT)
 		rc = -DER_AGAIN;
 	if (rc == 0 && fate == FATE_ABORT)

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "base/hlc.h"
+#include "server/dtx/dtx_absence.h"
 #include "server/dtx/dtx_internal.h"
 #include "server/dtx/dtx_vote.h"
 #include "server/rebuild/move.h"
@@ -155,6 +156,7 @@ struct attempt {
 	struct dtx_svc *svc;
 	struct dtx_change *c;
 	uint32_t map_ver;
+	uint32_t absence; /* dtx_absence_of() */
 	bool outsider;     /* the change does not concern the leader */
 	bool damaged;      /* somebody cannot even look for what is to be aborted */
 	uint64_t held;     /* epoch at which our own part is kept; 0: it is not */
@@ -510,6 +512,7 @@ members_find(struct attempt *at)
 		return -DER_AGAIN;
 	at->map_ver = c->cont->pool->map_ver;
 	c->map_ver = at->map_ver;
+	at->absence = dtx_absence_of(&group);
 	at->outsider = !dtx_concerns(c->parts, leader);
 	if (at->outsider)
 		c->parts |= 1u << leader;
@@ -627,6 +630,8 @@ dtx_lead(struct dtx_svc *svc, struct dtx_change *c, uint64_t *ret_epoch)
 	list_init(&at->votes);
 	active_enter(svc, c);
 	rc = members_find(at);
+	if (rc == 0)
+		rc = dtx_absence_confirm(svc, c->cont->pool, at->map_ver, at->absence);
 	if (rc == 0)
 		rc = look_back(svc, c, &done);
 	if (rc == 0 && !done && (at->outsider || c->parts_vary))

@@ -95,6 +95,7 @@ int apply_rank_state(struct ap *a);
 int apply_rank_down(struct ap *a);
 int apply_rank_remove(struct ap *a);
 int apply_caught_up(struct ap *a);
+int apply_absence_confirm(struct ap *a);
 int apply_target_anew(struct ap *a);
 int apply_replica_add(struct ap *a);
 int apply_replica_del(struct ap *a);

@@ -307,6 +307,7 @@ apply_cont_snap_create(struct ap *a)
 		return rc;
 	cont->snaps_at = ++a->st->sys_version;
 	cont->modify_hlc = a->cmd->now_hlc;
+	state_absences_confirm(cont->pool, 1);
 	rep.epoch = a->cmd->number;
 	ap_reply_msg(a, &rep.base);
 	return 0;
@@ -324,9 +325,11 @@ apply_cont_snap_scheduled(struct ap *a)
 				      prop_num(&cont->props, DAOS_PROP_CO_SNAPSHOT_MAX, 0),
 				      a->cmd->expired, a->cmd->n_expired);
 	must0(rc);
-	if (rc == 0)
-		cont->snaps_at = ++a->st->sys_version;
-	return rc;
+	if (rc != 0)
+		return rc;
+	cont->snaps_at = ++a->st->sys_version;
+	state_absences_confirm(cont->pool, 1);
+	return 0;
 }
 
 int

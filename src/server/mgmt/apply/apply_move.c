@@ -211,6 +211,22 @@ apply_targets_leave(struct ap *a)
 }
 
 int
+apply_absence_confirm(struct ap *a)
+{
+	struct st_pool *pool = ready_pool_of(a);
+
+	if (pool == NULL)
+		return -DER_NONEXIST;
+	if (a->cmd->known_map_version != pool->map_version)
+		return -DER_STALE;
+	if (a->cmd->number != 0)
+		state_absences_cover(a->st, pool, a->cmd->number);
+	else
+		state_absences_confirm(pool, a->cmd->state);
+	return 0;
+}
+
+int
 apply_move_step(struct ap *a)
 {
 	struct st_pool *pool = ready_pool_of(a);

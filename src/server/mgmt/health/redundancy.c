@@ -63,7 +63,7 @@ health_rebuild_delayed(struct health *h, const struct st_pool *pool)
 		why = "rebuild_delay is 0";
 	} else {
 		why = health_text(h, "a rank has %u s to return (rebuild_delay)",
-				  (unsigned)h->mgmt->conf.rebuild_delay_s);
+				  (unsigned)ms_rebuild_delay_s(h->mgmt, pool));
 	}
 	f.text =
 	    health_text(h, "Pool %s is degraded without rank%s %s. Its rebuild waits because %s.",

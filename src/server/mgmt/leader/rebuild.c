@@ -543,6 +543,31 @@ ms_rebuild_due(struct mgmt *mgmt, uint64_t since_ns)
 	return delay_ns != 0 && xs_now_fresh_ns(mgmt->xs) - since_ns >= delay_ns;
 }
 
+static bool
+is_member(const void *arg, const struct st_target *t)
+{
+	return t->role == TGT_ROLE_IN;
+}
+
+static bool
+is_down_with_rank(const void *arg, const struct st_target *t)
+{
+	return t->role == TGT_ROLE_IN && t->state == TGT_ST_DOWN && !t->failed;
+}
+
+/* If a third of the ranks is down, the cause is mostly power or a switch, and they return. */
+uint64_t
+ms_rebuild_delay_s(const struct mgmt *mgmt, const struct st_pool *pool)
+{
+	enum { MASS_TIMES = 10 };
+	const struct state *st = mgmt->st;
+	uint32_t down_nr = state_census(st, pool, BY_DOMAIN, is_down_with_rank, NULL);
+	bool mass = down_nr > 1 && down_nr > state_pool_tolerated(pool) &&
+		    3 * down_nr > state_census(st, pool, BY_DOMAIN, is_member, NULL);
+
+	return delay_s(mgmt) * (mass ? MASS_TIMES : 1);
+}
+
 void co_fn
 ms_rebuilds_look(struct mgmt *mgmt)
 {
@@ -551,7 +576,7 @@ ms_rebuilds_look(struct mgmt *mgmt)
 	for (uint32_t i = 0; mgmt->leading && i < mgmt->st->pools.nr; i++) {
 		const struct st_pool *pool = mgmt->st->pools.v[i];
 		uint64_t down_by_ms =
-		    env_real_ns(xs_env(mgmt->xs)) / NS_PER_MS - delay_s(mgmt) * 1000;
+		    env_real_ns(xs_env(mgmt->xs)) / NS_PER_MS - ms_rebuild_delay_s(mgmt, pool) * 1000;
 
 		if (pool->state != POOL_ST_READY)
 			continue;

@@ -60,6 +60,7 @@ target_of(const Mgmt__Target *run, uint32_t n, const struct st_pool *pool, uint6
 	struct st_target t = old != NULL ? *old : (struct st_target){.blank = true};
 
 	t.recalled = (run->copy & TGT_COPY_RECALLED) != 0 ? run->role : 0;
+	t.absence = (struct absence){{0}};
 	t.former &= (run->copy & TGT_COPY_FORMER) != 0;
 	if (t.fseq != run->fseq ||
 	    (run->lacks_from == 0 && run->role != TGT_ROLE_PARTIAL && !t.former))
@@ -396,6 +397,10 @@ pool_begin_anew(const struct state *st, struct st_pool *pool, const struct rebir
 	if (pool->state == POOL_ST_CREATING)
 		pool->state = POOL_ST_READY;
 	pool->map_version += MAP_VERSION_LEAP;
+	/* The copy of the state may lack the last confirmations. */
+	state_absences_forget(pool);
+	state_turns_plan(st, pool);
+	pool->move.kept_ver = 0;
 	pool->changed_at = st->sys_version;
 	pool->move.stopped |= r->maps_doubtful;
 	/* Running engines may hold allowances under later limits, which are lost. */

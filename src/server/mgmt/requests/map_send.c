@@ -63,7 +63,7 @@ target_msg(const struct st_target *t, Mgmt__Target *m)
 	m->out_seq = t->out_seq;
 	m->in_seq = t->in_seq;
 	m->goal = t->goal == t->role ? m->role : t->goal;
-	m->copy = st_target_copy(t);
+	m->copy = st_target_copy(t) | (t->overtakes ? TGT_COPY_OVERTAKES : 0);
 	m->failed = t->failed;
 }
 
@@ -134,6 +134,8 @@ header_msg(struct arena *a, const struct st_pool *pool)
 	m->layout_ver = pool->move.layout_ver;
 	m->loss_ver = pool->move.loss_ver;
 	m->width = pool->move.width;
+	m->unconfirmed = state_unconfirmed(pool);
+	m->kept_ver = pool->move.kept_ver;
 	m->partial_node_fac = pool->move.partial_fac[false];
 	m->partial_rank_fac = pool->move.partial_fac[true];
 	return m->pool_uuid.data != NULL ? m : NULL;

@@ -9,6 +9,10 @@
  * Who went first catches up last, and from those who went later. So it never lacks less than they
  * do: what they take from a third in another form, it must fetch in that form too.
  *
+ * state_turn.c has the exceptions to that order.
+ *
+ * With FEAT_ABSENCES every rank without a lease is marked. The following bound then holds only for
+ * ranks that the service takes out although they run.
  * Never more of a pool than its containers are made to survive (at least one: classes with copies
  * may be used in any container), and never the last one. Counted are fault domains, or ranks where
  * there are hardly any domains (all on one machine). What is beyond that waits for its owner, and
@@ -161,12 +165,26 @@ can_do_without(const struct state *st, const struct st_pool *pool, const uint32_
 	return away < all && away <= state_pool_tolerated(pool);
 }
 
+/* Would another rank gain anything if this one were marked down? */
+static bool
+others_run(const struct st_pool *pool, uint32_t rank)
+{
+	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
+		if (t->rank != rank && target_member(t) && t->state != TGT_ST_DOWN)
+			return true;
+	return false;
+}
+
 static bool
 may_go(const struct state *st, const struct st_pool *pool, uint32_t rank)
 {
 	if (pool->state != POOL_ST_READY || !rank_has(pool, rank, target_may_go))
 		return false;
-	return !rank_has(pool, rank, target_member) || can_do_without(st, pool, &rank, 1);
+	if (!rank_has(pool, rank, target_member))
+		return true;
+	if ((st->features & FEAT_ABSENCES) != 0)
+		return excludes(pool) && others_run(pool, rank);
+	return can_do_without(st, pool, &rank, 1);
 }
 
 bool
@@ -243,6 +261,8 @@ go_down(const struct state *st, struct st_pool *pool, struct st_target *t, uint6
 			t->copy_to = t->lacks_from;
 			t->first_down_ms = st->now_ms;
 		}
+		if ((st->features & FEAT_ABSENCES) != 0)
+			absence_begin(&t->absence);
 		share_lack(pool, t);
 	}
 	t->state = TGT_ST_DOWN;

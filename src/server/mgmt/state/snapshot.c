@@ -124,6 +124,7 @@ move_msg(const struct st_move *move)
 	m.begin_ver = move->begin_ver;
 	m.begin_ms = move->begin_ms;
 	m.step_ms = move->step_ms;
+	m.kept_ver = move->kept_ver;
 	m.layout_ver = move->layout_ver;
 	m.loss_ver = move->loss_ver;
 	m.width = move->width;
@@ -171,6 +172,9 @@ put_pool(struct codec_wr *wr, const struct st_pool *pool)
 		t[i].excluded = pool->targets[i].excluded;
 		t[i].failed = pool->targets[i].failed;
 		t[i].blank = pool->targets[i].blank;
+		t[i].overtakes = pool->targets[i].overtakes;
+		t[i].missed_ver = pool->targets[i].absence.missed_ver;
+		t[i].n_missed_ver = t[i].missed_ver[0] != 0 ? ABSENCE_TOLERATED_MAX : 0;
 		t[i].first_down_ms = pool->targets[i].first_down_ms;
 		t[i].down_ms = pool->targets[i].down_ms;
 		t[i].copy_to = pool->targets[i].copy_to;
@@ -520,6 +524,7 @@ move_of(const Ms__SnapMove *m)
 	    .begin_ver = m->begin_ver,
 	    .begin_ms = m->begin_ms,
 	    .step_ms = m->step_ms,
+	    .kept_ver = m->kept_ver,
 	    .layout_ver = m->layout_ver,
 	    .width = m->width,
 	    .goal_width = m->goal_width,
@@ -531,6 +536,16 @@ move_of(const Ms__SnapMove *m)
 	    .rec_nr = m->rec_nr,
 	    .bytes = m->bytes,
 	};
+}
+
+static struct absence
+absence_of(const Ms__SnapTarget *m)
+{
+	struct absence a = {{0}};
+
+	if (m->n_missed_ver == ABSENCE_TOLERATED_MAX)
+		memcpy(a.missed_ver, m->missed_ver, sizeof(a.missed_ver));
+	return a;
 }
 
 static int
@@ -589,6 +604,8 @@ get_pool(struct state *st, const Ms__SnapPool *m)
 		    .excluded = m->targets[i]->excluded,
 		    .failed = m->targets[i]->failed,
 		    .blank = m->targets[i]->blank,
+		    .overtakes = m->targets[i]->overtakes,
+		    .absence = absence_of(m->targets[i]),
 		    .first_down_ms = m->targets[i]->first_down_ms,
 		    .down_ms = m->targets[i]->down_ms,
 		    .copy_to = m->targets[i]->copy_to,

@@ -15,6 +15,7 @@
 
 #include "base/htable.h"
 #include "base/list.h"
+#include "cluster/map/absence.h"
 #include "proto/capability.h"
 #include "proto/feature.h"
 #include "proto/mgmt.pb-c.h"
@@ -38,6 +39,7 @@ enum ms_cmd_kind { /* part of the log's format: never reused */
 
 		   MS_CMD_TARGET_OUT = 90,
 		   MS_CMD_TARGET_BACK = 91,
+		   MS_CMD_ABSENCE_CONFIRM = 95,
 
 		   MS_CMD_POOL_BEGIN = 20,
 		   MS_CMD_POOL_READY = 21,
@@ -166,6 +168,9 @@ struct st_target {
 	bool former;       /* it was rebuilt elsewhere, and its copy is from before that */
 	uint32_t recalled; /* not 0: its role in the map, while the service counts it as IN */
 	bool marked;       /* only while one command is applied */
+	/* With FEAT_ABSENCES (state_turn.c): */
+	bool overtakes; /* TGT_COPY_OVERTAKES */
+	struct absence absence;
 };
 
 /* The rebuild of a pool that is under way, or the last one. */
@@ -177,6 +182,7 @@ struct st_move {
 	uint32_t loss_ver;
 	uint32_t width;
 	uint32_t partial_fac[2];
+	uint32_t kept_ver; /* as in struct map_move */
 	uint32_t goal_width; /* the width that the sources have found for the goal so far */
 	uint64_t begin_ms;   /* wall clock */
 	uint64_t step_ms;    /* when its last phase ended, or it was stopped; 0: unknown */

@@ -545,6 +545,8 @@ loss_append(struct st_cont *cont, Mgmt__Loss *loss)
 	    must(mem_realloc(all->data, all->len + mgmt__losses__get_packed_size(&list), 1));
 	all->len += mgmt__losses__pack(&list, all->data + all->len);
 	cont->loss_ver = cont->pool->move.loss_ver = loss->map->version;
+	state_absences_forget(cont->pool);
+	cont->pool->move.kept_ver = 0;
 }
 
 bool

@@ -72,6 +72,12 @@ wished_role(const struct st_target *t)
 	return t->state == TGT_ST_UPIN && !t->failed ? TGT_ROLE_IN : t->role;
 }
 
+static bool
+overtakes(const struct st_target *t)
+{
+	return t->overtakes;
+}
+
 /* A target cannot finish its resync before all that failed after it have returned. If one of those
  * leaves with its place in that order, the target leaves too, or the rebuild would wait for it. */
 static void
@@ -82,6 +88,8 @@ leave_along(struct st_pool *pool)
 	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
 		if (st_target_away(t) && t->state == TGT_ST_DOWN && t->leave == TGT_ROLE_PARTIAL)
 			last_fseq = MAX(last_fseq, t->fseq);
+	if (any_target(pool, overtakes)) /* the resyncs go on */
+		last_fseq = 0;
 	for (struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
 		if (t->state != TGT_ST_DOWN && !t->given_up)
 			t->leave = st_target_away(t) && t->fseq < last_fseq ? TGT_ROLE_PARTIAL : 0;
@@ -93,6 +101,7 @@ state_move_plan(const struct state *st, struct st_pool *pool, bool restart)
 	bool always_extends = (pool->features & FEAT_PARTIAL_REBUILD) != 0, all_there;
 	struct st_move *move = &pool->move;
 
+	state_turns_plan(st, pool);
 	leave_along(pool);
 	all_there = !any_target(pool, is_leaving) && !any_target(pool, st_target_stranded);
 	if (!any_target(pool, is_partial))

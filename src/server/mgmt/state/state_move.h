@@ -39,6 +39,7 @@ static inline void
 st_target_forget_copy(struct st_target *t)
 {
 	t->copy_to = t->first_down_ms = 0;
+	t->absence = (struct absence){{0}};
 	t->reverted = t->needed = t->given_up = t->former = false;
 	if (t->role != TGT_ROLE_IN)
 		t->lacks_from = 0;
@@ -110,6 +111,19 @@ void state_move_stop(const struct state *st, struct st_move *move, bool stop);
 uint64_t state_move_ran_ms(const struct st_move *move, uint64_t now_ms);
 /* A target cannot do its part, for this reason: the rebuild ends. */
 void state_move_fail(struct state *st, struct st_pool *pool, int rc);
+
+/* --- state_turn.c --- */
+
+/* Decide which returned targets need not wait for those that went down after them. */
+void state_turns_plan(const struct state *st, struct st_pool *pool);
+/* As in struct map_move. */
+uint32_t state_unconfirmed(const struct st_pool *pool);
+/* From this map version on, groups that tolerate so many failures go on without members. */
+void state_absences_confirm(struct st_pool *pool, uint32_t tolerated);
+/* Lower the estimates of lacks_from below this epoch. */
+void state_absences_cover(struct state *st, struct st_pool *pool, uint64_t epoch);
+/* From now on the targets that are away may have missed anything. */
+void state_absences_forget(struct st_pool *pool);
 
 /* --- state_loss.c --- */
 

@@ -1,0 +1,57 @@
+/* Telling the management service that groups go on without members: see dtx_absence.h. */
+#define LOG_FACILITY "dtx"
+
+#include "server/dtx/dtx_absence.h"
+
+#include <sys/param.h>
+
+#include "cluster/map/absence.h"
+
+uint32_t
+dtx_absence_of(const struct dtx_group *g)
+{
+	uint32_t tolerated = g->shape.parity_nr > 0 ? g->shape.parity_nr : g->shape.group_size - 1;
+	uint32_t absent_nr = 0, vacant_nr = 0;
+
+	for (uint32_t m = 0; m < g->shape.group_size; m++) {
+		absent_nr += g->members[m].absent;
+		vacant_nr += g->members[m].vacant;
+	}
+	if (absent_nr == vacant_nr || absent_nr > tolerated)
+		return DTX_NOBODY_ABSENT;
+	return MIN(tolerated - vacant_nr, ABSENCE_TOLERATED_MAX);
+}
+
+static bool
+is_confirmed(const struct pool_shard *pool, uint32_t tolerated)
+{
+	return tolerated > pool_map_move(pool->map)->unconfirmed ||
+	       (pool->confirmed_ver == pool->map_ver && tolerated >= pool->confirmed_tolerated);
+}
+
+int co_fn
+dtx_absence_confirm(struct dtx_svc *svc, struct pool_shard *pool, uint32_t map_ver,
+		    uint32_t tolerated)
+{
+	if (tolerated == DTX_NOBODY_ABSENT)
+		return 0;
+	if (pool->map_ver != map_ver)
+		return -DER_AGAIN;
+	if (is_confirmed(pool, tolerated))
+		return 0;
+	if (svc->ops->confirm(svc->ops_arg, pool, tolerated, 0) != 0 || pool->map_ver != map_ver)
+		return -DER_AGAIN;
+	if (!is_confirmed(pool, tolerated)) {
+		pool->confirmed_ver = map_ver;
+		pool->confirmed_tolerated = tolerated;
+	}
+	return 0;
+}
+
+void co_fn
+dtx_absence_cover(struct dtx_svc *svc, struct pool_shard *pool, const struct map_target *t,
+		  uint64_t epoch)
+{
+	if (t->lacks_unsure && epoch <= t->lacks_from)
+		(void)svc->ops->confirm(svc->ops_arg, pool, 1, epoch);
+}

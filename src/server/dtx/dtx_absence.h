@@ -1,0 +1,23 @@
+/*
+ * Nothing is decided without a member before the management service knows that this may happen. A
+ * target that was away can then tell what it cannot have missed (cluster/map/absence.h).
+ */
+#ifndef SERVER_DTX_ABSENCE_H
+#define SERVER_DTX_ABSENCE_H
+
+#include "server/dtx/dtx_internal.h"
+
+#define DTX_NOBODY_ABSENT UINT32_MAX
+
+/* How many absent members the group tolerates besides the vacant ones, if it has any and goes on. */
+uint32_t dtx_absence_of(const struct dtx_group *g);
+/* Call this before such a group writes, decides an attempt or records a read timestamp by that map.
+ * It yields only for the first of those after a target has gone down. -DER_AGAIN. */
+int co_fn dtx_absence_confirm(struct dtx_svc *svc, struct pool_shard *pool, uint32_t map_ver,
+			      uint32_t tolerated);
+/* An attempt of this epoch waits for a target whose resync would not cover it. If that rests on an
+ * estimate, ask for a map in which it does. */
+void co_fn dtx_absence_cover(struct dtx_svc *svc, struct pool_shard *pool,
+			     const struct map_target *t, uint64_t epoch);
+
+#endif

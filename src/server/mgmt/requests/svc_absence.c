@@ -1,0 +1,67 @@
+/* An engine says that a group is about to go on without a member (cluster/map/absence.h). */
+#include <daos_errno.h>
+
+#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/state/state_move.h"
+
+enum { DOUBT_MS = MS_GONE_MS - 2 * HEARTBEAT_MS };
+
+/* Ranks that fail together are marked down up to a heartbeat apart. A write between the two marks
+ * would make the first one depend on the second, so it waits. */
+static bool
+another_is_going(struct mgmt *mgmt, const struct st_pool *pool)
+{
+	uint64_t now_ns = xs_now_fresh_ns(mgmt->xs);
+
+	for (uint32_t i = 0; i < pool->rank_nr; i++) {
+		const struct beat *b = ms_beat(mgmt, pool->ranks[i], false);
+
+		if (b != NULL && b->heard_ns != 0 &&
+		    (b->died_ns != 0 || now_ns - b->heard_ns > DOUBT_MS * 1000000ull) &&
+		    state_rank_may_go(mgmt->st, b->rank))
+			return true;
+	}
+	return false;
+}
+
+static int co_fn
+confirm_locked(struct mgmt *mgmt, const Mgmt__AbsenceConfirmReq *msg)
+{
+	const struct st_pool *pool = state_pool(mgmt->st, msg->pool.data);
+	Ms__Cmd cmd;
+	int rc;
+
+	if (pool == NULL)
+		return -DER_NONEXIST;
+	if (pool->map_version != msg->map_version)
+		return -DER_STALE;
+	/* What the log says about this map version stays true, whoever leads now. */
+	if (msg->epoch == 0 && msg->tolerated > state_unconfirmed(pool))
+		return 0;
+	if (another_is_going(mgmt, pool))
+		return -DER_BUSY;
+	ms_cmd_start(mgmt, &cmd, MS_CMD_ABSENCE_CONFIRM);
+	cmd.pool = msg->pool;
+	cmd.known_map_version = msg->map_version;
+	cmd.state = msg->tolerated;
+	cmd.number = msg->epoch;
+	rc = ms_commit(mgmt, &cmd, NULL);
+	if (rc == 0 && msg->epoch != 0)
+		ms_map_spread(mgmt, msg->pool.data);
+	return rc;
+}
+
+int co_fn
+svc_absence_confirm(struct mgmt *mgmt, struct ms_req *req)
+{
+	const Mgmt__AbsenceConfirmReq *msg = req->msg;
+	int rc;
+
+	if (msg->pool.len != sizeof(uuid_t) || msg->tolerated == 0 ||
+	    msg->tolerated > ABSENCE_TOLERATED_MAX || msg->epoch == 1)
+		return -DER_INVAL;
+	co_mutex_lock(&mgmt->absence_lock); /* all engines ask at once, and one command suffices */
+	rc = confirm_locked(mgmt, msg);
+	co_mutex_unlock(&mgmt->absence_lock);
+	return rc;
+}
