@@ -120,4 +120,11 @@ int catch_req_decode(const uint8_t *buf, size_t len, struct catch_req *ret_m);
 void catch_rep_encode(struct codec_wr *w, const struct catch_rep *m);
 int catch_rep_decode(const uint8_t *buf, size_t len, struct catch_rep *ret_m);
 
+/* What a rebuild of failed targets leaves free of a tier of this size. */
+static inline uint64_t
+move_writers_reserve(uint64_t total_bytes)
+{
+	return total_bytes / 50;
+}
+
 #endif

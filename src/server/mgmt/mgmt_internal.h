@@ -396,6 +396,7 @@ int ms_capability(struct mgmt *mgmt, struct arena *a, const struct st_handle *h,
 struct ms_progress {
 	uint64_t obj_nr, rec_nr, bytes;
 	uint32_t seconds_left; /* an estimate; 0: there is none */
+	bool full; /* it waits for room on a target */
 };
 /* Leader's background: rebuilds begin when they are due, and each has a driver. */
 void co_fn ms_rebuilds_look(struct mgmt *mgmt);

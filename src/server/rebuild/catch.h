@@ -96,6 +96,7 @@ struct catch_budget {
 	struct co_sem objects, stripes;
 	struct byte_sem bytes;
 	uint32_t run_nr;
+	uint64_t entering_bytes[2]; /* of values under way to the metadata and the bulk tier */
 };
 void catch_budget_init(struct catch_budget *b, uint32_t object_nr);
 
@@ -111,6 +112,7 @@ struct catch_into {
 	uint64_t stamped_to; /* with was_there: its storage may have lost what came later */
 	bool computed;       /* something came of it that is DTX_COMPUTED */
 	bool full;           /* there was no room for something */
+	bool leaves_room; /* as in struct pass */
 	bool missed;         /* out: a value was left out, see move_misses_good_copy() */
 	bool from_others;    /* out: something was to be computed from what other members keep */
 	uint64_t computed_bytes; /* out: of cells, which are not in the stream */
@@ -136,6 +138,7 @@ struct pass {
 	uint32_t up_ver;
 	uint64_t lo;
 	bool full; /* as in struct catch_into */
+	bool leaves_room; /* it takes no value into the last part of a tier, which is for writers */
 	/* Is the shard `from` of that target to be fetched, and as which member of its group? 1:
 	 * yes. NULL: the pass is of a target that catches up. */
 	int (*wants)(const struct pass *p, const struct cont_shard *cont, uint32_t target_id,

@@ -496,17 +496,27 @@ apply_head(const struct apply *a, const struct change *c, const struct vos_io *i
 }
 
 static uint64_t
-work_of(const struct catch_into *into, const struct change *c)
+stored_bytes(const struct catch_into *into, const struct change *c)
 {
-	const struct pool_shard *pool = into->cont->pool;
 	uint64_t len = c->size * c->recx.rx_nr;
 
-	if (c->rec == CATCH_PART && into->coded.l.p > 0)
-		len /= into->coded.l.k;
-	if (pool->conf.nvme_bytes == 0 || pool->settings.data_thresh == 0 ||
-	    len < pool->settings.data_thresh)
-		return move_work(INDEX_BYTES + len, 0);
-	return move_work(INDEX_BYTES, len);
+	return c->rec == CATCH_PART && into->coded.l.p > 0 ? len / into->coded.l.k : len;
+}
+
+static bool
+goes_to_bulk(const struct pool_shard *pool, uint64_t len)
+{
+	return pool->conf.nvme_bytes != 0 && pool->settings.data_thresh != 0 &&
+	       len >= pool->settings.data_thresh;
+}
+
+static uint64_t
+work_of(const struct catch_into *into, const struct change *c)
+{
+	uint64_t len = stored_bytes(into, c);
+
+	return goes_to_bulk(into->cont->pool, len) ? move_work(INDEX_BYTES, len)
+						   : move_work(INDEX_BYTES + len, 0);
 }
 
 /* A data member has every replica too. */
@@ -558,6 +568,29 @@ apply_value(struct apply *a, struct change *c)
 	return dtx_catch_write(a->into->vos, &io, c->data);
 }
 
+/* The same, unless the value would take the space that is left to writers. */
+static int co_fn
+apply_leaving_room(struct apply *a, struct change *c)
+{
+	const struct pool_shard *pool = a->into->cont->pool;
+	uint64_t len = stored_bytes(a->into, c);
+	bool bulk = goes_to_bulk(pool, len);
+	uint64_t *entering = &a->into->budget->entering_bytes[bulk];
+	struct vos_space space;
+	int rc;
+
+	if (len == 0 || is_head(c->rec))
+		return apply_value(a, c);
+	vos_pool_space(pool->vos, &space);
+	if ((bulk ? space.nvme_free : space.scm_free) <
+	    *entering + len + move_writers_reserve(bulk ? space.nvme_total : space.scm_total))
+		return -DER_NOSPACE;
+	*entering += len;
+	rc = apply_value(a, c);
+	*entering -= len;
+	return rc;
+}
+
 /* alone: nobody else of this stream holds room. */
 static int co_fn
 run_apply(struct apply *a, bool alone)
@@ -574,7 +607,7 @@ run_apply(struct apply *a, bool alone)
 					 c.rec == CATCH_DKEY ? NULL : &a->r.akey, c.punch,
 					 c.punch_nr);
 		} else if (rc == 0) {
-			rc = apply_value(a, &c);
+			rc = into->leaves_room ? apply_leaving_room(a, &c) : apply_value(a, &c);
 			into->rec_nr += rc == 0 && !is_head(c.rec);
 			into->work += rc == 0 ? work_of(into, &c) : 0;
 			/* What was removed makes room, and may be told of later. */

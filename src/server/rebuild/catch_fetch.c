@@ -172,6 +172,7 @@ fetch_obj(struct fetch *f)
 				  .budget = f->p->budget,
 				  .cont = f->cont,
 				  .oid = f->to,
+				  .leaves_room = f->p->leaves_room,
 				  .was_there =
 				      f->p->lo > 0 && !vos_anew_is(&f->to) && f->p->wants == NULL};
 	struct move_stats *stats = f->p->stats;
@@ -516,6 +517,7 @@ catch_budget_init(struct catch_budget *b, uint32_t object_nr)
 	co_sem_init(&b->stripes, CATCH_PASS_STRIPES);
 	byte_sem_init(&b->bytes, CATCH_PASS_BYTES);
 	b->run_nr = CATCH_PASS_RUNS;
+	b->entering_bytes[0] = b->entering_bytes[1] = 0;
 }
 
 int co_fn

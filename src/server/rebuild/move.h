@@ -19,6 +19,10 @@ bool move_comes_here(const struct dtx_svc *svc, const struct cont_shard *cont, d
 /* Does the layout have this stored shard on another target? */
 bool move_is_stray(const struct dtx_svc *svc, const struct cont_shard *cont,
 		   const struct vos_oid *oid);
+/* Is that stray a copy for earlier goals, which the present ones can complete? */
+bool move_keeps_copy(const struct cont_shard *cont, const struct vos_oid *oid);
+/* Does the rebuild replace targets that are down? It then waits for room instead of failing. */
+bool move_restores(const struct pool_map *map);
 
 /* Have shards changed owners since that map version? A former owner may have deleted its own. */
 static inline bool

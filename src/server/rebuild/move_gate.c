@@ -168,3 +168,58 @@ move_is_stray(const struct dtx_svc *svc, const struct cont_shard *cont, const st
 		return false;
 	return !dtx_is_self(svc, cont, now.members[member].target_id);
 }
+
+/* Will the rest of a coded shard come in the same form? The group has not been aggregated if the
+ * member was down all the time. The form also depends on the kind of source, and on its resyncs. */
+static bool
+form_is_kept(const struct pool_map *map, const struct dtx_group *now, uint32_t member)
+{
+	uint32_t kept_ver = pool_map_move(map)->kept_ver;
+	bool has_parity = catch_giver_after(now, member, member) != PLACE_NONE;
+
+	for (uint32_t m = 0; m < now->shape.group_size; m++) {
+		struct map_target t = pool_map_target_find(map, now->members[m].target_id);
+		bool absent = now->members[m].absent, from_start = absent && t.fseq < kept_ver;
+
+		if (t.up_ver >= kept_ver && (m == member || m >= now->shape.data_nr))
+			return false;
+		if (!from_start && (m == member || (absent && !has_parity)))
+			return false;
+	}
+	return true;
+}
+
+bool
+move_keeps_copy(const struct cont_shard *cont, const struct vos_oid *oid)
+{
+	const struct pool_map *map = cont->pool->map;
+	struct map_target self = pool_map_target_find(map, cont->pool->self_id);
+	struct place_shard goal[PLACE_SHARD_MAX];
+	struct dtx_group now;
+	uint32_t member;
+
+	/* A target that was down may have missed a purge, or rounds whose history is gone. */
+	if (!has_goal(cont) || self.up_ver >= pool_map_move(map)->kept_ver)
+		return false;
+	/* The first purge spares former owners, lost groups and vacant members. */
+	if ((self.role != TGT_ROLE_IN && self.role != TGT_ROLE_NEW) ||
+	    move_is_lost(cont, oid->id, oid->shard))
+		return false;
+	if (move_group_now(cont, oid, &now, &member) != 0 || now.members[member].vacant ||
+	    move_group_goal(cont, oid->id, &now, goal) != 0 ||
+	    goal[member].target_id != cont->pool->self_id)
+		return false;
+	return now.shape.parity_nr == 0 || form_is_kept(map, &now, member);
+}
+
+bool
+move_restores(const struct pool_map *map)
+{
+	for (uint32_t i = 0; i < pool_map_target_nr(map); i++) {
+		struct map_target t = pool_map_target(map, i);
+
+		if (t.role == TGT_ROLE_IN && t.goal != TGT_ROLE_IN && t.state == TGT_ST_DOWN)
+			return true;
+	}
+	return false;
+}

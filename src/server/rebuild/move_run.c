@@ -9,6 +9,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "server/rebuild/catch_pass.h"
 #include "server/rebuild/move.h"
@@ -17,6 +18,7 @@
 
 enum {
 	FULL_TRIES = 4, /* passes in a row without room, after which the rebuild fails */
+	FULL_PAUSE_MS = 5000, /* at least, between the later passes of one that waits instead */
 	STRAY_NR = 256, /* objects that are looked at between two yields */
 };
 
@@ -66,7 +68,7 @@ stray_add(const struct vos_change *ch, void *arg)
 
 	if (s->seen_nr++ == STRAY_NR)
 		return 1;
-	if (move_is_stray(s->p->svc, s->cont, &ch->oid))
+	if (move_is_stray(s->p->svc, s->cont, &ch->oid) && !move_keeps_copy(s->cont, &ch->oid))
 		s->v[s->nr++] = ch->oid;
 	return 0;
 }
@@ -234,6 +236,7 @@ struct mover {
 	uint32_t failed_nr;      /* passes in a row, by this map version */
 	uint32_t full_nr;
 	uint64_t since_ns; /* of the first of them */
+	uint64_t begin_ns; /* of the last pass */
 };
 
 /* Would another pass by the same map fail in the same way? */
@@ -241,7 +244,8 @@ static bool
 is_final(struct mover *m, int rc)
 {
 	m->full_nr += rc == -DER_NOSPACE;
-	return rc == -DER_DOMAIN || rc == -DER_RF || m->full_nr == FULL_TRIES;
+	return rc == -DER_DOMAIN || rc == -DER_RF ||
+	       (m->full_nr == FULL_TRIES && !move_restores(m->pool->map));
 }
 
 static void co_fn
@@ -250,6 +254,11 @@ pause_after(struct mover *m, const struct pass *p, int rc)
 	uint64_t now = xs_now_ns(m->svc->xs);
 	uint64_t until = now + catch_pause_ns(m->failed_nr, rc);
 
+	/* Each pass also brings the deletions, which make room among the copies. */
+	if (rc == -DER_NOSPACE && m->full_nr >= FULL_TRIES) {
+		m->pool->move.rc = rc;
+		until = now + MAX(FULL_PAUSE_MS * 1000000ull, 4 * (now - m->begin_ns));
+	}
 	if (m->failed_nr++ == 0)
 		m->since_ns = now;
 	if (now - m->since_ns > CATCH_LATE_MS * 1000000ull)
@@ -265,8 +274,12 @@ mover_pass(struct mover *m, enum step step)
 {
 	struct pool_shard *pool = m->pool;
 	struct pass p = {.svc = m->svc, .pool = pool, .map_ver = pool->map_ver};
-	int rc = step_run(&p, step);
+	int rc;
 
+	m->begin_ns = xs_now_ns(m->svc->xs);
+	if (m->full_nr == 0)
+		pool->move.rc = 0;
+	rc = step_run(&p, step);
 	if (!outdated(&p) && rc != 0 && !is_final(m, rc)) {
 		pause_after(m, &p, rc);
 	} else if (!outdated(&p) && (rc != 0 || step != STEP_READY)) {

@@ -202,6 +202,7 @@ job_pass_init(struct pass *p, struct dtx_svc *svc, struct pool_shard *pool, bool
 			   .wants = wants,
 			   .budget = &pool->intake->budget,
 			   .stats = &pool->move};
+	p->leaves_room = move->phase == MOVE_COPY && move_restores(pool->map);
 	/* Later rounds must outrun the writers, or the last one blocks them for long. */
 	if (move->copied_to == 0 && move->phase == MOVE_COPY)
 		p->throttle = &pool->intake->throttle;

@@ -94,6 +94,7 @@ ms_rebuild_progress(struct mgmt *mgmt, const struct st_pool *pool)
 		done = d->progress;
 	done.seconds_left =
 	    d != NULL && d->map_ver == pool->map_version ? d->progress.seconds_left : 0;
+	done.full = d != NULL && d->map_ver == pool->map_version && d->progress.full;
 	return done;
 }
 
@@ -165,6 +166,8 @@ poll_add(struct poll *poll, const struct st_pool *pool, const struct st_target *
 		poll->ready_clock = says->move_ready_clock;
 	if (done && says->move_rc != 0)
 		poll->rc = says->move_rc;
+	poll->progress.full |= !done && says->move_ready_ver == pool->map_version &&
+			       says->move_rc == -DER_NOSPACE;
 	if (t->state == TGT_ST_UPIN && map_role_has_shards(t->role) &&
 	    says->map_clock < poll->copied_to)
 		poll->copied_to = says->map_clock;

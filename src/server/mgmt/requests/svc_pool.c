@@ -622,6 +622,8 @@ query_rebuild(struct mgmt *mgmt, struct arena *a, const struct st_pool *pool,
 	if (!busy || pool->move.status != 0)
 		return 0;
 	rep->rebuild_state = DRS_IN_PROGRESS;
+	/* Commands that wait for the rebuild must not wait for a deletion. */
+	rep->rebuild_status = done.full ? -DER_NOSPACE : 0;
 	rep->rebuild_seconds_left = done.seconds_left;
 	if (missing == NULL || missing->state == TGT_ST_UP)
 		return 0;

@@ -397,6 +397,7 @@ state_targets_outdated(struct state *st, struct st_pool *pool, const struct loss
 		       uint64_t spared_to)
 {
 	state_map_changed(st, pool);
+	pool->move.kept_ver = 0;
 	for (struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
 		if (t->former && target_set_has(q->set, t))
 			st_target_forget_copy(t);

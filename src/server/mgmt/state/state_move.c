@@ -121,6 +121,8 @@ state_move_plan(const struct state *st, struct st_pool *pool, bool restart)
 		t->goal = goal;
 	}
 	if (restart) {
+		if (!state_move_has_goal(pool))
+			move->kept_ver = 0;
 		move->phase = MOVE_PURGE;
 		move->copied_to = 0;
 		move->goal_width = 0;
@@ -251,6 +253,7 @@ reach_goals(const struct state *st, struct st_pool *pool)
 		t->role = t->goal;
 	}
 	pool->move.layout_ver = pool->map_version;
+	pool->move.kept_ver = 0;
 	pool->move.copied_to = 0;
 }
 
@@ -291,6 +294,8 @@ state_move_step(struct state *st, struct st_pool *pool, uint32_t next, uint64_t 
 			pool->targets[i].blank = false;
 	if (move->phase != MOVE_PURGE || !release_formers(pool))
 		move->phase = next;
+	if (move->phase == MOVE_COPY && move->kept_ver == 0 && (st->features & FEAT_ABSENCES) != 0)
+		move->kept_ver = pool->map_version;
 	if (copied_to > move->copied_to)
 		move->copied_to = copied_to;
 	if (cut_over) {
