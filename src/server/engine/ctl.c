@@ -431,6 +431,7 @@ space_there(struct target *t, void *arg)
 	}
 	if (rc != 0)
 		return rc == -DER_NO_HDL ? -DER_NONEXIST : rc;
+	(void)pool_shard_spare(shard, &vs);
 	if (w->query->move_start_ver == shard->map_ver) {
 		shard->move.start_ver = w->query->move_start_ver;
 		shard->move.start_clock = w->query->move_start_clock;

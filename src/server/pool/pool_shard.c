@@ -521,3 +521,16 @@ pool_tab_first(struct pool_tab *tab)
 	htable_walk(&tab->shards, first_one, &n);
 	return n;
 }
+
+bool
+pool_shard_spare(const struct pool_shard *shard, struct vos_space *space)
+{
+	bool bulk = space->nvme_total != 0;
+	uint64_t *free_bytes = bulk ? &space->nvme_free : &space->scm_free;
+	uint64_t kept =
+	    (bulk ? space->nvme_total : space->scm_total) / 100 * shard->settings.space_rb;
+	bool enough = *free_bytes + space->nvme_freeing >= kept;
+
+	*free_bytes -= *free_bytes < kept ? *free_bytes : kept;
+	return enough;
+}

@@ -123,7 +123,7 @@ struct pool_settings {
 	uint32_t checkpoint;        /* DAOS_CHECKPOINT_* */
 	uint32_t checkpoint_freq;   /* seconds */
 	uint32_t checkpoint_thresh; /* percent of the log */
-	uint32_t space_rb; /* percent of each tier */
+	uint32_t space_rb;          /* percent that writers leave free for a rebuild */
 	uint64_t quota_version;     /* of the pool's limits; 0 = it never had any */
 };
 
@@ -258,8 +258,8 @@ struct pool_shard {
 	uint32_t self_up_ver;
 	/* it has caught up with what it lacked when it came back by this one */
 	uint32_t caught_ver;
-	/* By this map version the service knows that groups which tolerate so many failures, or more,
-	 * go on without members (server/dtx/dtx_absence.c). */
+	/* By this map version the service knows that groups which tolerate so many failures, or
+	 * more, go on without members (server/dtx/dtx_absence.c). */
 	uint32_t confirmed_ver, confirmed_tolerated;
 	struct resync_pos resync;
 	uint32_t folded_ver;   /* by this map all stripes led here were looked at (server/ec) */
@@ -355,5 +355,9 @@ void pool_tab_walk_all(struct pool_tab *tab, void (*fn)(struct pool_shard *shard
 /* The same without those that are asleep, which background work meets when they have woken. */
 void pool_tab_walk(struct pool_tab *tab, void (*fn)(struct pool_shard *shard, void *arg),
 		   void *arg);
+
+/* Take what space_rb keeps for a rebuild off the free space of the tier for large values. Returns
+ * whether that much is free. */
+bool pool_shard_spare(const struct pool_shard *shard, struct vos_space *space);
 
 #endif

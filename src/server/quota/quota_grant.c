@@ -216,6 +216,7 @@ tiers_of(const struct pool_shard *pool)
 	struct vos_space s;
 
 	vos_pool_space(pool->vos, &s);
+	(void)pool_shard_spare(pool, &s);
 	return (struct tiers){.total = {s.scm_total, s.nvme_total},
 			      .free = {s.scm_free, s.nvme_free + s.nvme_freeing},
 			      .thresh = s.nvme_total != 0 && pool->settings.data_thresh != 0

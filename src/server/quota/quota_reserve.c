@@ -144,6 +144,21 @@ space_taken(const struct vos_io *io, const struct pool_shard *pool, bool has_bul
 	return sum;
 }
 
+/* Small updates pass, because removals need them. */
+static bool
+takes_rebuild_space(const struct pool_shard *pool, const struct vos_io *io)
+{
+	struct reserve_space taken;
+	struct vos_space space;
+
+	if (pool->settings.space_rb == 0 || io->gives_back)
+		return false;
+	vos_pool_space(pool->vos, &space);
+	taken = space_taken(io, pool, space.nvme_total > 0);
+	return (space.nvme_total > 0 ? taken.large_bytes != 0 : taken.heap_bytes >= BLOCK_BYTES) &&
+	       !pool_shard_spare(pool, &space);
+}
+
 /* VOS has set the update's own space aside. */
 static int
 update_check(struct quota_target *qt, const struct cont_shard *cont, const struct obj_head *head,
@@ -155,6 +170,9 @@ update_check(struct quota_target *qt, const struct cont_shard *cont, const struc
 	struct reserve_space taken;
 	struct vos_space space;
 
+	if (own == NULL && takes_rebuild_space(cont->pool, io) &&
+	    quota_change_kind(qt, cont, head) == QUOTA_DIRECT)
+		return -DER_NOSPACE;
 	if ((own == NULL && (reserved.heap_bytes | reserved.large_bytes | unknown) == 0) ||
 	    quota_change_kind(qt, cont, head) != QUOTA_DIRECT)
 		return 0;
@@ -229,6 +247,7 @@ space_set_aside(struct quota_target *qt, struct cont_shard *cont, const struct o
 	reservation_end(reservation_find(qt, cont, NULL));
 	reserved = quota_space_reserved(qt, cont->pool);
 	vos_pool_space(cont->pool->vos, &space);
+	(void)pool_shard_spare(cont->pool, &space);
 	if (space.nvme_total == 0)
 		want = (struct reserve_space){want.heap_bytes + want.large_bytes +
 					      want.large_bytes / 4};

@@ -394,7 +394,9 @@ pool_prop_set(struct ap *a, struct st_pool *pool, const Mgmt__PropSetReq *req)
 	if (rc == 0 && label != NULL)
 		state_pool_set_label(a->st, pool, label->str);
 	/* what engines need to know goes to them like a new map */
-	if (rc == 0 && prop_for_engines(req->props, req->n_props))
+	if (rc == 0 && (prop_for_engines(req->props, req->n_props) ||
+			((a->st->features & FEAT_ABSENCES) != 0 &&
+			 prop_find(req->props, req->n_props, DAOS_PROP_PO_SPACE_RB) != NULL)))
 		pool->changed_at = ++a->st->sys_version;
 	return rc;
 }

@@ -1,5 +1,9 @@
 /* Tiers that are nearly full. One full target stops the writes of all objects that use it. */
+#include <sys/param.h>
+
+#include "proto/object/catch_proto.h"
 #include "server/mgmt/health/health.h"
+#include "server/mgmt/state/state_move.h"
 
 enum { WARNING_PCT = 90, CRITICAL_PCT = 99 };
 
@@ -29,10 +33,46 @@ tier_judge(struct health *h, const struct st_pool *pool, const char *tier, uint3
 		      });
 }
 
+static bool
+is_member(const void *arg, const struct st_target *t)
+{
+	return t->role == TGT_ROLE_IN;
+}
+
+/* The estimate takes the fault domains as equal, and all data as redundant. */
+static void
+rebuild_judge(struct health *h, const struct st_pool *pool, uint32_t pct)
+{
+	uint32_t nr = state_census(h->st, pool, BY_DOMAIN, is_member, NULL);
+	const char *name = health_pool_name(h, pool);
+	bool rebuilds = false;
+
+	for (uint32_t i = 0; i < pool->conts.nr; i++) {
+		const struct st_cont *cont = pool->conts.v[i];
+		uint64_t rd_fac = prop_num(&cont->props, DAOS_PROP_CO_REDUN_FAC, 0);
+
+		rebuilds |= rd_fac > 0 && nr > rd_fac + 1;
+	}
+	if (!rebuilds || state_move_has_goal(pool) ||
+	    (uint64_t)pct * nr <= (100 - move_writers_reserve(100)) * (nr - 1))
+		return;
+	health_add(h,
+		   &(struct finding){
+		       .kind = "rebuild_would_not_fit",
+		       .severity = HEALTH_NOTICE,
+		       .pool = pool,
+		       .text = health_text(h,
+					   "Pool %s has too little free space to rebuild a failed "
+					   "server. Delete data, or enlarge the pool.",
+					   name),
+		       .command = health_text(h, "dmg pool resize %s --size=SIZE", name),
+		   });
+}
+
 void
 health_space(struct health *h, const struct st_pool *pool)
 {
-	uint32_t scm_pct = 0, nvme_pct = 0;
+	uint32_t scm_pct = 0, nvme_pct = 0, kept_pct = state_rebuild_space_pct(pool);
 
 	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
 		const Met__Shard *shard = t->role == TGT_ROLE_IN ? health_shard(h, pool, t) : NULL;
@@ -42,6 +82,7 @@ health_space(struct health *h, const struct st_pool *pool)
 		scm_pct = scm > scm_pct ? scm : scm_pct;
 		nvme_pct = nvme > nvme_pct ? nvme : nvme_pct;
 	}
-	tier_judge(h, pool, "metadata", scm_pct);
-	tier_judge(h, pool, "bulk", nvme_pct);
+	tier_judge(h, pool, "metadata", MIN(100, scm_pct + (pool->nvme_bytes == 0 ? kept_pct : 0)));
+	tier_judge(h, pool, "bulk", MIN(100, nvme_pct + (pool->nvme_bytes != 0 ? kept_pct : 0)));
+	rebuild_judge(h, pool, MAX(scm_pct, nvme_pct));
 }

@@ -120,6 +120,7 @@ header_msg(struct arena *a, const struct st_pool *pool)
 						  DAOS_PROP_PO_CHECKPOINT_FREQ_DEFAULT);
 	set->checkpoint_thresh = (uint32_t)prop_num(&pool->props, DAOS_PROP_PO_CHECKPOINT_THRESH,
 						    DAOS_PROP_PO_CHECKPOINT_THRESH_DEFAULT);
+	set->space_rb = state_rebuild_space_pct(pool);
 	if (pool->target_nr > 0) {
 		set->scm_bytes = pool->scm_bytes * pool->rank_nr / pool->target_nr;
 		set->nvme_bytes = pool->nvme_bytes * pool->rank_nr / pool->target_nr;

@@ -210,7 +210,9 @@ svc_set_prop(struct mgmt *mgmt, struct ms_req *req)
 	if (t.cont != NULL)
 		ms_schedule_changed(mgmt, pool, cont, msg->props, msg->n_props);
 	/* those it does not reach learn of it with a heartbeat */
-	if (rc == 0 && t.cont == NULL && prop_for_engines(msg->props, msg->n_props))
+	if (rc == 0 && t.cont == NULL &&
+	    (prop_for_engines(msg->props, msg->n_props) ||
+	     prop_find(msg->props, msg->n_props, DAOS_PROP_PO_SPACE_RB) != NULL))
 		ms_map_push(mgmt, pool);
 	if (rc == 0 && accepts_loss)
 		ms_map_push(mgmt, pool);

@@ -9,6 +9,7 @@
  */
 #include <sys/param.h>
 
+#include "server/mgmt/state/prop.h"
 #include "server/mgmt/state/state_move.h"
 
 void
@@ -62,6 +63,23 @@ bool
 state_move_has_goal(const struct st_pool *pool)
 {
 	return any_target(pool, has_goal);
+}
+
+static bool
+is_replaced(const struct st_target *t)
+{
+	return t->leave != 0 && (!t->retire || has_goal(t));
+}
+
+/* Earlier releases stored the default and ignored it, so their pools may be fuller than it allows.
+ * While the space is in use for its purpose, writers get what is left of it. */
+uint32_t
+state_rebuild_space_pct(const struct st_pool *pool)
+{
+	enum { DEFAULT_PCT = 5 };
+	uint32_t pct = (uint32_t)prop_num(&pool->props, DAOS_PROP_PO_SPACE_RB, 0);
+
+	return pct > DEFAULT_PCT && !any_target(pool, is_replaced) ? pct : 0;
 }
 
 static uint32_t

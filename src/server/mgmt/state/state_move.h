@@ -99,6 +99,8 @@ void state_map_count(const struct state *st, struct st_pool *pool, const struct 
  * copied so far does not count. */
 void state_move_plan(const struct state *st, struct st_pool *pool, bool restart);
 bool state_move_has_goal(const struct st_pool *pool);
+/* How much of the tier for large values writers leave free for a rebuild now. */
+uint32_t state_rebuild_space_pct(const struct st_pool *pool);
 /* The phase as the map shows it: MOVE_WAIT while the rebuild cannot go on. */
 uint32_t state_move_phase(const struct st_pool *pool);
 /* A target that the rebuild waits for, or NULL. */
