@@ -35,7 +35,7 @@ enum proto_opc {
 	OPC_MS_STORAGE_MARK = 0x0119, /* a HeartbeatReq with only the rank and its storage */
 	OPC_MS_UPGRADE = 0x0140,
 
-	OPC_MS_TARGET_OUT = 0x0120, /* the device of a target has failed, or works again */
+	OPC_MS_TARGET_OUT = 0x0120,      /* the device of a target has failed, or works again */
 	OPC_MS_ABSENCE_CONFIRM = 0x0124, /* a group is about to go on without a member */
 
 	OPC_MS_HEALTH = 0x0128,        /* proto/health.proto */

@@ -214,6 +214,7 @@ ask_rest(struct sc *sc)
 	Mgmt__AttrReq attr = MGMT__ATTR_REQ__INIT;
 	Mgmt__Attr one = MGMT__ATTR__INIT, *attrs[] = {&one};
 	Mgmt__CaughtUpReq whole = MGMT__CAUGHT_UP_REQ__INIT;
+	Mgmt__AbsenceConfirmReq absence = MGMT__ABSENCE_CONFIRM_REQ__INIT;
 	Mgmt__RankDiedReq died = MGMT__RANK_DIED_REQ__INIT;
 	Mgmt__TargetAnewReq anew = MGMT__TARGET_ANEW_REQ__INIT;
 	Mgmt__PoolDestroyReq destroy = MGMT__POOL_DESTROY_REQ__INIT;
@@ -275,6 +276,9 @@ ask_rest(struct sc *sc)
 	remember_msg(OPC_MS_SYSTEM_GET_ATTR, &attr.base);
 	whole.pool = anew.pool = msg_uuid(pool.pi_uuid);
 	remember_msg(OPC_MS_CAUGHT_UP, &whole.base);
+	absence.pool = whole.pool;
+	absence.map_version = absence.tolerated = 1;
+	remember_msg(OPC_MS_ABSENCE_CONFIRM, &absence.base);
 	remember_msg(OPC_MS_RANK_DIED, &died.base);
 	remember_msg(OPC_MS_TARGET_ANEW, &anew.base);
 	renew.node = renew.after = hold.node = hold.hold = hold.release = msg_uuid(other);

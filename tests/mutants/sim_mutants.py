@@ -31,6 +31,7 @@ MO = "../server/rebuild/move_offer.c"
 MT = "../server/rebuild/move_take.c"
 MG = "../server/rebuild/move_gate.c"
 SC = "../server/mgmt/state/state_cost.c"
+ST = "../server/mgmt/state/state_turn.c"
 PL = "../cluster/map/place.c"
 OJ = "../server/object/obj_joint.c"
 FC = "../server/object/obj_fence.c"
@@ -63,6 +64,8 @@ TESTS = {
     "waits": ("tests/sim/test_sim_waits", [], SEEDS),
     "batch": ("tests/sim/test_sim_file_delegs", ["batch_beside_replacer"], SEEDS),
     "file-delegs-storm": ("tests/sim/test_sim_file_delegs", ["clients_away"], SEEDS),
+    **{name: ("tests/sim/test_sim_heal", [name], SEEDS)
+       for name in ("power-cut", "very-late", "together", "first-returns", "two-at-a-time", "second-failure", "no-room", "other-pool", "scrub")},
     "gone": ("tests/sim/test_sim_gone", []),
     "parted": ("tests/sim/test_sim_reach", ["parted"]),
     "large-frames": ("tests/sim/test_sim_reach", ["large-frames"]),
@@ -235,7 +238,7 @@ MUTANTS = [
     ("the coordinator decides before the others answer", TL,
      "rc = round_run(at, false); if (rc == 0) rc = decide(at);", "rc = decide(at); if (rc == 0) rc = round_run(at, false);", "midway"),
     ("nobody knows of a transaction under way", TL,
-     "dtx_active_enter(svc, c); rc = look_back", "rc = look_back", "bank;tx_api"),
+     "dtx_active_enter(svc, c); rc = dtx_absence_confirm", "rc = dtx_absence_confirm", "bank;tx_api"),
     ("an identity is not looked up before it is tried", TL,
      "*ret_done = rc == 0 && info.state == VOS_DTX_COMMITTED;", "*ret_done = false;", "back"),
     ("all changes of a transaction have one number", OT,
@@ -362,7 +365,7 @@ MUTANTS = [
     ("replicas that failed are not started again", "../server/engine/heartbeat.c",
      "life_revive_mgmt(e); return BEAT_FAILED;", "return BEAT_FAILED;", "disks"),
     ("nor by an engine that has not joined", "../server/engine/heartbeat.c",
-     "life_revive_mgmt(e); life_sleep(", "life_sleep(", "disks"),
+     "life_revive_mgmt(e); join_pause(", "join_pause(", "disks"),
     ("a change of members that was cut off stays in force", "../cluster/raft/rnode_io.c",
      "rnode_conf_cut(node_of(io), index);", "", "members"),
     # --- a new leader
@@ -845,6 +848,19 @@ MUTANTS = [
     ("mid-copy: a half-filled shard stays", CR, "was = MOVE_COPY_HALF;", "was = MOVE_COPY_PLAIN;", "half-filled"),
     ("mid-copy: a half-rebuilt target gives up its copies", SC, "role == TGT_ROLE_PARTIAL && is_half_rebuilt(t)", "0 && is_half_rebuilt(t)",
      "half-rebuilt"),
+    ("heal: an update confirms no absence", DL, "at->absence = dtx_absence_of(&group);", "at->absence = DTX_NOBODY_ABSENT;", "first-returns"),
+    ("heal: a transaction confirms no absence", TL, "plan->map_ver, plan->absence);", "plan->map_ver, DTX_NOBODY_ABSENT);", "first-returns"),
+    ("heal: a target overtakes one that it needs", ST, "last_fseq, away_nr(st, pool))", "last_fseq, away_nr(st, pool) - 1)", "first-returns"),
+    ("heal: a target waits within the redundancy", ST, "last_fseq, away_nr(st, pool))", "last_fseq, away_nr(st, pool) + 1)", "two-at-a-time"),
+    ("heal: a vacant member serves what it has missed", ST, "fseq, UINT32_MAX))", "fseq, 1))", "first-returns"),
+    ("heal: a vacant member never takes the kept one's place", ST, "if (to == 0)", "if (to != 1)", "very-late"),
+    ("heal: attempts wait for an estimate", "../server/dtx/dtx_absence.c", "t->lacks_unsure && epoch <=", "!t->lacks_unsure && epoch <=", "power-cut"),
+    ("heal: writes separate ranks that failed together", "../server/mgmt/requests/svc_absence.c",
+     "if (another_is_going(mgmt, pool))", "if (0 && another_is_going(mgmt, pool))", "together"),
+    ("heal: a second failure deletes the copies", MR, " && !move_keeps_copy(s->cont, &ch->oid)", "", "second-failure"),
+    ("heal: a rebuild takes the writers' space", MT, "p->leaves_room = move->phase", "p->leaves_room = 0 && move->phase", "no-room"),
+    ("heal: a silent rank holds every pool's history", "../server/mgmt/leader/silence.c", "if (s->pool_nr == 0)", "if (s->pool_nr < 9)", "other-pool"),
+    ("heal: a scrub begins its object again", "../server/engine/scrub.c", "vos_scrub_dkey_seek(scrub, s->pos.page);", "", "scrub"),
     ("health probes no link", "../server/engine/checks.c", "life_reach_check(e);", "", "just-cut"),
     ("mid-copy: a full target drops its prepared writes", CR, "p->asks_recent = true;", "", "full-last-copy"),
     ("mid-copy: a diverged copy stays", SC, "m->copy |= TGT_COPY_DIVERGED;", "m->copy |= 0;", "third-stopped"),

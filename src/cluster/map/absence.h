@@ -14,8 +14,8 @@ enum { ABSENCE_TOLERATED_MAX = 4 }; /* a group that tolerates more counts as tol
 
 /* All zero means that nothing is known. */
 struct absence {
-	/* [n - 1]: the first map version by which a group that tolerates at most n failures may have
-	 * gone on without the target. */
+	/* [n - 1]: the first map version by which a group that tolerates at most n failures may
+	 * have gone on without the target. */
 	uint32_t missed_ver[ABSENCE_TOLERATED_MAX];
 };
 
@@ -45,8 +45,8 @@ absence_unconfirmed(const struct absence *a)
 	return nr;
 }
 
-/* May the target lack a write that it can get only with the help of another one, which has been away
- * since other_ver? away_nr fault domains are away, its own included. */
+/* May the target lack a write that it can get only with the help of another one, which has been
+ * away since other_ver? away_nr fault domains are away, its own included. */
 static inline bool
 absence_needs(const struct absence *a, uint32_t other_ver, uint32_t away_nr)
 {

@@ -29,7 +29,7 @@ enum tgt_copy {
 	TGT_COPY_FORMER = 2,   /* it was rebuilt elsewhere, and still has the shards of that time */
 	TGT_COPY_RECALLED = 4, /* it stands in for lost members until the next rebuild ends */
 	TGT_COPY_MIXED = 8, /* only in the record of a loss: a resync may have added later writes */
-	TGT_COPY_DIVERGED = 16, /* the same, and a newer copy may lack those writes */
+	TGT_COPY_DIVERGED = 16,  /* the same, and a newer copy may lack those writes */
 	TGT_COPY_OVERTAKES = 32, /* it resyncs without the targets that went down after it */
 };
 
@@ -63,8 +63,8 @@ struct map_move {
 	/* By rank_level: containers whose rd_fac is lower may have shards on PARTIAL targets. */
 	uint32_t partial_fac[2];
 	bool recalls; /* some target has TGT_COPY_RECALLED */
-	/* Groups that tolerate at most so many failures tell the service before they go on without a
-	 * member (absence.h). A later copy of the same map version may have a lower number. */
+	/* Groups that tolerate at most so many failures tell the service before they go on without
+	 * a member (absence.h). A later copy of the same map version may have a lower number. */
 	uint32_t unconfirmed;
 	uint32_t kept_ver; /* not 0: copies made since this map version may outlast a PURGE */
 };

@@ -36,7 +36,8 @@ struct dtx_svc_ops {
 	 * management service knows. */
 	int co_fn (*caught_up)(void *arg, struct pool_shard *pool, uint32_t up_ver);
 	/* OPC_MS_ABSENCE_CONFIRM, by the pool's present map. */
-	int co_fn (*confirm)(void *arg, struct pool_shard *pool, uint32_t tolerated, uint64_t epoch);
+	int co_fn (*confirm)(void *arg, struct pool_shard *pool, uint32_t tolerated,
+			     uint64_t epoch);
 	/* Have cont_learn() called, and the container's losses brought up to date. */
 	int co_fn (*learn)(void *arg, struct cont_shard *cont);
 	/* Has a client asked for something a moment ago? */

@@ -9,7 +9,8 @@
 
 #define DTX_NOBODY_ABSENT UINT32_MAX
 
-/* How many absent members the group tolerates besides the vacant ones, if it has any and goes on. */
+/* How many absent members the group tolerates besides the vacant ones, if it has any and goes on.
+ */
 uint32_t dtx_absence_of(const struct dtx_group *g);
 /* Call this before such a group writes, decides an attempt or records a read timestamp by that map.
  * It yields only for the first of those after a target has gone down. -DER_AGAIN. */

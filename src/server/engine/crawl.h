@@ -1,12 +1,14 @@
 /*
  * An engine that runs only now and then, for example on a machine that swaps, keeps its lease and
- * holds up every write. It notices that by how late it wakes up between its heartbeats.
+ * holds up every write. It notices that by how late the timer of its heartbeats fires.
  */
 #ifndef SERVER_ENGINE_CRAWL_H
 #define SERVER_ENGINE_CRAWL_H
 
 #include <stdbool.h>
 #include <stdint.h>
+
+#include "proto/mgmt_defs.h"
 
 enum {
 	CRAWL_LATE_MS = 100,     /* a shorter delay is normal on a busy machine */
@@ -25,7 +27,8 @@ crawl_note(struct crawl *c, uint64_t due_ns, uint64_t now_ns)
 {
 	bool bad;
 
-	if (now_ns > due_ns + CRAWL_LATE_MS * 1000000ull)
+	/* A stall that outlasts the lease is a failure, which the service counts. */
+	if (now_ns > due_ns + CRAWL_LATE_MS * 1000000ull && now_ns < due_ns + LEASE_MS * 1000000ull)
 		c->late_ns += now_ns - due_ns;
 	if (now_ns - c->since_ns < CRAWL_WINDOW_MS * 1000000ull)
 		return;

@@ -124,7 +124,7 @@ struct engine {
 	_Atomic uint64_t lease_until_ns; /* monotonic */
 	struct heard heard;
 	struct crawl crawl; /* only for the system xstream */
-	struct { /* likewise: the last OPC_MS_ABSENCE_CONFIRM */
+	struct {            /* likewise: the last OPC_MS_ABSENCE_CONFIRM */
 		struct co_mutex lock;
 		struct confirmation asked;
 		uint32_t nr;

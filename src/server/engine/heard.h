@@ -11,8 +11,8 @@
 #include "proto/silence.h"
 
 struct heard {
-	_Atomic uint64_t all_ns; /* holds for every pool; 0: never */
-	_Atomic uint32_t seq;    /* odd while the rest changes */
+	_Atomic uint64_t all_ns;    /* holds for every pool; 0: never */
+	_Atomic uint32_t seq;       /* odd while the rest changes */
 	_Atomic uint64_t others_ns; /* holds for the pools that are not listed */
 	_Atomic uint64_t pools[SILENT_POOLS_MAX];
 	_Atomic uint32_t pool_nr;

@@ -99,6 +99,7 @@ take_settings(struct engine *e, const Mgmt__PoolMap *msg)
 	    .checkpoint = msg->settings->checkpoint,
 	    .checkpoint_freq = msg->settings->checkpoint_freq,
 	    .checkpoint_thresh = msg->settings->checkpoint_thresh,
+	    .space_rb = msg->settings->space_rb,
 	    .quota_version = msg->settings->quota_version,
 	};
 	rc = engine_take_sizes(e, n.pool, msg->settings->scm_bytes, msg->settings->nvme_bytes);
@@ -405,14 +406,38 @@ join_once(struct engine *e)
 	return rc;
 }
 
-/* The pause between two requests to the service. */
-static void co_fn
-pause_until(struct engine *e, uint64_t until_ns)
+/* It fires at the end of a heartbeat's period, also if the heartbeat takes longer. */
+struct pulse {
+	struct xs_timer timer;
+	struct engine *e;
+	uint64_t due_ns; /* 0: it has fired */
+};
+
+static void
+pulse_fired(struct xs_timer *t)
 {
-	uint64_t now_ns = xs_now_ns(e->sys);
+	struct pulse *p = t->arg;
+
+	crawl_note(&p->e->crawl, p->due_ns, xs_now_ns(p->e->sys));
+	p->due_ns = 0;
+}
+
+static void
+pulse_arm(struct pulse *p, uint64_t due_ns)
+{
+	if (p->due_ns != 0)
+		return;
+	p->due_ns = due_ns;
+	xs_timer_arm(p->e->sys, &p->timer, due_ns);
+}
+
+static void co_fn
+join_pause(struct engine *e)
+{
+	uint64_t until_ns = xs_now_ns(e->sys) + RETRY_MS * 1000000ull;
 
 	life_sleep(e, until_ns);
-	crawl_note(&e->crawl, until_ns > now_ns ? until_ns : now_ns, xs_now_ns(e->sys));
+	crawl_note(&e->crawl, until_ns, xs_now_ns(e->sys));
 }
 
 /* Waits while the engine is withdrawn, or has handed over. False: it is stopping. */
@@ -445,7 +470,7 @@ life_join(struct engine *e)
 			continue;
 		if (life_refused(e, rc))
 			return false;
-		if (rc == -DER_OOG)
+		if (rc == -DER_OOG || rc == -DER_EVICTED)
 			log_every(
 			    60000, LOG_LVL_ERR,
 			    "this rank is out of service, because other ranks cannot work with "
@@ -455,7 +480,7 @@ life_join(struct engine *e)
 				  "this engine cannot join the system, and tries again: " ERR_F,
 				  ERR_P(rc));
 		life_revive_mgmt(e);
-		pause_until(e, xs_now_ns(e->sys) + RETRY_MS * 1000000ull);
+		join_pause(e);
 	}
 	return false;
 }
@@ -592,8 +617,8 @@ cut_off(struct engine *e)
 		    life_epoch_before(hlc_from_ns(env_unstepped_ns(e->env, ago_ms)), ago_ms);
 }
 
-void co_fn
-life_heartbeats(struct engine *e)
+static void co_fn
+heartbeats_run(struct engine *e, struct pulse *pulse)
 {
 	e->periods_ns = xs_now_ns(e->sys);
 	while (in_service(e)) {
@@ -603,6 +628,7 @@ life_heartbeats(struct engine *e)
 			cut_off(e);
 			return;
 		}
+		pulse_arm(pulse, life_next_period_ns(e, begin, HEARTBEAT_MS));
 		if (life_ceiling_is_due(e))
 			engine_ceiling_raise(e, 0);
 		life_mark(e);
@@ -615,8 +641,18 @@ life_heartbeats(struct engine *e)
 		case BEAT_OK:
 		case BEAT_FAILED:
 			life_end_mgmt(e, true);
-			pause_until(e, life_next_period_ns(e, begin, HEARTBEAT_MS));
+			life_sleep(e, life_next_period_ns(e, begin, HEARTBEAT_MS));
 			break;
 		}
 	}
+}
+
+void co_fn
+life_heartbeats(struct engine *e)
+{
+	struct pulse pulse = {.e = e};
+
+	xs_timer_init(&pulse.timer, pulse_fired, &pulse);
+	heartbeats_run(e, &pulse);
+	xs_timer_cancel(&pulse.timer);
 }

@@ -51,7 +51,7 @@ enum {
 	META_PAUSE_MS = 5,
 	IDLE_MS = 500,
 	STORE_S = 60,           /* between two stored positions */
-	STORE_NR = 16, /* positions in each scrub_freq, at least */
+	STORE_NR = 16,          /* positions in each scrub_freq, at least */
 	PARITY_CALL_MS = 10000, /* for one stripe */
 	URGENT_PAUSE_S = 2,     /* between urgent passes, for the repairs */
 	QUIET_S = 60,           /* after them at least, since lost values are met again and again */
@@ -70,8 +70,8 @@ struct scrubber {
 	uint64_t stepped_ns;      /* the end of the last step */
 	uuid_t *conts;            /* of this pass */
 	uint32_t cont_nr, cont_cap;
-	/* After STAGE_META its page is the tag of a dkey. Its bytes are those before that dkey, which
-	 * a resumption repeats. */
+	/* After STAGE_META its page is the tag of a dkey. Its bytes are those before that dkey,
+	 * which a resumption repeats. */
 	struct vos_scrub_pos pos;
 	bool skips; /* STAGE_PARITY has not come to the stored dkey yet */
 	uint64_t stored_ns;

@@ -185,8 +185,8 @@ struct mgmt {
 	struct co_waitq idle_wq;
 	struct co_waitq lead_wq;
 	struct co_waitq watch_wq;
-	uint64_t watch_epoch;  /* of the leadership for which beats were reset */
-	struct silence { /* leader/silence.c */
+	uint64_t watch_epoch;   /* of the leadership for which beats were reset */
+	struct silence {        /* leader/silence.c */
 		uint64_t at_ns; /* when the rest was found; 0 = not under this leadership */
 		uint64_t since_ns, others_since_ns;
 		uint64_t pools[SILENT_POOLS_MAX];
@@ -195,7 +195,7 @@ struct mgmt {
 	struct co_mutex absence_lock; /* svc_absence.c */
 	bool kicked;
 	uint32_t upgrade_nr; /* upgrades of pools under way */
-	struct beat *beats; /* by rank */
+	struct beat *beats;  /* by rank */
 	uint32_t beat_nr;
 	struct list ops;         /* pool_op */
 	struct list drivers;     /* of rebuilds (rebuild.c) */
@@ -396,7 +396,7 @@ int ms_capability(struct mgmt *mgmt, struct arena *a, const struct st_handle *h,
 struct ms_progress {
 	uint64_t obj_nr, rec_nr, bytes;
 	uint32_t seconds_left; /* an estimate; 0: there is none */
-	bool full; /* it waits for room on a target */
+	bool full;             /* it waits for room on a target */
 };
 /* Leader's background: rebuilds begin when they are due, and each has a driver. */
 void co_fn ms_rebuilds_look(struct mgmt *mgmt);

@@ -112,7 +112,7 @@ struct catch_into {
 	uint64_t stamped_to; /* with was_there: its storage may have lost what came later */
 	bool computed;       /* something came of it that is DTX_COMPUTED */
 	bool full;           /* there was no room for something */
-	bool leaves_room; /* as in struct pass */
+	bool leaves_room;    /* as in struct pass */
 	bool missed;         /* out: a value was left out, see move_misses_good_copy() */
 	bool from_others;    /* out: something was to be computed from what other members keep */
 	uint64_t computed_bytes; /* out: of cells, which are not in the stream */
@@ -137,7 +137,7 @@ struct pass {
 	uint32_t map_ver; /* a newer map ends it */
 	uint32_t up_ver;
 	uint64_t lo;
-	bool full; /* as in struct catch_into */
+	bool full;        /* as in struct catch_into */
 	bool leaves_room; /* it takes no value into the last part of a tier, which is for writers */
 	/* Is the shard `from` of that target to be fetched, and as which member of its group? 1:
 	 * yes. NULL: the pass is of a target that catches up. */

@@ -17,9 +17,9 @@
 #include "store/vos/usage/vos_usage.h"
 
 enum {
-	FULL_TRIES = 4, /* passes in a row without room, after which the rebuild fails */
+	FULL_TRIES = 4,       /* passes in a row without room, after which the rebuild fails */
 	FULL_PAUSE_MS = 5000, /* at least, between the later passes of one that waits instead */
-	STRAY_NR = 256, /* objects that are looked at between two yields */
+	STRAY_NR = 256,       /* objects that are looked at between two yields */
 };
 
 static bool

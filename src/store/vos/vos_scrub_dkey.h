@@ -1,6 +1,7 @@
 /*
- * The position of a scrub inside an object. A dkey can be too long to store, so a tag stands for it.
- * If the dkey is gone, or an earlier one has the same tag, the scrub repeats work and skips nothing.
+ * The position of a scrub inside an object. A dkey can be too long to store, so a tag stands for
+ * it. If the dkey is gone, or an earlier one has the same tag, the scrub repeats work and skips
+ * nothing.
  */
 #ifndef STORE_VOS_SCRUB_DKEY_H
 #define STORE_VOS_SCRUB_DKEY_H

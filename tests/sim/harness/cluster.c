@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include "base/err.h"
 #include "base/log.h"
@@ -883,6 +884,10 @@ sc_run_seeds(const char *program, uint64_t nr, void (*run)(uint64_t seed))
 		nr = strtoull(runs, NULL, 0);
 	else if (getenv("DAOS_TEST_BRIEF") != NULL)
 		nr = (nr + 3) / 4;
+	if (from != NULL && strcmp(from, "random") == 0) {
+		first = (uint64_t)time(NULL) << 16;
+		printf("sim: %s: seeds from %#" PRIx64 "\n", program, first);
+	}
 	if (one != NULL) {
 		first = strtoull(one, NULL, 0);
 		nr = 1;

@@ -51,7 +51,7 @@ static const struct {
     [RP] = {"RP_2 on both", OC_RP_2G1, true, true, false, false},
     [EC] = {"EC_2P1 on both", OC_EC_2P1G1, true, true, false, false},
     [RP_FIRST] = {"RP_2 on the first one", OC_RP_2G1, true, false, true, true},
-    /* the pool's containers are made to survive one loss: this one stays in the map */
+    /* the pool's self_heal keeps this one in the map */
     [RP_SECOND] = {"RP_2 on the second one", OC_RP_2G1, false, true, true, false},
     [RP_OTHERS] = {"RP_2 on others", OC_RP_2G1, false, false, true, true},
 };
@@ -430,6 +430,7 @@ long_absence(struct run *r)
 
 	sc_stop(&r->sc, r->first);
 	sim_run_for(r->sc.sim, 20 * SC_SEC); /* it is taken off the map */
+	sc_let_go(&r->sc, "tank", false);
 	sc_crash(&r->sc, r->second);
 	begin = sim_now_ns(r->sc.sim);
 	for (int i = 0; i < 6; i++)
@@ -461,6 +462,7 @@ long_absence(struct run *r)
 	SC_CHECK(sim_now_ns(r->sc.sim) < begin + SOON_MS * SC_MS);
 	sc_start(&r->sc, r->second);
 	all_back(r);
+	sc_let_go(&r->sc, "tank", true);
 	try_all(r, false);
 }
 

@@ -300,7 +300,7 @@ fate_of(const struct orphan *o)
 	return fate;
 }
 
-/* As dtx_absence_of(), or less: the list leaves out the replicas that were down from the start. */
+/* The least dtx_absence_of() of its groups, whether they go on or not. */
 static uint32_t
 absence_of(const struct orphan *o)
 {
@@ -312,7 +312,7 @@ absence_of(const struct orphan *o)
 
 		if (id == PLACE_NONE) {
 			if (absent && nr > 1)
-				least = MIN(least, MAX(MIN(bears, nr - 1), 1));
+				least = MIN(least, MAX(bears != UINT32_MAX ? bears : nr - 1, 1));
 			nr = 0;
 			bears = UINT32_MAX;
 			absent = false;

@@ -157,6 +157,16 @@ read_add(struct tx_plan *plan, const struct place *p, uint32_t idx)
 	return rc;
 }
 
+static uint32_t
+owner_nr(const struct place *p)
+{
+	uint32_t nr = 0;
+
+	for (uint32_t i = 0; i < p->group.shape.group_size; i++)
+		nr += !p->group.members[i].vacant;
+	return nr;
+}
+
 /* Those who keep a part, and, of coded data, the others: *nr of them are in ids already. */
 static int
 group_name(struct tx_plan *plan, const struct place *p, uint32_t *ids, uint32_t nr)
@@ -180,6 +190,8 @@ group_name(struct tx_plan *plan, const struct place *p, uint32_t *ids, uint32_t 
 	}
 	if (shape->parity_nr > 0)
 		ids[nr++] = TX_WHO_BEARS | bears;
+	else if (nr > 1 && nr < owner_nr(p))
+		ids[nr++] = TX_WHO_BEARS | (owner_nr(p) - 1);
 	return who_add(plan, ids, nr);
 }
 

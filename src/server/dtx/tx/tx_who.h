@@ -6,7 +6,8 @@
  *
  * Those that were away are not named: they fetch what came of it. Of a group of coded data, in
  * which not everybody keeps something of each change, all others are named too, as such, and how
- * many of the group may be absent: without that nobody could tell whether it goes on.
+ * many of the group may be absent: without that nobody could tell whether it goes on. Several
+ * replicas have that number too if another one was away.
  */
 #ifndef SERVER_TX_WHO_H
 #define SERVER_TX_WHO_H

@@ -156,7 +156,7 @@ struct attempt {
 	struct dtx_svc *svc;
 	struct dtx_change *c;
 	uint32_t map_ver;
-	uint32_t absence; /* dtx_absence_of() */
+	uint32_t absence;  /* dtx_absence_of() */
 	bool outsider;     /* the change does not concern the leader */
 	bool damaged;      /* somebody cannot even look for what is to be aborted */
 	uint64_t held;     /* epoch at which our own part is kept; 0: it is not */

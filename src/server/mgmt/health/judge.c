@@ -5,16 +5,13 @@
 
 /* Functions that explain why a rank is out of service come before health_rank_states(). */
 static void (*const system_kinds[])(struct health *h) = {
-    health_device_faults,   health_metadata_devices,
-    health_reach,           health_storage_ages,
-    health_empty_ranks, health_unsteady_ranks, health_rank_states,
-    health_failed_devices,  health_failed_targets,
-    health_damage,          health_lost_values,
-    health_unchecked,       health_after_restart,
-    health_after_theft,     health_service_after_failure,
-    health_certificates,    health_system_upgrade,
-    health_rolling_restart, health_clocks,
-    health_io_threads,      health_device_roles,
+    health_device_faults, health_metadata_devices, health_reach,
+    health_storage_ages,  health_empty_ranks,      health_unsteady_ranks,
+    health_rank_states,   health_failed_devices,   health_failed_targets,
+    health_damage,        health_lost_values,      health_unchecked,
+    health_after_restart, health_after_theft,      health_service_after_failure,
+    health_certificates,  health_system_upgrade,   health_rolling_restart,
+    health_clocks,        health_io_threads,       health_device_roles,
     health_records,
 };
 

@@ -6,7 +6,8 @@ health_unsteady_ranks(struct health *h)
 {
 	for (const struct health_rank *r = h->ranks; r < h->ranks + h->st->rank_nr; r++) {
 		enum steadiness verdict = ms_steadiness(h->mgmt, r->rank->rank);
-		struct finding f = {.severity = HEALTH_WARNING, .ranks = &r->rank->rank, .rank_nr = 1};
+		struct finding f = {
+		    .severity = HEALTH_WARNING, .ranks = &r->rank->rank, .rank_nr = 1};
 
 		if (verdict == RANK_STEADY || r->explained ||
 		    (r->state != SYS_ST_JOINED && r->state != SYS_ST_UNRESPONSIVE))
@@ -15,7 +16,8 @@ health_unsteady_ranks(struct health *h)
 		f.explains_ranks = ms_beat(h->mgmt, r->rank->rank, false)->steady.kept_out;
 		f.text = health_text(
 		    h, "Rank %u %s. %s. Check its log, and its server's memory, load and network.",
-		    r->rank->rank, verdict == RANK_FLAPS ? "fails again and again" : "runs too slowly",
+		    r->rank->rank,
+		    verdict == RANK_FLAPS ? "fails again and again" : "runs too slowly",
 		    f.explains_ranks ? "It is kept out of service until it runs steadily"
 				     : "It stays in service because some data needs it");
 		health_add(h, &f);

@@ -166,8 +166,8 @@ poll_add(struct poll *poll, const struct st_pool *pool, const struct st_target *
 		poll->ready_clock = says->move_ready_clock;
 	if (done && says->move_rc != 0)
 		poll->rc = says->move_rc;
-	poll->progress.full |= !done && says->move_ready_ver == pool->map_version &&
-			       says->move_rc == -DER_NOSPACE;
+	poll->progress.full |=
+	    !done && says->move_ready_ver == pool->map_version && says->move_rc == -DER_NOSPACE;
 	if (t->state == TGT_ST_UPIN && map_role_has_shards(t->role) &&
 	    says->map_clock < poll->copied_to)
 		poll->copied_to = says->map_clock;
@@ -578,8 +578,8 @@ ms_rebuilds_look(struct mgmt *mgmt)
 	 */
 	for (uint32_t i = 0; mgmt->leading && i < mgmt->st->pools.nr; i++) {
 		const struct st_pool *pool = mgmt->st->pools.v[i];
-		uint64_t down_by_ms =
-		    env_real_ns(xs_env(mgmt->xs)) / NS_PER_MS - ms_rebuild_delay_s(mgmt, pool) * 1000;
+		uint64_t down_by_ms = env_real_ns(xs_env(mgmt->xs)) / NS_PER_MS -
+				      ms_rebuild_delay_s(mgmt, pool) * 1000;
 
 		if (pool->state != POOL_ST_READY)
 			continue;

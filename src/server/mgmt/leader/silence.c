@@ -46,7 +46,8 @@ survey(struct mgmt *mgmt, struct silence *s, uint64_t now_ns)
 		uint64_t since_ns = all_served_ns(mgmt, pool, now_ns);
 
 		s->since_ns = MIN(s->since_ns, since_ns);
-		if (seconds_since(since_ns, now_ns) >= NAMED_AFTER_S && s->pool_nr < SILENT_POOLS_MAX)
+		if (seconds_since(since_ns, now_ns) >= NAMED_AFTER_S &&
+		    s->pool_nr < SILENT_POOLS_MAX)
 			s->pools[s->pool_nr++] = pool_tag(pool->uuid);
 		else
 			s->others_since_ns = MIN(s->others_since_ns, since_ns);

@@ -180,7 +180,7 @@ svc_join(struct mgmt *mgmt, struct ms_req *req)
 	if (rank != NULL && ms_reach_join(mgmt, rank->rank, msg) != 0)
 		return -DER_OOG;
 	if (is_known && !ms_steady_admit(mgmt, rank->rank, msg->incarnation, msg->crawls))
-		return -DER_OOG;
+		return -DER_EVICTED;
 	ms_cmd_start(mgmt, &cmd, MS_CMD_JOIN);
 	rc = is_known ? ms_restart_plan(mgmt, req, rank, &cmd) : 0;
 	if (rc != 0)

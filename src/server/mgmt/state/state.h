@@ -182,7 +182,7 @@ struct st_move {
 	uint32_t loss_ver;
 	uint32_t width;
 	uint32_t partial_fac[2];
-	uint32_t kept_ver; /* as in struct map_move */
+	uint32_t kept_ver;   /* as in struct map_move */
 	uint32_t goal_width; /* the width that the sources have found for the goal so far */
 	uint64_t begin_ms;   /* wall clock */
 	uint64_t step_ms;    /* when its last phase ended, or it was stopped; 0: unknown */

@@ -69,8 +69,8 @@ state_absences_cover(struct state *st, struct st_pool *pool, uint64_t epoch)
 static bool
 is_intact(const struct st_target *t)
 {
-	return t->copy_to != 0 && t->lacks_from != 1 && !t->needed && !t->reverted && !t->given_up &&
-	       t->recalled == 0;
+	return t->copy_to != 0 && t->lacks_from != 1 && !t->needed && !t->reverted &&
+	       !t->given_up && t->recalled == 0;
 }
 
 static bool

@@ -284,12 +284,66 @@ test_s3_keys_upgrade(void **state)
 	assert_int_equal(rd_fac_of(t, C2), 0);
 }
 
+static int
+confirm(struct twin *t, uint32_t versions_back, uint32_t tolerated)
+{
+	Ms__Cmd cmd;
+
+	start(&cmd, t, MS_CMD_ABSENCE_CONFIRM);
+	bytes16(&cmd.pool, P1);
+	cmd.known_map_version = state_pool(t->a, P1)->map_version - versions_back;
+	cmd.state = tolerated;
+	return apply(t, &cmd, NULL);
+}
+
+/* Ranks 1 and 2 go down, groups go on between the two failures, and rank 1 returns. */
+static bool
+first_overtakes(struct twin *t, uint32_t tolerated)
+{
+	bool overtakes;
+
+	assert_int_equal(rank_down(t, 1, 1000, false), 1);
+	if (tolerated != 0)
+		assert_int_equal(confirm(t, 0, tolerated), 0);
+	assert_int_equal(rank_down(t, 2, 2000, false), 1);
+	assert_int_equal(confirm(t, 1, 1), -DER_STALE);
+	assert_int_equal(confirm(t, 0, 1), 0);
+	through_snapshot(t);
+	assert_int_equal(join(t, 1, 1, "uri1", NULL), 0);
+	through_snapshot(t);
+	overtakes = target_of(t, 1)->overtakes;
+	assert_int_equal(target_of(t, 2)->lacks_from, overtakes ? 1000 : 2000);
+	assert_int_equal(join(t, 2, 2, "uri2", NULL), 0);
+	assert_false(target_of(t, 1)->overtakes);
+	for (uint32_t rank = 2; rank > 0; rank--)
+		assert_int_equal(caught_up(t, rank, target_of(t, rank)->up_ver), 0);
+	return overtakes;
+}
+
+static void
+test_overtaking(void **state)
+{
+	struct twin *t = *state;
+
+	joined(t);
+	t->a->features = t->b->features = FEAT_LAST_COPIES | FEAT_ABSENCES;
+	assert_int_equal(pool_begin(t, P1, "tank", GIB), 0);
+	assert_int_equal(pool_cmd(t, MS_CMD_POOL_READY, P1, 0), 0);
+	/* They share one fault domain, but the groups of this container do not mind. */
+	assert_int_equal(cont_create(t, P1, C1, "home"), 0);
+	assert_int_equal(set_prop(t, C1, DAOS_PROP_CO_REDUN_LVL, DAOS_PROP_CO_REDUN_RANK), 0);
+	assert_true(first_overtakes(t, 0));
+	assert_false(first_overtakes(t, 1));
+	assert_true(first_overtakes(t, 2));
+}
+
 int
 ranks_tests(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test_setup_teardown(test_join, setup, teardown),
 	    cmocka_unit_test_setup_teardown(test_away, setup, teardown),
+	    cmocka_unit_test_setup_teardown(test_overtaking, setup, teardown),
 	    cmocka_unit_test_setup_teardown(test_order, setup, teardown),
 	    cmocka_unit_test_setup_teardown(test_anew, setup, teardown),
 	    cmocka_unit_test_setup_teardown(test_s3_keys_upgrade, setup, teardown),

@@ -532,6 +532,10 @@ scene_restored_beside_down(uint64_t seed)
 	put_all(s, 0, 2);
 	sc_crash(sc, down);
 	SC_CHECK(sc_wait_one_lacks(sc, "tank", 20 * SC_SEC));
+	/* The pool goes on without it. Otherwise it would supply everything, and nobody would ask.
+	 */
+	sc_use(sc, 0);
+	SC_RC(daos_cont_create_snap(sc->clients[0].coh, &(daos_epoch_t){0}, NULL, NULL));
 	revert(s, node, copy);
 	sc_start(sc, node);
 	sc_start(sc, down);

@@ -1,0 +1,54 @@
+/* A pool heals without an operator: see test_heal.c. */
+#ifndef TESTS_SIM_HEAL_H
+#define TESTS_SIM_HEAL_H
+
+#include "cluster.h"
+
+enum { FILE_NR = 24, CELL_BYTES = 4096, FILE_CELL_NR = 4 };
+
+/* An array of two stripes. Each cell is filled with the number of the write that it is from. */
+struct file {
+	struct site *site;
+	daos_obj_id_t oid;
+	daos_handle_t oh;
+	uint32_t acked[FILE_CELL_NR], tried[FILE_CELL_NR];
+	bool busy;   /* a call is under way */
+	bool failed; /* the last one */
+};
+
+struct site {
+	struct sc sc;
+	uuid_t pool;
+	uint32_t rd_fac;
+	uint32_t version;
+	struct file files[FILE_NR];
+	uint32_t order[SC_ENGINES_MAX]; /* the nodes, shuffled */
+};
+
+/* Half of the files are replicated and half are coded, each tolerating rd_fac failures. */
+struct site *site_create(uint64_t seed, uint32_t engine_nr, uint32_t rd_fac, uint32_t delay_s);
+/* Start all engines, wait until the pool is whole, and check every copy. */
+void site_finish(struct site *s);
+void site_destroy(struct site *s);
+/* Begin a write or a checked read of each idle file. */
+void site_stir(struct site *s);
+/* Read and write every file that has at most rd_fac members among these nodes. */
+void site_check(struct site *s, uint32_t missing);
+void site_pass_ms(struct site *s, uint32_t ms);
+uint32_t site_lacking_nr(struct site *s);
+bool site_leads(const struct site *s, uint32_t node);
+
+static inline uint32_t
+roll(struct site *s, uint32_t nr)
+{
+	return (uint32_t)sim_rand_below(s->sc.sim, nr);
+}
+
+/* --- space.c --- */
+void scene_second_failure(uint64_t seed);
+void scene_no_room(uint64_t seed);
+void scene_space_rb(uint64_t seed);
+void scene_other_pool(uint64_t seed);
+void scene_scrub(uint64_t seed);
+
+#endif

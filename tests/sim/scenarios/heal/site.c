@@ -1,0 +1,232 @@
+/* The cluster and the files of the scenes: see heal.h. */
+#include <stdlib.h>
+
+#include <daos_prop.h>
+
+#include "heal.h"
+#include "server/engine/engine_internal.h"
+#include "stores.h"
+
+enum { CELL_WORDS = CELL_BYTES / sizeof(uint32_t), TIER_BYTES = 16 << 20 };
+
+static int
+cells_io(struct file *f, daos_handle_t th, uint32_t first, uint32_t nr, uint32_t *words, bool write)
+{
+	daos_recx_t recx = {(uint64_t)first * CELL_BYTES, (uint64_t)nr * CELL_BYTES};
+	struct sc_value v;
+
+	sc_value_init(&v, words, recx.rx_nr);
+	v.iod.iod_type = DAOS_IOD_ARRAY;
+	v.iod.iod_size = 1;
+	v.iod.iod_recxs = &recx;
+	return write ? daos_obj_update(f->oh, th, 0, &v.dkey, 1, &v.iod, &v.sgl, NULL)
+		     : daos_obj_fetch(f->oh, th, 0, &v.dkey, 1, &v.iod, &v.sgl, NULL, NULL);
+}
+
+static int
+cells_commit(struct file *f, uint32_t first, uint32_t nr, uint32_t *words)
+{
+	daos_handle_t th;
+	int rc;
+
+	SC_RC(daos_tx_open(f->site->sc.clients[0].coh, &th, 0, NULL));
+	rc = cells_io(f, th, first, nr, words, true);
+	if (rc == 0)
+		rc = daos_tx_commit(th, NULL);
+	SC_RC(daos_tx_close(th, NULL));
+	return rc;
+}
+
+static void co_fn
+file_write(void *arg)
+{
+	struct file *f = arg;
+	struct site *s = f->site;
+	bool whole = f->acked[0] == 0 || roll(s, 3) == 0;
+	uint32_t first = whole ? 0 : roll(s, FILE_CELL_NR), version = ++s->version;
+	uint32_t nr = whole ? FILE_CELL_NR : 1 + roll(s, FILE_CELL_NR - first);
+	uint32_t *words = calloc(nr, CELL_BYTES);
+
+	SC_CHECK(words != NULL);
+	for (uint32_t i = 0; i < nr * CELL_WORDS; i++)
+		words[i] = version;
+	f->failed =
+	    ((f - s->files) % 3 == 0 ? cells_commit(f, first, nr, words)
+				     : cells_io(f, DAOS_TX_NONE, first, nr, words, true)) != 0;
+	for (uint32_t c = first; c < first + nr; c++) {
+		f->tried[c] = version;
+		f->acked[c] = f->failed ? f->acked[c] : version;
+	}
+	free(words);
+	f->busy = false;
+}
+
+static void co_fn
+file_read(void *arg)
+{
+	uint32_t(*cells)[CELL_WORDS] = calloc(FILE_CELL_NR, CELL_BYTES);
+	struct file *f = arg;
+
+	SC_CHECK(cells != NULL);
+	f->failed = cells_io(f, DAOS_TX_NONE, 0, FILE_CELL_NR, cells[0], false) != 0;
+	for (uint32_t c = 0; !f->failed && c < FILE_CELL_NR; c++) {
+		SC_CHECK(cells[c][0] >= f->acked[c] && cells[c][0] <= f->tried[c]);
+		for (uint32_t i = 1; i < CELL_WORDS; i++)
+			SC_CHECK(cells[c][i] == cells[c][0]);
+		f->acked[c] = cells[c][0]; /* what was read must stay */
+	}
+	free(cells);
+	f->busy = false;
+}
+
+static void
+file_begin(struct file *f, void co_fn (*fn)(void *arg))
+{
+	f->busy = true;
+	sc_spawn(&f->site->sc, 0, fn, f);
+}
+
+static bool
+is_idle(void *file)
+{
+	return !((struct file *)file)->busy;
+}
+
+static void
+file_run(struct file *f, void co_fn (*fn)(void *arg))
+{
+	struct sim *sim = f->site->sc.sim;
+
+	SC_RC(sim_run_until(sim, is_idle, f, sim_now_ns(sim) + 30 * SC_SEC));
+	file_begin(f, fn);
+	SC_RC(sim_run_until(sim, is_idle, f, sim_now_ns(sim) + 30 * SC_SEC));
+	SC_CHECK(!f->failed);
+}
+
+void
+site_stir(struct site *s)
+{
+	for (struct file *f = s->files; f < s->files + FILE_NR; f++)
+		if (!f->busy)
+			file_begin(f, roll(s, 3) == 0 ? file_read : file_write);
+}
+
+void
+site_check(struct site *s, uint32_t missing)
+{
+	for (struct file *f = s->files; f < s->files + FILE_NR; f++) {
+		uint32_t nodes[SC_ENGINES_MAX], missing_nr = 0;
+		struct sc_value v;
+
+		sc_value_init(&v, NULL, 0);
+		for (uint32_t m = sc_members(&s->sc, f->oid, &v.dkey, nodes); m-- > 0;)
+			missing_nr += missing >> nodes[m] & 1;
+		if (missing_nr > s->rd_fac)
+			continue;
+		file_run(f, file_read);
+		file_run(f, file_write);
+	}
+}
+
+void
+site_pass_ms(struct site *s, uint32_t ms)
+{
+	sim_run_for(s->sc.sim, ms * SC_MS);
+}
+
+uint32_t
+site_lacking_nr(struct site *s)
+{
+	struct sc_whole whole;
+
+	SC_RC(sc_ask_whole(&s->sc, "tank", &whole));
+	return whole.lacking_nr;
+}
+
+bool
+site_leads(const struct site *s, uint32_t node)
+{
+	const struct engine *e = s->sc.nodes[node].engine;
+
+	return e != NULL && e->mgmt != NULL && mgmt_is_leader(e->mgmt);
+}
+
+struct site *
+site_create(uint64_t seed, uint32_t engine_nr, uint32_t rd_fac, uint32_t delay_s)
+{
+	static const daos_oclass_id_t classes[2][2] = {{OC_RP_2G1, OC_EC_2P1G1},
+						       {OC_RP_3G1, OC_EC_2P2G1}};
+	struct daos_prop_entry props[] = {
+	    {.dpe_type = DAOS_PROP_CO_REDUN_FAC, .dpe_val = rd_fac},
+	    {.dpe_type = DAOS_PROP_CO_EC_CELL_SZ, .dpe_val = CELL_BYTES},
+	    {.dpe_type = DAOS_PROP_CO_CSUM, .dpe_val = DAOS_PROP_CO_CSUM_CRC32}};
+	struct sc_conf conf = {.seed = seed,
+			       .engine_nr = engine_nr,
+			       .target_nr = 1,
+			       .client_nr = 1,
+			       .rebuild_delay_s = delay_s};
+	struct site *s = calloc(1, sizeof(*s));
+	char pool[37];
+
+	SC_CHECK(s != NULL);
+	s->rd_fac = rd_fac;
+	sc_open_tank(&s->sc, &conf, TIER_BYTES, TIER_BYTES);
+	sc_connect(&s->sc, "tank", "c", &(daos_prop_t){.dpp_nr = 3, .dpp_entries = props});
+	SC_CHECK(sc_wait_replicas(&s->sc, 5, 60 * SC_SEC));
+	stores_pool(&s->sc, 0, pool);
+	SC_RC(uuid_parse(pool, s->pool));
+	for (uint32_t i = 0; i < engine_nr; i++) {
+		uint32_t k = roll(s, i + 1);
+
+		s->order[i] = s->order[k];
+		s->order[k] = i;
+	}
+	for (uint32_t i = 0; i < FILE_NR; i++) {
+		struct file *f = &s->files[i];
+
+		*f = (struct file){.site = s, .oid.lo = i + 1};
+		sc_use(&s->sc, 0);
+		SC_RC(daos_obj_generate_oid(s->sc.clients[0].coh, &f->oid, DAOS_OT_MULTI_HASHED,
+					    classes[rd_fac - 1][i % 2], 0, 0));
+		SC_RC(daos_obj_open(s->sc.clients[0].coh, f->oid, DAOS_OO_RW, &f->oh, NULL));
+		file_run(f, file_write);
+	}
+	site_pass_ms(s, 6000);
+	return s;
+}
+
+void
+site_destroy(struct site *s)
+{
+	SC_CHECK(sc_join(&s->sc, 150 * SC_SEC));
+	sc_use(&s->sc, 0);
+	for (struct file *f = s->files; f < s->files + FILE_NR; f++)
+		SC_RC(daos_obj_close(f->oh, NULL));
+	sc_disconnect(&s->sc);
+	sc_close(&s->sc);
+	free(s);
+}
+
+void
+site_finish(struct site *s)
+{
+	for (uint32_t n = 0; n < s->sc.conf.engine_nr; n++)
+		if (s->sc.nodes[n].engine == NULL)
+			sc_start(&s->sc, n);
+	SC_CHECK(sc_wait_whole(&s->sc, "tank", 180 * SC_SEC));
+	SC_CHECK(sc_wait_rebuilt(&s->sc, "tank", 120 * SC_SEC));
+	SC_CHECK(sc_join(&s->sc, 150 * SC_SEC));
+	site_pass_ms(s, 2000);
+	for (struct file *f = s->files; f < s->files + FILE_NR; f++) {
+		file_run(f, file_read);
+		sc_use(&s->sc, 0);
+		SC_RC(daos_obj_verify(s->sc.clients[0].coh, f->oid, DAOS_EPOCH_MAX));
+	}
+	/* The scenes strike the first nodes, whose copies now have to serve. */
+	SC_CHECK(sc_wait_replicas(&s->sc, 5, 120 * SC_SEC));
+	for (uint32_t i = 0; i < s->rd_fac; i++)
+		sc_crash(&s->sc, s->order[s->sc.conf.engine_nr - 1 - i]);
+	for (struct file *f = s->files; f < s->files + FILE_NR; f++)
+		file_run(f, file_read);
+	site_destroy(s);
+}

@@ -1,0 +1,203 @@
+/* Scenes about what recovery costs in space and in repeated work. */
+#include <daos_prop.h>
+
+#include "findings.h"
+#include "heal.h"
+#include "proto/object/catch_proto.h"
+#include "proto/opcodes.h"
+#include "server/engine/engine_internal.h"
+
+enum { BLOB_BYTES = 128 << 10 };
+enum blob_op { BLOB_PUT, BLOB_PUNCH };
+
+static int
+blob(struct site *s, uint64_t object, uint64_t dkey, enum blob_op op)
+{
+	static uint8_t data[BLOB_BYTES];
+	daos_obj_id_t oid = {.lo = 1000 + object};
+	struct sc_value v;
+	daos_handle_t oh;
+	int rc;
+
+	sc_use(&s->sc, 0);
+	SC_RC(daos_obj_generate_oid(s->sc.clients[0].coh, &oid, DAOS_OT_MULTI_HASHED,
+				    s->rd_fac == 1 ? OC_RP_2GX : OC_RP_3G1, 0, 0));
+	SC_RC(daos_obj_open(s->sc.clients[0].coh, oid, DAOS_OO_RW, &oh, NULL));
+	sc_value_init(&v, data, sizeof(data));
+	d_iov_set(&v.dkey, &dkey, sizeof(dkey));
+	rc = op == BLOB_PUT ? daos_obj_update(oh, DAOS_TX_NONE, 0, &v.dkey, 1, &v.iod, &v.sgl, NULL)
+			    : daos_obj_punch(oh, DAOS_TX_NONE, 0, NULL);
+	SC_RC(daos_obj_close(oh, NULL));
+	return rc;
+}
+
+static struct pool_shard *
+shard_of(struct site *s, uint32_t node)
+{
+	return pool_shard_find(&s->sc.nodes[node].engine->targets[0].pools, s->pool);
+}
+
+static struct vos_space
+space_of(struct site *s, uint32_t node)
+{
+	struct vos_space space;
+
+	SC_CHECK(pool_shard_space(shard_of(s, node), &space, NULL));
+	return space;
+}
+
+/* Of all but the first two nodes. */
+static uint64_t
+survivors_bytes(struct site *s)
+{
+	uint64_t sum = 0;
+
+	for (uint32_t i = 2; i < s->sc.conf.engine_nr; i++)
+		sum += space_of(s, s->order[i]).nvme_used;
+	return sum;
+}
+
+static bool
+is_last_step(const struct sim_net_msg *msg, void *arg)
+{
+	return sc_msg_has(msg, OPC_CATCH, CATCH_IDS);
+}
+
+/* The first rebuild has copied everything, but cannot end. The second one copies only the rest. */
+void
+scene_second_failure(uint64_t seed)
+{
+	struct site *s = site_create(seed, 7, 2, 3);
+	uint64_t before, first, second = 0;
+
+	for (uint32_t i = 0; i < 80; i++)
+		SC_RC(blob(s, i, 0, BLOB_PUT));
+	before = survivors_bytes(s);
+	sim_net_lose_if(s->sc.sn, is_last_step, NULL);
+	sc_crash(&s->sc, s->order[0]);
+	site_pass_ms(s, 12000);
+	first = survivors_bytes(s) - before;
+	SC_CHECK(first > 10ull * BLOB_BYTES);
+	sc_crash(&s->sc, s->order[1]);
+	site_stir(s);
+	site_pass_ms(s, 6000);
+	sim_net_lose_if(s->sc.sn, NULL, NULL);
+	SC_CHECK(sc_wait_rebuilt(&s->sc, "tank", 60 * SC_SEC));
+	for (uint32_t i = 2; i < s->sc.conf.engine_nr; i++)
+		second += shard_of(s, s->order[i])->move.bytes;
+	SC_CHECK(first + second <= (survivors_bytes(s) - before) * 115 / 100);
+	site_finish(s);
+}
+
+/* Returns how many objects it has tried. Later ones fill the targets that still have room. */
+static uint32_t
+fill(struct site *s)
+{
+	uint32_t nr = 0;
+
+	for (uint32_t refused_nr = 0; refused_nr < 20; nr++) {
+		int rc = blob(s, nr, 0, BLOB_PUT);
+
+		SC_CHECK(rc == 0 || rc == -DER_NOSPACE);
+		refused_nr += rc != 0;
+	}
+	return nr;
+}
+
+static void
+keep_for_rebuild(struct site *s, uint32_t pct)
+{
+	sc_pool_set(&s->sc, "tank", DAOS_PROP_PO_SPACE_RB, pct);
+	site_pass_ms(s, 2000);
+}
+
+/* The rebuild does not fit. Writers go on, and so does the rebuild after a deletion. */
+void
+scene_no_room(uint64_t seed)
+{
+	struct site *s = site_create(seed, 5, 1, 3);
+	uint32_t nr;
+
+	keep_for_rebuild(s, 10);
+	nr = fill(s);
+	sc_crash(&s->sc, s->order[0]);
+	SC_CHECK(sc_wait_finding(&s->sc, "rebuild_waits", SC_ANY_NODE, true, 30 * SC_SEC));
+	site_pass_ms(s, 10000);
+	for (uint32_t i = 1; i < 5; i++)
+		SC_CHECK(space_of(s, s->order[i]).nvme_free >= 2ull * BLOB_BYTES);
+	site_check(s, 0);
+	for (uint32_t i = 0; i < nr; i += 2)
+		SC_RC(blob(s, i, 0, BLOB_PUNCH));
+	site_pass_ms(s, 20000);
+	SC_CHECK(sc_wait_rebuilt(&s->sc, "tank", SC_SEC));
+	site_finish(s);
+}
+
+void
+scene_space_rb(uint64_t seed)
+{
+	struct site *s = site_create(seed, 5, 1, 3);
+
+	keep_for_rebuild(s, 50);
+	SC_CHECK(fill(s) > 100);
+	for (uint32_t n = 0; n < 5; n++)
+		SC_CHECK(space_of(s, n).nvme_free >= space_of(s, n).nvme_total / 100 * 49);
+	sc_crash(&s->sc, s->order[0]);
+	site_pass_ms(s, 10000);
+	SC_CHECK(sc_wait_rebuilt(&s->sc, "tank", 30 * SC_SEC));
+	site_check(s, 0);
+	site_destroy(s);
+}
+
+/* A pool that goes on counting on a dead rank keeps its history. Another one does not. */
+void
+scene_other_pool(uint64_t seed)
+{
+	struct site *s = site_create(seed, 5, 1, 3);
+	daos_handle_t coh = s->sc.clients[0].coh;
+	daos_epoch_range_t snapshot;
+	uint64_t before;
+
+	SC_RC(sc_pool_create(&s->sc, "other", 16 << 20, 0));
+	sc_let_go(&s->sc, "other", false);
+	sc_crash(&s->sc, s->order[0]);
+	site_pass_ms(s, 30000);
+	before = survivors_bytes(s);
+	for (uint32_t i = 0; i < 20; i++)
+		SC_RC(blob(s, i, 0, BLOB_PUT));
+	SC_RC(daos_cont_create_snap(coh, &snapshot.epr_lo, NULL, NULL));
+	snapshot.epr_hi = snapshot.epr_lo;
+	for (uint32_t i = 0; i < 20; i++)
+		SC_RC(blob(s, i, 0, BLOB_PUNCH));
+	SC_CHECK(survivors_bytes(s) > before + 10ull * BLOB_BYTES);
+	SC_RC(daos_cont_destroy_snap(coh, snapshot, NULL));
+	site_pass_ms(s, 100000);
+	SC_CHECK(survivors_bytes(s) < before + BLOB_BYTES);
+	site_destroy(s);
+}
+
+/* A pass over one large object ends, although no run of the engine lasts a third of it. */
+void
+scene_scrub(uint64_t seed)
+{
+	struct site *s = site_create(seed, 5, 2, 0);
+	uint32_t node = 0, run_nr = 0;
+	uint64_t compared = 0;
+
+	for (uint32_t i = 0; i < 80; i++)
+		SC_RC(blob(s, 0, i, BLOB_PUT));
+	while (space_of(s, node).nvme_used < 80ull * BLOB_BYTES)
+		node++;
+	sc_pool_set(&s->sc, "tank", DAOS_PROP_PO_SCRUB_MODE, DAOS_SCRUB_MODE_TIMED);
+	sc_pool_set(&s->sc, "tank", DAOS_PROP_PO_SCRUB_FREQ, 40);
+	sc_let_go(&s->sc, "tank", false);
+	do {
+		SC_CHECK(++run_nr < 9);
+		(seed % 2 == 0 ? sc_stop : sc_crash)(&s->sc, node);
+		sc_start(&s->sc, node);
+		site_pass_ms(s, 12000);
+		compared += shard_of(s, node)->scrub.total_bytes;
+	} while (shard_of(s, node)->scrub.pass_nr == 0);
+	SC_CHECK(run_nr > 1 && compared >= 80ull * BLOB_BYTES);
+	site_destroy(s);
+}
