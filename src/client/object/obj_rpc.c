@@ -21,6 +21,7 @@
 #include "client/object/receipt_rpc.h"
 #include "base/cleanup.h"
 #include "base/err.h"
+#include "net/rpc/rpc_stuck.h"
 #include "proto/opcodes.h"
 #include "base/log.h"
 
@@ -234,6 +235,47 @@ own_clock_refused(const struct attempt *at, const struct rpc_call *call)
 	       (at->latest || !reads_past(r) || tx_read_epoch(r->op, r->obj->cont) <= call->hlc);
 }
 
+struct hail {
+	struct xs_timer timer;
+	struct rpc_peer *peer;
+	struct rpc_call *call;
+	uint64_t heard_ns;
+};
+
+static void
+hail_expired(struct xs_timer *t)
+{
+	struct hail *h = t->arg;
+
+	if (rpc_peer_heard_ns(h->peer) == h->heard_ns)
+		rpc_call_cancel(h->call);
+}
+
+/* A client that was idle may have missed the map without this target. If the target does not even
+ * answer a ping, the client asks for a new map after a second instead of three. */
+static int co_fn
+attempt_call(const struct attempt *at, struct rpc_peer *peer, struct rpc_call *call)
+{
+	enum { HAIL_MS = 1000 };
+	struct op *op = at->r->op;
+	uint64_t now_ns = xs_now_ns(op->ctx->xs), heard_ns = rpc_peer_heard_ns(peer);
+	struct hail h;
+	int rc;
+
+	if (heard_ns == 0 || now_ns < heard_ns + 2 * LEASE_MS * 1000000ull ||
+	    at->r->obj->shape.group_size == 1 ||
+	    now_ns > at->begin_ns + (LEASE_MS + HAIL_MS) * 1000000ull)
+		return op_rpc(op, peer, call);
+	h = (struct hail){.peer = peer, .call = call, .heard_ns = heard_ns};
+	xs_timer_init(&h.timer, hail_expired, &h);
+	xs_timer_arm(op->ctx->xs, &h.timer, now_ns + HAIL_MS * 1000000ull);
+	rc = op_rpc(op, peer, call);
+	xs_timer_cancel(&h.timer);
+	return rc == -DER_CANCELED && xs_now_ns(op->ctx->xs) >= now_ns + HAIL_MS * 1000000ull
+		   ? -DER_UNREACH
+		   : rc;
+}
+
 /* Send once. *ret_verdict says what the result means. A short request gives *buf back before it
  * waits, so that many in flight use one buffer. */
 static int co_fn
@@ -262,7 +304,7 @@ attempt_send(struct attempt *at, struct rpc_peer *peer, void **buf, enum verdict
 		at->ident->open = true;
 		receipt_sending(r, at->ident, at->map_ver);
 	}
-	rc = op_rpc(r->op, peer, &call);
+	rc = attempt_call(at, peer, &call);
 	if (rc != 0) {
 		*ret_verdict = judge_transport(rc);
 		if (*ret_verdict == V_REFRESH)

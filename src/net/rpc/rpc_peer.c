@@ -35,6 +35,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "net/rpc/rpc_internal.h"
+#include "net/rpc/rpc_stuck.h"
 
 enum { IN_PLACE_MIN = 24 << 10 }; /* two such bodies do not share a message anyway */
 
@@ -755,6 +756,12 @@ rpc_peer_check(struct rpc_peer *peer, uint64_t now)
 	rpc_peer_fail(peer);
 	list_del(&peer->active_link);
 	return UINT64_MAX;
+}
+
+uint64_t
+rpc_peer_heard_ns(const struct rpc_peer *peer)
+{
+	return peer->heard_ns;
 }
 
 void

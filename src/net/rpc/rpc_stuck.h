@@ -13,5 +13,7 @@ void rpc_ep_stuck_while(struct rpc_ep *ep, const _Atomic bool *flag);
 /* The caller's side. fn is told of a peer when a call to it has ended without a reply, and each
  * second while one waits. fn must not call anything here. */
 void rpc_ep_on_doubt(struct rpc_ep *ep, void (*fn)(const char *uri, void *arg), void *arg);
+/* When anything last came from the peer, even the answer to a ping; 0: never. */
+uint64_t rpc_peer_heard_ns(const struct rpc_peer *peer);
 
 #endif
