@@ -19,6 +19,7 @@ const struct feature feature_rows[] = {
     {FEAT_RANK_REMOVAL, "rank removal", FEATURE_OF_SYSTEM},
     {FEAT_LAST_COPIES, "last copies", FEATURE_OF_SYSTEM},
     {FEAT_ABSENCES, "absences", FEATURE_OF_SYSTEM},
+    {FEAT_EXTEND_IN_PARTS, "extension in parts", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 4},
     {FEAT_SYSTEM_TIME, "system time", FEATURE_OF_SYSTEM},
     {FEAT_STORAGE_MARKS, "storage marks", FEATURE_OF_SYSTEM},
 

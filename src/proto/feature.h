@@ -46,7 +46,8 @@
 
 /* Every rank without a lease is marked down, OPC_MS_ABSENCE_CONFIRM, and copies that outlast a
  * change of the goals. */
-#define FEAT_ABSENCES (1ull << 28)
+#define FEAT_ABSENCES        (1ull << 28)
+#define FEAT_EXTEND_IN_PARTS (1ull << 29) /* placement reads TGT_COPY_ENTERING */
 
 #define FEAT_PIPELINES     (1ull << 47) /* OPC_OBJ_PIPELINE */
 #define FEAT_SNAP_SCHEDULE (1ull << 49) /* the service takes snapshots by a schedule */

@@ -31,6 +31,7 @@ enum tgt_copy {
 	TGT_COPY_MIXED = 8, /* only in the record of a loss: a resync may have added later writes */
 	TGT_COPY_DIVERGED = 16,  /* the same, and a newer copy may lack those writes */
 	TGT_COPY_OVERTAKES = 32, /* it resyncs without the targets that went down after it */
+	TGT_COPY_ENTERING = 64,  /* it counts as NEW for the groups of map_move.rest */
 };
 
 #define MAP_NO_TARGET UINT32_MAX
@@ -51,6 +52,7 @@ struct map_target {
 	uint32_t goal;    /* its role when the rebuild ends */
 	uint32_t copy;    /* enum tgt_copy */
 };
+enum { MAP_PART_NR = 1 << 16 };
 /* Where a rebuild stands (server/rebuild/README.md). */
 struct map_move {
 	uint32_t phase;      /* enum move_phase */
@@ -67,6 +69,9 @@ struct map_move {
 	 * a member (absence.h). A later copy of the same map version may have a lower number. */
 	uint32_t unconfirmed;
 	uint32_t kept_ver; /* not 0: copies made since this map version may outlast a PURGE */
+	/* Of MAP_PART_NR parts of all groups, so many are placed without the entering targets, now
+	 * and when the rebuild ends. */
+	uint32_t rest, goal_rest;
 };
 struct map_rank {
 	uint32_t rank;

@@ -48,6 +48,9 @@ struct pool_map {
 	 * Owned; NULL if no target that left before them keeps any shards. */
 	struct pool_map *before;
 	uint32_t join_seq;
+	/* The layout without the entering targets, for so many parts. Owned; NULL if that is 0. */
+	struct pool_map *rest;
+	uint32_t rest_nr;
 
 	struct map_run *runs; /* by id */
 	uint32_t run_nr;

@@ -427,12 +427,15 @@ int
 place_group(const struct pool_map *map, daos_obj_id_t oid, const struct oclass_shape *shape,
 	    uint32_t group, struct place_shard *ret_shards)
 {
-	const struct pool_map *layout = map;
+	const struct pool_map *layout;
 	uint32_t kept_seq;
 
 	if (group >= shape->group_nr || shape->group_size == 0 ||
 	    shape->group_size > PLACE_SHARD_MAX)
 		return -DER_INVAL;
+	if (map->rest != NULL && hash_combine(oid_hash(oid), group) % MAP_PART_NR < map->rest_nr)
+		map = map->rest;
+	layout = map;
 	/* The oldest layout that keeps a shard of the group counts. */
 	for (const struct pool_map *m = map; m->before != NULL; m = m->before)
 		if (place_in(m->before, oid, shape, group, ret_shards, &kept_seq) == 0 &&

@@ -34,6 +34,7 @@ map_free(struct pool_map *map)
 	map_free(map->goal);
 	map_free(map->former);
 	map_free(map->before);
+	map_free(map->rest);
 	free(map->strings);
 	free(map->ranks);
 	free(map->runs);
@@ -457,6 +458,7 @@ prepare(struct pool_map *map)
 /* Which layout of a message is meant. All zero is the present one. */
 struct moment {
 	bool of_goals;
+	bool of_rest;
 	uint32_t before_out_seq;
 };
 
@@ -487,6 +489,9 @@ layout_create(const Mgmt__PoolMap *msg, struct moment at, uint32_t below_seq,
 		reach_goals(map);
 	if (rc == 0 && at.before_out_seq != 0)
 		undo_departures(map, at.before_out_seq);
+	for (uint32_t i = 0; rc == 0 && at.of_rest && i < map->run_nr; i++)
+		if ((map->runs[i].first.copy & TGT_COPY_ENTERING) != 0)
+			map->runs[i].first.role = TGT_ROLE_NEW;
 	if (rc == 0) {
 		map->join_seq = undo_entries(map, below_seq);
 		rc = prepare(map);
@@ -498,13 +503,27 @@ layout_create(const Mgmt__PoolMap *msg, struct moment at, uint32_t below_seq,
 
 /* With the layouts before it. */
 static int
-layouts_create(const Mgmt__PoolMap *msg, struct moment at, struct pool_map **ret_map)
+chain_create(const Mgmt__PoolMap *msg, struct moment at, struct pool_map **ret_map)
 {
 	int rc = layout_create(msg, at, UINT32_MAX, ret_map);
 
 	for (struct pool_map *map = *ret_map; rc == 0 && map->join_seq != 0; map = map->before)
 		rc = layout_create(msg, at, map->join_seq, &map->before);
 	return rc;
+}
+
+/* Also with that of the groups which an extension has not moved yet. */
+static int
+layouts_create(const Mgmt__PoolMap *msg, struct moment at, struct pool_map **ret_map)
+{
+	uint32_t rest_nr = at.of_goals ? msg->goal_rest : msg->rest;
+	int rc = chain_create(msg, at, ret_map);
+
+	if (rc != 0 || rest_nr == 0)
+		return rc;
+	at.of_rest = true;
+	(*ret_map)->rest_nr = rest_nr;
+	return chain_create(msg, at, &(*ret_map)->rest);
 }
 
 static bool
@@ -554,7 +573,7 @@ pool_map_from_msg(const struct Mgmt__PoolMap *msg, struct pool_map **ret_map)
 	int rc = layouts_create(msg, (struct moment){0}, &map);
 	bool recalls = rc == 0 && last_departure(map, TGT_COPY_RECALLED) != 0;
 
-	if (rc == 0 && (recalls || has_goals(map)))
+	if (rc == 0 && (recalls || has_goals(map) || msg->goal_rest != msg->rest))
 		rc = layouts_create(msg, (struct moment){.of_goals = true}, &map->goal);
 	if (rc == 0 && recalls)
 		rc = formers_create(msg, map);
@@ -571,6 +590,8 @@ pool_map_from_msg(const struct Mgmt__PoolMap *msg, struct pool_map **ret_map)
 	    .recalls = recalls,
 	    .unconfirmed = msg->unconfirmed,
 	    .kept_ver = msg->kept_ver,
+	    .rest = msg->rest,
+	    .goal_rest = msg->goal_rest,
 	};
 	map->features = msg->features;
 	map->packed_len = mgmt__pool_map__get_packed_size(msg);
@@ -691,6 +712,7 @@ pool_map_member_domain_nr(const struct pool_map *map, bool rank_level)
 uint32_t
 pool_map_usable_domain_nr(const struct pool_map *map, bool rank_level)
 {
+	map = map->rest != NULL ? map->rest : map;
 	return map->usable_dom_nr[rank_level ? MAP_LVL_RANK : MAP_LVL_NODE];
 }
 

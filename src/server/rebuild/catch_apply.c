@@ -15,6 +15,7 @@
 #include "server/cont/cont_snaps.h"
 #include "server/rebuild/catch.h"
 #include "server/rebuild/move.h"
+#include "store/vos/vos_reserve.h"
 
 enum { INDEX_BYTES = 256 }; /* about what the index takes for a value and its keys */
 
@@ -526,6 +527,16 @@ between_parity(const struct catch_coded *c)
 	return c->l.p > 0 && ec_is_parity(&c->l, c->from) && ec_is_parity(&c->l, c->to);
 }
 
+/* A part of an extension frees more than it takes, so it may borrow the store's reserve. */
+static bool
+frees_more(const struct pool_shard *pool)
+{
+	const struct map_move *move = pool_map_move(pool->map);
+
+	return move->goal_rest != move->rest && move->phase != MOVE_WAIT &&
+	       !vos_pool_reserve_is_scarce(pool->vos);
+}
+
 static int co_fn
 apply_value(struct apply *a, struct change *c)
 {
@@ -544,6 +555,7 @@ apply_value(struct apply *a, struct change *c)
 	    .iod_nr = 1,
 	    .hold = hold_of(a, c->rec),
 	    .lost = lost,
+	    .gives_back = frees_more(a->into->cont->pool),
 	    .order = &blind,
 	};
 	struct vos_range parity;

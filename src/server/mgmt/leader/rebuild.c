@@ -305,6 +305,7 @@ static void co_fn
 step(struct driver *d, uint32_t next, uint64_t copied_to, int failed)
 {
 	Ms__MoveStep msg = MS__MOVE_STEP__INIT;
+	const struct st_pool *pool;
 	Ms__Cmd cmd;
 
 	msg.map_version = d->map_ver;
@@ -321,7 +322,11 @@ step(struct driver *d, uint32_t next, uint64_t copied_to, int failed)
 	if (ms_commit(d->mgmt, &cmd, NULL) != 0)
 		return;
 	ms_map_spread(d->mgmt, d->pool);
-	if (failed != 0)
+	pool = state_pool(d->mgmt->st, d->pool);
+	if (failed != 0 && pool != NULL && pool->move.status == 0)
+		log_note("pool " UUID_F ": the extension goes on in smaller parts",
+			 UUID_P(d->pool));
+	else if (failed != 0)
 		log_err("pool " UUID_F ": the rebuild has failed: " ERR_F, UUID_P(d->pool),
 			ERR_P(failed));
 	else if (next == MOVE_NONE)

@@ -61,6 +61,7 @@ target_of(const Mgmt__Target *run, uint32_t n, const struct st_pool *pool, uint6
 
 	t.recalled = (run->copy & TGT_COPY_RECALLED) != 0 ? run->role : 0;
 	t.absence = (struct absence){{0}};
+	t.entering = (run->copy & TGT_COPY_ENTERING) != 0;
 	t.former &= (run->copy & TGT_COPY_FORMER) != 0;
 	if (t.fseq != run->fseq ||
 	    (run->lacks_from == 0 && run->role != TGT_ROLE_PARTIAL && !t.former))
@@ -176,6 +177,8 @@ map_take(struct state *st, const Mgmt__PoolMap *map, const struct notes *notes)
 	pool->move.layout_ver = map->layout_ver;
 	pool->move.loss_ver = map->loss_ver;
 	pool->move.width = map->width;
+	pool->move.rest = map->rest;
+	pool->move.goal_rest = map->goal_rest;
 	pool->move.partial_fac[false] = map->partial_node_fac;
 	pool->move.partial_fac[true] = map->partial_rank_fac;
 	pool->move.phase = MOVE_NONE;

@@ -137,6 +137,8 @@ header_msg(struct arena *a, const struct st_pool *pool)
 	m->width = pool->move.width;
 	m->unconfirmed = state_unconfirmed(pool);
 	m->kept_ver = pool->move.kept_ver;
+	m->rest = pool->move.rest;
+	m->goal_rest = pool->move.goal_rest;
 	m->partial_node_fac = pool->move.partial_fac[false];
 	m->partial_rank_fac = pool->move.partial_fac[true];
 	return m->pool_uuid.data != NULL ? m : NULL;

@@ -125,6 +125,9 @@ move_msg(const struct st_move *move)
 	m.begin_ms = move->begin_ms;
 	m.step_ms = move->step_ms;
 	m.kept_ver = move->kept_ver;
+	m.rest = move->rest;
+	m.goal_rest = move->goal_rest;
+	m.stride = move->stride;
 	m.layout_ver = move->layout_ver;
 	m.loss_ver = move->loss_ver;
 	m.width = move->width;
@@ -172,6 +175,7 @@ put_pool(struct codec_wr *wr, const struct st_pool *pool)
 		t[i].excluded = pool->targets[i].excluded;
 		t[i].failed = pool->targets[i].failed;
 		t[i].blank = pool->targets[i].blank;
+		t[i].entering = pool->targets[i].entering;
 		t[i].overtakes = pool->targets[i].overtakes;
 		t[i].missed_ver = pool->targets[i].absence.missed_ver;
 		t[i].n_missed_ver = t[i].missed_ver[0] != 0 ? ABSENCE_TOLERATED_MAX : 0;
@@ -525,6 +529,9 @@ move_of(const Ms__SnapMove *m)
 	    .begin_ms = m->begin_ms,
 	    .step_ms = m->step_ms,
 	    .kept_ver = m->kept_ver,
+	    .rest = m->rest,
+	    .goal_rest = m->goal_rest,
+	    .stride = m->stride,
 	    .layout_ver = m->layout_ver,
 	    .width = m->width,
 	    .goal_width = m->goal_width,
@@ -604,6 +611,7 @@ get_pool(struct state *st, const Ms__SnapPool *m)
 		    .excluded = m->targets[i]->excluded,
 		    .failed = m->targets[i]->failed,
 		    .blank = m->targets[i]->blank,
+		    .entering = m->targets[i]->entering,
 		    .overtakes = m->targets[i]->overtakes,
 		    .absence = absence_of(m->targets[i]),
 		    .first_down_ms = m->targets[i]->first_down_ms,

@@ -170,6 +170,7 @@ struct st_target {
 	bool marked;       /* only while one command is applied */
 	/* With FEAT_ABSENCES (state_turn.c): */
 	bool overtakes; /* TGT_COPY_OVERTAKES */
+	bool entering;  /* TGT_COPY_ENTERING, with FEAT_EXTEND_IN_PARTS */
 	struct absence absence;
 };
 
@@ -182,12 +183,14 @@ struct st_move {
 	uint32_t loss_ver;
 	uint32_t width;
 	uint32_t partial_fac[2];
-	uint32_t kept_ver;   /* as in struct map_move */
-	uint32_t goal_width; /* the width that the sources have found for the goal so far */
-	uint64_t begin_ms;   /* wall clock */
-	uint64_t step_ms;    /* when its last phase ended, or it was stopped; 0: unknown */
-	bool stopped;        /* by an administrator */
-	int status;          /* not 0: it has failed, and no other begins until something changes */
+	uint32_t kept_ver;        /* as in struct map_move */
+	uint32_t rest, goal_rest; /* likewise */
+	uint32_t stride;          /* parts that an extension moves at a time; 0: all */
+	uint32_t goal_width;      /* the width that the sources have found for the goal so far */
+	uint64_t begin_ms;        /* wall clock */
+	uint64_t step_ms;         /* when its last phase ended, or it was stopped; 0: unknown */
+	bool stopped;             /* by an administrator */
+	int status; /* not 0: it has failed, and no other begins until something changes */
 	uint64_t obj_nr, rec_nr, bytes;
 };
 

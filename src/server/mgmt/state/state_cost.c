@@ -509,6 +509,7 @@ loss_map(struct arena *a, const struct st_pool *pool, const struct loss *loss)
 	map->version = pool->map_version;
 	map->layout_ver = pool->move.layout_ver;
 	map->width = pool->move.width;
+	map->rest = map->goal_rest = pool->move.rest;
 	map->targets = must(arena_alloc(a, pool->target_nr * sizeof(Mgmt__Target *)));
 	map->ranks = must(arena_alloc(a, pool->rank_nr * sizeof(Mgmt__Rank *)));
 	for (uint32_t i = 0; i < pool->target_nr; i++) {

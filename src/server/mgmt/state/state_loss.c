@@ -53,7 +53,7 @@ tolerated(const struct st_cont *cont)
 static bool
 is_in(const void *arg, const struct st_target *t)
 {
-	return t->role == TGT_ROLE_IN;
+	return t->role == TGT_ROLE_IN && !t->entering;
 }
 
 /* Of groups that the last rebuild has completed as far as fault domains were left. */
@@ -196,7 +196,7 @@ state_may_leave(const struct state *st, const struct st_pool *pool)
 		if ((t->needed && t->role == TGT_ROLE_IN) || t->recalled != 0)
 			return false;
 		grows |= t->role == TGT_ROLE_NEW && t->goal == TGT_ROLE_IN;
-		if (t->role == TGT_ROLE_IN && t->state != TGT_ST_DOWN && t->rank != last_rank) {
+		if (is_in(NULL, t) && t->state != TGT_ST_DOWN && t->rank != last_rank) {
 			last_rank = t->rank;
 			left++;
 		}

@@ -9,6 +9,8 @@
  */
 #include <sys/param.h>
 
+#include <daos_errno.h>
+
 #include "server/mgmt/state/prop.h"
 #include "server/mgmt/state/state_move.h"
 
@@ -62,7 +64,7 @@ has_goal(const struct st_target *t)
 bool
 state_move_has_goal(const struct st_pool *pool)
 {
-	return any_target(pool, has_goal);
+	return pool->move.goal_rest != pool->move.rest || any_target(pool, has_goal);
 }
 
 static bool
@@ -113,6 +115,63 @@ leave_along(struct st_pool *pool)
 			t->leave = st_target_away(t) && t->fseq < last_fseq ? TGT_ROLE_PARTIAL : 0;
 }
 
+static bool
+is_joining(const struct st_target *t)
+{
+	return t->role == TGT_ROLE_NEW && t->goal == TGT_ROLE_IN;
+}
+
+/* Such a target keeps its groups from moving, or needs the layout as it is. */
+static bool
+holds_layout(const struct st_target *t)
+{
+	return is_leaving(t) || st_target_stranded(t) || t->recalled != 0;
+}
+
+/* The parts that an extension has not moved yet. */
+static uint32_t
+parts_left(const struct st_pool *pool)
+{
+	return pool->move.rest == 0 && any_target(pool, is_joining) ? MAP_PART_NR : pool->move.rest;
+}
+
+/* Choose the parts that move next. Returns whether they have changed. */
+static bool
+parts_plan(struct st_pool *pool)
+{
+	struct st_move *move = &pool->move;
+	uint32_t was = move->goal_rest, left;
+
+	if (move->rest == 0 && move->goal_rest == 0 && move->stride == 0)
+		return false;
+	left = parts_left(pool);
+	if (left == 0)
+		move->stride = 0;
+	if (move->status != 0 || any_target(pool, holds_layout))
+		move->goal_rest = move->rest;
+	else
+		move->goal_rest =
+		    move->stride != 0 && move->stride < left ? left - move->stride : 0;
+	for (struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
+		if (t->role == TGT_ROLE_NEW)
+			t->entering = is_joining(t) && move->goal_rest != 0;
+	return move->goal_rest != was;
+}
+
+/* Some shards move between the old targets, which may be full. Fewer at a time need less room, and
+ * free more than they take. False: that does not help here. */
+static bool
+parts_shrink(struct st_pool *pool)
+{
+	uint32_t nr = parts_left(pool) - pool->move.goal_rest;
+
+	if ((pool->features & FEAT_EXTEND_IN_PARTS) == 0 || nr <= 1 ||
+	    any_target(pool, holds_layout))
+		return false;
+	pool->move.stride = MAX(nr / 8, 1);
+	return true;
+}
+
 void
 state_move_plan(const struct state *st, struct st_pool *pool, bool restart)
 {
@@ -138,6 +197,7 @@ state_move_plan(const struct state *st, struct st_pool *pool, bool restart)
 		restart |= goal != t->goal;
 		t->goal = goal;
 	}
+	restart |= parts_plan(pool);
 	if (restart) {
 		if (!state_move_has_goal(pool))
 			move->kept_ver = 0;
@@ -210,7 +270,8 @@ ends_partial(const struct st_target *t)
 static void
 note_formers(struct st_pool *pool)
 {
-	bool undoable = !any_target(pool, changes_other_role) && !any_target(pool, ends_partial);
+	bool undoable = !any_target(pool, changes_other_role) && !any_target(pool, ends_partial) &&
+			pool->move.goal_rest == pool->move.rest;
 
 	for (struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
 		if (has_goal(t))
@@ -272,6 +333,10 @@ reach_goals(const struct state *st, struct st_pool *pool)
 	}
 	pool->move.layout_ver = pool->map_version;
 	pool->move.kept_ver = 0;
+	pool->move.rest = pool->move.goal_rest;
+	pool->move.stride = MIN(2 * pool->move.stride, MAP_PART_NR);
+	for (uint32_t i = 0; i < pool->target_nr; i++)
+		pool->targets[i].entering &= pool->move.rest != 0;
 	pool->move.copied_to = 0;
 }
 
@@ -326,6 +391,10 @@ void
 state_move_fail(struct state *st, struct st_pool *pool, int rc)
 {
 	state_map_changed(st, pool);
+	if (rc == -DER_NOSPACE && parts_shrink(pool)) {
+		state_move_plan(st, pool, true);
+		return;
+	}
 	/* A drain, reintegration or extension is withdrawn. */
 	for (uint32_t i = 0; i < pool->target_nr; i++) {
 		struct st_target *t = &pool->targets[i];

@@ -58,7 +58,7 @@ st_target_copy(const struct st_target *t)
 {
 	return (t->copy_to != 0 ? TGT_COPY_KEPT : 0) |
 	       (t->copy_to != 0 && t->former ? TGT_COPY_FORMER : 0) |
-	       (t->recalled != 0 ? TGT_COPY_RECALLED : 0);
+	       (t->recalled != 0 ? TGT_COPY_RECALLED : 0) | (t->entering ? TGT_COPY_ENTERING : 0);
 }
 
 /* Is it DOWN, with shards that wait for its return? */

@@ -27,6 +27,7 @@ struct site {
 
 /* Half of the files are replicated and half are coded, each tolerating rd_fac failures. */
 struct site *site_create(uint64_t seed, uint32_t engine_nr, uint32_t rd_fac, uint32_t delay_s);
+struct site *site_create_with(struct sc_conf conf, uint32_t rd_fac);
 /* Start all engines, wait until the pool is whole, and check every copy. */
 void site_finish(struct site *s);
 void site_destroy(struct site *s);
@@ -48,6 +49,7 @@ roll(struct site *s, uint32_t nr)
 void scene_second_failure(uint64_t seed);
 void scene_no_room(uint64_t seed);
 void scene_space_rb(uint64_t seed);
+void scene_full_extended(uint64_t seed);
 void scene_other_pool(uint64_t seed);
 void scene_scrub(uint64_t seed);
 

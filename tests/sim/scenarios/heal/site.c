@@ -152,7 +152,7 @@ site_leads(const struct site *s, uint32_t node)
 }
 
 struct site *
-site_create(uint64_t seed, uint32_t engine_nr, uint32_t rd_fac, uint32_t delay_s)
+site_create_with(struct sc_conf conf, uint32_t rd_fac)
 {
 	static const daos_oclass_id_t classes[2][2] = {{OC_RP_2G1, OC_EC_2P1G1},
 						       {OC_RP_3G1, OC_EC_2P2G1}};
@@ -160,22 +160,18 @@ site_create(uint64_t seed, uint32_t engine_nr, uint32_t rd_fac, uint32_t delay_s
 	    {.dpe_type = DAOS_PROP_CO_REDUN_FAC, .dpe_val = rd_fac},
 	    {.dpe_type = DAOS_PROP_CO_EC_CELL_SZ, .dpe_val = CELL_BYTES},
 	    {.dpe_type = DAOS_PROP_CO_CSUM, .dpe_val = DAOS_PROP_CO_CSUM_CRC32}};
-	struct sc_conf conf = {.seed = seed,
-			       .engine_nr = engine_nr,
-			       .target_nr = 1,
-			       .client_nr = 1,
-			       .rebuild_delay_s = delay_s};
 	struct site *s = calloc(1, sizeof(*s));
 	char pool[37];
 
 	SC_CHECK(s != NULL);
 	s->rd_fac = rd_fac;
+	conf.client_nr = 1;
 	sc_open_tank(&s->sc, &conf, TIER_BYTES, TIER_BYTES);
 	sc_connect(&s->sc, "tank", "c", &(daos_prop_t){.dpp_nr = 3, .dpp_entries = props});
 	SC_CHECK(sc_wait_replicas(&s->sc, 5, 60 * SC_SEC));
 	stores_pool(&s->sc, 0, pool);
 	SC_RC(uuid_parse(pool, s->pool));
-	for (uint32_t i = 0; i < engine_nr; i++) {
+	for (uint32_t i = 0; i < conf.engine_nr; i++) {
 		uint32_t k = roll(s, i + 1);
 
 		s->order[i] = s->order[k];
@@ -193,6 +189,15 @@ site_create(uint64_t seed, uint32_t engine_nr, uint32_t rd_fac, uint32_t delay_s
 	}
 	site_pass_ms(s, 6000);
 	return s;
+}
+
+struct site *
+site_create(uint64_t seed, uint32_t engine_nr, uint32_t rd_fac, uint32_t delay_s)
+{
+	struct sc_conf conf = {
+	    .seed = seed, .engine_nr = engine_nr, .target_nr = 1, .rebuild_delay_s = delay_s};
+
+	return site_create_with(conf, rd_fac);
 }
 
 void

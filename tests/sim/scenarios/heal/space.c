@@ -7,13 +7,13 @@
 #include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
 
-enum { BLOB_BYTES = 128 << 10 };
-enum blob_op { BLOB_PUT, BLOB_PUNCH };
+enum { BLOB_BYTES = 128 << 10, REFUSED_NR = 40 };
+enum blob_op { BLOB_PUT, BLOB_GET, BLOB_PUNCH };
 
 static int
 blob(struct site *s, uint64_t object, uint64_t dkey, enum blob_op op)
 {
-	static uint8_t data[BLOB_BYTES];
+	static uint64_t data[BLOB_BYTES / sizeof(uint64_t)];
 	daos_obj_id_t oid = {.lo = 1000 + object};
 	struct sc_value v;
 	daos_handle_t oh;
@@ -21,12 +21,19 @@ blob(struct site *s, uint64_t object, uint64_t dkey, enum blob_op op)
 
 	sc_use(&s->sc, 0);
 	SC_RC(daos_obj_generate_oid(s->sc.clients[0].coh, &oid, DAOS_OT_MULTI_HASHED,
-				    s->rd_fac == 1 ? OC_RP_2GX : OC_RP_3G1, 0, 0));
+				    s->rd_fac == 1 ? OC_RP_2G1 : OC_RP_3G1, 0, 0));
 	SC_RC(daos_obj_open(s->sc.clients[0].coh, oid, DAOS_OO_RW, &oh, NULL));
 	sc_value_init(&v, data, sizeof(data));
 	d_iov_set(&v.dkey, &dkey, sizeof(dkey));
-	rc = op == BLOB_PUT ? daos_obj_update(oh, DAOS_TX_NONE, 0, &v.dkey, 1, &v.iod, &v.sgl, NULL)
-			    : daos_obj_punch(oh, DAOS_TX_NONE, 0, NULL);
+	data[0] = op == BLOB_PUT ? oid.lo : 0;
+	if (op == BLOB_PUT)
+		rc = daos_obj_update(oh, DAOS_TX_NONE, 0, &v.dkey, 1, &v.iod, &v.sgl, NULL);
+	else if (op == BLOB_GET)
+		rc = daos_obj_fetch(oh, DAOS_TX_NONE, 0, &v.dkey, 1, &v.iod, &v.sgl, NULL, NULL);
+	else
+		rc = daos_obj_punch(oh, DAOS_TX_NONE, 0, NULL);
+	if (rc == 0 && op == BLOB_GET && data[0] != oid.lo)
+		rc = -DER_NONEXIST;
 	SC_RC(daos_obj_close(oh, NULL));
 	return rc;
 }
@@ -95,7 +102,7 @@ fill(struct site *s)
 {
 	uint32_t nr = 0;
 
-	for (uint32_t refused_nr = 0; refused_nr < 20; nr++) {
+	for (uint32_t refused_nr = 0; refused_nr < REFUSED_NR; nr++) {
 		int rc = blob(s, nr, 0, BLOB_PUT);
 
 		SC_CHECK(rc == 0 || rc == -DER_NOSPACE);
@@ -147,6 +154,42 @@ scene_space_rb(uint64_t seed)
 	SC_CHECK(sc_wait_rebuilt(&s->sc, "tank", 30 * SC_SEC));
 	site_check(s, 0);
 	site_destroy(s);
+}
+
+static bool
+is_half_moved(void *arg)
+{
+	return pool_map_move(shard_of(arg, 0)->map)->rest != 0;
+}
+
+/* A full pool is extended in parts. Between two of them a server may restart or lose its disk. */
+void
+scene_full_extended(uint64_t seed)
+{
+	struct sc_conf conf = {
+	    .seed = seed, .engine_nr = 6, .target_nr = 2, .spare_nr = 2, .rebuild_delay_s = 5};
+	struct site *s = site_create_with(conf, 1);
+	uint32_t nr = fill(s), victim = seed % 4 == 2 ? 5 : s->order[0], found_nr = 0;
+
+	SC_RC(sc_targets(&s->sc, "tank", TARGETS_EXTEND, 3 << 4, false, 10 * SC_SEC));
+	SC_RC(sim_run_until(s->sc.sim, is_half_moved, s, sim_now_ns(s->sc.sim) + 60 * SC_SEC));
+	site_stir(s);
+	if (seed % 4 != 0) {
+		sc_crash(&s->sc, victim);
+		site_pass_ms(s, seed % 4 == 2 ? 20000 : 5000);
+		if (seed % 4 == 3)
+			sc_wipe(&s->sc, victim);
+		sc_start(&s->sc, victim);
+	}
+	SC_CHECK(sc_wait_whole(&s->sc, "tank", 120 * SC_SEC));
+	SC_CHECK(sc_wait_rebuilt(&s->sc, "tank", 120 * SC_SEC));
+	SC_CHECK(!is_half_moved(s));
+	for (uint32_t i = 0; i < nr; i++)
+		found_nr += blob(s, i, 0, BLOB_GET) == 0;
+	SC_CHECK(found_nr == nr - REFUSED_NR);
+	for (uint32_t i = 0; i < 20; i++)
+		SC_RC(blob(s, nr + i, 0, BLOB_PUT));
+	site_finish(s);
 }
 
 /* A pool that goes on counting on a dead rank keeps its history. Another one does not. */

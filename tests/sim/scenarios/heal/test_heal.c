@@ -138,7 +138,11 @@ scene_one_too_many(uint64_t seed)
 static void
 scene_random(uint64_t seed)
 {
-	struct site *s = site_create(seed, 7, 1 + seed % 2, seed / 2 % 2 * 6);
+	struct sc_conf conf = {.seed = seed,
+			       .engine_nr = 7,
+			       .target_nr = 1 + seed / 8 % 2,
+			       .rebuild_delay_s = seed / 2 % 2 * 6};
+	struct site *s = site_create_with(conf, 1 + seed % 2);
 
 	for (uint32_t step = 0; step < 14; step++) {
 		uint32_t node = s->order[roll(s, 3 + seed / 4 % 2)];
@@ -226,6 +230,7 @@ main(int argc, char **argv)
 	    {"second-failure", scene_second_failure},
 	    {"no-room", scene_no_room},
 	    {"space-rb", scene_space_rb},
+	    {"full-extended", scene_full_extended},
 	    {"other-pool", scene_other_pool},
 	    {"scrub", scene_scrub},
 	    {0},
