@@ -19,6 +19,7 @@ import argparse
 import concurrent.futures
 import math
 import os
+import random
 import re
 import signal
 import subprocess
@@ -213,6 +214,7 @@ def main():
     ap.add_argument("--list", action="store_true", help="print the rows")
     ap.add_argument("--check", action="store_true", help="only see whether all rows fit the source")
     ap.add_argument("--every", type=int, default=1, metavar="N", help="plant each Nth only; all must fit the source")
+    ap.add_argument("--first", type=int, metavar="K", help="with --every: begin at this row (default: a random one)")
     ap.add_argument("--jobs", type=int, default=os.cpu_count() or 1)
     ap.add_argument("--build", type=os.path.abspath, default=os.path.join(top, "build/quick"),
                     help="the build whose objects are used (default: build/quick)")
@@ -221,6 +223,10 @@ def main():
     ap.add_argument("-v", "--verbose", action="store_true", help="also say what caught each")
     ap.add_argument("names", nargs="*", help="only rows whose name contains one of these")
     a = ap.parse_args()
+    if a.first is None:
+        a.first = random.randrange(max(1, a.every))
+    if a.every > 1:
+        print(f"planted: this sample is --every {a.every} --first {a.first}")
 
     suites = [Suite("planted", MUTANTS, TESTS, False)] if a.all or not a.sim else []
     if a.all or a.sim:
@@ -241,7 +247,7 @@ def main():
             if error:
                 bad += 1
                 print(f"planted: src/store/{r[1]}: \"{r[0]}\" no longer fits: {error}")
-        s.rows = s.rows[::max(1, a.every)]
+        s.rows = s.rows[a.first::max(1, a.every)]
     if a.list:
         return 0
     if bad or a.check:
