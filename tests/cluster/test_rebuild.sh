@@ -128,6 +128,8 @@ beside_unprotected() { # two ranks fail at once: what can bear that is rebuilt, 
 	eventually shows mixed 'Rebuild done'
 	eventually health_says 'Container RP_2G1 of pool mixed has lost more than its rd_fac of 1 covers'
 	health_says 'Container S1 of pool mixed has data without redundancy'
+	daos container get-prop mixed RP_2G1 2>&1 >/dev/null | grep '^WARNING: Container RP_2G1 of pool mixed'
+	[ -z "$(daos container get-prop mixed RP_3GX 2>&1 >/dev/null)" ]
 	dmg system stop --force --ranks=4
 	intact mixed RP_3GX
 	dmg system start --ranks=4-6

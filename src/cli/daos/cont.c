@@ -590,6 +590,8 @@ run_get_prop(struct cli *cli)
 	if (rc == 0)
 		rc = cont_props_print(cli, t.cont, all || names != NULL ? prop : NULL, names,
 				      quota_props_get(&t, &quota, all));
+	if (rc == 0 && t.pool_info.pi_ndisabled > 0)
+		health_warn_unreadable(cli, &t);
 out:
 	daos_prop_free(acl);
 	daos_prop_free(prop);

@@ -194,6 +194,8 @@ int run_fs_scan(struct cli *cli);
 /* --- all pools, targets, health (health.c) --- */
 int run_pool_list(struct cli *cli);
 int run_query_targets(struct cli *cli);
+/* Say on standard error if some data of the open container is out of reach. */
+void health_warn_unreadable(struct cli *cli, const struct target *t);
 
 extern const struct cli_cmd daos_health_cmds[];
 extern const struct cli_cmd daos_pool_cmds[];

@@ -239,6 +239,44 @@ is_named(const Health__Reply *rep, const json_t *pool, const json_t *cont)
 	return false;
 }
 
+/* Findings name a pool or container by its label, or else by its uuid. */
+static bool
+is_called(const char *name, const daos_prop_t *label, const uuid_t uuid)
+{
+	char text[37];
+
+	uuid_unparse_lower(uuid, text);
+	return strcmp(name, text) == 0 || (label->dpp_entries->dpe_str != NULL &&
+					   strcmp(name, label->dpp_entries->dpe_str) == 0);
+}
+
+void
+health_warn_unreadable(struct cli *cli, const struct target *t)
+{
+	daos_prop_t *pool = daos_prop_alloc(1), *cont = daos_prop_alloc(1);
+	Health__Reply *rep = NULL;
+
+	if (pool != NULL && cont != NULL) {
+		pool->dpp_entries->dpe_type = DAOS_PROP_PO_LABEL;
+		cont->dpp_entries->dpe_type = DAOS_PROP_CO_LABEL;
+		if (daos_pool_query(t->poh, NULL, NULL, pool, NULL) == 0 &&
+		    daos_cont_query(t->coh, NULL, cont, NULL) == 0)
+			(void)dc_mgmt_health(cli_value(cli, "sys-name"), &rep);
+	}
+	for (size_t i = 0; rep != NULL && i < rep->n_findings; i++) {
+		const Health__Finding *f = rep->findings[i];
+
+		if ((strcmp(f->kind, "container_unreadable") == 0 ||
+		     strcmp(f->kind, "container_unprotected") == 0) &&
+		    is_called(f->pool, pool, t->pool_info.pi_uuid) &&
+		    is_called(f->container, cont, t->cont_info.ci_uuid))
+			fprintf(stderr, "WARNING: %s\n", f->text);
+	}
+	protobuf_c_message_free_unpacked((ProtobufCMessage *)rep, NULL);
+	daos_prop_free(pool);
+	daos_prop_free(cont);
+}
+
 /* Returns how many of the pool and its containers are not healthy. */
 static uint32_t
 health_print(FILE *out, const Health__Reply *rep, const json_t *pool)
