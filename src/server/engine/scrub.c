@@ -202,6 +202,7 @@ step(struct scrubber *s, struct vos_scrub *scrub, bool *ret_more)
 	at = vos_scrub_at(scrub);
 	st->bytes += bytes;
 	position_move(s, &at, vos_scrub_dkey_at(scrub));
+	s->pos.bytes = st->bytes - vos_scrub_dkey_bytes(scrub);
 	st->total_bytes += bytes;
 	st->sum_nr += after.scrub_sum_nr - before.scrub_sum_nr;
 	st->total_sum_nr += after.scrub_sum_nr - before.scrub_sum_nr;

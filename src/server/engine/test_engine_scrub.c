@@ -330,7 +330,7 @@ test_scrub_ends(void **state)
 	world_open(&w, 24);
 	client_do(&w, body_scrub_ends);
 	client_do(&w, body_scrub_ends);
-	/* stopped in the middle of a pass; a new one begins when the settings are told again */
+	/* stopped in the middle of a pass; it goes on when the settings are told again */
 	engine_down(&w);
 	engine_up(&w);
 	client_do(&w, body_scrub_again);

@@ -12,6 +12,8 @@
 uint32_t vos_dkey_tag(const void *dkey, size_t len);
 /* The tag of the dkey that the scrub has come to; 0: the beginning of its object. */
 uint32_t vos_scrub_dkey_at(const struct vos_scrub *scrub);
+/* How much of that dkey it has compared. */
+uint64_t vos_scrub_dkey_bytes(const struct vos_scrub *scrub);
 /* After vos_scrub_seek(): begin that object there. */
 void vos_scrub_dkey_seek(struct vos_scrub *scrub, uint32_t tag);
 

@@ -57,6 +57,8 @@ level_enter(struct vos_scrub *s, int level, const struct vos_key *key)
 	    memcmp(lv->key.buf, key->buf, key->len) == 0)
 		return 0;
 	level_reset(s, level);
+	if (level <= SCRUB_DKEY)
+		s->dkey_from = s->earlier_bytes + s->bytes;
 	lv->set = true;
 	lv->inside = true;
 	return vos_keybuf_set(&lv->key, key->buf, key->len);
@@ -643,6 +645,7 @@ vos_scrub_step(struct vos_scrub *s, uint64_t max_bytes, uint64_t *ret_bytes, boo
 	struct space_hold hold;
 	int rc = 0;
 
+	s->earlier_bytes += s->bytes;
 	s->bytes = 0;
 	*ret_more = s->cont->csum.len != 0;
 	while (*ret_more && s->bytes < max_bytes) {
@@ -708,6 +711,12 @@ vos_scrub_dkey_at(const struct vos_scrub *s)
 	const struct scrub_level *lv = &s->level[SCRUB_DKEY];
 
 	return lv->set ? vos_dkey_tag(lv->key.buf, lv->key.len) : 0;
+}
+
+uint64_t
+vos_scrub_dkey_bytes(const struct vos_scrub *s)
+{
+	return s->earlier_bytes + s->bytes - s->dkey_from;
 }
 
 void

@@ -42,6 +42,8 @@ struct vos_scrub {
 	struct vos_keybuf name; /* of the child found last */
 	uint32_t visits;        /* left in this turn */
 	uint64_t bytes;         /* compared in this step */
+	uint64_t earlier_bytes; /* in the steps before */
+	uint64_t dkey_from;     /* the sum of both when the dkey began */
 	struct scrub_item item;
 	struct csum csum;
 	uint8_t *buf;
