@@ -4,7 +4,7 @@
  *
  * A run of a rank ends when its process changes, or when it is silent for longer than its lease. A
  * rank flaps after five short runs in a row, until one has lasted twice as long as the longest of
- * them. An orderly stop clears the count. A rank crawls if it says so, and most others do not.
+ * them. An intended stop clears the count. A rank crawls if it says so, and most others do not.
  *
  * Such a rank gets no lease while every container can do without it. It is then marked down and
  * rebuilt like any other. The leader decides that at each of its messages, so it returns as soon as
@@ -28,12 +28,12 @@ enum {
 #define NS_PER_MS 1000000ull
 
 static void
-run_note(struct beat *b, uint64_t incarnation, uint64_t now_ns)
+run_note(struct beat *b, bool stopped, uint64_t incarnation, uint64_t now_ns)
 {
 	struct rank_steady *s = &b->steady;
 	uint64_t run_ns = s->heard_ns - s->since_ns;
 
-	if (s->heard_ns == 0 || (b->died_ns != 0 && b->left)) {
+	if (s->heard_ns == 0 || stopped || (b->died_ns != 0 && b->left)) {
 		*s = (struct rank_steady){.since_ns = now_ns};
 	} else if (s->incarnation != incarnation || now_ns - s->heard_ns > MS_GONE_MS * NS_PER_MS) {
 		if (run_ns > MAX(SHORT_RUN_MS * NS_PER_MS, 2 * s->longest_ns))
@@ -129,7 +129,8 @@ ms_steady_admit(struct mgmt *mgmt, uint32_t rank, uint64_t incarnation, bool cra
 
 	if (b == NULL)
 		return true;
-	run_note(b, incarnation, xs_now_fresh_ns(mgmt->xs));
+	run_note(b, state_rank(mgmt->st, rank)->state == SYS_ST_STOPPED, incarnation,
+		 xs_now_fresh_ns(mgmt->xs));
 	b->steady.crawls = crawls;
 	verdict = ms_steadiness(mgmt, rank);
 	/* A rank that was let in keeps its lease until it fails again. */
