@@ -21,6 +21,7 @@ struct site {
 	uuid_t pool;
 	uint32_t rd_fac;
 	uint32_t version;
+	bool only_updates; /* else every third file is written in transactions */
 	struct file files[FILE_NR];
 	uint32_t order[SC_ENGINES_MAX]; /* the nodes, shuffled */
 };

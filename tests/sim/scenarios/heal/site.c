@@ -50,9 +50,9 @@ file_write(void *arg)
 	SC_CHECK(words != NULL);
 	for (uint32_t i = 0; i < nr * CELL_WORDS; i++)
 		words[i] = version;
-	f->failed =
-	    ((f - s->files) % 3 == 0 ? cells_commit(f, first, nr, words)
-				     : cells_io(f, DAOS_TX_NONE, first, nr, words, true)) != 0;
+	f->failed = (!s->only_updates && (f - s->files) % 3 == 0
+			 ? cells_commit(f, first, nr, words)
+			 : cells_io(f, DAOS_TX_NONE, first, nr, words, true)) != 0;
 	for (uint32_t c = first; c < first + nr; c++) {
 		f->tried[c] = version;
 		f->acked[c] = f->failed ? f->acked[c] : version;

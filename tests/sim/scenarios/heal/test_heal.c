@@ -125,9 +125,12 @@ scene_one_too_many(uint64_t seed)
 
 	sc_crash(&s->sc, s->order[0]);
 	site_pass_ms(s, roll(s, 5000));
+	/* A transaction that only these two can decide holds up the rebuild (docs/limits.md). */
+	s->only_updates = true;
 	stir_briefly(s);
 	sc_crash(&s->sc, s->order[1]);
 	site_pass_ms(s, 40000);
+	s->only_updates = false;
 	site_check(s, off);
 	sc_crash(&s->sc, s->order[2]);
 	site_check(s, off);
