@@ -199,6 +199,7 @@ scene_other_pool(uint64_t seed)
 	struct site *s = site_create(seed, 5, 1, 3);
 	daos_handle_t coh = s->sc.clients[0].coh;
 	daos_epoch_range_t snapshot;
+	struct heard *heard;
 	uint64_t before;
 
 	SC_RC(sc_pool_create(&s->sc, "other", 16 << 20, 0));
@@ -216,6 +217,8 @@ scene_other_pool(uint64_t seed)
 	SC_RC(daos_cont_destroy_snap(coh, snapshot, NULL));
 	site_pass_ms(s, 100000);
 	SC_CHECK(survivors_bytes(s) < before + BLOB_BYTES);
+	heard = &s->sc.nodes[s->order[1]].engine->heard;
+	SC_CHECK(heard_all_ns(heard, s->pool) > atomic_load(&heard->all_ns) + 100 * SC_SEC);
 	site_destroy(s);
 }
 

@@ -32,11 +32,12 @@ power_cut(struct site *s, uint32_t off_ms, uint32_t late_ms)
 	site_finish(s);
 }
 
-/* One server boots late, and another never does. The writers go on as soon as they can. */
+/* One server may boot late, and another never does. The writers go on as soon as they can. */
 static void
 scene_power_cut(uint64_t seed)
 {
-	power_cut(site_create(seed, 5, 1, 0), seed % 2 == 0 ? 1000 : 45000, 9000);
+	power_cut(site_create(seed, 5, 1, 0), seed % 2 == 0 ? 1000 : 45000,
+		  seed % 4 == 3 ? 0 : 9000);
 }
 
 /* The pool has rebuilt what it could before the late one boots. */
