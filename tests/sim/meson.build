@@ -36,6 +36,9 @@ test_sim_fair = executable('test_sim_fair', 'scenarios/fair/test_fair.c', 'scena
 test('sim_fair', test_sim_fair, env: unperturbed, suite: 'sim', timeout: 600)
 test_sim_limits = executable('test_sim_limits', 'scenarios/fair/test_limits.c', 'scenarios/fair/jobs.c', dependencies: sim_cluster_dep)
 test('sim_limits', test_sim_limits, env: unperturbed, suite: 'sim', timeout: 600)
+# This seed found a limited job that paid for its attempts at a failed target.
+test('sim_limits_failed_target', test_sim_limits, args: 'storm', env: {'SIM_SEED': '1271', 'MALLOC_PERTURB_': '0'},
+  suite: ['sim', 'full'], timeout: 300)
 test('sim_limits_storms', test_sim_limits, args: 'storm', env: {'SIM_RUNS': sim_plain ? '300' : '4', 'MALLOC_PERTURB_': '0'},
   suite: ['sim', 'full'], timeout: 1200)
 test('sim_survival', executable('test_sim_survival', 'scenarios/test_survival.c', dependencies: sim_cluster_dep),

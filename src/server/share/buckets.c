@@ -12,6 +12,7 @@
 
 #include "base/mem.h"
 #include "proto/capability.h"
+#include "proto/op_stats.h"
 
 enum {
 	BURST_MS = 500,
@@ -249,7 +250,8 @@ void
 share_limits_settle(struct share_limits *l, const struct share_request *req, uint64_t who,
 		    uint64_t bytes)
 {
-	bool served = req->status != -DER_OVERLOAD_RETRY;
+	/* Otherwise the attempts at a failed target would use up the limit. */
+	bool served = op_result_of(req->status) != OP_REPEATED;
 
 	pthread_mutex_lock(&l->lock);
 	for (uint32_t step = 0; step < 2; step++) {
