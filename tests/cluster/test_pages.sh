@@ -5,6 +5,7 @@
 default_tests rewritten_under_dirty_page
 default_tests dirty_last_byte lock_gives_size shared_last_page unaligned_write_is_one_update tail_asks_few_groups
 default_tests shrunk_beside_writers async_writes_beside_reader appends_on_older_kernel
+full_tests writes_run_in_parallel
 
 setup() {
 	qs --ranks 6 --size 3GiB --no-copy
@@ -54,4 +55,9 @@ appends_on_older_kernel() { # dfuse names the option when it is needed
 	grep -e "'log'.*--atomic-append" older.log
 	[ "$(cat older/log)" = aloneotherown ]
 	unmount "$work/older"
+}
+
+writes_run_in_parallel() { # while the engines stand still, dfuse has the writes of all eight threads
+	printf '6.6\n%s\n' "$(uname -r)" | sort -VC || skip "the kernel is older than 6.6"
+	ENGINES=$(engines) pages
 }

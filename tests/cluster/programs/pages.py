@@ -4,8 +4,10 @@ import fcntl
 import mmap
 import multiprocessing
 import os
+import signal
 import sys
 import threading
+import time
 from pathlib import Path
 
 case = sys.argv[1]
@@ -88,6 +90,29 @@ def rewritten_under_dirty_page():
         there.write_bytes(b"short")
         mapping.flush()
     assert there.read_bytes() == b"short"
+
+
+def signal_engines(number):
+    for pid in os.environ["ENGINES"].split():
+        os.kill(int(pid), number)
+
+
+def writes_run_in_parallel():
+    here.write_bytes(bytes(400_000))
+    writers = [threading.Thread(target=os.pwrite, args=(opened(here), b"+" * 50000, i * 50000)) for i in range(8)]
+    signal_engines(signal.SIGSTOP)
+    for writer in writers:
+        writer.start()
+    for _ in range(500):
+        places = {Path(f"/proc/self/task/{writer.native_id}/wchan").read_text() for writer in writers}
+        if len(places) == 1 and places != {"0"}:
+            break
+        time.sleep(0.01)
+    signal_engines(signal.SIGCONT)
+    for writer in writers:
+        writer.join()
+    assert len(places) == 1, places
+    assert there.read_bytes() == b"+" * 400_000
 
 
 next_off = multiprocessing.Value("l")
