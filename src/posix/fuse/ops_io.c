@@ -230,9 +230,7 @@ static int
 open_now(struct node *n, int flags, dfs_obj_t **ret_obj, struct file_state *ret_state)
 {
 	const struct dfuse_cache *cache = &n->vol->cache;
-	/* Without cache times, the kernel's permission check has just had the attributes confirmed.
-	 */
-	bool asks = !cache->coherent && cache->data > 0 && (flags & O_TRUNC) == 0;
+	bool asks = cache->data > 0 && (flags & O_TRUNC) == 0;
 	int rc = dfs_reopen(n->obj, asks ? DFS_REOPEN_READ : DFS_REOPEN_KNOWN, ret_obj);
 
 	if (rc != 0)

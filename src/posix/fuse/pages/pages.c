@@ -120,7 +120,7 @@ refresh_once(struct node *n, struct file_state *state, enum refresh_for purpose)
 	size_found_locked(n, state->size, state->asked_ns);
 	left = rc == 0 && purpose != FOR_MAPPING && is_left_to_answer_locked(n, state->size);
 	alone = left && !is_being_written_locked(o) && !has_other_askers_locked(o);
-	if (checks && n->paged && has_other_askers_locked(o))
+	if (checks && n->paged && o->lock_session == 0 && has_other_askers_locked(o))
 		left = false; /* if the answer were overtaken, the old pages would be read */
 	if (left) {
 		n->size.newest = state->size;
