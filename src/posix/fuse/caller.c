@@ -93,7 +93,7 @@ caller_in_group(fuse_req_t req, gid_t gid)
 }
 
 bool
-caller_may_run(pid_t tid)
+caller_may_run(pid_t tid, unsigned long *ret_user_ticks)
 {
 	char text[512];
 	const char *end;
@@ -108,7 +108,8 @@ caller_may_run(pid_t tid)
 	close(fd);
 	text[len > 0 ? len : 0] = '\0';
 	end = strrchr(text, ')');
-	return end != NULL && end[1] == ' ' && end[2] == 'R';
+	return end != NULL &&
+	       sscanf(end, ") R %*d %*d %*d %*d %*d %*u %*u %*u %*u %*u %lu", ret_user_ticks) == 1;
 }
 
 /* --- processes --- */

@@ -152,7 +152,7 @@ struct opened {
 	uint64_t zeroed_off;  /* a smaller size that the thread zeroed_by was given; 0: none */
 	pid_t zeroed_by;
 	uint32_t zeroing_nr; /* answers with it that the kernel may be applying */
-	uint64_t looked_ns; /* of the last lookup that keeps it open (gone.c); 0: none does */
+	uint64_t looked_ns;  /* of the last lookup that keeps it open (gone.c); 0: none does */
 	struct bypass_file bypass;
 };
 
@@ -512,8 +512,8 @@ bool caller_has_left(pid_t tid, bool interrupted, uint64_t began_ns);
 bool caller_is_gone(pid_t tid);
 /* 1 or 0, and -1 if the groups of the requesting thread cannot be known. */
 int caller_in_group(fuse_req_t req, gid_t gid);
-/* False if the thread is asleep or gone. */
-bool caller_may_run(pid_t tid);
+/* False if the thread is asleep or gone. Its time in user mode is set if that is known. */
+bool caller_may_run(pid_t tid, unsigned long *ret_user_ticks);
 /* The process of a thread, and then its ancestors. Returns how many, or 0 if unknown. */
 uint32_t caller_lineage(pid_t tid, pid_t ret_pids[LINEAGE_MAX]);
 /* The inode numbers of the descriptors of a process, on any file system. They may be a second

@@ -310,11 +310,15 @@ asked_again_ns(const struct dfuse *d, pid_t tid, uint64_t since_ns)
 int
 answer_await(const struct dfuse *d, pid_t tid, uint64_t sent_ns)
 {
+	unsigned long ticks = 0, first_ticks = ULONG_MAX;
 	int rc = 0;
 
 	while (rc == 0 && tid != 0 && dfuse_now_ns() < sent_ns + APPLY_MS * MS_NS &&
-	       asked_again_ns(d, tid, sent_ns) == 0 && caller_may_run(caller_id(d, tid)))
+	       asked_again_ns(d, tid, sent_ns) == 0 && caller_may_run(caller_id(d, tid), &ticks) &&
+	       ticks <= first_ticks) {
+		first_ticks = ticks;
 		rc = job_wait(&rc, LOOK_NS);
+	}
 	return rc;
 }
 
