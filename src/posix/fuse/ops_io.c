@@ -241,14 +241,11 @@ open_now(struct node *n, int flags, dfs_obj_t **ret_obj, struct file_state *ret_
 	return 0;
 }
 
-/* Each direct write would have to drop the pages that earlier descriptors have left. */
 static int
 open_pages(struct handle *h, struct file_state *state, struct fuse_file_info *fi)
 {
 	struct node *n = h->node;
 
-	if (h->direct && n->paged && n->opened->handle_nr == 1)
-		pages_distrust(n);
 	fi->keep_cache = others_may_write(n->vol) || pages_still_good(n);
 	return pages_refresh(n, state, FOR_MAPPING);
 }

@@ -15,6 +15,9 @@ enum {
 	WINDOW_BYTES = DFUSE_MAX_IO,
 	WINDOW_NR = 4,
 	START_BYTES = 256 << 10, /* read in sequence, before read-ahead begins */
+	/* A direct descriptor needs from 4 to 64 reads for that, whatever their size. */
+	COUNTED_MIN_BYTES = START_BYTES / 64,
+	COUNTED_MAX_BYTES = START_BYTES / 4,
 	SLACK_BYTES = 512 << 10, /* the kernel's requests may overtake each other by this much */
 	MOUNT_MAX_BYTES = 128 << 20,
 };
@@ -102,12 +105,13 @@ ahead_free_locked(struct handle *h)
 static bool
 sequence_locked(struct handle *h, size_t size, off_t off)
 {
+	size_t counted = h->direct ? MIN(MAX(size, COUNTED_MIN_BYTES), COUNTED_MAX_BYTES) : size;
 	bool near = off + SLACK_BYTES >= h->read_end && off <= h->read_end + SLACK_BYTES;
 
 	if (h->direct && h->node->changed_ns > h->read_ns)
 		near = false;
 	h->read_ns = request_began_ns();
-	h->run_bytes = near ? h->run_bytes + size : 0;
+	h->run_bytes = near ? h->run_bytes + counted : 0;
 	h->read_end = near ? MAX(h->read_end, off + (off_t)size) : off + (off_t)size;
 	if (h->run_bytes < START_BYTES)
 		return false;
@@ -167,7 +171,7 @@ ahead_read(fuse_req_t req, struct handle *h, size_t size, off_t off)
 		return false;
 	dfuse_lock(n->vol->d);
 	left = (off_t)n->size.newest - base;
-	wanted = n->size.newest > (h->direct ? START_BYTES : WINDOW_BYTES) &&
+	wanted = n->size.newest > (h->direct ? DFS_SMALL_MAX : WINDOW_BYTES) &&
 		 sequence_locked(h, size, off) && !n->opened->bypass.written &&
 		 (h->direct || n->cover != 0 || !coherent || !n->vol->dfs->delegates);
 	dfuse_unlock(n->vol->d);

@@ -90,7 +90,7 @@ direct_finish(struct node *n, struct write_turn *turn, off_t at)
 {
 	off_t end = at + (off_t)turn->size, least;
 	struct opened *o = n->opened;
-	bool paged, mapped, cached;
+	bool paged, mapped, cached, leftover;
 	int rc = 0;
 
 	dfuse_lock(n->vol->d);
@@ -98,9 +98,16 @@ direct_finish(struct node *n, struct write_turn *turn, off_t at)
 	least = (off_t)n->size.least;
 	paged = n->paged;
 	mapped = paged && o->mapper_nr > 0;
+	leftover = o->bypass.page_io_nr == 1 && o->cached_nr == 0;
 	cached = paged || o->cached_nr > 0;
 	dfuse_unlock(n->vol->d);
-	if (paged) {
+	if (paged && leftover) { /* else each further write would have to drop some */
+		job_wake(&o->turns);
+		rc = pages_evict(n, 0, 0);
+		dfuse_lock(n->vol->d);
+		n->paged = rc != 0 || o->bypass.page_io_nr > 1;
+		dfuse_unlock(n->vol->d);
+	} else if (paged) {
 		job_wake(&o->turns);
 		rc = pages_evict(n, MIN(at, least), end - MIN(at, least));
 	}
