@@ -679,14 +679,18 @@ init_amend(struct dfuse *d, const struct fuse_in_header *in, struct fuse_init_ou
 	}
 }
 
-/* Not every libfuse knows the flag. */
+/*
+ * Not every libfuse knows the flag. A kernel that maps direct files can deadlock with it: mmap()
+ * holds the lock of the address space while it waits for parallel writes, and the write of another
+ * thread needs that lock for its buffer (fuse_file_cached_io_open).
+ */
 static void
-open_amend(const struct iovec *body)
+open_amend(const struct dfuse *d, const struct iovec *body)
 {
 	struct fuse_open_out *out =
 	    (struct fuse_open_out *)((char *)body->iov_base + body->iov_len) - 1;
 
-	if ((out->open_flags & FOPEN_DIRECT_IO) != 0)
+	if ((out->open_flags & FOPEN_DIRECT_IO) != 0 && !d->direct_maps)
 		out->open_flags |= PARALLEL_DIRECT_WRITES;
 }
 
@@ -730,7 +734,7 @@ reply_write(int fd, struct iovec *iov, int nr, void *userdata)
 		    iov[1].iov_len >= sizeof(struct fuse_init_out))
 			init_amend(userdata, job->in, iov[1].iov_base);
 		if ((job->in->opcode == FUSE_OPEN || job->in->opcode == FUSE_CREATE) && nr == 2)
-			open_amend(&iov[1]);
+			open_amend(userdata, &iov[1]);
 		job_insist(job);
 	}
 	len = syscall(SYS_writev, fd, iov, nr);
