@@ -59,5 +59,7 @@ appends_on_older_kernel() { # dfuse names the option when it is needed
 
 writes_run_in_parallel() { # while the engines stand still, dfuse has the writes of all eight threads
 	printf '6.6\n%s\n' "$(uname -r)" | sort -VC || skip "the kernel is older than 6.6"
-	ENGINES=$(engines) pages
+	start-dfuse.sh -m "$work/parallel" --pool tank --cont home --parallel-writes
+	ENGINES=$(engines) mnt=$work/parallel pages
+	unmount "$work/parallel"
 }

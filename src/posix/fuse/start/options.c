@@ -22,6 +22,7 @@ enum opt {
 	OPT_DISABLE_WB,
 	OPT_WRITE_BEHIND,
 	OPT_FLOCK,
+	OPT_PARALLEL_WRITES,
 	OPT_ATOMIC_APPEND,
 	OPT_MULTI_USER,
 	OPT_READ_ONLY,
@@ -63,6 +64,7 @@ static const struct option options[] = {
     {"write-behind", required_argument, NULL, OPT_WRITE_BEHIND},
     {"enable-local-flock", no_argument, NULL, OPT_FLOCK},
     {"atomic-append", no_argument, NULL, OPT_ATOMIC_APPEND},
+    {"parallel-writes", no_argument, NULL, OPT_PARALLEL_WRITES},
     {"multi-user", no_argument, NULL, OPT_MULTI_USER},
     {"read-only", no_argument, NULL, OPT_READ_ONLY},
     {"hard", no_argument, NULL, OPT_HARD},
@@ -158,6 +160,8 @@ usage(FILE *out)
 	    "     --atomic-append      before Linux 6.6: keep appends in mode a+ whole, and "
 	    "refuse\n"
 	    "                          shared mappings of such descriptors\n"
+	    "     --parallel-writes    processes write one file at the same time; one that maps a\n"
+	    "                          file while its threads write it can hang\n"
 	    "     --multi-user         let other users in (needs user_allow_other in fuse.conf)\n"
 	    "     --export             for NFS servers: find files by their handles quickly\n"
 	    "     --read-only          mount read-only\n"
@@ -266,6 +270,9 @@ flag_set(struct parser *p, int opt)
 		break;
 	case OPT_ATOMIC_APPEND:
 		c->atomic_append = true;
+		break;
+	case OPT_PARALLEL_WRITES:
+		c->parallel_writes = true;
 		break;
 	case OPT_MULTI_USER:
 		c->multi_user = true;
