@@ -1,4 +1,5 @@
 /* This double is a pool without the feature of delegations. The simulator tests them. */
+#include "client/object/caller.h"
 #include "memdaos_internal.h"
 
 #include "client/lib/for_dfs.h"
@@ -103,6 +104,12 @@ uint64_t
 dc_session_bind(uint64_t token)
 {
 	return 0;
+}
+
+const struct obj_caller *
+dc_caller_bind(const struct obj_caller *caller)
+{
+	return NULL;
 }
 
 bool
