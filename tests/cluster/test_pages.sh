@@ -49,11 +49,11 @@ appends_on_older_kernel() { # dfuse names the option when it is needed
 	mkdir older
 	CHANNEL_KERNEL=6.1 LD_PRELOAD=$work/channel.so dfuse -f -m "$work/older" --pool tank --cont home 2>older.log &
 	eventually mountpoint -q older
-	python3 -c 'open("older/log", "ab+", 0).write(b"alone")'
+	python3 -c 'open("older/lines", "ab+", 0).write(b"alone")'
 	not grep -e --atomic-append older.log
-	python3 -c 'import sys; own = open("older/log", "ab+", 0); open(sys.argv[1], "ab", 0).write(b"other"); own.write(b"own")' "$mnt/log"
-	grep -e "'log'.*--atomic-append" older.log
-	[ "$(cat older/log)" = aloneotherown ]
+	python3 -c 'import sys; own = open("older/lines", "ab+", 0); open(sys.argv[1], "ab", 0).write(b"other"); own.write(b"own")' "$mnt/lines"
+	grep -e "'lines'.*--atomic-append" older.log
+	[ "$(cat older/lines)" = aloneotherown ]
 	unmount "$work/older"
 }
 
