@@ -4,6 +4,10 @@
  */
 #include "posix/fuse/pages/pages.h"
 
+#include <stdlib.h>
+
+#include "client/dfs/mount/resume.h"
+
 struct file_state
 file_state_known(struct node *n, uint64_t asked_ns)
 {
@@ -188,4 +192,40 @@ pages_extend(struct node *n, uint64_t size)
 	dfuse_unlock(n->vol->d);
 	rc = paged && size > least ? pages_evict(n, (off_t)least, 0) : 0;
 	return rc == 0 && size > least ? size_raise(n, size, UINT64_MAX) : rc;
+}
+
+static void
+resumed_refresh(void *arg)
+{
+	for (struct node **n = arg; *n != NULL; n++) {
+		uint64_t asked_ns = dfuse_now_ns();
+		struct dfuse *d = (*n)->vol->d;
+
+		if (!serve_ending(d) && d->leaving == LEAVING_NOT && (*n)->opened != NULL &&
+		    (*n)->size.newest == 0 && dfs_obj_load((*n)->obj) == 0) {
+			struct file_state state = file_state_known(*n, asked_ns);
+
+			pages_refresh(*n, &state, FOR_MAPPING);
+		}
+		node_forget(*n, 1);
+	}
+	free(arg);
+}
+
+void
+pages_resume(struct dfuse *d)
+{
+	struct node **nodes;
+	struct list *pos;
+	size_t nr = 0;
+
+	list_for_each (pos, &d->handles)
+		nr++;
+	nodes = calloc(nr + 1, sizeof(struct node *));
+	if (nodes == NULL || job_start(resumed_refresh, nodes) != 0) {
+		free(nodes);
+		return;
+	}
+	list_for_each (pos, &d->handles)
+		node_ref(*nodes++ = list_entry(pos, struct handle, link)->node);
 }

@@ -33,6 +33,9 @@ int pages_evict(struct node *n, off_t off, off_t len);
 int pages_refresh(struct node *n, struct file_state *state, enum refresh_for purpose);
 /* The running request has made an open file at least this long. */
 int pages_extend(struct node *n, uint64_t size);
+/* Before a successor serves: learn the sizes of the open files in the background. Until then a file
+ * that has shrunk looks as if it had grown. */
+void pages_resume(struct dfuse *d);
 
 /* --- size.c --- */
 

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "client/cont/adopt.h"
+#include "posix/fuse/pages/pages.h"
 #include "posix/fuse/snapshots/snapshots.h"
 #include "posix/fuse/takeover/takeover.h"
 
@@ -246,6 +247,7 @@ mount_resume(struct dfuse *d)
 	keeper_appoint(d->keeper);
 	replace_answer();
 	state_get()->failure_nr = 0;
+	pages_resume(d);
 	journal_resume();
 	tend_soon(d, true);
 	if (!clean)
