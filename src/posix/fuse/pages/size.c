@@ -293,7 +293,7 @@ size_written_locked(struct node *n, uint64_t off, uint64_t at, uint64_t len)
 
 	if (at < off)
 		size_found_locked(n, at + len, request_began_ns());
-	else if (at == off && off <= s->least)
+	else if (at == off && off <= s->least && n->opened->cached_nr == 0)
 		s->least = MAX(s->least, off + len);
 	grown_locked(s, MIN(at, off) + len);
 	s->most = MAX(s->most, off + len);
