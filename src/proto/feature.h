@@ -83,6 +83,9 @@
 
 #define FEAT_LARGE_TARGETS (1ull << 53) /* a bulk tier above 8 TiB on a target */
 
+/* Directories have headers and widen; transactions have conditions (object/dir_defs.h). */
+#define FEAT_DIRECTORIES (1ull << 54)
+
 #define FEAT_CHANGE_INDEX (1ull << 52) /* VOS 10, whose trees record where keys have changed */
 
 enum feature_scope {

@@ -193,6 +193,11 @@ test('sim_waits_many', test_sim_waits, env: {'SIM_RUNS': '60'}, suite: ['sim', '
 test_sim_by_name = executable('test_sim_by_name', 'scenarios/delegation/test_by_name.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
 test('sim_by_name', test_sim_by_name, env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)
+test_sim_widen = executable('test_sim_widen', 'scenarios/directory/test_widen.c',
+  link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
+test('sim_widen', test_sim_widen, env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)
+test('sim_widen_many', test_sim_widen, args: ['race', 'renamed_while_changed'], env: {'SIM_RUNS': '250'},
+  suite: ['sim', 'full', 'bulk'], timeout: 3600)
 test_sim_behind = executable('test_sim_behind', 'scenarios/delegation/test_behind.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
 test('sim_behind', test_sim_behind, suite: ['sim', 'sanitized'], timeout: sim_plain ? 120 : 600)

@@ -9,6 +9,7 @@
 #include "client/dfs/dfs_ext.h"
 #include "client/dfs/names/entry.h"
 #include "client/dfs/delegation/delegation.h"
+#include "client/dfs/widen/widen.h"
 
 static inline struct slot
 slot_in(struct dfs_inode *dir, const char *name)
@@ -52,7 +53,10 @@ struct name_change {
 	bool keeps;       /* others may have its files open, so they get E_OPENED */
 	bool removes;     /* NOTE_REMOVES */
 	bool renames;     /* NOTE_RENAMES */
+	bool conditional; /* the next attempt may replace name_read() by conditions */
 	/* Of one attempt: */
+	uint32_t expected_nr;
+	struct expected_entry expected[2];
 	bool checks; /* NOTE_UNOPENED */
 	uint32_t leaving_nr, leaving[2];
 	uint32_t side_nr;
@@ -61,6 +65,9 @@ struct name_change {
 };
 /* tx_run() for that. */
 int tx_run_names(dfs_t *dfs, tx_fn_t fn, void *arg, struct name_change *nc);
+/* entry_read() of a name that the transaction will change. */
+int name_read(struct name_change *nc, struct slot s, daos_handle_t th, struct entry_more *more,
+	      struct dfs_entry *ret_e);
 /* For a change that is one request: make the slot carry the note. flags: enum deleg_note_flags. */
 void slot_note(struct slot *s, struct dc_note *note, uint8_t flags, uint64_t time_ns);
 
@@ -286,8 +293,11 @@ void dir_time_store(struct dfs_inode *dir);
 /* The time of the last change of a name, also if that is not stored yet. */
 int dir_time_read(dfs_t *dfs, daos_obj_id_t oid, uint64_t *ret_ns);
 int dir_stamps_read(dfs_t *dfs, daos_obj_id_t oid, uint64_t *ret_ns);
-/* In a transaction. oh is that of the side object of dir. */
-int dir_stamp_write(dfs_t *dfs, daos_handle_t th, daos_handle_t oh, daos_obj_id_t dir, uint64_t ns);
+/* The object that gets the time: the header, or else the side object. */
+daos_obj_id_t dir_stamp_object(const dfs_t *dfs, daos_obj_id_t dir);
+/* In a transaction. oh is that of object, a result of dir_stamp_object(). */
+int dir_stamp_write(dfs_t *dfs, daos_handle_t th, daos_handle_t oh, daos_obj_id_t object,
+		    uint64_t ns);
 /* Does the file's mtime have to be stored, because EC aggregation changes its epochs? */
 bool file_settles(const dfs_t *dfs, daos_obj_id_t oid);
 int file_unsettle(dfs_t *dfs, struct dfs_inode *inode);
@@ -348,7 +358,7 @@ void paths_changed(dfs_t *dfs, mode_t mode);
 /* --- dir.c --- */
 
 /* Up to *nr names with their entries, from the servers. */
-int dir_entries_read(const dfs_t *dfs, daos_handle_t oh, daos_anchor_t *anchor, uint32_t *nr,
+int dir_entries_read(struct dfs_inode *dir, daos_anchor_t *anchor, uint32_t *nr,
 		     struct dirent *dirs, struct dfs_entry *entries);
 /* Call fn for every entry below a directory, parents first, until it returns something but 0. */
 typedef int (*tree_fn_t)(dfs_t *dfs, dfs_obj_t *obj, void *arg);

@@ -43,6 +43,8 @@ enum entry_flags {
 	E_WATCHED = 1 << 11,    /* it has changed while it was small, and perhaps open elsewhere */
 	E_OPENED = 1 << 12,     /* it has left an entry while it was open; OPENED_AKEY says which */
 	E_HANDED_OUT = 1 << 13, /* a program with the array's handle may write at any time */
+	E_NAMED_CLASS = 1 << 16, /* a directory whose class a user has chosen: it never widens */
+	E_HEADER = 1 << 17,      /* a directory whose side object has never had its time */
 	/* Such an entry can be removed without being read. */
 	E_PLAIN_SMALL = E_EXTENDED | E_SMALL,
 };
@@ -73,6 +75,8 @@ enum {
 	DFS_NAME_SLOTS = 1024,
 	DFS_LEAVING_SLOTS = 256,
 	DFS_ABSENT_NR = 32,
+	DFS_LAYOUT_NR = 16,
+	DFS_BUDGET_SLOTS = 64,
 	/* A client may rely on a directory's name for this long after it has read the entry. */
 	DFS_DIR_NAME_MS = 20,
 	DFS_USE_RENEW_MS = 4000,
@@ -129,8 +133,13 @@ struct dfs {
 	/* Under DFS_LOCK_INODES: */
 	struct dfs_inode **buckets;
 	size_t bucket_nr, inode_nr;
-	bool unmounted;    /* the last inode frees the mount */
-	struct list opens; /* struct dfs_open, if the mount has rights */
+	bool unmounted;                            /* the last inode frees the mount */
+	struct list opens;                         /* struct dfs_open, if the mount has rights */
+	struct dir_layout *layouts[DFS_LAYOUT_NR]; /* widen/layout.c */
+	_Atomic uint64_t layout_nr;
+	/* widen/grow.c: */
+	_Atomic uint32_t over_budget[DFS_BUDGET_SLOTS]; /* file_tag() of such directories */
+	uint32_t widen_names;                           /* DFS_WIDEN_NAMES, or 0 */
 	/* By name_slot(): how many files that were opened under such a name are open. */
 	_Atomic uint32_t open_names[DFS_NAME_SLOTS];
 	/* By name_slot() too: when a directory last lost such a name. */
@@ -222,12 +231,15 @@ struct dfs_inode {
 	uint64_t cover;              /* AT_SIDE: the delegs_cover() that e was read under, or 0 */
 	uint32_t change_nr;          /* of this mount's changes that a cover does not notice */
 	uint8_t series_credit;       /* of a directory: data/series.c */
-	uint64_t stored_ns;          /* when e was stored here */
-	uint64_t sure_ns;            /* when it last had a name for certain; 0: not known */
+	_Atomic uint8_t grown_nr;    /* of a directory: widen/grow.c */
+	_Atomic bool should_widen;
+	struct dir_layout *_Atomic layout; /* counted; NULL unless it is a widened directory */
+	uint64_t stored_ns;                /* when e was stored here */
+	uint64_t sure_ns;                  /* when it last had a name for certain; 0: not known */
 	uint64_t strayed_ns; /* when it was found with another name, owner or mode than expected */
 	union {
 		struct dfs_open *open; /* regular files; NULL while closed */
-		daos_handle_t oh;      /* directories */
+		daos_handle_t oh;      /* directories: the base, with DIR_NARROW */
 		char *target;          /* symbolic links; NULL until it is read */
 	};
 };

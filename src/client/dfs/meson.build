@@ -12,6 +12,7 @@ dfs_sources = files(
   'behind/buffer.c', 'behind/file.c', 'behind/grant.c', 'behind/loss.c', 'behind/mount.c', 'behind/recall.c', 'behind/store.c', 'behind/watch.c',
   'delegation/read.c', 'delegation/regain.c', 'delegation/report.c', 'delegation/table.c', '../../base/htable.c',
   'delegation/trust.c', 'older_pools/copies.c', 'older_pools/delays.c', 'older_pools/names.c', 'older_pools/users.c',
+  'widen/grow.c', 'widen/layout.c', 'widen/record.c', 'widen/route.c', 'widen/widen.c',
   'share/closing.c', 'share/homes.c', 'share/opens.c', 'share/writes.c',
   'share/lock.c', 'share/orphan.c', 'share/rollback.c', 'share/set_id.c', 'share/sweep.c', 'share/users.c',
 )
@@ -42,7 +43,7 @@ libdfs_dep = declare_dependency(link_with: libdfs, include_directories: inc,
 memdaos_dir = '../../../tests/support/memdaos'
 memdaos_inc = include_directories('../../../tests/support', memdaos_dir)
 memdaos_sources = []
-foreach f : ['memdaos.c', 'array.c', 'cont.c', 'event.c', 'obj.c', 'deleg.c', 'store.c', 'tx.c', 'use.c']
+foreach f : ['memdaos.c', 'array.c', 'cont.c', 'event.c', 'obj.c', 'deleg.c', 'directory.c', 'store.c', 'tx.c', 'use.c']
   memdaos_sources += memdaos_dir / f
 endforeach
 dfs_test_lib = static_library('dfs_test', memdaos_sources, objects: dfs_objects,

@@ -26,7 +26,7 @@ client_sources = files(
   '../object/obj_gone.c',
   '../object/obj_groups.c',
   '../object/obj_list.c',
-  '../object/obj_position.c',
+  '../object/obj_dir.c', '../object/obj_position.c',
   '../object/obj_punch.c',
   '../object/obj_query.c',
   '../object/obj_rpc.c',

@@ -28,6 +28,8 @@ struct obj {
 	 * it. A data member of an erasure code means all of them, without parity. */
 	bool one_witness;
 	uint32_t witness;
+	struct dir_view dir;        /* dc_dir_view_set() */
+	_Atomic uint8_t dir_advice; /* dc_dir_advice() */
 
 	pthread_mutex_t *lock; /* shared (locks.h); of what follows */
 	struct obj_layout *layout;

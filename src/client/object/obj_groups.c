@@ -60,8 +60,8 @@ obj_groups_initial(const struct obj *obj)
 {
 	bool two = daos_obj_id2type(obj->oid) == DAOS_OT_ARRAY && obj->shape.group_nr > 1;
 
-	/* Other redundant objects keep no set: all their groups count as used. */
-	if (obj->shape.group_size > 1 && !obj_has_summary(obj))
+	/* Other redundant objects and headers keep no set: all their groups count as used. */
+	if ((obj->shape.group_size > 1 && !obj_has_summary(obj)) || oid_is_dir_header(obj->oid))
 		return obj_groups_first(obj->shape.group_nr);
 	return obj_groups_first(two ? 2 : 1);
 }

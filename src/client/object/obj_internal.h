@@ -228,6 +228,10 @@ int obj_check_akey(const struct obj *obj, const daos_key_t *akey);
 void obj_note_fill(const struct obj_rpc *r, uint32_t rank, uint32_t index,
 		   struct deleg_note *ret_note);
 
+/* obj_dir.c: what a request says of its directory, and what the reply has advised. */
+struct dir_view obj_dir_view(const struct obj *obj);
+void obj_dir_advised(struct obj *obj, uint8_t advice);
+
 /* obj_use.c: dc_cont_token(), and dc_cont_silence() for several clients. */
 struct use_clients;
 uint64_t cont_token(struct cont *cont);

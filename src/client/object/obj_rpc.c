@@ -157,7 +157,8 @@ head_fill(const struct attempt *at, struct obj_head *head)
 	head->view = r->op->tx != NULL && r->op->tx->view;
 	head->flags = r->flags;
 	head->seen = r->seen;
-	head->holder = r->obj->cont->holder;
+	head->dir = obj_dir_view(r->obj);
+	head->holder = head->dir.widener == 0 ? r->obj->cont->holder : 0;
 	obj_note_fill(r, at->rank, at->tag - 1, &head->note);
 	if (r->change) {
 		head->client[0] = at->ident->client[0];

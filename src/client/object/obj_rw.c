@@ -340,6 +340,7 @@ fetch_reply(struct obj_rpc *r, int status, const uint8_t *buf, size_t len)
 	}
 	if (rc != 0)
 		goto out;
+	obj_dir_advised(r->obj, rep.dir_advice);
 	if (r->op->epoch == OBJ_EPOCH_NOW)
 		r->op->epoch = rep.epoch;
 	for (i = 0; i < io->iod_nr; i++)
@@ -364,11 +365,15 @@ update_reply(struct obj_rpc *r, int status, const uint8_t *buf, size_t len)
 	struct obj_scratch scratch;
 	struct obj_rw_rep rep;
 
-	if (status != 0 || stored == NULL)
+	if (status != 0 || (stored == NULL && r->obj->dir.generation == 0))
 		return status;
 	obj_scratch_init(&scratch);
-	if (obj_rw_rep_decode(buf, len, &scratch, &rep) == 0 && rep.iod_nr == 1)
-		*stored = (struct obj_stored){.epoch = rep.epoch, .former_end = rep.sizes[0]};
+	if (obj_rw_rep_decode(buf, len, &scratch, &rep) == 0) {
+		obj_dir_advised(r->obj, rep.dir_advice);
+		if (stored != NULL && rep.iod_nr == 1)
+			*stored =
+			    (struct obj_stored){.epoch = rep.epoch, .former_end = rep.sizes[0]};
+	}
 	obj_scratch_fini(&scratch);
 	return 0;
 }

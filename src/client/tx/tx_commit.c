@@ -58,6 +58,9 @@ head_of(const struct tx_change *c, uint32_t group)
 	return (struct obj_head){
 	    .oid = c->obj->oid,
 	    .shard = group * c->obj->shape.group_size,
+	    .flags = c->cond,
+	    .seen = c->seen,
+	    .dir = obj_dir_view(c->obj),
 	};
 }
 
@@ -167,6 +170,7 @@ put_punch(struct commit *cm, const struct tx_change *c)
 static int co_fn
 list_make(struct commit *cm)
 {
+	const uint32_t map_ver = obj_map_ver(cm->rpc.obj);
 	struct list *l;
 	int rc = 0;
 
@@ -178,6 +182,10 @@ list_make(struct commit *cm)
 	for (l = cm->rw->changes.next; rc == 0 && l != &cm->rw->changes; l = l->next) {
 		const struct tx_change *c = list_entry(l, struct tx_change, link);
 
+		/* The next map may enable FEAT_DIRECTORIES. */
+		if (c->obj->dir.generation != obj_dir_view(c->obj).generation &&
+		    cm->proof_map_ver == 0)
+			cm->proof_map_ver = map_ver;
 		rc = c->punch ? put_punch(cm, c) : put_update(cm, c);
 	}
 	for (l = cm->rw->read_list.next; rc == 0 && l != &cm->rw->read_list; l = l->next)

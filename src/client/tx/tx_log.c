@@ -299,13 +299,13 @@ read_eq(const struct tx_read *a, const struct tx_read *b)
 	       (!a->has_akey || tx_key_eq(&a->akey, &b->akey));
 }
 
-int
-tx_add_read(struct tx_rw *rw, const struct obj *obj, uint32_t group, const daos_key_t *dkey,
-	    const daos_key_t *akey)
+static int
+read_add(struct tx_rw *rw, daos_obj_id_t oid, uint32_t shard, const daos_key_t *dkey,
+	 const daos_key_t *akey)
 {
 	struct tx_read read = {
-	    .oid = obj->oid,
-	    .shard = group * obj->shape.group_size,
+	    .oid = oid,
+	    .shard = shard,
 	    .has_dkey = dkey != NULL,
 	    .has_akey = akey != NULL,
 	};
@@ -347,6 +347,21 @@ tx_add_read(struct tx_rw *rw, const struct obj *obj, uint32_t group, const daos_
 	rw->read_nr++;
 	rw->bytes += dkey_len + akey_len + ENTRY_BYTES;
 	return 0;
+}
+
+/* That a directory lacks a name is true only under its present layout. */
+int
+tx_add_read(struct tx_rw *rw, const struct obj *obj, uint32_t group, const daos_key_t *dkey,
+	    const daos_key_t *akey)
+{
+	const uint32_t shard = group * obj->shape.group_size;
+	struct dir_key key;
+	const daos_key_t layout = dir_key_make(&key, DIR_KEY_LAYOUT, group);
+	int rc = read_add(rw, obj->oid, shard, dkey, akey);
+
+	if (rc == 0 && obj->shape.group_nr == 1 && obj_dir_view(obj).generation != 0)
+		rc = read_add(rw, dir_header_oid(obj->oid), shard, &layout, NULL);
+	return rc;
 }
 
 void

@@ -29,6 +29,9 @@ struct tx_change {
 	bool has_dkey;
 	uint16_t number;
 	daos_key_t dkey;
+	/* dc_tx_expect(); seen points to the caller's memory */
+	uint64_t cond;
+	struct obj_seen seen;
 	/* update */
 	uint32_t iod_nr;
 	daos_iod_t *iods;

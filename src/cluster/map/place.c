@@ -46,6 +46,7 @@
 
 #include <daos_errno.h>
 
+#include "base/dir_header.h"
 #include "base/hash.h"
 #include "proto/object/summary_defs.h"
 
@@ -81,6 +82,8 @@ oid_hash(daos_obj_id_t oid)
 {
 	if (oid_is_summary(oid))
 		oid = summary_array(oid);
+	else if (oid_is_dir_header(oid))
+		oid = dir_of_header(oid);
 	return hash_combine(hash_u64(oid.lo), oid.hi);
 }
 
@@ -451,6 +454,8 @@ place_dkey_group(daos_obj_id_t oid, const struct oclass_shape *shape, const void
 
 	if (shape->group_nr <= 1)
 		return 0;
+	if (oid_is_dir_header(oid) && len == sizeof(struct dir_key))
+		return dir_key_group(dkey) % shape->group_nr;
 	rotation = oid_hash(oid) % shape->group_nr;
 	if (oid_is_summary(oid)) /* the group of its array's dkey 1 */
 		return (uint32_t)((1 + rotation) % shape->group_nr);

@@ -54,7 +54,8 @@ enum rw_rep_bits {
 	REP_INL = 4,
 	REP_SUMS = 8,
 	REP_NEWEST = 16,
-	REP_ALL = 31,
+	REP_ADVICE = 32,
+	REP_ALL = 63,
 };
 enum query_bits { /* releases without FEAT_WIDE_FILES know only the first of each */
 		  QUERY_SET = 1,
@@ -349,7 +350,7 @@ rd_sums(struct codec_rd *rd, struct obj_scratch *s, uint32_t iod_nr, struct obj_
 /* --- head --- */
 
 /* After the holder. */
-enum { HOLDER_RELIES = 1, HOLDER_NOTE = 2, HOLDER_CALLER = 64 };
+enum { HOLDER_RELIES = 1, HOLDER_NOTE = 2, HOLDER_DIR = 32, HOLDER_CALLER = 64 };
 
 static void
 wr_note(struct codec_wr *w, const struct deleg_note *n)
@@ -391,6 +392,15 @@ rd_caller(struct codec_rd *rd, struct obj_caller *caller)
 }
 
 static void
+rd_dir(struct codec_rd *rd, struct dir_view *dir)
+{
+	dir->generation = (uint32_t)rd_var_max(rd, UINT32_MAX);
+	dir->widener = (uint32_t)rd_var_max(rd, UINT32_MAX);
+	if (dir->generation == 0)
+		codec_rd_fail(rd);
+}
+
+static void
 wr_head(struct codec_wr *w, const struct obj_head *h)
 {
 	uint8_t bits = 0;
@@ -409,7 +419,7 @@ wr_head(struct codec_wr *w, const struct obj_head *h)
 		bits |= HEAD_SEEN;
 	if (h->view)
 		bits |= HEAD_VIEW;
-	if (h->holder != 0 || h->note.user != 0 || h->caller.user != 0)
+	if (h->holder != 0 || h->note.user != 0 || h->caller.user != 0 || h->dir.generation != 0)
 		bits |= HEAD_HOLDER;
 
 	codec_wr_u8(w, bits);
@@ -438,10 +448,15 @@ wr_head(struct codec_wr *w, const struct obj_head *h)
 		codec_wr_u64(w, h->holder);
 		codec_wr_u8(w, (h->relies ? HOLDER_RELIES : 0) |
 				   (h->note.user != 0 ? HOLDER_NOTE : 0) |
+				   (h->dir.generation != 0 ? HOLDER_DIR : 0) |
 				   (h->caller.user != 0 ? HOLDER_CALLER : 0));
 	}
 	if (h->note.user != 0)
 		wr_note(w, &h->note);
+	if (h->dir.generation != 0) {
+		wr_var(w, h->dir.generation);
+		wr_var(w, h->dir.widener);
+	}
 	if (h->caller.user != 0) {
 		codec_wr_u32(w, h->caller.user);
 		codec_wr_bytes(w, h->caller.name, CALLER_NAME_LEN);
@@ -493,10 +508,12 @@ rd_head(struct codec_rd *rd, struct obj_head *ret_h)
 	}
 	if (bits & HEAD_HOLDER) {
 		h->holder = codec_rd_u64(rd);
-		bits = rd_bits(rd, HOLDER_RELIES | HOLDER_NOTE | HOLDER_CALLER);
+		bits = rd_bits(rd, HOLDER_RELIES | HOLDER_NOTE | HOLDER_DIR | HOLDER_CALLER);
 		h->relies = (bits & HOLDER_RELIES) != 0;
 		if (bits & HOLDER_NOTE)
 			rd_note(rd, &h->note);
+		if (bits & HOLDER_DIR)
+			rd_dir(rd, &h->dir);
 		if (bits & HOLDER_CALLER)
 			rd_caller(rd, &h->caller);
 		if (h->holder == 0 && (bits == 0 || h->relies))
@@ -699,6 +716,8 @@ obj_rw_rep_encode(struct codec_wr *w, const struct obj_rw_rep *m)
 		bits |= REP_SUMS;
 	if (m->newest_nr > 0)
 		bits |= REP_NEWEST;
+	if (m->dir_advice != 0)
+		bits |= REP_ADVICE;
 	codec_wr_u8(w, bits);
 	codec_wr_u64(w, m->epoch);
 	wr_var(w, m->iod_nr);
@@ -726,6 +745,8 @@ obj_rw_rep_encode(struct codec_wr *w, const struct obj_rw_rep *m)
 		wr_var(w, m->newest_nr);
 	for (uint32_t i = 0; i < m->newest_nr; i++)
 		codec_wr_u64(w, m->newest[i]);
+	if (bits & REP_ADVICE)
+		codec_wr_u8(w, m->dir_advice);
 	if (bits & REP_INL)
 		wr_inl(w, m->inl, m->inl_len);
 }
@@ -764,6 +785,8 @@ obj_rw_rep_decode(const uint8_t *buf, size_t len, struct obj_scratch *s, struct 
 		for (uint32_t i = 0; rd.err == 0 && i < m->newest_nr; i++)
 			m->newest[i] = codec_rd_u64(&rd);
 	}
+	if ((bits & REP_ADVICE) && (m->dir_advice = rd_bits(&rd, DIR_ADVICE_ALL)) == 0)
+		codec_rd_fail(&rd);
 	if (bits & REP_INL)
 		m->inl = rd_blob(&rd, UINT32_MAX, &m->inl_len);
 	return codec_rd_end(&rd);

@@ -54,6 +54,7 @@
 #include <daos_prop.h>
 
 #include "base/codec.h"
+#include "proto/object/dir_defs.h"
 #include "proto/object/obj_groups.h"
 #include "proto/caller.h"
 #include "proto/deleg_note.h"
@@ -100,6 +101,7 @@ struct obj_head {
 	bool view; /* a read or a commit: reads may come at its epoch, whatever is written meanwhile
 		    */
 	struct obj_seen seen;
+	struct dir_view dir;
 	uint64_t holder; /* the session whose rights this request does not recall, or 0 */
 	bool relies;     /* a commit of changes that were delayed under its rights */
 	struct deleg_note note;
@@ -221,6 +223,7 @@ struct obj_rw_rep {     /* update: epoch only (iod_nr 0) */
 	 * the data. For each single value the epoch of the version that was found. */
 	uint64_t *newest;
 	uint32_t newest_nr;
+	uint8_t dir_advice; /* enum dir_advice */
 };
 #define OBJ_PIECE_HOLE (1ull << 63)
 

@@ -188,9 +188,10 @@ int co_fn dtx_lead(struct dtx_svc *svc, struct dtx_change *c, uint64_t *ret_epoc
 
 struct vos_op;
 /* Keep a change handed over by its leader. parts: as in struct dtx_change. clock: for
- * -DER_TX_RESTART, what would do. */
+ * -DER_TX_RESTART, what would do. The first operation has the key that chooses the leader. */
 int co_fn dtx_keep(struct dtx_svc *svc, struct cont_shard *cont, const struct obj_head *head,
-		   uint32_t map_ver, uint32_t parts, struct vos_op *op, uint64_t *ret_clock);
+		   uint32_t map_ver, uint32_t parts, struct vos_op *op, uint32_t op_nr,
+		   uint64_t *ret_clock);
 
 /*
  * A read, or a condition, met intents (struct vos_conflict of a -DER_INPROGRESS). Finds out what

@@ -459,7 +459,7 @@ keep_fold(struct ec_svc *svc, struct rpc_in *in, const struct ec_msg *m, struct 
 		return rc;
 	rc = keep_fill(in, m, op.up);
 	if (rc == 0)
-		rc = dtx_keep(svc->dtx, cont, &head, in->map_ver, parts, &op, ret_clock);
+		rc = dtx_keep(svc->dtx, cont, &head, in->map_ver, parts, &op, 1, ret_clock);
 	if (op.up != NULL)
 		vos_update_cancel(op.up);
 	return rc;

@@ -23,6 +23,7 @@
 #include "base/mem.h"
 #include "cluster/map/ec_layout.h"
 #include "proto/object/dtx_proto.h"
+#include "server/object/directory/directory.h"
 #include "server/object/wide/wide_internal.h"
 #include "server/quota/quota.h"
 #include "store/vos/vos_stream.h"
@@ -105,7 +106,7 @@ obj_update_keep(struct obj_svc *svc, const struct dtx_change *c, struct vos_upda
 	    .led = true,
 	};
 
-	return dtx_keep(svc->dtx, c->cont, head, c->map_ver, c->parts, &op, ret_clock);
+	return obj_keep(svc, c->cont, head, c->map_ver, c->parts, &op, ret_clock);
 }
 
 static int co_fn
@@ -119,6 +120,8 @@ update_would(struct dtx_change *c, uint64_t epoch)
 	if (rc != 0 || (c->head->flags & ~OBJ_COND_END_MASK) == 0)
 		return rc;
 	rc = obj_update_would(u->svc, c, u->up, epoch);
+	if (rc == 0)
+		rc = obj_dir_insert_check(u->svc, c->cont, c->head, epoch);
 	return rc != 0 ? rc : obj_seen_holds(u->svc, c->in, c->cont, c->head, c->dkey, epoch);
 }
 
@@ -315,7 +318,7 @@ punch_keep(struct dtx_change *c, const struct obj_head *head, uint64_t *ret_cloc
 	    .led = true,
 	};
 
-	return dtx_keep(p->svc->dtx, c->cont, head, c->map_ver, c->parts, &op, ret_clock);
+	return obj_keep(p->svc, c->cont, head, c->map_ver, c->parts, &op, ret_clock);
 }
 
 int co_fn
@@ -414,7 +417,7 @@ keep_update(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m, stru
 	if (rc == 0)
 		rc = obj_sums_pull(&sums, in, m);
 	if (rc == 0)
-		rc = dtx_keep(svc->dtx, cont, &m->head, in->map_ver, m->members, &op, ret_clock);
+		rc = obj_keep(svc, cont, &m->head, in->map_ver, m->members, &op, ret_clock);
 	if (op.up != NULL)
 		vos_update_cancel(op.up);
 	obj_sums_end(&sums);
@@ -433,6 +436,12 @@ static int co_fn
 keep_fence(struct obj_svc *svc, struct cont_shard *cont, const struct obj_head *head,
 	   const daos_key_t *dkey)
 {
+	int rc = (head->flags & DAOS_COND_DKEY_INSERT) != 0
+		     ? obj_dir_fence(svc, cont, head, head->epoch)
+		     : 0;
+
+	if (rc != 0)
+		return rc;
 	return head->flags != 0 ? obj_fence_here(svc, cont, head, dkey, NULL) : 0;
 }
 
@@ -463,6 +472,8 @@ obj_keep_update_handle(struct rpc_in *in, void *arg)
 	m.rw_flags &= ~(uint32_t)(OBJ_RW_PARTS | OBJ_RW_HOLD | OBJ_RW_HOLD_HOLES | OBJ_RW_DIRECT);
 	if (rc == 0)
 		rc = update_check(&m, &bytes);
+	if (rc == 0)
+		rc = obj_dir_layout_admit(svc, in, cont, &m.head, &m);
 	if (rc == 0) {
 		obj_groups_admitted(svc, &m.head);
 		rc = keep_fence(svc, cont, &m.head, &m.dkey);
@@ -527,7 +538,7 @@ obj_keep_punch_handle(struct rpc_in *in, void *arg)
 		    .akey_nr = m.akey_nr,
 		};
 
-		rc = dtx_keep(svc->dtx, cont, &m.head, in->map_ver, m.members, &op, &clock);
+		rc = obj_keep(svc, cont, &m.head, in->map_ver, m.members, &op, &clock);
 	}
 	obj_scratch_fini(&scratch);
 	keep_reply(svc, in, cont, rc, clock);

@@ -23,7 +23,7 @@
 #include "server/dtx/dtx_absence.h"
 #include "server/dtx/dtx_internal.h"
 #include "server/dtx/tx/tx.h"
-#include "server/object/obj_internal.h"
+#include "server/object/directory/directory.h"
 
 enum { FENCE_MS = 1000 }; /* then the client asks again, perhaps by a map without the silent one */
 
@@ -70,6 +70,8 @@ obj_fence_handle(struct rpc_in *in, void *arg)
 		rc = -DER_INVAL;
 	if (rc == 0)
 		rc = obj_member_begin(svc, in, pool, uuid, &m.head, &cont);
+	if (rc == 0)
+		(void)obj_dir_pause(svc, cont, &m.head);
 	/* The fence would not wait for an update above its epoch. */
 	if (rc == 0 && m.revoke != 0 && obj_groups_revoke(svc, &m.head, m.revoke) > m.head.epoch)
 		rc = -DER_AGAIN;
@@ -181,6 +183,7 @@ fence_run(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 	    .m.head = {.oid = head->oid,
 		       .shard = head->shard,
 		       .epoch = head->epoch,
+		       .dir = head->dir,
 		       .client = {head->client[0], head->client[1]},
 		       .seq = head->seq},
 	    .m.revoke = revoke,
@@ -225,6 +228,9 @@ obj_read_begin(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *
 {
 	int rc = obj_read_now(svc, head);
 
+	if (rc == 0 && head->dir.widener != 0)
+		rc = cont_cap_may_write(svc->conts, head->cap_id) ? obj_dir_pause(svc, cont, head)
+								  : -DER_NO_PERM;
 	if (rc == 0 && head->view && obj_read_fixed(head) && cont_snaps_view(cont, head->epoch))
 		svc->ops->wrote(svc->ops_arg, cont); /* so that aggregation looks after it */
 	/* Up to a snapshot everything is decided, everywhere. */

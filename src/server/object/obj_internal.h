@@ -142,6 +142,12 @@ void obj_fence_handle(struct rpc_in *in, void *arg);
  * obj_flight_wait(), or by the leader when it looks at the other conditions. -DER_NONEXIST: no. */
 int co_fn obj_seen_holds(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont,
 			 const struct obj_head *head, const daos_key_t *dkey, uint64_t epoch);
+/* Only the comparison, as of a read at the epoch. */
+int co_fn obj_seen_compare(struct vos_cont *vos, const struct obj_head *head,
+			   const daos_key_t *dkey, uint64_t epoch, const struct vos_order *order,
+			   bool *ret_same);
+/* The refusal, or 0 if an earlier copy of the request was committed. */
+int co_fn obj_unless_committed(struct cont_shard *cont, const struct obj_head *head, int refusal);
 
 /* --- watches (older_pools/watches.c) --- */
 

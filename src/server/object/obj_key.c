@@ -4,6 +4,7 @@
 #include <daos_errno.h>
 
 #include "cluster/map/ec_layout.h"
+#include "server/object/directory/directory.h"
 #include "server/object/wide/wide_internal.h"
 #include "server/rebuild/move.h"
 
@@ -30,6 +31,15 @@ punch_vos(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont,
 		rc = obj_seen_holds(svc, in, cont, &m->head, flight.dkey, *ret_epoch);
 	if (rc == 0 && vos == NULL) /* nothing was ever written here */
 		rc = (m->head.flags & DAOS_COND_PUNCH) != 0 ? -DER_NONEXIST : 0;
+	else if (rc == 0 && obj_dir_stores_time(&m->head, &m->head.note))
+		rc = obj_dir_apply(vos, &m->head, *ret_epoch,
+				   (struct vos_op){.kind = VOS_OP_PUNCH,
+						   .oid = oid,
+						   .cond_flags = m->head.flags,
+						   .dkey = flight.dkey,
+						   .akeys = m->akeys,
+						   .akey_nr = m->akey_nr},
+				   &order);
 	else if (rc == 0)
 		rc = vos_punch_ordered(vos, &oid, *ret_epoch, m->head.flags, flight.dkey, m->akeys,
 				       m->akey_nr, obj_opid(&m->head, &opid_buf), &order);

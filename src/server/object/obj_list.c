@@ -16,6 +16,7 @@
 #include "base/mem.h"
 #include "cluster/map/ec_layout.h"
 #include "server/dtx/dtx.h"
+#include "server/object/directory/directory.h"
 #include "server/object/obj_list.h"
 #include "server/rebuild/move.h"
 
@@ -491,6 +492,8 @@ obj_list_handle(struct rpc_in *in, void *arg)
 			 : obj_list_here(svc, in, cont, &m, NULL, &out);
 		if (rc == 0 && m.kind == OBJ_LIST_VALUE)
 			rc = values_get(svc, in, cont, &m, &out);
+		if (rc == 0)
+			rc = obj_dir_read_check(svc, in, cont, &m.head);
 	}
 	list_reply(svc, in, cont, &m, rc, &out);
 }

@@ -16,6 +16,7 @@
 
 #include "base/mem.h"
 #include "proto/pipeline/pipeline_proto.h"
+#include "server/object/directory/directory.h"
 #include "server/object/obj_list.h"
 #include "store/vos/io/vos_peek.h"
 
@@ -267,6 +268,8 @@ scan_run(struct scan *s)
 	}
 	if (rc == 0 && s->m.want_set && s->vos != NULL)
 		rc = obj_groups_read(s->vos, &s->m.head, &s->rep.set);
+	if (rc == 0)
+		rc = obj_dir_read_check(s->svc, s->in, s->cont, &s->m.head);
 	d_iov_set(&s->rep.rows, s->rows_buf, s->rows.len);
 	return rc;
 }

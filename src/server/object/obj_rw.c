@@ -25,6 +25,7 @@
 #include "base/mem.h"
 #include "server/object/obj_quota.h"
 #include "cluster/map/ec_layout.h"
+#include "server/object/directory/directory.h"
 #include "server/object/wide/wide_internal.h"
 #include "store/vos/vos_stream.h"
 
@@ -192,6 +193,8 @@ update_run(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m, struc
 			rc = obj_seen_holds(svc, in, cont, &m->head, &m->dkey, epoch);
 		if (rc == 0)
 			rc = obj_end_holds(svc, in, cont, m, epoch);
+		if (rc == 0)
+			rc = obj_dir_insert_check(svc, cont, &m->head, epoch);
 		if (rc != 0)
 			obj_flight_end(svc, &flight, rc);
 	}
@@ -203,7 +206,12 @@ update_run(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m, struc
 	vos_update_set_epoch(up, epoch);
 	conflict.dtx_nr = 0;
 	conflict.min_epoch = 0;
-	rc = vos_update_end(up);
+	if (obj_dir_stores_time(&m->head, &m->head.note))
+		rc = obj_dir_apply(vos, &m->head, epoch,
+				   (struct vos_op){.kind = VOS_OP_UPDATE, .up = up, .oid = io.oid},
+				   &order);
+	else
+		rc = vos_update_end(up);
 	if (rc == 0)
 		log_debug(CHANGE_F ": written, " SHARD_F, CHANGE_P(&m->head, epoch),
 			  SHARD_P(m->head.oid, m->head.shard));
@@ -319,6 +327,8 @@ obj_update_handle(struct rpc_in *in, void *arg)
 	}
 	if (rc == 0)
 		rc = obj_delegs_open(svc, in, cont, &m.head, &m.dkey);
+	if (rc == 0)
+		rc = obj_dir_layout_admit(svc, in, cont, &m.head, &m);
 	if (rc == 0 && (m.rw_flags & OBJ_RW_FORMER_END) != 0) {
 		m.rw_flags &= ~(uint32_t)OBJ_RW_FORMER_END;
 		former_end = obj_end_before(svc, in, cont, &m);
@@ -328,6 +338,8 @@ obj_update_handle(struct rpc_in *in, void *arg)
 		rc = obj_locks_bypassed(cont, &m)
 			 ? -DER_NONEXIST
 			 : obj_update_entered(svc, in, &m, cont, &rep.epoch);
+	if (rc == 0)
+		rep.dir_advice = obj_dir_advice(svc, cont, &m, true);
 	obj_scratch_fini(&scratch);
 	codec_wr_init_fixed(&wr, buf, sizeof(buf));
 	obj_rw_rep_encode(&wr, &rep);
@@ -763,6 +775,10 @@ fetch_serve(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m, stru
 		rc = -DER_OVERFLOW;
 	if (rc == 0)
 		rc = f != NULL ? fetch_describe(m, f, &out) : fetch_nothing(m, io.cond_flags, &out);
+	/* An entry that exists is in the right place under every layout. */
+	if (rc == 0 && (out.rep.sizes[0] == 0 || oid_is_dir_header(m->head.oid)) &&
+	    !obj_of_remains(in) && (rc = obj_dir_read_check(svc, in, cont, &m->head)) == 0)
+		out.rep.dir_advice = obj_dir_advice(svc, cont, m, false);
 	if (rc == 0 && obj_of_remains(in))
 		rc = obj_remains_check(m, out.rep.piece_nr, out.piece);
 	if (rc == 0 && f != NULL && (m->rw_flags & OBJ_RW_BULK) &&

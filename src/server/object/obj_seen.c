@@ -28,12 +28,9 @@ same(const struct vos_fetch *f, const struct obj_seen *seen)
 }
 
 int co_fn
-obj_seen_holds(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont,
-	       const struct obj_head *head, const daos_key_t *dkey, uint64_t epoch)
+obj_seen_compare(struct vos_cont *vos, const struct obj_head *head, const daos_key_t *dkey,
+		 uint64_t epoch, const struct vos_order *order, bool *ret_same)
 {
-	const struct vos_dtx_id self = {.client = {head->client[0], head->client[1]},
-					.seq = head->seq};
-	const struct obj_head read = {.epoch = epoch - 1};
 	daos_recx_t recx = {.rx_idx = head->seen.idx, .rx_nr = head->seen.len};
 	daos_iod_t iod = {
 	    .iod_name = head->seen.akey,
@@ -42,11 +39,46 @@ obj_seen_holds(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont,
 	    .iod_nr = 1,
 	    .iod_recxs = &recx,
 	};
-	struct vos_io io = {
-	    .oid = obj_oid(head), .epoch = epoch - 1, .dkey = dkey, .iods = &iod, .iod_nr = 1};
-	struct vos_dtx_info info;
-	struct obj_read_order ro;
+	struct vos_io io = {.oid = obj_oid(head),
+			    .epoch = epoch,
+			    .dkey = dkey,
+			    .iods = &iod,
+			    .iod_nr = 1,
+			    .order = order};
 	struct vos_fetch *f;
+	int rc = vos_fetch_begin(vos, &io, 0, &f);
+
+	if (rc != 0)
+		return rc;
+	*ret_same = same(f, &head->seen);
+	vos_fetch_end(f);
+	return 0;
+}
+
+int co_fn
+obj_unless_committed(struct cont_shard *cont, const struct obj_head *head, int refusal)
+{
+	const struct vos_dtx_id self = {.client = {head->client[0], head->client[1]},
+					.seq = head->seq};
+	struct vos_dtx_info info;
+	struct vos_cont *vos;
+	int rc = cont_vos(cont, true, &vos);
+
+	if (rc == 0)
+		rc = vos_dtx_status(vos, &self, &info);
+	if (rc != 0)
+		return rc;
+	return info.state == VOS_DTX_COMMITTED ? 0 : refusal;
+}
+
+int co_fn
+obj_seen_holds(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont,
+	       const struct obj_head *head, const daos_key_t *dkey, uint64_t epoch)
+{
+	const struct vos_dtx_id self = {.client = {head->client[0], head->client[1]},
+					.seq = head->seq};
+	const struct obj_head read = {.epoch = epoch - 1};
+	struct obj_read_order ro;
 	struct vos_cont *vos;
 	bool holds = false;
 	int rc;
@@ -58,23 +90,18 @@ obj_seen_holds(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont,
 	rc = cont_vos(cont, true, &vos);
 	if (rc != 0)
 		return rc;
-	io.order = obj_read_order(&ro, in, &read);
+	obj_read_order(&ro, in, &read);
 	ro.order.self = &self; /* an earlier attempt of its own is none of them */
 	do {
-		rc = vos_fetch_begin(vos, &io, 0, &f);
+		rc = obj_seen_compare(vos, head, dkey, epoch - 1, &ro.order, &holds);
 	} while (obj_read_again(svc, cont, &ro, &rc));
 	if (rc != 0)
 		return rc;
-	holds = same(f, &head->seen);
-	vos_fetch_end(f);
 	if (holds)
 		return obj_delegs_refuse(svc, in, cont, head, head->oid, dkey) ||
 			       obj_watch_refuses(svc, cont, head, dkey)
 			   ? -DER_EXIST
 			   : 0;
 	/* It may be this very change that has changed it, and its answer was lost. */
-	rc = vos_dtx_status(vos, &self, &info);
-	if (rc != 0)
-		return rc;
-	return info.state == VOS_DTX_COMMITTED ? 0 : -DER_NONEXIST;
+	return obj_unless_committed(cont, head, -DER_NONEXIST);
 }

@@ -22,6 +22,7 @@
 #include "proto/opcodes.h"
 #include "runtime/xs.h"
 #include "server/dtx/dtx_internal.h"
+#include "server/object/directory/directory.h"
 #include "server/object/obj_atime.h"
 #include "server/object/obj_diff.h"
 #include "server/object/obj_executed.h"
@@ -188,6 +189,8 @@ begin(struct obj_svc *svc, struct rpc_in *in, const struct obj_head *head, uint6
 	rc = of_copies(svc, in, head, cont);
 	if (rc == 0 && of_object)
 		rc = of_group(in, head, cont);
+	if (rc == 0 && of_object && (rights & CAP_WRITE) != 0 && !is_handed(in->opc))
+		rc = obj_dir_admit(svc, cont, head);
 	if (rc == 0 && rights == CAP_ATIME && in->opc == OPC_OBJ_UPDATE &&
 	    !cont_cap_may_write(svc->conts, head->cap_id))
 		rc = obj_atime_admit(cont);

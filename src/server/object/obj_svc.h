@@ -15,6 +15,7 @@
 #include "server/cont/cont_shard.h"
 #include "server/dtx/dtx.h"
 #include "server/object/byte_sem.h"
+#include "server/object/directory/tables.h"
 #include "server/object/locks/locks.h"
 #include "server/object/obj_repair.h"
 #include "server/object/older_pools/users.h"
@@ -92,6 +93,7 @@ struct obj_svc {
 	struct obj_direct_slot direct[OBJ_DIRECT_SLOTS];
 	struct obj_locks locks;
 	struct obj_wide wide;
+	struct obj_dirs dirs;
 	struct obj_repair repair;
 	struct obj_users users;
 	struct obj_delegs delegs;

@@ -29,6 +29,7 @@
 #include "server/dtx/dtx_internal.h"
 #include "server/dtx/tx/tx.h"
 #include "server/ec/ec_svc.h"
+#include "server/object/directory/directory.h"
 #include "server/object/obj_ec_parts.h"
 #include "server/object/obj_quota.h"
 
@@ -159,6 +160,16 @@ update_decode(const struct tx_list *l, struct change *c)
 	return update_check(&c->rw, &c->bytes);
 }
 
+/* The client has evaluated all conditions but those of dc_tx_expect(): they are among the reads. */
+static bool
+conditions_valid(const struct obj_head *head, const daos_key_t *dkey)
+{
+	return head->flags == 0 ||
+	       (head->flags ==
+		    (head->seen.len != 0 ? DAOS_COND_DKEY_UPDATE : DAOS_COND_DKEY_INSERT) &&
+		head->dir.generation != 0 && usage_is_directory(head->oid) && dkey != NULL);
+}
+
 static int co_fn
 change_decode(struct tx_list *l, uint32_t i)
 {
@@ -175,8 +186,7 @@ change_decode(struct tx_list *l, uint32_t i)
 		if (rc == 0)
 			rc = update_decode(l, c);
 	}
-	/* Conditions were looked at by the client: they are among the reads. */
-	return rc == 0 && change_head(l, i)->flags != 0 ? -DER_INVAL : rc;
+	return rc == 0 && !conditions_valid(change_head(l, i), change_dkey(l, i)) ? -DER_INVAL : rc;
 }
 
 /* What the sender has of the list. */
@@ -255,7 +265,11 @@ list_get(struct obj_svc *svc, struct tx_list *l, struct rpc_in *in, const struct
 
 /* --- what VOS is given --- */
 
+enum { TIMES_MAX = 4 }; /* groups of directories whose names one transaction changes */
+
 struct work {
+	struct dir_time times[TIMES_MAX];
+	uint32_t time_nr;
 	struct vos_op *ops;
 	uint32_t op_nr;
 	struct vos_read *reads;
@@ -276,7 +290,7 @@ static int
 work_init(struct work *w, uint32_t op_nr, uint32_t read_nr)
 {
 	*w = (struct work){
-	    .ops = mem_calloc(op_nr > 0 ? op_nr : 1, sizeof(*w->ops)),
+	    .ops = mem_calloc(op_nr + TIMES_MAX, sizeof(*w->ops)),
 	    .reads = mem_calloc(read_nr > 0 ? read_nr : 1, sizeof(*w->reads)),
 	};
 	return w->ops == NULL || w->reads == NULL ? -DER_NOMEM : 0;
@@ -362,6 +376,27 @@ work_change(struct work *w, struct tx_list *l, struct rpc_in *in, struct vos_con
 	return 0;
 }
 
+/* Add what a change of a directory needs: its conditions are checked, and its time is stored. */
+static int co_fn
+work_directory(struct obj_svc *svc, struct work *w, const struct tx_list *l,
+	       struct cont_shard *cont, const struct obj_head *tx, uint32_t i, uint32_t shard)
+{
+	const struct obj_head *head = change_head(l, i);
+	const struct vos_oid header = {.id = dir_header_oid(head->oid), .shard = shard};
+	struct vos_cont *vos;
+	int rc = obj_dir_conditions(svc, cont, tx, head, shard, change_dkey(l, i));
+
+	if (rc != 0 || change_dkey(l, i) == NULL || !obj_dir_stores_time(head, &tx->note))
+		return rc;
+	for (uint32_t k = 0; k < w->time_nr; k++)
+		if (memcmp(&w->times[k].io.oid, &header, sizeof(header)) == 0)
+			return 0;
+	rc = w->time_nr < TIMES_MAX ? cont_vos(cont, true, &vos) : -DER_INVAL;
+	return rc != 0 ? rc
+		       : obj_dir_time_op(vos, &header, tx->note.time_ns, &w->times[w->time_nr++],
+					 &w->ops[w->op_nr++]);
+}
+
 static int co_fn
 change_admit(struct obj_svc *svc, const struct tx_list *l, struct rpc_in *in,
 	     struct cont_shard *cont, uint32_t i)
@@ -371,6 +406,8 @@ change_admit(struct obj_svc *svc, const struct tx_list *l, struct rpc_in *in,
 	daos_obj_id_t oid = change_head(l, i)->oid;
 	int rc = obj_delegs_admit(svc, in, cont, &l->m->head, oid, true);
 
+	if (rc == 0 && punch == NULL)
+		rc = obj_dir_layout_admit(svc, in, cont, &l->m->head, &l->changes[i].rw);
 	if (rc == 0 && punch != NULL &&
 	    obj_delegs_refuse(svc, in, cont, &l->m->head, oid,
 			      punch->has_dkey ? &punch->dkey : NULL))
@@ -620,8 +657,13 @@ commit_keep(struct dtx_tx *tx, const struct obj_head *head, uint64_t *ret_clock)
 {
 	struct commit *cm = container_of(tx, struct commit, tx);
 	struct work w = {0};
+	const struct tx_part *own = &tx->plan->part[0];
 	int rc = cm->refusal != 0 ? cm->refusal : commit_work(cm, false, &w);
 
+	for (const struct tx_take *t = own->take; rc == 0 && t < own->take + own->nr; t++)
+		if (t->item < cm->list.m->op_nr)
+			rc = work_directory(cm->svc, &w, &cm->list, tx->c.cont, head, t->item,
+					    t->shard);
 	if (rc == 0) {
 		history_keep(cm->svc, tx->c.cont, head);
 		rc = proofs_check(cm->svc, &cm->list);
@@ -672,6 +714,7 @@ commit_plan(struct commit *cm, struct obj_svc *svc)
 
 		items[i] = (struct tx_item){
 		    .oid = head->oid, .shard = head->shard, .dkey = change_dkey(l, i)};
+		cm->tx.c.patient |= head->flags != 0; /* it frees an entry at most */
 		if (l->changes[i].parts != NULL)
 			items[i].among = l->changes[i].parts->among;
 	}
@@ -830,6 +873,9 @@ prepare_serve(struct obj_svc *svc, struct rpc_in *in, const struct tx_msg *m,
 		rc = change_admit(svc, &list, in, cont, i);
 	if (rc == 0)
 		rc = prepare_work(&work, &list, in, cont);
+	for (uint32_t i = 0; rc == 0 && i < m->op_nr; i++)
+		rc = work_directory(svc, &work, &list, cont, &m->head, i,
+				    change_head(&list, i)->shard);
 	if (rc == 0 && work.op_nr > 0)
 		history_keep(svc, cont, &m->head);
 	if (rc == 0)

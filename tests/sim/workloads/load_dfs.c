@@ -15,6 +15,7 @@
 
 #include <daos_fs.h>
 
+#include "client/dfs/dfs_types.h"
 #include "storm.h"
 
 enum {
@@ -497,6 +498,7 @@ connect_all(struct dfs_load *ld)
 			    dfs_cont_create_with_label(cl->poh, "home", &attr, NULL, NULL, NULL));
 		SC_RC(daos_cont_open(cl->poh, "home", DAOS_COO_RW, &cl->coh, NULL, NULL));
 		DFS_RC(dfs_mount(cl->poh, cl->coh, O_RDWR | (int)attr.da_mode, &ld->dfs[c]));
+		ld->dfs[c]->widen_names = sc->conf.seed % 3 * 2; /* 0: directories stay narrow */
 	}
 	daos_prop_free(attr.da_props);
 }

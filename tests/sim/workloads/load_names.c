@@ -4,7 +4,7 @@
  * call, but afterwards everything that was created and neither removed nor replaced must be in the
  * tree, once, however deep: nothing is lost, and nothing has two names.
  *
- * With even odds the container is a relaxed one.
+ * With even odds the container is a relaxed one. With two seeds in three, directories widen.
  */
 #include <dirent.h>
 #include <errno.h>
@@ -17,6 +17,7 @@
 
 #include <daos_fs.h>
 
+#include "client/dfs/dfs_types.h"
 #include "storm.h"
 
 enum {
@@ -287,6 +288,7 @@ names_load_open(struct storm *st, bool copies)
 							    NULL) == 0);
 		SC_RC(daos_cont_open(cl->poh, "home", DAOS_COO_RW, &cl->coh, NULL, NULL));
 		SC_CHECK(dfs_mount(cl->poh, cl->coh, O_RDWR | (int)attr.da_mode, &ld->dfs[c]) == 0);
+		ld->dfs[c]->widen_names = sc->conf.seed % 3; /* 0: they stay narrow */
 	}
 	daos_prop_free(attr.da_props);
 	ld->program_nr = sc->conf.client_nr; /* one each: libdfs has locks of threads */

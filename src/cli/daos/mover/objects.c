@@ -8,6 +8,7 @@
 #include <sys/param.h>
 
 #include "cli/daos/mover/fs.h"
+#include "client/lib/directory.h"
 
 enum {
 	OID_PAGE = 256,
@@ -197,6 +198,22 @@ keys_copy(const struct object *obj, daos_key_t *dkey)
 
 /* --- objects --- */
 
+/* A pool without the feature takes no header. The clone sets the times of directories later, but
+ * nobody would find the names in the extension of a widened one. */
+static int
+header_skip(const struct cloning *all, daos_handle_t src)
+{
+	daos_iod_t iod = dir_value_iod(DIR_LAYOUT_AKEY, strlen(DIR_LAYOUT_AKEY), DAOS_REC_ANY);
+	struct dir_key key;
+	daos_key_t dkey = dir_key_make(&key, DIR_KEY_LAYOUT, 0);
+	int rc = daos_obj_fetch(src, all->th, 0, &dkey, 1, &iod, NULL, NULL, NULL);
+
+	if (rc != 0 || iod.iod_size == 0)
+		return rc;
+	all->copy->widened = true;
+	return -DER_NOTSUPPORTED;
+}
+
 static int
 object_copy(void *arg, uint32_t lane, uint64_t idx)
 {
@@ -211,7 +228,9 @@ object_copy(void *arg, uint32_t lane, uint64_t idx)
 		refused = rc == -DER_INVAL;
 		if (rc == 0) {
 			all->busy_nr++;
-			rc = keys_copy(&obj, NULL);
+			rc = oid_is_dir_header(all->oids[idx]) && !dc_dirs_enabled(copy->dst_coh)
+				 ? header_skip(all, obj.src)
+				 : keys_copy(&obj, NULL);
 			all->busy_nr--;
 			daos_obj_close(obj.dst, NULL);
 		}

@@ -29,9 +29,10 @@ enum { OID_PAGE = 1024, TIME_TEXT = 32, OID_TEXT = 42, READ_BYTES = 8 << 20 };
 
 struct object {
 	daos_obj_id_t oid;
-	bool named;   /* a directory has an entry for it */
-	bool walked;  /* a directory that has been queued */
-	uint8_t kind; /* enum leak_kind, if it is leaked */
+	bool named;                  /* a directory has an entry for it */
+	bool walked;                 /* a directory that has been queued */
+	uint16_t extension_group_nr; /* of a widened directory */
+	uint8_t kind;                /* enum leak_kind, if it is leaked */
 };
 
 struct walk {
@@ -133,6 +134,61 @@ objects_read(struct walk *w, daos_handle_t oit)
 	return 0;
 }
 
+/* An extension and its header count as a part of their base, which may be empty and so not listed.
+ */
+static int
+extensions_fold(struct walk *w)
+{
+	for (size_t i = 0; i < w->object_nr; i++) {
+		const daos_obj_id_t oid = w->objects[i].oid,
+				    base = dir_with_groups(dir_of_header(oid), 1);
+		struct object *header = object_find(w, dir_header_oid(base));
+		daos_obj_id_t extension;
+		int rc;
+
+		if (!usage_is_directory(base) || dir_group_nr(oid) == 1 || header == NULL)
+			continue;
+		rc = dir_extension_read(w->dfs, base, &extension);
+		if (rc != 0 && rc != EIO)
+			return rc;
+		w->objects[i].named = rc == EIO || same_oid(extension, dir_of_header(oid));
+		header->extension_group_nr = dir_group_nr(extension);
+	}
+	return 0;
+}
+
+static daos_obj_id_t
+extension_of(const struct walk *w, daos_obj_id_t dir)
+{
+	const struct object *header = object_find(w, dir_header_oid(dir));
+
+	return header != NULL && header->extension_group_nr != 0
+		   ? dir_with_groups(dir, header->extension_group_nr)
+		   : (daos_obj_id_t){0};
+}
+
+static int
+empty_bases_add(struct walk *w)
+{
+	size_t nr = w->object_nr;
+
+	for (size_t i = 0; i < w->object_nr; i++) {
+		const daos_obj_id_t base = dir_of_header(w->objects[i].oid);
+		struct object *more;
+
+		if (w->objects[i].extension_group_nr == 0 || object_find(w, base) != NULL)
+			continue;
+		more = reallocarray(w->objects, nr + 1, sizeof(*more));
+		if (more == NULL)
+			return ENOMEM;
+		w->objects = more;
+		more[nr++] = (struct object){.oid = base};
+	}
+	if (nr > w->object_nr)
+		qsort(w->objects, w->object_nr = nr, sizeof(*w->objects), object_cmp);
+	return 0;
+}
+
 static int
 objects_list(struct walk *w)
 {
@@ -145,7 +201,9 @@ objects_list(struct walk *w)
 	daos_oit_close(oit, NULL);
 	if (w->object_nr > 0)
 		qsort(w->objects, w->object_nr, sizeof(*w->objects), object_cmp);
-	return rc;
+	if (rc == 0)
+		rc = extensions_fold(w);
+	return rc == 0 ? empty_bases_add(w) : rc;
 }
 
 /* What can be known of an object that has no entry. */
@@ -160,7 +218,8 @@ entry_guess(const struct walk *w, daos_obj_id_t oid)
 	    .uid = geteuid(),
 	    .gid = getegid(),
 	    .nlink = 1,
-	    .flags = E_EXTENDED | E_XATTRS,
+	    .flags =
+		E_EXTENDED | E_XATTRS | (daos_obj_id_is_nil(extension_of(w, oid)) ? 0 : E_STAMPED),
 	};
 
 	now(&e.mtime);
@@ -184,8 +243,13 @@ note_damage(struct walk *w, int rc, const char *kind, const char *path)
 static int
 verify(const struct walk *w, daos_obj_id_t oid)
 {
-	int rc = (w->flags & DFS_CHECK_VERIFY) != 0 ? daos_obj_verify(w->coh, oid, w->epoch) : 0;
+	int rc;
 
+	if ((w->flags & DFS_CHECK_VERIFY) == 0)
+		return 0;
+	rc = daos_obj_verify(w->coh, oid, w->epoch);
+	if (rc == 0 && !daos_obj_id_is_nil(extension_of(w, oid)))
+		rc = daos_obj_verify(w->coh, extension_of(w, oid), w->epoch);
 	return rc == -DER_MISMATCH || rc == -DER_CSUM ? EIO : daos_der2errno(rc);
 }
 
@@ -287,6 +351,8 @@ visit(struct dfs_walk *tree, struct dfs_found *f)
 	struct object *dir = S_ISDIR(f->st.st_mode) ? object_find(w, f->oid) : NULL;
 
 	mark(w, side_oid(w->dfs->super_oid, f->oid));
+	if (S_ISDIR(f->st.st_mode))
+		mark(w, dir_header_oid(f->oid));
 	atime_prune_keep(&w->atimes, f->oid);
 	if (w->rc == 0 && f->entry != NULL) {
 		++*f->sum;
@@ -519,19 +585,32 @@ leak_relink(struct walk *w, const struct object *obj)
 
 /* Without a condition, which the lost part of an object could not answer. */
 static int
-leak_remove(struct walk *w, const struct object *obj)
+object_remove(struct walk *w, daos_obj_id_t oid, bool has_names)
 {
 	daos_handle_t oh;
-	int rc = daos_der2errno(daos_obj_open(w->coh, obj->oid, DAOS_OO_RW, &oh, NULL));
+	int rc = daos_der2errno(daos_obj_open(w->coh, oid, DAOS_OO_RW, &oh, NULL));
 
 	if (rc != 0)
 		return rc;
-	if (obj->kind == LEAK_DIRECTORY)
-		rc = leak_names_remove(w->dfs, obj->oid);
+	if (has_names)
+		rc = leak_names_remove(w->dfs, oid);
 	if (rc == 0 || rc == EIO)
 		rc = daos_der2errno(daos_obj_punch(oh, DAOS_TX_NONE, 0, NULL));
 	daos_obj_close(oh, NULL);
 	return rc;
+}
+
+static int
+leak_remove(struct walk *w, const struct object *obj)
+{
+	const daos_obj_id_t extension = extension_of(w, obj->oid);
+	const bool is_dir = obj->kind == LEAK_DIRECTORY;
+	int rc = 0;
+
+	if (is_dir && !daos_obj_id_is_nil(extension) &&
+	    (rc = object_remove(w, extension, true)) == 0)
+		rc = object_remove(w, dir_header_oid(extension), false);
+	return rc == 0 ? object_remove(w, obj->oid, is_dir) : rc;
 }
 
 static int
@@ -560,7 +639,7 @@ leaks_handle(struct walk *w)
 
 	for (const struct object *obj = w->objects; rc == 0 && obj < end; obj++)
 		if ((w->flags & DFS_CHECK_RELINK) != 0 && is_leaked(w, obj) &&
-		    obj->kind == LEAK_SIDE)
+		    obj->kind == LEAK_SIDE && !oid_is_dir_header(obj->oid))
 			rc = side_relink(w, obj->oid);
 	for (const struct object *obj = w->objects; rc == 0 && obj < end; obj++)
 		if (is_leaked(w, obj))
@@ -651,9 +730,13 @@ dfs_cont_check_with(daos_handle_t poh, const char *cont, uint64_t flags, const c
 static int
 dir_probe(dfs_t *dfs, daos_obj_id_t oid)
 {
+	struct dfs_entry e = {.oid = oid, .mode = S_IFDIR};
 	struct measure m;
+	int rc = entry_measure(dfs, &e, &m);
 
-	return entry_measure(dfs, &(struct dfs_entry){.oid = oid, .mode = S_IFDIR}, &m);
+	if (rc == 0)
+		rc = dir_extension_read(dfs, oid, &e.oid);
+	return rc == 0 && !daos_obj_id_is_nil(e.oid) ? entry_measure(dfs, &e, &m) : rc;
 }
 
 int

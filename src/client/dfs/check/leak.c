@@ -103,6 +103,10 @@ leak_kind_of(dfs_t *dfs, daos_obj_id_t oid, enum leak_kind *ret_kind)
 {
 	int rc = ENOENT;
 
+	if (oid_is_dir_header(oid)) {
+		*ret_kind = LEAK_SIDE;
+		return 0;
+	}
 	switch (daos_obj_id2type(oid)) {
 	case DAOS_OT_ARRAY_BYTE:
 		*ret_kind = LEAK_FILE;

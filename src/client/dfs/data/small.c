@@ -165,12 +165,21 @@ dirty(struct edit *ed, uint32_t from, uint32_t to)
 	ed->e.mtime = ed->e.ctime = ed->now;
 }
 
+/* A delayed file has reserved its room in the entry. */
+static bool
+may_hold(const struct edit *ed, daos_size_t size)
+{
+	return size <= DFS_SMALL_MAX &&
+	       (size == 0 || ed->e.body_len > 0 || (ed->e.flags & E_DELAYED) != 0 ||
+		!dir_is_over_budget(ed->slot.dir));
+}
+
 int
 small_resize(struct edit *ed, daos_size_t size)
 {
 	uint32_t len = ed->e.body_len;
 
-	if ((ed->e.flags & E_SMALL) == 0 || size > DFS_SMALL_MAX)
+	if ((ed->e.flags & E_SMALL) == 0 || !may_hold(ed, size))
 		return EDIT_ARRAY;
 	if (size > len)
 		memset(ed->more.body + len, 0, size - len);
@@ -194,8 +203,9 @@ small_put(struct edit *ed, const daos_array_iod_t *iod, const d_sg_list_t *sgl)
 			continue;
 		if (rg->rg_idx > DFS_SMALL_MAX || rg->rg_len > DFS_SMALL_MAX - rg->rg_idx)
 			return EDIT_ARRAY;
-		if (rg->rg_idx + rg->rg_len > ed->e.body_len)
-			small_resize(ed, rg->rg_idx + rg->rg_len);
+		if (rg->rg_idx + rg->rg_len > ed->e.body_len &&
+		    small_resize(ed, rg->rg_idx + rg->rg_len) != 0)
+			return EDIT_ARRAY;
 		cursor_move(&c, ed->more.body + rg->rg_idx, rg->rg_len, false);
 		dirty(ed, rg->rg_idx, rg->rg_idx + rg->rg_len);
 	}

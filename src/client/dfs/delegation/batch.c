@@ -84,7 +84,7 @@ slot_write(struct batch *b, daos_handle_t th, const struct change *c)
 	if (rc == 0 && c->kind == CHANGE_PUNCH)
 		return daos_der2errno(daos_obj_punch(b->oh, th, 0, NULL));
 	if (rc == 0 && c->kind == CHANGE_STAMP)
-		return dir_stamp_write(b->dfs, th, b->oh, c->inode->oid, ns_of_time(c->e.mtime));
+		return dir_stamp_write(b->dfs, th, b->oh, c->oid, ns_of_time(c->e.mtime));
 	if (rc == 0 && c->removes && !c->was_empty)
 		rc = entry_punch(s, th, NULL);
 	if (c->last_body != NULL)

@@ -264,7 +264,7 @@ obtain(struct slot s, enum want want, uint64_t key)
 	bool has;
 	int rc;
 
-	if (dc_job_self() == NULL)
+	if (dc_job_self() == NULL || (s.dir != NULL && dir_is_widened(s.dir) && s.dfs->epoch == 0))
 		return false;
 	if (want == WANT_WRITE)
 		older_room_check(r);

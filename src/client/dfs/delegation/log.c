@@ -303,7 +303,7 @@ delegs_stamp_delay(struct dfs_inode *dir, uint64_t ns)
 
 	if (!delegs_delays(dir->dfs))
 		return false;
-	c = change_alloc(CHANGE_STAMP, side_oid(dir->dfs->super_oid, dir->oid), "t0", dir);
+	c = change_alloc(CHANGE_STAMP, dir_stamp_object(dir->dfs, dir->oid), "t0", dir);
 	if (c == NULL)
 		return false;
 	c->e.mtime = time_of_ns(ns);

@@ -121,7 +121,7 @@ page_load(struct delegs *r, struct slot s)
 	c->pin_nr++;
 	delegs_unlock(r);
 
-	rc = dir_entries_read(s.dfs, s.oh, &p->anchor, &p->nr, p->dirs, p->entries);
+	rc = dir_entries_read(s.dir, &p->anchor, &p->nr, p->dirs, p->entries);
 	delegs_lock(r);
 	added = rc == 0 && c->content_nr == content_nr && page_add(r, c, p);
 	c->loading = false;

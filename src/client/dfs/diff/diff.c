@@ -128,11 +128,11 @@ difference_take(const struct dc_difference *found, void *arg)
 	if (same_oid(found->oid, g->dfs[NEW]->super_oid) || is_orphan_object(found->oid) ||
 	    type == DAOS_OT_OIT || type == DAOS_OT_OIT_V2)
 		return 0;
-	node = node_get(g, found->oid, true);
+	node = node_get(g, dir_of_header(found->oid), true);
 	if (node == NULL)
 		return -DER_NOMEM;
 	node->touched = true;
-	if (type == DAOS_OT_DKEY_LEXICAL) {
+	if (type == DAOS_OT_DKEY_LEXICAL || oid_is_dir_header(found->oid)) {
 		node->in_side = true;
 		return 0;
 	}
@@ -199,18 +199,39 @@ static int
 slot_read(struct lane *lane, enum age age, daos_obj_id_t oid, const char *key,
 	  struct dfs_entry *ret_e, struct digest *ret)
 {
-	struct slot slot = {.key = key};
-	int rc = object_open(lane->d->g.dfs[age], oid, &slot.oh);
+	dfs_t *dfs = lane->d->g.dfs[age];
+	struct dfs_inode *dir;
+	int rc = inode_get(dfs, oid, S_IFDIR, &dir);
 
 	if (rc != 0)
 		return rc;
-	rc = digest_read(lane, slot, ret_e, ret);
-	daos_obj_close(slot.oh, NULL);
+	rc = digest_read(lane, slot_in(dir, key), ret_e, ret);
+	inode_put(dfs, dir);
 	return rc;
 }
 
+/* The servers may have reported the names of a directory under the id of its extension. */
 static int
-name_read(struct lane *lane, void *item)
+base_find(struct lane *lane, void *item)
+{
+	struct node *node = item;
+	const daos_obj_id_t base = dir_with_groups(node->oid, 1);
+
+	for (enum age age = OLD; age < AGES && S_ISDIR(node->type) && !same_oid(node->oid, base);
+	     age++) {
+		daos_obj_id_t extension;
+		int rc = dir_extension_read(lane->d->g.dfs[age], base, &extension);
+
+		if (rc != 0)
+			return rc;
+		if (!daos_obj_id_is_nil(extension))
+			node->oid = base;
+	}
+	return 0;
+}
+
+static int
+reported_read(struct lane *lane, void *item)
 {
 	struct graph *g = &lane->d->g;
 	struct name *name = item;
@@ -312,7 +333,7 @@ walk_is_over(const struct differ *d)
 }
 
 static int
-dir_list(struct lane *lane, void *item)
+dir_walk(struct lane *lane, void *item)
 {
 	struct differ *d = lane->d;
 	dfs_t *dfs = d->g.dfs[d->purpose == LIST_OLD ? OLD : NEW];
@@ -399,7 +420,7 @@ level_sort(const struct differ *d, void **dirs, uint64_t nr)
 static int
 walk_run(struct differ *d)
 {
-	struct work level = {.d = d, .items = &d->queue, .fn = dir_list};
+	struct work level = {.d = d, .items = &d->queue, .fn = dir_walk};
 	int rc;
 
 	if (walk_is_over(d))
@@ -487,7 +508,10 @@ graph_build(struct differ *d)
 	rc = diff_errno(dc_cont_diff(g->dfs[NEW]->coh, &ask));
 	if (rc == 0)
 		rc = work_run(
-		    (struct work){.d = d, .items = &g->names, .end = g->names.nr, .fn = name_read});
+		    (struct work){.d = d, .items = &g->nodes, .end = g->nodes.nr, .fn = base_find});
+	if (rc == 0)
+		rc = work_run((struct work){
+		    .d = d, .items = &g->names, .end = g->names.nr, .fn = reported_read});
 	if (rc == 0)
 		rc = search(d, 0);
 	searched_nr = g->lacks_nr > 0 ? g->nodes.nr : 0;

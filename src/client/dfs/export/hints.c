@@ -11,7 +11,6 @@
 
 #include "base/hash.h"
 #include "client/dfs/share/opens.h"
-#include "client/object/obj_position.h"
 
 enum {
 	KNOWN_MAX = 1 << 18,
@@ -107,8 +106,7 @@ hint_make(const struct dfs_entry *e, const struct dfs_inode *dir, const char *na
 {
 	return (struct hint){.oid = e->oid,
 			     .dir = dir != NULL ? dir->oid : (daos_obj_id_t){0},
-			     .position =
-				 dir != NULL ? dc_obj_position(dir->oh, name, strlen(name)) : 0,
+			     .position = dir != NULL ? dir_position(dir, name) : 0,
 			     .type = e->mode & S_IFMT,
 			     .noted_s = time_of_ns(dc_clock_ns(true)).tv_sec};
 }

@@ -7,7 +7,6 @@
 #include "base/oid_range.h"
 #include "client/dfs/export/hints.h"
 #include "client/dfs/share/rollback.h"
-#include "client/object/obj_position.h"
 
 enum {
 	NEAR_NR = 2, /* names that may share a position */
@@ -20,7 +19,7 @@ enum {
 
 /* --- following a hint --- */
 
-/* ENOENT: the entry no longer has the file. */
+/* ENOENT: the entry no longer has the file. ESPIPE: the hint may not name the entry. */
 static int
 entry_look(dfs_t *dfs, const struct hint *hint, struct dfs_inode **ret_inode)
 {
@@ -35,12 +34,12 @@ entry_look(dfs_t *dfs, const struct hint *hint, struct dfs_inode **ret_inode)
 		rc = inode_get(dfs, hint->dir, S_IFDIR, &seen.dir);
 	if (rc != 0)
 		return rc;
-	anchor = dc_obj_anchor_at(seen.dir->oh, hint->position);
-	rc = dir_entries_read(dfs, seen.dir->oh, &anchor, &nr, names, entries);
+	anchor = dir_anchor_at(seen.dir, hint->position);
+	rc = dir_entries_read(seen.dir, &anchor, &nr, names, entries);
 	while (rc == 0 && i < nr && !same_oid(entries[i].oid, hint->oid))
 		i++;
 	if (rc == 0 && i == nr)
-		rc = ENOENT;
+		rc = dir_position_is_outdated(seen.dir, hint->position) ? ESPIPE : ENOENT;
 	if (rc == 0) {
 		seen.name = names[i].d_name;
 		rc = inode_of_entry(dfs, &entries[i], &seen, NULL, ret_inode);
@@ -55,7 +54,7 @@ hint_follow(dfs_t *dfs, const struct hint *hint, dfs_obj_t **ret_obj)
 	struct dfs_inode *inode;
 	struct dfs_entry e;
 	int rc = entry_look(dfs, hint, &inode);
-	bool moved = rc == ENOENT;
+	bool vague = rc == ESPIPE, moved = vague || rc == ENOENT;
 
 	if (moved)
 		rc = inode_get(dfs, hint->oid, hint->type, &inode);
@@ -69,7 +68,9 @@ hint_follow(dfs_t *dfs, const struct hint *hint, dfs_obj_t **ret_obj)
 	if (rc == 0)
 		return obj_new(dfs, inode, dfs->amode | O_PATH, ret_obj);
 	inode_put(dfs, inode);
-	return rc == ENOENT || rc == ENOTSUP ? ESTALE : rc;
+	if (rc == ENOENT || rc == ENOTSUP)
+		return vague ? ENOENT : ESTALE;
+	return rc;
 }
 
 /* ENOENT: no hint has the answer. */
@@ -151,7 +152,7 @@ next_dir_search(void *arg, uint32_t worker)
 	while (rc == 0 && s->found.type == 0 && !daos_anchor_is_eof(&anchor)) {
 		uint32_t nr = PAGE_NR;
 
-		rc = dir_entries_read(dfs, dir->oh, &anchor, &nr, page->names, page->entries);
+		rc = dir_entries_read(dir, &anchor, &nr, page->names, page->entries);
 		for (uint32_t i = 0; rc == 0 && i < nr; i++)
 			rc = entry_pass(s, dir, page->names[i].d_name, &page->entries[i]);
 	}
@@ -248,5 +249,5 @@ dfs_lookup_number(struct dfs_hints *hints, uint64_t number, dfs_obj_t **ret_obj)
 	if (rc == ENOENT)
 		rc = search(hints, number, ret_obj);
 	hints->searching = false;
-	return rc;
+	return rc == ENOENT ? ESTALE : rc;
 }

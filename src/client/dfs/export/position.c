@@ -4,18 +4,17 @@
 
 #include "client/dfs/dfs_internal.h"
 #include "client/dfs/export/export.h"
-#include "client/object/obj_position.h"
 
 uint64_t
 dfs_name_position(const dfs_obj_t *dir, const char *name)
 {
-	return dc_obj_position(dir->inode->oh, name, strlen(name));
+	return dir_position(dir->inode, name);
 }
 
 daos_anchor_t
 dfs_anchor_at(const dfs_obj_t *dir, uint64_t position)
 {
-	return position != 0 ? dc_obj_anchor_at(dir->inode->oh, position) : (daos_anchor_t){0};
+	return position != 0 ? dir_anchor_at(dir->inode, position) : (daos_anchor_t){0};
 }
 
 static int

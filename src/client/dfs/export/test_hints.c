@@ -13,13 +13,6 @@ static const char sample[] = "\x34\x12\0\0\0\0\0\0\0\0\0\0\x01\0\x01\x0d"
 			     "\x07\0\0\0\0\0\0\0\x09\0\0\0\x01\0\x01\0"
 			     "\x08\x07\x06\x05\x04\x03\x02\x01\0\x80\0\0\0\xca\x9a\x3b";
 
-/* The double of libdaos has no positions. */
-uint64_t
-dc_obj_position(daos_handle_t oh, const void *key, size_t len)
-{
-	return len;
-}
-
 static void
 sample_store(void)
 {

@@ -286,10 +286,18 @@ page_decode(struct filtered *p, uint32_t listed_nr)
 	return 0;
 }
 
-int
-filtered_read(dfs_t *dfs, const struct dfs_inode *dir, struct entry_filter *f,
-	      daos_anchor_t *anchor, uint32_t max, struct filtered *p)
+struct filtering {
+	dfs_t *dfs;
+	struct entry_filter *f;
+	struct filtered *page;
+	uint32_t max, listed_nr;
+};
+
+static int
+page_list(daos_handle_t oh, daos_anchor_t *anchor, void *arg)
 {
+	struct filtering *q = arg;
+	struct filtered *p = q->page;
 	daos_recx_t recx = {.rx_nr = DFS_INODE_BYTES};
 	daos_iod_t iod = {
 	    .iod_type = DAOS_IOD_ARRAY, .iod_size = 1, .iod_nr = 1, .iod_recxs = &recx};
@@ -297,19 +305,32 @@ filtered_read(dfs_t *dfs, const struct dfs_inode *dir, struct entry_filter *f,
 	d_sg_list_t keys_sgl = {.sg_nr = 1, .sg_iovs = &keys};
 	d_sg_list_t inodes_sgl = {.sg_nr = 1, .sg_iovs = &inodes};
 	daos_pipeline_stats_t stats = {0};
-	uint32_t iod_nr = 1, nr = min(max, FILTERED_MAX);
+	uint32_t iod_nr = 1, nr = min(q->max, FILTERED_MAX);
 	int rc;
 
 	text_set(&iod.iod_name, inode_akey);
 	d_iov_set(&keys, p->keys, sizeof(p->keys));
 	d_iov_set(&inodes, p->inodes, sizeof(p->inodes));
-	p->nr = 0;
-	p->began_ns = mono_ns();
-	rc = daos_pipeline_run(dfs->coh, dir->oh, &f->pipeline, DAOS_TX_NONE, 0, NULL, &iod_nr,
+	rc = daos_pipeline_run(q->dfs->coh, oh, &q->f->pipeline, DAOS_TX_NONE, 0, NULL, &iod_nr,
 			       &iod, anchor, &nr, p->kds, &keys_sgl, &inodes_sgl, p->sizes, NULL,
 			       &stats, NULL);
 	p->scanned_nr = stats.nr_dkeys;
-	return rc != 0 ? daos_der2errno(rc) : page_decode(p, nr);
+	q->listed_nr = rc == 0 ? nr : 0;
+	return rc;
+}
+
+int
+filtered_read(dfs_t *dfs, struct dfs_inode *dir, struct entry_filter *f, daos_anchor_t *anchor,
+	      uint32_t max, struct filtered *p)
+{
+	struct filtering q = {.dfs = dfs, .f = f, .page = p, .max = max};
+	int rc;
+
+	p->nr = 0;
+	p->scanned_nr = 0;
+	p->began_ns = mono_ns();
+	rc = dir_list(dir, DAOS_TX_NONE, anchor, page_list, &q);
+	return rc != 0 ? daos_der2errno(rc) : page_decode(p, q.listed_nr);
 }
 
 int

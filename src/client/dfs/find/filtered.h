@@ -30,8 +30,8 @@ struct filtered {
 	char text[FILTERED_MAX * (DFS_MAX_NAME + 1)];
 };
 /* Read up to max entries that pass. There may be none before the end. */
-int filtered_read(dfs_t *dfs, const struct dfs_inode *dir, struct entry_filter *f,
-		  daos_anchor_t *anchor, uint32_t max, struct filtered *ret_page);
+int filtered_read(dfs_t *dfs, struct dfs_inode *dir, struct entry_filter *f, daos_anchor_t *anchor,
+		  uint32_t max, struct filtered *ret_page);
 /* The inode of the ith entry. The entry of a hard link becomes that of its inode. */
 int filtered_inode(dfs_t *dfs, struct dfs_inode *dir, struct filtered *page, uint32_t i,
 		   struct dfs_inode **ret_inode);

@@ -104,6 +104,7 @@ dfs_sb_prepare(daos_handle_t coh, const dfs_attr_t *attr, struct sb *sb)
 		D_WARN("an erasure code is not for directories: using the default class\n");
 		dir = OC_UNKNOWN;
 	}
+	sb->dir_class_named = dir != OC_UNKNOWN;
 	rc = cont_redundancy(coh, &rd_fac, &cell);
 	if (rc == 0)
 		rc = class_check(dir, rd_fac);

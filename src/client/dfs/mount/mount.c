@@ -141,6 +141,7 @@ dfs_alloc(daos_handle_t poh, daos_handle_t coh, int flags)
 	dfs->poh = poh;
 	dfs->coh = coh;
 	dfs->id = dc_random();
+	d_getenv_uint32_t("DFS_WIDEN_NAMES", &dfs->widen_names);
 	dfs->amode = (flags & O_ACCMODE) == O_RDONLY ? O_RDONLY : O_RDWR;
 	return dfs;
 }
@@ -163,6 +164,7 @@ dfs_free(dfs_t *dfs)
 	atimes_end(dfs);
 	dc_later_wait(0);
 	orphans_end(dfs);
+	layouts_forget(dfs);
 	if (dfs->root != NULL)
 		dfs_release(dfs->root);
 	if (daos_handle_is_valid(dfs->super_oh))

@@ -7,7 +7,7 @@
 #define SB_MAGIC      0xda05df50da05df50ull
 #define ROOT_NAME     "/"
 #define ORPHAN_PREFIX "orphan "
-enum { SB_VERSION = 2, LAYOUT_VERSION = 4, SB_NR = 11 };
+enum { SB_VERSION = 2, LAYOUT_VERSION = 4, SB_NR = 12 };
 enum { ORPHAN_FIRST_HI = 2, ORPHAN_OBJECTS_MAX = 4096 };
 
 static inline bool
@@ -25,6 +25,7 @@ struct sb {
 	char hints[DAOS_CONT_HINT_MAX_LEN];
 	uint32_t orphan_object_nr;
 	uint64_t atimes_since_ns;
+	uint8_t dir_class_named;
 };
 
 /* --- cont.c --- */

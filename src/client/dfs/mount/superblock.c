@@ -41,6 +41,7 @@ sb_io_init(struct sb_io *io, struct sb *sb)
 	    {"DFS_HINTS", sb->hints, sizeof(sb->hints)},
 	    {"DFS_ORPHAN_OBJECTS", &sb->orphan_object_nr, 4},
 	    {"DFS_ATIMES_SINCE", &sb->atimes_since_ns, 8},
+	    {"DFS_DIR_CLASS_NAMED", &sb->dir_class_named, 1},
 	};
 	int i;
 
@@ -113,7 +114,8 @@ dfs_sb_write(daos_handle_t coh, const struct sb *sb, daos_obj_id_t super, daos_o
 			      .uid = geteuid(),
 			      .gid = getegid(),
 			      .nlink = 1,
-			      .flags = E_EXTENDED | E_STAMPED};
+			      .flags =
+				  E_EXTENDED | E_STAMPED | (dc_dirs_enabled(coh) ? E_HEADER : 0)};
 	struct sb copy = *sb;
 	struct sb_io io;
 	daos_handle_t oh;

@@ -36,8 +36,6 @@ struct page {
 static int
 page_read(dfs_obj_t *obj, daos_anchor_t *anchor, struct page *p, uint32_t max)
 {
-	d_iov_t iov;
-	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
 	int rc = delegs_settle(obj->dfs, obj->oid);
 
 	p->nr = 0;
@@ -46,11 +44,10 @@ page_read(dfs_obj_t *obj, daos_anchor_t *anchor, struct page *p, uint32_t max)
 	/* an empty page is not the end: a listing may go through shards that hold nothing */
 	while (p->nr == 0 && !daos_anchor_is_eof(anchor)) {
 		p->nr = max;
-		d_iov_set(&iov, p->buf, p->size);
-		rc = daos_obj_list_dkey(obj->inode->oh, DAOS_TX_NONE, &p->nr, p->kds, &sgl, anchor,
-					NULL);
+		rc = dir_names_read(obj->inode, DAOS_TX_NONE, anchor, &p->nr, p->kds, p->buf,
+				    p->size);
 		if (rc != 0)
-			return daos_der2errno(rc);
+			return rc;
 	}
 	return 0;
 }
@@ -141,6 +138,7 @@ dfs_readdir(dfs_t *dfs, dfs_obj_t *obj, daos_anchor_t *anchor, uint32_t *nr, str
 /* Names with their entries come in one request for many; an entry that vanishes meanwhile is left
  * out. */
 struct entries_page {
+	uint32_t most, inode_bytes, nr;
 	daos_key_desc_t kds[ENTRIES_PAGE];
 	bool there[ENTRIES_PAGE];
 	uint8_t inodes[ENTRIES_PAGE][DFS_INODE_BYTES];
@@ -180,25 +178,45 @@ entries_take(const dfs_t *dfs, const struct entries_page *p, uint32_t nr, uint32
 	return rc;
 }
 
-int
-dir_entries_read(const dfs_t *dfs, daos_handle_t oh, daos_anchor_t *anchor, uint32_t *nr,
-		 struct dirent *dirs, struct dfs_entry *entries)
+static int
+entries_list(daos_handle_t oh, daos_anchor_t *anchor, void *arg)
 {
-	struct entries_page *p = malloc(sizeof(*p));
+	struct entries_page *p = arg;
 	d_iov_t iov, akey;
 	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
+	uint32_t nr = p->most;
+	int rc;
+
+	d_iov_set(&akey, inode_akey, sizeof(inode_akey) - 1);
+	d_iov_set(&iov, p->names, sizeof(p->names));
+	rc = dc_obj_list_values(oh, &nr, p->kds, &sgl, anchor, &akey, p->inode_bytes, p->inodes,
+				p->there);
+	p->nr = rc == 0 ? nr : 0;
+	return rc;
+}
+
+static int
+entries_page_read(struct dfs_inode *dir, daos_anchor_t *anchor, uint32_t most, uint32_t inode_bytes,
+		  struct entries_page *p)
+{
+	p->nr = 0;
+	p->most = min(most, ENTRIES_PAGE);
+	p->inode_bytes = inode_bytes;
+	return daos_der2errno(dir_list(dir, DAOS_TX_NONE, anchor, entries_list, p));
+}
+
+int
+dir_entries_read(struct dfs_inode *dir, daos_anchor_t *anchor, uint32_t *nr, struct dirent *dirs,
+		 struct dfs_entry *entries)
+{
+	struct entries_page *p = malloc(sizeof(*p));
 	uint32_t done = 0;
 	int rc = p == NULL ? ENOMEM : 0;
 
-	d_iov_set(&akey, inode_akey, sizeof(inode_akey) - 1);
 	while (rc == 0 && done < *nr && !daos_anchor_is_eof(anchor)) {
-		uint32_t n = *nr - done < ENTRIES_PAGE ? *nr - done : ENTRIES_PAGE;
-
-		d_iov_set(&iov, p->names, sizeof(p->names));
-		rc = daos_der2errno(dc_obj_list_values(oh, &n, p->kds, &sgl, anchor, &akey,
-						       DFS_INODE_BYTES, p->inodes, p->there));
+		rc = entries_page_read(dir, anchor, *nr - done, DFS_INODE_BYTES, p);
 		if (rc == 0)
-			rc = entries_take(dfs, p, n, &done, dirs, entries);
+			rc = entries_take(dir->dfs, p, p->nr, &done, dirs, entries);
 	}
 	free(p);
 	*nr = done;
@@ -317,7 +335,7 @@ list(dfs_t *dfs, dfs_obj_t *obj, daos_anchor_t *anchor, uint32_t *nr, struct dir
 	rc = l.entries == NULL ? ENOMEM : delegs_settle(dfs, obj->oid);
 	begun = objs != NULL ? delegs_listing_begin(obj->inode) : 0;
 	if (rc == 0)
-		rc = dir_entries_read(dfs, obj->inode->oh, anchor, nr, dirs, l.entries);
+		rc = dir_entries_read(obj->inode, anchor, nr, dirs, l.entries);
 	if (rc == 0)
 		delegs_listing_end(obj->inode, begun, dirs, l.entries, *nr);
 	if (rc == 0 && objs != NULL)
@@ -394,14 +412,11 @@ dfs_subdirs_count(dfs_t *dfs, dfs_obj_t *obj, int *ret_nr)
 {
 	struct entries_page *p;
 	daos_anchor_t anchor = {0};
-	uint32_t nr = ENTRIES_PAGE;
-	d_iov_t iov, akey;
-	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
 	const uint8_t *mode;
 	int rc;
 
 	*ret_nr = -1;
-	if ((daos_obj_id2class(obj->oid) & MAX_NUM_GROUPS) != 1)
+	if ((daos_obj_id2class(obj->oid) & MAX_NUM_GROUPS) != 1 || dir_is_widened(obj->inode))
 		return 0;
 	if (delegs_subdirs(obj->inode, ENTRIES_PAGE, ret_nr))
 		return 0;
@@ -409,14 +424,11 @@ dfs_subdirs_count(dfs_t *dfs, dfs_obj_t *obj, int *ret_nr)
 	p = rc == 0 ? malloc(sizeof(*p)) : NULL;
 	if (p == NULL)
 		return rc != 0 ? rc : ENOMEM;
-	d_iov_set(&akey, inode_akey, sizeof(inode_akey) - 1);
-	d_iov_set(&iov, p->names, sizeof(p->names));
-	rc = daos_der2errno(dc_obj_list_values(obj->inode->oh, &nr, p->kds, &sgl, &anchor, &akey, 2,
-					       p->inodes, p->there));
+	rc = entries_page_read(obj->inode, &anchor, ENTRIES_PAGE, 2, p);
 	if (rc == 0 && daos_anchor_is_eof(&anchor))
 		*ret_nr = 0;
 	mode = (const uint8_t *)p->inodes;
-	for (uint32_t i = 0; *ret_nr >= 0 && i < nr; i++, mode += 2)
+	for (uint32_t i = 0; *ret_nr >= 0 && i < p->nr; i++, mode += 2)
 		*ret_nr += p->there[i] && S_ISDIR(mode[0] | mode[1] << 8);
 	free(p);
 	return rc;
@@ -488,7 +500,6 @@ dfs_obj_anchor_set(dfs_obj_t *obj, uint32_t index, daos_anchor_t *anchor)
 int
 dfs_dir_anchor_set(dfs_obj_t *obj, const char name[], daos_anchor_t *anchor)
 {
-	daos_key_t dkey;
 	int rc;
 
 	if (obj == NULL || anchor == NULL)
@@ -496,9 +507,5 @@ dfs_dir_anchor_set(dfs_obj_t *obj, const char name[], daos_anchor_t *anchor)
 	if (!S_ISDIR(obj->mode))
 		return ENOTDIR;
 	rc = name_check(name, NULL);
-	if (rc != 0)
-		return rc;
-	d_iov_set(&dkey, (void *)name, strlen(name));
-	rc = daos_obj_key2anchor(obj->inode->oh, DAOS_TX_NONE, &dkey, NULL, anchor, NULL);
-	return daos_der2errno(rc);
+	return rc != 0 ? rc : dir_anchor_of(obj->inode, name, anchor);
 }

@@ -236,13 +236,30 @@ send_now(void *arg)
 }
 
 static int
+send_routed(struct slot s, void *arg)
+{
+	struct sending *q = arg;
+	int rc;
+
+	q->s = s;
+	if (s.note == NULL || daos_handle_is_valid(q->th)) {
+		rc = send_now(q);
+	} else {
+		s.note->oid = s.oid;
+		s.note->name = s.key;
+		rc = dc_noted(s.note, send_now, q);
+	}
+	if (rc == 0 && s.dir != NULL && q->r != NULL && (q->write || q->r->iods[0].iod_size == 0))
+		dir_advice_take(s.dir, s.oh);
+	return rc;
+}
+
+static int
 send_noted(struct sending q)
 {
-	if (q.s.note == NULL || daos_handle_is_valid(q.th))
-		return send_now(&q);
-	q.s.note->oid = q.s.oid;
-	q.s.note->name = q.s.key;
-	return dc_noted(q.s.note, send_now, &q);
+	if ((q.flags & DAOS_COND_DKEY_INSERT) != 0)
+		return slot_insert(q.s, send_routed, &q);
+	return slot_call(q.s, q.th, send_routed, &q);
 }
 
 int
@@ -332,30 +349,73 @@ entry_punch(struct slot s, daos_handle_t th, const struct dfs_entry *old)
 	return daos_der2errno(send_noted(q));
 }
 
+void
+expected_init(struct expected_entry *x, struct slot s, const struct dfs_entry *e)
+{
+	x->s = s;
+	x->len = e == NULL ? 0 : (e->flags & E_EXTENDED) != 0 ? DFS_INODE_BYTES : DFS_INODE_3_BYTES;
+	if (e != NULL)
+		entry_encode(e, x->inode);
+}
+
+static int
+expect_routed(struct slot s, void *arg)
+{
+	const struct sending *q = arg;
+	daos_key_t dkey;
+
+	d_iov_set(&dkey, (void *)s.key, strlen(s.key));
+	return dc_tx_expect(q->th, s.oh, &dkey, q->seen, q->bytes);
+}
+
+int
+entry_expect(daos_handle_t th, const struct expected_entry *x)
+{
+	struct condition c;
+	struct sending q = {.th = th, .seen = x->len != 0 ? &c.iod : NULL, .bytes = x->inode};
+
+	iod_set_bytes(&c.iod, &c.sgl, &c.piece, INODE_AKEY, c.inode, 0, x->len);
+	return daos_der2errno(slot_call(x->s, th, expect_routed, &q));
+}
+
 /* --- values --- */
+
+struct akey_page {
+	daos_handle_t th;
+	daos_anchor_t anchor;
+	uint32_t nr;
+	daos_key_desc_t kds[AKEY_PAGE];
+	char keys[AKEY_PAGE_BYTES];
+};
+
+static int
+akeys_list(struct slot s, void *arg)
+{
+	struct akey_page *page = arg;
+	d_iov_t dkey, iov;
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
+
+	d_iov_set(&dkey, (void *)s.key, strlen(s.key));
+	d_iov_set(&iov, page->keys, sizeof(page->keys));
+	page->nr = AKEY_PAGE;
+	return daos_obj_list_akey(s.oh, page->th, &dkey, &page->nr, page->kds, &sgl, &page->anchor,
+				  NULL);
+}
 
 int
 entry_each_xattr(struct slot s, daos_handle_t th, int (*fn)(const char *akey, void *arg), void *arg)
 {
 	const size_t prefix_len = strlen(XATTR_PREFIX);
-	char page[AKEY_PAGE_BYTES], akey[DFS_MAX_XATTR_NAME + sizeof(XATTR_PREFIX)];
-	daos_key_desc_t kds[AKEY_PAGE];
-	daos_anchor_t anchor = {0};
-	daos_key_t dkey;
+	char akey[DFS_MAX_XATTR_NAME + sizeof(XATTR_PREFIX)];
+	struct akey_page page = {.th = th};
 	int rc = 0;
 
-	d_iov_set(&dkey, (void *)s.key, strlen(s.key));
-	while (rc == 0 && !daos_anchor_is_eof(&anchor)) {
-		uint32_t nr = AKEY_PAGE;
-		d_iov_t iov;
-		d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
-		const char *p = page;
+	while (rc == 0 && !daos_anchor_is_eof(&page.anchor)) {
+		const char *p = page.keys;
 
-		d_iov_set(&iov, page, sizeof(page));
-		rc = daos_der2errno(
-		    daos_obj_list_akey(s.oh, th, &dkey, &nr, kds, &sgl, &anchor, NULL));
-		for (uint32_t i = 0; rc == 0 && i < nr; p += kds[i++].kd_key_len) {
-			size_t len = kds[i].kd_key_len;
+		rc = daos_der2errno(slot_call(s, th, akeys_list, &page));
+		for (uint32_t i = 0; rc == 0 && i < page.nr; p += page.kds[i++].kd_key_len) {
+			size_t len = page.kds[i].kd_key_len;
 
 			if (len <= prefix_len || memcmp(p, XATTR_PREFIX, prefix_len) != 0)
 				continue;
@@ -370,15 +430,11 @@ entry_each_xattr(struct slot s, daos_handle_t th, int (*fn)(const char *akey, vo
 }
 
 int
-entry_value_read(struct slot s, daos_handle_t th, struct value *v)
+value_fetch(daos_handle_t oh, daos_handle_t th, daos_key_t *dkey, struct value *v)
 {
-	enum { FIRST_BYTES = 1024 };
 	int rc = -DER_REC2BIG;
-	daos_key_t dkey;
 
-	d_iov_set(&dkey, (void *)s.key, strlen(s.key));
 	v->buf = NULL;
-	v->len = FIRST_BYTES;
 	while (rc == -DER_REC2BIG) {
 		struct piece p;
 		d_sg_list_t sgl;
@@ -387,10 +443,10 @@ entry_value_read(struct slot s, daos_handle_t th, struct value *v)
 		free(v->buf);
 		v->buf = malloc(v->len);
 		if (v->buf == NULL)
-			return ENOMEM;
+			return -DER_NOMEM;
 		iod_set(&iod, &sgl, &p, v->akey, v->buf, v->len);
 		iod.iod_size = DAOS_REC_ANY;
-		rc = daos_obj_fetch(s.oh, th, 0, &dkey, 1, &iod, &sgl, NULL, NULL);
+		rc = daos_obj_fetch(oh, th, 0, dkey, 1, &iod, &sgl, NULL, NULL);
 		if (rc == -DER_REC2BIG && iod.iod_size <= v->len)
 			rc = -DER_PROTO;
 		v->len = iod.iod_size;
@@ -399,7 +455,44 @@ entry_value_read(struct slot s, daos_handle_t th, struct value *v)
 		free(v->buf);
 		v->buf = NULL;
 	}
-	return daos_der2errno(rc);
+	return rc;
+}
+
+struct value_call {
+	daos_handle_t th;
+	struct value *v;
+};
+
+static int
+value_read(struct slot s, void *arg)
+{
+	enum { FIRST_BYTES = 1024 };
+	const struct value_call *c = arg;
+	daos_key_t dkey;
+
+	d_iov_set(&dkey, (void *)s.key, strlen(s.key));
+	c->v->len = FIRST_BYTES;
+	return value_fetch(s.oh, c->th, &dkey, c->v);
+}
+
+int
+entry_value_read(struct slot s, daos_handle_t th, struct value *v)
+{
+	return daos_der2errno(slot_call(s, th, value_read, &(struct value_call){th, v}));
+}
+
+static int
+value_write(struct slot s, void *arg)
+{
+	const struct value_call *c = arg;
+	struct piece p;
+	d_sg_list_t sgl;
+	daos_key_t dkey;
+	daos_iod_t iod;
+
+	d_iov_set(&dkey, (void *)s.key, strlen(s.key));
+	iod_set(&iod, &sgl, &p, c->v->akey, c->v->buf, c->v->len);
+	return daos_obj_update(s.oh, c->th, 0, &dkey, 1, &iod, &sgl, NULL);
 }
 
 /* --- copies --- */
@@ -500,19 +593,10 @@ int
 entry_copy_write(struct entry_copy *c, const struct dfs_entry *e, struct slot s, daos_handle_t th)
 {
 	int rc = entry_insert(s, th, e, &(struct entry_more){.body = c->body, .to = e->body_len});
-	daos_key_t dkey;
 
-	d_iov_set(&dkey, (void *)s.key, strlen(s.key));
-	for (uint32_t i = 0; rc == 0 && i < c->value_nr; i++) {
-		const struct value *v = &c->values[i];
-		struct piece p;
-		d_sg_list_t sgl;
-		daos_iod_t iod;
-
-		iod_set(&iod, &sgl, &p, v->akey, v->buf, v->len);
-		if (v->len > 0)
+	for (uint32_t i = 0; rc == 0 && i < c->value_nr; i++)
+		if (c->values[i].len > 0)
 			rc = daos_der2errno(
-			    daos_obj_update(s.oh, th, 0, &dkey, 1, &iod, &sgl, NULL));
-	}
+			    slot_call(s, th, value_write, &(struct value_call){th, &c->values[i]}));
 	return rc;
 }

@@ -88,11 +88,24 @@ int entry_store_over(struct slot s, daos_handle_t th, const struct dfs_entry *ol
 		     const struct dfs_entry *e, const struct entry_more *more);
 int entry_punch(struct slot s, daos_handle_t th, const struct dfs_entry *old);
 
+/* What a slot has to hold when a transaction commits. */
+struct expected_entry {
+	struct slot s;
+	uint32_t len; /* of inode; 0: nothing */
+	uint8_t inode[DFS_INODE_BYTES];
+};
+/* e may be NULL. */
+void expected_init(struct expected_entry *x, struct slot s, const struct dfs_entry *e);
+/* x must last until the commit. ERESTART: the transaction has not changed the slot. */
+int entry_expect(daos_handle_t th, const struct expected_entry *x);
+
 /* Call fn with the akey of each extended attribute, until it returns an error. */
 int entry_each_xattr(struct slot s, daos_handle_t th, int (*fn)(const char *akey, void *arg),
 		     void *arg);
 /* Read a value of any size into memory from malloc(). v->len is 0 if there is none. */
 int entry_value_read(struct slot s, daos_handle_t th, struct value *v);
+/* The same under any dkey. v->len is a guess at first. Returns a DER code. */
+int value_fetch(daos_handle_t oh, daos_handle_t th, daos_key_t *dkey, struct value *v);
 
 /* An entry with its body and all its values, to be written elsewhere in the same transaction. */
 struct entry_copy;

@@ -78,7 +78,7 @@ static void
 inode_free(struct dfs_inode *inode)
 {
 	if (S_ISDIR(inode->type))
-		daos_obj_close(inode->oh, NULL);
+		dir_fini(inode);
 	else if (S_ISLNK(inode->type))
 		free(inode->target);
 	free(inode->name);
@@ -106,7 +106,7 @@ inode_get(dfs_t *dfs, daos_obj_id_t oid, mode_t mode, struct dfs_inode **ret_ino
 	fresh->oid = oid;
 	fresh->type = mode & S_IFMT;
 	fresh->e = (struct dfs_entry){.oid = oid, .mode = mode & S_IFMT};
-	rc = S_ISDIR(mode) ? object_open(dfs, oid, &fresh->oh) : 0;
+	rc = S_ISDIR(mode) ? dir_init(fresh) : 0;
 	if (rc != 0) {
 		free(fresh);
 		return rc;

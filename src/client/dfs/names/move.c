@@ -32,12 +32,12 @@ tree_holds(dfs_t *dfs, daos_handle_t th, daos_obj_id_t top, daos_obj_id_t oid, u
 		char name[DFS_MAX_NAME + 1];
 		daos_anchor_t anchor;
 	} *page = depth > TREE_DEPTH_MAX ? NULL : calloc(1, sizeof(*page));
-	daos_handle_t oh;
+	struct dfs_inode *dir;
 	int rc;
 
 	if (page == NULL)
 		return depth > TREE_DEPTH_MAX ? ELOOP : ENOMEM;
-	rc = object_open(dfs, top, &oh);
+	rc = inode_get(dfs, top, S_IFDIR, &dir);
 	if (rc != 0) {
 		free(page);
 		return rc;
@@ -45,18 +45,15 @@ tree_holds(dfs_t *dfs, daos_handle_t th, daos_obj_id_t top, daos_obj_id_t oid, u
 	while (rc == 0 && !*ret && !daos_anchor_is_eof(&page->anchor)) {
 		char *p = page->buf;
 		uint32_t nr = BATCH;
-		d_iov_t iov;
-		d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
 
-		d_iov_set(&iov, page->buf, sizeof(page->buf));
-		rc = daos_der2errno(
-		    daos_obj_list_dkey(oh, th, &nr, page->kds, &sgl, &page->anchor, NULL));
+		rc = dir_names_read(dir, th, &page->anchor, &nr, page->kds, page->buf,
+				    sizeof(page->buf));
 		for (uint32_t i = 0; rc == 0 && !*ret && i < nr; p += page->kds[i++].kd_key_len) {
 			struct dfs_entry e;
 
 			snprintf(page->name, sizeof(page->name), "%.*s",
 				 (int)page->kds[i].kd_key_len, p);
-			rc = entry_read((struct slot){oh, page->name}, th, NULL, &e);
+			rc = entry_fetch(slot_in(dir, page->name), th, NULL, &e);
 			if (rc != 0 || !S_ISDIR(e.mode))
 				continue;
 			*ret = same_oid(e.oid, oid);
@@ -64,7 +61,7 @@ tree_holds(dfs_t *dfs, daos_handle_t th, daos_obj_id_t top, daos_obj_id_t oid, u
 				rc = tree_holds(dfs, th, e.oid, oid, depth + 1, ret);
 		}
 	}
-	daos_obj_close(oh, NULL);
+	inode_put(dfs, dir);
 	free(page);
 	return rc;
 }
@@ -326,16 +323,48 @@ move_write(dfs_t *dfs, daos_handle_t th, struct move *m)
 	return rc;
 }
 
+struct reading {
+	struct move *m;
+	daos_handle_t th;
+	int rc[2]; /* of the old name and the new one */
+};
+
+static int
+one_name_read(void *arg, uint32_t i)
+{
+	struct reading *r = arg;
+	struct mover *mover = i == 0 ? &r->m->from : &r->m->to;
+
+	r->rc[i] = name_read(&r->m->change, slot_of(mover), r->th,
+			     i == 0 ? &(struct entry_more){.body = r->m->body} : NULL, &mover->old);
+	return 0;
+}
+
+/* Returns the result of the old name. */
+static int
+names_read(dfs_t *dfs, struct reading *r)
+{
+	int rc = 0;
+
+	if (r->m->change.conditional && !delegs_tx_is_delayed(dfs, r->th))
+		rc = together(2, one_name_read, r);
+	else
+		for (uint32_t i = 0; i < 2 && r->rc[0] == 0; i++)
+			one_name_read(r, i);
+	return rc != 0 ? rc : r->rc[0];
+}
+
 static int
 move_steps(dfs_t *dfs, daos_handle_t th, struct move *m)
 {
 	struct mover *from = &m->from, *to = &m->to;
 	bool same_dir = from->dir == to->dir;
-	int rc = entry_read(slot_of(from), th, &(struct entry_more){.body = m->body}, &from->old);
+	struct reading r = {.m = m, .th = th};
+	int rc = names_read(dfs, &r);
 
 	if (rc != 0 || (same_dir && strcmp(from->name, to->name) == 0))
 		return rc == 0 && m->flags == RENAME_NOREPLACE ? EEXIST : rc;
-	rc = entry_read(slot_of(to), th, NULL, &to->old);
+	rc = r.rc[1];
 	if (rc != 0 && (rc != ENOENT || m->flags == RENAME_EXCHANGE))
 		return rc;
 	if (rc == 0 && m->flags == RENAME_NOREPLACE)
@@ -384,8 +413,10 @@ move_finish(dfs_t *dfs, const struct move *m)
 	if (m->replaced.e.mode != 0)
 		dropped_finish(dfs, &m->replaced);
 	dir_stamp_at(dfs, m->from.dir, m->change.time_ns);
-	if (m->to.dir != m->from.dir)
+	if (m->to.dir != m->from.dir) {
 		dir_stamp_at(dfs, m->to.dir, m->change.time_ns);
+		dir_grown(m->to.dir);
+	}
 }
 
 static int
@@ -422,6 +453,7 @@ rename_if(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *new_parent
 	    (struct name_change){.time_ns = dir_time_next(dfs, m->from.dir), .may_delay = true};
 	time_ns = dir_time_next(dfs, m->to.dir);
 	m->change.time_ns = max(m->change.time_ns, time_ns);
+	m->change.conditional = m->from.dir == m->to.dir && expected == NULL;
 	m->whiteout.mode = 0;
 	rc = whites_out ? whiteout_prepare(dfs, m) : 0;
 	if (rc == 0)
@@ -591,5 +623,6 @@ dfs_link(dfs_t *dfs, dfs_obj_t *obj, dfs_obj_t *parent, const char *name)
 		return rc;
 	inode_note(dfs, l.inode, &l.to.e, &l.to.old, &seen);
 	dir_stamp_at(dfs, l.to.dir, l.change.time_ns);
+	dir_grown(l.to.dir);
 	return 0;
 }

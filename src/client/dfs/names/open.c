@@ -116,9 +116,10 @@ object_prepare(dfs_t *dfs, struct creation *c, const struct dfs_entry *parent)
 		return rc;
 	daos_obj_close(oh, NULL);
 	if (dfs->layout >= 4 && is_dir)
-		e->flags |= E_STAMPED;
+		e->flags |= E_STAMPED | (dc_dirs_enabled(dfs->coh) ? E_HEADER : 0) |
+			    (own == c->cid || own == parent->oclass ? E_NAMED_CLASS : 0);
 	/* The entry must survive as many failures as the user has asked of the data. */
-	else if (dfs->layout >= 4 &&
+	else if (dfs->layout >= 4 && !dir_is_over_budget(c->dir) &&
 		 class_failures(daos_obj_id2class(c->dir->oid)) >= class_failures(own))
 		e->flags |= E_SMALL;
 	e->delayer = c->what.delayer;
@@ -198,14 +199,14 @@ there_check(dfs_t *dfs, struct dfs_inode *dir)
 {
 	uint64_t began_ns = mono_ns();
 	int rc = dir_there(dfs, DAOS_TX_NONE, dir);
-	bool empty = true;
+	bool has_names = false;
 
 	if (rc != ENOENT && rc != ENOTSUP)
 		return rc;
 	rc = delegs_settle(dfs, dir->oid);
 	if (rc == 0)
-		rc = dir_is_empty(dir->oh, DAOS_TX_NONE, &empty);
-	if (rc != 0 || empty)
+		rc = dir_has_names(dir, DAOS_TX_NONE, &has_names);
+	if (rc != 0 || !has_names)
 		return rc != 0 ? rc : ENOENT;
 	dfs_lock(DFS_LOCK_INODES);
 	dir->sure_ns = began_ns;
@@ -283,6 +284,8 @@ insert(dfs_t *dfs, struct creation *c)
 	 * has. */
 	if (rc == 0 && c->opened != NULL && dfs->delegates)
 		c->opened->open->kept = true;
+	if (rc == 0)
+		dir_grown(c->dir);
 	return rc;
 }
 

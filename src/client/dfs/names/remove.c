@@ -42,6 +42,36 @@ dir_is_empty(daos_handle_t oh, daos_handle_t th, bool *ret_empty)
 	return 0;
 }
 
+static int
+object_punch(dfs_t *dfs, daos_handle_t th, daos_obj_id_t oid)
+{
+	daos_handle_t oh;
+	int rc = delegs_tx_punch(dfs, th, oid);
+
+	if (rc != DELEGS_MISS || (rc = object_open(dfs, oid, &oh)) != 0)
+		return rc;
+	rc = daos_der2errno(daos_obj_punch(oh, th, 0, NULL));
+	daos_obj_close(oh, NULL);
+	return rc;
+}
+
+struct ending {
+	daos_handle_t th;
+	daos_obj_id_t extension;
+};
+
+static int
+objects_punch(const struct dir_objects *objects, void *arg)
+{
+	struct ending *end = arg;
+	int rc = 0;
+
+	for (uint32_t i = 0; rc == 0 && i < objects->nr; i++)
+		rc = daos_obj_punch(objects->ohs[i], end->th, 0, NULL);
+	end->extension = objects->oids[1];
+	return rc;
+}
+
 /*
  * A directory loses its name: only while it is empty. Whoever creates something in it before the
  * transaction is done makes that begin again; who comes later finds the object punched.
@@ -49,19 +79,22 @@ dir_is_empty(daos_handle_t oh, daos_handle_t th, bool *ret_empty)
 static int
 dir_end(dfs_t *dfs, daos_handle_t th, daos_obj_id_t oid)
 {
-	daos_handle_t oh;
-	bool empty;
+	struct ending end = {.th = th};
+	struct dfs_inode *dir;
+	bool has_names;
 	int rc = delegs_tx_punch(dfs, th, oid);
 
 	if (rc != DELEGS_MISS)
 		return rc;
-	rc = object_open(dfs, oid, &oh);
+	rc = inode_get(dfs, oid, S_IFDIR, &dir);
 	if (rc != 0)
 		return rc;
-	rc = dir_is_empty(oh, th, &empty);
+	rc = dir_has_names(dir, th, &has_names);
 	if (rc == 0)
-		rc = empty ? daos_der2errno(daos_obj_punch(oh, th, 0, NULL)) : ENOTEMPTY;
-	daos_obj_close(oh, NULL);
+		rc = has_names ? ENOTEMPTY : daos_der2errno(dir_call(dir, th, objects_punch, &end));
+	inode_put(dfs, dir);
+	if (rc == 0 && !daos_obj_id_is_nil(end.extension))
+		rc = object_punch(dfs, th, dir_header_oid(end.extension));
 	return rc;
 }
 
@@ -123,8 +156,7 @@ orphan_make(dfs_t *dfs, daos_handle_t th, struct slot s, bool opened, struct dro
 static int
 inode_drop(dfs_t *dfs, daos_handle_t th, struct name_change *nc, struct slot s, struct dropped *d)
 {
-	bool is_dir = S_ISDIR(d->old.mode), opened;
-	struct place side;
+	bool is_dir = S_ISDIR(d->old.mode), has_side = (d->old.flags & E_SIDE) != 0, opened;
 	int rc = 0;
 
 	d->e = d->old;
@@ -140,13 +172,14 @@ inode_drop(dfs_t *dfs, daos_handle_t th, struct name_change *nc, struct slot s, 
 	else if ((rc = inode_leaves(dfs, th, nc, s, &d->old, &opened)) == 0 &&
 		 (opened || becomes_orphan(dfs, &d->old)))
 		rc = orphan_make(dfs, th, s, opened, d);
-	if (rc != 0 || ((d->old.flags & E_SIDE) == 0 && !(is_dir && dfs->layout >= 4)))
-		return rc;
-	rc = place_side(dfs, d->e.oid, &side);
-	if (rc == 0 && (rc = delegs_tx_punch(dfs, th, side.slot.oid)) == DELEGS_MISS)
-		rc = daos_der2errno(daos_obj_punch(side.slot.oh, th, 0, NULL));
-	place_put(dfs, &side);
-	return rc;
+	if (rc == 0 && is_dir && dfs->layout >= 4) {
+		const daos_obj_id_t stamps = dir_stamp_object(dfs, d->e.oid);
+
+		has_side |= !oid_is_dir_header(stamps) || (d->old.flags & E_HEADER) == 0;
+		if (oid_is_dir_header(stamps))
+			rc = object_punch(dfs, th, stamps);
+	}
+	return rc == 0 && has_side ? object_punch(dfs, th, side_oid(dfs->super_oid, d->e.oid)) : rc;
 }
 
 static int
@@ -285,7 +318,7 @@ remove_tx(dfs_t *dfs, daos_handle_t th, void *arg)
 	int rc;
 
 	r->e.mode = 0;
-	rc = entry_read(slot_in(r->dir, r->name), th, NULL, &r->e);
+	rc = name_read(&r->change, slot_in(r->dir, r->name), th, NULL, &r->e);
 	if (rc == 0 && r->expected != NULL)
 		rc = check_unchanged(th, r);
 	if (rc != 0)
@@ -396,7 +429,9 @@ remove_name(dfs_t *dfs, struct removal *r)
 {
 	int rc;
 
-	r->change = (struct name_change){.time_ns = dir_time_next(dfs, r->dir), .may_delay = true};
+	r->change = (struct name_change){.time_ns = dir_time_next(dfs, r->dir),
+					 .may_delay = true,
+					 .conditional = r->expected == NULL};
 	rc = remove_plain(dfs, r);
 	if (rc == ENOENT) {
 		do {

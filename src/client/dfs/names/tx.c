@@ -130,23 +130,46 @@ attempt_end(dfs_t *dfs, struct name_change *nc)
 	while (nc->leaving_nr > 0)
 		leaving_end(dfs, nc->leaving[--nc->leaving_nr]);
 	nc->checks = false;
+	nc->expected_nr = 0;
 }
 
 static int
 attempt(dfs_t *dfs, daos_handle_t th, void *arg)
 {
 	const struct changing *c = arg;
+	struct name_change *nc = c->nc;
+	int rc;
 
-	attempt_end(dfs, c->nc);
-	return c->fn(dfs, th, c->arg);
+	attempt_end(dfs, nc);
+	rc = c->fn(dfs, th, c->arg);
+	/* As after any refusal, the next attempt reads in the transaction. */
+	for (uint32_t i = 0; rc == 0 && i < nc->expected_nr; i++)
+		rc = entry_expect(th, &nc->expected[i]) == 0 ? 0 : ENOENT;
+	nc->conditional &= nc->expected_nr == 0;
+	return rc;
+}
+
+int
+name_read(struct name_change *nc, struct slot s, daos_handle_t th, struct entry_more *more,
+	  struct dfs_entry *ret_e)
+{
+	int rc;
+
+	if (!nc->conditional || delegs_tx_is_delayed(s.dfs, th))
+		return entry_read(s, th, more, ret_e);
+	rc = entry_read(s, DAOS_TX_NONE, more, ret_e);
+	expected_init(&nc->expected[nc->expected_nr++], s, rc == 0 ? ret_e : NULL);
+	return rc;
 }
 
 int
 tx_run_names(dfs_t *dfs, tx_fn_t fn, void *arg, struct name_change *nc)
 {
 	struct changing c = {.fn = fn, .arg = arg, .nc = nc};
-	int rc = nc->may_delay ? delegs_tx_delay(dfs, attempt, &c) : DELEGS_MISS;
+	int rc;
 
+	nc->conditional &= dfs->layout >= 4 && dc_dirs_enabled(dfs->coh);
+	rc = nc->may_delay ? delegs_tx_delay(dfs, attempt, &c) : DELEGS_MISS;
 	if (rc == DELEGS_MISS && (rc = delegs_settle_all(dfs)) == 0)
 		rc = run(dfs, attempt, &c, nc);
 	attempt_end(dfs, nc);

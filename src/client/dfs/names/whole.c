@@ -264,13 +264,34 @@ acl_apply(dfs_t *dfs, struct putting *p)
 }
 
 static int
+staged_promote(dfs_t *dfs, const struct dfs_whole_new *f)
+{
+	struct dfs_inode *inode;
+	struct dfs_entry e;
+	int rc = inode_lookup(dfs, f->staged_dir->inode, f->staged_name, NULL, &e, &inode);
+
+	if (rc != 0)
+		return rc;
+	if ((e.flags & E_SMALL) != 0 && (rc = file_enter(dfs, inode, false)) == 0) {
+		rc = small_promote(dfs, inode);
+		file_leave(dfs, inode, false);
+	}
+	inode_put(dfs, inode);
+	return rc;
+}
+
+static int
 staged_prepare(dfs_t *dfs, struct putting *p)
 {
 	const struct dfs_whole_new *f = p->file;
 	struct measure m;
-	int rc = entry_read(slot_in(f->staged_dir->inode, f->staged_name), DAOS_TX_NONE,
-			    &(struct entry_more){.body = p->more.body}, &p->staged);
+	int rc = f->size > 0 && f->size <= DFS_SMALL_MAX && dir_is_over_budget(p->dir)
+		     ? staged_promote(dfs, f)
+		     : 0;
 
+	if (rc == 0)
+		rc = entry_read(slot_in(f->staged_dir->inode, f->staged_name), DAOS_TX_NONE,
+				&(struct entry_more){.body = p->more.body}, &p->staged);
 	if (rc == 0)
 		rc = entry_measure(dfs, &p->staged, &m);
 	if (rc != 0)
@@ -322,6 +343,7 @@ put(dfs_t *dfs, struct putting *p)
 	if (p->replaced.e.mode != 0)
 		dropped_finish(dfs, &p->replaced);
 	dir_stamp_at(dfs, p->dir, p->change.time_ns);
+	dir_grown(p->dir);
 	return 0;
 }
 

@@ -149,6 +149,19 @@ flag_fn(struct edit *ed, void *arg)
 	return 0;
 }
 
+struct asking {
+	const struct lock_req *req;
+	struct lock_rep *rep;
+};
+
+static int
+lock_send(struct slot s, void *arg)
+{
+	const struct asking *a = arg;
+
+	return dc_obj_lock(s.oh, s.key, a->req, a->rep);
+}
+
 /* Ask the leader of the file's entry, wherever that is now. */
 static int
 leader_ask(dfs_obj_t *obj, const struct lock_req *req, struct lock_rep *ret_rep)
@@ -163,7 +176,7 @@ leader_ask(dfs_obj_t *obj, const struct lock_req *req, struct lock_rep *ret_rep)
 			rc = place_last(obj->dfs, obj->inode, &p);
 		if (rc != 0)
 			return rc;
-		rc = dc_obj_lock(p.slot.oh, p.key, req, ret_rep);
+		rc = slot_call(p.slot, DAOS_TX_NONE, lock_send, &(struct asking){req, ret_rep});
 		place_put(obj->dfs, &p);
 		if (rc != -DER_NONEXIST)
 			return daos_der2errno(rc);

@@ -336,7 +336,8 @@ inode_leaves(dfs_t *dfs, daos_handle_t th, struct name_change *nc, struct slot s
 int
 opened_record(struct entry_copy *copy, struct dfs_entry *e, struct slot s)
 {
-	const uint64_t id[2] = {htole64(s.oid.lo), htole64(s.oid.hi)};
+	const daos_obj_id_t object = slot_object(s);
+	const uint64_t id[2] = {htole64(object.lo), htole64(object.hi)};
 	uint8_t value[OPENED_BYTES];
 
 	memcpy(value, id, sizeof(id));

@@ -5,6 +5,9 @@
  * The mount that did so remembers the file. When that has no users, the mount punches its array,
  * and the inode last. A client that dies in between leaks nothing, because a sweep (sweep.c) finds
  * the inode.
+ *
+ * A mount with a timer frees orphans in batches. The punches of their arrays then share the commit
+ * messages, and one transaction removes all their inodes from an orphan object.
  */
 #include "client/dfs/share/orphan.h"
 
@@ -20,6 +23,8 @@
 
 enum { REMEMBERED_MAX = 65536 }; /* further orphans are left to a sweep */
 
+enum { BATCH_NR = 64, GATHER_MS = 100 };
+
 /* It may outlive its mount. */
 struct freeing {
 	daos_handle_t coh;
@@ -34,7 +39,8 @@ struct freeing {
 
 struct orphan {
 	struct hnode node;
-	struct list link; /* in waiting; else somebody is working on it, and has a reference */
+	struct list link;    /* in waiting; else somebody is working on it, and has a reference */
+	struct orphan *next; /* in queued */
 	struct orphans *owner;
 	struct freeing f;
 	uint64_t due_ns;
@@ -137,20 +143,37 @@ may_free(const struct freeing *f)
 	return rc == 0 && f->ask ? unused(f, f->read ? more.values : NULL) : rc;
 }
 
+/* *ret_left: only the inode is left to remove. */
 static int
-free_now(const struct freeing *f)
+data_free(const struct freeing *f, bool *ret_left)
 {
-	char key[ORPHAN_KEY_BYTES];
 	int rc = may_free(f);
 
+	*ret_left = false;
 	if (rc != 0)
 		return rc == ENOENT && !f->delayed ? 0 : rc;
 	rc = punch(f->coh, f->oid, NULL);
 	if (rc == 0 && !daos_obj_id_is_nil(f->side))
 		rc = punch(f->coh, f->side, NULL);
-	if (rc == 0 && !daos_obj_id_is_nil(f->home))
-		rc = punch(f->coh, f->home, orphan_key(f->oid, key));
+	*ret_left = rc == 0 && !daos_obj_id_is_nil(f->home);
 	return daos_der2errno(rc);
+}
+
+static int
+inode_remove(const struct freeing *f)
+{
+	char key[ORPHAN_KEY_BYTES];
+
+	return daos_der2errno(punch(f->coh, f->home, orphan_key(f->oid, key)));
+}
+
+static int
+free_now(const struct freeing *f)
+{
+	bool left;
+	int rc = data_free(f, &left);
+
+	return left ? inode_remove(f) : rc;
 }
 
 static struct freeing
@@ -314,35 +337,176 @@ free_if_unused(dfs_t *dfs, daos_obj_id_t oid)
 	orphan_end(o, !file_has_users(dfs, oid) && free_now(&o->f) == 0);
 }
 
-struct retry {
-	dfs_t *dfs;
-	uint64_t left_nr;
+/* --- batches --- */
+
+struct batch {
+	uint32_t nr, next;
+	struct orphan *v[BATCH_NR];
+	bool left[BATCH_NR], freed[BATCH_NR];
 };
 
 static int
-retry_worker(void *arg, uint32_t worker)
+data_worker(void *arg, uint32_t worker)
 {
-	struct retry *r = arg;
-	struct list *waiting = &r->dfs->orphans->waiting;
+	struct batch *b = arg;
 
-	while (r->left_nr > 0) {
-		uint64_t now_ns = mono_ns();
-		daos_obj_id_t oid = {0};
+	while (b->next < b->nr) {
+		uint32_t i = b->next++;
 
-		r->left_nr--;
-		dfs_lock(DFS_LOCK_MOUNTS);
-		if (!list_empty(waiting)) {
-			struct orphan *o = list_entry(waiting->next, struct orphan, link);
-
-			list_del(&o->link);
-			list_push_back(waiting, &o->link);
-			oid = o->due_ns <= now_ns ? o->f.oid : oid;
-		}
-		dfs_unlock(DFS_LOCK_MOUNTS);
-		if (!daos_obj_id_is_nil(oid))
-			free_if_unused(r->dfs, oid);
+		b->freed[i] = data_free(&b->v[i]->f, &b->left[i]) == 0 && !b->left[i];
 	}
 	return 0;
+}
+
+/* The inodes of the batch with these indexes are in one object. */
+static int
+inodes_remove(const struct batch *b, const uint32_t *idx, uint32_t nr)
+{
+	const struct freeing *f = &b->v[idx[0]]->f;
+	char key[ORPHAN_KEY_BYTES];
+	struct slot s = {.key = key};
+	daos_handle_t th;
+	int rc = daos_der2errno(daos_obj_open(f->coh, f->home, DAOS_OO_RW, &s.oh, NULL));
+
+	if (rc != 0)
+		return rc;
+	rc = daos_der2errno(daos_tx_open(f->coh, &th, DC_TF_NO_HISTORY, NULL));
+	if (rc == 0) {
+		for (uint32_t i = 0; rc == 0 && i < nr; i++) {
+			orphan_key(b->v[idx[i]]->f.oid, key);
+			rc = entry_punch(s, th, NULL);
+		}
+		if (rc == 0)
+			rc = daos_der2errno(daos_tx_commit(th, NULL));
+		daos_tx_close(th, NULL);
+	}
+	daos_obj_close(s.oh, NULL);
+	return rc;
+}
+
+static int
+inode_worker(void *arg, uint32_t worker)
+{
+	struct batch *b = arg;
+
+	while (b->next < b->nr) {
+		uint32_t first = b->next++, idx[BATCH_NR], nr = 0;
+		bool removed;
+
+		for (uint32_t i = first; i < b->nr; i++) {
+			if (b->left[i] && same_oid(b->v[i]->f.home, b->v[first]->f.home)) {
+				b->left[i] = false;
+				idx[nr++] = i;
+			}
+		}
+		removed = nr > 1 && inodes_remove(b, idx, nr) == 0;
+		for (uint32_t i = 0; i < nr; i++)
+			b->freed[idx[i]] = removed || inode_remove(&b->v[idx[i]]->f) == 0;
+	}
+	return 0;
+}
+
+/* Free some of the queued orphans. Returns how many it has tried. */
+static uint32_t
+batch_free(struct orphans *t)
+{
+	struct batch b = {0};
+
+	dfs_lock(DFS_LOCK_MOUNTS);
+	for (; t->queued != NULL && b.nr < BATCH_NR; t->queued = t->queued->next)
+		b.v[b.nr++] = t->queued;
+	t->queued_nr -= b.nr;
+	dfs_unlock(DFS_LOCK_MOUNTS);
+	if (b.nr == 0)
+		return 0;
+	together(min(b.nr, ORPHANS_AT_ONCE), data_worker, &b);
+	b.next = 0;
+	together(min(b.nr, ORPHANS_AT_ONCE), inode_worker, &b);
+	for (uint32_t i = 0; i < b.nr; i++)
+		orphan_end(b.v[i], b.freed[i]);
+	return b.nr;
+}
+
+/* Returns how many are queued. */
+static uint32_t
+enqueue(struct orphan *o)
+{
+	struct orphans *t = o->owner;
+	uint32_t nr;
+
+	dfs_lock(DFS_LOCK_MOUNTS);
+	o->next = t->queued;
+	t->queued = o;
+	nr = ++t->queued_nr;
+	dfs_unlock(DFS_LOCK_MOUNTS);
+	return nr;
+}
+
+static int
+full_batch_job(void *arg)
+{
+	batch_free(arg);
+	orphans_put(arg);
+	return 0;
+}
+
+/* The first file is freed at once, and those that follow it closely gather. */
+static int
+gathering_job(void *arg)
+{
+	struct orphans *t = arg;
+	bool more;
+
+	do {
+		if (batch_free(t) < BATCH_NR)
+			(void)dc_sleep(GATHER_MS * MS_NS);
+		dfs_lock(DFS_LOCK_MOUNTS);
+		more = t->batching = t->queued != NULL;
+		dfs_unlock(DFS_LOCK_MOUNTS);
+	} while (more);
+	orphans_put(t);
+	return 0;
+}
+
+static void
+free_soon(struct orphan *o)
+{
+	struct orphans *t = o->owner;
+	bool full = enqueue(o) % BATCH_NR == 0, first;
+
+	dfs_lock(DFS_LOCK_MOUNTS);
+	first = !t->batching;
+	t->batching = true;
+	t->refs += first || full;
+	dfs_unlock(DFS_LOCK_MOUNTS);
+	if (first || full)
+		later_run(first ? gathering_job : full_batch_job, t);
+}
+
+/* --- trying again --- */
+
+/* Queue the orphan that has waited longest, if it is due. Returns how many are queued, or 0. */
+static uint32_t
+waiting_enqueue(dfs_t *dfs)
+{
+	struct list *waiting = &dfs->orphans->waiting;
+	uint64_t now_ns = mono_ns();
+	daos_obj_id_t oid = {0};
+	struct orphan *o;
+
+	dfs_lock(DFS_LOCK_MOUNTS);
+	if (!list_empty(waiting)) {
+		o = list_entry(waiting->next, struct orphan, link);
+		list_del(&o->link);
+		list_push_back(waiting, &o->link);
+		oid = o->due_ns <= now_ns ? o->f.oid : oid;
+	}
+	dfs_unlock(DFS_LOCK_MOUNTS);
+	o = daos_obj_id_is_nil(oid) || file_has_users(dfs, oid) ? NULL : orphan_begin(dfs, oid);
+	if (o == NULL)
+		return 0;
+	o->f.read = true;
+	return enqueue(o);
 }
 
 static uint64_t
@@ -359,11 +523,12 @@ orphans_count(const struct orphans *t)
 bool
 orphans_retry(dfs_t *dfs)
 {
-	struct retry r = {.dfs = dfs, .left_nr = orphans_count(dfs->orphans)};
-
 	atomic_store(&dfs->orphans->retried_ns, mono_ns());
-	if (r.left_nr > 0)
-		together(min(r.left_nr, ORPHANS_AT_ONCE), retry_worker, &r);
+	for (uint64_t left_nr = orphans_count(dfs->orphans); left_nr > 0; left_nr--)
+		if (waiting_enqueue(dfs) >= BATCH_NR)
+			batch_free(dfs->orphans);
+	while (batch_free(dfs->orphans) == BATCH_NR)
+		;
 	return orphans_count(dfs->orphans) > 0;
 }
 
@@ -411,7 +576,10 @@ orphan_try(dfs_t *dfs, const struct dfs_entry *e)
 	/* Without a timer, the punch has to leave before the caller returns. */
 	o->f.ask = has_timer;
 	o->f.read &= has_timer;
-	later_run(free_job, o);
+	if (has_timer)
+		free_soon(o);
+	else
+		later_run(free_job, o);
 }
 
 void
@@ -434,7 +602,7 @@ dfs_orphan_adopt(dfs_t *dfs, daos_obj_id_t oid)
 	if (o->f.delayed || file_has_users(dfs, oid))
 		orphan_end(o, false);
 	else
-		later_run(free_job, o);
+		free_soon(o);
 }
 
 int

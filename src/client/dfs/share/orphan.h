@@ -15,6 +15,9 @@ struct orphans {
 	struct list waiting; /* those that nobody is working on */
 	bool added;          /* by orphans_add(), since dfs_closings_send() */
 	bool ending;
+	struct orphan *queued; /* for the next batch */
+	uint32_t queued_nr;
+	bool batching;        /* a job takes them */
 	struct list closings; /* closing.c: their answers may name orphans */
 	uint32_t closing_nr;
 

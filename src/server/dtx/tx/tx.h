@@ -50,7 +50,7 @@ void tx_plan_destroy(struct tx_plan *plan);
 /* --- coordinator (tx_lead.c) --- */
 
 struct dtx_tx {
-	/* in, cont, head (of the client's message) filled in by the caller; no other field */
+	/* in, cont, head (of the client's message) and patient are filled in by the caller */
 	struct dtx_change c;
 	uint64_t since; /* the reads were done at it; 0: none */
 	const struct tx_plan *plan;

@@ -333,7 +333,8 @@ decide(struct attempt *at)
 	svc->ops->wrote(svc->ops_arg, c->cont);
 	for (uint32_t i = 0; i < at->tx->plan->nr; i++)
 		if (keeps(&at->members[i]))
-			dtx_tell(svc, c->cont, at->members[i].part->target_id, &ref);
+			(c->patient ? dtx_tell_later
+				    : dtx_tell)(svc, c->cont, at->members[i].part->target_id, &ref);
 	return 0;
 }
 

@@ -32,7 +32,7 @@ dtx_intents_there(struct dtx_svc *svc, struct cont_shard *cont)
  * lack what was decided without us. */
 static int co_fn
 keep_past(struct dtx_svc *svc, struct cont_shard *cont, const struct vos_dtx_ref *ref,
-	  uint64_t low_seq, const void *part, uint32_t part_len, struct vos_op *op,
+	  uint64_t low_seq, const void *part, uint32_t part_len, struct vos_op *op, uint32_t op_nr,
 	  struct vos_conflict *conflict)
 {
 	enum { LOOKS = 4 };
@@ -52,7 +52,8 @@ keep_past(struct dtx_svc *svc, struct cont_shard *cont, const struct vos_dtx_ref
 		}
 		rc = cont_vos(cont, true, &vos);
 		if (rc == 0)
-			rc = vos_dtx_prepare(vos, ref, low_seq, part, part_len, op, 1, conflict);
+			rc =
+			    vos_dtx_prepare(vos, ref, low_seq, part, part_len, op, op_nr, conflict);
 	}
 	return rc;
 }
@@ -105,7 +106,7 @@ kept_ref(const struct obj_head *head, uint32_t map_ver, uint64_t epoch)
 
 int co_fn
 dtx_keep(struct dtx_svc *svc, struct cont_shard *cont, const struct obj_head *head,
-	 uint32_t map_ver, uint32_t parts, struct vos_op *op, uint64_t *ret_clock)
+	 uint32_t map_ver, uint32_t parts, struct vos_op *op, uint32_t op_nr, uint64_t *ret_clock)
 {
 	struct vos_dtx_ref ref = kept_ref(head, map_ver, head->epoch);
 	struct vos_conflict conflict = {0};
@@ -129,7 +130,7 @@ dtx_keep(struct dtx_svc *svc, struct cont_shard *cont, const struct obj_head *he
 		part.none = htole32(group.members[m].target_id);
 		part_len = sizeof(part.none);
 	}
-	rc = keep_past(svc, cont, &ref, head->low_seq, &part, part_len, op, &conflict);
+	rc = keep_past(svc, cont, &ref, head->low_seq, &part, part_len, op, op_nr, &conflict);
 	if (rc == 0)
 		log_debug(CHANGE_F ": intent kept, " SHARD_F, CHANGE_P(head, head->epoch),
 			  SHARD_P(head->oid, head->shard));

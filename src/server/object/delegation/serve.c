@@ -4,6 +4,7 @@
 #include <daos_errno.h>
 
 #include "server/object/delegation/table.h"
+#include "server/object/directory/directory.h"
 
 enum {
 	WAITERS_MAX = 2048,     /* half of the handlers of an endpoint */
@@ -123,11 +124,12 @@ dir_get(struct call *c, struct record *r, uint64_t unknown, uint64_t now_ns)
 	if ((r->file_nr[FILE_OPEN] > 0 && r->opener != c->m.user) || opens_unknown(c->svc, c->cont))
 		c->rep.flags |= DELEG_OPENED;
 	if ((c->rep.flags & (DELEG_GRANTED | DELEG_UNCHANGED)) == DELEG_GRANTED &&
-	    (c->m.flags & (DELEG_NEW | DELEG_RECLAIM)) == 0)
-		rc = changes_await(c->svc, c->cont, &c->m.head, NULL, c->session);
+	    (c->m.flags & (DELEG_NEW | DELEG_RECLAIM)) == 0 &&
+	    (rc = changes_await(c->svc, c->cont, &c->m.head, NULL, c->session)) == 0)
+		rc = obj_dir_is_narrow(c->svc, c->cont, &c->m.head);
 	c->rep.time_ns =
 	    record_time(record_of(c->svc, c->cont, c->m.head.oid, false), xs_now_ns(c->svc->xs));
-	return rc == -DER_AGAIN ? -DER_BUSY : rc;
+	return rc == -DER_AGAIN || rc == -DER_MISMATCH ? -DER_BUSY : rc;
 }
 
 /* After a recall, a holder gets only the file that it asks for, so that a writer of the next files
@@ -222,7 +224,7 @@ look(struct call *c)
 		     ? obj_delegs_admit(c->svc, c->in, c->cont, head, head->oid, false)
 		     : -DER_INVAL;
 
-	if (rc == 0)
+	if (rc == 0 && obj_dir_is_narrow(c->svc, c->cont, head) == 0)
 		c->rep.time_ns = record_time(record_of(c->svc, c->cont, head->oid, false),
 					     xs_now_ns(c->svc->xs));
 	return rc;

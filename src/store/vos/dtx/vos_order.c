@@ -8,6 +8,7 @@
  */
 #define LOG_FACILITY "vos"
 #include "store/vos/dtx/vos_order.h"
+#include "base/dir_header.h"
 #include "store/vos/io/vos_update.h"
 
 struct check {
@@ -318,6 +319,14 @@ write_update(struct check *c, struct vos_tx *t, const struct vos_update *up)
 {
 	uint32_t i;
 
+	/* All leaders of a group write a directory's time, so it may come below a later one. */
+	if (oid_is_dir_header(up->io.oid.id) && *(const uint8_t *)up->dkey.buf == DIR_KEY_TIME) {
+		struct vos_scope scope = iod_scope(up, 0, true);
+		uint64_t min = vos_ts_write(c->cont, &scope, c->epoch, c->owner);
+
+		c->min = min > c->min ? min : c->min;
+		return 0;
+	}
 	for (i = 0; i < up->io.iod_nr; i++) {
 		struct vos_scope scope = iod_scope(up, i, true);
 

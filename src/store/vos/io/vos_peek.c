@@ -27,6 +27,8 @@ struct peeker {
 	void *arg;
 	struct vos_ord hidden; /* by the punches of the object */
 	uint64_t akey_hash[2];
+	uint32_t left_nr; /* of a sample */
+	double share;
 	/* The group, which lasts for one turn at most: its dkeys, and for each the record that
 	 * probably has the value, or 0. */
 	uint32_t group_nr, group_next;
@@ -208,6 +210,38 @@ peek_key(struct vos_scan *s, const struct vos_key *key, enum vos_key_kind kind, 
 	return 0;
 }
 
+static int
+sample_key(struct vos_scan *s, const struct vos_key *key, enum vos_key_kind kind, uint64_t off)
+{
+	struct peeker *p = container_of(s, struct peeker, scan);
+	uint64_t hash[2];
+
+	if (p->left_nr > 0) {
+		int rc = peek_key(s, key, kind, off);
+
+		p->left_nr -= rc == 0;
+		return rc;
+	}
+	btree_hash(0, key->buf, key->len, hash);
+	p->share = ((double)hash[0] + 1) / 0x1p64;
+	vos_scan_shown(s, 1);
+	return 0;
+}
+
+static int co_fn
+peeker_run(struct peeker *p)
+{
+	const struct vos_list *list = p->scan.list;
+	int rc = vos_key_check(vos_akey_kind(list->oid.id), list->akey, &p->akey);
+
+	assert(list->kind == VOS_LIST_DKEY && list->epoch == UINT64_MAX);
+	if (rc != 0)
+		return rc;
+	btree_hash(0, p->akey.buf, p->akey.len, p->akey_hash);
+	rc = vos_anchor_check(p->scan.anchor, list);
+	return rc != 0 ? rc : vos_scan_run(&p->scan);
+}
+
 int co_fn
 vos_peek(struct vos_cont *cont, const struct vos_list *list, uint64_t len,
 	 struct vos_anchor *anchor, vos_peek_fn_t fn, void *arg)
@@ -219,12 +253,27 @@ vos_peek(struct vos_cont *cont, const struct vos_list *list, uint64_t len,
 	    .fn = fn,
 	    .arg = arg,
 	};
-	int rc = vos_key_check(vos_akey_kind(list->oid.id), list->akey, &p.akey);
 
-	assert(list->kind == VOS_LIST_DKEY && list->epoch == UINT64_MAX);
-	if (rc != 0)
-		return rc;
-	btree_hash(0, p.akey.buf, p.akey.len, p.akey_hash);
-	rc = vos_anchor_check(anchor, list);
-	return rc != 0 ? rc : vos_scan_run(&p.scan);
+	return peeker_run(&p);
+}
+
+int co_fn
+vos_sample(struct vos_cont *cont, const struct vos_list *list, uint64_t len, uint32_t key_nr,
+	   vos_peek_fn_t fn, void *arg, double *ret_share)
+{
+	static const struct vos_scan_ops ops = {.begin = peek_begin, .key = sample_key};
+	struct vos_anchor anchor = {0};
+	struct peeker p = {
+	    .scan = {.ops = &ops, .cont = cont, .list = list, .anchor = &anchor},
+	    .len = len,
+	    .fn = fn,
+	    .arg = arg,
+	    .left_nr = key_nr,
+	    .share = 1,
+	};
+	int rc = peeker_run(&p);
+
+	if (rc == 0)
+		*ret_share = p.share;
+	return rc;
 }

@@ -1,0 +1,73 @@
+/* Directories that spread as they grow: see README.md. Results are errno values, unless noted. */
+#ifndef CLIENT_DFS_WIDEN_H
+#define CLIENT_DFS_WIDEN_H
+
+#include "client/dfs/names/entry.h"
+#include "client/lib/directory.h"
+
+/* --- layout.c --- */
+
+/* Open a directory's object or header for requests that assume this generation. Returns a DER code.
+ */
+int dir_object_open(dfs_t *dfs, daos_obj_id_t oid, uint32_t generation, daos_handle_t *ret_oh);
+/* Of a directory's inode that nobody else uses. */
+int dir_init(struct dfs_inode *dir);
+void dir_fini(struct dfs_inode *dir);
+/* The mount ends. */
+void layouts_forget(dfs_t *dfs);
+/* As far as the mount knows. */
+static inline bool
+dir_is_widened(const struct dfs_inode *dir)
+{
+	return dir->layout != NULL;
+}
+/* Ask the servers for the id of a directory's extension. It is nil if there is none. */
+int dir_extension_read(dfs_t *dfs, daos_obj_id_t dir, daos_obj_id_t *ret_extension);
+
+/* --- route.c --- */
+
+/* The objects of a directory: its base, and perhaps its extension. */
+struct dir_objects {
+	uint32_t generation, nr;
+	daos_obj_id_t oids[2];
+	daos_handle_t ohs[2];
+};
+
+/*
+ * These four call fn, and again if it returns -DER_MISMATCH because the layout is another one.
+ * Their results are DER codes, as are those of fn.
+ */
+int dir_call(struct dfs_inode *dir, daos_handle_t th,
+	     int (*fn)(const struct dir_objects *objects, void *arg), void *arg);
+/* fn gets the slot with the id and the handle of the object that holds its name. */
+int slot_call(struct slot s, daos_handle_t th, int (*fn)(struct slot s, void *arg), void *arg);
+/* The same for an insert outside transactions, which is refused with -DER_NONEXIST. */
+int slot_insert(struct slot s, int (*fn)(struct slot s, void *arg), void *arg);
+/* fn lists a part of one object. It is not called if nothing follows the anchor. */
+int dir_list(struct dfs_inode *dir, daos_handle_t th, daos_anchor_t *anchor,
+	     int (*fn)(daos_handle_t oh, daos_anchor_t *anchor, void *arg), void *arg);
+
+/* daos_obj_list_dkey() of a directory. An empty page is not the end. */
+int dir_names_read(struct dfs_inode *dir, daos_handle_t th, daos_anchor_t *anchor, uint32_t *nr,
+		   daos_key_desc_t *kds, char *buf, size_t size);
+int dir_has_names(struct dfs_inode *dir, daos_handle_t th, bool *ret_has);
+/* An anchor before the name. */
+int dir_anchor_of(struct dfs_inode *dir, const char *name, daos_anchor_t *ret_anchor);
+
+/* These make no request. They are right for a name that the mount has read or written. */
+daos_obj_id_t slot_object(struct slot s);
+uint64_t dir_position(const struct dfs_inode *dir, const char *name);
+daos_anchor_t dir_anchor_at(const struct dfs_inode *dir, uint64_t position);
+/* Was this position computed without knowing that the directory has widened? */
+bool dir_position_is_outdated(const struct dfs_inode *dir, uint64_t position);
+
+/* --- grow.c --- */
+
+/* Remember what the replies on that handle of the directory have advised. */
+void dir_advice_take(struct dfs_inode *dir, daos_handle_t oh);
+/* Should the directory's new files store their data in their arrays? dir may be NULL. */
+bool dir_is_over_budget(const struct dfs_inode *dir);
+/* The mount has added a name. This widens the directory if that is due. */
+void dir_grown(struct dfs_inode *dir);
+
+#endif

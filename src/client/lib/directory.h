@@ -1,0 +1,39 @@
+/* Directories (proto/object/dir_defs.h), as libdaos exports them for libdfs. Results are DER codes.
+ */
+#ifndef CLIENT_LIB_DIRECTORY_H
+#define CLIENT_LIB_DIRECTORY_H
+
+#include "proto/object/dir_defs.h"
+
+#pragma GCC visibility push(default)
+
+/* Has the pool FEAT_DIRECTORIES? */
+bool dc_dirs_enabled(daos_handle_t coh);
+/*
+ * Call it before the handle is used. If the directory has another layout, a listing and a fetch
+ * that finds nothing fail with -DER_MISMATCH, an insert with -DER_NONEXIST, and a commit with
+ * -DER_TX_RESTART. The requests of a widener also recall the delegations of its own process.
+ */
+void dc_dir_view_set(daos_handle_t oh, struct dir_view view);
+/* Take the enum dir_advice that replies have brought since the last call. */
+uint8_t dc_dir_advice(daos_handle_t oh);
+/*
+ * Choose the extension of a directory, and store the generation in all its groups. It waits for no
+ * server. -DER_NOSYS: the pool is too small. -DER_UNREACH: a group is out of service.
+ */
+int dc_dir_extension_create(daos_handle_t coh, daos_obj_id_t dir, uint32_t generation,
+			    daos_obj_id_t *ret_extension);
+/* Undo that, as far as the servers answer. */
+void dc_dir_extension_drop(daos_handle_t coh, daos_obj_id_t extension, uint32_t generation);
+
+/*
+ * Make the transaction depend on the state that a dkey of a directory has before it: the bytes of
+ * dc_obj_update_seen(), or with seen NULL that it does not exist. The transaction has changed the
+ * dkey already; otherwise -DER_TX_RESTART. The commit reads seen's akey and the bytes.
+ */
+int dc_tx_expect(daos_handle_t th, daos_handle_t oh, const daos_key_t *dkey, const daos_iod_t *seen,
+		 const void *bytes);
+
+#pragma GCC visibility pop
+
+#endif

@@ -1,0 +1,239 @@
+/* The objects of directories: see client/lib/directory.h. */
+#define LOG_FACILITY "object"
+
+#include "client/lib/directory.h"
+
+#include <endian.h>
+#include <sys/param.h>
+
+#include "client/event/event.h"
+#include "client/object/obj_internal.h"
+#include "client/tx/tx_rw.h"
+#include "proto/feature.h"
+
+enum { CANDIDATE_NR = 16, ANSWER_MS = 3000 };
+
+static bool
+is_enabled(const struct cont *cont)
+{
+	return (pool_features(cont->pool) & FEAT_DIRECTORIES) != 0;
+}
+
+bool
+dc_dirs_enabled(daos_handle_t coh)
+{
+	struct client *client = client_default();
+	struct cont *cont = client == NULL ? NULL : cont_hdl_get(client, coh);
+	bool enabled = cont != NULL && is_enabled(cont);
+
+	if (cont != NULL)
+		cont_hdl_put(client, coh);
+	return enabled;
+}
+
+struct dir_view
+obj_dir_view(const struct obj *obj)
+{
+	return obj->dir.generation != 0 && is_enabled(obj->cont) ? obj->dir : (struct dir_view){0};
+}
+
+void
+dc_dir_view_set(daos_handle_t oh, struct dir_view view)
+{
+	struct client *client = client_default();
+	struct obj *obj = client != NULL ? obj_hdl_get(client, oh) : NULL;
+
+	if (obj == NULL)
+		return;
+	obj->dir = view;
+	obj_hdl_put(client, oh);
+}
+
+void
+obj_dir_advised(struct obj *obj, uint8_t advice)
+{
+	if (advice != 0)
+		atomic_fetch_or(&obj->dir_advice, advice);
+}
+
+uint8_t
+dc_dir_advice(daos_handle_t oh)
+{
+	struct client *client = client_default();
+	struct obj *obj = client != NULL ? obj_hdl_get(client, oh) : NULL;
+	uint8_t advice;
+
+	if (obj == NULL)
+		return 0;
+	advice = atomic_exchange(&obj->dir_advice, 0);
+	obj_hdl_put(client, oh);
+	return advice;
+}
+
+/* --- extensions --- */
+
+/* The most shards that one target has of the object. */
+static int
+most_shards(const struct cont *cont, const struct pool_map *map, daos_obj_id_t oid,
+	    uint32_t *ret_nr)
+{
+	struct place_shard members[PLACE_SHARD_MAX];
+	uint32_t targets[DIR_SHARDS_MAX], nr = 0, most = 1;
+	struct oclass_shape shape;
+	int rc = oclass_shape(map, daos_obj_id2class(oid),
+			      cont->redun_lvl == DAOS_PROP_CO_REDUN_RANK, &shape);
+
+	for (uint32_t g = 0; rc == 0 && g < shape.group_nr; g++) {
+		rc = place_group(map, oid, &shape, g, members);
+		if (rc == 0 && !place_goes_on(&shape, members))
+			rc = -DER_UNREACH;
+		for (uint32_t m = 0; rc == 0 && m < shape.group_size; m++) {
+			uint32_t same = 1;
+
+			for (uint32_t i = 0; i < nr; i++)
+				same += targets[i] == members[m].target_id;
+			targets[nr++] = members[m].target_id;
+			most = MAX(most, same);
+		}
+	}
+	*ret_nr = most;
+	return rc;
+}
+
+/* Placement may give a target two shards, so a narrower object can spread the names better. */
+static int
+extension_choose(const struct cont *cont, const struct pool_map *map, daos_obj_id_t dir,
+		 daos_obj_id_t *ret_extension)
+{
+	uint32_t widest = dir_widest(dir, pool_map_member_nr(map)), best_nr = 1, best_most = 1;
+
+	for (uint32_t nr = widest; nr * best_most > best_nr && nr + CANDIDATE_NR > widest; nr--) {
+		uint32_t most;
+		int rc = most_shards(cont, map, dir_with_groups(dir, nr), &most);
+
+		if (rc != 0)
+			return rc;
+		if (nr * best_most > best_nr * most || best_nr == 1) {
+			best_nr = nr;
+			best_most = most;
+		}
+	}
+	*ret_extension = dir_with_groups(dir, best_nr);
+	return best_nr > 1 ? 0 : -DER_NOSYS;
+}
+
+struct marking {
+	daos_handle_t coh;
+	daos_obj_id_t dir, extension;
+	uint32_t generation; /* little-endian */
+	bool drops;
+	struct op *op;
+	struct obj *header;
+};
+
+static int co_fn
+group_mark(void *arg, uint32_t group)
+{
+	struct marking *m = arg;
+	uint64_t size = sizeof(m->generation);
+	daos_iod_t iod = dir_value_iod(&m->generation, size, size);
+	struct iovec iov = {.iov_base = &m->generation, .iov_len = size};
+	struct dir_key key;
+	daos_key_t dkey = dir_key_make(&key, DIR_KEY_LAYOUT, group);
+	struct obj_io io = {
+	    .dkey = &dkey, .iod_nr = 1, .iods = &iod, .sizes = &size, .iov = &iov, .iov_nr = 1};
+
+	if (!m->drops)
+		return obj_update(m->op, m->header, &io);
+	(void)obj_punch(m->op, m->header, DAOS_COND_PUNCH, &dkey, 1, &iod.iod_name);
+	return 0;
+}
+
+static int co_fn
+marking_op(struct op *op, void *arg)
+{
+	struct marking *m = *(struct marking **)arg;
+	struct cont *cont = cont_hdl_get(op->ctx->client, m->coh);
+	struct pool_map *map;
+	int rc;
+
+	if (cont == NULL)
+		return -DER_NO_HDL;
+	map = pool_cur_map(cont->pool);
+	rc = m->drops ? 0 : extension_choose(cont, map, m->dir, &m->extension);
+	pool_map_put(map);
+	m->op = op;
+	op->deadline_ns = xs_now_fresh_ns(op->ctx->xs) + ANSWER_MS * 1000000ull;
+	if (rc == 0)
+		rc = obj_open(cont, dir_header_oid(m->extension), DAOS_OO_RW, &m->header);
+	if (rc == 0)
+		rc = op_for_each(dir_group_nr(m->extension), OBJ_PAR_MAX, group_mark, m);
+	obj_unref(m->header);
+	cont_hdl_put(op->ctx->client, m->coh);
+	return rc;
+}
+
+static int
+marking_run(struct marking *m)
+{
+	return op_run(NULL, marking_op, &m, sizeof(struct marking *));
+}
+
+void
+dc_dir_extension_drop(daos_handle_t coh, daos_obj_id_t extension, uint32_t generation)
+{
+	(void)marking_run(&(struct marking){
+	    .coh = coh, .extension = extension, .generation = htole32(generation), .drops = true});
+}
+
+int
+dc_dir_extension_create(daos_handle_t coh, daos_obj_id_t dir, uint32_t generation,
+			daos_obj_id_t *ret_extension)
+{
+	struct marking m = {.coh = coh, .dir = dir, .generation = htole32(generation)};
+	int rc = marking_run(&m);
+
+	if (rc == 0)
+		*ret_extension = m.extension;
+	else if (dir_group_nr(m.extension) > 1)
+		dc_dir_extension_drop(coh, m.extension, generation);
+	return rc;
+}
+
+/* --- conditions in transactions --- */
+
+static int
+expect(struct tx_rw *rw, const struct obj *obj, const daos_key_t *dkey, const daos_iod_t *seen,
+       const void *bytes)
+{
+	struct list *pos;
+
+	list_for_each (pos, &rw->changes) {
+		struct tx_change *c = list_entry(pos, struct tx_change, link);
+
+		if (c->has_dkey && tx_touches(c, obj, dkey) &&
+		    obj_dir_view(c->obj).generation != 0) {
+			c->cond = seen != NULL ? DAOS_COND_DKEY_UPDATE : DAOS_COND_DKEY_INSERT;
+			return obj_seen_make(obj, seen, bytes, &c->seen);
+		}
+	}
+	return -DER_TX_RESTART;
+}
+
+int
+dc_tx_expect(daos_handle_t th, daos_handle_t oh, const daos_key_t *dkey, const daos_iod_t *seen,
+	     const void *bytes)
+{
+	struct client *client = client_default();
+	struct obj *obj = client != NULL ? obj_hdl_get(client, oh) : NULL;
+	struct tx *tx = obj != NULL ? tx_hdl_get(client, th) : NULL;
+	int rc = tx != NULL && tx->kind == TX_RW
+		     ? expect(container_of(tx, struct tx_rw, tx), obj, dkey, seen, bytes)
+		     : -DER_NO_HDL;
+
+	if (tx != NULL)
+		tx_hdl_put(client, th);
+	if (obj != NULL)
+		obj_hdl_put(client, oh);
+	return rc;
+}

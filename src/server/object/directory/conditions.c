@@ -1,0 +1,67 @@
+/*
+ * The conditions of the changes in a transaction. They take the place of reads: every member checks
+ * them as it prepares, so the transaction needs no round of validation.
+ *
+ * The fence decides all earlier changes of the key, and keeps out late ones. If a later change is
+ * committed already, VOS refuses to prepare. The latest state is therefore the one at the epoch.
+ */
+#define LOG_FACILITY "object"
+
+#include <daos_errno.h>
+
+#include "server/dtx/dtx_internal.h"
+#include "server/object/directory/directory.h"
+
+static int co_fn
+entry_compare(struct cont_shard *cont, const struct obj_head *head, const daos_key_t *dkey)
+{
+	const struct vos_order order = {.flags = VOS_ORDER_IGNORE};
+	const struct vos_oid oid = obj_oid(head);
+	struct vos_cont *vos;
+	bool same = false;
+	int rc = cont_vos(cont, true, &vos);
+
+	if (rc != 0)
+		return rc;
+	if (head->seen.len != 0) {
+		rc = obj_seen_compare(vos, head, dkey, DAOS_EPOCH_MAX, &order, &same);
+		return rc != 0 || same ? rc : -DER_MISMATCH;
+	}
+	rc = vos_punch_would(vos, &oid, head->epoch, DAOS_COND_PUNCH, dkey, NULL, 0, &order);
+	return rc == -DER_NONEXIST ? 0 : rc == 0 ? -DER_MISMATCH : rc;
+}
+
+static int co_fn
+conditions_check(struct obj_svc *svc, struct cont_shard *cont, const struct obj_head *tx,
+		 const struct obj_head *change, uint32_t shard, const daos_key_t *dkey)
+{
+	struct obj_head head;
+	bool current;
+	int rc;
+
+	head = *change;
+	head.shard = shard;
+	head.epoch = tx->epoch;
+	head.seq = tx->seq;
+	memcpy(head.client, tx->client, sizeof(head.client));
+	/* A resyncing member cannot tell, and nothing commits without an up-to-date one. */
+	current = !dtx_redundant(head.oid) || dtx_may_answer(svc->dtx, cont->pool);
+	rc = (current ? obj_dir_change_check : obj_dir_fence)(svc, cont, &head, head.epoch);
+	if (rc == 0 && current)
+		rc = obj_dir_admit(svc, cont, &head);
+	if (rc != 0 || head.flags == 0)
+		return rc;
+	rc = obj_fence_here(svc, cont, &head, dkey, NULL);
+	return rc == 0 && current ? entry_compare(cont, &head, dkey) : rc;
+}
+
+/* The transaction's own commit makes its conditions false. VOS then refuses to prepare it again. */
+int co_fn
+obj_dir_conditions(struct obj_svc *svc, struct cont_shard *cont, const struct obj_head *tx,
+		   const struct obj_head *change, uint32_t shard, const daos_key_t *dkey)
+{
+	int rc =
+	    change->dir.generation != 0 ? conditions_check(svc, cont, tx, change, shard, dkey) : 0;
+
+	return rc == -DER_MISMATCH ? obj_unless_committed(cont, tx, rc) : rc;
+}

@@ -1,0 +1,91 @@
+/*
+ * What a target does for the directories of libdfs: see README.md. Unless a comment says otherwise,
+ * these functions do nothing for a request without a struct dir_view.
+ */
+#ifndef SERVER_OBJ_DIRECTORY_H
+#define SERVER_OBJ_DIRECTORY_H
+
+#include "base/hash.h"
+#include "server/object/obj_internal.h"
+
+/* Names the directory's object, and its header, in struct obj_dirs. It is never 0. */
+static inline uint64_t
+obj_dir_key(const struct cont_shard *cont, daos_obj_id_t oid)
+{
+	return hash_combine(cont->node.hash, hash_combine(oid.lo, dir_of_header(oid).hi)) |
+	       1ull << 63;
+}
+
+static inline uint32_t
+obj_dir_group(daos_obj_id_t oid, uint32_t shard)
+{
+	uint32_t replica_nr = usage_replica_nr(oid);
+
+	return replica_nr != 0 ? shard / replica_nr : 0;
+}
+
+/* --- layout.c --- */
+
+/* After a read. -DER_MISMATCH: the directory has another layout than the request assumes. */
+int co_fn obj_dir_read_check(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
+			     const struct obj_head *head);
+/* The layout does not change at or below the epoch any more. */
+int co_fn obj_dir_fence(struct obj_svc *svc, struct cont_shard *cont, const struct obj_head *head,
+			uint64_t epoch);
+/* obj_dir_fence(), and then -DER_MISMATCH as above. */
+int co_fn obj_dir_change_check(struct obj_svc *svc, struct cont_shard *cont,
+			       const struct obj_head *head, uint64_t epoch);
+/* The same for an update outside transactions, if it inserts a name, with -DER_NONEXIST. */
+int co_fn obj_dir_insert_check(struct obj_svc *svc, struct cont_shard *cont,
+			       const struct obj_head *head, uint64_t epoch);
+/* For any request: -DER_MISMATCH if its directory has widened. It waits for a prepared widening. */
+int co_fn obj_dir_is_narrow(struct obj_svc *svc, struct cont_shard *cont,
+			    const struct obj_head *head);
+/* For any update: a change of the layout recalls the delegations of the directory. */
+int co_fn obj_dir_layout_admit(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont,
+			       const struct obj_head *request, const struct obj_rw *m);
+
+/* A request of a widening pauses the changes of others. -DER_BUSY: another widening does. */
+int obj_dir_pause(struct obj_svc *svc, const struct cont_shard *cont, const struct obj_head *head);
+/* Before a change. -DER_AGAIN: it is paused. */
+int co_fn obj_dir_admit(struct obj_svc *svc, struct cont_shard *cont, const struct obj_head *head);
+/* Has a client tried lately to widen the directory? */
+bool obj_dir_was_paused(struct obj_svc *svc, uint64_t key);
+
+/* --- size.c --- */
+
+/* enum dir_advice for the reply to an update, or to a fetch that has found nothing. */
+uint8_t co_fn obj_dir_advice(struct obj_svc *svc, struct cont_shard *cont, const struct obj_rw *m,
+			     bool update);
+
+/* --- time.c --- */
+
+/* What VOS refers to while the time is stored. */
+struct dir_time {
+	struct dir_key key;
+	daos_key_t dkey;
+	daos_iod_t iod;
+	struct vos_io io;
+};
+
+/* Does a change with this head store the time of the note? */
+bool obj_dir_stores_time(const struct obj_head *change, const struct deleg_note *note);
+/* The operation that stores the time in the header beside a shard of a directory. */
+int co_fn obj_dir_time_op(struct vos_cont *vos, const struct vos_oid *dir, uint64_t ns,
+			  struct dir_time *t, struct vos_op *ret_op);
+/* dtx_keep() of any operation, with the time if its request stores one. */
+int co_fn obj_keep(struct obj_svc *svc, struct cont_shard *cont, const struct obj_head *head,
+		   uint32_t map_ver, uint32_t parts, struct vos_op *op, uint64_t *ret_clock);
+/* vos_apply() of the operation and the request's time. It frees op.up in any case. */
+int co_fn obj_dir_apply(struct vos_cont *vos, const struct obj_head *head, uint64_t epoch,
+			struct vos_op op, const struct vos_order *order);
+
+/* --- conditions.c --- */
+
+/* Check the conditions of one change of a transaction, on a member that is about to prepare it.
+ * dkey may be NULL. -DER_MISMATCH: they do not hold. */
+int co_fn obj_dir_conditions(struct obj_svc *svc, struct cont_shard *cont,
+			     const struct obj_head *tx, const struct obj_head *change,
+			     uint32_t shard, const daos_key_t *dkey);
+
+#endif

@@ -1,0 +1,584 @@
+/* Directories that widen while they are in use, their budget of bytes, and their time. */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "../delegation/host.h"
+#include "proto/opcodes.h"
+
+enum { ENGINE_NR = 4, HOST_NR = 3, SETTLED_S = 20, FEW = 8, NAME_NR = 48, NAMES_MAX = 6000 };
+
+struct site {
+	struct sc sc;
+	struct host hosts[HOST_NR];
+	dfs_obj_t *dirs[HOST_NR]; /* the directory "d", as each has it open */
+	bool exists[NAMES_MAX];   /* the model */
+	bool copies;
+};
+
+struct name {
+	char text[16];
+};
+
+static struct name
+name_of(uint32_t i)
+{
+	struct name name;
+
+	snprintf(name.text, sizeof(name.text), "%u", i);
+	return name;
+}
+
+static dfs_t *
+use(struct site *s, uint32_t host)
+{
+	process_use(&s->hosts[host].process);
+	return s->hosts[host].dfs;
+}
+
+static void
+dirs_open(struct site *s, daos_oclass_id_t cid)
+{
+	memset(s->exists, 0, sizeof(s->exists));
+	OK(dfs_mkdir(use(s, 0), NULL, "d", 0755, cid));
+	for (uint32_t h = 0; h < HOST_NR; h++)
+		OK(dfs_lookup_rel(use(s, h), NULL, "d", O_RDWR, &s->dirs[h], NULL, NULL));
+}
+
+static void
+dirs_close(struct site *s)
+{
+	for (uint32_t h = 0; h < HOST_NR; h++) {
+		use(s, h);
+		OK(dfs_release(s->dirs[h]));
+	}
+}
+
+/* With even seeds directories have two replicas. widen_names: as DFS_WIDEN_NAMES. */
+static struct site *
+site_open(uint64_t seed, uint32_t widen_names)
+{
+	struct sc_conf conf = {.seed = seed,
+			       .engine_nr = ENGINE_NR,
+			       .target_nr = 2,
+			       .client_nr = 1,
+			       .node_lease_s = 300};
+	struct daos_prop_entry rd_fac = {.dpe_type = DAOS_PROP_CO_REDUN_FAC,
+					 .dpe_val = seed % 2 == 0};
+	dfs_attr_t attr = {.da_props = &(daos_prop_t){.dpp_nr = 1, .dpp_entries = &rd_fac}};
+	struct site *s = calloc(1, sizeof(*s));
+
+	SC_CHECK(s != NULL);
+	s->copies = rd_fac.dpe_val != 0;
+	sc_open_tank(&s->sc, &conf, 32 << 20, 32 << 20);
+	for (uint32_t h = 0; h < HOST_NR; h++) {
+		host_open(&s->hosts[h], &s->sc, h, h == 0 ? &attr : NULL);
+		s->hosts[h].dfs->widen_names = widen_names;
+	}
+	sim_run_for(s->sc.sim, SETTLED_S * SC_SEC);
+	dirs_open(s, OC_UNKNOWN);
+	return s;
+}
+
+static void
+site_close(struct site *s)
+{
+	dirs_close(s);
+	for (uint32_t h = 0; h < HOST_NR; h++) {
+		OK(dfs_umount(use(s, h)));
+		host_close(&s->hosts[h]);
+	}
+	sc_close(&s->sc);
+	free(s);
+}
+
+static int
+file_create(dfs_obj_t *dir, uint32_t i, size_t bytes)
+{
+	static uint8_t data[DFS_SMALL_MAX];
+	dfs_obj_t *file;
+	int rc = dfs_open(dir->dfs, dir, name_of(i).text, S_IFREG | 0644, O_RDWR | O_CREAT | O_EXCL,
+			  0, 0, NULL, &file);
+
+	if (rc != 0)
+		return rc;
+	if (bytes > 0)
+		rc = io_buffer(dir->dfs, file, data, bytes, 0, NULL, true, NULL);
+	OK(dfs_release(file));
+	return rc;
+}
+
+static void
+files_create(struct site *s, uint32_t host, uint32_t from, uint32_t to)
+{
+	use(s, host);
+	for (uint32_t i = from; i < to; i++) {
+		OK(file_create(s->dirs[host], i, 0));
+		s->exists[i] = true;
+	}
+}
+
+static void
+files_remove(struct site *s, uint32_t host, uint32_t from, uint32_t to)
+{
+	for (uint32_t i = from; i < to; i++) {
+		OK(dfs_remove(use(s, host), s->dirs[host], name_of(i).text, false, NULL));
+		s->exists[i] = false;
+	}
+}
+
+static bool
+is_widened(struct site *s)
+{
+	daos_obj_id_t extension;
+
+	OK(dir_extension_read(use(s, 0), s->dirs[0]->oid, &extension));
+	return !daos_obj_id_is_nil(extension);
+}
+
+/* Each page begins at the position after the last, as in the kernel's listings. */
+static void
+listing_read(dfs_obj_t *dir, uint32_t page_nr, bool *seen)
+{
+	uint64_t next = 0;
+	daos_anchor_t anchor;
+
+	do {
+		struct dirent names[64];
+		uint32_t nr = page_nr;
+
+		anchor = dir_anchor_at(dir->inode, next);
+		OK(dfs_readdir(dir->dfs, dir, &anchor, &nr, names));
+		for (uint32_t i = 0; i < nr; i++) {
+			uint64_t position = dir_position(dir->inode, names[i].d_name);
+			unsigned long number = strtoul(names[i].d_name, NULL, 10);
+
+			SC_CHECK(position >= next && number < NAMES_MAX && !seen[number]);
+			seen[number] = true;
+			next = position + 1;
+		}
+	} while (!daos_anchor_is_eof(&anchor));
+}
+
+static void
+listing_check(dfs_obj_t *dir, const bool *exists)
+{
+	bool seen[NAMES_MAX] = {0};
+
+	listing_read(dir, 64, seen);
+	SC_CHECK(memcmp(seen, exists, sizeof(seen)) == 0);
+}
+
+static void
+lookups_check(dfs_obj_t *dir, const bool *exists)
+{
+	for (uint32_t i = 0; i < 2 * NAME_NR; i++)
+		SC_CHECK(dfs_stat(dir->dfs, dir, name_of(i).text, &(struct stat){0}) ==
+			 (exists[i] ? 0 : ENOENT));
+}
+
+/* Of the mounts that have not heard of a widening, one lists first and one looks up. */
+static void
+all_check(struct site *s)
+{
+	for (uint32_t h = 0; h < HOST_NR; h++) {
+		use(s, h);
+		if (h == 1)
+			lookups_check(s->dirs[h], s->exists);
+		listing_check(s->dirs[h], s->exists);
+		lookups_check(s->dirs[h], s->exists);
+	}
+}
+
+static void
+dir_renew(struct site *s, daos_oclass_id_t cid)
+{
+	dirs_close(s);
+	OK(dfs_remove(use(s, 0), NULL, "d", true, NULL));
+	dirs_open(s, cid);
+}
+
+/* --- by the advice of the targets --- */
+
+static void
+grows(uint64_t seed)
+{
+	struct site *s = site_open(seed, 0);
+	const bool named = seed % 4 == 1;
+	uint32_t base_nr = 0;
+
+	if (named)
+		dir_renew(s, daos_obj_id2class(s->dirs[0]->oid));
+	files_create(s, 0, 0, DIR_WIDEN_NAMES * 2 / 3);
+	SC_CHECK(!is_widened(s));
+	files_create(s, 0, DIR_WIDEN_NAMES * 2 / 3, NAMES_MAX);
+	SC_CHECK(is_widened(s) == !named);
+	for (uint32_t i = NAMES_MAX - 100; i < NAMES_MAX; i++)
+		base_nr += same_oid(slot_object(slot_in(s->dirs[0]->inode, name_of(i).text)),
+				    s->dirs[0]->oid);
+	SC_CHECK(named ? base_nr == 100 : base_nr < 5);
+	all_check(s);
+	site_close(s);
+}
+
+static bool
+is_small(struct site *s, uint32_t i)
+{
+	struct dfs_entry e;
+
+	use(s, 0);
+	OK(entry_read(slot_in(s->dirs[0]->inode, name_of(i).text), DAOS_TX_NONE, NULL, &e));
+	return (e.flags & E_SMALL) != 0;
+}
+
+/* A sixteenth of a target holds 64 of these files. */
+static void
+budget(uint64_t seed)
+{
+	enum { WITHIN_NR = 50, FILE_NR = 200 };
+	struct site *s = site_open(seed, 0);
+
+	use(s, 0);
+	for (uint32_t i = 0; i < FILE_NR; i++)
+		OK(file_create(s->dirs[0], i, DFS_SMALL_MAX));
+	use(s, 1); /* its first file */
+	OK(file_create(s->dirs[1], FILE_NR, DFS_SMALL_MAX));
+	SC_CHECK(is_small(s, WITHIN_NR) && !is_small(s, FILE_NR - 1) && !is_small(s, FILE_NR));
+	files_remove(s, 0, 0, FILE_NR);
+	files_create(s, 0, 0, FILE_NR);
+	SC_CHECK(is_small(s, FILE_NR - 1));
+	site_close(s);
+}
+
+/* --- mounts that have not heard of the widening --- */
+
+static void
+outdated(uint64_t seed)
+{
+	struct site *s = site_open(seed, 0);
+	const struct name last = name_of(NAME_NR - 1);
+
+	s->hosts[0].dfs->widen_names = 4;
+	files_create(s, 0, 0, NAME_NR);
+	SC_CHECK(is_widened(s));
+	all_check(s);
+
+	dir_renew(s, OC_UNKNOWN);
+	files_create(s, 0, 0, NAME_NR);
+	use(s, 1);
+	SC_CHECK(file_create(s->dirs[1], NAME_NR - 1, 0) == EEXIST);
+	SC_CHECK(dfs_move_exclusive(use(s, 2), s->dirs[2], "0", s->dirs[2], last.text) == EEXIST);
+
+	dir_renew(s, OC_UNKNOWN);
+	files_create(s, 0, 0, NAME_NR);
+	files_remove(s, 0, 0, NAME_NR - 1);
+	SC_CHECK(dfs_remove(use(s, 1), NULL, "d", false, NULL) == ENOTEMPTY);
+	files_remove(s, 2, NAME_NR - 1, NAME_NR);
+	OK(dfs_remove(use(s, 1), NULL, "d", false, NULL));
+	use(s, 0);
+	for (uint32_t i = 0; i < NAME_NR; i++)
+		SC_CHECK(file_create(s->dirs[0], i, 0) == ENOENT);
+	site_close(s);
+}
+
+/* Another mount renames and removes them. One was opened before the widening. */
+static void
+open_files(uint64_t seed)
+{
+	struct site *s = site_open(seed, 4);
+	static char data[DFS_SMALL_MAX + 1] = "data", got[sizeof(data)];
+	dfs_obj_t *files[2];
+	daos_size_t size;
+
+	for (uint32_t i = 0; i < 2; i++) {
+		files_create(s, 0, i, i == 0 ? 1 : NAME_NR);
+		OK(dfs_lookup_rel(use(s, 1), s->dirs[1], i == 0 ? "0" : "40", O_RDWR, &files[i],
+				  NULL, NULL));
+		OK(io_buffer(use(s, 1), files[i], data, sizeof(data), 0, NULL, true, NULL));
+	}
+	OK(dfs_move(use(s, 2), s->dirs[2], "0", s->dirs[2], "40", NULL));
+	OK(dfs_remove(use(s, 2), s->dirs[2], "40", false, NULL));
+	OK(dfs_sweep(use(s, 2), &(bool){false}));
+	for (uint32_t i = 0; i < 2; i++) {
+		OK(io_buffer(use(s, 1), files[i], got, sizeof(got), 0, &size, false, NULL));
+		SC_CHECK(size == sizeof(data) && memcmp(got, data, size) == 0);
+		OK(dfs_release(files[i]));
+	}
+	site_close(s);
+}
+
+/* --- snapshots --- */
+
+struct moment {
+	daos_epoch_t epoch;
+	bool exists[NAMES_MAX];
+};
+
+static void
+moment_keep(struct site *s, struct moment *m)
+{
+	SC_RC(daos_cont_create_snap(use(s, 0)->coh, &m->epoch, NULL, NULL));
+	memcpy(m->exists, s->exists, sizeof(m->exists));
+}
+
+static void
+moment_restore(struct site *s, const struct moment *m)
+{
+	dfs_t *dfs = use(s, 0), *snapshot;
+	dfs_obj_t *dir;
+
+	OK(dfs_mount_snap(dfs->poh, dfs->coh, O_RDONLY, m->epoch, NULL, &snapshot));
+	OK(dfs_lookup_rel(snapshot, NULL, "d", O_RDONLY, &dir, NULL, NULL));
+	listing_check(dir, m->exists);
+	lookups_check(dir, m->exists);
+	OK(dfs_release(dir));
+	OK(dfs_umount(snapshot));
+	SC_RC(daos_cont_rollback(dfs->coh, m->epoch, NULL));
+	memcpy(s->exists, m->exists, sizeof(m->exists));
+}
+
+/* The directory widens twice, with other names in its base, and mounts keep the layouts. */
+static void
+rollback(uint64_t seed)
+{
+	struct site *s = site_open(seed, FEW);
+	static struct moment narrow, wide;
+
+	files_create(s, 0, 0, 3);
+	moment_keep(s, &narrow);
+	files_remove(s, 0, 0, 2);
+	files_create(s, 0, 3, NAME_NR);
+	all_check(s);
+	moment_keep(s, &wide);
+	moment_restore(s, &narrow);
+	SC_CHECK(!is_widened(s));
+	files_create(s, 1, NAME_NR, 2 * NAME_NR);
+	SC_CHECK(is_widened(s));
+	files_create(s, 2, 3, FEW);
+	all_check(s);
+	moment_restore(s, &wide);
+	all_check(s);
+	site_close(s);
+}
+
+/* --- widenings that fail --- */
+
+static void
+rank_down(uint64_t seed)
+{
+	struct site *s = site_open(seed | 1, 0);
+	uint32_t nodes[SC_ENGINES_MAX], other;
+
+	sc_connect(&s->sc, "tank", "other", NULL);
+	sc_members(&s->sc, s->dirs[0]->oid, &(daos_key_t){"0", 1, 1}, nodes);
+	other = nodes[0];
+	sc_members(&s->sc, s->hosts[0].dfs->root_oid, &(daos_key_t){"0", 1, 1}, nodes);
+	other = (other + 1 + ((other + 1) % ENGINE_NR == nodes[0])) % ENGINE_NR;
+	sc_disconnect(&s->sc);
+	files_create(s, 0, 0, FEW);
+	sc_crash(&s->sc, other);
+	s->hosts[0].dfs->widen_names = 1;
+	files_create(s, 0, FEW, FEW + 3);
+	SC_CHECK(!is_widened(s));
+	listing_check(s->dirs[0], s->exists);
+	sc_start(&s->sc, other);
+	SC_CHECK(sc_wait_whole(&s->sc, "tank", 300 * SC_SEC));
+	files_create(s, 0, FEW + 3, NAME_NR);
+	SC_CHECK(is_widened(s));
+	all_check(s);
+	site_close(s);
+}
+
+/* --- all at once --- */
+
+struct racer {
+	struct site *s;
+	uint32_t host;
+	struct call call;
+};
+
+/* All mounts try to get each name, by a create or by a rename. Exactly one succeeds. */
+static int
+racer_run(void *arg)
+{
+	const struct racer *r = arg;
+	struct site *s = r->s;
+	dfs_obj_t *dir = s->dirs[r->host];
+	const struct name own = name_of(NAME_NR + r->host);
+
+	for (uint32_t step = 0; step < NAME_NR; step++) {
+		const uint32_t i = step ^ r->host;
+		int rc;
+
+		if (sim_rand_below(s->sc.sim, 2) == 0) {
+			rc = file_create(dir, i, 0);
+		} else {
+			OK(file_create(dir, NAME_NR + r->host, 10));
+			rc = dfs_move_exclusive(dir->dfs, dir, own.text, dir, name_of(i).text);
+			if (rc != 0)
+				OK(dfs_remove(dir->dfs, dir, own.text, false, NULL));
+		}
+		SC_CHECK(rc == EEXIST || (rc == 0 && !s->exists[i]));
+		s->exists[i] |= rc == 0;
+		if (sim_rand_below(s->sc.sim, 8) == 0) {
+			bool before[NAME_NR], seen[NAMES_MAX] = {0};
+
+			memcpy(before, s->exists, sizeof(before));
+			listing_read(dir, 3, seen);
+			for (uint32_t k = 0; k < NAME_NR; k++)
+				SC_CHECK(seen[k] || !before[k]);
+		}
+	}
+	return 0;
+}
+
+static void
+fault_strike(struct site *s)
+{
+	struct sim *sim = s->sc.sim;
+	struct host *h = &s->hosts[sim_rand_below(sim, HOST_NR)];
+	uint32_t node = sim_rand_below(sim, ENGINE_NR);
+
+	while (!s->exists[FEW / 2])
+		sim_run_for(sim, SC_MS / 10);
+	sim_run_for(sim, sim_rand_below(sim, 10 * SC_MS));
+	if (sim_rand_below(sim, 4) > 0) {
+		host_absent(h, PAUSED, true);
+		sim_run_for(sim, sim_rand_below(sim, 2 * SC_SEC));
+		host_absent(h, PAUSED, false);
+		return;
+	}
+	sc_crash(&s->sc, node);
+	sim_run_for(sim, sim_rand_below(sim, (s->copies ? 10 : 1) * SC_SEC));
+	sc_start(&s->sc, node);
+	SC_CHECK(sc_wait_whole(&s->sc, "tank", 300 * SC_SEC));
+}
+
+static int
+racer_check(void *arg)
+{
+	const struct racer *r = arg;
+
+	lookups_check(r->s->dirs[r->host], r->s->exists);
+	listing_check(r->s->dirs[r->host], r->s->exists);
+	return 0;
+}
+
+static void
+race(uint64_t seed)
+{
+	enum { ROUND_NR = 4 };
+	struct site *s = site_open(seed, FEW);
+	struct racer racers[HOST_NR];
+	uint32_t widened_nr = 0;
+
+	if (seed / 2 % 2 == 1) {
+		host_delegate(&s->hosts[1], HOST_CACHES);
+		host_delegate(&s->hosts[2], HOST_ALL);
+	}
+	for (uint32_t round = 0; round < ROUND_NR; round++) {
+		for (uint32_t h = 0; h < HOST_NR; h++) {
+			racers[h] = (struct racer){s, h, {.fn = racer_run, .arg = &racers[h]}};
+			host_spawn(&s->hosts[h], &racers[h].call);
+		}
+		fault_strike(s);
+		for (uint32_t h = 0; h < HOST_NR; h++)
+			OK(host_await(&s->hosts[h], &racers[h].call, 300));
+		for (uint32_t i = 0; i < NAME_NR; i++)
+			SC_CHECK(s->exists[i]);
+		for (uint32_t h = 0; h < HOST_NR; h++)
+			OK(host_run(&s->hosts[h], racer_check, &racers[h]));
+		widened_nr += is_widened(s);
+		dir_renew(s, OC_UNKNOWN);
+	}
+	SC_CHECK(widened_nr > 0);
+	site_close(s);
+}
+
+/* --- renames without reads in the transaction --- */
+
+static int
+renames_run(void *arg)
+{
+	dfs_obj_t *dir = arg;
+
+	for (uint32_t i = 0; i < NAME_NR; i++)
+		OK(dfs_move(dir->dfs, dir, name_of(i).text, dir, name_of(i + 1).text, NULL));
+	return 0;
+}
+
+static void
+renamed_while_changed(uint64_t seed)
+{
+	struct site *s = site_open(seed, FEW);
+	struct call renaming = {.fn = renames_run, .arg = s->dirs[0]};
+	dfs_obj_t *file;
+	struct stat st;
+
+	files_create(s, 0, 0, 1);
+	OK(dfs_lookup_rel(use(s, 1), s->dirs[1], "0", O_RDWR | O_PATH, &file, NULL, NULL));
+	host_spawn(&s->hosts[0], &renaming);
+	for (uid_t uid = 1; !renaming.done; uid++) {
+		OK(dfs_osetattr(use(s, 1), file, &(struct stat){.st_uid = uid}, DFS_SET_ATTR_UID));
+		sim_run_for(s->sc.sim, sim_rand_below(s->sc.sim, 3 * SC_MS));
+		OK(dfs_ostat(use(s, 1), file, &st));
+		SC_CHECK(st.st_uid == uid);
+	}
+	OK(dfs_release(file));
+	site_close(s);
+}
+
+/* --- the time --- */
+
+/* All engines lose power when the call returns, and its mount does nothing more. */
+static void
+time_is_stored(uint64_t seed)
+{
+	struct site *s = site_open(seed, 4);
+	struct stat before, after;
+
+	for (uint32_t i = 0; i < 6; i++) {
+		if (i == 3)
+			files_create(s, 0, 2, NAME_NR);
+		sim_run_for(s->sc.sim, SETTLED_S * SC_SEC);
+		OK(dfs_stat(use(s, 1), NULL, "d", &before));
+		if (i % 3 == 0)
+			files_create(s, 0, 100 + i, 101 + i);
+		else if (i % 3 == 1)
+			OK(dfs_move(use(s, 0), s->dirs[0], name_of(99 + i).text, s->dirs[0], "0",
+				    NULL));
+		else
+			files_remove(s, 0, i == 2 ? 0 : 40, i == 2 ? 1 : 41);
+		for (uint32_t node = 0; node < ENGINE_NR; node++)
+			mem_disk_stop(s->sc.nodes[node].disk);
+		for (uint32_t node = 0; node < ENGINE_NR; node++)
+			sc_crash(&s->sc, node);
+		for (uint32_t node = 0; node < ENGINE_NR; node++)
+			sc_start(&s->sc, node);
+		SC_CHECK(sc_wait_whole(&s->sc, "tank", 300 * SC_SEC));
+		OK(dfs_stat(use(s, i < 3 ? 1 : 2), NULL, "d", &after));
+		SC_CHECK(time_after(after.st_mtim, before.st_mtim));
+	}
+	OK(dfs_chmod(use(s, 0), s->dirs[0], "41", 0600));
+	OK(dfs_stat(use(s, 1), NULL, "d", &before));
+	SC_CHECK(ns_of_time(after.st_mtim) == ns_of_time(before.st_mtim));
+	site_close(s);
+}
+
+int
+main(int argc, char **argv)
+{
+	static const struct sc_scene scenes[] = {{"outdated", outdated},
+						 {"open_files", open_files},
+						 {"rollback", rollback},
+						 {"rank_down", rank_down},
+						 {"race", race},
+						 {"renamed_while_changed", renamed_while_changed},
+						 {"time_is_stored", time_is_stored},
+						 {"budget", budget},
+						 {"grows", grows},
+						 {NULL, NULL}};
+
+	sc_run_scenes(argc, argv, 2, scenes);
+	return 0;
+}

@@ -1,0 +1,54 @@
+/* This double is a pool whose directories do not widen. The simulator tests those that do. */
+#include "memdaos_internal.h"
+
+#include "client/lib/directory.h"
+#include "client/object/obj_position.h"
+
+bool
+dc_dirs_enabled(daos_handle_t coh)
+{
+	return false;
+}
+
+void
+dc_dir_view_set(daos_handle_t oh, struct dir_view view)
+{
+}
+
+uint8_t
+dc_dir_advice(daos_handle_t oh)
+{
+	return 0;
+}
+
+int
+dc_dir_extension_create(daos_handle_t coh, daos_obj_id_t dir, uint32_t generation,
+			daos_obj_id_t *ret_extension)
+{
+	return -DER_NOSYS;
+}
+
+void
+dc_dir_extension_drop(daos_handle_t coh, daos_obj_id_t extension, uint32_t generation)
+{
+}
+
+int
+dc_tx_expect(daos_handle_t th, daos_handle_t oh, const daos_key_t *dkey, const daos_iod_t *seen,
+	     const void *bytes)
+{
+	return -DER_NOSYS;
+}
+
+/* It has no positions either. */
+uint64_t
+dc_obj_position(daos_handle_t oh, const void *dkey, size_t len)
+{
+	return len;
+}
+
+daos_anchor_t
+dc_obj_anchor_at(daos_handle_t oh, uint64_t position)
+{
+	return (daos_anchor_t){0};
+}
