@@ -2,7 +2,7 @@
 # The kernel's pages and sizes of files that two mounts share.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-default_tests rewritten_under_dirty_page
+default_tests rewritten_under_dirty_page read_into_mapping end_after_truncation
 default_tests dirty_last_byte lock_gives_size shared_last_page unaligned_write_is_one_update tail_asks_few_groups
 default_tests shrunk_beside_writers async_writes_beside_reader appends_on_older_kernel
 full_tests writes_run_in_parallel
@@ -17,6 +17,8 @@ dirty_last_byte() { pages; }
 lock_gives_size() { pages; }
 shared_last_page() { pages; }
 rewritten_under_dirty_page() { pages; }
+read_into_mapping() { pages; }
+end_after_truncation() { pages; }
 shrunk_beside_writers() { pages; }
 
 async_writes_beside_reader() { # the writes can take all places that the kernel has for read-ahead

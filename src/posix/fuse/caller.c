@@ -7,6 +7,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -92,21 +93,32 @@ caller_in_group(fuse_req_t req, gid_t gid)
 	return nr < 0 ? -1 : found;
 }
 
-bool
-caller_may_run(pid_t tid, unsigned long *ret_user_ticks)
+enum { TEXT_BYTES = 512 };
+
+static bool
+proc_read(pid_t tid, const char *name, char text[TEXT_BYTES])
 {
-	char text[512];
-	const char *end;
 	ssize_t len;
 	int fd;
 
-	snprintf(text, sizeof(text), "/proc/%d/stat", tid);
+	snprintf(text, TEXT_BYTES, "/proc/%d/%s", tid, name);
 	fd = open(text, O_RDONLY | O_CLOEXEC);
 	if (fd < 0)
-		return !caller_is_gone(tid);
-	len = read(fd, text, sizeof(text) - 1);
+		return false;
+	len = read(fd, text, TEXT_BYTES - 1);
 	close(fd);
 	text[len > 0 ? len : 0] = '\0';
+	return true;
+}
+
+bool
+caller_may_run(pid_t tid, unsigned long *ret_user_ticks)
+{
+	char text[TEXT_BYTES];
+	const char *end;
+
+	if (!proc_read(tid, "stat", text))
+		return !caller_is_gone(tid);
 	end = strrchr(text, ')');
 	return end != NULL &&
 	       sscanf(end, ") R %*d %*d %*d %*d %*d %*u %*u %*u %*u %*u %lu", ret_user_ticks) == 1;
@@ -181,32 +193,38 @@ inode_add(struct inode_list *list, uint64_t ino)
 }
 
 /* A stat() of the descriptor might wait for its file system, which may be this one. */
+bool
+caller_descriptor(pid_t tid, int fd, uint64_t *ret_ino, off_t *ret_position)
+{
+	char text[TEXT_BYTES], name[32];
+	const char *field;
+
+	snprintf(name, sizeof(name), "fdinfo/%d", fd);
+	field = proc_read(tid, name, text) ? strstr(text, "\nino:") : NULL;
+	return field != NULL && sscanf(field, " ino: %" SCNu64, ret_ino) == 1 &&
+	       sscanf(text, "pos: %" SCNd64, ret_position) == 1;
+}
+
 static void
 inodes_read(pid_t pid, struct inode_list *list)
 {
 	const struct dirent *e;
-	char text[256];
+	char path[32];
+	uint64_t ino;
 	DIR *dir;
 
 	list->pid = pid;
 	list->nr = 0;
 	list->read_ns = dfuse_now_ns();
-	snprintf(text, sizeof(text), "/proc/%d/fdinfo", pid);
-	dir = opendir(text);
+	snprintf(path, sizeof(path), "/proc/%d/fdinfo", pid);
+	dir = opendir(path);
 	if (dir == NULL)
 		return;
-	while ((e = readdir(dir)) != NULL) {
-		int fd = openat(dirfd(dir), e->d_name, O_RDONLY | O_CLOEXEC);
-		ssize_t len = fd < 0 ? -1 : read(fd, text, sizeof(text) - 1);
-		const char *field;
-
-		if (fd >= 0)
-			close(fd);
-		text[len > 0 ? len : 0] = '\0';
-		field = strstr(text, "\nino:");
-		if (field != NULL && !inode_add(list, strtoull(field + strlen("\nino:"), NULL, 10)))
-			list->pid = 0; /* the next request tries again */
-	}
+	while ((e = readdir(dir)) != NULL)
+		if (e->d_name[0] != '.' &&
+		    caller_descriptor(pid, atoi(e->d_name), &ino, &(off_t){0}) &&
+		    !inode_add(list, ino))
+			list->pid = 0;  /* the next request tries again */
 	list->read_ns = dfuse_now_ns(); /* a long list must not be old at once */
 	closedir(dir);
 }
@@ -223,22 +241,29 @@ caller_inodes(pid_t pid, const uint64_t **ret_inos)
 	return list->nr;
 }
 
-/* FUSE sends both kinds of lock alike. Only those who may trace a thread see its system call. */
+/* Only those who may trace a thread see its system call. */
+long
+caller_syscall(pid_t tid, unsigned long ret_args[4])
+{
+	char text[TEXT_BYTES];
+	long number;
+
+	if (!proc_read(tid, "syscall", text))
+		return SYSCALL_UNKNOWN;
+	if (sscanf(text, "%ld %lx %lx %lx %lx", &number, &ret_args[0], &ret_args[1], &ret_args[2],
+		   &ret_args[3]) == 5)
+		return number;
+	return text[0] == 'r' ? SYSCALL_RUNNING : SYSCALL_UNKNOWN;
+}
+
+/* FUSE sends both kinds of lock alike. */
 enum lock_call
 caller_lock_call(pid_t tid)
 {
-	char path[32], line[256] = "";
-	unsigned long command;
-	long number;
-	FILE *f;
+	unsigned long args[4];
+	long number = caller_syscall(tid, args);
 
-	snprintf(path, sizeof(path), "/proc/%d/syscall", tid);
-	f = fopen(path, "re");
-	if (f != NULL && fgets(line, sizeof(line), f) == NULL)
-		line[0] = '\0';
-	if (f != NULL)
-		fclose(f);
-	if (sscanf(line, "%ld %*x %lx", &number, &command) == 2 && number == SYS_fcntl)
-		return command == F_OFD_SETLKW ? CALL_OF_DESCRIPTION : CALL_OF_PROCESS;
-	return line[0] == 'r' ? CALL_RUNNING : CALL_UNKNOWN;
+	if (number == SYS_fcntl)
+		return args[1] == F_OFD_SETLKW ? CALL_OF_DESCRIPTION : CALL_OF_PROCESS;
+	return number == SYSCALL_RUNNING ? CALL_RUNNING : CALL_UNKNOWN;
 }

@@ -34,6 +34,7 @@
 enum {
 	DFUSE_THREADS_DEFAULT = 8, /* or half of the processors, if that is less */
 	DFUSE_MAX_IO = 1 << 20,    /* bytes of one read or write request */
+	DFUSE_WRITE_MAX = 2 << 20, /* a stripe of the widest classes, with cells of 128 KiB */
 	DFUSE_BACKGROUND_NR = 64,  /* asynchronous requests that the kernel sends at a time */
 	THREAD_SLOT_NR = 1024,
 	NAME_SLOT_NR = 4096,
@@ -161,6 +162,7 @@ struct kernel_size {
 	uint64_t least, newest, most;
 	uint64_t grown_ns, shrunk_ns; /* when newest last changed */
 	bool too_large;               /* the file has shrunk, and no answer has said so */
+	bool unchecked; /* the file has shrunk, and size_lower() has not seen the kernel follow */
 };
 
 #define SIZE_UNKNOWN UINT64_MAX /* most, after a takeover */
@@ -259,6 +261,7 @@ struct handle {
 	enum { HANDLE_KERNEL, HANDLE_LIBRARY, HANDLE_DISOWNED } user;
 	bool direct;  /* its reads and writes bypass the page cache */
 	bool in_read; /* the kernel has prepared a read() since its last lock */
+	bool closing; /* nobody may pin it any more */
 	bool delays;  /* it has created a file with write-behind */
 	pid_t opener; /* the thread */
 	uint64_t opened_ns;
@@ -289,6 +292,7 @@ struct dfuse {
 	bool expires_names; /* it can drop a name without dropping what is mounted there */
 	_Atomic bool told_of_appends;
 	bool sees_callers; /* the ids in requests are those of /proc */
+	dev_t device;      /* of the mount; 0: not known */
 	struct server *server;
 	pthread_mutex_t lock; /* of all below, and of all nodes */
 	struct node **buckets, **name_buckets;
@@ -302,11 +306,13 @@ struct dfuse {
 	uint32_t volume_nr;                          /* ever opened */
 	_Atomic uint64_t requests[THREAD_SLOT_NR];   /* a thread, and when it last asked */
 	_Atomic uint64_t contested_ns[NAME_SLOT_NR]; /* until when; see gone.c */
+	_Atomic uint64_t mapping_ns; /* when a writable mapping last loaded or stored a page */
+	_Atomic uint64_t plain_readers[THREAD_SLOT_NR]; /* see mapped_read.c */
 	struct list kept;
 	size_t ahead_bytes;
 	_Atomic uint32_t loss_nr; /* how often delayed changes were lost */
 	bool tending, tend_due, sweeping, sweep_due;
-	struct notifier notifier, range_notifier;
+	struct notifier notifier, range_notifier, call_threads;
 	_Atomic uint32_t range_waiter_nr;
 	struct bypass bypass;
 	_Atomic enum leaving leaving;
@@ -495,6 +501,11 @@ void request_insist(void);
 void request_interruptible(bool on);
 bool request_is_interrupted(void);
 
+/* --- kernel_features.c --- */
+
+void init_amend(struct dfuse *d, const struct fuse_in_header *in, struct fuse_init_out *out);
+void open_amend(const struct dfuse *d, const struct iovec *body);
+
 /* --- caller.c --- */
 
 /* For dfuse.sees_callers. */
@@ -519,6 +530,11 @@ uint32_t caller_lineage(pid_t tid, pid_t ret_pids[LINEAGE_MAX]);
 /* The inode numbers of the descriptors of a process, on any file system. They may be a second
  * old, and are valid until the next call. There are none before Linux 5.14. */
 uint32_t caller_inodes(pid_t pid, const uint64_t **ret_inos);
+/* The inode number and the position of a descriptor. */
+bool caller_descriptor(pid_t tid, int fd, uint64_t *ret_ino, off_t *ret_position);
+/* The system call in which a thread sleeps: its number, or one of these. */
+enum { SYSCALL_UNKNOWN = -1, SYSCALL_RUNNING = -2 };
+long caller_syscall(pid_t tid, unsigned long ret_args[4]);
 /* What a thread waits for that has sent a request for a lock. */
 enum lock_call { CALL_UNKNOWN, CALL_RUNNING, CALL_OF_PROCESS, CALL_OF_DESCRIPTION };
 enum lock_call caller_lock_call(pid_t tid);
@@ -683,6 +699,8 @@ int handle_open(fuse_req_t req, struct node *n, dfs_obj_t *obj, struct fuse_file
 /* NULL: no memory. */
 struct handle *handle_resume(struct node *n, const struct saved_handle *s);
 void handle_release(struct handle *h);
+/* Write on behalf of a mapping, past the page cache. */
+int mapping_write(struct handle *h, char *data, size_t len, off_t off);
 /* For O_TRUNC. */
 int node_truncate(struct node *n, dfs_obj_t *obj);
 void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);

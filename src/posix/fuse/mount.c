@@ -1,8 +1,10 @@
 /* Mounting: the session with the kernel, from its start to its end. */
+#include <fcntl.h>
 #include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include "posix/fuse/kept.h"
@@ -131,6 +133,7 @@ session_open(struct dfuse *d, char *err, size_t err_len)
 static int
 session_serve(struct dfuse *d, char *err, size_t err_len)
 {
+	struct statx st;
 	bool notifies;
 	int rc;
 
@@ -139,6 +142,9 @@ session_serve(struct dfuse *d, char *err, size_t err_len)
 			     "the mount");
 	if (!d->resuming)
 		keeper_appoint(d->keeper);
+	/* With this flag the kernel answers by itself. */
+	if (d->sees_callers && statx(AT_FDCWD, d->conf.mountpoint, AT_STATX_DONT_SYNC, 0, &st) == 0)
+		d->device = makedev(st.stx_dev_major, st.stx_dev_minor);
 	rc = notifier_start(d);
 	notifies = rc == 0;
 	if (rc == 0)

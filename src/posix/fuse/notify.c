@@ -17,6 +17,14 @@ enum { CROWDED_WAIT_MS = 100 };
 struct notice_wait {
 	void *worker;
 	bool done;
+	void *result; /* gets the data of a struct call */
+};
+
+struct call {
+	struct notice notice;
+	void (*fn)(const struct dfuse *d, void *data);
+	size_t bytes;
+	max_align_t data[];
 };
 
 static void *
@@ -42,6 +50,9 @@ notifier_run(void *arg)
 		pthread_mutex_lock(&t->lock);
 		t->unsent_nr--;
 		if (notice->wait != NULL) {
+			if (notice->wait->result != NULL)
+				memcpy(notice->wait->result, ((struct call *)notice)->data,
+				       ((struct call *)notice)->bytes);
 			notice->wait->done = true;
 			job_kick(notice->wait->worker);
 		}
@@ -68,7 +79,7 @@ thread_start(struct dfuse *d, struct notifier *t, uint32_t thread_max)
 	t->d = d;
 	t->last = &t->first;
 	t->thread_max = thread_max;
-	return thread_add(t);
+	return t != &d->call_threads ? thread_add(t) : 0; /* most mounts never need those */
 }
 
 static void
@@ -89,7 +100,7 @@ notifier_start(struct dfuse *d)
 
 	if (rc == 0 && (rc = thread_start(d, &d->range_notifier, NOTIFIER_THREADS_MAX)) != 0)
 		thread_stop(&d->notifier);
-	return rc;
+	return rc != 0 ? rc : thread_start(d, &d->call_threads, NOTIFIER_THREADS_MAX);
 }
 
 void
@@ -97,6 +108,7 @@ notifier_stop(struct dfuse *d)
 {
 	thread_stop(&d->notifier);
 	thread_stop(&d->range_notifier);
+	thread_stop(&d->call_threads);
 }
 
 static void
@@ -120,9 +132,9 @@ notify(struct dfuse *d, struct notice *notice)
 }
 
 static bool
-enqueue_until(struct notifier *t, struct notice *notice, uint64_t until_ns)
+enqueue_until(struct notifier *t, struct notice *notice, uint64_t until_ns, void *result)
 {
-	struct notice_wait wait = {.worker = job_worker()};
+	struct notice_wait wait = {.worker = job_worker(), .result = result};
 	uint64_t now_ns = dfuse_now_ns();
 	bool over = false;
 
@@ -145,7 +157,33 @@ enqueue_until(struct notifier *t, struct notice *notice, uint64_t until_ns)
 bool
 notify_until(struct dfuse *d, struct notice *notice, uint64_t until_ns)
 {
-	return enqueue_until(&d->notifier, notice, until_ns);
+	return enqueue_until(&d->notifier, notice, until_ns, NULL);
+}
+
+static void
+call_send(struct dfuse *d, struct notice *notice)
+{
+	struct call *call = (struct call *)notice;
+
+	call->fn(d, call->data);
+}
+
+int
+call_in_thread(struct dfuse *d, void (*fn)(const struct dfuse *d, void *data), void *data,
+	       size_t bytes)
+{
+	struct notifier *t = &d->call_threads;
+	struct call *call = NULL;
+
+	pthread_mutex_lock(&t->lock);
+	if (t->thread_nr > 0 || thread_add(t) == 0)
+		call = malloc(sizeof(*call) + bytes);
+	pthread_mutex_unlock(&t->lock);
+	if (call == NULL)
+		return ENOMEM;
+	*call = (struct call){.notice.send = call_send, .fn = fn, .bytes = bytes};
+	memcpy(call->data, data, bytes);
+	return enqueue_until(t, &call->notice, UINT64_MAX, data) ? 0 : EIO;
 }
 
 /* Not every libfuse can send the flag. */
@@ -253,7 +291,7 @@ range_send(struct node *n, struct flush like)
 	if (async && d->range_waiter_nr++ >= DFUSE_BACKGROUND_NR / 2)
 		until_ns = dfuse_now_ns() + CROWDED_WAIT_MS * MS_NS;
 	n->opened->drop_nr++;
-	sent = enqueue_until(&d->range_notifier, &flush->notice, until_ns);
+	sent = enqueue_until(&d->range_notifier, &flush->notice, until_ns, NULL);
 	n->opened->overtaken = true;
 	n->opened->drop_nr--;
 	d->range_waiter_nr -= async;

@@ -36,6 +36,10 @@ void notifier_stop(struct dfuse *d);
 void notify(struct dfuse *d, struct notice *notice);
 /* In a job: the same, and wait until it is sent. False: the time is over, and it is sent later. */
 bool notify_until(struct dfuse *d, struct notice *notice, uint64_t until_ns);
+/* In a job: run a function that may wait for this mount. It changes a copy of the data, which is
+ * copied back. */
+int call_in_thread(struct dfuse *d, void (*fn)(const struct dfuse *d, void *data), void *data,
+		   size_t bytes);
 /* For send(): make the kernel look the name up again before it uses it. */
 void name_expire(struct dfuse *d, fuse_ino_t dir, const char *name);
 /* Drop the kernel's pages and attributes of n, and then answer req, if any, with success. */

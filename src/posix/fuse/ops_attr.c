@@ -311,6 +311,8 @@ file_getattr(fuse_req_t req, struct node *n, struct handle *h)
 		if (state.known.gone && n->opened == NULL)
 			state.size = n->size.newest; /* its array may have been freed */
 	}
+	if (rc == 0 && h != NULL)
+		size_lower(n, &state);
 	if (rc == 0)
 		rc = pages_refresh(n, &state, h != NULL && !h->direct ? FOR_READ : FOR_STAT);
 	if (rc != 0)

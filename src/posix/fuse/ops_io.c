@@ -156,6 +156,7 @@ handle_release(struct handle *h)
 	struct dfs_known known;
 
 	dfuse_lock(d);
+	h->closing = true;
 	while (h->pin_nr > 0) {
 		dfuse_unlock(d);
 		if (job_wait(h, SECOND_NS) != 0)
@@ -387,6 +388,8 @@ read_answer(fuse_req_t req, struct handle *h, size_t size, off_t off, bool loads
 			rc = size_check_read(h, &turn, off + got, asked_ns);
 			again = rc == EAGAIN;
 		}
+		if (rc == 0 && got > 0 && read_may_be_mapped(h))
+			rc = mapped_read_store(h, buf, got, off);
 	}
 	if (loads)
 		write_turn_end(n, &turn, off, rc);
@@ -410,6 +413,8 @@ op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file
 	struct node *n = h->node;
 
 	node_open(n); /* the handle may end as soon as the kernel has the answer */
+	if (loads && h->direct)
+		n->vol->d->mapping_ns = dfuse_now_ns();
 	bypass_page_io(n, loads);
 	while (!read_answer(req, h, size, off, loads))
 		;
@@ -459,6 +464,28 @@ writeback_cut(struct handle *h, off_t off, size_t *len)
 		rc = dfs_get_size(n->vol->dfs, h->obj, &size);
 	if (rc == 0)
 		*len = size > (daos_size_t)off ? MIN(*len, size - off) : 0;
+	return rc;
+}
+
+int
+mapping_write(struct handle *h, char *data, size_t len, off_t off)
+{
+	struct write_turn turn = {.kind = TURN_DIRECT, .data = data, .off = off};
+	struct node *n = h->node;
+	int rc = n->opened->lost_writer_nr > 0 ? EIO : writeback_cut(h, off, &len);
+
+	if (rc != 0 || len == 0)
+		return rc;
+	turn.size = len;
+	rc = write_turn_begin(n, &turn);
+	bypass_page_io(n, false);
+	dc_session_bind(n->opened->lock_session);
+	if (rc == 0 && !dfs_delay_write(n->obj, data, len, &off, false, &rc))
+		rc = write_now(h, data, len, &off, false);
+	dc_session_bind(request_admission()->session);
+	node_changed(n);
+	rc = write_turn_end(n, &turn, off, rc);
+	size_set_end(turn.setting);
 	return rc;
 }
 

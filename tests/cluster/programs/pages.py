@@ -1,4 +1,5 @@
 """pages.py CASE DIR DIR: the page cache and the size of a file, seen through two mounts."""
+import contextlib
 import ctypes
 import fcntl
 import mmap
@@ -90,6 +91,62 @@ def rewritten_under_dirty_page():
         there.write_bytes(b"short")
         mapping.flush()
     assert there.read_bytes() == b"short"
+
+
+@contextlib.contextmanager
+def beside(*steps):
+    def repeat(step):
+        fd = opened(here, os.O_RDONLY)
+        while not done.value:
+            step(fd)
+
+    done = multiprocessing.Value("b")
+    others = [multiprocessing.get_context("fork").Process(target=repeat, args=[step], daemon=True) for step in steps]
+    for other in others:
+        other.start()
+    yield
+    done.value = True
+    for other in others:
+        other.join()
+        assert other.exitcode == 0
+
+
+def read_into_mapping():
+    def drop_pages(fd):
+        fcntl.flock(fd, fcntl.LOCK_EX)
+        fcntl.flock(fd, fcntl.LOCK_UN)
+        time.sleep(0.005)
+
+    size, source = 1_100_000, open(opened(f"{here}.source"), "r+b", 0)
+    here.write_bytes(bytes(8192 + 7 + size))
+    with beside(drop_pages):
+        mapping = mmap.mmap(opened(here), 0, offset=8192)
+        view = memoryview(mapping)[7:]
+        for turn in range(4):
+            data = os.urandom(size)
+            os.pwrite(source.fileno(), data, 100)
+            if turn % 2:
+                source.seek(100)
+                assert source.readinto(view) == size
+            else:
+                assert os.preadv(source.fileno(), [view[at:at + 11000] for at in range(0, size, 11000)], 100) == size
+            mapping.flush()
+            assert view == data and there.read_bytes() == bytes(8192 + 7) + data
+
+
+def end_after_truncation():
+    own, log, other = opened(here, os.O_RDONLY), opened(here, os.O_WRONLY | os.O_APPEND), opened(there)
+    with beside(*[lambda fd: os.pread(fd, 10, 0)] * 3):
+        for turn in range(30):
+            os.pwrite(other, b"-", 899_999)
+            assert os.lseek(own, 0, os.SEEK_END) == 900_000
+            os.ftruncate(other, 500_000)
+            if turn % 2:
+                assert os.lseek(own, 0, os.SEEK_END) == 500_000
+            fcntl.flock(log, fcntl.LOCK_EX)
+            os.write(log, b"+")
+            assert os.lseek(log, 0, os.SEEK_CUR) == 500_001
+            fcntl.flock(log, fcntl.LOCK_UN)
 
 
 def signal_engines(number):

@@ -9,7 +9,7 @@
 #include <sys/param.h>
 
 #include "posix/fuse/charge.h"
-#include "posix/fuse/dfuse.h"
+#include "posix/fuse/pages/pages.h"
 
 enum {
 	WINDOW_BYTES = DFUSE_MAX_IO,
@@ -147,7 +147,7 @@ windows_serve_locked(fuse_req_t req, struct handle *h, size_t size, off_t off, u
 		off += (off_t)len;
 		size -= len;
 	}
-	good = good && size == 0;
+	good = good && size == 0 && !read_may_be_mapped(h);
 	dfuse_unlock(d);
 	if (good)
 		fuse_reply_iov(req, iov, nr);
@@ -166,7 +166,7 @@ ahead_read(fuse_req_t req, struct handle *h, size_t size, off_t off)
 	bool coherent = others_may_write(n->vol), wanted;
 	uint64_t cover = 0;
 
-	if ((h->flags & O_DIRECT) != 0 || !n->vol->cache.pages ||
+	if ((h->flags & O_DIRECT) != 0 || !n->vol->cache.pages || read_may_be_mapped(h) ||
 	    (!h->direct && (h->flags & O_ACCMODE) != O_RDONLY))
 		return false;
 	dfuse_lock(n->vol->d);

@@ -71,4 +71,16 @@ int size_check_read(struct handle *h, struct write_turn *load, uint64_t end, uin
 /* EINTR if the kernel may have replaced the data of this write through its cache by zeros. */
 int size_check_write(struct node *n, const char *data, uint64_t off, size_t len);
 
+/* --- lower.c --- */
+
+/* Call before pages_refresh(), in a request whose caller has the file open. */
+void size_lower(struct node *n, const struct file_state *state);
+
+/* --- mapped_read.c --- */
+
+/* May the buffer of the running direct read be a shared mapping of a file on this mount? */
+bool read_may_be_mapped(const struct handle *h);
+/* If it is, write the data to that file. */
+int mapped_read_store(struct handle *h, char *data, size_t len, off_t off);
+
 #endif

@@ -20,7 +20,7 @@ set_locked(struct kernel_size *s, uint64_t size)
 {
 	grown_locked(s, size);
 	s->least = s->newest = s->most = size;
-	s->too_large = false;
+	s->too_large = s->unchecked = false;
 }
 
 void
@@ -33,7 +33,7 @@ size_found_locked(struct node *n, uint64_t size, uint64_t asked_ns)
 	s->newest = size;
 	s->least = MIN(s->least, size);
 	s->shrunk_ns = dfuse_now_ns();
-	s->too_large = true;
+	s->too_large = s->unchecked = true;
 	if (n->opened != NULL)
 		n->opened->shrunk = true;
 }
@@ -103,37 +103,50 @@ size_fall_await(struct node *n)
 	node_close(n);
 }
 
+/*
+ * The raise leaves an empty page, for which the kernel would not repeat a failed read. A write
+ * through the cache may also have cleared what lay between the old size and its offset.
+ */
+static int
+raise_locked(struct node *n, uint64_t size)
+{
+	struct kernel_size *s = &n->size;
+	uint64_t shrunk_ns = s->shrunk_ns, from = s->least;
+	struct dfuse *d = n->vol->d;
+	struct opened *o = n->opened;
+	int rc;
+
+	grown_locked(s, size);
+	o->raise_nr++;
+	dfuse_unlock(d);
+	rc = notify_size(n, size);
+	dfuse_lock(d);
+	o->raise_nr--;
+	s->most = MAX(s->most, size);
+	job_wake(&o->raise_nr);
+	if (rc == 0 && o->cached_nr > 0) {
+		dfuse_unlock(d);
+		rc = pages_evict(n, (off_t)from, (off_t)(size - from));
+		dfuse_lock(d);
+	}
+	if (rc == 0 && s->shrunk_ns == shrunk_ns)
+		s->least = MAX(s->least, size);
+	return rc;
+}
+
 int
 size_raise(struct node *n, uint64_t size, uint64_t asked_ns)
 {
-	struct kernel_size *s = &n->size;
-	struct dfuse *d = n->vol->d;
-	struct opened *o = n->opened;
-	bool drops = false;
 	int rc;
 
-	dfuse_lock(d);
+	dfuse_lock(n->vol->d);
 	rc = size_await_locked(n);
-	if (rc == 0 && size > s->newest && asked_ns <= s->shrunk_ns)
+	if (rc == 0 && size > n->size.newest && asked_ns <= n->size.shrunk_ns)
 		rc = EAGAIN;
-	if (rc == 0 && size > s->least) {
-		uint64_t shrunk_ns = s->shrunk_ns;
-
-		grown_locked(s, size);
-		o->raise_nr++;
-		dfuse_unlock(d);
-		rc = notify_size(n, size);
-		dfuse_lock(d);
-		o->raise_nr--;
-		s->most = MAX(s->most, size);
-		if (rc == 0 && s->shrunk_ns == shrunk_ns)
-			s->least = MAX(s->least, size);
-		job_wake(&o->raise_nr);
-		drops = o->cached_nr > 0;
-	}
-	dfuse_unlock(d);
-	/* The raise has left an empty page, for which the kernel would not repeat a failed read. */
-	return rc == 0 && drops ? pages_evict(n, (off_t)size - 1, 1) : rc;
+	if (rc == 0 && size > n->size.least)
+		rc = raise_locked(n, size);
+	dfuse_unlock(n->vol->d);
+	return rc;
 }
 
 struct node *
@@ -298,6 +311,7 @@ size_written_locked(struct node *n, uint64_t off, uint64_t at, uint64_t len)
 	grown_locked(s, MIN(at, off) + len);
 	s->most = MAX(s->most, off + len);
 	s->too_large |= at < off;
+	s->unchecked |= at < off;
 	n->opened->shrunk |= at < off;
 }
 

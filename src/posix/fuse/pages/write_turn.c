@@ -58,7 +58,7 @@ write_turn_begin(struct node *n, struct write_turn *turn)
 	list_push_back(&o->turns, &turn->link);
 	writeback_arrived();
 	if (turn->kind == TURN_WRITEBACK)
-		o->written_back_ns = dfuse_now_ns();
+		d->mapping_ns = o->written_back_ns = dfuse_now_ns();
 	if ((!o->shrunk || o->set_by_write) &&
 	    (turn->kind == TURN_DIRECT || turn->kind == TURN_CACHED))
 		o->set_ns = 0; /* it has the file's lock, which the last setter has released */

@@ -33,7 +33,7 @@ for word in "${@:6}"; do
 	--replace | --crash | --keep-going) export "MODEL_${name^^}=1" ;;
 	--kernel=6.1 | --kernel=5.14) kernel=${word#*=} ;;
 	--libraries) MODEL_LIBRARIES=$(dirname "$(command -v dfuse)")/../lib64 && export MODEL_LIBRARIES ;;
-	--pid-namespace) wrapper=(unshare --pid --fork) ;;
+	--pid-namespace) wrapper=(unshare --pid --fork) && export MODEL_HIDDEN=1 ;;
 	--dfuse-option=*) dfuse_options+=("${word#*=}") ;;
 	--*) usage ;;
 	*) scenarios+=("$word") ;;

@@ -1,0 +1,65 @@
+/* Features of the kernel that libfuse or the headers may not know. dfuse adds them to the answers.
+ */
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+#include <unistd.h>
+
+#include "posix/fuse/takeover/takeover.h"
+
+/* With this flag, FUSE_INIT has a second word of flags (Linux 5.17). Older headers lack both. */
+#define INIT_EXT (1U << 30)
+enum { OFFER_FLAGS2_IDX = 4, ANSWER_FLAGS2_IDX = 8 };
+
+/* In flags2: files without a page cache may be mapped shared (Linux 6.6; libfuse 3.16 names it). */
+#define DIRECT_IO_ALLOW_MMAP (1U << 4)
+
+/* The same for FUSE_EXPIRE_ONLY (Linux 6.2). */
+#define HAS_EXPIRE_ONLY (1U << 3)
+
+/* The same for resending requests (Linux 6.9). */
+#define HAS_RESEND (1U << 7)
+
+/* In open_flags: direct writes within the size share the file's lock (Linux 6.2). */
+#define PARALLEL_DIRECT_WRITES (1U << 6)
+
+void
+init_amend(struct dfuse *d, const struct fuse_in_header *in, struct fuse_init_out *out)
+{
+	const struct fuse_init_in *offer = (const struct fuse_init_in *)(in + 1);
+	uint32_t flags2 =
+	    (offer->flags & INIT_EXT) != 0 ? ((const uint32_t *)offer)[OFFER_FLAGS2_IDX] : 0;
+
+	state_get()->resends = (flags2 & HAS_RESEND) != 0 && getenv("DAOS_TEST_NO_RESEND") == NULL;
+	memmove(&state_get()->init, in, MIN(in->len, sizeof(struct short_request)));
+	d->kills_suid = (offer->flags & FUSE_HANDLE_KILLPRIV_V2) != 0;
+	d->direct_maps = (flags2 & DIRECT_IO_ALLOW_MMAP) != 0;
+	d->async_direct = offer->minor >= 42; /* Linux 6.14 */
+	d->expires_names = (flags2 & HAS_EXPIRE_ONLY) != 0;
+	/* libfuse stops at 1 MiB. The kernel lowers this to fs.fuse.max_pages_limit. A buffer that
+	 * is not aligned has one page more. */
+	out->max_write = DFUSE_WRITE_MAX;
+	out->max_pages = DFUSE_WRITE_MAX / getpagesize() + 1;
+	if (d->kills_suid)
+		out->flags |= FUSE_HANDLE_KILLPRIV_V2;
+	if (d->direct_maps) {
+		out->flags |= INIT_EXT;
+		((uint32_t *)out)[ANSWER_FLAGS2_IDX] |= DIRECT_IO_ALLOW_MMAP;
+	}
+}
+
+/*
+ * Not every libfuse knows the flag. A kernel that maps direct files can deadlock with it: mmap()
+ * holds the lock of the address space while it waits for parallel writes, and the write of another
+ * thread needs that lock for its buffer (fuse_file_cached_io_open).
+ */
+void
+open_amend(const struct dfuse *d, const struct iovec *body)
+{
+	struct fuse_open_out *out =
+	    (struct fuse_open_out *)((char *)body->iov_base + body->iov_len) - 1;
+
+	if ((out->open_flags & FOPEN_DIRECT_IO) != 0 &&
+	    (!d->direct_maps || d->conf.parallel_writes))
+		out->open_flags |= PARALLEL_DIRECT_WRITES;
+}

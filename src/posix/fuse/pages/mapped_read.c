@@ -1,0 +1,204 @@
+/*
+ * A direct read whose buffer is a shared mapping of a file on this mount.
+ *
+ * The kernel pins the buffer's pages, and fills them when dfuse answers. Whatever drops pages of
+ * the mapped file meanwhile takes the pinned ones from it too, and the data would reach nobody.
+ * dfuse therefore writes the data to the mapped file before it answers.
+ */
+#include <fcntl.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <sys/param.h>
+#include <sys/syscall.h>
+#include <sys/sysmacros.h>
+#include <sys/uio.h>
+
+#include "posix/fuse/kept.h"
+#include "posix/fuse/pages/pages.h"
+
+enum { PIECE_NR = 32 };
+
+/* A part of the read's data, and its place in a mapped file. */
+struct piece {
+	uint64_t ino;
+	off_t skip, len, off;
+};
+
+struct search {
+	pid_t tid;
+	bool may_be_async;
+	uint64_t ino; /* of the file that is read */
+	off_t off, len;
+	uint32_t first_idx, found_nr; /* pieces[] has those from first_idx on */
+	struct piece pieces[PIECE_NR];
+};
+
+struct read_call {
+	off_t off;
+	size_t iov_nr;
+	struct iovec iov[IOV_MAX];
+};
+
+struct mapping {
+	uint64_t start, end, off, ino;
+};
+
+/* Leaves no buffers unless the thread is in a call that reads this file. */
+static void
+call_get(const struct search *s, struct read_call *c)
+{
+	unsigned long args[4];
+	long number = caller_syscall(s->tid, args);
+	uint64_t ino;
+	bool vector;
+
+	for (int ms = 0; number == SYSCALL_RUNNING && !s->may_be_async && ms < APPLY_MS; ms++) {
+		poll(NULL, 0, 1);
+		number = caller_syscall(s->tid, args);
+	}
+	vector = number == SYS_readv || number == SYS_preadv || number == SYS_preadv2;
+	c->iov_nr = 0;
+	if ((!vector && number != SYS_read && number != SYS_pread64) ||
+	    !caller_descriptor(s->tid, (int)args[0], &ino, &c->off) || ino != s->ino)
+		return;
+	if (number != SYS_read && number != SYS_readv && (off_t)args[3] >= 0)
+		c->off = (off_t)args[3];
+	/* NOLINTNEXTLINE(performance-no-int-to-ptr): an address of the caller */
+	c->iov[c->iov_nr++] = (struct iovec){(void *)args[1], args[2]};
+	if (vector) {
+		const struct iovec remote = {c->iov->iov_base, args[2] * sizeof(*c->iov)};
+		const struct iovec local = {c->iov, sizeof(c->iov)};
+		ssize_t len = process_vm_readv(s->tid, &local, 1, &remote, 1, 0);
+
+		c->iov_nr = MAX(len, 0) / sizeof(*c->iov);
+	}
+}
+
+/* The request may be only a part of the call. */
+static void
+pieces_add(struct search *s, const struct read_call *c, const struct mapping *m)
+{
+	off_t skip = c->off - s->off;
+
+	for (size_t i = 0; i < c->iov_nr; skip += (off_t)c->iov[i++].iov_len) {
+		off_t start = skip + (off_t)(m->start - (uintptr_t)c->iov[i].iov_base);
+		off_t end = MIN(start + (off_t)(m->end - m->start), s->len);
+		off_t from = MAX(MAX(start, skip), 0);
+		off_t len = MIN(end, skip + (off_t)c->iov[i].iov_len) - from;
+
+		if (len > 0 && s->found_nr - s->first_idx < PIECE_NR)
+			s->pieces[s->found_nr - s->first_idx] =
+			    (struct piece){m->ino, from, len, (off_t)m->off + from - start};
+		s->found_nr += len > 0;
+	}
+}
+
+/* The list of mappings needs a lock of the caller, whose holder may wait for this mount. */
+static void
+search_run(const struct dfuse *d, void *data)
+{
+	char path[32], *line = NULL;
+	struct search *s = data;
+	bool has_call = false;
+	struct read_call call;
+	unsigned major, minor;
+	struct mapping m;
+	size_t bytes = 0;
+	FILE *f;
+
+	s->found_nr = 0;
+	snprintf(path, sizeof(path), "/proc/%d/maps", s->tid);
+	f = fopen(path, "re");
+	if (f == NULL)
+		return;
+	while (getline(&line, &bytes, f) > 0) {
+		if (sscanf(line, "%" SCNx64 "-%" SCNx64 " %*cw%*cs %" SCNx64 " %x:%x %" SCNu64,
+			   &m.start, &m.end, &m.off, &major, &minor, &m.ino) != 6 ||
+		    makedev(major, minor) != d->device)
+			continue;
+		if (!has_call)
+			call_get(s, &call);
+		has_call = true;
+		pieces_add(s, &call, &m);
+	}
+	free(line);
+	fclose(f);
+}
+
+/* Returns a pinned handle, or NULL. */
+static struct handle *
+mapper_find(struct dfuse *d, uint64_t ino)
+{
+	struct handle *found = NULL;
+	struct list *pos;
+
+	dfuse_lock(d);
+	list_for_each (pos, &d->handles) {
+		struct handle *h = list_entry(pos, struct handle, link);
+
+		if ((h->flags & O_ACCMODE) == O_RDWR && !h->closing && node_ino(h->node) == ino)
+			found = h;
+	}
+	if (found != NULL)
+		found->pin_nr++;
+	dfuse_unlock(d);
+	return found;
+}
+
+static int
+piece_store(struct dfuse *d, const struct piece *p, char *data)
+{
+	struct handle *h = mapper_find(d, p->ino);
+	int rc;
+
+	if (h == NULL)
+		return 0;
+	rc = mapping_write(h, data + p->skip, p->len, p->off);
+	dfuse_lock(d);
+	h->pin_nr--;
+	dfuse_unlock(d);
+	job_wake(h);
+	return rc;
+}
+
+static uint64_t
+reader_mark(const struct dfuse *d, pid_t tid)
+{
+	return d->mapping_ns * 0x9e3779b97f4a7c15ULL + (uint64_t)tid;
+}
+
+/* A pinned page is dirty, so the kernel stores it before it drops it. A thread is safe if no
+ * mapping has sent a request since it last read into other memory. */
+bool
+read_may_be_mapped(const struct handle *h)
+{
+	const struct fuse_read_in *in = request_body();
+	const struct dfuse *d = h->node->vol->d;
+	pid_t tid = caller_id(d, request_tid());
+
+	return (in->read_flags & FUSE_READ_LOCKOWNER) != 0 && d->mapping_ns > h->opened_ns &&
+	       tid != 0 && d->plain_readers[tid % THREAD_SLOT_NR] != reader_mark(d, tid);
+}
+
+int
+mapped_read_store(struct handle *h, char *data, size_t len, off_t off)
+{
+	struct dfuse *d = h->node->vol->d;
+	struct search s = {.tid = request_tid(),
+			   .may_be_async = (h->flags & O_DIRECT) != 0,
+			   .ino = node_ino(h->node),
+			   .off = off,
+			   .len = (off_t)len};
+	uint64_t mark = reader_mark(d, s.tid);
+	int rc;
+
+	do {
+		rc = call_in_thread(d, search_run, &s, sizeof(s));
+		for (int i = 0; rc == 0 && i < PIECE_NR && s.first_idx < s.found_nr; s.first_idx++)
+			rc = piece_store(d, &s.pieces[i++], data);
+	} while (rc == 0 && s.first_idx < s.found_nr);
+	if (rc == 0 && s.found_nr == 0)
+		d->plain_readers[s.tid % THREAD_SLOT_NR] = mark;
+	return rc;
+}
