@@ -204,7 +204,7 @@ write_turn_end(struct node *n, struct write_turn *turn, off_t at, int rc)
 	list_del(&turn->link);
 	others = !list_empty(&o->turns);
 	dfuse_unlock(n->vol->d);
-	if (others && (turn->kind != TURN_LOAD || turn->awaited))
+	if (turn->awaited || (others && turn->kind != TURN_LOAD))
 		job_wake(&o->turns);
 	return rc;
 }
