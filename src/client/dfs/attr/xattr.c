@@ -38,7 +38,7 @@ static int
 value_exists(const struct edit *ed, const char *akey, bool *ret_exists)
 {
 	struct value v = {.akey = akey};
-	int rc = (ed->e.flags & E_XATTRS) != 0 ? entry_value_read(ed->slot, DAOS_TX_NONE, &v) : 0;
+	int rc = (ed->e.flags & E_XATTRS) != 0 ? xattr_read(ed->slot, DAOS_TX_NONE, &v) : 0;
 
 	free(v.buf);
 	*ret_exists = v.len > 0;
@@ -212,7 +212,7 @@ dfs_listxattr(dfs_t *dfs, dfs_obj_t *obj, char *list, daos_size_t *size)
 	rc = inode_read(dfs, obj->inode, DAOS_TX_NONE, NULL, &e, &p);
 	if (rc == 0) {
 		if ((e.flags & E_XATTRS) != 0)
-			rc = entry_each_xattr(p.slot, DAOS_TX_NONE, name_add, &n);
+			rc = xattrs_each(p.slot, DAOS_TX_NONE, name_add, &n);
 		place_put(dfs, &p);
 	}
 	rc = gone_errno(obj, rc, 0);

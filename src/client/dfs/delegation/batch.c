@@ -41,6 +41,10 @@ merge(struct batch *b, struct change *c, bool repeats)
 	c->removes = c->kind == CHANGE_REMOVE;
 	c->was_empty = c->inserts && !repeats;
 	c->last_body = c->body;
+	for (uint32_t i = 0; i < ACL_NR; i++)
+		c->last_acls[i] = c->acls[i] == NULL && c->kind == CHANGE_PUT && before != NULL
+				      ? before->last_acls[i]
+				      : c->acls[i];
 	if (before != NULL) {
 		before->superseded = true;
 		htable_remove(&b->latest, &before->node);
@@ -93,6 +97,7 @@ slot_write(struct batch *b, daos_handle_t th, const struct change *c)
 	else if (c->e.body_len == 0 && !c->was_empty) /* the pointer is not followed */
 		more =
 		    (struct entry_more){.body = (uint8_t *)c->name, .to = c->cut_len, .cut = true};
+	acls_to_values(c->last_acls, &more);
 	return rc == 0 && c->kind == CHANGE_PUT ? entry_store_new(s, th, &c->e, &more) : rc;
 }
 

@@ -114,7 +114,7 @@ direct_apply(struct delegs *r, const struct change *ch, int rc)
 	if (c == NULL)
 		return;
 	if (rc == 0 && item != NULL && !item->torn) {
-		item_set(r, item, ch->kind == CHANGE_PUT ? &ch->e : NULL, ch->body);
+		item_change(r, item, ch);
 	} else if (rc == 0 && item != NULL) {
 		item_forget(r, item);
 	} else if (deleg_possible(c->oid)) {
@@ -179,7 +179,7 @@ request_send(const struct request *q)
 static bool
 request_is_plain(const struct request *q)
 {
-	if (q->more != NULL && q->more->value_nr > 0)
+	if (q->more != NULL && !values_are_acls(q->more->values, q->more->value_nr))
 		return false;
 	return q->e == NULL || q->more == NULL || !q->more->born || !S_ISDIR(q->e->mode) ||
 	       dc_right_possible(q->s.dfs->coh, q->e->oid, true);

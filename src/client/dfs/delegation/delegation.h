@@ -41,6 +41,14 @@ void delegs_tx_end(dfs_t *dfs, struct txn *txn, int rc);
  * of the servers, so the caller does that. */
 int delegs_tx_punch(dfs_t *dfs, daos_handle_t th, daos_obj_id_t oid);
 
+/* --- extended attributes --- */
+
+/* entry_value_read() and entry_each_xattr(), through the cache. */
+int xattr_read(struct slot s, daos_handle_t th, struct value *v);
+int xattrs_each(struct slot s, daos_handle_t th, int (*fn)(const char *akey, void *arg), void *arg);
+/* Can a change with these values be delayed? */
+bool values_are_acls(const struct value *values, uint32_t nr);
+
 /* --- files --- */
 
 enum cover_kind {

@@ -12,6 +12,7 @@ enum {
 	BATCH_BYTES = 4 << 20,
 	LOG_NR = 4 * BATCH_NR, /* beyond these, callers wait */
 	LOG_BYTES = 12 << 20,
+	ACL_INDEX_BYTES = 512, /* for its key and its trees on a target */
 	CLAIMS_MS = 60000,
 	AGAIN_MS = 1000,
 	GIVE_UP_MS = 600000, /* without an answer of the servers */
@@ -67,6 +68,7 @@ change_new(struct slot s, enum change_kind kind, const struct dfs_entry *e,
 	if (more != NULL && more->body != NULL && more->from != more->to && e->body_len > 0)
 		whole = (c->body = blob_new(more->body, e->body_len)) != NULL;
 	c->cut_len = more != NULL && more->cut && e->body_len == 0 ? more->to : 0;
+	whole = whole && (more == NULL || change_add_xattrs(c, more));
 	if (whole && more != NULL && more->data != NULL && more->data->len > 0)
 		whole = (c->next = data_new(e, more->data)) != NULL;
 	if (!whole)
@@ -81,6 +83,8 @@ changes_free(dfs_t *dfs, struct change *first)
 		next = c->next;
 		inode_put(dfs, c->inode);
 		blob_put(c->body);
+		for (uint32_t i = 0; i < ACL_NR; i++)
+			blob_put(c->acls[i]);
 		room_put(dfs->behind, c->room);
 		free(c->ranges);
 		free(c);
@@ -90,7 +94,11 @@ changes_free(dfs_t *dfs, struct change *first)
 size_t
 change_bytes(const struct change *c)
 {
-	return sizeof(*c) + (c->body != NULL ? c->body->len : 0);
+	size_t bytes = sizeof(*c) + (c->body != NULL ? c->body->len : 0);
+
+	for (uint32_t i = 0; i < ACL_NR; i++)
+		bytes += c->acls[i] != NULL ? ACL_INDEX_BYTES + c->acls[i]->len : 0;
+	return bytes;
 }
 
 /* --- appending --- */
@@ -109,7 +117,7 @@ change_reserve(struct delegs *r, uint64_t session, struct change *ch)
 {
 	ch->has_room =
 	    ch->has_room || room_take_slot(r->dfs->behind, session, ch->oid, ch->name,
-					   ch->body != NULL ? ch->body->len : 0,
+					   change_bytes(ch) - sizeof(*ch),
 					   ch->inserts && oid_is_dir(ch->oid), &ch->room);
 	return ch->has_room;
 }
@@ -189,7 +197,7 @@ change_apply(struct delegs *r, struct change *ch)
 	item = item_find(r, c, ch->name, false);
 	ch->inserts = item->state == ITEM_ABSENT;
 	item->seq = ch->seq;
-	item_set(r, item, ch->kind == CHANGE_PUT ? &ch->e : NULL, ch->body);
+	item_change(r, item, ch);
 	if (ch->born)
 		item->unwatched_in = c->tenure;
 	if (makes_dir(ch))

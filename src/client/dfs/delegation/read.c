@@ -17,18 +17,19 @@ static int
 item_give(const struct item *item, struct entry_more *more, struct dfs_entry *ret_e)
 {
 	const struct dfs_entry *e = &item->e;
+	bool has_values = (e->flags & (E_XATTRS | E_LOCKS)) != 0;
 
 	if (item->state != ITEM_PRESENT)
 		return item->state == ITEM_ABSENT ? ENOENT : DELEGS_MISS;
-	if (more != NULL && more->value_nr > 0 && (e->flags & (E_XATTRS | E_LOCKS)) != 0)
-		return DELEGS_MISS;
 	if (more != NULL && more->body != NULL && e->body_len > 0) {
 		item->of->body_credit = BODY_CREDIT;
 		if (item->body == NULL)
 			return DELEGS_MISS;
 		memcpy(more->body, item->body->bytes, e->body_len);
 	}
-	for (uint32_t i = 0; more != NULL && i < more->value_nr; i++)
+	if (more != NULL && more->value_nr > 0 && has_values && !xattrs_give(item, more))
+		return DELEGS_MISS;
+	for (uint32_t i = 0; more != NULL && !has_values && i < more->value_nr; i++)
 		more->values[i].len = 0;
 	*ret_e = *e;
 	return 0;
@@ -42,7 +43,7 @@ item_read(struct delegs *r, struct slot s, struct entry_more *more, struct dfs_e
 	struct item *item;
 	bool delayed, holds;
 
-	*ret_probe = (struct probe){0};
+	*ret_probe = (struct probe){.of = s.oid};
 	if (c == NULL)
 		return DELEGS_MISS;
 	holds = slot_is_coverable(s.oid, s.key) && deleg_holds(r, c);
@@ -152,8 +153,9 @@ lookup(struct delegs *r, struct slot s, struct entry_more *more, struct dfs_entr
 
 static void
 fill(struct delegs *r, struct slot s, const struct probe *probe, const struct dfs_entry *e,
-     const uint8_t *bytes)
+     const struct entry_more *more)
 {
+	const uint8_t *bytes = more != NULL ? more->body : NULL;
 	struct blob *body =
 	    e != NULL && bytes != NULL && e->body_len > 0 ? blob_new(bytes, e->body_len) : NULL;
 	struct item *item = NULL;
@@ -166,6 +168,8 @@ fill(struct delegs *r, struct slot s, const struct probe *probe, const struct df
 	if (item != NULL) {
 		c->body_credit -= c->body_credit > 0;
 		item_set(r, item, e, body);
+		if (e != NULL && more != NULL && more->value_nr == 1)
+			xattrs_fill(r, item, more->values);
 		item_tidy(r, item);
 	}
 	table_trim(r);
@@ -188,7 +192,7 @@ fetch(struct delegs *r, struct slot s, struct entry_more *more, struct dfs_entry
 		s.note = NULL;
 	rc = entry_fetch(s, DAOS_TX_NONE, more, ret_e);
 	if (probe->change_nr != 0 && (rc == 0 || rc == ENOENT))
-		fill(r, s, probe, rc == 0 ? ret_e : NULL, more != NULL ? more->body : NULL);
+		fill(r, s, probe, rc == 0 ? ret_e : NULL, more);
 	free(own.body);
 	return rc;
 }

@@ -45,17 +45,17 @@ blob_put(struct blob *b)
 
 /* --- items --- */
 
-static void
-body_set(struct delegs *r, struct item *item, struct blob *body)
+void
+blob_assign(struct delegs *r, struct blob **place, struct blob *b)
 {
-	if (body != NULL) {
-		atomic_fetch_add(&body->refs, 1);
-		r->bytes += body->len;
+	if (b != NULL) {
+		atomic_fetch_add(&b->refs, 1);
+		r->bytes += b->len;
 	}
-	if (item->body != NULL)
-		r->bytes -= item->body->len;
-	blob_put(item->body);
-	item->body = body;
+	if (*place != NULL)
+		r->bytes -= (*place)->len;
+	blob_put(*place);
+	*place = b;
 }
 
 static void
@@ -96,7 +96,9 @@ item_set(struct delegs *r, struct item *item, const struct dfs_entry *e, struct 
 	bool same = e != NULL && item->state == ITEM_PRESENT && same_oid(e->oid, item->e.oid);
 
 	if (body != NULL || !same || e->body_len != item->e.body_len)
-		body_set(r, item, body);
+		blob_assign(r, &item->body, body);
+	if (!same || (e->flags & E_XATTRS) == 0)
+		xattrs_reset(r, item, e != NULL && (e->flags & E_XATTRS) == 0);
 	if (!same)
 		item->unwatched_in = 0;
 	if (e != NULL)
@@ -107,14 +109,15 @@ item_set(struct delegs *r, struct item *item, const struct dfs_entry *e, struct 
 void
 item_forget(struct delegs *r, struct item *item)
 {
-	body_set(r, item, NULL);
+	blob_assign(r, &item->body, NULL);
+	xattrs_reset(r, item, false);
 	state_set(item, ITEM_UNKNOWN);
 }
 
 static void
 item_free(struct delegs *r, struct item *item)
 {
-	body_set(r, item, NULL);
+	item_forget(r, item);
 	htable_remove(&r->items, &item->node);
 	list_del(&item->link);
 	item->of->item_nr[item->state]--;

@@ -27,6 +27,8 @@ struct blob {
 	uint8_t bytes[];
 };
 
+enum { ACL_NR = 2 }; /* the access ACL and the default one */
+
 enum item_state { ITEM_UNKNOWN, ITEM_ABSENT, ITEM_PRESENT, ITEM_STATE_NR };
 
 /* What a slot holds, with this mount's delayed changes. */
@@ -36,11 +38,13 @@ struct item {
 	struct cached *of;
 	uint8_t state;
 	bool torn;             /* changes of the servers have overlapped, in an unknown order */
+	uint8_t absent;        /* extended attributes, as in xattrs.c */
 	uint32_t busy_nr;      /* such changes under way */
 	uint32_t unwatched_in; /* the tenure in which no other mount watches it */
 	uint64_t seq;          /* of its last delayed change */
 	struct dfs_entry e;
-	struct blob *body; /* NULL: it is empty, or has not been read */
+	struct blob *body;         /* NULL: it is empty, or has not been read */
+	struct blob *acls[ACL_NR]; /* likewise */
 	char name[];
 };
 
@@ -128,6 +132,8 @@ struct change {
 	    *inode;         /* counted: the slot's directory or NULL; the file of CHANGE_DATA */
 	struct dfs_entry e; /* CHANGE_STAMP: only mtime */
 	struct blob *body;  /* NULL: the stored one stays. CHANGE_DATA: the data of the ranges. */
+	struct blob *acls[ACL_NR]; /* likewise; an empty one is removed */
+	bool hides_xattrs;         /* it writes values that the cache does not follow */
 	daos_range_t *ranges;
 	uint32_t range_nr;
 	uint32_t cut_len;  /* of a body that the entry no longer has */
@@ -138,6 +144,7 @@ struct change {
 	struct hnode node;
 	bool superseded, removes, was_empty;
 	const struct blob *last_body;
+	struct blob *last_acls[ACL_NR];
 
 	char name[];
 };
@@ -246,6 +253,8 @@ bool slot_is_coverable(daos_obj_id_t oid, const char *name);
 /* bytes NULL: the caller fills it. */
 struct blob *blob_new(const void *bytes, uint32_t len);
 void blob_put(struct blob *b);
+/* Replace a blob of an item. Both may be NULL. */
+void blob_assign(struct delegs *r, struct blob **place, struct blob *b);
 
 /* It is valid until the lock is released, unless it is pinned, busy, delayed or has a delegation.
  */
@@ -331,6 +340,7 @@ int jobs_pause(uint64_t *ns);
 struct probe {
 	uint64_t seq;       /* wait for this change before asking the servers */
 	uint64_t change_nr; /* not 0: a delegation covers the answer */
+	daos_obj_id_t of;   /* the cached object that has the item */
 	bool wants_body;
 };
 
@@ -341,6 +351,18 @@ int item_read(struct delegs *r, struct slot s, struct entry_more *more, struct d
 int slot_read(struct delegs *r, struct slot s, struct entry_more *more, struct dfs_entry *ret_e);
 /* Read one more page of the slot's directory. False: that has not happened. */
 bool page_load(struct delegs *r, struct slot s);
+
+/* --- xattrs.c; those on items with the lock --- */
+
+void xattrs_reset(struct delegs *r, struct item *item, bool has_none);
+/* False: the cache does not know the value. */
+bool xattrs_give(const struct item *item, struct entry_more *more);
+void xattrs_fill(struct delegs *r, struct item *item, const struct value *v);
+/* False: no memory. */
+bool change_add_xattrs(struct change *c, const struct entry_more *more);
+/* Apply CHANGE_PUT or CHANGE_REMOVE. */
+void item_change(struct delegs *r, struct item *item, const struct change *ch);
+void acls_to_values(struct blob *const acls[ACL_NR], struct entry_more *more);
 
 /* --- log.c --- */
 

@@ -541,7 +541,7 @@ copy_value(const char *akey, void *arg)
 	struct value *v;
 	int rc = value_add(c, akey, &v);
 
-	return rc == 0 ? entry_value_read(c->from, c->th, v) : rc;
+	return rc == 0 ? xattr_read(c->from, c->th, v) : rc;
 }
 
 int
@@ -570,14 +570,14 @@ entry_copy_read(struct slot s, daos_handle_t th, const struct dfs_entry *e, cons
 	c->th = th;
 	c->value_nr = 0;
 	c->values = NULL;
-	if ((e->flags & (E_XATTRS | E_LOCKS | E_OPENED)) != 0 && delegs_tx_is_delayed(s.dfs, th))
+	if ((e->flags & (E_LOCKS | E_OPENED)) != 0 && delegs_tx_is_delayed(s.dfs, th))
 		rc = DELEGS_MISS;
 	else if (body != NULL)
 		memcpy(c->body, body, e->body_len);
 	else if (e->body_len > 0)
 		rc = entry_read(s, th, &(struct entry_more){.body = c->body}, &again);
 	if (rc == 0 && (e->flags & E_XATTRS) != 0)
-		rc = entry_each_xattr(s, th, copy_value, c);
+		rc = xattrs_each(s, th, copy_value, c);
 	if (rc == 0 && (e->flags & E_LOCKS) != 0)
 		rc = copy_value(LOCKS_AKEY, c);
 	if (rc == 0 && (e->flags & E_OPENED) != 0)
@@ -592,9 +592,14 @@ entry_copy_read(struct slot s, daos_handle_t th, const struct dfs_entry *e, cons
 int
 entry_copy_write(struct entry_copy *c, const struct dfs_entry *e, struct slot s, daos_handle_t th)
 {
-	int rc = entry_insert(s, th, e, &(struct entry_more){.body = c->body, .to = e->body_len});
+	struct entry_more more = {.body = c->body, .to = e->body_len};
+	int rc;
 
-	for (uint32_t i = 0; rc == 0 && i < c->value_nr; i++)
+	if (values_are_acls(c->values, c->value_nr))
+		for (; more.value_nr < c->value_nr; more.value_nr++)
+			more.values[more.value_nr] = c->values[more.value_nr];
+	rc = entry_insert(s, th, e, &more);
+	for (uint32_t i = more.value_nr; rc == 0 && i < c->value_nr; i++)
 		if (c->values[i].len > 0)
 			rc = daos_der2errno(
 			    slot_call(s, th, value_write, &(struct value_call){th, &c->values[i]}));

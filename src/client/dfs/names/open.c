@@ -44,7 +44,7 @@ acl_inherit(dfs_t *dfs, struct creation *c)
 	if (rc != 0)
 		return rc;
 	v->akey = XATTR_PREFIX ACL_DEFAULT;
-	rc = entry_value_read(p.slot, DAOS_TX_NONE, v);
+	rc = xattr_read(p.slot, DAOS_TX_NONE, v);
 	place_put(dfs, &p);
 	if (rc != 0 || v->len == 0 || !acl_valid((uint8_t *)v->buf + 1, v->len - 1))
 		return rc;
