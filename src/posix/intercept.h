@@ -51,6 +51,12 @@ enum {
 #define IL_IOC_READ   _IO(0xA3, 4)                    /* renew read_ms */
 #define IL_IOC_KEEP   _IO(0xA3, 5)                    /* sent by release 4.0.0; it does nothing */
 
+/* Flags in the number of IL_IOC_ADOPT. */
+enum {
+	IL_ADOPT_WRITER = 1 << 4,         /* a write of the array follows */
+	IL_ADOPT_UNLESS_DELAYED = 1 << 5, /* EAGAIN if dfuse delays the file's writes */
+};
+
 /* Hints on whether the mount is the faster way to a directory. The deadline lasts IL_HINT_MS. */
 struct il_dir {
 	_Atomic uint32_t last_tid;   /* the thread that has last changed a name */
@@ -108,6 +114,7 @@ struct il_file {
 	/* In il_now_ms(): until when dfuse's delegations let libraries keep data, and write. */
 	_Atomic uint32_t read_ms, write_ms;
 	_Atomic uint32_t refused_ms; /* until when IL_IOC_READ would be in vain */
+	_Atomic uint32_t read_kib;   /* what the libraries have read of this version of the file */
 	/* Wall clock: a library sets it after a write, and dfuse clears it. */
 	_Atomic uint64_t written_ns;
 	/* Not 0: the mount holds locks on the file, and its I/O is bound to this session. A library
@@ -123,6 +130,7 @@ enum {
 	IL_FILE_KERNEL_WRITES = 1 << 1,
 	/* Reads must, too: that handle is writable, so a mapping may hold dirty pages. */
 	IL_FILE_KERNEL_READS = 1 << 2,
+	IL_FILE_FITS = 1 << 3, /* the page cache can hold the file */
 };
 
 /*

@@ -142,6 +142,8 @@ int dfs_obj_describe(dfs_t *dfs, dfs_obj_t *obj, d_iov_t *glob);
  * before they return from a write that ends later. */
 int dfs_obj_lend(dfs_obj_t *obj, uint64_t *ret_until_ns);
 void dfs_obj_lend_end(dfs_obj_t *obj);
+/* Make the changes of the inode that the first write of the array needs. */
+int dfs_obj_prepare_array(dfs_obj_t *obj);
 /* Such a process uses an open file, and has written it. */
 void dfs_obj_share(dfs_obj_t *obj);
 void dfs_obj_written(dfs_obj_t *obj, uint64_t wall_ns);

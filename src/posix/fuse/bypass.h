@@ -15,6 +15,7 @@ struct node;
 
 /* Of a mount; under its lock. */
 struct bypass {
+	uint64_t memory_bytes;    /* of the node */
 	struct il_shared *shared; /* NULL: the libraries are refused */
 	struct il_state *state;
 	int shm_id, state_shm_id;

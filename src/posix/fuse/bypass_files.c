@@ -40,6 +40,9 @@ publish_locked(const struct node *n)
 		flags |= IL_FILE_CACHED;
 	if (b->kernel_nr > 0 || (n->mode & (S_ISUID | S_ISGID)) != 0)
 		flags |= IL_FILE_KERNEL_WRITES;
+	if (!b->written && n->vol->cache.pages &&
+	    n->size.newest <= n->vol->d->bypass.memory_bytes / 2)
+		flags |= IL_FILE_FITS;
 	if (b->kernel_writer_nr > 0)
 		flags |= IL_FILE_KERNEL_READS;
 	if (n->vol->d->lost_nr > 0)
@@ -88,6 +91,15 @@ count_locked(const struct handle *h, int delta)
 	}
 }
 
+static uint32_t
+version_of(const struct node *n)
+{
+	struct dfs_known known;
+
+	dfs_obj_known(n->obj, &known);
+	return (uint32_t)(known.version ^ known.version >> 32);
+}
+
 static bool
 adopt_locked(struct handle *h, struct il_shared *segment, struct il_object *object)
 {
@@ -99,6 +111,9 @@ adopt_locked(struct handle *h, struct il_shared *segment, struct il_object *obje
 	if (b->file == NULL && (b->file = file_alloc_locked(mount, segment)) != NULL) {
 		b->segment = segment;
 		atomic_store(&b->file->written_ns, 0);
+		b->file->read_kib =
+		    h->node->read_version == version_of(h->node) ? h->node->read_kib : 0;
+		h->node->read_version = version_of(h->node);
 		b->file->read_ms = b->file->write_ms = b->file->refused_ms = il_now_ms();
 	}
 	if (b->file == NULL || b->segment != segment)
@@ -130,9 +145,6 @@ bypass_open(struct handle *h, struct il_mailbox *opener)
 		opener->object = object;
 	/* Whoever opens the file reads it anew. */
 	bypass_node_changed_locked(n);
-	if (h->user == HANDLE_LIBRARY && (h->flags & O_ACCMODE) == O_RDONLY &&
-	    others_may_write(n->vol))
-		keep_data_locked(n, n->opened->bypass.file);
 	dfuse_unlock(n->vol->d);
 }
 
@@ -178,6 +190,7 @@ bypass_release(struct handle *h)
 	}
 	publish_locked(n);
 	if (b->library_nr + b->kernel_nr == 0 && b->file != NULL) {
+		n->read_kib = b->file->read_kib;
 		file_free_locked(&n->vol->d->bypass, b->segment, b->file);
 		b->file = NULL;
 	}
@@ -277,14 +290,19 @@ stays_delayed(struct node *n)
 }
 
 static void
-ioctl_adopt(fuse_req_t req, struct il_shared *segment, struct handle *h)
+ioctl_adopt(fuse_req_t req, struct il_shared *segment, struct handle *h, uint32_t flags)
 {
 	struct il_object object = {0};
 	struct node *n = h->node;
+	bool prepares = (flags & IL_ADOPT_WRITER) != 0 && (h->flags & O_ACCMODE) != O_RDONLY;
 	bool adopted = false;
 
+	if ((flags & IL_ADOPT_UNLESS_DELAYED) != 0 && dfs_is_delaying(h->obj)) {
+		fuse_reply_err(req, EAGAIN);
+		return;
+	}
 	if (h->user != HANDLE_DISOWNED && !stays_delayed(n) && delay_end(n) == 0 &&
-	    bypass_describe(n, &object) == 0) {
+	    (!prepares || dfs_obj_prepare_array(h->obj) == 0) && bypass_describe(n, &object) == 0) {
 		dfuse_lock(n->vol->d);
 		adopted = adopt_locked(h, segment, &object);
 		dfuse_unlock(n->vol->d);
@@ -422,8 +440,8 @@ op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned int cmd, void *arg, struct fus
 	struct il_shared *segment = bypass_segment(req, NULL);
 	bool ours = (flags & FUSE_IOCTL_DIR) == 0 && segment != NULL;
 
-	if (ours && cmd == IL_IOC_ADOPT)
-		ioctl_adopt(req, segment, handle_of(fi));
+	if (ours && (cmd & ~(IL_ADOPT_WRITER | IL_ADOPT_UNLESS_DELAYED)) == IL_IOC_ADOPT)
+		ioctl_adopt(req, segment, handle_of(fi), cmd);
 	else if ((flags & FUSE_IOCTL_DIR) == 0 && cmd == IL_IOC_DISOWN) /* by any user */
 		ioctl_disown(req, handle_of(fi));
 	else if (ours && cmd == IL_IOC_WRITE)

@@ -143,6 +143,7 @@ bypass_init(struct dfuse *d)
 	pthread_mutexattr_t attr;
 	uint64_t cookie;
 
+	b->memory_bytes = (uint64_t)sysconf(_SC_PHYS_PAGES) * getpagesize();
 	b->free_files = calloc(IL_FILE_NR, sizeof(*b->free_files));
 	if (b->free_files == NULL || getrandom(&cookie, sizeof(cookie), 0) != sizeof(cookie))
 		return;

@@ -202,6 +202,7 @@ struct node {
 		struct { /* files: the data that the kernel's pages are of, and since when */
 			uint64_t version, cover, data_ns;
 			struct kernel_size size;
+			uint32_t read_kib, read_version; /* as in struct il_file */
 		};
 		struct { /* directories: st_nlink, and the time stamp it goes with; 0: not known */
 			uint64_t counted_ns;

@@ -132,7 +132,7 @@ handle_open(fuse_req_t req, struct node *n, dfs_obj_t *obj, struct fuse_file_inf
 			     .name = name_remember(n)};
 	if (delayed)
 		h->delays = dfs_delay_begin(obj);
-	else if (opener != NULL || (fi->flags & (O_SYNC | O_DIRECT)) != 0)
+	else if ((fi->flags & (O_SYNC | O_DIRECT)) != 0)
 		delay_end(n);
 	bypass_open(h, opener);
 	dfuse_lock(d);

@@ -436,7 +436,7 @@ op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
 	if (bypass_create(req, dir, name, fi))
 		return;
 	do {
-		what.delayer = bypass_opener(req) == NULL ? delay_wanted(dir, name, fi->flags) : 0;
+		what.delayer = delay_wanted(dir, name, fi->flags);
 		rc = make(req, dir, name, &what, &n, &obj);
 		if (rc != EEXIST || (fi->flags & O_EXCL) != 0)
 			break;

@@ -1,27 +1,15 @@
 /*
- * Where the mount is faster than the servers. dfuse answers from its rights to directories, and the
- * kernel from its pages, which suits a program that walks a tree of small files. Going straight to
- * the servers suits one that works hard on a few directories or files. A process begins as the
- * second kind. All that is kept here is a guess, and either way gives the right result.
+ * Which calls go to the servers, and which to the mount. The mount keeps what its caches serve:
+ * small files, files that are read again, and directories that one thread changes at a time.
+ * Either way gives the right result.
  */
 #include <string.h>
 
 #include "posix/preload/preload.h"
 
-enum {
-	DIRS_FEW = 4,
-	OPENS_FEW = 32,
-	DIR_BUSY_CALLS = 512,
-	FILE_BUSY_BYTES = 1 << 20,
-	CALL_BYTES = 4096, /* what a smaller read or write counts as */
-	SLOT_NR = 1024,
-	LOOK_PERIOD = 16, /* changes of a thread that has been alone in its directories */
-};
+enum { LARGE_BYTES = 1 << 20, SLOT_NR = 1024 };
 
-static _Atomic uint64_t dir_calls[SLOT_NR];  /* half of the inode's hash, and a count */
-static _Atomic uint32_t file_bytes[SLOT_NR]; /* by descriptor: what is left until it is adopted */
-static _Atomic uint32_t dir_nr, open_nr;
-static THREAD_LOCAL uint32_t lone_change_nr; /* in a row */
+static _Atomic uint64_t delayed_inos[SLOT_NR]; /* by descriptor */
 static bool always_direct;
 
 void
@@ -33,33 +21,29 @@ choice_init(void)
 	    value != NULL && (strcmp(value, "1") == 0 || strcasecmp(value, "true") == 0);
 }
 
-static bool
-caches(const struct mount *m)
+bool
+mount_caches(const struct mount *m)
 {
 	return m->info.attr_ms > 0 && !always_direct;
 }
 
 bool
-names_use_mount(const struct mount *m, uint64_t dir_ino)
+every_mount_caches(void)
 {
-	uint64_t hash = il_name_hash(dir_ino, "");
-	_Atomic uint64_t *slot = &dir_calls[(hash >> 32) % SLOT_NR];
-	uint64_t seen = *slot;
+	bool any = false;
 
-	if (m->info.delays || !caches(m))
-		return m->info.delays;
-	if (seen >> 32 != hash >> 32) {
-		seen = hash >> 32 << 32;
-		dir_nr += dir_nr <= DIRS_FEW;
+	for (const struct mount *m = mount_first(); m != NULL; m = m->next) {
+		if (m->shared == NULL || m->retired)
+			continue;
+		if (!mount_caches(m))
+			return false;
+		any = true;
 	}
-	if ((uint32_t)seen >= DIR_BUSY_CALLS)
-		return false;
-	*slot = seen + 1;
-	return dir_nr > DIRS_FEW;
+	return any;
 }
 
-/* A direct change costs dfuse its delegation of the directory. That pays only where threads would
- * queue for the kernel's lock of it, which shows as another's change between two of this thread. */
+/* Threads would queue for the kernel's lock of the directory. That shows as another's change
+ * between two of this thread. */
 bool
 change_uses_mount(const struct mount *m, uint64_t dir_ino)
 {
@@ -68,88 +52,48 @@ change_uses_mount(const struct mount *m, uint64_t dir_ino)
 	struct il_dir *c = il_dir_of(m->shared, dir_ino);
 	uint32_t tid;
 
-	if (!stat_uses_mount(m)) {
-		lone_change_nr = 0;
+	if (!mount_caches(m))
 		return false;
-	}
 	tid = (uint32_t)gettid();
 	if (atomic_exchange(&c->last_tid, tid) != tid && last_ino == dir_ino && last_tid == tid)
 		c->crowded_ms = il_now_ms() + IL_HINT_MS;
 	last_ino = dir_ino;
 	last_tid = tid; /* a child of fork() has another */
-	lone_change_nr = il_before(c->crowded_ms, IL_HINT_MS) ? 0 : lone_change_nr + 1;
-	return lone_change_nr > 0;
+	return !il_before(c->crowded_ms, IL_HINT_MS);
+}
+
+/* Users try the library on small files, and expect their calls in the report. */
+bool
+mount_keeps_files(const struct mount *m)
+{
+	return m->info.delays || (mount_caches(m) && !report.summary && report.line_nr == 0);
 }
 
 bool
-change_stays_on_mount(void)
+call_is_small(const struct data_call *call)
 {
-	if (lone_change_nr < LOOK_PERIOD || lone_change_nr % LOOK_PERIOD == 0)
-		return false;
-	lone_change_nr++;
-	return true;
-}
-
-/* Without a delegation too, the kernel's walk to the directory asks the servers as often. */
-bool
-stat_uses_mount(const struct mount *m)
-{
-	return caches(m) && m->info.coherent;
+	return !call->write || call->bytes < LARGE_BYTES;
 }
 
 bool
-every_stat_uses_mount(void)
+file_uses_mount(int fd, const struct statx *stx, const struct data_call *call)
 {
-	bool any = false;
+	uint64_t end = call->write ? call->bytes + (call->off >= 0 ? call->off : 0) : 0;
 
-	for (const struct mount *m = mount_first(); m != NULL; m = m->next) {
-		if (m->shared == NULL || m->retired)
-			continue;
-		if (!stat_uses_mount(m))
-			return false;
-		any = true;
-	}
-	return any;
+	return (stx->stx_size < LARGE_BYTES && end < LARGE_BYTES) ||
+	       (delayed_inos[fd % SLOT_NR] == stx->stx_ino && call_is_small(call));
 }
 
 void
-choice_file_adopted(void)
+file_note_delayed(int fd, uint64_t ino)
 {
-	open_nr += open_nr <= OPENS_FEW;
+	delayed_inos[fd % SLOT_NR] = ino;
 }
 
 bool
-files_begin_on_mount(void)
+read_uses_mount(const struct file *f, int fd, int flags, uint64_t size)
 {
-	bool later = open_nr > OPENS_FEW;
-
-	if (standalone_configured())
-		return false;
-	for (const struct mount *m = mount_first(); m != NULL; m = m->next) {
-		if (m->shared != NULL && !m->retired && m->info.delays)
-			return true;
-		later &= m->shared == NULL || m->retired || caches(m);
-	}
-	return later;
-}
-
-void
-file_adopt_later(int fd)
-{
-	fd_table_set(fd, FD_OTHER);
-	file_bytes[fd % SLOT_NR] = FILE_BUSY_BYTES;
-}
-
-void
-file_count_io(int fd, size_t bytes)
-{
-	_Atomic uint32_t *slot = &file_bytes[(unsigned int)fd % SLOT_NR];
-	uint32_t left = *slot;
-
-	if (left == 0 || fd_table_get(fd) != FD_OTHER)
-		return;
-	bytes = bytes > CALL_BYTES ? bytes : CALL_BYTES;
-	*slot = bytes < left ? left - bytes : 0;
-	if (bytes >= left)
-		fd_table_set(fd, FD_UNKNOWN);
+	return (flags & (O_ACCMODE | O_DIRECT)) == O_RDONLY && mount_keeps_files(f->mount) &&
+	       (f->shared->flags & IL_FILE_FITS) != 0 && f->shared->read_kib >= size >> 10 &&
+	       file_may_keep(f, fd, true);
 }

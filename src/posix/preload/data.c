@@ -127,7 +127,7 @@ may_bypass(struct file *f, int fd, int flags, bool write)
 		fd_table_set(fd, FD_OTHER);
 		return false;
 	}
-	if (file_object(f, fd) == NULL)
+	if ((!write && read_uses_mount(f, fd, flags, f->size)) || file_object(f, fd) == NULL)
 		return false;
 	return write ? may_write(f, fd) : (f->shared->flags & IL_FILE_KERNEL_READS) == 0;
 }
@@ -217,6 +217,7 @@ read_at(struct file *f, struct io *io, off_t off)
 			  ? EIO /* the read-ahead has waited in vain */
 			  : vector_io(f->obj, io->iov, io->iov_nr, &off, false, &io->bytes);
 	f->read_end = off + (off_t)io->bytes;
+	f->shared->read_kib += (uint32_t)(((off + (off_t)io->bytes) >> 10) - (off >> 10));
 	return err;
 }
 
@@ -318,8 +319,11 @@ bool
 data_io(int fd, const struct iovec *iov, int iov_nr, off_t off, bool write, ssize_t *ret)
 {
 	struct io io = {.fd = fd, .iov = iov, .iov_nr = iov_nr, .at = off, .write = write};
+	struct data_call call = {.write = write, .off = off};
 
-	if (!file_run(fd, io_run, &io) || !io.done)
+	for (int i = 0; i < iov_nr; i++)
+		call.bytes += iov[i].iov_len;
+	if (!file_run_io(fd, &call, io_run, &io) || !io.done)
 		return false;
 	*ret = io.ret < 0 ? result_of((int)-io.ret) : io.ret;
 	return true;

@@ -73,8 +73,7 @@ name_locate(int dir_fd, const char *path, struct name *n)
 		return false;
 	n->mount = mount_find(dev_of(&n->stx), n->spot);
 	/* dfuse would not accept the changes of a process that has become another user. */
-	if (n->mount == NULL || names_use_mount(n->mount, n->stx.stx_ino) ||
-	    !mount_same_user(n->mount))
+	if (n->mount == NULL || n->mount->info.delays || !mount_same_user(n->mount))
 		return false;
 	if (strcmp(n->last, n->mount->info.snapshots) == 0)
 		return false;
@@ -88,8 +87,7 @@ name_locate(int dir_fd, const char *path, struct name *n)
 bool
 name_locate_change(int dir_fd, const char *path, struct name *n)
 {
-	return !change_stays_on_mount() && name_locate(dir_fd, path, n) &&
-	       !change_uses_mount(n->mount, n->stx.stx_ino);
+	return name_locate(dir_fd, path, n) && !change_uses_mount(n->mount, n->stx.stx_ino);
 }
 
 bool

@@ -10,7 +10,8 @@
 bool
 identify(int dir_fd, const char *path, struct statx *ret_stx)
 {
-	const unsigned int mask = STATX_TYPE | STATX_MODE | STATX_INO | STATX_UID | STATX_GID;
+	const unsigned int mask =
+	    STATX_TYPE | STATX_MODE | STATX_INO | STATX_UID | STATX_GID | STATX_SIZE;
 	int saved_errno = errno;
 	int rc = REAL(statx)(dir_fd, path, AT_EMPTY_PATH | AT_STATX_DONT_SYNC, mask, ret_stx);
 
@@ -50,26 +51,54 @@ file_put(struct file *f)
 	free(f);
 }
 
-/* answer: what dfuse said when the file was opened, or NULL. */
-static struct file *
-adopt(int fd, const struct statx *stx, const struct il_object *answer)
+/* A call on a descriptor. */
+struct use {
+	int fd;
+	bool opened;                    /* just now, so the table's entry is that of another file */
+	const struct il_object *answer; /* of dfuse to the open, or NULL */
+	const struct data_call *call;   /* or NULL */
+	void (*work)(struct file *f, void *arg);
+	void *arg;
+	struct statx stx;
+	bool found, delayed;
+};
+
+/* dfuse prepares the file for a writer, who then need not change the entry that dfuse caches. */
+static bool
+adoption_ask(struct use *u, const struct mount *m, struct il_object *ret_object)
 {
-	struct mount *m = mount_find(dev_of(stx), (struct spot){.fd = fd});
-	struct file *f = m == NULL ? NULL : file_new(stx);
+	if (u->call != NULL && mount_keeps_files(m)) {
+		uint32_t flags = (u->call->write ? IL_ADOPT_WRITER : 0) |
+				 (call_is_small(u->call) ? IL_ADOPT_UNLESS_DELAYED : 0);
+
+		if (ioctl(u->fd, IL_IOC_ADOPT | flags, ret_object) == 0)
+			return true;
+		u->delayed = errno == EAGAIN;
+		if (errno != ENOTTY) /* release 4.0 has no flags */
+			return false;
+	}
+	return ioctl(u->fd, IL_IOC_ADOPT, ret_object) == 0;
+}
+
+static struct file *
+adopt(struct use *u)
+{
+	struct mount *m = mount_find(dev_of(&u->stx), (struct spot){.fd = u->fd});
+	struct file *f = m == NULL ? NULL : file_new(&u->stx);
 
 	if (f == NULL)
 		return NULL;
 	f->mount = m;
-	if (answer != NULL && answer->ino == f->ino)
-		f->object = *answer;
-	else if (ioctl(fd, IL_IOC_ADOPT, &f->object) != 0)
+	if (u->answer != NULL && u->answer->ino == f->ino)
+		f->object = *u->answer;
+	else if (!adoption_ask(u, m, &f->object))
 		f->object.ino = 0;
 	if (f->object.ino == f->ino && f->object.file_idx < IL_FILE_NR) {
 		f->shared = &m->shared->files[f->object.file_idx];
 		return f;
 	}
 	if (f->object.ino != 0)
-		ioctl(fd, IL_IOC_DISOWN);
+		ioctl(u->fd, IL_IOC_DISOWN);
 	file_put(f);
 	return NULL;
 }
@@ -81,20 +110,9 @@ is_current(const struct file *f, const struct statx *stx)
 	       (f->mount == NULL || (mount_alive(f->mount) && f->shared->ino == f->ino));
 }
 
-/* A call on a descriptor. */
-struct use {
-	int fd;
-	bool opened; /* just now, so the table's entry is that of another file */
-	const struct il_object *answer;
-	void (*work)(struct file *f, void *arg);
-	void *arg;
-	struct statx stx;
-	bool found;
-};
-
 /* The file has a reference. */
 static struct file *
-use_file(const struct use *u)
+use_file(struct use *u)
 {
 	struct file *f = u->opened ? NULL : fd_table_ref(u->fd);
 
@@ -104,10 +122,12 @@ use_file(const struct use *u)
 		file_put(f);
 	f = standalone_file(u->fd, &u->stx);
 	if (f == NULL && mount_possible(dev_of(&u->stx)))
-		f = adopt(u->fd, &u->stx, u->answer);
+		f = adopt(u);
 	if (f != NULL)
 		f->refs++;
-	fd_table_set(u->fd, f != NULL ? f : FD_OTHER);
+	if (u->delayed)
+		file_note_delayed(u->fd, u->stx.stx_ino);
+	fd_table_set(u->fd, f != NULL ? f : u->delayed ? FD_UNKNOWN : FD_OTHER);
 	return f;
 }
 
@@ -118,10 +138,36 @@ use_guarded(void *arg)
 	struct file *f = use_file(u);
 
 	u->found = f != NULL;
+	if (f != NULL)
+		f->size = u->stx.stx_size;
 	if (f != NULL && u->work != NULL)
 		u->work(f, u->arg);
 	if (f != NULL)
 		file_put(f);
+}
+
+/* dfuse has to know that a library has the descriptor, or else no process of the node would write
+ * the file directly. The library itself adopts it at the first call that it serves. */
+static bool
+is_left_to_mount(const struct use *u)
+{
+	const struct mount *m = NULL;
+	int saved_errno = errno;
+	struct il_object object;
+
+	if (u->call != NULL && (u->opened || fd_table_get(u->fd) == FD_UNKNOWN) &&
+	    mount_possible(dev_of(&u->stx)))
+		m = mount_find(dev_of(&u->stx), (struct spot){.fd = u->fd});
+	if (m == NULL || !mount_keeps_files(m))
+		return false;
+	if (!u->opened)
+		return file_uses_mount(u->fd, &u->stx, u->call);
+	if (u->answer == NULL && !m->info.delays)
+		ioctl(u->fd, IL_IOC_ADOPT | IL_ADOPT_UNLESS_DELAYED, &object);
+	errno = saved_errno;
+	file_note_delayed(u->fd, 0);
+	fd_table_set(u->fd, FD_UNKNOWN);
+	return true;
 }
 
 static bool
@@ -131,21 +177,28 @@ use_run(struct use *u)
 		return false;
 	if (S_ISREG(u->stx.stx_mode) &&
 	    (mount_possible(dev_of(&u->stx)) || standalone_configured()))
-		return guard_run(use_guarded, u) && u->found;
+		return !is_left_to_mount(u) && guard_run(use_guarded, u) && u->found;
 	if (fd_table_get(u->fd) != FD_HIDDEN)
 		fd_table_set(u->fd, FD_OTHER);
 	return false;
 }
 
 bool
-file_run(int fd, void (*work)(struct file *f, void *arg), void *arg)
+file_run_io(int fd, const struct data_call *call, void (*work)(struct file *f, void *arg),
+	    void *arg)
 {
 	const struct file *known = fd_table_get(fd);
 
 	/* Without a mount a stale FD_OTHER would make calls fail. */
 	if ((known == FD_OTHER && !standalone_configured()) || known == FD_HIDDEN)
 		return false;
-	return use_run(&(struct use){.fd = fd, .work = work, .arg = arg});
+	return use_run(&(struct use){.fd = fd, .call = call, .work = work, .arg = arg});
+}
+
+bool
+file_run(int fd, void (*work)(struct file *f, void *arg), void *arg)
+{
+	return file_run_io(fd, NULL, work, arg);
 }
 
 /* A profiler knows a file from the call that opened it, and records the name given there. */
@@ -235,12 +288,11 @@ opening_begin(struct opening *o)
 {
 	o->nr = 0;
 	o->wanted = guard_current == NULL && kernel_only_depth == 0;
-	o->later = o->wanted && files_begin_on_mount();
-	if (!o->wanted || o->later || mount_first() == NULL)
+	if (!o->wanted || mount_first() == NULL)
 		return;
 	o->tid = (uint32_t)gettid();
 	for (struct mount *m = mount_first(); m != NULL && o->nr < OPENING_MOUNT_NR; m = m->next) {
-		if (!mount_alive(m))
+		if (!mount_alive(m) || m->info.delays)
 			continue;
 		o->mailboxes[o->nr] = mailbox_claim(m, o->tid, IL_OPENS);
 		o->nr += o->mailboxes[o->nr] != NULL;
@@ -268,13 +320,11 @@ opening_end(struct opening *o, int fd)
 		fd_table_set(fd, FD_UNKNOWN);
 		return;
 	}
-	if (o->later) {
-		file_adopt_later(fd);
-	} else if (use_run(&(struct use){
-		       .fd = fd, .opened = true, .answer = answered ? &answer : NULL})) {
+	if (use_run(&(struct use){.fd = fd,
+				  .opened = true,
+				  .answer = answered ? &answer : NULL,
+				  .call = &(struct data_call){0}}))
 		count(COUNT_OPEN);
-		choice_file_adopted();
-	}
 }
 
 int

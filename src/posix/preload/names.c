@@ -102,27 +102,6 @@ statx_from_dfs(const struct stat *st, daos_obj_id_t oid, dev_t dev, struct statx
 	};
 }
 
-/* A name that the process asks for again and again is better off in the kernel's cache. Each
- * record has half of a name's hash, and a deadline. */
-enum { RECENT_NR = 4096, RECENT_MS = 1000 };
-static _Atomic uint64_t recent[RECENT_NR];
-
-static bool
-asked_lately(const struct name *n)
-{
-	uint64_t record = recent[(n->hash >> 32) % RECENT_NR];
-
-	return record >> 32 == n->hash >> 32 && il_before((uint32_t)record, RECENT_MS);
-}
-
-static void
-asked_now(const struct name *n, bool found)
-{
-	if ((found ? n->mount->info.attr_ms : n->mount->info.missing_ms) > 0)
-		recent[(n->hash >> 32) % RECENT_NR] =
-		    n->hash >> 32 << 32 | (il_now_ms() + RECENT_MS);
-}
-
 /* The kernel follows links, and knows whether something is mounted on a directory. dfuse follows
  * links to other containers, and knows the size of a file whose writes it delays, and the time of a
  * directory that is not stored yet. */
@@ -137,7 +116,6 @@ stat_work(struct name *n, void *arg)
 	int err =
 	    libdfs.dfs_lookup_rel(n->dfs, n->parent, n->last, O_PATH | O_NOFOLLOW, &obj, NULL, &st);
 
-	asked_now(n, err == 0);
 	if (err != 0)
 		return err;
 	if (S_ISREG(st.st_mode))
@@ -165,9 +143,8 @@ names_stat(int dir_fd, const char *path, int flags, struct statx *ret_stx, int *
 	struct name n;
 
 	if ((flags & ~(AT_SYMLINK_NOFOLLOW | AT_NO_AUTOMOUNT | AT_EMPTY_PATH)) != 0 ||
-	    every_stat_uses_mount() || !name_locate(dir_fd, path, &n) || stat_uses_mount(n.mount) ||
-	    name_cached(&n) || asked_lately(&n) ||
-	    !name_run(&n, X_OK, stat_work, ret_stx, ENOENT, ret))
+	    every_mount_caches() || !name_locate(dir_fd, path, &n) || mount_caches(n.mount) ||
+	    name_cached(&n) || !name_run(&n, X_OK, stat_work, ret_stx, ENOENT, ret))
 		return false;
 	count(COUNT_STAT);
 	return true;

@@ -37,6 +37,7 @@ struct file {
 	struct il_file *shared; /* likewise */
 	struct il_object object;
 	dfs_obj_t *_Atomic obj; /* opened at the first use */
+	_Atomic uint64_t size;  /* as the kernel last knew it */
 	_Atomic off_t read_end; /* where the last read ended */
 	int flags;              /* without a mount: those of open() */
 	char *path;             /* without a mount: where it was opened */
@@ -84,21 +85,28 @@ bool standalone_refuses(int fd);
 
 /* --- choice.c: where the mount is faster --- */
 
+/* A read or a write, or with 0 bytes an open. */
+struct data_call {
+	bool write;
+	off_t off; /* or AT_POSITION */
+	size_t bytes;
+};
+
 void choice_init(void);
-/* Count a call by name in a directory. True: leave it to the mount. */
-bool names_use_mount(const struct mount *m, uint64_t dir_ino);
-/* The same for a call that changes a name there, and for stat. */
+/* Such a mount answers stat, and the rules below apply to it. */
+bool mount_caches(const struct mount *m);
+bool every_mount_caches(void);
 bool change_uses_mount(const struct mount *m, uint64_t dir_ino);
-bool stat_uses_mount(const struct mount *m);
-/* These two spare a call the search for its directory, which costs as much as a cached stat. */
-bool every_stat_uses_mount(void);
-bool change_stays_on_mount(void);
-void choice_file_adopted(void);
-/* True: open() adopts nothing, and passes its descriptor to file_adopt_later(). */
-bool files_begin_on_mount(void);
-void file_adopt_later(int fd);
-/* Before a read or write. After enough of them the descriptor is adopted. */
-void file_count_io(int fd, size_t bytes);
+/* Do the rules for files apply? */
+bool mount_keeps_files(const struct mount *m);
+/* Such a call does not end the write-behind of its file. */
+bool call_is_small(const struct data_call *call);
+/* For a descriptor that the library has not adopted. */
+bool file_uses_mount(int fd, const struct statx *stx, const struct data_call *call);
+/* dfuse delays the writes of the descriptor's file; with 0, that is not known. */
+void file_note_delayed(int fd, uint64_t ino);
+/* Has the node read all of a file that nobody changes? */
+bool read_uses_mount(const struct file *f, int fd, int flags, uint64_t size);
 
 /* --- report.c --- */
 
@@ -161,6 +169,9 @@ struct file *file_new(const struct statx *stx);
 void file_put(struct file *f);
 /* If the library does the I/O of fd, call work in a guard. work may be NULL. */
 bool file_run(int fd, void (*work)(struct file *f, void *arg), void *arg);
+/* The same for a read or a write, which may be left to the mount. */
+bool file_run_io(int fd, const struct data_call *call, void (*work)(struct file *f, void *arg),
+		 void *arg);
 /* NULL if that fails. */
 dfs_obj_t *object_open(dfs_t *dfs, struct il_object *object);
 /* Connect and open the file's object if that is yet to be done. NULL: use the mount. */
@@ -177,7 +188,6 @@ struct opening {
 	uint32_t nr;
 	uint32_t tid;
 	bool wanted;
-	bool later; /* files_begin_on_mount() */
 };
 void opening_begin(struct opening *o);
 /* fd: the result. Keeps errno. */
@@ -241,6 +251,8 @@ bool position_advance_alone(int fd, off_t from, size_t len);
 /* Serve a small sequential read from a larger one. False: read it the plain way. */
 bool read_ahead(struct file *f, int fd, void *buf, size_t len, off_t off, size_t *ret_bytes,
 		bool *ret_failed);
+/* May the node keep data of the file? With ask, dfuse gets the delegation. */
+bool file_may_keep(const struct file *f, int fd, bool ask);
 void read_ahead_forked(void);
 
 /* --- streams.c --- */

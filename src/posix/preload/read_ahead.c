@@ -89,12 +89,12 @@ window_fill(struct window *w, struct file *f, off_t off, size_t len)
 	return true;
 }
 
-static bool
-may_keep(const struct file *f, int fd, bool wanted)
+bool
+file_may_keep(const struct file *f, int fd, bool ask)
 {
 	if (!f->mount->info.coherent)
 		return f->mount->info.data_ms != 0;
-	if (wanted && !il_before(f->shared->read_ms, IL_LEASE_MS) &&
+	if (ask && !il_before(f->shared->read_ms, IL_LEASE_MS) &&
 	    !il_before(f->shared->refused_ms, IL_REFUSED_MS))
 		ioctl(fd, IL_IOC_READ);
 	return il_before(f->shared->read_ms, IL_LEASE_MS);
@@ -107,7 +107,7 @@ read_ahead(struct file *f, int fd, void *buf, size_t len, off_t off, size_t *ret
 	bool sequential = off == f->read_end, served;
 	struct window *w;
 
-	if (len > SMALL_BYTES || !may_keep(f, fd, sequential))
+	if (len > SMALL_BYTES || !file_may_keep(f, fd, sequential))
 		return false;
 	w = window_take(f, sequential);
 	if (w == NULL)

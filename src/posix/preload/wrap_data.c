@@ -7,7 +7,6 @@ buffer_io(int fd, const void *buf, size_t len, off_t off, bool write, ssize_t *r
 	struct iovec iov = {.iov_base = (void *)buf, .iov_len = len};
 
 	pthread_testcancel();
-	file_count_io(fd, len);
 	return data_io(fd, &iov, 1, off, write, ret);
 }
 
@@ -17,7 +16,6 @@ vector_call(int fd, const struct iovec *iov, int nr, off_t off, bool write, ssiz
 {
 	if (guard_current != NULL)
 		return false;
-	file_count_io(fd, 0);
 	if (fd_table_get(fd) == FD_OTHER && !standalone_configured())
 		return false;
 	pthread_testcancel();

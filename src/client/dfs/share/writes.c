@@ -153,6 +153,12 @@ dfs_obj_lend(dfs_obj_t *obj, uint64_t *ret_until_ns)
 	return rc;
 }
 
+int
+dfs_obj_prepare_array(dfs_obj_t *obj)
+{
+	return array_prepare(obj->dfs, obj->inode, true, &(daos_handle_t){0});
+}
+
 void
 dfs_obj_lend_end(dfs_obj_t *obj)
 {
