@@ -40,7 +40,7 @@ enum deleg_op {
 	/* Of any user, with DELEG_EXTENDED: */
 	DELEG_LOOK,   /* only learn the time of a directory */
 	DELEG_OPEN,   /* get the open delegation of a file at its home */
-	DELEG_CHANGE, /* get or renew its write delegation there */
+	DELEG_CHANGE, /* get or renew its write delegation there, or that of a wide directory */
 	DELEG_RECALL, /* only recall its read delegations; with a tag, it has got a set-id bit */
 	DELEG_CLOSE,  /* end open and write delegations of files */
 	DELEG_FREE,   /* may a file be freed? */
@@ -54,7 +54,8 @@ enum deleg_req_flags {
 	DELEG_AT_ONCE = 1 << 3,  /* WAIT: only renew */
 	DELEG_EXTENDED = 1 << 4, /* request and reply have the fields of FEAT_DELEGATIONS */
 	DELEG_BRIEF = 1 << 5,    /* GET at a home: for DELEG_BRIEF_MS, without WAIT or RELEASE */
-	DELEG_REQ_FLAGS = 63,
+	DELEG_PART = 1 << 6,     /* GET: only that part of a directory whose key is given */
+	DELEG_REQ_FLAGS = 127,
 };
 
 enum deleg_rep_flags {
@@ -68,6 +69,7 @@ enum deleg_rep_flags {
 	DELEG_FREED = 1 << 4, /* OPEN: this target has allowed the file to be freed */
 	/* CHANGE: the file may have got a set-id bit lately. RECALL: the target has noted that. */
 	DELEG_SET_ID = 1 << 5,
+	DELEG_WIDE = 1 << 6, /* GET without DELEG_UNCHANGED: the directory has further groups */
 };
 
 /* A holder numbers its grants in ascending order, so that a late release ends no newer one. */
@@ -98,6 +100,28 @@ static inline bool
 deleg_is_home(daos_obj_id_t oid)
 {
 	return daos_obj_id2type(oid) == DAOS_OT_DKEY_UINT64;
+}
+
+/*
+ * A part of a directory is one entry, or with an empty name its time (FEAT_DIRECTORIES). It has an
+ * id, whose lo is its key. The base and the extension of a directory give the same ids.
+ */
+static inline daos_obj_id_t
+deleg_part_id(daos_obj_id_t dir, const char *name, size_t len)
+{
+	uint64_t key = dir.lo * 0x9e3779b97f4a7c15ULL;
+
+	for (size_t i = 0; i < len; i++)
+		key = (key ^ key >> 29 ^ (uint8_t)name[i]) * 0xff51afd7ed558ccdULL + 1;
+	return (daos_obj_id_t){.lo = key,
+			       .hi = (uint64_t)DAOS_OT_AKEY_LEXICAL << OID_FMT_TYPE_SHIFT |
+				     (dir.hi & UINT32_MAX)};
+}
+
+static inline bool
+deleg_is_part(daos_obj_id_t oid)
+{
+	return daos_obj_id2type(oid) == DAOS_OT_AKEY_LEXICAL;
 }
 
 /* The grant of the open delegation that a read delegation becomes if it is not released. */

@@ -144,8 +144,9 @@ struct dfs {
 	_Atomic uint32_t open_names[DFS_NAME_SLOTS];
 	/* By name_slot() too: when a directory last lost such a name. */
 	_Atomic uint64_t vacated_ns[DFS_NAME_SLOTS];
-	struct atimes *_Atomic atimes; /* NULL until it is needed */
-	uint64_t atimes_since_ns;      /* 0: the container records no accesses */
+	struct atimes *_Atomic atimes;         /* NULL until it is needed */
+	uint64_t atimes_since_ns;              /* 0: the container records no accesses */
+	struct dir_writes *_Atomic dir_writes; /* NULL until it is needed */
 	struct orphans *orphans;
 	uint32_t orphan_object_nr;   /* 0: the superblock has the orphans */
 	_Atomic uint64_t rd_fac;     /* of the container, plus 1; 0: not known yet */
@@ -167,6 +168,7 @@ struct measure {
 	uint64_t changed;  /* an epoch, or with E_STAMPED a time in ns */
 	uint64_t cover;    /* files: the delegs_cover() that it was read under, or 0 */
 	uint64_t asked_ns; /* files */
+	uint64_t ahead_ns; /* directories: a time to show that is not before the real one, or 0 */
 	uint32_t chunk_nr; /* at least those that hold data */
 	bool told;         /* directories: a caller has seen changed */
 };

@@ -121,10 +121,14 @@ call_run(struct call *c)
 /* --- getting --- */
 
 static bool
-shape_fits(const struct oclass_shape *shape, daos_obj_id_t oid, bool write)
+shape_fits(const struct obj *obj, daos_obj_id_t oid, bool write)
 {
+	const struct oclass_shape *shape = &obj->shape;
+	bool may_be_wide = !write && usage_is_directory(oid) &&
+			   (pool_features(obj->cont->pool) & FEAT_DIRECTORIES) != 0;
+
 	return (deleg_possible(oid) || (deleg_is_home(oid) && !write)) &&
-	       !oclass_is_ec(daos_obj_id2class(oid)) && shape->group_nr == 1 &&
+	       !oclass_is_ec(daos_obj_id2class(oid)) && (shape->group_nr == 1 || may_be_wide) &&
 	       (!write || shape->group_size <= DELEG_MEMBERS_MAX);
 }
 
@@ -172,6 +176,7 @@ member_ask(void *arg, uint32_t i)
 		deleg->files = rep.files;
 		deleg->time_ns = rep.time_ns;
 		deleg->version = rep.version;
+		deleg->wide = (rep.flags & DELEG_WIDE) != 0;
 		deleg->unchanged = (rep.flags & DELEG_UNCHANGED) != 0;
 	}
 	return 0;
@@ -187,10 +192,16 @@ members_choose(struct getting *g)
 	const struct call *c = &g->call;
 	uint32_t most = (deleg->flags & DELEG_WRITE) != 0 ? DELEG_MEMBERS_MAX : 1, nr = 0;
 	bool optional = (deleg->flags & (DELEG_NEW | DELEG_RECLAIM)) == 0;
+	uint32_t group = 0;
+	daos_key_t dkey;
 
+	if (deleg->name != NULL) {
+		d_iov_set(&dkey, (void *)deleg->name, strlen(deleg->name));
+		group = obj_group_of(c->obj, &dkey);
+	}
 	for (uint32_t i = 0; i < c->obj->shape.group_size && nr < most; i++) {
 		struct obj_target target;
-		int rc = obj_layout_target(c->obj, c->layout, 0, i, &target);
+		int rc = obj_layout_target(c->obj, c->layout, group, i, &target);
 
 		if (rc != 0)
 			return rc;
@@ -203,7 +214,7 @@ members_choose(struct getting *g)
 			return -DER_UNREACH;
 		deleg->targets[nr] = (struct dc_deleg_target){target.rank, target.index};
 		deleg->eras[nr] = 0;
-		g->shards[nr++] = i;
+		g->shards[nr++] = group * c->obj->shape.group_size + i;
 	}
 	deleg->target_nr = nr;
 	return nr > 0 ? 0 : -DER_UNREACH;
@@ -215,9 +226,8 @@ get_fn(struct call *c)
 	struct getting *g = container_of(c, struct getting, call);
 	struct dc_deleg *deleg = g->deleg;
 	uint32_t kept = 0;
-	int rc = shape_fits(&c->obj->shape, c->oid, (deleg->flags & DELEG_WRITE) != 0)
-		     ? members_choose(g)
-		     : -DER_NOSYS;
+	int rc = shape_fits(c->obj, c->oid, (deleg->flags & DELEG_WRITE) != 0) ? members_choose(g)
+									       : -DER_NOSYS;
 
 	g->rc = 0;
 	deleg->map_ver = c->map_ver;
@@ -275,7 +285,7 @@ dc_right_possible(daos_handle_t coh, daos_obj_id_t oid, bool write)
 	if (cont == NULL)
 		return false;
 	if (obj_open_any(cont, oid, DAOS_OO_RO, &obj) == 0) {
-		fits = shape_fits(&obj->shape, oid, write) && (!write || is_whole(obj));
+		fits = shape_fits(obj, oid, write) && (!write || is_whole(obj));
 		obj_unref(obj);
 	}
 	cont_hdl_put(client, coh);
@@ -547,12 +557,14 @@ member_call(struct asking *g, const struct obj_target *target, uint32_t shard)
 	return rc;
 }
 
-/* The first member in service answers. Any member may have the open delegation of an entry. */
+/* The first member in service answers. Any member may have the open delegation of an entry, or
+ * the read delegation of a directory. */
 static int co_fn
 ask_fn(struct call *c)
 {
 	struct asking *g = container_of(c, struct asking, call);
 	const char *name = g->q->name;
+	bool asks_all = name != NULL || (g->q->op == DELEG_CHANGE && deleg_possible(c->oid));
 	uint32_t size = c->obj->shape.group_size, group = 0;
 	int rc = -DER_NONEXIST;
 
@@ -572,7 +584,7 @@ ask_fn(struct call *c)
 		if (target.absent)
 			continue;
 		rc = member_call(g, &target, group * size + i);
-		if (rc != 0 || name == NULL || (g->q->flags & DELEG_OPENED) != 0)
+		if (rc != 0 || !asks_all || (g->q->flags & DELEG_OPENED) != 0)
 			break;
 	}
 	return rc;

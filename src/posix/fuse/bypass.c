@@ -203,6 +203,9 @@ bypass_getxattr(fuse_req_t req, struct node *n, const char *name, size_t size)
 	} else if (strcmp(name, IL_XATTR_OBJECT) != 0) {
 		reply_handle(req, name, size);
 	} else if (bypass_describe(n, &object) == 0) {
+		if (S_ISDIR(n->mode) &&
+		    il_before(il_dir_of(d->bypass.shared, object.ino)->crowded_ms, IL_HINT_MS))
+			dfs_dir_give_way(n->obj);
 		reply_value(req, &object, sizeof(object), size);
 	} else {
 		fuse_reply_err(req, ENODATA);

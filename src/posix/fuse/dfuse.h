@@ -211,8 +211,9 @@ struct node {
 			uint64_t
 			    stamped_ns;   /* when a request last waited for its time to be stored */
 			uint64_t kept_ns; /* when the kernel last got time for a name in it */
-			uint64_t moving_ns; /* until then it gets none, because of a rename */
-			bool renaming;      /* nor does it get any during one */
+			uint64_t file_kept_ns; /* the same for one that may be a file's */
+			uint64_t moving_ns;    /* until then it gets none, because of a rename */
+			bool renaming;         /* nor does it get any during one */
 			struct dir_name *dir_name; /* may be NULL */
 		};
 	};

@@ -95,6 +95,8 @@ static struct kept *
 name_add_locked(struct node *dir, const char *name, const struct dfs_trust *t)
 {
 	dir->kept_ns = dfuse_now_ns();
+	if (!deleg_is_part(t->by[0]))
+		dir->file_kept_ns = dir->kept_ns;
 	return kept_add_locked(dir, name, t, NAME_MS);
 }
 
@@ -149,16 +151,19 @@ sleep_until(struct dfuse *d, uint64_t until_ns)
 
 /* Names tend to leave one after another, so only the first of them waits. */
 void
-keep_move_begin(struct node *from, struct node *to, const char *new_name)
+keep_move_begin(struct node *from, const char *name, struct node *to, const char *new_name)
 {
 	struct dfuse *d = from->vol->d;
 	uint64_t now_ns = dfuse_now_ns(), until_ns = now_ns + (NAME_MS + TICKS_MS) * MS_NS;
 	struct dfs_trust trust;
-	bool kept, safe;
+	struct node *n = node_by_name(from, name);
+	bool is_file = n != NULL && !S_ISDIR(n->mode), kept, safe;
 
+	if (n != NULL)
+		node_forget(n, 1);
 	dfuse_lock(d);
 	from->renaming = true;
-	kept = from->kept_ns + KEEP_MS * MS_NS > now_ns;
+	kept = (is_file ? from->file_kept_ns : from->kept_ns) + KEEP_MS * MS_NS > now_ns;
 	dfuse_unlock(d);
 	/* A further lookup asks for the delegation. */
 	if (kept && !dfs_name_trust(to->obj, NULL, to->obj->oid, &trust))
@@ -166,10 +171,10 @@ keep_move_begin(struct node *from, struct node *to, const char *new_name)
 	dfuse_lock(d);
 	safe = dfs_name_trust(to->obj, NULL, to->obj->oid, &trust) && trust.until_ns >= until_ns &&
 	       (!kept || name_add_locked(to, new_name, &trust) != NULL);
-	if (!safe) {
+	if (!safe)
 		from->moving_ns = now_ns + KEEP_MS * MS_NS;
-		from->kept_ns = 0;
-	}
+	if (!safe && kept)
+		from->kept_ns = from->file_kept_ns = 0;
 	dfuse_unlock(d);
 	if (kept && !safe)
 		sleep_until(d, until_ns);

@@ -19,7 +19,7 @@ double keep_attrs_locked(struct node *n);
 void keep_data_locked(struct node *n, struct il_file *file);
 /* Call both around a rename, with which the kernel moves a name that it keeps. The first waits
  * until the name has expired, unless a delegation vouches for the new one. */
-void keep_move_begin(struct node *from, struct node *to, const char *new_name);
+void keep_move_begin(struct node *from, const char *name, struct node *to, const char *new_name);
 void keep_move_end(struct node *from);
 
 /* The running request has been answered. */

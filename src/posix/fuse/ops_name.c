@@ -537,9 +537,9 @@ op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t newpar
 
 	request_insist(); /* who gives up does not learn which name it has */
 	if (keeps)
-		keep_move_begin(from, to, newname);
+		keep_move_begin(from, name, to, newname);
 	if (keeps && flags == RENAME_EXCHANGE)
-		keep_move_begin(to, from, name);
+		keep_move_begin(to, newname, from, name);
 	if (rc == 0)
 		rc = dfs_rename(from->vol->dfs, from->obj, name, to->obj, newname, flags, e);
 	keep_move_end(from);

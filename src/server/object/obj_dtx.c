@@ -460,6 +460,7 @@ obj_keep_update_handle(struct rpc_in *in, void *arg)
 	obj_scratch_init(&scratch);
 	dtx_commits_decode(in->body, in->body_len, &commits);
 	rc = obj_rw_decode(commits.rest, commits.rest_len, &scratch, &m);
+	obj_changes_only(in, &m.dkey);
 	if (rc == 0)
 		rc = keep_check(&m.head);
 	if (rc == 0)
@@ -515,6 +516,7 @@ obj_keep_punch_handle(struct rpc_in *in, void *arg)
 	obj_scratch_init(&scratch);
 	dtx_commits_decode(in->body, in->body_len, &commits);
 	rc = obj_punch_decode(commits.rest, commits.rest_len, &scratch, &m);
+	obj_changes_only(in, rc == 0 && m.has_dkey ? &m.dkey : NULL);
 	if (rc == 0)
 		rc = keep_check(&m.head);
 	if (rc == 0)

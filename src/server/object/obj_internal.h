@@ -17,7 +17,15 @@ struct obj_frame {
 	bool remains; /* a fetch from a lost group */
 	struct cont_update update;
 	struct delegs_pass pass;
+	const daos_key_t *dkey;
 };
+
+/* Before obj_begin(): the request changes nothing else, so it recalls fewer delegations. */
+static inline void
+obj_changes_only(struct rpc_in *in, const daos_key_t *dkey)
+{
+	((struct obj_frame *)in->priv)->dkey = dkey;
+}
 
 static inline bool
 obj_of_remains(const struct rpc_in *in)

@@ -110,8 +110,10 @@ static int co_fn
 punch_serve(struct obj_svc *svc, struct rpc_in *in, const struct obj_punch *m,
 	    struct cont_shard **ret_cont, struct obj_punch_rep *rep)
 {
-	int rc = obj_begin(svc, in, &m->head, CAP_WRITE, ret_cont);
+	int rc;
 
+	obj_changes_only(in, m->has_dkey ? &m->dkey : NULL);
+	rc = obj_begin(svc, in, &m->head, CAP_WRITE, ret_cont);
 	if (rc != 0)
 		return rc;
 	if (m->groups == OBJ_PUNCH_ALONE && summary_possible(m->head.oid)) {

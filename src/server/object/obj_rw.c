@@ -323,6 +323,7 @@ obj_update_handle(struct rpc_in *in, void *arg)
 	if (rc == 0) {
 		obj_rw_from_client(&m);
 		(void)obj_rw_bytes(&m, &obj_share(in)->bytes);
+		obj_changes_only(in, &m.dkey);
 		rc = obj_begin(svc, in, &m.head, CAP_WRITE, &cont);
 	}
 	if (rc == 0)

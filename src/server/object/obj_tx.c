@@ -404,8 +404,10 @@ change_admit(struct obj_svc *svc, const struct tx_list *l, struct rpc_in *in,
 	const struct obj_punch *punch =
 	    l->ops[i].kind != TX_OP_UPDATE ? &l->changes[i].punch : NULL;
 	daos_obj_id_t oid = change_head(l, i)->oid;
-	int rc = obj_delegs_admit(svc, in, cont, &l->m->head, oid, true);
+	int rc;
 
+	obj_changes_only(in, change_dkey(l, i));
+	rc = obj_delegs_admit(svc, in, cont, &l->m->head, oid, true);
 	if (rc == 0 && punch == NULL)
 		rc = obj_dir_layout_admit(svc, in, cont, &l->m->head, &l->changes[i].rw);
 	if (rc == 0 && punch != NULL &&

@@ -140,6 +140,7 @@ static int
 change_time(struct change *c)
 {
 	int rc = change_part(c, 0);
+	struct dfs_entry e;
 
 	if (rc != EDIT_ARRAY)
 		return rc;
@@ -147,7 +148,9 @@ change_time(struct change *c)
 	if (S_ISREG(c->inode->type) && c->inode->open != NULL)
 		atomic_store(&c->inode->open->wrote_ns, 0);
 	dfs_unlock(DFS_LOCK_INODES);
-	rc = inode_measure(c->dfs, c->inode);
+	e = inode_entry(c->inode);
+	rc = S_ISDIR(e.mode) ? dir_measure(c->dfs, c->inode, &e, true)
+			     : inode_measure(c->dfs, c->inode);
 	dfs_lock(DFS_LOCK_INODES);
 	c->changed = c->inode->measure.changed;
 	dfs_unlock(DFS_LOCK_INODES);

@@ -127,7 +127,9 @@ entry_to_stat(const dfs_t *dfs, const struct dfs_entry *e, const struct measure 
 			    used > m->size)
 				used = m->size;
 		}
-		if (changed_since(e, m, &t))
+		if (m->ahead_ns != 0)
+			stat_changed(st, time_of_ns(max(m->ahead_ns, m->changed)));
+		else if (changed_since(e, m, &t))
 			stat_changed(st, t);
 	}
 	st->st_blocks = (blkcnt_t)(used / BLOCK_BYTES + (used % BLOCK_BYTES != 0));
@@ -182,12 +184,12 @@ measure_is_final(dfs_t *dfs, const struct dfs_inode *inode)
 	return told;
 }
 
-static int
-dir_measure(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e)
+int
+dir_measure(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e, bool exact)
 {
 	bool stamped = (e->flags & E_STAMPED) != 0;
 	struct measure m = {0};
-	int rc = stamped ? delegs_stamp(inode, &m.changed) : DELEGS_MISS;
+	int rc = stamped ? delegs_stamp(inode, exact, &m) : DELEGS_MISS;
 
 	if (rc == DELEGS_MISS) {
 		uint64_t asked_ns = mono_ns();
@@ -199,7 +201,7 @@ dir_measure(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e)
 	if (rc != 0)
 		return rc;
 	m.told = true;
-	if (stamped)
+	if (stamped && m.ahead_ns == 0)
 		stamp_recheck(dfs, inode, m.changed);
 	dfs_lock(DFS_LOCK_INODES);
 	/* This mount's last stamp may still be on its way. */
@@ -249,7 +251,7 @@ inode_measure(dfs_t *dfs, struct dfs_inode *inode)
 		atime_refresh(dfs, &e);
 	if (rc != 0 || !entry_is_measured(&e) || measure_is_final(dfs, inode))
 		return rc;
-	return S_ISDIR(e.mode) ? dir_measure(dfs, inode, &e) : file_measure(dfs, inode, &e);
+	return S_ISDIR(e.mode) ? dir_measure(dfs, inode, &e, false) : file_measure(dfs, inode, &e);
 }
 
 struct refresh {
@@ -282,6 +284,7 @@ inode_refresh(dfs_t *dfs, struct dfs_inode *inode, uint8_t *body)
 		return rc != 0 ? rc : r.rc[0];
 	atime_refresh(dfs, &r.e);
 	return ((was.flags ^ r.e.flags) & (E_SMALL | E_STAMPED)) != 0 ||
+		       (S_ISDIR(was.mode) && was.serial != r.e.serial && dfs->delegs != NULL) ||
 		       ((was.flags | r.e.flags) & E_DELAYED) != 0
 		   ? inode_measure(dfs, inode)
 		   : r.rc[1];

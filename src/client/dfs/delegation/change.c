@@ -84,6 +84,7 @@ direct_begin(struct delegs *r, struct change *ch)
 			item->torn = true;
 		c->punch_nr += item == NULL;
 		c->busy_nr++;
+		part_clear(r, ch->oid, ch->name);
 		c->change_nr = ++r->counter;
 		seq = r->seq;
 	}
@@ -102,6 +103,17 @@ is_refusal(int rc)
 
 /* A request that was given up may still be executed, and would recall nothing. */
 static void
+doubt(struct delegs *r, struct cached *c)
+{
+	if (c == NULL)
+		return;
+	cached_clear(r, c);
+	c->version = 0;
+	c->retry_ns[0] = c->retry_ns[1] = mono_ns() + DOUBT_MS * MS_NS;
+	deleg_leave(r, c, false);
+}
+
+static void
 direct_apply(struct delegs *r, const struct change *ch, int rc)
 {
 	struct cached *c = cached_find(r, ch->oid, false);
@@ -118,10 +130,10 @@ direct_apply(struct delegs *r, const struct change *ch, int rc)
 	} else if (rc == 0 && item != NULL) {
 		item_forget(r, item);
 	} else if (deleg_possible(c->oid)) {
-		cached_clear(r, c);
-		c->version = 0;
-		c->retry_ns[0] = c->retry_ns[1] = mono_ns() + DOUBT_MS * MS_NS;
-		deleg_leave(r, c, false);
+		doubt(r, c);
+		doubt(r, cached_find(r, deleg_part_id(c->oid, "", 0), rc != 0));
+		doubt(r,
+		      cached_find(r, deleg_part_id(c->oid, ch->name, strlen(ch->name)), rc != 0));
 	}
 }
 
@@ -131,6 +143,7 @@ direct_unmark(struct delegs *r, const struct change *ch)
 	struct cached *c = cached_find(r, ch->oid, false);
 	struct item *item = ch->kind != CHANGE_PUNCH ? item_find(r, c, ch->name, false) : NULL;
 
+	part_clear(r, ch->oid, ch->name);
 	c->busy_nr--;
 	c->punch_nr -= item == NULL;
 	c->change_nr = ++r->counter;

@@ -81,8 +81,8 @@ void delegs_listing_end(struct dfs_inode *dir, uint64_t begun, const struct dire
 			const struct dfs_entry *entries, uint32_t nr);
 /* False if the cache does not know. A directory with more than `most` names has -1. */
 bool delegs_subdirs(struct dfs_inode *dir, uint32_t most, int *ret_nr);
-/* DELEGS_MISS: no delegation covers the time. */
-int delegs_stamp(struct dfs_inode *dir, uint64_t *ret_ns);
+/* Set m->changed, or unless it has to be exact m->ahead_ns. DELEGS_MISS. */
+int delegs_stamp(struct dfs_inode *dir, bool exact, struct measure *m);
 /* This mount has changed the directory at ns; or with asked_ns, has read that from the servers. */
 void delegs_stamp_note(struct dfs_inode *dir, uint64_t ns, uint64_t asked_ns);
 /* Store that time with the delayed changes. False: the caller has to. */

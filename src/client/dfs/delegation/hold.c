@@ -3,7 +3,8 @@
 #include "client/dfs/older_pools/older_pools.h"
 
 enum {
-	MISSES_MIN = 2, /* one lookup is cheaper than a delegation */
+	MISSES_MIN = 2,      /* one lookup is cheaper than a delegation */
+	PART_MISSES_MIN = 6, /* more than a stat and an rmdir of a directory make */
 	REFUSED_MS = 1000,
 	YOUNG_MS = 500,
 	FAILED_MS = 5000,
@@ -117,8 +118,10 @@ is_worth_asking(struct delegs *r, struct cached *c, enum want want, uint64_t key
 		return (c->state == DELEG_NONE || (c->files >> key & 1) == 0) &&
 		       (now_ns >= c->retry_ns[0] || (c->refused >> key & 1) == 0);
 	if ((c->state == DELEG_HELD && (!write || c->write)) || now_ns < c->retry_ns[write] ||
-	    (write && !log_may_grow(r)))
+	    (write && (c->wide || !log_may_grow(r))))
 		return false;
+	if (want == WANT_PART)
+		return r->link_nr < LINKS_MANY && ++c->miss_nr >= PART_MISSES_MIN;
 	if (c->version != 0 || want == WANT_ALL || write)
 		return true;
 	if (want == WANT_TIME)
@@ -157,16 +160,18 @@ granted(struct delegs *r, struct cached *c, const struct dc_deleg *deleg, uint64
 	if (!deleg->unchanged || c->version == 0) {
 		cached_clear(r, c);
 		c->known_ns = mono_ns();
+		c->wide = deleg->wide;
 	}
 	/* The target would still know the time of any change in so young a directory. */
 	if (deleg->user != 0 && deleg->time_ns == 0 && !deleg->opened && c->version == 0 &&
-	    c->born_ns != 0 && mono_ns() - c->born_ns < YOUNG_MS * MS_NS)
+	    !c->wide && c->born_ns != 0 && mono_ns() - c->born_ns < YOUNG_MS * MS_NS)
 		c->complete = c->stamp_known = true;
-	if (deleg->time_ns != 0) {
+	if (deleg->time_ns != 0 && !c->wide) {
 		c->stamp_ns = max(c->stamp_ns, deleg->time_ns);
 		c->stamp_known = true;
 	}
-	c->version = deleg->version;
+	c->version = deleg_is_part(c->oid) ? 0 : deleg->version;
+	c->looks = (struct looks){0};
 	c->grantor = deleg->targets[0];
 	c->files = deleg->files;
 	c->opened = deleg->opened;
@@ -258,18 +263,26 @@ obtain(struct slot s, enum want want, uint64_t key)
 				 .flags = want == WANT_WRITE ? DELEG_WRITE : 0,
 				 .user = delegs_user(r),
 				 .key = key};
+	daos_obj_id_t id = s.oid;
 	uint64_t sent_ns;
 	struct cached *c;
 	uint32_t tenure;
 	bool has;
 	int rc;
 
-	if (dc_job_self() == NULL || (s.dir != NULL && dir_is_widened(s.dir) && s.dfs->epoch == 0))
+	if (dc_job_self() == NULL || (want == WANT_WRITE && dir_is_widened(s.dir)))
 		return false;
+	if (want == WANT_PART) {
+		id = deleg_part_id(s.oid, s.key, strlen(s.key));
+		deleg.flags = DELEG_PART;
+		deleg.key = id.lo;
+		deleg.name = s.key[0] != '\0' ? s.key : NULL;
+		s.oid = deleg.name != NULL ? slot_object(s) : s.oid;
+	}
 	if (want == WANT_WRITE)
 		older_room_check(r);
 	delegs_lock(r);
-	c = cached_find(r, s.oid, want != WANT_KNOWN);
+	c = cached_find(r, id, want != WANT_KNOWN);
 	has = is_worth_asking(r, c, want, key);
 	if (has && s.dfs->epoch != 0) {
 		tenure_begin(r, c);
@@ -279,6 +292,7 @@ obtain(struct slot s, enum want want, uint64_t key)
 		deleg.session = r->session;
 		deleg.grant = ++r->grant;
 		deleg.version = c->version;
+		c->group_nr = dir_group_nr(s.oid);
 		if (want == WANT_FILE && c->state == DELEG_NONE && r->link_nr >= LINKS_MANY)
 			deleg.flags = DELEG_BRIEF;
 	}
@@ -324,6 +338,8 @@ obtain(struct slot s, enum want want, uint64_t key)
 bool
 deleg_obtain(struct slot s, enum want want)
 {
+	if (want == WANT_PART && (s.dir == NULL || !dc_dirs_enabled(s.dfs->coh)))
+		return false;
 	return obtain(s, want, 0);
 }
 
@@ -345,6 +361,38 @@ delegs_others_open(struct slot s)
 	opened = c != NULL && c->opened;
 	delegs_unlock(r);
 	return opened;
+}
+
+/* Returns whether the targets may still count the mount as a holder. */
+static bool
+give_way(struct delegs *r, daos_obj_id_t id)
+{
+	struct cached *c;
+	bool holds;
+
+	delegs_lock(r);
+	c = cached_find(r, id, true);
+	holds = c != NULL && (c->getting || c->state != DELEG_NONE);
+	if (c != NULL) {
+		c->retry_ns[0] = max(c->retry_ns[0], mono_ns() + REFUSED_MS * MS_NS);
+		deleg_leave(r, c, false);
+	}
+	delegs_unlock(r);
+	if (holds)
+		jobs_start(r);
+	return holds;
+}
+
+void
+dfs_dir_give_way(dfs_obj_t *dir)
+{
+	struct delegs *r = dir->dfs->delegs;
+	uint64_t pause_ns = 0;
+
+	while (r != NULL && r->dfs->epoch == 0 &&
+	       (give_way(r, dir->oid) || give_way(r, deleg_part_id(dir->oid, "", 0))) &&
+	       jobs_pause(&pause_ns) == 0)
+		;
 }
 
 /* --- claiming --- */

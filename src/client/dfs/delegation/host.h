@@ -49,6 +49,9 @@ bool dfs_data_trust(dfs_obj_t *obj, struct dfs_trust *ret_trust);
  * mount has no read delegation of the file. obtain: ask for one. */
 uint64_t dfs_obj_cover(dfs_obj_t *obj, bool obtain);
 
+/* Other processes of the node are about to change names there. Release what they would recall. */
+void dfs_dir_give_way(dfs_obj_t *dir);
+
 /* NULL: the directory has to be listed by the servers. The caller frees the result. */
 struct dfs_listing *dfs_listing_get(dfs_obj_t *dir);
 /* As dfs_readdir_entries(). */

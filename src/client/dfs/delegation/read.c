@@ -35,6 +35,25 @@ item_give(const struct item *item, struct entry_more *more, struct dfs_entry *re
 	return 0;
 }
 
+/* A part has an item only for a subdirectory. */
+static int
+part_read(struct delegs *r, struct slot s, struct entry_more *more, struct dfs_entry *ret_e,
+	  struct probe *probe)
+{
+	struct cached *part = part_find(r, s.oid, s.key);
+	const struct item *item;
+
+	if (!deleg_holds(r, part))
+		return DELEGS_MISS;
+	probe->of = part->oid;
+	probe->change_nr = part->change_nr;
+	item = item_find(r, part, s.key, false);
+	if (item == NULL)
+		return DELEGS_MISS;
+	cached_use(r, part);
+	return item_give(item, more, ret_e);
+}
+
 int
 item_read(struct delegs *r, struct slot s, struct entry_more *more, struct dfs_entry *ret_e,
 	  struct probe *ret_probe)
@@ -45,7 +64,7 @@ item_read(struct delegs *r, struct slot s, struct entry_more *more, struct dfs_e
 
 	*ret_probe = (struct probe){.of = s.oid};
 	if (c == NULL)
-		return DELEGS_MISS;
+		return part_read(r, s, more, ret_e, ret_probe);
 	holds = slot_is_coverable(s.oid, s.key) && deleg_holds(r, c);
 	if (holds)
 		cached_use(r, c);
@@ -55,6 +74,7 @@ item_read(struct delegs *r, struct slot s, struct entry_more *more, struct dfs_e
 	if (item != NULL && item->busy_nr > 0)
 		return DELEGS_MISS;
 	ret_probe->change_nr = holds ? c->change_nr : 0;
+	ret_probe->opens = holds && !c->wide;
 	ret_probe->wants_body = holds && c->body_credit > 0;
 	/* Others reach an inode outside the directories only through one of them. */
 	if (!oid_is_dir(s.oid) && delayed)
@@ -62,6 +82,8 @@ item_read(struct delegs *r, struct slot s, struct entry_more *more, struct dfs_e
 	if (!oid_is_dir(s.oid) && c->removed && c->seq > r->stored_seq)
 		return ENOENT;
 	if (!holds)
+		return ret_probe->seq == 0 ? part_read(r, s, more, ret_e, ret_probe) : DELEGS_MISS;
+	if (c->wide && s.note != NULL && (s.note->m.flags & NOTE_OPENS) != 0)
 		return DELEGS_MISS;
 	return item != NULL ? item_give(item, more, ret_e) : c->complete ? ENOENT : DELEGS_MISS;
 }
@@ -108,7 +130,7 @@ page_load(struct delegs *r, struct slot s)
 
 	delegs_lock(r);
 	c = cached_find(r, s.oid, false);
-	if (oid_is_dir(s.oid) && deleg_holds(r, c) && !c->complete && !c->loading &&
+	if (oid_is_dir(s.oid) && deleg_holds(r, c) && !c->complete && !c->loading && !c->wide &&
 	    c->item_nr[ITEM_PRESENT] < LOAD_MAX)
 		p = malloc(sizeof(*p));
 	if (p == NULL) {
@@ -155,6 +177,9 @@ static void
 fill(struct delegs *r, struct slot s, const struct probe *probe, const struct dfs_entry *e,
      const struct entry_more *more)
 {
+	const bool is_part = deleg_is_part(probe->of);
+	/* The mount may have learned only now that the directory has widened. */
+	const uint32_t group_nr = is_part ? dir_group_nr(slot_object(s)) : 0;
 	const uint8_t *bytes = more != NULL ? more->body : NULL;
 	struct blob *body =
 	    e != NULL && bytes != NULL && e->body_len > 0 ? blob_new(bytes, e->body_len) : NULL;
@@ -162,8 +187,9 @@ fill(struct delegs *r, struct slot s, const struct probe *probe, const struct df
 	struct cached *c;
 
 	delegs_lock(r);
-	c = cached_find(r, s.oid, false);
-	if (c != NULL && c->change_nr == probe->change_nr)
+	c = cached_find(r, probe->of, false);
+	if (c != NULL && c->change_nr == probe->change_nr &&
+	    (!is_part || (e != NULL && S_ISDIR(e->mode) && c->group_nr == group_nr)))
 		item = item_find(r, c, s.key, true);
 	if (item != NULL) {
 		c->body_credit -= c->body_credit > 0;
@@ -188,7 +214,7 @@ fetch(struct delegs *r, struct slot s, struct entry_more *more, struct dfs_entry
 		own.body = malloc(DFS_SMALL_MAX);
 		more = &own;
 	}
-	if (probe->change_nr != 0) /* the delegation includes the open one */
+	if (probe->opens)
 		s.note = NULL;
 	rc = entry_fetch(s, DAOS_TX_NONE, more, ret_e);
 	if (probe->change_nr != 0 && (rc == 0 || rc == ENOENT))
@@ -284,7 +310,9 @@ ahead_load(struct delegs *r, struct slot s, uint64_t change_nr)
 
 	if (a == NULL)
 		return false;
-	*a = (struct ahead){.s = s, .probe = {.change_nr = change_nr, .wants_body = true}};
+	*a = (struct ahead){
+	    .s = s,
+	    .probe = {.change_nr = change_nr, .of = s.oid, .opens = true, .wants_body = true}};
 	delegs_lock(r);
 	ahead_choose(r, a);
 	delegs_unlock(r);
@@ -305,13 +333,17 @@ slot_read(struct delegs *r, struct slot s, struct entry_more *more, struct dfs_e
 		rc = lookup(r, s, more, ret_e, &probe, &loads);
 	if (rc == DELEGS_MISS && loads && page_load(r, s))
 		rc = lookup(r, s, more, ret_e, &probe, &loads);
-	if (rc == DELEGS_MISS && probe.change_nr != 0 && more != NULL && more->body != NULL &&
+	if (rc == DELEGS_MISS && probe.opens && more != NULL && more->body != NULL &&
 	    more->value_nr == 0 && ahead_load(r, s, probe.change_nr))
 		rc = lookup(r, s, more, ret_e, &probe, &loads);
 	if (rc != DELEGS_MISS)
 		return rc;
 	rc = log_wait(r, probe.seq);
-	return rc != 0 ? rc : fetch(r, s, more, ret_e, &probe);
+	if (rc == 0)
+		rc = fetch(r, s, more, ret_e, &probe);
+	if (rc == 0 && probe.change_nr == 0 && S_ISDIR(ret_e->mode))
+		deleg_obtain(s, WANT_PART);
+	return rc;
 }
 
 /* --- whole directories --- */
@@ -435,6 +467,7 @@ delegs_subdirs(struct dfs_inode *dir, uint32_t most, int *ret_nr)
 	c = cached_find(r, dir->oid, false);
 	many = deleg_holds(r, c) &&
 	       (c->item_nr[ITEM_PRESENT] > most || (c->anchor != NULL && !c->complete));
+	many |= c != NULL && time_find(r, dir->oid) == NULL && time_runs_ahead(c);
 	c = many ? NULL : whole_find(r, dir);
 	*ret_nr = c != NULL ? 0 : -1;
 	for (pos = c != NULL ? c->items.next : NULL; c != NULL && pos != &c->items;
@@ -445,55 +478,4 @@ delegs_subdirs(struct dfs_inode *dir, uint32_t most, int *ret_nr)
 	}
 	delegs_unlock(r);
 	return many || c != NULL;
-}
-
-int
-delegs_stamp(struct dfs_inode *dir, uint64_t *ret_ns)
-{
-	struct delegs *r = dir->dfs->delegs;
-	uint64_t asked_ns;
-	struct cached *c;
-	bool holds, known;
-	int rc;
-
-	if (r == NULL)
-		return DELEGS_MISS;
-	deleg_obtain(slot_in(dir, ""), dir->dfs->epoch == 0 ? WANT_TIME : WANT_KNOWN);
-	delegs_lock(r);
-	c = cached_find(r, dir->oid, false);
-	holds = deleg_holds(r, c);
-	known = holds && c->stamp_known;
-	if (holds) {
-		*ret_ns = c->stamp_ns;
-		cached_use(r, c);
-	}
-	delegs_unlock(r);
-	if (!holds || known)
-		return known ? 0 : DELEGS_MISS;
-	/* The grant would have named a time that is not stored yet. */
-	asked_ns = mono_ns();
-	rc = dir_stamps_read(dir->dfs, dir->oid, ret_ns);
-	if (rc == 0)
-		delegs_stamp_note(dir, *ret_ns, asked_ns);
-	return rc;
-}
-
-void
-delegs_stamp_note(struct dfs_inode *dir, uint64_t ns, uint64_t asked_ns)
-{
-	struct delegs *r = dir->dfs->delegs;
-	struct cached *c;
-
-	if (r == NULL)
-		return;
-	delegs_lock(r);
-	c = cached_find(r, dir->oid, false);
-	if (deleg_holds(r, c) &&
-	    asked_ns > c->known_ns + (r->dfs->delegates ? 0 : STAMP_LATE_MS * MS_NS)) {
-		c->stamp_ns = max(c->stamp_ns, ns);
-		c->stamp_known = true;
-	} else if (c != NULL && asked_ns == 0) {
-		c->stamp_ns = max(c->stamp_ns, ns);
-	}
-	delegs_unlock(r);
 }

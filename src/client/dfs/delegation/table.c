@@ -19,6 +19,8 @@ slot_hash(daos_obj_id_t oid, const char *name)
 bool
 slot_is_coverable(daos_obj_id_t oid, const char *name)
 {
+	if (deleg_is_part(oid))
+		return true;
 	return deleg_possible(oid) && (!deleg_is_super(oid) || strcmp(name, ROOT_NAME) == 0);
 }
 
@@ -163,6 +165,22 @@ cached_find(struct delegs *r, daos_obj_id_t oid, bool create)
 	list_push_back(&r->by_use, &c->by_use);
 	r->bytes += sizeof(*c);
 	return c;
+}
+
+struct cached *
+part_find(struct delegs *r, daos_obj_id_t dir, const char *name)
+{
+	return oid_is_dir(dir) ? cached_find(r, deleg_part_id(dir, name, strlen(name)), false)
+			       : NULL;
+}
+
+void
+part_clear(struct delegs *r, daos_obj_id_t dir, const char *name)
+{
+	struct cached *part = part_find(r, dir, name);
+
+	if (part != NULL)
+		cached_clear(r, part);
 }
 
 void

@@ -50,8 +50,16 @@ struct item {
 
 enum tenure { DELEG_NONE, DELEG_HELD, DELEG_LEAVING };
 
-/* An object that has items, or a home. Only a directory, the superblock and a home can have a
- * delegation. */
+/* The requests for the time of a directory that no delegation covers (time.c). */
+struct looks {
+	uint64_t wanted_ns, looked_ns;
+	uint64_t found_ns, news_ns; /* the newest time, and when a look first found it */
+	uint32_t serial;            /* of the inode */
+	uint16_t request_nr, news_nr;
+};
+
+/* An object that has items, a part of a directory, or a home. Of the objects, only a directory and
+ * the superblock can have a delegation. */
 struct cached {
 	struct hnode node;
 	struct list by_use;
@@ -77,7 +85,9 @@ struct cached {
 	uint32_t miss_nr, body_credit;
 	uint32_t body_miss_nr;   /* reads of small files that have waited for the servers */
 	uint64_t files, refused; /* a home: those that it covers, and that were refused lately */
-	bool opened;             /* DELEG_OPENED */
+	bool opened, wide;       /* DELEG_OPENED, DELEG_WIDE */
+	uint32_t group_nr;       /* a part: of the object that has granted it */
+	struct looks looks;
 
 	uint8_t state; /* enum tenure */
 	bool getting, recalled;
@@ -259,6 +269,10 @@ void blob_assign(struct delegs *r, struct blob **place, struct blob *b);
 /* It is valid until the lock is released, unless it is pinned, busy, delayed or has a delegation.
  */
 struct cached *cached_find(struct delegs *r, daos_obj_id_t oid, bool create);
+/* The part of a directory with this name, or with "" its time. */
+struct cached *part_find(struct delegs *r, daos_obj_id_t dir, const char *name);
+/* This mount changes the entry, which does not recall its own delegation of that part. */
+void part_clear(struct delegs *r, daos_obj_id_t dir, const char *name);
 void cached_use(struct delegs *r, struct cached *c);
 /* Drop the items that are neither busy nor delayed. */
 void cached_clear(struct delegs *r, struct cached *c);
@@ -277,7 +291,7 @@ void table_free(struct delegs *r);
 
 /* --- hold.c --- */
 
-enum want { WANT_KNOWN, WANT_NAME, WANT_TIME, WANT_ALL, WANT_WRITE, WANT_FILE };
+enum want { WANT_KNOWN, WANT_NAME, WANT_TIME, WANT_ALL, WANT_WRITE, WANT_FILE, WANT_PART };
 
 /* For dc_deleg.user. */
 uint64_t delegs_user(const struct delegs *r);
@@ -341,6 +355,7 @@ struct probe {
 	uint64_t seq;       /* wait for this change before asking the servers */
 	uint64_t change_nr; /* not 0: a delegation covers the answer */
 	daos_obj_id_t of;   /* the cached object that has the item */
+	bool opens;         /* that delegation includes the open one */
 	bool wants_body;
 };
 
@@ -351,6 +366,13 @@ int item_read(struct delegs *r, struct slot s, struct entry_more *more, struct d
 int slot_read(struct delegs *r, struct slot s, struct entry_more *more, struct dfs_entry *ret_e);
 /* Read one more page of the slot's directory. False: that has not happened. */
 bool page_load(struct delegs *r, struct slot s);
+
+/* --- time.c; with the lock --- */
+
+/* The directory or its part, if the mount holds either. */
+struct cached *time_find(struct delegs *r, daos_obj_id_t dir);
+/* Does the mount show the present as the time of this directory? */
+bool time_runs_ahead(const struct cached *dir);
 
 /* --- xattrs.c; those on items with the lock --- */
 

@@ -87,6 +87,9 @@ entry_trust(struct delegs *r, daos_obj_id_t dir, const char *name, struct dfs_tr
 	struct cached *c = cached_find(r, dir, false);
 	const struct item *item = c != NULL ? item_find(r, c, name, false) : NULL;
 
+	/* A change of this mount leaves the part without an item. */
+	if (!deleg_holds(r, c) && (c = part_find(r, dir, name)) != NULL)
+		item = item_find(r, c, name, false);
 	if (item == NULL || item->state != ITEM_PRESENT || item->busy_nr > 0 ||
 	    !trust_add(t, c, deleg_until(r, c)))
 		return NULL;
@@ -162,10 +165,11 @@ file_trust(struct delegs *r, const struct remembered *m, bool measured, struct d
 static bool
 dir_trust(struct delegs *r, const struct remembered *m, struct dfs_trust *t)
 {
-	struct cached *c = cached_find(r, m->e.oid, false);
+	struct cached *c = time_find(r, m->e.oid);
 
 	return trust_add(t, c, deleg_until(r, c)) && (m->e.flags & E_STAMPED) != 0 &&
-	       c->stamp_known && m->measure.told && m->measure.changed >= c->stamp_ns;
+	       c->stamp_known && m->measure.told && m->measure.ahead_ns == 0 &&
+	       m->measure.changed >= c->stamp_ns;
 }
 
 bool

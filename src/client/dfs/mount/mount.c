@@ -15,6 +15,7 @@
 #include "client/dfs/attr/idmap.h"
 #include "client/dfs/mount/mount.h"
 #include "client/dfs/mount/snapshots.h"
+#include "client/dfs/share/opens.h"
 
 enum { ROOTS_TURNS = 200, ROOTS_TURN_US = 10000 };
 
@@ -165,6 +166,7 @@ dfs_free(dfs_t *dfs)
 	dc_later_wait(0);
 	orphans_end(dfs);
 	layouts_forget(dfs);
+	dir_writes_free(dfs);
 	if (dfs->root != NULL)
 		dfs_release(dfs->root);
 	if (daos_handle_is_valid(dfs->super_oh))

@@ -239,8 +239,12 @@ static int
 send_routed(struct slot s, void *arg)
 {
 	struct sending *q = arg;
-	int rc;
+	bool announces = (q->write || q->r == NULL) && s.dir != NULL && dir_group_nr(s.oid) > 1;
+	uint64_t began_ns = announces ? mono_ns() : 0;
+	int rc = announces ? dir_write_begin(s.dir->dfs, s.dir->oid) : 0;
 
+	if (rc != 0)
+		return rc == ECANCELED ? -DER_OP_CANCELED : daos_errno2der(rc);
 	q->s = s;
 	if (s.note == NULL || daos_handle_is_valid(q->th)) {
 		rc = send_now(q);
@@ -249,6 +253,8 @@ send_routed(struct slot s, void *arg)
 		s.note->name = s.key;
 		rc = dc_noted(s.note, send_now, q);
 	}
+	if (rc == 0 && announces && dir_writes_end(s.dir->dfs, began_ns) != 0)
+		return -DER_IO;
 	if (rc == 0 && s.dir != NULL && q->r != NULL && (q->write || q->r->iods[0].iod_size == 0))
 		dir_advice_take(s.dir, s.oh);
 	return rc;

@@ -61,6 +61,7 @@ commit(dfs_t *dfs, daos_handle_t th, const struct name_change *nc)
 static int
 run_once(dfs_t *dfs, tx_fn_t fn, void *arg, const struct name_change *nc, bool *ret_refused)
 {
+	uint64_t began_ns = mono_ns();
 	daos_handle_t th;
 	int rc;
 
@@ -84,7 +85,7 @@ run_once(dfs_t *dfs, tx_fn_t fn, void *arg, const struct name_change *nc, bool *
 		delegs_tx_end(dfs, txn, rc);
 	} while (rc == ERESTART && (rc = daos_der2errno(daos_tx_restart(th, NULL))) == 0);
 	daos_tx_close(th, NULL);
-	return rc;
+	return rc == 0 ? dir_writes_end(dfs, began_ns) : rc;
 }
 
 /*

@@ -90,7 +90,8 @@ struct access {
 	struct cont_shard *cont;
 	const struct obj_head *head;
 	daos_obj_id_t oid;
-	bool change;
+	const daos_key_t *dkey; /* NULL: it may change any */
+	bool change, of_names;
 };
 
 /* The holder's delayed changes may still come, until it is fenced. */
@@ -162,6 +163,29 @@ conflicts_recall(const struct access *a, struct record *r)
 	return found;
 }
 
+static bool
+part_recall(const struct access *a, const struct record *whole, const char *name, size_t len)
+{
+	struct record *part = record_find(&a->svc->delegs, whole->domain,
+					  deleg_part_id(whole->oid, name, len), false);
+
+	return part != NULL && conflicts_recall(a, part) != NULL;
+}
+
+/* Returns whether the delegation of a part is in the way of the change. */
+static bool
+parts_recall(const struct access *a, struct record *whole)
+{
+	bool found = a->of_names && part_recall(a, whole, "", 0);
+	struct list *pos, *next;
+
+	if (a->dkey != NULL)
+		return part_recall(a, whole, a->dkey->iov_buf, a->dkey->iov_len) || found;
+	list_for_each_safe (pos, next, &whole->parts)
+		found |= conflicts_recall(a, list_entry(pos, struct record, parts)) != NULL;
+	return found;
+}
+
 /* -DER_BUSY: look again later. */
 static int co_fn
 attempt(const struct access *a)
@@ -187,6 +211,8 @@ attempt(const struct access *a)
 	other = r != NULL ? conflicts_recall(a, r) : NULL;
 	if (other != NULL && other->write)
 		writer_fence(a->svc, a->cont, other);
+	else if (r != NULL && r->divided && a->change && parts_recall(a, r))
+		return -DER_BUSY;
 	return other != NULL ? -DER_BUSY : 0;
 }
 
@@ -280,12 +306,25 @@ may_wait(uint32_t opc)
 	       opc != OPC_TX_COMMIT;
 }
 
+/* An update without a time changes an inode, the data of a small file or its locks. */
+static bool
+may_change_names(uint32_t opc, const struct obj_head *head)
+{
+	return head->note.time_ns != 0 || (head->flags & DAOS_COND_DKEY_INSERT) != 0 ||
+	       (opc != OPC_OBJ_UPDATE && opc != OPC_DTX_UPDATE && opc != OPC_OBJ_LOCK);
+}
+
 int co_fn
 obj_delegs_admit(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont,
 		 const struct obj_head *head, daos_obj_id_t oid, bool change)
 {
-	const struct access a = {
-	    .svc = svc, .cont = cont, .head = head, .oid = oid, .change = change};
+	const struct access a = {.svc = svc,
+				 .cont = cont,
+				 .head = head,
+				 .oid = oid,
+				 .dkey = ((const struct obj_frame *)in->priv)->dkey,
+				 .change = change,
+				 .of_names = may_change_names(in->opc, head)};
 	uint64_t until_ns = xs_now_ns(svc->xs) + PATIENCE_MS * MS;
 	struct record *r;
 	int rc;

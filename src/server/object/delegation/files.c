@@ -403,7 +403,23 @@ home_recall_tell(struct call *c)
 	return rc;
 }
 
-/* --- at both --- */
+/* --- at the first group of a wide directory --- */
+
+/* The group of each entry recalls the delegation of that part itself. */
+static int co_fn
+dir_change(struct call *c)
+{
+	static const daos_key_t no_name = {.iov_buf = DIR_PROBE_NAME, .iov_len = 1};
+	struct record *r = record_of(c->svc, c->cont, c->m.head.oid, true);
+	const struct file_deleg like = asked_for(c, r, FILE_WRITE);
+
+	if (r == NULL || file_deleg_add(&c->svc->delegs, &like, xs_now_ns(c->svc->xs)) == NULL)
+		return -DER_NOMEM;
+	obj_changes_only(c->in, &no_name);
+	return obj_delegs_admit(c->svc, c->in, c->cont, &c->m.head, c->m.head.oid, true);
+}
+
+/* --- at all --- */
 
 static bool
 has_token(const struct deleg_list *tokens, uint64_t token)
@@ -493,6 +509,8 @@ files_serve(struct call *c)
 		may_free(c);
 		return 0;
 	}
+	if (m->op == DELEG_CHANGE && deleg_possible(m->head.oid) && m->key == 0)
+		return dir_change(c);
 	if (!deleg_is_home(m->head.oid) || m->key >= DELEG_HOME_FILES)
 		return -DER_INVAL;
 	if (m->op == DELEG_RECALL)

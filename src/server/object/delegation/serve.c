@@ -39,6 +39,24 @@ others_hold(struct call *c, struct record *r, uint64_t now_ns)
 }
 
 static bool
+others_hold_parts(struct call *c, struct record *r, uint64_t now_ns)
+{
+	struct list *pos, *next;
+
+	list_for_each_safe (pos, next, &r->parts)
+		if (others_hold(c, list_entry(pos, struct record, parts), now_ns))
+			return true;
+	return false;
+}
+
+/* May another user be changing the further groups of the directory? */
+static bool
+others_write(struct call *c, struct record *r)
+{
+	return r->file_nr[FILE_WRITE] > 0 && files_unwritten(c, r, 1) == 0;
+}
+
+static bool
 may_add(const struct call *c, const struct deleg *own)
 {
 	const struct obj_delegs *t = &c->svc->delegs;
@@ -53,7 +71,8 @@ may_grant(struct call *c, struct record *r, uint64_t unknown, uint64_t now_ns)
 	const struct deleg *own = deleg_find(r, c->session);
 	bool write = (c->m.flags & DELEG_WRITE) != 0;
 
-	if (others_hold(c, r, now_ns))
+	if (others_hold(c, r, now_ns) || (write && others_hold_parts(c, r, now_ns)) ||
+	    others_write(c, r))
 		return false;
 	if ((c->m.flags & DELEG_NEW) != 0)
 		return true;
@@ -112,6 +131,27 @@ grant(struct call *c, struct record *r, uint64_t files, uint64_t now_ns)
 	version_tell(c, r);
 }
 
+/* A grant counts only when the changes that were admitted before it have ended. One of them may
+ * widen the directory, and the table may lack write delegations of a wide one. */
+static int co_fn
+grant_confirm(struct call *c, bool of_all_groups)
+{
+	const struct obj_head *head = &c->m.head;
+	int rc = changes_await(c->svc, c->cont, head, NULL, c->session);
+	struct record *r;
+
+	if (rc == 0 && of_all_groups)
+		rc = dir_group_nr(head->oid) > 1 ? -DER_MISMATCH
+						 : obj_dir_is_narrow(c->svc, c->cont, head);
+	if (rc != -DER_MISMATCH)
+		return rc == -DER_AGAIN ? -DER_BUSY : rc;
+	c->rep.flags |= DELEG_WIDE;
+	r = record_of(c->svc, c->cont, head->oid, false);
+	return r == NULL || (c->m.flags & DELEG_WRITE) != 0 || files_unwritten(c, r, 1) == 0
+		   ? -DER_BUSY
+		   : 0;
+}
+
 static int co_fn
 dir_get(struct call *c, struct record *r, uint64_t unknown, uint64_t now_ns)
 {
@@ -124,12 +164,39 @@ dir_get(struct call *c, struct record *r, uint64_t unknown, uint64_t now_ns)
 	if ((r->file_nr[FILE_OPEN] > 0 && r->opener != c->m.user) || opens_unknown(c->svc, c->cont))
 		c->rep.flags |= DELEG_OPENED;
 	if ((c->rep.flags & (DELEG_GRANTED | DELEG_UNCHANGED)) == DELEG_GRANTED &&
-	    (c->m.flags & (DELEG_NEW | DELEG_RECLAIM)) == 0 &&
-	    (rc = changes_await(c->svc, c->cont, &c->m.head, NULL, c->session)) == 0)
-		rc = obj_dir_is_narrow(c->svc, c->cont, &c->m.head);
+	    (c->m.flags & (DELEG_NEW | DELEG_RECLAIM)) == 0)
+		rc = grant_confirm(c, true);
 	c->rep.time_ns =
 	    record_time(record_of(c->svc, c->cont, c->m.head.oid, false), xs_now_ns(c->svc->xs));
-	return rc == -DER_AGAIN || rc == -DER_MISMATCH ? -DER_BUSY : rc;
+	return rc;
+}
+
+static int co_fn
+part_get(struct call *c, struct record *whole, uint64_t unknown, uint64_t now_ns)
+{
+	struct obj_delegs *t = &c->svc->delegs;
+	daos_obj_id_t id = deleg_part_id(whole->oid, "", 0);
+	bool of_time = c->m.key == id.lo;
+	struct record *part;
+
+	if (others_hold(c, whole, now_ns) ||
+	    (of_time && (is_within(now_ns, whole->noted_ns, QUIET_MS) || others_write(c, whole))))
+		return 0;
+	record_update(t, whole); /* so that the part does not push it out */
+	id.lo = c->m.key;
+	part = record_find(t, whole->domain, id, true);
+	if (part == NULL)
+		return -DER_NOMEM;
+	whole->divided = part->asked = true;
+	if (may_grant(c, part, unknown, now_ns))
+		grant(c, part, UINT64_MAX, now_ns);
+	if ((c->rep.flags & DELEG_GRANTED) == 0)
+		return 0;
+	if (part->whole == NULL)
+		list_push_back(&whole->parts, &part->parts);
+	part->whole = whole;
+	record_update(t, whole);
+	return grant_confirm(c, of_time);
 }
 
 /* After a recall, a holder gets only the file that it asks for, so that a writer of the next files
@@ -196,6 +263,12 @@ get(struct call *c)
 		       (m->flags & ~(DELEG_EXTENDED | DELEG_BRIEF)) != 0
 		 : !deleg_possible(m->head.oid))
 		return -DER_INVAL;
+	if ((m->flags & DELEG_PART) != 0 && m->flags != (DELEG_PART | DELEG_EXTENDED))
+		return -DER_INVAL;
+	/* The caller's next read would recall a holder of delayed changes anyway. */
+	r = home ? NULL : record_of(c->svc, c->cont, m->head.oid, false);
+	if (r != NULL && m->flags == DELEG_EXTENDED && others_hold(c, r, xs_now_ns(c->svc->xs)))
+		(void)obj_delegs_admit(c->svc, c->in, c->cont, &m->head, m->head.oid, false);
 	rc = delegs_unknown(c->svc, c->cont, 0, &unknown);
 	if (rc != 0)
 		return rc;
@@ -206,6 +279,8 @@ get(struct call *c)
 		return -DER_NOMEM;
 	if (home)
 		home_get(c, r, xs_now_ns(c->svc->xs));
+	else if ((m->flags & DELEG_PART) != 0)
+		rc = part_get(c, r, unknown, xs_now_ns(c->svc->xs));
 	else
 		rc = dir_get(c, r, unknown, xs_now_ns(c->svc->xs));
 	/* Nothing has yielded if the copy is unchanged. */

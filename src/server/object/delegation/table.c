@@ -54,6 +54,7 @@ record_find(struct obj_delegs *t, struct domain *d, daos_obj_id_t oid, bool crea
 	r->oid = oid;
 	r->version = r->changer_from = ++t->counter;
 	list_init(&r->delegs);
+	list_init(&r->parts);
 	htable_insert(&t->records, &r->node, hash);
 	list_push_back(&d->records, &r->of_domain);
 	list_push_back(&t->unheld, &r->unheld);
@@ -69,15 +70,27 @@ record_of(struct obj_svc *svc, const struct cont_shard *cont, daos_obj_id_t oid,
 	return d != NULL ? record_find(&svc->delegs, d, oid, create) : NULL;
 }
 
-void
-record_update(struct obj_delegs *t, struct record *r)
+static void
+unheld_update(struct obj_delegs *t, struct record *r)
 {
 	t->unheld_nr -= !list_empty(&r->unheld);
 	list_del(&r->unheld);
-	if (!list_empty(&r->delegs) || r->file_nr[FILE_OPEN] + r->file_nr[FILE_WRITE] > 0)
+	if (!list_empty(&r->delegs) || !list_empty(&r->parts) ||
+	    r->file_nr[FILE_OPEN] + r->file_nr[FILE_WRITE] > 0)
 		return;
 	list_push_back(&t->unheld, &r->unheld);
 	t->unheld_nr++;
+}
+
+void
+record_update(struct obj_delegs *t, struct record *r)
+{
+	if (r->whole != NULL && list_empty(&r->delegs)) {
+		list_del(&r->parts);
+		unheld_update(t, r->whole);
+		r->whole = NULL;
+	}
+	unheld_update(t, r);
 }
 
 void
@@ -184,6 +197,8 @@ opens_keep(struct obj_delegs *t, const struct deleg *deleg, uint64_t now_ns)
 				       .client = deleg->holder->client,
 				       .grant = deleg_lapsed_grant(r->oid)};
 
+	if (deleg_is_part(r->oid))
+		return;
 	if (!deleg_is_home(r->oid))
 		r->lapsed_ns = now_ns;
 	if (all.user != 0 && !deleg_is_super(r->oid) && file_deleg_add(t, &all, now_ns) == NULL)

@@ -36,13 +36,15 @@ struct visits {
 	uint64_t ns, other_ns;
 };
 
-/* A directory, a side object or a home that somebody has asked a delegation for. */
+/* A directory, a part of one, a side object or a home that somebody has asked a delegation for. */
 struct record {
 	struct hnode node;
 	struct list of_domain, unheld;
 	struct domain *domain;
 	daos_obj_id_t oid;
 	struct list delegs;             /* a write delegation is the only one */
+	struct list parts;              /* those that have delegations; in such a part, its link */
+	struct record *whole;           /* of such a part */
 	uint32_t file_nr[FILE_MODE_NR]; /* struct file_deleg */
 	uint64_t opener;                /* the user of all the open ones, or 0 */
 	uint64_t version;
@@ -60,7 +62,8 @@ struct record {
 			uint64_t brief_by; /* the session of all brief delegations, or 0 */
 		};
 	};
-	bool asked; /* a mount has wanted the directory, so a recall may have been needed */
+	bool asked;   /* a mount has wanted the directory, so a recall may have been needed */
+	bool divided; /* a mount has wanted a part */
 };
 
 /* A session that has delegations here. */

@@ -177,6 +177,7 @@ call_begin(struct lock_call *c)
 
 	if (rc != 0)
 		return rc;
+	obj_changes_only(c->in, &c->m.dkey);
 	rc = (c->m.req.op == LOCK_OP_WAIT ? obj_begin_cont : obj_begin)(c->svc, c->in, &c->m.head,
 									CAP_WRITE, &c->cont);
 	if (rc != 0)

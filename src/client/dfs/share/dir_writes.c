@@ -1,0 +1,159 @@
+/*
+ * The write delegations of wide directories. The first group of a directory keeps its delegations,
+ * but does not see the changes of the other groups. A mount therefore announces those there, as it
+ * announces the writes of an array at the file's home.
+ */
+#include "client/dfs/delegation/table.h"
+#include "client/dfs/share/opens.h"
+
+enum { UNUSED_S = 600 };
+
+struct dir_write {
+	struct hnode node;
+	struct list by_use;
+	daos_obj_id_t oid;
+	uint64_t used_ns, asked_ns;
+	uint64_t granted_ns; /* when the last request that has succeeded was sent, or 0 */
+};
+
+/* Under DFS_LOCK_MOUNTS. */
+struct dir_writes {
+	struct htable table;
+	struct list by_use;
+};
+
+static void
+unused_free(struct dir_writes *all, uint64_t now_ns)
+{
+	struct list *pos, *next;
+
+	list_for_each_safe (pos, next, &all->by_use) {
+		struct dir_write *w = list_entry(pos, struct dir_write, by_use);
+
+		if (w->used_ns + UNUSED_S * (1000 * MS_NS) > now_ns)
+			return;
+		htable_remove(&all->table, &w->node);
+		list_del(&w->by_use);
+		free(w);
+	}
+}
+
+/* NULL: no memory. */
+static struct dir_write *
+find_locked(dfs_t *dfs, daos_obj_id_t oid)
+{
+	struct dir_writes *all = dfs->dir_writes;
+	uint64_t hash = slot_hash(oid, "");
+	struct dir_write *w;
+
+	if (all == NULL) {
+		all = malloc(sizeof(*all));
+		if (all == NULL)
+			return NULL;
+		htable_init(&all->table);
+		list_init(&all->by_use);
+		dfs->dir_writes = all;
+	}
+	for (struct hnode *n = htable_first(&all->table, hash); n != NULL; n = htable_next(n))
+		if (same_oid(container_of(n, struct dir_write, node)->oid, oid))
+			return container_of(n, struct dir_write, node);
+	unused_free(all, mono_ns());
+	w = malloc(sizeof(*w));
+	if (w == NULL)
+		return NULL;
+	*w = (struct dir_write){.oid = oid, .used_ns = mono_ns()};
+	htable_insert(&all->table, &w->node, hash);
+	list_push_back(&all->by_use, &w->by_use);
+	return w;
+}
+
+static bool
+is_sure(const struct dir_write *w, uint64_t at_ns)
+{
+	return w->granted_ns != 0 && at_ns < w->granted_ns + WRITE_SURE_NS;
+}
+
+/* Nobody ends this delegation, so its grant follows from the directory. */
+static int
+renew(dfs_t *dfs, daos_obj_id_t oid)
+{
+	struct dc_deleg_call call = {.op = DELEG_CHANGE,
+				     .oid = oid,
+				     .user = dfs_user(dfs),
+				     .grant = slot_hash(oid, "") << 1};
+	uint64_t sent_ns = mono_ns();
+	int rc = change_send(dfs, &call);
+	struct dir_write *w;
+
+	dfs_lock(DFS_LOCK_MOUNTS);
+	w = rc == 0 ? find_locked(dfs, oid) : NULL;
+	if (w != NULL)
+		w->granted_ns = max(w->granted_ns, sent_ns);
+	dfs_unlock(DFS_LOCK_MOUNTS);
+	return rc;
+}
+
+/* One caller renews early, so that the others need not. */
+int
+dir_write_begin(dfs_t *dfs, daos_obj_id_t dir)
+{
+	struct dir_write *w;
+	bool due = false;
+
+	if (!dc_dirs_enabled(dfs->coh) || !dfs_delegates(dfs))
+		return 0;
+	dfs_lock(DFS_LOCK_MOUNTS);
+	w = find_locked(dfs, dir);
+	if (w != NULL) {
+		w->used_ns = mono_ns();
+		list_del(&w->by_use);
+		list_push_back(&dfs->dir_writes->by_use, &w->by_use);
+		due = !is_sure(w, w->used_ns) || w->used_ns > w->asked_ns + WRITE_RENEW_NS;
+		w->asked_ns = due ? w->used_ns : w->asked_ns;
+	}
+	dfs_unlock(DFS_LOCK_MOUNTS);
+	return w == NULL ? ENOMEM : due ? renew(dfs, dir) : 0;
+}
+
+static bool
+lapsed_find(struct dir_writes *all, uint64_t began_ns, uint64_t ended_ns, daos_obj_id_t *ret_oid)
+{
+	bool found = false;
+
+	dfs_lock(DFS_LOCK_MOUNTS);
+	for (struct list *pos = all->by_use.prev; !found && pos != &all->by_use; pos = pos->prev) {
+		const struct dir_write *w = list_entry(pos, struct dir_write, by_use);
+
+		if (w->used_ns < began_ns)
+			break;
+		found = w->granted_ns != 0 && !is_sure(w, ended_ns);
+		*ret_oid = w->oid;
+	}
+	dfs_unlock(DFS_LOCK_MOUNTS);
+	return found;
+}
+
+int
+dir_writes_end(dfs_t *dfs, uint64_t began_ns)
+{
+	uint64_t ended_ns = mono_ns();
+	daos_obj_id_t oid;
+	int rc = 0;
+
+	while (rc == 0 && dfs->dir_writes != NULL &&
+	       lapsed_find(dfs->dir_writes, began_ns, ended_ns, &oid))
+		rc = renew(dfs, oid);
+	return rc != 0 ? EIO : 0;
+}
+
+void
+dir_writes_free(dfs_t *dfs)
+{
+	struct dir_writes *all = atomic_exchange(&dfs->dir_writes, NULL);
+
+	if (all == NULL)
+		return;
+	unused_free(all, UINT64_MAX);
+	htable_fini(&all->table);
+	free(all);
+}
