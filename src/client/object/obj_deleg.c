@@ -124,7 +124,7 @@ static bool
 shape_fits(const struct obj *obj, daos_obj_id_t oid, bool write)
 {
 	const struct oclass_shape *shape = &obj->shape;
-	bool may_be_wide = !write && usage_is_directory(oid) &&
+	bool may_be_wide = !write && deleg_possible(oid) &&
 			   (pool_features(obj->cont->pool) & FEAT_DIRECTORIES) != 0;
 
 	return (deleg_possible(oid) || (deleg_is_home(oid) && !write)) &&

@@ -292,6 +292,16 @@ refresh(fuse_req_t req, struct node *n)
 	return is_held(n) ? 0 : gone_error(n, 0);
 }
 
+/* The kernel checks the permissions of a file that it has just created. A library's mailbox shows
+ * that the thread is still in that call. */
+static bool
+is_being_created(fuse_req_t req, const struct node *n)
+{
+	const struct il_mailbox *mailbox = bypass_opener(req);
+
+	return mailbox != NULL && mailbox->object.ino == node_ino(n);
+}
+
 /* The kernel names a handle for a read, and for a seek to the end. */
 static void
 file_getattr(fuse_req_t req, struct node *n, struct handle *h)
@@ -305,6 +315,8 @@ file_getattr(fuse_req_t req, struct node *n, struct handle *h)
 	if (dfs_delay_stat(n->obj, &st)) {
 		state.size = st.st_size;
 		h = NULL; /* only this mount can have changed it */
+	} else if (h == NULL && is_being_created(req, n)) {
+		state = file_state_known(n, 0);
 	} else if (h == NULL || !size_is_enough(h, &state)) {
 		rc = refresh(req, n);
 		state = file_state_known(n, request_began_ns());

@@ -1,5 +1,6 @@
 /* Getting a delegation, claiming one for delayed changes, and giving it up. */
 #include "client/dfs/delegation/table.h"
+#include "client/dfs/mount/mount.h"
 #include "client/dfs/older_pools/older_pools.h"
 
 enum {
@@ -262,6 +263,8 @@ obtain(struct slot s, enum want want, uint64_t key)
 	struct dc_deleg deleg = {.further = &further,
 				 .flags = want == WANT_WRITE ? DELEG_WRITE : 0,
 				 .user = delegs_user(r),
+				 .name = deleg_possible(s.oid) && deleg_is_super(s.oid) ? ROOT_NAME
+											: NULL,
 				 .key = key};
 	daos_obj_id_t id = s.oid;
 	uint64_t sent_ns;

@@ -165,7 +165,7 @@ dir_get(struct call *c, struct record *r, uint64_t unknown, uint64_t now_ns)
 		c->rep.flags |= DELEG_OPENED;
 	if ((c->rep.flags & (DELEG_GRANTED | DELEG_UNCHANGED)) == DELEG_GRANTED &&
 	    (c->m.flags & (DELEG_NEW | DELEG_RECLAIM)) == 0)
-		rc = grant_confirm(c, true);
+		rc = grant_confirm(c, !deleg_is_super(c->m.head.oid));
 	c->rep.time_ns =
 	    record_time(record_of(c->svc, c->cont, c->m.head.oid, false), xs_now_ns(c->svc->xs));
 	return rc;
