@@ -775,10 +775,8 @@ fetch_serve(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m, stru
 		rc = -DER_OVERFLOW;
 	if (rc == 0)
 		rc = f != NULL ? fetch_describe(m, f, &out) : fetch_nothing(m, io.cond_flags, &out);
-	/* An entry that exists is in the right place under every layout. */
-	if (rc == 0 && (out.rep.sizes[0] == 0 || oid_is_dir_header(m->head.oid)) &&
-	    !obj_of_remains(in) && (rc = obj_dir_read_check(svc, in, cont, &m->head)) == 0)
-		out.rep.dir_advice = obj_dir_advice(svc, cont, m, false);
+	if (rc == 0 && m->head.dir.generation != 0 && !obj_of_remains(in))
+		rc = obj_dir_fetched(svc, in, cont, m, &out.rep);
 	if (rc == 0 && obj_of_remains(in))
 		rc = obj_remains_check(m, out.rep.piece_nr, out.piece);
 	if (rc == 0 && f != NULL && (m->rw_flags & OBJ_RW_BULK) &&

@@ -29,6 +29,9 @@ obj_dir_group(daos_obj_id_t oid, uint32_t shard)
 /* After a read. -DER_MISMATCH: the directory has another layout than the request assumes. */
 int co_fn obj_dir_read_check(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 			     const struct obj_head *head);
+/* The same after a fetch, if that needs it. It also adds the advice to the reply. */
+int co_fn obj_dir_fetched(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
+			  const struct obj_rw *m, struct obj_rw_rep *rep);
 /* The layout does not change at or below the epoch any more. */
 int co_fn obj_dir_fence(struct obj_svc *svc, struct cont_shard *cont, const struct obj_head *head,
 			uint64_t epoch);

@@ -86,6 +86,21 @@ obj_dir_read_check(struct obj_svc *svc, const struct rpc_in *in, struct cont_sha
 	return rc;
 }
 
+/* An entry that exists is in the right place under every layout. A transaction has to learn the
+ * layout all the same, because its commit would be refused again and again. */
+int co_fn
+obj_dir_fetched(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
+		const struct obj_rw *m, struct obj_rw_rep *rep)
+{
+	const bool found = rep->sizes[0] != 0 && !oid_is_dir_header(m->head.oid);
+	int rc =
+	    !found || obj_read_fixed(&m->head) ? obj_dir_read_check(svc, in, cont, &m->head) : 0;
+
+	if (rc == 0 && !found)
+		rep->dir_advice = obj_dir_advice(svc, cont, m, false);
+	return rc;
+}
+
 int co_fn
 obj_dir_fence(struct obj_svc *svc, struct cont_shard *cont, const struct obj_head *head,
 	      uint64_t epoch)

@@ -54,7 +54,8 @@ dirs_close(struct site *s)
 	}
 }
 
-/* With even seeds directories have two replicas. widen_names: as DFS_WIDEN_NAMES. */
+/* With even seeds directories have the default class, with two replicas. widen_names: as
+ * DFS_WIDEN_NAMES. */
 static struct site *
 site_open(uint64_t seed, uint32_t widen_names)
 {
@@ -63,13 +64,12 @@ site_open(uint64_t seed, uint32_t widen_names)
 			       .target_nr = 2,
 			       .client_nr = 1,
 			       .node_lease_s = 300};
-	struct daos_prop_entry rd_fac = {.dpe_type = DAOS_PROP_CO_REDUN_FAC,
-					 .dpe_val = seed % 2 == 0};
-	dfs_attr_t attr = {.da_props = &(daos_prop_t){.dpp_nr = 1, .dpp_entries = &rd_fac}};
+	dfs_attr_t attr = {.da_dir_oclass_id = seed % 2 == 0 ? OC_UNKNOWN : OC_S1,
+			   .da_file_oclass_id = seed % 2 == 0 ? OC_RP_2GX : OC_SX};
 	struct site *s = calloc(1, sizeof(*s));
 
 	SC_CHECK(s != NULL);
-	s->copies = rd_fac.dpe_val != 0;
+	s->copies = seed % 2 == 0;
 	sc_open_tank(&s->sc, &conf, 32 << 20, 32 << 20);
 	for (uint32_t h = 0; h < HOST_NR; h++) {
 		host_open(&s->hosts[h], &s->sc, h, h == 0 ? &attr : NULL);
@@ -203,8 +203,8 @@ dir_renew(struct site *s, daos_oclass_id_t cid)
 static void
 grows(uint64_t seed)
 {
-	struct site *s = site_open(seed, 0);
-	const bool named = seed % 4 == 1;
+	struct site *s = site_open(2 * seed, 0);
+	const bool named = seed % 2 == 1;
 	uint32_t base_nr = 0;
 
 	if (named)
@@ -262,6 +262,10 @@ outdated(uint64_t seed)
 	files_create(s, 0, 0, NAME_NR);
 	SC_CHECK(is_widened(s));
 	all_check(s);
+
+	dir_renew(s, OC_UNKNOWN);
+	files_create(s, 0, 0, NAME_NR);
+	OK(dfs_move(use(s, 1), s->dirs[1], "0", s->dirs[1], "1", NULL));
 
 	dir_renew(s, OC_UNKNOWN);
 	files_create(s, 0, 0, NAME_NR);
