@@ -90,6 +90,9 @@ struct dc_deleg_call {
 	const char *name; /* FREE at an entry: its dkey; else NULL */
 	uint64_t user, grant, key;
 	uint32_t tag;
+	/* FREE at a home, with FEAT_DIRECTORIES: bits in place of key; then those that are unused
+	 */
+	uint64_t files;
 	/* The answer: */
 	uint8_t flags; /* enum deleg_rep_flags */
 	uint64_t time_ns;

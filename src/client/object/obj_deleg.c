@@ -543,6 +543,7 @@ member_call(struct asking *g, const struct obj_target *target, uint32_t shard)
 	if (rc == 0) {
 		q->flags = g->rep.flags;
 		q->time_ns = g->rep.time_ns;
+		q->files &= g->rep.files;
 	}
 	return rc;
 }
@@ -588,6 +589,7 @@ dc_deleg_call(daos_handle_t coh, struct dc_deleg_call *q)
 			  .user = q->user,
 			  .grant = q->grant,
 			  .key = q->key,
+			  .version = q->files,
 			  .tag = q->tag},
 		    .rep = &g.rep,
 		    .waits = q->op != DELEG_OPEN},

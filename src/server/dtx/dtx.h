@@ -143,7 +143,7 @@ struct dtx_change {
 	struct cont_shard *cont;
 	const struct obj_head *head;
 	const daos_key_t *dkey; /* NULL: the whole object */
-	bool patient; /* it deletes nothing, so the members need not hear of the commit soon */
+	bool patient; /* it frees little, so the members need not hear of the commit soon */
 	bool conditional;
 	bool whole; /* waits until nobody of the group is absent */
 	/* Whom it concerns: mask of the group's members, 0: all. The leader is added. */

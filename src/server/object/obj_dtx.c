@@ -346,6 +346,7 @@ obj_punch_lead(struct obj_svc *svc, struct rpc_in *in, const struct obj_punch *m
 	p.c.parts_vary = !m->has_dkey && obj_joint_needed(cont, &m->head);
 	if (p.c.parts != 0) {
 		p.c.conditional = true;
+		p.c.patient = true; /* it frees less than a stripe */
 		p.c.would = punch_covers;
 	}
 	return dtx_lead(svc->dtx, &p.c, ret_epoch);

@@ -162,7 +162,6 @@ dfs_free(dfs_t *dfs)
 	delegs_end(dfs);
 	behind_end(dfs);
 	atimes_end(dfs);
-	dc_later_wait(0);
 	orphans_end(dfs);
 	layouts_forget(dfs);
 	if (dfs->root != NULL)

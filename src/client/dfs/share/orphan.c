@@ -6,8 +6,8 @@
  * and the inode last. A client that dies in between leaks nothing, because a sweep (sweep.c) finds
  * the inode.
  *
- * A mount with a timer frees orphans in batches. The punches of their arrays then share the commit
- * messages, and one transaction removes all their inodes from an orphan object.
+ * A mount with a timer frees small orphans in batches. One request asks a home about their users,
+ * and one transaction removes all their inodes from an orphan object.
  */
 #include "client/dfs/share/orphan.h"
 
@@ -23,7 +23,7 @@
 
 enum { REMEMBERED_MAX = 65536 }; /* further orphans are left to a sweep */
 
-enum { BATCH_NR = 64, GATHER_MS = 100 };
+enum { BATCH_NR = 64, GATHER_MS = 250, GATHER_STEP_MS = 25, GATHER_FILE_BYTES = 1 << 20 };
 
 /* It may outlive its mount. */
 struct freeing {
@@ -342,8 +342,39 @@ free_if_unused(dfs_t *dfs, daos_obj_id_t oid)
 struct batch {
 	uint32_t nr, next;
 	struct orphan *v[BATCH_NR];
-	bool left[BATCH_NR], freed[BATCH_NR];
+	bool asked[BATCH_NR], left[BATCH_NR], freed[BATCH_NR];
 };
+
+static bool
+asks_only_home(const struct freeing *f, daos_obj_id_t home)
+{
+	return f->ask && !f->read && f->at_home.user != 0 && same_oid(f->at_home.oid, home);
+}
+
+/* One request asks about all files of a home. Those that it finds in use are asked about alone. */
+static int
+home_worker(void *arg, uint32_t worker)
+{
+	struct batch *b = arg;
+
+	while (b->next < b->nr) {
+		const uint32_t first = b->next++;
+		struct dc_deleg_call call = b->v[first]->f.at_home;
+
+		for (uint32_t i = first; i < b->nr; i++) {
+			if (!b->asked[i] && asks_only_home(&b->v[i]->f, call.oid)) {
+				b->asked[i] = true;
+				call.files |= 1ULL << b->v[i]->f.at_home.key;
+			}
+		}
+		if (call.files == 0 || dc_deleg_call(b->v[first]->f.coh, &call) != 0)
+			continue;
+		for (uint32_t i = first; i < b->nr; i++)
+			if (asks_only_home(&b->v[i]->f, call.oid))
+				b->v[i]->f.ask = (call.files >> b->v[i]->f.at_home.key & 1) == 0;
+	}
+	return 0;
+}
 
 static int
 data_worker(void *arg, uint32_t worker)
@@ -419,6 +450,9 @@ batch_free(struct orphans *t)
 	dfs_unlock(DFS_LOCK_MOUNTS);
 	if (b.nr == 0)
 		return 0;
+	if (dc_dirs_enabled(b.v[0]->f.coh))
+		together(min(b.nr, ORPHANS_AT_ONCE), home_worker, &b);
+	b.next = 0;
 	together(min(b.nr, ORPHANS_AT_ONCE), data_worker, &b);
 	b.next = 0;
 	together(min(b.nr, ORPHANS_AT_ONCE), inode_worker, &b);
@@ -450,6 +484,19 @@ full_batch_job(void *arg)
 	return 0;
 }
 
+static void
+gather(const struct orphans *t)
+{
+	bool ending = false;
+
+	for (uint32_t ms = 0; ms < GATHER_MS && !ending; ms += GATHER_STEP_MS) {
+		(void)dc_sleep(GATHER_STEP_MS * MS_NS);
+		dfs_lock(DFS_LOCK_MOUNTS);
+		ending = t->ending;
+		dfs_unlock(DFS_LOCK_MOUNTS);
+	}
+}
+
 /* The first file is freed at once, and those that follow it closely gather. */
 static int
 gathering_job(void *arg)
@@ -459,7 +506,7 @@ gathering_job(void *arg)
 
 	do {
 		if (batch_free(t) < BATCH_NR)
-			(void)dc_sleep(GATHER_MS * MS_NS);
+			gather(t);
 		dfs_lock(DFS_LOCK_MOUNTS);
 		more = t->batching = t->queued != NULL;
 		dfs_unlock(DFS_LOCK_MOUNTS);
@@ -468,8 +515,22 @@ gathering_job(void *arg)
 	return 0;
 }
 
+/* A program may need the room of any other file at once. */
+static bool
+is_known_small(dfs_t *dfs, daos_obj_id_t oid)
+{
+	struct dfs_inode *inode = inode_find(dfs, oid);
+	bool small;
+
+	dfs_lock(DFS_LOCK_INODES);
+	small = inode != NULL && inode->measure.told && inode->measure.size <= GATHER_FILE_BYTES;
+	dfs_unlock(DFS_LOCK_INODES);
+	inode_put(dfs, inode);
+	return small;
+}
+
 static void
-free_soon(struct orphan *o)
+free_in_batch(struct orphan *o)
 {
 	struct orphans *t = o->owner;
 	bool full = enqueue(o) % BATCH_NR == 0, first;
@@ -540,6 +601,7 @@ orphans_end(dfs_t *dfs)
 	dfs_lock(DFS_LOCK_MOUNTS);
 	dfs->orphans->ending = true;
 	dfs_unlock(DFS_LOCK_MOUNTS);
+	dc_later_wait(0);
 	dfs_closings_send(dfs, &added);
 	orphans_retry(dfs);
 	orphans_put(dfs->orphans);
@@ -576,8 +638,8 @@ orphan_try(dfs_t *dfs, const struct dfs_entry *e)
 	/* Without a timer, the punch has to leave before the caller returns. */
 	o->f.ask = has_timer;
 	o->f.read &= has_timer;
-	if (has_timer)
-		free_soon(o);
+	if (has_timer && is_known_small(dfs, e->oid))
+		free_in_batch(o);
 	else
 		later_run(free_job, o);
 }
@@ -601,8 +663,10 @@ dfs_orphan_adopt(dfs_t *dfs, daos_obj_id_t oid)
 	o->f.read = true;
 	if (o->f.delayed || file_has_users(dfs, oid))
 		orphan_end(o, false);
+	else if (is_known_small(dfs, oid))
+		free_in_batch(o);
 	else
-		free_soon(o);
+		later_run(free_job, o);
 }
 
 int

@@ -447,6 +447,19 @@ may_free(struct call *c)
 		c->svc->delegs.freed[file_hash(c) % DELEG_REMOVAL_SLOTS] = file_hash(c);
 }
 
+/* The request's version has a bit for each file of the home. */
+static void
+may_free_several(struct call *c)
+{
+	for (c->m.key = 0; c->m.key < DELEG_HOME_FILES; c->m.key++) {
+		if ((c->m.version >> c->m.key & 1) == 0)
+			continue;
+		may_free(c);
+		c->rep.files |= (uint64_t)((c->rep.flags & DELEG_OPENED) == 0) << c->m.key;
+		c->rep.flags = c->rep.recalled.nr = 0;
+	}
+}
+
 static void
 close_all(struct call *c)
 {
@@ -490,7 +503,7 @@ files_serve(struct call *c)
 	if (c->in->map_ver != c->cont->pool->map_ver)
 		return -DER_AGAIN;
 	if (m->op == DELEG_FREE) {
-		may_free(c);
+		(m->version != 0 ? may_free_several : may_free)(c);
 		return 0;
 	}
 	if (!deleg_is_home(m->head.oid) || m->key >= DELEG_HOME_FILES)

@@ -477,7 +477,9 @@ race(uint64_t seed)
 	uint32_t widened_nr = 0;
 
 	if (seed / 2 % 2 == 1) {
+		use(s, 1);
 		host_delegate(&s->hosts[1], HOST_CACHES);
+		use(s, 2);
 		host_delegate(&s->hosts[2], HOST_ALL);
 	}
 	for (uint32_t round = 0; round < ROUND_NR; round++) {
