@@ -2,7 +2,7 @@
 # The steps of docs/sharing.md, with the jobs of three users.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-full_tests greedy_job_is_slowed site_mount_charges_caller limit_refusals
+full_tests greedy_job_is_slowed site_mount_charges_caller site_mount_charges_later_writes limit_refusals
 
 odd_job=$'<b>"\e[2J\xff'
 
@@ -62,6 +62,36 @@ site_mount_charges_caller() {
 	touch "$work/site/stop"
 	wait $!
 	unmount "$work/site"
+}
+
+site_mount_charges_later_writes() {
+	local mode
+	need_users
+	daos container create --type=POSIX tank later
+	mkdir "$work/later"
+	for mode in "off $user1" "on $user2" "all $user3"; do
+		dfuse -m "$work/later" --pool tank --cont later --multi-user --write-behind="${mode% *}"
+		chmod 777 "$work/later"
+		run_as "${mode#* }" /usr/bin/python3 - "$work/later/${mode% *}" <<-'END' &
+			import mmap, os, sys, time
+			os.mkdir(sys.argv[1])
+			while not os.path.exists(sys.argv[1] + "/stop"):
+			    with open(sys.argv[1] + "/f", "x+b", buffering=0) as f:
+			        if sys.argv[1].endswith("off"):
+			            f.truncate(1 << 18)
+			            with mmap.mmap(f.fileno(), 0) as m:
+			                m[:] = b"x" * len(m)
+			        else:
+			            f.writelines([b"x" * (1 << 14)] * 16)
+			    time.sleep(0.1)
+			    os.unlink(f.name)
+		END
+		eventually top_has "any(.user == \"${mode#* }@\" and .bytes_per_second > 5e5)" --by user
+		top_has 'all(.user != "root@" or .bytes_per_second < 2e5)'
+		touch "$work/later/${mode% *}/stop"
+		wait $!
+		unmount "$work/later"
+	done
 }
 
 refused() { # refused PATTERN ARGUMENT...

@@ -2,6 +2,8 @@
 #ifndef CLIENT_OBJECT_CALLER_H
 #define CLIENT_OBJECT_CALLER_H
 
+#include <stddef.h>
+
 #include "proto/caller.h"
 
 #pragma GCC visibility push(default)
@@ -11,6 +13,17 @@ void dc_caller_init(struct obj_caller *caller, const char *principal);
 /* Inside a job: its requests are this caller's from now on, or with NULL its own. The caller must
  * outlive the job. Returns the former one. */
 const struct obj_caller *dc_caller_bind(const struct obj_caller *caller);
+
+/* Whose requests the running job makes, or NULL. */
+static inline const struct obj_caller *
+dc_caller(void)
+{
+	const struct obj_caller *caller = dc_caller_bind(NULL);
+
+	if (caller != NULL)
+		(void)dc_caller_bind(caller);
+	return caller;
+}
 
 #pragma GCC visibility pop
 

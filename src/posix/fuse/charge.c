@@ -95,13 +95,12 @@ charged_run(void *arg)
 int
 job_start_charged(void (*fn)(void *arg), void *arg)
 {
-	const struct obj_caller *caller = dc_caller_bind(NULL);
+	const struct obj_caller *caller = dc_caller();
 	struct charged *c;
 	int rc;
 
 	if (caller == NULL)
 		return job_start(fn, arg);
-	(void)dc_caller_bind(caller);
 	c = malloc(sizeof(*c));
 	if (c == NULL)
 		return ENOMEM;

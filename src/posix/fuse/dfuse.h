@@ -261,6 +261,7 @@ struct handle {
 	bool in_read; /* the kernel has prepared a read() since its last lock */
 	bool delays;  /* it has created a file with write-behind */
 	pid_t opener; /* the thread */
+	uid_t uid;    /* who is charged for its writebacks; -1 after a takeover */
 	uint64_t opened_ns;
 	uint64_t checked_ns; /* the strayed_ns of its file that its last lock has dealt with */
 	uint64_t flushed_ns; /* when a descriptor of it was last closed */

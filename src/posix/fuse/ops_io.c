@@ -8,6 +8,7 @@
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/pages/write_turn.h"
 #include "posix/fuse/takeover/takeover.h"
+#include "posix/fuse/charge.h"
 
 static bool
 writes(int flags)
@@ -98,6 +99,7 @@ handle_resume(struct node *n, const struct saved_handle *s)
 			     .user = s->user,
 			     .direct = s->direct,
 			     .opener = s->opener,
+			     .uid = (uid_t)-1,
 			     .opened_ns = s->opened_ns,
 			     .name = name_remember(n)};
 	dfuse_lock(n->vol->d);
@@ -128,6 +130,7 @@ handle_open(fuse_req_t req, struct node *n, dfs_obj_t *obj, struct fuse_file_inf
 			     .flags = fi->flags,
 			     .direct = is_direct(n, fi->flags),
 			     .opener = fuse_req_ctx(req)->pid,
+			     .uid = fuse_req_ctx(req)->uid,
 			     .opened_ns = dfuse_now_ns(),
 			     .name = name_remember(n)};
 	if (delayed)
@@ -496,6 +499,8 @@ op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t of
 	size_t len = size;
 	off_t at = off;
 
+	if (fi->writepage && n->vol->d->conf.multi_user)
+		charge_to(h->uid != (uid_t)-1 ? h->uid : n->told_uid);
 	/* As for reads. O_DIRECT also bypasses the cache. */
 	if ((in->write_flags & FUSE_WRITE_LOCKOWNER) != 0)
 		turn.kind = TURN_DIRECT;

@@ -44,6 +44,7 @@ sealed_store(struct buffer *buf)
 {
 	struct delay *dl = buf->delay;
 	struct behind *b = dl->behind;
+	const struct obj_caller *caller;
 	uint64_t bound;
 	int rc;
 
@@ -52,10 +53,12 @@ sealed_store(struct buffer *buf)
 		buf->nr = buf->bytes = buf->flags = 0;
 	if (dl->failed && !buf->ends)
 		return;
+	caller = dc_caller_bind(dl->caller);
 	behind_unlock(b);
 	bound = dc_session_bind(dl->session);
 	rc = buffer_store(buf);
 	dc_session_bind(bound);
+	(void)dc_caller_bind(caller);
 	log_keep_room(b->dfs, &buf->room);
 	if (rc != 0 && dc_session_ended(b->dfs->coh, dl->session, false))
 		rc = ESTALE;
@@ -104,7 +107,6 @@ queue_job(void *arg)
 {
 	struct behind *b = arg;
 
-	(void)dc_caller_bind(NULL); /* the queue has the buffers of all users */
 	behind_lock(b);
 	queue_run(b, UINT64_MAX);
 	behind_unlock(b);
@@ -329,6 +331,7 @@ buffer_add(struct buffer *buf, const char *data, size_t size, off_t off)
 
 	if (!ranges_grow(buf) || !data_append(buf, data, size))
 		return ENOMEM;
+	buf->delay->caller = dc_caller();
 	last = buf->nr > 0 ? &buf->ranges[buf->nr - 1] : NULL;
 	buf->low = buf->nr == 0 ? off : min(buf->low, off);
 	buf->high = max(buf->high, off + (off_t)size);

@@ -3,6 +3,7 @@
  * another client wants it. Meanwhile the mount answers for its size and attributes.
  */
 #include "client/dfs/behind/state.h"
+#include "client/object/caller.h"
 
 enum {
 	BUFFER_BYTES = 1 << 20,
@@ -405,6 +406,7 @@ dfs_delay_begin(dfs_obj_t *obj)
 	if (dl != NULL) {
 		*dl = (struct delay){.behind = b,
 				     .oid = obj->oid,
+				     .caller = dc_caller(),
 				     .inode = obj->inode,
 				     .session = inode_entry(obj->inode).delayer,
 				     .changed_ns = mono_ns(),

@@ -48,10 +48,11 @@ struct delay {
 	struct dfs_inode *inode;
 	dfs_obj_t *obj;
 	uint64_t session;
-	size_t buffer_bytes; /* the chunk size, if that is sensible */
-	struct room *room;   /* for the inode */
-	struct buffer *open; /* it takes further changes */
-	struct list sealed;  /* unless the mount keeps the order */
+	const struct obj_caller *caller; /* who wrote last, and is charged; may be NULL */
+	size_t buffer_bytes;             /* the chunk size, if that is sensible */
+	struct room *room;               /* for the inode */
+	struct buffer *open;             /* it takes further changes */
+	struct list sealed;              /* unless the mount keeps the order */
 	uint32_t sealed_nr;
 	uint32_t user_nr; /* calls that have released the lock, and will go on */
 	bool counted;     /* by the host */

@@ -5,7 +5,9 @@
  */
 #include "client/dfs/delegation/table.h"
 
+#include "base/hash.h"
 #include "client/dfs/older_pools/older_pools.h"
+#include "client/object/caller.h"
 
 enum {
 	BATCH_NR = 1024,
@@ -27,8 +29,10 @@ change_alloc(enum change_kind kind, daos_obj_id_t oid, const char *name, struct 
 
 	if (c == NULL)
 		return NULL;
-	*c = (struct change){
-	    .kind = kind, .oid = oid, .inode = inode != NULL ? inode_ref(inode) : NULL};
+	*c = (struct change){.kind = kind,
+			     .caller = dc_caller(),
+			     .oid = oid,
+			     .inode = inode != NULL ? inode_ref(inode) : NULL};
 	memcpy(c->name, name, strlen(name) + 1);
 	return c;
 }
@@ -464,6 +468,20 @@ batch_choose(struct delegs *r, uint32_t *ret_nr)
 	return last;
 }
 
+/* A request names one user. The owner of a byte that is drawn from the batch pays for all of it, so
+ * that over time users pay for their own parts. */
+static const struct obj_caller *
+batch_payer(const struct change *first, const struct change *last)
+{
+	uint64_t bytes = change_bytes(last);
+
+	for (const struct change *c = first; c != last; c = c->next)
+		bytes += change_bytes(c);
+	for (bytes = hash_u64(last->seq) % bytes; bytes >= change_bytes(first); first = first->next)
+		bytes -= change_bytes(first);
+	return first->caller;
+}
+
 /* Others must not find a new directory before its targets know of the delegation. */
 static int
 claims_await(struct delegs *r, uint64_t seq)
@@ -612,11 +630,13 @@ log_store(struct delegs *r)
 	delegs_unlock(r);
 	rc = claims_await(r, last->seq);
 	dc_session_bind(session);
+	(void)dc_caller_bind(batch_payer(first, last));
 	if (rc == 0)
 		rc = batch_store(r, first, last, repeats, false);
 	if (rc == E2BIG && first->seq == last->seq)
 		rc = batch_store(r, first, last, repeats, true);
 	dc_session_bind(0);
+	(void)dc_caller_bind(NULL);
 
 	if (rc == 0) {
 		delegs_lock(r);

@@ -119,6 +119,7 @@ enum change_kind { CHANGE_PUT, CHANGE_REMOVE, CHANGE_PUNCH, CHANGE_DATA, CHANGE_
 struct change {
 	struct change *next;
 	uint64_t seq, made_ns;
+	const struct obj_caller *caller; /* may be NULL */
 	uint8_t kind;
 	bool born;    /* a new file or directory */
 	bool inserts; /* the slot was empty */
