@@ -220,6 +220,11 @@ engine_ceiling_raise(struct engine *e, uint64_t epoch)
 
 	co_mutex_lock(&e->ceiling_ops);
 	was = atomic_load(&e->epoch_ceiling);
+	/* One write serves all updates that have waited for it. */
+	if (epoch != 0 && epoch <= was) {
+		co_mutex_unlock(&e->ceiling_ops);
+		return 0;
+	}
 	clock = hlc_from_ns(env_real_ns(e->env));
 	want = (epoch > clock ? epoch : clock) + ms_to_hlc(CEILING_AHEAD_MS);
 	/* A mark is above the ceiling of every copy that was made before the write. */
