@@ -7,11 +7,10 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "runtime/xs_internal.h"
 
 enum {
 	QUANTUM = FAIR_REQUEST_COST / 4,
-	AGGREGATION_PCT = 10,
-	SCRUB_PCT = 5,
 };
 
 struct fair_flow {
@@ -35,7 +34,7 @@ fair_prefix(uint64_t owner, enum fair_level level)
 void
 fair_init(struct fair_queue *q)
 {
-	*q = (struct fair_queue){.rebuild_pct = FAIR_REBUILD_PCT};
+	*q = (struct fair_queue){0};
 	list_init(&q->classes);
 	htable_init(&q->flows);
 }
@@ -120,9 +119,28 @@ waiter_remove(struct fair_queue *q, struct fair_waiter *w)
 	w->flow = NULL;
 }
 
+static void
+waiter_promote(struct fair_queue *q, struct fair_waiter *w)
+{
+	struct fair_flow *old = w->flow, *flow = job_get(q, FAIR_SYSTEM);
+
+	if (flow == NULL)
+		return;
+	list_del(&w->link);
+	list_push_back(&flow->below, &w->link);
+	w->flow = flow;
+	w->owner = FAIR_SYSTEM;
+	flows_prune(q, old);
+}
+
 int co_fn
 fair_wait(struct fair_queue *q, struct fair_waiter *w, uint64_t deadline_ns)
 {
+	if (w->flow != NULL && deadline_ns == 0 && fair_is_background(w->owner)) {
+		(void)co_waitq_wait(&w->wake, xs_now_ns(co_xs()) + FAIR_PATIENCE_MS * 1000000ull);
+		if (w->flow != NULL)
+			waiter_promote(q, w);
+	}
 	while (w->flow != NULL && co_waitq_wait(&w->wake, deadline_ns) == 0)
 		;
 	if (w->flow == NULL)
@@ -131,21 +149,29 @@ fair_wait(struct fair_queue *q, struct fair_waiter *w, uint64_t deadline_ns)
 	return -DER_TIMEDOUT;
 }
 
-static uint32_t
-class_pct(const struct fair_queue *q, uint64_t owner)
+uint32_t
+fair_pct(uint64_t owner)
 {
-	switch (owner >> FAIR_CLASS_SHIFT) {
-	case FAIR_CLIENTS:
-		return 100 - q->rebuild_pct;
-	case FAIR_REBUILD:
-		return q->rebuild_pct;
-	case FAIR_AGGREGATION:
-		return AGGREGATION_PCT;
-	case FAIR_SCRUB:
-		return SCRUB_PCT;
-	default:
-		return 100;
-	}
+	static const uint8_t pcts[FAIR_CLASS_NR] = {
+	    [FAIR_SYSTEM] = 57,      [FAIR_CLIENTS] = 50, [FAIR_REBUILD] = FAIR_REBUILD_PCT,
+	    [FAIR_AGGREGATION] = 10, [FAIR_SCRUB] = 5,    [FAIR_RECLAIM] = 33,
+	};
+
+	return fair_class_of(owner) == FAIR_REBUILD && (uint8_t)owner != 0
+		   ? (uint8_t)owner
+		   : pcts[fair_class_of(owner)];
+}
+
+uint64_t
+fair_run_ns(const struct xs *xs, enum fair_class class)
+{
+	return xs->run_ns[class];
+}
+
+static uint64_t
+class_quantum(uint64_t owner)
+{
+	return (uint64_t)QUANTUM * fair_pct(owner) / (100 - fair_pct(owner));
 }
 
 /* The waiter that the first flows of all levels lead to is next, if each of them can pay for it or
@@ -165,7 +191,7 @@ fair_next(struct fair_queue *q)
 		     f = f->parent)
 			if (f->parent == NULL)
 				return w;
-		f->credit += f->parent != NULL ? QUANTUM : QUANTUM * class_pct(q, w->owner) / 100;
+		f->credit += f->parent != NULL ? QUANTUM : class_quantum(w->owner);
 		list_del(&f->link);
 		list_push_back(f->parent != NULL ? &f->parent->below : &q->classes, &f->link);
 	}

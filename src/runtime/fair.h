@@ -18,14 +18,20 @@
 enum fair_class {
 	FAIR_SYSTEM, /* what other targets wait for, and all work that names no owner */
 	FAIR_CLIENTS,
+	/* Background classes: */
 	FAIR_REBUILD,
 	FAIR_AGGREGATION,
 	FAIR_SCRUB,
+	FAIR_RECLAIM, /* EC aggregation, and aggregation while space is scarce */
+	FAIR_CLASS_NR,
 };
 enum fair_level { FAIR_CLASS, FAIR_POOL, FAIR_USER, FAIR_JOB, FAIR_LEVEL_NR };
 enum {
 	FAIR_REQUEST_COST = 64 << 10, /* a request costs this much, and one for each of its bytes */
 	FAIR_REBUILD_PCT = 25,
+	/* Background work that has waited so long counts as FAIR_SYSTEM, and so meets its
+	   deadlines. */
+	FAIR_PATIENCE_MS = 4000,
 	FAIR_NO_MEMORY_NS = 1000000, /* a pause before fair_push() is tried again */
 	/* An owner is its class, and hashes of its pool, user and job, from the highest bit down.
 	 */
@@ -42,6 +48,30 @@ fair_client(uint64_t pool, uint64_t user, uint64_t job)
 	       (user << FAIR_USER_SHIFT) % (1ull << FAIR_POOL_SHIFT) |
 	       job % (1ull << FAIR_USER_SHIFT);
 }
+
+/* The owner carries its share, 1 to 99, so that every queue knows it. */
+static inline uint64_t
+fair_rebuild(uint32_t pct)
+{
+	return (uint64_t)FAIR_REBUILD << FAIR_CLASS_SHIFT | pct;
+}
+
+static inline enum fair_class
+fair_class_of(uint64_t owner)
+{
+	return owner >> FAIR_CLASS_SHIFT;
+}
+
+static inline bool
+fair_is_background(uint64_t owner)
+{
+	return fair_class_of(owner) >= FAIR_REBUILD;
+}
+
+/* The part of the owner's class in what it and the clients get together. */
+uint32_t fair_pct(uint64_t owner);
+/* How long the coroutines of a background class have run. */
+uint64_t fair_run_ns(const struct xs *xs, enum fair_class class);
 
 /* What the owners below one node of that level have in common. It is unique among all levels. */
 uint64_t fair_prefix(uint64_t owner, enum fair_level level);
@@ -70,8 +100,6 @@ struct fair_queue {
 	struct list classes;
 	struct htable flows;
 	uint32_t flow_nr[FAIR_LEVEL_NR]; /* that have waiters */
-	/* Of what a rebuild and the clients get together, 1 to 99. Any thread may set it. */
-	_Atomic uint32_t rebuild_pct;
 };
 
 struct fair_waiter {
@@ -90,7 +118,7 @@ fair_empty(const struct fair_queue *q)
 	return list_empty(&q->classes);
 }
 
-/* Does this job have a waiter? */
+/* Does this job, or this fair_prefix(), have a waiter? */
 bool fair_has(const struct fair_queue *q, uint64_t owner);
 /* Without memory for its owner, the waiter joins the job that is next. False: there is none. */
 bool fair_push(struct fair_queue *q, struct fair_waiter *w);

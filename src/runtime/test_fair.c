@@ -15,7 +15,7 @@ struct party {
 };
 
 static void
-check_shares(const struct party *parties, uint32_t rebuild_pct)
+check_shares(const struct party *parties)
 {
 	static struct fair_waiter waiters[PARTIES_MAX * DEPTH_MAX];
 	uint64_t served[PARTIES_MAX] = {0}, total = 0;
@@ -23,7 +23,6 @@ check_shares(const struct party *parties, uint32_t rebuild_pct)
 	struct fair_queue q;
 
 	fair_init(&q);
-	q.rebuild_pct = rebuild_pct;
 	for (size_t p = 0; parties[p].depth > 0; p++) {
 		for (uint32_t i = 0; i < parties[p].depth; i++) {
 			w = &waiters[p * DEPTH_MAX + i];
@@ -50,14 +49,10 @@ check_shares(const struct party *parties, uint32_t rebuild_pct)
 static void
 test_depth_and_size_gain_nothing(void **state)
 {
-	check_shares((struct party[]){{fair_client(1, 1, 0), 1 << 20, 64, 50},
-				      {fair_client(1, 2, 0), 4096, 2, 50},
-				      {0}},
-		     25);
-	check_shares((struct party[]){{fair_client(1, 1, 0), 1 << 20, 1, 50},
-				      {fair_client(1, 2, 0), 0, 64, 50},
-				      {0}},
-		     25);
+	check_shares((struct party[]){
+	    {fair_client(1, 1, 0), 1 << 20, 64, 50}, {fair_client(1, 2, 0), 4096, 2, 50}, {0}});
+	check_shares((struct party[]){
+	    {fair_client(1, 1, 0), 1 << 20, 1, 50}, {fair_client(1, 2, 0), 0, 64, 50}, {0}});
 }
 
 static void
@@ -68,18 +63,16 @@ test_more_jobs_gain_nothing(void **state)
 
 	for (int job = 0; job < 5; job++)
 		parties[2 + job] = (struct party){fair_client(2, 2, job), 0, 64, 5};
-	check_shares(parties, 25);
+	check_shares(parties);
 }
 
 static void
 test_share_of_rebuild(void **state)
 {
 	for (uint32_t pct = 1; pct < 100; pct += 14)
-		check_shares(
-		    (struct party[]){{(uint64_t)FAIR_REBUILD << FAIR_CLASS_SHIFT, 1 << 20, 4, pct},
-				     {fair_client(1, 1, 0), 4096, 64, 100 - pct},
-				     {0}},
-		    pct);
+		check_shares((struct party[]){{fair_rebuild(pct), 1 << 20, 4, pct},
+					      {fair_client(1, 1, 0), 4096, 64, 100 - pct},
+					      {0}});
 }
 
 int

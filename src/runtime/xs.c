@@ -42,6 +42,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "runtime/fair.h"
 #include "runtime/fork_gen.h"
 #include "runtime/sim.h"
 #include "runtime/turn.h"
@@ -334,6 +335,15 @@ turn_end_soon(void)
 	co_xs()->turn_ends = true;
 }
 
+static void __attribute__((noinline)) resume_measured(struct xs *xs, struct co *co)
+{
+	uint64_t *run_ns = &xs->run_ns[fair_class_of((uintptr_t)co->local)];
+	uint64_t begin_ns = env_mono_ns(xs->env);
+
+	co_resume(xs, co);
+	*run_ns += xs_now_fresh_ns(xs) - begin_ns;
+}
+
 static uint32_t
 run_ready(struct xs *xs)
 {
@@ -354,7 +364,10 @@ run_ready(struct xs *xs)
 		}
 		xs->turn_ends = co->hurried;
 		co->hurried = false;
-		co_resume(xs, co);
+		if (fair_is_background((uintptr_t)co->local))
+			resume_measured(xs, co);
+		else
+			co_resume(xs, co);
 	}
 	list_splice_back(&xs->runq, &xs->yielded);
 	return nr;

@@ -88,6 +88,7 @@ struct xs {
 	uint64_t now_ns;     /* the clock as of this turn */
 	uint64_t last_progress_ns;
 	uint32_t stall_nr;
+	uint64_t run_ns[8];    /* fair_run_ns(), for each value of the bits of a class */
 	uint32_t turn_events;  /* messages and sources' events of the last turn */
 	uint32_t unflushed_nr; /* coroutines that xs_step_ready() has run since the last turn */
 	struct timer_heap timers;

@@ -34,6 +34,9 @@ test('sim_busy', test_sim_busy, args: ['reads', 'slow', 'slow-unprotected'],
   env: unperturbed, suite: 'sim', timeout: 300)
 test_sim_fair = executable('test_sim_fair', 'scenarios/fair/test_fair.c', 'scenarios/fair/jobs.c', dependencies: sim_cluster_dep)
 test('sim_fair', test_sim_fair, env: unperturbed, suite: 'sim', timeout: 600)
+test_sim_rebuild_share = executable('test_sim_rebuild_share', 'scenarios/fair/test_rebuild_share.c', 'scenarios/fair/jobs.c', dependencies: sim_cluster_dep)
+test('sim_rebuild_share', test_sim_rebuild_share, args: 'usual', env: unperturbed, suite: 'sim', timeout: 600)
+test('sim_rebuild_share_all', test_sim_rebuild_share, env: unperturbed, suite: ['sim', 'full'], timeout: 600)
 test_sim_limits = executable('test_sim_limits', 'scenarios/fair/test_limits.c', 'scenarios/fair/jobs.c', dependencies: sim_cluster_dep)
 test('sim_limits', test_sim_limits, env: unperturbed, suite: 'sim', timeout: 600)
 # This seed found a limited job that paid for its attempts at a failed target.

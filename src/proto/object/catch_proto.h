@@ -86,7 +86,7 @@ struct catch_rep {
 	uint64_t len;  /* of the stream */
 	uint32_t crc;  /* its CRC-32C: it does not come in this message */
 	uint64_t need; /* it does not fit into less memory than this; nothing was given */
-	bool found;    /* WAS; PULL: clients are using the source */
+	bool found;    /* WAS */
 	/* PULL: reads there at epochs below it may miss versions. CLEAN: later versions are above
 	 * it. */
 	uint64_t exact_from;
@@ -102,7 +102,7 @@ struct move_offer {
 	uint32_t source_id;
 	const uint8_t *objs; /* a stream as for OBJS; empty: the offer is of the request ids */
 	uint32_t objs_len;
-	bool busy; /* clients are using the source */
+	bool busy; /* only engines of 4.0 and before set and read it */
 };
 
 /* A measure of the time that copying takes, from the space that it takes in the two tiers. A byte

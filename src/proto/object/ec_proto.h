@@ -45,7 +45,10 @@ enum {
 	EC_RECX_MAX = 4096,
 };
 
-enum { EC_GIVES_BACK = 1 << 0 };
+enum {
+	EC_GIVES_BACK = 1 << 0,
+	EC_FOR_REBUILD = 1 << 1, /* it counts toward the share of rebuilds; FEAT_JOB_LIMITS */
+};
 
 struct ec_msg {
 	uuid_t pool;
@@ -64,7 +67,7 @@ struct ec_msg {
 	uint64_t *needed;
 	/* FOLD; AGREE: the data */
 	uint64_t client[2], seq; /* its identity */
-	uint8_t flags;           /* EC_GIVES_BACK */
+	uint8_t flags;           /* EC_GIVES_BACK; in any message, EC_FOR_REBUILD */
 	uint32_t crc;            /* CRC-32C of the data in the bulk */
 	uint32_t data_nr, recx_nr;
 	const daos_recx_t *recxs;   /* to encode */

@@ -40,10 +40,6 @@ struct dtx_svc_ops {
 			     uint64_t epoch);
 	/* Have cont_learn() called, and the container's losses brought up to date. */
 	int co_fn (*learn)(void *arg, struct cont_shard *cont);
-	/* Has a client asked for something a moment ago? */
-	bool (*busy)(void *arg);
-	/* The share of a rebuild beside such clients, from 1 to 99. */
-	uint32_t (*rebuild_pct)(void *arg);
 };
 struct dtx_stats {
 	uint64_t led_nr;     /* changes committed as leader */
@@ -63,6 +59,7 @@ struct dtx_svc {
 	struct cont_tab *conts;
 	const struct dtx_svc_ops *ops;
 	void *ops_arg;
+	struct share_steps *steps; /* the engine sets it */
 	struct htable active;      /* changes led here: by identity */
 	struct list by_age;        /* the same, in the order in which they came */
 	struct list adopting;      /* transactions decided here for somebody else (tx_adopt.c) */

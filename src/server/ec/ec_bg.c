@@ -25,10 +25,10 @@
 #include "proto/object/ec_proto.h"
 #include "proto/object/obj_text.h"
 #include "proto/opcodes.h"
-#include "runtime/fair.h"
 #include "server/cont/cont_snaps.h"
 #include "server/dtx/dtx_internal.h"
 #include "server/ec/ec_note.h"
+#include "server/share/steps.h"
 
 enum {
 	FOLD_CALL_MS = 10000,
@@ -577,7 +577,7 @@ bg_run(void *arg)
 	struct ec_svc *svc = arg;
 	struct ec_noted *e;
 
-	fair_work_as(FAIR_AGGREGATION);
+	fair_work_as(FAIR_RECLAIM); /* it has to keep up with the writers */
 	while ((e = ec_noted_next(svc)) != NULL) {
 		daos_key_t dkey = {.iov_buf = e->dkey, .iov_len = e->len};
 		struct cont_shard *cont;
@@ -588,6 +588,7 @@ bg_run(void *arg)
 			cont_leave(cont);
 		}
 		ec_noted_done(svc);
+		share_step(svc->dtx->steps);
 	}
 	co_future_complete(&svc->ended, 0);
 }
@@ -597,6 +598,7 @@ scan_run(void *arg)
 {
 	struct ec_svc *svc = arg;
 
+	fair_work_as(FAIR_AGGREGATION);
 	ec_scan_run(svc);
 	co_future_complete(&svc->scan_ended, 0);
 }

@@ -20,10 +20,9 @@
 #include "base/mem.h"
 #include "server/rebuild/catch.h"
 #include "server/ec/ec_note.h"
+#include "server/share/steps.h"
 
 enum {
-	SCAN_PAUSE_MS = 5, /* between turns that took long */
-	SCAN_BUSY_US = 500,
 	SCAN_CALL_MS = 10000,
 	SCAN_AGAIN_MS = 5000, /* after something that could not be looked at */
 };
@@ -32,7 +31,6 @@ struct scan {
 	struct ec_svc *svc;
 	struct pool_shard *pool;
 	uint32_t map_ver;
-	uint64_t begin_ns; /* of this turn */
 	uint64_t folded_nr;
 };
 
@@ -41,15 +39,6 @@ over(const struct scan *s)
 {
 	return s->svc->stopping || s->pool->map_ver != s->map_ver ||
 	       s->pool->state != POOL_SHARD_OPEN;
-}
-
-static void co_fn
-breathe(struct scan *s)
-{
-	if (xs_now_fresh_ns(s->svc->xs) - s->begin_ns < SCAN_BUSY_US * 1000ull)
-		return;
-	co_sleep_ns(SCAN_PAUSE_MS * 1000000ull);
-	s->begin_ns = xs_now_fresh_ns(s->svc->xs);
 }
 
 static int co_fn
@@ -61,7 +50,7 @@ scan_dkey(struct ec_bound *b, const daos_key_t *dkey, void *arg)
 	if (over(s))
 		return -DER_CANCELED;
 	rc = b->away == 0 && !b->moves ? ec_fold_dkey(b, dkey, false) : 0;
-	breathe(s);
+	share_step(s->svc->dtx->steps);
 	return rc;
 }
 
@@ -74,7 +63,6 @@ scan_pool(struct scan *s)
 	struct catch_conts c = {0};
 	int rc = vos_cont_list(s->pool->vos, catch_conts_add, &c), rc2 = 0;
 
-	s->begin_ns = xs_now_fresh_ns(s->svc->xs);
 	s->pool->unnoted = false;
 	for (uint32_t i = 0; rc == 0 && i < c.nr && !over(s); i++) {
 		struct cont_shard *cont;

@@ -24,6 +24,7 @@
 #include "proto/opcodes.h"
 #include "server/dtx/dtx_internal.h"
 #include "server/rebuild/move.h"
+#include "server/share/steps.h"
 
 enum {
 	EC_BUF_BYTES = 64 << 20,
@@ -91,6 +92,8 @@ ec_msg_of(const struct ec_bound *b, uint32_t member, const struct ec_key *key,
 
 	uuid_copy(m.pool, b->cont->pool->uuid);
 	uuid_copy(m.cont, b->cont->uuid);
+	if (fair_class_of(fair_self()) == FAIR_REBUILD && b->svc->dtx->steps->peers_share)
+		m.flags = EC_FOR_REBUILD;
 	return m;
 }
 
@@ -383,6 +386,11 @@ ec_admit(struct ec_svc *svc, const struct rpc_in *in, const struct ec_msg *m,
 	struct cont_shard *cont;
 	int rc;
 
+	if ((m->flags & EC_FOR_REBUILD) != 0) {
+		share_work_as_rebuild(dtx->steps);
+		share_step(dtx->steps);
+		share_step_moved(dtx->steps, m->recx.rx_nr * m->rec_size);
+	}
 	if (!dtx->ops->may_serve(dtx->ops_arg))
 		return -DER_AGAIN;
 	rc = cont_enter_known(dtx->conts, m->pool, m->cont, &cont);

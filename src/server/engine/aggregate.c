@@ -47,26 +47,12 @@ pressed(const struct pool_shard *pool)
 	       space.nvme_free < space.nvme_total / 100 * AGG_PRESSURE_PCT;
 }
 
-static bool
-is_idle(const struct target *t)
-{
-	return xs_now_ns(t->xs) - t->asked_ns > AGG_BUSY_MS * 1000000ull;
-}
-
-/* The length of a slice of work, which yields after each step. */
-static uint64_t
-slice_ns(const struct target *t)
-{
-	enum { IDLE_TIMES = 8 };
-
-	return AGG_BUDGET_US * 1000ull * (is_idle(t) ? IDLE_TIMES : 1);
-}
-
-/* Between two slices of work. */
+/* After a slice of work. */
 static void co_fn
-agg_pause(struct target *t, const struct pool_shard *pool)
+agg_step(struct target *t, const struct pool_shard *pool)
 {
-	agg_sleep(t, is_idle(t) || pressed(pool) ? AGG_SHORT_PAUSE_MS : AGG_PAUSE_MS);
+	fair_work_as(pressed(pool) ? FAIR_RECLAIM : FAIR_AGGREGATION);
+	share_step(&t->steps);
 }
 
 /* Is somebody silent who may turn out to lack changes since then, or away, and only he knows since
@@ -170,9 +156,9 @@ agg_sweep(struct target *t, struct cont_shard *cont)
 	while (rc == 0 && vos != NULL && more && !t->stopping && !cont_closing(cont)) {
 		if (!target_may_serve(t) || xs_now_ns(t->xs) >= until_ns)
 			return true;
-		rc = cont_snaps_sweep(cont, vos, slice_ns(t), &more);
+		rc = cont_snaps_sweep(cont, vos, AGG_BUDGET_US * 1000ull, &more);
 		if (rc == 0 && more)
-			agg_pause(t, cont->pool);
+			agg_step(t, cont->pool);
 	}
 	return rc == -DER_NOMEM; /* aggregation meets what else is wrong, and tells of it */
 }
@@ -206,9 +192,9 @@ agg_container(struct target *t, struct cont_shard *cont, bool *ret_later)
 			*ret_later = true; /* a rebuild has begun */
 			return false;
 		}
-		rc = cont_snaps_aggregate(cont, vos, below, slice_ns(t), &more);
+		rc = cont_snaps_aggregate(cont, vos, below, AGG_BUDGET_US * 1000ull, &more);
 		if (rc == 0 && more)
-			agg_pause(t, cont->pool);
+			agg_step(t, cont->pool);
 	}
 	if (rc != 0 && rc != -DER_NO_HDL && rc != -DER_SHUTDOWN)
 		log_every(60000, LOG_LVL_WARN, "aggregation: " ERR_F, ERR_P(rc));
@@ -324,6 +310,7 @@ agg_round(struct target *t, uint32_t round)
 			again = true;
 		agg_note_settled(t, cont->pool);
 		cont_leave(cont);
+		share_step(&t->steps);
 	}
 	return again;
 }
@@ -366,9 +353,9 @@ compact_pool(struct target *t, struct pool_shard *pool)
 			t->agg_urgent = true; /* after the others' turn */
 			break;
 		}
-		rc = vos_compact(pool->vos, slice_ns(t), false, &more);
+		rc = vos_compact(pool->vos, AGG_BUDGET_US * 1000ull, false, &more);
 		if (rc == 0 && more)
-			agg_pause(t, pool);
+			agg_step(t, pool);
 	}
 	if (rc != 0 && rc != -DER_SHUTDOWN)
 		log_every(60000, LOG_LVL_WARN, "compaction: " ERR_F, ERR_P(rc));

@@ -18,6 +18,7 @@
 #include "server/object/obj_svc.h"
 #include "server/quota/quota.h"
 #include "server/share/buckets.h"
+#include "server/share/steps.h"
 #include "store/dev/watch.h"
 
 enum {
@@ -35,12 +36,9 @@ enum {
 	CEILING_ALIVE_MS = 10000, /* it is moved on this often even if nothing is written */
 	AGG_TELL_MS = 3600000,    /* the log says this often how free space is cut up */
 	AGG_BUDGET_US = 1000,
-	AGG_PAUSE_MS = 20,
-	AGG_SHORT_PAUSE_MS = 2, /* while no client asks, or space is scarce */
-	AGG_BUSY_MS = 2000,     /* a target that wrote this lately is busy: reclaim:lazy waits, */
-	AGG_PRESSURE_PCT = 25,  /* unless less than this of a tier is free */
-	BUSY_MS = 100,          /* a target that had a request this lately throttles its rebuild */
-	MAP_ASK_MS = 500,       /* between two questions for a newer map of one pool */
+	AGG_BUSY_MS = 2000,    /* a target that wrote this lately is busy: reclaim:lazy waits, */
+	AGG_PRESSURE_PCT = 25, /* unless less than this of a tier is free */
+	MAP_ASK_MS = 500,      /* between two questions for a newer map of one pool */
 };
 
 struct engine;
@@ -51,7 +49,9 @@ struct target {
 	struct xs *xs;
 	struct rpc_ep *ep;
 	struct dev_watch watch; /* of the devices of its pools */
-	struct dev_queue queue;
+	struct dev_queue queues[DEV_TIER_NR];
+	struct dev_gauge page_gauge; /* in use for the first target on each drive of metadata */
+	struct share_steps steps;
 	struct dev_drive drive;          /* in use for the first target of each: target_drive() */
 	struct dev_watch_stats replaced; /* of its bulk tier, when it got a new device */
 	struct tier_seen {               /* what health.c saw there last; system xstream only */
@@ -70,7 +70,6 @@ struct target {
 	bool agg_wanted;
 	bool agg_urgent;   /* it is not to sleep */
 	uint64_t wrote_ns; /* monotonic: the last write */
-	uint64_t asked_ns; /* monotonic: the last request that came or was answered */
 	bool stopping;
 	struct co_future agg_done;
 };

@@ -500,8 +500,10 @@ take_shares(struct engine *e, const Mgmt__HeartbeatRep *rep)
 	uint32_t pct =
 	    rep->rebuild_pct > 0 && rep->rebuild_pct < 100 ? rep->rebuild_pct : FAIR_REBUILD_PCT;
 
-	for (uint32_t i = 0; i < e->target_nr; i++)
-		e->targets[i].queue.waiters.rebuild_pct = pct;
+	for (uint32_t i = 0; i < e->target_nr; i++) {
+		e->targets[i].steps.rebuild_pct = pct;
+		e->targets[i].steps.peers_share = (rep->features & FEAT_JOB_LIMITS) != 0;
+	}
 	return share_limits_set(&e->limits, rep->rates, rep->n_rates, xs_now_ns(e->sys));
 }
 

@@ -20,8 +20,10 @@
  * lazy: a step runs only when the target has had nothing to do for IDLE_MS, not more often than
  * every LAZY_PAUSE_MS.
  *
- * Damage seldom comes alone. When a reader meets some, scrubbing becomes urgent: it takes a step
- * every LAZY_PAUSE_MS whatever the mode, and repeats whole passes while they find less and less.
+ * Beside clients, a step that is due also waits for the share of its class (server/share).
+ *
+ * Damage seldom comes alone. When a reader meets some, scrubbing becomes urgent: it follows no
+ * schedule, and repeats whole passes while they find less and less.
  *
  * A pass stores its position at least once a minute, and when the engine stops. It continues at
  * that dkey after a restart.
@@ -46,9 +48,7 @@
 
 enum {
 	STEP_BYTES = 256 << 10,
-	PAUSE_US = 500, /* at least, between two steps: whoever waits for the target comes first */
 	LAZY_PAUSE_MS = 5,
-	META_PAUSE_MS = 5,
 	IDLE_MS = 500,
 	STORE_S = 60,           /* between two stored positions */
 	STORE_NR = 16,          /* positions in each scrub_freq, at least */
@@ -118,19 +118,17 @@ mode_due(const struct scrubber *s)
 
 	if (s->shard->settings.scrub == DAOS_SCRUB_MODE_LAZY)
 		return later(s->stepped_ns + LAZY_PAUSE_MS * 1000000ull,
-			     s->t->asked_ns + IDLE_MS * 1000000ull);
+			     s->t->steps.asked_ns + IDLE_MS * 1000000ull);
 	all = held_bytes(s) * s->share;
 	all = all > st->bytes ? all : st->bytes;
 	done = all > 0 ? (st->bytes - st->resumed_bytes) / all : 1;
-	return later(s->stepped_ns + PAUSE_US * 1000ull, st->begin_ns + done * period_ns(s));
+	return st->begin_ns + done * period_ns(s);
 }
 
 static uint64_t
 step_due(const struct scrubber *s)
 {
-	uint64_t due = mode_due(s), soon = s->stepped_ns + LAZY_PAUSE_MS * 1000000ull;
-
-	return s->shard->scrub.urgent && soon < due ? soon : due;
+	return s->shard->scrub.urgent ? s->stepped_ns : mode_due(s);
 }
 
 static void co_fn
@@ -149,10 +147,11 @@ pace(struct scrubber *s)
 	if (unstored_ns >= STORE_S * NS_PER_SEC ||
 	    unstored_ns >= later(period_ns(s) / STORE_NR, NS_PER_SEC))
 		position_store(s);
+	share_step(&s->t->steps);
 	while (wanted(s)) {
 		uint64_t now = xs_now_ns(s->t->xs), due = step_due(s);
 		bool busy = s->shard->settings.scrub == DAOS_SCRUB_MODE_LAZY &&
-			    due == s->t->asked_ns + IDLE_MS * 1000000ull;
+			    due == s->t->steps.asked_ns + IDLE_MS * 1000000ull;
 
 		s->shard->scrub.due_ns = due;
 		if (due <= now)
@@ -269,7 +268,7 @@ scrub_meta(struct scrubber *s)
 		if (!pace(s))
 			break;
 		rc = vos_pool_scrub(s->shard->vos, STEP_BYTES, &s->pos.page, &bytes, &bad);
-		s->stepped_ns = xs_now_ns(s->t->xs) + META_PAUSE_MS * 1000000ull;
+		s->stepped_ns = xs_now_ns(s->t->xs);
 		while (bad-- > 0)
 			found_bad(s->shard);
 	} while (rc == 0 && s->pos.page != 0);

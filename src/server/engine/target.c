@@ -36,7 +36,7 @@ obj_may_serve(void *arg)
 {
 	struct target *t = arg;
 
-	t->asked_ns = xs_now_ns(t->xs);
+	t->steps.asked_ns = xs_now_ns(t->xs);
 	return target_may_serve(t);
 }
 
@@ -237,22 +237,6 @@ dtx_floor(void *arg, uint64_t hlc)
 	return obj_epoch_next(&t->objs, &epoch);
 }
 
-static bool
-dtx_busy(void *arg)
-{
-	const struct target *t = arg;
-
-	return t->asked_ns != 0 && xs_now_ns(t->xs) - t->asked_ns < BUSY_MS * 1000000ull;
-}
-
-static uint32_t
-dtx_rebuild_pct(void *arg)
-{
-	const struct target *t = arg;
-
-	return t->queue.waiters.rebuild_pct;
-}
-
 static int co_fn
 caught_up_run(void *arg)
 {
@@ -303,8 +287,6 @@ static const struct dtx_svc_ops dtx_ops = {
     .epoch = dtx_epoch,
     .clock = dtx_clock,
     .floor = dtx_floor,
-    .busy = dtx_busy,
-    .rebuild_pct = dtx_rebuild_pct,
     .wrote = svc_wrote,
     .map_behind = svc_map_behind,
     .learn = dtx_learn,
@@ -533,6 +515,35 @@ services_end(struct target *t)
 	t->ep = NULL;
 }
 
+/* How many targets have this role on the same drive as t, and which of them is the first? */
+static uint32_t
+sharers(struct target *t, uint32_t role, struct target **ret_first)
+{
+	const struct dev_roles *roles = engine_roles(t->engine);
+	uint32_t nr = 0;
+
+	*ret_first = t;
+	for (uint32_t i = 0; i < t->engine->conf.target_nr; i++)
+		if (dev_roles_device(roles, role, i) == dev_roles_device(roles, role, t->idx) &&
+		    nr++ == 0)
+			*ret_first = &t->engine->targets[i];
+	return nr;
+}
+
+static void
+queues_init(struct target *t)
+{
+	struct target *first;
+	uint32_t nr = sharers(t, DEV_ROLE_DATA, &first);
+
+	dev_queue_init(&t->queues[DEV_TIER_BULK], t->xs, &first->drive.gauge, nr);
+	nr = sharers(t, DEV_ROLE_META, &first);
+	dev_queue_init(&t->queues[DEV_TIER_META], t->xs, &first->page_gauge, nr);
+	for (int i = 0; i < DEV_TIER_NR; i++)
+		t->watch.tiers[i].queue = &t->queues[i];
+	share_steps_init(&t->steps, t->xs);
+}
+
 int
 target_open(struct target *t)
 {
@@ -548,9 +559,7 @@ target_open(struct target *t)
 	co_waitq_init(&t->agg_wake);
 	co_future_init(&t->agg_done);
 	dev_watch_init(&t->watch, t->engine->dir, t->xs, &t->engine->meta_drive, target_drive(t));
-	dev_queue_init(&t->queue, t->xs, &target_drive(t)->gauge,
-		       howmany(t->engine->conf.target_nr, MAX(t->engine->conf.device_nr, 1)));
-	t->watch.queue = &t->queue;
+	queues_init(t);
 	pool_tab_init(&t->pools, t->xs, &t->watch.dir, t->idx);
 	t->pools.budget.max_bytes = t->engine->conf.memory_bytes / t->engine->conf.target_nr;
 	t->pools.room.open_max = t->engine->conf.open_pool_max;
@@ -567,6 +576,7 @@ target_open(struct target *t)
 	}
 	target_reach_open(t);
 	rc = dtx_svc_init(&t->dtx, t->ep, t->xs, &t->conts, &dtx_ops, t);
+	t->dtx.steps = &t->steps;
 	if (rc == 0)
 		rc = obj_svc_init(&t->objs, t->ep, &t->conts, &t->dtx, &svc_ops, t);
 	t->objs.share.limits = &t->engine->limits;

@@ -16,7 +16,6 @@ enum {
 	CATCH_BUF_MAX = 80 * 1024 * 1024, /* for a value that is larger than that */
 	CATCH_REASKS = 40, /* of one answer whose stripes were overwritten meanwhile */
 	CATCH_REASK_MS = 25,
-	CATCH_BUSY_MS = 500, /* for this long a source counts as used by clients */
 	/* What a pass has under way at once. This bounds its memory. */
 	CATCH_WIDTH = 8,                     /* objects, in a resync */
 	CATCH_MOVE_WIDTH = 256,              /* objects, when everything is copied */
@@ -144,8 +143,6 @@ struct pass {
 	int (*wants)(const struct pass *p, const struct cont_shard *cont, uint32_t target_id,
 		     const struct vos_oid *from, uint32_t *ret_shard, uint32_t *ret_member);
 	struct catch_budget *budget; /* while it copies objects */
-	struct co_mutex *throttle;   /* not NULL: it gives way to clients */
-	uint64_t source_busy_ns;     /* until then a source counts as used by clients */
 	struct move_stats *stats;    /* what it has copied is added here */
 	uint64_t work;               /* move_count_cont() */
 	struct listing *listing;     /* of a resync: the objects under way (catch_fetch.c) */
@@ -201,5 +198,8 @@ struct catch_conts {
 	uint32_t nr, cap;
 };
 int catch_conts_add(const uuid_t uuid, void *arg);
+
+/* Sets the class of this coroutine, which copies for the pool. */
+void catch_work_for(const struct dtx_svc *svc, const struct pool_shard *pool);
 
 #endif

@@ -11,15 +11,13 @@
 #include "server/rebuild/catch_pass.h"
 #include "server/rebuild/move.h"
 #include "server/rebuild/position.h"
+#include "server/share/steps.h"
 
 enum {
 	HEADS_TRIES = 4,
 	STORE_OBJ_NR = 64, /* a resync stores its position after so many objects, */
 	STORE_MS = 1000,   /* or after this time */
 	HEARD_MS = 20000,  /* a resync begins at least this long before the rank was last heard */
-	/* An answer that takes longer than this has waited behind clients, and not delayed them. */
-	WORK_FIXED_NS = 20000000,
-	WORK_BYTE_NS = 100,
 };
 
 /* --- objects --- */
@@ -62,9 +60,6 @@ fetch_answer(struct fetch *f, struct ask *a, struct catch_into *into)
 
 		if (rc != 0)
 			return rc;
-		if (a->found)
-			f->p->source_busy_ns =
-			    xs_now_ns(f->p->svc->xs) + CATCH_BUSY_MS * 1000000ull;
 		into->work = 0;
 		rc = catch_apply(into, a->buf, a->len);
 		if (rc == -DER_CSUM && !vos_anew_is(&f->to))
@@ -123,35 +118,33 @@ holds_some(const struct fetch *f, const struct catch_into *into)
 	return vos_changes(into->vos, &q, &anchor, stop_at_first, &found) == 0 && found;
 }
 
-static bool
-clients_busy(const struct pass *p)
+/* The later rounds of a rebuild must outrun the writers, who wait for the last one. */
+void
+catch_work_for(const struct dtx_svc *svc, const struct pool_shard *pool)
 {
-	return p->svc->ops->busy(p->svc->ops_arg) || xs_now_ns(p->svc->xs) < p->source_busy_ns;
+	if (pool != NULL && pool->map != NULL && pool_map_goal(pool->map) != NULL &&
+	    (pool_map_move(pool->map)->copied_to != 0 ||
+	     pool_map_move(pool->map)->phase == MOVE_SWITCH))
+		fair_work_as(FAIR_SYSTEM);
+	else
+		share_work_as_rebuild(svc->steps);
 }
 
-/* While clients use this target or a source, one answer at a time, and for only the rebuild's share
- * of the time. */
 static int co_fn
-fetch_gently(struct fetch *f, struct ask *a, struct catch_into *into)
+fetch_in_turn(struct fetch *f, struct ask *a, struct catch_into *into)
 {
-	struct dtx_svc *svc = f->p->svc;
-	uint64_t begin_ns, took_ns, work_ns, pct;
-	int rc;
+	struct share_steps *steps = f->p->svc->steps;
+	struct share_copy copy;
+	int rc = ask_grow(a); /* first, because those who wait for the window hold memory */
 
-	if (f->p->throttle == NULL || !clients_busy(f->p))
-		return fetch_answer(f, a, into);
-	rc = ask_grow(a); /* not under the throttle: who waits for that may hold the memory */
 	if (rc != 0)
 		return rc;
-	co_mutex_lock(f->p->throttle);
-	begin_ns = xs_now_fresh_ns(svc->xs);
+	if (fair_class_of(fair_self()) == FAIR_REBUILD)
+		share_work_as_rebuild(steps); /* the share may have changed */
+	copy = share_copy_begin(steps, a->size);
 	rc = fetch_answer(f, a, into);
-	took_ns = xs_now_fresh_ns(svc->xs) - begin_ns;
-	work_ns = WORK_FIXED_NS + (a->len + into->computed_bytes) * WORK_BYTE_NS;
-	pct = svc->ops->rebuild_pct(svc->ops_arg);
-	if (rc == 0 && clients_busy(f->p))
-		co_sleep_ns(MIN(took_ns, work_ns) * (100 - pct) / pct);
-	co_mutex_unlock(f->p->throttle);
+	share_copy_end(steps, copy);
+	share_step_moved(steps, a->len + into->computed_bytes);
 	return rc;
 }
 
@@ -198,7 +191,7 @@ fetch_obj(struct fetch *f)
 	a.m.to = f->member;
 	do {
 		if (rc == 0)
-			rc = fetch_gently(f, &a, &into);
+			rc = fetch_in_turn(f, &a, &into);
 		/* What the giver remembers beside snapshots, the others may have let go of. */
 		if (rc == 0 && into.from_others &&
 		    a.exact_from < vos_pool_max_epoch(f->cont->pool->vos))
@@ -297,7 +290,7 @@ fetch_run(void *arg)
 	struct fetch *f = arg;
 	int rc;
 
-	fair_work_as(FAIR_REBUILD);
+	catch_work_for(f->p->svc, f->p->pool);
 	do
 		rc = fetch_obj(f);
 	while ((rc == -DER_CSUM || rc == -DER_RF) && other_giver(f));

@@ -20,6 +20,7 @@
 #include "server/rebuild/catch.h"
 #include "server/rebuild/move.h"
 #include "server/rebuild/position.h"
+#include "server/share/steps.h"
 
 struct give {
 	struct dtx_svc *svc;
@@ -345,7 +346,6 @@ give_pull(struct give *g, struct cont_shard *cont, struct vos_cont *vos)
 		(void)dtx_mend(g->svc, cont->pool->uuid, cont->uuid, k.oid.id, k.oid.shard);
 	g->rep.exact_from =
 	    k.left_out ? vos_pool_max_epoch(cont->pool->vos) : vos_cont_exact_from(vos);
-	g->rep.found = g->svc->ops->busy(g->svc->ops_arg);
 	g->rep.more = k.more;
 	g->rep.need = k.need;
 	memcpy(g->pos, &k.pos, sizeof(k.pos));
@@ -539,8 +539,11 @@ catch_handle(struct rpc_in *in, void *arg)
 		g->m = &m;
 		g->map_ver = in->map_ver;
 		codec_wr_init(&g->w, (size_t)CATCH_BUF_MAX + (1 << 20));
-		fair_work_as(FAIR_REBUILD);
+		if (m.verb == CATCH_PULL || m.verb == CATCH_HEADS || m.verb == CATCH_OBJS)
+			catch_work_for(g->svc, pool_shard_find(g->svc->conts->pools, m.pool));
+		share_step(g->svc->steps);
 		rc = give_serve(g, in, &map_ver);
+		share_step_moved(g->svc->steps, g->w.len);
 		if (rc == 0)
 			catch_rep_encode(&w, &g->rep);
 		codec_wr_fini(&g->w);

@@ -266,6 +266,8 @@ value_give(struct catch_walk *k, const struct vos_change *ch, const daos_key_t *
 			   nr - done);
 		return codec_wr_err(k->w);
 	}
+	if (k->gave && k->until_ns != 0 && xs_now_ns(k->cont->tab->xs) >= k->until_ns)
+		return 0; /* each read may wait for its turn at a busy drive */
 	fit = ch->rec_size == 0 ? nr : room / ch->rec_size;
 	if (fit == 0) {
 		k->need = ch->rec_size + CATCH_BUF_BYTES;

@@ -14,6 +14,7 @@
 #include "server/rebuild/catch_pass.h"
 #include "server/rebuild/move.h"
 #include "server/rebuild/position.h"
+#include "server/share/steps.h"
 
 enum {
 	SCAN_NR = 256,           /* objects that are looked at between two yields */
@@ -85,7 +86,6 @@ offer_send(const struct source *s, uint32_t taker, struct move_offer *m)
 
 	if (rc != 0)
 		return rc;
-	m->busy = svc->ops->busy(svc->ops_arg);
 	codec_wr_init(&w, RPC_INLINE_MAX);
 	move_offer_encode(&w, m);
 	body = (struct iovec){.iov_base = w.base, .iov_len = w.len};
@@ -365,6 +365,7 @@ scan(struct source *s, uint64_t lo, enum scan_goal goal)
 	int rc = 0;
 
 	s->goal = goal;
+	catch_work_for(s->p->svc, s->p->pool);
 	s->copied = position_load(s->p, VOS_COPY_REBUILD);
 	while (rc == 0 && anchor.state != 2) {
 		s->seen_nr = 0;
@@ -377,7 +378,9 @@ scan(struct source *s, uint64_t lo, enum scan_goal goal)
 				position_follow(s);
 		}
 		co_yield();
+		share_step(s->p->svc->steps);
 	}
+	fair_work_as(FAIR_SYSTEM);
 	return rc != 0 ? rc : interrupted(s);
 }
 

@@ -25,7 +25,6 @@ struct move_intake {
 	struct list jobs;
 	uint32_t job_nr;
 	struct catch_budget budget;
-	struct co_mutex throttle;
 };
 
 struct job {
@@ -134,7 +133,6 @@ intake_add(struct pool_shard *pool, struct job *job)
 			return -DER_NOMEM;
 		list_init(&pool->intake->jobs);
 		catch_budget_init(&pool->intake->budget, CATCH_MOVE_WIDTH);
-		co_mutex_init(&pool->intake->throttle);
 	}
 	if (pool->intake->job_nr == JOB_MAX)
 		return -DER_AGAIN;
@@ -190,7 +188,7 @@ job_find(const struct cont_shard *cont, const struct move_offer *m)
 
 /* The pool's map is that of the offer. */
 static void
-job_pass_init(struct pass *p, struct dtx_svc *svc, struct pool_shard *pool, bool source_busy)
+job_pass_init(struct pass *p, struct dtx_svc *svc, struct pool_shard *pool)
 {
 	const struct map_move *move = pool_map_move(pool->map);
 
@@ -203,11 +201,6 @@ job_pass_init(struct pass *p, struct dtx_svc *svc, struct pool_shard *pool, bool
 			   .budget = &pool->intake->budget,
 			   .stats = &pool->move};
 	p->leaves_room = move->phase == MOVE_COPY && move_restores(pool->map);
-	/* Later rounds must outrun the writers, or the last one blocks them for long. */
-	if (move->copied_to == 0 && move->phase == MOVE_COPY)
-		p->throttle = &pool->intake->throttle;
-	if (source_busy)
-		p->source_busy_ns = xs_now_ns(svc->xs) + CATCH_BUSY_MS * 1000000ull;
 }
 
 static int
@@ -228,7 +221,7 @@ job_start(struct dtx_svc *svc, struct pool_shard *pool, const struct move_offer 
 	if (m->objs_len > 0)
 		memcpy(job->objs, m->objs, m->objs_len);
 	co_waitq_init(&job->ended);
-	job_pass_init(&job->p, svc, pool, m->busy);
+	job_pass_init(&job->p, svc, pool);
 	rc = cont_enter_known(svc->conts, m->pool, m->cont, &job->cont);
 	if (rc == 0) {
 		rc = co_group_spawn(&svc->background, job_run, job);

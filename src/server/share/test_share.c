@@ -13,6 +13,7 @@
 #include "server/object/byte_sem.h"
 #include "server/share/buckets.h"
 #include "server/share/sources.h"
+#include "server/share/steps.h"
 
 enum { BUSY = 1, OTHER = 2, BACKLOG = 100 };
 
@@ -154,14 +155,73 @@ memory(void *arg)
 	return 0;
 }
 
+static uint64_t clock_ns;
+
+/* Reading it takes time, so the loop's sleeps end. */
+static uint64_t
+fake_clock(void *ctx)
+{
+	return clock_ns += 1000;
+}
+
+struct stepping {
+	struct share_steps steps;
+	bool asks, ended;
+};
+
+static int co_fn
+keep_asking(void *arg)
+{
+	for (struct stepping *s = arg; !s->ended; co_yield())
+		if (s->asks)
+			s->steps.asked_ns = clock_ns;
+	return 0;
+}
+
+/* The part of the time that steps of a millisecond get, in percent. */
+static uint64_t co_fn
+steps_pct(uint64_t owner, bool beside_clients)
+{
+	struct stepping s = {.asks = beside_clients};
+	uint64_t begin_ns = 0;
+	struct co_group g;
+
+	share_steps_init(&s.steps, co_xs());
+	co_group_init(&g);
+	assert_int_equal(co_group_spawn(&g, keep_asking, &s), 0);
+	fair_work_for(owner);
+	for (int i = -2; i < 20; i++) {
+		begin_ns = i == 0 ? clock_ns : begin_ns;
+		clock_ns += 1000000;
+		share_step(&s.steps);
+	}
+	fair_work_as(FAIR_SYSTEM);
+	s.ended = true;
+	assert_int_equal(co_group_join(&g), 0);
+	return 20 * 1000000ull * 100 / (clock_ns - begin_ns);
+}
+
+static int co_fn
+steps(void *arg)
+{
+	assert_in_range(steps_pct(fair_rebuild(25), true), 23, 27);
+	assert_in_range(steps_pct(fair_rebuild(60), true), 57, 63);
+	assert_in_range(steps_pct((uint64_t)FAIR_SCRUB << FAIR_CLASS_SHIFT, true), 4, 6);
+	assert_in_range(steps_pct(fair_rebuild(25), false), 95, 100);
+	return 0;
+}
+
 static void
 run(int co_fn (*fn)(void *arg))
 {
+	static const struct clock_ops fake = {fake_clock, fake_clock};
 	struct env env;
 	struct xs_conf conf = {.name = "t", .cpu = -1, .env = &env};
 	struct xs *xs;
 
 	env_init_real(&env);
+	if (fn == steps)
+		env.clock = &fake;
 	assert_int_equal(xs_create(&conf, &xs), 0);
 	share_target_init(&target, xs);
 	share_limits_init(&limits);
@@ -189,12 +249,18 @@ test_memory(void **state)
 	run(memory);
 }
 
+static void
+test_steps(void **state)
+{
+	run(steps);
+}
+
 int
 main(void)
 {
-	const struct CMUnitTest tests[] = {cmocka_unit_test(test_turns),
-					   cmocka_unit_test(test_overload),
-					   cmocka_unit_test(test_memory)};
+	const struct CMUnitTest tests[] = {
+	    cmocka_unit_test(test_turns), cmocka_unit_test(test_overload),
+	    cmocka_unit_test(test_steps), cmocka_unit_test(test_memory)};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

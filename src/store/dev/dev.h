@@ -195,6 +195,8 @@ void mem_disk_slow(struct mem_disk *disk, const char *part, uint64_t ns);
  * arrival. Each takes request_ns, and mib_ns for each MiB. No lanes: it has no bound. */
 enum { MEM_LANES_MAX = 64 };
 void mem_disk_speed(struct mem_disk *disk, uint32_t lane_nr, uint64_t request_ns, uint64_t mib_ns);
+/* The metadata tier lies on that drive too. */
+void mem_disk_speed_all(struct mem_disk *disk);
 /* Devices with part in their name are gone, and the faults above end. -DER_BUSY: one is open, and
  * nothing has changed. */
 int mem_disk_replace(struct mem_disk *disk, const char *part);

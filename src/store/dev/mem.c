@@ -80,6 +80,7 @@ struct mem_disk {
 	char mute[32]; /* the same: cannot be read */
 	char slow[32]; /* the same: each request takes slow_ns */
 	uint64_t slow_ns;
+	bool speed_all;
 	uint32_t lane_nr; /* mem_disk_speed() */
 	uint64_t request_ns, mib_ns, lane_free_ns[MEM_LANES_MAX];
 	uint64_t read_ns, write_ns, sync_ns;
@@ -163,7 +164,8 @@ transfer(const struct mem_dev *md, uint64_t ns, uint64_t bytes)
 	struct mem_disk *disk = md->disk;
 	uint64_t *free_ns = disk->lane_free_ns, now_ns;
 
-	if (disk->lane_nr == 0 || disk->stopped || dev_tier_of(md->file->name) != DEV_TIER_BULK) {
+	if (disk->lane_nr == 0 || disk->stopped ||
+	    (!disk->speed_all && dev_tier_of(md->file->name) != DEV_TIER_BULK)) {
 		take_time(md, ns);
 		return;
 	}
@@ -1178,6 +1180,12 @@ mem_disk_speed(struct mem_disk *disk, uint32_t lane_nr, uint64_t request_ns, uin
 	disk->lane_nr = lane_nr;
 	disk->request_ns = request_ns;
 	disk->mib_ns = mib_ns;
+}
+
+void
+mem_disk_speed_all(struct mem_disk *disk)
+{
+	disk->speed_all = true;
 }
 
 int

@@ -47,7 +47,7 @@ has_place(const struct dev_queue *q, bool sampling)
 static void
 owner_note(struct dev_queue *q, uint64_t owner)
 {
-	enum fair_class class = owner >> FAIR_CLASS_SHIFT;
+	enum fair_class class = fair_class_of(owner);
 
 	if (owner == q->last_owner || (class != FAIR_CLIENTS && class != FAIR_REBUILD))
 		return;
@@ -99,6 +99,10 @@ dev_queue_init(struct dev_queue *q, struct xs *xs, struct dev_gauge *gauge, uint
 	*q = (struct dev_queue){
 	    .xs = xs, .gauge = gauge, .sharer_nr = sharer_nr, .window = WINDOW_FIRST};
 	fair_init(&q->waiters);
+	fair_mutex_init(&q->logs.next);
+	co_waitq_init(&q->logs.written);
+	list_init(&q->logs.writing);
+	q->logs.window = FAIR_REQUEST_COST;
 	xs_timer_init(&q->look, look_due, q);
 }
 
@@ -235,6 +239,23 @@ dev_queue_leave(struct dev_queue *q, const struct dev_ticket *ticket)
 	 * other work until it is back. */
 	q->keeps = others && !fair_has(&q->waiters, ticket->owner);
 	dispatch(q);
+}
+
+void
+dev_queue_cancel(struct dev_queue *q)
+{
+	if (q == NULL)
+		return;
+	q->busy_nr--;
+	q->gauge->busy_nr--;
+	dispatch(q);
+}
+
+bool
+dev_queue_use(struct dev_queue *q)
+{
+	owner_note(q, fair_self());
+	return q->shared_until_ns != 0 && xs_now_ns(q->xs) < q->shared_until_ns;
 }
 
 bool

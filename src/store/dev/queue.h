@@ -39,6 +39,16 @@ struct dev_queue {
 		uint64_t took_ns, alone_ns, depth; /* sums */
 		bool waited, guessed;
 	} round;
+	/* Logs take no tickets. Their writers wait here instead (store/wal/wal_turn.c). */
+	struct dev_logs {
+		struct fair_mutex next;
+		struct co_waitq written;
+		struct list writing;
+		uint64_t window;   /* bytes */
+		uint64_t alone_ns; /* what a small batch takes by itself */
+		uint32_t slow_nr;  /* batches since that was sampled */
+		bool waited;       /* for the window, since the last batch was written */
+	} logs;
 };
 
 struct dev_ticket {
@@ -52,6 +62,10 @@ void dev_queue_init(struct dev_queue *q, struct xs *xs, struct dev_gauge *gauge,
 void co_fn dev_queue_enter(struct dev_queue *q, bool write, uint64_t bytes,
 			   struct dev_ticket *ret_ticket);
 void dev_queue_leave(struct dev_queue *q, const struct dev_ticket *ticket);
+/* Instead of dev_queue_leave(), if no request was made. */
+void dev_queue_cancel(struct dev_queue *q);
+/* fair_self() uses the drive without a ticket. Have others used it lately? */
+bool dev_queue_use(struct dev_queue *q);
 /* Do requests wait, while fair_self() is not alone on the drive? */
 bool dev_queue_is_contended(const struct dev_queue *q);
 

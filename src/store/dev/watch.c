@@ -217,6 +217,8 @@ watched_readv(struct dev *dev, uint64_t off, const struct iovec *iov, int iov_nr
 	struct dev_ticket ticket;
 	int rc;
 
+	if (watched(dev)->role != DEV_ROLE_DATA) /* the heap gets its tickets itself */
+		return read_now(dev, off, iov, iov_nr, bytes);
 	dev_queue_enter(dev->queue, false, bytes, &ticket);
 	rc = read_now(dev, off, iov, iov_nr, bytes);
 	dev_queue_leave(dev->queue, &ticket);
@@ -315,8 +317,8 @@ wrap(struct dev_dir *dir, const char *name, struct watched *w, int rc, struct de
 	w->watch = watch_of(dir);
 	w->role = dev_role_of(name);
 	w->tier = &w->watch->tiers[dev_tier_of(name)];
-	if (dev_tier_of(name) == DEV_TIER_BULK)
-		w->dev.queue = w->watch->queue;
+	if (w->role == DEV_ROLE_DATA || w->dev.map == NULL)
+		w->dev.queue = w->tier->queue;
 	*ret_dev = &w->dev;
 	return 0;
 }

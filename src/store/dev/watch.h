@@ -52,6 +52,7 @@ struct dev_watch_tier {
 	struct list requests; /* under way, the oldest first */
 	struct dev_watch_stats stats;
 	struct dev_drive *drive;
+	struct dev_queue *queue;     /* may be NULL */
 	_Atomic uint64_t oldest_ns;  /* when the first of the requests began */
 	_Atomic uint64_t oldest;     /* serial number of that request; 0 = none is under way */
 	_Atomic uint32_t failing_nr; /* how often a device was found to keep failing */
@@ -70,7 +71,6 @@ struct dev_watch {
 	struct dev_dir *lower;
 	struct xs *xs;
 	uint64_t serial;
-	struct dev_queue *queue; /* for the devices of the bulk tier; may be NULL */
 	struct dev_watch_tier tiers[DEV_TIER_NR];
 	uint32_t blamed; /* the role (roles.h) of the last file that had an error, or 0 */
 };

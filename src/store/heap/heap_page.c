@@ -28,6 +28,7 @@
 #include "base/mem.h"
 #include "base/vmem.h"
 #include "runtime/xs.h"
+#include "store/dev/queue.h"
 #include "store/heap/heap_ahead.h"
 #include "store/heap/heap_internal.h"
 
@@ -425,12 +426,18 @@ load_run(struct heap *heap, uint32_t idx, uint32_t max, uint32_t *ret_nr)
 	struct heap_sum_df *sum;
 	uint32_t crc[LOAD_RUN_MAX];
 	uint32_t slot = idx % HEAP_SUM_PER_BLK;
+	struct dev_queue *queue;
+	struct dev_ticket ticket;
 	uint32_t nr = 0;
 	int rc;
 
 	rc = heap_sum_load(heap, idx, &sum);
 	if (rc != 0)
 		return rc;
+	/* A page is marked only after this wait, so nobody who needs it waits for another job's
+	 * turn. */
+	queue = crc_to_read(heap, sum, idx) != 0 ? heap->pages->queue : NULL;
+	dev_queue_enter(queue, false, (uint64_t)MIN(max, LOAD_RUN_MAX) * HEAP_PAGE, &ticket);
 	while (nr < max && nr < LOAD_RUN_MAX && slot + nr < HEAP_SUM_PER_BLK &&
 	       is_missing(heap, idx + nr)) {
 		crc[nr] = crc_to_read(heap, sum, idx + nr);
@@ -440,7 +447,13 @@ load_run(struct heap *heap, uint32_t idx, uint32_t max, uint32_t *ret_nr)
 		nr++;
 	}
 	*ret_nr = nr;
-	return nr == 0 ? 0 : read_run(heap, idx, nr, crc);
+	if (nr == 0) {
+		dev_queue_cancel(queue);
+		return 0;
+	}
+	rc = read_run(heap, idx, nr, crc);
+	dev_queue_leave(queue, &ticket);
+	return rc;
 }
 
 static void

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "store/dev/queue.h"
 #include "store/heap/heap_internal.h"
 
 struct scrub {
@@ -76,6 +77,7 @@ scrub_run(struct scrub *s, uint32_t idx, uint32_t end, uint32_t *ret_nr)
 {
 	struct heap *heap = s->heap;
 	uint32_t nr = 0, i;
+	struct dev_ticket ticket;
 	int rc;
 
 	while (nr < LOAD_RUN_MAX && idx + nr < end && crc_of(s, idx + nr) != 0) {
@@ -84,8 +86,10 @@ scrub_run(struct scrub *s, uint32_t idx, uint32_t end, uint32_t *ret_nr)
 		nr++;
 	}
 	*ret_nr = nr;
+	dev_queue_enter(heap->pages->queue, false, (uint64_t)nr * HEAP_PAGE, &ticket);
 	rc = dev_read(heap->pages, (heap->super.page_blk + idx) * (uint64_t)DEV_BLOCK, s->buf,
 		      (size_t)nr * HEAP_PAGE);
+	dev_queue_leave(heap->pages->queue, &ticket);
 	for (i = 0; rc == 0 && i < nr; i++)
 		compare(s, idx + i, i);
 	return rc;

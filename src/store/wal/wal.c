@@ -193,8 +193,8 @@ serve_waiters(struct wal *wal)
 		press(wal);
 }
 
-int co_fn
-wal_reserve(struct wal *wal, uint64_t cost, bool last, bool nowait)
+static int co_fn
+space_reserve(struct wal *wal, uint64_t cost, bool last, bool nowait)
 {
 	struct reserve_waiter w = {.cost = cost, .last = last};
 
@@ -218,6 +218,17 @@ wal_reserve(struct wal *wal, uint64_t cost, bool last, bool nowait)
 		list_push_back(&wal->space_waiters, &w.link);
 	press(wal);
 	return co_future_wait(&w.done, 0);
+}
+
+int co_fn
+wal_reserve(struct wal *wal, uint64_t cost, bool last, bool nowait)
+{
+	bool has_turn = wal->dev->queue != NULL && !last && !nowait && wal_turn_begin(wal, cost);
+	int rc = space_reserve(wal, cost, last, nowait);
+
+	if (has_turn)
+		fair_mutex_unlock(&wal->turn);
+	return rc;
 }
 
 void
@@ -578,6 +589,9 @@ writer_main(void *arg)
 	int rc;
 
 	for (;;) {
+		uint64_t begin_ns;
+		bool alone;
+
 		batch = batch_take(wal);
 		if (batch == NULL) {
 			if (wal->stopping)
@@ -587,12 +601,16 @@ writer_main(void *arg)
 		}
 		wal->called = NULL;
 		batch->state = WAL_BATCH_WRITING;
+		alone = wal->dev->queue != NULL && wal_turn_writing(wal);
 		wal->writing_nr++;
-		wal->write_start_ns = xs_now_ns(co_xs());
+		wal->write_start_ns = begin_ns = xs_now_ns(co_xs());
 		batch_seal(wal, batch);
 		rc = batch_write(wal, batch);
 		wal->writing_nr--;
 		batch->state = WAL_BATCH_WRITTEN;
+		if (wal->dev->queue != NULL)
+			wal_turn_written(wal, batch->len_bytes, alone,
+					 xs_now_ns(co_xs()) - begin_ns);
 		if (rc != 0)
 			wal_fail(wal, rc);
 		if (wal->rc == 0)
@@ -728,6 +746,7 @@ wal_open(const struct wal_conf *conf, struct dev *dev, struct wal **ret_wal)
 	list_init(&wal->cbs);
 	list_init(&wal->space_waiters);
 	co_waitq_init(&wal->work);
+	fair_mutex_init(&wal->turn);
 	xs_timer_init(&wal->linger, linger_due, wal);
 	co_group_init(&wal->writers);
 	rc = bufs_map(wal);
@@ -766,7 +785,7 @@ wal_close(struct wal *wal)
 		wal->rc = -DER_SHUTDOWN;
 	run_callbacks(wal);
 	serve_waiters(wal);
-	while (wal->sleeper_nr > 0)
+	while (wal->sleeper_nr > 0 || wal->turn.held)
 		co_yield();
 	wal_free(wal);
 }

@@ -3,6 +3,7 @@
 #define STORE_WAL_INTERNAL_H
 
 #include "store/wal/wal.h"
+#include "runtime/fair.h"
 #include "runtime/xs.h"
 #include "store/wal/wal_format.h"
 
@@ -82,8 +83,17 @@ struct wal {
 	bool cut;     /* recovery refused the batch at end_lsn, which is whole */
 	bool pressed; /* pressure() was called since the last trim */
 
+	struct fair_mutex turn; /* its holder waits for the window, and for space in the ring */
+	struct list of_writing; /* in dev_logs.writing, while writing_nr is not 0 */
 	struct wal_stats stats;
 };
+
+/* wal_turn.c, for a log whose device has a queue */
+/* Waits until fair_self() may append. True: the caller holds wal->turn. */
+bool co_fn wal_turn_begin(struct wal *wal, uint64_t cost);
+/* Around a write, while writing_nr does not count it. Returns whether it is the only one. */
+bool wal_turn_writing(struct wal *wal);
+void wal_turn_written(struct wal *wal, uint32_t bytes, bool alone, uint64_t took_ns);
 
 /* wal_replay.c */
 uint32_t wal_super_crc(const struct wal_super_df *super);

@@ -19,7 +19,10 @@ enum {
 static void co_fn
 transfer(struct job *job, uint64_t *buf, bool write)
 {
-	uint64_t key = job->next_key++ % job->key_nr, *last = buf + job->bytes / sizeof(*buf) - 1;
+	/* Small values share pages with those that were written next. */
+	uint64_t stride = !write && job->bytes < 4096 ? 37 : 1;
+	uint64_t key = job->next_key++ * stride % job->key_nr,
+		 *last = buf + job->bytes / sizeof(*buf) - 1;
 	struct sc_value v;
 
 	sc_value_init(&v, buf, job->bytes);

@@ -109,6 +109,111 @@ overload(uint64_t seed)
 	site_close(&s);
 }
 
+/* Small values lie in the metadata tier. */
+static void
+check_metadata(struct site *s, uint32_t least_pct)
+{
+	uint64_t few, all;
+
+	site_open(s);
+	mem_disk_speed_all(s->sc.nodes[0].disk);
+	site_speed(s, 1, SC_MS / 2, 300 * SC_MS);
+	site_start(s);
+	sim_run_for(s->sc.sim, 2 * SC_SEC);
+	site_measure(s, 6 * SC_SEC);
+	few = s->jobs[0].done_nr;
+	all = few + s->jobs[1].done_nr;
+	printf("%lu of %lu requests, the longest %lu ms\n", few, all,
+	       s->jobs[0].longest_ns / 1000000);
+	SC_CHECK(few * 100 >= all * least_pct && s->jobs[0].longest_ns < 2 * SC_SEC);
+	site_close(s);
+}
+
+static struct site
+small_values(uint64_t seed, bool modest_writes, bool greedy_writes)
+{
+	struct site s = two_users(seed, 8, 128);
+
+	s.conf.memory_bytes = 3 << 20;
+	s.jobs[0].writes = modest_writes;
+	s.jobs[1].writes = greedy_writes;
+	s.jobs[0].bytes = s.jobs[1].bytes = 480;
+	s.jobs[0].key_nr = s.jobs[1].key_nr = 6000;
+	return s;
+}
+
+static void
+page_reads(uint64_t seed)
+{
+	struct site s = small_values(seed, false, false);
+
+	check_metadata(&s, 40);
+}
+
+static void
+one_log(uint64_t seed)
+{
+	struct site s = small_values(seed, true, true);
+
+	s.conf.memory_bytes = 0;
+	check_metadata(&s, 40);
+}
+
+static void
+two_logs(uint64_t seed)
+{
+	struct site s = small_values(seed, true, true);
+
+	s.conf.memory_bytes = 0;
+	s.jobs[0].pool = "other";
+	check_metadata(&s, 40);
+}
+
+static void
+checkpoints(uint64_t seed)
+{
+	struct site s = small_values(seed, true, true);
+
+	check_metadata(&s, 35);
+}
+
+static void
+pages_beside_log(uint64_t seed)
+{
+	struct site s = small_values(seed, false, true);
+
+	s.jobs[0].pool = "other";
+	check_metadata(&s, 25);
+}
+
+static void
+log_beside_pages(uint64_t seed)
+{
+	struct site s = small_values(seed, true, false);
+
+	check_metadata(&s, 25);
+}
+
+/* The window of the logs hardly holds back a device that takes the same time for any write. */
+static void
+distant_log(uint64_t seed)
+{
+	struct site s = small_values(seed, true, true);
+	uint64_t all;
+
+	s.conf.memory_bytes = 0;
+	site_open(&s);
+	mem_disk_speed_all(s.sc.nodes[0].disk);
+	site_speed(&s, MEM_LANES_MAX, 20 * SC_MS, 0);
+	site_start(&s);
+	sim_run_for(s.sc.sim, 2 * SC_SEC);
+	site_measure(&s, 2 * SC_SEC);
+	all = s.jobs[0].done_nr + s.jobs[1].done_nr;
+	printf("%lu requests\n", all);
+	SC_CHECK(all >= 8500); /* without a window there are 10,600 */
+	site_close(&s);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -119,6 +224,13 @@ main(int argc, char **argv)
 						 {"writes", replicated_writes},
 						 {"many-jobs", many_jobs},
 						 {"overload", overload},
+						 {"page-reads", page_reads},
+						 {"one-log", one_log},
+						 {"distant-log", distant_log},
+						 {"two-logs", two_logs},
+						 {"checkpoints", checkpoints},
+						 {"pages-beside-log", pages_beside_log},
+						 {"log-beside-pages", log_beside_pages},
 						 {0}};
 
 	sc_run_scenes(argc, argv, 1, scenes);

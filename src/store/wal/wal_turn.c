@@ -1,0 +1,120 @@
+/*
+ * The order in which jobs append to the logs of a target whose device is busy.
+ *
+ * A log is written in order, so a record waits for all earlier ones. While several jobs use the
+ * device, only a window of bytes may therefore be unwritten, and further writers wait in fair order
+ * before their records exist. The window grows while batches take little longer than a small one
+ * does alone, so it does not limit a device that is distant but fast. Now and then a single record
+ * is let through, to sample that time.
+ */
+#include <sys/param.h>
+
+#include "store/dev/queue.h"
+#include "store/wal/wal_internal.h"
+
+enum {
+	WINDOW_MIN = 2 * DEV_BLOCK,
+	WINDOW_MAX = WAL_WRITER_NR * WAL_BUF_BYTES,
+	SAMPLE_NR = 256,
+	ACCEPTED_NS = 2000000,
+	ALONE_PCT = 250,
+	DOUBT_NR = 16,
+	FAR_TIMES = 8,
+};
+
+static uint64_t
+unwritten_bytes(const struct wal *wal)
+{
+	const struct list *pos;
+	uint64_t bytes = 0;
+
+	list_for_each (pos, &wal->batches) {
+		const struct wal_batch *batch = list_entry(pos, const struct wal_batch, link);
+
+		bytes += batch->state != WAL_BATCH_WRITTEN ? batch->len_bytes : 0;
+	}
+	return bytes;
+}
+
+/* How many whole windows do the logs fill that are being written, and `bytes` more? */
+static uint64_t
+windows_filled(const struct dev_logs *t, uint64_t bytes)
+{
+	const struct list *pos;
+
+	list_for_each (pos, &t->writing)
+		bytes += unwritten_bytes(list_entry(pos, const struct wal, of_writing));
+	return bytes / (t->slow_nr >= SAMPLE_NR ? 1 : t->window);
+}
+
+bool co_fn
+wal_turn_begin(struct wal *wal, uint64_t cost)
+{
+	struct dev_logs *t = &wal->dev->queue->logs;
+
+	if (!dev_queue_use(wal->dev->queue) || fair_class_of(fair_self()) == FAIR_SYSTEM)
+		return false;
+	/* A user without a backlog is absent whenever the window opens, and may exceed it instead.
+	 */
+	if (!fair_is_background(fair_self()) &&
+	    !fair_has(&wal->turn.waiters, fair_prefix(fair_self(), FAIR_USER)) &&
+	    windows_filled(t, wal->writing_nr == 0 ? unwritten_bytes(wal) : 0) < 2)
+		return false;
+	fair_mutex_lock(&wal->turn, cost);
+	fair_mutex_lock(&t->next, cost);
+	if (wal->writing_nr == 0 && windows_filled(t, unwritten_bytes(wal)) > 0)
+		co_yield(); /* a writer takes the batch, unless nobody waits for it */
+	while (wal->rc == 0 && windows_filled(t, 0) > 0) {
+		t->waited = true;
+		(void)co_waitq_wait(&t->written, 0);
+	}
+	fair_mutex_unlock(&t->next); /* a full ring must not stop the other pools */
+	return true;
+}
+
+bool
+wal_turn_writing(struct wal *wal)
+{
+	struct dev_logs *t = &wal->dev->queue->logs;
+	bool alone = list_empty(&t->writing);
+
+	if (wal->writing_nr == 0)
+		list_push_back(&t->writing, &wal->of_writing);
+	return alone;
+}
+
+/* A sample may have waited behind a checkpoint, so one that differs is soon checked. */
+static void
+sample_take(struct dev_logs *t, uint64_t took_ns)
+{
+	bool differs = took_ns > t->alone_ns * 5 / 4 || took_ns < t->alone_ns * 3 / 4;
+
+	t->slow_nr = differs ? SAMPLE_NR - DOUBT_NR : 0;
+	t->alone_ns = MIN(took_ns, MAX(2 * t->alone_ns, ACCEPTED_NS));
+}
+
+void
+wal_turn_written(struct wal *wal, uint32_t bytes, bool alone, uint64_t took_ns)
+{
+	struct dev_logs *t = &wal->dev->queue->logs;
+
+	if (wal->writing_nr == 0)
+		list_del(&wal->of_writing);
+	if (alone && (bytes <= DEV_BLOCK || t->slow_nr >= SAMPLE_NR))
+		sample_take(t, took_ns);
+	else if (t->slow_nr >= 2 * SAMPLE_NR) /* records that take no turns keep coming */
+		t->slow_nr = 0;
+	else if (took_ns > ACCEPTED_NS &&
+		 (took_ns > FAR_TIMES * t->alone_ns || took_ns < t->alone_ns * 3 / 4))
+		t->slow_nr += SAMPLE_NR / DOUBT_NR;
+	else
+		t->slow_nr += took_ns > ACCEPTED_NS || t->slow_nr >= SAMPLE_NR;
+	if (!t->waited)
+		return;
+	if (took_ns > MAX(ACCEPTED_NS, t->alone_ns * ALONE_PCT / 100))
+		t->window = MAX(t->window - t->window / 8, WINDOW_MIN);
+	else if (!alone || bytes > DEV_BLOCK)
+		t->window = MIN(t->window + t->window / 8, WINDOW_MAX);
+	t->waited = false;
+	co_waitq_wake_all(&t->written);
+}
