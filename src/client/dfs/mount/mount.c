@@ -163,7 +163,6 @@ dfs_free(dfs_t *dfs)
 	delegs_end(dfs);
 	behind_end(dfs);
 	atimes_end(dfs);
-	dc_later_wait(0);
 	orphans_end(dfs);
 	layouts_forget(dfs);
 	dir_writes_free(dfs);
