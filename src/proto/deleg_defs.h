@@ -103,8 +103,9 @@ deleg_is_home(daos_obj_id_t oid)
 }
 
 /*
- * A part of a directory is one entry, or with an empty name its time (FEAT_DIRECTORIES). It has an
- * id, whose lo is its key. The base and the extension of a directory give the same ids.
+ * A part of a directory is one entry, with the name "" its time, or with "." the number of its
+ * subdirectories (FEAT_DIRECTORIES). It has an id, whose lo is its key. The base and the extension
+ * of a directory give the same ids.
  */
 static inline daos_obj_id_t
 deleg_part_id(daos_obj_id_t dir, const char *name, size_t len)

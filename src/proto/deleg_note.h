@@ -14,8 +14,9 @@ enum deleg_note_flags {
 	NOTE_UNOPENED = 1 << 1,
 	/* A commit that removes a name: its updates may use the room that is kept for removals. */
 	NOTE_REMOVES = 1 << 2,
-	NOTE_RENAMES = 1 << 3, /* the same, but only in the data tier */
-	NOTE_FLAGS = 15,
+	NOTE_RENAMES = 1 << 3,  /* the same, but only in the data tier */
+	NOTE_OF_FILES = 1 << 4, /* none of its names is that of a directory (FEAT_DIRECTORIES) */
+	NOTE_FLAGS = 31,
 };
 
 struct deleg_note {

@@ -338,7 +338,7 @@ il_bad_input() {
 	dfuse -m "$work/multi" --pool tank --cont home --multi-user
 	install -d -m 1777 "$work/multi/public"
 	echo secret | install -m 600 /dev/stdin "$work/multi/public/secret"
-	as_user env LD_PRELOAD="$pil4dfs" bash -c "echo a >$work/multi/public/own" 2>said
+	as_user env LD_PRELOAD="$pil4dfs" dd if=/dev/zero of="$work/multi/public/own" bs=1M count=1 status=none 2>said
 	one_line "another user" said
 	not as_user env LD_PRELOAD="$pil4dfs" cat "$work/multi/public/secret"
 	not as_user env LD_PRELOAD="$pil4dfs" rm -f "$work/multi/public/secret"

@@ -57,7 +57,8 @@ struct name_change {
 	/* Of one attempt: */
 	uint32_t expected_nr;
 	struct expected_entry expected[2];
-	bool checks; /* NOTE_UNOPENED */
+	bool checks;            /* NOTE_UNOPENED */
+	bool of_files, of_dirs; /* what name_read() has found */
 	uint32_t leaving_nr, leaving[2];
 	uint32_t side_nr;
 	daos_obj_id_t sides[2];

@@ -84,7 +84,7 @@ direct_begin(struct delegs *r, struct change *ch)
 			item->torn = true;
 		c->punch_nr += item == NULL;
 		c->busy_nr++;
-		part_clear(r, ch->oid, ch->name);
+		parts_clear(r, ch);
 		c->change_nr = ++r->counter;
 		seq = r->seq;
 	}
@@ -132,6 +132,7 @@ direct_apply(struct delegs *r, const struct change *ch, int rc)
 	} else if (deleg_possible(c->oid)) {
 		doubt(r, c);
 		doubt(r, cached_find(r, deleg_part_id(c->oid, "", 0), rc != 0));
+		doubt(r, cached_find(r, deleg_part_id(c->oid, ".", 1), rc != 0));
 		doubt(r,
 		      cached_find(r, deleg_part_id(c->oid, ch->name, strlen(ch->name)), rc != 0));
 	}
@@ -143,7 +144,7 @@ direct_unmark(struct delegs *r, const struct change *ch)
 	struct cached *c = cached_find(r, ch->oid, false);
 	struct item *item = ch->kind != CHANGE_PUNCH ? item_find(r, c, ch->name, false) : NULL;
 
-	part_clear(r, ch->oid, ch->name);
+	parts_clear(r, ch);
 	c->busy_nr--;
 	c->punch_nr -= item == NULL;
 	c->change_nr = ++r->counter;
@@ -310,6 +311,7 @@ request_run(const struct request *q)
 	if (ch == NULL)
 		return ENOMEM;
 	ch->inserts = q->e != NULL && q->old == NULL;
+	ch->of_file = t == NULL && (q->e != NULL ? !S_ISDIR(q->e->mode) : q->old == NULL);
 	if (t != NULL) {
 		rc = txn_add(r, t, q->s, ch);
 		return rc != 0 || t->delayed ? rc : request_send(q);

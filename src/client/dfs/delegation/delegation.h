@@ -80,7 +80,9 @@ uint64_t delegs_listing_begin(struct dfs_inode *dir);
 void delegs_listing_end(struct dfs_inode *dir, uint64_t begun, const struct dirent *dirs,
 			const struct dfs_entry *entries, uint32_t nr);
 /* False if the cache does not know. A directory with more than `most` names has -1. */
-bool delegs_subdirs(struct dfs_inode *dir, uint32_t most, int *ret_nr);
+bool delegs_subdirs(struct dfs_inode *dir, uint32_t most, int *ret_nr, uint64_t *ret_begun);
+/* The servers have counted them since then. */
+void delegs_subdirs_note(struct dfs_inode *dir, uint64_t begun, int nr);
 /* Set m->changed, or unless it has to be exact m->ahead_ns. DELEGS_MISS. */
 int delegs_stamp(struct dfs_inode *dir, bool exact, struct measure *m);
 /* This mount has changed the directory at ns; or with asked_ns, has read that from the servers. */

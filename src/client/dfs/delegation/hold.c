@@ -279,7 +279,7 @@ obtain(struct slot s, enum want want, uint64_t key)
 		id = deleg_part_id(s.oid, s.key, strlen(s.key));
 		deleg.flags = DELEG_PART;
 		deleg.key = id.lo;
-		deleg.name = s.key[0] != '\0' ? s.key : NULL;
+		deleg.name = s.key[0] != '\0' && strcmp(s.key, ".") != 0 ? s.key : NULL;
 		s.oid = deleg.name != NULL ? slot_object(s) : s.oid;
 	}
 	if (want == WANT_WRITE)

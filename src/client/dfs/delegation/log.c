@@ -190,7 +190,7 @@ change_apply(struct delegs *r, struct change *ch)
 		cached_find(r, ch->inode->oid, false)->seq = ch->seq;
 		return;
 	}
-	part_clear(r, ch->oid, ch->name);
+	parts_clear(r, ch);
 	c->seq = ch->seq;
 	c->change_nr = ++r->counter;
 	if (ch->kind == CHANGE_PUNCH) {

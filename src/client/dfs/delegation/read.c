@@ -446,14 +446,50 @@ delegs_listing_end(struct dfs_inode *dir, uint64_t begun, const struct dirent *d
 	delegs_unlock(r);
 }
 
+/* With the lock. A count may or may not include a change that is under way, whose end clears it. */
+static bool
+subdirs_of_part(struct delegs *r, daos_obj_id_t dir, int *ret_nr, uint64_t *ret_begun)
+{
+	struct cached *part = part_find(r, dir, ".");
+
+	if (!deleg_holds(r, part))
+		return false;
+	cached_use(r, part);
+	*ret_begun = part->change_nr;
+	*ret_nr = part->complete ? (int)part->subdir_nr : -1;
+	return part->complete;
+}
+
+void
+delegs_subdirs_note(struct dfs_inode *dir, uint64_t begun, int nr)
+{
+	struct delegs *r = dir->dfs->delegs;
+	struct cached *part;
+	bool holds;
+
+	if (r == NULL)
+		return;
+	delegs_lock(r);
+	holds = deleg_holds(r, cached_find(r, dir->oid, false));
+	part = part_find(r, dir->oid, ".");
+	if (part != NULL && part->change_nr == begun) {
+		part->subdir_nr = nr;
+		part->complete = true;
+	}
+	delegs_unlock(r);
+	if (!holds && dir->dfs->epoch == 0)
+		deleg_obtain(slot_in(dir, "."), WANT_PART);
+}
+
 bool
-delegs_subdirs(struct dfs_inode *dir, uint32_t most, int *ret_nr)
+delegs_subdirs(struct dfs_inode *dir, uint32_t most, int *ret_nr, uint64_t *ret_begun)
 {
 	struct delegs *r = dir->dfs->delegs;
 	const struct list *pos;
 	struct cached *c;
-	bool many, loads;
+	bool many, loads, known;
 
+	*ret_begun = 0;
 	if (r == NULL)
 		return false;
 	deleg_obtain(slot_in(dir, ""), WANT_KNOWN);
@@ -467,7 +503,6 @@ delegs_subdirs(struct dfs_inode *dir, uint32_t most, int *ret_nr)
 	c = cached_find(r, dir->oid, false);
 	many = deleg_holds(r, c) &&
 	       (c->item_nr[ITEM_PRESENT] > most || (c->anchor != NULL && !c->complete));
-	many |= c != NULL && time_find(r, dir->oid) == NULL && time_runs_ahead(c);
 	c = many ? NULL : whole_find(r, dir);
 	*ret_nr = c != NULL ? 0 : -1;
 	for (pos = c != NULL ? c->items.next : NULL; c != NULL && pos != &c->items;
@@ -476,6 +511,7 @@ delegs_subdirs(struct dfs_inode *dir, uint32_t most, int *ret_nr)
 
 		*ret_nr += item->state == ITEM_PRESENT && S_ISDIR(item->e.mode);
 	}
+	known = many || c != NULL || subdirs_of_part(r, dir->oid, ret_nr, ret_begun);
 	delegs_unlock(r);
-	return many || c != NULL;
+	return known;
 }

@@ -175,11 +175,13 @@ part_find(struct delegs *r, daos_obj_id_t dir, const char *name)
 }
 
 void
-part_clear(struct delegs *r, daos_obj_id_t dir, const char *name)
+parts_clear(struct delegs *r, const struct change *ch)
 {
-	struct cached *part = part_find(r, dir, name);
+	struct cached *part = part_find(r, ch->oid, ch->name);
 
 	if (part != NULL)
+		cached_clear(r, part);
+	if (!ch->of_file && (part = part_find(r, ch->oid, ".")) != NULL)
 		cached_clear(r, part);
 }
 

@@ -87,6 +87,7 @@ struct cached {
 	uint64_t files, refused; /* a home: those that it covers, and that were refused lately */
 	bool opened, wide;       /* DELEG_OPENED, DELEG_WIDE */
 	uint32_t group_nr;       /* a part: of the object that has granted it */
+	uint32_t subdir_nr;      /* the part ".", if it is complete */
 	struct looks looks;
 
 	uint8_t state; /* enum tenure */
@@ -136,6 +137,7 @@ struct change {
 	const struct obj_caller *caller; /* may be NULL */
 	uint8_t kind;
 	bool born;    /* a new file or directory */
+	bool of_file; /* the slot has no directory, before or afterwards */
 	bool inserts; /* the slot was empty */
 	bool marks;   /* a change of the servers: it has made its item busy */
 	daos_obj_id_t oid;
@@ -270,10 +272,10 @@ void blob_assign(struct delegs *r, struct blob **place, struct blob *b);
 /* It is valid until the lock is released, unless it is pinned, busy, delayed or has a delegation.
  */
 struct cached *cached_find(struct delegs *r, daos_obj_id_t oid, bool create);
-/* The part of a directory with this name, or with "" its time. */
+/* The name is as for deleg_part_id(). */
 struct cached *part_find(struct delegs *r, daos_obj_id_t dir, const char *name);
-/* This mount changes the entry, which does not recall its own delegation of that part. */
-void part_clear(struct delegs *r, daos_obj_id_t dir, const char *name);
+/* This mount changes the entry, which does not recall its own delegations of parts. */
+void parts_clear(struct delegs *r, const struct change *ch);
 void cached_use(struct delegs *r, struct cached *c);
 /* Drop the items that are neither busy nor delayed. */
 void cached_clear(struct delegs *r, struct cached *c);
@@ -372,8 +374,6 @@ bool page_load(struct delegs *r, struct slot s);
 
 /* The directory or its part, if the mount holds either. */
 struct cached *time_find(struct delegs *r, daos_obj_id_t dir);
-/* Does the mount show the present as the time of this directory? */
-bool time_runs_ahead(const struct cached *dir);
 
 /* --- xattrs.c; those on items with the lock --- */
 

@@ -26,7 +26,7 @@ time_find(struct delegs *r, daos_obj_id_t dir)
 	return deleg_holds(r, c) ? c : NULL;
 }
 
-bool
+static bool
 time_runs_ahead(const struct cached *dir)
 {
 	const struct looks *l = &dir->looks;
@@ -127,12 +127,14 @@ stamp_note(struct delegs *r, struct cached *c, uint64_t ns, uint64_t asked_ns)
 }
 
 static void
-look_note(struct looks *l, uint64_t ns)
+look_note(struct cached *c, uint64_t ns)
 {
+	struct looks *l = &c->looks;
+
 	l->looked_ns = mono_ns();
 	if (l->looked_ns > l->news_ns + CHANGING_MS * MS_NS)
 		l->news_nr = 0;
-	if (ns <= l->found_ns)
+	if (ns <= max(l->found_ns, c->stamp_ns)) /* the mount knows the changes of its own node */
 		return;
 	l->found_ns = ns;
 	l->news_ns = l->looked_ns;
@@ -152,6 +154,6 @@ delegs_stamp_note(struct dfs_inode *dir, uint64_t ns, uint64_t asked_ns)
 	stamp_note(r, c, ns, asked_ns);
 	stamp_note(r, part_find(r, dir->oid, ""), ns, asked_ns);
 	if (c != NULL && asked_ns != 0)
-		look_note(&c->looks, ns);
+		look_note(c, ns);
 	delegs_unlock(r);
 }

@@ -413,12 +413,13 @@ dfs_subdirs_count(dfs_t *dfs, dfs_obj_t *obj, int *ret_nr)
 	struct entries_page *p;
 	daos_anchor_t anchor = {0};
 	const uint8_t *mode;
+	uint64_t begun;
 	int rc;
 
 	*ret_nr = -1;
 	if ((daos_obj_id2class(obj->oid) & MAX_NUM_GROUPS) != 1 || dir_is_widened(obj->inode))
 		return 0;
-	if (delegs_subdirs(obj->inode, ENTRIES_PAGE, ret_nr))
+	if (delegs_subdirs(obj->inode, ENTRIES_PAGE, ret_nr, &begun))
 		return 0;
 	rc = delegs_settle(dfs, obj->oid);
 	p = rc == 0 ? malloc(sizeof(*p)) : NULL;
@@ -430,6 +431,8 @@ dfs_subdirs_count(dfs_t *dfs, dfs_obj_t *obj, int *ret_nr)
 	mode = (const uint8_t *)p->inodes;
 	for (uint32_t i = 0; *ret_nr >= 0 && i < p->nr; i++, mode += 2)
 		*ret_nr += p->there[i] && S_ISDIR(mode[0] | mode[1] << 8);
+	if (*ret_nr >= 0)
+		delegs_subdirs_note(obj->inode, begun, *ret_nr);
 	free(p);
 	return rc;
 }

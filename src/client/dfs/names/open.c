@@ -223,7 +223,7 @@ insert_one(dfs_t *dfs, struct creation *c)
 
 	if (c->opened != NULL && dfs_delegates(dfs))
 		opening_begin(dfs, &op, &s, c->e.oid);
-	slot_note(&s, &op.note, 0, c->change.time_ns);
+	slot_note(&s, &op.note, S_ISDIR(c->e.mode) ? 0 : NOTE_OF_FILES, c->change.time_ns);
 	rc = entry_insert(s, DAOS_TX_NONE, &c->e, &c->more);
 	op.found = rc == 0;
 	if ((op.note.m.flags & NOTE_OPENS) != 0)

@@ -31,7 +31,7 @@ slot_note(struct slot *s, struct dc_note *note, uint8_t flags, uint64_t time_ns)
 		*note = (struct dc_note){.m.user = dfs_user(s->dfs)};
 		s->note = note;
 	}
-	s->note->m.flags |= flags;
+	s->note->m.flags |= dc_dirs_enabled(s->dfs->coh) ? flags : flags & ~NOTE_OF_FILES;
 	s->note->m.time_ns = time_ns;
 }
 
@@ -54,6 +54,8 @@ commit(dfs_t *dfs, daos_handle_t th, const struct name_change *nc)
 					      (nc->renames ? NOTE_RENAMES : 0),
 				     .tag = nc->dir_tag,
 				     .time_ns = nc->time_ns};
+	if (nc->of_files && !nc->of_dirs && dc_dirs_enabled(dfs->coh))
+		note.m.flags |= NOTE_OF_FILES;
 	return dc_noted(&note, commit_now, &th);
 }
 
@@ -130,7 +132,7 @@ attempt_end(dfs_t *dfs, struct name_change *nc)
 	side_changes_end(dfs, nc);
 	while (nc->leaving_nr > 0)
 		leaving_end(dfs, nc->leaving[--nc->leaving_nr]);
-	nc->checks = false;
+	nc->checks = nc->of_files = nc->of_dirs = false;
 	nc->expected_nr = 0;
 }
 
@@ -154,12 +156,13 @@ int
 name_read(struct name_change *nc, struct slot s, daos_handle_t th, struct entry_more *more,
 	  struct dfs_entry *ret_e)
 {
-	int rc;
+	bool expects = nc->conditional && !delegs_tx_is_delayed(s.dfs, th);
+	int rc = entry_read(s, expects ? DAOS_TX_NONE : th, more, ret_e);
 
-	if (!nc->conditional || delegs_tx_is_delayed(s.dfs, th))
-		return entry_read(s, th, more, ret_e);
-	rc = entry_read(s, DAOS_TX_NONE, more, ret_e);
-	expected_init(&nc->expected[nc->expected_nr++], s, rc == 0 ? ret_e : NULL);
+	if (expects)
+		expected_init(&nc->expected[nc->expected_nr++], s, rc == 0 ? ret_e : NULL);
+	nc->of_dirs |= rc == 0 && S_ISDIR(ret_e->mode);
+	nc->of_files |= rc == 0 && !S_ISDIR(ret_e->mode);
 	return rc;
 }
 

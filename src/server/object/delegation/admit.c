@@ -179,6 +179,8 @@ parts_recall(const struct access *a, struct record *whole)
 	bool found = a->of_names && part_recall(a, whole, "", 0);
 	struct list *pos, *next;
 
+	if (a->of_names && (a->head->note.flags & NOTE_OF_FILES) == 0)
+		found |= part_recall(a, whole, ".", 1);
 	if (a->dkey != NULL)
 		return part_recall(a, whole, a->dkey->iov_buf, a->dkey->iov_len) || found;
 	list_for_each_safe (pos, next, &whole->parts)
@@ -306,11 +308,11 @@ may_wait(uint32_t opc)
 	       opc != OPC_TX_COMMIT;
 }
 
-/* An update without a time changes an inode, the data of a small file or its locks. */
+/* An update without a note changes an inode, the data of a small file or its locks. */
 static bool
 may_change_names(uint32_t opc, const struct obj_head *head)
 {
-	return head->note.time_ns != 0 || (head->flags & DAOS_COND_DKEY_INSERT) != 0 ||
+	return head->note.user != 0 ||
 	       (opc != OPC_OBJ_UPDATE && opc != OPC_DTX_UPDATE && opc != OPC_OBJ_LOCK);
 }
 

@@ -31,6 +31,7 @@ struct site {
 	enum shape shape;
 	uint64_t named_ns; /* when the last change of names began that has returned */
 	uint32_t name_nr, request_nr;
+	int further_nr; /* subdirectories */
 	dfs_obj_t *file;
 	bool stop, names;
 };
@@ -281,7 +282,12 @@ change_files(void *arg)
 static int
 walk_often(void *arg)
 {
+	struct user *u = arg;
+	int nr;
+
 	for (uint32_t i = 0; i < 1000; i++) {
+		OK(dfs_subdirs_count(u->host.dfs, u->top, &nr));
+		SC_CHECK(nr == (u->site->shape == NARROW ? SUBDIR_NR + u->site->further_nr : -1));
 		entry_check(arg, i % SUBDIR_NR);
 		time_check(arg);
 		dc_sleep(2 * SC_MS);
@@ -300,9 +306,13 @@ time_is_exact(void *arg)
 static int
 subdirs_change(void *arg)
 {
+	struct user *u = arg;
+	char name[16];
+
 	for (uint32_t i = 0; i < SUBDIR_NR; i++)
-		entry_change(arg, i, i % 2 == 0);
-	return 0;
+		entry_change(u, i, i % 2 == 0);
+	u->site->further_nr++;
+	return dfs_release(name_create(u, S_IFDIR, name));
 }
 
 static void
