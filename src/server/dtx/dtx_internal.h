@@ -96,6 +96,8 @@ void dtx_tell(struct dtx_svc *svc, const struct cont_shard *cont, uint32_t targe
 /* The same for a change that can wait for the next prepare request to that target. */
 void dtx_tell_later(struct dtx_svc *svc, const struct cont_shard *cont, uint32_t target_id,
 		    const struct dtx_ref *ref);
+/* Is that commit still waiting for a prepare request? */
+bool dtx_is_untold(const struct dtx_svc *svc, const struct dtx_ref *ref);
 /* rpc_call_send() for such a request, with the waiting commits in front. first is the free piece
  * before the call's body. */
 int co_fn dtx_prepare_send(struct dtx_svc *svc, const struct cont_shard *cont, uint32_t target_id,

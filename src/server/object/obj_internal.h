@@ -145,7 +145,7 @@ int co_fn obj_seen_holds(struct obj_svc *svc, struct rpc_in *in, struct cont_sha
 /* Only the comparison, as of a read at the epoch. */
 int co_fn obj_seen_compare(struct vos_cont *vos, const struct obj_head *head,
 			   const daos_key_t *dkey, uint64_t epoch, const struct vos_order *order,
-			   bool *ret_same);
+			   uint32_t fetch_flags, bool *ret_same);
 /* The refusal, or 0 if an earlier copy of the request was committed. */
 int co_fn obj_unless_committed(struct cont_shard *cont, const struct obj_head *head, int refusal);
 

@@ -29,7 +29,8 @@ same(const struct vos_fetch *f, const struct obj_seen *seen)
 
 int co_fn
 obj_seen_compare(struct vos_cont *vos, const struct obj_head *head, const daos_key_t *dkey,
-		 uint64_t epoch, const struct vos_order *order, bool *ret_same)
+		 uint64_t epoch, const struct vos_order *order, uint32_t fetch_flags,
+		 bool *ret_same)
 {
 	daos_recx_t recx = {.rx_idx = head->seen.idx, .rx_nr = head->seen.len};
 	daos_iod_t iod = {
@@ -46,7 +47,7 @@ obj_seen_compare(struct vos_cont *vos, const struct obj_head *head, const daos_k
 			    .iod_nr = 1,
 			    .order = order};
 	struct vos_fetch *f;
-	int rc = vos_fetch_begin(vos, &io, 0, &f);
+	int rc = vos_fetch_begin(vos, &io, fetch_flags, &f);
 
 	if (rc != 0)
 		return rc;
@@ -93,7 +94,7 @@ obj_seen_holds(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont,
 	obj_read_order(&ro, in, &read);
 	ro.order.self = &self; /* an earlier attempt of its own is none of them */
 	do {
-		rc = obj_seen_compare(vos, head, dkey, epoch - 1, &ro.order, &holds);
+		rc = obj_seen_compare(vos, head, dkey, epoch - 1, &ro.order, 0, &holds);
 	} while (obj_read_again(svc, cont, &ro, &rc));
 	if (rc != 0)
 		return rc;

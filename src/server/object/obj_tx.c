@@ -698,6 +698,19 @@ lead_of(const struct tx_list *l)
 	return 0;
 }
 
+/* A rename, or a removal that makes an orphan, frees little. Its commit can wait for company. */
+static bool
+moves_entry(const struct tx_list *l)
+{
+	bool conditional = false, stores = false;
+
+	for (uint32_t i = 0; i < l->m->op_nr; i++) {
+		conditional |= change_head(l, i)->flags != 0;
+		stores |= l->ops[i].kind == TX_OP_UPDATE;
+	}
+	return conditional && stores;
+}
+
 static int
 commit_plan(struct commit *cm, struct obj_svc *svc)
 {
@@ -714,7 +727,6 @@ commit_plan(struct commit *cm, struct obj_svc *svc)
 
 		items[i] = (struct tx_item){
 		    .oid = head->oid, .shard = head->shard, .dkey = change_dkey(l, i)};
-		cm->tx.c.patient |= head->flags != 0; /* it frees an entry at most */
 		if (l->changes[i].parts != NULL)
 			items[i].among = l->changes[i].parts->among;
 	}
@@ -728,6 +740,7 @@ commit_plan(struct commit *cm, struct obj_svc *svc)
 		    .read = true,
 		};
 	}
+	cm->tx.c.patient = moves_entry(l);
 	rc = tx_plan_create(svc->dtx, cm->tx.c.cont, items, nr, lead_of(l), &plan);
 	free(items);
 	if (rc == 0)

@@ -78,8 +78,8 @@ entry_room_take(struct delay *dl, size_t body_len, struct room **room)
 
 	if (place_last(dfs, dl->inode, &p) != 0)
 		return false;
-	has =
-	    room_take_slot(dl->behind, dl->session, p.slot.oid, p.slot.key, body_len, false, room);
+	has = room_take_slot(dl->behind, dl->session, slot_object(p.slot), p.slot.key, body_len,
+			     false, room);
 	place_put(dfs, &p);
 	return has;
 }
@@ -376,7 +376,8 @@ dfs_delay_session(dfs_obj_t *dir, const char *name)
 	behind_unlock(b);
 	may = may && dc_holder_get(b->dfs->coh, &session) == 0 &&
 	      (!b->ordered || log_adopt_session(b->dfs, session)) &&
-	      room_take_slot(b, session, dir->oid, name, 0, false, &room);
+	      room_take_slot(b, session, slot_object(slot_in(dir->inode, name)), name, 0, false,
+			     &room);
 	room_put(b, room);
 	return may ? session : 0;
 }

@@ -119,6 +119,12 @@ dtx_state_of(struct dtx_svc *svc, struct cont_shard *cont, const struct dtx_ref 
 		*ret_state = ref->epoch < newest ? DTX_ST_UNKNOWN : DTX_ST_ACTIVE;
 		return 0;
 	}
+	/* VOS would first wait for the log, perhaps for the very prepare that makes the member ask.
+	 */
+	if (dtx_is_untold(svc, ref)) {
+		*ret_state = DTX_ST_COMMITTED;
+		return 0;
+	}
 	rc = cont_vos(cont, false, &vos);
 	if (rc != 0)
 		return rc;

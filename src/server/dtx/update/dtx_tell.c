@@ -230,6 +230,22 @@ dtx_tell_later(struct dtx_svc *svc, const struct cont_shard *cont, uint32_t targ
 	enqueue(svc, cont, target_id, ref, dtx_is_lean(cont));
 }
 
+bool
+dtx_is_untold(const struct dtx_svc *svc, const struct dtx_ref *ref)
+{
+	const struct list *pos;
+
+	list_for_each (pos, &svc->patient_outqs) {
+		const struct outq *q = list_entry(pos, const struct outq, link);
+
+		for (const struct dtx_ref *r = q->refs; r < q->refs + q->nr; r++)
+			if (r->epoch == ref->epoch && r->seq == ref->seq &&
+			    memcmp(r->client, ref->client, sizeof(r->client)) == 0)
+				return true;
+	}
+	return false;
+}
+
 static size_t
 commits_take(struct dtx_svc *svc, const struct cont_shard *cont, uint32_t target_id, uint8_t *buf,
 	     size_t room)

@@ -11,24 +11,24 @@
 
 #include "server/dtx/dtx_internal.h"
 #include "server/object/directory/directory.h"
+#include "store/vos/usage/vos_usage.h"
 
+/* The prepared transaction follows in the log whatever this sees, so it waits for no flush. */
 static int co_fn
 entry_compare(struct cont_shard *cont, const struct obj_head *head, const daos_key_t *dkey)
 {
 	const struct vos_order order = {.flags = VOS_ORDER_IGNORE};
 	const struct vos_oid oid = obj_oid(head);
 	struct vos_cont *vos;
-	bool same = false;
+	bool found = false;
 	int rc = cont_vos(cont, true, &vos);
 
-	if (rc != 0)
-		return rc;
-	if (head->seen.len != 0) {
-		rc = obj_seen_compare(vos, head, dkey, DAOS_EPOCH_MAX, &order, &same);
-		return rc != 0 || same ? rc : -DER_MISMATCH;
-	}
-	rc = vos_punch_would(vos, &oid, head->epoch, DAOS_COND_PUNCH, dkey, NULL, 0, &order);
-	return rc == -DER_NONEXIST ? 0 : rc == 0 ? -DER_MISMATCH : rc;
+	if (rc == 0 && head->seen.len != 0)
+		rc = obj_seen_compare(vos, head, dkey, DAOS_EPOCH_MAX, &order, VOS_FETCH_HINT,
+				      &found);
+	else if (rc == 0)
+		rc = vos_entry_exists(vos, &oid, dkey, &found);
+	return rc != 0 || found == (head->seen.len != 0) ? rc : -DER_MISMATCH;
 }
 
 static int co_fn
