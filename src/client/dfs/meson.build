@@ -50,7 +50,7 @@ dfs_test_lib = static_library('dfs_test', memdaos_sources, objects: dfs_objects,
   include_directories: [inc, memdaos_inc],
   dependencies: [daos_common_dep, gurt_dep, dependency('threads'), dependency('uuid'), tests_only])
 dfs_test_dep = declare_dependency(link_with: dfs_test_lib, include_directories: [inc, memdaos_inc],
-  dependencies: [daos_common_dep, gurt_dep, dependency('threads'), dependency('uuid'), cmocka_dep])
+  dependencies: [base_dep, daos_common_dep, gurt_dep, dependency('threads'), dependency('uuid'), cmocka_dep])
 foreach t, folder : {'mount': 'mount', 'layout': 'mount', 'names': 'names', 'move': 'names', 'dir': 'names', 'links': 'names',
     'atime': 'atime', 'file': 'data', 'attr': 'attr', 'xattr': 'attr', 'permit': 'attr', 'shared': 'share', 'open': 'share', 'sys': '.'}
   exe = executable('test_dfs_' + t, folder / 'test_' + t + '.c', dependencies: dfs_test_dep)
