@@ -295,6 +295,14 @@ was_replaced(struct mgmt *mgmt, const struct st_rank *rank)
 	return b != NULL && b->lost_raft_id == rank->raft_id;
 }
 
+/* Its replica could return with an earlier release, and there may be no rank to move it to. */
+static bool
+holds_up_upgrade(struct mgmt *mgmt, const struct st_rank *rank)
+{
+	return mgmt->st->features != features_supported() && rank->state == SYS_ST_ADMIN_EXCLUDED &&
+	       ms_rank_gone(mgmt, rank->rank);
+}
+
 /* A step for ranks that leave the system. Those that are down go first and the leader last, and
  * none unless the majority of the rest runs. */
 static int co_fn
@@ -312,7 +320,7 @@ step_leavers(struct mgmt *mgmt)
 			continue;
 		all++;
 		running += runs;
-		if (!ms_rank_leaves(mgmt, rank)) {
+		if (!ms_rank_leaves(mgmt, rank) && !holds_up_upgrade(mgmt, rank)) {
 			staying++;
 		} else if (next == NULL || next->rank == self || !runs) {
 			next = rank;
