@@ -1,69 +1,97 @@
 /*
- * Marking, writing and resyncing in a pool of four targets. README.md says what is checked.
- * The decision of whose turn it is comes from the product's own functions.
+ * Marking, writing, resyncing and moving in a pool of four targets. README.md says what is checked.
+ * The judgement of a group comes from the product's own functions.
  */
 c_decl {
 \#include "cluster/map/absence.h"
-\#define ABSENCE(t) ((struct absence *)&now.missed[(t) * ABSENCE_TOLERATED_MAX])
+\#define ABSENCE(g, t) ((struct absence *)&now.missed[((g) * 4 + (t)) * ABSENCE_TOLERATED_MAX])
 }
 
 #define N 4
 #define G 3
-/* Two replicas, a 2+1 code whose parity is on target 3, and three replicas. */
-#define MEMBERS(g)   (g == 0 -> 3 : (g == 1 -> 14 : 7))
 #define TOLERATED(g) (g == 2 -> 2 : 1)
-#define BIT(t)       (1 << (t))
-#define COUNT(m)     (((m) & 1) + ((m) >> 1 & 1) + ((m) >> 2 & 1) + ((m) >> 3 & 1))
-#define AWAY         (down | behind)
-#define GOES_ON(g)   (COUNT(MEMBERS(g) & AWAY) <= TOLERATED(g))
+#define BIT(t) (1 << (t))
+#define COUNT(m) (((m) & 1) + ((m) >> 1 & 1) + ((m) >> 2 & 1) + ((m) >> 3 & 1))
+#define ANY(sets) (sets[0] | sets[1] | sets[2])
+#define GOES_ON(g) (COUNT(away[g]) <= TOLERATED(g))
+#define SERVES(g) (GOES_ON(g) && !(unclean & BIT(g)))
+#define FSEQ(g, t) fseq[(g) * N + (t)]
 
 /* The rules, as run.sh names them. */
-#define PRESENT      0
-#define BOUNDED      1
-#define UNCONFIRMED  2
-#define TRUSTING     3
-#define EACH_GROUP   4
-byte rules, crashes, writes, wipes;
+#define PRESENT 0
+#define BOUNDED 1
+#define UNCONFIRMED 2
+#define TRUSTING 3
+#define WHOLE_TARGETS 4
+#define HASTY_MOVE 5
+#define SILENT_LOSS 6
 
-byte dead, down, behind, wiped, copied; /* sets of targets */
-byte version, fseq[N];
-int missed[N * 4];
-byte turn; /* the targets that may resync */
+byte rules, crashes, writes, wipes;
+byte dead, down;                               /* sets of targets */
+byte members[G], away[G], copied[G], blank[G]; /* likewise, in each group */
+byte version, fseq[G * N];                     /* of the record that counts in the group */
+int missed[G * N * 4];
+byte may_resync[G];
+byte unclean; /* the groups with a recorded loss */
+
+/* Target 3 replaces target 0 in group 0. */
+mtype = {idle, copying, switching, moved};
+mtype phase = idle;
 
 /* One write at a time. Its leader may finish it by a map that is no longer the newest. */
 byte w_group, w_voters, w_skipped;
 
 /* What the checks know, and the system does not. */
-byte stale[G];    /* the members that lack an acknowledged write */
-byte outlived[N]; /* the targets that were not away at a write that this one may have missed */
+byte stale[G];   /* the members that lack an acknowledged write */
+byte suspect[G]; /* the members that were away during a write anywhere in the pool */
+bit copy_lags;   /* the future owner lacks one */
 
-byte i, k, needs; /* 0 between steps */
+byte i, k; /* 0 between steps */
 
-inline turn_plan()
+inline judge()
 {
-	turn = 0;
-	for (i : 0 .. N - 1) {
-		turn = turn | (behind & BIT(i));
-		for (k : 0 .. N - 1) {
-			c_code {
-				now.needs = absence_needs(ABSENCE(now.i), now.fseq[now.k],
-							  __builtin_popcount(now.down | now.behind));
-			};
-			if
-			:: (AWAY & BIT(k)) && fseq[k] > fseq[i] &&
-			   (rules == BOUNDED || (behind & BIT(k)) || (wiped & BIT(i)) || needs) ->
-				turn = turn & ~BIT(i)
-			:: else
-			fi
+	c_code {
+		int waiting = 0;
+
+		for (int g = 0; g < G; g++) {
+			now.may_resync[g] = now.away[g] & ~now.down & ~now.copied[g];
+			for (int m = 0; m < N; m++) {
+				struct absence_group group = {.tolerated = g == 2 ? 2 : 1};
+
+				for (int o = 0; o < N; o++)
+					if (o != m && (now.away[g] & BIT(o)))
+						absence_group_add(&group, now.blank[g] & BIT(m) ? ABSENCE_NEED_ALWAYS :
+						    absence_need(ABSENCE(g, m), now.FSEQ(g, m), now.FSEQ(g, o)));
+				if ((now.may_resync[g] & BIT(m)) && absence_group_waits(&group)) {
+					waiting |= BIT(m);
+					now.may_resync[g] &= ~BIT(m);
+				}
+			}
 		}
+		for (int g = 0; now.rules == WHOLE_TARGETS && g < G; g++)
+			now.may_resync[g] &= ~waiting;
+	};
+	/* A current member has every acknowledged write, or its group refuses all calls. */
+	for (i : 0 .. G - 1) {
+		assert((stale[i] & ~away[i]) == 0 || (unclean & BIT(i)))
 	}
-	i = 0; k = 0; needs = 0
+	i = 0; k = 0
 }
 
-/* A member that the map calls up to date has every acknowledged write. */
-inline check_current()
+inline write_end()
 {
-	assert(((stale[0] | stale[1] | stale[2]) & ~AWAY) == 0)
+	w_group = 0; w_voters = 0; w_skipped = 0
+}
+
+inline forget(t)
+{
+	k = t;
+	away[i] = away[i] & ~BIT(t);
+	blank[i] = blank[i] & ~BIT(t);
+	copied[i] = copied[i] & ~BIT(t);
+	suspect[i] = suspect[i] & ~BIT(t);
+	FSEQ(i, t) = 0;
+	c_code { memset(ABSENCE(now.i, now.k), 0, sizeof(struct absence)); }
 }
 
 proctype target(byte t)
@@ -71,39 +99,79 @@ proctype target(byte t)
 end:	do
 	:: d_step { /* The service marks it when its lease has expired. */
 		(dead & ~down & BIT(t)) && (down | BIT(t)) != 15 &&
-		(rules != BOUNDED || COUNT(AWAY | BIT(t)) <= 1) ->
-		if
-		:: !(behind & BIT(t)) ->
-			version++; fseq[t] = version;
-			c_code { if (now.rules != UNCONFIRMED) absence_begin(ABSENCE(Ptarget->t)); }
-		:: else
-		fi;
-		down = down | BIT(t); behind = behind & ~BIT(t);
-		turn_plan()
+		    (rules != BOUNDED || COUNT(ANY(away) | BIT(t)) <= 1) ->
+		version++;
+		for (i : 0 .. G - 1) {
+			if
+			:: members[i] & ~away[i] & BIT(t) ->
+				away[i] = away[i] | BIT(t);
+				FSEQ(i, t) = version;
+				c_code {
+					if (now.rules != UNCONFIRMED)
+						absence_begin(ABSENCE(now.i, Ptarget->t));
+				}
+			:: else
+			fi
+		}
+		down = down | BIT(t);
+		phase = (phase == switching -> copying : phase);
+		judge()
 	}
 	:: d_step { /* It joins. */
 		(down & ~dead & BIT(t)) ->
-		down = down & ~BIT(t); behind = behind | BIT(t);
-		turn_plan()
+		down = down & ~BIT(t);
+		phase = (phase == moved -> moved : idle);
+		copy_lags = 0;
+		judge()
 	}
-	:: d_step { /* It asks all targets that are up to date, which ends their older attempts. */
-		(turn & ~dead & ~copied & BIT(t)) && (dead & ~AWAY) == 0 ->
-		w_group = 0; w_voters = 0; w_skipped = 0;
+	:: d_step { /* It asks all targets that are not down, which ends their older attempts. */
+		(ANY(may_resync) & ~ANY(copied) & BIT(t)) && (dead & ~down) == 0 ->
+		write_end();
 		for (i : 0 .. G - 1) {
-			stale[i] = (GOES_ON(i) -> stale[i] & ~BIT(t) : stale[i])
+			if
+			:: (may_resync[i] & BIT(t)) && SERVES(i) ->
+				/* All cells from which it computes its own are of one time. */
+				assert((members[i] & ~away[i] & stale[i]) == 0);
+				stale[i] = stale[i] & ~BIT(t)
+			:: else
+			fi;
+			copied[i] = copied[i] | (may_resync[i] & BIT(t))
 		}
-		i = 0; copied = copied | BIT(t)
+		judge()
 	}
 	:: d_step { /* Its report arrives, perhaps after further failures. */
-		(copied & BIT(t)) ->
-		copied = copied & ~BIT(t); behind = behind & ~BIT(t); wiped = wiped & ~BIT(t);
-		fseq[t] = 0;
-		for (i : 0 .. N - 1) { /* as if it had been there */
-			outlived[i] = (i == t || outlived[i] == 0 -> 0 : outlived[i] | BIT(t))
+		(ANY(copied) & BIT(t)) ->
+		for (i : 0 .. G - 1) {
+			if
+			:: copied[i] & BIT(t) -> forget(t)
+			:: else
+			fi
 		}
-		c_code { memset(ABSENCE(Ptarget->t), 0, sizeof(struct absence)); };
-		check_current();
-		turn_plan()
+		judge()
+	}
+	od
+}
+
+#define CAN_COPY ((down & 1) && SERVES(0) && ((dead | down) & 10) == 0)
+
+proctype rebuild()
+{
+end:	do
+	:: d_step { phase == idle && CAN_COPY -> phase = copying }
+	:: d_step { /* The last round holds the group's writers. */
+		phase == copying && CAN_COPY ->
+		write_end();
+		copy_lags = 0;
+		phase = switching
+	}
+	:: d_step { /* From now on the old copy may be deleted. */
+		phase == switching ->
+		assert(!copy_lags);
+		phase = moved;
+		members[0] = 10;
+		stale[0] = stale[0] & 10;
+		forget(0);
+		judge()
 	}
 	od
 }
@@ -112,21 +180,25 @@ end:	do
 inline write_begin(g, concerned)
 {
 	d_step {
-		writes > 0 && w_voters == 0 && GOES_ON(g) && (concerned & ~AWAY & ~dead) ->
-		writes--; w_group = g; w_voters = concerned & ~down; w_skipped = concerned & down;
-		for (i : 0 .. N - 1) {
+		writes > 0 && w_voters == 0 && SERVES(g) && (concerned & ~away[g] & ~dead) &&
+		    (g != 0 || phase != switching || rules == HASTY_MOVE) ->
+		writes--;
+		w_group = g;
+		w_voters = concerned & ~down;
+		w_skipped = concerned & down;
+		k = TOLERATED(g);
+		for (i : 0 .. G - 1) {
 			if
-			:: (MEMBERS(g) & AWAY) && (AWAY & BIT(i)) ->
-				outlived[i] = outlived[i] | (15 & ~AWAY);
-				k = TOLERATED(g);
+			:: away[g] != 0 ->
+				suspect[i] = suspect[i] | away[i];
 				c_code {
-					if (now.rules != TRUSTING)
-						absence_confirm(ABSENCE(now.i), now.k, now.version);
+					for (int t = 0; now.rules != TRUSTING && t < N; t++)
+						absence_confirm(ABSENCE(now.i, t), now.k, now.version);
 				}
 			:: else
 			fi
 		}
-		turn_plan()
+		judge()
 	}
 }
 
@@ -134,7 +206,12 @@ inline crash(t)
 {
 	d_step {
 		crashes > 0 && !(dead & BIT(t)) ->
-		crashes--; dead = dead | BIT(t); copied = copied & ~BIT(t)
+		crashes--;
+		dead = dead | BIT(t);
+		for (i : 0 .. G - 1) {
+			copied[i] = copied[i] & ~BIT(t)
+		}
+		judge()
 	}
 }
 
@@ -143,16 +220,25 @@ inline boot(t)
 	d_step { (dead & BIT(t)) -> dead = dead & ~BIT(t) }
 }
 
-/* Within the redundancy: no other target is away. */
-inline wipe(t)
+/* Target 1 is in all groups. A loss is recorded where too many members went before it. It then
+ * counts as the first to have gone. */
+#define BEFORE(g, t) ((away[g] & BIT(t)) && FSEQ(g, t) < FSEQ(g, 1))
+inline wipe()
 {
 	d_step {
-		wipes > 0 && AWAY == BIT(t) && (dead & down) ->
-		wipes--; wiped = BIT(t); outlived[t] = 15;
+		wipes > 0 && (dead & down & 2) ->
+		wipes--;
 		for (i : 0 .. G - 1) {
-			stale[i] = stale[i] | (MEMBERS(i) & BIT(t))
+			if
+			:: rules != SILENT_LOSS && BEFORE(i, 0) + BEFORE(i, 2) + BEFORE(i, 3) >= TOLERATED(i) ->
+				unclean = unclean | BIT(i)
+			:: else
+			fi;
+			FSEQ(i, 1) = 0;
+			blank[i] = 2;
+			stale[i] = stale[i] | 2
 		}
-		i = 0
+		judge()
 	}
 }
 
@@ -160,39 +246,44 @@ inline check_healed()
 {
 	/* No write waits for a dead target. */
 	assert(rules == BOUNDED || (dead & ~down) == 0 || dead == 15);
-	/* A target waits only if a write went on without it, and a target of that time is away. */
-	for (i : 0 .. N - 1) {
-		assert(!(behind & ~dead & BIT(i)) || (outlived[i] & (dead | AWAY)) != 0)
-	}
 	for (i : 0 .. G - 1) {
-		assert(rules != EACH_GROUP || GOES_ON(i) ||
-		       COUNT(MEMBERS(i) & (dead | stale[i])) > TOLERATED(i))
+		/* Enough members run that are known to be current, so the group serves, */
+		assert(COUNT(members[i] & (dead | suspect[i] | blank[i])) > TOLERATED(i) ||
+		       COUNT(members[i] & (dead | away[i])) <= TOLERATED(i));
+		/* and then its other running members have resynced. */
+		assert(!GOES_ON(i) || (away[i] & ~dead & ~blank[i]) == 0);
+		assert((members[i] & dead) != 0 || away[i] == 0)
 	}
+	assert(phase == moved || !CAN_COPY);
 	i = 0
 }
 
-init {
+init
+{
 	atomic {
 		c_code {
 			now.rules = atoi(getenv("RULES"));
 			now.crashes = atoi(getenv("CRASHES"));
 			now.writes = atoi(getenv("WRITES"));
+			now.wipes = atoi(getenv("WIPES"));
 		};
-		wipes = 1;
-		run target(0); run target(1); run target(2); run target(3)
+		/* Two replicas, a 2+1 code whose parity is on target 3, and three replicas. */
+		members[0] = 3; members[1] = 14; members[2] = 7;
+		run target(0); run target(1); run target(2); run target(3); run rebuild()
 	}
 	do
 	:: crash(0) :: crash(1) :: crash(2) :: crash(3)
 	:: boot(0) :: boot(1) :: boot(2) :: boot(3)
-	:: wipe(1)
-	:: write_begin(0, 3) :: write_begin(1, 14) :: write_begin(1, 10) :: write_begin(2, 7)
+	:: wipe()
+	:: write_begin(0, members[0]) :: write_begin(1, 14) :: write_begin(1, 10) :: write_begin(2, 7)
 	:: d_step { /* A voter that was marked since has lost its lease, and with it the old map. */
 		w_voters != 0 && (w_voters & (dead | down)) == 0 ->
-		stale[w_group] = stale[w_group] | w_skipped;
-		w_group = 0; w_voters = 0; w_skipped = 0;
-		check_current()
+		stale[w_group] = stale[w_group] | (w_skipped & members[w_group]);
+		copy_lags = copy_lags || (w_group == 0 && (phase == copying || phase == switching));
+		write_end();
+		judge()
 	}
-	:: d_step { w_voters != 0 -> w_group = 0; w_voters = 0; w_skipped = 0 }
+	:: d_step { w_voters != 0 -> write_end() }
 	:: w_voters == 0 -> break /* Whoever is dead now never returns. */
 	od;
 	timeout;

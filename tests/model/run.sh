@@ -10,7 +10,7 @@ cd "$work"
 cp "$here/resync.pml" .
 spin -o2 -a resync.pml
 gcc -w -DSAFETY -DNOREDUCE -I"$here/../../src" -o pan pan.c
-export CRASHES=$1 WRITES=$2
+export CRASHES=$1 WRITES=$2 WIPES=1
 
 expect() { # expect RULES NAME PATTERN
 	RULES=$1 ./pan -n -w22 >out || true
@@ -23,7 +23,11 @@ expect() { # expect RULES NAME PATTERN
 }
 
 expect 0 present 'errors: 0'
-WRITES=0 expect 1 bounded 'assertion violated.*outlived'
-WRITES=0 expect 2 unconfirmed 'assertion violated.*outlived'
-expect 3 trusting 'assertion violated.*stale\[0\]'
-expect 4 each-group 'assertion violated.*rules!=4'
+export CRASHES=2 WRITES=1
+expect 6 silent-loss 'assertion violated.*stale'
+export WIPES=0
+WRITES=0 expect 1 bounded 'assertion violated.*dead'
+WRITES=0 expect 2 unconfirmed 'assertion violated.*members.*dead'
+expect 3 trusting 'assertion violated.*stale'
+expect 4 whole-targets 'assertion violated.*away'
+expect 5 hasty-move 'assertion violated.*copy_lags'

@@ -241,9 +241,9 @@ struct scan {
 };
 
 static bool
-target_lost(const struct map_target *t)
+target_lost(const struct pool_map *map, const struct map_target *t)
 {
-	return t->state == TGT_ST_DOWN || t->lacks_from != 0;
+	return t->state == TGT_ST_DOWN || pool_map_lagging(map, t->id).lacks_from != 0;
 }
 
 /* May it have groups that cannot do without any further member? */
@@ -275,7 +275,7 @@ loss_covered(const struct pool_map *map, const struct cont *cont)
 		for (uint32_t k = 0; k < pool_map_target_nr(map); k++) {
 			struct map_target t = pool_map_target(map, k);
 
-			lost = lost || (t.rank == rank->rank && target_lost(&t) &&
+			lost = lost || (t.rank == rank->rank && target_lost(map, &t) &&
 					has_shards(map, &t, cont));
 		}
 		nr += lost;
@@ -296,7 +296,7 @@ oit_targets(const struct pool_map *map, const struct cont *cont, struct obj_targ
 
 		if (!has_shards(map, &t, cont))
 			continue;
-		if (target_lost(&t) && covered)
+		if (target_lost(map, &t) && covered)
 			*ret_degraded = true;
 		else
 			ret_v[nr++] = (struct obj_target){.rank = t.rank, .index = t.index};

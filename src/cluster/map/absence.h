@@ -45,15 +45,44 @@ absence_unconfirmed(const struct absence *a)
 	return nr;
 }
 
-/* May the target lack a write that it can get only with the help of another one, which has been
- * away since other_ver? away_nr fault domains are away, its own included. */
-static inline bool
-absence_needs(const struct absence *a, uint32_t other_ver, uint32_t away_nr)
+/* What a resyncing target needs of another one that is away. From 1 to ABSENCE_TOLERATED_MAX, the
+ * other may have had a write that the target lacks in groups that tolerate at least so much. */
+enum {
+	ABSENCE_NEED_ALWAYS = 0, /* the target waits for it in all common groups */
+	ABSENCE_NEED_NONE = ABSENCE_TOLERATED_MAX + 1,
+};
+
+/* The target has been away since own_ver, and the other since other_ver. */
+static inline uint32_t
+absence_need(const struct absence *a, uint32_t own_ver, uint32_t other_ver)
 {
-	for (uint32_t n = 1; n < away_nr && n <= ABSENCE_TOLERATED_MAX; n++)
+	for (uint32_t n = 1; other_ver > own_ver && n <= ABSENCE_TOLERATED_MAX; n++)
 		if (a->missed_ver[n - 1] < other_ver)
-			return true;
-	return false;
+			return n;
+	return ABSENCE_NEED_NONE;
+}
+
+/* The judgement of a group for one returned member. Begin with only `tolerated` set. */
+struct absence_group {
+	uint32_t tolerated; /* absent members, besides the vacant ones */
+	uint32_t away_nr;   /* other members that are absent now, */
+	uint32_t early_nr;  /* and that were so at every write which the member may have missed */
+	bool blocked;
+};
+
+static inline void
+absence_group_add(struct absence_group *g, uint32_t need)
+{
+	g->away_nr++;
+	g->early_nr += need == ABSENCE_NEED_NONE || need > g->tolerated;
+	g->blocked |= need == ABSENCE_NEED_ALWAYS;
+}
+
+/* The member waits if the group has too few sources now, and may have gone on without it. */
+static inline bool
+absence_group_waits(const struct absence_group *g)
+{
+	return g->blocked || (g->away_nr >= g->tolerated && g->early_nr < g->tolerated);
 }
 
 #endif

@@ -19,6 +19,7 @@
 #include <daos_obj_class.h>
 
 #include "proto/mgmt_defs.h"
+#include "cluster/map/rule.h"
 
 struct pool_map;
 struct Mgmt__PoolMap; /* protobuf message */
@@ -32,6 +33,7 @@ enum tgt_copy {
 	TGT_COPY_DIVERGED = 16,  /* the same, and a newer copy may lack those writes */
 	TGT_COPY_OVERTAKES = 32, /* it resyncs without the targets that went down after it */
 	TGT_COPY_ENTERING = 64,  /* it counts as NEW for the groups of map_move.rest */
+	TGT_COPY_WAITS = 128,    /* it is back, and does not resync before a later one has */
 };
 
 #define MAP_NO_TARGET UINT32_MAX
@@ -51,8 +53,9 @@ struct map_target {
 	uint32_t in_seq;  /* as in Mgmt.Target */
 	uint32_t goal;    /* its role when the rebuild ends */
 	uint32_t copy;    /* enum tgt_copy */
+	uint32_t gap;     /* not 0: the record is for only some of its groups (rule.h) */
 };
-enum { MAP_PART_NR = 1 << 16 };
+
 /* Where a rebuild stands (server/rebuild/README.md). */
 struct map_move {
 	uint32_t phase;      /* enum move_phase */
@@ -112,6 +115,28 @@ const struct pool_map *pool_map_goal(const struct pool_map *map);
 /* In the same way, the layout before the last departure of a recalled former owner, or NULL. It
  * leads to the next earlier one. */
 const struct pool_map *pool_map_former(const struct pool_map *map);
+
+/* Records: first the targets, and then their gaps. Without such a gap, a search finds the target.
+ */
+uint32_t pool_map_record_nr(const struct pool_map *map);
+struct map_target pool_map_record(const struct pool_map *map, uint32_t idx);
+struct map_target pool_map_record_find(const struct pool_map *map, uint32_t id, uint32_t gap);
+/* The gaps that stand for these members of a group, or 0. Vacant ones are MAP_NO_TARGET or left
+ * out, and the group tolerates so many absent members besides them. */
+void pool_map_gaps_of(const struct pool_map *map, const uint32_t *ids, uint32_t nr,
+		      uint32_t tolerated, uint32_t *ret_gaps);
+/* A gap of the target that lacks writes, or else the target. */
+struct map_target pool_map_lagging(const struct pool_map *map, uint32_t id);
+/* The record of the target that resyncs next, or else the target. */
+struct map_target pool_map_resyncing(const struct pool_map *map, uint32_t id);
+/* Must its resync wait for a target that went down later? */
+bool pool_map_others_first(const struct pool_map *map, const struct map_target *own);
+
+static inline bool
+map_target_resyncs(const struct map_target *t)
+{
+	return t->state == TGT_ST_UP && t->lacks_from != 0 && (t->copy & TGT_COPY_WAITS) == 0;
+}
 
 /* Can placement give shards to a target with this role? */
 static inline bool
@@ -181,10 +206,19 @@ struct place_shard {
 	bool behind;
 	/* absent too: nobody owns it, and nobody is waited for. target_id is its last owner. */
 	bool vacant;
+	uint32_t gap; /* the record of its owner that counts in this group */
 };
+
+static inline struct map_target
+place_record(const struct pool_map *map, const struct place_shard *member)
+{
+	return pool_map_record_find(map, member->target_id, member->gap);
+}
+
 /* Members of one group, in shard order. */
 int place_group(const struct pool_map *map, daos_obj_id_t oid, const struct oclass_shape *shape,
 		uint32_t group, struct place_shard *ret_shards /* [group_size] */);
+uint32_t place_group_hash(daos_obj_id_t oid, uint32_t group);
 /* Who orders the changes of a dkey (NULL: of a whole group): a member of the group, by hash; of
  * erasure-coded groups one that holds parity. */
 uint32_t place_leader(daos_obj_id_t oid, const struct oclass_shape *shape, const void *dkey,
@@ -195,6 +229,8 @@ uint32_t place_turn(const struct oclass_shape *shape, uint32_t first, uint32_t i
 /* Are there enough members to read everything, and so to change it? No more may be absent than the
  * class bears. */
 bool place_goes_on(const struct oclass_shape *shape, const struct place_shard *members);
+/* How many more members may be absent. It is negative if the group does not go on. */
+int place_margin(const struct oclass_shape *shape, const struct place_shard *members);
 /* The one who leads now: the first in that order that is not absent. PLACE_NONE: the group does not
  * go on. among: only these members (mask, 0 = all). */
 #define PLACE_NONE UINT32_MAX

@@ -52,6 +52,12 @@ struct pool_map {
 	struct pool_map *rest;
 	uint32_t rest_nr;
 
+	struct map_target *gaps;
+	uint32_t gap_nr;
+	bool *has_gap; /* by target id; NULL without gaps */
+	struct map_rule *rules;
+	uint32_t rule_nr; /* those of the next departure come last */
+
 	struct map_run *runs; /* by id */
 	uint32_t run_nr;
 	uint32_t target_nr;
@@ -73,6 +79,11 @@ struct pool_map {
 	uint32_t usable_dom_nr[MAP_LVL_NR];
 	uint32_t active_dom_nr;
 };
+
+/* pool_map_gaps_of() for the members that a group had just before this departure. */
+void map_gaps_at(const struct pool_map *map, uint32_t out_seq, const uint32_t *ids, uint32_t nr,
+		 uint32_t tolerated, uint32_t *ret_gaps);
+const struct map_target *map_gap_find(const struct pool_map *map, uint32_t id, uint32_t gap);
 
 /* The run of a target that exists. */
 static inline const struct map_run *

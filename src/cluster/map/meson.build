@@ -1,4 +1,4 @@
-map_lib = static_library('map', 'pool_map.c', 'map_msg.c', 'oclass.c', 'place.c', 'ec_layout.c',
+map_lib = static_library('map', 'pool_map.c', 'gap.c', 'map_msg.c', 'oclass.c', 'place.c', 'ec_layout.c',
   c_args: hot_args,
   include_directories: inc,
   dependencies: [base_dep, proto_dep],

@@ -45,6 +45,7 @@
 #include <string.h>
 
 #include <daos_errno.h>
+#include <sys/param.h>
 
 #include "base/hash.h"
 #include "proto/object/summary_defs.h"
@@ -74,6 +75,7 @@ struct placer {
 	uint32_t used_nr;
 	bool replay;  /* only targets that had not left by ... */
 	uint32_t seq; /* ... this departure */
+	bool part;    /* which is only of some groups (RULE_PART) */
 };
 
 static uint64_t
@@ -139,6 +141,25 @@ given_up(const struct placer *pl, const struct map_target *t)
 		(pl->shape->group_size > 1 || t->out_seq < pl->map->join_seq));
 }
 
+/* The rule by which the target leaves some groups in the departure that is being replayed. */
+static const struct map_rule *
+part_rule(const struct placer *pl, uint32_t id)
+{
+	for (uint32_t i = 0; i < pl->map->rule_nr && pl->map->rules[i].out_seq != 0; i++) {
+		const struct map_rule *rule = &pl->map->rules[i];
+
+		if (rule->kind == RULE_PART && rule->out_seq == pl->seq && map_rule_names(rule, id))
+			return rule;
+	}
+	return NULL;
+}
+
+static inline bool
+leaves_part(const struct placer *pl, uint32_t id)
+{
+	return pl->part && part_rule(pl, id) != NULL;
+}
+
 static inline bool
 usable(const struct placer *pl, const struct map_run *run)
 {
@@ -163,7 +184,7 @@ walk(const struct placer *pl, uint32_t slot)
 		run = map_run_of(map, slot);
 		if (run->first.role == TGT_ROLE_NEW)
 			continue;
-		if (usable(pl, run))
+		if (usable(pl, run) && !leaves_part(pl, slot))
 			return slot;
 		/* Counted by membership alone, so that the loss of one target does not change the
 		 * walks of others. */
@@ -199,7 +220,7 @@ rendezvous_in(const struct placer *pl, const struct map_domain *dom, uint64_t ke
 		for (uint32_t id = run->first.id; id < run->first.id + run->nr; id++) {
 			uint64_t h = hash_u64(key + id);
 
-			if (best == MAP_NO_TARGET || h > best_hash) {
+			if ((best == MAP_NO_TARGET || h > best_hash) && !leaves_part(pl, id)) {
 				best = id;
 				best_hash = h;
 			}
@@ -270,22 +291,68 @@ tolerated(const struct oclass_shape *shape)
 /* What has become of a member whose target has left. */
 enum fate { FATE_OPEN, FATE_VACANT, FATE_KEPT };
 
-/* The member's target, if that has left and the member is still to be replaced. */
-static const struct map_target *
-leaver(const struct placer *pl, const uint32_t *members, const uint8_t *fates, uint32_t i)
-{
-	const struct map_target *t = &map_run_of(pl->map, members[i])->first;
+/* A group while its departures are replayed. */
+struct members {
+	uint32_t first_shard, hash;
+	uint32_t held_seq; /* the first departure with a RULE_HELD for it, or UINT32_MAX */
+	uint32_t ids[PLACE_SHARD_MAX];
+	uint32_t gaps[PLACE_SHARD_MAX];
+	uint8_t fates[PLACE_SHARD_MAX];
+};
 
-	return fates[i] == FATE_OPEN && given_up(pl, t) ? t : NULL;
+static inline const struct map_target *
+own_record(const struct placer *pl, const struct members *g, uint32_t i)
+{
+	return &map_run_of(pl->map, g->ids[i])->first;
 }
 
-/* The same for the departure that is being replayed. */
-static const struct map_target *
-leaver_now(const struct placer *pl, const uint32_t *members, const uint8_t *fates, uint32_t i)
+static inline const struct map_target *
+record_of(const struct placer *pl, const struct members *g, uint32_t i)
 {
-	const struct map_target *t = leaver(pl, members, fates, i);
+	const struct map_target *t =
+	    g->gaps[i] != 0 ? map_gap_find(pl->map, g->ids[i], g->gaps[i]) : NULL;
 
-	return t != NULL && t->out_seq == pl->seq ? t : NULL;
+	return t != NULL ? t : own_record(pl, g, i);
+}
+
+static uint32_t
+vacant_nr_of(const struct placer *pl, const struct members *g)
+{
+	uint32_t nr = 0;
+
+	for (uint32_t i = 0; i < pl->shape->group_size; i++)
+		nr += g->fates[i] == FATE_VACANT;
+	return nr;
+}
+
+/* Find the gaps that stood for the members just before a departure; 0: that do so now. */
+static void
+gaps_find(const struct placer *pl, struct members *g, uint32_t out_seq)
+{
+	uint32_t ids[PLACE_SHARD_MAX] = {0}, gaps[PLACE_SHARD_MAX];
+	uint32_t nr = pl->shape->group_size, most = tolerated(pl->shape);
+
+	for (uint32_t i = 0; i < nr; i++)
+		ids[i] = g->fates[i] == FATE_VACANT ? MAP_NO_TARGET : g->ids[i];
+	map_gaps_at(pl->map, out_seq, ids, nr, most - MIN(most, vacant_nr_of(pl, g)), gaps);
+	for (uint32_t i = 0; i < nr; i++)
+		if (g->fates[i] == FATE_OPEN || gaps[i] != 0)
+			g->gaps[i] = gaps[i];
+}
+
+static bool
+leaves_now(const struct placer *pl, const struct map_target *t)
+{
+	return given_up(pl, t) && t->out_seq == pl->seq;
+}
+
+/* The member's record, if that leaves in the departure that is being replayed. */
+static const struct map_target *
+leaver_now(const struct placer *pl, const struct members *g, uint32_t i)
+{
+	const struct map_target *t = record_of(pl, g, i);
+
+	return g->fates[i] == FATE_OPEN && leaves_now(pl, t) ? t : NULL;
 }
 
 /* Targets that were given up count as the first of those with the same fseq. */
@@ -298,23 +365,21 @@ failure_order(const struct map_target *t, uint32_t member)
 /* If the group cannot do without the members that leave now, decide their fates and return true.
  * A group that needs a target that was given up is lost, and is placed as an empty one. */
 static bool
-keep_needed(const struct placer *pl, const uint32_t *members, uint8_t *fates)
+keep_needed(const struct placer *pl, struct members *g)
 {
-	uint32_t nr = pl->shape->group_size, vacant_nr = 0;
+	uint32_t nr = pl->shape->group_size, vacant_nr = vacant_nr_of(pl, g);
 	uint8_t after[PLACE_SHARD_MAX];
 	bool needed = false;
 
-	for (uint32_t i = 0; i < nr; i++)
-		vacant_nr += fates[i] == FATE_VACANT;
 	for (uint32_t i = 0; i < nr; i++) {
-		const struct map_target *t = leaver_now(pl, members, fates, i);
+		const struct map_target *t = leaver_now(pl, g, i);
 		uint32_t gone_nr = vacant_nr;
 
-		after[i] = fates[i];
+		after[i] = g->fates[i];
 		if (t == NULL)
 			continue;
 		for (uint32_t k = 0; k < nr; k++) {
-			const struct map_target *other = leaver_now(pl, members, fates, k);
+			const struct map_target *other = leaver_now(pl, g, k);
 
 			gone_nr += other != NULL && failure_order(other, k) < failure_order(t, i);
 		}
@@ -324,49 +389,110 @@ keep_needed(const struct placer *pl, const uint32_t *members, uint8_t *fates)
 		needed |= after[i] == FATE_KEPT;
 	}
 	if (needed)
-		memcpy(fates, after, nr);
+		memcpy(g->fates, after, nr);
 	return needed;
 }
 
-/* Replace members whose target was given up. members: target ids in shard order. */
-static void
-replace_lost(struct placer *pl, uint32_t *members, uint32_t first_shard, uint8_t *fates)
+/* False: no fault domain is left for the member. */
+static bool
+replace(struct placer *pl, struct members *g, uint32_t i)
 {
-	uint32_t nr = pl->shape->group_size, judged_seq = pl->map->join_seq;
+	uint32_t id;
 
-	pl->replay = true;
-	for (;;) {
-		uint32_t next = nr;
-		uint32_t own, id;
-
-		for (uint32_t i = 0; i < nr; i++) {
-			const struct map_target *t = leaver(pl, members, fates, i);
-
-			if (t != NULL && (next == nr || t->out_seq < pl->seq)) {
-				next = i;
-				pl->seq = t->out_seq;
-			}
-		}
-		if (next == nr)
-			break;
-		if (pl->seq > judged_seq) {
-			judged_seq = pl->seq;
-			if (keep_needed(pl, members, fates))
-				continue;
-		}
-		/* Each turn ends in a target that stays, none, or one that was lost later: this
-		 * comes to an end. */
-		own = pl->used[next];
-		pl->used[next] = UINT32_MAX; /* its own domain is free for it */
-		id = find(pl, members[next], first_shard + next);
-		if (id == MAP_NO_TARGET) {
-			pl->used[next] = own;
-			fates[next] = FATE_VACANT;
-			continue;
-		}
-		members[next] = id;
-		pl->used[next] = map_run_of(pl->map, id)->dom[pl->lvl];
+	pl->used[i] = UINT32_MAX; /* its own domain is free for it */
+	id = find(pl, g->ids[i], g->first_shard + i);
+	if (id != MAP_NO_TARGET) {
+		g->ids[i] = id;
+		g->gaps[i] = 0;
 	}
+	pl->used[i] = map_run_of(pl->map, g->ids[i])->dom[pl->lvl];
+	return id != MAP_NO_TARGET;
+}
+
+static void
+part_replay(struct placer *pl, struct members *g)
+{
+	uint32_t absent_nr = vacant_nr_of(pl, g), most = tolerated(pl->shape), end = 0;
+
+	for (uint32_t i = 0; i < pl->shape->group_size; i++) {
+		const struct map_rule *rule = part_rule(pl, g->ids[i]);
+
+		if (rule != NULL && g->fates[i] != FATE_VACANT) {
+			absent_nr++;
+			end = rule->value;
+		}
+	}
+	if (absent_nr > most || map_part_key(most - absent_nr, g->hash) >= end)
+		return;
+	for (uint32_t i = 0; i < pl->shape->group_size; i++)
+		if (g->fates[i] == FATE_OPEN && leaves_part(pl, g->ids[i]))
+			(void)replace(pl, g, i);
+}
+
+static void
+departure_replay(struct placer *pl, struct members *g)
+{
+	bool final = pl->seq <= pl->map->join_seq, held = false;
+
+	pl->part = false;
+	for (uint32_t i = 0; i < pl->map->rule_nr && pl->map->rules[i].out_seq != 0; i++) {
+		const struct map_rule *rule = &pl->map->rules[i];
+
+		pl->part |= rule->out_seq == pl->seq && rule->kind == RULE_PART;
+		held |=
+		    rule->out_seq == pl->seq && rule->kind == RULE_HELD && rule->value == g->hash;
+	}
+	if (held)
+		g->held_seq = MIN(g->held_seq, pl->seq);
+	if (pl->part) {
+		if (!held)
+			part_replay(pl, g);
+		return;
+	}
+	if (!final && pl->map->gap_nr > 0)
+		gaps_find(pl, g, pl->seq);
+	if (!final && keep_needed(pl, g))
+		return;
+	/* A gap that leaves alone is not replaced, since its own target could be chosen. */
+	for (uint32_t i = 0; i < pl->shape->group_size; i++)
+		if (leaver_now(pl, g, i) != NULL &&
+		    (held || !leaves_now(pl, own_record(pl, g, i)) || !replace(pl, g, i)))
+			g->fates[i] = FATE_VACANT;
+}
+
+/* The first departure from this one on that may concern the group, or UINT32_MAX. */
+static uint32_t
+departure_next(const struct placer *pl, const struct members *g, uint32_t from)
+{
+	uint32_t seq = UINT32_MAX;
+
+	for (uint32_t i = 0; i < pl->shape->group_size; i++) {
+		const struct map_target *t = own_record(pl, g, i);
+
+		if (g->fates[i] == FATE_OPEN && given_up(pl, t) && t->out_seq >= from)
+			seq = MIN(seq, t->out_seq);
+	}
+	for (uint32_t i = 0; i < pl->map->rule_nr && pl->map->rules[i].out_seq != 0; i++)
+		if (pl->map->rules[i].out_seq >= from)
+			seq = MIN(seq, pl->map->rules[i].out_seq);
+	return seq;
+}
+
+static void
+history_replay(struct placer *pl, struct members *g)
+{
+	pl->replay = true;
+	for (pl->seq = departure_next(pl, g, 0); pl->seq != UINT32_MAX;
+	     pl->seq = departure_next(pl, g, pl->seq + 1))
+		departure_replay(pl, g);
+	if (pl->map->gap_nr > 0)
+		gaps_find(pl, g, 0);
+}
+
+uint32_t
+place_group_hash(daos_obj_id_t oid, uint32_t group)
+{
+	return (uint32_t)hash_combine(oid_hash(oid), group);
 }
 
 /* In this one layout. *ret_kept_seq: the first departure after which a member stayed on its target,
@@ -377,9 +503,8 @@ place_in(const struct pool_map *map, daos_obj_id_t oid, const struct oclass_shap
 {
 	enum map_level lvl = shape->rank_level ? MAP_LVL_RANK : MAP_LVL_NODE;
 	uint32_t first_shard = group * shape->group_size;
-	uint32_t members[PLACE_SHARD_MAX];
-	uint8_t fates[PLACE_SHARD_MAX] = {FATE_OPEN};
 	bool lost = false;
+	struct members g;
 	struct placer pl;
 
 	pl.map = map;
@@ -390,7 +515,7 @@ place_in(const struct pool_map *map, daos_obj_id_t oid, const struct oclass_shap
 	pl.seed = oid_hash(oid);
 	pl.perm = perm_make(map, pl.seed);
 	pl.used_nr = 0;
-	pl.replay = false;
+	pl.replay = pl.part = false;
 	pl.seq = 0;
 
 	for (uint32_t i = 0; i < shape->group_size; i++) {
@@ -399,25 +524,35 @@ place_in(const struct pool_map *map, daos_obj_id_t oid, const struct oclass_shap
 
 		if (id == MAP_NO_TARGET)
 			return -DER_INVAL; /* fewer domains than members */
-		members[i] = id;
+		g.ids[i] = id;
+		g.gaps[i] = 0;
+		g.fates[i] = FATE_OPEN;
 		pl.used[pl.used_nr++] = map_run_of(map, id)->dom[lvl];
 		lost |= given_up(&pl, &map_run_of(map, id)->first);
 	}
-	if (lost)
-		replace_lost(&pl, members, first_shard, fates);
-	*ret_kept_seq = UINT32_MAX;
+	g.held_seq = UINT32_MAX;
+	if (lost || map->rule_nr > 0) {
+		g.first_shard = first_shard;
+		g.hash = place_group_hash(oid, group);
+		history_replay(&pl, &g);
+	}
+	*ret_kept_seq = g.held_seq;
 	for (uint32_t i = 0; i < shape->group_size; i++) {
-		const struct map_target *t = &map_run_of(map, members[i])->first;
-		bool vacant = fates[i] == FATE_VACANT, absent = vacant || waited_for(shape, t);
+		const struct map_target *t = record_of(&pl, &g, i);
+		bool vacant = g.fates[i] == FATE_VACANT, absent;
 
 		if (!vacant && map_role_keeps(t->role) && t->out_seq < *ret_kept_seq)
 			*ret_kept_seq = t->out_seq;
+		if (t->gap != 0 && t->state == TGT_ST_UPIN) /* it serves only if its target does */
+			t = own_record(&pl, &g, i);
+		absent = vacant || waited_for(shape, t);
 		ret_shards[i] = (struct place_shard){
-		    .target_id = members[i],
+		    .target_id = g.ids[i],
 		    .shard = first_shard + i,
 		    .absent = absent,
 		    .behind = absent && !vacant && catching_up(t),
 		    .vacant = vacant,
+		    .gap = t->gap,
 		};
 	}
 	return 0;
@@ -433,7 +568,7 @@ place_group(const struct pool_map *map, daos_obj_id_t oid, const struct oclass_s
 	if (group >= shape->group_nr || shape->group_size == 0 ||
 	    shape->group_size > PLACE_SHARD_MAX)
 		return -DER_INVAL;
-	if (map->rest != NULL && hash_combine(oid_hash(oid), group) % MAP_PART_NR < map->rest_nr)
+	if (map->rest != NULL && place_group_hash(oid, group) % MAP_PART_NR < map->rest_nr)
 		map = map->rest;
 	layout = map;
 	/* The oldest layout that keeps a shard of the group counts. */
@@ -495,14 +630,20 @@ place_turn(const struct oclass_shape *shape, uint32_t first, uint32_t i)
 	return i < p ? k + (first - k + i) % p : (first - k + i - p) % k;
 }
 
-bool
-place_goes_on(const struct oclass_shape *shape, const struct place_shard *members)
+int
+place_margin(const struct oclass_shape *shape, const struct place_shard *members)
 {
 	uint32_t absent_nr = 0;
 
 	for (uint32_t i = 0; i < shape->group_size; i++)
 		absent_nr += members[i].absent;
-	return absent_nr <= tolerated(shape);
+	return (int)tolerated(shape) - (int)absent_nr;
+}
+
+bool
+place_goes_on(const struct oclass_shape *shape, const struct place_shard *members)
+{
+	return place_margin(shape, members) >= 0;
 }
 
 uint32_t

@@ -38,6 +38,9 @@ map_free(struct pool_map *map)
 	free(map->strings);
 	free(map->ranks);
 	free(map->runs);
+	free(map->gaps);
+	free(map->has_gap);
+	free(map->rules);
 	free(map->run_of_id);
 	free(map->packed);
 	free(map);
@@ -202,6 +205,28 @@ state_valid(uint32_t state)
 	}
 }
 
+static struct map_target
+target_of(const Mgmt__Target *t, const struct map_rank *rank)
+{
+	return (struct map_target){
+	    .id = t->id,
+	    .rank = t->rank,
+	    .index = t->index,
+	    .state = t->state,
+	    .fseq = t->fseq,
+	    .in_ver = t->in_ver,
+	    .up_ver = t->up_ver,
+	    .lacks_from = t->lacks_from,
+	    .lacks_unsure = t->lacks_unsure,
+	    .domain = rank->domain,
+	    .role = t->role,
+	    .out_seq = t->out_seq,
+	    .in_seq = t->in_seq,
+	    .goal = t->goal,
+	    .copy = t->copy,
+	};
+}
+
 static int
 take_targets(struct pool_map *map, const Mgmt__PoolMap *msg)
 {
@@ -218,23 +243,7 @@ take_targets(struct pool_map *map, const Mgmt__PoolMap *msg)
 		    t->goal > TGT_ROLE_PARTIAL || (uint64_t)t->id + t->more >= MAP_TARGET_ID_MAX ||
 		    t->id < map->id_nr)
 			return -DER_INVAL;
-		run->first = (struct map_target){
-		    .id = t->id,
-		    .rank = t->rank,
-		    .index = t->index,
-		    .state = t->state,
-		    .fseq = t->fseq,
-		    .in_ver = t->in_ver,
-		    .up_ver = t->up_ver,
-		    .lacks_from = t->lacks_from,
-		    .lacks_unsure = t->lacks_unsure,
-		    .domain = rank->domain,
-		    .role = t->role,
-		    .out_seq = t->out_seq,
-		    .in_seq = t->in_seq,
-		    .goal = t->goal,
-		    .copy = t->copy,
-		};
+		run->first = target_of(t, rank);
 		run->nr = t->more + 1;
 		run->first_idx = map->target_nr;
 		run->dom[MAP_LVL_NODE] = rank->domain;
@@ -245,13 +254,60 @@ take_targets(struct pool_map *map, const Mgmt__PoolMap *msg)
 	return 0;
 }
 
+static int
+take_gaps(struct pool_map *map, const Mgmt__PoolMap *msg)
+{
+	uint64_t nr = 0;
+
+	for (size_t r = 0; r < msg->n_gaps; r++)
+		nr += (uint64_t)msg->gaps[r]->more + 1;
+	if (nr == 0 || nr > MAP_TARGET_ID_MAX)
+		return nr == 0 ? 0 : -DER_INVAL;
+	map->gaps = mem_calloc(nr, sizeof(*map->gaps));
+	map->has_gap = mem_calloc(map->id_nr, sizeof(*map->has_gap));
+	if (map->gaps == NULL || map->has_gap == NULL)
+		return -DER_NOMEM;
+	for (size_t r = 0; r < msg->n_gaps; r++) {
+		const Mgmt__Target *run = msg->gaps[r];
+		const struct map_rank *rank = pool_map_rank_find(map, run->rank);
+
+		if (rank == NULL || run->gap == 0 || (uint64_t)run->id + run->more >= map->id_nr ||
+		    !state_valid(run->state))
+			return -DER_INVAL;
+		for (uint32_t i = 0; i <= run->more; i++) {
+			struct map_target *t = &map->gaps[map->gap_nr++];
+
+			*t = target_of(run, rank);
+			t->id += i;
+			t->index += i;
+			t->gap = run->gap;
+			map->has_gap[t->id] = true;
+		}
+	}
+	return 0;
+}
+
+static int
+take_rules(struct pool_map *map, const Mgmt__PoolMap *msg)
+{
+	if (msg->n_rules % MAP_RULE_WORDS != 0)
+		return -DER_INVAL;
+	if (msg->n_rules == 0)
+		return 0;
+	map->rules = mem_dup(msg->rules, msg->n_rules * sizeof(*msg->rules));
+	if (map->rules == NULL)
+		return -DER_NOMEM;
+	map->rule_nr = (uint32_t)(msg->n_rules / MAP_RULE_WORDS);
+	return take_gaps(map, msg);
+}
+
 /* Give every target its goal as its role. Those that leave do so after all that left or entered
- * before, and new ones enter after that. */
+ * before, and new ones enter after that. If only a part moves, the roles stay. */
 static void
-reach_goals(struct pool_map *map)
+reach_goals(struct pool_map *map, bool drops_rules)
 {
 	uint32_t last_seq = 0;
-	bool kept = false;
+	bool kept = false, part = false;
 
 	for (uint32_t i = 0; i < map->run_nr; i++) {
 		const struct map_target *t = &map->runs[i].first;
@@ -259,8 +315,21 @@ reach_goals(struct pool_map *map)
 		last_seq = MAX(last_seq, MAX(t->out_seq, t->in_seq));
 		kept |= map_role_keeps(t->goal);
 	}
-	for (uint32_t i = 0; i < map->run_nr; i++) {
-		struct map_target *t = &map->runs[i].first;
+	for (uint32_t i = 0; i < map->rule_nr; i++)
+		last_seq = MAX(last_seq, map->rules[i].out_seq);
+	for (uint32_t i = 0; i < map->rule_nr; i++) {
+		if (map->rules[i].out_seq != 0)
+			continue;
+		map->rules[i].out_seq = last_seq + 1;
+		part |= map->rules[i].kind == RULE_PART;
+	}
+	if (part)
+		return;
+	if (drops_rules)
+		map->rule_nr = map->gap_nr = 0;
+	for (uint32_t i = 0; i < map->run_nr + map->gap_nr; i++) {
+		struct map_target *t =
+		    i < map->run_nr ? &map->runs[i].first : &map->gaps[i - map->run_nr];
 
 		if (t->role == TGT_ROLE_IN && t->goal != TGT_ROLE_IN)
 			t->out_seq = last_seq + 1;
@@ -485,8 +554,10 @@ layout_create(const Mgmt__PoolMap *msg, struct moment at, uint32_t below_seq,
 		rc = take_targets(map, msg);
 	if (rc == 0)
 		rc = check_places(map);
+	if (rc == 0 && at.before_out_seq == 0)
+		rc = take_rules(map, msg);
 	if (rc == 0 && at.of_goals)
-		reach_goals(map);
+		reach_goals(map, msg->drops_rules);
 	if (rc == 0 && at.before_out_seq != 0)
 		undo_departures(map, at.before_out_seq);
 	for (uint32_t i = 0; rc == 0 && at.of_rest && i < map->run_nr; i++)
@@ -573,7 +644,8 @@ pool_map_from_msg(const struct Mgmt__PoolMap *msg, struct pool_map **ret_map)
 	int rc = layouts_create(msg, (struct moment){0}, &map);
 	bool recalls = rc == 0 && last_departure(map, TGT_COPY_RECALLED) != 0;
 
-	if (rc == 0 && (recalls || has_goals(map) || msg->goal_rest != msg->rest))
+	if (rc == 0 &&
+	    (recalls || has_goals(map) || msg->drops_rules || msg->goal_rest != msg->rest))
 		rc = layouts_create(msg, (struct moment){.of_goals = true}, &map->goal);
 	if (rc == 0 && recalls)
 		rc = formers_create(msg, map);

@@ -58,6 +58,7 @@ dtx_self_of(struct dtx_svc *svc, struct pool_shard *pool, uint32_t *ret_up_ver)
 	if (map != NULL && pool->self_ver != pool->map_ver) {
 		pool->self_ver = pool->map_ver;
 		pool->self_state = DTX_SELF_LIVE;
+		pool->self_id = MAP_NO_TARGET;
 		for (uint32_t i = 0; i < pool_map_target_nr(map); i++) {
 			struct map_target t = pool_map_target(map, i);
 
@@ -80,6 +81,71 @@ bool
 dtx_may_answer(struct dtx_svc *svc, struct pool_shard *pool)
 {
 	return dtx_self_of(svc, pool, NULL) == DTX_SELF_LIVE;
+}
+
+static bool
+has_gap(const struct pool_shard *pool)
+{
+	return pool->map != NULL && pool_map_record_nr(pool->map) > pool_map_target_nr(pool->map) &&
+	       pool_map_lagging(pool->map, pool->self_id).gap != 0;
+}
+
+bool
+dtx_is_whole(struct dtx_svc *svc, struct pool_shard *pool)
+{
+	return dtx_may_answer(svc, pool) && !has_gap(pool);
+}
+
+struct map_target
+dtx_owner_of(const struct cont_shard *cont, const struct vos_oid *oid)
+{
+	struct dtx_group g;
+	uint32_t m;
+
+	if (move_group_now(cont, oid, &g, &m) != 0)
+		return (struct map_target){.id = MAP_NO_TARGET};
+	return place_record(cont->pool->map, &g.members[m]);
+}
+
+bool co_fn
+dtx_is_current(struct dtx_svc *svc, struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard)
+{
+	if (dtx_is_whole(svc, cont->pool))
+		return true;
+	if (!dtx_may_answer(svc, cont->pool))
+		return false;
+	if (cont->known)
+		return dtx_owner_of(cont, &(struct vos_oid){.id = oid, .shard = shard}).gap == 0;
+	(void)dtx_know(svc, cont); /* for the next request, since the map may change meanwhile */
+	return false;
+}
+
+bool
+dtx_in_gap(const struct cont_shard *cont, const struct vos_dtx_info *info)
+{
+	bool all = has_gap(cont->pool) && info->key_nr > 0;
+
+	for (uint32_t i = 0; all && i < info->key_nr; i++) {
+		struct map_target t = dtx_owner_of(cont, &info->keys[i].oid);
+
+		all = t.gap != 0 && info->ref.map_ver < t.up_ver;
+	}
+	return all;
+}
+
+struct map_target
+dtx_resyncing(struct dtx_svc *svc, struct pool_shard *pool)
+{
+	dtx_self_of(svc, pool, NULL);
+	return pool_map_resyncing(pool->map, pool->self_id);
+}
+
+bool
+dtx_others_first(struct dtx_svc *svc, struct pool_shard *pool)
+{
+	struct map_target own = dtx_resyncing(svc, pool);
+
+	return pool_map_others_first(pool->map, &own);
 }
 
 int co_fn

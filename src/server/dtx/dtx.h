@@ -33,8 +33,8 @@ struct dtx_svc_ops {
 	/* Somebody has a newer map of the pool. */
 	void (*map_behind)(void *arg, struct pool_shard *pool, uint32_t version);
 	/* This target has what it lacked when the map of version up_ver had it back. 0 when the
-	 * management service knows. */
-	int co_fn (*caught_up)(void *arg, struct pool_shard *pool, uint32_t up_ver);
+	 * management service knows. blocked: as in Mgmt.CaughtUpReq. */
+	int co_fn (*caught_up)(void *arg, struct pool_shard *pool, uint32_t up_ver, bool blocked);
 	/* OPC_MS_ABSENCE_CONFIRM, by the pool's present map. */
 	int co_fn (*confirm)(void *arg, struct pool_shard *pool, uint32_t tolerated,
 			     uint64_t epoch);
@@ -128,9 +128,16 @@ bool dtx_redundant(daos_obj_id_t oid);
 /* May this target answer for redundant objects? Not while the map has it away, nor while it is
  * catching up; then it can only take part in changes. */
 bool dtx_may_answer(struct dtx_svc *svc, struct pool_shard *pool);
+/* In all of its groups? It may not in those of its gaps (cluster/map/rule.h). */
+bool dtx_is_whole(struct dtx_svc *svc, struct pool_shard *pool);
+/* In the group of this shard? */
+bool co_fn dtx_is_current(struct dtx_svc *svc, struct cont_shard *cont, daos_obj_id_t oid,
+			  uint32_t shard);
+/* pool_map_resyncing() of this target. The pool has a map. */
+struct map_target dtx_resyncing(struct dtx_svc *svc, struct pool_shard *pool);
 
 /* Has somebody gone away after this target, and may have what nobody else here has? */
-bool dtx_others_first(const struct dtx_svc *svc, const struct pool_shard *pool);
+bool dtx_others_first(struct dtx_svc *svc, struct pool_shard *pool);
 
 /* --- leader --- */
 

@@ -72,6 +72,12 @@ enum dtx_self {
 	DTX_SELF_AWAY,   /* by the map, which is about to change */
 };
 enum dtx_self dtx_self_of(struct dtx_svc *svc, struct pool_shard *pool, uint32_t *ret_up_ver);
+/* Is the intent from before an absence that this target has yet to resync in all groups that it
+ * changes here, because those belong to gaps? */
+struct vos_dtx_info;
+bool dtx_in_gap(const struct cont_shard *cont, const struct vos_dtx_info *info);
+/* The record of the shard's owner that counts in its group. */
+struct map_target dtx_owner_of(const struct cont_shard *cont, const struct vos_oid *oid);
 /* Have the container known (struct cont_shard). */
 int co_fn dtx_know(struct dtx_svc *svc, struct cont_shard *cont);
 /* The endpoint of a target; referenced. */

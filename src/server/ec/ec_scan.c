@@ -96,8 +96,8 @@ pick_other_map(struct pool_shard *pool, void *arg)
 	struct pick *pick = arg;
 
 	if (pick->pool != NULL || pool->state != POOL_SHARD_OPEN || pool->map == NULL ||
-	    pool->folded_ver == pool->map_ver ||
-	    dtx_self_of(pick->svc->dtx, pool, NULL) != DTX_SELF_LIVE || pick->skip-- > 0)
+	    pool->folded_ver == pool->map_ver || !dtx_is_whole(pick->svc->dtx, pool) ||
+	    pick->skip-- > 0)
 		return;
 	if (pool_shard_reenter(pool) == 0)
 		pick->pool = pool;

@@ -401,7 +401,7 @@ ec_admit(struct ec_svc *svc, const struct rpc_in *in, const struct ec_msg *m,
 	rc = in->map_ver < cont->pool->map_ver   ? -DER_STALE
 	     : in->map_ver > cont->pool->map_ver ? -DER_AGAIN
 						 : 0;
-	if (rc == 0 && !dtx_may_answer(dtx, cont->pool))
+	if (rc == 0 && !dtx_is_current(dtx, cont, m->oid, m->shard))
 		rc = -DER_AGAIN;
 	if (rc != 0)
 		cont_leave(cont);

@@ -66,8 +66,8 @@ somebody_may_lack(const struct target *t, const struct pool_shard *pool)
 	/* 0 means never, also on a machine that has just booted. */
 	if (heard_ns == 0 || xs_now_ns(t->xs) >= heard_ns + AGG_SILENT_MS * 1000000ull)
 		return true;
-	for (uint32_t i = 0; i < pool_map_target_nr(map); i++)
-		if (pool_map_target(map, i).lacks_unsure)
+	for (uint32_t i = 0; i < pool_map_record_nr(map); i++)
+		if (pool_map_record(map, i).lacks_unsure)
 			return true;
 	return false;
 }
@@ -119,8 +119,8 @@ agg_below(const struct target *t, const struct pool_shard *pool)
 	uint64_t below = hlc_from_ns(env_unstepped_ns(xs_env(t->xs), AGG_SETTLED_MS) -
 				     AGG_SETTLED_MS * 1000000ull);
 
-	for (uint32_t i = 0; pool->map != NULL && i < pool_map_target_nr(pool->map); i++) {
-		struct map_target other = pool_map_target(pool->map, i);
+	for (uint32_t i = 0; pool->map != NULL && i < pool_map_record_nr(pool->map); i++) {
+		struct map_target other = pool_map_record(pool->map, i);
 
 		if (other.lacks_from != 0 && other.lacks_from - 1 < below)
 			below = other.lacks_from - 1;
@@ -133,8 +133,8 @@ agg_below(const struct target *t, const struct pool_shard *pool)
 static bool
 somebody_lacks(const struct pool_shard *pool)
 {
-	for (uint32_t i = 0; pool->map != NULL && i < pool_map_target_nr(pool->map); i++)
-		if (pool_map_target(pool->map, i).lacks_from != 0)
+	for (uint32_t i = 0; pool->map != NULL && i < pool_map_record_nr(pool->map); i++)
+		if (pool_map_record(pool->map, i).lacks_from != 0)
 			return true;
 	return is_rebuilt(pool);
 }

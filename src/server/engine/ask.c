@@ -57,21 +57,15 @@ struct caught {
 
 /* It waits for another target of the rank, which went later: it is told of after that one. */
 static bool
-comes_later(const struct target *t, const struct pool_map *map)
+comes_later(const struct map_target *own, const struct pool_map *map)
 {
-	uint32_t rank = atomic_load(&t->engine->rank), own_fseq = 0, last_fseq = 0;
+	for (uint32_t i = 0; i < pool_map_record_nr(map); i++) {
+		struct map_target other = pool_map_record(map, i);
 
-	for (uint32_t i = 0; i < pool_map_target_nr(map); i++) {
-		struct map_target other = pool_map_target(map, i);
-
-		if (other.rank != rank || other.state != TGT_ST_UP)
-			continue;
-		if (other.index == t->idx)
-			own_fseq = other.fseq;
-		if (other.fseq > last_fseq)
-			last_fseq = other.fseq;
+		if (other.rank == own->rank && map_target_resyncs(&other) && other.fseq > own->fseq)
+			return true;
 	}
-	return own_fseq < last_fseq;
+	return false;
 }
 
 static int co_fn
@@ -79,29 +73,31 @@ caught_there(struct target *t, void *arg)
 {
 	const struct caught *c = arg;
 	struct pool_shard *pool = pool_shard_find(&t->pools, c->pool);
+	struct map_target own;
 
 	if (pool == NULL || pool->map_ver < c->up_ver)
 		return -DER_AGAIN;
-	if (comes_later(t, pool->map) || pool->written_off)
+	own = dtx_resyncing(&t->dtx, pool);
+	if (!map_target_resyncs(&own) || comes_later(&own, pool->map) || pool->written_off)
 		return 0;
-	/* or it was never without anything */
-	return pool->caught_ver == c->up_ver || dtx_may_answer(&t->dtx, pool) ? 0 : -DER_AGAIN;
+	return pool->caught_ver == c->up_ver ? 0 : -DER_AGAIN;
 }
 
 int co_fn
-engine_caught_up(struct engine *e, const uuid_t pool, uint32_t up_ver)
+engine_caught_up(struct engine *e, const uuid_t pool, uint32_t up_ver, bool blocked)
 {
 	struct caught c = {.pool = pool, .up_ver = up_ver};
 	Mgmt__CaughtUpReq req = MGMT__CAUGHT_UP_REQ__INIT;
 	int rc;
 
-	rc = engine_each_target(e, caught_there, &c);
+	rc = blocked ? 0 : engine_each_target(e, caught_there, &c);
 	if (rc != 0)
 		return rc;
 	req.rank = e->sb->rank;
 	req.incarnation = e->incarnation;
 	req.pool = msg_uuid(pool);
 	req.up_ver = up_ver;
+	req.blocked = blocked;
 	return ask_service(e, OPC_MS_CAUGHT_UP, &req.base, NULL, NULL);
 }
 

@@ -88,6 +88,7 @@ struct pool_work {
 	uuid_t uuid;
 	struct pool_shard_conf conf;
 	const Eng__PoolQueryReq *query;
+	struct move_stats *moves; /* copies, which the spaces point into */
 	Eng__TargetSpace *spaces; /* by target */
 	uint64_t now_ms;
 };
@@ -454,6 +455,11 @@ space_there(struct target *t, void *arg)
 	space->move_counted = shard->move.counted;
 	space->move_work = shard->move.work;
 	space->move_work_done = shard->move.work_done;
+	w->moves[t->idx] = shard->move;
+	space->move_margin_work = w->moves[t->idx].margin_work;
+	space->n_move_margin_work = shard->move.counted ? MAP_MARGIN_NR : 0;
+	space->move_held = w->moves[t->idx].held;
+	space->n_move_held = shard->move.held_nr;
 	space->index = t->idx;
 	space->scm_total = vs.scm_total;
 	space->scm_free = vs.scm_free;
@@ -472,8 +478,9 @@ pool_query_run(struct engine *e, struct rpc_in *in, const Eng__PoolQueryReq *req
 
 	uuid_copy(w.uuid, req->pool.data);
 	w.spaces = mem_calloc(e->target_nr, sizeof(*w.spaces));
+	w.moves = mem_calloc(e->target_nr, sizeof(*w.moves));
 	list = mem_calloc(e->target_nr, sizeof(*list));
-	if (w.spaces == NULL || list == NULL) {
+	if (w.spaces == NULL || w.moves == NULL || list == NULL) {
 		rc = -DER_NOMEM;
 	} else {
 		for (uint32_t i = 0; i < e->target_nr; i++)
@@ -488,6 +495,7 @@ pool_query_run(struct engine *e, struct rpc_in *in, const Eng__PoolQueryReq *req
 		engine_reply_msg(in, 0, &rep.base);
 	}
 	free(w.spaces);
+	free(w.moves);
 	free(list);
 	return rc;
 }

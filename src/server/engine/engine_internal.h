@@ -262,7 +262,7 @@ int co_fn engine_take_revoked(struct engine *e, Mgmt__Revocation *const *revoked
 /* Ask for a newer map of a pool. */
 void co_fn engine_refresh_map(struct engine *e, const uuid_t pool, uint32_t known);
 /* A target has caught up in a pool: if all have, the management service is told. */
-int co_fn engine_caught_up(struct engine *e, const uuid_t pool, uint32_t up_ver);
+int co_fn engine_caught_up(struct engine *e, const uuid_t pool, uint32_t up_ver, bool blocked);
 int co_fn engine_absence_confirm(struct engine *e, const struct confirmation *c);
 /* What a target had of a pool is lost. 0: from *ret_version on the maps say so, and the targets
  * have been given one. -DER_NO_PERM: not all of it is elsewhere. */

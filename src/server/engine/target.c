@@ -181,6 +181,7 @@ struct conf_ask {
 	struct cont_conf conf;
 	struct cont_losses *losses;
 	uint32_t up_ver;
+	bool blocked;
 };
 
 static int co_fn
@@ -242,14 +243,14 @@ caught_up_run(void *arg)
 {
 	struct conf_ask *ask = arg;
 
-	return engine_caught_up(ask->engine, ask->pool, ask->up_ver);
+	return engine_caught_up(ask->engine, ask->pool, ask->up_ver, ask->blocked);
 }
 
 static int co_fn
-dtx_caught_up(void *arg, struct pool_shard *pool, uint32_t up_ver)
+dtx_caught_up(void *arg, struct pool_shard *pool, uint32_t up_ver, bool blocked)
 {
 	struct target *t = arg;
-	struct conf_ask ask = {.engine = t->engine, .up_ver = up_ver};
+	struct conf_ask ask = {.engine = t->engine, .up_ver = up_ver, .blocked = blocked};
 
 	/* What comes after is above all of it, and so is what aggregation may merge. */
 	obj_svc_floor(&t->objs, vos_pool_max_epoch(pool->vos));
@@ -436,16 +437,16 @@ scrub_is_due(const struct pool_shard *shard, uint64_t now_ns)
 static bool
 map_has_work(struct target *t, struct pool_shard *shard)
 {
-	uint32_t phase = pool_map_move(shard->map)->phase, ver = shard->map_ver, up_ver;
-	enum dtx_self self = dtx_self_of(&t->dtx, shard, &up_ver);
+	uint32_t phase = pool_map_move(shard->map)->phase, ver = shard->map_ver;
+	enum dtx_self self = dtx_self_of(&t->dtx, shard, NULL);
+	struct map_target next = dtx_resyncing(&t->dtx, shard);
 
-	if (self == DTX_SELF_AWAY)
-		return false;
-	if (self == DTX_SELF_BEHIND)
-		return shard->caught_ver != up_ver ||
+	if (map_target_resyncs(&next))
+		return shard->caught_ver != next.up_ver ||
 		       (shard->state == POOL_SHARD_ASLEEP &&
 			xs_now_ns(t->xs) - shard->sleep.since_ns > AGG_PERIOD_MS * 1000000ull);
-	return phase != MOVE_NONE && phase != MOVE_WAIT && shard->move.done_ver != ver &&
+	return self == DTX_SELF_LIVE && phase != MOVE_NONE && phase != MOVE_WAIT &&
+	       shard->move.done_ver != ver &&
 	       (phase == MOVE_PURGE || shard->move.ready_ver != ver ||
 		shard->move.start_ver == ver);
 }
@@ -461,7 +462,7 @@ shard_work(struct pool_shard *shard, void *arg)
 	    (shard->usage_ver != shard->map_ver && (engine_features(t->engine) & FEAT_USAGE) != 0))
 		return SHARD_URGENT_WORK;
 	if (!shard->surveyed || shard->sleep.unfinished || shard->queued_nr > 0 ||
-	    (shard->folded_ver != shard->map_ver && dtx_may_answer(&t->dtx, shard)) ||
+	    (shard->folded_ver != shard->map_ver && dtx_is_whole(&t->dtx, shard)) ||
 	    (shard->state == POOL_SHARD_OPEN && vos_compact_wanted(shard->vos)) ||
 	    scrub_is_due(shard, xs_now_ns(t->xs)))
 		return SHARD_WORK;

@@ -130,7 +130,7 @@ may_report(const struct differ *d, const struct rpc_in *in)
 
 	if (in->map_ver < cont->pool->map_ver)
 		return -DER_STALE;
-	if (in->map_ver > cont->pool->map_ver || !dtx_may_answer(d->svc->dtx, cont->pool) ||
+	if (in->map_ver > cont->pool->map_ver || !dtx_is_whole(d->svc->dtx, cont->pool) ||
 	    !move_losses_known(cont))
 		return -DER_AGAIN;
 	return cont->losses.nr > 0 ? -DER_NOTSUPPORTED : 0;

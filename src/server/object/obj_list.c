@@ -475,7 +475,7 @@ obj_list_handle(struct rpc_in *in, void *arg)
 	if (rc == 0 && m.kind == OBJ_LIST_OBJ && in->map_ver != cont->pool->map_ver)
 		rc = -DER_AGAIN;
 	/* Who catches up may have objects that were removed, and lack others. */
-	if (rc == 0 && m.kind == OBJ_LIST_OBJ && !dtx_may_answer(svc->dtx, cont->pool))
+	if (rc == 0 && m.kind == OBJ_LIST_OBJ && !dtx_is_whole(svc->dtx, cont->pool))
 		rc = -DER_AGAIN;
 	if (rc == 0 && m.kind == OBJ_LIST_OBJ)
 		rc = obj_read_now(svc, &m.head);

@@ -72,7 +72,7 @@ of_copies(struct obj_svc *svc, const struct rpc_in *in, const struct obj_head *h
 		return in->map_ver > cont->pool->map_ver ? -DER_AGAIN : 0;
 	if (!dtx_redundant(head->oid))
 		return 0;
-	return dtx_may_answer(svc->dtx, cont->pool) ? 0 : -DER_AGAIN;
+	return dtx_is_current(svc->dtx, cont, head->oid, head->shard) ? 0 : -DER_AGAIN;
 }
 
 /* A client's request waits while its group changes owners, and fails if the group was lost. A punch
@@ -231,7 +231,7 @@ obj_member_begin(struct obj_svc *svc, struct rpc_in *in, const uuid_t pool, cons
 	    cont->pool->map_ver != in->map_ver ||
 	    move_is_stray(svc->dtx, cont,
 			  &(struct vos_oid){.id = head->oid, .shard = head->shard}) ||
-	    (in->opc != OPC_OBJ_FENCE && !dtx_may_answer(svc->dtx, cont->pool)))
+	    (in->opc != OPC_OBJ_FENCE && !dtx_is_current(svc->dtx, cont, head->oid, head->shard)))
 		rc = -DER_AGAIN;
 	return entered(svc, head, now_ns, rc, cont, ret_cont);
 }

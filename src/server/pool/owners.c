@@ -6,8 +6,8 @@
 bool
 pool_owners_present(const struct pool_map *map)
 {
-	for (uint32_t i = 0; i < pool_map_target_nr(map); i++) {
-		struct map_target t = pool_map_target(map, i);
+	for (uint32_t i = 0; i < pool_map_record_nr(map); i++) {
+		struct map_target t = pool_map_record(map, i);
 
 		if (map_role_has_shards(t.role) && t.state != TGT_ST_UPIN)
 			return false;
@@ -35,6 +35,9 @@ maps_compare(const struct pool_map *old, const struct pool_map *next)
 		d.members |= a.id != b.id || a.state != b.state || a.up_ver != b.up_ver;
 		/* A target that has failed can be excluded without ever having been down. */
 		d.members |= a.role != b.role && map_role_keeps(b.role) && b.state != TGT_ST_DOWN;
+		a = pool_map_lagging(old, a.id);
+		b = pool_map_lagging(next, b.id);
+		d.members |= a.state != b.state || a.up_ver != b.up_ver;
 	}
 	return d;
 }

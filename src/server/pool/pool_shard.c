@@ -454,6 +454,7 @@ pool_tab_set_map(struct pool_tab *tab, struct pool_map *map, uint64_t clock)
 		shard->move = (struct move_stats){0};
 	shard->move.counted = false;
 	shard->move.work_done = 0;
+	shard->move.held_nr = 0;
 	shard->plain_old_nr += shard->plain_nr;
 	shard->plain_nr = 0;
 	pool_map_put(shard->map);

@@ -19,6 +19,7 @@
 #include "store/budget/budget.h"
 #include "store/dev/dev.h"
 #include "store/vos/vos.h"
+#include "cluster/map/rule.h"
 
 enum pool_shard_state {
 	POOL_SHARD_OPENING,
@@ -159,9 +160,12 @@ struct move_stats {
 	uint64_t obj_nr, rec_nr, bytes; /* copied to it since the rebuild began */
 	uint32_t width; /* of its widest group that the goal has too few fault domains for */
 	/* By this map version, in units of move_work(): */
-	bool counted;       /* it knows ... */
-	uint64_t work;      /* ... how much it will give in the first round */
-	uint64_t work_done; /* what it has copied, or has found that it had */
+	bool counted;                        /* it knows ... */
+	uint64_t work;                       /* ... how much it will give in the first round */
+	uint64_t work_done;                  /* what it has copied, or has found that it had */
+	uint64_t margin_work[MAP_MARGIN_NR]; /* work, by the margin of the groups */
+	uint32_t held[32],
+	    held_nr; /* place_group_hash() of groups that cannot move (catch_clean()) */
 };
 
 /* Everything before this position is resynced; kept by server/rebuild/catch_run.c. */

@@ -148,15 +148,17 @@ space_taken(const struct vos_io *io, const struct pool_shard *pool, bool has_bul
 static bool
 takes_rebuild_space(const struct pool_shard *pool, const struct vos_io *io)
 {
+
 	struct reserve_space taken;
 	struct vos_space space;
 
 	if (pool->settings.space_rb == 0 || io->gives_back)
 		return false;
+	taken = space_taken(io, pool, true);
+	if (taken.large_bytes == 0 && taken.heap_bytes < BLOCK_BYTES)
+		return false;
 	vos_pool_space(pool->vos, &space);
-	taken = space_taken(io, pool, space.nvme_total > 0);
-	return (space.nvme_total > 0 ? taken.large_bytes != 0 : taken.heap_bytes >= BLOCK_BYTES) &&
-	       !pool_shard_spare(pool, &space);
+	return (taken.large_bytes != 0 || space.nvme_total == 0) && !pool_shard_spare(pool, &space);
 }
 
 /* VOS has set the update's own space aside. */

@@ -75,11 +75,17 @@ int co_fn catch_walk(struct catch_walk *walk);
 
 /* --- catch_give.c --- */
 void catch_handle(struct rpc_in *in, void *arg);
+/* A transaction of tx_awaits_group() may stay undecided for good. What follows from that depends
+ * on who is about to copy. */
+enum clean_for {
+	CLEAN_FOR_ANY,     /* it is waited for */
+	CLEAN_FOR_RESYNC,  /* by this map: -DER_TX_BUSY if the resyncing target would miss it */
+	CLEAN_FOR_REBUILD, /* if its groups move, they are added to move_stats.held */
+};
 /* -DER_AGAIN while an attempt from before that map version is undecided here. On 0 the outcomes
- * are durable. keeps_ver: 0, or the map by which a target that resyncs keeps the intents of
- * tx_awaits_group(). Those do not count, because they may wait for that very resync. */
+ * are durable. */
 int co_fn catch_clean(struct dtx_svc *svc, struct cont_shard *cont, struct vos_cont *vos,
-		      uint32_t map_ver, uint32_t keeps_ver);
+		      uint32_t map_ver, enum clean_for purpose);
 /* An entry of a list of objects (CATCH_OBJS). */
 void catch_obj_put(struct codec_wr *w, const struct vos_oid *oid, const struct vos_epoch_op *punch,
 		   uint32_t punch_nr);
@@ -136,25 +142,26 @@ struct pass {
 	uint32_t map_ver; /* a newer map ends it */
 	uint32_t up_ver;
 	uint64_t lo;
-	bool full;        /* as in struct catch_into */
+	struct map_target own; /* of a resync: the record that it is for */
+	bool full;             /* as in struct catch_into */
 	bool leaves_room; /* it takes no value into the last part of a tier, which is for writers */
 	/* Is the shard `from` of that target to be fetched, and as which member of its group? 1:
 	 * yes. NULL: the pass is of a target that catches up. */
 	int (*wants)(const struct pass *p, const struct cont_shard *cont, uint32_t target_id,
 		     const struct vos_oid *from, uint32_t *ret_shard, uint32_t *ret_member);
-	struct catch_budget *budget; /* while it copies objects */
-	struct move_stats *stats;    /* what it has copied is added here */
-	uint64_t work;               /* move_count_cont() */
-	struct listing *listing;     /* of a resync: the objects under way (catch_fetch.c) */
+	struct catch_budget *budget;  /* while it copies objects */
+	struct move_stats *stats;     /* what it has copied is added here */
+	uint64_t work[MAP_MARGIN_NR]; /* move_count_cont() */
+	struct listing *listing;      /* of a resync: the objects under way (catch_fetch.c) */
 	struct {
 		uuid_t cont;
 		daos_obj_id_t id;
-		uint64_t ns;    /* 0: none */
-	} reached;              /* by a source of a rebuild, and not stored yet */
-	char at[80];            /* for the log: the step, or the object that failed */
-	uint64_t diverged_from; /* during catch_diverged() */
-	bool keeps_recent;      /* during drop_old_stale() */
-	bool asks_recent;       /* during settle_uncopied() */
+		uint64_t ns;            /* 0: none */
+	} reached;                      /* by a source of a rebuild, and not stored yet */
+	char at[80];                    /* for the log: the step, or the object that failed */
+	uint64_t diverged_from;         /* during catch_diverged() */
+	bool before_copy, keeps_recent; /* during drop_old_stale() */
+	bool asks_recent;               /* during settle_uncopied() */
 };
 /* Copy those of a source's listed objects that the pass wants. The pass has a budget. */
 int co_fn catch_listed(struct pass *p, uint32_t target_id, struct cont_shard *cont,

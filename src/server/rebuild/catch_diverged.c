@@ -22,8 +22,8 @@ reverted_map(const struct cont_shard *cont)
 static bool
 has_emptied_target(const struct pool_map *map)
 {
-	for (uint32_t i = 0; i < pool_map_target_nr(map); i++) {
-		struct map_target t = pool_map_target(map, i);
+	for (uint32_t i = 0; i < pool_map_record_nr(map); i++) {
+		struct map_target t = pool_map_record(map, i);
 
 		if (t.state == TGT_ST_UP && (t.lacks_from == 0 || t.lacks_unsure))
 			return true;
@@ -34,7 +34,7 @@ has_emptied_target(const struct pool_map *map)
 static bool
 starts_over_with_copy(const struct pass *p, uint32_t target_id)
 {
-	struct map_target t = pool_map_target_find(p->pool->map, target_id);
+	struct map_target t = pool_map_resyncing(p->pool->map, target_id);
 
 	return t.lacks_from == 1 && (t.copy & TGT_COPY_KEPT) != 0;
 }
@@ -47,8 +47,8 @@ copy_cont(struct pass *p, struct cont_shard *cont, struct vos_cont *vos)
 
 	if (map == NULL || !has_emptied_target(map))
 		return 0;
-	for (uint32_t i = 0; rc == 0 && map != NULL && i < pool_map_target_nr(map); i++) {
-		struct map_target t = pool_map_target(map, i);
+	for (uint32_t i = 0; rc == 0 && map != NULL && i < pool_map_record_nr(map); i++) {
+		struct map_target t = pool_map_record(map, i);
 
 		if ((t.copy & TGT_COPY_DIVERGED) == 0 || !starts_over_with_copy(p, t.id))
 			continue;

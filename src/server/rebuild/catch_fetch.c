@@ -312,7 +312,7 @@ wanted(const struct pass *p, const struct cont_shard *cont, uint32_t target_id,
 	if (!dtx_redundant(from->id) || dtx_group_of(cont, from->id, from->shard, &g) != 0)
 		return false;
 	for (uint32_t i = 0; i < g.shape.group_size; i++) {
-		if (dtx_is_self(p->svc, cont, g.members[i].target_id))
+		if (pass_covers(p, place_record(p->pool->map, &g.members[i])))
 			self = i;
 	}
 	m = from->shard - g.first;

@@ -21,6 +21,7 @@
 #include "server/rebuild/move.h"
 #include "server/rebuild/position.h"
 #include "server/share/steps.h"
+#include "server/dtx/tx/tx_who.h"
 
 struct give {
 	struct dtx_svc *svc;
@@ -91,8 +92,9 @@ give_conts(struct give *g)
 struct older {
 	const struct cont_shard *cont;
 	uint32_t than;
-	uint32_t keeps_ver; /* as in catch_clean() */
-	bool found;
+	enum clean_for purpose;
+	uint32_t map_ver; /* by which the purpose holds */
+	int rc;
 };
 
 /* Can it be decided now? In a group that does not go on it cannot: that is done when those who come
@@ -128,15 +130,67 @@ others_give(const struct cont_shard *cont, const struct vos_dtx_info *info)
 	return info->key_nr > 0;
 }
 
+/* Would a member that resyncs now never get this part of the transaction, should it commit? */
+static bool
+resync_misses(const struct cont_shard *cont, const struct vos_dtx_info *info,
+	      const struct dtx_group *g)
+{
+	for (uint32_t m = 0; m < g->shape.group_size; m++) {
+		struct map_target t = place_record(cont->pool->map, &g->members[m]);
+
+		if (map_target_resyncs(&t) && !pool_map_others_first(cont->pool->map, &t) &&
+		    (t.lacks_from == 1 || !tx_who_names(info->part, info->part_len, t.id)))
+			return true;
+	}
+	return false;
+}
+
+static void
+held_add(struct move_stats *move, uint32_t hash)
+{
+	for (uint32_t i = 0; i < move->held_nr; i++)
+		if (move->held[i] == hash)
+			return;
+	if (move->held_nr < sizeof(move->held) / sizeof(*move->held))
+		move->held[move->held_nr++] = hash;
+}
+
+static void
+undecidable_see(struct older *o, const struct vos_dtx_info *info)
+{
+	for (uint32_t i = 0; i < info->key_nr; i++) {
+		const struct vos_oid *oid = &info->keys[i].oid;
+		struct dtx_group g;
+		uint32_t m;
+
+		if (move_group_now(o->cont, oid, &g, &m) != 0 ||
+		    !place_goes_on(&g.shape, g.members))
+			continue;
+		if (o->purpose == CLEAN_FOR_RESYNC && resync_misses(o->cont, info, &g))
+			o->rc = -DER_TX_BUSY;
+		if (o->purpose == CLEAN_FOR_REBUILD && move_adds_member(o->cont, oid->id, &g)) {
+			held_add(&o->cont->pool->move,
+				 place_group_hash(oid->id, g.first / g.shape.group_size));
+			o->rc = -DER_AGAIN;
+		}
+	}
+}
+
 static int
 is_older(const struct vos_dtx_info *info, void *arg)
 {
 	struct older *o = arg;
 
-	o->found = info->ref.map_ver < o->than && decidable(o->cont, info) &&
-		   !others_give(o->cont, info) &&
-		   !(o->keeps_ver == o->cont->pool->map_ver && tx_awaits_group(o->cont, info));
-	return o->found ? 1 : 0;
+	if (info->ref.map_ver >= o->than || !decidable(o->cont, info) ||
+	    others_give(o->cont, info) || dtx_in_gap(o->cont, info))
+		return 0;
+	if (o->purpose == CLEAN_FOR_ANY || o->map_ver != o->cont->pool->map_ver ||
+	    !tx_awaits_group(o->cont, info)) {
+		o->rc = -DER_AGAIN;
+		return 1;
+	}
+	undecidable_see(o, info);
+	return 0;
 }
 
 static bool
@@ -168,7 +222,8 @@ is_member(const struct cont_shard *cont, const struct vos_oid *oid)
 	struct dtx_group g;
 
 	return dtx_group_of(cont, oid->id, oid->shard, &g) == 0 &&
-	       g.members[oid->shard - g.first].target_id == cont->pool->self_id;
+	       g.members[oid->shard - g.first].target_id == cont->pool->self_id &&
+	       !g.members[oid->shard - g.first].absent;
 }
 
 static int
@@ -209,9 +264,10 @@ decide_orphaned(struct dtx_svc *svc, struct cont_shard *cont, struct vos_cont *v
 
 int co_fn
 catch_clean(struct dtx_svc *svc, struct cont_shard *cont, struct vos_cont *vos, uint32_t map_ver,
-	    uint32_t keeps_ver)
+	    enum clean_for purpose)
 {
-	struct older o = {.cont = cont, .than = map_ver, .keeps_ver = keeps_ver};
+	struct older o = {
+	    .cont = cont, .than = map_ver, .purpose = purpose, .map_ver = cont->pool->map_ver};
 	struct vos_dtx_id after = {{0}};
 	int rc = decide_orphaned(svc, cont, vos, map_ver);
 
@@ -219,9 +275,9 @@ catch_clean(struct dtx_svc *svc, struct cont_shard *cont, struct vos_cont *vos, 
 		rc = vos_dtx_list(vos, 1u << VOS_DTX_PREPARED, &after, is_older, &o);
 	if (rc != 0)
 		return rc;
-	if (o.found || older_active(svc, cont, o.than)) {
+	if (o.rc != 0 || older_active(svc, cont, o.than)) {
 		dtx_intents_there(svc, cont);
-		return -DER_AGAIN;
+		return o.rc != 0 ? o.rc : -DER_AGAIN;
 	}
 	return vos_dtx_sync(vos);
 }
@@ -475,7 +531,9 @@ give_of_cont(struct give *g, struct cont_shard *cont, uint32_t *ret_map_ver)
 		return rc; /* nothing was ever written here */
 	switch (g->m->verb) {
 	case CATCH_CLEAN:
-		return catch_clean(svc, cont, vos, g->m->up_ver, g->m->lo != 0 ? g->map_ver : 0);
+		return catch_clean(svc, cont, vos, g->m->up_ver,
+				   g->map_ver == cont->pool->map_ver ? CLEAN_FOR_RESYNC
+								     : CLEAN_FOR_ANY);
 	case CATCH_OBJS:
 		return give_objs(g, vos);
 	case CATCH_IDS:

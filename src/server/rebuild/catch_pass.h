@@ -13,6 +13,13 @@ over(const struct pass *p)
 	       p->pool->state != POOL_SHARD_OPEN || !p->svc->ops->may_serve(p->svc->ops_arg);
 }
 
+/* Is the resync for the groups in which this record stands for the target? */
+static inline bool
+pass_covers(const struct pass *p, struct map_target t)
+{
+	return t.id == p->own.id && map_target_resyncs(&t) && t.fseq == p->own.fseq;
+}
+
 /* --- catch_ask.c --- */
 
 /* A question to a source, and its latest answer. */

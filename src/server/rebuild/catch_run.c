@@ -16,50 +16,18 @@
 
 #include "server/rebuild/catch_pass.h"
 #include "server/rebuild/position.h"
-
-/*
- * Who went away after this target may have what nobody else here has: it must be back first. (A
- * group of which nobody is left takes no changes; of those that went, the last one has them all.)
- * Targets of one rank share no group, so none waits for another's failed device while all other
- * ranks are up to date. The service says when it needs none of them for another reason.
- */
-bool
-dtx_others_first(const struct dtx_svc *svc, const struct pool_shard *pool)
-{
-	uint32_t nr = pool_map_target_nr(pool->map);
-	struct map_target own = {0};
-	bool later = false, needed = false;
-
-	for (uint32_t i = 0; i < nr; i++) {
-		struct map_target t = pool_map_target(pool->map, i);
-
-		if (svc->ops->is_self(svc->ops_arg, &t))
-			own = t;
-	}
-	for (uint32_t i = 0; i < nr; i++) {
-		struct map_target t = pool_map_target(pool->map, i);
-
-		if (t.lacks_from == 0)
-			continue;
-		later |= t.fseq > own.fseq;
-		needed |= t.rank != own.rank || (t.fseq > own.fseq && t.state != TGT_ST_DOWN);
-	}
-	return later && needed && (own.copy & TGT_COPY_OVERTAKES) == 0;
-}
+#include "proto/feature.h"
 
 static bool
 pass_begin(struct pass *p, struct dtx_svc *svc, struct pool_shard *pool)
 {
 	*p = (struct pass){.svc = svc, .pool = pool, .map_ver = pool->map_ver};
-	if (pool->map == NULL || dtx_self_of(svc, pool, &p->up_ver) != DTX_SELF_BEHIND)
+	if (pool->map == NULL)
 		return false;
-	for (uint32_t i = 0; i < pool_map_target_nr(pool->map); i++) {
-		struct map_target t = pool_map_target(pool->map, i);
-
-		if (svc->ops->is_self(svc->ops_arg, &t))
-			p->lo = t.lacks_from - 1;
-	}
-	return true;
+	p->own = dtx_resyncing(svc, pool);
+	p->up_ver = p->own.up_ver;
+	p->lo = p->own.lacks_from - 1;
+	return map_target_resyncs(&p->own);
 }
 
 static struct pass *
@@ -155,6 +123,9 @@ pass_run(struct pass *p)
 		return -DER_AGAIN;
 	if (p->pool->caught_ver != p->up_ver) {
 		rc = steps_run(p);
+		if (rc == -DER_TX_BUSY && (p->own.copy & TGT_COPY_OVERTAKES) != 0 && !over(p) &&
+		    (pool_map_features(p->pool->map) & FEAT_GROUP_RECOVERY) != 0)
+			(void)p->svc->ops->caught_up(p->svc->ops_arg, p->pool, p->up_ver, true);
 		if (rc == 0)
 			rc = p->svc->ops->clock(p->svc->ops_arg, vos_pool_max_epoch(p->pool->vos));
 		if (rc != 0)
@@ -163,8 +134,8 @@ pass_run(struct pass *p)
 			 p->stats->bytes, (xs_now_ns(p->svc->xs) - begin) / 1000000);
 		p->pool->caught_ver = p->up_ver;
 	}
-	return p->svc->ops->caught_up(p->svc->ops_arg, at(p, "management service")->pool,
-				      p->up_ver);
+	return p->svc->ops->caught_up(p->svc->ops_arg, at(p, "management service")->pool, p->up_ver,
+				      false);
 }
 
 /* Passes fail while maps change; an operator needs to know when they go on failing. */

@@ -33,6 +33,7 @@ struct stale {
 		uint32_t value_nr;
 		bool mute; /* there is more in it, for which nobody can be asked: punches */
 		bool fold;
+		bool doubtful; /* it stays if the group of `oid` has not decided it either */
 		enum stale_kind kind;
 	} v[STALE_NR];
 };
@@ -49,8 +50,7 @@ stale_fini(struct stale *s)
 }
 
 /* Is there anybody who has what came of it? If the group does not go on now it did not go on
- * without this target either: those that are absent beside it went before it (dtx_others_first()).
- */
+ * without this target either: the group would belong to a gap otherwise. */
 static bool
 known_elsewhere(const struct stale *s, const struct vos_dtx_key *key)
 {
@@ -149,18 +149,35 @@ stale_see(const struct vos_dtx_info *info, void *arg)
 {
 	struct stale *s = arg;
 	bool known = s->p->lo == 0 || !tx_awaits_group(s->cont, info), salvaged = false;
+	bool kept = false, doubtful;
+	const struct vos_oid *witness = NULL;
 
 	if (info->ref.map_ver >= s->p->up_ver)
 		return 0;
 	for (uint32_t i = 0; i < info->key_nr; i++) {
-		if (known_elsewhere(s, &info->keys[i]))
-			continue;
-		known = false;
-		salvaged |= is_salvaged(s, &info->keys[i]);
+		const struct vos_dtx_key *key = &info->keys[i];
+		struct map_target t = dtx_owner_of(s->cont, &key->oid);
+
+		if (t.id != s->p->own.id) /* a shard that it no longer owns */
+			t = pool_map_target_find(s->p->pool->map, s->p->own.id);
+		if (t.state ==
+		    TGT_ST_UPIN) /* an earlier resync has kept it, or it is newer than that */
+			return 0;
+		if (!pass_covers(s->p, t)) {
+			known = false;
+		} else if (known_elsewhere(s, key)) {
+			witness = &key->oid;
+		} else {
+			known = false;
+			kept = true;
+			salvaged |= is_salvaged(s, key);
+		}
 	}
-	if (!known && !salvaged)
+	/* Its other groups may have been available when the transaction was decided. */
+	doubtful = !known && !kept && witness != NULL && s->p->before_copy;
+	if (!known && !salvaged && !doubtful)
 		return 0;
-	if (!salvaged && s->p->keeps_recent && info->ref.epoch > s->p->lo &&
+	if (known && s->p->keeps_recent && info->ref.epoch > s->p->lo &&
 	    stale_kind(s, info) == STALE_ANY)
 		return 0;
 	if (s->nr == STALE_NR)
@@ -168,7 +185,8 @@ stale_see(const struct vos_dtx_info *info, void *arg)
 	s->v[s->nr].ref = info->ref;
 	s->v[s->nr].kind = salvaged ? STALE_SALVAGED : stale_kind(s, info);
 	s->v[s->nr].fold = is_fold(s, info);
-	s->v[s->nr++].oid = info->keys[0].oid;
+	s->v[s->nr].doubtful = doubtful;
+	s->v[s->nr++].oid = doubtful ? *witness : info->keys[0].oid;
 	if (info->ref.epoch > s->p->lo && s->v[s->nr - 1].kind == STALE_ANY && !s->p->asks_recent)
 		return 0;
 	return stale_values(s, info);
@@ -322,14 +340,38 @@ settle_salvaged(const struct stale *s, struct vos_cont *vos, uint32_t i)
 	return rc == -DER_MISMATCH || rc == -DER_NONEXIST ? 0 : rc;
 }
 
+/* Does an up-to-date member still hold the attempt? */
+static int co_fn
+is_undecided(const struct stale *s, uint32_t i, bool *ret_yes)
+{
+	struct dtx_ref ref = dtx_wire_ref(&s->v[i].ref);
+	uint64_t deadline = xs_now_ns(s->p->svc->xs) + DTX_ASK_MS * 1000000ull;
+	struct dtx_group g;
+	int rc = dtx_group_of(s->cont, s->v[i].oid.id, s->v[i].oid.shard, &g);
+
+	*ret_yes = false;
+	for (uint32_t m = 0; rc == 0 && !*ret_yes && m < g.shape.group_size; m++) {
+		uint8_t state = DTX_ST_UNKNOWN;
+
+		if (!g.members[m].absent)
+			rc =
+			    dtx_resolve_call(s->p->svc, s->cont, g.members[m].target_id,
+					     DTX_COLLECT, &ref, 1, s->p->map_ver, deadline, &state);
+		*ret_yes = state == DTX_ST_PREPARED || state == DTX_ST_ACTIVE;
+	}
+	return rc;
+}
+
 static int co_fn
 settle_stale(const struct stale *s, struct vos_cont *vos, uint32_t i)
 {
 	const struct vos_dtx_ref *ref = &s->v[i].ref;
 	bool uncopied = s->p->asks_recent && s->v[i].kind == STALE_ANY && ref->epoch > s->p->lo;
-	bool committed = false;
-	int rc = 0;
+	bool committed = false, undecided = false;
+	int rc = s->v[i].doubtful ? is_undecided(s, i, &undecided) : 0;
 
+	if (rc != 0 || undecided)
+		return rc;
 	if (s->v[i].kind == STALE_FOLD)
 		committed = true; /* as it would have done as the next leader */
 	else if (ref->epoch <= s->p->lo)
@@ -391,10 +433,10 @@ drop_old_stale(struct pass *p)
 {
 	int rc;
 
-	p->keeps_recent =
-	    (pool_map_target_find(p->pool->map, p->pool->self_id).copy & TGT_COPY_KEPT) != 0;
+	p->keeps_recent = (p->own.copy & TGT_COPY_KEPT) != 0;
+	p->before_copy = true;
 	rc = drop_all_stale(p);
-	p->keeps_recent = false;
+	p->keeps_recent = p->before_copy = false;
 	return rc;
 }
 

@@ -33,7 +33,8 @@ undo_shard(struct pass *p, struct cont_shard *cont, struct vos_cont *vos, const 
 	int rc = 0;
 
 	if (!dtx_redundant(oid->id) || oid->shard == OBJ_SHARD_GROUPS ||
-	    move_copy_then(cont, oid, p->pool->self_id) != MOVE_COPY_HALF)
+	    move_copy_then(cont, oid, p->pool->self_id) != MOVE_COPY_HALF ||
+	    !pass_covers(p, dtx_owner_of(cont, oid)))
 		return 0;
 	/* A later map could make the stored position valid again. */
 	if (vos_copied_get(p->pool->vos, VOS_COPY_RESYNC).epoch != 0)

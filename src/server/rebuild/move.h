@@ -39,6 +39,9 @@ int move_group_now(const struct cont_shard *cont, const struct vos_oid *oid,
 int move_group_goal(const struct cont_shard *cont, daos_obj_id_t oid, const struct dtx_group *now,
 		    struct place_shard *ret_members);
 
+/* Has a target to copy a shard of the group? */
+bool move_adds_member(const struct cont_shard *cont, daos_obj_id_t oid,
+		      const struct dtx_group *now);
 /* Does member `from` of the group give to the future owner of member `to`? -DER_DATA_LOSS: nobody
  * can. */
 int move_gives(const struct cont_shard *cont, const struct dtx_group *now, uint32_t from,
@@ -58,7 +61,8 @@ int move_check_copies(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t
 bool move_is_lost(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard);
 /* Do the records of later losses show that the target took part in the writes of this map version,
  * and has kept its storage? */
-bool move_took_part(const struct cont_shard *cont, uint32_t target_id, uint32_t map_ver);
+bool move_took_part(const struct cont_shard *cont, const struct place_shard *member,
+		    uint32_t map_ver);
 /* What a target had of the shard when its group last went back to older copies. */
 enum move_copy {
 	MOVE_COPY_PLAIN, /* or the group never did */
@@ -70,7 +74,9 @@ enum move_copy move_copy_then(const struct cont_shard *cont, const struct vos_oi
 /* Was the group lost after this map version, and this shard with it? Its owner is then empty. */
 bool move_lost_since(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard,
 		     uint32_t map_ver);
-/* The same for a client, who also may not use older copies that nobody has accepted. */
+/* The target that had all writes of the shard when its group was lost, or MAP_NO_TARGET. */
+uint32_t move_survivor(const struct cont_shard *cont, const struct vos_oid *oid);
+/* move_check_copies() for a client, who also may not use older copies that nobody has accepted. */
 int move_check_loss(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard);
 /* Put the former owners into the group that stand in for its lost members. Are there any? */
 bool move_recall(const struct cont_shard *cont, daos_obj_id_t oid, struct dtx_group *group);

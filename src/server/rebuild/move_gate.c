@@ -121,6 +121,19 @@ move_concerns(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard)
 }
 
 bool
+move_adds_member(const struct cont_shard *cont, daos_obj_id_t oid, const struct dtx_group *now)
+{
+	struct place_shard goal[PLACE_SHARD_MAX];
+
+	if (!has_goal(cont) || move_group_goal(cont, oid, now, goal) != 0)
+		return false;
+	for (uint32_t m = 0; m < now->shape.group_size; m++)
+		if (!goal[m].vacant && goal[m].target_id != now->members[m].target_id)
+			return true;
+	return false;
+}
+
+bool
 move_blocks(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard)
 {
 	const struct map_move *move = has_goal(cont) ? pool_map_move(cont->pool->map) : NULL;
@@ -178,7 +191,7 @@ form_is_kept(const struct pool_map *map, const struct dtx_group *now, uint32_t m
 	bool has_parity = catch_giver_after(now, member, member) != PLACE_NONE;
 
 	for (uint32_t m = 0; m < now->shape.group_size; m++) {
-		struct map_target t = pool_map_target_find(map, now->members[m].target_id);
+		struct map_target t = place_record(map, &now->members[m]);
 		bool absent = now->members[m].absent, from_start = absent && t.fseq < kept_ver;
 
 		if (t.up_ver >= kept_ver && (m == member || m >= now->shape.data_nr))
@@ -187,6 +200,21 @@ form_is_kept(const struct pool_map *map, const struct dtx_group *now, uint32_t m
 			return false;
 	}
 	return true;
+}
+
+/* Nobody could rebuild what this target had of a lost group. It brings that back when it enters
+ * again, if it had all writes at the time of the loss. */
+static bool
+brings_remains(const struct cont_shard *cont, const struct vos_oid *oid)
+{
+	struct place_shard goal[PLACE_SHARD_MAX];
+	struct dtx_group now;
+	uint32_t member;
+
+	return move_survivor(cont, oid) == cont->pool->self_id &&
+	       move_group_now(cont, oid, &now, &member) == 0 &&
+	       move_group_goal(cont, oid->id, &now, goal) == 0 &&
+	       goal[member].target_id == cont->pool->self_id;
 }
 
 bool
@@ -198,6 +226,8 @@ move_keeps_copy(const struct cont_shard *cont, const struct vos_oid *oid)
 	struct dtx_group now;
 	uint32_t member;
 
+	if (has_goal(cont) && brings_remains(cont, oid))
+		return true;
 	/* A target that was down may have missed a purge, or rounds whose history is gone. */
 	if (!has_goal(cont) || self.up_ver >= pool_map_move(map)->kept_ver)
 		return false;

@@ -73,7 +73,7 @@ then_place(struct then *g, uint32_t idx)
 static struct map_target
 target_of(const struct then *g, uint32_t member)
 {
-	struct map_target t = pool_map_target_find(g->loss->map, g->members[member].target_id);
+	struct map_target t = place_record(g->loss->map, &g->members[member]);
 
 	if (t.state == TGT_ST_DOWN && !t.lacks_unsure)
 		t.lacks_from = 0;
@@ -83,14 +83,14 @@ target_of(const struct then *g, uint32_t member)
 /* Has the target waited since that earlier loss for a member whose resync comes first? It has then
  * emptied nothing yet. */
 static bool
-has_waited(const struct then *g, const struct pool_map *earlier, uint32_t target_id)
+has_waited(const struct then *g, const struct pool_map *earlier, uint32_t member)
 {
-	uint32_t fseq_then = pool_map_target_find(earlier, target_id).fseq;
-	uint32_t fseq_now = pool_map_target_find(g->loss->map, target_id).fseq;
+	uint32_t fseq_then = place_record(earlier, &g->members[member]).fseq;
+	uint32_t fseq_now = place_record(g->loss->map, &g->members[member]).fseq;
 
 	for (uint32_t m = 0; m < g->shape.group_size; m++) {
-		struct map_target then = pool_map_target_find(earlier, g->members[m].target_id);
-		struct map_target now = pool_map_target_find(g->loss->map, g->members[m].target_id);
+		struct map_target then = place_record(earlier, &g->members[m]);
+		struct map_target now = place_record(g->loss->map, &g->members[m]);
 
 		if (then.state == TGT_ST_UP && then.role == TGT_ROLE_IN && then.lacks_from > 1 &&
 		    (now.copy & TGT_COPY_KEPT) != 0 && now.lacks_from == then.lacks_from &&
@@ -108,13 +108,13 @@ was_dropped(const struct then *g, uint32_t member)
 	const struct cont_loss *first = g->cont->losses.v;
 
 	for (uint32_t i = (uint32_t)(g->loss - first); i-- > 0;) {
-		struct map_target t = pool_map_target_find(first[i].map, now.id);
+		struct map_target t = place_record(first[i].map, &g->members[member]);
 
 		if (!first[i].group.older || t.lacks_from != now.lacks_from)
 			continue;
 		if (!first[i].group.absent[member])
 			return false;
-		if ((t.copy & TGT_COPY_DIVERGED) != 0 && !has_waited(g, first[i].map, now.id))
+		if ((t.copy & TGT_COPY_DIVERGED) != 0 && !has_waited(g, first[i].map, member))
 			return true;
 	}
 	return false;
@@ -341,6 +341,25 @@ move_lost_since(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard
 	return false;
 }
 
+uint32_t
+move_survivor(const struct cont_shard *cont, const struct vos_oid *oid)
+{
+	struct then g;
+
+	then_first(&g, cont, oid->id, oid->shard);
+	for (uint32_t i = 0; i < cont->losses.nr; i++) {
+		uint32_t m;
+
+		if (fate_next(&g, i) != FATE_LOST)
+			continue;
+		m = oid->shard % g.shape.group_size;
+		return !g.members[m].vacant && target_of(&g, m).state == TGT_ST_UPIN
+			   ? g.members[m].target_id
+			   : MAP_NO_TARGET;
+	}
+	return MAP_NO_TARGET;
+}
+
 bool
 move_went_back(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard, uint64_t epoch)
 {
@@ -382,12 +401,12 @@ move_copy_then(const struct cont_shard *cont, const struct vos_oid *oid, uint32_
 }
 
 bool
-move_took_part(const struct cont_shard *cont, uint32_t target_id, uint32_t map_ver)
+move_took_part(const struct cont_shard *cont, const struct place_shard *member, uint32_t map_ver)
 {
 	bool any = false;
 
 	for (uint32_t i = 0; i < cont->losses.nr; i++) {
-		struct map_target t = pool_map_target_find(cont->losses.v[i].map, target_id);
+		struct map_target t = place_record(cont->losses.v[i].map, member);
 
 		if (pool_map_version(cont->losses.v[i].map) <= map_ver)
 			continue;
@@ -395,7 +414,7 @@ move_took_part(const struct cont_shard *cont, uint32_t target_id, uint32_t map_v
 			return false;
 		any = true;
 	}
-	return any && (pool_map_target_find(cont->pool->map, target_id).copy & TGT_COPY_KEPT) != 0;
+	return any && (place_record(cont->pool->map, member).copy & TGT_COPY_KEPT) != 0;
 }
 
 bool
@@ -411,7 +430,7 @@ move_misses_good_copy(const struct dtx_svc *svc, const struct cont_shard *cont,
 	    dtx_group_of(cont, io->oid.id, io->oid.shard, &g) != 0)
 		return false;
 	for (struct place_shard *m = g.members; m < g.members + g.shape.group_size; m++) {
-		struct map_target t = pool_map_target_find(cont->pool->map, m->target_id);
+		struct map_target t = place_record(cont->pool->map, m);
 
 		if (m->absent && !m->vacant)
 			kept |= t.state == TGT_ST_DOWN &&
@@ -428,7 +447,7 @@ move_last_copy(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard,
 	struct then g;
 
 	/* The records outlast the storage that they speak of. */
-	if ((pool_map_target_find(cont->pool->map, self_id).copy & TGT_COPY_KEPT) == 0)
+	if ((pool_map_resyncing(cont->pool->map, self_id).copy & TGT_COPY_KEPT) == 0)
 		return 0;
 	then_first(&g, cont, oid, shard);
 	for (uint32_t i = 0; i < cont->losses.nr; i++) {

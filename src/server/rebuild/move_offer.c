@@ -52,10 +52,11 @@ struct source {
 	struct vos_cont *vos;
 	uint32_t self_id;
 	enum scan_goal goal;
-	uint64_t stored_nr, given_nr; /* SCAN_COUNT: shards here, and entries to be offered */
-	uint32_t seen_nr;             /* since the last yield */
-	struct vos_copied_df copied;  /* the stored position at the start of the scan */
-	daos_obj_id_t last;           /* that the scan has seen */
+	uint64_t stored_nr,
+	    given_nr[MAP_MARGIN_NR]; /* SCAN_COUNT: shards here, and entries to be offered */
+	uint32_t seen_nr;            /* since the last yield */
+	struct vos_copied_df copied; /* the stored position at the start of the scan */
+	daos_obj_id_t last;          /* that the scan has seen */
 	struct codec_wr page;
 	struct entry *entries;
 	uint32_t entry_nr, entry_cap;
@@ -296,6 +297,14 @@ is_copied(const struct source *s, const struct vos_change *ch)
 	       position_covers(&s->copied, 0, s->cont->uuid, ch->oid.id);
 }
 
+static uint32_t
+margin_of(const struct dtx_group *g)
+{
+	int margin = place_margin(&g->shape, g->members);
+
+	return map_part_key(margin < 0 ? MAP_MARGIN_NR : margin, 0) / MAP_PART_NR;
+}
+
 static int
 object_see(const struct vos_change *ch, void *arg)
 {
@@ -329,7 +338,7 @@ object_see(const struct vos_change *ch, void *arg)
 		s->cont->takers->by_id[goal[m].target_id] |= rc > 0 || !is_lean(s);
 		if (s->goal == SCAN_TAKERS || is_copied(s, ch))
 			rc = 0;
-		s->given_nr += rc > 0;
+		s->given_nr[margin_of(&now)] += rc > 0;
 		if (rc > 0)
 			rc = s->goal == SCAN_OFFER ? object_add(s, goal[m].target_id, ch,
 								later != 0 && (later >> m & 1) != 0)
@@ -455,10 +464,12 @@ move_count_cont(struct pass *p, struct cont_shard *cont, struct vos_cont *vos)
 		rc = takers_recall(&s);
 	if (rc == 0)
 		rc = scan(&s, 0, SCAN_COUNT);
-	if (rc != 0 || s.given_nr == 0)
+	if (rc != 0 || s.stored_nr == 0)
 		return rc;
 	vos_cont_space(vos, &space);
-	p->work += move_work(space.scm_used, space.nvme_used) / s.stored_nr * s.given_nr;
+	for (uint32_t i = 0; i < MAP_MARGIN_NR; i++)
+		p->work[i] +=
+		    move_work(space.scm_used, space.nvme_used) / s.stored_nr * s.given_nr[i];
 	return 0;
 }
 

@@ -15,6 +15,7 @@
 #include "server/rebuild/move.h"
 #include "server/rebuild/position.h"
 #include "store/vos/usage/vos_usage.h"
+#include "server/dtx/tx/tx.h"
 
 enum {
 	FULL_TRIES = 4,       /* passes in a row without room, after which the rebuild fails */
@@ -50,6 +51,8 @@ stray_intent(const struct vos_dtx_info *info, void *arg)
 {
 	struct strays *s = arg;
 
+	if (tx_awaits_group(s->cont, info))
+		return 0;
 	for (uint32_t i = 0; i < info->key_nr; i++) {
 		struct dtx_group now;
 		uint32_t member;
@@ -141,7 +144,25 @@ clean_cont(struct pass *p, struct cont_shard *cont, struct vos_cont *vos)
 
 	if (settled < p->pool->move.settled)
 		p->pool->move.settled = settled;
-	return catch_clean(p->svc, cont, vos, p->map_ver, 0);
+	return catch_clean(p->svc, cont, vos, p->map_ver, CLEAN_FOR_REBUILD);
+}
+
+/* The service chooses the next part by this, and estimates the time left. */
+static int co_fn
+count(struct pass *p)
+{
+	struct move_stats *move = &p->pool->move;
+	int rc = each_own_cont(p, move_count_cont);
+
+	if (rc != 0 || outdated(p))
+		return rc;
+	move->work = 0;
+	for (uint32_t i = 0; i < MAP_MARGIN_NR; i++) {
+		move->margin_work[i] = p->work[i];
+		move->work += p->work[i];
+	}
+	move->counted = true;
+	return 0;
 }
 
 /* Afterwards the index here has every write of older maps, and a crash does not change that. */
@@ -162,24 +183,13 @@ get_ready(struct pass *p)
 	rc = p->svc->ops->epoch(p->svc->ops_arg, &clock);
 	if (rc == 0)
 		rc = each_own_cont(p, clean_cont);
+	if (rc == 0 && pool_map_move(p->pool->map)->copied_to == 0)
+		rc = count(p);
 	if (rc != 0 || over(p))
 		return rc != 0 ? rc : -DER_AGAIN;
 	p->pool->move.ready_ver = p->map_ver;
 	p->pool->move.ready_clock = clock;
 	return 0;
-}
-
-/* For the estimate of the time left. */
-static int co_fn
-count(struct pass *p)
-{
-	int rc = each_own_cont(p, move_count_cont);
-
-	if (rc == 0 && !outdated(p)) {
-		p->pool->move.work = p->work;
-		p->pool->move.counted = true;
-	}
-	return rc;
 }
 
 static int co_fn
@@ -193,8 +203,7 @@ copy(struct pass *p)
 	/* A new owner needs a clock above everything that was read from the former owners. */
 	if (move->phase == MOVE_SWITCH)
 		rc = p->svc->ops->floor(p->svc->ops_arg, p->pool->move.start_clock);
-	if (rc == 0 && p->lo == 0 && !p->pool->move.counted)
-		rc = count(p);
+
 	if (rc == 0)
 		rc = each_own_cont(p, move_offer_cont);
 	return rc == 0 && p->full ? -DER_NOSPACE : rc;

@@ -49,13 +49,13 @@ context_of(const struct pass *p, enum vos_copy_kind kind, uint32_t flags)
 
 	for (size_t i = 0; i < sizeof(of_pool) / sizeof(*of_pool); i++)
 		hash = hash_combine(hash, of_pool[i]);
-	for (uint32_t i = 0; i < pool_map_target_nr(map); i++) {
-		struct map_target t = pool_map_target(map, i);
+	for (uint32_t i = 0; i < pool_map_record_nr(map); i++) {
+		struct map_target t = pool_map_record(map, i);
 
 		hash = hash_combine(hash, t.state == TGT_ST_UPIN || t.state == TGT_ST_DRAIN);
 		hash = hash_combine(hash, t.role << 16 | t.goal << 8 | t.copy);
 		if (kind == VOS_COPY_RESYNC && t.id == p->pool->self_id)
-			hash = hash_combine(hash, t.fseq);
+			hash = hash_combine(hash, (uint64_t)t.gap << 32 | t.fseq);
 		if ((flags & POSITION_CODED) != 0 && t.state == TGT_ST_UPIN)
 			hash = hash_combine(hash, t.up_ver);
 	}

@@ -281,6 +281,7 @@ int co_fn
 sc_pool_create_co(struct sc *sc, const char *label, uint64_t scm_bytes, uint64_t nvme_bytes)
 {
 	Mgmt__PoolCreateReq req = MGMT__POOL_CREATE_REQ__INIT;
+	Mgmt__Prop reserve = MGMT__PROP__INIT, *props = &reserve;
 	ProtobufCMessage *msg = NULL;
 	uint32_t ranks[SC_ENGINES_MAX];
 	uint8_t uuid[16];
@@ -295,6 +296,11 @@ sc_pool_create_co(struct sc *sc, const char *label, uint64_t scm_bytes, uint64_t
 	ms_cmd_begin(sc->admin_ms, &cmd);
 	req.id = &cmd.id;
 	req.uuid = (ProtobufCBinaryData){.data = uuid, .len = sizeof(uuid)};
+	/* Scenes that fill a pool mean its last block. */
+	reserve.type = DAOS_PROP_PO_SPACE_RB;
+	reserve.kind = PROP_KIND_NUM;
+	req.props = &props;
+	req.n_props = 1;
 	req.label = (char *)label;
 	req.scm_bytes = scm_bytes;
 	req.nvme_bytes = nvme_bytes;

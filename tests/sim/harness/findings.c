@@ -18,8 +18,8 @@ fits(const struct sc *sc, const struct question *q, const Health__Finding *f)
 
 	for (size_t i = 0; !named && i < f->n_ranks; i++)
 		named = f->ranks[i] == sc->nodes[q->node].rank;
-	return named && f->severity >= HEALTH_WARNING &&
-	       (q->kind == NULL || strcmp(f->kind, q->kind) == 0);
+	return named &&
+	       (q->kind == NULL ? f->severity >= HEALTH_WARNING : strcmp(f->kind, q->kind) == 0);
 }
 
 static int co_fn

@@ -6,7 +6,7 @@
 
 #define SC_ANY_NODE UINT32_MAX
 
-/* How many warnings or worse there are. kind: NULL for all. node: one that they must name, or
+/* How many there are. kind: NULL for all warnings or worse. node: one that they must name, or
  * SC_ANY_NODE. An error if the service does not answer within 5 s. */
 int sc_finding_nr(struct sc *sc, const char *kind, uint32_t node);
 /* The same in a coroutine of the administrator. */

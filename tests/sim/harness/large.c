@@ -13,7 +13,8 @@
 enum { CLIENT_NODE = 1 << 16 /* of the first client */, DOMAIN_BYTES = 32 };
 #define LIMIT_NS 600000000000ull
 
-static const char *const first_uri = "ofi+sim://1:31416";
+static const char *const first_uris[] = {"ofi+sim://1:31416", "ofi+sim://2:31416",
+					 "ofi+sim://3:31416", "ofi+sim://4:31416"};
 
 static void
 on_message(const struct sim_net_msg *msg, void *arg)
@@ -80,9 +81,10 @@ real_start(struct large_server *s, struct env *env, const char *domain)
 	    .rank = s->idx,
 	    .fault_domain = domain,
 	    .control_addr = "server:10001",
-	    .ms_uris = &first_uri,
-	    .ms_uri_nr = 1,
-	    .bootstrap = s->idx == 0,
+	    .ms_uris = first_uris,
+	    .ms_uri_nr = s->replaced ? sizeof(first_uris) / sizeof(*first_uris) : 1,
+	    .bootstrap = s->idx == 0 && !s->joined,
+	    .replace = s->replaced,
 	    .rebuild_delay_s = s->world->conf.rebuild_delay_s,
 	    .scm_bytes = target_nr * LARGE_SCM_BYTES,
 	    .nvme_bytes = target_nr * LARGE_NVME_BYTES,
@@ -112,7 +114,7 @@ server_start(struct large *w, uint32_t idx)
 	if (idx < w->conf.real_nr)
 		real_start(s, env, domain);
 	else
-		large_light_start(s, env, domain, first_uri);
+		large_light_start(s, env, domain, first_uris[0]);
 }
 
 void
@@ -137,6 +139,10 @@ large_return(struct large *w, uint32_t server)
 
 	dev_dir_close(s->dir);
 	mem_disk_restart(s->disk, NULL, NULL);
+	if (s->replace)
+		mem_disk_destroy(steal_ptr(s->disk));
+	s->replaced |= s->replace;
+	s->replace = false;
 	sim_net_node_up(w->sn, server + 1);
 	s->dead = false;
 	domain_of(s, domain);
@@ -283,7 +289,7 @@ large_start(struct large *w, const struct large_conf *conf)
 	w->clients = calloc(conf->client_nr, sizeof(*w->clients));
 	LARGE_CHECK(w->servers != NULL && w->clients != NULL);
 	htable_init(&w->by_xs);
-	LARGE_RC(sim_create(1, &w->sim));
+	LARGE_RC(sim_create(conf->seed != 0 ? conf->seed : 1, &w->sim));
 	sim_many_xstreams(w->sim);
 	sim_on_turn(w->sim, on_turn, w);
 	LARGE_RC(sim_net_create(w->sim, &w->sn));
@@ -322,17 +328,60 @@ pool_create_op(struct op *op, void *arg)
 	return rc;
 }
 
+static uint32_t *
+all_ranks(const struct large *w)
+{
+	uint32_t *ranks = calloc(w->conf.server_nr, sizeof(*ranks));
+
+	LARGE_CHECK(ranks != NULL);
+	for (uint32_t i = 0; i < w->conf.server_nr; i++)
+		ranks[i] = i;
+	return ranks;
+}
+
 void
 large_pool_create(struct large *w, const char *label)
 {
 	Mgmt__PoolCreateReq req = MGMT__POOL_CREATE_REQ__INIT;
+	CLEANUP(freep)
+	uint32_t *ranks = all_ranks(w);
 
+	req.ranks = ranks;
+	req.n_ranks = w->conf.spare_nr > 0 ? w->conf.server_nr - w->conf.spare_nr : 0;
 	req.label = (char *)label;
 	req.scm_bytes = (uint64_t)w->conf.target_nr * LARGE_SCM_BYTES;
 	req.nvme_bytes = (uint64_t)w->conf.target_nr * LARGE_NVME_BYTES;
 	req.user = "me@";
 	req.group = "us@";
 	LARGE_RC(op_call(w->in_use, pool_create_op, &req));
+}
+
+static int co_fn
+pool_extend_op(struct op *op, void *arg)
+{
+	Mgmt__PoolTargetsRep *rep = NULL;
+	int rc = op_ms_call(op, OPC_MS_POOL_TARGETS, arg, &mgmt__pool_targets_rep__descriptor,
+			    (ProtobufCMessage **)&rep);
+
+	if (rc != 0)
+		return rc;
+	rc = rep->status;
+	mgmt__pool_targets_rep__free_unpacked(rep, NULL);
+	return rc;
+}
+
+int
+large_pool_extend(struct large *w, const char *label)
+{
+	Mgmt__PoolTargetsReq req = MGMT__POOL_TARGETS_REQ__INIT;
+	CLEANUP(freep)
+	uint32_t *ranks = all_ranks(w);
+
+	req.pool = (char *)label;
+	req.op = TARGETS_EXTEND;
+	req.ranks = ranks + w->conf.server_nr - w->conf.spare_nr;
+	req.n_ranks = w->conf.spare_nr;
+	return op_call(w->in_use, pool_extend_op, &req);
 }
 
 struct query {

@@ -39,6 +39,8 @@ struct large_server {
 	uint32_t idx; /* also its rank; its node in the network is idx + 1 */
 	struct net *net;
 	bool joined, dead;
+	bool replace; /* it returns with an empty disk, as after `dmg storage format --replace` */
+	bool replaced;
 	uint64_t sent_bytes;
 	/* real */
 	struct mem_disk *disk;
@@ -71,6 +73,8 @@ struct large_request {
 };
 
 struct large_conf {
+	uint64_t seed;     /* 0 stands for 1 */
+	uint32_t spare_nr; /* new pools leave out so many servers, the last ones */
 	uint32_t server_nr;
 	uint32_t real_nr;
 	uint32_t target_nr; /* of each server */
@@ -111,6 +115,8 @@ void large_return(struct large *w, uint32_t server);
 
 /* Over all ranks, with the least size, for me@. */
 void large_pool_create(struct large *w, const char *label);
+/* Begin to add the spare servers. */
+int large_pool_extend(struct large *w, const char *label);
 /* The caller frees the reply. */
 /* With the map. */
 Mgmt__PoolQueryRep *large_pool_query(struct large *w, const char *label);

@@ -99,7 +99,7 @@ int co_fn tx_keep(struct dtx_svc *svc, struct cont_shard *cont, const struct tx_
 uint32_t tx_decider(const struct cont_shard *cont, const void *who, uint32_t who_len);
 struct vos_dtx_info;
 /* Is the intent of a transaction that cannot commit before a member of one of its groups has
- * resynced? */
+ * returned or resynced? */
 bool tx_awaits_group(const struct cont_shard *cont, const struct vos_dtx_info *info);
 /* The coordinator calls this before it tells anybody to abort the attempt that it holds. */
 int co_fn tx_abandon(struct cont_shard *cont, const struct vos_dtx_id *id);

@@ -32,12 +32,6 @@
 #include "store/vos/dtx/vos_coordinator.h"
 
 static bool
-lacks_nothing(const struct map_target *t)
-{
-	return t->state == TGT_ST_UPIN || t->state == TGT_ST_DRAIN;
-}
-
-static bool
 catches_up(const struct map_target *t)
 {
 	return t->state == TGT_ST_UP && t->lacks_from != 0;
@@ -46,59 +40,7 @@ catches_up(const struct map_target *t)
 static bool
 is_there(const struct map_target *t)
 {
-	return lacks_nothing(t) || catches_up(t);
-}
-
-uint32_t
-tx_decider(const struct cont_shard *cont, const void *who, uint32_t who_len)
-{
-	uint32_t id;
-
-	if (cont->pool->map == NULL || !tx_who_valid(who, who_len))
-		return PLACE_NONE;
-	if (tx_who_at(who, 1) == PLACE_NONE)
-		return tx_who_at(who, 0);
-	/* there is no target with the number of one that keeps nothing */
-	for (uint32_t i = 0; (id = tx_who_at(who, i)) != PLACE_NONE; i++) {
-		struct map_target t = pool_map_target_find(cont->pool->map, id);
-
-		if (t.id != MAP_NO_TARGET && lacks_nothing(&t))
-			return id;
-	}
-	return PLACE_NONE;
-}
-
-/* As fate_of_group() judges it. */
-bool
-tx_awaits_group(const struct cont_shard *cont, const struct vos_dtx_info *info)
-{
-	uint32_t among, nr = 0, live_nr = 0, absent_nr = 0, bears = UINT32_MAX;
-
-	if (dtx_of_group(info, &among) || !tx_who_valid(info->part, info->part_len))
-		return false;
-	for (uint32_t i = 0; i < info->part_len / sizeof(uint32_t); i++) {
-		uint32_t id = tx_who_at(info->part, i);
-
-		if (id == PLACE_NONE) {
-			if (nr > 1 && (live_nr == 0 || absent_nr > bears))
-				return true;
-			nr = live_nr = absent_nr = 0;
-			bears = UINT32_MAX;
-		} else if ((id & TX_WHO_BEARS) == TX_WHO_BEARS) {
-			bears = id & TX_WHO_VALUE;
-		} else {
-			struct map_target t =
-			    pool_map_target_find(cont->pool->map, id & TX_WHO_VALUE);
-
-			/* One that has left the layout brings no decision back. */
-			if (t.id == MAP_NO_TARGET || t.role != TGT_ROLE_IN)
-				return false;
-			nr++;
-			absent_nr += !lacks_nothing(&t);
-			live_nr += lacks_nothing(&t) && (id & TX_WHO_OTHER) == 0;
-		}
-	}
-	return false;
+	return tx_lacks_nothing(t) || catches_up(t);
 }
 
 /* --- what they have --- */
@@ -238,65 +180,53 @@ fetches_it(const struct orphan *o, const struct map_target *t)
 	return o->ref.epoch > t->lacks_from && (!catches_up(t) || o->ref.map_ver < t->up_ver);
 }
 
-/* By one of a group. */
+/* By one of a group, whose record there is t. */
 static enum fate
-fate_by(const struct orphan *o, const struct fellow *f, bool alone)
+fate_by(const struct orphan *o, const struct fellow *f, const struct map_target *t, bool alone)
 {
 	if (f->state == DTX_ST_PREPARED)
 		return FATE_COMMIT;
 	if (f->state == DTX_ST_UNKNOWN)
-		return !alone && !lacks_nothing(&f->t) && fetches_it(o, &f->t) ? FATE_COMMIT
-									       : FATE_ABORT;
-	if (alone || is_there(&f->t))
+		return !alone && !tx_lacks_nothing(t) && fetches_it(o, t) ? FATE_COMMIT
+									  : FATE_ABORT;
+	if (alone || is_there(t))
 		return FATE_WAIT;
 	/* It will take what is forgotten for committed (catch_run.c: old_committed()). */
-	return fetches_it(o, &f->t) ? FATE_COMMIT : FATE_NOT_NOW;
+	return fetches_it(o, t) ? FATE_COMMIT : FATE_NOT_NOW;
 }
 
-static bool
-is_absent(const struct orphan *o, uint32_t id)
-{
-	struct map_target t = pool_map_target_find(o->cont->pool->map, id);
-
-	return t.id == MAP_NO_TARGET || !lacks_nothing(&t);
-}
-
-/* By the members of one group, from word *i on. */
 static enum fate
-fate_of_group(const struct orphan *o, uint32_t *i)
+fate_of_group(const struct orphan *o, const struct tx_group *g)
 {
-	bool alone = tx_who_at(o->who, *i + 1) == PLACE_NONE, heard = false;
-	uint32_t id, absent_nr = 0, bears = UINT32_MAX;
+	bool lost = tx_group_is_lost(g), alone = g->nr == 1 && !lost, heard = false;
 	enum fate fate = FATE_COMMIT;
 
-	for (; (id = tx_who_at(o->who, *i)) != PLACE_NONE; ++*i) {
-		const struct fellow *f;
+	for (uint32_t i = 0; i < g->nr; i++) {
+		const struct fellow *f = fellow_find(o, g->words[i]);
+		struct map_target t = tx_group_member(g, i);
 
-		if ((id & TX_WHO_BEARS) == TX_WHO_BEARS) {
-			bears = id & TX_WHO_VALUE;
+		if (f == NULL)
 			continue;
-		}
-		absent_nr += is_absent(o, id & TX_WHO_VALUE);
-		if ((id & TX_WHO_OTHER) != 0)
-			continue;
-		f = fellow_find(o, id);
-		fate = later(fate, fate_by(o, f, alone));
-		if (f->state == DTX_ST_PREPARED && (alone || lacks_nothing(&f->t)))
+		fate = later(fate, fate_by(o, f, &t, alone));
+		if (f->state == DTX_ST_PREPARED && (alone || tx_lacks_nothing(&t)))
 			heard = true;
 	}
-	return heard && absent_nr <= bears ? fate : later(fate, FATE_WAIT);
+	if (lost || (heard && (alone || tx_group_absent_nr(g) <= g->bears)))
+		return fate;
+	return later(fate, FATE_WAIT);
 }
 
 static enum fate
 fate_of(const struct orphan *o)
 {
 	enum fate fate = o->abandoned ? FATE_ABORT : FATE_COMMIT;
+	struct tx_group g = {.map = o->cont->pool->map};
 
 	for (uint32_t i = 0; i < o->nr; i++)
 		if (o->fellows[i].state == DTX_ST_COMMITTED)
 			return FATE_COMMIT;
-	for (uint32_t i = 0; i < o->who_len / sizeof(uint32_t); i++)
-		fate = later(fate, fate_of_group(o, &i));
+	while (tx_group_next(&g, o->who, o->who_len))
+		fate = later(fate, fate_of_group(o, &g));
 	return fate;
 }
 
@@ -304,25 +234,12 @@ fate_of(const struct orphan *o)
 static uint32_t
 absence_of(const struct orphan *o)
 {
-	uint32_t least = DTX_NOBODY_ABSENT, nr = 0, bears = UINT32_MAX;
-	bool absent = false;
+	struct tx_group g = {.map = o->cont->pool->map};
+	uint32_t least = DTX_NOBODY_ABSENT;
 
-	for (uint32_t i = 0; i < o->who_len / sizeof(uint32_t); i++) {
-		uint32_t id = tx_who_at(o->who, i);
-
-		if (id == PLACE_NONE) {
-			if (absent && nr > 1)
-				least = MIN(least, MAX(bears != UINT32_MAX ? bears : nr - 1, 1));
-			nr = 0;
-			bears = UINT32_MAX;
-			absent = false;
-		} else if ((id & TX_WHO_BEARS) == TX_WHO_BEARS) {
-			bears = id & TX_WHO_VALUE;
-		} else {
-			nr++;
-			absent |= is_absent(o, id & TX_WHO_VALUE);
-		}
-	}
+	while (tx_group_next(&g, o->who, o->who_len))
+		if (g.nr > 1 && tx_group_absent_nr(&g) > 0)
+			least = MIN(least, MAX(g.bears, 1));
 	return least == DTX_NOBODY_ABSENT ? least : MIN(least, ABSENCE_TOLERATED_MAX);
 }
 
@@ -350,17 +267,19 @@ decide(struct orphan *o)
 	/* A coordinator that was there ever since need not ask. */
 	if (!o->abandoned || o->ref.map_ver < o->fellows[0].t.up_ver)
 		(void)fellows_call(o, DTX_COLLECT);
+	if (o->cont->pool->map_ver != o->map_ver)
+		return -DER_AGAIN;
 	fate = fate_of(o);
 	for (uint32_t i = 0; fate == FATE_NOT_NOW && i < o->nr; i++)
 		dtx_absence_cover(svc, o->cont->pool, &o->fellows[i].t, o->ref.epoch);
-	if (dtx_absence_confirm(svc, o->cont->pool, o->map_ver, absence_of(o)) != 0)
+	if (fate == FATE_WAIT || fate == FATE_NOT_NOW ||
+	    dtx_absence_confirm(svc, o->cont->pool, o->map_ver, absence_of(o)) != 0)
 		return -DER_AGAIN;
 	if (fate == FATE_ABORT && o->begun_here &&
 	    (o->cont->pool->map_ver != o->map_ver || tx_abandon(o->cont, &o->id) != 0))
 		return -DER_AGAIN;
 	/* Ours is the last to go: until then somebody knows that it is not decided. */
-	if (fate == FATE_WAIT || fate == FATE_NOT_NOW ||
-	    (fate == FATE_ABORT && !fellows_call(o, DTX_ABORT)))
+	if (fate == FATE_ABORT && !fellows_call(o, DTX_ABORT))
 		return -DER_AGAIN;
 	if (o->cont->pool->map_ver != o->map_ver || !svc->ops->may_serve(svc->ops_arg))
 		return -DER_AGAIN;

@@ -232,7 +232,7 @@ tx_keep(struct dtx_svc *svc, struct cont_shard *cont, const struct tx_keep *k, u
 	case -DER_TIMEDOUT:
 		return -DER_AGAIN;
 	case -DER_INVAL: /* what does not fit here may have been punched while we were away */
-		return dtx_self_of(svc, cont->pool, NULL) == DTX_SELF_LIVE ? rc : -DER_AGAIN;
+		return dtx_is_whole(svc, cont->pool) ? rc : -DER_AGAIN;
 	default:
 		return rc;
 	}

@@ -173,6 +173,7 @@ group_name(struct tx_plan *plan, const struct place *p, uint32_t *ids, uint32_t 
 {
 	const struct oclass_shape *shape = &p->group.shape;
 	uint32_t lead = nr > 0 ? ids[0] : PLACE_NONE, bears = shape->parity_nr;
+	bool names_all;
 
 	for (uint32_t i = 0; i < shape->group_size; i++) {
 		const struct place_shard *m = turn_of(p, i);
@@ -180,7 +181,10 @@ group_name(struct tx_plan *plan, const struct place *p, uint32_t *ids, uint32_t 
 		if (m->target_id != lead && keeps_part(p, m))
 			ids[nr++] = m->target_id;
 	}
-	for (uint32_t i = 0; shape->parity_nr > 0 && i < shape->group_size; i++) {
+	names_all = shape->parity_nr > 0 || (nr > 1 && nr < owner_nr(p));
+	if (shape->parity_nr == 0)
+		bears = shape->group_size - 1;
+	for (uint32_t i = 0; names_all && i < shape->group_size; i++) {
 		const struct place_shard *m = &p->group.members[i];
 
 		if (m->vacant)
@@ -188,10 +192,8 @@ group_name(struct tx_plan *plan, const struct place *p, uint32_t *ids, uint32_t 
 		else if (!keeps_part(p, m))
 			ids[nr++] = TX_WHO_OTHER | m->target_id;
 	}
-	if (shape->parity_nr > 0)
+	if (names_all)
 		ids[nr++] = TX_WHO_BEARS | bears;
-	else if (nr > 1 && nr < owner_nr(p))
-		ids[nr++] = TX_WHO_BEARS | (owner_nr(p) - 1);
 	return who_add(plan, ids, nr);
 }
 

@@ -191,8 +191,7 @@ fate_by(const struct map_target *t, bool behind, const struct dtx_ref *ref, uint
 static bool
 is_excused(const struct orphan *o, const struct place_shard *m)
 {
-	if (o->dispensable ||
-	    (o->went_back && move_took_part(o->cont, m->target_id, o->ref.map_ver)))
+	if (o->dispensable || (o->went_back && move_took_part(o->cont, m, o->ref.map_ver)))
 		return false;
 	return m->behind || o->lost;
 }
@@ -215,7 +214,7 @@ collect(struct dtx_svc *svc, struct orphan *o, uint32_t map_ver, enum fate *ret_
 			continue;
 		if (cont->pool->map_ver != map_ver)
 			return -DER_AGAIN;
-		t = pool_map_target_find(cont->pool->map, m->target_id);
+		t = place_record(cont->pool->map, m);
 		if (!dtx_takes_part(m)) {
 			one = fate_without(&t, &o->ref);
 			dtx_absence_cover(svc, cont->pool, &t, o->ref.epoch);
@@ -305,7 +304,8 @@ static bool
 may_decide(const struct dtx_svc *svc, struct orphan *o, bool instead)
 {
 	for (uint32_t i = 0; instead && i < o->group.shape.group_size; i++)
-		if (dtx_is_self(svc, o->cont, o->group.members[i].target_id))
+		if (!o->group.members[i].absent &&
+		    dtx_is_self(svc, o->cont, o->group.members[i].target_id))
 			o->leader = i;
 	return o->leader != PLACE_NONE &&
 	       dtx_is_self(svc, o->cont, o->group.members[o->leader].target_id);

@@ -58,7 +58,7 @@ keep_past(struct dtx_svc *svc, struct cont_shard *cont, const struct vos_dtx_ref
 }
 
 /* What the leader is told. */
-static int
+static int co_fn
 kept(struct dtx_svc *svc, struct cont_shard *cont, const struct obj_head *head, uint32_t map_ver,
      int rc, const struct vos_conflict *conflict, uint64_t *ret_clock)
 {
@@ -82,7 +82,7 @@ kept(struct dtx_svc *svc, struct cont_shard *cont, const struct obj_head *head, 
 	case -DER_STALE: /* a late copy: nobody waits for its answer */
 		return -DER_AGAIN;
 	case -DER_INVAL: /* what does not fit here may have been punched while we were away */
-		return dtx_self_of(svc, cont->pool, NULL) == DTX_SELF_LIVE ? rc : -DER_AGAIN;
+		return dtx_is_current(svc, cont, head->oid, head->shard) ? rc : -DER_AGAIN;
 	case -DER_CSUM:
 		return dtx_mend(svc, cont->pool->uuid, cont->uuid, head->oid, head->shard)
 			   ? -DER_AGAIN
@@ -173,6 +173,7 @@ struct found {
 	bool all;           /* those too, but nobody is to be asked about them */
 	struct dtx_ref refs[ASK_NR];
 	uint32_t leaders[ASK_NR];
+	bool stale[ASK_NR];
 	bool emptied[ASK_NR]; /* leader_is_emptied() */
 };
 
@@ -187,9 +188,9 @@ only_here(const struct vos_dtx_info *info)
 }
 
 static bool
-is_stale(const struct vos_dtx_info *info, uint32_t stale_ver)
+is_stale(const struct cont_shard *cont, const struct vos_dtx_info *info, uint32_t stale_ver)
 {
-	return info->ref.map_ver < stale_ver && !only_here(info);
+	return (info->ref.map_ver < stale_ver && !only_here(info)) || dtx_in_gap(cont, info);
 }
 
 /* "Forgotten" means "committed" only of intents by this map or a newer one. */
@@ -200,6 +201,14 @@ stale_ver(struct dtx_svc *svc, const struct cont_shard *cont)
 	enum dtx_self self = dtx_self_of(svc, cont->pool, &up_ver);
 
 	return self == DTX_SELF_LIVE ? 0 : self == DTX_SELF_BEHIND ? up_ver : UINT32_MAX;
+}
+
+/* In any of its groups. */
+static bool
+is_behind(struct dtx_svc *svc, const struct cont_shard *cont)
+{
+	return dtx_self_of(svc, cont->pool, NULL) != DTX_SELF_AWAY &&
+	       !dtx_is_whole(svc, cont->pool);
 }
 
 static bool
@@ -233,7 +242,7 @@ static int
 found_add(const struct vos_dtx_info *info, void *arg)
 {
 	struct found *f = arg;
-	bool stale = is_stale(info, f->stale_ver);
+	bool stale = is_stale(f->cont, info, f->stale_ver);
 
 	if (f->nr == ASK_NR)
 		return 1;
@@ -241,6 +250,7 @@ found_add(const struct vos_dtx_info *info, void *arg)
 	    (stale && !f->all) || !is_about(info, f->oid))
 		return 0;
 	f->leaders[f->nr] = stale ? PLACE_NONE : dtx_decider(f->cont, info);
+	f->stale[f->nr] = stale;
 	f->emptied[f->nr] = leader_is_emptied(f->cont, info, f->leaders[f->nr]);
 	f->refs[f->nr++] = dtx_wire_ref(&info->ref);
 	return 0;
@@ -329,9 +339,8 @@ dtx_is_stale(struct dtx_svc *svc, const struct cont_shard *cont, struct vos_cont
 {
 	struct found f;
 
-	return dtx_self_of(svc, cont->pool, NULL) == DTX_SELF_BEHIND &&
-	       ref->map_ver < stale_ver(svc, cont) && find_one(svc, cont, vos, &ref->id, &f) == 0 &&
-	       f.nr > 0 && f.leaders[0] == PLACE_NONE;
+	return is_behind(svc, cont) && find_one(svc, cont, vos, &ref->id, &f) == 0 && f.nr > 0 &&
+	       f.leaders[0] == PLACE_NONE && (ref->map_ver < f.stale_ver || f.stale[0]);
 }
 
 int co_fn
@@ -440,7 +449,8 @@ ask_older(struct dtx_svc *svc, struct cont_shard *cont, const daos_obj_id_t *oid
 struct left {
 	const daos_obj_id_t *oid;
 	uint64_t epoch;
-	uint32_t stale_ver; /* as in struct found */
+	const struct cont_shard *behind; /* not NULL: its stale intents do not count */
+	uint32_t stale_ver;              /* as in struct found */
 	bool any;
 };
 
@@ -450,7 +460,7 @@ left_see(const struct vos_dtx_info *info, void *arg)
 	struct left *left = arg;
 
 	left->any = info->ref.epoch <= left->epoch && is_about(info, left->oid) &&
-		    !is_stale(info, left->stale_ver);
+		    (left->behind == NULL || !is_stale(left->behind, info, left->stale_ver));
 	return left->any ? 1 : 0;
 }
 
@@ -458,10 +468,11 @@ static int co_fn
 left_below(struct dtx_svc *svc, const struct cont_shard *cont, struct vos_cont *vos,
 	   struct left *left)
 {
-	bool behind = dtx_self_of(svc, cont->pool, NULL) == DTX_SELF_BEHIND;
+	bool behind = is_behind(svc, cont);
 	struct vos_dtx_id after = {{0}};
 
-	left->stale_ver = left->oid == NULL && behind ? stale_ver(svc, cont) : 0;
+	left->behind = left->oid == NULL && behind ? cont : NULL;
+	left->stale_ver = stale_ver(svc, cont);
 	left->any = vos_dtx_oldest(vos) <= left->epoch;
 	if (!left->any || (left->oid == NULL && !behind))
 		return 0;

@@ -57,13 +57,14 @@ apply_target_back(struct ap *a)
 	if (rc != 0)
 		return rc;
 	t->blank = t->blank && !t->failed;
-	t->failed = false;
+	for (struct st_target *record = t; record < st_records_end(pool); record++)
+		record->failed &= record->id != t->id;
 	if (t->state == TGT_ST_DOWN) {
 		state_rank_up(a->st, state_rank(a->st, t->rank), 0);
 	} else {
 		state_map_changed(a->st, pool);
 		/* A rank reports all of its targets that resync at once. */
-		for (struct st_target *o = pool->targets; o < pool->targets + pool->target_nr; o++)
+		for (struct st_target *o = pool->targets; o < st_records_end(pool); o++)
 			if (o == t || (o->rank == t->rank && o->state == TGT_ST_UP))
 				o->up_ver = pool->map_version;
 		state_move_plan(a->st, pool, false);

@@ -4,6 +4,8 @@
  */
 #define LOG_FACILITY "mgmt"
 
+#include <string.h>
+
 #include "server/mgmt/apply/apply.h"
 #include "server/mgmt/state/state_cost.h"
 
@@ -33,7 +35,7 @@ retire(struct state *st, struct st_pool *pool, const struct target_set *set, uin
 	/* The snapshots of releases without that feature have no such field. */
 	bool excluded = op == TARGETS_EXCLUDE && (st->features & FEAT_LAST_COPIES) != 0;
 
-	for (struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
+	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		if (!target_set_has(set, t))
 			continue;
 		t->retire = yes;
@@ -59,7 +61,7 @@ exclude(struct ap *a, struct st_pool *pool, const struct target_set *set, bool f
 	bool any = false;
 	int rc = 0;
 
-	for (uint32_t i = 0; i < pool->target_nr; i++) {
+	for (uint32_t i = 0; i < st_record_nr(pool); i++) {
 		struct st_target *t = &pool->targets[i];
 		bool gone = u32s_has(a->cmd->ranks, (uint32_t)a->cmd->n_ranks, t->rank);
 
@@ -71,7 +73,7 @@ exclude(struct ap *a, struct st_pool *pool, const struct target_set *set, bool f
 		rc = -DER_RF;
 	else if (any)
 		state_targets_abandon(a->st, pool, &dead, force);
-	for (struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
+	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		t->marked = false;
 		if (force && t->former && t->recalled == 0 && target_set_has(set, t))
 			st_target_forget_copy(t);
@@ -88,8 +90,10 @@ rank_add(struct st_pool *pool, const struct st_rank *rank)
 	for (; pos > 0 && pool->ranks[pos - 1] > rank->rank; pos--)
 		pool->ranks[pos] = pool->ranks[pos - 1];
 	pool->ranks[pos] = rank->rank;
-	pool->targets = must(
-	    mem_realloc(pool->targets, pool->target_nr + rank->target_nr, sizeof(*pool->targets)));
+	pool->targets = must(mem_realloc(pool->targets, st_record_nr(pool) + rank->target_nr,
+					 sizeof(*pool->targets)));
+	memmove(pool->targets + pool->target_nr + rank->target_nr, pool->targets + pool->target_nr,
+		pool->gap_nr * sizeof(*pool->targets));
 	for (uint32_t i = 0; i < rank->target_nr; i++)
 		pool->targets[pool->target_nr++] = (struct st_target){
 		    .id = pool->target_id_next++,
@@ -197,7 +201,7 @@ apply_targets_leave(struct ap *a)
 		return -DER_NONEXIST;
 	if (!state_may_leave(a->st, pool))
 		return -DER_RF;
-	for (uint32_t i = 0; i < pool->target_nr; i++) {
+	for (uint32_t i = 0; i < st_record_nr(pool); i++) {
 		struct st_target *t = &pool->targets[i];
 
 		t->marked = st_target_waited_for(t) && t->down_ms <= a->cmd->number;
@@ -205,7 +209,7 @@ apply_targets_leave(struct ap *a)
 	}
 	if (any)
 		state_targets_leave(a->st, pool, &overdue);
-	for (uint32_t i = 0; i < pool->target_nr; i++)
+	for (uint32_t i = 0; i < st_record_nr(pool); i++)
 		pool->targets[i].marked = false;
 	return any ? 0 : -DER_ALREADY;
 }
@@ -240,6 +244,10 @@ apply_move_step(struct ap *a)
 		state_move_fail(a->st, pool, a->cmd->rc);
 		return 0;
 	}
+	if (step->n_held > 0)
+		return state_move_hold(a->st, pool, step->held, (uint32_t)step->n_held);
+	if (step->part_end != 0)
+		return state_move_narrow(a->st, pool, step->part_end);
 	if (step->bytes >= pool->move.bytes) { /* an engine that restarts forgets its counts */
 		pool->move.obj_nr = step->obj_nr;
 		pool->move.rec_nr = step->rec_nr;

@@ -8,6 +8,7 @@
 
 #include "server/mgmt/apply/apply.h"
 #include "server/mgmt/state/prop.h"
+#include "server/mgmt/state/state_move.h"
 
 /* It has only attributes (client/s3_keys). */
 static bool
@@ -62,5 +63,7 @@ apply_pool_upgrade(struct ap *a)
 	pool->features |= a->cmd->features;
 	pool->map_version++;
 	pool->changed_at = ++a->st->sys_version;
+	if ((a->cmd->features & FEAT_GROUP_RECOVERY) != 0)
+		state_move_plan(a->st, pool, false);
 	return 0;
 }

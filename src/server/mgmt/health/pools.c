@@ -14,7 +14,7 @@ serves(const struct health *h, uint32_t rank)
 static bool
 is_degraded(const struct health *h, const struct st_pool *pool)
 {
-	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
+	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if (t->role == TGT_ROLE_IN &&
 		    (t->state != TGT_ST_UPIN || t->failed || !serves(h, t->rank)))
 			return true;
@@ -24,7 +24,7 @@ is_degraded(const struct health *h, const struct st_pool *pool)
 static bool
 is_busy(const struct st_pool *pool)
 {
-	for (uint32_t i = 0; i < pool->target_nr; i++)
+	for (uint32_t i = 0; i < st_record_nr(pool); i++)
 		if (pool->targets[i].state == TGT_ST_UP)
 			return true;
 	return state_move_has_goal(pool) || state_move_phase(pool) == MOVE_PURGE;
@@ -66,11 +66,11 @@ unused_targets(struct health *h, const struct st_pool *pool)
 static const struct st_target *
 awaited_of(const struct health *h, const struct st_pool *pool)
 {
-	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
+	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if ((t->needed && t->state == TGT_ST_DOWN) ||
 		    (t->role == TGT_ROLE_IN && t->state == TGT_ST_UPIN && !serves(h, t->rank)))
 			return t;
-	return state_move_waits_for(pool);
+	return state_move_awaited(pool);
 }
 
 /* A rebuild does not replace targets that may have the only good copy of something. */

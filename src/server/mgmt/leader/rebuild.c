@@ -10,6 +10,7 @@
 #define LOG_FACILITY "mgmt"
 
 #include <daos_errno.h>
+#include <sys/param.h>
 
 #include "base/err.h"
 #include "base/log.h"
@@ -26,8 +27,10 @@ enum {
 	POLL_CALL_MAX_MS = 32000,
 	SHORT_ROUND_MS = 1000, /* after a round of copying this short, the last one follows */
 	SWITCH_MS = 5000,      /* at least: the last round is given up after it */
-	RATE_MIN_MS = 2000,    /* of copying, before the time left is estimated */
-	RATE_MS = 15000,       /* the rate is that of the last one to two such periods */
+	PART_NR = 8,   /* a large rebuild has about so many parts, and one more for each margin */
+	HELD_NR = 256, /* groups that one command holds back */
+	RATE_MIN_MS = 2000, /* of copying, before the time left is estimated */
+	RATE_MS = 15000,    /* the rate is that of the last one to two such periods */
 };
 #define NS_PER_MS 1000000ull
 
@@ -52,6 +55,8 @@ struct driver {
 	uint32_t begin_ver; /* of the rebuild that the following is about */
 	struct ms_progress progress;
 	uint32_t width;
+	uint64_t whole_work;        /* the most that the sources have counted */
+	uint64_t later_work;        /* of the parts after the present one */
 	struct sample older, newer; /* by this map version */
 };
 
@@ -65,8 +70,10 @@ struct poll {
 	uint32_t width;
 	bool all_counted;         /* the sources have said what the first round will copy: */
 	uint64_t work, work_done; /* in units of move_work() */
-	uint64_t stored_work;     /* of the targets in role IN that answered, */
-	uint32_t stored_nr;       /* which are so many */
+	uint64_t margin_work[MAP_MARGIN_NR];
+	uint32_t held[HELD_NR], held_nr;
+	uint64_t stored_work; /* of the targets in role IN that answered, */
+	uint32_t stored_nr;   /* which are so many */
 };
 
 static struct driver *
@@ -181,6 +188,10 @@ poll_add(struct poll *poll, const struct st_pool *pool, const struct st_target *
 	if (says->map_version == pool->map_version) {
 		poll->work += says->move_counted ? says->move_work : 0;
 		poll->work_done += says->move_work_done;
+		for (size_t i = 0; i < says->n_move_margin_work && i < MAP_MARGIN_NR; i++)
+			poll->margin_work[i] += says->move_margin_work[i];
+		for (size_t i = 0; i < says->n_move_held && poll->held_nr < HELD_NR; i++)
+			poll->held[poll->held_nr++] = says->move_held[i];
 	}
 	if (t->state == TGT_ST_UPIN && t->role == TGT_ROLE_IN) {
 		poll->stored_work +=
@@ -266,12 +277,12 @@ poll_targets(struct driver *d, const struct st_pool *pool, struct poll *ret_poll
 /* Of the first round, or of the resync of empty targets, which are taken to get as much as the
  * others have on average. 0: not known. */
 static uint64_t
-work_expected(const struct st_pool *pool, const struct poll *poll)
+work_expected(const struct driver *d, const struct st_pool *pool, const struct poll *poll)
 {
 	uint32_t blank_nr = 0;
 
 	if (state_move_phase(pool) == MOVE_COPY)
-		return poll->all_counted ? poll->work : 0;
+		return poll->all_counted ? poll->work + d->later_work : 0;
 	for (uint32_t i = 0; i < pool->target_nr; i++)
 		blank_nr += pool->targets[i].state == TGT_ST_UP && pool->targets[i].blank;
 	return poll->stored_nr != 0 ? poll->stored_work / poll->stored_nr * blank_nr : 0;
@@ -301,27 +312,37 @@ seconds_left(struct driver *d, uint64_t work, uint64_t done)
 
 /* --- phases --- */
 
+static int co_fn
+step_commit(struct driver *d, Ms__MoveStep *msg, int failed)
+{
+	Ms__Cmd cmd;
+	int rc;
+
+	msg->map_version = d->map_ver;
+	ms_cmd_start(d->mgmt, &cmd, MS_CMD_MOVE_STEP);
+	cmd.pool = msg_uuid(d->pool);
+	cmd.step = msg;
+	cmd.rc = failed;
+	rc = ms_commit(d->mgmt, &cmd, NULL);
+	if (rc == 0)
+		ms_map_spread(d->mgmt, d->pool);
+	return rc;
+}
+
 static void co_fn
 step(struct driver *d, uint32_t next, uint64_t copied_to, int failed)
 {
 	Ms__MoveStep msg = MS__MOVE_STEP__INIT;
 	const struct st_pool *pool;
-	Ms__Cmd cmd;
 
-	msg.map_version = d->map_ver;
 	msg.phase = next;
 	msg.copied_to = copied_to;
 	msg.obj_nr = d->progress.obj_nr;
 	msg.rec_nr = d->progress.rec_nr;
 	msg.bytes = d->progress.bytes;
 	msg.width = d->width;
-	ms_cmd_start(d->mgmt, &cmd, MS_CMD_MOVE_STEP);
-	cmd.pool = msg_uuid(d->pool);
-	cmd.step = &msg;
-	cmd.rc = failed;
-	if (ms_commit(d->mgmt, &cmd, NULL) != 0)
+	if (step_commit(d, &msg, failed) != 0)
 		return;
-	ms_map_spread(d->mgmt, d->pool);
 	pool = state_pool(d->mgmt->st, d->pool);
 	if (failed != 0 && pool != NULL && pool->move.status == 0)
 		log_note("pool " UUID_F ": the extension goes on in smaller parts",
@@ -390,8 +411,53 @@ advance(struct driver *d, const struct st_pool *pool, const struct poll *poll)
 	} else if (poll->all_done && phase == MOVE_COPY) {
 		round_ended(d, poll, took_ms);
 	} else if (poll->all_done) {
+		d->round_ms = 0;
 		step(d, MOVE_PURGE, 0, 0);
 	}
+}
+
+/* The map_part_key() at which the next part ends, or 0 if all the rest moves at once. Each part
+ * costs scans of all objects, so less than an eighth of one target is not divided. */
+static uint32_t
+part_choose(struct driver *d, const struct st_pool *pool, const struct poll *poll)
+{
+	uint64_t least =
+	    (pool->scm_bytes + pool->nvme_bytes) * pool->rank_nr / pool->target_nr / PART_NR;
+	uint32_t margin = pool->move.part_end / MAP_PART_NR, from, end;
+	uint64_t nr;
+
+	d->whole_work = MAX(d->whole_work, poll->work);
+	d->later_work = 0;
+	while (margin < MAP_MARGIN_NR && poll->margin_work[margin] == 0)
+		margin++;
+	if (margin >= MAP_MARGIN_NR || poll->work <= least)
+		return 0;
+	nr = 1 + poll->margin_work[margin] / (MAX(least, d->whole_work / PART_NR) + 1);
+	d->later_work = poll->work - poll->margin_work[margin] / nr;
+	from = MAX(pool->move.part_end, margin * MAP_PART_NR);
+	end = (margin + 1) * MAP_PART_NR;
+	return d->later_work == 0 ? 0 : from + (uint32_t)((end - from + nr - 1) / nr);
+}
+
+/* Before a round begins, its goal may shrink. Returns whether this has yielded for that. */
+static bool co_fn
+goal_shrink(struct driver *d, const struct st_pool *pool, struct poll *poll)
+{
+	Ms__MoveStep msg = MS__MOVE_STEP__INIT;
+
+	if (poll->held_nr > 0 && state_move_may_hold(pool)) {
+		msg.held = poll->held;
+		msg.n_held = poll->held_nr;
+	} else if (poll->all_ready && d->start_ver != d->map_ver && state_move_divisible(pool)) {
+		msg.part_end = part_choose(d, pool, poll);
+	}
+	if (msg.n_held == 0 && msg.part_end == 0)
+		return false;
+	if (step_commit(d, &msg, 0) == 0 && msg.n_held > 0)
+		log_warn("pool " UUID_F ": some objects are not rebuilt, because only ranks that "
+			 "are down can decide their transactions",
+			 UUID_P(d->pool));
+	return true;
 }
 
 /* Returns whether the targets wait for the next poll. */
@@ -403,7 +469,7 @@ drive_once(struct driver *d, const struct st_pool *pool)
 	if (d->begin_ver != pool->move.begin_ver) {
 		d->begin_ver = pool->move.begin_ver;
 		d->progress = (struct ms_progress){0};
-		d->round_ms = 0;
+		d->round_ms = d->whole_work = d->later_work = 0;
 		d->switch_ms = SWITCH_MS;
 	}
 	if (d->map_ver != pool->map_version) {
@@ -418,8 +484,10 @@ drive_once(struct driver *d, const struct st_pool *pool)
 	if (pool == NULL || pool->map_version != d->map_ver)
 		return false;
 	d->progress = poll.progress;
-	d->progress.seconds_left = seconds_left(d, work_expected(pool, &poll), poll.work_done);
+	d->progress.seconds_left = seconds_left(d, work_expected(d, pool, &poll), poll.work_done);
 	d->width = poll.width;
+	if (goal_shrink(d, pool, &poll))
+		return false;
 	if (poll.all_ready && !poll.all_done && d->start_ver != d->map_ver) {
 		d->start_ver = d->map_ver;
 		d->start_clock = poll.ready_clock;

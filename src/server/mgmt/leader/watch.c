@@ -371,9 +371,12 @@ svc_caught_up(struct mgmt *mgmt, struct ms_req *req)
 	cmd.incarnation = msg->incarnation;
 	cmd.pool = msg->pool;
 	cmd.number = msg->up_ver;
+	cmd.state = msg->blocked;
 	rc = ms_commit(mgmt, &cmd, NULL);
 	if (rc == 0) {
-		log_note("rank %u has finished its resync", msg->rank);
+		log_note("rank %u %s", msg->rank,
+			 msg->blocked ? "cannot resync before a transaction is decided"
+				      : "has finished its resync");
 		ms_map_spread(mgmt, pool);
 	}
 	return rc;

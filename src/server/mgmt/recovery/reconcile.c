@@ -15,6 +15,7 @@
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/quota/limits.h"
 #include "server/mgmt/state/state_move.h"
+#include "server/mgmt/state/state_rule.h"
 
 enum {
 	MAP_VERSION_LEAP = 1000,
@@ -75,6 +76,9 @@ target_of(const Mgmt__Target *run, uint32_t n, const struct st_pool *pool, uint6
 	else if (run->goal != TGT_ROLE_IN && run->goal != TGT_ROLE_NEW)
 		t.leave = run->goal;
 	t.id = run->id + n;
+	t.gap = run->gap;
+	t.waits = false;
+	t.judged_fseq = 0;
 	t.rank = run->rank;
 	t.index = run->index + n;
 	t.state = run->state;
@@ -112,6 +116,8 @@ members_take(const struct state *st, struct st_pool *pool, const Mgmt__PoolMap *
 			return -DER_NONEXIST;
 	for (size_t i = 0; i < map->n_targets; i++)
 		nr += map->targets[i]->more + 1;
+	for (size_t i = 0; i < map->n_gaps; i++)
+		nr += map->gaps[i]->more + 1;
 	targets = mem_calloc(nr + 1, sizeof(*targets));
 	ranks = mem_calloc(map->n_ranks + 1, sizeof(*ranks));
 	if (targets == NULL || ranks == NULL) {
@@ -123,6 +129,10 @@ members_take(const struct state *st, struct st_pool *pool, const Mgmt__PoolMap *
 	for (size_t i = 0; i < map->n_targets; i++)
 		for (uint32_t k = 0; k <= map->targets[i]->more; k++)
 			targets[nr++] = target_of(map->targets[i], k, pool, st->now_ms);
+	pool->gap_nr = 0;
+	for (size_t i = 0; i < map->n_gaps; i++)
+		for (uint32_t k = 0; k <= map->gaps[i]->more; k++)
+			targets[nr + pool->gap_nr++] = target_of(map->gaps[i], k, pool, st->now_ms);
 	for (size_t i = 0; i < map->n_ranks; i++)
 		ranks[i] = map->ranks[i]->rank;
 	qsort(ranks, map->n_ranks, sizeof(*ranks), rank_compare);
@@ -134,7 +144,7 @@ members_take(const struct state *st, struct st_pool *pool, const Mgmt__PoolMap *
 	pool->rank_nr = (uint32_t)map->n_ranks;
 	if (nr > 0 && targets[nr - 1].id >= pool->target_id_next)
 		pool->target_id_next = targets[nr - 1].id + 1;
-	return 0;
+	return state_rules_load(pool, map->rules, map->n_rules);
 }
 
 /* The record of what was lost is gone with the service. */

@@ -63,7 +63,9 @@ target_msg(const struct st_target *t, Mgmt__Target *m)
 	m->out_seq = t->out_seq;
 	m->in_seq = t->in_seq;
 	m->goal = t->goal == t->role ? m->role : t->goal;
-	m->copy = st_target_copy(t) | (t->overtakes ? TGT_COPY_OVERTAKES : 0);
+	m->copy = st_target_copy(t) | (t->overtakes ? TGT_COPY_OVERTAKES : 0) |
+		  (t->waits ? TGT_COPY_WAITS : 0);
+	m->gap = t->gap;
 	m->failed = t->failed;
 }
 
@@ -92,6 +94,27 @@ rank_hash(const struct st_rank *rank)
 			    : hash_bytes(rank->uri, strlen(rank->uri),
 					 hash_bytes(rank->fault_domain, strlen(rank->fault_domain),
 						    rank->target_nr));
+}
+
+static bool
+rules_add(struct arena *a, const struct st_pool *pool, Mgmt__PoolMap *m)
+{
+	Mgmt__Target *runs = arena_alloc(a, (pool->gap_nr + 1) * sizeof(*runs));
+
+	m->gaps = arena_alloc(a, (pool->gap_nr + 1) * sizeof(Mgmt__Target *));
+	m->rules = arena_dup(a, pool->rules, pool->rule_nr * sizeof(*pool->rules));
+	if (runs == NULL || m->gaps == NULL || m->rules == NULL)
+		return false;
+	m->n_rules = (size_t)pool->rule_nr * MAP_RULE_WORDS;
+	m->drops_rules = state_move_drops_rules(pool);
+	for (uint32_t i = pool->target_nr; i < st_record_nr(pool); i++) {
+		Mgmt__Target *next = &runs[m->n_gaps];
+
+		target_msg(&pool->targets[i], next);
+		if (m->n_gaps == 0 || !map_run_extend(next - 1, next))
+			m->gaps[m->n_gaps++] = next;
+	}
+	return true;
 }
 
 /* Without targets and ranks. */
@@ -141,7 +164,8 @@ header_msg(struct arena *a, const struct st_pool *pool)
 	m->goal_rest = pool->move.goal_rest;
 	m->partial_node_fac = pool->move.partial_fac[false];
 	m->partial_rank_fac = pool->move.partial_fac[true];
-	return m->pool_uuid.data != NULL ? m : NULL;
+	return m->pool_uuid.data != NULL && (pool->rule_nr == 0 || rules_add(a, pool, m)) ? m
+											  : NULL;
 }
 
 /* --- logs --- */
@@ -344,7 +368,7 @@ ms_map_push_msg(struct mgmt *mgmt, struct arena *a, const struct st_pool *pool,
 	/* Too large for a request: an empty difference to this very version makes engines fetch it.
 	 */
 	if (mgmt__pool_map__get_packed_size(map) > PUSH_BYTES_MAX) {
-		map->n_targets = map->n_ranks = 0;
+		map->n_targets = map->n_ranks = map->n_gaps = map->n_rules = 0;
 		map->base_version = map->version;
 	}
 	msg->pool_map.data = arena_alloc(a, mgmt__pool_map__get_packed_size(map));

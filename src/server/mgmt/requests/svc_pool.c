@@ -594,12 +594,12 @@ query_rebuild(struct mgmt *mgmt, struct arena *a, const struct st_pool *pool,
 	      Mgmt__PoolQueryRep *rep)
 {
 	struct ms_progress done = ms_rebuild_progress(mgmt, pool);
-	const struct st_target *missing = state_move_waits_for(pool);
+	const struct st_target *missing = state_move_awaited(pool);
 	uint64_t now_ms = env_real_ns(xs_env(mgmt->xs)) / 1000000;
 	bool busy = state_move_has_goal(pool) || state_move_phase(pool) == MOVE_PURGE;
 	bool resynced;
 
-	for (uint32_t i = 0; i < pool->target_nr; i++) {
+	for (uint32_t i = 0; i < st_record_nr(pool); i++) {
 		const struct st_target *t = &pool->targets[i];
 
 		busy |= t->state == TGT_ST_UP;

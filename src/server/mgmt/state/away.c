@@ -169,7 +169,7 @@ can_do_without(const struct state *st, const struct st_pool *pool, const uint32_
 static bool
 others_run(const struct st_pool *pool, uint32_t rank)
 {
-	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
+	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if (t->rank != rank && target_member(t) && t->state != TGT_ST_DOWN)
 			return true;
 	return false;
@@ -229,6 +229,9 @@ state_resync_again(struct st_pool *pool, uint32_t rank)
 	for (struct st_target *t = span.first; t < span.end; t++)
 		if (target_behind(t))
 			t->up_ver = pool->map_version;
+	for (struct st_target *t = pool->targets + pool->target_nr; t < st_records_end(pool); t++)
+		if (t->rank == rank && target_behind(t))
+			t->up_ver = pool->map_version;
 }
 
 /* All who went before that target lack what it lacks. Who is catching up begins again. */
@@ -236,10 +239,11 @@ static void
 share_lack(struct st_pool *pool, const struct st_target *later)
 {
 	/* The rank's previous target has just done the same. */
-	if (later->index > 0 && target_away(later - 1) && later[-1].fseq == pool->map_version &&
-	    later->fseq == pool->map_version && later[-1].lacks_from == later->lacks_from)
+	if (later->gap == 0 && later->index > 0 && target_away(later - 1) &&
+	    later[-1].fseq == pool->map_version && later->fseq == pool->map_version &&
+	    later[-1].lacks_from == later->lacks_from)
 		return;
-	for (uint32_t i = 0; i < pool->target_nr; i++) {
+	for (uint32_t i = 0; i < st_record_nr(pool); i++) {
 		struct st_target *t = &pool->targets[i];
 
 		if (!target_away(t) || t->fseq >= later->fseq || t->lacks_from <= later->lacks_from)
@@ -293,7 +297,7 @@ state_rank_down(struct state *st, const struct st_rank *rank, uint64_t lacks_fro
 		pool->map_version++;
 		pool->changed_at = nr == 0 ? ++st->sys_version : st->sys_version;
 		nr++;
-		for (k = 0; k < pool->target_nr; k++) {
+		for (k = 0; k < st_record_nr(pool); k++) {
 			struct st_target *t = &pool->targets[k];
 
 			if (t->rank == rank->rank && target_may_go(t))
@@ -310,7 +314,7 @@ can_resync(const struct st_pool *pool, uint32_t rank, const uint32_t *absent, ui
 {
 	bool any = false;
 
-	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
+	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		if (t->rank == rank || t->state != TGT_ST_UPIN || !map_role_has_shards(t->role))
 			continue;
 		if (t->failed || u32s_has(absent, absent_nr, t->rank))
@@ -332,7 +336,7 @@ state_rank_doubt(struct state *st, const struct st_rank *rank, uint64_t lacks_fr
 		    !can_resync(pool, rank->rank, absent, absent_nr))
 			continue;
 		state_map_changed(st, pool);
-		for (uint32_t k = 0; k < pool->target_nr; k++)
+		for (uint32_t k = 0; k < st_record_nr(pool); k++)
 			if (pool->targets[k].rank == rank->rank && target_in(&pool->targets[k]))
 				go_down(st, pool, &pool->targets[k], lacks_from, unsure);
 	}
@@ -348,12 +352,18 @@ void
 state_target_failed(struct state *st, struct st_pool *pool, struct st_target *t,
 		    uint64_t lacks_from)
 {
+	bool goes = may_go(st, pool, t->rank);
+
 	if (!state_target_may_fail(st, pool, t))
 		return;
 	state_map_changed(st, pool);
-	t->failed = true;
-	if (target_may_go(t) && may_go(st, pool, t->rank))
-		go_down(st, pool, t, lacks_from, false);
+	for (struct st_target *record = t; record < st_records_end(pool); record++) {
+		if (record->id != t->id)
+			continue;
+		record->failed = true;
+		if (goes && target_may_go(record))
+			go_down(st, pool, record, lacks_from, false);
+	}
 	state_move_plan(st, pool, false);
 }
 
@@ -364,7 +374,7 @@ state_rank_restarted(struct state *st, const struct st_rank *rank)
 		struct st_pool *pool = st->pools.v[i];
 		bool any = false;
 
-		for (uint32_t k = 0; k < pool->target_nr; k++) {
+		for (uint32_t k = 0; k < st_record_nr(pool); k++) {
 			struct st_target *t = &pool->targets[k];
 
 			if (t->rank == rank->rank)
@@ -398,7 +408,7 @@ state_rank_up(struct state *st, const struct st_rank *rank, uint64_t whole_to)
 		pool->map_version++;
 		pool->changed_at = nr == 0 ? ++st->sys_version : st->sys_version;
 		nr++;
-		for (k = 0; k < pool->target_nr; k++) {
+		for (k = 0; k < st_record_nr(pool); k++) {
 			struct st_target *t = &pool->targets[k];
 
 			if (t->rank != rank->rank || !target_down(t))
@@ -488,7 +498,7 @@ state_target_may_anew(const struct state *st, const struct st_pool *pool, uint32
 	    units(st, pool, target_away, rank, false) > borne(st, pool))
 		return -DER_BUSY;
 	/* What is DOWN comes back with all it has, this one does not. */
-	for (uint32_t i = 0; i < pool->target_nr; i++) {
+	for (uint32_t i = 0; i < st_record_nr(pool); i++) {
 		const struct st_target *t = &pool->targets[i];
 
 		if (t->rank != rank ? target_away(t) && !target_behind(t)
@@ -514,7 +524,7 @@ static bool
 awaits_kept(const struct st_pool *pool, const struct st_target *t)
 {
 	for (const struct st_target *o = pool->targets;
-	     t->role == TGT_ROLE_PARTIAL && o < pool->targets + pool->target_nr; o++)
+	     t->role == TGT_ROLE_PARTIAL && o < st_records_end(pool); o++)
 		if (o->role == TGT_ROLE_PARTIAL && o->state == TGT_ST_DOWN &&
 		    o->out_seq == t->out_seq && o->fseq > t->fseq)
 			return true;
@@ -527,27 +537,27 @@ state_rank_caught_up(struct state *st, struct st_pool *pool, uint32_t rank, uint
 	uint32_t nr = 0, last_fseq = 0;
 	uint32_t i;
 
-	for (i = 0; i < pool->target_nr; i++) {
+	for (i = 0; i < st_record_nr(pool); i++) {
 		const struct st_target *t = &pool->targets[i];
 
 		if (t->rank != rank || (t->state == TGT_ST_DOWN && t->failed) || t->given_up)
 			continue;
 		if (target_down(t) || (target_away(t) && t->up_ver != up_ver))
 			return -DER_STALE;
-		nr += target_away(t);
-		if (target_away(t) && t->fseq > last_fseq)
+		nr += target_away(t) && !t->waits;
+		if (target_away(t) && !t->waits && t->fseq > last_fseq)
 			last_fseq = t->fseq;
 	}
 	if (nr == 0)
 		return 0; /* a repetition */
 	pool->map_version++;
 	pool->changed_at = ++st->sys_version;
-	for (i = 0; i < pool->target_nr; i++) {
+	for (i = 0; i < st_record_nr(pool); i++) {
 		struct st_target *t = &pool->targets[i];
 
 		if (t->rank != rank || !target_behind(t) || t->given_up)
 			continue;
-		if (t->fseq < last_fseq) {
+		if (t->fseq < last_fseq || t->waits) {
 			t->up_ver = pool->map_version; /* a repetition does not speak for it */
 			continue;
 		}
@@ -557,6 +567,7 @@ state_rank_caught_up(struct state *st, struct st_pool *pool, uint32_t rank, uint
 		if (!awaits_kept(pool, t))
 			st_target_forget_copy(t);
 	}
+	state_turns_wake(pool, last_fseq);
 	state_move_plan(st, pool, false);
 	return 0;
 }

@@ -57,6 +57,16 @@ path_compare(const void *a, const void *b)
 	return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
 
+static bool
+gap_passes(const struct st_pool *pool, uint32_t rank,
+	   bool (*test)(const void *arg, const struct st_target *t), const void *arg)
+{
+	for (uint32_t i = pool->target_nr; i < st_record_nr(pool); i++)
+		if (pool->targets[i].rank == rank && test(arg, &pool->targets[i]))
+			return true;
+	return false;
+}
+
 uint32_t
 state_census(const struct state *st, const struct st_pool *pool, enum census_unit unit,
 	     bool (*test)(const void *arg, const struct st_target *t), const void *arg)
@@ -71,7 +81,8 @@ state_census(const struct state *st, const struct st_pool *pool, enum census_uni
 		const struct st_target *t = &pool->targets[i];
 		const char *path;
 
-		if (t->rank == last_rank || !test(arg, t))
+		if (t->rank == last_rank ||
+		    !(test(arg, t) || (t->index == 0 && gap_passes(pool, t->rank, test, arg))))
 			continue;
 		last_rank = t->rank;
 		path = state_rank(st, t->rank)->fault_domain;

@@ -19,6 +19,7 @@
 #include "server/mgmt/state/snapshot_format.h"
 #include "server/mgmt/state/state.h"
 #include "server/mgmt/state/state_fence.h"
+#include "server/mgmt/state/state_rule.h"
 
 /* --- writing --------------------------------------------------------------------------------- */
 
@@ -128,6 +129,7 @@ move_msg(const struct st_move *move)
 	m.rest = move->rest;
 	m.goal_rest = move->goal_rest;
 	m.stride = move->stride;
+	m.part_end = move->part_end;
 	m.layout_ver = move->layout_ver;
 	m.loss_ver = move->loss_ver;
 	m.width = move->width;
@@ -147,15 +149,15 @@ put_pool(struct codec_wr *wr, const struct st_pool *pool)
 {
 	Ms__SnapPool m = MS__SNAP_POOL__INIT;
 	Ms__SnapMove move = move_msg(&pool->move);
-	Ms__SnapTarget *t = mem_calloc(pool->target_nr + 1, sizeof(*t));
-	Ms__SnapTarget **tp = mem_calloc(pool->target_nr + 1, sizeof(*tp));
+	Ms__SnapTarget *t = mem_calloc(st_record_nr(pool) + 1, sizeof(*t));
+	Ms__SnapTarget **tp = mem_calloc(st_record_nr(pool) + 1, sizeof(*tp));
 	uint32_t i;
 
 	if (t == NULL || tp == NULL) {
 		wr->err = -DER_NOMEM;
 		goto out;
 	}
-	for (i = 0; i < pool->target_nr; i++) {
+	for (i = 0; i < st_record_nr(pool); i++) {
 		ms__snap_target__init(&t[i]);
 		t[i].id = pool->targets[i].id;
 		t[i].rank = pool->targets[i].rank;
@@ -176,6 +178,9 @@ put_pool(struct codec_wr *wr, const struct st_pool *pool)
 		t[i].failed = pool->targets[i].failed;
 		t[i].blank = pool->targets[i].blank;
 		t[i].entering = pool->targets[i].entering;
+		t[i].gap = pool->targets[i].gap;
+		t[i].judged_fseq = pool->targets[i].judged_fseq;
+		t[i].waits = pool->targets[i].waits;
 		t[i].overtakes = pool->targets[i].overtakes;
 		t[i].missed_ver = pool->targets[i].absence.missed_ver;
 		t[i].n_missed_ver = t[i].missed_ver[0] != 0 ? ABSENCE_TOLERATED_MAX : 0;
@@ -198,7 +203,9 @@ put_pool(struct codec_wr *wr, const struct st_pool *pool)
 	m.features = pool->features;
 	m.changed_at = pool->changed_at;
 	m.revoked_at = pool->revoked_at;
-	m.n_targets = pool->target_nr;
+	m.n_rules = (size_t)pool->rule_nr * MAP_RULE_WORDS;
+	m.rules = (uint32_t *)pool->rules;
+	m.n_targets = st_record_nr(pool);
 	m.targets = tp;
 	m.n_ranks = pool->rank_nr;
 	m.ranks = pool->ranks;
@@ -532,6 +539,7 @@ move_of(const Ms__SnapMove *m)
 	    .rest = m->rest,
 	    .goal_rest = m->goal_rest,
 	    .stride = m->stride,
+	    .part_end = m->part_end,
 	    .layout_ver = m->layout_ver,
 	    .width = m->width,
 	    .goal_width = m->goal_width,
@@ -612,6 +620,9 @@ get_pool(struct state *st, const Ms__SnapPool *m)
 		    .failed = m->targets[i]->failed,
 		    .blank = m->targets[i]->blank,
 		    .entering = m->targets[i]->entering,
+		    .gap = m->targets[i]->gap,
+		    .judged_fseq = m->targets[i]->judged_fseq,
+		    .waits = m->targets[i]->waits,
 		    .overtakes = m->targets[i]->overtakes,
 		    .absence = absence_of(m->targets[i]),
 		    .first_down_ms = m->targets[i]->first_down_ms,
@@ -623,6 +634,11 @@ get_pool(struct state *st, const Ms__SnapPool *m)
 		    .former = m->targets[i]->former,
 		    .recalled = m->targets[i]->recalled,
 		};
+	for (; pool->target_nr > 0 && pool->targets[pool->target_nr - 1].gap != 0; pool->gap_nr++)
+		pool->target_nr--;
+	rc = state_rules_load(pool, m->rules, m->n_rules);
+	if (rc != 0)
+		return rc;
 	if (m->state == POOL_ST_DESTROYING)
 		strcpy(pool->label, m->label);
 	else

@@ -392,6 +392,7 @@ state_pool_free(struct state *st, struct st_pool *pool)
 	htable_fini(&pool->cont_labels);
 	free(pool->conts.v);
 	free(pool->targets);
+	free(pool->rules);
 	free(pool->ranks);
 	free(pool->pending);
 	limits_fini(&pool->limits);

@@ -20,6 +20,7 @@
 #include "proto/feature.h"
 #include "proto/mgmt.pb-c.h"
 #include "proto/mgmt_defs.h"
+#include "cluster/map/rule.h"
 
 enum ms_cmd_kind { /* part of the log's format: never reused */
 		   MS_CMD_INIT = 1,
@@ -172,6 +173,10 @@ struct st_target {
 	bool overtakes; /* TGT_COPY_OVERTAKES */
 	bool entering;  /* TGT_COPY_ENTERING, with FEAT_EXTEND_IN_PARTS */
 	struct absence absence;
+	/* With FEAT_GROUP_RECOVERY: */
+	uint32_t gap;         /* as in struct map_target */
+	uint32_t judged_fseq; /* the failures up to this one are settled for its resync */
+	bool waits;           /* TGT_COPY_WAITS: for one of those */
 };
 
 /* The rebuild of a pool that is under way, or the last one. */
@@ -186,6 +191,7 @@ struct st_move {
 	uint32_t kept_ver;        /* as in struct map_move */
 	uint32_t rest, goal_rest; /* likewise */
 	uint32_t stride;          /* parts that an extension moves at a time; 0: all */
+	uint32_t part_end;        /* of the last RULE_PART of this rebuild */
 	uint32_t goal_width;      /* the width that the sources have found for the goal so far */
 	uint64_t begin_ms;        /* wall clock */
 	uint64_t step_ms;         /* when its last phase ended, or it was stopped; 0: unknown */
@@ -217,8 +223,11 @@ struct st_pool {
 	 * loaded a snapshot knows only a later time. */
 	uint64_t unsettled_ms;
 	uint64_t revoked_at; /* as changed_at, of the last revocation of all capabilities in it */
-	struct st_target *targets; /* by id */
+	struct st_target *targets; /* by id, and then their gaps; planning may move them */
 	uint32_t target_nr;
+	uint32_t gap_nr;
+	struct map_rule *rules;
+	uint32_t rule_nr;
 	uint32_t target_id_next;
 	struct st_move move;
 	uint32_t *ranks; /* ascending */
@@ -236,6 +245,19 @@ struct st_pool {
 	uint32_t handle_nr;
 	uint64_t connect_nr, cont_open_nr, cont_destroy_nr; /* for metrics; not stored */
 };
+
+/* Recovery treats a gap like a target, so it looks at the records of both. */
+static inline uint32_t
+st_record_nr(const struct st_pool *pool)
+{
+	return pool->target_nr + pool->gap_nr;
+}
+
+static inline struct st_target *
+st_records_end(const struct st_pool *pool)
+{
+	return pool->targets + st_record_nr(pool);
+}
 
 struct st_snap {
 	uint64_t epoch;

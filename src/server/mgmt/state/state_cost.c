@@ -44,7 +44,7 @@ loss_of(const struct state *st, const struct st_pool *pool, const struct loss_qu
 {
 	struct loss loss = {.st = st, .q = q};
 
-	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
+	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		if (!target_set_has(q->set, t))
 			continue;
 		if (t->role == TGT_ROLE_IN)
@@ -132,7 +132,7 @@ static bool
 any_target(const struct st_pool *pool, bool (*test)(const void *loss, const struct st_target *t),
 	   const struct loss *loss)
 {
-	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
+	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if (test(loss, t))
 			return true;
 	return false;
@@ -144,7 +144,7 @@ oldest_copy(const struct st_pool *pool, const struct loss *loss)
 {
 	uint64_t oldest = 0;
 
-	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
+	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		uint64_t copy = older_copy(loss, t);
 
 		if (copy != 0 && (oldest == 0 || copy < oldest))
@@ -171,7 +171,7 @@ cost_of(const struct st_cont *cont, const struct loss *loss)
 	bool member = false, keeps = false, partial, exceeds;
 	uint32_t cost;
 
-	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
+	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		if (!in_set(loss, t))
 			continue;
 		member |= t->role == TGT_ROLE_IN;
@@ -248,7 +248,7 @@ vacant_fseq(const struct st_pool *pool, const struct loss *loss, const struct st
 {
 	uint32_t fseq = t->fseq;
 
-	for (const struct st_target *o = pool->targets; o < pool->targets + pool->target_nr; o++)
+	for (const struct st_target *o = pool->targets; o < st_records_end(pool); o++)
 		if (o->role == TGT_ROLE_PARTIAL && older_copy(loss, o) != 0 && o->fseq <= fseq &&
 		    reaches(loss->st, o, loss->reverted_to))
 			fseq = o->fseq > 0 ? o->fseq - 1 : 0;
@@ -270,7 +270,7 @@ move_first(struct st_pool *pool, struct loss loss)
 		return;
 	kept = *loss.kept; /* its fseq changes below */
 	loss.kept = &kept;
-	for (struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
+	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if (moves_first(&loss, t))
 			t->fseq = vacant_fseq(pool, &loss, t);
 }
@@ -287,7 +287,7 @@ reverted_fseq(const struct st_pool *pool, const struct loss *loss)
 {
 	uint32_t fseq = pool->map_version;
 
-	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
+	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if (is_ordered(t) && !in_set(loss, t) && reaches(loss->st, t, loss->reverted_to))
 			fseq = MIN(fseq, t->fseq);
 	return fseq;
@@ -326,7 +326,7 @@ diverges(const struct st_pool *pool, const struct loss *loss, const struct st_ta
 		return false;
 	if (loss->reverted_to != 0 && !reaches(loss->st, t, loss->reverted_to))
 		return !t->needed || !any_target(pool, was_being_filled, loss);
-	for (const struct st_target *o = pool->targets; o < pool->targets + pool->target_nr; o++)
+	for (const struct st_target *o = pool->targets; o < st_records_end(pool); o++)
 		if (o->fseq > t->fseq && o->rank != t->rank && older_copy(loss, o) != 0)
 			return true;
 	return false;
@@ -341,7 +341,7 @@ restart_diverged(struct st_pool *pool, const struct loss *loss)
 
 	for (uint32_t i = 0; useless && i < pool->conts.nr; i++)
 		useless = state_cont_bears(loss->st, pool->conts.v[i], is_other_away, loss);
-	for (struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
+	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		if (!diverges(pool, loss, t))
 			continue;
 		t->copy_to = copy_of(loss->st, t);
@@ -367,7 +367,7 @@ precedes(const struct loss *loss, const struct st_target *a, const struct st_tar
 static void
 renumber(struct st_pool *pool, const struct loss *loss)
 {
-	struct st_target *end = pool->targets + pool->target_nr;
+	struct st_target *end = st_records_end(pool);
 	uint32_t base = ++pool->map_version;
 
 	for (struct st_target *t = pool->targets; t < end; t++)
@@ -393,7 +393,7 @@ renumber(struct st_pool *pool, const struct loss *loss)
 static void
 need_copies(struct st_pool *pool, const struct loss *loss)
 {
-	struct st_target *end = pool->targets + pool->target_nr;
+	struct st_target *end = st_records_end(pool);
 
 	for (struct st_target *t = pool->targets; t < end; t++) {
 		t->needed |= older_copy(loss, t) != 0;
@@ -417,7 +417,7 @@ resync_begin(struct st_pool *pool, struct st_target *t)
 static void
 resync_needed(struct st_pool *pool)
 {
-	for (struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
+	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if (t->needed && t->state == TGT_ST_UPIN)
 			resync_begin(pool, t);
 }
@@ -436,7 +436,7 @@ loses_groups(const struct st_pool *pool, const struct loss *loss)
 static void
 recall_formers(struct st_pool *pool, const struct loss *loss)
 {
-	for (struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
+	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		if (!t->former || t->copy_to == 0 || t->recalled != 0 || in_set(loss, t) ||
 		    state_rank_is_removed(loss->st, t->rank))
 			continue;
@@ -461,6 +461,7 @@ target_describe(const struct st_pool *pool, const struct loss *loss, const struc
 	m->id = t->id;
 	m->rank = t->rank;
 	m->index = t->index;
+	m->gap = t->gap;
 	m->in_ver = t->in_ver;
 	m->role = m->goal = st_target_map_role(t);
 	m->copy = st_target_copy(t);
@@ -510,12 +511,17 @@ loss_map(struct arena *a, const struct st_pool *pool, const struct loss *loss)
 	map->layout_ver = pool->move.layout_ver;
 	map->width = pool->move.width;
 	map->rest = map->goal_rest = pool->move.rest;
-	map->targets = must(arena_alloc(a, pool->target_nr * sizeof(Mgmt__Target *)));
+	map->targets = must(arena_alloc(a, st_record_nr(pool) * sizeof(Mgmt__Target *)));
 	map->ranks = must(arena_alloc(a, pool->rank_nr * sizeof(Mgmt__Rank *)));
-	for (uint32_t i = 0; i < pool->target_nr; i++) {
+	for (uint32_t i = 0; i < st_record_nr(pool); i++) {
 		map->targets[i] = must(arena_alloc(a, sizeof(Mgmt__Target)));
-		target_describe(pool, loss, &pool->targets[i], map->targets[map->n_targets++]);
+		target_describe(pool, loss, &pool->targets[i], map->targets[i]);
 	}
+	map->n_targets = pool->target_nr;
+	map->gaps = map->targets + pool->target_nr;
+	map->n_gaps = pool->gap_nr;
+	map->rules = (uint32_t *)pool->rules;
+	map->n_rules = (size_t)pool->rule_nr * MAP_RULE_WORDS;
 	for (uint32_t i = 0; i < pool->rank_nr; i++) {
 		const struct st_rank *rank = state_rank(loss->st, pool->ranks[i]);
 		Mgmt__Rank *m = must(arena_alloc(a, sizeof(*m)));
@@ -553,7 +559,7 @@ loss_append(struct st_cont *cont, Mgmt__Loss *loss)
 bool
 state_loss_record(const struct state *st, struct st_pool *pool, const struct target_set *set)
 {
-	struct st_target *end = pool->targets + pool->target_nr;
+	struct st_target *end = st_records_end(pool);
 	struct loss_question q = {.set = set};
 	struct loss loss = loss_of(st, pool, &q);
 	Mgmt__PoolMap *map = NULL;
@@ -603,7 +609,7 @@ void
 state_loss_record_reverted(const struct state *st, struct st_pool *pool,
 			   const struct loss_question *q, uint64_t epoch)
 {
-	struct st_target *end = pool->targets + pool->target_nr;
+	struct st_target *end = st_records_end(pool);
 	struct loss loss = loss_of(st, pool, q);
 	Mgmt__Loss m = MGMT__LOSS__INIT;
 	struct arena arena = {0};

@@ -16,6 +16,7 @@
 #include "server/mgmt/apply/apply.h"
 #include "server/mgmt/state/prop.h"
 #include "server/mgmt/state/state_cost.h"
+#include "server/mgmt/state/state_rule.h"
 
 /* --- what containers can do without --- */
 
@@ -72,10 +73,10 @@ state_cont_is_partial(const struct st_cont *cont)
 
 	if (tolerated(cont) >= pool->move.partial_fac[is_rank_level(cont)])
 		return false;
-	for (uint32_t i = 0; i < pool->target_nr; i++)
+	for (uint32_t i = 0; i < st_record_nr(pool); i++)
 		if (pool->targets[i].role == TGT_ROLE_PARTIAL)
 			return true;
-	return false;
+	return state_rules_have(pool, RULE_HELD, RULES_PAST);
 }
 
 uint32_t
@@ -105,13 +106,14 @@ state_target_keeps(const struct state *st, const struct st_cont *cont, const str
 		return map_role_keeps(t->role);
 	if (t->role != TGT_ROLE_PARTIAL || !state_cont_is_partial(cont))
 		return false;
-	for (uint32_t i = 0; i < pool->target_nr; i++)
+	for (uint32_t i = 0; i < st_record_nr(pool); i++)
 		if (pool->targets[i].role == TGT_ROLE_PARTIAL &&
 		    pool->targets[i].out_seq < t->out_seq)
 			return true;
 	/* The groups go on without the first members that failed. */
-	return domains_with(st, pool, rank_level, went_before, t, UINT32_MAX) >
-	       margin_of(st, pool, tolerated(cont), rank_level);
+	return state_rules_have(pool, RULE_HELD, RULES_PAST) ||
+	       domains_with(st, pool, rank_level, went_before, t, UINT32_MAX) >
+		   margin_of(st, pool, tolerated(cont), rank_level);
 }
 
 bool
@@ -189,14 +191,15 @@ state_may_leave(const struct state *st, const struct st_pool *pool)
 	uint32_t left = 0, last_rank = MGMT_RANK_NONE;
 
 	/* the targets of a rank are adjacent */
-	for (uint32_t i = 0; i < pool->target_nr; i++) {
+	for (uint32_t i = 0; i < st_record_nr(pool); i++) {
 		const struct st_target *t = &pool->targets[i];
 
 		/* Its groups would keep an empty member, or skip its resync. */
 		if ((t->needed && t->role == TGT_ROLE_IN) || t->recalled != 0)
 			return false;
 		grows |= t->role == TGT_ROLE_NEW && t->goal == TGT_ROLE_IN;
-		if (is_in(NULL, t) && t->state != TGT_ST_DOWN && t->rank != last_rank) {
+		if (t->gap == 0 && is_in(NULL, t) && t->state != TGT_ST_DOWN &&
+		    t->rank != last_rank) {
 			last_rank = t->rank;
 			left++;
 		}
@@ -227,7 +230,7 @@ state_cont_status_set(struct st_cont *cont, uint32_t status)
 void
 state_unclean_clear(struct st_pool *pool)
 {
-	for (uint32_t i = 0; i < pool->target_nr; i++)
+	for (uint32_t i = 0; i < st_record_nr(pool); i++)
 		if (map_role_keeps(pool->targets[i].leave) && pool->targets[i].state == TGT_ST_DOWN)
 			return;
 	for (uint32_t i = 0; i < pool->conts.nr; i++) {
@@ -261,13 +264,13 @@ go_first(struct st_pool *pool, const struct target_set *set)
 {
 	uint32_t fseq = pool->map_version;
 
-	for (uint32_t i = 0; i < pool->target_nr; i++) {
+	for (uint32_t i = 0; i < st_record_nr(pool); i++) {
 		const struct st_target *t = &pool->targets[i];
 
 		if (st_target_away(t) && !goes_first(set, t) && t->fseq <= fseq)
 			fseq = t->fseq > 0 ? t->fseq - 1 : 0;
 	}
-	for (uint32_t i = 0; i < pool->target_nr; i++) {
+	for (uint32_t i = 0; i < st_record_nr(pool); i++) {
 		struct st_target *t = &pool->targets[i];
 
 		if (!st_target_away(t) || !goes_first(set, t))
@@ -276,12 +279,13 @@ go_first(struct st_pool *pool, const struct target_set *set)
 		t->lacks_from = 1;
 		t->lacks_unsure = false;
 	}
+	state_turns_reset(pool);
 }
 
 static bool
 others_away(const struct st_pool *pool, const struct target_set *set)
 {
-	for (uint32_t i = 0; i < pool->target_nr; i++)
+	for (uint32_t i = 0; i < st_record_nr(pool); i++)
 		if (st_target_away(&pool->targets[i]) && !target_set_has(set, &pool->targets[i]))
 			return true;
 	return false;
@@ -329,7 +333,7 @@ state_targets_leave(struct state *st, struct st_pool *pool, const struct target_
 		/* Otherwise a target that returns in time still needs only what it missed. */
 		go_first(pool, set);
 	}
-	for (struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
+	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if (target_set_has(set, t) || (role == TGT_ROLE_PARTIAL && is_half_rebuilt(t)))
 			t->leave = t->role == TGT_ROLE_PARTIAL ? TGT_ROLE_PARTIAL : role;
 	pool->move.status = 0;
@@ -344,7 +348,7 @@ state_targets_abandon(struct state *st, struct st_pool *pool, const struct targe
 
 	state_map_changed(st, pool);
 	recent = state_loss_record(st, pool, set);
-	for (uint32_t i = 0; i < pool->target_nr; i++) {
+	for (uint32_t i = 0; i < st_record_nr(pool); i++) {
 		struct st_target *t = &pool->targets[i];
 
 		if (!target_set_has(set, t))
@@ -368,7 +372,7 @@ state_targets_wiped(struct state *st, struct st_pool *pool, const struct target_
 {
 	state_map_changed(st, pool);
 	state_loss_record(st, pool, set);
-	for (uint32_t i = 0; i < pool->target_nr; i++) {
+	for (uint32_t i = 0; i < st_record_nr(pool); i++) {
 		struct st_target *t = &pool->targets[i];
 
 		if (!target_set_has(set, t))
@@ -381,7 +385,7 @@ state_targets_wiped(struct state *st, struct st_pool *pool, const struct target_
 	}
 	go_first(pool, set);
 	/* A rank reports all of its targets that resync at once. */
-	for (uint32_t i = 0; i < pool->target_nr; i++) {
+	for (uint32_t i = 0; i < st_record_nr(pool); i++) {
 		struct st_target *t = &pool->targets[i];
 
 		if (u32s_has(set->ranks, set->rank_nr, t->rank) &&
@@ -398,12 +402,12 @@ state_targets_outdated(struct state *st, struct st_pool *pool, const struct loss
 {
 	state_map_changed(st, pool);
 	pool->move.kept_ver = 0;
-	for (struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
+	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if (t->former && target_set_has(q->set, t))
 			st_target_forget_copy(t);
 	if (spared_to != 0)
 		state_loss_record_reverted(st, pool, q, spared_to);
-	for (uint32_t i = 0; i < pool->target_nr; i++) {
+	for (uint32_t i = 0; i < st_record_nr(pool); i++) {
 		struct st_target *t = &pool->targets[i];
 
 		if (!target_set_has(q->set, t))

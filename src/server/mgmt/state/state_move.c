@@ -7,12 +7,14 @@
  * so they need every target that has shards. An extension does not, because placement leaves the
  * groups alone that cannot move.
  */
+#include <string.h>
 #include <sys/param.h>
 
 #include <daos_errno.h>
 
 #include "server/mgmt/state/prop.h"
 #include "server/mgmt/state/state_move.h"
+#include "server/mgmt/state/state_rule.h"
 
 void
 state_map_changed(struct state *st, struct st_pool *pool)
@@ -36,7 +38,7 @@ state_map_count(const struct state *st, struct st_pool *pool, const struct targe
 static bool
 any_target(const struct st_pool *pool, bool (*test)(const struct st_target *t))
 {
-	for (uint32_t i = 0; i < pool->target_nr; i++)
+	for (uint32_t i = 0; i < st_record_nr(pool); i++)
 		if (test(&pool->targets[i]))
 			return true;
 	return false;
@@ -61,10 +63,34 @@ has_goal(const struct st_target *t)
 	return t->goal != t->role;
 }
 
+static bool
+ends_partial(const struct st_target *t)
+{
+	return t->goal == TGT_ROLE_PARTIAL && t->gap == 0;
+}
+
+static bool
+ends_keeping(const struct st_target *t)
+{
+	return map_role_keeps(t->goal) && t->gap == 0;
+}
+
+/* Without the rules any group may have other members, so they stay while some cannot move. */
+bool
+state_move_drops_rules(const struct st_pool *pool)
+{
+	bool held = state_rules_have(pool, RULE_HELD, RULES_PAST) ||
+		    state_rules_have(pool, RULE_HELD, RULES_NEXT);
+
+	return state_rules_have(pool, RULE_ANY, RULES_PAST) && pool->move.status == 0 &&
+	       !any_target(pool, held ? ends_keeping : ends_partial);
+}
+
 bool
 state_move_has_goal(const struct st_pool *pool)
 {
-	return pool->move.goal_rest != pool->move.rest || any_target(pool, has_goal);
+	return pool->move.goal_rest != pool->move.rest || any_target(pool, has_goal) ||
+	       state_move_drops_rules(pool);
 }
 
 static bool
@@ -79,14 +105,17 @@ uint32_t
 state_rebuild_space_pct(const struct st_pool *pool)
 {
 	enum { DEFAULT_PCT = 5 };
+	bool upgraded = (pool->features & FEAT_GROUP_RECOVERY) != 0;
 	uint32_t pct = (uint32_t)prop_num(&pool->props, DAOS_PROP_PO_SPACE_RB, 0);
 
-	return pct > DEFAULT_PCT && !any_target(pool, is_replaced) ? pct : 0;
+	return (upgraded || pct > DEFAULT_PCT) && !any_target(pool, is_replaced) ? pct : 0;
 }
 
 static uint32_t
 wished_role(const struct st_target *t)
 {
+	if (t->gap != 0) /* it ends with its rules */
+		return t->role;
 	if (t->retire)
 		return t->role == TGT_ROLE_NEW ? TGT_ROLE_NEW : TGT_ROLE_OUT;
 	return t->state == TGT_ST_UPIN && !t->failed ? TGT_ROLE_IN : t->role;
@@ -105,12 +134,12 @@ leave_along(struct st_pool *pool)
 {
 	uint32_t last_fseq = 0;
 
-	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
+	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if (st_target_away(t) && t->state == TGT_ST_DOWN && t->leave == TGT_ROLE_PARTIAL)
 			last_fseq = MAX(last_fseq, t->fseq);
 	if (any_target(pool, overtakes)) /* the resyncs go on */
 		last_fseq = 0;
-	for (struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
+	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if (t->state != TGT_ST_DOWN && !t->given_up)
 			t->leave = st_target_away(t) && t->fseq < last_fseq ? TGT_ROLE_PARTIAL : 0;
 }
@@ -152,7 +181,7 @@ parts_plan(struct st_pool *pool)
 	else
 		move->goal_rest =
 		    move->stride != 0 && move->stride < left ? left - move->stride : 0;
-	for (struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
+	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if (t->role == TGT_ROLE_NEW)
 			t->entering = is_joining(t) && move->goal_rest != 0;
 	return move->goal_rest != was;
@@ -172,6 +201,23 @@ parts_shrink(struct st_pool *pool)
 	return true;
 }
 
+static void
+begin(const struct state *st, struct st_pool *pool)
+{
+	struct st_move *move = &pool->move;
+
+	state_rules_cancel(pool, RULE_PART);
+	move->part_end = 0;
+	if (!state_move_has_goal(pool))
+		move->kept_ver = 0;
+	move->phase = MOVE_PURGE;
+	move->copied_to = 0;
+	move->goal_width = 0;
+	move->begin_ver = pool->map_version;
+	move->begin_ms = st->now_ms;
+	move->obj_nr = move->rec_nr = move->bytes = 0;
+}
+
 void
 state_move_plan(const struct state *st, struct st_pool *pool, bool restart)
 {
@@ -181,9 +227,11 @@ state_move_plan(const struct state *st, struct st_pool *pool, bool restart)
 	state_turns_plan(st, pool);
 	leave_along(pool);
 	all_there = !any_target(pool, is_leaving) && !any_target(pool, st_target_stranded);
-	if (!any_target(pool, is_partial))
+	if (state_rules_have(pool, RULE_HELD, RULES_PAST)) /* any container may have such groups */
+		move->partial_fac[false] = move->partial_fac[true] = DAOS_PROP_CO_REDUN_RF4 + 1;
+	else if (!any_target(pool, is_partial))
 		move->partial_fac[false] = move->partial_fac[true] = 0;
-	for (uint32_t i = 0; i < pool->target_nr; i++) {
+	for (uint32_t i = 0; i < st_record_nr(pool); i++) {
 		struct st_target *t = &pool->targets[i];
 		uint32_t goal = t->role;
 
@@ -198,24 +246,78 @@ state_move_plan(const struct state *st, struct st_pool *pool, bool restart)
 		t->goal = goal;
 	}
 	restart |= parts_plan(pool);
+	if (pool->rule_nr > 0 && move->phase != MOVE_PURGE)
+		restart |= state_move_has_goal(pool) == (move->phase == MOVE_NONE);
 	if (restart) {
-		if (!state_move_has_goal(pool))
-			move->kept_ver = 0;
-		move->phase = MOVE_PURGE;
-		move->copied_to = 0;
-		move->goal_width = 0;
-		move->begin_ver = pool->map_version;
-		move->begin_ms = st->now_ms;
-		move->obj_nr = move->rec_nr = move->bytes = 0;
+		state_rules_cancel(pool, RULE_HELD);
+		begin(st, pool);
 	} else if (move->phase == MOVE_SWITCH) {
 		move->phase = MOVE_COPY; /* requests shall not wait for whoever has changed */
 	}
 }
 
+static bool
+has_other_goal(const struct st_target *t)
+{
+	return has_goal(t) && (t->role != TGT_ROLE_IN || t->state != TGT_ST_DOWN || t->gap != 0);
+}
+
+bool
+state_move_divisible(const struct st_pool *pool)
+{
+	return (pool->features & FEAT_GROUP_RECOVERY) != 0 && pool->move.phase == MOVE_COPY &&
+	       pool->move.copied_to == 0 && !state_rules_have(pool, RULE_PART, RULES_NEXT) &&
+	       any_target(pool, has_goal) && !any_target(pool, has_other_goal);
+}
+
+int
+state_move_narrow(struct state *st, struct st_pool *pool, uint32_t end)
+{
+	if (!state_move_divisible(pool) || end <= pool->move.part_end)
+		return -DER_INVAL;
+	state_map_changed(st, pool);
+	pool->move.part_end = end;
+	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
+		if (has_goal(t))
+			state_rule_add(pool, (struct map_rule){.kind = RULE_PART,
+							       .id = t->id,
+							       .nr = 1,
+							       .map_ver = pool->map_version,
+							       .value = end});
+	return 0;
+}
+
+bool
+state_move_may_hold(const struct st_pool *pool)
+{
+	return (pool->features & FEAT_GROUP_RECOVERY) != 0 && any_target(pool, ends_keeping);
+}
+
+int
+state_move_hold(struct state *st, struct st_pool *pool, const uint32_t *hashes, uint32_t nr)
+{
+	uint32_t before_nr = pool->rule_nr;
+
+	for (uint32_t i = 0; i < nr; i++) {
+		const struct map_rule rule = {.kind = RULE_HELD, .value = hashes[i]};
+		bool known = false;
+
+		for (uint32_t k = 0; k < pool->rule_nr; k++)
+			known |= memcmp(&pool->rules[k], &rule, sizeof(rule)) == 0;
+		if (!known)
+			state_rule_add(pool, rule);
+	}
+	if (pool->rule_nr == before_nr)
+		return -DER_ALREADY;
+	state_map_changed(st, pool);
+	begin(st, pool);
+	return 0;
+}
+
 const struct st_target *
 state_move_waits_for(const struct st_pool *pool)
 {
-	for (uint32_t i = 0; i < pool->target_nr; i++) {
+	for (uint32_t i = 0; i < st_record_nr(pool); i++) {
 		const struct st_target *t = &pool->targets[i];
 		bool needed = map_role_has_shards(t->role) || t->goal == TGT_ROLE_IN;
 
@@ -223,6 +325,19 @@ state_move_waits_for(const struct st_pool *pool)
 			return t;
 	}
 	return NULL;
+}
+
+const struct st_target *
+state_move_awaited(const struct st_pool *pool)
+{
+	const struct st_target *awaited = state_move_waits_for(pool);
+
+	if (awaited == NULL || !awaited->waits)
+		return awaited;
+	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
+		if (st_target_away(t) && t->fseq > awaited->fseq)
+			awaited = t;
+	return awaited;
 }
 
 uint32_t
@@ -258,10 +373,15 @@ changes_other_role(const struct st_target *t)
 	return has_goal(t) && t->role != TGT_ROLE_IN;
 }
 
+/* Has it run since a part was rebuilt elsewhere, and so deleted its shards of that part? */
 static bool
-ends_partial(const struct st_target *t)
+has_purged_part(const struct st_pool *pool, const struct st_target *t)
 {
-	return t->goal == TGT_ROLE_PARTIAL;
+	for (uint32_t i = 0; i < pool->rule_nr; i++)
+		if (pool->rules[i].kind == RULE_PART && map_rule_names(&pool->rules[i], t->id) &&
+		    t->up_ver > pool->rules[i].map_ver)
+			return true;
+	return false;
 }
 
 /* Targets that leave while they are down keep their shards. Those are of use as long as undoing
@@ -270,13 +390,13 @@ ends_partial(const struct st_target *t)
 static void
 note_formers(struct st_pool *pool)
 {
-	bool undoable = !any_target(pool, changes_other_role) && !any_target(pool, ends_partial) &&
-			pool->move.goal_rest == pool->move.rest;
+	bool undoable = pool->gap_nr == 0 && !any_target(pool, changes_other_role) &&
+			!any_target(pool, ends_partial) && pool->move.goal_rest == pool->move.rest;
 
-	for (struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
+	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		if (has_goal(t))
 			t->former = t->state == TGT_ST_DOWN && !t->reverted && !t->given_up &&
-				    t->recalled == 0;
+				    t->recalled == 0 && !has_purged_part(pool, t);
 		t->former &= undoable && t->copy_to != 0;
 	}
 }
@@ -288,7 +408,7 @@ release_formers(struct st_pool *pool)
 {
 	bool whole = !any_target(pool, st_target_away), any = false;
 
-	for (struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
+	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		if (t->former && t->state == TGT_ST_UPIN && (whole || has_goal(t))) {
 			st_target_forget_copy(t);
 			any = true;
@@ -302,19 +422,20 @@ release_formers(struct st_pool *pool)
 static void
 reach_goals(const struct state *st, struct st_pool *pool)
 {
-	bool kept = false, partial = false;
-	uint32_t last_seq = 0;
+	bool kept = false, partial = false, drops = state_move_drops_rules(pool);
+	uint32_t out_seq = state_rules_depart(pool);
 
-	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
-		last_seq = MAX(last_seq, MAX(t->out_seq, t->in_seq));
-		kept |= map_role_keeps(t->goal);
-		partial |= t->goal == TGT_ROLE_PARTIAL;
+	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
+		kept |= ends_keeping(t);
+		partial |= ends_partial(t);
 	}
 	pool->move.width = MAX(pool->move.goal_width, partial ? unseen_width(pool) : 0);
 	note_formers(pool);
-	for (struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
+	if (drops)
+		pool->rule_nr = pool->gap_nr = 0;
+	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		if (t->role == TGT_ROLE_IN && t->goal != TGT_ROLE_IN) {
-			t->out_seq = t->recalled != 0 ? t->out_seq : last_seq + 1;
+			t->out_seq = t->recalled != 0 ? t->out_seq : out_seq;
 			t->recalled = 0;
 			t->lacks_from = 0; /* nobody keeps history for it any longer */
 			t->lacks_unsure = false;
@@ -328,16 +449,14 @@ reach_goals(const struct state *st, struct st_pool *pool)
 		if (t->goal != TGT_ROLE_PARTIAL && !t->former)
 			st_target_forget_copy(t);
 		if (t->role == TGT_ROLE_NEW && t->goal == TGT_ROLE_IN && kept)
-			t->in_seq = last_seq + 2;
+			t->in_seq = out_seq + 1;
 		t->role = t->goal;
 	}
-	pool->move.layout_ver = pool->map_version;
 	pool->move.kept_ver = 0;
 	pool->move.rest = pool->move.goal_rest;
 	pool->move.stride = MIN(2 * pool->move.stride, MAP_PART_NR);
-	for (uint32_t i = 0; i < pool->target_nr; i++)
+	for (uint32_t i = 0; i < st_record_nr(pool); i++)
 		pool->targets[i].entering &= pool->move.rest != 0;
-	pool->move.copied_to = 0;
 }
 
 static void
@@ -372,7 +491,7 @@ state_move_step(struct state *st, struct st_pool *pool, uint32_t next, uint64_t 
 	state_map_changed(st, pool);
 	note_step(st, move);
 	/* Each of these has done a phase, so it has its storage. */
-	for (uint32_t i = 0; i < pool->target_nr; i++)
+	for (uint32_t i = 0; i < st_record_nr(pool); i++)
 		if (pool->targets[i].state == TGT_ST_UPIN && !pool->targets[i].failed)
 			pool->targets[i].blank = false;
 	if (move->phase != MOVE_PURGE || !release_formers(pool))
@@ -381,10 +500,15 @@ state_move_step(struct state *st, struct st_pool *pool, uint32_t next, uint64_t 
 		move->kept_ver = pool->map_version;
 	if (copied_to > move->copied_to)
 		move->copied_to = copied_to;
-	if (cut_over) {
+	if (!cut_over)
+		return;
+	if (state_rules_have(pool, RULE_PART, RULES_NEXT))
+		state_rules_depart(pool);
+	else
 		reach_goals(st, pool);
-		state_move_plan(st, pool, false);
-	}
+	move->layout_ver = pool->map_version;
+	move->copied_to = 0;
+	state_move_plan(st, pool, false);
 }
 
 void
@@ -396,7 +520,7 @@ state_move_fail(struct state *st, struct st_pool *pool, int rc)
 		return;
 	}
 	/* A drain, reintegration or extension is withdrawn. */
-	for (uint32_t i = 0; i < pool->target_nr; i++) {
+	for (uint32_t i = 0; i < st_record_nr(pool); i++) {
 		struct st_target *t = &pool->targets[i];
 
 		if (has_goal(t) && !is_leaving(t) && t->recalled == 0)

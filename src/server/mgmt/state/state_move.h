@@ -40,6 +40,8 @@ st_target_forget_copy(struct st_target *t)
 {
 	t->copy_to = t->first_down_ms = 0;
 	t->absence = (struct absence){{0}};
+	t->judged_fseq = 0;
+	t->waits = false;
 	t->reverted = t->needed = t->given_up = t->former = false;
 	if (t->role != TGT_ROLE_IN)
 		t->lacks_from = 0;
@@ -105,6 +107,17 @@ uint32_t state_rebuild_space_pct(const struct st_pool *pool);
 uint32_t state_move_phase(const struct st_pool *pool);
 /* A target that the rebuild waits for, or NULL. */
 const struct st_target *state_move_waits_for(const struct st_pool *pool);
+/* The same for users, who also learn what the resyncs wait for. */
+const struct st_target *state_move_awaited(const struct st_pool *pool);
+/* Can the round that is about to begin be limited to a part? */
+bool state_move_divisible(const struct st_pool *pool);
+/* The groups whose map_part_key() is below `end` get their new members first. */
+int state_move_narrow(struct state *st, struct st_pool *pool, uint32_t end);
+/* The groups with these hashes stay as they are, since no target can decide their transactions. */
+bool state_move_may_hold(const struct st_pool *pool);
+int state_move_hold(struct state *st, struct st_pool *pool, const uint32_t *hashes, uint32_t nr);
+/* Has the present layout rules that the goal does without? */
+bool state_move_drops_rules(const struct st_pool *pool);
 /* All targets have ended the present phase; next follows. After MOVE_SWITCH, MOVE_PURGE gives the
  * shards to their new owners. */
 void state_move_step(struct state *st, struct st_pool *pool, uint32_t next, uint64_t copied_to);
@@ -118,6 +131,12 @@ void state_move_fail(struct state *st, struct st_pool *pool, int rc);
 
 /* Decide which returned targets need not wait for those that went down after them. */
 void state_turns_plan(const struct state *st, struct st_pool *pool);
+/* Targets with this place in the order of failures have resynced. */
+void state_turns_wake(struct st_pool *pool, uint32_t fseq);
+/* The order of failures has changed, so every resync is judged again. */
+void state_turns_reset(struct st_pool *pool);
+/* The rank cannot finish its resync without those that it overtakes. -DER_STALE: it does not. */
+int state_rank_blocked(struct state *st, struct st_pool *pool, uint32_t rank, uint32_t up_ver);
 /* As in struct map_move. */
 uint32_t state_unconfirmed(const struct st_pool *pool);
 /* From this map version on, groups that tolerate so many failures go on without members. */

@@ -1,12 +1,14 @@
 /*
  * Whose turn it is to resync. By default that is the target that went down last. This file keeps
- * the facts about absences (cluster/map/absence.h), and lets an earlier target go first if it needs
- * none of the later ones. server/rebuild/README.md, "Who resyncs when".
+ * the facts about absences (cluster/map/absence.h), and lets an earlier target go first. The groups
+ * in which it needs a later one become a gap. server/rebuild/README.md, "Who resyncs when".
  */
+#include <string.h>
 #include <sys/param.h>
 
 #include "server/mgmt/state/prop.h"
 #include "server/mgmt/state/state_move.h"
+#include "server/mgmt/state/state_rule.h"
 
 /* --- the facts --- */
 
@@ -15,7 +17,7 @@ state_unconfirmed(const struct st_pool *pool)
 {
 	uint32_t most = 0;
 
-	for (struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
+	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if (st_target_away(t))
 			most = MAX(most, absence_unconfirmed(&t->absence));
 	return most;
@@ -24,15 +26,16 @@ state_unconfirmed(const struct st_pool *pool)
 void
 state_absences_confirm(struct st_pool *pool, uint32_t tolerated)
 {
-	for (struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
+	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		absence_confirm(&t->absence, tolerated, pool->map_version);
 }
 
 void
 state_absences_forget(struct st_pool *pool)
 {
-	for (struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
+	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		t->absence = (struct absence){{0}};
+	state_turns_reset(pool);
 }
 
 static void
@@ -51,13 +54,13 @@ state_absences_cover(struct state *st, struct st_pool *pool, uint64_t epoch)
 {
 	uint32_t last_fseq = 0;
 
-	for (struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
+	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if (t->lacks_unsure && t->lacks_from >= epoch)
 			last_fseq = MAX(last_fseq, t->fseq);
 	if (last_fseq == 0)
 		return;
 	state_map_changed(st, pool);
-	for (struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
+	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if (t->fseq <= last_fseq)
 			lack_lower(pool, t, epoch - 1);
 	state_move_plan(st, pool, false);
@@ -65,12 +68,18 @@ state_absences_cover(struct state *st, struct st_pool *pool, uint64_t epoch)
 
 /* --- members of the layout --- */
 
-/* Does it have the storage with which it went, and no part in a loss? */
+/* Older copies resync strictly in their order (state_cost.c). */
+static bool
+has_part_in_loss(const struct st_target *t)
+{
+	return t->needed || t->reverted || t->given_up || t->recalled != 0;
+}
+
+/* Does it have the storage with which it went? */
 static bool
 is_intact(const struct st_target *t)
 {
-	return t->copy_to != 0 && t->lacks_from != 1 && !t->needed && !t->reverted &&
-	       !t->given_up && t->recalled == 0;
+	return t->copy_to != 0 && t->lacks_from != 1 && !has_part_in_loss(t);
 }
 
 static bool
@@ -94,28 +103,172 @@ away_nr(const struct state *st, const struct st_pool *pool)
 	return state_census(st, pool, unit, is_away, NULL);
 }
 
-/* The last to have gone of the targets that are back, if later ones are down and it needs none. */
-static const struct st_target *
-overtaker(const struct state *st, const struct st_pool *pool)
+static void
+wake(struct st_pool *pool, struct st_target *t)
+{
+	if (t->waits)
+		state_resync_again(pool, t->rank);
+	t->waits = false;
+	t->judged_fseq = 0;
+}
+
+void
+state_turns_wake(struct st_pool *pool, uint32_t fseq)
+{
+	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
+		if (t->waits && t->fseq < fseq && fseq <= t->judged_fseq)
+			wake(pool, t);
+}
+
+void
+state_turns_reset(struct st_pool *pool)
+{
+	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
+		wake(pool, t);
+}
+
+/* The last failure of the other ranks that are away. */
+static uint32_t
+last_failure(const struct st_pool *pool, uint32_t rank)
+{
+	uint32_t fseq = 0;
+
+	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
+		if (st_target_away(t) && t->rank != rank)
+			fseq = MAX(fseq, t->fseq);
+	return fseq;
+}
+
+int
+state_rank_blocked(struct state *st, struct st_pool *pool, uint32_t rank, uint32_t up_ver)
+{
+	uint32_t last_fseq = last_failure(pool, rank);
+	bool any = false;
+
+	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
+		if (t->rank != rank || !t->overtakes || t->up_ver != up_ver || t->fseq >= last_fseq)
+			continue;
+		t->waits = any = true;
+		t->judged_fseq = last_fseq;
+	}
+	if (!any)
+		return -DER_STALE;
+	state_map_changed(st, pool);
+	state_move_plan(st, pool, false);
+	return 0;
+}
+
+/* The records of one rank that resync together, ahead of later ones. */
+struct turn {
+	uint32_t rank, fseq;
+	uint32_t last_fseq, away_nr;
+	bool may_split;
+	bool after_loss; /* older copies are waiting for their turn */
+};
+
+static bool
+is_in_turn(const struct turn *turn, const struct st_target *t)
+{
+	return t->rank == turn->rank && t->fseq == turn->fseq && t->state == TGT_ST_UP && !t->waits;
+}
+
+/* A member that is overtaken copies all that the overtaker has copied. That would be everything
+ * after an empty one, so an empty one leaves the common groups for later. So does any after a loss.
+ */
+static uint32_t
+need_of(const struct turn *turn, const struct st_target *t, uint32_t other_fseq)
+{
+	if ((t->lacks_from == 1 || turn->after_loss) && other_fseq > t->fseq)
+		return ABSENCE_NEED_ALWAYS;
+	return absence_need(&t->absence, t->fseq, other_fseq);
+}
+
+/* May the record stand for groups in which it has to wait? */
+static bool
+needs_gap(const struct turn *turn, const struct st_target *t)
+{
+	return is_in_turn(turn, t) && turn->last_fseq > t->judged_fseq &&
+	       need_of(turn, t, turn->last_fseq) < MIN(turn->away_nr, ABSENCE_NEED_NONE);
+}
+
+/* The turn is that of the last to have gone of those that are back. False: they overtake nobody. */
+static bool
+turn_find(const struct state *st, const struct st_pool *pool, struct turn *turn)
 {
 	const struct st_target *next = NULL;
-	uint32_t last_fseq = 0;
+	bool later = false;
 
-	for (struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
-		if (t->state == TGT_ST_UP && (next == NULL || t->fseq > next->fseq))
+	turn->may_split = (pool->features & FEAT_GROUP_RECOVERY) != 0;
+	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
+		if (t->state == TGT_ST_UP && !t->waits && (next == NULL || t->fseq > next->fseq))
 			next = t;
+		turn->after_loss |= st_target_away(t) && has_part_in_loss(t);
+		turn->may_split &= t->recalled == 0; /* placement does not know its groups */
+	}
 	if (next == NULL)
-		return NULL;
-	for (struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
+		return false;
+	turn->may_split &= !has_part_in_loss(next);
+	turn->rank = next->rank;
+	turn->fseq = next->fseq;
+	turn->last_fseq = last_failure(pool, next->rank);
+	turn->away_nr = away_nr(st, pool);
+	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		if (!st_target_away(t) || t->fseq < next->fseq)
 			continue;
-		if (!is_intact(t) || (t->fseq == next->fseq && t->rank != next->rank))
-			return NULL;
-		last_fseq = MAX(last_fseq, t->fseq);
+		if (!turn->may_split && (!is_intact(t) || needs_gap(turn, t) ||
+					 (t->fseq == next->fseq && t->rank != next->rank)))
+			return false;
+		later |= t->fseq > next->fseq;
 	}
-	if (last_fseq <= next->fseq || absence_needs(&next->absence, last_fseq, away_nr(st, pool)))
-		return NULL;
-	return next;
+	return later;
+}
+
+/* Can the rules that judge the groups of one record serve the next one too? */
+static bool
+shares_rules(const struct st_target *prev, const struct st_target *t)
+{
+	return t->id == prev->id + 1 && t->gap == prev->gap && t->lacks_from == prev->lacks_from &&
+	       memcmp(&t->absence, &prev->absence, sizeof(t->absence)) == 0;
+}
+
+static void
+away_rules_add(struct st_pool *pool, const struct turn *turn, const struct st_target *own)
+{
+	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
+		if (st_target_away(t) && t->rank != own->rank)
+			state_rule_add(pool,
+				       (struct map_rule){.kind = RULE_AWAY,
+							 .id = t->id,
+							 .nr = 1,
+							 .gap = t->gap,
+							 .value = need_of(turn, own, t->fseq)});
+}
+
+static void
+gaps_open(struct st_pool *pool, const struct turn *turn)
+{
+	uint32_t unused = 0, last = 0;
+
+	for (uint32_t i = 0; i < st_record_nr(pool); i++) {
+		struct st_target *t = &pool->targets[i], *like;
+		uint32_t gap;
+
+		if (!needs_gap(turn, t)) {
+			last = 0;
+			continue;
+		}
+		if (last == 0 || !shares_rules(t - 1, t)) {
+			unused = state_gap_number(pool);
+			last = 0;
+		}
+		like = state_gap_like(pool, t);
+		gap = like != NULL ? like->gap : unused;
+		if (gap != last)
+			away_rules_add(pool, turn, t);
+		t->judged_fseq = turn->last_fseq;
+		state_gap_open(pool, i, gap);
+		last = gap;
+	}
 }
 
 /* Those that are overtaken will resync from the overtaker. It may get coded data in another form
@@ -123,17 +276,27 @@ overtaker(const struct state *st, const struct st_pool *pool)
 static void
 members_plan(const struct state *st, struct st_pool *pool)
 {
-	const struct st_target *next = overtaker(st, pool);
+	uint64_t lacks_from = UINT64_MAX;
+	struct turn turn = {0};
+	bool any;
 
-	for (struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
-		bool overtakes = next != NULL && t->state == TGT_ST_UP && t->fseq == next->fseq;
+	state_gaps_close(pool);
+	any = turn_find(st, pool, &turn);
+	if (any)
+		gaps_open(pool, &turn);
+	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
+		bool overtakes = any && is_in_turn(&turn, t);
 
 		if (t->overtakes && !overtakes && t->state == TGT_ST_UP)
 			state_resync_again(pool, t->rank);
 		t->overtakes = overtakes;
-		if (next != NULL && t->fseq > next->fseq)
-			lack_lower(pool, t, next->lacks_from);
+		t->waits &= st_target_away(t);
+		if (overtakes && t->lacks_from != 1)
+			lacks_from = MIN(lacks_from, t->lacks_from);
 	}
+	for (struct st_target *t = pool->targets; any && t < st_records_end(pool); t++)
+		if (t->fseq > turn.fseq)
+			lack_lower(pool, t, lacks_from);
 }
 
 /* --- targets that have left as PARTIAL --- */
@@ -150,12 +313,13 @@ next_place(const struct st_pool *pool, const struct st_target *back)
 {
 	uint32_t fseq = UINT32_MAX;
 
-	for (struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
+	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if (left_with(t, back) && t->fseq > back->fseq)
 			fseq = MIN(fseq, t->fseq);
-	if (fseq == UINT32_MAX || absence_needs(&back->absence, fseq, UINT32_MAX))
+	if (fseq == UINT32_MAX ||
+	    absence_need(&back->absence, back->fseq, fseq) != ABSENCE_NEED_NONE)
 		return 0;
-	for (struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
+	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		if (!left_with(t, back) || (t->fseq != fseq && t->fseq != back->fseq))
 			continue;
 		if (t->role != TGT_ROLE_PARTIAL || !is_intact(t))
@@ -177,7 +341,7 @@ partial_advance(struct st_pool *pool, const struct st_target *back)
 
 	if (to == 0)
 		return false;
-	for (struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
+	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		if (left_with(t, back) && t->fseq == from) {
 			t->fseq = to;
 		} else if (left_with(t, back) && t->fseq == to) {
@@ -196,7 +360,7 @@ state_turns_plan(const struct state *st, struct st_pool *pool)
 	if ((st->features & FEAT_ABSENCES) == 0)
 		return;
 	members_plan(st, pool);
-	for (struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
+	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		if (t->role != TGT_ROLE_PARTIAL || t->state != TGT_ST_UPIN ||
 		    t->up_ver != pool->map_version || t->fseq == last_fseq)
 			continue;

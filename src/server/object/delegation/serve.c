@@ -208,7 +208,7 @@ get(struct call *c)
 		rc = dir_get(c, r, unknown, xs_now_ns(c->svc->xs));
 	/* Nothing has yielded if the copy is unchanged. */
 	if ((c->rep.flags & DELEG_UNCHANGED) != 0 && m->flags == DELEG_EXTENDED && unknown == 0 &&
-	    dtx_may_answer(c->svc->dtx, c->cont->pool))
+	    dtx_is_whole(c->svc->dtx, c->cont->pool))
 		further_get(c, xs_now_ns(c->svc->xs));
 	return rc;
 }

@@ -341,10 +341,10 @@ domain_free(struct obj_delegs *t, struct domain *d)
 static void
 domain_update(struct obj_svc *svc, struct domain *d, struct pool_shard *pool)
 {
-	uint32_t up_ver;
-	uint64_t own = dtx_self_of(svc->dtx, pool, &up_ver);
+	uint64_t own = dtx_self_of(svc->dtx, pool, NULL);
+	struct map_target self = pool_map_lagging(pool->map, pool->self_id);
 
-	own = own << 32 | up_ver;
+	own = (own << 8 | self.state) << 32 | self.up_ver;
 	if (pool->owners.unknown_ver > d->map_ver) {
 		if (d->map_ver != 0 && (own != d->own || pool->owners.dropped_ver > d->map_ver))
 			domain_clear(&svc->delegs, d, own == d->own ? xs_now_ns(svc->xs) : 0);

@@ -21,7 +21,8 @@ struct site {
 	uuid_t pool;
 	uint32_t rd_fac;
 	uint32_t version;
-	bool only_updates; /* else every third file is written in transactions */
+	/* Every third file is written in transactions. With this they also write the next file. */
+	bool pairs;
 	struct file files[FILE_NR];
 	uint32_t order[SC_ENGINES_MAX]; /* the nodes, shuffled */
 };
@@ -34,8 +35,18 @@ void site_finish(struct site *s);
 void site_destroy(struct site *s);
 /* Begin a write or a checked read of each idle file. */
 void site_stir(struct site *s);
+/* The same, so that the next fault meets writes at any of their steps. */
+void site_stir_briefly(struct site *s);
+/* The mask of the nodes that have the file, by the client's map. */
+uint32_t file_nodes(struct file *f);
+/* Read and write it. */
+void file_check(struct file *f);
+/* The newest map that an engine has. It is valid until time passes. */
+const struct pool_map *site_map(struct site *s);
 /* Read and write every file that has at most rd_fac members among these nodes. */
 void site_check(struct site *s, uint32_t missing);
+/* Put the nodes without a replica of the management service first in the order. */
+void site_spare_service(struct site *s);
 void site_pass_ms(struct site *s, uint32_t ms);
 uint32_t site_lacking_nr(struct site *s);
 bool site_leads(const struct site *s, uint32_t node);
@@ -46,8 +57,15 @@ roll(struct site *s, uint32_t nr)
 	return (uint32_t)sim_rand_below(s->sc.sim, nr);
 }
 
+/* --- groups.c --- */
+
+void scene_each_group(uint64_t seed);
+void scene_empty_beside_dead(uint64_t seed);
+void scene_undecided(uint64_t seed);
+
 /* --- space.c --- */
 void scene_second_failure(uint64_t seed);
+void scene_parts(uint64_t seed);
 void scene_no_room(uint64_t seed);
 void scene_space_rb(uint64_t seed);
 void scene_full_extended(uint64_t seed);

@@ -24,13 +24,15 @@ cells_io(struct file *f, daos_handle_t th, uint32_t first, uint32_t nr, uint32_t
 }
 
 static int
-cells_commit(struct file *f, uint32_t first, uint32_t nr, uint32_t *words)
+cells_commit(struct file *f, uint32_t file_nr, uint32_t first, uint32_t nr, uint32_t *words)
 {
 	daos_handle_t th;
 	int rc;
 
 	SC_RC(daos_tx_open(f->site->sc.clients[0].coh, &th, 0, NULL));
 	rc = cells_io(f, th, first, nr, words, true);
+	if (rc == 0 && file_nr > 1)
+		rc = cells_io(f + 1, th, first, nr, words, true);
 	if (rc == 0)
 		rc = daos_tx_commit(th, NULL);
 	SC_RC(daos_tx_close(th, NULL));
@@ -46,19 +48,23 @@ file_write(void *arg)
 	uint32_t first = whole ? 0 : roll(s, FILE_CELL_NR), version = ++s->version;
 	uint32_t nr = whole ? FILE_CELL_NR : 1 + roll(s, FILE_CELL_NR - first);
 	uint32_t *words = calloc(nr, CELL_BYTES);
+	bool in_tx = (f - s->files) % 3 == 0;
+	uint32_t file_nr = in_tx && s->pairs && !f[1].busy ? 2 : 1;
 
 	SC_CHECK(words != NULL);
 	for (uint32_t i = 0; i < nr * CELL_WORDS; i++)
 		words[i] = version;
-	f->failed = (!s->only_updates && (f - s->files) % 3 == 0
-			 ? cells_commit(f, first, nr, words)
-			 : cells_io(f, DAOS_TX_NONE, first, nr, words, true)) != 0;
-	for (uint32_t c = first; c < first + nr; c++) {
-		f->tried[c] = version;
-		f->acked[c] = f->failed ? f->acked[c] : version;
+	f[file_nr - 1].busy = true;
+	f->failed = (in_tx ? cells_commit(f, file_nr, first, nr, words)
+			   : cells_io(f, DAOS_TX_NONE, first, nr, words, true)) != 0;
+	for (struct file *each = f; each < f + file_nr; each++) {
+		for (uint32_t c = first; c < first + nr; c++) {
+			each->tried[c] = version;
+			each->acked[c] = f->failed ? each->acked[c] : version;
+		}
+		each->busy = false;
 	}
 	free(words);
-	f->busy = false;
 }
 
 static void co_fn
@@ -107,25 +113,59 @@ void
 site_stir(struct site *s)
 {
 	for (struct file *f = s->files; f < s->files + FILE_NR; f++)
-		if (!f->busy)
+		if (!f->busy && !(s->pairs && (f - s->files) % 3 == 1))
 			file_begin(f, roll(s, 3) == 0 ? file_read : file_write);
+}
+
+void
+site_stir_briefly(struct site *s)
+{
+	site_stir(s);
+	sim_run_for(s->sc.sim, roll(s, 1500) * SC_MS / 1000);
+}
+
+uint32_t
+file_nodes(struct file *f)
+{
+	uint32_t nodes[SC_ENGINES_MAX], mask = 0;
+	struct sc_value v;
+
+	sc_value_init(&v, NULL, 0);
+	for (uint32_t m = sc_members(&f->site->sc, f->oid, &v.dkey, nodes); m-- > 0;)
+		mask |= 1u << nodes[m];
+	return mask;
+}
+
+void
+file_check(struct file *f)
+{
+	file_run(f, file_read);
+	file_run(f, file_write);
 }
 
 void
 site_check(struct site *s, uint32_t missing)
 {
-	for (struct file *f = s->files; f < s->files + FILE_NR; f++) {
-		uint32_t nodes[SC_ENGINES_MAX], missing_nr = 0;
-		struct sc_value v;
+	for (struct file *f = s->files; f < s->files + FILE_NR; f++)
+		if ((uint32_t)__builtin_popcount(file_nodes(f) & missing) <= s->rd_fac)
+			file_check(f);
+}
 
-		sc_value_init(&v, NULL, 0);
-		for (uint32_t m = sc_members(&s->sc, f->oid, &v.dkey, nodes); m-- > 0;)
-			missing_nr += missing >> nodes[m] & 1;
-		if (missing_nr > s->rd_fac)
-			continue;
-		file_run(f, file_read);
-		file_run(f, file_write);
+const struct pool_map *
+site_map(struct site *s)
+{
+	const struct pool_shard *newest = NULL;
+
+	for (uint32_t n = 0; n < s->sc.conf.engine_nr; n++) {
+		struct engine *e = s->sc.nodes[n].engine;
+		const struct pool_shard *shard =
+		    e != NULL ? pool_shard_find(&e->targets[0].pools, s->pool) : NULL;
+
+		if (shard != NULL && (newest == NULL || shard->map_ver > newest->map_ver))
+			newest = shard;
 	}
+	SC_CHECK(newest != NULL && newest->map != NULL);
+	return newest->map;
 }
 
 void
@@ -234,4 +274,17 @@ site_finish(struct site *s)
 	for (struct file *f = s->files; f < s->files + FILE_NR; f++)
 		file_run(f, file_read);
 	site_destroy(s);
+}
+
+void
+site_spare_service(struct site *s)
+{
+	for (uint32_t i = 0, nr = 0; i < s->sc.conf.engine_nr; i++) {
+		uint32_t node = s->order[i];
+
+		if (s->sc.nodes[node].engine->mgmt == NULL) {
+			s->order[i] = s->order[nr];
+			s->order[nr++] = node;
+		}
+	}
 }

@@ -70,7 +70,8 @@ is_last_step(const struct sim_net_msg *msg, void *arg)
 	return sc_msg_has(msg, OPC_CATCH, CATCH_IDS);
 }
 
-/* The first rebuild has copied everything, but cannot end. The second one copies only the rest. */
+/* The first rebuild has copied its first part, but cannot end. The second one copies only the rest.
+ */
 void
 scene_second_failure(uint64_t seed)
 {
@@ -84,7 +85,7 @@ scene_second_failure(uint64_t seed)
 	sc_crash(&s->sc, s->order[0]);
 	site_pass_ms(s, 12000);
 	first = survivors_bytes(s) - before;
-	SC_CHECK(first > 10ull * BLOB_BYTES);
+	SC_CHECK(first > 4ull * BLOB_BYTES);
 	sc_crash(&s->sc, s->order[1]);
 	site_stir(s);
 	site_pass_ms(s, 6000);
@@ -93,6 +94,76 @@ scene_second_failure(uint64_t seed)
 	for (uint32_t i = 2; i < s->sc.conf.engine_nr; i++)
 		second += shard_of(s, s->order[i])->move.bytes;
 	SC_CHECK(first + second <= (survivors_bytes(s) - before) * 115 / 100);
+	site_finish(s);
+}
+
+enum { PARTS_BLOB_NR = 130 };
+
+static int
+blob_margin(struct site *s, uint64_t object)
+{
+	daos_obj_id_t oid = {.lo = 1000 + object};
+	struct place_shard members[PLACE_SHARD_MAX];
+	struct oclass_shape shape;
+
+	SC_RC(daos_obj_generate_oid(s->sc.clients[0].coh, &oid, DAOS_OT_MULTI_HASHED, OC_RP_3G1, 0,
+				    0));
+	SC_RC(oclass_shape(site_map(s), OC_RP_3G1, false, &shape));
+	SC_RC(place_group(site_map(s), oid, &shape, 0, members));
+	return place_margin(&shape, members);
+}
+
+static void
+part_await(struct site *s)
+{
+	uint32_t layout_ver = pool_map_move(site_map(s))->layout_ver;
+
+	for (uint32_t ms = 0; pool_map_move(site_map(s))->layout_ver == layout_ver; ms += 5) {
+		SC_CHECK(ms < 60000);
+		if (ms % 200 == 0)
+			site_stir(s);
+		site_pass_ms(s, 5);
+	}
+}
+
+/* Of two dead servers, the groups that had both are rebuilt first. Those survive a third failure
+ * before the rebuild has ended, and one of the two may return between two parts. */
+void
+scene_parts(uint64_t seed)
+{
+	struct site *s = site_create(seed, 8, 2, 0);
+	uint32_t nrs[3] = {0};
+	int before[PARTS_BLOB_NR];
+
+	site_spare_service(s);
+	for (uint32_t i = 0; i < PARTS_BLOB_NR; i++)
+		SC_RC(blob(s, i, 0, BLOB_PUT));
+	sc_crash(&s->sc, s->order[0]);
+	sc_crash(&s->sc, s->order[1]);
+	site_pass_ms(s, 6000);
+	for (uint32_t i = 0; i < PARTS_BLOB_NR; i++)
+		nrs[before[i] = blob_margin(s, i)]++;
+	SC_RC(sc_targets(&s->sc, "tank", TARGETS_REBUILD_START, 0, false, 10 * SC_SEC));
+	while (nrs[0] > 0) {
+		part_await(s);
+		nrs[0] = 0;
+		for (uint32_t i = 0; i < PARTS_BLOB_NR; i++) {
+			nrs[0] += blob_margin(s, i) == 0;
+			SC_CHECK(before[i] != 1 || blob_margin(s, i) == 1);
+		}
+	}
+	site_pass_ms(s, roll(s, 150));
+	if (seed % 2 == 0)
+		sc_crash(&s->sc, s->order[2]);
+	if (seed / 2 % 2 == 0)
+		sc_start(&s->sc, s->order[0]);
+	site_pass_ms(s, 6000);
+	if (seed / 4 % 2 == 0)
+		(void)sc_targets(&s->sc, "tank", TARGETS_REBUILD_START, 0, false, 10 * SC_SEC);
+	site_stir(s);
+	site_pass_ms(s, 3000);
+	for (uint32_t i = 0; i < PARTS_BLOB_NR; i++)
+		SC_RC(blob(s, i, 0, BLOB_GET));
 	site_finish(s);
 }
 
@@ -125,8 +196,10 @@ scene_no_room(uint64_t seed)
 	struct site *s = site_create(seed, 5, 1, 3);
 	uint32_t nr;
 
-	keep_for_rebuild(s, 10);
+	keep_for_rebuild(s, seed % 2 == 0 ? 10 : 5);
+	SC_CHECK(sc_finding_nr(&s->sc, "rebuild_would_not_fit", SC_ANY_NODE) == 0);
 	nr = fill(s);
+	SC_CHECK(sc_wait_finding(&s->sc, "rebuild_would_not_fit", SC_ANY_NODE, true, 30 * SC_SEC));
 	sc_crash(&s->sc, s->order[0]);
 	SC_CHECK(sc_wait_finding(&s->sc, "rebuild_waits", SC_ANY_NODE, true, 30 * SC_SEC));
 	site_pass_ms(s, 10000);

@@ -8,18 +8,10 @@
 #include "heal.h"
 #include "server/engine/engine_internal.h"
 
-/* The next fault meets writes at any of their steps. */
-static void
-stir_briefly(struct site *s)
-{
-	site_stir(s);
-	sim_run_for(s->sc.sim, roll(s, 1500) * SC_MS / 1000);
-}
-
 static void
 power_cut(struct site *s, uint32_t off_ms, uint32_t late_ms)
 {
-	stir_briefly(s);
+	site_stir_briefly(s);
 	for (uint32_t n = 0; n < s->sc.conf.engine_nr; n++)
 		sc_crash(&s->sc, n);
 	site_pass_ms(s, off_ms);
@@ -53,7 +45,7 @@ scene_together(uint64_t seed)
 {
 	struct site *s = site_create(seed, 6, 1, 0);
 
-	stir_briefly(s);
+	site_stir_briefly(s);
 	sc_crash(&s->sc, s->order[0]);
 	sc_crash(&s->sc, s->order[1]);
 	site_check(s, 1u << s->order[0] | 1u << s->order[1]);
@@ -107,7 +99,7 @@ scene_two_at_a_time(uint64_t seed)
 	sc_crash(&s->sc, s->order[0]);
 	for (uint32_t i = 1; i < 5; i++) {
 		site_check(s, 0);
-		stir_briefly(s);
+		site_stir_briefly(s);
 		sc_crash(&s->sc, s->order[i]);
 		site_check(s, 0);
 		sc_start(&s->sc, s->order[i - 1]);
@@ -126,12 +118,10 @@ scene_one_too_many(uint64_t seed)
 
 	sc_crash(&s->sc, s->order[0]);
 	site_pass_ms(s, roll(s, 5000));
-	/* A transaction that only these two can decide holds up the rebuild (docs/limits.md). */
-	s->only_updates = true;
-	stir_briefly(s);
+	site_stir_briefly(s);
 	sc_crash(&s->sc, s->order[1]);
 	site_pass_ms(s, 40000);
-	s->only_updates = false;
+
 	site_check(s, off);
 	sc_crash(&s->sc, s->order[2]);
 	site_check(s, off);
@@ -148,11 +138,12 @@ scene_random(uint64_t seed)
 			       .rebuild_delay_s = seed / 2 % 2 * 6};
 	struct site *s = site_create_with(conf, 1 + seed % 2);
 
+	s->pairs = seed / 16 % 2 == 1;
 	for (uint32_t step = 0; step < 14; step++) {
 		uint32_t node = s->order[roll(s, 3 + seed / 4 % 2)];
 
 		if (roll(s, 2) == 0)
-			stir_briefly(s);
+			site_stir_briefly(s);
 		(s->sc.nodes[node].engine != NULL ? sc_crash : sc_start)(&s->sc, node);
 		site_pass_ms(s, roll(s, 3) * roll(s, 6000));
 	}
@@ -229,6 +220,10 @@ main(int argc, char **argv)
 	    {"two-at-a-time", scene_two_at_a_time},
 	    {"one-too-many", scene_one_too_many},
 	    {"random", scene_random},
+	    {"each-group", scene_each_group},
+	    {"empty-beside-dead", scene_empty_beside_dead},
+	    {"undecided", scene_undecided},
+	    {"parts", scene_parts},
 	    {"flapping", scene_flapping},
 	    {"crawling", scene_crawling},
 	    {"second-failure", scene_second_failure},

@@ -1,0 +1,123 @@
+/* Which record of a target counts in a group, and which one resyncs next: see rule.h. */
+#include <string.h>
+
+#include "cluster/map/absence.h"
+#include "cluster/map/map_internal.h"
+
+static bool
+has_gap(const struct pool_map *map, uint32_t id)
+{
+	return map->gap_nr > 0 && id < map->id_nr && map->has_gap[id];
+}
+
+void
+map_gaps_at(const struct pool_map *map, uint32_t out_seq, const uint32_t *ids, uint32_t nr,
+	    uint32_t tolerated, uint32_t *ret_gaps)
+{
+	struct absence_group group = {.tolerated = tolerated};
+	bool any = false;
+
+	memset(ret_gaps, 0, nr * sizeof(*ret_gaps));
+	for (uint32_t m = 0; m < nr; m++)
+		any |= has_gap(map, ids[m]);
+	for (uint32_t i = 0; any && i < map->rule_nr; i++) {
+		const struct map_rule *rule = &map->rules[i];
+
+		if (rule->out_seq != out_seq)
+			continue;
+		for (uint32_t m = 0; m < nr; m++) {
+			if (!map_rule_names(rule, ids[m]) || rule->gap != ret_gaps[m])
+				continue;
+			if (rule->kind == RULE_AWAY)
+				absence_group_add(&group, rule->value);
+			else if (rule->kind == RULE_SPLIT && absence_group_waits(&group))
+				ret_gaps[m] = rule->value;
+			else if (rule->kind == RULE_MERGE)
+				ret_gaps[m] = 0;
+		}
+		if (rule->kind == RULE_SPLIT)
+			group = (struct absence_group){.tolerated = tolerated};
+	}
+}
+
+void
+pool_map_gaps_of(const struct pool_map *map, const uint32_t *ids, uint32_t nr, uint32_t tolerated,
+		 uint32_t *ret_gaps)
+{
+	map_gaps_at(map, 0, ids, nr, tolerated, ret_gaps);
+}
+
+const struct map_target *
+map_gap_find(const struct pool_map *map, uint32_t id, uint32_t gap)
+{
+	for (uint32_t i = 0; gap != 0 && i < map->gap_nr; i++)
+		if (map->gaps[i].id == id && map->gaps[i].gap == gap)
+			return &map->gaps[i];
+	return NULL;
+}
+
+uint32_t
+pool_map_record_nr(const struct pool_map *map)
+{
+	return map->target_nr + map->gap_nr;
+}
+
+struct map_target
+pool_map_record(const struct pool_map *map, uint32_t idx)
+{
+	return idx < map->target_nr ? pool_map_target(map, idx) : map->gaps[idx - map->target_nr];
+}
+
+struct map_target
+pool_map_record_find(const struct pool_map *map, uint32_t id, uint32_t gap)
+{
+	const struct map_target *t = map_gap_find(map, id, gap);
+
+	return t != NULL ? *t : pool_map_target_find(map, id);
+}
+
+struct map_target
+pool_map_lagging(const struct pool_map *map, uint32_t id)
+{
+	for (uint32_t i = 0; has_gap(map, id) && i < map->gap_nr; i++)
+		if (map->gaps[i].id == id && map->gaps[i].lacks_from != 0)
+			return map->gaps[i];
+	return pool_map_target_find(map, id);
+}
+
+struct map_target
+pool_map_resyncing(const struct pool_map *map, uint32_t id)
+{
+	struct map_target next = pool_map_target_find(map, id);
+
+	for (uint32_t i = 0; has_gap(map, id) && i < map->gap_nr; i++) {
+		const struct map_target *t = &map->gaps[i];
+
+		if (t->id == id && map_target_resyncs(t) &&
+		    (!map_target_resyncs(&next) || t->fseq > next.fseq ||
+		     (t->fseq == next.fseq && t->lacks_from < next.lacks_from)))
+			next = *t;
+	}
+	return next;
+}
+
+/* Targets of one rank share no group, so none waits for another's failed device while all other
+ * ranks are up to date. */
+bool
+pool_map_others_first(const struct pool_map *map, const struct map_target *own)
+{
+	bool later = false, needed = false;
+
+	if ((own->copy & TGT_COPY_OVERTAKES) != 0)
+		return false;
+	for (uint32_t i = 0; i < map->run_nr + map->gap_nr; i++) {
+		const struct map_target *t =
+		    i < map->run_nr ? &map->runs[i].first : &map->gaps[i - map->run_nr];
+
+		if (t->lacks_from == 0)
+			continue;
+		later |= t->fseq > own->fseq;
+		needed |= t->rank != own->rank || (t->fseq > own->fseq && t->state != TGT_ST_DOWN);
+	}
+	return later && needed;
+}

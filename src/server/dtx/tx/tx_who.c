@@ -1,0 +1,155 @@
+/* What the pool map says about the groups of a transaction: see tx_who.h. */
+#include "server/dtx/tx/tx_who.h"
+
+#include <sys/param.h>
+
+#include "proto/feature.h"
+#include "server/dtx/dtx_internal.h"
+#include "server/dtx/tx/tx.h"
+
+bool
+tx_group_next(struct tx_group *g, const void *who, uint32_t len)
+{
+	uint32_t ids[PLACE_SHARD_MAX] = {0}, word, left_nr = 0;
+
+	if (g->pos >= len / sizeof(uint32_t))
+		return false;
+	g->nr = 0;
+	g->bears = UINT32_MAX;
+	while ((word = tx_who_at(who, g->pos++)) != PLACE_NONE) {
+		if ((word & TX_WHO_BEARS) == TX_WHO_BEARS) {
+			g->bears = word & TX_WHO_VALUE;
+		} else if (g->nr < PLACE_SHARD_MAX) {
+			ids[g->nr] = word & TX_WHO_VALUE;
+			left_nr += pool_map_target_find(g->map, ids[g->nr]).role != TGT_ROLE_IN;
+			g->words[g->nr++] = word;
+		}
+	}
+	if (g->bears == UINT32_MAX)
+		g->bears = g->nr - 1;
+	pool_map_gaps_of(g->map, ids, g->nr, g->bears - MIN(g->bears, left_nr), g->gaps);
+	return true;
+}
+
+struct map_target
+tx_group_member(const struct tx_group *g, uint32_t i)
+{
+	return pool_map_record_find(g->map, g->words[i] & TX_WHO_VALUE, g->gaps[i]);
+}
+
+/* Has the target, or a gap of it, left the layout as one that failed before the other? */
+static bool
+left_before(const struct pool_map *map, uint32_t id, const struct map_target *other)
+{
+	struct map_target t = pool_map_target_find(map, id);
+	bool yes = t.role != TGT_ROLE_IN && t.fseq <= other->fseq;
+
+	for (uint32_t i = pool_map_target_nr(map); i < pool_map_record_nr(map); i++) {
+		t = pool_map_record(map, i);
+		yes |= t.id == id && t.role != TGT_ROLE_IN && t.fseq <= other->fseq;
+	}
+	return yes;
+}
+
+/* A vacant member may run, but it does not stand in for the one that the group has kept. */
+static bool
+is_absent(const struct tx_group *g, uint32_t i)
+{
+	struct map_target t = tx_group_member(g, i);
+	bool absent = !tx_lacks_nothing(&t);
+
+	for (uint32_t k = 0; !absent && k < g->nr; k++) {
+		struct map_target other = tx_group_member(g, k);
+
+		absent = other.role == TGT_ROLE_PARTIAL && other.state == TGT_ST_DOWN &&
+			 left_before(g->map, t.id, &other);
+	}
+	return absent;
+}
+
+uint32_t
+tx_group_absent_nr(const struct tx_group *g)
+{
+	uint32_t nr = 0;
+
+	for (uint32_t i = 0; i < g->nr; i++)
+		nr += is_absent(g, i);
+	return nr;
+}
+
+bool
+tx_group_is_lost(const struct tx_group *g)
+{
+	uint32_t lost_nr = 0, vote_nr = 0;
+
+	if (pool_map_move(g->map)->loss_ver == 0 ||
+	    (pool_map_features(g->map) & FEAT_GROUP_RECOVERY) == 0)
+		return false;
+	for (uint32_t i = 0; i < g->nr; i++) {
+		struct map_target t = tx_group_member(g, i);
+		bool lost = t.state == TGT_ST_DOWN && t.goal == TGT_ROLE_OUT &&
+			    (t.copy & TGT_COPY_KEPT) == 0;
+
+		lost_nr += lost;
+		vote_nr += !lost && tx_group_votes(g, i);
+	}
+	return lost_nr > g->bears || vote_nr == 0;
+}
+
+bool
+tx_who_names(const void *who, uint32_t len, uint32_t id)
+{
+	for (uint32_t i = 0; i < len / sizeof(uint32_t); i++)
+		if (tx_who_at(who, i) == id)
+			return true;
+	return false;
+}
+
+/* The first voter that is up to date, or PLACE_NONE. */
+static uint32_t
+speaker_of(const struct tx_group *g)
+{
+	for (uint32_t i = 0; i < g->nr; i++) {
+		struct map_target t = tx_group_member(g, i);
+
+		if (tx_group_votes(g, i) && tx_lacks_nothing(&t))
+			return t.id;
+	}
+	return PLACE_NONE;
+}
+
+uint32_t
+tx_decider(const struct cont_shard *cont, const void *who, uint32_t who_len)
+{
+	struct tx_group g = {.map = cont->pool->map};
+
+	while (g.map != NULL && tx_who_valid(who, who_len) && tx_group_next(&g, who, who_len)) {
+		uint32_t id = speaker_of(&g);
+
+		if (id != PLACE_NONE || !tx_group_is_lost(&g))
+			return g.nr == 1 ? g.words[0] : id;
+	}
+	return PLACE_NONE;
+}
+
+/* As fate_of_group() judges it. */
+bool
+tx_awaits_group(const struct cont_shard *cont, const struct vos_dtx_info *info)
+{
+	struct tx_group g = {.map = cont->pool->map};
+	uint32_t among;
+
+	if (dtx_of_group(info, &among) || !tx_who_valid(info->part, info->part_len))
+		return false;
+	while (tx_group_next(&g, info->part, info->part_len)) {
+		if (tx_group_is_lost(&g))
+			continue;
+		if (g.nr > 1 && (speaker_of(&g) == PLACE_NONE || tx_group_absent_nr(&g) > g.bears))
+			return true;
+		/* An engine of an earlier release would not keep its part of this one. */
+		if (g.nr == 1 && tx_group_member(&g, 0).state == TGT_ST_DOWN &&
+		    (pool_map_features(g.map) & FEAT_GROUP_RECOVERY) != 0)
+			return true;
+	}
+	return false;
+}

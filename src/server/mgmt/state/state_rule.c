@@ -1,0 +1,136 @@
+/* A pool's gaps and rules: see state_rule.h. */
+#define LOG_FACILITY "mgmt"
+
+#include "server/mgmt/state/state_rule.h"
+
+#include <string.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "server/mgmt/apply/apply.h"
+
+bool
+state_rules_have(const struct st_pool *pool, uint32_t kind, enum rules_age age)
+{
+	for (uint32_t i = 0; i < pool->rule_nr; i++)
+		if ((kind == RULE_ANY || pool->rules[i].kind == kind) &&
+		    (pool->rules[i].out_seq == 0) == (age == RULES_NEXT))
+			return true;
+	return false;
+}
+
+void
+state_rule_add(struct st_pool *pool, struct map_rule rule)
+{
+	struct map_rule *last = pool->rule_nr > 0 ? &pool->rules[pool->rule_nr - 1] : NULL;
+
+	if (last != NULL && last->out_seq == 0 && last->kind == rule.kind &&
+	    last->gap == rule.gap && last->value == rule.value && last->id + last->nr == rule.id) {
+		last->nr += rule.nr;
+		return;
+	}
+	pool->rules = must(mem_realloc(pool->rules, pool->rule_nr + 1, sizeof(rule)));
+	pool->rules[pool->rule_nr++] = rule;
+}
+
+void
+state_rules_cancel(struct st_pool *pool, uint32_t kind)
+{
+	uint32_t nr = 0;
+
+	for (uint32_t i = 0; i < pool->rule_nr; i++)
+		if (pool->rules[i].kind != kind || pool->rules[i].out_seq != 0)
+			pool->rules[nr++] = pool->rules[i];
+	pool->rule_nr = nr;
+}
+
+uint32_t
+state_rules_depart(struct st_pool *pool)
+{
+	uint32_t last_seq = 0;
+
+	for (uint32_t i = 0; i < pool->target_nr; i++)
+		last_seq = MAX(last_seq, MAX(pool->targets[i].out_seq, pool->targets[i].in_seq));
+	for (uint32_t i = 0; i < pool->rule_nr; i++)
+		last_seq = MAX(last_seq, pool->rules[i].out_seq);
+	for (uint32_t i = 0; i < pool->rule_nr; i++)
+		if (pool->rules[i].out_seq == 0)
+			pool->rules[i].out_seq = last_seq + 1;
+	return last_seq + 1;
+}
+
+int
+state_rules_load(struct st_pool *pool, const uint32_t *words, size_t nr)
+{
+	if (nr % MAP_RULE_WORDS != 0)
+		return -DER_PROTO;
+	free(pool->rules);
+	pool->rules = nr > 0 ? mem_dup(words, nr * sizeof(*words)) : NULL;
+	pool->rule_nr = pool->rules != NULL ? (uint32_t)(nr / MAP_RULE_WORDS) : 0;
+	return nr > 0 && pool->rules == NULL ? -DER_NOMEM : 0;
+}
+
+/* The records of losses name the gaps of their time, so the numbers follow the map's version. */
+uint32_t
+state_gap_number(const struct st_pool *pool)
+{
+	uint32_t gap = pool->map_version;
+
+	for (uint32_t i = 0; i < pool->rule_nr; i++)
+		if (pool->rules[i].kind == RULE_SPLIT)
+			gap = MAX(gap, pool->rules[i].value + 1);
+	return gap;
+}
+
+struct st_target *
+state_gap_like(const struct st_pool *pool, const struct st_target *t)
+{
+	for (struct st_target *g = pool->targets + pool->target_nr; g < st_records_end(pool); g++)
+		if (g->id == t->id && g->waits && g->fseq == t->fseq &&
+		    g->lacks_from == t->lacks_from && g->copy_to == t->copy_to &&
+		    memcmp(&g->absence, &t->absence, sizeof(t->absence)) == 0)
+			return g;
+	return NULL;
+}
+
+void
+state_gap_open(struct st_pool *pool, uint32_t idx, uint32_t gap)
+{
+	struct st_target t = pool->targets[idx], *like = state_gap_like(pool, &t);
+
+	state_rule_add(
+	    pool,
+	    (struct map_rule){.kind = RULE_SPLIT, .id = t.id, .nr = 1, .gap = t.gap, .value = gap});
+	if (like != NULL) {
+		like->judged_fseq = MAX(like->judged_fseq, t.judged_fseq);
+		return;
+	}
+	t.gap = gap;
+	t.waits = true;
+	t.overtakes = false;
+	pool->targets = must(mem_realloc(pool->targets, st_record_nr(pool) + 1, sizeof(t)));
+	pool->targets[pool->target_nr + pool->gap_nr++] = t;
+}
+
+void
+state_gaps_close(struct st_pool *pool)
+{
+	uint32_t nr = 0;
+	bool open = false;
+
+	for (uint32_t i = pool->target_nr; i < st_record_nr(pool); i++) {
+		const struct st_target *t = &pool->targets[i];
+
+		if (t->role == TGT_ROLE_IN && t->state == TGT_ST_UPIN) {
+			state_rule_add(
+			    pool, (struct map_rule){
+				      .kind = RULE_MERGE, .id = t->id, .nr = 1, .gap = t->gap});
+			continue;
+		}
+		open |= t->role == TGT_ROLE_IN;
+		pool->targets[pool->target_nr + nr++] = *t;
+	}
+	pool->gap_nr = nr;
+	for (uint32_t kind = RULE_AWAY; !open && kind <= RULE_MERGE; kind++)
+		state_rules_cancel(pool, kind);
+}

@@ -1,0 +1,31 @@
+/* A pool's gaps and rules (cluster/map/rule.h). Like state.h, all of this is pure. */
+#ifndef MGMT_STATE_RULE_H
+#define MGMT_STATE_RULE_H
+
+#include "server/mgmt/state/state.h"
+
+/* A rule is of a departure in the present layout, or of the next one. */
+enum rules_age { RULES_PAST, RULES_NEXT };
+enum { RULE_ANY = 0 };
+
+bool state_rules_have(const struct st_pool *pool, uint32_t kind, enum rules_age age);
+/* For the next departure. It becomes one with the last rule if that is for the preceding targets.
+ */
+void state_rule_add(struct st_pool *pool, struct map_rule rule);
+/* Remove those of the next departure that have this kind. */
+void state_rules_cancel(struct st_pool *pool, uint32_t kind);
+/* The next departure takes place. Returns its out_seq. */
+uint32_t state_rules_depart(struct st_pool *pool);
+/* Replace all by the words of a message. */
+int state_rules_load(struct st_pool *pool, const uint32_t *words, size_t nr);
+
+/* A number that no gap of the pool has. */
+uint32_t state_gap_number(const struct st_pool *pool);
+/* A gap of the same absence that waits, and can take further groups of the record; or NULL. */
+struct st_target *state_gap_like(const struct st_pool *pool, const struct st_target *t);
+/* Split the record with this index into that gap, or into a new one with this number. */
+void state_gap_open(struct st_pool *pool, uint32_t idx, uint32_t gap);
+/* Remove the gaps that have resynced, and their rules with the last one. */
+void state_gaps_close(struct st_pool *pool);
+
+#endif

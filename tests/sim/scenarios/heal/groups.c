@@ -1,0 +1,164 @@
+/* Scenes in which some groups have to wait, and all others must serve and heal meanwhile. */
+#include <string.h>
+
+#include "heal.h"
+#include "proto/opcodes.h"
+#include "server/engine/engine_internal.h"
+
+enum { SETTLE_MS = 9000, NODE_NR = 8, VICTIM_NR = 4 };
+
+/* What the test knows of one file: the members that may lack a write, in the order in which they
+ * went. It assumes a write between any two faults. */
+struct lag {
+	uint32_t members;
+	uint32_t nodes[NODE_NR], nr;
+};
+
+static void
+lag_add(struct lag *lag, uint32_t node)
+{
+	for (uint32_t i = 0; i < lag->nr; i++)
+		if (lag->nodes[i] == node)
+			return;
+	if ((lag->members >> node & 1) != 0)
+		lag->nodes[lag->nr++] = node;
+}
+
+/* A running member is current again if the group has sources, or had stopped when it went. */
+static void
+lag_heal(const struct site *s, struct lag *lag)
+{
+	for (uint32_t i = lag->nr; i-- > 0;) {
+		if (s->sc.nodes[lag->nodes[i]].engine == NULL ||
+		    (lag->nr > s->rd_fac && i < s->rd_fac))
+			continue;
+		lag->nr--;
+		memmove(&lag->nodes[i], &lag->nodes[i + 1], (lag->nr - i) * sizeof(*lag->nodes));
+	}
+}
+
+static void
+lags_check(struct site *s, struct lag *lags)
+{
+	for (uint32_t i = 0; i < FILE_NR; i++) {
+		lag_heal(s, &lags[i]);
+		if (lags[i].nr <= s->rd_fac)
+			file_check(&s->files[i]);
+	}
+}
+
+static bool
+is_at_rest(void *site)
+{
+	return pool_map_move(site_map(site))->phase == MOVE_NONE;
+}
+
+static void
+rest_await(struct site *s)
+{
+	site_pass_ms(s, 2000);
+	SC_RC(sim_run_until(s->sc.sim, is_at_rest, s, sim_now_ns(s->sc.sim) + 60 * SC_SEC));
+}
+
+/* Servers go and return beyond the redundancy. After each step, every file with enough current
+ * members is read and written. In the end those files are rebuilt, and survive a further failure.
+ */
+void
+scene_each_group(uint64_t seed)
+{
+	struct sc_conf conf = {.seed = seed, .engine_nr = NODE_NR, .target_nr = 1 + seed / 4 % 2};
+	struct site *s = site_create_with(conf, 1 + seed % 2);
+	struct lag lags[FILE_NR];
+
+	site_spare_service(s);
+	for (uint32_t i = 0; i < FILE_NR; i++)
+		lags[i] = (struct lag){.members = file_nodes(&s->files[i])};
+	for (uint32_t step = 0; step < 10; step++) {
+		uint32_t node =
+		    s->order[step < s->rd_fac + 2 ? step % (s->rd_fac + 1) : roll(s, VICTIM_NR)];
+		bool runs = s->sc.nodes[node].engine != NULL;
+
+		site_stir_briefly(s);
+		(runs ? sc_crash : sc_start)(&s->sc, node);
+		for (uint32_t i = 0; runs && i < FILE_NR; i++)
+			lag_add(&lags[i], node);
+		site_pass_ms(s, SETTLE_MS);
+		lags_check(s, lags);
+	}
+	if (seed / 2 % 2 == 0) {
+		(void)sc_targets(&s->sc, "tank", TARGETS_REBUILD_START, 0, false, 10 * SC_SEC);
+		rest_await(s);
+		sc_crash(&s->sc, s->order[VICTIM_NR]);
+		lags_check(s, lags);
+	}
+	site_finish(s);
+}
+
+/* A new disk is filled although another server stays off. Its copies then serve. */
+void
+scene_empty_beside_dead(uint64_t seed)
+{
+	struct site *s = site_create(seed, NODE_NR, 2, 0);
+	uint32_t both;
+
+	site_spare_service(s);
+	both = 1u << s->order[0] | 1u << s->order[1];
+	for (uint32_t i = 0; i < 2; i++) {
+		site_stir_briefly(s);
+		sc_crash(&s->sc, s->order[(i + seed) % 2]);
+		site_check(s, 0);
+	}
+	sc_wipe(&s->sc, s->order[0]);
+	sc_start(&s->sc, s->order[0]);
+	site_pass_ms(s, SETTLE_MS);
+	sc_crash(&s->sc, s->order[2]);
+	sc_crash(&s->sc, s->order[3]);
+	for (struct file *f = s->files; f < s->files + FILE_NR; f++)
+		if ((file_nodes(f) & both) == 1u << s->order[0])
+			file_check(f);
+	site_finish(s);
+}
+
+static bool
+is_decision(const struct sim_net_msg *msg, void *arg)
+{
+	return sc_msg_has(msg, OPC_DTX_RESOLVE, 0);
+}
+
+/* Both replicas of a file die with the outcome of a transaction that also wrote another file. The
+ * rebuild ends nevertheless, and that file is whole once they return or are given up. */
+void
+scene_undecided(uint64_t seed)
+{
+	struct site *s = site_create(seed, NODE_NR, 1, 8);
+	struct file *f = &s->files[(size_t)roll(s, FILE_NR / 6) * 6];
+	uint32_t both = file_nodes(f), first = __builtin_ctz(both),
+		 second = 31 - __builtin_clz(both);
+
+	if (seed % 2 == 0)
+		sc_crash(&s->sc, first);
+	file_check(f + 1);
+	file_check(f);
+	site_pass_ms(s, 600);
+	sim_net_lose_if(s->sc.sn, is_decision, NULL);
+	s->pairs = true;
+	file_check(f);
+	s->pairs = false;
+	if (seed % 2 != 0)
+		sc_crash(&s->sc, first);
+	sc_crash(&s->sc, second);
+	sim_net_lose_if(s->sc.sn, NULL, NULL);
+	site_pass_ms(s, 4000);
+	if (seed / 2 % 3 == 1)
+		sc_start(&s->sc, first);
+	site_pass_ms(s, SETTLE_MS);
+	rest_await(s);
+	if (seed / 2 % 3 != 2) {
+		site_finish(s);
+		return;
+	}
+	SC_RC(sc_targets(&s->sc, "tank", TARGETS_EXCLUDE, both, true, 10 * SC_SEC));
+	rest_await(s);
+	SC_CHECK(sc_wait_rebuilt(&s->sc, "tank", 10 * SC_SEC));
+	site_destroy(s);
+}
