@@ -72,6 +72,12 @@ enum dtx_self {
 	DTX_SELF_AWAY,   /* by the map, which is about to change */
 };
 enum dtx_self dtx_self_of(struct dtx_svc *svc, struct pool_shard *pool, uint32_t *ret_up_ver);
+/* Is the intent from before an absence that this target has yet to resync in all groups that it
+ * changes here, because those belong to gaps? */
+struct vos_dtx_info;
+bool dtx_in_gap(const struct cont_shard *cont, const struct vos_dtx_info *info);
+/* The record of the shard's owner that counts in its group. */
+struct map_target dtx_owner_of(const struct cont_shard *cont, const struct vos_oid *oid);
 /* Have the container known (struct cont_shard). */
 int co_fn dtx_know(struct dtx_svc *svc, struct cont_shard *cont);
 /* The endpoint of a target; referenced. */
@@ -96,6 +102,8 @@ void dtx_tell(struct dtx_svc *svc, const struct cont_shard *cont, uint32_t targe
 /* The same for a change that can wait for the next prepare request to that target. */
 void dtx_tell_later(struct dtx_svc *svc, const struct cont_shard *cont, uint32_t target_id,
 		    const struct dtx_ref *ref);
+/* Is that commit still waiting for a prepare request? */
+bool dtx_is_untold(const struct dtx_svc *svc, const struct dtx_ref *ref);
 /* rpc_call_send() for such a request, with the waiting commits in front. first is the free piece
  * before the call's body. */
 int co_fn dtx_prepare_send(struct dtx_svc *svc, const struct cont_shard *cont, uint32_t target_id,
