@@ -41,6 +41,7 @@ enum {
 #define IL_XATTR_DFS     IL_XATTR "dfs"     /* and that of the DFS mount */
 #define IL_XATTR_CALLER  IL_XATTR "caller"  /* the pid_t by which dfuse knows the thread */
 #define IL_XATTR_OBJECT  IL_XATTR "object"  /* struct il_object of the path */
+#define IL_XATTR_ACL     IL_XATTR "acl"     /* its default ACL; the kernel's copy may be old */
 #define IL_XATTR_CHANGED IL_XATTR "changed" /* + a mailbox number: see struct il_change */
 #define IL_XATTR_CREATES IL_XATTR "creates" /* the same: open its file, before that has a name */
 

@@ -200,6 +200,8 @@ bypass_getxattr(fuse_req_t req, struct node *n, const char *name, size_t size)
 	} else if (strncmp(name, IL_XATTR_CREATES, strlen(IL_XATTR_CREATES)) == 0) {
 		bypass_creates(req,
 			       strtoul(name + strlen(IL_XATTR_CREATES), NULL, 10) % IL_MAILBOX_NR);
+	} else if (strcmp(name, IL_XATTR_ACL) == 0) {
+		op_getxattr(req, node_id(n), ACL_DEFAULT, size);
 	} else if (strcmp(name, IL_XATTR_OBJECT) != 0) {
 		reply_handle(req, name, size);
 	} else if (bypass_describe(n, &object) == 0) {

@@ -250,7 +250,8 @@ struct holder {
 struct admission {
 	const struct handle *handle; /* that it names, if the mount has write-behind */
 	uint64_t session;            /* that the request is bound to, or 0 */
-	bool bystander; /* it changes something, and others than its process have lost locks */
+	bool under_lock; /* it changes something under a lock, which must not end before it */
+	bool bystander;  /* it changes something, and others than its process have lost locks */
 };
 
 /* An open file, as the kernel's fh. */
@@ -320,6 +321,7 @@ struct dfuse {
 	struct bypass bypass;
 	_Atomic enum leaving leaving;
 	_Atomic uint32_t blocked_nr;       /* requests that wait for a lock */
+	_Atomic uint32_t late_change_nr;   /* changes under locks whose programs no longer wait */
 	_Atomic uint32_t unstored_lock_nr; /* files whose released locks the servers still have */
 	_Atomic uint32_t notice_nr;        /* notifications that are not sent yet */
 	bool resuming;                     /* new nodes get the records of the predecessor */

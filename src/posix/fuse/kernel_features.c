@@ -40,6 +40,7 @@ init_amend(struct dfuse *d, const struct fuse_in_header *in, struct fuse_init_ou
 	 * is not aligned has one page more. */
 	out->max_write = DFUSE_WRITE_MAX;
 	out->max_pages = DFUSE_WRITE_MAX / getpagesize() + 1;
+	out->flags |= offer->flags & FUSE_PARALLEL_DIROPS; /* before 3.17, libfuse drops it */
 	if (d->kills_suid)
 		out->flags |= FUSE_HANDLE_KILLPRIV_V2;
 	if (d->direct_maps) {

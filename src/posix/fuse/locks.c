@@ -439,13 +439,23 @@ writes_publish(struct handle *h, bool pages)
 	return rc == 0 ? dfs_obj_sync(h->obj) : rc;
 }
 
+static void
+late_changes_await(const struct handle *h)
+{
+	struct dfuse *d = h->node->vol->d;
+
+	request_insist();
+	while (d->late_change_nr > 0 && h->holder.session != 0 && !serve_ending(d))
+		job_wait(&d->late_change_nr, PAUSE_MAX_NS);
+}
+
 static int
 release(struct handle *h, const struct lock *range)
 {
 	struct locks *locks, next;
 	int rc;
 
-	request_insist();
+	late_changes_await(h);
 	rc = writes_publish(h, ends_exclusive(h, range));
 	if (locks_enter(h->node, &locks) != 0)
 		return ENOLCK;
@@ -471,7 +481,7 @@ locks_drop(struct handle *h, const uint64_t *owner)
 	dfuse_unlock(h->node->vol->d);
 	if (locks == NULL)
 		return;
-	request_insist();
+	late_changes_await(h);
 	while (locks_enter(h->node, &locks) != 0)
 		request_insist();
 	next.v = calloc(locks->nr + 1, sizeof(*next.v));

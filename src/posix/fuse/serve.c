@@ -434,6 +434,7 @@ request_run(struct job *job)
 	dc_receipt_bind(NULL);
 	job->answered = true;
 	kept_sent(d, &job->kept);
+	d->late_change_nr -= job->left_behind && job->admission.under_lock;
 	if (job->left_behind)
 		request_pin(d, job->in, false);
 	request_release(job->buffer);
@@ -530,6 +531,7 @@ insisting_watch(struct job *job, uint64_t now_ns)
 		return true;
 	request_pin(d, job->in, true);
 	job->left_behind = true;
+	d->late_change_nr += job->admission.under_lock;
 	device_send(job->in->unique, -EINTR, NULL, 0);
 	return false;
 }

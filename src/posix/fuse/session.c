@@ -641,10 +641,14 @@ session_admit(struct dfuse *d, const struct fuse_in_header *in, struct admission
 		s = standing_of(&r);
 	if (s.refused || (!s.locked && s.lost_ns != 0 && !s.same_file && harms_others(&r, &s)))
 		return r.handle != NULL && delay_error(r.handle) != 0 ? delay_error(r.handle) : EIO;
-	*ret_admission = (struct admission){.handle = r.handle,
-					    .session = s.session,
-					    .bystander = (r.changes || r.of_pages) &&
-							 d->lost_nr > 0 && s.lost_ns == 0};
+	*ret_admission = (struct admission){
+	    .handle = r.handle,
+	    .session = s.session,
+	    .under_lock = s.session != 0 && (r.changes || r.of_pages),
+	    .bystander = (r.changes || r.of_pages) && d->lost_nr > 0 && s.lost_ns == 0};
 	dc_session_bind(s.session);
+	/* A request that is given up can still arrive, after the next holder's changes. */
+	if (ret_admission->under_lock)
+		request_insist();
 	return 0;
 }

@@ -24,7 +24,7 @@ struct creation {
 
 /* Choose the file's object, and describe it in the mailbox. */
 static int
-announce(struct creation *c)
+announce(struct creation *c, const struct dfs_default_acl *acl)
 {
 	const struct name *n = c->name;
 	struct dfs_new what = names_new(n, S_IFREG | c->mode);
@@ -34,7 +34,8 @@ announce(struct creation *c)
 	dfs_obj_t *obj;
 	int err;
 
-	err = libdfs.dfs_create_prepare(n->dfs, n->parent, n->last, &what, &c->entry, &obj, &st);
+	err = libdfs.dfs_create_prepare_acl(n->dfs, n->parent, n->last, &what, acl, &c->entry, &obj,
+					    &st);
 	if (err != 0)
 		return err;
 	mailbox = mailbox_claim(n->mount, c->opening.tid, IL_IDLE);
@@ -81,19 +82,33 @@ open_known(const struct creation *c)
 	return REAL(openat)(c->dir_fd, c->path, c->flags | O_EXCL, c->mode);
 }
 
+static bool
+default_acl_get(const struct name *n, struct dfs_default_acl *acl)
+{
+	struct dfs_known known;
+	ssize_t len = 0;
+
+	libdfs.dfs_obj_known(n->parent, &known);
+	if ((known.e.flags & E_DEFAULT_ACL) != 0)
+		len = mount_ask(n->spot, IL_XATTR_ACL, acl->bytes, sizeof(acl->bytes));
+	acl->len = len;
+	return len >= 0;
+}
+
 /* 0: this call has created the file, though c->fd may be -1. */
 static int
 create_work(struct name *n, void *arg)
 {
 	struct creation *c = arg;
 	struct il_change change = change_of(n);
-	int err = announce(c);
+	struct dfs_default_acl acl;
+	int err = default_acl_get(n, &acl) ? announce(c, &acl) : PASS;
 
 	if (err != 0)
 		return err;
 	if (!dfuse_opens(c))
 		return PASS;
-	err = libdfs.dfs_create_commit(n->dfs, n->parent, n->last, &c->entry);
+	err = libdfs.dfs_create_commit_acl(n->dfs, n->parent, n->last, &acl, &c->entry);
 	if (err != 0)
 		return err;
 	c->fd = REAL(openat)(c->dir_fd, c->path, c->flags | O_EXCL, c->mode);

@@ -18,7 +18,7 @@
 	X(dfs_read) X(dfs_write) X(dfs_get_size) X(dfs_punch) X(dfs_release) X(dfs_lookup) \
 	X(dfs_lookup_rel) X(dfs_stat) X(dfs_ostat) X(dfs_osetattr) X(dfs_create_as) \
 	X(dfs_entry_get) X(dfs_unlink) X(dfs_rmdir) X(dfs_rename) X(dfs_readdir_entries) X(d_errdesc) \
-	X(dfs_create_prepare) X(dfs_create_commit) X(dfs_obj_describe) X(dfs_obj_known) \
+	X(dfs_create_prepare_acl) X(dfs_create_commit_acl) X(dfs_obj_describe) X(dfs_obj_known) \
 	X(dfs_obj_parent) X(dfs_reopen) X(dfs_get_symlink_value) X(dfs_append) X(dfs_seek) \
 	X(dfs_accessed) X(dfs_help) X(dfs_obj_check) X(dfs_subdirs_count) X(dfs_stat_found) \
 	X(dc_session_ended) X(dc_session_join) X(dc_session_run) X(dc_wait_without_limit) X(dc_thread_end)

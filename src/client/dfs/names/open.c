@@ -7,6 +7,7 @@
 #include <daos/common.h>
 
 #include "client/dfs/data/series.h"
+#include "client/dfs/attr/idmap.h"
 #include "client/dfs/attr/permit.h"
 #include "client/dfs/older_pools/older_pools.h"
 
@@ -20,6 +21,7 @@ struct creation {
 	struct dfs_entry e;
 	struct entry_more more;
 	struct value inherited; /* the directory's default ACL; buf is from malloc() */
+	const struct dfs_default_acl *known_acl; /* NULL: it has to be read */
 	uint8_t *access_acl;
 	struct dfs_inode *opened; /* a file that is entered, or NULL */
 	struct name_change change;
@@ -34,18 +36,37 @@ creation_fini(struct creation *c)
 
 /* The first byte of a stored attribute is not part of it. */
 static int
+default_acl_get(dfs_t *dfs, const struct creation *c, struct value *v)
+{
+	const struct dfs_default_acl *known = c->known_acl;
+	struct dfs_entry dir;
+	struct place p;
+	int rc;
+
+	v->akey = XATTR_PREFIX ACL_DEFAULT;
+	if (known != NULL) {
+		v->len = known->len + 1;
+		v->buf = calloc(1, v->len);
+		if (v->buf == NULL)
+			return ENOMEM;
+		memcpy((uint8_t *)v->buf + 1, known->bytes, known->len);
+		acl_ids_map((uint8_t *)v->buf + 1, known->len, id_to_stored);
+		return 0;
+	}
+	rc = inode_read(dfs, c->dir, DAOS_TX_NONE, NULL, &dir, &p);
+	if (rc != 0)
+		return rc;
+	rc = xattr_read(p.slot, DAOS_TX_NONE, v);
+	place_put(dfs, &p);
+	return rc;
+}
+
+static int
 acl_inherit(dfs_t *dfs, struct creation *c)
 {
 	struct value *v = &c->inherited;
-	struct dfs_entry dir;
-	struct place p;
-	int rc = inode_read(dfs, c->dir, DAOS_TX_NONE, NULL, &dir, &p);
+	int rc = default_acl_get(dfs, c, v);
 
-	if (rc != 0)
-		return rc;
-	v->akey = XATTR_PREFIX ACL_DEFAULT;
-	rc = xattr_read(p.slot, DAOS_TX_NONE, v);
-	place_put(dfs, &p);
 	if (rc != 0 || v->len == 0 || !acl_valid((uint8_t *)v->buf + 1, v->len - 1))
 		return rc;
 	c->access_acl = malloc(v->len);
@@ -468,16 +489,19 @@ dfs_create_as(dfs_t *dfs, dfs_obj_t *parent, const char *name, const struct dfs_
 }
 
 int
-dfs_create_prepare(dfs_t *dfs, dfs_obj_t *parent, const char *name, const struct dfs_new *what,
-		   struct dfs_entry *ret_e, dfs_obj_t **obj, struct stat *stbuf)
+dfs_create_prepare_acl(dfs_t *dfs, dfs_obj_t *parent, const char *name, const struct dfs_new *what,
+		       const struct dfs_default_acl *acl, struct dfs_entry *ret_e, dfs_obj_t **obj,
+		       struct stat *stbuf)
 {
-	struct creation c = {.what = *what, .name = name};
+	struct creation c = {.what = *what, .name = name, .known_acl = acl};
 	int rc = S_ISREG(what->mode) ? name_prepare(dfs, &parent, name) : EINVAL;
 
 	if (rc != 0)
 		return rc;
 	c.dir = parent->inode;
-	rc = (inode_entry(c.dir).flags & E_DEFAULT_ACL) != 0 ? ENOTSUP : entry_prepare(dfs, &c);
+	rc = acl == NULL && (inode_entry(c.dir).flags & E_DEFAULT_ACL) != 0
+		 ? ENOTSUP
+		 : entry_prepare(dfs, &c);
 	if (rc == 0)
 		rc = obj_of_new(dfs, &c, O_RDWR, obj);
 	creation_fini(&c);
@@ -487,12 +511,34 @@ dfs_create_prepare(dfs_t *dfs, dfs_obj_t *parent, const char *name, const struct
 }
 
 int
+dfs_create_prepare(dfs_t *dfs, dfs_obj_t *parent, const char *name, const struct dfs_new *what,
+		   struct dfs_entry *ret_e, dfs_obj_t **obj, struct stat *stbuf)
+{
+	return dfs_create_prepare_acl(dfs, parent, name, what, NULL, ret_e, obj, stbuf);
+}
+
+int
+dfs_create_commit_acl(dfs_t *dfs, dfs_obj_t *parent, const char *name,
+		      const struct dfs_default_acl *acl, const struct dfs_entry *e)
+{
+	struct creation c = {.what.mode = e->mode,
+			     .dir = dir_or_root(dfs, parent)->inode,
+			     .name = name,
+			     .e = *e,
+			     .known_acl = acl,
+			     .change.time_ns = ns_of_time(e->ctime)};
+	int rc = acl != NULL && (e->flags & E_XATTRS) != 0 ? acl_inherit(dfs, &c) : 0;
+
+	if (rc == 0)
+		rc = insert(dfs, &c);
+	creation_fini(&c);
+	return rc;
+}
+
+int
 dfs_create_commit(dfs_t *dfs, dfs_obj_t *parent, const char *name, const struct dfs_entry *e)
 {
-	return insert(dfs, &(struct creation){.dir = dir_or_root(dfs, parent)->inode,
-					      .name = name,
-					      .e = *e,
-					      .change.time_ns = ns_of_time(e->ctime)});
+	return dfs_create_commit_acl(dfs, parent, name, NULL, e);
 }
 
 int
