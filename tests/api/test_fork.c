@@ -99,6 +99,23 @@ test_readdirplus(void **state)
 	ok(list_root());
 }
 
+static void
+test_child_leaves_handles_open(void **state)
+{
+	pid_t pid = fork();
+	daos_handle_t coh;
+	int status;
+
+	assert_true(pid >= 0);
+	if (pid == 0)
+		_exit(dfs_disconnect(dfs) != 0 || dfs_fini() != 0);
+	assert_int_equal(waitpid(pid, &status, 0), pid);
+	ok(status);
+	ok(dfs_cont_get(dfs, &coh));
+	ok(daos_cont_query(coh, &(daos_cont_info_t){0}, NULL, NULL));
+	ok(dfs_cont_put(dfs, coh));
+}
+
 static int parent_left[2], child_connected[2]; /* pipes */
 
 static int
@@ -223,6 +240,7 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(test_readdirplus),
+	    cmocka_unit_test(test_child_leaves_handles_open),
 	    cmocka_unit_test(test_connect),
 	    cmocka_unit_test(test_busy),
 	};

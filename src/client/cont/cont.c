@@ -100,7 +100,7 @@ cont_new(struct pool *pool, const uint8_t *uuid, struct cont **ret_cont)
 	atomic_init(&cont->refs, 1);
 	cont->lock = locks_share(LOCK_CONT);
 	cont->client = pool->client;
-	cont->life = client_life(cont->client);
+	cont->owner_gen = fork_gen();
 	cont->pool = pool_ref(pool);
 	memcpy(cont->uuid, uuid, sizeof(uuid_t));
 	uuid_unparse_lower(cont->uuid, cont->uuid_str);
@@ -667,7 +667,7 @@ cont_close_op(struct op *op, void *arg)
 
 	if (cont == NULL)
 		return -DER_NO_HDL;
-	if (!cont->from_global && cont->life == client_life(client))
+	if (!cont->from_global && cont->owner_gen == fork_gen())
 		rc = cont_send_close(op, cont->pool, cont->handle);
 	if (rc == 0)
 		rc = handle_close(client_handles(client), coh, DAOS_HTYPE_CO);

@@ -42,7 +42,7 @@ struct cont {
 	uint64_t flags;      /* DAOS_COO_* */
 	uint64_t open_flags; /* of the handle; a view has other flags */
 	uint64_t rights;
-	uint32_t life; /* client_life() at its making */
+	uint32_t owner_gen; /* fork_gen() of the only process that may close it */
 	bool from_global;
 	_Atomic uint64_t session_kinds; /* dc_rights_intend() */
 	_Atomic uint64_t holder;        /* its last session that could have rights, or 0 */

@@ -55,7 +55,6 @@ struct client {
 	void *hold_arg;
 	_Atomic uint64_t hlc;
 	struct client_time time;
-	uint32_t life; /* client_life() */
 
 	pthread_mutex_t lock; /* all below */
 	_Atomic bool attached;
@@ -169,18 +168,6 @@ static void
 fork_watch(void)
 {
 	pthread_atfork(fork_prepare, fork_over, fork_over);
-}
-
-void
-client_disown(struct client *client)
-{
-	client->life++;
-}
-
-uint32_t
-client_life(const struct client *client)
-{
-	return client->life;
 }
 
 static pthread_once_t fork_once = PTHREAD_ONCE_INIT;

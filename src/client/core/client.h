@@ -125,11 +125,6 @@ enum {
 	CTX_LEFT_MAX = 16,
 };
 
-/* In a child after fork(): the connections to pools and containers that there are now stay the
- * parent's to end. They are told by the number that client_life() gave when they were made. */
-void client_disown(struct client *client);
-uint32_t client_life(const struct client *client);
-
 struct ctx {
 	struct client *client;
 	struct xs *xs;

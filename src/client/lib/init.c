@@ -3,7 +3,7 @@
  *
  * Init makes a client and asks nobody: the agent is asked at the first call that needs the system.
  * In a child after fork() everything that holds connections is made anew when it is next used, so
- * daos_reinit() has only to see that the child does not end the parent's connections.
+ * daos_reinit() has only to free the lock of this file.
  */
 #define LOG_FACILITY "client"
 
@@ -112,10 +112,7 @@ daos_reinit(void)
 {
 	/* The lock may have been held by another thread when the parent forked. */
 	pthread_mutex_init(&init_lock, NULL);
-	if (init_nr == 0)
-		return daos_init();
-	client_disown(client_default());
-	return 0;
+	return init_nr == 0 ? daos_init() : 0;
 }
 
 /* --- the system --- */

@@ -20,6 +20,7 @@
 #include "proto/feature.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
+#include "runtime/fork_gen.h"
 
 enum {
 	GLOB_MAGIC = 0x4c4f4f50, /* "POOL" */
@@ -168,7 +169,7 @@ pool_new(struct client *client, const uint8_t *uuid, struct pool **ret_pool)
 	atomic_init(&pool->refs, 1);
 	pool->lock = locks_share(LOCK_POOL);
 	pool->client = client;
-	pool->life = client_life(client);
+	pool->owner_gen = fork_gen();
 	memcpy(pool->uuid, uuid, sizeof(uuid_t));
 	uuid_unparse_lower(pool->uuid, pool->uuid_str);
 	*ret_pool = pool;
@@ -346,7 +347,7 @@ pool_disconnect_op(struct op *op, void *arg)
 		return -DER_NO_HDL;
 	if (atomic_load(&pool->cont_nr) > 0)
 		rc = -DER_BUSY;
-	else if (!pool->from_global && pool->life == client_life(client))
+	else if (!pool->from_global && pool->owner_gen == fork_gen())
 		rc = pool_send_disconnect(op, pool->uuid, pool->handle);
 	if (rc == 0)
 		rc = handle_close(client_handles(client), poh, DAOS_HTYPE_POOL);

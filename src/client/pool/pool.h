@@ -22,7 +22,7 @@ struct pool {
 	uint64_t flags; /* DAOS_PC_* */
 	uint64_t rights;
 	uint32_t svc_leader;
-	uint32_t life;        /* client_life() at its making */
+	uint32_t owner_gen;   /* fork_gen() of the only process that may disconnect it */
 	bool from_global;     /* came by global2local: the connection is somebody else's to end */
 	_Atomic bool evicted; /* the handle is closed, and cannot be opened again */
 

@@ -19,8 +19,8 @@ stable_abi = sys.version_info >= (3, 11)  # as in native/native.h
 setup(
     version=release[1],
     ext_modules=[Extension(
-        "pydaos._native", ["native/module.c", "native/files.c", "native/kv.c", "native/system.c"], depends=["native/native.h"],
-        py_limited_api=stable_abi,
+        "pydaos._native", ["native/module.c", "native/files.c", "native/batch.c", "native/kv.c", "native/system.c"],
+        depends=["native/native.h"], py_limited_api=stable_abi,
         include_dirs=[f"{prefix}/include"], library_dirs=[f"{prefix}/lib64"], runtime_library_dirs=[f"{prefix}/lib64"],
         libraries=["dfs", "duns", "daos", "daos_common", "gurt", "uuid"], extra_compile_args=["-fvisibility=hidden"])],
     options={"bdist_wheel": {"py_limited_api": "cp311"}} if stable_abi else {},

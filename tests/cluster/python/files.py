@@ -38,6 +38,41 @@ class Files(unittest.TestCase):
             file.seek(-6, os.SEEK_END)
             self.assertEqual((file.read(100), file.read(1)), (data[-6:], b""))
 
+    def test_ranges(self):
+        files = {f"{self.top}/d{size}/f": random.Random(size).randbytes(size) for size in (0, 1000, 100_000)}
+        self.fs.pipe(files)
+        limits = None, 0, 7, 999, 1000, 70_000, 1 << 70, -1, -500, -200_000
+        asked = [(path, start, end) for path in files for start in limits for end in limits]
+        expected = [files[path][start:end] for path, start, end in asked]
+        self.assertTrue([self.fs.cat_file(*one) for one in asked] == expected)
+        native = sys.modules["pydaos._native"]
+        with mock.patch.object(native, "read", wraps=native.read) as read:
+            self.assertTrue(self.fs.cat_ranges(*map(list, zip(*asked))) == expected)
+            self.fs.cat_file(asked[-1][0], 10, 30)
+        self.assertEqual([len(call.args[1]) for call in read.call_args_list], [20])
+        self.assertEqual(self.fs.cat_ranges(list(files), 1, 3), [data[1:3] for data in files.values()])
+        for name, error in ("no/f", FileNotFoundError), ("d0", IsADirectoryError), ("d0/f/g", NotADirectoryError):
+            self.assertRaises(error, self.fs.cat_ranges, [*files, f"{self.top}/{name}"], 0, 1, on_error="raise")
+
+    def test_deep_paths(self):
+        path, trusting = f"{self.top}/a/b/c/f", fsspec.filesystem("daos", listings_expiry_time=3600)
+        self.fs.pipe({path: b"old", f"{self.top}/new/c/f": b"new", f"{self.top}/new/c/g": b"g"})
+        native = sys.modules["pydaos._native"]
+        for fs, rounds in (self.fs, [4, 1]), (trusting, [1]):
+            fs.cat_file(path)
+            with mock.patch.object(native, "lookup_each", wraps=native.lookup_each) as lookups:
+                self.assertEqual(fs.cat_file(path), b"old")
+            self.assertEqual([len(call.args[0]) for call in lookups.call_args_list], rounds)
+        os.rename(self.mounted / "a/b", self.mounted / "old")
+        os.symlink("../new", self.mounted / "a/b")
+        self.assertEqual((self.fs.cat_file(path), trusting.cat_file(f"{self.top}/a/b/c/g")), (b"new", b"g"))
+        os.chmod(self.mounted / "a", 0o600)
+        self.assertRaises(PermissionError, self.fs.cat_file, path)
+        os.chmod(self.mounted / "a", 0o700)
+        trusting.mv(f"{self.top}/a", f"{self.top}/gone")
+        for fs in self.fs, trusting:
+            self.assertRaises(FileNotFoundError, fs.cat_file, path)
+
     def test_holes_and_empty_files(self):
         with open(self.mounted / "sparse", "wb") as file:
             file.write(b"a")

@@ -14,8 +14,8 @@ MOUNT = pathlib.Path(os.environ["MOUNT"])
 WHOLE = torch.arange(64.0).reshape(8, 8)
 
 
-def save(writer, step):
-    dcp.save({"view": torch.arange(1e6)[step:step + 10], "step": step}, storage_writer=writer)
+def save(writer, step, **options):
+    dcp.save({"view": torch.arange(1e6)[step:step + 10], "step": step}, storage_writer=writer, **options)
 
 
 def load(reader):
@@ -32,6 +32,11 @@ def reshard(rank, rendezvous):
     state = {"w": DTensor.from_local(torch.zeros(8, 4), mesh, [Shard(1)])}
     dcp.load(state, storage_reader=DaosReader("tank", "files", "/sharded"))
     assert torch.equal(state["w"].to_local(), WHOLE.chunk(2, dim=1)[rank])
+    for step in 1, 5:
+        save(DaosWriter("tank", "files", "/alone"), step + rank, use_collectives=False)
+    for reader in DaosReader("tank", "files", "/alone"), dcp.FileSystemReader(MOUNT / "alone"):
+        assert load(reader)[1] == 5 + rank
+    assert len(os.listdir(MOUNT / "alone")) == 4
     torch.distributed.barrier()
     torch.distributed.destroy_process_group()
 
@@ -51,6 +56,15 @@ class Distributed(unittest.TestCase):
         writer.finish = lambda **_: 1 / 0
         self.assertRaises(dcp.CheckpointException, save, writer, 2)
         self.assertEqual(load(DaosReader("tank", "files", "/failing")), (list(range(1, 11)), 1))
+
+    def test_urls(self):
+        writer = DaosWriter("tank", "files", "/unused")
+        for step, kind in enumerate((str, pathlib.Path)):
+            save(writer, step, checkpoint_id=kind("daos://tank/files/by url"))
+            self.assertEqual(load(DaosReader("tank", "files", "/by url"))[1], step)
+        for url in "daos://tank/other/x", "daos://tank", "s3://tank/files/x":
+            self.assertRaisesRegex(ValueError, url, save, writer, 1, checkpoint_id=url)
+        self.assertRaisesRegex(dcp.CheckpointException, "cannot replace", save, writer, 2, use_collectives=False)
 
     def test_resharding(self):
         with tempfile.TemporaryDirectory() as directory:

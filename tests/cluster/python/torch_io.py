@@ -79,6 +79,19 @@ class Datasets(Case):
         self.assertTrue(mapped.__getitems__(range(len(mapped))) == list(iterable) == expected)
         self.assertEqual((mapped[-1], mapped.__getitems__([])), (expected[-1], []))
 
+    def test_subclass_and_ranks(self):
+        class Labelled(Dataset):
+            def __getitem__(self, idx):
+                return super().__getitem__(idx), idx
+
+        for name in "abcde":
+            self.put(name, name.encode())
+        self.assertEqual(Labelled("tank", "files", self.top).__getitems__([3, 1]), [(b"d", 3), (b"b", 1)])
+        for drop_last, shares in (False, [b"ace", b"bd"]), (True, [b"ac", b"bd"]):
+            ranks = [IterableDataset("tank", "files", self.top, bytes, rank=rank, world_size=2, drop_last=drop_last) for rank in (0, 1)]
+            self.assertEqual([b"".join(DataLoader(data, None, num_workers=2)) for data in ranks], shares)
+        self.assertRaisesRegex(ValueError, "rank", IterableDataset, "tank", "files", rank=2, world_size=2)
+
     def test_links_and_changes(self):
         for name in "abc":
             self.put(name, b"1234")

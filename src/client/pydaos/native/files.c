@@ -16,28 +16,11 @@ int dfs_replace(dfs_t *dfs, dfs_obj_t *parent, const char *name, const char *new
 int dfs_append_named(dfs_t *dfs, dfs_obj_t *obj, d_sg_list_t *sgl);
 int dfs_permits(dfs_obj_t *obj, int access, bool real);
 
-/* client/dfs/data/batch.h */
-struct dfs_sample {
-	dfs_obj_t *dir;
-	const char *name;
-	void *buf;
-	daos_size_t size;
-	int rc;
-};
-int dfs_batch_read(dfs_t *dfs, struct dfs_sample *samples, size_t nr);
-
 #define ACL_ACCESS  "system.posix_acl_access"
 #define MOUNT       "pydaos.mount"
 #define FILE_OR_DIR "pydaos.file"
 
 enum { LIST_BATCH_MAX = 4096 };
-
-/* An open file or directory. It keeps its mount connected. */
-struct file {
-	PyObject *mount;
-	dfs_t *dfs;
-	dfs_obj_t *obj;
-};
 
 static void
 mount_free(PyObject *capsule)
@@ -57,8 +40,7 @@ file_free(PyObject *capsule)
 	free(file);
 }
 
-/* Takes obj over, also on failure. */
-static PyObject *
+PyObject *
 file_wrap(PyObject *mount, dfs_obj_t *obj)
 {
 	struct file *file = malloc(sizeof(*file));
@@ -75,16 +57,14 @@ file_wrap(PyObject *mount, dfs_obj_t *obj)
 	return capsule;
 }
 
-/* A converter for "O&". */
-static int
+int
 as_file(PyObject *capsule, struct file **ret_file)
 {
 	*ret_file = PyCapsule_GetPointer(capsule, FILE_OR_DIR);
 	return *ret_file != NULL;
 }
 
-/* libdfs returns errno values, and run_each() a DER code if it cannot begin. */
-static PyObject *
+PyObject *
 raise_either(int rc)
 {
 	return raise_errno(rc < 0 ? daos_der2errno(rc) : rc);
@@ -527,95 +507,6 @@ file_append(PyObject *module, PyObject *args)
 	return rc != 0 ? raise_errno(rc) : Py_NewRef(Py_None);
 }
 
-/* --- many whole files --- */
-
-/* The lists get the objects that the sample points into. Nobody clears the buffer. */
-static int
-sample_prepare(PyObject *request, PyObject *names, PyObject *buffers, struct dfs_sample *ret_sample,
-	       dfs_t **ret_dfs)
-{
-	PyObject *name, *buffer;
-	struct file *dir;
-	Py_ssize_t size;
-
-	if (!PyArg_ParseTuple(request, "O&nO&", as_file, &dir, &size, PyUnicode_FSConverter,
-			      &name) ||
-	    list_take(names, name) != 0)
-		return -1;
-	buffer = PyByteArray_FromStringAndSize(NULL, size);
-	if (list_take(buffers, buffer) != 0)
-		return -1;
-	*ret_sample = (struct dfs_sample){.dir = dir->obj,
-					  .name = PyBytes_AsString(name),
-					  .buf = PyByteArray_AsString(buffer),
-					  .size = size};
-	*ret_dfs = dir->dfs;
-	return 0;
-}
-
-/* glibc would return the memory of each batch to the kernel, and the page faults of the next cost
- * more than reading it. Once a program has freed a large block, glibc keeps twice that much. */
-static void
-heap_keep(size_t batch_bytes)
-{
-	enum { BLOCK_MAX = 31 << 20 }; /* a larger one does not count */
-	static size_t block_bytes;     /* under the GIL */
-	void *volatile block;
-
-	if (Py_MIN(batch_bytes, BLOCK_MAX) <= block_bytes)
-		return;
-	block_bytes = Py_MIN(2 * batch_bytes, BLOCK_MAX);
-	block = malloc(block_bytes);
-	free(block);
-}
-
-/* The samples are of one mount. An error takes the place of its buffer. */
-static int
-samples_read(PyObject *requests, struct dfs_sample *samples, PyObject *names, PyObject *results)
-{
-	Py_ssize_t nr = PyTuple_Size(requests);
-	dfs_t *dfs = NULL;
-	size_t bytes = 0;
-	int rc;
-
-	for (Py_ssize_t i = 0; i < nr; i++) {
-		if (sample_prepare(PyTuple_GetItem(requests, i), names, results, &samples[i],
-				   &dfs) != 0)
-			return -1;
-		bytes += samples[i].size;
-	}
-	heap_keep(bytes);
-	WITHOUT_GIL(rc = dfs_batch_read(dfs, samples, nr));
-	for (Py_ssize_t i = 0; i < nr; i++) {
-		int err = rc != 0 ? rc : samples[i].rc;
-		PyObject *number = err != 0 ? PyLong_FromLong(err) : NULL;
-
-		if (err != 0 && (number == NULL || PyList_SetItem(results, i, number) != 0))
-			return -1;
-	}
-	return 0;
-}
-
-static PyObject *
-files_read(PyObject *module, PyObject *args)
-{
-	PyObject *requests, *names, *results;
-	struct dfs_sample *samples;
-
-	if (!PyArg_ParseTuple(args, "O!", &PyTuple_Type, &requests))
-		return NULL;
-	samples = calloc(PyTuple_Size(requests) + 1, sizeof(*samples));
-	if (samples == NULL)
-		return PyErr_NoMemory();
-	names = PyList_New(0);
-	results = names != NULL ? PyList_New(0) : NULL;
-	if (results != NULL && samples_read(requests, samples, names, results) != 0)
-		Py_CLEAR(results);
-	Py_XDECREF(names);
-	free(samples);
-	return results;
-}
-
 PyMethodDef file_methods[] = {
     {"connect", mount_connect, METH_VARARGS},
     {"lookup", file_lookup, METH_VARARGS},
@@ -633,7 +524,6 @@ PyMethodDef file_methods[] = {
     {"append", file_append, METH_VARARGS},
     {"read_link", link_read, METH_VARARGS},
     {"uuids", mount_uuids, METH_O},
-    {"read_files", files_read, METH_VARARGS},
     {"evicted", mount_evicted, METH_O},
     {"require", file_require, METH_VARARGS},
     {"copy_permissions", file_copy_permissions, METH_VARARGS},

@@ -71,14 +71,6 @@ run_each(size_t nr, size_t in_flight, int (*fn)(void *arg, size_t idx), void *ar
 }
 
 static PyObject *
-after_fork(PyObject *module, PyObject *unused)
-{
-	int rc = daos_reinit();
-
-	return rc != 0 ? raise_der(rc) : Py_NewRef(Py_None);
-}
-
-static PyObject *
 describe_error(PyObject *module, PyObject *args)
 {
 	int rc;
@@ -144,7 +136,7 @@ add_constants(PyObject *module)
 }
 
 static PyMethodDef module_methods[] = {
-    {"after_fork", after_fork, METH_NOARGS},      {"describe_error", describe_error, METH_VARARGS},
+    {"describe_error", describe_error, METH_VARARGS},
     {"class_names", class_names, METH_NOARGS},    {"class_id", class_id, METH_VARARGS},
     {"resolve_path", resolve_path, METH_VARARGS}, {NULL},
 };
@@ -173,6 +165,7 @@ PyInit__native(void)
 	der_error = PyErr_NewException("pydaos._native.DerError", NULL, NULL);
 	if (der_error == NULL || PyObject_SetAttrString(module, "DerError", der_error) != 0 ||
 	    add_constants(module) != 0 || PyModule_AddFunctions(module, file_methods) != 0 ||
+	    PyModule_AddFunctions(module, batch_methods) != 0 ||
 	    PyModule_AddFunctions(module, kv_methods) != 0 ||
 	    PyModule_AddFunctions(module, system_methods) != 0)
 		Py_CLEAR(module);

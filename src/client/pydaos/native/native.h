@@ -15,6 +15,7 @@
 #include <Python.h>
 
 #include <daos.h>
+#include <daos_fs.h>
 
 #if PY_VERSION_HEX < 0x030a0000
 static inline PyObject *
@@ -35,6 +36,19 @@ Py_NewRef(PyObject *object)
 
 enum { IN_FLIGHT_MAX = 256 };
 
+/* An open file or directory. It keeps its mount connected. */
+struct file {
+	PyObject *mount;
+	dfs_t *dfs;
+	dfs_obj_t *obj;
+};
+
+/* Takes obj over, also on failure. */
+PyObject *file_wrap(PyObject *mount, dfs_obj_t *obj);
+/* A converter for "O&". */
+int as_file(PyObject *capsule, struct file **ret_file);
+
+extern PyMethodDef batch_methods[];
 extern PyMethodDef file_methods[];
 extern PyMethodDef kv_methods[];
 extern PyMethodDef system_methods[];
@@ -42,6 +56,8 @@ extern PyMethodDef system_methods[];
 /* These set an exception and return NULL: OSError for an errno value, DerError for a DER code. */
 PyObject *raise_errno(int err);
 PyObject *raise_der(int rc);
+/* libdfs returns errno values, and run_each() a DER code if it cannot begin. */
+PyObject *raise_either(int rc);
 
 /*
  * Calls fn(arg, 0) to fn(arg, nr - 1) without the GIL, at most in_flight at a time. The calls are

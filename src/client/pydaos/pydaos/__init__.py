@@ -3,14 +3,8 @@
 This module has dictionaries in containers of type PYTHON. `pydaos.torch` has datasets and checkpoints for PyTorch, and
 `pydaos.fsspec` opens `daos://pool/container/path` for libraries that use fsspec. Both work on POSIX containers.
 """
-import os
-
-from . import _native
 from ._classes import DObjClass, ObjClassID
 from ._errors import DaosErrorCode, DObjNotFound, InvalidModeError, PyDError
 from ._kv import DCont, DDict, check
 
 __all__ = ["DCont", "DDict", "DObjClass", "DObjNotFound", "DaosErrorCode", "InvalidModeError", "ObjClassID", "PyDError", "check"]
-
-# A child may use and close the handles that it inherits, and the parent's stay open.
-os.register_at_fork(after_in_child=_native.after_fork)

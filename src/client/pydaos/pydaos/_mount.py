@@ -5,16 +5,16 @@ import errno
 import os
 import posixpath
 import stat
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from functools import cached_property
 from typing import Any, NamedTuple
 
 from . import _native
 from ._errors import EVICTED, require_names
+from ._paths import O_PATH, Opened, Walker
 
 LIST_BATCH = 128
-O_PATH = 0o10000000  # the module os lacks it in Pythons that were built for an old glibc, such as those of conda
 _LINKS_MAX = 40  # in one path, as on Linux
 _CONNECT_HINTS = {
     errno.ENOENT: "there is no such pool, container or snapshot",
@@ -59,20 +59,25 @@ class Mount:
     A `cont` of the form `CONTAINER@SNAPSHOT` gives that snapshot, in which every change fails with EROFS.
     """
 
-    def __init__(self, pool: Any, cont: Any, writable: bool) -> None:
+    def __init__(self, pool: Any, cont: Any, writable: bool, expiry_s: float = 0) -> None:
         require_names(pool, cont)
         self.pool, self.cont, self.writable = pool, cont, writable
+        self._expiry_s = expiry_s
+        self._walker: Walker | None = None
         try:
             self._handle: _native.Mount | None = _native.connect(pool, cont, writable)
         except OSError as error:
             raise _connect_error(error, f"daos://{pool}/{cont}") from None
 
     def __reduce__(self) -> tuple[Any, ...]:
-        return Mount, (self.pool, self.cont, self.writable)
+        return Mount, (self.pool, self.cont, self.writable, self._expiry_s)
 
     def close(self) -> None:
         """The connection ends when the last open file is gone too."""
-        self._handle = None
+        self._handle = self._walker = None
+
+    def forget_directories(self) -> None:
+        self._walker = None
 
     def url(self, path: str) -> str:
         return f"daos://{self.pool}/{self.cont}{path}"
@@ -109,11 +114,27 @@ class Mount:
         with self.naming(path):
             return _native.lookup(self._connected(), os.fsencode(path), flags)
 
-    def open_file(self, path: str) -> _native.File:
-        file, mode = self.lookup(path, os.O_RDONLY)
-        if stat.S_ISDIR(mode):
-            raise self.error(errno.EISDIR, path)
-        return file
+    def open_files(self, paths: Sequence[str]) -> dict[str, Opened | int]:
+        """For reading, in parallel. An int is an errno value."""
+        walker = self._walker = self._walker or Walker(self.lookup("/")[0], self._expiry_s)
+        return walker.open_files(paths)
+
+    def open_file(self, path: str) -> Opened:
+        with self.naming(path):
+            if absolute(path) != path:  # follow() leaves ".." to libdfs
+                file, mode = self.lookup(path, os.O_RDONLY)
+                return Opened(file, mode, (0, 0), _native.size(file))
+            result = self.open_files([path])[path]
+        if isinstance(result, int):
+            raise self.error(result, path)
+        return result
+
+    def read_ranges(self, ranges: Sequence[tuple[str, slice]]) -> list[bytes | int]:
+        """Exactly these parts of files, in parallel. An int is an errno value."""
+        files = self.open_files([path for path, _ in ranges])
+        parts = [(opened.file, range(opened.size)[part]) for path, part in ranges if isinstance(opened := files[path], Opened)]
+        data = iter(_native.read_ranges(tuple((file, part.start, len(part)) for file, part in parts)))
+        return [result if isinstance(result := files[path], int) else next(data) for path, _ in ranges]
 
     def open_dir(self, path: str) -> _native.File:
         directory, mode = self.lookup(path)

@@ -15,7 +15,8 @@ from typing import Any, Callable
 
 from . import _native
 from ._behind import BEHIND_BYTES, WriteBehind
-from ._mount import O_PATH, Mount
+from ._mount import Mount
+from ._paths import O_PATH
 
 MIB = 1024 * 1024
 GATHER_BYTES = 8 * MIB  # a multiple of the usual chunk and stripe sizes, so that writes stay aligned
@@ -50,9 +51,9 @@ class Reader(io.RawIOBase):
         self._mount, self._path, self._options = mount, path, options
         self.name = mount.url(path)
         self._position = 0
-        self._file: _native.File | None = mount.open_file(path)
-        with mount.naming(path):
-            self.size = _native.size(self._file)
+        opened = mount.open_file(path)
+        self._file: _native.File | None = opened.file
+        self.size = opened.size
 
     def _opened(self) -> _native.File:
         file = self._file

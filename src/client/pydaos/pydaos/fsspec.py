@@ -6,19 +6,22 @@ import errno
 import os
 import shutil
 import stat
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from pathlib import PurePosixPath
 from typing import Any
 
 from fsspec import AbstractFileSystem
 
-from ._mount import O_PATH, Mount, Stat, absolute, list_names
+from ._mount import Mount, Stat, absolute, list_names
+from ._paths import O_PATH
 from ._streams import GATHER_BYTES, PARTIAL_NAME, Options, Reader
 from ._url_files import AppendFile, CachedFile, ReadFile, UpdateFile, WriteFile
 
 __all__ = ["DaosFileSystem"]
 
 _ABSENT = (errno.ENOENT, errno.ENOTDIR, errno.ELOOP, errno.ENAMETOOLONG)  # no file can be at such a path
+_RANGES_MAX = 256  # per call of the extension, which Ctrl-C cannot interrupt
 
 
 def _info(mount: Mount, path: str, st: Stat) -> dict[str, Any]:
@@ -37,6 +40,8 @@ class DaosFileSystem(AbstractFileSystem):
     `daos://pool/container@snapshot/path` reads from a snapshot.
 
     A file that is written appears whole when it is closed, and missing directories are created for it.
+
+    With `listings_expiry_time`, opening a file for reading trusts the directories of its path for that many seconds.
     """
 
     protocol = "daos"
@@ -44,6 +49,12 @@ class DaosFileSystem(AbstractFileSystem):
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
         self._mounts: dict[tuple[str, str, bool], Mount] = {}
+        self._expiry_s = float(kwargs.get("use_listings_cache", True) and kwargs.get("listings_expiry_time") or 0)
+
+    def invalidate_cache(self, path: str | None = None) -> None:
+        for mount in list(self._mounts.values()) if self._expiry_s > 0 else ():
+            mount.forget_directories()
+        super().invalidate_cache(path)
 
     def close(self) -> None:
         """Disconnect from all containers. The next operation connects again."""
@@ -60,7 +71,7 @@ class DaosFileSystem(AbstractFileSystem):
             raise OSError(errno.EINVAL, "A path must have the form daos://POOL/CONTAINER/PATH", url)
         mounts, key = self._mounts, (pool, cont, writable)
         if key not in mounts:
-            mounts.setdefault(key, Mount(*key))
+            mounts.setdefault(key, Mount(*key, 0 if writable else self._expiry_s))
         return mounts[key], absolute(path)
 
     def info(self, path: str, **kwargs: Any) -> dict[str, Any]:
@@ -169,6 +180,7 @@ class DaosFileSystem(AbstractFileSystem):
     def rm_file(self, path: str) -> None:
         mount, inner = self._locate(path, writable=True)
         mount.remove(inner)
+        self.invalidate_cache()
 
     def _is_pattern(self, path: str) -> bool:
         """The name of an existing file is not a pattern, even if it looks like one."""
@@ -185,6 +197,7 @@ class DaosFileSystem(AbstractFileSystem):
         for match in sorted(self._matches(path), reverse=True):
             mount, inner = self._locate(match, writable=True)
             mount.remove(inner, recursive)
+            self.invalidate_cache()
 
     def mv(self, path1: Any, path2: Any, recursive: bool = False, maxdepth: int | None = None, **kwargs: Any) -> None:
         """Within a container, each file or directory is renamed atomically. Between containers it is copied and then removed.
@@ -204,6 +217,7 @@ class DaosFileSystem(AbstractFileSystem):
             if mount is other or mount.uuids == other.uuids and "@" not in other.cont:
                 mount.makedirs(os.path.dirname(new_inner))
                 mount.rename(old_inner, new_inner)
+                self.invalidate_cache()
             elif not recursive and self.isdir(old):
                 raise mount.error(errno.EISDIR, old_inner)
             elif maxdepth is not None and self.isdir(old):
@@ -248,6 +262,40 @@ class DaosFileSystem(AbstractFileSystem):
             return
         with self.open(path1, "rb") as source, self.open(path2, "wb") as target:
             shutil.copyfileobj(source, target, GATHER_BYTES)
+
+    def cat_file(self, path: str, start: int | None = None, end: int | None = None, **kwargs: Any) -> bytes:
+        """This fetches only the bytes from `start` to `end`, which count as in a slice."""
+        if kwargs.get("compression"):
+            return bytes(super().cat_file(path, start, end, **kwargs))
+        with Reader(*self._locate(path)) as file:
+            part = range(file.size)[start:end]
+            file.seek(part.start)
+            return file.load(len(part)).getvalue()
+
+    def _read_ranges(self, paths: list[str], parts: list[slice]) -> dict[int, bytes]:
+        """Those that can be read, by their index."""
+        by_mount: dict[Mount, dict[int, tuple[str, slice]]] = {}
+        results: dict[int, bytes] = {}
+        with suppress(OSError, ValueError, TypeError):
+            for idx, (path, part) in enumerate(zip(paths, parts)):
+                mount, inner = self._locate(path)
+                by_mount.setdefault(mount, {})[idx] = inner, part
+            for mount, ranges in by_mount.items():
+                indices = list(ranges)
+                for some in (indices[begin:begin + _RANGES_MAX] for begin in range(0, len(indices), _RANGES_MAX)):
+                    read = mount.read_ranges([ranges[idx] for idx in some])
+                    results.update((idx, data) for idx, data in zip(some, read) if isinstance(data, bytes))
+        return results
+
+    def cat_ranges(self, paths: list[str], starts: Any, ends: Any, max_gap: int | None = None, *args: Any, **kwargs: Any) -> list[Any]:
+        """This fetches the ranges in parallel. fsspec repeats a failed one, because its versions differ in how they report errors."""
+        in_turn = super().cat_ranges
+        starts, ends = (list(limit) if isinstance(limit, Iterable) else [limit] * len(paths) for limit in (starts, ends))
+        if max_gap is not None or kwargs.get("compression") or not isinstance(paths, list) or not len(paths) == len(starts) == len(ends):
+            return list(in_turn(paths, starts, ends, max_gap, *args, **kwargs))
+        read = self._read_ranges(paths, list(map(slice, starts, ends)))
+        return [read[idx] if idx in read else in_turn([path], [starts[idx]], [ends[idx]], None, *args, **kwargs)[0]
+                for idx, path in enumerate(paths)]
 
     def pipe_file(self, path: str, value: Any, mode: str = "overwrite", **kwargs: Any) -> None:
         with self.open(path, "xb" if mode == "create" else "wb", **kwargs) as file:

@@ -124,25 +124,37 @@ class Dataset(_Files, torch.utils.data.Dataset):
         return self._load([self.objects[idx]])[0]
 
     def __getitems__(self, indices: Sequence[int]) -> list[Any]:
-        """The samples of a batch, read in parallel. `DataLoader` calls this."""
+        """The samples of a batch, read in parallel. `DataLoader` calls this.
+
+        The `__getitem__` of a subclass is called for each index. It may mean another file by that, so it reads one at a time.
+        """
+        if type(self).__getitem__ is not Dataset.__getitem__ and type(self).__getitems__ is Dataset.__getitems__:
+            return [self[idx] for idx in indices]
         return self._load([self.objects[idx] for idx in indices])
 
 
 class IterableDataset(_Files, torch.utils.data.IterableDataset):
     """An iterable dataset that reads `batch_size` files at a time. The other arguments are those of `Dataset`.
 
-    The workers of a `DataLoader` each read their own share of the files.
+    The workers of a `DataLoader` each read their own share of the files. With `rank` and `world_size`, so do the ranks of a job. Their
+    shares differ by at most one file, and `drop_last` leaves out the last files to make them equal.
     """
 
     def __init__(self, pool: str | None = None, cont: str | None = None, path: str | os.PathLike[str] | None = None,
                  transform_fn: Callable[[bytearray], Any] = transform_fn_default, readdir_batch_size: int = LIST_BATCH,
-                 batch_size: int = 32, dir_cache_size: int = 65536, readdir_workers: int = 16) -> None:
-        _require_positive(batch_size=batch_size)
-        self._batch_size = batch_size
+                 batch_size: int = 32, dir_cache_size: int = 65536, readdir_workers: int = 16, *, rank: int = 0, world_size: int = 1,
+                 drop_last: bool = False) -> None:
+        _require_positive(batch_size=batch_size, world_size=world_size)
+        if not isinstance(rank, int) or not 0 <= rank < world_size:
+            raise ValueError(f"rank must be an integer from 0 to world_size - 1, which is {world_size - 1}, not {rank!r}")
+        self._batch_size, self._rank, self._world_size, self._drop_last = batch_size, rank, world_size, drop_last
         super().__init__(pool, cont, path, transform_fn, readdir_batch_size, dir_cache_size, readdir_workers)
 
     def __iter__(self) -> Iterator[Any]:
         worker = torch.utils.data.get_worker_info()
-        share = self.objects if worker is None else self.objects[worker.id::worker.num_workers]
+        end = len(self.objects) - (len(self.objects) % self._world_size if self._drop_last else 0)
+        share = self.objects[self._rank:end:self._world_size]
+        if worker is not None:
+            share = share[worker.id::worker.num_workers]
         for begin in range(0, len(share), self._batch_size):
             yield from self._load(share[begin:begin + self._batch_size])

@@ -5,17 +5,21 @@ The files have the format of PyTorch's `FileSystemWriter`, so `FileSystemReader`
 from __future__ import annotations
 
 import dataclasses
+import errno
 import io
 import os
 import pickle
 import re
+from collections.abc import Iterator
+from contextlib import suppress
 from typing import Any
 
 import torch
 from torch.futures import Future
 
+from .. import _native
 from .._mount import Mount, absolute
-from .._streams import BufferedReader, Reader, WriteBuffer
+from .._streams import MIB, BufferedReader, WriteBuffer
 
 try:
     from torch.distributed.checkpoint import filesystem, planner, storage
@@ -25,8 +29,13 @@ except ModuleNotFoundError as error:
 
 __all__ = ["DaosReader", "DaosWriter"]
 
-_METADATA = ".metadata"
-_DATA_NAME = re.compile(r"__\d+_[0-9a-f]{16}\.distcp")
+_RANK_FILE = re.compile(r"__(\d+)(_[0-9a-f]{16}\.distcp|\.metadata)")
+_URL = re.compile(r"daos:/|[a-zA-Z][\w+.:-]*://")  # pathlib makes one slash of two
+_BATCH_BYTES = 64 * MIB
+
+
+def _metadata_name(rank: int | None) -> str:
+    return ".metadata" if rank is None else f"__{rank}.metadata"
 
 
 def _finished(result: Any) -> Future[Any]:
@@ -38,12 +47,22 @@ def _finished(result: Any) -> Future[Any]:
 class _Directory:
     def __init__(self, pool: str, cont: str, path: str | os.PathLike[str], writable: bool) -> None:
         self._mount = Mount(pool, cont, writable)
-        self.path = absolute(path)
+        self.path = self._inner(path)
+
+    def _inner(self, name: str | os.PathLike[str]) -> str:
+        """The path in the container, of a path or a URL."""
+        text, mount = os.fspath(name), self._mount
+        if not _URL.match(text):
+            return absolute(text)
+        parts = re.fullmatch(r"daos:/+([^/]+)/([^/]+)(.*)", text, re.DOTALL)
+        if parts is None or (parts[1], parts[2]) != (mount.pool, mount.cont):
+            raise ValueError(f"{text} is not in {mount.url('/')}; create the {type(self).__name__} with the URL's pool and container")
+        return absolute(parts[3])
 
     def reset(self, checkpoint_id: str | os.PathLike[str] | None = None) -> None:
-        """`checkpoint_id` is another directory in the same container."""
+        """`checkpoint_id` is another directory in the same container, as a path or a URL."""
         if checkpoint_id:
-            self.path = absolute(checkpoint_id)
+            self.path = self._inner(checkpoint_id)
 
     @classmethod
     def validate_checkpoint_id(cls, checkpoint_id: str | os.PathLike[str]) -> bool:
@@ -58,20 +77,27 @@ class DaosWriter(_Directory, storage.StorageWriter):
     """Saves a checkpoint in the directory `path` of a POSIX container, with one file per rank.
 
     The checkpoint appears when all ranks have written their files. An earlier one in the same directory stays valid until then.
+    With `use_collectives=False`, that holds for the part of each rank by itself.
     """
 
     def __init__(self, pool: str, cont: str, path: str | os.PathLike[str]) -> None:
         super().__init__(pool, cont, path, writable=True)
+        self._lone_rank: int | None = None  # this rank, if it saves without the others
 
     def set_up_storage_writer(self, is_coordinator: bool, *args: Any, **kwargs: Any) -> None:
-        if not kwargs.get("use_collectives", True):
-            raise ValueError("DaosWriter does not support use_collectives=False")
+        self._lone_rank = None if kwargs.get("use_collectives", True) else kwargs["rank"]
+        if self._lone_rank is not None:
+            with suppress(FileNotFoundError):
+                self._mount.lookup(absolute(self.path, _metadata_name(None)))
+                raise OSError(errno.EEXIST, "A save with use_collectives=False cannot replace a collective one; use another directory",
+                              self._mount.url(self.path))
 
     def prepare_global_plan(self, plans: list[Any]) -> list[Any]:
         """Each save has file names of its own, so it overwrites nothing that the current metadata names."""
         self._mount.makedirs(self.path)
         save_id = os.urandom(8).hex()
-        return [dataclasses.replace(plan, storage_data=f"__{rank}_{save_id}.distcp") for rank, plan in enumerate(plans)]
+        return [dataclasses.replace(plan, storage_data=f"__{rank}_{save_id}.distcp")
+                for rank, plan in enumerate(plans, self._lone_rank or 0)]
 
     def write_data(self, plan: Any, save_planner: Any) -> Future[Any]:
         results = []
@@ -89,12 +115,12 @@ class DaosWriter(_Directory, storage.StorageWriter):
 
     def finish(self, metadata: Any, results: list[list[Any]]) -> None:
         metadata.storage_data = {result.index: result.storage_data for of_rank in results for result in of_rank}
-        with WriteBuffer(self._mount, absolute(self.path, _METADATA)) as stream:
+        with WriteBuffer(self._mount, absolute(self.path, _metadata_name(self._lone_rank))) as stream:
             pickle.dump(metadata, stream)
-        used = {place.relative_path for place in metadata.storage_data.values()}
+        used = {place.relative_path for place in metadata.storage_data.values()} | {_metadata_name(self._lone_rank)}
         for path, _ in self._mount.list_dir(self.path):
-            name = os.path.basename(path)
-            if _DATA_NAME.fullmatch(name) and name not in used:
+            name = _RANK_FILE.fullmatch(os.path.basename(path))
+            if name and name[0] not in used and self._lone_rank in (None, int(name[1])):
                 self._mount.remove(path)
 
 
@@ -112,7 +138,7 @@ class DaosReader(_Directory, storage.StorageReader):
         self._places: dict[Any, Any] = {}
 
     def read_metadata(self, *args: Any, **kwargs: Any) -> Any:
-        with BufferedReader(self._mount, absolute(self.path, _METADATA)) as stream:
+        with BufferedReader(self._mount, absolute(self.path, _metadata_name(kwargs.get("rank")))) as stream:
             return pickle.load(stream)
 
     def set_up_storage_reader(self, metadata: Any, is_coordinator: bool, *args: Any, **kwargs: Any) -> None:
@@ -121,18 +147,37 @@ class DaosReader(_Directory, storage.StorageReader):
     def prepare_global_plan(self, plans: list[Any]) -> list[Any]:
         return plans
 
+    def _batches(self, items: list[Any]) -> Iterator[dict[Any, list[Any]]]:
+        """The items by the stored piece that they need, for as many pieces as are read at once."""
+        batch: dict[Any, list[Any]] = {}
+        size = 0
+        for item in items:
+            if item.storage_index not in batch:
+                length = self._places[item.storage_index].length
+                if batch and size + length > _BATCH_BYTES:
+                    yield batch
+                    batch, size = {}, 0
+                size += length
+            batch.setdefault(item.storage_index, []).append(item)
+        yield batch
+
     def read_data(self, plan: Any, load_planner: Any) -> Future[Any]:
-        files: dict[str, Reader] = {}
-        for item in plan.items:
-            place = self._places[item.storage_index]
-            if place.relative_path not in files:
-                files[place.relative_path] = Reader(self._mount, absolute(self.path, place.relative_path))
-            files[place.relative_path].seek(place.offset)
-            stream = files[place.relative_path].load(place.length)
-            if item.type == planner.LoadItemType.BYTE_IO:
-                load_planner.load_bytes(item, stream)
-            else:
-                _load_tensor(item, stream, load_planner)
+        paths = {item.storage_index: absolute(self.path, self._places[item.storage_index].relative_path) for item in plan.items}
+        files = {}
+        for path, opened in self._mount.open_files(list(set(paths.values()))).items():
+            if isinstance(opened, int):
+                raise self._mount.error(opened, path)
+            files[path] = opened.file
+        for batch in self._batches(plan.items):
+            ranges = tuple((files[paths[index]], self._places[index].offset, self._places[index].length) for index in batch)
+            for index, data in zip(batch, _native.read_ranges(ranges)):
+                if isinstance(data, int):
+                    raise self._mount.error(data, paths[index])
+                for item in batch[index]:
+                    if item.type == planner.LoadItemType.BYTE_IO:
+                        load_planner.load_bytes(item, io.BytesIO(data))
+                    else:
+                        _load_tensor(item, io.BytesIO(data), load_planner)
         return _finished(None)
 
 
