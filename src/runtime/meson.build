@@ -10,6 +10,7 @@ runtime_src = files(
   'io_thread.c',
   'system_clock.c',
   'timer.c',
+  'watch.c',
   'xs.c',
 )
 # Only the store uses io_uring.

@@ -50,7 +50,7 @@
 
 #define MAIL_ASLEEP ((struct xs_msg *)1)
 
-enum { EPOLL_BATCH = 16, STALL_NS = 2000000000 };
+enum { STALL_NS = 2000000000 };
 
 /* --- life ------------------------------------------------------------------------------------- */
 
@@ -204,7 +204,7 @@ xs_source_add(struct xs *xs, struct xs_source *src)
 {
 	assert(xs_is_mine(xs));
 	if (xs->sim == NULL && src->fd >= 0) {
-		struct epoll_event ev = {.events = EPOLLIN, .data.ptr = src};
+		struct epoll_event ev = {.events = EPOLLIN};
 
 		if (epoll_ctl(xs->epoll_fd, EPOLL_CTL_ADD, src->fd, &ev) != 0) {
 			int rc = err_from_errno(-errno);
@@ -437,24 +437,24 @@ xs_has_work(struct xs *xs)
 static int
 wait_events(struct xs *xs, uint64_t until_ns)
 {
-	struct epoll_event ev[EPOLL_BATCH];
 	struct timespec ts;
 	uint64_t now;
 	int nr;
 
 	if (until_ns == UINT64_MAX)
-		return epoll_wait(xs->epoll_fd, ev, EPOLL_BATCH, -1);
+		return epoll_wait(xs->epoll_fd, xs->ready, XS_READY_MAX, -1);
 	now = env_mono_ns(xs->env);
 	if (until_ns <= now)
 		return 0;
 	ts.tv_sec = (time_t)((until_ns - now) / 1000000000ull);
 	ts.tv_nsec = (long)((until_ns - now) % 1000000000ull);
-	nr = (int)syscall(SYS_epoll_pwait2, xs->epoll_fd, ev, EPOLL_BATCH, &ts, NULL, 0);
+	nr = (int)syscall(SYS_epoll_pwait2, xs->epoll_fd, xs->ready, XS_READY_MAX, &ts, NULL, 0);
 	/* Before Linux 5.11, or under an older seccomp filter: whole milliseconds, rounded up. */
 	if (nr < 0 && (errno == ENOSYS || errno == EPERM)) {
 		uint64_t ms = (until_ns - now + 999999) / 1000000;
 
-		nr = epoll_wait(xs->epoll_fd, ev, EPOLL_BATCH, ms > 60000 ? 60000 : (int)ms);
+		nr =
+		    epoll_wait(xs->epoll_fd, xs->ready, XS_READY_MAX, ms > 60000 ? 60000 : (int)ms);
 	}
 	return nr;
 }
@@ -494,6 +494,7 @@ xs_sleep(struct xs *xs, uint64_t deadline_ns, bool spun)
 		if (xs->now_ns >= xs->trim_ns)
 			co_trim(xs, XS_STACK_KEEP, XS_STACK_TRIM);
 		nr = wait_events(xs, until);
+		xs->ready_nr = nr;
 		xs->wake_nr++;
 	}
 	old = MAIL_ASLEEP;
@@ -591,12 +592,16 @@ xs_loop(struct xs *xs, bool (*done)(void *arg), void *arg, uint64_t deadline_ns)
 int
 xs_run_until(struct xs *xs, bool (*done)(void *arg), void *arg, uint64_t deadline_ns)
 {
+	int rc;
+
 	assert(co_tls.xs == NULL);
 	if (xs_is_stale(xs))
 		return -DER_UNINIT;
 	if (xs->sim != NULL)
 		return sim_ops(xs->sim)->drive(xs->sim, xs, done, arg, deadline_ns);
-	return xs_loop(xs, done, arg, deadline_ns);
+	rc = xs_loop(xs, done, arg, deadline_ns);
+	xs->ready_nr = 0; /* the next turn may be much later */
+	return rc;
 }
 
 void

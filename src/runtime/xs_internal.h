@@ -4,11 +4,14 @@
 
 #include <pthread.h>
 #include <stdatomic.h>
+#include <sys/epoll.h>
 
 #include "runtime/co.h"
 #include "runtime/co_switch.h"
 #include "runtime/sim.h"
 #include "runtime/xs.h"
+
+enum { XS_READY_MAX = 64 };
 
 /*
  * Before each step of the mailbox that other threads can see: where test_mail_model.c, which
@@ -136,6 +139,8 @@ struct xs {
 	pthread_t thread;
 	uint64_t kicks_owed; /* sleeps that somebody else has ended */
 	uint64_t wake_nr;    /* how often the loop slept and woke: for tests and statistics */
+	int ready_nr;        /* what epoll has reported and xs_watches_poll() has not handled */
+	struct epoll_event ready[XS_READY_MAX];
 
 	/* The simulator's. */
 	struct list sim_link;

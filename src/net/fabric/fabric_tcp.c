@@ -1,6 +1,6 @@
 /*
- * The fabric on TCP sockets, and on local ones within a host (tcp_sock.h): one epoll set and any
- * number of connections per endpoint, all driven from the endpoint's event source.
+ * The fabric on TCP sockets, and on local ones within a host (tcp_sock.h): any number of
+ * connections per endpoint, all driven from the endpoint's event source.
  *
  * libfabric can do this too, but its TCP provider of Debian 12 costs 0.28 s and 3.5 MiB to start,
  * cannot take a transfer back, does not tell when a connection breaks, and loses its way in several
@@ -13,7 +13,6 @@
  * time there are two connections and each side sends on its own. tcp_identity.c says when an
  * accepted connection may be the "tx".
  */
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -60,6 +59,25 @@ conn_event(struct tcp_conn *conn, uint32_t events)
 	return nr;
 }
 
+void
+tcp_conn_ready(struct xs_watch *watch, uint32_t events)
+{
+	struct tcp_conn *conn = container_of(watch, struct tcp_conn, watch);
+	struct tcp_ep *ep = conn->ep;
+
+	ep->socket_event_ns = xs_now_ns(ep->base.xs);
+	ep->handled_nr += conn_event(conn, events);
+}
+
+static void
+listener_ready(struct xs_watch *watch, uint32_t events)
+{
+	struct tcp_ep *ep = container_of(watch, struct tcp_ep, listen_watch);
+
+	ep->socket_event_ns = xs_now_ns(ep->base.xs);
+	ep->handled_nr += tcp_accept(ep);
+}
+
 /*
  * A look at the sockets costs a system call, which is as much as a whole exchange over a ring. An
  * endpoint with one exchange at a time finds nothing in the turn after a read, in which it starts
@@ -81,24 +99,18 @@ static uint32_t
 sockets_poll(struct tcp_ep *ep)
 {
 	uint64_t now = xs_now_ns(ep->base.xs);
-	struct epoll_event events[TCP_EVENTS];
-	uint32_t nr = 0;
-	int i, n;
+	uint32_t nr;
 
-	if (look_is_useless(ep, now))
-		return 0;
-	n = epoll_wait(ep->src.fd, events, TCP_EVENTS, 0);
-	ep->epoll_ns = now;
-	ep->epoll_busy = n > 1;
-	ep->skip_nr = n == 1;
-	if (n > 0)
-		ep->socket_event_ns = now;
-	for (i = 0; i < n; i++) {
-		if (events[i].data.ptr == NULL)
-			nr += tcp_accept(ep);
-		else
-			nr += conn_event(events[i].data.ptr, events[i].events);
+	if (xs_watches_woke(ep->base.xs) || !look_is_useless(ep, now)) {
+		ep->epoll_ns = now;
+		ep->skip_nr = 0;
+		nr = xs_watches_poll(ep->base.xs);
+		ep->epoll_busy = nr > 1;
+		if (ep->skip_nr == 0) /* no handler has sent anything */
+			ep->skip_nr = nr == 1;
 	}
+	nr = ep->handled_nr;
+	ep->handled_nr = 0;
 	return nr;
 }
 
@@ -125,8 +137,8 @@ tcp_prepare_sleep(struct xs_source *src)
 	struct tcp_ep *ep = src->arg;
 
 	ep->skip_nr = 0;
-	return list_empty(&ep->ended) && list_empty(&ep->flush) && list_empty(&ep->lost) &&
-	       tcp_rings_sleep(ep);
+	return ep->handled_nr == 0 && list_empty(&ep->ended) && list_empty(&ep->flush) &&
+	       list_empty(&ep->lost) && tcp_rings_sleep(ep);
 }
 
 /* --- peers and messages ---------------------------------------------------------------------- */
@@ -331,9 +343,9 @@ tcp_ep_close(struct fab_ep *base)
 		tcp_conn_close(conn, false);
 	if (ep->budget != NULL)
 		atomic_fetch_sub(&ep->budget->ep_nr, 1);
+	tcp_listen_watch(ep, false);
 	close_fdp(&ep->listen_fd);
 	close_fdp(&ep->local_fd);
-	close_fdp(&ep->src.fd);
 	ep_free(ep);
 }
 
@@ -364,9 +376,7 @@ ep_listen(struct tcp_ep *ep, const struct tcp_net *net, uint16_t port)
 {
 	int rc;
 
-	ep->src.fd = epoll_create1(EPOLL_CLOEXEC);
-	if (ep->src.fd < 0)
-		return err_from_errno(errno);
+	ep->listen_watch.ready = listener_ready;
 	ep->sin = net->ip;
 	ip_set_port(&ep->sin, port);
 	rc = tcp_sock_listen(&ep->sin, &ep->listen_fd);

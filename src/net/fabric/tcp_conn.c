@@ -43,7 +43,7 @@ tcp_conn_close(struct tcp_conn *conn, bool lost)
 	/* A child may have a copy of the descriptor: closing ours would neither end the connection
 	 * nor keep epoll from naming it. The child itself must leave both alone. */
 	if (ep->fork_gen == fork_gen()) {
-		(void)epoll_ctl(ep->src.fd, EPOLL_CTL_DEL, conn->fd, NULL);
+		xs_watch_del(ep->base.xs, conn->fd, &conn->watch);
 		(void)shutdown(conn->fd, SHUT_RDWR);
 	}
 	close(conn->fd);
@@ -140,14 +140,14 @@ struct tcp_conn *
 tcp_conn_new(struct tcp_ep *ep, int fd, bool accepted)
 {
 	struct tcp_conn *conn = mem_new(struct tcp_conn);
-	struct epoll_event ev = {.events = EPOLLIN, .data.ptr = conn};
 
-	if (conn == NULL || epoll_ctl(ep->src.fd, EPOLL_CTL_ADD, fd, &ev) != 0) {
+	if (conn == NULL || xs_watch_add(ep->base.xs, fd, EPOLLIN, &conn->watch) != 0) {
 		free(conn);
 		close(fd);
 		return NULL;
 	}
 	conn->ep = ep;
+	conn->watch.ready = tcp_conn_ready;
 	conn->fd = fd;
 	conn->accepted = accepted;
 	conn->local = tcp_sock_is_local(fd);
@@ -278,12 +278,14 @@ tcp_conn_connected(struct tcp_conn *conn)
 void
 tcp_listen_watch(struct tcp_ep *ep, bool on)
 {
-	struct epoll_event ev = {.events = EPOLLIN, .data.ptr = NULL};
-	int op = on ? EPOLL_CTL_ADD : EPOLL_CTL_DEL;
+	const int fds[] = {ep->listen_fd, ep->local_fd};
 
-	(void)epoll_ctl(ep->src.fd, op, ep->listen_fd, &ev);
-	if (ep->local_fd >= 0)
-		(void)epoll_ctl(ep->src.fd, op, ep->local_fd, &ev);
+	for (size_t i = 0; i < sizeof(fds) / sizeof(fds[0]); i++) {
+		if (fds[i] >= 0 && on)
+			(void)xs_watch_add(ep->base.xs, fds[i], EPOLLIN, &ep->listen_watch);
+		else if (fds[i] >= 0)
+			xs_watch_del(ep->base.xs, fds[i], &ep->listen_watch);
+	}
 	ep->accept_off = !on;
 }
 

@@ -51,7 +51,7 @@
 #include "net/fabric/fabric.h"
 #include "net/fabric/ip.h"
 #include "net/rpc/rpc.h"
-#include "runtime/xs.h"
+#include "runtime/watch.h"
 
 #define TCP_MAGIC 0x31504354534f4144ull /* "DAOSTCP1" */
 
@@ -179,6 +179,7 @@ struct tcp_conn {
 	struct hnode node; /* ep->by_sin, if known */
 	struct list flush_link;
 	struct tcp_ep *ep;
+	struct xs_watch watch;
 	int fd;
 	bool closed;
 	bool connecting;
@@ -269,8 +270,9 @@ struct tcp_ep {
 	uint8_t *tls_in, *tls_out; /* NULL before the first connection with TLS */
 	union ip_addr sin;
 	int listen_fd;
-	int local_fd;         /* listens for those on this host; -1: TCP for them, too */
-	struct xs_source src; /* src.fd is the epoll set */
+	int local_fd; /* listens for those on this host; -1: TCP for them, too */
+	struct xs_source src;
+	struct xs_watch listen_watch;
 	bool src_added;
 	uint32_t fork_gen; /* of its opening */
 	struct list conns; /* oldest first; if bounded and admitted, by their last use */
@@ -280,6 +282,8 @@ struct tcp_ep {
 	struct list lost;  /* peers */
 	struct list awake; /* rings that are polled */
 	uint32_t ring_nr;  /* created here */
+	uint32_t
+	    handled_nr; /* events since the last poll; that of another endpoint may handle them */
 	uint64_t epoll_ns;
 	uint64_t socket_event_ns;
 	bool epoll_busy;  /* the last look found several sockets ready */
@@ -407,6 +411,7 @@ void tcp_conn_connected(struct tcp_conn *conn);
 void tcp_listen_watch(struct tcp_ep *ep, bool on);
 void tcp_accept_again(struct xs_timer *t);
 uint32_t tcp_accept(struct tcp_ep *ep);
+void tcp_conn_ready(struct xs_watch *watch, uint32_t events);
 
 /* tcp_identity.c */
 uint64_t tcp_token_of(const uint8_t secret[TCP_SECRET]);

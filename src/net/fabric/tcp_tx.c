@@ -71,12 +71,10 @@ tcp_conn_answer(struct tcp_conn *conn)
 void
 tcp_conn_pollout(struct tcp_conn *conn, bool on)
 {
-	struct epoll_event ev = {.events = EPOLLIN | (on ? EPOLLOUT : 0), .data.ptr = conn};
-
-	if (conn->pollout == on)
+	if (conn->pollout == on || conn->closed)
 		return;
 	conn->pollout = on;
-	(void)epoll_ctl(conn->ep->src.fd, EPOLL_CTL_MOD, conn->fd, &ev);
+	xs_watch_change(conn->ep->base.xs, conn->fd, EPOLLIN | (on ? EPOLLOUT : 0), &conn->watch);
 }
 
 /* The pieces of an item that have not left; returns how many. Its head and payload fit in max. */

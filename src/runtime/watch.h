@@ -1,0 +1,25 @@
+/*
+ * Descriptors in the loop's own epoll set, for an event source that has many. The call in which the
+ * loop sleeps then also says which of them are ready. A set of the source's own would cost a second
+ * system call for each wake-up. The simulator has no descriptors.
+ */
+#ifndef RUNTIME_WATCH_H
+#define RUNTIME_WATCH_H
+
+#include "runtime/xs.h"
+
+struct xs_watch {
+	/* Level-triggered, and now and then without a cause. Must not yield. */
+	void (*ready)(struct xs_watch *watch, uint32_t epoll_events);
+};
+
+int xs_watch_add(struct xs *xs, int fd, uint32_t epoll_events, struct xs_watch *watch);
+void xs_watch_change(struct xs *xs, int fd, uint32_t epoll_events, struct xs_watch *watch);
+/* Before fd is closed. The watch may be freed at once. */
+void xs_watch_del(struct xs *xs, int fd, struct xs_watch *watch);
+/* Has the last sleep found some ready? xs_watches_poll() then makes no system call. */
+bool xs_watches_woke(const struct xs *xs);
+/* For a source's poll(): calls those that are ready, of all sources, and returns their number. */
+uint32_t xs_watches_poll(struct xs *xs);
+
+#endif
