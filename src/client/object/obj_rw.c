@@ -25,6 +25,7 @@
 #include "base/mem.h"
 #include "proto/opcodes.h"
 #include "runtime/turn.h"
+#include "net/rpc/rpc_attended.h"
 
 enum {
 	INLINE_PIECES_MAX = 48, /* more are gathered before they are sent */
@@ -78,6 +79,15 @@ rw_arrived(void *arg, const void *buf, size_t len)
 	rw_sums_arrived(&rw->sums, buf, len);
 }
 
+/* Does the program's thread stay in the library until the operation ends? */
+static bool
+is_blocking(const struct op *op)
+{
+	while (op->whole != NULL)
+		op = op->whole;
+	return op->complete == NULL && !op->left;
+}
+
 /* The memory that the engine moves data from or to, checksums behind it when they are many. */
 static int
 rw_bulk_create(struct rw *rw)
@@ -96,6 +106,8 @@ rw_bulk_create(struct rw *rw)
 		more[nr++] = (struct iovec){.iov_base = rw->sums.sum, .iov_len = rw->sums.total};
 		iov = more;
 	}
+	if (rw->rpc.change && is_blocking(rw->rpc.op))
+		access |= RPC_BULK_ATTENDED;
 	if (rw->bounce == NULL)
 		access |= RPC_BULK_OR_COPY;
 	if (rw->bounce == NULL && rw->io->keeps_holes)

@@ -30,6 +30,7 @@
 #include "base/iov.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "net/rpc/rpc_attended.h"
 #include "net/rpc/rpc_internal.h"
 
 enum {
@@ -133,7 +134,8 @@ bulk_encode(struct rpc_bulk *bulk, const struct iovec *iov, uint32_t access)
 
 	if (!fab->ordered)
 		access &= ~(uint32_t)RPC_BULK_COUNTED;
-	if ((fab->revokes && !fab->unshared) || (fab->pins && access == RPC_BULK_READ))
+	if ((fab->revokes && !fab->unshared) ||
+	    (fab->pins && (access & ~(uint32_t)RPC_BULK_ATTENDED) == RPC_BULK_READ))
 		access |= BULK_SHAREABLE;
 	if (!fab->revokes && (access & RPC_BULK_READ)) {
 		int rc = guard_open(bulk, &guard);
@@ -214,7 +216,8 @@ rpc_bulk_create(struct rpc_ep *ep, const struct iovec *iov, uint32_t iov_nr, uin
 	if ((access & RPC_BULK_WATCHED) != 0 && !ep->fab->ordered)
 		return -DER_OVERFLOW;
 	access &= ~(uint32_t)RPC_BULK_WATCHED;
-	if (rights == 0 || (access & ~(rights | RPC_BULK_COUNTED | RPC_BULK_OR_COPY)) != 0)
+	if (rights == 0 ||
+	    (access & ~(rights | RPC_BULK_COUNTED | RPC_BULK_OR_COPY | RPC_BULK_ATTENDED)) != 0)
 		return -DER_INVAL;
 	if (ep->closing)
 		return -DER_CANCELED;
@@ -418,6 +421,14 @@ rpc_bulk_desc_shareable(const struct rpc_bulk_desc *desc, uint32_t range_nr)
 	/* each range but the first may cut a segment in two */
 	return remote_init(&r, desc) == 0 && (r.access & BULK_SHAREABLE) != 0 &&
 	       (uint64_t)r.seg_nr + range_nr <= RPC_BULK_SEG_MAX + 1;
+}
+
+bool
+rpc_bulk_desc_attended(const struct rpc_bulk_desc *desc)
+{
+	struct remote r;
+
+	return remote_init(&r, desc) == 0 && (r.access & RPC_BULK_ATTENDED) != 0;
 }
 
 int

@@ -9,6 +9,9 @@
  * keeps it. Of coded data that concerns parts of stripes and whole single values: everything else
  * is for one member alone, and the leader has not seen it.
  *
+ * If there is nothing to compare and the client waits in a blocking call, the leader pulls at the
+ * same time as the members, and within their time limit. That saves one of three round trips.
+ *
  * Of a transaction the coordinator has pulled all. A participant gets its list from there without
  * the long runs of data, pulls these, and compares the checksum of the whole (obj_tx.c).
  *
@@ -29,6 +32,7 @@
 #include "base/iov.h"
 #include "base/log.h"
 #include "cluster/map/ec_layout.h"
+#include "net/rpc/rpc_attended.h"
 #include "server/object/obj_internal.h"
 #include "store/vos/vos_stream.h"
 
@@ -144,6 +148,28 @@ obj_direct_pull(struct obj_svc *svc, struct rpc_in *in, const char *uri,
 	rc = rpc_bulk_pull_from(in, uri, desc, iov, iov_nr,
 				now + PULL_MS * 1000000ull + bytes * PULL_NS_PER_BYTE);
 	return rc != 0 ? pull_failed(svc, uri, rc) : 0;
+}
+
+bool
+obj_direct_attended(const struct obj_rw *m)
+{
+	return rpc_bulk_desc_attended(
+	    &(struct rpc_bulk_desc){.bytes = m->bulk, .len = m->bulk_len});
+}
+
+int co_fn
+obj_direct_pull_own(struct obj_svc *svc, struct rpc_in *in, const struct rpc_bulk_desc *desc,
+		    struct vos_update *up, uint32_t iod_nr)
+{
+	CLEANUP(freep)
+	struct iovec *own = NULL;
+	const struct iovec *iov;
+	uint32_t nr;
+	int rc = update_iovs(up, iod_nr, &iov, &nr, &own);
+
+	if (rc == 0 && nr > 0)
+		rc = obj_direct_pull(svc, in, rpc_peer_uri(in->peer), desc, iov, nr);
+	return rc != 0 ? rc : vos_update_check(up);
 }
 
 struct pull {

@@ -43,6 +43,7 @@ struct update {
 	struct iovec *own_iov;
 	uint32_t iov_nr;
 	struct obj_origin origin; /* with a URI: members pull from there */
+	bool unpulled;            /* our own copy is still there too */
 	struct rpc_bulk *bulk;
 };
 
@@ -130,6 +131,14 @@ update_keep(struct dtx_change *c, const struct obj_head *head, uint64_t *ret_clo
 {
 	struct update *u = container_of(c, struct update, c);
 
+	if (u->unpulled) {
+		struct rpc_bulk_desc desc = {.bytes = u->m->bulk, .len = u->m->bulk_len};
+		int rc = obj_direct_pull_own(u->svc, c->in, &desc, u->up, u->m->iod_nr);
+
+		if (rc != 0)
+			return rc;
+		u->unpulled = false;
+	}
 	return obj_update_keep(u->svc, c, u->up, head, ret_clock);
 }
 
@@ -154,24 +163,42 @@ update_expose_bulk(struct update *u)
 	return rpc_bulk_create(u->c.in->ep, iov, nr, RPC_BULK_READ, &u->bulk);
 }
 
+static int co_fn
+update_receive(struct update *u)
+{
+	int rc = update_fill(u->c.in, u->m, u->up, u->bytes);
+
+	if (rc == 0)
+		rc = obj_sums_pull(&u->sums, u->c.in, u->m);
+	/* Before anybody else gets them: what the client must send again is told to it, not to the
+	 * members. */
+	return rc == 0 && u->sums.iods != NULL ? vos_update_check(u->up) : rc;
+}
+
 /* The data as members will get it. */
-static int
+static int co_fn
 update_expose(struct update *u, const struct vos_cont *vos)
 {
 	struct vos_cont_conf conf;
 	bool verified;
 	int rc = update_iovs(u->up, u->m->iod_nr, &u->iov, &u->iov_nr, &u->own_iov);
 
-	if (rc != 0 || u->bytes == 0)
+	if (rc != 0)
 		return rc;
-	if (u->iov_nr <= TAIL_MAX && !u->m->sums.in_bulk &&
-	    obj_rw_fits(u->bytes, &u->m->dkey, u->m->iods, u->m->iod_nr, u->sums.bytes))
-		return 0;
-	if (!obj_direct_possible(u->svc, u->c.in, u->m, 1))
-		return update_expose_bulk(u);
+	if (u->bytes == 0 ||
+	    (u->iov_nr <= TAIL_MAX && !u->m->sums.in_bulk &&
+	     obj_rw_fits(u->bytes, &u->m->dkey, u->m->iods, u->m->iod_nr, u->sums.bytes)))
+		return update_receive(u);
 	/* what everybody compares with the client's checksums is the same anyway */
 	vos_cont_conf_get(vos, &conf);
 	verified = conf.csum_verify && csum_len(conf.csum_type) != 0 && u->sums.bytes > 0;
+	u->unpulled =
+	    verified && obj_direct_possible(u->svc, u->c.in, u->m, 1) && obj_direct_attended(u->m);
+	rc = u->unpulled ? 0 : update_receive(u);
+	if (rc != 0)
+		return rc;
+	if (!u->unpulled && !obj_direct_possible(u->svc, u->c.in, u->m, 1))
+		return update_expose_bulk(u);
 	u->origin = obj_direct_origin(u->c.in, u->m, verified ? NULL : u->iov, u->iov_nr);
 	return 0;
 }
@@ -225,15 +252,7 @@ obj_update_lead(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
 		obj_sums_end(&u.sums);
 		return rc;
 	}
-	rc = update_fill(in, m, u.up, bytes);
-	if (rc == 0)
-		rc = obj_sums_pull(&u.sums, in, m);
-	/* Before anybody else gets them: what the client must send again is told to it, not to the
-	 * members. */
-	if (rc == 0 && u.sums.iods != NULL)
-		rc = vos_update_check(u.up);
-	if (rc == 0)
-		rc = update_expose(&u, vos);
+	rc = update_expose(&u, vos);
 	if (rc == 0)
 		rc = dtx_lead(svc->dtx, &u.c, ret_epoch);
 	if (u.origin.uri != NULL)

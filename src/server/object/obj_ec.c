@@ -155,8 +155,9 @@ struct update {
 	uint32_t leader; /* ourselves */
 	uint8_t *buf;    /* all data, all parity; in the request, if they came with it */
 	struct obj_sums_in sums;
-	bool direct; /* buf is not filled */
-	bool copies; /* direct: but for our own part, of which others keep some too */
+	bool direct;   /* buf is not filled */
+	bool copies;   /* direct: but for our own part, of which others keep some too */
+	bool unpulled; /* direct: our own part is still at the client */
 	struct rpc_bulk_desc slice[OBJ_EC_MEMBER_MAX]; /* direct: of the client's bulk */
 	struct rpc_bulk *bulk[OBJ_EC_MEMBER_MAX];
 	struct vos_update *up; /* our own part; NULL: nothing of it concerns us */
@@ -241,6 +242,14 @@ update_keep(struct dtx_change *c, const struct obj_head *head, uint64_t *ret_clo
 {
 	struct update *u = container_of(c, struct update, c);
 
+	if (u->unpulled) {
+		int rc =
+		    obj_direct_pull_own(u->svc, c->in, &u->slice[u->leader], u->up, u->io.iod_nr);
+
+		if (rc != 0)
+			return rc;
+		u->unpulled = false;
+	}
 	return obj_update_keep(u->svc, c, u->up, head, ret_clock);
 }
 
@@ -295,6 +304,9 @@ own_pull(struct update *u)
 	struct obj_rw m = {.rw_flags = OBJ_RW_BULK, .iod_nr = own->iod_nr};
 	int rc = part_slice(u, u->leader);
 
+	u->unpulled = !u->copies && obj_direct_attended(u->m);
+	if (u->unpulled)
+		return rc;
 	m.bulk = u->slice[u->leader].bytes;
 	m.bulk_len = u->slice[u->leader].len;
 	if (rc == 0 && !u->copies)

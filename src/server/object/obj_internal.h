@@ -218,6 +218,12 @@ bool obj_direct_possible(struct obj_svc *svc, const struct rpc_in *in, const str
  * keep them too; NULL if that need not be made sure. */
 struct obj_origin obj_direct_origin(const struct rpc_in *in, const struct obj_rw *m,
 				    const struct iovec *same, uint32_t same_nr);
+/* May the leader pull its own data at the same time as the members, as far as the client goes? */
+bool obj_direct_attended(const struct obj_rw *m);
+/* It then does so as part of its vote. */
+int co_fn obj_direct_pull_own(struct obj_svc *svc, struct rpc_in *in,
+			      const struct rpc_bulk_desc *desc, struct vos_update *up,
+			      uint32_t iod_nr);
 /* How such a change ended. */
 void obj_direct_ended(struct obj_svc *svc, const struct rpc_in *in, int rc);
 /* Member: from the client at uri. -DER_AGAIN: the data have to be relayed. */

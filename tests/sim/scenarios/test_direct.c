@@ -186,6 +186,29 @@ member_out_of_reach(void)
 }
 
 static void
+links_set(const struct sim_link *link)
+{
+	for (uint32_t node = 0; node < ENGINE_NR; node++) {
+		SC_RC(sim_net_set_link(sc.sn, node, SC_CLIENT_NODE + WRITER, link));
+		SC_RC(sim_net_set_link(sc.sn, SC_CLIENT_NODE + WRITER, node, link));
+	}
+}
+
+/* The request is one round trip of the client, and the pulls of all members together are another.
+ * Reading the guard of a bulk takes one more. */
+static void
+pulled_together(enum sim_net_kind kind)
+{
+	const uint64_t way_ns = 40 * SC_MS, trip_nr = kind == SIM_NET_PINS ? 3 : 2;
+	struct sim_link slow = sim_link_default;
+
+	slow.delay_min_ns = slow.delay_max_ns = way_ns;
+	links_set(&slow);
+	SC_CHECK(write_whole(1, (2 * trip_nr + 1) * way_ns));
+	links_set(&sim_link_default);
+}
+
+static void
 participant_gets_wrong_bits(void)
 {
 	struct sim_link link = sim_link_default;
@@ -297,6 +320,27 @@ punched_between_attempts(daos_oclass_id_t class)
 	SC_CHECK(buf[0] == 0 && memcmp(buf, buf + 1, BYTES - 1) == 0);
 }
 
+/* Members that verify the client's checksums need nothing from their leader to compare with. */
+static void
+verified_copies(enum sim_net_kind kind)
+{
+	struct daos_prop_entry props[] = {
+	    {.dpe_type = DAOS_PROP_CO_EC_CELL_SZ, .dpe_val = CELL_BYTES},
+	    {.dpe_type = DAOS_PROP_CO_CSUM, .dpe_val = DAOS_PROP_CO_CSUM_CRC32},
+	    {.dpe_type = DAOS_PROP_CO_CSUM_SERVER_VERIFY, .dpe_val = DAOS_PROP_CO_CSUM_SV_ON},
+	};
+
+	sc_disconnect(&sc);
+	sc_connect(&sc, "tank", "verified", &(daos_prop_t){.dpp_nr = 3, .dpp_entries = props});
+	for (uint32_t coded = 0; coded < 2; coded++) {
+		object_new(coded ? OC_EC_2P1G1 : OC_RP_3G1);
+		SC_CHECK(write_whole(0, SC_SEC));
+		pulled_together(kind);
+		member_out_of_reach();
+		client_cut_off();
+	}
+}
+
 static void
 copies_compare(void)
 {
@@ -343,6 +387,8 @@ run_seed(uint64_t seed)
 		SC_CHECK(write_whole(1, SC_SEC) == direct);
 		if (!direct)
 			continue;
+		if (cases[i].class == OC_EC_2P1G1 && offset == 0)
+			pulled_together(kind);
 		member_out_of_reach();
 		client_cut_off();
 		if (small_nr == 0)
@@ -354,6 +400,8 @@ run_seed(uint64_t seed)
 	buffer_changes(OC_EC_2P1G1);
 	punched_between_attempts(OC_RP_3G1);
 	punched_between_attempts(OC_EC_2P1G1);
+	if (direct)
+		verified_copies(kind);
 	copies_compare();
 	sc_close(&sc);
 }

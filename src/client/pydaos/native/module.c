@@ -137,8 +137,10 @@ add_constants(PyObject *module)
 
 static PyMethodDef module_methods[] = {
     {"describe_error", describe_error, METH_VARARGS},
-    {"class_names", class_names, METH_NOARGS},    {"class_id", class_id, METH_VARARGS},
-    {"resolve_path", resolve_path, METH_VARARGS}, {NULL},
+    {"class_names", class_names, METH_NOARGS},
+    {"class_id", class_id, METH_VARARGS},
+    {"resolve_path", resolve_path, METH_VARARGS},
+    {NULL},
 };
 
 static struct PyModuleDef module_def = {PyModuleDef_HEAD_INIT, .m_name = "pydaos._native",

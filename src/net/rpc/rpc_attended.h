@@ -1,0 +1,15 @@
+/*
+ * A bulk whose owner waits for the call, and so serves its transfers at once. Over TCP, any other
+ * owner may leave them waiting until its program polls again. This is only a hint: a server that
+ * does not know it ignores it.
+ */
+#ifndef NET_RPC_ATTENDED_H
+#define NET_RPC_ATTENDED_H
+
+#include "net/rpc/rpc.h"
+
+enum { RPC_BULK_ATTENDED = 128 }; /* beside enum rpc_bulk_access */
+
+bool rpc_bulk_desc_attended(const struct rpc_bulk_desc *desc);
+
+#endif
