@@ -99,6 +99,17 @@ names(struct job *j, bool write)
 }
 
 static void
+renames(struct job *j, bool write)
+{
+	char new_name[sizeof(j->name) + 4];
+
+	for (uint64_t i = 0; i < j->nr; i++) {
+		snprintf(new_name, sizeof(new_name), "%s.new", file_name(j, i));
+		way_rename(j->name, new_name);
+	}
+}
+
+static void
 listing(struct job *j, bool write)
 {
 	phase_check(way_list() == j->nr ? 0 : EILSEQ, "the number of entries");
@@ -120,6 +131,7 @@ verb_run(struct job *j, const char *name, char *args)
 	    {"load", files_in_order, false},
 	    {"shuffle", files_shuffled, false},
 	    {"unlink", names, true},
+	    {"rename", renames, true},
 	    {"stat", names, false},
 	    {"find", listing, false},
 	};

@@ -52,7 +52,8 @@ enum {
 	DISK_WRITE = 1,
 	DISK_SYNC = 2,
 	DISK_SEQ = 4,
-	TCP_UP = 1, /* the request has the size, and the reply is short */
+	TCP_UP = 1,   /* the request has the size, and the reply is short */
+	TCP_KEPT = 2, /* both sides checksum the data, and the server keeps it */
 };
 
 static double
@@ -361,7 +362,7 @@ fdatasync_run(struct limits *l, const struct limit *x)
 
 /* ---- Network ---- */
 
-enum { SHORT_BYTES = 64, TCP_BUF = 1 << 20 };
+enum { SHORT_BYTES = 64, TCP_BUF = 1 << 20, KEPT_BYTES = 256 << 20 };
 
 struct tcp_job {
 	const struct limit *x;
@@ -370,6 +371,7 @@ struct tcp_job {
 	int server_fd, client_fd;
 	bool one_core; /* and sleeping; otherwise two cores and polling */
 	bool stream;   /* one way: the server only receives */
+	char *kept;    /* TCP_KEPT: the server's data, which is too much for the caches */
 	_Atomic bool stop;
 };
 
@@ -434,6 +436,51 @@ tcp_server(void *arg)
 	free(in);
 	free(out);
 	return NULL;
+}
+
+static bool
+kept_transfer(struct tcp_job *j, int fd, bool sends, char *buf, size_t len)
+{
+	uint32_t crc;
+
+	for (size_t have = 0, n; !sends && have < len; have += n)
+		if ((n = tcp_recv(j, fd, buf + have, len - have)) == 0)
+			return false;
+	crc = crc32c(0, buf, len);
+	__asm__ volatile("" ::"r"(crc));
+	return !sends || tcp_send_all(fd, buf, len);
+}
+
+static void *
+kept_server(void *arg)
+{
+	struct tcp_job *j = arg;
+	bool up = j->x->flags & TCP_UP;
+	char brief[SHORT_BYTES] = "";
+
+	pin(j->one_core ? 0 : 1);
+	for (uint64_t i = 0;; i++) {
+		char *data = j->kept + i % (KEPT_BYTES / j->x->size) * j->x->size;
+
+		if (!kept_transfer(j, j->server_fd, false, up ? data : brief, j->request_bytes) ||
+		    !kept_transfer(j, j->server_fd, true, up ? brief : data, j->reply_bytes))
+			return NULL;
+	}
+}
+
+static uint64_t
+kept_requests(struct tcp_job *j, double seconds)
+{
+	char *buf = buffer(j->x->size);
+	struct watch w = begin();
+	uint64_t ops = 0;
+
+	while (elapsed(&w) < seconds &&
+	       kept_transfer(j, j->client_fd, true, buf, j->request_bytes) &&
+	       kept_transfer(j, j->client_fd, false, buf, j->reply_bytes))
+		ops++;
+	free(buf);
+	return ops;
 }
 
 /* As many requests in flight as the depth says; those that became possible together leave together.
@@ -531,11 +578,13 @@ tcp_once(struct tcp_job *j, double seconds, double *ret_ops, double *ret_wall, d
 		return rc;
 	sched_getaffinity(0, sizeof(before), &before);
 	atomic_store(&j->stop, false);
-	if (pthread_create(&server, NULL, tcp_server, j) != 0)
+	if (pthread_create(&server, NULL, j->kept != NULL ? kept_server : tcp_server, j) != 0)
 		return -EAGAIN;
 	pin(0);
 	w = begin();
-	*ret_ops = (double)(j->stream ? tcp_stream(j, seconds) : tcp_requests(j, seconds));
+	*ret_ops = (double)(j->stream         ? tcp_stream(j, seconds)
+			    : j->kept != NULL ? kept_requests(j, seconds)
+					      : tcp_requests(j, seconds));
 	*ret_wall = elapsed(&w);
 	*ret_cpu = clock_s(CLOCK_PROCESS_CPUTIME_ID) - w.cpu;
 	atomic_store(&j->stop, true);
@@ -556,14 +605,16 @@ tcp_run(struct limits *l, const struct limit *x)
 	for (mode = 0; mode < 2; mode++) {
 		struct tcp_job j = {.x = x,
 				    .l = l,
-				    .request_bytes = x->flags == TCP_UP ? x->size : SHORT_BYTES,
-				    .reply_bytes = x->flags == TCP_UP ? SHORT_BYTES : x->size,
+				    .request_bytes = x->flags & TCP_UP ? x->size : SHORT_BYTES,
+				    .reply_bytes = x->flags & TCP_UP ? SHORT_BYTES : x->size,
 				    .one_core = mode == 0,
 				    .stream = x->depth == 0};
 
 		if (!j.one_core && sysconf(_SC_NPROCESSORS_ONLN) < 2)
 			break;
+		j.kept = x->flags & TCP_KEPT ? buffer(KEPT_BYTES) : NULL;
 		rc = tcp_once(&j, l->seconds / 2, &ops, &wall, &cpu);
+		free(j.kept);
 		if (rc != 0)
 			return rc;
 		if (ops / wall > best_ops / best_wall) {
@@ -668,8 +719,10 @@ static const struct limit limits[] = {
     {"tcp-4k-1", "64 B request, 4 KiB reply, depth 1", tcp_run, 4096, 1, 0},
     {"tcp-4k-16", "64 B request, 4 KiB reply, depth 16", tcp_run, 4096, 16, 0},
     {"tcp-4k-up", "4 KiB request, 64 B reply, depth 1", tcp_run, 4096, 1, TCP_UP},
-    {"tcp-47k-1", "64 B request, 47,008 B reply, depth 1", tcp_run, 47008, 1, 0},
-    {"tcp-47k-up", "47,008 B request, 64 B reply, depth 1", tcp_run, 47008, 1, TCP_UP},
+    {"tcp-47k-1", "64 B request, 47,008 B reply from memory, with checksums, depth 1", tcp_run,
+     47008, 1, TCP_KEPT},
+    {"tcp-47k-up", "47,008 B request that is kept, with checksums, 64 B reply, depth 1", tcp_run,
+     47008, 1, TCP_UP | TCP_KEPT},
     {"tcp-1m-1", "64 B request, 1 MiB reply, depth 1", tcp_run, 1 << 20, 1, 0},
     {"tcp-1m-up", "1 MiB request, 64 B reply, depth 1", tcp_run, 1 << 20, 1, TCP_UP},
     {"tcp-stream", "1 MiB sends, one way", tcp_run, 1 << 20, 0, 0},

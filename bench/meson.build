@@ -22,11 +22,14 @@ endforeach
 executable('s3_load', 's3_load.c', dependencies: dependency('threads'))
 executable('obj_io', 'obj_io.c', 'phase.c', include_directories: inc, dependencies: bench_dfs)
 executable('obj_pause', 'obj_pause.c', 'phase.c', include_directories: inc, dependencies: bench_dfs)
+executable('obj_updates', 'obj_updates.c', 'phase.c', include_directories: inc, dependencies: bench_dfs)
+executable('delay_link', 'delay_link.c', 'phase.c')
 executable('obj_tx', 'obj_tx.c', 'phase.c', include_directories: inc, dependencies: bench_dfs)
 executable('vos_bench', 'vos_bench.c', 'vos_bench_growth.c', 'vos_bench_scale.c', include_directories: inc, dependencies: [vos_dep])
 executable('rpc_bench', 'rpc_bench.c', dependencies: net_dep)
 executable('bench_client', 'bench_client.c', link_with: client_scenes_lib, dependencies: [cluster_dep, cmocka_dep])
 shared_module('count_sends', 'count_sends.c')
+shared_module('count_fuse', 'count_fuse.c', dependencies: cc.find_library('dl', required: false))
 
 # They work: not how fast.
 test('bench_limits', limits, args: ['-t', '0.3', 'tcp-64-16', 'tcp-stream', 'memcpy-1m', 'crc32c'],

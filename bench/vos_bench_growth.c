@@ -314,7 +314,7 @@ overwrites(struct growth *g)
 	for (int i = 0; rc == 0 && i < 2 * TURN_NR; i++) {
 		double begin = thread_seconds();
 
-		g->pool->df->version = i % 2 ? VOS_FORMAT_VERSION : VOS_FORMAT_COUNTED;
+		g->pool->df->version = i % 2 ? VOS_FORMAT_PAIRS : VOS_FORMAT_COUNTED;
 		rc = write_many(g, OVERWRITE_NR, true);
 		us[i % 2][i / 2] = (thread_seconds() - begin) * 1e6 / OVERWRITE_NR;
 	}

@@ -23,6 +23,7 @@ void way_transfer(union way_file file, bool write, void *buf, uint64_t len, uint
 void way_close(union way_file file);
 void way_stat(const char *name);
 void way_unlink(const char *name);
+void way_rename(const char *name, const char *new_name);
 /* Reads the names and attributes of all entries, and returns how many there are. */
 uint64_t way_list(void);
 void way_fini(void);

@@ -81,6 +81,12 @@ way_unlink(const char *name)
 	phase_check(dfs_remove(dfs, dir, name, false, NULL), "dfs_remove");
 }
 
+void
+way_rename(const char *name, const char *new_name)
+{
+	phase_check(dfs_move(dfs, dir, name, dir, new_name, NULL), "dfs_move");
+}
+
 uint64_t
 way_list(void)
 {

@@ -80,6 +80,15 @@ way_unlink(const char *name)
 	checked(unlink(path_of(name)), "unlink");
 }
 
+void
+way_rename(const char *name, const char *new_name)
+{
+	char from[2 * PATH_MAX];
+
+	snprintf(from, sizeof(from), "%s", path_of(name));
+	checked(rename(from, path_of(new_name)), "rename");
+}
+
 uint64_t
 way_list(void)
 {

@@ -70,6 +70,11 @@ class Cluster:
         self.namespaces.append(self.namespace(node))
         return ["ip", "-n", self.namespace(node)]
 
+    def plug(self, node: str, mac: str) -> None:
+        """The node gets eth0, whose other end is a port of the bridge."""
+        call(["ip", "-n", self.namespace("switch"), "link", "add", node, "up", "master", "bridge0", "type", "veth", "peer", "name", "eth0",
+              "address", mac, "netns", self.namespace(node)])
+
     def wire(self) -> None:
         switch = self.add_namespace("switch")
         call(switch + ["link", "add", "bridge0", "up", "type", "bridge"])
@@ -77,8 +82,7 @@ class Cluster:
         macs = [f"02:00:00:00:00:{idx:02x}" for idx in range(len(nodes))]
         for idx, node in enumerate(nodes):
             ip = self.add_namespace(node)
-            call(switch + ["link", "add", node, "up", "master", "bridge0", "type", "veth", "peer", "name", "eth0", "address", macs[idx],
-                           "netns", self.namespace(node)])
+            self.plug(node, macs[idx])
             # All namespaces share one table of 1,024 neighbours, in which permanent entries do not count.
             with open(self.path("ip.batch"), "w") as f:
                 f.write(f"address add {self.address(idx)}/24 dev eth0\nlink set lo up\nlink set eth0 up\n")

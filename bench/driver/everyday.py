@@ -23,6 +23,7 @@ GROUP = "everyday"
 ROWS = "tar x", "git add", "second import", "du", "grep -r", "rm -rf"
 CHANGES = "tar x", "git add", "rm -rf"
 ALL = "--write-behind=all"
+OWN_GOALS = {"write-behind all": {"rm -rf": 1.0}, "default mode": {"rm -rf": 3.0}}
 
 
 @dataclass(frozen=True)
@@ -162,7 +163,7 @@ class Everyday:
             passthrough = Way(str(passthrough_mount(system, Path(local), Path(self.bench.scratch) / "everyday")), system.env)
 
             def beside_passthrough(name: str, way: Way, goal: float | None) -> None:
-                goals = {**(dict.fromkeys(CHANGES, goal) if goal else {}), "second import": 1.1}
+                goals = {**(dict.fromkeys(CHANGES, goal) if goal else {}), "second import": 1.1, **OWN_GOALS.get(name, {})}
                 self.compare(name, way, passthrough, "passthrough_ll", goals)
 
             cases = {

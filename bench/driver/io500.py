@@ -1,5 +1,6 @@
 """The group "job": the phases of the IO500 and a dataset, with what each operation costs beside the least that it needs."""
 import contextlib
+import json
 import math
 import os
 import statistics
@@ -9,14 +10,19 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from .cluster import CLIENT
+from .delayed import DelayedSite
+from .directory import run_directory
+from .instructions import run_instructions
 from .interception import PAUSE_S, Client
-from .procs import MIB, Failed, rss_bytes
+from .procs import MIB, Failed, call, rss_bytes
 from .site import POOL, Counts, Site
 from .table import Limit, Sample, number
 from .versus import older_prefix
 
 GROUP = "job"
 WAYS, PROCESS_NRS = ("libdfs", "mount", "library"), (1, 16)
+LINKS = "fast", "delayed"
+TRIP_NR = 24  # operations of a phase over the delayed link, for each second of -t
 IN_ENTRY_BYTES = 32768
 SETTLE_S = 0.3  # for the commits and closes that follow a phase
 GRACE_S = 15  # after a new pool map, targets take every file for open
@@ -60,13 +66,18 @@ WORKLOADS = (
     Workload("mdtest-easy", 480, 0, False, {"create": "create", "stat": "stat", "find": "find", "delete": "unlink"}),
     Workload("mdtest-hard", 320, 3901, True, {"create": "create", "stat": "stat", "read": "load", "delete": "unlink"}),
     Workload("64KiB", 96, 65536, False, {"create": "create", "delete": "unlink"}, False),
+    Workload("rename", 96, 0, False, {"create": "create", "rename": "rename"}, False),
     Workload("dataset", 128, 110_000, True, {"create": "create", "read": "shuffle"}, False),
 )
 WRITES = "write", "write-shared", "create"
-CHANGES = *WRITES, "unlink"
+CHANGES = *WRITES, "unlink", "rename"
 MOVES_DATA = *WRITES, "read", "read-shared", "load", "shuffle"
 # The most that an operation may cost in the guide's container.
-GOALS = {"ior-easy write": {"requests": 21, "disk": 1.3 * 2 * MIB}, "ior-hard write": {"requests": 6}, "64KiB create": {"requests": 16}}
+GOALS = {"ior-easy write": {"requests": 21, "disk": 1.3 * 2 * MIB}, "ior-hard write": {"requests": 6}, "64KiB create": {"requests": 16},
+         "64KiB delete": {"requests": 16}, "rename rename": {"requests": 12}}
+TRIP_GOALS = {"ior-easy write": 2, "64KiB create": 3}
+# The programs of limits.c that do the least for a synchronous call.
+BARE, OF_BARE = {"ior-hard write": "tcp-47k-up", "ior-hard read": "tcp-47k-1"}, 0.7
 
 
 def size_of(workload: Workload, setting: Setting) -> int:
@@ -126,11 +137,11 @@ class Run:
         self.bench, self.setting, self.gauge, self.writers, self.readers = bench, setting, gauge, writers, readers
         self.pids = [rank.proc.pid for rank in writers + readers]
 
-    def prepare(self, workload: Workload, phase: str, directory: str) -> tuple[int, Callable[[], None]]:
+    def prepare(self, workload: Workload, phase: str, directory: str, each_nr: int = 0) -> tuple[int, Callable[[], None]]:
         """The number of a phase's operations, and the function that does them."""
         verb = workload.verbs[phase]
         ranks = self.writers if verb in WRITES else self.readers
-        each_nr = max(2, math.ceil(workload.op_nr * self.setting.speed * self.bench.args.time / len(ranks)))
+        each_nr = each_nr or max(2, math.ceil(workload.op_nr * self.setting.speed * self.bench.args.time / len(ranks)))
         tell(ranks, "enter", lambda idx: f"{directory}.{workload.name}.{0 if workload.shared else idx}")
         return each_nr * len(ranks), lambda: tell(ranks, verb, lambda _: f"{each_nr} {size_of(workload, self.setting)}")
 
@@ -146,8 +157,9 @@ class Run:
         pids = self.pids + self.gauge.site.node_pids() + self.gauge.site.server_pids
         self.bench.profiled(f"{workload.name} {phase}", pids, self.prepare(workload, phase, "profile")[1])
 
-    def memory_mib(self) -> float:
-        return float(max(map(rss_bytes, self.pids)) / MIB)
+    def memory_mib(self) -> dict[str, float]:
+        kinds = {"a process": self.pids, "dfuse": self.gauge.site.dfuse_pids}
+        return {kind: max(map(rss_bytes, pids)) / MIB for kind, pids in kinds.items() if pids}
 
 
 class Io500:
@@ -215,22 +227,41 @@ class Io500:
         add(GROUP, f"{title}: mean of {len(ratios)} CPU times", statistics.geometric_mean(ratio["cpu"] for _, ratio in ratios), "times",
             Limit(older, 1, True), None, self.setting.cpu_goal)
         ours, theirs = (run.memory_mib() for run in runs)
-        add(GROUP, f"{title}: memory of a process", ours, "MiB", Limit(older, theirs, True), None, 1.2 * theirs)
+        for kind, mib in ours.items():
+            add(GROUP, f"{title}: memory of {kind}", mib, "MiB", Limit(older, theirs[kind], True), None, 1.2 * theirs[kind])
+
+    def beside_bare(self, title: str, site: Site, phase: str, rate: float) -> None:
+        argv = [*site.inside(CLIENT), self.bench.tool("limits"), "-n", f"/run/netns/{site.namespace('s0')}", "-a", site.address(0)]
+        bare = statistics.median(json.loads(call([*argv, BARE[phase]]))["ops_per_s"] for _ in range(self.bench.args.repeat))
+        self.bench.table.add(GROUP, f"{title}: {phase}, calls", rate, "op/s", Limit("a bare program with checksums", bare), None,
+                             OF_BARE * bare)
+
+    def phases(self, site: Site) -> Iterator[tuple[Workload, str, str]]:
+        """With their verbs. As in the IO500, all phases that write come first."""
+        for writing in True, False:
+            time.sleep(PAUSE_S if site.dfuse_pids and not writing else 0)
+            yield from ((w, phase, verb) for w in self.workloads for phase, verb in w.verbs.items() if (verb in WRITES) == writing)
+
+    def count_trips(self, way: str, site: DelayedSite, run: Run) -> None:
+        for workload, phase, _ in self.phases(site):
+            name = f"{workload.name} {phase}"
+            trips = site.round_trips(lambda directory, nr: run.prepare(workload, phase, directory, nr)[1],
+                                     math.ceil(TRIP_NR * self.bench.args.time))
+            self.bench.table.add(GROUP, f"{self.setting.name}, {way}, delayed: {name}", trips, "trips", Limit("one exchange", 1, True), None,
+                                 TRIP_GOALS.get(name) if self.setting is GUIDE and way != "mount" else None)
 
     def compare(self, title: str, runs: list[Run]) -> None:
-        """As in the IO500, all phases that write come first."""
-        ratios = []
-        for writing in True, False:
-            time.sleep(PAUSE_S if runs[0].gauge.site.dfuse_pids and not writing else 0)
-            for workload, phase, verb in ((w, *pair) for w in self.workloads for pair in w.verbs.items()):
-                if (verb in WRITES) != writing:
-                    continue
-                turns = [{run: run.measure(workload, phase, f"turn{turn}") for run in runs[::-1 if turn % 2 else 1]}
-                         for turn in range(self.bench.args.repeat)]
-                costs = [[turn[run] for run in runs] for turn in turns]
-                ratios.append((workload, self.report(title, f"{workload.name} {phase}", verb, size_of(workload, self.setting), costs)))
-                if self.bench.args.profile:
-                    runs[0].profile(workload, phase)
+        ratios, site = [], runs[0].gauge.site
+        for workload, phase, verb in self.phases(site):
+            name = f"{workload.name} {phase}"
+            turns = [{run: run.measure(workload, phase, f"turn{turn}") for run in runs[::-1 if turn % 2 else 1]}
+                     for turn in range(self.bench.args.repeat)]
+            costs = [[turn[run] for run in runs] for turn in turns]
+            ratios.append((workload, self.report(title, name, verb, size_of(workload, self.setting), costs)))
+            if name in BARE and self.setting is MEMORY and len(runs[0].writers) == 1 and not site.dfuse_pids:
+                self.beside_bare(title, site, name, statistics.median(turn[0]["rate"] for turn in costs))
+            if self.bench.args.profile:
+                runs[0].profile(workload, phase)
         if len(runs) > 1:
             self.summarise(title, runs, ratios)
 
@@ -243,10 +274,22 @@ class Io500:
         return f"--scm-size={96 + math.ceil(4 * scale)}MiB", f"--nvme-size={160 + math.ceil(bulk_mib)}MiB"
 
     def run(self) -> None:
+        for link in self.chosen(LINKS):
+            (self.run_fast if link == "fast" else self.run_delayed)("/dev/shm" if self.setting.in_memory else self.bench.scratch)
+
+    def run_delayed(self, parent: str) -> None:
+        with DelayedSite.running(self.bench.args.prefix, parent, self.setting.server_nr, *self.pool_sizes(),
+                                 relay=self.bench.tool("delay_link")) as site:
+            gauge = Gauge(site)
+            time.sleep(GRACE_S * (site.server_nr > 1))
+            for way in self.chosen(WAYS):
+                with self.started(gauge, way, 1) as run:
+                    self.count_trips(way, site, run)
+
+    def run_fast(self, parent: str) -> None:
         args, setting = self.bench.args, self.setting
         prefixes = [args.prefix, *([older_prefix(args.older)] if args.older else [])]
         sizes = self.pool_sizes()
-        parent = "/dev/shm" if setting.in_memory else self.bench.scratch
         with contextlib.ExitStack() as stack:
             sites = [stack.enter_context(Site.running(prefix, parent, setting.server_nr, *sizes)) for prefix in prefixes]
             ready = time.monotonic() + GRACE_S * (setting.server_nr > 1)
@@ -260,15 +303,17 @@ class Io500:
 
 
 def run_job(bench: Any) -> None:
-    settings = GUIDE, MEMORY
-    known = [*(setting.name for setting in settings), *WAYS, *map(str, PROCESS_NRS), *(workload.name for workload in WORKLOADS)]
+    parts: dict[str, Callable[[], None]] = {setting.name: Io500(bench, setting).run for setting in (GUIDE, MEMORY)}
+    parts["instructions"] = lambda: run_instructions(bench)
+    parts["directory"] = lambda: run_directory(bench)
+    known = [*parts, *LINKS, *WAYS, *map(str, PROCESS_NRS), *(workload.name for workload in WORKLOADS)]
     words = bench.args.only.split(",") if bench.args.only else []
     if not set(words) <= set(known):
         if GROUP in bench.args.groups:
             bench.table.fail(GROUP, "--only", f"it takes some of these words, with commas between them: {' '.join(known)}")
         return
-    for setting in [setting for setting in settings if setting.name in words] or settings:
+    for name in [name for name in parts if name in words] or parts:
         try:
-            Io500(bench, setting).run()
+            parts[name]()
         except Failed as e:
-            bench.table.fail(GROUP, setting.name, e)
+            bench.table.fail(GROUP, name, e)

@@ -17,7 +17,7 @@ GROUP = "network"
 EXCHANGES = {"4 KiB": {"read-4096": ("4 KiB read, depth 1", "tcp-4k-1"), "write-4096": ("4 KiB write, depth 1", "tcp-4k-up")},
              "47,008 B": {"append-47008": ("47,008 B write", "tcp-47k-up"), "scan-47008": ("47,008 B read", "tcp-47k-1")},
              "1 MiB": {"append-1048576": ("1 MiB write", "tcp-1m-up"), "scan-1048576": ("1 MiB read", "tcp-1m-1")}}
-OF_SOCKET = 0.8
+OF_SOCKET, OF_KEEPING_SOCKET = 0.8, 0.7
 CROWD = {"read-4096": "4 KiB read", "write-4096": "4 KiB write", "create": "create", "stat": "stat", "unlink": "remove"}
 OF_FEWER = 0.9
 OF_PLAIN, PLAIN_CPU_FACTOR = 0.85, 1.2
@@ -54,7 +54,7 @@ class Network:
         phases, versus = [*rows, *([] if "read-4096" in rows else ["drop"])], Versus(self.bench, GROUP, "a bare socket")
         runs = versus.turns(lambda: job.sequence(phases), lambda: {phase: self.socket(link, limit) for phase, (_, limit) in rows.items()})
         for phase, (name, _) in rows.items():
-            versus.add(name, runs, phase, OF_SOCKET, MIB if "1048576" in phase else 0)
+            versus.add(name, runs, phase, OF_KEEPING_SOCKET if "47008" in phase else OF_SOCKET, MIB if "1048576" in phase else 0)
         self.bench.profiled(" ".join(phases), job.pids(), lambda: job.sequence(phases))
 
     def crowd(self, one: Job) -> None:

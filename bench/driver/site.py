@@ -9,6 +9,7 @@ import sys
 import tempfile
 import time
 from collections.abc import Iterator
+from typing import Any, TypeVar
 
 from .cluster import CLIENT, Cluster
 from .procs import call, children_of, cpu_of, own_child
@@ -24,6 +25,7 @@ for host in sys.argv[1:]:
 """
 
 Counts = dict[str, float]
+SomeSite = TypeVar("SomeSite", bound="Site")
 
 
 class Site(Cluster):
@@ -35,11 +37,12 @@ class Site(Cluster):
         self.env["LD_LIBRARY_PATH"] = self.lib
         self.server_pids: list[int] = []
         self.dfuse_pids: list[int] = []
+        self.dfuse_env = self.env
 
     @classmethod
     @contextlib.contextmanager
-    def running(cls, prefix: str, parent: str, server_nr: int, *pool_options: str) -> Iterator["Site"]:
-        site = cls(prefix, tempfile.mkdtemp(prefix="daos-bench.", dir=parent), server_nr)
+    def running(cls: type[SomeSite], prefix: str, parent: str, server_nr: int, *pool_options: str, **more: Any) -> Iterator[SomeSite]:
+        site = cls(prefix, tempfile.mkdtemp(prefix="daos-bench.", dir=parent), server_nr, **more)
         try:
             site.start()
             site.dmg("pool", "create", *pool_options, POOL)
@@ -59,7 +62,7 @@ class Site(Cluster):
         where = tempfile.mkdtemp(prefix="m.", dir=self.dir)
         with open(where + ".log", "w") as log:
             argv = [os.path.join(self.bin, "dfuse"), "--foreground", "-m", where, "--pool", POOL, "--container", cont, *options]
-            proc = subprocess.Popen(self.inside(CLIENT) + argv, stdout=log, stderr=log, stdin=subprocess.DEVNULL, env=self.env,
+            proc = subprocess.Popen(self.inside(CLIENT) + argv, stdout=log, stderr=log, stdin=subprocess.DEVNULL, env=self.dfuse_env,
                                     preexec_fn=own_child)
         wait_mounted(where, proc, log.name)
         self.dfuse_pids.append(proc.pid)
@@ -69,13 +72,23 @@ class Site(Cluster):
             self.dfuse_pids.remove(proc.pid)
             unmount(where, proc)
 
+    def count_fuse(self, library: str) -> None:
+        """Later mounts preload count_fuse.c."""
+        with open(self.path("fuse"), "wb") as f:
+            f.write(bytes(8))
+        self.dfuse_env = dict(self.env, LD_PRELOAD=library, BENCH_FUSE=f.name)
+
+    def fuse_requests(self) -> int:
+        with open(self.path("fuse"), "rb") as f:
+            return int.from_bytes(f.read(), sys.byteorder)
+
     def node_pids(self) -> list[int]:
         return [self.procs[CLIENT].pid, *self.dfuse_pids]
 
-    def scraped(self) -> Counts:
+    def scraped(self, *ranks: int) -> Counts:
         """What the engines count. "op NAME" is one kind of request to the targets; an older release may lack some counters."""
         counts: Counts = {}
-        text = call([*self.inside(CLIENT), sys.executable, "-S", "-c", SCRAPE, *map(self.address, range(self.server_nr))])
+        text = call([*self.inside(CLIENT), sys.executable, "-S", "-c", SCRAPE, *map(self.address, ranks or range(self.server_nr))])
         for name, labels, value in re.findall(r"^(daos_(?:device|engine)_\w+_total)\{(.*)\} (\S+)$", text, re.MULTILINE):
             op = re.search(r'op="((?:obj|dtx|tx)_\w+)"', labels)
             for key in ("requests", f"op {op[1]}") if op else [METRICS[name]] if name in METRICS else ():
