@@ -57,12 +57,19 @@ fail_now(void)
 void *
 mem_calloc(size_t nr, size_t size)
 {
+	enum { CACHED_MAX = 1024 };
 	size_t total;
+	void *p;
 
 	/* checked here, since sanitizers' calloc ends the program */
 	if (__builtin_mul_overflow(nr, size, &total) || fail_now())
 		return NULL;
-	return calloc(nr, size);
+	if (total > CACHED_MAX)
+		return calloc(nr, size);
+	/* Before glibc 2.41, calloc() bypasses the thread's cache of small blocks. */
+	p = malloc(total);
+	__asm__("" : "+r"(p)); /* or the compiler makes a calloc() of it again */
+	return p != NULL ? memset(p, 0, total) : NULL;
 }
 
 void *

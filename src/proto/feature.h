@@ -73,6 +73,7 @@
 
 /* Commits travel with prepare requests, and coded groups spare the members that store nothing. */
 #define FEAT_LEAN_WRITES (1ull << 37)
+#define FEAT_DTX_SLOTS   (1ull << 38) /* VOS 12, with slots for prepared transactions */
 
 #define FEAT_TARGET_OUT (1ull << 16) /* a target leaves and returns alone, for its device */
 

@@ -67,6 +67,8 @@ struct crash_scenario {
 	uint64_t lag;       /* epochs may be late by less than this */
 	bool history;       /* set_keep(1): everything stays readable */
 	bool txns;          /* every second operation is a step of a transaction */
+	bool lone;          /* each has one operation, as a replicated update does */
+	bool no_slots;      /* their records are in the tree */
 	bool zeros;         /* go ahead of small writes (space_prime.c) */
 	bool may_be_full;   /* -DER_NOSPACE is an ordinary answer */
 	bool slow;          /* its states take long to recover: half as many */

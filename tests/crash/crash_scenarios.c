@@ -233,6 +233,12 @@ transactions(struct crash_run *r)
 	crash_work(r, 30, txns_beside, 10);
 }
 
+static void co_fn
+replicated(struct crash_run *r)
+{
+	crash_work(r, 60, txns_beside, 10);
+}
+
 /* Some of everything, short: for faults injected one at a time. */
 static void co_fn
 brief(struct crash_run *r)
@@ -377,7 +383,19 @@ const struct crash_scenario crash_scenarios[] = {
 	.lag = 4,
 	.history = true,
 	.txns = true,
+	.no_slots = true,
 	.main = transactions,
+    },
+    {
+	.name = "slots",
+	.what = "replicated updates are prepared in slots, and the index takes their data over",
+	.workers = 3,
+	.conf = {.nvme_bytes = 6 << 20, .data_thresh = 4096},
+	.max_bytes = 5000,
+	.lag = 4,
+	.txns = true,
+	.lone = true,
+	.main = replicated,
     },
     {
 	.name = "zeros",

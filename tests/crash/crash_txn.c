@@ -70,7 +70,7 @@ prepare(struct crash_run *r, uint32_t worker)
 		    .attempt = 1,
 		    .epoch = r->ex.epoch + 1,
 		    .map_ver = 1},
-	    .op_nr = 1 + vm_below(&r->rng, CRASH_TXN_OPS),
+	    .op_nr = r->sc->lone ? 1 : 1 + vm_below(&r->rng, CRASH_TXN_OPS),
 	};
 	uint32_t i;
 	int want, rc;

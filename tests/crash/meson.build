@@ -8,7 +8,7 @@ crash_points = executable('test_crash_points', 'crash.c', 'crash_disk.c', 'crash
   'crash_faults.c', 'crash_scenarios.c', 'crash_search.c', 'crash_txn.c',
   include_directories: [inc, include_directories('../..')], dependencies: vos_model_dep)
 foreach s : ['mixed', 'scm', 'history', 'punches', 'aggregate', 'checkpoint', 'wrap', 'burst', 'full', 'full_scm',
-  'destroy', 'txns', 'compact', 'index']
+  'destroy', 'txns', 'slots', 'compact', 'index']
   test('crash_points_' + s, crash_points, args: s, env: unperturbed, suite: 'crash', timeout: 900, priority: 10)
 endforeach
 test('crash_points_zeros', crash_points, args: ['zeros', '--states', get_option('b_sanitize') == 'none' ? '2500' : '300'],

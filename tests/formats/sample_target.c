@@ -7,6 +7,7 @@
 #include <daos_prop.h>
 
 #include "store/vos/aggregate/vos_compact.h"
+#include "store/vos/dtx/vos_slot.h"
 #include "store/vos/vos_copied.h"
 #include "store/vos/integrity/vos_stamp.h"
 #include "store/vos/usage/vos_usage.h"
@@ -21,11 +22,13 @@ enum {
 	VERSIONS = 20,
 	INTENT_EPOCH = 530,
 	PROJECT = 9,
+	SLOTTED_BYTES = 3000,
 };
 
 static const uuid_t history = {0xaa, 1}, summed = {0xbb, 2}, gone = {0xcc, 3}, counted = {0xdd, 4};
 /* An empty container. The samples that have it also have the positions. */
 static const uuid_t copied = {0xee, 5};
+static const uuid_t slotted = {0xff, 6}; /* from version 12 on */
 
 static struct vos_copied_df
 position_of(enum vos_copy_kind kind)
@@ -277,6 +280,42 @@ fill_indexed(struct vos_cont *cont)
 	return put(cont, oid_of(DAOS_OT_MULTI_HASHED, 10), 521, skey("pair"), "b", NULL, 8, 35);
 }
 
+static struct vos_dtx_ref
+slotted_ref(bool array)
+{
+	return (struct vos_dtx_ref){.id = {.client = {9, 9}, .seq = 1 + array},
+				    .attempt = 1,
+				    .epoch = INTENT_EPOCH,
+				    .map_ver = 4};
+}
+
+/* Two intents in slots. The extent is outside its body, and the value's body outside its slot. */
+static int co_fn
+fill_slotted(struct vos_cont *cont)
+{
+	for (uint32_t array = 0; array < 2; array++) {
+		struct vos_dtx_ref ref = slotted_ref(array);
+		daos_key_t dkey = skey("d");
+		daos_iod_t iod = {.iod_name = skey("a"),
+				  .iod_type = array ? DAOS_IOD_ARRAY : DAOS_IOD_SINGLE,
+				  .iod_size = SLOTTED_BYTES,
+				  .iod_nr = 1,
+				  .iod_recxs = &(daos_recx_t){0, 1}};
+		struct vos_io io = {.oid = oid_of(DAOS_OT_MULTI_HASHED, 1 + array),
+				    .epoch = INTENT_EPOCH,
+				    .dkey = &dkey,
+				    .iods = &iod,
+				    .iod_nr = 1};
+		struct vos_op op = {.kind = VOS_OP_UPDATE};
+		uint32_t nr;
+
+		check_rc(vos_update_begin(cont, &io, &op.up), 0);
+		content(vos_update_iov(op.up, 0, &nr)->iov_base, SLOTTED_BYTES, 40 + array);
+		check_rc(vos_dtx_prepare(cont, &ref, 1, "lead", 4, &op, 1, NULL), 0);
+	}
+	return 0;
+}
+
 int co_fn
 target_make(struct dev_dir *dir, struct xs *xs)
 {
@@ -310,6 +349,9 @@ target_make(struct dev_dir *dir, struct xs *xs)
 	check_rc(vos_cont_create(pool, copied), 0);
 	check_rc(vos_copied_set(pool, VOS_COPY_RESYNC, position_of(VOS_COPY_RESYNC)), 0);
 	check_rc(vos_copied_set(pool, VOS_COPY_REBUILD, position_of(VOS_COPY_REBUILD)), 0);
+	check_rc(vos_pool_add_slots(pool), 0);
+	check_rc(vos_cont_create(pool, slotted), 0);
+	check_rc(fill_one(pool, slotted, fill_slotted), 0);
 	return vos_cont_destroy(pool, gone);
 }
 
@@ -432,6 +474,31 @@ decide(struct vos_cont *cont)
 	return 0;
 }
 
+/* An earlier sample is upgraded, and gets those intents now. */
+static int co_fn
+decide_slotted(struct vos_pool *pool)
+{
+	struct vos_cont *cont;
+
+	if (vos_cont_open(pool, slotted, &cont) != 0) {
+		check_rc(vos_pool_add_slots(pool), 0);
+		check_rc(vos_cont_create(pool, slotted), 0);
+		check_rc(vos_cont_open(pool, slotted, &cont), 0);
+		check_rc(fill_slotted(cont), 0);
+	}
+	for (uint32_t array = 0; array < 2; array++) {
+		struct vos_dtx_ref ref = slotted_ref(array);
+
+		check_rc(vos_dtx_commit(cont, &ref), 0);
+		check_rc(expect(cont, oid_of(DAOS_OT_MULTI_HASHED, 1 + array), UINT64_MAX,
+				skey("d"), "a", array ? &(daos_recx_t){0, 1} : NULL, SLOTTED_BYTES,
+				40 + array),
+			 0);
+	}
+	vos_cont_close(cont);
+	return 0;
+}
+
 /* What an engine would do with it: recover, reclaim, change, aggregate, and all that again. */
 int co_fn
 target_check(struct dev_dir *dir, struct xs *xs)
@@ -460,6 +527,7 @@ target_check(struct dev_dir *dir, struct xs *xs)
 	vos_cont_close(cont);
 	for (more = true; more;)
 		check_rc(vos_usage_count(pool, history, &more), 0);
+	check_rc(decide_slotted(pool), 0);
 	check_rc(fill_one(pool, summed, decide), 0);
 	vos_pool_settle(pool);
 	check_rc(check_all(pool), 0);

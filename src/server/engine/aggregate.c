@@ -26,6 +26,7 @@
 #include "proto/feature.h"
 #include "server/cont/cont_snaps.h"
 #include "store/vos/aggregate/vos_compact.h"
+#include "store/vos/dtx/vos_slot.h"
 
 static void co_fn
 agg_sleep(struct target *t, uint64_t ms)
@@ -211,11 +212,18 @@ struct survey {
 	bool opening;
 };
 
+static uint64_t
+formats_wanted(const struct pool_shard *shard)
+{
+	uint64_t features = shard->map != NULL ? pool_map_features(shard->map) : 0;
+
+	return features & (FEAT_CHANGE_INDEX | FEAT_DTX_SLOTS) & ~shard->formats;
+}
+
 static bool
 wants_index(const struct pool_shard *shard)
 {
-	return !shard->indexed && shard->map != NULL &&
-	       (pool_map_features(shard->map) & FEAT_CHANGE_INDEX) != 0;
+	return formats_wanted(shard) != 0;
 }
 
 static void
@@ -259,8 +267,11 @@ agg_survey(struct target *t)
 		if (s.next == NULL)
 			break;
 		if (wants_index(s.next)) {
-			rc = vos_pool_index_changes(s.next->vos);
-			s.next->indexed = rc != -DER_NOMEM;
+			uint64_t wanted = formats_wanted(s.next);
+
+			rc = wanted & FEAT_DTX_SLOTS ? vos_pool_add_slots(s.next->vos)
+						     : vos_pool_index_changes(s.next->vos);
+			s.next->formats |= rc != -DER_NOMEM ? wanted : 0;
 		} else {
 			s.next->surveyed = true;
 			rc = cont_tab_survey(&t->conts, s.next);

@@ -320,7 +320,8 @@ shard_back(struct pool_shard *shard, void *arg)
 	struct target *t = arg;
 
 	obj_svc_floor(&t->objs, vos_pool_max_epoch(shard->vos));
-	shard->surveyed = shard->indexed = false;
+	shard->surveyed = false;
+	shard->formats = 0;
 	shard->folded_ver = shard->usage_ver = 0;
 	target_agg_wake(t);
 	target_index_soon(t);

@@ -268,7 +268,7 @@ struct pool_shard {
 	struct resync_pos resync;
 	uint32_t folded_ver;   /* by this map all stripes led here were looked at (server/ec) */
 	bool unnoted;          /* since that scan began, something was written that nobody noted */
-	bool indexed;          /* its store has been told to index changes */
+	uint64_t formats;      /* the features whose formats its store has been told to use */
 	bool surveyed;         /* aggregation knows what was left to do when it was opened */
 	uint64_t settled_ns;   /* monotonic: when EC aggregation last heard what is settled */
 	uint64_t frag_told_ns; /* monotonic: the log said how its free space is cut up; 0 = never */

@@ -9,7 +9,7 @@ vos_lib = static_library('vos', 'vos_cont.c', 'vos_pool.c', 'vos_tx.c',
   'io/vos_list.c', 'io/vos_peek.c', 'io/vos_punch.c', 'io/vos_query.c', 'io/vos_scan.c', 'io/vos_update.c', 'io/vos_update_commit.c',
   'io/vos_update_csum.c', 'io/vos_update_stream.c', 'io/vos_update_write.c',
   'dtx/vos_apply.c', 'dtx/vos_dtx.c', 'dtx/vos_dtx_list.c', 'dtx/vos_dtx_rec.c', 'dtx/vos_ids.c', 'dtx/vos_intent.c',
-  'dtx/vos_opid.c', 'dtx/vos_order.c', 'dtx/vos_refusal.c', 'dtx/vos_ts.c',
+  'dtx/vos_check.c', 'dtx/vos_opid.c', 'dtx/vos_order.c', 'dtx/vos_refusal.c', 'dtx/vos_slot.c', 'dtx/vos_ts.c',
   'aggregate/vos_aggregate.c', 'aggregate/vos_hold.c', 'aggregate/vos_merge.c',
   'aggregate/vos_merge_data.c', 'aggregate/vos_merge_plan.c', 'aggregate/vos_reclaim.c', 'aggregate/vos_trim.c',
   'aggregate/vos_trim_hist.c', 'aggregate/vos_trim_saved.c', 'aggregate/vos_trim_value.c',
@@ -28,6 +28,8 @@ subdir('model')
 test('vos', executable('test_vos', 'test_vos.c', 'io/test_vos_values.c', 'io/test_vos_listing.c', include_directories: inc,
   dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
 test('vos_dtx', executable('test_vos_dtx', 'dtx/test_vos_dtx.c', include_directories: inc,
+  dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
+test('vos_slot', executable('test_vos_slot', 'dtx/test_vos_slot.c', include_directories: inc,
   dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
 test('vos_cuts', executable('test_vos_cuts', 'dtx/test_vos_cuts.c', include_directories: inc,
   dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)

@@ -21,10 +21,11 @@
 
 #define VOS_MAGIC 0x31534f5644414f44ull /* "DOADVOS1" */
 /* Version 7 knew no parts of single values; what it has is the same in 8. Version 9 adds
- * vos_usage_df, 10 the index of changes, and 11 pairs of akeys and the position of aggregation. A
- * pool gets each only on request. */
+ * vos_usage_df, 10 the index of changes, 11 pairs of akeys and the position of aggregation, and 12
+ * slots for prepared transactions. A pool gets each only on request. */
 enum {
-	VOS_FORMAT_VERSION = 11,
+	VOS_FORMAT_VERSION = 12,
+	VOS_FORMAT_SLOTS = 12,
 	VOS_FORMAT_PAIRS = 11,
 	VOS_FORMAT_INDEXED = 10,
 	VOS_FORMAT_COUNTED = 9,

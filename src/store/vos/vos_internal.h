@@ -151,6 +151,8 @@ struct vos_pool {
 	uint32_t ts_entries;
 	uint64_t owner_seq;
 	uint64_t arrival_nr; /* intents kept since it was opened */
+	uint32_t slot_low;   /* no slot below it is free (vos_slot.c) */
+	bool slots_damaged;  /* new intents go to the trees */
 	/* aborts that found no room for a record (vos_refusal.c) */
 	struct htable refusals;
 	struct list refusals_by_age;
@@ -206,6 +208,7 @@ struct vos_cont {
 	uint32_t keep_nr;
 	struct vos_intents *intents; /* NULL = none (vos_intent.c) */
 	struct vos_intents *intents_spare;
+	uint64_t opid_moves;  /* how often records of request ids may have changed places */
 	uint32_t aborting_nr; /* aborts of intents that may not be durable yet */
 	uint64_t closed;      /* changes at or below are refused (vos_cont_read_floor); volatile */
 	struct vos_trim *agg; /* aggregation under way */
@@ -546,6 +549,12 @@ int vos_readable(struct vos_cont *cont, uint64_t epoch, uint64_t obj, bool with_
 
 /* --- values (vos_value.c) ------------------------------------------------------------------ */
 
+/* A heap object in which an intent keeps the bytes of an extent, for the index to take over. */
+struct vos_stored {
+	uint64_t off; /* 0: none */
+	uint32_t taken_bytes;
+};
+
 /* New data on its way into the index. */
 struct vos_piece {
 	uint64_t idx; /* arrays: first record */
@@ -554,12 +563,13 @@ struct vos_piece {
 	uint64_t rec_size;
 	uint32_t whole; /* single value: as in struct vos_sv_df */
 	uint8_t kind;   /* VOS_VER_PUNCH, INLINE, NVME, LIST (single values) */
-	uint8_t *buf;   /* INLINE */
-	uint8_t *sum;   /* checksums, one for each chunk it touches; NULL = none */
+	uint8_t *buf;   /* INLINE; NULL: they must not be copied out of stored */
+	struct vos_stored stored;
+	uint8_t *sum; /* checksums, one for each chunk it touches; NULL = none */
 	uint32_t sum_bytes;
 	uint32_t ext_nr; /* NVME, LIST: number of runs */
 	const struct space_ext *ext;
-	bool published; /* the transaction under way took the blocks */
+	bool published; /* the transaction under way took the blocks, or stored */
 	bool allocated; /* they are allocated already: those of an intent */
 };
 
@@ -610,6 +620,7 @@ struct vos_punch {
 /* Check and take over the names; akeys is allocated. */
 int vos_punch_check(struct vos_punch *p, const daos_key_t *dkey, const daos_key_t *akeys,
 		    uint32_t akey_nr);
+int vos_punch_conditions(struct vos_tx *t, const struct vos_punch *p);
 /* Punch at t->ord, conditions first (unless they were checked before). */
 int vos_punch_apply(struct vos_tx *t, const struct vos_punch *p, bool check);
 
@@ -736,6 +747,15 @@ void vos_refusal_fini(struct vos_pool *pool);
 int vos_opid_record(struct vos_tx *t, const struct vos_opid *id);
 /* 0: not recorded; -DER_ALREADY, -DER_STALE as above. */
 int vos_opid_known(const struct vos_cont *cont, const uint64_t client[2], uint64_t seq);
+/* The same two, of which the second spares the searches that the first has made. */
+struct vos_opid_place {
+	uint64_t moves;                  /* valid while this is the container's opid_moves */
+	uint64_t client_off, window_off; /* 0: not known */
+};
+int vos_opid_find(const struct vos_cont *cont, const uint64_t client[2], uint64_t seq,
+		  struct vos_opid_place *ret_place);
+int vos_opid_record_at(struct vos_tx *t, const struct vos_opid *id,
+		       const struct vos_opid_place *place);
 
 /* --- reclamation (vos_trim.c, vos_reclaim.c) -------------------------------------------------- */
 

@@ -19,6 +19,7 @@
 #include "store/vos/aggregate/vos_compact.h"
 #include "store/vos/usage/vos_usage.h"
 #include "store/vos/vos_reserve.h"
+#include "store/vos/dtx/vos_dtx.h"
 
 enum {
 	WAL_MIN = 4 << 20,
@@ -743,6 +744,8 @@ vos_pool_space(struct vos_pool *pool, struct vos_space *ret_space)
 	uint64_t blk, stamp_blk_nr = vos_stamp_blocks(pool, &blk);
 
 	heap_stats(pool->heap, &hs);
+	hs.room_bytes -= vos_slots(pool)->nr * VOS_SLOT_BYTES;
+	hs.used_bytes -= vos_slots(pool)->nr * VOS_SLOT_BYTES;
 	if (pool->space != NULL)
 		space_stats(pool->space, &ss);
 	ss.total_blk -= stamp_blk_nr;

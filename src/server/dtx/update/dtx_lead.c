@@ -171,7 +171,7 @@ struct attempt {
 	struct list votes;
 	struct member own;
 	uint32_t nr;
-	struct member members[PLACE_SHARD_MAX];
+	struct member members[PLACE_SHARD_MAX]; /* the last field; only nr are set */
 };
 
 static enum dtx_answer
@@ -628,9 +628,10 @@ dtx_lead(struct dtx_svc *svc, struct dtx_change *c, uint64_t *ret_epoch)
 		return -DER_INVAL; /* without an identity there is no second try */
 	if (svc->stopping || dtx_active_find(svc, c->cont, c->head->client, c->head->seq) != NULL)
 		return -DER_AGAIN;
-	at = mem_new(struct attempt);
+	at = mem_alloc(sizeof(*at));
 	if (at == NULL)
 		return -DER_NOMEM;
+	memset(at, 0, offsetof(struct attempt, members));
 	at->svc = svc;
 	at->c = c;
 	list_init(&at->votes);

@@ -3,8 +3,10 @@
 
 #include "base/hlc.h"
 #include "base/mem.h"
+#include "store/vos/dtx/vos_slot.h"
 
 static const uuid_t cont_uuid = {0xc1};
+static bool with_slots;
 
 struct fix {
 	struct tpool t;
@@ -632,6 +634,7 @@ job_main(void *arg)
 
 	check_rc(vos_pool_create(f->t.dir, f->t.xs, &f->t.conf), 0);
 	check_rc(vos_pool_open(f->t.dir, f->t.xs, &f->t.conf, &f->t.pool), 0);
+	check_rc(with_slots ? vos_pool_add_slots(f->t.pool) : 0, 0);
 	check_rc(vos_cont_create(f->t.pool, cont_uuid), 0);
 	check_rc(vos_cont_open(f->t.pool, cont_uuid, &f->cont), 0);
 	check_rc(vos_cont_set_keep(f->cont, 1, NULL, 0), 0);
@@ -1144,6 +1147,8 @@ main(void)
 	    cmocka_unit_test(test_led),        cmocka_unit_test(test_refused),
 	    cmocka_unit_test(test_many),       cmocka_unit_test(test_gap),
 	};
+	int failed_nr = cmocka_run_group_tests_name("without slots", tests, NULL, NULL);
 
-	return cmocka_run_group_tests(tests, NULL, NULL);
+	with_slots = true;
+	return failed_nr + cmocka_run_group_tests_name("with slots", tests, NULL, NULL);
 }

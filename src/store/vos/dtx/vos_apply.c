@@ -178,7 +178,21 @@ vos_ops_unreserve(struct vos_ops *ops)
 
 /* --- entering them into the index --- */
 
-/* Blocks that came allocated and found no place in the index. */
+/* A short extent may go into a compact record, which is worth a copy. */
+static void
+stored_expose(struct vos_tx *t, struct vos_update *up)
+{
+	enum { COPIED_MAX = 2048 };
+
+	for (uint32_t i = 0; i < up->piece_nr; i++) {
+		struct vos_piece *piece = &up->pieces[i];
+
+		if (piece->stored.off != 0 && piece->bytes <= COPIED_MAX)
+			piece->buf = heap_try(t->heap, piece->stored.off, piece->bytes);
+	}
+}
+
+/* Storage that came allocated and found no place in the index. */
 static int
 free_untaken(struct vos_tx *t, const struct vos_update *up)
 {
@@ -190,6 +204,8 @@ free_untaken(struct vos_tx *t, const struct vos_update *up)
 
 		if (!piece->allocated || piece->published)
 			continue;
+		if (rc == 0)
+			rc = heap_free(t->tx, piece->stored.off);
 		for (j = 0; rc == 0 && j < piece->ext_nr; j++)
 			rc = vos_blocks_free(t, &piece->ext[j]);
 	}
@@ -210,6 +226,7 @@ vos_ops_apply(struct vos_tx *t, struct vos_ops *ops, bool check)
 			rc = vos_punch_apply(t, &one->punch, check);
 			continue;
 		}
+		stored_expose(t, one->up);
 		rc = vos_update_apply(t, one->up, check);
 		if (rc == 0)
 			rc = free_untaken(t, one->up);

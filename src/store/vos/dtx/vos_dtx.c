@@ -2,12 +2,13 @@
  * Intents: prepare, move, commit, abort.
  *
  * Prepare makes sure, in one turn of the loop, that everything commit will do can be done: the
- * order is checked, then the operations are entered into the index for trial, conditions included,
- * within the space that is held for the commit, and taken back. What is kept is a record and the
- * encoded operations (vos_dtx_rec.c); the data are on the device when the record counts, and their
- * blocks allocated, so a crash loses nothing. Commit decodes the operations, enters them for good,
- * drops what prepare kept and notes the id as done, all in one transaction; abort frees instead.
- * The table in memory (vos_intent.c) changes in the same turn.
+ * order is checked, then the conditions and the space that is held for the commit. Mostly reading
+ * is enough for that (vos_check.c); otherwise the operations are entered into the index for trial
+ * and taken back. What is kept is a record, in a slot if one is free (vos_slot.c), and the encoded
+ * operations (vos_dtx_rec.c); the data are on the device when the record counts, and their blocks
+ * allocated, so a crash loses nothing. Commit decodes the operations, enters them for good, drops
+ * what prepare kept and notes the id as done, all in one transaction; abort frees instead. The
+ * table in memory (vos_intent.c) changes in the same turn.
  *
  * Whoever decides may be overtaken while it waits for log space; so what is to be decided is looked
  * up again inside the transaction.
@@ -46,9 +47,16 @@ record_find(const struct vos_cont *cont, const struct vos_dtx_id *id, uint64_t *
 int
 vos_dtx_record(const struct vos_cont *cont, const struct vos_dtx_id *id, struct vos_dtx_df *ret_df)
 {
+	const struct vos_intent *in = vos_intent_find(cont, id);
 	uint64_t off;
-	int rc = record_find(cont, id, &off);
+	int rc;
 
+	if (in != NULL && in->slot_off != 0) {
+		off = in->slot_off + offsetof(struct vos_slot_df, dtx);
+		rc = heap_try(cont->pool->heap, off, sizeof(*ret_df)) != NULL ? 0 : HEAP_MISS;
+	} else {
+		rc = record_find(cont, id, &off);
+	}
 	*ret_df = (struct vos_dtx_df){.state = VOS_DTX_UNKNOWN};
 	if (rc == 0)
 		memcpy(ret_df, heap_ptr(cont->pool->heap, off), sizeof(*ret_df));
@@ -75,6 +83,19 @@ record_set(struct vos_tx *t, const struct vos_dtx_id *id, const struct vos_dtx_d
 	return btree_upsert(t->tx, vos_dtx_tree(t->cont), &key, df, NULL);
 }
 
+/* Write the record of an intent in its place. If df->body is 0, this stores the body too. */
+static int
+intent_write(struct vos_tx *t, const struct vos_intent *in, struct vos_dtx_df *df)
+{
+	int rc = 0;
+
+	if (in->slot_off != 0)
+		return vos_slot_write(t, in, df);
+	if (df->body == 0)
+		rc = vos_body_store(t, in->body, in->body_bytes, &df->body);
+	return rc != 0 ? rc : record_set(t, &in->ref.id, df);
+}
+
 /* Remember that it is committed, as if it were a plain operation. */
 static int
 committed_set(struct vos_tx *t, const struct vos_intent *in)
@@ -85,19 +106,7 @@ committed_set(struct vos_tx *t, const struct vos_intent *in)
 	    .low_seq = in->low_seq,
 	};
 
-	return vos_opid_record(t, &opid);
-}
-
-/* Give back what an intent holds: its blocks and its body. */
-static int
-intent_drop(struct vos_tx *t, const struct vos_intent *in)
-{
-	uint32_t i;
-	int rc = 0;
-
-	for (i = 0; rc == 0 && i < in->ext_nr; i++)
-		rc = vos_blocks_free(t, &in->ext[i]);
-	return rc != 0 ? rc : vos_body_free(t, in->body_off);
+	return vos_opid_record_at(t, &opid, &in->opid);
 }
 
 /* --- prepare --- */
@@ -108,6 +117,9 @@ struct prepare {
 	struct vos_intent *in;         /* what is going to be there */
 	const struct vos_intent *from; /* move: the attempt whose data it takes over */
 	struct vos_update *beside;     /* its data are being written beside the record, or NULL */
+	const void *part;
+	uint32_t apart;   /* vos_body_apart() */
+	bool slot_missed; /* the last attempt has ended at the page of a free slot */
 	struct vos_order order;
 	struct heap_resv resv; /* for the record */
 	bool holes;            /* no slab is free for it: it must find place beside others */
@@ -212,20 +224,37 @@ keep(struct prepare *p, struct vos_tx *t, const struct vos_intent *old)
 	int rc = 0;
 
 	if (p->from != NULL) {
-		in->body_off = p->from->body_off;
+		df.body = p->from->body_off;
 	} else {
 		rc = publish(t, &p->ops);
 		if (rc == 0 && p->beside != NULL)
 			rc = vos_update_depend(t, p->beside);
 		if (rc == 0 && old != NULL)
-			rc = intent_drop(t, old);
+			rc = vos_intent_drop(t, old);
 		if (rc == 0)
-			rc = vos_body_store(t, in->body, in->body_bytes, &in->body_off);
+			rc = vos_body_encode(t, &p->ops, p->part, p->apart, in);
 	}
-	df.body = in->body_off;
 	if (rc == 0)
-		rc = record_set(t, &in->ref.id, &df);
+		rc = intent_write(t, in, &df);
+	in->body_off = df.body;
 	return rc != 0 ? rc : vos_cont_follow(t, t->ord.epoch);
+}
+
+/* An id has one record, so a further attempt takes the place of the one before. */
+static int
+place_choose(struct prepare *p, const struct vos_dtx_df *df, const struct vos_intent *old)
+{
+	struct vos_pool *pool = p->cont->pool;
+	struct vos_intent *in = p->in;
+
+	if (df->state != VOS_DTX_UNKNOWN) {
+		in->slot_off = old != NULL ? old->slot_off : 0;
+		return 0;
+	}
+	in->slot_off = vos_slot_find_free(pool);
+	p->slot_missed =
+	    in->slot_off != 0 && heap_try_df(pool->heap, in->slot_off, VOS_SLOT_BYTES) == NULL;
+	return p->slot_missed ? HEAP_MISS : 0;
 }
 
 /* One attempt, without a yield. */
@@ -238,18 +267,21 @@ prepare_once(struct prepare *p)
 	struct vos_dtx_df df;
 	int rc;
 
+	p->slot_missed = false;
 	rc = vos_cont_check(cont);
 	if (rc == 0)
 		rc = vos_dtx_record(cont, &p->in->ref.id, &df);
 	if (rc == 0)
 		rc = record_allows(p, &df);
 	if (rc == 0)
-		rc = vos_opid_known(cont, p->in->ref.id.client, p->in->ref.id.seq);
+		rc = vos_opid_find(cont, p->in->ref.id.client, p->in->ref.id.seq, &p->in->opid);
 	if (rc == 0)
 		rc = vos_order_ops(&t, &p->ops, &p->order);
 	if (rc == 0)
 		rc = vos_order_cuts(cont, p->in, &p->order);
 	if (rc == 0)
+		rc = p->holes ? VOS_NEEDS_TRIAL : vos_ops_check(&t, &p->ops, &p->takes);
+	if (rc == VOS_NEEDS_TRIAL)
 		rc = trial(p);
 	/* records of another size may come when the punch of those there is decided */
 	if (rc == -DER_INVAL && vos_order_hidden(&t, &p->ops, &p->order) != 0)
@@ -257,6 +289,9 @@ prepare_once(struct prepare *p)
 	if (rc != 0)
 		return rc;
 	old = vos_intent_find(cont, &p->in->ref.id);
+	rc = place_choose(p, &df, old);
+	if (rc != 0)
+		return rc;
 	t.tx = heap_tx_begin(t.heap, &p->resv);
 	rc = keep(p, &t, old);
 	if (rc != 0) {
@@ -275,10 +310,17 @@ prepare_once(struct prepare *p)
 	return 0;
 }
 
+/* Of the body and the data outside it, at most. */
+static uint64_t
+kept_bytes(const struct prepare *p)
+{
+	return p->in->body_bytes + (p->apart != 0 ? p->ops.one[0].up->buf_bytes : 0);
+}
+
 static uint64_t
 keep_log_bytes(const struct prepare *p)
 {
-	uint64_t sum = RECORD_LOG + p->in->body_bytes + 1024 + p->in->ext_nr * DEP_LOG;
+	uint64_t sum = RECORD_LOG + kept_bytes(p) + 1024 + p->in->ext_nr * DEP_LOG;
 	uint32_t i;
 
 	for (i = 0; i < p->in->ext_nr; i++)
@@ -312,8 +354,8 @@ prepare_reserve(struct prepare *p, uint64_t log_bytes)
 	if (log_bytes > LOG_MAX)
 		log_bytes = LOG_MAX;
 	do
-		rc = heap_reserve(heap, log_bytes, RECORD_HEAP + p->in->body_bytes + 256,
-				  p->resv_flags, &p->resv);
+		rc = heap_reserve(heap, log_bytes, RECORD_HEAP + kept_bytes(p) + 256, p->resv_flags,
+				  &p->resv);
 	while (rc == -DER_NOSPACE && vos_space_comes(p->cont->pool, &tries));
 	return rc == -DER_NOSPACE ? heap_reserve(heap, log_bytes, 0, p->resv_flags, &p->resv) : rc;
 }
@@ -333,6 +375,11 @@ prepare_try(struct prepare *p)
 		do
 			rc = prepare_once(p);
 		while (heap_retry(heap, &rc));
+		if (rc == -DER_CSUM && p->slot_missed) {
+			p->cont->pool->slots_damaged = true;
+			rc = 0;
+			continue;
+		}
 		if (rc == -DER_NOSPACE && largest && heap_tx_log_short(heap))
 			rc = -DER_REC2BIG;
 		if (rc != -DER_NOSPACE || largest)
@@ -408,13 +455,15 @@ static int
 intent_new(struct prepare *p, const struct vos_dtx_ref *ref, uint64_t low_seq, const void *part,
 	   uint32_t part_len)
 {
-	uint32_t bytes;
-	uint8_t *body;
+	uint64_t bytes;
 	int rc;
 
-	rc = vos_body_encode(&p->ops, part, part_len, &body, &bytes);
-	if (rc == 0)
-		rc = vos_intent_create(p->cont, ref, body, bytes, &p->in);
+	p->part = part;
+	p->apart = vos_body_apart(&p->ops);
+	bytes = vos_body_bytes(&p->ops, part_len, p->apart);
+	if (bytes > HEAP_TX_LOG_MAX)
+		return -DER_REC2BIG;
+	rc = vos_intent_of_ops(ref, &p->ops, bytes, part_len, &p->in);
 	if (rc == 0)
 		p->in->low_seq = low_seq;
 	return rc != 0 ? rc : vos_intents_ready(p->cont);
@@ -616,7 +665,8 @@ commit_tx(struct vos_tx *t, void *arg)
 	if (rc == 0)
 		rc = vos_body_free(t, c->in->body_off);
 	if (rc == 0)
-		rc = record_del(t, &c->in->ref.id);
+		rc = c->in->slot_off != 0 ? vos_slot_free(t, c->in->slot_off)
+					  : record_del(t, &c->in->ref.id);
 	if (rc == 0)
 		decided_add(t, &c->decided, c->in);
 	return rc;
@@ -729,13 +779,14 @@ vos_dtx_sync(struct vos_cont *cont)
 static int
 abandon_tx(struct vos_tx *t, void *id)
 {
+	const struct vos_intent *in = vos_intent_find(t->cont, id);
 	struct vos_dtx_df df;
 	int rc = vos_dtx_record(t->cont, id, &df);
 
 	if (rc != 0 || df.state != VOS_DTX_PREPARED || df.abandoned)
 		return rc;
 	df.abandoned = true;
-	return record_set(t, id, &df);
+	return in != NULL ? intent_write(t, in, &df) : -DER_CSUM;
 }
 
 int co_fn
@@ -787,7 +838,7 @@ abort_tx(struct vos_tx *t, void *arg)
 	struct vos_intent *in = vos_intent_find(t->cont, &a->ref->id);
 	struct vos_dtx_df df;
 	uint64_t off;
-	bool below;
+	bool below, in_slot = in != NULL && in->slot_off != 0;
 	int c, rc;
 
 	rc = vos_dtx_record(t->cont, &a->ref->id, &df);
@@ -804,22 +855,24 @@ abort_tx(struct vos_tx *t, void *arg)
 	if (df.state == VOS_DTX_PREPARED) {
 		if (in == NULL)
 			return -DER_CSUM;
-		rc = intent_drop(t, in);
+		rc = vos_intent_drop(t, in);
+		if (rc == 0 && in_slot)
+			rc = vos_slot_free(t, in->slot_off);
 		if (rc != 0)
 			return rc;
 		decided_add(t, &a->decided, in);
 	}
 	if (below)
-		return record_del(t, &a->ref->id);
+		return in_slot ? 0 : record_del(t, &a->ref->id);
 	if (!heap_has_room(t->heap, RECORD_HEAP)) {
 		int noted = vos_refusal_note(t->cont, a->ref);
 
-		/* a record that is there can be changed without room */
-		rc = record_find(t->cont, &a->ref->id, &off);
+		/* a record that is there can be changed without room; the slots are few */
+		rc = in_slot ? 0 : record_find(t->cont, &a->ref->id, &off);
 		if (rc != 0)
 			return rc == -DER_NONEXIST ? noted : rc;
 		if (noted == 0)
-			return record_del(t, &a->ref->id);
+			return in_slot ? 0 : record_del(t, &a->ref->id);
 	}
 	df = (struct vos_dtx_df){
 	    .epoch = hlc_from_ns(env_real_ns(xs_env(t->pool->xs))),

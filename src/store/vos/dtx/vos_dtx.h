@@ -1,9 +1,9 @@
 /*
  * Intents: what their files share. Private to VOS.
  *
- * In the heap an intent is a record in the container's tree of transactions and a body, the encoded
- * operations. While a container is open, its intents are in memory too (struct vos_intent), found
- * by id and by what they touch; the two change in the same turn.
+ * In the heap an intent is a record, in a slot or in the container's tree of transactions, and a
+ * body, the encoded operations. While a container is open, its intents are in memory too (struct
+ * vos_intent), found by id and by what they touch; the two change in the same turn.
  */
 #ifndef STORE_VOS_DTX_H
 #define STORE_VOS_DTX_H
@@ -51,11 +51,21 @@ void vos_ops_reclaim(const struct vos_ops *ops, uint64_t epoch);
 /* Updates that went through are freed. */
 void vos_ops_consume(struct vos_op *ops, uint32_t op_nr);
 
+/* --- a commit that needs no trial (vos_check.c) --- */
+
+enum { VOS_SMALL_PIECES = 4, VOS_NEEDS_TRIAL = 1 };
+
+/* Is it one operation with few keys and pieces? */
+bool vos_ops_small(const struct vos_ops *ops);
+/* Reads what the commit will change. 0: the conditions hold, and it takes about *ret_bytes of the
+ * heap. VOS_NEEDS_TRIAL: only applying them can tell. */
+int vos_ops_check(struct vos_tx *t, const struct vos_ops *ops, uint64_t *ret_bytes);
+
 /* --- intents in memory (vos_intent.c) --------------------------------------------------------- */
 
 struct vos_intent;
 
-/* Something an intent changes. key is what lists show; dkey, akey point to the same bytes. */
+/* Something an intent changes. Its keys are copies in the intent. */
 struct vos_touch {
 	struct hnode by_place; /* (object, dkey), or (object) for punches of it */
 	struct hnode by_obj;
@@ -81,8 +91,11 @@ struct vos_intent {
 	uint64_t
 	    arrival; /* ascending, of the first attempt kept here; 0: before the pool was opened */
 	uint64_t low_seq;
-	uint64_t body_off; /* in the heap */
-	uint8_t *body;     /* the same bytes; keys below point there */
+	struct vos_opid_place opid;
+	uint64_t slot_off;                          /* of its record; 0: that is in the tree */
+	uint64_t body_off;                          /* in the heap */
+	struct vos_stored stored[VOS_SMALL_PIECES]; /* by the index of the piece */
+	uint8_t *body;                              /* the same bytes */
 	uint32_t body_bytes;
 	const void *part;
 	uint32_t part_len;
@@ -104,6 +117,11 @@ struct vos_intents {
 	struct htable by_id, by_place, by_obj;
 };
 
+/* With room for a body, which the caller fills in. Not in the table yet. */
+int vos_intent_of_ops(const struct vos_dtx_ref *ref, const struct vos_ops *ops, uint32_t body_bytes,
+		      uint32_t part_len, struct vos_intent **ret_in);
+/* Free its data and its body. */
+int vos_intent_drop(struct vos_tx *t, const struct vos_intent *in);
 /* From its encoded operations; takes body over, also on failure. Not in the table yet. */
 int vos_intent_create(struct vos_cont *cont, const struct vos_dtx_ref *ref, uint8_t *body,
 		      uint32_t body_bytes, struct vos_intent **ret_in);
@@ -142,21 +160,52 @@ vos_dtx_try_cmp(uint32_t map_a, uint64_t try_a, uint32_t map_b, uint64_t try_b)
 
 /* --- bytes (vos_dtx_rec.c) --- */
 
-/* ret_body is allocated. */
-int vos_body_encode(const struct vos_ops *ops, const void *part, uint32_t part_len,
-		    uint8_t **ret_body, uint32_t *ret_bytes);
+enum { VOS_BODY_PART_AT = 12 };
+
+/* The pieces whose bytes are to be stored outside the body, one bit for each. */
+uint32_t vos_body_apart(const struct vos_ops *ops);
+uint64_t vos_body_bytes(const struct vos_ops *ops, uint32_t part_len, uint32_t apart);
+/* Store those pieces, and fill in in->stored and in->body. */
+int vos_body_encode(struct vos_tx *t, const struct vos_ops *ops, const void *part, uint32_t apart,
+		    struct vos_intent *in);
 /* The operations, pointing into body; their blocks count as allocated. -DER_CSUM when they make no
  * sense. */
 int vos_body_decode(struct vos_cont *cont, const uint8_t *body, uint32_t bytes,
 		    struct vos_ops *ret_ops, const void **ret_part, uint32_t *ret_part_len);
 /* Store, load (*ret_body allocated) and free the objects that hold a body. */
 int vos_body_store(struct vos_tx *t, const uint8_t *body, uint32_t bytes, uint64_t *ret_off);
+/* A body of one piece, into bytes that are declared. */
+void vos_body_put(struct vos_body_df *df, const uint8_t *body, uint32_t bytes);
 int vos_body_load(struct heap *heap, uint64_t off, uint32_t bytes, uint8_t **ret_body);
 int vos_body_free(struct vos_tx *t, uint64_t off);
 /* Each object of a body. */
 int vos_body_walk(struct heap *heap, uint64_t off, int (*fn)(void *arg, uint64_t off), void *arg);
 void vos_dtx_key(const struct vos_dtx_id *id, uint8_t key[VOS_DTX_KEY]);
 void vos_dtx_id_of(const uint8_t key[VOS_DTX_KEY], struct vos_dtx_id *ret_id);
+
+/* --- slots (vos_slot.c) --- */
+
+static inline struct vos_slots_df *
+vos_slots(const struct vos_pool *pool)
+{
+	return heap_ptr(pool->heap, pool->df_off + VOS_SLOTS_OFF);
+}
+
+/* Such a body is no heap object. */
+static inline bool
+vos_slots_contain(const struct vos_pool *pool, uint64_t off)
+{
+	return off - vos_slots(pool)->table < vos_slots(pool)->nr * VOS_SLOT_BYTES;
+}
+
+/* The offset of a free one, or 0. */
+uint64_t vos_slot_find_free(struct vos_pool *pool);
+/* Take or overwrite the intent's slot. If df->body is 0, this stores the body too and sets that. */
+int vos_slot_write(struct vos_tx *t, const struct vos_intent *in, struct vos_dtx_df *df);
+int vos_slot_free(struct vos_tx *t, uint64_t off);
+/* The next slot of a container behind *off, which is 0 at first. -DER_NONEXIST: there is none. */
+int vos_slot_next(const struct vos_pool *pool, uint64_t cont_id, uint64_t *off,
+		  struct vos_slot_df *ret_df);
 
 /* --- a transaction's records ------------------------------------------------------------------ */
 

@@ -14,7 +14,8 @@
 
 #include "store/tree/btree.h"
 
-enum { VOS_INTENT_VERSION = 2 };
+/* Version 3 adds VOS_INTENT_STORED, and is written only to pools with VOS_FORMAT_SLOTS. */
+enum { VOS_INTENT_VERSION = 3, VOS_INTENT_OLDEST = 2 };
 
 /* Tree of a container: LEX, key client (16) | sequence big-endian (8). */
 enum { VOS_DTX_KEY = 24 };
@@ -42,6 +43,27 @@ struct vos_body_df {
 };
 static_assert(sizeof(struct vos_body_df) == 16, "format");
 
+/* The record of an intent, in place of one in the tree. A body that fits follows in the slot. */
+enum { VOS_SLOT_BYTES = 512, VOS_SLOT_MAX = 256 };
+struct vos_slot_df {
+	uint8_t key[VOS_DTX_KEY];
+	struct vos_dtx_df dtx;
+};
+static_assert(sizeof(struct vos_slot_df) == 72, "format");
+
+/* In the heap's first page, so far behind the start of the pool's record. */
+enum { VOS_SLOTS_OFF = 1536 };
+struct vos_slots_df {
+	uint64_t table; /* one object of nr slots */
+	uint64_t nr;
+	uint64_t owner[VOS_SLOT_MAX]; /* the id of a container; 0: the slot is free */
+};
+static_assert(sizeof(struct vos_slots_df) == 2064, "format");
+
+/* A kind of piece beside enum vos_ver_kind: INLINE, with the bytes in a heap object of their own.
+ */
+enum { VOS_INTENT_STORED = 6 };
+
 /* A body: u16 version, u16 0, u32 operations, u32 length of the participants, these, and the
  * operations. How many bytes each part takes, the least where lengths differ: */
 enum {
@@ -58,7 +80,8 @@ enum {
 	/* u8 enum vos_ver_kind, u64 first record, u64 records, u64 record size, u32 length of the
 	 * checksums, which follow; INLINE: the bytes; NVME, LIST: u32 runs, VOS_INTENT_RUN each */
 	VOS_INTENT_PIECE = 1 + 8 + 8 + 8 + 4,
-	VOS_INTENT_RUN = 8 + 4, /* u64 first block, u32 blocks */
+	VOS_INTENT_RUN = 8 + 4,    /* u64 first block, u32 blocks */
+	VOS_INTENT_OBJECT = 8 + 4, /* of a STORED piece: u64 offset, u32 bytes that it takes */
 };
 
 #endif

@@ -118,6 +118,66 @@ show(struct lister *l, const struct vos_dtx_id *id, const struct vos_dtx_df *df)
 	return 0;
 }
 
+/* The records in slots that a listing has still to show. */
+struct slotted {
+	uint32_t idx, nr;
+	const struct vos_slot_df *sorted[VOS_SLOT_MAX];
+};
+
+static int
+slot_cmp(const void *a, const void *b)
+{
+	return memcmp((*(const struct vos_slot_df *const *)a)->key,
+		      (*(const struct vos_slot_df *const *)b)->key, VOS_DTX_KEY);
+}
+
+static int
+slotted_find(const struct lister *l, const uint8_t after[VOS_DTX_KEY], struct slotted *s)
+{
+	struct vos_slot_df df;
+	uint64_t off = 0;
+	int rc;
+
+	s->idx = s->nr = 0;
+	while ((rc = vos_slot_next(l->cont->pool, l->cont->id, &off, &df)) == 0)
+		if (memcmp(df.key, after, VOS_DTX_KEY) > 0)
+			s->sorted[s->nr++] = heap_ptr(l->cont->pool->heap, off);
+	qsort(s->sorted, s->nr, sizeof(s->sorted[0]), slot_cmp);
+	return rc == -DER_NONEXIST ? 0 : rc;
+}
+
+static int
+list_one(struct lister *l, const uint8_t key[VOS_DTX_KEY], const struct vos_dtx_df *df)
+{
+	struct vos_dtx_id id;
+	int rc = 0;
+
+	vos_dtx_id_of(key, &id);
+	if (l->states == 0 || (l->states & 1u << df->state) != 0)
+		rc = show(l, &id, df);
+	if (rc == 0 && !l->stopped) {
+		l->after = id;
+		l->started = true;
+	}
+	return rc;
+}
+
+/* Those below a key of the tree; NULL: all. */
+static int
+list_slotted(struct lister *l, struct slotted *s, const uint8_t *below)
+{
+	int rc = 0;
+
+	for (; rc == 0 && !l->stopped && s->idx < s->nr; s->idx++) {
+		const struct vos_slot_df *slot = s->sorted[s->idx];
+
+		if (below != NULL && memcmp(slot->key, below, VOS_DTX_KEY) > 0)
+			break;
+		rc = list_one(l, slot->key, &slot->dtx);
+	}
+	return rc;
+}
+
 static int
 list_turn(struct lister *l)
 {
@@ -125,7 +185,7 @@ list_turn(struct lister *l)
 	uint8_t buf[VOS_DTX_KEY];
 	struct btree_key key = btree_key_buf(buf, sizeof(buf));
 	struct btree_cursor cur;
-	struct vos_dtx_id id;
+	struct slotted slotted;
 	struct vos_dtx_df df;
 	uint32_t budget = LIST_TURN;
 	uint64_t val;
@@ -135,6 +195,9 @@ list_turn(struct lister *l)
 	if (rc != 0)
 		return rc;
 	vos_dtx_key(&l->after, buf);
+	rc = slotted_find(l, buf, &slotted);
+	if (rc != 0)
+		return rc;
 	btree_cursor_init(&cur, vos_dtx_tree(l->cont));
 	rc = btree_seek(&cur, l->started ? BTREE_GT : BTREE_GE, &key);
 	while (rc == 0 && budget-- > 0) {
@@ -143,19 +206,17 @@ list_turn(struct lister *l)
 			rc = -DER_CSUM;
 		if (rc != 0)
 			break;
-		vos_dtx_id_of(key.buf, &id);
 		memcpy(&df, heap_ptr(heap, val), sizeof(df));
-		if (l->states == 0 || (l->states & 1u << df.state) != 0)
-			rc = show(l, &id, &df);
+		rc = list_slotted(l, &slotted, key.buf);
+		if (rc == 0 && !l->stopped)
+			rc = list_one(l, key.buf, &df);
 		if (rc != 0 || l->stopped)
 			break;
-		l->after = id;
-		l->started = true;
 		rc = btree_next(&cur);
 	}
 	btree_cursor_fini(&cur);
 	l->end = rc == -DER_NONEXIST;
-	return l->end ? 0 : rc;
+	return l->end ? list_slotted(l, &slotted, NULL) : rc;
 }
 
 int co_fn
@@ -201,7 +262,6 @@ clear_one(struct heap_tx *tx, uint64_t val_off, void *arg)
 	struct vos_intent *in;
 	struct vos_dtx_df df;
 	uint8_t *body;
-	uint32_t i;
 	int rc;
 
 	memcpy(&df, heap_ptr(t->heap, val_off), sizeof(df));
@@ -212,16 +272,25 @@ clear_one(struct heap_tx *tx, uint64_t val_off, void *arg)
 		rc = vos_intent_create(c->cont, &(struct vos_dtx_ref){0}, body, df.body_bytes, &in);
 	if (rc != 0)
 		return rc;
-	for (i = 0; rc == 0 && i < in->ext_nr; i++)
-		rc = vos_blocks_free(t, &in->ext[i]);
+	in->body_off = df.body;
+	rc = vos_intent_drop(t, in);
 	vos_intent_put(c->cont, in);
-	return rc != 0 ? rc : vos_body_free(t, df.body);
+	return rc;
 }
 
 int
 vos_dtx_clear(struct vos_tx *t, struct vos_cont *cont, uint32_t max, bool *ret_empty)
 {
 	struct clear c = {.t = t, .cont = cont};
+	struct vos_slot_df df;
+	uint64_t off = 0;
+	int rc = vos_slot_next(t->pool, cont->df->id, &off, &df);
 
+	if (rc != -DER_NONEXIST) {
+		*ret_empty = false;
+		if (rc == 0)
+			rc = clear_one(t->tx, off + offsetof(struct vos_slot_df, dtx), &c);
+		return rc != 0 ? rc : vos_slot_free(t, off);
+	}
 	return btree_clear(t->tx, vos_dtx_tree(cont), max, clear_one, &c, ret_empty);
 }

@@ -1,8 +1,8 @@
 /*
  * Intents to bytes and back (vos_dtx_format.h).
  *
- * Blocks named in a body are allocated: they belong to the intent until it is committed (then to
- * the index) or dropped.
+ * Blocks and heap objects named in a body are allocated: they belong to the intent until it is
+ * committed (then to the index) or dropped.
  */
 #define LOG_FACILITY "vos"
 #include "store/vos/dtx/vos_dtx.h"
@@ -12,7 +12,10 @@
 #include "base/crc.h"
 #include "base/log.h"
 
-enum { BODY_BYTES_MAX = HEAP_TX_LOG_MAX };
+enum {
+	BODY_BYTES_MAX = HEAP_TX_LOG_MAX,
+	APART_MIN = 256, /* fewer bytes cost less in a slot */
+};
 
 void
 vos_dtx_key(const struct vos_dtx_id *id, uint8_t key[VOS_DTX_KEY])
@@ -43,19 +46,23 @@ put_key(struct codec_wr *wr, const struct vos_key *key)
 }
 
 static void
-put_piece(struct codec_wr *wr, const struct vos_piece *piece)
+put_piece(struct codec_wr *wr, const struct vos_piece *piece, struct vos_stored stored)
 {
 	uint32_t i;
 
-	codec_wr_u8(wr, piece->kind);
+	codec_wr_u8(wr, stored.off != 0 ? VOS_INTENT_STORED : piece->kind);
 	codec_wr_u64(wr, piece->idx);
 	codec_wr_u64(wr, piece->nr);
 	codec_wr_u64(wr, piece->rec_size);
 	codec_wr_u32(wr, piece->sum == NULL ? 0 : piece->sum_bytes);
 	if (piece->sum != NULL)
 		codec_wr_bytes(wr, piece->sum, piece->sum_bytes);
-	if (piece->kind == VOS_VER_INLINE)
+	if (stored.off != 0) {
+		codec_wr_u64(wr, stored.off);
+		codec_wr_u32(wr, stored.taken_bytes);
+	} else if (piece->kind == VOS_VER_INLINE) {
 		codec_wr_bytes(wr, piece->buf, piece->bytes);
+	}
 	if (piece->kind != VOS_VER_NVME && piece->kind != VOS_VER_LIST)
 		return;
 	codec_wr_u32(wr, piece->ext_nr);
@@ -66,7 +73,7 @@ put_piece(struct codec_wr *wr, const struct vos_piece *piece)
 }
 
 static void
-put_update(struct codec_wr *wr, const struct vos_update *up)
+put_update(struct codec_wr *wr, const struct vos_update *up, const struct vos_intent *in)
 {
 	uint32_t i, j;
 
@@ -86,13 +93,14 @@ put_update(struct codec_wr *wr, const struct vos_update *up)
 			codec_wr_u64(wr, iod->iod_recxs[j].rx_nr);
 		}
 		codec_wr_u32(wr, ui->piece_nr);
-		for (j = 0; j < ui->piece_nr; j++)
-			put_piece(wr, &up->pieces[ui->piece_first + j]);
+		for (j = ui->piece_first; j < ui->piece_first + ui->piece_nr; j++)
+			put_piece(wr, &up->pieces[j],
+				  j < VOS_SMALL_PIECES ? in->stored[j] : (struct vos_stored){0});
 	}
 }
 
 static void
-put_op(struct codec_wr *wr, const struct vos_ops_one *one)
+put_op(struct codec_wr *wr, const struct vos_ops_one *one, const struct vos_intent *in)
 {
 	const struct vos_punch *p = &one->punch;
 	const struct vos_update *up = one->up;
@@ -108,7 +116,7 @@ put_op(struct codec_wr *wr, const struct vos_ops_one *one)
 	codec_wr_u64(wr, up != NULL ? up->io.cond_flags : p->cond_flags);
 	put_key(wr, up != NULL ? &up->dkey : &p->dkey);
 	if (up != NULL) {
-		put_update(wr, up);
+		put_update(wr, up, in);
 		return;
 	}
 	codec_wr_u32(wr, p->akey_nr);
@@ -116,30 +124,101 @@ put_op(struct codec_wr *wr, const struct vos_ops_one *one)
 		put_key(wr, &p->akeys[i]);
 }
 
+/* A single value shares its object with its version, so only extents can be taken over. */
+uint32_t
+vos_body_apart(const struct vos_ops *ops)
+{
+	const struct vos_update *up = ops->one[0].up;
+	uint32_t apart = 0;
+
+	if (up == NULL || up->buf_bytes < APART_MIN || !vos_ops_small(ops) ||
+	    ops->cont->pool->df->version < VOS_FORMAT_SLOTS)
+		return 0;
+	for (uint32_t i = 0; i < up->io.iod_nr; i++) {
+		const struct update_iod *ui = &up->iods[i];
+
+		for (uint32_t j = ui->piece_first; j < ui->piece_first + ui->piece_nr; j++)
+			if (up->io.iods[i].iod_type == DAOS_IOD_ARRAY &&
+			    up->pieces[j].kind == VOS_VER_INLINE &&
+			    up->pieces[j].bytes >= APART_MIN)
+				apart |= 1u << j;
+	}
+	return apart;
+}
+
+static uint64_t
+update_bytes(const struct vos_update *up, uint32_t apart)
+{
+	uint64_t sum = up->dkey.len;
+
+	for (uint32_t i = 0; i < up->io.iod_nr; i++) {
+		sum += VOS_INTENT_IOD + up->iods[i].akey.len;
+		if (up->io.iods[i].iod_type == DAOS_IOD_ARRAY)
+			sum += (uint64_t)up->io.iods[i].iod_nr * VOS_INTENT_RECX;
+	}
+	for (uint32_t i = 0; i < up->piece_nr; i++, apart >>= 1) {
+		const struct vos_piece *piece = &up->pieces[i];
+
+		sum += VOS_INTENT_PIECE + (piece->sum != NULL ? piece->sum_bytes : 0);
+		if (piece->kind == VOS_VER_INLINE)
+			sum += apart & 1 ? VOS_INTENT_OBJECT : piece->bytes;
+		else if (piece->kind != VOS_VER_PUNCH)
+			sum += sizeof(uint32_t) + (uint64_t)piece->ext_nr * VOS_INTENT_RUN;
+	}
+	return sum;
+}
+
+uint64_t
+vos_body_bytes(const struct vos_ops *ops, uint32_t part_len, uint32_t apart)
+{
+	uint64_t sum = VOS_BODY_PART_AT + (uint64_t)part_len;
+
+	for (uint32_t i = 0; i < ops->nr; i++) {
+		const struct vos_ops_one *one = &ops->one[i];
+
+		sum += VOS_INTENT_OP +
+		       (one->up != NULL ? update_bytes(one->up, apart) : one->punch.dkey.len);
+		for (uint32_t k = 0; k < one->punch.akey_nr; k++)
+			sum += VOS_INTENT_KEY + one->punch.akeys[k].len;
+	}
+	return sum;
+}
+
+static int
+piece_store(struct vos_tx *t, const struct vos_piece *piece, struct vos_stored *ret_stored)
+{
+	int64_t before = heap_tx_net_bytes(t->tx);
+	int rc = heap_alloc(t->tx, piece->bytes, 0, &ret_stored->off);
+
+	if (rc != 0)
+		return rc;
+	memcpy(heap_ptr(t->heap, ret_stored->off), piece->buf, piece->bytes);
+	ret_stored->taken_bytes = heap_tx_net_bytes(t->tx) - before;
+	return 0;
+}
+
 int
-vos_body_encode(const struct vos_ops *ops, const void *part, uint32_t part_len, uint8_t **ret_body,
-		uint32_t *ret_bytes)
+vos_body_encode(struct vos_tx *t, const struct vos_ops *ops, const void *part, uint32_t apart,
+		struct vos_intent *in)
 {
 	struct codec_wr wr;
-	size_t len;
 	uint32_t i;
-	int rc;
+	int rc = 0;
 
-	codec_wr_init(&wr, BODY_BYTES_MAX);
-	codec_wr_u16(&wr, VOS_INTENT_VERSION);
+	for (i = 0; rc == 0 && apart >> i != 0; i++)
+		if (apart >> i & 1)
+			rc = piece_store(t, &ops->one[0].up->pieces[i], &in->stored[i]);
+	if (rc != 0)
+		return rc;
+	codec_wr_init_fixed(&wr, in->body, in->body_bytes);
+	codec_wr_u16(&wr, apart != 0 ? VOS_INTENT_VERSION : VOS_INTENT_OLDEST);
 	codec_wr_u16(&wr, 0);
 	codec_wr_u32(&wr, ops->nr);
-	codec_wr_u32(&wr, part_len);
-	codec_wr_bytes(&wr, part, part_len);
+	codec_wr_u32(&wr, in->part_len);
+	codec_wr_bytes(&wr, part, in->part_len);
 	for (i = 0; i < ops->nr; i++)
-		put_op(&wr, &ops->one[i]);
-	rc = codec_wr_err(&wr);
-	if (rc != 0) {
-		codec_wr_fini(&wr);
-		return rc == -DER_OVERFLOW ? -DER_REC2BIG : rc;
-	}
-	*ret_body = codec_wr_take(&wr, &len);
-	*ret_bytes = len;
+		put_op(&wr, &ops->one[i], in);
+	assert(codec_wr_err(&wr) == 0 && wr.len == in->body_bytes);
 	return 0;
 }
 
@@ -185,13 +264,15 @@ skip_piece(struct codec_rd *rd, struct sizes *sz)
 	rec_size = codec_rd_u64(rd);
 	codec_rd_ref(rd, codec_rd_u32(rd));
 	sz->piece_nr++;
-	if (nr == 0 || kind < VOS_VER_PUNCH || kind > VOS_VER_LIST || kind == VOS_VER_COUNTED ||
-	    __builtin_mul_overflow(nr, rec_size, &bytes)) {
+	if (nr == 0 || kind < VOS_VER_PUNCH || kind > VOS_INTENT_STORED ||
+	    kind == VOS_VER_COUNTED || __builtin_mul_overflow(nr, rec_size, &bytes)) {
 		codec_rd_fail(rd);
 		return;
 	}
 	if (kind == VOS_VER_INLINE)
 		codec_rd_ref(rd, bytes);
+	if (kind == VOS_INTENT_STORED)
+		codec_rd_ref(rd, VOS_INTENT_OBJECT);
 	if (kind != VOS_VER_NVME && kind != VOS_VER_LIST)
 		return;
 	exts = get_count(rd, VOS_INTENT_RUN);
@@ -221,7 +302,7 @@ skip_iods(struct codec_rd rd, uint32_t iod_nr, struct sizes *sz, int *ret_err)
 }
 
 static void
-get_piece(struct codec_rd *rd, struct vos_update *up)
+get_piece(struct codec_rd *rd, struct vos_update *up, bool may_be_stored)
 {
 	struct vos_piece *piece = &up->pieces[up->piece_nr++];
 	uint32_t i;
@@ -239,6 +320,15 @@ get_piece(struct codec_rd *rd, struct vos_update *up)
 	if (piece->kind == VOS_VER_INLINE) {
 		piece->buf = (uint8_t *)codec_rd_ref(rd, piece->bytes);
 		up->buf_bytes += piece->bytes;
+	} else if (piece->kind == VOS_INTENT_STORED) {
+		piece->kind = VOS_VER_INLINE;
+		piece->allocated = true;
+		piece->stored.off = codec_rd_u64(rd);
+		piece->stored.taken_bytes = codec_rd_u32(rd);
+		up->buf_bytes += piece->bytes;
+		if (!may_be_stored || up->piece_nr > VOS_SMALL_PIECES || piece->stored.off == 0 ||
+		    piece->bytes == 0 || piece->bytes > piece->stored.taken_bytes)
+			codec_rd_fail(rd);
 	}
 	if (piece->kind != VOS_VER_NVME && piece->kind != VOS_VER_LIST)
 		return;
@@ -278,7 +368,7 @@ get_iods(struct codec_rd *rd, struct vos_update *up, daos_iod_t *iods, daos_recx
 		}
 		ui->piece_nr = codec_rd_u32(rd);
 		for (j = 0; j < ui->piece_nr; j++) {
-			get_piece(rd, up);
+			get_piece(rd, up, iod->iod_type == DAOS_IOD_ARRAY);
 			if (iod->iod_type == DAOS_IOD_SINGLE && iod->iod_size != 0)
 				up->pieces[up->piece_nr - 1].whole = vos_iod_whole(iod);
 		}
@@ -368,11 +458,12 @@ vos_body_decode(struct vos_cont *cont, const uint8_t *body, uint32_t bytes, stru
 	struct vos_ops ops = {.cont = cont};
 	const void *part;
 	struct codec_rd rd;
-	uint32_t i, nr, part_len;
+	uint32_t i, nr, part_len, version;
 	int rc = 0;
 
 	codec_rd_init(&rd, body, bytes);
-	if (codec_rd_u16(&rd) != VOS_INTENT_VERSION)
+	version = codec_rd_u16(&rd);
+	if (version < VOS_INTENT_OLDEST || version > VOS_INTENT_VERSION)
 		codec_rd_fail(&rd);
 	codec_rd_u16(&rd);
 	nr = codec_rd_u32(&rd);
@@ -407,6 +498,13 @@ vos_body_decode(struct vos_cont *cont, const uint8_t *body, uint32_t bytes, stru
 
 /* --- objects in the heap --- */
 
+void
+vos_body_put(struct vos_body_df *df, const uint8_t *body, uint32_t bytes)
+{
+	*df = (struct vos_body_df){.len = bytes, .csum = crc32c(0, body, bytes)};
+	memcpy(df->bytes, body, bytes);
+}
+
 int
 vos_body_store(struct vos_tx *t, const uint8_t *body, uint32_t bytes, uint64_t *ret_off)
 {
@@ -424,10 +522,8 @@ vos_body_store(struct vos_tx *t, const uint8_t *body, uint32_t bytes, uint64_t *
 			return rc;
 		rest -= len;
 		df = heap_ptr(t->heap, off);
+		vos_body_put(df, body + rest, len);
 		df->next = next;
-		df->len = len;
-		memcpy(df->bytes, body + rest, len);
-		df->csum = crc32c(0, df->bytes, len);
 		next = off;
 	}
 	*ret_off = next;
@@ -497,6 +593,8 @@ vos_body_free(struct vos_tx *t, uint64_t off)
 	uint64_t next;
 	int rc = 0;
 
+	if (vos_slots_contain(t->pool, off))
+		return 0;
 	for (; rc == 0 && off != 0; off = next) {
 		df = heap_try_df(t->heap, off, sizeof(*df));
 		if (df == NULL)

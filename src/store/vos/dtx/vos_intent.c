@@ -38,43 +38,54 @@ place_hash(const struct vos_oid *oid, const struct vos_key *dkey)
 
 /* --- one intent --- */
 
-static void
-intent_free(struct vos_intent *in)
-{
-	free(in->body);
-	free(in->touch);
-	free(in->recx);
-	free(in->ext);
-	free(in);
-}
+/* An intent is one allocation: its touches, extents, blocks, body and keys follow it. */
+struct counts {
+	size_t touch_nr, recx_nr, ext_nr, key_bytes;
+};
 
-/* How much an intent needs of each kind. */
-static void
-intent_count(const struct vos_ops *ops, uint32_t *touches, uint32_t *recxs, uint32_t *exts)
+static struct counts
+intent_count(const struct vos_ops *ops)
 {
+	struct counts c = {0};
 	uint32_t i, j;
 
-	*touches = *recxs = *exts = 0;
 	for (i = 0; i < ops->nr; i++) {
 		const struct vos_update *up = ops->one[i].up;
 
 		if (up == NULL) {
 			const struct vos_punch *p = &ops->one[i].punch;
 
-			*touches += p->akey_nr != 0 ? p->akey_nr : 1;
+			c.touch_nr += p->akey_nr != 0 ? p->akey_nr : 1;
+			c.key_bytes += p->dkey.len;
+			for (j = 0; j < p->akey_nr; j++)
+				c.key_bytes += p->akeys[j].len;
 			continue;
 		}
-		*touches += up->io.iod_nr;
-		*exts += up->ext_nr;
-		for (j = 0; j < up->io.iod_nr; j++)
+		c.touch_nr += up->io.iod_nr;
+		c.ext_nr += up->ext_nr;
+		c.key_bytes += up->dkey.len;
+		for (j = 0; j < up->io.iod_nr; j++) {
+			c.key_bytes += up->iods[j].akey.len;
 			if (up->io.iods[j].iod_type == DAOS_IOD_ARRAY)
-				*recxs += up->io.iods[j].iod_nr;
+				c.recx_nr += up->io.iods[j].iod_nr;
+		}
 	}
+	return c;
+}
+
+static struct vos_key
+key_copy(uint8_t **to, struct vos_key key)
+{
+	if (key.buf != NULL)
+		key.buf = memcpy(*to, key.buf, key.len);
+	*to += key.len;
+	return key;
 }
 
 static void
-touch_update(struct vos_intent *in, const struct vos_update *up, uint32_t *recx_nr)
+touch_update(struct vos_intent *in, const struct vos_update *up, uint32_t *recx_nr, uint8_t **keys)
 {
+	struct vos_key dkey = key_copy(keys, up->dkey);
 	uint32_t i;
 
 	for (i = 0; i < up->io.iod_nr; i++) {
@@ -87,8 +98,8 @@ touch_update(struct vos_intent *in, const struct vos_update *up, uint32_t *recx_
 		*t = (struct vos_touch){
 		    .intent = in,
 		    .oid = up->io.oid,
-		    .dkey = up->dkey,
-		    .akey = up->iods[i].akey,
+		    .dkey = dkey,
+		    .akey = key_copy(keys, up->iods[i].akey),
 		    .iod_type = iod->iod_type,
 		    .rec_size = iod->iod_size,
 		};
@@ -108,8 +119,9 @@ touch_update(struct vos_intent *in, const struct vos_update *up, uint32_t *recx_
 }
 
 static void
-touch_punch(struct vos_intent *in, const struct vos_punch *p)
+touch_punch(struct vos_intent *in, const struct vos_punch *p, uint8_t **keys)
 {
+	struct vos_key dkey = key_copy(keys, p->dkey);
 	uint32_t i = 0;
 
 	do {
@@ -118,37 +130,62 @@ touch_punch(struct vos_intent *in, const struct vos_punch *p)
 		*t = (struct vos_touch){
 		    .intent = in,
 		    .oid = p->oid,
-		    .dkey = p->dkey,
+		    .dkey = dkey,
 		    .punch = true,
 		};
 		if (p->akey_nr != 0)
-			t->akey = p->akeys[i];
+			t->akey = key_copy(keys, p->akeys[i]);
 	} while (++i < p->akey_nr);
 }
 
-static int
+static void
 intent_fill(struct vos_intent *in, const struct vos_ops *ops)
 {
-	uint32_t touches, recxs, exts, i, at = 0;
+	uint8_t *keys = in->body + in->body_bytes;
+	uint32_t i, at = 0;
 
-	intent_count(ops, &touches, &recxs, &exts);
-	in->touch = mem_calloc(touches + 1, sizeof(*in->touch));
-	in->recx = mem_calloc(recxs + 1, sizeof(*in->recx));
-	in->ext = mem_calloc(exts + 1, sizeof(*in->ext));
-	if (in->touch == NULL || in->recx == NULL || in->ext == NULL)
-		return -DER_NOMEM;
 	in->touch[0].intent = in; /* also when nothing is touched */
 	for (i = 0; i < ops->nr; i++) {
 		const struct vos_update *up = ops->one[i].up;
 
 		if (up == NULL) {
-			touch_punch(in, &ops->one[i].punch);
+			touch_punch(in, &ops->one[i].punch, &keys);
 			continue;
 		}
-		touch_update(in, up, &at);
+		touch_update(in, up, &at, &keys);
 		memcpy(&in->ext[in->ext_nr], up->exts, up->ext_nr * sizeof(*in->ext));
 		in->ext_nr += up->ext_nr;
+		for (uint32_t j = 0; i == 0 && j < up->piece_nr && j < VOS_SMALL_PIECES; j++)
+			in->stored[j] = up->pieces[j].stored;
 	}
+}
+
+int
+vos_intent_of_ops(const struct vos_dtx_ref *ref, const struct vos_ops *ops, uint32_t body_bytes,
+		  uint32_t part_len, struct vos_intent **ret_in)
+{
+	struct counts c = intent_count(ops);
+	struct vos_intent *in = mem_alloc(sizeof(*in) + c.touch_nr * sizeof(*in->touch) +
+					  c.recx_nr * sizeof(*in->recx) +
+					  c.ext_nr * sizeof(*in->ext) + body_bytes + c.key_bytes);
+
+	if (in == NULL)
+		return -DER_NOMEM;
+	memset(in, 0, sizeof(*in) + sizeof(*in->touch));
+	list_init(&in->link);
+	in->ref = *ref;
+	in->refs = 1;
+	in->touch = (struct vos_touch *)(in + 1);
+	in->recx = (daos_recx_t *)(in->touch + c.touch_nr);
+	in->ext = (struct space_ext *)(in->recx + c.recx_nr);
+	in->body = (uint8_t *)(in->ext + c.ext_nr);
+	in->body_bytes = body_bytes;
+	in->part = in->body + VOS_BODY_PART_AT;
+	in->part_len = part_len;
+	in->heap_bytes = vos_ops_heap_bytes(ops);
+	in->usual_bytes = vos_ops_usual_bytes(ops);
+	intent_fill(in, ops);
+	*ret_in = in;
 	return 0;
 }
 
@@ -156,32 +193,32 @@ int
 vos_intent_create(struct vos_cont *cont, const struct vos_dtx_ref *ref, uint8_t *body,
 		  uint32_t body_bytes, struct vos_intent **ret_in)
 {
-	struct vos_intent *in = mem_new(struct vos_intent);
 	struct vos_ops ops;
-	int rc;
+	const void *part;
+	uint32_t part_len;
+	int rc = vos_body_decode(cont, body, body_bytes, &ops, &part, &part_len);
 
-	if (in == NULL) {
-		free(body);
-		return -DER_NOMEM;
-	}
-	list_init(&in->link);
-	in->ref = *ref;
-	in->refs = 1;
-	in->body = body;
-	in->body_bytes = body_bytes;
-	rc = vos_body_decode(cont, body, body_bytes, &ops, &in->part, &in->part_len);
 	if (rc == 0) {
-		in->heap_bytes = vos_ops_heap_bytes(&ops);
-		in->usual_bytes = vos_ops_usual_bytes(&ops);
-		rc = intent_fill(in, &ops);
+		rc = vos_intent_of_ops(ref, &ops, body_bytes, part_len, ret_in);
 		vos_ops_fini(&ops);
 	}
-	if (rc != 0) {
-		intent_free(in);
-		return rc;
-	}
-	*ret_in = in;
-	return 0;
+	if (rc == 0)
+		memcpy((*ret_in)->body, body, body_bytes);
+	free(body);
+	return rc;
+}
+
+int
+vos_intent_drop(struct vos_tx *t, const struct vos_intent *in)
+{
+	uint32_t i;
+	int rc = 0;
+
+	for (i = 0; rc == 0 && i < in->ext_nr; i++)
+		rc = vos_blocks_free(t, &in->ext[i]);
+	for (i = 0; rc == 0 && i < VOS_SMALL_PIECES; i++)
+		rc = heap_free(t->tx, in->stored[i].off);
+	return rc != 0 ? rc : vos_body_free(t, in->body_off);
 }
 
 void
@@ -196,7 +233,7 @@ vos_intent_put(struct vos_cont *cont, struct vos_intent *in)
 	if (in == NULL || --in->refs != 0)
 		return;
 	heap_unreserve(cont->pool->heap, &in->resv);
-	intent_free(in);
+	free(in);
 }
 
 void co_fn
@@ -457,20 +494,16 @@ vos_intents_overlap(const struct vos_cont *cont, const struct vos_scope *scope, 
 
 /* --- at open --- */
 
-/* The first intent after id (zeros: the first of all), its body loaded. -DER_NONEXIST: none. */
+/* The first intent in the tree, or the one behind *rec. -DER_NONEXIST: none. */
 static int
-next_intent(struct vos_cont *cont, const struct vos_dtx_id *after, bool first,
-	    struct vos_dtx_ref *ret_ref, struct vos_dtx_df *ret_df, uint8_t **ret_body)
+next_in_tree(struct vos_cont *cont, bool first, struct vos_slot_df *rec)
 {
-	struct heap *heap = cont->pool->heap;
-	uint8_t buf[VOS_DTX_KEY];
-	struct btree_key key = btree_key_buf(buf, sizeof(buf));
+	struct btree_key key = btree_key_buf(rec->key, sizeof(rec->key));
 	struct btree_cursor cur;
 	uint64_t val;
 	int rc;
 
-	vos_dtx_key(after, buf);
-	btree_cursor_init(&cur, btree_at(heap, cont->df_off + offsetof(struct vos_cont_df, dtxs)));
+	btree_cursor_init(&cur, vos_dtx_tree(cont));
 	rc = btree_seek(&cur, first ? BTREE_FIRST : BTREE_GT, &key);
 	for (; rc == 0; rc = btree_next(&cur)) {
 		rc = btree_cursor_get(&cur, &key, &val);
@@ -478,59 +511,75 @@ next_intent(struct vos_cont *cont, const struct vos_dtx_id *after, bool first,
 			rc = -DER_CSUM;
 		if (rc != 0)
 			break;
-		memcpy(ret_df, heap_ptr(heap, val), sizeof(*ret_df));
-		if (ret_df->state == VOS_DTX_PREPARED)
+		memcpy(&rec->dtx, heap_ptr(cont->pool->heap, val), sizeof(rec->dtx));
+		if (rec->dtx.state == VOS_DTX_PREPARED)
 			break;
 	}
-	if (rc == 0) {
-		*ret_ref = (struct vos_dtx_ref){
-		    .map_ver = ret_df->map_ver,
-		    .attempt = ret_df->attempt,
-		    .epoch = ret_df->epoch,
-		};
-		vos_dtx_id_of(key.buf, &ret_ref->id);
-		rc = vos_body_load(heap, ret_df->body, ret_df->body_bytes, ret_body);
-	}
+	if (rc == 0)
+		memcpy(rec->key, key.buf, sizeof(rec->key));
 	btree_cursor_fini(&cur);
 	return rc;
+}
+
+static int co_fn
+intent_load(struct vos_cont *cont, const struct vos_slot_df *rec, uint64_t slot_off)
+{
+	const struct vos_dtx_df *df = &rec->dtx;
+	struct vos_dtx_ref ref = {
+	    .map_ver = df->map_ver, .attempt = df->attempt, .epoch = df->epoch};
+	struct heap *heap = cont->pool->heap;
+	struct vos_intent *in;
+	uint8_t *body;
+	int rc = vos_intents_ready(cont);
+
+	if (rc != 0)
+		return rc;
+	vos_dtx_id_of(rec->key, &ref.id);
+	/* a damaged tree may lead back to where we were */
+	if (vos_intent_find(cont, &ref.id) != NULL) {
+		log_err("pool %s: an intent is there twice", cont->pool->name);
+		return -DER_CSUM;
+	}
+	do
+		rc = cont->dead ? -DER_NONEXIST
+				: vos_body_load(heap, df->body, df->body_bytes, &body);
+	while (heap_retry(heap, &rc));
+	if (rc == 0)
+		rc = vos_intent_create(cont, &ref, body, df->body_bytes, &in);
+	if (rc != 0)
+		return rc;
+	in->slot_off = slot_off;
+	in->body_off = df->body;
+	in->low_seq = df->low_seq;
+	/* it was reserved before; what others got since can only be little */
+	if (!cont->pool->read_only)
+		vos_intent_hold(cont, in);
+	vos_intent_insert(cont, in);
+	return 0;
+}
+
+static int co_fn
+load_from(struct vos_cont *cont, bool slots)
+{
+	struct vos_slot_df rec = {0};
+	uint64_t off = 0;
+	int rc = 0;
+
+	for (bool first = true; rc == 0; first = false) {
+		do
+			rc = slots ? vos_slot_next(cont->pool, cont->id, &off, &rec)
+				   : next_in_tree(cont, first, &rec);
+		while (heap_retry(cont->pool->heap, &rc));
+		if (rc == 0)
+			rc = intent_load(cont, &rec, off);
+	}
+	return rc == -DER_NONEXIST ? 0 : rc;
 }
 
 int co_fn
 vos_intents_load(struct vos_cont *cont)
 {
-	struct heap *heap = cont->pool->heap;
-	struct vos_dtx_ref ref = {0}, next;
-	struct vos_intent *in;
-	struct vos_dtx_df df;
-	bool first = true;
-	int rc;
+	int rc = load_from(cont, false);
 
-	for (;; first = false) {
-		uint8_t *body = NULL;
-
-		do
-			rc = next_intent(cont, &ref.id, first, &next, &df, &body);
-		while (heap_retry(heap, &rc));
-		if (rc != 0)
-			return rc == -DER_NONEXIST ? 0 : rc;
-		ref = next;
-		rc = vos_intents_ready(cont);
-		/* a damaged tree may lead back to where we were */
-		if (rc == 0 && vos_intent_find(cont, &ref.id) != NULL) {
-			log_err("pool %s: an intent is there twice", cont->pool->name);
-			rc = -DER_CSUM;
-		}
-		if (rc == 0)
-			rc = vos_intent_create(cont, &ref, body, df.body_bytes, &in);
-		else
-			free(body);
-		if (rc != 0)
-			return rc;
-		in->body_off = df.body;
-		in->low_seq = df.low_seq;
-		/* it was reserved before; what others got since can only be little */
-		if (!cont->pool->read_only)
-			vos_intent_hold(cont, in);
-		vos_intent_insert(cont, in);
-	}
+	return rc != 0 ? rc : load_from(cont, true);
 }

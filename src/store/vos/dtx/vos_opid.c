@@ -38,19 +38,32 @@ opid_key(const uint64_t client[2], uint64_t window, uint8_t key[VOS_OPID_KEY])
 	memcpy(key + 16, &be, 8);
 }
 
+/* For an insertion or a deletion. */
+static struct btree
+opid_tree_changing(const struct vos_tx *t)
+{
+	t->cont->opid_moves++;
+	return opid_tree(t);
+}
+
 /* The record of a window, made if it is missing. */
 static int
-window_get(struct vos_tx *t, const uint64_t client[2], uint64_t window, uint64_t *ret_off)
+window_get(struct vos_tx *t, const uint64_t client[2], uint64_t window,
+	   const struct vos_opid_place *place, uint64_t *ret_off)
 {
 	uint8_t buf[VOS_OPID_KEY];
 	struct btree_key key = btree_key_buf(buf, sizeof(buf));
 	int rc;
 
+	*ret_off = window == CLIENT_WINDOW ? place->client_off : place->window_off;
+	if (*ret_off != 0 && place->moves == t->cont->opid_moves)
+		return heap_try(t->heap, *ret_off, sizeof(union vos_opid_df)) != NULL ? 0
+										      : HEAP_MISS;
 	opid_key(client, window, buf);
 	rc = btree_lookup(opid_tree(t), &key, ret_off);
 	if (rc != -DER_NONEXIST)
 		return rc;
-	return btree_insert(t->tx, opid_tree(t), &key, NULL, ret_off);
+	return btree_insert(t->tx, opid_tree_changing(t), &key, NULL, ret_off);
 }
 
 /* Delete up to max windows of the client below `low`. */
@@ -79,21 +92,22 @@ forget(struct vos_tx *t, const uint64_t client[2], uint64_t low, uint32_t max)
 		}
 		btree_cursor_fini(&cur);
 		if (rc == 0)
-			rc = btree_delete(t->tx, opid_tree(t), &key, NULL);
+			rc = btree_delete(t->tx, opid_tree_changing(t), &key, NULL);
 	}
 	return rc == -DER_NONEXIST ? 0 : rc;
 }
 
 /* Take note of the client's mark. */
 static int
-client_update(struct vos_tx *t, const struct vos_opid *id, uint64_t window)
+client_update(struct vos_tx *t, const struct vos_opid *id, uint64_t window,
+	      const struct vos_opid_place *place)
 {
 	uint64_t low = id->low_seq / VOS_OPID_WINDOW, off;
 	union vos_opid_df *df;
 	bool advance;
 	int rc;
 
-	rc = window_get(t, id->client, CLIENT_WINDOW, &off);
+	rc = window_get(t, id->client, CLIENT_WINDOW, place, &off);
 	if (rc != 0)
 		return rc;
 	df = heap_ptr(t->heap, off);
@@ -116,7 +130,7 @@ client_update(struct vos_tx *t, const struct vos_opid *id, uint64_t window)
 }
 
 int
-vos_opid_record(struct vos_tx *t, const struct vos_opid *id)
+vos_opid_record_at(struct vos_tx *t, const struct vos_opid *id, const struct vos_opid_place *place)
 {
 	uint64_t window = id->seq / VOS_OPID_WINDOW, bit = id->seq % VOS_OPID_WINDOW, off, word_off;
 	uint64_t mask = 1ull << (bit % 64), *word;
@@ -124,9 +138,9 @@ vos_opid_record(struct vos_tx *t, const struct vos_opid *id)
 
 	if (id->seq == 0 || window == CLIENT_WINDOW)
 		return -DER_INVAL;
-	rc = client_update(t, id, window);
+	rc = client_update(t, id, window, place);
 	if (rc == 0)
-		rc = window_get(t, id->client, window, &off);
+		rc = window_get(t, id->client, window, place, &off);
 	if (rc != 0)
 		return rc;
 	word_off = off + bit / 64 * sizeof(uint64_t);
@@ -140,7 +154,14 @@ vos_opid_record(struct vos_tx *t, const struct vos_opid *id)
 }
 
 int
-vos_opid_known(const struct vos_cont *cont, const uint64_t client[2], uint64_t seq)
+vos_opid_record(struct vos_tx *t, const struct vos_opid *id)
+{
+	return vos_opid_record_at(t, id, &(struct vos_opid_place){0});
+}
+
+int
+vos_opid_find(const struct vos_cont *cont, const uint64_t client[2], uint64_t seq,
+	      struct vos_opid_place *ret_place)
 {
 	uint64_t bit = seq % VOS_OPID_WINDOW, off;
 	uint8_t buf[VOS_OPID_KEY];
@@ -148,11 +169,13 @@ vos_opid_known(const struct vos_cont *cont, const uint64_t client[2], uint64_t s
 	union vos_opid_df df;
 	int rc;
 
+	*ret_place = (struct vos_opid_place){.moves = cont->opid_moves};
 	opid_key(client, CLIENT_WINDOW, buf);
 	rc = btree_lookup(opids_of(cont), &key, &off);
 	if (rc != 0)
 		return rc == -DER_NONEXIST ? 0 : rc;
 	memcpy(&df, heap_ptr(cont->pool->heap, off), sizeof(df));
+	ret_place->client_off = off;
 	if (seq / VOS_OPID_WINDOW < df.client.low_window)
 		return -DER_STALE;
 	opid_key(client, seq / VOS_OPID_WINDOW, buf);
@@ -160,7 +183,16 @@ vos_opid_known(const struct vos_cont *cont, const uint64_t client[2], uint64_t s
 	if (rc != 0)
 		return rc == -DER_NONEXIST ? 0 : rc;
 	memcpy(&df, heap_ptr(cont->pool->heap, off), sizeof(df));
+	ret_place->window_off = off;
 	return (df.bits[bit / 64] >> (bit % 64) & 1) != 0 ? -DER_ALREADY : 0;
+}
+
+int
+vos_opid_known(const struct vos_cont *cont, const uint64_t client[2], uint64_t seq)
+{
+	struct vos_opid_place place;
+
+	return vos_opid_find(cont, client, seq, &place);
 }
 
 int
@@ -213,5 +245,5 @@ vos_opid_expire(struct vos_tx *t, uint64_t now, uint8_t pos[VOS_OPID_KEY], bool 
 		}
 		btree_cursor_fini(&cur);
 	}
-	return rc != 0 ? rc : btree_delete(t->tx, opid_tree(t), &key, NULL);
+	return rc != 0 ? rc : btree_delete(t->tx, opid_tree_changing(t), &key, NULL);
 }

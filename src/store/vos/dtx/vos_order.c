@@ -201,7 +201,7 @@ above_update(struct check *c, struct vos_tx *t, const struct vos_update *up)
 	uint32_t i;
 	int rc;
 
-	rc = vos_path_find(t->cont, &io->oid, &up->dkey, &obj, &dkey);
+	rc = vos_path_again(t->cont, &io->oid, &up->dkey, &up->found, &obj, &dkey);
 	if (rc != 0 || obj == 0)
 		return rc;
 	rc = vos_krec_get(t->heap, obj, VOS_KEY_OBJ, &k);

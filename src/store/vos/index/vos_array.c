@@ -709,7 +709,7 @@ overwrite(struct vos_tx *t, uint64_t akey, struct vos_piece *piece, bool *ret_do
 	*ret_done = true;
 	vos_dropped(t, old->epoch, t->ord.epoch);
 	if (piece->kind == VOS_VER_INLINE && old->kind == VOS_VER_INLINE &&
-	    old->rec_size == piece->rec_size) {
+	    old->rec_size == piece->rec_size && piece->stored.off == 0) {
 		rc = vos_ver_rewrite(t, piece, old);
 	} else {
 		rc = vos_ver_make(t, piece, &ver);

@@ -300,7 +300,8 @@ content_of(const struct vos_tx *t, enum vos_key_kind top, const struct vos_key *
 		ret_c->run.blk_nr = piece->ext[0].blk_nr;
 		return true;
 	}
-	return piece->kind == VOS_VER_INLINE && piece->bytes <= FOLD_BYTES_MAX &&
+	return piece->kind == VOS_VER_INLINE && piece->buf != NULL &&
+	       piece->bytes <= FOLD_BYTES_MAX &&
 	       heap_alloc_size(len_of(ret_c)) <= heap_alloc_size(piece->bytes) + FOLD_GAIN;
 }
 

@@ -305,6 +305,11 @@ data_make(struct vos_tx *t, struct vos_piece *piece, struct vos_ver_df *ver)
 
 	switch (piece->kind) {
 	case VOS_VER_INLINE:
+		if (piece->stored.off != 0) {
+			ver->addr = piece->stored.off;
+			piece->published = true;
+			return 0;
+		}
 		rc = heap_alloc(t->tx, piece->bytes, 0, &ver->addr);
 		if (rc == 0)
 			memcpy(heap_ptr(t->heap, ver->addr), piece->buf, piece->bytes);

@@ -7,7 +7,7 @@
  * object.
  */
 #define LOG_FACILITY "vos"
-#include "store/vos/vos_internal.h"
+#include "store/vos/dtx/vos_dtx.h"
 
 enum { TURN_RECORDS = 1024 }; /* without a yield */
 
@@ -69,6 +69,19 @@ walk_usage(const struct walk *w, struct vos_cont *cont)
 }
 
 static int co_fn
+walk_slots(struct vos_cont *cont)
+{
+	struct vos_slot_df df;
+	uint64_t off = 0;
+	int rc;
+
+	do
+		rc = vos_slot_next(cont->pool, cont->id, &off, &df);
+	while (rc == 0 || heap_retry(cont->pool->heap, &rc));
+	return rc == -DER_NONEXIST ? 0 : rc;
+}
+
+static int co_fn
 walk_cont(const uuid_t uuid, void *arg)
 {
 	static const size_t roots[] = {offsetof(struct vos_cont_df, dtxs),
@@ -80,6 +93,7 @@ walk_cont(const uuid_t uuid, void *arg)
 
 	if (rc != 0)
 		return rc == -DER_NONEXIST ? 0 : rc;
+	rc = walk_slots(cont);
 	for (size_t i = 0; rc == 0 && i < sizeof(roots) / sizeof(roots[0]); i++)
 		rc = walk_tree(w, cont, cont->df_off + roots[i]);
 	if (rc == 0 && !cont->dead && cont->df->usage != 0)

@@ -38,6 +38,7 @@ struct verify {
 		uint64_t scm_said, nvme_said;
 	} * accounts; /* of containers; the last one is under way */
 	uint32_t account_nr;
+	uint32_t slot_nr; /* that containers own */
 	bool in_cont;
 	struct project {
 		uint64_t cont_off;
@@ -567,7 +568,10 @@ verify_intent(struct verify *v, struct vos_cont *cont, const struct vos_dtx_df *
 		rc = vos_intent_create(cont, &(struct vos_dtx_ref){0}, body, df->body_bytes, &in);
 	if (rc != 0)
 		return rc;
-	rc = vos_body_walk(v->heap, df->body, saw_node, v);
+	if (!vos_slots_contain(v->pool, df->body))
+		rc = vos_body_walk(v->heap, df->body, saw_node, v);
+	for (i = 0; rc == 0 && i < VOS_SMALL_PIECES; i++)
+		rc = in->stored[i].off != 0 ? saw_obj(v, in->stored[i].off) : 0;
 	for (i = 0; rc == 0 && i < in->ext_nr; i++)
 		rc = saw_run(v, in->ext[i].blk, in->ext[i].blk_nr);
 	vos_intent_put(cont, in);
@@ -613,6 +617,45 @@ verify_dtxs(struct verify *v, uint64_t off, const struct vos_cont_df *cont_df)
 	}
 	btree_cursor_fini(&cur);
 	return rc == -DER_NONEXIST ? 0 : rc;
+}
+
+static int
+verify_slots(struct verify *v, uint64_t cont_off, const struct vos_cont_df *cont_df)
+{
+	struct vos_cont cont = {.pool = v->pool, .refs = 1, .df_off = cont_off};
+	struct vos_slot_df df;
+	struct btree_key key = btree_key_buf(df.key, sizeof(df.key));
+	uint64_t off = 0;
+	int rc;
+
+	while ((rc = vos_slot_next(v->pool, cont_df->id, &off, &df)) == 0) {
+		v->slot_nr++;
+		if (df.dtx.epoch > cont_df->max_epoch || df.dtx.epoch <= cont_df->agg_epoch)
+			return bad(off, "intent outside the epochs of its container");
+		rc = btree_lookup(vos_dtx_tree(&cont), &key, NULL);
+		if (rc == 0)
+			return bad(off, "transaction in a slot and in the tree");
+		if (rc == -DER_NONEXIST)
+			rc = verify_intent(v, &cont, &df.dtx);
+		if (rc != 0)
+			return rc;
+	}
+	return rc == -DER_NONEXIST ? 0 : rc;
+}
+
+/* After all containers. */
+static int
+verify_slot_table(struct verify *v)
+{
+	const struct vos_slots_df *slots = vos_slots(v->pool);
+	uint32_t used_nr = 0;
+
+	for (uint32_t i = 0; i < VOS_SLOT_MAX; i++)
+		used_nr += slots->owner[i] != 0;
+	if (used_nr != v->slot_nr)
+		return bad(slots->table, "%u slots are in use, containers have %u", used_nr,
+			   v->slot_nr);
+	return slots->table != 0 ? saw_obj(v, slots->table) : 0;
 }
 
 static int
@@ -662,6 +705,8 @@ verify_cont_in(struct verify *v, uint64_t off)
 	if (rc == 0)
 		rc = verify_dtxs(v, off, df);
 	if (rc == 0)
+		rc = verify_slots(v, off, df);
+	if (rc == 0)
 		rc = verify_objs(v, off, df);
 	return rc != 0 || df->usage == 0 ? rc : verify_counters(v, off, df->usage);
 }
@@ -686,6 +731,7 @@ verify_conts(struct verify *v)
 	uint64_t val, off;
 	int rc;
 
+	v->slot_nr = 0;
 	rc = btree_verify(bt, saw_node, v, &v->nr);
 	if (rc != 0)
 		return rc;
@@ -709,7 +755,7 @@ verify_conts(struct verify *v)
 		rc = verify_cont(v, off);
 		off = df->dying;
 	}
-	return rc;
+	return rc != 0 ? rc : verify_slot_table(v);
 }
 
 /* --- storage --- */

@@ -55,6 +55,12 @@ punch_conditions(struct vos_tx *t, const struct vos_punch *p)
 	return rc;
 }
 
+int
+vos_punch_conditions(struct vos_tx *t, const struct vos_punch *p)
+{
+	return p->cond_flags & DAOS_COND_PUNCH ? punch_conditions(t, p) : 0;
+}
+
 static int
 punch_akeys(struct vos_tx *t, const struct vos_punch *p, struct vos_path *path)
 {

@@ -117,6 +117,7 @@ int co_fn vos_update_write_end(struct vos_update *up);
 int co_fn vos_update_commit_overlapped(struct vos_update *up, struct vos_tx_args *args);
 /* Enter it into the index at t->ord, conditions first (unless they were checked before). */
 int vos_update_apply(struct vos_tx *t, struct vos_update *up, bool check);
+int vos_update_conditions(struct vos_tx *t, struct vos_update *up);
 /* DAOS_COND_AKEY_* that hold for iod i. */
 uint64_t vos_update_akey_cond(const struct vos_io *io, uint32_t i);
 bool vos_update_has_conditions(const struct vos_io *io);

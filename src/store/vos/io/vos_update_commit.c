@@ -113,6 +113,12 @@ conditions(struct vos_tx *t, struct vos_update *up)
 	return 0;
 }
 
+int
+vos_update_conditions(struct vos_tx *t, struct vos_update *up)
+{
+	return conditions(t, up);
+}
+
 int co_fn
 vos_update_would(struct vos_update *up, const struct vos_order *order)
 {
@@ -311,10 +317,12 @@ vos_update_apply(struct vos_tx *t, struct vos_update *up, bool check)
 	int rc = vos_has_entries(t->cont->df, &up->io.oid) ? index_entry(t, up, check)
 							   : index_update(t, up, check);
 
-	/* The blocks of a prepared transaction were allocated earlier, and are charged now. */
-	for (uint32_t i = 0; charge.project != 0 && i < up->piece_nr; i++) {
+	/* The storage of a prepared transaction was allocated earlier, and is charged now. */
+	for (uint32_t i = 0; (charge.project != 0 || charge.stray) && i < up->piece_nr; i++) {
 		const struct vos_piece *piece = &up->pieces[i];
 
+		if (piece->published)
+			charge.scm -= piece->stored.taken_bytes;
 		for (uint32_t j = 0; piece->allocated && piece->published && j < piece->ext_nr; j++)
 			charge.blk -= piece->ext[j].blk_nr;
 	}

@@ -2,6 +2,7 @@
 #include "store/vos/model/vos_model_run.h"
 #include "store/vos/aggregate/vos_compact.h"
 #include "store/vos/usage/vos_usage.h"
+#include "store/vos/dtx/vos_slot.h"
 
 static const uuid_t cont_uuid = {0xc0};
 
@@ -226,7 +227,7 @@ do_keep(struct run *r)
 	if (floor < r->floor && r->exact < r->floor)
 		r->exact = r->floor < r->now ? r->floor : r->now;
 	r->floor = floor;
-	check_rc(vos_pool_index_changes(r->t.pool), 0); /* as an upgrade does, after some writes */
+	check_rc(vos_pool_add_slots(r->t.pool), 0); /* as an upgrade does, after some writes */
 	r->history |= floor != UINT64_MAX;
 	/* what is stored stays readable, and merges, under another threshold */
 	if (r->now % 2 == 0)
