@@ -14,7 +14,7 @@ from .site import POOL, Site
 from .table import Limit
 
 GROUP = "job"
-OP_NR = 1000
+OP_NR = 500
 COMMIT_S = 0.7  # by then every member has been told of the last commit
 MEMBER_GOAL = 1.4
 # Of obj_updates.c. Each dkey has one leader, so the two targets take turns at inserts.

@@ -409,14 +409,22 @@ rpc_uri_of_tag(const char *uri, uint32_t tag, char *buf, size_t len)
 {
 	const char *colon = strrchr(uri, ':');
 	unsigned long port;
-	char *end;
-	int n;
+	char digits[8] = "", *first = digits + sizeof(digits) - 1, *end;
+	size_t head, tail;
 
 	if (colon == NULL || colon[1] < '0' || colon[1] > '9')
 		return -DER_INVAL;
 	port = strtoul(colon + 1, &end, 10);
 	if (*end != 0 || port == 0 || port + tag > UINT16_MAX)
 		return -DER_INVAL;
-	n = snprintf(buf, len, "%.*s:%lu", (int)(colon - uri), uri, port + tag);
-	return n > 0 && (size_t)n < len ? 0 : -DER_TRUNC;
+	/* A leader does this for each member of each update, and snprintf() would be most of it. */
+	for (port += tag; port != 0; port /= 10)
+		*--first = (char)('0' + port % 10);
+	head = colon + 1 - uri;
+	tail = digits + sizeof(digits) - first;
+	if (head + tail > len)
+		return -DER_TRUNC;
+	memcpy(buf, uri, head);
+	memcpy(buf + head, first, tail);
+	return 0;
 }

@@ -12,18 +12,23 @@
 /* --- the list --------------------------------------------------------------------------------- */
 
 int
+vos_ops_init(struct vos_ops *ops, struct vos_cont *cont, uint32_t nr)
+{
+	*ops = (struct vos_ops){.cont = cont, .one = ops->few};
+	if (nr > sizeof(ops->few) / sizeof(ops->few[0]))
+		ops->one = mem_calloc(nr, sizeof(*ops->one));
+	return ops->one == NULL ? -DER_NOMEM : 0;
+}
+
+int
 vos_ops_make(struct vos_cont *cont, const struct vos_op *ops, uint32_t op_nr,
 	     struct vos_ops *ret_ops)
 {
 	uint32_t i;
-	int rc = 0;
+	int rc = vos_ops_init(ret_ops, cont, op_nr);
 
-	*ret_ops = (struct vos_ops){.cont = cont};
-	if (op_nr == 0)
-		return -DER_INVAL;
-	ret_ops->one = mem_calloc(op_nr, sizeof(*ret_ops->one));
-	if (ret_ops->one == NULL)
-		return -DER_NOMEM;
+	if (rc != 0 || op_nr == 0)
+		return rc != 0 ? rc : -DER_INVAL;
 	ret_ops->nr = op_nr;
 	for (i = 0; rc == 0 && i < op_nr; i++) {
 		struct vos_ops_one *one = &ret_ops->one[i];
@@ -58,8 +63,10 @@ vos_ops_fini(struct vos_ops *ops)
 		if (ops->one[i].owned)
 			vos_update_release(ops->one[i].up);
 	}
-	free(ops->one);
-	*ops = (struct vos_ops){0};
+	if (ops->one != ops->few)
+		free(ops->one);
+	ops->one = NULL;
+	ops->nr = 0;
 }
 
 void

@@ -2,9 +2,9 @@
  * Whether a commit will succeed, found out by reading.
  *
  * A commit can fail for a condition, for a value of another kind or record size, for a damaged
- * record on its way, or because it changes more than a log record holds. For one small operation
- * that meets few versions, a walk to its values rules out all of these. Any doubt is left to the
- * trial of vos_dtx.c, so this file never has to decide a hard case.
+ * record on its way, or because it changes more than a log record holds. For a few small operations
+ * on different dkeys that meet few versions, a walk to their values rules out all of these. Any
+ * doubt is left to the trial of vos_dtx.c, so this file never has to decide a hard case.
  */
 #define LOG_FACILITY "vos"
 #include "store/vos/dtx/vos_dtx.h"
@@ -12,6 +12,7 @@
 #include "store/vos/io/vos_update.h"
 
 enum {
+	OPS_MAX = 4,
 	AKEYS_MAX = 4,
 	INLINE_BYTES_MAX = 8000, /* no object then needs slabs in a row */
 	SEGMENTS_MAX = 4,        /* that one piece covers or cuts */
@@ -35,15 +36,42 @@ update_small(const struct vos_update *up)
 	return key_bytes <= VOS_FOLD_KEYS_MAX;
 }
 
+static struct vos_scope
+scope_of(const struct vos_ops_one *one)
+{
+	if (one->up != NULL)
+		return (struct vos_scope){.oid = &one->up->io.oid, .dkey = &one->up->dkey};
+	return (struct vos_scope){.oid = &one->punch.oid,
+				  .dkey = one->punch.dkey.buf != NULL ? &one->punch.dkey : NULL};
+}
+
+/* May one of them change what the other finds? */
+static bool
+related(struct vos_scope a, struct vos_scope b)
+{
+	if (a.oid->id.lo != b.oid->id.lo || a.oid->id.hi != b.oid->id.hi ||
+	    a.oid->shard != b.oid->shard)
+		return false;
+	return a.dkey == NULL || b.dkey == NULL || vos_key_equal(a.dkey, b.dkey);
+}
+
 bool
 vos_ops_small(const struct vos_ops *ops)
 {
-	const struct vos_punch *p = &ops->one[0].punch;
-
-	if (ops->nr != 1)
+	if (ops->nr > OPS_MAX)
 		return false;
-	return ops->one[0].up != NULL ? update_small(ops->one[0].up)
-				      : p->akey_nr == 0 && p->dkey.len <= VOS_FOLD_KEYS_MAX;
+	for (uint32_t i = 0; i < ops->nr; i++) {
+		const struct vos_ops_one *one = &ops->one[i];
+
+		if (one->up != NULL
+			? !update_small(one->up)
+			: one->punch.akey_nr != 0 || one->punch.dkey.len > VOS_FOLD_KEYS_MAX)
+			return false;
+		for (uint32_t k = 0; k < i; k++)
+			if (related(scope_of(&ops->one[k]), scope_of(one)))
+				return false;
+	}
+	return true;
 }
 
 static int
@@ -139,16 +167,16 @@ value_check(struct heap *heap, const struct vos_update *up, uint32_t i, const st
 }
 
 static int
-update_check(struct vos_tx *t, struct vos_update *up, uint64_t *ret_bytes)
+update_check(struct vos_tx *t, struct vos_update *up, uint64_t *bytes)
 {
 	struct vos_krec parent, akey;
 	uint64_t obj, dkey = 0;
 	int rc = vos_update_conditions(t, up);
 
-	*ret_bytes = up->buf_bytes + up->sums_bytes;
+	*bytes += up->buf_bytes + up->sums_bytes;
 	if (rc == 0)
 		rc = vos_path_again(t->cont, &up->io.oid, &up->dkey, &up->found, &obj, &dkey);
-	if (rc == 0)
+	if (rc == 0 && obj != dkey) /* a compact record may be both */
 		rc = key_check(t->heap, obj, VOS_KEY_OBJ, &parent);
 	if (rc == 0)
 		rc = key_check(t->heap, dkey, VOS_KEY_DKEY, &parent);
@@ -156,7 +184,7 @@ update_check(struct vos_tx *t, struct vos_update *up, uint64_t *ret_bytes)
 		rc = vos_child_get(t->heap, &parent, VOS_KEY_AKEY, vos_akey_kind(up->io.oid.id),
 				   &up->iods[i].akey, &akey);
 		if (rc == 0 && akey.off != 0)
-			rc = value_check(t->heap, up, i, &akey, ret_bytes);
+			rc = value_check(t->heap, up, i, &akey, bytes);
 	}
 	return rc;
 }
@@ -179,11 +207,17 @@ punch_check(struct vos_tx *t, const struct vos_punch *p)
 int
 vos_ops_check(struct vos_tx *t, const struct vos_ops *ops, uint64_t *ret_bytes)
 {
-	const struct vos_ops_one *one = &ops->one[0];
+	int rc = 0;
 
 	/* The copy of a damaged object counts the attempts to change it. */
 	if (!vos_ops_small(ops) || t->cont->anew.on)
 		return VOS_NEEDS_TRIAL;
 	*ret_bytes = 0;
-	return one->up != NULL ? update_check(t, one->up, ret_bytes) : punch_check(t, &one->punch);
+	for (uint32_t i = 0; rc == 0 && i < ops->nr; i++) {
+		const struct vos_ops_one *one = &ops->one[i];
+
+		rc = one->up != NULL ? update_check(t, one->up, ret_bytes)
+				     : punch_check(t, &one->punch);
+	}
+	return rc;
 }

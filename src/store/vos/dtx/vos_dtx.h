@@ -25,9 +25,12 @@ struct vos_ops {
 	struct vos_cont *cont;
 	struct vos_ops_one *one;
 	uint32_t nr;
-	uint64_t owner; /* of the read timestamps that its conditions raise */
+	uint64_t owner;            /* of the read timestamps that its conditions raise */
+	struct vos_ops_one few[2]; /* one may point here, so the list must not be copied */
 };
 
+/* An empty list with zeroed room for so many. */
+int vos_ops_init(struct vos_ops *ops, struct vos_cont *cont, uint32_t nr);
 /* Check and take over what callers give. The updates stay theirs. */
 int vos_ops_make(struct vos_cont *cont, const struct vos_op *ops, uint32_t op_nr,
 		 struct vos_ops *ret_ops);
@@ -55,7 +58,7 @@ void vos_ops_consume(struct vos_op *ops, uint32_t op_nr);
 
 enum { VOS_SMALL_PIECES = 4, VOS_NEEDS_TRIAL = 1 };
 
-/* Is it one operation with few keys and pieces? */
+/* Are they few, on different dkeys, and each with few keys and pieces? */
 bool vos_ops_small(const struct vos_ops *ops);
 /* Reads what the commit will change. 0: the conditions hold, and it takes about *ret_bytes of the
  * heap. VOS_NEEDS_TRIAL: only applying them can tell. */
@@ -94,7 +97,7 @@ struct vos_intent {
 	struct vos_opid_place opid;
 	uint64_t slot_off;                          /* of its record; 0: that is in the tree */
 	uint64_t body_off;                          /* in the heap */
-	struct vos_stored stored[VOS_SMALL_PIECES]; /* by the index of the piece */
+	struct vos_stored stored[VOS_SMALL_PIECES]; /* by the pieces of its first operation */
 	uint8_t *body;                              /* the same bytes */
 	uint32_t body_bytes;
 	const void *part;
@@ -162,7 +165,8 @@ vos_dtx_try_cmp(uint32_t map_a, uint64_t try_a, uint32_t map_b, uint64_t try_b)
 
 enum { VOS_BODY_PART_AT = 12 };
 
-/* The pieces whose bytes are to be stored outside the body, one bit for each. */
+/* The pieces of the first operation whose bytes are to be stored outside the body, one bit for
+ * each. */
 uint32_t vos_body_apart(const struct vos_ops *ops);
 uint64_t vos_body_bytes(const struct vos_ops *ops, uint32_t part_len, uint32_t apart);
 /* Store those pieces, and fill in in->stored and in->body. */

@@ -73,7 +73,7 @@ put_piece(struct codec_wr *wr, const struct vos_piece *piece, struct vos_stored 
 }
 
 static void
-put_update(struct codec_wr *wr, const struct vos_update *up, const struct vos_intent *in)
+put_update(struct codec_wr *wr, const struct vos_update *up, const struct vos_stored *stored)
 {
 	uint32_t i, j;
 
@@ -95,12 +95,12 @@ put_update(struct codec_wr *wr, const struct vos_update *up, const struct vos_in
 		codec_wr_u32(wr, ui->piece_nr);
 		for (j = ui->piece_first; j < ui->piece_first + ui->piece_nr; j++)
 			put_piece(wr, &up->pieces[j],
-				  j < VOS_SMALL_PIECES ? in->stored[j] : (struct vos_stored){0});
+				  stored != NULL ? stored[j] : (struct vos_stored){0});
 	}
 }
 
 static void
-put_op(struct codec_wr *wr, const struct vos_ops_one *one, const struct vos_intent *in)
+put_op(struct codec_wr *wr, const struct vos_ops_one *one, const struct vos_stored *stored)
 {
 	const struct vos_punch *p = &one->punch;
 	const struct vos_update *up = one->up;
@@ -116,7 +116,7 @@ put_op(struct codec_wr *wr, const struct vos_ops_one *one, const struct vos_inte
 	codec_wr_u64(wr, up != NULL ? up->io.cond_flags : p->cond_flags);
 	put_key(wr, up != NULL ? &up->dkey : &p->dkey);
 	if (up != NULL) {
-		put_update(wr, up, in);
+		put_update(wr, up, stored);
 		return;
 	}
 	codec_wr_u32(wr, p->akey_nr);
@@ -176,8 +176,8 @@ vos_body_bytes(const struct vos_ops *ops, uint32_t part_len, uint32_t apart)
 	for (uint32_t i = 0; i < ops->nr; i++) {
 		const struct vos_ops_one *one = &ops->one[i];
 
-		sum += VOS_INTENT_OP +
-		       (one->up != NULL ? update_bytes(one->up, apart) : one->punch.dkey.len);
+		sum += VOS_INTENT_OP + (one->up != NULL ? update_bytes(one->up, i == 0 ? apart : 0)
+							: one->punch.dkey.len);
 		for (uint32_t k = 0; k < one->punch.akey_nr; k++)
 			sum += VOS_INTENT_KEY + one->punch.akeys[k].len;
 	}
@@ -217,7 +217,7 @@ vos_body_encode(struct vos_tx *t, const struct vos_ops *ops, const void *part, u
 	codec_wr_u32(&wr, in->part_len);
 	codec_wr_bytes(&wr, part, in->part_len);
 	for (i = 0; i < ops->nr; i++)
-		put_op(&wr, &ops->one[i], in);
+		put_op(&wr, &ops->one[i], i == 0 && apart != 0 ? in->stored : NULL);
 	assert(codec_wr_err(&wr) == 0 && wr.len == in->body_bytes);
 	return 0;
 }
@@ -455,11 +455,10 @@ int
 vos_body_decode(struct vos_cont *cont, const uint8_t *body, uint32_t bytes, struct vos_ops *ret_ops,
 		const void **ret_part, uint32_t *ret_part_len)
 {
-	struct vos_ops ops = {.cont = cont};
 	const void *part;
 	struct codec_rd rd;
 	uint32_t i, nr, part_len, version;
-	int rc = 0;
+	int rc;
 
 	codec_rd_init(&rd, body, bytes);
 	version = codec_rd_u16(&rd);
@@ -471,24 +470,19 @@ vos_body_decode(struct vos_cont *cont, const uint8_t *body, uint32_t bytes, stru
 	part = codec_rd_ref(&rd, part_len);
 	if (nr == 0 || nr > codec_rd_left(&rd) / VOS_INTENT_OP)
 		codec_rd_fail(&rd);
-	if (rd.err == 0) {
-		ops.one = mem_calloc(nr, sizeof(*ops.one));
-		if (ops.one == NULL)
-			return -DER_NOMEM;
-	}
+	rc = vos_ops_init(ret_ops, cont, rd.err == 0 ? nr : 0);
 	for (i = 0; rc == 0 && rd.err == 0 && i < nr; i++) {
-		ops.nr = i + 1;
-		rc = get_op(&rd, cont, &ops.one[i]);
+		ret_ops->nr = i + 1;
+		rc = get_op(&rd, cont, &ret_ops->one[i]);
 	}
 	if (rc == 0 && codec_rd_end(&rd) != 0) {
 		log_err("pool %s: an intent of %u bytes makes no sense", cont->pool->name, bytes);
 		rc = -DER_CSUM;
 	}
 	if (rc != 0) {
-		vos_ops_fini(&ops);
+		vos_ops_fini(ret_ops);
 		return rc;
 	}
-	*ret_ops = ops;
 	if (ret_part != NULL) {
 		*ret_part = part;
 		*ret_part_len = part_len;
