@@ -43,6 +43,7 @@ enum {
 	   trip. */
 	BULK_WINDOW = 32,
 	BULK_WINDOW_BYTES = 4 << 20,
+	BULK_WORTH_REGISTERING = 1 << 20, /* the mean size of segments that are not copied */
 	/* beside enum rpc_bulk_access */
 	BULK_SHAREABLE = 4, /* its owner need not know who reads it */
 	BULK_GUARDED = 8,
@@ -181,21 +182,26 @@ segs_register(struct rpc_bulk *bulk, const struct iovec *segs, uint32_t nr, uint
 				 &bulk->mr[i]);
 		bulk->mr_nr += rc == 0;
 	}
+	while (rc != 0 && bulk->mr_nr > 0)
+		fab_mr_close(bulk->ep->fab, bulk->mr[--bulk->mr_nr]);
 	return rc;
 }
 
-/* Where an adapter registers, a copy is cheaper than several registrations. It also stands in for
- * memory that cannot be pinned, such as a shared mapping of a file. It replaces segs[0]. */
+/* Where an adapter registers, a copy is cheaper than several small registrations. It also stands in
+ * for memory that cannot be pinned, such as a shared mapping of a file. It replaces segs[0]. */
 static int
 bulk_register(struct rpc_bulk *bulk, struct iovec *segs, uint32_t nr, uint32_t rights, bool or_copy)
 {
 	bool many = nr > 1 && bulk->ep->fab->registers && (or_copy || rights == RPC_BULK_READ);
-	int rc = many ? -DER_OVERFLOW : segs_register(bulk, segs, nr, rights);
-	uint64_t len;
+	uint64_t len = iov_total(segs, (int)nr);
+	int rc = many && len / nr < BULK_WORTH_REGISTERING ? -DER_OVERFLOW
+							   : segs_register(bulk, segs, nr, rights);
 
+	/* A segment must not wait for the pinned memory of those before it. */
+	if (many && rc != 0)
+		rc = -DER_OVERFLOW;
 	if (rc != -DER_OVERFLOW || rights != RPC_BULK_READ)
 		return rc;
-	len = iov_total(segs, (int)nr);
 	bulk->copy = mem_alloc(len);
 	if (bulk->copy == NULL)
 		return -DER_NOMEM;

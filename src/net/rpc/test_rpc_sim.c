@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "net/fabric/sim.h"
+#include "net/rpc/rpc_internal.h"
 #include "runtime/sim.h"
 
 enum {
@@ -622,18 +623,77 @@ test_close(void **state)
 	(void)world_close(&w);
 }
 
+/* An adapter that pins only so many registrations at a time. */
+static const struct fab_ops *sim_fab_ops;
+static uint32_t pinned_nr, pinned_max;
+
+static int
+pinning_open(struct fab_ep *ep, void *buf, size_t len, uint32_t access, struct fab_mr **ret_mr)
+{
+	if (pinned_nr == pinned_max)
+		return -DER_AGAIN;
+	pinned_nr++;
+	return sim_fab_ops->mr_open(ep, buf, len, access, ret_mr);
+}
+
+static void
+pinning_close(struct fab_ep *ep, struct fab_mr *mr)
+{
+	pinned_nr--;
+	sim_fab_ops->mr_close(ep, mr);
+}
+
+/* Data and parity: two registrations show that they were not copied. */
+static void
+body_registrations(struct world *w)
+{
+	enum { STRIPE = 2 << 20, PARITY = 384 << 10 };
+	static const struct {
+		uint32_t data_bytes, room_nr, expected_nr;
+	} cases[] = {{STRIPE, 2, 2}, {STRIPE, 1, 1}, {STRIPE / 8, 2, 1}};
+	static uint8_t mem[PARITY + STRIPE];
+	struct fab_ep *fab = w->c.ep->fab;
+	struct fab_ops ops = *fab->ops;
+
+	sim_fab_ops = fab->ops;
+	ops.mr_open = pinning_open;
+	ops.mr_close = pinning_close;
+	fab->ops = &ops;
+	fab->registers = fab->revokes = true;
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		struct iovec iov[] = {{mem + PARITY, cases[i].data_bytes}, {mem, PARITY}};
+		struct rpc_bulk *bulk;
+
+		pinned_max = cases[i].room_nr;
+		assert_int_equal(rpc_bulk_create(w->c.ep, iov, 2, RPC_BULK_READ, &bulk), 0);
+		assert_int_equal(pinned_nr, cases[i].expected_nr);
+		rpc_bulk_destroy(bulk);
+		assert_int_equal(
+		    t_check_bulk(&w->c, cases[i].data_bytes + PARITY, 2, false, T_PULL, 0, 0), 0);
+		assert_int_equal(pinned_nr, 0);
+	}
+	fab->ops = sim_fab_ops;
+}
+
+static void
+test_registrations(void **state)
+{
+	(void)run(1, body_registrations);
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(test_calls),     cmocka_unit_test(test_determinism),
-	    cmocka_unit_test(test_idle),      cmocka_unit_test(test_coalesce),
-	    cmocka_unit_test(test_faults),    cmocka_unit_test(test_lost),
-	    cmocka_unit_test(test_long),      cmocka_unit_test(test_killed),
-	    cmocka_unit_test(test_restarted), cmocka_unit_test(test_silent),
-	    cmocka_unit_test(test_partition), cmocka_unit_test(test_bulk_cut),
-	    cmocka_unit_test(test_no_memory), cmocka_unit_test(test_close),
-	    cmocka_unit_test(test_twice),     cmocka_unit_test(test_new_caller),
+	    cmocka_unit_test(test_calls),         cmocka_unit_test(test_determinism),
+	    cmocka_unit_test(test_idle),          cmocka_unit_test(test_coalesce),
+	    cmocka_unit_test(test_faults),        cmocka_unit_test(test_lost),
+	    cmocka_unit_test(test_long),          cmocka_unit_test(test_killed),
+	    cmocka_unit_test(test_restarted),     cmocka_unit_test(test_silent),
+	    cmocka_unit_test(test_partition),     cmocka_unit_test(test_bulk_cut),
+	    cmocka_unit_test(test_no_memory),     cmocka_unit_test(test_close),
+	    cmocka_unit_test(test_twice),         cmocka_unit_test(test_new_caller),
+	    cmocka_unit_test(test_registrations),
 	};
 
 	log_set_level(LOG_LVL_CRIT);
