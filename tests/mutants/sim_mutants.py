@@ -208,6 +208,8 @@ MUTANTS = [
      "return rc == 0 && m->crc !=", "return rc == 0 && m->direct.nr == 0 && m->crc !=", "direct"),
     ("parts of stripes are not compared with what the leader got", "../server/object/obj_ec.c",
      "u->copies ? p->iov : NULL", "NULL", "direct"),
+    ("a leader votes before it has pulled its part", "../server/object/obj_direct.c", "if (rc == 0 && nr > 0)", "if (rc == 0 && nr == 0)", "direct"),
+    ("a leader pulls its part before the members", "../server/object/obj_ec.c", "!u->copies && obj_direct_attended(u->m)", "false", "direct"),
     ("a leader goes on sending members to a client that they cannot reach", "../server/object/obj_direct.c",
      "if (rc == -DER_AGAIN) slot_of(", "if (rc == -DER_INVAL) slot_of(", "direct"),
     ("the slices of a large update are not flushed", "space/data.c",

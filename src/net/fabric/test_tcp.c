@@ -683,7 +683,7 @@ step_end(struct end *e)
 	struct xs_source *src = &tcp_ep(e->ep)->src;
 
 	if (!src->prepare_sleep(src) ||
-	    poll(&(struct pollfd){.fd = src->fd, .events = POLLIN}, 1, 0) == 1)
+	    poll(&(struct pollfd){.fd = conn_of(e)->fd, .events = POLLIN}, 1, 0) == 1)
 		src->poll(src);
 }
 

@@ -320,27 +320,6 @@ punched_between_attempts(daos_oclass_id_t class)
 	SC_CHECK(buf[0] == 0 && memcmp(buf, buf + 1, BYTES - 1) == 0);
 }
 
-/* Members that verify the client's checksums need nothing from their leader to compare with. */
-static void
-verified_copies(enum sim_net_kind kind)
-{
-	struct daos_prop_entry props[] = {
-	    {.dpe_type = DAOS_PROP_CO_EC_CELL_SZ, .dpe_val = CELL_BYTES},
-	    {.dpe_type = DAOS_PROP_CO_CSUM, .dpe_val = DAOS_PROP_CO_CSUM_CRC32},
-	    {.dpe_type = DAOS_PROP_CO_CSUM_SERVER_VERIFY, .dpe_val = DAOS_PROP_CO_CSUM_SV_ON},
-	};
-
-	sc_disconnect(&sc);
-	sc_connect(&sc, "tank", "verified", &(daos_prop_t){.dpp_nr = 3, .dpp_entries = props});
-	for (uint32_t coded = 0; coded < 2; coded++) {
-		object_new(coded ? OC_EC_2P1G1 : OC_RP_3G1);
-		SC_CHECK(write_whole(0, SC_SEC));
-		pulled_together(kind);
-		member_out_of_reach();
-		client_cut_off();
-	}
-}
-
 static void
 copies_compare(void)
 {
@@ -351,6 +330,30 @@ copies_compare(void)
 	for (uint32_t node = 0; node < ENGINE_NR; node++)
 		sc_stop(&sc, node);
 	stores_verify(&sc, pool, UINT32_MAX, UINT32_MAX, true);
+}
+
+/* Members that verify the client's checksums need nothing from their leader to compare with. */
+static void
+verified_copies(struct sc_conf *conf, enum sim_net_kind kind)
+{
+	struct daos_prop_entry props[] = {
+	    {.dpe_type = DAOS_PROP_CO_EC_CELL_SZ, .dpe_val = CELL_BYTES},
+	    {.dpe_type = DAOS_PROP_CO_CSUM, .dpe_val = DAOS_PROP_CO_CSUM_CRC32},
+	    {.dpe_type = DAOS_PROP_CO_CSUM_SERVER_VERIFY, .dpe_val = DAOS_PROP_CO_CSUM_SV_ON},
+	};
+
+	sc_open_tank(&sc, conf, 32 << 20, 64 << 20);
+	sim_net_set_kind(sc.sn, kind);
+	sc_connect(&sc, "tank", "verified", &(daos_prop_t){.dpp_nr = 3, .dpp_entries = props});
+	for (uint32_t coded = 0; coded < 2; coded++) {
+		object_new(coded ? OC_EC_2P1G1 : OC_RP_3G1);
+		SC_CHECK(write_whole(0, SC_SEC));
+		pulled_together(kind);
+		member_out_of_reach();
+		client_cut_off();
+	}
+	copies_compare();
+	sc_close(&sc);
 }
 
 static void
@@ -400,10 +403,10 @@ run_seed(uint64_t seed)
 	buffer_changes(OC_EC_2P1G1);
 	punched_between_attempts(OC_RP_3G1);
 	punched_between_attempts(OC_EC_2P1G1);
-	if (direct)
-		verified_copies(kind);
 	copies_compare();
 	sc_close(&sc);
+	if (direct)
+		verified_copies(&conf, kind);
 }
 
 int
