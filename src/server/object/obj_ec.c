@@ -27,6 +27,7 @@
 #include "server/object/obj_ec_parts.h"
 #include "server/object/wide/wide_internal.h"
 #include "server/quota/quota.h"
+#include "store/vos/vos_stream.h"
 
 int
 obj_ec_layout(const struct cont_shard *cont, daos_obj_id_t oid, struct ec_layout *ret_layout)
@@ -343,6 +344,9 @@ own_ready(struct update *u, struct vos_cont *vos)
 		rc = quota_update_begin(u->svc->quota, u->c.cont, &u->m->head, vos, &u->io, &u->up);
 	if (rc != 0)
 		return rc;
+	/* A whole group reads no parity, so the next update may have its warm memory. */
+	if (parity && spread_of(&u->cut.ec, u->m).copy_bytes == 0)
+		vos_update_evict(u->up);
 	return u->direct ? own_pull(u) : obj_ec_part_fill(own, u->up);
 }
 

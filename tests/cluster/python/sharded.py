@@ -64,7 +64,7 @@ class Distributed(unittest.TestCase):
             self.assertEqual(load(DaosReader("tank", "files", "/by url"))[1], step)
         for url in "daos://tank/other/x", "daos://tank", "s3://tank/files/x":
             self.assertRaisesRegex(ValueError, url, save, writer, 1, checkpoint_id=url)
-        self.assertRaisesRegex(dcp.CheckpointException, "cannot replace", save, writer, 2, use_collectives=False)
+        self.assertRaisesRegex(FileExistsError, "cannot replace", save, writer, 2, use_collectives=False)
 
     def test_resharding(self):
         with tempfile.TemporaryDirectory() as directory:
