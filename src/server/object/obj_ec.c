@@ -27,6 +27,7 @@
 #include "server/object/obj_ec_parts.h"
 #include "server/object/wide/wide_internal.h"
 #include "server/quota/quota.h"
+#include "store/vos/vos_stream.h"
 
 int
 obj_ec_layout(const struct cont_shard *cont, daos_obj_id_t oid, struct ec_layout *ret_layout)
@@ -155,8 +156,9 @@ struct update {
 	uint32_t leader; /* ourselves */
 	uint8_t *buf;    /* all data, all parity; in the request, if they came with it */
 	struct obj_sums_in sums;
-	bool direct; /* buf is not filled */
-	bool copies; /* direct: but for our own part, of which others keep some too */
+	bool direct;   /* buf is not filled */
+	bool copies;   /* direct: but for our own part, of which others keep some too */
+	bool unpulled; /* direct: our own part is still at the client */
 	struct rpc_bulk_desc slice[OBJ_EC_MEMBER_MAX]; /* direct: of the client's bulk */
 	struct rpc_bulk *bulk[OBJ_EC_MEMBER_MAX];
 	struct vos_update *up; /* our own part; NULL: nothing of it concerns us */
@@ -241,6 +243,14 @@ update_keep(struct dtx_change *c, const struct obj_head *head, uint64_t *ret_clo
 {
 	struct update *u = container_of(c, struct update, c);
 
+	if (u->unpulled) {
+		int rc =
+		    obj_direct_pull_own(u->svc, c->in, &u->slice[u->leader], u->up, u->io.iod_nr);
+
+		if (rc != 0)
+			return rc;
+		u->unpulled = false;
+	}
 	return obj_update_keep(u->svc, c, u->up, head, ret_clock);
 }
 
@@ -295,6 +305,9 @@ own_pull(struct update *u)
 	struct obj_rw m = {.rw_flags = OBJ_RW_BULK, .iod_nr = own->iod_nr};
 	int rc = part_slice(u, u->leader);
 
+	u->unpulled = !u->copies && obj_direct_attended(u->m);
+	if (u->unpulled)
+		return rc;
 	m.bulk = u->slice[u->leader].bytes;
 	m.bulk_len = u->slice[u->leader].len;
 	if (rc == 0 && !u->copies)
@@ -331,6 +344,9 @@ own_ready(struct update *u, struct vos_cont *vos)
 		rc = quota_update_begin(u->svc->quota, u->c.cont, &u->m->head, vos, &u->io, &u->up);
 	if (rc != 0)
 		return rc;
+	/* A whole group reads no parity, so the next update may have its warm memory. */
+	if (parity && spread_of(&u->cut.ec, u->m).copy_bytes == 0)
+		vos_update_evict(u->up);
 	return u->direct ? own_pull(u) : obj_ec_part_fill(own, u->up);
 }
 

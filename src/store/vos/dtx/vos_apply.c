@@ -12,18 +12,23 @@
 /* --- the list --------------------------------------------------------------------------------- */
 
 int
+vos_ops_init(struct vos_ops *ops, struct vos_cont *cont, uint32_t nr)
+{
+	*ops = (struct vos_ops){.cont = cont, .one = ops->few};
+	if (nr > sizeof(ops->few) / sizeof(ops->few[0]))
+		ops->one = mem_calloc(nr, sizeof(*ops->one));
+	return ops->one == NULL ? -DER_NOMEM : 0;
+}
+
+int
 vos_ops_make(struct vos_cont *cont, const struct vos_op *ops, uint32_t op_nr,
 	     struct vos_ops *ret_ops)
 {
 	uint32_t i;
-	int rc = 0;
+	int rc = vos_ops_init(ret_ops, cont, op_nr);
 
-	*ret_ops = (struct vos_ops){.cont = cont};
-	if (op_nr == 0)
-		return -DER_INVAL;
-	ret_ops->one = mem_calloc(op_nr, sizeof(*ret_ops->one));
-	if (ret_ops->one == NULL)
-		return -DER_NOMEM;
+	if (rc != 0 || op_nr == 0)
+		return rc != 0 ? rc : -DER_INVAL;
 	ret_ops->nr = op_nr;
 	for (i = 0; rc == 0 && i < op_nr; i++) {
 		struct vos_ops_one *one = &ret_ops->one[i];
@@ -58,8 +63,10 @@ vos_ops_fini(struct vos_ops *ops)
 		if (ops->one[i].owned)
 			vos_update_release(ops->one[i].up);
 	}
-	free(ops->one);
-	*ops = (struct vos_ops){0};
+	if (ops->one != ops->few)
+		free(ops->one);
+	ops->one = NULL;
+	ops->nr = 0;
 }
 
 void
@@ -178,7 +185,21 @@ vos_ops_unreserve(struct vos_ops *ops)
 
 /* --- entering them into the index --- */
 
-/* Blocks that came allocated and found no place in the index. */
+/* A short extent may go into a compact record, which is worth a copy. */
+static void
+stored_expose(struct vos_tx *t, struct vos_update *up)
+{
+	enum { COPIED_MAX = 2048 };
+
+	for (uint32_t i = 0; i < up->piece_nr; i++) {
+		struct vos_piece *piece = &up->pieces[i];
+
+		if (piece->stored.off != 0 && piece->bytes <= COPIED_MAX)
+			piece->buf = heap_try(t->heap, piece->stored.off, piece->bytes);
+	}
+}
+
+/* Storage that came allocated and found no place in the index. */
 static int
 free_untaken(struct vos_tx *t, const struct vos_update *up)
 {
@@ -190,6 +211,8 @@ free_untaken(struct vos_tx *t, const struct vos_update *up)
 
 		if (!piece->allocated || piece->published)
 			continue;
+		if (rc == 0)
+			rc = heap_free(t->tx, piece->stored.off);
 		for (j = 0; rc == 0 && j < piece->ext_nr; j++)
 			rc = vos_blocks_free(t, &piece->ext[j]);
 	}
@@ -210,6 +233,7 @@ vos_ops_apply(struct vos_tx *t, struct vos_ops *ops, bool check)
 			rc = vos_punch_apply(t, &one->punch, check);
 			continue;
 		}
+		stored_expose(t, one->up);
 		rc = vos_update_apply(t, one->up, check);
 		if (rc == 0)
 			rc = free_untaken(t, one->up);
