@@ -11,10 +11,11 @@
 #include "proto/deleg_note.h"
 
 enum {
-	DELEG_LEASE_MS = 3000, /* from the sending of a GET or a WAIT that succeeds */
-	DELEG_WAIT_MS = 1000,  /* how long a target holds a WAIT */
-	DELEG_BRIEF_MS = 500,  /* the lease of a read delegation that nobody recalls */
-	DELEG_WRITE_MS = 5000, /* the lease of a file's write delegation */
+	DELEG_LEASE_MS = 3000,     /* from the sending of a GET or a WAIT that succeeds */
+	DELEG_WAIT_MS = 1000,      /* how long a target holds a WAIT */
+	DELEG_BRIEF_MS = 500,      /* the lease of a read delegation that nobody recalls */
+	DELEG_WRITE_MS = 5000,     /* the lease of a file's write delegation */
+	DELEG_DIR_WRITE_MS = 2000, /* that of a wide directory's; its key is 1 if names change */
 	/* A target that may have lost open delegations gives their holders this long to ask again.
 	 */
 	DELEG_REOPEN_MS = 15000,

@@ -61,10 +61,12 @@ library_uses_the_cache() {
 	"${copy[@]}" if="$mnt/gathered" bs=2M | cmp data -
 }
 
-lookups_run_in_parallel() { # the kernel keeps the directory's attributes, and the mount knows none of its names
+lookups_run_in_parallel() { # the kernel keeps the directory's attributes, and the mount knows only some of its names
 	daos container create --type=POSIX tank timed
+	mkdir names && touch names/{1..600}
+	daos filesystem copy --src=names --dst=daos://tank/timed
 	daos container set-attr tank timed dfuse-attr-time:1h
 	start-dfuse.sh -m "$work/timed" --pool tank --cont timed
-	ENGINES=$(engines) python3 "$helpers/programs/stopped_engines.py" lookups timed
+	ENGINES=$(engines) python3 "$helpers/programs/stopped_engines.py" lookups timed/names
 }
 killed_writer_keeps_its_lock() { ENGINES=$(engines) python3 "$helpers/programs/stopped_engines.py" killed_writer "$mnt"; }

@@ -52,10 +52,13 @@ enum tenure { DELEG_NONE, DELEG_HELD, DELEG_LEAVING };
 
 /* The requests for the time of a directory that no delegation covers (time.c). */
 struct looks {
-	uint64_t wanted_ns, looked_ns;
-	uint64_t found_ns, news_ns; /* the newest time, and when a look first found it */
-	uint32_t serial;            /* of the inode */
-	uint16_t request_nr, news_nr;
+	uint64_t looked_ns;
+	uint64_t found_ns, changed_ns; /* the newest time, and the same by the monotonic clock */
+	uint32_t window_ns;            /* after that, a further change is likely */
+	uint32_t serial;               /* of the inode */
+	uint8_t request_nr, change_nr;
+	bool wide;
+	bool idle; /* the last look has found no change */
 };
 
 /* An object that has items, a part of a directory, or a home. Of the objects, only a directory and

@@ -9,10 +9,9 @@
 
 enum {
 	REQUESTS_MAX = 64,
-	NEWS_MIN = 3,        /* different times that show that a directory keeps changing */
-	CHANGING_MS = 1000,  /* after the last of them */
-	LOOK_AGAIN_MS = 250, /* while the time runs ahead */
-	FORGET_MS = 10000,
+	CHANGES_MIN = 3, /* that show that a directory keeps changing */
+	WINDOW_MIN_NS = 50000000,
+	WINDOW_MAX_NS = 1000000000,
 };
 
 struct cached *
@@ -24,16 +23,6 @@ time_find(struct delegs *r, daos_obj_id_t dir)
 		return c;
 	c = part_find(r, dir, "");
 	return deleg_holds(r, c) ? c : NULL;
-}
-
-static bool
-time_runs_ahead(const struct cached *dir)
-{
-	const struct looks *l = &dir->looks;
-
-	return l->request_nr > REQUESTS_MAX && l->news_nr >= NEWS_MIN &&
-	       l->looked_ns < l->news_ns + CHANGING_MS * MS_NS &&
-	       mono_ns() < l->looked_ns + LOOK_AGAIN_MS * MS_NS;
 }
 
 /* The grant would have named a time that is not stored yet. */
@@ -69,10 +58,9 @@ groups_count(const struct dir_objects *objects, void *arg)
 	return 0;
 }
 
-/* A wide directory lacks a delegation only while others may be changing it, so it needs no look.
- * Their clocks may be ahead of this one. Returns 0 if the servers have to be asked. */
+/* The clocks of others may be ahead of this one. Returns 0 if the servers have to be asked. */
 static uint64_t
-ahead_get(struct delegs *r, struct dfs_inode *dir, uint32_t group_nr, bool announced)
+ahead_get(struct delegs *r, struct dfs_inode *dir, uint32_t group_nr)
 {
 	uint32_t serial = (uint32_t)inode_entry(dir).serial;
 	uint64_t now_ns, ahead_ns = 0;
@@ -84,12 +72,13 @@ ahead_get(struct delegs *r, struct dfs_inode *dir, uint32_t group_nr, bool annou
 	if (c != NULL) {
 		struct looks *l = &c->looks;
 
-		if (l->serial != serial || now_ns > l->wanted_ns + FORGET_MS * MS_NS)
-			*l = (struct looks){.serial = serial, .news_ns = now_ns};
-		l->wanted_ns = now_ns;
-		l->request_nr = min(l->request_nr + group_nr, UINT16_MAX);
-		if (announced ? l->request_nr > REQUESTS_MAX : time_runs_ahead(c))
-			ahead_ns = max(dc_clock_ns(true), l->found_ns + (now_ns - l->news_ns));
+		if (l->serial != serial)
+			*l = (struct looks){.serial = serial, .found_ns = l->found_ns};
+		l->wide = group_nr > 1;
+		l->request_nr = min(l->request_nr + group_nr, UINT8_MAX);
+		if (l->request_nr > REQUESTS_MAX && (l->wide || l->change_nr >= CHANGES_MIN) &&
+		    now_ns < l->changed_ns + l->window_ns)
+			ahead_ns = max(dc_clock_ns(true), l->found_ns + (now_ns - l->changed_ns));
 	}
 	delegs_unlock(r);
 	return ahead_ns;
@@ -100,17 +89,15 @@ delegs_stamp(struct dfs_inode *dir, bool exact, struct measure *m)
 {
 	struct delegs *r = dir->dfs->delegs;
 	uint32_t group_nr = 1;
-	bool announced;
 	int rc = r != NULL ? covered_get(r, dir, &m->changed) : DELEGS_MISS;
 
 	if (r == NULL || rc != DELEGS_MISS || dir->dfs->epoch != 0)
 		return rc;
 	dir_call(dir, DAOS_TX_NONE, groups_count, &group_nr);
-	announced = group_nr > 1 && dc_dirs_enabled(dir->dfs->coh);
-	if (deleg_obtain(slot_in(dir, ""), announced ? WANT_ALL : WANT_TIME) ||
-	    (group_nr == 1 && deleg_obtain(slot_in(dir, ""), WANT_PART)))
+	if (deleg_obtain(slot_in(dir, ""), group_nr > 1 ? WANT_ALL : WANT_TIME) ||
+	    deleg_obtain(slot_in(dir, ""), WANT_PART))
 		return covered_get(r, dir, &m->changed);
-	m->ahead_ns = exact ? 0 : ahead_get(r, dir, group_nr, announced);
+	m->ahead_ns = exact ? 0 : ahead_get(r, dir, group_nr);
 	return m->ahead_ns != 0 ? 0 : DELEGS_MISS;
 }
 
@@ -126,19 +113,35 @@ stamp_note(struct delegs *r, struct cached *c, uint64_t ns, uint64_t asked_ns)
 	}
 }
 
+/* The window follows the pauses between the changes, so that it ends soon after a busy job. */
 static void
-look_note(struct cached *c, uint64_t ns)
+change_note(struct looks *l, uint64_t ns, uint64_t changed_ns, bool was_idle)
 {
-	struct looks *l = &c->looks;
+	uint64_t pause_ns = changed_ns - min(l->changed_ns, changed_ns);
 
-	l->looked_ns = mono_ns();
-	if (l->looked_ns > l->news_ns + CHANGING_MS * MS_NS)
-		l->news_nr = 0;
-	if (ns <= max(l->found_ns, c->stamp_ns)) /* the mount knows the changes of its own node */
-		return;
+	if (pause_ns > WINDOW_MAX_NS)
+		l->change_nr = l->request_nr = l->window_ns = 0;
+	else
+		l->window_ns = max(l->window_ns / 8 * 7, was_idle ? 2 * pause_ns : 0);
+	l->window_ns = min(max(l->window_ns, WINDOW_MIN_NS), WINDOW_MAX_NS);
+	l->change_nr += l->change_nr < CHANGES_MIN;
 	l->found_ns = ns;
-	l->news_ns = l->looked_ns;
-	l->news_nr += l->news_nr < NEWS_MIN;
+	l->changed_ns = changed_ns;
+}
+
+/* A change that a look finds was made after the last one, whatever the changer's clock says. */
+static void
+look_note(struct cached *c, uint64_t ns, uint64_t asked_ns)
+{
+	uint64_t now_ns = mono_ns(), wall_ns = dc_clock_ns(true);
+	struct looks *l = &c->looks;
+	bool changed = ns > max(l->found_ns, c->stamp_ns);
+
+	if (changed)
+		change_note(l, ns, now_ns - min(wall_ns - min(ns, wall_ns), now_ns - l->looked_ns),
+			    l->idle);
+	l->idle = !changed;
+	l->looked_ns = asked_ns;
 }
 
 void
@@ -154,6 +157,8 @@ delegs_stamp_note(struct dfs_inode *dir, uint64_t ns, uint64_t asked_ns)
 	stamp_note(r, c, ns, asked_ns);
 	stamp_note(r, part_find(r, dir->oid, ""), ns, asked_ns);
 	if (c != NULL && asked_ns != 0)
-		look_note(c, ns);
+		look_note(c, ns, asked_ns);
+	else if (c != NULL && c->looks.wide) /* this node's changes spare a look at every group */
+		change_note(&c->looks, max(ns, c->looks.found_ns), mono_ns(), true);
 	delegs_unlock(r);
 }

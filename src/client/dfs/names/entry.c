@@ -241,7 +241,8 @@ send_routed(struct slot s, void *arg)
 	struct sending *q = arg;
 	bool announces = (q->write || q->r == NULL) && s.dir != NULL && dir_group_nr(s.oid) > 1;
 	uint64_t began_ns = announces ? mono_ns() : 0;
-	int rc = announces ? dir_write_begin(s.dir->dfs, s.dir->oid) : 0;
+	int rc =
+	    announces ? dir_write_begin(s.dir->dfs, s.dir->oid, !q->write || q->seen == NULL) : 0;
 
 	if (rc != 0)
 		return rc == ECANCELED ? -DER_OP_CANCELED : daos_errno2der(rc);

@@ -6,12 +6,17 @@
 #include "client/dfs/delegation/table.h"
 #include "client/dfs/share/opens.h"
 
-enum { UNUSED_S = 600 };
+enum {
+	UNUSED_S = 600,
+	RENEW_NS = DELEG_DIR_WRITE_MS * 700000,
+	SURE_NS = DELEG_DIR_WRITE_MS * 900000, /* clocks run at different speeds */
+};
 
 struct dir_write {
 	struct hnode node;
 	struct list by_use;
 	daos_obj_id_t oid;
+	bool of_names;
 	uint64_t used_ns, asked_ns;
 	uint64_t granted_ns; /* when the last request that has succeeded was sent, or 0 */
 };
@@ -40,7 +45,7 @@ unused_free(struct dir_writes *all, uint64_t now_ns)
 
 /* NULL: no memory. */
 static struct dir_write *
-find_locked(dfs_t *dfs, daos_obj_id_t oid)
+find_locked(dfs_t *dfs, daos_obj_id_t oid, bool of_names)
 {
 	struct dir_writes *all = dfs->dir_writes;
 	uint64_t hash = slot_hash(oid, "");
@@ -54,14 +59,16 @@ find_locked(dfs_t *dfs, daos_obj_id_t oid)
 		list_init(&all->by_use);
 		dfs->dir_writes = all;
 	}
-	for (struct hnode *n = htable_first(&all->table, hash); n != NULL; n = htable_next(n))
-		if (same_oid(container_of(n, struct dir_write, node)->oid, oid))
-			return container_of(n, struct dir_write, node);
+	for (struct hnode *n = htable_first(&all->table, hash); n != NULL; n = htable_next(n)) {
+		w = container_of(n, struct dir_write, node);
+		if (same_oid(w->oid, oid) && w->of_names == of_names)
+			return w;
+	}
 	unused_free(all, mono_ns());
 	w = malloc(sizeof(*w));
 	if (w == NULL)
 		return NULL;
-	*w = (struct dir_write){.oid = oid, .used_ns = mono_ns()};
+	*w = (struct dir_write){.oid = oid, .of_names = of_names, .used_ns = mono_ns()};
 	htable_insert(&all->table, &w->node, hash);
 	list_push_back(&all->by_use, &w->by_use);
 	return w;
@@ -70,23 +77,24 @@ find_locked(dfs_t *dfs, daos_obj_id_t oid)
 static bool
 is_sure(const struct dir_write *w, uint64_t at_ns)
 {
-	return w->granted_ns != 0 && at_ns < w->granted_ns + WRITE_SURE_NS;
+	return w->granted_ns != 0 && at_ns < w->granted_ns + SURE_NS;
 }
 
 /* Nobody ends this delegation, so its grant follows from the directory. */
 static int
-renew(dfs_t *dfs, daos_obj_id_t oid)
+renew(dfs_t *dfs, daos_obj_id_t oid, bool of_names)
 {
 	struct dc_deleg_call call = {.op = DELEG_CHANGE,
 				     .oid = oid,
 				     .user = dfs_user(dfs),
+				     .key = of_names,
 				     .grant = slot_hash(oid, "") << 1};
 	uint64_t sent_ns = mono_ns();
 	int rc = change_send(dfs, &call);
 	struct dir_write *w;
 
 	dfs_lock(DFS_LOCK_MOUNTS);
-	w = rc == 0 ? find_locked(dfs, oid) : NULL;
+	w = rc == 0 ? find_locked(dfs, oid, of_names) : NULL;
 	if (w != NULL)
 		w->granted_ns = max(w->granted_ns, sent_ns);
 	dfs_unlock(DFS_LOCK_MOUNTS);
@@ -95,7 +103,7 @@ renew(dfs_t *dfs, daos_obj_id_t oid)
 
 /* One caller renews early, so that the others need not. */
 int
-dir_write_begin(dfs_t *dfs, daos_obj_id_t dir)
+dir_write_begin(dfs_t *dfs, daos_obj_id_t dir, bool of_names)
 {
 	struct dir_write *w;
 	bool due = false;
@@ -103,20 +111,20 @@ dir_write_begin(dfs_t *dfs, daos_obj_id_t dir)
 	if (!dc_dirs_enabled(dfs->coh) || !dfs_delegates(dfs))
 		return 0;
 	dfs_lock(DFS_LOCK_MOUNTS);
-	w = find_locked(dfs, dir);
+	w = find_locked(dfs, dir, of_names);
 	if (w != NULL) {
 		w->used_ns = mono_ns();
 		list_del(&w->by_use);
 		list_push_back(&dfs->dir_writes->by_use, &w->by_use);
-		due = !is_sure(w, w->used_ns) || w->used_ns > w->asked_ns + WRITE_RENEW_NS;
+		due = !is_sure(w, w->used_ns) || w->used_ns > w->asked_ns + RENEW_NS;
 		w->asked_ns = due ? w->used_ns : w->asked_ns;
 	}
 	dfs_unlock(DFS_LOCK_MOUNTS);
-	return w == NULL ? ENOMEM : due ? renew(dfs, dir) : 0;
+	return w == NULL ? ENOMEM : due ? renew(dfs, dir, of_names) : 0;
 }
 
 static bool
-lapsed_find(struct dir_writes *all, uint64_t began_ns, uint64_t ended_ns, daos_obj_id_t *ret_oid)
+lapsed_find(struct dir_writes *all, uint64_t began_ns, uint64_t ended_ns, struct dir_write *ret_w)
 {
 	bool found = false;
 
@@ -127,7 +135,7 @@ lapsed_find(struct dir_writes *all, uint64_t began_ns, uint64_t ended_ns, daos_o
 		if (w->used_ns < began_ns)
 			break;
 		found = w->granted_ns != 0 && !is_sure(w, ended_ns);
-		*ret_oid = w->oid;
+		*ret_w = *w;
 	}
 	dfs_unlock(DFS_LOCK_MOUNTS);
 	return found;
@@ -137,12 +145,12 @@ int
 dir_writes_end(dfs_t *dfs, uint64_t began_ns)
 {
 	uint64_t ended_ns = mono_ns();
-	daos_obj_id_t oid;
+	struct dir_write w;
 	int rc = 0;
 
 	while (rc == 0 && dfs->dir_writes != NULL &&
-	       lapsed_find(dfs->dir_writes, began_ns, ended_ns, &oid))
-		rc = renew(dfs, oid);
+	       lapsed_find(dfs->dir_writes, began_ns, ended_ns, &w))
+		rc = renew(dfs, w.oid, w.of_names);
 	return rc != 0 ? EIO : 0;
 }
 

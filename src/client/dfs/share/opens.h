@@ -75,16 +75,13 @@ int side_change_begin(dfs_t *dfs, daos_handle_t th, struct name_change *nc,
 		      const struct dfs_entry *e);
 void side_changes_end(dfs_t *dfs, struct name_change *nc);
 
-#define WRITE_RENEW_NS (DELEG_WRITE_MS * 600000ULL)
-#define WRITE_SURE_NS  (DELEG_WRITE_MS * 900000ULL) /* clocks run at different speeds */
-
 /* DELEG_CHANGE. If no member is in service, it waits for the end of their leases. */
 int change_send(dfs_t *dfs, struct dc_deleg_call *call);
 
 /* --- dir_writes.c --- */
 
 /* Before an entry changes in an object of the directory that has several groups. */
-int dir_write_begin(dfs_t *dfs, daos_obj_id_t dir);
+int dir_write_begin(dfs_t *dfs, daos_obj_id_t dir, bool of_names);
 /* After changes that began at began_ns. One that has outlasted its lease is announced again. */
 int dir_writes_end(dfs_t *dfs, uint64_t began_ns);
 void dir_writes_free(dfs_t *dfs);

@@ -8,6 +8,11 @@
 #include "base/hash.h"
 #include "client/dfs/share/opens.h"
 
+enum {
+	RENEW_NS = DELEG_WRITE_MS * 600000ULL,
+	SURE_NS = DELEG_WRITE_MS * 900000ULL, /* clocks run at different speeds */
+};
+
 /* A home that is out of service grants nothing, but what it has granted may still hold. One wait
  * serves all homes that are down in the same pool map. */
 static int
@@ -92,7 +97,7 @@ is_younger(dfs_t *dfs, const struct dfs_inode *inode, uint64_t age_ns)
 bool
 write_is_covered(dfs_t *dfs, const struct dfs_inode *inode)
 {
-	return is_younger(dfs, inode, WRITE_RENEW_NS);
+	return is_younger(dfs, inode, RENEW_NS);
 }
 
 int
@@ -106,7 +111,7 @@ write_begin(dfs_t *dfs, struct dfs_inode *inode)
 int
 write_end(dfs_t *dfs, struct dfs_inode *inode, int rc)
 {
-	int rc2 = is_younger(dfs, inode, WRITE_SURE_NS) || (rc != 0 && !no_room(rc))
+	int rc2 = is_younger(dfs, inode, SURE_NS) || (rc != 0 && !no_room(rc))
 		      ? 0
 		      : write_renew(dfs, inode);
 
@@ -144,7 +149,7 @@ dfs_obj_lend(dfs_obj_t *obj, uint64_t *ret_until_ns)
 	own_change_note(obj->inode);
 	rc = write_begin(obj->dfs, obj->inode);
 	/* The pool may get the feature at any time. */
-	*ret_until_ns = (o->write_ns != 0 ? o->write_ns : mono_ns()) + WRITE_SURE_NS;
+	*ret_until_ns = (o->write_ns != 0 ? o->write_ns : mono_ns()) + SURE_NS;
 	return rc;
 }
 
@@ -193,7 +198,7 @@ side_change_begin(dfs_t *dfs, daos_handle_t th, struct name_change *nc, const st
 void
 side_changes_end(dfs_t *dfs, struct name_change *nc)
 {
-	bool late = nc->announced_ns != 0 && mono_ns() - nc->announced_ns >= WRITE_SURE_NS,
+	bool late = nc->announced_ns != 0 && mono_ns() - nc->announced_ns >= SURE_NS,
 	     opened = false;
 
 	for (uint32_t i = 0; i < nc->side_nr; i++) {

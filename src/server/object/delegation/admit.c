@@ -312,8 +312,8 @@ may_wait(uint32_t opc)
 static bool
 may_change_names(uint32_t opc, const struct obj_head *head)
 {
-	return head->note.user != 0 ||
-	       (opc != OPC_OBJ_UPDATE && opc != OPC_DTX_UPDATE && opc != OPC_OBJ_LOCK);
+	return head->note.user != 0 || (opc != OPC_OBJ_UPDATE && opc != OPC_DTX_UPDATE &&
+					opc != OPC_OBJ_LOCK && opc != OPC_OBJ_DELEG);
 }
 
 int co_fn

@@ -405,16 +405,31 @@ home_recall_tell(struct call *c)
 
 /* --- at the first group of a wide directory --- */
 
-/* The group of each entry recalls the delegation of that part itself. */
+bool
+dir_writes_unknown(struct call *c)
+{
+	return was_incomplete(c->svc, c->cont, c->cont->pool->map_ns,
+			      DELEG_DIR_WRITE_MS + DELEG_LEASE_MS);
+}
+
+/* It counts as a change, after which the target grants nothing for as long as the lease lasts. The
+ * group of each entry recalls the delegation of that part itself. */
 static int co_fn
 dir_change(struct call *c)
 {
 	static const daos_key_t no_name = {.iov_buf = DIR_PROBE_NAME, .iov_len = 1};
 	struct record *r = record_of(c->svc, c->cont, c->m.head.oid, true);
 	const struct file_deleg like = asked_for(c, r, FILE_WRITE);
+	uint64_t now_ns = xs_now_ns(c->svc->xs);
 
-	if (r == NULL || file_deleg_add(&c->svc->delegs, &like, xs_now_ns(c->svc->xs)) == NULL)
+	if (r == NULL || file_deleg_add(&c->svc->delegs, &like, now_ns) == NULL)
 		return -DER_NOMEM;
+	r->asked = true;
+	visit_note(&r->changes, c->m.head.holder, now_ns);
+	if (c->m.key != 0) {
+		r->noted_ns = now_ns;
+		c->m.head.note.user = c->m.user;
+	}
 	obj_changes_only(c->in, &no_name);
 	return obj_delegs_admit(c->svc, c->in, c->cont, &c->m.head, c->m.head.oid, true);
 }
@@ -522,7 +537,7 @@ files_serve(struct call *c)
 		(m->version != 0 ? may_free_several : may_free)(c);
 		return 0;
 	}
-	if (m->op == DELEG_CHANGE && deleg_possible(m->head.oid) && m->key == 0)
+	if (m->op == DELEG_CHANGE && deleg_possible(m->head.oid) && m->key <= 1)
 		return dir_change(c);
 	if (!deleg_is_home(m->head.oid) || m->key >= DELEG_HOME_FILES)
 		return -DER_INVAL;

@@ -49,13 +49,6 @@ others_hold_parts(struct call *c, struct record *r, uint64_t now_ns)
 	return false;
 }
 
-/* May another user be changing the further groups of the directory? */
-static bool
-others_write(struct call *c, struct record *r)
-{
-	return r->file_nr[FILE_WRITE] > 0 && files_unwritten(c, r, 1) == 0;
-}
-
 static bool
 may_add(const struct call *c, const struct deleg *own)
 {
@@ -71,8 +64,7 @@ may_grant(struct call *c, struct record *r, uint64_t unknown, uint64_t now_ns)
 	const struct deleg *own = deleg_find(r, c->session);
 	bool write = (c->m.flags & DELEG_WRITE) != 0;
 
-	if (others_hold(c, r, now_ns) || (write && others_hold_parts(c, r, now_ns)) ||
-	    others_write(c, r))
+	if (others_hold(c, r, now_ns) || (write && others_hold_parts(c, r, now_ns)))
 		return false;
 	if ((c->m.flags & DELEG_NEW) != 0)
 		return true;
@@ -138,7 +130,6 @@ grant_confirm(struct call *c, bool of_all_groups)
 {
 	const struct obj_head *head = &c->m.head;
 	int rc = changes_await(c->svc, c->cont, head, NULL, c->session);
-	struct record *r;
 
 	if (rc == 0 && of_all_groups)
 		rc = dir_group_nr(head->oid) > 1 ? -DER_MISMATCH
@@ -146,10 +137,7 @@ grant_confirm(struct call *c, bool of_all_groups)
 	if (rc != -DER_MISMATCH)
 		return rc == -DER_AGAIN ? -DER_BUSY : rc;
 	c->rep.flags |= DELEG_WIDE;
-	r = record_of(c->svc, c->cont, head->oid, false);
-	return r == NULL || (c->m.flags & DELEG_WRITE) != 0 || files_unwritten(c, r, 1) == 0
-		   ? -DER_BUSY
-		   : 0;
+	return (c->m.flags & DELEG_WRITE) != 0 || dir_writes_unknown(c) ? -DER_BUSY : 0;
 }
 
 static int co_fn
@@ -180,7 +168,7 @@ part_get(struct call *c, struct record *whole, uint64_t unknown, uint64_t now_ns
 	struct record *part;
 
 	if (others_hold(c, whole, now_ns) ||
-	    (of_time && (is_within(now_ns, whole->noted_ns, QUIET_MS) || others_write(c, whole))))
+	    (of_time && is_within(now_ns, whole->noted_ns, QUIET_MS)))
 		return 0;
 	record_update(t, whole); /* so that the part does not push it out */
 	id.lo = c->m.key;

@@ -10,8 +10,9 @@
 #define MS 1000000ull
 
 enum {
-	QUIET_MS = 2000, /* for this long nobody else has changed, or used, what is granted */
-	TIME_MS = 3000,  /* within this, whoever has changed a name stores the directory's time */
+	QUIET_MS = DELEG_DIR_WRITE_MS, /* for this long nobody else has changed, or used, what is
+					  granted */
+	TIME_MS = 3000, /* within this, whoever has changed a name stores the directory's time */
 };
 
 /* A container, since its shards last changed their owners or leaders. */
@@ -199,6 +200,8 @@ void file_delegs_clear(struct obj_delegs *t, const struct domain *d);
 bool opens_unknown(struct obj_svc *svc, const struct cont_shard *cont);
 /* Those of the files at a home that no other user is writing. */
 uint64_t files_unwritten(struct call *c, struct record *r, uint64_t files);
+/* May the table lack write delegations of wide directories? */
+bool dir_writes_unknown(struct call *c);
 /* OPEN, CHANGE, RECALL, CLOSE and FREE. */
 int co_fn files_serve(struct call *c);
 

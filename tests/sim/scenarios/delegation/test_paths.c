@@ -321,7 +321,7 @@ walks_are_cheap(struct site *s)
 	OK(host_run(&s->users->host, walk_often, s->users));
 	s->request_nr = 0;
 	OK(host_run(&s->users->host, walk_often, s->users));
-	SC_CHECK(s->request_nr < 100);
+	SC_CHECK(s->request_nr < 200);
 }
 
 static void
@@ -334,8 +334,7 @@ cheap(uint64_t seed)
 	sim_net_on_message(s->sc.sn, requests_count, s);
 	host_spawn(&other->host, &changing);
 	walks_are_cheap(s);
-	if (s->shape == NARROW)
-		OK(host_run(&s->users->host, time_is_exact, s->users));
+	OK(host_run(&s->users->host, time_is_exact, s->users));
 	s->names = true;
 	walks_are_cheap(s);
 	OK(host_run(&other->host, subdirs_change, other));
@@ -345,7 +344,10 @@ cheap(uint64_t seed)
 	walks_are_cheap(s);
 	s->stop = true;
 	OK(host_await(&other->host, &changing, 10));
-	sim_run_for(s->sc.sim, 6 * SC_SEC);
+	sim_run_for(s->sc.sim, 300 * SC_MS);
+	OK(host_run(&s->users->host, time_is_exact, s->users));
+	OK(host_run(&s->users->host, time_is_exact, s->users));
+	sim_run_for(s->sc.sim, 2 * SC_SEC);
 	walks_are_cheap(s);
 	OK(host_run(&s->users->host, time_is_exact, s->users));
 	sim_net_on_message(s->sc.sn, NULL, NULL);
