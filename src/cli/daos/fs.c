@@ -10,6 +10,7 @@
 #include "cli/daos/quota.h"
 #include "client/dfs/check/check.h"
 #include "client/dfs/dfs_ext.h"
+#include "client/dfs/widen/extension.h"
 
 static int
 fs_path(struct cli *cli, struct fs_target *f)
@@ -130,6 +131,7 @@ run_get_attr(struct cli *cli)
 {
 	struct fs_target f = {0};
 	dfs_obj_info_t info = {0};
+	daos_oclass_id_t extension = OC_UNKNOWN;
 	dfs_obj_t *obj = NULL;
 	char oid[64], name[MAX_OBJ_CLASS_NAME_LEN];
 	FILE *out = cli_out(cli);
@@ -143,6 +145,9 @@ run_get_attr(struct cli *cli)
 	rc = dfs_lookup(f.dfs, f.path, O_PATH | O_NOFOLLOW, &obj, &mode, NULL);
 	if (rc == 0)
 		rc = dfs_obj_get_info(f.dfs, obj, &info);
+	/* The id of a damaged directory is still of use. */
+	if (rc == 0 && S_ISDIR(mode) && (rc = dfs_extension_class(obj, &extension)) == EIO)
+		rc = 0;
 	if (rc != 0) {
 		rc = cli_fail_errno(cli, rc, "failed to get attributes of %s", f.path);
 		goto out;
@@ -161,6 +166,10 @@ run_get_attr(struct cli *cli)
 		json_object_set_new(d, "chunk_size", json_integer(info.doi_chunk_size));
 		fprintf(out, "File Creation Chunk Size = %llu\n",
 			(unsigned long long)info.doi_chunk_size);
+		if (extension != OC_UNKNOWN) {
+			json_object_set_new(d, "extension", class_json(extension, name));
+			fprintf(out, "Extension Object Class = %s\n", name);
+		}
 		json_object_set_new(o, "directory", d);
 	} else {
 		json_object_set_new(json_object_get(o, "object"), "chunk_size",

@@ -321,17 +321,30 @@ file_begin(dfs_obj_t *obj, bool delayed)
 				       : older_register(obj->dfs, obj->inode, false, true, NULL);
 }
 
+/* The first write reports an error of the write delegation. */
+static int
+insert_or_ask(void *arg, uint32_t i)
+{
+	struct creation *c = arg;
+
+	if (i == 0)
+		return insert(c->dir->dfs, c);
+	(void)write_begin(c->dir->dfs, c->opened);
+	return 0;
+}
+
 /* ret_obj may be NULL. */
 static int
 create(dfs_t *dfs, struct creation *c, int flags, dfs_obj_t **ret_obj)
 {
 	dfs_obj_t *obj = NULL;
+	bool large = false;
 	int rc = may_create(dfs, c->dir, c->name, &c->what);
 
 	if (rc == 0)
 		rc = entry_prepare(dfs, c);
 	if (rc == 0 && ret_obj != NULL && (c->e.flags & (E_SMALL | E_DELAYED)) == E_SMALL &&
-	    dfs_delegates(dfs) && series_take(c->dir))
+	    dfs_delegates(dfs) && (large = series_take(c->dir)))
 		c->e.flags &= ~E_SMALL;
 	if (rc == 0 && ret_obj != NULL)
 		rc = obj_of_new(dfs, c, flags, &obj);
@@ -340,7 +353,7 @@ create(dfs_t *dfs, struct creation *c, int flags, dfs_obj_t **ret_obj)
 		rc = file_begin(obj, c->what.delayer != 0);
 	}
 	if (rc == 0)
-		rc = insert(dfs, c);
+		rc = large && !dfs->helps ? together(2, insert_or_ask, c) : insert(dfs, c);
 	creation_fini(c);
 	if (rc != 0 && obj != NULL)
 		dfs_release(obj);

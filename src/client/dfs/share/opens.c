@@ -267,9 +267,10 @@ open_announce(dfs_t *dfs, struct dfs_inode *inode)
 	return op.found ? 0 : rc;
 }
 
-/* Only a file that may have an array is worth a request of its own. */
+/* Only a file that may have an array is worth a request of its own. Nobody waits for that of a
+ * new file in a series, which is small. */
 bool
-open_end(dfs_t *dfs, struct dfs_inode *inode)
+open_end(dfs_t *dfs, struct dfs_inode *inode, bool in_series)
 {
 	struct dfs_open *o = inode->open;
 	struct file_grant at_entry = {0}, at_home = {0};
@@ -287,6 +288,10 @@ open_end(dfs_t *dfs, struct dfs_inode *inode)
 	dfs_unlock(DFS_LOCK_INODES);
 	if (small && at_home.grant == 0) {
 		grant_close_later(dfs, inode->oid, at_entry);
+		return false;
+	}
+	if (in_series && at_home.grant == 0) {
+		grant_close_soon(dfs, inode->oid, at_entry);
 		return false;
 	}
 	wanted = grant_close(dfs, inode->oid, at_entry);

@@ -49,7 +49,7 @@ int open_announce(dfs_t *dfs, struct dfs_inode *inode);
 /* With DFS_LOCK_INODES: does it need one at its home, and lack that? */
 bool open_lacks_home_locked(const struct dfs_inode *inode);
 /* The last user has left. Returns whether somebody has wanted to free the file. */
-bool open_end(dfs_t *dfs, struct dfs_inode *inode);
+bool open_end(dfs_t *dfs, struct dfs_inode *inode, bool in_series);
 
 /* This mount is about to remove or move an inode that its threads may be opening. They wait from
  * now until leaving_end(). */

@@ -85,7 +85,7 @@ user_leave(dfs_t *dfs, struct dfs_inode *inode)
 		dc_obj_use_end(dfs->coh, inode->oid, user, &wanted);
 	if (dfs->delegates) {
 		write_close(dfs, inode, later);
-		if (open_end(dfs, inode) || orphan || wanted)
+		if (open_end(dfs, inode, later) || orphan || wanted)
 			orphan_closed(dfs, inode->oid);
 	} else if ((orphan || wanted) && dfs->amode != O_RDONLY) {
 		orphan_try(dfs, &e);

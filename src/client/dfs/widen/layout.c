@@ -9,6 +9,8 @@
 
 #include <daos/common.h>
 
+#include "client/dfs/widen/extension.h"
+
 int
 dir_object_open(dfs_t *dfs, daos_obj_id_t oid, uint32_t generation, daos_handle_t *ret_oh)
 {
@@ -157,6 +159,18 @@ dir_extension_read(dfs_t *dfs, daos_obj_id_t dir, daos_obj_id_t *ret_extension)
 	    record != NULL ? dir_with_groups(dir, le16toh(record->group_nr)) : (daos_obj_id_t){0};
 	free(record);
 	return daos_der2errno(rc);
+}
+
+int
+dfs_extension_class(dfs_obj_t *dir, daos_oclass_id_t *ret_class)
+{
+	daos_obj_id_t extension;
+	int rc = dir_extension_read(dir->dfs, dir->oid, &extension);
+
+	if (rc == 0)
+		*ret_class =
+		    daos_obj_id_is_nil(extension) ? OC_UNKNOWN : daos_obj_id2class(extension);
+	return rc;
 }
 
 /* It takes the record, also after an error. */

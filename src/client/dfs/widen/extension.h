@@ -1,0 +1,12 @@
+/* What libdfs tells the commands about a widened directory. */
+#ifndef CLIENT_DFS_WIDEN_EXTENSION_H
+#define CLIENT_DFS_WIDEN_EXTENSION_H
+
+#include <daos.h>
+#include <daos_fs.h>
+
+/* The class of a directory's extension, or OC_UNKNOWN if it has none. Returns an errno value. */
+__attribute__((visibility("default"))) int dfs_extension_class(dfs_obj_t *dir,
+							       daos_oclass_id_t *ret_class);
+
+#endif
