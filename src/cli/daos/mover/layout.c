@@ -107,6 +107,17 @@ layout_fit(struct copy *c, const struct copy_dir *dir, const char *name, struct 
 	return l;
 }
 
+static bool
+is_default_for_dirs(const struct fs_node *parent, daos_oclass_id_t oclass)
+{
+	struct dfs_known known;
+	dfs_attr_t defaults;
+
+	dfs_obj_known(parent->obj, &known);
+	dfs_query(parent->fs->dfs, &defaults);
+	return known.e.oclass == 0 && oclass == defaults.da_dir_oclass_id;
+}
+
 int
 layout_create(const struct fs_node *dir, const char *name, mode_t type, struct fs_layout l,
 	      struct fs_node *ret)
@@ -114,6 +125,9 @@ layout_create(const struct fs_node *dir, const char *name, mode_t type, struct f
 	dfs_obj_t *obj;
 	int rc;
 
+	/* A directory whose class is named never widens. */
+	if (S_ISDIR(type) && l.oclass != 0 && is_default_for_dirs(dir, l.oclass))
+		l.oclass = 0;
 	if (l.oclass == 0 && l.chunk_bytes == 0)
 		return dir->fs->ops->create(dir, name, type, ret);
 	rc = dfs_open(dir->fs->dfs, dir->obj, name, type | (S_ISDIR(type) ? 0700 : 0600),

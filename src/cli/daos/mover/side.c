@@ -13,6 +13,7 @@
 #include "base/hash.h"
 #include "cli/daos/mover/s3/s3.h"
 #include "client/dfs/dfs_ext.h"
+#include "client/dfs/widen/extension.h"
 
 #ifndef FUSE_SUPER_MAGIC
 #define FUSE_SUPER_MAGIC 0x65735546
@@ -436,6 +437,8 @@ side_defaults_add(const struct side *s, json_t *settings)
 	dfs_attr_t attr;
 
 	dfs_query(s->fs.dfs, &attr);
+	if (dfs_dir_class_is_usual(s->fs.dfs))
+		attr.da_dir_oclass_id = OC_UNKNOWN; /* naming it would keep directories narrow */
 	json_object_set_new(settings, "defaults",
 			    json_pack("[III]", (json_int_t)attr.da_dir_oclass_id,
 				      (json_int_t)attr.da_file_oclass_id,

@@ -9,4 +9,7 @@
 __attribute__((visibility("default"))) int dfs_extension_class(dfs_obj_t *dir,
 							       daos_oclass_id_t *ret_class);
 
+/* Whether nobody has named the container's class for directories, so that they may widen. */
+__attribute__((visibility("default"))) bool dfs_dir_class_is_usual(dfs_t *dfs);
+
 #endif

@@ -5,6 +5,7 @@
 
 #include "client/dfs/mount/mount.h"
 #include "client/dfs/share/opens.h"
+#include "client/dfs/widen/extension.h"
 #include "client/dfs/widen/layout.h"
 
 enum { PROBE_EVERY = 128 }; /* delayed names */
@@ -46,20 +47,27 @@ is_dir_class(daos_oclass_id_t cid)
 }
 
 /* Earlier releases did not record that a user has named a class, so the class is compared too. */
+bool
+dfs_dir_class_is_usual(dfs_t *dfs)
+{
+	daos_oclass_id_t usual;
+	struct sb sb;
+
+	if (is_dir_class(dfs->attr.da_oclass_id) || strcasestr(dfs->attr.da_hints, "dir") != NULL)
+		return false;
+	return class_resolve(dfs->coh, true, OC_UNKNOWN, "", &usual) == 0 &&
+	       usual == dfs->attr.da_dir_oclass_id && dfs_sb_read(dfs->super_oh, &sb) == 0 &&
+	       !sb.dir_class_named;
+}
+
 static bool
 has_default_class(struct dfs_inode *dir)
 {
 	const struct dfs_entry e = inode_entry(dir);
-	dfs_t *dfs = dir->dfs;
-	daos_oclass_id_t usual;
-	struct sb sb;
 
-	if ((e.flags & (E_STAMPED | E_NAMED_CLASS)) != E_STAMPED || is_dir_class(e.oclass) ||
-	    is_dir_class(dfs->attr.da_oclass_id) || strcasestr(dfs->attr.da_hints, "dir") != NULL)
-		return false;
-	return class_resolve(dfs->coh, true, OC_UNKNOWN, "", &usual) == 0 &&
-	       usual == daos_obj_id2class(dir->oid) && dfs_sb_read(dfs->super_oh, &sb) == 0 &&
-	       !sb.dir_class_named;
+	return (e.flags & (E_STAMPED | E_NAMED_CLASS)) == E_STAMPED && !is_dir_class(e.oclass) &&
+	       daos_obj_id2class(dir->oid) == dir->dfs->attr.da_dir_oclass_id &&
+	       dfs_dir_class_is_usual(dir->dfs);
 }
 
 struct job {
