@@ -436,7 +436,7 @@ op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
 	if (bypass_create(req, dir, name, fi))
 		return;
 	do {
-		what.delayer = bypass_opener(req) == NULL ? delay_wanted(dir, name, fi->flags) : 0;
+		what.delayer = delay_wanted(dir, name, fi->flags);
 		rc = make(req, dir, name, &what, &n, &obj);
 		if (rc != EEXIST || (fi->flags & O_EXCL) != 0)
 			break;
@@ -537,9 +537,9 @@ op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t newpar
 
 	request_insist(); /* who gives up does not learn which name it has */
 	if (keeps)
-		keep_move_begin(from, to, newname);
+		keep_move_begin(from, name, to, newname);
 	if (keeps && flags == RENAME_EXCHANGE)
-		keep_move_begin(to, from, name);
+		keep_move_begin(to, newname, from, name);
 	if (rc == 0)
 		rc = dfs_rename(from->vol->dfs, from->obj, name, to->obj, newname, flags, e);
 	keep_move_end(from);

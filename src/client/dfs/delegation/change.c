@@ -84,6 +84,7 @@ direct_begin(struct delegs *r, struct change *ch)
 			item->torn = true;
 		c->punch_nr += item == NULL;
 		c->busy_nr++;
+		parts_clear(r, ch);
 		c->change_nr = ++r->counter;
 		seq = r->seq;
 	}
@@ -102,6 +103,17 @@ is_refusal(int rc)
 
 /* A request that was given up may still be executed, and would recall nothing. */
 static void
+doubt(struct delegs *r, struct cached *c)
+{
+	if (c == NULL)
+		return;
+	cached_clear(r, c);
+	c->version = 0;
+	c->retry_ns[0] = c->retry_ns[1] = mono_ns() + DOUBT_MS * MS_NS;
+	deleg_leave(r, c, false);
+}
+
+static void
 direct_apply(struct delegs *r, const struct change *ch, int rc)
 {
 	struct cached *c = cached_find(r, ch->oid, false);
@@ -114,14 +126,15 @@ direct_apply(struct delegs *r, const struct change *ch, int rc)
 	if (c == NULL)
 		return;
 	if (rc == 0 && item != NULL && !item->torn) {
-		item_set(r, item, ch->kind == CHANGE_PUT ? &ch->e : NULL, ch->body);
+		item_change(r, item, ch);
 	} else if (rc == 0 && item != NULL) {
 		item_forget(r, item);
 	} else if (deleg_possible(c->oid)) {
-		cached_clear(r, c);
-		c->version = 0;
-		c->retry_ns[0] = c->retry_ns[1] = mono_ns() + DOUBT_MS * MS_NS;
-		deleg_leave(r, c, false);
+		doubt(r, c);
+		doubt(r, cached_find(r, deleg_part_id(c->oid, "", 0), rc != 0));
+		doubt(r, cached_find(r, deleg_part_id(c->oid, ".", 1), rc != 0));
+		doubt(r,
+		      cached_find(r, deleg_part_id(c->oid, ch->name, strlen(ch->name)), rc != 0));
 	}
 }
 
@@ -131,6 +144,7 @@ direct_unmark(struct delegs *r, const struct change *ch)
 	struct cached *c = cached_find(r, ch->oid, false);
 	struct item *item = ch->kind != CHANGE_PUNCH ? item_find(r, c, ch->name, false) : NULL;
 
+	parts_clear(r, ch);
 	c->busy_nr--;
 	c->punch_nr -= item == NULL;
 	c->change_nr = ++r->counter;
@@ -179,7 +193,7 @@ request_send(const struct request *q)
 static bool
 request_is_plain(const struct request *q)
 {
-	if (q->more != NULL && q->more->value_nr > 0)
+	if (q->more != NULL && !values_are_acls(q->more->values, q->more->value_nr))
 		return false;
 	return q->e == NULL || q->more == NULL || !q->more->born || !S_ISDIR(q->e->mode) ||
 	       dc_right_possible(q->s.dfs->coh, q->e->oid, true);
@@ -297,6 +311,7 @@ request_run(const struct request *q)
 	if (ch == NULL)
 		return ENOMEM;
 	ch->inserts = q->e != NULL && q->old == NULL;
+	ch->of_file = t == NULL && (q->e != NULL ? !S_ISDIR(q->e->mode) : q->old == NULL);
 	if (t != NULL) {
 		rc = txn_add(r, t, q->s, ch);
 		return rc != 0 || t->delayed ? rc : request_send(q);

@@ -41,6 +41,14 @@ void delegs_tx_end(dfs_t *dfs, struct txn *txn, int rc);
  * of the servers, so the caller does that. */
 int delegs_tx_punch(dfs_t *dfs, daos_handle_t th, daos_obj_id_t oid);
 
+/* --- extended attributes --- */
+
+/* entry_value_read() and entry_each_xattr(), through the cache. */
+int xattr_read(struct slot s, daos_handle_t th, struct value *v);
+int xattrs_each(struct slot s, daos_handle_t th, int (*fn)(const char *akey, void *arg), void *arg);
+/* Can a change with these values be delayed? */
+bool values_are_acls(const struct value *values, uint32_t nr);
+
 /* --- files --- */
 
 enum cover_kind {
@@ -72,9 +80,11 @@ uint64_t delegs_listing_begin(struct dfs_inode *dir);
 void delegs_listing_end(struct dfs_inode *dir, uint64_t begun, const struct dirent *dirs,
 			const struct dfs_entry *entries, uint32_t nr);
 /* False if the cache does not know. A directory with more than `most` names has -1. */
-bool delegs_subdirs(struct dfs_inode *dir, uint32_t most, int *ret_nr);
-/* DELEGS_MISS: no delegation covers the time. */
-int delegs_stamp(struct dfs_inode *dir, uint64_t *ret_ns);
+bool delegs_subdirs(struct dfs_inode *dir, uint32_t most, int *ret_nr, uint64_t *ret_begun);
+/* The servers have counted them since then. */
+void delegs_subdirs_note(struct dfs_inode *dir, uint64_t begun, int nr);
+/* Set m->changed, or unless it has to be exact m->ahead_ns. DELEGS_MISS. */
+int delegs_stamp(struct dfs_inode *dir, bool exact, struct measure *m);
 /* This mount has changed the directory at ns; or with asked_ns, has read that from the servers. */
 void delegs_stamp_note(struct dfs_inode *dir, uint64_t ns, uint64_t asked_ns);
 /* Store that time with the delayed changes. False: the caller has to. */

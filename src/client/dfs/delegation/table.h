@@ -27,6 +27,8 @@ struct blob {
 	uint8_t bytes[];
 };
 
+enum { ACL_NR = 2 }; /* the access ACL and the default one */
+
 enum item_state { ITEM_UNKNOWN, ITEM_ABSENT, ITEM_PRESENT, ITEM_STATE_NR };
 
 /* What a slot holds, with this mount's delayed changes. */
@@ -36,18 +38,28 @@ struct item {
 	struct cached *of;
 	uint8_t state;
 	bool torn;             /* changes of the servers have overlapped, in an unknown order */
+	uint8_t absent;        /* extended attributes, as in xattrs.c */
 	uint32_t busy_nr;      /* such changes under way */
 	uint32_t unwatched_in; /* the tenure in which no other mount watches it */
 	uint64_t seq;          /* of its last delayed change */
 	struct dfs_entry e;
-	struct blob *body; /* NULL: it is empty, or has not been read */
+	struct blob *body;         /* NULL: it is empty, or has not been read */
+	struct blob *acls[ACL_NR]; /* likewise */
 	char name[];
 };
 
 enum tenure { DELEG_NONE, DELEG_HELD, DELEG_LEAVING };
 
-/* An object that has items, or a home. Only a directory, the superblock and a home can have a
- * delegation. */
+/* The requests for the time of a directory that no delegation covers (time.c). */
+struct looks {
+	uint64_t wanted_ns, looked_ns;
+	uint64_t found_ns, news_ns; /* the newest time, and when a look first found it */
+	uint32_t serial;            /* of the inode */
+	uint16_t request_nr, news_nr;
+};
+
+/* An object that has items, a part of a directory, or a home. Of the objects, only a directory and
+ * the superblock can have a delegation. */
 struct cached {
 	struct hnode node;
 	struct list by_use;
@@ -73,7 +85,10 @@ struct cached {
 	uint32_t miss_nr, body_credit;
 	uint32_t body_miss_nr;   /* reads of small files that have waited for the servers */
 	uint64_t files, refused; /* a home: those that it covers, and that were refused lately */
-	bool opened;             /* DELEG_OPENED */
+	bool opened, wide;       /* DELEG_OPENED, DELEG_WIDE */
+	uint32_t group_nr;       /* a part: of the object that has granted it */
+	uint32_t subdir_nr;      /* the part ".", if it is complete */
+	struct looks looks;
 
 	uint8_t state; /* enum tenure */
 	bool getting, recalled;
@@ -122,6 +137,7 @@ struct change {
 	const struct obj_caller *caller; /* may be NULL */
 	uint8_t kind;
 	bool born;    /* a new file or directory */
+	bool of_file; /* the slot has no directory, before or afterwards */
 	bool inserts; /* the slot was empty */
 	bool marks;   /* a change of the servers: it has made its item busy */
 	daos_obj_id_t oid;
@@ -129,6 +145,8 @@ struct change {
 	    *inode;         /* counted: the slot's directory or NULL; the file of CHANGE_DATA */
 	struct dfs_entry e; /* CHANGE_STAMP: only mtime */
 	struct blob *body;  /* NULL: the stored one stays. CHANGE_DATA: the data of the ranges. */
+	struct blob *acls[ACL_NR]; /* likewise; an empty one is removed */
+	bool hides_xattrs;         /* it writes values that the cache does not follow */
 	daos_range_t *ranges;
 	uint32_t range_nr;
 	uint32_t cut_len;  /* of a body that the entry no longer has */
@@ -139,6 +157,7 @@ struct change {
 	struct hnode node;
 	bool superseded, removes, was_empty;
 	const struct blob *last_body;
+	struct blob *last_acls[ACL_NR];
 
 	char name[];
 };
@@ -247,10 +266,16 @@ bool slot_is_coverable(daos_obj_id_t oid, const char *name);
 /* bytes NULL: the caller fills it. */
 struct blob *blob_new(const void *bytes, uint32_t len);
 void blob_put(struct blob *b);
+/* Replace a blob of an item. Both may be NULL. */
+void blob_assign(struct delegs *r, struct blob **place, struct blob *b);
 
 /* It is valid until the lock is released, unless it is pinned, busy, delayed or has a delegation.
  */
 struct cached *cached_find(struct delegs *r, daos_obj_id_t oid, bool create);
+/* The name is as for deleg_part_id(). */
+struct cached *part_find(struct delegs *r, daos_obj_id_t dir, const char *name);
+/* This mount changes the entry, which does not recall its own delegations of parts. */
+void parts_clear(struct delegs *r, const struct change *ch);
 void cached_use(struct delegs *r, struct cached *c);
 /* Drop the items that are neither busy nor delayed. */
 void cached_clear(struct delegs *r, struct cached *c);
@@ -269,7 +294,7 @@ void table_free(struct delegs *r);
 
 /* --- hold.c --- */
 
-enum want { WANT_KNOWN, WANT_NAME, WANT_TIME, WANT_ALL, WANT_WRITE, WANT_FILE };
+enum want { WANT_KNOWN, WANT_NAME, WANT_TIME, WANT_ALL, WANT_WRITE, WANT_FILE, WANT_PART };
 
 /* For dc_deleg.user. */
 uint64_t delegs_user(const struct delegs *r);
@@ -332,6 +357,8 @@ int jobs_pause(uint64_t *ns);
 struct probe {
 	uint64_t seq;       /* wait for this change before asking the servers */
 	uint64_t change_nr; /* not 0: a delegation covers the answer */
+	daos_obj_id_t of;   /* the cached object that has the item */
+	bool opens;         /* that delegation includes the open one */
 	bool wants_body;
 };
 
@@ -342,6 +369,23 @@ int item_read(struct delegs *r, struct slot s, struct entry_more *more, struct d
 int slot_read(struct delegs *r, struct slot s, struct entry_more *more, struct dfs_entry *ret_e);
 /* Read one more page of the slot's directory. False: that has not happened. */
 bool page_load(struct delegs *r, struct slot s);
+
+/* --- time.c; with the lock --- */
+
+/* The directory or its part, if the mount holds either. */
+struct cached *time_find(struct delegs *r, daos_obj_id_t dir);
+
+/* --- xattrs.c; those on items with the lock --- */
+
+void xattrs_reset(struct delegs *r, struct item *item, bool has_none);
+/* False: the cache does not know the value. */
+bool xattrs_give(const struct item *item, struct entry_more *more);
+void xattrs_fill(struct delegs *r, struct item *item, const struct value *v);
+/* False: no memory. */
+bool change_add_xattrs(struct change *c, const struct entry_more *more);
+/* Apply CHANGE_PUT or CHANGE_REMOVE. */
+void item_change(struct delegs *r, struct item *item, const struct change *ch);
+void acls_to_values(struct blob *const acls[ACL_NR], struct entry_more *more);
 
 /* --- log.c --- */
 

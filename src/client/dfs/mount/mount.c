@@ -15,6 +15,7 @@
 #include "client/dfs/attr/idmap.h"
 #include "client/dfs/mount/mount.h"
 #include "client/dfs/mount/snapshots.h"
+#include "client/dfs/share/opens.h"
 
 enum { ROOTS_TURNS = 200, ROOTS_TURN_US = 10000 };
 
@@ -164,6 +165,7 @@ dfs_free(dfs_t *dfs)
 	atimes_end(dfs);
 	orphans_end(dfs);
 	layouts_forget(dfs);
+	dir_writes_free(dfs);
 	if (dfs->root != NULL)
 		dfs_release(dfs->root);
 	if (daos_handle_is_valid(dfs->super_oh))

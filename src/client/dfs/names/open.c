@@ -44,7 +44,7 @@ acl_inherit(dfs_t *dfs, struct creation *c)
 	if (rc != 0)
 		return rc;
 	v->akey = XATTR_PREFIX ACL_DEFAULT;
-	rc = entry_value_read(p.slot, DAOS_TX_NONE, v);
+	rc = xattr_read(p.slot, DAOS_TX_NONE, v);
 	place_put(dfs, &p);
 	if (rc != 0 || v->len == 0 || !acl_valid((uint8_t *)v->buf + 1, v->len - 1))
 		return rc;
@@ -223,7 +223,7 @@ insert_one(dfs_t *dfs, struct creation *c)
 
 	if (c->opened != NULL && dfs_delegates(dfs))
 		opening_begin(dfs, &op, &s, c->e.oid);
-	slot_note(&s, &op.note, 0, c->change.time_ns);
+	slot_note(&s, &op.note, S_ISDIR(c->e.mode) ? 0 : NOTE_OF_FILES, c->change.time_ns);
 	rc = entry_insert(s, DAOS_TX_NONE, &c->e, &c->more);
 	op.found = rc == 0;
 	if ((op.note.m.flags & NOTE_OPENS) != 0)
