@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests widened_under_commands
-full_tests widened_under_quota widened_in_full_pool
+full_tests widened_after_restore widened_under_quota widened_in_full_pool
 
 setup() {
 	qs --ranks 3 --size 1GiB --no-copy
@@ -60,6 +60,19 @@ widened_under_commands() {
 	daos filesystem check tank c | grep "leaked OIDs in namespace = 0"
 	mount_at m c
 	has m/lost+found/found/* 21 40
+	unmount "$work/m"
+}
+
+widened_after_restore() {
+	daos container create --type=POSIX tank original
+	mount_at m original
+	mkdir m/d
+	daos filesystem backup m "$work/backup"
+	unmount "$work/m"
+	daos filesystem copy --src "$work/backup" --dst daos://tank/restored
+	start-dfuse.sh -m "$work/m" --pool tank --cont restored
+	seq -f m/d/%g 6000 | xargs touch
+	eventually is_widened m/d
 	unmount "$work/m"
 }
 

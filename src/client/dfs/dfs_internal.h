@@ -49,6 +49,7 @@ int tx_run(dfs_t *dfs, tx_fn_t fn, void *arg);
 struct name_change {
 	uint64_t time_ns; /* from dir_time_next() */
 	uint32_t dir_tag; /* file_tag() of the only directory that gets the time; 0: all do */
+	bool is_dated;    /* dfuse knows the time, so it stays unless the change is put off */
 	bool may_delay;   /* its function only uses entries */
 	bool keeps;       /* others may have its files open, so they get E_OPENED */
 	bool removes;     /* NOTE_REMOVES */
@@ -70,7 +71,7 @@ int tx_run_names(dfs_t *dfs, tx_fn_t fn, void *arg, struct name_change *nc);
 int name_read(struct name_change *nc, struct slot s, daos_handle_t th, struct entry_more *more,
 	      struct dfs_entry *ret_e);
 /* For a change that is one request: make the slot carry the note. flags: enum deleg_note_flags. */
-void slot_note(struct slot *s, struct dc_note *note, uint8_t flags, uint64_t time_ns);
+void slot_note(struct slot *s, struct dc_note *note, uint8_t flags, struct name_change *nc);
 
 /* --- class.c --- */
 

@@ -77,6 +77,9 @@ struct dc_note {
 	/* The requests that carry it are about this dkey; with NULL, they are commits. */
 	const char *name;
 	daos_obj_id_t oid;
+	/* If not NULL: a request that has had to wait gets a new m.time_ns, and it is put here. */
+	uint64_t *ret_time_ns;
+	bool has_waited;
 	bool sent;
 	struct dc_deleg_target target; /* of the last of them */
 	struct dc_note *next;

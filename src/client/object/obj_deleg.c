@@ -652,16 +652,48 @@ note_fits(const struct dc_note *note, const struct obj_rpc *r)
 	       memcmp(r->dkey->iov_buf, note->name, r->dkey->iov_len) == 0;
 }
 
-void
-obj_note_fill(const struct obj_rpc *r, uint32_t rank, uint32_t index, struct deleg_note *ret_note)
+static struct dc_note *
+note_of(const struct obj_rpc *r)
 {
 	const struct op *outermost = co_local();
 	struct dc_note *note = outermost != NULL ? outermost->notes : NULL;
 
 	while (note != NULL && !note_fits(note, r))
 		note = note->next;
+	return note;
+}
+
+void
+obj_note_put_off(const struct obj_rpc *r)
+{
+	struct dc_note *note = note_of(r);
+
+	if (note != NULL)
+		note->has_waited = true;
+}
+
+/* Another change may have given the directory a later time. A request whose outcome is unknown
+ * keeps its time, which some member may have stored. */
+static void
+note_time_renew(struct dc_note *note, struct client *client)
+{
+	if (note->ret_time_ns != NULL && note->m.time_ns != 0 && note->has_waited) {
+		const uint64_t now_ns = client_time_ns(client);
+
+		if (now_ns > note->m.time_ns)
+			*note->ret_time_ns = note->m.time_ns = now_ns;
+	}
+	note->has_waited = false;
+}
+
+void
+obj_note_fill(const struct obj_rpc *r, uint32_t rank, uint32_t index, struct deleg_note *ret_note)
+{
+	struct dc_note *note = note_of(r);
+
 	if (note == NULL)
 		return;
+	note_time_renew(note, r->op->ctx->client);
 	*ret_note = note->m;
 	if ((note->m.flags & NOTE_OPENS) != 0)
 		ret_note->client = cont_token(r->obj->cont);

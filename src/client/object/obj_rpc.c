@@ -319,6 +319,8 @@ attempt_send(struct attempt *at, struct rpc_peer *peer, void **buf, enum verdict
 	if (rc == -DER_IO && !r->change && r->from != OBJ_FROM_ONE && r->obj->shape.group_size > 1)
 		*ret_verdict = V_DAMAGE;
 	r->met_damage |= rc == -DER_FETCH_AGAIN;
+	if (rc == -DER_AGAIN)
+		obj_note_put_off(r);
 	/* A server that cannot compute what a member has: wait for the member. */
 	if (rc == -DER_NOSYS && r->lost != 0)
 		*ret_verdict = V_REFRESH;

@@ -223,7 +223,7 @@ insert_one(dfs_t *dfs, struct creation *c)
 
 	if (c->opened != NULL && dfs_delegates(dfs))
 		opening_begin(dfs, &op, &s, c->e.oid);
-	slot_note(&s, &op.note, S_ISDIR(c->e.mode) ? 0 : NOTE_OF_FILES, c->change.time_ns);
+	slot_note(&s, &op.note, S_ISDIR(c->e.mode) ? 0 : NOTE_OF_FILES, &c->change);
 	rc = entry_insert(s, DAOS_TX_NONE, &c->e, &c->more);
 	op.found = rc == 0;
 	if ((op.note.m.flags & NOTE_OPENS) != 0)
@@ -502,10 +502,11 @@ dfs_create_prepare(dfs_t *dfs, dfs_obj_t *parent, const char *name, const struct
 int
 dfs_create_commit(dfs_t *dfs, dfs_obj_t *parent, const char *name, const struct dfs_entry *e)
 {
-	return insert(dfs, &(struct creation){.dir = dir_or_root(dfs, parent)->inode,
-					      .name = name,
-					      .e = *e,
-					      .change.time_ns = ns_of_time(e->ctime)});
+	return insert(
+	    dfs, &(struct creation){.dir = dir_or_root(dfs, parent)->inode,
+				    .name = name,
+				    .e = *e,
+				    .change = {.time_ns = ns_of_time(e->ctime), .is_dated = true}});
 }
 
 int

@@ -335,7 +335,7 @@ remove_unopened(struct removal *r, const struct dfs_entry *old)
 	struct slot s = slot_in(r->dir, r->name);
 	struct dc_note note;
 
-	slot_note(&s, &note, NOTE_UNOPENED | NOTE_OF_FILES, r->change.time_ns);
+	slot_note(&s, &note, NOTE_UNOPENED | NOTE_OF_FILES, &r->change);
 	return entry_remove(s, DAOS_TX_NONE, old);
 }
 

@@ -22,8 +22,16 @@ refused(int rc)
 	       rc == EINVAL;
 }
 
+static void
+note_time_set(struct dc_note *note, struct name_change *nc)
+{
+	note->m.time_ns = nc->time_ns;
+	note->ret_time_ns = &nc->time_ns;
+	note->has_waited = !nc->is_dated; /* for its reads, or for a delegation */
+}
+
 void
-slot_note(struct slot *s, struct dc_note *note, uint8_t flags, uint64_t time_ns)
+slot_note(struct slot *s, struct dc_note *note, uint8_t flags, struct name_change *nc)
 {
 	if (!dfs_delegates(s->dfs))
 		return;
@@ -32,7 +40,7 @@ slot_note(struct slot *s, struct dc_note *note, uint8_t flags, uint64_t time_ns)
 		s->note = note;
 	}
 	s->note->m.flags |= dc_dirs_enabled(s->dfs->coh) ? flags : flags & ~NOTE_OF_FILES;
-	s->note->m.time_ns = time_ns;
+	note_time_set(s->note, nc);
 }
 
 static int
@@ -42,7 +50,7 @@ commit_now(void *th)
 }
 
 static int
-commit(dfs_t *dfs, daos_handle_t th, const struct name_change *nc)
+commit(dfs_t *dfs, daos_handle_t th, struct name_change *nc)
 {
 	struct dc_note note = {0};
 
@@ -52,8 +60,8 @@ commit(dfs_t *dfs, daos_handle_t th, const struct name_change *nc)
 				     .flags = (nc->checks ? NOTE_UNOPENED : 0) |
 					      (nc->removes ? NOTE_REMOVES : 0) |
 					      (nc->renames ? NOTE_RENAMES : 0),
-				     .tag = nc->dir_tag,
-				     .time_ns = nc->time_ns};
+				     .tag = nc->dir_tag};
+	note_time_set(&note, nc);
 	if (nc->of_files && !nc->of_dirs && dc_dirs_enabled(dfs->coh))
 		note.m.flags |= NOTE_OF_FILES;
 	return dc_noted(&note, commit_now, &th);
@@ -61,7 +69,7 @@ commit(dfs_t *dfs, daos_handle_t th, const struct name_change *nc)
 
 /* *ret_refused: by fn, not by the commit. */
 static int
-run_once(dfs_t *dfs, tx_fn_t fn, void *arg, const struct name_change *nc, bool *ret_refused)
+run_once(dfs_t *dfs, tx_fn_t fn, void *arg, struct name_change *nc, bool *ret_refused)
 {
 	uint64_t began_ns = mono_ns();
 	daos_handle_t th;

@@ -325,7 +325,7 @@ put(dfs_t *dfs, struct putting *p)
 	int rc = EEXIST;
 
 	p->change.time_ns = dir_time_next(dfs, p->dir);
-	slot_note(&s, &note, NOTE_OF_FILES, p->change.time_ns);
+	slot_note(&s, &note, NOTE_OF_FILES, &p->change);
 	p->e.flags |= E_XATTRS;
 	p->e.atime = p->e.mtime = p->e.ctime = f->time;
 	/* Servers refuse the insert if the directory was removed within the last minute. */

@@ -328,6 +328,7 @@ obj_delegs_admit(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont
 				 .change = change,
 				 .of_names = may_change_names(in->opc, head)};
 	uint64_t until_ns = xs_now_ns(svc->xs) + PATIENCE_MS * MS;
+	bool waited = false;
 	struct record *r;
 	int rc;
 
@@ -338,12 +339,17 @@ obj_delegs_admit(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont
 		if (!may_wait(in->opc) || xs_now_ns(svc->xs) >= until_ns)
 			return -DER_AGAIN;
 		co_waitq_wait(&svc->delegs.released, xs_now_ns(svc->xs) + LOOK_MS * MS);
+		waited = true;
 	}
 	if (rc == 0 && in->map_ver < cont->pool->map_ver && may_wait(in->opc))
 		rc = -DER_STALE;
 	if (rc != 0 || !change)
 		return rc;
 	r = record_of(svc, cont, oid, false);
+	/* Another change has overtaken it, so it must come back with a later time. */
+	if (waited && head->note.time_ns != 0 &&
+	    head->note.time_ns < record_time(r, xs_now_ns(svc->xs)))
+		return -DER_AGAIN;
 	if (r != NULL)
 		record_changed(&svc->delegs, r, head->holder);
 	pass_begin(svc, in, head, oid);

@@ -571,6 +571,50 @@ time_is_stored(uint64_t seed)
 	site_close(s);
 }
 
+static int
+move_in(void *arg)
+{
+	dfs_obj_t *dir = arg;
+
+	return dfs_move(dir->dfs, NULL, "late", dir, "late", NULL);
+}
+
+static int
+late_stat(void *dfs)
+{
+	struct stat st;
+
+	return dfs_stat(dfs, NULL, "late", &st);
+}
+
+/* A rename into the directory waits for a paused node, and a create overtakes it. */
+static void
+time_of_overtaken(uint64_t seed)
+{
+	struct site *s = site_open(seed, FEW);
+	struct call moving = {.fn = move_in, .arg = s->dirs[0]};
+	struct stat before, after;
+
+	files_create(s, 0, 0, seed % 4 < 2 ? NAME_NR : 1);
+	OK(dfs_move(use(s, 0), s->dirs[0], "0", NULL, "late", NULL));
+	host_delegate(&s->hosts[2], HOST_CACHES);
+	sim_run_for(s->sc.sim, SETTLED_S * SC_SEC);
+	for (uint32_t i = 0; i < 8; i++)
+		OK(host_run(&s->hosts[2], late_stat, s->hosts[2].dfs));
+	host_absent(&s->hosts[2], PAUSED, true);
+	host_spawn(&s->hosts[0], &moving);
+	sim_run_for(s->sc.sim, 100 * SC_MS);
+	files_create(s, 1, 100, 101);
+	OK(dfs_stat(use(s, 1), NULL, "d", &before));
+	listing_read(s->dirs[1], 64, (bool[NAMES_MAX]){0});
+	SC_CHECK(!moving.done);
+	host_absent(&s->hosts[2], PAUSED, false);
+	OK(host_await(&s->hosts[0], &moving, 60));
+	OK(dfs_stat(use(s, 1), NULL, "d", &after));
+	SC_CHECK(time_after(after.st_mtim, before.st_mtim));
+	site_close(s);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -581,7 +625,8 @@ main(int argc, char **argv)
 						 {"race", race},
 						 {"renamed_while_changed", renamed_while_changed},
 						 {"time_is_stored", time_is_stored},
-						 {"budget", budget},
+						 {"time_of_overtaken", time_of_overtaken},
+{"budget", budget},
 						 {"grows", grows},
 						 {NULL, NULL}};
 
