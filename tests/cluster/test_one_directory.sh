@@ -3,6 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests acls_are_cached_and_delayed library_inherits_acls library_uses_the_cache lookups_run_in_parallel
+default_tests moved_directory_moves_on
 full_tests killed_writer_keeps_its_lock
 
 pil4dfs=$prefix/lib64/libpil4dfs.so
@@ -59,6 +60,16 @@ library_uses_the_cache() {
 	printf changed 1<>data
 	printf changed 1<>on/gathered
 	"${copy[@]}" if="$mnt/gathered" bs=2M | cmp data -
+}
+
+moved_directory_moves_on() { # this kernel still knows it by its first name
+	local place
+	for place in finished waiting; do
+		mkdir -p "$mnt"/{waiting/job,running,finished}
+		mv on/waiting/job on/running/
+		python3 -c 'import os, sys; os.rename(*sys.argv[1:])' "$mnt/running/job" "$mnt/$place/job"
+		rmdir "on/$place/job"
+	done
 }
 
 lookups_run_in_parallel() { # the kernel keeps the directory's attributes, and the mount knows only some of its names

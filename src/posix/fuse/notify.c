@@ -12,7 +12,7 @@
 
 #include "posix/fuse/dfuse.h"
 
-enum { CROWDED_WAIT_MS = 100 };
+enum { LOCKED_WAIT_MS = 100 }; /* for a notification that may be waiting for its own request */
 
 struct notice_wait {
 	void *worker;
@@ -289,7 +289,7 @@ range_send(struct node *n, struct flush like)
 	*flush = like;
 	flush->id = node_id(n);
 	if (async && d->range_waiter_nr++ >= DFUSE_BACKGROUND_NR / 2)
-		until_ns = dfuse_now_ns() + CROWDED_WAIT_MS * MS_NS;
+		until_ns = dfuse_now_ns() + LOCKED_WAIT_MS * MS_NS;
 	n->opened->drop_nr++;
 	sent = enqueue_until(&d->range_notifier, &flush->notice, until_ns, NULL);
 	n->opened->overtaken = true;
@@ -333,4 +333,39 @@ notify_name(struct node *n)
 	}
 	drop->notice.send = drop_send;
 	notify(n->vol->d, &drop->notice);
+}
+
+/*
+ * The kernel has one name for a directory. It cannot move that during a rename, and gives ESTALE.
+ * The rename may hold the lock of the former parent; the name then goes before its second attempt.
+ */
+void
+notify_moved(struct node *n, const struct node *dir)
+{
+	struct dfuse *d = n->vol->d;
+	struct node *former, *named;
+	struct drop *drop = NULL;
+	daos_obj_id_t parent = {0};
+
+	dfuse_lock(d);
+	if (n->vol == dir->vol && n->dir_name != NULL &&
+	    !same_oid(n->dir_name->parent, dir->obj->oid) &&
+	    (drop = malloc(sizeof(*drop))) != NULL) {
+		*drop = (struct drop){.notice.send = drop_send};
+		parent = n->dir_name->parent;
+		snprintf(drop->name, sizeof(drop->name), "%s", n->dir_name->text);
+	}
+	dfuse_unlock(d);
+	former = drop != NULL ? node_by_oid(n->vol, parent) : NULL;
+	named = former != NULL ? node_by_name(former, drop->name) : NULL;
+	if (named != NULL && named == n) {
+		drop->id = node_id(former);
+		notify_until(d, &drop->notice, dfuse_now_ns() + LOCKED_WAIT_MS * MS_NS);
+	} else {
+		free(drop);
+	}
+	if (named != NULL)
+		node_forget(named, 1);
+	if (former != NULL)
+		node_forget(former, 1);
 }

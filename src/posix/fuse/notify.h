@@ -54,5 +54,7 @@ int notify_size(struct node *n, uint64_t size);
 void notify_entry(struct node *dir, const char *name);
 /* Make the kernel forget the name of the directory n. */
 void notify_name(struct node *n);
+/* In a job: before a lookup shows the directory n in dir, drop the name that it has in another. */
+void notify_moved(struct node *n, const struct node *dir);
 
 #endif

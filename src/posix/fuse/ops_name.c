@@ -98,6 +98,8 @@ lookup_in(fuse_req_t req, struct node *dir, const char *name)
 		rc = node_of_obj(vol, obj, &n);
 	held = rc == 0 && obj->is_open && node_open(n) == 0;
 	if (rc == 0) {
+		if (S_ISDIR(n->mode))
+			notify_moved(n, dir);
 		node_count(n);
 		size_fall_await(n);
 		reply_entry(req, dir, name, n, obj);
