@@ -30,6 +30,7 @@
 #include "base/iov.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "net/rpc/rpc_attended.h"
 #include "net/rpc/rpc_internal.h"
 
 enum {
@@ -42,6 +43,7 @@ enum {
 	   trip. */
 	BULK_WINDOW = 32,
 	BULK_WINDOW_BYTES = 4 << 20,
+	BULK_WORTH_REGISTERING = 1 << 20, /* the mean size of segments that are not copied */
 	/* beside enum rpc_bulk_access */
 	BULK_SHAREABLE = 4, /* its owner need not know who reads it */
 	BULK_GUARDED = 8,
@@ -133,7 +135,8 @@ bulk_encode(struct rpc_bulk *bulk, const struct iovec *iov, uint32_t access)
 
 	if (!fab->ordered)
 		access &= ~(uint32_t)RPC_BULK_COUNTED;
-	if ((fab->revokes && !fab->unshared) || (fab->pins && access == RPC_BULK_READ))
+	if ((fab->revokes && !fab->unshared) ||
+	    (fab->pins && (access & ~(uint32_t)RPC_BULK_ATTENDED) == RPC_BULK_READ))
 		access |= BULK_SHAREABLE;
 	if (!fab->revokes && (access & RPC_BULK_READ)) {
 		int rc = guard_open(bulk, &guard);
@@ -179,21 +182,26 @@ segs_register(struct rpc_bulk *bulk, const struct iovec *segs, uint32_t nr, uint
 				 &bulk->mr[i]);
 		bulk->mr_nr += rc == 0;
 	}
+	while (rc != 0 && bulk->mr_nr > 0)
+		fab_mr_close(bulk->ep->fab, bulk->mr[--bulk->mr_nr]);
 	return rc;
 }
 
-/* Where an adapter registers, a copy is cheaper than several registrations. It also stands in for
- * memory that cannot be pinned, such as a shared mapping of a file. It replaces segs[0]. */
+/* Where an adapter registers, a copy is cheaper than several small registrations. It also stands in
+ * for memory that cannot be pinned, such as a shared mapping of a file. It replaces segs[0]. */
 static int
 bulk_register(struct rpc_bulk *bulk, struct iovec *segs, uint32_t nr, uint32_t rights, bool or_copy)
 {
 	bool many = nr > 1 && bulk->ep->fab->registers && (or_copy || rights == RPC_BULK_READ);
-	int rc = many ? -DER_OVERFLOW : segs_register(bulk, segs, nr, rights);
-	uint64_t len;
+	uint64_t len = iov_total(segs, (int)nr);
+	int rc = many && len / nr < BULK_WORTH_REGISTERING ? -DER_OVERFLOW
+							   : segs_register(bulk, segs, nr, rights);
 
+	/* A segment must not wait for the pinned memory of those before it. */
+	if (many && rc != 0)
+		rc = -DER_OVERFLOW;
 	if (rc != -DER_OVERFLOW || rights != RPC_BULK_READ)
 		return rc;
-	len = iov_total(segs, (int)nr);
 	bulk->copy = mem_alloc(len);
 	if (bulk->copy == NULL)
 		return -DER_NOMEM;
@@ -214,7 +222,8 @@ rpc_bulk_create(struct rpc_ep *ep, const struct iovec *iov, uint32_t iov_nr, uin
 	if ((access & RPC_BULK_WATCHED) != 0 && !ep->fab->ordered)
 		return -DER_OVERFLOW;
 	access &= ~(uint32_t)RPC_BULK_WATCHED;
-	if (rights == 0 || (access & ~(rights | RPC_BULK_COUNTED | RPC_BULK_OR_COPY)) != 0)
+	if (rights == 0 ||
+	    (access & ~(rights | RPC_BULK_COUNTED | RPC_BULK_OR_COPY | RPC_BULK_ATTENDED)) != 0)
 		return -DER_INVAL;
 	if (ep->closing)
 		return -DER_CANCELED;
@@ -418,6 +427,14 @@ rpc_bulk_desc_shareable(const struct rpc_bulk_desc *desc, uint32_t range_nr)
 	/* each range but the first may cut a segment in two */
 	return remote_init(&r, desc) == 0 && (r.access & BULK_SHAREABLE) != 0 &&
 	       (uint64_t)r.seg_nr + range_nr <= RPC_BULK_SEG_MAX + 1;
+}
+
+bool
+rpc_bulk_desc_attended(const struct rpc_bulk_desc *desc)
+{
+	struct remote r;
+
+	return remote_init(&r, desc) == 0 && (r.access & RPC_BULK_ATTENDED) != 0;
 }
 
 int
