@@ -62,7 +62,7 @@ TESTS = {
     "behind-locks": ("tests/sim/test_sim_behind", ["silent_holder"]),
     "file-delegs": ("tests/sim/test_sim_file_delegs", ["one_recall", "removed_while_open", "drained_beside_paused"], SEEDS),
     "paths": ("tests/sim/test_sim_paths", [], {"SIM_RUNS": "3"}),
-    "widen": ("tests/sim/test_sim_widen", ["outdated", "open_files", "rollback", "time_is_stored"]),
+    "widen": ("tests/sim/test_sim_widen", ["outdated", "open_files", "rollback", "time_is_stored", "time_of_overtaken"]),
     "widen-race": ("tests/sim/test_sim_widen", ["renamed_while_changed", "race"], SEEDS),
     "waits": ("tests/sim/test_sim_waits", [], SEEDS),
     "batch": ("tests/sim/test_sim_file_delegs", ["batch_beside_replacer"], SEEDS),
@@ -238,6 +238,8 @@ MUTANTS = [
      "return rc == 0 && current ? entry_compare", "return rc == 0 && !current ? entry_compare", "widen-race"),
     ("a replicated name is stored without its time", "../server/object/directory/time.c",
      "parts, ops, 2, ret_clock);", "parts, ops, 1, ret_clock);", "widen"),
+    ("a change that has waited keeps its time", "../client/object/obj_deleg.c",
+     "note_time_renew(note, r->op->ctx->client);", "", "widen"),
     # --- transactions: participants
     ("participants believe what was read", TK,
      "rc = vos_unchanged(vos, reads, nr, since, epoch, &order);", "rc = 0;", "tx_api"),

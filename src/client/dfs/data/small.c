@@ -170,7 +170,7 @@ static bool
 may_hold(const struct edit *ed, daos_size_t size)
 {
 	return size <= DFS_SMALL_MAX &&
-	       (size == 0 || ed->e.body_len > 0 || (ed->e.flags & E_DELAYED) != 0 ||
+	       (size <= ed->e.body_len || (ed->e.flags & E_DELAYED) != 0 ||
 		!dir_is_over_budget(ed->slot.dir));
 }
 

@@ -416,6 +416,8 @@ move_finish(dfs_t *dfs, const struct move *m)
 	if (m->to.dir != m->from.dir) {
 		dir_stamp_at(dfs, m->to.dir, m->change.time_ns);
 		dir_grown(m->to.dir);
+		if (S_ISREG(m->from.e.mode))
+			dir_budget_extend(m->from.dir, m->to.dir);
 	}
 }
 

@@ -231,6 +231,28 @@ is_small(struct site *s, uint32_t i)
 	return (e.flags & E_SMALL) != 0;
 }
 
+/* The directory is over its budget. A file grows, and others arrive by a rename. */
+static void
+budget_detours(struct site *s, uint32_t unused)
+{
+	dfs_t *dfs = use(s, 0);
+	dfs_obj_t *file, *root;
+
+	OK(dfs_lookup_rel(dfs, s->dirs[0], "0", O_RDWR, &file, NULL, NULL));
+	OK(dfs_punch(dfs, file, 1, DFS_MAX_FSIZE));
+	SC_CHECK(is_small(s, 0));
+	OK(io_buffer(dfs, file, (uint8_t[]){1}, 1, 1, NULL, true, NULL));
+	SC_CHECK(!is_small(s, 0));
+	OK(dfs_release(file));
+	OK(dfs_lookup(dfs, "/", O_RDWR, &root, NULL, NULL));
+	for (uint32_t i = unused; i <= unused + 1; i++) {
+		OK(file_create(root, 0, DFS_SMALL_MAX));
+		OK(dfs_move(dfs, root, "0", s->dirs[0], name_of(i).text, NULL));
+	}
+	SC_CHECK(!is_small(s, unused + 1));
+	OK(dfs_release(root));
+}
+
 /* A sixteenth of a target holds 64 of these files. */
 static void
 budget(uint64_t seed)
@@ -244,6 +266,7 @@ budget(uint64_t seed)
 	use(s, 1); /* its first file */
 	OK(file_create(s->dirs[1], FILE_NR, DFS_SMALL_MAX));
 	SC_CHECK(is_small(s, WITHIN_NR) && !is_small(s, FILE_NR - 1) && !is_small(s, FILE_NR));
+	budget_detours(s, FILE_NR + 1);
 	files_remove(s, 0, 0, FILE_NR);
 	files_create(s, 0, 0, FILE_NR);
 	SC_CHECK(is_small(s, FILE_NR - 1));
@@ -626,7 +649,7 @@ main(int argc, char **argv)
 						 {"renamed_while_changed", renamed_while_changed},
 						 {"time_is_stored", time_is_stored},
 						 {"time_of_overtaken", time_of_overtaken},
-{"budget", budget},
+						 {"budget", budget},
 						 {"grows", grows},
 						 {NULL, NULL}};
 
