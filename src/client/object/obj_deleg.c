@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "client/cont/cont_internal.h"
+#include "client/core/clock.h"
 #include "client/event/event.h"
 #include "client/lib/delegation.h"
 #include "client/object/obj_internal.h"

@@ -169,9 +169,8 @@ dirty(struct edit *ed, uint32_t from, uint32_t to)
 static bool
 may_hold(const struct edit *ed, daos_size_t size)
 {
-	return size <= DFS_SMALL_MAX &&
-	       (size <= ed->e.body_len || (ed->e.flags & E_DELAYED) != 0 ||
-		!dir_is_over_budget(ed->slot.dir));
+	return size <= DFS_SMALL_MAX && (size <= ed->e.body_len || (ed->e.flags & E_DELAYED) != 0 ||
+					 !dir_is_over_budget(ed->slot.dir));
 }
 
 int

@@ -9,13 +9,14 @@
 #include "client/dfs/widen/layout.h"
 
 enum {
-	PROBE_EVERY = 128, /* delayed names */
+	PROBE_EVERY = 128,      /* delayed names */
 	EXTENDED_REPLIES = 256, /* how long an extended budget lasts, on average */
 };
 
 /* --- the budget of bytes --- */
 
-/* It outlasts the inode. It holds the directory's tag, without the lowest bit if the budget is that of another. */
+/* It outlasts the inode. It holds the directory's tag, without the lowest bit if the budget is that
+ * of another. */
 static _Atomic uint32_t *
 budget_slot(const struct dfs_inode *dir)
 {
@@ -42,7 +43,8 @@ dir_advice_take(struct dfs_inode *dir, daos_handle_t oh)
 
 	if ((advice & DIR_OVER_BUDGET) != 0)
 		*budget_slot(dir) = file_tag(dir->oid);
-	else if (advice != 0 && dir_is_over_budget(dir) && ((*budget_slot(dir) & 1) != 0 || dc_random() % EXTENDED_REPLIES == 0))
+	else if (advice != 0 && dir_is_over_budget(dir) &&
+		 ((*budget_slot(dir) & 1) != 0 || dc_random() % EXTENDED_REPLIES == 0))
 		*budget_slot(dir) = 0;
 	if ((advice & DIR_WIDEN) != 0)
 		dir->should_widen = true;

@@ -67,7 +67,8 @@ bool dir_position_is_outdated(const struct dfs_inode *dir, uint64_t position);
 void dir_advice_take(struct dfs_inode *dir, daos_handle_t oh);
 /* Should the directory's new files store their data in their arrays? dir may be NULL. */
 bool dir_is_over_budget(const struct dfs_inode *dir);
-/* A file has moved. More will follow, so for a while the budget of its new directory also applies to the old one. */
+/* A file has moved. More will follow, so for a while the budget of its new directory also applies
+ * to the old one. */
 void dir_budget_extend(const struct dfs_inode *from, const struct dfs_inode *to);
 /* The mount has added a name. This widens the directory if that is due. */
 void dir_grown(struct dfs_inode *dir);
