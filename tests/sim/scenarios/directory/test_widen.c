@@ -620,6 +620,7 @@ time_of_overtaken(uint64_t seed)
 
 	files_create(s, 0, 0, seed % 4 < 2 ? NAME_NR : 1);
 	OK(dfs_move(use(s, 0), s->dirs[0], "0", NULL, "late", NULL));
+	use(s, 2);
 	host_delegate(&s->hosts[2], HOST_CACHES);
 	sim_run_for(s->sc.sim, SETTLED_S * SC_SEC);
 	for (uint32_t i = 0; i < 8; i++)
