@@ -15,6 +15,7 @@
 #include "server/cont/cont_snaps.h"
 #include "server/rebuild/catch.h"
 #include "server/rebuild/move.h"
+#include "server/share/steps.h"
 #include "store/vos/vos_reserve.h"
 
 enum { INDEX_BYTES = 256 }; /* about what the index takes for a value and its keys */
@@ -430,6 +431,7 @@ static int co_fn
 apply_computed(struct apply *a, const struct vos_io *io, bool had)
 {
 	struct dtx_svc *svc = a->into->svc;
+	struct share_copy copy;
 	int rc;
 
 	if (had && (a->into->folded_to != 0 || io->epoch <= a->into->stamped_to))
@@ -439,7 +441,9 @@ apply_computed(struct apply *a, const struct vos_io *io, bool had)
 	if (move_is_lost(a->into->cont, io->oid.id, vos_anew_shard(&io->oid)))
 		return 0;
 	co_sem_get(&a->into->budget->stripes);
+	copy = share_copy_begin(svc->steps, &svc->steps->stripes, 0);
 	rc = svc->compute(svc->compute_arg, a->into->cont, io, had);
+	share_copy_end(svc->steps, copy);
 	co_sem_put(&a->into->budget->stripes);
 	a->into->from_others |= !had || rc != DTX_THERE;
 	if (rc >= 0 && rc != DTX_THERE && io->iods->iod_recxs != NULL)

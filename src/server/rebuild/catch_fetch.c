@@ -139,9 +139,7 @@ fetch_in_turn(struct fetch *f, struct ask *a, struct catch_into *into)
 
 	if (rc != 0)
 		return rc;
-	if (fair_class_of(fair_self()) == FAIR_REBUILD)
-		share_work_as_rebuild(steps); /* the share may have changed */
-	copy = share_copy_begin(steps, a->size);
+	copy = share_copy_begin(steps, &steps->answers, a->size);
 	rc = fetch_answer(f, a, into);
 	share_copy_end(steps, copy);
 	share_step_moved(steps, a->len + into->computed_bytes);

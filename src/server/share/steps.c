@@ -15,19 +15,26 @@ enum {
 	SLACK_NS = 200000,     /* a shorter wait is not worth a timer */
 	SENT_BYTES_PER_NS = 2, /* the transport copies outside of any coroutine */
 	WINDOW_FIRST = 1 << 20,
-	COPY_SLOW_NS = 1000000000,
+	COPY_SLOW_NS = 2000000000,
 	WAIT_MAX_NS = 2000000000,
 };
+
+static void
+window_init(struct share_window *w)
+{
+	w->size = WINDOW_FIRST;
+	co_mutex_init(&w->next);
+	co_waitq_init(&w->ended);
+}
 
 void
 share_steps_init(struct share_steps *s, struct xs *xs)
 {
-	*s = (struct share_steps){
-	    .xs = xs, .rebuild_pct = FAIR_REBUILD_PCT, .copies.window = WINDOW_FIRST};
+	*s = (struct share_steps){.xs = xs, .rebuild_pct = FAIR_REBUILD_PCT};
 	for (int i = 0; i < FAIR_CLASS_NR; i++)
 		co_mutex_init(&s->classes[i].next);
-	co_mutex_init(&s->copies.next);
-	co_waitq_init(&s->copies.ended);
+	window_init(&s->answers);
+	window_init(&s->stripes);
 }
 
 void
@@ -84,37 +91,40 @@ share_step_moved(struct share_steps *s, uint64_t bytes)
 /* Copies must keep the queues of their sources filled, but must not outlast their deadlines there.
  * So their window grows while they are quick, and is halved when they are slow. */
 struct share_copy co_fn
-share_copy_begin(struct share_steps *s, uint64_t bytes)
+share_copy_begin(struct share_steps *s, struct share_window *w, uint64_t bytes)
 {
 	const uint64_t cost = FAIR_REQUEST_COST + bytes;
 
 	if (!fair_is_background(fair_self()))
 		return (struct share_copy){0};
-	co_mutex_lock(&s->copies.next);
-	if (s->copies.cost == 0 && xs_now_ns(s->xs) > s->copies.ended_ns + COPY_SLOW_NS)
-		s->copies.window = MIN(s->copies.window, WINDOW_FIRST);
-	while (s->copies.cost > s->copies.window)
-		(void)co_waitq_wait(&s->copies.ended, 0);
-	s->copies.cost += cost;
-	co_mutex_unlock(&s->copies.next);
+	co_mutex_lock(&w->next);
+	if (w->cost == 0 && xs_now_ns(s->xs) > w->ended_ns + COPY_SLOW_NS)
+		w->size = MIN(w->size, WINDOW_FIRST);
+	while (w->cost > w->size)
+		(void)co_waitq_wait(&w->ended, 0);
+	w->cost += cost;
+	co_mutex_unlock(&w->next);
+	if (fair_class_of(fair_self()) == FAIR_REBUILD)
+		share_work_as_rebuild(s); /* the share may have changed */
 	share_step(s);
-	return (struct share_copy){cost, xs_now_ns(s->xs)};
+	return (struct share_copy){w, cost, xs_now_ns(s->xs)};
 }
 
 void
 share_copy_end(struct share_steps *s, struct share_copy copy)
 {
 	uint64_t now_ns = xs_now_ns(s->xs), took_ns = now_ns - copy.begin_ns;
+	struct share_window *w = copy.window;
 
-	if (copy.cost == 0)
+	if (w == NULL)
 		return;
-	if (took_ns > COPY_SLOW_NS && copy.begin_ns >= s->copies.halved_ns) {
-		s->copies.window = MIN(s->copies.window, s->copies.cost) / 2;
-		s->copies.halved_ns = now_ns;
-	} else if (took_ns < COPY_SLOW_NS / 2 && s->copies.cost > s->copies.window / 2) {
-		s->copies.window += copy.cost / 2;
+	if (took_ns > COPY_SLOW_NS && copy.begin_ns >= w->halved_ns) {
+		w->size = MIN(w->size, w->cost) / 2;
+		w->halved_ns = now_ns;
+	} else if (took_ns < COPY_SLOW_NS / 2 && w->cost > w->size / 2) {
+		w->size += copy.cost / 2;
 	}
-	s->copies.cost -= copy.cost;
-	s->copies.ended_ns = now_ns;
-	co_waitq_wake_all(&s->copies.ended);
+	w->cost -= copy.cost;
+	w->ended_ns = now_ns;
+	co_waitq_wake_all(&w->ended);
 }

@@ -15,15 +15,16 @@ struct share_steps {
 		uint64_t charged_ns; /* of that and fair_run_ns(), what due_ns accounts for */
 		uint64_t due_ns;     /* when its next step may begin beside clients */
 	} classes[FAIR_CLASS_NR];
-	struct {
+	struct share_window {
 		struct co_mutex next;
 		struct co_waitq ended;
-		uint64_t window, cost; /* allowed, and under way */
+		uint64_t size, cost; /* allowed, and under way */
 		uint64_t ended_ns, halved_ns;
-	} copies;
+	} answers, stripes; /* an answer of a source can name many stripes to compute */
 };
 
 struct share_copy {
+	struct share_window *window; /* NULL: it is not counted */
 	uint64_t cost, begin_ns;
 };
 
@@ -38,7 +39,8 @@ void co_fn share_step(struct share_steps *s);
 /* The class has sent or received so much. */
 void share_step_moved(struct share_steps *s, uint64_t bytes);
 /* Around a step that copies up to `bytes` from other targets, and so waits in their queues. */
-struct share_copy co_fn share_copy_begin(struct share_steps *s, uint64_t bytes);
+struct share_copy co_fn share_copy_begin(struct share_steps *s, struct share_window *w,
+					 uint64_t bytes);
 void share_copy_end(struct share_steps *s, struct share_copy copy);
 
 #endif
