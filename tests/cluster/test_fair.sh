@@ -2,7 +2,7 @@
 # The steps of docs/sharing.md, with the jobs of three users.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-full_tests greedy_job_is_slowed site_mount_charges_caller site_mount_charges_later_writes limit_refusals
+full_tests greedy_job_is_slowed site_mount_charges_caller site_mount_charges_later_writes limit_holds_up_nobody_else limit_refusals
 
 odd_job=$'<b>"\e[2J\xff'
 
@@ -94,6 +94,33 @@ site_mount_charges_later_writes() {
 	done
 }
 
+limit_holds_up_nobody_else() { # at this rate, whoever waited for the limited user would wait for many minutes
+	local mode writer
+	need_users
+	daos container create --type=POSIX tank held
+	mkdir "$work"/held{1,2}
+	dfuse -m "$work/held2" --pool tank --cont held
+	chmod 777 "$work/held2"
+	head -c 200K /dev/zero >"$work/held2/f0"
+	for mode in on all; do
+		dfuse -m "$work/held1" --pool tank --cont held --multi-user --write-behind=$mode
+		as_user sh -c 'exec >"$0"; until [ -e ~/"$1" ]; do sleep 0.1; done; dd if=/dev/zero bs=1M count=32' "$work/held1/$mode" $mode &
+		writer=$!
+		dmg system set-limit --user "$user1" --bytes 20kB
+		sleep 3 # the mount's grants last 2 s
+		touch "$home1/$mode"
+		eventually top_has "any(.user == \"$user1@\" and .limited and .put_off_per_second > 0)"
+		timeout 60 ls -l "$work/held2"
+		as_other_user timeout 60 cp "$work/held1/f0" "$work/held1/copy"
+		kill -0 $writer
+		dmg system del-limit --user "$user1"
+		wait $writer
+		cmp -n 32M /dev/zero "$work/held2/$mode"
+		unmount "$work/held1"
+	done
+	unmount "$work/held2"
+}
+
 refused() { # refused PATTERN ARGUMENT...
 	not dmg system "${@:2}" 2>"$work/said"
 	grep -- "$1" "$work/said"
@@ -103,6 +130,7 @@ limit_refusals() {
 	refused 'give --user, --job or both' evict
 	refused '--job is empty' evict --user root --job ''
 	refused 'no job "0" is connected' set-limit --job 0 --bytes 1MB
+	refused 'has no handle' evict --user ann
 	refused 'nothing to set' set-limit --user ann
 	refused 'size above 0' set-limit --user ann --bytes 0
 	refused 'number from 1' set-limit --user ann --requests=-1

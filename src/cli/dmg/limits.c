@@ -13,6 +13,8 @@
 
 #define USER_HELP "all jobs of this user together, or with --job the user of that job"
 #define JOB_HELP  "this job, as 'dmg system top' shows it"
+#define SITE_MOUNT_ADVICE                                                                          \
+	"Calls through a site-wide mount go on; 'dmg system set-limit --user' slows those"
 
 const struct cli_opt dmg_job_opts[] = {
     {"user", 'u', "NAME@", USER_HELP, false},
@@ -156,7 +158,14 @@ run_system_evict(struct cli *cli)
 		rc = dmg_call(cli, "system-evict", json_incref(req), DMG_CHANGE_MS, NULL, &rep);
 	if (rc != 0)
 		return rc;
+	if (json_u64(rep, "count") == 0) {
+		json_decref(rep);
+		return cli_fail(cli, -DER_NONEXIST,
+				"that user or job has no handle. " SITE_MOUNT_ADVICE);
+	}
 	fprintf(cli_out(cli), "Pool handles evicted: %" PRIu64 "\n", json_u64(rep, "count"));
+	if (cli_value(cli, "job") == NULL)
+		fputs(SITE_MOUNT_ADVICE ".\n", cli_out(cli));
 	cli_respond(cli, rep);
 	return 0;
 }

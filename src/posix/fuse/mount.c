@@ -7,6 +7,7 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
+#include "posix/fuse/charge.h"
 #include "posix/fuse/kept.h"
 #include "posix/fuse/dfuse.h"
 #include "posix/fuse/snapshots/snapshots.h"
@@ -24,7 +25,7 @@ op_init(void *userdata, struct fuse_conn_info *conn)
 	conn->max_write = DFUSE_MAX_IO;
 	conn->max_read = DFUSE_MAX_IO;
 	conn->max_readahead = DFUSE_MAX_IO;
-	conn->max_background = DFUSE_BACKGROUND_NR;
+	conn->max_background = d->conf.multi_user ? SITE_BACKGROUND_NR : DFUSE_BACKGROUND_NR;
 	/* One more copy is cheaper than pipes. */
 	conn->want &=
 	    ~(unsigned)(FUSE_CAP_SPLICE_READ | FUSE_CAP_SPLICE_WRITE | FUSE_CAP_SPLICE_MOVE);

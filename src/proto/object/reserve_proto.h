@@ -18,7 +18,8 @@ enum reserve_op {
 	RESERVE_QUOTA,
 	RESERVE_END,
 	/* For the delayed changes of the holder's session whose capability it carries. The id in
-	 * the head names the project. The reply is the struct grant_amount for further changes. */
+	 * the head names the project. The reply is the struct grant_amount for further changes.
+	 * -DER_QUOTA_LIMIT: the caller has a limit of rates, and the grant is unchanged. */
 	RESERVE_GRANT,
 	RESERVE_OP_NR,
 };

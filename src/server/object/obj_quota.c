@@ -15,6 +15,7 @@
 #include "base/mem.h"
 #include "cluster/map/ec_layout.h"
 #include "server/dtx/dtx_internal.h"
+#include "server/share/buckets.h"
 
 enum {
 	KEY_BYTES = 128,   /* in the index, for a key, */
@@ -276,6 +277,14 @@ obj_charge_end(struct obj_charge *charge, bool begun)
 		free(charge->projects);
 }
 
+/* A user with a limit of rates may delay nothing, because others would wait for it at that rate. */
+static bool
+grant_is_barred(struct obj_svc *svc, struct rpc_in *in, const struct grant_ask *ask)
+{
+	return ask->want.of[GRANT_INDEX] > 0 &&
+	       share_limits_cover(svc->share.limits, obj_share(in)->who);
+}
+
 void
 obj_reserve_handle(struct rpc_in *in, void *arg)
 {
@@ -291,7 +300,9 @@ obj_reserve_handle(struct rpc_in *in, void *arg)
 	if (rc == 0)
 		rc = obj_begin_cont(svc, in, &m.head, CAP_WRITE, &cont);
 	if (rc == 0 && m.op == RESERVE_GRANT)
-		rc = quota_grant(svc->quota, cont, &m, &granted);
+		rc = grant_is_barred(svc, in, &m.grant)
+			 ? -DER_QUOTA_LIMIT
+			 : quota_grant(svc->quota, cont, &m, &granted);
 	else if (rc == 0)
 		rc = m.head.seq == 0
 			 ? -DER_INVAL

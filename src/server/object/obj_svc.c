@@ -13,12 +13,14 @@
  */
 #define LOG_FACILITY "object"
 
+#include "server/share/buckets.h"
 #include "server/object/obj_internal.h"
 
 #include <daos_errno.h>
 
 #include "base/err.h"
 #include "base/log.h"
+#include "proto/deleg_defs.h"
 #include "proto/opcodes.h"
 #include "runtime/xs.h"
 #include "server/dtx/dtx_internal.h"
@@ -113,13 +115,18 @@ entered(struct obj_svc *svc, const struct obj_head *head, uint64_t now_ns, int r
 }
 
 static enum share_urgency
-urgency_of(uint32_t opc, const struct obj_head *head)
+urgency_of(struct obj_svc *svc, uint32_t opc, const struct obj_head *head)
 {
 	if (is_handed(opc) || opc == OPC_OBJ_DELEG || opc == OPC_OBJ_LOCK ||
 	    opc == OPC_OBJ_APPEND_LOCK || opc == OPC_OBJ_USE || opc == OPC_OBJ_RESERVE ||
 	    opc == OPC_OBJ_EXECUTED)
 		return SHARE_AWAITED;
-	return opc == OPC_TX_COMMIT && head->relies ? SHARE_PRESSING : SHARE_ORDINARY;
+	if (opc == OPC_TX_COMMIT && head->relies)
+		return SHARE_PRESSING;
+	return head->holder != 0 && svc->share.limits->version != 0 &&
+		       (cont_cap_session(svc->conts, head->cap_id) & SESSION_KINDS) != 0
+		   ? SHARE_DELAYED
+		   : SHARE_ORDINARY;
 }
 
 /* It comes before all checks, so a request that waits holds nothing and relies on nothing. One
@@ -143,8 +150,10 @@ admit(struct obj_svc *svc, struct rpc_in *in, const struct obj_head *head)
 		who = (uint64_t)head->caller.user << CAP_USER_SHIFT;
 		obj_share(in)->caller = head->caller.name;
 	}
+	obj_share(in)->who = who;
+	obj_share(in)->modest = (head->note.flags & NOTE_OPENS) != 0; /* it may renew a lease */
 	return share_enter(&svc->share, obj_share(in), in, cont->pool->uuid, cont->uuid, who,
-			   urgency_of(in->opc, head));
+			   urgency_of(svc, in->opc, head));
 }
 
 static int co_fn

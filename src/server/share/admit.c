@@ -9,6 +9,7 @@
 
 enum {
 	TURN_MAX_NR = 32,
+	ALONE_NR = 2,
 	SHARED_MS = 1000,
 };
 
@@ -140,8 +141,10 @@ share_enter(struct share_target *t, struct share_request *req, const struct rpc_
 	fair_work_for(s->owner);
 	if (t->held_nr >= SHARE_REQUESTS_MAX / 2)
 		rc = room_check(t, s->job, in, urgency);
-	if (rc == 0 && is_limited(t, s))
+	if (rc == 0 && is_limited(t, s)) {
+		req->modest |= s->job->held_nr <= ALONE_NR;
 		rc = share_limits_await(t->limits, req, who, in->deadline_ns, urgency);
+	}
 	if (rc != 0)
 		return rc;
 	if (s->owner != t->last_owner)

@@ -2,9 +2,14 @@
  * See buckets.h. A bucket counts what was taken and what time has granted. A request takes its cost
  * at once, and begins when all that was taken before it has been granted. So the targets need no
  * common queue to keep the order, and a request of any size gets its turn.
+ *
+ * A user's `mkdir` must not stand behind the backlog of that user's busy job, because others wait
+ * for the kernel's locks that it holds. Modest requests therefore have a second lane, with half of
+ * the rate. What they take is withheld from the first.
  */
 #include "server/share/buckets.h"
 
+#include <math.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -12,6 +17,7 @@
 
 #include "base/mem.h"
 #include "proto/capability.h"
+#include "proto/grant_defs.h"
 #include "proto/op_stats.h"
 
 enum {
@@ -19,6 +25,8 @@ enum {
 	/* A request that would wait between once and twice as long is put off. The client pauses
 	 * for at most this time, so the bucket does not fill meanwhile. */
 	QUEUE_MS = 4000,
+	NEW_MS = 2 * GRANT_USE_MS + 1000, /* until mounts have stored what they had delayed */
+	SMALL_TIMES = 4,
 	PRESSING_MS = 1000,
 	LOOK_MS = 250, /* for a new rate, and for what others have given back */
 };
@@ -31,16 +39,18 @@ struct bucket {
 };
 
 struct share_limit {
-	uint64_t who, granted_ns;
-	uint32_t version; /* at which it came */
-	uint32_t waited;  /* as in Mgmt.Rate */
-	struct bucket buckets[RATE_UNIT_NR];
+	uint64_t who, granted_ns, came_ns;
+	uint64_t last_bytes; /* of the last request in the first lane */
+	uint32_t version;    /* at which it came */
+	uint32_t waited;     /* as in Mgmt.Rate */
+	struct bucket buckets[RATE_UNIT_NR], ahead[RATE_UNIT_NR]; /* the two lanes */
 };
 
 /* The place of a request in the buckets of one limit. */
 struct place {
 	uint64_t who;
 	uint32_t version;
+	bool ahead;
 	double behind[RATE_UNIT_NR];
 };
 
@@ -53,6 +63,14 @@ find_locked(const struct share_limits *l, uint64_t who)
 	return NULL;
 }
 
+static void
+bucket_grant(struct bucket *b, double seconds)
+{
+	b->granted = b->rate > 0
+			 ? MIN(b->granted + b->rate * seconds, b->taken + b->rate * BURST_MS / 1000)
+			 : b->taken;
+}
+
 /* The clocks of the xstreams lag a little behind each other. */
 static void
 grant(struct share_limit *limit, uint64_t now_ns)
@@ -61,10 +79,10 @@ grant(struct share_limit *limit, uint64_t now_ns)
 	    now_ns > limit->granted_ns ? (double)(now_ns - limit->granted_ns) / 1e9 : 0;
 
 	limit->granted_ns = MAX(now_ns, limit->granted_ns);
-	for (struct bucket *b = limit->buckets; b < limit->buckets + RATE_UNIT_NR; b++)
-		b->granted = b->rate > 0 ? MIN(b->granted + b->rate * seconds,
-					       b->taken + b->rate * BURST_MS / 1000)
-					 : b->taken;
+	for (int unit = 0; unit < RATE_UNIT_NR; unit++) {
+		bucket_grant(&limit->buckets[unit], seconds);
+		bucket_grant(&limit->ahead[unit], seconds);
+	}
 }
 
 void
@@ -95,10 +113,13 @@ share_limits_set(struct share_limits *l, Mgmt__Rate *const *rates, size_t nr, ui
 		changed |= old == NULL;
 		all[i] = old != NULL ? *old
 				     : (struct share_limit){.who = rates[i]->who,
+							    .came_ns = now_ns,
 							    .version = l->version + 1};
 		grant(&all[i], now_ns);
 		all[i].buckets[RATE_BYTES].rate = rates[i]->bytes;
 		all[i].buckets[RATE_REQUESTS].rate = rates[i]->requests;
+		for (int unit = 0; unit < RATE_UNIT_NR; unit++)
+			all[i].ahead[unit].rate = all[i].buckets[unit].rate / 2;
 	}
 	free(l->all);
 	l->all = all;
@@ -154,7 +175,7 @@ time_to(struct share_limit *limit, const struct place *place)
 	double most = 0;
 
 	for (int unit = 0; unit < RATE_UNIT_NR; unit++) {
-		const struct bucket *b = &limit->buckets[unit];
+		const struct bucket *b = place->ahead ? &limit->ahead[unit] : &limit->buckets[unit];
 
 		if (b->rate > 0 && place->behind[unit] > b->granted) {
 			limit->waited |= 1u << unit;
@@ -164,25 +185,57 @@ time_to(struct share_limit *limit, const struct place *place)
 	return most;
 }
 
-/* False: its turn would come after most_ns. place->version stays 0 if there is no such limit. */
-static bool
-place_take(struct share_limits *l, struct place *place, uint64_t bytes, uint64_t most_ns)
+/* Returns how long the request would wait in that lane. */
+static double
+place_try(struct share_limit *limit, struct place *place, uint64_t bytes, bool ahead)
 {
+	const struct bucket *lane = ahead ? limit->ahead : limit->buckets;
+
+	place->ahead = ahead;
+	/* In the second lane a request pays in advance, so that a large one gains nothing there. */
+	place->behind[RATE_BYTES] =
+	    bytes > 0 ? lane[RATE_BYTES].taken + (double)(ahead ? bytes : 0) : -INFINITY;
+	place->behind[RATE_REQUESTS] = lane[RATE_REQUESTS].taken;
+	return time_to(limit, place);
+}
+
+static bool
+place_take_locked(struct share_limit *limit, struct place *place, const struct share_request *req,
+		  uint64_t most_ns)
+{
+	const double costs[RATE_UNIT_NR] = {[RATE_BYTES] = (double)req->bytes, [RATE_REQUESTS] = 1};
+	double ns = place_try(limit, place, req->bytes, false);
+
+	if (ns > BURST_MS * NS_PER_MS &&
+	    (req->modest || req->bytes * SMALL_TIMES < limit->last_bytes))
+		ns = place_try(limit, place, req->bytes,
+			       place_try(limit, place, req->bytes, true) < ns / 2);
+	if (ns > (double)most_ns)
+		return false;
+	place->version = limit->version;
+	for (int unit = 0; unit < RATE_UNIT_NR; unit++) {
+		(place->ahead ? limit->ahead : limit->buckets)[unit].taken += costs[unit];
+		limit->buckets[unit].granted -= place->ahead ? costs[unit] : 0;
+	}
+	if (!place->ahead && req->bytes > 0)
+		limit->last_bytes = req->bytes;
+	return true;
+}
+
+/* False: its turn would come after most_ns. place->version stays 0 if no limit applies. */
+static bool
+place_take(struct share_limits *l, struct place *place, const struct share_request *req,
+	   bool delayed, uint64_t most_ns)
+{
+	uint64_t now_ns = xs_now_ns(co_xs());
 	struct share_limit *limit;
 	bool soon = true;
 
 	pthread_mutex_lock(&l->lock);
 	limit = find_locked(l, place->who);
-	if (limit != NULL) {
-		grant(limit, xs_now_ns(co_xs()));
-		place->behind[RATE_BYTES] = bytes > 0 ? limit->buckets[RATE_BYTES].taken : 0;
-		place->behind[RATE_REQUESTS] = limit->buckets[RATE_REQUESTS].taken;
-		soon = time_to(limit, place) <= (double)most_ns;
-	}
-	if (limit != NULL && soon) {
-		place->version = limit->version;
-		limit->buckets[RATE_BYTES].taken += (double)bytes;
-		limit->buckets[RATE_REQUESTS].taken++;
+	if (limit != NULL && (!delayed || now_ns > limit->came_ns + NEW_MS * NS_PER_MS)) {
+		grant(limit, now_ns);
+		soon = place_take_locked(limit, place, req, most_ns);
 	}
 	pthread_mutex_unlock(&l->lock);
 	return soon;
@@ -235,11 +288,13 @@ share_limits_await(struct share_limits *l, struct share_request *req, uint64_t w
 	for (uint32_t step = 0; step < 2; step++) {
 		struct place place = {.who = subject_of(who, step)};
 
-		if (!place_take(l, &place, req->bytes, pressing ? UINT64_MAX : queue_ns))
+		if (!place_take(l, &place, req, urgency != SHARE_ORDINARY,
+				pressing ? UINT64_MAX : queue_ns))
 			return -DER_OVERLOAD_RETRY;
 		if (place.version == 0)
 			continue;
 		req->charged |= 1u << step;
+		req->ahead |= place.ahead << step;
 		if (!place_await(l, &place, until_ns) && !pressing)
 			return -DER_OVERLOAD_RETRY;
 	}
@@ -264,6 +319,10 @@ share_limits_settle(struct share_limits *l, const struct share_request *req, uin
 		limit->buckets[RATE_BYTES].granted += (double)(req->bytes - bytes);
 		limit->buckets[RATE_REQUESTS].used += served;
 		limit->buckets[RATE_REQUESTS].granted += !served;
+		if (req->ahead >> step & 1) {
+			limit->ahead[RATE_BYTES].granted += (double)(req->bytes - bytes);
+			limit->ahead[RATE_REQUESTS].granted += !served;
+		}
 	}
 	pthread_mutex_unlock(&l->lock);
 }

@@ -23,8 +23,9 @@ int share_limits_set(struct share_limits *l, Mgmt__Rate *const *rates, size_t nr
 /* What was used since the last call, in one allocation; or NULL. */
 Mgmt__Rate **share_limits_report(struct share_limits *l, size_t *ret_nr);
 
-/* --- for admit.c --- */
 bool share_limits_cover(struct share_limits *l, uint64_t who);
+
+/* --- for admit.c --- */
 /* Charges the request, and waits until that is paid for. -DER_OVERLOAD_RETRY. */
 int co_fn share_limits_await(struct share_limits *l, struct share_request *req, uint64_t who,
 			     uint64_t deadline_ns, enum share_urgency urgency);

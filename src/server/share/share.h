@@ -16,8 +16,9 @@ enum {
 
 enum share_urgency {
 	SHARE_ORDINARY,
-	SHARE_PRESSING, /* a recall may wait for it: a limit charges it, but delays it only briefly
-			 */
+	/* A mount has acknowledged these, and a recall may wait for them. */
+	SHARE_DELAYED,  /* a new limit lets it pass */
+	SHARE_PRESSING, /* likewise, and no limit delays it for long */
 	SHARE_AWAITED,  /* others wait for it: it begins at once, and is not counted */
 };
 
@@ -40,9 +41,11 @@ struct share_target {
 struct share_request {
 	uint64_t bytes;       /* before share_enter(): at most so many of the program's will move */
 	const char *caller;   /* likewise: obj_caller.name if `who` is that user, or NULL */
+	uint64_t who;         /* likewise */
 	uint64_t moved_bytes; /* before share_leave(), like status */
 	int status;
-	uint32_t charged;            /* a bit for each limit */
+	uint8_t charged, ahead; /* a bit for each limit; for those at which it has overtaken */
+	bool modest;            /* it may overtake; the caller of share_enter() can say so too */
 	struct share_source *source; /* not NULL: share_leave() is due, whatever the result was */
 	uint64_t begin_ns;
 };

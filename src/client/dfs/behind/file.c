@@ -149,7 +149,7 @@ modified(struct delay *dl)
 	dl->changed_ns = mono_ns();
 }
 
-enum { NEEDS_ROOM = -1 };
+enum { NEEDS_ROOM = -1, LIMITED = -2 };
 
 /* EAGAIN: a sealed buffer has to be stored first. */
 static int
@@ -194,8 +194,8 @@ room_find(struct delay *dl, size_t size, off_t off, struct credit *c)
 			*c = (struct credit){0};
 		}
 		behind_lock(b);
-		if (has)
-			return 0;
+		if (has || caller_is_limited(b))
+			return has ? 0 : LIMITED;
 		rc = drain(dl);
 		behind_unlock(b);
 		rc = rc != 0 ? rc : behind_settle(b->dfs);
@@ -231,11 +231,25 @@ piece_write(struct delay *dl, const char *data, size_t size, off_t off, bool may
 	return rc;
 }
 
+static int
+rest_write(dfs_obj_t *obj, const char *data, size_t size, off_t off)
+{
+	dfs_obj_t *open;
+	int rc = dfs_dup(obj->dfs, obj, O_RDWR, &open);
+
+	if (rc != 0)
+		return rc;
+	rc = io_buffer(obj->dfs, open, (void *)data, size, off, NULL, true, NULL);
+	dfs_release(open);
+	return rc;
+}
+
 bool
 dfs_delay_write(dfs_obj_t *obj, const void *data, size_t size, off_t *off, bool append, int *ret_rc)
 {
 	struct delay *dl = delay_enter(obj, ret_rc);
 	struct behind *b = obj->dfs->behind;
+	size_t done = 0;
 	bool may_delay;
 
 	if (dl == NULL)
@@ -245,7 +259,7 @@ dfs_delay_write(dfs_obj_t *obj, const void *data, size_t size, off_t *off, bool 
 	may_delay = call_may_delay(b);
 	*ret_rc = size > (size_t)(INT64_MAX - *off) ? EFBIG : call_refusal(b);
 	dl->user_nr++;
-	for (size_t done = 0, len; *ret_rc == 0 && done < size; done += len) {
+	for (size_t len; *ret_rc == 0 && done < size; done += len) {
 		off_t at = *off + (off_t)done;
 
 		/* With the log a write stays whole, so that a crash keeps all of it or nothing. */
@@ -264,7 +278,20 @@ dfs_delay_write(dfs_obj_t *obj, const void *data, size_t size, off_t *off, bool 
 	if (*ret_rc == 0 && b->bytes > MOUNT_MAX_BYTES)
 		*ret_rc = drain(dl);
 	user_leave(dl);
+	/* A recall would wait for a direct write of a delayed file, and a limit makes that slow. */
+	if (*ret_rc == LIMITED && !dl->ending)
+		delay_end(dl);
 	behind_unlock(b);
+	if (*ret_rc != LIMITED)
+		return true;
+	if (delay_enter(obj, ret_rc) != NULL) /* it waits for the end */
+		behind_unlock(b);
+	*ret_rc = *ret_rc ?: call_refusal(b);
+	if (*ret_rc == 0 && done == 0)
+		return false;
+	if (*ret_rc == 0)
+		*ret_rc =
+		    rest_write(obj, (const char *)data + done, size - done, *off + (off_t)done);
 	return true;
 }
 

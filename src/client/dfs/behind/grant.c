@@ -7,6 +7,7 @@
 
 #include "base/usage.h"
 #include "client/lib/grant.h"
+#include "client/object/caller.h"
 
 enum {
 	UPDATE_BYTES = 768, /* of the index, for the keys and the inode or extent of one update */
@@ -45,6 +46,28 @@ struct room {
 
 /* --- asking --- */
 
+/* With the lock: that of the running call's user. If there is none, it replaces the oldest. */
+static struct verdict *
+verdict_get(struct behind *b)
+{
+	const struct obj_caller *caller = dc_caller();
+	struct verdict *oldest = b->verdicts;
+
+	for (struct verdict *v = b->verdicts; v < b->verdicts + VERDICT_NR; v++) {
+		if (v->caller == caller)
+			return v;
+		oldest = v->until_ns < oldest->until_ns ? v : oldest;
+	}
+	*oldest = (struct verdict){.caller = caller};
+	return oldest;
+}
+
+bool
+caller_is_limited(struct behind *b)
+{
+	return verdict_get(b)->limited;
+}
+
 /* With the lock, which it releases meanwhile. need NULL: only renew what is kept. */
 static void
 grant_ask(struct behind *b, struct grant *g, const struct grant_amount *need)
@@ -53,6 +76,7 @@ grant_ask(struct behind *b, struct grant *g, const struct grant_amount *need)
 	struct grant_amount got = {0};
 	uint64_t sent_ns = mono_ns();
 	bool refused = false;
+	int rc;
 
 	for (int u = 0; need != NULL && u < GRANT_UNIT_NR; u++)
 		ask.want.of[u] =
@@ -62,12 +86,20 @@ grant_ask(struct behind *b, struct grant *g, const struct grant_amount *need)
 	g->left = g->spent = got;
 	g->asking = true;
 	behind_unlock(b);
-	if (dc_grant_get(b->dfs->coh, g->session, g->oid, g->target, &ask, &got) != 0)
+	rc = dc_grant_get(b->dfs->coh, g->session, g->oid, g->target, &ask, &got);
+	if (rc != 0)
 		got = (struct grant_amount){0};
 	behind_lock(b);
 	for (int u = 0; need != NULL && u < GRANT_UNIT_NR; u++)
 		refused |= got.of[u] < need->of[u];
 	g->asking = false;
+	if (need != NULL)
+		*verdict_get(b) = (struct verdict){dc_caller(), mono_ns() + GRANT_USE_MS * MS_NS,
+						   rc == -DER_QUOTA_LIMIT};
+	if (rc == -DER_QUOTA_LIMIT) {
+		g->left = ask.unused;
+		return;
+	}
 	g->left = got;
 	g->asked_ns = sent_ns;
 	g->retry_ns = refused ? mono_ns() + REFUSED_MS * MS_NS : 0;
@@ -213,7 +245,8 @@ member_ask(void *arg, uint32_t i)
 		rc = daos_der2errno(dc_sleep(PAUSE_NS));
 		behind_lock(a->behind);
 	}
-	if (rc == 0 && !covers(a->room, i, mono_ns()) && mono_ns() >= g->retry_ns)
+	if (rc == 0 && ((i == 0 && mono_ns() >= verdict_get(a->behind)->until_ns) ||
+			(!covers(a->room, i, mono_ns()) && mono_ns() >= g->retry_ns)))
 		grant_ask(a->behind, g, &cost);
 	behind_unlock(a->behind);
 	return rc;
@@ -225,9 +258,12 @@ members_cover(struct behind *b, const struct room *room)
 {
 	for (uint32_t ask_nr = 0;; ask_nr++) {
 		uint64_t now_ns = mono_ns();
-		bool lacks = false, refused = false;
+		const struct verdict *v = verdict_get(b);
+		bool lacks = now_ns >= v->until_ns, refused = false;
 		int rc;
 
+		if (!lacks && v->limited)
+			return false;
 		for (uint32_t i = 0; i < room->nr; i++) {
 			lacks |= !covers(room, i, now_ns);
 			refused |= !covers(room, i, now_ns) && now_ns < room->grants[i]->retry_ns;

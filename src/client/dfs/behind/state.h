@@ -69,6 +69,8 @@ struct delay {
 	int flags;       /* DFS_SET_ATTR_*: what has been set */
 };
 
+enum { VERDICT_NR = 64 };
+
 struct behind {
 	dfs_t *dfs;
 	const struct dfs_behind_host *ops;
@@ -91,6 +93,12 @@ struct behind {
 	struct list all_grants;
 	uint64_t grant_seq;
 	bool tending;
+	/* What the targets last said about some of the mount's users. */
+	struct verdict {
+		const struct obj_caller *caller;
+		uint64_t until_ns;
+		bool limited; /* the user has a limit of rates, and so may delay nothing */
+	} verdicts[VERDICT_NR];
 
 	struct htable losses;
 	struct list losses_by_age;
@@ -143,6 +151,8 @@ bool room_take(struct behind *b, uint64_t session, daos_obj_id_t oid, const daos
 	       size_t bytes, bool inserts, struct room **room);
 bool room_take_slot(struct behind *b, uint64_t session, daos_obj_id_t oid, const char *name,
 		    size_t bytes, bool inserts, struct room **room);
+/* With the lock: was room refused because the running call's user has a limit of rates? */
+bool caller_is_limited(struct behind *b);
 /* Move all of *from to *to. It needs no lock of its own. */
 void room_move(struct room **to, struct room **from);
 void room_put(struct behind *b, struct room *room);

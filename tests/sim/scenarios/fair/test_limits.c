@@ -133,6 +133,26 @@ user(uint64_t seed)
 	site_close(&s);
 }
 
+/* Under the limit of a user, one job does not starve another. */
+static void
+two_jobs(uint64_t seed)
+{
+	struct site s = {.conf = {.seed = seed, .engine_nr = 1, .target_nr = 2},
+			 .class = OC_SX,
+			 .jobs = {{"ann@", "17", .depth = 1, .bytes = BYTES, .key_nr = KEY_NR},
+				  {"ann@", "18", .depth = 500, .bytes = BYTES, .key_nr = KEY_NR}}};
+
+	site_open(&s);
+	SC_RC(limit(&s, "ann@", "", (uint64_t)RATE * BYTES, RATE));
+	sim_run_for(s.sc.sim, SC_SEC);
+	site_start(&s);
+	check_rate(&s);
+	SC_CHECK(s.jobs[0].longest_ns < SC_SEC);
+	SC_CHECK(s.jobs[0].done_nr > s.jobs[1].done_nr / 2 &&
+		 s.jobs[1].done_nr > s.jobs[0].done_nr / 2);
+	site_close(&s);
+}
+
 /* Root charges ann, but ann cannot charge anybody else. */
 static void
 callers(uint64_t seed)
@@ -240,6 +260,7 @@ main(int argc, char **argv)
 						 {"all-targets", all_targets},
 						 {"one-at-a-time", one_at_a_time},
 						 {"user", user},
+						 {"two-jobs", two_jobs},
 						 {"callers", callers},
 						 {"severe", severe},
 						 {"storm", storm},
