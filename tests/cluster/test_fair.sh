@@ -2,7 +2,8 @@
 # The steps of docs/sharing.md, with the jobs of three users.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-full_tests greedy_job_is_slowed site_mount_charges_caller site_mount_charges_later_writes limit_holds_up_nobody_else limit_refusals
+full_tests greedy_job_is_slowed site_mount_charges_caller site_mount_charges_later_writes limit_holds_up_nobody_else \
+	killed_writer_stays_dead limit_refusals
 
 odd_job=$'<b>"\e[2J\xff'
 
@@ -119,6 +120,23 @@ limit_holds_up_nobody_else() { # at this rate, whoever waited for the limited us
 		unmount "$work/held1"
 	done
 	unmount "$work/held2"
+}
+
+killed_writer_stays_dead() {
+	need_users
+	daos container create --type=POSIX tank killed
+	mkdir "$work/killed"
+	dfuse -m "$work/killed" --pool tank --cont killed --multi-user --disable-caching
+	chmod 777 "$work/killed"
+	as_user dd if=/dev/zero of="$work/killed/f" bs=1M count=1
+	dmg system set-limit --user "$user1" --bytes 12kB
+	sleep 1
+	not as_user timeout -s KILL 8 sh -c 'tr "\0" o </dev/zero | while dd of="$0" bs=30K count=1 iflag=fullblock conv=notrunc status=none; do :; done' "$work/killed/f"
+	printf new | dd of="$work/killed/f" conv=notrunc
+	dmg system del-limit --user "$user1"
+	sleep 2 # whatever waited for the limit goes on
+	[ "$(head -c 4 "$work/killed/f")" = newo ]
+	unmount "$work/killed"
 }
 
 refused() { # refused PATTERN ARGUMENT...

@@ -5,6 +5,10 @@
  */
 #include "server/object/obj_internal.h"
 
+#include <stdlib.h>
+
+#include "server/share/buckets.h"
+
 void
 obj_count_handle(struct rpc_in *in, void *arg)
 {
@@ -15,10 +19,16 @@ obj_count_handle(struct rpc_in *in, void *arg)
 	list_init(&frame.pass.link);
 	in->priv = &frame;
 	handler->fn(in, handler->svc);
-	if (frame.share.source != NULL)
-		share_leave(&handler->svc->share, &frame.share);
 	list_del(&frame.update.link);
 	list_del(&frame.pass.link);
+	if (frame.share.debt != NULL) {
+		share_limits_repay(handler->svc->share.limits, &frame.share);
+		if (frame.late_reply.iov_base != NULL)
+			rpc_reply(in, frame.share.status, &frame.late_reply, 1);
+		free(frame.late_reply.iov_base);
+	}
+	if (frame.share.source != NULL)
+		share_leave(&handler->svc->share, &frame.share);
 	in->priv = NULL;
 }
 

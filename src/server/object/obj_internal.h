@@ -14,7 +14,8 @@
 struct obj_frame {
 	uint64_t begin_ns;
 	struct share_request share;
-	bool remains; /* a fetch from a lost group */
+	struct iovec late_reply; /* a copy, which is sent when share.debt is repaid */
+	bool remains;            /* a fetch from a lost group */
 	struct cont_update update;
 	struct delegs_pass pass;
 	const daos_key_t *dkey;

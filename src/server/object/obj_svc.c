@@ -20,6 +20,8 @@
 
 #include "base/err.h"
 #include "base/log.h"
+#include "base/mem.h"
+#include "base/iov.h"
 #include "proto/deleg_defs.h"
 #include "proto/opcodes.h"
 #include "runtime/xs.h"
@@ -151,6 +153,8 @@ admit(struct obj_svc *svc, struct rpc_in *in, const struct obj_head *head)
 		obj_share(in)->caller = head->caller.name;
 	}
 	obj_share(in)->who = who;
+	if (in->opc == OPC_OBJ_UPDATE || in->opc == OPC_OBJ_PUNCH || in->opc == OPC_TX_COMMIT)
+		obj_share(in)->key = share_key(cont->uuid, head->oid.hi, head->oid.lo);
 	obj_share(in)->modest = (head->note.flags & NOTE_OPENS) != 0; /* it may renew a lease */
 	return share_enter(&svc->share, obj_share(in), in, cont->pool->uuid, cont->uuid, who,
 			   urgency_of(svc, in->opc, head));
@@ -262,6 +266,18 @@ needs_this_member(uint32_t opc)
 	       opc == OPC_TX_COMMIT || opc == OPC_TX_PREPARE;
 }
 
+static bool
+reply_keep(struct obj_frame *frame, const struct iovec *body, uint32_t body_nr)
+{
+	size_t len = iov_total(body, (int)body_nr);
+
+	frame->late_reply = (struct iovec){mem_alloc(len + 1), len};
+	if (frame->late_reply.iov_base == NULL)
+		return false;
+	(void)iov_to_buf(body, (int)body_nr, 0, frame->late_reply.iov_base, len);
+	return true;
+}
+
 void
 obj_reply(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont, int status,
 	  const struct iovec *body, uint32_t body_nr)
@@ -290,7 +306,8 @@ obj_reply(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont, int s
 	}
 	if (in->priv != NULL)
 		obj_share(in)->status = status;
-	rpc_reply(in, status, body, body_nr);
+	if (in->priv == NULL || obj_share(in)->debt == NULL || !reply_keep(in->priv, body, body_nr))
+		rpc_reply(in, status, body, body_nr);
 }
 
 int co_fn
@@ -323,8 +340,18 @@ obj_queue_wait(struct obj_svc *svc, const struct rpc_in *in, struct byte_sem *qu
 	       uint64_t *ret_taken)
 {
 	enum { WAIT_MS = RPC_DEADLINE_DEFAULT_MS / 4 };
-	int rc =
-	    byte_sem_get_until(queue, bytes, xs_now_ns(svc->xs) + WAIT_MS * 1000000ull, ret_taken);
+	bool waits = (bytes > queue->free || !fair_empty(&queue->waiters)) && in->priv != NULL &&
+		     obj_share(in)->source != NULL;
+	int rc = waits ? share_change_waits(&svc->share, obj_share(in)) : 0;
+
+	if (rc == 0)
+		rc = byte_sem_get_until(queue, bytes, xs_now_ns(svc->xs) + WAIT_MS * 1000000ull,
+					ret_taken);
+	if (rc == 0 && waits && share_change_is_overtaken(&svc->share, obj_share(in))) {
+		byte_sem_put(queue, *ret_taken);
+		*ret_taken = 0;
+		rc = -DER_TIMEDOUT;
+	}
 
 	return rc == 0 ? 0 : rpc_ep_admit(in->ep, 1, 1);
 }

@@ -109,6 +109,7 @@ share_target_init(struct share_target *t, struct xs *xs)
 	*t = (struct share_target){.xs = xs, .turn_end = {.fn = turn_ended, .arg = t}};
 	htable_init(&t->sources);
 	htable_init(&t->accounts);
+	htable_init(&t->objects);
 	list_init(&t->sources_by_age);
 	fair_init(&t->waiters);
 }
@@ -118,6 +119,7 @@ share_enter(struct share_target *t, struct share_request *req, const struct rpc_
 	    const uuid_t pool, const uuid_t cont, uint64_t who, enum share_urgency urgency)
 {
 	const struct rpc_host *host;
+	struct rpc_host mount;
 	struct share_source *s;
 	struct hnode *n;
 	int rc = 0;
@@ -127,6 +129,11 @@ share_enter(struct share_target *t, struct share_request *req, const struct rpc_
 		return 0;
 	}
 	host = rpc_peer_host(in->peer);
+	if (req->caller != NULL) { /* a source apart from the user's own handles on that node */
+		mount = *host;
+		mount.hash++;
+		host = &mount;
+	}
 	n = htable_first(&t->sources, source_hash(pool, cont, who, host->hash));
 	s = n != NULL ? container_of(n, struct share_source, node)
 		      : source_add(t, pool, cont, who, host);
@@ -142,11 +149,13 @@ share_enter(struct share_target *t, struct share_request *req, const struct rpc_
 	if (t->held_nr >= SHARE_REQUESTS_MAX / 2)
 		rc = room_check(t, s->job, in, urgency);
 	if (rc == 0 && is_limited(t, s)) {
-		req->modest |= s->job->held_nr <= ALONE_NR;
+		req->modest |= (req->caller != NULL ? s->held_nr : s->job->held_nr) <= ALONE_NR;
 		rc = share_limits_await(t->limits, req, who, in->deadline_ns, urgency);
 	}
 	if (rc != 0)
 		return rc;
+	if (req->key != 0)
+		share_change_note(t, req->key);
 	if (s->owner != t->last_owner)
 		owner_changed(t, s->owner);
 	if (req->begin_ns < t->jobs_until_ns)
@@ -164,6 +173,8 @@ share_leave(struct share_target *t, const struct share_request *req)
 		bytes = 0;
 	if (req->charged != 0)
 		share_limits_settle(t->limits, req, s->who, bytes);
+	if (req->object != NULL)
+		share_change_end(t, req->object);
 	held_add(t, s, -1);
 	if (s->period != now_ns >> SOURCE_PERIOD_SHIFT)
 		source_renew(t, s, now_ns >> SOURCE_PERIOD_SHIFT);

@@ -54,6 +54,11 @@ struct place {
 	double behind[RATE_UNIT_NR];
 };
 
+struct share_debt {
+	struct place places[2];
+	uint64_t until_ns;
+};
+
 static struct share_limit *
 find_locked(const struct share_limits *l, uint64_t who)
 {
@@ -283,6 +288,12 @@ share_limits_await(struct share_limits *l, struct share_request *req, uint64_t w
 	uint64_t queue_ns = MIN(QUEUE_MS * NS_PER_MS, left_ns / 8);
 	uint64_t until_ns = req->begin_ns + (pressing ? PRESSING_MS * NS_PER_MS : 4 * queue_ns);
 
+	if (req->key != 0) {
+		req->debt = mem_new(struct share_debt);
+		if (req->debt == NULL)
+			return -DER_NOMEM;
+		req->debt->until_ns = until_ns;
+	}
 	/* At random, or those who were just served would always get the free places. */
 	queue_ns += env_rand_below(xs_env(co_xs()), queue_ns + 1);
 	for (uint32_t step = 0; step < 2; step++) {
@@ -295,10 +306,21 @@ share_limits_await(struct share_limits *l, struct share_request *req, uint64_t w
 			continue;
 		req->charged |= 1u << step;
 		req->ahead |= place.ahead << step;
-		if (!place_await(l, &place, until_ns) && !pressing)
+		if (req->debt != NULL)
+			req->debt->places[step] = place;
+		else if (!place_await(l, &place, until_ns))
 			return -DER_OVERLOAD_RETRY;
 	}
 	return 0;
+}
+
+void co_fn
+share_limits_repay(struct share_limits *l, struct share_request *req)
+{
+	for (uint32_t step = 0; step < 2 && op_result_of(req->status) != OP_REPEATED; step++)
+		(void)place_await(l, &req->debt->places[step], req->debt->until_ns);
+	free(req->debt);
+	req->debt = NULL;
 }
 
 void

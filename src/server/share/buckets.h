@@ -25,8 +25,13 @@ Mgmt__Rate **share_limits_report(struct share_limits *l, size_t *ret_nr);
 
 bool share_limits_cover(struct share_limits *l, uint64_t who);
 
+/* Waits until a change that has been made is paid for, and frees req->debt. */
+void co_fn share_limits_repay(struct share_limits *l, struct share_request *req);
+
 /* --- for admit.c --- */
-/* Charges the request, and waits until that is paid for. -DER_OVERLOAD_RETRY. */
+/* Charges the request, and waits until that is paid for. A change gets a debt instead: if it were
+ * made late, it could undo the work of a killed program's successor. -DER_OVERLOAD_RETRY,
+ * -DER_NOMEM. */
 int co_fn share_limits_await(struct share_limits *l, struct share_request *req, uint64_t who,
 			     uint64_t deadline_ns, enum share_urgency urgency);
 /* Gives back what a request with req->charged has not used. */

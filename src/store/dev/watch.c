@@ -42,6 +42,7 @@ struct request {
 	uint64_t begin_ns;
 	uint64_t work_ns; /* of the drive, at that time */
 	uint64_t late_ns; /* at its end: how long it took, or 0 if the load explains that */
+	uint64_t write_bytes;
 	bool read;
 };
 
@@ -82,6 +83,20 @@ transfer_ns(uint64_t bytes)
 	return bytes * (DEV_WATCH_MIB_MS * NS_PER_MS / MIB);
 }
 
+/* Writes that share a flush end together, so the first to end has waited for the bytes of all. The
+ * drive's other targets are taken to write alike. */
+static uint64_t
+writing_bytes(const struct watched *w)
+{
+	const struct dev_queue *q = w->role == DEV_ROLE_DATA ? w->tier->queue : NULL;
+	const struct list *pos;
+	uint64_t bytes = 0;
+
+	list_for_each (pos, &w->tier->requests)
+		bytes += list_entry(pos, const struct request, link)->write_bytes;
+	return q != NULL && q->busy_nr > 0 ? bytes * q->gauge->busy_nr / q->busy_nr : bytes;
+}
+
 /* Sets req->late_ns. The limits of the watch allow for the first MiB of the request itself. */
 static void
 request_judge(struct watched *w, struct request *req, uint64_t bytes)
@@ -92,6 +107,8 @@ request_judge(struct watched *w, struct request *req, uint64_t bytes)
 	if (took_ns < QUEUED_MS * NS_PER_MS)
 		return;
 	own_ns = DEV_WATCH_REQUEST_MS * NS_PER_MS + transfer_ns(bytes);
+	if (took_ns >= DEV_WATCH_STALL_MS * NS_PER_MS)
+		bytes = writing_bytes(w) + (req->read ? bytes : 0);
 	explained_ns = atomic_fetch_add(&drive->work_ns, own_ns) - req->work_ns +
 		       transfer_ns(bytes > MIB ? bytes - MIB : 0);
 	if (drive != meta) /* both tiers may lie on one drive */
@@ -230,9 +247,11 @@ watched_writev(struct dev *dev, uint64_t off, const struct iovec *iov, int iov_n
 {
 	struct request req;
 	struct dev *lower = request_begin(dev, &req);
-	int rc = lower->ops->writev(lower, off, iov, iov_nr, flags);
 	uint64_t bytes = iov_total(iov, iov_nr);
+	int rc;
 
+	req.write_bytes = bytes;
+	rc = lower->ops->writev(lower, off, iov, iov_nr, flags);
 	request_judge(watched(dev), &req, bytes);
 	watched(dev)->tier->stats.write_nr++;
 	watched(dev)->tier->stats.flush_nr += (flags & DEV_WRITE_SYNC) != 0;
