@@ -173,6 +173,7 @@ part_style() {
 	step "style: layers" python3 tools/check-layers.py
 	step "style: format" tools/check-format.sh
 	step "style: the mutants fit the source" tests/mutants/run.py --all --check
+	step "style: the manual and its links" tools/manual/build.py
 }
 part_lint() {
 	on_debian_12 || { count skip "lint: runs on Debian 12 only"; return; }

@@ -1,0 +1,26 @@
+# shellcheck shell=bash disable=SC2154
+# What the manual shows is what the product does.
+. "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+
+default_tests tutorial findings_are_explained
+
+setup() { :; }
+
+tutorial() {
+	local status=0
+	need_users
+	sed "s/daos-local start/& --port $port --size 1GiB/" "$root/docs/tutorial.md" |
+		as_user /usr/bin/python3 "$helpers/programs/transcript.py" || status=$?
+	if [ $status != 0 ]; then
+		as_user fusermount3 -uz "$home1/results" || true
+		as_user daos-local remove --dir "$home1/first"
+	fi
+	return $status
+}
+
+findings_are_explained() { # a kind is a string of lower-case words, and begins with its subject
+	local subjects='certificate|client|clock|container|data|device|file|io|large|master|metadata|old|pool|ranks?|rebuild|roles|rolling'
+	subjects+='|server|service|snapshot|storage|system|targets?'
+	diff <(sed -n 's/^### //p' "$root/docs/findings.md" | sort) \
+		<(cat "$root"/src/server/{mgmt,control}/health/*.c | grep -oE "\"($subjects)_[a-z_]+\"" | tr -d '"' | grep -vx service_up | sort -u)
+}
