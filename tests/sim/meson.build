@@ -71,6 +71,11 @@ test('sim_pairs_down_twice', test_sim_pairs, args: ['third-stopped', 'severed', 
 foreach name, seed : {'idle_source': '0x7dc', 'renumbered': '0x885'}
   test('sim_pairs_' + name, test_sim_pairs, args: ['third-lost', 'severed', 'reverted'], env: {'SIM_SEED': seed}, suite: ['sim', 'full'], timeout: 600)
 endforeach
+foreach name, run : {'no_witness': ['0x509c', ['reverted', 'disk-lost']], 'remains': ['0x13e4', ['third-lost']],
+                     'empty_first': ['0xa1', ['third-lost', 'severed', 'reverted']]}
+  test('sim_pairs_' + name, test_sim_pairs, args: run[1], env: {'SIM_SEED': run[0]}, suite: ['sim', 'full'], timeout: 600)
+endforeach
+test('sim_pairs_new_seeds', test_sim_pairs, env: {'SIM_FIRST': 'random', 'SIM_RUNS': sim_plain ? '144' : '2'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
 test('sim_pairs_third_many', test_sim_pairs, args: ['third-stopped'], env: {'SIM_RUNS': sim_plain ? '1008' : '8'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
 test('sim_corrupt', executable('test_sim_corrupt', 'scenarios/pairs/test_corrupt.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)

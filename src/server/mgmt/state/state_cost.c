@@ -252,6 +252,11 @@ vacant_fseq(const struct st_pool *pool, const struct loss *loss, const struct st
 		if (o->role == TGT_ROLE_PARTIAL && older_copy(loss, o) != 0 && o->fseq <= fseq &&
 		    reaches(loss->st, o, loss->reverted_to))
 			fseq = o->fseq > 0 ? o->fseq - 1 : 0;
+	/* An empty one must not share its place with storage from the past that follows it there.
+	 */
+	if (fseq != t->fseq && loss->reverted_to == 0 &&
+	    (pool->features & FEAT_GROUP_RECOVERY) != 0)
+		return 0;
 	return fseq;
 }
 

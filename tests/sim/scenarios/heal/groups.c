@@ -60,6 +60,17 @@ rest_await(struct site *s)
 	SC_RC(sim_run_until(s->sc.sim, is_at_rest, s, sim_now_ns(s->sc.sim) + 60 * SC_SEC));
 }
 
+/* The first steps open a gap. In some runs, one of two gaps then closes, and opens again. */
+static uint32_t
+victim_of(struct site *s, uint32_t step)
+{
+	static const uint32_t reopening[] = {0, 1, 2, 0, 1, 0, 1, 0};
+
+	if (s->sc.conf.seed % 16 == 2 && step < sizeof(reopening) / sizeof(*reopening))
+		return reopening[step];
+	return step < s->rd_fac + 2 ? step % (s->rd_fac + 1) : roll(s, VICTIM_NR);
+}
+
 /* Servers go and return beyond the redundancy. After each step, every file with enough current
  * members is read and written. In the end those files are rebuilt, and survive a further failure.
  */
@@ -74,8 +85,7 @@ scene_each_group(uint64_t seed)
 	for (uint32_t i = 0; i < FILE_NR; i++)
 		lags[i] = (struct lag){.members = file_nodes(&s->files[i])};
 	for (uint32_t step = 0; step < 10; step++) {
-		uint32_t node =
-		    s->order[step < s->rd_fac + 2 ? step % (s->rd_fac + 1) : roll(s, VICTIM_NR)];
+		uint32_t node = s->order[victim_of(s, step)];
 		bool runs = s->sc.nodes[node].engine != NULL;
 
 		site_stir_briefly(s);
@@ -125,15 +135,40 @@ is_decision(const struct sim_net_msg *msg, void *arg)
 	return sc_msg_has(msg, OPC_DTX_RESOLVE, 0);
 }
 
+/* Those that are up to date. */
+static uint32_t
+member_nr(struct file *f)
+{
+	struct place_shard members[PLACE_SHARD_MAX];
+	struct oclass_shape shape;
+
+	SC_RC(oclass_shape(site_map(f->site), daos_obj_id2class(f->oid), false, &shape));
+	SC_RC(place_group(site_map(f->site), f->oid, &shape, 0, members));
+	return shape.data_nr + place_margin(&shape, members);
+}
+
+/* A replicated file that is written in transactions. If possible, the next has one of its nodes. */
+static struct file *
+pair_choose(struct site *s)
+{
+	struct file *f = s->files;
+
+	while (f + 6 < s->files + FILE_NR &&
+	       __builtin_popcount(file_nodes(f) & file_nodes(f + 1)) != 1)
+		f += 6;
+	return f;
+}
+
 /* Both replicas of a file die with the outcome of a transaction that also wrote another file. The
  * rebuild ends nevertheless, and that file is whole once they return or are given up. */
 void
 scene_undecided(uint64_t seed)
 {
 	struct site *s = site_create(seed, NODE_NR, 1, 8);
-	struct file *f = &s->files[(size_t)roll(s, FILE_NR / 6) * 6];
+	struct file *f = pair_choose(s);
 	uint32_t both = file_nodes(f), first = __builtin_ctz(both),
 		 second = 31 - __builtin_clz(both);
+	uint32_t shared_nr = __builtin_popcount(both & file_nodes(f + 1));
 
 	if (seed % 2 == 0)
 		sc_crash(&s->sc, first);
@@ -153,6 +188,9 @@ scene_undecided(uint64_t seed)
 		sc_start(&s->sc, first);
 	site_pass_ms(s, SETTLE_MS);
 	rest_await(s);
+	/* A new member would not know of the transaction. */
+	if (seed / 2 % 3 == 0)
+		SC_CHECK(member_nr(f + 1) == 3 - shared_nr);
 	if (seed / 2 % 3 != 2) {
 		site_finish(s);
 		return;

@@ -149,7 +149,7 @@ scene_parts(uint64_t seed)
 		nrs[0] = 0;
 		for (uint32_t i = 0; i < PARTS_BLOB_NR; i++) {
 			nrs[0] += blob_margin(s, i) == 0;
-			SC_CHECK(before[i] != 1 || blob_margin(s, i) == 1);
+			SC_CHECK((before[i] == 1) == (blob_margin(s, i) == 1));
 		}
 	}
 	site_pass_ms(s, roll(s, 150));

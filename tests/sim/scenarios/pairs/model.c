@@ -83,12 +83,13 @@ model_has_resynced(struct run *r, uint32_t node)
 	for (uint32_t i = 0; i < pool_map_target_nr(map); i++)
 		if (pool_map_target(map, i).rank == r->sc.nodes[node].rank)
 			return r->sc.nodes[node].state == SYS_ST_JOINED &&
-			       pool_map_target(map, i).state == TGT_ST_UPIN;
+			       pool_map_lagging(map, i).state == TGT_ST_UPIN;
 	return false;
 }
 
+/* Those that are down, or also those that have yet to resync. */
 static uint32_t
-far_ends_down(struct run *r)
+far_ends_away(struct run *r, uint32_t states)
 {
 	const struct pool_map *map = newest_map(r);
 	uint32_t mask = 0;
@@ -96,7 +97,7 @@ far_ends_down(struct run *r)
 	for (uint32_t i = 0; i < pool_map_target_nr(map); i++)
 		for (uint32_t n = 0; n < ENGINE_NR; n++)
 			if (pool_map_target(map, i).rank == r->sc.nodes[n].rank &&
-			    pool_map_target(map, i).state == TGT_ST_DOWN)
+			    (pool_map_lagging(map, i).state & states) != 0)
 				mask |= 1u << n;
 	return mask & r->far_ends;
 }
@@ -104,7 +105,7 @@ far_ends_down(struct run *r)
 void
 model_note_returns(struct run *r)
 {
-	uint32_t down = far_ends_down(r);
+	uint32_t down = far_ends_away(r, TGT_ST_DOWN | TGT_ST_UP);
 
 	for (struct obj *o = r->objs; o < r->objs + OBJ_NR; o++)
 		for (struct slot *s = o->slots; s < o->slots + SLOT_NR; s++)
@@ -172,7 +173,7 @@ write_one(struct obj *o, uint32_t kind)
 	for (uint32_t k = first; rc == 0 && k <= last; k++) {
 		o->slots[k].acked = version;
 		o->slots[k].acked_at = o->run->version;
-		o->slots[k].skipped = far_ends_down(o->run);
+		o->slots[k].skipped = far_ends_away(o->run, TGT_ST_DOWN);
 	}
 	return rc;
 }
@@ -364,6 +365,10 @@ has_replica(const struct obj *o, uint32_t kind)
 	const struct slot *s = &o->slots[kind];
 	uint32_t parity = o->ever_at[o->data_nr];
 
+	/* A victim with broken links leads aggregations until it is taken out. */
+	if ((parity & o->run->severed) != 0 && s->encoded_at != UINT32_MAX)
+		return false;
+
 	return s->tried == s->acked && (lacking_at(o, s->acked_at) & parity) == 0 &&
 	       (lacking_at(o, s->encoded_at) & parity) != 0;
 }
@@ -437,6 +442,25 @@ slot_fail(const struct obj *o, uint32_t kind, int version, const char *what)
 	sc_fail(__FILE__, __LINE__, text);
 }
 
+/* Has a member gone back by its last second, and have all others lost the write too? No survivor
+ * can know of that (server/rebuild/README.md, "A revert that nobody can notice"). */
+static bool
+has_no_witness(const struct obj *o, uint32_t kind)
+{
+	uint32_t lost = 0, unreported = 0, writers = o->ever;
+
+	for (const struct victim *v = o->run->victims; v < o->run->victims + VICTIM_NR; v++) {
+		if (o->slots[kind].acked_at < v->has_until || o->slots[kind].acked > v->lost_at)
+			continue;
+		lost |= 1u << v->node;
+		unreported |= (uint32_t)v->unreported << v->node;
+	}
+	if (o->data_nr > 0 && kind != SLOT_LARGE && !is_stored_plain(o, kind, lost))
+		writers &=
+		    lost | o->ever_at[o->data_nr] | o->ever_at[o->data_nr + o->tolerated - 1];
+	return (writers & unreported) != 0 && (writers & ~lost) == 0;
+}
+
 static void
 slot_check(struct obj *o, uint32_t kind, bool settled)
 {
@@ -447,7 +471,7 @@ slot_check(struct obj *o, uint32_t kind, bool settled)
 	if (version == WRONG || version > (int)s->tried)
 		slot_fail(o, kind, version, "bytes that nobody wrote");
 	s->seen = (uint32_t)version;
-	if (s->seen >= s->acked)
+	if (s->seen >= s->acked || (s->seen != 0 && has_no_witness(o, kind)))
 		return;
 	if (s->seen != 0 && !o->run->accepted)
 		slot_fail(o, kind, version, "older data that nobody has accepted");

@@ -38,6 +38,7 @@ struct victim {
 	uint32_t lost_at;      /* not 0: then it lost the others */
 	uint32_t formatted_at; /* not 0: then its metadata tier followed its dead drive */
 	bool struck;
+	bool unreported; /* it went back before it had to report any of the writes that it lost */
 };
 
 enum node_state {
@@ -56,6 +57,7 @@ struct run {
 	struct victim victims[VICTIM_NR]; /* the last one is struck between the others, or never */
 	struct victim former; /* if struck: it was rebuilt elsewhere before the faults */
 	uint32_t far_ends;    /* mask of the nodes to which a victim has lost its links */
+	uint32_t severed;     /* and of those victims */
 	enum node_state states[ENGINE_NR];
 	uint32_t vain_starts[ENGINE_NR];
 	bool warned;   /* the operator has run a command of which it knew that it loses data */

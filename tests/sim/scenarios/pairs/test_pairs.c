@@ -70,6 +70,7 @@ struct strike {
 	struct victim *v;
 	struct mem_disk *copy; /* of its disk, for a fault that needs one */
 	uint32_t copied_at;
+	uint64_t written_ns; /* the first write after the copy */
 };
 
 static void
@@ -127,6 +128,7 @@ severed(struct strike *s)
 		SC_RC(sim_net_cut(s->r->sc.sn, s->v->node, other, true));
 		s->r->far_ends |= 1u << other;
 	}
+	s->r->severed |= 1u << s->v->node;
 }
 
 static void
@@ -165,6 +167,7 @@ drive_dies(struct strike *s)
 static void
 reverted(struct strike *s)
 {
+	s->v->unreported = sim_now_ns(s->r->sc.sim) - s->written_ns < SC_SEC;
 	crashed(s);
 	sc_restore(&s->r->sc, s->v->node, s->copy);
 	sc_start(&s->r->sc, s->v->node);
@@ -232,6 +235,7 @@ copy_disk(struct strike *s)
 	SC_RC(mem_disk_copy(r->sc.nodes[s->v->node].disk, &s->copy));
 	r->version++;
 	pass_ms(r, 1000);
+	s->written_ns = sim_now_ns(r->sc.sim);
 	model_write(r, 2);
 	pass_ms(r, 10u << roll(r, 10));
 }
