@@ -72,7 +72,7 @@ foreach name, seed : {'idle_source': '0x7dc', 'renumbered': '0x885'}
   test('sim_pairs_' + name, test_sim_pairs, args: ['third-lost', 'severed', 'reverted'], env: {'SIM_SEED': seed}, suite: ['sim', 'full'], timeout: 600)
 endforeach
 foreach name, run : {'no_witness': ['0x509c', ['reverted', 'disk-lost']], 'remains': ['0x13e4', ['third-lost']],
-                     'empty_first': ['0xa1', ['third-lost', 'severed', 'reverted']]}
+                     'no_turn': ['0x76', ['third-lost', 'severed', 'reverted']], 'empty_first': ['0xa1', ['third-lost', 'severed', 'reverted']]}
   test('sim_pairs_' + name, test_sim_pairs, args: run[1], env: {'SIM_SEED': run[0]}, suite: ['sim', 'full'], timeout: 600)
 endforeach
 test('sim_pairs_new_seeds', test_sim_pairs, env: {'SIM_FIRST': 'random', 'SIM_RUNS': sim_plain ? '144' : '2'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)

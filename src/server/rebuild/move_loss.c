@@ -88,6 +88,11 @@ has_waited(const struct then *g, const struct pool_map *earlier, uint32_t member
 	uint32_t fseq_then = place_record(earlier, &g->members[member]).fseq;
 	uint32_t fseq_now = place_record(g->loss->map, &g->members[member]).fseq;
 
+	/* A record names the loss before it, and the targets that have waited since. */
+	if ((target_of(g, member).copy & TGT_COPY_WAITS) != 0 &&
+	    pool_map_move(g->loss->map)->loss_ver == pool_map_version(earlier))
+		return true;
+
 	for (uint32_t m = 0; m < g->shape.group_size; m++) {
 		struct map_target then = place_record(earlier, &g->members[m]);
 		struct map_target now = place_record(g->loss->map, &g->members[m]);

@@ -36,6 +36,7 @@
 
 #include "server/mgmt/state/prop.h"
 #include "server/mgmt/state/state_move.h"
+#include "server/mgmt/older_pools/older.h"
 
 enum { DOMAINS_MIN = 3 };
 
@@ -144,9 +145,9 @@ excludes(const struct st_pool *pool)
 		DAOS_SELF_HEAL_AUTO_EXCLUDE) != 0;
 }
 
-static bool
-can_do_without(const struct state *st, const struct st_pool *pool, const uint32_t *ranks,
-	       uint32_t nr)
+bool
+state_can_do_without(const struct state *st, const struct st_pool *pool, const uint32_t *ranks,
+		     uint32_t nr)
 {
 	bool by_domain;
 	uint32_t all;
@@ -184,7 +185,7 @@ may_go(const struct state *st, const struct st_pool *pool, uint32_t rank)
 		return true;
 	if ((st->features & FEAT_ABSENCES) != 0)
 		return excludes(pool) && others_run(pool, rank);
-	return can_do_without(st, pool, &rank, 1);
+	return older_may_mark(st, pool, rank);
 }
 
 bool
@@ -204,7 +205,7 @@ state_ranks_may_go(const struct state *st, const uint32_t *ranks, uint32_t nr)
 				return false;
 			needed[needed_nr++] = ranks[k];
 		}
-		if (needed_nr > 0 && !can_do_without(st, pool, needed, needed_nr))
+		if (needed_nr > 0 && !state_can_do_without(st, pool, needed, needed_nr))
 			return false;
 	}
 	return true;

@@ -457,6 +457,16 @@ recall_formers(struct st_pool *pool, const struct loss *loss)
 
 /* --- the record --- */
 
+/* Has its older copy waited for a newer one ever since the last loss? */
+static bool
+has_had_no_turn(const struct st_pool *pool, const struct st_target *t)
+{
+	for (const struct st_target *o = pool->targets; t->needed && o < st_records_end(pool); o++)
+		if (o->needed && is_ordered(o) && o->fseq > t->fseq && o->rank != t->rank)
+			return (pool->features & FEAT_GROUP_RECOVERY) != 0;
+	return false;
+}
+
 /* As Mgmt.Loss describes it. */
 static void
 target_describe(const struct st_pool *pool, const struct loss *loss, const struct st_target *t,
@@ -496,6 +506,8 @@ target_describe(const struct st_pool *pool, const struct loss *loss, const struc
 			m->copy |= TGT_COPY_MIXED;
 		if (diverges(pool, loss, t))
 			m->copy |= TGT_COPY_DIVERGED;
+		if (is_ordered(t) && has_had_no_turn(pool, t))
+			m->copy |= TGT_COPY_WAITS;
 		m->up_ver = loss->reverted_to != 0 && !is_in_doubt(loss, t) &&
 			    reaches(loss->st, t, loss->reverted_to);
 	} else if (is_member_in_doubt(loss, t)) {
@@ -515,6 +527,9 @@ loss_map(struct arena *a, const struct st_pool *pool, const struct loss *loss)
 	map->version = pool->map_version;
 	map->layout_ver = pool->move.layout_ver;
 	map->width = pool->move.width;
+	for (uint32_t i = 0; (pool->features & FEAT_GROUP_RECOVERY) != 0 && i < pool->conts.nr; i++)
+		map->loss_ver =
+		    MAX(map->loss_ver, ((const struct st_cont *)pool->conts.v[i])->loss_ver);
 	map->rest = map->goal_rest = pool->move.rest;
 	map->targets = must(arena_alloc(a, st_record_nr(pool) * sizeof(Mgmt__Target *)));
 	map->ranks = must(arena_alloc(a, pool->rank_nr * sizeof(Mgmt__Rank *)));

@@ -17,6 +17,7 @@
 #include "server/mgmt/state/prop.h"
 #include "server/mgmt/state/state_cost.h"
 #include "server/mgmt/state/state_rule.h"
+#include "server/mgmt/older_pools/older.h"
 
 /* --- what containers can do without --- */
 
@@ -162,9 +163,8 @@ is_away(const void *arg, const struct st_target *t)
 	return st_target_away(t);
 }
 
-/* Can every container do without the targets that are away? */
-static bool
-all_bear_away(const struct state *st, const struct st_pool *pool)
+bool
+state_all_bear_away(const struct state *st, const struct st_pool *pool)
 {
 	for (uint32_t i = 0; i < pool->conts.nr; i++)
 		if (!state_cont_bears(st, pool->conts.v[i], is_away, NULL))
@@ -206,7 +206,7 @@ state_may_leave(const struct state *st, const struct st_pool *pool)
 	}
 	if (partly)
 		return left > least_tolerated(pool) || (grows && left > 0);
-	return left > state_pool_tolerated(pool) && all_bear_away(st, pool);
+	return older_may_leave(st, pool, left);
 }
 
 /* --- the status of containers --- */
@@ -325,7 +325,7 @@ state_targets_leave(struct state *st, struct st_pool *pool, const struct target_
 		if (status_of(cont).dcs_status == DAOS_PROP_CO_HEALTHY)
 			state_cont_status_set(cont, DAOS_PROP_CO_UNCLEAN);
 	}
-	if (!all_bear_away(st, pool)) {
+	if (!state_all_bear_away(st, pool)) {
 		role = TGT_ROLE_PARTIAL;
 		partial_note(st, pool, false);
 		partial_note(st, pool, true);

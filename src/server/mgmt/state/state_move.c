@@ -15,6 +15,7 @@
 #include "server/mgmt/state/prop.h"
 #include "server/mgmt/state/state_move.h"
 #include "server/mgmt/state/state_rule.h"
+#include "server/mgmt/older_pools/older.h"
 
 void
 state_map_changed(struct state *st, struct st_pool *pool)
@@ -99,16 +100,15 @@ is_replaced(const struct st_target *t)
 	return t->leave != 0 && (!t->retire || has_goal(t));
 }
 
-/* Earlier releases stored the default and ignored it, so their pools may be fuller than it allows.
- * While the space is in use for its purpose, writers get what is left of it. */
+/* While the space is in use for its purpose, writers get what is left of it. */
 uint32_t
 state_rebuild_space_pct(const struct st_pool *pool)
 {
-	enum { DEFAULT_PCT = 5 };
-	bool upgraded = (pool->features & FEAT_GROUP_RECOVERY) != 0;
 	uint32_t pct = (uint32_t)prop_num(&pool->props, DAOS_PROP_PO_SPACE_RB, 0);
 
-	return (upgraded || pct > DEFAULT_PCT) && !any_target(pool, is_replaced) ? pct : 0;
+	if (any_target(pool, is_replaced))
+		return 0;
+	return (pool->features & FEAT_GROUP_RECOVERY) != 0 ? pct : older_space_pct(pct);
 }
 
 static uint32_t

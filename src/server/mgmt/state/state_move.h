@@ -87,6 +87,10 @@ st_target_stranded(const struct st_target *t)
 
 /* --- away.c --- */
 
+/* Does the redundancy cover these ranks, together with those that are away? */
+bool state_can_do_without(const struct state *st, const struct st_pool *pool, const uint32_t *ranks,
+			  uint32_t nr);
+
 /* The rank's targets begin their resync again, all of them, because it reports them at once. */
 void state_resync_again(struct st_pool *pool, uint32_t rank);
 
@@ -157,6 +161,8 @@ bool state_target_keeps(const struct state *st, const struct st_cont *cont,
 /* Does that margin cover the targets that pass the test? */
 bool state_cont_bears(const struct state *st, const struct st_cont *cont,
 		      bool (*test)(const void *arg, const struct st_target *t), const void *arg);
+/* Can every container do without the targets that are away? */
+bool state_all_bear_away(const struct state *st, const struct st_pool *pool);
 /* Does the pool have objects that are wider than the fault domains that are left? */
 bool state_pool_narrow(const struct state *st, const struct st_pool *pool);
 /* Has a rebuild left groups of containers with redundancy as they were, or without a member? */

@@ -87,9 +87,9 @@ model_has_resynced(struct run *r, uint32_t node)
 	return false;
 }
 
-/* Those that are down, or also those that have yet to resync. */
+/* Those that are down or have yet to resync. */
 static uint32_t
-far_ends_away(struct run *r, uint32_t states)
+far_ends_away(struct run *r)
 {
 	const struct pool_map *map = newest_map(r);
 	uint32_t mask = 0;
@@ -97,7 +97,7 @@ far_ends_away(struct run *r, uint32_t states)
 	for (uint32_t i = 0; i < pool_map_target_nr(map); i++)
 		for (uint32_t n = 0; n < ENGINE_NR; n++)
 			if (pool_map_target(map, i).rank == r->sc.nodes[n].rank &&
-			    (pool_map_lagging(map, i).state & states) != 0)
+			    pool_map_lagging(map, i).state != TGT_ST_UPIN)
 				mask |= 1u << n;
 	return mask & r->far_ends;
 }
@@ -105,7 +105,7 @@ far_ends_away(struct run *r, uint32_t states)
 void
 model_note_returns(struct run *r)
 {
-	uint32_t down = far_ends_away(r, TGT_ST_DOWN | TGT_ST_UP);
+	uint32_t down = far_ends_away(r);
 
 	for (struct obj *o = r->objs; o < r->objs + OBJ_NR; o++)
 		for (struct slot *s = o->slots; s < o->slots + SLOT_NR; s++)
@@ -173,7 +173,7 @@ write_one(struct obj *o, uint32_t kind)
 	for (uint32_t k = first; rc == 0 && k <= last; k++) {
 		o->slots[k].acked = version;
 		o->slots[k].acked_at = o->run->version;
-		o->slots[k].skipped = far_ends_away(o->run, TGT_ST_DOWN);
+		o->slots[k].skipped = far_ends_away(o->run);
 	}
 	return rc;
 }
