@@ -48,6 +48,7 @@ struct pool_map {
 	 * Owned; NULL if no target that left before them keeps any shards. */
 	struct pool_map *before;
 	uint32_t join_seq;
+	bool rejoins; /* that entry has a RULE_STAYS */
 	/* The layout without the entering targets, for so many parts. Owned; NULL if that is 0. */
 	struct pool_map *rest;
 	uint32_t rest_nr;

@@ -37,7 +37,8 @@
  *
  * Extensions. A shard that stays on a target that has left cannot move to a new target either. A
  * group with such a shard therefore keeps the layout from before the extension (map->before). For
- * all other groups the earlier departures count as final.
+ * all other groups the earlier departures count as final. The same holds when targets enter
+ * again while others stay away.
  */
 #include "cluster/map/map_internal.h"
 
@@ -74,9 +75,10 @@ struct placer {
 	uint64_t seed;
 	uint32_t used[PLACE_SHARD_MAX]; /* domains of the other members */
 	uint32_t used_nr;
-	bool replay;  /* only targets that had not left by ... */
-	uint32_t seq; /* ... this departure */
-	bool part;    /* which is only of some groups (RULE_PART) */
+	bool replay;        /* only targets that had not left by ... */
+	uint32_t seq;       /* ... this departure */
+	bool part;          /* which is only of some groups (RULE_PART) */
+	uint32_t order_seq; /* not 0: by the RULE_ORDER of this departure */
 };
 
 static uint64_t
@@ -358,11 +360,24 @@ leaver_now(const struct placer *pl, const struct members *g, uint32_t i)
 	return g->fates[i] == FATE_OPEN && leaves_now(pl, t) ? t : NULL;
 }
 
+enum { ORDER_PARTIAL = 1 << 30 };
+
 /* Targets that were given up count as the first of those with the same fseq. */
 static uint64_t
-failure_order(const struct map_target *t, uint32_t member)
+failure_order(const struct placer *pl, const struct members *g, uint32_t member)
 {
-	return (uint64_t)t->fseq << 32 | (uint32_t)(t->role == TGT_ROLE_PARTIAL) << 31 | member;
+	const struct map_target *t = record_of(pl, g, member);
+
+	for (uint32_t i = 0; pl->order_seq != 0 && i < pl->map->rule_nr; i++) {
+		const struct map_rule *rule = &pl->map->rules[i];
+
+		if (rule->kind == RULE_ORDER && rule->out_seq == pl->order_seq &&
+		    map_rule_names(rule, g->ids[member]) &&
+		    rule->gap ==
+			(g->gaps[member] != 0 ? g->gaps[member] : map_rule_own(t->out_seq)))
+			return (uint64_t)rule->value << 32 | ORDER_PARTIAL | member;
+	}
+	return (uint64_t)t->fseq << 32 | (t->role == TGT_ROLE_PARTIAL ? ORDER_PARTIAL : 0) | member;
 }
 
 /* If the group cannot do without the members that leave now, decide their fates and return true.
@@ -384,10 +399,11 @@ keep_needed(const struct placer *pl, struct members *g)
 		for (uint32_t k = 0; k < nr; k++) {
 			const struct map_target *other = leaver_now(pl, g, k);
 
-			gone_nr += other != NULL && failure_order(other, k) < failure_order(t, i);
+			gone_nr +=
+			    other != NULL && failure_order(pl, g, k) < failure_order(pl, g, i);
 		}
 		after[i] = gone_nr < tolerated(pl->shape) ? FATE_VACANT : FATE_KEPT;
-		if (after[i] == FATE_KEPT && t->role != TGT_ROLE_PARTIAL)
+		if (after[i] == FATE_KEPT && (failure_order(pl, g, i) & ORDER_PARTIAL) == 0)
 			return false;
 		needed |= after[i] == FATE_KEPT;
 	}
@@ -448,7 +464,7 @@ departure_replay(struct placer *pl, struct members *g)
 	if (held)
 		g->held_seq = MIN(g->held_seq, pl->seq);
 	if (pl->part) {
-		if (!held)
+		if (!held && !final)
 			part_replay(pl, g);
 		return;
 	}
@@ -492,17 +508,40 @@ history_replay(struct placer *pl, struct members *g)
 		gaps_find(pl, g, 0);
 }
 
+/* Has the group a shard that could not move when targets entered? */
+static bool
+stays_before(const struct placer *pl, const struct members *g, uint32_t join_seq)
+{
+	bool stays = g->held_seq < join_seq;
+
+	for (uint32_t m = 0; m < pl->shape->group_size; m++) {
+		const struct map_target *t = record_of(pl, g, m);
+
+		if (g->fates[m] == FATE_VACANT)
+			continue;
+		stays |= pl->order_seq == 0 && map_role_keeps(t->role) && t->out_seq < join_seq;
+		for (uint32_t i = 0; pl->order_seq != 0 && i < pl->map->rule_nr; i++) {
+			const struct map_rule *rule = &pl->map->rules[i];
+
+			stays |= rule->kind == RULE_STAYS && rule->out_seq == pl->order_seq &&
+				 map_rule_names(rule, g->ids[m]);
+		}
+	}
+	return stays;
+}
+
 uint32_t
 place_group_hash(daos_obj_id_t oid, uint32_t group)
 {
 	return (uint32_t)hash_combine(oid_hash(oid), group);
 }
 
-/* In this one layout. *ret_kept_seq: the first departure after which a member stayed on its target,
- * or UINT32_MAX. */
+/* In this one layout. *ret_stays: the group cannot go over to the later one, which may be NULL.
+ * The order of failures can change afterwards, and must not change that answer. */
 static int
 place_in(const struct pool_map *map, daos_obj_id_t oid, const struct oclass_shape *shape,
-	 uint32_t group, struct place_shard *ret_shards, uint32_t *ret_kept_seq)
+	 uint32_t group, struct place_shard *ret_shards, const struct pool_map *later,
+	 bool *ret_stays)
 {
 	enum map_level lvl = shape->rank_level ? MAP_LVL_RANK : MAP_LVL_NODE;
 	uint32_t first_shard = group * shape->group_size;
@@ -520,6 +559,7 @@ place_in(const struct pool_map *map, daos_obj_id_t oid, const struct oclass_shap
 	pl.used_nr = 0;
 	pl.replay = pl.part = false;
 	pl.seq = 0;
+	pl.order_seq = later != NULL && later->rejoins ? later->join_seq - 1 : 0;
 
 	for (uint32_t i = 0; i < shape->group_size; i++) {
 		uint32_t shard = first_shard + i;
@@ -539,13 +579,11 @@ place_in(const struct pool_map *map, daos_obj_id_t oid, const struct oclass_shap
 		g.hash = place_group_hash(oid, group);
 		history_replay(&pl, &g);
 	}
-	*ret_kept_seq = g.held_seq;
+	*ret_stays = later != NULL && stays_before(&pl, &g, later->join_seq);
 	for (uint32_t i = 0; i < shape->group_size; i++) {
 		const struct map_target *t = record_of(&pl, &g, i);
 		bool vacant = g.fates[i] == FATE_VACANT, absent;
 
-		if (!vacant && map_role_keeps(t->role) && t->out_seq < *ret_kept_seq)
-			*ret_kept_seq = t->out_seq;
 		if (t->gap != 0 && t->state == TGT_ST_UPIN) /* it serves only if its target does */
 			t = own_record(&pl, &g, i);
 		absent = vacant || waited_for(shape, t);
@@ -566,20 +604,23 @@ place_group(const struct pool_map *map, daos_obj_id_t oid, const struct oclass_s
 	    uint32_t group, struct place_shard *ret_shards)
 {
 	const struct pool_map *layout;
-	uint32_t kept_seq;
+	bool stays;
 
 	if (group >= shape->group_nr || shape->group_size == 0 ||
 	    shape->group_size > PLACE_SHARD_MAX)
 		return -DER_INVAL;
 	if (map->rest != NULL && place_group_hash(oid, group) % MAP_PART_NR < map->rest_nr)
 		map = map->rest;
-	layout = map;
-	/* The oldest layout that keeps a shard of the group counts. */
-	for (const struct pool_map *m = map; m->before != NULL; m = m->before)
-		if (place_in(m->before, oid, shape, group, ret_shards, &kept_seq) == 0 &&
-		    kept_seq < m->join_seq)
-			layout = m->before;
-	return place_in(layout, oid, shape, group, ret_shards, &kept_seq);
+	for (layout = map; layout->before != NULL;)
+		layout = layout->before;
+	/* At each entry the group went over to the newest layout, if it could. */
+	for (const struct pool_map *done = layout, *next; done != map; done = next) {
+		for (next = map; next->before != done;)
+			next = next->before;
+		if (place_in(layout, oid, shape, group, ret_shards, next, &stays) != 0 || !stays)
+			layout = next;
+	}
+	return place_in(layout, oid, shape, group, ret_shards, NULL, &stays);
 }
 
 uint32_t

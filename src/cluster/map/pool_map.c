@@ -302,12 +302,12 @@ take_rules(struct pool_map *map, const Mgmt__PoolMap *msg)
 }
 
 /* Give every target its goal as its role. Those that leave do so after all that left or entered
- * before, and new ones enter after that. If only a part moves, the roles stay. */
+ * before, and new ones enter after that. If only a part moves, nobody leaves yet. */
 static void
-reach_goals(struct pool_map *map, bool drops_rules)
+reach_goals(struct pool_map *map, bool drops_rules, uint32_t below_seq)
 {
 	uint32_t last_seq = 0;
-	bool kept = false, part = false;
+	bool kept = false, part = false, stay_out = false;
 
 	for (uint32_t i = 0; i < map->run_nr; i++) {
 		const struct map_target *t = &map->runs[i].first;
@@ -316,26 +316,28 @@ reach_goals(struct pool_map *map, bool drops_rules)
 		kept |= map_role_keeps(t->goal);
 	}
 	for (uint32_t i = 0; i < map->rule_nr; i++)
-		last_seq = MAX(last_seq, map->rules[i].out_seq);
+		last_seq = MAX(last_seq, map_rule_seq(&map->rules[i]));
 	for (uint32_t i = 0; i < map->rule_nr; i++) {
 		if (map->rules[i].out_seq != 0)
 			continue;
 		map->rules[i].out_seq = last_seq + 1;
 		part |= map->rules[i].kind == RULE_PART;
+		stay_out |= map->rules[i].kind == RULE_STAYS && below_seq <= last_seq + 2;
 	}
-	if (part)
-		return;
-	if (drops_rules)
+	if (drops_rules && !part)
 		map->rule_nr = map->gap_nr = 0;
 	for (uint32_t i = 0; i < map->run_nr + map->gap_nr; i++) {
 		struct map_target *t =
 		    i < map->run_nr ? &map->runs[i].first : &map->gaps[i - map->run_nr];
 
+		if (part && t->role != TGT_ROLE_NEW)
+			continue;
 		if (t->role == TGT_ROLE_IN && t->goal != TGT_ROLE_IN)
 			t->out_seq = last_seq + 1;
 		if (t->role == TGT_ROLE_NEW && t->goal == TGT_ROLE_IN && kept)
 			t->in_seq = last_seq + 2;
-		t->role = t->goal;
+		if (!stay_out || t->goal != TGT_ROLE_IN)
+			t->role = t->goal;
 	}
 }
 
@@ -349,6 +351,56 @@ undo_departures(struct pool_map *map, uint32_t out_seq)
 		if (t->role != TGT_ROLE_NEW && t->out_seq >= out_seq)
 			t->role = TGT_ROLE_IN;
 	}
+}
+
+/* Give the record the role that it had before it entered again at below_seq or later. */
+static void
+undo_return(const struct pool_map *map, struct map_target *t, uint32_t below_seq)
+{
+	const struct map_target *was = NULL;
+
+	for (const struct map_target *g = map->gaps; g < map->gaps + map->gap_nr; g++)
+		if (g->id == t->id && g->in_seq >= below_seq &&
+		    (was == NULL || g->in_seq < was->in_seq))
+			was = g;
+	if (was == NULL)
+		return;
+	t->role = was->role;
+	t->out_seq = was->out_seq;
+	t->fseq = was->fseq;
+	if (was->state != TGT_ST_UPIN) {
+		t->state = was->state;
+		t->gap = was->gap;
+	}
+}
+
+/* Each target with a gap gets a run of its own for that. */
+static int
+undo_returns(struct pool_map *map, uint32_t below_seq)
+{
+	struct map_run *runs = mem_calloc(map->run_nr + 2 * (size_t)map->gap_nr, sizeof(*runs));
+	uint32_t nr = 0;
+
+	if (runs == NULL)
+		return -DER_NOMEM;
+	for (const struct map_run *run = map->runs; run < map->runs + map->run_nr; run++) {
+		for (uint32_t i = 0, id = run->first.id; i < run->nr; i++, id++) {
+			if (i > 0 && !map->has_gap[id] && !map->has_gap[id - 1]) {
+				runs[nr - 1].nr++;
+				continue;
+			}
+			runs[nr] = *run;
+			runs[nr].first.id += i;
+			runs[nr].first.index += i;
+			runs[nr].first_idx += i;
+			runs[nr].nr = 1;
+			undo_return(map, &runs[nr++].first, below_seq);
+		}
+	}
+	free(map->runs);
+	map->runs = runs;
+	map->run_nr = nr;
+	return 0;
 }
 
 /* Make new again what entered at below_seq or later. Returns the last in_seq of the others, or 0 if
@@ -368,7 +420,16 @@ undo_entries(struct pool_map *map, uint32_t below_seq)
 		if (map_role_keeps(t->role))
 			kept_seq = MIN(kept_seq, t->out_seq);
 	}
-	return kept_seq < join_seq ? join_seq : 0;
+	join_seq = kept_seq < join_seq ? join_seq : 0;
+	for (uint32_t i = 0; i < map->rule_nr; i++) {
+		uint32_t seq = map_rule_seq(&map->rules[i]);
+
+		if (seq > map->rules[i].out_seq && seq >= join_seq && seq < below_seq) {
+			join_seq = seq;
+			map->rejoins = true;
+		}
+	}
+	return join_seq;
 }
 
 /* No place of a rank may hold two targets. */
@@ -557,12 +618,18 @@ layout_create(const Mgmt__PoolMap *msg, struct moment at, uint32_t below_seq,
 	if (rc == 0 && at.before_out_seq == 0)
 		rc = take_rules(map, msg);
 	if (rc == 0 && at.of_goals)
-		reach_goals(map, msg->drops_rules);
+		reach_goals(map, msg->drops_rules, below_seq);
+	if (rc == 0 && below_seq != UINT32_MAX && map->gap_nr > 0)
+		rc = undo_returns(map, below_seq);
 	if (rc == 0 && at.before_out_seq != 0)
 		undo_departures(map, at.before_out_seq);
 	for (uint32_t i = 0; rc == 0 && at.of_rest && i < map->run_nr; i++)
 		if ((map->runs[i].first.copy & TGT_COPY_ENTERING) != 0)
 			map->runs[i].first.role = TGT_ROLE_NEW;
+	/* A part without an end is that which an extension has moved. */
+	for (uint32_t i = 0; rc == 0 && at.of_rest && i < map->rule_nr; i++)
+		if (map->rules[i].kind == RULE_PART && map->rules[i].value == UINT32_MAX)
+			map->rules[i].nr = 0;
 	if (rc == 0) {
 		map->join_seq = undo_entries(map, below_seq);
 		rc = prepare(map);

@@ -5,6 +5,9 @@
  * A gap is a further record of a target, with its own state, role and place in the order of
  * failures. It stands for the target in the groups that wait for other members. The rules select
  * those groups, and the groups that a departure treats specially.
+ *
+ * A gap with an in_seq is what its target was before it entered again. It stands for the target in
+ * the layouts before that.
  */
 #ifndef CLUSTER_MAP_RULE_H
 #define CLUSTER_MAP_RULE_H
@@ -22,6 +25,10 @@ enum map_rule_kind { /* stored and sent */
 			 4, /* these have left the groups whose map_part_key() is below `value` */
 		     RULE_HELD =
 			 5, /* the group whose place_group_hash() is `value` got no new member */
+		     /* Targets entered again at out_seq + 1, while others stayed away with shards:
+		      */
+		     RULE_STAYS = 6, /* these stayed away */
+		     RULE_ORDER = 7, /* these were PARTIAL, with the fseq `value` */
 };
 
 struct map_rule {
@@ -45,6 +52,20 @@ static inline bool
 map_rule_names(const struct map_rule *rule, uint32_t id)
 {
 	return id - rule->id < rule->nr;
+}
+
+/* In a RULE_ORDER, this `gap` names the record with which a target itself left at out_seq. */
+static inline uint32_t
+map_rule_own(uint32_t out_seq)
+{
+	return UINT32_MAX - out_seq;
+}
+
+/* The last number in the sequence of departures and entries that it takes. */
+static inline uint32_t
+map_rule_seq(const struct map_rule *rule)
+{
+	return rule->out_seq + (rule->out_seq != 0 && rule->kind == RULE_STAYS);
 }
 
 /* Groups are rebuilt in this order. The margin is how many more members the group may lose. */

@@ -483,6 +483,10 @@ drive_once(struct driver *d, const struct st_pool *pool)
 	pool = driven(d);
 	if (pool == NULL || pool->map_version != d->map_ver)
 		return false;
+	if (poll.progress.full && state_move_may_shrink(pool)) {
+		poll.progress.full = false;
+		poll.rc = -DER_NOSPACE;
+	}
 	d->progress = poll.progress;
 	d->progress.seconds_left = seconds_left(d, work_expected(d, pool, &poll), poll.work_done);
 	d->width = poll.width;

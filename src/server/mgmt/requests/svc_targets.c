@@ -70,10 +70,12 @@ check_members(struct change *c, const struct st_pool *pool)
 	return 0;
 }
 
-/* Is it an extension that does not wait for the ranks that are down? */
+/* Do the targets enter without waiting for the ranks that are down? */
 static bool
 extends_anyway(const struct change *c, const struct st_pool *pool)
 {
+	if (c->msg->op == TARGETS_REINTEGRATE)
+		return state_move_may_rejoin(pool);
 	return c->msg->op == TARGETS_EXTEND && (pool->features & FEAT_PARTIAL_REBUILD) != 0;
 }
 

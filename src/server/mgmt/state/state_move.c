@@ -5,7 +5,8 @@
  * state_move_plan() derives the goals from that. Targets that are DOWN and no longer waited for
  * come first: each shard that moves then has a giver. Drain and reintegration may move any shard,
  * so they need every target that has shards. An extension does not, because placement leaves the
- * groups alone that cannot move.
+ * groups alone that cannot move. Nor does a reintegration beside PARTIAL targets, which restores
+ * redundancy.
  */
 #include <string.h>
 #include <sys/param.h>
@@ -80,7 +81,8 @@ ends_keeping(const struct st_target *t)
 bool
 state_move_drops_rules(const struct st_pool *pool)
 {
-	bool held = state_rules_have(pool, RULE_HELD, RULES_PAST) ||
+	bool held = state_rules_have(pool, RULE_STAYS, RULES_PAST) ||
+		    state_rules_have(pool, RULE_HELD, RULES_PAST) ||
 		    state_rules_have(pool, RULE_HELD, RULES_NEXT);
 
 	return state_rules_have(pool, RULE_ANY, RULES_PAST) && pool->move.status == 0 &&
@@ -154,7 +156,10 @@ is_joining(const struct st_target *t)
 static bool
 holds_layout(const struct st_target *t)
 {
-	return is_leaving(t) || st_target_stranded(t) || t->recalled != 0;
+	return (is_leaving(t) &&
+		(t->leave != TGT_ROLE_OUT || t->gap != 0 || t->state != TGT_ST_DOWN)) ||
+	       st_target_stranded(t) || (t->gap == 0 && map_role_keeps(t->goal)) ||
+	       t->recalled != 0;
 }
 
 /* The parts that an extension has not moved yet. */
@@ -188,17 +193,36 @@ parts_plan(struct st_pool *pool)
 }
 
 /* Some shards move between the old targets, which may be full. Fewer at a time need less room, and
- * free more than they take. False: that does not help here. */
-static bool
-parts_shrink(struct st_pool *pool)
+ * free more than they take. */
+bool
+state_move_may_shrink(const struct st_pool *pool)
 {
-	uint32_t nr = parts_left(pool) - pool->move.goal_rest;
+	return (pool->features & FEAT_EXTEND_IN_PARTS) != 0 &&
+	       parts_left(pool) - pool->move.goal_rest > 1 && !any_target(pool, holds_layout);
+}
 
-	if ((pool->features & FEAT_EXTEND_IN_PARTS) == 0 || nr <= 1 ||
-	    any_target(pool, holds_layout))
-		return false;
-	pool->move.stride = MAX(nr / 8, 1);
-	return true;
+static void
+part_rules_add(struct st_pool *pool, uint32_t end)
+{
+	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
+		if (is_leaving(t))
+			state_rule_add(pool, (struct map_rule){.kind = RULE_PART,
+							       .id = t->id,
+							       .nr = 1,
+							       .map_ver = pool->map_version,
+							       .value = end});
+}
+
+static bool
+is_partial_down(const struct st_target *t)
+{
+	return t->role == TGT_ROLE_PARTIAL && t->state == TGT_ST_DOWN && t->gap == 0;
+}
+
+bool
+state_move_may_rejoin(const struct st_pool *pool)
+{
+	return (pool->features & FEAT_GROUP_RECOVERY) != 0 && any_target(pool, is_partial_down);
 }
 
 static void
@@ -208,6 +232,9 @@ begin(const struct state *st, struct st_pool *pool)
 
 	state_rules_cancel(pool, RULE_PART);
 	move->part_end = 0;
+	/* Failed targets leave with each part of an extension, which makes the room for that. */
+	if (move->goal_rest != 0 && move->goal_rest != move->rest)
+		part_rules_add(pool, UINT32_MAX);
 	if (!state_move_has_goal(pool))
 		move->kept_ver = 0;
 	move->phase = MOVE_PURGE;
@@ -221,12 +248,13 @@ begin(const struct state *st, struct st_pool *pool)
 void
 state_move_plan(const struct state *st, struct st_pool *pool, bool restart)
 {
-	bool always_extends = (pool->features & FEAT_PARTIAL_REBUILD) != 0, all_there;
+	bool always_extends = (pool->features & FEAT_PARTIAL_REBUILD) != 0, all_there, rejoins;
 	struct st_move *move = &pool->move;
 
 	state_turns_plan(st, pool);
 	leave_along(pool);
 	all_there = !any_target(pool, is_leaving) && !any_target(pool, st_target_stranded);
+	rejoins = state_move_may_rejoin(pool) && !any_target(pool, is_leaving);
 	if (state_rules_have(pool, RULE_HELD, RULES_PAST)) /* any container may have such groups */
 		move->partial_fac[false] = move->partial_fac[true] = DAOS_PROP_CO_REDUN_RF4 + 1;
 	else if (!any_target(pool, is_partial))
@@ -239,13 +267,14 @@ state_move_plan(const struct state *st, struct st_pool *pool, bool restart)
 			goal = t->leave;
 		else if (move->status == 0 && t->recalled != 0)
 			goal = t->recalled;
-		else if (move->status == 0 &&
-			 (all_there || (always_extends && t->role == TGT_ROLE_NEW)))
+		else if (move->status == 0 && (all_there || (rejoins && !t->retire) ||
+					       (always_extends && t->role == TGT_ROLE_NEW)))
 			goal = wished_role(t);
 		restart |= goal != t->goal;
 		t->goal = goal;
 	}
 	restart |= parts_plan(pool);
+	restart |= state_rules_rejoin(pool, rejoins && any_target(pool, st_target_rejoins));
 	if (pool->rule_nr > 0 && move->phase != MOVE_PURGE)
 		restart |= state_move_has_goal(pool) == (move->phase == MOVE_NONE);
 	if (restart) {
@@ -259,15 +288,17 @@ state_move_plan(const struct state *st, struct st_pool *pool, bool restart)
 static bool
 has_other_goal(const struct st_target *t)
 {
-	return has_goal(t) && (t->role != TGT_ROLE_IN || t->state != TGT_ST_DOWN || t->gap != 0);
+	return has_goal(t) &&
+	       (t->role != TGT_ROLE_IN || t->state != TGT_ST_DOWN || t->gap != 0 || t->leave == 0);
 }
 
 bool
 state_move_divisible(const struct st_pool *pool)
 {
 	return (pool->features & FEAT_GROUP_RECOVERY) != 0 && pool->move.phase == MOVE_COPY &&
-	       pool->move.copied_to == 0 && !state_rules_have(pool, RULE_PART, RULES_NEXT) &&
-	       any_target(pool, has_goal) && !any_target(pool, has_other_goal);
+	       pool->move.copied_to == 0 && pool->move.goal_rest == pool->move.rest &&
+	       !state_rules_have(pool, RULE_PART, RULES_NEXT) && any_target(pool, has_goal) &&
+	       !any_target(pool, has_other_goal);
 }
 
 int
@@ -277,13 +308,7 @@ state_move_narrow(struct state *st, struct st_pool *pool, uint32_t end)
 		return -DER_INVAL;
 	state_map_changed(st, pool);
 	pool->move.part_end = end;
-	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
-		if (has_goal(t))
-			state_rule_add(pool, (struct map_rule){.kind = RULE_PART,
-							       .id = t->id,
-							       .nr = 1,
-							       .map_ver = pool->map_version,
-							       .value = end});
+	part_rules_add(pool, end);
 	return 0;
 }
 
@@ -423,6 +448,7 @@ static void
 reach_goals(const struct state *st, struct st_pool *pool)
 {
 	bool kept = false, partial = false, drops = state_move_drops_rules(pool);
+	bool rejoins = state_rules_have(pool, RULE_STAYS, RULES_NEXT);
 	uint32_t out_seq = state_rules_depart(pool);
 
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
@@ -431,6 +457,8 @@ reach_goals(const struct state *st, struct st_pool *pool)
 	}
 	pool->move.width = MAX(pool->move.goal_width, partial ? unseen_width(pool) : 0);
 	note_formers(pool);
+	if (rejoins)
+		state_gaps_rejoin(pool, out_seq + 1);
 	if (drops)
 		pool->rule_nr = pool->gap_nr = 0;
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
@@ -453,6 +481,22 @@ reach_goals(const struct state *st, struct st_pool *pool)
 		t->role = t->goal;
 	}
 	pool->move.kept_ver = 0;
+}
+
+static void
+reach_part(struct st_pool *pool)
+{
+	state_rules_depart(pool);
+	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
+		if (is_joining(t))
+			t->role = TGT_ROLE_IN;
+}
+
+static void
+reach_rest(struct st_pool *pool)
+{
+	if (pool->move.rest != pool->move.goal_rest)
+		pool->move.kept_ver = 0;
 	pool->move.rest = pool->move.goal_rest;
 	pool->move.stride = MIN(2 * pool->move.stride, MAP_PART_NR);
 	for (uint32_t i = 0; i < st_record_nr(pool); i++)
@@ -503,9 +547,10 @@ state_move_step(struct state *st, struct st_pool *pool, uint32_t next, uint64_t 
 	if (!cut_over)
 		return;
 	if (state_rules_have(pool, RULE_PART, RULES_NEXT))
-		state_rules_depart(pool);
+		reach_part(pool);
 	else
 		reach_goals(st, pool);
+	reach_rest(pool);
 	move->layout_ver = pool->map_version;
 	move->copied_to = 0;
 	state_move_plan(st, pool, false);
@@ -515,7 +560,8 @@ void
 state_move_fail(struct state *st, struct st_pool *pool, int rc)
 {
 	state_map_changed(st, pool);
-	if (rc == -DER_NOSPACE && parts_shrink(pool)) {
+	if (rc == -DER_NOSPACE && state_move_may_shrink(pool)) {
+		pool->move.stride = MAX((parts_left(pool) - pool->move.goal_rest) / 8, 1);
 		state_move_plan(st, pool, true);
 		return;
 	}

@@ -113,6 +113,10 @@ uint32_t state_move_phase(const struct st_pool *pool);
 const struct st_target *state_move_waits_for(const struct st_pool *pool);
 /* The same for users, who also learn what the resyncs wait for. */
 const struct st_target *state_move_awaited(const struct st_pool *pool);
+/* Do targets enter again although others are down with shards? */
+bool state_move_may_rejoin(const struct st_pool *pool);
+/* Can an extension that does not fit go on in smaller parts? */
+bool state_move_may_shrink(const struct st_pool *pool);
 /* Can the round that is about to begin be limited to a part? */
 bool state_move_divisible(const struct st_pool *pool);
 /* The groups whose map_part_key() is below `end` get their new members first. */

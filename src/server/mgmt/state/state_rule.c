@@ -8,6 +8,8 @@
 #include <sys/param.h>
 
 #include "server/mgmt/apply/apply.h"
+#include "base/hash.h"
+#include "cluster/map/map.h"
 
 bool
 state_rules_have(const struct st_pool *pool, uint32_t kind, enum rules_age age)
@@ -52,11 +54,44 @@ state_rules_depart(struct st_pool *pool)
 	for (uint32_t i = 0; i < pool->target_nr; i++)
 		last_seq = MAX(last_seq, MAX(pool->targets[i].out_seq, pool->targets[i].in_seq));
 	for (uint32_t i = 0; i < pool->rule_nr; i++)
-		last_seq = MAX(last_seq, pool->rules[i].out_seq);
+		last_seq = MAX(last_seq, map_rule_seq(&pool->rules[i]));
 	for (uint32_t i = 0; i < pool->rule_nr; i++)
 		if (pool->rules[i].out_seq == 0)
 			pool->rules[i].out_seq = last_seq + 1;
 	return last_seq + 1;
+}
+
+static uint64_t
+rejoin_hash(const struct st_pool *pool)
+{
+	uint64_t hash = 0;
+
+	for (uint32_t i = 0; i < pool->rule_nr; i++)
+		if (pool->rules[i].kind == RULE_STAYS || pool->rules[i].kind == RULE_ORDER)
+			hash = hash_bytes(&pool->rules[i], sizeof(*pool->rules), hash);
+	return hash;
+}
+
+bool
+state_rules_rejoin(struct st_pool *pool, bool any)
+{
+	uint64_t before = rejoin_hash(pool);
+
+	state_rules_cancel(pool, RULE_STAYS);
+	state_rules_cancel(pool, RULE_ORDER);
+	for (uint32_t i = 0; any && i < pool->target_nr; i++)
+		if (map_role_keeps(pool->targets[i].goal))
+			state_rule_add(pool, (struct map_rule){.kind = RULE_STAYS,
+							       .id = pool->targets[i].id,
+							       .nr = 1});
+	for (const struct st_target *t = pool->targets; any && t < st_records_end(pool); t++) {
+		struct map_rule rule = {.kind = RULE_ORDER, .id = t->id, .nr = 1, .value = t->fseq};
+
+		rule.gap = t->gap != 0 && t->in_seq == 0 ? t->gap : map_rule_own(t->out_seq);
+		if (t->role == TGT_ROLE_PARTIAL)
+			state_rule_add(pool, rule);
+	}
+	return rejoin_hash(pool) != before;
 }
 
 int
@@ -79,6 +114,8 @@ state_gap_number(const struct st_pool *pool)
 	for (uint32_t i = 0; i < pool->rule_nr; i++)
 		if (pool->rules[i].kind == RULE_SPLIT)
 			gap = MAX(gap, pool->rules[i].value + 1);
+	for (uint32_t i = pool->target_nr; i < st_record_nr(pool); i++)
+		gap = MAX(gap, pool->targets[i].gap + 1);
 	return gap;
 }
 
@@ -91,6 +128,13 @@ state_gap_like(const struct st_pool *pool, const struct st_target *t)
 		    memcmp(&g->absence, &t->absence, sizeof(t->absence)) == 0)
 			return g;
 	return NULL;
+}
+
+static void
+gap_add(struct st_pool *pool, struct st_target t)
+{
+	pool->targets = must(mem_realloc(pool->targets, st_record_nr(pool) + 1, sizeof(t)));
+	pool->targets[pool->target_nr + pool->gap_nr++] = t;
 }
 
 void
@@ -108,8 +152,25 @@ state_gap_open(struct st_pool *pool, uint32_t idx, uint32_t gap)
 	t.gap = gap;
 	t.waits = true;
 	t.overtakes = false;
-	pool->targets = must(mem_realloc(pool->targets, st_record_nr(pool) + 1, sizeof(t)));
-	pool->targets[pool->target_nr + pool->gap_nr++] = t;
+	t.in_seq = 0;
+	gap_add(pool, t);
+}
+
+void
+state_gaps_rejoin(struct st_pool *pool, uint32_t in_seq)
+{
+	uint32_t gap = state_gap_number(pool);
+
+	for (uint32_t i = 0; i < pool->target_nr; i++) {
+		struct st_target t = pool->targets[i];
+
+		if (!st_target_rejoins(&t))
+			continue;
+		t.gap = gap;
+		t.in_seq = in_seq;
+		t.goal = t.role;
+		gap_add(pool, t);
+	}
 }
 
 void

@@ -8,6 +8,13 @@
 enum rules_age { RULES_PAST, RULES_NEXT };
 enum { RULE_ANY = 0 };
 
+/* Has the target left the layout, and is it to enter again? */
+static inline bool
+st_target_rejoins(const struct st_target *t)
+{
+	return t->goal == TGT_ROLE_IN && t->role != TGT_ROLE_IN && t->role != TGT_ROLE_NEW;
+}
+
 bool state_rules_have(const struct st_pool *pool, uint32_t kind, enum rules_age age);
 /* For the next departure. It becomes one with the last rule if that is for the preceding targets.
  */
@@ -16,6 +23,9 @@ void state_rule_add(struct st_pool *pool, struct map_rule rule);
 void state_rules_cancel(struct st_pool *pool, uint32_t kind);
 /* The next departure takes place. Returns its out_seq. */
 uint32_t state_rules_depart(struct st_pool *pool);
+/* State which targets stay away while others enter again, or that none enter. Returns whether that
+ * has changed the rules. */
+bool state_rules_rejoin(struct st_pool *pool, bool any);
 /* Replace all by the words of a message. */
 int state_rules_load(struct st_pool *pool, const uint32_t *words, size_t nr);
 
@@ -25,6 +35,8 @@ uint32_t state_gap_number(const struct st_pool *pool);
 struct st_target *state_gap_like(const struct st_pool *pool, const struct st_target *t);
 /* Split the record with this index into that gap, or into a new one with this number. */
 void state_gap_open(struct st_pool *pool, uint32_t idx, uint32_t gap);
+/* Keep the records of the targets that are about to enter again, for the earlier layouts. */
+void state_gaps_rejoin(struct st_pool *pool, uint32_t in_seq);
 /* Remove the gaps that have resynced, and their rules with the last one. */
 void state_gaps_close(struct st_pool *pool);
 

@@ -200,3 +200,40 @@ scene_undecided(uint64_t seed)
 	SC_CHECK(sc_wait_rebuilt(&s->sc, "tank", 10 * SC_SEC));
 	site_destroy(s);
 }
+
+/* Three servers are replaced as far as possible, and two of them return. Every file that can be
+ * read then gets all its members, also if one of the two goes and returns once more. */
+void
+scene_one_stays_off(uint64_t seed)
+{
+	struct sc_conf conf = {.seed = seed, .engine_nr = NODE_NR, .target_nr = 1 + seed / 4 % 2};
+	struct site *s = site_create_with(conf, 1);
+	uint32_t dead = seed % 3, nodes[FILE_NR];
+
+	site_spare_service(s);
+	for (uint32_t i = 0; i < FILE_NR; i++)
+		nodes[i] = file_nodes(&s->files[i]);
+	for (uint32_t i = 0; i < 3; i++) {
+		if (roll(s, 2) == 0)
+			site_stir_briefly(s);
+		sc_crash(&s->sc, s->order[i]);
+		site_pass_ms(s, 5000);
+	}
+	for (uint32_t step = 0; step < 2 + seed % 2 * 2; step++) {
+		uint32_t node = s->order[(dead + (step == 1 + seed % 2 ? 2 : 1)) % 3];
+
+		(void)sc_targets(&s->sc, "tank", TARGETS_REBUILD_START, 0, false, 10 * SC_SEC);
+		rest_await(s);
+		site_stir_briefly(s);
+		(s->sc.nodes[node].engine != NULL ? sc_crash : sc_start)(&s->sc, node);
+		site_pass_ms(s, 6000);
+	}
+	rest_await(s);
+	for (uint32_t i = 0; i < FILE_NR; i++) {
+		if (dead != 0 && (nodes[i] >> s->order[dead] & 1) != 0)
+			continue;
+		file_check(&s->files[i]);
+		SC_CHECK(member_nr(&s->files[i]) == (uint32_t)__builtin_popcount(nodes[i]));
+	}
+	site_finish(s);
+}

@@ -244,6 +244,10 @@ scene_full_extended(uint64_t seed)
 	struct site *s = site_create_with(conf, 1);
 	uint32_t nr = fill(s), victim = seed % 4 == 2 ? 5 : s->order[0], found_nr = 0;
 
+	if (seed % 8 == 4) { /* its rebuild does not fit without the extension */
+		sc_crash(&s->sc, 1);
+		SC_CHECK(sc_wait_finding(&s->sc, "rebuild_waits", SC_ANY_NODE, true, 60 * SC_SEC));
+	}
 	SC_RC(sc_targets(&s->sc, "tank", TARGETS_EXTEND, 3 << 4, false, 10 * SC_SEC));
 	SC_RC(sim_run_until(s->sc.sim, is_half_moved, s, sim_now_ns(s->sc.sim) + 60 * SC_SEC));
 	site_stir(s);
@@ -254,7 +258,7 @@ scene_full_extended(uint64_t seed)
 			sc_wipe(&s->sc, victim);
 		sc_start(&s->sc, victim);
 	}
-	SC_CHECK(sc_wait_whole(&s->sc, "tank", 120 * SC_SEC));
+	SC_CHECK(seed % 8 == 4 || sc_wait_whole(&s->sc, "tank", 120 * SC_SEC));
 	SC_CHECK(sc_wait_rebuilt(&s->sc, "tank", 120 * SC_SEC));
 	SC_CHECK(!is_half_moved(s));
 	for (uint32_t i = 0; i < nr; i++)

@@ -222,6 +222,7 @@ main(int argc, char **argv)
 	    {"random", scene_random},
 	    {"each-group", scene_each_group},
 	    {"empty-beside-dead", scene_empty_beside_dead},
+	    {"one-stays-off", scene_one_stays_off},
 	    {"undecided", scene_undecided},
 	    {"parts", scene_parts},
 	    {"flapping", scene_flapping},
