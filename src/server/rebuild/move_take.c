@@ -200,7 +200,9 @@ job_pass_init(struct pass *p, struct dtx_svc *svc, struct pool_shard *pool)
 			   .wants = wants,
 			   .budget = &pool->intake->budget,
 			   .stats = &pool->move};
-	p->leaves_room = move->phase == MOVE_COPY && move_restores(pool->map);
+	/* A part of an extension soon frees more than it takes. */
+	p->leaves_room =
+	    move->phase == MOVE_COPY && move_restores(pool->map) && move->goal_rest == move->rest;
 }
 
 static int

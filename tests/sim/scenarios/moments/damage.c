@@ -259,3 +259,25 @@ scene_uncomputable(uint64_t seed)
 	SC_CHECK(sc_wait_whole(&s->sc, "tank", 120 * SC_SEC));
 	stage_close(s);
 }
+
+/* A log fails under updates and transactions. Their clients hear nothing of it. */
+void
+scene_log_fails(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_RP_3G1, OC_RP_3G1, OC_EC_2P1G1};
+	struct stage *s = stage_open(seed, 3, 1, classes, 3, 24);
+	struct mem_disk *disk = s->sc.nodes[seed % 3].disk;
+
+	put_all(s, 0, 1);
+	sim_run_for(s->sc.sim, SC_SEC);
+	mem_disk_break(disk, ".wal", -DER_IO);
+	spawn_writers(s, 2, true);
+	sim_run_for(s->sc.sim, SC_SEC);
+	mem_disk_break(disk, NULL, 0);
+	SC_CHECK(sc_join(&s->sc, 60 * SC_SEC));
+	for (uint32_t i = 0; i < s->obj_nr; i++)
+		SC_RC(s->objs[i].rc);
+	SC_CHECK(sc_wait_whole(&s->sc, "tank", 60 * SC_SEC));
+	expect_all(s, DAOS_TX_NONE, 2, "after the failure");
+	stage_close(s);
+}

@@ -158,6 +158,7 @@ void scene_parity_punched(uint64_t seed);
 void scene_parity_overtaken(uint64_t seed);
 
 /* damage.c */
+void scene_log_fails(uint64_t seed);
 void scene_damaged(uint64_t seed);
 void scene_mutual(uint64_t seed);
 void scene_needed(uint64_t seed);

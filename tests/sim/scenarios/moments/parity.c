@@ -61,8 +61,17 @@ one_behind(struct stage *s, const uint32_t *nodes)
 		sc_crash(&s->sc, nodes[m]);
 		sim_run_for(s->sc.sim, 10 * SC_SEC);
 	}
+	sim_net_lose_if(s->sc.sn, catches_up, NULL); /* or it would overtake */
 	sc_start(&s->sc, nodes[PARITY_A]);
 	sim_run_for(s->sc.sim, 5 * SC_SEC);
+}
+
+static void
+second_returns(struct stage *s, const uint32_t *nodes)
+{
+	sc_start(&s->sc, nodes[PARITY_B]);
+	SC_CHECK(sc_wait_joined(&s->sc, 30 * SC_SEC));
+	sim_net_lose_if(s->sc.sn, NULL, NULL);
 }
 
 /* A whole stripe is written while one is back and waits for the other, who went after it. In the
@@ -75,7 +84,7 @@ scene_parity_behind(uint64_t seed)
 
 	one_behind(s, nodes);
 	write_part(s, 0, 2 * CELL_REC, 1);
-	sc_start(&s->sc, nodes[PARITY_B]);
+	second_returns(s, nodes);
 	expect_from_parity(s, nodes, 1);
 	stage_close(s);
 }
@@ -321,7 +330,7 @@ parity_punched(uint64_t seed, bool tx)
 		SC_RC(daos_tx_commit(th, NULL));
 		SC_RC(daos_tx_close(th, NULL));
 	}
-	sc_start(&s->sc, nodes[PARITY_B]);
+	second_returns(s, nodes);
 	SC_CHECK(sc_wait_whole(&s->sc, "tank", 60 * SC_SEC));
 	sim_run_for(s->sc.sim, 30 * SC_SEC);
 	SC_CHECK(stripe_gone(s, DAOS_TX_NONE, false) == -DER_NONEXIST);

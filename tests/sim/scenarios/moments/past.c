@@ -470,6 +470,12 @@ scene_restored_pools(uint64_t seed)
 	stage_close(s);
 }
 
+static bool
+deaf_joins(const struct sim_net_msg *msg, void *stage)
+{
+	return msg->from_node == ((struct stage *)stage)->deaf && sc_msg_has(msg, OPC_MS_JOIN, 0);
+}
+
 /* More ranks than the redundancy covers. Neither serves and nothing is discarded, so one of them
  * can still get its newer storage back. */
 void
@@ -491,9 +497,13 @@ scene_two_restored(uint64_t seed)
 	new_a = copy_of(s, a);
 	sc_restore(sc, a, old_a);
 	revert(s, b, old_b);
+	s->deaf = a;
+	sim_net_lose_if(sc->sn, deaf_joins, s);
 	sc_start(sc, b);
-	sim_run_for(sc->sim, 500 * SC_MS);
+	sim_run_for(sc->sim, seed % 2 * 500 * SC_MS);
 	sc_start(sc, a);
+	sim_run_for(sc->sim, (1 - seed % 2) * 2500 * SC_MS); /* it runs, and has not been judged */
+	sim_net_lose_if(sc->sn, NULL, NULL);
 	sim_run_for(sc->sim, 15 * SC_SEC);
 	SC_CHECK(!serves(sc, a) && !serves(sc, b));
 	SC_CHECK(sc_finding_nr(sc, "storage_outdated", SC_ANY_NODE) == 2);

@@ -195,6 +195,15 @@ snapper(void *arg)
 	(void)daos_cont_create_snap(s->sc.clients[0].coh, &epoch, NULL, NULL);
 }
 
+/* All writes go at once, so that no later one brings their commits. */
+static void
+leave_undecided(struct stage *s)
+{
+	spawn_writers(s, 2, false);
+	SC_CHECK(sc_join(&s->sc, 10 * SC_SEC));
+	SC_RC(sim_net_cut(s->sc.sn, DEAF, 1, true));
+}
+
 /* It is stopped while it asks about these for a snapshot: that ends with the snapshot's time, not
  * when each question has had its own. */
 void
@@ -203,8 +212,7 @@ scene_asking(uint64_t seed)
 	struct stage *s = stage_deaf(seed);
 	uint64_t begin_ns;
 
-	put_all(s, 0, 2);
-	SC_RC(sim_net_cut(s->sc.sn, DEAF, 1, true));
+	leave_undecided(s);
 	sc_spawn(&s->sc, 0, snapper, s);
 	begin_ns = sim_now_ns(s->sc.sim);
 	sim_run_for(s->sc.sim, SC_SEC);
@@ -226,8 +234,7 @@ scene_asking_destroyed(uint64_t seed)
 	struct stage *s = stage_deaf(seed);
 	uint64_t begin_ns;
 
-	put_all(s, 0, 2);
-	SC_RC(sim_net_cut(s->sc.sn, DEAF, 1, true));
+	leave_undecided(s);
 	sim_run_for(s->sc.sim, 2 * SC_SEC);
 	stage_leave(s);
 	begin_ns = sim_now_ns(s->sc.sim);
@@ -245,6 +252,15 @@ each_fifth_of_catch(const struct sim_net_msg *msg, void *arg)
 	uint32_t *nr = arg;
 
 	return sc_msg_has(msg, OPC_CATCH, 0) && ++*nr % 5 == 0;
+}
+
+static bool
+each_second_of_lists(const struct sim_net_msg *msg, void *arg)
+{
+	uint32_t *nr = arg;
+
+	return sc_msg_has(msg, OPC_CATCH, 0) && !sc_msg_has(msg, OPC_CATCH, CATCH_PULL) &&
+	       !sc_msg_has(msg, OPC_CATCH, CATCH_HEADS) && ++*nr % 2 == 0;
 }
 
 /* Four get through, and then all tries of one are lost. */
@@ -282,6 +298,7 @@ void
 scene_lossy(uint64_t seed)
 {
 	resync_with_losses(seed, each_fifth_of_catch);
+	resync_with_losses(seed, each_second_of_lists);
 }
 
 /* Nor does a pass that fails: the next one continues. */

@@ -51,6 +51,7 @@ static const struct sc_scene scenes[] = {
     {"starved-full", scene_starved_full},
     {"starved-space", scene_starved_space},
     {"punch-forgotten", scene_punch_forgotten},
+    {"log-fails", scene_log_fails},
     {"lossy", scene_lossy},
     {"interrupted", scene_interrupted},
     {"knocking", scene_knocking},
