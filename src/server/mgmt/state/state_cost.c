@@ -20,6 +20,7 @@
 #include "server/mgmt/apply/apply.h"
 #include "server/mgmt/arena.h"
 #include "server/mgmt/state/prop.h"
+#include "server/mgmt/state/state_rule.h"
 
 enum { EPOCH_AHEAD_MS = 1000 }; /* of the system time, for a write */
 
@@ -47,7 +48,8 @@ loss_of(const struct state *st, const struct st_pool *pool, const struct loss_qu
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		if (!target_set_has(q->set, t))
 			continue;
-		if (t->role == TGT_ROLE_IN)
+		/* Outside such a gap, members that are present have all of its writes. */
+		if (t->role == TGT_ROLE_IN && (t->gap != 0 || !state_gap_covers(pool, t)))
 			loss.last_fseq =
 			    MAX(loss.last_fseq, st_target_away(t) ? t->fseq : UINT32_MAX);
 		if (t->role == TGT_ROLE_PARTIAL && (loss.kept == NULL || t->fseq > loss.kept->fseq))

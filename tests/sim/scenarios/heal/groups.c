@@ -237,3 +237,26 @@ scene_one_stays_off(uint64_t seed)
 	}
 	site_finish(s);
 }
+
+/* A server loses its disk while it waits for another one, which has every write. Nothing is lost.
+ */
+void
+scene_gap_wiped(uint64_t seed)
+{
+	struct site *s = site_create(seed, 5, 1, 0);
+	uint32_t both = 1u << s->order[0] | 1u << s->order[1];
+
+	sc_crash(&s->sc, s->order[0]);
+	site_check(s, 0);
+	sc_crash(&s->sc, s->order[1]);
+	site_check(s, both);
+	sc_start(&s->sc, s->order[0]);
+	site_pass_ms(s, SETTLE_MS);
+	site_check(s, both);
+	sc_crash(&s->sc, s->order[0]);
+	sc_wipe(&s->sc, s->order[0]);
+	sc_start(&s->sc, s->order[0]);
+	site_pass_ms(s, SETTLE_MS);
+	SC_CHECK(pool_map_move(site_map(s))->loss_ver == 0);
+	site_finish(s);
+}

@@ -62,6 +62,7 @@ roll(struct site *s, uint32_t nr)
 void scene_each_group(uint64_t seed);
 void scene_empty_beside_dead(uint64_t seed);
 void scene_one_stays_off(uint64_t seed);
+void scene_gap_wiped(uint64_t seed);
 void scene_undecided(uint64_t seed);
 
 /* --- space.c --- */

@@ -223,6 +223,7 @@ main(int argc, char **argv)
 	    {"each-group", scene_each_group},
 	    {"empty-beside-dead", scene_empty_beside_dead},
 	    {"one-stays-off", scene_one_stays_off},
+	    {"gap-wiped", scene_gap_wiped},
 	    {"undecided", scene_undecided},
 	    {"parts", scene_parts},
 	    {"flapping", scene_flapping},
