@@ -198,6 +198,25 @@ too_few(const struct reader *r)
 	return __builtin_popcount(r->damaged | away) > (int)p ? -DER_DATA_LOSS : -DER_FETCH_AGAIN;
 }
 
+/* A data member has a newer part. A parity member that still has the old value afterwards is an
+ * older copy, and never gets the new one. */
+static bool co_fn
+lacks_newer(const struct reader *r, uint32_t parity_members)
+{
+	CLEANUP(freep)
+	uint8_t *parity = NULL;
+	struct reader again = {.s = r->s, .max = r->max};
+	struct obj_layout *layout;
+
+	if (obj_layout_get(r->s->obj, &layout) != 0)
+		return false;
+	if (pool_map_move(obj_layout_map(layout))->loss_ver != 0)
+		again.parity = parity = mem_alloc(r->s->obj->ec.p * r->max);
+	obj_layout_put(layout);
+	return parity != NULL && some_read(&again, &parity_members) == 0 && again.have != 0 &&
+	       !again.overtaken;
+}
+
 int co_fn
 ec_single_read(const struct ec_single *s)
 {
@@ -216,6 +235,8 @@ ec_single_read(const struct ec_single *s)
 	data = left & ((1u << l->k) - 1);
 	left &= ~data;
 	rc = some_read(&r, &data);
+	if (rc == 0 && r.overtaken && !s->obj->one_witness && lacks_newer(&r, left))
+		return -DER_DATA_LOSS;
 	while (rc == 0 && left != 0 && !r.overtaken && __builtin_popcount(r.have) < (int)l->k) {
 		if (parity == NULL)
 			r.parity = parity = mem_alloc(l->p * r.max);

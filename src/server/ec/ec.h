@@ -62,6 +62,9 @@ struct ec_group {
 	/* of ec_read: the epoch is no snapshot's, so the others keep cells for the newest parity
 	 * only */
 	bool fleeting;
+	/* The group went on with older copies, so parity up to this epoch may lack cells for good.
+	 */
+	uint64_t older_to;
 	/* of ec_read, masks of members that it is not to ask: those that are back and fetch what
 	 * they missed, so that nothing is lost with them; those that may be there after all */
 	uint32_t behind, silent;

@@ -161,6 +161,9 @@ take_computed(const struct ec_gather *stripe, uint32_t member, uint64_t idx, uin
 	if (cells[member] == NULL)
 		return -DER_NOMEM;
 	rc = ec_gather(&x, 1u << member, cells);
+	if (rc == -DER_AGAIN && x.parity <= x.g->older_to &&
+	    __builtin_popcount((x.lost & ~x.behind & ~x.silent) | x.missing) > (int)x.g->l.p)
+		return -DER_DATA_LOSS;
 	return rc != 0 ? rc : data_add(d, idx, nr, cells[member]);
 }
 

@@ -313,6 +313,11 @@ bind_group(struct ec_svc *svc, struct cont_shard *cont, daos_obj_id_t oid, uint3
 	b->g.me = shard - group.first;
 	/* In a lost group, EC aggregation would drop replicas that are the last copies. */
 	b->moves = move_concerns(cont, oid, shard) || move_is_lost(cont, oid, shard);
+	for (uint32_t i = 0; i < cont->losses.nr; i++)
+		if (cont->losses.v[i].to > b->g.older_to)
+			b->g.older_to = cont->losses.v[i].to;
+	if (b->g.older_to != 0 && !move_went_back(cont, oid, shard, 0))
+		b->g.older_to = 0;
 	b->coming = or_coming && move_comes_here(svc->dtx, cont, oid, shard);
 	if (b->g.me >= b->g.l.k + b->g.l.p ||
 	    !(b->coming || dtx_is_self(svc->dtx, cont, group.members[b->g.me].target_id)))

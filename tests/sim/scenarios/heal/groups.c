@@ -37,6 +37,18 @@ lag_heal(const struct site *s, struct lag *lag)
 	}
 }
 
+/* Those that are up to date. */
+static uint32_t
+member_nr(struct file *f)
+{
+	struct place_shard members[PLACE_SHARD_MAX];
+	struct oclass_shape shape;
+
+	SC_RC(oclass_shape(site_map(f->site), daos_obj_id2class(f->oid), false, &shape));
+	SC_RC(place_group(site_map(f->site), f->oid, &shape, 0, members));
+	return shape.data_nr + place_margin(&shape, members);
+}
+
 static void
 lags_check(struct site *s, struct lag *lags)
 {
@@ -94,6 +106,10 @@ scene_each_group(uint64_t seed)
 			lag_add(&lags[i], node);
 		site_pass_ms(s, SETTLE_MS);
 		lags_check(s, lags);
+		for (uint32_t i = 0; i < FILE_NR; i++) /* and the others do not serve */
+			SC_CHECK(lags[i].nr <= s->rd_fac ||
+				 member_nr(&s->files[i]) + s->rd_fac <
+				     (uint32_t)__builtin_popcount(lags[i].members));
 	}
 	if (seed / 2 % 2 == 0) {
 		(void)sc_targets(&s->sc, "tank", TARGETS_REBUILD_START, 0, false, 10 * SC_SEC);
@@ -133,18 +149,6 @@ static bool
 is_decision(const struct sim_net_msg *msg, void *arg)
 {
 	return sc_msg_has(msg, OPC_DTX_RESOLVE, 0);
-}
-
-/* Those that are up to date. */
-static uint32_t
-member_nr(struct file *f)
-{
-	struct place_shard members[PLACE_SHARD_MAX];
-	struct oclass_shape shape;
-
-	SC_RC(oclass_shape(site_map(f->site), daos_obj_id2class(f->oid), false, &shape));
-	SC_RC(place_group(site_map(f->site), f->oid, &shape, 0, members));
-	return shape.data_nr + place_margin(&shape, members);
 }
 
 /* A replicated file that is written in transactions. If possible, the next has one of its nodes. */

@@ -162,6 +162,7 @@ scene_parts(uint64_t seed)
 		(void)sc_targets(&s->sc, "tank", TARGETS_REBUILD_START, 0, false, 10 * SC_SEC);
 	site_stir(s);
 	site_pass_ms(s, 3000);
+	SC_CHECK(seed % 2 == 0 || sc_wait_rebuilt(&s->sc, "tank", 60 * SC_SEC));
 	for (uint32_t i = 0; i < PARTS_BLOB_NR; i++)
 		SC_RC(blob(s, i, 0, BLOB_GET));
 	site_finish(s);

@@ -8,6 +8,7 @@
 #include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
 #include "server/mgmt/mgmt_internal.h"
+#include "stores.h"
 
 /*
  * An engine is away while changes are made whose answers get lost, and others that overwrite them.
@@ -242,6 +243,66 @@ scene_asking_destroyed(uint64_t seed)
 	while (pool_tab_first(&s->sc.nodes[DEAF].engine->targets[0].pools) != NULL)
 		sim_run_for(s->sc.sim, 100 * SC_MS);
 	SC_CHECK(sim_now_ns(s->sc.sim) - begin_ns < 6 * SC_SEC);
+	sc_close(&s->sc);
+	free(s);
+}
+
+struct settling {
+	struct target *target;
+	uuid_t pool, cont;
+	uint64_t until_ns;
+	bool ended;
+};
+
+static void co_fn
+settler(void *arg)
+{
+	struct settling *w = arg;
+	struct cont_shard *cont;
+
+	SC_RC(cont_enter_known(w->target->dtx.conts, w->pool, w->cont, &cont));
+	SC_CHECK(dtx_settle_below(&w->target->dtx, cont, NULL, UINT64_MAX - 1, w->until_ns) ==
+		 -DER_AGAIN);
+	cont_leave(cont);
+	w->ended = true;
+}
+
+/* The leaders do not answer. No question begins after the deadline, or after the pool's end. */
+void
+scene_asking_unanswered(uint64_t seed)
+{
+	struct stage *s = stage_deaf(seed);
+	struct settling w = {.target = &s->sc.nodes[DEAF].engine->targets[0]};
+	daos_cont_info_t info;
+	char pool[37];
+
+	sc_let_go(&s->sc, "tank", false);
+	stores_pool(&s->sc, 0, pool);
+	SC_RC(uuid_parse(pool, w.pool));
+	sc_use(&s->sc, 0);
+	SC_RC(daos_cont_query(s->sc.clients[0].coh, &info, NULL, NULL));
+	uuid_copy(w.cont, info.ci_uuid);
+	spawn_writers(s, 2, false);
+	SC_CHECK(sc_join(&s->sc, 10 * SC_SEC));
+	stage_leave(s);
+	for (uint32_t node = 0; node < 3; node++)
+		sim_freeze(s->sc.nodes[node].engine->targets[0].xs, node != DEAF);
+	sim_net_lose_if(s->sc.sn, NULL, NULL);
+	w.until_ns = xs_now_fresh_ns(w.target->xs) + 100 * SC_MS;
+	SC_RC(co_spawn(w.target->xs, settler, &w));
+	sim_run_for(s->sc.sim, 7 * SC_SEC);
+	SC_CHECK(w.ended);
+
+	sim_net_lose_if(s->sc.sn, untold, s);
+	w.ended = false;
+	w.until_ns = UINT64_MAX;
+	SC_RC(co_spawn(w.target->xs, settler, &w));
+	sim_run_for(s->sc.sim, 6 * SC_SEC);
+	for (uint32_t node = 0; node < 3; node++)
+		sim_freeze(s->sc.nodes[node].engine->targets[0].xs, false);
+	SC_RC(sc_admin(&s->sc, sc_pool_destroy_co, "tank"));
+	sim_run_for(s->sc.sim, 7 * SC_SEC);
+	SC_CHECK(w.ended);
 	sc_close(&s->sc);
 	free(s);
 }

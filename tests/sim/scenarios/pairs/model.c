@@ -209,6 +209,7 @@ read_one(struct obj *o, uint32_t kind)
 	rc = transfer(o, kind, false, words);
 	if (rc != 0) {
 		note(o->run, "object %u, slot %u: %d", (uint32_t)(o - o->run->objs), kind, rc);
+		SC_CHECK(rc != -DER_TIMEDOUT); /* what is lost says so */
 		return 0;
 	}
 	fill(want, kind, words[0]);
