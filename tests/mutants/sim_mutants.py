@@ -133,7 +133,7 @@ TESTS = {
     "unheard": (MOMENTS, ["unheard"]),
     "unreadable": (MOMENTS, ["unreadable"]),
     "alone": (MOMENTS, ["stopped-alone"]),
-    "asking": (MOMENTS, ["asking-unanswered", "asking", "asking-destroyed"]),
+    "asking": (MOMENTS, ["asking-ends", "asking", "asking-destroyed"]),
     "held-back": (MOMENTS, ["held-back"]),
     "cells": (MOMENTS, ["cells"], SEEDS),
     "damaged": (MOMENTS, ["damaged"]),

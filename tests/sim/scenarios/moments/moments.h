@@ -85,7 +85,7 @@ void scene_unheard(uint64_t seed);
 void scene_stopped_alone(uint64_t seed);
 void scene_briefly_back(uint64_t seed);
 void scene_asking(uint64_t seed);
-void scene_asking_unanswered(uint64_t seed);
+void scene_asking_ends(uint64_t seed);
 void scene_asking_destroyed(uint64_t seed);
 void scene_lossy(uint64_t seed);
 void scene_interrupted(uint64_t seed);

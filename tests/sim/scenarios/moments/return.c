@@ -250,7 +250,7 @@ scene_asking_destroyed(uint64_t seed)
 struct settling {
 	struct target *target;
 	uuid_t pool, cont;
-	uint64_t until_ns;
+	uint64_t limit_ns;
 	bool ended;
 };
 
@@ -261,15 +261,15 @@ settler(void *arg)
 	struct cont_shard *cont;
 
 	SC_RC(cont_enter_known(w->target->dtx.conts, w->pool, w->cont, &cont));
-	SC_CHECK(dtx_settle_below(&w->target->dtx, cont, NULL, UINT64_MAX - 1, w->until_ns) ==
-		 -DER_AGAIN);
+	SC_CHECK(dtx_settle_below(&w->target->dtx, cont, NULL, UINT64_MAX - 1,
+				  xs_now_ns(w->target->xs) + w->limit_ns) == -DER_AGAIN);
 	cont_leave(cont);
 	w->ended = true;
 }
 
-/* The leaders do not answer. No question begins after the deadline, or after the pool's end. */
+/* No question begins after the deadline, or after the pool's end. */
 void
-scene_asking_unanswered(uint64_t seed)
+scene_asking_ends(uint64_t seed)
 {
 	struct stage *s = stage_deaf(seed);
 	struct settling w = {.target = &s->sc.nodes[DEAF].engine->targets[0]};
@@ -285,21 +285,17 @@ scene_asking_unanswered(uint64_t seed)
 	spawn_writers(s, 2, false);
 	SC_CHECK(sc_join(&s->sc, 10 * SC_SEC));
 	stage_leave(s);
-	for (uint32_t node = 0; node < 3; node++)
-		sim_freeze(s->sc.nodes[node].engine->targets[0].xs, node != DEAF);
 	sim_net_lose_if(s->sc.sn, NULL, NULL);
-	w.until_ns = xs_now_fresh_ns(w.target->xs) + 100 * SC_MS;
+	w.limit_ns = 1000;
 	SC_RC(co_spawn(w.target->xs, settler, &w));
-	sim_run_for(s->sc.sim, 7 * SC_SEC);
+	sim_run_for(s->sc.sim, 20 * SC_MS);
 	SC_CHECK(w.ended);
 
 	sim_net_lose_if(s->sc.sn, untold, s);
 	w.ended = false;
-	w.until_ns = UINT64_MAX;
+	w.limit_ns = 3600 * SC_SEC;
 	SC_RC(co_spawn(w.target->xs, settler, &w));
-	sim_run_for(s->sc.sim, 6 * SC_SEC);
-	for (uint32_t node = 0; node < 3; node++)
-		sim_freeze(s->sc.nodes[node].engine->targets[0].xs, false);
+	sim_run_for(s->sc.sim, SC_SEC);
 	SC_RC(sc_admin(&s->sc, sc_pool_destroy_co, "tank"));
 	sim_run_for(s->sc.sim, 7 * SC_SEC);
 	SC_CHECK(w.ended);

@@ -29,7 +29,7 @@ static const struct sc_scene scenes[] = {
     {"stopped-alone", scene_stopped_alone},
     {"briefly-back", scene_briefly_back},
     {"asking", scene_asking},
-    {"asking-unanswered", scene_asking_unanswered},
+    {"asking-ends", scene_asking_ends},
     {"asking-destroyed", scene_asking_destroyed},
     {"held-back", scene_held_back},
     {"damaged", scene_damaged},
