@@ -20,6 +20,7 @@
 #include "server/mgmt/apply/apply.h"
 #include "server/mgmt/arena.h"
 #include "server/mgmt/state/prop.h"
+#include "server/mgmt/state/state_rule.h"
 
 enum { EPOCH_AHEAD_MS = 1000 }; /* of the system time, for a write */
 
@@ -47,7 +48,8 @@ loss_of(const struct state *st, const struct st_pool *pool, const struct loss_qu
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		if (!target_set_has(q->set, t))
 			continue;
-		if (t->role == TGT_ROLE_IN)
+		/* Outside such a gap, members that are present have all of its writes. */
+		if (t->role == TGT_ROLE_IN && (t->gap != 0 || !state_gap_covers(pool, t)))
 			loss.last_fseq =
 			    MAX(loss.last_fseq, st_target_away(t) ? t->fseq : UINT32_MAX);
 		if (t->role == TGT_ROLE_PARTIAL && (loss.kept == NULL || t->fseq > loss.kept->fseq))
@@ -252,6 +254,11 @@ vacant_fseq(const struct st_pool *pool, const struct loss *loss, const struct st
 		if (o->role == TGT_ROLE_PARTIAL && older_copy(loss, o) != 0 && o->fseq <= fseq &&
 		    reaches(loss->st, o, loss->reverted_to))
 			fseq = o->fseq > 0 ? o->fseq - 1 : 0;
+	/* An empty one must not share its place with storage from the past that follows it there.
+	 */
+	if (fseq != t->fseq && loss->reverted_to == 0 &&
+	    (pool->features & FEAT_GROUP_RECOVERY) != 0)
+		return 0;
 	return fseq;
 }
 
@@ -452,6 +459,16 @@ recall_formers(struct st_pool *pool, const struct loss *loss)
 
 /* --- the record --- */
 
+/* Has its older copy waited for a newer one ever since the last loss? */
+static bool
+has_had_no_turn(const struct st_pool *pool, const struct st_target *t)
+{
+	for (const struct st_target *o = pool->targets; t->needed && o < st_records_end(pool); o++)
+		if (o->needed && is_ordered(o) && o->fseq > t->fseq && o->rank != t->rank)
+			return (pool->features & FEAT_GROUP_RECOVERY) != 0;
+	return false;
+}
+
 /* As Mgmt.Loss describes it. */
 static void
 target_describe(const struct st_pool *pool, const struct loss *loss, const struct st_target *t,
@@ -491,6 +508,8 @@ target_describe(const struct st_pool *pool, const struct loss *loss, const struc
 			m->copy |= TGT_COPY_MIXED;
 		if (diverges(pool, loss, t))
 			m->copy |= TGT_COPY_DIVERGED;
+		if (is_ordered(t) && has_had_no_turn(pool, t))
+			m->copy |= TGT_COPY_WAITS;
 		m->up_ver = loss->reverted_to != 0 && !is_in_doubt(loss, t) &&
 			    reaches(loss->st, t, loss->reverted_to);
 	} else if (is_member_in_doubt(loss, t)) {
@@ -510,6 +529,9 @@ loss_map(struct arena *a, const struct st_pool *pool, const struct loss *loss)
 	map->version = pool->map_version;
 	map->layout_ver = pool->move.layout_ver;
 	map->width = pool->move.width;
+	for (uint32_t i = 0; (pool->features & FEAT_GROUP_RECOVERY) != 0 && i < pool->conts.nr; i++)
+		map->loss_ver =
+		    MAX(map->loss_ver, ((const struct st_cont *)pool->conts.v[i])->loss_ver);
 	map->rest = map->goal_rest = pool->move.rest;
 	map->targets = must(arena_alloc(a, st_record_nr(pool) * sizeof(Mgmt__Target *)));
 	map->ranks = must(arena_alloc(a, pool->rank_nr * sizeof(Mgmt__Rank *)));

@@ -37,6 +37,18 @@ lag_heal(const struct site *s, struct lag *lag)
 	}
 }
 
+/* Those that are up to date. */
+static uint32_t
+member_nr(struct file *f)
+{
+	struct place_shard members[PLACE_SHARD_MAX];
+	struct oclass_shape shape;
+
+	SC_RC(oclass_shape(site_map(f->site), daos_obj_id2class(f->oid), false, &shape));
+	SC_RC(place_group(site_map(f->site), f->oid, &shape, 0, members));
+	return shape.data_nr + place_margin(&shape, members);
+}
+
 static void
 lags_check(struct site *s, struct lag *lags)
 {
@@ -60,6 +72,17 @@ rest_await(struct site *s)
 	SC_RC(sim_run_until(s->sc.sim, is_at_rest, s, sim_now_ns(s->sc.sim) + 60 * SC_SEC));
 }
 
+/* The first steps open a gap. In some runs, one of two gaps then closes, and opens again. */
+static uint32_t
+victim_of(struct site *s, uint32_t step)
+{
+	static const uint32_t reopening[] = {0, 1, 2, 0, 1, 0, 1, 0};
+
+	if (s->sc.conf.seed % 16 == 2 && step < sizeof(reopening) / sizeof(*reopening))
+		return reopening[step];
+	return step < s->rd_fac + 2 ? step % (s->rd_fac + 1) : roll(s, VICTIM_NR);
+}
+
 /* Servers go and return beyond the redundancy. After each step, every file with enough current
  * members is read and written. In the end those files are rebuilt, and survive a further failure.
  */
@@ -74,8 +97,7 @@ scene_each_group(uint64_t seed)
 	for (uint32_t i = 0; i < FILE_NR; i++)
 		lags[i] = (struct lag){.members = file_nodes(&s->files[i])};
 	for (uint32_t step = 0; step < 10; step++) {
-		uint32_t node =
-		    s->order[step < s->rd_fac + 2 ? step % (s->rd_fac + 1) : roll(s, VICTIM_NR)];
+		uint32_t node = s->order[victim_of(s, step)];
 		bool runs = s->sc.nodes[node].engine != NULL;
 
 		site_stir_briefly(s);
@@ -84,6 +106,10 @@ scene_each_group(uint64_t seed)
 			lag_add(&lags[i], node);
 		site_pass_ms(s, SETTLE_MS);
 		lags_check(s, lags);
+		for (uint32_t i = 0; i < FILE_NR; i++) /* and the others do not serve */
+			SC_CHECK(lags[i].nr <= s->rd_fac ||
+				 member_nr(&s->files[i]) + s->rd_fac <
+				     (uint32_t)__builtin_popcount(lags[i].members));
 	}
 	if (seed / 2 % 2 == 0) {
 		(void)sc_targets(&s->sc, "tank", TARGETS_REBUILD_START, 0, false, 10 * SC_SEC);
@@ -125,15 +151,28 @@ is_decision(const struct sim_net_msg *msg, void *arg)
 	return sc_msg_has(msg, OPC_DTX_RESOLVE, 0);
 }
 
+/* A replicated file that is written in transactions. If possible, the next has one of its nodes. */
+static struct file *
+pair_choose(struct site *s)
+{
+	struct file *f = s->files;
+
+	while (f + 6 < s->files + FILE_NR &&
+	       __builtin_popcount(file_nodes(f) & file_nodes(f + 1)) != 1)
+		f += 6;
+	return f;
+}
+
 /* Both replicas of a file die with the outcome of a transaction that also wrote another file. The
  * rebuild ends nevertheless, and that file is whole once they return or are given up. */
 void
 scene_undecided(uint64_t seed)
 {
 	struct site *s = site_create(seed, NODE_NR, 1, 8);
-	struct file *f = &s->files[(size_t)roll(s, FILE_NR / 6) * 6];
+	struct file *f = pair_choose(s);
 	uint32_t both = file_nodes(f), first = __builtin_ctz(both),
 		 second = 31 - __builtin_clz(both);
+	uint32_t shared_nr = __builtin_popcount(both & file_nodes(f + 1));
 
 	if (seed % 2 == 0)
 		sc_crash(&s->sc, first);
@@ -153,6 +192,9 @@ scene_undecided(uint64_t seed)
 		sc_start(&s->sc, first);
 	site_pass_ms(s, SETTLE_MS);
 	rest_await(s);
+	/* A new member would not know of the transaction. */
+	if (seed / 2 % 3 == 0)
+		SC_CHECK(member_nr(f + 1) == 3 - shared_nr);
 	if (seed / 2 % 3 != 2) {
 		site_finish(s);
 		return;
@@ -161,4 +203,64 @@ scene_undecided(uint64_t seed)
 	rest_await(s);
 	SC_CHECK(sc_wait_rebuilt(&s->sc, "tank", 10 * SC_SEC));
 	site_destroy(s);
+}
+
+/* Three servers are replaced as far as possible, and two of them return. Every file that can be
+ * read then gets all its members, also if one of the two goes and returns once more. */
+void
+scene_one_stays_off(uint64_t seed)
+{
+	struct sc_conf conf = {.seed = seed, .engine_nr = NODE_NR, .target_nr = 1 + seed / 4 % 2};
+	struct site *s = site_create_with(conf, 1);
+	uint32_t dead = seed % 3, nodes[FILE_NR];
+
+	site_spare_service(s);
+	for (uint32_t i = 0; i < FILE_NR; i++)
+		nodes[i] = file_nodes(&s->files[i]);
+	for (uint32_t i = 0; i < 3; i++) {
+		if (roll(s, 2) == 0)
+			site_stir_briefly(s);
+		sc_crash(&s->sc, s->order[i]);
+		site_pass_ms(s, 5000);
+	}
+	for (uint32_t step = 0; step < 2 + seed % 2 * 2; step++) {
+		uint32_t node = s->order[(dead + (step == 1 + seed % 2 ? 2 : 1)) % 3];
+
+		(void)sc_targets(&s->sc, "tank", TARGETS_REBUILD_START, 0, false, 10 * SC_SEC);
+		rest_await(s);
+		site_stir_briefly(s);
+		(s->sc.nodes[node].engine != NULL ? sc_crash : sc_start)(&s->sc, node);
+		site_pass_ms(s, 6000);
+	}
+	rest_await(s);
+	for (uint32_t i = 0; i < FILE_NR; i++) {
+		if (dead != 0 && (nodes[i] >> s->order[dead] & 1) != 0)
+			continue;
+		file_check(&s->files[i]);
+		SC_CHECK(member_nr(&s->files[i]) == (uint32_t)__builtin_popcount(nodes[i]));
+	}
+	site_finish(s);
+}
+
+/* A server loses its disk while it waits for another one, which has every write. Nothing is lost.
+ */
+void
+scene_gap_wiped(uint64_t seed)
+{
+	struct site *s = site_create(seed, 5, 1, 0);
+	uint32_t both = 1u << s->order[0] | 1u << s->order[1];
+
+	sc_crash(&s->sc, s->order[0]);
+	site_check(s, 0);
+	sc_crash(&s->sc, s->order[1]);
+	site_check(s, both);
+	sc_start(&s->sc, s->order[0]);
+	site_pass_ms(s, SETTLE_MS);
+	site_check(s, both);
+	sc_crash(&s->sc, s->order[0]);
+	sc_wipe(&s->sc, s->order[0]);
+	sc_start(&s->sc, s->order[0]);
+	site_pass_ms(s, SETTLE_MS);
+	SC_CHECK(pool_map_move(site_map(s))->loss_ver == 0);
+	site_finish(s);
 }

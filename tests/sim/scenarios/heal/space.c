@@ -149,7 +149,7 @@ scene_parts(uint64_t seed)
 		nrs[0] = 0;
 		for (uint32_t i = 0; i < PARTS_BLOB_NR; i++) {
 			nrs[0] += blob_margin(s, i) == 0;
-			SC_CHECK(before[i] != 1 || blob_margin(s, i) == 1);
+			SC_CHECK((before[i] == 1) == (blob_margin(s, i) == 1));
 		}
 	}
 	site_pass_ms(s, roll(s, 150));
@@ -162,6 +162,7 @@ scene_parts(uint64_t seed)
 		(void)sc_targets(&s->sc, "tank", TARGETS_REBUILD_START, 0, false, 10 * SC_SEC);
 	site_stir(s);
 	site_pass_ms(s, 3000);
+	SC_CHECK(seed % 2 == 0 || sc_wait_rebuilt(&s->sc, "tank", 60 * SC_SEC));
 	for (uint32_t i = 0; i < PARTS_BLOB_NR; i++)
 		SC_RC(blob(s, i, 0, BLOB_GET));
 	site_finish(s);
@@ -244,6 +245,10 @@ scene_full_extended(uint64_t seed)
 	struct site *s = site_create_with(conf, 1);
 	uint32_t nr = fill(s), victim = seed % 4 == 2 ? 5 : s->order[0], found_nr = 0;
 
+	if (seed % 8 == 4) { /* its rebuild does not fit without the extension */
+		sc_crash(&s->sc, 1);
+		SC_CHECK(sc_wait_finding(&s->sc, "rebuild_waits", SC_ANY_NODE, true, 60 * SC_SEC));
+	}
 	SC_RC(sc_targets(&s->sc, "tank", TARGETS_EXTEND, 3 << 4, false, 10 * SC_SEC));
 	SC_RC(sim_run_until(s->sc.sim, is_half_moved, s, sim_now_ns(s->sc.sim) + 60 * SC_SEC));
 	site_stir(s);
@@ -254,7 +259,7 @@ scene_full_extended(uint64_t seed)
 			sc_wipe(&s->sc, victim);
 		sc_start(&s->sc, victim);
 	}
-	SC_CHECK(sc_wait_whole(&s->sc, "tank", 120 * SC_SEC));
+	SC_CHECK(seed % 8 == 4 || sc_wait_whole(&s->sc, "tank", 120 * SC_SEC));
 	SC_CHECK(sc_wait_rebuilt(&s->sc, "tank", 120 * SC_SEC));
 	SC_CHECK(!is_half_moved(s));
 	for (uint32_t i = 0; i < nr; i++)

@@ -85,6 +85,7 @@ void scene_unheard(uint64_t seed);
 void scene_stopped_alone(uint64_t seed);
 void scene_briefly_back(uint64_t seed);
 void scene_asking(uint64_t seed);
+void scene_asking_ends(uint64_t seed);
 void scene_asking_destroyed(uint64_t seed);
 void scene_lossy(uint64_t seed);
 void scene_interrupted(uint64_t seed);
@@ -158,6 +159,7 @@ void scene_parity_punched(uint64_t seed);
 void scene_parity_overtaken(uint64_t seed);
 
 /* damage.c */
+void scene_log_fails(uint64_t seed);
 void scene_damaged(uint64_t seed);
 void scene_mutual(uint64_t seed);
 void scene_needed(uint64_t seed);

@@ -8,6 +8,7 @@
 #include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
 #include "server/mgmt/mgmt_internal.h"
+#include "stores.h"
 
 /*
  * An engine is away while changes are made whose answers get lost, and others that overwrite them.
@@ -195,6 +196,15 @@ snapper(void *arg)
 	(void)daos_cont_create_snap(s->sc.clients[0].coh, &epoch, NULL, NULL);
 }
 
+/* All writes go at once, so that no later one brings their commits. */
+static void
+leave_undecided(struct stage *s)
+{
+	spawn_writers(s, 2, false);
+	SC_CHECK(sc_join(&s->sc, 10 * SC_SEC));
+	SC_RC(sim_net_cut(s->sc.sn, DEAF, 1, true));
+}
+
 /* It is stopped while it asks about these for a snapshot: that ends with the snapshot's time, not
  * when each question has had its own. */
 void
@@ -203,8 +213,7 @@ scene_asking(uint64_t seed)
 	struct stage *s = stage_deaf(seed);
 	uint64_t begin_ns;
 
-	put_all(s, 0, 2);
-	SC_RC(sim_net_cut(s->sc.sn, DEAF, 1, true));
+	leave_undecided(s);
 	sc_spawn(&s->sc, 0, snapper, s);
 	begin_ns = sim_now_ns(s->sc.sim);
 	sim_run_for(s->sc.sim, SC_SEC);
@@ -226,8 +235,7 @@ scene_asking_destroyed(uint64_t seed)
 	struct stage *s = stage_deaf(seed);
 	uint64_t begin_ns;
 
-	put_all(s, 0, 2);
-	SC_RC(sim_net_cut(s->sc.sn, DEAF, 1, true));
+	leave_undecided(s);
 	sim_run_for(s->sc.sim, 2 * SC_SEC);
 	stage_leave(s);
 	begin_ns = sim_now_ns(s->sc.sim);
@@ -239,12 +247,77 @@ scene_asking_destroyed(uint64_t seed)
 	free(s);
 }
 
+struct settling {
+	struct target *target;
+	uuid_t pool, cont;
+	uint64_t limit_ns;
+	bool ended;
+};
+
+static void co_fn
+settler(void *arg)
+{
+	struct settling *w = arg;
+	struct cont_shard *cont;
+
+	SC_RC(cont_enter_known(w->target->dtx.conts, w->pool, w->cont, &cont));
+	SC_CHECK(dtx_settle_below(&w->target->dtx, cont, NULL, UINT64_MAX - 1,
+				  xs_now_ns(w->target->xs) + w->limit_ns) == -DER_AGAIN);
+	cont_leave(cont);
+	w->ended = true;
+}
+
+/* No question begins after the deadline, or after the pool's end. */
+void
+scene_asking_ends(uint64_t seed)
+{
+	struct stage *s = stage_deaf(seed);
+	struct settling w = {.target = &s->sc.nodes[DEAF].engine->targets[0]};
+	daos_cont_info_t info;
+	char pool[37];
+
+	sc_let_go(&s->sc, "tank", false);
+	stores_pool(&s->sc, 0, pool);
+	SC_RC(uuid_parse(pool, w.pool));
+	sc_use(&s->sc, 0);
+	SC_RC(daos_cont_query(s->sc.clients[0].coh, &info, NULL, NULL));
+	uuid_copy(w.cont, info.ci_uuid);
+	spawn_writers(s, 2, false);
+	SC_CHECK(sc_join(&s->sc, 10 * SC_SEC));
+	stage_leave(s);
+	sim_net_lose_if(s->sc.sn, NULL, NULL);
+	w.limit_ns = 1000;
+	SC_RC(co_spawn(w.target->xs, settler, &w));
+	sim_run_for(s->sc.sim, 20 * SC_MS);
+	SC_CHECK(w.ended);
+
+	sim_net_lose_if(s->sc.sn, untold, s);
+	w.ended = false;
+	w.limit_ns = 3600 * SC_SEC;
+	SC_RC(co_spawn(w.target->xs, settler, &w));
+	sim_run_for(s->sc.sim, SC_SEC);
+	SC_RC(sc_admin(&s->sc, sc_pool_destroy_co, "tank"));
+	sim_run_for(s->sc.sim, 7 * SC_SEC);
+	SC_CHECK(w.ended);
+	sc_close(&s->sc);
+	free(s);
+}
+
 static bool
 each_fifth_of_catch(const struct sim_net_msg *msg, void *arg)
 {
 	uint32_t *nr = arg;
 
 	return sc_msg_has(msg, OPC_CATCH, 0) && ++*nr % 5 == 0;
+}
+
+static bool
+each_second_of_lists(const struct sim_net_msg *msg, void *arg)
+{
+	uint32_t *nr = arg;
+
+	return sc_msg_has(msg, OPC_CATCH, 0) && !sc_msg_has(msg, OPC_CATCH, CATCH_PULL) &&
+	       !sc_msg_has(msg, OPC_CATCH, CATCH_HEADS) && ++*nr % 2 == 0;
 }
 
 /* Four get through, and then all tries of one are lost. */
@@ -282,6 +355,7 @@ void
 scene_lossy(uint64_t seed)
 {
 	resync_with_losses(seed, each_fifth_of_catch);
+	resync_with_losses(seed, each_second_of_lists);
 }
 
 /* Nor does a pass that fails: the next one continues. */
