@@ -26,7 +26,7 @@ class CountedSite(Site):
 
     def __init__(self, prefix: str, directory: str, server_nr: int) -> None:
         super().__init__(prefix, directory, server_nr)
-        real, self.bin = self.bin, self.path("bin")
+        real, self.bin = os.path.join(prefix, "bin"), self.path("bin")
         os.mkdir(self.bin)
         for name in "daos_server", "daos_agent", "dmg", "daos":
             shutil.copy(os.path.join(real, name), self.bin)

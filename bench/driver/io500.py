@@ -247,8 +247,8 @@ class Io500:
             name = f"{workload.name} {phase}"
             trips = site.round_trips(lambda directory, nr: run.prepare(workload, phase, directory, nr)[1],
                                      math.ceil(TRIP_NR * self.bench.args.time))
-            self.bench.table.add(GROUP, f"{self.setting.name}, {way}, delayed: {name}", trips, "trips", Limit("one exchange", 1, True), None,
-                                 TRIP_GOALS.get(name) if self.setting is GUIDE and way != "mount" else None)
+            self.bench.table.add(GROUP, f"{self.setting.name}, {way}, delayed: {name}", trips, "trips", Limit("one exchange", 1, True),
+                                 None, TRIP_GOALS.get(name) if self.setting is GUIDE and way != "mount" else None)
 
     def compare(self, title: str, runs: list[Run]) -> None:
         ratios, site = [], runs[0].gauge.site

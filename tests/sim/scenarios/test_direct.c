@@ -194,17 +194,17 @@ links_set(const struct sim_link *link)
 	}
 }
 
-/* The request is one round trip of the client, and the pulls of all members together are another.
- * Reading the guard of a bulk takes one more. */
+/* Between the request and its reply, all members pull at once. A simulated transfer takes as long
+ * as one message, and reading the guard of a bulk is another transfer. */
 static void
 pulled_together(enum sim_net_kind kind)
 {
-	const uint64_t way_ns = 40 * SC_MS, trip_nr = kind == SIM_NET_PINS ? 3 : 2;
+	const uint64_t way_ns = 40 * SC_MS, transfer_nr = kind == SIM_NET_PINS ? 2 : 1;
 	struct sim_link slow = sim_link_default;
 
 	slow.delay_min_ns = slow.delay_max_ns = way_ns;
 	links_set(&slow);
-	SC_CHECK(write_whole(1, (2 * trip_nr + 1) * way_ns));
+	SC_CHECK(write_whole(1, (2 + transfer_nr) * way_ns + way_ns / 2));
 	links_set(&sim_link_default);
 }
 

@@ -72,8 +72,8 @@ class Walker:
             if posixpath.dirname(path) in found and 0 <= now - known[path][1] < expiry_s:
                 found[path] = guesses[path]
         while pending := [path for path in pending if path not in found]:
-            likely = {**guesses, **found}
-            asked = {path: parent for path in pending if isinstance(parent := likely.get(posixpath.dirname(path)), Opened)}
+            likely: dict[str, Result] = {**guesses, **found}
+            asked = {path: guess for path in pending if isinstance(guess := likely.get(posixpath.dirname(path)), Opened)}
             answers, guesses = _lookup_each(asked, O_PATH), {}
             for path in pending:
                 parent = found.get(posixpath.dirname(path))
