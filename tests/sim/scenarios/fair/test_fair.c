@@ -111,15 +111,21 @@ overload(uint64_t seed)
 
 /* Small values lie in the metadata tier. */
 static void
-check_metadata(struct site *s, uint32_t least_pct)
+metadata_start(struct site *s)
 {
-	uint64_t few, all;
-
 	site_open(s);
 	mem_disk_speed_all(s->sc.nodes[0].disk);
 	site_speed(s, 1, SC_MS / 2, 300 * SC_MS);
 	site_start(s);
 	sim_run_for(s->sc.sim, 2 * SC_SEC);
+}
+
+static void
+check_metadata(struct site *s, uint32_t least_pct)
+{
+	uint64_t few, all;
+
+	metadata_start(s);
 	site_measure(s, 6 * SC_SEC);
 	few = s->jobs[0].done_nr;
 	all = few + s->jobs[1].done_nr;
@@ -177,13 +183,26 @@ checkpoints(uint64_t seed)
 	check_metadata(&s, 35);
 }
 
+/* A read costs the drive several times as much as a write that shares a batch, so its time counts.
+ */
 static void
 pages_beside_log(uint64_t seed)
 {
 	struct site s = small_values(seed, false, true);
+	const struct dev_watch_stats *now;
+	struct dev_watch_stats before;
+	uint64_t read_ns;
 
 	s.jobs[0].pool = "other";
-	check_metadata(&s, 25);
+	metadata_start(&s);
+	now = &s.sc.nodes[0].engine->targets[0].watch.tiers[DEV_TIER_META].stats;
+	before = *now;
+	site_measure(&s, 6 * SC_SEC);
+	read_ns = (now->read_nr - before.read_nr) * SC_MS / 2 +
+		  ((now->read_bytes - before.read_bytes) * 300 * SC_MS >> 20);
+	printf("%lu requests, %lu of 6000 ms\n", s.jobs[0].done_nr, read_ns / 1000000);
+	SC_CHECK(read_ns >= 6 * SC_SEC * 25 / 100 && s.jobs[0].longest_ns < 2 * SC_SEC);
+	site_close(&s);
 }
 
 static void
