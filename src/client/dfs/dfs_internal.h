@@ -267,6 +267,8 @@ int array_changed(dfs_t *dfs, struct dfs_inode *inode, int rc);
 /* As dfs_read() and dfs_write() with one buffer; read_size is NULL for writes. */
 int io_buffer(dfs_t *dfs, dfs_obj_t *obj, void *buf, daos_size_t size, daos_off_t off,
 	      daos_size_t *read_size, bool write, daos_event_t *ev);
+/* dfs_readx(), or with read_size NULL dfs_writex(), for the buffers and windows themselves. */
+int io_unbuffered(dfs_obj_t *obj, dfs_iod_t *iod, d_sg_list_t *sgl, daos_size_t *read_size);
 
 /* --- size.c --- */
 
@@ -381,6 +383,7 @@ enum dfs_lock {
 	DFS_LOCK_MOUNTS,     /* what changes in mounts; changes of the list of connections */
 	DFS_LOCK_INODES,     /* the inodes of all mounts */
 	DFS_LOCK_ATIMES,     /* their access times */
+	DFS_LOCK_AHEAD,      /* all read-ahead */
 	DFS_LOCK_NR,
 };
 void dfs_lock(enum dfs_lock lock);

@@ -274,10 +274,8 @@ struct handle {
 	uint32_t pin_nr;     /* requests that were answered early and still use it */
 	struct holder holder;
 	struct dir_name *name; /* by which it was opened, if locks are stored; may be NULL */
-	struct ahead *ahead;
+	struct dfs_ahead *ahead;
 	uint64_t read_ns;
-	off_t read_end;   /* of the last read */
-	size_t run_bytes; /* read in sequence up to there */
 };
 
 struct kept;
@@ -313,7 +311,6 @@ struct dfuse {
 	_Atomic uint64_t mapping_ns; /* when a writable mapping last loaded or stored a page */
 	_Atomic uint64_t plain_readers[THREAD_SLOT_NR]; /* see mapped_read.c */
 	struct list kept;
-	size_t ahead_bytes;
 	_Atomic uint32_t loss_nr; /* how often delayed changes were lost */
 	bool tending, tend_due, sweeping, sweep_due;
 	struct notifier notifier, range_notifier, call_threads;
@@ -628,7 +625,6 @@ void delegs_begin(struct volume *vol);
 
 /* Answer a read from what was read ahead, if that is possible. */
 bool ahead_read(fuse_req_t req, struct handle *h, size_t size, off_t off);
-void ahead_end(struct handle *h);
 
 /* --- locks.c --- */
 

@@ -7,6 +7,7 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
+#include "client/dfs/stream/ahead.h"
 #include "posix/fuse/kept.h"
 #include "posix/fuse/dfuse.h"
 #include "posix/fuse/snapshots/snapshots.h"
@@ -173,7 +174,7 @@ handles_close(struct dfuse *d)
 		struct handle *h = list_first(&d->handles, struct handle, link);
 
 		list_del(&h->link);
-		ahead_end(h);
+		dfs_ahead_destroy(h->ahead);
 		dfs_release(h->obj);
 		free(h->name);
 		free(h);

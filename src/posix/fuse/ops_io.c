@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "client/dfs/stream/ahead.h"
 #include "posix/fuse/atime.h"
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/pages/write_turn.h"
@@ -170,7 +171,7 @@ handle_release(struct handle *h)
 	if (writes(h->flags) || h->delays)
 		delay_end(n);
 	locks_drop(h, NULL);
-	ahead_end(h);
+	dfs_ahead_destroy(h->ahead);
 	bypass_writes_note(n);
 	dfuse_lock(d);
 	record_free(fh_record(h->fh));

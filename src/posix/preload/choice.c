@@ -91,6 +91,17 @@ file_note_delayed(int fd, uint64_t ino)
 }
 
 bool
+file_may_keep(const struct file *f, int fd, bool ask)
+{
+	if (!f->mount->info.coherent)
+		return f->mount->info.data_ms != 0;
+	if (ask && !il_before(f->shared->read_ms, IL_LEASE_MS) &&
+	    !il_before(f->shared->refused_ms, IL_REFUSED_MS))
+		ioctl(fd, IL_IOC_READ);
+	return il_before(f->shared->read_ms, IL_LEASE_MS);
+}
+
+bool
 read_uses_mount(const struct file *f, int fd, int flags, uint64_t size)
 {
 	return (flags & (O_ACCMODE | O_DIRECT)) == O_RDONLY && mount_keeps_files(f->mount) &&

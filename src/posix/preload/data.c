@@ -203,20 +203,48 @@ direct_write(struct file *f, struct io *io)
 	return err;
 }
 
+/* A profiler sees these calls. */
+static int
+ahead_fetch(dfs_obj_t *obj, dfs_iod_t *iod, d_sg_list_t *sgl, daos_size_t *ret_bytes)
+{
+	return iod->iod_nr == 1
+		   ? libdfs.dfs_read(obj->dfs, obj, sgl, iod->iod_rgs->rg_idx, ret_bytes, NULL)
+		   : libdfs.dfs_readx(obj->dfs, obj, iod, sgl, ret_bytes, NULL);
+}
+
+/* What was fetched ahead holds while no process of this node has changed the file, and for as long
+ * as dfuse's delegation, or the cache time that the user has set, allows. */
+static bool
+ahead_serves(struct file *f, const struct io *io, struct dfs_ahead_read *rd)
+{
+	static struct dfs_ahead_host host = {.window_bytes = 512 << 10,
+					     .depth_bytes = 512 << 10,
+					     .credit_bytes = 64 << 10,
+					     .max_bytes = 2 << 20,
+					     .fetch = ahead_fetch};
+
+	if (io->iov_nr > 1 || (io->flags & O_DIRECT) != 0 ||
+	    !libdfs.dfs_ahead_note(&host, &f->ahead, rd) || !file_may_keep(f, io->fd, true))
+		return false;
+	rd->version[0] = f->shared->version;
+	rd->max_age_ns = f->mount->info.coherent ? 0 : f->mount->info.data_ms * MS_NS;
+	return libdfs.dfs_ahead_copy(rd, io->iov->iov_base);
+}
+
 static int
 read_at(struct file *f, struct io *io, off_t off)
 {
-	bool failed = false;
+	struct dfs_ahead_read rd = {.obj = f->obj, .off = off, .len = (int64_t)io->bytes};
 	int err = 0;
 
 	if (off < 0 || off > LONG_MAX - (off_t)io->bytes)
 		return PASS;
-	if (io->iov_nr > 1 || (io->flags & O_DIRECT) != 0 ||
-	    !read_ahead(f, io->fd, io->iov->iov_base, io->bytes, off, &io->bytes, &failed))
-		err = failed && guard_waited()
+	if (ahead_serves(f, io, &rd))
+		io->bytes = rd.bytes;
+	else
+		err = rd.err != 0 && guard_waited()
 			  ? EIO /* the read-ahead has waited in vain */
 			  : vector_io(f->obj, io->iov, io->iov_nr, &off, false, &io->bytes);
-	f->read_end = off + (off_t)io->bytes;
 	f->shared->read_kib += (uint32_t)(((off + (off_t)io->bytes) >> 10) - (off >> 10));
 	return err;
 }

@@ -28,13 +28,11 @@ dev_of(const struct statx *stx)
 struct file *
 file_new(const struct statx *stx)
 {
-	static _Atomic uint64_t last_id;
 	struct file *f = calloc(1, sizeof(*f));
 
 	if (f == NULL)
 		return NULL;
 	f->refs = 1;
-	f->id = ++last_id;
 	f->dev = dev_of(stx);
 	f->ino = stx->stx_ino;
 	return f;
@@ -45,6 +43,8 @@ file_put(struct file *f)
 {
 	if (--f->refs > 0)
 		return;
+	if (f->ahead != NULL)
+		libdfs.dfs_ahead_destroy(f->ahead);
 	if (f->obj != NULL)
 		libdfs.dfs_release(f->obj);
 	free(f->path);

@@ -6,7 +6,6 @@ forked(void)
 {
 	hidden_close_inherited();
 	connect_forked();
-	read_ahead_forked();
 	report_forked();
 }
 

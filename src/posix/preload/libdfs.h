@@ -9,6 +9,7 @@
 #include "client/dfs/attr/found.h"
 #include "client/dfs/dfs_ext.h"
 #include "client/dfs/mount/space.h"
+#include "client/dfs/stream/ahead.h"
 
 /* clang-format off */
 #define LIBDFS_FUNCTIONS(X) \
@@ -21,6 +22,7 @@
 	X(dfs_create_prepare_acl) X(dfs_create_commit_acl) X(dfs_obj_describe) X(dfs_obj_known) \
 	X(dfs_obj_parent) X(dfs_reopen) X(dfs_get_symlink_value) X(dfs_append) X(dfs_seek) \
 	X(dfs_accessed) X(dfs_help) X(dfs_obj_check) X(dfs_subdirs_count) X(dfs_stat_found) \
+	X(dfs_ahead_note) X(dfs_ahead_copy) X(dfs_ahead_destroy) X(dfs_readx) \
 	X(dc_session_ended) X(dc_session_join) X(dc_session_run) X(dc_wait_without_limit) X(dc_thread_end)
 /* clang-format on */
 

@@ -30,7 +30,6 @@ struct mount {
 /* An open regular file whose I/O the library does; without a mount also a directory. */
 struct file {
 	_Atomic uint32_t refs;
-	uint64_t id; /* unlike that of every other file of this process */
 	dev_t dev;   /* what the kernel says of the descriptor */
 	uint64_t ino;
 	struct mount *mount;    /* NULL without a mount */
@@ -38,7 +37,7 @@ struct file {
 	struct il_object object;
 	dfs_obj_t *_Atomic obj; /* opened at the first use */
 	_Atomic uint64_t size;  /* as the kernel last knew it */
-	_Atomic off_t read_end; /* where the last read ended */
+	struct dfs_ahead *ahead;
 	int flags;              /* without a mount: those of open() */
 	char *path;             /* without a mount: where it was opened */
 	struct file *next;      /* among those that have left the table */
@@ -107,6 +106,8 @@ bool file_uses_mount(int fd, const struct statx *stx, const struct data_call *ca
 void file_note_delayed(int fd, uint64_t ino);
 /* Has the node read all of a file that nobody changes? */
 bool read_uses_mount(const struct file *f, int fd, int flags, uint64_t size);
+/* May the node keep data of the file? With ask, dfuse gets the delegation. */
+bool file_may_keep(const struct file *f, int fd, bool ask);
 
 /* --- report.c --- */
 
@@ -245,15 +246,6 @@ struct position position_get(const struct file *f, int fd);
 off_t position_advance(struct file *f, int fd, struct position from, size_t len);
 /* The same without a mount. False: the position is no longer from, and has not been moved. */
 bool position_advance_alone(int fd, off_t from, size_t len);
-
-/* --- read_ahead.c --- */
-
-/* Serve a small sequential read from a larger one. False: read it the plain way. */
-bool read_ahead(struct file *f, int fd, void *buf, size_t len, off_t off, size_t *ret_bytes,
-		bool *ret_failed);
-/* May the node keep data of the file? With ask, dfuse gets the delegation. */
-bool file_may_keep(const struct file *f, int fd, bool ask);
-void read_ahead_forked(void);
 
 /* --- streams.c --- */
 

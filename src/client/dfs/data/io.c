@@ -302,6 +302,15 @@ io_many(dfs_obj_t *obj, struct io *io, const dfs_iod_t *iod, daos_event_t *ev)
 	return io_run(obj, io, ev);
 }
 
+int
+io_unbuffered(dfs_obj_t *obj, dfs_iod_t *iod, d_sg_list_t *sgl, daos_size_t *read_size)
+{
+	struct io io = {.sgl = sgl, .write = read_size == NULL, .read_size = read_size};
+	int rc = io_check(obj->dfs, obj, io.write);
+
+	return rc == 0 ? io_many(obj, &io, iod, NULL) : rc;
+}
+
 /* One buffer instead of a list. */
 int
 io_buffer(dfs_t *dfs, dfs_obj_t *obj, void *buf, daos_size_t size, daos_off_t off,

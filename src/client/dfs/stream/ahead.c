@@ -1,0 +1,491 @@
+/*
+ * Read-ahead. A reader has windows, each of which holds one range of the file or the records of a
+ * stride. It pays for them with credit: fetching a byte ahead costs one, reading that byte gives it
+ * back, and every read of a run earns a fraction of its size. So the windows grow while they are
+ * used, and what is never used stays below that fraction.
+ *
+ * All state is under DFS_LOCK_AHEAD, which is not held during a fetch or a copy.
+ */
+#include "client/dfs/stream/ahead.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "client/dfs/dfs_internal.h"
+
+enum {
+	WINDOW_NR = 10,
+	RECORDS_MAX = 256,
+	EARN_DIVISOR = 4,
+	EARN_FROM_START_DIVISOR = 2, /* most such runs read the whole file */
+	RUN_FACTOR = 8,              /* a run is ahead by at most so many times its length */
+};
+#define OFFSET_MAX (INT64_MAX / 4 / RECORDS_MAX) /* no sum overflows below it */
+
+/* nr records of len bytes, in ascending order. One range has a stride of len. */
+struct records {
+	int64_t off, len, stride, nr;
+};
+
+struct window {
+	struct list link; /* of the host, while it has data */
+	struct dfs_ahead *ahead;
+	dfs_obj_t *obj;
+	char *data;
+	int64_t cap;
+	struct records at;
+	int64_t got;    /* bytes; fewer than asked for if the file ends */
+	int64_t unread; /* bytes */
+	uint64_t version[2], asked_ns, tick;
+	bool valid, fetching;
+	uint32_t reader_nr;
+};
+
+struct dfs_ahead {
+	struct dfs_ahead_host *host;
+	uint64_t process;
+	struct read_pattern pattern;
+	int64_t credit;
+	struct window windows[WINDOW_NR];
+};
+
+/* --- windows --- */
+
+static bool
+is_busy(const struct window *w)
+{
+	return w->fetching || w->reader_nr > 0;
+}
+
+static bool
+is_spent(const struct window *w)
+{
+	return !w->valid || w->unread == 0;
+}
+
+static struct window *
+window_find(struct dfs_ahead *a, int64_t off)
+{
+	for (struct window *w = a->windows; w < a->windows + WINDOW_NR; w++)
+		if (w->valid && off >= w->at.off && (off - w->at.off) / w->at.stride < w->at.nr &&
+		    (off - w->at.off) % w->at.stride < w->at.len)
+			return w;
+	return NULL;
+}
+
+static void
+windows_expire(const struct dfs_ahead_read *rd)
+{
+	const uint64_t now_ns = rd->max_age_ns != 0 ? mono_ns() : 0;
+
+	for (struct window *w = rd->ahead->windows; w < rd->ahead->windows + WINDOW_NR; w++)
+		if (memcmp(w->version, rd->version, sizeof(w->version)) != 0 ||
+		    (rd->max_age_ns != 0 && now_ns - w->asked_ns >= rd->max_age_ns))
+			w->valid = false;
+}
+
+static void
+window_free(struct window *w)
+{
+	if (w->data == NULL)
+		return;
+	w->ahead->host->bytes -= w->cap;
+	list_del(&w->link);
+	free(w->data);
+	*w = (struct window){0};
+}
+
+static void
+window_touch(struct window *w)
+{
+	w->tick = w->ahead->pattern.tick;
+	list_del(&w->link);
+	list_push_back(&w->ahead->host->windows, &w->link);
+}
+
+/* Memory that has been used before costs no page faults. */
+static struct window *
+window_choose(struct dfs_ahead *a)
+{
+	struct window *oldest = NULL;
+
+	for (struct window *w = a->windows; w < a->windows + WINDOW_NR; w++) {
+		if (is_busy(w))
+			continue;
+		if (w->data != NULL && is_spent(w))
+			return w;
+		if (oldest == NULL || w->tick < oldest->tick)
+			oldest = w;
+	}
+	return oldest;
+}
+
+static bool
+window_allocate(struct dfs_ahead *a, struct window *w, int64_t bytes)
+{
+	struct dfs_ahead_host *host = a->host;
+	struct list *pos, *next;
+
+	window_free(w);
+	list_for_each_safe (pos, next, &host->windows) {
+		if (host->bytes + bytes <= host->max_bytes)
+			break;
+		if (!is_busy(list_entry(pos, struct window, link)))
+			window_free(list_entry(pos, struct window, link));
+	}
+	if (host->bytes + bytes > host->max_bytes || (w->data = malloc(bytes)) == NULL)
+		return false;
+	w->ahead = a;
+	w->cap = bytes;
+	host->bytes += bytes;
+	list_push_back(&host->windows, &w->link);
+	return true;
+}
+
+/* A window that is paid for, and has yet to be fetched. NULL: there is none. */
+static struct window *
+window_begin(const struct dfs_ahead_read *rd, struct records at)
+{
+	const int64_t bytes = at.len * at.nr;
+	struct dfs_ahead *a = rd->ahead;
+	struct window *w = window_choose(a);
+
+	if (w == NULL || (w->cap < bytes && !window_allocate(a, w, bytes)))
+		return NULL;
+	w->obj = rd->obj;
+	w->at = at;
+	w->unread = w->got = bytes;
+	w->valid = w->fetching = true;
+	w->asked_ns = mono_ns();
+	memcpy(w->version, rd->version, sizeof(w->version));
+	window_touch(w);
+	a->credit -= bytes;
+	return w;
+}
+
+/* Call without the lock. It returns with it. */
+static int
+window_fetch(struct window *w)
+{
+	const struct dfs_ahead_host *host = w->ahead->host;
+	daos_range_t ranges[RECORDS_MAX];
+	dfs_iod_t iod = {.iod_nr = w->at.nr, .iod_rgs = ranges};
+	daos_size_t got = 0;
+	d_iov_t iov;
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
+	int rc;
+
+	for (int64_t i = 0; i < w->at.nr; i++)
+		ranges[i] =
+		    (daos_range_t){.rg_idx = w->at.off + i * w->at.stride, .rg_len = w->at.len};
+	d_iov_set(&iov, w->data, w->at.len * w->at.nr);
+	rc = (host->fetch != NULL ? host->fetch : io_unbuffered)(w->obj, &iod, &sgl, &got);
+	dfs_lock(DFS_LOCK_AHEAD);
+	if (rc == 0) /* what lies beyond the end has cost nothing */
+		w->ahead->credit += w->unread - (int64_t)got;
+	w->unread = w->got = (int64_t)got;
+	w->valid &= rc == 0;
+	w->fetching = false;
+	if (host->wake != NULL)
+		host->wake(w);
+	return rc;
+}
+
+static void
+window_job(void *arg)
+{
+	(void)window_fetch(arg);
+	dfs_unlock(DFS_LOCK_AHEAD);
+}
+
+/* It releases the lock meanwhile. */
+static bool
+window_await(const struct dfs_ahead_host *host, struct window *w)
+{
+	int rc;
+
+	if (host->await == NULL)
+		return false;
+	dfs_unlock(DFS_LOCK_AHEAD);
+	rc = host->await(w);
+	dfs_lock(DFS_LOCK_AHEAD);
+	return rc == 0;
+}
+
+/* --- what to fetch --- */
+
+/* How many bytes more the run may fetch, if it is ahead by so many. */
+static int64_t
+allowance(const struct dfs_ahead_read *rd, int64_t ahead_bytes)
+{
+	const struct dfs_ahead *a = rd->ahead;
+	int64_t depth = MIN(a->host->depth_bytes, RUN_FACTOR * rd->run.bytes);
+
+	return rd->run.bytes < a->host->start_bytes ? 0
+						    : MAX(MIN(a->credit, depth - ahead_bytes), 0);
+}
+
+static struct records
+one_range(int64_t off, int64_t len)
+{
+	return (struct records){.off = off, .len = len, .stride = len, .nr = len > 0};
+}
+
+/* At most so many bytes of the run, beginning at off. */
+static struct records
+records_plan(const struct dfs_ahead_read *rd, int64_t off, int64_t bytes)
+{
+	const int64_t end = rd->file_bytes != 0 ? MIN(rd->file_bytes, OFFSET_MAX) : OFFSET_MAX;
+	const int64_t step = rd->run.step;
+	struct records at = {.off = off, .len = rd->len, .stride = llabs(step)};
+
+	if (off < 0 || off >= end)
+		return one_range(0, 0);
+	if (!rd->run.strided)
+		return one_range(off, MIN(bytes, end - off));
+	at.nr = MIN(bytes / at.len, RECORDS_MAX);
+	at.nr = MIN(at.nr, (step > 0 ? end - 1 - off : off) / at.stride + 1);
+	if (step < 0)
+		at.off += (at.nr - 1) * step;
+	return at;
+}
+
+/* The first offset of the run that no window has, or -1 if the file ends before it. */
+static int64_t
+run_next(const struct dfs_ahead_read *rd)
+{
+	const struct read_run *r = &rd->run;
+	int64_t off = r->strided ? r->off + r->step : r->end;
+
+	for (const struct window *w; (w = window_find(rd->ahead, off)) != NULL;) {
+		const int64_t end = w->at.off + (w->at.nr - 1) * w->at.stride + w->at.len;
+
+		if (r->strided && r->step < 0)
+			off += ((off - w->at.off) / -r->step + 1) * r->step;
+		else if (w->got < w->at.len * w->at.nr)
+			return -1;
+		else
+			off = r->strided ? off + roundup(end - off, r->step) : end;
+	}
+	return off;
+}
+
+/* Start a job for the next window. Credit comes back in small amounts, so wait until it buys a
+ * whole window, or doubles what the run has. */
+static bool
+job_start_next(const struct dfs_ahead_read *rd)
+{
+	const struct dfs_ahead_host *host = rd->ahead->host;
+	const struct read_run *r = &rd->run;
+	const int64_t off = run_next(rd);
+	const int64_t has = r->strided ? ((off - r->off) / r->step - 1) * r->len : off - r->end;
+	const int64_t whole = r->strided ? MIN(host->window_bytes, RECORDS_MAX * r->len)
+					 : host->window_bytes - off % host->window_bytes;
+	const int64_t may = allowance(rd, has) / r->len * r->len;
+	const struct records at = records_plan(rd, off, MIN(may, whole));
+	struct window *w;
+
+	if (at.nr == 0 || may < MIN(whole, has) ||
+	    (r->strided && has >= WINDOW_NR / 2 * whole) || (w = window_begin(rd, at)) == NULL)
+		return false;
+	if (host->start(window_job, w) != 0)
+		w->valid = w->fetching = false;
+	return w->valid;
+}
+
+/* No window has the read from off on. Fetch that, and without jobs also what follows it. The lock
+ * is released meanwhile. */
+static struct window *
+miss_fetch(struct dfs_ahead_read *rd, int64_t off)
+{
+	const struct dfs_ahead_host *host = rd->ahead->host;
+	const int64_t rest = rd->off + rd->len - off;
+	const int64_t more = MIN(allowance(rd, 0), host->window_bytes - rest) / rd->len * rd->len;
+	struct records at = records_plan(rd, off, rest + more);
+	struct window *w;
+
+	if (host->start != NULL || at.len * at.nr <= rest || (rd->run.strided && rd->part_nr > 0)) {
+		if (rd->part_nr == 0)
+			return NULL;
+		at = one_range(off, rest);
+	}
+	w = window_begin(rd, at);
+	if (w != NULL) {
+		dfs_unlock(DFS_LOCK_AHEAD);
+		rd->err = window_fetch(w);
+	}
+	return w;
+}
+
+/* --- reading --- */
+
+/* The threads that were using the parent's windows do not exist in its child. */
+static void
+fork_check(struct dfs_ahead *a)
+{
+	if (!is_of_a_parent(a->process))
+		return;
+	a->process = this_process();
+	for (int i = 0; i < WINDOW_NR; i++)
+		window_free(&a->windows[i]);
+}
+
+static struct dfs_ahead *
+ahead_create(struct dfs_ahead_host *host)
+{
+	struct dfs_ahead *a = calloc(1, sizeof(*a));
+
+	if (a == NULL)
+		return NULL;
+	if (host->windows.next == NULL)
+		list_init(&host->windows);
+	a->host = host;
+	a->process = this_process();
+	a->credit = host->credit_bytes;
+	return a;
+}
+
+static bool
+read_note(struct dfs_ahead *a, struct dfs_ahead_read *rd)
+{
+	const struct read_run *r = pattern_note(&a->pattern, rd->off, rd->len, rd->slack_bytes);
+
+	fork_check(a);
+	rd->ahead = a;
+	if (r != NULL) {
+		rd->run = *r;
+		a->credit += MAX(rd->len, PATTERN_PAGE_BYTES) /
+			     (r->from_start ? EARN_FROM_START_DIVISOR : EARN_DIVISOR);
+		a->credit = MIN(a->credit, 2 * a->host->depth_bytes);
+	}
+	return allowance(rd, 0) >= rd->len || window_find(a, rd->off) != NULL;
+}
+
+/* A read of more than a quarter of the depth gains less than its copy costs. */
+bool
+dfs_ahead_note(struct dfs_ahead_host *host, struct dfs_ahead **ahead, struct dfs_ahead_read *rd)
+{
+	bool wanted;
+
+	if (rd->len <= 0 || rd->len > host->depth_bytes / 4 || rd->off < 0 || rd->off >= OFFSET_MAX)
+		return false;
+	dfs_lock(DFS_LOCK_AHEAD);
+	if (*ahead == NULL)
+		*ahead = ahead_create(host);
+	wanted = *ahead != NULL && read_note(*ahead, rd);
+	dfs_unlock(DFS_LOCK_AHEAD);
+	return wanted;
+}
+
+/* Add what the window has from off on. Returns whether the file ends within that. */
+static bool
+part_add(struct dfs_ahead_read *rd, struct window *w, int64_t off)
+{
+	const int64_t skip = (off - w->at.off) % w->at.stride;
+	const int64_t at = (off - w->at.off) / w->at.stride * w->at.len + skip;
+	const int64_t asked = MIN(rd->len - rd->bytes, w->at.len - skip);
+	const int64_t len = MAX(MIN(asked, w->got - at), 0), fresh = MIN(len, w->unread);
+
+	rd->parts[rd->part_nr - 1] = (struct iovec){.iov_base = w->data + at, .iov_len = len};
+	rd->bytes += len;
+	w->unread -= fresh;
+	rd->ahead->credit += fresh;
+	window_touch(w);
+	return len < asked;
+}
+
+/* Whenever the lock was released, a reader with another version may have made windows. */
+static bool
+parts_gather(struct dfs_ahead_read *rd)
+{
+	while (rd->bytes < rd->len && rd->part_nr < AHEAD_PART_MAX) {
+		const int64_t off = rd->off + rd->bytes;
+		struct window *w;
+
+		if (rd->part_nr > 0)
+			windows_expire(rd);
+		w = window_find(rd->ahead, off);
+		if (w == NULL && (w = miss_fetch(rd, off)) == NULL)
+			return false;
+		w->reader_nr++;
+		rd->windows[rd->part_nr++] = w;
+		while (w->fetching)
+			if (!window_await(rd->ahead->host, w))
+				return false;
+		if (!w->valid)
+			return false;
+		if (part_add(rd, w, off))
+			return true;
+	}
+	return rd->bytes == rd->len;
+}
+
+bool
+dfs_ahead_get(struct dfs_ahead_read *rd)
+{
+	const bool has_jobs = rd->ahead->host->start != NULL && rd->run.bytes > 0;
+	bool served;
+
+	dfs_lock(DFS_LOCK_AHEAD);
+	windows_expire(rd);
+	for (int i = 0; has_jobs && i < WINDOW_NR / 2 && job_start_next(rd); i++)
+		;
+	served = parts_gather(rd);
+	dfs_unlock(DFS_LOCK_AHEAD);
+	if (!served)
+		dfs_ahead_put(rd);
+	return served;
+}
+
+void
+dfs_ahead_put(struct dfs_ahead_read *rd)
+{
+	dfs_lock(DFS_LOCK_AHEAD);
+	while (rd->part_nr > 0) {
+		struct window *w = rd->windows[--rd->part_nr];
+
+		if (--w->reader_nr == 0 && rd->ahead->host->wake != NULL)
+			rd->ahead->host->wake(w);
+	}
+	dfs_unlock(DFS_LOCK_AHEAD);
+}
+
+bool
+dfs_ahead_copy(struct dfs_ahead_read *rd, void *buf)
+{
+	if (!dfs_ahead_get(rd))
+		return false;
+	for (int i = 0; i < rd->part_nr; i++)
+		buf = mempcpy(buf, rd->parts[i].iov_base, rd->parts[i].iov_len);
+	dfs_ahead_put(rd);
+	return true;
+}
+
+void
+dfs_ahead_destroy(struct dfs_ahead *ahead)
+{
+	if (ahead == NULL)
+		return;
+	dfs_lock(DFS_LOCK_AHEAD);
+	fork_check(ahead);
+	for (struct window *w = ahead->windows; w < ahead->windows + WINDOW_NR; w++) {
+		while (ahead->host->start != NULL && is_busy(w))
+			if (!window_await(ahead->host, w))
+				ahead->host->insist();
+		window_free(w);
+	}
+	dfs_unlock(DFS_LOCK_AHEAD);
+	free(ahead);
+}
+
+bool
+dfs_ahead_stream(struct dfs_ahead **ahead, dfs_obj_t *obj, int64_t file_bytes, void *buf,
+		 int64_t len, int64_t off)
+{
+	static struct dfs_ahead_host host = {
+	    .window_bytes = 2 << 20, .depth_bytes = 2 << 20, .max_bytes = 32 << 20};
+	struct dfs_ahead_read rd = {.obj = obj, .off = off, .len = len, .file_bytes = file_bytes};
+
+	return dfs_ahead_note(&host, ahead, &rd) && dfs_ahead_copy(&rd, buf) && rd.bytes == len;
+}

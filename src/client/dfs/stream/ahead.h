@@ -1,0 +1,78 @@
+/* Read-ahead (README.md). Threads may share a struct dfs_ahead. Results are errno values. */
+#ifndef CLIENT_DFS_STREAM_AHEAD_H
+#define CLIENT_DFS_STREAM_AHEAD_H
+
+#include <sys/uio.h>
+
+#include <daos.h>
+#include <daos_fs.h>
+
+#include "base/list.h"
+#include "client/dfs/stream/pattern.h"
+
+/* What a front end provides, once for its process. */
+struct dfs_ahead_host {
+	int64_t window_bytes; /* the most that one fetch asks for */
+	int64_t depth_bytes;  /* the most that a run is ahead */
+	int64_t start_bytes;  /* of a run, before anything is fetched for it */
+	int64_t credit_bytes; /* of a new reader */
+	int64_t max_bytes;    /* of the windows of all readers */
+	/* NULL: libdfs reads the file itself. */
+	int (*fetch)(dfs_obj_t *obj, dfs_iod_t *iod, d_sg_list_t *sgl, daos_size_t *ret_bytes);
+	/* As in struct dfs_behind_host. Without these, only a read that has to wait fetches. */
+	int (*start)(void (*fn)(void *arg), void *arg);
+	int (*await)(const void *key);
+	void (*wake)(const void *key);
+	void (*insist)(void);
+
+	/* These belong to libdfs, and begin as zeros. */
+	struct list windows; /* that have memory, the least recently used first */
+	int64_t bytes;
+};
+
+/* One reader of one file. */
+struct dfs_ahead;
+
+enum { AHEAD_PART_MAX = 4 };
+
+struct dfs_ahead_read {
+	dfs_obj_t *obj; /* with start(), it must stay open until dfs_ahead_destroy() */
+	int64_t off, len;
+	int64_t slack_bytes; /* by which reads in sequence may overtake each other */
+	/* These may be set after dfs_ahead_note(): */
+	int64_t file_bytes;  /* nothing is fetched ahead beyond it; 0: not known */
+	uint64_t version[2]; /* only what was fetched under the same version is served, */
+	uint64_t max_age_ns; /* and for so long; 0: for ever */
+
+	/* The result: */
+	struct iovec parts[AHEAD_PART_MAX];
+	int part_nr;
+	int64_t bytes; /* less than len at the end of the file */
+	int err;       /* of a fetch that the call has made in vain */
+
+	/* These belong to libdfs. */
+	struct dfs_ahead *ahead;
+	struct read_run run; /* its bytes are 0 if the read continues none */
+	struct window *windows[AHEAD_PART_MAX];
+};
+
+#pragma GCC visibility push(default)
+
+/* Call for every read; the first creates *ahead. False: the caller reads the file itself. */
+bool dfs_ahead_note(struct dfs_ahead_host *host, struct dfs_ahead **ahead,
+		    struct dfs_ahead_read *rd);
+/* Then, if cached data may be served. It may wait. False: as above; else put the parts back. */
+bool dfs_ahead_get(struct dfs_ahead_read *rd);
+void dfs_ahead_put(struct dfs_ahead_read *rd);
+/* Both, with a copy to buf in between. */
+bool dfs_ahead_copy(struct dfs_ahead_read *rd, void *buf);
+/* It waits for the reader's fetches, and accepts NULL. */
+void dfs_ahead_destroy(struct dfs_ahead *ahead);
+
+/* For pydaos, whose streams take a file for unchanged: note and copy. False: as above. */
+bool dfs_ahead_stream(struct dfs_ahead **ahead, dfs_obj_t *obj, int64_t file_bytes, void *buf,
+		      int64_t len, int64_t off);
+
+#pragma GCC visibility pop
+
+#endif

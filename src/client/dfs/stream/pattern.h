@@ -1,0 +1,33 @@
+/* Recognizing reads that follow each other in sequence or at a constant stride. */
+#ifndef CLIENT_DFS_STREAM_PATTERN_H
+#define CLIENT_DFS_STREAM_PATTERN_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* A smaller read costs as much as one of PATTERN_PAGE_BYTES, and counts as one. */
+enum { PATTERN_RUN_NR = 8, PATTERN_PAGE_BYTES = 4096 };
+
+/* Reads that follow each other. Threads, or the columns of a table, make several runs at once. */
+struct read_run {
+	int64_t off, len; /* of the last read */
+	int64_t step;     /* from the read before it */
+	int64_t end;      /* of the furthest read */
+	int64_t bytes;
+	uint64_t tick;
+	bool strided;
+	bool from_start; /* it began with the first read, at offset 0 */
+};
+
+/* It begins as zeros. */
+struct read_pattern {
+	struct read_run runs[PATTERN_RUN_NR];
+	int64_t last_off;
+	uint64_t tick;
+};
+
+/* The run that the read continues, or NULL. A sequence may skip or go back by slack bytes. */
+const struct read_run *pattern_note(struct read_pattern *p, int64_t off, int64_t len,
+				    int64_t slack);
+
+#endif
