@@ -25,14 +25,14 @@ delay_count(struct delay *dl)
 static void
 buffer_free(struct behind *b, struct buffer *buf)
 {
-	b->bytes -= buf->cap;
+	b->bytes -= buf->writes.cap;
 	behind_unlock(b);
-	if (buf->held != NULL)
+	if (buf->held != NULL) {
 		b->ops->release(buf->held);
-	else
-		free(buf->data);
+		buf->writes.data = NULL;
+	}
+	extents_fini(&buf->writes);
 	room_put(b, buf->room);
-	free(buf->ranges);
 	free(buf);
 	behind_lock(b);
 }
@@ -49,8 +49,10 @@ sealed_store(struct buffer *buf)
 	int rc;
 
 	/* After a failure only the end remains, which lets other clients stop waiting. */
-	if (dl->failed)
-		buf->nr = buf->bytes = buf->flags = 0;
+	if (dl->failed) {
+		extents_clear(&buf->writes);
+		buf->flags = 0;
+	}
 	if (dl->failed && !buf->ends)
 		return;
 	caller = dc_caller_bind(dl->caller);
@@ -65,7 +67,7 @@ sealed_store(struct buffer *buf)
 	else if (rc == ESTALE || rc == ECANCELED)
 		rc = EIO;
 	behind_lock(b);
-	if (rc != 0 && (buf->nr > 0 || buf->sets))
+	if (rc != 0 && (buf->writes.nr > 0 || buf->sets))
 		delay_fail(dl, rc);
 }
 
@@ -228,116 +230,52 @@ buffer_open(struct delay *dl)
 	return dl->open;
 }
 
-/* The range that shares a byte with the given one, or NULL; and where its data is. */
-static const daos_range_t *
-range_meeting(const struct buffer *buf, off_t off, size_t size, size_t *ret_at)
-{
-	const off_t end = off + (off_t)size;
-
-	*ret_at = 0;
-	if (buf == NULL || end <= buf->low || off >= buf->high)
-		return NULL;
-	for (uint32_t i = 0; i < buf->nr; *ret_at += buf->ranges[i++].rg_len) {
-		const daos_range_t *rg = &buf->ranges[i];
-
-		if ((daos_off_t)off < rg->rg_idx + rg->rg_len && (daos_off_t)end > rg->rg_idx)
-			return rg;
-	}
-	return NULL;
-}
-
 bool
 buffer_overwrite(struct delay *dl, const char *data, size_t size, off_t off)
 {
-	size_t at;
-	const daos_range_t *rg = range_meeting(dl->open, off, size, &at);
-
-	if (rg == NULL || dl->open->sets || (daos_off_t)off < rg->rg_idx ||
-	    (daos_off_t)off + size > rg->rg_idx + rg->rg_len)
-		return false;
-	memcpy(dl->open->data + at + (off - rg->rg_idx), data, size);
-	return true;
+	return dl->open != NULL && !dl->open->sets &&
+	       extents_overwrite(&dl->open->writes, data, size, off);
 }
 
 bool
 buffer_takes(const struct delay *dl, off_t off, size_t size)
 {
 	const struct buffer *buf = dl->open;
-	size_t at;
 
 	return buf == NULL ||
-	       (!buf->sets && buf->nr < RANGES_MAX && buf->bytes + size <= dl->buffer_bytes &&
-		range_meeting(buf, off, size, &at) == NULL);
+	       (!buf->sets && buf->writes.nr < RANGES_MAX && buf->writes.bytes + size <= dl->buffer_bytes &&
+		!extents_meet(&buf->writes, off, size));
 }
 
 bool
 buffers_block(const struct delay *dl, off_t off, size_t size)
 {
 	const struct list *pos;
-	size_t at;
 
 	list_for_each (pos, &dl->sealed)
-		if (range_meeting(list_entry(pos, struct buffer, link), off, size, &at) != NULL)
+		if (extents_meet(&list_entry(pos, struct buffer, link)->writes, off, size))
 			return true;
 	return dl->sealed_nr >= SEALED_MAX;
 }
 
-static bool
-ranges_grow(struct buffer *buf)
-{
-	daos_range_t *more;
-
-	if (buf->ranges != NULL && buf->nr < buf->range_cap)
-		return true;
-	more = reallocarray(buf->ranges, 2 * buf->nr + 1, sizeof(*buf->ranges));
-	if (more == NULL)
-		return false;
-	buf->ranges = more;
-	buf->range_cap = 2 * buf->nr + 1;
-	return true;
-}
-
 /* A buffer that begins with a large write uses the memory of that call, and copies nothing. */
-static bool
-data_append(struct buffer *buf, const char *data, size_t size)
-{
-	const size_t full_bytes = max(buf->delay->buffer_bytes, size);
-	struct behind *b = buf->delay->behind;
-	size_t cap = max(buf->cap, BUFFER_MIN_BYTES);
-	char *more;
-
-	if (buf->cap == 0 && (buf->held = b->ops->hold(data, size, full_bytes)) != NULL) {
-		more = (char *)data;
-		cap = full_bytes;
-	} else {
-		while (cap < buf->bytes + size)
-			cap = cap < DFS_SMALL_MAX ? 2 * cap : full_bytes;
-		more = cap == buf->cap ? buf->data : realloc(buf->data, cap);
-		if (more == NULL)
-			return false;
-		memcpy(more + buf->bytes, data, size);
-	}
-	b->bytes += cap - buf->cap;
-	buf->data = more;
-	buf->cap = cap;
-	buf->bytes += size;
-	return true;
-}
-
 int
 buffer_add(struct buffer *buf, const char *data, size_t size, off_t off)
 {
-	daos_range_t *last;
+	const size_t full_bytes = max(buf->delay->buffer_bytes, size);
+	struct behind *b = buf->delay->behind;
+	struct extents *x = &buf->writes;
+	size_t old_cap = x->cap, cap = max(old_cap, BUFFER_MIN_BYTES);
 
-	if (!ranges_grow(buf) || !data_append(buf, data, size))
+	while (cap < x->bytes + size)
+		cap = cap < DFS_SMALL_MAX ? 2 * cap : full_bytes;
+	if (old_cap == 0 && (buf->held = b->ops->hold(data, size, full_bytes)) != NULL) {
+		x->data = (char *)data;
+		x->cap = full_bytes;
+	} else if (!extents_resize(x, cap)) {
 		return ENOMEM;
+	}
+	b->bytes += x->cap - old_cap;
 	buf->delay->caller = dc_caller();
-	last = buf->nr > 0 ? &buf->ranges[buf->nr - 1] : NULL;
-	buf->low = buf->nr == 0 ? off : min(buf->low, off);
-	buf->high = max(buf->high, off + (off_t)size);
-	if (buf->nr > 0 && last->rg_idx + last->rg_len == (daos_off_t)off)
-		last->rg_len += size;
-	else
-		buf->ranges[buf->nr++] = (daos_range_t){.rg_idx = off, .rg_len = size};
-	return 0;
+	return extents_add(x, data, size, off);
 }

@@ -131,9 +131,7 @@ credit_take(struct delay *dl, off_t off, size_t size, off_t file_size, size_t by
 static bool
 has_credit(const struct buffer *buf, off_t off, size_t size)
 {
-	const daos_range_t *last = buf != NULL && buf->nr > 0 ? &buf->ranges[buf->nr - 1] : NULL;
-
-	return last != NULL && last->rg_idx + last->rg_len == (daos_off_t)off &&
+	return buf != NULL && extents_end_at(&buf->writes, off) &&
 	       off + (off_t)size <= buf->reserved_to;
 }
 
@@ -183,7 +181,7 @@ room_find(struct delay *dl, size_t size, off_t off, struct credit *c)
 	int rc = 0;
 
 	for (int try = 0; rc == 0 && try < 2; try++) {
-		size_t bytes = dl->open != NULL ? dl->open->bytes : 0;
+		size_t bytes = dl->open != NULL ? dl->open->writes.bytes : 0;
 		off_t file_size = dl->st.st_size;
 		bool has;
 
@@ -258,7 +256,7 @@ dfs_delay_write(dfs_obj_t *obj, const void *data, size_t size, off_t *off, bool 
 		dl->st.st_blocks = (blkcnt_t)(dl->written_bytes + 511) / 512;
 		dl->st.st_size = max(dl->st.st_size, at + (off_t)len);
 		modified(dl);
-		if (dl->open != NULL && dl->open->nr == 1 && dl->open->high % dl->buffer_bytes == 0)
+		if (dl->open != NULL && dl->open->writes.nr == 1 && dl->open->writes.high % dl->buffer_bytes == 0)
 			buffer_seal(dl);
 	}
 	if (*ret_rc == 0 && b->bytes > MOUNT_MAX_BYTES)

@@ -13,6 +13,7 @@
 
 #include "base/htable.h"
 #include "base/list.h"
+#include "client/dfs/behind/extents.h"
 #include "client/dfs/dfs_internal.h"
 #include "client/lib/delegation.h"
 
@@ -27,12 +28,8 @@ struct buffer {
 	struct room *room;
 	off_t reserved_to; /* writes that continue the last range have room up to here */
 
-	char *data;        /* the ranges, one after the other */
-	void *held;        /* data points into this; NULL: data is the buffer's own */
-	size_t bytes, cap; /* of data */
-	off_t low, high;   /* around all ranges */
-	uint32_t nr, range_cap;
-	daos_range_t *ranges;
+	struct extents writes;
+	void *held; /* their data is in this; NULL: it is the buffer's own */
 
 	bool sets, ends; /* the attributes; the delay */
 	/* The file when the buffer was sealed: */

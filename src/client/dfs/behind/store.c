@@ -10,6 +10,7 @@ struct storing {
 	dfs_obj_t *obj;
 	daos_array_iod_t iod;
 	d_sg_list_t *sgl;
+	const struct extents *writes; /* the same, if they are a buffer's */
 	const struct stat *st;
 	int flags;
 	bool ends;
@@ -47,9 +48,13 @@ array_write(struct storing *s)
 	dfs_iod_t iod = {.iod_nr = s->iod.arr_nr, .iod_rgs = s->iod.arr_rgs};
 	dfs_t *dfs = s->obj->dfs;
 	struct measure m = {0};
-	int rc = iod.iod_nr > 0 ? dfs_writex(dfs, s->obj, &iod, s->sgl, NULL) : 0;
-	const struct dfs_entry e = inode_entry(s->obj->inode);
+	struct dfs_entry e;
+	int rc = 0;
 
+	if (iod.iod_nr > 0)
+		rc = s->writes != NULL ? extents_write(s->writes, s->obj)
+				       : dfs_writex(dfs, s->obj, &iod, s->sgl, NULL);
+	e = inode_entry(s->obj->inode);
 	if (rc == 0 && (s->flags & DFS_SET_ATTR_MTIME) != 0)
 		rc = entry_measure(dfs, &e, &m);
 	s->epoch = m.changed;
@@ -164,13 +169,14 @@ buffer_store(const struct buffer *buf)
 	const struct delay *dl = buf->delay;
 	d_iov_t iov;
 	struct storing s = {.obj = dl->obj,
-			    .iod = {.arr_nr = buf->nr, .arr_rgs = buf->ranges},
-			    .sgl = &(d_sg_list_t){.sg_nr = buf->nr > 0, .sg_iovs = &iov},
+			    .iod = {.arr_nr = buf->writes.nr, .arr_rgs = buf->writes.ranges},
+			    .sgl = &(d_sg_list_t){.sg_nr = buf->writes.nr > 0, .sg_iovs = &iov},
+			    .writes = &buf->writes,
 			    .st = &buf->st,
 			    .flags = buf->flags,
 			    .ends = buf->ends};
 
-	d_iov_set(&iov, buf->data, buf->bytes);
+	d_iov_set(&iov, buf->writes.data, buf->writes.bytes);
 	return dl->behind->ordered || buf->ends ? store(&s, dl->behind->ordered) : array_write(&s);
 }
 
