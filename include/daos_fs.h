@@ -78,6 +78,16 @@ typedef struct dfs dfs_t;
 #define DFS_BALANCED 4
 #define DFS_RELAXED  0
 
+/**
+ * Flags of the calls that mount; DAOS does not have them. DFS_BUFFERED: the mount gathers writes
+ * and reads ahead, as stdio does. Other processes see the writes, and they are durable, after
+ * dfs_sync(), dfs_release() or the unmount. With neither flag the environment variable decides:
+ * 1 buffers. The choice is not passed on by dfs_local2global().
+ */
+#define DFS_BUFFERED     8
+#define DFS_UNBUFFERED   16
+#define DFS_BUFFERED_ENV "DFS_BUFFERED"
+
 #define DFS_RDONLY O_RDONLY
 #define DFS_RDWR   O_RDWR
 
@@ -276,7 +286,10 @@ int dfs_chmod(dfs_t *dfs, dfs_obj_t *parent, const char *name, mode_t mode);
 /** -1 leaves an id alone; flags may be O_NOFOLLOW. */
 int dfs_chown(dfs_t *dfs, dfs_obj_t *parent, const char *name, uid_t uid, gid_t gid, int flags);
 
-/** Everything written is durable already; 0. */
+/**
+ * With DFS_BUFFERED: store all writes, forget what was read ahead, and return the error of a write
+ * that has failed. Without it, everything written is durable already.
+ */
 int dfs_sync(dfs_t *dfs);
 
 /** Extended attributes; flags XATTR_CREATE, XATTR_REPLACE. *size: in room, out length. */

@@ -352,8 +352,10 @@ static const struct cli_tool tool = {
 int
 main(int argc, char **argv)
 {
-	int status = cli_main(&tool, argc, argv);
+	int status;
 
+	unsetenv(DFS_BUFFERED_ENV);
+	status = cli_main(&tool, argc, argv);
 	/* Other threads are still inside libraries, whose destructors must not run. */
 	fflush(NULL);
 	_exit(status);

@@ -6,6 +6,9 @@
 #include <string.h>
 #include <time.h>
 
+#include <daos.h>
+#include <daos_fs.h>
+
 #include "base/bytes.h"
 #include "cli/daos/daos_cmd.h"
 #include "cli/daos/quota.h"
@@ -285,8 +288,10 @@ static const struct cli_tool tool = {
 int
 main(int argc, char **argv)
 {
-	int rc = cli_main(&tool, argc, argv);
+	int rc;
 
+	unsetenv(DFS_BUFFERED_ENV);
+	rc = cli_main(&tool, argc, argv);
 	daos_fini();
 	return rc;
 }

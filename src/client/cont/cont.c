@@ -33,6 +33,7 @@
 #include "proto/object/summary_defs.h"
 #include "proto/opcodes.h"
 #include "runtime/fork_gen.h"
+#include "client/lib/closing.h"
 
 enum {
 	GLOB_MAGIC = 0x544e4f43, /* "CONT" */
@@ -678,6 +679,7 @@ cont_close_op(struct op *op, void *arg)
 int
 daos_cont_close(daos_handle_t coh, daos_event_t *ev)
 {
+	closing_announce();
 	return op_run(ev, cont_close_op, &coh, sizeof(coh));
 }
 

@@ -9,6 +9,7 @@
 #include "client/dfs/dfs_ext.h"
 #include "client/dfs/names/entry.h"
 #include "client/dfs/delegation/delegation.h"
+#include "client/dfs/stream/buffered.h"
 #include "client/dfs/widen/widen.h"
 
 static inline struct slot
@@ -381,6 +382,7 @@ enum dfs_lock {
 	DFS_LOCK_CONNECTING, /* who makes or ends a connection; the only one held over requests */
 	DFS_LOCK_SYS,        /* the caches of the path layers */
 	DFS_LOCK_MOUNTS,     /* what changes in mounts; changes of the list of connections */
+	DFS_LOCK_BUFFERS,    /* the table of buffered files */
 	DFS_LOCK_INODES,     /* the inodes of all mounts */
 	DFS_LOCK_ATIMES,     /* their access times */
 	DFS_LOCK_AHEAD,      /* all read-ahead */

@@ -94,10 +94,13 @@ struct leaving_slot {
 
 struct dfs {
 	daos_handle_t poh, coh;
-	int amode;          /* O_RDONLY or O_RDWR */
-	bool balanced;      /* every change of a name is a transaction */
-	bool serves, helps; /* dfs_serve(), dfs_help() */
-	bool checks;        /* dfs_check_permissions() */
+	int amode;                /* O_RDONLY or O_RDWR */
+	bool balanced;            /* every change of a name is a transaction */
+	bool serves, helps;       /* dfs_serve(), dfs_help() */
+	bool checks;              /* dfs_check_permissions() */
+	bool buffered;            /* stream/ */
+	_Atomic int buffered_err; /* of a write, for the next dfs_sync() */
+	uuid_t cont;
 	/* dfs_act_as(); NULL: the calling thread */
 	const struct dfs_identity *identity;
 	uint16_t layout;

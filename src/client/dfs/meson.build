@@ -1,7 +1,7 @@
 dfs_sources = files(
   'atime/atime.c', 'atime/blocks.c', 'atime/prune.c', 'attr/idmap.c',
   'sys.c',
-  'behind/extents.c', 'stream/ahead.c', 'stream/pattern.c',
+  'behind/extents.c', 'stream/ahead.c', 'stream/choice.c', 'stream/file.c', 'stream/io.c', 'stream/pattern.c',
   'attr/acl.c', 'attr/attr.c', 'attr/stat.c', 'attr/times.c', 'attr/xattr.c',
   'attr/caller.c', 'attr/ctime.c', 'attr/permit.c',
   'data/batch.c', 'data/io.c', 'data/seek.c', 'data/series.c', 'data/size.c', 'data/small.c',
@@ -62,6 +62,9 @@ test('dfs_hints', executable('test_dfs_hints', 'export/test_hints.c', objects: l
   dependencies: dfs_test_dep), suite: 'dfs')
 test('dfs_record', executable('test_dfs_record', 'widen/test_record.c', dependencies: dfs_test_dep), suite: 'dfs')
 test('dfs_model', executable('test_dfs_model', 'test_model.c', '../../../tests/support/dfs_model.c',
+  dependencies: dfs_test_dep), suite: 'dfs')
+test('dfs_ahead', executable('test_dfs_ahead', 'stream/test_ahead.c', dependencies: dfs_test_dep), suite: 'dfs')
+test('dfs_buffered', executable('test_dfs_buffered', 'stream/test_buffered.c', '../../../tests/support/stream_model.c',
   dependencies: dfs_test_dep), suite: 'dfs')
 
 test('libdfs_exports', find_program('../lib/check_exports.sh'),

@@ -23,6 +23,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "client/lib/closing.h"
 
 /* Calls of daos_init() without their daos_fini(). The interface is process-wide, so this is too. */
 static pthread_mutex_t init_lock = PTHREAD_MUTEX_INITIALIZER;
@@ -95,6 +96,7 @@ daos_fini(void)
 {
 	int rc = 0;
 
+	closing_announce();
 	pthread_mutex_lock(&init_lock);
 	if (init_nr == 0) {
 		rc = -DER_UNINIT;

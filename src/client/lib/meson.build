@@ -10,6 +10,7 @@ client_sources = files(
   '../cont/session.c',
   '../core/client.c',
   '../core/clock.c',
+  '../core/closing.c',
   '../core/ctx.c',
   '../core/handle.c',
   '../core/locks.c',

@@ -21,6 +21,7 @@
 #include "proto/msg.h"
 #include "proto/opcodes.h"
 #include "runtime/fork_gen.h"
+#include "client/lib/closing.h"
 
 enum {
 	GLOB_MAGIC = 0x4c4f4f50, /* "POOL" */
@@ -358,6 +359,7 @@ pool_disconnect_op(struct op *op, void *arg)
 int
 daos_pool_disconnect(daos_handle_t poh, daos_event_t *ev)
 {
+	closing_announce();
 	return op_run(ev, pool_disconnect_op, &poh, sizeof(poh));
 }
 

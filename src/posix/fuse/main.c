@@ -84,6 +84,7 @@ main(int argc, char **argv)
 	char err[512] = "";
 	int rc;
 
+	unsetenv(DFS_BUFFERED_ENV);
 	if (takeover_init(argc, argv, &conf) != 0)
 		return 1;
 	if (conf.role == ROLE_FIRST)

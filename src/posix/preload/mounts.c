@@ -247,7 +247,7 @@ handles_import(struct spot spot, void *buf, dfs_t **ret_dfs)
 		else if (i == 1)
 			rc = libdfs.daos_cont_global2local(poh, global, &coh);
 		else
-			rc = libdfs.dfs_global2local(poh, coh, 0, global, ret_dfs);
+			rc = libdfs.dfs_global2local(poh, coh, DFS_UNBUFFERED, global, ret_dfs);
 		if (rc != 0)
 			return rc < 0 ? libdfs.d_errdesc(rc) : strerror(rc);
 	}

@@ -30,7 +30,7 @@ struct mount {
 /* An open regular file whose I/O the library does; without a mount also a directory. */
 struct file {
 	_Atomic uint32_t refs;
-	dev_t dev;   /* what the kernel says of the descriptor */
+	dev_t dev; /* what the kernel says of the descriptor */
 	uint64_t ino;
 	struct mount *mount;    /* NULL without a mount */
 	struct il_file *shared; /* likewise */
@@ -38,9 +38,9 @@ struct file {
 	dfs_obj_t *_Atomic obj; /* opened at the first use */
 	_Atomic uint64_t size;  /* as the kernel last knew it */
 	struct dfs_ahead *ahead;
-	int flags;              /* without a mount: those of open() */
-	char *path;             /* without a mount: where it was opened */
-	struct file *next;      /* among those that have left the table */
+	int flags;         /* without a mount: those of open() */
+	char *path;        /* without a mount: where it was opened */
+	struct file *next; /* among those that have left the table */
 };
 
 /* Where a system call's path or descriptor leads, for requests to dfuse. */

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "client/lib/closing.h"
 #include "client/lib/for_dfs.h"
 #include "client/object/obj_lock.h"
 #include "client/object/receipt.h"
@@ -224,6 +225,23 @@ int
 daos_cont_close(daos_handle_t coh, daos_event_t *ev)
 {
 	return handle_close(coh, DAOS_HTYPE_CO);
+}
+
+void
+dc_before_closing(void (*fn)(void))
+{
+}
+
+void
+dc_cont_uuids(daos_handle_t coh, uuid_t ret_pool, uuid_t ret_cont)
+{
+	const struct handle *h;
+
+	pthread_mutex_lock(&mem.lock);
+	h = handle_locked(coh, DAOS_HTYPE_CO);
+	uuid_copy(ret_pool, mem.pool.uuid);
+	uuid_copy(ret_cont, h != NULL ? h->cont->uuid : (uuid_t){0});
+	pthread_mutex_unlock(&mem.lock);
 }
 
 int

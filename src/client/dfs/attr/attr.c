@@ -188,6 +188,7 @@ dfs_osetattr(dfs_t *dfs, dfs_obj_t *obj, struct stat *stbuf, int flags)
 	if (dfs == NULL || obj == NULL || stbuf == NULL ||
 	    (flags & ~(ENTRY_ATTRS | DFS_SET_ATTR_SIZE | DFS_SET_ATTR_NOW)) != 0)
 		return EINVAL;
+	(void)buffered_flush(obj);
 	rc = writable(dfs);
 	if (rc == 0)
 		rc = may_set_attrs(dfs, obj, stbuf, &flags);

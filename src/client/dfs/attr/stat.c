@@ -312,6 +312,7 @@ dfs_ostat(dfs_t *dfs, dfs_obj_t *obj, struct stat *stbuf)
 
 	if (dfs == NULL || obj == NULL || stbuf == NULL)
 		return EINVAL;
+	(void)buffered_flush(obj);
 	rc = inode_refresh(dfs, obj->inode, NULL);
 	if (rc == ENOENT && S_ISREG(obj->mode) && (obj->is_open || file_has_users(dfs, obj->oid)) &&
 	    (dfs->delegates || file_rolled_back(dfs, obj->inode) == ESTALE))
@@ -366,6 +367,7 @@ dfs_stat(dfs_t *dfs, dfs_obj_t *parent, const char *name, struct stat *stbuf)
 	parent = dir_or_root(dfs, parent);
 	if (!S_ISDIR(parent->mode))
 		return ENOTDIR;
+	buffered_flush_all(dfs);
 	for (daos_obj_id_t missed = {0};; missed = e.oid) {
 		rc = inode_lookup(dfs, parent->inode, name, NULL, &e, &inode);
 		if (rc != 0)

@@ -242,9 +242,9 @@ buffer_takes(const struct delay *dl, off_t off, size_t size)
 {
 	const struct buffer *buf = dl->open;
 
-	return buf == NULL ||
-	       (!buf->sets && buf->writes.nr < RANGES_MAX && buf->writes.bytes + size <= dl->buffer_bytes &&
-		!extents_meet(&buf->writes, off, size));
+	return buf == NULL || (!buf->sets && buf->writes.nr < RANGES_MAX &&
+			       buf->writes.bytes + size <= dl->buffer_bytes &&
+			       !extents_meet(&buf->writes, off, size));
 }
 
 bool

@@ -256,7 +256,8 @@ dfs_delay_write(dfs_obj_t *obj, const void *data, size_t size, off_t *off, bool 
 		dl->st.st_blocks = (blkcnt_t)(dl->written_bytes + 511) / 512;
 		dl->st.st_size = max(dl->st.st_size, at + (off_t)len);
 		modified(dl);
-		if (dl->open != NULL && dl->open->writes.nr == 1 && dl->open->writes.high % dl->buffer_bytes == 0)
+		if (dl->open != NULL && dl->open->writes.nr == 1 &&
+		    dl->open->writes.high % dl->buffer_bytes == 0)
 			buffer_seal(dl);
 	}
 	if (*ret_rc == 0 && b->bytes > MOUNT_MAX_BYTES)

@@ -44,6 +44,7 @@ array_changed(dfs_t *dfs, struct dfs_inode *inode, int rc)
 		else
 			atomic_store(&inode->open->wrote_ns, dc_clock_ns(true));
 	}
+	buffered_changed(inode);
 	return write_end(dfs, inode, rc);
 }
 
@@ -105,7 +106,7 @@ array_prepare(dfs_t *dfs, struct dfs_inode *inode, bool write, daos_handle_t *re
 struct io {
 	dfs_t *dfs;
 	struct dfs_inode *inode; /* entered while a job runs */
-	bool write;
+	bool write, unbuffered;
 	bool is_user;     /* of the file: it is registered */
 	daos_handle_t oh; /* of a job: the array, if no request has to come first */
 	daos_array_iod_t iod;
@@ -267,6 +268,8 @@ io_run(dfs_obj_t *obj, struct io *io, daos_event_t *ev)
 	daos_handle_t oh;
 	int rc;
 
+	if (!io->unbuffered && buffered_io(obj, &io->iod, io->sgl, io->read_size, ev == NULL, &rc))
+		return rc;
 	io->dfs = obj->dfs;
 	io->inode = obj->inode;
 	io->is_user = obj->is_user;
@@ -305,7 +308,8 @@ io_many(dfs_obj_t *obj, struct io *io, const dfs_iod_t *iod, daos_event_t *ev)
 int
 io_unbuffered(dfs_obj_t *obj, dfs_iod_t *iod, d_sg_list_t *sgl, daos_size_t *read_size)
 {
-	struct io io = {.sgl = sgl, .write = read_size == NULL, .read_size = read_size};
+	struct io io = {
+	    .sgl = sgl, .write = read_size == NULL, .unbuffered = true, .read_size = read_size};
 	int rc = io_check(obj->dfs, obj, io.write);
 
 	return rc == 0 ? io_many(obj, &io, iod, NULL) : rc;
@@ -438,6 +442,8 @@ append(dfs_t *dfs, dfs_obj_t *obj, d_sg_list_t *sgl, bool named, daos_off_t *ret
 	struct appending a = {.dfs = dfs, .sgl = sgl, .iod = {.arr_nr = 1, .arr_rgs = &a.range}};
 	int rc = io_check(dfs, obj, true);
 
+	if (rc == 0)
+		rc = buffered_flush(obj);
 	if (rc != 0)
 		return rc;
 	a.off = ret_off;

@@ -40,6 +40,7 @@ dfs_get_size(dfs_t *dfs, dfs_obj_t *obj, daos_size_t *size)
 {
 	if (dfs == NULL || obj == NULL || size == NULL || !S_ISREG(obj->mode) || !obj->is_open)
 		return EINVAL;
+	(void)buffered_flush(obj);
 	return size_get(dfs, obj->inode, size);
 }
 
@@ -88,6 +89,7 @@ dfs_get_size_by_oid(dfs_t *dfs, daos_obj_id_t oid, daos_size_t chunk_size, daos_
 
 	if (dfs == NULL || size == NULL || daos_obj_id2type(oid) != DAOS_OT_ARRAY_BYTE)
 		return EINVAL;
+	buffered_flush_all(dfs);
 	rc = entry_measure(dfs, &e, &m);
 	if (rc != 0)
 		return rc;
@@ -250,6 +252,7 @@ dfs_punch(dfs_t *dfs, dfs_obj_t *obj, daos_off_t offset, daos_size_t len)
 
 	if (rc != 0)
 		return rc;
+	(void)buffered_flush(obj);
 	if (len == DFS_MAX_FSIZE)
 		return file_truncate(dfs, obj->inode, offset);
 	rc = size_get(dfs, obj->inode, &size);

@@ -181,6 +181,7 @@ dfs_readdir_with_filter(dfs_t *dfs, dfs_obj_t *obj, dfs_pipeline_t *dpipe, daos_
 		return 0;
 	if (dpipe == NULL || dirs == NULL || anchor == NULL)
 		return EINVAL;
+	buffered_flush_all(dfs);
 	l = malloc(sizeof(*l));
 	if (l == NULL)
 		return ENOMEM;

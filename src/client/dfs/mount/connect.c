@@ -159,8 +159,11 @@ connect_any(const char *pool, const char *sys, const char *cont, int flags, dfs_
 	dfs_unlock(DFS_LOCK_CONNECTING);
 	if (rc != 0)
 		return rc;
-	rc = snap ? dfs_mount_snap(c->poh, c->coh, O_RDONLY, epoch, name, dfs)
-		  : dfs_mount_as_made(c->poh, c->coh, flags & (O_ACCMODE | DFS_BALANCED), dfs);
+	if ((flags & CONNECT_ALONE) != 0)
+		flags |= DFS_UNBUFFERED;
+	flags &= O_ACCMODE | DFS_BALANCED | BUFFERING_FLAGS;
+	rc = snap ? dfs_mount_snap(c->poh, c->coh, flags, epoch, name, dfs)
+		  : dfs_mount_as_made(c->poh, c->coh, flags, dfs);
 	if (rc != 0) {
 		connection_put(c);
 		return rc;
@@ -201,7 +204,8 @@ int
 dfs_connect_snap(const char *pool, const char *sys, const char *cont, int flags, daos_epoch_t epoch,
 		 const char *name, dfs_t **dfs)
 {
-	return connect_any(pool, sys, cont, O_RDONLY, NULL, true, epoch, name, dfs);
+	return connect_any(pool, sys, cont, O_RDONLY | (flags & BUFFERING_FLAGS), NULL, true, epoch,
+			   name, dfs);
 }
 
 int

@@ -238,7 +238,9 @@ mount_at(daos_handle_t poh, daos_handle_t coh, int flags, daos_epoch_t epoch, df
 	dfs = dfs_alloc(poh, coh, flags);
 	if (dfs == NULL)
 		return ENOMEM;
-	rc = view_of(coh, epoch, &dfs->coh);
+	rc = buffering_choose(dfs, flags);
+	if (rc == 0)
+		rc = view_of(coh, epoch, &dfs->coh);
 	if (rc == 0) {
 		dfs->epoch = epoch;
 		rc = roots_wait(coh, &dfs->super_oid, &dfs->root_oid);
@@ -281,7 +283,8 @@ dfs_mount_snap(daos_handle_t poh, daos_handle_t coh, int flags, daos_epoch_t epo
 	if (epoch == 0)
 		rc = snapshot_find(coh, name, &epoch);
 	/* nothing changes there: every mode will do */
-	return rc != 0 ? rc : mount_at(poh, coh, O_RDONLY | DFS_BALANCED, epoch, ret_dfs);
+	flags = O_RDONLY | DFS_BALANCED | (flags & BUFFERING_FLAGS);
+	return rc != 0 ? rc : mount_at(poh, coh, flags, epoch, ret_dfs);
 }
 
 static int
@@ -303,8 +306,10 @@ dfs_umount(dfs_t *dfs)
 	if (dfs == NULL || dfs->conn != NULL)
 		return EINVAL; /* of dfs_connect(): dfs_disconnect() ends it */
 	rc = umount_check(dfs);
-	if (rc == 0)
-		dfs_free(dfs);
+	if (rc != 0)
+		return rc;
+	rc = buffered_sync(dfs, true);
+	dfs_free(dfs);
 	return rc;
 }
 
@@ -393,13 +398,13 @@ dfs_set_prefix(dfs_t *dfs, const char *prefix)
 	return 0;
 }
 
-/* Whatever was acknowledged is durable already. */
+/* Without buffering, whatever was acknowledged is durable already. */
 int
 dfs_sync(dfs_t *dfs)
 {
 	if (dfs == NULL)
 		return EINVAL;
-	return writable(dfs);
+	return dfs->buffered ? buffered_sync(dfs, false) : writable(dfs);
 }
 
 /* --- ids of new objects --- */
@@ -476,6 +481,7 @@ dfs_local2global(dfs_t *dfs, d_iov_t *glob)
 		glob->iov_buf_len = sizeof(g);
 		return asked ? 0 : ENOBUFS;
 	}
+	buffered_flush_all(dfs);
 	g.super_lo = dfs->super_oid.lo;
 	g.super_hi = dfs->super_oid.hi;
 	g.root_lo = dfs->root_oid.lo;
@@ -509,10 +515,13 @@ dfs_global2local(daos_handle_t poh, daos_handle_t coh, int flags, d_iov_t glob, 
 	memcpy(&g, glob.iov_buf, sizeof(g));
 	if (g.magic != GLOB_MAGIC || g.version != GLOB_VERSION)
 		return EINVAL;
-	dfs = dfs_alloc(poh, coh, flags != 0 && g.epoch == 0 ? flags : g.amode);
+	dfs =
+	    dfs_alloc(poh, coh, (flags & ~BUFFERING_FLAGS) != 0 && g.epoch == 0 ? flags : g.amode);
 	if (dfs == NULL)
 		return ENOMEM;
-	rc = view_of(coh, g.epoch, &dfs->coh);
+	rc = buffering_choose(dfs, flags);
+	if (rc == 0)
+		rc = view_of(coh, g.epoch, &dfs->coh);
 	if (rc != 0) {
 		dfs_free(dfs);
 		return rc;

@@ -391,6 +391,7 @@ dfs_readdirplus(dfs_t *dfs, dfs_obj_t *obj, daos_anchor_t *anchor, uint32_t *nr,
 	rc = may_list(dfs, obj, true);
 	if (rc != 0)
 		return rc;
+	buffered_flush_all(dfs);
 	objs = calloc((size_t)*nr + 1, sizeof(dfs_obj_t *));
 	rc = objs == NULL ? ENOMEM : list(dfs, obj, anchor, nr, dirs, NULL, objs, &lost);
 	for (uint32_t i = 0; rc == 0 && i < *nr; i++) {

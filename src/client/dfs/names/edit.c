@@ -158,6 +158,7 @@ inode_edit(dfs_t *dfs, struct dfs_inode *inode, uint32_t flags,
 			break;
 	}
 	free(r.body);
+	buffered_changed(inode);
 	if (r.entered) {
 		rc = write_end(dfs, inode, rc);
 		file_leave(dfs, inode, false);

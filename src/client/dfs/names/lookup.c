@@ -165,6 +165,8 @@ lookup(dfs_t *dfs, const dfs_obj_t *start, const char *path, int flags, dfs_obj_
 	daos_obj_id_t missed, found = {0};
 	int rc;
 
+	if (stbuf != NULL)
+		buffered_flush_all(dfs);
 	*obj = NULL;
 	do {
 		do

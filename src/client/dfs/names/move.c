@@ -433,6 +433,10 @@ rename_if(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *new_parent
 
 	if (rc == 0)
 		rc = name_prepare(dfs, &new_parent, new_name);
+	if (rc == 0)
+		rc = buffered_flush_name(parent, name);
+	if (rc == 0 && (flags & RENAME_EXCHANGE) != 0)
+		rc = buffered_flush_name(new_parent, new_name);
 	if (rc != 0)
 		return rc;
 	flags &= ~RENAME_WHITEOUT;
@@ -605,6 +609,8 @@ dfs_link(dfs_t *dfs, dfs_obj_t *obj, dfs_obj_t *parent, const char *name)
 	struct sighting seen = {.at = AT_SIDE, .name = name, .own = true};
 	int rc = name_prepare(dfs, &parent, name);
 
+	if (rc == 0)
+		rc = buffered_flush(obj);
 	if (rc == 0)
 		rc = S_ISDIR(obj->mode) ? EPERM : needs_layout_4(dfs, "hard links");
 	if (rc == 0 && project_of(obj->oid) != project_of(parent->oid))

@@ -137,6 +137,8 @@ obj_enter(dfs_obj_t *obj, bool user, const struct dfs_entry *e, const uint8_t *b
 	if (!S_ISREG(obj->mode))
 		return 0;
 	rc = file_enter(obj->dfs, obj->inode, user);
+	if (rc == 0 && (rc = buffered_open(obj, e != NULL)) != 0)
+		file_leave(obj->dfs, obj->inode, user);
 	if (rc != 0)
 		return rc;
 	obj->is_open = true;
@@ -150,6 +152,7 @@ int
 dfs_release(dfs_obj_t *obj)
 {
 	struct live_obj *live;
+	int rc;
 
 	if (obj == NULL)
 		return EINVAL;
@@ -160,11 +163,12 @@ dfs_release(dfs_obj_t *obj)
 	dfs_unlock(DFS_LOCK_INODES);
 	if (live == NULL)
 		return EINVAL;
+	rc = obj->is_open ? buffered_release(obj) : 0;
 	if (obj->is_open)
 		file_leave(obj->dfs, obj->inode, obj->is_user);
 	inode_put(obj->dfs, obj->inode);
 	free(live);
-	return 0;
+	return rc;
 }
 
 int
@@ -279,11 +283,12 @@ caching_end(dfs_obj_t *obj)
 int
 dfs_get_file_oh(dfs_obj_t *obj, daos_handle_t *oh)
 {
-	int rc = 0;
+	int rc;
 
 	if (obj == NULL || oh == NULL || !obj->is_open)
 		return EINVAL;
-	if ((inode_entry(obj->inode).flags & E_SMALL) != 0)
+	rc = buffered_stop(obj);
+	if (rc == 0 && (inode_entry(obj->inode).flags & E_SMALL) != 0)
 		rc = promote_quietly(obj);
 	if (rc == 0)
 		rc = array_prepare(obj->dfs, obj->inode, false, oh);
@@ -472,9 +477,9 @@ dfs_obj_describe(dfs_t *dfs, dfs_obj_t *obj, d_iov_t *glob)
 int
 dfs_obj_local2global(dfs_t *dfs, dfs_obj_t *obj, d_iov_t *glob)
 {
-	int rc = 0;
+	int rc = obj != NULL ? buffered_flush(obj) : 0;
 
-	if (dfs != NULL && obj != NULL && glob != NULL && glob->iov_buf != NULL &&
+	if (rc == 0 && dfs != NULL && obj != NULL && glob != NULL && glob->iov_buf != NULL &&
 	    io_check(dfs, obj, true) == 0) {
 		if (inode_entry(obj->inode).body_len == 0)
 			rc = small_promote(obj->dfs, obj->inode);

@@ -399,9 +399,10 @@ static int
 open_existing(dfs_t *dfs, struct dfs_inode *dir, const char *name, mode_t mode, int flags,
 	      dfs_obj_t **obj)
 {
-	/* Every read asks the servers, so only a write or an older pool has a use for the data. */
+	/* Every read asks the servers, so only a write, a buffered mount or an older pool has a use
+	 * for the data. */
 	struct for_open *open = for_open_create(!S_ISREG(mode) || (flags & O_ACCMODE) != O_RDONLY ||
-						!dfs_delegates(dfs));
+						dfs->buffered || !dfs_delegates(dfs));
 	int rc = open == NULL ? ENOMEM : ESTALE;
 
 	while (rc == ESTALE) { /* the file was freed right after the lookup */

@@ -286,8 +286,8 @@ job_start_next(const struct dfs_ahead_read *rd)
 	const struct records at = records_plan(rd, off, MIN(may, whole));
 	struct window *w;
 
-	if (at.nr == 0 || may < MIN(whole, has) ||
-	    (r->strided && has >= WINDOW_NR / 2 * whole) || (w = window_begin(rd, at)) == NULL)
+	if (at.nr == 0 || may < MIN(whole, has) || (r->strided && has >= WINDOW_NR / 2 * whole) ||
+	    (w = window_begin(rd, at)) == NULL)
 		return false;
 	if (host->start(window_job, w) != 0)
 		w->valid = w->fetching = false;

@@ -32,10 +32,11 @@ node_allows(struct handle *h, struct dfs_ahead_read *rd)
 	dfuse_lock(n->vol->d);
 	rd->file_bytes = (int64_t)n->size.newest;
 	rd->version[0] = n->changed_ns;
-	allows = n->size.newest > (h->direct ? DFS_SMALL_MAX : DFUSE_MAX_IO) &&
-		 !n->opened->bypass.written &&
-		 (h->direct ? n->changed_ns <= h->read_ns || h->read_ns == 0
-			    : n->cover != 0 || !others_may_write(n->vol) || !n->vol->dfs->delegates);
+	allows =
+	    n->size.newest > (h->direct ? DFS_SMALL_MAX : DFUSE_MAX_IO) &&
+	    !n->opened->bypass.written &&
+	    (h->direct ? n->changed_ns <= h->read_ns || h->read_ns == 0
+		       : n->cover != 0 || !others_may_write(n->vol) || !n->vol->dfs->delegates);
 	h->read_ns = request_began_ns();
 	dfuse_unlock(n->vol->d);
 	return allows;
@@ -63,16 +64,18 @@ ahead_read(fuse_req_t req, struct handle *h, size_t size, off_t off)
 {
 	const struct fuse_read_in *in = request_body();
 	const bool loads = (in->read_flags & FUSE_READ_LOCKOWNER) == 0;
-	struct dfs_ahead_read rd = {
-	    .obj = h->obj, .off = off, .len = (int64_t)size, .slack_bytes = loads ? SLACK_BYTES : 0};
+	struct dfs_ahead_read rd = {.obj = h->obj,
+				    .off = off,
+				    .len = (int64_t)size,
+				    .slack_bytes = loads ? SLACK_BYTES : 0};
 	struct node *n = h->node;
 	bool good;
 
 	if ((h->flags & O_DIRECT) != 0 || !n->vol->cache.pages || read_may_be_mapped(h) ||
 	    (!h->direct && (h->flags & O_ACCMODE) != O_RDONLY))
 		return false;
-	if (!node_allows(h, &rd) || !dfs_ahead_note(&host, &h->ahead, &rd) || !others_allow(h, &rd) ||
-	    !dfs_ahead_get(&rd))
+	if (!node_allows(h, &rd) || !dfs_ahead_note(&host, &h->ahead, &rd) ||
+	    !others_allow(h, &rd) || !dfs_ahead_get(&rd))
 		return false;
 	dfuse_lock(n->vol->d);
 	good = rd.bytes == rd.len && n->changed_ns == rd.version[0] && !read_may_be_mapped(h);

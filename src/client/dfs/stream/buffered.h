@@ -1,0 +1,38 @@
+/*
+ * What the rest of libdfs needs to know of buffered mounts (README.md). The calls about a file or
+ * a container concern all mounts of the process. They cost nothing while it buffers no file.
+ */
+#ifndef CLIENT_DFS_STREAM_BUFFERED_H
+#define CLIENT_DFS_STREAM_BUFFERED_H
+
+#include "client/dfs/dfs_types.h"
+
+enum { BUFFERING_FLAGS = DFS_BUFFERED | DFS_UNBUFFERED };
+
+/* Set dfs->buffered, by the flags of the mount call and the environment. EINVAL. */
+int buffering_choose(dfs_t *dfs, int flags);
+
+/* An object begins to count as open. just_read: its entry has come from the servers. ENOMEM. */
+int buffered_open(dfs_obj_t *obj, bool just_read);
+/* It ends that, whatever it returns. */
+int buffered_release(dfs_obj_t *obj);
+
+/* Before a read, or with read_size NULL a write. False: the caller does it. With may_buffer
+ * false it does so unless an earlier write has failed. */
+bool buffered_io(dfs_obj_t *obj, const daos_array_iod_t *iod, const d_sg_list_t *sgl,
+		 daos_size_t *read_size, bool may_buffer, int *ret_rc);
+/* After any change of a file: what was fetched ahead is out of date. */
+void buffered_changed(const struct dfs_inode *inode);
+
+/* Store the buffered writes of a file. Returns the error with which any has ever failed. */
+int buffered_flush(const dfs_obj_t *obj);
+/* The same, and buffer the file no more while it is open. */
+int buffered_stop(const dfs_obj_t *obj);
+/* Store those of a container, before a call that finds files by their names. */
+void buffered_flush_all(const dfs_t *dfs);
+/* The same. Returns the error of an open file that has this name, or lies below it. */
+int buffered_flush_name(const dfs_obj_t *dir, const char *name);
+/* The same, and forget what was fetched ahead. Returns any error of the mount's writes. */
+int buffered_sync(dfs_t *dfs, bool unmounting);
+
+#endif

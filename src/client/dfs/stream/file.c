@@ -1,0 +1,472 @@
+/*
+ * The open files of a process's buffered mounts, and the occasions on which their writes are
+ * stored. The thread that needs them stored does it, and waits: nothing is in flight between calls.
+ */
+#include "client/dfs/stream/file.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/hash.h"
+#include "client/dfs/stream/ahead.h"
+#include "client/lib/closing.h"
+
+enum { PAUSE_NS = 100000 };
+
+/* Under DFS_LOCK_BUFFERS. */
+static struct {
+	struct htable by_oid;
+	struct list all;
+	struct list dirty; /* by dirty_seq */
+	uint64_t dirty_seq, process;
+	size_t reserved_bytes;
+	bool exiting;
+	_Atomic uint32_t nr;
+} files = {.by_oid = {.buckets = &files.by_oid.one},
+	   .all = {&files.all, &files.all},
+	   .dirty = {&files.dirty, &files.dirty}};
+
+static _Thread_local uint32_t locked_nr;
+
+/* --- the table --- */
+
+/* The writes are the parent's to store. One of its threads may have been changing them. */
+static void
+inherited_forget(struct buffered_file *f)
+{
+	if (pthread_mutex_trylock(&f->lock) == 0)
+		extents_fini(&f->writes);
+	pthread_mutex_init(&f->lock, NULL);
+	f->writes = (struct extents){0};
+	f->dirty_seq = f->reserved_bytes = 0;
+	f->err = 0;
+	list_del(&f->dirty_link);
+}
+
+static void
+files_lock(void)
+{
+	const uint64_t process = this_process();
+	struct list *pos;
+
+	dfs_lock(DFS_LOCK_BUFFERS);
+	if (files.process == process)
+		return;
+	files.process = process;
+	files.reserved_bytes = 0;
+	list_for_each (pos, &files.all)
+		inherited_forget(list_entry(pos, struct buffered_file, link));
+}
+
+static void
+files_unlock(void)
+{
+	dfs_unlock(DFS_LOCK_BUFFERS);
+}
+
+static uint64_t
+oid_hash(daos_obj_id_t oid)
+{
+	return hash_combine(oid.lo, oid.hi);
+}
+
+/* The next file that some mount has for the same object as the inode. prev NULL: the first. */
+static struct buffered_file *
+same_next_locked(const struct dfs_inode *inode, struct buffered_file *prev)
+{
+	struct hnode *n = prev != NULL ? htable_next(&prev->node)
+				       : htable_first(&files.by_oid, oid_hash(inode->oid));
+
+	for (; n != NULL; n = htable_next(n)) {
+		struct buffered_file *f = container_of(n, struct buffered_file, node);
+
+		if (same_oid(f->oid, inode->oid) && uuid_compare(f->cont, inode->dfs->cont) == 0)
+			return f;
+	}
+	return NULL;
+}
+
+static struct buffered_file *
+own_locked(const struct dfs_inode *inode)
+{
+	struct buffered_file *f = NULL;
+
+	while ((f = same_next_locked(inode, f)) != NULL && f->inode != inode)
+		;
+	return f;
+}
+
+static void
+put_locked(struct buffered_file *f)
+{
+	if (--f->refs > 0)
+		return;
+	htable_remove(&files.by_oid, &f->node);
+	list_del(&f->link);
+	files.nr--;
+	files.reserved_bytes -= f->reserved_bytes;
+	extents_fini(&f->writes);
+	dfs_ahead_destroy(f->ahead);
+	pthread_mutex_destroy(&f->lock);
+	free(f);
+}
+
+static void
+ahead_forget(struct buffered_file *f)
+{
+	f->stale_ns = mono_ns();
+	f->version++;
+}
+
+/* --- one file --- */
+
+/* The holder may be another coroutine of this thread. */
+void
+buffered_lock(struct buffered_file *f)
+{
+	if (dc_job_self() == NULL)
+		pthread_mutex_lock(&f->lock);
+	else
+		while (pthread_mutex_trylock(&f->lock) != 0)
+			(void)dc_sleep(PAUSE_NS);
+	locked_nr++;
+}
+
+void
+buffered_unlock(struct buffered_file *f)
+{
+	locked_nr--;
+	pthread_mutex_unlock(&f->lock);
+}
+
+void
+buffered_note_dirty(struct buffered_file *f, dfs_obj_t *writer)
+{
+	f->writer = writer;
+	files_lock();
+	f->dirty_seq = ++files.dirty_seq;
+	list_push_back(&files.dirty, &f->dirty_link);
+	files_unlock();
+}
+
+/* Many programs ignore the results of dfs_sync() and dfs_release(). */
+static void
+failure_note(struct buffered_file *f, int err)
+{
+	dfs_t *dfs = f->writer->dfs;
+	char name[DFS_MAX_NAME + 1] = "";
+
+	inode_put(dfs, inode_parent(f->writer->inode, name));
+	for (char *c = name; *c != '\0'; c++)
+		if ((unsigned char)*c < ' ')
+			*c = '?';
+	fprintf(stderr,
+		"libdfs: cannot store %zu buffered bytes of \"%s\" from offset %jd on: %s; "
+		"the file is incomplete, so write it again\n",
+		f->writes.bytes, name, (intmax_t)f->writes.low, strerror(err));
+	f->err = err == EBUSY ? EIO : err; /* EBUSY is "still mounted" */
+	dfs->buffered_err = f->err;
+}
+
+int
+buffered_store(struct buffered_file *f)
+{
+	int rc;
+
+	if (f->writes.nr == 0)
+		return f->err;
+	rc = extents_write(&f->writes, f->writer);
+	if (rc != 0)
+		failure_note(f, rc);
+	extents_clear(&f->writes);
+	files_lock();
+	f->dirty_seq = 0;
+	list_del(&f->dirty_link);
+	files_unlock();
+	return f->err;
+}
+
+/* With the lock of the table, which it releases meanwhile. The file may be gone afterwards. */
+static void
+flush_locked(struct buffered_file *f, bool frees)
+{
+	f->refs++;
+	files_unlock();
+	buffered_lock(f);
+	(void)buffered_store(f);
+	if (frees)
+		extents_fini(&f->writes);
+	files_lock();
+	if (frees) {
+		files.reserved_bytes -= f->reserved_bytes;
+		f->reserved_bytes = 0;
+	}
+	buffered_unlock(f);
+	put_locked(f);
+}
+
+bool
+buffered_reserve(struct buffered_file *f, size_t bytes)
+{
+	struct buffered_file *largest = f;
+	struct list *pos;
+
+	files_lock();
+	if (files.reserved_bytes + bytes - f->reserved_bytes <= WRITE_MAX_BYTES) {
+		files.reserved_bytes += bytes - f->reserved_bytes;
+		f->reserved_bytes = bytes;
+		files_unlock();
+		return true;
+	}
+	list_for_each (pos, &files.all) {
+		struct buffered_file *other = list_entry(pos, struct buffered_file, link);
+
+		if (other->reserved_bytes > largest->reserved_bytes)
+			largest = other;
+	}
+	buffered_unlock(f);
+	flush_locked(largest, true);
+	files_unlock();
+	buffered_lock(f);
+	return false;
+}
+
+/* Store what the mounts but that of `except` have buffered for the file so far. */
+static void
+same_flush_locked(const struct dfs_inode *inode, const struct dfs_inode *except)
+{
+	const uint64_t seq = files.dirty_seq;
+
+	for (struct buffered_file *f = NULL; (f = same_next_locked(inode, f)) != NULL;) {
+		if (f->inode != except && f->dirty_seq != 0 && f->dirty_seq <= seq) {
+			flush_locked(f, false);
+			f = NULL;
+		}
+	}
+}
+
+struct buffered_file *
+buffered_find(const dfs_obj_t *obj)
+{
+	struct buffered_file *f;
+
+	if (files.nr == 0)
+		return NULL;
+	files_lock();
+	same_flush_locked(obj->inode, obj->inode);
+	f = own_locked(obj->inode);
+	files_unlock();
+	return f;
+}
+
+static int
+file_flush(const dfs_obj_t *obj, bool stops)
+{
+	struct buffered_file *f = NULL;
+	int rc;
+
+	if (files.nr == 0)
+		return 0;
+	files_lock();
+	while (stops && (f = same_next_locked(obj->inode, f)) != NULL)
+		f->stopped = true;
+	same_flush_locked(obj->inode, NULL);
+	f = own_locked(obj->inode);
+	rc = f != NULL ? f->err : 0;
+	files_unlock();
+	return rc;
+}
+
+int
+buffered_flush(const dfs_obj_t *obj)
+{
+	return file_flush(obj, false);
+}
+
+int
+buffered_stop(const dfs_obj_t *obj)
+{
+	return file_flush(obj, true);
+}
+
+void
+buffered_changed(const struct dfs_inode *inode)
+{
+	if (files.nr == 0)
+		return;
+	files_lock();
+	for (struct buffered_file *f = NULL; (f = same_next_locked(inode, f)) != NULL;)
+		ahead_forget(f);
+	files_unlock();
+}
+
+/* --- all files --- */
+
+/* Writes that come meanwhile are not waited for. dfs NULL: those of all containers. */
+void
+buffered_flush_all(const dfs_t *dfs)
+{
+	uint64_t seq;
+
+	if (files.nr == 0)
+		return;
+	files_lock();
+	seq = files.dirty_seq;
+	for (struct list *pos = files.dirty.next; pos != &files.dirty; pos = pos->next) {
+		struct buffered_file *f = list_entry(pos, struct buffered_file, dirty_link);
+
+		if (f->dirty_seq <= seq && (dfs == NULL || uuid_compare(f->cont, dfs->cont) == 0)) {
+			flush_locked(f, false);
+			pos = &files.dirty;
+		}
+	}
+	files_unlock();
+}
+
+static bool
+is_at_or_below(const struct dfs_inode *inode, daos_obj_id_t dir, const char *name)
+{
+	bool is = false;
+
+	dfs_lock(DFS_LOCK_INODES);
+	for (int i = 0; !is && inode->dir != NULL && i < DFS_MAX_PATH; i++, inode = inode->dir)
+		is = same_oid(inode->dir->oid, dir) && inode->name != NULL &&
+		     strcmp(inode->name, name) == 0;
+	dfs_unlock(DFS_LOCK_INODES);
+	return is;
+}
+
+int
+buffered_flush_name(const dfs_obj_t *dir, const char *name)
+{
+	struct list *pos;
+	int rc = 0;
+
+	if (files.nr == 0)
+		return 0;
+	buffered_flush_all(dir->dfs);
+	files_lock();
+	list_for_each (pos, &files.all) {
+		const struct buffered_file *f = list_entry(pos, struct buffered_file, link);
+
+		if (f->err != 0 && f->inode != NULL && uuid_compare(f->cont, dir->dfs->cont) == 0 &&
+		    is_at_or_below(f->inode, dir->oid, name))
+			rc = f->err;
+	}
+	files_unlock();
+	return rc;
+}
+
+int
+buffered_sync(dfs_t *dfs, bool unmounting)
+{
+	struct list *pos;
+	int rc;
+
+	buffered_flush_all(dfs);
+	rc = atomic_exchange(&dfs->buffered_err, 0);
+	if (files.nr == 0)
+		return rc;
+	files_lock();
+	list_for_each (pos, &files.all) {
+		struct buffered_file *f = list_entry(pos, struct buffered_file, link);
+
+		if (f->inode == NULL || f->inode->dfs != dfs)
+			continue;
+		ahead_forget(f);
+		if (unmounting)
+			f->stopped = true;
+		rc = rc != 0 ? rc : f->err;
+	}
+	files_unlock();
+	return rc;
+}
+
+/* The program may close its container, or end libdaos, without an unmount. */
+static void
+handle_closing(void)
+{
+	if (locked_nr == 0)
+		buffered_flush_all(NULL);
+}
+
+/* Destructors that run later write directly. */
+__attribute__((destructor)) static void
+process_ends(void)
+{
+	struct list *pos;
+
+	dc_before_closing(NULL);
+	if (locked_nr > 0) {
+		fputs("libdfs: a signal handler has called exit() during a buffered call, so the "
+		      "last writes are lost\n",
+		      stderr);
+		return;
+	}
+	if (files.process == 0)
+		return;
+	files_lock();
+	files.exiting = true;
+	list_for_each (pos, &files.all)
+		list_entry(pos, struct buffered_file, link)->stopped = true;
+	files_unlock();
+	buffered_flush_all(NULL);
+}
+
+/* --- opening and releasing --- */
+
+static struct buffered_file *
+create_locked(struct dfs_inode *inode)
+{
+	struct buffered_file *f = malloc(sizeof(*f));
+
+	if (f == NULL)
+		return NULL;
+	*f = (struct buffered_file){
+	    .oid = inode->oid, .inode = inode, .refs = 1, .stopped = files.exiting};
+	uuid_copy(f->cont, inode->dfs->cont);
+	pthread_mutex_init(&f->lock, NULL);
+	list_init(&f->dirty_link);
+	list_push_back(&files.all, &f->link);
+	htable_insert(&files.by_oid, &f->node, oid_hash(f->oid));
+	files.nr++;
+	dc_before_closing(handle_closing);
+	return f;
+}
+
+int
+buffered_open(dfs_obj_t *obj, bool just_read)
+{
+	struct buffered_file *f;
+
+	if (!obj->dfs->buffered)
+		return 0;
+	files_lock();
+	f = own_locked(obj->inode);
+	if (f == NULL)
+		f = create_locked(obj->inode);
+	if (f != NULL && (f->obj_nr++ > 0 || !just_read))
+		ahead_forget(f);
+	files_unlock();
+	return f != NULL ? 0 : ENOMEM;
+}
+
+int
+buffered_release(dfs_obj_t *obj)
+{
+	struct buffered_file *f;
+	int rc;
+
+	if (!obj->dfs->buffered)
+		return 0;
+	rc = (obj->flags & O_ACCMODE) != O_RDONLY ? buffered_flush(obj) : 0;
+	files_lock();
+	f = own_locked(obj->inode);
+	if (f != NULL && --f->obj_nr == 0) {
+		f->inode = NULL;
+		put_locked(f);
+	}
+	files_unlock();
+	return rc;
+}

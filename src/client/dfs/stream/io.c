@@ -1,0 +1,154 @@
+/*
+ * Reads and writes on a buffered mount. A file's writes gather until they fill a batch of whole
+ * chunks, which the write that completes it sends in parallel.
+ */
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "client/dfs/stream/ahead.h"
+#include "client/dfs/stream/file.h"
+
+enum {
+	BATCH_BYTES = 8 << 20,
+	UNIT_MIN_BYTES = 1 << 20,
+	UNIT_MAX_BYTES = WRITE_MAX_BYTES / 2,
+	BUFFER_MIN_BYTES = 4096,
+	RANGES_MAX = 4096,
+	RANGE_BYTES = 256, /* a range counts as so much data, which bounds the memory of ranges */
+};
+
+/* Batches end at multiples of this. */
+static size_t
+unit_bytes(const dfs_obj_t *obj)
+{
+	size_t chunk = chunk_for_new(obj->dfs, NULL, inode_entry(obj->inode).chunk_size);
+
+	return chunk > UNIT_MAX_BYTES ? UNIT_MAX_BYTES : roundup(UNIT_MIN_BYTES, chunk);
+}
+
+static size_t
+batch_bytes(size_t unit)
+{
+	return MAX(BATCH_BYTES / unit, 1) * unit;
+}
+
+/* The piece lies in one unit. EAGAIN: the lock was released. */
+static int
+piece_put(struct buffered_file *f, dfs_obj_t *obj, const char *data, size_t size, off_t off,
+	  size_t unit)
+{
+	const size_t batch = batch_bytes(unit);
+	struct extents *x = &f->writes;
+	size_t cap = MAX(x->cap, BUFFER_MIN_BYTES);
+
+	if (extents_overwrite(x, data, size, off))
+		return 0;
+	if (x->nr == RANGES_MAX || x->bytes + size > batch || extents_meet(x, off, size))
+		(void)buffered_store(f);
+	if (f->err != 0)
+		return f->err;
+	while (cap < x->bytes + size || cap < (size_t)x->nr * RANGE_BYTES)
+		cap = MIN(2 * cap, batch);
+	if (cap > x->cap && !buffered_reserve(f, cap))
+		return EAGAIN;
+	if (!extents_resize(x, cap) || extents_add(x, data, size, off) != 0)
+		return ENOMEM;
+	if (x->bytes == size)
+		buffered_note_dirty(f, obj);
+	return (off + size) % unit == 0 && x->bytes + unit > batch ? buffered_store(f) : 0;
+}
+
+static int
+write_put(struct buffered_file *f, dfs_obj_t *obj, const daos_array_iod_t *iod,
+	  const d_sg_list_t *sgl, size_t unit)
+{
+	const d_iov_t *iov = sgl->sg_iovs;
+	size_t at = 0;
+	int rc = f->err;
+
+	for (daos_size_t i = 0; i < iod->arr_nr; i++) {
+		const daos_range_t *rg = &iod->arr_rgs[i];
+
+		for (size_t done = 0, len; rc == 0 && done < rg->rg_len; done += len, at += len) {
+			const off_t off = (off_t)(rg->rg_idx + done);
+
+			for (; at == iov->iov_len; at = 0)
+				iov++;
+			len = MIN(MIN(rg->rg_len - done, iov->iov_len - at), unit - off % unit);
+			do
+				rc = piece_put(f, obj, (char *)iov->iov_buf + at, len, off, unit);
+			while (rc == EAGAIN && f->err == 0);
+		}
+	}
+	return f->err != 0 ? f->err : rc;
+}
+
+/* The size of a call. SIZE_MAX if it is wrong or unusual, so that the direct path judges it. */
+static size_t
+call_bytes(const daos_array_iod_t *iod, const d_sg_list_t *sgl)
+{
+	size_t bytes = 0, listed = 0;
+
+	for (daos_size_t i = 0; i < iod->arr_nr; i++) {
+		if (iod->arr_rgs[i].rg_len > UNIT_MAX_BYTES ||
+		    iod->arr_rgs[i].rg_idx > INT64_MAX / 2)
+			return SIZE_MAX;
+		bytes += iod->arr_rgs[i].rg_len;
+	}
+	for (uint32_t i = 0; i < sgl->sg_nr; i++) {
+		const d_iov_t *iov = &sgl->sg_iovs[i];
+
+		if (iov->iov_len > bytes || (iov->iov_buf == NULL && iov->iov_len > 0))
+			return SIZE_MAX;
+		listed += iov->iov_len;
+	}
+	return listed == bytes ? bytes : SIZE_MAX;
+}
+
+static bool
+read_serve(struct buffered_file *f, dfs_obj_t *obj, const d_iov_t *iov, daos_off_t off,
+	   daos_size_t *read_size, int *ret_rc)
+{
+	static struct dfs_ahead_host host = {.window_bytes = 4 << 20,
+					     .depth_bytes = 4 << 20,
+					     .credit_bytes = 512 << 10,
+					     .max_bytes = AHEAD_MAX_BYTES};
+	struct dfs_ahead_read rd = {
+	    .obj = obj, .off = (int64_t)off, .len = (int64_t)iov->iov_len, .version = {f->version}};
+	const uint64_t stale_ns = f->stale_ns;
+
+	/* The data of a small file has come with its entry. */
+	if ((inode_entry(obj->inode).flags & E_SMALL) != 0)
+		return dfs_read_known(obj, iov->iov_buf, iov->iov_len, off, mono_ns() - stale_ns,
+				      read_size);
+	if (dfs_ahead_note(&host, &f->ahead, &rd) && dfs_ahead_copy(&rd, iov->iov_buf)) {
+		*read_size = rd.bytes;
+		return true;
+	}
+	/* Any other error may concern only the bytes that the caller has not asked for. */
+	*ret_rc = rd.err == ETIMEDOUT ? rd.err : 0;
+	return *ret_rc != 0;
+}
+
+bool
+buffered_io(dfs_obj_t *obj, const daos_array_iod_t *iod, const d_sg_list_t *sgl,
+	    daos_size_t *read_size, bool may_buffer, int *ret_rc)
+{
+	struct buffered_file *f = buffered_find(obj);
+	size_t bytes, unit;
+	bool gathers;
+
+	if (f == NULL)
+		return false;
+	bytes = call_bytes(iod, sgl);
+	unit = unit_bytes(obj);
+	buffered_lock(f);
+	may_buffer &= !f->stopped && (obj->flags & (O_SYNC | O_DIRECT)) == 0 && bytes != SIZE_MAX;
+	gathers = may_buffer && read_size == NULL && bytes < batch_bytes(unit) / 2;
+	*ret_rc = gathers ? write_put(f, obj, iod, sgl, unit) : buffered_store(f);
+	buffered_unlock(f);
+	if (gathers || *ret_rc != 0)
+		return true;
+	return may_buffer && read_size != NULL && iod->arr_nr == 1 && sgl->sg_nr == 1 &&
+	       read_serve(f, obj, sgl->sg_iovs, iod->arr_rgs->rg_idx, read_size, ret_rc);
+}

@@ -1,0 +1,92 @@
+/*
+ * buffered CONTAINER FILE ACTION RECORDS STRIDE: write or read records of 47,008 bytes through
+ * libdfs, one call at a time. Every action but "read" writes, and names how the program ends.
+ */
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <daos.h>
+#include <daos_fs.h>
+
+enum { RECORD_BYTES = 47008 };
+
+#ifdef AS_ROMIO
+char function_name[] = "ADIOI_DAOS_OPEN";
+#endif
+
+static dfs_t *dfs;
+static dfs_obj_t *file;
+
+static void
+check(int rc, const char *what)
+{
+	if (rc == 0)
+		return;
+	fprintf(stderr, "%s: %s\n", what, strerror(rc));
+	_exit(1);
+}
+
+static int
+record_move(long idx, bool writes)
+{
+	static char wanted[RECORD_BYTES], got[RECORD_BYTES];
+	d_iov_t iov;
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
+	daos_size_t len;
+
+	memset(wanted, (int)(1 + idx % 251), RECORD_BYTES);
+	d_iov_set(&iov, writes ? wanted : got, RECORD_BYTES);
+	if (writes)
+		return dfs_write(dfs, file, &sgl, idx * RECORD_BYTES, NULL);
+	check(dfs_read(dfs, file, &sgl, idx * RECORD_BYTES, &len, NULL), "dfs_read");
+	return len == RECORD_BYTES && memcmp(got, wanted, len) == 0 ? 0 : EILSEQ;
+}
+
+/* The child stores a record of its own, and none of its parent. */
+static void
+child_run(void)
+{
+	int status = 0;
+
+	if (fork() == 0) {
+		check(record_move(0, true), "the child's dfs_write");
+		exit(0);
+	}
+	check(wait(&status) > 0 && status == 0 ? 0 : ECHILD, "the child");
+}
+
+int
+main(int argc, char **argv)
+{
+	const char *action = argc == 6 ? argv[3] : "";
+	int rc = 0;
+
+	check(argc == 6 ? dfs_init() : EINVAL, "dfs_init");
+	check(dfs_connect("tank", NULL, argv[1], O_RDWR, NULL, &dfs), "dfs_connect");
+	check(dfs_open(dfs, NULL, argv[2], S_IFREG | 0644, O_RDWR | O_CREAT, 0, 0, NULL, &file),
+	      "dfs_open");
+	for (long i = 0; rc == 0 && i < strtol(argv[4], NULL, 0); i++)
+		rc = record_move(i * strtol(argv[5], NULL, 0), strcmp(action, "read") != 0);
+	if (strcmp(action, "overflow") == 0)
+		return rc != ENOSPC || record_move(0, true) != rc || dfs_sync(dfs) != rc ||
+		       dfs_release(file) != rc;
+	check(rc, action);
+	if (strcmp(action, "exit") == 0 || strcmp(action, "read") == 0)
+		return 0;
+	if (strcmp(action, "fork") == 0)
+		child_run();
+	else if (strcmp(action, "sync") == 0)
+		rc = dfs_sync(dfs);
+	else if (strcmp(action, "release") == 0)
+		rc = dfs_release(file);
+	else if (strcmp(action, "disconnect") == 0)
+		(void)dfs_disconnect(dfs); /* the container is busy */
+	else if (strcmp(action, "fini") == 0)
+		rc = dfs_fini();
+	check(rc, action);
+	_exit(0);
+}
