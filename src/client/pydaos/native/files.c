@@ -15,6 +15,10 @@ int dfs_replace(dfs_t *dfs, dfs_obj_t *parent, const char *name, const char *new
 		const struct stat *expected);
 int dfs_append_named(dfs_t *dfs, dfs_obj_t *obj, d_sg_list_t *sgl);
 int dfs_permits(dfs_obj_t *obj, int access, bool real);
+/* And these (client/dfs/stream/ahead.h). */
+bool dfs_ahead_stream(struct dfs_ahead **ahead, dfs_obj_t *obj, int64_t file_bytes, void *buf,
+		      int64_t len, int64_t off);
+void dfs_ahead_destroy(struct dfs_ahead *ahead);
 
 #define ACL_ACCESS  "system.posix_acl_access"
 #define MOUNT       "pydaos.mount"
@@ -35,6 +39,7 @@ file_free(PyObject *capsule)
 {
 	struct file *file = PyCapsule_GetPointer(capsule, FILE_OR_DIR);
 
+	dfs_ahead_destroy(file->ahead);
 	dfs_release(file->obj);
 	Py_DECREF(file->mount);
 	free(file);
@@ -485,6 +490,22 @@ file_read(PyObject *module, PyObject *args)
 }
 
 static PyObject *
+file_read_ahead(PyObject *module, PyObject *args)
+{
+	Py_ssize_t off, size;
+	struct file *file;
+	Py_buffer buffer;
+	bool served;
+
+	if (!PyArg_ParseTuple(args, "O&w*nn", as_file, &file, &buffer, &off, &size))
+		return NULL;
+	WITHOUT_GIL(
+	    served = dfs_ahead_stream(&file->ahead, file->obj, size, buffer.buf, buffer.len, off));
+	PyBuffer_Release(&buffer);
+	return PyBool_FromLong(served);
+}
+
+static PyObject *
 file_write(PyObject *module, PyObject *args)
 {
 	return transfer(args, true);
@@ -520,6 +541,7 @@ PyMethodDef file_methods[] = {
     {"truncate", file_truncate, METH_VARARGS},
     {"list_dir", dir_list, METH_VARARGS},
     {"read", file_read, METH_VARARGS},
+    {"read_ahead", file_read_ahead, METH_VARARGS},
     {"write", file_write, METH_VARARGS},
     {"append", file_append, METH_VARARGS},
     {"read_link", link_read, METH_VARARGS},

@@ -41,6 +41,7 @@ struct file {
 	PyObject *mount;
 	dfs_t *dfs;
 	dfs_obj_t *obj;
+	struct dfs_ahead *ahead;
 };
 
 /* Takes obj over, also on failure. */

@@ -8,6 +8,7 @@ import os
 import re
 import stat
 import sys
+import threading
 import warnings
 from contextlib import suppress
 from dataclasses import dataclass
@@ -21,6 +22,8 @@ from ._paths import O_PATH
 MIB = 1024 * 1024
 GATHER_BYTES = 8 * MIB  # a multiple of the usual chunk and stripe sizes, so that writes stay aligned
 CALL_BYTES = 1024 * MIB  # per call of the extension, which Ctrl-C cannot interrupt
+STEP_BYTES = 8 * 1024  # smaller reads do not each call the extension
+WHOLE_BYTES = 64 * 1024  # a stream reads a file of up to this size at once
 PARTIAL_NAME = re.compile(r"\.pydaos-[0-9a-f]{16}\.partial")
 
 
@@ -110,13 +113,33 @@ class Reader(io.RawIOBase):
         super().close()
 
 
+class _AheadReader(Reader):
+    """A `Reader` that uses the read-ahead of libdfs."""
+
+    def readinto(self, buffer: Any) -> int:
+        view = bytes_of(buffer)[:max(self.size - self._position, 0)]
+        if not view or not _native.read_ahead(self._opened(), view, self._position, self.size):
+            return super().readinto(view)
+        self._position += len(view)
+        return len(view)
+
+
 class BufferedReader(io.BufferedReader):
     """A `Reader` for callers that also make many small reads."""
 
     def __init__(self, mount: Mount, path: str, options: Options = Options()) -> None:
-        raw = Reader(mount, path, options)
-        super().__init__(raw, max(min(raw.size, MIB), 1))
+        raw = _AheadReader(mount, path, options)
+        super().__init__(raw, max(raw.size, 1) if raw.size <= WHOLE_BYTES else STEP_BYTES)
         self.size = raw.size
+        self._reading = threading.RLock()
+
+    def read(self, size: int | None = -1) -> bytes:
+        """The base class would read the last step separately, which costs a round trip and hides a stride."""
+        with self._reading:
+            if size is None or not STEP_BYTES <= size <= GATHER_BYTES or self.size <= WHOLE_BYTES:
+                return super().read(size)
+            data = self.read1(size)
+            return data + self.read1(size - len(data))
 
 
 class WriteBuffer(io.BufferedIOBase):
