@@ -61,7 +61,7 @@ buffering_is_ignored() {
 	unmount "$work/other"
 }
 
-runs() { # runs mount|library|pydaos RUNS RECORDS STRIDE: the runs begin at random places
+runs() { # runs pages|mount|library|pydaos RUNS RECORDS STRIDE: the runs begin at random places
 	local preload=""
 	[ "$1" != library ] || preload=$prefix/lib64/libpil4dfs.so
 	D_IL_NO_BYPASS=1 LD_PRELOAD=$preload PYTHONPATH=$(echo "$prefix"/lib64/python*/site-packages) /usr/bin/python3 -c 'import random, sys
@@ -70,7 +70,7 @@ if sys.argv[2] == "pydaos":
     from pydaos.fsspec import DaosFileSystem
     file = DaosFileSystem().open("tank/home/zeros")
 else:
-    file = open(sys.argv[1], "r+b", 0)
+    file = open(sys.argv[1], "rb" if sys.argv[2] == "pages" else "r+b", 0)
 for run in random.Random(1).sample(range(500 // records // stride), runs):
     for record in range(records):
         file.seek((run * records + record) * stride * 47008 + 1)
@@ -81,6 +81,7 @@ ahead_follows_runs() {
 	local way
 	printf '6.6\n%s\n' "$(uname -r)" | sort -VC || skip "the kernel is older than 6.6"
 	for way in mount library pydaos; do at_most 80 requests fetch runs "$way" 1 250 2; done
+	at_most 125 requests fetch runs pages 1 250 2
 }
 
 ahead_of_samples() {

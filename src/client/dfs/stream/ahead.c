@@ -238,14 +238,16 @@ records_plan(const struct dfs_ahead_read *rd, int64_t off, int64_t bytes)
 {
 	const int64_t end = rd->file_bytes != 0 ? MIN(rd->file_bytes, OFFSET_MAX) : OFFSET_MAX;
 	const int64_t step = rd->run.step;
-	struct records at = {.off = off, .len = rd->len, .stride = llabs(step)};
+	struct records at = {.off = off - rd->run.margin,
+			     .len = rd->len + 2 * rd->run.margin,
+			     .stride = llabs(step)};
 
-	if (off < 0 || off >= end)
+	if (at.off < 0 || off >= end)
 		return one_range(0, 0);
 	if (!rd->run.strided)
 		return one_range(off, MIN(bytes, end - off));
 	at.nr = MIN(bytes / at.len, RECORDS_MAX);
-	at.nr = MIN(at.nr, (step > 0 ? end - 1 - off : off) / at.stride + 1);
+	at.nr = MIN(at.nr, (step > 0 ? end - 1 - off : at.off) / at.stride + 1);
 	if (step < 0)
 		at.off += (at.nr - 1) * step;
 	return at;
@@ -349,7 +351,7 @@ ahead_create(struct dfs_ahead_host *host)
 static bool
 read_note(struct dfs_ahead *a, struct dfs_ahead_read *rd)
 {
-	const struct read_run *r = pattern_note(&a->pattern, rd->off, rd->len, rd->slack_bytes);
+	const struct read_run *r = pattern_note(&a->pattern, rd->off, rd->len, rd->paged);
 
 	fork_check(a);
 	rd->ahead = a;
@@ -385,7 +387,8 @@ part_add(struct dfs_ahead_read *rd, struct window *w, int64_t off)
 	const int64_t skip = (off - w->at.off) % w->at.stride;
 	const int64_t at = (off - w->at.off) / w->at.stride * w->at.len + skip;
 	const int64_t asked = MIN(rd->len - rd->bytes, w->at.len - skip);
-	const int64_t len = MAX(MIN(asked, w->got - at), 0), fresh = MIN(len, w->unread);
+	const int64_t len = MAX(MIN(asked, w->got - at), 0),
+		      fresh = MIN(len + rd->run.margin, w->unread);
 
 	rd->parts[rd->part_nr - 1] = (struct iovec){.iov_base = w->data + at, .iov_len = len};
 	rd->bytes += len;

@@ -38,7 +38,7 @@ enum { AHEAD_PART_MAX = 4 };
 struct dfs_ahead_read {
 	dfs_obj_t *obj; /* with start(), it must stay open until dfs_ahead_destroy() */
 	int64_t off, len;
-	int64_t slack_bytes; /* by which reads in sequence may overtake each other */
+	bool paged; /* the kernel has rounded it to pages, and may reorder it; needs start() */
 	/* These may be set after dfs_ahead_note(): */
 	int64_t file_bytes;  /* nothing is fetched ahead beyond it; 0: not known */
 	uint64_t version[2]; /* only what was fetched under the same version is served, */

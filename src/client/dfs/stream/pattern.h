@@ -10,9 +10,11 @@ enum { PATTERN_RUN_NR = 8, PATTERN_PAGE_BYTES = 4096 };
 
 /* Reads that follow each other. Threads, or the columns of a table, make several runs at once. */
 struct read_run {
-	int64_t off, len; /* of the last read */
-	int64_t step;     /* from the read before it */
-	int64_t end;      /* of the furthest read */
+	int64_t off, len;        /* of the last read */
+	int64_t step;            /* from the read before it; the mean if it is strided */
+	int64_t origin, step_nr; /* of that mean */
+	int64_t margin;          /* around a record whose place is known only roughly, or 0 */
+	int64_t end;             /* of the furthest read */
 	int64_t bytes;
 	uint64_t tick;
 	bool strided;
@@ -26,8 +28,7 @@ struct read_pattern {
 	uint64_t tick;
 };
 
-/* The run that the read continues, or NULL. A sequence may skip or go back by slack bytes. */
-const struct read_run *pattern_note(struct read_pattern *p, int64_t off, int64_t len,
-				    int64_t slack);
+/* The run that the read continues, or NULL. paged: see struct dfs_ahead_read. */
+const struct read_run *pattern_note(struct read_pattern *p, int64_t off, int64_t len, bool paged);
 
 #endif

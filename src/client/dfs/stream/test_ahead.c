@@ -17,6 +17,7 @@ static unsigned seed;
 static void (*job_fn)(void *arg);
 static void *jobs[JOB_MAX];
 static int job_nr;
+static bool paged;
 
 /* Only every SAMPLE_BYTES-th byte of the file is set and checked, which saves time. */
 static char
@@ -76,6 +77,7 @@ begin(bool with_jobs)
 				       .await = with_jobs ? job_await : NULL};
 	file_bytes = MIB * MIB;
 	bad_off = -1;
+	paged = false;
 	asked = fetched = wait_nr = 0;
 }
 
@@ -93,7 +95,8 @@ static void
 read_check(int reader, int64_t off, int64_t len)
 {
 	static char buf[MIB];
-	struct dfs_ahead_read rd = {.off = off, .len = len, .version = {0, version}};
+	struct dfs_ahead_read rd = {
+	    .off = off, .len = len, .paged = paged, .version = {0, version}};
 
 	asked += len;
 	if (!dfs_ahead_note(&host, &readers[reader], &rd) || !dfs_ahead_copy(&rd, buf)) {
@@ -120,6 +123,22 @@ test_runs_seldom_wait(void **state)
 		end();
 		assert_in_range(wait_nr, 1, 400 / 8);
 		assert_in_range(fetched, asked, asked * 5 / 4);
+	}
+}
+
+static void
+test_strides_in_pages(void **state)
+{
+	const int64_t steps[] = {2 * RECORD, 5 * RECORD, 1000 * RECORD, -7 * RECORD};
+
+	for (int i = 0; i < 4; i++) {
+		begin(true);
+		paged = true;
+		for (int64_t k = 0, off = 1000 * MIB; k < 400; k++, off += steps[i])
+			read_check(0, off - off % 4096, roundup(off % 4096 + RECORD, 4096));
+		end();
+		assert_in_range(wait_nr, 1, 400 / 4);
+		assert_in_range(fetched, asked, 400 * RECORD * 3 / 2);
 	}
 }
 
@@ -176,12 +195,14 @@ test_random(void **state)
 				off = rand_r(&seed) % (4 * MIB);
 			int reader = rand_r(&seed) % READER_NR;
 
+			paged = with_jobs && run % 3 == 0;
 			for (int k = rand_r(&seed) % 40; k > 0 && off >= 0; k--, off += step) {
 				if (rand_r(&seed) % 300 == 0) {
 					version++;
 					file_bytes = rand_r(&seed) % (6 * MIB);
 				}
-				read_check(reader, off, rand_r(&seed) % 20 == 0 ? 3 * len : len);
+				read_check(reader, paged ? off - off % 4096 : off,
+					   rand_r(&seed) % 20 == 0 ? 3 * len : len);
 			}
 		}
 		end();
@@ -193,6 +214,7 @@ main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(test_runs_seldom_wait),
+	    cmocka_unit_test(test_strides_in_pages),
 	    cmocka_unit_test(test_interleaved_runs),
 	    cmocka_unit_test(test_short_runs_waste_little),
 	    cmocka_unit_test(test_age),

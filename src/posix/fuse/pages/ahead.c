@@ -10,8 +10,6 @@
 #include "posix/fuse/charge.h"
 #include "posix/fuse/pages/pages.h"
 
-enum { SLACK_BYTES = 512 << 10 }; /* the kernel's requests may overtake each other by this much */
-
 static struct dfs_ahead_host host = {.window_bytes = DFUSE_MAX_IO,
 				     .depth_bytes = 4LL * DFUSE_MAX_IO,
 				     .start_bytes = 256 << 10,
@@ -64,10 +62,8 @@ ahead_read(fuse_req_t req, struct handle *h, size_t size, off_t off)
 {
 	const struct fuse_read_in *in = request_body();
 	const bool loads = (in->read_flags & FUSE_READ_LOCKOWNER) == 0;
-	struct dfs_ahead_read rd = {.obj = h->obj,
-				    .off = off,
-				    .len = (int64_t)size,
-				    .slack_bytes = loads ? SLACK_BYTES : 0};
+	struct dfs_ahead_read rd = {
+	    .obj = h->obj, .off = off, .len = (int64_t)size, .paged = loads};
 	struct node *n = h->node;
 	bool good;
 
