@@ -20,7 +20,7 @@ from .table import Limit, Sample, number
 from .versus import older_prefix
 
 GROUP = "job"
-WAYS, PROCESS_NRS = ("libdfs", "mount", "library"), (1, 16)
+WAYS, PROCESS_NRS = ("libdfs", "buffered", "mount", "library"), (1, 16)
 LINKS = "fast", "delayed"
 TRIP_NR = 24  # operations of a phase over the delayed link, for each second of -t
 IN_ENTRY_BYTES = 32768
@@ -76,6 +76,8 @@ MOVES_DATA = *WRITES, "read", "read-shared", "load", "shuffle"
 GOALS = {"ior-easy write": {"requests": 21, "disk": 1.3 * 2 * MIB}, "ior-hard write": {"requests": 6}, "64KiB create": {"requests": 16},
          "64KiB delete": {"requests": 16}, "rename rename": {"requests": 12}}
 TRIP_GOALS = {"ior-easy write": 2, "64KiB create": 3}
+BUFFERED_TRIP_GOALS = {"ior-hard write": 0.25, "ior-hard read": 0.25}
+BUFFERED_RATE_GOAL, BUFFERED_MIB = 2, 64
 # The programs of limits.c that do the least for a synchronous call.
 BARE, OF_BARE = {"ior-hard write": "tcp-47k-up", "ior-hard read": "tcp-47k-1"}, 0.7
 
@@ -133,7 +135,8 @@ def tell(ranks: list[Client], verb: str, args: Callable[[int], str]) -> None:
 class Run:
     """The processes of one way on one site. As in the IO500, they read through another mount than the one that has written."""
 
-    def __init__(self, bench: Any, setting: Setting, gauge: Gauge, writers: list[Client], readers: list[Client]) -> None:
+    def __init__(self, bench: Any, setting: Setting, gauge: Gauge, writers: list[Client], readers: list[Client], buffered: bool) -> None:
+        self.buffered = buffered
         self.bench, self.setting, self.gauge, self.writers, self.readers = bench, setting, gauge, writers, readers
         self.pids = [rank.proc.pid for rank in writers + readers]
 
@@ -176,17 +179,19 @@ class Io500:
     def started(self, gauge: Gauge, way: str, process_nr: int) -> Iterator[Run]:
         site, cont = gauge.site, f"{way}{process_nr}"
         env = dict(site.env, LD_PRELOAD=os.path.join(site.lib, "libpil4dfs.so")) if way == "library" else site.env
-        program = self.bench.tool("job_dfs" if way == "libdfs" else "job_posix")
+        env = dict(env, DFS_BUFFERED=str(int(way == "buffered")))
+        uses_libdfs = way in ("libdfs", "buffered")
+        program = self.bench.tool("job_dfs" if uses_libdfs else "job_posix")
         site.call("daos", "container", "create", "--type=POSIX", *self.setting.container, POOL, cont)
         with contextlib.ExitStack() as stack:
             stack.callback(site.call, "daos", "container", "destroy", "--force", POOL, cont)
             sides: tuple[list[Client], list[Client]] = [], []
             for ranks in sides:
-                where = [POOL, cont] if way == "libdfs" else [stack.enter_context(site.mounted(cont))]
+                where = [POOL, cont] if uses_libdfs else [stack.enter_context(site.mounted(cont))]
                 for idx in range(process_nr):
                     ranks.append(Client([*site.inside(CLIENT), program, str(idx), str(process_nr), *where], env))
                     stack.callback(ranks[-1].end)
-            run = Run(self.bench, self.setting, gauge, *sides)
+            run = Run(self.bench, self.setting, gauge, *sides, buffered=way == "buffered")
             run.warm_up()
             yield run
 
@@ -223,12 +228,13 @@ class Io500:
         rates = [ratio["rate"] for workload, ratio in ratios if workload.in_io500]
         if rates:
             add(GROUP, f"{title}: mean of {len(rates)} IO500 rates", statistics.geometric_mean(rates), "times", Limit(older, 1), None,
-                self.setting.rate_goal)
+                BUFFERED_RATE_GOAL if runs[0].buffered else self.setting.rate_goal)
         add(GROUP, f"{title}: mean of {len(ratios)} CPU times", statistics.geometric_mean(ratio["cpu"] for _, ratio in ratios), "times",
             Limit(older, 1, True), None, self.setting.cpu_goal)
         ours, theirs = (run.memory_mib() for run in runs)
         for kind, mib in ours.items():
-            add(GROUP, f"{title}: memory of {kind}", mib, "MiB", Limit(older, theirs[kind], True), None, 1.2 * theirs[kind])
+            add(GROUP, f"{title}: memory of {kind}", mib, "MiB", Limit(older, theirs[kind], True), None,
+                theirs[kind] + BUFFERED_MIB if runs[0].buffered else 1.2 * theirs[kind])
 
     def beside_bare(self, title: str, site: Site, phase: str, rate: float) -> None:
         argv = [*site.inside(CLIENT), self.bench.tool("limits"), "-n", f"/run/netns/{site.namespace('s0')}", "-a", site.address(0)]
@@ -243,12 +249,13 @@ class Io500:
             yield from ((w, phase, verb) for w in self.workloads for phase, verb in w.verbs.items() if (verb in WRITES) == writing)
 
     def count_trips(self, way: str, site: DelayedSite, run: Run) -> None:
+        goals = BUFFERED_TRIP_GOALS if run.buffered else TRIP_GOALS if self.setting is GUIDE and way != "mount" else {}
         for workload, phase, _ in self.phases(site):
             name = f"{workload.name} {phase}"
             trips = site.round_trips(lambda directory, nr: run.prepare(workload, phase, directory, nr)[1],
                                      math.ceil(TRIP_NR * self.bench.args.time))
             self.bench.table.add(GROUP, f"{self.setting.name}, {way}, delayed: {name}", trips, "trips", Limit("one exchange", 1, True), None,
-                                 TRIP_GOALS.get(name) if self.setting is GUIDE and way != "mount" else None)
+                                 goals.get(name))
 
     def compare(self, title: str, runs: list[Run]) -> None:
         ratios, site = [], runs[0].gauge.site
@@ -258,7 +265,7 @@ class Io500:
                      for turn in range(self.bench.args.repeat)]
             costs = [[turn[run] for run in runs] for turn in turns]
             ratios.append((workload, self.report(title, name, verb, size_of(workload, self.setting), costs)))
-            if name in BARE and self.setting is MEMORY and len(runs[0].writers) == 1 and not site.dfuse_pids:
+            if name in BARE and self.setting is MEMORY and len(runs[0].writers) == 1 and not site.dfuse_pids and not runs[0].buffered:
                 self.beside_bare(title, site, name, statistics.median(turn[0]["rate"] for turn in costs))
             if self.bench.args.profile:
                 runs[0].profile(workload, phase)
