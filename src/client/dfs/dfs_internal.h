@@ -9,6 +9,7 @@
 #include "client/dfs/dfs_ext.h"
 #include "client/dfs/names/entry.h"
 #include "client/dfs/delegation/delegation.h"
+#include "client/dfs/stream/buffered.h"
 #include "client/dfs/widen/widen.h"
 
 static inline struct slot
@@ -267,6 +268,8 @@ int array_changed(dfs_t *dfs, struct dfs_inode *inode, int rc);
 /* As dfs_read() and dfs_write() with one buffer; read_size is NULL for writes. */
 int io_buffer(dfs_t *dfs, dfs_obj_t *obj, void *buf, daos_size_t size, daos_off_t off,
 	      daos_size_t *read_size, bool write, daos_event_t *ev);
+/* dfs_readx(), or with read_size NULL dfs_writex(), for the buffers and windows themselves. */
+int io_unbuffered(dfs_obj_t *obj, dfs_iod_t *iod, d_sg_list_t *sgl, daos_size_t *read_size);
 
 /* --- size.c --- */
 
@@ -379,8 +382,10 @@ enum dfs_lock {
 	DFS_LOCK_CONNECTING, /* who makes or ends a connection; the only one held over requests */
 	DFS_LOCK_SYS,        /* the caches of the path layers */
 	DFS_LOCK_MOUNTS,     /* what changes in mounts; changes of the list of connections */
+	DFS_LOCK_BUFFERS,    /* the table of buffered files */
 	DFS_LOCK_INODES,     /* the inodes of all mounts */
 	DFS_LOCK_ATIMES,     /* their access times */
+	DFS_LOCK_AHEAD,      /* all read-ahead */
 	DFS_LOCK_NR,
 };
 void dfs_lock(enum dfs_lock lock);
