@@ -159,6 +159,8 @@ enum il_purpose {
 	IL_OPENS,   /* the thread's open() is the library's; dfuse fills in object */
 	IL_CREATES, /* the same for the file that change[0] and object describe */
 	IL_CHANGED, /* change[] holds what IL_XATTR_CHANGED refers to */
+	IL_INSERTS, /* IL_OPENS with O_EXCL, for the name in change[0]; dir.lo is its inode number
+		     */
 };
 
 /* What one thread tells dfuse beside a system call. Thread tid uses mailbox tid % IL_MAILBOX_NR. */

@@ -42,7 +42,7 @@ bypass_opener(fuse_req_t req)
 	claim = atomic_load(&mailbox->claim);
 	if (claim >> 32 != tid || !il_claim_holds(claim))
 		return NULL;
-	return mailbox->purpose == IL_OPENS || mailbox->purpose == IL_CREATES ? mailbox : NULL;
+	return mailbox->purpose != IL_IDLE && mailbox->purpose != IL_CHANGED ? mailbox : NULL;
 }
 
 int

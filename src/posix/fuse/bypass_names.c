@@ -20,18 +20,33 @@ creator(fuse_req_t req, const struct node *dir, const char *name)
 	return mailbox;
 }
 
+/* The create that follows fails if the name exists, so the lookup need not ask the servers. */
+static bool
+insert_follows(fuse_req_t req, struct node *dir, const char *name)
+{
+	const struct il_mailbox *mailbox = bypass_opener(req);
+
+	return mailbox != NULL && mailbox->purpose == IL_INSERTS &&
+	       mailbox->change[0].dir.lo == node_ino(dir) &&
+	       strncmp(mailbox->change[0].name, name, NAME_MAX + 1) == 0 && dir->shared &&
+	       !dfs_name_trust(dir->obj, NULL, dir->obj->oid, &(struct dfs_trust){0});
+}
+
 /* If this mount knows the name as that of an earlier file, the library must open it anew.
  * EINTR is an error that leaves the kernel's entry in place, for those who have the file open. */
 bool
 bypass_lookup(fuse_req_t req, struct node *dir, const char *name)
 {
+	bool inserts = insert_follows(req, dir, name);
 	struct node *known;
 
-	if (creator(req, dir, name) == NULL)
+	if (!inserts && creator(req, dir, name) == NULL)
 		return false;
 	known = node_by_name(dir, name);
 	if (known != NULL)
 		node_forget(known, 1);
+	if (inserts && known != NULL)
+		return false;
 	fuse_reply_err(req, known != NULL ? EINTR : ENOENT);
 	return true;
 }

@@ -284,6 +284,7 @@ refresh(fuse_req_t req, struct node *n)
 	int rc = for_library ? dfs_obj_check(n->obj) : look(n);
 	struct dfs_known known;
 
+	n->shared |= for_library;
 	dfs_obj_known(n->obj, &known);
 	if ((rc != 0 && rc != ENOENT) || !known.gone)
 		return rc;

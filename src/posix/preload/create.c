@@ -123,6 +123,30 @@ create_work(struct name *n, void *arg)
 	return 0;
 }
 
+/* The mount creates the file, without a lookup on the servers. After a refusal the caller makes
+ * the program's own call. */
+static bool
+create_on_mount(const struct name *n, int dir_fd, const char *path, int flags, mode_t mode,
+		int *ret)
+{
+	struct opening o = {.tid = (uint32_t)gettid(), .wanted = true, .nr = 1};
+	struct il_mailbox *mailbox = o.mailboxes[0] = mailbox_claim(n->mount, o.tid, IL_IDLE);
+	int saved_errno = errno;
+
+	if (mailbox == NULL)
+		return false;
+	mailbox->change[0].dir.lo = n->stx.stx_ino;
+	snprintf(mailbox->change[0].name, sizeof(mailbox->change[0].name), "%s", n->last);
+	atomic_store(&mailbox->purpose, IL_INSERTS);
+	*ret = REAL(openat)(dir_fd, path, flags | O_EXCL, mode);
+	opening_end(&o, *ret);
+	if (*ret < 0 &&
+	    (errno == EIO || errno == EINTR)) /* it has waited, and may have been made */
+		return true;
+	errno = saved_errno;
+	return *ret >= 0;
+}
+
 bool
 names_create(int dir_fd, const char *path, int flags, mode_t mode, int *ret)
 {
@@ -133,9 +157,10 @@ names_create(int dir_fd, const char *path, int flags, mode_t mode, int *ret)
 
 	/* A name that has led to a file probably still does. */
 	if ((flags & (O_CREAT | O_DIRECTORY | O_PATH)) != O_CREAT || (mode & 07000) != 0 ||
-	    umasks_differ || !name_locate_change(dir_fd, path, &n) ||
-	    !daos_obj_id_is_nil(n.known.oid))
+	    umasks_differ || !name_locate(dir_fd, path, &n) || !daos_obj_id_is_nil(n.known.oid))
 		return false;
+	if (change_uses_mount(n.mount, n.stx.stx_ino))
+		return create_on_mount(&n, dir_fd, path, flags, mode, ret);
 	c = (struct creation){.name = &n,
 			      .dir_fd = dir_fd,
 			      .flags = flags,

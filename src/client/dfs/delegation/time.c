@@ -144,6 +144,13 @@ look_note(struct cached *c, uint64_t ns, uint64_t asked_ns)
 	l->looked_ns = asked_ns;
 }
 
+/* This node's changes hide those of others from a look, and spare one at every group. */
+static bool
+own_change_counts(const struct looks *l)
+{
+	return l->wide || (l->change_nr > 0 && mono_ns() < l->changed_ns + WINDOW_MAX_NS);
+}
+
 void
 delegs_stamp_note(struct dfs_inode *dir, uint64_t ns, uint64_t asked_ns)
 {
@@ -158,7 +165,7 @@ delegs_stamp_note(struct dfs_inode *dir, uint64_t ns, uint64_t asked_ns)
 	stamp_note(r, part_find(r, dir->oid, ""), ns, asked_ns);
 	if (c != NULL && asked_ns != 0)
 		look_note(c, ns, asked_ns);
-	else if (c != NULL && c->looks.wide) /* this node's changes spare a look at every group */
+	else if (c != NULL && own_change_counts(&c->looks))
 		change_note(&c->looks, max(ns, c->looks.found_ns), mono_ns(), true);
 	delegs_unlock(r);
 }
