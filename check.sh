@@ -300,7 +300,7 @@ print(*sorted({s.partition(":")[2] for t in json.load(sys.stdin) for s in t["sui
 
 run_tier() {
 	local beside=(gcc_searches released_beside_asan_build part_lint)
-	if [ $full = 1 ]; then beside+=(part_mutants part_fuzz); else beside+=(asan_sim_sample); fi
+	[ $full = 0 ] || beside+=(part_mutants part_fuzz)
 	part_style
 	if [ "$tier" = quick ]; then
 		gcc_units

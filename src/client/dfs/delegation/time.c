@@ -9,7 +9,8 @@
 
 enum {
 	REQUESTS_MAX = 64,
-	CHANGES_MIN = 3, /* that show that a directory keeps changing */
+	REQUEST_NS = 2000000, /* a slower look counts as several requests */
+	CHANGES_MIN = 3,      /* that show that a directory keeps changing */
 	WINDOW_MIN_NS = 50000000,
 	WINDOW_MAX_NS = 1000000000,
 };
@@ -140,6 +141,7 @@ look_note(struct cached *c, uint64_t ns, uint64_t asked_ns)
 	if (changed)
 		change_note(l, ns, now_ns - min(wall_ns - min(ns, wall_ns), now_ns - l->looked_ns),
 			    l->idle);
+	l->request_nr = min(l->request_nr + (now_ns - asked_ns) / REQUEST_NS, UINT8_MAX);
 	l->idle = !changed;
 	l->looked_ns = asked_ns;
 }
