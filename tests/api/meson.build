@@ -15,7 +15,7 @@ if is_variable('cluster_dep')
 endif
 
 if is_variable('cluster_dep') and is_variable('dfs_sources')
-  test_api_dfs = executable('test_api_dfs', 'test_dfs.c', '../support/dfs_model.c', objects: dfs_all_objects,
+  test_api_dfs = executable('test_api_dfs', 'test_dfs.c', '../support/dfs_model.c', '../support/stream_model.c', objects: dfs_all_objects,
     dependencies: [cluster_dep, cmocka_dep])
   foreach seed : ['1', '2']
     test('api_dfs_' + seed, test_api_dfs, args: seed, suite: seed == '1' ? 'api' : ['api', 'full'], timeout: 120)

@@ -20,6 +20,7 @@
 #include "net/fabric/sim.h"
 #include "support/cluster.h"
 #include "support/dfs_model.h"
+#include "support/stream_model.h"
 
 #define MIB (1ull << 20)
 
@@ -79,6 +80,18 @@ static void
 test_power(void **state)
 {
 	model(kill_some);
+}
+
+static void
+test_buffered(void **state)
+{
+	dfs_attr_t attr = {.da_file_oclass_id = seed % 2 == 1 ? OC_EC_2P1GX : OC_SX};
+	daos_handle_t coh;
+	uuid_t uuid;
+
+	assert_int_equal(dfs_cont_create(poh, &uuid, &attr, &coh, NULL), 0);
+	stream_model_run(poh, coh, seed, STEPS / 2, kill_some);
+	assert_int_equal(daos_cont_close(coh, NULL), 0);
 }
 
 static void
@@ -476,10 +489,15 @@ int
 main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(test_power),         cmocka_unit_test(test_snapshot),
-	    cmocka_unit_test(test_lossy),         cmocka_unit_test(test_hints),
-	    cmocka_unit_test(test_destroy_event), cmocka_unit_test(test_size_in_callback),
-	    cmocka_unit_test(test_failed_open),   cmocka_unit_test(test_relink),
+	    cmocka_unit_test(test_power),
+	    cmocka_unit_test(test_snapshot),
+	    cmocka_unit_test(test_lossy),
+	    cmocka_unit_test(test_buffered),
+	    cmocka_unit_test(test_hints),
+	    cmocka_unit_test(test_destroy_event),
+	    cmocka_unit_test(test_size_in_callback),
+	    cmocka_unit_test(test_failed_open),
+	    cmocka_unit_test(test_relink),
 	};
 
 	if (argc > 1)
