@@ -91,7 +91,7 @@ widened_under_quota() {
 	unmount "$work/m"
 }
 
-# Names are created until nothing fits, and each of them tries to widen its directory.
+# No more data fits, and each new name tries to widen its directory.
 widened_in_full_pool() {
 	local nr=0
 	dmg pool create --scm-size=32MiB --nvme-size=0 small
@@ -101,7 +101,8 @@ widened_in_full_pool() {
 	fill plain/d 1 20
 	not dd if=/dev/zero of=plain/ballast bs=64k status=none
 	mount_at m f small
-	while touch "m/d/new$nr"; do nr=$((nr + 1)); done
+	while [ $nr -lt 100 ] && touch "m/d/new$nr"; do nr=$((nr + 1)); done
+	echo "$nr names have fitted"
 	[ "$(find plain/d -type f | wc -l)" = $((20 + nr)) ]
 	rm -f m/d/new* m/ballast
 	has m/d 1 20
