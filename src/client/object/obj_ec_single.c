@@ -23,7 +23,7 @@ struct reader {
 	const struct ec_single *s;
 	uint64_t max;  /* bytes of a part, but perhaps the last */
 	uint32_t have; /* masks of members */
-	uint32_t damaged;
+	uint32_t damaged, older;
 	uint32_t ask[EC_CELL_MAX];
 	bool overtaken;
 	uint8_t *parity; /* p parts */
@@ -48,6 +48,8 @@ part_on_reply(struct obj_io *io, const struct obj_rw_rep *rep)
 		r->have |= 1u << a->member;
 	else if (epoch > r->s->epoch)
 		r->overtaken = true;
+	else if (epoch < r->s->epoch)
+		r->older |= 1u << a->member;
 }
 
 /* Can another member's part stand in for what went wrong here? */
@@ -179,6 +181,20 @@ members_away(const struct ec_single *s, uint32_t *ret_away)
 	return rc;
 }
 
+/* Only after a loss can members disagree for good. */
+static bool
+follows_loss(const struct ec_single *s)
+{
+	struct obj_layout *layout;
+	bool yes;
+
+	if (obj_layout_get(s->obj, &layout) != 0)
+		return false;
+	yes = pool_map_move(obj_layout_map(layout))->loss_ver != 0;
+	obj_layout_put(layout);
+	return yes;
+}
+
 /* Too few parts came. Those of members that are away may come later, but with damaged ones beside
  * them nobody waits: as of arrays, that is an error. */
 static int
@@ -195,26 +211,24 @@ too_few(const struct reader *r)
 	rc = members_away(r->s, &away);
 	if (rc != 0)
 		return rc;
+	if (follows_loss(r->s))
+		away |= r->older;
 	return __builtin_popcount(r->damaged | away) > (int)p ? -DER_DATA_LOSS : -DER_FETCH_AGAIN;
 }
 
-/* A data member has a newer part. A parity member that still has the old value afterwards is an
- * older copy, and never gets the new one. */
+/* A data member has a newer part. A parity member that still has the old value afterwards, or a
+ * damaged one, never gets the new one. */
 static bool co_fn
 lacks_newer(const struct reader *r, uint32_t parity_members)
 {
 	CLEANUP(freep)
 	uint8_t *parity = NULL;
 	struct reader again = {.s = r->s, .max = r->max};
-	struct obj_layout *layout;
 
-	if (obj_layout_get(r->s->obj, &layout) != 0)
-		return false;
-	if (pool_map_move(obj_layout_map(layout))->loss_ver != 0)
+	if (follows_loss(r->s))
 		again.parity = parity = mem_alloc(r->s->obj->ec.p * r->max);
-	obj_layout_put(layout);
-	return parity != NULL && some_read(&again, &parity_members) == 0 && again.have != 0 &&
-	       !again.overtaken;
+	return parity != NULL && some_read(&again, &parity_members) == 0 &&
+	       (again.have | again.damaged) != 0 && !again.overtaken;
 }
 
 int co_fn
