@@ -1,7 +1,7 @@
 /*
  * A compressed year of 128 servers under writers that check every read. Each server reboots once,
  * 20 lose their drive, the power fails twice, and the pool is extended. These overlap, and the
- * operator only replaces drives. No call may fail unless its group has too few running members, and
+ * operator only replaces drives. No call may fail unless its group has too few current members, and
  * the pool must end whole.
  *
  *	test_sim_year [SERVERS]		SIM_SEED, SIM_FIRST and SIM_RUNS choose the seeds
@@ -31,7 +31,8 @@ struct file {
 	daos_obj_id_t oid;
 	daos_handle_t oh;
 	uint32_t acked[CELL_NR], tried[CELL_NR];
-	uint64_t short_ns; /* when its group last had too few running members */
+	uint32_t absent, stale; /* masks of members; the stale ones were absent at a write */
+	uint64_t short_ns;      /* when its group last had too few current members */
 };
 
 struct year {
@@ -91,6 +92,8 @@ file_write(struct file *f, uint32_t *words)
 	for (uint32_t i = 0; i < nr * CELL_WORDS; i++)
 		words[i] = version;
 	done = cells_io(f, first, nr, words, true);
+	if (done)
+		f->stale |= f->absent;
 	for (uint32_t c = first; c < first + nr; c++) {
 		f->tried[c] = version;
 		f->acked[c] = done ? version : f->acked[c];
@@ -145,7 +148,7 @@ newest_map(struct year *y)
 }
 
 static bool
-is_short(const struct file *f, const struct pool_map *map)
+is_short(struct file *f, const struct pool_map *map)
 {
 	struct place_shard members[PLACE_SHARD_MAX];
 	struct oclass_shape shape;
@@ -153,8 +156,14 @@ is_short(const struct file *f, const struct pool_map *map)
 
 	SC_RC(oclass_shape(map, daos_obj_id2class(f->oid), false, &shape));
 	SC_RC(place_group(map, f->oid, &shape, 0, members));
-	for (uint32_t m = 0; m < shape.group_size; m++)
-		off_nr += f->year->w.servers[place_record(map, &members[m]).rank].dead;
+	f->absent = 0;
+	for (uint32_t m = 0; m < shape.group_size; m++) {
+		bool dead = f->year->w.servers[place_record(map, &members[m]).rank].dead;
+
+		f->absent |= (uint32_t)(dead || members[m].absent) << m;
+		off_nr += dead || ((f->stale & f->absent) >> m & 1) != 0;
+	}
+	f->stale &= f->absent;
 	return off_nr > RD_FAC;
 }
 
