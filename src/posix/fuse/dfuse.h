@@ -311,7 +311,8 @@ struct dfuse {
 	_Atomic uint64_t mapping_ns; /* when a writable mapping last loaded or stored a page */
 	_Atomic uint64_t plain_readers[THREAD_SLOT_NR]; /* see mapped_read.c */
 	struct list kept;
-	_Atomic uint32_t loss_nr; /* how often delayed changes were lost */
+	uint32_t kept_nr[NAME_SLOT_NR]; /* of those, by a hash of their delegations */
+	_Atomic uint32_t loss_nr;       /* how often delayed changes were lost */
 	bool tending, tend_due, sweeping, sweep_due;
 	struct notifier notifier, range_notifier, call_threads;
 	_Atomic uint32_t range_waiter_nr;

@@ -41,6 +41,19 @@ by_of(daos_obj_id_t oid)
 	return (oid.lo * 0x9e3779b97f4a7c15ULL ^ oid.hi) << 1 | 1;
 }
 
+static uint32_t
+slot_of(uint64_t by)
+{
+	return (by * 0xff51afd7ed558ccdULL >> 32) % NAME_SLOT_NR;
+}
+
+static void
+count_locked(struct dfuse *d, const struct kept *k, int delta)
+{
+	for (int i = 0; i < 2 && k->by[i] != 0; i++)
+		d->kept_nr[slot_of(k->by[i])] += delta;
+}
+
 static void
 expired_free_locked(struct dfuse *d, uint64_t now_ns)
 {
@@ -48,6 +61,7 @@ expired_free_locked(struct dfuse *d, uint64_t now_ns)
 
 	while ((k = list_first(&d->kept, struct kept, link)) != NULL && k->sent_ns != 0 &&
 	       k->sent_ns + (KEEP_MS + TICKS_MS) * MS_NS < now_ns) {
+		count_locked(d, k, -1);
 		list_del(&k->link);
 		free(k);
 	}
@@ -72,6 +86,7 @@ kept_add_locked(const struct node *n, const char *name, const struct dfs_trust *
 	for (uint32_t i = 0; i < t->nr; i++)
 		k->by[i] = by_of(t->by[i]);
 	memcpy(k->name, name, strlen(name) + 1);
+	count_locked(n->vol->d, k, 1);
 	list_push_back(&n->vol->d->kept, &k->link);
 	return k;
 }
@@ -265,6 +280,29 @@ copies_free(struct list *copies)
 	list_init(copies);
 }
 
+/* No answer before this one is recalled. A removed directory has only recent ones. */
+static struct list *
+oldest_find_locked(const struct recall *r)
+{
+	struct dfuse *d = r->vol->d;
+	bool wanted[NAME_SLOT_NR] = {false};
+	struct list *pos = &d->kept;
+	uint32_t left_nr = 0;
+
+	for (uint32_t i = 0; i < r->nr; i++) {
+		left_nr += wanted[slot_of(r->by[i])] ? 0 : d->kept_nr[slot_of(r->by[i])];
+		wanted[slot_of(r->by[i])] = true;
+	}
+	while (left_nr > 0) {
+		const struct kept *k = list_entry(pos->prev, struct kept, link);
+
+		pos = pos->prev;
+		for (int i = 0; i < 2 && k->by[i] != 0; i++)
+			left_nr -= wanted[slot_of(k->by[i])];
+	}
+	return pos;
+}
+
 /* The answers stay on record, because another recall may need them too. False: one of them is yet
  * to be sent. */
 static bool
@@ -278,7 +316,7 @@ recall_collect(struct recall *r)
 	r->whole = true;
 	dfuse_lock(d);
 	expired_free_locked(d, dfuse_now_ns());
-	list_for_each (pos, &d->kept) {
+	for (pos = oldest_find_locked(r); pos != &d->kept; pos = pos->next) {
 		const struct kept *k = list_entry(pos, struct kept, link);
 		/* NOLINTNEXTLINE: a list has no NULL links */
 		size_t bytes = sizeof(*k) + strlen(k->name) + 1;

@@ -351,6 +351,24 @@ asks_only_home(const struct freeing *f, daos_obj_id_t home)
 	return f->ask && !f->read && f->at_home.user != 0 && same_oid(f->at_home.oid, home);
 }
 
+/* An orphan that was never open at its entry can then join the request to its home. */
+static int
+read_worker(void *arg, uint32_t worker)
+{
+	struct batch *b = arg;
+
+	while (b->next < b->nr) {
+		struct freeing *f = &b->v[b->next++]->f;
+		uint8_t place[OPENED_BYTES];
+		struct entry_more more = {.value_nr = 1,
+					  .values = {{OPENED_AKEY, place, sizeof(place)}}};
+
+		if (f->read && inode_check(f, &more) == 0 && more.values->len == 0)
+			f->read = false;
+	}
+	return 0;
+}
+
 /* One request asks about all files of a home. Those that it finds in use are asked about alone. */
 static int
 home_worker(void *arg, uint32_t worker)
@@ -450,8 +468,11 @@ batch_free(struct orphans *t)
 	dfs_unlock(DFS_LOCK_MOUNTS);
 	if (b.nr == 0)
 		return 0;
-	if (dc_dirs_enabled(b.v[0]->f.coh))
+	if (dc_dirs_enabled(b.v[0]->f.coh)) {
+		together(min(b.nr, ORPHANS_AT_ONCE), read_worker, &b);
+		b.next = 0;
 		together(min(b.nr, ORPHANS_AT_ONCE), home_worker, &b);
+	}
 	b.next = 0;
 	together(min(b.nr, ORPHANS_AT_ONCE), data_worker, &b);
 	b.next = 0;
