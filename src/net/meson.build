@@ -28,6 +28,7 @@ net_src = files(
   'rpc/rpc_parts.c',
   'rpc/rpc_peer.c',
   'rpc/rpc_serve.c',
+  'rpc/rpc_alive.c',
   'rpc/rpc_trust.c',
   'rpc/wire.c',
 )

@@ -157,6 +157,7 @@ frame_take(struct rpc_peer *peer, const struct wire_frame *frame, enum rpc_role 
 		break;
 	case WIRE_PONG:
 		rpc_peer_pong(peer, frame);
+		rpc_alive_pong(peer, frame->id);
 		break;
 	case WIRE_CANCEL:
 		rpc_serve_cancel(peer, frame->id);
@@ -238,6 +239,7 @@ ep_ready(void *arg)
 static void
 ep_lost(void *arg, void *peer_arg)
 {
+	rpc_alive_cut_off(peer_arg);
 	rpc_peer_suspect(peer_arg);
 }
 

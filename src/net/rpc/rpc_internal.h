@@ -176,7 +176,9 @@ struct rpc_peer {
 	uint64_t ping_ns;        /* last ping sent, 0 = none */
 	uint64_t ping_silent_ns; /* first ping since it was last heard, 0 = none */
 	uint64_t given_up_ns;    /* first time for its silence since it was last heard, 0 = none */
-	uint64_t ping_seq;
+	uint64_t ping_seq, pong_seq;
+	uint64_t pong_due_ns; /* see rpc_caller_answers(); 0: nothing is due */
+	struct co_waitq ponged;
 	bool ping_now;     /* something looks wrong: do not wait for the usual time */
 	uint64_t probe_ns; /* next probe, 0 = not in a quiet period */
 	uint64_t probe_gap_ns;
@@ -215,6 +217,7 @@ struct rpc_in_state {
 	bool needs_role;
 	bool replied;
 	bool cancelled;    /* the caller gave up: no new transfers */
+	bool cut_off;      /* its connection has broken, or its caller was replaced */
 	bool cancel_ack;   /* tell it when the last transfer is over */
 	uint32_t rma_nr;   /* pieces of transfers under way */
 	struct list xfers; /* its transfers, see rpc_bulk.c */
@@ -293,6 +296,8 @@ void rpc_calls_fini(struct rpc_ep *ep);
 void rpc_serve_request(struct rpc_peer *peer, const struct wire_frame *frame, enum rpc_role role,
 		       struct fab_rx *rx);
 void rpc_serve_refuse(struct rpc_peer *peer, uint64_t id, int status);
+void rpc_alive_pong(struct rpc_peer *peer, uint64_t seq);
+void rpc_alive_cut_off(struct rpc_peer *peer);
 void rpc_serve_cancel(struct rpc_peer *peer, uint64_t id);
 bool rpc_serve_knows(const struct rpc_peer *peer, uint64_t id);
 void rpc_serve_settle(struct rpc_in_state *is);

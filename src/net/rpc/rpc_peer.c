@@ -162,6 +162,7 @@ rpc_peer_get(struct rpc_ep *ep, const char *uri, struct rpc_peer **ret_peer)
 	list_init(&peer->txq);
 	list_init(&peer->calls);
 	list_init(&peer->ins);
+	co_waitq_init(&peer->ponged);
 	list_push_back(&ep->peers, &peer->link);
 	htable_insert(&ep->by_uri, &peer->uri_node, addr_hash(addr, len));
 	ep->peer_nr++;
@@ -232,6 +233,7 @@ rpc_peer_set_inc(struct rpc_peer *peer, uint64_t inc)
 
 	if (peer->inc != 0) {
 		peer->old_inc = peer->inc;
+		rpc_alive_cut_off(peer);
 		fab_peer_renew(peer->ep->fab, peer->fab);
 		rpc_peer_forget_seen(peer);
 		rpc_unsettled_clear(peer);

@@ -12,6 +12,7 @@
 #include <daos_errno.h>
 
 #include "base/hash.h"
+#include "net/rpc/rpc_alive.h"
 #include "net/fabric/sim.h"
 #include "net/rpc/rpc.h"
 #include "runtime/sim.h"
@@ -328,12 +329,13 @@ call_taking(uint32_t opc, uint32_t seconds)
 {
 	struct rpc_call c = {.opc = opc, .map_ver = seconds};
 	struct rpc_peer *peer;
+	int rc;
 
 	assert_int_equal(rpc_peer_get(client, rpc_ep_uri(servers[0]), &peer), 0);
-	assert_int_equal(rpc_call_send(client, peer, &c), 0);
+	rc = rpc_call_send(client, peer, &c);
 	rpc_call_fini(&c);
 	rpc_peer_put(peer);
-	return c.status;
+	return rc != 0 ? rc : c.status;
 }
 
 static int co_fn
@@ -372,6 +374,51 @@ crowded(void *arg)
 	return 0;
 }
 
+static int wanted_nr, unwanted_nr;
+
+static void
+handle_if_wanted(struct rpc_in *in, void *arg)
+{
+	co_sleep_ns(2000000000);
+	if (rpc_caller_answers(in))
+		wanted_nr++;
+	else
+		unwanted_nr++;
+	rpc_reply(in, 0, NULL, 0);
+}
+
+static int co_fn
+client_shut_soon(void *arg)
+{
+	co_sleep_ns(1000000000);
+	rpc_ep_shut(client);
+	return 0;
+}
+
+/* A handler that has waited learns whether its caller has ended meanwhile. */
+static int co_fn
+caller_ends(void *arg)
+{
+	struct rpc_ep_conf conf = {.xs = co_xs(), .net = net};
+	struct co_group group;
+
+	assert_int_equal(rpc_ep_open(&conf, &client), 0);
+	conf.accept_calls = true;
+	assert_int_equal(rpc_ep_open(&conf, &servers[0]), 0);
+	assert_int_equal(rpc_register(servers[0], OPC, handle_if_wanted, NULL), 0);
+	assert_int_equal(call_taking(OPC, 0), 0);
+	assert_int_equal(wanted_nr, 1);
+	co_group_init(&group);
+	assert_int_equal(co_group_spawn(&group, client_shut_soon, NULL), 0);
+	assert_int_equal(call_taking(OPC, 0), -DER_CANCELED);
+	assert_int_equal(co_group_join(&group), 0);
+	rpc_ep_close(client);
+	co_sleep_ns(3000000000);
+	assert_int_equal(unwanted_nr, 1);
+	rpc_ep_close(servers[0]);
+	return 0;
+}
+
 static void
 simulated(int co_fn (*fn)(void *arg))
 {
@@ -405,13 +452,20 @@ test_crowded(void **state)
 	simulated(crowded);
 }
 
+static void
+test_caller_ends(void **state)
+{
+	simulated(caller_ends);
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(test_bounded),       cmocka_unit_test(test_server_bounded),
 	    cmocka_unit_test(test_idle_closed),   cmocka_unit_test(test_wide),
-	    cmocka_unit_test(test_large_replies), cmocka_unit_test(test_crowded),
+	    cmocka_unit_test(test_large_replies), cmocka_unit_test(test_caller_ends),
+	    cmocka_unit_test(test_crowded),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

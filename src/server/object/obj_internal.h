@@ -92,6 +92,8 @@ obj_oid(const struct obj_head *head)
 /* A client's request waits for its turn. If that takes too long, it fails as rpc_ep_admit(). */
 int co_fn obj_queue_wait(struct obj_svc *svc, const struct rpc_in *in, struct byte_sem *queue,
 			 uint64_t bytes, uint64_t *ret_taken);
+/* Puts off a change that has waited if its client may have ended. */
+int co_fn obj_wanted_check(struct obj_svc *svc, const struct rpc_in *in);
 /* The same for leading a change of a redundant object. obj_lead_leave() takes the result of the
  * change, and returns the answer. */
 struct obj_turn {

@@ -169,6 +169,7 @@ update_run(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m, struc
 	struct obj_sums_in sums;
 	struct vos_cont *vos;
 	uint64_t epoch;
+	bool streams;
 	int rc;
 
 	rc = obj_sums_begin(&sums, m, bytes);
@@ -182,7 +183,10 @@ update_run(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m, struc
 		obj_sums_end(&sums);
 		return rc;
 	}
+	streams = vos_update_streams(up);
 	rc = update_stream(in, m, up, bytes);
+	if (rc == 0 && streams) /* it has waited for the drive */
+		rc = obj_wanted_check(svc, in);
 	if (rc == 0)
 		rc = obj_sums_pull(&sums, in, m);
 	if (rc == 0)

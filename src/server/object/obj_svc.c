@@ -117,12 +117,16 @@ entered(struct obj_svc *svc, const struct obj_head *head, uint64_t now_ns, int r
 }
 
 static enum share_urgency
-urgency_of(struct obj_svc *svc, uint32_t opc, const struct obj_head *head)
+urgency_of(struct obj_svc *svc, const struct rpc_in *in, const struct obj_head *head)
 {
+	uint32_t opc = in->opc;
+
 	if (is_handed(opc) || opc == OPC_OBJ_DELEG || opc == OPC_OBJ_LOCK ||
 	    opc == OPC_OBJ_APPEND_LOCK || opc == OPC_OBJ_USE || opc == OPC_OBJ_RESERVE ||
 	    opc == OPC_OBJ_EXECUTED)
 		return SHARE_AWAITED;
+	if (obj_share(in)->caller != NULL && head->caller.urgency != CALLER_ORDINARY)
+		return head->caller.urgency == CALLER_PRESSING ? SHARE_PRESSING : SHARE_IMMEDIATE;
 	if (opc == OPC_TX_COMMIT && head->relies)
 		return SHARE_PRESSING;
 	return head->holder != 0 && svc->share.limits->version != 0 &&
@@ -153,11 +157,11 @@ admit(struct obj_svc *svc, struct rpc_in *in, const struct obj_head *head)
 		obj_share(in)->caller = head->caller.name;
 	}
 	obj_share(in)->who = who;
-	if (in->opc == OPC_OBJ_UPDATE || in->opc == OPC_OBJ_PUNCH || in->opc == OPC_TX_COMMIT)
-		obj_share(in)->key = share_key(cont->uuid, head->oid.hi, head->oid.lo);
+	obj_share(in)->changes =
+	    in->opc == OPC_OBJ_UPDATE || in->opc == OPC_OBJ_PUNCH || in->opc == OPC_TX_COMMIT;
 	obj_share(in)->modest = (head->note.flags & NOTE_OPENS) != 0; /* it may renew a lease */
 	return share_enter(&svc->share, obj_share(in), in, cont->pool->uuid, cont->uuid, who,
-			   urgency_of(svc, in->opc, head));
+			   urgency_of(svc, in, head));
 }
 
 static int co_fn
@@ -333,6 +337,15 @@ obj_read_now(struct obj_svc *svc, struct obj_head *head)
 	return head->epoch == OBJ_EPOCH_NOW ? obj_epoch_next(svc, &head->epoch) : 0;
 }
 
+int co_fn
+obj_wanted_check(struct obj_svc *svc, const struct rpc_in *in)
+{
+	if (in->priv == NULL || !obj_share(in)->changes || obj_share(in)->source == NULL ||
+	    share_change_is_wanted(&svc->share, obj_share(in), in))
+		return 0;
+	return rpc_ep_admit(in->ep, 1, 1);
+}
+
 /* A request that waited until its deadline would be executed for nobody, and its client would take
  * the silence for a failure. */
 int co_fn
@@ -340,14 +353,12 @@ obj_queue_wait(struct obj_svc *svc, const struct rpc_in *in, struct byte_sem *qu
 	       uint64_t *ret_taken)
 {
 	enum { WAIT_MS = RPC_DEADLINE_DEFAULT_MS / 4 };
-	bool waits = (bytes > queue->free || !fair_empty(&queue->waiters)) && in->priv != NULL &&
-		     obj_share(in)->source != NULL;
-	int rc = waits ? share_change_waits(&svc->share, obj_share(in)) : 0;
+	int rc =
+	    byte_sem_get_until(queue, bytes, xs_now_ns(svc->xs) + WAIT_MS * 1000000ull, ret_taken);
 
-	if (rc == 0)
-		rc = byte_sem_get_until(queue, bytes, xs_now_ns(svc->xs) + WAIT_MS * 1000000ull,
-					ret_taken);
-	if (rc == 0 && waits && share_change_is_overtaken(&svc->share, obj_share(in))) {
+	/* The requests of one job keep their order here. */
+	if (rc == 0 && in->priv != NULL && obj_share(in)->begin_ns < svc->share.jobs_until_ns &&
+	    obj_wanted_check(svc, in) != 0) {
 		byte_sem_put(queue, *ret_taken);
 		*ret_taken = 0;
 		rc = -DER_TIMEDOUT;

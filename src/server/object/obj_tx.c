@@ -408,7 +408,6 @@ change_admit(struct obj_svc *svc, const struct tx_list *l, struct rpc_in *in,
 
 	obj_changes_only(in, change_dkey(l, i));
 	rc = obj_delegs_admit(svc, in, cont, &l->m->head, oid, true);
-	share_change_note(&svc->share, share_key(cont->uuid, oid.hi, oid.lo));
 	if (rc == 0 && punch == NULL)
 		rc = obj_dir_layout_admit(svc, in, cont, &l->m->head, &l->changes[i].rw);
 	if (rc == 0 && punch != NULL &&

@@ -3,6 +3,7 @@
 
 #include <daos_errno.h>
 
+#include "net/rpc/rpc_alive.h"
 #include "proto/object/obj_proto.h"
 #include "server/share/buckets.h"
 #include "server/share/sources.h"
@@ -11,6 +12,7 @@ enum {
 	TURN_MAX_NR = 32,
 	ALONE_NR = 2,
 	SHARED_MS = 1000,
+	BRIEF_NS = 50000000, /* the network can delay a request as long */
 };
 
 /* --- turns of the event loop --- */
@@ -74,7 +76,7 @@ room_check(const struct share_target *t, const struct share_account *job, const 
 	uint32_t held_nr =
 	    MAX(job->held_nr, MAX(job->parent->held_nr / 2, job->parent->parent->held_nr / 4));
 
-	if (urgency == SHARE_PRESSING)
+	if (urgency >= SHARE_PRESSING)
 		held_nr /= 2;
 	return rpc_ep_admit(in->ep, held_nr, 2 * free_nr);
 }
@@ -109,7 +111,6 @@ share_target_init(struct share_target *t, struct xs *xs)
 	*t = (struct share_target){.xs = xs, .turn_end = {.fn = turn_ended, .arg = t}};
 	htable_init(&t->sources);
 	htable_init(&t->accounts);
-	htable_init(&t->objects);
 	list_init(&t->sources_by_age);
 	fair_init(&t->waiters);
 }
@@ -154,13 +155,24 @@ share_enter(struct share_target *t, struct share_request *req, const struct rpc_
 	}
 	if (rc != 0)
 		return rc;
-	if (req->key != 0)
-		share_change_note(t, req->key);
 	if (s->owner != t->last_owner)
 		owner_changed(t, s->owner);
 	if (req->begin_ns < t->jobs_until_ns)
 		turn_await(t, s->owner, req->bytes);
 	return 0;
+}
+
+/* Others may have overtaken it, among them the successor of a program that was killed. */
+bool co_fn
+share_change_is_wanted(const struct share_target *t, struct share_request *req,
+		       const struct rpc_in *in)
+{
+	if (xs_now_ns(t->xs) < MAX(req->begin_ns, req->alive_ns) + BRIEF_NS)
+		return !rpc_caller_has_left(in);
+	if (!rpc_caller_answers(in))
+		return false;
+	req->alive_ns = xs_now_ns(t->xs);
+	return true;
 }
 
 void
@@ -173,8 +185,6 @@ share_leave(struct share_target *t, const struct share_request *req)
 		bytes = 0;
 	if (req->charged != 0)
 		share_limits_settle(t->limits, req, s->who, bytes);
-	if (req->object != NULL)
-		share_change_end(t, req->object);
 	held_add(t, s, -1);
 	if (s->period != now_ns >> SOURCE_PERIOD_SHIFT)
 		source_renew(t, s, now_ns >> SOURCE_PERIOD_SHIFT);

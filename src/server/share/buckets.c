@@ -283,12 +283,14 @@ int co_fn
 share_limits_await(struct share_limits *l, struct share_request *req, uint64_t who,
 		   uint64_t deadline_ns, enum share_urgency urgency)
 {
-	bool pressing = urgency == SHARE_PRESSING;
+	bool pressing = urgency >= SHARE_PRESSING;
 	uint64_t left_ns = deadline_ns - MIN(deadline_ns, req->begin_ns);
 	uint64_t queue_ns = MIN(QUEUE_MS * NS_PER_MS, left_ns / 8);
 	uint64_t until_ns = req->begin_ns + (pressing ? PRESSING_MS * NS_PER_MS : 4 * queue_ns);
 
-	if (req->key != 0) {
+	if (urgency == SHARE_IMMEDIATE)
+		until_ns = 0;
+	if (req->changes) {
 		req->debt = mem_new(struct share_debt);
 		if (req->debt == NULL)
 			return -DER_NOMEM;
@@ -308,7 +310,7 @@ share_limits_await(struct share_limits *l, struct share_request *req, uint64_t w
 		req->ahead |= place.ahead << step;
 		if (req->debt != NULL)
 			req->debt->places[step] = place;
-		else if (!place_await(l, &place, until_ns))
+		else if (!place_await(l, &place, until_ns) && !pressing)
 			return -DER_OVERLOAD_RETRY;
 	}
 	return 0;

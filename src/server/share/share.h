@@ -18,15 +18,16 @@ enum {
 enum share_urgency {
 	SHARE_ORDINARY,
 	/* A mount has acknowledged these, and a recall may wait for them. */
-	SHARE_DELAYED,  /* a new limit lets it pass */
-	SHARE_PRESSING, /* likewise, and no limit delays it for long */
-	SHARE_AWAITED,  /* others wait for it: it begins at once, and is not counted */
+	SHARE_DELAYED,   /* a new limit lets it pass */
+	SHARE_PRESSING,  /* likewise, and no limit delays it for long */
+	SHARE_IMMEDIATE, /* likewise, and a limit only charges it */
+	SHARE_AWAITED,   /* others wait for it: it begins at once, and is not counted */
 };
 
 struct share_target {
 	struct xs *xs;
 	struct share_limits *limits; /* the engine sets it */
-	struct htable sources, accounts, objects;
+	struct htable sources, accounts;
 	struct list sources_by_age; /* by the period of their last request */
 	uint32_t held_nr;           /* ordinary requests under way */
 	uint64_t put_off_nr;
@@ -40,10 +41,10 @@ struct share_target {
 
 /* It starts as all zero. */
 struct share_request {
-	uint64_t bytes;     /* before share_enter(): at most so many of the program's will move */
-	const char *caller; /* likewise: obj_caller.name if `who` is that user, or NULL */
-	uint64_t who;       /* likewise */
-	uint64_t key; /* likewise: share_key() of the object that it changes; 0: it only reads */
+	uint64_t bytes;       /* before share_enter(): at most so many of the program's will move */
+	const char *caller;   /* likewise: obj_caller.name if `who` is that user, or NULL */
+	uint64_t who;         /* likewise */
+	bool changes;         /* likewise: it does not only read */
 	uint64_t moved_bytes; /* before share_leave(), like status */
 	int status;
 	uint8_t charged, ahead; /* a bit for each limit; for those at which it has overtaken */
@@ -51,8 +52,7 @@ struct share_request {
 	struct share_source *source; /* not NULL: share_leave() is due, whatever the result was */
 	uint64_t begin_ns;
 	struct share_debt *debt; /* not NULL: share_limits_repay() is due before the reply */
-	struct share_object *object;
-	uint64_t switch_nr;
+	uint64_t alive_ns;       /* when its client last answered a ping; 0: none was sent */
 };
 
 void share_target_init(struct share_target *t, struct xs *xs);
@@ -64,24 +64,8 @@ int co_fn share_enter(struct share_target *t, struct share_request *req, const s
 		      enum share_urgency urgency);
 void share_leave(struct share_target *t, const struct share_request *req);
 
-/* --- overtake.c --- */
-
-static inline uint64_t
-share_key(const uuid_t cont, uint64_t oid_hi, uint64_t oid_lo)
-{
-	uint64_t key;
-
-	memcpy(&key, cont, sizeof(key));
-	key = ((key ^ oid_hi) * 0x9e3779b97f4a7c15ull + oid_lo) * 0xbf58476d1ce4e5b9ull;
-	return (key ^ key >> 32) | 1ull << 63;
-}
-
-/* fair_self() is going to change the object. share_enter() says that of req->key. */
-void share_change_note(struct share_target *t, uint64_t key);
-/* Before a wait in a fair queue. -DER_NOMEM. */
-int share_change_waits(struct share_target *t, struct share_request *req);
-/* After it. True: the request must be put off. */
-bool share_change_is_overtaken(const struct share_target *t, const struct share_request *req);
-void share_change_end(struct share_target *t, struct share_object *o);
+/* After a wait, before a change gets its epoch. False: it must be put off (invariant 9). */
+bool co_fn share_change_is_wanted(const struct share_target *t, struct share_request *req,
+				  const struct rpc_in *in);
 
 #endif

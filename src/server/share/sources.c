@@ -126,7 +126,6 @@ share_target_fini(struct share_target *t)
 	sources_trim(t, UINT32_MAX);
 	htable_fini(&t->sources);
 	htable_fini(&t->accounts);
-	htable_fini(&t->objects);
 	if (t->begun_nr != 0)
 		xs_hook_del(t->xs, &t->turn_end);
 }

@@ -155,26 +155,6 @@ memory(void *arg)
 	return 0;
 }
 
-static int co_fn
-overtaking(void *arg)
-{
-	struct share_request req;
-
-	assert_int_equal(enter(&req, BUSY, 0), 0);
-	req.key = 7;
-	req.begin_ns -= 100000000;
-	assert_int_equal(share_change_waits(&target, &req), 0);
-	share_change_note(&target, req.key);
-	fair_work_for(fair_client(0, OTHER, 0));
-	share_change_note(&target, req.key + 1);
-	assert_false(share_change_is_overtaken(&target, &req));
-	share_change_note(&target, req.key);
-	assert_true(share_change_is_overtaken(&target, &req));
-	share_leave(&target, &req);
-	assert_int_equal(htable_nr(&target.objects), 0);
-	return 0;
-}
-
 static uint64_t clock_ns;
 
 /* Reading it takes time, so the loop's sleeps end. */
@@ -275,19 +255,12 @@ test_steps(void **state)
 	run(steps);
 }
 
-static void
-test_overtaking(void **state)
-{
-	run(overtaking);
-}
-
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(test_turns), cmocka_unit_test(test_overload),
-	    cmocka_unit_test(test_overtaking), cmocka_unit_test(test_steps),
-	    cmocka_unit_test(test_memory)};
+	    cmocka_unit_test(test_steps), cmocka_unit_test(test_memory)};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,53 @@
+/* See rpc_alive.h. */
+#include "net/rpc/rpc_alive.h"
+
+#include "net/rpc/rpc_internal.h"
+
+bool
+rpc_caller_has_left(const struct rpc_in *in)
+{
+	const struct rpc_in_state *is = (const struct rpc_in_state *)in;
+
+	return is->cancelled || is->cut_off;
+}
+
+/* The second begins with the first unanswered ping, so a silent caller is waited for once. */
+bool co_fn
+rpc_caller_answers(const struct rpc_in *in)
+{
+	struct rpc_peer *peer = in->peer;
+	struct wire_frame ping = {.type = WIRE_PING, .id = ++peer->ping_seq};
+
+	if (rpc_caller_has_left(in) || rpc_peer_queue(peer, &ping, NULL, 0) != 0)
+		return false;
+	while (peer->pong_seq < ping.id && !rpc_caller_has_left(in)) {
+		uint64_t now_ns = xs_now_ns(in->ep->xs);
+
+		if (peer->pong_due_ns == 0)
+			peer->pong_due_ns = now_ns + RPC_PING_EVERY_NS;
+		if (now_ns >= peer->pong_due_ns || now_ns >= in->deadline_ns)
+			return false;
+		(void)co_waitq_wait(&peer->ponged, peer->pong_due_ns);
+	}
+	return !rpc_caller_has_left(in);
+}
+
+void
+rpc_alive_pong(struct rpc_peer *peer, uint64_t seq)
+{
+	if (seq <= peer->pong_seq || seq > peer->ping_seq)
+		return;
+	peer->pong_seq = seq;
+	peer->pong_due_ns = 0;
+	co_waitq_wake_all(&peer->ponged);
+}
+
+void
+rpc_alive_cut_off(struct rpc_peer *peer)
+{
+	struct list *pos;
+
+	list_for_each (pos, &peer->ins)
+		list_entry(pos, struct rpc_in_state, link)->cut_off = true;
+	co_waitq_wake_all(&peer->ponged);
+}
