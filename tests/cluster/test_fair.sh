@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 full_tests greedy_job_is_slowed site_mount_charges_caller site_mount_charges_later_writes limit_holds_up_nobody_else \
-	killed_writer_stays_dead limit_refusals
+	killed_writer_stays_dead killed_flusher_loses_nothing common_file_holds_up_nobody limit_refusals
 
 odd_job=$'<b>"\e[2J\xff'
 
@@ -137,6 +137,50 @@ killed_writer_stays_dead() {
 	sleep 2 # whatever waited for the limit goes on
 	[ "$(head -c 4 "$work/killed/f")" = newo ]
 	unmount "$work/killed"
+}
+
+site_mount() { # site_mount NAME OPTION...: a new container, also mounted as NAME.other
+	need_users
+	daos container create --type=POSIX tank "$1"
+	mkdir "$work/$1"{,.other}
+	dfuse -m "$work/$1" --pool tank --cont "$1" --multi-user "${@:2}"
+	dfuse -m "$work/$1.other" --pool tank --cont "$1"
+	head -c 8M /dev/zero >"$work/$1.other/f"
+	chmod 777 "$work/$1"{,/f}
+}
+is_put_off() { top_has "any(.user == \"$1@\" and .limited and .put_off_per_second > 0)"; }
+
+killed_flusher_loses_nothing() {
+	site_mount flushed --hard
+	as_other_user /usr/bin/python3 - "$work/flushed/f" <<-'END' &
+		import mmap, os, signal, sys, time
+		m = mmap.mmap(os.open(sys.argv[1], os.O_RDWR), 0)
+		m[:] = b"x" * len(m)
+		os.mkdir(os.path.expanduser("~/dirty"))
+		time.sleep(3)
+		signal.alarm(2)
+		m.flush()
+	END
+	eventually test -e "$work/$user2/dirty"
+	dmg system set-limit --user "$user2" --bytes 50kB
+	sleep 9 # the mount looks for callers that have ended every second
+	dmg system del-limit --user "$user2"
+	not wait $!
+	eventually eval '[ "$(tr -dc x <"$work/flushed.other/f" | wc -c)" = $((8 << 20)) ]'
+	unmount "$work/flushed" && unmount "$work/flushed.other"
+}
+
+common_file_holds_up_nobody() { # at this rate, the file would take hours
+	site_mount common
+	run_as "$user3" ls "$work/common"
+	dmg system set-limit --user "$user3" --bytes 1kB
+	sleep 1
+	run_as "$user3" cmp -n 8M /dev/zero "$work/common/f" &
+	eventually is_put_off "$user3"
+	as_user timeout 60 cmp -n 8M /dev/zero "$work/common/f"
+	dmg system del-limit --user "$user3"
+	wait $!
+	unmount "$work/common" && unmount "$work/common.other"
 }
 
 refused() { # refused PATTERN ARGUMENT...

@@ -206,14 +206,15 @@ struct op {
 	struct ctx *ctx;
 	op_fn_t fn;
 	void *args;
-	uint64_t deadline_ns;            /* monotonic, 0 = none: where the user asked for one */
-	uint64_t epoch;                  /* reads are done at it; 0 = the latest */
-	uint64_t session;                /* of an outermost operation: dc_session_bind() */
-	const struct obj_caller *caller; /* the same: dc_caller_bind() */
-	struct dc_note *notes;           /* the same: dc_noted() */
-	struct dc_receipt *receipt;      /* the same: dc_receipt_bind() */
-	struct tx *tx;                   /* client/tx: what it is part of, or NULL; */
-	daos_handle_t tx_pin;            /* pinned by this handle until the end */
+	uint64_t deadline_ns;             /* monotonic, 0 = none: where the user asked for one */
+	uint64_t epoch;                   /* reads are done at it; 0 = the latest */
+	uint64_t session;                 /* of an outermost operation: dc_session_bind() */
+	const struct obj_caller *caller;  /* the same: dc_caller_bind() */
+	const struct dc_urgency *urgency; /* the same: dc_urgency_bind() */
+	struct dc_note *notes;            /* the same: dc_noted() */
+	struct dc_receipt *receipt;       /* the same: dc_receipt_bind() */
+	struct tx *tx;                    /* client/tx: what it is part of, or NULL; */
+	daos_handle_t tx_pin;             /* pinned by this handle until the end */
 	int rc;
 	bool ended;
 	bool left;              /* nobody waits for it: op_leave() */
@@ -228,6 +229,9 @@ struct op {
 	struct op *whole; /* op_in_parts(): the caller's operation that it is a part of, or NULL */
 	uint32_t part_nr; /* of this one, under way */
 };
+
+/* How often a call of this process has paused for a server or an agent that did not serve. */
+extern _Atomic uint32_t client_absence_nr;
 
 /* Enter a new operation, whose ctx is set, in the list of its context. */
 void op_prepare(struct op *op);

@@ -26,6 +26,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "client/core/client.h"
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
 #include "runtime/xs.h"
@@ -455,6 +456,8 @@ attempt_deadline(const struct ms_conn *conn, uint32_t opc, uint32_t round, uint6
 	return deadline_ns != 0 && deadline_ns < until ? deadline_ns : until;
 }
 
+_Atomic uint32_t client_absence_nr;
+
 /* Pause between rounds: half of it fixed, half of it chance, so that many clients spread. */
 static void co_fn
 ms_pause(uint32_t backoff_ms, uint64_t deadline_ns, struct ms_handle *handle)
@@ -466,6 +469,7 @@ ms_pause(uint32_t backoff_ms, uint64_t deadline_ns, struct ms_handle *handle)
 	ns = ns / 2 + env_rand_below(xs_env(xs), ns / 2 + 1);
 	if (deadline_ns != 0 && now + ns > deadline_ns)
 		ns = deadline_ns > now ? deadline_ns - now : 0;
+	client_absence_nr++;
 	co_waitq_wait(&handle->pause, now + ns);
 }
 

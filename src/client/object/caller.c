@@ -25,3 +25,19 @@ dc_caller_bind(const struct obj_caller *caller)
 	outermost->caller = caller;
 	return was;
 }
+
+const struct dc_urgency *
+dc_urgency_bind(const struct dc_urgency *urgency)
+{
+	struct op *outermost = co_local();
+	const struct dc_urgency *was = outermost->urgency;
+
+	outermost->urgency = urgency;
+	return was;
+}
+
+uint32_t
+dc_absence_nr(void)
+{
+	return client_absence_nr;
+}

@@ -14,6 +14,16 @@ void dc_caller_init(struct obj_caller *caller, const char *principal);
  * outlive the job. Returns the former one. */
 const struct obj_caller *dc_caller_bind(const struct obj_caller *caller);
 
+/* Any thread may change it while requests are being repeated. */
+struct dc_urgency {
+	_Atomic enum caller_urgency level;
+	_Atomic uint64_t until_ns; /* monotonic */
+};
+/* Like dc_caller_bind(), for the urgency of that caller's requests. */
+const struct dc_urgency *dc_urgency_bind(const struct dc_urgency *urgency);
+/* It grows while calls of this process wait for absent servers, and not while they are put off. */
+uint32_t dc_absence_nr(void);
+
 /* Whose requests the running job makes, or NULL. */
 static inline const struct obj_caller *
 dc_caller(void)

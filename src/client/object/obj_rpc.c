@@ -15,6 +15,7 @@
 
 #include "client/cont/cont_internal.h"
 #include "client/metrics/counts.h"
+#include "client/object/caller.h"
 #include "client/object/obj_internal.h"
 #include "client/object/obj_layout.h"
 #include "client/object/obj_moved.h"
@@ -143,8 +144,11 @@ head_fill(const struct attempt *at, struct obj_head *head)
 
 	memset(head, 0, sizeof(*head));
 	if (outermost != NULL && outermost->caller != NULL &&
-	    (cap_rights(at->cap.cap) & CAP_CALLERS) != 0)
+	    (cap_rights(at->cap.cap) & CAP_CALLERS) != 0) {
 		head->caller = *outermost->caller;
+		if (outermost->urgency != NULL && xs_now_ns(co_xs()) < outermost->urgency->until_ns)
+			head->caller.urgency = outermost->urgency->level;
+	}
 	memcpy(head->cap_id, at->cap.id, sizeof(head->cap_id));
 	if (at->send_cap) {
 		head->cap = at->cap.cap;
@@ -552,6 +556,8 @@ attempt_pause(struct attempt *at, int rc)
 	}
 	if (rc == -DER_OVERLOAD_RETRY)
 		max_ms = BACKOFF_OVERLOAD_MAX_MS;
+	else if (rc == -DER_UNREACH || now - at->since_ns > FAILOVER_MS * 1000000ull)
+		client_absence_nr++;
 	if (at->backoff_ms < max_ms)
 		at->backoff_ms *= 2;
 	else if (at->backoff_ms >= 2 * max_ms)

@@ -45,6 +45,7 @@ credential_await(struct op *op, uint64_t deadline_ns, Mgmt__Credential **ret_cre
 			return -DER_TIMEDOUT;
 		if (now_ns - begin_ns >= client_patience_ns(client))
 			return rc;
+		client_absence_nr++;
 		rc = op_sleep(op, AGENT_PAUSE_MS * 1000000ull);
 		if (rc != 0)
 			return rc;

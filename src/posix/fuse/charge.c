@@ -11,7 +11,8 @@
 #include "client/object/caller.h"
 #include "posix/fuse/dfuse.h"
 
-enum { CHAIN_NR = 256, RECORD_BYTES = 16384 };
+enum { CHAIN_NR = 256, RECORD_BYTES = 16384, PAGED_NR = 1021 };
+enum { VISIT_MS = 20000 }; /* a request that a limit delays is sent again within this time */
 
 struct user {
 	const struct user *next;
@@ -76,8 +77,47 @@ charge_to(uid_t uid)
 		(void)dc_caller_bind(&u->caller);
 }
 
+/* Who last loaded or stored pages of a file. A collision only changes who waits. */
+static struct paged {
+	_Atomic uint64_t id;
+	_Atomic uid_t uid;
+	struct dc_urgency urgency;
+} paged[PAGED_NR];
+
+void
+charge_visit(uid_t uid, uint64_t id)
+{
+	struct paged *p = &paged[id % PAGED_NR];
+
+	if (p->id != id || p->uid == uid)
+		return;
+	p->urgency.level = CALLER_PRESSING;
+	p->urgency.until_ns = dfuse_now_ns() + VISIT_MS * MS_NS;
+}
+
+void
+charge_pages_to(uid_t uid, uint64_t id)
+{
+	struct paged *p = &paged[id % PAGED_NR];
+
+	charge_to(uid);
+	charge_visit(uid, id);
+	p->id = id;
+	p->uid = uid;
+	(void)dc_urgency_bind(&p->urgency);
+}
+
+void
+charge_without_delay(void)
+{
+	static const struct dc_urgency always = {CALLER_IMMEDIATE, UINT64_MAX};
+
+	(void)dc_urgency_bind(&always);
+}
+
 struct charged {
 	const struct obj_caller *caller;
+	const struct dc_urgency *urgency;
 	void (*fn)(void *arg);
 	void *arg;
 };
@@ -89,6 +129,7 @@ charged_run(void *arg)
 
 	free(arg);
 	(void)dc_caller_bind(c.caller);
+	(void)dc_urgency_bind(c.urgency);
 	c.fn(c.arg);
 }
 
@@ -104,7 +145,8 @@ job_start_charged(void (*fn)(void *arg), void *arg)
 	c = malloc(sizeof(*c));
 	if (c == NULL)
 		return ENOMEM;
-	*c = (struct charged){caller, fn, arg};
+	*c = (struct charged){caller, dc_urgency_bind(NULL), fn, arg};
+	(void)dc_urgency_bind(c->urgency);
 	rc = job_start(charged_run, c);
 	if (rc != 0)
 		free(c);

@@ -2,6 +2,7 @@
 #ifndef POSIX_FUSE_CHARGE_H
 #define POSIX_FUSE_CHARGE_H
 
+#include <stdint.h>
 #include <sys/types.h>
 
 /* Asynchronous requests at a time. Further ones wait in the kernel in order of arrival, so there a
@@ -10,6 +11,12 @@ enum { SITE_BACKGROUND_NR = 4096 };
 
 /* This job works for that user. */
 void charge_to(uid_t uid);
+/* The same while the kernel keeps pages of the file locked. A limit delays the job only briefly if
+ * another user has visited the file, or does so later. */
+void charge_pages_to(uid_t uid, uint64_t id);
+void charge_visit(uid_t uid, uint64_t id);
+/* The kernel holds a lock of the whole mount for this job, so a limit must not delay it. */
+void charge_without_delay(void);
 /* job_start() for work on behalf of the same user. */
 int job_start_charged(void (*fn)(void *arg), void *arg);
 

@@ -335,9 +335,35 @@ notify_name(struct node *n)
 	notify(n->vol->d, &drop->notice);
 }
 
+static _Atomic uint32_t moved_nr; /* former names that are yet to be dropped */
+
+static void
+moved_send(struct dfuse *d, struct notice *notice)
+{
+	drop_send(d, notice);
+	moved_nr--;
+}
+
+static void
+nothing_send(struct dfuse *d, struct notice *notice)
+{
+}
+
+static void
+moved_await(struct dfuse *d)
+{
+	struct notice *last = moved_nr > 0 ? calloc(1, sizeof(*last)) : NULL;
+
+	if (last != NULL) {
+		last->send = nothing_send;
+		notify_until(d, last, dfuse_now_ns() + LOCKED_WAIT_MS * MS_NS);
+	}
+}
+
 /*
  * The kernel has one name for a directory. It cannot move that during a rename, and gives ESTALE.
- * The rename may hold the lock of the former parent; the name then goes before its second attempt.
+ * The rename may hold the lock of the former parent. Its second attempt looks up the parents
+ * again without that lock, and waits here until the name has gone.
  */
 void
 notify_moved(struct node *n, const struct node *dir)
@@ -347,11 +373,12 @@ notify_moved(struct node *n, const struct node *dir)
 	struct drop *drop = NULL;
 	daos_obj_id_t parent = {0};
 
+	moved_await(d);
 	dfuse_lock(d);
 	if (n->vol == dir->vol && n->dir_name != NULL &&
 	    !same_oid(n->dir_name->parent, dir->obj->oid) &&
 	    (drop = malloc(sizeof(*drop))) != NULL) {
-		*drop = (struct drop){.notice.send = drop_send};
+		*drop = (struct drop){.notice.send = moved_send};
 		parent = n->dir_name->parent;
 		snprintf(drop->name, sizeof(drop->name), "%s", n->dir_name->text);
 	}
@@ -360,6 +387,7 @@ notify_moved(struct node *n, const struct node *dir)
 	named = former != NULL ? node_by_name(former, drop->name) : NULL;
 	if (named != NULL && named == n) {
 		drop->id = node_id(former);
+		moved_nr++;
 		notify_until(d, &drop->notice, dfuse_now_ns() + LOCKED_WAIT_MS * MS_NS);
 	} else {
 		free(drop);

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "posix/fuse/charge.h"
 #include "posix/fuse/atime.h"
 #include "posix/fuse/kept.h"
 #include "posix/fuse/pages/pages.h"
@@ -100,6 +101,8 @@ lookup_in(fuse_req_t req, struct node *dir, const char *name)
 	if (rc == 0) {
 		if (S_ISDIR(n->mode))
 			notify_moved(n, dir);
+		else if (vol->d->conf.multi_user)
+			charge_visit(fuse_req_ctx(req)->uid, node_id(n));
 		node_count(n);
 		size_fall_await(n);
 		reply_entry(req, dir, name, n, obj);
@@ -538,6 +541,8 @@ op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t newpar
 	int moved, back;
 
 	request_insist(); /* who gives up does not learn which name it has */
+	if (from != to)
+		charge_without_delay();
 	if (keeps)
 		keep_move_begin(from, name, to, newname);
 	if (keeps && flags == RENAME_EXCHANGE)

@@ -18,6 +18,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+#include "client/object/caller.h"
 #include "posix/fuse/charge.h"
 #include "posix/fuse/kept.h"
 #include "posix/fuse/snapshots/snapshots.h"
@@ -53,6 +54,7 @@ struct job {
 	struct fuse_in_header *in;
 	struct request_buffer *buffer; /* that in points into; NULL: the job has a copy */
 	uint64_t unique, began_ns;
+	uint32_t absence_nr;      /* dc_absence_nr() at the last look */
 	bool optional;            /* it may end when its caller has left */
 	bool interruptible;       /* request_interruptible() */
 	_Atomic bool interrupted; /* its caller has had a signal */
@@ -426,6 +428,8 @@ request_run(struct job *job)
 
 	if (d->conf.multi_user)
 		charge_to(job->in->uid);
+	if (d->conf.multi_user && (job->in->opcode == FUSE_OPEN || job->in->opcode == FUSE_GETATTR))
+		charge_visit(job->in->uid, job->in->nodeid);
 	if (refusal != 0)
 		reply_raw(job->in, refusal == REPEAT_DONE ? 0 : job->given_up ? EINTR : refusal);
 	else
@@ -498,10 +502,18 @@ job_start_lasting(void (*fn)(void *arg), void *arg)
 }
 
 static bool
+is_writeback(const struct fuse_in_header *in)
+{
+	return in->opcode == FUSE_WRITE &&
+	       (((const struct fuse_write_in *)(in + 1))->write_flags & FUSE_WRITE_CACHE) != 0;
+}
+
+/* A writeback can name the thread that has flushed, but the kernel never sends its pages again. */
+static bool
 has_caller(const struct fuse_in_header *in)
 {
 	return in->nodeid != 0 && in->opcode != FUSE_FORGET && in->opcode != FUSE_RELEASE &&
-	       in->opcode != FUSE_RELEASEDIR;
+	       in->opcode != FUSE_RELEASEDIR && !is_writeback(in);
 }
 
 /* Read-ahead outlives its thread, and keeps pages locked. */
@@ -517,17 +529,20 @@ is_abandoned(const struct job *job)
 	return caller_has_left(tid, job->interrupted, job->began_ns);
 }
 
-/* On a hard mount, a request that must be finished may take for ever. It goes on without its
- * program. Returns whether that still waits. */
+/* On a hard mount, a request that must be finished may take for ever. While servers are
+ * absent, it goes on without its program. Returns whether that still waits. */
 static bool
 insisting_watch(struct job *job, uint64_t now_ns)
 {
 	struct dfuse *d = job->worker->d;
+	uint32_t absence_nr = job->absence_nr;
 
+	job->absence_nr = dc_absence_nr();
 	if (!d->conf.hard || job->in == NULL || !has_caller(job->in) || job->answered ||
 	    job->left_behind || job->in->opcode == FUSE_IOCTL || is_by_handle(job->in))
 		return false;
-	if (now_ns - job->began_ns < WATCH_MS * MS_NS || !is_abandoned(job))
+	if (now_ns - job->began_ns < WATCH_MS * MS_NS || job->absence_nr == absence_nr ||
+	    !is_abandoned(job))
 		return true;
 	request_pin(d, job->in, true);
 	job->left_behind = true;
@@ -613,6 +628,7 @@ request_start(struct worker *w, struct fuse_in_header *in, struct request_buffer
 				    .buffer = large ? buffer : NULL,
 				    .unique = in->unique,
 				    .began_ns = dfuse_now_ns(),
+				    .absence_nr = dc_absence_nr(),
 				    .saved = journal_begin(in),
 				    .optional = has_caller(in)};
 		if (is_awaited(in->opcode))
@@ -624,8 +640,7 @@ request_start(struct worker *w, struct fuse_in_header *in, struct request_buffer
 		reply_raw(in, ENOMEM);
 		return;
 	}
-	job->arriving = in->opcode == FUSE_WRITE &&
-			(((struct fuse_write_in *)(in + 1))->write_flags & FUSE_WRITE_CACHE) != 0;
+	job->arriving = is_writeback(in);
 	w->d->server->arriving_nr += job->arriving;
 	w->spare_nr -= large;
 	if (!w->watching)

@@ -387,7 +387,8 @@ rd_caller(struct codec_rd *rd, struct obj_caller *caller)
 {
 	caller->user = codec_rd_u32(rd);
 	codec_rd_bytes(rd, caller->name, CALLER_NAME_LEN);
-	if (caller->user == 0)
+	caller->urgency = codec_rd_u8(rd);
+	if (caller->user == 0 || caller->urgency > CALLER_IMMEDIATE)
 		codec_rd_fail(rd);
 }
 
@@ -460,6 +461,7 @@ wr_head(struct codec_wr *w, const struct obj_head *h)
 	if (h->caller.user != 0) {
 		codec_wr_u32(w, h->caller.user);
 		codec_wr_bytes(w, h->caller.name, CALLER_NAME_LEN);
+		codec_wr_u8(w, h->caller.urgency);
 	}
 }
 
