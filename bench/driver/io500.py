@@ -5,7 +5,7 @@ import math
 import os
 import statistics
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from typing import Any
 
@@ -249,7 +249,7 @@ class Io500:
             yield from ((w, phase, verb) for w in self.workloads for phase, verb in w.verbs.items() if (verb in WRITES) == writing)
 
     def count_trips(self, way: str, site: DelayedSite, run: Run) -> None:
-        goals = BUFFERED_TRIP_GOALS if run.buffered else TRIP_GOALS if self.setting is GUIDE and way != "mount" else {}
+        goals: Mapping[str, float] = BUFFERED_TRIP_GOALS if run.buffered else TRIP_GOALS if self.setting is GUIDE and way != "mount" else {}
         for workload, phase, _ in self.phases(site):
             name = f"{workload.name} {phase}"
             trips = site.round_trips(lambda directory, nr: run.prepare(workload, phase, directory, nr)[1],

@@ -61,7 +61,7 @@ container_quota() {
 	rmdir "$work/a/dir"
 	rm "$work"/a/a[0-9]* "$work"/b/b[0-9]*
 	eventually write "$work/b/again" 4
-	files_are limited 2
+	eventually files_are limited 2 # each mount frees its removed files in batches
 
 	daos container set-prop tank limited quota:1MiB 2>&1 | grep 'WARNING: .* already has'
 	over_quota write "$work/a/more" 1

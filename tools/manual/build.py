@@ -79,7 +79,7 @@ def man_pages() -> Contents:
     pages = [path for path in sorted(ROOT.glob("docs/man/*.[1-8]")) if not path.read_text().startswith(".so ")]
     for path in pages:
         html = subprocess.check_output(["mandoc", "-T", "html", "-O", "fragment", path], text=True)
-        write(f"man/{path.name}.md", f"# {path.stem}\n\n" + re.sub(r"<(/?)h([12])", lambda m: f"<{m[1]}h{int(m[2]) + 1}", html))
+        write(f"man/{path.name}.md", f"# {path.stem}\n\n" + re.sub(r"<(/?)h([12])", lambda m: f"<{m[1]!s}h{int(m[2]) + 1}", html))
     return [{path.stem: f"man/{path.name}.md"} for path in pages]
 
 

@@ -19,6 +19,7 @@ struct user {
 	uid_t uid;
 	_Atomic bool named;
 	struct obj_caller caller;
+	struct dc_urgency renaming;
 };
 
 /* They only grow, so readers need no lock. Two threads may add the same user. */
@@ -52,6 +53,7 @@ user_add(const struct user *_Atomic *chain, uid_t uid)
 	if (u == NULL)
 		return;
 	u->uid = uid;
+	u->renaming.level = CALLER_IMMEDIATE;
 	if (pthread_create(&thread, NULL, user_name, u) != 0) {
 		free(u);
 		return;
@@ -108,11 +110,16 @@ charge_pages_to(uid_t uid, uint64_t id)
 }
 
 void
-charge_without_delay(void)
+charge_name_call(bool moves)
 {
-	static const struct dc_urgency always = {CALLER_IMMEDIATE, UINT64_MAX};
+	const struct obj_caller *caller = dc_caller();
+	struct user *u = caller != NULL ? container_of(caller, struct user, caller) : NULL;
 
-	(void)dc_urgency_bind(&always);
+	if (u == NULL)
+		return;
+	if (moves)
+		u->renaming.until_ns = dfuse_now_ns() + VISIT_MS * MS_NS;
+	(void)dc_urgency_bind(&u->renaming);
 }
 
 struct charged {

@@ -2,6 +2,7 @@
 #ifndef POSIX_FUSE_CHARGE_H
 #define POSIX_FUSE_CHARGE_H
 
+#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 
@@ -15,8 +16,9 @@ void charge_to(uid_t uid);
  * another user has visited the file, or does so later. */
 void charge_pages_to(uid_t uid, uint64_t id);
 void charge_visit(uid_t uid, uint64_t id);
-/* The kernel holds a lock of the whole mount for this job, so a limit must not delay it. */
-void charge_without_delay(void);
+/* The kernel holds a lock of the whole mount during a rename between directories, and during its
+ * lookups. So a limit delays neither while the user makes such renames. moves: this job is one. */
+void charge_name_call(bool moves);
 /* job_start() for work on behalf of the same user. */
 int job_start_charged(void (*fn)(void *arg), void *arg);
 

@@ -794,6 +794,24 @@ names_drop(struct handle *h)
 	return true;
 }
 
+/* The kernel names an owner by an address, so a new one can inherit the lock of one that ends. */
+static bool
+may_have_inherited(const struct handle *h)
+{
+	struct dfuse *d = h->node->vol->d;
+	const struct list *pos;
+	bool found = false;
+
+	dfuse_lock(d);
+	list_for_each (pos, &d->handles) {
+		const struct handle *other = list_entry(pos, struct handle, link);
+
+		found |= other->node == h->node && other->closing;
+	}
+	dfuse_unlock(d);
+	return found;
+}
+
 /* The holder of a lock sees what the last one wrote, and what became of the name. */
 static void
 reply_taken(fuse_req_t req, struct handle *h)
@@ -805,6 +823,8 @@ reply_taken(fuse_req_t req, struct handle *h)
 	struct stat st;
 
 	request_insist();
+	if (n->vol->d->late_change_nr > 0 && may_have_inherited(h))
+		late_changes_await(h);
 	h->in_read = false;
 	good = dfs_ostat(n->vol->dfs, h->obj, &st) == 0;
 	/* Without an answer the pages go, and whoever needs them gets the error. */

@@ -542,7 +542,7 @@ op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t newpar
 
 	request_insist(); /* who gives up does not learn which name it has */
 	if (from != to)
-		charge_without_delay();
+		charge_name_call(true);
 	if (keeps)
 		keep_move_begin(from, name, to, newname);
 	if (keeps && flags == RENAME_EXCHANGE)

@@ -420,6 +420,16 @@ request_admit(struct dfuse *d, struct job *job)
 }
 
 static void
+request_charge(const struct fuse_in_header *in)
+{
+	charge_to(in->uid);
+	if (in->opcode == FUSE_OPEN || in->opcode == FUSE_GETATTR)
+		charge_visit(in->uid, in->nodeid);
+	if (in->opcode == FUSE_LOOKUP || in->opcode == FUSE_GETATTR)
+		charge_name_call(false);
+}
+
+static void
 request_run(struct job *job)
 {
 	struct dfuse *d = job->worker->d;
@@ -427,9 +437,7 @@ request_run(struct job *job)
 	int refusal = request_admit(d, job);
 
 	if (d->conf.multi_user)
-		charge_to(job->in->uid);
-	if (d->conf.multi_user && (job->in->opcode == FUSE_OPEN || job->in->opcode == FUSE_GETATTR))
-		charge_visit(job->in->uid, job->in->nodeid);
+		request_charge(job->in);
 	if (refusal != 0)
 		reply_raw(job->in, refusal == REPEAT_DONE ? 0 : job->given_up ? EINTR : refusal);
 	else
