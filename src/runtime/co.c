@@ -146,7 +146,7 @@ co_drop_unstarted(struct xs *xs)
 	co_trim(xs, 0, UINT32_MAX);
 }
 
-static struct co *
+static inline struct co *
 co_get(struct xs *xs)
 {
 	struct co *co;

@@ -11,24 +11,23 @@ rpc_caller_has_left(const struct rpc_in *in)
 	return is->cancelled || is->cut_off;
 }
 
-/* The second begins with the first unanswered ping, so a silent caller is waited for once. */
+/* The time begins with the first unanswered ping, so a silent caller is waited for once. */
 bool co_fn
-rpc_caller_answers(const struct rpc_in *in)
+rpc_caller_probe(const struct rpc_in *in)
 {
 	struct rpc_peer *peer = in->peer;
 	struct wire_frame ping = {.type = WIRE_PING, .id = ++peer->ping_seq};
+	uint64_t until_ns;
 
-	if (rpc_caller_has_left(in) || rpc_peer_queue(peer, &ping, NULL, 0) != 0)
+	if (rpc_caller_has_left(in))
 		return false;
-	while (peer->pong_seq < ping.id && !rpc_caller_has_left(in)) {
-		uint64_t now_ns = xs_now_ns(in->ep->xs);
-
-		if (peer->pong_due_ns == 0)
-			peer->pong_due_ns = now_ns + RPC_PING_EVERY_NS;
-		if (now_ns >= peer->pong_due_ns || now_ns >= in->deadline_ns)
-			return false;
-		(void)co_waitq_wait(&peer->ponged, peer->pong_due_ns);
-	}
+	(void)rpc_peer_queue(peer, &ping, NULL, 0);
+	if (peer->pong_due_ns == 0)
+		peer->pong_due_ns = xs_now_ns(in->ep->xs) + RPC_PING_FIRST_NS;
+	until_ns = peer->pong_due_ns;
+	while (peer->pong_seq < ping.id && !rpc_caller_has_left(in) &&
+	       xs_now_ns(in->ep->xs) < until_ns)
+		(void)co_waitq_wait(&peer->ponged, until_ns);
 	return !rpc_caller_has_left(in);
 }
 

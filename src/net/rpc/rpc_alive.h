@@ -6,7 +6,8 @@
 
 /* The caller has cancelled the request, or a connection to it has broken since the request came. */
 bool rpc_caller_has_left(const struct rpc_in *in);
-/* Pings the caller. False: it has left, or has been silent for a second. */
-bool co_fn rpc_caller_answers(const struct rpc_in *in);
+/* Pings the caller, which makes a broken connection show. False: it has left. Silence proves
+ * nothing, because a client answers only while it waits or polls. */
+bool co_fn rpc_caller_probe(const struct rpc_in *in);
 
 #endif

@@ -239,7 +239,6 @@ ep_ready(void *arg)
 static void
 ep_lost(void *arg, void *peer_arg)
 {
-	rpc_alive_cut_off(peer_arg);
 	rpc_peer_suspect(peer_arg);
 }
 

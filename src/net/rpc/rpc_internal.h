@@ -177,7 +177,7 @@ struct rpc_peer {
 	uint64_t ping_silent_ns; /* first ping since it was last heard, 0 = none */
 	uint64_t given_up_ns;    /* first time for its silence since it was last heard, 0 = none */
 	uint64_t ping_seq, pong_seq;
-	uint64_t pong_due_ns; /* see rpc_caller_answers(); 0: nothing is due */
+	uint64_t pong_due_ns; /* see rpc_caller_probe(); 0: nothing is due */
 	struct co_waitq ponged;
 	bool ping_now;     /* something looks wrong: do not wait for the usual time */
 	uint64_t probe_ns; /* next probe, 0 = not in a quiet period */

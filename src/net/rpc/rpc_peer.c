@@ -297,6 +297,7 @@ rpc_peer_suspect(struct rpc_peer *peer)
 {
 	struct rpc_ep *ep = peer->ep;
 
+	rpc_alive_cut_off(peer);
 	if (list_empty(&peer->calls) && list_empty(&peer->txq))
 		return;
 	peer->ping_now = true;
@@ -593,6 +594,7 @@ peer_fail_with(struct rpc_peer *peer, int rc)
 
 	ep->stats.unreach_nr++;
 	peer->doubt = true;
+	rpc_alive_cut_off(peer);
 	while ((tx = list_first(&peer->txq, struct fab_tx, link)) != NULL) {
 		list_del(&tx->link);
 		fab_tx_free(ep->fab, tx);

@@ -92,7 +92,7 @@ rpc_ep_admit(const struct rpc_ep *ep, uint32_t nr, uint32_t max)
 
 /* --- replying --------------------------------------------------------------------------------- */
 
-static void
+static inline void
 reply_send(struct rpc_peer *peer, const struct wire_frame *frame, const struct iovec *body,
 	   uint32_t body_nr)
 {
@@ -129,7 +129,7 @@ rpc_reply_set(struct rpc_in *in, uint32_t map_ver, uint64_t hlc)
 	is->reply_hlc = hlc;
 }
 
-static void
+static inline void
 reply_within(struct rpc_in *in, int status, const struct iovec *body, uint32_t body_nr,
 	     uint32_t max)
 {
@@ -197,7 +197,7 @@ in_get(struct rpc_ep *ep)
 	return is;
 }
 
-static void
+static inline void
 in_put(struct rpc_ep *ep, struct rpc_in_state *is)
 {
 	rpc_body_drop(ep, &is->rx, &is->heap);

@@ -380,7 +380,7 @@ static void
 handle_if_wanted(struct rpc_in *in, void *arg)
 {
 	co_sleep_ns(2000000000);
-	if (rpc_caller_answers(in))
+	if (rpc_caller_probe(in))
 		wanted_nr++;
 	else
 		unwanted_nr++;

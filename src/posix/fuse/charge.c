@@ -19,7 +19,7 @@ struct user {
 	uid_t uid;
 	_Atomic bool named;
 	struct obj_caller caller;
-	struct dc_urgency renaming;
+	_Atomic uint64_t moving_ns; /* until then the user counts as renaming between directories */
 };
 
 /* They only grow, so readers need no lock. Two threads may add the same user. */
@@ -53,7 +53,6 @@ user_add(const struct user *_Atomic *chain, uid_t uid)
 	if (u == NULL)
 		return;
 	u->uid = uid;
-	u->renaming.level = CALLER_IMMEDIATE;
 	if (pthread_create(&thread, NULL, user_name, u) != 0) {
 		free(u);
 		return;
@@ -83,27 +82,29 @@ charge_to(uid_t uid)
 static struct paged {
 	_Atomic uint64_t id;
 	_Atomic uid_t uid;
+	_Atomic bool stores; /* even stat() waits for that */
 	struct dc_urgency urgency;
 } paged[PAGED_NR];
 
 void
-charge_visit(uid_t uid, uint64_t id)
+charge_visit(uid_t uid, uint64_t id, bool opens)
 {
 	struct paged *p = &paged[id % PAGED_NR];
 
-	if (p->id != id || p->uid == uid)
+	if (p->id != id || p->uid == uid || !(opens || p->stores))
 		return;
 	p->urgency.level = CALLER_PRESSING;
 	p->urgency.until_ns = dfuse_now_ns() + VISIT_MS * MS_NS;
 }
 
 void
-charge_pages_to(uid_t uid, uint64_t id)
+charge_pages_to(uid_t uid, uint64_t id, bool stores)
 {
 	struct paged *p = &paged[id % PAGED_NR];
 
 	charge_to(uid);
-	charge_visit(uid, id);
+	charge_visit(uid, id, true);
+	p->stores = stores;
 	p->id = id;
 	p->uid = uid;
 	(void)dc_urgency_bind(&p->urgency);
@@ -112,14 +113,19 @@ charge_pages_to(uid_t uid, uint64_t id)
 void
 charge_name_call(bool moves)
 {
+	static const struct user *_Atomic last_mover;
+	static struct dc_urgency contested = {.level = CALLER_IMMEDIATE};
 	const struct obj_caller *caller = dc_caller();
 	struct user *u = caller != NULL ? container_of(caller, struct user, caller) : NULL;
+	uint64_t now_ns = dfuse_now_ns(), until_ns = now_ns + VISIT_MS * MS_NS;
+	const struct user *last = moves ? atomic_exchange(&last_mover, u) : NULL;
 
-	if (u == NULL)
-		return;
-	if (moves)
-		u->renaming.until_ns = dfuse_now_ns() + VISIT_MS * MS_NS;
-	(void)dc_urgency_bind(&u->renaming);
+	if (last != NULL && last != u && now_ns < last->moving_ns)
+		contested.until_ns = until_ns;
+	if (u != NULL && moves)
+		u->moving_ns = until_ns;
+	if (u != NULL && now_ns < u->moving_ns)
+		(void)dc_urgency_bind(&contested);
 }
 
 struct charged {

@@ -420,7 +420,7 @@ op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file
 	if (loads && h->direct)
 		n->vol->d->mapping_ns = dfuse_now_ns();
 	if (loads && n->vol->d->conf.multi_user)
-		charge_pages_to(fuse_req_ctx(req)->uid, ino);
+		charge_pages_to(fuse_req_ctx(req)->uid, ino, false);
 	bypass_page_io(n, loads);
 	while (!read_answer(req, h, size, off, loads))
 		;
@@ -530,7 +530,7 @@ op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t of
 	off_t at = off;
 
 	if (fi->writepage && n->vol->d->conf.multi_user)
-		charge_pages_to(h->uid != (uid_t)-1 ? h->uid : n->told_uid, ino);
+		charge_pages_to(h->uid != (uid_t)-1 ? h->uid : n->told_uid, ino, true);
 	/* As for reads. O_DIRECT also bypasses the cache. */
 	if ((in->write_flags & FUSE_WRITE_LOCKOWNER) != 0)
 		turn.kind = TURN_DIRECT;

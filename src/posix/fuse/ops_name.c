@@ -102,7 +102,7 @@ lookup_in(fuse_req_t req, struct node *dir, const char *name)
 		if (S_ISDIR(n->mode))
 			notify_moved(n, dir);
 		else if (vol->d->conf.multi_user)
-			charge_visit(fuse_req_ctx(req)->uid, node_id(n));
+			charge_visit(fuse_req_ctx(req)->uid, node_id(n), false);
 		node_count(n);
 		size_fall_await(n);
 		reply_entry(req, dir, name, n, obj);

@@ -424,7 +424,7 @@ request_charge(const struct fuse_in_header *in)
 {
 	charge_to(in->uid);
 	if (in->opcode == FUSE_OPEN || in->opcode == FUSE_GETATTR)
-		charge_visit(in->uid, in->nodeid);
+		charge_visit(in->uid, in->nodeid, in->opcode == FUSE_OPEN);
 	if (in->opcode == FUSE_LOOKUP || in->opcode == FUSE_GETATTR)
 		charge_name_call(false);
 }

@@ -122,7 +122,7 @@ scratch_alloc(struct obj_scratch *s, size_t nr, size_t size)
 
 /* An array of nr elements, each of which takes at least one more byte of the message. NULL with the
  * error set. */
-static void *
+static inline void *
 rd_array(struct codec_rd *rd, struct obj_scratch *s, uint64_t nr, size_t size)
 {
 	void *p;
@@ -228,7 +228,7 @@ rd_recx(struct codec_rd *rd, daos_recx_t *ret_rx)
 		codec_rd_fail(rd);
 }
 
-static daos_recx_t *
+static inline daos_recx_t *
 rd_recxs(struct codec_rd *rd, struct obj_scratch *s, uint64_t nr)
 {
 	daos_recx_t *rxs = rd_array(rd, s, nr, sizeof(*rxs));
@@ -238,7 +238,7 @@ rd_recxs(struct codec_rd *rd, struct obj_scratch *s, uint64_t nr)
 	return rxs;
 }
 
-static uint64_t *
+static inline uint64_t *
 rd_vars(struct codec_rd *rd, struct obj_scratch *s, uint64_t nr)
 {
 	uint64_t *v = rd_array(rd, s, nr, sizeof(*v));

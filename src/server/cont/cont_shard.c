@@ -291,7 +291,7 @@ cont_vos(struct cont_shard *cont, bool create, struct vos_cont **ret_vos)
 
 /* --- capabilities --- */
 
-static struct cap_ent *
+static inline struct cap_ent *
 cap_find(struct cont_tab *tab, const uint8_t id[16])
 {
 	struct hnode *n;

@@ -35,7 +35,7 @@
 #include "server/rebuild/move.h"
 
 /* Take note of a stamp. If it is far ahead, the engine finds out whether its own time is behind. */
-static int co_fn
+static inline int co_fn
 stamp_recv(struct obj_svc *svc, uint64_t now_ns, uint64_t stamp)
 {
 	int rc = hlc_recv(&svc->hlc, now_ns, stamp);

@@ -72,11 +72,59 @@ test_bound_and_order(void **state)
 	xs_destroy(xs);
 }
 
+static struct co_future continued;
+
+static int
+hold_until_continued(void *arg)
+{
+	uint64_t taken = byte_sem_get(&sem, 50);
+
+	co_future_wait(&continued, 0);
+	byte_sem_put(&sem, taken);
+	return 0;
+}
+
+static int
+run_beside_stopped(void *users)
+{
+	struct co_group stopped;
+
+	co_group_init(&stopped);
+	co_future_init(&continued);
+	for (uint32_t job = 0; job < 100; job++) {
+		fair_work_for(fair_client(0, 1, job));
+		assert_int_equal(co_group_spawn(&stopped, hold_until_continued, NULL), 0);
+	}
+	fair_work_for(fair_client(0, 2, 0));
+	assert_int_equal(run(users), 0);
+	assert_int_equal(sem.free + sem.reserve, 0);
+	co_future_complete(&continued, 0);
+	return co_group_join(&stopped);
+}
+
+static void
+test_stopped_user(void **state)
+{
+	struct user users[100];
+	struct env env;
+	struct xs *xs;
+
+	env_init_real(&env);
+	assert_int_equal(xs_create(&(struct xs_conf){.name = "t", .cpu = -1, .env = &env}, &xs), 0);
+	byte_sem_init(&sem, 1000);
+	for (uint32_t i = 0; i < 100; i++)
+		users[i] = (struct user){.bytes = 10 + i * 7 % 400};
+	assert_int_equal(xs_call(xs, run_beside_stopped, users), 0);
+	assert_int_equal(sem.free + sem.reserve + sem.guaranteed, 1750);
+	xs_destroy(xs);
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(test_bound_and_order),
+	    cmocka_unit_test(test_stopped_user),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

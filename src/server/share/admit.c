@@ -169,7 +169,7 @@ share_change_is_wanted(const struct share_target *t, struct share_request *req,
 {
 	if (xs_now_ns(t->xs) < MAX(req->begin_ns, req->alive_ns) + BRIEF_NS)
 		return !rpc_caller_has_left(in);
-	if (!rpc_caller_answers(in))
+	if (!rpc_caller_probe(in))
 		return false;
 	req->alive_ns = xs_now_ns(t->xs);
 	return true;

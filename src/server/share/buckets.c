@@ -297,13 +297,19 @@ share_limits_await(struct share_limits *l, struct share_request *req, uint64_t w
 		req->debt->until_ns = until_ns;
 	}
 	/* At random, or those who were just served would always get the free places. */
-	queue_ns += env_rand_below(xs_env(co_xs()), queue_ns + 1);
+	if (!pressing)
+		queue_ns += env_rand_below(xs_env(co_xs()), queue_ns + 1);
+	else /* its debt must not shut ordinary requests out */
+		queue_ns /= 2;
 	for (uint32_t step = 0; step < 2; step++) {
 		struct place place = {.who = subject_of(who, step)};
 
-		if (!place_take(l, &place, req, urgency != SHARE_ORDINARY,
-				pressing ? UINT64_MAX : queue_ns))
-			return -DER_OVERLOAD_RETRY;
+		if (!place_take(l, &place, req, urgency != SHARE_ORDINARY, queue_ns)) {
+			if (!pressing)
+				return -DER_OVERLOAD_RETRY;
+			if (!req->changes && xs_now_ns(co_xs()) < until_ns)
+				co_sleep_ns(until_ns - xs_now_ns(co_xs()));
+		}
 		if (place.version == 0)
 			continue;
 		req->charged |= 1u << step;
