@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/cluster.sh"
 
 default_tests rolling_restart
-full_tests restart_meets_trouble restart_is_careful upgrade_while_running upgrade_from_5e59c7e2
+full_tests restart_meets_trouble restart_is_careful upgrade_while_running upgrade_from_5e59c7e2 upgrade_from_4_0_0
 
 last_release=750b0af9
 
@@ -140,7 +140,7 @@ upgrade_while_running() {
 	fails_with "rank 4 ($last_release)" dmg pool upgrade tank
 	fails_with "dmg pool upgrade tank" dmg pool resize tank --size=2GiB
 	replace_server s5 "$prefix"
-	says "1->3" dmg pool list
+	says "1->4" dmg pool list
 	has_finding pool_not_upgraded
 
 	# A rolling restart goes back to the release that is installed.
@@ -229,6 +229,50 @@ upgrade_from_5e59c7e2() { # the steps of docs/upgrade.md, with mounts that cache
 	stop_writers
 	[ "$(checksums c1 | grep -cFx "$sums")" = "$(wc -l <<<"$sums")" ]
 	[ "$(checksums c1)" = "$(checksums c2)" ]
+	on c1 diff -r --no-dereference "$shared/small_tree" /srv/ec/.snapshots/before/tree
+	fails_with DER_NOTSUPPORTED on c1 "$old/bin/daos" pool query tank
+}
+
+upgrade_from_4_0_0() { # no writer stops, and no mount is made again
+	local old=${DAOS_TEST_4_0_0:-} commit=55226260 node cont agent
+	[ -n "$old" ] || old=$("$root/tools/build-commit.sh" $commit) || { [ $? = 77 ] && skip "this clone lacks $commit"; }
+	ln -sfn "$old" "$work/installed"
+	PATH=$work/installed/bin:$PATH start_cluster 5
+	PATH=$old/bin:$PATH make_containers
+	replace_client c1 "$old" --write-behind=all
+	replace_client c2 "$old" --enable-caching
+	on c2 cp -r "$shared/small_tree" /srv/ec/tree
+	on c2 "$old/bin/daos" container create-snap tank ec --snap=before
+	start_writers c1:rp c1:ec c2:rp c2:ec
+	on c2 mkdir /srv/ec/intercepted
+	on c2 env LD_PRELOAD="$old/lib64/libpil4dfs.so" LD_LIBRARY_PATH="$old/lib64" \
+		python3 "$helpers/programs/rewriter.py" /srv/ec/intercepted "$work/enough" &
+	writers+=($!)
+	releases_are 4.0.0{,,,,}
+
+	ln -sfn "$prefix" "$work/installed"
+	dmg system restart --rolling
+	releases_are "$(dmg -j version | jq -r .response.release)"{,,,,}
+	dmg -j system upgrade >gained
+	for node in c1 c2; do
+		fails_with "root@$node" dmg pool upgrade tank
+		agent=$(cat "$nodes/$node.daos_agent.pid")
+		kill "$agent"
+		wait "$agent"
+		start_agent $node
+		for cont in rp ec; do on $node dfuse --replace /srv/$cont; done
+	done
+	dmg -j pool upgrade tank >>gained
+	diff <(jq -r '.response | .system_features_enabled[]?, .pool_features_enabled[]?' gained | sort -u) \
+		<(comm -13 <(git -C "$root" show $commit:src/proto/feature.c | feature_names) <(feature_names <"$root/src/proto/feature.c"))
+	not has_finding pool_not_upgraded
+
+	on c1 sh -c 'cd /srv/rp && mkdir many && seq -f many/%g 500 | xargs touch'
+	dmg system restart --rolling --ranks=0-1
+	dmg pool exclude tank --ranks=4 --wait
+	stop_writers
+	[ "$(checksums c1)" = "$(checksums c2)" ]
+	on c1 diff -r --no-dereference "$shared/small_tree" /srv/ec/tree
 	on c1 diff -r --no-dereference "$shared/small_tree" /srv/ec/.snapshots/before/tree
 	fails_with DER_NOTSUPPORTED on c1 "$old/bin/daos" pool query tank
 }

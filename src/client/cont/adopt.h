@@ -9,5 +9,7 @@
  * code. */
 __attribute__((visibility("default"))) int dc_cont_adopt(daos_handle_t coh, bool handles,
 							 uint64_t session);
+/* No older program uses these handles any more, so they need not keep the pool from an upgrade. */
+__attribute__((visibility("default"))) int dc_cont_release_tell(daos_handle_t coh);
 
 #endif

@@ -50,6 +50,9 @@ sessions_resume(struct dfuse *d)
 		if (vol->inherited)
 			dc_cont_adopt(vol->coh, vol != d->home || d->conf.read_handles == NULL,
 				      keeps ? session : 0);
+		/* After a failure, `dmg pool upgrade` names this mount. */
+		if (keeps && d->conf.read_handles == NULL && d->conf.dump_handles == NULL)
+			(void)dc_cont_release_tell(vol->coh);
 		if (!keeps && session != 0)
 			dc_session_fence(vol->coh, session, true);
 		vol->lock_session = vol->saved->lock_session = keeps ? session : 0;

@@ -249,6 +249,19 @@ ap_handle_take_cred(struct st_handle *h, const Mgmt__Credential *cred)
 		replace_str(&h->groups[h->group_nr++], cred->groups[i]);
 }
 
+/* A newer program has taken the handle over, as after `dfuse --replace`. */
+static void
+handle_features_raise(struct st_handle *h, uint64_t features)
+{
+	struct list *pos;
+
+	if ((features & ~h->features) == 0)
+		return;
+	h->features = features;
+	list_for_each (pos, &h->children)
+		list_entry(pos, struct st_handle, child_link)->features = features;
+}
+
 static int
 pool_connect(struct ap *a, struct st_pool *pool, const Mgmt__PoolConnectReq *req)
 {
@@ -259,8 +272,14 @@ pool_connect(struct ap *a, struct st_pool *pool, const Mgmt__PoolConnectReq *req
 	if (!uuid_of(&req->handle, uuid) || uuid_is_null(uuid))
 		return -DER_INVAL;
 	h = state_handle_or_session(a->st, uuid);
-	if (h != NULL)
-		return h->pool == pool && h->cont == NULL ? 0 : -DER_EXIST;
+	if (h != NULL && (h->pool != pool || h->cont != NULL))
+		return -DER_EXIST;
+	if (h != NULL) {
+		if (!req->resume && req->cred != NULL && h->user != NULL &&
+		    strcmp(h->user, req->cred->user) == 0)
+			handle_features_raise(h, a->cmd->features);
+		return 0;
+	}
 	if (req->resume && (req->cred == NULL ||
 			    ap_handle_may_resume(a->st, uuid, pool, NULL, req->cred->user) != 0))
 		return -DER_NO_HDL;
