@@ -132,6 +132,7 @@ for line in open(sys.argv[1]):
 	[ $rc -eq 0 ] || [ "$failed" -gt "$before" ] || count fail "$name: meson test broke off"
 	[ $full = 0 ] || grep -hE '^(crash states|verified states|fuzz runs|model steps|sim seed|sim:|planted)' "$dir/meson-logs/testlog.txt" 2>/dev/null | grep -v 'seeds done' | sort -u | head -n 60
 	digests[$name]+=$(grep -h '^sim: \(fixed scenario.*\)\?digest' "$dir/meson-logs/testlog.txt" | sort -u)
+	[ $full = 0 ] || grep -h '^sim: .*seeds from' "$dir/meson-logs/testlog.txt" | sort -u
 	# the same counted together
 	awk '/^(crash states|verified states|fuzz runs|model steps): [0-9]/ { n[$1 " " $2] += $3 }
 		/^sim: [0-9]+ seeds,/ { n["random runs of the simulator:"] += $2 } END { for (k in n) print k, n[k], "in all" }' \

@@ -20,8 +20,12 @@
 
 #include <daos_types.h>
 
+#include "client/dfs/share/proxy_open.h"
+
 enum {
-	IL_VERSION = 11,
+	/* It also changes with every feature that clients need, since libraries share the handles.
+	 */
+	IL_VERSION = 12,
 	IL_OBJECT_BYTES = 448, /* room for the result of dfs_obj_local2global() */
 	IL_HANDLE_BYTES = 65536,
 	IL_FILE_NR = 1 << 20,
@@ -171,6 +175,7 @@ struct il_mailbox {
 	uint32_t change_nr;
 	struct il_change change[2];
 	struct il_object object;
+	struct dfs_proxy_open proxy; /* IL_CREATES */
 };
 
 /* What every user may read, and only dfuse writes. */

@@ -23,7 +23,7 @@ struct bypass {
 	uint32_t file_nr;     /* records of shared->files that were ever used */
 	uint32_t *free_files; /* those among them that are free */
 	uint32_t free_nr;
-	dfs_obj_t *_Atomic creating[IL_MAILBOX_NR]; /* opened for that mailbox, or NULL */
+	struct creating *_Atomic creating[IL_MAILBOX_NR]; /* opened for that mailbox, or NULL */
 };
 
 /* Of an open node; under the mount's lock. */

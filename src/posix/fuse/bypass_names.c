@@ -60,35 +60,59 @@ object_import(dfs_t *dfs, struct il_object object, dfs_obj_t **ret_obj)
 	return dfs_obj_global2local(dfs, O_RDWR | O_PATH, global, ret_obj);
 }
 
+/* A file that a library is creating. */
+struct creating {
+	dfs_obj_t *obj;
+	struct dfs_proxy_open proxy;
+};
+
+/* c may be NULL. The mailbox may have passed to another thread. */
 static void
-creating_set(struct dfuse *d, size_t mailbox_idx, dfs_obj_t *obj)
+creating_end(struct creating *c, const struct il_mailbox *mailbox)
+{
+	struct dfs_proxy_open told = mailbox->proxy;
+
+	if (c == NULL)
+		return;
+	dfs_proxy_open_end(c->obj, told.grant == c->proxy.grant ? &told : &c->proxy);
+	dfs_release(c->obj);
+	free(c);
+}
+
+static void
+creating_set(struct dfuse *d, size_t mailbox_idx, struct creating *c)
 {
 	dfuse_lock(d);
-	obj = atomic_exchange(&d->bypass.creating[mailbox_idx], obj);
+	c = atomic_exchange(&d->bypass.creating[mailbox_idx], c);
 	dfuse_unlock(d);
-	if (obj != NULL)
-		dfs_release(obj);
+	creating_end(c, &d->bypass.shared->mailboxes[mailbox_idx]);
 }
 
 void
 bypass_creates(fuse_req_t req, uint32_t mailbox_idx)
 {
 	struct dfuse *d = dfuse_of(req);
-	const struct il_mailbox *mailbox = &d->bypass.shared->mailboxes[mailbox_idx];
-	dfs_obj_t *named, *opened = NULL;
-	int rc = mailbox->purpose == IL_CREATES && il_claim_holds(mailbox->claim)
+	struct il_mailbox *mailbox = &d->bypass.shared->mailboxes[mailbox_idx];
+	struct creating *c = malloc(sizeof(*c));
+	struct dfs_proxy_open proxy;
+	dfs_obj_t *named;
+	int rc = c != NULL && mailbox->purpose == IL_CREATES && il_claim_holds(mailbox->claim)
 		     ? object_import(d->home->dfs, mailbox->object, &named)
 		     : EINVAL;
 
 	if (rc == 0) {
-		rc = S_ISREG(named->mode) ? dfs_reopen(named, DFS_REOPEN_NEW, &opened) : EINVAL;
+		rc =
+		    S_ISREG(named->mode) ? dfs_proxy_open_begin(named, &c->proxy, &c->obj) : EINVAL;
 		dfs_release(named);
 	}
 	if (rc != 0) {
+		free(c);
 		reply_rc(req, rc);
 		return;
 	}
-	creating_set(d, mailbox_idx, opened);
+	proxy = c->proxy;
+	creating_set(d, mailbox_idx, c);
+	mailbox->proxy = proxy;
 	tend_soon(d, false);
 	fuse_reply_buf(req, NULL, 0);
 }
@@ -99,17 +123,16 @@ bypass_creations_end(struct dfuse *d, bool all)
 	bool left = false;
 
 	for (uint32_t i = 0; i < IL_MAILBOX_NR; i++) {
-		dfs_obj_t *obj = NULL;
+		struct creating *c = NULL;
 
 		if (d->bypass.creating[i] == NULL)
 			continue;
 		dfuse_lock(d);
 		if (all || !il_claim_holds(d->bypass.shared->mailboxes[i].claim))
-			obj = atomic_exchange(&d->bypass.creating[i], NULL);
+			c = atomic_exchange(&d->bypass.creating[i], NULL);
 		dfuse_unlock(d);
-		left |= obj == NULL;
-		if (obj != NULL)
-			dfs_release(obj);
+		left |= c == NULL;
+		creating_end(c, &d->bypass.shared->mailboxes[i]);
 	}
 	return left;
 }

@@ -103,12 +103,19 @@ create_work(struct name *n, void *arg)
 	struct il_change change = change_of(n);
 	struct dfs_default_acl acl;
 	int err = default_acl_get(n, &acl) ? announce(c, &acl) : PASS;
+	struct il_mailbox *mailbox = c->opening.mailboxes[0];
+	struct dfs_proxy_open proxy;
 
 	if (err != 0)
 		return err;
 	if (!dfuse_opens(c))
 		return PASS;
-	err = libdfs.dfs_create_commit_acl(n->dfs, n->parent, n->last, &acl, &c->entry);
+	proxy = mailbox->proxy;
+	if (mailbox->claim >> 32 != c->opening.tid)
+		return PASS;
+	err = libdfs.dfs_proxy_create(n->dfs, n->parent, n->last, &acl, &c->entry, &proxy);
+	if (mailbox->claim >> 32 == c->opening.tid)
+		mailbox->proxy = proxy;
 	if (err != 0)
 		return err;
 	c->fd = REAL(openat)(c->dir_fd, c->path, c->flags | O_EXCL, c->mode);

@@ -10,6 +10,7 @@
 #include "client/dfs/attr/idmap.h"
 #include "client/dfs/attr/permit.h"
 #include "client/dfs/older_pools/older_pools.h"
+#include "client/dfs/share/proxy_open.h"
 
 /* Something new, with all that its entry will hold. */
 struct creation {
@@ -23,7 +24,8 @@ struct creation {
 	struct value inherited; /* the directory's default ACL; buf is from malloc() */
 	const struct dfs_default_acl *known_acl; /* NULL: it has to be read */
 	uint8_t *access_acl;
-	struct dfs_inode *opened; /* a file that is entered, or NULL */
+	struct dfs_inode *opened;     /* a file that is entered, or NULL */
+	struct dfs_proxy_open *proxy; /* of the process that has it open instead, or NULL */
 	struct name_change change;
 };
 
@@ -235,6 +237,38 @@ there_check(dfs_t *dfs, struct dfs_inode *dir)
 	return 0;
 }
 
+static void
+proxy_note(const struct creation *c, struct slot *s, struct dc_note *note)
+{
+	note->m.user = c->proxy->user;
+	note->m.grant = c->proxy->grant;
+	note->m.tag = file_tag(c->e.oid);
+	note->m.flags |= NOTE_OPENS;
+	s->note = note;
+}
+
+static void
+proxy_obtained(const struct creation *c, const struct dc_note *note)
+{
+	c->proxy->rank = note->target.rank;
+	c->proxy->index = note->target.index;
+	c->proxy->obtained = note->sent;
+}
+
+static int
+proxy_announce(const struct creation *c)
+{
+	struct slot s = slot_in(c->dir, c->name);
+	struct dc_note note = {0};
+	struct dfs_entry e;
+	int rc;
+
+	proxy_note(c, &s, &note);
+	rc = entry_fetch(s, DAOS_TX_NONE, NULL, &e);
+	proxy_obtained(c, &note);
+	return rc == ENOENT ? 0 : rc;
+}
+
 static int
 insert_one(dfs_t *dfs, struct creation *c)
 {
@@ -245,9 +279,13 @@ insert_one(dfs_t *dfs, struct creation *c)
 	if (c->opened != NULL && dfs_delegates(dfs))
 		opening_begin(dfs, &op, &s, c->e.oid);
 	slot_note(&s, &op.note, S_ISDIR(c->e.mode) ? 0 : NOTE_OF_FILES, &c->change);
+	if (c->proxy != NULL)
+		proxy_note(c, &s, &op.note);
 	rc = entry_insert(s, DAOS_TX_NONE, &c->e, &c->more);
 	op.found = rc == 0;
-	if ((op.note.m.flags & NOTE_OPENS) != 0)
+	if (c->proxy != NULL)
+		proxy_obtained(c, &op.note);
+	else if ((op.note.m.flags & NOTE_OPENS) != 0)
 		opening_end(dfs, &op, c->opened);
 	return rc;
 }
@@ -260,6 +298,8 @@ insert_tx(dfs_t *dfs, struct creation *c)
 		     ? open_announce(dfs, c->opened)
 		     : 0;
 
+	if (c->proxy != NULL)
+		rc = proxy_announce(c);
 	c->change.may_delay = dfs->balanced;
 	return rc == 0 ? tx_run_names(dfs, insert_fn, c, &c->change) : rc;
 }
@@ -532,14 +572,15 @@ dfs_create_prepare(dfs_t *dfs, dfs_obj_t *parent, const char *name, const struct
 }
 
 int
-dfs_create_commit_acl(dfs_t *dfs, dfs_obj_t *parent, const char *name,
-		      const struct dfs_default_acl *acl, const struct dfs_entry *e)
+dfs_proxy_create(dfs_t *dfs, dfs_obj_t *parent, const char *name, const struct dfs_default_acl *acl,
+		 const struct dfs_entry *e, struct dfs_proxy_open *proxy)
 {
 	struct creation c = {.what.mode = e->mode,
 			     .dir = dir_or_root(dfs, parent)->inode,
 			     .name = name,
 			     .e = *e,
 			     .known_acl = acl,
+			     .proxy = proxy != NULL && proxy->grant != 0 ? proxy : NULL,
 			     .change = {.time_ns = ns_of_time(e->ctime), .is_dated = true}};
 	int rc = acl != NULL && (e->flags & E_XATTRS) != 0 ? acl_inherit(dfs, &c) : 0;
 
@@ -552,7 +593,7 @@ dfs_create_commit_acl(dfs_t *dfs, dfs_obj_t *parent, const char *name,
 int
 dfs_create_commit(dfs_t *dfs, dfs_obj_t *parent, const char *name, const struct dfs_entry *e)
 {
-	return dfs_create_commit_acl(dfs, parent, name, NULL, e);
+	return dfs_proxy_create(dfs, parent, name, NULL, e, NULL);
 }
 
 int
