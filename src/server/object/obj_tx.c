@@ -248,7 +248,9 @@ list_get(struct obj_svc *svc, struct tx_list *l, struct rpc_in *in, const struct
 	obj_scratch_init(&l->scratch);
 	l->taken = byte_sem_get(sem, m->list_len * 2ull);
 	l->sem = sem;
-	if (m->bulk != NULL || m->direct.nr > 0)
+	if (whole && obj_share(in)->begin_ns < svc->share.jobs_until_ns)
+		rc = obj_wanted_check(svc, in);
+	if (rc == 0 && (m->bulk != NULL || m->direct.nr > 0))
 		rc = list_pull(svc, l, in, &buf);
 	if (rc != 0)
 		return rc;
