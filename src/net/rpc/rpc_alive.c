@@ -8,7 +8,7 @@ rpc_caller_has_left(const struct rpc_in *in)
 {
 	const struct rpc_in_state *is = (const struct rpc_in_state *)in;
 
-	return is->cancelled || is->cut_off;
+	return in->peer != NULL && (is->cancelled || is->cut_off); /* own work has no peer */
 }
 
 /* The time begins with the first unanswered ping, so a silent caller is waited for once. */

@@ -4,6 +4,7 @@
 #include <daos_errno.h>
 
 #include "cluster/map/ec_layout.h"
+#include "net/rpc/rpc_alive.h"
 #include "server/object/directory/directory.h"
 #include "server/object/wide/wide_internal.h"
 #include "server/rebuild/move.h"
@@ -23,7 +24,7 @@ punch_vos(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont,
 	struct vos_opid opid_buf;
 	int rc;
 
-	rc = obj_flight_begin(svc, &flight, ret_epoch);
+	rc = rpc_caller_has_left(in) ? -DER_AGAIN : obj_flight_begin(svc, &flight, ret_epoch);
 	if (rc != 0)
 		return rc;
 	rc = obj_flight_wait(svc, &flight);

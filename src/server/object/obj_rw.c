@@ -23,6 +23,7 @@
 #include "base/iov.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "net/rpc/rpc_alive.h"
 #include "server/object/obj_quota.h"
 #include "cluster/map/ec_layout.h"
 #include "server/object/directory/directory.h"
@@ -190,7 +191,7 @@ update_run(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m, struc
 	if (rc == 0)
 		rc = obj_sums_pull(&sums, in, m);
 	if (rc == 0)
-		rc = obj_flight_begin(svc, &flight, &epoch);
+		rc = rpc_caller_has_left(in) ? -DER_AGAIN : obj_flight_begin(svc, &flight, &epoch);
 	if (rc == 0) {
 		rc = obj_groups_proven(svc, m) ? obj_flight_wait(svc, &flight) : -DER_EP_OLD;
 		if (rc == 0)

@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "base/crc.h"
+#include "net/rpc/rpc_alive.h"
 #include "server/dtx/dtx_absence.h"
 #include "server/dtx/dtx_internal.h"
 #include "server/dtx/dtx_vote.h"
@@ -404,7 +405,8 @@ attempts_run(struct attempt *at)
 	struct dtx_svc *svc = at->svc;
 	int rc;
 
-	for (int n = 0; n < DTX_ATTEMPTS_MAX; n++) {
+	/* A new epoch would put a killed program's change above its successor's. */
+	for (int n = 0; n < DTX_ATTEMPTS_MAX && !rpc_caller_has_left(at->tx->c.in); n++) {
 		bool again = false;
 
 		/* Reads may have been done by the clock of somebody else. */

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "base/hlc.h"
+#include "net/rpc/rpc_alive.h"
 #include "server/dtx/dtx_absence.h"
 #include "server/dtx/dtx_internal.h"
 #include "server/dtx/dtx_vote.h"
@@ -458,7 +459,8 @@ attempts_run(struct attempt *at)
 	struct dtx_svc *svc = at->svc;
 	int rc;
 
-	for (int n = 0; n < DTX_ATTEMPTS_MAX; n++) {
+	/* A new epoch would put a killed program's change above its successor's. */
+	for (int n = 0; n < DTX_ATTEMPTS_MAX && !rpc_caller_has_left(at->c->in); n++) {
 		enum dtx_answer answer;
 
 		rc = attempt_begin(at);
