@@ -99,10 +99,13 @@ container_moved() { # by the commands of the manual; a second system stands in f
 	old dfuse -m "$work/mnt-old" --pool tank --cont results
 	cp -a "$small_tree" "$work/mnt-old/tree"
 	setfattr -n user.colour -v blue "$work/mnt-old/tree"
+	setfacl -m u:bin:rw "$work/mnt-old/tree"
 	unmount "$work/mnt-old"
 
 	eval "$(awk '/^## / { here = /Move a POSIX container/ } /^```/ { inside = /sh/; next } here && inside' "$root/docs/from-daos.md" |
-		sed "s|/mnt/|$work/mnt-|g")"
+		sed "s|/mnt/|$work/mnt-|g")" >moved.log
+	grep -x identical moved.log
+	says user:bin:rw- getfacl "$work/mnt-new/tree"
 	diff -r --no-dereference "$small_tree" "$work/mnt-new/tree"
 	[ "$(getfattr --only-values -n user.colour "$work/mnt-new/tree")" = blue ]
 	says "a, b: c" daos container get-attr tank results "my note"

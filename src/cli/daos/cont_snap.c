@@ -513,7 +513,7 @@ check_one(struct pass *p, daos_obj_id_t oid)
 	oid_text(oid, text);
 	if (rc != 0)
 		progress_clear(&p->progress);
-	if (rc == -DER_MISMATCH || rc == -DER_CSUM) {
+	if (rc == -DER_MISMATCH || rc == -DER_CSUM || rc == -DER_DATA_LOSS) {
 		fprintf(stderr, "object %s is inconsistent: %s\n", text, d_errdesc(rc));
 		p->inconsistent_nr++;
 	} else if (rc == -DER_UNREACH) {

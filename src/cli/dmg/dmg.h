@@ -11,7 +11,7 @@
 #define DMG_OPT_MEM_RATIO                                                                          \
 	{                                                                                          \
 		.name = "mem-ratio", .value = "PERCENT", .help = "of metadata kept in memory",     \
-		.no_effect = "metadata are not kept on SSDs"                                       \
+		.no_effect = "the engine's memory_budget decides that"                             \
 	}
 
 enum { DMG_QUERY_MS = 20000, DMG_CHANGE_MS = 180000 };

@@ -468,14 +468,30 @@ key_in(const struct section *s, const char *name, char key[KEY_LEN])
 	snprintf(key, KEY_LEN, "%s%s%s", s->key, s->key[0] != '\0' ? "." : "", name);
 }
 
+/* Of a key of DAOS 1.x, in a section that has the key which replaces it. NULL: it is none. */
+static const char *
+former_key_advice(const char *key, const char *present)
+{
+	if (strcmp(present, "engines") == 0 && strcmp(key, "servers") == 0)
+		return "rename it to 'engines'";
+	if (strcmp(present, "storage") == 0 &&
+	    (strncmp(key, "scm_", 4) == 0 || strncmp(key, "bdev_", 5) == 0))
+		return "move it into a tier under 'storage', where a class is called 'class'";
+	return NULL;
+}
+
 static int
 unknown_key(const struct loader *l, const struct section *s, const yaml_node_t *node)
 {
 	char allowed[CONF_ERR_LEN] = "";
 
 	for (const struct conf_field *f = s->fields; f->key != NULL; f++) {
+		const char *advice =
+		    text_of(node) != NULL ? former_key_advice(text_of(node), f->key) : NULL;
 		size_t len = strlen(allowed);
 
+		if (advice != NULL)
+			return bad_node(l, node, "unknown key '%.64s'; %s", text_of(node), advice);
 		if (f->type != CONF_UNUSED)
 			snprintf(allowed + len, sizeof(allowed) - len, "%s%s", len > 0 ? ", " : "",
 				 f->key);

@@ -680,11 +680,14 @@ summary(struct run *r)
 				"filesystem backup --full` writes a new one",
 				r->src.text);
 	if (c->failed_nr > 0 && c->from_backup)
-		return cli_fail(r->cli, 0,
-				"%" PRIu64
-				" %s; the same command tries again, and `daos filesystem backup "
-				"--full` repairs a backup from its source",
-				c->failed_nr, c->failed_nr == 1 ? "error" : "errors");
+		return cli_fail(
+		    r->cli, 0,
+		    "%" PRIu64
+		    " %s; the same command tries again. If the destination has lost data, "
+		    "first remove what `daos filesystem check` lists there. `daos filesystem "
+		    "backup "
+		    "--full` repairs a damaged backup, but only from an intact source",
+		    c->failed_nr, c->failed_nr == 1 ? "error" : "errors");
 	if (c->failed_nr > 0)
 		return cli_fail(r->cli, 0,
 				"%" PRIu64 " %s; the same command copies what is missing",

@@ -338,17 +338,19 @@ fail_create_nospace(struct call *call, const Mgmt__PoolCreateReq *pool)
 	if (worst == NULL)
 		fail_der(call, -DER_NOSPACE, "pool create failed");
 	else
-		fail(call, -DER_NOSPACE,
-		     "pool create failed: %s(%d): each rank needs %s of SCM and %s of NVMe, and "
-		     "rank %u has "
-		     "%s and %s free%s. 'dmg storage query usage' shows what a pool can take",
-		     err_name(-DER_NOSPACE), -DER_NOSPACE, bytes_fmt_dec(scm, text[0]),
-		     bytes_fmt_dec(nvme, text[1]), worst->rank,
-		     bytes_fmt_dec(worst->scm_free, text[2]),
-		     bytes_fmt_dec(worst->nvme_free, text[3]),
-		     worst_part < 1
-			 ? ""
-			 : ", but logs take space too, and tiers may share a file system");
+		fail(
+		    call, -DER_NOSPACE,
+		    "pool create failed: %s(%d): each rank needs %s of SCM and %s of NVMe, and "
+		    "rank %u has "
+		    "%s and %s free%s. 'dmg storage query usage' shows what a pool can take",
+		    err_name(-DER_NOSPACE), -DER_NOSPACE, bytes_fmt_dec(scm, text[0]),
+		    bytes_fmt_dec(nvme, text[1]), worst->rank,
+		    bytes_fmt_dec(worst->scm_free, text[2]),
+		    bytes_fmt_dec(worst->nvme_free, text[3]),
+		    worst_part < 1
+			? ""
+			: ", but logs take space too (up to 32 MiB for each target, on the devices "
+			  "with the role wal if there are any), and tiers may share a file system");
 	mgmt__system_query_rep__free_unpacked(rep, NULL);
 	return -DER_NOSPACE;
 }

@@ -406,6 +406,11 @@ bulk_attach(const struct server_conf *conf, const struct conf_engine *e, const s
 	struct device d;
 	struct stat st;
 
+	if (!b->device && stat(b->name, &st) == 0 && S_ISREG(st.st_mode))
+		return conf_bad(err, conf->file, b->key,
+				"%.200s is a file, perhaps with pools of DAOS; here 'class: file' "
+				"names a directory, so give another path",
+				b->name);
 	if (!b->device && stat(b->name, &st) == 0 && !S_ISDIR(st.st_mode))
 		return conf_bad(err, conf->file, b->key,
 				"%.200s is not a directory; a block device needs 'class: kdev'",
@@ -415,6 +420,19 @@ bulk_attach(const struct server_conf *conf, const struct conf_engine *e, const s
 	if (device_look(b->name, &d, why) == 0)
 		return seen_add(conf, seen, &d, b->key, err);
 	return storage_formatted(e->scm_dir) ? 0 : conf_bad(err, conf->file, b->key, "%s", why);
+}
+
+int
+storage_attach_check(const struct server_conf *conf, char err[CONF_ERR_LEN])
+{
+	struct seen seen = {.nr = 0};
+	int rc = 0;
+
+	for (const struct conf_engine *e = conf->engines; e < conf->engines + conf->engines_count;
+	     e++)
+		for (unsigned k = 0; rc == 0 && k < e->bulk_nr; k++)
+			rc = bulk_attach(conf, e, &e->bulk[k], &seen, err);
+	return rc;
 }
 
 int

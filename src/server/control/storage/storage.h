@@ -13,6 +13,8 @@
 
 /* When the server starts: check the devices of all engines, and mount formatted metadata tiers. */
 int storage_attach(struct server_conf *conf, char err[CONF_ERR_LEN]);
+/* What that would find wrong with bdev_list. It changes nothing. */
+int storage_attach_check(const struct server_conf *conf, char err[CONF_ERR_LEN]);
 
 /* Has an engine stored anything in this directory? */
 bool storage_formatted(const char *dir);
