@@ -96,7 +96,8 @@ int co_fn tx_keep(struct dtx_svc *svc, struct cont_shard *cont, const struct tx_
 /* --- without the coordinator (tx_adopt.c) --- */
 
 /* Who decides about a transaction, by this map: a target id, or PLACE_NONE. */
-uint32_t tx_decider(const struct cont_shard *cont, const void *who, uint32_t who_len);
+uint32_t tx_decider(const struct cont_shard *cont, const void *who, uint32_t who_len,
+		    uint32_t attempt_ver);
 struct vos_dtx_info;
 /* Is the intent of a transaction that cannot commit before a member of one of its groups has
  * returned or resynced? */

@@ -220,7 +220,7 @@ static enum fate
 fate_of(const struct orphan *o)
 {
 	enum fate fate = o->abandoned ? FATE_ABORT : FATE_COMMIT;
-	struct tx_group g = {.map = o->cont->pool->map};
+	struct tx_group g = {.map = o->cont->pool->map, .attempt_ver = o->ref.map_ver};
 
 	for (uint32_t i = 0; i < o->nr; i++)
 		if (o->fellows[i].state == DTX_ST_COMMITTED)
@@ -234,7 +234,7 @@ fate_of(const struct orphan *o)
 static uint32_t
 absence_of(const struct orphan *o)
 {
-	struct tx_group g = {.map = o->cont->pool->map};
+	struct tx_group g = {.map = o->cont->pool->map, .attempt_ver = o->ref.map_ver};
 	uint32_t least = DTX_NOBODY_ABSENT;
 
 	while (tx_group_next(&g, o->who, o->who_len))
@@ -352,7 +352,7 @@ adopt(struct orphan *o, bool leading)
 	if (!leading && dtx_active_find(o->svc, o->cont, o->id.client, o->id.seq) != NULL)
 		return -DER_AGAIN;
 	o->map_ver = o->cont->pool->map_ver;
-	if (!dtx_is_self(o->svc, o->cont, tx_decider(o->cont, o->who, o->who_len)))
+	if (!dtx_is_self(o->svc, o->cont, tx_decider(o->cont, o->who, o->who_len, o->ref.map_ver)))
 		return -DER_AGAIN;
 	o->begun_here = dtx_is_self(o->svc, o->cont, tx_who_at(o->who, 0));
 	/* In an older pool the coordinator's commit is durable before it counts. */

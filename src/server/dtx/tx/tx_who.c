@@ -7,6 +7,39 @@
 #include "server/dtx/dtx_internal.h"
 #include "server/dtx/tx/tx.h"
 
+/* Has the target left the layout after the attempt, and lost the storage that it had then? */
+static bool
+was_emptied(const struct tx_group *g, uint32_t id)
+{
+	struct map_target t = pool_map_target_find(g->map, id);
+	bool yes = t.role != TGT_ROLE_IN && (t.copy & TGT_COPY_KEPT) == 0;
+
+	for (uint32_t i = pool_map_target_nr(g->map); i < pool_map_record_nr(g->map); i++) {
+		t = pool_map_record(g->map, i);
+		yes |= t.id == id && t.role != TGT_ROLE_IN && (t.copy & TGT_COPY_KEPT) == 0 &&
+		       g->attempt_ver < t.gap;
+	}
+	return yes;
+}
+
+/* Such a member is vacant, and has no resync that would excuse it. If the group cannot do without
+ * them, it has gone on with older copies, and their word counts again. */
+static void
+emptied_find(struct tx_group *g)
+{
+	bool moved = g->attempt_ver < pool_map_move(g->map)->layout_ver &&
+		     (pool_map_features(g->map) & FEAT_GROUP_RECOVERY) != 0;
+	uint32_t nr = 0, vote_nr = 0;
+
+	for (uint32_t i = 0; i < g->nr; i++) {
+		g->emptied[i] = moved && was_emptied(g, g->words[i] & TX_WHO_VALUE);
+		nr += g->emptied[i];
+		vote_nr += !g->emptied[i] && tx_group_votes(g, i);
+	}
+	if (nr > g->bears || vote_nr == 0)
+		memset(g->emptied, 0, sizeof(g->emptied));
+}
+
 bool
 tx_group_next(struct tx_group *g, const void *who, uint32_t len)
 {
@@ -28,13 +61,20 @@ tx_group_next(struct tx_group *g, const void *who, uint32_t len)
 	if (g->bears == UINT32_MAX)
 		g->bears = g->nr - 1;
 	pool_map_gaps_of(g->map, ids, g->nr, g->bears - MIN(g->bears, left_nr), g->gaps);
+	emptied_find(g);
 	return true;
 }
 
 struct map_target
 tx_group_member(const struct tx_group *g, uint32_t i)
 {
-	return pool_map_record_find(g->map, g->words[i] & TX_WHO_VALUE, g->gaps[i]);
+	struct map_target t = pool_map_record_find(g->map, g->words[i] & TX_WHO_VALUE, g->gaps[i]);
+
+	if (g->emptied[i]) {
+		t.state = TGT_ST_DOWN;
+		t.lacks_from = 0;
+	}
+	return t;
 }
 
 /* Has the target, or a gap of it, left the layout as one that failed before the other? */
@@ -119,9 +159,9 @@ speaker_of(const struct tx_group *g)
 }
 
 uint32_t
-tx_decider(const struct cont_shard *cont, const void *who, uint32_t who_len)
+tx_decider(const struct cont_shard *cont, const void *who, uint32_t who_len, uint32_t attempt_ver)
 {
-	struct tx_group g = {.map = cont->pool->map};
+	struct tx_group g = {.map = cont->pool->map, .attempt_ver = attempt_ver};
 
 	while (g.map != NULL && tx_who_valid(who, who_len) && tx_group_next(&g, who, who_len)) {
 		uint32_t id = speaker_of(&g);
@@ -136,7 +176,7 @@ tx_decider(const struct cont_shard *cont, const void *who, uint32_t who_len)
 bool
 tx_awaits_group(const struct cont_shard *cont, const struct vos_dtx_info *info)
 {
-	struct tx_group g = {.map = cont->pool->map};
+	struct tx_group g = {.map = cont->pool->map, .attempt_ver = info->ref.map_ver};
 	uint32_t among;
 
 	if (dtx_of_group(info, &among) || !tx_who_valid(info->part, info->part_len))

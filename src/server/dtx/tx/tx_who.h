@@ -45,12 +45,15 @@ tx_who_valid(const void *who, uint32_t len)
 /* One of those groups, as a pool map judges it. */
 struct tx_group {
 	const struct pool_map *map;
-	uint32_t pos; /* of the next group in the list */
+	uint32_t attempt_ver; /* the map version of the attempt */
+	uint32_t pos;         /* of the next group in the list */
 	uint32_t nr, bears;
 	uint32_t words[PLACE_SHARD_MAX], gaps[PLACE_SHARD_MAX];
+	bool emptied[PLACE_SHARD_MAX]; /* it runs, but counts as down: its answer proves nothing */
 };
 
-/* Go to the next group of a valid list. Begin with only the map set. False: there is none. */
+/* Go to the next group of a valid list. Begin with only the first two fields set. False: there is
+ * none. */
 bool tx_group_next(struct tx_group *g, const void *who, uint32_t len);
 struct map_target tx_group_member(const struct tx_group *g, uint32_t i);
 uint32_t tx_group_absent_nr(const struct tx_group *g);

@@ -82,7 +82,7 @@ dtx_decider(const struct cont_shard *cont, const struct vos_dtx_info *info)
 	uint32_t leader, among;
 
 	if (!dtx_of_group(info, &among))
-		return tx_decider(cont, info->part, info->part_len);
+		return tx_decider(cont, info->part, info->part_len, info->ref.map_ver);
 	if (group_of(cont, info, &group, &among, &leader) != 0)
 		return PLACE_NONE;
 	return leader == PLACE_NONE ? PLACE_NONE : group.members[leader].target_id;
