@@ -7,7 +7,7 @@
  *
  * A replica whose engine is alive but which does not answer as a replica has lost its disk, or its
  * engine could not use what was on it: it is removed and the rank may get a new one under a new id.
- * A replica whose rank has been gone for rebuild_delay is removed if another rank can take its
+ * A replica whose rank has been gone for rebuild_delay is removed once another rank has taken its
  * place. So is that of a rank which leaves the system, after another has been added if one is
  * wanted. A replica moves in the same way if its storage is full or has lost files, or if another
  * fault domain has two replicas fewer than its own.
@@ -161,7 +161,8 @@ candidate(struct mgmt *mgmt)
 
 		/* Until a rank has been heard, another engine may be at its address. */
 		if (rank->raft_id != 0 || !ms_rank_alive(mgmt, rank) ||
-		    ms_rank_leaves(mgmt, rank) || b->seen_ns == 0 || b->unfit_for_replica)
+		    ms_rank_gone(mgmt, rank->rank) || ms_rank_leaves(mgmt, rank) ||
+		    b->seen_ns == 0 || b->unfit_for_replica)
 			continue;
 		cost = failed_ns(mgmt, rank) + replicas_in(mgmt, rank->fault_domain);
 		if (cost < best_cost) {
@@ -416,6 +417,7 @@ step(struct mgmt *mgmt)
 	struct rnode *node = rdb_node(mgmt->rdb);
 	struct rnode_server servers[RNODE_SERVERS_MAX];
 	uint32_t nr = rnode_servers(node, servers);
+	uint64_t lost_id = 0;
 	uint32_t voters = 0;
 	uint32_t i;
 	int rc;
@@ -435,8 +437,10 @@ step(struct mgmt *mgmt)
 		}
 		if (s->role != RNODE_VOTER)
 			return drop(mgmt, s->id);
-		if (was_replaced(mgmt, rank) || (is_lost(mgmt, rank) && candidate(mgmt) != NULL))
+		if (was_replaced(mgmt, rank))
 			return drop(mgmt, s->id);
+		if (is_lost(mgmt, rank))
+			lost_id = s->id;
 		if (ms_rank_alive(mgmt, rank) && silent_long(mgmt, s)) {
 			uint32_t rank_nr = rank->rank;
 
@@ -452,7 +456,10 @@ step(struct mgmt *mgmt)
 		if (rank->raft_id != 0 && server_find(servers, nr, rank->raft_id) == NULL)
 			return drop(mgmt, rank->raft_id);
 	}
-	if (voters < ms_replicas_wanted(mgmt) && may_grow(mgmt)) {
+	/* Its successor comes first: if that fails, the lost one may still return and vote. */
+	if (lost_id != 0 && voters % 2 == 0 && voters > ms_replicas_wanted(mgmt))
+		return drop(mgmt, lost_id);
+	if ((lost_id != 0 || voters < ms_replicas_wanted(mgmt)) && may_grow(mgmt)) {
 		rc = grow(mgmt);
 		/* A rank that becomes available gets its replica at once. */
 		if (rc != 0 && rc != -DER_NONEXIST)
