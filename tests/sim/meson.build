@@ -47,8 +47,10 @@ test('sim_limits_storms', test_sim_limits, args: 'storm', env: {'SIM_RUNS': sim_
 test('sim_survival', executable('test_sim_survival', 'scenarios/test_survival.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: ['sim', 'sanitized'], timeout: sim_plain ? 300 : 1200)
 test_sim_heal = executable('test_sim_heal', 'scenarios/heal/test_heal.c', 'scenarios/heal/site.c', 'scenarios/heal/space.c', 'scenarios/heal/groups.c',
+  'scenarios/heal/bypass.c', 'scenarios/heal/alarms.c',
   dependencies: sim_cluster_dep)
-test('sim_heal', test_sim_heal, env: [unperturbed, 'SIM_RUNS=6'], suite: 'sim', timeout: sim_plain ? 300 : 1200)
+test('sim_heal', test_sim_heal, env: [unperturbed, 'SIM_RUNS=2'], suite: 'sim', timeout: sim_plain ? 300 : 1200)
+test('sim_heal_variants', test_sim_heal, env: {'SIM_RUNS': sim_plain ? '16' : '4'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
 test('sim_heal_new_seeds', test_sim_heal, env: {'SIM_FIRST': 'random', 'SIM_RUNS': sim_plain ? '40' : '1'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
 if sim_plain
   test('sim_year', executable('test_sim_year', 'scenarios/heal/test_year.c', dependencies: sim_cluster_dep),

@@ -15,7 +15,7 @@ map_gaps_at(const struct pool_map *map, uint32_t out_seq, const uint32_t *ids, u
 	    uint32_t tolerated, uint32_t *ret_gaps)
 {
 	struct absence_group group = {.tolerated = tolerated};
-	bool any = false;
+	bool any = out_seq != 0; /* those gaps may have resynced since */
 
 	memset(ret_gaps, 0, nr * sizeof(*ret_gaps));
 	for (uint32_t m = 0; m < nr; m++)

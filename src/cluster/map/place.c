@@ -50,6 +50,8 @@
 
 #include "base/dir_header.h"
 #include "base/hash.h"
+#include "cluster/map/bypass.h"
+#include "cluster/map/possible.h"
 #include "proto/object/summary_defs.h"
 
 enum {
@@ -79,6 +81,8 @@ struct placer {
 	uint32_t seq;       /* ... this departure */
 	bool part;          /* which is only of some groups (RULE_PART) */
 	uint32_t order_seq; /* not 0: by the RULE_ORDER of this departure */
+	bool no_object;     /* for place_possible(), which chooses no target */
+	bool replaced;      /* it would have had to */
 };
 
 static uint64_t
@@ -143,26 +147,27 @@ given_up(const struct placer *pl, const struct map_target *t)
 {
 	return t->role == TGT_ROLE_OUT ||
 	       (map_role_keeps(t->role) &&
-		(pl->shape->group_size > 1 || t->out_seq < pl->map->join_seq));
+		(pl->shape->group_size > 1 || pl->no_object || t->out_seq < pl->map->join_seq));
 }
 
-/* The rule by which the target leaves some groups in the departure that is being replayed. */
+/* The rule of this kind that names the target in the departure that is being replayed. */
 static const struct map_rule *
-part_rule(const struct placer *pl, uint32_t id)
+part_rule(const struct placer *pl, uint32_t kind, uint32_t id)
 {
 	for (uint32_t i = 0; i < pl->map->rule_nr && pl->map->rules[i].out_seq != 0; i++) {
 		const struct map_rule *rule = &pl->map->rules[i];
 
-		if (rule->kind == RULE_PART && rule->out_seq == pl->seq && map_rule_names(rule, id))
+		if (rule->kind == kind && rule->out_seq == pl->seq && map_rule_names(rule, id))
 			return rule;
 	}
 	return NULL;
 }
 
 static inline bool
-leaves_part(const struct placer *pl, uint32_t id)
+misses_part(const struct placer *pl, uint32_t id)
 {
-	return pl->part && part_rule(pl, id) != NULL;
+	return pl->part &&
+	       (part_rule(pl, RULE_PART, id) != NULL || part_rule(pl, RULE_BYPASS, id) != NULL);
 }
 
 static inline bool
@@ -189,7 +194,7 @@ walk(const struct placer *pl, uint32_t slot)
 		run = map_run_of(map, slot);
 		if (run->first.role == TGT_ROLE_NEW)
 			continue;
-		if (usable(pl, run) && !leaves_part(pl, slot))
+		if (usable(pl, run) && !misses_part(pl, slot))
 			return slot;
 		/* Counted by membership alone, so that the loss of one target does not change the
 		 * walks of others. */
@@ -225,7 +230,7 @@ rendezvous_in(const struct placer *pl, const struct map_domain *dom, uint64_t ke
 		for (uint32_t id = run->first.id; id < run->first.id + run->nr; id++) {
 			uint64_t h = hash_u64(key + id);
 
-			if ((best == MAP_NO_TARGET || h > best_hash) && !leaves_part(pl, id)) {
+			if ((best == MAP_NO_TARGET || h > best_hash) && !misses_part(pl, id)) {
 				best = id;
 				best_hash = h;
 			}
@@ -418,6 +423,9 @@ replace(struct placer *pl, struct members *g, uint32_t i)
 {
 	uint32_t id;
 
+	pl->replaced = true;
+	if (pl->no_object)
+		return true;
 	pl->used[i] = UINT32_MAX; /* its own domain is free for it */
 	id = find(pl, g->ids[i], g->first_shard + i);
 	if (id != MAP_NO_TARGET) {
@@ -428,24 +436,56 @@ replace(struct placer *pl, struct members *g, uint32_t i)
 	return id != MAP_NO_TARGET;
 }
 
+static bool
+has_gap_then(const struct placer *pl, struct members g)
+{
+	gaps_find(pl, &g, pl->seq);
+	for (uint32_t i = 0; i < pl->shape->group_size; i++)
+		if (g.fates[i] == FATE_OPEN && g.gaps[i] != 0)
+			return true;
+	return false;
+}
+
+/* Parity that is made from data members alone has another form than that of a member which returns.
+ */
+static bool
+is_in_part(const struct placer *pl, const struct members *g)
+{
+	uint32_t absent_nr = 0, most = tolerated(pl->shape), end = 0;
+	bool awaits = false, same_form = pl->shape->parity_nr == 0;
+
+	for (uint32_t i = 0; i < pl->shape->group_size; i++) {
+		const struct map_rule *rule = part_rule(pl, RULE_PART, g->ids[i]);
+		bool vacant = g->fates[i] == FATE_VACANT,
+		     away = !vacant && misses_part(pl, g->ids[i]);
+
+		absent_nr += vacant || away;
+		awaits |= away && rule == NULL;
+		same_form |= !vacant && !away && i >= pl->shape->data_nr;
+		if (away && rule != NULL)
+			end = rule->value;
+	}
+	return absent_nr <= most && (same_form || !awaits) &&
+	       map_part_key(most - absent_nr, g->hash) < end;
+}
+
+/* The members decide whether a group is in a gap, so no move may change that answer. */
 static void
 part_replay(struct placer *pl, struct members *g)
 {
-	uint32_t absent_nr = vacant_nr_of(pl, g), most = tolerated(pl->shape), end = 0;
+	struct members before;
 
-	for (uint32_t i = 0; i < pl->shape->group_size; i++) {
-		const struct map_rule *rule = part_rule(pl, g->ids[i]);
-
-		if (rule != NULL && g->fates[i] != FATE_VACANT) {
-			absent_nr++;
-			end = rule->value;
-		}
-	}
-	if (absent_nr > most || map_part_key(most - absent_nr, g->hash) >= end)
+	if (!is_in_part(pl, g) || has_gap_then(pl, *g))
 		return;
+	before = *g;
 	for (uint32_t i = 0; i < pl->shape->group_size; i++)
-		if (g->fates[i] == FATE_OPEN && leaves_part(pl, g->ids[i]))
+		if (g->fates[i] == FATE_OPEN && part_rule(pl, RULE_PART, g->ids[i]) != NULL)
 			(void)replace(pl, g, i);
+	if (!has_gap_then(pl, *g))
+		return;
+	*g = before;
+	for (uint32_t i = 0; i < pl->shape->group_size; i++)
+		pl->used[i] = map_run_of(pl->map, g->ids[i])->dom[pl->lvl];
 }
 
 static void
@@ -464,7 +504,7 @@ departure_replay(struct placer *pl, struct members *g)
 	if (held)
 		g->held_seq = MIN(g->held_seq, pl->seq);
 	if (pl->part) {
-		if (!held && !final)
+		if (!held && !final && !pl->no_object)
 			part_replay(pl, g);
 		return;
 	}
@@ -498,10 +538,12 @@ departure_next(const struct placer *pl, const struct members *g, uint32_t from)
 }
 
 static void
-history_replay(struct placer *pl, struct members *g)
+history_replay(struct placer *pl, struct members *g, uint32_t from)
 {
 	pl->replay = true;
-	for (pl->seq = departure_next(pl, g, 0); pl->seq != UINT32_MAX;
+	pl->replaced = false;
+	for (pl->seq = departure_next(pl, g, from);
+	     pl->seq != UINT32_MAX && !(pl->no_object && pl->replaced);
 	     pl->seq = departure_next(pl, g, pl->seq + 1))
 		departure_replay(pl, g);
 	if (pl->map->gap_nr > 0)
@@ -557,7 +599,7 @@ place_in(const struct pool_map *map, daos_obj_id_t oid, const struct oclass_shap
 	pl.seed = oid_hash(oid);
 	pl.perm = perm_make(map, pl.seed);
 	pl.used_nr = 0;
-	pl.replay = pl.part = false;
+	pl.replay = pl.part = pl.no_object = false;
 	pl.seq = 0;
 	pl.order_seq = later != NULL && later->rejoins ? later->join_seq - 1 : 0;
 
@@ -577,7 +619,7 @@ place_in(const struct pool_map *map, daos_obj_id_t oid, const struct oclass_shap
 	if (lost || map->rule_nr > 0) {
 		g.first_shard = first_shard;
 		g.hash = place_group_hash(oid, group);
-		history_replay(&pl, &g);
+		history_replay(&pl, &g, 0);
 	}
 	*ret_stays = later != NULL && stays_before(&pl, &g, later->join_seq);
 	for (uint32_t i = 0; i < shape->group_size; i++) {
@@ -621,6 +663,60 @@ place_group(const struct pool_map *map, daos_obj_id_t oid, const struct oclass_s
 			layout = next;
 	}
 	return place_in(layout, oid, shape, group, ret_shards, NULL, &stays);
+}
+
+/* Has the group stayed in its layout at every later entry? */
+static bool
+possible_stays(struct placer pl, const struct pool_map *newest, const struct members *first,
+	       uint32_t from)
+{
+	for (const struct pool_map *later = newest; later != pl.map; later = later->before) {
+		struct members g = *first;
+
+		pl.order_seq = later->rejoins ? later->join_seq - 1 : 0;
+		history_replay(&pl, &g, from);
+		if (!stays_before(&pl, &g, later->join_seq))
+			return false;
+	}
+	return true;
+}
+
+/* A whole group with a new member is the same as another one that begins after that departure. */
+static void
+possible_from(struct placer pl, struct members g, uint32_t from, place_possible_fn *fn, void *arg)
+{
+	struct place_shard members[PLACE_SHARD_MAX];
+
+	for (uint32_t i = 0; i < pl.shape->group_size; i++) {
+		const struct map_target *t = own_record(&pl, &g, i);
+
+		if (t->role == TGT_ROLE_NEW || (given_up(&pl, t) && t->out_seq < from))
+			return;
+	}
+	history_replay(&pl, &g, from);
+	for (uint32_t i = 0; i < pl.shape->group_size; i++)
+		members[i] = (struct place_shard){.target_id = g.ids[i],
+						  .vacant = g.fates[i] == FATE_VACANT,
+						  .gap = record_of(&pl, &g, i)->gap};
+	if (!pl.replaced || vacant_nr_of(&pl, &g) > 0)
+		fn(arg, pl.replaced ? NULL : members);
+}
+
+void
+place_possible(const struct pool_map *map, const uint32_t *ids, uint32_t nr, uint32_t tolerated,
+	       place_possible_fn *fn, void *arg)
+{
+	const struct oclass_shape shape = {.group_size = nr, .parity_nr = tolerated};
+	struct placer pl = {.shape = &shape, .no_object = true};
+	struct members g = {.held_seq = UINT32_MAX};
+
+	memcpy(g.ids, ids, nr * sizeof(*ids));
+	for (; map != NULL; map = map->rest)
+		for (pl.map = map; pl.map != NULL; pl.map = pl.map->before)
+			for (uint64_t from = 0; from <= UINT32_MAX;
+			     from = departure_next(&pl, &g, from) + 1ull)
+				if (possible_stays(pl, map, &g, from))
+					possible_from(pl, g, from, fn, arg);
 }
 
 uint32_t

@@ -136,6 +136,30 @@ test_upgrade(void **state)
 	tc_features_held_back = 0;
 }
 
+/* The pool can mark only one of two dead ranks down. */
+static void
+body_stalled(struct tc *tc)
+{
+	uuid_t pool;
+
+	tc_settle(tc, 5, 3);
+	assert_int_equal(tc_pool_create(tc, "tank", TC_GIB, pool), 0);
+	co_sleep_ns(10000000000ull);
+	tc_stop(tc, 1);
+	tc_stop(tc, 4);
+	co_sleep_ns(10000000000ull);
+	assert_int_equal(upgrade(tc, "", ""), 0);
+	assert_int_equal(system_features(tc), features_supported());
+}
+
+static void
+test_stalled(void **state)
+{
+	tc_features_held_back = FEAT_ABSENCES | FEAT_GROUP_RECOVERY;
+	tc_run(1, 5, body_stalled);
+	tc_features_held_back = 0;
+}
+
 static void
 body_new(struct tc *tc)
 {
@@ -163,6 +187,7 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(test_upgrade),
+	    cmocka_unit_test(test_stalled),
 	    cmocka_unit_test(test_new_system),
 	};
 

@@ -123,7 +123,7 @@ pass_run(struct pass *p)
 		return -DER_AGAIN;
 	if (p->pool->caught_ver != p->up_ver) {
 		rc = steps_run(p);
-		if (rc == -DER_TX_BUSY && (p->own.copy & TGT_COPY_OVERTAKES) != 0 && !over(p) &&
+		if (rc == -DER_TX_BUSY && !over(p) &&
 		    (pool_map_features(p->pool->map) & FEAT_GROUP_RECOVERY) != 0)
 			(void)p->svc->ops->caught_up(p->svc->ops_arg, p->pool, p->up_ver, true);
 		if (rc == 0)

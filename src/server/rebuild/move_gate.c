@@ -4,6 +4,8 @@
  */
 #include "server/rebuild/move.h"
 
+#include <string.h>
+
 #include "proto/feature.h"
 #include "proto/object/obj_groups.h"
 #include "server/rebuild/catch.h"
@@ -25,6 +27,24 @@ move_group_now(const struct cont_shard *cont, const struct vos_oid *oid,
 	return rc;
 }
 
+/* A rebuild that bypasses a former owner leaves the groups with such members alone. */
+static bool
+awaits_former(const struct cont_shard *cont, daos_obj_id_t oid, struct dtx_group group)
+{
+	const struct pool_map *map = cont->pool->map;
+
+	if (!move_recall(cont, oid, &group))
+		return false;
+	for (uint32_t i = 0; i < pool_map_target_nr(map); i++) {
+		struct map_target t = pool_map_target(map, i);
+
+		if (t.state != TGT_ST_UPIN && (t.copy & TGT_COPY_RECALLED) != 0 &&
+		    (t.copy & TGT_COPY_KEPT) != 0)
+			return true;
+	}
+	return false;
+}
+
 int
 move_group_goal(const struct cont_shard *cont, daos_obj_id_t oid, const struct dtx_group *now,
 		struct place_shard *ret_members)
@@ -34,6 +54,8 @@ move_group_goal(const struct cont_shard *cont, daos_obj_id_t oid, const struct d
 	uint32_t absent_nr = 0, vacant_nr = 0;
 	int rc = dtx_place(goal, oid, shape, now->first / shape->group_size, ret_members);
 
+	if (pool_map_move(cont->pool->map)->recalls && awaits_former(cont, oid, *now))
+		memcpy(ret_members, now->members, shape->group_size * sizeof(*ret_members));
 	for (uint32_t m = 0; rc == 0 && m < shape->group_size; m++) {
 		absent_nr += now->members[m].absent;
 		vacant_nr += ret_members[m].vacant;
@@ -248,7 +270,7 @@ move_restores(const struct pool_map *map)
 	for (uint32_t i = 0; i < pool_map_target_nr(map); i++) {
 		struct map_target t = pool_map_target(map, i);
 
-		if (t.role == TGT_ROLE_IN && t.goal != TGT_ROLE_IN && t.state == TGT_ST_DOWN)
+		if (t.role == TGT_ROLE_IN && t.goal != TGT_ROLE_IN && t.state != TGT_ST_UPIN)
 			return true;
 	}
 	return false;

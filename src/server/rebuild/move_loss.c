@@ -23,7 +23,7 @@ struct then {
 	const struct cont_loss *loss;
 	struct oclass_shape shape;
 	struct place_shard members[PLACE_SHARD_MAX];
-	uint32_t recall_ver; /* the layout in which former owners stand in; 0: none do */
+	const struct pool_map *recall; /* of the loss since which former owners stand in, or NULL */
 	uint32_t stand_ins[PLACE_SHARD_MAX]; /* by member, or MAP_NO_TARGET */
 };
 
@@ -33,13 +33,27 @@ then_first(struct then *g, const struct cont_shard *cont, daos_obj_id_t oid, uin
 	g->cont = cont;
 	g->oid = oid;
 	g->shard = shard;
-	g->recall_ver = 0;
+	g->recall = NULL;
+}
+
+/* They stand in until a rebuild gives them their former roles, which no part of one does. */
+static bool
+recall_holds(const struct then *g, const struct pool_map *map)
+{
+	for (uint32_t m = 0; g->recall != NULL && m < g->shape.group_size; m++) {
+		struct map_target t = pool_map_target_find(map, g->stand_ins[m]);
+
+		if ((t.copy & TGT_COPY_RECALLED) != 0 &&
+		    t.out_seq == pool_map_target_find(g->recall, t.id).out_seq)
+			return true;
+	}
+	return false;
 }
 
 static void
 stand_ins_apply(const struct then *g, const struct pool_map *map, struct place_shard *members)
 {
-	if (g->recall_ver == 0 || g->recall_ver != pool_map_move(map)->layout_ver)
+	if (!recall_holds(g, map))
 		return;
 	for (uint32_t m = 0; m < g->shape.group_size; m++) {
 		struct map_target t = pool_map_target_find(map, g->stand_ins[m]);
@@ -159,7 +173,7 @@ was_spared(const struct then *g, uint32_t target_id)
 static bool
 recall(struct then *g)
 {
-	uint32_t layout_ver = pool_map_move(g->loss->map)->layout_ver, size = g->shape.group_size;
+	uint32_t size = g->shape.group_size;
 	const struct pool_map *former = g->loss->map;
 	struct place_shard owners[PLACE_SHARD_MAX];
 
@@ -182,7 +196,7 @@ recall(struct then *g)
 		    !g->members[m].vacant && (target_of(g, m).copy & TGT_COPY_RECALLED) != 0
 			? g->members[m].target_id
 			: MAP_NO_TARGET;
-	g->recall_ver = layout_ver;
+	g->recall = g->loss->map;
 	return true;
 }
 
@@ -224,6 +238,33 @@ drop_diverged(struct then *g)
 	return true;
 }
 
+/* A target that was lost while it waited in this group had no write that the later ones lack. */
+static bool
+outlives_gaps(const struct then *g)
+{
+	struct place_shard left[PLACE_SHARD_MAX];
+	uint32_t fseq = 0;
+
+	for (uint32_t m = 0; m < g->shape.group_size; m++) {
+		struct map_target t = target_of(g, m);
+
+		if (t.state == TGT_ST_DOWN &&
+		    (t.gap == 0 || t.role != TGT_ROLE_IN || t.lacks_unsure))
+			return false;
+		if (t.state == TGT_ST_DOWN && t.fseq > fseq)
+			fseq = t.fseq;
+	}
+	for (uint32_t m = 0; m < g->shape.group_size; m++) {
+		struct map_target t = target_of(g, m);
+
+		left[m] = g->members[m];
+		left[m].absent &= left[m].vacant || t.fseq <= fseq || t.lacks_from == 0 ||
+				  t.lacks_unsure || (t.copy & TGT_COPY_DIVERGED) != 0 ||
+				  was_dropped(g, m);
+	}
+	return fseq != 0 && place_goes_on(&g->shape, left);
+}
+
 /* *g then has as absent only the members without any copy. */
 static enum fate
 fate_next(struct then *g, uint32_t idx)
@@ -232,7 +273,7 @@ fate_next(struct then *g, uint32_t idx)
 	bool hit = false;
 
 	loss->group.spared = loss->group.older = false;
-	if (!then_place(g, idx) || place_goes_on(&g->shape, g->members))
+	if (!then_place(g, idx) || place_goes_on(&g->shape, g->members) || outlives_gaps(g))
 		return FATE_WHOLE;
 	loss->group.spared = !newer_copies_suffice(g);
 	for (uint32_t m = 0; m < g->shape.group_size; m++) {
@@ -279,7 +320,7 @@ move_recall(const struct cont_shard *cont, daos_obj_id_t oid, struct dtx_group *
 	then_first(&g, cont, oid, group->first);
 	then_skip_to(&g, nr);
 	stand_ins_apply(&g, map, group->members);
-	return g.recall_ver == pool_map_move(map)->layout_ver;
+	return recall_holds(&g, map);
 }
 
 bool

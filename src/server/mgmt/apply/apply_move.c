@@ -8,6 +8,7 @@
 
 #include "server/mgmt/apply/apply.h"
 #include "server/mgmt/state/state_cost.h"
+#include "server/mgmt/state/state_bypass.h"
 
 static struct st_pool *
 ready_pool_of(struct ap *a)
@@ -199,6 +200,8 @@ apply_targets_leave(struct ap *a)
 
 	if (pool == NULL)
 		return -DER_NONEXIST;
+	if (a->cmd->state != 0)
+		return state_bypass_begin(a->st, pool, a->cmd->number);
 	if (!state_may_leave(a->st, pool))
 		return -DER_RF;
 	for (uint32_t i = 0; i < st_record_nr(pool); i++) {

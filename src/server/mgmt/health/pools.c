@@ -2,6 +2,7 @@
 #include "base/err.h"
 #include "server/mgmt/health/health.h"
 #include "server/mgmt/state/state_move.h"
+#include "server/mgmt/older_pools/stalled.h"
 
 static bool
 serves(const struct health *h, uint32_t rank)
@@ -111,6 +112,8 @@ health_rebuild(struct health *h, const struct st_pool *pool)
 	struct finding f = {.severity = HEALTH_WARNING, .pool = pool};
 	bool degraded = is_degraded(h, pool), busy = is_busy(pool);
 
+	if (older_health(h, pool))
+		return;
 	if (pool->move.status != 0) {
 		f.kind = "rebuild_failed";
 		f.severity = HEALTH_CRITICAL;

@@ -1,9 +1,24 @@
 /* What a rebuild cannot mend: why it does not begin, and the data that stays out of reach. */
 #include "server/mgmt/health/health.h"
 #include "server/mgmt/state/state_move.h"
+#include "server/mgmt/state/state_groups.h"
 
 typedef bool target_test(const struct health *h, const struct st_cont *cont,
 			 const struct st_target *t);
+
+/* Into an ascending list. Returns its new length. */
+static uint32_t
+rank_insert(uint32_t *ranks, uint32_t nr, uint32_t rank)
+{
+	uint32_t pos = nr;
+
+	if (u32s_has(ranks, nr, rank))
+		return nr;
+	for (; pos > 0 && ranks[pos - 1] > rank; pos--)
+		ranks[pos] = ranks[pos - 1];
+	ranks[pos] = rank;
+	return nr + 1;
+}
 
 /* The ranks with a target that passes the test, ascending in h->scratch. Returns how many. */
 static uint32_t
@@ -12,15 +27,9 @@ ranks_with(struct health *h, const struct st_pool *pool, const struct st_cont *c
 {
 	uint32_t nr = 0;
 
-	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
-		uint32_t pos = nr;
-
-		if (!test(h, cont, t) || u32s_has(h->scratch, nr, t->rank))
-			continue;
-		for (nr++; pos > 0 && h->scratch[pos - 1] > t->rank; pos--)
-			h->scratch[pos] = h->scratch[pos - 1];
-		h->scratch[pos] = t->rank;
-	}
+	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
+		if (test(h, cont, t))
+			nr = rank_insert(h->scratch, nr, t->rank);
 	return nr;
 }
 
@@ -141,16 +150,48 @@ is_missing(const void *h, const struct st_target *t)
 	return t->role == TGT_ROLE_IN && (t->state != TGT_ST_UPIN || is_silent(h, t));
 }
 
+/* The ranks for which some group waits, ascending. */
+struct awaited {
+	struct health *h;
+	bool known;
+	uint32_t ranks[GROUP_SUSPECT_MAX], nr;
+};
+
+static uint32_t
+awaited_flags(void *arg, const struct st_target *t)
+{
+	return is_silent(((struct awaited *)arg)->h, t);
+}
+
 static void
-cont_judge(struct health *h, const struct st_cont *cont)
+awaited_visit(void *arg, const struct st_group *g)
+{
+	const struct st_member *end = g->members + g->nr;
+	struct awaited *a = arg;
+	uint32_t absent_nr = 0;
+
+	for (const struct st_member *m = g->members; m < end; m++)
+		absent_nr +=
+		    m->vacant || m->record->state != TGT_ST_UPIN || is_silent(a->h, m->record);
+	for (const struct st_member *m = g->members; absent_nr > g->tolerated && m < end; m++)
+		if (!m->vacant && m->record->leave != TGT_ROLE_OUT && is_silent(a->h, m->record))
+			a->nr = rank_insert(a->ranks, a->nr, m->record->rank);
+}
+
+static void
+cont_judge(struct health *h, const struct st_cont *cont, const struct awaited *awaited)
 {
 	struct finding f = {.severity = HEALTH_CRITICAL, .cont = cont, .ranks = h->scratch};
 	const char *list, *names;
 
-	if (rd_fac(cont) == 0 || !state_cont_bears(h->st, cont, is_missing, h))
+	if (awaited->known) {
+		f.ranks = awaited->ranks;
+		f.rank_nr = awaited->nr;
+	} else if (rd_fac(cont) == 0 || !state_cont_bears(h->st, cont, is_missing, h)) {
 		f.rank_nr = ranks_with(h, cont->pool, cont, is_out_of_reach);
-	else
+	} else {
 		f.rank_nr = ranks_with(h, cont->pool, cont, keeps_out_of_reach);
+	}
 	if (f.rank_nr == 0)
 		return;
 	list = health_ranks_text(h, f.ranks, f.rank_nr);
@@ -171,17 +212,30 @@ cont_judge(struct health *h, const struct st_cont *cont)
 void
 health_unreadable(struct health *h, const struct st_pool *pool)
 {
+	struct awaited all[PROTECTION_NR] = {0};
 	bool any = false;
 
 	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
 		any |= map_role_has_shards(t->role) && is_silent(h, t);
-	for (uint32_t i = 0; any && i < pool->conts.nr; i++)
-		cont_judge(h, pool->conts.v[i]);
+	for (uint32_t i = 0; any && i < pool->conts.nr; i++) {
+		const struct st_cont *cont = pool->conts.v[i];
+		struct awaited *a = &all[state_protection_idx(cont)];
+		struct group_search search = {
+		    .flags = awaited_flags, .visit = awaited_visit, .arg = a};
+
+		if (a->h == NULL && rd_fac(cont) != 0) {
+			a->h = h;
+			a->known = state_groups_visit(h->st, pool, state_protection(cont), &search);
+		}
+		cont_judge(h, cont, a);
+	}
 }
 
 void
 health_too_wide(struct health *h, const struct st_pool *pool)
 {
+	/* No rebuild has seen the groups whose members are all down. */
+	bool seen = pool->move.width == pool->move.goal_width || pool->move.partial_fac[true] == 0;
 	const char *name;
 
 	if (!state_pool_narrow(h->st, pool))
@@ -193,10 +247,10 @@ health_too_wide(struct health *h, const struct st_pool *pool)
 		       .severity = HEALTH_WARNING,
 		       .pool = pool,
 		       .text = health_text(h,
-					   "Pool %s has objects that need %u fault domains, and "
+					   "Pool %s %s objects that need %u fault domains, and "
 					   "fewer are left. Those objects stay degraded until you "
 					   "reintegrate or add ranks.",
-					   name, pool->move.width),
+					   name, seen ? "has" : "may have", pool->move.width),
 		       .command = health_text(h, "dmg pool extend %s --ranks=RANKS", name),
 		   });
 }

@@ -11,6 +11,7 @@
 #include <time.h>
 
 #include "server/mgmt/health/health.h"
+#include "server/mgmt/state/state_groups.h"
 
 struct witness {
 	struct mgmt *mgmt;
@@ -50,12 +51,13 @@ ms_cost_add(struct mgmt *mgmt, const struct st_pool *pool, const struct target_s
 {
 	struct witness w = {mgmt, cost->surveyed};
 	struct loss_question q = {.set = set, .in_doubt = is_in_doubt, .arg = &w};
-	uint32_t all = 0;
+	uint32_t costs[PROTECTION_NR] = {0}, all = 0;
 
-	for (uint32_t i = 0; pool->state == POOL_ST_READY && i < pool->conts.nr; i++) {
-		uint32_t flags = state_loss_cost(mgmt->st, pool->conts.v[i], &q, &cost->span);
+	if (pool->state == POOL_ST_READY)
+		all = state_loss_cost(mgmt->st, pool, &q, costs, &cost->span);
+	for (uint32_t i = 0; all != 0 && i < pool->conts.nr; i++) {
+		uint32_t flags = costs[state_protection_idx(pool->conts.v[i])];
 
-		all |= flags;
 		cost->cont_nr += flags != 0;
 		if (flags > cost->worst_flags) {
 			cost->worst = pool->conts.v[i];

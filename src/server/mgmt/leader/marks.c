@@ -311,8 +311,8 @@ ms_storage_cost(struct mgmt *mgmt, uint32_t rank)
 	for (uint32_t i = 0; i < st->pools.nr; i++) {
 		const struct st_pool *pool = st->pools.v[i];
 
-		for (uint32_t k = 0; pool->state == POOL_ST_READY && k < pool->conts.nr; k++)
-			cost |= state_loss_cost(st, pool->conts.v[k], &q, NULL);
+		if (pool->state == POOL_ST_READY)
+			cost |= state_loss_cost(st, pool, &q, NULL, NULL);
 	}
 	return cost & ~COST_UNPROTECTED; /* the engine keeps that */
 }

@@ -20,6 +20,7 @@
 #include "server/mgmt/health/health.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/state/state_move.h"
+#include "server/mgmt/state/state_bypass.h"
 
 enum {
 	POLL_MIN_MS = 10, /* after a new map; it grows with the time that the phase has taken */
@@ -27,6 +28,7 @@ enum {
 	POLL_CALL_MAX_MS = 32000,
 	SHORT_ROUND_MS = 1000, /* after a round of copying this short, the last one follows */
 	SWITCH_MS = 5000,      /* at least: the last round is given up after it */
+	BYPASS_MS = 5000, /* a rebuild waits so long for a target that may only be restarting */
 	PART_NR = 8,   /* a large rebuild has about so many parts, and one more for each margin */
 	HELD_NR = 256, /* groups that one command holds back */
 	RATE_MIN_MS = 2000, /* of copying, before the time left is estimated */
@@ -648,6 +650,53 @@ ms_rebuild_delay_s(const struct mgmt *mgmt, const struct st_pool *pool)
 	return delay_s(mgmt) * (mass ? MASS_TIMES : 1);
 }
 
+static bool
+has_waited(const struct st_pool *pool, uint64_t now_ms)
+{
+	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
+		if (st_target_awaited(t) &&
+		    (t->first_down_ms != 0 ? t->first_down_ms : t->down_ms) + BYPASS_MS <= now_ms)
+			return true;
+	return false;
+}
+
+static int co_fn
+bypass(struct mgmt *mgmt, const struct st_pool *pool, uint64_t down_by_ms)
+{
+	uuid_t uuid;
+	Ms__Cmd cmd;
+	int rc;
+
+	uuid_copy(uuid, pool->uuid);
+	ms_cmd_start(mgmt, &cmd, MS_CMD_TARGETS_LEAVE);
+	cmd.pool = msg_uuid(uuid);
+	cmd.number = down_by_ms;
+	cmd.state = true;
+	rc = ms_commit(mgmt, &cmd, NULL);
+	if (rc == 0) {
+		log_note("pool " UUID_F ": the rebuild goes on without the targets that are away",
+			 UUID_P(uuid));
+		ms_map_spread(mgmt, uuid);
+	}
+	return rc;
+}
+
+/* Returns whether a rebuild has begun. */
+static bool co_fn
+rebuild_begin(struct mgmt *mgmt, const struct st_pool *pool)
+{
+	uint64_t now_ms = env_real_ns(xs_env(mgmt->xs)) / NS_PER_MS, down_by_ms = 0;
+	bool due = ms_rebuild_due(mgmt, 0);
+
+	if (mgmt->conf.rebuild_delay_s != 0 && ms_heals_itself(pool))
+		down_by_ms = due ? now_ms - ms_rebuild_delay_s(mgmt, pool) * 1000 : 1;
+	if (due && down_by_ms != 0 && has_overdue(pool, down_by_ms) &&
+	    state_may_leave(mgmt->st, pool))
+		return ms_targets_leave(mgmt, pool, down_by_ms) == 0;
+	return has_waited(pool, now_ms) && state_bypass_due(pool, down_by_ms) &&
+	       bypass(mgmt, pool, down_by_ms) == 0;
+}
+
 void co_fn
 ms_rebuilds_look(struct mgmt *mgmt)
 {
@@ -655,15 +704,12 @@ ms_rebuilds_look(struct mgmt *mgmt)
 	 */
 	for (uint32_t i = 0; mgmt->leading && i < mgmt->st->pools.nr; i++) {
 		const struct st_pool *pool = mgmt->st->pools.v[i];
-		uint64_t down_by_ms = env_real_ns(xs_env(mgmt->xs)) / NS_PER_MS -
-				      ms_rebuild_delay_s(mgmt, pool) * 1000;
 
 		if (pool->state != POOL_ST_READY)
 			continue;
 		if (needs_driver(pool) && driver_find(mgmt, pool->uuid) == NULL)
 			driver_start(mgmt, pool);
-		if (has_overdue(pool, down_by_ms) && ms_rebuild_due(mgmt, 0) &&
-		    ms_heals_itself(pool) && ms_targets_leave(mgmt, pool, down_by_ms) == 0)
+		if (rebuild_begin(mgmt, pool))
 			i = UINT32_MAX; /* from the beginning, to start its driver */
 	}
 }

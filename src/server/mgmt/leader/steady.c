@@ -19,6 +19,7 @@
 #include "base/log.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/state/state_move.h"
+#include "server/mgmt/state/state_groups.h"
 
 enum {
 	FLAP_NR = 5,
@@ -81,7 +82,7 @@ static bool
 would_be_absent(const void *arg, const struct st_target *t)
 {
 	const struct candidate *c = arg;
-	const struct beat *b = t->index == 0 ? ms_beat(c->mgmt, t->rank, false) : NULL;
+	const struct beat *b = ms_beat(c->mgmt, t->rank, false);
 
 	return t->role == TGT_ROLE_IN &&
 	       (t->rank == c->rank || t->state != TGT_ST_UPIN || t->failed ||
@@ -99,11 +100,13 @@ pool_spares(const struct candidate *c, const struct st_pool *pool)
 			return false;
 		member |= t->role == TGT_ROLE_IN;
 	}
-	for (uint32_t i = 0; member && i < pool->conts.nr; i++) {
+	for (uint32_t i = 0, seen = 0; member && i < pool->conts.nr; i++) {
 		const struct st_cont *cont = pool->conts.v[i];
 
-		if (prop_num(&cont->props, DAOS_PROP_CO_REDUN_FAC, 0) == 0 ||
-		    !state_cont_bears(c->mgmt->st, cont, would_be_absent, c))
+		if (state_protection_seen(cont, &seen))
+			continue;
+		if (state_protection(cont).rd_fac == 0 ||
+		    !state_groups_bear(c->mgmt->st, cont, would_be_absent, c))
 			return false;
 	}
 	return !member || pool->move.status != -DER_RF;

@@ -8,6 +8,7 @@
 #include "runtime/system_clock.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/state/state_move.h"
+#include "server/mgmt/state/state_groups.h"
 
 /* Within this time after a consent, the rank has reported its targets, or is silent. */
 enum { CONSENT_MS = MS_SILENT_MS + LEASE_MS };
@@ -55,7 +56,7 @@ static bool
 is_covered(const struct st_cont *cont, const struct slow_rank *slow)
 {
 	return prop_num(&cont->props, DAOS_PROP_CO_REDUN_FAC, 0) != 0 &&
-	       state_cont_bears(slow->mgmt->st, cont, may_be_missing, slow);
+	       state_groups_bear(slow->mgmt->st, cont, may_be_missing, slow);
 }
 
 /* Slowness alone never makes data unreadable. Consents are not stored, so a new leader first waits
@@ -76,8 +77,9 @@ consent_to_slow(struct mgmt *mgmt, uint32_t rank)
 		const struct st_pool *pool = mgmt->st->pools.v[p];
 		uint32_t cont_nr = state_pool_needs(pool, rank) ? pool->conts.nr : 0;
 
-		for (uint32_t c = 0; c < cont_nr; c++)
-			if (!is_covered(pool->conts.v[c], &slow))
+		for (uint32_t c = 0, seen = 0; c < cont_nr; c++)
+			if (!state_protection_seen(pool->conts.v[c], &seen) &&
+			    !is_covered(pool->conts.v[c], &slow))
 				return -DER_BUSY;
 	}
 	b->slow_ns = xs_now_ns(mgmt->xs);

@@ -3,7 +3,8 @@
  *
  * Ranks state their release in every join and heartbeat, and only the leader remembers it. The
  * replicated state cannot hold it, because a replica of release 750b0af9 would drop it. An upgrade
- * therefore needs every rank to be running, unless an administrator has excluded it.
+ * therefore needs every rank to be running, unless an administrator has excluded it or it
+ * stalls a pool (older_pools/stalled.h).
  *
  * A handle records the features of its client. A replica that has once run the earlier release may
  * lack that record, and then takes the client for an old one. Replicas can differ in this, so the
@@ -21,6 +22,7 @@
 #include "proto/feature.h"
 #include "proto/msg.h"
 #include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/older_pools/stalled.h"
 
 enum {
 	REASON_LEN = 900,
@@ -119,13 +121,16 @@ static bool
 ranks_refuse(struct mgmt *mgmt, Mgmt__UpgradeRep *rep)
 {
 	struct names old = {0}, away = {0};
+	bool stalls = older_system_stalls(mgmt);
 
 	for (uint32_t i = 0; i < mgmt->st->rank_nr; i++) {
 		const struct st_rank *rank = mgmt->st->ranks[i];
 		const struct beat *b = ms_beat(mgmt, rank->rank, false);
 
 		/* Its next join is checked. A replica could lead without joining. */
-		if (rank->state == SYS_ST_ADMIN_EXCLUDED && rank->raft_id == 0)
+		if ((rank->state == SYS_ST_ADMIN_EXCLUDED ||
+		     (stalls && ms_rank_gone(mgmt, rank->rank))) &&
+		    rank->raft_id == 0)
 			continue;
 		if (!ms_rank_alive(mgmt, rank) || b->seen_ns == 0)
 			names_add(&away, "%u", rank->rank);
@@ -249,6 +254,8 @@ svc_upgrade(struct mgmt *mgmt, struct ms_req *req)
 	if (xs_now_fresh_ns(mgmt->xs) - mgmt->lead_since_ns < LEASE_MS * 1000000ull &&
 	    mgmt->st->features != features_supported())
 		return -DER_AGAIN;
+	if (older_system_stalls(mgmt))
+		older_replicas_drop(mgmt);
 	if (msg->pool[0] == '\0')
 		return mgmt->st->features == features_supported() || ranks_refuse(mgmt, rep)
 			   ? 0

@@ -536,6 +536,7 @@ int
 state_rank_caught_up(struct state *st, struct st_pool *pool, uint32_t rank, uint32_t up_ver)
 {
 	uint32_t nr = 0, last_fseq = 0;
+	bool unpurged = false;
 	uint32_t i;
 
 	for (i = 0; i < st_record_nr(pool); i++) {
@@ -565,10 +566,15 @@ state_rank_caught_up(struct state *st, struct st_pool *pool, uint32_t rank, uint
 		t->state = TGT_ST_UPIN;
 		t->lacks_from = 0;
 		t->blank = t->needed = false;
+		unpurged |= (pool->features & FEAT_GROUP_RECOVERY) != 0 && t->gap == 0 &&
+			    t->up_ver < pool->move.kept_ver;
 		if (!awaits_kept(pool, t))
 			st_target_forget_copy(t);
 	}
 	state_turns_wake(pool, last_fseq);
-	state_move_plan(st, pool, false);
+	/* A rebuild has begun without it, so its old shards would pass for copies of that one. */
+	if (unpurged)
+		pool->move.kept_ver = 0;
+	state_move_plan(st, pool, unpurged);
 	return 0;
 }

@@ -16,11 +16,10 @@
 #include <daos_prop.h>
 
 #include "base/hlc.h"
-#include "proto/msg.h"
 #include "server/mgmt/apply/apply.h"
 #include "server/mgmt/arena.h"
 #include "server/mgmt/state/prop.h"
-#include "server/mgmt/state/state_rule.h"
+#include "server/mgmt/state/state_groups.h"
 
 enum { EPOCH_AHEAD_MS = 1000 }; /* of the system time, for a write */
 
@@ -40,6 +39,13 @@ epoch_of_ms(uint64_t ms)
 	return hlc_from_ns(ms * 1000000);
 }
 
+/* It has the writes of earlier map versions. */
+static uint32_t
+written_until(const struct st_target *t)
+{
+	return t->role == TGT_ROLE_IN && !st_target_away(t) ? UINT32_MAX : t->fseq;
+}
+
 static struct loss
 loss_of(const struct state *st, const struct st_pool *pool, const struct loss_question *q)
 {
@@ -48,10 +54,8 @@ loss_of(const struct state *st, const struct st_pool *pool, const struct loss_qu
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		if (!target_set_has(q->set, t))
 			continue;
-		/* Outside such a gap, members that are present have all of its writes. */
-		if (t->role == TGT_ROLE_IN && (t->gap != 0 || !state_gap_covers(pool, t)))
-			loss.last_fseq =
-			    MAX(loss.last_fseq, st_target_away(t) ? t->fseq : UINT32_MAX);
+		if (t->role == TGT_ROLE_IN)
+			loss.last_fseq = MAX(loss.last_fseq, written_until(t));
 		if (t->role == TGT_ROLE_PARTIAL && (loss.kept == NULL || t->fseq > loss.kept->fseq))
 			loss.kept = t;
 		loss.last_ms = MAX(loss.last_ms, t->state == TGT_ST_DOWN ? t->down_ms : st->now_ms);
@@ -164,8 +168,9 @@ is_in_set_or_useless(const void *loss, const struct st_target *t)
 	       (in_set(loss, t) || (is_behind(loss, t) && older_copy(loss, t) == 0));
 }
 
+/* An upper bound: it supposes that one group has all targets that lack something. */
 static uint32_t
-cost_of(const struct st_cont *cont, const struct loss *loss)
+counted_cost(const struct st_cont *cont, const struct loss *loss)
 {
 	const struct st_pool *pool = cont->pool;
 	const struct state *st = loss->st;
@@ -197,6 +202,110 @@ cost_of(const struct st_cont *cont, const struct loss *loss)
 	return cost;
 }
 
+struct group_cost {
+	const struct st_pool *pool;
+	const struct loss *loss;
+	uint32_t cost;
+};
+
+static uint32_t
+cost_flags(void *arg, const struct st_target *t)
+{
+	const struct group_cost *c = arg;
+
+	return in_set(c->loss, t) | is_in_doubt(c->loss, t) << 1;
+}
+
+static uint32_t fseq_after(const struct st_pool *pool, const struct loss *loss,
+			   const struct st_target *t);
+
+static uint32_t
+cost_fseq(void *arg, const struct st_target *t)
+{
+	const struct group_cost *c = arg;
+
+	return fseq_after(c->pool, c->loss, t);
+}
+
+/* May the group have gone on without this member, before that map version? */
+static bool
+has_missed(const struct loss *loss, const struct st_group *g, const struct st_target *t,
+	   uint32_t until)
+{
+	if (!is_behind(loss, t) || t->fseq > until)
+		return false;
+	return t->fseq == until || !st_target_intact(t) || older_copy(loss, t) == 0 ||
+	       absence_need(&t->absence, t->fseq, until) <=
+		   MIN(g->tolerated, ABSENCE_TOLERATED_MAX);
+}
+
+static void
+cost_visit(void *arg, const struct st_group *g)
+{
+	uint32_t until = 0, lacking_nr = 0, empty_nr = 0, doubted_nr = 0;
+	struct group_cost *c = arg;
+	bool hit = false;
+
+	for (const struct st_member *m = g->members; m < g->members + g->nr; m++) {
+		if (in_set(c->loss, m->record)) {
+			hit = true;
+			until = MAX(until, written_until(m->record));
+		}
+	}
+	for (const struct st_member *m = g->members; hit && m < g->members + g->nr; m++) {
+		if (m->vacant || in_set(c->loss, m->record) ||
+		    has_missed(c->loss, g, m->record, until)) {
+			lacking_nr++;
+			empty_nr += m->vacant || older_copy(c->loss, m->record) == 0;
+		} else {
+			doubted_nr += is_in_doubt(c->loss, m->record);
+		}
+	}
+	c->cost |= (lacking_nr + doubted_nr > g->tolerated ? COST_AT_RISK : 0) |
+		   (lacking_nr > g->tolerated ? COST_RECENT : 0) |
+		   (empty_nr > g->tolerated ? COST_GONE : 0);
+}
+
+static bool
+has_part_in_loss(const void *loss, const struct st_target *t)
+{
+	return st_target_in_loss(t);
+}
+
+/* Older copies may have emptied shards, which only the records of the earlier losses show. */
+static uint32_t
+cost_of(const struct st_cont *cont, const struct loss *loss)
+{
+	struct group_cost c = {.pool = cont->pool, .loss = loss, .cost = COST_UNPROTECTED};
+	struct group_search search = {cost_flags, cost_fseq, cost_visit, &c};
+	uint32_t bound = counted_cost(cont, loss);
+
+	if ((bound & ~COST_UNPROTECTED) == 0 || any_target(cont->pool, has_part_in_loss, loss) ||
+	    !state_groups_visit(loss->st, cont->pool, state_protection(cont), &search))
+		return bound;
+	return (c.cost & ~bound & COST_RECENT) != 0 ? bound : bound & c.cost;
+}
+
+/* Returns the flags of all. */
+static uint32_t
+costs_of(const struct st_pool *pool, const struct loss *loss, uint32_t *ret_costs)
+{
+	uint32_t all = 0;
+
+	for (uint32_t i = 0, seen = 0; i < pool->conts.nr; i++) {
+		const struct st_cont *cont = pool->conts.v[i];
+		uint32_t cost;
+
+		if (state_protection_seen(cont, &seen))
+			continue;
+		cost = cost_of(cont, loss);
+		all |= cost;
+		if (ret_costs != NULL)
+			ret_costs[state_protection_idx(cont)] = cost;
+	}
+	return all;
+}
+
 static struct loss_span
 span_of(const struct st_pool *pool, const struct loss *loss)
 {
@@ -205,14 +314,14 @@ span_of(const struct st_pool *pool, const struct loss *loss)
 }
 
 uint32_t
-state_loss_cost(const struct state *st, const struct st_cont *cont, const struct loss_question *q,
-		struct loss_span *span)
+state_loss_cost(const struct state *st, const struct st_pool *pool, const struct loss_question *q,
+		uint32_t *ret_costs, struct loss_span *span)
 {
-	struct loss loss = loss_of(st, cont->pool, q);
-	uint32_t cost = cost_of(cont, &loss);
+	struct loss loss = loss_of(st, pool, q);
+	uint32_t cost = costs_of(pool, &loss, ret_costs);
 
 	if (span != NULL && (cost & COST_RECENT) != 0) {
-		struct loss_span own = span_of(cont->pool, &loss);
+		struct loss_span own = span_of(pool, &loss);
 
 		span->from = span->to == 0 ? own.from : MIN(span->from, own.from);
 		span->to = MAX(span->to, own.to);
@@ -223,13 +332,7 @@ state_loss_cost(const struct state *st, const struct st_cont *cont, const struct
 bool
 state_loss_hits(const struct state *st, const struct st_pool *pool, const struct target_set *set)
 {
-	struct loss_question q = {.set = set};
-	struct loss loss = loss_of(st, pool, &q);
-
-	for (uint32_t i = 0; i < pool->conts.nr; i++)
-		if (cost_of(pool->conts.v[i], &loss) != 0)
-			return true;
-	return false;
+	return state_loss_cost(st, pool, &(struct loss_question){.set = set}, NULL, NULL) != 0;
 }
 
 /* --- the order of the failures --- */
@@ -262,10 +365,11 @@ vacant_fseq(const struct st_pool *pool, const struct loss *loss, const struct st
 	return fseq;
 }
 
-static bool
-moves_first(const struct loss *loss, const struct st_target *t)
+static uint32_t
+fseq_after(const struct st_pool *pool, const struct loss *loss, const struct st_target *t)
 {
-	return t->role == TGT_ROLE_PARTIAL && in_set(loss, t);
+	return t->role == TGT_ROLE_PARTIAL && in_set(loss, t) ? vacant_fseq(pool, loss, t)
+							      : t->fseq;
 }
 
 static void
@@ -278,8 +382,7 @@ move_first(struct st_pool *pool, struct loss loss)
 	kept = *loss.kept; /* its fseq changes below */
 	loss.kept = &kept;
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
-		if (moves_first(&loss, t))
-			t->fseq = vacant_fseq(pool, &loss, t);
+		t->fseq = fseq_after(pool, &loss, t);
 }
 
 static bool
@@ -429,15 +532,6 @@ resync_needed(struct st_pool *pool)
 			resync_begin(pool, t);
 }
 
-static bool
-loses_groups(const struct st_pool *pool, const struct loss *loss)
-{
-	for (uint32_t i = 0; i < pool->conts.nr; i++)
-		if ((cost_of(pool->conts.v[i], loss) & COST_GONE) != 0)
-			return true;
-	return false;
-}
-
 /* Targets that were rebuilt elsewhere become members with the oldest copies. Like storage from the
  * past, they may have missed EC aggregations. */
 static void
@@ -471,21 +565,13 @@ has_had_no_turn(const struct st_pool *pool, const struct st_target *t)
 
 /* As Mgmt.Loss describes it. */
 static void
-target_describe(const struct st_pool *pool, const struct loss *loss, const struct st_target *t,
+target_describe(const struct st_pool *pool, const void *arg, const struct st_target *t,
 		Mgmt__Target *m)
 {
-	mgmt__target__init(m);
-	m->id = t->id;
-	m->rank = t->rank;
-	m->index = t->index;
-	m->gap = t->gap;
-	m->in_ver = t->in_ver;
-	m->role = m->goal = st_target_map_role(t);
-	m->copy = st_target_copy(t);
-	m->out_seq = t->out_seq;
-	m->in_seq = t->in_seq;
+	const struct loss *loss = arg;
+
 	if ((pool->features & FEAT_PARTIAL_REBUILD) != 0)
-		m->fseq = moves_first(loss, t) ? vacant_fseq(pool, loss, t) : t->fseq;
+		m->fseq = fseq_after(pool, loss, t);
 	/* A member that is not away has taken part in all attempts so far (move_took_part()). */
 	if ((loss->st->features & FEAT_LAST_COPIES) != 0 && t->role == TGT_ROLE_IN &&
 	    !st_target_away(t))
@@ -522,38 +608,11 @@ target_describe(const struct st_pool *pool, const struct loss *loss, const struc
 static Mgmt__PoolMap *
 loss_map(struct arena *a, const struct st_pool *pool, const struct loss *loss)
 {
-	Mgmt__PoolMap *map = must(arena_alloc(a, sizeof(*map)));
+	Mgmt__PoolMap *map = state_layout_msg(a, loss->st, pool, target_describe, loss);
 
-	mgmt__pool_map__init(map);
-	map->pool_uuid = msg_uuid(pool->uuid);
-	map->version = pool->map_version;
-	map->layout_ver = pool->move.layout_ver;
-	map->width = pool->move.width;
 	for (uint32_t i = 0; (pool->features & FEAT_GROUP_RECOVERY) != 0 && i < pool->conts.nr; i++)
 		map->loss_ver =
 		    MAX(map->loss_ver, ((const struct st_cont *)pool->conts.v[i])->loss_ver);
-	map->rest = map->goal_rest = pool->move.rest;
-	map->targets = must(arena_alloc(a, st_record_nr(pool) * sizeof(Mgmt__Target *)));
-	map->ranks = must(arena_alloc(a, pool->rank_nr * sizeof(Mgmt__Rank *)));
-	for (uint32_t i = 0; i < st_record_nr(pool); i++) {
-		map->targets[i] = must(arena_alloc(a, sizeof(Mgmt__Target)));
-		target_describe(pool, loss, &pool->targets[i], map->targets[i]);
-	}
-	map->n_targets = pool->target_nr;
-	map->gaps = map->targets + pool->target_nr;
-	map->n_gaps = pool->gap_nr;
-	map->rules = (uint32_t *)pool->rules;
-	map->n_rules = (size_t)pool->rule_nr * MAP_RULE_WORDS;
-	for (uint32_t i = 0; i < pool->rank_nr; i++) {
-		const struct st_rank *rank = state_rank(loss->st, pool->ranks[i]);
-		Mgmt__Rank *m = must(arena_alloc(a, sizeof(*m)));
-
-		mgmt__rank__init(m);
-		m->rank = rank->rank;
-		m->target_nr = rank->target_nr;
-		m->fault_domain = rank->fault_domain;
-		map->ranks[map->n_ranks++] = m;
-	}
 	return map;
 }
 
@@ -587,13 +646,16 @@ state_loss_record(const struct state *st, struct st_pool *pool, const struct tar
 	Mgmt__PoolMap *map = NULL;
 	struct arena arena = {0};
 	struct loss_span span;
+	uint32_t costs[PROTECTION_NR] = {0};
 	bool recent = false;
 
-	if (loses_groups(pool, &loss))
+	if ((costs_of(pool, &loss, costs) & COST_GONE) != 0) {
 		recall_formers(pool, &loss);
+		costs_of(pool, &loss, costs);
+	}
 	span = span_of(pool, &loss);
 	for (uint32_t i = 0; i < pool->conts.nr; i++) {
-		uint32_t cost = cost_of(pool->conts.v[i], &loss);
+		uint32_t cost = costs[state_protection_idx(pool->conts.v[i])];
 		Mgmt__Loss m = MGMT__LOSS__INIT;
 
 		if (cost == 0)

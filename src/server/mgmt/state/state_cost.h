@@ -27,10 +27,12 @@ struct loss_span {
 	uint64_t from, to;
 };
 
-/* The one judgement of what a loss costs: enum loss_cost. It widens *span, which may be NULL and is
- * all zero at first. */
-uint32_t state_loss_cost(const struct state *st, const struct st_cont *cont,
-			 const struct loss_question *q, struct loss_span *span);
+/* The one judgement of what a loss costs: enum loss_cost. ret_costs, unless NULL, gets it for each
+ * container by state_protection_idx(). It widens *span, which may be NULL and is all zero at first.
+ */
+uint32_t state_loss_cost(const struct state *st, const struct st_pool *pool,
+			 const struct loss_question *q, uint32_t *ret_costs,
+			 struct loss_span *span);
 /* Would the loss of the set make a container UNCLEAN? */
 bool state_loss_hits(const struct state *st, const struct st_pool *pool,
 		     const struct target_set *set);

@@ -18,6 +18,7 @@
 #include "server/mgmt/state/state_cost.h"
 #include "server/mgmt/state/state_rule.h"
 #include "server/mgmt/older_pools/older.h"
+#include "server/mgmt/state/state_groups.h"
 
 /* --- what containers can do without --- */
 
@@ -338,6 +339,31 @@ state_targets_leave(struct state *st, struct st_pool *pool, const struct target_
 			t->leave = t->role == TGT_ROLE_PARTIAL ? TGT_ROLE_PARTIAL : role;
 	pool->move.status = 0;
 	state_move_plan(st, pool, true);
+}
+
+bool
+state_partials_release(const struct state *st, struct st_pool *pool)
+{
+	uint32_t *facs = pool->move.partial_fac;
+	bool any = false;
+
+	if ((pool->features & FEAT_GROUP_RECOVERY) == 0 || facs[true] == 0)
+		return false;
+	for (int rank_level = 0; rank_level < 2; rank_level++) {
+		uint32_t fac = state_groups_whole_fac(st, pool, rank_level);
+
+		facs[rank_level] = MIN(facs[rank_level], fac);
+	}
+	for (uint32_t i = 0; i < pool->conts.nr; i++)
+		if (rd_fac(pool->conts.v[i]) == 0 || state_cont_is_partial(pool->conts.v[i]))
+			return false;
+	for (struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
+		if (t->role == TGT_ROLE_PARTIAL && t->state == TGT_ST_DOWN) {
+			t->leave = TGT_ROLE_OUT;
+			any = true;
+		}
+	}
+	return any;
 }
 
 void

@@ -17,6 +17,7 @@
 #include "server/mgmt/state/state_move.h"
 #include "server/mgmt/state/state_rule.h"
 #include "server/mgmt/older_pools/older.h"
+#include "server/mgmt/state/state_bypass.h"
 
 void
 state_map_changed(struct state *st, struct st_pool *pool)
@@ -129,6 +130,13 @@ overtakes(const struct st_target *t)
 	return t->overtakes;
 }
 
+/* See state_rank_blocked(). */
+static bool
+waits_for_stranded(const struct st_target *t)
+{
+	return t->waits && t->judged_fseq == UINT32_MAX;
+}
+
 /* A target cannot finish its resync before all that failed after it have returned. If one of those
  * leaves with its place in that order, the target leaves too, or the rebuild would wait for it. */
 static void
@@ -143,7 +151,10 @@ leave_along(struct st_pool *pool)
 		last_fseq = 0;
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if (t->state != TGT_ST_DOWN && !t->given_up)
-			t->leave = st_target_away(t) && t->fseq < last_fseq ? TGT_ROLE_PARTIAL : 0;
+			t->leave =
+			    st_target_away(t) && (t->fseq < last_fseq || waits_for_stranded(t))
+				? TGT_ROLE_PARTIAL
+				: 0;
 }
 
 static bool
@@ -181,7 +192,7 @@ parts_plan(struct st_pool *pool)
 	left = parts_left(pool);
 	if (left == 0)
 		move->stride = 0;
-	if (move->status != 0 || any_target(pool, holds_layout))
+	if (move->status != 0 || state_bypasses(pool) || any_target(pool, holds_layout))
 		move->goal_rest = move->rest;
 	else
 		move->goal_rest =
@@ -197,15 +208,18 @@ parts_plan(struct st_pool *pool)
 bool
 state_move_may_shrink(const struct st_pool *pool)
 {
-	return (pool->features & FEAT_EXTEND_IN_PARTS) != 0 &&
+	return (pool->features & FEAT_EXTEND_IN_PARTS) != 0 && !state_bypasses(pool) &&
 	       parts_left(pool) - pool->move.goal_rest > 1 && !any_target(pool, holds_layout);
 }
 
 static void
 part_rules_add(struct st_pool *pool, uint32_t end)
 {
+	bool bypasses = state_bypasses(pool);
+
+	state_rules_cancel(pool, RULE_PART);
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
-		if (is_leaving(t))
+		if (bypasses ? state_bypass_replaces(pool, t) : is_leaving(t))
 			state_rule_add(pool, (struct map_rule){.kind = RULE_PART,
 							       .id = t->id,
 							       .nr = 1,
@@ -235,6 +249,8 @@ begin(const struct state *st, struct st_pool *pool)
 	/* Failed targets leave with each part of an extension, which makes the room for that. */
 	if (move->goal_rest != 0 && move->goal_rest != move->rest)
 		part_rules_add(pool, UINT32_MAX);
+	if (state_bypasses(pool))
+		part_rules_add(pool, BYPASS_PART_END);
 	if (!state_move_has_goal(pool))
 		move->kept_ver = 0;
 	move->phase = MOVE_PURGE;
@@ -248,13 +264,27 @@ begin(const struct state *st, struct st_pool *pool)
 void
 state_move_plan(const struct state *st, struct st_pool *pool, bool restart)
 {
-	bool always_extends = (pool->features & FEAT_PARTIAL_REBUILD) != 0, all_there, rejoins;
-	struct st_move *move = &pool->move;
+	uint32_t rule_nr = pool->rule_nr, gap_nr = pool->gap_nr;
 
 	state_turns_plan(st, pool);
 	leave_along(pool);
+	if (state_bypasses(pool) && (restart || rule_nr != pool->rule_nr ||
+				     gap_nr != pool->gap_nr || !state_bypass_holds(pool))) {
+		state_rules_cancel(pool, RULE_BYPASS);
+		restart = true;
+	}
+	state_goals_plan(st, pool, restart);
+}
+
+void
+state_goals_plan(const struct state *st, struct st_pool *pool, bool restart)
+{
+	bool bypasses = state_bypasses(pool);
+	bool always_extends = (pool->features & FEAT_PARTIAL_REBUILD) != 0, all_there, rejoins;
+	struct st_move *move = &pool->move;
+
 	all_there = !any_target(pool, is_leaving) && !any_target(pool, st_target_stranded);
-	rejoins = state_move_may_rejoin(pool) && !any_target(pool, is_leaving);
+	rejoins = !bypasses && state_move_may_rejoin(pool) && !any_target(pool, is_leaving);
 	if (state_rules_have(pool, RULE_HELD, RULES_PAST)) /* any container may have such groups */
 		move->partial_fac[false] = move->partial_fac[true] = DAOS_PROP_CO_REDUN_RF4 + 1;
 	else if (!any_target(pool, is_partial))
@@ -265,6 +295,8 @@ state_move_plan(const struct state *st, struct st_pool *pool, bool restart)
 
 		if (move->status == 0 && is_leaving(t))
 			goal = t->leave;
+		else if (bypasses) /* no part changes a role */
+			goal = state_bypass_replaces(pool, t) ? TGT_ROLE_PARTIAL : t->role;
 		else if (move->status == 0 && t->recalled != 0)
 			goal = t->recalled;
 		else if (move->status == 0 && (all_there || (rejoins && !t->retire) ||
@@ -292,13 +324,25 @@ has_other_goal(const struct st_target *t)
 	       (t->role != TGT_ROLE_IN || t->state != TGT_ST_DOWN || t->gap != 0 || t->leave == 0);
 }
 
+/* 0: the goal is not limited to a part. */
+static uint32_t
+next_part_end(const struct st_pool *pool)
+{
+	for (uint32_t i = 0; i < pool->rule_nr; i++)
+		if (pool->rules[i].kind == RULE_PART && pool->rules[i].out_seq == 0)
+			return pool->rules[i].value;
+	return 0;
+}
+
 bool
 state_move_divisible(const struct st_pool *pool)
 {
+	uint32_t end = next_part_end(pool);
+
 	return (pool->features & FEAT_GROUP_RECOVERY) != 0 && pool->move.phase == MOVE_COPY &&
 	       pool->move.copied_to == 0 && pool->move.goal_rest == pool->move.rest &&
-	       !state_rules_have(pool, RULE_PART, RULES_NEXT) && any_target(pool, has_goal) &&
-	       !any_target(pool, has_other_goal);
+	       (end == BYPASS_PART_END ||
+		(end == 0 && any_target(pool, has_goal) && !any_target(pool, has_other_goal)));
 }
 
 int
@@ -315,7 +359,8 @@ state_move_narrow(struct state *st, struct st_pool *pool, uint32_t end)
 bool
 state_move_may_hold(const struct st_pool *pool)
 {
-	return (pool->features & FEAT_GROUP_RECOVERY) != 0 && any_target(pool, ends_keeping);
+	return (pool->features & FEAT_GROUP_RECOVERY) != 0 &&
+	       (state_bypasses(pool) || any_target(pool, ends_keeping));
 }
 
 int
@@ -342,13 +387,11 @@ state_move_hold(struct state *st, struct st_pool *pool, const uint32_t *hashes, 
 const struct st_target *
 state_move_waits_for(const struct st_pool *pool)
 {
-	for (uint32_t i = 0; i < st_record_nr(pool); i++) {
-		const struct st_target *t = &pool->targets[i];
-		bool needed = map_role_has_shards(t->role) || t->goal == TGT_ROLE_IN;
-
-		if (needed && t->leave == 0 && (t->state != TGT_ST_UPIN || t->failed))
+	if (state_bypasses(pool))
+		return NULL;
+	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
+		if (st_target_awaited(t))
 			return t;
-	}
 	return NULL;
 }
 
@@ -357,7 +400,8 @@ state_move_awaited(const struct st_pool *pool)
 {
 	const struct st_target *awaited = state_move_waits_for(pool);
 
-	if (awaited == NULL || !awaited->waits)
+	if (awaited == NULL ||
+	    !(awaited->waits || (awaited->state == TGT_ST_UP && !any_target(pool, overtakes))))
 		return awaited;
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if (st_target_away(t) && t->fseq > awaited->fseq)
@@ -486,7 +530,23 @@ reach_goals(const struct state *st, struct st_pool *pool)
 static void
 reach_part(struct st_pool *pool)
 {
-	state_rules_depart(pool);
+	bool bypasses = state_bypasses(pool), goes_on = next_part_end(pool) != BYPASS_PART_END;
+	uint32_t out_seq = state_rules_depart(pool);
+
+	/* The gaps stay open. */
+	for (uint32_t i = 0, nr = pool->rule_nr; i < nr; i++) {
+		struct map_rule rule = pool->rules[i];
+
+		if (rule.out_seq == out_seq &&
+		    (rule.kind <= RULE_MERGE || (rule.kind == RULE_BYPASS && goes_on))) {
+			rule.out_seq = 0;
+			state_rule_add(pool, rule);
+		}
+	}
+	if (bypasses && goes_on)
+		part_rules_add(pool, BYPASS_PART_END);
+	else if (bypasses)
+		pool->move.part_end = 0;
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if (is_joining(t))
 			t->role = TGT_ROLE_IN;
@@ -526,6 +586,21 @@ state_move_stop(const struct state *st, struct st_move *move, bool stop)
 	move->stopped = stop;
 }
 
+/* For users this is the end of the same rebuild. */
+static void
+partials_plan(const struct state *st, struct st_pool *pool)
+{
+	struct st_move *move = &pool->move, done = *move;
+
+	if (state_move_has_goal(pool) || !state_partials_release(st, pool))
+		return;
+	state_move_plan(st, pool, false);
+	move->begin_ms = done.begin_ms;
+	move->obj_nr = done.obj_nr;
+	move->rec_nr = done.rec_nr;
+	move->bytes = done.bytes;
+}
+
 void
 state_move_step(struct state *st, struct st_pool *pool, uint32_t next, uint64_t copied_to)
 {
@@ -554,6 +629,7 @@ state_move_step(struct state *st, struct st_pool *pool, uint32_t next, uint64_t 
 	move->layout_ver = pool->map_version;
 	move->copied_to = 0;
 	state_move_plan(st, pool, false);
+	partials_plan(st, pool);
 }
 
 void

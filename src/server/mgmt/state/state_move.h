@@ -85,6 +85,28 @@ st_target_stranded(const struct st_target *t)
 	return map_role_keeps(t->role) && t->state == TGT_ST_DOWN;
 }
 
+/* Older copies resync strictly in their order (state_cost.c). */
+static inline bool
+st_target_in_loss(const struct st_target *t)
+{
+	return t->needed || t->reverted || t->given_up || t->recalled != 0;
+}
+
+/* Does it have the storage with which it went? */
+static inline bool
+st_target_intact(const struct st_target *t)
+{
+	return t->copy_to != 0 && t->lacks_from != 1 && !st_target_in_loss(t);
+}
+
+/* Must a change of roles wait until it is up to date, or has been given up? */
+static inline bool
+st_target_awaited(const struct st_target *t)
+{
+	return (map_role_has_shards(t->role) || t->goal == TGT_ROLE_IN) && t->leave == 0 &&
+	       (t->state != TGT_ST_UPIN || t->failed);
+}
+
 /* --- away.c --- */
 
 /* Does the redundancy cover these ranks, together with those that are away? */
@@ -104,6 +126,8 @@ void state_map_count(const struct state *st, struct st_pool *pool, const struct 
 /* Choose the goals after a target has changed, within the same map version. restart: what was
  * copied so far does not count. */
 void state_move_plan(const struct state *st, struct st_pool *pool, bool restart);
+/* The same if no target has changed. */
+void state_goals_plan(const struct state *st, struct st_pool *pool, bool restart);
 bool state_move_has_goal(const struct st_pool *pool);
 /* How much of the tier for large values writers leave free for a rebuild now. */
 uint32_t state_rebuild_space_pct(const struct st_pool *pool);
@@ -162,7 +186,7 @@ uint32_t state_cont_margin(const struct state *st, const struct st_cont *cont);
 /* May the container have shards on this target, which has left the layout? */
 bool state_target_keeps(const struct state *st, const struct st_cont *cont,
 			const struct st_target *t);
-/* Does that margin cover the targets that pass the test? */
+/* Does that margin cover the targets that pass the test? If not, state_groups_bear() may still. */
 bool state_cont_bears(const struct state *st, const struct st_cont *cont,
 		      bool (*test)(const void *arg, const struct st_target *t), const void *arg);
 /* Can every container do without the targets that are away? */
@@ -175,6 +199,8 @@ bool state_pool_incomplete(const struct state *st, const struct st_pool *pool);
 bool state_may_leave(const struct state *st, const struct st_pool *pool);
 /* Stop waiting for the set, whose targets are DOWN. What cannot be rebuilt stays on them. */
 void state_targets_leave(struct state *st, struct st_pool *pool, const struct target_set *set);
+/* Stop counting on PARTIAL targets as far as no group has kept them. Returns whether any leave. */
+bool state_partials_release(const struct state *st, struct st_pool *pool);
 /* Give up the set with all that it stores. Its targets cannot answer any more. Unless that is
  * for good, the pool falls back on them if it loses a newer copy before it has rebuilt them. */
 void state_targets_abandon(struct state *st, struct st_pool *pool, const struct target_set *set,

@@ -120,44 +120,6 @@ state_gap_number(const struct st_pool *pool)
 	return gap;
 }
 
-/* The index of the target's first split, or 0 if there is none or groups have come back since. */
-static uint32_t
-first_split(const struct st_pool *pool, uint32_t id)
-{
-	uint32_t split = 0;
-
-	for (uint32_t i = pool->rule_nr; i-- > 0 && pool->rules[i].out_seq == 0;) {
-		if (pool->rules[i].kind == RULE_MERGE && map_rule_names(&pool->rules[i], id))
-			return 0;
-		if (pool->rules[i].kind == RULE_SPLIT && map_rule_names(&pool->rules[i], id))
-			split = i;
-	}
-	return split;
-}
-
-/* That holds if the same targets are away as at the split, and it needed each in every class. */
-bool
-state_gap_covers(const struct st_pool *pool, const struct st_target *t)
-{
-	uint32_t split = first_split(pool, t->id), first = split;
-
-	for (; first > 0 && pool->rules[first - 1].kind == RULE_AWAY; first--)
-		if (pool->rules[first - 1].value > 1 || pool->rules[first - 1].gap != 0)
-			return false;
-	for (const struct st_target *o = pool->targets; split > 0 && o < st_records_end(pool);
-	     o++) {
-		bool named = false;
-
-		if (!st_target_away(o) || o->rank == t->rank)
-			continue;
-		for (uint32_t i = first; i < split; i++)
-			named |= map_rule_names(&pool->rules[i], o->id);
-		if (!named || o->gap != 0 || o->fseq > pool->rules[split].value)
-			return false;
-	}
-	return split > 0;
-}
-
 struct st_target *
 state_gap_like(const struct st_pool *pool, const struct st_target *t)
 {

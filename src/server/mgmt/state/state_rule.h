@@ -31,8 +31,6 @@ int state_rules_load(struct st_pool *pool, const uint32_t *words, size_t nr);
 
 /* A number that no gap of the pool has. */
 uint32_t state_gap_number(const struct st_pool *pool);
-/* Has the target a gap with all groups that cannot go on without it and those that are away? */
-bool state_gap_covers(const struct st_pool *pool, const struct st_target *t);
 /* A gap of the same absence that waits, and can take further groups of the record; or NULL. */
 struct st_target *state_gap_like(const struct st_pool *pool, const struct st_target *t);
 /* Split the record with this index into that gap, or into a new one with this number. */

@@ -68,20 +68,6 @@ state_absences_cover(struct state *st, struct st_pool *pool, uint64_t epoch)
 
 /* --- members of the layout --- */
 
-/* Older copies resync strictly in their order (state_cost.c). */
-static bool
-has_part_in_loss(const struct st_target *t)
-{
-	return t->needed || t->reverted || t->given_up || t->recalled != 0;
-}
-
-/* Does it have the storage with which it went? */
-static bool
-is_intact(const struct st_target *t)
-{
-	return t->copy_to != 0 && t->lacks_from != 1 && !has_part_in_loss(t);
-}
-
 static bool
 is_away(const void *arg, const struct st_target *t)
 {
@@ -139,14 +125,23 @@ last_failure(const struct st_pool *pool, uint32_t rank)
 	return fseq;
 }
 
+/* If no other member is away, the transaction needs targets that have left. The rank then leaves
+ * too, and enters again without the groups of that transaction. */
 int
 state_rank_blocked(struct state *st, struct st_pool *pool, uint32_t rank, uint32_t up_ver)
 {
 	uint32_t last_fseq = last_failure(pool, rank);
 	bool any = false;
 
+	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
+		if (last_fseq == 0 && st_target_stranded(t))
+			last_fseq = UINT32_MAX;
+
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
-		if (t->rank != rank || !t->overtakes || t->up_ver != up_ver || t->fseq >= last_fseq)
+		if (t->rank != rank || t->up_ver != up_ver || t->fseq >= last_fseq)
+			continue;
+		if (last_fseq == UINT32_MAX ? t->state != TGT_ST_UP || st_target_in_loss(t)
+					    : !t->overtakes)
 			continue;
 		t->waits = any = true;
 		t->judged_fseq = last_fseq;
@@ -202,12 +197,12 @@ turn_find(const struct state *st, const struct st_pool *pool, struct turn *turn)
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		if (t->state == TGT_ST_UP && !t->waits && (next == NULL || t->fseq > next->fseq))
 			next = t;
-		turn->after_loss |= st_target_away(t) && has_part_in_loss(t);
+		turn->after_loss |= st_target_away(t) && st_target_in_loss(t);
 		turn->may_split &= t->recalled == 0; /* placement does not know its groups */
 	}
 	if (next == NULL)
 		return false;
-	turn->may_split &= !has_part_in_loss(next);
+	turn->may_split &= !st_target_in_loss(next);
 	turn->rank = next->rank;
 	turn->fseq = next->fseq;
 	turn->last_fseq = last_failure(pool, next->rank);
@@ -215,7 +210,7 @@ turn_find(const struct state *st, const struct st_pool *pool, struct turn *turn)
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		if (!st_target_away(t) || t->fseq < next->fseq)
 			continue;
-		if (!turn->may_split && (!is_intact(t) || needs_gap(turn, t) ||
+		if (!turn->may_split && (!st_target_intact(t) || needs_gap(turn, t) ||
 					 (t->fseq == next->fseq && t->rank != next->rank)))
 			return false;
 		later |= t->fseq > next->fseq;
@@ -322,7 +317,7 @@ next_place(const struct st_pool *pool, const struct st_target *back)
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		if (!left_with(t, back) || (t->fseq != fseq && t->fseq != back->fseq))
 			continue;
-		if (t->role != TGT_ROLE_PARTIAL || !is_intact(t))
+		if (t->role != TGT_ROLE_PARTIAL || !st_target_intact(t))
 			return 0;
 		if (t->fseq == fseq ? t->state != TGT_ST_DOWN || t->up_ver > t->fseq
 				    : t->rank != back->rank)

@@ -37,18 +37,6 @@ lag_heal(const struct site *s, struct lag *lag)
 	}
 }
 
-/* Those that are up to date. */
-static uint32_t
-member_nr(struct file *f)
-{
-	struct place_shard members[PLACE_SHARD_MAX];
-	struct oclass_shape shape;
-
-	SC_RC(oclass_shape(site_map(f->site), daos_obj_id2class(f->oid), false, &shape));
-	SC_RC(place_group(site_map(f->site), f->oid, &shape, 0, members));
-	return shape.data_nr + place_margin(&shape, members);
-}
-
 static void
 lags_check(struct site *s, struct lag *lags)
 {
@@ -57,19 +45,6 @@ lags_check(struct site *s, struct lag *lags)
 		if (lags[i].nr <= s->rd_fac)
 			file_check(&s->files[i]);
 	}
-}
-
-static bool
-is_at_rest(void *site)
-{
-	return pool_map_move(site_map(site))->phase == MOVE_NONE;
-}
-
-static void
-rest_await(struct site *s)
-{
-	site_pass_ms(s, 2000);
-	SC_RC(sim_run_until(s->sc.sim, is_at_rest, s, sim_now_ns(s->sc.sim) + 60 * SC_SEC));
 }
 
 /* The first steps open a gap. In some runs, one of two gaps then closes, and opens again. */
@@ -105,15 +80,16 @@ scene_each_group(uint64_t seed)
 		for (uint32_t i = 0; runs && i < FILE_NR; i++)
 			lag_add(&lags[i], node);
 		site_pass_ms(s, SETTLE_MS);
+		site_check_named(s, false);
 		lags_check(s, lags);
 		for (uint32_t i = 0; i < FILE_NR; i++) /* and the others do not serve */
 			SC_CHECK(lags[i].nr <= s->rd_fac ||
-				 member_nr(&s->files[i]) + s->rd_fac <
+				 file_member_nr(&s->files[i]) + s->rd_fac <
 				     (uint32_t)__builtin_popcount(lags[i].members));
 	}
 	if (seed / 2 % 2 == 0) {
 		(void)sc_targets(&s->sc, "tank", TARGETS_REBUILD_START, 0, false, 10 * SC_SEC);
-		rest_await(s);
+		site_rest(s);
 		sc_crash(&s->sc, s->order[VICTIM_NR]);
 		lags_check(s, lags);
 	}
@@ -191,18 +167,58 @@ scene_undecided(uint64_t seed)
 	if (seed / 2 % 3 == 1)
 		sc_start(&s->sc, first);
 	site_pass_ms(s, SETTLE_MS);
-	rest_await(s);
+	site_rest(s);
 	/* A new member would not know of the transaction. */
 	if (seed / 2 % 3 == 0)
-		SC_CHECK(member_nr(f + 1) == 3 - shared_nr);
+		SC_CHECK(file_member_nr(f + 1) == 3 - shared_nr);
 	if (seed / 2 % 3 != 2) {
 		site_finish(s);
 		return;
 	}
 	SC_RC(sc_targets(&s->sc, "tank", TARGETS_EXCLUDE, both, true, 10 * SC_SEC));
-	rest_await(s);
+	site_rest(s);
 	SC_CHECK(sc_wait_rebuilt(&s->sc, "tank", 10 * SC_SEC));
 	site_destroy(s);
+}
+
+/* A member of that other file lacks the transaction, because it was off or has a new disk. It
+ * cannot resync that file, but all others get their members back. */
+void
+scene_undecided_missed(uint64_t seed)
+{
+	struct site *s = site_create(seed, 10, 1, 30);
+	uint32_t nodes[FILE_NR], both, third;
+	struct file *f = s->files;
+
+	for (uint32_t i = 0; i < FILE_NR; i++)
+		nodes[i] = file_nodes(&s->files[i]);
+	while (f + 6 < s->files + FILE_NR && (file_nodes(f) & file_nodes(f + 1)) != 0)
+		f += 6;
+	both = file_nodes(f);
+	third = __builtin_ctz(file_nodes(f + 1) & ~both);
+	if (seed % 2 == 0)
+		sc_crash(&s->sc, third);
+	file_check(f + 1);
+	site_pass_ms(s, 4000);
+	sim_net_lose_if(s->sc.sn, is_decision, NULL);
+	s->pairs = true;
+	file_check(f);
+	s->pairs = false;
+	sc_crash(&s->sc, __builtin_ctz(both));
+	sc_crash(&s->sc, 31 - __builtin_clz(both));
+	sim_net_lose_if(s->sc.sn, NULL, NULL);
+	site_pass_ms(s, seed % 2 == 0 ? 5000 : 45000);
+	if (seed % 2 != 0) {
+		sc_crash(&s->sc, third);
+		sc_wipe(&s->sc, third);
+	}
+	sc_start(&s->sc, third);
+	site_pass_ms(s, 18000);
+	for (uint32_t i = 0; i < FILE_NR; i++)
+		if ((nodes[i] & both) == 0 && &s->files[i] != f + 1)
+			SC_CHECK(file_member_nr(&s->files[i]) ==
+				 (uint32_t)__builtin_popcount(nodes[i]));
+	(seed % 2 == 0 ? site_finish : site_destroy)(s);
 }
 
 /* Three servers are replaced as far as possible, and two of them return. Every file that can be
@@ -227,17 +243,18 @@ scene_one_stays_off(uint64_t seed)
 		uint32_t node = s->order[(dead + (step == 1 + seed % 2 ? 2 : 1)) % 3];
 
 		(void)sc_targets(&s->sc, "tank", TARGETS_REBUILD_START, 0, false, 10 * SC_SEC);
-		rest_await(s);
+		site_rest(s);
 		site_stir_briefly(s);
 		(s->sc.nodes[node].engine != NULL ? sc_crash : sc_start)(&s->sc, node);
 		site_pass_ms(s, 6000);
 	}
-	rest_await(s);
+	site_rest(s);
+	site_check_named(s, false);
 	for (uint32_t i = 0; i < FILE_NR; i++) {
 		if (dead != 0 && (nodes[i] >> s->order[dead] & 1) != 0)
 			continue;
 		file_check(&s->files[i]);
-		SC_CHECK(member_nr(&s->files[i]) == (uint32_t)__builtin_popcount(nodes[i]));
+		SC_CHECK(file_member_nr(&s->files[i]) == (uint32_t)__builtin_popcount(nodes[i]));
 	}
 	site_finish(s);
 }
@@ -247,7 +264,7 @@ scene_one_stays_off(uint64_t seed)
 void
 scene_gap_wiped(uint64_t seed)
 {
-	struct site *s = site_create(seed, 5, 1, 0);
+	struct site *s = site_create(seed, 6, 1, 0);
 	uint32_t both = 1u << s->order[0] | 1u << s->order[1];
 
 	sc_crash(&s->sc, s->order[0]);
@@ -257,6 +274,11 @@ scene_gap_wiped(uint64_t seed)
 	sc_start(&s->sc, s->order[0]);
 	site_pass_ms(s, SETTLE_MS);
 	site_check(s, both);
+	if (seed % 2 == 0) {
+		SC_RC(sc_targets(&s->sc, "tank", TARGETS_REBUILD_START, 0, false, 10 * SC_SEC));
+		site_rest(s);
+	}
+	site_check_named(s, true);
 	sc_crash(&s->sc, s->order[0]);
 	sc_wipe(&s->sc, s->order[0]);
 	sc_start(&s->sc, s->order[0]);

@@ -3,6 +3,7 @@
 #define TESTS_SIM_HEAL_H
 
 #include "cluster.h"
+#include "cluster/map/map.h"
 
 enum { FILE_NR = 24, CELL_BYTES = 4096, FILE_CELL_NR = 4 };
 
@@ -30,6 +31,7 @@ struct site {
 /* Half of the files are replicated and half are coded, each tolerating rd_fac failures. */
 struct site *site_create(uint64_t seed, uint32_t engine_nr, uint32_t rd_fac, uint32_t delay_s);
 struct site *site_create_with(struct sc_conf conf, uint32_t rd_fac);
+struct site *site_create_sized(struct sc_conf conf, uint32_t rd_fac, uint64_t data_bytes);
 /* Start all engines, wait until the pool is whole, and check every copy. */
 void site_finish(struct site *s);
 void site_destroy(struct site *s);
@@ -39,6 +41,8 @@ void site_stir(struct site *s);
 void site_stir_briefly(struct site *s);
 /* The mask of the nodes that have the file, by the client's map. */
 uint32_t file_nodes(struct file *f);
+/* How many of its members are up to date. */
+uint32_t file_member_nr(struct file *f);
 /* Read and write it. */
 void file_check(struct file *f);
 /* The newest map that an engine has. It is valid until time passes. */
@@ -48,6 +52,8 @@ void site_check(struct site *s, uint32_t missing);
 /* Put the nodes without a replica of the management service first in the order. */
 void site_spare_service(struct site *s);
 void site_pass_ms(struct site *s, uint32_t ms);
+/* Wait until no rebuild is under way. */
+void site_rest(struct site *s);
 uint32_t site_lacking_nr(struct site *s);
 bool site_leads(const struct site *s, uint32_t node);
 
@@ -64,8 +70,24 @@ void scene_empty_beside_dead(uint64_t seed);
 void scene_one_stays_off(uint64_t seed);
 void scene_gap_wiped(uint64_t seed);
 void scene_undecided(uint64_t seed);
+void scene_undecided_missed(uint64_t seed);
+
+/* --- bypass.c --- */
+
+void scene_bypass(uint64_t seed);
+void scene_older_copy_off(uint64_t seed);
+void scene_overlapping(uint64_t seed);
+
+/* --- alarms.c --- */
+
+/* Health names each rank for which a group of any object waits. exact: and no other rank. */
+void site_check_named(struct site *s, bool exact);
+void scene_none_kept(uint64_t seed);
+void scene_missed_nothing(uint64_t seed);
 
 /* --- space.c --- */
+/* Write or read so much that a rebuild goes in parts. */
+void site_blobs(struct site *s, bool write);
 void scene_second_failure(uint64_t seed);
 void scene_parts(uint64_t seed);
 void scene_no_room(uint64_t seed);

@@ -192,7 +192,7 @@ site_leads(const struct site *s, uint32_t node)
 }
 
 struct site *
-site_create_with(struct sc_conf conf, uint32_t rd_fac)
+site_create_sized(struct sc_conf conf, uint32_t rd_fac, uint64_t data_bytes)
 {
 	static const daos_oclass_id_t classes[2][2] = {{OC_RP_2G1, OC_EC_2P1G1},
 						       {OC_RP_3G1, OC_EC_2P2G1}};
@@ -206,7 +206,7 @@ site_create_with(struct sc_conf conf, uint32_t rd_fac)
 	SC_CHECK(s != NULL);
 	s->rd_fac = rd_fac;
 	conf.client_nr = 1;
-	sc_open_tank(&s->sc, &conf, TIER_BYTES, TIER_BYTES);
+	sc_open_tank(&s->sc, &conf, TIER_BYTES, data_bytes);
 	sc_connect(&s->sc, "tank", "c", &(daos_prop_t){.dpp_nr = 3, .dpp_entries = props});
 	SC_CHECK(sc_wait_replicas(&s->sc, 5, 60 * SC_SEC));
 	stores_pool(&s->sc, 0, pool);
@@ -229,6 +229,12 @@ site_create_with(struct sc_conf conf, uint32_t rd_fac)
 	}
 	site_pass_ms(s, 6000);
 	return s;
+}
+
+struct site *
+site_create_with(struct sc_conf conf, uint32_t rd_fac)
+{
+	return site_create_sized(conf, rd_fac, TIER_BYTES);
 }
 
 struct site *
@@ -287,4 +293,28 @@ site_spare_service(struct site *s)
 			s->order[nr++] = node;
 		}
 	}
+}
+
+uint32_t
+file_member_nr(struct file *f)
+{
+	struct place_shard members[PLACE_SHARD_MAX];
+	struct oclass_shape shape;
+
+	SC_RC(oclass_shape(site_map(f->site), daos_obj_id2class(f->oid), false, &shape));
+	SC_RC(place_group(site_map(f->site), f->oid, &shape, 0, members));
+	return shape.data_nr + place_margin(&shape, members);
+}
+
+static bool
+is_at_rest(void *site)
+{
+	return pool_map_move(site_map(site))->phase == MOVE_NONE;
+}
+
+void
+site_rest(struct site *s)
+{
+	site_pass_ms(s, 2000);
+	SC_RC(sim_run_until(s->sc.sim, is_at_rest, s, sim_now_ns(s->sc.sim) + 60 * SC_SEC));
 }

@@ -70,12 +70,15 @@ is_last_step(const struct sim_net_msg *msg, void *arg)
 	return sc_msg_has(msg, OPC_CATCH, CATCH_IDS);
 }
 
-/* The first rebuild has copied its first part, but cannot end. The second one copies only the rest.
+/* The first rebuild has copied everything or its first part, but cannot end. The second one copies
+ * only the rest.
  */
 void
 scene_second_failure(uint64_t seed)
 {
-	struct site *s = site_create(seed, 7, 2, 3);
+	struct sc_conf conf = {.seed = seed, .engine_nr = 7, .target_nr = 1, .rebuild_delay_s = 3};
+	bool in_parts = seed % 2 == 0;
+	struct site *s = site_create_sized(conf, 2, in_parts ? 16 << 20 : 48 << 20);
 	uint64_t before, first, second = 0;
 
 	for (uint32_t i = 0; i < 80; i++)
@@ -85,7 +88,7 @@ scene_second_failure(uint64_t seed)
 	sc_crash(&s->sc, s->order[0]);
 	site_pass_ms(s, 12000);
 	first = survivors_bytes(s) - before;
-	SC_CHECK(first > 4ull * BLOB_BYTES);
+	SC_CHECK(first > (in_parts ? 4ull : 10ull) * BLOB_BYTES);
 	sc_crash(&s->sc, s->order[1]);
 	site_stir(s);
 	site_pass_ms(s, 6000);
@@ -98,6 +101,13 @@ scene_second_failure(uint64_t seed)
 }
 
 enum { PARTS_BLOB_NR = 130 };
+
+void
+site_blobs(struct site *s, bool write)
+{
+	for (uint32_t i = 0; i < PARTS_BLOB_NR; i++)
+		SC_RC(blob(s, i, 0, write ? BLOB_PUT : BLOB_GET));
+}
 
 static int
 blob_margin(struct site *s, uint64_t object)

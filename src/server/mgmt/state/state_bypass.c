@@ -1,0 +1,156 @@
+/* Which targets a rebuild bypasses, and which it replaces meanwhile: see state_bypass.h. */
+#include "server/mgmt/state/state_bypass.h"
+
+#include <sys/param.h>
+
+#include <daos_errno.h>
+
+#include "server/mgmt/state/state_move.h"
+#include "server/mgmt/state/state_rule.h"
+
+bool
+state_bypasses(const struct st_pool *pool)
+{
+	return state_rules_have(pool, RULE_BYPASS, RULES_NEXT);
+}
+
+/* All zero if that departure has none for the target. */
+static struct map_rule
+rule_of(const struct st_pool *pool, uint32_t out_seq, const struct st_target *t)
+{
+	for (uint32_t i = pool->rule_nr; t->gap == 0 && i-- > 0;) {
+		const struct map_rule *rule = &pool->rules[i];
+
+		if (rule->kind == RULE_BYPASS && rule->out_seq == out_seq &&
+		    map_rule_names(rule, t->id))
+			return *rule;
+	}
+	return (struct map_rule){0};
+}
+
+bool
+state_bypass_replaces(const struct st_pool *pool, const struct st_target *t)
+{
+	return t->state != TGT_ST_UPIN && rule_of(pool, 0, t).value == BYPASS_REPLACED;
+}
+
+static bool
+is_absent(const struct st_target *t)
+{
+	return t->gap == 0 && map_role_has_shards(t->role) &&
+	       (t->state != TGT_ST_UPIN || t->failed);
+}
+
+bool
+state_bypass_holds(const struct st_pool *pool)
+{
+	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
+		struct map_rule rule = rule_of(pool, 0, t);
+
+		if (is_absent(t) != (rule.value != BYPASS_NONE) ||
+		    (rule.value == BYPASS_REPLACED && t->up_ver > rule.map_ver))
+			return false;
+	}
+	return pool->move.status == 0;
+}
+
+struct survey {
+	uint64_t down_by_ms;
+	bool awaited, impossible;
+	bool needed;         /* an older copy keeps all targets from leaving */
+	uint32_t stuck_fseq; /* earlier resyncs wait for a target that has had its delay */
+};
+
+static struct survey
+survey_of(const struct st_pool *pool, uint64_t down_by_ms)
+{
+	struct survey s = {.down_by_ms = down_by_ms};
+	bool overtakes = false, recalls = false, former_away = false;
+
+	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
+		s.awaited |= st_target_awaited(t);
+		s.impossible |=
+		    is_absent(t) && t->state == TGT_ST_UPIN; /* the map cannot show it */
+		recalls |= t->recalled != 0;
+		former_away |=
+		    t->recalled != 0 && t->state != TGT_ST_UPIN && t->leave == 0 && t->copy_to != 0;
+		s.needed |= t->needed && t->role == TGT_ROLE_IN;
+		overtakes |= t->overtakes;
+		if (st_target_away(t) && t->state == TGT_ST_DOWN && t->down_ms <= down_by_ms)
+			s.stuck_fseq = MAX(s.stuck_fseq, t->fseq);
+	}
+	/* Only then do the engines leave the groups of former owners alone. */
+	s.impossible |= recalls && !former_away;
+	s.stuck_fseq = overtakes ? 0 : s.stuck_fseq;
+	return s;
+}
+
+static enum map_bypass
+treatment(const struct survey *s, const struct st_target *t)
+{
+	bool stuck = t->state == TGT_ST_DOWN ? s->needed && t->down_ms <= s->down_by_ms
+					     : t->waits || (s->needed && t->fseq < s->stuck_fseq);
+
+	if (!is_absent(t))
+		return BYPASS_NONE;
+	return t->role == TGT_ROLE_IN && t->recalled == 0 &&
+		       (t->leave != 0 || (stuck && s->down_by_ms != 0))
+		   ? BYPASS_REPLACED
+		   : BYPASS_AWAITED;
+}
+
+/* The last part of the last bypass, unless a gap has changed since; or 0. */
+static uint32_t
+last_finished(const struct st_pool *pool)
+{
+	uint32_t seq = 0, then_nr = 0, now_nr = 0;
+
+	for (uint32_t i = 0; i < pool->rule_nr; i++)
+		if (pool->rules[i].kind == RULE_PART && pool->rules[i].value == BYPASS_PART_END)
+			seq = pool->rules[i].out_seq;
+	for (uint32_t i = 0; i < pool->rule_nr; i++) {
+		then_nr += pool->rules[i].kind <= RULE_MERGE && pool->rules[i].out_seq == seq;
+		now_nr += pool->rules[i].kind <= RULE_MERGE && pool->rules[i].out_seq == 0;
+	}
+	return then_nr == now_nr ? seq : 0;
+}
+
+bool
+state_bypass_due(const struct st_pool *pool, uint64_t down_by_ms)
+{
+	struct survey s = survey_of(pool, down_by_ms);
+	uint32_t seq = last_finished(pool);
+	bool any = false, gains = false;
+
+	if ((pool->features & FEAT_GROUP_RECOVERY) == 0 || !s.awaited || s.impossible ||
+	    pool->move.status != 0 || pool->move.stopped || state_bypasses(pool))
+		return false;
+	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
+		enum map_bypass now = treatment(&s, t);
+		struct map_rule then = rule_of(pool, seq, t);
+
+		any |= now == BYPASS_REPLACED;
+		gains |= now != BYPASS_AWAITED && now != then.value;
+		gains |= now == BYPASS_REPLACED && t->fseq > then.map_ver;
+	}
+	return any && gains;
+}
+
+int
+state_bypass_begin(struct state *st, struct st_pool *pool, uint64_t down_by_ms)
+{
+	struct survey s = survey_of(pool, down_by_ms);
+
+	if (!state_bypass_due(pool, down_by_ms))
+		return -DER_ALREADY;
+	state_map_changed(st, pool);
+	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
+		if (is_absent(t))
+			state_rule_add(pool, (struct map_rule){.kind = RULE_BYPASS,
+							       .id = t->id,
+							       .nr = 1,
+							       .map_ver = pool->map_version,
+							       .value = treatment(&s, t)});
+	state_goals_plan(st, pool, true);
+	return 0;
+}

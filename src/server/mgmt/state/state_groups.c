@@ -1,0 +1,299 @@
+/* The groups that a container can have: see state_groups.h. */
+#define LOG_FACILITY "mgmt"
+
+#include "server/mgmt/state/state_groups.h"
+
+#include <sys/param.h>
+
+#include "base/hash.h"
+#include "cluster/map/possible.h"
+#include "proto/msg.h"
+#include "server/mgmt/apply/apply.h"
+#include "server/mgmt/arena.h"
+#include "server/mgmt/state/prop.h"
+#include "server/mgmt/state/state_move.h"
+#include "server/mgmt/state/state_rule.h"
+
+struct protection
+state_protection(const struct st_cont *cont)
+{
+	return (struct protection){
+	    .rd_fac = (uint32_t)prop_num(&cont->props, DAOS_PROP_CO_REDUN_FAC, 0),
+	    .rank_level =
+		prop_num(&cont->props, DAOS_PROP_CO_REDUN_LVL, 0) == DAOS_PROP_CO_REDUN_RANK};
+}
+
+uint32_t
+state_protection_idx(const struct st_cont *cont)
+{
+	struct protection p = state_protection(cont);
+
+	return 2 * MIN(p.rd_fac, DAOS_PROP_CO_REDUN_RF4) + p.rank_level;
+}
+
+bool
+state_protection_seen(const struct st_cont *cont, uint32_t *seen)
+{
+	uint32_t before = *seen;
+
+	*seen |= 1u << state_protection_idx(cont);
+	return *seen == before;
+}
+
+/* --- the layout --- */
+
+static void
+record_msg(const struct st_target *t, Mgmt__Target *m)
+{
+	mgmt__target__init(m);
+	m->id = t->id;
+	m->rank = t->rank;
+	m->index = t->index;
+	m->gap = t->gap;
+	m->in_ver = t->in_ver;
+	m->role = m->goal = st_target_map_role(t);
+	m->copy = st_target_copy(t);
+	m->out_seq = t->out_seq;
+	m->in_seq = t->in_seq;
+}
+
+Mgmt__PoolMap *
+state_layout_msg(struct arena *a, const struct state *st, const struct st_pool *pool,
+		 void (*describe)(const struct st_pool *pool, const void *arg,
+				  const struct st_target *t, Mgmt__Target *m),
+		 const void *arg)
+{
+	Mgmt__PoolMap *map = must(arena_alloc(a, sizeof(*map)));
+
+	mgmt__pool_map__init(map);
+	map->pool_uuid = msg_uuid(pool->uuid);
+	map->version = pool->map_version;
+	map->layout_ver = pool->move.layout_ver;
+	map->width = pool->move.width;
+	map->rest = map->goal_rest = pool->move.rest;
+	map->targets = must(arena_alloc(a, st_record_nr(pool) * sizeof(Mgmt__Target *)));
+	map->ranks = must(arena_alloc(a, pool->rank_nr * sizeof(Mgmt__Rank *)));
+	for (uint32_t i = 0; i < st_record_nr(pool); i++) {
+		map->targets[i] = must(arena_alloc(a, sizeof(Mgmt__Target)));
+		record_msg(&pool->targets[i], map->targets[i]);
+		describe(pool, arg, &pool->targets[i], map->targets[i]);
+	}
+	map->n_targets = pool->target_nr;
+	map->gaps = map->targets + pool->target_nr;
+	map->n_gaps = pool->gap_nr;
+	map->rules = (uint32_t *)pool->rules;
+	map->n_rules = (size_t)pool->rule_nr * MAP_RULE_WORDS;
+	for (uint32_t i = 0; i < pool->rank_nr; i++) {
+		const struct st_rank *rank = state_rank(st, pool->ranks[i]);
+		Mgmt__Rank *m = must(arena_alloc(a, sizeof(*m)));
+
+		mgmt__rank__init(m);
+		m->rank = rank->rank;
+		m->target_nr = rank->target_nr;
+		m->fault_domain = rank->fault_domain;
+		map->ranks[map->n_ranks++] = m;
+	}
+	return map;
+}
+
+/* --- the search --- */
+
+struct walk {
+	const struct st_pool *pool;
+	const struct group_search *search;
+	struct pool_map *map;
+	const struct st_target *suspects[GROUP_SUSPECT_MAX];
+	uint32_t suspect_nr;
+	struct st_group group;
+	bool complete;
+};
+
+/* 0 for a member that serves, and for a target that has left all of its groups. */
+static uint64_t
+record_hash(const struct walk *w, const struct st_target *t, uint32_t partial_seq)
+{
+	uint32_t flags = w->search->flags != NULL ? w->search->flags(w->search->arg, t) : 0;
+	const uint64_t facts[] = {t->rank, t->gap,     t->state,      t->role,    t->leave,
+				  t->fseq, t->out_seq, t->lacks_from, t->copy_to, flags};
+	uint64_t hash = 0;
+
+	if (t->gap == 0 && (t->role == TGT_ROLE_IN ? t->state == TGT_ST_UPIN && flags == 0
+						   : t->out_seq < partial_seq))
+		return 0;
+	for (size_t i = 0; i < sizeof(facts) / sizeof(*facts); i++)
+		hash = hash_combine(hash, facts[i]);
+	return hash;
+}
+
+/* Neighbours with the same history stand for each other. False: there are too many others. */
+static bool
+suspects_find(struct walk *w)
+{
+	const struct st_pool *pool = w->pool;
+	const struct st_target *gaps = pool->targets + pool->target_nr;
+	uint32_t partial_seq = UINT32_MAX;
+	uint64_t last = 0;
+
+	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
+		if (t->role == TGT_ROLE_PARTIAL)
+			partial_seq = MIN(partial_seq, t->out_seq);
+	for (const struct st_target *t = pool->targets; t < gaps; t++) {
+		uint64_t hash = record_hash(w, t, partial_seq);
+
+		for (const struct st_target *g = gaps; g < st_records_end(pool); g++)
+			if (g->id == t->id)
+				hash = hash_combine(hash, record_hash(w, g, partial_seq));
+		for (uint32_t i = 0; i < pool->rule_nr; i++)
+			if (pool->rules[i].kind <= RULE_SPLIT &&
+			    map_rule_names(&pool->rules[i], t->id))
+				hash = hash_combine(hash, (uint64_t)(i + 1) << 32 | t->rank);
+		if (hash == 0 || hash == last)
+			continue;
+		if (w->suspect_nr == GROUP_SUSPECT_MAX)
+			return false;
+		w->suspects[w->suspect_nr++] = t;
+		last = hash;
+	}
+	return true;
+}
+
+/* Placement names the earlier record of a target only while that is down. */
+static void
+order_describe(const struct st_pool *pool, const void *arg, const struct st_target *t,
+	       Mgmt__Target *m)
+{
+	const struct group_search *search = arg;
+
+	m->state = TGT_ST_DOWN;
+	m->fseq = search->fseq != NULL ? search->fseq(search->arg, t) : t->fseq;
+}
+
+static void
+group_visit(void *arg, const struct place_shard *shards)
+{
+	struct walk *w = arg;
+
+	w->complete &= shards != NULL;
+	if (shards == NULL)
+		return;
+	w->group.vacant_nr = 0;
+	for (uint32_t i = 0; i < w->group.nr; i++) {
+		struct st_member *m = &w->group.members[i];
+
+		m->record = m->own;
+		m->vacant = shards[i].vacant;
+		w->group.vacant_nr += m->vacant;
+		for (const struct st_target *g = w->pool->targets + w->pool->target_nr;
+		     g < st_records_end(w->pool); g++)
+			if (g->id == m->own->id && g->gap == shards[i].gap &&
+			    (m->vacant || g->state != TGT_ST_UPIN))
+				m->record = g;
+	}
+	w->search->visit(w->search->arg, &w->group);
+}
+
+static void
+subset_visit(struct walk *w, uint32_t mask, struct protection of)
+{
+	uint32_t ids[GROUP_SUSPECT_MAX], domains[GROUP_SUSPECT_MAX];
+	struct st_group *g = &w->group;
+
+	g->nr = 0;
+	for (uint32_t i = 0; i < w->suspect_nr; i++) {
+		const struct st_target *t = w->suspects[i];
+
+		if ((mask >> i & 1) == 0)
+			continue;
+		domains[g->nr] =
+		    of.rank_level ? t->rank : pool_map_target_find(w->map, t->id).domain;
+		if (u32s_has(domains, g->nr, domains[g->nr]))
+			return;
+		ids[g->nr] = t->id;
+		g->members[g->nr++].own = t;
+	}
+	/* All classes that tolerate the loss of all these members fare alike. */
+	g->tolerated = MAX(of.rd_fac, 1);
+	do
+		place_possible(w->map, ids, g->nr, g->tolerated, group_visit, w);
+	while (g->tolerated++ < g->nr);
+}
+
+bool
+state_groups_visit(const struct state *st, const struct st_pool *pool, struct protection of,
+		   const struct group_search *search)
+{
+	struct walk w = {.pool = pool, .search = search, .complete = true};
+	struct arena arena = {0};
+
+	/* With a RULE_HELD or too few fault domains, any group may lack a member. */
+	if ((pool->features & FEAT_GROUP_RECOVERY) == 0 ||
+	    state_rules_have(pool, RULE_HELD, RULES_PAST) || state_pool_narrow(st, pool) ||
+	    !suspects_find(&w))
+		return false;
+	must0(
+	    pool_map_from_msg(state_layout_msg(&arena, st, pool, order_describe, search), &w.map));
+	arena_fini(&arena);
+	w.complete = !pool_map_move(w.map)->recalls;
+	for (uint32_t mask = 1; w.complete && mask < 1u << w.suspect_nr; mask++)
+		subset_visit(&w, mask, of);
+	pool_map_put(w.map);
+	return w.complete;
+}
+
+/* --- questions --- */
+
+struct burden {
+	bool (*test)(const void *arg, const struct st_target *t);
+	const void *arg;
+	bool borne;
+};
+
+static uint32_t
+burden_flags(void *arg, const struct st_target *t)
+{
+	const struct burden *b = arg;
+
+	return b->test(b->arg, t);
+}
+
+static void
+burden_visit(void *arg, const struct st_group *g)
+{
+	struct burden *b = arg;
+	uint32_t nr = 0;
+
+	for (const struct st_member *m = g->members; m < g->members + g->nr; m++)
+		nr += m->vacant || b->test(b->arg, m->record) || b->test(b->arg, m->own);
+	b->borne &= nr <= g->tolerated;
+}
+
+bool
+state_groups_bear(const struct state *st, const struct st_cont *cont,
+		  bool (*test)(const void *arg, const struct st_target *t), const void *arg)
+{
+	struct burden b = {.test = test, .arg = arg, .borne = true};
+	struct group_search search = {.flags = burden_flags, .visit = burden_visit, .arg = &b};
+
+	return state_cont_bears(st, cont, test, arg) ||
+	       (state_groups_visit(st, cont->pool, state_protection(cont), &search) && b.borne);
+}
+
+static void
+vacancy_visit(void *arg, const struct st_group *g)
+{
+	uint32_t *fac = arg;
+
+	if (g->vacant_nr > 0)
+		*fac = MAX(*fac, g->tolerated < g->nr ? g->tolerated + 1 : UINT32_MAX);
+}
+
+uint32_t
+state_groups_whole_fac(const struct state *st, const struct st_pool *pool, bool rank_level)
+{
+	uint32_t fac = 0;
+	struct group_search search = {.visit = vacancy_visit, .arg = &fac};
+
+	return state_groups_visit(st, pool, (struct protection){.rank_level = rank_level}, &search)
+		   ? fac
+		   : UINT32_MAX;
+}
