@@ -26,7 +26,7 @@ for sample in "$here"/samples/*; do
 	"$here/show.sh" "$vos_dump" "$dir/scm" >"$dir/shown"
 	diff -u "$sample/dump.txt" "$dir/shown" || fail "$name reads differently; edit its dump.txt only if vos_dump's wording changed"
 	cp "$here"/recovery/* "$dir/scm"
-	truncate -s %4096 "$dir/scm/backup" # as an engine pads its copy
+	truncate -s %4096 "$dir"/scm/backup* # as an engine pads its copy
 	"$format_sample" check "$dir/scm" || fail "the engine cannot use $name; every release must read what an earlier one stored"
 	(cd "$dir/scm" && sha256sum --quiet -c "$dir/before") || fail "reading $name changed its files"
 done

@@ -48,6 +48,7 @@ run(void *arg)
 	    {"management service", service_make, service_check},
 	    {"target", target_make, target_check},
 	    {"backup and news", NULL, copies_check},
+	    {"gaps and rules", NULL, groups_check},
 	};
 	size_t i;
 	int bad = 0;

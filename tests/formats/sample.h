@@ -22,5 +22,6 @@ int co_fn superblock_check(struct dev_dir *dir, struct xs *xs);
 int co_fn service_make(struct dev_dir *dir, struct xs *xs);
 int co_fn service_check(struct dev_dir *dir, struct xs *xs);
 int co_fn copies_check(struct dev_dir *dir, struct xs *xs);
+int co_fn groups_check(struct dev_dir *dir, struct xs *xs);
 
 #endif
