@@ -232,7 +232,12 @@ static bool
 has_missed(const struct loss *loss, const struct st_group *g, const struct st_target *t,
 	   uint32_t until)
 {
-	if (!is_behind(loss, t) || t->fseq > until)
+	if (!is_behind(loss, t))
+		return false;
+	/* Only the record of a loss keeps a rebuild from giving up its copy. */
+	if (t->leave != 0 && t->leave != TGT_ROLE_PARTIAL)
+		return true;
+	if (t->fseq > until)
 		return false;
 	return t->fseq == until || !st_target_intact(t) || older_copy(loss, t) == 0 ||
 	       absence_need(&t->absence, t->fseq, until) <=
@@ -368,8 +373,16 @@ vacant_fseq(const struct st_pool *pool, const struct loss *loss, const struct st
 static uint32_t
 fseq_after(const struct st_pool *pool, const struct loss *loss, const struct st_target *t)
 {
-	return t->role == TGT_ROLE_PARTIAL && in_set(loss, t) ? vacant_fseq(pool, loss, t)
-							      : t->fseq;
+	if (t->role != TGT_ROLE_PARTIAL)
+		return t->fseq;
+	if (in_set(loss, t))
+		return vacant_fseq(pool, loss, t);
+	/* The same for one that was empty when it left. */
+	if (loss->reverted_to != 0 && loss->kept != NULL && t->copy_to == 0 &&
+	    (pool->features & FEAT_GROUP_RECOVERY) != 0 &&
+	    t->fseq == vacant_fseq(pool, loss, loss->kept))
+		return 0;
+	return t->fseq;
 }
 
 static void

@@ -162,6 +162,7 @@ write_one(struct obj *o, uint32_t kind)
 	uint32_t words[LARGE_BYTES / sizeof(uint32_t)], version = ++o->run->version;
 	uint32_t first = kind == STRIPE ? SLOT_CELL0 : kind;
 	uint32_t last = kind == STRIPE ? SLOT_CELL1 : kind;
+	uint32_t away = far_ends_away(o->run);
 	int rc;
 
 	for (uint32_t k = first; k <= last; k++) {
@@ -170,6 +171,11 @@ write_one(struct obj *o, uint32_t kind)
 		o->slots[k].encoded_at = kind == STRIPE ? version : UINT32_MAX;
 	}
 	rc = transfer(o, kind, true, words);
+	note(o->run, "object %u, slot %u: version %u written: %d", (uint32_t)(o - o->run->objs),
+	     kind, version, rc);
+	/* Survivors cannot tell it from one that was acknowledged. */
+	for (uint32_t k = first; rc != 0 && k <= last; k++)
+		o->slots[k].skipped |= away;
 	for (uint32_t k = first; rc == 0 && k <= last; k++) {
 		o->slots[k].acked = version;
 		o->slots[k].acked_at = o->run->version;

@@ -232,6 +232,7 @@ copy_disk(struct strike *s)
 
 	pass_ms(r, 200);
 	s->copied_at = ++r->version;
+	note(r, "node %u: its disk is copied", s->v->node);
 	SC_RC(mem_disk_copy(r->sc.nodes[s->v->node].disk, &s->copy));
 	r->version++;
 	pass_ms(r, 1000);
