@@ -11,13 +11,15 @@
 #include "client/object/caller.h"
 #include "posix/fuse/dfuse.h"
 
-enum { CHAIN_NR = 256, RECORD_BYTES = 16384 };
+enum { CHAIN_NR = 256, RECORD_BYTES = 16384, PAGED_NR = 1021 };
+enum { VISIT_MS = 20000 }; /* a request that a limit delays is sent again within this time */
 
 struct user {
 	const struct user *next;
 	uid_t uid;
 	_Atomic bool named;
 	struct obj_caller caller;
+	struct dc_urgency renaming;
 };
 
 /* They only grow, so readers need no lock. Two threads may add the same user. */
@@ -51,6 +53,7 @@ user_add(const struct user *_Atomic *chain, uid_t uid)
 	if (u == NULL)
 		return;
 	u->uid = uid;
+	u->renaming.level = CALLER_IMMEDIATE;
 	if (pthread_create(&thread, NULL, user_name, u) != 0) {
 		free(u);
 		return;
@@ -76,8 +79,52 @@ charge_to(uid_t uid)
 		(void)dc_caller_bind(&u->caller);
 }
 
+/* Who last loaded or stored pages of a file. A collision only changes who waits. */
+static struct paged {
+	_Atomic uint64_t id;
+	_Atomic uid_t uid;
+	struct dc_urgency urgency;
+} paged[PAGED_NR];
+
+void
+charge_visit(uid_t uid, uint64_t id)
+{
+	struct paged *p = &paged[id % PAGED_NR];
+
+	if (p->id != id || p->uid == uid)
+		return;
+	p->urgency.level = CALLER_PRESSING;
+	p->urgency.until_ns = dfuse_now_ns() + VISIT_MS * MS_NS;
+}
+
+void
+charge_pages_to(uid_t uid, uint64_t id)
+{
+	struct paged *p = &paged[id % PAGED_NR];
+
+	charge_to(uid);
+	charge_visit(uid, id);
+	p->id = id;
+	p->uid = uid;
+	(void)dc_urgency_bind(&p->urgency);
+}
+
+void
+charge_name_call(bool moves)
+{
+	const struct obj_caller *caller = dc_caller();
+	struct user *u = caller != NULL ? container_of(caller, struct user, caller) : NULL;
+
+	if (u == NULL)
+		return;
+	if (moves)
+		u->renaming.until_ns = dfuse_now_ns() + VISIT_MS * MS_NS;
+	(void)dc_urgency_bind(&u->renaming);
+}
+
 struct charged {
 	const struct obj_caller *caller;
+	const struct dc_urgency *urgency;
 	void (*fn)(void *arg);
 	void *arg;
 };
@@ -89,6 +136,7 @@ charged_run(void *arg)
 
 	free(arg);
 	(void)dc_caller_bind(c.caller);
+	(void)dc_urgency_bind(c.urgency);
 	c.fn(c.arg);
 }
 
@@ -104,7 +152,8 @@ job_start_charged(void (*fn)(void *arg), void *arg)
 	c = malloc(sizeof(*c));
 	if (c == NULL)
 		return ENOMEM;
-	*c = (struct charged){caller, fn, arg};
+	*c = (struct charged){caller, dc_urgency_bind(NULL), fn, arg};
+	(void)dc_urgency_bind(c->urgency);
 	rc = job_start(charged_run, c);
 	if (rc != 0)
 		free(c);
