@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests contract_holds contract_concurrent
-full_tests contract_whole_round contract_with_write_behind contract_with_faults concurrent_on_local_files concurrent_with_delays \
+full_tests contract_whole_round contract_with_write_behind contract_with_faults contract_of_streams concurrent_on_local_files concurrent_with_delays \
 	concurrent_on_older_kernels concurrent_with_libraries concurrent_with_takeovers concurrent_with_hidden_callers
 long_tests contract_at_length concurrent_at_length
 
@@ -32,6 +32,10 @@ contract_with_write_behind() {
 }
 
 contract_with_faults() { check_contract faults --calls 35000 --faults; }
+
+contract_of_streams() {
+	check_contract streams --calls 2000 --histories 1 --races {killed,stopped}_{creator,writer,reader} --dfuse-option=--write-behind=on
+}
 
 contract_at_length() { check_contract length --calls 200000 --histories 48 --faults; }
 

@@ -3,12 +3,14 @@ import bisect
 import fcntl
 import os
 import random
+import signal
 import time
 
-from calls import contents, with_file
+from calls import contents, pattern, with_file
 
 VERSION_NR, RECORD_NR, RECORD_BYTES = 6, 8, 700
 READ_PAUSE_S = 0.002
+STREAM_NR, STREAM_BYTES = 72, 47008
 
 
 class Violation(Exception):
@@ -122,6 +124,21 @@ class Parts:
         for n in range(RECORD_NR):
             os.pwrite(fd, bytes([client + 1]), n * client_nr + client)
 
+    def stream_write(self, fd: int, progress: bytes) -> None:
+        """The size of the local file `progress` is the number of writes that have returned."""
+        for n in range(STREAM_NR):
+            os.pwrite(fd, pattern(STREAM_BYTES, n), n * STREAM_BYTES)
+            os.truncate(progress, n + 1)
+
+    def stream_read(self, fd: int, progress: bytes, numbers: range, old_bytes: int) -> list[int]:
+        """The records that are wrong."""
+        wrong = []
+        for n in numbers:
+            least, data, most = os.path.getsize(progress), os.pread(fd, STREAM_BYTES, n * STREAM_BYTES), os.path.getsize(progress)
+            if (n < least and data != pattern(STREAM_BYTES, n)) or (n > most and data != bytes(old_bytes)):
+                wrong.append(n)
+        return wrong
+
 
 def record(client, n):
     return bytes([client, n]) * (RECORD_BYTES // 2)
@@ -133,6 +150,8 @@ class Race:
     def __init__(self, site, seed, kind):
         self.site, self.clients, self.kind, self.random = site, site.clients, kind, random.Random(f"{seed} {kind}")
         self.top, self.size = f"/race-{seed}-{kind}", self.random.choice([256, 32512, 65536])
+        if kind in STREAMS:
+            self.size = STREAM_NR * STREAM_BYTES
         self.first = self.random.choice(self.clients)
 
     def expect(self, wanted, client, *call):
@@ -159,10 +178,12 @@ class Race:
         self.expect(None, self.first, "zeros", "/file", self.size)
 
     def run(self):
-        for path in ["/file", "/new"] * 2:
+        for path in ["/file", "/new"] * (0 if self.kind in STREAMS else 2):
             self.at_once(lambda n: ("cat", path))
         if self.kind in REGISTER_KINDS:
             self.register()
+        elif self.kind in STREAMS:
+            self.stream(*STREAMS[self.kind])
         elif self.kind in CONTESTS:
             self.contest(*CONTESTS[self.kind])
         else:
@@ -202,6 +223,51 @@ class Race:
                     raise Violation(f"{reader.name} read version {version} of {writer.name}; expected {least} to {most}. "
                                     f"The read began {begin - ends[max(least, 1) - 1]:.4f} s after write {max(least, 1)} had returned")
 
+    def stream(self, path: str, hits_writer: bool, signal_number: int) -> None:
+        """A program is killed or stopped amid its records. Nobody waits for it, and all see the writes that have returned.
+
+        The readers of the old file have read ahead. The new file has no reader before the signal, so its writes may be delayed.
+        """
+        writer, *readers = self.random.sample(self.clients, len(self.clients))
+        victim = writer if hits_writer else readers.pop()
+        progress, old_bytes = (self.site.scratch + self.top).encode(), STREAM_BYTES * (path == "/file")
+        runs = {client: range(0, STREAM_NR, self.random.choice([1, 1, 2])) for client in self.clients}
+        open(progress, "w").close()
+
+        def read(client, numbers: range) -> None:
+            if numbers.start == 0:
+                self.expect([], client, "close_all")
+                self.expect(None, client, "open", "#in", path, self.random.choice(["RDONLY", "RDWR"]))
+            self.expect([], client, "stream_read", "#in", progress, numbers, old_bytes)
+
+        begun_nr = 20 if old_bytes else 0
+        for client in self.clients if old_bytes else []:
+            read(client, runs[client][:begun_nr])
+        self.expect(None, writer, "open", "#out", path, "WRONLY|CREAT")
+        if hits_writer:
+            moment, give_up_at = self.random.randrange(STREAM_NR // 3, STREAM_NR), time.monotonic() + 60
+            writer.begin(self.top, "stream_write", "#out", progress)
+            while os.path.getsize(progress) < moment and time.monotonic() < give_up_at:
+                time.sleep(READ_PAUSE_S / 10)
+        else:
+            victim.begin(self.top, "stream_read", "#in", progress, runs[victim][begun_nr:], old_bytes)
+            time.sleep(self.random.random() * READ_PAUSE_S)
+        victim.process.send_signal(signal_number)
+        if not hits_writer:
+            self.expect(None, writer, "stream_write", "#out", progress)
+        for client in readers:
+            read(client, runs[client][begun_nr:])
+        if signal_number == signal.SIGKILL:
+            victim.kill()
+            victim.start()
+        else:
+            victim.process.send_signal(signal.SIGCONT)
+            if result := victim.end():
+                raise Violation(f"{victim.name} got {result} after it was continued")
+        for client in self.clients:
+            read(client, runs[client])
+        os.unlink(progress)
+
     def appends(self):
         """Every record is there once and whole, and after all that were appended before it began."""
         results = self.succeed(self.at_once(lambda n: ("append_records", "#file", n)))
@@ -237,4 +303,7 @@ CONTESTS = {  # the call of client n, the error of the losers, and the listing a
     "rename": (lambda n: ("rename", "/file", f"/won{n}"), "ENOENT", lambda n: [f"won{n}"]),
     "unlink": (lambda n: ("unlink", "/file"), "ENOENT", lambda n: []),
 }
-KINDS = [*REGISTER_KINDS, *CONTESTS, "appends", "counter", "neighbours"]
+STREAMS = {f"{fate}_{role}": (path, role != "reader", number)
+           for fate, number in (("killed", signal.SIGKILL), ("stopped", signal.SIGSTOP))
+           for role, path in (("creator", "/new"), ("writer", "/file"), ("reader", "/file"))}
+KINDS = [*REGISTER_KINDS, *CONTESTS, "appends", "counter", "neighbours", *STREAMS]
