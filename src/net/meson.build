@@ -55,6 +55,7 @@ if have['verbs']
     'fabric/verbs/verbs_mem.c',
     'fabric/verbs/verbs_net.c',
     'fabric/verbs/verbs_peer.c',
+    'fabric/verbs/verbs_place.c',
     'fabric/verbs/verbs_wire.c',
   )
 endif

@@ -8,6 +8,7 @@ runtime_src = files(
   'env.c',
   'fair.c',
   'io_thread.c',
+  'pinnable.c',
   'system_clock.c',
   'timer.c',
   'watch.c',

@@ -86,6 +86,8 @@ xs_create(const struct xs_conf *conf, struct xs **ret_xs)
 	list_init(&xs->yielded);
 	list_init(&xs->sources);
 	list_init(&xs->hooks);
+	list_init(&xs->pinnables);
+	list_init(&xs->pinners);
 	list_init(&xs->free_cos);
 	list_init(&xs->sim_link);
 	co_waitq_init(&xs->io.freed);

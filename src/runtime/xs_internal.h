@@ -124,6 +124,7 @@ struct xs {
 	void (*uring_destroy)(struct xs *xs);
 	bool uring_refused;
 	struct io_threads io;
+	struct list pinnables, pinners;
 
 	/* Written by other threads. */
 	_Alignas(64) _Atomic(struct xs_msg *) mail; /* newest first; MAIL_ASLEEP when asleep */

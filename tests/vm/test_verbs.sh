@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 guest_tests verbs_unit verbs_rpc verbs_sizes verbs_memory_kinds verbs_fork verbs_registrations verbs_pinned verbs_limits verbs_mount \
-	verbs_engine_killed verbs_autotest verbs_port_down
+	verbs_engine_killed verbs_autotest verbs_port_down verbs_in_place
 
 mib=1048576
 export TEST_INTERFACE=ib0
@@ -174,4 +174,22 @@ verbs_port_down() {
 	ip link set ib0 carrier on
 	eventually grep 'port 1 of RDMA adapter rxe0 is active again' /tmp/engine?.log
 	as_user files tank rp both 300 1 65536
+}
+
+engines_pin_kib() { local pid; for pid in $(pgrep --parent "$(</run/server.pid)"); do cat "/proc/$pid/status"; done | awk '$1 == "VmPin:" { kib += $2 } END { print kib }'; }
+engines_pin_less() { [ "$(engines_pin_kib)" -lt "$1" ]; }
+verbs_in_place() { # with bdev_discard, a file on tmpfs has a block cache too
+	need_system
+	local first
+	kill "$(</run/server.pid)"
+	eventually not test -e "/proc/$(</run/server.pid)/fd/0"
+	sed -i 's/bdev_list/bdev_discard: true, &/' /etc/daos/daos_server.yml
+	server_start
+	eventually joined 3
+	for first in 400 410; do # an idle cache gives its pages back, and then gets others
+		registrations as_user files tank ec both $first 1 $((2 * mib))
+		[ "$by_engines" -ge 3 ]
+		eventually engines_pin_less $(($(engines_pin_kib) - by_engines * 2048 + 1))
+	done
+	as_user files tank ec read 400 1 $((2 * mib)) read 410 1 $((2 * mib))
 }

@@ -4,11 +4,16 @@
 #include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
+#include <sys/resource.h>
 
 #include "base/log.h"
 #include "net/fabric/fabric.h"
 #include "net/fabric/fabric_internal.h"
+#include "net/rpc/net_join.h"
 #include "net/rpc/rpc.h"
+
+enum { ENDPOINT_LOCK_BYTES = 1 << 20 }; /* for the least buffers, and a share of the transfers */
 
 /* The names under which the sites' files ask for plain TCP. */
 static bool
@@ -53,6 +58,23 @@ net_close(struct net *net)
 }
 
 void
+net_join(struct net *net, struct net *first)
+{
+	if (net->ops == first->ops) /* one of two adapters may need libfabric */
+		net->first = first;
+}
+
+uint32_t
+net_endpoints_max(const struct net *net)
+{
+	struct rlimit limit;
+
+	if (is_tcp(net->provider) || getrlimit(RLIMIT_MEMLOCK, &limit) != 0)
+		return UINT32_MAX;
+	return MIN(limit.rlim_max / ENDPOINT_LOCK_BYTES, UINT32_MAX);
+}
+
+void
 net_set_key(struct net *net, const struct mac_key *key)
 {
 	net->has_key = key != NULL;
@@ -77,7 +99,7 @@ net_encrypt(struct net *net)
 bool
 net_encrypts(const struct net *net)
 {
-	return net->encrypts;
+	return (net->first != NULL ? net->first : net)->encrypts;
 }
 
 void

@@ -126,7 +126,8 @@ struct net_ops {
 struct net {
 	const struct net_ops *ops;
 	char provider[48];
-	bool has_key; /* net_set_key() */
+	struct net *first; /* net_join(), or NULL */
+	bool has_key;      /* net_set_key() */
 	struct mac_key key;
 	_Atomic bool encrypts;
 	_Atomic uint64_t conn_nr, conn_made_nr; /* net_connections() */

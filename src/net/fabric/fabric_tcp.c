@@ -391,7 +391,9 @@ ep_listen(struct tcp_ep *ep, const struct tcp_net *net, uint16_t port)
 static int
 tcp_ep_open(struct net *base, const struct fab_ep_conf *conf, struct fab_ep **ret_ep)
 {
-	struct tcp_net *net = container_of(base, struct tcp_net, net);
+	struct tcp_net *own = container_of(base, struct tcp_net, net);
+	struct tcp_net *net =
+	    base->first != NULL ? container_of(base->first, struct tcp_net, net) : own;
 	struct tcp_ep *ep = mem_new(struct tcp_ep);
 	int rc;
 
@@ -439,7 +441,7 @@ tcp_ep_open(struct net *base, const struct fab_ep_conf *conf, struct fab_ep **re
 	htable_init(&ep->rmas);
 	xs_timer_init(&ep->accept_timer, tcp_accept_again, ep);
 	xs_timer_init(&ep->sweep_timer, tcp_sweep, ep);
-	rc = ep_listen(ep, net, conf->port);
+	rc = ep_listen(ep, own, conf->port);
 	if (rc == 0) {
 		rc = xs_source_add(conf->xs, &ep->src);
 		ep->src_added = rc == 0;

@@ -31,6 +31,7 @@ enum {
 };
 
 struct t_server {
+	uint8_t *memory; /* for transfers; NULL: each gets its own */
 	struct xs *xs;
 	struct rpc_ep *ep;
 	bool stop;
@@ -119,7 +120,7 @@ t_move(struct rpc_in *in, struct t_server *srv, bool sleep, bool put, bool loop)
 	desc.bytes = rd.p;
 	desc.len = (uint32_t)codec_rd_left(&rd);
 	size = rpc_bulk_desc_size(&desc);
-	buf = malloc(size + 1);
+	buf = srv->memory != NULL ? srv->memory : malloc(size + 1);
 	if (put)
 		t_pattern_fill(buf, 0, size);
 	if (sleep)
@@ -146,7 +147,8 @@ t_move(struct rpc_in *in, struct t_server *srv, bool sleep, bool put, bool loop)
 	iov.iov_base = reply;
 	iov.iov_len = 8;
 	rpc_reply(in, rc, &iov, 1);
-	free(buf);
+	if (buf != srv->memory)
+		free(buf);
 }
 
 static inline void

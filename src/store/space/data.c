@@ -140,6 +140,7 @@ resize(struct budget_cache *account, uint64_t bytes)
 	uint64_t nr = (bytes > CACHE_MIN ? bytes : CACHE_MIN) / VMEM_HUGE_PAGE * HUGE_FRAMES;
 
 	d->frame_nr = nr < d->frame_max / OVERDRAFT ? (uint32_t)nr : d->frame_max / OVERDRAFT;
+	pinnable_resize(d->conf.xs, &d->pinnable, (size_t)d->frame_nr * SPACE_BLOCK);
 	for (uint32_t first = d->frame_nr; first < d->touched_nr; first += HUGE_FRAMES) {
 		uint32_t end = first + HUGE_FRAMES;
 		bool pinned = false;
@@ -196,6 +197,7 @@ idle_arm(struct data *d)
 		return;
 	xs_timer_arm(d->conf.xs, &d->idle_timer,
 		     xs_now_ns(d->conf.xs) + d->conf.idle_ms * 1000000ull);
+	pinnable_resize(d->conf.xs, &d->pinnable, (size_t)d->frame_nr * SPACE_BLOCK);
 	if (d->conf.budget != NULL)
 		budget_cache_add(d->conf.budget, &d->account);
 }
@@ -206,6 +208,7 @@ budget_leave(struct data *d)
 	d->touched_nr = 0;
 	if (!list_empty(&d->account.link))
 		budget_cache_del(d->conf.budget, &d->account);
+	pinnable_resize(d->conf.xs, &d->pinnable, 0);
 }
 
 /* Nothing happened for a while: give the memory of all frames not in use back. */
@@ -1067,6 +1070,7 @@ data_open(const struct data_conf *conf, struct dev *dev, struct data **ret_data)
 	memset(d->buckets, 0xff, bucket_nr * sizeof(*d->buckets));
 	list_init(&d->account.link);
 	d->account.resize = resize;
+	d->pinnable.mem = d->mem;
 	list_init(&d->claim_waiters);
 	list_init(&d->queue);
 	co_waitq_init(&d->load_wq);

@@ -5,6 +5,7 @@
 #include <assert.h>
 
 #include "base/hash.h"
+#include "runtime/pinnable.h"
 #include "runtime/xs.h"
 #include "store/budget/budget.h"
 #include "store/space/data.h"
@@ -52,6 +53,7 @@ struct data {
 	uint32_t frame_max;          /* with the overdraft */
 	uint32_t touched_nr;         /* frames within the budget that have memory lie below it */
 	struct budget_cache account; /* in conf.budget while the idle timer runs */
+	struct pinnable pinnable;    /* the frames of the budget, likewise */
 	uint32_t hand;
 	uint32_t claimed_nr;
 	uint32_t live_nr;                /* frames with memory: linked or pinned */

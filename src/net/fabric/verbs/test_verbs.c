@@ -88,8 +88,9 @@ struct rig {
 
 /* What one side has asked of the adapter. */
 static struct counts {
-	uint32_t registration_nr, send_nr, read_nr, write_nr;
+	uint32_t registration_nr, send_nr, read_nr, write_nr, in_place_nr;
 } by_client, by_servers;
+static struct pinnable cache;
 static struct ibv_context *client_context;
 static struct verbs_conn *client_conn, *server_conn; /* on which each side has posted last */
 static __typeof__(ibv_reg_mr_iova2) *real_register;
@@ -109,6 +110,7 @@ counted_post(struct ibv_qp *qp, struct ibv_send_wr *wr, struct ibv_send_wr **bad
 	struct counts *counts = qp->context == client_context ? &by_client : &by_servers;
 
 	*(qp->context == client_context ? &client_conn : &server_conn) = qp->qp_context;
+	counts->in_place_nr += wr->sg_list->addr - (uintptr_t)cache.mem < cache.bytes;
 	counts->send_nr += wr->opcode == IBV_WR_SEND;
 	counts->read_nr += wr->opcode == IBV_WR_RDMA_READ;
 	counts->write_nr += wr->opcode == IBV_WR_RDMA_WRITE;
@@ -222,6 +224,52 @@ static void
 test_counts(void **state)
 {
 	rig_run(&(struct rig){.body = body_counts});
+}
+
+/* A pull and a push with the right bytes, and so many registrations and requests in place. */
+static void
+expect_in_place(struct rig *r, uint32_t registration_nr, uint32_t in_place_nr)
+{
+	by_servers = (struct counts){0};
+	assert_int_equal(t_check_bulk(&r->c, MIB, 1, false, T_PULL, 0, 0), 0);
+	assert_int_equal(t_check_bulk(&r->c, MIB, 1, true, T_PUSH, 0, 0), 0);
+	assert_int_equal(by_servers.registration_nr, registration_nr);
+	assert_int_equal(by_servers.in_place_nr, in_place_nr);
+}
+
+static void
+body_in_place(struct rig *r)
+{
+	const size_t bytes = (size_t)2 * PINNABLE_UNIT;
+	struct verbs_net *net = verbs_of(r->server_net);
+	const uint64_t pool_bytes = net->pool_bytes;
+
+	cache.mem = vmem_map_aligned(bytes);
+	r->servers[0].memory = cache.mem + PINNABLE_UNIT - 5000;
+	pinnable_resize(r->c.xs, &cache, bytes);
+	expect_in_place(r, 2, 2);
+	expect_in_place(r, 0, 2);
+
+	/* The old registration of the second unit would name pages that are gone. */
+	pinnable_resize(r->c.xs, &cache, PINNABLE_UNIT);
+	vmem_clear(cache.mem + PINNABLE_UNIT, PINNABLE_UNIT);
+	expect_in_place(r, 0, 0);
+	pinnable_resize(r->c.xs, &cache, bytes);
+	expect_in_place(r, 1, 2);
+
+	pinnable_resize(r->c.xs, &cache, 0);
+	assert_int_equal(net->pool_bytes, pool_bytes);
+	net->lock_max = 4 * pool_bytes;
+	pinnable_resize(r->c.xs, &cache, bytes);
+	expect_in_place(r, 0, 0);
+	pinnable_resize(r->c.xs, &cache, 0);
+	vmem_unmap(cache.mem, bytes);
+}
+
+static void
+test_in_place(void **state)
+{
+	rig_run(&(struct rig){.body = body_in_place});
 }
 
 /* --- late requests --- */
@@ -541,6 +589,7 @@ main(int argc, char **argv)
 	    cmocka_unit_test(test_crossing),      cmocka_unit_test(test_libfabric),
 	    cmocka_unit_test(test_idle),          cmocka_unit_test(test_served),
 	    cmocka_unit_test(test_last_request),  cmocka_unit_test(test_traffic_class),
+	    cmocka_unit_test(test_in_place),
 	};
 
 	if (argc == 2)

@@ -185,7 +185,7 @@ qp_create(struct verbs_conn *conn)
 	    .send_cq = ep->cq,
 	    .recv_cq = ep->cq,
 	    .srq = ep->srq,
-	    .cap = {.max_send_wr = ep->send_depth, .max_send_sge = 1},
+	    .cap = {.max_send_wr = ep->send_depth, .max_send_sge = ep->sge_max},
 	    .qp_type = IBV_QPT_RC,
 	    .sq_sig_all = 1,
 	};

@@ -35,7 +35,8 @@ sizes_for(const struct verbs_ep *ep)
 
 	if (!ep->bounded)
 		return &server_sizes;
-	return ep->net->pool_bytes + bytes <= ep->net->lock_max / 4 ? &client_sizes : &least_sizes;
+	return verbs_account(ep)->pool_bytes + bytes <= ep->net->lock_max / 4 ? &client_sizes
+									      : &least_sizes;
 }
 
 /* --- the event loop --- */
@@ -131,6 +132,7 @@ queues_close(struct verbs_ep *ep)
 		ep->lib->destroy_cq(ep->cq);
 	if (ep->cq_channel != NULL)
 		ep->lib->destroy_comp_channel(ep->cq_channel);
+	verbs_place_fini(ep);
 	verbs_pool_fini(ep, &ep->rx);
 	verbs_pool_fini(ep, &ep->tx);
 	verbs_pool_fini(ep, &ep->stage);
@@ -147,6 +149,7 @@ ep_close(struct fab_ep *base)
 		xs_source_del(base->xs, &ep->cq_source);
 		xs_source_del(base->xs, &ep->cm_source);
 	}
+	list_del(&ep->pinner.link);
 	ofi_publisher_close(&ep->publisher);
 	if (verbs_inherited(ep->net))
 		return;
@@ -287,6 +290,7 @@ ep_init(struct verbs_ep *ep, struct verbs_net *net, const struct fab_ep_conf *co
 	verbs_pool_init(&ep->rx, VERBS_SEG_BYTES, sizes->rx, sizes->rx);
 	verbs_pool_init(&ep->tx, VERBS_SEG_BYTES, sizes->tx_slab, sizes->tx_max);
 	verbs_pool_init(&ep->stage, VERBS_STAGE_BYTES, sizes->stage_slab, sizes->stage_max);
+	verbs_place_init(ep);
 	xs_timer_init(&ep->timer, ep_timer, ep);
 	list_init(&ep->conns);
 	list_init(&ep->closed);

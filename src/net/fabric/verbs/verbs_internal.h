@@ -8,6 +8,7 @@
  *	verbs_peer.c  which connection leads to a peer; the bound on connections
  *	verbs_events.c what the adapter reports besides completions
  *	verbs_io.c    messages, transfers and their completions
+ *	verbs_place.c transfers that need no copy
  */
 #ifndef NET_FABRIC_VERBS_INTERNAL_H
 #define NET_FABRIC_VERBS_INTERNAL_H
@@ -22,12 +23,14 @@
 #include "net/fabric/ofi_address.h"
 #include "net/fabric/verbs/verbs_wire.h"
 #include "runtime/fork_gen.h"
+#include "runtime/pinnable.h"
 
 #define VERBS_MS 1000000ull
 
 enum {
 	VERBS_STAGE_BYTES = 1 << 20, /* the longest transfer */
 	VERBS_CONN_RMA_MAX = 8,      /* transfers posted to one connection */
+	VERBS_SGE_MAX = 6,           /* pieces of a transfer in place */
 	VERBS_CQ_BATCH = 32,
 	VERBS_SERVED_AUTO = 1 << 17, /* of an engine */
 	VERBS_IDLE_MS = 30000,
@@ -107,6 +110,9 @@ struct verbs_buf {
 	uint32_t lkey;
 	struct fab_tx *tx;   /* ends with this request, or NULL */
 	struct fab_rma *rma; /* likewise */
+	struct verbs_unit
+	    *units[VERBS_SGE_MAX]; /* of a transfer in place, which leaves mem unused */
+	uint32_t unit_nr;
 	struct fab_rx rx;
 };
 
@@ -184,6 +190,10 @@ struct verbs_ep {
 	struct ibv_cq *cq;
 	struct ibv_srq *srq;
 	struct verbs_pool rx, tx, stage;
+	struct htable units; /* struct verbs_unit by address */
+	struct pinner pinner;
+	uint64_t unit_retry_ns;
+	uint32_t sge_max;
 	uint32_t cq_depth;
 	struct ibv_wc wc[VERBS_CQ_BATCH]; /* taken from the queue and not handled yet */
 	uint32_t wc_nr;
@@ -218,6 +228,15 @@ verbs_ep(struct fab_ep *base)
 	return container_of(base, struct verbs_ep, base);
 }
 
+/* The network that counts the locked memory of the process. */
+static inline struct verbs_net *
+verbs_account(const struct verbs_ep *ep)
+{
+	struct net *first = ep->net->net.first;
+
+	return first != NULL ? container_of(first, struct verbs_net, net) : ep->net;
+}
+
 /* In the child of a fork, the adapter's objects are the parent's and must be left alone. */
 static inline bool
 verbs_inherited(const struct verbs_net *net)
@@ -247,6 +266,13 @@ void verbs_buf_put(struct verbs_buf *buf);
 int verbs_mr_open(struct fab_ep *base, void *buf, size_t len, uint32_t access,
 		  struct fab_mr **ret_mr);
 void verbs_mr_close(struct fab_ep *base, struct fab_mr *mr);
+
+/* --- verbs_place.c --- */
+void verbs_place_init(struct verbs_ep *ep);
+void verbs_place_fini(struct verbs_ep *ep);
+/* Describes the memory of buf->rma in buf->unit_nr elements. That stays 0 if it needs a copy. */
+void verbs_place_begin(struct verbs_ep *ep, struct verbs_buf *buf, struct ibv_sge *sges);
+void verbs_place_end(struct verbs_ep *ep, struct verbs_buf *buf);
 
 /* --- verbs_ep.c --- */
 int verbs_ep_open(struct net *net, const struct fab_ep_conf *conf, struct fab_ep **ret_ep);

@@ -1,9 +1,9 @@
 /*
  * Messages, transfers and their completions.
  *
- * The adapter works only on the endpoint's own buffers. A message is copied into segments, and a
- * transfer goes through one staging buffer. A connection completes its requests in order, so a
- * completion only has to name the connection.
+ * A message is copied into segments. A transfer takes one staging buffer, and is copied through it
+ * unless it can be made in place (verbs_place.c). A connection completes its requests in order, so
+ * a completion only has to name the connection.
  */
 #define LOG_FACILITY "net"
 
@@ -49,8 +49,10 @@ request_post(struct verbs_conn *conn, struct verbs_buf *buf, struct ibv_send_wr 
 	struct ibv_send_wr *bad;
 
 	wr->wr_id = wr_id_of(conn);
-	wr->sg_list = &sge;
-	wr->num_sge = 1;
+	if (wr->num_sge == 0) {
+		wr->sg_list = &sge;
+		wr->num_sge = 1;
+	}
 	list_push_back(&conn->posted, &buf->link);
 	if (conn->posted_nr++ == 0)
 		conn->progress_ns = xs_now_ns(conn->ep->base.xs);
@@ -68,9 +70,10 @@ request_end(struct verbs_conn *conn, int rc, bool tell)
 	struct verbs_ep *ep = conn->ep;
 	struct fab_tx *tx = buf->tx;
 
-	if (rma != NULL && rc == 0 && !rma->put)
+	if (rma != NULL && rc == 0 && !rma->put && buf->unit_nr == 0)
 		iov_from_buf(rma->iov, (int)rma->iov_nr, 0, buf->mem,
 			     iov_total(rma->iov, (int)rma->iov_nr));
+	verbs_place_end(ep, buf);
 	list_del(&buf->link);
 	conn->posted_nr--;
 	conn->rma_nr -= buf->pool == &ep->stage;
@@ -279,7 +282,9 @@ transfer_start(struct transfer *t)
 	struct fab_rma *rma = t->rma;
 	struct verbs_ep *ep = t->conn->ep;
 	size_t len = iov_total(rma->iov, (int)rma->iov_nr);
-	struct ibv_send_wr wr = {.opcode = rma->put ? IBV_WR_RDMA_WRITE : IBV_WR_RDMA_READ,
+	struct ibv_sge sges[VERBS_SGE_MAX];
+	struct ibv_send_wr wr = {.sg_list = sges,
+				 .opcode = rma->put ? IBV_WR_RDMA_WRITE : IBV_WR_RDMA_READ,
 				 .wr.rdma = {.remote_addr = rma->addr, .rkey = (uint32_t)rma->key}};
 
 	if (t->conn->rma_nr == VERBS_CONN_RMA_MAX || !verbs_pool_has(ep, &ep->stage, 1))
@@ -287,7 +292,9 @@ transfer_start(struct transfer *t)
 	list_del(&t->link);
 	t->buf = verbs_buf_get(&ep->stage);
 	t->buf->rma = rma;
-	if (rma->put)
+	verbs_place_begin(ep, t->buf, sges);
+	wr.num_sge = (int)t->buf->unit_nr;
+	if (rma->put && wr.num_sge == 0)
 		iov_to_buf(rma->iov, (int)rma->iov_nr, 0, t->buf->mem, len);
 	request_post(t->conn, t->buf, &wr, len);
 	return true;
@@ -313,7 +320,8 @@ verbs_rma(struct fab_ep *base, struct fab_peer *peer, struct fab_rma *rma)
 	return 0;
 }
 
-/* A write that has been posted ends only with its connection. The peer may rely on that. */
+/* A write that has been posted ends only with its connection. The peer may rely on that. So
+ * does a read in place, because the adapter has its memory. */
 int
 verbs_rma_cancel(struct fab_ep *base, struct fab_rma *rma)
 {
@@ -321,7 +329,7 @@ verbs_rma_cancel(struct fab_ep *base, struct fab_rma *rma)
 
 	if (t->buf == NULL)
 		list_del(&t->link);
-	else if (rma->put)
+	else if (rma->put || t->buf->unit_nr > 0)
 		return -DER_NOSYS;
 	else
 		t->buf->rma = NULL;

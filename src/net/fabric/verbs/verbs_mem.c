@@ -142,7 +142,7 @@ verbs_pool_grow(struct verbs_ep *ep, struct verbs_pool *pool)
 	}
 	list_push_back(&pool->slabs, &slab->link);
 	pool->nr += pool->slab_buf_nr;
-	ep->net->pool_bytes += bytes;
+	verbs_account(ep)->pool_bytes += bytes;
 	return 0;
 }
 
@@ -156,7 +156,7 @@ verbs_pool_fini(struct verbs_ep *ep, struct verbs_pool *pool)
 
 		ep->lib->dereg_mr(slab->mr);
 		vmem_unmap(slab->mem, slab_bytes(pool));
-		ep->net->pool_bytes -= slab_bytes(pool);
+		verbs_account(ep)->pool_bytes -= slab_bytes(pool);
 		free(slab);
 	}
 }
@@ -202,7 +202,7 @@ struct verbs_mr {
 static bool
 worth_waiting(struct verbs_ep *ep)
 {
-	const struct verbs_net *net = ep->net;
+	const struct verbs_net *net = verbs_account(ep);
 
 	return net->exposed_bytes > 0 &&
 	       xs_now_ns(ep->base.xs) < net->exposed_ns + STUCK_MS * VERBS_MS;
@@ -222,7 +222,7 @@ int
 verbs_mr_open(struct fab_ep *base, void *buf, size_t len, uint32_t access, struct fab_mr **ret_mr)
 {
 	struct verbs_ep *ep = verbs_ep(base);
-	struct verbs_net *net = ep->net;
+	struct verbs_net *net = verbs_account(ep);
 	uint64_t left = net->lock_max - net->pool_bytes, addr;
 	struct verbs_mr *mr;
 	unsigned flags = IBV_ACCESS_RELAXED_ORDERING;
@@ -271,8 +271,8 @@ verbs_mr_close(struct fab_ep *base, struct fab_mr *fab_mr)
 				 strerror(err));
 			abort();
 		}
-		ep->net->exposed_ns = xs_now_ns(base->xs);
-		ep->net->exposed_bytes -= mr->len;
+		verbs_account(ep)->exposed_ns = xs_now_ns(base->xs);
+		verbs_account(ep)->exposed_bytes -= mr->len;
 	}
 	free(mr);
 }

@@ -1,0 +1,15 @@
+/* A process that has a network on each of several interfaces. */
+#ifndef NET_RPC_NET_JOIN_H
+#define NET_RPC_NET_JOIN_H
+
+#include <stdint.h>
+
+struct net;
+
+/* A new network shares the first one's keys for TLS, its bound on TCP connections, and its account
+ * of locked memory. Close the first one last. */
+void net_join(struct net *net, struct net *first);
+/* How many endpoints of clients leave enough locked memory for their transfers. */
+uint32_t net_endpoints_max(const struct net *net);
+
+#endif
