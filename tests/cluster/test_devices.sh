@@ -2,7 +2,7 @@
 # Servers with block devices, several NUMA nodes and several interfaces. All devices are loop devices that the test makes.
 . "$(dirname "${BASH_SOURCE[0]}")/nodes.sh"
 
-full_tests three_servers_job device_guards replaced_device resized_pool mounted_tiers generated_file client_interfaces
+full_tests three_servers_job device_guards replaced_device resized_pool mounted_tiers generated_file client_interfaces mount_interfaces
 
 setup() { :; }
 
@@ -289,4 +289,33 @@ client_interfaces() {
 	start_agent client --logfile="$nodes/excluding.log"
 	on client daos pool query tank
 	grep "exclude_fabric_ifaces leaves no interface" "$nodes/excluding.log"
+}
+
+busy_addresses() { # the number of the client's addresses from which a connection has sent more than 1 MB
+	on client ss -tinOH | awk '/bytes_acked:[0-9][0-9][0-9][0-9][0-9][0-9][0-9]/ { sub(/:[0-9]+$/, "", $4); print $4 }' | sort -u | wc -l
+}
+writers_use() { # writers_use NR: of addresses, after eight processes have written at once
+	on client bash -ec 'seq 8 | xargs -P 8 -I N dd if="$1" of=/srv/mnt/N bs=1M conv=notrunc status=none
+		for n in {1..8}; do cmp "$1" /srv/mnt/$n; done' - "$work/random"
+	[ "$(busy_addresses)" = "$1" ]
+}
+mount_interfaces() {
+	make_nodes srv1 client
+	add_link client eth1 10.0.0.11/24
+	add_link client eth2 10.0.0.12/24
+	configure_site 's/srv\[1-2\]/srv1/' srv1 client
+	start_server srv1 --auto-format
+	eventually joined client 1
+	on client dmg pool create --size=1GiB tank
+	start_agent client
+	on client daos container create --type=POSIX tank home
+	head -c 8M /dev/urandom >"$work/random"
+	on client mkdir -p /srv/mnt
+
+	on client dfuse -m /srv/mnt --pool tank --cont home
+	eventually writers_use 3
+	on client umount /srv/mnt
+	on client env D_INTERFACE=eth1 dfuse -m /srv/mnt --pool tank --cont home --thread-count=3
+	writers_use 1
+	on client umount /srv/mnt
 }

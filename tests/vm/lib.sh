@@ -49,10 +49,13 @@ configure() { # configure PROVIDER INTERFACE TARGETS 'SCM_DIRECTORY [BULK_TIER]'
 	} >/etc/daos/daos_server.yml
 }
 server_listens() { grep -q ':2711 0*:0000 0A' /proc/net/tcp /proc/net/tcp6; }
-daemons_start() {
+server_start() {
 	setsid daos_server start >>/tmp/server.log 2>&1 &
 	echo $! >/run/server.pid
 	eventually server_listens
+}
+daemons_start() {
+	server_start
 	setsid daos_agent >>/tmp/agent.log 2>&1 &
 }
 joined() { [ "$(dmg system query --verbose 2>&1 | grep -c Joined)" = "$1" ]; }

@@ -228,6 +228,29 @@ agent_attach_info_fresh(const char *system)
 	return info;
 }
 
+void
+agent_interfaces(void (*fn)(void *arg, const char *name, const char *domain), void *arg)
+{
+	Agent__Request req = AGENT__REQUEST__INIT;
+	Agent__Interfaces *list = NULL;
+	Agent__Response *rep = NULL;
+	char path[PATH_MAX];
+
+	req.version = AGENT_VERSION;
+	req.method = AGENT_ATTACH_INFO;
+	req.interfaces = true;
+	if (agent_socket_path(path, sizeof(path)) != 0 ||
+	    agent_exchange(path, &req, HOLD_TIMEOUT_MS, NULL, &rep) != 0)
+		return;
+	if (rep->status == 0)
+		list = agent__interfaces__unpack(NULL, rep->body.len, rep->body.data);
+	for (size_t i = 0; list != NULL && i < list->n_all; i++)
+		fn(arg, list->all[i]->name,
+		   list->all[i]->domain[0] != '\0' ? list->all[i]->domain : NULL);
+	agent__interfaces__free_unpacked(list, NULL);
+	agent__response__free_unpacked(rep, NULL);
+}
+
 int
 agent_credential(const char *system, Mgmt__Credential **ret_cred)
 {

@@ -27,6 +27,9 @@ int agent_try_credential(const char *system, Mgmt__Credential **ret_cred);
  */
 Mgmt__AttachInfoRep *agent_attach_info_fresh(const char *system);
 
+/* Calls fn for each interface that this process may use, and for none if the agent does not say. */
+void agent_interfaces(void (*fn)(void *arg, const char *name, const char *domain), void *arg);
+
 /* Holds that the agent of this node watches. */
 extern const struct hold_ops agent_hold_ops;
 

@@ -25,16 +25,19 @@
 #include "client/core/clock.h"
 #include "client/core/agent.h"
 #include "client/core/locks.h"
+#include "client/lib/interfaces.h"
 #include "base/cleanup.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "net/rpc/net_join.h"
 #include "proto/credential.h"
 #include "proto/feature.h"
 #include "proto/mgmt_defs.h"
 #include "runtime/fork_gen.h"
 
 enum { CLIENT_URI_MAX = MS_URI_MAX, GONE_S = 60, GONE_MIN_S = 5, GONE_MAX_S = 86400 };
+enum { OTHER_NET_MAX = 15 };
 #define SAY_SILENT_NS 10000000000ull
 #define ASK_AGENT_NS  1000000000ull
 
@@ -69,6 +72,8 @@ struct client {
 	struct net *net;
 	bool net_owned;
 	uint32_t net_fork_gen;
+	struct net *other_nets[OTHER_NET_MAX]; /* dc_use_all_interfaces() */
+	uint32_t other_net_nr, net_turn;
 	struct list ctxs; /* all */
 	struct ctx
 	    *sim_ctx; /* of the simulator's one thread, which may have thousands of clients */
@@ -290,6 +295,8 @@ client_destroy(struct client *client)
 	handle_tbl_destroy(client->handles);
 	while (!list_empty(&client->ctxs))
 		ctx_destroy(list_first(&client->ctxs, struct ctx, link));
+	while (client->other_net_nr > 0)
+		net_close(client->other_nets[--client->other_net_nr]);
 	if (client->net_owned && client->net_fork_gen == fork_gen())
 		net_close(client->net);
 	if (client->info != NULL)
@@ -513,14 +520,11 @@ fabric_setting(const char *name)
 	return value != NULL && value[0] != '\0' ? value : NULL;
 }
 
-static int
-client_open_net_locked(struct client *client)
+static struct net_conf
+net_conf_of(const struct client *client)
 {
 	struct net_conf conf = {.interface = fabric_setting("D_INTERFACE")};
-	int rc;
 
-	if (client->net != NULL && (!client->net_owned || client->net_fork_gen == fork_gen()))
-		return 0;
 	if (conf.interface == NULL)
 		conf.interface = fabric_setting("OFI_INTERFACE");
 	if (client->info != NULL && client->info->n_ranks > 0)
@@ -536,6 +540,18 @@ client_open_net_locked(struct client *client)
 	conf.provider = fabric_setting("D_PROVIDER");
 	if (conf.provider == NULL && client->info != NULL && client->info->provider[0] != '\0')
 		conf.provider = client->info->provider;
+	return conf;
+}
+
+static int
+client_open_net_locked(struct client *client)
+{
+	struct net_conf conf;
+	int rc;
+
+	if (client->net != NULL && (!client->net_owned || client->net_fork_gen == fork_gen()))
+		return 0;
+	conf = net_conf_of(client);
 	rc = net_open_fabric(&conf, &client->net);
 	if (rc != 0) {
 		client->net = NULL;
@@ -601,6 +617,46 @@ client_attach(struct client *client, const char *system)
 		return -DER_NONEXIST;
 	}
 	return 0;
+}
+
+static void
+other_net_open_locked(void *arg, const char *interface, const char *domain)
+{
+	struct client *client = arg;
+	struct net_conf conf = net_conf_of(client);
+	struct net *net;
+
+	if (client->other_net_nr == OTHER_NET_MAX ||
+	    strcmp(interface, client->info->interface) == 0)
+		return;
+	conf.interface = interface;
+	conf.domain = domain;
+	if (net_open_fabric(&conf, &net) != 0) {
+		log_warn("interface %s stays unused; add it to exclude_fabric_ifaces of the agent",
+			 interface);
+		return;
+	}
+	log_info("further network interface %s", interface);
+	net_join(net, client->net);
+	client->other_nets[client->other_net_nr++] = net;
+}
+
+struct dc_network
+dc_use_all_interfaces(void)
+{
+	struct dc_network network = {.interface_nr = 1, .thread_max = UINT32_MAX};
+	struct client *client = client_default();
+
+	if (client == NULL || client_attach(client, NULL) != 0 || client->info == NULL)
+		return network;
+	pthread_mutex_lock(&client->lock);
+	if (net_conf_of(client).interface == client->info->interface &&
+	    fabric_setting("D_DOMAIN") == NULL)
+		agent_interfaces(other_net_open_locked, client);
+	network.interface_nr += client->other_net_nr;
+	network.thread_max = net_endpoints_max(client->net);
+	pthread_mutex_unlock(&client->lock);
+	return network;
 }
 
 const Mgmt__AttachInfoRep *
@@ -708,7 +764,8 @@ client_net(struct client *client, struct net **ret_net)
 
 	pthread_mutex_lock(&client->lock);
 	rc = client_open_net_locked(client);
-	*ret_net = client->net;
+	client->net_turn = (client->net_turn + 1) % (client->other_net_nr + 1);
+	*ret_net = client->net_turn > 0 ? client->other_nets[client->net_turn - 1] : client->net;
 	pthread_mutex_unlock(&client->lock);
 	return rc;
 }

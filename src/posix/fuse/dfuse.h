@@ -32,10 +32,10 @@
 #include "posix/fuse/notify.h"
 
 enum {
-	DFUSE_THREADS_DEFAULT = 8, /* or half of the processors, if that is less */
-	DFUSE_MAX_IO = 1 << 20,    /* bytes of one read or write request */
-	DFUSE_WRITE_MAX = 2 << 20, /* a stripe of the widest classes, with cells of 128 KiB */
-	DFUSE_BACKGROUND_NR = 64,  /* asynchronous requests that the kernel sends at a time */
+	DFUSE_THREADS_DEFAULT = 64, /* or half of the processors, if that is less */
+	DFUSE_MAX_IO = 1 << 20,     /* bytes of one read or write request */
+	DFUSE_WRITE_MAX = 2 << 20,  /* a stripe of the widest classes, with cells of 128 KiB */
+	DFUSE_BACKGROUND_NR = 64,   /* asynchronous requests that the kernel sends at a time */
 	THREAD_SLOT_NR = 1024,
 	NAME_SLOT_NR = 4096,
 	HOLDER_BUCKET_NR = 64,

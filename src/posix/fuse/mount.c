@@ -197,7 +197,8 @@ dfuse_run(const struct dfuse_conf *conf, int ready_fd, char *err, size_t err_len
 	d->uid = getuid();
 	d->sees_callers = callers_are_visible(conf);
 	d->resuming = conf->role != ROLE_FIRST;
-	pthread_mutex_init(&d->lock, NULL);
+	/* All threads take it, each for less time than a sleep would cost. */
+	d->lock = (pthread_mutex_t)PTHREAD_ADAPTIVE_MUTEX_INITIALIZER_NP;
 	list_init(&d->volumes);
 	list_init(&d->handles);
 	list_init(&d->due_times);

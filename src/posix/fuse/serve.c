@@ -4,7 +4,8 @@
  * A thread runs the event loop of its client context, and /dev/fuse is one more source of that
  * loop. Each request becomes a job, so one thread has any number of them in flight, and a request
  * that waits for a lock or a dead server holds up no other. The first thread always reads requests.
- * Another joins it while requests queue up, and leaves when they no longer do.
+ * Another joins it while requests queue up, and leaves when they no longer do. Threads take the
+ * node's interfaces in turn, so one for each also joins while large transfers overlap.
  */
 #include <fcntl.h>
 #include <poll.h>
@@ -18,6 +19,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+#include "client/lib/interfaces.h"
 #include "posix/fuse/charge.h"
 #include "posix/fuse/kept.h"
 #include "posix/fuse/snapshots/snapshots.h"
@@ -29,6 +31,7 @@ enum {
 	SPARE_MAX = 16,      /* a stream with write-behind uses nine */
 	JOBS_MAX = 8192,     /* of one thread; further requests wait in the kernel */
 	BACKLOG_NR = 16,     /* requests in a row that were waiting already */
+	OVERLAP_NR = 2,      /* large transfers of one thread that call for another interface */
 	CALM_MS = 100,       /* without such a backlog, a further thread leaves */
 	AWAIT_NS = 200000,   /* between two looks at what another thread is doing */
 	WATCH_MS = 1000,
@@ -58,7 +61,8 @@ struct job {
 	_Atomic bool interrupted; /* its caller has had a signal */
 	bool given_up;
 	bool lasting;
-	bool arriving; /* it counts in the server's arriving_nr */
+	bool transfers; /* it counts in its worker's transfer_nr */
+	bool arriving;  /* it counts in the server's arriving_nr */
 	bool answered;
 	bool left_behind; /* its program was answered early, and it holds what its request names */
 	struct admission admission;
@@ -75,7 +79,7 @@ struct worker {
 	struct job main;
 	pthread_mutex_t jobs_lock; /* for changing that list, and for other threads */
 	struct list jobs, waiting;
-	uint32_t job_nr, run_nr;
+	uint32_t job_nr, run_nr, transfer_nr;
 	bool watching; /* the job that looks after waiting programs exists */
 	uint64_t backlog_ns;
 	struct request_buffer *spares[SPARE_MAX];
@@ -89,7 +93,7 @@ struct server {
 	_Atomic uint32_t started_nr; /* threads that have read requests */
 	_Atomic uint32_t
 	    arriving_nr; /* requests that are being read, and writebacks without a turn */
-	uint32_t worker_nr;
+	uint32_t worker_nr, interface_nr;
 	struct worker workers[];
 };
 
@@ -452,6 +456,7 @@ job_run(void *arg)
 	pthread_mutex_lock(&job->worker->jobs_lock);
 	list_del(&job->link);
 	pthread_mutex_unlock(&job->worker->jobs_lock);
+	job->worker->transfer_nr -= job->transfers;
 	if (--job->worker->job_nr == 0 && serve_ending(job->worker->d))
 		worker_wake(job->worker, job->worker);
 	free(job);
@@ -628,6 +633,9 @@ request_start(struct worker *w, struct fuse_in_header *in, struct request_buffer
 			(((struct fuse_write_in *)(in + 1))->write_flags & FUSE_WRITE_CACHE) != 0;
 	w->d->server->arriving_nr += job->arriving;
 	w->spare_nr -= large;
+	job->transfers = large || (in->opcode == FUSE_READ &&
+				   ((struct fuse_read_in *)(in + 1))->size > COPY_MAX);
+	w->transfer_nr += job->transfers;
 	if (!w->watching)
 		w->watching = job_start_on(w, callers_watch, w, false) == 0;
 }
@@ -638,14 +646,15 @@ request_replay(const struct fuse_in_header *in)
 	request_start(job_self()->worker, (struct fuse_in_header *)in, NULL);
 }
 
+/* One more of the first so many threads begins to read. */
 static void
-backlog_met(struct worker *w)
+backlog_met(struct worker *w, uint32_t worker_nr)
 {
 	struct server *s = w->d->server;
 
 	w->backlog_ns = dfuse_now_ns();
-	for (uint32_t i = 1; i < s->worker_nr; i++) {
-		if (!atomic_exchange(&s->workers[i].reading, true)) {
+	for (uint32_t i = 1; i < worker_nr; i++) {
+		if (!s->workers[i].reading && !atomic_exchange(&s->workers[i].reading, true)) {
 			worker_kick(&s->workers[i]);
 			return;
 		}
@@ -680,7 +689,9 @@ device_poll(void *arg)
 	s->arriving_nr--;
 	if (in != NULL) {
 		if (++w->run_nr % BACKLOG_NR == 0 || (len > COPY_MAX && w->run_nr > 1))
-			backlog_met(w);
+			backlog_met(w, s->worker_nr);
+		else if (w->transfer_nr >= OVERLAP_NR && w < s->workers + s->interface_nr)
+			backlog_met(w, s->interface_nr);
 		return 1;
 	}
 	w->run_nr = 0;
@@ -868,6 +879,8 @@ worker_main(void *arg)
 		tend_soon(w->d, true);
 	while (rc == 0 && !atomic_load(&s->ending)) {
 		if (!first && !atomic_load(&w->reading)) {
+			while (w->spare_nr > 1)
+				free(w->spares[--w->spare_nr]);
 			job_wait(w, 86400 * SECOND_NS);
 			continue;
 		}
@@ -903,13 +916,14 @@ worker_run(void *arg)
 }
 
 static uint32_t
-threads_default(void)
+threads_default(struct dc_network network)
 {
 	cpu_set_t cpus;
 	int half =
 	    sched_getaffinity(0, sizeof(cpus), &cpus) == 0 ? CPU_COUNT(&cpus) / 2 : INT32_MAX;
+	uint32_t nr = MAX(MIN((uint32_t)half, DFUSE_THREADS_DEFAULT), network.interface_nr);
 
-	return half < 1 ? 1 : half < DFUSE_THREADS_DEFAULT ? half : DFUSE_THREADS_DEFAULT;
+	return MAX(MIN(nr, network.thread_max), 1);
 }
 
 static void
@@ -943,7 +957,8 @@ server_run(struct server *s)
 int
 serve(struct dfuse *d)
 {
-	uint32_t nr = d->conf.thread_nr != 0 ? d->conf.thread_nr : threads_default();
+	const struct dc_network network = dc_use_all_interfaces();
+	uint32_t nr = d->conf.thread_nr != 0 ? d->conf.thread_nr : threads_default(network);
 	struct server *s = calloc(1, sizeof(*s) + nr * sizeof(s->workers[0]));
 	int rc = s == NULL ? ENOMEM : replies_intercept(d);
 
@@ -952,6 +967,7 @@ serve(struct dfuse *d)
 		return rc;
 	}
 	d->server = s;
+	s->interface_nr = MIN(network.interface_nr, nr);
 	s->fd = fuse_session_fd(d->session);
 	rc = fcntl(s->fd, F_SETFL, fcntl(s->fd, F_GETFL) | O_NONBLOCK) != 0 ? errno : 0;
 	for (; rc == 0 && s->worker_nr < nr; s->worker_nr += rc == 0) {

@@ -131,20 +131,51 @@ handle_hold(struct agent *agent, struct client *c, const Agent__Request *req)
 	answer_with_fd(c, 0, "", body, agent__hold__pack(&hold, body), fd);
 }
 
+static pid_t
+pid_of(const struct client *c)
+{
+	struct ucred peer = {.pid = 0};
+	socklen_t peer_len = sizeof(peer);
+
+	(void)getsockopt(c->fd, SOL_SOCKET, SO_PEERCRED, &peer, &peer_len);
+	return peer.pid;
+}
+
+/* Replaces the packed info by the list of the client's interfaces. */
+static void
+nics_pack(struct agent *agent, const struct client *c, uint8_t **buf, size_t *len)
+{
+	Mgmt__AttachInfoRep *info = mgmt__attach_info_rep__unpack(NULL, *len, *buf);
+	Agent__Interfaces__Interface items[NICS_MAX], *pointers[NICS_MAX];
+	Agent__Interfaces list = AGENT__INTERFACES__INIT;
+	struct nic nics[NICS_MAX];
+
+	if (info != NULL && info->n_ranks > 0 && agent->nics != NULL)
+		list.n_all = nics_list(agent->nics, info->ranks[0]->uri, pid_of(c), nics);
+	mgmt__attach_info_rep__free_unpacked(info, NULL);
+	list.all = pointers;
+	for (size_t i = 0; i < list.n_all; i++) {
+		agent__interfaces__interface__init(&items[i]);
+		items[i].name = nics[i].interface;
+		items[i].domain = (char *)nics[i].domain;
+		pointers[i] = &items[i];
+	}
+	free(*buf);
+	*buf = malloc(agent__interfaces__get_packed_size(&list) + 1);
+	*len = *buf != NULL ? agent__interfaces__pack(&list, *buf) : 0;
+}
+
 /* Protobuf merges messages that follow each other, so the choice is appended to the packed info. */
 static void
 nic_append(struct agent *agent, const struct client *c, uint8_t **buf, size_t *len)
 {
 	Mgmt__AttachInfoRep *info = mgmt__attach_info_rep__unpack(NULL, *len, *buf);
 	Mgmt__AttachInfoRep choice = MGMT__ATTACH_INFO_REP__INIT;
-	struct ucred peer = {.pid = 0};
-	socklen_t peer_len = sizeof(peer);
 	struct nic nic;
 	uint8_t *more;
 
-	(void)getsockopt(c->fd, SOL_SOCKET, SO_PEERCRED, &peer, &peer_len);
 	if (info != NULL && info->n_ranks > 0 && agent->nics != NULL &&
-	    nics_choose(agent->nics, info->ranks[0]->uri, peer.pid, &nic)) {
+	    nics_choose(agent->nics, info->ranks[0]->uri, pid_of(c), &nic)) {
 		choice.interface = nic.interface;
 		choice.domain = (char *)(nic.domain != NULL ? nic.domain : "");
 		more = realloc(*buf, *len + mgmt__attach_info_rep__get_packed_size(&choice));
@@ -182,7 +213,7 @@ handle(struct agent *agent, struct client *c, const Agent__Request *req)
 			attach_doubt(agent->attach);
 		rc = attach_get(agent->attach, &buf, &len, err);
 		if (rc == 0)
-			nic_append(agent, c, &buf, &len);
+			(req->interfaces ? nics_pack : nic_append)(agent, c, &buf, &len);
 		answer(c, rc, err, buf, len);
 		free(buf);
 		break;

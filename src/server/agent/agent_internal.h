@@ -43,6 +43,8 @@ int credential_make(int fd, const struct mac_key *key, uint8_t **ret_buf, size_t
 
 /* --- nics.c: which interface a client gets; for one thread --- */
 
+enum { NICS_MAX = 64 };
+
 struct nics;
 struct nic {
 	char interface[IF_NAMESIZE];
@@ -53,6 +55,8 @@ struct nics *nics_create(const struct agent_conf *conf);
 void nics_destroy(struct nics *nics);
 /* False: the client should go by its routes. */
 bool nics_choose(struct nics *nics, const char *server_uri, pid_t pid, struct nic *ret_nic);
+/* All among which nics_choose() chooses. Returns their number. */
+uint32_t nics_list(struct nics *nics, const char *server_uri, pid_t pid, struct nic list[NICS_MAX]);
 
 /* --- holds.c: which handles the processes of this node have; for any thread --- */
 

@@ -19,7 +19,7 @@
 #include "server/agent/agent_internal.h"
 #include "server/topo/topo.h"
 
-enum { NICS_MAX = 64, NODES_MAX = 64 };
+enum { NODES_MAX = 64 };
 
 struct nics {
 	const struct agent_conf *conf;
@@ -152,6 +152,19 @@ nics_choose(struct nics *nics, const char *server_uri, pid_t pid, struct nic *re
 	*ret_nic = all.v[turn % all.nr].nic;
 	log_info("process %d gets interface %s", (int)pid, ret_nic->interface);
 	return true;
+}
+
+uint32_t
+nics_list(struct nics *nics, const char *server_uri, pid_t pid, struct nic list[NICS_MAX])
+{
+	struct candidates all = {.nr = 0};
+
+	candidates_find(nics->conf, server_uri, &all);
+	if (all.nr > 1)
+		(void)candidates_narrow(nics, pid, &all);
+	for (uint32_t i = 0; i < all.nr; i++)
+		list[i] = all.v[i].nic;
+	return all.nr;
 }
 
 struct nics *
