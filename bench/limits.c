@@ -563,6 +563,9 @@ tcp_connect(struct tcp_job *j)
 		return -errno;
 	setsockopt(j->client_fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
 	setsockopt(j->server_fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
+	/* Like the product, it avoids the pacing of BBR. */
+	setsockopt(j->client_fd, IPPROTO_TCP, TCP_CONGESTION, "reno", 4);
+	setsockopt(j->server_fd, IPPROTO_TCP, TCP_CONGESTION, "reno", 4);
 	return 0;
 }
 

@@ -2,8 +2,12 @@
 #ifndef RUNTIME_TURN_H
 #define RUNTIME_TURN_H
 
+#include <stdbool.h>
+
 /* The turn ends when the calling coroutine next waits. Its messages then leave, and the loop looks
  * for events, before the other ready coroutines run. */
 void turn_end_soon(void);
+/* On this thread. */
+bool turn_is_running(void);
 
 #endif

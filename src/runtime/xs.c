@@ -15,12 +15,15 @@
  * more than that away; without spinning, a short sleep (short enough that two loops which both
  * sleep, and wake each other at 24 us a wake, find out together) adds a little and a long one takes
  * it again. So a busy exchange spins, and an engine with nothing but its heartbeats, or a loop that
- * waits for a slow disk, sleeps at once instead of burning 50 us each time.
+ * waits for a slow disk, sleeps at once instead of burning 50 us each time. A spin that was
+ * only a little too short costs no credit, and the next is twice as long, up to a bound. An
+ * exchange of tens of kilobytes would else pay for the spin and for the wake-up, on both sides.
  *
- * A spin yields the core. A program that computes there keeps it for a whole time slice, whereas a
- * loop that wakes from sleep gets it back at once. After two such yields close together, the
- * loop does not spin for a while. That pause is short at first, because the other program may have
- * run only briefly, and grows each time that the loop finds it still there.
+ * A spin yields the core, but seldom if nobody takes it. A program that computes there keeps it for
+ * a whole time slice, whereas a loop that wakes from sleep gets it back at once. After two such
+ * yields close together, the loop does not spin for a while. That pause is short at first, because
+ * the other program may have run only briefly, and grows each time that the loop finds it still
+ * there.
  */
 #define LOG_FACILITY "rt"
 
@@ -96,6 +99,7 @@ xs_create(const struct xs_conf *conf, struct xs **ret_xs)
 	xs->env = conf->env;
 	xs->sim = conf->env->sim;
 	xs->spin_ns = (conf->spin_us != 0 ? conf->spin_us : XS_SPIN_DEFAULT) * 1000ull;
+	xs->spin_min_ns = xs->spin_ns;
 	xs->spin_credit = XS_SPIN_FULL;
 	xs->stack_bytes = conf->stack_bytes != 0 ? conf->stack_bytes : 128 * 1024;
 #if defined(WITH_ASAN) || defined(WITH_TSAN)
@@ -331,6 +335,12 @@ mail_take(struct xs *xs)
 
 /* --- the loop --------------------------------------------------------------------------------- */
 
+bool
+turn_is_running(void)
+{
+	return co_tls.xs != NULL;
+}
+
 void
 turn_end_soon(void)
 {
@@ -471,6 +481,23 @@ spin_credit_add(struct xs *xs, int n)
 							     : credit);
 }
 
+/* Learn from a sleep that has just ended. */
+static void
+spin_adapt(struct xs *xs, bool spun, bool by_event)
+{
+	const uint64_t max_ns = XS_SPIN_STRETCH * xs->spin_min_ns;
+	const bool soon = by_event && xs_now_fresh_ns(xs) - xs->last_progress_ns < max_ns;
+
+	if (spun && soon) {
+		xs->spin_ns = MIN(2 * xs->spin_ns, max_ns);
+	} else if (spun) {
+		xs->spin_ns = MAX(xs->spin_ns / 2, xs->spin_min_ns);
+		spin_credit_add(xs, -4);
+	} else {
+		spin_credit_add(xs, soon ? 1 : -1);
+	}
+}
+
 /*
  * Sleep until an event, the earliest timer or the deadline (0 = none). spun: a spin came before,
  * in vain.
@@ -507,12 +534,7 @@ xs_sleep(struct xs *xs, uint64_t deadline_ns, bool spun)
 		log_crit("%s: waiting for events failed: %s", xs->name, strerror(errno));
 		abort();
 	}
-	if (spun)
-		spin_credit_add(xs, -4);
-	else if (nr > 0 && xs_now_fresh_ns(xs) - xs->last_progress_ns < 3 * xs->spin_ns)
-		spin_credit_add(xs, 1);
-	else
-		spin_credit_add(xs, -1);
+	spin_adapt(xs, spun, nr > 0);
 }
 
 static bool
@@ -543,8 +565,11 @@ spin_once(struct xs *xs)
 {
 	uint64_t before = xs->now_ns, away;
 
+	if (before < xs->yield_ns)
+		return;
 	sched_yield();
 	away = xs_now_fresh_ns(xs) - before;
+	xs->yield_ns = away < XS_ALONE_NS ? xs->now_ns + XS_YIELD_GAP_NS : 0;
 	if (away <= XS_CROWDED_NS) {
 		xs->suspicion -= xs->suspicion > 0;
 		return;
@@ -562,7 +587,7 @@ spin_once(struct xs *xs)
 static int
 xs_loop(struct xs *xs, bool (*done)(void *arg), void *arg, uint64_t deadline_ns)
 {
-	bool spun = false;
+	bool spun = false, worked = false;
 
 	if (deadline_ns != 0)
 		xs_now_fresh_ns(xs);
@@ -577,7 +602,13 @@ xs_loop(struct xs *xs, bool (*done)(void *arg), void *arg, uint64_t deadline_ns)
 			if (spun && xs->turn_events > 0)
 				spin_credit_add(xs, 2);
 			spun = false;
+			worked = true;
 			continue;
+		}
+		if (worked) { /* the wait begins after the work, which may have woken somebody */
+			xs->last_progress_ns = xs->now_ns;
+			xs->yield_ns = 0;
+			worked = false;
 		}
 		if (may_spin(xs)) {
 			spin_once(xs);

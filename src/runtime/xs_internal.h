@@ -71,8 +71,11 @@ enum {
 	XS_STACK_HOLD_MS = 100, /* none is released so soon after a new one was needed */
 	XS_SPIN_FULL = 16,      /* credit for spinning: top of xs.c */
 	XS_SPIN_MIN = 4,
-	XS_SPIN_DEFAULT = 50,   /* us */
-	XS_CROWDED_NS = 700000, /* a yield this long has cost a time slice */
+	XS_SPIN_DEFAULT = 50,    /* us */
+	XS_SPIN_STRETCH = 4,     /* a spin grows to so many times that */
+	XS_ALONE_NS = 5000,      /* after a shorter yield, nobody else has run ... */
+	XS_YIELD_GAP_NS = 20000, /* ... and the next can wait so long */
+	XS_CROWDED_NS = 700000,  /* a yield this long has cost a time slice */
 	XS_CROWDED_YIELDS = 32,
 	XS_CROWDED_FACTOR = 50,        /* no spinning for up to so many times that ... */
 	XS_CROWDED_MAX_NS = 500000000, /* ... but for no longer than this */
@@ -105,7 +108,8 @@ struct xs {
 	bool in_turn;
 	uint32_t spin_credit;
 	uint32_t suspicion; /* short yields until the last long one is forgotten */
-	uint64_t spin_ns;
+	uint64_t spin_ns, spin_min_ns;
+	uint64_t yield_ns;         /* when the spin yields again */
 	uint64_t crowded_until_ns; /* no spinning before then */
 	uint32_t crowded_factor;   /* that pause, divided by the yield that caused it */
 	struct co_ctx loop_ctx;

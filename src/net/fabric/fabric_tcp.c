@@ -66,6 +66,7 @@ tcp_conn_ready(struct xs_watch *watch, uint32_t events)
 	struct tcp_ep *ep = conn->ep;
 
 	ep->socket_event_ns = xs_now_ns(ep->base.xs);
+	ep->expected_nr = conn == ep->expected ? ep->expected_nr + 1 : 0;
 	ep->handled_nr += conn_event(conn, events);
 }
 
@@ -88,11 +89,43 @@ look_is_useless(struct tcp_ep *ep, uint64_t now)
 {
 	if (ep->skip_nr > 0) {
 		ep->skip_nr--;
-		if (!ep->epoll_busy && now - ep->epoll_ns < TCP_SKIP_NS)
+		if (!ep->epoll_busy && now - ep->look_ns < TCP_SKIP_NS)
 			return true;
 	}
 	return !list_empty(&ep->awake) && now - ep->epoll_ns < TCP_EPOLL_GAP_NS &&
 	       now - ep->socket_event_ns > TCP_QUIET_NS;
+}
+
+/* With one exchange at a time, the next bytes come where the last ones went. Reading there saves
+ * the system call that would only announce them. The other sockets wait for TCP_SKIP_NS at most. */
+static bool
+expected_suffices(const struct tcp_ep *ep, uint64_t now)
+{
+	const struct tcp_conn *conn = ep->expected;
+
+	return conn != NULL && ep->expected_nr >= TCP_EXPECTED_MIN && !conn->local &&
+	       !conn->pollout && now - ep->epoll_ns < TCP_SKIP_NS;
+}
+
+static void
+sockets_look(struct tcp_ep *ep, uint64_t now)
+{
+	uint32_t nr;
+
+	ep->skip_nr = 0;
+	if (!xs_watches_woke(ep->base.xs) && expected_suffices(ep, now)) {
+		nr = tcp_conn_read(ep->expected) > 0;
+		ep->handled_nr += nr;
+		if (nr > 0)
+			ep->socket_event_ns = now;
+	} else {
+		ep->epoll_ns = now;
+		nr = xs_watches_poll(ep->base.xs);
+	}
+	ep->look_ns = now;
+	ep->epoll_busy = nr > 1;
+	if (ep->skip_nr == 0) /* no handler has sent anything */
+		ep->skip_nr = nr == 1;
 }
 
 static uint32_t
@@ -101,14 +134,8 @@ sockets_poll(struct tcp_ep *ep)
 	uint64_t now = xs_now_ns(ep->base.xs);
 	uint32_t nr;
 
-	if (xs_watches_woke(ep->base.xs) || !look_is_useless(ep, now)) {
-		ep->epoll_ns = now;
-		ep->skip_nr = 0;
-		nr = xs_watches_poll(ep->base.xs);
-		ep->epoll_busy = nr > 1;
-		if (ep->skip_nr == 0) /* no handler has sent anything */
-			ep->skip_nr = nr == 1;
-	}
+	if (xs_watches_woke(ep->base.xs) || !look_is_useless(ep, now))
+		sockets_look(ep, now);
 	nr = ep->handled_nr;
 	ep->handled_nr = 0;
 	return nr;

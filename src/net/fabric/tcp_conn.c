@@ -40,6 +40,8 @@ tcp_conn_close(struct tcp_conn *conn, bool lost)
 	if (conn->closed)
 		return;
 	conn->closed = true;
+	if (ep->expected == conn)
+		ep->expected = NULL;
 	/* A child may have a copy of the descriptor: closing ours would neither end the connection
 	 * nor keep epoll from naming it. The child itself must leave both alone. */
 	if (ep->fork_gen == fork_gen()) {
@@ -270,6 +272,7 @@ tcp_conn_connected(struct tcp_conn *conn)
 		return;
 	}
 	conn->connecting = false;
+	tcp_sock_known(conn->fd, &conn->ep->sin, &conn->sin);
 	tcp_conn_flush(conn);
 }
 

@@ -82,6 +82,7 @@ enum {
 	TCP_QUIET_NS = 300000,
 	TCP_EPOLL_GAP_NS = 20000,
 	TCP_SKIP_NS = 50000, /* no look at the sockets is left out for longer */
+	TCP_EXPECTED_MIN = 8,
 	TCP_STRANGERS = 256, /* accepted connections that have shown no right */
 };
 
@@ -284,10 +285,12 @@ struct tcp_ep {
 	uint32_t ring_nr;  /* created here */
 	uint32_t
 	    handled_nr; /* events since the last poll; that of another endpoint may handle them */
-	uint64_t epoll_ns;
+	uint64_t epoll_ns, look_ns; /* the last look at all sockets, and at any */
 	uint64_t socket_event_ns;
-	bool epoll_busy;  /* the last look found several sockets ready */
-	uint32_t skip_nr; /* turns that need no look */
+	bool epoll_busy;           /* the last look found several sockets ready */
+	struct tcp_conn *expected; /* the last one that was sent on, or NULL */
+	uint32_t expected_nr;      /* events in a row that were on that connection */
+	uint32_t skip_nr;          /* turns that need no look */
 	struct htable peers;
 	struct htable by_sin; /* connections, newest first */
 	struct htable mrs;

@@ -22,6 +22,7 @@ enum {
 	EPHEMERAL_FIRST = 32768, /* unless the kernel is told otherwise */
 	BACKLOG = 1024,
 	KEEPALIVE_S = 30,
+	NEARBY_US = 500,     /* of a round trip */
 	LOCAL_BUF = 1 << 20, /* asked for; the system may allow less */
 };
 
@@ -64,12 +65,26 @@ tcp_sock_shows(int fd, short event)
 	return poll(&pfd, 1, 0) > 0;
 }
 
+static bool
+is_paced_nearby(int fd)
+{
+	char name[16] = "";
+	struct tcp_info info;
+
+	return getsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, name, &(socklen_t){sizeof(name) - 1}) ==
+		   0 &&
+	       strcmp(name, "bbr") == 0 &&
+	       getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &(socklen_t){sizeof(info)}) == 0 &&
+	       info.tcpi_state == TCP_ESTABLISHED && info.tcpi_rtt < NEARBY_US;
+}
+
 void
 tcp_sock_known(int fd, const union ip_addr *own, const union ip_addr *there)
 {
 	/* Within a host there is nothing to be polite to: congestion control that paces (BBR) costs
-	 * a third of the throughput there. */
-	if (ip_same_host(own, there) && !tcp_sock_is_local(fd))
+	 * a third of the throughput there. On a short link it takes the pauses between calls for a
+	 * lack of bandwidth. */
+	if ((ip_same_host(own, there) || is_paced_nearby(fd)) && !tcp_sock_is_local(fd))
 		(void)setsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, "reno", 4);
 }
 

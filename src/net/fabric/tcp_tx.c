@@ -211,6 +211,8 @@ tcp_conn_flush(struct tcp_conn *conn)
 				tcp_conn_close(conn, true);
 			return;
 		}
+		if (!conn->closed)
+			conn->ep->expected = conn;
 		n = (size_t)sent;
 		total += n;
 		while ((item = list_first(&conn->txq, struct tcp_item, link)) != NULL) {
