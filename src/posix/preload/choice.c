@@ -4,10 +4,11 @@
  * Either way gives the right result.
  */
 #include <string.h>
+#include <sys/param.h>
 
 #include "posix/preload/preload.h"
 
-enum { LARGE_BYTES = 1 << 20, SLOT_NR = 1024 };
+enum { LARGE_BYTES = 1 << 20, SLOT_NR = 1024, REPEAT_MIN_BYTES = 64 << 10, REPEAT_FACTOR = 64 };
 
 static _Atomic uint64_t delayed_inos[SLOT_NR]; /* by descriptor */
 static bool always_direct;
@@ -101,10 +102,42 @@ file_may_keep(const struct file *f, int fd, bool ask)
 	return il_before(f->shared->read_ms, IL_LEASE_MS);
 }
 
+static bool
+cache_serves(const struct file *f, int fd, int flags)
+{
+	return (flags & (O_ACCMODE | O_DIRECT)) == O_RDONLY && mount_keeps_files(f->mount) &&
+	       file_may_keep(f, fd, true);
+}
+
 bool
 read_uses_mount(const struct file *f, int fd, int flags, uint64_t size)
 {
-	return (flags & (O_ACCMODE | O_DIRECT)) == O_RDONLY && mount_keeps_files(f->mount) &&
-	       (f->shared->flags & IL_FILE_FITS) != 0 && f->shared->read_kib >= size >> 10 &&
-	       file_may_keep(f, fd, true);
+	return (f->shared->flags & IL_FILE_FITS) != 0 && f->shared->read_kib >= size >> 10 &&
+	       cache_serves(f, fd, flags);
+}
+
+/* Python fills a buffer of one chunk after every seek, so a reader of an archive asks for the same
+ * bytes again and again. One repeated header must not take a long pass off the direct path. */
+bool
+repeat_uses_mount(struct file *f, int fd, int flags, int64_t off, int64_t len)
+{
+	const int64_t size = (int64_t)f->size,
+		      kib = MAX((MIN(off + len, size) >> 10) - (off >> 10), 0);
+
+	for (int i = 0; i < 2; i++) {
+		int64_t both = MIN(off + len, f->last_reads[i][1]) - MAX(off, f->last_reads[i][0]);
+
+		if (both >= REPEAT_MIN_BYTES)
+			f->repeat_bytes = MAX(f->repeat_bytes, REPEAT_FACTOR * both);
+	}
+	for (int i = 0; i < 2; i++)
+		f->last_reads[1][i] = atomic_exchange(&f->last_reads[0][i], off + i * len);
+	if (f->repeat_bytes >= len && cache_serves(f, fd, flags)) {
+		f->repeat_bytes -= len;
+		return true;
+	}
+	/* It counts before it begins, because the ranks of a job load a model at the same moment.
+	 */
+	return atomic_fetch_add(&f->shared->read_kib, (uint32_t)kib) >= size >> 10 &&
+	       read_uses_mount(f, fd, flags, size);
 }

@@ -232,12 +232,13 @@ ahead_serves(struct file *f, const struct io *io, struct dfs_ahead_read *rd)
 }
 
 static int
-read_at(struct file *f, struct io *io, off_t off)
+read_at(struct file *f, struct io *io, off_t off, bool may_pass)
 {
 	struct dfs_ahead_read rd = {.obj = f->obj, .off = off, .len = (int64_t)io->bytes};
 	int err = 0;
 
-	if (off < 0 || off > LONG_MAX - (off_t)io->bytes)
+	if (off < 0 || off > LONG_MAX - (off_t)io->bytes ||
+	    (may_pass && repeat_uses_mount(f, io->fd, io->flags, off, rd.len)))
 		return PASS;
 	if (ahead_serves(f, io, &rd))
 		io->bytes = rd.bytes;
@@ -245,7 +246,6 @@ read_at(struct file *f, struct io *io, off_t off)
 		err = rd.err != 0 && guard_waited()
 			  ? EIO /* the read-ahead has waited in vain */
 			  : vector_io(f->obj, io->iov, io->iov_nr, &off, false, &io->bytes);
-	f->shared->read_kib += (uint32_t)(((off + (off_t)io->bytes) >> 10) - (off >> 10));
 	return err;
 }
 
@@ -258,11 +258,11 @@ direct_read(struct file *f, struct io *io)
 	int err;
 
 	if (io->at != AT_POSITION)
-		return read_at(f, io, io->at);
+		return read_at(f, io, io->at, true);
 	do {
 		from = position_get(f, io->fd);
 		io->bytes = len;
-		err = read_at(f, io, from.off);
+		err = read_at(f, io, from.off, true);
 		if (err != 0 || io->bytes == 0)
 			return err;
 		off = position_advance(f, io->fd, from, io->bytes);
@@ -271,7 +271,7 @@ direct_read(struct file *f, struct io *io)
 		return 0;
 	/* The call has taken other bytes than it has read. */
 	taken = (off_t)io->bytes;
-	err = read_at(f, io, off);
+	err = read_at(f, io, off, false);
 	if (err != 0 || (off_t)io->bytes < taken)
 		REAL(lseek)(io->fd, (err == 0 ? (off_t)io->bytes : 0) - taken, SEEK_CUR);
 	return err;

@@ -38,6 +38,9 @@ struct file {
 	dfs_obj_t *_Atomic obj; /* opened at the first use */
 	_Atomic uint64_t size;  /* as the kernel last knew it */
 	struct dfs_ahead *ahead;
+	_Atomic int64_t last_reads[2][2]; /* begin and end, the newest first */
+	_Atomic int64_t
+	    repeat_bytes;  /* that go to the mount because a read has repeated one of those */
 	int flags;         /* without a mount: those of open() */
 	char *path;        /* without a mount: where it was opened */
 	struct file *next; /* among those that have left the table */
@@ -106,6 +109,8 @@ bool file_uses_mount(int fd, const struct statx *stx, const struct data_call *ca
 void file_note_delayed(int fd, uint64_t ino);
 /* Has the node read all of a file that nobody changes? */
 bool read_uses_mount(const struct file *f, int fd, int flags, uint64_t size);
+/* Call for every read that would be direct. */
+bool repeat_uses_mount(struct file *f, int fd, int flags, int64_t off, int64_t len);
 /* May the node keep data of the file? With ask, dfuse gets the delegation. */
 bool file_may_keep(const struct file *f, int fd, bool ask);
 

@@ -23,6 +23,7 @@ MIB = 1024 * 1024
 GATHER_BYTES = 8 * MIB  # a multiple of the usual chunk and stripe sizes, so that writes stay aligned
 CALL_BYTES = 1024 * MIB  # per call of the extension, which Ctrl-C cannot interrupt
 STEP_BYTES = 8 * 1024  # smaller reads do not each call the extension
+KEPT_STEP_NR = 4
 WHOLE_BYTES = 64 * 1024  # a stream reads a file of up to this size at once
 PARTIAL_NAME = re.compile(r"\.pydaos-[0-9a-f]{16}\.partial")
 
@@ -114,10 +115,29 @@ class Reader(io.RawIOBase):
 
 
 class _AheadReader(Reader):
-    """A `Reader` that uses the read-ahead of libdfs."""
+    """A `Reader` that uses the read-ahead of libdfs, and keeps its last steps: readers of archives jump between their ends."""
+
+    _steps: tuple[tuple[int, bytes], ...] = ()
 
     def readinto(self, buffer: Any) -> int:
-        view = bytes_of(buffer)[:max(self.size - self._position, 0)]
+        """It may end early, with a step."""
+        at = self._position
+        view = bytes_of(buffer)[:max(self.size - at, 0)]
+        for begin, step in self._steps:
+            if begin <= at < begin + len(step):
+                part = step[at - begin:][:len(view)]
+                view[:len(part)] = part
+                self._position += len(part)
+                return len(part)
+        if 0 < self._fetch(view) <= STEP_BYTES:
+            self._steps = (*self._steps[1 - KEPT_STEP_NR:], (at, bytes(view)))
+        return len(view)
+
+    def load(self, most_bytes: int = sys.maxsize) -> io.BytesIO:
+        self._steps = ()
+        return super().load(most_bytes)
+
+    def _fetch(self, view: memoryview) -> int:
         if not view or not _native.read_ahead(self._opened(), view, self._position, self.size):
             return super().readinto(view)
         self._position += len(view)
@@ -139,7 +159,9 @@ class BufferedReader(io.BufferedReader):
             if size is None or not STEP_BYTES <= size <= GATHER_BYTES or self.size <= WHOLE_BYTES:
                 return super().read(size)
             data = self.read1(size)
-            return data + self.read1(size - len(data))
+            while more := self.read1(size - len(data)):
+                data += more
+            return data
 
 
 class WriteBuffer(io.BufferedIOBase):
