@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests buffered_until_the_end buffered_requests buffering_is_ignored ahead_follows_runs
-full_tests ahead_of_samples buffered_pool_fills
+full_tests ahead_of_samples archive_is_fetched_once ranks_load_together buffered_pool_fills
 
 compile() { gcc -I"$prefix/include" "$@" "$helpers/programs/buffered.c" -L"$prefix/lib64" -Wl,-rpath,"$prefix/lib64" -ldfs -ldaos; }
 setup() {
@@ -24,7 +24,7 @@ at_most() { # at_most LIMIT requests|request_bytes OP COMMAND...
 
 buffered_until_the_end() {
 	local action
-	for action in sync release disconnect fini exit; do
+	for action in sync release disconnect fini exit interrupt cancel; do
 		buffered "$action" "$action" 5 1
 		has_records "$action" 5
 	done
@@ -90,6 +90,31 @@ ahead_of_samples() {
 	for way in mount library pydaos; do
 		for records in 1 8; do at_most $((15 * records * 47008 * 14 / 10)) request_bytes fetch runs "$way" 15 "$records" 1; done
 	done
+}
+
+members() { # members PATH: reads each member of 100 KB as torch.load does, its end first
+	PYTHONPATH=$(echo "$prefix"/lib64/python*/site-packages) /usr/bin/python3 -c 'import sys
+from pydaos.fsspec import DaosFileSystem
+file = (open if sys.argv[1][0] == "/" else DaosFileSystem().open)(sys.argv[1], "rb")
+whole = open("archive", "rb").read()
+for begin in range(0, len(whole), 100000):
+    for at, size in (0, 4), (96000, 4000), (30, 60), (99000, 60), (90, 60), (99500, 60), (500, 98000):
+        file.seek(begin + at)
+        assert file.read(size) == whole[begin + at:begin + at + size]' "$1"
+}
+archive_is_fetched_once() {
+	head -c 16000000 /dev/urandom >archive
+	daos filesystem copy --src archive --dst daos://tank/home
+	at_most 22000000 request_bytes fetch members tank/home/archive
+	sleep 3 # a file that has just changed gets no delegation
+	LD_PRELOAD=$prefix/lib64/libpil4dfs.so at_most 22000000 request_bytes fetch members "$mnt/archive"
+}
+
+ranks_load_together() {
+	daos filesystem copy --src "$mnt/zeros" --dst daos://tank/home/model
+	sleep 3
+	LD_PRELOAD=$prefix/lib64/libpil4dfs.so at_most $((60 << 20)) request_bytes fetch \
+		xargs -P 8 -I N dd if="$mnt/model" of=/dev/null bs=24M status=none < <(seq 8)
 }
 
 buffered_pool_fills() {

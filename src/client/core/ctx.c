@@ -18,6 +18,9 @@
 #include <time.h>
 
 #include "client/core/client_internal.h"
+#include "client/lib/changes.h"
+#include "client/lib/closing.h"
+#include "runtime/turn.h"
 #include "base/cleanup.h"
 #include "base/err.h"
 #include "base/hash.h"
@@ -392,6 +395,14 @@ ctx_give_up(struct ctx *ctx)
 	}
 }
 
+static _Thread_local volatile bool in_call;
+
+bool
+dc_call_is_interrupted(void)
+{
+	return in_call || turn_is_running();
+}
+
 int
 op_call(struct client *client, op_fn_t fn, void *args)
 {
@@ -417,8 +428,10 @@ op_call(struct client *client, op_fn_t fn, void *args)
 		op_entry(&op);
 		return op.rc;
 	}
+	in_call = true;
 	rc = co_spawn(op.ctx->xs, op_entry, &op);
 	if (rc != 0) {
+		in_call = false;
 		list_del(&op.link);
 		return rc;
 	}
@@ -432,6 +445,7 @@ op_call(struct client *client, op_fn_t fn, void *args)
 		/* The simulator found that nothing can ever happen again: a bug. */
 		assert(op.ended || rc == 0 || client_env(client)->sim == NULL);
 	}
+	in_call = false;
 	return op.rc;
 }
 
@@ -848,11 +862,22 @@ op_ident_answered(const struct op *op, struct op_ident *id)
 	id->open = xs_now_ns(op->ctx->xs) - id->begin_ns >= IDENT_LONG_MS * 1000000ull;
 }
 
+/* Odd once it has been read. Until then, threads need not write to it. */
+static _Atomic uint64_t change_count;
+
+uint64_t
+dc_change_count(void)
+{
+	return atomic_fetch_or(&change_count, 1) / 2;
+}
+
 void
 op_ident_end(struct op *op, struct op_ident *id)
 {
 	struct ctx *ctx = op->ctx;
 
+	if (change_count % 2 == 1)
+		change_count++;
 	list_del(&id->link);
 	if (!id->open || !ident_current(ctx, id))
 		return;

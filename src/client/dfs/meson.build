@@ -1,7 +1,7 @@
 dfs_sources = files(
   'atime/atime.c', 'atime/blocks.c', 'atime/prune.c', 'attr/idmap.c',
   'sys.c',
-  'behind/extents.c', 'stream/ahead.c', 'stream/choice.c', 'stream/file.c', 'stream/io.c', 'stream/pattern.c',
+  'behind/extents.c', 'stream/ahead.c', 'stream/choice.c', 'stream/file.c', 'stream/io.c', 'stream/pattern.c', 'stream/stat_ahead.c',
   'attr/acl.c', 'attr/attr.c', 'attr/stat.c', 'attr/times.c', 'attr/xattr.c',
   'attr/caller.c', 'attr/ctime.c', 'attr/permit.c',
   'data/batch.c', 'data/io.c', 'data/seek.c', 'data/series.c', 'data/size.c', 'data/small.c',

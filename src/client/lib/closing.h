@@ -2,6 +2,10 @@
 #ifndef CLIENT_LIB_CLOSING_H
 #define CLIENT_LIB_CLOSING_H
 
+#include <stdbool.h>
+
+/* For destructors: has a signal handler interrupted a call of this thread? It can make no other. */
+__attribute__((visibility("default"))) bool dc_call_is_interrupted(void);
 /* daos_cont_close(), daos_pool_disconnect() and daos_fini() call fn first. NULL: nothing. */
 __attribute__((visibility("default"))) void dc_before_closing(void (*fn)(void));
 /* For those three. */

@@ -3,9 +3,12 @@
  * libdfs, one call at a time. Every action but "read" writes, and names how the program ends.
  */
 #include <errno.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/syscall.h>
+#include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -59,6 +62,37 @@ child_run(void)
 	check(wait(&status) > 0 && status == 0 ? 0 : ECHILD, "the child");
 }
 
+static bool exits_in_send;
+
+/* The library's next request ends the program, as a signal handler would at that moment. */
+ssize_t
+sendmsg(int fd, const struct msghdr *msg, int flags)
+{
+	if (exits_in_send) {
+		exits_in_send = false;
+		exit(0);
+	}
+	return syscall(SYS_sendmsg, fd, msg, flags);
+}
+
+static void *
+rewrite(void *arg)
+{
+	for (;;)
+		check(record_move(0, true) | dfs_sync(dfs), "the thread's dfs_write");
+}
+
+static void
+writer_cancel(void)
+{
+	pthread_t thread;
+
+	check(pthread_create(&thread, NULL, rewrite, NULL), "pthread_create");
+	usleep(50000);
+	check(pthread_cancel(thread) | pthread_join(thread, NULL), "pthread_cancel");
+	exit(0);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -77,7 +111,12 @@ main(int argc, char **argv)
 	check(rc, action);
 	if (strcmp(action, "exit") == 0 || strcmp(action, "read") == 0)
 		return 0;
-	if (strcmp(action, "fork") == 0)
+	exits_in_send = strcmp(action, "interrupt") == 0;
+	if (exits_in_send)
+		rc = dfs_access(dfs, NULL, "absent", F_OK);
+	else if (strcmp(action, "cancel") == 0)
+		writer_cancel();
+	else if (strcmp(action, "fork") == 0)
 		child_run();
 	else if (strcmp(action, "sync") == 0)
 		rc = dfs_sync(dfs);

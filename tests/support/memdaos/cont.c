@@ -227,6 +227,12 @@ daos_cont_close(daos_handle_t coh, daos_event_t *ev)
 	return handle_close(coh, DAOS_HTYPE_CO);
 }
 
+bool
+dc_call_is_interrupted(void)
+{
+	return false;
+}
+
 void
 dc_before_closing(void (*fn)(void))
 {

@@ -2,6 +2,7 @@
  * The double of libdaos (memdaos.h): its one world, the controls that tests have over it, and
  * handles.
  */
+#include "client/lib/changes.h"
 #include "memdaos_internal.h"
 
 struct memdaos mem = {
@@ -64,6 +65,19 @@ memdaos_count(enum mem_op op)
 	n = mem.counts[op];
 	pthread_mutex_unlock(&mem.lock);
 	return n;
+}
+
+uint64_t
+dc_change_count(void)
+{
+	static const enum mem_op changes[] = {
+	    MEM_OP_UPDATE,    MEM_OP_PUNCH_OBJ,   MEM_OP_PUNCH_DKEYS, MEM_OP_PUNCH_AKEYS,
+	    MEM_OP_TX_COMMIT, MEM_OP_ARRAY_WRITE, MEM_OP_ARRAY_PUNCH, MEM_OP_ARRAY_SET_SIZE};
+	uint64_t nr = 0;
+
+	for (size_t i = 0; i < sizeof(changes) / sizeof(changes[0]); i++)
+		nr += memdaos_count(changes[i]);
+	return nr;
 }
 
 uint32_t

@@ -10,6 +10,7 @@
 #include "base/hash.h"
 #include "base/htable.h"
 #include "client/dfs/share/opens.h"
+#include "client/dfs/mount/exit.h"
 
 enum {
 	BLOCK_MAX = 8192, /* of 2.4 KB; more only while all have changes */
@@ -492,7 +493,7 @@ exit_job(void *a)
 __attribute__((destructor)) static void
 atimes_exit(void)
 {
-	while (!list_empty(&all_mounts)) {
+	while (!list_empty(&all_mounts) && exit_may_call()) {
 		struct atimes *a = list_first(&all_mounts, struct atimes, link);
 
 		list_del(&a->link);

@@ -11,6 +11,7 @@
 #include "client/dfs/dfs_internal.h"
 #include "client/dfs/mount/snapshots.h"
 #include "client/dfs/share/rollback.h"
+#include "client/dfs/stream/stat_ahead.h"
 
 enum { DIR_BYTES = 144, BLOCK_BYTES = 512, PAGE_BYTES = 4096 };
 enum { STAMP_UNDERWAY_NS = 2000000000 }; /* less than a rollback waits at its end */
@@ -347,11 +348,27 @@ dfs_stat_found(dfs_obj_t *obj, struct stat *ret_st)
 	return stat_found(obj->dfs, obj->inode, ret_st);
 }
 
-int
-dfs_stat(dfs_t *dfs, dfs_obj_t *parent, const char *name, struct stat *stbuf)
+static int
+name_stat(dfs_t *dfs, dfs_obj_t *parent, const char *name, struct stat *stbuf)
 {
 	struct dfs_inode *inode;
 	struct dfs_entry e;
+	int rc;
+
+	for (daos_obj_id_t missed = {0};; missed = e.oid) {
+		rc = inode_lookup(dfs, parent->inode, name, NULL, &e, &inode);
+		if (rc != 0)
+			return rc;
+		rc = stat_found(dfs, inode, stbuf);
+		inode_put(dfs, inode);
+		if (rc != ESTALE || same_oid(e.oid, missed))
+			return rc;
+	}
+}
+
+int
+dfs_stat(dfs_t *dfs, dfs_obj_t *parent, const char *name, struct stat *stbuf)
+{
 	int rc;
 
 	if (dfs == NULL || stbuf == NULL)
@@ -368,13 +385,6 @@ dfs_stat(dfs_t *dfs, dfs_obj_t *parent, const char *name, struct stat *stbuf)
 	if (!S_ISDIR(parent->mode))
 		return ENOTDIR;
 	buffered_flush_all(dfs);
-	for (daos_obj_id_t missed = {0};; missed = e.oid) {
-		rc = inode_lookup(dfs, parent->inode, name, NULL, &e, &inode);
-		if (rc != 0)
-			return rc;
-		rc = stat_found(dfs, inode, stbuf);
-		inode_put(dfs, inode);
-		if (rc != ESTALE || same_oid(e.oid, missed))
-			return rc;
-	}
+	return dfs->buffered ? stat_ahead(name_stat, dfs, parent, name, stbuf)
+			     : name_stat(dfs, parent, name, stbuf);
 }

@@ -3,19 +3,24 @@
  *
  * The pid alone does not tell processes apart: a child in a new pid namespace may have that of its
  * parent, and a grandchild that of an ancestor that has ended. So forks are counted. The pid is
- * looked at too, for children made without the handlers of fork().
+ * looked at too, for children made without the handlers of fork(). It is kept in a page that every
+ * child finds empty, because a small file would else cost a dozen calls of getpid().
  *
  * The locks are the library's, not a mount's, so that fork() can take them: the child finds them
  * free and what they guard whole. It does not wait for DFS_LOCK_CONNECTING, which is held as long
  * as servers take; the child gets a new one. Handlers are registered after those of libdaos and so
  * run before them, as they must: handles are closed under DFS_LOCK_SYS.
  */
+#include <sys/mman.h>
 #include <unistd.h>
 
 #include "client/dfs/dfs_internal.h"
+#include "client/dfs/mount/exit.h"
 
 static pthread_once_t watch_once = PTHREAD_ONCE_INIT;
-static uint32_t fork_nr; /* changes only while the process has one thread */
+static uint32_t fork_nr;            /* changes only while the process has one thread */
+static _Atomic uint32_t *known_pid; /* NULL: the kernel has no such pages */
+static _Thread_local volatile uint32_t held_nr;
 static pthread_mutex_t locks[DFS_LOCK_NR] = {[0 ... DFS_LOCK_NR - 1] = PTHREAD_MUTEX_INITIALIZER};
 
 static void
@@ -36,6 +41,8 @@ static void
 fork_child(void)
 {
 	fork_nr++;
+	if (known_pid != NULL) /* an emulator may ignore the advice */
+		*known_pid = 0;
 	pthread_mutex_init(&locks[DFS_LOCK_CONNECTING], NULL);
 	fork_over();
 }
@@ -43,6 +50,11 @@ fork_child(void)
 static void
 watch(void)
 {
+	void *page = mmap(NULL, sizeof(*known_pid), PROT_READ | PROT_WRITE,
+			  MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+
+	if (page != MAP_FAILED && madvise(page, sizeof(*known_pid), MADV_WIPEONFORK) == 0)
+		known_pid = page;
 	pthread_atfork(fork_prepare, fork_over, fork_child);
 }
 
@@ -50,7 +62,9 @@ uint64_t
 this_process(void)
 {
 	pthread_once(&watch_once, watch);
-	return (uint64_t)fork_nr << 32 | (uint32_t)getpid();
+	if (known_pid != NULL && *known_pid == 0)
+		*known_pid = (uint32_t)getpid();
+	return (uint64_t)fork_nr << 32 | (known_pid != NULL ? *known_pid : (uint32_t)getpid());
 }
 
 bool
@@ -63,11 +77,19 @@ void
 dfs_lock(enum dfs_lock lock)
 {
 	pthread_once(&watch_once, watch);
+	held_nr++;
 	pthread_mutex_lock(&locks[lock]);
+}
+
+bool
+thread_has_lock(void)
+{
+	return held_nr > 0;
 }
 
 void
 dfs_unlock(enum dfs_lock lock)
 {
 	pthread_mutex_unlock(&locks[lock]);
+	held_nr--;
 }

@@ -1,10 +1,10 @@
 /* Calls that run beside each other, or after their caller has returned. */
 #include <errno.h>
-#include <unistd.h>
 
 #include <daos/common.h>
 
 #include "client/dfs/dfs_internal.h"
+#include "client/dfs/mount/exit.h"
 
 enum { EXIT_WAIT_MS = 1000 };
 
@@ -17,19 +17,19 @@ together(uint32_t nr, int (*fn)(void *arg, uint32_t i), void *arg)
 }
 
 /* Each thread has its own jobs, so only those of the thread that ends the process get the time. */
-static _Thread_local pid_t started_by;
+static _Thread_local uint64_t started_by;
 
 __attribute__((destructor)) static void
 jobs_end(void)
 {
-	if (started_by == getpid())
+	if (started_by != 0 && started_by == this_process() && exit_may_call())
 		dc_later_wait(EXIT_WAIT_MS);
 }
 
 void
 later_run(dc_job_fn_t fn, void *arg)
 {
-	started_by = getpid();
+	started_by = this_process();
 	if (dc_job_later(fn, arg) != 0)
 		fn(arg);
 }

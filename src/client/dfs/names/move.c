@@ -16,6 +16,7 @@
 #include "client/dfs/attr/permit.h"
 #include "client/dfs/older_pools/older_pools.h"
 #include "client/dfs/share/opens.h"
+#include "client/dfs/stream/stat_ahead.h"
 
 enum { TREE_DEPTH_MAX = 512, BATCH = 64, PATH_DEPTH_MAX = 1 << 16, BLOCK_BYTES = 4096 };
 
@@ -265,6 +266,7 @@ name_expect(dfs_obj_t *dir, daos_handle_t th, const char *name, const struct dfs
 {
 	int rc = file_guard(dir->dfs, th, *e);
 
+	stat_ahead_forget();
 	if (rc == 0)
 		rc = dfs_stat(dir->dfs, dir, name, st);
 	if (rc != 0)

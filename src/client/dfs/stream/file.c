@@ -10,9 +10,11 @@
 
 #include "base/hash.h"
 #include "client/dfs/stream/ahead.h"
+#include "client/dfs/stream/stat_ahead.h"
 #include "client/lib/closing.h"
+#include "client/dfs/mount/exit.h"
 
-enum { PAUSE_NS = 100000 };
+enum { PAUSE_NS = 100000, RESCUE_S = 20 };
 
 /* Under DFS_LOCK_BUFFERS. */
 static struct {
@@ -28,6 +30,7 @@ static struct {
 	   .dirty = {&files.dirty, &files.dirty}};
 
 static _Thread_local uint32_t locked_nr;
+static _Thread_local int cancel_state; /* to restore after the last lock */
 
 /* --- the table --- */
 
@@ -121,23 +124,27 @@ ahead_forget(struct buffered_file *f)
 
 /* --- one file --- */
 
-/* The holder may be another coroutine of this thread. */
+/* The holder may be another coroutine of this thread. A cancelled thread would keep the lock. */
 void
 buffered_lock(struct buffered_file *f)
 {
+	if (locked_nr++ == 0)
+		pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel_state);
 	if (dc_job_self() == NULL)
 		pthread_mutex_lock(&f->lock);
 	else
 		while (pthread_mutex_trylock(&f->lock) != 0)
 			(void)dc_sleep(PAUSE_NS);
-	locked_nr++;
+	f->holder = &locked_nr;
 }
 
 void
 buffered_unlock(struct buffered_file *f)
 {
-	locked_nr--;
+	f->holder = NULL;
 	pthread_mutex_unlock(&f->lock);
+	if (--locked_nr == 0)
+		pthread_setcancelstate(cancel_state, NULL);
 }
 
 void
@@ -365,6 +372,7 @@ buffered_sync(dfs_t *dfs, bool unmounting)
 	int rc;
 
 	buffered_flush_all(dfs);
+	stat_ahead_forget();
 	rc = atomic_exchange(&dfs->buffered_err, 0);
 	if (files.nr == 0)
 		return rc;
@@ -387,31 +395,59 @@ buffered_sync(dfs_t *dfs, bool unmounting)
 static void
 handle_closing(void)
 {
-	if (locked_nr == 0)
+	if (locked_nr == 0 && !thread_has_lock())
 		buffered_flush_all(NULL);
 }
 
-/* Destructors that run later write directly. */
+/* Destructors that run later write directly. A file that the exiting thread has locked may be
+ * half changed. Returns NULL unless that has cost writes. */
+static void *
+last_flush(void *exiting_thread)
+{
+	struct list *pos;
+	void *lost = NULL;
+
+	files_lock();
+	files.exiting = true;
+	list_for_each (pos, &files.all) {
+		struct buffered_file *f = list_entry(pos, struct buffered_file, link);
+
+		f->stopped = true;
+		if (f->holder == exiting_thread && f->dirty_seq != 0) {
+			list_del(&f->dirty_link);
+			lost = f;
+		}
+	}
+	files_unlock();
+	buffered_flush_all(NULL);
+	return lost;
+}
+
+/* A signal handler has called exit() during a call. A new thread has an event loop that is whole,
+ * but it may need a lock of the interrupted code. */
+static bool
+last_flush_in_thread(void)
+{
+	const struct timespec until = {.tv_sec = time(NULL) + RESCUE_S};
+	pthread_t thread;
+	void *lost;
+
+	return !thread_has_lock() && pthread_create(&thread, NULL, last_flush, &locked_nr) == 0 &&
+	       pthread_timedjoin_np(thread, &lost, &until) == 0 && lost == NULL;
+}
+
 __attribute__((destructor)) static void
 process_ends(void)
 {
-	struct list *pos;
-
 	dc_before_closing(NULL);
-	if (locked_nr > 0) {
-		fputs("libdfs: a signal handler has called exit() during a buffered call, so the "
-		      "last writes are lost\n",
-		      stderr);
-		return;
-	}
 	if (files.process == 0)
 		return;
-	files_lock();
-	files.exiting = true;
-	list_for_each (pos, &files.all)
-		list_entry(pos, struct buffered_file, link)->stopped = true;
-	files_unlock();
-	buffered_flush_all(NULL);
+	if (locked_nr == 0 && exit_may_call())
+		(void)last_flush(&locked_nr);
+	else if (!list_empty(&files.dirty) && !last_flush_in_thread())
+		fputs("libdfs: a signal handler has called exit() during a call, so buffered "
+		      "writes are lost; let the handler set a flag instead\n",
+		      stderr);
 }
 
 /* --- opening and releasing --- */
@@ -442,6 +478,7 @@ buffered_open(dfs_obj_t *obj, bool just_read)
 
 	if (!obj->dfs->buffered)
 		return 0;
+	stat_ahead_forget();
 	files_lock();
 	f = own_locked(obj->inode);
 	if (f == NULL)

@@ -28,6 +28,7 @@ struct buffered_file {
 	size_t reserved_bytes;
 
 	pthread_mutex_t lock;
+	const void *_Atomic holder; /* names the thread that has the lock, or NULL */
 	struct extents writes;
 	dfs_obj_t *writer; /* while there are writes; its release stores them */
 };

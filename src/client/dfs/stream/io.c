@@ -140,6 +140,8 @@ buffered_io(dfs_obj_t *obj, const daos_array_iod_t *iod, const d_sg_list_t *sgl,
 
 	if (f == NULL)
 		return false;
+	if (dc_job_self() == NULL) /* nothing under the lock is a cancellation point */
+		pthread_testcancel();
 	bytes = call_bytes(iod, sgl);
 	unit = unit_bytes(obj);
 	buffered_lock(f);

@@ -196,6 +196,84 @@ test_bound(void **state)
 		ok(dfs_release(objs[i]));
 }
 
+static char *
+numbered(int width, int n)
+{
+	static char name[32];
+
+	snprintf(name, sizeof(name), "r3-%0*d.h5", width, n);
+	return name;
+}
+
+/* File n has n bytes. Returns how many of the calls have asked the servers. */
+static int
+stat_run(int width, int first, int end)
+{
+	struct stat st;
+	int wait_nr = 0;
+
+	for (int n = first; n < end; n++) {
+		uint32_t before = memdaos_count_all();
+
+		ok(dfs_stat(dfs, NULL, numbered(width, n), &st));
+		rc_is(st.st_size, n);
+		wait_nr += memdaos_count_all() != before;
+	}
+	return wait_nr;
+}
+
+static void
+numbered_create(int width, int nr)
+{
+	for (int n = 0; n < nr; n++) {
+		dfs_obj_t *obj = file_open(dfs, numbered(width, n), 0);
+
+		ok(dfs_punch(dfs, obj, n, DFS_MAX_FSIZE));
+		ok(dfs_release(obj));
+	}
+}
+
+static void
+test_stat_ahead(void **state)
+{
+	for (int width = 1; width <= 4; width += 3) {
+		numbered_create(width, 200);
+		memdaos_count_reset();
+		assert_in_range(stat_run(width, 0, 200), 1, 25);
+		assert_in_range(memdaos_count(MEM_OP_FETCH), 200, 250);
+		memdaos_count_reset();
+		rc_is(dfs_stat(dfs, NULL, numbered(width, 200), &(struct stat){0}), ENOENT);
+		rc_is(memdaos_count(MEM_OP_FETCH), 1);
+	}
+}
+
+static void
+test_stat_ahead_ends(void **state)
+{
+	enum { AT = 30 };
+	dfs_obj_t *obj;
+	struct stat st;
+
+	numbered_create(1, 2 * AT);
+	stat_run(1, 0, AT);
+	rc_is(stat_run(1, AT, AT + 1), 0);
+	rc_is(stat_run(1, AT, AT + 1), 1);
+	stat_run(1, 0, AT);
+	ok(dfs_sync(dfs));
+	rc_is(stat_run(1, AT, AT + 1), 1);
+	stat_run(1, 0, AT);
+	obj = file_open(dfs, numbered(1, AT), 0);
+	rc_is(stat_run(1, AT, AT + 1), 1);
+	stat_run(1, 0, AT);
+	ok(record_write(obj, 0));
+	ok(dfs_stat(dfs, NULL, numbered(1, AT), &st));
+	rc_is(st.st_size, RECORD);
+	ok(dfs_release(obj));
+	stat_run(1, 0, AT);
+	ok(dfs_remove(stranger, NULL, numbered(1, AT), false, NULL));
+	rc_is(dfs_stat(dfs, NULL, numbered(1, AT), &st), ENOENT);
+}
+
 enum { THREAD_NR = 4, THREAD_RECORD_NR = 400 };
 
 /* Returns NULL after a fault. */
@@ -238,8 +316,9 @@ int
 main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
-	    TEST(test_model),   TEST(test_batches), TEST(test_choice),  TEST(test_array_handle),
-	    TEST(test_failure), TEST(test_bound),   TEST(test_threads),
+	    TEST(test_model),        TEST(test_batches),    TEST(test_choice),
+	    TEST(test_array_handle), TEST(test_failure),    TEST(test_bound),
+	    TEST(test_threads),      TEST(test_stat_ahead), TEST(test_stat_ahead_ends),
 	};
 
 	if (argc > 1)
