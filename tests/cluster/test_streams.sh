@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests buffered_until_the_end buffered_requests buffering_is_ignored ahead_follows_runs
-full_tests ahead_of_samples archive_is_fetched_once ranks_load_together buffered_pool_fills
+full_tests ahead_of_samples archive_is_fetched_once ranks_load_together exit_with_digests many_extents_in_a_chunk buffered_pool_fills
 
 compile() { gcc -I"$prefix/include" "$@" "$helpers/programs/buffered.c" -L"$prefix/lib64" -Wl,-rpath,"$prefix/lib64" -ldfs -ldaos; }
 setup() {
@@ -115,6 +115,25 @@ ranks_load_together() {
 	sleep 3
 	LD_PRELOAD=$prefix/lib64/libpil4dfs.so at_most $((60 << 20)) request_bytes fetch \
 		xargs -P 8 -I N dd if="$mnt/model" of=/dev/null bs=24M status=none < <(seq 8)
+}
+
+exit_with_digests() { # OpenSSL ends itself at the exit, also if the program has begun to use it
+	local program
+	echo '#include <openssl/sha.h>
+__attribute__((constructor)) static void first(void) { SHA256(0, 0, 0); }' >first.c
+	compile -o first first.c -Wl,--no-as-needed -lcrypto
+	daos container create --type=POSIX --properties=cksum:sha256 tank digests
+	for program in "$work/buffered" ./first; do
+		DFS_BUFFERED=1 "$program" digests "${program##*/}" exit 5 1
+		"$program" digests "${program##*/}" read 5 1
+	done
+}
+
+many_extents_in_a_chunk() {
+	compile -DRECORD_BYTES=4000 -o small
+	daos container create --type=POSIX --chunk-size=16MiB tank wide
+	DFS_BUFFERED=1 ./small wide file release 1200 2
+	./small wide file read 1200 2
 }
 
 buffered_pool_fills() {

@@ -14,6 +14,7 @@
 
 #include <assert.h>
 #include <grp.h>
+#include <openssl/crypto.h>
 #include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -245,6 +246,8 @@ client_create(const struct client_conf *conf, struct client **ret_client)
 	if (client == NULL)
 		return -DER_NOMEM;
 	pthread_once(&fork_once, fork_watch);
+	(void)OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT,
+				  NULL); /* programs also call us during exit() */
 	pthread_mutex_init(&client->lock, NULL);
 	list_init(&client->ctxs);
 	client->env = conf->env;

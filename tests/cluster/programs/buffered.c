@@ -15,7 +15,9 @@
 #include <daos.h>
 #include <daos_fs.h>
 
-enum { RECORD_BYTES = 47008 };
+#ifndef RECORD_BYTES
+#define RECORD_BYTES 47008
+#endif
 
 #ifdef AS_ROMIO
 char function_name[] = "ADIOI_DAOS_OPEN";

@@ -120,9 +120,14 @@ block_get_locked(dfs_t *dfs, struct block_id id)
 	return b;
 }
 
+static void atimes_exit(void);
+
 static void
 enlist_locked(struct atimes *a, struct block *b)
 {
+	static atomic_bool registered;
+
+	exit_register(&registered, atimes_exit);
 	list_push_back(b->changed_nr > 0 ? &a->changed : &a->clean, &b->link);
 	if (b->changed_nr > 0 && a->changed_nr++ == 0) {
 		a->due_ns = mono_ns() + LAZY_MS * MS_NS;

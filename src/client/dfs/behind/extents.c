@@ -8,6 +8,8 @@
 
 #include "client/dfs/dfs_internal.h"
 
+enum { PART_BYTES = 512 << 10 };
+
 /* The range that shares a byte with the given one, or NULL; and where its data is. */
 static const daos_range_t *
 range_meeting(const struct extents *x, off_t off, size_t size, size_t *ret_at)
@@ -141,8 +143,8 @@ is_sorted(const struct extents *x)
 	return true;
 }
 
-int
-extents_write(const struct extents *x, dfs_obj_t *obj)
+static int
+whole_write(const struct extents *x, dfs_obj_t *obj)
 {
 	const size_t each = sizeof(struct piece) + sizeof(d_iov_t) + sizeof(daos_range_t);
 	struct piece *pieces = is_sorted(x) ? NULL : calloc(x->nr, each);
@@ -158,6 +160,40 @@ extents_write(const struct extents *x, dfs_obj_t *obj)
 	rc = sorted_write(x, obj, pieces, iovs, (daos_range_t *)(iovs + x->nr));
 	free(pieces);
 	return rc;
+}
+
+/* The same in calls of at most PART_BYTES. A range that does not fit into one is cut. */
+static int
+parts_write(const struct extents *x, dfs_obj_t *obj)
+{
+	struct extents part = {.data = x->data};
+	int rc = 0;
+
+	for (const daos_range_t *rg = x->ranges; rc == 0 && rg < x->ranges + x->nr; rg++) {
+		for (size_t done = 0, len; rc == 0 && done < rg->rg_len; done += len) {
+			len = min(rg->rg_len - done, PART_BYTES - part.bytes);
+			rc = extents_add(&part, part.data + part.bytes, len,
+					 (off_t)(rg->rg_idx + done));
+			if (rc != 0 || (part.bytes < PART_BYTES &&
+					part.data + part.bytes < x->data + x->bytes))
+				continue;
+			rc = whole_write(&part, obj);
+			part.data += part.bytes;
+			extents_clear(&part);
+		}
+	}
+	free(part.ranges);
+	return rc;
+}
+
+/* A target logs small extents, and without a bulk tier all. Those of one chunk may exceed a log
+ * record, although each of the program's writes would have fitted. */
+int
+extents_write(const struct extents *x, dfs_obj_t *obj)
+{
+	int rc = whole_write(x, obj);
+
+	return rc == E2BIG ? parts_write(x, obj) : rc;
 }
 
 void

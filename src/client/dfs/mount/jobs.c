@@ -24,11 +24,15 @@ jobs_end(void)
 {
 	if (started_by != 0 && started_by == this_process() && exit_may_call())
 		dc_later_wait(EXIT_WAIT_MS);
+	started_by = 0;
 }
 
 void
 later_run(dc_job_fn_t fn, void *arg)
 {
+	static atomic_bool registered;
+
+	exit_register(&registered, jobs_end);
 	started_by = this_process();
 	if (dc_job_later(fn, arg) != 0)
 		fn(arg);

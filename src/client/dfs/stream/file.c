@@ -24,6 +24,7 @@ static struct {
 	uint64_t dirty_seq, process;
 	size_t reserved_bytes;
 	bool exiting;
+	atomic_bool ends_at_exit;
 	_Atomic uint32_t nr;
 } files = {.by_oid = {.buckets = &files.by_oid.one},
 	   .all = {&files.all, &files.all},
@@ -436,12 +437,10 @@ last_flush_in_thread(void)
 	       pthread_timedjoin_np(thread, &lost, &until) == 0 && lost == NULL;
 }
 
-__attribute__((destructor)) static void
+static void
 process_ends(void)
 {
 	dc_before_closing(NULL);
-	if (files.process == 0)
-		return;
 	if (locked_nr == 0 && exit_may_call())
 		(void)last_flush(&locked_nr);
 	else if (!list_empty(&files.dirty) && !last_flush_in_thread())
@@ -478,6 +477,7 @@ buffered_open(dfs_obj_t *obj, bool just_read)
 
 	if (!obj->dfs->buffered)
 		return 0;
+	exit_register(&files.ends_at_exit, process_ends);
 	stat_ahead_forget();
 	files_lock();
 	f = own_locked(obj->inode);
