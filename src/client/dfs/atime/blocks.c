@@ -10,6 +10,7 @@
 #include "base/hash.h"
 #include "base/htable.h"
 #include "client/dfs/share/opens.h"
+#include "client/dfs/mount/exit.h"
 
 enum {
 	BLOCK_MAX = 8192, /* of 2.4 KB; more only while all have changes */
@@ -119,9 +120,14 @@ block_get_locked(dfs_t *dfs, struct block_id id)
 	return b;
 }
 
+static void atimes_exit(void);
+
 static void
 enlist_locked(struct atimes *a, struct block *b)
 {
+	static atomic_bool registered;
+
+	exit_register(&registered, atimes_exit);
 	list_push_back(b->changed_nr > 0 ? &a->changed : &a->clean, &b->link);
 	if (b->changed_nr > 0 && a->changed_nr++ == 0) {
 		a->due_ns = mono_ns() + LAZY_MS * MS_NS;
@@ -492,7 +498,7 @@ exit_job(void *a)
 __attribute__((destructor)) static void
 atimes_exit(void)
 {
-	while (!list_empty(&all_mounts)) {
+	while (!list_empty(&all_mounts) && exit_may_call()) {
 		struct atimes *a = list_first(&all_mounts, struct atimes, link);
 
 		list_del(&a->link);
