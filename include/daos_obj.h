@@ -40,6 +40,11 @@ extern "C" {
 #define OID_FMT_TYPE_MASK   (OID_FMT_TYPE_MAX << OID_FMT_TYPE_SHIFT)
 #define OID_FMT_CLASS_MASK  (OID_FMT_CLASS_MAX << OID_FMT_CLASS_SHIFT)
 #define OID_FMT_META_MASK   (OID_FMT_META_MAX << OID_FMT_META_SHIFT)
+/**
+ * The highest bit of the redundancy code is no part of the class. libdfs sets it to give a file the
+ * present placement in any container. daos_obj_generate_oid() never sets it.
+ */
+#define OID_FMT_PLACEMENT_MARK (1ULL << (OID_FMT_TYPE_SHIFT - 1))
 
 /**
  * Type of an object: what its keys are. Hashed keys are any bytes, listed in no useful order;
@@ -259,7 +264,7 @@ typedef struct {
 static inline enum daos_obj_redun
 daos_obj_id2ord(daos_obj_id_t oid)
 {
-	return (enum daos_obj_redun)((oid.hi & OID_FMT_CLASS_MASK) >> OID_FMT_CLASS_SHIFT);
+	return (enum daos_obj_redun)((oid.hi & OID_FMT_CLASS_MASK & ~OID_FMT_PLACEMENT_MARK) >> OID_FMT_CLASS_SHIFT);
 }
 
 /** Number of redundancy groups. */

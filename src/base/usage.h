@@ -57,7 +57,7 @@ usage_replica_nr(daos_obj_id_t oid)
 	    [OR_RP_6] = 6,   [OR_RP_8] = 8,   [OR_RP_12] = 12, [OR_RP_16] = 16,   [OR_RP_24] = 24,
 	    [OR_RP_32] = 32, [OR_RP_48] = 48, [OR_RP_64] = 64, [OR_RP_128] = 128,
 	};
-	uint8_t code = (uint8_t)(oid.hi >> OID_FMT_CLASS_SHIFT);
+	uint8_t code = (uint8_t)daos_obj_id2ord(oid);
 
 	return code < sizeof(replicas) ? replicas[code] : 0;
 }

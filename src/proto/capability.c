@@ -2,7 +2,7 @@
  * Capabilities: fixed little-endian layout plus an HMAC-SHA256 over it (RFC 2104, RFC 6234).
  *
  *	u8 version | pool 16 | cont 16 | handle 16 | u64 rights | u64 expires_ms | u64 generation |
- *	u32 csum_type | u32 csum_chunk | u8 csum_verify | u8 rank_level | u32 ec_cell | signature 32
+ *	u32 csum_type | u32 csum_chunk | u8 csum_verify | u8 placement | u32 ec_cell | signature 32
  *
  * The key is one per system: the management service makes it, engines get it when they join. A
  * capability is a bearer token, so its content is never secret but its signature must not be
@@ -24,6 +24,7 @@
 #include "base/hash.h"
 #include "proto/load.h"
 
+enum { BY_RANK = 1, VERSION_2 = 2 }; /* bits of placement */
 enum { CAP_BODY_BYTES = CAP_BYTES - CAP_SIG_BYTES };
 static_assert(CAP_BODY_BYTES == 87, "layout of a capability");
 
@@ -62,7 +63,7 @@ cap_encode(const struct capability *cap, const uint8_t key[CAP_KEY_BYTES], uint8
 	memcpy(out + 49, num, 24);
 	memcpy(out + 73, csum, 8);
 	out[81] = cap->csum_verify;
-	out[82] = cap->rank_level;
+	out[82] = (cap->rank_level ? BY_RANK : 0) | (cap->placement_2 ? VERSION_2 : 0);
 	memcpy(out + 83, &ec_cell, 4);
 	if (!cap_sign(out, key, out + CAP_BODY_BYTES)) {
 		memset(out, 0, CAP_BYTES);
@@ -78,6 +79,7 @@ cap_decode(const uint8_t *buf, size_t len, const uint8_t key[CAP_KEY_BYTES],
 	uint8_t sig[CAP_SIG_BYTES];
 	struct capability cap;
 	struct codec_rd rd;
+	uint8_t placement;
 
 	if (len != CAP_BYTES || buf[0] != CAP_VERSION)
 		return -DER_INVAL;
@@ -96,7 +98,9 @@ cap_decode(const uint8_t *buf, size_t len, const uint8_t key[CAP_KEY_BYTES],
 	cap.csum_type = codec_rd_u32(&rd);
 	cap.csum_chunk = codec_rd_u32(&rd);
 	cap.csum_verify = codec_rd_u8(&rd) != 0;
-	cap.rank_level = codec_rd_u8(&rd) != 0;
+	placement = codec_rd_u8(&rd);
+	cap.rank_level = (placement & BY_RANK) != 0;
+	cap.placement_2 = (placement & VERSION_2) != 0;
 	cap.ec_cell = codec_rd_u32(&rd);
 	if (codec_rd_end(&rd) != 0)
 		return -DER_INVAL;

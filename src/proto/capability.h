@@ -48,6 +48,7 @@ struct capability {
 	bool csum_verify;    /* srv_cksum */
 	bool rank_level;  /* rd_lvl: members of a redundancy group are on different ranks, not nodes
 			   */
+	bool placement_2; /* all objects have version 2 of placement */
 	uint32_t ec_cell; /* ec_cell_sz; 0: the default */
 };
 /* The key that signs capabilities. A secure system derives it from the stored one, which it sends

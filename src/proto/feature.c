@@ -56,6 +56,7 @@ const struct feature feature_rows[] = {
     {FEAT_LARGE_TARGETS, "large targets", FEATURE_OF_SYSTEM},
 
     {FEAT_DIRECTORIES, "directories", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 4},
+    {FEAT_PLACEMENT, "even placement", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 4},
 
     {FEAT_CHANGE_INDEX, "index of changes", FEATURE_OF_POOL, 3},
 

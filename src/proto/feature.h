@@ -88,6 +88,9 @@
 /* Directories have headers and widen; transactions have conditions (object/dir_defs.h). */
 #define FEAT_DIRECTORIES (1ull << 54)
 
+/* Version 2 of placement; migrated files; targets tell clients how full they are. */
+#define FEAT_PLACEMENT (1ull << 55)
+
 #define FEAT_CHANGE_INDEX (1ull << 52) /* VOS 10, whose trees record where keys have changed */
 
 enum feature_scope {

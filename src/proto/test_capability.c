@@ -25,7 +25,7 @@ make(struct capability *cap, uint8_t key[CAP_KEY_BYTES])
 	cap->csum_type = 2;
 	cap->csum_chunk = 32768;
 	cap->csum_verify = true;
-	cap->rank_level = true;
+	cap->rank_level = cap->placement_2 = true;
 	cap->ec_cell = 131072;
 	for (int i = 0; i < CAP_KEY_BYTES; i++)
 		key[i] = (uint8_t)(i * 7 + 1);
@@ -49,7 +49,7 @@ test_round_trip(void **state)
 	assert_int_equal(cap.csum_type, got.csum_type);
 	assert_int_equal(cap.csum_chunk, got.csum_chunk);
 	assert_true(got.csum_verify);
-	assert_true(got.rank_level);
+	assert_true(got.rank_level && got.placement_2);
 	assert_int_equal(got.ec_cell, cap.ec_cell);
 	cap_id(buf, id);
 	assert_memory_equal(id, buf + CAP_BYTES - CAP_SIG_BYTES, 16);

@@ -39,6 +39,7 @@ enum {
 	GLOB_MAGIC = 0x544e4f43, /* "CONT" */
 	GLOB_VERSION = 3,
 	GLOB_VERSION_SUMMARIES = 4, /* the same bytes, which a library without summaries refuses */
+	GLOB_VERSION_PLACEMENT = 5, /* likewise, with version 2 of placement too */
 	RENEW_DEADLINE_MS = 1000,   /* for a renewal that is not urgent … */
 	RENEW_AGAIN_MS = 10000,     /* … and the next try after it failed */
 	EC_CELL_DEFAULT = 128 * 1024,
@@ -545,6 +546,7 @@ cont_take_props(struct cont *cont, Mgmt__Prop *const *props, size_t nr)
 	cont->ec_cell_bytes = prop_msg_num(props, nr, DAOS_PROP_CO_EC_CELL_SZ, EC_CELL_DEFAULT);
 	cont->summaries =
 	    prop_msg_num(props, nr, DAOS_PROP_CO_OBJ_VERSION, 1) >= SUMMARY_OBJ_VERSION;
+	cont->place_flags = place_flags_of(cont->redun_lvl == DAOS_PROP_CO_REDUN_RANK, prop_msg_num(props, nr, DAOS_PROP_CO_OBJ_VERSION, 1) >= PLACE_2_OBJ_VERSION);
 }
 
 static int co_fn
@@ -692,7 +694,7 @@ cont_encode(struct cont *cont, struct codec_wr *w)
 	uint64_t life_ms;
 
 	codec_wr_u32(w, GLOB_MAGIC);
-	codec_wr_u32(w, cont->summaries ? GLOB_VERSION_SUMMARIES : GLOB_VERSION);
+	codec_wr_u32(w, (cont->place_flags & PLACE_VERSION_1) == 0 ? GLOB_VERSION_PLACEMENT : cont->summaries ? GLOB_VERSION_SUMMARIES : GLOB_VERSION);
 	codec_wr_uuid(w, cont->pool->uuid);
 	codec_wr_uuid(w, cont->uuid);
 	codec_wr_uuid(w, cont->handle);
@@ -750,7 +752,7 @@ cont_decode(struct pool *pool, const d_iov_t *glob, struct cont **ret_cont)
 
 	codec_rd_init(&rd, glob->iov_buf, glob->iov_len);
 	version = codec_rd_u32(&rd) == GLOB_MAGIC ? codec_rd_u32(&rd) : 0;
-	if (version != GLOB_VERSION && version != GLOB_VERSION_SUMMARIES)
+	if (version < GLOB_VERSION || version > GLOB_VERSION_PLACEMENT)
 		return -DER_INVAL;
 	codec_rd_uuid(&rd, pool_uuid);
 	codec_rd_uuid(&rd, uuid);
@@ -759,12 +761,13 @@ cont_decode(struct pool *pool, const d_iov_t *glob, struct cont **ret_cont)
 	rc = cont_new(pool, uuid, &cont);
 	if (rc != 0)
 		return rc;
-	cont->summaries = version == GLOB_VERSION_SUMMARIES;
+	cont->summaries = version >= GLOB_VERSION_SUMMARIES;
 	codec_rd_uuid(&rd, cont->handle);
 	cont->flags = cont->open_flags = codec_rd_u64(&rd);
 	cont->rights = codec_rd_u64(&rd);
 	cont->redun_fac = codec_rd_u32(&rd);
 	cont->redun_lvl = codec_rd_u32(&rd);
+	cont->place_flags = place_flags_of(cont->redun_lvl == DAOS_PROP_CO_REDUN_RANK, version >= GLOB_VERSION_PLACEMENT);
 	cont->csum_type = codec_rd_u32(&rd);
 	cont->csum_chunk = codec_rd_u32(&rd);
 	cont->ec_cell_bytes = codec_rd_u64(&rd);

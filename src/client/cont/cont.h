@@ -56,6 +56,7 @@ struct cont {
 	uint32_t csum_chunk; /* bytes under one checksum */
 	uint64_t ec_cell_bytes;
 	bool summaries; /* all its arrays have kept summaries (proto/object/summary_defs.h) */
+	uint8_t place_flags; /* enum place_flags */
 
 	pthread_mutex_t *lock; /* shared (locks.h); the capability */
 	uint8_t cap[CAP_BYTES];

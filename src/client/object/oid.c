@@ -87,7 +87,7 @@ oid_class(const struct cont *cont, const struct pool_map *map, enum daos_otype_t
 			return rc;
 		*cid = (*cid & ~CLASS_GROUPS) | group_nr;
 	}
-	return oclass_shape(map, *cid, rank_level, &shape);
+	return oclass_shape(map, *cid, cont->place_flags, &shape);
 }
 
 /* Say why oid_class() refused. cid: as far as it was decided. */
@@ -165,7 +165,7 @@ dc_class_fits(daos_handle_t coh, daos_oclass_id_t cid)
 		return false;
 	map = pool_cur_map(cont->pool);
 	fits = oid_class(cont, map, DAOS_OT_ARRAY_BYTE, 0, &cid) == 0 &&
-	       oclass_shape(map, cid, cont->redun_lvl == DAOS_PROP_CO_REDUN_RANK, &shape) == 0 &&
+	       oclass_shape(map, cid, cont->place_flags, &shape) == 0 &&
 	       shape.group_size - shape.data_nr >= cont->redun_fac;
 	pool_map_put(map);
 	cont_hdl_put(client, coh);

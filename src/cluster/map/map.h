@@ -170,12 +170,23 @@ struct oclass_shape {
 	uint32_t data_nr;    /* k; 1 for replication */
 	uint32_t parity_nr;  /* p; 0 for replication */
 	bool rank_level;     /* shards of a group are on different ranks; else on different nodes */
+	bool version_1;      /* of placement, unless the id has OID_FMT_PLACEMENT_MARK */
 };
+/* What a container says about the placement of its objects. */
+enum place_flags { PLACE_BY_RANK = 1, PLACE_VERSION_1 = 2 };
+enum { PLACE_2_OBJ_VERSION = 3 }; /* a container with a lower obj_version has PLACE_VERSION_1 */
+
+static inline uint32_t
+place_flags_of(bool rank_level, bool version_2)
+{
+	return (rank_level ? PLACE_BY_RANK : 0) | (version_2 ? 0 : PLACE_VERSION_1);
+}
+
 /* Does a class keep parity? */
 bool oclass_is_ec(daos_oclass_id_t cid);
 /* Shape of a class in this pool: resolves the X marker to the number of groups.
  * -DER_INVAL: unknown class, or more groups, shards or domains than the pool has. */
-int oclass_shape(const struct pool_map *map, daos_oclass_id_t cid, bool rank_level,
+int oclass_shape(const struct pool_map *map, daos_oclass_id_t cid, uint32_t place_flags,
 		 struct oclass_shape *ret_shape);
 
 /*

@@ -79,6 +79,7 @@ struct pool_map {
 	uint32_t member_dom_nr[MAP_LVL_NR];
 	uint32_t usable_dom_nr[MAP_LVL_NR];
 	uint32_t active_dom_nr;
+	struct rings *rings[MAP_LVL_NR]; /* ring.h */
 };
 
 /* pool_map_gaps_of() for the members that a group had just before this departure. */

@@ -148,9 +148,10 @@ shape_of(const struct pool_map *map, daos_oclass_id_t cid, bool rank_level,
 }
 
 int
-oclass_shape(const struct pool_map *map, daos_oclass_id_t cid, bool rank_level,
+oclass_shape(const struct pool_map *map, daos_oclass_id_t cid, uint32_t place_flags,
 	     struct oclass_shape *ret_shape)
 {
+	const bool rank_level = (place_flags & PLACE_BY_RANK) != 0;
 	struct oclass_shape shape;
 	const struct redun *r;
 	int rc;
@@ -164,6 +165,7 @@ oclass_shape(const struct pool_map *map, daos_oclass_id_t cid, bool rank_level,
 			       shape.group_size, redun_tolerance(r), 0);
 	if ((uint64_t)shape.group_nr * shape.group_size > map->member_nr)
 		return -DER_INVAL;
+	shape.version_1 = (place_flags & PLACE_VERSION_1) != 0;
 	*ret_shape = shape;
 	return 0;
 }

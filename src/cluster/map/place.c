@@ -1,6 +1,7 @@
 /*
  * Placement: which targets hold the shards of one redundancy group. A pure function of pool map and
- * object id.
+ * object id. Slots, walks and domains are version 1. Version 2 (ring.c) makes the first choice of
+ * targets instead, and offers spares before a walk. All else is the same for both.
  *
  * Slots. There are 2^n slots; the target with id t is in slot t; n is fixed when the pool is made,
  * with room for at least four times its targets. Each object has its own pseudo-random permutation
@@ -50,6 +51,7 @@
 
 #include "base/dir_header.h"
 #include "base/hash.h"
+#include "cluster/map/ring.h"
 #include "proto/object/summary_defs.h"
 
 enum {
@@ -73,6 +75,7 @@ struct placer {
 	uint32_t dom_nr;
 	struct perm perm;
 	uint64_t seed;
+	bool by_ring;
 	uint32_t used[PLACE_SHARD_MAX]; /* domains of the other members */
 	uint32_t used_nr;
 	bool replay;        /* only targets that had not left by ... */
@@ -271,6 +274,46 @@ find(const struct placer *pl, uint32_t slot, uint32_t shard)
 	return id != MAP_NO_TARGET ? id : rendezvous(pl, shard);
 }
 
+/* The targets before any departure. False: there are fewer domains than members. */
+static bool
+members_choose(struct placer *pl, uint32_t group, uint32_t *ids)
+{
+	const uint32_t size = pl->shape->group_size;
+
+	if (pl->by_ring) {
+		ring_group((struct ring_object){pl->map, pl->shape, pl->seed}, group, ids);
+		for (uint32_t i = 0; i < size; i++)
+			pl->used[pl->used_nr++] = ids[i] != MAP_NO_TARGET
+						      ? map_run_of(pl->map, ids[i])->dom[pl->lvl]
+						      : UINT32_MAX;
+	}
+	for (uint32_t i = 0, shard = group * size; i < size; i++, shard++) {
+		if (pl->by_ring && ids[i] != MAP_NO_TARGET)
+			continue;
+		ids[i] = find(pl, shard & pl->perm.mask, shard);
+		if (ids[i] == MAP_NO_TARGET)
+			return false;
+		pl->used[i] = map_run_of(pl->map, ids[i])->dom[pl->lvl];
+		pl->used_nr += !pl->by_ring;
+	}
+	return true;
+}
+
+static uint32_t
+replacement_find(const struct placer *pl, uint32_t lost_id, uint32_t shard)
+{
+	for (uint32_t attempt = 0; pl->by_ring; attempt++) {
+		uint32_t id = ring_spare((struct ring_object){pl->map, pl->shape, pl->seed},
+					 lost_id, pl->seq, attempt);
+
+		if (id == MAP_NO_TARGET)
+			break;
+		if (usable(pl, map_run_of(pl->map, id)) && !leaves_part(pl, id))
+			return id;
+	}
+	return find(pl, lost_id, shard);
+}
+
 /* Back at its place, and not whole yet. */
 static inline bool
 catching_up(const struct map_target *t)
@@ -419,7 +462,7 @@ replace(struct placer *pl, struct members *g, uint32_t i)
 	uint32_t id;
 
 	pl->used[i] = UINT32_MAX; /* its own domain is free for it */
-	id = find(pl, g->ids[i], g->first_shard + i);
+	id = replacement_find(pl, g->ids[i], g->first_shard + i);
 	if (id != MAP_NO_TARGET) {
 		g->ids[i] = id;
 		g->gaps[i] = 0;
@@ -556,22 +599,18 @@ place_in(const struct pool_map *map, daos_obj_id_t oid, const struct oclass_shap
 	pl.dom_nr = map->dom_nr[lvl];
 	pl.seed = oid_hash(oid);
 	pl.perm = perm_make(map, pl.seed);
+	pl.by_ring = ring_places(oid, shape);
 	pl.used_nr = 0;
 	pl.replay = pl.part = false;
 	pl.seq = 0;
 	pl.order_seq = later != NULL && later->rejoins ? later->join_seq - 1 : 0;
 
+	if (!members_choose(&pl, group, g.ids))
+		return -DER_INVAL;
 	for (uint32_t i = 0; i < shape->group_size; i++) {
-		uint32_t shard = first_shard + i;
-		uint32_t id = find(&pl, shard & pl.perm.mask, shard);
-
-		if (id == MAP_NO_TARGET)
-			return -DER_INVAL; /* fewer domains than members */
-		g.ids[i] = id;
 		g.gaps[i] = 0;
 		g.fates[i] = FATE_OPEN;
-		pl.used[pl.used_nr++] = map_run_of(map, id)->dom[lvl];
-		lost |= given_up(&pl, &map_run_of(map, id)->first);
+		lost |= given_up(&pl, own_record(&pl, &g, i));
 	}
 	g.held_seq = UINT32_MAX;
 	if (lost || map->rule_nr > 0) {

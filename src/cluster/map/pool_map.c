@@ -19,6 +19,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "cluster/map/map_msg.h"
+#include "cluster/map/ring.h"
 
 static void
 map_free(struct pool_map *map)
@@ -31,6 +32,7 @@ map_free(struct pool_map *map)
 		free(map->doms[lvl]);
 		free(map->dom_runs[lvl]);
 	}
+	rings_destroy(map);
 	map_free(map->goal);
 	map_free(map->former);
 	map_free(map->before);
@@ -582,7 +584,7 @@ prepare(struct pool_map *map)
 			}
 		}
 	}
-	return 0;
+	return rings_create(map);
 }
 
 /* Which layout of a message is meant. All zero is the present one. */

@@ -39,7 +39,7 @@ make_shape(const struct pool_map *map, daos_oclass_id_t cid)
 {
 	struct oclass_shape shape;
 
-	assert_int_equal(oclass_shape(map, cid, false, &shape), 0);
+	assert_int_equal(oclass_shape(map, cid, PLACE_VERSION_1, &shape), 0);
 	return shape;
 }
 

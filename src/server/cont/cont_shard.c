@@ -378,11 +378,11 @@ cont_tab_fence(struct cont_tab *tab, const uuid_t pool, const uuid_t cont, uint6
 }
 
 void
-cont_learn(struct cont_shard *cont, const struct vos_cont_conf *conf, bool rank_level,
+cont_learn(struct cont_shard *cont, const struct vos_cont_conf *conf, uint32_t place_flags,
 	   uint32_t ec_cell)
 {
 	cont->conf = *conf;
-	cont->rank_level = rank_level;
+	cont->place_flags = (uint8_t)place_flags;
 	cont->ec_cell = ec_cell;
 	cont->known = true;
 }
@@ -427,7 +427,8 @@ cap_learn(struct cont_tab *tab, const uint8_t *encoded, uint32_t len, uint64_t n
 		free(e);
 		return rc;
 	}
-	cont_learn(e->cont, &conf, cap.rank_level, cap.ec_cell); /* known of before without */
+	/* known of before without */
+	cont_learn(e->cont, &conf, place_flags_of(cap.rank_level, cap.placement_2), cap.ec_cell);
 	cap_id(encoded, e->id);
 	e->rights = cap.rights;
 	e->expires_ms = cap.expires_ms;

@@ -92,7 +92,7 @@ struct cont_shard {
 	uint32_t refs; /* table, capabilities, operations */
 	bool dead;
 	bool known;       /* what follows is; a capability, or cont_learn(), told it */
-	bool rank_level;  /* the capability's */
+	uint8_t place_flags; /* the capability's */
 	uint32_t ec_cell; /* the capability's */
 	bool viewed;      /* history is kept for transactions (cont_snaps.c) */
 	struct list work[CONT_WORK_NR]; /* in a queue of the table while it waits for that */
@@ -156,7 +156,7 @@ int co_fn cont_enter_known(struct cont_tab *tab, const uuid_t pool, const uuid_t
 			   struct cont_shard **ret_cont);
 
 /* What a capability would have told of it. */
-void cont_learn(struct cont_shard *cont, const struct vos_cont_conf *conf, bool rank_level,
+void cont_learn(struct cont_shard *cont, const struct vos_cont_conf *conf, uint32_t place_flags,
 		uint32_t ec_cell);
 
 /* The VOS container. create: make it if nothing was ever written here; else *ret_vos is NULL then.

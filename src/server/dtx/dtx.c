@@ -40,7 +40,7 @@ dtx_group_of(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard,
 
 	if (map == NULL)
 		return -DER_AGAIN;
-	rc = oclass_shape(map, daos_obj_id2class(oid), cont->rank_level, &g->shape);
+	rc = oclass_shape(map, daos_obj_id2class(oid), cont->place_flags, &g->shape);
 	if (rc != 0)
 		return rc;
 	g->first = shard / g->shape.group_size * g->shape.group_size;

@@ -208,7 +208,7 @@ conf_of(const Mgmt__ContConfRep *rep)
 		    .csum_chunk = rep->csum_chunk,
 		    .csum_verify = rep->csum_verify,
 		},
-	    .rank_level = rep->rank_level,
+	    .place_flags = place_flags_of(rep->rank_level, rep->placement_2),
 	    .ec_cell = rep->ec_cell,
 	    .scrub_disabled = rep->scrub_disabled,
 	};

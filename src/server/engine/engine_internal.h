@@ -273,7 +273,7 @@ int co_fn engine_target_anew(struct engine *e, const uuid_t pool, uint32_t index
 struct cont_conf {
 	/* as its capabilities tell it */
 	struct vos_cont_conf vos;
-	bool rank_level;
+	uint32_t place_flags;
 	uint32_t ec_cell;
 	bool scrub_disabled;
 };

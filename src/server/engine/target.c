@@ -218,7 +218,7 @@ dtx_learn(void *arg, struct cont_shard *cont)
 	uuid_copy(ask.cont, cont->uuid);
 	rc = xs_call_remote(t->engine->sys, conf_ask_run, &ask);
 	if (rc == 0 && !cont->known)
-		cont_learn(cont, &ask.conf.vos, ask.conf.rank_level, ask.conf.ec_cell);
+		cont_learn(cont, &ask.conf.vos, ask.conf.place_flags, ask.conf.ec_cell);
 	if (rc == 0 && losses.loss_ver > cont->losses.loss_ver) {
 		cont_losses_fini(&cont->losses);
 		cont->losses = losses;

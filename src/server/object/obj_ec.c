@@ -38,7 +38,7 @@ obj_ec_layout(const struct cont_shard *cont, daos_obj_id_t oid, struct ec_layout
 
 	if (map == NULL)
 		return -DER_AGAIN;
-	rc = oclass_shape(map, daos_obj_id2class(oid), cont->rank_level, &shape);
+	rc = oclass_shape(map, daos_obj_id2class(oid), cont->place_flags, &shape);
 	if (rc == 0 && shape.group_size > OBJ_EC_MEMBER_MAX)
 		rc = -DER_INVAL;
 	return rc != 0 ? rc : ec_layout_init(ret_layout, &shape, cont->ec_cell);

@@ -60,7 +60,7 @@ then_place(struct then *g, uint32_t idx)
 	g->loss = loss;
 	/* A class that did not fit the pool at that time is of a newer object. */
 	if (oid_is_from(g->oid, loss->oid_from) ||
-	    oclass_shape(loss->map, daos_obj_id2class(g->oid), g->cont->rank_level, &g->shape) !=
+	    oclass_shape(loss->map, daos_obj_id2class(g->oid), g->cont->place_flags, &g->shape) !=
 		0 ||
 	    place_group(loss->map, g->oid, &g->shape, g->shard / g->shape.group_size, g->members) !=
 		0)

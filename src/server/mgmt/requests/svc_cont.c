@@ -18,6 +18,7 @@
 
 #include "base/csum.h"
 #include "base/mem.h"
+#include "cluster/map/map.h"
 #include "proto/object/summary_defs.h"
 #include "proto/capability.h"
 #include "proto/msg.h"
@@ -103,6 +104,7 @@ capability_conf(const struct st_cont *cont, struct capability *cap)
 	cap->csum_verify =
 	    prop_num(props, DAOS_PROP_CO_CSUM_SERVER_VERIFY, 0) == DAOS_PROP_CO_CSUM_SV_ON;
 	cap->rank_level = prop_num(props, DAOS_PROP_CO_REDUN_LVL, 0) == DAOS_PROP_CO_REDUN_RANK;
+	cap->placement_2 = prop_num(props, DAOS_PROP_CO_OBJ_VERSION, 1) >= PLACE_2_OBJ_VERSION;
 	cap->ec_cell = (uint32_t)prop_num(props, DAOS_PROP_CO_EC_CELL_SZ, 0);
 }
 
@@ -233,7 +235,7 @@ create_props(struct arena *a, const Mgmt__ContCreateReq *msg, const struct st_ha
 	if (rc == 0 && prop_find(props, nr, DAOS_PROP_CO_ROOTS) == NULL)
 		rc = roots_default(ret_props);
 	if (rc == 0 && (ph->pool->features & FEAT_WIDE_FILES) != 0)
-		rc = prop_set_num(ret_props, DAOS_PROP_CO_OBJ_VERSION, SUMMARY_OBJ_VERSION);
+		rc = prop_set_num(ret_props, DAOS_PROP_CO_OBJ_VERSION, (ph->pool->features & FEAT_PLACEMENT) != 0 ? PLACE_2_OBJ_VERSION : SUMMARY_OBJ_VERSION);
 	if (rc == 0)
 		rc = prop_set_num(
 		    ret_props, DAOS_PROP_CO_STATUS,
@@ -569,6 +571,7 @@ svc_cont_conf(struct mgmt *mgmt, struct ms_req *req)
 	rep->csum_chunk = cap.csum_chunk;
 	rep->csum_verify = cap.csum_verify;
 	rep->rank_level = cap.rank_level;
+	rep->placement_2 = cap.placement_2;
 	rep->ec_cell = cap.ec_cell;
 	rep->scrub_disabled = prop_num(&cont->props, DAOS_PROP_CO_SCRUBBER_DISABLED, 0) != 0;
 	req->reply = &rep->base;

@@ -206,7 +206,7 @@ group_was_same(const struct cont_shard *cont, const struct obj_head *head,
 	struct dtx_group g;
 
 	if (dtx_group_of(cont, head->oid, head->shard, &g) != 0 ||
-	    oclass_shape(former, daos_obj_id2class(head->oid), cont->rank_level, &shape) != 0 ||
+	    oclass_shape(former, daos_obj_id2class(head->oid), cont->place_flags, &shape) != 0 ||
 	    shape.group_size != g.shape.group_size ||
 	    dtx_place(former, head->oid, &shape, head->shard / shape.group_size, then) != 0)
 		return false;

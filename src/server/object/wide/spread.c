@@ -192,7 +192,7 @@ spread_serve(struct spread *s, const struct rpc_in *in)
 
 	if (in->map_ver > s->cont->pool->map_ver || wide->spread_nr == SPREADS_MAX)
 		return -DER_AGAIN;
-	rc = oclass_shape(s->cont->pool->map, daos_obj_id2class(head->oid), s->cont->rank_level,
+	rc = oclass_shape(s->cont->pool->map, daos_obj_id2class(head->oid), s->cont->place_flags,
 			  &s->shape);
 	if (rc != 0)
 		return rc;

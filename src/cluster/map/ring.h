@@ -1,0 +1,64 @@
+/* Version 2 of placement, which gives the shards of one object different targets (README.md). */
+#ifndef CLUSTER_MAP_RING_H
+#define CLUSTER_MAP_RING_H
+
+#include "cluster/map/map_internal.h"
+
+/* Targets of one fault domain with consecutive ids. */
+struct ring_span {
+	uint32_t first_id, nr;
+};
+
+/* Neighbours in rings.first_span that have the same size, and had the same in the ring before. */
+struct ring_arc {
+	uint32_t first_dom, dom_nr;
+	uint32_t size, old_size; /* targets of each */
+};
+
+/* All targets that the pool had after its creation or after one extension, whatever their role. */
+struct ring {
+	uint32_t first_arc, arc_nr;
+	uint32_t grown_nr; /* the first so many arcs have new targets */
+	uint32_t target_nr, dom_nr, largest_dom;
+};
+
+/* The rings of a map at one level of fault domains, oldest first. */
+struct rings {
+	struct ring *v;
+	uint32_t nr, arc_nr;
+	struct ring_arc *arcs;
+	uint32_t *first_span; /* of each domain */
+	struct ring_span *spans;
+	uint32_t *departed; /* the runs that have left the layout */
+	uint32_t departed_nr;
+};
+
+/* --- ring_table.c --- */
+
+/* Set map->rings. Call rings_destroy() also after an error. */
+int rings_create(struct pool_map *map);
+void rings_destroy(struct pool_map *map);
+
+/* --- ring.c --- */
+
+/* Version 1 has no repeats in an object with one group, or with one member in each. */
+static inline bool
+ring_places(daos_obj_id_t oid, const struct oclass_shape *shape)
+{
+	return shape->group_nr > 1 && shape->group_size > 1 &&
+	       (!shape->version_1 || (oid.hi & OID_FMT_PLACEMENT_MARK) != 0);
+}
+
+struct ring_object {
+	const struct pool_map *map;
+	const struct oclass_shape *shape;
+	uint64_t seed;
+};
+
+/* The group's targets before any departure. A member whose target is NEW gets MAP_NO_TARGET. */
+void ring_group(struct ring_object obj, uint32_t group, uint32_t *ret_ids);
+/* A target that ring_group() gives to no group, for the shard that lost_id gives up in the
+ * departure seq. Callers count the attempt from 0. MAP_NO_TARGET: there is no further one. */
+uint32_t ring_spare(struct ring_object obj, uint32_t lost_id, uint32_t seq, uint32_t attempt);
+
+#endif
