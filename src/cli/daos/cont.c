@@ -5,6 +5,7 @@
 
 #include "base/bytes.h"
 #include "cli/acl/acl_file.h"
+#include "cli/daos/chunk_advice.h"
 #include "cli/daos/daos_cmd.h"
 #include "cli/daos/quota.h"
 #include "client/dfs/dfs_ext.h"
@@ -450,6 +451,13 @@ run_create(struct cli *cli)
 	}
 	if (rc == 0)
 		rc = query_opened(cli, &t, &o);
+	if (rc == 0 && attr.da_chunk_size != 0) {
+		struct posix_info made;
+
+		posix_query(&t, &made);
+		if (made.valid)
+			chunk_warn(t.coh, made.attr.da_file_oclass_id, attr.da_chunk_size);
+	}
 	if (rc == 0) {
 		fprintf(cli_out(cli), "Successfully created container %s type %s\n",
 			str_of(o, "container_uuid"), str_of(o, "container_type"));

@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/daos/chunk_advice.h"
 #include "cli/daos/daos_cmd.h"
 #include "cli/daos/find/search.h"
 #include "cli/daos/quota.h"
@@ -184,6 +185,15 @@ out:
 	return rc;
 }
 
+static void
+layout_warn(const struct fs_target *f, dfs_obj_t *obj)
+{
+	dfs_obj_info_t info;
+
+	if (dfs_obj_get_info(f->dfs, obj, &info) == 0)
+		chunk_warn(f->t.coh, S_ISDIR(obj->mode) ? info.doi_file_oclass_id : info.doi_oclass_id, info.doi_chunk_size);
+}
+
 /* A path that does not exist becomes a file of that class and chunk size. */
 static int
 create_file(struct cli *cli, struct fs_target *f, daos_oclass_id_t cid, uint64_t chunk)
@@ -195,6 +205,8 @@ create_file(struct cli *cli, struct fs_target *f, daos_oclass_id_t cid, uint64_t
 	if (rc == 0)
 		rc = dfs_open(f->dfs, parent, name, S_IFREG | 0666, O_CREAT | O_EXCL | O_RDWR, cid,
 			      chunk, NULL, &obj);
+	if (rc == 0)
+		layout_warn(f, obj);
 	if (obj != NULL)
 		dfs_release(obj);
 	if (parent != NULL)
@@ -247,6 +259,8 @@ run_set_attr(struct cli *cli)
 		rc = dfs_obj_set_oclass(f.dfs, obj, 0, cid);
 	if (rc == 0 && chunk != 0)
 		rc = dfs_obj_set_chunk_size(f.dfs, obj, 0, chunk);
+	if (rc == 0)
+		layout_warn(&f, obj);
 	if (rc != 0)
 		rc = cli_fail_errno(
 		    cli, rc, "failed to set attributes of %s%s", f.path,
@@ -278,6 +292,8 @@ reset(struct cli *cli, bool class, bool chunk)
 		rc = dfs_obj_set_oclass(f.dfs, obj, 0, OC_UNKNOWN);
 	if (rc == 0 && chunk)
 		rc = dfs_obj_set_chunk_size(f.dfs, obj, 0, 0);
+	if (rc == 0)
+		layout_warn(&f, obj);
 	if (rc != 0)
 		rc = cli_fail_errno(cli, rc, "failed to reset the attributes of %s", f.path);
 	else

@@ -20,6 +20,7 @@
 #include "client/core/prop_msg.h"
 #include "client/event/event.h"
 #include "client/lib/for_dfs.h"
+#include "client/pool/fills.h"
 #include "client/pool/pool_internal.h"
 #include "base/cleanup.h"
 #include "base/codec.h"
@@ -292,6 +293,7 @@ cap_fetch(struct op *op, struct cont *cont, uint32_t max_age_ms, uint64_t deadli
 		rep->time->wall_ns += rep->time->wall_ns != 0 ? age_ns : 0;
 	}
 	client_time_heard(cont->client, rep->time, sent_ns);
+	pool_fills_take(cont->pool, rep->fills);
 	mgmt__cont_renew_rep__free_unpacked(rep, NULL);
 	return rc;
 }

@@ -14,6 +14,7 @@
 #include "base/cleanup.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "client/pool/fills.h"
 #include "proto/mgmt_defs.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
@@ -470,6 +471,7 @@ cont_alloc_oids_op(struct op *op, void *arg)
 		rc = cont_request(op, cont, &r);
 	if (rc == 0) {
 		*args->first = rep->first;
+		pool_fills_take(cont->pool, rep->fills);
 		mgmt__cont_alloc_oids_rep__free_unpacked(rep, NULL);
 	}
 	cont_hdl_put(op->ctx->client, args->coh);

@@ -155,6 +155,7 @@ struct dfs {
 	_Atomic uint64_t rd_fac;     /* of the container, plus 1; 0: not known yet */
 	_Atomic uint64_t dir_gen;    /* directories and links moved or removed through this mount */
 	struct dfs_connection *conn; /* of dfs_connect(), else NULL */
+	uint8_t automatic; /* enum dfs_automatic */
 };
 
 /* Where an inode is stored. */

@@ -6,7 +6,7 @@ dfs_sources = files(
   'attr/caller.c', 'attr/ctime.c', 'attr/permit.c',
   'data/batch.c', 'data/io.c', 'data/seek.c', 'data/series.c', 'data/size.c', 'data/small.c',
   'mount/class.c', 'mount/connect.c', 'mount/cont.c', 'mount/fork.c', 'mount/jobs.c', 'mount/mount.c', 'mount/superblock.c',
-  'mount/snapshots.c', 'mount/upgrade.c',
+  'mount/layout.c', 'mount/snapshots.c', 'mount/upgrade.c',
   'names/dir.c', 'names/edit.c', 'names/entry.c', 'names/inode.c', 'names/lookup.c', 'names/move.c', 'names/obj.c',
   'names/open.c', 'names/place.c', 'names/project.c', 'names/remove.c', 'names/tx.c',
   'delegation/batch.c', 'delegation/change.c', 'delegation/hold.c', 'delegation/jobs.c', 'delegation/link.c', 'delegation/log.c',

@@ -43,6 +43,8 @@ client_sources = files(
   '../object/obj_deleg.c',
   '../object/obj_grant.c',
   '../object/oid.c',
+  '../object/crowding.c',
+  '../pool/fills.c',
   '../object/reservation.c',
   '../object/sgl.c',
   '../pipeline/run.c',

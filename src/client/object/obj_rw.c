@@ -17,6 +17,7 @@
 
 #include "client/object/obj_csum.h"
 #include "client/object/obj_internal.h"
+#include "client/pool/fills.h"
 #include "client/tx/tx_rw.h"
 #include "base/cleanup.h"
 #include "base/err.h"
@@ -377,11 +378,12 @@ update_reply(struct obj_rpc *r, int status, const uint8_t *buf, size_t len)
 	struct obj_scratch scratch;
 	struct obj_rw_rep rep;
 
-	if (status != 0 || (stored == NULL && r->obj->dir.generation == 0))
+	if (status != 0 || (stored == NULL && r->obj->dir.generation == 0 && daos_obj_id2type(r->obj->oid) != DAOS_OT_ARRAY_BYTE))
 		return status;
 	obj_scratch_init(&scratch);
 	if (obj_rw_rep_decode(buf, len, &scratch, &rep) == 0) {
 		obj_dir_advised(r->obj, rep.dir_advice);
+		pool_fill_note(r->obj->cont->pool, rep.target_id, rep.fill);
 		if (stored != NULL && rep.iod_nr == 1)
 			*stored =
 			    (struct obj_stored){.epoch = rep.epoch, .former_end = rep.sizes[0]};

@@ -46,6 +46,7 @@ pool_unref(struct pool *pool)
 	client_hold_drop(pool->client, &pool->hold);
 	pool_map_put(pool->map);
 	free(pool->gone);
+	free(pool->fills);
 	free(pool);
 }
 

@@ -38,6 +38,8 @@ struct pool {
 	uint64_t told_ns;
 	_Atomic bool some_gone;   /* there are such ranks */
 	_Atomic uint64_t said_ns; /* when the log last named some (object/obj_gone.c); 0 = never */
+
+	struct pool_fills *_Atomic fills; /* fills.h; used under the lock; may be NULL */
 };
 
 struct pool *pool_ref(struct pool *pool);

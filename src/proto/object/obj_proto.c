@@ -55,7 +55,8 @@ enum rw_rep_bits {
 	REP_SUMS = 8,
 	REP_NEWEST = 16,
 	REP_ADVICE = 32,
-	REP_ALL = 63,
+	REP_FILL = 64,
+	REP_ALL = 127,
 };
 enum query_bits { /* releases without FEAT_WIDE_FILES know only the first of each */
 		  QUERY_SET = 1,
@@ -718,6 +719,8 @@ obj_rw_rep_encode(struct codec_wr *w, const struct obj_rw_rep *m)
 		bits |= REP_NEWEST;
 	if (m->dir_advice != 0)
 		bits |= REP_ADVICE;
+	if (m->fill != 0)
+		bits |= REP_FILL;
 	codec_wr_u8(w, bits);
 	codec_wr_u64(w, m->epoch);
 	wr_var(w, m->iod_nr);
@@ -747,6 +750,10 @@ obj_rw_rep_encode(struct codec_wr *w, const struct obj_rw_rep *m)
 		codec_wr_u64(w, m->newest[i]);
 	if (bits & REP_ADVICE)
 		codec_wr_u8(w, m->dir_advice);
+	if (bits & REP_FILL) {
+		codec_wr_u8(w, m->fill);
+		wr_var(w, m->target_id);
+	}
 	if (bits & REP_INL)
 		wr_inl(w, m->inl, m->inl_len);
 }
@@ -787,6 +794,10 @@ obj_rw_rep_decode(const uint8_t *buf, size_t len, struct obj_scratch *s, struct 
 	}
 	if ((bits & REP_ADVICE) && (m->dir_advice = rd_bits(&rd, DIR_ADVICE_ALL)) == 0)
 		codec_rd_fail(&rd);
+	if ((bits & REP_FILL) && (m->fill = codec_rd_u8(&rd)) == 0)
+		codec_rd_fail(&rd);
+	if (bits & REP_FILL)
+		m->target_id = (uint32_t)rd_var_max(&rd, UINT32_MAX);
 	if (bits & REP_INL)
 		m->inl = rd_blob(&rd, UINT32_MAX, &m->inl_len);
 	return codec_rd_end(&rd);

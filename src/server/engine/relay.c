@@ -132,26 +132,48 @@ reply_send(struct rpc_in *in, void *body, size_t len, uint64_t age_ns)
 /* A caller that finds the range used up asks again, and one of those fetches the next. */
 struct oid_range {
 	uint64_t first, nr;
+	uint8_t rep[]; /* the service's, packed */
 };
 
 static int co_fn
 fetch_oids(void *arg, struct answer *answer)
 {
+	struct oid_range *range;
 	ProtobufCMessage *rep;
 	int rc = service_call(arg, &rep);
 
 	if (rc != 0)
 		return rc;
-	answer->data = mem_dup(
-	    &(struct oid_range){.first = ((Mgmt__ContAllocOidsRep *)rep)->first, .nr = OIDS_NR},
-	    sizeof(struct oid_range));
-	answer->len = answer->data != NULL ? sizeof(struct oid_range) : 0;
+	answer->data = range = mem_alloc(sizeof(*range) + protobuf_c_message_get_packed_size(rep));
+	answer->len = 0;
+	if (range != NULL) {
+		*range = (struct oid_range){.first = ((Mgmt__ContAllocOidsRep *)rep)->first, .nr = OIDS_NR};
+		answer->len = sizeof(*range) + protobuf_c_message_pack(rep, range->rep);
+	}
 	protobuf_c_message_free_unpacked(rep, NULL);
 	return answer->data != NULL ? 0 : -DER_NOMEM;
 }
 
+/* The service's reply with another first id: of a field that comes twice, the last one counts. */
+static int
+oids_reply(struct rpc_in *in, const struct answer *answer, uint64_t first)
+{
+	Mgmt__ContAllocOidsRep own = MGMT__CONT_ALLOC_OIDS_REP__INIT;
+	const struct oid_range *range = answer->data;
+	const size_t len = answer->len - sizeof(*range);
+	CLEANUP(freep)
+	uint8_t *body = NULL;
+
+	own.first = first;
+	body = mem_alloc(len + mgmt__cont_alloc_oids_rep__get_packed_size(&own) + 1);
+	if (body == NULL)
+		return -DER_NOMEM;
+	memcpy(body, range->rep, len);
+	return reply_send(in, body, len + mgmt__cont_alloc_oids_rep__pack(&own, body + len), 0);
+}
+
 static int co_fn
-oids_take(struct engine *e, struct question *q, uint64_t nr, uint64_t *ret_first)
+oids_give(struct engine *e, struct question *q, uint64_t nr, struct rpc_in *in)
 {
 	q->fetch = fetch_oids;
 	while (xs_now_ns(e->sys) < q->deadline_ns) {
@@ -163,10 +185,9 @@ oids_take(struct engine *e, struct question *q, uint64_t nr, uint64_t *ret_first
 			return rc;
 		range = answer->data;
 		if (range->nr >= nr) {
-			*ret_first = range->first;
 			range->first += nr;
 			range->nr -= nr;
-			return 0;
+			return oids_reply(in, answer, range->first - nr);
 		}
 		answer_withdraw(answer);
 	}
@@ -222,7 +243,6 @@ relay_run(struct engine *e, struct rpc_in *in, Relay__Req req)
 {
 	struct asking a = {e, OPC_MS_RELAYED, &req.base, reply_desc_of(req.opc)};
 	struct key key = {.opc = req.opc, .from_member = in->role == RPC_MEMBER};
-	Mgmt__ContAllocOidsRep oids = MGMT__CONT_ALLOC_OIDS_REP__INIT;
 	struct answer *answer;
 	struct question q;
 	uint64_t oid_nr = 0;
@@ -244,10 +264,7 @@ relay_run(struct engine *e, struct rpc_in *in, Relay__Req req)
 			       : reply_send(in, answer->data, answer->len,
 					    xs_now_ns(e->sys) - answer->asked_ns);
 	}
-	rc = oids_take(e, &q, oid_nr, &oids.first);
-	return rc != 0
-		   ? rc
-		   : reply_send(in, key.body, mgmt__cont_alloc_oids_rep__pack(&oids, key.body), 0);
+	return oids_give(e, &q, oid_nr, in);
 }
 
 static void co_fn

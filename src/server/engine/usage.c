@@ -14,9 +14,11 @@
 #include "proto/msg.h"
 #include "proto/opcodes.h"
 #include "server/dtx/dtx_internal.h"
+#include "server/pool/fill.h"
 
 enum {
 	PAGE_ACCOUNTS = 192, /* the largest fit one request */
+	PAGE_POOLS = 32, /* with the fills of their targets, in a page that is at most half full */
 	CALL_MS = 1000,
 	IDLE_MS = 15000,  /* an allowance that nobody has drawn on for this long is given up */
 	REFUSAL_MS = 100, /* for this long the engine refuses without asking again */
@@ -50,6 +52,10 @@ struct page {
 	struct account *accounts[PAGE_ACCOUNTS];
 	Quota__Account msgs[PAGE_ACCOUNTS], *list[PAGE_ACCOUNTS];
 	Quota__Amount amounts[PAGE_ACCOUNTS][5];
+	uint32_t pool_nr;
+	uuid_t uuids[PAGE_POOLS];
+	Quota__RankFills pools[PAGE_POOLS], *pool_list[PAGE_POOLS];
+	uint8_t fills[]; /* of each pool and target */
 };
 
 struct engine_usage {
@@ -417,6 +423,44 @@ page_answered(struct engine *e, struct page *p, uint32_t nr, const Quota__Report
 }
 
 static int co_fn
+fills_there(struct target *t, void *arg)
+{
+	const struct page *p = arg;
+
+	for (const Quota__RankFills *m = p->pools; m < p->pools + p->pool_nr; m++) {
+		const struct pool_shard *shard = pool_shard_find(&t->pools, m->pool.data);
+
+		m->fills.data[t->idx] = shard != NULL ? pool_shard_fill(shard) : FILL_UNKNOWN;
+	}
+	return 0;
+}
+
+/* For the pools whose usage has changed. */
+static void co_fn
+fills_collect(struct engine *e, struct page *p)
+{
+	const struct list *pos;
+
+	p->pool_nr = 0;
+	list_for_each (pos, &e->usage->due) {
+		const uint8_t *pool = list_entry(pos, const struct account, due)->node.key.pool;
+		uint32_t i = 0;
+
+		while (i < p->pool_nr && uuid_compare(p->pools[i].pool.data, pool) != 0)
+			i++;
+		if (i < p->pool_nr || i == PAGE_POOLS)
+			continue;
+		uuid_copy(p->uuids[i], pool);
+		quota__rank_fills__init(&p->pools[i]);
+		p->pools[i].pool = msg_uuid(p->uuids[i]);
+		p->pools[i].fills = (ProtobufCBinaryData){e->target_nr, &p->fills[(size_t)i * e->target_nr]};
+		p->pool_list[p->pool_nr++] = &p->pools[i];
+	}
+	if (p->pool_nr > 0 && engine_each_target(e, fills_there, p) != 0)
+		p->pool_nr = 0;
+}
+
+static int co_fn
 page_send(struct engine *e, struct page *p, uint64_t round)
 {
 	Quota__ReportReq req = QUOTA__REPORT_REQ__INIT;
@@ -439,6 +483,8 @@ page_send(struct engine *e, struct page *p, uint64_t round)
 	req.round = round;
 	req.accounts = p->list;
 	req.n_accounts = nr;
+	req.fills = p->pool_list;
+	req.n_fills = nr <= PAGE_ACCOUNTS / 2 ? p->pool_nr : 0;
 	rc = ms_call(e->ms, OPC_MS_USAGE_REPORT, &req.base, &quota__report_rep__descriptor,
 		     (ProtobufCMessage **)&rep, xs_now_fresh_ns(e->sys) + CALL_MS * 1000000ull);
 	if (rc == 0 && !rep->want_whole) {
@@ -460,7 +506,7 @@ static int co_fn
 report(struct engine *e)
 {
 	struct engine_usage *u = e->usage;
-	struct page *p = mem_alloc(sizeof(*p));
+	struct page *p = mem_calloc(1, sizeof(*p) + (size_t)PAGE_POOLS * e->target_nr);
 	uint64_t round = u->round;
 	int rc;
 
@@ -468,9 +514,10 @@ report(struct engine *e)
 	atomic_store(&e->usage_changed, false);
 	rc = p == NULL ? -DER_NOMEM : collect(e);
 	if (rc == 0) {
-		active_due(e);
 		if (u->whole)
 			htable_walk(&u->accounts, due_one, u);
+		fills_collect(e, p);
+		active_due(e);
 		do
 			rc = page_send(e, p, round);
 		while (rc == 0 && !list_empty(&u->due));

@@ -23,10 +23,12 @@
 #include "base/iov.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "server/dtx/dtx_internal.h"
 #include "server/object/obj_quota.h"
 #include "cluster/map/ec_layout.h"
 #include "server/object/directory/directory.h"
 #include "server/object/wide/wide_internal.h"
+#include "server/pool/fill.h"
 #include "store/vos/vos_stream.h"
 
 /* --- update --- */
@@ -341,6 +343,11 @@ obj_update_handle(struct rpc_in *in, void *arg)
 			 : obj_update_entered(svc, in, &m, cont, &rep.epoch);
 	if (rc == 0)
 		rep.dir_advice = obj_dir_advice(svc, cont, &m, true);
+	if (rc == 0 && daos_obj_id2type(m.head.oid) == DAOS_OT_ARRAY_BYTE &&
+	    (rep.fill = pool_shard_fill(cont->pool)) != FILL_UNKNOWN) {
+		(void)dtx_self_of(svc->dtx, cont->pool, NULL);
+		rep.target_id = cont->pool->self_id;
+	}
 	obj_scratch_fini(&scratch);
 	codec_wr_init_fixed(&wr, buf, sizeof(buf));
 	obj_rw_rep_encode(&wr, &rep);

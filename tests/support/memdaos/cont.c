@@ -5,6 +5,8 @@
 
 #include "client/lib/closing.h"
 #include "client/lib/for_dfs.h"
+#include "client/lib/placement.h"
+#include "client/object/class_fit.h"
 #include "client/object/obj_lock.h"
 #include "client/object/receipt.h"
 #include "memdaos_internal.h"
@@ -418,6 +420,24 @@ dc_cont_orphan_targets(daos_handle_t coh)
 
 bool
 dc_cont_has_atimes(daos_handle_t coh)
+{
+	return true;
+}
+
+struct dc_placement
+dc_cont_placement(daos_handle_t coh)
+{
+	return (struct dc_placement){.enabled = true, .cell_bytes = 128 << 10};
+}
+
+uint32_t
+dc_array_crowding(daos_handle_t coh, daos_obj_id_t oid)
+{
+	return 0;
+}
+
+bool
+dc_class_fits(daos_handle_t coh, daos_oclass_id_t cid)
 {
 	return true;
 }

@@ -5,6 +5,7 @@
 #include "cli/daos/mover/copy.h"
 #include "client/dfs/attr/ctime.h"
 #include "client/dfs/dfs_ext.h"
+#include "client/dfs/mount/layout.h"
 #include "client/object/class_fit.h"
 
 int
@@ -86,10 +87,10 @@ class_choose(struct copy *c, const struct copy_dir *dir, const char *name, daos_
 static void
 defaults_drop(const struct fs *src, bool is_dir, struct fs_layout *l)
 {
-	dfs_attr_t defaults;
+	const dfs_attr_t defaults = src->dfs->attr;
 
-	dfs_query(src->dfs, &defaults);
-	if (l->oclass == (is_dir ? defaults.da_dir_oclass_id : defaults.da_file_oclass_id))
+	if (l->oclass == (is_dir ? defaults.da_dir_oclass_id : defaults.da_file_oclass_id) ||
+	    (!is_dir && l->oclass == class_of_files(src->dfs)))
 		l->oclass = 0;
 	if (!is_dir && l->chunk_bytes == defaults.da_chunk_size)
 		l->chunk_bytes = 0;

@@ -8,6 +8,7 @@
 
 #include <daos/common.h>
 
+#include "client/dfs/mount/layout.h"
 #include "client/dfs/mount/mount.h"
 
 enum { EC_CHUNK_MIN = 1024 * 1024, EC_CELL_DEFAULT = 128 * 1024 };
@@ -52,6 +53,14 @@ hint_of(const char *hints, bool dir, daos_oclass_hints_t *ret)
 		p += n + (p[n] == ',');
 	}
 	return 0;
+}
+
+bool
+hints_want_widest(const char *hints)
+{
+	daos_oclass_hints_t hint;
+
+	return hint_of(hints, false, &hint) == 0 && hint != DAOS_OCH_SHD_TINY;
 }
 
 int
@@ -115,13 +124,19 @@ class_strength(daos_oclass_id_t cid, uint32_t *ret_data, uint32_t *ret_failures)
 	}
 }
 
-bool
-class_is_ec(daos_oclass_id_t cid)
+uint32_t
+class_data_cells(daos_oclass_id_t cid)
 {
 	uint32_t data, failures;
 
 	class_strength(cid, &data, &failures);
-	return data > 0;
+	return data;
+}
+
+bool
+class_is_ec(daos_oclass_id_t cid)
+{
+	return class_data_cells(cid) > 0;
 }
 
 uint32_t
@@ -229,7 +244,7 @@ class_for_new(const dfs_t *dfs, const struct dfs_entry *parent, daos_oclass_id_t
 	own = parent->oclass;
 	if (own != OC_UNKNOWN && !(dir && class_is_ec(own)))
 		return own;
-	return dir ? dfs->attr.da_dir_oclass_id : dfs->attr.da_file_oclass_id;
+	return dir ? dfs->attr.da_dir_oclass_id : class_of_files(dfs);
 }
 
 daos_size_t

@@ -13,6 +13,7 @@
 #include "base/oid_range.h"
 #include "client/dfs/atime/atime.h"
 #include "client/dfs/attr/idmap.h"
+#include "client/dfs/mount/layout.h"
 #include "client/dfs/mount/mount.h"
 #include "client/dfs/mount/snapshots.h"
 #include "client/dfs/share/opens.h"
@@ -200,6 +201,7 @@ mount_roots(dfs_t *dfs, bool attr_known)
 		dfs->attr.da_dir_oclass_id = sb.dir_oclass;
 		dfs->attr.da_file_oclass_id = sb.file_oclass;
 		dfs->attr.da_mode = sb.mode;
+		dfs->automatic = automatic_of(dfs->coh, &sb);
 		dfs->layout = sb.layout_version;
 		dfs->orphan_object_nr = sb.orphan_object_nr;
 		dfs->atimes_since_ns = sb.atimes_since_ns;
@@ -319,6 +321,7 @@ dfs_query(dfs_t *dfs, dfs_attr_t *attr)
 	if (dfs == NULL || attr == NULL)
 		return EINVAL;
 	*attr = dfs->attr;
+	attr->da_file_oclass_id = class_shown(dfs, class_of_files(dfs));
 	attr->da_props = NULL;
 	return 0;
 }
@@ -462,7 +465,8 @@ struct mount_glob { /* between processes of one job and one build of the library
 	uint64_t chunk_size;
 	uint32_t oclass, dir_oclass, file_oclass, mode;
 	int32_t amode;
-	uint16_t balanced, layout;
+	uint8_t balanced, automatic;
+	uint16_t layout;
 	uint64_t epoch; /* of a snapshot */
 	char hints[DAOS_CONT_HINT_MAX_LEN];
 	uint64_t orphan_object_nr, atimes_since_ns;
@@ -493,6 +497,7 @@ dfs_local2global(dfs_t *dfs, d_iov_t *glob)
 	g.mode = dfs->attr.da_mode;
 	g.amode = dfs->amode;
 	g.balanced = dfs->balanced;
+	g.automatic = dfs->automatic;
 	g.layout = dfs->layout;
 	g.orphan_object_nr = dfs->orphan_object_nr;
 	g.atimes_since_ns = dfs->atimes_since_ns;
@@ -528,6 +533,7 @@ dfs_global2local(daos_handle_t poh, daos_handle_t coh, int flags, d_iov_t glob, 
 	}
 	dfs->epoch = g.epoch;
 	dfs->balanced = g.balanced != 0;
+	dfs->automatic = g.automatic;
 	dfs->layout = g.layout;
 	dfs->orphan_object_nr = g.orphan_object_nr;
 	dfs->atimes_since_ns = g.atimes_since_ns;

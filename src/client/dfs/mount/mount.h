@@ -7,7 +7,7 @@
 #define SB_MAGIC      0xda05df50da05df50ull
 #define ROOT_NAME     "/"
 #define ORPHAN_PREFIX "orphan "
-enum { SB_VERSION = 2, LAYOUT_VERSION = 4, SB_NR = 12 };
+enum { SB_VERSION = 2, LAYOUT_VERSION = 4, SB_NR = 13 };
 enum { ORPHAN_FIRST_HI = 2, ORPHAN_OBJECTS_MAX = 4096 };
 
 static inline bool
@@ -26,6 +26,7 @@ struct sb {
 	uint32_t orphan_object_nr;
 	uint64_t atimes_since_ns;
 	uint8_t dir_class_named;
+	uint8_t automatic; /* enum dfs_automatic */
 };
 
 /* --- cont.c --- */
@@ -43,8 +44,16 @@ int dfs_sb_write(daos_handle_t coh, const struct sb *sb, daos_obj_id_t super, da
  * must have no orphans and no other mount. */
 int dfs_sb_upgrade(dfs_t *dfs);
 
+/* --- layout.c --- */
+
+/* For dfs.automatic. */
+uint8_t automatic_of(daos_handle_t coh, const struct sb *sb);
+
 /* --- class.c --- */
 
+/* Is the automatic class of files as wide as the pool? */
+bool hints_want_widest(const char *hints);
+uint32_t class_data_cells(daos_oclass_id_t cid); /* 0: it has no parity */
 /* Which class automatic choice gives in this container: by asking for an object id. */
 int class_resolve(daos_handle_t coh, bool dir, daos_oclass_id_t cid, const char *hints,
 		  daos_oclass_id_t *ret);

@@ -42,6 +42,7 @@ sb_io_init(struct sb_io *io, struct sb *sb)
 	    {"DFS_ORPHAN_OBJECTS", &sb->orphan_object_nr, 4},
 	    {"DFS_ATIMES_SINCE", &sb->atimes_since_ns, 8},
 	    {"DFS_DIR_CLASS_NAMED", &sb->dir_class_named, 1},
+	    {"DFS_AUTOMATIC", &sb->automatic, 1},
 	};
 	int i;
 

@@ -11,6 +11,7 @@
 #include "base/hash.h"
 #include "base/htable.h"
 #include "client/dfs/atime/atime.h"
+#include "client/dfs/mount/layout.h"
 #include "client/dfs/share/opens.h"
 
 int
@@ -385,7 +386,9 @@ dfs_obj_get_info(dfs_t *dfs, dfs_obj_t *obj, dfs_obj_info_t *info)
 		return rc;
 	info->doi_dir_oclass_id = class_for_new(dfs, &e, OC_UNKNOWN, true);
 	info->doi_file_oclass_id = class_for_new(dfs, &e, OC_UNKNOWN, false);
-	info->doi_chunk_size = chunk_for_new(dfs, &e, 0);
+	if (e.oclass == OC_UNKNOWN)
+		info->doi_file_oclass_id = class_shown(dfs, info->doi_file_oclass_id);
+	info->doi_chunk_size = chunk_for_file(dfs, &e, info->doi_file_oclass_id, 0);
 	return 0;
 }
 

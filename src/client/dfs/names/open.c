@@ -9,6 +9,7 @@
 #include "client/dfs/data/series.h"
 #include "client/dfs/attr/idmap.h"
 #include "client/dfs/attr/permit.h"
+#include "client/dfs/mount/layout.h"
 #include "client/dfs/older_pools/older_pools.h"
 
 /* Something new, with all that its entry will hold. */
@@ -123,13 +124,13 @@ object_prepare(dfs_t *dfs, struct creation *c, const struct dfs_entry *parent)
 
 	/* A directory's defaults are its parent's, whatever its own class. */
 	e->oclass = is_dir ? parent->oclass : own;
-	e->chunk_size = is_dir ? parent->chunk_size : chunk_for_new(dfs, parent, c->chunk);
+	e->chunk_size = is_dir ? parent->chunk_size : chunk_for_file(dfs, parent, own, c->chunk);
 	if (rc == 0)
-		rc = oid_new(dfs, project_of(c->dir->oid), is_dir, own, &e->oid);
+		rc = is_dir ? oid_new(dfs, project_of(c->dir->oid), true, own, &e->oid) : array_oid_new(dfs, project_of(c->dir->oid), own, false, &e->oid);
 	/* The pool has shrunk below the width of the default class. */
 	if (rc == EINVAL && c->cid == OC_UNKNOWN && class_is_ec(own)) {
 		e->oclass = class_replicated(own);
-		rc = oid_new(dfs, project_of(c->dir->oid), is_dir, e->oclass, &e->oid);
+		rc = array_oid_new(dfs, project_of(c->dir->oid), e->oclass, false, &e->oid);
 	}
 	if (rc == 0)
 		rc = object_open(dfs, e->oid, &oh);

@@ -228,6 +228,7 @@ svc_usage_report(struct mgmt *mgmt, struct ms_req *req)
 		rc = figures_take(mgmt, l, r, msg->accounts[i]);
 	if (rc != 0 || rep->want_whole)
 		return rc;
+	ledger_fills_take(l, mgmt->st, msg);
 	if (msg->last && r->listing) {
 		ledger_sweep(l, r);
 		r->listing = false;

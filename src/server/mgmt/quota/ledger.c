@@ -606,6 +606,7 @@ pool_follow(struct ledger *l, struct ledger_pool *p, const struct st_pool *pool,
 		htable_fini(&p->owners);
 		uvec_remove(&l->pools, p->uuid);
 		free(p->behind);
+		free(p->fills);
 		free(p);
 		return 0;
 	}

@@ -74,6 +74,8 @@ struct ledger_pool {
 	/* Ranks that are away or resyncing. Their shares do not shrink: what they lack will return.
 	 */
 	uint32_t *behind, behind_nr;
+	uint8_t *fills; /* by target id (proto/fill_defs.h) */
+	uint32_t fill_nr;
 };
 
 struct ledger_rank {
@@ -134,6 +136,10 @@ files_of(uint64_t entries)
 {
 	return (entries + ENTRY_UNIT / 2) / ENTRY_UNIT;
 }
+
+/* --- fills.c --- */
+
+void ledger_fills_take(struct ledger *l, const struct state *st, const Quota__ReportReq *msg);
 
 /* --- rounds.c --- */
 

@@ -13,6 +13,8 @@ int co_fn svc_cont_handles(struct mgmt *mgmt, struct ms_req *req);
 /* For a heartbeat's answer: the round in which the rank has yet to report, or 0. */
 uint64_t ms_usage_round(struct mgmt *mgmt, const struct st_rank *rank);
 void ms_usage_forget(struct mgmt *mgmt);
+/* NULL if nothing is known. */
+Mgmt__Fills *ms_fills_msg(struct mgmt *mgmt, struct arena *a, const uuid_t pool_uuid);
 
 /* May the user of this pool handle (NULL: not known) give a container these properties? Where
  * owners have quotas, users charge only themselves and their groups. */

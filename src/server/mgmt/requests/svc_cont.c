@@ -528,6 +528,7 @@ svc_cont_renew(struct mgmt *mgmt, struct ms_req *req)
 		return -DER_NO_HDL;
 	rep->cap_expire_ms = CAP_LIFE_MS;
 	rep->time = ms_time_msg(mgmt, &req->arena);
+	rep->fills = ms_fills_msg(mgmt, &req->arena, h->pool->uuid);
 	req->reply = &rep->base;
 	return ms_capability(mgmt, &req->arena, h, &rep->capability);
 }
@@ -684,6 +685,7 @@ svc_cont_alloc_oids(struct mgmt *mgmt, struct ms_req *req)
 			ms_copies_note_oids(mgmt, got->first, msg->nr);
 		if (got != NULL && out != NULL) {
 			out->first = got->first;
+			out->fills = ms_fills_msg(mgmt, &req->arena, pool);
 			req->reply = &out->base;
 		} else {
 			rc = -DER_NOMEM;

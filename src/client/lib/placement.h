@@ -1,0 +1,24 @@
+/* What libdfs needs to know in order to choose the class, the chunk size and the id of a file. */
+#ifndef CLIENT_LIB_PLACEMENT_H
+#define CLIENT_LIB_PLACEMENT_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include <daos_types.h>
+
+struct dc_placement {
+	bool enabled;        /* the pool has FEAT_PLACEMENT */
+	bool needs_mark;     /* an id gets version 2 only with OID_FMT_PLACEMENT_MARK */
+	uint64_t cell_bytes; /* of erasure codes */
+};
+
+#pragma GCC visibility push(default)
+/* Neither call makes a request. */
+struct dc_placement dc_cont_placement(daos_handle_t coh);
+/* 0 if the array's first chunks avoid all targets that are known to be much fuller than the rest.
+ * Otherwise a greater number is worse. */
+uint32_t dc_array_crowding(daos_handle_t coh, daos_obj_id_t oid);
+#pragma GCC visibility pop
+
+#endif
