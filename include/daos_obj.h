@@ -264,7 +264,8 @@ typedef struct {
 static inline enum daos_obj_redun
 daos_obj_id2ord(daos_obj_id_t oid)
 {
-	return (enum daos_obj_redun)((oid.hi & OID_FMT_CLASS_MASK & ~OID_FMT_PLACEMENT_MARK) >> OID_FMT_CLASS_SHIFT);
+	return (enum daos_obj_redun)((oid.hi & OID_FMT_CLASS_MASK & ~OID_FMT_PLACEMENT_MARK) >>
+				     OID_FMT_CLASS_SHIFT);
 }
 
 /** Number of redundancy groups. */

@@ -70,8 +70,11 @@ enum deleg_rep_flags {
 	DELEG_FREED = 1 << 4, /* OPEN: this target has allowed the file to be freed */
 	/* CHANGE: the file may have got a set-id bit lately. RECALL: the target has noted that. */
 	DELEG_SET_ID = 1 << 5,
-	DELEG_WIDE = 1 << 6, /* GET without DELEG_UNCHANGED: the directory has further groups */
+	DELEG_WIDE = 1 << 6,   /* GET without DELEG_UNCHANGED: the directory has further groups */
+	DELEG_UNSURE = 1 << 7, /* FREE with DELEG_ONLY_ASK: the target may lack open delegations */
 };
+
+enum { DELEG_ONLY_ASK = 1 }; /* as the grant of a FREE: the file is not going to be freed */
 
 /* A holder numbers its grants in ascending order, so that a late release ends no newer one. */
 struct deleg_ref {

@@ -224,11 +224,13 @@ upgrade_from_5e59c7e2() { # the steps of docs/upgrade.md, with mounts that cache
 	diff <(jq -r '.response | .system_features_enabled[]?, .pool_features_enabled[]?' gained | sort -u) \
 		<(comm -13 <(feature_names <"$old/../source/src/proto/feature.c") <(feature_names <"$root/src/proto/feature.c"))
 	not has_finding pool_not_upgraded
+	on c2 daos filesystem migrate --oclass=RP_2G2 /srv/ec/tree # marked ids beside older ones
 	dmg system restart --rolling
 	dmg pool exclude tank --ranks=4 --wait
 	stop_writers
 	[ "$(checksums c1 | grep -cFx "$sums")" = "$(wc -l <<<"$sums")" ]
 	[ "$(checksums c1)" = "$(checksums c2)" ]
 	on c1 diff -r --no-dereference "$shared/small_tree" /srv/ec/.snapshots/before/tree
+	on c1 diff -r --no-dereference "$shared/small_tree" /srv/ec/tree
 	fails_with DER_NOTSUPPORTED on c1 "$old/bin/daos" pool query tank
 }

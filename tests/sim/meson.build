@@ -159,6 +159,11 @@ test_sim_moments = executable('test_sim_moments', 'scenarios/moments/test_moment
     'scenarios/moments/clock.c', 'scenarios/moments/coordinator.c', 'scenarios/moments/past.c',
     dependencies: sim_cluster_dep)
 test('sim_moments', test_sim_moments, env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
+foreach name, program : {'heal': test_sim_heal, 'pairs': test_sim_pairs, 'moments': test_sim_moments}
+  test('sim_' + name + '_on_rings', executable('test_sim_' + name + '_on_rings', 'harness/all_on_rings.c',
+    objects: program.extract_all_objects(recursive: false), link_args: '-Wl,--wrap=ring_places', dependencies: sim_cluster_dep),
+    env: unperturbed, suite: ['sim', 'full', 'bulk'], timeout: 3600)
+endforeach
 test('sim_overloaded', test_sim_moments, args: 'overloaded', env: unperturbed, suite: ['sim', 'full'], timeout: 1200)
 test('sim_starved',
   executable('test_sim_starved', 'scenarios/test_starved.c', 'scenarios/starved_data.c', 'scenarios/starved_mgmt.c', dependencies: sim_cluster_dep),
@@ -209,6 +214,12 @@ test('sim_waits_many', test_sim_waits, env: {'SIM_RUNS': '60'}, suite: ['sim', '
 test_sim_by_name = executable('test_sim_by_name', 'scenarios/delegation/test_by_name.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
 test('sim_by_name', test_sim_by_name, env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)
+test_sim_migrate = executable('test_sim_migrate', 'scenarios/delegation/test_migrate.c',
+  objects: [libdfs.extract_objects('find/filtered.c', 'find/walk.c'),
+    dfs_cold.extract_objects('migrate/copy.c', 'migrate/migrate.c', 'migrate/transfer.c')],
+  link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
+test('sim_migrate', test_sim_migrate, env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)
+test('sim_migrate_many', test_sim_migrate, env: {'SIM_RUNS': '150'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
 test_sim_widen = executable('test_sim_widen', 'scenarios/directory/test_widen.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
 test('sim_widen', test_sim_widen, env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)

@@ -191,7 +191,9 @@ layout_warn(const struct fs_target *f, dfs_obj_t *obj)
 	dfs_obj_info_t info;
 
 	if (dfs_obj_get_info(f->dfs, obj, &info) == 0)
-		chunk_warn(f->t.coh, S_ISDIR(obj->mode) ? info.doi_file_oclass_id : info.doi_oclass_id, info.doi_chunk_size);
+		chunk_warn(f->t.coh,
+			   S_ISDIR(obj->mode) ? info.doi_file_oclass_id : info.doi_oclass_id,
+			   info.doi_chunk_size);
 }
 
 /* A path that does not exist becomes a file of that class and chunk size. */
@@ -264,7 +266,9 @@ run_set_attr(struct cli *cli)
 	if (rc != 0)
 		rc = cli_fail_errno(
 		    cli, rc, "failed to set attributes of %s%s", f.path,
-		    mode != 0 && !S_ISDIR(mode) ? " (only directories can be changed)" : "");
+		    mode != 0 && !S_ISDIR(mode)
+			? " (only directories can be changed; files need `daos filesystem migrate`)"
+			: "");
 	else
 		mount_look_again(cli_value(cli, "path"));
 out:
@@ -509,6 +513,8 @@ const struct cli_cmd daos_fs_cmds[] = {
      2},
     {"get-attr", NULL, "object class and chunk size of a path", "[<pool> <container>]", get_opts,
      NULL, run_get_attr, 0, 2},
+    {"migrate", NULL, "give files another object class, chunk size or placement", "<path>...",
+     migrate_opts, NULL, run_fs_migrate, 0, UINT32_MAX},
     {"query", NULL, "count the inodes and open files of a mount", "<path>", query_opts, NULL,
      run_fs_query, 1, 1},
     {"remove-quota", NULL, "forget the quota and the usage of a directory", FS_ARGS,

@@ -548,7 +548,9 @@ cont_take_props(struct cont *cont, Mgmt__Prop *const *props, size_t nr)
 	cont->ec_cell_bytes = prop_msg_num(props, nr, DAOS_PROP_CO_EC_CELL_SZ, EC_CELL_DEFAULT);
 	cont->summaries =
 	    prop_msg_num(props, nr, DAOS_PROP_CO_OBJ_VERSION, 1) >= SUMMARY_OBJ_VERSION;
-	cont->place_flags = place_flags_of(cont->redun_lvl == DAOS_PROP_CO_REDUN_RANK, prop_msg_num(props, nr, DAOS_PROP_CO_OBJ_VERSION, 1) >= PLACE_2_OBJ_VERSION);
+	cont->place_flags = place_flags_of(cont->redun_lvl == DAOS_PROP_CO_REDUN_RANK,
+					   prop_msg_num(props, nr, DAOS_PROP_CO_OBJ_VERSION, 1) >=
+					       PLACE_2_OBJ_VERSION);
 }
 
 static int co_fn
@@ -696,7 +698,9 @@ cont_encode(struct cont *cont, struct codec_wr *w)
 	uint64_t life_ms;
 
 	codec_wr_u32(w, GLOB_MAGIC);
-	codec_wr_u32(w, (cont->place_flags & PLACE_VERSION_1) == 0 ? GLOB_VERSION_PLACEMENT : cont->summaries ? GLOB_VERSION_SUMMARIES : GLOB_VERSION);
+	codec_wr_u32(w, (cont->place_flags & PLACE_VERSION_1) == 0 ? GLOB_VERSION_PLACEMENT
+			: cont->summaries                          ? GLOB_VERSION_SUMMARIES
+								   : GLOB_VERSION);
 	codec_wr_uuid(w, cont->pool->uuid);
 	codec_wr_uuid(w, cont->uuid);
 	codec_wr_uuid(w, cont->handle);
@@ -769,7 +773,8 @@ cont_decode(struct pool *pool, const d_iov_t *glob, struct cont **ret_cont)
 	cont->rights = codec_rd_u64(&rd);
 	cont->redun_fac = codec_rd_u32(&rd);
 	cont->redun_lvl = codec_rd_u32(&rd);
-	cont->place_flags = place_flags_of(cont->redun_lvl == DAOS_PROP_CO_REDUN_RANK, version >= GLOB_VERSION_PLACEMENT);
+	cont->place_flags = place_flags_of(cont->redun_lvl == DAOS_PROP_CO_REDUN_RANK,
+					   version >= GLOB_VERSION_PLACEMENT);
 	cont->csum_type = codec_rd_u32(&rd);
 	cont->csum_chunk = codec_rd_u32(&rd);
 	cont->ec_cell_bytes = codec_rd_u64(&rd);

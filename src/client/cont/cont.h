@@ -55,7 +55,7 @@ struct cont {
 	uint32_t csum_type;
 	uint32_t csum_chunk; /* bytes under one checksum */
 	uint64_t ec_cell_bytes;
-	bool summaries; /* all its arrays have kept summaries (proto/object/summary_defs.h) */
+	bool summaries;      /* all its arrays have kept summaries (proto/object/summary_defs.h) */
 	uint8_t place_flags; /* enum place_flags */
 
 	pthread_mutex_t *lock; /* shared (locks.h); the capability */

@@ -115,6 +115,7 @@ void inode_note_by_id(dfs_t *dfs, const struct dfs_entry *e, const struct dfs_en
 void inode_note_body(struct dfs_inode *inode, const struct dfs_entry *e, const uint8_t *body);
 void inode_note_gone(struct dfs_inode *inode, bool own);
 struct dfs_entry inode_entry(const struct dfs_inode *inode);
+daos_obj_id_t inode_array(const struct dfs_inode *inode); /* entry_array() of that */
 /* The directory above, with a reference, or NULL; and the name there. */
 struct dfs_inode *inode_parent(const struct dfs_inode *inode, char name[DFS_MAX_NAME + 1]);
 void inode_rename(dfs_t *dfs, struct dfs_inode *inode, struct dfs_inode *dir, const char *name);
@@ -263,8 +264,8 @@ int io_check(dfs_t *dfs, dfs_obj_t *obj, bool write);
 /* Make an entered file's array ready for I/O; with write, move a small file's data there, and call
  * write_begin(). */
 int array_prepare(dfs_t *dfs, struct dfs_inode *inode, bool write, daos_handle_t *ret_oh);
-/* After that, a change of the array has ended with rc. */
-int array_changed(dfs_t *dfs, struct dfs_inode *inode, int rc);
+/* After that, a change of the array has ended with rc. ESTALE: the file has left it. */
+int array_changed(dfs_t *dfs, struct dfs_inode *inode, daos_handle_t oh, int rc);
 /* As dfs_read() and dfs_write() with one buffer; read_size is NULL for writes. */
 int io_buffer(dfs_t *dfs, dfs_obj_t *obj, void *buf, daos_size_t size, daos_off_t off,
 	      daos_size_t *read_size, bool write, daos_event_t *ev);
@@ -306,7 +307,7 @@ daos_obj_id_t dir_stamp_object(const dfs_t *dfs, daos_obj_id_t dir);
 int dir_stamp_write(dfs_t *dfs, daos_handle_t th, daos_handle_t oh, daos_obj_id_t object,
 		    uint64_t ns);
 /* Does the file's mtime have to be stored, because EC aggregation changes its epochs? */
-bool file_settles(const dfs_t *dfs, daos_obj_id_t oid);
+bool file_settles(const dfs_t *dfs, daos_obj_id_t array);
 int file_unsettle(dfs_t *dfs, struct dfs_inode *inode);
 int file_settle(dfs_t *dfs, struct dfs_inode *inode);
 

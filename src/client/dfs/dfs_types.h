@@ -45,6 +45,11 @@ enum entry_flags {
 	E_HANDED_OUT = 1 << 13, /* a program with the array's handle may write at any time */
 	E_NAMED_CLASS = 1 << 16, /* a directory whose class a user has chosen: it never widens */
 	E_HEADER = 1 << 17,      /* a directory whose side object has never had its time */
+	/* migrate/README.md: */
+	E_MIGRATED = 1 << 20,     /* the file's array has another id than the file */
+	E_ARRAY_MARKED = 1 << 21, /* that id has OID_FMT_PLACEMENT_MARK */
+	E_MIGRATING = 1 << 22,    /* a writer has to cancel a migration first */
+	E_STAGED = 1 << 23,       /* an orphan whose array may yet become that of a file */
 	/* Such an entry can be removed without being read. */
 	E_PLAIN_SMALL = E_EXTENDED | E_SMALL,
 };
@@ -62,12 +67,17 @@ struct dfs_entry {
 	uint32_t flags; /* enum entry_flags */
 	uint32_t nlink;
 	uint32_t atime_set_s; /* when atime was last set, if the container records accesses; or 0 */
-	daos_size_t body_len; /* of a link's target, a small file's data or a forward record */
+	uint32_t array_hi;    /* E_MIGRATED: see entry_array() */
+	uint32_t body_len;    /* of a link's target, a small file's data or a forward record */
+	uint32_t array_group_nr;
 	/* What mtime already accounts for: an epoch of the object, or with E_STAMPED a time in ns.
 	 */
 	uint64_t obj_hlc;
-	uint64_t serial;  /* grows with every change */
-	uint64_t delayer; /* dc_holder_get() */
+	uint64_t serial; /* grows with every change */
+	union {
+		uint64_t delayer; /* E_DELAYED: dc_holder_get() */
+		uint64_t array_lo;
+	};
 };
 
 enum {
@@ -155,7 +165,7 @@ struct dfs {
 	_Atomic uint64_t rd_fac;     /* of the container, plus 1; 0: not known yet */
 	_Atomic uint64_t dir_gen;    /* directories and links moved or removed through this mount */
 	struct dfs_connection *conn; /* of dfs_connect(), else NULL */
-	uint8_t automatic; /* enum dfs_automatic */
+	uint8_t automatic;           /* enum dfs_automatic */
 };
 
 /* Where an inode is stored. */
@@ -215,6 +225,10 @@ struct dfs_open {
 	uint64_t copy_serial;
 	uint32_t copy_len;
 	uint8_t *copy;
+	/* For migrate/guard.h: */
+	uint64_t doubted_ns,
+	    confirmed_ns; /* a write needs an inode that was read after the first */
+	struct retired_array *retired;
 };
 
 /* A file, directory or link as one mount knows it. The id, the type and oh never change. The other
@@ -265,6 +279,31 @@ static inline bool
 same_oid(daos_obj_id_t a, daos_obj_id_t b)
 {
 	return a.lo == b.lo && a.hi == b.hi;
+}
+
+/* The object that has the data of a regular file. For other inodes it is their own id. */
+static inline daos_obj_id_t
+entry_array(const struct dfs_entry *e)
+{
+	if ((e->flags & E_MIGRATED) == 0)
+		return e->oid;
+	return (daos_obj_id_t){.lo = e->array_lo,
+			       .hi =
+				   (uint64_t)DAOS_OT_ARRAY_BYTE << OID_FMT_TYPE_SHIFT |
+				   ((e->flags & E_ARRAY_MARKED) != 0 ? OID_FMT_PLACEMENT_MARK : 0) |
+				   (uint64_t)(e->oclass >> OC_REDUN_SHIFT) << OID_FMT_CLASS_SHIFT |
+				   (uint64_t)e->array_group_nr << OID_FMT_META_SHIFT | e->array_hi};
+}
+
+static inline void
+entry_array_set(struct dfs_entry *e, daos_obj_id_t array)
+{
+	e->flags &= ~E_ARRAY_MARKED;
+	e->flags |= E_MIGRATED | ((array.hi & OID_FMT_PLACEMENT_MARK) != 0 ? E_ARRAY_MARKED : 0);
+	e->oclass = daos_obj_id2class(array);
+	e->array_group_nr = daos_obj_id2grp_nr(array);
+	e->array_hi = (uint32_t)array.hi;
+	e->array_lo = array.lo;
 }
 
 /* Is the pool full, or a quota used up? */

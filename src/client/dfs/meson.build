@@ -6,7 +6,7 @@ dfs_sources = files(
   'attr/caller.c', 'attr/ctime.c', 'attr/permit.c',
   'data/batch.c', 'data/io.c', 'data/seek.c', 'data/series.c', 'data/size.c', 'data/small.c',
   'mount/class.c', 'mount/connect.c', 'mount/cont.c', 'mount/fork.c', 'mount/jobs.c', 'mount/mount.c', 'mount/superblock.c',
-  'mount/layout.c', 'mount/snapshots.c', 'mount/upgrade.c',
+  'migrate/guard.c', 'mount/layout.c', 'mount/snapshots.c', 'mount/upgrade.c',
   'names/dir.c', 'names/edit.c', 'names/entry.c', 'names/inode.c', 'names/lookup.c', 'names/move.c', 'names/obj.c',
   'names/open.c', 'names/place.c', 'names/project.c', 'names/remove.c', 'names/tx.c',
   'delegation/batch.c', 'delegation/change.c', 'delegation/hold.c', 'delegation/jobs.c', 'delegation/link.c', 'delegation/log.c',
@@ -20,7 +20,7 @@ dfs_sources = files(
 
 dfs_cold = static_library('dfs_cold',
   'check/check.c', 'check/fix.c', 'check/leak.c', 'diff/diff.c', 'diff/graph.c', 'export/number.c', 'mount/resume.c',
-  'mount/space.c',
+  'migrate/copy.c', 'migrate/migrate.c', 'migrate/transfer.c', 'mount/space.c',
   'share/released.c',
   c_args: cold_args, include_directories: inc, dependencies: [base_dep, libdaos_dep])
 dfs_versions = custom_target(input: 'libdfs.symbols', output: 'libdfs.map', command: [private_symbols, '@INPUT@'], capture: true)

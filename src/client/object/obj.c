@@ -72,8 +72,7 @@ obj_open_any(struct cont *cont, daos_obj_id_t oid, uint32_t mode, struct obj **r
 	struct obj *obj;
 	int rc;
 
-	rc = oclass_shape(map, daos_obj_id2class(oid), cont->place_flags,
-			  &shape);
+	rc = oclass_shape(map, daos_obj_id2class(oid), cont->place_flags, &shape);
 	pool_map_put(map);
 	if (rc != 0)
 		return rc;

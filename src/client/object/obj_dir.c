@@ -80,8 +80,7 @@ most_shards(const struct cont *cont, const struct pool_map *map, daos_obj_id_t o
 	struct place_shard members[PLACE_SHARD_MAX];
 	uint32_t targets[DIR_SHARDS_MAX], nr = 0, most = 1;
 	struct oclass_shape shape;
-	int rc = oclass_shape(map, daos_obj_id2class(oid),
-			      cont->place_flags, &shape);
+	int rc = oclass_shape(map, daos_obj_id2class(oid), cont->place_flags, &shape);
 
 	for (uint32_t g = 0; rc == 0 && g < shape.group_nr; g++) {
 		rc = place_group(map, oid, &shape, g, members);

@@ -378,7 +378,8 @@ update_reply(struct obj_rpc *r, int status, const uint8_t *buf, size_t len)
 	struct obj_scratch scratch;
 	struct obj_rw_rep rep;
 
-	if (status != 0 || (stored == NULL && r->obj->dir.generation == 0 && daos_obj_id2type(r->obj->oid) != DAOS_OT_ARRAY_BYTE))
+	if (status != 0 || (stored == NULL && r->obj->dir.generation == 0 &&
+			    daos_obj_id2type(r->obj->oid) != DAOS_OT_ARRAY_BYTE))
 		return status;
 	obj_scratch_init(&scratch);
 	if (obj_rw_rep_decode(buf, len, &scratch, &rep) == 0) {

@@ -203,6 +203,14 @@ extension_apply(const struct ring_object *obj, uint32_t ring_idx, uint32_t group
 			ids[m] = others[--other_nr];
 }
 
+/* Version 1 has no repeats in an object with one group, or with one member in each. */
+bool
+ring_places(daos_obj_id_t oid, const struct oclass_shape *shape)
+{
+	return shape->group_nr > 1 && shape->group_size > 1 &&
+	       (!shape->version_1 || (oid.hi & OID_FMT_PLACEMENT_MARK) != 0);
+}
+
 void
 ring_group(struct ring_object obj, uint32_t group, uint32_t *ret_ids)
 {

@@ -41,13 +41,8 @@ void rings_destroy(struct pool_map *map);
 
 /* --- ring.c --- */
 
-/* Version 1 has no repeats in an object with one group, or with one member in each. */
-static inline bool
-ring_places(daos_obj_id_t oid, const struct oclass_shape *shape)
-{
-	return shape->group_nr > 1 && shape->group_size > 1 &&
-	       (!shape->version_1 || (oid.hi & OID_FMT_PLACEMENT_MARK) != 0);
-}
+/* Does the object have version 2, and does that make a difference? */
+bool ring_places(daos_obj_id_t oid, const struct oclass_shape *shape);
 
 struct ring_object {
 	const struct pool_map *map;

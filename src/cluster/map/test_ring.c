@@ -90,7 +90,7 @@ static const struct site {
 	daos_oclass_id_t class;
 	uint32_t object_nr;
 } sites[] = {
-    {128, 32, OC_EC_16P3GX, 10}, {128, 32, OC_RP_3GX, 10},  {22, 32, OC_EC_16P3GX, 20},
+    {128, 32, OC_EC_16P3GX, 10}, {128, 32, OC_RP_3GX, 10}, {22, 32, OC_EC_16P3GX, 20},
     {8, 32, OC_EC_4P2GX, 40},    {6, 5, OC_EC_4P1GX, 300}, {3, 4, OC_RP_2G4, 600},
 };
 
@@ -114,7 +114,8 @@ outcome_of(const struct site *s, const struct pool_map *before, const struct poo
 		for (uint32_t i = 0; i < a.nr; i++) {
 			if (a.ids[i] == b.ids[i])
 				continue;
-			assert_true(shape.version_1 || a.ids[i] < lost_end || b.ids[i] >= new_first);
+			assert_true(shape.version_1 || a.ids[i] < lost_end ||
+				    b.ids[i] >= new_first);
 			o.moved_nr++;
 		}
 		o.most = MAX(o.most, b.most);
@@ -279,7 +280,9 @@ vector_print(FILE *out, const struct pool_map *map, daos_oclass_id_t class, uint
 			sum = hash_combine(sum, l.ids[i]);
 	}
 	fprintf(out, "version %s, by %s, class %08x: sum %016llx, first",
-		mark != 0 ? "2 by mark" : shape.version_1 ? "1" : "2",
+		mark != 0         ? "2 by mark"
+		: shape.version_1 ? "1"
+				  : "2",
 		shape.rank_level ? "rank" : "node", class, (unsigned long long)sum);
 	for (uint32_t i = 0; i < MIN(l.nr, 12); i++)
 		fprintf(out, " %u", l.ids[i]);

@@ -224,7 +224,7 @@ struct obj_rw_rep {     /* update: epoch only (iod_nr 0) */
 	uint64_t *newest;
 	uint32_t newest_nr;
 	uint8_t dir_advice; /* enum dir_advice */
-	uint8_t fill; /* not 0: that of this target (proto/fill_defs.h) */
+	uint8_t fill;       /* not 0: that of this target (proto/fill_defs.h) */
 	uint32_t target_id;
 };
 #define OBJ_PIECE_HOLE (1ull << 63)

@@ -91,10 +91,10 @@ struct cont_shard {
 	uuid_t uuid;
 	uint32_t refs; /* table, capabilities, operations */
 	bool dead;
-	bool known;       /* what follows is; a capability, or cont_learn(), told it */
+	bool known;          /* what follows is; a capability, or cont_learn(), told it */
 	uint8_t place_flags; /* the capability's */
-	uint32_t ec_cell; /* the capability's */
-	bool viewed;      /* history is kept for transactions (cont_snaps.c) */
+	uint32_t ec_cell;    /* the capability's */
+	bool viewed;         /* history is kept for transactions (cont_snaps.c) */
 	struct list work[CONT_WORK_NR]; /* in a queue of the table while it waits for that */
 	uint64_t written_ns;            /* monotonic, of the last write */
 	uint64_t agg_asked;        /* epoch up to which a client wants it aggregated; 0: none */

@@ -147,7 +147,8 @@ fetch_oids(void *arg, struct answer *answer)
 	answer->data = range = mem_alloc(sizeof(*range) + protobuf_c_message_get_packed_size(rep));
 	answer->len = 0;
 	if (range != NULL) {
-		*range = (struct oid_range){.first = ((Mgmt__ContAllocOidsRep *)rep)->first, .nr = OIDS_NR};
+		*range = (struct oid_range){.first = ((Mgmt__ContAllocOidsRep *)rep)->first,
+					    .nr = OIDS_NR};
 		answer->len = sizeof(*range) + protobuf_c_message_pack(rep, range->rep);
 	}
 	protobuf_c_message_free_unpacked(rep, NULL);

@@ -453,7 +453,8 @@ fills_collect(struct engine *e, struct page *p)
 		uuid_copy(p->uuids[i], pool);
 		quota__rank_fills__init(&p->pools[i]);
 		p->pools[i].pool = msg_uuid(p->uuids[i]);
-		p->pools[i].fills = (ProtobufCBinaryData){e->target_nr, &p->fills[(size_t)i * e->target_nr]};
+		p->pools[i].fills =
+		    (ProtobufCBinaryData){e->target_nr, &p->fills[(size_t)i * e->target_nr]};
 		p->pool_list[p->pool_nr++] = &p->pools[i];
 	}
 	if (p->pool_nr > 0 && engine_each_target(e, fills_there, p) != 0)

@@ -10,6 +10,8 @@
 #include "base/htable.h"
 #include "base/list.h"
 #include "cli/daos/find/search.h"
+#include "client/dfs/dfs_ext.h"
+#include "client/dfs/mount/layout.h"
 
 enum { AMOUNT_TEXT = 32 };
 
@@ -17,17 +19,17 @@ enum { AMOUNT_TEXT = 32 };
 struct item {
 	struct hnode node;
 	uint64_t key[3];
-	uint64_t amount, entry_nr;
+	uint64_t amount, raw_bytes, entry_nr;
 };
 
 struct du {
 	struct search s;
-	bool all, apparent, inodes, count_links, human, by_owner, excludes;
+	bool all, apparent, inodes, count_links, human, by_owner, excludes, raw;
 	char line_end;
 	uint32_t max_depth;
 	uint64_t block_bytes;
 	const char *suffix; /* of a block size that was given without a number */
-	uint64_t total;
+	uint64_t total, raw_total;
 	struct htable counted, owners;
 };
 
@@ -38,6 +40,7 @@ const struct cli_opt du_opts[] = {
     {"all", 'a', NULL, "files too, not only directories"},
     {"total", 'c', NULL, "a grand total too"},
     {"by-owner", 0, NULL, "the space and the entries of each user instead"},
+    {"raw", 'r', NULL, "a second column: the space with replicas and parity"},
     {"human-readable", 'h', NULL, "sizes such as 1.5K and 23G"},
     {"block-size", 'B', "SIZE", "the unit of the sizes (default: 1K)"},
     {"kibibytes", 'k', NULL, "the same as --block-size=1K"},
@@ -135,17 +138,20 @@ amount_text(const struct du *k, uint64_t amount, char text[AMOUNT_TEXT])
 
 /* path NULL: the grand total. */
 static void
-line_print(struct du *k, const char *path, uint64_t amount)
+line_print(struct du *k, const char *path, uint64_t amount, uint64_t raw_bytes)
 {
-	char text[AMOUNT_TEXT];
+	char text[AMOUNT_TEXT], raw[AMOUNT_TEXT];
 
 	if (cli_json(k->s.cli))
 		cli_respond_item(k->s.cli,
-				 json_pack("{s:o,s:I}", "path",
+				 json_pack("{s:o,s:I,s:o*}", "path",
 					   path != NULL ? cli_json_text(path) : json_null(),
-					   k->inodes ? "inodes" : "bytes", (json_int_t)amount));
+					   k->inodes ? "inodes" : "bytes", (json_int_t)amount,
+					   "raw_bytes",
+					   k->inodes ? NULL : json_integer((json_int_t)raw_bytes)));
 	else
-		fprintf(search_out(&k->s), "%s\t%s%c", amount_text(k, amount, text),
+		fprintf(search_out(&k->s), "%s\t%s%s%s%c", amount_text(k, amount, text),
+			k->raw ? amount_text(k, raw_bytes, raw) : "", k->raw ? "\t" : "",
 			path != NULL ? path : "total", k->line_end);
 }
 
@@ -172,21 +178,22 @@ static void
 owner_print(struct du *k, struct cli_table *table, const char *name, json_t *uid,
 	    const struct item *owner)
 {
-	char amount[AMOUNT_TEXT], entries[AMOUNT_TEXT];
+	char amount[AMOUNT_TEXT], entries[AMOUNT_TEXT], raw[AMOUNT_TEXT];
 
 	snprintf(entries, sizeof(entries), "%" PRIu64, owner->entry_nr);
-	cli_table_row(table,
-		      (const char *[]){name, amount_text(k, owner->amount, amount), entries});
-	cli_respond_item(k->s.cli, json_pack("{s:o,s:o,s:I,s:I}", "user", cli_json_text(name),
+	cli_table_row(table, (const char *[]){name, amount_text(k, owner->amount, amount), entries,
+					      amount_text(k, owner->raw_bytes, raw)});
+	cli_respond_item(k->s.cli, json_pack("{s:o,s:o,s:I,s:I,s:I}", "user", cli_json_text(name),
 					     "uid", uid, "bytes", (json_int_t)owner->amount,
-					     "entries", (json_int_t)owner->entry_nr));
+					     "entries", (json_int_t)owner->entry_nr, "raw_bytes",
+					     (json_int_t)owner->raw_bytes));
 }
 
 static int
 owners_print(struct du *k)
 {
-	static const char *const titles[] = {"User", "Size", "Entries"};
-	struct cli_table *table = cli_table_create(titles, 3);
+	static const char *const titles[] = {"User", "Size", "Entries", "Raw Size"};
+	struct cli_table *table = cli_table_create(titles, 3 + k->raw);
 	size_t nr = htable_nr(&k->owners);
 	struct item *owners = calloc(nr + 1, sizeof(*owners)), *next = owners, total = {0};
 	int rc = 0;
@@ -200,6 +207,7 @@ owners_print(struct du *k)
 			owner_print(k, table, owner_name((uint32_t)owners[i].key[0], false),
 				    json_integer((json_int_t)owners[i].key[0]), &owners[i]);
 			total.amount += owners[i].amount;
+			total.raw_bytes += owners[i].raw_bytes;
 			total.entry_nr += owners[i].entry_nr;
 		}
 		if (cli_flag(k->s.cli, "total"))
@@ -231,8 +239,9 @@ static void
 amount_end(struct du *k, const struct dfs_found *f, bool printed)
 {
 	*(f->sum != NULL ? f->sum : &k->total) += f->own_sum;
+	*(f->sum != NULL ? f->raw_sum : &k->raw_total) += f->own_raw_sum;
 	if (printed && f->depth <= k->max_depth && !k->by_owner)
-		line_print(k, f->path, f->own_sum);
+		line_print(k, f->path, f->own_sum, f->own_raw_sum);
 }
 
 static enum dfs_walk_next
@@ -241,6 +250,24 @@ out_of_memory(struct du *k, const struct dfs_found *f)
 	search_fail(&k->s, f->path, ENOMEM);
 	k->s.stopped = true;
 	return DFS_WALK_STOP;
+}
+
+/* What has no array is stored with its directory's class. */
+static uint64_t
+raw_bytes_of(const dfs_t *dfs, const struct dfs_found *f)
+{
+	struct dfs_known known = {.parent = f->parent != NULL ? f->parent->oid : f->oid};
+	daos_obj_id_t holder;
+
+	if (f->entry != NULL)
+		known.e = *f->entry;
+	else
+		dfs_obj_known(f->obj, &known);
+	holder = S_ISDIR(known.e.mode) || (S_ISREG(known.e.mode) && (known.e.flags & E_SMALL) == 0)
+		     ? entry_array(&known.e)
+		     : known.parent;
+	return dfs_raw_bytes(dfs->coh, daos_obj_id2class(holder), f->st.st_blksize,
+			     f->st.st_blocks * 512);
 }
 
 /* Several paths may overlap, so with them every entry is remembered. */
@@ -259,12 +286,14 @@ visit(struct dfs_walk *w, struct dfs_found *f)
 	if (!is_new || search_leads_away(&k->s, f))
 		return DFS_WALK_PRUNE;
 	f->own_sum = k->inodes ? 1 : k->apparent ? f->st.st_size : f->st.st_blocks * 512;
+	f->own_raw_sum = raw_bytes_of(k->s.dfs, f);
 	if (k->by_owner) {
 		struct item *owner = item_get(&k->owners, (uint64_t[3]){f->st.st_uid}, &is_new);
 
 		if (owner == NULL)
 			return out_of_memory(k, f);
 		owner->amount += f->own_sum;
+		owner->raw_bytes += f->own_raw_sum;
 		owner->entry_nr++;
 	}
 	if (!is_dir)
@@ -320,6 +349,9 @@ options_take(struct du *k, struct cli *cli)
 	k->by_owner = cli_flag(cli, "by-owner");
 	k->excludes = cli_flag(cli, "exclude");
 	k->line_end = cli_flag(cli, "null") ? '\0' : '\n';
+	k->raw = cli_flag(cli, "raw");
+	if (k->raw && k->inodes)
+		return cli_fail(cli, -DER_INVAL, "--raw cannot be combined with --inodes");
 	if (cli_flag(cli, "summarize") && (k->all || depth != NULL))
 		return cli_fail(cli, -DER_INVAL, "--summarize cannot be combined with --%s",
 				k->all ? "all" : "max-depth");
@@ -355,7 +387,7 @@ run_fs_du(struct cli *cli)
 
 		rc = rc != 0 ? rc : print_rc;
 	} else if (cli_flag(cli, "total")) {
-		line_print(&k, NULL, k.total);
+		line_print(&k, NULL, k.total, k.raw_total);
 	}
 	table_free(&k.counted);
 	table_free(&k.owners);

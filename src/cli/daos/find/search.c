@@ -109,6 +109,36 @@ path_resolve(const char *path, struct fs_target *f)
 }
 
 static int
+unmount(struct search *s)
+{
+	int rc = s->dfs != NULL && s->end != NULL ? s->end(s) : 0;
+
+	fs_target_close(&s->mounted);
+	s->mounted = (struct fs_target){0};
+	s->dfs = NULL;
+	return rc;
+}
+
+/* Paths in a row share the mount of their container. */
+static int
+mount_for(struct search *s, const struct fs_target *f)
+{
+	const struct target *t = &s->mounted.t;
+	int rc;
+
+	if (s->dfs != NULL && strcmp(t->pool, f->t.pool) == 0 && strcmp(t->cont, f->t.cont) == 0 &&
+	    t->snap.epoch == f->t.snap.epoch && strcmp(t->snap.name, f->t.snap.name) == 0)
+		return 0;
+	rc = unmount(s);
+	if (rc != 0)
+		return rc;
+	s->mounted = *f;
+	rc = fs_target_mount(s->cli, &s->mounted, s->writes ? DAOS_COO_RW : DAOS_COO_RO);
+	s->dfs = s->mounted.dfs;
+	return rc;
+}
+
+static int
 path_walk(struct search *s, const char *path)
 {
 	struct fs_target f = {0};
@@ -119,22 +149,21 @@ path_walk(struct search *s, const char *path)
 		search_fail(s, path, rc);
 		return 0;
 	}
-	rc = fs_target_mount(s->cli, &f, s->writes ? DAOS_COO_RW : DAOS_COO_RO);
-	s->dfs = f.dfs;
+	rc = mount_for(s, &f);
 	if (rc == 0 && s->begin != NULL)
 		rc = s->begin(s, path);
 	if (rc == 0) {
-		int en = dfs_lookup(f.dfs, f.path, O_PATH | O_NOFOLLOW, &top, NULL, NULL);
+		int en = dfs_lookup(s->dfs, f.path, O_PATH | O_NOFOLLOW, &top, NULL, NULL);
 
-		s->cont_id = hash_bytes(f.t.cont_info.ci_uuid, sizeof(uuid_t), f.dfs->epoch);
+		s->cont_id =
+		    hash_bytes(s->mounted.t.cont_info.ci_uuid, sizeof(uuid_t), s->dfs->epoch);
 		if (en == 0) {
-			en = dfs_walk(f.dfs, top, path, &s->walk);
+			en = dfs_walk(s->dfs, top, path, &s->walk);
 			dfs_release(top);
 		}
 		if (en != 0)
 			search_fail(s, path, en);
 	}
-	fs_target_close(&f);
 	return rc;
 }
 
@@ -147,23 +176,28 @@ path_nth(const struct cli *cli, uint32_t arg_nr, uint32_t n)
 int
 search_run(struct search *s, uint32_t arg_nr)
 {
-	int rc = 0;
+	int rc = 0, end_rc;
 
 	setlocale(LC_CTYPE, ""); /* for patterns */
 	s->walk.fail = walk_fail;
-	s->walk.progress = walk_progress;
-	s->progress = progress_begin(s->cli, "searching", "entries");
+	if (s->progress.what == NULL) {
+		s->walk.progress = walk_progress;
+		s->progress = progress_begin(s->cli, "searching", "entries");
+	}
 	while (path_nth(s->cli, arg_nr, s->path_nr) != NULL)
 		s->path_nr++;
 	if (s->path_nr == 0)
 		rc = path_walk(s, ".");
 	for (uint32_t i = 0; rc == 0 && i < s->path_nr && !s->stopped; i++)
 		rc = path_walk(s, path_nth(s->cli, arg_nr, i));
+	end_rc = unmount(s);
+	rc = rc != 0 ? rc : end_rc;
 	progress_clear(&s->progress);
 	if (rc == 0 && s->failed_nr > 0)
-		rc = cli_fail(s->cli, 0, "the result is incomplete: %llu %s could not be read%s",
-			      (unsigned long long)s->failed_nr,
-			      s->failed_nr == 1 ? "path" : "paths", s->writes ? " or deleted" : "");
+		rc =
+		    cli_fail(s->cli, 0, "the result is incomplete: %llu %s could not be read%s",
+			     (unsigned long long)s->failed_nr, s->failed_nr == 1 ? "path" : "paths",
+			     s->writes && s->end == NULL ? " or deleted" : "");
 	if (rc == 0 && (fflush(stdout) != 0 || ferror(stdout)))
 		rc = cli_fail(s->cli, 0, "failed to write the result");
 	return rc;

@@ -1,4 +1,4 @@
-/* What `daos filesystem find` and `du` share: walking the paths of the command line. */
+/* What `daos filesystem find`, `du` and `migrate` share: walking the paths of the command line. */
 #ifndef CLI_DAOS_SEARCH_H
 #define CLI_DAOS_SEARCH_H
 
@@ -15,9 +15,12 @@ struct search {
 	/* Before each path, with dfs set; may be NULL. It reports its error, which ends the
 	 * command. */
 	int (*begin)(struct search *s, const char *path);
+	/* After the last of the paths in a row that are in one container; the same holds. */
+	int (*end)(struct search *s);
+	struct fs_target mounted;
 	uint32_t path_nr;
 	uint64_t failed_nr;
-	struct progress progress;
+	struct progress progress; /* a command that sets it also tells it */
 };
 
 /* Walk the first arg_nr positionals and each --path, or else the current directory. What cannot be
@@ -31,9 +34,10 @@ FILE *search_out(struct search *s);
 /* The name of a user or group, or its number. It lasts until the next call. */
 const char *owner_name(uint32_t id, bool group);
 
-extern const struct cli_opt find_opts[], du_opts[];
+extern const struct cli_opt find_opts[], du_opts[], migrate_opts[];
 extern const char find_words[];
 int run_fs_find(struct cli *cli);
 int run_fs_du(struct cli *cli);
+int run_fs_migrate(struct cli *cli);
 
 #endif

@@ -147,7 +147,7 @@ layout_differs(const struct fs_node *file, struct fs_layout l)
 		return false;
 	dfs_obj_known(file->obj, &is);
 	return (l.oclass != 0 && l.oclass != is.e.oclass &&
-		l.oclass != daos_obj_id2class(is.e.oid)) ||
+		l.oclass != daos_obj_id2class(entry_array(&is.e))) ||
 	       (l.chunk_bytes != 0 && l.chunk_bytes != is.e.chunk_size);
 }
 

@@ -11,6 +11,7 @@
 #include "client/dfs/attr/permit.h"
 #include "client/dfs/attr/removed.h"
 #include "client/dfs/dfs_internal.h"
+#include "client/dfs/migrate/guard.h"
 #include "client/dfs/share/set_id.h"
 
 enum {
@@ -36,7 +37,7 @@ mtime_set(struct edit *ed, struct timespec mtime, uint64_t changed)
 		e->obj_hlc = max(changed, ns_of_time(ed->now));
 	else
 		e->obj_hlc = changed != 0 ? changed : 1; /* 0 means that it was never set */
-	if (S_ISREG(e->mode) && (e->flags & E_SMALL) == 0 && file_settles(ed->dfs, e->oid))
+	if (S_ISREG(e->mode) && (e->flags & E_SMALL) == 0 && file_settles(ed->dfs, entry_array(e)))
 		e->flags |= E_SETTLED;
 }
 
@@ -173,11 +174,17 @@ change(dfs_t *dfs, dfs_obj_t *obj, const struct stat *st, int flags, bool measur
 	    ((flags & DFS_SET_ATTR_GID) != 0 && !dfs_id_is_mapped(ID_GROUP, st->st_gid)))
 		return EINVAL;
 	if ((flags & DFS_SET_ATTR_MTIME) != 0)
-		return change_time(&c);
-	if (measure && entry_is_measured(&was))
-		return together(2, change_part, &c);
-	rc = change_part(&c, 0);
-	return rc == 0 && measure ? inode_measure(dfs, obj->inode) : rc;
+		rc = change_time(&c);
+	else if (measure && entry_is_measured(&was))
+		rc = together(2, change_part, &c);
+	else if ((rc = change_part(&c, 0)) == 0 && measure)
+		rc = inode_measure(dfs, obj->inode);
+	if (rc != 0 || !array_has_changed(obj->inode, &was))
+		return rc;
+	/* It may have measured the array from before a migration. */
+	if ((flags & DFS_SET_ATTR_MTIME) != 0)
+		return change(dfs, obj, st, DFS_SET_ATTR_MTIME, measure);
+	return measure ? inode_measure(dfs, obj->inode) : 0;
 }
 
 int

@@ -9,6 +9,7 @@
 #include "client/dfs/attr/found.h"
 #include "client/dfs/attr/idmap.h"
 #include "client/dfs/dfs_internal.h"
+#include "client/dfs/migrate/guard.h"
 #include "client/dfs/mount/snapshots.h"
 #include "client/dfs/share/rollback.h"
 
@@ -26,7 +27,7 @@ array_measure(dfs_t *dfs, const struct dfs_entry *e, struct measure *m)
 {
 	uint64_t chunk_nr = 0;
 	daos_handle_t oh;
-	int rc = daos_array_open_with_attr(dfs->coh, e->oid, DAOS_TX_NONE,
+	int rc = daos_array_open_with_attr(dfs->coh, entry_array(e), DAOS_TX_NONE,
 					   DAOS_OO_RO | DC_OO_STORED_SIZE, 1,
 					   chunk_for_new(dfs, NULL, e->chunk_size), &oh, NULL);
 
@@ -212,6 +213,19 @@ dir_measure(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e, bool
 	return 0;
 }
 
+/* An array is freed in whole chunks. A file that seems to have lost some may have another one. */
+static bool
+may_be_freed(const struct dfs_inode *inode, const struct dfs_entry *e, daos_size_t size)
+{
+	bool shrunk;
+
+	dfs_lock(DFS_LOCK_INODES);
+	shrunk = inode->measure.told ? size < inode->measure.size : size == 0;
+	dfs_unlock(DFS_LOCK_INODES);
+	return shrunk && size % chunk_for_new(inode->dfs, NULL, e->chunk_size) == 0 &&
+	       array_is_doubtful(inode);
+}
+
 static int
 file_measure(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e)
 {
@@ -228,6 +242,12 @@ file_measure(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e)
 	dfs_unlock(DFS_LOCK_INODES);
 	asked_ns = mono_ns();
 	rc = known ? 0 : entry_measure(dfs, e, &m);
+	if (!known && rc == 0 && may_be_freed(inode, e, m.size))
+		(void)inode_read(dfs, inode, DAOS_TX_NONE, NULL, &(struct dfs_entry){0}, NULL);
+	else if (!known && rc == 0)
+		rc = read_guard(dfs, inode);
+	if (array_has_changed(inode, e))
+		return inode_measure(dfs, inode);
 	if (known || rc != 0)
 		return rc;
 	m.told = true;
@@ -285,7 +305,7 @@ inode_refresh(dfs_t *dfs, struct dfs_inode *inode, uint8_t *body)
 	atime_refresh(dfs, &r.e);
 	return ((was.flags ^ r.e.flags) & (E_SMALL | E_STAMPED)) != 0 ||
 		       (S_ISDIR(was.mode) && was.serial != r.e.serial && dfs->delegs != NULL) ||
-		       ((was.flags | r.e.flags) & E_DELAYED) != 0
+		       ((was.flags | r.e.flags) & E_DELAYED) != 0 || array_has_changed(inode, &was)
 		   ? inode_measure(dfs, inode)
 		   : r.rc[1];
 }
@@ -329,7 +349,7 @@ static int
 stat_found(dfs_t *dfs, struct dfs_inode *inode, struct stat *st)
 {
 	int rc = inode_measure(dfs, inode);
-	struct dfs_entry e = inode_entry(inode);
+	struct dfs_entry e = inode_entry(inode), after;
 
 	if (rc != 0)
 		return rc;
@@ -337,8 +357,10 @@ stat_found(dfs_t *dfs, struct dfs_inode *inode, struct stat *st)
 	if (!S_ISREG(e.mode) || !entry_is_measured(&e) || st->st_size % st->st_blksize != 0 ||
 	    dfs->epoch != 0 || file_has_users(dfs, e.oid))
 		return 0;
-	rc = inode_read(dfs, inode, DAOS_TX_NONE, NULL, &e, NULL);
-	return rc == ENOENT || (rc == 0 && e.nlink == 0) ? ESTALE : 0;
+	rc = inode_read(dfs, inode, DAOS_TX_NONE, NULL, &after, NULL);
+	if (rc == 0 && array_has_changed(inode, &e))
+		return stat_found(dfs, inode, st);
+	return rc == ENOENT || (rc == 0 && after.nlink == 0) ? ESTALE : 0;
 }
 
 int

@@ -330,9 +330,9 @@ dir_time_read(dfs_t *dfs, daos_obj_id_t oid, uint64_t *ret_ns)
 /* --- erasure-coded files --- */
 
 bool
-file_settles(const dfs_t *dfs, daos_obj_id_t oid)
+file_settles(const dfs_t *dfs, daos_obj_id_t array)
 {
-	return dfs->layout >= 4 && class_is_ec(daos_obj_id2class(oid));
+	return dfs->layout >= 4 && class_is_ec(daos_obj_id2class(array));
 }
 
 static int
@@ -410,7 +410,8 @@ dfs_obj_flush(dfs_obj_t *obj)
 void
 dfs_obj_written(dfs_obj_t *obj, uint64_t wall_ns)
 {
-	if (file_settles(obj->dfs, obj->oid) && wall_ns > atomic_load(&obj->inode->open->wrote_ns))
+	if (file_settles(obj->dfs, inode_array(obj->inode)) &&
+	    wall_ns > atomic_load(&obj->inode->open->wrote_ns))
 		atomic_store(&obj->inode->open->wrote_ns, wall_ns);
 	dfs_lock(DFS_LOCK_INODES);
 	obj->inode->open->copy_serial = 0;

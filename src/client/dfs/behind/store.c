@@ -26,7 +26,7 @@ store_fn(struct edit *ed, void *arg)
 	struct timespec ctime = ed->e.ctime;
 	int rc = s->in_array ? 0 : small_put(ed, &s->iod, s->sgl);
 
-	if (s->ends) {
+	if (s->ends && (ed->e.flags & E_DELAYED) != 0) {
 		ed->e.flags &= ~E_DELAYED;
 		ed->e.delayer = 0;
 	}

@@ -24,6 +24,7 @@
 #include "client/dfs/check/leak.h"
 #include "client/dfs/dfs_internal.h"
 #include "client/dfs/find/find.h"
+#include "client/dfs/migrate/guard.h"
 
 enum { OID_PAGE = 1024, TIME_TEXT = 32, OID_TEXT = 42, READ_BYTES = 8 << 20 };
 
@@ -49,7 +50,7 @@ struct walk {
 	dfs_obj_t *dir;    /* whose entries are being visited */
 	daos_obj_id_t top; /* where the walk began */
 	uint64_t file_nr, link_nr, dir_nr, depth_max, bytes, bytes_max, entries_max;
-	uint64_t damaged_nr, damaged_dir_nr;
+	uint64_t damaged_nr, damaged_dir_nr, damaged_link_nr;
 	/* The checker's. */
 	struct atime_prune atimes;
 	struct chunk_sizes chunk_sizes;
@@ -287,22 +288,6 @@ file_probe(dfs_t *dfs, dfs_obj_t *dir, const char *name)
 	return rc;
 }
 
-static int
-visit_file(struct walk *w, const struct dfs_entry *e, const char *path)
-{
-	struct measure m;
-	int rc = entry_measure(w->dfs, e, &m);
-	uint64_t size = m.size + e->body_len;
-
-	w->file_nr++;
-	w->bytes += size;
-	if (size > w->bytes_max)
-		w->bytes_max = size;
-	if (rc == 0 && size > 0 && (w->flags & DFS_CHECK_READ) != 0)
-		rc = file_probe(w->dfs, w->dir, strrchr(path, '/') + 1);
-	return note_damage(w, rc != 0 ? rc : verify(w, e->oid), "file", path);
-}
-
 static void
 mark(const struct walk *w, daos_obj_id_t oid)
 {
@@ -310,6 +295,30 @@ mark(const struct walk *w, daos_obj_id_t oid)
 
 	if (obj != NULL)
 		obj->named = true;
+}
+
+static void
+array_mark(const struct walk *w, const struct dfs_entry *e)
+{
+	mark(w, entry_array(e));
+	mark(w, side_oid(w->dfs->super_oid, entry_array(e)));
+}
+
+static int
+visit_file(struct walk *w, const struct dfs_entry *e, const char *path)
+{
+	struct measure m;
+	int rc = entry_measure(w->dfs, e, &m);
+	uint64_t size = m.size + e->body_len;
+
+	array_mark(w, e);
+	w->file_nr++;
+	w->bytes += size;
+	if (size > w->bytes_max)
+		w->bytes_max = size;
+	if (rc == 0 && size > 0 && (w->flags & DFS_CHECK_READ) != 0)
+		rc = file_probe(w->dfs, w->dir, strrchr(path, '/') + 1);
+	return note_damage(w, rc != 0 ? rc : verify(w, entry_array(e)), "file", path);
 }
 
 /* A link whose inode is missing counts as damaged. */
@@ -323,6 +332,7 @@ visit_link(struct walk *w, const struct dfs_entry *link, const char *path)
 	if (rc == 0)
 		rc = entry_read(side.slot, DAOS_TX_NONE, NULL, &e);
 	place_put(w->dfs, &side);
+	w->damaged_link_nr += rc == EIO;
 	return rc == 0 ? visit_file(w, &e, path)
 		       : note_damage(w, rc == ENOENT ? EIO : rc, "file", path);
 }
@@ -548,12 +558,27 @@ side_relink(struct walk *w, daos_obj_id_t oid)
 								 .mode = e.mode & S_IFMT,
 								 .flags = E_EXTENDED | E_LINK});
 		mark(w, e.oid);
+		array_mark(w, &e);
 		leak_count(w, e.oid);
 	} else if (rc == ENOENT || rc == EIO) {
 		rc = 0;
 	}
 	daos_obj_close(side.oh, NULL);
 	return rc;
+}
+
+/* The array of a migrated file becomes a file of its own. */
+static int
+array_relink(struct walk *w, const struct dfs_entry *e)
+{
+	struct dfs_entry owner;
+	struct place p;
+	int rc = place_side_key(w->dfs, e->oid, OWNER_DKEY, &p);
+
+	if (rc == 0 && entry_fetch(p.slot, DAOS_TX_NONE, NULL, &owner) == 0)
+		rc = entry_punch(p.slot, DAOS_TX_NONE, &owner);
+	place_put(w->dfs, &p);
+	return rc == 0 ? found_insert(w, e) : rc;
 }
 
 /* With a wrong chunk size the file would have wrong contents. */
@@ -575,7 +600,7 @@ leak_relink(struct walk *w, const struct object *obj)
 		return rc == EIO ? 0 : rc;
 	e.chunk_size = guess.size != 0 ? guess.size : w->given_chunk_size;
 	if (e.chunk_size >= guess.least && e.chunk_size != 0)
-		return found_insert(w, &e);
+		return array_relink(w, &e);
 	printf("%s: File %s is not relinked: its chunk size is unknown, and at least %" PRIu64
 	       " (the container's is %" PRIu64 ")\n",
 	       w->title, text, guess.least, w->chunk_sizes.v[0]);
@@ -665,9 +690,10 @@ check(struct walk *w)
 	printf("DFS checker: marked %" PRIu64 " files/directories (runtime: %ld sec))\n",
 	       w->file_nr + w->link_nr + w->dir_nr, runtime(w));
 	printf("DFS checker: Checking unmarked OIDs (Pass 1)\n");
-	if (w->damaged_dir_nr > 0 && (w->flags & DFS_CHECK_REMOVE) != 0) {
+	if (w->damaged_dir_nr + w->damaged_link_nr > 0 && (w->flags & DFS_CHECK_REMOVE) != 0) {
 		printf("DFS checker: Nothing is removed: the objects may belong to a damaged "
-		       "directory\n");
+		       "%s\n",
+		       w->damaged_dir_nr > 0 ? "directory" : "file with hard links");
 		w->flags &= ~(uint64_t)DFS_CHECK_REMOVE;
 	}
 	rc = leaks_judge(w);

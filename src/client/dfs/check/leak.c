@@ -7,6 +7,7 @@
 
 #include <daos/common.h>
 
+#include "client/dfs/migrate/guard.h"
 #include "client/dfs/mount/mount.h"
 
 enum { KEY_PAGE = 16, EXTENT_PAGE = 64, ENOUGH = -1 };
@@ -90,7 +91,7 @@ is_side_key(daos_handle_t oh, daos_key_t *dkey, void *arg)
 	const char *key = dkey->iov_buf;
 	const size_t len = dkey->iov_len;
 
-	if (len == 1 && key[0] == 'i')
+	if (len == 1 && (key[0] == 'i' || key[0] == TICKET_DKEY[0] || key[0] == OWNER_DKEY[0]))
 		return first_has(oh, dkey, INODE_AKEY);
 	return (len == 2 || len == 3) && key[0] == 't' && isdigit((unsigned char)key[1]) &&
 		       isdigit((unsigned char)key[len - 1])

@@ -67,7 +67,7 @@ entry_load(dfs_t *dfs, const struct dfs_sample *s, struct dfs_entry *e)
 		rc = entry_fetch(slot_in(dir, s->name), DAOS_TX_NONE, &more, e);
 	if (rc != 0)
 		return rc;
-	if (!S_ISREG(e->mode) || (e->flags & (E_LINK | E_DELAYED)) != 0)
+	if (!S_ISREG(e->mode) || (e->flags & (E_LINK | E_DELAYED | E_MIGRATING)) != 0)
 		return ENOTSUP;
 	rc = may_read(dfs, e, &seen);
 	if (rc == 0)
@@ -87,7 +87,7 @@ first_round(void *arg, uint32_t i)
 		b->unread[b->unread_nr++] = (struct unread){.sample = s};
 	else if (s->rc == 0 && (e.flags & E_SMALL) == 0)
 		b->unread[b->unread_nr++] =
-		    (struct unread){s, e.oid, chunk_for_new(b->dfs, NULL, e.chunk_size)};
+		    (struct unread){s, entry_array(&e), chunk_for_new(b->dfs, NULL, e.chunk_size)};
 	else if (s->rc == 0 && e.body_len != s->size)
 		s->rc = ERANGE;
 	return 0;

@@ -9,6 +9,7 @@
 #include <daos/common.h>
 
 #include "client/dfs/data/series.h"
+#include "client/dfs/migrate/guard.h"
 #include "client/dfs/share/opens.h"
 
 static daos_size_t
@@ -36,21 +37,26 @@ io_check(dfs_t *dfs, dfs_obj_t *obj, bool write)
 /* A delayed write has an earlier time than this, which the end of the delay stores. After a refusal
  * only the array knows whether a part was written. */
 int
-array_changed(dfs_t *dfs, struct dfs_inode *inode, int rc)
+array_changed(dfs_t *dfs, struct dfs_inode *inode, daos_handle_t oh, int rc)
 {
-	if (file_settles(dfs, inode->oid) && inode->delay == NULL) {
+	if (file_settles(dfs, inode_array(inode)) && inode->delay == NULL) {
 		if (no_room(rc))
 			atomic_store(&inode->open->exported, true);
 		else
 			atomic_store(&inode->open->wrote_ns, dc_clock_ns(true));
 	}
 	buffered_changed(inode);
-	return write_end(dfs, inode, rc);
+	rc = write_end(dfs, inode, rc);
+	if (dfs->helps) /* it has no write delegation of its own to go by */
+		array_doubt(inode, ARRAY_TRUST_MS);
+	if (rc == 0)
+		rc = write_guard(dfs, inode);
+	return rc == 0 && !array_is_current(inode, oh) ? ESTALE : rc;
 }
 
 /* A rollback may have removed the file, or moved its data back into the entry. */
 static bool
-array_in_doubt(const dfs_obj_t *obj)
+array_in_doubt(const dfs_obj_t *obj, bool write)
 {
 	const struct dfs_inode *inode = obj->inode;
 	uint64_t now_ns = mono_ns();
@@ -58,7 +64,7 @@ array_in_doubt(const dfs_obj_t *obj)
 
 	dfs_lock(DFS_LOCK_INODES);
 	doubt =
-	    (inode->e.flags & E_SMALL) != 0 ||
+	    (inode->e.flags & E_SMALL) != 0 || (write && write_needs_guard_locked(inode)) ||
 	    (inode->open->user_nr == 0 && obj->dfs->epoch == 0 && now_ns >= inode->open->watch_ns);
 	dfs_unlock(DFS_LOCK_INODES);
 	return doubt;
@@ -74,7 +80,7 @@ array_ready(const dfs_obj_t *obj, bool write, daos_handle_t *ret_oh)
 	ret_oh->cookie = atomic_load(&o->array);
 	if (ret_oh->cookie == 0 ||
 	    (write && (atomic_load(&o->settled) || !write_is_covered(obj->dfs, obj->inode))) ||
-	    array_in_doubt(obj) ||
+	    array_in_doubt(obj, write) ||
 	    (write ? behind_is_ahead(obj->dfs) : delegs_data_is_delayed(obj->dfs, obj->inode)) ||
 	    (obj->is_user && obj->dfs->epoch == 0 &&
 	     (mono_ns() >= renew_ns || is_of_a_parent(o->user_process))))
@@ -94,6 +100,8 @@ array_prepare(dfs_t *dfs, struct dfs_inode *inode, bool write, daos_handle_t *re
 	if (rc == 0 && write)
 		rc = write_begin(dfs, inode);
 	if (rc == 0 && write)
+		rc = write_guard(dfs, inode);
+	if (rc == 0 && write)
 		rc = file_unsettle(dfs, inode);
 	if (rc == 0)
 		rc = write ? behind_settle(dfs) : delegs_settle_data(dfs, inode);
@@ -108,7 +116,7 @@ struct io {
 	struct dfs_inode *inode; /* entered while a job runs */
 	bool write, unbuffered;
 	bool is_user;     /* of the file: it is registered */
-	daos_handle_t oh; /* of a job: the array, if no request has to come first */
+	daos_handle_t oh; /* the array that it uses; at first only if no request has to precede */
 	daos_array_iod_t iod;
 	daos_range_t one; /* when the call has a single range */
 	daos_range_t *many;
@@ -124,11 +132,12 @@ array_io(daos_handle_t oh, struct io *io)
 {
 	int der, rc;
 
+	io->oh = oh;
 	if (!io->write)
 		return daos_array_read(oh, DAOS_TX_NONE, &io->iod, io->sgl, NULL);
 	series_written(io->inode, &io->iod);
 	der = daos_array_write(oh, DAOS_TX_NONE, &io->iod, io->sgl, NULL);
-	rc = array_changed(io->dfs, io->inode, daos_der2errno(der));
+	rc = array_changed(io->dfs, io->inode, oh, daos_der2errno(der));
 	return der != 0 ? der : daos_errno2der(rc);
 }
 
@@ -173,10 +182,32 @@ static int
 io_confirm(const struct io *io)
 {
 	uint64_t renew_ns = atomic_load(&io->inode->open->renew_ns);
+	bool due = io->is_user ? renew_ns != 0 && mono_ns() > renew_ns
+			       : io->oh.cookie != 0 && array_is_doubtful(io->inode);
 
-	return io->is_user && renew_ns != 0 && mono_ns() > renew_ns
-		   ? file_register(io->dfs, io->inode, false, NULL)
-		   : 0;
+	if (due)
+		return file_register(io->dfs, io->inode, false, NULL);
+	return io->is_user ? 0 : read_guard(io->dfs, io->inode);
+}
+
+static bool
+io_is_outdated(const struct io *io)
+{
+	return io->oh.cookie != 0 && !array_is_current(io->inode, io->oh);
+}
+
+/* Such a call may also have used an array that the file has left, and is then made again. */
+static int
+io_finish(struct io *io, int rc)
+{
+	for (;;) {
+		if (rc == 0)
+			rc = io_confirm(io);
+		if (!io_is_outdated(io))
+			return rc;
+		io->oh = DAOS_HDL_INVAL;
+		rc = io_steps(io);
+	}
 }
 
 /* An event carries a DER code, which libdaos turns into an errno value at the end. */
@@ -187,8 +218,10 @@ io_job(void *arg)
 	int der = io->oh.cookie != 0 ? array_io(io->oh, io) : 0;
 	int rc = io->oh.cookie != 0 ? 0 : io_steps(io);
 
-	if (rc == 0 && der == 0)
-		rc = io_confirm(io);
+	if (der == 0 || io_is_outdated(io)) {
+		der = 0;
+		rc = io_finish(io, rc);
+	}
 	file_leave(io->dfs, io->inode, false);
 	io->inode = NULL;
 	if (der != 0)
@@ -276,8 +309,7 @@ io_run(dfs_obj_t *obj, struct io *io, daos_event_t *ev)
 	if (ev != NULL)
 		return io_async(obj, io, ev);
 	rc = array_ready(obj, io->write, &oh) ? daos_der2errno(array_io(oh, io)) : io_steps(io);
-	if (rc == 0)
-		rc = io_confirm(io);
+	rc = io_finish(io, rc);
 	if (rc == 0 && io->read_size != NULL)
 		*io->read_size = io->iod.arr_nr_read;
 	return rc;
@@ -433,7 +465,7 @@ append_array(struct appending *a, struct dfs_inode *inode)
 		a->range.rg_idx = *a->off;
 		series_written(inode, &a->iod);
 	}
-	return array_changed(a->dfs, inode, rc == -DER_OVERFLOW ? EFBIG : daos_der2errno(rc));
+	return array_changed(a->dfs, inode, oh, rc == -DER_OVERFLOW ? EFBIG : daos_der2errno(rc));
 }
 
 static int

@@ -130,7 +130,7 @@ dfs_seek(dfs_t *dfs, dfs_obj_t *obj, daos_off_t off, int whence, daos_off_t *ret
 	dense = (inode_entry(obj->inode).flags & E_SMALL) != 0 ||
 		((uint64_t)st.st_blocks * 512 >= s.size && s.size / s.chunk_bytes > DENSE_CHUNKS);
 	if (!dense)
-		rc = search(dfs, obj->oid, &s, &off);
+		rc = search(dfs, inode_array(obj->inode), &s, &off);
 	else if (!s.data)
 		off = s.size;
 	*ret_off = off < s.size ? off : s.size;

@@ -6,6 +6,7 @@
 
 #include <daos/common.h>
 
+#include "client/dfs/migrate/guard.h"
 #include "client/dfs/share/opens.h"
 #include "client/dfs/share/rollback.h"
 
@@ -32,7 +33,12 @@ size_get(dfs_t *dfs, struct dfs_inode *inode, daos_size_t *ret_size)
 		return 0;
 	}
 	rc = array_prepare(dfs, inode, false, &oh);
-	return rc == 0 ? daos_der2errno(daos_array_get_size(oh, DAOS_TX_NONE, ret_size, NULL)) : rc;
+	if (rc == 0)
+		rc = daos_der2errno(daos_array_get_size(oh, DAOS_TX_NONE, ret_size, NULL));
+	if (rc == 0)
+		rc = array_is_doubtful(inode) ? file_register(dfs, inode, false, NULL)
+					      : read_guard(dfs, inode);
+	return rc == 0 && !array_is_current(inode, oh) ? size_get(dfs, inode, ret_size) : rc;
 }
 
 int
@@ -54,7 +60,7 @@ wanted_fn(dfs_t *dfs, dfs_obj_t *obj, void *arg)
 {
 	struct wanted *w = arg;
 
-	if (!same_oid(obj->oid, w->oid))
+	if (!same_oid(inode_array(obj->inode), w->oid))
 		return 0;
 	w->size = inode_entry(obj->inode).body_len;
 	return FOUND;
@@ -165,9 +171,9 @@ file_truncate(dfs_t *dfs, struct dfs_inode *inode, daos_size_t size)
 		if (rc == 0) {
 			rc =
 			    size == 0
-				? array_empty(dfs, inode->oid)
+				? array_empty(dfs, inode_array(inode))
 				: daos_der2errno(daos_array_set_size(oh, DAOS_TX_NONE, size, NULL));
-			rc = array_changed(dfs, inode, rc);
+			rc = array_changed(dfs, inode, oh, rc);
 		}
 		if (rc == 0)
 			rc = touch(dfs, inode);
@@ -202,7 +208,7 @@ dfs_grow(dfs_t *dfs, dfs_obj_t *obj, daos_size_t size)
 	if (rc != EDIT_ARRAY)
 		return rc;
 	rc = array_prepare(dfs, obj->inode, true, &oh);
-	return rc == 0 ? array_changed(dfs, obj->inode, daos_der2errno(dc_array_grow(oh, size)))
+	return rc == 0 ? array_changed(dfs, obj->inode, oh, daos_der2errno(dc_array_grow(oh, size)))
 		       : rc;
 }
 
@@ -235,7 +241,7 @@ hole(dfs_t *dfs, struct dfs_inode *inode, daos_off_t offset, daos_size_t len)
 		return rc;
 	rc = array_prepare(dfs, inode, true, &oh);
 	if (rc == 0)
-		rc = array_changed(dfs, inode,
+		rc = array_changed(dfs, inode, oh,
 				   daos_der2errno(daos_array_punch(oh, DAOS_TX_NONE, &iod, NULL)));
 	return rc == 0 ? touch(dfs, inode) : rc;
 }

@@ -260,6 +260,7 @@ promote_empty_fn(struct edit *ed, void *arg)
 
 struct promotion {
 	struct dfs_inode *inode;
+	daos_obj_id_t array_oid;
 	daos_handle_t array;
 	uint8_t *body;
 };
@@ -279,7 +280,9 @@ promote_tx(dfs_t *dfs, daos_handle_t th, void *arg)
 
 	if (rc != 0)
 		return rc;
-	if ((e.flags & E_SMALL) != 0) {
+	if (!same_oid(entry_array(&e), p->array_oid)) {
+		rc = ENOENT; /* it was migrated, so the caller reads it again */
+	} else if ((e.flags & E_SMALL) != 0) {
 		more.to = rg.rg_len = e.body_len;
 		more.cut = true;
 		d_iov_set(&iov, p->body, e.body_len);
@@ -301,11 +304,12 @@ promote_data(dfs_t *dfs, struct dfs_inode *inode)
 	struct dfs_entry e = inode_entry(inode);
 	int rc = p.body == NULL ? ENOMEM : 0;
 
+	p.array_oid = entry_array(&e);
 	/* The inode's own handle tells other threads that the data has moved. */
 	if (rc == 0)
-		rc = open_errno(daos_array_open_with_attr(dfs->coh, e.oid, DAOS_TX_NONE, DAOS_OO_RW,
-							  1, chunk_for_new(dfs, NULL, e.chunk_size),
-							  &p.array, NULL));
+		rc = open_errno(daos_array_open_with_attr(
+		    dfs->coh, p.array_oid, DAOS_TX_NONE, DAOS_OO_RW, 1,
+		    chunk_for_new(dfs, NULL, e.chunk_size), &p.array, NULL));
 	if (rc == 0) {
 		rc = tx_run(dfs, promote_tx, &p);
 		daos_array_close(p.array, NULL);
@@ -318,7 +322,7 @@ static int
 promote(dfs_t *dfs, struct dfs_inode *inode)
 {
 	daos_handle_t oh;
-	int open_rc = object_open(dfs, inode->oid, &oh);
+	int open_rc = object_open(dfs, inode_array(inode), &oh);
 
 	/* The file stays small and usable if its class no longer fits the pool. */
 	if (open_rc != 0)

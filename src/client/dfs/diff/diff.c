@@ -22,6 +22,7 @@
 #include "client/dfs/attr/ctime.h"
 #include "client/dfs/attr/permit.h"
 #include "client/dfs/diff/graph.h"
+#include "client/dfs/migrate/guard.h"
 #include "client/dfs/mount/mount.h"
 #include "client/dfs/find/filtered.h"
 #include "client/object/diff.h"
@@ -138,6 +139,7 @@ difference_take(const struct dc_difference *found, void *arg)
 	}
 	if (type != DAOS_OT_MULTI_HASHED) {
 		node->written |= !found->only_parity;
+		node->marked |= (found->oid.hi & OID_FMT_PLACEMENT_MARK) != 0;
 		return 0;
 	}
 	node->oid = found->oid;
@@ -154,7 +156,9 @@ digest_of(const struct dfs_entry *e, const uint8_t *body)
 	const uint64_t attrs[] = {e->mode,          e->uid,     e->gid,
 				  e->nlink,         e->obj_hlc, e->mtime.tv_sec,
 				  e->mtime.tv_nsec, e->oclass,  e->chunk_size};
-	const uint64_t shape = hash_combine(S_ISDIR(e->mode) ? 0 : e->chunk_size, has_body);
+	const uint64_t shape = hash_combine(S_ISDIR(e->mode) ? 0 : e->chunk_size, has_body) +
+			       e->array_hi +
+			       ((e->flags & E_MIGRATED) != 0 ? hash_u64(e->array_lo) : 0);
 
 	return (struct digest){
 	    .data = hash_bytes(body, has_body ? min(e->body_len, DFS_SMALL_MAX) : 0, shape),
@@ -254,6 +258,33 @@ reported_read(struct lane *lane, void *item)
 		name_bind(g, name, age, node);
 	}
 	return tell(lane->d, 1);
+}
+
+/* What has happened to the array of a migrated file counts for that file. */
+static int
+owner_read(struct lane *lane, void *item)
+{
+	struct graph *g = &lane->d->g;
+	struct node *array = item, *owner;
+	struct dfs_entry e;
+	struct place p;
+	int rc;
+
+	if (!array->marked || array->type != 0)
+		return 0;
+	rc = place_side_key(g->dfs[NEW], array->oid, OWNER_DKEY, &p);
+	if (rc == 0)
+		rc = entry_fetch(p.slot, DAOS_TX_NONE, NULL, &e);
+	place_put(g->dfs[NEW], &p);
+	if (rc != 0)
+		return rc == ENOENT ? 0 : rc;
+	owner = node_get(g, e.oid, true);
+	if (owner == NULL)
+		return ENOMEM;
+	owner->touched = true;
+	owner->written |= array->written;
+	array->touched = false;
+	return 0;
 }
 
 static int
@@ -513,6 +544,9 @@ graph_build(struct differ *d)
 		rc = work_run((struct work){
 		    .d = d, .items = &g->names, .end = g->names.nr, .fn = reported_read});
 	if (rc == 0)
+		rc = work_run((struct work){
+		    .d = d, .items = &g->nodes, .end = g->nodes.nr, .fn = owner_read});
+	if (rc == 0)
 		rc = search(d, 0);
 	searched_nr = g->lacks_nr > 0 ? g->nodes.nr : 0;
 	if (rc == 0)
@@ -630,12 +664,13 @@ dfs_diff_ranges(dfs_obj_t *old_file, dfs_obj_t *new_file, daos_size_t size,
 			   .size = size};
 	const struct dc_diff ask = {.lo = old_file->dfs->epoch,
 				    .hi = new_file->dfs->epoch,
-				    .oid = is.oid,
+				    .oid = entry_array(&is),
 				    .fn = chunk_take,
 				    .arg = &r};
 	int rc;
 
-	if (!same_oid(was.oid, is.oid) || ((was.flags | is.flags) & E_SMALL) != 0 ||
+	if (!same_oid(entry_array(&was), entry_array(&is)) ||
+	    ((was.flags | is.flags) & E_SMALL) != 0 ||
 	    r.chunk_bytes != chunk_for_new(old_file->dfs, NULL, was.chunk_size))
 		return ENOTSUP;
 	rc = diff_errno(dc_cont_diff(new_file->dfs->coh, &ask));

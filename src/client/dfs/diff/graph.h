@@ -30,6 +30,7 @@ struct node {
 	bool touched : 1; /* the servers have reported its object or its side object */
 	bool written : 1; /* its array */
 	bool in_side : 1; /* its side object may hold its inode */
+	bool marked : 1;  /* its array may be that of a migrated file, which has another id */
 	bool side_read : 1;
 	bool listed_old : 1, listed_new : 1;
 };

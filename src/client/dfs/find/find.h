@@ -58,6 +58,7 @@ struct dfs_found {
 	bool failed;                   /* a part of the directory could not be read */
 	uint64_t *sum;    /* for the caller: a number of its directory; NULL for the top */
 	uint64_t own_sum; /* of a directory: visit() may set what its number begins with */
+	uint64_t *raw_sum, own_raw_sum; /* a second number of the same kind */
 };
 
 enum dfs_walk_next { DFS_WALK_ON, DFS_WALK_PRUNE, DFS_WALK_STOP };

@@ -112,13 +112,13 @@ entry_return(struct listing *l, const char *name, const struct dfs_entry *e)
 	d->d_type = IFTODT(e->mode);
 	d->d_ino = st.st_ino;
 	if (l->oids != NULL)
-		l->oids[l->nr] = e->oid;
+		l->oids[l->nr] = entry_array(e);
 	if (l->csizes != NULL)
 		l->csizes[l->nr] = e->chunk_size;
 	l->nr++;
 	if (!S_ISREG(e->mode))
 		return;
-	l->file_oids[l->file_nr] = e->oid;
+	l->file_oids[l->file_nr] = entry_array(e);
 	l->file_sizes[l->file_nr++] = (e->flags & E_SMALL) != 0 ? (uint32_t)e->body_len : 0;
 }
 

@@ -16,6 +16,7 @@
 #include "client/dfs/attr/idmap.h"
 #include "client/dfs/attr/permit.h"
 #include "client/dfs/find/filtered.h"
+#include "client/dfs/migrate/guard.h"
 
 enum { SCANS_MAX = 32, COMPLETERS_MAX = 64, DEPTH_MAX = 4096, RAW_PAGE_NR = 128 };
 
@@ -26,7 +27,7 @@ struct dir {
 	uint32_t depth;
 	bool failed;
 	struct dfs_found found; /* for leave() */
-	uint64_t sum;
+	uint64_t sum, raw_sum;
 	size_t path_len;
 	char path[];
 };
@@ -72,6 +73,7 @@ dir_put(struct walker *k, struct dir *d)
 
 		d->found.failed = d->failed;
 		d->found.own_sum = d->sum;
+		d->found.own_raw_sum = d->raw_sum;
 		if (k->w->leave != NULL && !k->stopped)
 			k->w->leave(k->w, &d->found);
 		if (parent != NULL) /* the top is the caller's */
@@ -131,8 +133,12 @@ dir_add(struct walker *k, struct dir *parent, const struct dfs_found *f)
 
 	if (d == NULL)
 		return ENOMEM;
-	*d = (struct dir){
-	    .parent = parent, .obj = f->obj, .depth = f->depth, .sum = f->own_sum, .path_len = len};
+	*d = (struct dir){.parent = parent,
+			  .obj = f->obj,
+			  .depth = f->depth,
+			  .sum = f->own_sum,
+			  .raw_sum = f->own_raw_sum,
+			  .path_len = len};
 	memcpy(d->path, f->path, len + 1);
 	d->found = *f;
 	d->found.path = d->path;
@@ -193,20 +199,49 @@ is_measured(const struct walker *k, const struct dfs_entry *e)
 	       entry_is_measured(e);
 }
 
+/* The file may have left the array that the listing has named. */
+static int
+migrated_measure(struct walker *k, struct scan *s, uint32_t i)
+{
+	struct dfs_entry *e = &s->page.entries[i], was;
+	struct dfs_inode *inode = NULL;
+	int rc = filtered_inode(k->dfs, s->task->dir->obj->inode, &s->page, i, &inode);
+
+	while (rc == 0) {
+		was = *e;
+		rc = inode_read(k->dfs, inode, DAOS_TX_NONE, NULL, e, NULL);
+		if (rc != 0 || same_oid(entry_array(e), entry_array(&was)))
+			break;
+		rc = entry_measure(k->dfs, e, &s->measures[i]);
+	}
+	inode_put(k->dfs, inode);
+	return rc;
+}
+
 static int
 entry_complete(struct walker *k, struct scan *s, uint32_t i)
 {
 	const struct dfs_entry *e = &s->page.entries[i];
+	int rc;
 
 	if ((e->flags & E_LINK) != 0) {
 		struct dfs_inode *inode;
-		int rc = filtered_inode(k->dfs, s->task->dir->obj->inode, &s->page, i, &inode);
 
+		rc = filtered_inode(k->dfs, s->task->dir->obj->inode, &s->page, i, &inode);
 		if (rc != 0)
 			return rc;
 		inode_put(k->dfs, inode);
 	}
-	return is_measured(k, e) ? entry_measure(k->dfs, e, &s->measures[i]) : 0;
+	if (!is_measured(k, e))
+		return 0;
+	rc = entry_measure(k->dfs, e, &s->measures[i]);
+	if (rc != 0 || !S_ISREG(e->mode) ||
+	    s->measures[i].size % chunk_for_new(k->dfs, NULL, e->chunk_size) != 0)
+		return rc;
+	return (e->flags & E_MIGRATING) != 0 ||
+		       mono_ns() - s->page.began_ns > ARRAY_TRUST_MS * MS_NS
+		   ? migrated_measure(k, s, i)
+		   : 0;
 }
 
 /* Move the cursor to the next entry that needs requests. False: there is none. */
@@ -294,7 +329,7 @@ entry_visit(struct walker *k, struct scan *s, uint32_t i, struct dfs_found *f)
 	f->oid = e->oid;
 	f->entry = e;
 	f->has_xattrs = (e->flags & E_XATTRS) != 0;
-	f->own_sum = 0;
+	f->own_sum = f->own_raw_sum = 0;
 	entry_to_stat(k->dfs, e, is_measured(k, e) ? &s->measures[i] : NULL, &f->st);
 	if (k->w->read_atimes && f->obj == NULL &&
 	    (rc = atime_read(k->dfs, e, k->began_ns, &f->st.st_atim)) != 0)
@@ -311,8 +346,12 @@ scan_visit(struct walker *k, struct scan *s)
 {
 	struct dir *d = s->task->dir;
 	char *name = path_begin(k, d);
-	struct dfs_found f = {
-	    .path = k->path, .name = name, .depth = d->depth + 1, .parent = d->obj, .sum = &d->sum};
+	struct dfs_found f = {.path = k->path,
+			      .name = name,
+			      .depth = d->depth + 1,
+			      .parent = d->obj,
+			      .sum = &d->sum,
+			      .raw_sum = &d->raw_sum};
 
 	if (name == NULL)
 		return ENOMEM;

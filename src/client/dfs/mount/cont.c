@@ -119,7 +119,8 @@ dfs_sb_prepare(daos_handle_t coh, const dfs_attr_t *attr, struct sb *sb)
 		return rc;
 	sb->chunk_size =
 	    attr->da_chunk_size != 0 ? attr->da_chunk_size : chunk_default(sb->file_oclass, cell);
-	sb->automatic = AUTO_KNOWN | (attr->da_chunk_size == 0 ? AUTO_CHUNK : 0) | (file == OC_UNKNOWN && hints_want_widest(sb->hints) ? AUTO_WIDTH : 0);
+	sb->automatic = AUTO_KNOWN | (attr->da_chunk_size == 0 ? AUTO_CHUNK : 0) |
+			(file == OC_UNKNOWN && hints_want_widest(sb->hints) ? AUTO_WIDTH : 0);
 	return 0;
 }
 

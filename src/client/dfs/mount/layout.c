@@ -19,7 +19,8 @@ automatic_guess(const struct sb *sb, uint64_t cell)
 	for (size_t i = 0; i < ARRAY_SIZE(named); i++)
 		if ((sb->file_oclass & MAX_NUM_GROUPS) == named[i])
 			automatic = 0;
-	return automatic | (sb->chunk_size == chunk_default(sb->file_oclass, cell) ? AUTO_CHUNK : 0);
+	return automatic |
+	       (sb->chunk_size == chunk_default(sb->file_oclass, cell) ? AUTO_CHUNK : 0);
 }
 
 uint8_t

@@ -1,4 +1,4 @@
-/* Containers of layout 3, and their upgrade. */
+/* Containers of layout 3, their upgrade, and a sample of a migrated file. */
 #include "client/dfs/mount/mount.h"
 #include "client/dfs/test_dfs.h"
 
@@ -132,12 +132,30 @@ test_upgrade_in_steps(void **state)
 	assert_false(memdaos_object_exists(t_coh, t_oid(NULL, "small")));
 }
 
+static void
+test_stored_migrated_inode(void **state)
+{
+	static const uint8_t stored[DFS_INODE_BYTES] = {
+	    [1] = 0x80, [4] = 7, [44] = 0xff, 0xff, 0, OR_RS_4P2, [72] = 5, 0,    0x34,
+	    0x12,       4,       3,           2,    1, [88] = 3,  0,        0x30, [120] = 9};
+	uint8_t again[DFS_INODE_BYTES];
+	struct dfs_entry e;
+
+	ok(entry_decode(stored, &e));
+	assert_true(e.oid.lo == 7 && e.body_len == 5 && entry_array(&e).lo == 9);
+	assert_int_equal(entry_array(&e).hi, 0x0da3123401020304);
+	assert_int_equal(daos_obj_id2ord(entry_array(&e)), OR_RS_4P2);
+	entry_encode(&e, again);
+	assert_memory_equal(again, stored, sizeof(stored));
+}
+
 #define T(_f) cmocka_unit_test_setup_teardown(_f, setup, t_teardown)
 
 int
 main(void)
 {
-	const struct CMUnitTest tests[] = {T(test_writable), T(test_upgrade_in_steps)};
+	const struct CMUnitTest tests[] = {T(test_writable), T(test_upgrade_in_steps),
+					   T(test_stored_migrated_inode)};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -58,7 +58,9 @@ entry_encode(const struct dfs_entry *e, uint8_t buf[DFS_INODE_BYTES])
 	p = put_le(p, e->ctime.tv_nsec, 8);
 	p = put_le(p, id_to_stored(ID_USER, e->uid), 4);
 	p = put_le(p, id_to_stored(ID_GROUP, e->gid), 4);
-	p = put_le(p, e->body_len, 8);
+	p = put_le(p, e->body_len, 2);
+	p = put_le(p, e->array_group_nr, 2);
+	p = put_le(p, e->array_hi, 4);
 	p = put_le(p, e->obj_hlc, 8);
 	p = put_le(p, e->flags, 4);
 	p = put_le(p, e->nlink, 4);
@@ -73,6 +75,9 @@ static bool
 entry_valid(const struct dfs_entry *e)
 {
 	if (e->body_len > DFS_SMALL_MAX || ((e->flags & E_SMALL) != 0 && !S_ISREG(e->mode)))
+		return false;
+	if ((e->flags & E_MIGRATED) != 0 ? e->array_group_nr == 0
+					 : (e->array_group_nr | e->array_hi) != 0)
 		return false;
 	if (S_ISLNK(e->mode) && (e->flags & (E_LINK | E_FORWARD)) == 0)
 		return e->body_len > 0 && e->body_len < PATH_MAX;
@@ -95,7 +100,9 @@ entry_decode(const uint8_t buf[DFS_INODE_BYTES], struct dfs_entry *e)
 	e->ctime.tv_nsec = (long)get_le(&p, 8);
 	e->uid = id_from_stored(ID_USER, get_le(&p, 4));
 	e->gid = id_from_stored(ID_GROUP, get_le(&p, 4));
-	e->body_len = get_le(&p, 8);
+	e->body_len = get_le(&p, 2);
+	e->array_group_nr = get_le(&p, 2);
+	e->array_hi = get_le(&p, 4);
 	e->obj_hlc = get_le(&p, 8);
 	e->flags = get_le(&p, 4);
 	e->nlink = get_le(&p, 4);

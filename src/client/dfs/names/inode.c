@@ -11,6 +11,7 @@
 #include <daos/common.h>
 
 #include "client/dfs/dfs_internal.h"
+#include "client/dfs/migrate/guard.h"
 
 enum { BUCKETS_MIN = 64 };
 
@@ -285,6 +286,8 @@ inode_note(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e,
 		if (named && !is_named_locked(inode, seen->dir, seen->name))
 			rename_locked(inode, seen->dir, seen->name, dropped);
 		body_note_locked(inode, e, old, seen->body);
+		if (S_ISREG(inode->type) && !same_oid(entry_array(e), entry_array(&inode->e)))
+			array_retire_locked(inode);
 		inode->e = *e;
 		inode->at = seen->at;
 		inode->gone = false;
@@ -339,6 +342,17 @@ inode_entry(const struct dfs_inode *inode)
 	e = inode->e;
 	dfs_unlock(DFS_LOCK_INODES);
 	return e;
+}
+
+daos_obj_id_t
+inode_array(const struct dfs_inode *inode)
+{
+	daos_obj_id_t oid;
+
+	dfs_lock(DFS_LOCK_INODES);
+	oid = entry_array(&inode->e);
+	dfs_unlock(DFS_LOCK_INODES);
+	return oid;
 }
 
 struct dfs_inode *

@@ -249,7 +249,7 @@ file_guard(dfs_t *dfs, daos_handle_t th, struct dfs_entry e)
 	}
 	if (rc != 0 || !S_ISREG(e.mode) || !entry_is_measured(&e))
 		return rc;
-	rc = daos_array_open_with_attr(dfs->coh, e.oid, DAOS_TX_NONE, DAOS_OO_RO, 1,
+	rc = daos_array_open_with_attr(dfs->coh, entry_array(&e), DAOS_TX_NONE, DAOS_OO_RO, 1,
 				       chunk_for_new(dfs, NULL, e.chunk_size), &oh, NULL);
 	if (rc != 0)
 		return open_errno(rc);

@@ -11,8 +11,10 @@
 #include "base/hash.h"
 #include "base/htable.h"
 #include "client/dfs/atime/atime.h"
+#include "client/dfs/migrate/guard.h"
 #include "client/dfs/mount/layout.h"
 #include "client/dfs/share/opens.h"
+#include "client/lib/placement.h"
 
 int
 name_check(const char *name, size_t *ret_len)
@@ -221,7 +223,7 @@ dfs_obj2id(dfs_obj_t *obj, daos_obj_id_t *oid)
 {
 	if (obj == NULL || oid == NULL)
 		return EINVAL;
-	*oid = obj->oid;
+	*oid = inode_array(obj->inode);
 	return 0;
 }
 
@@ -256,7 +258,8 @@ promote_quietly(dfs_obj_t *obj)
 static void
 array_hand_out(dfs_obj_t *obj)
 {
-	if (obj->is_user && io_check(obj->dfs, obj, true) == 0 && file_settles(obj->dfs, obj->oid))
+	if (obj->is_user && io_check(obj->dfs, obj, true) == 0 &&
+	    file_settles(obj->dfs, inode_array(obj->inode)))
 		atomic_store(&obj->inode->open->exported, true);
 }
 
@@ -297,6 +300,8 @@ dfs_get_file_oh(dfs_obj_t *obj, daos_handle_t *oh)
 		rc = file_unsettle(obj->dfs, obj->inode);
 	if (rc == 0 && obj->dfs->amode != O_RDONLY)
 		rc = caching_end(obj);
+	if (rc == 0) /* that may have learned of a migration */
+		rc = file_array(obj->dfs, obj->inode, oh);
 	array_hand_out(obj);
 	return rc;
 }
@@ -375,10 +380,10 @@ dfs_obj_get_info(dfs_t *dfs, dfs_obj_t *obj, dfs_obj_info_t *info)
 	if (dfs == NULL || obj == NULL || info == NULL)
 		return EINVAL;
 	memset(info, 0, sizeof(*info));
-	info->doi_oid = obj->oid;
+	info->doi_oid = inode_array(obj->inode);
 	if (!S_ISREG(obj->mode) && !S_ISDIR(obj->mode))
 		return 0;
-	info->doi_oclass_id = daos_obj_id2class(obj->oid);
+	info->doi_oclass_id = daos_obj_id2class(info->doi_oid);
 	if (S_ISREG(obj->mode))
 		return dfs_get_chunk_size(obj, &info->doi_chunk_size);
 	rc = inode_read(dfs, obj->inode, DAOS_TX_NONE, NULL, &e, NULL);
@@ -441,7 +446,8 @@ struct obj_glob { /* between processes of one job and one build of the library *
 	int32_t flags;
 	daos_obj_id_t parent;
 	daos_obj_id_t root; /* of the same container? */
-	uint64_t at;        /* enum place_kind */
+	uint32_t at;        /* enum place_kind */
+	uint32_t open_ms;   /* not 0: the exporter had the file open at this wall_ms() */
 	uint8_t inode[DFS_INODE_BYTES];
 	char name[DFS_MAX_NAME + 1];
 };
@@ -476,6 +482,12 @@ dfs_obj_describe(dfs_t *dfs, dfs_obj_t *obj, d_iov_t *glob)
 	return 0;
 }
 
+static uint32_t
+wall_ms(void)
+{
+	return (uint32_t)(dc_clock_ns(true) / MS_NS) | 1;
+}
+
 /* The processes of a job would all find a new file small, and all try to move it to its array. */
 int
 dfs_obj_local2global(dfs_t *dfs, dfs_obj_t *obj, d_iov_t *glob)
@@ -488,7 +500,34 @@ dfs_obj_local2global(dfs_t *dfs, dfs_obj_t *obj, d_iov_t *glob)
 			rc = small_promote(obj->dfs, obj->inode);
 		array_hand_out(obj);
 	}
-	return rc == 0 ? dfs_obj_describe(dfs, obj, glob) : rc;
+	if (rc == 0)
+		rc = dfs_obj_describe(dfs, obj, glob);
+	if (rc == 0 && glob->iov_buf != NULL && S_ISREG(obj->mode) &&
+	    dc_cont_placement(dfs->coh).enabled) {
+		const uint32_t ms =
+		    wall_ms() -
+		    (!obj->is_user || array_is_doubtful(obj->inode) ? ARRAY_TRUST_MS : 0);
+
+		memcpy((char *)glob->iov_buf + offsetof(struct obj_glob, open_ms), &ms, sizeof(ms));
+	}
+	return rc;
+}
+
+/* The file may have been closed and migrated since an export that is not recent. */
+static void
+import_date(struct dfs_inode *inode, uint32_t open_ms)
+{
+	enum { RECENT_MS = 2000 };
+	const uint64_t age_ms = open_ms != 0 ? llabs((int32_t)(wall_ms() - open_ms)) : 0;
+	const bool recent = age_ms < RECENT_MS;
+	const uint64_t now_ns = mono_ns();
+
+	dfs_lock(DFS_LOCK_INODES);
+	if (recent && inode->open->open_nr == 1)
+		inode->open->confirmed_ns = now_ns - min(now_ns, age_ms * MS_NS);
+	else if (!recent)
+		inode->open->watch_ns = 0;
+	dfs_unlock(DFS_LOCK_INODES);
 }
 
 /* The exporter's registration covers the file, so this process makes none. */
@@ -526,5 +565,7 @@ dfs_obj_global2local(dfs_t *dfs, int flags, d_iov_t glob, dfs_obj_t **obj)
 	rc = obj_enter(*obj, false, NULL, NULL);
 	if (rc != 0)
 		dfs_release(*obj);
+	else if (S_ISREG(e.mode))
+		import_date(inode, g.open_ms);
 	return rc;
 }

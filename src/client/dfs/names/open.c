@@ -126,7 +126,8 @@ object_prepare(dfs_t *dfs, struct creation *c, const struct dfs_entry *parent)
 	e->oclass = is_dir ? parent->oclass : own;
 	e->chunk_size = is_dir ? parent->chunk_size : chunk_for_file(dfs, parent, own, c->chunk);
 	if (rc == 0)
-		rc = is_dir ? oid_new(dfs, project_of(c->dir->oid), true, own, &e->oid) : array_oid_new(dfs, project_of(c->dir->oid), own, false, &e->oid);
+		rc = is_dir ? oid_new(dfs, project_of(c->dir->oid), true, own, &e->oid)
+			    : array_oid_new(dfs, project_of(c->dir->oid), own, false, &e->oid);
 	/* The pool has shrunk below the width of the default class. */
 	if (rc == EINVAL && c->cid == OC_UNKNOWN && class_is_ec(own)) {
 		e->oclass = class_replicated(own);

@@ -127,7 +127,7 @@ static bool
 becomes_orphan(dfs_t *dfs, const struct dfs_entry *e)
 {
 	return S_ISREG(e->mode) &&
-	       ((e->flags & (E_SMALL | E_LOCKS | E_WATCHED | E_OPENED)) != E_SMALL ||
+	       ((e->flags & (E_SMALL | E_LOCKS | E_WATCHED | E_OPENED | E_MIGRATED)) != E_SMALL ||
 		file_has_users(dfs, e->oid));
 }
 

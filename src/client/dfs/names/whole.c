@@ -10,6 +10,7 @@
 
 #include "client/dfs/atime/atime.h"
 #include "client/dfs/attr/permit.h"
+#include "client/dfs/migrate/guard.h"
 
 enum { AKEY_BYTES = DFS_MAX_XATTR_NAME + sizeof(XATTR_PREFIX), USUAL_ATTR_BYTES = 2048 };
 
@@ -48,7 +49,9 @@ measure(dfs_t *dfs, struct slot s, const struct dfs_entry *e, struct dfs_whole *
 
 	if (rc == 0 && has_array && w->file == NULL) {
 		rc = entry_read(s, DAOS_TX_NONE, NULL, &after);
-		if (rc == 0 && !same_oid(after.oid, e->oid))
+		if (rc == 0 && (!same_oid(after.oid, e->oid) ||
+				((after.flags & E_LINK) == 0 &&
+				 !same_oid(entry_array(&after), entry_array(e)))))
 			rc = ESTALE;
 	}
 	if (rc == 0)
@@ -84,7 +87,7 @@ get_once(dfs_t *dfs, dfs_obj_t *dir, const char *name, struct value *v, struct d
 		rc = obj_opened(dfs, inode_ref(inode), &e, NULL, O_RDONLY | O_NOATIME, &w->file);
 	if (rc == 0 && w->readable)
 		atime_note(dfs, &e, w->data != NULL ? O_RDONLY : O_PATH);
-	if (rc == 0 && read_again)
+	if (rc == 0 && (read_again || array_has_changed(inode, &e)))
 		rc = read_with_value(dfs, s, inode, w->data, v, &e);
 	inode_put(dfs, inode);
 	if (rc == 0)
@@ -199,6 +202,8 @@ staged_take(dfs_t *dfs, daos_handle_t th, struct putting *p)
 		rc = ENOENT;
 	if (rc != 0)
 		return rc;
+	if (!same_oid(entry_array(&found), entry_array(&p->staged)))
+		return EAGAIN; /* it was migrated */
 	p->e.serial = found.serial;
 	entry_advance(&p->e);
 	rc = entry_remove(s, th, &found);
@@ -309,7 +314,7 @@ staged_prepare(dfs_t *dfs, struct putting *p)
 	p->e.gid = p->what.owner.gid;
 	p->e.flags |= E_SIDE;
 	p->e.obj_hlc = m.changed != 0 ? m.changed : 1;
-	if ((p->e.flags & E_SMALL) == 0 && file_settles(dfs, p->e.oid))
+	if ((p->e.flags & E_SMALL) == 0 && file_settles(dfs, entry_array(&p->e)))
 		p->e.flags |= E_SETTLED;
 	p->more.to = p->e.body_len;
 	return (inode_entry(p->dir).flags & E_DEFAULT_ACL) != 0 ? acl_apply(dfs, p) : 0;

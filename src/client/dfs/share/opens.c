@@ -129,6 +129,29 @@ opening_end(dfs_t *dfs, struct opening *op, struct dfs_inode *inode)
 	grant_close_later(dfs, inode != NULL ? inode->oid : (daos_obj_id_t){0}, g);
 }
 
+static int
+entry_ask(dfs_t *dfs, struct dfs_inode *inode)
+{
+	struct opening op;
+	struct dfs_entry e;
+	struct place p;
+	uint64_t renew_ns;
+	int rc;
+
+	rc = place_last(dfs, inode, &p);
+	if (rc != 0)
+		return rc;
+	opening_begin(dfs, &op, &p.slot, inode->oid);
+	rc = entry_fetch(p.slot, DAOS_TX_NONE, NULL, &e);
+	place_put(dfs, &p);
+	op.found = rc == 0 || rc == ENOENT;
+	renew_ns = inode->open->renew_ns;
+	opening_end(dfs, &op, inode);
+	if (renew_ns != 0) /* only a renewal notices that a rollback has removed the file */
+		inode->open->renew_ns = renew_ns;
+	return op.found ? 0 : rc;
+}
+
 /* --- at the home --- */
 
 /* A home that is away cannot allow anybody to free the file either. */
@@ -175,6 +198,10 @@ home_keep(dfs_t *dfs, struct dfs_inode *inode, uint8_t *body)
 				NULL);
 	if (rc == 0 && e.nlink == 0 && (freed || !inode->open->kept))
 		rc = ENOENT;
+	/* A migration that has asked the home already is refused only by the entry. */
+	if (rc == 0 && (e.flags & E_MIGRATING) != 0 && (rc = entry_ask(dfs, inode)) == 0)
+		return inode_read(dfs, inode, DAOS_TX_NONE, &(struct entry_more){.body = body}, &e,
+				  NULL);
 	if (rc == 0)
 		grant_close_soon(dfs, inode->oid, entry_grant_swap(inode, (struct file_grant){0}));
 	return rc;
@@ -244,27 +271,9 @@ open_keep(dfs_t *dfs, struct dfs_inode *inode, uint8_t *body)
 int
 open_announce(dfs_t *dfs, struct dfs_inode *inode)
 {
-	struct opening op;
-	struct dfs_entry e;
-	struct place p;
-	uint64_t renew_ns;
 	bool freed;
-	int rc;
 
-	if (needs_home(inode))
-		return home_ask(dfs, inode, &freed);
-	rc = place_last(dfs, inode, &p);
-	if (rc != 0)
-		return rc;
-	opening_begin(dfs, &op, &p.slot, inode->oid);
-	rc = entry_fetch(p.slot, DAOS_TX_NONE, NULL, &e);
-	place_put(dfs, &p);
-	op.found = rc == 0 || rc == ENOENT;
-	renew_ns = inode->open->renew_ns;
-	opening_end(dfs, &op, inode);
-	if (renew_ns != 0) /* only a renewal notices that a rollback has removed the file */
-		inode->open->renew_ns = renew_ns;
-	return op.found ? 0 : rc;
+	return needs_home(inode) ? home_ask(dfs, inode, &freed) : entry_ask(dfs, inode);
 }
 
 /* Only a file that may have an array is worth a request of its own. Nobody waits for that of a

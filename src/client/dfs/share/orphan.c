@@ -18,6 +18,7 @@
 #include <daos/common.h>
 
 #include "base/hash.h"
+#include "client/dfs/migrate/guard.h"
 #include "client/dfs/mount/mount.h"
 #include "client/dfs/share/opens.h"
 
@@ -28,7 +29,8 @@ enum { BATCH_NR = 64, GATHER_MS = 250, GATHER_STEP_MS = 25, GATHER_FILE_BYTES = 
 /* It may outlive its mount. */
 struct freeing {
 	daos_handle_t coh;
-	daos_obj_id_t oid;
+	daos_obj_id_t oid, super;
+	struct dfs_entry e;           /* its inode, once that is known */
 	daos_obj_id_t home;           /* the object that has its inode; nil: none */
 	daos_obj_id_t side;           /* nil: it has no side object */
 	struct dc_deleg_call at_home; /* the FREE; its user is 0 in an older pool */
@@ -117,42 +119,57 @@ unused(const struct freeing *f, const struct value *opened)
 
 /* ENOENT: the file is no orphan; EBUSY: it is fresh. */
 static int
-inode_check(const struct freeing *f, struct entry_more *more)
+inode_check(struct freeing *f, struct entry_more *more)
 {
 	char key[ORPHAN_KEY_BYTES];
 	struct slot s = {.key = orphan_key(f->oid, key)};
-	struct dfs_entry e;
 	int rc = daos_der2errno(daos_obj_open(f->coh, f->home, DAOS_OO_RO, &s.oh, NULL));
 
 	if (rc != 0)
 		return rc;
-	rc = entry_fetch(s, DAOS_TX_NONE, more, &e);
+	rc = entry_fetch(s, DAOS_TX_NONE, more, &f->e);
 	daos_obj_close(s.oh, NULL);
-	return rc == 0 && orphan_is_fresh(&e, 0) ? EBUSY : rc;
+	return rc == 0 && orphan_is_fresh(&f->e, 0) ? EBUSY : rc;
 }
 
 /* ENOENT: the file is no orphan. */
 static int
-may_free(const struct freeing *f)
+may_free(struct freeing *f)
 {
 	uint8_t place[OPENED_BYTES];
 	struct entry_more more = {.value_nr = f->at_home.user != 0,
 				  .values = {{OPENED_AKEY, place, sizeof(place)}}};
 	int rc = f->read ? inode_check(f, &more) : 0;
 
-	return rc == 0 && f->ask ? unused(f, f->read ? more.values : NULL) : rc;
+	if (rc == 0 && f->ask)
+		rc = unused(f, f->read ? more.values : NULL);
+	if (rc != 0 || (f->e.flags & E_STAGED) == 0)
+		return rc;
+	/* Without its ticket the migration cannot take the array, but it may just have done so. */
+	rc = ticket_revoke(f->coh, side_oid(f->super, entry_array(&f->e)), &f->e);
+	return rc == 0 || rc == ENOENT ? inode_check(f, NULL) : rc;
+}
+
+static int
+array_punch(const struct freeing *f)
+{
+	const bool other = (f->e.flags & (E_MIGRATED | E_STAGED)) == E_MIGRATED;
+	const daos_obj_id_t array = other ? entry_array(&f->e) : f->oid;
+	int rc = punch(f->coh, array, NULL);
+
+	return rc == 0 && other ? punch(f->coh, side_oid(f->super, array), OWNER_DKEY) : rc;
 }
 
 /* *ret_left: only the inode is left to remove. */
 static int
-data_free(const struct freeing *f, bool *ret_left)
+data_free(struct freeing *f, bool *ret_left)
 {
 	int rc = may_free(f);
 
 	*ret_left = false;
 	if (rc != 0)
 		return rc == ENOENT && !f->delayed ? 0 : rc;
-	rc = punch(f->coh, f->oid, NULL);
+	rc = array_punch(f);
 	if (rc == 0 && !daos_obj_id_is_nil(f->side))
 		rc = punch(f->coh, f->side, NULL);
 	*ret_left = rc == 0 && !daos_obj_id_is_nil(f->home);
@@ -168,7 +185,7 @@ inode_remove(const struct freeing *f)
 }
 
 static int
-free_now(const struct freeing *f)
+free_now(struct freeing *f)
 {
 	bool left;
 	int rc = data_free(f, &left);
@@ -179,8 +196,11 @@ free_now(const struct freeing *f)
 static struct freeing
 freeing_of(dfs_t *dfs, daos_obj_id_t oid)
 {
-	struct freeing f = {
-	    .coh = dfs->coh, .oid = oid, .home = orphan_home(dfs, oid), .ask = true};
+	struct freeing f = {.coh = dfs->coh,
+			    .oid = oid,
+			    .super = dfs->super_oid,
+			    .home = orphan_home(dfs, oid),
+			    .ask = true};
 
 	if (dfs_delegates(dfs))
 		f.at_home = home_call(dfs, oid, DELEG_FREE);
@@ -200,7 +220,8 @@ drop_job(void *arg)
 void
 objects_drop(dfs_t *dfs, const struct dfs_entry *e)
 {
-	struct freeing f = {.coh = dfs->coh, .oid = e->oid}, *copy = malloc(sizeof(f));
+	struct freeing f = {.coh = dfs->coh, .oid = e->oid, .super = dfs->super_oid, .e = *e};
+	struct freeing *copy = malloc(sizeof(f));
 
 	if ((e->flags & E_SIDE) != 0)
 		f.side = side_oid(dfs->super_oid, e->oid);
@@ -213,7 +234,7 @@ objects_drop(dfs_t *dfs, const struct dfs_entry *e)
 bool
 orphan_home_is_lost(dfs_t *dfs, daos_obj_id_t oid)
 {
-	const struct freeing f = freeing_of(dfs, oid);
+	struct freeing f = freeing_of(dfs, oid);
 
 	return dfs->orphan_object_nr > 0 && inode_check(&f, NULL) == EIO;
 }
@@ -224,6 +245,22 @@ file_unused(dfs_t *dfs, daos_obj_id_t oid)
 	const struct freeing f = freeing_of(dfs, oid);
 
 	return unused(&f, NULL);
+}
+
+int
+orphan_free(dfs_t *dfs, daos_obj_id_t oid)
+{
+	struct freeing f = freeing_of(dfs, oid);
+
+	f.read = true;
+	f.ask = false;
+	return free_now(&f);
+}
+
+int
+array_free(dfs_t *dfs, daos_obj_id_t array)
+{
+	return daos_der2errno(punch(dfs->coh, array, NULL));
 }
 
 /* --- the orphans of a mount --- */
@@ -630,6 +667,7 @@ orphan_try(dfs_t *dfs, const struct dfs_entry *e)
 		catch_up(dfs);
 	if (o == NULL)
 		return;
+	o->f.e = *e;
 	o->f.read |= (e->flags & E_OPENED) != 0;
 	if (o->f.delayed || orphan_is_fresh(e, 0) || (!has_timer && may_free(&o->f) != 0)) {
 		orphan_end(o, false);
@@ -674,6 +712,7 @@ orphan_found(dfs_t *dfs, const struct dfs_entry *e, bool force)
 {
 	struct freeing f = freeing_of(dfs, e->oid);
 
+	f.e = *e;
 	f.ask = false;
 	if (force)
 		return free_now(&f);

@@ -29,6 +29,9 @@ struct orphans {
 
 /* Free an orphan that a sweep has found, now or later. With force its users lose it. */
 int orphan_found(dfs_t *dfs, const struct dfs_entry *e, bool force);
+/* Free an orphan that no program can have open. EBUSY: it is fresh. */
+int orphan_free(dfs_t *dfs, daos_obj_id_t oid);
+int array_free(dfs_t *dfs, daos_obj_id_t array);
 /* Free it after pause_ms, unless another mount has done so. */
 void orphans_add(struct orphans *t, daos_obj_id_t oid, uint32_t pause_ms);
 void orphans_put(struct orphans *t);

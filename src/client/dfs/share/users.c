@@ -9,6 +9,7 @@
 
 #include "client/array/listed.h"
 #include "client/dfs/data/series.h"
+#include "client/dfs/migrate/guard.h"
 #include "client/dfs/older_pools/older_pools.h"
 #include "client/dfs/share/rollback.h"
 
@@ -109,8 +110,7 @@ file_leave(dfs_t *dfs, struct dfs_inode *inode, bool user)
 	}
 	dfs_unlock(DFS_LOCK_INODES);
 	if (o != NULL) {
-		if (o->array != 0)
-			daos_array_close((daos_handle_t){o->array}, NULL);
+		arrays_close(o);
 		free(o->copy);
 		free(o);
 	}
@@ -132,28 +132,39 @@ file_has_users(dfs_t *dfs, daos_obj_id_t oid)
 	return used;
 }
 
+/* Another thread may have been faster, or have learned of another array. */
+static int
+array_open(dfs_t *dfs, struct dfs_inode *inode)
+{
+	const struct dfs_entry e = inode_entry(inode);
+	daos_handle_t oh;
+	bool wanted;
+	int rc = daos_array_open_with_attr(dfs->coh, entry_array(&e), DAOS_TX_NONE,
+					   (dfs->amode == O_RDONLY ? DAOS_OO_RO : DAOS_OO_RW) |
+					       DC_OO_STORED_SIZE,
+					   1, chunk_for_new(dfs, NULL, e.chunk_size), &oh, NULL);
+
+	if (rc != 0)
+		return open_errno(rc);
+	dfs_lock(DFS_LOCK_INODES);
+	wanted = inode->open->array == 0 && same_oid(entry_array(&e), entry_array(&inode->e));
+	if (wanted)
+		inode->open->array = oh.cookie;
+	dfs_unlock(DFS_LOCK_INODES);
+	if (!wanted)
+		daos_array_close(oh, NULL);
+	return 0;
+}
+
 int
 file_array(dfs_t *dfs, struct dfs_inode *inode, daos_handle_t *ret_oh)
 {
-	uint64_t none = 0;
-	int rc;
+	int rc = 0;
 
-	ret_oh->cookie = atomic_load(&inode->open->array);
-	if (ret_oh->cookie != 0)
-		return 0;
-	rc = delegs_settle_data(dfs, inode);
-	if (rc != 0)
-		return rc;
-	rc = daos_array_open_with_attr(
-	    dfs->coh, inode->oid, DAOS_TX_NONE,
-	    (dfs->amode == O_RDONLY ? DAOS_OO_RO : DAOS_OO_RW) | DC_OO_STORED_SIZE, 1,
-	    chunk_for_new(dfs, NULL, inode_entry(inode).chunk_size), ret_oh, NULL);
-	if (rc == 0 &&
-	    !atomic_compare_exchange_strong(&inode->open->array, &none, ret_oh->cookie)) {
-		daos_array_close(*ret_oh, NULL);
-		ret_oh->cookie = none;
-	}
-	return open_errno(rc);
+	while (rc == 0 && (ret_oh->cookie = atomic_load(&inode->open->array)) == 0)
+		if ((rc = delegs_settle_data(dfs, inode)) == 0)
+			rc = array_open(dfs, inode);
+	return rc;
 }
 
 /* Another process is the file's user, so no renewal would notice a rollback here. */
@@ -224,8 +235,10 @@ reopen_delegated(struct reopening *r, bool known)
 	struct dfs_entry e = inode_entry(r->inode);
 	int rc;
 
-	if ((e.flags & E_SMALL) == 0)
-		return together(known ? 1 : 2, delegated_part, r);
+	if ((e.flags & E_SMALL) == 0) {
+		rc = together(known ? 1 : 2, delegated_part, r);
+		return array_has_changed(r->inode, &e) ? reopen_delegated(r, false) : rc;
+	}
 	if (!inode_is_covered(r->inode, COVER_OPENS) && (r->body = malloc(DFS_SMALL_MAX)) == NULL)
 		return ENOMEM;
 	rc = delegated_part(r, 0);

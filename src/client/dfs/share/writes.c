@@ -6,6 +6,7 @@
 #include <daos/common.h>
 
 #include "base/hash.h"
+#include "client/dfs/migrate/guard.h"
 #include "client/dfs/share/opens.h"
 
 enum {
@@ -62,15 +63,19 @@ write_renew(dfs_t *dfs, struct dfs_inode *inode)
 {
 	struct dc_deleg_call call = home_call(dfs, inode->oid, DELEG_CHANGE);
 	struct dfs_open *o = inode->open;
-	uint64_t sent_ns = mono_ns();
+	uint64_t sent_ns = mono_ns(), last_ns;
 	int rc;
 
 	dfs_lock(DFS_LOCK_INODES);
+	last_ns = o->writing.user == call.user ? o->write_ns : 0;
 	if (o->writing.grant == 0 || o->writing.user != call.user)
 		o->writing = (struct file_grant){.user = call.user, .grant = dc_random() | 1};
 	call.grant = o->writing.grant;
 	dfs_unlock(DFS_LOCK_INODES);
 	rc = change_send(dfs, &call);
+	/* A migration can have begun only while the mount had no delegation. */
+	if (rc == 0 && (last_ns == 0 || mono_ns() - last_ns >= SURE_NS))
+		array_doubt(inode, (call.flags & DELEG_SET_ID) != 0 ? 0 : ARRAY_TRUST_MS);
 	/* See set_id.h. Nobody else changes the mode of a delayed file. */
 	if (rc == 0 && (call.flags & DELEG_SET_ID) != 0 && !o->delaying)
 		(void)inode_read(dfs, inode, DAOS_TX_NONE, NULL, &(struct dfs_entry){0}, NULL);
@@ -148,6 +153,8 @@ dfs_obj_lend(dfs_obj_t *obj, uint64_t *ret_until_ns)
 	o->lent = true;
 	own_change_note(obj->inode);
 	rc = write_begin(obj->dfs, obj->inode);
+	if (rc == 0)
+		rc = write_guard(obj->dfs, obj->inode);
 	/* The pool may get the feature at any time. */
 	*ret_until_ns = (o->write_ns != 0 ? o->write_ns : mono_ns()) + SURE_NS;
 	return rc;

@@ -235,7 +235,9 @@ create_props(struct arena *a, const Mgmt__ContCreateReq *msg, const struct st_ha
 	if (rc == 0 && prop_find(props, nr, DAOS_PROP_CO_ROOTS) == NULL)
 		rc = roots_default(ret_props);
 	if (rc == 0 && (ph->pool->features & FEAT_WIDE_FILES) != 0)
-		rc = prop_set_num(ret_props, DAOS_PROP_CO_OBJ_VERSION, (ph->pool->features & FEAT_PLACEMENT) != 0 ? PLACE_2_OBJ_VERSION : SUMMARY_OBJ_VERSION);
+		rc = prop_set_num(ret_props, DAOS_PROP_CO_OBJ_VERSION,
+				  (ph->pool->features & FEAT_PLACEMENT) != 0 ? PLACE_2_OBJ_VERSION
+									     : SUMMARY_OBJ_VERSION);
 	if (rc == 0)
 		rc = prop_set_num(
 		    ret_props, DAOS_PROP_CO_STATUS,

@@ -472,6 +472,11 @@ may_free(struct call *c)
 
 	users_tell(c, r, c->m.key);
 	users_tell(c, r, DELEG_KEY_ALL);
+	if (c->m.grant == DELEG_ONLY_ASK) {
+		if (opens_unknown(c->svc, c->cont))
+			c->rep.flags |= DELEG_OPENED | DELEG_UNSURE;
+		return;
+	}
 	if (group_opens_unknown(c->svc, c->cont, &c->m.head))
 		c->rep.flags |= DELEG_OPENED;
 	if ((c->rep.flags & DELEG_OPENED) == 0)

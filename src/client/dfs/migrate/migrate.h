@@ -1,0 +1,40 @@
+/* Giving files another layout, for `daos filesystem migrate`. Results are errno values. */
+#ifndef CLIENT_DFS_MIGRATE_H
+#define CLIENT_DFS_MIGRATE_H
+
+#include "client/dfs/find/find.h"
+
+/* What has become of one file. After any error it is as it was. */
+struct dfs_migrated {
+	const char *path;
+	/*
+	 * EALREADY: it has that layout. EBUSY: it is open, or was changed meanwhile. ETXTBSY: a
+	 * program has had the handle of its array. EAGAIN: the servers cannot tell who has it open.
+	 */
+	int rc;
+	daos_oclass_id_t oclass;
+	daos_size_t chunk_bytes;
+	uint64_t bytes, old_raw_bytes, raw_bytes;
+};
+
+struct dfs_migration {
+	daos_oclass_id_t oclass; /* 0: each file's own, with today's width */
+	daos_size_t chunk_bytes; /* 0: each file's own, if that fits */
+	void (*done)(struct dfs_migration *m, const struct dfs_migrated *file);
+	/* Called often. False ends the migration with ECANCELED. */
+	bool (*progress)(struct dfs_migration *m);
+	uint64_t copied_bytes;
+	struct migrator *state;
+};
+
+#pragma GCC visibility push(default)
+/* The mount must have no open file. ENOTSUP: the pool or the container needs an upgrade. EINVAL:
+ * the container does not allow the class. */
+int dfs_migration_begin(dfs_t *dfs, struct dfs_migration *m);
+/* Migrate a regular file, now or later. An error concerns all files, so the caller should end. */
+int dfs_migration_add(struct dfs_migration *m, const struct dfs_found *file);
+/* Finish all files, and free their old data. ESTALE: a rollback or an eviction has interfered. */
+int dfs_migration_end(struct dfs_migration *m);
+#pragma GCC visibility pop
+
+#endif

@@ -1,0 +1,49 @@
+/* The migration of one file. */
+#ifndef CLIENT_DFS_MIGRATE_TRANSFER_H
+#define CLIENT_DFS_MIGRATE_TRANSFER_H
+
+#include "client/dfs/migrate/guard.h"
+#include "client/dfs/migrate/migrate.h"
+
+/* The orphan that owns the new array at first, and the old one in the end. */
+struct stage {
+	struct dfs_entry e; /* mode 0: there is none */
+	struct file_grant open;
+	uint64_t opened_ns;
+};
+
+struct transfer {
+	dfs_t *dfs;
+	struct dfs_migration *m;
+	struct dfs_inode *inode;
+	struct dfs_migrated result;
+	struct stage stage;
+	struct dfs_entry old, e;
+	struct name_change change;
+	uint8_t *body; /* of a small file */
+	uint64_t commit_ns;
+	bool may_have_won; /* the exchange was sent */
+};
+
+/* --- transfer.c --- */
+
+/* Choose the file's class and chunk size. EALREADY, ETXTBSY. */
+int transfer_plan(dfs_t *dfs, const struct dfs_migration *m, const struct dfs_entry *e,
+		  struct dfs_migrated *ret_plan);
+/* Mark the file, and copy its data. One of the next two calls follows a success. In the end the
+ * caller frees t->stage: with t->may_have_won only when ARRAY_GRACE_MS are over. */
+int transfer_prepare(struct transfer *t);
+/* Not before t->commit_ns. */
+int transfer_commit(struct transfer *t);
+void transfer_abandon(struct transfer *t);
+/* Between the parts of the copy. An error ends it. */
+int transfer_tick(struct transfer *t);
+/* EBUSY: it cannot be freed yet. */
+int stage_free(dfs_t *dfs, struct stage *s);
+
+/* --- copy.c --- */
+
+/* Give the array of t->e the data and the holes of t->old, which has that measure. */
+int transfer_copy(struct transfer *t, const struct measure *m);
+
+#endif
