@@ -302,16 +302,19 @@ members_choose(struct placer *pl, uint32_t group, uint32_t *ids)
 static uint32_t
 replacement_find(const struct placer *pl, uint32_t lost_id, uint32_t shard)
 {
-	for (uint32_t attempt = 0; pl->by_ring; attempt++) {
-		uint32_t id = ring_spare((struct ring_object){pl->map, pl->shape, pl->seed},
-					 lost_id, pl->seq, attempt);
+	const struct ring_object obj = {pl->map, pl->shape, pl->seed};
+	uint32_t id, found;
 
-		if (id == MAP_NO_TARGET)
-			break;
+	for (uint32_t attempt = 0;
+	     pl->by_ring && (id = ring_spare(obj, lost_id, pl->seq, attempt)) != MAP_NO_TARGET;
+	     attempt++)
 		if (usable(pl, map_run_of(pl->map, id)) && !leaves_part(pl, id))
 			return id;
-	}
-	return find(pl, lost_id, shard);
+	found = find(pl, lost_id, shard);
+	if (!pl->by_ring || found == MAP_NO_TARGET)
+		return found;
+	id = ring_neighbour(obj, lost_id, found);
+	return usable(pl, map_run_of(pl->map, id)) && !leaves_part(pl, id) ? id : found;
 }
 
 /* Back at its place, and not whole yet. */

@@ -275,3 +275,18 @@ ring_spare(struct ring_object obj, uint32_t lost_id, uint32_t seq, uint32_t atte
 	}
 	return MAP_NO_TARGET;
 }
+
+uint32_t
+ring_neighbour(struct ring_object obj, uint32_t lost_id, uint32_t found_id)
+{
+	const struct map_run *run = map_run_of(obj.map, found_id);
+	const struct map_rank *rank = &obj.map->ranks[run->dom[MAP_LVL_RANK]];
+	const uint64_t rotation = hash_combine(obj.seed, map_run_of(obj.map, lost_id)->first.rank);
+	const uint32_t index =
+	    (lost_id + scale((uint32_t)rotation, rank->target_nr)) % rank->target_nr;
+	const struct map_target t =
+	    pool_map_target_find(obj.map, run->first.id - run->first.index + index);
+
+	return t.id != MAP_NO_TARGET && t.rank == rank->rank && t.role != TGT_ROLE_NEW ? t.id
+										       : found_id;
+}

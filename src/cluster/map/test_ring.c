@@ -153,7 +153,7 @@ test_against_version_1(void **state)
 		assert_int_equal(compare("new", s, first, &tm, 0).most, 1);
 		states_set(&tm, 0, s->target_nr, TGT_ST_DOWNOUT);
 		loss = compare("loss", s, first, &tm, s->target_nr);
-		assert_true(loss.most <= 4);
+		assert_true(loss.most <= 2);
 		assert_true(s->node_nr < 128 || loss.doubled_nr <= s->object_nr / 5);
 		states_set(&tm, 0, s->target_nr, TGT_ST_UPIN);
 		extend(&tm, s->node_nr, s->node_nr / 8 + 1 - s->node_nr / 128, s->target_nr);

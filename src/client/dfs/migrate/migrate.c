@@ -19,6 +19,7 @@ enum {
 	LANES = 8,
 	BATCH_NR = 128,
 	PAUSE_MS = 100,
+	RECLAIM_MS = 3000, /* until the targets and the quotas have the room of a freed array */
 	BUSY_PAUSE_MS = 1500,
 	BUSY_MS = DELEG_WRITE_MS + 500,
 	FREEING_MS = DELEG_REOPEN_MS + 5000, /* after that an old array is left to a sweep */
@@ -39,6 +40,8 @@ struct migrator {
 	struct dfs_migration *m;
 	uint64_t session;
 	struct list ready, copied, busy, roomless, orphans;
+	struct shortage shortage;
+	uint64_t freed_ns;
 	uint32_t added_nr;
 	bool ending;
 	int rc;
@@ -61,6 +64,8 @@ orphan_queue(struct migrator *g, struct transfer *t)
 {
 	struct task *k;
 
+	if (t->stage.e.mode != 0 && !transfer_is_too_large(t))
+		g->freed_ns = mono_ns();
 	if (t->stage.e.mode == 0 || (!t->may_have_won && stage_free(g->dfs, &t->stage) == 0))
 		return;
 	k = calloc(1, sizeof(*k));
@@ -76,6 +81,7 @@ static void
 orphan_run(struct migrator *g, struct task *k)
 {
 	if (stage_free(g->dfs, &k->t.stage) != EBUSY || mono_ns() > k->last_ns) {
+		g->freed_ns = mono_ns();
 		free(k);
 		return;
 	}
@@ -89,6 +95,7 @@ file_run(struct migrator *g, struct task *k)
 	const uint64_t began_ns = mono_ns();
 	int rc = ECANCELED;
 
+	k->t.shortage = g->shortage;
 	if (g->rc == 0)
 		rc = k->copied ? transfer_commit(&k->t) : transfer_prepare(&k->t);
 	else
@@ -109,9 +116,14 @@ file_run(struct migrator *g, struct task *k)
 	if (rc == EBUSY && began_ns < k->last_ns) {
 		k->due_ns = mono_ns() + BUSY_PAUSE_MS * MS_NS;
 		list_push_back(&g->busy, &k->link);
-	} else if (no_room(rc) && !k->alone) {
+	} else if (no_room(rc) && !k->alone && !transfer_is_too_large(&k->t)) {
 		list_push_back(&g->roomless, &k->link);
 	} else {
+		if (rc == 0 && k->t.result.raw_bytes < k->t.result.old_raw_bytes)
+			g->shortage.rc = 0;
+		else if (no_room(rc) && !transfer_is_too_large(&k->t))
+			g->shortage = (struct shortage){rc, project_of(k->t.inode->oid),
+							k->t.result.raw_bytes};
 		file_end(g, k, rc);
 	}
 }
@@ -153,6 +165,12 @@ holds_room(const struct migrator *g)
 	return !list_empty(&g->copied) || !list_empty(&g->orphans);
 }
 
+static bool
+has_all_room(const struct migrator *g)
+{
+	return !holds_room(g) && mono_ns() - g->freed_ns > RECLAIM_MS * MS_NS;
+}
+
 static int
 lane_run(void *arg, uint32_t lane)
 {
@@ -181,7 +199,7 @@ roomless_run(struct migrator *g)
 	while (g->rc == 0 && (k = due_take(&g->roomless)) != NULL) {
 		const struct list *last = g->roomless.prev;
 
-		k->alone = !holds_room(g);
+		k->alone = has_all_room(g);
 		file_run(g, k);
 		if (g->roomless.prev != last)
 			break;
@@ -203,7 +221,7 @@ work_job(void *arg)
 	int rc;
 
 	while ((rc = together(LANES, lane_run, g)) == 0) {
-		if (!holds_room(g))
+		if (has_all_room(g))
 			roomless_run(g);
 		if (!has_to_wait(g) || (rc = daos_der2errno(dc_sleep(PAUSE_MS * MS_NS))) != 0)
 			break;

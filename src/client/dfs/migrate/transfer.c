@@ -295,6 +295,8 @@ fill(struct transfer *t, daos_oclass_id_t entry_class)
 	t->result.raw_bytes = raw_bytes_of(t->dfs, e, entry_class, used);
 	if ((e->flags & E_SMALL) != 0)
 		return 0;
+	if (transfer_is_too_large(t))
+		return t->shortage.rc;
 	e->body_len = 0;
 	rc = transfer_copy(t, &old);
 	if (rc == 0)

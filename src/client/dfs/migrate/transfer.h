@@ -12,6 +12,13 @@ struct stage {
 	uint64_t opened_ns;
 };
 
+/* A copy of so many raw bytes has found no room, so no larger one is tried. */
+struct shortage {
+	int rc; /* 0: there is none */
+	uint32_t project;
+	uint64_t raw_bytes;
+};
+
 struct transfer {
 	dfs_t *dfs;
 	struct dfs_migration *m;
@@ -21,9 +28,17 @@ struct transfer {
 	struct dfs_entry old, e;
 	struct name_change change;
 	uint8_t *body; /* of a small file */
+	struct shortage shortage;
 	uint64_t commit_ns;
 	bool may_have_won; /* the exchange was sent */
 };
+
+static inline bool
+transfer_is_too_large(const struct transfer *t)
+{
+	return t->shortage.rc != 0 && t->shortage.project == project_of(t->inode->oid) &&
+	       t->result.raw_bytes >= t->shortage.raw_bytes;
+}
 
 /* --- transfer.c --- */
 
