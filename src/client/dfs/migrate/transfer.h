@@ -1,0 +1,64 @@
+/* The migration of one file. */
+#ifndef CLIENT_DFS_MIGRATE_TRANSFER_H
+#define CLIENT_DFS_MIGRATE_TRANSFER_H
+
+#include "client/dfs/migrate/guard.h"
+#include "client/dfs/migrate/migrate.h"
+
+/* The orphan that owns the new array at first, and the old one in the end. */
+struct stage {
+	struct dfs_entry e; /* mode 0: there is none */
+	struct file_grant open;
+	uint64_t opened_ns;
+};
+
+/* A copy of so many raw bytes has found no room, so no larger one is tried. */
+struct shortage {
+	int rc; /* 0: there is none */
+	uint32_t project;
+	uint64_t raw_bytes;
+};
+
+struct transfer {
+	dfs_t *dfs;
+	struct dfs_migration *m;
+	struct dfs_inode *inode;
+	struct dfs_migrated result;
+	struct stage stage;
+	struct dfs_entry old, e;
+	struct name_change change;
+	uint8_t *body; /* of a small file */
+	struct shortage shortage;
+	uint64_t commit_ns;
+	bool may_have_won; /* the exchange was sent */
+};
+
+static inline bool
+transfer_is_too_large(const struct transfer *t)
+{
+	return t->shortage.rc != 0 && t->shortage.project == project_of(t->inode->oid) &&
+	       t->result.raw_bytes >= t->shortage.raw_bytes;
+}
+
+/* --- transfer.c --- */
+
+/* Choose the file's class and chunk size. EALREADY, ETXTBSY. */
+int transfer_plan(dfs_t *dfs, const struct dfs_migration *m, const struct dfs_entry *e,
+		  struct dfs_migrated *ret_plan);
+/* Mark the file, and copy its data. One of the next two calls follows a success. In the end the
+ * caller frees t->stage: with t->may_have_won only when ARRAY_GRACE_MS are over. */
+int transfer_prepare(struct transfer *t);
+/* Not before t->commit_ns. */
+int transfer_commit(struct transfer *t);
+void transfer_abandon(struct transfer *t);
+/* Between the parts of the copy. An error ends it. */
+int transfer_tick(struct transfer *t);
+/* EBUSY: it cannot be freed yet. */
+int stage_free(dfs_t *dfs, struct stage *s);
+
+/* --- copy.c --- */
+
+/* Give the array of t->e the data and the holes of t->old, which has that measure. */
+int transfer_copy(struct transfer *t, const struct measure *m);
+
+#endif
