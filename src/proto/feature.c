@@ -43,6 +43,7 @@ const struct feature feature_rows[] = {
     {FEAT_RELAY, "relayed requests", FEATURE_OF_POOL, 3},
     {FEAT_LEAN_WRITES, "write traffic", FEATURE_OF_POOL, 3},
     {FEAT_DTX_SLOTS, "transaction slots", FEATURE_OF_POOL, 4},
+    {FEAT_SHORT_STRIPES, "short stripes", FEATURE_OF_POOL, 4},
     {FEAT_LEAN_REBUILD, "rebuild traffic", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 3},
 
     {FEAT_TARGET_OUT, "single-devices", FEATURE_OF_SYSTEM},

@@ -75,6 +75,8 @@
 #define FEAT_LEAN_WRITES (1ull << 37)
 #define FEAT_DTX_SLOTS   (1ull << 38) /* VOS 12, with slots for prepared transactions */
 
+#define FEAT_SHORT_STRIPES (1ull << 39) /* incomplete stripes get parity and an extent list */
+
 #define FEAT_TARGET_OUT (1ull << 16) /* a target leaves and returns alone, for its device */
 
 #define FEAT_USAGE        (1ull << 44) /* engines report usage; handles record their job */

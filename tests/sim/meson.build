@@ -120,6 +120,10 @@ test('sim_ec_space', test_sim_ec_space, args: ['hasty', 'many', 'restarted', 'hu
   env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_ec_filled', test_sim_ec_space, args: ['full', 'over'],
   env: unperturbed, suite: ['sim', 'bulk', 'full'], timeout: sim_plain ? 300 : 1200, priority: 10)
+test_sim_ec_short = executable('test_sim_ec_short', 'scenarios/test_ec_short.c', c_args: searching_args, dependencies: sim_cluster_dep)
+test('sim_ec_short', test_sim_ec_short, env: unperturbed, suite: 'sim', timeout: 600)
+test('sim_ec_short_new_seeds', test_sim_ec_short, args: 'random', env: {'SIM_FIRST': 'random', 'SIM_RUNS': sim_plain ? '100' : '4'},
+  suite: ['sim', 'full', 'bulk'], timeout: 3600)
 test('sim_ec_away',
   executable('test_sim_ec_away', 'workloads/load_ec.c', 'harness/shapes.c', 'scenarios/test_ec_away.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 300 : 1200, priority: 10)

@@ -15,6 +15,7 @@
  *		  RECX: epoch 8, v op, index 8, v nr, v record size, data; size 0: punched
  *		  HELD: the same; a punch that members with parity remember (VOS_HOLD_PUNCHED)
  *		  PARITY: the same without data: parity was written here at this epoch
+ *		  SHORT_PARITY: as PARITY, then a blob with its extent list; FEAT_SHORT_STRIPES
  *		  PART: as SINGLE, without data: a value of so many bytes was written, of which
  *		  each member keeps a part of its own
  *		  LOST, LOST_SINGLE: as RECX and SINGLE, without data: it is damaged here
@@ -61,6 +62,7 @@ enum catch_rec {
 	CATCH_HEAD,
 	CATCH_HEAD_SINGLE,
 	CATCH_PINNING,
+	CATCH_SHORT_PARITY,
 };
 enum { CATCH_POS_MAX = 512, CATCH_BULK_DESC_MAX = 1024, CATCH_KEYS_MAX = 16 * 1024 };
 

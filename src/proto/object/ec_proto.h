@@ -6,7 +6,8 @@
  * OPC_EC_READ: records of an array as they were at an epoch, all of them. The reply is the records,
  * or their CRC-32C (4 bytes) when they were pushed to the caller's bulk. -DER_NONEXIST: not all are
  * there as asked for. Or the part that a member keeps of a single value that is cut (whole): of the
- * version of that very epoch.
+ * version of that very epoch. With EC_READ_EXTENTS the bytes are the extent list of the parity of
+ * that epoch, for the stripe of the first record, padded with zeros (server/ec/ec_extents.h).
  *
  * OPC_EC_HOLD: parity will be computed from the records named as they are at an epoch: they are to
  * be held. The reply has no body. -DER_AGAIN: something of them is undecided, or newer.
@@ -47,7 +48,8 @@ enum {
 
 enum {
 	EC_GIVES_BACK = 1 << 0,
-	EC_FOR_REBUILD = 1 << 1, /* it counts toward the share of rebuilds; FEAT_JOB_LIMITS */
+	EC_FOR_REBUILD = 1 << 1,  /* it counts toward the share of rebuilds; FEAT_JOB_LIMITS */
+	EC_READ_EXTENTS = 1 << 2, /* FEAT_SHORT_STRIPES */
 };
 
 struct ec_msg {

@@ -53,6 +53,7 @@ struct dtx_stats {
 struct vos_cont;
 struct vos_io;
 enum { DTX_COMPUTED = 1, DTX_THERE = 2 };
+struct ec_extents;
 struct dtx_svc {
 	struct xs *xs;
 	struct rpc_ep *ep;
@@ -79,8 +80,9 @@ struct dtx_svc {
 	 * stands beside another one (vos_anew_begin()) only what can be had at once, with
 	 * DTX_COMPUTED if that were cells of stripes: they count if the parity is still in force
 	 * afterwards. DTX_THERE: it had those cells already. had: it should have them, so they are
-	 * only compared. */
-	int co_fn (*compute)(void *arg, struct cont_shard *cont, const struct vos_io *io, bool had);
+	 * only compared. extents: those that the parity encodes. */
+	int co_fn (*compute)(void *arg, struct cont_shard *cont, const struct vos_io *io,
+			     const struct ec_extents *extents, bool had);
 	void *compute_arg;
 	/* End the pool's delegations if its shards are about to move. -DER_AGAIN: some are left. */
 	int co_fn (*hand_over)(void *arg, struct pool_shard *pool);

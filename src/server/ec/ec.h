@@ -21,6 +21,7 @@ struct ec_key {
 	const daos_key_t *akey;
 };
 
+struct ec_extents;
 struct ec_ops {
 	/*
 	 * Records of an array as member m's shard has them at epoch, all of them, of rec_size bytes
@@ -37,6 +38,9 @@ struct ec_ops {
 	int co_fn (*agree)(void *arg, uint32_t member, const struct ec_key *key,
 			   const daos_recx_t *recx, uint64_t epoch, uint32_t rec_size,
 			   const uint8_t *buf);
+	/* ec_extents_load() on a parity member. */
+	int co_fn (*extents)(void *arg, uint32_t member, const struct ec_key *key, uint64_t stripe,
+			     uint64_t epoch, struct ec_extents *ret_e);
 	/* Intents are in the way of a look at the own shard: as dtx_settle(). */
 	int co_fn (*settle)(void *arg, const struct vos_conflict *conflict,
 			    struct vos_dtx_id *ignore, uint32_t *ret_ignore_nr);
@@ -49,6 +53,14 @@ struct ec_stats {
 	uint64_t released_nr;               /* stripes whose old cells were let go */
 	uint64_t checked_nr, bad_nr;        /* stripes of which parity was compared */
 	uint64_t checked_bytes;             /* read for that */
+};
+
+/* Which incomplete stripes a fold encodes, of those that take less space with parity. */
+enum ec_short {
+	EC_SHORT_NEVER,   /* the pool lacks FEAT_SHORT_STRIPES */
+	EC_SHORT_PUNCHED, /* the dkey is being written: those whose parity has lost records */
+	EC_SHORT_RESTING, /* also those that have changed enough */
+	EC_SHORT_ALL,     /* all that have changed */
 };
 
 /* One group of one object. */
@@ -68,6 +80,8 @@ struct ec_group {
 	/* of ec_read, masks of members that it is not to ask: those that are back and fetch what
 	 * they missed, so that nothing is lost with them; those that may be there after all */
 	uint32_t behind, silent;
+	enum ec_short encodes;
+	struct vos_pool *pool;
 	struct vos_cont *vos;
 	struct vos_oid oid; /* of the own shard */
 	const struct ec_ops *ops;
@@ -144,19 +158,21 @@ enum ec_step {
 	EC_STEP_NONE,    /* nothing to do */
 	EC_STEP_WAIT,    /* not complete, and has no parity: stays as it is */
 	EC_STEP_GROWING, /* the same, and it never was complete, so no member has pinned anything */
+	EC_STEP_BUSY,    /* not complete: it is folded once its dkey rests */
+	EC_STEP_NO_ROOM, /* the same, once there is room or no snapshot keeps its replicas */
 	EC_STEP_FOLD,    /* parity at the epoch, replicas go */
 	EC_STEP_UNFOLD,  /* no parity any more, replicas of all there is */
 };
 
 /* What is to be written on every parity member at the epoch: data at recxs[0 .. data_nr), the
- * punch_nr behind punched, as two iods of the akey (the first is missing when data_nr is 0). */
+ * punch_nr behind punched; see ec_fold_io(). */
 struct ec_fold {
 	enum ec_step step;
 	uint64_t stripe, epoch;
 	uint32_t rec_size;
 	daos_recx_t *recxs;
 	uint32_t data_nr, punch_nr;
-	uint8_t *data;       /* UNFOLD: the same for all; FOLD: a cell for each parity member */
+	uint8_t *data;       /* UNFOLD: the same for all; FOLD: the parity of each parity member */
 	uint64_t data_bytes; /* for one member */
 	/* in the end no member has less space than before: it may take what is kept for that */
 	bool gives_back;
@@ -169,11 +185,15 @@ struct ec_fold {
  */
 int co_fn ec_fold_make(const struct ec_group *g, const struct ec_key *key, uint64_t stripe,
 		       uint64_t epoch, struct ec_fold *ret_f);
-/* What it would be now, without any reading of data. */
+/* What it would be now, without any reading of data. ret_bytes, unless NULL: of its replicas. */
 int co_fn ec_fold_peek(const struct ec_group *g, const struct ec_key *key, uint64_t stripe,
-		       enum ec_step *ret_step);
+		       enum ec_step *ret_step, uint64_t *ret_bytes);
 /* The bytes for parity member i (0 ... p - 1), data_bytes of them. */
 const uint8_t *ec_fold_data(const struct ec_fold *f, uint32_t i);
+/* Set the iods and pins of the update that writes these nr extents of a fold. */
+enum { EC_FOLD_IODS = 3 };
+void ec_fold_io(const daos_key_t *akey, uint32_t rec_size, daos_recx_t *recxs, uint32_t data_nr,
+		uint32_t nr, daos_iod_t iods[EC_FOLD_IODS], struct vos_io *io);
 void ec_fold_fini(struct ec_fold *f);
 /* Stripes of the array from *stripe on that have something beside parity: the next one.
  * -DER_NONEXIST: none. */

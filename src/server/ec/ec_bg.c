@@ -53,7 +53,7 @@ struct fold {
 	struct vos_conflict conflict;
 	struct vos_order order;
 	struct vos_opid opid;
-	daos_iod_t iods[2];
+	daos_iod_t iods[EC_FOLD_IODS];
 	struct vos_io io;
 };
 
@@ -70,32 +70,11 @@ fold_drop(struct fold *x)
 	ec_fold_fini(&x->f);
 }
 
-/* What is punched for good, while unfolding, is remembered as any punch is; parity knows the rest.
- */
-static uint8_t
-fold_hold(const daos_recx_t *recxs, uint32_t data_nr, uint32_t nr)
+static bool
+needs_bulk(const struct ec_fold *f)
 {
-	return nr > data_nr && recxs[data_nr].rx_idx >= EC_PARITY_BIT ? VOS_HOLD_PUNCHED : 0;
-}
-
-static uint32_t
-fold_iods(const daos_key_t *akey, uint32_t rec_size, daos_recx_t *recxs, uint32_t data_nr,
-	  uint32_t nr, daos_iod_t iods[2])
-{
-	uint32_t iod_nr = 0;
-
-	if (data_nr > 0)
-		iods[iod_nr++] = (daos_iod_t){.iod_name = *akey,
-					      .iod_type = DAOS_IOD_ARRAY,
-					      .iod_size = rec_size,
-					      .iod_nr = data_nr,
-					      .iod_recxs = recxs};
-	if (nr > data_nr)
-		iods[iod_nr++] = (daos_iod_t){.iod_name = *akey,
-					      .iod_type = DAOS_IOD_ARRAY,
-					      .iod_nr = nr - data_nr,
-					      .iod_recxs = recxs + data_nr};
-	return iod_nr;
+	return f->data_nr > 0 &&
+	       f->data_bytes + (f->data_nr + f->punch_nr - 2) * sizeof(*f->recxs) > FOLD_INLINE_MAX;
 }
 
 /* The own part into VOS's buffers; the others' where they can be fetched. */
@@ -113,14 +92,12 @@ fold_ready(struct fold *x)
 	    .epoch = 1, /* replaced at the commit */
 	    .op_nr = EC_OP_FOLD,
 	    .dkey = x->key->dkey,
-	    .iods = x->iods,
 	    .opid = &x->opid,
 	    .order = &x->order,
-	    .hold = fold_hold(x->f.recxs, x->f.data_nr, x->f.data_nr + x->f.punch_nr),
 	    .gives_back = x->f.gives_back,
 	};
-	x->io.iod_nr = fold_iods(x->key->akey, x->f.rec_size, x->f.recxs, x->f.data_nr,
-				 x->f.data_nr + x->f.punch_nr, x->iods);
+	ec_fold_io(x->key->akey, x->f.rec_size, x->f.recxs, x->f.data_nr,
+		   x->f.data_nr + x->f.punch_nr, x->iods, &x->io);
 	rc = vos_update_begin(b->g.vos, &x->io, &x->up);
 	if (rc != 0)
 		return rc;
@@ -128,7 +105,7 @@ fold_ready(struct fold *x)
 	for (uint32_t i = 0; x->f.data_nr > 0 && i < nr; done += iov[i++].iov_len)
 		memcpy(iov[i].iov_base, ec_fold_data(&x->f, b->g.me - b->g.l.k) + done,
 		       iov[i].iov_len);
-	for (uint32_t i = 0; rc == 0 && x->f.data_bytes > FOLD_INLINE_MAX && i < b->g.l.p; i++) {
+	for (uint32_t i = 0; rc == 0 && needs_bulk(&x->f) && i < b->g.l.p; i++) {
 		struct iovec one = {.iov_base = (void *)ec_fold_data(&x->f, i),
 				    .iov_len = x->f.data_bytes};
 
@@ -312,6 +289,26 @@ fold_stripe(struct ec_bound *b, const struct ec_key *key, uint64_t stripe, bool 
 	return rc;
 }
 
+static void
+encode_at_least(struct ec_bound *b, enum ec_short which)
+{
+	if (b->g.encodes != EC_SHORT_NEVER)
+		b->g.encodes = which;
+}
+
+/* Small changes of an incomplete stripe wait for more, and keep what they hide pinned. */
+static int co_fn
+fold_small_changes(struct ec_bound *b, const struct ec_key *key, uint64_t stripe)
+{
+	enum ec_step usual = EC_STEP_NONE, forced = EC_STEP_NONE;
+	int rc = ec_fold_peek(&b->g, key, stripe, &usual, NULL);
+
+	encode_at_least(b, EC_SHORT_ALL);
+	if (rc == 0)
+		rc = ec_fold_peek(&b->g, key, stripe, &forced, NULL);
+	return rc == 0 && forced != usual ? fold_stripe(b, key, stripe, false) : rc;
+}
+
 static int co_fn
 first_needed(const struct ec_bound *b, const struct ec_key *key, const struct ec_msg *m,
 	     uint64_t *ret_parity)
@@ -343,6 +340,7 @@ ec_release_again(struct ec_svc *svc, struct cont_shard *cont, const struct ec_ms
 	if (rc == 0 && b->away == 0 && !b->moves && ec_leads(b, key.dkey) &&
 	    !cont_snaps_unsure(cont, b->g.vos)) {
 		stripe = ec_stripe_of(&b->g.l, m->recx.rx_idx);
+		(void)fold_small_changes(b, &key, stripe);
 		rc = ec_parity_epoch(&b->g, &key, stripe, &epoch);
 		if (rc == 0)
 			release_all(b, &key, stripe, epoch);
@@ -429,12 +427,10 @@ keep_fold(struct ec_svc *svc, struct rpc_in *in, const struct ec_msg *m, struct 
 				.client = {m->client[0], m->client[1]},
 				.seq = m->seq,
 				.low_seq = 1};
-	daos_iod_t iods[2];
+	daos_iod_t iods[EC_FOLD_IODS];
 	struct vos_io io = {.oid = {.id = m->oid, .shard = m->shard},
 			    .epoch = m->epoch,
 			    .dkey = &m->dkey,
-			    .iods = iods,
-			    .hold = fold_hold(recxs, m->data_nr, m->recx_nr),
 			    .gives_back = m->flags & EC_GIVES_BACK};
 	struct vos_op op = {
 	    .kind = VOS_OP_UPDATE, .op_nr = EC_OP_FOLD, .oid = io.oid, .dkey = &m->dkey};
@@ -443,7 +439,7 @@ keep_fold(struct ec_svc *svc, struct rpc_in *in, const struct ec_msg *m, struct 
 	struct vos_cont *vos;
 	int rc;
 
-	io.iod_nr = fold_iods(&m->akey, m->rec_size, recxs, m->data_nr, m->recx_nr, iods);
+	ec_fold_io(&m->akey, m->rec_size, recxs, m->data_nr, m->recx_nr, iods, &io);
 	rc = ec_fence_begin(svc, cont, m->epoch);
 	if (rc == 0)
 		rc = dtx_group_of(cont, m->oid, m->shard, &group);
@@ -512,13 +508,18 @@ fold_akey(struct ec_bound *b, const struct ec_key *key, void *arg)
 
 	for (stripe = 0; rc == 0 && !b->svc->stopping && !cont_closing(b->cont); stripe++) {
 		enum ec_step step = EC_STEP_NONE;
+		uint64_t bytes = 0;
 
 		rc = ec_fold_next(&b->g, key, &stripe);
 		if (rc == 0)
-			rc = ec_fold_peek(&b->g, key, stripe, &step);
+			rc = ec_fold_peek(&b->g, key, stripe, &step, &bytes);
 		if (rc == 0 && (step == EC_STEP_FOLD || step == EC_STEP_UNFOLD ||
 				(step == EC_STEP_WAIT && *written)))
 			rc = fold_stripe(b, key, stripe, false);
+		if (step == EC_STEP_BUSY)
+			b->busy_bytes += bytes;
+		if (step == EC_STEP_NO_ROOM)
+			ec_scan_later(b->svc);
 		if (rc == -DER_NONEXIST && step != EC_STEP_NONE)
 			rc = 0; /* it changed meanwhile */
 	}
@@ -536,8 +537,10 @@ ec_leads(const struct ec_bound *b, const daos_key_t *dkey)
 }
 
 int co_fn
-ec_fold_dkey(struct ec_bound *b, const daos_key_t *dkey, bool written)
+ec_fold_dkey(struct ec_bound *b, const daos_key_t *dkey, bool written, bool rests)
 {
+	if (rests)
+		encode_at_least(b, EC_SHORT_RESTING);
 	return ec_each_array(b, dkey, fold_akey, &written);
 }
 
@@ -561,7 +564,11 @@ fold_noted(struct ec_svc *svc, const struct ec_noted *e)
 	    (rc == 0 && (b->moves || !ec_leads(b, &dkey))))
 		rc = 0;
 	else if (rc == 0)
-		rc = b->away != 0 ? -DER_AGAIN : ec_fold_dkey(b, &dkey, true);
+		rc = b->away != 0
+			 ? -DER_AGAIN
+			 : ec_fold_dkey(b, &dkey, e->quiet_nr == 0, ec_noted_rests(svc, e));
+	if (rc == 0 && b->busy_bytes > 0)
+		ec_noted_wait(svc, cont, e, b->busy_bytes);
 	cont_leave(cont);
 	free(b);
 	if (rc != 0 && rc != -DER_AGAIN && rc != -DER_NO_HDL && !svc->stopping)

@@ -49,8 +49,15 @@ struct cell {
 	const struct vos_io *io;
 	struct ec_key key;
 	uint64_t stripe;
-	struct vos_range at; /* what this member keeps of the stripe */
+	const struct ec_extents *extents;
+	struct vos_range at; /* what this member keeps of the stripe, or one extent of that */
 };
+
+static bool
+borders_hole(const struct cell *c)
+{
+	return c->at.recx.rx_idx < EC_PARITY_BIT && c->at.recx.rx_nr < c->b->g.l.cell_rec;
+}
 
 static int co_fn
 all_newer(const struct cell *c, const struct vos_range *at, bool *ret_yes)
@@ -160,7 +167,7 @@ enter(const struct cell *c, const uint8_t *data, bool lost)
 	iod.iod_nr = 1;
 	iod.iod_recxs = &recx;
 	io.iods = &iod;
-	io.hold = 0;
+	io.hold = borders_hole(c) ? VOS_HOLD_WRITTEN : 0;
 	io.lost = lost;
 	return write_unless_kept(c->b, &io, data);
 }
@@ -210,7 +217,9 @@ cell_get(const struct cell *c, uint8_t *buf, bool *ret_released)
 	    .g = &c->b->g,
 	    .key = &c->key,
 	    .stripe = c->stripe,
-	    .nr = c->b->g.l.cell_rec,
+	    .off = (c->at.recx.rx_idx & ~EC_PARITY_BIT) % c->b->g.l.cell_rec,
+	    .nr = c->at.recx.rx_nr,
+	    .extents = c->extents,
 	    .parity = c->io->epoch,
 	    .rec_size = (uint32_t)c->io->iods[0].iod_size,
 	    .lost = 1u << me | c->b->away,
@@ -229,7 +238,7 @@ cell_get(const struct cell *c, uint8_t *buf, bool *ret_released)
 		if (rc == 0 || ec_needs_owner(c->b))
 			return rc == 0 || rc == -DER_DATA_LOSS ? rc : -DER_AGAIN;
 	}
-	if (cells_share(c, x, buf) == 0)
+	if (c->extents->nr == 0 && cells_share(c, x, buf) == 0)
 		return 0;
 	cells[me] = buf;
 	rc = ec_gather(&x, 1u << me, cells);
@@ -347,7 +356,8 @@ cell_compare(const struct cell *c, bool folded)
 	rc = cell_get(c, buf, &released);
 	if (rc != 0)
 		rc = released || rc == -DER_DATA_LOSS ? DTX_THERE : rc;
-	else if (ec_local_read(vos, &c->at.oid, &c->key, &c->at.recx, c->io->epoch, rec_size,
+	else if (borders_hole(c) || /* it may have lost its pin */
+		 ec_local_read(vos, &c->at.oid, &c->key, &c->at.recx, c->io->epoch, rec_size,
 			       buf + len, NULL, NULL) != 0 ||
 		 memcmp(buf, buf + len, len) != 0)
 		rc = enter(c, buf, false);
@@ -357,10 +367,40 @@ cell_compare(const struct cell *c, bool folded)
 	return rc;
 }
 
+/*
+ * Enter the holes of this member's cell, which hide what it keeps there for snapshots. A parity
+ * member also gets the extent list, before the parity.
+ */
+static int co_fn
+holes_enter(const struct cell *c)
+{
+	const struct ec_group *g = &c->b->g;
+	daos_recx_t left = recx_of(&g->l, c->stripe, g->me), recx;
+	daos_iod_t iod = {
+	    .iod_name = *c->key.akey, .iod_type = DAOS_IOD_ARRAY, .iod_nr = 1, .iod_recxs = &recx};
+	struct vos_io io = *c->io;
+	int rc = 0;
+
+	io.iods = &iod;
+	io.op_nr = EC_OP_FOLD;
+	io.hold = 0;
+	io.lost = false;
+	while (rc == 0 && ec_extents_next_gap(c->extents, &left, &recx))
+		rc = dtx_catch_write(g->vos, &io, NULL);
+	io.hold = VOS_HOLD_PUNCHED;
+	for (uint32_t i = 0; rc == 0 && ec_is_parity(&g->l, g->me) && i < c->extents->nr; i++) {
+		recx = c->extents->v[i];
+		recx.rx_idx += EC_EXTENTS_IDX;
+		rc = dtx_catch_write(g->vos, &io, NULL);
+	}
+	return rc;
+}
+
 /* All stripes that the parity touches. A repair cuts a cell into pieces, which come one by one: the
  * first brings the whole. */
 static int co_fn
-stripes_catch(struct ec_svc *svc, struct cont_shard *cont, const struct vos_io *io, bool had)
+stripes_catch(struct ec_svc *svc, struct cont_shard *cont, const struct vos_io *io,
+	      const struct ec_extents *extents, bool had)
 {
 	const daos_iod_t *iod = &io->iods[0];
 	const daos_recx_t *recx = &iod->iod_recxs[0];
@@ -381,16 +421,20 @@ stripes_catch(struct ec_svc *svc, struct cont_shard *cont, const struct vos_io *
 		    .io = io,
 		    .key = {.dkey = io->dkey, .akey = &iod->iod_name},
 		    .stripe = stripe,
+		    .extents = extents,
 		    .at = {.oid = io->oid, .dkey = io->dkey, .akey = &iod->iod_name},
 		};
+		daos_recx_t left = recx_of(&b->g.l, stripe, b->g.me);
 
-		c.at.recx = recx_of(&b->g.l, stripe, b->g.me);
-		rc = had ? cell_compare(&c, true) : cell_catch(&c);
-		if (!had && rc == DTX_THERE && is_doubted(b, io))
-			rc = cell_compare(&c, false);
-		computed = computed || rc == DTX_COMPUTED;
-		there = there && rc == DTX_THERE;
-		rc = rc > 0 ? 0 : rc;
+		rc = holes_enter(&c);
+		while (rc == 0 && ec_extents_next(extents, &left, &c.at.recx)) {
+			rc = had ? cell_compare(&c, true) : cell_catch(&c);
+			if (!had && rc == DTX_THERE && is_doubted(b, io))
+				rc = cell_compare(&c, false);
+			computed = computed || rc == DTX_COMPUTED;
+			there = there && rc == DTX_THERE;
+			rc = rc > 0 ? 0 : rc;
+		}
 	}
 	free(b);
 	return rc != 0 ? rc : computed ? DTX_COMPUTED : there ? DTX_THERE : 0;
@@ -483,7 +527,8 @@ part_catch(struct ec_svc *svc, struct cont_shard *cont, const struct vos_io *io)
 }
 
 int co_fn
-ec_catch(void *arg, struct cont_shard *cont, const struct vos_io *io, bool had)
+ec_catch(void *arg, struct cont_shard *cont, const struct vos_io *io,
+	 const struct ec_extents *extents, bool had)
 {
 	bool single = io->iods[0].iod_type == DAOS_IOD_SINGLE;
 	struct ec_svc *svc = arg;
@@ -492,7 +537,7 @@ ec_catch(void *arg, struct cont_shard *cont, const struct vos_io *io, bool had)
 	if (svc->stopping)
 		return -DER_SHUTDOWN;
 	svc->catching_nr++;
-	rc = single ? part_catch(svc, cont, io) : stripes_catch(svc, cont, io, had);
+	rc = single ? part_catch(svc, cont, io) : stripes_catch(svc, cont, io, extents, had);
 	svc->catching_nr--;
 	co_waitq_wake_all(&svc->work);
 	return rc;

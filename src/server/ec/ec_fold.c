@@ -1,11 +1,11 @@
 /*
  * Folding: what a stripe's replicas become.
  *
- * A complete stripe with replicas newer than its parity gets new parity, computed from the replicas
+ * A stripe with replicas or holes newer than its parity gets new parity, computed from the replicas
  * and, where there are none, from the cells as they were at the old parity; the replicas go in the
- * same transaction (a hole over all of the stripe, which VOS lets drop what it hides). A stripe
- * that has parity but lost records since is unfolded: what only parity had is written back as
- * replicas, parity is punched. A stripe without parity that is not complete stays.
+ * same transaction (a hole over all of the stripe, which VOS lets drop what it hides). An
+ * incomplete stripe gets parity only if that saves space. Otherwise it stays replicated, or is
+ * unfolded: what only parity had is written back as replicas, and the parity is punched.
  *
  * This file says what is to be written; whoever calls writes it on all parity members, or none, at
  * the epoch for which it was worked out, and lets nobody else change the stripe in between.
@@ -13,146 +13,306 @@
 #define LOG_FACILITY "ec"
 #include "server/ec/ec_internal.h"
 
-enum { NEXT_PARTS = 64 };
+#include <sys/param.h>
+
+enum {
+	NEXT_PARTS = 64,
+	/* A fold of an incomplete stripe must save more than this part of its parity's length. */
+	GAIN_PARTS = 8,
+	/* While a snapshot keeps the replicas, it runs only if this part of the tier is free. */
+	FREE_PARTS = 4,
+	SHORT_PARITY_BYTES_MAX = 16 << 20, /* a fold needs k + p times as much memory */
+};
+
+/* A stripe as a fold finds it. */
+struct plan {
+	uint64_t stripe;
+	struct ec_state st;
+	struct ec_extents now; /* the records that exist; here an empty list means none */
+	uint64_t replica_rec;
+	uint64_t old_parity_rec;
+	uint32_t rec_size;
+	bool holes;   /* newer than the parity */
+	bool punched; /* some of them hide records that it encodes */
+	bool mixed;   /* the records differ in size */
+	enum ec_step step;
+};
+
+static void
+plan_fini(struct plan *p)
+{
+	ec_state_fini(&p->st);
+	ec_extents_fini(&p->now);
+}
+
+/* The records between the newer parts i - 1 and i, for i from 0 to their number. */
+static daos_recx_t
+unchanged_before(const struct ec_group *g, const struct plan *p, uint32_t i)
+{
+	const struct vos_part *part = p->st.part;
+	daos_recx_t all = ec_stripe_recx(&g->l, p->stripe);
+	uint64_t pos = i > 0 ? part[i - 1].recx.rx_idx + part[i - 1].recx.rx_nr : all.rx_idx;
+	uint64_t end = i < p->st.nr ? part[i].recx.rx_idx : all.rx_idx + all.rx_nr;
+
+	return (daos_recx_t){.rx_idx = pos, .rx_nr = end - pos};
+}
+
+static int
+plan_add(const struct ec_group *g, struct plan *p, const struct vos_part *part)
+{
+	if (part->hole) {
+		p->holes = true;
+		p->punched |= p->st.parity != 0 && ec_extents_count(&p->st.extents, part->recx) > 0;
+		return 0;
+	}
+	if (p->rec_size == 0)
+		p->rec_size = part->rec_size;
+	p->mixed |= p->rec_size != part->rec_size;
+	p->replica_rec += part->recx.rx_nr;
+	return ec_extents_add(&p->now, &g->l, part->recx);
+}
+
+/* Will there be more space than before? Each parity member gets new parity, and loses the old one
+ * and the replicas, but for what snapshots need. */
+static bool
+gives_back(const struct ec_group *g, const struct plan *p)
+{
+	const struct ec_state *st = &p->st;
+	uint32_t kept_nr;
+	const uint64_t *kept = vos_cont_kept(g->vos, &kept_nr);
+	uint64_t last = kept_nr > 0 ? kept[kept_nr - 1] : 0;
+	uint64_t gone = st->parity > last ? p->old_parity_rec : 0;
+
+	for (uint32_t i = 0; i < st->nr; i++)
+		if (!st->part[i].hole && st->part[i].epoch > last)
+			gone += st->part[i].recx.rx_nr;
+	return gone >= p->now.parity.rx_nr;
+}
+
+static bool
+has_room(const struct ec_group *g)
+{
+	struct vos_space space;
+
+	vos_pool_space(g->pool, &space);
+	return space.nvme_free >= space.nvme_total / FREE_PARTS &&
+	       space.scm_free >= space.scm_total / FREE_PARTS;
+}
+
+/* Is the new parity enough of a gain over so many records on each parity member? */
+static bool
+gains_over(const struct plan *p, uint64_t rec_nr)
+{
+	return rec_nr > p->now.parity.rx_nr + p->now.parity.rx_nr / GAIN_PARTS;
+}
+
+static bool
+suits_parity(const struct ec_group *g, const struct plan *p)
+{
+	return g->encodes != EC_SHORT_NEVER && gains_over(p, p->now.rec_nr) &&
+	       p->now.nr <= EC_EXTENTS_MAX && p->stripe < ec_stripe_of(&g->l, EC_EXTENTS_REC_MAX) &&
+	       p->now.parity.rx_nr * p->rec_size <= SHORT_PARITY_BYTES_MAX;
+}
 
 /* What the stripe needs. */
 static enum ec_step
-step_of(const struct ec_group *g, const struct ec_state *st, uint32_t *ret_rec_size)
+step_of(const struct ec_group *g, const struct plan *p)
 {
-	uint64_t covered = 0, rec_size = st->rec_size;
-	bool holes = false;
+	bool has_parity = p->st.parity != 0;
 
-	for (uint32_t i = 0; i < st->nr; i++) {
-		const struct vos_part *part = &st->part[i];
-
-		if (part->hole) {
-			holes = true;
-			continue;
-		}
-		covered += part->recx.rx_nr;
-		if (rec_size == 0)
-			rec_size = part->rec_size;
-		else if (rec_size != part->rec_size)
-			/* until one size is written over the other */
-			return st->parity != 0 ? EC_STEP_NONE : EC_STEP_WAIT;
-	}
-	*ret_rec_size = rec_size;
-	if (st->parity != 0)
-		return holes ? EC_STEP_UNFOLD : st->nr > 0 ? EC_STEP_FOLD : EC_STEP_NONE;
-	if (st->nr == 0)
+	if (p->st.nr == 0)
 		return EC_STEP_NONE;
-	if (!holes && covered < ec_stripe_rec(&g->l))
-		return EC_STEP_GROWING;
-	return covered == ec_stripe_rec(&g->l) ? EC_STEP_FOLD : EC_STEP_WAIT;
+	if (p->mixed) /* until one size is written over the other */
+		return has_parity ? EC_STEP_NONE : EC_STEP_WAIT;
+	if (p->now.rec_nr == ec_stripe_rec(&g->l))
+		return EC_STEP_FOLD;
+	if (!suits_parity(g, p))
+		return has_parity ? EC_STEP_UNFOLD : p->holes ? EC_STEP_WAIT : EC_STEP_GROWING;
+	if (p->punched || g->encodes == EC_SHORT_ALL)
+		return EC_STEP_FOLD;
+	if (!gains_over(p, p->old_parity_rec + p->replica_rec))
+		return EC_STEP_NONE;
+	if (g->encodes == EC_SHORT_PUNCHED)
+		return EC_STEP_BUSY;
+	return gives_back(g, p) || has_room(g) ? EC_STEP_FOLD : EC_STEP_NO_ROOM;
+}
+
+/* Fill in a plan that has only its stripe. strict: as in ec_state_get(). */
+static int co_fn
+plan_make(const struct ec_group *g, const struct ec_key *key, uint64_t epoch, bool strict,
+	  struct plan *p)
+{
+	daos_recx_t recx = ec_stripe_recx(&g->l, p->stripe);
+	int rc = ec_state_get(g, key, &recx, epoch, strict, &p->st);
+
+	p->rec_size = p->st.rec_size;
+	if (p->st.parity != 0)
+		p->old_parity_rec =
+		    ec_extents_count(&p->st.extents, ec_parity_recx(&g->l, p->stripe));
+	for (uint32_t i = 0; rc == 0 && i <= p->st.nr; i++) {
+		daos_recx_t left = unchanged_before(g, p, i);
+
+		while (rc == 0 && p->st.parity != 0 &&
+		       ec_extents_next(&p->st.extents, &left, &recx))
+			rc = ec_extents_add(&p->now, &g->l, recx);
+		if (rc == 0 && i < p->st.nr)
+			rc = plan_add(g, p, &p->st.part[i]);
+	}
+	if (rc == 0)
+		p->step = step_of(g, p);
+	return rc;
+}
+
+/* --- the data --- */
+
+/* The first `width` records of each data cell, one cell after the other. */
+struct cells {
+	uint8_t *buf;
+	uint64_t width;
+	uint32_t rec_size;
+};
+
+static uint8_t *
+record_at(const struct ec_layout *l, const struct cells *c, uint64_t idx)
+{
+	return c->buf + (ec_member_of(l, idx) * c->width + idx % l->cell_rec) * c->rec_size;
 }
 
 /* Data members with records that have no replica. */
 static uint32_t
-members_behind(const struct ec_group *g, const struct ec_state *st, uint64_t stripe)
+members_behind(const struct ec_group *g, const struct plan *p)
 {
-	uint64_t pos = stripe * ec_stripe_rec(&g->l), end = pos + ec_stripe_rec(&g->l);
 	uint32_t mask = 0, member;
 
-	for (uint32_t i = 0; pos < end; i++) {
-		uint64_t next = i < st->nr ? st->part[i].recx.rx_idx : end;
-		daos_recx_t left = {.rx_idx = pos, .rx_nr = next - pos}, part;
+	for (uint32_t i = 0; i <= p->st.nr; i++) {
+		daos_recx_t left = unchanged_before(g, p, i), part;
 
 		while (ec_next_cell(&g->l, &left, &member, &part))
-			mask |= 1u << member;
-		pos = i < st->nr ? next + st->part[i].recx.rx_nr : end;
+			if (ec_extents_count(&p->st.extents, part) > 0)
+				mask |= 1u << member;
 	}
 	return mask;
 }
 
-/* All records of the stripe, one behind the other; holes are left as they are. */
+/* Read at least the records that only the old parity has. */
 static int co_fn
-stripe_load(const struct ec_group *g, const struct ec_key *key, const struct ec_state *st,
-	    uint64_t stripe, uint64_t epoch, uint32_t rec_size, uint8_t *buf)
+old_cells_load(const struct ec_group *g, const struct ec_key *key, const struct plan *p,
+	       uint64_t epoch, const struct cells *c)
 {
-	uint64_t first = stripe * ec_stripe_rec(&g->l), cell_bytes = g->l.cell_rec * rec_size;
-	uint32_t behind = st->parity != 0 ? members_behind(g, st, stripe) : 0, failed;
+	uint32_t behind = p->st.parity != 0 ? members_behind(g, p) : 0, failed;
 	struct ec_gather x = {.g = g,
 			      .key = key,
-			      .stripe = stripe,
-			      .nr = g->l.cell_rec,
-			      .parity = st->parity,
-			      .rec_size = rec_size};
+			      .stripe = p->stripe,
+			      .nr = c->width,
+			      .parity = p->st.parity,
+			      .extents = &p->st.extents,
+			      .rec_size = p->rec_size};
 	uint8_t *cells[EC_CELL_MAX] = {NULL};
 	int rc = 0;
 
 	for (uint32_t m = 0; m < g->l.k; m++)
-		cells[m] = buf + m * cell_bytes;
+		cells[m] = record_at(&g->l, c, m * g->l.cell_rec);
 	if (behind != 0)
 		rc = ec_ask(&x, behind, cells, &failed);
 	/* They were released for newer parity, which this member's storage has lost. The present
-	 * cells differ from them only beneath the replicas. */
+	 * cells differ from them only beneath the replicas and holes. */
 	if (rc != 0 && failed == x.missing) {
 		struct ec_gather now = x;
 
 		now.parity = epoch;
+		now.extents = &p->now;
 		rc = ec_ask(&now, x.missing, cells, &failed) == 0 && failed == 0 ? 0 : -DER_AGAIN;
 	}
 	if (rc == 0 && x.lost != 0) /* damaged: the others give them */
 		rc = ec_gather(&x, x.lost, cells);
-	for (uint32_t i = 0; rc == 0 && i < st->nr; i++) {
-		const struct vos_part *part = &st->part[i];
+	return rc;
+}
+
+/* Lay the replicas over the old cells, and make all holes zeros. */
+static int co_fn
+changes_load(const struct ec_group *g, const struct ec_key *key, const struct plan *p,
+	     uint64_t epoch, const struct cells *c)
+{
+	int rc = 0;
+
+	for (uint32_t m = 0; m < g->l.k; m++) {
+		daos_recx_t left = ec_cell_recx(&g->l, p->stripe, m), gap;
+
+		left.rx_nr = c->width;
+		while (ec_extents_next_gap(&p->now, &left, &gap))
+			memset(record_at(&g->l, c, gap.rx_idx), 0, gap.rx_nr * c->rec_size);
+	}
+	/* A replica that crosses the end of a cell makes the width a whole cell. */
+	for (uint32_t i = 0; rc == 0 && i < p->st.nr; i++) {
+		const struct vos_part *part = &p->st.part[i];
 
 		if (!part->hole)
-			rc = ec_local_read(g->vos, &g->oid, key, &part->recx, epoch, rec_size,
-					   buf + (part->recx.rx_idx - first) * rec_size, g->ops,
-					   g->arg);
+			rc = ec_local_read(g->vos, &g->oid, key, &part->recx, epoch, c->rec_size,
+					   record_at(&g->l, c, part->recx.rx_idx), g->ops, g->arg);
 	}
 	return rc;
 }
 
-static int
-fold_encode(const struct ec_group *g, uint8_t *buf, struct ec_fold *f)
+static void
+punch_add(struct ec_fold *f, daos_recx_t recx)
 {
+	f->recxs[f->data_nr + f->punch_nr++] = recx;
+}
+
+static int
+fold_encode(const struct ec_group *g, const struct plan *p, const struct cells *c,
+	    struct ec_fold *f)
+{
+	daos_recx_t cell = ec_parity_recx(&g->l, f->stripe), unused;
 	const uint8_t *data[EC_DATA_MAX];
 	uint8_t *parity[EC_PARITY_MAX];
 
-	f->data_bytes = g->l.cell_rec * f->rec_size;
+	f->data_bytes = c->width * f->rec_size;
 	f->data = mem_alloc(g->l.p * f->data_bytes);
-	f->recxs = mem_calloc(2, sizeof(*f->recxs));
+	f->recxs = mem_calloc(3 + p->now.nr, sizeof(*f->recxs));
 	if (f->data == NULL || f->recxs == NULL)
 		return -DER_NOMEM;
 	for (uint32_t m = 0; m < g->l.k; m++)
-		data[m] = buf + m * f->data_bytes;
+		data[m] = c->buf + m * f->data_bytes;
 	for (uint32_t i = 0; i < g->l.p; i++)
 		parity[i] = f->data + i * f->data_bytes;
 	ec_encode(g->code, f->data_bytes, data, parity);
-	f->recxs[0] = ec_parity_recx(&g->l, f->stripe);
-	f->recxs[1] = ec_stripe_recx(&g->l, f->stripe);
-	f->data_nr = f->punch_nr = 1;
+	f->recxs[f->data_nr++] = p->now.parity;
+	punch_add(f, ec_stripe_recx(&g->l, f->stripe));
+	if (ec_extents_next_gap(&p->now, &cell, &unused))
+		punch_add(f, unused);
+	for (uint32_t i = 0; p->now.rec_nr < ec_stripe_rec(&g->l) && i < p->now.nr; i++)
+		punch_add(f, (daos_recx_t){EC_EXTENTS_IDX + p->now.v[i].rx_idx, p->now.v[i].rx_nr});
 	return 0;
 }
 
 static int
-unfold_encode(const struct ec_group *g, const struct ec_state *st, const uint8_t *buf,
+unfold_encode(const struct ec_group *g, const struct plan *p, const struct cells *c,
 	      struct ec_fold *f)
 {
-	uint64_t first = f->stripe * ec_stripe_rec(&g->l), pos = first;
-	uint64_t end = pos + ec_stripe_rec(&g->l);
+	daos_recx_t left, recx;
 
-	f->recxs = mem_calloc(2 * st->nr + 2, sizeof(*f->recxs));
-	f->data = mem_alloc(ec_stripe_rec(&g->l) * f->rec_size);
+	f->recxs = mem_calloc(p->st.nr + p->st.extents.nr + p->now.nr + 3, sizeof(*f->recxs));
+	f->data = mem_alloc(MAX(p->now.rec_nr - p->replica_rec, 1) * f->rec_size);
 	if (f->recxs == NULL || f->data == NULL)
 		return -DER_NOMEM;
-	for (uint32_t i = 0; pos < end; i++) {
-		uint64_t next = i < st->nr ? st->part[i].recx.rx_idx : end;
-		uint64_t bytes = (next - pos) * f->rec_size;
-
-		if (next > pos) {
-			memcpy(f->data + f->data_bytes, buf + (pos - first) * f->rec_size, bytes);
-			f->data_bytes += bytes;
-			f->recxs[f->data_nr++] = (daos_recx_t){.rx_idx = pos, .rx_nr = next - pos};
+	for (uint32_t i = 0; i <= p->st.nr; i++) {
+		left = unchanged_before(g, p, i);
+		while (ec_extents_next(&p->st.extents, &left, &recx)) {
+			memcpy(f->data + f->data_bytes, record_at(&g->l, c, recx.rx_idx),
+			       recx.rx_nr * f->rec_size);
+			f->data_bytes += recx.rx_nr * f->rec_size;
+			f->recxs[f->data_nr++] = recx;
 		}
-		pos = i < st->nr ? next + st->part[i].recx.rx_nr : end;
 	}
-	f->recxs[f->data_nr + f->punch_nr++] = ec_parity_recx(&g->l, f->stripe);
-	for (uint32_t i = 0; i < st->nr; i++)
-		if (st->part[i].hole)
-			f->recxs[f->data_nr + f->punch_nr++] = st->part[i].recx;
+	punch_add(f, ec_parity_recx(&g->l, f->stripe));
+	/* This includes the holes that only the old list knew. A rebuilt data member needs them to
+	 * hide what snapshots keep there. */
+	left = ec_stripe_recx(&g->l, f->stripe);
+	if (p->now.nr == 0)
+		punch_add(f, left);
+	while (ec_extents_next_gap(&p->now, &left, &recx))
+		punch_add(f, recx);
 	return 0;
 }
 
@@ -194,74 +354,86 @@ cells_hold(const struct ec_group *g, const struct ec_key *key, uint64_t stripe, 
 	return rc != 0 ? rc : rc2 != 0 ? -DER_AGAIN : 0;
 }
 
-/* Will there be more space than before? Each parity member gets a cell, and loses the old one and
- * the replicas, but for what snapshots need. */
-static bool
-gives_back(const struct ec_group *g, const struct ec_state *st)
+static int co_fn
+fold_fill(const struct ec_group *g, const struct ec_key *key, const struct plan *p,
+	  struct ec_fold *f)
 {
-	const uint64_t *kept;
-	uint64_t gone = 0, last;
-	uint32_t kept_nr;
+	uint64_t width = p->step == EC_STEP_FOLD ? p->now.parity.rx_nr : p->old_parity_rec;
+	CLEANUP(freep)
+	uint8_t *buf = mem_alloc(g->l.k * width * p->rec_size);
+	struct cells c = {.buf = buf, .width = width, .rec_size = p->rec_size};
+	int rc = buf == NULL ? -DER_NOMEM : old_cells_load(g, key, p, f->epoch, &c);
 
-	kept = vos_cont_kept(g->vos, &kept_nr);
-	last = kept_nr > 0 ? kept[kept_nr - 1] : 0;
-	if (st->parity > last)
-		return true;
-	for (uint32_t i = 0; i < st->nr; i++)
-		gone += st->part[i].epoch > last ? st->part[i].recx.rx_nr : 0;
-	return gone >= g->l.cell_rec;
+	if (rc != 0)
+		return rc;
+	if (p->step == EC_STEP_UNFOLD)
+		return unfold_encode(g, p, &c, f);
+	rc = changes_load(g, key, p, f->epoch, &c);
+	f->gives_back = gives_back(g, p);
+	if (rc == 0)
+		rc = fold_encode(g, p, &c, f);
+	if (rc == 0)
+		rc = cells_hold(g, key, f->stripe, f->epoch);
+	return rc;
 }
 
 int co_fn
 ec_fold_make(const struct ec_group *g, const struct ec_key *key, uint64_t stripe, uint64_t epoch,
 	     struct ec_fold *ret_f)
 {
-	struct ec_fold f = {.stripe = stripe, .epoch = epoch};
-	daos_recx_t recx = ec_stripe_recx(&g->l, stripe);
-	struct ec_state st;
-	uint8_t *buf = NULL;
-	int rc;
+	CLEANUP(plan_fini)
+	struct plan p = {.stripe = stripe};
+	int rc = plan_make(g, key, epoch, true, &p);
 
-	*ret_f = f;
-	rc = ec_state_get(g, key, &recx, epoch, true, &st);
+	*ret_f = (struct ec_fold){
+	    .step = p.step, .stripe = stripe, .epoch = epoch, .rec_size = p.rec_size};
+	if (rc == 0 && (p.step == EC_STEP_FOLD || p.step == EC_STEP_UNFOLD))
+		rc = fold_fill(g, key, &p, ret_f);
 	if (rc != 0)
-		return rc;
-	f.step = step_of(g, &st, &f.rec_size);
-	if (f.step == EC_STEP_FOLD || f.step == EC_STEP_UNFOLD) {
-		buf = mem_alloc(ec_stripe_rec(&g->l) * f.rec_size);
-		rc = buf == NULL ? -DER_NOMEM
-				 : stripe_load(g, key, &st, stripe, epoch, f.rec_size, buf);
-		if (rc == 0 && f.step == EC_STEP_FOLD) {
-			f.gives_back = gives_back(g, &st);
-			rc = fold_encode(g, buf, &f);
-			if (rc == 0)
-				rc = cells_hold(g, key, stripe, epoch);
-		} else if (rc == 0) {
-			rc = unfold_encode(g, &st, buf, &f);
-		}
-		free(buf);
-	}
-	ec_state_fini(&st);
-	if (rc != 0)
-		ec_fold_fini(&f);
-	*ret_f = f;
+		ec_fold_fini(ret_f);
 	return rc;
 }
 
 int co_fn
 ec_fold_peek(const struct ec_group *g, const struct ec_key *key, uint64_t stripe,
-	     enum ec_step *ret_step)
+	     enum ec_step *ret_step, uint64_t *ret_bytes)
 {
-	daos_recx_t recx = ec_stripe_recx(&g->l, stripe);
-	struct ec_state st;
-	uint32_t rec_size;
-	int rc = ec_state_get(g, key, &recx, UINT64_MAX, false, &st);
+	CLEANUP(plan_fini)
+	struct plan p = {.stripe = stripe};
+	int rc = plan_make(g, key, UINT64_MAX, false, &p);
 
-	if (rc != 0)
-		return rc;
-	*ret_step = step_of(g, &st, &rec_size);
-	ec_state_fini(&st);
-	return 0;
+	if (rc == 0)
+		*ret_step = p.step;
+	if (rc == 0 && ret_bytes != NULL)
+		*ret_bytes = p.replica_rec * p.rec_size;
+	return rc;
+}
+
+/* The extent list is pinned, and so is all that an unfold punches. The hole over a fold's replicas
+ * is not, because a resync would take it for a user's punch. */
+void
+ec_fold_io(const daos_key_t *akey, uint32_t rec_size, daos_recx_t *recxs, uint32_t data_nr,
+	   uint32_t nr, daos_iod_t iods[EC_FOLD_IODS], struct vos_io *io)
+{
+	bool unfolds = nr > data_nr && recxs[data_nr].rx_idx >= EC_PARITY_BIT;
+	uint32_t pinned = data_nr;
+
+	while (!unfolds && pinned < nr && recxs[pinned].rx_idx < EC_EXTENTS_IDX)
+		pinned++;
+	iods[0] = (daos_iod_t){.iod_size = rec_size, .iod_nr = data_nr};
+	iods[1] = (daos_iod_t){.iod_flags = VOS_IOD_HOLDS_NOTHING, .iod_nr = pinned - data_nr};
+	iods[2] = (daos_iod_t){.iod_nr = nr - pinned};
+	io->hold = pinned < nr ? VOS_HOLD_PUNCHED : 0;
+	io->iods = iods;
+	io->iod_nr = 0;
+	for (uint32_t i = 0; i < EC_FOLD_IODS; i++) {
+		iods[i].iod_name = *akey;
+		iods[i].iod_type = DAOS_IOD_ARRAY;
+		iods[i].iod_recxs = recxs;
+		recxs += iods[i].iod_nr;
+		if (iods[i].iod_nr > 0)
+			iods[io->iod_nr++] = iods[i];
+	}
 }
 
 const uint8_t *

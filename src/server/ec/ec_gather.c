@@ -53,7 +53,17 @@ void
 ec_state_fini(struct ec_state *st)
 {
 	free(st->part);
+	ec_extents_fini(&st->extents);
 	*st = (struct ec_state){0};
+}
+
+static int co_fn
+extents_own(const struct ec_group *g, const struct ec_key *key, uint64_t stripe, uint64_t parity,
+	    struct ec_extents *ret_e)
+{
+	struct vos_range array = {.oid = g->oid, .dkey = key->dkey, .akey = key->akey};
+
+	return ec_extents_load(g->vos, &array, &g->l, stripe, parity, ret_e);
 }
 
 int co_fn
@@ -69,19 +79,24 @@ ec_state_get(const struct ec_group *g, const struct ec_key *key, const daos_recx
 	rc = ec_since(g, key, &parity, 0, epoch, 2, strict, &part, &nr);
 	if (rc != 0)
 		return rc;
-	if (nr == 1 && !part[0].hole && part[0].recx.rx_nr == parity.rx_nr) {
+	if (nr > 0 && !part[0].hole) {
 		st.parity = part[0].epoch;
 		st.rec_size = part[0].rec_size;
-	} else if (nr > 0 && !(nr == 1 && part[0].hole)) {
+	}
+	if ((st.parity != 0 && part[0].recx.rx_idx != parity.rx_idx) || (nr > 1 && !part[1].hole)) {
 		log_err("object %016lx.%016lx, stripe %lu: parity of several pieces", g->oid.id.hi,
 			g->oid.id.lo, ec_stripe_of(&g->l, recx->rx_idx));
 		rc = -DER_CSUM;
 	}
 	free(part);
+	if (rc == 0 && st.parity != 0)
+		rc = extents_own(g, key, ec_stripe_of(&g->l, recx->rx_idx), st.parity, &st.extents);
 	if (rc == 0)
 		rc = ec_since(g, key, recx, st.parity, epoch, 0, strict, &st.part, &st.nr);
 	if (rc == 0)
 		*ret_st = st;
+	else
+		ec_state_fini(&st);
 	return rc;
 }
 
@@ -134,19 +149,41 @@ recs_of(const struct ec_gather *x, uint32_t member)
 	return recx;
 }
 
+/* The members that had only holes there. Nobody needs to ask them, so their loss does not count. */
+static uint32_t
+empty_members(const struct ec_gather *x)
+{
+	uint32_t mask = 0;
+
+	for (uint32_t m = 0; m < x->g->l.k + x->g->l.p; m++)
+		if (ec_extents_count(x->extents, recs_of(x, m)) == 0)
+			mask |= 1u << m;
+	return mask;
+}
+
+/* Only the listed extents are read. In a hole, the member may find a version from before a punch.
+ */
 static int co_fn
 ask_run(void *arg)
 {
 	struct ask *a = arg;
 	const struct ec_gather *x = a->x;
-	daos_recx_t recx = recs_of(x, a->member);
+	daos_recx_t all = recs_of(x, a->member), left = all, recx;
 
-	if (a->member == x->g->me)
-		a->rc = ec_local_read(x->g->vos, &x->g->oid, x->key, &recx, x->parity, x->rec_size,
-				      a->buf, x->g->ops, x->g->arg);
-	else
-		a->rc = x->g->ops->read(x->g->arg, a->member, x->key, &recx, x->parity, x->rec_size,
-					a->buf);
+	while (ec_extents_next_gap(x->extents, &left, &recx))
+		memset(a->buf + (recx.rx_idx - all.rx_idx) * x->rec_size, 0,
+		       recx.rx_nr * x->rec_size);
+	a->rc = 0;
+	for (left = all; a->rc == 0 && ec_extents_next(x->extents, &left, &recx);) {
+		uint8_t *buf = a->buf + (recx.rx_idx - all.rx_idx) * x->rec_size;
+
+		if (a->member == x->g->me)
+			a->rc = ec_local_read(x->g->vos, &x->g->oid, x->key, &recx, x->parity,
+					      x->rec_size, buf, x->g->ops, x->g->arg);
+		else
+			a->rc = x->g->ops->read(x->g->arg, a->member, x->key, &recx, x->parity,
+						x->rec_size, buf);
+	}
 	return 0;
 }
 
@@ -222,7 +259,8 @@ static int co_fn
 gather_once(struct ec_gather *x, uint32_t want, uint8_t *const *cells)
 {
 	const struct ec_layout *l = &x->g->l;
-	uint32_t n = l->k + l->p, all = (1u << n) - 1, have = 0, away = 0, failed, ask, todo;
+	uint32_t n = l->k + l->p, all = (1u << n) - 1, away = 0, failed, ask, todo;
+	uint32_t have = empty_members(x);
 	size_t len = x->nr * x->rec_size;
 	uint8_t *all_cells[EC_CELL_MAX], *own;
 	int rc;
@@ -230,12 +268,15 @@ gather_once(struct ec_gather *x, uint32_t want, uint8_t *const *cells)
 	own = mem_alloc(n * len);
 	if (own == NULL)
 		return -DER_NOMEM;
-	for (uint32_t m = 0; m < n; m++)
+	for (uint32_t m = 0; m < n; m++) {
 		all_cells[m] = want & 1u << m ? cells[m] : own + m * len;
+		if (have & 1u << m)
+			memset(all_cells[m], 0, len);
+	}
 	/* those that are wanted may be able to give it themselves */
-	ask = want & ~x->lost;
+	ask = want & ~(x->lost | have);
 	if (ask == 0)
-		ask = pick(x, 0, all & ~x->lost);
+		ask = pick(x, have, all & ~(x->lost | have));
 	while (ask != 0 && (want & ~have) != 0) {
 		(void)ec_ask(x, ask, all_cells, &failed);
 		have |= ask & ~failed;
@@ -250,7 +291,7 @@ gather_once(struct ec_gather *x, uint32_t want, uint8_t *const *cells)
 		x->g->stats->rebuilt_nr += __builtin_popcount(todo);
 		x->g->stats->rebuilt_bytes += __builtin_popcount(todo) * len;
 	} else {
-		rc = __builtin_popcount(x->lost) > (int)l->p ? -DER_DATA_LOSS : -DER_AGAIN;
+		rc = __builtin_popcount(x->lost & ~have) > (int)l->p ? -DER_DATA_LOSS : -DER_AGAIN;
 	}
 	free(own);
 	return rc;
@@ -268,6 +309,23 @@ grain(const struct ec_gather *x)
 		   : csum_chunk_recs(conf.csum_chunk, x->rec_size);
 }
 
+/* Is this what a damaged member had: zeros in its holes, and elsewhere what its checksums say? */
+static int co_fn
+cell_agrees(const struct ec_gather *x, uint32_t member, const uint8_t *cell)
+{
+	daos_recx_t all = recs_of(x, member), left = all, recx;
+	int rc = 0;
+
+	while (ec_extents_next_gap(x->extents, &left, &recx))
+		for (uint64_t i = 0; i < recx.rx_nr * x->rec_size; i++)
+			if (cell[(recx.rx_idx - all.rx_idx) * x->rec_size + i] != 0)
+				return -DER_CSUM;
+	for (left = all; rc == 0 && ec_extents_next(x->extents, &left, &recx);)
+		rc = x->g->ops->agree(x->g->arg, member, x->key, &recx, x->parity, x->rec_size,
+				      cell + (recx.rx_idx - all.rx_idx) * x->rec_size);
+	return rc;
+}
+
 /*
  * The own cell, when damage elsewhere keeps it from being computed. If what is here is that cell,
  * then with it, and with those of the others, the damaged one comes out; and whoever had that can
@@ -277,7 +335,8 @@ static int co_fn
 own_proven(struct ec_gather *x, uint8_t *own)
 {
 	const struct ec_group *g = x->g;
-	uint32_t n = g->l.k + g->l.p, have = 1u << g->me, others = ((1u << n) - 1) & ~x->lost;
+	uint32_t n = g->l.k + g->l.p, have = 1u << g->me;
+	uint32_t others = (((1u << n) - 1) & ~x->lost) | empty_members(x);
 	uint32_t bad = (uint32_t)__builtin_ctz(x->damaged & x->lost), failed = 0;
 	size_t len = x->nr * x->rec_size;
 	uint8_t *cells[EC_CELL_MAX], *buf = mem_alloc(n * len);
@@ -296,9 +355,8 @@ own_proven(struct ec_gather *x, uint8_t *own)
 		rc = -DER_AGAIN;
 	if (rc == 0)
 		rc = ec_recover(g->code, len, have, 1u << bad, cells);
-	recx = recs_of(x, bad);
 	if (rc == 0)
-		rc = g->ops->agree(g->arg, bad, x->key, &recx, x->parity, x->rec_size, cells[bad]);
+		rc = cell_agrees(x, bad, cells[bad]);
 	free(buf);
 	return rc;
 }
@@ -306,7 +364,7 @@ own_proven(struct ec_gather *x, uint8_t *own)
 int co_fn
 ec_gather(struct ec_gather *x, uint32_t want, uint8_t *const *cells)
 {
-	uint32_t lost = x->lost, all_lost;
+	uint32_t lost = x->lost, all_lost, empty;
 	uint64_t off = x->off, nr = x->nr, recs = grain(x), half;
 	uint8_t *rest[EC_CELL_MAX] = {NULL};
 	int rc = gather_once(x, want, cells);
@@ -320,12 +378,14 @@ ec_gather(struct ec_gather *x, uint32_t want, uint8_t *const *cells)
 		return rc;
 	/* Members that are damaged may be so at different places: by halves, down to one chunk. */
 	half = (off + nr / 2) / recs * recs;
-	if (__builtin_popcount(lost) > (int)x->g->l.p || half <= off) {
+	empty = empty_members(x);
+	if (__builtin_popcount(lost & ~empty) > (int)x->g->l.p || half <= off) {
 		if (x->own_perhaps && (x->damaged & x->lost) != 0 && x->g->ops->agree != NULL &&
 		    own_proven(x, cells[x->g->me]) == 0)
 			return 0;
-		return __builtin_popcount(x->lost & ~x->behind) > (int)x->g->l.p ? data_loss(x)
-										 : -DER_FETCH_AGAIN;
+		return __builtin_popcount(x->lost & ~x->behind & ~empty) > (int)x->g->l.p
+			   ? data_loss(x)
+			   : -DER_FETCH_AGAIN;
 	}
 	all_lost = x->lost;
 	x->lost = lost;
@@ -399,9 +459,15 @@ ec_own_read(const struct ec_group *g, const struct ec_key *key, const daos_recx_
 		if (pos < EC_PARITY_BIT) {
 			rc = replica_ask(g, key, &part, epoch, rec_size, buf);
 		} else {
+			CLEANUP(ec_extents_fini)
+			struct ec_extents extents = {0};
+
 			x.stripe = ec_parity_stripe(&g->l, pos);
+			x.extents = &extents;
 			cells[g->me] = buf;
-			rc = ec_gather(&x, 1u << g->me, cells);
+			rc = extents_own(g, key, x.stripe, epoch, &extents);
+			if (rc == 0)
+				rc = ec_gather(&x, 1u << g->me, cells);
 		}
 		buf += part.rx_nr * rec_size;
 	}
@@ -421,9 +487,19 @@ ec_held_read(const struct ec_group *g, const struct ec_key *key, const daos_recx
 			      .rec_size = rec_size,
 			      .lost = 1u << g->me};
 	uint8_t *cells[EC_CELL_MAX] = {NULL};
+	CLEANUP(ec_extents_fini)
+	struct ec_extents extents = {0};
+	int rc = g->encodes == EC_SHORT_NEVER ? 0 : -DER_AGAIN;
 
 	if (x.off + x.nr > g->l.cell_rec)
 		return -DER_INVAL;
+	for (uint32_t m = g->l.k; rc != 0 && m < g->l.k + g->l.p; m++)
+		rc = g->ops->extents(g->arg, m, key, x.stripe, parity, &extents);
+	if (rc != 0)
+		return -DER_AGAIN;
+	if (ec_extents_count(&extents, *recx) == 0)
+		return -DER_NONEXIST; /* they were punched before that parity */
+	x.extents = &extents;
 	cells[g->me] = buf;
 	return ec_gather(&x, 1u << g->me, cells);
 }

@@ -8,17 +8,20 @@
 #include <daos_errno.h>
 #include <daos_prop.h>
 
+#include "base/cleanup.h"
 #include "base/csum.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "server/ec/ec.h"
+#include "server/ec/ec_extents.h"
 
 /* What a parity member knows of a range of records of one stripe at an epoch. */
 struct ec_state {
-	uint64_t parity;       /* epoch of the newest parity; 0 = none */
-	uint64_t rec_size;     /* of its records */
-	struct vos_part *part; /* newer than that, replicas and holes */
+	uint64_t parity;           /* epoch of the newest parity; 0 = none */
+	uint64_t rec_size;         /* of its records */
+	struct ec_extents extents; /* that it encodes, in the whole stripe */
+	struct vos_part *part;     /* newer than that, replicas and holes */
 	uint32_t nr;
 };
 void ec_state_fini(struct ec_state *st);
@@ -42,6 +45,7 @@ struct ec_gather {
 	const struct ec_key *key;
 	uint64_t stripe, off, nr;
 	uint64_t parity;
+	const struct ec_extents *extents; /* of that parity; other records come out as zeros */
 	uint32_t rec_size;
 	uint32_t lost;    /* members not to be asked; grows */
 	uint32_t silent;  /* of these: are asked when it depends on them */

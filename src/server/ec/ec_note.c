@@ -22,6 +22,7 @@ enum {
 	UNEVEN =
 	    4, /* members that replicas fill differ by up to so many times those of one leader */
 	HURRY_MS = 3000, /* after space was last seen to be short */
+	REST_NR = 3,     /* further quiet times before an incomplete stripe is encoded */
 };
 
 struct patience {
@@ -106,6 +107,7 @@ ec_note(struct ec_svc *svc, const struct cont_shard *cont, daos_obj_id_t oid, ui
 	if (e->bytes == 0 && bytes > 0 && space_is_short(svc, cont))
 		hurry(svc);
 	e->last_ns = xs_now_ns(svc->xs);
+	e->quiet_nr = 0;
 	e->bytes += bytes;
 	svc->noted_bytes += bytes;
 }
@@ -189,11 +191,32 @@ ec_noted_done(struct ec_svc *svc)
 	svc->folding = NULL;
 }
 
+bool
+ec_noted_rests(const struct ec_svc *svc, const struct ec_noted *e)
+{
+	return e->quiet_nr >= REST_NR || xs_now_ns(svc->xs) < svc->hurry_until_ns;
+}
+
+void
+ec_noted_wait(struct ec_svc *svc, const struct cont_shard *cont, const struct ec_noted *e,
+	      uint64_t bytes)
+{
+	daos_key_t dkey = {.iov_buf = (void *)e->dkey, .iov_len = e->len};
+	bool written = noted_find(svc, e->cont, e->oid, &dkey) != NULL;
+	struct ec_noted *again;
+
+	ec_note(svc, cont, e->oid, e->shard, &dkey, bytes);
+	again = noted_find(svc, e->cont, e->oid, &dkey);
+	if (again != NULL && !written)
+		again->quiet_nr = e->quiet_nr + 1;
+}
+
 static bool
 waits_long(const struct ec_svc *svc, const struct ec_noted *e, const uuid_t pool)
 {
 	return e != NULL && uuid_compare(e->pool, pool) == 0 &&
-	       (e->bytes == 0 || xs_now_ns(svc->xs) - e->first_ns > 2 * usual.long_ms * 1000000);
+	       (e->bytes == 0 || e->quiet_nr > 0 ||
+		xs_now_ns(svc->xs) - e->first_ns > 2 * usual.long_ms * 1000000);
 }
 
 bool

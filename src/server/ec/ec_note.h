@@ -11,7 +11,8 @@ struct ec_noted {
 	daos_obj_id_t oid;
 	uint32_t shard;
 	uint64_t first_ns, last_ns;
-	uint64_t bytes; /* of replicas, written since folding was last tried */
+	uint64_t bytes;    /* of replicas, written since folding was last tried */
+	uint32_t quiet_nr; /* times that it was due since its last write */
 	uint32_t len;
 	uint8_t dkey[];
 };
@@ -22,6 +23,11 @@ void ec_notes_fini(struct ec_svc *svc);
  * ec_noted_done(). NULL: the service stops. */
 struct ec_noted *co_fn ec_noted_next(struct ec_svc *svc);
 void ec_noted_done(struct ec_svc *svc);
+/* Has nobody written it for so long that its incomplete stripes are worth encoding? */
+bool ec_noted_rests(const struct ec_svc *svc, const struct ec_noted *e);
+/* Note it again, to wait for that with so many bytes of replicas. */
+void ec_noted_wait(struct ec_svc *svc, const struct cont_shard *cont, const struct ec_noted *e,
+		   uint64_t bytes);
 /* May a dkey of the pool wait that was not written in the last half minute? */
 bool ec_notes_wait_long(const struct ec_svc *svc, const uuid_t pool);
 

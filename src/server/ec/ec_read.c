@@ -167,6 +167,22 @@ take_computed(const struct ec_gather *stripe, uint32_t member, uint64_t idx, uin
 	return rc != 0 ? rc : data_add(d, idx, nr, cells[member]);
 }
 
+/* Records that have not changed since the parity. Those that it does not list are holes. */
+static int co_fn
+take_encoded(const struct ec_gather *stripe, uint32_t member, uint64_t pos, uint64_t end,
+	     struct ec_data *d)
+{
+	daos_recx_t left = {.rx_idx = pos, .rx_nr = end - pos}, recx;
+	int rc = 0;
+
+	for (; rc == 0 && ec_extents_next(stripe->extents, &left, &recx); pos = left.rx_idx) {
+		rc = data_add(d, pos, recx.rx_idx - pos, NULL);
+		if (rc == 0)
+			rc = take_computed(stripe, member, recx.rx_idx, recx.rx_nr, d);
+	}
+	return rc != 0 ? rc : data_add(d, pos, end - pos, NULL);
+}
+
 static int co_fn
 cell_take(const struct ec_group *g, const struct ec_key *key, const daos_recx_t *recx,
 	  uint64_t epoch, const struct ec_state *st, uint32_t lost, struct ec_data *d)
@@ -177,6 +193,7 @@ cell_take(const struct ec_group *g, const struct ec_key *key, const daos_recx_t 
 				    .key = key,
 				    .stripe = ec_stripe_of(&g->l, pos),
 				    .parity = st->parity,
+				    .extents = &st->extents,
 				    .rec_size = st->rec_size,
 				    .lost = lost,
 				    .silent = lost & g->silent,
@@ -190,7 +207,7 @@ cell_take(const struct ec_group *g, const struct ec_key *key, const daos_recx_t 
 		if (next > pos && st->parity == 0)
 			rc = data_add(d, pos, next - pos, NULL);
 		else if (next > pos)
-			rc = take_computed(&x, member, pos, next - pos, d);
+			rc = take_encoded(&x, member, pos, next, d);
 		if (rc != 0 || part == NULL)
 			break;
 		rc = part->hole ? data_add(d, next, part->recx.rx_nr, NULL)

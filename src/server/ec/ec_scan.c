@@ -18,13 +18,15 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "proto/feature.h"
 #include "server/rebuild/catch.h"
 #include "server/ec/ec_note.h"
 #include "server/share/steps.h"
 
 enum {
 	SCAN_CALL_MS = 10000,
-	SCAN_AGAIN_MS = 5000, /* after something that could not be looked at */
+	SCAN_AGAIN_MS = 5000,  /* after something that could not be looked at */
+	SCAN_ROOM_MS = 300000, /* after a stripe found no room */
 };
 
 struct scan {
@@ -49,17 +51,26 @@ scan_dkey(struct ec_bound *b, const daos_key_t *dkey, void *arg)
 
 	if (over(s))
 		return -DER_CANCELED;
-	rc = b->away == 0 && !b->moves ? ec_fold_dkey(b, dkey, false) : 0;
+	rc = b->away == 0 && !b->moves ? ec_fold_dkey(b, dkey, false, true) : 0;
 	share_step(s->svc->dtx->steps);
 	return rc;
 }
 
 /* --- pools --- */
 
+/* The stored epoch counts until shards move, or until incomplete stripes may be encoded. */
+static uint32_t
+folded_key(const struct pool_shard *pool)
+{
+	bool encodes = (pool_map_features(pool->map) & FEAT_SHORT_STRIPES) != 0;
+
+	return pool_map_move(pool->map)->layout_ver ^ (encodes ? 1u << 31 : 0);
+}
+
 static int co_fn
 scan_pool(struct scan *s)
 {
-	uint64_t folded = vos_pool_folded(s->pool->vos, pool_map_move(s->pool->map)->layout_ver);
+	uint64_t folded = vos_pool_folded(s->pool->vos, folded_key(s->pool));
 	struct catch_conts c = {0};
 	int rc = vos_cont_list(s->pool->vos, catch_conts_add, &c), rc2 = 0;
 
@@ -137,11 +148,27 @@ ec_scan_again(struct ec_svc *svc, struct pool_shard *pool)
 	pool->unnoted = true;
 }
 
+void
+ec_scan_later(struct ec_svc *svc)
+{
+	if (svc->rescan_ns != 0)
+		return;
+	svc->rescan_ns = xs_now_ns(svc->xs) + SCAN_ROOM_MS * 1000000ull;
+	co_waitq_wake_all(&svc->dtx->catch_wake);
+}
+
+static void
+rescan(struct pool_shard *pool, void *svc)
+{
+	ec_scan_again(svc, pool);
+}
+
 void co_fn
 ec_scan_settled(struct ec_svc *svc, struct pool_shard *pool, uint64_t epoch)
 {
-	if (pool->folded_ver == pool->map_ver && !ec_notes_wait_long(svc, pool->uuid))
-		(void)vos_pool_set_folded(pool->vos, pool_map_move(pool->map)->layout_ver, epoch);
+	if (pool->folded_ver == pool->map_ver && svc->rescan_ns == 0 &&
+	    !ec_notes_wait_long(svc, pool->uuid))
+		(void)vos_pool_set_folded(pool->vos, folded_key(pool), epoch);
 }
 
 void co_fn
@@ -149,9 +176,14 @@ ec_scan_run(struct ec_svc *svc)
 {
 	while (!svc->stopping) {
 		bool left = scan_round(svc);
-		uint64_t until = left ? xs_now_ns(svc->xs) + SCAN_AGAIN_MS * 1000000ull : 0;
+		uint64_t until =
+		    left ? xs_now_ns(svc->xs) + SCAN_AGAIN_MS * 1000000ull : svc->rescan_ns;
 
 		if (!svc->stopping)
 			co_waitq_wait(&svc->dtx->catch_wake, until);
+		if (!svc->stopping && svc->rescan_ns != 0 && xs_now_ns(svc->xs) >= svc->rescan_ns) {
+			svc->rescan_ns = 0;
+			pool_tab_walk(svc->dtx->conts->pools, rescan, svc);
+		}
 	}
 }

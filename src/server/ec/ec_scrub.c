@@ -16,7 +16,8 @@ next_folded(const struct ec_group *g, const struct ec_key *key, uint64_t *stripe
 	uint32_t nr, i;
 
 	do {
-		daos_recx_t recx = {.rx_idx = EC_PARITY_BIT | at, .rx_nr = EC_PARITY_BIT - 1 - at};
+		daos_recx_t recx = {.rx_idx = EC_PARITY_BIT | at,
+				    .rx_nr = EC_EXTENTS_IDX - EC_PARITY_BIT - at};
 		int rc = ec_since(g, key, &recx, 0, UINT64_MAX, NEXT_PARTS, false, &part, &nr);
 
 		if (rc != 0)
@@ -109,7 +110,8 @@ ec_scrub_next(const struct ec_group *g, const struct ec_key *key, uint64_t *stri
 		}
 		x.parity = st.parity;
 		x.rec_size = st.rec_size;
-		x.nr = g->l.cell_rec;
+		x.extents = &st.extents;
+		x.nr = ec_extents_count(&st.extents, ec_parity_recx(&g->l, *stripe));
 		free(buf);
 		buf = mem_alloc((g->l.k + 2 * g->l.p) * x.nr * x.rec_size);
 		rc = buf == NULL ? -DER_NOMEM : compare(g, &x, buf, &f);

@@ -14,6 +14,7 @@
 
 #include <daos_errno.h>
 
+#include "base/cleanup.h"
 #include "base/crc.h"
 #include "base/err.h"
 #include "base/log.h"
@@ -23,6 +24,7 @@
 #include "proto/object/obj_proto.h"
 #include "proto/opcodes.h"
 #include "server/dtx/dtx_internal.h"
+#include "server/ec/ec_extents.h"
 #include "server/rebuild/move.h"
 #include "server/share/steps.h"
 
@@ -171,6 +173,27 @@ ec_part_ask(struct ec_bound *b, uint32_t member, const struct ec_key *key, uint6
 }
 
 static int co_fn
+extents_member(void *arg, uint32_t member, const struct ec_key *key, uint64_t stripe,
+	       uint64_t epoch, struct ec_extents *ret_e)
+{
+	struct ec_bound *b = arg;
+	daos_recx_t recx = {stripe * ec_stripe_rec(&b->g.l), EC_EXTENTS_BYTES_MAX};
+	struct ec_msg m = ec_msg_of(b, member, key, &recx, epoch);
+	CLEANUP(freep)
+	uint8_t *buf = mem_alloc(recx.rx_nr);
+	struct codec_rd rd;
+	int rc;
+
+	m.flags |= EC_READ_EXTENTS;
+	m.rec_size = 1;
+	rc = buf == NULL ? -DER_NOMEM : read_msg(b, member, &m, buf);
+	if (rc != 0)
+		return rc;
+	codec_rd_init(&rd, buf, recx.rx_nr);
+	return ec_extents_decode(&rd, &b->g.l, stripe, ret_e);
+}
+
+static int co_fn
 agree_member(void *arg, uint32_t member, const struct ec_key *key, const daos_recx_t *recx,
 	     uint64_t epoch, uint32_t rec_size, const uint8_t *buf)
 {
@@ -223,8 +246,11 @@ hold_member(void *arg, uint32_t member, const struct ec_key *key, const daos_rec
 	return rc;
 }
 
-static const struct ec_ops ec_ops = {
-    .read = read_member, .agree = agree_member, .hold = hold_member, .settle = settle};
+static const struct ec_ops ec_ops = {.read = read_member,
+				     .agree = agree_member,
+				     .hold = hold_member,
+				     .extents = extents_member,
+				     .settle = settle};
 
 int co_fn
 ec_release(struct ec_bound *b, const struct ec_key *key, uint64_t stripe, uint32_t member,
@@ -334,6 +360,9 @@ bind_group(struct ec_svc *svc, struct cont_shard *cont, daos_obj_id_t oid, uint3
 		rc = -DER_NONEXIST;
 	if (rc != 0)
 		return rc;
+	if ((pool_map_features(cont->pool->map) & FEAT_SHORT_STRIPES) != 0)
+		b->g.encodes = EC_SHORT_PUNCHED;
+	b->g.pool = cont->pool->vos;
 	b->g.vos = vos;
 	b->g.oid = (struct vos_oid){.id = oid, .shard = shard};
 	b->g.ops = &ec_ops;
@@ -437,6 +466,29 @@ damaged(struct ec_svc *svc, const struct cont_shard *cont, const struct ec_msg *
 }
 
 static int co_fn
+extents_local(struct ec_svc *svc, struct cont_shard *cont, const struct ec_msg *m, uint8_t *buf)
+{
+	struct vos_range array = {
+	    .oid = {.id = m->oid, .shard = m->shard}, .dkey = &m->dkey, .akey = &m->akey};
+	uint64_t len = m->recx.rx_nr * m->rec_size;
+	struct ec_extents extents;
+	struct codec_wr w;
+	struct ec_bound b;
+	int rc = ec_bind(svc, cont, m->oid, m->shard, 0, &b);
+
+	if (rc == 0)
+		rc = ec_extents_load(b.g.vos, &array, &b.g.l, ec_stripe_of(&b.g.l, m->recx.rx_idx),
+				     m->epoch, &extents);
+	if (rc != 0)
+		return rc;
+	memset(buf, 0, len);
+	codec_wr_init_fixed(&w, buf, len);
+	ec_extents_encode(&w, &b.g.l, &extents);
+	ec_extents_fini(&extents);
+	return codec_wr_err(&w);
+}
+
+static int co_fn
 read_local(struct ec_svc *svc, struct cont_shard *cont, const struct ec_msg *m, uint8_t *buf)
 {
 	struct ec_bound b = {.svc = svc, .cont = cont};
@@ -447,6 +499,8 @@ read_local(struct ec_svc *svc, struct cont_shard *cont, const struct ec_msg *m, 
 
 	if (rc != 0 || vos == NULL)
 		return rc != 0 ? rc : -DER_NONEXIST;
+	if ((m->flags & EC_READ_EXTENTS) != 0)
+		return extents_local(svc, cont, m, buf);
 	if (m->whole != 0)
 		return ec_local_part(vos, &oid, &key, m->epoch, m->whole, m->rec_size, buf, &ec_ops,
 				     &b);
@@ -640,11 +694,10 @@ hold_serve(struct ec_svc *svc, struct rpc_in *in, const struct ec_msg *m, uint8_
 	if (rc != 0)
 		return rc;
 	rc = ec_fence_begin(svc, b.cont, m->epoch);
+	if (rc == 0) /* a member with an empty cell needs the read timestamp too */
+		rc = cont_vos(b.cont, true, &vos);
 	if (rc == 0)
-		rc = cont_vos(b.cont, false, &vos);
-	if (rc == 0)
-		rc = vos == NULL ? -DER_AGAIN
-				 : ec_local_hold(vos, &oid, &key, &m->recx, m->epoch, &ec_ops, &b);
+		rc = ec_local_hold(vos, &oid, &key, &m->recx, m->epoch, &ec_ops, &b);
 	if (rc == 0)
 		*ret_has_older = vos_has_older(
 		    vos, &(struct vos_range){

@@ -28,6 +28,7 @@ struct ec_svc {
 	struct co_waitq work;
 	struct co_future ended;
 	struct co_future scan_ended; /* ec_scan.c */
+	uint64_t rescan_ns; /* when stripes that found no room are tried again; 0: none did */
 	bool started, stopping;
 	uint32_t catching_nr; /* stripes and parts of values that are computed for ourselves */
 	uint64_t client[2];   /* identity of the folds that this life of the target leads */
@@ -59,10 +60,11 @@ struct ec_bound {
 	uint32_t first;               /* shard of member 0 */
 	uint32_t target[EC_CELL_MAX]; /* of the members */
 	uint32_t map_ver;
-	uint32_t away;        /* mask: by that map */
-	uint32_t unpinned;    /* mask: in the present fold, these have nothing to release */
-	bool moves;           /* a member moves, or the group is lost: nothing is folded */
-	bool coming;          /* this target is only the future owner of the shard */
+	uint32_t away;       /* mask: by that map */
+	uint32_t unpinned;   /* mask: in the present fold, these have nothing to release */
+	uint64_t busy_bytes; /* of the replicas that ec_fold_dkey() has left until the dkey rests */
+	bool moves;          /* a member moves, or the group is lost: nothing is folded */
+	bool coming;         /* this target is only the future owner of the shard */
 	uint64_t deadline_ns; /* of what is asked of others */
 };
 
@@ -123,7 +125,8 @@ int co_fn ec_each_led(struct ec_svc *svc, struct cont_shard *cont, daos_obj_id_t
 int co_fn ec_each_array(struct ec_bound *b, const daos_key_t *dkey, ec_array_fn fn, void *arg);
 
 /* As dtx_svc.compute. */
-int co_fn ec_catch(void *arg, struct cont_shard *cont, const struct vos_io *io, bool had);
+int co_fn ec_catch(void *arg, struct cont_shard *cont, const struct vos_io *io,
+		   const struct ec_extents *extents, bool had);
 
 struct ec_msg;
 /* One request to a member, whose reply has len bytes. */
@@ -151,6 +154,8 @@ void co_fn ec_void_handle(struct rpc_in *in, void *arg);
 void co_fn ec_scan_run(struct ec_svc *svc);
 /* Something of the pool was written, and could not be noted. */
 void ec_scan_again(struct ec_svc *svc, struct pool_shard *pool);
+/* A stripe was left for want of room. */
+void ec_scan_later(struct ec_svc *svc);
 /* Are changes of the dkey led here, by the map of the moment? */
 bool ec_leads(const struct ec_bound *b, const daos_key_t *dkey);
 struct ec_msg;
@@ -159,8 +164,8 @@ struct ec_msg;
 int co_fn ec_release_again(struct ec_svc *svc, struct cont_shard *cont, const struct ec_msg *m,
 			   uint64_t deadline_ns, uint64_t *ret_parity);
 /* Fold what is to be folded in it. written: lately, so that data members may hold older cells also
- * of stripes that stay as they are. */
-int co_fn ec_fold_dkey(struct ec_bound *b, const daos_key_t *dkey, bool written);
+ * of stripes that stay as they are. rests: as ec_noted_rests() says. */
+int co_fn ec_fold_dkey(struct ec_bound *b, const daos_key_t *dkey, bool written, bool rests);
 struct ec_msg;
 struct ec_msg ec_msg_of(const struct ec_bound *b, uint32_t member, const struct ec_key *key,
 			const daos_recx_t *recx, uint64_t epoch);

@@ -64,6 +64,7 @@ struct group {
 	uint64_t rnd, seed;
 	uint32_t ops;
 	uint32_t nest;
+	enum ec_short encodes;
 	bool racing;                      /* a degraded read may be overtaken */
 	bool overtake;                    /* the next one is, by a new stripe */
 	uint32_t damaged, behind, silent; /* masks; the latter as in struct ec_group */
@@ -222,6 +223,8 @@ view(struct group *g, uint32_t member)
 	    .me = member,
 	    .behind = g->behind,
 	    .silent = g->silent,
+	    .encodes = g->encodes,
+	    .pool = g->shard[member].pool,
 	    .vos = g->shard[member].cont,
 	    .oid = oid_of(member),
 	    .ops = &ops,
@@ -240,6 +243,7 @@ struct part {
 	uint8_t buf[4096];
 	uint32_t bytes;
 	uint8_t hold;
+	const struct ec_fold *fold; /* not NULL: its iods are used */
 };
 
 static void
@@ -279,6 +283,9 @@ part_begin(struct group *g, uint32_t member, uint64_t epoch, struct part *p, dao
 						 .iod_type = DAOS_IOD_ARRAY,
 						 .iod_nr = p->punch_nr,
 						 .iod_recxs = p->punch};
+	if (p->fold != NULL)
+		ec_fold_io(&akey, REC, p->fold->recxs, p->data_nr, p->data_nr + p->punch_nr, iods,
+			   &io);
 	rc = vos_update_begin(s->cont, &io, ret_up);
 	for (uint32_t n = 0; rc == 0 && n < data_iods; n++) {
 		uint32_t nr;
@@ -472,7 +479,7 @@ fold(struct group *g, uint64_t stripe, bool may_stop, bool *ret_step)
 			part_data(p, &f.recxs[j], bytes);
 			bytes += f.recxs[j].rx_nr * REC;
 		}
-		memcpy(p->punch, f.recxs + f.data_nr, f.punch_nr * sizeof(*f.recxs));
+		p->fold = &f;
 		p->punch_nr = f.punch_nr;
 	}
 	rc = carry_through(g, epoch, leader, parts, may_stop, &done);
@@ -575,6 +582,10 @@ random_change(struct group *g)
 		return 0;
 	recx.rx_idx = rnd(g, g->recs);
 	recx.rx_nr = 1 + rnd(g, g->recs - recx.rx_idx < 20 ? g->recs - recx.rx_idx : 20);
+	if (g->encodes != EC_SHORT_NEVER && what < 45) { /* many holes, and writes beside them */
+		recx.rx_nr = 1 + (recx.rx_nr - 1) % g->l.cell_rec;
+		return change(g, &recx, what < 10);
+	}
 	if (what < 35)
 		return change(g, &recx, false);
 	if (what < 50) {
@@ -729,16 +740,31 @@ check_folded(struct group *g)
 	for (stripe = 0; ec_fold_next(&v, &key, &stripe) == 0; stripe++) {
 		enum ec_step step;
 
-		check_rc(ec_fold_peek(&v, &key, stripe, &step), 0);
+		check_rc(ec_fold_peek(&v, &key, stripe, &step, NULL), 0);
 		check(step == EC_STEP_WAIT || step == EC_STEP_GROWING);
 	}
 	return 0;
 }
 
+static bool
+wants_parity(struct group *g, uint32_t stripe)
+{
+	uint64_t size = ec_stripe_rec(&g->l), nr = 0, longest = 0;
+
+	for (uint64_t i = 0; i < size; i++) {
+		if (val(g, g->now)[stripe * size + i] == 0)
+			continue;
+		nr++;
+		if (i % g->l.cell_rec >= longest)
+			longest = i % g->l.cell_rec + 1;
+	}
+	return g->encodes == EC_SHORT_NEVER ? nr == size : nr > longest;
+}
+
 static int co_fn
 finish(struct group *g)
 {
-	uint32_t complete = 0, nr;
+	uint32_t encoded = 0, nr;
 	daos_recx_t all = {.rx_idx = 0, .rx_nr = g->recs};
 
 	/* those that were never told ask */
@@ -758,17 +784,11 @@ finish(struct group *g)
 	g->pending_nr = 0;
 	check_rc(quiesce(g), 0);
 	check_rc(check_folded(g), 0);
-	for (uint32_t s = 0; s < STRIPES; s++) {
-		uint32_t i = 0;
-
-		while (i < ec_stripe_rec(&g->l) &&
-		       val(g, g->now)[s * ec_stripe_rec(&g->l) + i] != 0)
-			i++;
-		complete += i == ec_stripe_rec(&g->l);
-	}
+	for (uint32_t s = 0; s < STRIPES; s++)
+		encoded += wants_parity(g, s);
 	for (uint32_t m = g->l.k; m < g->l.k + g->l.p; m++) {
 		check_rc(scrub(g, m, &nr), 0);
-		check(nr == complete);
+		check(nr == encoded);
 		for (uint32_t lost = 0; lost < g->l.k; lost++)
 			check_rc(compare_read(g, m, g->now, &all, 1u << lost), 0);
 		for (uint32_t i = 0; i < g->snap_nr; i++)
@@ -831,6 +851,13 @@ walk(void *arg)
 	check_rc(finish(g), 0);
 	group_close(g);
 	return 0;
+}
+
+static int
+walk_short(void *arg)
+{
+	((struct group *)arg)->encodes = EC_SHORT_ALL;
+	return walk(arg);
 }
 
 /* --- what is lost ----------------------------------------------------------------------------- */
@@ -978,10 +1005,13 @@ test_walk(void **state)
 
 	if (seed != NULL) {
 		run(strtoull(seed, NULL, 0), walk);
+		run(strtoull(seed, NULL, 0), walk_short);
 		return;
 	}
-	for (uint64_t i = 1; i <= 12; i++)
+	for (uint64_t i = 1; i <= 12; i++) {
 		run(i, walk);
+		run(i, walk_short);
+	}
 }
 
 /* What the first member has of its cell, while others are damaged. */
@@ -1089,13 +1119,43 @@ test_overtaken(void **state)
 	run(4, overtaken);
 }
 
+static void
+test_bad_extent_lists(void **state)
+{
+	static const struct ec_layout l = {.k = 2, .p = 1, .cell_rec = 8};
+	static const struct {
+		uint8_t bytes[5];
+		int rc;
+	} lists[] = {
+	    {{2, 0, 3, 9, 4}, 0},          {{2, 0, 3, 2, 4}, -DER_PROTO}, /* they overlap */
+	    {{2, 0, 3, 9, 0}, -DER_PROTO},                                /* one is empty */
+	    {{2, 0, 3, 9, 8}, -DER_PROTO},                                /* beyond the stripe */
+	    {{3, 0, 3, 9, 4}, -DER_PROTO},                                /* cut off */
+	};
+
+	for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
+		struct ec_extents e;
+		struct codec_rd rd;
+
+		codec_rd_init(&rd, lists[i].bytes, sizeof(lists[i].bytes));
+		assert_int_equal(ec_extents_decode(&rd, &l, 1, &e), lists[i].rc);
+		assert_int_equal(e.rec_nr, lists[i].rc == 0 ? 7 : 0);
+		assert_int_equal(e.parity.rx_nr, lists[i].rc == 0 ? 5 : 0);
+		ec_extents_fini(&e);
+	}
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(test_walk),         cmocka_unit_test(test_lost),
-	    cmocka_unit_test(test_proven),       cmocka_unit_test(test_let_go),
-	    cmocka_unit_test(test_fold_damaged), cmocka_unit_test(test_overtaken),
+	    cmocka_unit_test(test_walk),
+	    cmocka_unit_test(test_lost),
+	    cmocka_unit_test(test_proven),
+	    cmocka_unit_test(test_let_go),
+	    cmocka_unit_test(test_fold_damaged),
+	    cmocka_unit_test(test_overtaken),
+	    cmocka_unit_test(test_bad_extent_lists),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,9 +1,10 @@
 /*
  * What there is in an erasure-coded array, as one parity member knows it: ends, extents.
  *
- * Of a stripe that has parity of epoch F all records are there, but for those punched since F; of
- * what has no parity the parity members have copies. So the extents are those at the records' own
- * index, and between them the stripes that have parity less the holes in them that are newer.
+ * Of a stripe that has parity of epoch F the records of its extent list are there, but for those
+ * punched since F; of what has no parity the parity members have copies. So the extents are those
+ * at the records' own index, and between them the stripes that have parity less the holes in them
+ * that are newer.
  *
  * A stripe that was punched part by part keeps its parity until it is unfolded. VOS then shows the
  * keys above it, though they may have nothing: obj_ec_exists() tells.
@@ -16,14 +17,17 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include <daos_errno.h>
 
+#include "base/cleanup.h"
 #include "base/mem.h"
 #include "cluster/map/ec_layout.h"
+#include "server/ec/ec_extents.h"
 #include "server/object/obj_internal.h"
 
-enum { LOOKS_MAX = 3 };
+enum { LOOKS_MAX = 3, STEP_LOOKS_MAX = 8 };
 
 /* --- one look --- */
 
@@ -103,6 +107,55 @@ stripes_of(const struct ec_layout *l, const daos_recx_t *parity)
 	return (daos_recx_t){.rx_idx = first * rec, .rx_nr = (last - first + 1) * rec};
 }
 
+/* What parity encodes of a range, and what has changed there since. */
+struct encoded {
+	struct ec_extents extents;
+	struct vos_part *newer;
+	uint32_t nr;
+};
+
+static void
+encoded_fini(struct encoded *e)
+{
+	ec_extents_fini(&e->extents);
+	free(e->newer);
+}
+
+/* An extent of parity spans several stripes only if they are complete. */
+static int co_fn
+encoded_get(const struct obj_ec_view *v, uint64_t lo, uint64_t hi, uint64_t parity, uint32_t max_nr,
+	    struct encoded *e)
+{
+	struct vos_range range = range_of(v, lo, hi);
+	int rc =
+	    ec_extents_load(v->vos, &range, v->ec, ec_stripe_of(v->ec, lo), parity, &e->extents);
+
+	return rc != 0 ? rc
+		       : vos_since(v->vos, &range, parity, v->epoch, max_nr, v->order, &e->newer,
+				   &e->nr);
+}
+
+int co_fn
+obj_ec_parity_newest(const struct cont_shard *cont, struct vos_cont *vos,
+		     const struct vos_range *range, uint64_t *newest)
+{
+	CLEANUP(ec_extents_fini)
+	struct ec_extents extents = {0};
+	struct ec_layout ec;
+	int rc;
+
+	if (range->recx.rx_idx < EC_PARITY_BIT || !obj_is_ec(range->oid.id) || *newest == 0 ||
+	    *newest == UINT64_MAX)
+		return 0;
+	rc = obj_ec_layout(cont, range->oid.id, &ec);
+	if (rc == 0)
+		rc = ec_extents_load(vos, range, &ec, ec_parity_stripe(&ec, range->recx.rx_idx),
+				     *newest, &extents);
+	if (extents.nr > 0)
+		*newest = UINT64_MAX;
+	return rc;
+}
+
 /* --- ascending --- */
 
 /* In [lo, hi), whose parity is of epoch `since`. *ret_found false: all of it up to *ret_pos is
@@ -112,66 +165,50 @@ first_in_stripes(const struct obj_ec_view *v, uint64_t lo, uint64_t hi,
 		 const struct vos_entry *parity, struct obj_ec_extent *ret, bool *ret_found,
 		 uint64_t *ret_pos)
 {
-	struct vos_range range = range_of(v, lo, hi);
-	struct vos_part *parts;
-	uint32_t nr;
-	int rc;
+	CLEANUP(encoded_fini)
+	struct encoded e = {0};
+	daos_recx_t unchanged = {.rx_idx = lo}, first;
+	int rc = encoded_get(v, lo, hi, parity->epoch, 1, &e);
 
-	rc = vos_since(v->vos, &range, parity->epoch, v->epoch, 1, v->order, &parts, &nr);
 	if (rc != 0)
 		return rc;
+	unchanged.rx_nr = (e.nr > 0 ? e.newer->recx.rx_idx : hi) - lo;
 	*ret_found = true;
-	if (nr == 0) {
-		extent(ret, lo, hi, parity->rec_size, parity->epoch);
-	} else if (parts[0].recx.rx_idx > lo) {
-		extent(ret, lo, parts[0].recx.rx_idx, parity->rec_size, parity->epoch);
-	} else if (!parts[0].hole) {
-		extent(ret, lo, end_of(&parts[0].recx), parts[0].rec_size, parts[0].epoch);
+	if (ec_extents_next(&e.extents, &unchanged, &first)) {
+		extent(ret, first.rx_idx, end_of(&first), parity->rec_size, parity->epoch);
+	} else if (e.nr > 0 && !e.newer->hole) {
+		extent(ret, e.newer->recx.rx_idx, end_of(&e.newer->recx), e.newer->rec_size,
+		       e.newer->epoch);
 	} else {
 		*ret_found = false;
-		*ret_pos = end_of(&parts[0].recx);
+		*ret_pos = e.nr > 0 ? end_of(&e.newer->recx) : hi;
 	}
-	free(parts);
 	return 0;
 }
 
-int co_fn
-obj_ec_next(const struct obj_ec_view *v, uint64_t pos, struct obj_ec_extent *ret)
+/* par: the first parity from the stripe of *pos on. *ret_found false: go on at *pos. */
+static int co_fn
+step_up(const struct obj_ec_view *v, const struct look *par, uint64_t *pos,
+	struct obj_ec_extent *ret, bool *ret_found)
 {
-	for (;;) {
-		struct look own, par;
-		daos_recx_t stripes = {.rx_idx = EC_PARITY_BIT};
-		uint64_t lo;
-		bool found;
-		int rc;
+	daos_recx_t stripes = {.rx_idx = EC_PARITY_BIT};
+	struct look own;
+	int rc = look(v, *pos, false, &own);
 
-		if (pos >= EC_PARITY_BIT)
-			return -DER_NONEXIST;
-		rc = look(v, pos, false, &own);
-		if (rc == 0)
-			rc = look(v, ec_parity_recx(v->ec, ec_stripe_of(v->ec, pos)).rx_idx, false,
-				  &par);
-		if (rc != 0)
-			return rc;
-		if (own.found && own.entry.recx.rx_idx >= EC_PARITY_BIT)
-			own.found = false;
-		if (par.found)
-			stripes = stripes_of(v->ec, &par.entry.recx);
-		if (own.found && (!par.found || own.entry.recx.rx_idx < stripes.rx_idx)) {
-			uint64_t end = end_of(&own.entry.recx);
-
-			extent(ret, own.entry.recx.rx_idx,
-			       end < stripes.rx_idx ? end : stripes.rx_idx, own.entry.rec_size,
-			       own.entry.epoch);
-			return 0;
-		}
-		if (!par.found)
-			return -DER_NONEXIST;
-		lo = stripes.rx_idx > pos ? stripes.rx_idx : pos;
-		rc = first_in_stripes(v, lo, end_of(&stripes), &par.entry, ret, &found, &pos);
-		if (rc != 0 || found)
-			return rc;
-	}
+	if (rc != 0)
+		return rc;
+	if (par->found)
+		stripes = stripes_of(v->ec, &par->entry.recx);
+	*ret_found = own.found && own.entry.recx.rx_idx < stripes.rx_idx;
+	if (*ret_found)
+		extent(ret, own.entry.recx.rx_idx, MIN(end_of(&own.entry.recx), stripes.rx_idx),
+		       own.entry.rec_size, own.entry.epoch);
+	else if (par->found)
+		rc = first_in_stripes(v, MAX(stripes.rx_idx, *pos), end_of(&stripes), &par->entry,
+				      ret, ret_found, pos);
+	else
+		*pos = EC_PARITY_BIT;
+	return rc;
 }
 
 /* --- descending --- */
@@ -181,75 +218,109 @@ static int co_fn
 last_in_stripe(const struct obj_ec_view *v, uint64_t lo, uint64_t hi,
 	       const struct vos_entry *parity, struct obj_ec_extent *ret, bool *ret_found)
 {
-	struct vos_range range = range_of(v, lo, hi);
-	struct vos_part *parts;
-	uint32_t nr;
-	int rc;
+	CLEANUP(encoded_fini)
+	struct encoded e = {0};
+	int rc = encoded_get(v, lo, hi, parity->epoch, 0, &e);
 
-	rc = vos_since(v->vos, &range, parity->epoch, v->epoch, 0, v->order, &parts, &nr);
 	if (rc != 0)
 		return rc;
-	*ret_found = true;
-	for (; nr > 0; nr--) {
-		const struct vos_part *p = &parts[nr - 1];
+	*ret_found = false;
+	for (uint32_t nr = e.nr;; nr--) {
+		const struct vos_part *p = nr > 0 ? &e.newer[nr - 1] : NULL;
+		daos_recx_t unchanged = {.rx_idx = p != NULL ? end_of(&p->recx) : lo}, recx;
 
-		if (end_of(&p->recx) < hi) {
-			lo = end_of(&p->recx);
-			break;
+		unchanged.rx_nr = hi - unchanged.rx_idx;
+		while (ec_extents_next(&e.extents, &unchanged, &recx)) {
+			extent(ret, recx.rx_idx, end_of(&recx), parity->rec_size, parity->epoch);
+			*ret_found = true;
 		}
+		if (*ret_found || p == NULL)
+			return 0;
 		if (!p->hole) {
-			extent(ret, p->recx.rx_idx, hi, p->rec_size, p->epoch);
-			free(parts);
+			extent(ret, p->recx.rx_idx, end_of(&p->recx), p->rec_size, p->epoch);
+			*ret_found = true;
 			return 0;
 		}
 		hi = p->recx.rx_idx;
 	}
-	free(parts);
-	*ret_found = lo < hi;
-	extent(ret, lo, hi, parity->rec_size, parity->epoch);
-	return 0;
+}
+
+/* The same as step_up(), with the last parity below *pos. */
+static int co_fn
+step_down(const struct obj_ec_view *v, const struct look *par, uint64_t *pos,
+	  struct obj_ec_extent *ret, bool *ret_found)
+{
+	daos_recx_t stripes = {0};
+	struct look own;
+	uint64_t hi;
+	int rc = look(v, *pos, true, &own);
+
+	if (rc != 0)
+		return rc;
+	if (par->found)
+		stripes = stripes_of(v->ec, &par->entry.recx);
+	hi = MIN(end_of(&stripes), *pos);
+	*pos = par->found ? ec_stripe_recx(v->ec, ec_stripe_of(v->ec, hi - 1)).rx_idx : 0;
+	*ret_found = own.found && end_of(&own.entry.recx) > hi;
+	if (*ret_found)
+		extent(ret, MAX(own.entry.recx.rx_idx, hi), end_of(&own.entry.recx),
+		       own.entry.rec_size, own.entry.epoch);
+	else if (par->found)
+		rc = last_in_stripe(v, *pos, hi, &par->entry, ret, ret_found);
+	return rc;
+}
+
+/* --- both --- */
+
+static int co_fn
+parity_look(const struct obj_ec_view *v, uint64_t pos, bool down, struct look *ret)
+{
+	daos_recx_t cell = ec_parity_recx(v->ec, ec_stripe_of(v->ec, pos - down));
+	int rc = look(v, down ? end_of(&cell) : cell.rx_idx, down, ret);
+
+	if (!ret->found || ret->entry.recx.rx_idx < EC_PARITY_BIT)
+		*ret = (struct look){0};
+	return rc;
+}
+
+/* A step is repeated if the parity has changed under it. It could have missed both the replicas and
+ * the parity that replaced them. */
+static int co_fn
+extent_find(const struct obj_ec_view *v, uint64_t pos, bool down, struct obj_ec_extent *ret)
+{
+	uint32_t look_nr = 0;
+
+	while (down ? pos > 0 : pos < EC_PARITY_BIT) {
+		struct look par, after;
+		uint64_t next = pos;
+		bool found = false;
+		int rc = parity_look(v, pos, down, &par);
+
+		if (rc == 0)
+			rc = (down ? step_down : step_up)(v, &par, &next, ret, &found);
+		if (rc == 0)
+			rc = parity_look(v, pos, down, &after);
+		if (rc != 0)
+			return rc;
+		if (after.entry.epoch != par.entry.epoch && ++look_nr < STEP_LOOKS_MAX)
+			continue;
+		if (found)
+			return 0;
+		pos = next;
+	}
+	return -DER_NONEXIST;
+}
+
+int co_fn
+obj_ec_next(const struct obj_ec_view *v, uint64_t pos, struct obj_ec_extent *ret)
+{
+	return extent_find(v, pos, false, ret);
 }
 
 int co_fn
 obj_ec_prev(const struct obj_ec_view *v, uint64_t pos, struct obj_ec_extent *ret)
 {
-	while (pos > 0) {
-		struct look own, par;
-		daos_recx_t stripes = {0};
-		uint64_t hi = 0, lo;
-		bool found;
-		int rc;
-
-		rc = look(v, pos, true, &own);
-		if (rc == 0)
-			rc = look(v,
-				  end_of(&(daos_recx_t){
-				      ec_parity_recx(v->ec, ec_stripe_of(v->ec, pos - 1)).rx_idx,
-				      v->ec->cell_rec}),
-				  true, &par);
-		if (rc != 0)
-			return rc;
-		if (par.found && par.entry.recx.rx_idx < EC_PARITY_BIT)
-			par.found = false;
-		if (par.found) {
-			stripes = stripes_of(v->ec, &par.entry.recx);
-			hi = end_of(&stripes) < pos ? end_of(&stripes) : pos;
-		}
-		if (own.found && end_of(&own.entry.recx) > hi) {
-			lo = own.entry.recx.rx_idx;
-			extent(ret, lo > hi ? lo : hi, end_of(&own.entry.recx), own.entry.rec_size,
-			       own.entry.epoch);
-			return 0;
-		}
-		if (!par.found)
-			return -DER_NONEXIST;
-		lo = ec_stripe_recx(v->ec, ec_stripe_of(v->ec, hi - 1)).rx_idx;
-		rc = last_in_stripe(v, lo, hi, &par.entry, ret, &found);
-		if (rc != 0 || found)
-			return rc;
-		pos = lo;
-	}
-	return -DER_NONEXIST;
+	return extent_find(v, pos, true, ret);
 }
 
 /* --- keys --- */

@@ -334,6 +334,10 @@ struct obj_ec_extent {
  * -DER_NONEXIST: there is none. */
 int co_fn obj_ec_next(const struct obj_ec_view *v, uint64_t pos, struct obj_ec_extent *ret);
 int co_fn obj_ec_prev(const struct obj_ec_view *v, uint64_t pos, struct obj_ec_extent *ret);
+/* Make the epoch for OBJ_RW_NEWEST unknown if the range is the parity of an incomplete stripe. A
+ * client does not know the holes, and so leaves the reconstruction to the parity members. */
+int co_fn obj_ec_parity_newest(const struct cont_shard *cont, struct vos_cont *vos,
+			       const struct vos_range *range, uint64_t *newest);
 /* -DER_NONEXIST unless the akey (NULL: any of the dkey) has a value or records; parity is neither.
  */
 int co_fn obj_ec_exists(const struct obj_ec_view *v);

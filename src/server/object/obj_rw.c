@@ -19,6 +19,7 @@
 
 #include <daos_errno.h>
 
+#include "base/cleanup.h"
 #include "base/err.h"
 #include "base/iov.h"
 #include "base/log.h"
@@ -647,15 +648,19 @@ extent_newest(struct vos_cont *vos, const struct vos_range *range, uint64_t epoc
 	return 0;
 }
 
-/* OBJ_RW_NEWEST: what came into the index since the data were found counts, too. */
+/* OBJ_RW_NEWEST: what came into the index since the data were found counts, too. A second call
+ * makes the epochs unknown that have changed since the first. */
 static int co_fn
-fetch_newest(const struct obj_rw *m, struct vos_cont *vos, const struct vos_fetch *f,
-	     uint64_t epoch, struct fetch_out *out)
+fetch_newest(const struct obj_rw *m, const struct cont_shard *cont, struct vos_cont *vos,
+	     const struct vos_fetch *f, uint64_t epoch, struct fetch_out *out)
 {
+	CLEANUP(freep)
+	uint64_t *before = out->rep.newest;
 	uint32_t nr = 0;
 
 	for (uint32_t i = 0; i < m->iod_nr; i++)
 		nr += m->iods[i].iod_type == DAOS_IOD_ARRAY ? m->iods[i].iod_nr : 1;
+	out->rep.newest_nr = 0;
 	out->rep.newest = mem_calloc(nr, sizeof(*out->rep.newest));
 	if (out->rep.newest == NULL)
 		return -DER_NOMEM;
@@ -667,16 +672,29 @@ fetch_newest(const struct obj_rw *m, struct vos_cont *vos, const struct vos_fetc
 		if (iod->iod_type == DAOS_IOD_SINGLE)
 			out->rep.newest[out->rep.newest_nr++] = vos_fetch_epoch(f, i);
 		for (uint32_t r = 0; iod->iod_type == DAOS_IOD_ARRAY && r < iod->iod_nr; r++) {
+			uint64_t *newest = &out->rep.newest[out->rep.newest_nr++];
 			int rc;
 
 			range.recx = iod->iod_recxs[r];
-			rc = extent_newest(vos, &range, epoch,
-					   &out->rep.newest[out->rep.newest_nr++]);
+			rc = extent_newest(vos, &range, epoch, newest);
+			if (rc == 0)
+				rc = obj_ec_parity_newest(cont, vos, &range, newest);
 			if (rc != 0)
 				return rc;
+			if (before != NULL && before[newest - out->rep.newest] != *newest)
+				*newest = UINT64_MAX;
 		}
 	}
 	return 0;
+}
+
+/* The client takes the epoch of parity for that of its bytes, so it must not be a later one. */
+static bool
+wants_parity_epoch(const struct obj_rw *m)
+{
+	return (m->rw_flags & OBJ_RW_NEWEST) && m->iod_nr == 1 &&
+	       m->iods->iod_type == DAOS_IOD_ARRAY && m->iods->iod_nr > 0 &&
+	       m->iods->iod_recxs->rx_idx >= EC_PARITY_BIT;
 }
 
 /* Sends the reply, in which the data may still belong to VOS. */
@@ -767,6 +785,8 @@ fetch_serve(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m, stru
 	}
 	if (vos != NULL && (flags & VOS_FETCH_NEED_SUMS) && obj_sums_stored_suffice(m, vos))
 		flags |= VOS_FETCH_STORED_SUMS;
+	if (rc == 0 && vos != NULL && wants_parity_epoch(m))
+		rc = fetch_newest(m, cont, vos, NULL, io.epoch, &out);
 	io.order = obj_read_order(&ro, in, &m->head);
 	do {
 		if (rc == 0 && vos != NULL)
@@ -789,7 +809,7 @@ fetch_serve(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m, stru
 	if (rc == 0 && f != NULL && (m->rw_flags & OBJ_RW_BULK))
 		rc = obj_sums_push(in, m, &out.rep.sums);
 	if (rc == 0 && f != NULL && (m->rw_flags & OBJ_RW_NEWEST))
-		rc = fetch_newest(m, vos, f, io.epoch, &out);
+		rc = fetch_newest(m, cont, vos, f, io.epoch, &out);
 	rc = obj_read_damaged(svc, cont, &m->head, rc);
 	if (rc == 0 || rc == -DER_REC2BIG)
 		fetch_reply(svc, in, m, cont, rc, &out);

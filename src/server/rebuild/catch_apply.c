@@ -12,7 +12,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/cleanup.h"
 #include "server/cont/cont_snaps.h"
+#include "server/ec/ec_extents.h"
 #include "server/rebuild/catch.h"
 #include "server/rebuild/move.h"
 #include "server/share/steps.h"
@@ -98,6 +100,7 @@ struct change {
 	uint64_t size, len;  /* of a record or value; of all */
 	uint64_t pins_to;    /* the epoch of CATCH_PINNING, or 0 */
 	const uint8_t *data; /* in the stream */
+	size_t list_len;     /* not 0: data is the extent list of parity */
 };
 
 static bool
@@ -128,7 +131,7 @@ is_lost(enum catch_rec rec)
 static bool
 is_computed(enum catch_rec rec)
 {
-	return rec == CATCH_PARITY || rec == CATCH_PART;
+	return rec == CATCH_PARITY || rec == CATCH_SHORT_PARITY || rec == CATCH_PART;
 }
 
 static int
@@ -162,6 +165,10 @@ value_read(struct reader *r, struct change *c)
 		c->pins_to = codec_rd_u64(&r->rd);
 	if (r->akey.iov_len == 0 || (c->rec == CATCH_HELD && c->size != 0))
 		return -DER_PROTO;
+	if (c->rec == CATCH_SHORT_PARITY) {
+		c->rec = CATCH_PARITY;
+		c->data = codec_rd_blob(&r->rd, EC_EXTENTS_BYTES_MAX, &c->list_len);
+	}
 	if (is_computed(c->rec))
 		return 0;
 	if (__builtin_mul_overflow(c->size, c->recx.rx_nr, &c->len))
@@ -356,6 +363,8 @@ parity_renew(const struct apply *a, const struct vos_range *parity, const struct
 	daos_recx_t recx = parity->recx;
 	daos_iod_t iod = copy->iods[0];
 	struct vos_io io = *copy;
+	CLEANUP(ec_extents_fini)
+	struct ec_extents extents = {0};
 	int rc;
 
 	if (into->coded.from != 0 || into->svc->compute == NULL ||
@@ -363,8 +372,12 @@ parity_renew(const struct apply *a, const struct vos_range *parity, const struct
 		return 0;
 	iod.iod_recxs = &recx;
 	io.iods = &iod;
+	rc = ec_extents_load(into->vos, parity, &into->coded.l,
+			     ec_parity_stripe(&into->coded.l, recx.rx_idx), io.epoch, &extents);
+	if (rc != 0)
+		return rc;
 	co_sem_get(&into->budget->stripes);
-	rc = into->svc->compute(into->svc->compute_arg, into->cont, &io, false);
+	rc = into->svc->compute(into->svc->compute_arg, into->cont, &io, &extents, false);
 	co_sem_put(&into->budget->stripes);
 	return rc > 0 ? 0 : rc;
 }
@@ -428,8 +441,11 @@ was_folded(const struct apply *a, const struct vos_io *io)
 }
 
 static int co_fn
-apply_computed(struct apply *a, const struct vos_io *io, bool had)
+apply_computed(struct apply *a, const struct change *c, const struct vos_io *io, bool had)
 {
+	const struct ec_layout *l = &a->into->coded.l;
+	CLEANUP(ec_extents_fini)
+	struct ec_extents extents = {0};
 	struct dtx_svc *svc = a->into->svc;
 	struct share_copy copy;
 	int rc;
@@ -440,9 +456,17 @@ apply_computed(struct apply *a, const struct vos_io *io, bool had)
 		return -DER_AGAIN;
 	if (move_is_lost(a->into->cont, io->oid.id, vos_anew_shard(&io->oid)))
 		return 0;
+	if (c->list_len > 0) {
+		struct codec_rd rd;
+
+		codec_rd_init(&rd, c->data, c->list_len);
+		rc = ec_extents_decode(&rd, l, ec_parity_stripe(l, c->recx.rx_idx), &extents);
+		if (rc != 0)
+			return rc;
+	}
 	co_sem_get(&a->into->budget->stripes);
 	copy = share_copy_begin(svc->steps, &svc->steps->stripes, 0);
-	rc = svc->compute(svc->compute_arg, a->into->cont, io, had);
+	rc = svc->compute(svc->compute_arg, a->into->cont, io, &extents, had);
 	share_copy_end(svc->steps, copy);
 	co_sem_put(&a->into->budget->stripes);
 	a->into->from_others |= !had || rc != DTX_THERE;
@@ -570,7 +594,7 @@ apply_value(struct apply *a, struct change *c)
 	if (c->rec == CATCH_PARITY && io.op_nr > CATCH_OP_VOID)
 		io.op_nr = CATCH_OP_VOID; /* the store would take a computed cell for lost too */
 	if (is_computed(c->rec))
-		return apply_computed(a, &io, c->rec == CATCH_PARITY && was_folded(a, &io));
+		return apply_computed(a, c, &io, c->rec == CATCH_PARITY && was_folded(a, &io));
 	if (lost && vos_anew_is(&io.oid))
 		return -DER_CSUM; /* the object that it would replace may still have that */
 	if (lost && !between_parity(&a->into->coded) &&

@@ -16,6 +16,7 @@
  */
 #define LOG_FACILITY "dtx"
 
+#include "server/ec/ec_extents.h"
 #include "server/rebuild/catch.h"
 
 int
@@ -61,6 +62,8 @@ catch_share_of(const struct catch_walk *walk, const struct vos_change *ch, const
 		return SHARE_ALL;
 	if (ch->single)
 		return single_share(walk, ch, dkey);
+	if (ch->recx.rx_idx >= EC_EXTENTS_IDX)
+		return SHARE_NONE; /* an extent list travels with its parity */
 	if (ch->recx.rx_idx >= EC_PARITY_BIT)
 		return !ch->punched ? SHARE_PARITY : to_data ? SHARE_NONE : SHARE_ALL;
 	if (ch->punched)

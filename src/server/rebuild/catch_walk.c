@@ -13,8 +13,10 @@
 
 #include <daos_prop.h>
 
+#include "base/cleanup.h"
 #include "base/csum.h"
 #include "server/cont/cont_snaps.h"
+#include "server/ec/ec_extents.h"
 #include "server/rebuild/catch.h"
 
 /* The walk sees the index alone: intents are the business of those who hold them. */
@@ -303,6 +305,27 @@ mark_give(struct catch_walk *k, enum catch_rec rec, const struct vos_change *ch,
 	return codec_wr_err(k->w);
 }
 
+static int
+parity_put(struct catch_walk *k, const struct vos_change *ch, const struct ec_extents *extents,
+	   bool *ret_full)
+{
+	struct codec_wr list;
+	int rc;
+
+	if (extents->nr == 0)
+		return mark_give(k, CATCH_PARITY, ch, ret_full);
+	codec_wr_init(&list, EC_EXTENTS_BYTES_MAX);
+	ec_extents_encode(&list, &k->coded.l, extents);
+	rc = codec_wr_err(&list);
+	*ret_full = room_left(k) < 64 + list.len;
+	if (rc == 0 && !*ret_full) {
+		value_head(k, CATCH_SHORT_PARITY, ch, ch->recx.rx_idx, ch->recx.rx_nr);
+		codec_wr_blob(k->w, list.base, list.len);
+	}
+	codec_wr_fini(&list);
+	return rc != 0 ? rc : codec_wr_err(k->w);
+}
+
 /* Only the newest parity, and that of snapshots. Older one may still be here when the others have
  * let go of its cells: what they gave instead would come out as garbage, over records in use. */
 static int co_fn
@@ -316,15 +339,19 @@ parity_give(struct catch_walk *k, const struct vos_change *ch, const daos_key_t 
 	uint64_t until = cont_snaps_next(k->cont, ch->at.epoch);
 	struct vos_part *newer = NULL;
 	uint32_t nr = 0;
-	int rc = until == ch->at.epoch
-		     ? 0
-		     : vos_since(k->vos, &range, ch->at.epoch, until, 1, &blind, &newer, &nr);
+	CLEANUP(ec_extents_fini)
+	struct ec_extents extents = {0};
+	int rc =
+	    ec_extents_load(k->vos, &range, &k->coded.l,
+			    ec_parity_stripe(&k->coded.l, ch->recx.rx_idx), ch->at.epoch, &extents);
 
+	if (rc == 0 && until != ch->at.epoch)
+		rc = vos_since(k->vos, &range, ch->at.epoch, until, 1, &blind, &newer, &nr);
 	if (rc != 0)
 		return rc == -DER_TX_RESTART ? -DER_AGAIN : rc;
 	free(newer);
 	k->left_out |= nr > 0;
-	return nr > 0 ? 0 : mark_give(k, CATCH_PARITY, ch, ret_full);
+	return nr > 0 ? 0 : parity_put(k, ch, &extents, ret_full);
 }
 
 /* The records that a data member keeps, cell by cell. */

@@ -248,8 +248,9 @@ enum vos_hold {
 	VOS_HOLD_PUNCHED = 1 << 1, /* aggregation leaves the extents that this update punches */
 	VOS_HOLD_AS_IS = 1 << 2,   /* set by VOS for repairs: what was held is, and nothing else */
 	VOS_HOLD_THERE = 1 << 3,   /* that very version stays if it is here; set for what is lost */
+	VOS_HOLD_WRITTEN = 1 << 4, /* what it writes is pinned at once; not for prepared updates */
 };
-/* In iod_flags of an update: VOS_HOLD_HIDDEN is not meant for this one. */
+/* In iod_flags of an update: VOS_HOLD_HIDDEN and VOS_HOLD_PUNCHED are not meant for this one. */
 #define VOS_IOD_HOLDS_NOTHING (1ull << 63)
 /* In iod_flags of an update of a single value: what is stored is a part of a value of so many
  * bytes, below 2^31. Whoever asks for sizes is told that of the whole. */
@@ -840,7 +841,8 @@ struct vos_range {
 /*
  * Parity will be computed from the range as it is at epoch: updates with VOS_HOLD_HIDDEN leave that
  * from now on. Nothing at or below epoch may still come. Durable. -DER_AGAIN: something there is
- * newer already, and what it has hidden may be gone; or the object is made anew.
+ * newer already, and what it has hidden may be gone; or the object is made anew. Extents beside a
+ * hole in the range are pinned at once, so that they do not merge with later writes.
  */
 int co_fn vos_hold_at(struct vos_cont *cont, const struct vos_range *range, uint64_t epoch);
 /*
@@ -852,7 +854,7 @@ int co_fn vos_hold_at(struct vos_cont *cont, const struct vos_range *range, uint
 int co_fn vos_release(struct vos_cont *cont, const struct vos_range *range, uint64_t epoch,
 		      const uint64_t *needed, uint32_t needed_nr);
 
-/* Could vos_release() find a hidden version there? It says yes where it would have to read the
+/* Could vos_release() find a pinned version there? It says yes where it would have to read the
  * disk. */
 bool vos_has_older(struct vos_cont *cont, const struct vos_range *range);
 
@@ -877,6 +879,9 @@ int co_fn vos_since(struct vos_cont *cont, const struct vos_range *range, uint64
  * (whether or not the history around it is). -DER_NONEXIST. */
 int co_fn vos_first_at(struct vos_cont *cont, const struct vos_range *range, uint64_t epoch,
 		       const struct vos_order *order, struct vos_part *ret_part);
+/* All such parts. *ret_parts: to be freed. */
+int co_fn vos_all_at(struct vos_cont *cont, const struct vos_range *range, uint64_t epoch,
+		     const struct vos_order *order, struct vos_part **ret_parts, uint32_t *ret_nr);
 /* Were all these records written by one update at epoch, and is that still kept (whether or not the
  * history around it is)? -DER_NONEXIST. */
 int co_fn vos_written_at(struct vos_cont *cont, const struct vos_range *range, uint64_t epoch,

@@ -8,6 +8,10 @@
  * a punch of the key lets them go. Other parts (VOS_VER_PART) that it hides nobody asks for: they
  * go at once, so that what is written over and over takes no more space than what is written once.
  *
+ * A write into a hole hides nothing, and merging would give its neighbour a newer epoch than the
+ * parity. So vos_hold_at() pins the visible extents beside holes, and vos_release() unpins them
+ * once the holes are filled.
+ *
  * A parity member asks what has changed since parity was computed:
  * vos_since(). What it must remember as punched since then is written with VOS_HOLD_PUNCHED, which
  * sets the same mark on the tombstone; aggregation leaves it until something newer hides it.
@@ -61,6 +65,7 @@ struct release {
 	uint64_t pos;  /* segments that start before it are done */
 	uint64_t next; /* what pos will be when the transaction is committed */
 	bool more;
+	struct vos_ord hidden; /* the newest punch of the keys above the array */
 };
 
 static bool
@@ -102,20 +107,94 @@ unmark(struct vos_tx *t, const struct release *r, const struct vos_seg *seg, uin
 	return rc;
 }
 
-/* The newest version is not a part any more. */
-static int
-hold_seg(struct vos_tx *t, const struct release *r, const struct vos_seg *seg)
+static bool
+is_data(const struct release *r, const struct vos_seg *seg)
 {
-	uint16_t op_kept = seg->df.ver.op_kept & ~(uint32_t)VOS_VER_PART;
+	const struct vos_ver_df *ver = &seg->df.ver;
 
-	if (seg->df.ver.epoch > r->epoch)
-		return -DER_AGAIN;
+	return ver->kind != VOS_VER_PUNCH && ver->epoch <= r->epoch &&
+	       vos_ord_cmp(vos_ver_ord(ver), r->hidden) >= 0;
+}
+
+/* May a record of the range next to this segment have been a hole at the epoch? */
+static int
+borders_hole(struct heap *heap, const struct release *r, const struct vos_krec *k,
+	     const struct vos_seg *seg, bool *ret_yes)
+{
+	const uint64_t beside[2] = {seg->start - 1, seg->start + seg->df.len};
+
+	*ret_yes = false;
+	for (int i = 0; i < 2 && !*ret_yes; i++) {
+		struct vos_seg other;
+		int rc;
+
+		if (beside[i] - r->range->recx.rx_idx >= r->range->recx.rx_nr)
+			continue;
+		rc = vos_seg_find(heap, k, BTREE_LE, beside[i], &other);
+		if (rc != 0 && rc != -DER_NONEXIST)
+			return rc;
+		*ret_yes =
+		    rc != 0 || other.start + other.df.len <= beside[i] || !is_data(r, &other);
+	}
+	return 0;
+}
+
+static int
+marks_set(struct vos_tx *t, struct vos_seg *seg, uint16_t op_kept)
+{
 	if (op_kept == seg->df.ver.op_kept)
 		return 0;
+	seg->df.ver.op_kept = op_kept;
 	return heap_tx_write(t->tx,
 			     seg->off + offsetof(struct vos_seg_df, ver) +
 				 offsetof(struct vos_ver_df, op_kept),
 			     &op_kept, sizeof(op_kept));
+}
+
+/* The newest version is not a part any more. */
+static int
+hold_seg(struct vos_tx *t, const struct release *r, const struct vos_krec *k, struct vos_seg *seg)
+{
+	uint16_t op_kept = seg->df.ver.op_kept & ~(uint32_t)VOS_VER_PART;
+	bool edge = false;
+	int rc = 0;
+
+	if (seg->df.ver.epoch > r->epoch)
+		return -DER_AGAIN;
+	if (k->fold_top == 0 && is_data(r, seg))
+		rc = borders_hole(t->heap, r, k, seg, &edge);
+	return rc != 0 ? rc : marks_set(t, seg, edge ? op_kept | VOS_VER_KEPT : op_kept);
+}
+
+static int
+unmark_newest(struct vos_tx *t, const struct release *r, const struct vos_krec *k,
+	      struct vos_seg *seg)
+{
+	bool edge;
+	int rc;
+
+	if ((seg->df.ver.op_kept & VOS_VER_KEPT) == 0 || !is_data(r, seg) ||
+	    still_needed(r, seg->df.ver.epoch, UINT64_MAX))
+		return 0;
+	rc = borders_hole(t->heap, r, k, seg, &edge);
+	return rc != 0 || edge ? rc : marks_set(t, seg, seg->df.ver.op_kept ^ VOS_VER_KEPT);
+}
+
+/* keys: the records of the object, the dkey and the akey. */
+static int
+hidden_find(struct heap *heap, const uint64_t keys[3], struct vos_ord *hidden)
+{
+	int rc = 0;
+
+	*hidden = (struct vos_ord){0};
+	for (int i = 0; rc == 0 && i < 3; i++) {
+		struct vos_krec k;
+
+		rc = vos_krec_get(heap, keys[i], VOS_KEY_OBJ + i, &k);
+		if (rc == 0)
+			rc = vos_hidden(heap, &k, UINT64_MAX, *hidden, hidden);
+	}
+	return rc;
 }
 
 static int
@@ -136,6 +215,8 @@ release_step(struct vos_tx *t, struct release *r)
 	if (rc == 0 && dkey != 0)
 		rc = vos_child_find(t->heap, dkey, VOS_KEY_DKEY, vos_akey_kind(r->range->oid.id),
 				    &r->n.akey, &akey);
+	if (rc == 0 && akey != 0)
+		rc = hidden_find(t->heap, (uint64_t[]){obj, dkey, akey}, &r->hidden);
 	while (rc == 0 && akey != 0) {
 		bool any = false;
 
@@ -156,12 +237,14 @@ release_step(struct vos_tx *t, struct release *r)
 		r->next = seg.start + 1;
 		budget--;
 		if (r->hold) {
-			rc = hold_seg(t, r, &seg);
+			rc = hold_seg(t, r, &k, &seg);
 			continue;
 		}
 		if (seg.df.len > end - seg.start)
 			return 0;
-		rc = unmark(t, r, &seg, &budget, &any);
+		rc = unmark_newest(t, r, &k, &seg);
+		if (rc == 0)
+			rc = unmark(t, r, &seg, &budget, &any);
 		if (rc == 0 && any)
 			rc = vos_trim_seg(t, r->trim, akey, &seg, &none);
 	}
@@ -253,7 +336,7 @@ vos_has_older(struct vos_cont *cont, const struct vos_range *range)
 		if (rc == -DER_NONEXIST ||
 		    (rc == 0 && seg.start >= range->recx.rx_idx + range->recx.rx_nr))
 			return false;
-		if (rc != 0 || seg.df.ver.older != 0)
+		if (rc != 0 || seg.df.ver.older != 0 || seg.df.ver.op_kept & VOS_VER_KEPT)
 			break;
 	}
 	return true;
@@ -435,6 +518,20 @@ since_run(struct since *s)
 	return vos_read_end(s->cont, s->order, rc);
 }
 
+static int co_fn
+since_parts(struct since *s, struct vos_part **ret_parts, uint32_t *ret_nr)
+{
+	int rc = since_run(s);
+
+	if (rc != 0) {
+		free(s->part);
+		return rc;
+	}
+	*ret_parts = s->part;
+	*ret_nr = s->nr;
+	return 0;
+}
+
 int co_fn
 vos_since(struct vos_cont *cont, const struct vos_range *range, uint64_t lo, uint64_t hi,
 	  uint32_t max_nr, const struct vos_order *order, struct vos_part **ret_parts,
@@ -442,15 +539,22 @@ vos_since(struct vos_cont *cont, const struct vos_range *range, uint64_t lo, uin
 {
 	struct since s = {
 	    .cont = cont, .range = range, .lo = lo, .hi = hi, .max = max_nr, .order = order};
-	int rc = since_run(&s);
 
-	if (rc != 0) {
-		free(s.part);
-		return rc;
-	}
-	*ret_parts = s.part;
-	*ret_nr = s.nr;
-	return 0;
+	return since_parts(&s, ret_parts, ret_nr);
+}
+
+int co_fn
+vos_all_at(struct vos_cont *cont, const struct vos_range *range, uint64_t epoch,
+	   const struct vos_order *order, struct vos_part **ret_parts, uint32_t *ret_nr)
+{
+	struct since s = {.cont = cont,
+			  .range = range,
+			  .lo = epoch - 1,
+			  .hi = epoch,
+			  .gaps = true,
+			  .order = order};
+
+	return since_parts(&s, ret_parts, ret_nr);
 }
 
 int co_fn

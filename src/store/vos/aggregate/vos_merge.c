@@ -186,7 +186,7 @@ merge_layer(struct vos_merge *m, struct vos_tx *t, uint32_t l, struct vos_seg *s
 	const struct mver *first = &m->now.ver[m->now.seg[0].ver + l];
 	struct vos_sums sums = {.sum = ly->sum};
 	struct vos_ver_df df = first->df;
-	uint32_t i, part = VOS_VER_PART; /* if all of it is */
+	uint32_t i, part = VOS_VER_BITS; /* those that all of it has */
 	int rc = 0;
 
 	for (i = 0; i < m->nr; i++)

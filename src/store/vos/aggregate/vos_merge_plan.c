@@ -56,6 +56,8 @@ vos_mergeable(const struct vos_trim *trim, const struct window *w, const struct 
 		    class_of(trim, x->df.epoch) != class_of(trim, y->df.epoch) ||
 		    punch_between(p, x, y))
 			return false;
+		if ((x->df.op_kept | y->df.op_kept) & VOS_VER_KEPT)
+			return false;
 		if ((a->start >= VOS_EXACT_IDX || x->df.kind == VOS_VER_PUNCH) &&
 		    vos_ord_cmp(vos_ver_ord(&x->df), vos_ver_ord(&y->df)) != 0)
 			return false;
@@ -115,10 +117,11 @@ vos_merge_window_add(const struct vos_trim *trim, struct window *w, const struct
 	*ret_fit = false;
 	for (;;) {
 		struct mver *v = &w->ver[w->ver_nr + s->nr];
+		/* A visible pinned extent merges with nothing, but may leave shared storage. */
+		bool stays = ver.op_kept & VOS_VER_KEPT && (off != 0 || ver.kind == VOS_VER_PUNCH);
 
 		if (ver.epoch > trim->below || s->nr == MERGE_LAYERS ||
-		    w->ver_nr + s->nr == MERGE_VERS || ver.op_kept & VOS_VER_KEPT ||
-		    vos_ver_ord(&ver).op == VOS_OP_LOST)
+		    w->ver_nr + s->nr == MERGE_VERS || stays || vos_ver_ord(&ver).op == VOS_OP_LOST)
 			return 0;
 		*v = (struct mver){.df = ver, .off = off};
 		if (ver.kind == VOS_VER_COUNTED) {

@@ -349,7 +349,7 @@ vos_ver_make(struct vos_tx *t, struct vos_piece *piece, struct vos_ver_df *ver)
 	};
 	if (t->hold & VOS_HOLD_HIDDEN)
 		ver->op_kept |= VOS_VER_PART;
-	if (piece->kind == VOS_VER_PUNCH && t->hold & VOS_HOLD_PUNCHED)
+	if (t->hold & (piece->kind == VOS_VER_PUNCH ? VOS_HOLD_PUNCHED : VOS_HOLD_WRITTEN))
 		ver->op_kept |= VOS_VER_KEPT;
 	rc = data_make(t, piece, ver);
 	return rc != 0 ? rc : vos_sums_set(t, ver, &sums);
@@ -362,7 +362,8 @@ vos_ver_rewrite(struct vos_tx *t, struct vos_piece *piece, struct vos_ver_df *ve
 	int rc;
 
 	ver->epoch = t->ord.epoch;
-	ver->op_kept = t->ord.op | (t->hold & VOS_HOLD_HIDDEN ? VOS_VER_PART : 0);
+	ver->op_kept = t->ord.op | (t->hold & VOS_HOLD_HIDDEN ? VOS_VER_PART : 0) |
+		       (t->hold & VOS_HOLD_WRITTEN ? VOS_VER_KEPT : 0);
 	rc = heap_tx_write(t->tx, ver->addr + ver->ext_off, piece->buf, piece->bytes);
 	if (rc == 0)
 		rc = vos_sums_free(t, ver);

@@ -236,7 +236,9 @@ iod_hold(const struct vos_update *up, uint32_t i)
 	uint8_t hold =
 	    up->io.hold | (up->io.repair ? VOS_HOLD_AS_IS : 0) | (up->io.lost ? VOS_HOLD_THERE : 0);
 
-	return up->io.iods[i].iod_flags & VOS_IOD_HOLDS_NOTHING ? hold & ~VOS_HOLD_HIDDEN : hold;
+	return up->io.iods[i].iod_flags & VOS_IOD_HOLDS_NOTHING
+		   ? hold & ~(VOS_HOLD_HIDDEN | VOS_HOLD_PUNCHED)
+		   : hold;
 }
 
 static int
