@@ -25,7 +25,7 @@ executable('obj_pause', 'obj_pause.c', 'phase.c', include_directories: inc, depe
 executable('obj_updates', 'obj_updates.c', 'phase.c', include_directories: inc, dependencies: bench_dfs)
 executable('delay_link', 'delay_link.c', 'phase.c')
 executable('obj_tx', 'obj_tx.c', 'phase.c', include_directories: inc, dependencies: bench_dfs)
-executable('vos_bench', 'vos_bench.c', 'vos_bench_growth.c', 'vos_bench_scale.c', include_directories: inc, dependencies: [vos_dep])
+executable('vos_bench', 'store/vos_bench.c', 'store/vos_bench_growth.c', 'store/vos_bench_scale.c', include_directories: inc, dependencies: [vos_dep])
 executable('rpc_bench', 'rpc_bench.c', dependencies: net_dep)
 executable('bench_client', 'bench_client.c', link_with: client_scenes_lib, dependencies: [cluster_dep, cmocka_dep])
 shared_module('count_sends', 'count_sends.c')

@@ -34,12 +34,12 @@ base_dep = declare_dependency(
 
 foreach t : ['codec', 'csum', 'ec', 'file_access', 'log', 'util']
   test(t,
-    executable('test_base_' + t, 'test_' + t + '.c',
+    executable('test_base_' + t, 'tests/test_' + t + '.c',
       dependencies: [base_dep, cmocka_dep]),
     suite: 'base')
 endforeach
 
 large_pages = 'DAOS_TEST_PAGE_SIZE=65536'
-test_vmem = executable('test_base_vmem', 'test_vmem.c', dependencies: [base_dep, cmocka_dep])
+test_vmem = executable('test_base_vmem', 'tests/test_vmem.c', dependencies: [base_dep, cmocka_dep])
 test('vmem', test_vmem, suite: 'base')
 test('vmem_large_pages', test_vmem, env: large_pages, suite: 'base')

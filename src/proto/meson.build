@@ -23,8 +23,8 @@ proto_gen_lib = static_library('proto_gen', proto_gen,
   c_args: ['-w', cold_args],
   pic: true)
 
-proto_lib = static_library('proto', 'object/obj_proto.c', 'object/obj_groups.c', 'object/wide_proto.c', 'object/use_proto.c', 'object/reserve_proto.c', 'object/lock_proto.c', 'deleg_proto.c', 'object/dtx_proto.c', 'object/ec_proto.c', 'object/tx_proto.c', 'object/catch_proto.c', 'capability.c',
-  'credential.c', 'feature.c', 'load.c', 'metrics_pages.c', 'op_stats.c', 'senders.c', 'object/diff_proto.c', proto_gen_headers,
+proto_lib = static_library('proto', 'object/obj_proto.c', 'object/obj_groups.c', 'object/wide_proto.c', 'object/use_proto.c', 'object/reserve_proto.c', 'object/lock_proto.c', 'deleg_proto.c', 'object/dtx_proto.c', 'object/ec_proto.c', 'object/tx_proto.c', 'object/catch_proto.c', 'security/capability.c',
+  'security/credential.c', 'feature.c', 'metrics/load.c', 'metrics/metrics_pages.c', 'metrics/op_stats.c', 'security/senders.c', 'object/diff_proto.c', proto_gen_headers,
   'pipeline/filter_decode.c', 'pipeline/filter_eval.c', 'pipeline/pipeline_proto.c',
   include_directories: inc,
   dependencies: [base_dep, protobuf_c_dep, openssl_crypto_dep, dependency('threads')],
@@ -48,13 +48,13 @@ test('dtx_proto', executable('test_dtx_proto', 'object/test_dtx_proto.c',
   dependencies: [proto_dep, cmocka_dep]), suite: 'proto')
 test('tx_proto', executable('test_tx_proto', 'object/test_tx_proto.c',
   dependencies: [proto_dep, cmocka_dep]), suite: 'proto')
-test('op_stats', executable('test_op_stats', 'test_op_stats.c',
+test('op_stats', executable('test_op_stats', 'metrics/test_op_stats.c',
   dependencies: [proto_dep, cmocka_dep]), suite: 'proto')
-test('metrics_pages', executable('test_metrics_pages', 'test_metrics_pages.c', dependencies: [proto_dep, cmocka_dep]),
+test('metrics_pages', executable('test_metrics_pages', 'metrics/test_metrics_pages.c', dependencies: [proto_dep, cmocka_dep]),
   args: files('opcodes.h'), suite: 'proto')
-test('senders', executable('test_senders', 'test_senders.c', dependencies: [proto_dep, cmocka_dep]),
+test('senders', executable('test_senders', 'security/test_senders.c', dependencies: [proto_dep, cmocka_dep]),
   args: files('opcodes.h'), suite: 'proto')
-test('capability', executable('test_capability', 'test_capability.c',
+test('capability', executable('test_capability', 'security/test_capability.c',
   dependencies: [proto_dep, cmocka_dep]), suite: 'proto')
 
 subdir('pipeline')

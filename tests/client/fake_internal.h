@@ -10,7 +10,7 @@
 
 #include "fake_system.h"
 #include "base/list.h"
-#include "proto/capability.h"
+#include "proto/security/capability.h"
 #include "proto/mgmt.pb-c.h"
 #include "proto/mgmt_defs.h"
 #include "proto/object/obj_proto.h"

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Run the tests on real processes (tests/cluster/test_*.sh), as root. Each file gets a system of its own.
+# Run the tests on real processes (test_*.sh in tests/cluster and its folders), as root. Each file gets a system of its own.
 #
 #   tests/cluster/run.sh             the default tier
 #   tests/cluster/run.sh --full      also the full tier; --long: all tests, with longer runs
@@ -38,13 +38,13 @@ done
 
 declared_tests() { # prints "FILE TIER NAME" for every test
 	local file name
-	for file in "$here"/test_*.sh; do
+	for file in "$here"/{,*/}test_*.sh; do
 		name=${file##*/test_}
 		root=$root shared=/nonexistent work=/nonexistent port=0 bash -euc '. "$1"; printf "$2 %s\n" "${declared[@]}"' - \
 			"$file" "${name%.sh}" || return
 	done
 }
-all=$(declared_tests) || die "a file of tests cannot be read"
+all=$(declared_tests | sort -s -k 1,1) || die "a file of tests cannot be read"
 twice=$(cut -d ' ' -f 3 <<<"$all" | sort | uniq -d | xargs)
 [ -z "$twice" ] || die "more than one test is called: $twice"
 for name in "${names[@]}"; do

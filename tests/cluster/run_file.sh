@@ -58,7 +58,7 @@ call() { # call LOG FUNCTION ARGUMENT...: in a shell of its own, where any faili
 		set -Eeuo pipefail
 		trap '\''[ $BASH_SUBSHELL -gt 0 ] || echo "failed at ${BASH_SOURCE[0]##*/}:$LINENO: $BASH_COMMAND" >&2'\'' ERR
 		. "$1"
-		"${@:2}"' - "$here/test_$file.sh" "${@:2}" >"$1" 2>&1 </dev/null &
+		"${@:2}"' - "$(find "$here" -name "test_$file.sh")" "${@:2}" >"$1" 2>&1 </dev/null &
 	group=$!
 	wait "$group"
 	local status=$?

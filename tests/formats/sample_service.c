@@ -5,7 +5,7 @@
 #include "base/codec.h"
 #include "base/mem.h"
 #include "cluster/raft/rlog.h"
-#include "server/engine/stamps.h"
+#include "server/engine/storage/stamps.h"
 #include "server/mgmt/mscmd.pb-c.h"
 #include "server/mgmt/recovery/image.h"
 #include "server/mgmt/state/snapshot_format.h"

@@ -34,7 +34,7 @@
 #include "proto/quota_defs.h"
 #include "proto/recovery.pb-c.h"
 #include "proto/relay.pb-c.h"
-#include "proto/senders.h"
+#include "proto/security/senders.h"
 #include "proto/share.pb-c.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "tests/fuzz/fuzz_msg.h"

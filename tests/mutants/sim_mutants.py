@@ -25,7 +25,7 @@ ER = "../server/ec/ec_read.c"
 EA = "../server/object/obj_ec_fetch.c"
 NOTES = "../server/ec/ec_note.c"
 OF = "../server/object/obj_flight.c"
-LC = "../client/object/obj_ec_lost.c"
+LC = "../client/object/ec/obj_ec_lost.c"
 MR = "../server/rebuild/move_run.c"
 MO = "../server/rebuild/move_offer.c"
 MT = "../server/rebuild/move_take.c"
@@ -243,7 +243,7 @@ MUTANTS = [
      "return rc == 0 && current ? entry_compare", "return rc == 0 && !current ? entry_compare", "widen-race"),
     ("a replicated name is stored without its time", "../server/object/directory/time.c",
      "parts, ops, 2, ret_clock);", "parts, ops, 1, ret_clock);", "widen"),
-    ("a change that has waited keeps its time", "../client/object/obj_deleg.c",
+    ("a change that has waited keeps its time", "../client/object/sharing/obj_deleg.c",
      "note_time_renew(note, r->op->ctx->client);", "", "widen"),
     # --- transactions: participants
     ("participants believe what was read", TK,
@@ -561,7 +561,7 @@ MUTANTS = [
     ("a lost shard is not made anew", "../server/pool/pool_return.c",
      "if (!is_damage(rc) || tab->return_ops == NULL ||", "if (true ||", "metadata"),
     # --- large single values of coded objects
-    ("parts of different values are put together", "../client/object/obj_ec_single.c",
+    ("parts of different values are put together", "../client/object/ec/obj_ec_single.c",
      "if (epoch == r->s->epoch && rep->sizes[0] == r->s->size &&", "if (epoch != 0 &&", "ec_values"),
     ("a value that is removed leaves its parts", "../server/object/obj_ec_parts.c",
      "bool others = iod->iod_size == 0 || (all->was_cut != NULL && all->was_cut[i]);",
@@ -649,7 +649,7 @@ MUTANTS = [
     ("a leader that is to stop waits for pools to be removed", "../server/mgmt/leader/fanout.c",
      "|| opc == OPC_ENG_POOL_DESTROY ||", "||", "creation"),
     ("parity stays where the other one has copies", CA, "rc = parity_punch(into->vos, parity, io);", "rc = 0 ? parity_punch(into->vos, parity, io) : 0;", "parity"),
-    ("a page of a container's objects is not filled up", "../client/object/oit.c",
+    ("a page of a container's objects is not filled up", "../client/object/whole/oit.c",
      "for (; nr < *args->nr &&", "for (; nr == 0 &&", "pages"),
     ("copies are passed over for parity that the other one has not", CA,
      "&& !ec_is_parity(&into->coded.l, into->coded.from))\n\t\treturn parity_renew(", ")\n\t\treturn parity_renew(", "parity-late"),

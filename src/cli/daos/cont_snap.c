@@ -11,7 +11,7 @@
 #include "cli/daos/snap_advice.h"
 #include "client/cmdline/progress.h"
 #include "client/dfs/dfs_ext.h"
-#include "client/object/rollback.h"
+#include "client/object/whole/rollback.h"
 #include "proto/ms_limits.h"
 
 enum { OID_PAGE = 128 };

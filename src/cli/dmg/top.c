@@ -5,7 +5,7 @@
 
 #include "base/bytes.h"
 #include "cli/dmg/dmg.h"
-#include "proto/load.h"
+#include "proto/metrics/load.h"
 
 enum { ROW_NR = 20, REFRESH_S = 2 };
 

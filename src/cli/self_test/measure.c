@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "cli/self_test/self_test.h"
 #include "client/event/event.h"
-#include "proto/credential.h"
+#include "proto/security/credential.h"
 #include "proto/opcodes.h"
 #include "proto/transfer.pb-c.h"
 

@@ -9,7 +9,7 @@
 #include <daos_cont.h>
 
 #include "client/pool/pool.h"
-#include "proto/capability.h"
+#include "proto/security/capability.h"
 
 /* A copy of the capability as it is now. */
 struct cont_cap {

@@ -15,7 +15,7 @@
 #include "client/cont/cont_snap.h"
 #include "client/cont/cont.h"
 #include "client/event/event.h"
-#include "client/object/oit.h"
+#include "client/object/whole/oit.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
 

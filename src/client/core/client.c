@@ -32,7 +32,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "net/rpc/net_join.h"
-#include "proto/credential.h"
+#include "proto/security/credential.h"
 #include "proto/feature.h"
 #include "proto/mgmt_defs.h"
 #include "runtime/fork_gen.h"

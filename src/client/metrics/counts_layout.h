@@ -9,7 +9,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#include "proto/op_stats.h"
+#include "proto/metrics/op_stats.h"
 
 #define COUNTS_DIR    "/dev/shm"
 #define COUNTS_PREFIX "daos_metrics."

@@ -8,7 +8,7 @@
 #include <stdio.h>
 
 #include "client/control/http.h"
-#include "proto/op_stats.h"
+#include "proto/metrics/op_stats.h"
 
 #define PROM_CONTENT_TYPE "text/plain; version=0.0.4; charset=utf-8"
 enum { PROM_SERVER_PORT = 9191 };

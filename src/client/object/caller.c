@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "client/core/client.h"
-#include "proto/capability.h"
+#include "proto/security/capability.h"
 
 void
 dc_caller_init(struct obj_caller *caller, const char *principal)

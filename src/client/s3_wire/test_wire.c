@@ -1,4 +1,4 @@
-/* Known answers of checksums, ranges and dates. tests/cluster/test_s3.sh has the signatures. */
+/* Known answers of checksums, ranges and dates. tests/cluster/s3/test_s3.sh has the signatures. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdint.h>

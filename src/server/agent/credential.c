@@ -17,7 +17,7 @@
 
 #include "base/cleanup.h"
 #include "base/mem.h"
-#include "proto/credential.h"
+#include "proto/security/credential.h"
 #include "proto/feature.h"
 #include "server/agent/agent_internal.h"
 

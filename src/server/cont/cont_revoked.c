@@ -6,7 +6,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
-#include "proto/capability.h"
+#include "proto/security/capability.h"
 #include "server/cont/cont_revoked.h"
 
 enum { KEEP_MS = 2 * CAP_LIFE_MS };

@@ -11,7 +11,7 @@
 
 #include "base/htable.h"
 #include "base/list.h"
-#include "proto/capability.h"
+#include "proto/security/capability.h"
 #include "runtime/co.h"
 #include "server/cont/cont_revoked.h"
 #include "server/pool/pool_shard.h"

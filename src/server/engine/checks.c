@@ -20,7 +20,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "runtime/io_thread.h"
-#include "server/engine/devices.h"
+#include "server/engine/storage/devices.h"
 #include "server/engine/life.h"
 #include "server/mgmt/recovery/image.h"
 #include "store/crypt/crypt.h"

@@ -20,8 +20,8 @@
 #include "proto/opcodes.h"
 #include "server/engine/life.h"
 #include "server/engine/checks.h"
-#include "server/engine/devices.h"
-#include "server/engine/keys.h"
+#include "server/engine/storage/devices.h"
+#include "server/engine/storage/keys.h"
 #include "server/rebuild/move.h"
 
 enum {

@@ -11,10 +11,10 @@
  */
 #define LOG_FACILITY "engine"
 
-#include "proto/senders.h"
+#include "proto/security/senders.h"
 #include "server/engine/checks.h"
-#include "server/engine/devices.h"
-#include "server/engine/keys.h"
+#include "server/engine/storage/devices.h"
+#include "server/engine/storage/keys.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -12,7 +12,7 @@
 #include "server/engine/crawl.h"
 #include "server/engine/engine.h"
 #include "server/engine/heard.h"
-#include "server/engine/superblock.h"
+#include "server/engine/storage/superblock.h"
 #include "server/mgmt/mgmt.h"
 #include "server/ec/ec_svc.h"
 #include "server/object/obj_svc.h"

@@ -16,7 +16,7 @@
 #include "base/log.h"
 #include "net/rpc/rpc_stuck.h"
 #include "proto/feature.h"
-#include "server/engine/devices.h"
+#include "server/engine/storage/devices.h"
 
 enum {
 	LOOK_MS = 2000,

@@ -21,8 +21,8 @@
 #include "proto/msg.h"
 #include "proto/opcodes.h"
 #include "server/engine/checks.h"
-#include "server/engine/devices.h"
-#include "server/engine/keys.h"
+#include "server/engine/storage/devices.h"
+#include "server/engine/storage/keys.h"
 #include "server/engine/usage.h"
 
 enum {

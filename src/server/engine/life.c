@@ -19,8 +19,8 @@
 #include "server/engine/usage.h"
 #include "base/mem.h"
 #include "server/engine/checks.h"
-#include "server/engine/keys.h"
-#include "server/engine/stamps.h"
+#include "server/engine/storage/keys.h"
+#include "server/engine/storage/stamps.h"
 #include "store/crypt/crypt.h"
 
 uint64_t

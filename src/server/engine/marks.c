@@ -16,7 +16,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "proto/opcodes.h"
-#include "server/engine/stamps.h"
+#include "server/engine/storage/stamps.h"
 
 enum { ASK_PEER_MS = 500, PAUSE_MS = 750, COARSE_MS = 50 };
 

@@ -3,13 +3,13 @@ if not is_variable('mgmt_dep')
   subdir_done()
 endif
 
-superblock_lib = static_library('superblock', 'superblock.c', c_args: cold_args, include_directories: inc,
+superblock_lib = static_library('superblock', 'storage/superblock.c', c_args: cold_args, include_directories: inc,
   dependencies: [base_dep, runtime_dep, store_low_dep, proto_dep, dependency('uuid')], pic: true)
 superblock_dep = declare_dependency(link_with: superblock_lib, include_directories: inc,
   dependencies: [base_dep, runtime_dep, store_low_dep, proto_dep, dependency('uuid')])
 
 engine_lib = static_library('engine',
-  'engine.c', 'life.c', 'machine.c', 'maps.c', 'clock.c', 'copy.c', 'marks.c', 'outdated.c', 'handover.c', 'heard.c', 'heartbeat.c', 'health.c', 'checks.c', 'devices.c', 'keys.c', 'ask.c', 'ctl.c', 'probe.c', 'reach.c', 'relay.c', 'metrics.c', 'snap.c', 'stamps.c', 'target.c', 'top.c', 'aggregate.c', 'scrub.c', 'usage.c',
+  'engine.c', 'life.c', 'machine.c', 'maps.c', 'clock.c', 'copy.c', 'marks.c', 'outdated.c', 'handover.c', 'heard.c', 'heartbeat.c', 'health.c', 'checks.c', 'storage/devices.c', 'storage/keys.c', 'ask.c', 'ctl.c', 'probe.c', 'reach.c', 'relay.c', 'metrics.c', 'snap.c', 'storage/stamps.c', 'target.c', 'top.c', 'aggregate.c', 'scrub.c', 'usage.c',
   c_args: cold_args,
   include_directories: inc,
   dependencies: [base_dep, runtime_dep, net_dep, proto_dep, client_core_dep, obj_svc_dep, mgmt_dep,
@@ -26,14 +26,14 @@ executable('daos_engine', 'main.c',
   dependencies: engine_dep,
   install: true)
 
-test('superblock', executable('test_superblock', 'test_superblock.c',
+test('superblock', executable('test_superblock', 'tests/test_superblock.c',
   dependencies: [superblock_dep, cmocka_dep]), suite: 'server')
-test('engine', executable('test_engine', 'test_engine.c', 'test_engine_io.c', 'test_engine_pools.c',
-  'test_engine_scrub.c', 'test_engine_start.c', 'test_engine_lost.c', 'engine_testing.c',
+test('engine', executable('test_engine', 'tests/test_engine.c', 'tests/test_engine_io.c', 'tests/test_engine_pools.c',
+  'tests/test_engine_scrub.c', 'tests/test_engine_start.c', 'tests/test_engine_lost.c', 'tests/engine_testing.c',
   dependencies: [engine_dep, cmocka_dep]), suite: 'server', timeout: 120)
 test('catch_walk', executable('test_catch_walk', '../rebuild/test_catch_walk.c',
   dependencies: [engine_dep, cmocka_dep]), suite: 'server')
 test('move_loss', executable('test_move_loss', '../rebuild/test_move_loss.c', '../../cluster/map/map_testing.c',
   link_args: '-Wl,--wrap=place_group', dependencies: [engine_dep, cmocka_dep]), suite: 'server')
-test('machine', executable('test_machine', 'test_machine.c', 'machine.c', include_directories: inc,
+test('machine', executable('test_machine', 'tests/test_machine.c', 'machine.c', include_directories: inc,
   dependencies: cmocka_dep), suite: 'server')

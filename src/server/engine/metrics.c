@@ -15,12 +15,12 @@
 #include "base/log_recent.h"
 #include "base/mem.h"
 #include "proto/metrics.pb-c.h"
-#include "proto/metrics_pages.h"
+#include "proto/metrics/metrics_pages.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
-#include "proto/senders.h"
+#include "proto/security/senders.h"
 #include "server/engine/checks.h"
-#include "server/engine/devices.h"
+#include "server/engine/storage/devices.h"
 #include "server/mgmt/counts.h"
 
 /* The counters of all kinds, with the messages that refer to them. */
@@ -39,7 +39,7 @@ struct target_copy {
 	struct shard_copy *shards;
 	struct ops_copy *ops;
 	size_t ops_nr;
-	uint64_t *received; /* by the rows of proto/senders.c */
+	uint64_t *received; /* by the rows of proto/security/senders.c */
 };
 struct received {
 	Met__Received msg;

@@ -5,7 +5,7 @@
 
 #include <daos_errno.h>
 
-#include "proto/credential.h"
+#include "proto/security/credential.h"
 #include "proto/opcodes.h"
 #include "proto/transfer.pb-c.h"
 #include "server/engine/engine_internal.h"

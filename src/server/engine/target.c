@@ -12,10 +12,10 @@
 #include "server/cont/cont_snaps.h"
 #include "net/rpc/rpc_stuck.h"
 #include "proto/feature.h"
-#include "proto/senders.h"
+#include "proto/security/senders.h"
 #include "server/engine/aggregate.h"
 #include "server/dtx/dtx_internal.h"
-#include "server/engine/devices.h"
+#include "server/engine/storage/devices.h"
 #include "server/engine/usage.h"
 #include "store/vos/aggregate/vos_compact.h"
 

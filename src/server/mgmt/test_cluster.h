@@ -25,7 +25,7 @@
 #include "client/core/ms.h"
 #include "net/fabric/sim.h"
 #include "net/rpc/rpc.h"
-#include "proto/capability.h"
+#include "proto/security/capability.h"
 #include "proto/engine.pb-c.h"
 #include "proto/feature.h"
 #include "proto/mgmt.pb-c.h"

@@ -12,7 +12,7 @@
 
 #include "base/htable.h"
 #include "cluster/map/map.h"
-#include "proto/op_stats.h"
+#include "proto/metrics/op_stats.h"
 #include "runtime/co.h"
 #include "server/pool/owners.h"
 #include "runtime/xs.h"

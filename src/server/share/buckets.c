@@ -16,9 +16,9 @@
 #include <daos_errno.h>
 
 #include "base/mem.h"
-#include "proto/capability.h"
+#include "proto/security/capability.h"
 #include "proto/grant_defs.h"
-#include "proto/op_stats.h"
+#include "proto/metrics/op_stats.h"
 
 enum {
 	BURST_MS = 500,

@@ -5,7 +5,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
-#include "proto/load.h"
+#include "proto/metrics/load.h"
 #include "server/share/share.h"
 
 struct share_limits {

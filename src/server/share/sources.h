@@ -6,7 +6,7 @@
 
 #include "net/rpc/rpc_host.h"
 #include "proto/caller.h"
-#include "proto/capability.h"
+#include "proto/security/capability.h"
 #include "server/share/share.h"
 
 enum {

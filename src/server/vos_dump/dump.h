@@ -4,7 +4,7 @@
 
 #include "client/cmdline/cli.h"
 #include "runtime/xs.h"
-#include "server/engine/superblock.h"
+#include "server/engine/storage/superblock.h"
 #include "store/vos/integrity/vos_inspect.h"
 
 enum { TARGET_NAME_MAX = 64, CONT_TEXT = 37 };

@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "findings.h"
-#include "server/engine/devices.h"
+#include "server/engine/storage/devices.h"
 #include "server/engine/engine_internal.h"
 
 enum { SLOW_SEC = 3, HANG_SEC = 3600, REPLACE_SEC = 120, POLL_MS = 200 };

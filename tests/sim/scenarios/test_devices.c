@@ -10,7 +10,7 @@
 #include "proto/feature.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
-#include "server/engine/devices.h"
+#include "server/engine/storage/devices.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "stores.h"
 #include "workload.h"

@@ -7,7 +7,7 @@
 #include "client/lib/for_dfs.h"
 #include "client/lib/placement.h"
 #include "client/object/class_fit.h"
-#include "client/object/obj_lock.h"
+#include "client/object/sharing/obj_lock.h"
 #include "client/object/receipt.h"
 #include "memdaos_internal.h"
 

@@ -25,7 +25,7 @@
 #include "client/dfs/migrate/guard.h"
 #include "client/dfs/mount/mount.h"
 #include "client/dfs/find/filtered.h"
-#include "client/object/diff.h"
+#include "client/object/whole/diff.h"
 
 enum { LANES = 32 };
 

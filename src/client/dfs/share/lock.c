@@ -12,7 +12,7 @@
 #include <daos/common.h>
 
 #include "client/dfs/dfs_internal.h"
-#include "client/object/obj_lock.h"
+#include "client/object/sharing/obj_lock.h"
 #include "proto/session.h"
 
 enum { FIRST_BYTES = 4096, CROWDED_MS = 1000, SWAP_REFUSED = -100 };

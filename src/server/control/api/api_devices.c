@@ -19,7 +19,7 @@
 #include "proto/health.pb-c.h"
 #include "proto/metrics.pb-c.h"
 #include "proto/mgmt_defs.h"
-#include "proto/metrics_pages.h"
+#include "proto/metrics/metrics_pages.h"
 #include "proto/opcodes.h"
 #include "server/control/api/api_internal.h"
 #include "server/control/storage/bulk.h"

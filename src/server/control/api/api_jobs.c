@@ -7,7 +7,7 @@
 #include <daos_errno.h>
 
 #include "client/cmdline/cli.h"
-#include "proto/load.h"
+#include "proto/metrics/load.h"
 #include "proto/opcodes.h"
 
 static json_t *

@@ -9,7 +9,7 @@
 #include <daos_pool.h>
 
 #include "proto/mgmt_defs.h"
-#include "proto/metrics_pages.h"
+#include "proto/metrics/metrics_pages.h"
 #include "proto/opcodes.h"
 #include "server/control/monitor/monitor_internal.h"
 

@@ -6,7 +6,7 @@
 #include <stdatomic.h>
 
 #include "proto/metrics.pb-c.h"
-#include "proto/op_stats.h"
+#include "proto/metrics/op_stats.h"
 #include "server/control/api/api_internal.h"
 
 /* --- ask.c --- */

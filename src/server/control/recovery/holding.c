@@ -8,7 +8,7 @@
 #include "proto/msg.h"
 #include "runtime/xs.h"
 #include "server/control/storage/storage.h"
-#include "server/engine/superblock.h"
+#include "server/engine/storage/superblock.h"
 
 enum { READ_TRIES = 3 }; /* a running engine may be just writing */
 

@@ -10,7 +10,7 @@
 
 #include "server/control/storage/storage_internal.h"
 #include "server/control/storage/volume.h"
-#include "server/engine/superblock.h"
+#include "server/engine/storage/superblock.h"
 
 enum { WALK_FD_NR = 16 };
 

@@ -19,7 +19,7 @@
 #include "server/control/storage/layout.h"
 #include "server/control/storage/storage_internal.h"
 #include "server/control/storage/volume.h"
-#include "server/engine/superblock.h"
+#include "server/engine/storage/superblock.h"
 #include "server/mgmt/mgmt.h"
 #include "server/mgmt/recovery/image.h"
 

@@ -4,7 +4,7 @@
  */
 #include <daos_errno.h>
 
-#include "proto/metrics_pages.h"
+#include "proto/metrics/metrics_pages.h"
 #include "proto/opcodes.h"
 #include "server/mgmt/health/health.h"
 

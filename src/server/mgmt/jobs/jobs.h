@@ -2,7 +2,7 @@
 #ifndef MGMT_JOBS_H
 #define MGMT_JOBS_H
 
-#include "proto/load.h"
+#include "proto/metrics/load.h"
 #include "server/mgmt/mgmt_internal.h"
 
 /* --- names.c --- */

@@ -1,6 +1,6 @@
 /*
  * The first check of a user's request in a secure system: it must carry a valid credential or an
- * open handle, as proto/senders.c demands. The handlers then check the rights for the request
+ * open handle, as proto/security/senders.c demands. The handlers then check the rights for the request
  * itself.
  */
 #define LOG_FACILITY "mgmt"
@@ -8,8 +8,8 @@
 #include <daos_errno.h>
 
 #include "base/log.h"
-#include "proto/credential.h"
-#include "proto/senders.h"
+#include "proto/security/credential.h"
+#include "proto/security/senders.h"
 #include "runtime/system_clock.h"
 #include "server/mgmt/mgmt_internal.h"
 

@@ -5,7 +5,7 @@
 #include <daos_errno.h>
 
 #include "proto/relay.pb-c.h"
-#include "proto/senders.h"
+#include "proto/security/senders.h"
 #include "server/mgmt/mgmt_internal.h"
 
 int co_fn

@@ -20,7 +20,7 @@
 #include "base/mem.h"
 #include "cluster/map/map.h"
 #include "proto/object/summary_defs.h"
-#include "proto/capability.h"
+#include "proto/security/capability.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
 #include "server/mgmt/jobs/jobs.h"

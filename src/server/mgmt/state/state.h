@@ -16,7 +16,7 @@
 #include "base/htable.h"
 #include "base/list.h"
 #include "cluster/map/absence.h"
-#include "proto/capability.h"
+#include "proto/security/capability.h"
 #include "proto/feature.h"
 #include "proto/mgmt.pb-c.h"
 #include "proto/mgmt_defs.h"

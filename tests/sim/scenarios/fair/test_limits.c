@@ -8,7 +8,7 @@
 
 #include "findings.h"
 #include "jobs.h"
-#include "proto/load.h"
+#include "proto/metrics/load.h"
 #include "proto/opcodes.h"
 
 enum { BYTES = 8 << 10, RATE = 50, MEASURED_SEC = 30, KEY_NR = 64 };

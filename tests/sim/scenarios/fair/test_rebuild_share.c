@@ -6,7 +6,7 @@
 #include <stdio.h>
 
 #include "jobs.h"
-#include "proto/load.h"
+#include "proto/metrics/load.h"
 #include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
 

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/object/rollback.h"
+#include "client/object/whole/rollback.h"
 #include "client/quota/quota.h"
 #include "cluster.h"
 

@@ -1,0 +1,597 @@
+/*
+ * Going back to a snapshot: what a container had then is written again, and what came since is
+ * punched, as changes like any others.
+ *
+ * The alternative, to have the engines forget everything newer, would take later snapshots with it,
+ * and members that are away would bring back what was forgotten. So the way back is in the history,
+ * too, and a snapshot taken before it undoes it.
+ *
+ * Only what differs is written. Objects whose newest change is older than the snapshot are not
+ * looked at; of others the values of both times are compared, in pieces; objects and dkeys side by
+ * side. A call that was interrupted is completed by the next one. It is not one atomic change: who
+ * uses the container meanwhile sees a mixture, and what others write meanwhile may stay or not.
+ *
+ * A rollback that ran out of space would leave that mixture. So the same walk is first made without
+ * writing, to add up what each target and quota needs (rollback_space.c). That walk reads no data,
+ * and takes all values of a changed object for different. Only if they would not fit does another
+ * one compare. The targets then reserve those amounts, so that other writers cannot take them.
+ */
+#define LOG_FACILITY "object"
+#include "client/object/whole/rollback.h"
+
+#include <endian.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <daos_cont.h>
+#include <daos_errno.h>
+
+#include "base/cleanup.h"
+#include "base/mem.h"
+#include "base/usage.h"
+#include "client/event/event.h"
+#include "client/object/obj_internal.h"
+#include "client/object/obj_walk.h"
+#include "client/object/whole/oit.h"
+#include "client/object/whole/rollback_space.h"
+
+enum {
+	PIECE_BYTES = 1 << 20, /* of an array, compared at once */
+	OID_PAGE = 128,
+	ROOM_PAUSE_MS = 100,
+	ROOM_TRIES = 300,
+	NOW = 0,          /* as an epoch */
+	NOTICE_MS = 4000, /* DFS_USE_RENEW_MS */
+};
+
+#define SUPER_DKEY    "DFS_SB_METADATA"
+#define ROLLBACK_AKEY "DFS_ROLLBACK"
+
+struct tally {
+	struct rollback_count count;
+	rollback_tell_t tell; /* NULL: nobody asks */
+	void *arg;
+	daos_obj_id_t super; /* the object that may be the superblock of a POSIX container, or 0 */
+};
+
+struct roll {
+	struct op *op;
+	struct cont *cont;
+	uint64_t then; /* the snapshot */
+	struct tally *tally;
+	struct demand *demand; /* not NULL: changes are only added to this */
+	bool guesses;          /* with demand: values are not compared */
+	uint64_t added_to;     /* with demand: the end of the last write to the present array */
+};
+
+static void
+advance(struct tally *t, uint64_t done_nr, uint64_t bytes)
+{
+	t->count.done_nr += done_nr;
+	t->count.bytes += bytes;
+	if (t->tell != NULL)
+		t->tell(&t->count, t->arg);
+}
+
+/* --- changes --- */
+
+/* Updates under way and aggregation hold space for a while, so a refused change is repeated. */
+static bool co_fn
+room_awaited(struct roll *r, int *rc, uint32_t *try_nr)
+{
+	if (*rc != -DER_NOSPACE || ++*try_nr == ROOM_TRIES)
+		return false;
+	*rc = op_sleep(r->op, ROOM_PAUSE_MS * 1000000ULL);
+	return *rc == 0;
+}
+
+static int co_fn
+records_write(struct roll *r, const struct obj_place *at, daos_recx_t recx, uint64_t rec_size,
+	      void *buf)
+{
+	uint64_t before = r->added_to;
+	uint32_t try_nr = 0;
+	int rc;
+
+	if (r->demand != NULL) {
+		r->added_to = recx.rx_idx + recx.rx_nr;
+		return demand_records(r->demand, at, recx, rec_size, before);
+	}
+	do
+		rc = obj_array_rw(r->op, at, NOW, recx, rec_size, buf, true);
+	while (room_awaited(r, &rc, &try_nr));
+	return rc;
+}
+
+/* The akey; without one the dkey, and without that the object. */
+static int co_fn
+punch(struct roll *r, const struct obj_place *at)
+{
+	daos_key_t akey = at->akey != NULL ? *at->akey : (daos_key_t){0};
+	uint32_t try_nr = 0;
+	int rc;
+
+	if (r->demand != NULL)
+		return at->dkey != NULL ? demand_value(r->demand, at, 0)
+					: demand_object_punch(r->demand, at->obj);
+	r->op->epoch = NOW;
+	do {
+		if (at->akey != NULL)
+			rc = obj_punch(r->op, at->obj, 0, at->dkey, 1, &akey);
+		else if (at->dkey != NULL)
+			rc = obj_punch_dkeys(r->op, at->obj, 0, 1, at->dkey);
+		else
+			rc = obj_punch(r->op, at->obj, 0, NULL, 0, NULL);
+	} while (room_awaited(r, &rc, &try_nr));
+	return rc;
+}
+
+static int co_fn
+single_write(struct roll *r, const struct obj_place *at, void *buf, uint64_t size)
+{
+	daos_iod_t iod = {
+	    .iod_name = *at->akey, .iod_type = DAOS_IOD_SINGLE, .iod_nr = 1, .iod_size = size};
+	struct iovec iov = {.iov_base = buf, .iov_len = size};
+	struct obj_io io = {
+	    .dkey = at->dkey, .iod_nr = 1, .iods = &iod, .sizes = &size, .iov = &iov, .iov_nr = 1};
+	uint32_t try_nr = 0;
+	int rc;
+
+	if (r->demand != NULL)
+		return demand_value(r->demand, at, size);
+	r->op->epoch = NOW;
+	do
+		rc = obj_update(r->op, at->obj, &io);
+	while (room_awaited(r, &rc, &try_nr));
+	return rc;
+}
+
+/* Is there no need to read a value? differs: that is certain without it. */
+static bool
+only_adds_up(const struct roll *r, bool differs)
+{
+	return r->demand != NULL && (r->guesses || differs);
+}
+
+/* --- single values --- */
+
+/* Both sizes are known; there was one. */
+static int co_fn
+single_restore(struct roll *r, const struct obj_place *at, uint64_t size, uint64_t now_size)
+{
+	CLEANUP(freep)
+	void *then = mem_alloc(size);
+	CLEANUP(freep)
+	void *now = mem_alloc(size);
+	int rc;
+
+	if (then == NULL || now == NULL)
+		return -DER_NOMEM;
+	rc = obj_single_read(r->op, at, r->then, then, &size);
+	advance(r->tally, 0, size);
+	if (rc == 0 && now_size == size) {
+		rc = obj_single_read(r->op, at, NOW, now, &now_size);
+		if (rc == 0 && now_size == size && memcmp(then, now, size) == 0)
+			return 0;
+		if (rc == -DER_REC2BIG) /* somebody has just written a longer one */
+			rc = 0;
+	}
+	return rc != 0 ? rc : single_write(r, at, then, size);
+}
+
+/* --- arrays --- */
+
+/* What part of recx lies before, in, and behind the first extent that it meets. */
+static daos_recx_t
+extents_next(const struct obj_extents *x, const daos_recx_t *recx, bool *ret_in)
+{
+	uint64_t end = recx->rx_idx + recx->rx_nr, stop = end;
+	uint32_t lo = 0, hi = x->nr;
+
+	while (lo < hi) { /* the first extent that ends behind the start */
+		uint32_t mid = lo + (hi - lo) / 2;
+
+		if (x->recx[mid].rx_idx + x->recx[mid].rx_nr <= recx->rx_idx)
+			lo = mid + 1;
+		else
+			hi = mid;
+	}
+	*ret_in = lo < x->nr && x->recx[lo].rx_idx <= recx->rx_idx;
+	if (*ret_in)
+		stop = x->recx[lo].rx_idx + x->recx[lo].rx_nr;
+	else if (lo < x->nr)
+		stop = x->recx[lo].rx_idx;
+	return (daos_recx_t){recx->rx_idx, (stop < end ? stop : end) - recx->rx_idx};
+}
+
+/* Records that were there at the snapshot; there: they are now, too. */
+static int co_fn
+piece_restore(struct roll *r, const struct obj_place *at, daos_recx_t recx, uint64_t rec_size,
+	      bool there)
+{
+	uint64_t bytes = recx.rx_nr * rec_size;
+	CLEANUP(freep)
+	void *then = mem_alloc(bytes);
+	CLEANUP(freep)
+	void *now = mem_alloc(bytes);
+	int rc;
+
+	if (then == NULL || now == NULL)
+		return -DER_NOMEM;
+	rc = obj_array_rw(r->op, at, r->then, recx, rec_size, then, false);
+	advance(r->tally, 0, bytes);
+	if (rc == 0 && there) {
+		rc = obj_array_rw(r->op, at, NOW, recx, rec_size, now, false);
+		if (rc == 0 && memcmp(then, now, bytes) == 0)
+			return 0;
+	}
+	return rc != 0 ? rc : records_write(r, at, recx, rec_size, then);
+}
+
+static int co_fn
+array_restore(struct roll *r, const struct obj_place *at, const struct obj_extents *then,
+	      const struct obj_extents *now)
+{
+	uint64_t most = then->rec_size >= PIECE_BYTES ? 1 : PIECE_BYTES / (then->rec_size | 1);
+	daos_recx_t left, part;
+	bool in;
+	int rc = 0;
+
+	r->added_to = 0;
+	for (uint32_t i = 0; i < then->nr; i++)
+		for (left = then->recx[i]; rc == 0 && left.rx_nr > 0;
+		     left.rx_idx += part.rx_nr, left.rx_nr -= part.rx_nr) {
+			part = extents_next(now, &left, &in);
+			if (part.rx_nr > most)
+				part.rx_nr = most;
+			rc = only_adds_up(r, !in) ? records_write(r, at, part, then->rec_size, NULL)
+						  : piece_restore(r, at, part, then->rec_size, in);
+		}
+	for (uint32_t i = 0; i < now->nr; i++)
+		for (left = now->recx[i]; rc == 0 && left.rx_nr > 0;
+		     left.rx_idx += part.rx_nr, left.rx_nr -= part.rx_nr) {
+			part = extents_next(then, &left, &in);
+			if (!in)
+				rc = records_write(r, at, part, 0, NULL);
+		}
+	return rc;
+}
+
+/* --- an akey --- */
+
+static int co_fn
+akey_restore(void *arg, struct obj *obj, const daos_key_t *dkey, const daos_key_t *akey)
+{
+	struct roll *r = arg;
+	struct obj_place at = {obj, dkey, akey};
+	struct obj_value then = {0}, now = {0};
+	int rc = obj_value_get(r->op, &at, r->then, &then);
+
+	if (rc == 0)
+		rc = obj_value_get(r->op, &at, NOW, &now);
+	/* Records of another size cannot stay beside them, nor their parity, which no listing
+	 * shows; a single value stays one. */
+	if (rc == 0 && now.array.rec_size != then.array.rec_size &&
+	    (now.array.nr > 0 || obj_is_ec(obj))) {
+		rc = punch(r, &at);
+		now.array.nr = 0;
+	}
+	if (rc == 0 && then.single > 0 && only_adds_up(r, then.single != now.single))
+		rc = single_write(r, &at, NULL, then.single);
+	else if (rc == 0 && then.single > 0)
+		rc = single_restore(r, &at, then.single, now.single);
+	else if (rc == 0)
+		rc = array_restore(r, &at, &then.array, &now.array);
+	free(then.array.recx);
+	free(now.array.recx);
+	return rc;
+}
+
+/* Of a dkey that both have: an akey that came since goes. */
+static int co_fn
+akey_drop(void *arg, struct obj *obj, const daos_key_t *dkey, const daos_key_t *akey)
+{
+	struct roll *r = arg;
+	struct obj_place at = {obj, dkey, akey};
+	struct obj_value then;
+	int rc = obj_value_get(r->op, &at, r->then, &then);
+
+	free(then.array.recx);
+	if (rc != 0 || then.single > 0 || then.array.nr > 0)
+		return rc;
+	return punch(r, &at);
+}
+
+/* --- a dkey, an object --- */
+
+/* The same for a part of the operation. */
+static struct roll
+roll_by(struct op *op, const struct roll *r)
+{
+	struct roll part = *r;
+
+	part.op = op;
+	return part;
+}
+
+static int co_fn
+dkey_drop(struct op *op, void *arg, struct obj *obj, const daos_key_t *dkey)
+{
+	struct roll r = roll_by(op, arg);
+	int rc = obj_dkey_exists(op, obj, r.then, dkey);
+
+	if (rc != 0)
+		return rc < 0 ? rc : obj_akeys_each(op, obj, NOW, dkey, akey_drop, &r);
+	return punch(&r, &(struct obj_place){obj, dkey, NULL});
+}
+
+static int co_fn
+dkey_restore(struct op *op, void *arg, struct obj *obj, const daos_key_t *dkey)
+{
+	struct roll r = roll_by(op, arg);
+	int rc = 0;
+
+	if (r.demand != NULL && usage_is_directory(obj->oid) &&
+	    (rc = obj_dkey_exists(op, obj, NOW, dkey)) == 0)
+		rc = demand_name(r.demand, obj, dkey);
+	return rc < 0 ? rc : obj_akeys_each(op, obj, r.then, dkey, akey_restore, &r);
+}
+
+/* then, now: it was there at the snapshot, it is now. Of one that is not, the newest change says
+ * nothing: a punch drops the set of its groups. */
+static int co_fn
+object_restore(struct roll *r, daos_obj_id_t oid, bool then, bool now)
+{
+	struct obj_found found;
+	struct obj *obj;
+	int rc = obj_open_any(r->cont, oid, DAOS_OO_RW, &obj);
+
+	if (rc != 0)
+		return rc;
+	r->op->epoch = NOW;
+	if (!then) {
+		/* Under a punch of the object, names that a snapshot keeps would count as files. */
+		if (r->tally->super.hi != 0 && usage_is_directory(oid))
+			rc = obj_dkeys_each(r->op, obj, NOW, dkey_drop, r);
+		if (rc == 0)
+			rc = punch(r, &(struct obj_place){obj, NULL, NULL});
+	} else {
+		rc = obj_query(r->op, obj, 0, NULL, NULL, &found);
+		if (rc == 0 && (!now || found.max_epoch > r->then)) {
+			rc = obj_dkeys_each(r->op, obj, NOW, dkey_drop, r);
+			if (rc == 0)
+				rc = obj_dkeys_each(r->op, obj, r->then, dkey_restore, r);
+		}
+	}
+	obj_unref(obj);
+	return rc;
+}
+
+/* --- the container --- */
+
+/* A walk over the ids of an epoch, ascending. */
+struct walk {
+	struct oit *oit;
+	daos_anchor_t anchor;
+	daos_obj_id_t oids[OID_PAGE];
+	uint32_t nr, at;
+};
+
+/* Have the next id at oids[at]; at == nr: there is none. */
+static int co_fn
+walk_fill(struct roll *r, struct walk *w)
+{
+	int rc = 0;
+
+	while (rc == 0 && w->at == w->nr && w->anchor.da_type != DAOS_ANCHOR_TYPE_EOF) {
+		w->at = 0;
+		rc = oit_next(r->op, w->oit, &w->anchor, w->oids, OID_PAGE, &w->nr);
+	}
+	return rc;
+}
+
+/* The lower of both next ids, or one that both have. False: there is none. */
+static bool
+walks_step(struct walk *then, struct walk *now, daos_obj_id_t *ret_oid, bool *ret_then,
+	   bool *ret_now)
+{
+	bool a = then->at < then->nr, b = now->at < now->nr;
+	int cmp = a && b ? oid_cmp(then->oids[then->at], now->oids[now->at]) : a ? -1 : 1;
+
+	if (!a && !b)
+		return false;
+	*ret_then = cmp <= 0;
+	*ret_now = cmp >= 0;
+	*ret_oid = cmp <= 0 ? then->oids[then->at] : now->oids[now->at];
+	then->at += cmp <= 0;
+	now->at += cmp >= 0;
+	return true;
+}
+
+/* Objects that are restored side by side. */
+struct batch {
+	const struct roll *r;
+	struct {
+		daos_obj_id_t oid;
+		bool then, now;
+	} v[OID_PAGE];
+};
+
+static int co_fn
+batch_restore(struct op *op, uint32_t i, void *arg)
+{
+	const struct batch *b = arg;
+	struct roll r = roll_by(op, b->r);
+	int rc = object_restore(&r, b->v[i].oid, b->v[i].then, b->v[i].now);
+
+	if (b->v[i].oid.lo == 0 && (b->v[i].oid.hi & UINT32_MAX) == 0 &&
+	    daos_obj_id2type(b->v[i].oid) == DAOS_OT_MULTI_HASHED)
+		r.tally->super = b->v[i].oid;
+	r.tally->count.obj_nr += r.demand != NULL;
+	advance(r.tally, rc == 0 && r.demand == NULL, 0);
+	return rc;
+}
+
+static int co_fn
+walk_both(struct roll *r, struct walk *then, struct walk *now)
+{
+	struct batch b = {.r = r};
+	uint32_t nr = OID_PAGE;
+	int rc = 0;
+
+	while (rc == 0 && nr == OID_PAGE) {
+		for (nr = 0; nr < OID_PAGE; nr++) {
+			rc = walk_fill(r, then);
+			if (rc == 0)
+				rc = walk_fill(r, now);
+			if (rc != 0 ||
+			    !walks_step(then, now, &b.v[nr].oid, &b.v[nr].then, &b.v[nr].now))
+				break;
+		}
+		if (rc == 0)
+			rc = op_in_parts(r->op, nr, batch_restore, &b);
+	}
+	return rc;
+}
+
+/* Each object of the snapshot or of now. */
+static int co_fn
+objects_restore(struct roll *r)
+{
+	struct walk *w = mem_calloc(2, sizeof(*w));
+	int rc;
+
+	if (w == NULL)
+		return -DER_NOMEM;
+	rc = oit_create(r->cont, r->then, &w[0].oit);
+	if (rc == 0)
+		rc = oit_create(r->cont, NOW, &w[1].oit);
+	if (rc == 0)
+		rc = walk_both(r, &w[0], &w[1]);
+	oit_destroy(w[0].oit);
+	oit_destroy(w[1].oit);
+	free(w);
+	return rc;
+}
+
+/*
+ * In a POSIX container, leave the time in the superblock, and wait until every mount has to look at
+ * its open files again (client/dfs/share/rollback.c). The time is the middle of that wait, so that
+ * the clocks of the nodes may differ either way.
+ */
+static int co_fn
+mounts_tell(struct roll *r)
+{
+	daos_key_t dkey, akey;
+	struct obj_place at = {NULL, &dkey, &akey};
+	struct obj_value magic = {0};
+	uint64_t time_ns = htole64(dc_clock_ns(true) + NOTICE_MS / 2 * 1000000ULL);
+	int rc = obj_open_any(r->cont, r->tally->super, DAOS_OO_RW, &at.obj);
+
+	if (rc != 0)
+		return rc;
+	d_iov_set(&dkey, SUPER_DKEY, strlen(SUPER_DKEY));
+	d_iov_set(&akey, "DFS_MAGIC", strlen("DFS_MAGIC"));
+	rc = obj_value_get(r->op, &at, NOW, &magic);
+	free(magic.array.recx);
+	d_iov_set(&akey, ROLLBACK_AKEY, strlen(ROLLBACK_AKEY));
+	if (rc == 0 && magic.single > 0)
+		rc = single_write(r, &at, &time_ns, sizeof(time_ns));
+	obj_unref(at.obj);
+	if (rc != 0 || magic.single == 0 || r->demand != NULL)
+		return rc;
+	return op_sleep(r->op, NOTICE_MS * 1000000ULL);
+}
+
+/* Restoring removes the stored locks of the present, and brings back those of the snapshot. Neither
+ * kind may have a holder afterwards, even if the rollback fails half way. */
+static int co_fn
+restore_all(void *arg)
+{
+	struct roll *r = arg;
+	int rc, rc2;
+
+	r->tally->count.counted = true;
+	advance(r->tally, 0, 0);
+	rc = cont_sessions_end(r->op, r->cont);
+	if (rc != 0)
+		return rc;
+	rc = objects_restore(r);
+	rc2 = cont_sessions_end(r->op, r->cont);
+	if (rc2 == 0 && r->tally->super.hi != 0)
+		rc2 = mounts_tell(r);
+	return rc != 0 ? rc : rc2;
+}
+
+/* Without count.counted it has changed nothing, and the tally may say what lacks. */
+static int co_fn
+restore_if_room(struct roll *r, bool guesses)
+{
+	struct rollback_count *count = &r->tally->count;
+	struct roll dry = *r;
+	int rc = demand_create(r->op, r->cont, &dry.demand);
+
+	dry.guesses = guesses;
+	*count = (struct rollback_count){0};
+	if (rc == 0)
+		rc = objects_restore(&dry);
+	if (rc == 0 && r->tally->super.hi != 0)
+		rc = mounts_tell(&dry);
+	if (rc == 0)
+		rc = demand_check(r->op, dry.demand, &count->lack);
+	if (rc == 0)
+		rc = demand_check_quotas(r->op, dry.demand, &count->excess);
+	count->bytes = 0;
+	if (rc == 0)
+		rc = demand_reserve(r->op, dry.demand, restore_all, r);
+	demand_destroy(dry.demand);
+	advance(r->tally, 0, 0);
+	return rc;
+}
+
+struct rollback_args {
+	daos_handle_t coh;
+	daos_epoch_t epoch;
+	struct tally tally;
+};
+
+static int co_fn
+rollback_op(struct op *op, void *arg)
+{
+	struct rollback_args *args = arg;
+	struct roll r = {.op = op, .then = args->epoch, .tally = &args->tally};
+	int rc;
+
+	r.cont = cont_hdl_get(op->ctx->client, args->coh);
+	if (r.cont == NULL)
+		return -DER_NO_HDL;
+	rc = (r.cont->flags & (DAOS_COO_RW | DAOS_COO_EX)) != 0 ? 0 : -DER_NO_PERM;
+	if (rc == 0)
+		rc = cont_snap_find(op, r.cont, args->epoch);
+	/* Whoever sees the progress needs no deadline. A silent server still ends the wait. */
+	if (r.tally->tell != NULL)
+		op->deadline_ns = 0;
+	if (rc == 0)
+		rc = restore_if_room(&r, true);
+	if ((rc == -DER_NOSPACE || rc == -DER_QUOTA_LIMIT) && !r.tally->count.counted)
+		rc = restore_if_room(&r, false);
+	cont_hdl_put(op->ctx->client, args->coh);
+	return rc;
+}
+
+int
+daos_cont_rollback(daos_handle_t coh, daos_epoch_t epoch, daos_event_t *ev)
+{
+	struct rollback_args args = {.coh = coh, .epoch = epoch};
+
+	return op_run(ev, rollback_op, &args, sizeof(args));
+}
+
+int
+dc_cont_rollback(daos_handle_t coh, daos_epoch_t epoch, rollback_tell_t tell, void *arg)
+{
+	struct rollback_args args = {
+	    .coh = coh, .epoch = epoch, .tally = {.tell = tell, .arg = arg}};
+
+	return op_run(NULL, rollback_op, &args, sizeof(args));
+}

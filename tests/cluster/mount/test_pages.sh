@@ -1,0 +1,67 @@
+# shellcheck shell=bash
+# The kernel's pages and sizes of files that two mounts share.
+. "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
+
+default_tests rewritten_under_dirty_page read_into_mapping end_after_truncation
+default_tests dirty_last_byte lock_gives_size shared_last_page unaligned_write_is_one_update tail_asks_few_groups
+default_tests shrunk_beside_writers async_writes_beside_reader appends_on_older_kernel
+full_tests writes_run_in_parallel
+
+setup() {
+	qs --ranks 6 --size 3GiB --no-copy
+	start-dfuse.sh -m "$work/other" --pool tank --cont home
+}
+pages() { python3 "$helpers/programs/pages.py" "${FUNCNAME[1]}" "$mnt" "$work/other"; }
+
+dirty_last_byte() { pages; }
+lock_gives_size() { pages; }
+shared_last_page() { pages; }
+rewritten_under_dirty_page() { pages; }
+read_into_mapping() { pages; }
+end_after_truncation() { pages; }
+shrunk_beside_writers() { pages; }
+
+async_writes_beside_reader() { # the writes can take all places that the kernel has for read-ahead
+	head -c 4M /dev/zero >"$mnt/async"
+	fio --filename="$mnt/async" --size=4M --bs=16k --name=reader --rw=read --loops=5 \
+		--name=plain --rw=randwrite --ioengine=libaio --iodepth=128 --name=direct --rw=randwrite --ioengine=libaio --iodepth=128 --direct=1
+}
+
+unaligned_write_is_one_update() {
+	local before
+	printf '6.6\n%s\n' "$(uname -r)" | sort -VC || skip "the kernel is older than 6.6"
+	before=$(metric daos_target_requests_total update)
+	dd if=/dev/zero bs=10001 count=100 1<>"$mnt/unaligned"
+	[ $(($(metric daos_target_requests_total update) - before)) -lt 130 ]
+}
+
+tail_asks_few_groups() { # the size of a file that is appended to needs its first group and its last
+	local before
+	daos filesystem set-attr --path="$mnt/log" --oclass=SX --chunk-size=64KiB
+	head -c 3000000 /dev/zero >>"$mnt/log"
+	exec 7>>"$mnt/log" 8<"$work/other/log"
+	echo more >&7
+	before=$(metric daos_target_requests_total query)
+	dd bs=100 count=100 of=/dev/null <&8
+	[ $(($(metric daos_target_requests_total query) - before)) -lt 300 ]
+}
+
+appends_on_older_kernel() { # dfuse names the option when it is needed
+	gcc -U_FORTIFY_SOURCE -shared -fPIC -o channel.so "$helpers/programs/fuse_channel.c" -ldl
+	mkdir older
+	CHANNEL_KERNEL=6.1 LD_PRELOAD=$work/channel.so dfuse -f -m "$work/older" --pool tank --cont home 2>older.log &
+	eventually mountpoint -q older
+	python3 -c 'open("older/lines", "ab+", 0).write(b"alone")'
+	not grep -e --atomic-append older.log
+	python3 -c 'import sys; own = open("older/lines", "ab+", 0); open(sys.argv[1], "ab", 0).write(b"other"); own.write(b"own")' "$mnt/lines"
+	grep -e "'lines'.*--atomic-append" older.log
+	[ "$(cat older/lines)" = aloneotherown ]
+	unmount "$work/older"
+}
+
+writes_run_in_parallel() { # while the engines stand still, dfuse has the writes of all eight threads
+	printf '6.6\n%s\n' "$(uname -r)" | sort -VC || skip "the kernel is older than 6.6"
+	start-dfuse.sh -m "$work/parallel" --pool tank --cont home --parallel-writes
+	ENGINES=$(engines) mnt=$work/parallel pages
+	unmount "$work/parallel"
+}

@@ -1,0 +1,345 @@
+# shellcheck shell=bash
+# Replacing dfuse under running programs, and the keeper.
+. "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
+
+default_tests takeover_locks takeover_libraries
+full_tests takeover_open_files
+full_tests takeover_once takeover_late takeover_losses takeover_fails takeover_volumes takeover_old_kernel takeover_programs
+
+mount_at() { # mount_at NAME [OPTION...]: a new container at $m
+	m=$work/$1
+	mkdir "$m"
+	daos container create --type=POSIX tank "$1"
+	dfuse -m "$m" --pool tank --cont "$@"
+}
+server() { pgrep -o -f -- "^([^ ]*/)?dfuse -m $m "; }
+replace() { dfuse --replace "$m"; }
+crash() {
+	kill -KILL "$(server)"
+	eventually stat -f -c '' "$m"
+}
+has_lines() { [ "$(wc -l <"$1")" -ge "$2" ] || [ -e stop ]; }
+advance() { eventually has_lines "$1" $(($(wc -l <"$1") + 2)); }
+is_blocked() { [ "$(cat "/proc/$1/wchan")" = request_wait_answer ]; }
+
+locks_survive() { # locks_survive CONTAINER: $m is its mount
+	local pid waiter other=$m.other
+	mkdir "$other"
+	dfuse -m "$other" --pool tank --cont "$1"
+	pid=$(server)
+	exec 7>"$m/locked"
+	flock 7
+	flock "$m/locked" cat "$m/locked" >waited 7>&- &
+	waiter=$!
+	eventually is_blocked "$waiter"
+	replace
+	[ "$(server)" = "$pid" ]
+	not flock -n "$other/locked" true
+	not flock -n "$m/locked" true
+	echo last >&7
+	exec 7>&-
+	wait "$waiter"
+	[ "$(cat waited)" = last ]
+	flock "$other/locked" true
+	unmount "$other"
+}
+
+takeover_locks() { # a replacement keeps the process id, locks and their waiters; the last dfuse closes the container
+	mount_at locks
+	locks_survive locks
+	unmount "$m"
+	daos container destroy tank locks
+}
+
+takeover_libraries() { # the successor runs nothing of the installation that the mount's environment names
+	local old=$work/old
+	mkdir -p "$old/bin" "$old/lib64"
+	cp "$prefix/bin/dfuse" "$old/bin"
+	cp -P "$prefix"/lib64/*.so* "$old/lib64"
+	PATH=$old/bin:$PATH LD_LIBRARY_PATH=$old/lib64 LD_PRELOAD=$old/lib64/libioil.so mount_at libraries
+	grep -F "$old/lib64/libdfs.so" "/proc/$(server)/maps"
+	replace
+	not grep -F "$old/" "/proc/$(server)/maps"
+	unmount "$m"
+}
+
+takeover_open_files() { # another node's removal frees the closed files, and the open ones after their close
+	local action before other=$work/open.other
+	mount_at open
+	mkdir "$other"
+	dfuse -m "$other" --pool tank --cont open
+	available() { df -m --output=avail "$other" | tail -n 1; }
+	has_lost() { [ "$(available)" -lt $((before - $1)) ]; }
+	head -c 32M /dev/urandom >data
+	for action in replace crash; do
+		before=$(available)
+		mkdir "$other/$action"
+		echo text >"$other/$action/small"
+		cp data "$other/$action/open"
+		cp data "$other/$action/closed"
+		eventually has_lost 48
+		sleep 2 # the directory has to be quiet for a read delegation
+		ls "$m/$action"
+		exec 7<"$m/$action/small" 8<"$m/$action/open"
+		"$action"
+		rm "$other/$action"/*
+		eventually not has_lost 48
+		[ "$(cat <&7)" = text ]
+		cmp data - <&8
+		exec 7<&- 8<&-
+		eventually not has_lost 16
+	done
+	unmount "$other"
+	unmount "$m"
+}
+
+once_across() { # once_across ACTION TIMES [VARIABLE=VALUE]
+	local program i
+	rm -f stop
+	: >rounds
+	env "${@:3}" python3 "$root/tests/cluster/programs/once.py" "$m/$1$#" >rounds &
+	program=$!
+	for i in $(seq "$2"); do
+		advance rounds
+		[ -e stop ] || "$1"
+	done
+	touch stop
+	wait "$program"
+}
+
+takeover_once() { # no call fails or is carried out twice
+	local preload
+	preload=LD_PRELOAD=$(dirname "$(command -v dfuse)")/../lib64/libpil4dfs.so
+	mount_at once --thread-count=2
+	once_across replace 3
+	once_across crash 5
+	once_across replace 2 "$preload"
+	once_across crash 2 "$preload"
+	unmount "$m"
+	mount_at uncached --disable-caching # no lease has to end, so there is time for more
+	# An append can wait for a dead holder's lock through many kills, and dfuse fails a call that has outlasted 32.
+	once_across crash 20
+	once_across crash 20 ROUND=2
+	unmount "$m"
+	mount_at delayed --write-behind=all
+	once_across replace 3
+	unmount "$m"
+}
+
+# dies_in TEXT CALL MEANWHILE: dfuse dies as it sends TEXT for the first command. The second one runs before the successor does.
+dies_in() {
+	local keeper call
+	keeper=$(pgrep -P "$(server)" -x dfuse-keeper)
+	kill -STOP "$keeper"
+	echo -n "$1" >armed
+	"$2" &
+	call=$!
+	eventually not test -e armed
+	"$3"
+	kill -CONT "$keeper"
+	wait "$call"
+}
+deliver() {
+	touch deliver
+	eventually rm delivered
+}
+
+takeover_late() { # another node makes the same change as the dying dfuse, whose request arrives early or late
+	local size other=$work/late.other
+	append() { echo same-bytes >>"$m/$size"; }
+	other_appends() { echo same-bytes >>"$other/$size"; }
+	both_append() { deliver && other_appends; }
+	overwrite() { echo "${1:-old-bytes}" 1<>"$m/$size"; }
+	claim() { python3 -c 'import os, sys; os.setxattr(sys.argv[1], "user.owner", sys.argv[2].encode(), os.XATTR_CREATE)' "$@"; }
+	claim_fails() { { claim "$m/$size" this-node 2>&1 || true; } | grep 'File exists'; }
+	other_claims() { claim "$other/$size" other; }
+	gcc -Wall -Werror -shared -fPIC -o dying.so "$root/tests/cluster/programs/dying.c"
+	DYING=$PWD LD_PRELOAD=$PWD/dying.so mount_at late --disable-caching
+	mkdir "$other"
+	dfuse -m "$other" --pool tank --cont late --disable-caching
+	# In the entry, in a chunk, and across two chunks. Each first call makes the target know the capability.
+	for size in 0 100000 $((4 * 1024 * 1024 - 21)); do
+		truncate -s "$size" "$m/$size"
+		append
+		dies_in same-bytes append other_appends
+		deliver
+		[ "$(grep -ac same-bytes "$other/$size")" = 3 ]
+		truncate -s "$size" "$m/$size"
+		append
+		dies_in same-bytes append both_append
+		[ "$(grep -ac same-bytes "$other/$size")" = 3 ]
+		overwrite
+		dies_in old-bytes overwrite true
+		overwrite new-bytes
+		deliver
+		[ "$(head -n 1 "$other/$size")" = new-bytes ]
+	done
+	dies_in this-node claim_fails other_claims
+	deliver
+	unmount "$other"
+	unmount "$m"
+	DYING_NO_SESSION=1 DYING=$PWD LD_PRELOAD=$PWD/dying.so mount_at unfenced --disable-caching
+	append_fails() { { append 2>&1 || true; } | grep 'Input/output error'; }
+	dies_in same-bytes append_fails true
+	deliver
+	unmount "$m"
+}
+
+takeover_losses() { # after a crash, only descriptors that had locks or delayed writes fail
+	mount_at losses --write-behind=on
+	python3 - "$m" "$(server)" <<-'PY'
+		import errno, fcntl, os, sys
+		os.chdir(sys.argv[1])
+		synced, locked, delayed = (os.open(name, os.O_CREAT | os.O_RDWR) for name in ("synced", "locked", "delayed"))
+		os.write(synced, b"one")
+		os.fsync(synced)
+		fcntl.lockf(locked, fcntl.LOCK_EX)
+		os.pwrite(synced, b"one", 0)  # under the lock, and nobody else changes it
+		os.fsync(synced)
+		os.write(delayed, b"lost")
+		os.kill(int(sys.argv[2]), 9)
+		for fd in locked, delayed:
+		    try:
+		        os.fsync(fd)
+		        assert fd == delayed and open("delayed").read() == "lost"
+		    except OSError as e:
+		        assert e.errno == errno.EIO, e
+		os.write(synced, b" two")
+		os.fsync(synced)
+		assert open("synced").read() == "one two"
+		fcntl.lockf(os.open("locked", os.O_RDWR), fcntl.LOCK_EX)
+	PY
+	kill_mount "$(server)"
+	not stat -f "$m"
+	fusermount3 -uz "$m"
+}
+
+replace_by() { # replace_by SCRIPT: prints why the mount has refused that program
+	printf '#!/bin/sh\n%s\n' "$1" >"$home1/program"
+	chmod 755 "$home1/program"
+	as_user /usr/bin/python3 -c 'import fcntl, os, sys
+text = bytearray(sys.argv[2].encode().ljust(4096, b"\0"))
+fcntl.ioctl(os.open(sys.argv[1], os.O_RDONLY), 0xd000a380, text)
+print(text.split(b"\0")[0].decode())' "$m" "$home1/program"
+}
+
+takeover_fails() { # the old dfuse goes on serving; as an ordinary user
+	need_users
+	allow_users tank
+	m=$home1/fails
+	as_user mkdir "$m"
+	as_user daos container create --type=POSIX tank fails
+	as_user dfuse -m "$m" --pool tank --cont fails
+	rm -f stop
+	as_user sh -c "exec 7>$m/file; flock 7; echo one >&7; until [ -e $home1/stop ]; do sleep 0.1; done; echo two >&7" &
+	eventually as_user test -s "$m/file"
+	not dfuse --replace "$work" 2>said
+	grep 'no mount of dfuse' said
+	replace_by 'exit 1' | grep 'does not start'
+	# This one passes its trial, and then dies.
+	replace_by "case \$DFUSE_TAKEOVER in 2,*) exec dfuse \"\$@\";; esac" | grep 'has died'
+	as_user daos container set-attr tank fails dfuse-attr-time:never
+	not as_user dfuse --replace "$m" 2>said
+	grep 'dfuse-attr-time.*goes on serving' said
+	as_user daos container del-attr tank fails dfuse-attr-time
+	as_user dfuse --replace "$m"
+	touch "$home1/stop"
+	wait $!
+	[ "$(as_user cat "$m/file")" = $'one\ntwo' ]
+	kill -TERM "$(server)"
+	eventually not grep -F " $m " /proc/mounts
+}
+
+takeover_volumes() { # files of further containers and of snapshots stay open
+	local action line
+	m=$work/pool
+	mkdir "$m"
+	daos container create --type=POSIX tank further
+	dfuse -m "$m" --pool tank --disable-caching
+	mkdir "$m/further/dir"
+	printf '%s\n' replace crash replace >"$m/further/dir/file"
+	daos container create-snap --snap old tank further
+	exec 7<"$m/further/dir/.snapshots/old/file" 8>"$m/further/dir/file"
+	for action in replace crash replace; do
+		"$action"
+		read -r line <&7
+		[ "$line" = "$action" ]
+		echo "$line" >&8
+	done
+	exec 7<&- 8>&-
+	cmp "$m"/further/dir/{,.snapshots/old/}file
+	unmount "$m"
+}
+
+takeover_old_kernel() { # without resending, a replacement fails no call, and a crash leaves none waiting
+	local i
+	DAOS_TEST_NO_RESEND=1 mount_at unsent --disable-caching
+	locks_survive unsent
+	once_across replace 2
+	rm stop
+	until [ -e stop ]; do
+		echo text >>"$m/file" || true
+		echo
+	done >rounds &
+	for i in $(seq 10); do
+		crash
+		advance rounds
+	done
+	touch stop
+	wait $!
+	unmount "$m"
+}
+
+build_for_ever() {
+	local i
+	mkdir "$m/src"
+	for i in $(seq 8); do echo "int f$i(void) { return $i; }" >"$m/src/f$i.c"; done
+	echo 'int f8(void); int main(void) { return f8() - 8; }' >"$m/src/main.c"
+	echo "main: main.o $(echo f{1..8}.o)" >"$m/src/Makefile"
+	until [ -e stop ]; do
+		make -s -j4 -C "$m/src"
+		"$m/src/main"
+		rm "$m"/src/*.o
+	done
+}
+sql() { as_user "$pg/psql" -h "$home1" -Atc "$1" postgres; }
+postgres_start() { as_user "$pg/pg_ctl" -D "$m/db" -l "$home1/pg.log" -t 300 -o "-k $home1 -c listen_addresses=" start; }
+
+takeover_programs() { # PostgreSQL under pgbench, and a parallel make, across ten replacements and ten kills
+	local pg action builder bench i
+	need_users
+	pg=$(find /usr/lib/postgresql -name pgbench -printf %h -quit) || skip "PostgreSQL is not installed"
+	mount_at programs --multi-user
+	chmod 777 "$m"
+	as_user "$pg/initdb" --no-sync -D "$m/db"
+	postgres_start
+	trap 'as_user "$pg/pg_ctl" -D "$m/db" -m immediate stop' EXIT
+	as_user "$pg/pgbench" -h "$home1" -i postgres
+	rm -f stop
+	: >commits
+	build_for_ever &
+	builder=$!
+	until [ -e stop ]; do
+		as_user "$pg/pgbench" -h "$home1" -n -c 4 -t 10 postgres | grep 'processed: 40/40'
+	done >commits &
+	bench=$!
+	for action in replace crash; do
+		for i in $(seq 10); do
+			"$action"
+			kill -0 "$builder"
+			advance commits
+		done
+	done
+	touch stop
+	wait "$builder"
+	wait "$bench"
+	not grep -E 'ERROR|FATAL|PANIC' "$home1/pg.log"
+	as_user "$pg/pg_ctl" -D "$m/db" -m immediate stop # it has to find its commits in the files
+	mount -i -o remount "$m"
+	postgres_start
+	[ "$(sql 'select count(*) from pgbench_history')" = $((40 * $(wc -l <commits))) ]
+	[ "$(sql 'select sum(delta) from pgbench_history')" = "$(sql 'select sum(abalance) from pgbench_accounts')" ]
+	as_user "$pg/pg_ctl" -D "$m/db" stop
+	trap - EXIT
+	unmount "$m"
+}

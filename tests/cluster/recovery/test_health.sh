@@ -1,0 +1,44 @@
+# shellcheck shell=bash disable=SC2154
+# One judgement of the system's health, whoever shows it.
+. "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
+
+default_tests one_judgement
+full_tests certificates_end
+
+# The kinds, ranks and commands of the findings in a command's JSON.
+findings() {
+	"$@" | python3 -c 'import json, sys
+answer = json.load(sys.stdin)["response"]
+print(answer["healthy"], *("%s %s %s;" % (f["kind"], f["ranks"], f["command"]) for f in answer["findings"]))'
+}
+judged() { [ "$(findings dmg -j system query)" = "$1" ] && [ "$(findings daos -j health check)" = "$1" ]; }
+
+one_judgement() {
+	local start='dmg system start --ranks=3'
+	eventually judged True
+	no_rebuilds
+	dmg system stop --ranks=3
+	eventually judged "False container_unprotected [3] $start; rank_stopped [3] $start; pool_degraded [3] dmg pool rebuild start tank;"
+	health_says '^warning: Rank 3 is stopped.$'
+	dmg system query 2>&1 >/dev/null | grep -x '  Run: dmg system start --ranks=3'
+	dmg support collect-log -t "$work/collected"
+	grep -rh '^daos_health_finding{kind="rank_stopped",severity="warning"' "$work/collected"
+	dmg system start --ranks=3
+	eventually judged True
+}
+
+renew_for() { # renew_for DAYS
+	daos_server generate-certs --dir "$work/sys/etc/certs" --renew --days "$1"
+	kill -HUP "$(cat "$work/sys/run/daos_server.pid")"
+}
+warns_of() { daos health check | grep -E "^warning: The $1 certificate of .* expires on $(date -ud '+20 days' +%F)"; }
+
+certificates_end() {
+	renew_for 20
+	dmg system query
+	eventually warns_of server
+	eventually warns_of admin
+	eventually warns_of agent
+	renew_for 40
+	eventually judged True
+}
