@@ -86,8 +86,6 @@ struct dfs_default_acl {
 int dfs_create_prepare_acl(dfs_t *dfs, dfs_obj_t *parent, const char *name,
 			   const struct dfs_new *what, const struct dfs_default_acl *acl,
 			   struct dfs_entry *ret_e, dfs_obj_t **obj, struct stat *stbuf);
-int dfs_create_commit_acl(dfs_t *dfs, dfs_obj_t *parent, const char *name,
-			  const struct dfs_default_acl *acl, const struct dfs_entry *e);
 int dfs_link(dfs_t *dfs, dfs_obj_t *obj, dfs_obj_t *parent, const char *name);
 
 /* --- names --- */
@@ -137,7 +135,7 @@ struct dfs_known {
 	uint64_t sure_ns;     /* when the inode last had its name for certain */
 	uint64_t strayed_ns;  /* when it was found with another name, owner or mode than expected */
 	uint64_t changed_ns;  /* directories: the time of the last change of a name */
-	uint64_t cover;       /* files with an array: the dfs_obj_cover() of version, or 0 */
+	uint64_t generation;  /* files with an array: the dfs_obj_cover() of version, or 0 */
 	daos_obj_id_t parent; /* zero: none, or not known */
 	bool linked;          /* it may have several names */
 	bool gone;            /* it has no name */

@@ -164,15 +164,15 @@ int inode_lookup(dfs_t *dfs, struct dfs_inode *dir, const char *name, struct for
 int inode_of_entry(dfs_t *dfs, struct dfs_entry *e, const struct sighting *seen, uint8_t *body,
 		   struct dfs_inode **ret_inode);
 /* Has the inode hard links, and does the delegation of its home vouch for what the mount knows? */
-bool inode_is_covered(struct dfs_inode *inode, enum cover_kind kind);
-/* Before a request about a file: get its cover, if there is one to be had. */
-struct cover_probe {
-	uint64_t cover;
+bool inode_is_covered(struct dfs_inode *inode, enum generation_kind kind);
+/* Before a request about a file: get its generation, if there is one to be had. */
+struct generation_probe {
+	uint64_t generation;
 	uint32_t change_nr;
 };
-struct cover_probe cover_probe(struct dfs_inode *inode);
-/* After it: the cover to keep with the answer. */
-uint64_t cover_of_locked(const struct dfs_inode *inode, struct cover_probe probe);
+struct generation_probe generation_probe(struct dfs_inode *inode);
+/* After it: the generation to keep with the answer. */
+uint64_t generation_of_locked(const struct dfs_inode *inode, struct generation_probe probe);
 /* Record in the side object that e is now name in dir. */
 int forward_write(dfs_t *dfs, daos_handle_t th, const struct dfs_entry *e,
 		  const struct dfs_inode *dir, const char *name);

@@ -179,12 +179,12 @@ enum place_kind {
 /* What the objects behind an inode say: a file's array, or a directory's time stamps. */
 struct measure {
 	daos_size_t size;
-	uint64_t changed;  /* an epoch, or with E_STAMPED a time in ns */
-	uint64_t cover;    /* files: the delegs_cover() that it was read under, or 0 */
-	uint64_t asked_ns; /* files */
-	uint64_t ahead_ns; /* directories: a time to show that is not before the real one, or 0 */
-	uint32_t chunk_nr; /* at least those that hold data */
-	bool told;         /* directories: a caller has seen changed */
+	uint64_t changed;    /* an epoch, or with E_STAMPED a time in ns */
+	uint64_t generation; /* files: the delegs_generation() that it was read under, or 0 */
+	uint64_t asked_ns;   /* files */
+	uint64_t ahead_ns;   /* directories: a time to show that is not before the real one, or 0 */
+	uint32_t chunk_nr;   /* at least those that hold data */
+	bool told;           /* directories: a caller has seen changed */
 };
 
 /* An open or write delegation of a file. */
@@ -248,10 +248,10 @@ struct dfs_inode {
 	char *name;
 	struct delay *_Atomic delay; /* changed under the lock of struct behind */
 	_Atomic uint64_t data_seq;   /* of the delayed change that has the data of its array */
-	uint64_t cover;              /* AT_SIDE: the delegs_cover() that e was read under, or 0 */
-	uint32_t change_nr;          /* of this mount's changes that a cover does not notice */
-	uint8_t series_credit;       /* of a directory: data/series.c */
-	_Atomic uint8_t grown_nr;    /* of a directory: widen/grow.c */
+	uint64_t generation;      /* AT_SIDE: the delegs_generation() that e was read under, or 0 */
+	uint32_t change_nr;       /* of this mount's changes that a generation does not notice */
+	uint8_t series_credit;    /* of a directory: data/series.c */
+	_Atomic uint8_t grown_nr; /* of a directory: widen/grow.c */
 	_Atomic bool should_widen;
 	struct dir_layout *_Atomic layout; /* counted; NULL unless it is a widened directory */
 	uint64_t stored_ns;                /* when e was stored here */

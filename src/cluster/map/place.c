@@ -345,7 +345,7 @@ tolerated(const struct oclass_shape *shape)
 }
 
 /* What has become of a member whose target has left. */
-enum fate { FATE_OPEN, FATE_VACANT, FATE_KEPT };
+enum outcome { OUTCOME_OPEN, OUTCOME_VACANT, OUTCOME_KEPT };
 
 /* A group while its departures are replayed. */
 struct members {
@@ -353,7 +353,7 @@ struct members {
 	uint32_t held_seq; /* the first departure with a RULE_HELD for it, or UINT32_MAX */
 	uint32_t ids[PLACE_SHARD_MAX];
 	uint32_t gaps[PLACE_SHARD_MAX];
-	uint8_t fates[PLACE_SHARD_MAX];
+	uint8_t outcomes[PLACE_SHARD_MAX];
 };
 
 static inline const struct map_target *
@@ -377,7 +377,7 @@ vacant_nr_of(const struct placer *pl, const struct members *g)
 	uint32_t nr = 0;
 
 	for (uint32_t i = 0; i < pl->shape->group_size; i++)
-		nr += g->fates[i] == FATE_VACANT;
+		nr += g->outcomes[i] == OUTCOME_VACANT;
 	return nr;
 }
 
@@ -389,10 +389,10 @@ gaps_find(const struct placer *pl, struct members *g, uint32_t out_seq)
 	uint32_t nr = pl->shape->group_size, most = tolerated(pl->shape);
 
 	for (uint32_t i = 0; i < nr; i++)
-		ids[i] = g->fates[i] == FATE_VACANT ? MAP_NO_TARGET : g->ids[i];
+		ids[i] = g->outcomes[i] == OUTCOME_VACANT ? MAP_NO_TARGET : g->ids[i];
 	map_gaps_at(pl->map, out_seq, ids, nr, most - MIN(most, vacant_nr_of(pl, g)), gaps);
 	for (uint32_t i = 0; i < nr; i++)
-		if (g->fates[i] == FATE_OPEN || gaps[i] != 0)
+		if (g->outcomes[i] == OUTCOME_OPEN || gaps[i] != 0)
 			g->gaps[i] = gaps[i];
 }
 
@@ -408,7 +408,7 @@ leaver_now(const struct placer *pl, const struct members *g, uint32_t i)
 {
 	const struct map_target *t = record_of(pl, g, i);
 
-	return g->fates[i] == FATE_OPEN && leaves_now(pl, t) ? t : NULL;
+	return g->outcomes[i] == OUTCOME_OPEN && leaves_now(pl, t) ? t : NULL;
 }
 
 enum { ORDER_PARTIAL = 1 << 30 };
@@ -431,7 +431,7 @@ failure_order(const struct placer *pl, const struct members *g, uint32_t member)
 	return (uint64_t)t->fseq << 32 | (t->role == TGT_ROLE_PARTIAL ? ORDER_PARTIAL : 0) | member;
 }
 
-/* If the group cannot do without the members that leave now, decide their fates and return true.
+/* If the group cannot do without the members that leave now, decide their outcomes and return true.
  * A group that needs a target that was given up is lost, and is placed as an empty one. */
 static bool
 keep_needed(const struct placer *pl, struct members *g)
@@ -444,7 +444,7 @@ keep_needed(const struct placer *pl, struct members *g)
 		const struct map_target *t = leaver_now(pl, g, i);
 		uint32_t gone_nr = vacant_nr;
 
-		after[i] = g->fates[i];
+		after[i] = g->outcomes[i];
 		if (t == NULL)
 			continue;
 		for (uint32_t k = 0; k < nr; k++) {
@@ -453,13 +453,13 @@ keep_needed(const struct placer *pl, struct members *g)
 			gone_nr +=
 			    other != NULL && failure_order(pl, g, k) < failure_order(pl, g, i);
 		}
-		after[i] = gone_nr < tolerated(pl->shape) ? FATE_VACANT : FATE_KEPT;
-		if (after[i] == FATE_KEPT && (failure_order(pl, g, i) & ORDER_PARTIAL) == 0)
+		after[i] = gone_nr < tolerated(pl->shape) ? OUTCOME_VACANT : OUTCOME_KEPT;
+		if (after[i] == OUTCOME_KEPT && (failure_order(pl, g, i) & ORDER_PARTIAL) == 0)
 			return false;
-		needed |= after[i] == FATE_KEPT;
+		needed |= after[i] == OUTCOME_KEPT;
 	}
 	if (needed)
-		memcpy(g->fates, after, nr);
+		memcpy(g->outcomes, after, nr);
 	return needed;
 }
 
@@ -487,7 +487,7 @@ has_gap_then(const struct placer *pl, struct members g)
 {
 	gaps_find(pl, &g, pl->seq);
 	for (uint32_t i = 0; i < pl->shape->group_size; i++)
-		if (g.fates[i] == FATE_OPEN && g.gaps[i] != 0)
+		if (g.outcomes[i] == OUTCOME_OPEN && g.gaps[i] != 0)
 			return true;
 	return false;
 }
@@ -502,7 +502,7 @@ is_in_part(const struct placer *pl, const struct members *g)
 
 	for (uint32_t i = 0; i < pl->shape->group_size; i++) {
 		const struct map_rule *rule = part_rule(pl, RULE_PART, g->ids[i]);
-		bool vacant = g->fates[i] == FATE_VACANT,
+		bool vacant = g->outcomes[i] == OUTCOME_VACANT,
 		     away = !vacant && misses_part(pl, g->ids[i]);
 
 		absent_nr += vacant || away;
@@ -525,7 +525,7 @@ part_replay(struct placer *pl, struct members *g)
 		return;
 	before = *g;
 	for (uint32_t i = 0; i < pl->shape->group_size; i++)
-		if (g->fates[i] == FATE_OPEN && part_rule(pl, RULE_PART, g->ids[i]) != NULL)
+		if (g->outcomes[i] == OUTCOME_OPEN && part_rule(pl, RULE_PART, g->ids[i]) != NULL)
 			(void)replace(pl, g, i);
 	if (!has_gap_then(pl, *g))
 		return;
@@ -562,7 +562,7 @@ departure_replay(struct placer *pl, struct members *g)
 	for (uint32_t i = 0; i < pl->shape->group_size; i++)
 		if (leaver_now(pl, g, i) != NULL &&
 		    (held || !leaves_now(pl, own_record(pl, g, i)) || !replace(pl, g, i)))
-			g->fates[i] = FATE_VACANT;
+			g->outcomes[i] = OUTCOME_VACANT;
 }
 
 /* The first departure from this one on that may concern the group, or UINT32_MAX. */
@@ -574,7 +574,7 @@ departure_next(const struct placer *pl, const struct members *g, uint32_t from)
 	for (uint32_t i = 0; i < pl->shape->group_size; i++) {
 		const struct map_target *t = own_record(pl, g, i);
 
-		if (g->fates[i] == FATE_OPEN && given_up(pl, t) && t->out_seq >= from)
+		if (g->outcomes[i] == OUTCOME_OPEN && given_up(pl, t) && t->out_seq >= from)
 			seq = MIN(seq, t->out_seq);
 	}
 	for (uint32_t i = 0; i < pl->map->rule_nr && pl->map->rules[i].out_seq != 0; i++)
@@ -605,7 +605,7 @@ stays_before(const struct placer *pl, const struct members *g, uint32_t join_seq
 	for (uint32_t m = 0; m < pl->shape->group_size; m++) {
 		const struct map_target *t = record_of(pl, g, m);
 
-		if (g->fates[m] == FATE_VACANT)
+		if (g->outcomes[m] == OUTCOME_VACANT)
 			continue;
 		stays |= pl->order_seq == 0 && map_role_keeps(t->role) && t->out_seq < join_seq;
 		for (uint32_t i = 0; pl->order_seq != 0 && i < pl->map->rule_nr; i++) {
@@ -654,7 +654,7 @@ place_in(const struct pool_map *map, daos_obj_id_t oid, const struct oclass_shap
 		return -DER_INVAL;
 	for (uint32_t i = 0; i < shape->group_size; i++) {
 		g.gaps[i] = 0;
-		g.fates[i] = FATE_OPEN;
+		g.outcomes[i] = OUTCOME_OPEN;
 		lost |= given_up(&pl, own_record(&pl, &g, i));
 	}
 	g.held_seq = UINT32_MAX;
@@ -666,7 +666,7 @@ place_in(const struct pool_map *map, daos_obj_id_t oid, const struct oclass_shap
 	*ret_stays = later != NULL && stays_before(&pl, &g, later->join_seq);
 	for (uint32_t i = 0; i < shape->group_size; i++) {
 		const struct map_target *t = record_of(&pl, &g, i);
-		bool vacant = g.fates[i] == FATE_VACANT, absent;
+		bool vacant = g.outcomes[i] == OUTCOME_VACANT, absent;
 
 		if (t->gap != 0 && t->state == TGT_ST_UPIN) /* it serves only if its target does */
 			t = own_record(&pl, &g, i);
@@ -738,7 +738,7 @@ possible_from(struct placer pl, struct members g, uint32_t from, place_possible_
 	history_replay(&pl, &g, from);
 	for (uint32_t i = 0; i < pl.shape->group_size; i++)
 		members[i] = (struct place_shard){.target_id = g.ids[i],
-						  .vacant = g.fates[i] == FATE_VACANT,
+						  .vacant = g.outcomes[i] == OUTCOME_VACANT,
 						  .gap = record_of(&pl, &g, i)->gap};
 	if (!pl.replaced || vacant_nr_of(&pl, &g) > 0)
 		fn(arg, pl.replaced ? NULL : members);

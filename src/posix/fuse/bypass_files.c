@@ -7,7 +7,7 @@
 #include <sys/param.h>
 
 #include "client/dfs/share/set_id.h"
-#include "posix/fuse/kept.h"
+#include "posix/fuse/kernel_cache.h"
 #include "posix/fuse/takeover/takeover.h"
 
 static struct il_file *

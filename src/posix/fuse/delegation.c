@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "posix/fuse/kept.h"
+#include "posix/fuse/kernel_cache.h"
 
 /* With less free space, a pool without grants gets no delayed changes, so that the call that fills
  * the pool gets the error. */
@@ -48,7 +48,7 @@ delegs_begin(struct volume *vol)
 	static const struct dfs_host ops = {.start = host_start,
 					    .sleep = host_sleep,
 					    .ending = host_ending,
-					    .recall = kept_recall,
+					    .recall = kernel_cache_recall,
 					    .waits_without_limit = host_is_hard,
 					    .has_room = host_has_room};
 

@@ -48,7 +48,8 @@ enum {
 struct dfuse_cache {
 	double attr, dentry, dentry_dir, negative;
 	double data;   /* between opens */
-	bool coherent; /* those times count only in snapshots; elsewhere delegations do (kept.h) */
+	bool coherent; /* those times count only in snapshots; elsewhere delegations do
+			  (kernel_cache.h) */
 	bool pages;    /* also while a file is open; false: reads and writes go straight through */
 	bool write_behind;
 	bool delays_all; /* write-behind for names and closed files too */
@@ -200,7 +201,7 @@ struct node {
 	uint64_t direct_ns; /* when a library last stopped writing it, or created a file in it */
 	union {
 		struct { /* files: the data that the kernel's pages are of, and since when */
-			uint64_t version, cover, data_ns;
+			uint64_t version, generation, data_ns;
 			struct kernel_size size;
 			uint32_t read_kib, read_version; /* as in struct il_file */
 		};
@@ -209,11 +210,12 @@ struct node {
 			uint32_t nlink, counted_s;
 			uint64_t defaults; /* a digest of what its new files inherit */
 			uint64_t
-			    stamped_ns;   /* when a request last waited for its time to be stored */
-			uint64_t kept_ns; /* when the kernel last got time for a name in it */
-			uint64_t file_kept_ns; /* the same for one that may be a file's */
-			uint64_t moving_ns;    /* until then it gets none, because of a rename */
-			bool renaming;         /* nor does it get any during one */
+			    stamped_ns; /* when a request last waited for its time to be stored */
+			uint64_t
+			    name_cached_ns; /* when the kernel last got time for a name in it */
+			uint64_t file_cached_ns; /* the same for one that may be a file's */
+			uint64_t moving_ns;      /* until then it gets none, because of a rename */
+			bool renaming;           /* nor does it get any during one */
 			struct dir_name *dir_name; /* may be NULL */
 		};
 	};
@@ -278,7 +280,7 @@ struct handle {
 	uint64_t read_ns;
 };
 
-struct kept;
+struct cache_entry;
 
 struct dfuse {
 	struct dfuse_conf conf;
@@ -310,9 +312,9 @@ struct dfuse {
 	_Atomic uint64_t contested_ns[NAME_SLOT_NR]; /* until when; see gone.c */
 	_Atomic uint64_t mapping_ns; /* when a writable mapping last loaded or stored a page */
 	_Atomic uint64_t plain_readers[THREAD_SLOT_NR]; /* see mapped_read.c */
-	struct list kept;
-	uint32_t kept_nr[NAME_SLOT_NR]; /* of those, by a hash of their delegations */
-	_Atomic uint32_t loss_nr;       /* how often delayed changes were lost */
+	struct list cache_entries;
+	uint32_t cache_entry_nr[NAME_SLOT_NR]; /* of those, by a hash of their delegations */
+	_Atomic uint32_t loss_nr;              /* how often delayed changes were lost */
 	bool tending, tend_due, sweeping, sweep_due;
 	struct notifier notifier, range_notifier, call_threads;
 	_Atomic uint32_t range_waiter_nr;
@@ -494,8 +496,8 @@ bool request_is_repeated(void);
 void request_replay(const struct fuse_in_header *in);
 /* The thread that has sent it; -1: one that dfuse cannot see. */
 pid_t request_tid(void);
-/* What its answer lets the kernel keep (kept.h). */
-struct kept **request_kept(void);
+/* What its answer lets the kernel keep (kernel_cache.h). */
+struct cache_entry **request_cache_entries(void);
 /* What session_admit() has found for the running request. NULL outside of one. */
 const struct admission *request_admission(void);
 /* From here on the request must be finished, whoever waits. */

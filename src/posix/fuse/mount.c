@@ -9,7 +9,7 @@
 
 #include "client/dfs/stream/ahead.h"
 #include "posix/fuse/charge.h"
-#include "posix/fuse/kept.h"
+#include "posix/fuse/kernel_cache.h"
 #include "posix/fuse/dfuse.h"
 #include "posix/fuse/snapshots/snapshots.h"
 #include "posix/fuse/start/start.h"
@@ -202,7 +202,7 @@ dfuse_run(const struct dfuse_conf *conf, int ready_fd, char *err, size_t err_len
 	list_init(&d->volumes);
 	list_init(&d->handles);
 	list_init(&d->due_times);
-	list_init(&d->kept);
+	list_init(&d->cache_entries);
 	list_init(&d->lock_waiters);
 	for (uint32_t i = 0; i < HOLDER_BUCKET_NR; i++)
 		list_init(&d->holders[i]);
@@ -226,7 +226,7 @@ dfuse_run(const struct dfuse_conf *conf, int ready_fd, char *err, size_t err_len
 	bypass_creations_end(d, true);
 	bypass_fini(d);
 	handles_close(d);
-	kept_free(d);
+	kernel_cache_free(d);
 	node_table_fini(d);
 	daos_fini();
 	free(d);

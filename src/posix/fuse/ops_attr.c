@@ -3,7 +3,7 @@
 
 #include "client/dfs/attr/removed.h"
 #include "client/dfs/share/set_id.h"
-#include "posix/fuse/kept.h"
+#include "posix/fuse/kernel_cache.h"
 #include "posix/fuse/pages/pages.h"
 
 enum {
@@ -265,7 +265,7 @@ size_is_enough(struct handle *h, struct file_state *state)
 	if ((state->known.e.flags & (E_SMALL | E_DELAYED)) != 0)
 		return false;
 	if (dfs_obj_cover(n->obj, true) == 0 && !n->vol->cache.delays_all) {
-		state->known.cover = 0;
+		state->known.generation = 0;
 		return dfs_get_size(n->vol->dfs, h->obj, &state->size) == 0;
 	}
 	if (dfs_obj_trust(n->obj, false, &(struct dfs_trust){0}) || dfs_obj_measure(n->obj) != 0)

@@ -306,7 +306,7 @@ list(fuse_req_t req, size_t size, off_t off, struct listing *l, bool plus)
 		if (off >= DOT_NR && (size_t)off - DOT_NR >= l->used) {
 			/* what is there already goes out before more is asked for */
 			if (daos_anchor_is_eof(&l->anchor) || (asked && used > 0) ||
-			    *request_kept() != NULL)
+			    *request_cache_entries() != NULL)
 				break;
 			rc = page_read(l, plus && l->dir->vol->cache.dentry > 0);
 			asked = true;

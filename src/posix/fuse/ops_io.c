@@ -349,8 +349,8 @@ read_bytes(struct handle *h, size_t size, off_t off)
 	struct stat st;
 
 	dfs_obj_known(h->obj, &known);
-	if ((known.e.flags & (E_SMALL | E_DELAYED | E_HANDED_OUT)) != 0 || known.cover == 0 ||
-	    h->node->vol->cache.delays_all || known.cover != dfs_obj_cover(h->obj, false))
+	if ((known.e.flags & (E_SMALL | E_DELAYED | E_HANDED_OUT)) != 0 || known.generation == 0 ||
+	    h->node->vol->cache.delays_all || known.generation != dfs_obj_cover(h->obj, false))
 		return size;
 	dfs_stat_known(h->obj, &st);
 	return off < st.st_size ? MIN(size, (size_t)(st.st_size - off)) : size;
@@ -463,7 +463,7 @@ writeback_cut(struct handle *h, off_t off, size_t *len)
 
 	if (off + *len <= n->size.newest &&
 	    (dfs_is_delaying(n->obj) ||
-	     (n->cover != 0 && n->cover == dfs_obj_cover(n->obj, false))))
+	     (n->generation != 0 && n->generation == dfs_obj_cover(n->obj, false))))
 		return 0;
 	rc = delay_drain(n);
 	if (rc == 0)

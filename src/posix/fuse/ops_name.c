@@ -7,7 +7,7 @@
 
 #include "posix/fuse/charge.h"
 #include "posix/fuse/atime.h"
-#include "posix/fuse/kept.h"
+#include "posix/fuse/kernel_cache.h"
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/snapshots/snapshots.h"
 #include "posix/fuse/takeover/takeover.h"

@@ -22,7 +22,7 @@
 #include "client/object/caller.h"
 #include "client/lib/interfaces.h"
 #include "posix/fuse/charge.h"
-#include "posix/fuse/kept.h"
+#include "posix/fuse/kernel_cache.h"
 #include "posix/fuse/snapshots/snapshots.h"
 #include "posix/fuse/takeover/takeover.h"
 
@@ -68,7 +68,7 @@ struct job {
 	bool answered;
 	bool left_behind; /* its program was answered early, and it holds what its request names */
 	struct admission admission;
-	struct kept *kept;
+	struct cache_entry *cache_entries;
 	struct saved_request *saved; /* until the answer */
 };
 
@@ -209,10 +209,10 @@ request_tid(void)
 	return job_self()->in != NULL && job_self()->in->pid != 0 ? (pid_t)job_self()->in->pid : -1;
 }
 
-struct kept **
-request_kept(void)
+struct cache_entry **
+request_cache_entries(void)
 {
-	return &job_self()->kept;
+	return &job_self()->cache_entries;
 }
 
 const struct admission *
@@ -449,7 +449,7 @@ request_run(struct job *job)
 	writeback_arrived();
 	dc_receipt_bind(NULL);
 	job->answered = true;
-	kept_sent(d, &job->kept);
+	kernel_cache_sent(d, &job->cache_entries);
 	d->late_change_nr -= job->left_behind && job->admission.under_lock;
 	if (job->left_behind)
 		request_pin(d, job->in, false);
@@ -645,7 +645,7 @@ request_start(struct worker *w, struct fuse_in_header *in, struct request_buffer
 				    .saved = journal_begin(in),
 				    .optional = has_caller(in)};
 		if (is_awaited(in->opcode))
-			kept_applied(w->d, (pid_t)in->pid, job->began_ns);
+			kernel_cache_applied(w->d, (pid_t)in->pid, job->began_ns);
 	}
 	if (large)
 		atomic_init(&buffer->holder_nr, 1);
@@ -776,7 +776,7 @@ reply_write(int fd, struct iovec *iov, int nr, void *userdata)
 	if (out->unique != 0)
 		journal_end(out->unique);
 	if (answers)
-		kept_sent(userdata, &job->kept);
+		kernel_cache_sent(userdata, &job->cache_entries);
 	errno = err;
 	return len;
 }

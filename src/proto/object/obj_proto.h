@@ -91,7 +91,8 @@ struct obj_seen {
 
 struct obj_head {
 	uint8_t cap_id[OBJ_CAP_ID_BYTES];
-	const uint8_t *cap; /* whole capability (proto/security/capability.h), NULL if only the id is sent */
+	const uint8_t
+	    *cap; /* whole capability (proto/security/capability.h), NULL if only the id is sent */
 	uint32_t cap_len;
 	daos_obj_id_t oid;
 	uint32_t shard;

@@ -230,16 +230,16 @@ may_be_freed(const struct dfs_inode *inode, const struct dfs_entry *e, daos_size
 static int
 file_measure(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e)
 {
-	struct cover_probe probe = {0};
+	struct generation_probe probe = {0};
 	uint64_t asked_ns;
 	struct measure m;
 	bool known;
 	int rc;
 
 	if ((e->flags & E_HANDED_OUT) == 0)
-		probe = cover_probe(inode);
+		probe = generation_probe(inode);
 	dfs_lock(DFS_LOCK_INODES);
-	known = probe.cover != 0 && inode->measure.cover == probe.cover;
+	known = probe.generation != 0 && inode->measure.generation == probe.generation;
 	dfs_unlock(DFS_LOCK_INODES);
 	asked_ns = mono_ns();
 	rc = known ? 0 : entry_measure(dfs, e, &m);
@@ -254,7 +254,7 @@ file_measure(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e)
 	m.told = true;
 	m.asked_ns = asked_ns;
 	dfs_lock(DFS_LOCK_INODES);
-	m.cover = cover_of_locked(inode, probe);
+	m.generation = generation_of_locked(inode, probe);
 	if (asked_ns >= inode->measure.asked_ns)
 		inode->measure = m;
 	dfs_unlock(DFS_LOCK_INODES);

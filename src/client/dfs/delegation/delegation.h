@@ -51,14 +51,14 @@ bool values_are_acls(const struct value *values, uint32_t nr);
 
 /* --- files --- */
 
-enum cover_kind {
-	COVER_KNOWN,
-	COVER_OBTAIN, /* ask for the delegation if that is worth a request */
-	COVER_OPENS,  /* only one that includes the open delegation */
+enum generation_kind {
+	GENERATION_KNOWN,
+	GENERATION_OBTAIN, /* ask for the delegation if that is worth a request */
+	GENERATION_OPENS,  /* only one that includes the open delegation */
 };
 /* A number that stays the same while no other client can have changed the file's array, or its
  * inode in the side object. 0: the mount has no read delegation of the file. */
-uint64_t delegs_cover(dfs_t *dfs, daos_obj_id_t oid, enum cover_kind kind);
+uint64_t delegs_generation(dfs_t *dfs, daos_obj_id_t oid, enum generation_kind kind);
 /* May other mounts have files of the slot's directory open? */
 bool delegs_others_open(struct slot s);
 

@@ -2,8 +2,9 @@
  * What a read delegation vouches for: what the mount remembers of a file, and what the host's own
  * caches may keep.
  *
- * A file's delegation is that of its home. Its *cover* is a number that stays the same for as long
- * as no other client can have changed the file. The inode keeps it with what was read under it.
+ * A file's delegation is that of its home. Its *generation* is a number that stays the same for as
+ * long as no other client can have changed the file. The inode keeps it with what was read under
+ * it.
  */
 #include "client/dfs/delegation/table.h"
 #include "client/dfs/mount/mount.h"
@@ -26,27 +27,28 @@ file_until(struct delegs *r, struct cached *home, uint64_t key)
 }
 
 static uint64_t
-cover_get(struct delegs *r, daos_obj_id_t home, uint64_t key, enum cover_kind kind,
-	  bool *ret_getting)
+generation_get(struct delegs *r, daos_obj_id_t home, uint64_t key, enum generation_kind kind,
+	       bool *ret_getting)
 {
 	struct cached *c;
-	uint64_t cover;
+	uint64_t generation;
 
 	delegs_lock(r);
 	c = cached_find(r, home, false);
-	cover = file_until(r, c, key) != 0 && (kind != COVER_OPENS || c->state != DELEG_NONE)
-		    ? c->content_nr
-		    : 0;
+	generation =
+	    file_until(r, c, key) != 0 && (kind != GENERATION_OPENS || c->state != DELEG_NONE)
+		? c->content_nr
+		: 0;
 	*ret_getting = c != NULL && c->getting;
 	delegs_unlock(r);
-	return cover;
+	return generation;
 }
 
 uint64_t
-delegs_cover(dfs_t *dfs, daos_obj_id_t oid, enum cover_kind kind)
+delegs_generation(dfs_t *dfs, daos_obj_id_t oid, enum generation_kind kind)
 {
 	struct delegs *r = dfs->delegs;
-	uint64_t key, cover, pause_ns = 0;
+	uint64_t key, generation, pause_ns = 0;
 	daos_obj_id_t home;
 	bool getting;
 
@@ -54,18 +56,18 @@ delegs_cover(dfs_t *dfs, daos_obj_id_t oid, enum cover_kind kind)
 		return 0;
 	home = file_home(dfs, oid, &key);
 	/* The jobs of a listing need the same few homes at the same time. */
-	while ((cover = cover_get(r, home, key, kind, &getting)) == 0 && kind == COVER_OBTAIN &&
-	       getting && jobs_pause(&pause_ns) == 0)
+	while ((generation = generation_get(r, home, key, kind, &getting)) == 0 &&
+	       kind == GENERATION_OBTAIN && getting && jobs_pause(&pause_ns) == 0)
 		;
-	if (cover == 0 && kind == COVER_OBTAIN && deleg_obtain_file(r, home, key))
-		cover = cover_get(r, home, key, kind, &getting);
-	return cover;
+	if (generation == 0 && kind == GENERATION_OBTAIN && deleg_obtain_file(r, home, key))
+		generation = generation_get(r, home, key, kind, &getting);
+	return generation;
 }
 
 uint64_t
 dfs_obj_cover(dfs_obj_t *obj, bool obtain)
 {
-	return delegs_cover(obj->dfs, obj->oid, obtain ? COVER_OBTAIN : COVER_KNOWN);
+	return delegs_generation(obj->dfs, obj->oid, obtain ? GENERATION_OBTAIN : GENERATION_KNOWN);
 }
 
 /* --- for the host --- */
@@ -124,7 +126,7 @@ dfs_name_trust(dfs_obj_t *dir, const char *name, daos_obj_id_t oid, struct dfs_t
 struct remembered {
 	struct dfs_entry e;
 	struct measure measure;
-	uint64_t cover;
+	uint64_t generation;
 	uint8_t at;
 	daos_obj_id_t dir;
 	char name[DFS_MAX_NAME + 1];
@@ -139,7 +141,7 @@ remembered_get(const struct dfs_inode *inode, struct remembered *m)
 	dfs_lock(DFS_LOCK_INODES);
 	m->e = inode->e;
 	m->measure = inode->measure;
-	m->cover = inode->cover;
+	m->generation = inode->generation;
 	m->at = root ? AT_NAME : inode->at;
 	named =
 	    !inode->gone && (root || m->at == AT_SIDE || (m->at == AT_NAME && inode->dir != NULL));
@@ -158,8 +160,8 @@ file_trust(struct delegs *r, const struct remembered *m, bool measured, struct d
 	struct cached *c = cached_find(r, file_home(r->dfs, m->e.oid, &key), false);
 
 	return trust_add(t, c, file_until(r, c, key)) &&
-	       (m->at != AT_SIDE || m->cover == c->content_nr) &&
-	       (!measured || m->measure.cover == c->content_nr);
+	       (m->at != AT_SIDE || m->generation == c->content_nr) &&
+	       (!measured || m->measure.generation == c->content_nr);
 }
 
 static bool

@@ -16,7 +16,7 @@ array_retire_locked(struct dfs_inode *inode)
 	const daos_handle_t oh = {o != NULL ? atomic_exchange(&o->array, 0) : 0};
 	struct retired_array *r = oh.cookie != 0 ? malloc(sizeof(*r)) : NULL;
 
-	inode->measure.cover = 0;
+	inode->measure.generation = 0;
 	if (r == NULL)
 		return;
 	*r = (struct retired_array){.next = o->retired, .oh = oh};

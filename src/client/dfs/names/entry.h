@@ -51,7 +51,7 @@ struct entry_more {
 	bool cut;                /* remove those bytes instead */
 	uint64_t watch;          /* flags of proto/watch.h; only outside transactions */
 	struct opening *opening; /* inode_read(): it asks for that where the inode was last seen */
-	bool fresh;              /* inode_read(): no cover may answer */
+	bool fresh;              /* inode_read(): no generation may answer */
 	uint32_t value_nr;
 	struct value values[2];
 	bool born; /* an insert: nobody knows the id yet */

@@ -407,7 +407,7 @@ dfs_obj_known(dfs_obj_t *obj, struct dfs_known *ret_known)
 			   : (inode->measure.changed + inode->measure.size) * 31 +
 				 ns_of_time(inode->e.ctime),
 	    .changed_ns = inode->measure.changed,
-	    .cover = inode->measure.cover,
+	    .generation = inode->measure.generation,
 	    .sure_ns = inode->sure_ns,
 	    .strayed_ns = inode->strayed_ns,
 	    .linked = inode->at == AT_SIDE,

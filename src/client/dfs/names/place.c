@@ -256,20 +256,21 @@ is_unplaced(const struct dfs_inode *inode)
 /* --- inodes with hard links, under the delegation of their home --- */
 
 bool
-inode_is_covered(struct dfs_inode *inode, enum cover_kind kind)
+inode_is_covered(struct dfs_inode *inode, enum generation_kind kind)
 {
-	uint64_t cover;
+	uint64_t generation;
 
 	dfs_lock(DFS_LOCK_INODES);
-	cover = inode->at == AT_SIDE && !inode->gone ? inode->cover : 0;
+	generation = inode->at == AT_SIDE && !inode->gone ? inode->generation : 0;
 	dfs_unlock(DFS_LOCK_INODES);
-	return cover != 0 && cover == delegs_cover(inode->dfs, inode->oid, kind);
+	return generation != 0 && generation == delegs_generation(inode->dfs, inode->oid, kind);
 }
 
-struct cover_probe
-cover_probe(struct dfs_inode *inode)
+struct generation_probe
+generation_probe(struct dfs_inode *inode)
 {
-	struct cover_probe probe = {.cover = delegs_cover(inode->dfs, inode->oid, COVER_OBTAIN)};
+	struct generation_probe probe = {
+	    .generation = delegs_generation(inode->dfs, inode->oid, GENERATION_OBTAIN)};
 
 	dfs_lock(DFS_LOCK_INODES);
 	probe.change_nr = inode->change_nr;
@@ -278,20 +279,21 @@ cover_probe(struct dfs_inode *inode)
 }
 
 uint64_t
-cover_of_locked(const struct dfs_inode *inode, struct cover_probe probe)
+generation_of_locked(const struct dfs_inode *inode, struct generation_probe probe)
 {
 	return inode->change_nr == probe.change_nr && (inode->e.flags & E_HANDED_OUT) == 0 &&
 		       (inode->open == NULL || !inode->open->lent)
-		   ? probe.cover
+		   ? probe.generation
 		   : 0;
 }
 
 static void
-side_cover_note(struct dfs_inode *inode, const struct dfs_entry *e, struct cover_probe probe)
+side_generation_note(struct dfs_inode *inode, const struct dfs_entry *e,
+		     struct generation_probe probe)
 {
 	dfs_lock(DFS_LOCK_INODES);
-	if (probe.cover != 0 && inode->at == AT_SIDE && inode->e.serial == e->serial)
-		inode->cover = cover_of_locked(inode, probe);
+	if (probe.generation != 0 && inode->at == AT_SIDE && inode->e.serial == e->serial)
+		inode->generation = generation_of_locked(inode, probe);
 	dfs_unlock(DFS_LOCK_INODES);
 }
 
@@ -312,11 +314,11 @@ inode_read(dfs_t *dfs, struct dfs_inode *inode, daos_handle_t th, struct entry_m
 	    .dfs = dfs, .inode = inode, .th = th, .more = more, .p = ret_p != NULL ? ret_p : &own};
 	struct sighting seen = {.body = more != NULL ? more->body : NULL};
 	struct entry_more asked = more != NULL ? *more : (struct entry_more){0};
-	struct cover_probe probe = {0};
+	struct generation_probe probe = {0};
 	int rc;
 
 	if (daos_handle_is_inval(th) && ret_p == NULL && wants_inode_only(more) &&
-	    inode_is_covered(inode, asked.opening != NULL ? COVER_OPENS : COVER_OBTAIN)) {
+	    inode_is_covered(inode, asked.opening != NULL ? GENERATION_OPENS : GENERATION_OBTAIN)) {
 		if (asked.opening != NULL)
 			asked.opening->found = true;
 		*ret_e = inode_entry(inode);
@@ -326,7 +328,7 @@ inode_read(dfs_t *dfs, struct dfs_inode *inode, daos_handle_t th, struct entry_m
 	if (rc != 0)
 		return rc;
 	if (daos_handle_is_inval(th) && s.p->at == AT_SIDE && S_ISREG(inode->type) && !asked.fresh)
-		probe = cover_probe(inode);
+		probe = generation_probe(inode);
 	if (asked.body != NULL && file_has_users(dfs, inode->oid))
 		asked.watch = mount_watch(dfs, OBJ_WATCH);
 	rc = SEARCH_ON;
@@ -345,7 +347,7 @@ inode_read(dfs_t *dfs, struct dfs_inode *inode, daos_handle_t th, struct entry_m
 		seen.dir = s.p->dir;
 		seen.name = seen.at == AT_NAME ? s.p->key : NULL;
 		inode_note(dfs, inode, &s.e, NULL, &seen);
-		side_cover_note(inode, &s.e, probe);
+		side_generation_note(inode, &s.e, probe);
 	}
 	if (rc == 0)
 		*ret_e = s.e;
@@ -359,16 +361,16 @@ static int
 link_follow(struct dfs_inode *inode, struct dfs_entry *e, struct sighting seen, uint8_t *body)
 {
 	dfs_t *dfs = inode->dfs;
-	struct cover_probe probe = {0};
+	struct generation_probe probe = {0};
 	struct place side;
 	int rc;
 
-	if (body == NULL && inode_is_covered(inode, COVER_OBTAIN)) {
+	if (body == NULL && inode_is_covered(inode, GENERATION_OBTAIN)) {
 		*e = inode_entry(inode);
 		return 0;
 	}
 	if (S_ISREG(inode->type))
-		probe = cover_probe(inode);
+		probe = generation_probe(inode);
 	rc = place_side(dfs, e->oid, &side);
 	if (rc != 0)
 		return rc;
@@ -380,7 +382,7 @@ link_follow(struct dfs_inode *inode, struct dfs_entry *e, struct sighting seen, 
 	if (rc != 0 || (e->flags & (E_LINK | E_FORWARD)) != 0)
 		return rc != 0 ? rc : EIO;
 	inode_note(dfs, inode, e, NULL, &seen);
-	side_cover_note(inode, e, probe);
+	side_generation_note(inode, e, probe);
 	return 0;
 }
 

@@ -3,7 +3,8 @@
  *
  * A rollback frees files whether or not they have users. It leaves its time in the superblock,
  * which tells such a file from a small one that was unlinked. It then waits for DFS_USE_RENEW_MS,
- * within which every mount reads the inodes of its open files again (client/object/whole/rollback.c).
+ * within which every mount reads the inodes of its open files again
+ * (client/object/whole/rollback.c).
  */
 #include "client/dfs/share/rollback.h"
 

@@ -217,7 +217,7 @@ reopen_part(void *arg, uint32_t i)
 		      : file_register(r->dfs, r->inode, false, NULL);
 }
 
-/* The kernel mostly has the pages of a file that a cover vouches for. */
+/* The kernel mostly has the pages of a file that a generation vouches for. */
 static int
 delegated_part(void *arg, uint32_t i)
 {
@@ -239,7 +239,8 @@ reopen_delegated(struct reopening *r, bool known)
 		rc = together(known ? 1 : 2, delegated_part, r);
 		return array_has_changed(r->inode, &e) ? reopen_delegated(r, false) : rc;
 	}
-	if (!inode_is_covered(r->inode, COVER_OPENS) && (r->body = malloc(DFS_SMALL_MAX)) == NULL)
+	if (!inode_is_covered(r->inode, GENERATION_OPENS) &&
+	    (r->body = malloc(DFS_SMALL_MAX)) == NULL)
 		return ENOMEM;
 	rc = delegated_part(r, 0);
 	free(r->body);

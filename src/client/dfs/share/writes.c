@@ -52,7 +52,7 @@ own_change_note(struct dfs_inode *inode)
 {
 	dfs_lock(DFS_LOCK_INODES);
 	inode->change_nr++;
-	inode->cover = inode->measure.cover = 0;
+	inode->generation = inode->measure.generation = 0;
 	dfs_unlock(DFS_LOCK_INODES);
 }
 

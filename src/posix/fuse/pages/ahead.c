@@ -30,11 +30,11 @@ node_allows(struct handle *h, struct dfs_ahead_read *rd)
 	dfuse_lock(n->vol->d);
 	rd->file_bytes = (int64_t)n->size.newest;
 	rd->version[0] = n->changed_ns;
-	allows =
-	    n->size.newest > (h->direct ? DFS_SMALL_MAX : DFUSE_MAX_IO) &&
-	    !n->opened->bypass.written &&
-	    (h->direct ? n->changed_ns <= h->read_ns || h->read_ns == 0
-		       : n->cover != 0 || !others_may_write(n->vol) || !n->vol->dfs->delegates);
+	allows = n->size.newest > (h->direct ? DFS_SMALL_MAX : DFUSE_MAX_IO) &&
+		 !n->opened->bypass.written &&
+		 (h->direct
+		      ? n->changed_ns <= h->read_ns || h->read_ns == 0
+		      : n->generation != 0 || !others_may_write(n->vol) || !n->vol->dfs->delegates);
 	h->read_ns = request_began_ns();
 	dfuse_unlock(n->vol->d);
 	return allows;

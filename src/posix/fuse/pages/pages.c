@@ -22,9 +22,9 @@ file_state_known(struct node *n, uint64_t asked_ns)
 }
 
 /*
- * The version of an array is its size and its newest epoch. Without a cover that misses a write
- * whose target has a slower clock. An older pool has no covers, and takes that risk for files that
- * are open only for reading.
+ * The version of an array is its size and its newest epoch. Without a generation that misses a
+ * write whose target has a slower clock. An older pool has no covers, and takes that risk for files
+ * that are open only for reading.
  */
 static bool
 is_same_locked(const struct node *n, const struct dfs_known *known)
@@ -35,7 +35,8 @@ is_same_locked(const struct node *n, const struct dfs_known *known)
 		return same;
 	if (!n->vol->dfs->delegates)
 		return same && (n->opened == NULL || n->opened->mapper_nr == 0);
-	return n->cover != 0 && known->cover != 0 && (same || n->cover == known->cover);
+	return n->generation != 0 && known->generation != 0 &&
+	       (same || n->generation == known->generation);
 }
 
 bool
@@ -52,7 +53,7 @@ version_note_locked(struct node *n, const struct dfs_known *known)
 {
 	n->data_ns = dfuse_now_ns();
 	n->version = known->version;
-	n->cover = known->cover;
+	n->generation = known->generation;
 }
 
 bool
@@ -74,7 +75,7 @@ void
 pages_distrust(struct node *n)
 {
 	dfuse_lock(n->vol->d);
-	n->data_ns = n->cover = 0;
+	n->data_ns = n->generation = 0;
 	n->opened->distrust_nr++;
 	dfuse_unlock(n->vol->d);
 }

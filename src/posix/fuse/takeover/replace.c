@@ -8,7 +8,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "posix/fuse/kept.h"
+#include "posix/fuse/kernel_cache.h"
 #include "posix/fuse/start/start.h"
 #include "posix/fuse/takeover/takeover.h"
 
@@ -185,7 +185,7 @@ way_make(struct dfuse *d, const char *program)
 
 	if (reason != NULL)
 		return reason;
-	kept_await(d);
+	kernel_cache_await(d);
 	reason = requests_drain(d);
 	if (reason != NULL)
 		return reason;

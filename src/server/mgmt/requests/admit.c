@@ -1,7 +1,7 @@
 /*
  * The first check of a user's request in a secure system: it must carry a valid credential or an
- * open handle, as proto/security/senders.c demands. The handlers then check the rights for the request
- * itself.
+ * open handle, as proto/security/senders.c demands. The handlers then check the rights for the
+ * request itself.
  */
 #define LOG_FACILITY "mgmt"
 

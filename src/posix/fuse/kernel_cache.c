@@ -8,7 +8,7 @@
  * therefore waits no longer than until the kernel would have dropped the name by itself. That time
  * counts from when the asking thread next runs, so the record of a name is kept much longer.
  */
-#include "posix/fuse/kept.h"
+#include "posix/fuse/kernel_cache.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -22,9 +22,9 @@ enum {
 };
 
 /* One answer. */
-struct kept {
-	struct list link;         /* of the mount's, oldest first */
-	struct kept *next_unsent; /* of its request */
+struct cache_entry {
+	struct list link;                /* of the mount's, oldest first */
+	struct cache_entry *next_unsent; /* of its request */
 	const struct volume *vol;
 	uint64_t by[2]; /* by_of() the delegations; 0: none */
 	uint64_t until_ns;
@@ -48,19 +48,19 @@ slot_of(uint64_t by)
 }
 
 static void
-count_locked(struct dfuse *d, const struct kept *k, int delta)
+count_locked(struct dfuse *d, const struct cache_entry *k, int delta)
 {
 	for (int i = 0; i < 2 && k->by[i] != 0; i++)
-		d->kept_nr[slot_of(k->by[i])] += delta;
+		d->cache_entry_nr[slot_of(k->by[i])] += delta;
 }
 
 static void
 expired_free_locked(struct dfuse *d, uint64_t now_ns)
 {
-	struct kept *k;
+	struct cache_entry *k;
 
-	while ((k = list_first(&d->kept, struct kept, link)) != NULL && k->sent_ns != 0 &&
-	       k->sent_ns + (KEEP_MS + TICKS_MS) * MS_NS < now_ns) {
+	while ((k = list_first(&d->cache_entries, struct cache_entry, link)) != NULL &&
+	       k->sent_ns != 0 && k->sent_ns + (KEEP_MS + TICKS_MS) * MS_NS < now_ns) {
 		count_locked(d, k, -1);
 		list_del(&k->link);
 		free(k);
@@ -68,33 +68,34 @@ expired_free_locked(struct dfuse *d, uint64_t now_ns)
 }
 
 /* NULL: nothing may be kept. */
-static struct kept *
-kept_add_locked(const struct node *n, const char *name, const struct dfs_trust *t, uint32_t most_ms)
+static struct cache_entry *
+entry_add_locked(const struct node *n, const char *name, const struct dfs_trust *t,
+		 uint32_t most_ms)
 {
 	uint64_t now_ns = dfuse_now_ns(), end_ns = t->until_ns - TICKS_MS * MS_NS;
-	struct kept *k = end_ns > now_ns && n->vol->d->leaving == LEAVING_NOT
-			     ? malloc(sizeof(*k) + strlen(name) + 1)
-			     : NULL;
+	struct cache_entry *k = end_ns > now_ns && n->vol->d->leaving == LEAVING_NOT
+				    ? malloc(sizeof(*k) + strlen(name) + 1)
+				    : NULL;
 
 	expired_free_locked(n->vol->d, now_ns);
 	if (k == NULL)
 		return NULL;
-	*k = (struct kept){.vol = n->vol,
-			   .until_ns = MIN(end_ns, now_ns + most_ms * MS_NS),
-			   .sent_ns = now_ns,
-			   .id = node_id(n)};
+	*k = (struct cache_entry){.vol = n->vol,
+				  .until_ns = MIN(end_ns, now_ns + most_ms * MS_NS),
+				  .sent_ns = now_ns,
+				  .id = node_id(n)};
 	for (uint32_t i = 0; i < t->nr; i++)
 		k->by[i] = by_of(t->by[i]);
 	memcpy(k->name, name, strlen(name) + 1);
 	count_locked(n->vol->d, k, 1);
-	list_push_back(&n->vol->d->kept, &k->link);
+	list_push_back(&n->vol->d->cache_entries, &k->link);
 	return k;
 }
 
 static double
-kept_answer_locked(struct kept *k)
+entry_answer_locked(struct cache_entry *k)
 {
-	struct kept **first = request_kept();
+	struct cache_entry **first = request_cache_entries();
 	double seconds = k != NULL ? (double)(k->until_ns - k->sent_ns) / SECOND_NS : 0;
 
 	if (k == NULL)
@@ -106,13 +107,13 @@ kept_answer_locked(struct kept *k)
 	return seconds;
 }
 
-static struct kept *
+static struct cache_entry *
 name_add_locked(struct node *dir, const char *name, const struct dfs_trust *t)
 {
-	dir->kept_ns = dfuse_now_ns();
+	dir->name_cached_ns = dfuse_now_ns();
 	if (!deleg_is_part(t->by[0]))
-		dir->file_kept_ns = dir->kept_ns;
-	return kept_add_locked(dir, name, t, NAME_MS);
+		dir->file_cached_ns = dir->name_cached_ns;
+	return entry_add_locked(dir, name, t, NAME_MS);
 }
 
 double
@@ -125,7 +126,7 @@ keep_name(struct node *dir, const char *name, daos_obj_id_t oid)
 	dfuse_lock(d);
 	if (!dir->renaming && dir->moving_ns < dfuse_now_ns() &&
 	    dfs_name_trust(dir->obj, name, oid, &trust))
-		seconds = kept_answer_locked(name_add_locked(dir, name, &trust));
+		seconds = entry_answer_locked(name_add_locked(dir, name, &trust));
 	dfuse_unlock(d);
 	return seconds;
 }
@@ -136,7 +137,7 @@ keep_attrs_locked(struct node *n)
 	struct dfs_trust trust;
 
 	return dfs_obj_trust(n->obj, true, &trust)
-		   ? kept_answer_locked(kept_add_locked(n, "", &trust, KEEP_MS))
+		   ? entry_answer_locked(entry_add_locked(n, "", &trust, KEEP_MS))
 		   : 0;
 }
 
@@ -144,8 +145,8 @@ void
 keep_data_locked(struct node *n, struct il_file *file)
 {
 	struct dfs_trust trust;
-	struct kept *k =
-	    dfs_data_trust(n->obj, &trust) ? kept_add_locked(n, "", &trust, KEEP_MS) : NULL;
+	struct cache_entry *k =
+	    dfs_data_trust(n->obj, &trust) ? entry_add_locked(n, "", &trust, KEEP_MS) : NULL;
 
 	if (k == NULL)
 		return;
@@ -178,7 +179,7 @@ keep_move_begin(struct node *from, const char *name, struct node *to, const char
 		node_forget(n, 1);
 	dfuse_lock(d);
 	from->renaming = true;
-	kept = (is_file ? from->file_kept_ns : from->kept_ns) + KEEP_MS * MS_NS > now_ns;
+	kept = (is_file ? from->file_cached_ns : from->name_cached_ns) + KEEP_MS * MS_NS > now_ns;
 	dfuse_unlock(d);
 	/* A further lookup asks for the delegation. */
 	if (kept && !dfs_name_trust(to->obj, NULL, to->obj->oid, &trust))
@@ -189,7 +190,7 @@ keep_move_begin(struct node *from, const char *name, struct node *to, const char
 	if (!safe)
 		from->moving_ns = now_ns + KEEP_MS * MS_NS;
 	if (!safe && kept)
-		from->kept_ns = from->file_kept_ns = 0;
+		from->name_cached_ns = from->file_cached_ns = 0;
 	dfuse_unlock(d);
 	if (kept && !safe)
 		sleep_until(d, until_ns);
@@ -204,7 +205,7 @@ keep_move_end(struct node *from)
 }
 
 void
-kept_sent(struct dfuse *d, struct kept **first)
+kernel_cache_sent(struct dfuse *d, struct cache_entry **first)
 {
 	uint64_t now_ns;
 
@@ -218,27 +219,27 @@ kept_sent(struct dfuse *d, struct kept **first)
 }
 
 void
-kept_applied(struct dfuse *d, pid_t tid, uint64_t now_ns)
+kernel_cache_applied(struct dfuse *d, pid_t tid, uint64_t now_ns)
 {
 	atomic_store_explicit(&d->requests[(uint32_t)tid % THREAD_SLOT_NR],
 			      (uint64_t)tid << 32 | (uint32_t)(now_ns >> 10), memory_order_relaxed);
 }
 
 void
-kept_await(struct dfuse *d)
+kernel_cache_await(struct dfuse *d)
 {
 	bool any;
 
 	do {
 		dfuse_lock(d);
 		expired_free_locked(d, dfuse_now_ns());
-		any = !list_empty(&d->kept);
+		any = !list_empty(&d->cache_entries);
 		dfuse_unlock(d);
 	} while (any && job_wait(&any, TICKS_MS * MS_NS) == 0);
 }
 
 void
-kept_free(struct dfuse *d)
+kernel_cache_free(struct dfuse *d)
 {
 	expired_free_locked(d, UINT64_MAX);
 }
@@ -249,7 +250,7 @@ struct recall {
 	struct volume *vol;
 	uint64_t by[DELEG_LIST_MAX]; /* sorted */
 	uint32_t nr;
-	struct list kept; /* copies */
+	struct list cache_entries; /* copies */
 	uint64_t until_ns;
 	bool whole; /* it has a copy of every answer */
 };
@@ -262,7 +263,7 @@ by_compare(const void *a, const void *b)
 }
 
 static bool
-is_recalled(const struct recall *r, const struct kept *k)
+is_recalled(const struct recall *r, const struct cache_entry *k)
 {
 	for (int i = 0; i < 2 && k->vol == r->vol && k->by[i] != 0; i++)
 		if (bsearch(&k->by[i], r->by, r->nr, sizeof(*r->by), by_compare) != NULL)
@@ -276,7 +277,7 @@ copies_free(struct list *copies)
 	struct list *pos, *next;
 
 	list_for_each_safe (pos, next, copies)
-		free(list_entry(pos, struct kept, link));
+		free(list_entry(pos, struct cache_entry, link));
 	list_init(copies);
 }
 
@@ -286,15 +287,15 @@ oldest_find_locked(const struct recall *r)
 {
 	struct dfuse *d = r->vol->d;
 	bool wanted[NAME_SLOT_NR] = {false};
-	struct list *pos = &d->kept;
+	struct list *pos = &d->cache_entries;
 	uint32_t left_nr = 0;
 
 	for (uint32_t i = 0; i < r->nr; i++) {
-		left_nr += wanted[slot_of(r->by[i])] ? 0 : d->kept_nr[slot_of(r->by[i])];
+		left_nr += wanted[slot_of(r->by[i])] ? 0 : d->cache_entry_nr[slot_of(r->by[i])];
 		wanted[slot_of(r->by[i])] = true;
 	}
 	while (left_nr > 0) {
-		const struct kept *k = list_entry(pos->prev, struct kept, link);
+		const struct cache_entry *k = list_entry(pos->prev, struct cache_entry, link);
 
 		pos = pos->prev;
 		for (int i = 0; i < 2 && k->by[i] != 0; i++)
@@ -312,15 +313,15 @@ recall_collect(struct recall *r)
 	struct list *pos;
 	bool sent = true;
 
-	copies_free(&r->kept);
+	copies_free(&r->cache_entries);
 	r->whole = true;
 	dfuse_lock(d);
 	expired_free_locked(d, dfuse_now_ns());
-	for (pos = oldest_find_locked(r); pos != &d->kept; pos = pos->next) {
-		const struct kept *k = list_entry(pos, struct kept, link);
+	for (pos = oldest_find_locked(r); pos != &d->cache_entries; pos = pos->next) {
+		const struct cache_entry *k = list_entry(pos, struct cache_entry, link);
 		/* NOLINTNEXTLINE: a list has no NULL links */
 		size_t bytes = sizeof(*k) + strlen(k->name) + 1;
-		struct kept *copy;
+		struct cache_entry *copy;
 
 		if (!is_recalled(r, k))
 			continue;
@@ -334,7 +335,8 @@ recall_collect(struct recall *r)
 		copy = malloc(bytes);
 		r->whole &= copy != NULL;
 		if (copy != NULL)
-			list_push_back(&r->kept, &((struct kept *)memcpy(copy, k, bytes))->link);
+			list_push_back(&r->cache_entries,
+				       &((struct cache_entry *)memcpy(copy, k, bytes))->link);
 	}
 	dfuse_unlock(d);
 	return sent;
@@ -376,7 +378,7 @@ names_expire(struct dfuse *d, struct notice *notice)
 	struct list *pos, *names = &((struct expiry *)notice)->names;
 
 	list_for_each (pos, names) {
-		const struct kept *k = list_entry(pos, struct kept, link);
+		const struct cache_entry *k = list_entry(pos, struct cache_entry, link);
 
 		name_expire(d, k->id, k->name);
 	}
@@ -396,8 +398,8 @@ recall_notify(struct recall *r)
 		return false;
 	e->notice = (struct notice){.send = names_expire};
 	list_init(&e->names);
-	list_for_each_safe (pos, next, &r->kept) {
-		struct kept *k = list_entry(pos, struct kept, link);
+	list_for_each_safe (pos, next, &r->cache_entries) {
+		struct cache_entry *k = list_entry(pos, struct cache_entry, link);
 
 		if (k->name[0] == '\0') {
 			fuse_lowlevel_notify_inval_inode(d->session, k->id, -1, 0);
@@ -421,7 +423,7 @@ recall_notify(struct recall *r)
 }
 
 void
-kept_recall(void *vol, const daos_obj_id_t *oids, uint32_t nr)
+kernel_cache_recall(void *vol, const daos_obj_id_t *oids, uint32_t nr)
 {
 	struct recall r = {.vol = vol, .nr = nr};
 	struct dfuse *d = r.vol->d;
@@ -431,15 +433,15 @@ kept_recall(void *vol, const daos_obj_id_t *oids, uint32_t nr)
 	for (uint32_t i = 0; i < nr; i++)
 		r.by[i] = by_of(oids[i]);
 	qsort(r.by, nr, sizeof(*r.by), by_compare);
-	list_init(&r.kept);
+	list_init(&r.cache_entries);
 	while (!recall_collect(&r) && job_wait(&r, LOOK_NS) == 0)
 		;
-	for (struct list *pos = r.kept.prev; pos != &r.kept; pos = pos->prev) {
-		const struct kept *k = list_entry(pos, struct kept, link);
+	for (struct list *pos = r.cache_entries.prev; pos != &r.cache_entries; pos = pos->prev) {
+		const struct cache_entry *k = list_entry(pos, struct cache_entry, link);
 
 		answer_await(d, k->tid, k->sent_ns);
 	}
 	if (r.until_ns != 0 && !recall_notify(&r))
 		sleep_until(d, r.until_ns);
-	copies_free(&r.kept);
+	copies_free(&r.cache_entries);
 }

@@ -1,11 +1,11 @@
 /*
- * What the kernel and the libraries keep under the mount's delegations (kept.c).
+ * What the kernel and the libraries keep under the mount's delegations (kernel_cache.c).
  *
  * Each of the first functions returns for how many seconds something may be kept, which is 0 unless
  * a delegation vouches for it. The request has to be answered without another wait.
  */
-#ifndef POSIX_FUSE_KEPT_H
-#define POSIX_FUSE_KEPT_H
+#ifndef POSIX_FUSE_KERNEL_CACHE_H
+#define POSIX_FUSE_KERNEL_CACHE_H
 
 #include "posix/fuse/dfuse.h"
 
@@ -23,16 +23,16 @@ void keep_move_begin(struct node *from, const char *name, struct node *to, const
 void keep_move_end(struct node *from);
 
 /* The running request has been answered. */
-void kept_sent(struct dfuse *d, struct kept **first);
+void kernel_cache_sent(struct dfuse *d, struct cache_entry **first);
 /* A request of this thread has arrived. */
-void kept_applied(struct dfuse *d, pid_t tid, uint64_t now_ns);
+void kernel_cache_applied(struct dfuse *d, pid_t tid, uint64_t now_ns);
 /* Wait until a thread has applied its answer. It does so when it next runs, which would undo an
  * earlier notification. */
 int answer_await(const struct dfuse *d, pid_t tid, uint64_t sent_ns);
 /* For dfs_host.recall. */
-void kept_recall(void *vol, const daos_obj_id_t *oids, uint32_t nr);
+void kernel_cache_recall(void *vol, const daos_obj_id_t *oids, uint32_t nr);
 /* Once d->leaving is set: wait until the kernel keeps nothing. */
-void kept_await(struct dfuse *d);
-void kept_free(struct dfuse *d);
+void kernel_cache_await(struct dfuse *d);
+void kernel_cache_free(struct dfuse *d);
 
 #endif
