@@ -313,13 +313,13 @@ replacement_find(const struct placer *pl, uint32_t lost_id, uint32_t shard)
 	for (uint32_t attempt = 0;
 	     pl->by_ring && (id = ring_spare(obj, lost_id, pl->seq, attempt)) != MAP_NO_TARGET;
 	     attempt++)
-		if (usable(pl, map_run_of(pl->map, id)) && !leaves_part(pl, id))
+		if (usable(pl, map_run_of(pl->map, id)) && !misses_part(pl, id))
 			return id;
 	found = find(pl, lost_id, shard);
 	if (!pl->by_ring || found == MAP_NO_TARGET)
 		return found;
 	id = ring_neighbour(obj, lost_id, found);
-	return usable(pl, map_run_of(pl->map, id)) && !leaves_part(pl, id) ? id : found;
+	return usable(pl, map_run_of(pl->map, id)) && !misses_part(pl, id) ? id : found;
 }
 
 /* Back at its place, and not whole yet. */

@@ -16,6 +16,7 @@
 #include "cluster/map/ec_layout.h"
 #include "proto/feature.h"
 #include "server/object/obj_internal.h"
+#include "server/rebuild/move.h"
 
 enum { PARTS_MAX = 64 };
 
