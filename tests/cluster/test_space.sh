@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests chunks_fit migrate_refusals
-full_tests migrate_tree migrate_in_use migrate_killed migrate_without_room migrate_backup class_widens fills_evenly
+full_tests migrate_tree migrate_in_use migrate_killed migrate_without_room migrate_sparse migrate_backup class_widens fills_evenly
 
 m=$work/m
 
@@ -133,6 +133,16 @@ migrate_without_room() {
 	cmp "$m/long" "$work/data"
 	eventually uses tight '. < 70e6'
 	no_leaks tight
+}
+
+# It comes a batch after a file that has found no room, and has more chunks.
+migrate_sparse() {
+	local i
+	fresh tank sparse --file-oclass=RP_2GX --properties=quota:78MiB
+	random 20M "$m/long"
+	touch "$m"/empty{1..130}
+	for i in {0..39}; do dd if=/dev/urandom of="$m/sparse" bs=4K seek=$((i * 256)) count=1 status=none; done
+	migrates '.migrated == 131 and (.failed | length == 1)' --oclass=RP_3G1 "$m/long" "$m"/empty* "$m/sparse"
 }
 
 migrate_backup() {

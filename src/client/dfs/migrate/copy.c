@@ -17,11 +17,11 @@ struct ranges {
 
 struct copier {
 	struct transfer *t;
-	daos_handle_t from_object, from, to;
+	daos_handle_t from_object, from, to; /* without `to`, the data is only counted */
 	uint64_t size, chunk_bytes, window_bytes;
 	struct ranges chunks; /* the bytes of the old chunks that exist */
 	size_t next_idx;      /* in those */
-	uint64_t next_off;
+	uint64_t next_off, data_bytes;
 	int rc;
 };
 
@@ -185,7 +185,8 @@ extents_copy(struct copier *c, const daos_handle_t *from, const struct ranges *r
 
 	for (size_t i = 0; i < r->nr; i++)
 		len += r->v[i].rg_len;
-	if (len == 0)
+	c->data_bytes += len;
+	if (len == 0 || daos_handle_is_inval(c->to))
 		return 0;
 	d_iov_set(&iov, buf, len);
 	if (from != NULL)
@@ -248,13 +249,13 @@ array_copy(struct copier *c, uint32_t chunk_nr)
 	}
 	daos_obj_close(c->from_object, NULL);
 	free(c->chunks.v);
-	if (rc != 0 || c->rc != 0)
+	if (rc != 0 || c->rc != 0 || daos_handle_is_inval(c->to))
 		return rc != 0 ? rc : c->rc;
 	return daos_der2errno(dc_array_grow(c->to, c->size));
 }
 
 int
-transfer_copy(struct transfer *t, const struct measure *m)
+transfer_copy(struct transfer *t, const struct measure *m, bool only_count)
 {
 	const uint64_t stripe = dfs_stripe_bytes(t->dfs->coh, t->e.oclass);
 	const uint64_t unit = t->e.chunk_size <= WINDOW_BYTES ? t->e.chunk_size : max(stripe, 1);
@@ -263,7 +264,7 @@ transfer_copy(struct transfer *t, const struct measure *m)
 			   .chunk_bytes = chunk_for_new(t->dfs, NULL, t->old.chunk_size),
 			   .window_bytes = max(WINDOW_BYTES / unit, 1) * unit};
 	daos_range_t body = {.rg_len = t->old.body_len};
-	int rc = array_open(t->dfs, &t->e, DAOS_OO_RW, &c.to);
+	int rc = only_count ? 0 : array_open(t->dfs, &t->e, DAOS_OO_RW, &c.to);
 
 	if (rc != 0)
 		return rc;
@@ -271,6 +272,9 @@ transfer_copy(struct transfer *t, const struct measure *m)
 		rc = extents_copy(&c, NULL, &(struct ranges){.v = &body, .nr = 1}, t->body);
 	else if (c.size > 0)
 		rc = array_copy(&c, m->chunk_nr);
-	daos_array_close(c.to, NULL);
+	if (!only_count)
+		daos_array_close(c.to, NULL);
+	if (rc == 0)
+		t->result.bytes = c.data_bytes;
 	return rc;
 }

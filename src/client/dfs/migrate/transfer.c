@@ -267,6 +267,26 @@ raw_bytes_of(const dfs_t *dfs, const struct dfs_entry *e, daos_oclass_id_t entry
 	    chunk_for_new(dfs, NULL, e->chunk_size), bytes);
 }
 
+static void
+raw_sizes_set(struct transfer *t, daos_oclass_id_t entry_class)
+{
+	t->result.old_raw_bytes = raw_bytes_of(t->dfs, &t->old, entry_class, t->result.bytes);
+	t->result.raw_bytes = raw_bytes_of(t->dfs, &t->e, entry_class, t->result.bytes);
+}
+
+/* st_blocks counts whole chunks, so a sparse file may fit although it seems too large. */
+static int
+copy_if_fits(struct transfer *t, const struct measure *old, daos_oclass_id_t entry_class)
+{
+	int rc = transfer_is_too_large(t) ? transfer_copy(t, old, true) : 0;
+
+	raw_sizes_set(t, entry_class);
+	if (rc == 0)
+		rc = transfer_is_too_large(t) ? t->shortage.rc : transfer_copy(t, old, false);
+	raw_sizes_set(t, entry_class);
+	return rc;
+}
+
 /* The epochs of the new array must not count as changes. A small file leaves its entry only if that
  * tolerates too few failures. */
 static int
@@ -274,7 +294,6 @@ fill(struct transfer *t, daos_oclass_id_t entry_class)
 {
 	struct dfs_entry *e = &t->e;
 	struct measure old, made;
-	uint64_t used;
 	struct stat st;
 	int rc = entry_measure(t->dfs, &t->old, &old);
 
@@ -289,16 +308,12 @@ fill(struct transfer *t, daos_oclass_id_t entry_class)
 	e->chunk_size = t->result.chunk_bytes;
 	e->mtime = st.st_mtim;
 	e->ctime = st.st_ctim;
-	used = min((uint64_t)st.st_size, (uint64_t)st.st_blocks * 512);
-	t->result.bytes = used;
-	t->result.old_raw_bytes = raw_bytes_of(t->dfs, &t->old, entry_class, used);
-	t->result.raw_bytes = raw_bytes_of(t->dfs, e, entry_class, used);
+	t->result.bytes = min((uint64_t)st.st_size, (uint64_t)st.st_blocks * 512);
+	raw_sizes_set(t, entry_class);
 	if ((e->flags & E_SMALL) != 0)
 		return 0;
-	if (transfer_is_too_large(t))
-		return t->shortage.rc;
 	e->body_len = 0;
-	rc = transfer_copy(t, &old);
+	rc = copy_if_fits(t, &old, entry_class);
 	if (rc == 0)
 		rc = entry_measure(t->dfs, e, &made);
 	if (rc != 0)

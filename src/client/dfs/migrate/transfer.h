@@ -58,7 +58,8 @@ int stage_free(dfs_t *dfs, struct stage *s);
 
 /* --- copy.c --- */
 
-/* Give the array of t->e the data and the holes of t->old, which has that measure. */
-int transfer_copy(struct transfer *t, const struct measure *m);
+/* Give the array of t->e the data and the holes of t->old, which has that measure. It sets
+ * t->result.bytes to the amount of data. */
+int transfer_copy(struct transfer *t, const struct measure *m, bool only_count);
 
 #endif
