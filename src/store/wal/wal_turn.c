@@ -13,7 +13,7 @@
 #include "store/wal/wal_internal.h"
 
 enum {
-	WINDOW_MIN = 2 * DEV_BLOCK,
+	WINDOW_MIN = 3 * DEV_BLOCK / 2, /* a job with a backlog gets this much of each batch */
 	WINDOW_MAX = WAL_WRITER_NR * WAL_BUF_BYTES,
 	SAMPLE_NR = 256,
 	ACCEPTED_NS = 2000000,
