@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/nodes.sh"
 
 default_tests site_playbook ssds_given_back
-full_tests original_package_stays container_moved
+full_tests older_files original_package_stays container_moved
 
 setup() { :; }
 
@@ -65,6 +65,21 @@ ssds_given_back() { # in a /sys of the node's own
 	[ "$(on srv1 sh -c "cat $pci/devices/*/driver/unbind $pci/devices/*/driver_override $pci/drivers_probe" | xargs)" = "0000:02:00.0 nvme 0000:02:00.0" ]
 	fails_with ndctl on srv1 daos_server scm prepare --force
 	fails_with "dmg -l localhost support" on srv1 daos_server support collect-log --archive
+}
+
+older_files() { # `start --check` says what to change in them
+	local ram='{class: ram, scm_mount: /srv/scm, scm_size: 1}'
+	make_nodes srv1
+	configure srv1 server <<<"servers: [{targets: 1}]"
+	fails_with "rename it to 'engines'" on srv1 daos_server start --check --insecure
+	configure srv1 server <<<"engines: [{targets: 1, scm_mount: /srv/scm}]"
+	fails_with "move it into a tier" on srv1 daos_server start --check --insecure
+	configure srv1 server <<<"{mgmt_svc_replicas: [srv1], provider: ofi+tcp, engines: [{targets: 1, first_core: 0, pinned_numa_node: 0, fabric_iface: eth0,
+  fabric_iface_port: 31416, storage: [$ram, {class: file, bdev_list: [/srv/bdev], bdev_size: 1}]}]}"
+	says "is valid" on srv1 daos_server start --check --insecure
+	not says "no effect beside" on srv1 daos_server start --check --insecure
+	on srv1 touch /srv/bdev
+	fails_with "perhaps with pools of DAOS" on srv1 daos_server start --check --insecure
 }
 
 install_package() { # install_package VERSION MAINTAINER-LINE: an empty daos-server, into a root of the test's own

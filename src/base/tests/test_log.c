@@ -87,9 +87,10 @@ test_levels(void **state)
 static void
 test_line_form(void **state)
 {
-	const char *form = "^[0-9]{2}/[0-9]{2}-[0-9]{2}:[0-9]{2}:[0-9]{2}\\.[0-9]{2} [^ ]+ "
-			   "myprog\\[[0-9]+/[0-9]+/[0-9]+\\] tst ERR  base/test_log\\.c:[0-9]+ "
-			   "test_line_form\\(\\) it is 7\n$";
+	const char *form =
+	    "^[0-9]{2}/[0-9]{2}-[0-9]{2}:[0-9]{2}:[0-9]{2}\\.[0-9]{2} [^ ]+ "
+	    "myprog\\[[0-9]+/[0-9]+/[0-9]+\\] tst ERR  base/tests/test_log\\.c:[0-9]+ "
+	    "test_line_form\\(\\) it is 7\n$";
 	char line[512] = "";
 	regex_t re;
 	int fds[2];

@@ -347,6 +347,8 @@ start_check(struct cli *cli, struct server *s)
 		rc = keys_check(s->conf, s->err);
 	if (rc == 0)
 		rc = storage_attach_check(s->conf, s->err);
+	if (rc == 0)
+		pinning_plan(s->conf); /* for its warnings */
 	for (uint32_t i = 0; rc == 0 && conf_warning(s->conf->file, i) != NULL; i++)
 		fprintf(stderr, "WARNING: daos_server: %s\n", conf_warning(s->conf->file, i));
 	if (rc != 0)

@@ -56,6 +56,10 @@ pinning_plan(struct server_conf *conf)
 		long cpu_nr = sysconf(_SC_NPROCESSORS_CONF);
 		char key[64];
 
+		/* In files of DAOS, a first core of 0 beside a NUMA node means that it is not set.
+		 */
+		if (e->pinned_numa_node != NULL && e->first_core != NULL && *e->first_core == 0)
+			e->first_core = NULL;
 		snprintf(key, sizeof(key), "engines[%u].first_core", i);
 		if (e->first_core != NULL && *e->first_core + *e->targets > cpu_nr)
 			conf_warn(conf->file, key,

@@ -4,7 +4,7 @@
 
 default_tests missing_file first_rank_wiped leaked
 full_tests two_down beside_unprotected too_wide extended_while_down damaged_by_default refusals drain_and_extend lost_in_a_row unclean excluded_rank foreign_storage
-full_tests full_pool_resyncs narrowed
+full_tests full_pool_resyncs narrowed remains_removed
 
 storage=$work/sys/storage
 
@@ -294,6 +294,23 @@ narrowed() { # a drain leaves too few ranks for the default class, of which only
 	mounted narrow c cp "$work/files/5" "$work/m/3"
 	mounted narrow c rm "$work/m/4"
 	dmg pool destroy --recursive --force narrow
+}
+
+remains_removed() { # of erasure-coded files whose parity is lost
+	local path
+	dmg pool create --size=1GiB --ranks=0-4 remains
+	daos container create --type=POSIX --properties=rd_fac:1 --file-oclass=EC_2P1G1 --dir-oclass=RP_3G1 remains c
+	mounted remains c cp -r "$work/files" "$work/m/"
+	dmg system stop --ranks=1,3
+	dmg pool exclude remains --ranks=1,3 --force --wait
+	daos container set-prop remains c status:HEALTHY
+	not daos filesystem check --flags=evict remains c >"$work/said"
+	while read -r path; do daos filesystem unlink --dfs-path="$path" remains c; done < <(sed -n 's/^DFS checker: damaged file: //p' "$work/said")
+	daos filesystem check --flags=remove remains c
+	daos filesystem check remains c | grep 'leaked OIDs in namespace = 0'
+	daos container check remains c
+	dmg system start --ranks=1,3
+	dmg pool destroy --recursive --force remains
 }
 
 unclean() { # more is lost than rd_fac covers: the container must be opened on purpose, and only damaged files give errors

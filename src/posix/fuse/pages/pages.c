@@ -23,8 +23,8 @@ file_state_known(struct node *n, uint64_t asked_ns)
 
 /*
  * The version of an array is its size and its newest epoch. Without a generation that misses a
- * write whose target has a slower clock. An older pool has no covers, and takes that risk for files
- * that are open only for reading.
+ * write whose target has a slower clock. An older pool has no generations, and takes that risk for
+ * files that are open only for reading.
  */
 static bool
 is_same_locked(const struct node *n, const struct dfs_known *known)

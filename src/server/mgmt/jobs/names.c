@@ -73,8 +73,13 @@ row_fill(const char *user, const char *job, void *arg)
 	uint64_t who = cap_who(user, f->with_job ? job : NULL);
 
 	for (size_t i = 0; i < f->nr; i++) {
-		if (f->missing[i]->who != who)
+		if (((f->missing[i]->who ^ who) & CAP_USER_MASK) != 0)
 			continue;
+		if (f->missing[i]->who != who) { /* its job may have no handle that names it */
+			if (f->missing[i]->user != NULL && f->missing[i]->user[0] == '\0')
+				f->missing[i]->user = arena_str(f->arena, user);
+			continue;
+		}
 		f->missing[i]->user = arena_str(f->arena, user);
 		f->missing[i]->job = arena_str(f->arena, f->with_job ? job : "");
 		f->missing[i] = f->missing[--f->nr];
