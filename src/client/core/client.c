@@ -14,6 +14,7 @@
 
 #include <assert.h>
 #include <grp.h>
+#include <net/if.h>
 #include <openssl/crypto.h>
 #include <pwd.h>
 #include <stdio.h>
@@ -31,6 +32,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "net/fabric/carrier.h"
 #include "net/rpc/net_join.h"
 #include "proto/security/credential.h"
 #include "proto/feature.h"
@@ -38,7 +40,7 @@
 #include "runtime/fork_gen.h"
 
 enum { CLIENT_URI_MAX = MS_URI_MAX, GONE_S = 60, GONE_MIN_S = 5, GONE_MAX_S = 86400 };
-enum { OTHER_NET_MAX = 15 };
+enum { OTHER_NET_MAX = CLIENT_NET_MAX - 1 };
 #define SAY_SILENT_NS 10000000000ull
 #define ASK_AGENT_NS  1000000000ull
 
@@ -73,8 +75,9 @@ struct client {
 	struct net *net;
 	bool net_owned;
 	uint32_t net_fork_gen;
-	struct net *other_nets[OTHER_NET_MAX]; /* dc_use_all_interfaces() */
-	uint32_t other_net_nr, net_turn;
+	struct net *other_nets[OTHER_NET_MAX];        /* dc_use_all_interfaces() */
+	char interfaces[CLIENT_NET_MAX][IF_NAMESIZE]; /* of the first network and of those */
+	_Atomic uint32_t other_net_nr, net_turn;
 	struct list ctxs; /* all */
 	struct ctx
 	    *sim_ctx; /* of the simulator's one thread, which may have thousands of clients */
@@ -641,7 +644,10 @@ other_net_open_locked(void *arg, const char *interface, const char *domain)
 	}
 	log_info("further network interface %s", interface);
 	net_join(net, client->net);
-	client->other_nets[client->other_net_nr++] = net;
+	snprintf(client->interfaces[0], IF_NAMESIZE, "%s", client->info->interface);
+	snprintf(client->interfaces[1 + client->other_net_nr], IF_NAMESIZE, "%s", interface);
+	client->other_nets[client->other_net_nr] = net;
+	client->other_net_nr++;
 }
 
 struct dc_network
@@ -760,15 +766,36 @@ client_hold_drop(struct client *client, struct hold *hold)
 
 /* --- for contexts --- */
 
+uint32_t
+client_net_nr(const struct client *client)
+{
+	return 1 + client->other_net_nr;
+}
+
+uint32_t
+client_net_turn(struct client *client)
+{
+	return client->other_net_nr > 0 ? ++client->net_turn % client_net_nr(client) : 0;
+}
+
+bool
+client_net_is_up(const struct client *client, uint32_t idx)
+{
+	if (net_has_carrier(client->interfaces[idx]))
+		return true;
+	log_every(60000, LOG_LVL_ERR, "interface %s is down, so requests avoid it; check its link",
+		  client->interfaces[idx]);
+	return false;
+}
+
 int
-client_net(struct client *client, struct net **ret_net)
+client_net(struct client *client, uint32_t idx, struct net **ret_net)
 {
 	int rc;
 
 	pthread_mutex_lock(&client->lock);
 	rc = client_open_net_locked(client);
-	client->net_turn = (client->net_turn + 1) % (client->other_net_nr + 1);
-	*ret_net = client->net_turn > 0 ? client->other_nets[client->net_turn - 1] : client->net;
+	*ret_net = idx > 0 ? client->other_nets[idx - 1] : client->net;
 	pthread_mutex_unlock(&client->lock);
 	return rc;
 }

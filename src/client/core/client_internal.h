@@ -4,8 +4,15 @@
 
 #include "client/core/client.h"
 
-/* The open network; opens it if need be. */
-int client_net(struct client *client, struct net **ret_net);
+/* A client has a network for each interface that it uses: one, until dc_use_all_interfaces(). */
+enum { CLIENT_NET_MAX = 16 };
+uint32_t client_net_nr(const struct client *client);
+/* The index of the one whose turn it is. */
+uint32_t client_net_turn(struct client *client);
+/* Only if there are several. It asks the kernel. */
+bool client_net_is_up(const struct client *client, uint32_t idx);
+/* Opens the first one if need be. */
+int client_net(struct client *client, uint32_t idx, struct net **ret_net);
 /* A connection to the management service over ep. -DER_NOTATTACH before client_attach(). */
 int client_make_ms(struct client *client, struct rpc_ep *ep, struct ms_conn **ret_ms);
 /* In the log, every ten seconds at most: who of the service does not answer, and what to do. */

@@ -18,6 +18,7 @@
 #include <time.h>
 
 #include "client/core/client_internal.h"
+#include "client/core/ms_endpoint.h"
 #include "client/lib/changes.h"
 #include "client/lib/closing.h"
 #include "runtime/turn.h"
@@ -28,11 +29,20 @@
 #include "base/mem.h"
 #include "runtime/fork_gen.h"
 
+struct ctx_private {
+	struct ctx ctx;                     /* first, so that freeing it frees all */
+	struct rpc_ep *eps[CLIENT_NET_MAX]; /* by the client's networks; ctx.ep is one of them */
+	uint32_t own_idx;
+	uint64_t check_ns; /* when a request next looks at the links */
+};
+enum { LINK_CHECK_NS = 1000000000 };
+
 struct ctx_peer {
 	struct hnode node;
 	uint32_t rank;
 	uint32_t tag;
 	struct rpc_peer *peer;
+	struct rpc_ep *ep;     /* of the peer */
 	uint64_t doubt_ns;     /* until then */
 	uint64_t doubt_ms;     /* the length of that */
 	char uri[RPC_URI_MAX]; /* of tag 0 */
@@ -46,7 +56,7 @@ int
 ctx_create(struct client *client, struct ctx **ret_ctx)
 {
 	struct xs_conf conf = {.name = "client", .env = client_env(client), .cpu = -1};
-	struct ctx *ctx = mem_new(struct ctx);
+	struct ctx *ctx = (struct ctx *)mem_new(struct ctx_private);
 	pthread_condattr_t attr;
 	int rc;
 
@@ -81,24 +91,54 @@ ctx_create(struct client *client, struct ctx **ret_ctx)
 
 /* --- network --- */
 
+static int
+ep_use(struct ctx *ctx, uint32_t idx)
+{
+	struct rpc_ep **ep = &container_of(ctx, struct ctx_private, ctx)->eps[idx];
+	struct rpc_ep_conf conf = {.xs = ctx->xs};
+	int rc = 0;
+
+	if (*ep == NULL && (rc = client_net(ctx->client, idx, &conf.net)) == 0)
+		rc = rpc_ep_open(&conf, ep);
+	if (rc == 0)
+		ctx->ep = *ep;
+	return rc;
+}
+
+/*
+ * The endpoint for the next attempt: on the context's own interface, or while that is down on the
+ * next one that works. A thread that stayed on a dead link would hold up other nodes, because the
+ * other threads keep its delegations alive. Calls on the former endpoint fail, and are repeated.
+ */
+static struct rpc_ep *
+ep_choose(void *arg)
+{
+	struct ctx *ctx = arg;
+	struct ctx_private *p = container_of(ctx, struct ctx_private, ctx);
+	const uint32_t nr = client_net_nr(ctx->client);
+
+	if (nr == 1 || xs_now_ns(ctx->xs) < p->check_ns)
+		return ctx->ep;
+	p->check_ns = xs_now_ns(ctx->xs) + LINK_CHECK_NS;
+	for (uint32_t i = p->own_idx; i < p->own_idx + nr; i++)
+		if (client_net_is_up(ctx->client, i % nr) && ep_use(ctx, i % nr) == 0)
+			break;
+	return ctx->ep;
+}
+
 int
 ctx_ep(struct ctx *ctx, struct rpc_ep **ret_ep)
 {
 	int rc;
 
-	if (ctx->ep == NULL) {
-		struct rpc_ep_conf conf = {.xs = ctx->xs};
-
-		rc = client_net(ctx->client, &conf.net);
-		if (rc == 0)
-			rc = rpc_ep_open(&conf, &ctx->ep);
-		if (rc != 0 && rc != -DER_NOMEM) /* a limit has been named */
-			log_err("cannot open a network endpoint: " ERR_F, ERR_P(rc));
-		if (rc != 0)
-			return rc;
-	}
-	*ret_ep = ctx->ep;
-	return 0;
+	if (ctx->ep == NULL)
+		container_of(ctx, struct ctx_private, ctx)->own_idx = client_net_turn(ctx->client);
+	rc = ep_choose(ctx) != NULL ? 0 : ep_use(ctx, 0);
+	if (rc == 0)
+		*ret_ep = ctx->ep;
+	else if (rc != -DER_NOMEM) /* a limit has been named */
+		log_err("cannot open a network endpoint: " ERR_F, ERR_P(rc));
+	return rc;
 }
 
 int
@@ -113,6 +153,7 @@ ctx_ms(struct ctx *ctx, struct ms_conn **ret_ms)
 			rc = client_make_ms(ctx->client, ep, &ctx->ms);
 		if (rc != 0)
 			return rc;
+		ms_conn_endpoint_from(ctx->ms, ep_choose, ctx);
 	}
 	*ret_ms = ctx->ms;
 	return 0;
@@ -138,6 +179,7 @@ peer_bind(struct ctx *ctx, struct ctx_peer *cp, const char *uri)
 	if (cp->peer != NULL)
 		rpc_peer_put(cp->peer);
 	cp->peer = peer;
+	cp->ep = ep;
 	strcpy(cp->uri, uri);
 	return 0;
 }
@@ -200,7 +242,7 @@ ctx_peer(struct ctx *ctx, uint32_t rank, const char *uri, uint32_t tag, struct r
 		htable_insert(&ctx->peers, &cp->node, peer_hash(rank, tag));
 	}
 	/* A rank that came back may have another address. */
-	if (cp->peer == NULL || strcmp(cp->uri, uri) != 0) {
+	if (cp->peer == NULL || cp->ep != ep_choose(ctx) || strcmp(cp->uri, uri) != 0) {
 		rc = peer_bind(ctx, cp, uri);
 		if (rc != 0)
 			return rc;
@@ -254,11 +296,13 @@ static int
 ctx_close_net(void *arg)
 {
 	struct ctx *ctx = arg;
+	struct rpc_ep **eps = container_of(ctx, struct ctx_private, ctx)->eps;
 
 	htable_walk(&ctx->peers, peer_free, &ctx->peers);
 	ms_conn_destroy(ctx->ms);
-	if (ctx->ep != NULL)
-		rpc_ep_close(ctx->ep);
+	for (uint32_t i = 0; i < CLIENT_NET_MAX; i++)
+		if (eps[i] != NULL)
+			rpc_ep_close(eps[i]);
 	return 0;
 }
 
@@ -403,8 +447,8 @@ dc_call_is_interrupted(void)
 	return in_call || turn_is_running();
 }
 
-int
-op_call(struct client *client, op_fn_t fn, void *args)
+static int
+op_wait(struct client *client, op_fn_t fn, void *args)
 {
 	struct op op = {.fn = fn, .args = args};
 	struct op *outer = co_self() != NULL ? co_local() : NULL;
@@ -447,6 +491,21 @@ op_call(struct client *client, op_fn_t fn, void *args)
 	}
 	in_call = false;
 	return op.rc;
+}
+
+/* A thread that is cancelled inside its loop would leave an operation that lies on its stack. */
+int
+op_call(struct client *client, op_fn_t fn, void *args)
+{
+	int state, rc;
+
+	if (co_self() != NULL)
+		return op_wait(client, fn, args);
+	pthread_testcancel();
+	pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &state);
+	rc = op_wait(client, fn, args);
+	pthread_setcancelstate(state, NULL);
+	return rc;
 }
 
 static void

@@ -27,6 +27,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "client/core/client.h"
+#include "client/core/ms_endpoint.h"
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
 #include "runtime/xs.h"
@@ -65,6 +66,8 @@ struct ms_conn {
 	uint64_t give_up_ns;
 	void (*on_lost)(struct ms_conn *conn, void *arg);
 	void *lost_arg;
+	struct rpc_ep *(*ep_get)(void *arg); /* NULL: ep never changes */
+	void *ep_arg;
 };
 
 struct ms_attempt {
@@ -168,6 +171,13 @@ ms_conn_on_lost(struct ms_conn *conn, void (*fn)(struct ms_conn *conn, void *arg
 {
 	conn->on_lost = fn;
 	conn->lost_arg = arg;
+}
+
+void
+ms_conn_endpoint_from(struct ms_conn *conn, struct rpc_ep *(*fn)(void *arg), void *arg)
+{
+	conn->ep_get = fn;
+	conn->ep_arg = arg;
 }
 
 /* If all addresses are silent, the service may have others now. Returns whether one was added. */
@@ -372,6 +382,8 @@ ms_try(struct ms_conn *conn, uint32_t idx, uint32_t opc, const struct iovec *bod
 
 	*ret_hinted = false;
 	conn_note(conn, 0);
+	if (conn->ep_get != NULL)
+		conn->ep = conn->ep_get(conn->ep_arg);
 	rc = rpc_peer_get(conn->ep, conn->addrs[idx].uri, &peer);
 	if (rc == 0) {
 		list_push_back(&conn->calls, &at.link);

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -18,6 +19,7 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/log.h"
+#include "net/fabric/carrier.h"
 #include "net/fabric/ip.h"
 #include "net/rpc/rpc.h"
 
@@ -87,6 +89,17 @@ net_interface_usable(const char *interface)
 		found = strcmp(interface, ifa->ifa_name) == 0 && address_of(ifa, &addr);
 	freeifaddrs(all);
 	return found;
+}
+
+bool
+net_has_carrier(const char *interface)
+{
+	CLEANUP(close_fdp)
+	int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	struct ifreq req = {0};
+
+	snprintf(req.ifr_name, sizeof(req.ifr_name), "%s", interface);
+	return fd < 0 || (ioctl(fd, SIOCGIFFLAGS, &req) == 0 && (req.ifr_flags & IFF_RUNNING) != 0);
 }
 
 int

@@ -14,6 +14,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "net/fabric/carrier.h"
 #include "net/fabric/ip.h"
 #include "net/rpc/rpc.h"
 #include "server/agent/agent_internal.h"
@@ -98,6 +99,24 @@ candidates_by_route(const struct agent_conf *conf, const char *server_uri, struc
 			  server_uri);
 }
 
+/* If no link is up, a client waits on one of them rather than take another network. */
+static void
+candidates_keep_plugged(struct candidates *all)
+{
+	uint32_t nr = 0;
+
+	for (uint32_t i = 0; i < all->nr; i++) {
+		if (net_has_carrier(all->v[i].nic.interface))
+			all->v[nr++] = all->v[i];
+		else
+			log_every(60000, LOG_LVL_WARN,
+				  "interface %s has no carrier; check its cable",
+				  all->v[i].nic.interface);
+	}
+	if (nr > 0)
+		all->nr = nr;
+}
+
 static void
 candidates_find(const struct agent_conf *conf, const char *server_uri, struct candidates *all)
 {
@@ -113,6 +132,7 @@ candidates_find(const struct agent_conf *conf, const char *server_uri, struct ca
 		candidate_add(conf, all, conf->include_fabric_ifaces[i], NULL, NULL);
 	if (all->nr == 0)
 		candidates_by_route(conf, server_uri, all);
+	candidates_keep_plugged(all);
 }
 
 /* Keeps those on the process's node, if there are any. Returns the index of their turn. */

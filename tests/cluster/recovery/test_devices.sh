@@ -292,13 +292,13 @@ client_interfaces() {
 }
 
 busy_addresses() { # the number of the client's addresses from which a connection has sent more than 1 MB
-	on client ss -tinOH | awk '/bytes_acked:[0-9][0-9][0-9][0-9][0-9][0-9][0-9]/ { sub(/:[0-9]+$/, "", $4); print $4 }' | sort -u | wc -l
+	on client ss -tinOH state established | awk '/bytes_acked:[0-9][0-9][0-9][0-9][0-9][0-9][0-9]/ { sub(/:[0-9]+$/, "", $3); print $3 }' | sort -u | wc -l
 }
-writers_use() { # writers_use NR: of addresses, after eight processes have written at once
+writers_run() { # eight processes at once
 	on client bash -ec 'seq 8 | xargs -P 8 -I N dd if="$1" of=/srv/mnt/N bs=1M conv=notrunc status=none
 		for n in {1..8}; do cmp "$1" /srv/mnt/$n; done' - "$work/random"
-	[ "$(busy_addresses)" = "$1" ]
 }
+writers_use() { writers_run && [ "$(busy_addresses)" = "$1" ]; } # writers_use NR: of addresses
 mount_interfaces() {
 	make_nodes srv1 client
 	add_link client eth1 10.0.0.11/24
@@ -314,8 +314,22 @@ mount_interfaces() {
 
 	on client dfuse -m /srv/mnt --pool tank --cont home
 	eventually writers_use 3
+	local n
+	on client sysctl -qw net.ipv4.conf.all.arp_ignore=1 net.ipv4.conf.all.arp_announce=2
+	on srv1 ip neighbour flush all
+	for n in 1 2; do
+		on client ip rule add from "10.0.0.1$n" table "1$n"
+		on client ip route add 10.0.0.0/24 dev "eth$n" table "1$n"
+		on_switch ip link set "client-eth$n" down # the cable is unplugged
+	done
+	writers_run
+	on_switch ip link set client-eth1 up
 	on client umount /srv/mnt
 	on client env D_INTERFACE=eth1 dfuse -m /srv/mnt --pool tank --cont home --thread-count=3
 	writers_use 1
+	on client umount /srv/mnt
+
+	on client dfuse -m /srv/mnt --pool tank --cont home --thread-count=3
+	eventually writers_use 2
 	on client umount /srv/mnt
 }

@@ -1,0 +1,11 @@
+/* A connection to the management service whose owner may move to another interface. */
+#ifndef CLIENT_CORE_MS_ENDPOINT_H
+#define CLIENT_CORE_MS_ENDPOINT_H
+
+struct ms_conn;
+struct rpc_ep;
+
+/* Each attempt uses the endpoint that fn returns. */
+void ms_conn_endpoint_from(struct ms_conn *conn, struct rpc_ep *(*fn)(void *arg), void *arg);
+
+#endif
