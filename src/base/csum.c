@@ -1,9 +1,11 @@
 /*
  * Checksums by ISA-L (CRCs, adler32) and OpenSSL (digests), behind one interface.
  *
- * The crypto library's calls fail only for want of memory or of the algorithm, so everything that
- * can fail is asked for in csum_init(); one context is used over and over.
+ * Digests use OpenSSL's low-level calls, which need no state of the library. Programs still write
+ * in their destructors, after OpenSSL has freed that state.
  */
+#define OPENSSL_SUPPRESS_DEPRECATED
+
 #include "base/csum.h"
 
 #include <assert.h>
@@ -11,7 +13,8 @@
 #include <isa-l/crc.h>
 #include <isa-l/crc64.h>
 #include <isa-l/igzip_lib.h>
-#include <openssl/evp.h>
+#include <openssl/sha.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include <daos_errno.h>
@@ -23,16 +26,16 @@
 static const struct alg {
 	const char *name;
 	uint32_t len;
-	const char *digest; /* what OpenSSL calls it */
+	uint32_t ctx_bytes; /* of a digest */
 } algs[] = {
-    [DAOS_PROP_CO_CSUM_OFF] = {"off", 0, NULL},
-    [DAOS_PROP_CO_CSUM_CRC16] = {"crc16", 2, NULL},
-    [DAOS_PROP_CO_CSUM_CRC32] = {"crc32", 4, NULL},
-    [DAOS_PROP_CO_CSUM_CRC64] = {"crc64", 8, NULL},
-    [DAOS_PROP_CO_CSUM_SHA1] = {"sha1", 20, "SHA1"},
-    [DAOS_PROP_CO_CSUM_SHA256] = {"sha256", 32, "SHA256"},
-    [DAOS_PROP_CO_CSUM_SHA512] = {"sha512", 64, "SHA512"},
-    [DAOS_PROP_CO_CSUM_ADLER32] = {"adler32", 4, NULL},
+    [DAOS_PROP_CO_CSUM_OFF] = {"off", 0, 0},
+    [DAOS_PROP_CO_CSUM_CRC16] = {"crc16", 2, 0},
+    [DAOS_PROP_CO_CSUM_CRC32] = {"crc32", 4, 0},
+    [DAOS_PROP_CO_CSUM_CRC64] = {"crc64", 8, 0},
+    [DAOS_PROP_CO_CSUM_SHA1] = {"sha1", 20, sizeof(SHA_CTX)},
+    [DAOS_PROP_CO_CSUM_SHA256] = {"sha256", 32, sizeof(SHA256_CTX)},
+    [DAOS_PROP_CO_CSUM_SHA512] = {"sha512", 64, sizeof(SHA512_CTX)},
+    [DAOS_PROP_CO_CSUM_ADLER32] = {"adler32", 4, 0},
 };
 
 enum {
@@ -60,12 +63,10 @@ csum_init(struct csum *c, uint32_t type)
 		return -DER_INVAL;
 	c->type = type;
 	c->len = algs[type].len;
-	if (algs[type].digest == NULL)
+	if (algs[type].ctx_bytes == 0)
 		return 0;
-	c->md = EVP_MD_fetch(NULL, algs[type].digest, NULL);
-	c->ctx = EVP_MD_CTX_new();
-	/* the first use of a context allocates what later ones need */
-	if (c->md != NULL && c->ctx != NULL && EVP_DigestInit_ex(c->ctx, c->md, NULL) == 1)
+	c->ctx = malloc(algs[type].ctx_bytes);
+	if (c->ctx != NULL)
 		return 0;
 	csum_fini(c);
 	return -DER_NOMEM;
@@ -74,17 +75,8 @@ csum_init(struct csum *c, uint32_t type)
 void
 csum_fini(struct csum *c)
 {
-	EVP_MD_CTX_free(c->ctx);
-	EVP_MD_free(c->md);
+	free(c->ctx);
 	*c = (struct csum){0};
-}
-
-/* What init has made sure of. */
-static void
-must(int ok)
-{
-	assert(ok == 1);
-	(void)ok;
 }
 
 void
@@ -92,8 +84,12 @@ csum_begin(struct csum *c)
 {
 	assert(c->len != 0);
 	c->state = c->type == DAOS_PROP_CO_CSUM_ADLER32 ? 1 : 0;
-	if (c->ctx != NULL)
-		must(EVP_DigestInit_ex(c->ctx, c->md, NULL));
+	if (c->type == DAOS_PROP_CO_CSUM_SHA1)
+		SHA1_Init(c->ctx);
+	else if (c->type == DAOS_PROP_CO_CSUM_SHA256)
+		SHA256_Init(c->ctx);
+	else if (c->type == DAOS_PROP_CO_CSUM_SHA512)
+		SHA512_Init(c->ctx);
 }
 
 static void
@@ -112,8 +108,14 @@ update_piece(struct csum *c, const uint8_t *p, size_t n)
 	case DAOS_PROP_CO_CSUM_ADLER32:
 		c->state = isal_adler32(c->state, p, n);
 		break;
+	case DAOS_PROP_CO_CSUM_SHA1:
+		SHA1_Update(c->ctx, p, n);
+		break;
+	case DAOS_PROP_CO_CSUM_SHA256:
+		SHA256_Update(c->ctx, p, n);
+		break;
 	default:
-		must(EVP_DigestUpdate(c->ctx, p, n));
+		SHA512_Update(c->ctx, p, n);
 	}
 }
 
@@ -138,8 +140,12 @@ csum_end(struct csum *c, uint8_t *ret_sum)
 
 	if (c->ctx == NULL)
 		memcpy(ret_sum, &le, c->len);
-	else
-		must(EVP_DigestFinal_ex(c->ctx, ret_sum, NULL));
+	else if (c->type == DAOS_PROP_CO_CSUM_SHA1)
+		SHA1_Final(ret_sum, c->ctx);
+	else if (c->type == DAOS_PROP_CO_CSUM_SHA256)
+		SHA256_Final(ret_sum, c->ctx);
+	else if (c->type == DAOS_PROP_CO_CSUM_SHA512)
+		SHA512_Final(ret_sum, c->ctx);
 }
 
 void

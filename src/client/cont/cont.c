@@ -685,7 +685,8 @@ cont_close_op(struct op *op, void *arg)
 int
 daos_cont_close(daos_handle_t coh, daos_event_t *ev)
 {
-	closing_announce();
+	if (!closing_announce())
+		return -DER_BUSY;
 	return op_run(ev, cont_close_op, &coh, sizeof(coh));
 }
 

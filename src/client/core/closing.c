@@ -3,19 +3,18 @@
 
 #include <stddef.h>
 
-static void (*_Atomic before_closing)(void);
+static bool (*_Atomic before_closing)(void);
 
 void
-dc_before_closing(void (*fn)(void))
+dc_before_closing(bool (*fn)(void))
 {
 	before_closing = fn;
 }
 
-void
+bool
 closing_announce(void)
 {
-	void (*fn)(void) = before_closing;
+	bool (*fn)(void) = before_closing;
 
-	if (fn != NULL)
-		fn();
+	return fn == NULL || fn();
 }

@@ -6,9 +6,10 @@
 
 /* For destructors: has a signal handler interrupted a call of this thread? It can make no other. */
 __attribute__((visibility("default"))) bool dc_call_is_interrupted(void);
-/* daos_cont_close(), daos_pool_disconnect() and daos_fini() call fn first. NULL: nothing. */
-__attribute__((visibility("default"))) void dc_before_closing(void (*fn)(void));
+/* daos_cont_close(), daos_pool_disconnect() and daos_fini() call fn first, unless it is NULL.
+ * If it returns false, they fail with -DER_BUSY. */
+__attribute__((visibility("default"))) void dc_before_closing(bool (*fn)(void));
 /* For those three. */
-void closing_announce(void);
+bool closing_announce(void);
 
 #endif

@@ -96,7 +96,8 @@ daos_fini(void)
 {
 	int rc = 0;
 
-	closing_announce();
+	if (!closing_announce())
+		return -DER_BUSY;
 	pthread_mutex_lock(&init_lock);
 	if (init_nr == 0) {
 		rc = -DER_UNINIT;

@@ -360,7 +360,8 @@ pool_disconnect_op(struct op *op, void *arg)
 int
 daos_pool_disconnect(daos_handle_t poh, daos_event_t *ev)
 {
-	closing_announce();
+	if (!closing_announce())
+		return -DER_BUSY;
 	return op_run(ev, pool_disconnect_op, &poh, sizeof(poh));
 }
 

@@ -24,7 +24,7 @@ at_most() { # at_most LIMIT requests|request_bytes OP COMMAND...
 
 buffered_until_the_end() {
 	local action
-	for action in sync release disconnect fini exit interrupt cancel; do
+	for action in sync release disconnect fini exit interrupt tidy cancel; do
 		buffered "$action" "$action" 5 1
 		has_records "$action" 5
 	done
@@ -34,6 +34,7 @@ buffered_until_the_end() {
 	has_records forked 1
 	"$work/buffered" home default die 5 1
 	has_records default 5
+	"$work/buffered" home default cancel 5 1
 }
 
 buffered_requests() {
@@ -124,7 +125,7 @@ __attribute__((constructor)) static void first(void) { SHA256(0, 0, 0); }' >firs
 	compile -o first first.c -Wl,--no-as-needed -lcrypto
 	daos container create --type=POSIX --properties=cksum:sha256 tank digests
 	for program in "$work/buffered" ./first; do
-		DFS_BUFFERED=1 "$program" digests "${program##*/}" exit 5 1
+		DFS_BUFFERED=1 LATE_RECORD=4 "$program" digests "${program##*/}" exit 4 1
 		"$program" digests "${program##*/}" read 5 1
 	done
 }

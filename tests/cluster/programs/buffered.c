@@ -77,6 +77,20 @@ sendmsg(int fd, const struct msghdr *msg, int flags)
 	return syscall(SYS_sendmsg, fd, msg, flags);
 }
 
+static void
+tidy(void)
+{
+	if (dfs_release(file) != EBUSY || dfs_disconnect(dfs) != EBUSY || dfs_fini() != EBUSY)
+		check(EINVAL, "the exit handler");
+}
+
+__attribute__((destructor)) static void
+write_late(void)
+{
+	if (getenv("LATE_RECORD") != NULL)
+		check(record_move(strtol(getenv("LATE_RECORD"), NULL, 0), true), "the destructor");
+}
+
 static void *
 rewrite(void *arg)
 {
@@ -92,6 +106,9 @@ writer_cancel(void)
 	check(pthread_create(&thread, NULL, rewrite, NULL), "pthread_create");
 	usleep(50000);
 	check(pthread_cancel(thread) | pthread_join(thread, NULL), "pthread_cancel");
+	check(dfs_release(file), "dfs_release");
+	check(dfs_disconnect(dfs), "dfs_disconnect");
+	check(dfs_fini(), "dfs_fini");
 	exit(0);
 }
 
@@ -113,7 +130,8 @@ main(int argc, char **argv)
 	check(rc, action);
 	if (strcmp(action, "exit") == 0 || strcmp(action, "read") == 0)
 		return 0;
-	exits_in_send = strcmp(action, "interrupt") == 0;
+	exits_in_send =
+	    strcmp(action, "interrupt") == 0 || (strcmp(action, "tidy") == 0 && atexit(tidy) == 0);
 	if (exits_in_send)
 		rc = dfs_access(dfs, NULL, "absent", F_OK);
 	else if (strcmp(action, "cancel") == 0)

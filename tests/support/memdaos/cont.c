@@ -236,7 +236,7 @@ dc_call_is_interrupted(void)
 }
 
 void
-dc_before_closing(void (*fn)(void))
+dc_before_closing(bool (*fn)(void))
 {
 }
 

@@ -96,6 +96,11 @@ dc_job_self(void)
 }
 
 void
+dc_job_wake(struct dc_job *job)
+{
+}
+
+void
 dc_job_cancel(struct dc_job *job, bool canceled)
 {
 }

@@ -10,7 +10,7 @@
 /* Is this thread between dfs_lock() and the end of dfs_unlock()? */
 bool thread_has_lock(void);
 
-/* Checksums and TLS need OpenSSL. If the program has used it before libdaos, it ends in a handler
+/* TLS needs OpenSSL. If the program has used it before libdaos, it ends in a handler
  * of atexit(): after this one, but before all destructors. */
 static inline void
 exit_register(atomic_bool *registered, void (*fn)(void))
@@ -25,5 +25,9 @@ exit_may_call(void)
 {
 	return !thread_has_lock() && !dc_call_is_interrupted();
 }
+
+/* Is this thread running exit handlers on top of an interrupted call, in a process that buffers?
+ * The buffers have then been stored. The thread must leave objects and mounts as they are. */
+bool exit_has_interrupted(void);
 
 #endif

@@ -13,6 +13,8 @@
 #include "base/oid_range.h"
 #include "client/dfs/atime/atime.h"
 #include "client/dfs/attr/idmap.h"
+#include "client/dfs/mount/exit.h"
+#include "client/dfs/stream/stat_ahead.h"
 #include "client/dfs/mount/layout.h"
 #include "client/dfs/mount/mount.h"
 #include "client/dfs/mount/snapshots.h"
@@ -294,6 +296,8 @@ umount_check(dfs_t *dfs)
 {
 	bool busy;
 
+	if (exit_has_interrupted())
+		return EBUSY;
 	dfs_lock(DFS_LOCK_MOUNTS);
 	busy = dfs->borrowed > 0;
 	dfs_unlock(DFS_LOCK_MOUNTS);
@@ -407,6 +411,7 @@ dfs_sync(dfs_t *dfs)
 {
 	if (dfs == NULL)
 		return EINVAL;
+	stat_ahead_forget();
 	return dfs->buffered ? buffered_sync(dfs, false) : writable(dfs);
 }
 

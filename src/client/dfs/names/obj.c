@@ -12,6 +12,7 @@
 #include "base/htable.h"
 #include "client/dfs/atime/atime.h"
 #include "client/dfs/migrate/guard.h"
+#include "client/dfs/mount/exit.h"
 #include "client/dfs/mount/layout.h"
 #include "client/dfs/share/opens.h"
 #include "client/lib/placement.h"
@@ -159,6 +160,8 @@ dfs_release(dfs_obj_t *obj)
 
 	if (obj == NULL)
 		return EINVAL;
+	if (exit_has_interrupted())
+		return EBUSY;
 	dfs_lock(DFS_LOCK_INODES);
 	live = live_find_locked(obj);
 	if (live != NULL)

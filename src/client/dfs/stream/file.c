@@ -33,6 +33,18 @@ static struct {
 static _Thread_local uint32_t locked_nr;
 static _Thread_local int cancel_state; /* to restore after the last lock */
 
+static _Thread_local enum { UNWATCHED, WATCHED, INTERRUPTED, RESCUED } thread_state;
+
+/* The destructors of C++'s thread_local, which exit() runs before all of the program's handlers. */
+int thread_atexit(void (*fn)(void *), void *arg, void *dso) __asm__("__cxa_thread_atexit_impl");
+
+static void
+thread_ends(void *arg)
+{
+	if (locked_nr > 0 || !exit_may_call())
+		thread_state = INTERRUPTED;
+}
+
 /* --- the table --- */
 
 /* The writes are the parent's to store. One of its threads may have been changing them. */
@@ -54,6 +66,10 @@ files_lock(void)
 	const uint64_t process = this_process();
 	struct list *pos;
 
+	if (thread_state == UNWATCHED) {
+		thread_state = WATCHED;
+		(void)thread_atexit(thread_ends, NULL, &files);
+	}
 	dfs_lock(DFS_LOCK_BUFFERS);
 	if (files.process == process)
 		return;
@@ -276,6 +292,8 @@ file_flush(const dfs_obj_t *obj, bool stops)
 
 	if (files.nr == 0)
 		return 0;
+	if (exit_has_interrupted())
+		return EBUSY;
 	files_lock();
 	while (stops && (f = same_next_locked(obj->inode, f)) != NULL)
 		f->stopped = true;
@@ -317,7 +335,7 @@ buffered_flush_all(const dfs_t *dfs)
 {
 	uint64_t seq;
 
-	if (files.nr == 0)
+	if (files.nr == 0 || exit_has_interrupted())
 		return;
 	files_lock();
 	seq = files.dirty_seq;
@@ -372,8 +390,9 @@ buffered_sync(dfs_t *dfs, bool unmounting)
 	struct list *pos;
 	int rc;
 
+	if (exit_has_interrupted())
+		return EBUSY;
 	buffered_flush_all(dfs);
-	stat_ahead_forget();
 	rc = atomic_exchange(&dfs->buffered_err, 0);
 	if (files.nr == 0)
 		return rc;
@@ -393,11 +412,12 @@ buffered_sync(dfs_t *dfs, bool unmounting)
 }
 
 /* The program may close its container, or end libdaos, without an unmount. */
-static void
+static bool
 handle_closing(void)
 {
 	if (locked_nr == 0 && !thread_has_lock())
 		buffered_flush_all(NULL);
+	return !exit_has_interrupted();
 }
 
 /* Destructors that run later write directly. A file that the exiting thread has locked may be
@@ -440,13 +460,26 @@ last_flush_in_thread(void)
 static void
 process_ends(void)
 {
-	dc_before_closing(NULL);
-	if (locked_nr == 0 && exit_may_call())
+	if (thread_state == RESCUED)
+		return;
+	if (locked_nr == 0 && exit_may_call()) {
+		dc_before_closing(NULL);
 		(void)last_flush(&locked_nr);
-	else if (!list_empty(&files.dirty) && !last_flush_in_thread())
+		return;
+	}
+	thread_state = RESCUED;
+	if (!list_empty(&files.dirty) && !last_flush_in_thread())
 		fputs("libdfs: a signal handler has called exit() during a call, so buffered "
 		      "writes are lost; let the handler set a flag instead\n",
 		      stderr);
+}
+
+bool
+exit_has_interrupted(void)
+{
+	if (thread_state == INTERRUPTED)
+		process_ends();
+	return thread_state == RESCUED;
 }
 
 /* --- opening and releasing --- */
@@ -475,10 +508,10 @@ buffered_open(dfs_obj_t *obj, bool just_read)
 {
 	struct buffered_file *f;
 
+	stat_ahead_forget();
 	if (!obj->dfs->buffered)
 		return 0;
 	exit_register(&files.ends_at_exit, process_ends);
-	stat_ahead_forget();
 	files_lock();
 	f = own_locked(obj->inode);
 	if (f == NULL)

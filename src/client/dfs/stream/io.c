@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "client/dfs/mount/exit.h"
 #include "client/dfs/stream/ahead.h"
 #include "client/dfs/stream/file.h"
 
@@ -134,10 +135,15 @@ bool
 buffered_io(dfs_obj_t *obj, const daos_array_iod_t *iod, const d_sg_list_t *sgl,
 	    daos_size_t *read_size, bool may_buffer, int *ret_rc)
 {
-	struct buffered_file *f = buffered_find(obj);
+	struct buffered_file *f;
 	size_t bytes, unit;
 	bool gathers;
 
+	if (exit_has_interrupted()) {
+		*ret_rc = EBUSY;
+		return true;
+	}
+	f = buffered_find(obj);
 	if (f == NULL)
 		return false;
 	if (dc_job_self() == NULL) /* nothing under the lock is a cancellation point */

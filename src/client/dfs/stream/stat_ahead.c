@@ -13,7 +13,13 @@
 #include "client/dfs/dfs_internal.h"
 #include "client/lib/changes.h"
 
-enum { RUN_NR = 16, WINDOW_MAX = 64, EARN_DIVISOR = 4, AGE_MAX_NS = 1000000000 };
+enum {
+	RUN_NR = 16,
+	WINDOW_MAX = 64,
+	EARN_DIVISOR = 4,
+	AGE_MAX_NS = 1000000000,
+	GRACE_NS = 100000000
+};
 
 /* A run ends when any of these changes. */
 struct scope {
@@ -39,6 +45,8 @@ struct window {
 	dfs_obj_t *dir;
 	const char *first;
 	struct name_run *run;
+	uint32_t done_nr;
+	bool canceled;
 };
 
 static struct name_run runs[RUN_NR];
@@ -86,15 +94,36 @@ name_add(const char *name, uint32_t carry, char sum[DFS_MAX_NAME + 1])
 	}
 }
 
+/* The caller has its own result. Another name may need a server that is down. */
+static void
+others_await(struct window *w, struct dc_job *job)
+{
+	uint64_t now_ns = mono_ns();
+	const uint64_t until_ns = now_ns + MAX(now_ns - w->run->asked_ns, GRACE_NS);
+
+	while (w->done_nr < w->run->nr && now_ns < until_ns && dc_sleep(until_ns - now_ns) == 0)
+		now_ns = mono_ns();
+	w->canceled = w->done_nr < w->run->nr;
+	if (w->canceled)
+		dc_job_cancel(job, true);
+}
+
 static int
 result_fetch(void *arg, uint32_t i)
 {
-	const struct window *w = arg;
+	struct window *w = arg;
+	struct dc_job *job = dc_job_self(); /* of the whole window */
 	char name[DFS_MAX_NAME + 1];
 
 	name_add(w->first, i, name);
 	w->run->results[i].rc =
 	    name[0] != '\0' ? w->ask(w->dfs, w->dir, name, &w->run->results[i].st) : ENOENT;
+	if (w->canceled)
+		w->run->results[i].rc = ECANCELED;
+	if (++w->done_nr == w->run->nr && job != NULL)
+		dc_job_wake(job);
+	else if (i == 0 && job != NULL)
+		others_await(w, job);
 	return 0;
 }
 
@@ -133,9 +162,10 @@ stat_ahead(stat_fn *ask, dfs_t *dfs, dfs_obj_t *dir, const char *name, struct st
 	struct name_run *r = &runs[hash_u64((uintptr_t)pthread_self()) % RUN_NR];
 	int rc;
 
-	if (atomic_flag_test_and_set(&r->busy))
+	if (dc_job_self() != NULL || atomic_flag_test_and_set(&r->busy))
 		return ask(dfs, dir, name, ret_st);
-	rc = run_serve(&(struct window){ask, dfs, dir, name, r}, ret_st);
+	rc = run_serve(
+	    &(struct window){.ask = ask, .dfs = dfs, .dir = dir, .first = name, .run = r}, ret_st);
 	atomic_flag_clear(&r->busy);
 	return rc;
 }
