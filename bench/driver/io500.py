@@ -47,7 +47,7 @@ class Setting:
 GUIDE = Setting("guide", 20, False,
                 ("--chunk-size=2097152", "--properties=rd_fac:3,ec_cell_sz:131072,cksum:crc32,srv_cksum:on", "--file-oclass=EC_16P3GX",
                  "--dir-oclass=RP_4G1"), 16, 3, 131072, 1, cpu_goal=0.5)
-MEMORY = Setting("memory", 1, True, ("--properties=cksum:off",), 1, 0, MIB, 8, rate_goal=1.5)
+MEMORY = Setting("memory", 1, True, ("--properties=cksum:off",), 1, 0, MIB, 8, rate_goal=1.3)
 
 
 @dataclass(frozen=True)

@@ -229,7 +229,7 @@ class Versus:
                              0.6 * old if self.has_goals else None)
 
     def commits(self) -> None:
-        prefix = build_commit(self.other_name)
+        prefix = older_prefix(self.other_name)
 
         def tcp() -> None:
             with namespaces() as link:

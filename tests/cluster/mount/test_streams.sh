@@ -28,6 +28,7 @@ buffered_until_the_end() {
 		buffered "$action" "$action" 5 1
 		has_records "$action" 5
 	done
+	head -c $((40 * 47008)) /dev/zero | tr '\0' '\1' | cmp - <(cat "$mnt"/many{0..39})
 	buffered died die 5 1
 	has_records died 0
 	buffered forked fork 5 1

@@ -64,6 +64,22 @@ child_run(void)
 	check(wait(&status) > 0 && status == 0 ? 0 : ECHILD, "the child");
 }
 
+/* The files many0 to many39 get a record each, and stay open. */
+static int
+many_sync(void)
+{
+	for (int i = 0; i < 40; i++) {
+		char name[16];
+
+		snprintf(name, sizeof(name), "many%d", i);
+		check(
+		    dfs_open(dfs, NULL, name, S_IFREG | 0644, O_RDWR | O_CREAT, 0, 0, NULL, &file),
+		    name);
+		check(record_move(0, true), name);
+	}
+	return dfs_sync(dfs);
+}
+
 static bool exits_in_send;
 
 /* The library's next request ends the program, as a signal handler would at that moment. */
@@ -139,7 +155,7 @@ main(int argc, char **argv)
 	else if (strcmp(action, "fork") == 0)
 		child_run();
 	else if (strcmp(action, "sync") == 0)
-		rc = dfs_sync(dfs);
+		rc = many_sync();
 	else if (strcmp(action, "release") == 0)
 		rc = dfs_release(file);
 	else if (strcmp(action, "disconnect") == 0)

@@ -100,6 +100,12 @@ stat_changed(struct stat *st, struct timespec time)
 		st->st_ctim = time;
 }
 
+ino_t
+entry_ino(const struct dfs_entry *e)
+{
+	return e->oid.hi ^ (e->oid.lo << 32);
+}
+
 void
 entry_to_stat(const dfs_t *dfs, const struct dfs_entry *e, const struct measure *m, struct stat *st)
 {
@@ -113,7 +119,7 @@ entry_to_stat(const dfs_t *dfs, const struct dfs_entry *e, const struct measure 
 			    .st_atim = atime_known(dfs, e),
 			    .st_mtim = e->mtime,
 			    .st_ctim = e->ctime,
-			    .st_ino = e->oid.hi ^ (e->oid.lo << 32),
+			    .st_ino = entry_ino(e),
 			    .st_size = (off_t)(S_ISDIR(e->mode) ? DIR_BYTES : e->body_len),
 			    .st_blksize = PAGE_BYTES};
 	if (is_special(e->mode))
@@ -135,6 +141,23 @@ entry_to_stat(const dfs_t *dfs, const struct dfs_entry *e, const struct measure 
 			stat_changed(st, t);
 	}
 	st->st_blocks = (blkcnt_t)(used / BLOCK_BYTES + (used % BLOCK_BYTES != 0));
+}
+
+bool
+entry_stat_alone(dfs_t *dfs, const struct dfs_entry *e, struct stat *ret_st)
+{
+	struct dfs_inode *inode;
+
+	if ((e->flags & (E_LINK | E_DELAYED)) != 0 || entry_is_measured(e))
+		return false;
+	inode = inode_find(dfs, e->oid);
+	if (inode != NULL) {
+		inode_put(dfs, inode);
+		return false;
+	}
+	atime_refresh(dfs, e);
+	entry_to_stat(dfs, e, NULL, ret_st);
+	return true;
 }
 
 void

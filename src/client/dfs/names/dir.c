@@ -146,21 +146,18 @@ struct entries_page {
 };
 
 static void
-dirent_fill(const dfs_t *dfs, struct dirent *d, const char *name, size_t len,
-	    const struct dfs_entry *e)
+dirent_fill(struct dirent *d, const char *name, size_t len, const struct dfs_entry *e)
 {
-	struct stat st;
-
-	entry_to_stat(dfs, e, NULL, &st);
 	memset(d, 0, offsetof(struct dirent, d_name));
-	snprintf(d->d_name, sizeof(d->d_name), "%.*s", (int)len, name);
+	memcpy(d->d_name, name, len);
+	d->d_name[len] = '\0';
 	d->d_type = IFTODT(e->mode);
-	d->d_ino = st.st_ino;
+	d->d_ino = entry_ino(e);
 }
 
 static int
-entries_take(const dfs_t *dfs, const struct entries_page *p, uint32_t nr, uint32_t *done,
-	     struct dirent *dirs, struct dfs_entry *entries)
+entries_take(const struct entries_page *p, uint32_t nr, uint32_t *done, struct dirent *dirs,
+	     struct dfs_entry *entries)
 {
 	const char *at = p->names;
 	int rc = 0;
@@ -173,7 +170,7 @@ entries_take(const dfs_t *dfs, const struct entries_page *p, uint32_t nr, uint32
 		rc = entry_decode(p->inodes[i], e);
 		if (rc != 0)
 			break;
-		dirent_fill(dfs, &dirs[(*done)++], at, p->kds[i].kd_key_len, e);
+		dirent_fill(&dirs[(*done)++], at, p->kds[i].kd_key_len, e);
 	}
 	return rc;
 }
@@ -216,7 +213,7 @@ dir_entries_read(struct dfs_inode *dir, daos_anchor_t *anchor, uint32_t *nr, str
 	while (rc == 0 && done < *nr && !daos_anchor_is_eof(anchor)) {
 		rc = entries_page_read(dir, anchor, *nr - done, DFS_INODE_BYTES, p);
 		if (rc == 0)
-			rc = entries_take(dir->dfs, p, p->nr, &done, dirs, entries);
+			rc = entries_take(p, p->nr, &done, dirs, entries);
 	}
 	free(p);
 	*nr = done;
@@ -229,6 +226,8 @@ struct listed {
 	struct dirent *dirs;
 	struct dfs_entry *entries;
 	dfs_obj_t **objs;
+	struct stat
+	    *stats; /* not NULL: an entry that says all needs no object; others get mode 0 */
 	uint64_t began_ns;
 	uint32_t *slow; /* indexes of the entries that need requests */
 	uint32_t slow_nr, next;
@@ -303,6 +302,11 @@ listed_open_all(struct listed *l, uint32_t nr)
 		return ENOMEM;
 	for (uint32_t i = 0; i < nr; i++) {
 		l->objs[i] = NULL;
+		if (l->stats != NULL) {
+			if (entry_stat_alone(l->dir->dfs, &l->entries[i], &l->stats[i]))
+				continue;
+			l->stats[i].st_mode = 0;
+		}
 		if ((l->entries[i].flags & (E_LINK | E_DELAYED)) != 0 ||
 		    entry_is_measured(&l->entries[i]))
 			l->slow[l->slow_nr++] = i;
@@ -319,9 +323,10 @@ listed_open_all(struct listed *l, uint32_t nr)
 /* *ret_lost: why an object is missing, if it is not that its name has gone. */
 static int
 list(dfs_t *dfs, dfs_obj_t *obj, daos_anchor_t *anchor, uint32_t *nr, struct dirent *dirs,
-     struct dfs_entry *entries, dfs_obj_t **objs, int *ret_lost)
+     struct dfs_entry *entries, dfs_obj_t **objs, struct stat *stats, int *ret_lost)
 {
-	struct listed l = {.dir = obj, .dirs = dirs, .entries = entries, .objs = objs};
+	struct listed l = {
+	    .dir = obj, .dirs = dirs, .entries = entries, .objs = objs, .stats = stats};
 	int rc = dir_check(dfs, obj);
 	uint64_t begun;
 
@@ -352,7 +357,7 @@ dfs_readdir_entries(dfs_t *dfs, dfs_obj_t *obj, daos_anchor_t *anchor, uint32_t 
 {
 	int lost, rc = may_list(dfs, obj, objs != NULL);
 
-	return rc == 0 ? list(dfs, obj, anchor, nr, dirs, entries, objs, &lost) : rc;
+	return rc == 0 ? list(dfs, obj, anchor, nr, dirs, entries, objs, NULL, &lost) : rc;
 }
 
 int
@@ -370,7 +375,7 @@ dfs_listing_read(struct dfs_listing *listing, dfs_obj_t *dir, daos_anchor_t *anc
 	*nr = min(*nr, listing->nr - listing->next);
 	for (uint32_t i = 0; i < *nr; i++) {
 		entries[i] = v[i].e;
-		dirent_fill(dir->dfs, &dirs[i], v[i].name, strlen(v[i].name), &v[i].e);
+		dirent_fill(&dirs[i], v[i].name, strlen(v[i].name), &v[i].e);
 	}
 	rc = objs != NULL ? listed_open_all(&l, *nr) : 0;
 	if (rc == 0 && (listing->next += *nr) == listing->nr)
@@ -393,14 +398,19 @@ dfs_readdirplus(dfs_t *dfs, dfs_obj_t *obj, daos_anchor_t *anchor, uint32_t *nr,
 		return rc;
 	buffered_flush_all(dfs);
 	objs = calloc((size_t)*nr + 1, sizeof(dfs_obj_t *));
-	rc = objs == NULL ? ENOMEM : list(dfs, obj, anchor, nr, dirs, NULL, objs, &lost);
+	rc = objs == NULL ? ENOMEM : list(dfs, obj, anchor, nr, dirs, NULL, objs, stbufs, &lost);
 	for (uint32_t i = 0; rc == 0 && i < *nr; i++) {
-		if (objs[i] == NULL)
+		if (objs[i] != NULL) {
+			dfs_stat_known(objs[i], &stbufs[i]);
+			dfs_release(objs[i]);
+		} else if (stbufs[i].st_mode == 0) {
 			continue;
-		if (kept != i)
+		}
+		if (kept != i) {
 			dirs[kept] = dirs[i];
-		dfs_stat_known(objs[i], &stbufs[kept++]);
-		dfs_release(objs[i]);
+			stbufs[kept] = stbufs[i];
+		}
+		kept++;
 	}
 	if (rc == 0)
 		*nr = kept;
@@ -454,7 +464,7 @@ tree_walk_at(dfs_t *dfs, dfs_obj_t *dir, tree_fn_t fn, void *arg, uint32_t depth
 		uint32_t nr = ENTRIES_PAGE;
 		int lost = 0;
 
-		rc = list(dfs, dir, &p->anchor, &nr, p->dirs, NULL, p->objs, &lost);
+		rc = list(dfs, dir, &p->anchor, &nr, p->dirs, NULL, p->objs, NULL, &lost);
 		if (rc != 0)
 			break;
 		for (uint32_t i = 0; i < nr; i++) {

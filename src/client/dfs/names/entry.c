@@ -5,6 +5,7 @@
  * a higher serial number. Outside transactions it is conditional on the old inode, so it can
  * neither hit another file that has taken the name nor undo a concurrent change.
  */
+#include <endian.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -24,11 +25,9 @@ enum { VALUES_MAX = 514, AKEY_PAGE = 64, AKEY_PAGE_BYTES = 8192, FLAGS_OFF = 88,
 static uint8_t *
 put_le(uint8_t *p, uint64_t v, int bytes)
 {
-	while (bytes-- > 0) {
-		*p++ = v;
-		v >>= 8;
-	}
-	return p;
+	v = htole64(v);
+	memcpy(p, &v, bytes);
+	return p + bytes;
 }
 
 static uint64_t
@@ -36,10 +35,9 @@ get_le(const uint8_t **p, int bytes)
 {
 	uint64_t v = 0;
 
-	for (int i = bytes - 1; i >= 0; i--)
-		v = v << 8 | (*p)[i];
+	memcpy(&v, *p, bytes);
 	*p += bytes;
-	return v;
+	return le64toh(v);
 }
 
 void

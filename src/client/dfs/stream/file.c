@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/hash.h"
 #include "client/dfs/stream/ahead.h"
@@ -14,7 +15,7 @@
 #include "client/lib/closing.h"
 #include "client/dfs/mount/exit.h"
 
-enum { PAUSE_NS = 100000, RESCUE_S = 20 };
+enum { PAUSE_NS = 100000, RESCUE_S = 20, FILES_AT_ONCE = 32 };
 
 /* Under DFS_LOCK_BUFFERS. */
 static struct {
@@ -329,25 +330,54 @@ buffered_changed(const struct dfs_inode *inode)
 
 /* --- all files --- */
 
-/* Writes that come meanwhile are not waited for. dfs NULL: those of all containers. */
-void
-buffered_flush_all(const dfs_t *dfs)
-{
-	uint64_t seq;
+struct flushing {
+	const dfs_t *dfs;
+	uint64_t begun_seq, last_seq; /* the files between these are left */
+};
 
-	if (files.nr == 0 || exit_has_interrupted())
-		return;
+static bool
+is_left(const struct flushing *all, const struct buffered_file *f)
+{
+	return f->dirty_seq > all->begun_seq && f->dirty_seq <= all->last_seq &&
+	       (all->dfs == NULL || uuid_compare(f->cont, all->dfs->cont) == 0);
+}
+
+static int
+flush_worker(void *arg, uint32_t worker)
+{
+	struct flushing *all = arg;
+
 	files_lock();
-	seq = files.dirty_seq;
 	for (struct list *pos = files.dirty.next; pos != &files.dirty; pos = pos->next) {
 		struct buffered_file *f = list_entry(pos, struct buffered_file, dirty_link);
 
-		if (f->dirty_seq <= seq && (dfs == NULL || uuid_compare(f->cont, dfs->cont) == 0)) {
+		if (is_left(all, f)) {
+			all->begun_seq = f->dirty_seq;
 			flush_locked(f, false);
 			pos = &files.dirty;
 		}
 	}
 	files_unlock();
+	return 0;
+}
+
+/* Writes that come meanwhile are not waited for. dfs NULL: those of all containers. */
+void
+buffered_flush_all(const dfs_t *dfs)
+{
+	struct flushing all = {.dfs = dfs};
+	struct list *pos;
+	uint32_t nr = 0;
+
+	if (files.nr == 0 || exit_has_interrupted())
+		return;
+	files_lock();
+	all.last_seq = files.dirty_seq;
+	list_for_each (pos, &files.dirty)
+		nr += is_left(&all, list_entry(pos, struct buffered_file, dirty_link));
+	files_unlock();
+	if (nr > 0 && together(MIN(nr, FILES_AT_ONCE), flush_worker, &all) != 0)
+		flush_worker(&all, 0); /* each file must get its error */
 }
 
 static bool
