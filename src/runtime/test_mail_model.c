@@ -203,7 +203,7 @@ next_schedule(void)
 
 /* --- the program --- */
 
-/* Each reading is a millisecond later: no spin, every sleep counts as long. */
+/* Each reading is a millisecond later, so every sleep counts as long. */
 static uint64_t
 model_clock(void *ctx)
 {
@@ -280,6 +280,7 @@ explore(void (*second)(int id), void (*third)(int id), uint32_t stop_after, uint
 		m.sleeps = 0;
 		m.delivered = 0;
 		m.stop_after = stop_after;
+		m.xs->spin_credit = 0; /* a spin would depend on the runs before this one */
 		run_schedule();
 		/* nobody hangs: above all, the receiver does not sleep on mail or a stop */
 		for (i = 0; i < FIBERS; i++)
