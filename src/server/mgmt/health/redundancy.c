@@ -171,8 +171,8 @@ awaited_visit(void *arg, const struct st_group *g)
 	uint32_t absent_nr = 0;
 
 	for (const struct st_member *m = g->members; m < end; m++)
-		absent_nr +=
-		    m->vacant || m->record->state != TGT_ST_UPIN || is_silent(a->h, m->record);
+		absent_nr += m->vacant || m->record->state != TGT_ST_UPIN ||
+			     m->own->state != TGT_ST_UPIN || is_silent(a->h, m->record);
 	for (const struct st_member *m = g->members; absent_nr > g->tolerated && m < end; m++)
 		if (!m->vacant && m->record->leave != TGT_ROLE_OUT && is_silent(a->h, m->record))
 			a->nr = rank_insert(a->ranks, a->nr, m->record->rank);

@@ -185,8 +185,7 @@ group_visit(void *arg, const struct place_shard *shards)
 		w->group.vacant_nr += m->vacant;
 		for (const struct st_target *g = w->pool->targets + w->pool->target_nr;
 		     g < st_records_end(w->pool); g++)
-			if (g->id == m->own->id && g->gap == shards[i].gap &&
-			    (m->vacant || g->state != TGT_ST_UPIN))
+			if (g->id == m->own->id && g->gap == shards[i].gap)
 				m->record = g;
 	}
 	w->search->visit(w->search->arg, &w->group);

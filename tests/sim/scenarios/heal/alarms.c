@@ -92,3 +92,40 @@ scene_missed_nothing(uint64_t seed)
 	SC_CHECK(pool_map_move(site_map(s))->loss_ver == 0);
 	site_finish(s);
 }
+
+/* Servers go and return at random, and then one is wiped or given up. Unless the service records a
+ * loss, every write must be there in the end. */
+void
+scene_unrecorded(uint64_t seed)
+{
+	struct site *s = site_create(seed, 7, seed % 4 == 3 ? 2 : 1, seed % 3 * 4);
+	uint32_t lost;
+
+	site_spare_service(s);
+	for (uint32_t step = 0, nr = 2 + roll(s, 5); step < nr; step++) {
+		uint32_t node = s->order[step <= s->rd_fac ? step : roll(s, 3)];
+
+		if (roll(s, 2) == 0)
+			site_stir_briefly(s);
+		(s->sc.nodes[node].engine != NULL ? sc_crash : sc_start)(&s->sc, node);
+		site_pass_ms(s, roll(s, 3) * 4500);
+	}
+	lost = s->order[roll(s, 3)];
+	if (s->sc.nodes[lost].engine != NULL)
+		sc_crash(&s->sc, lost);
+	if (roll(s, 3) == 0) {
+		SC_RC(sc_targets(&s->sc, "tank", TARGETS_EXCLUDE, 1u << lost, true, 30 * SC_SEC));
+		site_pass_ms(s, roll(s, 8000));
+	}
+	sc_wipe(&s->sc, lost);
+	sc_start(&s->sc, lost);
+	site_pass_ms(s, 7000);
+	for (uint32_t i = 0, first = roll(s, 3); i < 3; i++) {
+		if (s->sc.nodes[s->order[(first + i) % 3]].engine == NULL)
+			sc_start(&s->sc, s->order[(first + i) % 3]);
+		site_stir(s);
+		site_pass_ms(s, 4000);
+	}
+	SC_RC(sc_targets(&s->sc, "tank", TARGETS_REINTEGRATE, 1u << lost, false, 30 * SC_SEC));
+	(pool_map_move(site_map(s))->loss_ver == 0 ? site_finish : site_destroy)(s);
+}

@@ -82,6 +82,7 @@ void scene_overlapping(uint64_t seed);
 
 /* Health names each rank for which a group of any object waits. exact: and no other rank. */
 void site_check_named(struct site *s, bool exact);
+void scene_unrecorded(uint64_t seed);
 void scene_none_kept(uint64_t seed);
 void scene_missed_nothing(uint64_t seed);
 

@@ -231,6 +231,7 @@ main(int argc, char **argv)
 	    {"overlapping", scene_overlapping},
 	    {"none-kept", scene_none_kept},
 	    {"missed-nothing", scene_missed_nothing},
+	    {"unrecorded", scene_unrecorded},
 	    {"parts", scene_parts},
 	    {"flapping", scene_flapping},
 	    {"crawling", scene_crawling},
