@@ -75,6 +75,8 @@
 #define FEAT_LEAN_WRITES (1ull << 37)
 #define FEAT_DTX_SLOTS   (1ull << 38) /* VOS 12, with slots for prepared transactions */
 
+#define FEAT_SHORT_STRIPES (1ull << 39) /* incomplete stripes get parity and an extent list */
+
 #define FEAT_TARGET_OUT (1ull << 16) /* a target leaves and returns alone, for its device */
 
 #define FEAT_USAGE        (1ull << 44) /* engines report usage; handles record their job */
@@ -87,6 +89,9 @@
 
 /* Directories have headers and widen; transactions have conditions (object/dir_defs.h). */
 #define FEAT_DIRECTORIES (1ull << 54)
+
+/* Version 2 of placement; migrated files; targets tell clients how full they are. */
+#define FEAT_PLACEMENT (1ull << 55)
 
 #define FEAT_CHANGE_INDEX (1ull << 52) /* VOS 10, whose trees record where keys have changed */
 

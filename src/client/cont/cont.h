@@ -9,7 +9,7 @@
 #include <daos_cont.h>
 
 #include "client/pool/pool.h"
-#include "proto/capability.h"
+#include "proto/security/capability.h"
 
 /* A copy of the capability as it is now. */
 struct cont_cap {
@@ -55,7 +55,8 @@ struct cont {
 	uint32_t csum_type;
 	uint32_t csum_chunk; /* bytes under one checksum */
 	uint64_t ec_cell_bytes;
-	bool summaries; /* all its arrays have kept summaries (proto/object/summary_defs.h) */
+	bool summaries;      /* all its arrays have kept summaries (proto/object/summary_defs.h) */
+	uint8_t place_flags; /* enum place_flags */
 
 	pthread_mutex_t *lock; /* shared (locks.h); the capability */
 	uint8_t cap[CAP_BYTES];

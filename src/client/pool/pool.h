@@ -38,6 +38,8 @@ struct pool {
 	uint64_t told_ns;
 	_Atomic bool some_gone;   /* there are such ranks */
 	_Atomic uint64_t said_ns; /* when the log last named some (object/obj_gone.c); 0 = never */
+
+	struct pool_fills *_Atomic fills; /* fills.h; used under the lock; may be NULL */
 };
 
 struct pool *pool_ref(struct pool *pool);
@@ -88,6 +90,8 @@ enum {
 };
 /* Open the handle again, if it is closed. -DER_NO_HDL: it is closed for good. */
 int co_fn pool_resume(struct op *op, struct pool *pool, uint64_t deadline_ns);
+/* Tell the service that only this release uses the handle, and those of its containers. */
+int co_fn pool_release_tell(struct op *op, struct pool *pool, uint64_t deadline_ns);
 
 /* --- ranks that are gone for long enough that nobody waits for them (gone.c) --- */
 

@@ -1,6 +1,7 @@
 /*
  * Placement: which targets hold the shards of one redundancy group. A pure function of pool map and
- * object id.
+ * object id. Slots, walks and domains are version 1. Version 2 (ring.c) makes the first choice of
+ * targets instead, and offers spares before a walk. All else is the same for both.
  *
  * Slots. There are 2^n slots; the target with id t is in slot t; n is fixed when the pool is made,
  * with room for at least four times its targets. Each object has its own pseudo-random permutation
@@ -52,6 +53,7 @@
 #include "base/hash.h"
 #include "cluster/map/bypass.h"
 #include "cluster/map/possible.h"
+#include "cluster/map/ring.h"
 #include "proto/object/summary_defs.h"
 
 enum {
@@ -75,6 +77,7 @@ struct placer {
 	uint32_t dom_nr;
 	struct perm perm;
 	uint64_t seed;
+	bool by_ring;
 	uint32_t used[PLACE_SHARD_MAX]; /* domains of the other members */
 	uint32_t used_nr;
 	bool replay;        /* only targets that had not left by ... */
@@ -276,6 +279,49 @@ find(const struct placer *pl, uint32_t slot, uint32_t shard)
 	return id != MAP_NO_TARGET ? id : rendezvous(pl, shard);
 }
 
+/* The targets before any departure. False: there are fewer domains than members. */
+static bool
+members_choose(struct placer *pl, uint32_t group, uint32_t *ids)
+{
+	const uint32_t size = pl->shape->group_size;
+
+	if (pl->by_ring) {
+		ring_group((struct ring_object){pl->map, pl->shape, pl->seed}, group, ids);
+		for (uint32_t i = 0; i < size; i++)
+			pl->used[pl->used_nr++] = ids[i] != MAP_NO_TARGET
+						      ? map_run_of(pl->map, ids[i])->dom[pl->lvl]
+						      : UINT32_MAX;
+	}
+	for (uint32_t i = 0, shard = group * size; i < size; i++, shard++) {
+		if (pl->by_ring && ids[i] != MAP_NO_TARGET)
+			continue;
+		ids[i] = find(pl, shard & pl->perm.mask, shard);
+		if (ids[i] == MAP_NO_TARGET)
+			return false;
+		pl->used[i] = map_run_of(pl->map, ids[i])->dom[pl->lvl];
+		pl->used_nr += !pl->by_ring;
+	}
+	return true;
+}
+
+static uint32_t
+replacement_find(const struct placer *pl, uint32_t lost_id, uint32_t shard)
+{
+	const struct ring_object obj = {pl->map, pl->shape, pl->seed};
+	uint32_t id, found;
+
+	for (uint32_t attempt = 0;
+	     pl->by_ring && (id = ring_spare(obj, lost_id, pl->seq, attempt)) != MAP_NO_TARGET;
+	     attempt++)
+		if (usable(pl, map_run_of(pl->map, id)) && !misses_part(pl, id))
+			return id;
+	found = find(pl, lost_id, shard);
+	if (!pl->by_ring || found == MAP_NO_TARGET)
+		return found;
+	id = ring_neighbour(obj, lost_id, found);
+	return usable(pl, map_run_of(pl->map, id)) && !misses_part(pl, id) ? id : found;
+}
+
 /* Back at its place, and not whole yet. */
 static inline bool
 catching_up(const struct map_target *t)
@@ -299,7 +345,7 @@ tolerated(const struct oclass_shape *shape)
 }
 
 /* What has become of a member whose target has left. */
-enum fate { FATE_OPEN, FATE_VACANT, FATE_KEPT };
+enum outcome { OUTCOME_OPEN, OUTCOME_VACANT, OUTCOME_KEPT };
 
 /* A group while its departures are replayed. */
 struct members {
@@ -307,7 +353,7 @@ struct members {
 	uint32_t held_seq; /* the first departure with a RULE_HELD for it, or UINT32_MAX */
 	uint32_t ids[PLACE_SHARD_MAX];
 	uint32_t gaps[PLACE_SHARD_MAX];
-	uint8_t fates[PLACE_SHARD_MAX];
+	uint8_t outcomes[PLACE_SHARD_MAX];
 };
 
 static inline const struct map_target *
@@ -331,7 +377,7 @@ vacant_nr_of(const struct placer *pl, const struct members *g)
 	uint32_t nr = 0;
 
 	for (uint32_t i = 0; i < pl->shape->group_size; i++)
-		nr += g->fates[i] == FATE_VACANT;
+		nr += g->outcomes[i] == OUTCOME_VACANT;
 	return nr;
 }
 
@@ -343,10 +389,10 @@ gaps_find(const struct placer *pl, struct members *g, uint32_t out_seq)
 	uint32_t nr = pl->shape->group_size, most = tolerated(pl->shape);
 
 	for (uint32_t i = 0; i < nr; i++)
-		ids[i] = g->fates[i] == FATE_VACANT ? MAP_NO_TARGET : g->ids[i];
+		ids[i] = g->outcomes[i] == OUTCOME_VACANT ? MAP_NO_TARGET : g->ids[i];
 	map_gaps_at(pl->map, out_seq, ids, nr, most - MIN(most, vacant_nr_of(pl, g)), gaps);
 	for (uint32_t i = 0; i < nr; i++)
-		if (g->fates[i] == FATE_OPEN || gaps[i] != 0)
+		if (g->outcomes[i] == OUTCOME_OPEN || gaps[i] != 0)
 			g->gaps[i] = gaps[i];
 }
 
@@ -362,7 +408,7 @@ leaver_now(const struct placer *pl, const struct members *g, uint32_t i)
 {
 	const struct map_target *t = record_of(pl, g, i);
 
-	return g->fates[i] == FATE_OPEN && leaves_now(pl, t) ? t : NULL;
+	return g->outcomes[i] == OUTCOME_OPEN && leaves_now(pl, t) ? t : NULL;
 }
 
 enum { ORDER_PARTIAL = 1 << 30 };
@@ -385,7 +431,7 @@ failure_order(const struct placer *pl, const struct members *g, uint32_t member)
 	return (uint64_t)t->fseq << 32 | (t->role == TGT_ROLE_PARTIAL ? ORDER_PARTIAL : 0) | member;
 }
 
-/* If the group cannot do without the members that leave now, decide their fates and return true.
+/* If the group cannot do without the members that leave now, decide their outcomes and return true.
  * A group that needs a target that was given up is lost, and is placed as an empty one. */
 static bool
 keep_needed(const struct placer *pl, struct members *g)
@@ -398,7 +444,7 @@ keep_needed(const struct placer *pl, struct members *g)
 		const struct map_target *t = leaver_now(pl, g, i);
 		uint32_t gone_nr = vacant_nr;
 
-		after[i] = g->fates[i];
+		after[i] = g->outcomes[i];
 		if (t == NULL)
 			continue;
 		for (uint32_t k = 0; k < nr; k++) {
@@ -407,13 +453,13 @@ keep_needed(const struct placer *pl, struct members *g)
 			gone_nr +=
 			    other != NULL && failure_order(pl, g, k) < failure_order(pl, g, i);
 		}
-		after[i] = gone_nr < tolerated(pl->shape) ? FATE_VACANT : FATE_KEPT;
-		if (after[i] == FATE_KEPT && (failure_order(pl, g, i) & ORDER_PARTIAL) == 0)
+		after[i] = gone_nr < tolerated(pl->shape) ? OUTCOME_VACANT : OUTCOME_KEPT;
+		if (after[i] == OUTCOME_KEPT && (failure_order(pl, g, i) & ORDER_PARTIAL) == 0)
 			return false;
-		needed |= after[i] == FATE_KEPT;
+		needed |= after[i] == OUTCOME_KEPT;
 	}
 	if (needed)
-		memcpy(g->fates, after, nr);
+		memcpy(g->outcomes, after, nr);
 	return needed;
 }
 
@@ -427,7 +473,7 @@ replace(struct placer *pl, struct members *g, uint32_t i)
 	if (pl->no_object)
 		return true;
 	pl->used[i] = UINT32_MAX; /* its own domain is free for it */
-	id = find(pl, g->ids[i], g->first_shard + i);
+	id = replacement_find(pl, g->ids[i], g->first_shard + i);
 	if (id != MAP_NO_TARGET) {
 		g->ids[i] = id;
 		g->gaps[i] = 0;
@@ -441,7 +487,7 @@ has_gap_then(const struct placer *pl, struct members g)
 {
 	gaps_find(pl, &g, pl->seq);
 	for (uint32_t i = 0; i < pl->shape->group_size; i++)
-		if (g.fates[i] == FATE_OPEN && g.gaps[i] != 0)
+		if (g.outcomes[i] == OUTCOME_OPEN && g.gaps[i] != 0)
 			return true;
 	return false;
 }
@@ -456,7 +502,7 @@ is_in_part(const struct placer *pl, const struct members *g)
 
 	for (uint32_t i = 0; i < pl->shape->group_size; i++) {
 		const struct map_rule *rule = part_rule(pl, RULE_PART, g->ids[i]);
-		bool vacant = g->fates[i] == FATE_VACANT,
+		bool vacant = g->outcomes[i] == OUTCOME_VACANT,
 		     away = !vacant && misses_part(pl, g->ids[i]);
 
 		absent_nr += vacant || away;
@@ -479,7 +525,7 @@ part_replay(struct placer *pl, struct members *g)
 		return;
 	before = *g;
 	for (uint32_t i = 0; i < pl->shape->group_size; i++)
-		if (g->fates[i] == FATE_OPEN && part_rule(pl, RULE_PART, g->ids[i]) != NULL)
+		if (g->outcomes[i] == OUTCOME_OPEN && part_rule(pl, RULE_PART, g->ids[i]) != NULL)
 			(void)replace(pl, g, i);
 	if (!has_gap_then(pl, *g))
 		return;
@@ -516,7 +562,7 @@ departure_replay(struct placer *pl, struct members *g)
 	for (uint32_t i = 0; i < pl->shape->group_size; i++)
 		if (leaver_now(pl, g, i) != NULL &&
 		    (held || !leaves_now(pl, own_record(pl, g, i)) || !replace(pl, g, i)))
-			g->fates[i] = FATE_VACANT;
+			g->outcomes[i] = OUTCOME_VACANT;
 }
 
 /* The first departure from this one on that may concern the group, or UINT32_MAX. */
@@ -528,7 +574,7 @@ departure_next(const struct placer *pl, const struct members *g, uint32_t from)
 	for (uint32_t i = 0; i < pl->shape->group_size; i++) {
 		const struct map_target *t = own_record(pl, g, i);
 
-		if (g->fates[i] == FATE_OPEN && given_up(pl, t) && t->out_seq >= from)
+		if (g->outcomes[i] == OUTCOME_OPEN && given_up(pl, t) && t->out_seq >= from)
 			seq = MIN(seq, t->out_seq);
 	}
 	for (uint32_t i = 0; i < pl->map->rule_nr && pl->map->rules[i].out_seq != 0; i++)
@@ -559,7 +605,7 @@ stays_before(const struct placer *pl, const struct members *g, uint32_t join_seq
 	for (uint32_t m = 0; m < pl->shape->group_size; m++) {
 		const struct map_target *t = record_of(pl, g, m);
 
-		if (g->fates[m] == FATE_VACANT)
+		if (g->outcomes[m] == OUTCOME_VACANT)
 			continue;
 		stays |= pl->order_seq == 0 && map_role_keeps(t->role) && t->out_seq < join_seq;
 		for (uint32_t i = 0; pl->order_seq != 0 && i < pl->map->rule_nr; i++) {
@@ -598,22 +644,18 @@ place_in(const struct pool_map *map, daos_obj_id_t oid, const struct oclass_shap
 	pl.dom_nr = map->dom_nr[lvl];
 	pl.seed = oid_hash(oid);
 	pl.perm = perm_make(map, pl.seed);
+	pl.by_ring = ring_places(oid, shape);
 	pl.used_nr = 0;
 	pl.replay = pl.part = pl.no_object = false;
 	pl.seq = 0;
 	pl.order_seq = later != NULL && later->rejoins ? later->join_seq - 1 : 0;
 
+	if (!members_choose(&pl, group, g.ids))
+		return -DER_INVAL;
 	for (uint32_t i = 0; i < shape->group_size; i++) {
-		uint32_t shard = first_shard + i;
-		uint32_t id = find(&pl, shard & pl.perm.mask, shard);
-
-		if (id == MAP_NO_TARGET)
-			return -DER_INVAL; /* fewer domains than members */
-		g.ids[i] = id;
 		g.gaps[i] = 0;
-		g.fates[i] = FATE_OPEN;
-		pl.used[pl.used_nr++] = map_run_of(map, id)->dom[lvl];
-		lost |= given_up(&pl, &map_run_of(map, id)->first);
+		g.outcomes[i] = OUTCOME_OPEN;
+		lost |= given_up(&pl, own_record(&pl, &g, i));
 	}
 	g.held_seq = UINT32_MAX;
 	if (lost || map->rule_nr > 0) {
@@ -624,7 +666,7 @@ place_in(const struct pool_map *map, daos_obj_id_t oid, const struct oclass_shap
 	*ret_stays = later != NULL && stays_before(&pl, &g, later->join_seq);
 	for (uint32_t i = 0; i < shape->group_size; i++) {
 		const struct map_target *t = record_of(&pl, &g, i);
-		bool vacant = g.fates[i] == FATE_VACANT, absent;
+		bool vacant = g.outcomes[i] == OUTCOME_VACANT, absent;
 
 		if (t->gap != 0 && t->state == TGT_ST_UPIN) /* it serves only if its target does */
 			t = own_record(&pl, &g, i);
@@ -696,7 +738,7 @@ possible_from(struct placer pl, struct members g, uint32_t from, place_possible_
 	history_replay(&pl, &g, from);
 	for (uint32_t i = 0; i < pl.shape->group_size; i++)
 		members[i] = (struct place_shard){.target_id = g.ids[i],
-						  .vacant = g.fates[i] == FATE_VACANT,
+						  .vacant = g.outcomes[i] == OUTCOME_VACANT,
 						  .gap = record_of(&pl, &g, i)->gap};
 	if (!pl.replaced || vacant_nr_of(&pl, &g) > 0)
 		fn(arg, pl.replaced ? NULL : members);

@@ -349,8 +349,8 @@ read_bytes(struct handle *h, size_t size, off_t off)
 	struct stat st;
 
 	dfs_obj_known(h->obj, &known);
-	if ((known.e.flags & (E_SMALL | E_DELAYED | E_HANDED_OUT)) != 0 || known.cover == 0 ||
-	    h->node->vol->cache.delays_all || known.cover != dfs_obj_cover(h->obj, false))
+	if ((known.e.flags & (E_SMALL | E_DELAYED | E_HANDED_OUT)) != 0 || known.generation == 0 ||
+	    h->node->vol->cache.delays_all || known.generation != dfs_obj_cover(h->obj, false))
 		return size;
 	dfs_stat_known(h->obj, &st);
 	return off < st.st_size ? MIN(size, (size_t)(st.st_size - off)) : size;
@@ -420,7 +420,7 @@ op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file
 	if (loads && h->direct)
 		n->vol->d->mapping_ns = dfuse_now_ns();
 	if (loads && n->vol->d->conf.multi_user)
-		charge_pages_to(fuse_req_ctx(req)->uid, ino);
+		charge_pages_to(fuse_req_ctx(req)->uid, ino, false);
 	bypass_page_io(n, loads);
 	while (!read_answer(req, h, size, off, loads))
 		;
@@ -463,7 +463,7 @@ writeback_cut(struct handle *h, off_t off, size_t *len)
 
 	if (off + *len <= n->size.newest &&
 	    (dfs_is_delaying(n->obj) ||
-	     (n->cover != 0 && n->cover == dfs_obj_cover(n->obj, false))))
+	     (n->generation != 0 && n->generation == dfs_obj_cover(n->obj, false))))
 		return 0;
 	rc = delay_drain(n);
 	if (rc == 0)
@@ -530,7 +530,7 @@ op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t of
 	off_t at = off;
 
 	if (fi->writepage && n->vol->d->conf.multi_user)
-		charge_pages_to(h->uid != (uid_t)-1 ? h->uid : n->told_uid, ino);
+		charge_pages_to(h->uid != (uid_t)-1 ? h->uid : n->told_uid, ino, true);
 	/* As for reads. O_DIRECT also bypasses the cache. */
 	if ((in->write_flags & FUSE_WRITE_LOCKOWNER) != 0)
 		turn.kind = TURN_DIRECT;

@@ -4,7 +4,8 @@
  * A thread runs the event loop of its client context, and /dev/fuse is one more source of that
  * loop. Each request becomes a job, so one thread has any number of them in flight, and a request
  * that waits for a lock or a dead server holds up no other. The first thread always reads requests.
- * Another joins it while requests queue up, and leaves when they no longer do.
+ * Another joins it while requests queue up, and leaves when they no longer do. Threads take the
+ * node's interfaces in turn, so one for each also joins while large transfers overlap.
  */
 #include <fcntl.h>
 #include <poll.h>
@@ -19,8 +20,9 @@
 #include <unistd.h>
 
 #include "client/object/caller.h"
+#include "client/lib/interfaces.h"
 #include "posix/fuse/charge.h"
-#include "posix/fuse/kept.h"
+#include "posix/fuse/kernel_cache.h"
 #include "posix/fuse/snapshots/snapshots.h"
 #include "posix/fuse/takeover/takeover.h"
 
@@ -30,6 +32,7 @@ enum {
 	SPARE_MAX = 16,      /* a stream with write-behind uses nine */
 	JOBS_MAX = 8192,     /* of one thread; further requests wait in the kernel */
 	BACKLOG_NR = 16,     /* requests in a row that were waiting already */
+	OVERLAP_NR = 2,      /* large transfers of one thread that call for another interface */
 	CALM_MS = 100,       /* without such a backlog, a further thread leaves */
 	AWAIT_NS = 200000,   /* between two looks at what another thread is doing */
 	WATCH_MS = 1000,
@@ -60,11 +63,12 @@ struct job {
 	_Atomic bool interrupted; /* its caller has had a signal */
 	bool given_up;
 	bool lasting;
-	bool arriving; /* it counts in the server's arriving_nr */
+	bool transfers; /* it counts in its worker's transfer_nr */
+	bool arriving;  /* it counts in the server's arriving_nr */
 	bool answered;
 	bool left_behind; /* its program was answered early, and it holds what its request names */
 	struct admission admission;
-	struct kept *kept;
+	struct cache_entry *cache_entries;
 	struct saved_request *saved; /* until the answer */
 };
 
@@ -77,7 +81,7 @@ struct worker {
 	struct job main;
 	pthread_mutex_t jobs_lock; /* for changing that list, and for other threads */
 	struct list jobs, waiting;
-	uint32_t job_nr, run_nr;
+	uint32_t job_nr, run_nr, transfer_nr;
 	bool watching; /* the job that looks after waiting programs exists */
 	uint64_t backlog_ns;
 	struct request_buffer *spares[SPARE_MAX];
@@ -91,7 +95,7 @@ struct server {
 	_Atomic uint32_t started_nr; /* threads that have read requests */
 	_Atomic uint32_t
 	    arriving_nr; /* requests that are being read, and writebacks without a turn */
-	uint32_t worker_nr;
+	uint32_t worker_nr, interface_nr;
 	struct worker workers[];
 };
 
@@ -205,10 +209,10 @@ request_tid(void)
 	return job_self()->in != NULL && job_self()->in->pid != 0 ? (pid_t)job_self()->in->pid : -1;
 }
 
-struct kept **
-request_kept(void)
+struct cache_entry **
+request_cache_entries(void)
 {
-	return &job_self()->kept;
+	return &job_self()->cache_entries;
 }
 
 const struct admission *
@@ -424,7 +428,7 @@ request_charge(const struct fuse_in_header *in)
 {
 	charge_to(in->uid);
 	if (in->opcode == FUSE_OPEN || in->opcode == FUSE_GETATTR)
-		charge_visit(in->uid, in->nodeid);
+		charge_visit(in->uid, in->nodeid, in->opcode == FUSE_OPEN);
 	if (in->opcode == FUSE_LOOKUP || in->opcode == FUSE_GETATTR)
 		charge_name_call(false);
 }
@@ -445,7 +449,7 @@ request_run(struct job *job)
 	writeback_arrived();
 	dc_receipt_bind(NULL);
 	job->answered = true;
-	kept_sent(d, &job->kept);
+	kernel_cache_sent(d, &job->cache_entries);
 	d->late_change_nr -= job->left_behind && job->admission.under_lock;
 	if (job->left_behind)
 		request_pin(d, job->in, false);
@@ -464,6 +468,7 @@ job_run(void *arg)
 	pthread_mutex_lock(&job->worker->jobs_lock);
 	list_del(&job->link);
 	pthread_mutex_unlock(&job->worker->jobs_lock);
+	job->worker->transfer_nr -= job->transfers;
 	if (--job->worker->job_nr == 0 && serve_ending(job->worker->d))
 		worker_wake(job->worker, job->worker);
 	free(job);
@@ -640,7 +645,7 @@ request_start(struct worker *w, struct fuse_in_header *in, struct request_buffer
 				    .saved = journal_begin(in),
 				    .optional = has_caller(in)};
 		if (is_awaited(in->opcode))
-			kept_applied(w->d, (pid_t)in->pid, job->began_ns);
+			kernel_cache_applied(w->d, (pid_t)in->pid, job->began_ns);
 	}
 	if (large)
 		atomic_init(&buffer->holder_nr, 1);
@@ -651,6 +656,9 @@ request_start(struct worker *w, struct fuse_in_header *in, struct request_buffer
 	job->arriving = is_writeback(in);
 	w->d->server->arriving_nr += job->arriving;
 	w->spare_nr -= large;
+	job->transfers = large || (in->opcode == FUSE_READ &&
+				   ((struct fuse_read_in *)(in + 1))->size > COPY_MAX);
+	w->transfer_nr += job->transfers;
 	if (!w->watching)
 		w->watching = job_start_on(w, callers_watch, w, false) == 0;
 }
@@ -661,14 +669,15 @@ request_replay(const struct fuse_in_header *in)
 	request_start(job_self()->worker, (struct fuse_in_header *)in, NULL);
 }
 
+/* One more of the first so many threads begins to read. */
 static void
-backlog_met(struct worker *w)
+backlog_met(struct worker *w, uint32_t worker_nr)
 {
 	struct server *s = w->d->server;
 
 	w->backlog_ns = dfuse_now_ns();
-	for (uint32_t i = 1; i < s->worker_nr; i++) {
-		if (!atomic_exchange(&s->workers[i].reading, true)) {
+	for (uint32_t i = 1; i < worker_nr; i++) {
+		if (!s->workers[i].reading && !atomic_exchange(&s->workers[i].reading, true)) {
 			worker_kick(&s->workers[i]);
 			return;
 		}
@@ -703,7 +712,9 @@ device_poll(void *arg)
 	s->arriving_nr--;
 	if (in != NULL) {
 		if (++w->run_nr % BACKLOG_NR == 0 || (len > COPY_MAX && w->run_nr > 1))
-			backlog_met(w);
+			backlog_met(w, s->worker_nr);
+		else if (w->transfer_nr >= OVERLAP_NR && w < s->workers + s->interface_nr)
+			backlog_met(w, s->interface_nr);
 		return 1;
 	}
 	w->run_nr = 0;
@@ -765,7 +776,7 @@ reply_write(int fd, struct iovec *iov, int nr, void *userdata)
 	if (out->unique != 0)
 		journal_end(out->unique);
 	if (answers)
-		kept_sent(userdata, &job->kept);
+		kernel_cache_sent(userdata, &job->cache_entries);
 	errno = err;
 	return len;
 }
@@ -891,6 +902,8 @@ worker_main(void *arg)
 		tend_soon(w->d, true);
 	while (rc == 0 && !atomic_load(&s->ending)) {
 		if (!first && !atomic_load(&w->reading)) {
+			while (w->spare_nr > 1)
+				free(w->spares[--w->spare_nr]);
 			job_wait(w, 86400 * SECOND_NS);
 			continue;
 		}
@@ -926,13 +939,14 @@ worker_run(void *arg)
 }
 
 static uint32_t
-threads_default(void)
+threads_default(struct dc_network network)
 {
 	cpu_set_t cpus;
 	int half =
 	    sched_getaffinity(0, sizeof(cpus), &cpus) == 0 ? CPU_COUNT(&cpus) / 2 : INT32_MAX;
+	uint32_t nr = MAX(MIN((uint32_t)half, DFUSE_THREADS_DEFAULT), network.interface_nr);
 
-	return half < 1 ? 1 : half < DFUSE_THREADS_DEFAULT ? half : DFUSE_THREADS_DEFAULT;
+	return MAX(MIN(nr, network.thread_max), 1);
 }
 
 static void
@@ -966,7 +980,8 @@ server_run(struct server *s)
 int
 serve(struct dfuse *d)
 {
-	uint32_t nr = d->conf.thread_nr != 0 ? d->conf.thread_nr : threads_default();
+	const struct dc_network network = dc_use_all_interfaces();
+	uint32_t nr = d->conf.thread_nr != 0 ? d->conf.thread_nr : threads_default(network);
 	struct server *s = calloc(1, sizeof(*s) + nr * sizeof(s->workers[0]));
 	int rc = s == NULL ? ENOMEM : replies_intercept(d);
 
@@ -975,6 +990,7 @@ serve(struct dfuse *d)
 		return rc;
 	}
 	d->server = s;
+	s->interface_nr = MIN(network.interface_nr, nr);
 	s->fd = fuse_session_fd(d->session);
 	rc = fcntl(s->fd, F_SETFL, fcntl(s->fd, F_GETFL) | O_NONBLOCK) != 0 ? errno : 0;
 	for (; rc == 0 && s->worker_nr < nr; s->worker_nr += rc == 0) {

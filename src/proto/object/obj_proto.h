@@ -91,7 +91,8 @@ struct obj_seen {
 
 struct obj_head {
 	uint8_t cap_id[OBJ_CAP_ID_BYTES];
-	const uint8_t *cap; /* whole capability (proto/capability.h), NULL if only the id is sent */
+	const uint8_t
+	    *cap; /* whole capability (proto/security/capability.h), NULL if only the id is sent */
 	uint32_t cap_len;
 	daos_obj_id_t oid;
 	uint32_t shard;
@@ -224,6 +225,8 @@ struct obj_rw_rep {     /* update: epoch only (iod_nr 0) */
 	uint64_t *newest;
 	uint32_t newest_nr;
 	uint8_t dir_advice; /* enum dir_advice */
+	uint8_t fill;       /* not 0: that of this target (proto/fill_defs.h) */
+	uint32_t target_id;
 };
 #define OBJ_PIECE_HOLE (1ull << 63)
 

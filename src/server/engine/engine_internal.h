@@ -12,7 +12,7 @@
 #include "server/engine/crawl.h"
 #include "server/engine/engine.h"
 #include "server/engine/heard.h"
-#include "server/engine/superblock.h"
+#include "server/engine/storage/superblock.h"
 #include "server/mgmt/mgmt.h"
 #include "server/ec/ec_svc.h"
 #include "server/object/obj_svc.h"
@@ -273,7 +273,7 @@ int co_fn engine_target_anew(struct engine *e, const uuid_t pool, uint32_t index
 struct cont_conf {
 	/* as its capabilities tell it */
 	struct vos_cont_conf vos;
-	bool rank_level;
+	uint32_t place_flags;
 	uint32_t ec_cell;
 	bool scrub_disabled;
 };

@@ -16,6 +16,7 @@
 #include "cluster/map/ec_layout.h"
 #include "proto/feature.h"
 #include "server/object/obj_internal.h"
+#include "server/rebuild/move.h"
 
 enum { PARTS_MAX = 64 };
 
@@ -80,6 +81,9 @@ obj_ec_punch_members(struct obj_svc *svc, const struct rpc_in *in, struct cont_s
 	    obj_ec_layout(cont, m->head.oid, &ec) != 0 ||
 	    (pool_map_features(cont->pool->map) & FEAT_LEAN_WRITES) == 0 ||
 	    obj_joint_needed(cont, &m->head) || cont_vos(cont, true, &vos) != 0)
+		return 0;
+	/* The parity of a group that has lost too much does not know who has the remains. */
+	if (move_check_loss(cont, m->head.oid, m->head.shard) != 0)
 		return 0;
 	/* With the first data member, a participant survives any failure that the class tolerates.
 	 */

@@ -9,8 +9,10 @@
 #include "client/dfs/attr/found.h"
 #include "client/dfs/attr/idmap.h"
 #include "client/dfs/dfs_internal.h"
+#include "client/dfs/migrate/guard.h"
 #include "client/dfs/mount/snapshots.h"
 #include "client/dfs/share/rollback.h"
+#include "client/dfs/stream/stat_ahead.h"
 
 enum { DIR_BYTES = 144, BLOCK_BYTES = 512, PAGE_BYTES = 4096 };
 enum { STAMP_UNDERWAY_NS = 2000000000 }; /* less than a rollback waits at its end */
@@ -26,7 +28,7 @@ array_measure(dfs_t *dfs, const struct dfs_entry *e, struct measure *m)
 {
 	uint64_t chunk_nr = 0;
 	daos_handle_t oh;
-	int rc = daos_array_open_with_attr(dfs->coh, e->oid, DAOS_TX_NONE,
+	int rc = daos_array_open_with_attr(dfs->coh, entry_array(e), DAOS_TX_NONE,
 					   DAOS_OO_RO | DC_OO_STORED_SIZE, 1,
 					   chunk_for_new(dfs, NULL, e->chunk_size), &oh, NULL);
 
@@ -212,28 +214,47 @@ dir_measure(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e, bool
 	return 0;
 }
 
+/* An array is freed in whole chunks. A file that seems to have lost some may have another one. */
+static bool
+may_be_freed(const struct dfs_inode *inode, const struct dfs_entry *e, daos_size_t size)
+{
+	bool shrunk;
+
+	dfs_lock(DFS_LOCK_INODES);
+	shrunk = inode->measure.told ? size < inode->measure.size : size == 0;
+	dfs_unlock(DFS_LOCK_INODES);
+	return shrunk && size % chunk_for_new(inode->dfs, NULL, e->chunk_size) == 0 &&
+	       array_is_doubtful(inode);
+}
+
 static int
 file_measure(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e)
 {
-	struct cover_probe probe = {0};
+	struct generation_probe probe = {0};
 	uint64_t asked_ns;
 	struct measure m;
 	bool known;
 	int rc;
 
 	if ((e->flags & E_HANDED_OUT) == 0)
-		probe = cover_probe(inode);
+		probe = generation_probe(inode);
 	dfs_lock(DFS_LOCK_INODES);
-	known = probe.cover != 0 && inode->measure.cover == probe.cover;
+	known = probe.generation != 0 && inode->measure.generation == probe.generation;
 	dfs_unlock(DFS_LOCK_INODES);
 	asked_ns = mono_ns();
 	rc = known ? 0 : entry_measure(dfs, e, &m);
+	if (!known && rc == 0 && may_be_freed(inode, e, m.size))
+		(void)inode_read(dfs, inode, DAOS_TX_NONE, NULL, &(struct dfs_entry){0}, NULL);
+	else if (!known && rc == 0)
+		rc = read_guard(dfs, inode);
+	if (array_has_changed(inode, e))
+		return inode_measure(dfs, inode);
 	if (known || rc != 0)
 		return rc;
 	m.told = true;
 	m.asked_ns = asked_ns;
 	dfs_lock(DFS_LOCK_INODES);
-	m.cover = cover_of_locked(inode, probe);
+	m.generation = generation_of_locked(inode, probe);
 	if (asked_ns >= inode->measure.asked_ns)
 		inode->measure = m;
 	dfs_unlock(DFS_LOCK_INODES);
@@ -285,7 +306,7 @@ inode_refresh(dfs_t *dfs, struct dfs_inode *inode, uint8_t *body)
 	atime_refresh(dfs, &r.e);
 	return ((was.flags ^ r.e.flags) & (E_SMALL | E_STAMPED)) != 0 ||
 		       (S_ISDIR(was.mode) && was.serial != r.e.serial && dfs->delegs != NULL) ||
-		       ((was.flags | r.e.flags) & E_DELAYED) != 0
+		       ((was.flags | r.e.flags) & E_DELAYED) != 0 || array_has_changed(inode, &was)
 		   ? inode_measure(dfs, inode)
 		   : r.rc[1];
 }
@@ -329,7 +350,7 @@ static int
 stat_found(dfs_t *dfs, struct dfs_inode *inode, struct stat *st)
 {
 	int rc = inode_measure(dfs, inode);
-	struct dfs_entry e = inode_entry(inode);
+	struct dfs_entry e = inode_entry(inode), after;
 
 	if (rc != 0)
 		return rc;
@@ -337,8 +358,10 @@ stat_found(dfs_t *dfs, struct dfs_inode *inode, struct stat *st)
 	if (!S_ISREG(e.mode) || !entry_is_measured(&e) || st->st_size % st->st_blksize != 0 ||
 	    dfs->epoch != 0 || file_has_users(dfs, e.oid))
 		return 0;
-	rc = inode_read(dfs, inode, DAOS_TX_NONE, NULL, &e, NULL);
-	return rc == ENOENT || (rc == 0 && e.nlink == 0) ? ESTALE : 0;
+	rc = inode_read(dfs, inode, DAOS_TX_NONE, NULL, &after, NULL);
+	if (rc == 0 && array_has_changed(inode, &e))
+		return stat_found(dfs, inode, st);
+	return rc == ENOENT || (rc == 0 && after.nlink == 0) ? ESTALE : 0;
 }
 
 int
@@ -347,11 +370,27 @@ dfs_stat_found(dfs_obj_t *obj, struct stat *ret_st)
 	return stat_found(obj->dfs, obj->inode, ret_st);
 }
 
-int
-dfs_stat(dfs_t *dfs, dfs_obj_t *parent, const char *name, struct stat *stbuf)
+static int
+name_stat(dfs_t *dfs, dfs_obj_t *parent, const char *name, struct stat *stbuf)
 {
 	struct dfs_inode *inode;
 	struct dfs_entry e;
+	int rc;
+
+	for (daos_obj_id_t missed = {0};; missed = e.oid) {
+		rc = inode_lookup(dfs, parent->inode, name, NULL, &e, &inode);
+		if (rc != 0)
+			return rc;
+		rc = stat_found(dfs, inode, stbuf);
+		inode_put(dfs, inode);
+		if (rc != ESTALE || same_oid(e.oid, missed))
+			return rc;
+	}
+}
+
+int
+dfs_stat(dfs_t *dfs, dfs_obj_t *parent, const char *name, struct stat *stbuf)
+{
 	int rc;
 
 	if (dfs == NULL || stbuf == NULL)
@@ -368,13 +407,6 @@ dfs_stat(dfs_t *dfs, dfs_obj_t *parent, const char *name, struct stat *stbuf)
 	if (!S_ISDIR(parent->mode))
 		return ENOTDIR;
 	buffered_flush_all(dfs);
-	for (daos_obj_id_t missed = {0};; missed = e.oid) {
-		rc = inode_lookup(dfs, parent->inode, name, NULL, &e, &inode);
-		if (rc != 0)
-			return rc;
-		rc = stat_found(dfs, inode, stbuf);
-		inode_put(dfs, inode);
-		if (rc != ESTALE || same_oid(e.oid, missed))
-			return rc;
-	}
+	return dfs->buffered ? stat_ahead(name_stat, dfs, parent, name, stbuf)
+			     : name_stat(dfs, parent, name, stbuf);
 }

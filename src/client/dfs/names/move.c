@@ -16,6 +16,7 @@
 #include "client/dfs/attr/permit.h"
 #include "client/dfs/older_pools/older_pools.h"
 #include "client/dfs/share/opens.h"
+#include "client/dfs/stream/stat_ahead.h"
 
 enum { TREE_DEPTH_MAX = 512, BATCH = 64, PATH_DEPTH_MAX = 1 << 16, BLOCK_BYTES = 4096 };
 
@@ -249,7 +250,7 @@ file_guard(dfs_t *dfs, daos_handle_t th, struct dfs_entry e)
 	}
 	if (rc != 0 || !S_ISREG(e.mode) || !entry_is_measured(&e))
 		return rc;
-	rc = daos_array_open_with_attr(dfs->coh, e.oid, DAOS_TX_NONE, DAOS_OO_RO, 1,
+	rc = daos_array_open_with_attr(dfs->coh, entry_array(&e), DAOS_TX_NONE, DAOS_OO_RO, 1,
 				       chunk_for_new(dfs, NULL, e.chunk_size), &oh, NULL);
 	if (rc != 0)
 		return open_errno(rc);
@@ -265,6 +266,7 @@ name_expect(dfs_obj_t *dir, daos_handle_t th, const char *name, const struct dfs
 {
 	int rc = file_guard(dir->dfs, th, *e);
 
+	stat_ahead_forget();
 	if (rc == 0)
 		rc = dfs_stat(dir->dfs, dir, name, st);
 	if (rc != 0)

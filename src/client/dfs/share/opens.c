@@ -15,6 +15,7 @@
 #include <daos/common.h>
 
 #include "client/dfs/delegation/table.h"
+#include "client/dfs/share/proxy_open.h"
 
 enum { MOVES_MAX = 100, LEAVING_PAUSE_NS = 100000 };
 
@@ -129,6 +130,29 @@ opening_end(dfs_t *dfs, struct opening *op, struct dfs_inode *inode)
 	grant_close_later(dfs, inode != NULL ? inode->oid : (daos_obj_id_t){0}, g);
 }
 
+static int
+entry_ask(dfs_t *dfs, struct dfs_inode *inode)
+{
+	struct opening op;
+	struct dfs_entry e;
+	struct place p;
+	uint64_t renew_ns;
+	int rc;
+
+	rc = place_last(dfs, inode, &p);
+	if (rc != 0)
+		return rc;
+	opening_begin(dfs, &op, &p.slot, inode->oid);
+	rc = entry_fetch(p.slot, DAOS_TX_NONE, NULL, &e);
+	place_put(dfs, &p);
+	op.found = rc == 0 || rc == ENOENT;
+	renew_ns = inode->open->renew_ns;
+	opening_end(dfs, &op, inode);
+	if (renew_ns != 0) /* only a renewal notices that a rollback has removed the file */
+		inode->open->renew_ns = renew_ns;
+	return op.found ? 0 : rc;
+}
+
 /* --- at the home --- */
 
 /* A home that is away cannot allow anybody to free the file either. */
@@ -175,6 +199,10 @@ home_keep(dfs_t *dfs, struct dfs_inode *inode, uint8_t *body)
 				NULL);
 	if (rc == 0 && e.nlink == 0 && (freed || !inode->open->kept))
 		rc = ENOENT;
+	/* A migration that has asked the home already is refused only by the entry. */
+	if (rc == 0 && (e.flags & E_MIGRATING) != 0 && (rc = entry_ask(dfs, inode)) == 0)
+		return inode_read(dfs, inode, DAOS_TX_NONE, &(struct entry_more){.body = body}, &e,
+				  NULL);
 	if (rc == 0)
 		grant_close_soon(dfs, inode->oid, entry_grant_swap(inode, (struct file_grant){0}));
 	return rc;
@@ -244,27 +272,52 @@ open_keep(dfs_t *dfs, struct dfs_inode *inode, uint8_t *body)
 int
 open_announce(dfs_t *dfs, struct dfs_inode *inode)
 {
-	struct opening op;
-	struct dfs_entry e;
-	struct place p;
-	uint64_t renew_ns;
 	bool freed;
+
+	return needs_home(inode) ? home_ask(dfs, inode, &freed) : entry_ask(dfs, inode);
+}
+
+int
+dfs_proxy_open_begin(dfs_obj_t *named, struct dfs_proxy_open *ret, dfs_obj_t **ret_obj)
+{
+	dfs_t *dfs = named->dfs;
+	bool delegates = dfs_delegates(dfs);
 	int rc;
 
-	if (needs_home(inode))
-		return home_ask(dfs, inode, &freed);
-	rc = place_last(dfs, inode, &p);
-	if (rc != 0)
+	*ret = (struct dfs_proxy_open){.began_ns = mono_ns(), .left_nr = dfs->left_nr};
+	rc = dfs_reopen(named, delegates ? DFS_REOPEN_LOCAL : DFS_REOPEN_NEW, ret_obj);
+	if (rc != 0 || !delegates)
 		return rc;
-	opening_begin(dfs, &op, &p.slot, inode->oid);
-	rc = entry_fetch(p.slot, DAOS_TX_NONE, NULL, &e);
-	place_put(dfs, &p);
-	op.found = rc == 0 || rc == ENOENT;
-	renew_ns = inode->open->renew_ns;
-	opening_end(dfs, &op, inode);
-	if (renew_ns != 0) /* only a renewal notices that a rollback has removed the file */
-		inode->open->renew_ns = renew_ns;
-	return op.found ? 0 : rc;
+	ret->user = dfs_user(dfs);
+	ret->grant = dc_random() | 1;
+	named->inode->open->kept = true;
+	return 0;
+}
+
+void
+dfs_proxy_open_end(dfs_obj_t *obj, const struct dfs_proxy_open *proxy)
+{
+	struct opening op = {.note = {.m = {.user = proxy->user,
+					    .flags = NOTE_OPENS,
+					    .tag = file_tag(obj->oid),
+					    .grant = proxy->grant},
+				      .sent = proxy->obtained,
+				      .target = {proxy->rank, proxy->index}},
+			     .found = true,
+			     .began_ns = proxy->began_ns,
+			     .left_nr = proxy->left_nr};
+	struct dfs_entry e;
+	struct place p;
+
+	if (proxy->grant == 0)
+		return;
+	/* Asking for the same delegation again shows which target has it. */
+	if (!op.note.sent && place_last(obj->dfs, obj->inode, &p) == 0) {
+		p.slot.note = &op.note;
+		op.found = entry_fetch(p.slot, DAOS_TX_NONE, NULL, &e) == 0;
+		place_put(obj->dfs, &p);
+	}
+	opening_end(obj->dfs, &op, obj->inode);
 }
 
 /* Only a file that may have an array is worth a request of its own. Nobody waits for that of a

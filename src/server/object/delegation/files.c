@@ -206,7 +206,7 @@ group_was_same(const struct cont_shard *cont, const struct obj_head *head,
 	struct dtx_group g;
 
 	if (dtx_group_of(cont, head->oid, head->shard, &g) != 0 ||
-	    oclass_shape(former, daos_obj_id2class(head->oid), cont->rank_level, &shape) != 0 ||
+	    oclass_shape(former, daos_obj_id2class(head->oid), cont->place_flags, &shape) != 0 ||
 	    shape.group_size != g.shape.group_size ||
 	    dtx_place(former, head->oid, &shape, head->shard / shape.group_size, then) != 0)
 		return false;
@@ -472,6 +472,11 @@ may_free(struct call *c)
 
 	users_tell(c, r, c->m.key);
 	users_tell(c, r, DELEG_KEY_ALL);
+	if (c->m.grant == DELEG_ONLY_ASK) {
+		if (opens_unknown(c->svc, c->cont))
+			c->rep.flags |= DELEG_OPENED | DELEG_UNSURE;
+		return;
+	}
 	if (group_opens_unknown(c->svc, c->cont, &c->m.head))
 		c->rep.flags |= DELEG_OPENED;
 	if ((c->rep.flags & DELEG_OPENED) == 0)

@@ -1,0 +1,447 @@
+/*
+ * The kernel keeps a name or attributes for as long as dfuse says. dfuse gives it time only under a
+ * delegation, never beyond the lease, and records each such answer. A recall makes the kernel drop
+ * what the answers have given it.
+ *
+ * Dropping attributes never waits. Dropping a name waits for the lock of its directory, whose
+ * holder may be waiting for another node's recall, which may be waiting for this one. A recall
+ * therefore waits no longer than until the kernel would have dropped the name by itself. That time
+ * counts from when the asking thread next runs, so the record of a name is kept much longer.
+ */
+#include "posix/fuse/kernel_cache.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
+enum {
+	KEEP_MS = 1000,
+	NAME_MS = 80,  /* with TICKS_MS, the longest wait of a recall or a rename */
+	TICKS_MS = 20, /* the kernel rounds the time up to its ticks */
+	LOOK_NS = 200000,
+};
+
+/* One answer. */
+struct cache_entry {
+	struct list link;                /* of the mount's, oldest first */
+	struct cache_entry *next_unsent; /* of its request */
+	const struct volume *vol;
+	uint64_t by[2]; /* by_of() the delegations; 0: none */
+	uint64_t until_ns;
+	uint64_t sent_ns; /* 0: not yet */
+	pid_t tid;        /* the thread that gets it */
+	fuse_ino_t id;    /* the node, or with a name its directory */
+	struct il_file *file;
+	char name[];
+};
+
+static uint64_t
+by_of(daos_obj_id_t oid)
+{
+	return (oid.lo * 0x9e3779b97f4a7c15ULL ^ oid.hi) << 1 | 1;
+}
+
+static uint32_t
+slot_of(uint64_t by)
+{
+	return (by * 0xff51afd7ed558ccdULL >> 32) % NAME_SLOT_NR;
+}
+
+static void
+count_locked(struct dfuse *d, const struct cache_entry *k, int delta)
+{
+	for (int i = 0; i < 2 && k->by[i] != 0; i++)
+		d->cache_entry_nr[slot_of(k->by[i])] += delta;
+}
+
+static void
+expired_free_locked(struct dfuse *d, uint64_t now_ns)
+{
+	struct cache_entry *k;
+
+	while ((k = list_first(&d->cache_entries, struct cache_entry, link)) != NULL &&
+	       k->sent_ns != 0 && k->sent_ns + (KEEP_MS + TICKS_MS) * MS_NS < now_ns) {
+		count_locked(d, k, -1);
+		list_del(&k->link);
+		free(k);
+	}
+}
+
+/* NULL: nothing may be kept. */
+static struct cache_entry *
+entry_add_locked(const struct node *n, const char *name, const struct dfs_trust *t,
+		 uint32_t most_ms)
+{
+	uint64_t now_ns = dfuse_now_ns(), end_ns = t->until_ns - TICKS_MS * MS_NS;
+	struct cache_entry *k = end_ns > now_ns && n->vol->d->leaving == LEAVING_NOT
+				    ? malloc(sizeof(*k) + strlen(name) + 1)
+				    : NULL;
+
+	expired_free_locked(n->vol->d, now_ns);
+	if (k == NULL)
+		return NULL;
+	*k = (struct cache_entry){.vol = n->vol,
+				  .until_ns = MIN(end_ns, now_ns + most_ms * MS_NS),
+				  .sent_ns = now_ns,
+				  .id = node_id(n)};
+	for (uint32_t i = 0; i < t->nr; i++)
+		k->by[i] = by_of(t->by[i]);
+	memcpy(k->name, name, strlen(name) + 1);
+	count_locked(n->vol->d, k, 1);
+	list_push_back(&n->vol->d->cache_entries, &k->link);
+	return k;
+}
+
+static double
+entry_answer_locked(struct cache_entry *k)
+{
+	struct cache_entry **first = request_cache_entries();
+	double seconds = k != NULL ? (double)(k->until_ns - k->sent_ns) / SECOND_NS : 0;
+
+	if (k == NULL)
+		return 0;
+	k->sent_ns = 0;
+	k->tid = request_tid();
+	k->next_unsent = *first;
+	*first = k;
+	return seconds;
+}
+
+static struct cache_entry *
+name_add_locked(struct node *dir, const char *name, const struct dfs_trust *t)
+{
+	dir->name_cached_ns = dfuse_now_ns();
+	if (!deleg_is_part(t->by[0]))
+		dir->file_cached_ns = dir->name_cached_ns;
+	return entry_add_locked(dir, name, t, NAME_MS);
+}
+
+double
+keep_name(struct node *dir, const char *name, daos_obj_id_t oid)
+{
+	struct dfuse *d = dir->vol->d;
+	struct dfs_trust trust;
+	double seconds = 0;
+
+	dfuse_lock(d);
+	if (!dir->renaming && dir->moving_ns < dfuse_now_ns() &&
+	    dfs_name_trust(dir->obj, name, oid, &trust))
+		seconds = entry_answer_locked(name_add_locked(dir, name, &trust));
+	dfuse_unlock(d);
+	return seconds;
+}
+
+double
+keep_attrs_locked(struct node *n)
+{
+	struct dfs_trust trust;
+
+	return dfs_obj_trust(n->obj, true, &trust)
+		   ? entry_answer_locked(entry_add_locked(n, "", &trust, KEEP_MS))
+		   : 0;
+}
+
+void
+keep_data_locked(struct node *n, struct il_file *file)
+{
+	struct dfs_trust trust;
+	struct cache_entry *k =
+	    dfs_data_trust(n->obj, &trust) ? entry_add_locked(n, "", &trust, KEEP_MS) : NULL;
+
+	if (k == NULL)
+		return;
+	if (!il_before(file->read_ms, KEEP_MS))
+		file->version++;
+	k->file = file;
+	file->read_ms = (uint32_t)(k->until_ns / MS_NS) - TICKS_MS;
+}
+
+static void
+sleep_until(struct dfuse *d, uint64_t until_ns)
+{
+	uint64_t now_ns;
+
+	while ((now_ns = dfuse_now_ns()) < until_ns && !serve_ending(d))
+		job_wait(&now_ns, until_ns - now_ns);
+}
+
+/* Names tend to leave one after another, so only the first of them waits. */
+void
+keep_move_begin(struct node *from, const char *name, struct node *to, const char *new_name)
+{
+	struct dfuse *d = from->vol->d;
+	uint64_t now_ns = dfuse_now_ns(), until_ns = now_ns + (NAME_MS + TICKS_MS) * MS_NS;
+	struct dfs_trust trust;
+	struct node *n = node_by_name(from, name);
+	bool is_file = n != NULL && !S_ISDIR(n->mode), kept, safe;
+
+	if (n != NULL)
+		node_forget(n, 1);
+	dfuse_lock(d);
+	from->renaming = true;
+	kept = (is_file ? from->file_cached_ns : from->name_cached_ns) + KEEP_MS * MS_NS > now_ns;
+	dfuse_unlock(d);
+	/* A further lookup asks for the delegation. */
+	if (kept && !dfs_name_trust(to->obj, NULL, to->obj->oid, &trust))
+		dfs_entry_get(to->vol->dfs, to->obj, new_name, &(struct dfs_entry){0});
+	dfuse_lock(d);
+	safe = dfs_name_trust(to->obj, NULL, to->obj->oid, &trust) && trust.until_ns >= until_ns &&
+	       (!kept || name_add_locked(to, new_name, &trust) != NULL);
+	if (!safe)
+		from->moving_ns = now_ns + KEEP_MS * MS_NS;
+	if (!safe && kept)
+		from->name_cached_ns = from->file_cached_ns = 0;
+	dfuse_unlock(d);
+	if (kept && !safe)
+		sleep_until(d, until_ns);
+}
+
+void
+keep_move_end(struct node *from)
+{
+	dfuse_lock(from->vol->d);
+	from->renaming = false;
+	dfuse_unlock(from->vol->d);
+}
+
+void
+kernel_cache_sent(struct dfuse *d, struct cache_entry **first)
+{
+	uint64_t now_ns;
+
+	if (*first == NULL)
+		return;
+	now_ns = dfuse_now_ns();
+	dfuse_lock(d);
+	for (; *first != NULL; *first = (*first)->next_unsent)
+		(*first)->sent_ns = now_ns;
+	dfuse_unlock(d);
+}
+
+void
+kernel_cache_applied(struct dfuse *d, pid_t tid, uint64_t now_ns)
+{
+	atomic_store_explicit(&d->requests[(uint32_t)tid % THREAD_SLOT_NR],
+			      (uint64_t)tid << 32 | (uint32_t)(now_ns >> 10), memory_order_relaxed);
+}
+
+void
+kernel_cache_await(struct dfuse *d)
+{
+	bool any;
+
+	do {
+		dfuse_lock(d);
+		expired_free_locked(d, dfuse_now_ns());
+		any = !list_empty(&d->cache_entries);
+		dfuse_unlock(d);
+	} while (any && job_wait(&any, TICKS_MS * MS_NS) == 0);
+}
+
+void
+kernel_cache_free(struct dfuse *d)
+{
+	expired_free_locked(d, UINT64_MAX);
+}
+
+/* --- recalls --- */
+
+struct recall {
+	struct volume *vol;
+	uint64_t by[DELEG_LIST_MAX]; /* sorted */
+	uint32_t nr;
+	struct list cache_entries; /* copies */
+	uint64_t until_ns;
+	bool whole; /* it has a copy of every answer */
+};
+
+static int
+by_compare(const void *a, const void *b)
+{
+	return (*(const uint64_t *)a > *(const uint64_t *)b) -
+	       (*(const uint64_t *)a < *(const uint64_t *)b);
+}
+
+static bool
+is_recalled(const struct recall *r, const struct cache_entry *k)
+{
+	for (int i = 0; i < 2 && k->vol == r->vol && k->by[i] != 0; i++)
+		if (bsearch(&k->by[i], r->by, r->nr, sizeof(*r->by), by_compare) != NULL)
+			return true;
+	return false;
+}
+
+static void
+copies_free(struct list *copies)
+{
+	struct list *pos, *next;
+
+	list_for_each_safe (pos, next, copies)
+		free(list_entry(pos, struct cache_entry, link));
+	list_init(copies);
+}
+
+/* No answer before this one is recalled. A removed directory has only recent ones. */
+static struct list *
+oldest_find_locked(const struct recall *r)
+{
+	struct dfuse *d = r->vol->d;
+	bool wanted[NAME_SLOT_NR] = {false};
+	struct list *pos = &d->cache_entries;
+	uint32_t left_nr = 0;
+
+	for (uint32_t i = 0; i < r->nr; i++) {
+		left_nr += wanted[slot_of(r->by[i])] ? 0 : d->cache_entry_nr[slot_of(r->by[i])];
+		wanted[slot_of(r->by[i])] = true;
+	}
+	while (left_nr > 0) {
+		const struct cache_entry *k = list_entry(pos->prev, struct cache_entry, link);
+
+		pos = pos->prev;
+		for (int i = 0; i < 2 && k->by[i] != 0; i++)
+			left_nr -= wanted[slot_of(k->by[i])];
+	}
+	return pos;
+}
+
+/* The answers stay on record, because another recall may need them too. False: one of them is yet
+ * to be sent. */
+static bool
+recall_collect(struct recall *r)
+{
+	struct dfuse *d = r->vol->d;
+	struct list *pos;
+	bool sent = true;
+
+	copies_free(&r->cache_entries);
+	r->whole = true;
+	dfuse_lock(d);
+	expired_free_locked(d, dfuse_now_ns());
+	for (pos = oldest_find_locked(r); pos != &d->cache_entries; pos = pos->next) {
+		const struct cache_entry *k = list_entry(pos, struct cache_entry, link);
+		/* NOLINTNEXTLINE: a list has no NULL links */
+		size_t bytes = sizeof(*k) + strlen(k->name) + 1;
+		struct cache_entry *copy;
+
+		if (!is_recalled(r, k))
+			continue;
+		if (k->file != NULL) {
+			k->file->read_ms = il_now_ms();
+			k->file->version++;
+			continue;
+		}
+		sent &= k->sent_ns != 0;
+		r->until_ns = MAX(r->until_ns, k->until_ns + TICKS_MS * MS_NS);
+		copy = malloc(bytes);
+		r->whole &= copy != NULL;
+		if (copy != NULL)
+			list_push_back(&r->cache_entries,
+				       &((struct cache_entry *)memcpy(copy, k, bytes))->link);
+	}
+	dfuse_unlock(d);
+	return sent;
+}
+
+/* When the thread has last asked for something, if that was after since_ns; else 0. */
+static uint64_t
+asked_again_ns(const struct dfuse *d, pid_t tid, uint64_t since_ns)
+{
+	uint64_t last = d->requests[(uint32_t)tid % THREAD_SLOT_NR];
+	int32_t later = (int32_t)(last - (since_ns >> 10));
+
+	return last >> 32 == (uint32_t)tid && later > 0 ? since_ns + ((uint64_t)later << 10) : 0;
+}
+
+int
+answer_await(const struct dfuse *d, pid_t tid, uint64_t sent_ns)
+{
+	unsigned long ticks = 0, first_ticks = ULONG_MAX;
+	int rc = 0;
+
+	while (rc == 0 && tid != 0 && dfuse_now_ns() < sent_ns + APPLY_MS * MS_NS &&
+	       asked_again_ns(d, tid, sent_ns) == 0 && caller_may_run(caller_id(d, tid), &ticks) &&
+	       ticks <= first_ticks) {
+		first_ticks = ticks;
+		rc = job_wait(&rc, LOOK_NS);
+	}
+	return rc;
+}
+
+struct expiry {
+	struct notice notice;
+	struct list names;
+};
+
+static void
+names_expire(struct dfuse *d, struct notice *notice)
+{
+	struct list *pos, *names = &((struct expiry *)notice)->names;
+
+	list_for_each (pos, names) {
+		const struct cache_entry *k = list_entry(pos, struct cache_entry, link);
+
+		name_expire(d, k->id, k->name);
+	}
+	copies_free(names);
+}
+
+/* Returns whether the kernel has dropped everything. */
+static bool
+recall_notify(struct recall *r)
+{
+	struct dfuse *d = r->vol->d;
+	struct expiry *e = malloc(sizeof(*e));
+	struct list *pos, *next;
+	uint64_t until_ns = 0, applied_ns;
+
+	if (e == NULL)
+		return false;
+	e->notice = (struct notice){.send = names_expire};
+	list_init(&e->names);
+	list_for_each_safe (pos, next, &r->cache_entries) {
+		struct cache_entry *k = list_entry(pos, struct cache_entry, link);
+
+		if (k->name[0] == '\0') {
+			fuse_lowlevel_notify_inval_inode(d->session, k->id, -1, 0);
+			continue;
+		}
+		applied_ns = k->tid != 0 ? asked_again_ns(d, k->tid, k->sent_ns) : k->sent_ns;
+		if (applied_ns == 0)
+			applied_ns = dfuse_now_ns();
+		until_ns = MAX(until_ns, applied_ns + (NAME_MS + TICKS_MS) * MS_NS);
+		list_del(&k->link);
+		list_push_back(&e->names, &k->link);
+	}
+	if (r->whole)
+		r->until_ns = until_ns;
+	/* Before Linux 6.2, dropping a name also unmounts what is below it, and breaks getcwd(). */
+	if (until_ns > dfuse_now_ns() && d->expires_names)
+		return notify_until(d, &e->notice, until_ns) && r->whole;
+	copies_free(&e->names);
+	free(e);
+	return false;
+}
+
+void
+kernel_cache_recall(void *vol, const daos_obj_id_t *oids, uint32_t nr)
+{
+	struct recall r = {.vol = vol, .nr = nr};
+	struct dfuse *d = r.vol->d;
+
+	if (serve_ending(d))
+		return;
+	for (uint32_t i = 0; i < nr; i++)
+		r.by[i] = by_of(oids[i]);
+	qsort(r.by, nr, sizeof(*r.by), by_compare);
+	list_init(&r.cache_entries);
+	while (!recall_collect(&r) && job_wait(&r, LOOK_NS) == 0)
+		;
+	for (struct list *pos = r.cache_entries.prev; pos != &r.cache_entries; pos = pos->prev) {
+		const struct cache_entry *k = list_entry(pos, struct cache_entry, link);
+
+		answer_await(d, k->tid, k->sent_ns);
+	}
+	if (r.until_ns != 0 && !recall_notify(&r))
+		sleep_until(d, r.until_ns);
+	copies_free(&r.cache_entries);
+}

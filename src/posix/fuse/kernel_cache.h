@@ -1,0 +1,38 @@
+/*
+ * What the kernel and the libraries keep under the mount's delegations (kernel_cache.c).
+ *
+ * Each of the first functions returns for how many seconds something may be kept, which is 0 unless
+ * a delegation vouches for it. The request has to be answered without another wait.
+ */
+#ifndef POSIX_FUSE_KERNEL_CACHE_H
+#define POSIX_FUSE_KERNEL_CACHE_H
+
+#include "posix/fuse/dfuse.h"
+
+enum { APPLY_MS = 100 }; /* a thread that keeps running has taken its answer by then */
+
+/* That name in dir leads to oid. */
+double keep_name(struct node *dir, const char *name, daos_obj_id_t oid);
+/* The attributes of n, as the mount knows them after this call. With the mount's lock. */
+double keep_attrs_locked(struct node *n);
+/* The data of an open file, in the libraries. With the mount's lock. */
+void keep_data_locked(struct node *n, struct il_file *file);
+/* Call both around a rename, with which the kernel moves a name that it keeps. The first waits
+ * until the name has expired, unless a delegation vouches for the new one. */
+void keep_move_begin(struct node *from, const char *name, struct node *to, const char *new_name);
+void keep_move_end(struct node *from);
+
+/* The running request has been answered. */
+void kernel_cache_sent(struct dfuse *d, struct cache_entry **first);
+/* A request of this thread has arrived. */
+void kernel_cache_applied(struct dfuse *d, pid_t tid, uint64_t now_ns);
+/* Wait until a thread has applied its answer. It does so when it next runs, which would undo an
+ * earlier notification. */
+int answer_await(const struct dfuse *d, pid_t tid, uint64_t sent_ns);
+/* For dfs_host.recall. */
+void kernel_cache_recall(void *vol, const daos_obj_id_t *oids, uint32_t nr);
+/* Once d->leaving is set: wait until the kernel keeps nothing. */
+void kernel_cache_await(struct dfuse *d);
+void kernel_cache_free(struct dfuse *d);
+
+#endif
