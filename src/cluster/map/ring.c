@@ -24,7 +24,7 @@
 
 #include "base/hash.h"
 
-enum { SHUFFLE_ROUNDS = 3, KEY_BITS = 21, SPARE_ATTEMPTS = 8 };
+enum { SHUFFLE_ROUNDS = 3, KEY_BITS = 21, SPARE_ATTEMPTS = 8, TOGETHER_NR = 2 };
 
 /* One group on one ring. */
 struct sample {
@@ -232,19 +232,24 @@ ring_group(struct ring_object obj, uint32_t group, uint32_t *ret_ids)
 		extension_apply(&obj, r, group, ret_ids);
 }
 
-/* How many targets have left up to this departure, which may be that of only some groups. */
-static uint32_t
-departed_count(const struct pool_map *map, const struct rings *t, uint32_t seq)
+/* Would the shards of so many targets pile up on the spares? Two servers that leave together
+ * count as one, so that a further failure does not move what a rebuild has already copied. */
+static bool
+spares_crowded(const struct pool_map *map, const struct rings *t, uint32_t seq, uint32_t most,
+	       uint32_t step)
 {
-	uint32_t nr = 0;
+	uint32_t before_nr = 0, now_nr = 0;
 
-	for (uint32_t i = 0; i < t->departed_nr; i++)
-		if (map->runs[t->departed[i]].first.out_seq <= seq)
-			nr += map->runs[t->departed[i]].nr;
+	for (uint32_t i = 0; i < t->departed_nr; i++) {
+		const struct map_run *run = &map->runs[t->departed[i]];
+
+		before_nr += run->first.out_seq < seq ? run->nr : 0;
+		now_nr += run->first.out_seq == seq ? run->nr : 0;
+	}
 	for (uint32_t i = 0; i < map->rule_nr; i++)
 		if (map->rules[i].kind == RULE_PART && map->rules[i].out_seq == seq)
-			nr += map->rules[i].nr;
-	return nr;
+			now_nr += map->rules[i].nr;
+	return before_nr >= most || now_nr > MAX(most, TOGETHER_NR * step);
 }
 
 uint32_t
@@ -259,9 +264,8 @@ ring_spare(struct ring_object obj, uint32_t lost_id, uint32_t seq, uint32_t atte
 		return MAP_NO_TARGET;
 	spare_nr = (stride - obj.shape->group_nr) * size;
 	step = MIN(t->v[first].largest_dom, spare_nr);
-	/* The shards of many servers would pile up on the few spares. */
 	if (attempt >= MIN(spare_nr / step, SPARE_ATTEMPTS) ||
-	    departed_count(obj.map, t, seq) > MAX(step, spare_nr / 2))
+	    spares_crowded(obj.map, t, seq, MAX(step, spare_nr / 2), step))
 		return MAP_NO_TARGET;
 	spare = (lost_id + attempt * step + scale((uint32_t)obj.seed, spare_nr)) % spare_nr;
 	spare = shuffle(spare, spare_nr, obj.seed);

@@ -163,6 +163,40 @@ test_against_version_1(void **state)
 	}
 }
 
+/* A second server that joins a departure moves hardly any shards but its own. */
+static void
+test_second_failure(void **state)
+{
+	for (const struct site *s = sites; s->node_nr > 6; s++) {
+		uint32_t moved_nr = 0, own_nr = 0;
+		struct pool_map *maps[2];
+		struct oclass_shape shape;
+		struct test_map tm;
+		struct layout a, b;
+
+		test_map_init(&tm, s->node_nr, 1, &s->target_nr, 1);
+		for (uint32_t i = 0; i < 2; i++) {
+			states_set(&tm, 0, (i + 1) * s->target_nr, TGT_ST_DOWNOUT);
+			maps[i] = test_map_make(&tm);
+		}
+		shape = shape_in(maps[0], s->class, 0);
+		for (uint32_t n = 0; n < s->object_nr; n++) {
+			layout_get(maps[0], oid_of(n), &shape, &a);
+			layout_get(maps[1], oid_of(n), &shape, &b);
+			for (uint32_t i = 0; i < a.nr; i++) {
+				moved_nr += a.ids[i] != b.ids[i];
+				own_nr += a.ids[i] < 2 * s->target_nr;
+			}
+		}
+		printf("%3u x %2u: the second server had %u shards, and %u move\n", s->node_nr,
+		       s->target_nr, own_nr, moved_nr);
+		assert_true(moved_nr - own_nr <= 2 * own_nr * 15 / 100);
+		pool_map_put(maps[0]);
+		pool_map_put(maps[1]);
+		test_map_fini(&tm);
+	}
+}
+
 static uint32_t
 draw(uint64_t *seed, uint32_t nr)
 {
@@ -336,9 +370,8 @@ int
 main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(test_against_version_1),
-	    cmocka_unit_test(test_random_histories),
-	    cmocka_unit_test(test_fair_shares),
+	    cmocka_unit_test(test_against_version_1), cmocka_unit_test(test_second_failure),
+	    cmocka_unit_test(test_random_histories),  cmocka_unit_test(test_fair_shares),
 	    cmocka_unit_test(test_stored_vectors),
 	};
 
