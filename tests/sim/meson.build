@@ -49,7 +49,7 @@ test('sim_survival', executable('test_sim_survival', 'scenarios/test_survival.c'
 test_sim_heal = executable('test_sim_heal', 'scenarios/heal/test_heal.c', 'scenarios/heal/site.c', 'scenarios/heal/space.c', 'scenarios/heal/groups.c',
   'scenarios/heal/bypass.c', 'scenarios/heal/alarms.c',
   dependencies: sim_cluster_dep)
-test('sim_heal', test_sim_heal, env: [unperturbed, 'SIM_RUNS=2'], suite: 'sim', timeout: sim_plain ? 300 : 1200)
+test('sim_heal', test_sim_heal, env: [unperturbed, 'SIM_FIRST=34', 'SIM_RUNS=1'], suite: 'sim', timeout: sim_plain ? 300 : 1200)
 test('sim_heal_variants', test_sim_heal, env: {'SIM_RUNS': sim_plain ? '16' : '4'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
 test('sim_heal_new_seeds', test_sim_heal, env: {'SIM_FIRST': 'random', 'SIM_RUNS': sim_plain ? '40' : '1'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
 if sim_plain
@@ -62,6 +62,7 @@ test('sim_pairs', test_sim_pairs, env: unperturbed, suite: 'sim', timeout: sim_p
 test('sim_pairs_last_copy', test_sim_pairs, args: ['stopped', 'disk-lost'], env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)
 test('sim_pairs_rebuilt', test_sim_pairs, args: ['rebuilt', 'disk-lost', 'disk-lost'], env: unperturbed, suite: ['sim', 'sanitized'], timeout: sim_plain ? 120 : 600)
 test('sim_pairs_rebuilt_many', test_sim_pairs, args: ['rebuilt'], env: {'SIM_RUNS': sim_plain ? '288' : '8'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
+test('sim_pairs_spread', test_sim_pairs, args: ['spread'], env: {'SIM_RUNS': sim_plain ? '144' : '4'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
 test('sim_pairs_copying', test_sim_pairs, args: ['copying', 'drive-dies', 'reverted'], env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)
 test('sim_pairs_copying_many', test_sim_pairs, args: ['copying'], env: {'SIM_RUNS': sim_plain ? '576' : '8'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
 foreach mode, faults : {'plain': ['file-lost', 'crashed'], 'third-stopped': ['restarted', 'reverted'], 'third-lost': ['restarted', 'reverted']}

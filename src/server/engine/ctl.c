@@ -224,10 +224,14 @@ pool_create(struct rpc_in *in, void *arg)
 		if (rc == 0)
 			rc = pool_create_locked(e, &pool);
 		co_mutex_unlock(&e->pool_ops);
-		if (rc != -DER_AGAIN)
-			log_note("pool created with %lu + %lu bytes a target: " ERR_F,
-				 (unsigned long)pool.scm_bytes, (unsigned long)pool.nvme_bytes,
-				 ERR_P(rc));
+		if (rc == 0)
+			log_note("pool created with %lu + %lu bytes a target",
+				 (unsigned long)pool.scm_bytes, (unsigned long)pool.nvme_bytes);
+		else if (rc != -DER_AGAIN)
+			log_every(60000, LOG_LVL_WARN,
+				  "cannot create a pool with %lu + %lu bytes a target: " ERR_F,
+				  (unsigned long)pool.scm_bytes, (unsigned long)pool.nvme_bytes,
+				  ERR_P(rc));
 	}
 	engine_reply_msg(in, rc, NULL);
 	if (req != NULL)

@@ -39,6 +39,13 @@ is_lost(const struct pool_shard *shard)
 	return shard->state == POOL_SHARD_LOST;
 }
 
+/* The other causes pass within a moment, or take the whole engine out. */
+static bool
+cannot_write(const struct pool_shard *shard)
+{
+	return shard->open_rc == -DER_IO || shard->open_rc == -DER_NOSPACE;
+}
+
 /* --- requests that are stuck --- */
 
 static void
@@ -108,7 +115,7 @@ look(struct pool_shard *shard, uint32_t *ask_ms)
 		return 0;
 	if (!out->urgent && now < since + GRACE_MS * NS_PER_MS)
 		return since + GRACE_MS * NS_PER_MS;
-	if (shard->open_rc != -DER_IO || !tab->return_ops->may_go_alone(tab->return_arg))
+	if (!cannot_write(shard) || !tab->return_ops->may_go_alone(tab->return_arg))
 		return now + ASK_MAX_MS * NS_PER_MS;
 	if (shard->user_nr > 0 && !out->stuck) {
 		if (now < since + (out->urgent ? URGENT_STUCK_MS : STUCK_MS) * NS_PER_MS)
@@ -144,7 +151,7 @@ pool_out_begin(struct pool_shard *shard)
 {
 	struct shard_out *out = &shard->out;
 
-	if (out->reporting || shard->open_rc != -DER_IO)
+	if (out->reporting || !cannot_write(shard))
 		return;
 	out->lost_ns = xs_now_ns(shard->tab->xs);
 	out->reporting = co_spawn(shard->tab->xs, report_run, shard) == 0;

@@ -39,7 +39,7 @@ apply_target_out(struct ap *a)
 	if (rc != 0)
 		return rc;
 	if (a->cmd->known_map_version >= t->up_ver) {
-		if (!t->failed)
+		if (!t->failed && a->cmd->rc == 0) /* rc: see leader/provide.c */
 			t->blank = false; /* from now on it means an administrator's consent */
 		state_target_failed(a->st, pool, t, a->cmd->number);
 	}

@@ -139,15 +139,16 @@ health_failed_devices(struct health *h)
 void
 health_metadata_devices(struct health *h)
 {
-	health_add_ranks(h, has_failed_metadata,
-			 (struct finding){.kind = "metadata_device_failed",
-					  .explains_ranks = true,
-					  .severity = HEALTH_WARNING,
-					  .command = "dmg system stop --ranks="},
-			 "has a metadata tier that fails or is too slow. To replace its device, "
-			 "stop the rank.",
-			 "have metadata tiers that fail or are too slow. To replace their devices, "
-			 "stop the ranks.");
+	health_add_ranks(
+	    h, has_failed_metadata,
+	    (struct finding){.kind = "metadata_device_failed",
+			     .explains_ranks = true,
+			     .severity = HEALTH_WARNING,
+			     .command = "dmg system stop --ranks="},
+	    "has a metadata tier that fails, is full or is too slow. To replace its device, "
+	    "stop the rank.",
+	    "have metadata tiers that fail, are full or are too slow. To replace their devices, "
+	    "stop the ranks.");
 	for (const struct health_rank *r = h->ranks; r < h->ranks + h->st->rank_nr; r++)
 		if (r->engine != NULL && r->engine->checks != NULL)
 			trouble_judge(h, r, NULL, r->engine->checks->meta);

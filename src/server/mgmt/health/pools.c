@@ -1,4 +1,5 @@
 /* The redundancy of a pool, and its rebuild. */
+#include "base/bytes.h"
 #include "base/err.h"
 #include "server/mgmt/health/health.h"
 #include "server/mgmt/state/state_move.h"
@@ -104,6 +105,35 @@ good_copy_judge(struct health *h, const struct st_pool *pool, struct finding *f)
 	f->command = health_start_command(h, h->scratch, nr);
 }
 
+static void
+roomless_judge(struct health *h, const struct st_pool *pool, const struct st_target *t)
+{
+	struct finding f = {.kind = "pool_incomplete",
+			    .severity = HEALTH_WARNING,
+			    .pool = pool,
+			    .ranks = &t->rank,
+			    .rank_nr = 1};
+	const struct beat *b = ms_beat(h->mgmt, t->rank, false);
+	char scm[BYTES_STR_LEN], nvme[BYTES_STR_LEN];
+
+	if (b == NULL || !serves(h, t->rank) || health_rank(h, t->rank)->engine == NULL ||
+	    health_shard(h, pool, t) != NULL)
+		return;
+	/* The target counts as failed only after an upgrade of the system. */
+	if (!t->failed && (h->st->features & FEAT_ABSENCES) != 0)
+		return;
+	if (!t->failed && b->scm_free >= pool->scm_bytes && b->nvme_free >= pool->nvme_bytes)
+		return;
+	f.text =
+	    health_text(h,
+			"Rank %u cannot create its part of pool %s, which needs %s of SCM, %s of "
+			"NVMe and room for logs. Make room there, or give it larger devices. The "
+			"pool then takes it by itself.",
+			t->rank, health_pool_name(h, pool), bytes_fmt_dec(pool->scm_bytes, scm),
+			bytes_fmt_dec(pool->nvme_bytes, nvme));
+	health_add(h, &f);
+}
+
 void
 health_rebuild(struct health *h, const struct st_pool *pool)
 {
@@ -112,6 +142,9 @@ health_rebuild(struct health *h, const struct st_pool *pool)
 	struct finding f = {.severity = HEALTH_WARNING, .pool = pool};
 	bool degraded = is_degraded(h, pool), busy = is_busy(pool);
 
+	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
+		if (t->blank && t->index == 0)
+			roomless_judge(h, pool, t);
 	if (older_health(h, pool))
 		return;
 	if (pool->move.status != 0) {

@@ -18,6 +18,7 @@
 #include "proto/msg.h"
 #include "proto/opcodes.h"
 #include "server/mgmt/health/health.h"
+#include "server/mgmt/leader/provide.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/state/state_move.h"
 #include "server/mgmt/state/state_bypass.h"
@@ -26,6 +27,7 @@ enum {
 	POLL_MIN_MS = 10, /* after a new map; it grows with the time that the phase has taken */
 	POLL_MAX_MS = 500,
 	POLL_CALL_MAX_MS = 32000,
+	PROVIDE_MS = 5000,
 	SHORT_ROUND_MS = 1000, /* after a round of copying this short, the last one follows */
 	SWITCH_MS = 5000,      /* at least: the last round is given up after it */
 	BYPASS_MS = 5000, /* a rebuild waits so long for a target that may only be restarting */
@@ -54,7 +56,8 @@ struct driver {
 	uint32_t call_ms;   /* of a poll, which needs the answers of overloaded engines too */
 	uint32_t start_ver; /* all targets were ready for the round of this map version */
 	uint64_t start_clock;
-	uint32_t begin_ver; /* of the rebuild that the following is about */
+	uint64_t provide_ns; /* when ranks that could not create the pool try again */
+	uint32_t begin_ver;  /* of the rebuild that the following is about */
 	struct ms_progress progress;
 	uint32_t width;
 	uint64_t whole_work;        /* the most that the sources have counted */
@@ -116,14 +119,14 @@ needs_storage(const struct st_target *t)
 }
 
 static bool
-needs_driver(const struct st_pool *pool)
+needs_driver(struct mgmt *mgmt, const struct st_pool *pool)
 {
 	uint32_t phase = state_move_phase(pool);
 
 	for (uint32_t i = 0; phase == MOVE_WAIT && i < pool->target_nr; i++)
 		if (needs_storage(&pool->targets[i]))
 			return true;
-	return phase != MOVE_NONE && phase != MOVE_WAIT;
+	return (phase != MOVE_NONE && phase != MOVE_WAIT) || ms_provide_pending(mgmt, pool);
 }
 
 static const struct st_pool *
@@ -134,7 +137,8 @@ driven(const struct driver *d)
 
 	if (mgmt->stopping || !mgmt->leading || mgmt->epoch != d->epoch)
 		return NULL;
-	return pool != NULL && pool->state == POOL_ST_READY && needs_driver(pool) ? pool : NULL;
+	return pool != NULL && pool->state == POOL_ST_READY && needs_driver(d->mgmt, pool) ? pool
+											   : NULL;
 }
 
 static int
@@ -202,29 +206,6 @@ poll_add(struct poll *poll, const struct st_pool *pool, const struct st_target *
 	}
 }
 
-/* A rank that is new to the pool, or whose storage was replaced, gets its part of the pool. */
-static void co_fn
-give_storage(struct driver *d, uint32_t rank_nr)
-{
-	struct mgmt *mgmt = d->mgmt;
-	const struct st_pool *pool = driven(d);
-	const struct st_target *t = pool != NULL ? state_target(pool, rank_nr, 0) : NULL;
-	Eng__PoolCreateReq msg = ENG__POOL_CREATE_REQ__INIT;
-	int rc;
-
-	if (t == NULL || !needs_storage(t))
-		return;
-	ms_pool_create_msg(mgmt, pool, &msg);
-	msg.pool = msg_uuid(d->pool);
-	msg.sys_version = pool->changed_at;
-	rc = ms_engine_call(mgmt, rank_nr, OPC_ENG_POOL_CREATE, &msg.base, NULL, NULL,
-			    MS_POOL_CREATE_CALL_MS);
-	if (rc != 0 && rc != -DER_AGAIN)
-		log_every(60000, LOG_LVL_ERR,
-			  "rank %u cannot create its part of pool " UUID_F ": " ERR_F, rank_nr,
-			  UUID_P(d->pool), ERR_P(rc));
-}
-
 static bool
 has_no_map(const struct ms_answer *answer)
 {
@@ -239,7 +220,8 @@ poll_targets(struct driver *d, const struct st_pool *pool, struct poll *ret_poll
 {
 	struct ms_answer *answers = mem_calloc(pool->rank_nr + 1, sizeof(*answers));
 	Eng__PoolQueryReq msg = ENG__POOL_QUERY_REQ__INIT;
-	bool valid, spread = false, late = false;
+	bool valid, pending, spread = false, late = false;
+	bool retry = xs_now_ns(d->mgmt->xs) >= d->provide_ns;
 	uint32_t nr = 0;
 
 	if (answers == NULL)
@@ -263,9 +245,12 @@ poll_targets(struct driver *d, const struct st_pool *pool, struct poll *ret_poll
 	for (uint32_t i = 0; valid && i < pool->target_nr; i++)
 		poll_add(ret_poll, pool, &pool->targets[i],
 			 answer_of(answers, nr, &pool->targets[i]));
+	if (retry)
+		d->provide_ns = xs_now_ns(d->mgmt->xs) + PROVIDE_MS * NS_PER_MS;
+	pending = valid && ms_provide_pending(d->mgmt, pool);
 	for (uint32_t i = 0; valid && i < nr; i++) {
-		if (answers[i].rc == -DER_NONEXIST)
-			give_storage(d, answers[i].rank);
+		if (pending || answers[i].rc == -DER_NONEXIST)
+			ms_provide(d->mgmt, d->pool, &answers[i], retry);
 		spread |= has_no_map(&answers[i]);
 	}
 	if (spread)
@@ -483,7 +468,7 @@ drive_once(struct driver *d, const struct st_pool *pool)
 	if (!poll_targets(d, pool, &poll))
 		return false;
 	pool = driven(d);
-	if (pool == NULL || pool->map_version != d->map_ver)
+	if (pool == NULL || pool->map_version != d->map_ver || pool->move.phase == MOVE_NONE)
 		return false;
 	if (poll.progress.full && state_move_may_shrink(pool)) {
 		poll.progress.full = false;
@@ -707,7 +692,7 @@ ms_rebuilds_look(struct mgmt *mgmt)
 
 		if (pool->state != POOL_ST_READY)
 			continue;
-		if (needs_driver(pool) && driver_find(mgmt, pool->uuid) == NULL)
+		if (needs_driver(mgmt, pool) && driver_find(mgmt, pool->uuid) == NULL)
 			driver_start(mgmt, pool);
 		if (rebuild_begin(mgmt, pool))
 			i = UINT32_MAX; /* from the beginning, to start its driver */

@@ -382,7 +382,9 @@ state_rank_restarted(struct state *st, const struct st_rank *rank)
 				unsettle(st, pool, rank);
 			if (t->rank != rank->rank || !t->failed)
 				continue;
-			t->failed = t->blank = false;
+			t->failed = false;
+			/* A consent to format a copy ends here, but a part may be yet to create. */
+			t->blank &= t->copy_to == 0 && (st->features & FEAT_ABSENCES) != 0;
 			any = true;
 		}
 		if (any) {

@@ -15,6 +15,7 @@ awaited_ranks(const struct site *s, const struct pool_map *map)
 
 	for (uint32_t i = 2 * (s->rd_fac - 1) * SAMPLE_NR; i < 4 * SAMPLE_NR; i++) {
 		SC_RC(oclass_shape(map, classes[i / SAMPLE_NR], false, &shape));
+		shape.group_nr += i % 2; /* for both versions of placement */
 		SC_RC(place_group(map, (daos_obj_id_t){.lo = i}, &shape, 0, members));
 		for (uint32_t m = 0; m < shape.group_size && !place_goes_on(&shape, members); m++) {
 			struct map_target t = place_record(map, &members[m]);

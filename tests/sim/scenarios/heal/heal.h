@@ -28,7 +28,8 @@ struct site {
 	uint32_t order[SC_ENGINES_MAX]; /* the nodes, shuffled */
 };
 
-/* Half of the files are replicated and half are coded, each tolerating rd_fac failures. */
+/* Half of the files are replicated and half are coded, each tolerating rd_fac failures. With an odd
+ * seed / 32, they have two groups where those fit, so version 2 of placement applies. */
 struct site *site_create(uint64_t seed, uint32_t engine_nr, uint32_t rd_fac, uint32_t delay_s);
 struct site *site_create_with(struct sc_conf conf, uint32_t rd_fac);
 struct site *site_create_sized(struct sc_conf conf, uint32_t rd_fac, uint64_t data_bytes);
@@ -92,6 +93,7 @@ void site_blobs(struct site *s, bool write);
 void scene_second_failure(uint64_t seed);
 void scene_parts(uint64_t seed);
 void scene_no_room(uint64_t seed);
+void scene_roomless(uint64_t seed);
 void scene_space_rb(uint64_t seed);
 void scene_full_extended(uint64_t seed);
 void scene_other_pool(uint64_t seed);

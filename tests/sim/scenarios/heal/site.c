@@ -191,11 +191,33 @@ site_leads(const struct site *s, uint32_t node)
 	return e != NULL && e->mgmt != NULL && mgmt_is_leader(e->mgmt);
 }
 
+/* Its one dkey is in its first group. */
+static daos_obj_id_t
+file_id(struct site *s, uint32_t i)
+{
+	static const daos_oclass_id_t classes[2][4] = {
+	    {OC_RP_2G1, OC_EC_2P1G1, OC_RP_3G1, OC_EC_2P2G1},
+	    {OC_RP_2G2, OC_EC_2P1G2, OC_RP_3G2, OC_EC_2P2G2}};
+	uint32_t size = 1 + s->rd_fac + i % 2;
+	bool two = s->sc.conf.seed / 32 % 2 == 1 && 2 * size <= pool_map_target_nr(site_map(s));
+	const struct oclass_shape shape = {.group_nr = 1 + two};
+	struct sc_value v;
+
+	sc_value_init(&v, NULL, 0);
+	sc_use(&s->sc, 0);
+	for (uint64_t lo = i + 1;; lo += 1 << 20) {
+		daos_obj_id_t oid = {.lo = lo};
+
+		SC_RC(daos_obj_generate_oid(s->sc.clients[0].coh, &oid, DAOS_OT_MULTI_HASHED,
+					    classes[two][2 * (s->rd_fac - 1) + i % 2], 0, 0));
+		if (place_dkey_group(oid, &shape, v.dkey.iov_buf, v.dkey.iov_len) == 0)
+			return oid;
+	}
+}
+
 struct site *
 site_create_sized(struct sc_conf conf, uint32_t rd_fac, uint64_t data_bytes)
 {
-	static const daos_oclass_id_t classes[2][2] = {{OC_RP_2G1, OC_EC_2P1G1},
-						       {OC_RP_3G1, OC_EC_2P2G1}};
 	struct daos_prop_entry props[] = {
 	    {.dpe_type = DAOS_PROP_CO_REDUN_FAC, .dpe_val = rd_fac},
 	    {.dpe_type = DAOS_PROP_CO_EC_CELL_SZ, .dpe_val = CELL_BYTES},
@@ -220,10 +242,7 @@ site_create_sized(struct sc_conf conf, uint32_t rd_fac, uint64_t data_bytes)
 	for (uint32_t i = 0; i < FILE_NR; i++) {
 		struct file *f = &s->files[i];
 
-		*f = (struct file){.site = s, .oid.lo = i + 1};
-		sc_use(&s->sc, 0);
-		SC_RC(daos_obj_generate_oid(s->sc.clients[0].coh, &f->oid, DAOS_OT_MULTI_HASHED,
-					    classes[rd_fac - 1][i % 2], 0, 0));
+		*f = (struct file){.site = s, .oid = file_id(s, i)};
 		SC_RC(daos_obj_open(s->sc.clients[0].coh, f->oid, DAOS_OO_RW, &f->oh, NULL));
 		file_run(f, file_write);
 	}

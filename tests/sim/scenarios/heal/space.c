@@ -335,3 +335,47 @@ scene_scrub(uint64_t seed)
 	SC_CHECK(run_nr > 1 && compared >= 80ull * BLOB_BYTES);
 	site_destroy(s);
 }
+
+/* A new disk is too small for the pool, or an old one has no room for the log. The pool does
+ * without that server, also after its restart, and takes it back when there is room. */
+void
+scene_roomless(uint64_t seed)
+{
+	struct sc_conf conf = {.seed = seed,
+			       .engine_nr = 7,
+			       .target_nr = 1 + seed / 8 % 2,
+			       .rebuild_delay_s = seed / 2 % 2 * 8};
+	struct site *s = site_create_with(conf, 1);
+	bool replaced = seed % 2 == 0;
+	const char *kind = replaced ? "pool_incomplete" : "metadata_device_failed";
+	struct sc_node *n;
+	uint32_t node;
+
+	site_spare_service(s);
+	node = s->order[0];
+	n = &s->sc.nodes[node];
+	if (replaced) {
+		sc_crash(&s->sc, node);
+		sc_wipe(&s->sc, node);
+		sc_start(&s->sc, node);
+	}
+	for (uint32_t round = 0; round <= seed / 4 % 2; round++) {
+		if (round > 0) {
+			sc_crash(&s->sc, node);
+			sc_start(&s->sc, node);
+		}
+		mem_disk_break(n->disk, ".wal", -DER_NOSPACE);
+		site_check(s, 0);
+		site_pass_ms(s, 15000);
+		site_check(s, 0);
+		SC_CHECK(sc_finding_nr(&s->sc, kind, node) == 1);
+	}
+	for (struct file *f = s->files; conf.rebuild_delay_s != 0 && f < s->files + FILE_NR; f++)
+		SC_CHECK(file_member_nr(f) == 2 + (f - s->files) % 2);
+	mem_disk_break(n->disk, NULL, 0);
+	site_pass_ms(s, 40000);
+	for (uint32_t i = 0; i < pool_map_target_nr(site_map(s)); i++)
+		SC_CHECK(pool_map_target(site_map(s), i).role == TGT_ROLE_IN);
+	SC_CHECK(sc_finding_nr(&s->sc, kind, SC_ANY_NODE) == 0);
+	site_finish(s);
+}

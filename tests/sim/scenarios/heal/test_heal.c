@@ -237,6 +237,7 @@ main(int argc, char **argv)
 	    {"crawling", scene_crawling},
 	    {"second-failure", scene_second_failure},
 	    {"no-room", scene_no_room},
+	    {"roomless", scene_roomless},
 	    {"space-rb", scene_space_rb},
 	    {"full-extended", scene_full_extended},
 	    {"other-pool", scene_other_pool},

@@ -44,9 +44,13 @@ members_of(struct run *r, const struct pool_map *map, daos_obj_id_t oid, uint32_
 {
 	struct place_shard members[PLACE_SHARD_MAX];
 	uint32_t mask = 0;
+	struct sc_value v;
 
+	sc_value_init(&v, NULL, 0);
 	SC_RC(oclass_shape(map, daos_obj_id2class(oid), false, ret_shape));
-	SC_RC(place_group(map, oid, ret_shape, 0, members));
+	SC_RC(place_group(map, oid, ret_shape,
+			  place_dkey_group(oid, ret_shape, v.dkey.iov_buf, v.dkey.iov_len),
+			  members));
 	for (uint32_t m = 0; m < ret_shape->group_size; m++) {
 		uint32_t rank = pool_map_target_find(map, members[m].target_id).rank;
 
@@ -272,6 +276,8 @@ model_begin(struct run *r)
 {
 	static const daos_oclass_id_t classes[] = {OC_RP_2G1,   OC_EC_2P1G1, OC_EC_2P1G1, OC_RP_2G1,
 						   OC_EC_2P1G1, OC_RP_3G1,   OC_EC_2P2G1};
+	static const daos_oclass_id_t spread[] = {OC_RP_2G2,   OC_EC_2P1G2, OC_EC_2P1G2, OC_RP_2G2,
+						  OC_EC_2P1G1, OC_RP_3G2,   OC_EC_2P2G1};
 	uint32_t both =
 	    1u << r->victims[0].node | 1u << (r->former.struck ? &r->former : &r->victims[1])->node;
 	daos_handle_t coh = r->sc.clients[0].coh;
@@ -287,7 +293,7 @@ model_begin(struct run *r)
 		do {
 			o->oid = (daos_obj_id_t){.lo = ++serial};
 			SC_RC(daos_obj_generate_oid(coh, &o->oid, DAOS_OT_MULTI_HASHED,
-						    classes[i % 7], 0, 0));
+						    (r->spread ? spread : classes)[i % 7], 0, 0));
 			o->ever = members_of(r, newest_map(r), o->oid, o->members, &shape);
 		} while (i % 4 != 0 && (o->ever & both) != both);
 		o->data_nr = shape.parity_nr > 0 ? shape.data_nr : 0;

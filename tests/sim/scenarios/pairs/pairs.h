@@ -65,6 +65,7 @@ struct run {
 	bool stalls;   /* rebuilds and resyncs stand still after pull_nr more requests for data */
 	uint32_t pull_nr;
 	bool has_plain; /* the pool has a container with rd_fac 0 */
+	bool spread;    /* most objects have two groups */
 	bool verbose;
 };
 

@@ -12,6 +12,7 @@
  *	test_sim_pairs [MODE] [FAULT FAULT]
  *
  *	rebuilt		a third engine has failed before, and its shards were rebuilt elsewhere
+ *	spread		the same with objects of two groups, which version 2 of placement places
  *	copying		the rebuild or resync is half done at the second fault, as in a large pool
  *	plain		the same, and the pool also has a container with rd_fac 0
  *	third-stopped	as copying, and a third engine stops between the faults
@@ -202,13 +203,14 @@ static const struct fault *named[2];
 
 static const struct mode {
 	const char *name;
-	bool former, copying, plain;
+	bool former, copying, plain, spread;
 	const char *third;
 } modes[] = {
     {.name = ""},
     {"rebuilt", .former = true},
     {"copying", .copying = true},
     {"plain", .copying = true, .plain = true},
+    {"spread", .former = true, .spread = true},
     {"third-stopped", .copying = true, .third = "stopped"},
     {"third-lost", .copying = true, .third = "disk-lost"},
 };
@@ -308,6 +310,7 @@ begin(uint64_t seed)
 	if (two_may_go)
 		sc_let_two_go(&r->sc);
 	r->has_plain = mode->plain;
+	r->spread = mode->spread;
 	if (mode->plain)
 		SC_RC(daos_cont_create_with_label(r->sc.clients[0].poh, "plain", NULL, NULL, NULL));
 	note(r, "rebuild_delay %u, checksums %u, two may go: %u", conf.rebuild_delay_s,

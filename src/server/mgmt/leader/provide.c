@@ -1,0 +1,111 @@
+/*
+ * A rank with blank targets gets its part of the pool. If it has no room for that, their groups and
+ * the rebuild would wait for it. The targets therefore count as failed, and stay blank, until an
+ * attempt succeeds. They can be marked down at once, because they have answered nobody.
+ */
+#define LOG_FACILITY "mgmt"
+
+#include "server/mgmt/leader/provide.h"
+
+#include <daos_errno.h>
+
+#include "base/err.h"
+#include "base/log.h"
+#include "proto/msg.h"
+#include "proto/opcodes.h"
+#include "server/mgmt/state/state_move.h"
+
+static bool
+was_refused(const struct mgmt *mgmt, const struct st_target *t)
+{
+	return t != NULL && t->blank && t->failed && (mgmt->st->features & FEAT_ABSENCES) != 0;
+}
+
+bool
+ms_provide_pending(struct mgmt *mgmt, const struct st_pool *pool)
+{
+	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
+		if (was_refused(mgmt, t) && !ms_rank_gone(mgmt, t->rank))
+			return true;
+	return false;
+}
+
+static const struct st_target *
+target_find(const struct mgmt *mgmt, const uuid_t uuid, uint32_t rank, uint32_t index)
+{
+	const struct st_pool *pool = state_pool(mgmt->st, uuid);
+
+	return mgmt->leading && pool != NULL && pool->state == POOL_ST_READY
+		   ? state_target(pool, rank, index)
+		   : NULL;
+}
+
+/* refusal: why the target goes out, or 0 if it is back. */
+static bool co_fn
+target_commit(struct mgmt *mgmt, const uuid_t uuid, const struct st_target *t, int refusal,
+	      uint32_t map_ver)
+{
+	Ms__Cmd cmd;
+
+	ms_cmd_start(mgmt, &cmd, refusal != 0 ? MS_CMD_TARGET_OUT : MS_CMD_TARGET_BACK);
+	cmd.pool = msg_uuid(uuid);
+	cmd.rank = t->rank;
+	cmd.incarnation = state_rank(mgmt->st, t->rank)->incarnation;
+	cmd.state = t->index;
+	cmd.known_map_version = map_ver;
+	cmd.rc = refusal;
+	return ms_commit(mgmt, &cmd, NULL) == 0;
+}
+
+/* Returns whether the map has changed. */
+static bool co_fn
+create(struct mgmt *mgmt, const uuid_t uuid, uint32_t rank)
+{
+	const struct st_pool *pool = state_pool(mgmt->st, uuid);
+	Eng__PoolCreateReq msg = ENG__POOL_CREATE_REQ__INIT;
+	uint32_t map_ver = pool->map_version;
+	const struct st_target *t;
+	bool changed = false;
+	int rc;
+
+	ms_pool_create_msg(mgmt, pool, &msg);
+	msg.pool = msg_uuid(uuid);
+	msg.sys_version = pool->changed_at;
+	rc = ms_engine_call(mgmt, rank, OPC_ENG_POOL_CREATE, &msg.base, NULL, NULL,
+			    MS_POOL_CREATE_CALL_MS);
+	if (rc != 0 && rc != -DER_AGAIN)
+		log_every(60000, LOG_LVL_ERR,
+			  "rank %u cannot create its part of pool " UUID_F ": " ERR_F, rank,
+			  UUID_P(uuid), ERR_P(rc));
+	if ((rc != -DER_NOSPACE && rc != -DER_OVERFLOW && rc != -DER_IO) ||
+	    (mgmt->st->features & FEAT_ABSENCES) == 0)
+		return false;
+	for (uint32_t i = 0; (t = target_find(mgmt, uuid, rank, i)) != NULL; i++)
+		if (t->blank && !t->failed)
+			changed |= target_commit(mgmt, uuid, t, rc, map_ver);
+	return changed;
+}
+
+void co_fn
+ms_provide(struct mgmt *mgmt, const uuid_t pool, const struct ms_answer *answer, bool retry)
+{
+	const Eng__PoolQueryRep *rep = (const Eng__PoolQueryRep *)answer->rep;
+	const struct st_target *t;
+	bool changed = false;
+
+	if (answer->rc == -DER_NONEXIST) {
+		t = target_find(mgmt, pool, answer->rank, 0);
+		if (was_refused(mgmt, t)
+			? retry
+			: t != NULL && t->blank && !t->failed && t->state != TGT_ST_DOWN)
+			changed = create(mgmt, pool, answer->rank);
+	}
+	/* The answer lists only the targets whose part is in service. */
+	for (size_t i = 0; rep != NULL && i < rep->n_targets; i++) {
+		t = target_find(mgmt, pool, answer->rank, rep->targets[i]->index);
+		if (was_refused(mgmt, t) && !ms_snap_blocks(mgmt, answer->rank, true))
+			changed |= target_commit(mgmt, pool, t, 0, 0);
+	}
+	if (changed)
+		ms_map_spread(mgmt, pool);
+}
