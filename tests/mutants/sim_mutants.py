@@ -70,7 +70,7 @@ TESTS = {
     **{name: ("tests/sim/test_sim_heal", [name], SEEDS)
        for name in ("power-cut", "very-late", "together", "first-returns", "two-at-a-time", "second-failure", "no-room", "other-pool", "scrub",
                     "each-group", "empty-beside-dead", "undecided", "parts", "one-stays-off", "bypass", "older-copy-off", "undecided-missed",
-                    "none-kept", "missed-nothing", "gap-wiped", "roomless")},
+                    "none-kept", "missed-nothing", "gap-wiped", "roomless", "corrupt-source")},
     "gone": ("tests/sim/test_sim_gone", []),
     "parted": ("tests/sim/test_sim_reach", ["parted"]),
     "large-frames": ("tests/sim/test_sim_reach", ["large-frames"]),
@@ -926,6 +926,7 @@ MUTANTS = [
     ("groups: a kept group goes over to the new layout", PL, "stays |= rule->kind == RULE_STAYS", "stays |= 0", "one-stays-off"),
     ("groups: parts ignore the margin", PL, "map_part_key(most - absent_nr,", "map_part_key(0,", "parts"),
     ("groups: a part moves to a target that is down", PL, "usable(pl, run) && !misses_part(pl, slot)", "usable(pl, run)", "parts"),
+    ("bypass: a corrupt value stops the whole rebuild", "../server/mgmt/state/state_bypass.c", "s.awaited : pool->move.status == -DER_RF;", "s.awaited : 0;", "corrupt-source"),
     ("bypass: a rebuild waits for every target", "../server/mgmt/state/state_bypass.c", "return any && gains;", "return any && gains && 0;", "bypass"),
     ("bypass: a member that is away counts as a source", PL, "absent_nr += vacant || away;", "absent_nr += vacant || rule != NULL;", "bypass"),
     ("bypass: an older copy holds up all groups", "../server/mgmt/state/state_bypass.c", "s.needed |= t->needed &&", "s.needed |= 0 &&", "older-copy-off"),

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "cluster/map/absence.h"
+#include "cluster/map/bypass.h"
 #include "cluster/map/map_internal.h"
 
 static bool
@@ -120,4 +121,13 @@ pool_map_others_first(const struct pool_map *map, const struct map_target *own)
 		needed |= t->rank != own->rank || (t->fseq > own->fseq && t->state != TGT_ST_DOWN);
 	}
 	return later && needed;
+}
+
+bool
+pool_map_may_skip(const struct pool_map *map)
+{
+	for (uint32_t i = 0; i < map->rule_nr; i++)
+		if (map->rules[i].kind == RULE_BYPASS && map->rules[i].out_seq == 0)
+			return map->rule_nr < BYPASS_RULE_MAX;
+	return false;
 }

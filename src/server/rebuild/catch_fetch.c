@@ -7,6 +7,7 @@
 #include <sys/param.h>
 
 #include "base/hlc.h"
+#include "cluster/map/bypass.h"
 #include "proto/feature.h"
 #include "server/rebuild/catch_pass.h"
 #include "server/rebuild/move.h"
@@ -282,6 +283,18 @@ listing_leave(struct listing *l, struct fetch *f, int rc)
 	position_store(f->p, VOS_COPY_RESYNC, f->cont->uuid, (first != NULL ? first : f)->from.id);
 }
 
+/* The only good copy of a value may be on a member that is down, so the group has to stay there. */
+static void
+group_skip(const struct fetch *f)
+{
+	struct dtx_group g;
+	uint32_t m;
+
+	if (!over(f->p) && pool_map_may_skip(f->p->pool->map) &&
+	    move_group_now(f->cont, &f->from, &g, &m) == 0)
+		catch_group_hold(&f->p->pool->move, f->from.id, &g);
+}
+
 static int co_fn
 fetch_run(void *arg)
 {
@@ -292,6 +305,8 @@ fetch_run(void *arg)
 	do
 		rc = fetch_obj(f);
 	while ((rc == -DER_CSUM || rc == -DER_RF) && other_giver(f));
+	if (rc == -DER_RF && f->p->wants != NULL)
+		group_skip(f);
 	if (f->p->listing != NULL)
 		listing_leave(f->p->listing, f, rc);
 	co_sem_put(&f->p->budget->objects);

@@ -18,6 +18,7 @@
 #include "base/crc.h"
 #include "server/dtx/tx/tx.h"
 #include "server/rebuild/catch.h"
+#include "server/rebuild/catch_pass.h"
 #include "server/rebuild/move.h"
 #include "server/rebuild/position.h"
 #include "server/share/steps.h"
@@ -145,9 +146,11 @@ resync_misses(const struct cont_shard *cont, const struct vos_dtx_info *info,
 	return false;
 }
 
-static void
-held_add(struct move_stats *move, uint32_t hash)
+void
+catch_group_hold(struct move_stats *move, daos_obj_id_t oid, const struct dtx_group *g)
 {
+	uint32_t hash = place_group_hash(oid, g->first / g->shape.group_size);
+
 	for (uint32_t i = 0; i < move->held_nr; i++)
 		if (move->held[i] == hash)
 			return;
@@ -169,8 +172,7 @@ undecidable_see(struct older *o, const struct vos_dtx_info *info)
 		if (o->purpose == CLEAN_FOR_RESYNC && resync_misses(o->cont, info, &g))
 			o->rc = -DER_TX_BUSY;
 		if (o->purpose == CLEAN_FOR_REBUILD && move_adds_member(o->cont, oid->id, &g)) {
-			held_add(&o->cont->pool->move,
-				 place_group_hash(oid->id, g.first / g.shape.group_size));
+			catch_group_hold(&o->cont->pool->move, oid->id, &g);
 			o->rc = -DER_AGAIN;
 		}
 	}

@@ -84,4 +84,7 @@ int co_fn each_own_cont(struct pass *p, int co_fn (*fn)(struct pass *p, struct c
 /* How long to wait after a pass that ended with rc, when so many failed before it. */
 uint64_t catch_pause_ns(uint32_t failed_nr, int rc);
 
+/* Ask the service to leave the group out of this map's goal. */
+void catch_group_hold(struct move_stats *move, daos_obj_id_t oid, const struct dtx_group *g);
+
 #endif

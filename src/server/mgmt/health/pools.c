@@ -155,7 +155,7 @@ health_rebuild(struct health *h, const struct st_pool *pool)
 		    "The rebuild of pool %s has failed with %s. Fix the cause, and then resume it.",
 		    name, err_name(pool->move.status));
 		f.command = health_text(h, "dmg pool rebuild start %s", name);
-		if (pool->move.status == -DER_RF)
+		if (pool->move.status == -DER_RF || pool->move.status == -DER_CSUM)
 			good_copy_judge(h, pool, &f);
 	} else if (pool->move.stopped) {
 		f.kind = "rebuild_stopped";

@@ -331,7 +331,11 @@ step(struct driver *d, uint32_t next, uint64_t copied_to, int failed)
 	if (step_commit(d, &msg, failed) != 0)
 		return;
 	pool = state_pool(d->mgmt->st, d->pool);
-	if (failed != 0 && pool != NULL && pool->move.status == 0)
+	if (failed == -DER_RF && pool != NULL && state_bypasses(pool))
+		log_err("pool " UUID_F
+			": the rebuild has met corrupt data, and goes on with the other objects",
+			UUID_P(d->pool));
+	else if (failed != 0 && pool != NULL && pool->move.status == 0)
 		log_note("pool " UUID_F ": the extension goes on in smaller parts",
 			 UUID_P(d->pool));
 	else if (failed != 0)
@@ -441,8 +445,8 @@ goal_shrink(struct driver *d, const struct st_pool *pool, struct poll *poll)
 	if (msg.n_held == 0 && msg.part_end == 0)
 		return false;
 	if (step_commit(d, &msg, 0) == 0 && msg.n_held > 0)
-		log_warn("pool " UUID_F ": some objects are not rebuilt, because only ranks that "
-			 "are down can decide their transactions",
+		log_warn("pool " UUID_F ": some objects are not rebuilt, because they need ranks "
+					"that are down for a transaction or a corrupt value",
 			 UUID_P(d->pool));
 	return true;
 }
@@ -678,8 +682,8 @@ rebuild_begin(struct mgmt *mgmt, const struct st_pool *pool)
 	if (due && down_by_ms != 0 && has_overdue(pool, down_by_ms) &&
 	    state_may_leave(mgmt->st, pool))
 		return ms_targets_leave(mgmt, pool, down_by_ms) == 0;
-	return has_waited(pool, now_ms) && state_bypass_due(pool, down_by_ms) &&
-	       bypass(mgmt, pool, down_by_ms) == 0;
+	return (has_waited(pool, now_ms) || pool->move.status != 0) &&
+	       state_bypass_due(pool, down_by_ms) && bypass(mgmt, pool, down_by_ms) == 0;
 }
 
 void co_fn

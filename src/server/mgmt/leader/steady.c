@@ -109,7 +109,7 @@ pool_spares(const struct candidate *c, const struct st_pool *pool)
 		    !state_groups_bear(c->mgmt->st, cont, would_be_absent, c))
 			return false;
 	}
-	return !member || pool->move.status != -DER_RF;
+	return !member || (pool->move.status != -DER_RF && pool->move.status != -DER_CSUM);
 }
 
 static bool

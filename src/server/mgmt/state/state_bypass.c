@@ -51,7 +51,7 @@ state_bypass_holds(const struct st_pool *pool)
 		    (rule.value == BYPASS_REPLACED && t->up_ver > rule.map_ver))
 			return false;
 	}
-	return pool->move.status == 0;
+	return pool->move.status == 0 || pool->move.status == -DER_RF;
 }
 
 struct survey {
@@ -120,10 +120,11 @@ state_bypass_due(const struct st_pool *pool, uint64_t down_by_ms)
 {
 	struct survey s = survey_of(pool, down_by_ms);
 	uint32_t seq = last_finished(pool);
+	bool stands_still = pool->move.status == 0 ? s.awaited : pool->move.status == -DER_RF;
 	bool any = false, gains = false;
 
-	if ((pool->features & FEAT_GROUP_RECOVERY) == 0 || !s.awaited || s.impossible ||
-	    pool->move.status != 0 || pool->move.stopped || state_bypasses(pool))
+	if ((pool->features & FEAT_GROUP_RECOVERY) == 0 || !stands_still || s.impossible ||
+	    pool->move.stopped || state_bypasses(pool))
 		return false;
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		enum map_bypass now = treatment(&s, t);

@@ -225,9 +225,8 @@ state_groups_visit(const struct state *st, const struct st_pool *pool, struct pr
 	struct arena arena = {0};
 
 	/* With a RULE_HELD or too few fault domains, any group may lack a member. */
-	if ((pool->features & FEAT_GROUP_RECOVERY) == 0 ||
-	    state_rules_have(pool, RULE_HELD, RULES_PAST) || state_pool_narrow(st, pool) ||
-	    !suspects_find(&w))
+	if ((pool->features & FEAT_GROUP_RECOVERY) == 0 || state_rules_vacate(pool) ||
+	    state_pool_narrow(st, pool) || !suspects_find(&w))
 		return false;
 	must0(
 	    pool_map_from_msg(state_layout_msg(&arena, st, pool, order_describe, search), &w.map));

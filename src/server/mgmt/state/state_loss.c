@@ -78,7 +78,7 @@ state_cont_is_partial(const struct st_cont *cont)
 	for (uint32_t i = 0; i < st_record_nr(pool); i++)
 		if (pool->targets[i].role == TGT_ROLE_PARTIAL)
 			return true;
-	return state_rules_have(pool, RULE_HELD, RULES_PAST);
+	return state_rules_vacate(pool);
 }
 
 uint32_t
@@ -113,7 +113,7 @@ state_target_keeps(const struct state *st, const struct st_cont *cont, const str
 		    pool->targets[i].out_seq < t->out_seq)
 			return true;
 	/* The groups go on without the first members that failed. */
-	return state_rules_have(pool, RULE_HELD, RULES_PAST) ||
+	return state_rules_vacate(pool) ||
 	       domains_with(st, pool, rank_level, went_before, t, UINT32_MAX) >
 		   margin_of(st, pool, tolerated(cont), rank_level);
 }

@@ -285,7 +285,7 @@ state_goals_plan(const struct state *st, struct st_pool *pool, bool restart)
 
 	all_there = !any_target(pool, is_leaving) && !any_target(pool, st_target_stranded);
 	rejoins = !bypasses && state_move_may_rejoin(pool) && !any_target(pool, is_leaving);
-	if (state_rules_have(pool, RULE_HELD, RULES_PAST)) /* any container may have such groups */
+	if (state_rules_vacate(pool)) /* any container may have such groups */
 		move->partial_fac[false] = move->partial_fac[true] = DAOS_PROP_CO_REDUN_RF4 + 1;
 	else if (!any_target(pool, is_partial))
 		move->partial_fac[false] = move->partial_fac[true] = 0;
@@ -538,7 +538,9 @@ reach_part(struct st_pool *pool)
 		struct map_rule rule = pool->rules[i];
 
 		if (rule.out_seq == out_seq &&
-		    (rule.kind <= RULE_MERGE || (rule.kind == RULE_BYPASS && goes_on))) {
+		    (rule.kind <= RULE_MERGE ||
+		     ((rule.kind == RULE_BYPASS || rule.kind == RULE_HELD) && bypasses &&
+		      goes_on))) {
 			rule.out_seq = 0;
 			state_rule_add(pool, rule);
 		}
@@ -641,6 +643,12 @@ state_move_fail(struct state *st, struct st_pool *pool, int rc)
 		state_move_plan(st, pool, true);
 		return;
 	}
+	/* The target that has met the corrupt value names its group in the next round. */
+	if (rc == -DER_RF && state_bypasses(pool)) {
+		if (pool->rule_nr < BYPASS_RULE_MAX)
+			return;
+		rc = -DER_CSUM;
+	}
 	/* A drain, reintegration or extension is withdrawn. */
 	for (uint32_t i = 0; i < st_record_nr(pool); i++) {
 		struct st_target *t = &pool->targets[i];
@@ -649,5 +657,6 @@ state_move_fail(struct state *st, struct st_pool *pool, int rc)
 			t->retire = t->role != TGT_ROLE_IN;
 	}
 	pool->move.status = rc;
-	state_move_plan(st, pool, false);
+	if (state_bypass_begin(st, pool, 0) != 0)
+		state_move_plan(st, pool, false);
 }

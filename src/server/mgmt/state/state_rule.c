@@ -22,6 +22,24 @@ state_rules_have(const struct st_pool *pool, uint32_t kind, enum rules_age age)
 	return false;
 }
 
+bool
+state_rules_vacate(const struct st_pool *pool)
+{
+	const struct map_rule *rules = pool->rules;
+	bool held = false, part = false;
+
+	for (uint32_t i = 0; i < pool->rule_nr && rules[i].out_seq != 0; i++) {
+		held |= rules[i].kind == RULE_HELD;
+		part |= rules[i].kind == RULE_PART;
+		if (i + 1 < pool->rule_nr && rules[i + 1].out_seq == rules[i].out_seq)
+			continue;
+		if (held && !part)
+			return true;
+		held = part = false;
+	}
+	return false;
+}
+
 void
 state_rule_add(struct st_pool *pool, struct map_rule rule)
 {

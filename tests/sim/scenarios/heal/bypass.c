@@ -3,6 +3,7 @@
 #include "heal.h"
 #include "proto/object/catch_proto.h"
 #include "proto/opcodes.h"
+#include "stores.h"
 
 enum { NODE_NR = 9, DELAY_S = 25 };
 
@@ -148,5 +149,65 @@ scene_overlapping(uint64_t seed)
 		site_pass_ms(s, roll(s, 8000));
 		site_check_named(s, false);
 	}
+	site_finish(s);
+}
+
+static uint64_t
+draw(void *sim)
+{
+	return sim_rand_below(sim, UINT64_MAX);
+}
+
+/* One server's data is corrupt, and another one fails. The files that they share wait for the good
+ * copy, and all others heal, also after a further failure. */
+void
+scene_corrupt_source(uint64_t seed)
+{
+	struct site *s = site_create(seed, NODE_NR, 1, 6);
+	uint32_t nodes[FILE_NR], both = file_nodes(&s->files[0]), third = 0;
+	uint32_t corrupt = __builtin_ctz(both), good = 31 - __builtin_clz(both);
+	char pool[37], name[STORES_NAME];
+	struct sc_whole whole;
+
+	for (uint32_t i = 0; i < FILE_NR; i++)
+		nodes[i] = file_nodes(&s->files[i]);
+	if (seed % 2 == 1)
+		site_blobs(s, true);
+	site_pass_ms(s, 30000);
+	sc_crash(&s->sc, good);
+	stores_pool(&s->sc, corrupt, pool);
+	stores_data_name(pool, 0, name);
+	mem_disk_rest(s->sc.nodes[corrupt].disk);
+	mem_disk_rot(s->sc.nodes[corrupt].disk, name, MEM_ROT_BIT, 1, draw, s->sc.sim);
+	while ((both >> third & 1) != 0)
+		third++;
+	for (uint32_t round = 0; round <= seed / 2 % 2; round++) {
+		if (round > 0)
+			sc_crash(&s->sc, third);
+		site_pass_ms(s, 20000);
+		site_rest(s);
+		SC_RC(sc_ask_whole(&s->sc, "tank", &whole));
+		SC_CHECK(whole.rebuild_rc == -DER_RF);
+		for (uint32_t i = 0; i < FILE_NR; i++) {
+			if ((nodes[i] >> corrupt & 1) != 0)
+				continue;
+			SC_CHECK(file_member_nr(&s->files[i]) == count(nodes[i]));
+			file_check(&s->files[i]);
+		}
+	}
+	if (seed % 8 == 4) {
+		SC_RC(sc_targets(&s->sc, "tank", TARGETS_EXCLUDE, 1u << good, true, 10 * SC_SEC));
+		SC_CHECK(sc_wait_rebuilt(&s->sc, "tank", 60 * SC_SEC));
+		SC_CHECK(pool_map_move(site_map(s))->loss_ver == 0);
+		site_destroy(s);
+		return;
+	}
+	sc_start(&s->sc, good);
+	site_pass_ms(s, roll(s, 9000));
+	if (s->sc.nodes[third].engine == NULL)
+		sc_start(&s->sc, third);
+	site_pass_ms(s, 60000);
+	if (seed % 2 == 1)
+		site_blobs(s, false);
 	site_finish(s);
 }

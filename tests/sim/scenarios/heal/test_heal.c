@@ -229,6 +229,7 @@ main(int argc, char **argv)
 	    {"bypass", scene_bypass},
 	    {"older-copy-off", scene_older_copy_off},
 	    {"overlapping", scene_overlapping},
+	    {"corrupt-source", scene_corrupt_source},
 	    {"none-kept", scene_none_kept},
 	    {"missed-nothing", scene_missed_nothing},
 	    {"unrecorded", scene_unrecorded},
