@@ -70,7 +70,7 @@ TESTS = {
     **{name: ("tests/sim/test_sim_heal", [name], SEEDS)
        for name in ("power-cut", "very-late", "together", "first-returns", "two-at-a-time", "second-failure", "no-room", "other-pool", "scrub",
                     "each-group", "empty-beside-dead", "undecided", "parts", "one-stays-off", "bypass", "older-copy-off", "undecided-missed",
-                    "none-kept", "missed-nothing", "gap-wiped", "roomless", "corrupt-source")},
+                    "none-kept", "missed-nothing", "gap-wiped", "roomless", "corrupt-source", "reboot-beside-gone")},
     "gone": ("tests/sim/test_sim_gone", []),
     "parted": ("tests/sim/test_sim_reach", ["parted"]),
     "large-frames": ("tests/sim/test_sim_reach", ["large-frames"]),
@@ -913,6 +913,7 @@ MUTANTS = [
     ("heal: a scrub begins its object again", "../server/engine/scrub.c", "vos_scrub_dkey_seek(scrub, s->pos.page);", "", "scrub"),
     ("heal: a rank without room for the pool holds up its groups", "../server/mgmt/leader/provide.c", "if (t->blank && !t->failed)", "if (t->blank && t->failed)", "roomless"),
     ("heal: a full log holds up its groups", "../server/pool/pool_out.c", "|| shard->open_rc == -DER_NOSPACE;", ";", "roomless"),
+    ("heal: a member counts as gone during its resync", OG, "return !map_target_resyncs(&t) ||", "return true ||", "reboot-beside-gone"),
     ("groups: a target waits with all of its groups", ST, "turn->may_split = (pool", "turn->may_split = 0 && (pool", "each-group"),
     ("groups: a member serves the groups of its gap", "../cluster/map/gap.c", "ret_gaps[m] = rule->value;", "ret_gaps[m] = 0;", "each-group"),
     ("groups: a gap is never woken", ST, "fseq <= t->judged_fseq)", "fseq < t->judged_fseq)", "each-group"),

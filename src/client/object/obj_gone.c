@@ -5,8 +5,7 @@
  * more patience, and ends with -DER_DATA_LOSS, when
  *
  *	- so many members of its group are gone that the others cannot read everything. Those
- *	  that are back, but lack changes, count as gone: they would get these from the ones
- *	  that are away;
+ *	  that are back count as gone if their resync has to wait for the others;
  *	- it is a change, and a member that it concerns is gone, but in service by the map: more
  *	  are away than the pool's containers are made to survive (server/mgmt/state/away.c).
  *Likewise a read that those who are left have put off for some seconds: it has met such a change;
@@ -39,6 +38,7 @@
 #include "client/object/obj_layout.h"
 #include "base/err.h"
 #include "base/log.h"
+#include "proto/feature.h"
 
 #define ASK_AFTER_NS 500000000ull
 #define PUT_OFF_NS   5000000000ull
@@ -68,13 +68,27 @@ say_gone(const struct obj *obj, const struct pool_gone *gone, const char *what,
 		obj->oid.hi, obj->oid.lo, class, what, list, list);
 }
 
+/* With recovery by groups, every returned member gets its turn unless it is in a gap. */
+static bool
+resync_waits(const struct obj *obj, const struct pool_map *map, uint32_t group, uint32_t member)
+{
+	struct place_shard members[PLACE_SHARD_MAX];
+	struct map_target t;
+
+	if (place_group(map, obj->oid, &obj->shape, group, members) != 0)
+		return true;
+	t = place_record(map, &members[member]);
+	return !map_target_resyncs(&t) || ((pool_map_features(map) & FEAT_GROUP_RECOVERY) == 0 &&
+					   pool_map_others_first(map, &t));
+}
+
 bool
 obj_group_lost(struct obj *obj, uint32_t group, bool all, uint32_t among,
 	       const struct pool_gone *gone)
 {
-	uint32_t missing[PLACE_SHARD_MAX], missing_nr = 0, left = 0;
+	uint32_t missing[PLACE_SHARD_MAX], missing_nr = 0, left = 0, resyncing_nr = 0;
 	struct obj_layout *layout;
-	bool counted_on = false;
+	bool counted_on = false, unmarked = false;
 	int rc = obj_layout_get(obj, &layout);
 
 	if (rc != 0)
@@ -89,14 +103,18 @@ obj_group_lost(struct obj *obj, uint32_t group, bool all, uint32_t among,
 		if (pool_gone_has(gone, target.rank)) {
 			missing[missing_nr++] = target.rank;
 			counted_on |= concerned && !target.absent;
+			unmarked |= !target.absent;
+		} else if (target.behind) {
+			resyncing_nr += !resync_waits(obj, obj_layout_map(layout), group, m);
 		} else {
-			left += !target.behind;
+			left++;
 		}
 	}
 	obj_layout_put(layout);
 	if (rc != 0 || missing_nr == 0)
 		return false;
-	if (left < obj->shape.data_nr)
+	/* A resync asks every member that is not marked down. */
+	if (left + (unmarked ? 0 : resyncing_nr) < obj->shape.data_nr)
 		say_gone(obj, gone, "has lost more members than it bears", missing, missing_nr);
 	else if (all && counted_on)
 		say_gone(obj, gone, "cannot go on, more ranks are down than the pool tolerates",

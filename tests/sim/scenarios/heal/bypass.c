@@ -211,3 +211,25 @@ scene_corrupt_source(uint64_t seed)
 		site_blobs(s, false);
 	site_finish(s);
 }
+
+/* One server has long been off, and another reboots. Calls on their files wait for its resync. */
+void
+scene_reboot_beside_gone(uint64_t seed)
+{
+	struct site *s = site_create(seed, 5, 1, 0);
+
+	sc_crash(&s->sc, s->order[0]);
+	site_check(s, 0);
+	site_pass_ms(s, 65000);
+	sc_crash(&s->sc, s->order[1]);
+	site_pass_ms(s, 6000);
+	site_stir(s);
+	sim_net_lose_if(s->sc.sn, is_resync, NULL);
+	sc_start(&s->sc, s->order[1]);
+	site_pass_ms(s, 8000);
+	sim_net_lose_if(s->sc.sn, NULL, NULL);
+	SC_CHECK(sc_join(&s->sc, 45 * SC_SEC));
+	for (struct file *f = s->files; f < s->files + FILE_NR; f++)
+		SC_CHECK(!f->failed);
+	site_finish(s);
+}

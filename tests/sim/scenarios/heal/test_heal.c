@@ -230,6 +230,7 @@ main(int argc, char **argv)
 	    {"older-copy-off", scene_older_copy_off},
 	    {"overlapping", scene_overlapping},
 	    {"corrupt-source", scene_corrupt_source},
+	    {"reboot-beside-gone", scene_reboot_beside_gone},
 	    {"none-kept", scene_none_kept},
 	    {"missed-nothing", scene_missed_nothing},
 	    {"unrecorded", scene_unrecorded},
