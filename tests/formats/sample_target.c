@@ -352,6 +352,7 @@ target_make(struct dev_dir *dir, struct xs *xs)
 	check_rc(vos_pool_add_slots(pool), 0);
 	check_rc(vos_cont_create(pool, slotted), 0);
 	check_rc(fill_one(pool, slotted, fill_slotted), 0);
+	check_rc(stripe_make(pool), 0);
 	return vos_cont_destroy(pool, gone);
 }
 
@@ -452,6 +453,7 @@ check_all(struct vos_pool *pool)
 	check_rc(vos_pool_verify(pool), 0);
 	check_rc(fill_one(pool, history, check_history), 0);
 	check_rc(fill_one(pool, summed, check_summed), 0);
+	check_rc(stripe_check(pool), 0);
 	return vos_usage_list(pool, check_usage, NULL);
 }
 

@@ -114,14 +114,14 @@ test('sim_ec', executable('test_sim_ec', 'scenarios/test_ec.c', dependencies: si
 test('sim_classes', executable('test_sim_classes', 'scenarios/test_classes.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
 test_sim_ec_values = executable('test_sim_ec_values', 'scenarios/test_ec_values.c', c_args: searching_args, dependencies: sim_cluster_dep)
-test('sim_ec_values', test_sim_ec_values, args: ['values', 'waiting', 'repairs'],
+test('sim_ec_values', test_sim_ec_values, args: ['values', 'cells', 'waiting', 'repairs'],
   env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 300 : 1200, priority: 20)
 test('sim_ec_combs', test_sim_ec_values, args: ['combs'],
   env: unperturbed, suite: ['sim', 'bulk', 'full'], timeout: sim_plain ? 300 : 1200, priority: 10)
 test_sim_ec_space = executable('test_sim_ec_space', 'scenarios/test_ec_space.c', dependencies: sim_cluster_dep)
 test('sim_ec_space', test_sim_ec_space, args: ['hasty', 'many', 'restarted', 'hurried', 'uneven'],
   env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 300 : 1200, priority: 10)
-test('sim_ec_filled', test_sim_ec_space, args: ['full', 'over'],
+test('sim_ec_filled', test_sim_ec_space, args: ['full', 'short', 'kept', 'over'],
   env: unperturbed, suite: ['sim', 'bulk', 'full'], timeout: sim_plain ? 300 : 1200, priority: 10)
 test_sim_ec_short = executable('test_sim_ec_short', 'scenarios/test_ec_short.c', c_args: searching_args, dependencies: sim_cluster_dep)
 test('sim_ec_short', test_sim_ec_short, env: unperturbed, suite: 'sim', timeout: 600)

@@ -21,7 +21,8 @@
  *		  LOST, LOST_SINGLE: as RECX and SINGLE, without data: it is damaged here
  *		  PINNING: as RECX, with an epoch 8 before the data: this write has dropped no cell
  *		  for parity up to that epoch. Only in a group that uses older copies
- *		AKEY lies below the last DKEY, values below the last AKEY.
+ *		AKEY lies below the last DKEY, values below the last AKEY. A value whose op is an
+ *		encoding (vos_modified.h) has the modification epoch 8 before its data or blob.
  *	HEADS	the same, and
  *		  HEAD, HEAD_SINGLE: as RECX and SINGLE with op 0, without data
  *

@@ -22,19 +22,36 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "proto/feature.h"
 #include "proto/object/ec_proto.h"
 #include "proto/object/obj_text.h"
 #include "proto/opcodes.h"
 #include "server/cont/cont_snaps.h"
 #include "server/dtx/dtx_internal.h"
+#include "server/ec/ec_internal.h"
 #include "server/ec/ec_note.h"
 #include "server/share/steps.h"
+#include "store/vos/vos_modified.h"
 
 enum {
 	FOLD_CALL_MS = 10000,
 	SETTLE_MAX = 16,            /* looks at a stripe with intents in the way */
 	FOLD_INLINE_MAX = 32 << 10, /* parity sent in a message, beside 15 KiB of keys */
 };
+
+/* Do these extents of a fold end with an extent list? */
+static bool
+is_short(const daos_recx_t *recxs, uint32_t nr)
+{
+	return nr > 0 && recxs[nr - 1].rx_idx >= EC_EXTENTS_IDX;
+}
+
+static uint16_t
+fold_op(const struct cont_shard *cont)
+{
+	return pool_map_features(cont->pool->map) & FEAT_SHORT_STRIPES ? VOS_OP_ENCODING
+								       : EC_OP_FOLD;
+}
 
 /* --- one fold, leader --- */
 
@@ -90,7 +107,7 @@ fold_ready(struct fold *x)
 	x->io = (struct vos_io){
 	    .oid = b->g.oid,
 	    .epoch = 1, /* replaced at the commit */
-	    .op_nr = EC_OP_FOLD,
+	    .op_nr = fold_op(b->cont),
 	    .dkey = x->key->dkey,
 	    .opid = &x->opid,
 	    .order = &x->order,
@@ -275,6 +292,9 @@ fold_stripe(struct ec_bound *b, const struct ec_key *key, uint64_t stripe, bool 
 	rc = dtx_lead(svc->dtx, &x->c, &epoch);
 	if (x->let_go) {
 		rc = 0;
+	} else if (rc == -DER_NOSPACE && is_short(x->f.recxs, x->f.data_nr + x->f.punch_nr)) {
+		ec_scan_later(svc); /* the following stripes may make room */
+		rc = 0;
 	} else if (rc == 0) {
 		svc->stats.folded_nr += x->f.step == EC_STEP_FOLD;
 		svc->stats.unfolded_nr += x->f.step == EC_STEP_UNFOLD;
@@ -433,12 +453,14 @@ keep_fold(struct ec_svc *svc, struct rpc_in *in, const struct ec_msg *m, struct 
 			    .dkey = &m->dkey,
 			    .gives_back = m->flags & EC_GIVES_BACK};
 	struct vos_op op = {
-	    .kind = VOS_OP_UPDATE, .op_nr = EC_OP_FOLD, .oid = io.oid, .dkey = &m->dkey};
+	    .kind = VOS_OP_UPDATE, .op_nr = fold_op(cont), .oid = io.oid, .dkey = &m->dkey};
 	uint32_t parts = 0;
 	struct dtx_group group;
 	struct vos_cont *vos;
 	int rc;
 
+	if (is_short(recxs, m->recx_nr) && !ec_short_has_room(cont->pool->vos, io.gives_back))
+		return -DER_NOSPACE;
 	ec_fold_io(&m->akey, m->rec_size, recxs, m->data_nr, m->recx_nr, iods, &io);
 	rc = ec_fence_begin(svc, cont, m->epoch);
 	if (rc == 0)

@@ -34,6 +34,7 @@
 #include "server/cont/cont_snaps.h"
 #include "server/ec/ec_internal.h"
 #include "server/rebuild/move.h"
+#include "store/vos/vos_modified.h"
 
 enum {
 	TRIES_MAX = 40,
@@ -114,6 +115,18 @@ is_over(const struct ec_bound *b)
 	return b->svc->stopping || cont_closing(b->cont) || b->cont->pool->map_ver != b->map_ver;
 }
 
+/* The service lets a target overtake others if its groups have enough members without them. It does
+ * not know of corrupt cells. */
+static bool
+later_member_may_help(const struct ec_bound *b)
+{
+	struct map_target own = dtx_resyncing(b->svc->dtx, b->cont->pool);
+
+	if ((b->away & ~(1u << b->g.me)) != 0)
+		own.copy &= ~TGT_COPY_OVERTAKES;
+	return pool_map_others_first(b->cont->pool->map, &own);
+}
+
 /* Is there no hope? Where there are no checksums what is damaged is no value but the index. Who
  * went away while this member catches up may have it, and is waited for. */
 static bool
@@ -121,7 +134,7 @@ is_lost(const struct ec_bound *b, int rc, uint32_t *lost_nr)
 {
 	struct vos_cont_conf conf;
 
-	if (is_over(b) || (!b->coming && dtx_others_first(b->svc->dtx, b->cont->pool)))
+	if (is_over(b) || (!b->coming && later_member_may_help(b)))
 		return false;
 	/* The shard's present owner still has it, and the others can be repaired from that. */
 	if (b->coming && (b->away & 1u << b->g.me) == 0 && !ec_needs_owner(b))
@@ -382,7 +395,7 @@ holes_enter(const struct cell *c)
 	int rc = 0;
 
 	io.iods = &iod;
-	io.op_nr = EC_OP_FOLD;
+	io.op_nr = VOS_OP_ENCODING;
 	io.hold = 0;
 	io.lost = false;
 	while (rc == 0 && ec_extents_next_gap(c->extents, &left, &recx))

@@ -15,6 +15,8 @@
 
 #include <sys/param.h>
 
+#include "store/vos/vos_reserve.h"
+
 enum {
 	NEXT_PARTS = 64,
 	/* A fold of an incomplete stripe must save more than this part of its parity's length. */
@@ -89,12 +91,14 @@ gives_back(const struct ec_group *g, const struct plan *p)
 	return gone >= p->now.parity.rx_nr;
 }
 
-static bool
-has_room(const struct ec_group *g)
+bool
+ec_short_has_room(struct vos_pool *pool, bool frees_more)
 {
 	struct vos_space space;
 
-	vos_pool_space(g->pool, &space);
+	if (frees_more) /* of data; the index may still grow */
+		return !vos_pool_reserve_is_scarce(pool);
+	vos_pool_space(pool, &space);
 	return space.nvme_free >= space.nvme_total / FREE_PARTS &&
 	       space.scm_free >= space.scm_total / FREE_PARTS;
 }
@@ -128,13 +132,13 @@ step_of(const struct ec_group *g, const struct plan *p)
 		return EC_STEP_FOLD;
 	if (!suits_parity(g, p))
 		return has_parity ? EC_STEP_UNFOLD : p->holes ? EC_STEP_WAIT : EC_STEP_GROWING;
-	if (p->punched || g->encodes == EC_SHORT_ALL)
-		return EC_STEP_FOLD;
-	if (!gains_over(p, p->old_parity_rec + p->replica_rec))
-		return EC_STEP_NONE;
-	if (g->encodes == EC_SHORT_PUNCHED)
-		return EC_STEP_BUSY;
-	return gives_back(g, p) || has_room(g) ? EC_STEP_FOLD : EC_STEP_NO_ROOM;
+	if (!p->punched && g->encodes != EC_SHORT_ALL) {
+		if (!gains_over(p, p->old_parity_rec + p->replica_rec))
+			return EC_STEP_NONE;
+		if (g->encodes == EC_SHORT_PUNCHED)
+			return EC_STEP_BUSY;
+	}
+	return ec_short_has_room(g->pool, gives_back(g, p)) ? EC_STEP_FOLD : EC_STEP_NO_ROOM;
 }
 
 /* Fill in a plan that has only its stripe. strict: as in ec_state_get(). */

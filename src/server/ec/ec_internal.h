@@ -33,6 +33,9 @@ int co_fn ec_state_holds(const struct ec_group *g, const struct ec_key *key,
 			 const daos_recx_t *recx, uint64_t epoch, const struct ec_state *st,
 			 bool *ret_holds);
 
+/* May this member encode an incomplete stripe? That must not take the last space from users. */
+bool ec_short_has_room(struct vos_pool *pool, bool frees_more);
+
 /* vos_since() with intents out of the way. */
 int co_fn ec_since(const struct ec_group *g, const struct ec_key *key, const daos_recx_t *recx,
 		   uint64_t lo, uint64_t hi, uint32_t max_nr, bool strict,

@@ -58,9 +58,8 @@ scan_dkey(struct ec_bound *b, const daos_key_t *dkey, void *arg)
 
 /* --- pools --- */
 
-/* The stored epoch counts until shards move, or until incomplete stripes may be encoded. */
-static uint32_t
-folded_key(const struct pool_shard *pool)
+uint32_t
+ec_folded_key(const struct pool_shard *pool)
 {
 	bool encodes = (pool_map_features(pool->map) & FEAT_SHORT_STRIPES) != 0;
 
@@ -70,7 +69,7 @@ folded_key(const struct pool_shard *pool)
 static int co_fn
 scan_pool(struct scan *s)
 {
-	uint64_t folded = vos_pool_folded(s->pool->vos, folded_key(s->pool));
+	uint64_t folded = vos_pool_folded(s->pool->vos, ec_folded_key(s->pool));
 	struct catch_conts c = {0};
 	int rc = vos_cont_list(s->pool->vos, catch_conts_add, &c), rc2 = 0;
 
@@ -168,7 +167,7 @@ ec_scan_settled(struct ec_svc *svc, struct pool_shard *pool, uint64_t epoch)
 {
 	if (pool->folded_ver == pool->map_ver && svc->rescan_ns == 0 &&
 	    !ec_notes_wait_long(svc, pool->uuid))
-		(void)vos_pool_set_folded(pool->vos, folded_key(pool), epoch);
+		(void)vos_pool_set_folded(pool->vos, ec_folded_key(pool), epoch);
 }
 
 void co_fn

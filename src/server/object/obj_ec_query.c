@@ -307,6 +307,7 @@ extent_find(const struct obj_ec_view *v, uint64_t pos, bool down, struct obj_ec_
 		if (found)
 			return 0;
 		pos = next;
+		look_nr = 0;
 	}
 	return -DER_NONEXIST;
 }

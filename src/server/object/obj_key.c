@@ -8,6 +8,7 @@
 #include "server/object/directory/directory.h"
 #include "server/object/wide/wide_internal.h"
 #include "server/rebuild/move.h"
+#include "store/vos/vos_modified.h"
 
 /* --- punch --- */
 
@@ -178,6 +179,20 @@ summary_tell(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont,
 	return 0;
 }
 
+/* Leave out EC aggregation, and the changes after the query's epoch. */
+static int co_fn
+max_epoch_limit(struct vos_cont *vos, bool coded, struct vos_query *q)
+{
+	uint64_t modified = UINT64_MAX;
+	int rc = coded ? vos_modified_get(vos, &q->oid, &modified) : 0;
+
+	if (modified < q->max_epoch)
+		q->max_epoch = modified;
+	if (rc != 0 || q->max_epoch <= q->epoch)
+		return rc;
+	return obj_newest_at(vos, &q->oid, q->epoch, q->order, &q->max_epoch);
+}
+
 static int co_fn
 query_run(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont,
 	  const struct obj_query *m, struct obj_query_rep *rep)
@@ -211,8 +226,8 @@ query_run(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont,
 		else
 			rc = vos_query_key(vos, &q);
 		/* -DER_NONEXIST tells it too */
-		if ((rc == 0 || rc == -DER_NONEXIST) && q.max_epoch > q.epoch) {
-			int rc2 = obj_newest_at(vos, &q.oid, q.epoch, q.order, &q.max_epoch);
+		if (rc == 0 || rc == -DER_NONEXIST) {
+			int rc2 = max_epoch_limit(vos, coded, &q);
 
 			rc = rc2 != 0 ? rc2 : rc;
 		}

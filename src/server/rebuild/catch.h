@@ -64,6 +64,7 @@ struct catch_walk {
 	struct catch_pos pos;
 	bool heads;          /* CATCH_HEADS */
 	uint64_t head_bytes; /* of the values whose heads are in the stream */
+	uint64_t modified;   /* the shard's modification epoch, which goes with each encoding */
 	bool tells_pins;     /* CATCH_PINNING is understood, and of use */
 	bool more;
 	bool gave;     /* the stream has data */

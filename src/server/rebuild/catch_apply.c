@@ -19,6 +19,7 @@
 #include "server/rebuild/move.h"
 #include "server/share/steps.h"
 #include "store/vos/vos_reserve.h"
+#include "store/vos/vos_modified.h"
 
 enum { INDEX_BYTES = 256 }; /* about what the index takes for a value and its keys */
 
@@ -99,6 +100,7 @@ struct change {
 	daos_recx_t recx;
 	uint64_t size, len;  /* of a record or value; of all */
 	uint64_t pins_to;    /* the epoch of CATCH_PINNING, or 0 */
+	uint64_t modified;   /* the source's modification epoch, or 0 */
 	const uint8_t *data; /* in the stream */
 	size_t list_len;     /* not 0: data is the extent list of parity */
 };
@@ -163,6 +165,8 @@ value_read(struct reader *r, struct change *c)
 	c->size = codec_rd_varint(&r->rd);
 	if (c->rec == CATCH_PINNING)
 		c->pins_to = codec_rd_u64(&r->rd);
+	if (vos_op_is_encoding(c->op_nr))
+		c->modified = codec_rd_u64(&r->rd);
 	if (r->akey.iov_len == 0 || (c->rec == CATCH_HELD && c->size != 0))
 		return -DER_PROTO;
 	if (c->rec == CATCH_SHORT_PARITY) {
@@ -648,6 +652,8 @@ run_apply(struct apply *a, bool alone)
 					 c.punch_nr);
 		} else if (rc == 0) {
 			rc = into->leaves_room ? apply_leaving_room(a, &c) : apply_value(a, &c);
+			if (rc == 0 && c.modified != 0)
+				rc = vos_modified_raise(into->vos, &into->oid, c.modified);
 			into->rec_nr += rc == 0 && !is_head(c.rec);
 			into->work += rc == 0 ? work_of(into, &c) : 0;
 			/* What was removed makes room, and may be told of later. */

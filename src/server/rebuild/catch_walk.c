@@ -18,6 +18,7 @@
 #include "server/cont/cont_snaps.h"
 #include "server/ec/ec_extents.h"
 #include "server/rebuild/catch.h"
+#include "store/vos/vos_modified.h"
 
 /* The walk sees the index alone: intents are the business of those who hold them. */
 /* On a busy target each read would wait for a write of the log. The caller waits once instead. */
@@ -120,6 +121,8 @@ value_head(struct catch_walk *k, enum catch_rec rec, const struct vos_change *ch
 	codec_wr_varint(k->w, ch->punched ? 0 : rec == CATCH_PART ? ch->whole : ch->rec_size);
 	if (rec == CATCH_PINNING)
 		codec_wr_u64(k->w, ch->pins ? ch->at.epoch : ch->kept_below);
+	if (vos_op_is_encoding(ch->at.op))
+		codec_wr_u64(k->w, k->modified);
 }
 
 /* The pieces of a version that are still there, each a value of its own. */
@@ -448,7 +451,10 @@ values_walk(struct catch_walk *k, const struct item *ak, const daos_key_t *dkey,
 			item_fini(&it);
 			break;
 		}
-		rc = share_give(k, &it.change, dkey, akey, ret_full);
+		if (vos_op_is_encoding(it.change.at.op))
+			rc = vos_modified_get(k->vos, &k->oid, &k->modified);
+		if (rc == 0)
+			rc = share_give(k, &it.change, dkey, akey, ret_full);
 		if (rc == 0 && !*ret_full)
 			k->pos.value = after;
 		item_fini(&it);

@@ -4,7 +4,7 @@ vos_cold = static_library('vos_cold',
   c_args: cold_args, include_directories: inc, dependencies: store_low_dep)
 vos_lib = static_library('vos', 'vos_cont.c', 'vos_pool.c', 'vos_tx.c',
   'index/vos_array.c', 'index/vos_cache.c', 'index/vos_changed.c', 'index/vos_early.c', 'index/vos_fold.c', 'index/vos_hist.c',
-  'index/vos_key.c', 'index/vos_pair.c', 'index/vos_value.c', 'index/vos_ver.c', 'index/vos_visible.c',
+  'index/vos_key.c', 'index/vos_modified.c', 'index/vos_pair.c', 'index/vos_value.c', 'index/vos_ver.c', 'index/vos_visible.c',
   'io/vos_anchor.c', 'io/vos_change.c', 'io/vos_fetch.c', 'io/vos_fetch_csum.c',
   'io/vos_list.c', 'io/vos_peek.c', 'io/vos_punch.c', 'io/vos_query.c', 'io/vos_scan.c', 'io/vos_update.c', 'io/vos_update_commit.c',
   'io/vos_update_csum.c', 'io/vos_update_stream.c', 'io/vos_update_write.c',

@@ -187,6 +187,9 @@ enum vos_child_tag {
 /* Low bit of the offset of a pair's second akey: it is the first one in the order of keys. */
 enum { VOS_PAIR_REVERSED = 1 };
 
+/* Version 12, in rec_size of an object: upd_epoch is its modification epoch (vos_modified.h). */
+enum { VOS_OBJ_ENCODED = 1 };
+
 /* One object, dkey or akey. */
 struct vos_key_df {
 	uint8_t kind;       /* vos_key_kind */

@@ -1,7 +1,8 @@
 /*
  * Incomplete stripes against a flat model. Arrays are appended to, overwritten, truncated, punched
  * and snapshotted, and rest until they are encoded. Meanwhile engines stay away, are rebuilt or
- * rot. Bytes, holes, extents and sizes must be right at the present and in every snapshot.
+ * rot. Bytes, holes, extents and sizes must be right at the present and in every snapshot, and
+ * only users' changes may move the object's time.
  *
  *	test_sim_ec_short [SCENE...]	SIM_RUNS, SIM_FIRST and SIM_SEED choose the seeds
  */
@@ -50,6 +51,7 @@ struct world {
 	daos_handle_t coh, oh;
 	struct model now, snap[SNAP_NR];
 	uint64_t folded_nr;
+	daos_epoch_t modified; /* the object's newest epoch after the last change */
 	uint8_t buf[REC_MAX * REC_BYTES_MAX];
 };
 
@@ -103,12 +105,22 @@ size_of(const struct model *m, uint32_t d)
 	return size;
 }
 
+static daos_epoch_t
+max_epoch(const struct world *w)
+{
+	daos_epoch_t epoch;
+
+	SC_RC(daos_obj_query_max_epoch(w->oh, DAOS_TX_NONE, &epoch, NULL));
+	return epoch;
+}
+
 /* --- changes --- */
 
 static void
 put(struct world *w, uint32_t d, uint32_t first, uint32_t nr, bool punch)
 {
 	uint32_t salt = roll(w, 1 << 20);
+	daos_epoch_t before = w->modified;
 	struct io io;
 
 	nr = MIN(nr, w->rec_nr - first);
@@ -123,6 +135,8 @@ put(struct world *w, uint32_t d, uint32_t first, uint32_t nr, bool punch)
 		io.iod.iod_size = 0;
 	SC_RC(daos_obj_update(w->oh, DAOS_TX_NONE, 0, &io.dkey, 1, &io.iod, punch ? NULL : &io.sgl,
 			      NULL));
+	w->modified = max_epoch(w);
+	SC_CHECK(w->modified > before);
 }
 
 static void
@@ -245,6 +259,7 @@ check_model(struct world *w, const struct model *m)
 static void
 check_all(struct world *w)
 {
+	SC_CHECK(max_epoch(w) == w->modified);
 	check_model(w, &w->now);
 	for (uint32_t i = 0; i < SNAP_NR; i++)
 		if (w->snap[i].epoch != 0)

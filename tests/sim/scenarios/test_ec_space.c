@@ -4,7 +4,9 @@
  *	full	a pool is filled with stripes that lack one byte, so that members with parity have
  *		copies of them. When they get it they are folded all the same, space comes back,
  *		and everything is right, also without each of the engines
- *	hasty	halves of stripes are written faster than they are folded: the first one that is
+ *	short	the same stripes stay incomplete, and shrink all the same
+ *	kept	a snapshot keeps their replicas: they wait, also for one full member, until it is
+ *gone hasty	halves of stripes are written faster than they are folded: the first one that is
  *		refused finds the pool full of parity, not of copies
  *	many	more dkeys are written at once than a leader notes: all are folded
  *	restarted
@@ -23,6 +25,7 @@
 #include <daos_prop.h>
 
 #include "cluster.h"
+#include "server/ec/ec_note.h"
 #include "server/engine/engine_internal.h"
 
 enum {
@@ -146,16 +149,52 @@ verify(struct world *w)
 }
 
 static void
-full(uint64_t seed)
+members_of(struct world *w, uint64_t dkey_val, uint32_t nodes[SC_ENGINES_MAX])
+{
+	daos_key_t dkey;
+
+	d_iov_set(&dkey, &dkey_val, sizeof(dkey_val));
+	sc_members(&w->sc, w->oid, &dkey, nodes);
+}
+
+/* Fill two members with a replicated object. Member 0 leads dkey 0, and 2 and 3 hold data. */
+static void
+fill_members(struct world *w, uint32_t first, uint64_t leave_bytes)
+{
+	daos_handle_t coded = w->oh;
+	uint32_t nodes[SC_ENGINES_MAX];
+	uint64_t dkey_val = 0, serial = 0;
+	daos_obj_id_t oid;
+	daos_key_t dkey;
+	int rc;
+
+	d_iov_set(&dkey, &dkey_val, sizeof(dkey_val));
+	members_of(w, 0, nodes);
+	oid = sc_place(&w->sc, DAOS_OT_DKEY_UINT64, OC_RP_2G1, &dkey, nodes + first, 2, &serial);
+	SC_RC(daos_obj_open(w->sc.clients[0].coh, oid, DAOS_OO_RW, &w->oh, NULL));
+	while (leave_bytes != 0 && free_min(w, DAOS_MEDIA_NVME) > leave_bytes)
+		SC_RC(io(w, true, dkey_val++, 0, CELL));
+	for (uint64_t nr = CELL; leave_bytes == 0 && nr >= 2 * SMALL; nr /= 2) {
+		while ((rc = io(w, true, dkey_val++, 0, nr)) == 0)
+			;
+		SC_CHECK(rc == -DER_NOSPACE);
+	}
+	SC_RC(daos_obj_close(w->oh, NULL));
+	w->oh = coded;
+}
+
+static void
+full_of(uint64_t seed, bool completed)
 {
 	struct world *w = calloc(1, sizeof(*w));
+	uint32_t stripe_nr = 0, nodes[SC_ENGINES_MAX];
 	uint64_t before, after;
-	uint32_t stripe_nr = 0;
 	int rc;
 
 	SC_CHECK(w != NULL);
-	sc_fail_hint("full() in test_ec_space.c");
 	world_open(w, seed, NVME_BYTES);
+	members_of(w, 0, nodes);
+	sc_stop(&w->sc, nodes[3]); /* nothing is folded without it */
 	while ((rc = append(w, stripe_nr, 2 * CELL - 1)) == 0)
 		stripe_nr++;
 	SC_CHECK(rc == -DER_NOSPACE);
@@ -166,8 +205,10 @@ full(uint64_t seed)
 	SC_CHECK(rc == -DER_NOSPACE);
 	before = free_min(w, DAOS_MEDIA_NVME);
 	SC_CHECK(before < CELL);
-	for (uint32_t i = 0; i < stripe_nr; i++)
+	for (uint32_t i = 0; completed && i < stripe_nr; i++)
 		SC_RC(append(w, i, 1));
+	sc_start(&w->sc, nodes[3]);
+	SC_CHECK(sc_wait_whole(&w->sc, "ec", 120 * SC_SEC));
 	sim_run_for(w->sc.sim, 60 * SC_SEC);
 	after = free_min(w, DAOS_MEDIA_NVME);
 	printf("sim: full of %u stripes: %" PRIu64 " folded, %" PRIu64 " KiB free, then %" PRIu64
@@ -185,6 +226,43 @@ full(uint64_t seed)
 		sc_start(&w->sc, i);
 		SC_CHECK(sc_wait_whole(&w->sc, "ec", 120 * SC_SEC));
 	}
+	world_close(w);
+}
+
+static void
+full(uint64_t seed)
+{
+	full_of(seed, true);
+}
+
+static void
+full_short(uint64_t seed)
+{
+	full_of(seed, false);
+}
+
+static void
+kept(uint64_t seed)
+{
+	struct world *w = calloc(1, sizeof(*w));
+	daos_epoch_t snap;
+	uint64_t before;
+
+	SC_CHECK(w != NULL);
+	world_open(w, seed, NVME_BYTES / 4);
+	fill_members(w, 1, NVME_BYTES / 16);
+	sim_run_for(w->sc.sim, 10 * SC_SEC); /* the scans that come with a new pool */
+	for (; w->dkey_nr < 8; w->dkey_nr++)
+		SC_RC(append(w, w->dkey_nr, 2 * CELL - 1));
+	SC_RC(daos_cont_create_snap(w->sc.clients[0].coh, &snap, NULL, NULL));
+	before = free_min(w, DAOS_MEDIA_NVME);
+	sim_run_for(w->sc.sim, 120 * SC_SEC);
+	SC_CHECK(sc_folded_nr(&w->sc) == 0 && free_min(w, DAOS_MEDIA_NVME) >= before);
+	SC_RC(daos_cont_destroy_snap(w->sc.clients[0].coh, (daos_epoch_range_t){snap, snap}, NULL));
+	sim_run_for(w->sc.sim, 300 * SC_SEC);
+	SC_CHECK(sc_folded_nr(&w->sc) == w->dkey_nr);
+	SC_CHECK(free_min(w, DAOS_MEDIA_NVME) >= before + w->dkey_nr * CELL);
+	verify(w);
 	world_close(w);
 }
 
@@ -242,7 +320,7 @@ known_folded(struct world *w, uint32_t node)
 	struct pool_tab *tab = &w->sc.nodes[node].engine->targets[0].pools;
 	struct pool_shard *pool = container_of(pool_tab_first(tab), struct pool_shard, node);
 
-	return vos_pool_folded(pool->vos, pool_map_move(pool->map)->layout_ver);
+	return vos_pool_folded(pool->vos, ec_folded_key(pool));
 }
 
 static void
@@ -283,15 +361,6 @@ restarted(uint64_t seed)
 }
 
 /* --- hurried, uneven --- */
-
-static void
-members_of(struct world *w, uint64_t dkey_val, uint32_t nodes[SC_ENGINES_MAX])
-{
-	daos_key_t dkey;
-
-	d_iov_set(&dkey, &dkey_val, sizeof(dkey_val));
-	sc_members(&w->sc, w->oid, &dkey, nodes);
-}
 
 /* Keeps parts of stripes waiting on the leader of dkey 0. */
 static void co_fn
@@ -342,30 +411,6 @@ hurried(uint64_t seed)
 	world_close(w);
 }
 
-/* With an object that has a copy on each of them. */
-static void
-fill_data_members(struct world *w)
-{
-	daos_handle_t coded = w->oh;
-	uint32_t nodes[SC_ENGINES_MAX];
-	uint64_t dkey_val = 0, serial = 0;
-	daos_obj_id_t oid;
-	daos_key_t dkey;
-	int rc;
-
-	d_iov_set(&dkey, &dkey_val, sizeof(dkey_val));
-	members_of(w, 0, nodes); /* those with parity come first */
-	oid = sc_place(&w->sc, DAOS_OT_DKEY_UINT64, OC_RP_2G1, &dkey, nodes + 2, 2, &serial);
-	SC_RC(daos_obj_open(w->sc.clients[0].coh, oid, DAOS_OO_RW, &w->oh, NULL));
-	for (uint64_t nr = CELL; nr >= 2 * SMALL; nr /= 2) {
-		while ((rc = io(w, true, dkey_val++, 0, nr)) == 0)
-			;
-		SC_CHECK(rc == -DER_NOSPACE);
-	}
-	SC_RC(daos_obj_close(w->oh, NULL));
-	w->oh = coded;
-}
-
 static void
 uneven(uint64_t seed)
 {
@@ -374,7 +419,7 @@ uneven(uint64_t seed)
 
 	SC_CHECK(w != NULL);
 	world_open(w, seed, NVME_BYTES / 4);
-	fill_data_members(w);
+	fill_members(w, 2, 0);
 	sc_spawn(&w->sc, 0, trickle, w);
 	sim_run_for(w->sc.sim, 100 * SC_MS);
 	begin_ns = sim_now_ns(w->sc.sim);
@@ -464,7 +509,8 @@ main(int argc, char **argv)
 {
 	static const struct sc_scene scenes[] = {
 	    {"full", full},     {"hasty", hasty}, {"many", many},           {"hurried", hurried},
-	    {"uneven", uneven}, {"over", over},   {"restarted", restarted}, {NULL, NULL}};
+	    {"uneven", uneven}, {"over", over},   {"restarted", restarted}, {"short", full_short},
+	    {"kept", kept},     {NULL, NULL}};
 
 	sc_run_scenes(argc, argv, 1, scenes);
 	return 0;

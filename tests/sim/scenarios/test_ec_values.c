@@ -903,6 +903,11 @@ scene_values(uint64_t seed)
 	damaged();
 	missed();
 	lost();
+}
+
+static void
+scene_cells(uint64_t seed)
+{
 	needed();
 	folded();
 }
@@ -933,11 +938,9 @@ scene_combs(uint64_t seed)
 int
 main(int argc, char **argv)
 {
-	static const struct sc_scene scenes[] = {{"values", scene_values},
-						 {"waiting", scene_waiting},
-						 {"repairs", scene_repairs},
-						 {"combs", scene_combs},
-						 {NULL, NULL}};
+	static const struct sc_scene scenes[] = {
+	    {"values", scene_values},   {"cells", scene_cells}, {"waiting", scene_waiting},
+	    {"repairs", scene_repairs}, {"combs", scene_combs}, {NULL, NULL}};
 
 	sc_run_scenes(argc, argv, 1, scenes);
 	return 0;

@@ -14,6 +14,7 @@
 #include "cluster/map/ec_layout.h"
 #include "server/object/obj_list.h"
 #include "server/object/wide/wide_internal.h"
+#include "store/vos/vos_modified.h"
 
 /* No parity member is up to date, so only the data members together know the end. */
 static int co_fn
@@ -114,6 +115,7 @@ is_unchanged(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *co
 					.akey = &m->iods[0].iod_name,
 					.recx = m->iods[0].iod_recxs[0]};
 	struct vos_part *parts = NULL;
+	uint64_t modified = UINT64_MAX;
 	struct obj_read_order ro;
 	struct vos_cont *vos;
 	uint32_t nr = 0;
@@ -128,8 +130,10 @@ is_unchanged(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *co
 	do
 		rc = vos_since(vos, &range, m->head.epoch, epoch, 1, &ro.order, &parts, &nr);
 	while (obj_read_again(svc, cont, &ro, &rc));
+	if (rc == 0 && nr > 0 && vos_op_is_encoding(parts->op))
+		rc = vos_modified_get(vos, &range.oid, &modified);
 	free(parts);
-	return rc == 0 && nr > 0 ? -DER_NONEXIST : rc;
+	return rc == 0 && nr > 0 && modified > m->head.epoch ? -DER_NONEXIST : rc;
 }
 
 int co_fn

@@ -23,6 +23,7 @@
 #include "base/log.h"
 #include "store/vos/index/vos_cache.h"
 #include "store/vos/index/vos_changed.h"
+#include "store/vos/vos_modified.h"
 
 enum {
 	FOLD_BYTES_MAX = 4096,
@@ -289,7 +290,7 @@ content_of(const struct vos_tx *t, enum vos_key_kind top, const struct vos_key *
 		ret_c->dkey = (struct vos_key){dkey->buf, dkey->len};
 	if (akey != NULL)
 		ret_c->akey = (struct vos_key){akey->buf, akey->len};
-	if ((t->hold & ~VOS_HOLD_AS_IS) != 0 || t->ord.op > UINT16_MAX || piece->bytes == 0 ||
+	if ((t->hold & ~VOS_HOLD_AS_IS) != 0 || t->ord.op >= VOS_OP_ENCODING || piece->bytes == 0 ||
 	    piece->whole != 0 || piece->bytes > UINT32_MAX ||
 	    ret_c->dkey.len + ret_c->akey.len > VOS_FOLD_KEYS_MAX ||
 	    (array && piece->sum_bytes > VOS_SUMS_HERE_MAX))

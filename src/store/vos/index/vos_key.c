@@ -19,6 +19,7 @@
 #include "store/vos/index/vos_cache.h"
 #include "store/vos/index/vos_changed.h"
 #include "store/vos/index/vos_pair.h"
+#include "store/vos/vos_modified.h"
 
 enum { RECORD_USUAL = 192 }; /* bytes of the lines that a folded record with a small value takes */
 
@@ -394,6 +395,9 @@ vos_key_touch(struct vos_tx *t, uint64_t off, enum vos_key_kind kind, uint64_t u
 	rc = vos_key_at(t->heap, off, kind, &k);
 	if (rc != 0)
 		return rc;
+	if (kind == VOS_KEY_OBJ &&
+	    (k->rec_size == VOS_OBJ_ENCODED || vos_op_is_encoding(t->ord.op)))
+		return vos_modified_touch(t, off, k, upd_epoch, chg_epoch);
 	if (upd_epoch <= k->upd_epoch && chg_epoch <= k->chg_epoch)
 		return 0;
 	static_assert(offsetof(struct vos_key_df, chg_epoch) ==

@@ -23,6 +23,18 @@ int vos_obj_attach(struct vos_tx *t, const struct vos_oid *oid, uint64_t off);
 /* Forgets the object in the cache; entries of its dkeys are the caller's. */
 int vos_obj_replace(struct vos_tx *t, const struct vos_oid *oid, uint64_t off);
 
+/* --- modification epochs (vos_modified.c) --- */
+
+static inline bool
+vos_obj_is_encoded(const struct vos_krec *obj)
+{
+	return obj->fold_top == 0 && obj->rec_size == VOS_OBJ_ENCODED;
+}
+
+/* vos_key_touch() for an encoding, or for an object that is marked as encoded. */
+int vos_modified_touch(struct vos_tx *t, uint64_t off, struct vos_key_df *obj, uint64_t upd_epoch,
+		       uint64_t chg_epoch);
+
 /* --- folded records (vos_fold.c) --- */
 
 /* A folded record, checked. Pointers into the heap: good until the next yield, and whatever the

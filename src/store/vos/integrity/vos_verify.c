@@ -13,6 +13,7 @@
 #include "store/vos/integrity/vos_stamp.h"
 #include "store/vos/index/vos_changed.h"
 #include "store/vos/usage/vos_charge.h"
+#include "store/vos/index/vos_key.h"
 
 enum { VERIFY_TRIES = 32 };
 
@@ -401,7 +402,8 @@ verify_key(struct verify *v, uint64_t off, enum vos_key_kind kind, daos_obj_id_t
 		return rc;
 	if (k.upd_epoch > k.chg_epoch)
 		return bad(off, "key updated after its last change");
-	if (parent != NULL && (k.upd_epoch > parent->upd_epoch || k.chg_epoch > parent->chg_epoch))
+	if (parent != NULL && ((k.upd_epoch > parent->upd_epoch && !vos_obj_is_encoded(parent)) ||
+			       k.chg_epoch > parent->chg_epoch))
 		return bad(off, "key changed after its parent");
 	/* a folded record is one object, seen at its topmost key */
 	rc = k.fold_top != 0 && k.fold_top != kind ? 0 : saw_obj(v, off);

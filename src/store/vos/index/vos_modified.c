@@ -1,0 +1,98 @@
+/*
+ * Modification epochs. That of an object is its chg_epoch, unless its newest change is an encoding.
+ * The record is then marked VOS_OBJ_ENCODED, and has the modification epoch in upd_epoch.
+ */
+#include "store/vos/vos_modified.h"
+
+#include <sys/param.h>
+
+#include "store/vos/index/vos_key.h"
+
+int
+vos_modified_touch(struct vos_tx *t, uint64_t off, struct vos_key_df *obj, uint64_t upd_epoch,
+		   uint64_t chg_epoch)
+{
+	int rc = heap_tx_add(t->tx, off, VOS_KREC_HEAD);
+
+	if (rc != 0)
+		return rc;
+	if (vos_op_is_encoding(t->ord.op)) {
+		if (obj->rec_size != VOS_OBJ_ENCODED)
+			obj->upd_epoch = obj->chg_epoch;
+		obj->rec_size = VOS_OBJ_ENCODED;
+	} else if (chg_epoch < obj->chg_epoch) {
+		obj->upd_epoch = MAX(obj->upd_epoch, chg_epoch);
+	} else {
+		obj->upd_epoch = MAX(obj->chg_epoch, upd_epoch);
+		obj->rec_size = 0;
+	}
+	obj->chg_epoch = MAX(obj->chg_epoch, chg_epoch);
+	return 0;
+}
+
+/* A missing object gives a record of zeros. */
+static int
+obj_read(struct vos_cont *cont, const struct vos_oid *oid, struct vos_krec *obj)
+{
+	uint64_t off = 0;
+	int rc = vos_cont_check(cont);
+
+	*obj = (struct vos_krec){0};
+	if (rc == 0)
+		rc = vos_obj_find(cont, oid, &off);
+	return rc != 0 || off == 0 ? rc : vos_krec_get(cont->pool->heap, off, VOS_KEY_OBJ, obj);
+}
+
+int co_fn
+vos_modified_get(struct vos_cont *cont, const struct vos_oid *oid, uint64_t *ret_epoch)
+{
+	struct vos_krec obj;
+	int rc;
+
+	cont->refs++;
+	do
+		rc = obj_read(cont, oid, &obj);
+	while (heap_retry(cont->pool->heap, &rc));
+	vos_cont_close(cont);
+	if (rc == 0)
+		*ret_epoch = vos_obj_is_encoded(&obj) ? obj.upd_epoch : obj.chg_epoch;
+	return rc;
+}
+
+struct raise {
+	const struct vos_oid *oid;
+	uint64_t epoch;
+};
+
+static int
+raise_tx(struct vos_tx *t, void *arg)
+{
+	const struct raise *r = arg;
+	struct vos_krec obj;
+	int rc = obj_read(t->cont, r->oid, &obj);
+
+	if (rc != 0 || !vos_obj_is_encoded(&obj))
+		return rc;
+	return vos_key_touch(t, obj.off, VOS_KEY_OBJ, 0, MIN(r->epoch, obj.chg_epoch));
+}
+
+int co_fn
+vos_modified_raise(struct vos_cont *cont, const struct vos_oid *oid, uint64_t epoch)
+{
+	struct raise r = {.oid = oid, .epoch = epoch};
+	struct vos_tx_args args = {.pool = cont->pool,
+				   .cont = cont,
+				   .flags = HEAP_RESV_TRIM,
+				   .trim = true,
+				   .fn = raise_tx,
+				   .arg = &r};
+	uint64_t present;
+	int rc;
+
+	cont->refs++;
+	rc = vos_modified_get(cont, oid, &present);
+	if (rc == 0 && present < epoch)
+		rc = vos_tx_run(&args);
+	vos_cont_close(cont);
+	return rc;
+}

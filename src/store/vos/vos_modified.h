@@ -1,0 +1,25 @@
+/*
+ * The modification epoch of an object shard: its newest change other than an encoding. EC
+ * aggregation can encode data years after it was written, and a file's time must not show that.
+ */
+#ifndef STORE_VOS_MODIFIED_H
+#define STORE_VOS_MODIFIED_H
+
+#include "store/vos/vos.h"
+
+/* The operation number of an update that stores existing data in another form. The following
+ * numbers are those of its repairs. Releases before format version 12 must never meet it. */
+enum { VOS_OP_ENCODING = 14 << 10, VOS_OP_ENCODING_END = 15 << 10 };
+
+static inline bool
+vos_op_is_encoding(uint32_t op)
+{
+	return op >= VOS_OP_ENCODING && op < VOS_OP_ENCODING_END;
+}
+
+/* It is 0 if the shard does not exist. The call does not wait until that epoch is durable. */
+int co_fn vos_modified_get(struct vos_cont *cont, const struct vos_oid *oid, uint64_t *ret_epoch);
+/* Pass on the modification epoch of the shard from which an encoding was just copied. */
+int co_fn vos_modified_raise(struct vos_cont *cont, const struct vos_oid *oid, uint64_t epoch);
+
+#endif
