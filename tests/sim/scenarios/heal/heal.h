@@ -28,7 +28,8 @@ struct site {
 	uint32_t order[SC_ENGINES_MAX]; /* the nodes, shuffled */
 };
 
-/* Half of the files are replicated and half are coded, each tolerating rd_fac failures. */
+/* Half of the files are replicated and half are coded, each tolerating rd_fac failures. With an odd
+ * seed / 32, they have two groups where those fit, so version 2 of placement applies. */
 struct site *site_create(uint64_t seed, uint32_t engine_nr, uint32_t rd_fac, uint32_t delay_s);
 struct site *site_create_with(struct sc_conf conf, uint32_t rd_fac);
 struct site *site_create_sized(struct sc_conf conf, uint32_t rd_fac, uint64_t data_bytes);
@@ -77,11 +78,14 @@ void scene_undecided_missed(uint64_t seed);
 void scene_bypass(uint64_t seed);
 void scene_older_copy_off(uint64_t seed);
 void scene_overlapping(uint64_t seed);
+void scene_reboot_beside_gone(uint64_t seed);
+void scene_corrupt_source(uint64_t seed);
 
 /* --- alarms.c --- */
 
 /* Health names each rank for which a group of any object waits. exact: and no other rank. */
 void site_check_named(struct site *s, bool exact);
+void scene_unrecorded(uint64_t seed);
 void scene_none_kept(uint64_t seed);
 void scene_missed_nothing(uint64_t seed);
 
@@ -91,6 +95,7 @@ void site_blobs(struct site *s, bool write);
 void scene_second_failure(uint64_t seed);
 void scene_parts(uint64_t seed);
 void scene_no_room(uint64_t seed);
+void scene_roomless(uint64_t seed);
 void scene_space_rb(uint64_t seed);
 void scene_full_extended(uint64_t seed);
 void scene_other_pool(uint64_t seed);
