@@ -40,6 +40,9 @@ chunks_fit() {
 	[ "$(daos filesystem du --raw -c "$m/coded/f" "$m/f" | cut -f 1,2 | xargs)" = "2048 3072 2048 2048 4096 5120" ]
 	daos filesystem set-attr --path="$m/coded" --chunk-size=1MiB 2>&1 | grep 'WARNING.* 2.00 times .* 1.50;'
 	daos container create --type=POSIX --file-oclass=EC_4P2G1 --chunk-size=128KiB tank wasteful 2>&1 | grep 'WARNING.* 3.00 times'
+	daos container get-prop --properties=ec_cell_sz tank wasteful | grep '32 KiB'
+	daos container create --type=POSIX --file-oclass=EC_4P2G1 --chunk-size=128KiB --properties=ec_cell_sz:131072 tank named 2>&1 |
+		grep 'WARNING.* 3.00 times .* multiple of 512 KiB'
 }
 
 refused() { # refused PATTERN ARGUMENT...

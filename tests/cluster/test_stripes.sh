@@ -87,24 +87,31 @@ stripes_of_4_0_0() { # they shrink after the pool's upgrade, and not before
 	rm -r "$work/want"
 }
 
-stripes_on_22_ranks() { # three ranks are lost and rebuilt, and then three more are down
-	local kind chunk lost
-	qs --ranks 22 --size 8GiB --no-copy
-	eventually has_replicas 3
-	unmount "$mnt"
-	daos container destroy --force tank home
+on_client() { on c1 bash -eEo pipefail -c "$(declare -p work; declare -f); \"\$@\"" - "$@"; } # on_client FUNCTION ARGUMENT...
+
+lose_ranks() { # lose_ranks RANK...
+	local rank
+	for rank; do kill_server "s$((rank + 1))"; done
+	for rank; do eventually not rank_is "$rank" joined; done
+}
+
+stripes_on_22_ranks() { # three servers are lost and rebuilt, and then three more are down
+	local kind chunk
+	. "$root/tests/cluster/cluster.sh"
+	start_cluster 22
+	dmg pool create --scm-size=64MiB --nvme-size=256MiB --properties=rd_fac:3 tank
+	no_rebuilds
 	for kind in "${wide_kinds[@]}"; do
 		if [[ $kind = chunks:* ]]; then chunk=1048576; else chunk=2097152; fi
-		fill "$kind" --chunk-size=$chunk --properties=rd_fac:3,ec_cell_sz:131072,cksum:crc32,srv_cksum:on \
+		on_client fill "$kind" --chunk-size=$chunk --properties=rd_fac:3,ec_cell_sz:131072,cksum:crc32,srv_cksum:on \
 			--file-oclass=EC_16P3GX --dir-oclass=RP_4G1
 	done
-	eventually has_shrunk "${wide_kinds[@]}"
-	read -r -a lost <<<"$(dispensable)"
-	no_rebuilds
-	dmg system stop --force --ranks="$(ranks_of "${lost[@]:1:3}")"
-	read_all "${wide_kinds[@]}"
-	dmg pool exclude tank --ranks="$(ranks_of "${lost[@]:1:3}")" --wait
-	read_all "${wide_kinds[@]}"
-	eventually has_shrunk "${wide_kinds[@]}"
-	without stopped "${lost[*]:4:3}" read_all "${wide_kinds[@]}"
+	eventually on_client has_shrunk "${wide_kinds[@]}"
+	lose_ranks 9 14 20
+	on_client read_all "${wide_kinds[@]}"
+	dmg pool exclude tank --ranks=9,14,20 --wait
+	on_client read_all "${wide_kinds[@]}"
+	eventually on_client has_shrunk "${wide_kinds[@]}"
+	lose_ranks 8 12 17
+	on_client read_all "${wide_kinds[@]}"
 }

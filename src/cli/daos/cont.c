@@ -5,6 +5,7 @@
 
 #include "base/bytes.h"
 #include "cli/acl/acl_file.h"
+#include "cli/daos/cell_fit.h"
 #include "cli/daos/chunk_advice.h"
 #include "cli/daos/daos_cmd.h"
 #include "cli/daos/quota.h"
@@ -433,6 +434,8 @@ run_create(struct cli *cli)
 		rc = create_props(cli, label, list, layout, &prop);
 	if (rc == 0)
 		rc = target_connect(cli, &t, DAOS_PC_RW, 0);
+	if (rc == 0)
+		rc = cell_fit(cli, t.poh, &attr, &prop);
 	if (rc == 0)
 		rc = create_in_pool(cli, &t, layout, &attr, prop);
 	if (rc == 0)

@@ -533,6 +533,41 @@ update_fini(struct update *u)
 	free(u);
 }
 
+static bool co_fn
+empties_array(const struct update *u, struct vos_cont *vos)
+{
+	static const struct vos_order blind = {.flags = VOS_ORDER_IGNORE | VOS_ORDER_UNSYNCED};
+	struct obj_ec_view v = {.vos = vos,
+				.ec = &u->cut.ec,
+				.oid = obj_oid(&u->m->head),
+				.epoch = UINT64_MAX,
+				.dkey = &u->m->dkey,
+				.order = &blind};
+
+	for (const daos_iod_t *iod = u->m->iods; iod < u->m->iods + u->m->iod_nr; iod++) {
+		v.akey = &iod->iod_name;
+		if (iod->iod_type == DAOS_IOD_ARRAY && iod->iod_size == 0 &&
+		    obj_ec_exists(&v) == -DER_NONEXIST)
+			return true;
+	}
+	return false;
+}
+
+/* Parity that outlasts an array's records keeps its key alive for conditions, and fixes its record
+ * size. The leader therefore removes it before it answers the last punch. */
+static void co_fn
+parity_drop_if_empty(const struct update *u, struct cont_shard *cont)
+{
+	const struct obj_head *head = &u->m->head;
+	struct vos_cont *vos;
+	struct ec_bound b;
+
+	if (cont_vos(cont, false, &vos) == 0 && vos != NULL && empties_array(u, vos) &&
+	    ec_bind(u->svc->ec, cont, head->oid, head->shard, 0, &b) == 0 &&
+	    b.g.encodes != EC_SHORT_NEVER && b.away == 0 && !b.moves)
+		(void)ec_fold_dkey(&b, &u->m->dkey, false, false); /* else its note does it later */
+}
+
 int co_fn
 obj_ec_update_lead(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
 		   struct cont_shard *cont, uint64_t bytes, int refusal, uint64_t *ret_epoch)
@@ -576,8 +611,10 @@ obj_ec_update_lead(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *
 		rc = update_run(u, bytes, ret_epoch);
 	if (u->direct && !u->put_off)
 		obj_direct_ended(svc, in, rc);
-	if (rc == 0 && ec_is_parity(&u->cut.ec, u->leader) && leaves_parts(u, &part_bytes))
+	if (rc == 0 && ec_is_parity(&u->cut.ec, u->leader) && leaves_parts(u, &part_bytes)) {
 		ec_note(svc->ec, cont, m->head.oid, m->head.shard, &m->dkey, part_bytes);
+		parity_drop_if_empty(u, cont);
+	}
 	update_fini(u);
 	return rc;
 }

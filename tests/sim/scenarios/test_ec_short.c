@@ -49,6 +49,7 @@ struct world {
 	uint32_t rec_nr, rec_bytes;
 	bool sums;
 	daos_handle_t coh, oh;
+	daos_obj_id_t oid;
 	struct model now, snap[SNAP_NR];
 	uint64_t folded_nr;
 	daos_epoch_t modified; /* the object's newest epoch after the last change */
@@ -166,7 +167,10 @@ change(struct world *w, uint32_t d)
 		put(w, d, roll(w, 2) * stripe, stripe, false);
 	} else {
 		io_init(&io, w, d, 0, 0);
-		SC_RC(daos_obj_punch_dkeys(w->oh, DAOS_TX_NONE, 0, 1, &io.dkey, NULL));
+		if (roll(w, 2) == 0)
+			put(w, d, 0, size, true);
+		else
+			SC_RC(daos_obj_punch_dkeys(w->oh, DAOS_TX_NONE, 0, 1, &io.dkey, NULL));
 		memset(w->now.rec[d], 0, REC_MAX);
 		put(w, d, 0, CELL_REC + nr, false);
 	}
@@ -366,6 +370,7 @@ world_open(uint64_t seed, const struct shape *shape)
 	w->coh = w->sc.clients[0].coh;
 	SC_RC(daos_obj_generate_oid(w->coh, &oid, DAOS_OT_DKEY_UINT64, shape->class, 0, 0));
 	SC_RC(daos_obj_open(w->coh, oid, DAOS_OO_RW, &w->oh, NULL));
+	w->oid = oid;
 	return w;
 }
 
@@ -418,6 +423,7 @@ random_changes(uint64_t seed)
 	if (roll(w, 3) == 0)
 		pass(w, MERGED_S);
 	scrub(w, 5);
+	SC_RC(daos_obj_verify(w->coh, w->oid, DAOS_EPOCH_MAX));
 	check_all(w);
 	away(w, roll(w, w->sc.conf.engine_nr), false);
 	world_close(w);
@@ -476,11 +482,32 @@ all_rebuilt(uint64_t seed)
 	world_close(w);
 }
 
+/* An array whose encoded records are all punched is gone at once, as a replicated one is. */
+static void
+emptied(uint64_t seed)
+{
+	struct world *w = world_open(seed, &shapes[seed % 2]);
+	struct io io;
+
+	put(w, 0, 0, CELL_REC + CELL_REC / 2, false);
+	pass(w, REST_S);
+	SC_CHECK(sc_folded_nr(&w->sc) == 1);
+	put(w, 0, 0, size_of(&w->now, 0), true);
+	w->rec_bytes = 2;
+	io_init(&io, w, 0, 0, 1);
+	SC_RC(daos_obj_update(w->oh, DAOS_TX_NONE, DAOS_COND_DKEY_INSERT, &io.dkey, 1, &io.iod,
+			      &io.sgl, NULL));
+	world_close(w);
+}
+
 int
 main(int argc, char **argv)
 {
-	static const struct sc_scene scenes[] = {
-	    {"random", random_changes}, {"log", slow_log}, {"rebuilt", all_rebuilt}, {0}};
+	static const struct sc_scene scenes[] = {{"random", random_changes},
+						 {"log", slow_log},
+						 {"rebuilt", all_rebuilt},
+						 {"emptied", emptied},
+						 {0}};
 
 	sc_run_scenes(argc, argv, 2, scenes);
 	return 0;
