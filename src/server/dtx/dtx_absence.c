@@ -52,6 +52,6 @@ void co_fn
 dtx_absence_cover(struct dtx_svc *svc, struct pool_shard *pool, const struct map_target *t,
 		  uint64_t epoch)
 {
-	if (t->lacks_unsure && epoch <= t->lacks_from)
+	if (t->state == TGT_ST_DOWN && epoch <= t->lacks_from)
 		(void)svc->ops->confirm(svc->ops_arg, pool, 1, epoch);
 }

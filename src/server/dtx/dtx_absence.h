@@ -16,8 +16,8 @@ uint32_t dtx_absence_of(const struct dtx_group *g);
  * It yields only for the first of those after a target has gone down. -DER_AGAIN. */
 int co_fn dtx_absence_confirm(struct dtx_svc *svc, struct pool_shard *pool, uint32_t map_ver,
 			      uint32_t tolerated);
-/* An attempt of this epoch waits for a target whose resync would not cover it. If that rests on an
- * estimate, ask for a map in which it does. */
+/* An attempt of this epoch waits for a target whose resync would not cover it. Ask for a map in
+ * which it does. */
 void co_fn dtx_absence_cover(struct dtx_svc *svc, struct pool_shard *pool,
 			     const struct map_target *t, uint64_t epoch);
 

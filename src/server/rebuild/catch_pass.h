@@ -84,6 +84,13 @@ int co_fn each_own_cont(struct pass *p, int co_fn (*fn)(struct pass *p, struct c
 /* How long to wait after a pass that ended with rc, when so many failed before it. */
 uint64_t catch_pause_ns(uint32_t failed_nr, int rc);
 
+/* --- move_run.c --- */
+
+/* A rebuild may wait for the resync of this target, which is full. Do its purge ahead of time. */
+void co_fn catch_make_room(struct pass *p);
+
+/* --- catch_give.c --- */
+
 /* Ask the service to leave the group out of this map's goal. */
 void catch_group_hold(struct move_stats *move, daos_obj_id_t oid, const struct dtx_group *g);
 

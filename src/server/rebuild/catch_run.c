@@ -70,8 +70,10 @@ copy_objects(struct pass *p)
 {
 	int rc = catch_all_objects(p);
 
-	if (rc == -DER_NOSPACE)
+	if (rc == -DER_NOSPACE) {
 		(void)settle_uncopied(p);
+		catch_make_room(p);
+	}
 	return rc;
 }
 

@@ -11,6 +11,8 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "proto/feature.h"
+#include "proto/object/obj_groups.h"
 #include "server/rebuild/catch_pass.h"
 #include "server/rebuild/move.h"
 #include "server/rebuild/position.h"
@@ -64,6 +66,20 @@ stray_intent(const struct vos_dtx_info *info, void *arg)
 	return s->nr > 0 ? 1 : 0;
 }
 
+/* Outside a purge, the rounds so far count on every copy. Only the step of an extension starts over
+ * after each resync (state_rank_caught_up()). */
+static bool
+is_kept(const struct strays *s, const struct vos_oid *oid)
+{
+	const struct map_move *move = pool_map_move(s->p->pool->map);
+
+	if (move->phase == MOVE_WAIT && move->goal_rest == move->rest &&
+	    (oid->shard == OBJ_SHARD_GROUPS ||
+	     move_comes_here(s->p->svc, s->cont, oid->id, oid->shard)))
+		return true;
+	return move_keeps_copy(s->cont, oid);
+}
+
 static int
 stray_add(const struct vos_change *ch, void *arg)
 {
@@ -71,7 +87,7 @@ stray_add(const struct vos_change *ch, void *arg)
 
 	if (s->seen_nr++ == STRAY_NR)
 		return 1;
-	if (move_is_stray(s->p->svc, s->cont, &ch->oid) && !move_keeps_copy(s->cont, &ch->oid))
+	if (move_is_stray(s->p->svc, s->cont, &ch->oid) && !is_kept(s, &ch->oid))
 		s->v[s->nr++] = ch->oid;
 	return 0;
 }
@@ -237,6 +253,17 @@ step_run(struct pass *p, enum step step)
 		return 0;
 	snprintf(p->at, sizeof(p->at), "deleting shards");
 	return each_own_cont(p, purge_cont);
+}
+
+void co_fn
+catch_make_room(struct pass *p)
+{
+	struct pool_shard *pool = p->pool;
+
+	if (!outdated(p) && pool_map_move(pool->map)->phase == MOVE_WAIT &&
+	    (pool_map_features(pool->map) & FEAT_GROUP_RECOVERY) != 0 &&
+	    pool->move.done_ver != p->map_ver && step_run(p, STEP_PURGE) == 0)
+		pool->move.done_ver = p->map_ver;
 }
 
 struct mover {

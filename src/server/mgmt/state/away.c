@@ -577,6 +577,7 @@ state_rank_caught_up(struct state *st, struct st_pool *pool, uint32_t rank, uint
 	/* A rebuild has begun without it, so its old shards would pass for copies of that one. */
 	if (unpurged)
 		pool->move.kept_ver = 0;
-	state_move_plan(st, pool, unpurged);
+	/* It may have deleted the copies of an extension's step, to make room. */
+	state_move_plan(st, pool, unpurged || pool->move.goal_rest != pool->move.rest);
 	return 0;
 }

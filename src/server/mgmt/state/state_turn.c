@@ -49,6 +49,33 @@ lack_lower(struct st_pool *pool, struct st_target *t, uint64_t lacks_from)
 	state_resync_again(pool, t->rank);
 }
 
+/* Nobody has kept the history below a lacks_from that is no estimate, so the rank has to compare
+ * everything. Beside other absences that would cost it its turn, and is left to go_first(). */
+static void
+sole_absence_cover(struct state *st, struct st_pool *pool, uint64_t epoch)
+{
+	const struct st_target *away = NULL;
+	bool needed = false;
+
+	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
+		if (st_target_stranded(t) || st_target_in_loss(t))
+			return;
+		if (!st_target_away(t))
+			continue;
+		if (t->state != TGT_ST_DOWN || (away != NULL && away->rank != t->rank))
+			return;
+		away = t;
+		needed |= t->lacks_from >= epoch;
+	}
+	if (!needed)
+		return;
+	state_map_changed(st, pool);
+	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
+		if (st_target_away(t))
+			t->lacks_from = 1;
+	state_move_plan(st, pool, false);
+}
+
 void
 state_absences_cover(struct state *st, struct st_pool *pool, uint64_t epoch)
 {
@@ -57,8 +84,10 @@ state_absences_cover(struct state *st, struct st_pool *pool, uint64_t epoch)
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if (t->lacks_unsure && t->lacks_from >= epoch)
 			last_fseq = MAX(last_fseq, t->fseq);
-	if (last_fseq == 0)
+	if (last_fseq == 0) {
+		sole_absence_cover(st, pool, epoch);
 		return;
+	}
 	state_map_changed(st, pool);
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if (t->fseq <= last_fseq)

@@ -158,6 +158,47 @@ draw(void *sim)
 	return sim_rand_below(sim, UINT64_MAX);
 }
 
+static void
+data_corrupt(struct site *s, uint32_t node)
+{
+	char pool[37], name[STORES_NAME];
+
+	stores_pool(&s->sc, node, pool);
+	stores_data_name(pool, 0, name);
+	mem_disk_rest(s->sc.nodes[node].disk);
+	mem_disk_rot(s->sc.nodes[node].disk, name, MEM_ROT_BIT, 1, draw, s->sc.sim);
+}
+
+/* A returned server cannot compute a cell, because one member is off and another is corrupt. All
+ * other files get their members back. */
+void
+scene_corrupt_cell(uint64_t seed)
+{
+	struct site *s = site_create(seed, NODE_NR, 2, 50);
+	uint32_t members[SC_ENGINES_MAX], nodes[FILE_NR];
+	struct sc_value v;
+
+	for (uint32_t i = 0; i < FILE_NR; i++)
+		nodes[i] = file_nodes(&s->files[i]);
+	sc_value_init(&v, NULL, 0);
+	sc_members(&s->sc, s->files[1].oid, &v.dkey, members);
+	sc_crash(&s->sc, members[2]);
+	for (uint32_t i = 0; i < 8; i++)
+		file_check(&s->files[1]);
+	site_pass_ms(s, 30000);
+	sc_crash(&s->sc, members[0]);
+	site_pass_ms(s, 6000);
+	data_corrupt(s, members[3]);
+	sc_start(&s->sc, members[2]);
+	site_pass_ms(s, 90000);
+	for (uint32_t i = 0; i < FILE_NR; i++)
+		if ((nodes[i] >> members[3] & 1) == 0)
+			SC_CHECK(file_member_nr(&s->files[i]) == count(nodes[i]));
+	sc_start(&s->sc, members[0]);
+	site_pass_ms(s, 60000);
+	site_finish(s);
+}
+
 /* One server's data is corrupt, and another one fails. The files that they share wait for the good
  * copy, and all others heal, also after a further failure. */
 void
@@ -166,7 +207,6 @@ scene_corrupt_source(uint64_t seed)
 	struct site *s = site_create(seed, NODE_NR, 1, 6);
 	uint32_t nodes[FILE_NR], both = file_nodes(&s->files[0]), third = 0;
 	uint32_t corrupt = __builtin_ctz(both), good = 31 - __builtin_clz(both);
-	char pool[37], name[STORES_NAME];
 	struct sc_whole whole;
 
 	for (uint32_t i = 0; i < FILE_NR; i++)
@@ -175,10 +215,7 @@ scene_corrupt_source(uint64_t seed)
 		site_blobs(s, true);
 	site_pass_ms(s, 30000);
 	sc_crash(&s->sc, good);
-	stores_pool(&s->sc, corrupt, pool);
-	stores_data_name(pool, 0, name);
-	mem_disk_rest(s->sc.nodes[corrupt].disk);
-	mem_disk_rot(s->sc.nodes[corrupt].disk, name, MEM_ROT_BIT, 1, draw, s->sc.sim);
+	data_corrupt(s, corrupt);
 	while ((both >> third & 1) != 0)
 		third++;
 	for (uint32_t round = 0; round <= seed / 2 % 2; round++) {

@@ -78,6 +78,7 @@ void scene_undecided_missed(uint64_t seed);
 void scene_bypass(uint64_t seed);
 void scene_older_copy_off(uint64_t seed);
 void scene_overlapping(uint64_t seed);
+void scene_corrupt_cell(uint64_t seed);
 void scene_reboot_beside_gone(uint64_t seed);
 void scene_corrupt_source(uint64_t seed);
 

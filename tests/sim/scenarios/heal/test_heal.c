@@ -6,6 +6,7 @@
  */
 #include "findings.h"
 #include "heal.h"
+#include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
 
 static void
@@ -30,6 +31,40 @@ scene_power_cut(uint64_t seed)
 {
 	power_cut(site_create(seed, 5, 1, 0), seed % 2 == 0 ? 1000 : 45000,
 		  seed % 4 == 3 ? 0 : 9000);
+}
+
+static bool
+is_decision(const struct sim_net_msg *msg, void *arg)
+{
+	return sc_msg_has(msg, OPC_DTX_RESOLVE, 0);
+}
+
+/* The power returns only for a moment, in which nobody decides the interrupted writes. One server
+ * never boots again, or fails in that moment. */
+static void
+scene_two_cuts(uint64_t seed)
+{
+	struct site *s = site_create(seed, 5, 1, seed / 4 % 2 * 20);
+	bool boots = seed % 2 == 1, again = seed % 4 != 3;
+
+	sim_net_lose_if(s->sc.sn, is_decision, NULL);
+	site_stir_briefly(s);
+	for (uint32_t n = 0; n < 5; n++)
+		sc_crash(&s->sc, n);
+	site_pass_ms(s, 35000 + roll(s, 2) * 100000);
+	for (uint32_t i = !boots; i < 5; i++)
+		sc_start(&s->sc, s->order[i]);
+	site_pass_ms(s, 2000 + roll(s, 3000));
+	for (uint32_t i = !boots; i < (again ? 5 : 1); i++)
+		sc_crash(&s->sc, s->order[i]);
+	sim_net_lose_if(s->sc.sn, NULL, NULL);
+	site_pass_ms(s, 1000 + roll(s, 2) * 70000);
+	for (uint32_t i = 1; again && i < 5; i++)
+		sc_start(&s->sc, s->order[i]);
+	site_pass_ms(s, 10000);
+	site_check(s, 0);
+	site_pass_ms(s, roll(s, 2) * 30000);
+	site_finish(s);
 }
 
 /* The pool has rebuilt what it could before the late one boots. */
@@ -214,6 +249,7 @@ main(int argc, char **argv)
 {
 	static const struct sc_scene scenes[] = {
 	    {"power-cut", scene_power_cut},
+	    {"two-cuts", scene_two_cuts},
 	    {"very-late", scene_very_late},
 	    {"together", scene_together},
 	    {"first-returns", scene_first_returns},
@@ -231,6 +267,7 @@ main(int argc, char **argv)
 	    {"overlapping", scene_overlapping},
 	    {"corrupt-source", scene_corrupt_source},
 	    {"reboot-beside-gone", scene_reboot_beside_gone},
+	    {"corrupt-cell", scene_corrupt_cell},
 	    {"none-kept", scene_none_kept},
 	    {"missed-nothing", scene_missed_nothing},
 	    {"unrecorded", scene_unrecorded},
