@@ -189,11 +189,30 @@ pool_tab_take_out(struct pool_tab *tab, bool bulk_only)
 
 /* --- coming back --- */
 
+/* May a group be waiting for this target, because it lacks another member too? */
+static bool
+may_be_awaited(const struct pool_shard *shard)
+{
+	struct map_target self = pool_map_target_find(shard->map, shard->self_id);
+
+	for (uint32_t i = 0; self.role == TGT_ROLE_IN && i < pool_map_record_nr(shard->map); i++) {
+		struct map_target t = pool_map_record(shard->map, i);
+
+		if (t.rank != self.rank && (t.lacks_from != 0 || t.role == TGT_ROLE_PARTIAL))
+			return true;
+	}
+	return self.role == TGT_ROLE_PARTIAL;
+}
+
 bool
 pool_out_holds(const struct pool_shard *shard)
 {
-	return shard->tab->stuck_nr > 0 ||
-	       (shard->written_off && xs_now_ns(shard->tab->xs) < shard->out.away_until_ns);
+	uint64_t now = xs_now_ns(shard->tab->xs);
+
+	if (shard->tab->stuck_nr > 0)
+		return true;
+	return shard->written_off && now < shard->out.away_until_ns &&
+	       (now < shard->out.lost_ns + AWAY_MIN_MS * NS_PER_MS || !may_be_awaited(shard));
 }
 
 static void
