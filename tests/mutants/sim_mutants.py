@@ -580,7 +580,7 @@ MUTANTS = [
      "atomic_exchange(&e->lease_until_ns, 0)", "atomic_load(&e->lease_until_ns)", "planned-stop"),
     ("an engine that restarts is gone", PG, "if (silent[i]->silent_s * 1000000000ull >= after_ns)", "if (true)", "gone"),
     ("who was gone once is gone for ever", PG, "now_ns < pool->told_ns + TOLD_NS", "true", "gone"),
-    ("who lacks what only those have that are gone counts as left", OG, "left += !target.behind;", "left++;", "gone"),
+    ("who lacks what only those have that are gone counts as left", OG, "unmarked |= !target.absent;", "", "gone"),
     ("a change waits a minute for one that is gone and still in the map", OG,
      "counted_on |= concerned && !target.absent;", "counted_on |= concerned && target.behind;", "gone"),
     ("a transaction waits a minute for those that are gone", CC,
