@@ -27,7 +27,7 @@ write_file() { # write_file NAME FROM TO
 
 listing() { (cd "$work/m" && stat -c '%n %s %y' -- *); }
 
-fill() { # fill KIND OPTION...: a container of that name, and the same files in $work/want
+write_kind() { # write_kind KIND OPTION...: a container of that name, and the same files in $work/want
 	local name nr bytes n
 	IFS=: read -r name nr bytes _ <<<"$1"
 	daos container create --type=POSIX "${@:2}" tank "$name"
@@ -56,7 +56,7 @@ has_shrunk() { # has_shrunk KIND...
 	done
 }
 
-read_all() { # read_all KIND...
+read_kinds() { # read_kinds KIND...
 	local name
 	for name in "${@%%:*}"; do
 		dfuse -m "$work/m" --pool tank --cont "$name"
@@ -71,23 +71,23 @@ stripes_of_4_0_0() { # they shrink after the pool's upgrade, and not before
 	old=$("$root/tools/build-commit.sh" 55226260) || { [ $? = 77 ] && skip "this clone lacks 55226260"; }
 	PATH=$old/bin:$PATH daos-local start --dir "$work/sys" --mount "$mnt" --port "$port" --ranks 4 --size 2GiB
 	for kind in "${kinds[@]}"; do
-		PATH=$old/bin:$PATH fill "$kind" --properties=rd_fac:1,ec_cell_sz:131072,cksum:crc32 --file-oclass=EC_2P1GX
+		PATH=$old/bin:$PATH write_kind "$kind" --properties=rd_fac:1,ec_cell_sz:131072,cksum:crc32 --file-oclass=EC_2P1GX
 	done
 	sleep 120 # the targets record that nothing is left to encode
 	PATH=$old/bin:$PATH daos-local stop --dir "$work/sys"
 	qs --no-copy
 	whole tank
 	dmg system upgrade
-	read_all "${kinds[@]}"
+	read_kinds "${kinds[@]}"
 	for kind in "${kinds[@]}"; do not has_shrunk "$kind"; done
 	eventually dmg pool upgrade tank
 	eventually has_shrunk "${kinds[@]}"
-	without stopped "$(dispensable | cut -d ' ' -f 1)" read_all "${kinds[@]}"
+	without stopped "$(dispensable | cut -d ' ' -f 1)" read_kinds "${kinds[@]}"
 	qs --clean
 	rm -r "$work/want"
 }
 
-on_client() { on c1 bash -eEo pipefail -c "$(declare -p work; declare -f); \"\$@\"" - "$@"; } # on_client FUNCTION ARGUMENT...
+call_on_c1() { on c1 bash -eEo pipefail -c "$(declare -p work; declare -f); \"\$@\"" - "$@"; } # call_on_c1 FUNCTION ARGUMENT...
 
 lose_ranks() { # lose_ranks RANK...
 	local rank
@@ -96,22 +96,26 @@ lose_ranks() { # lose_ranks RANK...
 }
 
 stripes_on_22_ranks() { # three servers are lost and rebuilt, and then three more are down
-	local kind chunk
+	local kind chunk rank
 	. "$root/tests/cluster/cluster.sh"
-	start_cluster 22
+	server_yml="transport_config: {allow_insecure: true}" # so many TLS handshakes at once time out on a small machine
+	make_cluster 22
+	echo "$server_yml" | tee -a "$work"/nodes/{c1,c2}/etc/daos/daos_agent.yml "$work/nodes/adm/etc/daos/daos_control.yml"
+	format_cluster
+	for rank in {0..21}; do eventually rank_is "$rank" joined; done
 	dmg pool create --scm-size=64MiB --nvme-size=256MiB --properties=rd_fac:3 tank
 	no_rebuilds
 	for kind in "${wide_kinds[@]}"; do
 		if [[ $kind = chunks:* ]]; then chunk=1048576; else chunk=2097152; fi
-		on_client fill "$kind" --chunk-size=$chunk --properties=rd_fac:3,ec_cell_sz:131072,cksum:crc32,srv_cksum:on \
+		call_on_c1 write_kind "$kind" --chunk-size=$chunk --properties=rd_fac:3,ec_cell_sz:131072,cksum:crc32,srv_cksum:on \
 			--file-oclass=EC_16P3GX --dir-oclass=RP_4G1
 	done
-	eventually on_client has_shrunk "${wide_kinds[@]}"
+	eventually call_on_c1 has_shrunk "${wide_kinds[@]}"
 	lose_ranks 9 14 20
-	on_client read_all "${wide_kinds[@]}"
+	call_on_c1 read_kinds "${wide_kinds[@]}"
 	dmg pool exclude tank --ranks=9,14,20 --wait
-	on_client read_all "${wide_kinds[@]}"
-	eventually on_client has_shrunk "${wide_kinds[@]}"
+	call_on_c1 read_kinds "${wide_kinds[@]}"
+	eventually call_on_c1 has_shrunk "${wide_kinds[@]}"
 	lose_ranks 8 12 17
-	on_client read_all "${wide_kinds[@]}"
+	call_on_c1 read_kinds "${wide_kinds[@]}"
 }

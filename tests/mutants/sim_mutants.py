@@ -174,6 +174,7 @@ TESTS = {
     "ec_combed": ("tests/sim/test_sim_ec_values", ["combs"]),
     "ec_short": ("tests/sim/test_sim_ec_short", ["random"], SEEDS),
     "ec_short_kept": ("tests/sim/test_sim_ec_space", ["kept"]),
+    "ec_unpinned": ("tests/sim/test_sim_ec_space", ["unpinned"]),
     "ec_short_log": ("tests/sim/test_sim_ec_short", ["log"]),
     "ec_short_rebuilt": ("tests/sim/test_sim_ec_short", ["rebuilt"]),
     "ec_away": ("tests/sim/test_sim_ec_away", []),
@@ -631,6 +632,7 @@ MUTANTS = [
     ("short stripes: encoding moves the object's time", "../server/object/obj_key.c", "if (modified < q->max_epoch)", "if (false)", "ec_short_rebuilt"),
     ("short stripes: a rebuild loses the object's time", CA, "rc == 0 && c.modified != 0", "false", "ec_short"),
     ("short stripes: encoding fills another parity member", "../server/ec/ec_bg.c", "is_short(recxs, m->recx_nr) &&", "false &&", "ec_short_kept"),
+    ("short stripes: pins outlast their snapshot", "../server/ec/ec_unpin.c", "c->kept_below == 0 ||", "c->kept_below == 0 || c->punched ||", "ec_unpinned"),
     # --- space of coded objects
     ("a fold finds no room in a full pool", "../server/ec/ec_bg.c",
      ".gives_back = x->f.gives_back,", ".gives_back = false,", "ec_full"),

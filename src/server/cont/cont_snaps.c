@@ -32,6 +32,7 @@
 #include "base/mem.h"
 #include "proto/object/atime_defs.h"
 #include "runtime/xs.h"
+#include "server/cont/cont_pins.h"
 
 enum {
 	VIEW_PERIOD_SEC = 10, /* at least; twice the age of the oldest read if that is more */
@@ -65,6 +66,7 @@ struct snaps {
 	uint64_t hold_epoch; /* its snapshot, once that is known */
 	uint64_t hold_ns;    /* monotonic: when it asked last */
 	struct view view;
+	struct cont_pins pins;
 };
 
 static uint64_t
@@ -207,6 +209,31 @@ keep_copy(const struct snaps *s, uint64_t **ret_keep, uint32_t *ret_nr)
 	return 0;
 }
 
+struct cont_pins *
+cont_pins_of(const struct cont_shard *cont)
+{
+	struct snaps *s = snaps_find(cont->tab, cont->pool->uuid, cont->uuid);
+
+	return s != NULL ? &s->pins : NULL;
+}
+
+/* VOS also knows the snapshots that went while this target was down. */
+static void
+destroyed_note(const struct cont_tab *tab, struct snaps *s, const struct vos_cont *vos)
+{
+	uint32_t nr;
+	const uint64_t *kept = vos_cont_kept(vos, &nr);
+
+	for (uint32_t i = 0; s != NULL && i < nr; i++) {
+		if (i < s->keep_nr && kept[i] == s->keep[i])
+			continue;
+		if (s->pins.destroyed == 0 || kept[i] < s->pins.destroyed)
+			s->pins.destroyed = kept[i];
+		s->pins.destroyed_ns = xs_now_ns(tab->xs);
+		return;
+	}
+}
+
 int co_fn
 cont_snaps_apply(struct cont_tab *tab, const uuid_t pool, const uuid_t cont, struct vos_cont *vos)
 {
@@ -228,6 +255,7 @@ cont_snaps_apply(struct cont_tab *tab, const uuid_t pool, const uuid_t cont, str
 		rc = keep_copy(s, &keep, &nr);
 		if (rc != 0)
 			return rc;
+		destroyed_note(tab, s, vos);
 		rc = vos_cont_set_keep(vos, floor, keep, nr);
 		free(keep);
 		s = snaps_find(tab, pool, cont); /* it may have come, or gone, meanwhile */
@@ -597,7 +625,7 @@ int co_fn
 cont_snaps_aggregate(struct cont_shard *cont, struct vos_cont *vos, uint64_t below,
 		     uint64_t budget_ns, bool *ret_more)
 {
-	const struct snaps *s;
+	struct snaps *s;
 	uint64_t *keep;
 	uint32_t nr;
 	int rc;
@@ -606,6 +634,7 @@ cont_snaps_aggregate(struct cont_shard *cont, struct vos_cont *vos, uint64_t bel
 	s = snaps_find(cont->tab, cont->pool->uuid, cont->uuid);
 	if (floor_of(s) <= below)
 		below = floor_of(s) - 1;
+	destroyed_note(cont->tab, s, vos);
 	rc = keep_copy(s, &keep, &nr);
 	if (rc == 0)
 		rc = vos_aggregate(vos, below, keep, nr, budget_ns, ret_more);

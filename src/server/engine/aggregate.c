@@ -25,6 +25,7 @@
 #include "base/log.h"
 #include "proto/feature.h"
 #include "server/cont/cont_snaps.h"
+#include "server/ec/ec_unpin.h"
 #include "store/vos/aggregate/vos_compact.h"
 #include "store/vos/dtx/vos_slot.h"
 
@@ -310,11 +311,13 @@ agg_round(struct target *t, uint32_t round)
 		bool viewed = cont_snaps_view_age(cont);
 		bool lacked = somebody_lacks(cont->pool);
 		uint64_t written_ns = cont->written_ns;
+		bool pinned = !lacked && agg_allowed(t, cont->pool, &later) &&
+			      ec_unpin_step(&t->ec, cont, agg_below(t, cont->pool));
 
 		again = agg_sweep(t, cont) || again;
 		if (!agg_container(t, cont, &later))
 			again = again || later || viewed;
-		else if (!viewed && cont->written_ns == written_ns &&
+		else if (!viewed && !pinned && cont->written_ns == written_ns &&
 			 xs_now_ns(t->xs) - written_ns > AGG_SETTLED_MS * 1000000ull)
 			cont_work_set(cont, CONT_DIRTY, lacked); /* then the next map wakes this */
 		else

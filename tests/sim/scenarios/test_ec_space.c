@@ -5,8 +5,10 @@
  *		copies of them. When they get it they are folded all the same, space comes back,
  *		and everything is right, also without each of the engines
  *	short	the same stripes stay incomplete, and shrink all the same
- *	kept	a snapshot keeps their replicas: they wait, also for one full member, until it is
- *gone hasty	halves of stripes are written faster than they are folded: the first one that is
+ *	kept	while a snapshot keeps their replicas, they do not fill a member further
+ *	unpinned
+ *		cells that were overwritten or punched around snapshots go with those snapshots
+ *	hasty	halves of stripes are written faster than they are folded: the first one that is
  *		refused finds the pool full of parity, not of copies
  *	many	more dkeys are written at once than a leader notes: all are folded
  *	restarted
@@ -266,6 +268,72 @@ kept(uint64_t seed)
 	world_close(w);
 }
 
+static uint64_t
+bulk_free(struct world *w)
+{
+	daos_pool_info_t info = {.pi_bits = DPI_SPACE};
+
+	SC_RC(daos_pool_query(w->sc.clients[0].poh, NULL, &info, NULL, NULL));
+	return info.pi_space.ps_space.s_free[DAOS_MEDIA_NVME];
+}
+
+static void
+rewrite(struct world *w, uint32_t dkey)
+{
+	w->len[dkey] = 0;
+	SC_RC(append(w, dkey, CELL + CELL / 2));
+}
+
+static void
+truncate_to(struct world *w, uint64_t dkey_val, uint32_t len)
+{
+	daos_recx_t recx = {.rx_idx = len, .rx_nr = w->len[dkey_val] - len};
+	daos_iod_t iod = {.iod_type = DAOS_IOD_ARRAY, .iod_nr = 1, .iod_recxs = &recx};
+	daos_key_t dkey;
+
+	d_iov_set(&dkey, &dkey_val, sizeof(dkey_val));
+	d_iov_set(&iod.iod_name, (void *)"data", 4);
+	SC_RC(daos_obj_update(w->oh, DAOS_TX_NONE, 0, &dkey, 1, &iod, NULL, NULL));
+	w->len[dkey_val] = len;
+}
+
+static void
+unpinned(uint64_t seed)
+{
+	struct world *w = calloc(1, sizeof(*w));
+	uint32_t nodes[SC_ENGINES_MAX];
+	daos_epoch_t snap[2];
+	uint64_t before;
+
+	SC_CHECK(w != NULL);
+	world_open(w, seed, NVME_BYTES);
+	members_of(w, 0, nodes);
+	for (; w->dkey_nr < 3; w->dkey_nr++)
+		rewrite(w, w->dkey_nr);
+	sim_run_for(w->sc.sim, 20 * SC_SEC);
+	before = bulk_free(w);
+	for (uint32_t i = 0; i < 2; i++) {
+		rewrite(w, 0); /* the snapshot needs the hidden cells for its parity */
+		SC_RC(daos_cont_create_snap(w->sc.clients[0].coh, &snap[i], NULL, NULL));
+		rewrite(w, 1);
+		sim_run_for(w->sc.sim, 20 * SC_SEC);
+	}
+	truncate_to(w, 2, CELL);
+	for (uint32_t i = 0; i < 2; i++) {
+		sim_run_for(w->sc.sim, 90 * SC_SEC);
+		if (i == 1)
+			sc_stop(&w->sc, nodes[3]);
+		SC_RC(daos_cont_destroy_snap(w->sc.clients[0].coh,
+					     (daos_epoch_range_t){snap[i], snap[i]}, NULL));
+	}
+	sc_start(&w->sc, nodes[3]);
+	sim_run_for(w->sc.sim, 90 * SC_SEC);
+	SC_CHECK(bulk_free(w) == before + CELL / 2);
+	sc_stop(&w->sc, nodes[2]);
+	verify(w);
+	world_close(w);
+}
+
 static void
 hasty(uint64_t seed)
 {
@@ -508,9 +576,10 @@ int
 main(int argc, char **argv)
 {
 	static const struct sc_scene scenes[] = {
-	    {"full", full},     {"hasty", hasty}, {"many", many},           {"hurried", hurried},
-	    {"uneven", uneven}, {"over", over},   {"restarted", restarted}, {"short", full_short},
-	    {"kept", kept},     {NULL, NULL}};
+	    {"full", full},           {"hasty", hasty},      {"many", many},
+	    {"hurried", hurried},     {"uneven", uneven},    {"over", over},
+	    {"restarted", restarted}, {"short", full_short}, {"kept", kept},
+	    {"unpinned", unpinned},   {NULL, NULL}};
 
 	sc_run_scenes(argc, argv, 1, scenes);
 	return 0;

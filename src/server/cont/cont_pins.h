@@ -1,0 +1,25 @@
+/* What a target remembers of a container's destroyed snapshots, for server/ec/ec_unpin.c. */
+#ifndef SERVER_CONT_PINS_H
+#define SERVER_CONT_PINS_H
+
+#include "server/cont/cont_snaps.h"
+
+struct pin_search {
+	bool running;
+	daos_obj_id_t next; /* the object with which it goes on */
+	uint64_t skip_to;   /* it leaves out the keys that have not changed after this epoch */
+	/* A snapshot sees each pinned version that was hidden up to this epoch. */
+	uint64_t clean_to;
+	uint32_t layout_ver; /* of the pool map for which that holds */
+};
+
+struct cont_pins {
+	uint64_t destroyed;    /* the oldest snapshot that went since the last search began, or 0 */
+	uint64_t destroyed_ns; /* when the latest one went */
+	struct pin_search search;
+};
+
+/* NULL if the container never had a snapshot. The pointer is valid until the next yield. */
+struct cont_pins *cont_pins_of(const struct cont_shard *cont);
+
+#endif

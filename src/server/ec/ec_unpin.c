@@ -1,0 +1,213 @@
+/*
+ * Releasing the cells that were pinned for a destroyed snapshot.
+ *
+ * EC aggregation leaves the cells of a snapshot's parity pinned, and never returns to a stripe at
+ * rest. So after a snapshot has gone, each data member searches its index for pinned versions that
+ * no read sees, and asks their leaders for a release. The leader alone decides what may go.
+ *
+ * The search uses vos_changes(), because a listing leaves out a key whose records are all punched.
+ */
+#define LOG_FACILITY "ec"
+#include "server/ec/ec_unpin.h"
+
+#include <sys/param.h>
+
+#include "server/cont/cont_pins.h"
+#include "server/ec/ec_internal.h"
+#include "server/share/steps.h"
+
+enum {
+	TOLD_MS = 2000,  /* by then the leaders know of the destruction too */
+	SLICE_MS = 5000, /* of searching, before other containers get their turn */
+	ASK_MS = 10000,
+};
+
+struct search {
+	struct ec_svc *svc;
+	struct cont_shard *cont;
+	struct vos_cont *vos;
+	struct pin_search state;
+	struct vos_damage at; /* the shard, keys and extent that the search has reached */
+	struct ec_layout layout;
+	bool found;
+};
+
+static int co_fn
+next_find(struct search *s, enum vos_list_kind kind, struct vos_anchor *anchor,
+	  int (*take)(const struct vos_change *, void *))
+{
+	static const struct vos_order blind = {.flags = VOS_ORDER_IGNORE | VOS_ORDER_UNSYNCED};
+	const struct vos_changes q = {.kind = kind,
+				      .oid = s->at.oid,
+				      .hi = UINT64_MAX,
+				      .dkey = &s->at.dkey,
+				      .akey = &s->at.akey,
+				      .order = &blind,
+				      .skip_to = s->state.skip_to};
+
+	share_step(s->svc->dtx->steps);
+	s->found = false;
+	if (s->svc->stopping || cont_closing(s->cont))
+		return -DER_CANCELED;
+	return anchor->state == 2 ? 0 : vos_changes(s->vos, &q, anchor, take, s);
+}
+
+/* Take the first version of a further stripe that hides a pinned one from all reads. */
+static int
+pin_take(const struct vos_change *c, void *arg)
+{
+	struct search *s = arg;
+
+	if (s->found)
+		return 1;
+	if (c->kept_below == 0 || cont_snaps_next(s->cont, c->kept_below) < c->at.epoch)
+		return 0;
+	s->state.clean_to = MIN(s->state.clean_to, c->at.epoch - 1);
+	s->found = s->at.recx.rx_nr == 0 || ec_stripe_of(&s->layout, c->recx.rx_idx) !=
+						ec_stripe_of(&s->layout, s->at.recx.rx_idx);
+	s->at.recx = c->recx;
+	s->at.epoch = c->kept_below;
+	return 0;
+}
+
+static int co_fn
+array_search(struct search *s)
+{
+	struct vos_anchor anchor = {0};
+	uint64_t parity;
+	int rc = 0;
+
+	s->at.recx.rx_nr = 0;
+	while (rc == 0 && (rc = next_find(s, VOS_LIST_RECX, &anchor, pin_take)) == 0 && s->found) {
+		rc = ec_look_again(s->svc, s->cont, &s->at,
+				   xs_now_ns(s->svc->xs) + ASK_MS * 1000000ull, &parity);
+		if (rc == -DER_NONEXIST) /* the leader is about to aggregate it */
+			rc = 0;
+	}
+	return rc;
+}
+
+static int
+key_take(struct search *s, const struct vos_change *c, daos_key_t *key)
+{
+	if (s->found)
+		return 1;
+	s->found = true;
+	free(key->iov_buf);
+	d_iov_set(key, mem_dup(c->key, c->key_len), c->key_len);
+	return key->iov_buf == NULL ? -DER_NOMEM : 0;
+}
+
+static int
+akey_take(const struct vos_change *c, void *arg)
+{
+	struct search *s = arg;
+
+	return c->array ? key_take(s, c, &s->at.akey) : 0;
+}
+
+static int
+dkey_take(const struct vos_change *c, void *arg)
+{
+	struct search *s = arg;
+
+	return key_take(s, c, &s->at.dkey);
+}
+
+static int co_fn
+shard_search(struct search *s)
+{
+	struct vos_anchor dkeys = {0};
+	struct ec_bound b;
+	int rc = ec_bind_any(s->svc, s->cont, s->at.oid.id, s->at.oid.shard, 0, &b);
+
+	if (rc != 0 || ec_is_parity(&b.g.l, b.g.me))
+		return rc;
+	s->layout = b.g.l;
+	while (rc == 0 && (rc = next_find(s, VOS_LIST_DKEY, &dkeys, dkey_take)) == 0 && s->found) {
+		struct vos_anchor akeys = {0};
+
+		while (rc == 0 && (rc = next_find(s, VOS_LIST_AKEY, &akeys, akey_take)) == 0 &&
+		       s->found)
+			rc = array_search(s);
+	}
+	return rc;
+}
+
+static int
+shard_take(const struct vos_change *c, void *arg)
+{
+	struct search *s = arg;
+
+	if (s->found)
+		return 1;
+	s->found = true;
+	s->at.oid = c->oid;
+	return 0;
+}
+
+/* Returns whether the search has reached the container's end. */
+static bool co_fn
+slice_run(struct search *s)
+{
+	uint64_t until_ns = xs_now_ns(s->svc->xs) + SLICE_MS * 1000000ull;
+	daos_obj_id_t from = s->state.next;
+	struct vos_anchor anchor = {0};
+	int rc;
+
+	if (!daos_obj_id_is_nil(from))
+		vos_anchor_after(
+		    &anchor, (daos_obj_id_t){.hi = from.hi - (from.lo == 0), .lo = from.lo - 1});
+	while ((rc = next_find(s, VOS_LIST_OBJ, &anchor, shard_take)) == 0 && s->found) {
+		daos_obj_id_t id = s->state.next = s->at.oid.id;
+
+		if (xs_now_ns(s->svc->xs) >= until_ns && (id.hi != from.hi || id.lo != from.lo))
+			return false;
+		if (oclass_is_ec(daos_obj_id2class(id)))
+			rc = shard_search(s);
+		else /* nor is any other of its type and class */
+			vos_anchor_after(
+			    &anchor,
+			    (daos_obj_id_t){.hi = id.hi | ((1ull << OID_FMT_META_SHIFT) - 1),
+					    .lo = UINT64_MAX});
+		/* A shard that has moved or is corrupt must not hold up the others. */
+		if (rc != 0 && rc != -DER_INVAL && rc != -DER_NONEXIST && rc != -DER_CSUM)
+			return false;
+	}
+	return rc == 0 || rc == -DER_CSUM;
+}
+
+static void
+search_begin(struct cont_pins *pins, uint32_t layout_ver, uint64_t settled)
+{
+	uint64_t clean_to = pins->search.layout_ver == layout_ver ? pins->search.clean_to : 0;
+
+	pins->search = (struct pin_search){.running = true,
+					   .skip_to = MIN(clean_to, pins->destroyed),
+					   .clean_to = settled,
+					   .layout_ver = layout_ver};
+	pins->destroyed = 0;
+}
+
+bool co_fn
+ec_unpin_step(struct ec_svc *svc, struct cont_shard *cont, uint64_t settled)
+{
+	struct cont_pins *pins = cont_pins_of(cont);
+	struct search s = {.svc = svc, .cont = cont};
+
+	if (pins == NULL || (!pins->search.running && pins->destroyed == 0))
+		return false;
+	if (xs_now_ns(svc->xs) < pins->destroyed_ns + TOLD_MS * 1000000ull)
+		return true;
+	if (!pins->search.running)
+		search_begin(pins, pool_map_move(cont->pool->map)->layout_ver, settled);
+	s.state = pins->search;
+	if (cont_vos(cont, false, &s.vos) == 0 && (s.vos == NULL || slice_run(&s)))
+		s.state.running = false;
+	free(s.at.dkey.iov_buf);
+	free(s.at.akey.iov_buf);
+	pins = cont_pins_of(cont);
+	if (pins != NULL)
+		pins->search = s.state;
+	return pins != NULL && (s.state.running || pins->destroyed != 0);
+}
