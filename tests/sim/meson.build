@@ -49,8 +49,9 @@ test('sim_survival', executable('test_sim_survival', 'scenarios/test_survival.c'
 test_sim_heal = executable('test_sim_heal', 'scenarios/heal/test_heal.c', 'scenarios/heal/site.c', 'scenarios/heal/space.c', 'scenarios/heal/groups.c',
   'scenarios/heal/bypass.c', 'scenarios/heal/alarms.c',
   dependencies: sim_cluster_dep)
-test('sim_heal', test_sim_heal, env: [unperturbed, 'SIM_RUNS=2'], suite: 'sim', timeout: sim_plain ? 300 : 1200)
+test('sim_heal', test_sim_heal, env: [unperturbed, 'SIM_FIRST=34', 'SIM_RUNS=1'], suite: 'sim', timeout: sim_plain ? 300 : 1200)
 test('sim_heal_variants', test_sim_heal, env: {'SIM_RUNS': sim_plain ? '16' : '4'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
+test('sim_heal_full_resync', test_sim_heal, args: 'full-extended', env: {'SIM_SEED': '700221'}, suite: ['sim', 'full'], timeout: 600)
 test('sim_heal_new_seeds', test_sim_heal, env: {'SIM_FIRST': 'random', 'SIM_RUNS': sim_plain ? '40' : '1'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
 if sim_plain
   test('sim_year', executable('test_sim_year', 'scenarios/heal/test_year.c', dependencies: sim_cluster_dep),
@@ -62,6 +63,7 @@ test('sim_pairs', test_sim_pairs, env: unperturbed, suite: 'sim', timeout: sim_p
 test('sim_pairs_last_copy', test_sim_pairs, args: ['stopped', 'disk-lost'], env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)
 test('sim_pairs_rebuilt', test_sim_pairs, args: ['rebuilt', 'disk-lost', 'disk-lost'], env: unperturbed, suite: ['sim', 'sanitized'], timeout: sim_plain ? 120 : 600)
 test('sim_pairs_rebuilt_many', test_sim_pairs, args: ['rebuilt'], env: {'SIM_RUNS': sim_plain ? '288' : '8'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
+test('sim_pairs_spread', test_sim_pairs, args: ['spread'], env: {'SIM_RUNS': sim_plain ? '144' : '4'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
 test('sim_pairs_copying', test_sim_pairs, args: ['copying', 'drive-dies', 'reverted'], env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)
 test('sim_pairs_copying_many', test_sim_pairs, args: ['copying'], env: {'SIM_RUNS': sim_plain ? '576' : '8'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
 foreach mode, faults : {'plain': ['file-lost', 'crashed'], 'third-stopped': ['restarted', 'reverted'], 'third-lost': ['restarted', 'reverted']}
@@ -113,14 +115,14 @@ test('sim_ec', executable('test_sim_ec', 'scenarios/test_ec.c', dependencies: si
 test('sim_classes', executable('test_sim_classes', 'scenarios/test_classes.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
 test_sim_ec_values = executable('test_sim_ec_values', 'scenarios/test_ec_values.c', c_args: searching_args, dependencies: sim_cluster_dep)
-test('sim_ec_values', test_sim_ec_values, args: ['values', 'waiting', 'repairs'],
+test('sim_ec_values', test_sim_ec_values, args: ['values', 'cells', 'waiting', 'repairs'],
   env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 300 : 1200, priority: 20)
 test('sim_ec_combs', test_sim_ec_values, args: ['combs'],
   env: unperturbed, suite: ['sim', 'bulk', 'full'], timeout: sim_plain ? 300 : 1200, priority: 10)
 test_sim_ec_space = executable('test_sim_ec_space', 'scenarios/test_ec_space.c', dependencies: sim_cluster_dep)
-test('sim_ec_space', test_sim_ec_space, args: ['hasty', 'many', 'restarted', 'hurried', 'uneven'],
+test('sim_ec_space', test_sim_ec_space, args: ['hasty', 'many', 'restarted', 'hurried', 'uneven', 'unpinned'],
   env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 300 : 1200, priority: 10)
-test('sim_ec_filled', test_sim_ec_space, args: ['full', 'over'],
+test('sim_ec_filled', test_sim_ec_space, args: ['full', 'short', 'kept', 'over'],
   env: unperturbed, suite: ['sim', 'bulk', 'full'], timeout: sim_plain ? 300 : 1200, priority: 10)
 test_sim_ec_short = executable('test_sim_ec_short', 'scenarios/test_ec_short.c', c_args: searching_args, dependencies: sim_cluster_dep)
 test('sim_ec_short', test_sim_ec_short, env: unperturbed, suite: 'sim', timeout: 600)

@@ -39,6 +39,13 @@ is_lost(const struct pool_shard *shard)
 	return shard->state == POOL_SHARD_LOST;
 }
 
+/* The other causes pass within a moment, or take the whole engine out. */
+static bool
+cannot_write(const struct pool_shard *shard)
+{
+	return shard->open_rc == -DER_IO || shard->open_rc == -DER_NOSPACE;
+}
+
 /* --- requests that are stuck --- */
 
 static void
@@ -108,7 +115,7 @@ look(struct pool_shard *shard, uint32_t *ask_ms)
 		return 0;
 	if (!out->urgent && now < since + GRACE_MS * NS_PER_MS)
 		return since + GRACE_MS * NS_PER_MS;
-	if (shard->open_rc != -DER_IO || !tab->return_ops->may_go_alone(tab->return_arg))
+	if (!cannot_write(shard) || !tab->return_ops->may_go_alone(tab->return_arg))
 		return now + ASK_MAX_MS * NS_PER_MS;
 	if (shard->user_nr > 0 && !out->stuck) {
 		if (now < since + (out->urgent ? URGENT_STUCK_MS : STUCK_MS) * NS_PER_MS)
@@ -144,7 +151,7 @@ pool_out_begin(struct pool_shard *shard)
 {
 	struct shard_out *out = &shard->out;
 
-	if (out->reporting || shard->open_rc != -DER_IO)
+	if (out->reporting || !cannot_write(shard))
 		return;
 	out->lost_ns = xs_now_ns(shard->tab->xs);
 	out->reporting = co_spawn(shard->tab->xs, report_run, shard) == 0;
@@ -182,11 +189,30 @@ pool_tab_take_out(struct pool_tab *tab, bool bulk_only)
 
 /* --- coming back --- */
 
+/* May a group be waiting for this target, because it lacks another member too? */
+static bool
+may_be_awaited(const struct pool_shard *shard)
+{
+	struct map_target self = pool_map_target_find(shard->map, shard->self_id);
+
+	for (uint32_t i = 0; self.role == TGT_ROLE_IN && i < pool_map_record_nr(shard->map); i++) {
+		struct map_target t = pool_map_record(shard->map, i);
+
+		if (t.rank != self.rank && (t.lacks_from != 0 || t.role == TGT_ROLE_PARTIAL))
+			return true;
+	}
+	return self.role == TGT_ROLE_PARTIAL;
+}
+
 bool
 pool_out_holds(const struct pool_shard *shard)
 {
-	return shard->tab->stuck_nr > 0 ||
-	       (shard->written_off && xs_now_ns(shard->tab->xs) < shard->out.away_until_ns);
+	uint64_t now = xs_now_ns(shard->tab->xs);
+
+	if (shard->tab->stuck_nr > 0)
+		return true;
+	return shard->written_off && now < shard->out.away_until_ns &&
+	       (now < shard->out.lost_ns + AWAY_MIN_MS * NS_PER_MS || !may_be_awaited(shard));
 }
 
 static void

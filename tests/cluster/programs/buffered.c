@@ -64,6 +64,22 @@ child_run(void)
 	check(wait(&status) > 0 && status == 0 ? 0 : ECHILD, "the child");
 }
 
+/* The files many0 to many39 get a record each, and stay open. */
+static int
+many_sync(void)
+{
+	for (int i = 0; i < 40; i++) {
+		char name[16];
+
+		snprintf(name, sizeof(name), "many%d", i);
+		check(
+		    dfs_open(dfs, NULL, name, S_IFREG | 0644, O_RDWR | O_CREAT, 0, 0, NULL, &file),
+		    name);
+		check(record_move(0, true), name);
+	}
+	return dfs_sync(dfs);
+}
+
 static bool exits_in_send;
 
 /* The library's next request ends the program, as a signal handler would at that moment. */
@@ -75,6 +91,20 @@ sendmsg(int fd, const struct msghdr *msg, int flags)
 		exit(0);
 	}
 	return syscall(SYS_sendmsg, fd, msg, flags);
+}
+
+static void
+tidy(void)
+{
+	if (dfs_release(file) != EBUSY || dfs_disconnect(dfs) != EBUSY || dfs_fini() != EBUSY)
+		check(EINVAL, "the exit handler");
+}
+
+__attribute__((destructor)) static void
+write_late(void)
+{
+	if (getenv("LATE_RECORD") != NULL)
+		check(record_move(strtol(getenv("LATE_RECORD"), NULL, 0), true), "the destructor");
 }
 
 static void *
@@ -92,6 +122,9 @@ writer_cancel(void)
 	check(pthread_create(&thread, NULL, rewrite, NULL), "pthread_create");
 	usleep(50000);
 	check(pthread_cancel(thread) | pthread_join(thread, NULL), "pthread_cancel");
+	check(dfs_release(file), "dfs_release");
+	check(dfs_disconnect(dfs), "dfs_disconnect");
+	check(dfs_fini(), "dfs_fini");
 	exit(0);
 }
 
@@ -113,7 +146,8 @@ main(int argc, char **argv)
 	check(rc, action);
 	if (strcmp(action, "exit") == 0 || strcmp(action, "read") == 0)
 		return 0;
-	exits_in_send = strcmp(action, "interrupt") == 0;
+	exits_in_send =
+	    strcmp(action, "interrupt") == 0 || (strcmp(action, "tidy") == 0 && atexit(tidy) == 0);
 	if (exits_in_send)
 		rc = dfs_access(dfs, NULL, "absent", F_OK);
 	else if (strcmp(action, "cancel") == 0)
@@ -121,7 +155,7 @@ main(int argc, char **argv)
 	else if (strcmp(action, "fork") == 0)
 		child_run();
 	else if (strcmp(action, "sync") == 0)
-		rc = dfs_sync(dfs);
+		rc = many_sync();
 	else if (strcmp(action, "release") == 0)
 		rc = dfs_release(file);
 	else if (strcmp(action, "disconnect") == 0)

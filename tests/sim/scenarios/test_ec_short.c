@@ -1,7 +1,8 @@
 /*
  * Incomplete stripes against a flat model. Arrays are appended to, overwritten, truncated, punched
  * and snapshotted, and rest until they are encoded. Meanwhile engines stay away, are rebuilt or
- * rot. Bytes, holes, extents and sizes must be right at the present and in every snapshot.
+ * rot. Bytes, holes, extents and sizes must be right at the present and in every snapshot, and
+ * only users' changes may move the object's time.
  *
  *	test_sim_ec_short [SCENE...]	SIM_RUNS, SIM_FIRST and SIM_SEED choose the seeds
  */
@@ -48,8 +49,10 @@ struct world {
 	uint32_t rec_nr, rec_bytes;
 	bool sums;
 	daos_handle_t coh, oh;
+	daos_obj_id_t oid;
 	struct model now, snap[SNAP_NR];
 	uint64_t folded_nr;
+	daos_epoch_t modified; /* the object's newest epoch after the last change */
 	uint8_t buf[REC_MAX * REC_BYTES_MAX];
 };
 
@@ -103,12 +106,22 @@ size_of(const struct model *m, uint32_t d)
 	return size;
 }
 
+static daos_epoch_t
+max_epoch(const struct world *w)
+{
+	daos_epoch_t epoch;
+
+	SC_RC(daos_obj_query_max_epoch(w->oh, DAOS_TX_NONE, &epoch, NULL));
+	return epoch;
+}
+
 /* --- changes --- */
 
 static void
 put(struct world *w, uint32_t d, uint32_t first, uint32_t nr, bool punch)
 {
 	uint32_t salt = roll(w, 1 << 20);
+	daos_epoch_t before = w->modified;
 	struct io io;
 
 	nr = MIN(nr, w->rec_nr - first);
@@ -123,6 +136,8 @@ put(struct world *w, uint32_t d, uint32_t first, uint32_t nr, bool punch)
 		io.iod.iod_size = 0;
 	SC_RC(daos_obj_update(w->oh, DAOS_TX_NONE, 0, &io.dkey, 1, &io.iod, punch ? NULL : &io.sgl,
 			      NULL));
+	w->modified = max_epoch(w);
+	SC_CHECK(w->modified > before);
 }
 
 static void
@@ -152,7 +167,10 @@ change(struct world *w, uint32_t d)
 		put(w, d, roll(w, 2) * stripe, stripe, false);
 	} else {
 		io_init(&io, w, d, 0, 0);
-		SC_RC(daos_obj_punch_dkeys(w->oh, DAOS_TX_NONE, 0, 1, &io.dkey, NULL));
+		if (roll(w, 2) == 0)
+			put(w, d, 0, size, true);
+		else
+			SC_RC(daos_obj_punch_dkeys(w->oh, DAOS_TX_NONE, 0, 1, &io.dkey, NULL));
 		memset(w->now.rec[d], 0, REC_MAX);
 		put(w, d, 0, CELL_REC + nr, false);
 	}
@@ -245,6 +263,7 @@ check_model(struct world *w, const struct model *m)
 static void
 check_all(struct world *w)
 {
+	SC_CHECK(max_epoch(w) == w->modified);
 	check_model(w, &w->now);
 	for (uint32_t i = 0; i < SNAP_NR; i++)
 		if (w->snap[i].epoch != 0)
@@ -351,6 +370,7 @@ world_open(uint64_t seed, const struct shape *shape)
 	w->coh = w->sc.clients[0].coh;
 	SC_RC(daos_obj_generate_oid(w->coh, &oid, DAOS_OT_DKEY_UINT64, shape->class, 0, 0));
 	SC_RC(daos_obj_open(w->coh, oid, DAOS_OO_RW, &w->oh, NULL));
+	w->oid = oid;
 	return w;
 }
 
@@ -403,6 +423,7 @@ random_changes(uint64_t seed)
 	if (roll(w, 3) == 0)
 		pass(w, MERGED_S);
 	scrub(w, 5);
+	SC_RC(daos_obj_verify(w->coh, w->oid, DAOS_EPOCH_MAX));
 	check_all(w);
 	away(w, roll(w, w->sc.conf.engine_nr), false);
 	world_close(w);
@@ -461,11 +482,32 @@ all_rebuilt(uint64_t seed)
 	world_close(w);
 }
 
+/* An array whose encoded records are all punched is gone at once, as a replicated one is. */
+static void
+emptied(uint64_t seed)
+{
+	struct world *w = world_open(seed, &shapes[seed % 2]);
+	struct io io;
+
+	put(w, 0, 0, CELL_REC + CELL_REC / 2, false);
+	pass(w, REST_S);
+	SC_CHECK(sc_folded_nr(&w->sc) == 1);
+	put(w, 0, 0, size_of(&w->now, 0), true);
+	w->rec_bytes = 2;
+	io_init(&io, w, 0, 0, 1);
+	SC_RC(daos_obj_update(w->oh, DAOS_TX_NONE, DAOS_COND_DKEY_INSERT, &io.dkey, 1, &io.iod,
+			      &io.sgl, NULL));
+	world_close(w);
+}
+
 int
 main(int argc, char **argv)
 {
-	static const struct sc_scene scenes[] = {
-	    {"random", random_changes}, {"log", slow_log}, {"rebuilt", all_rebuilt}, {0}};
+	static const struct sc_scene scenes[] = {{"random", random_changes},
+						 {"log", slow_log},
+						 {"rebuilt", all_rebuilt},
+						 {"emptied", emptied},
+						 {0}};
 
 	sc_run_scenes(argc, argv, 2, scenes);
 	return 0;

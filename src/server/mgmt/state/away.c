@@ -382,7 +382,9 @@ state_rank_restarted(struct state *st, const struct st_rank *rank)
 				unsettle(st, pool, rank);
 			if (t->rank != rank->rank || !t->failed)
 				continue;
-			t->failed = t->blank = false;
+			t->failed = false;
+			/* A consent to format a copy ends here, but a part may be yet to create. */
+			t->blank &= t->copy_to == 0 && (st->features & FEAT_ABSENCES) != 0;
 			any = true;
 		}
 		if (any) {
@@ -575,6 +577,7 @@ state_rank_caught_up(struct state *st, struct st_pool *pool, uint32_t rank, uint
 	/* A rebuild has begun without it, so its old shards would pass for copies of that one. */
 	if (unpurged)
 		pool->move.kept_ver = 0;
-	state_move_plan(st, pool, unpurged);
+	/* It may have deleted the copies of an extension's step, to make room. */
+	state_move_plan(st, pool, unpurged || pool->move.goal_rest != pool->move.rest);
 	return 0;
 }

@@ -185,8 +185,7 @@ group_visit(void *arg, const struct place_shard *shards)
 		w->group.vacant_nr += m->vacant;
 		for (const struct st_target *g = w->pool->targets + w->pool->target_nr;
 		     g < st_records_end(w->pool); g++)
-			if (g->id == m->own->id && g->gap == shards[i].gap &&
-			    (m->vacant || g->state != TGT_ST_UPIN))
+			if (g->id == m->own->id && g->gap == shards[i].gap)
 				m->record = g;
 	}
 	w->search->visit(w->search->arg, &w->group);
@@ -226,9 +225,8 @@ state_groups_visit(const struct state *st, const struct st_pool *pool, struct pr
 	struct arena arena = {0};
 
 	/* With a RULE_HELD or too few fault domains, any group may lack a member. */
-	if ((pool->features & FEAT_GROUP_RECOVERY) == 0 ||
-	    state_rules_have(pool, RULE_HELD, RULES_PAST) || state_pool_narrow(st, pool) ||
-	    !suspects_find(&w))
+	if ((pool->features & FEAT_GROUP_RECOVERY) == 0 || state_rules_vacate(pool) ||
+	    state_pool_narrow(st, pool) || !suspects_find(&w))
 		return false;
 	must0(
 	    pool_map_from_msg(state_layout_msg(&arena, st, pool, order_describe, search), &w.map));

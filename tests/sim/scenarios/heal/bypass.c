@@ -3,6 +3,7 @@
 #include "heal.h"
 #include "proto/object/catch_proto.h"
 #include "proto/opcodes.h"
+#include "stores.h"
 
 enum { NODE_NR = 9, DELAY_S = 25 };
 
@@ -148,5 +149,124 @@ scene_overlapping(uint64_t seed)
 		site_pass_ms(s, roll(s, 8000));
 		site_check_named(s, false);
 	}
+	site_finish(s);
+}
+
+static uint64_t
+draw(void *sim)
+{
+	return sim_rand_below(sim, UINT64_MAX);
+}
+
+static void
+data_corrupt(struct site *s, uint32_t node)
+{
+	char pool[37], name[STORES_NAME];
+
+	stores_pool(&s->sc, node, pool);
+	stores_data_name(pool, 0, name);
+	mem_disk_rest(s->sc.nodes[node].disk);
+	mem_disk_rot(s->sc.nodes[node].disk, name, MEM_ROT_BIT, 1, draw, s->sc.sim);
+}
+
+/* A returned server cannot compute a cell, because one member is off and another is corrupt. All
+ * other files get their members back. */
+void
+scene_corrupt_cell(uint64_t seed)
+{
+	struct site *s = site_create(seed, NODE_NR, 2, 50);
+	uint32_t members[SC_ENGINES_MAX], nodes[FILE_NR];
+	struct sc_value v;
+
+	for (uint32_t i = 0; i < FILE_NR; i++)
+		nodes[i] = file_nodes(&s->files[i]);
+	sc_value_init(&v, NULL, 0);
+	sc_members(&s->sc, s->files[1].oid, &v.dkey, members);
+	sc_crash(&s->sc, members[2]);
+	for (uint32_t i = 0; i < 8; i++)
+		file_check(&s->files[1]);
+	site_pass_ms(s, 30000);
+	sc_crash(&s->sc, members[0]);
+	site_pass_ms(s, 6000);
+	data_corrupt(s, members[3]);
+	sc_start(&s->sc, members[2]);
+	site_pass_ms(s, 90000);
+	for (uint32_t i = 0; i < FILE_NR; i++)
+		if ((nodes[i] >> members[3] & 1) == 0)
+			SC_CHECK(file_member_nr(&s->files[i]) == count(nodes[i]));
+	sc_start(&s->sc, members[0]);
+	site_pass_ms(s, 60000);
+	site_finish(s);
+}
+
+/* One server's data is corrupt, and another one fails. The files that they share wait for the good
+ * copy, and all others heal, also after a further failure. */
+void
+scene_corrupt_source(uint64_t seed)
+{
+	struct site *s = site_create(seed, NODE_NR, 1, 6);
+	uint32_t nodes[FILE_NR], both = file_nodes(&s->files[0]), third = 0;
+	uint32_t corrupt = __builtin_ctz(both), good = 31 - __builtin_clz(both);
+	struct sc_whole whole;
+
+	for (uint32_t i = 0; i < FILE_NR; i++)
+		nodes[i] = file_nodes(&s->files[i]);
+	if (seed % 2 == 1)
+		site_blobs(s, true);
+	site_pass_ms(s, 30000);
+	sc_crash(&s->sc, good);
+	data_corrupt(s, corrupt);
+	while ((both >> third & 1) != 0)
+		third++;
+	for (uint32_t round = 0; round <= seed / 2 % 2; round++) {
+		if (round > 0)
+			sc_crash(&s->sc, third);
+		site_pass_ms(s, 20000);
+		site_rest(s);
+		SC_RC(sc_ask_whole(&s->sc, "tank", &whole));
+		SC_CHECK(whole.rebuild_rc == -DER_RF);
+		for (uint32_t i = 0; i < FILE_NR; i++) {
+			if ((nodes[i] >> corrupt & 1) != 0)
+				continue;
+			SC_CHECK(file_member_nr(&s->files[i]) == count(nodes[i]));
+			file_check(&s->files[i]);
+		}
+	}
+	if (seed % 8 == 4) {
+		SC_RC(sc_targets(&s->sc, "tank", TARGETS_EXCLUDE, 1u << good, true, 10 * SC_SEC));
+		SC_CHECK(sc_wait_rebuilt(&s->sc, "tank", 60 * SC_SEC));
+		SC_CHECK(pool_map_move(site_map(s))->loss_ver == 0);
+		site_destroy(s);
+		return;
+	}
+	sc_start(&s->sc, good);
+	site_pass_ms(s, roll(s, 9000));
+	if (s->sc.nodes[third].engine == NULL)
+		sc_start(&s->sc, third);
+	site_pass_ms(s, 60000);
+	if (seed % 2 == 1)
+		site_blobs(s, false);
+	site_finish(s);
+}
+
+/* One server has long been off, and another reboots. Calls on their files wait for its resync. */
+void
+scene_reboot_beside_gone(uint64_t seed)
+{
+	struct site *s = site_create(seed, 5, 1, 0);
+
+	sc_crash(&s->sc, s->order[0]);
+	site_check(s, 0);
+	site_pass_ms(s, 65000);
+	sc_crash(&s->sc, s->order[1]);
+	site_pass_ms(s, 6000);
+	site_stir(s);
+	sim_net_lose_if(s->sc.sn, is_resync, NULL);
+	sc_start(&s->sc, s->order[1]);
+	site_pass_ms(s, 8000);
+	sim_net_lose_if(s->sc.sn, NULL, NULL);
+	SC_CHECK(sc_join(&s->sc, 45 * SC_SEC));
+	for (struct file *f = s->files; f < s->files + FILE_NR; f++)
+		SC_CHECK(!f->failed);
 	site_finish(s);
 }
