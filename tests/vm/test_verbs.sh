@@ -86,14 +86,15 @@ registrations() { # registrations COMMAND...: sets by_engines and by_client to w
 }
 verbs_registrations() { # a thread registers its two pools once
 	need_system
-	local container
+	# The first request to a target is repeated with the capability. These small ones reach all targets.
+	local container greet=(write 500 20 33000)
 	for container in plain rp; do
 		registrations as_user files tank $container both 40 5 4096 both 45 5 40000
 		[ "$by_client $by_engines" = "2 0" ]
-		registrations as_user files tank $container both 50 3 $mib pieces 53 2 $mib
+		registrations as_user files tank $container "${greet[@]}" both 50 3 $mib pieces 53 2 $mib
 		[ "$by_client $by_engines" = "$((2 + 10)) 0" ]
 	done
-	registrations as_user files tank ec write 50 3 $mib
+	registrations as_user files tank ec "${greet[@]}" write 50 3 $mib
 	[ "$by_client $by_engines" = "$((2 + 3)) 0" ]
 }
 
