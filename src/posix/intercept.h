@@ -120,6 +120,7 @@ struct il_file {
 	_Atomic uint32_t read_ms, write_ms;
 	_Atomic uint32_t refused_ms; /* until when IL_IOC_READ would be in vain */
 	_Atomic uint32_t read_kib;   /* what the libraries have read of this version of the file */
+	_Atomic uint64_t read_parts; /* a bit for each 64th of the file that they have read in */
 	/* Wall clock: a library sets it after a write, and dfuse clears it. */
 	_Atomic uint64_t written_ns;
 	/* Not 0: the mount holds locks on the file, and its I/O is bound to this session. A library

@@ -113,6 +113,7 @@ adopt_locked(struct handle *h, struct il_shared *segment, struct il_object *obje
 		atomic_store(&b->file->written_ns, 0);
 		b->file->read_kib =
 		    h->node->read_version == version_of(h->node) ? h->node->read_kib : 0;
+		b->file->read_parts = b->file->read_kib != 0 ? h->node->read_parts : 0;
 		h->node->read_version = version_of(h->node);
 		b->file->read_ms = b->file->write_ms = b->file->refused_ms = il_now_ms();
 	}
@@ -191,6 +192,7 @@ bypass_release(struct handle *h)
 	publish_locked(n);
 	if (b->library_nr + b->kernel_nr == 0 && b->file != NULL) {
 		n->read_kib = b->file->read_kib;
+		n->read_parts = b->file->read_parts;
 		file_free_locked(&n->vol->d->bypass, b->segment, b->file);
 		b->file = NULL;
 	}

@@ -204,6 +204,7 @@ struct node {
 			uint64_t version, generation, data_ns;
 			struct kernel_size size;
 			uint32_t read_kib, read_version; /* as in struct il_file */
+			uint64_t read_parts;
 		};
 		struct { /* directories: st_nlink, and the time stamp it goes with; 0: not known */
 			uint64_t counted_ns;

@@ -116,14 +116,31 @@ read_uses_mount(const struct file *f, int fd, int flags, uint64_t size)
 	       cache_serves(f, fd, flags);
 }
 
+/* The node reads bytes again if it has fetched as many as there are in the parts that it reads. A
+ * read counts before it begins, because the ranks of a job load a model at the same moment. */
+static bool
+reread_uses_mount(struct file *f, int fd, int flags, uint64_t off, uint64_t len)
+{
+	const uint64_t size = f->size, end = MIN(off + len, size), part = howmany(size, 64);
+	const uint32_t kib = (end >> 10) - (off >> 10);
+	uint64_t before_kib, bytes;
+
+	if (off >= end)
+		return false;
+	f->shared->read_parts |= (2ULL << (end - 1) / part) - (1ULL << off / part);
+	before_kib = atomic_fetch_add(&f->shared->read_kib, kib);
+	bytes = MIN(__builtin_popcountll(f->shared->read_parts) * part, size);
+	if (before_kib < bytes >> 10 || !read_uses_mount(f, fd, flags, bytes))
+		return false;
+	f->shared->read_kib -= kib;
+	return true;
+}
+
 /* Python fills a buffer of one chunk after every seek, so a reader of an archive asks for the same
  * bytes again and again. One repeated header must not take a long pass off the direct path. */
 bool
 repeat_uses_mount(struct file *f, int fd, int flags, int64_t off, int64_t len)
 {
-	const int64_t size = (int64_t)f->size,
-		      kib = MAX((MIN(off + len, size) >> 10) - (off >> 10), 0);
-
 	for (int i = 0; i < 2; i++) {
 		int64_t both = MIN(off + len, f->last_reads[i][1]) - MAX(off, f->last_reads[i][0]);
 
@@ -136,8 +153,5 @@ repeat_uses_mount(struct file *f, int fd, int flags, int64_t off, int64_t len)
 		f->repeat_bytes -= len;
 		return true;
 	}
-	/* It counts before it begins, because the ranks of a job load a model at the same moment.
-	 */
-	return atomic_fetch_add(&f->shared->read_kib, (uint32_t)kib) >= size >> 10 &&
-	       read_uses_mount(f, fd, flags, size);
+	return reread_uses_mount(f, fd, flags, off, len);
 }
