@@ -466,6 +466,7 @@ peer_blocked(struct rpc_peer *peer, uint64_t now)
 	struct rpc_ep *ep = peer->ep;
 
 	if (peer->blocked_ns == 0) {
+		now = xs_now_fresh_ns(ep->xs); /* a long turn does not count against the peer */
 		peer->blocked_ns = now;
 		peer->retry_gap_ns = RPC_RETRY_MIN_NS;
 		list_push_back(&ep->blocked, &peer->blocked_link);
@@ -743,9 +744,9 @@ rpc_peer_check(struct rpc_peer *peer, uint64_t now)
 		return UINT64_MAX;
 	}
 	if (peer->blocked_ns != 0) {
-		if (peer->probe_ns == 0 && now - peer->blocked_ns >= 2 * MSEC)
+		if (peer->probe_ns == 0 && now >= peer->blocked_ns + 2 * MSEC)
 			peer->probe_ns = 1;
-		dead = peer->tx_nr == 0 && now - peer->blocked_ns >= RPC_BLOCKED_NS;
+		dead = peer->tx_nr == 0 && now >= peer->blocked_ns + RPC_BLOCKED_NS;
 		if (!dead && peer->probe_ns != 0)
 			dead = peer_probe(peer, now, &next);
 		next = earlier(next, earlier(peer->retry_ns, peer->blocked_ns + RPC_BLOCKED_NS));

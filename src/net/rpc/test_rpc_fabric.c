@@ -430,6 +430,7 @@ body_restart(struct side *s)
 
 	body_sigkill(s);
 	restart(s);
+	usleep(1100000); /* this turn is longer than a connection may take */
 	assert_int_equal(t_check_echo(&s->c, 100, 1), 0);
 	assert_int_equal(t_check_bulk(&s->c, 3 << 20, 2, true, T_PUSH, 0, 0), 0);
 
