@@ -28,6 +28,7 @@ enum {
 	POLL_MAX_MS = 500,
 	POLL_CALL_MAX_MS = 32000,
 	PROVIDE_MS = 5000,
+	TOGETHER_MS = 3 * HEARTBEAT_MS,
 	SHORT_ROUND_MS = 1000, /* after a round of copying this short, the last one follows */
 	SWITCH_MS = 5000,      /* at least: the last round is given up after it */
 	BYPASS_MS = 5000, /* a rebuild waits so long for a target that may only be restarting */
@@ -446,7 +447,7 @@ goal_shrink(struct driver *d, const struct st_pool *pool, struct poll *poll)
 		return false;
 	if (step_commit(d, &msg, 0) == 0 && msg.n_held > 0)
 		log_warn("pool " UUID_F ": some objects are not rebuilt, because they need ranks "
-					"that are down for a transaction or a corrupt value",
+			 "that are down for a transaction or a corrupt value",
 			 UUID_P(d->pool));
 	return true;
 }
@@ -682,6 +683,10 @@ rebuild_begin(struct mgmt *mgmt, const struct st_pool *pool)
 	if (due && down_by_ms != 0 && has_overdue(pool, down_by_ms) &&
 	    state_may_leave(mgmt->st, pool))
 		return ms_targets_leave(mgmt, pool, down_by_ms) == 0;
+	/* Ranks that have failed together are rebuilt together, which decodes each stripe once. */
+	if (down_by_ms > 1 && !has_overdue(pool, down_by_ms) &&
+	    has_overdue(pool, down_by_ms + TOGETHER_MS))
+		return false;
 	return (has_waited(pool, now_ms) || pool->move.status != 0) &&
 	       state_bypass_due(pool, down_by_ms) && bypass(mgmt, pool, down_by_ms) == 0;
 }
