@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
+#include <unistd.h>
 
 #include "base/hash.h"
 #include "client/dfs/stream/ahead.h"
@@ -15,7 +16,7 @@
 #include "client/lib/closing.h"
 #include "client/dfs/mount/exit.h"
 
-enum { PAUSE_NS = 100000, RESCUE_S = 20, FILES_AT_ONCE = 32 };
+enum { PAUSE_NS = 100000, RESCUE_MS = 20000, FILES_AT_ONCE = 32 };
 
 /* Under DFS_LOCK_BUFFERS. */
 static struct {
@@ -479,12 +480,17 @@ last_flush(void *exiting_thread)
 static bool
 last_flush_in_thread(void)
 {
-	const struct timespec until = {.tv_sec = time(NULL) + RESCUE_S};
 	pthread_t thread;
 	void *lost;
 
-	return !thread_has_lock() && pthread_create(&thread, NULL, last_flush, &locked_nr) == 0 &&
-	       pthread_timedjoin_np(thread, &lost, &until) == 0 && lost == NULL;
+	if (thread_has_lock() || pthread_create(&thread, NULL, last_flush, &locked_nr) != 0)
+		return false;
+	for (int ms = 0; ms < RESCUE_MS; ms++) {
+		if (pthread_tryjoin_np(thread, &lost) == 0)
+			return lost == NULL;
+		usleep(1000);
+	}
+	return false;
 }
 
 static void
