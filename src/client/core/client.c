@@ -781,7 +781,7 @@ client_net_turn(struct client *client)
 bool
 client_net_is_up(const struct client *client, uint32_t idx)
 {
-	if (net_has_carrier(client->interfaces[idx]))
+	if (net_link_is_up(client->interfaces[idx]))
 		return true;
 	log_every(60000, LOG_LVL_ERR, "interface %s is down, so requests avoid it; check its link",
 		  client->interfaces[idx]);

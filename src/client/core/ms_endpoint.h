@@ -5,7 +5,7 @@
 struct ms_conn;
 struct rpc_ep;
 
-/* Each attempt uses the endpoint that fn returns. */
+/* Each attempt uses the endpoint that fn returns. fn may yield. */
 void ms_conn_endpoint_from(struct ms_conn *conn, struct rpc_ep *(*fn)(void *arg), void *arg);
 
 #endif

@@ -4,7 +4,7 @@
 
 #include <stdbool.h>
 
-/* False if it is down, unplugged or gone; true if the kernel cannot be asked. */
-bool net_has_carrier(const char *interface);
+/* False if it is down, unplugged or gone, or has no address. It asks the kernel. */
+bool net_link_is_up(const char *interface);
 
 #endif

@@ -92,14 +92,15 @@ net_interface_usable(const char *interface)
 }
 
 bool
-net_has_carrier(const char *interface)
+net_link_is_up(const char *interface)
 {
 	CLEANUP(close_fdp)
 	int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 	struct ifreq req = {0};
 
 	snprintf(req.ifr_name, sizeof(req.ifr_name), "%s", interface);
-	return fd < 0 || (ioctl(fd, SIOCGIFFLAGS, &req) == 0 && (req.ifr_flags & IFF_RUNNING) != 0);
+	return fd < 0 || (ioctl(fd, SIOCGIFFLAGS, &req) == 0 &&
+			  (req.ifr_flags & IFF_RUNNING) != 0 && net_interface_usable(interface));
 }
 
 int

@@ -407,7 +407,7 @@ leases_start(struct agent *agent, const struct agent_conf *conf, const char *run
 			strerror(-rc));
 		return 0;
 	}
-	rc = keeper_start(agent->attach, agent->holds, &agent->keeper);
+	rc = keeper_start(conf, agent->attach, agent->holds, &agent->keeper);
 	if (rc != 0)
 		snprintf(err, CONF_ERR_LEN, "cannot start to renew the lease: " ERR_F, ERR_P(rc));
 	return rc;

@@ -78,7 +78,8 @@ void holds_doubt(struct holds *holds, const uuid_t handle);
 /* --- keeper.c: the thread that runs the lease --- */
 
 struct keeper;
-int keeper_start(struct attach *attach, struct holds *holds, struct keeper **ret_keeper);
+int keeper_start(const struct agent_conf *agent_conf, struct attach *attach, struct holds *holds,
+		 struct keeper **ret_keeper);
 void keeper_stop(struct keeper *keeper);
 
 #endif

@@ -5,6 +5,7 @@
  */
 #define LOG_FACILITY "agent"
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/inotify.h>
@@ -14,6 +15,9 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "client/core/ms_endpoint.h"
+#include "net/fabric/carrier.h"
+#include "net/fabric/ip.h"
 #include "proto/mgmt.pb-c.h"
 #include "server/agent/agent_internal.h"
 #include "server/agent/lease.h"
@@ -37,6 +41,9 @@ struct keeper {
 	struct net *net;
 	struct rpc_ep *ep;
 	struct ms_conn *conn;
+	struct nics *nics;
+	char interface[IF_NAMESIZE]; /* of net; empty: it never changes */
+	char provider[RPC_URI_MAX], toward[RPC_URI_MAX];
 };
 
 /* --- for the lease --- */
@@ -68,6 +75,10 @@ network_open(struct keeper *k, const Mgmt__AttachInfoRep *info, const struct mac
 	};
 	int rc = 0;
 
+	snprintf(k->provider, sizeof(k->provider), "%s", info->provider);
+	snprintf(k->toward, sizeof(k->toward), "%s", conf.toward);
+	if (k->net == NULL && k->nics != NULL && conf.interface == NULL && conf.domain == NULL)
+		(void)ip_choose(NULL, conf.toward, &(union ip_addr){0}, k->interface);
 	if (k->net == NULL)
 		rc = net_open_fabric(&conf, &k->net);
 	if (rc == 0 && info->encrypt_fabric)
@@ -84,12 +95,56 @@ network_open(struct keeper *k, const Mgmt__AttachInfoRep *info, const struct mac
 	return rc;
 }
 
+/* A failure changes nothing. */
+static void co_fn
+network_move(struct keeper *k, const struct nic *nic)
+{
+	const struct net_conf conf = {.interface = nic->interface,
+				      .domain = nic->domain,
+				      .auth_key = getenv("D_PROVIDER_AUTH_KEY"),
+				      .provider = k->provider[0] != '\0' ? k->provider : NULL,
+				      .toward = k->toward};
+	struct rpc_ep *ep;
+	struct net *net;
+
+	if (net_open_fabric(&conf, &net) != 0)
+		return;
+	net_set_key(net, rpc_ep_key(k->ep));
+	if ((net_encrypts(k->net) && net_encrypt(net) != 0) ||
+	    rpc_ep_open(&(struct rpc_ep_conf){.xs = k->xs, .net = net}, &ep) != 0) {
+		net_close(net);
+		return;
+	}
+	log_warn("interface %s is down, so the lease is now renewed over %s", k->interface,
+		 nic->interface);
+	rpc_ep_close(k->ep);
+	net_close(k->net);
+	k->ep = ep;
+	k->net = net;
+	memcpy(k->interface, nic->interface, IF_NAMESIZE);
+}
+
+/* Mounts go on over the node's other interfaces, and their locks need the lease. It makes one call
+ * at a time, so the endpoint is idle here. */
+static struct rpc_ep *co_fn
+ep_choose(void *arg)
+{
+	struct keeper *k = arg;
+	struct nic nic;
+
+	if (k->interface[0] != '\0' && !net_link_is_up(k->interface) &&
+	    nics_choose(k->nics, k->toward, getpid(), &nic) && net_link_is_up(nic.interface))
+		network_move(k, &nic);
+	return k->ep;
+}
+
 /* The replicas first; any other rank can say where they are. */
 static int
 conn_make(struct keeper *k, const Mgmt__AttachInfoRep *info)
 {
 	const char *uris[MS_URI_MAX];
 	uint32_t nr = 0;
+	int rc;
 
 	for (size_t j = 0; j < info->n_replica_ranks; j++)
 		for (size_t i = 0; i < info->n_ranks && nr < MS_URI_MAX; i++)
@@ -99,7 +154,10 @@ conn_make(struct keeper *k, const Mgmt__AttachInfoRep *info)
 		uris[nr++] = info->ranks[i]->uri;
 	ms_conn_destroy(k->conn);
 	k->conn = NULL;
-	return ms_conn_create(k->ep, uris, nr, &k->conn);
+	rc = ms_conn_create(k->ep, uris, nr, &k->conn);
+	if (rc == 0)
+		ms_conn_endpoint_from(k->conn, ep_choose, k);
+	return rc;
 }
 
 static int
@@ -243,11 +301,13 @@ keeper_free(struct keeper *k)
 	xs_destroy(k->xs);
 	if (k->net != NULL)
 		net_close(k->net);
+	nics_destroy(k->nics);
 	free(k);
 }
 
 int
-keeper_start(struct attach *attach, struct holds *holds, struct keeper **ret_keeper)
+keeper_start(const struct agent_conf *agent_conf, struct attach *attach, struct holds *holds,
+	     struct keeper **ret_keeper)
 {
 	struct keeper *k = mem_new(struct keeper);
 	struct xs_conf conf = {.name = "lease", .stack_bytes = STACK_BYTES, .cpu = -1};
@@ -257,6 +317,7 @@ keeper_start(struct attach *attach, struct holds *holds, struct keeper **ret_kee
 		return -DER_NOMEM;
 	k->attach = attach;
 	k->holds = holds;
+	k->nics = nics_create(agent_conf);
 	gethostname(k->machine, sizeof(k->machine) - 1);
 	env_init_real(&k->env);
 	conf.env = &k->env;

@@ -106,7 +106,7 @@ candidates_keep_plugged(struct candidates *all)
 	uint32_t nr = 0;
 
 	for (uint32_t i = 0; i < all->nr; i++) {
-		if (net_has_carrier(all->v[i].nic.interface))
+		if (net_link_is_up(all->v[i].nic.interface))
 			all->v[nr++] = all->v[i];
 		else
 			log_every(60000, LOG_LVL_WARN,

@@ -114,6 +114,16 @@ rewrite(void *arg)
 		check(record_move(0, true) | dfs_sync(dfs), "the thread's dfs_write");
 }
 
+static void *
+connect_cancelled(void *arg)
+{
+	dfs_t *other;
+
+	pthread_cancel(pthread_self());
+	(void)dfs_connect("tank", NULL, "absent", O_RDWR, NULL, &other);
+	return NULL;
+}
+
 static void
 writer_cancel(void)
 {
@@ -122,6 +132,8 @@ writer_cancel(void)
 	check(pthread_create(&thread, NULL, rewrite, NULL), "pthread_create");
 	usleep(50000);
 	check(pthread_cancel(thread) | pthread_join(thread, NULL), "pthread_cancel");
+	check(pthread_create(&thread, NULL, connect_cancelled, NULL), "pthread_create");
+	check(pthread_join(thread, NULL), "pthread_join");
 	check(dfs_release(file), "dfs_release");
 	check(dfs_disconnect(dfs), "dfs_disconnect");
 	check(dfs_fini(), "dfs_fini");

@@ -331,5 +331,11 @@ mount_interfaces() {
 
 	on client dfuse -m /srv/mnt --pool tank --cont home --thread-count=3
 	eventually writers_use 2
+	set_link client down # the agent's interface, for longer than its lease
+	on client flock /srv/mnt/log sh -ec 'exec 9>>/srv/mnt/log; sleep 30; echo more >&9'
+	set_link client up
+	eventually on client sh -c 'ip link show eth0 | grep "state UP"'
+	on client ip address flush dev eth1
+	writers_run
 	on client umount /srv/mnt
 }

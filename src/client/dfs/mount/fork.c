@@ -21,6 +21,7 @@ static pthread_once_t watch_once = PTHREAD_ONCE_INIT;
 static uint32_t fork_nr;            /* changes only while the process has one thread */
 static _Atomic uint32_t *known_pid; /* NULL: the kernel has no such pages */
 static _Thread_local volatile uint32_t held_nr;
+static _Thread_local int cancel_states[DFS_LOCK_NR];
 static pthread_mutex_t locks[DFS_LOCK_NR] = {[0 ... DFS_LOCK_NR - 1] = PTHREAD_MUTEX_INITIALIZER};
 
 static void
@@ -73,10 +74,19 @@ is_of_a_parent(uint64_t process)
 	return process >> 32 != fork_nr;
 }
 
+/* These are held over calls of libdaos, in which a cancellation would act. */
+static bool
+spans_calls(enum dfs_lock lock)
+{
+	return lock == DFS_LOCK_CONNECTING || lock == DFS_LOCK_SYS;
+}
+
 void
 dfs_lock(enum dfs_lock lock)
 {
 	pthread_once(&watch_once, watch);
+	if (spans_calls(lock))
+		pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel_states[lock]);
 	held_nr++;
 	pthread_mutex_lock(&locks[lock]);
 }
@@ -92,4 +102,6 @@ dfs_unlock(enum dfs_lock lock)
 {
 	pthread_mutex_unlock(&locks[lock]);
 	held_nr--;
+	if (spans_calls(lock))
+		pthread_setcancelstate(cancel_states[lock], NULL);
 }
