@@ -467,7 +467,7 @@ MUTANTS = [
      "memset(record_at(&g->l, c, gap.rx_idx), 0, gap.rx_nr * c->rec_size);", "continue;", "ec_group"),
     ("short stripes: longer old parity stays", EF, "punch_add(f, unused);", "(void)unused;", "ec_group"),
     ("short stripes: a degraded read gives zeros for holes", ER, "ec_extents_next(stripe->extents,", "ec_extents_next(NULL,", "ec_group"),
-    ("short stripes: an extent beside a hole merges with an append", VH, "edge ? op_kept | VOS_VER_KEPT : op_kept", "op_kept", "ec_group"),
+    ("short stripes: an extent beside a hole merges with an append", VH, "edge ? op_kept | VOS_VER_KEPT : op_kept", "op_kept", "vos_hold"),
     ("unfolding leaves the parity", EF,
      "punch_add(f, ec_parity_recx(&g->l, f->stripe));", "", "ec_group"),
     ("unfolding writes nothing back", EF,

@@ -467,13 +467,49 @@ test_exact(void **state)
 	free(w);
 }
 
+/* The end of a short cell keeps the epoch that parity knows, also beside a later append. */
+static int co_fn
+appended(void *arg)
+{
+	struct walk *w = arg;
+	daos_key_t dkey = skey("d"), akey = skey("a");
+	struct vos_range cell = {.oid = oid, .dkey = &dkey, .akey = &akey, .recx = {100, RECS}};
+	struct vos_part part;
+
+	check_rc(vos_pool_create(w->t.dir, w->t.xs, &w->t.conf), 0);
+	check_rc(vos_pool_open(w->t.dir, w->t.xs, &w->t.conf, &w->t.pool), 0);
+	check_rc(vos_cont_create(w->t.pool, uuid), 0);
+	check_rc(vos_cont_open(w->t.pool, uuid, &w->cont), 0);
+	check_rc(write_at(w, 0, 4, false, VOS_HOLD_HIDDEN), 0);
+	check_rc(vos_hold_at(w->cont, &cell, 1), 0);
+	check_rc(vos_release(w->cont, &cell, 1, NULL, 0), 0);
+	check_rc(write_at(w, 4, 4, false, VOS_HOLD_HIDDEN), 0);
+	for (bool more = true; more;)
+		check_rc(vos_aggregate(w->cont, 100, NULL, 0, 0, &more), 0);
+	check_rc(vos_first_at(w->cont, &cell, 1, NULL, &part), 0);
+	check(!part.hole && part.recx.rx_nr == 4);
+	vos_cont_close(w->cont);
+	vos_pool_close(w->t.pool);
+	return 0;
+}
+
+static void
+test_appended(void **state)
+{
+	struct walk *w = calloc(1, sizeof(*w));
+
+	tpool_init(&w->t, 16 << 20, 0);
+	tpool_run(&w->t, appended, w);
+	tpool_fini(&w->t);
+	free(w);
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(test_intent),
-	    cmocka_unit_test(test_over_and_over),
-	    cmocka_unit_test(test_exact),
+	    cmocka_unit_test(test_intent), cmocka_unit_test(test_over_and_over),
+	    cmocka_unit_test(test_exact),  cmocka_unit_test(test_appended),
 	    cmocka_unit_test(test_walk),
 	};
 
