@@ -918,7 +918,7 @@ MUTANTS = [
     ("heal: a rank without room for the pool holds up its groups", "../server/mgmt/leader/provide.c", "if (t->blank && !t->failed)", "if (t->blank && t->failed)", "roomless"),
     ("heal: a full log holds up its groups", "../server/pool/pool_out.c", "|| shard->open_rc == -DER_NOSPACE;", ";", "roomless"),
     ("heal: a member counts as gone during its resync", OG, "return !map_target_resyncs(&t) ||", "return true ||", "reboot-beside-gone"),
-    ("heal: the attempts of an earlier power cut wait", "../server/engine/ask.c", "&& has_stranded_groups(e, c->pool)", "&& !has_stranded_groups(e, c->pool)", "two-cuts"),
+    ("heal: the attempts of an earlier power cut wait", "../server/engine/ask.c", "== DTX_COVER_INTERRUPTED", "!= 0", "two-cuts"),
     ("heal: attempts wait for a rank that ran for a moment", ST, "needed |= t->lacks_from >= epoch;", "", "two-cuts"),
     ("groups: a target waits with all of its groups", ST, "turn->may_split = (pool", "turn->may_split = 0 && (pool", "each-group"),
     ("groups: a member serves the groups of its gap", "../cluster/map/gap.c", "ret_gaps[m] = rule->value;", "ret_gaps[m] = 0;", "each-group"),

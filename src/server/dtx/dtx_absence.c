@@ -50,8 +50,10 @@ dtx_absence_confirm(struct dtx_svc *svc, struct pool_shard *pool, uint32_t map_v
 
 void co_fn
 dtx_absence_cover(struct dtx_svc *svc, struct pool_shard *pool, const struct map_target *t,
-		  uint64_t epoch)
+		  uint64_t epoch, bool may_be_old)
 {
+	uint32_t scope = may_be_old ? DTX_COVER_INTERRUPTED : DTX_COVER_ANY;
+
 	if (t->state == TGT_ST_DOWN && epoch <= t->lacks_from)
-		(void)svc->ops->confirm(svc->ops_arg, pool, 1, epoch);
+		(void)svc->ops->confirm(svc->ops_arg, pool, scope, epoch);
 }

@@ -13,6 +13,7 @@
 #include "proto/msg.h"
 #include "proto/opcodes.h"
 #include "proto/delegs.pb-c.h"
+#include "server/dtx/dtx_absence.h"
 #include "server/engine/life.h"
 
 void co_fn
@@ -118,23 +119,6 @@ was_interrupted(const struct engine *e, uint64_t epoch)
 	       epoch - e->whole_to < AGG_SETTLED_MS * 1000000ull * HLC_UNITS_PER_NS;
 }
 
-/* An attempt may have waited for such a target for any time, while the pool dropped its history. */
-static bool
-has_stranded_groups(const struct engine *e, const uuid_t pool)
-{
-	for (uint32_t i = 0; i < e->map_nr; i++) {
-		const struct pool_map *map = e->maps[i];
-		uuid_t uuid;
-
-		pool_map_uuid(map, uuid);
-		for (uint32_t k = 0; uuid_compare(uuid, pool) == 0 && k < pool_map_target_nr(map);
-		     k++)
-			if (map_role_keeps(pool_map_target(map, k).role))
-				return true;
-	}
-	return false;
-}
-
 /* All writers of all targets ask at once. Those that have waited for a request share its result. */
 int co_fn
 engine_absence_confirm(struct engine *e, const struct confirmation *c)
@@ -144,8 +128,9 @@ engine_absence_confirm(struct engine *e, const struct confirmation *c)
 	uint32_t nr = e->absence.nr;
 	int rc = -DER_AGAIN;
 
-	if (c->epoch != 0 && ((engine_features(e) & FEAT_ABSENCES) == 0 ||
-			      (!was_interrupted(e, c->epoch) && has_stranded_groups(e, c->pool))))
+	if (c->epoch != 0 &&
+	    ((engine_features(e) & FEAT_ABSENCES) == 0 ||
+	     (!was_interrupted(e, c->epoch) && c->tolerated == DTX_COVER_INTERRUPTED)))
 		return rc;
 	req.pool = msg_uuid(c->pool);
 	req.map_version = c->map_ver;

@@ -252,6 +252,17 @@ tx_abandon(struct cont_shard *cont, const struct vos_dtx_id *id)
 	return rc != 0 || vos == NULL ? rc : vos_dtx_abandon(vos, id);
 }
 
+/* For dtx_absence_cover(). A target that leaves needs no history. */
+static bool
+may_be_old(const struct orphan *o, const struct map_target *away)
+{
+	for (const struct fellow *f = o->fellows; f < o->fellows + o->nr; f++)
+		if (map_role_keeps(f->t.role) &&
+		    (away->goal == TGT_ROLE_IN || f->t.state == TGT_ST_DOWN))
+			return true;
+	return false;
+}
+
 static int co_fn
 decide(struct orphan *o)
 {
@@ -271,7 +282,8 @@ decide(struct orphan *o)
 		return -DER_AGAIN;
 	fate = fate_of(o);
 	for (uint32_t i = 0; fate == FATE_NOT_NOW && i < o->nr; i++)
-		dtx_absence_cover(svc, o->cont->pool, &o->fellows[i].t, o->ref.epoch);
+		dtx_absence_cover(svc, o->cont->pool, &o->fellows[i].t, o->ref.epoch,
+				  may_be_old(o, &o->fellows[i].t));
 	if (fate == FATE_WAIT || fate == FATE_NOT_NOW ||
 	    dtx_absence_confirm(svc, o->cont->pool, o->map_ver, absence_of(o)) != 0)
 		return -DER_AGAIN;

@@ -159,6 +159,16 @@ is_other(const struct orphan *o, uint32_t member)
 	return member != o->leader && dtx_concerns(o->among, member);
 }
 
+static bool
+is_stranded(const struct orphan *o, const struct pool_map *map)
+{
+	for (uint32_t m = 0; m < o->group.shape.group_size; m++)
+		if (o->group.members[m].vacant ||
+		    map_role_keeps(place_record(map, &o->group.members[m]).role))
+			return true;
+	return false;
+}
+
 /* What the answers come to. */
 enum fate { FATE_COMMIT, FATE_ABORT, FATE_WAIT };
 
@@ -217,7 +227,8 @@ collect(struct dtx_svc *svc, struct orphan *o, uint32_t map_ver, enum fate *ret_
 		t = place_record(cont->pool->map, m);
 		if (!dtx_takes_part(m)) {
 			one = fate_without(&t, &o->ref);
-			dtx_absence_cover(svc, cont->pool, &t, o->ref.epoch);
+			dtx_absence_cover(svc, cont->pool, &t, o->ref.epoch,
+					  t.goal == TGT_ROLE_IN && is_stranded(o, cont->pool->map));
 		} else {
 			int rc = dtx_resolve_call(svc, cont, m->target_id, DTX_COLLECT, &o->ref, 1,
 						  map_ver, deadline, &state);

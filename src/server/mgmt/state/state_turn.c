@@ -58,7 +58,7 @@ sole_absence_cover(struct state *st, struct st_pool *pool, uint64_t epoch)
 	bool needed = false;
 
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
-		if (st_target_stranded(t) || st_target_in_loss(t))
+		if (st_target_in_loss(t))
 			return;
 		if (!st_target_away(t))
 			continue;

@@ -44,13 +44,20 @@ is_decision(const struct sim_net_msg *msg, void *arg)
 static void
 scene_two_cuts(uint64_t seed)
 {
-	struct site *s = site_create(seed, 5, 1, seed / 4 % 2 * 20);
+	bool stranded = seed % 16 >= 12;
+	struct site *s = site_create(seed, 5 + stranded, 1, seed / 4 % 2 * 20);
 	bool boots = seed % 2 == 1, again = seed % 4 != 3;
 
+	if (stranded) { /* a sixth server has left with data without redundancy */
+		SC_RC(daos_cont_create_with_label(s->sc.clients[0].poh, "plain", NULL, NULL, NULL));
+		sc_crash(&s->sc, s->order[5]);
+		site_pass_ms(s, 40000);
+		site_check(s, 0);
+	}
 	sim_net_lose_if(s->sc.sn, is_decision, NULL);
 	site_stir_briefly(s);
-	for (uint32_t n = 0; n < 5; n++)
-		sc_crash(&s->sc, n);
+	for (uint32_t i = 0; i < 5; i++)
+		sc_crash(&s->sc, s->order[i]);
 	site_pass_ms(s, 35000 + roll(s, 2) * 100000);
 	for (uint32_t i = !boots; i < 5; i++)
 		sc_start(&s->sc, s->order[i]);
