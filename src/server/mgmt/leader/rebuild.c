@@ -621,9 +621,15 @@ is_member(const void *arg, const struct st_target *t)
 	return t->role == TGT_ROLE_IN;
 }
 
+/* A target whose rebuild has failed may stay a member for long, and says nothing of later faults.
+ */
 static bool
 is_down_with_rank(const void *arg, const struct st_target *t)
 {
+	const struct st_pool *pool = arg;
+
+	if (t->leave != 0 && pool->move.status != 0)
+		return false;
 	return t->role == TGT_ROLE_IN && t->state == TGT_ST_DOWN && !t->failed;
 }
 
@@ -633,7 +639,7 @@ ms_rebuild_delay_s(const struct mgmt *mgmt, const struct st_pool *pool)
 {
 	enum { MASS_TIMES = 10 };
 	const struct state *st = mgmt->st;
-	uint32_t down_nr = state_census(st, pool, BY_DOMAIN, is_down_with_rank, NULL);
+	uint32_t down_nr = state_census(st, pool, BY_DOMAIN, is_down_with_rank, pool);
 	bool mass = down_nr > 1 && down_nr > state_pool_tolerated(pool) &&
 		    3 * down_nr > state_census(st, pool, BY_DOMAIN, is_member, NULL);
 

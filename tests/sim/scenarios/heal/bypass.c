@@ -204,7 +204,7 @@ scene_corrupt_cell(uint64_t seed)
 void
 scene_corrupt_source(uint64_t seed)
 {
-	struct site *s = site_create(seed, NODE_NR, 1, 6);
+	struct site *s = site_create(seed, seed % 8 == 2 ? 5 : NODE_NR, 1, 6);
 	uint32_t nodes[FILE_NR], both = file_nodes(&s->files[0]), third = 0;
 	uint32_t corrupt = __builtin_ctz(both), good = 31 - __builtin_clz(both);
 	struct sc_whole whole;
