@@ -93,6 +93,7 @@ struct il_mount {
 	uint32_t coherent;   /* it does both only under delegations, and so do the libraries */
 	uint32_t hard;       /* calls wait for absent servers without limit */
 	uint32_t delays;     /* it delays changes of names and closed files */
+	uint32_t gathers;    /* it delays the writes of the files that it has created */
 	uint64_t cookie;
 	char agent_dir[256];
 	/* For a guest, who is neither the owner nor root: what to open, as UUIDs. Else empty. */

@@ -166,7 +166,8 @@ names_create(int dir_fd, const char *path, int flags, mode_t mode, int *ret)
 	if ((flags & (O_CREAT | O_DIRECTORY | O_PATH)) != O_CREAT || (mode & 07000) != 0 ||
 	    umasks_differ || !name_locate(dir_fd, path, &n) || !daos_obj_id_is_nil(n.known.oid))
 		return false;
-	if (change_uses_mount(n.mount, n.stx.stx_ino))
+	if (change_uses_mount(n.mount, n.stx.stx_ino) ||
+	    (n.mount->info.gathers && mount_caches(n.mount)))
 		return create_on_mount(&n, dir_fd, path, flags, mode, ret);
 	c = (struct creation){.name = &n,
 			      .dir_fd = dir_fd,

@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 default_tests buffered_until_the_end buffered_requests buffering_is_ignored ahead_follows_runs
-full_tests ahead_of_samples archive_is_fetched_once ranks_load_together exit_with_digests many_extents_in_a_chunk buffered_pool_fills
+full_tests ahead_of_samples archive_is_fetched_once ranks_load_together ranks_write_behind exit_with_digests many_extents_in_a_chunk buffered_pool_fills
 
 compile() { gcc -I"$prefix/include" "$@" "$helpers/programs/buffered.c" -L"$prefix/lib64" -Wl,-rpath,"$prefix/lib64" -ldfs -ldaos; }
 setup() {
@@ -120,6 +120,19 @@ ranks_load_together() {
 		xargs -P 8 -I N dd if="$mnt/model" of=/dev/null bs=24M status=none < <(seq 8)
 	LD_PRELOAD=$prefix/lib64/libpil4dfs.so at_most $((12 << 20)) request_bytes fetch \
 		xargs -I N dd if="$mnt/layers" of=/dev/null bs=1M skip=6 count=3 status=none < <(seq 8)
+}
+
+ranks_write_behind() { # two threads take turns in one directory
+	start-dfuse.sh -m "$work/behind" --pool tank --cont home --write-behind=on
+	LD_PRELOAD=$prefix/lib64/libpil4dfs.so at_most 100 requests update /usr/bin/python3 -c 'import sys
+from concurrent.futures import ThreadPoolExecutor
+def write(nr):
+    with open(f"{sys.argv[1]}/rank{nr}", "wb", 0) as file:
+        for _ in range(50):
+            file.write(bytes(47008))
+for nr, rank in enumerate([ThreadPoolExecutor(1), ThreadPoolExecutor(1)] * 4):
+    rank.submit(write, nr).result()' "$work/behind"
+	unmount "$work/behind"
 }
 
 exit_with_digests() { # OpenSSL ends itself at the exit, also if the program has begun to use it
