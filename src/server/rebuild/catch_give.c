@@ -513,13 +513,17 @@ gives_diverged(const struct give *g, const struct cont_shard *cont)
 static int co_fn
 give_of_cont(struct give *g, struct cont_shard *cont, uint32_t *ret_map_ver)
 {
+	/* By an older map, this target would pass over the attempts of groups that have since
+	 * become available, and from which the asker copies. */
+	uint32_t needed_ver =
+	    g->m->verb == CATCH_CLEAN && g->map_ver > g->m->up_ver ? g->map_ver : g->m->up_ver;
 	struct dtx_svc *svc = g->svc;
 	struct vos_cont *vos;
 	int rc;
 
 	*ret_map_ver = cont->pool->map_ver;
-	if (cont->pool->map_ver < g->m->up_ver) {
-		svc->ops->map_behind(svc->ops_arg, cont->pool, g->m->up_ver);
+	if (cont->pool->map_ver < needed_ver) {
+		svc->ops->map_behind(svc->ops_arg, cont->pool, needed_ver);
 		return -DER_AGAIN;
 	}
 	if (dtx_self_of(svc, cont->pool, NULL) != DTX_SELF_LIVE && !gives_diverged(g, cont))
