@@ -93,6 +93,7 @@ struct il_mount {
 	uint32_t coherent;   /* it does both only under delegations, and so do the libraries */
 	uint32_t hard;       /* calls wait for absent servers without limit */
 	uint32_t delays;     /* it delays changes of names and closed files */
+	uint32_t gathers;    /* it delays the writes of the files that it has created */
 	uint64_t cookie;
 	char agent_dir[256];
 	/* For a guest, who is neither the owner nor root: what to open, as UUIDs. Else empty. */
@@ -120,6 +121,7 @@ struct il_file {
 	_Atomic uint32_t read_ms, write_ms;
 	_Atomic uint32_t refused_ms; /* until when IL_IOC_READ would be in vain */
 	_Atomic uint32_t read_kib;   /* what the libraries have read of this version of the file */
+	_Atomic uint64_t read_parts; /* a bit for each 64th of the file that they have read in */
 	/* Wall clock: a library sets it after a write, and dfuse clears it. */
 	_Atomic uint64_t written_ns;
 	/* Not 0: the mount holds locks on the file, and its I/O is bound to this session. A library
