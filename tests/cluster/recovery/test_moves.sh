@@ -1,4 +1,4 @@
-# shellcheck shell=bash
+# shellcheck shell=bash disable=SC2119
 # Stopped systems whose servers get other addresses, names or ports, and servers that have lost their storage.
 . "$(dirname "${BASH_SOURCE[0]}")/../cluster.sh"
 
