@@ -64,6 +64,7 @@ test('sim_pairs_last_copy', test_sim_pairs, args: ['stopped', 'disk-lost'], env:
 test('sim_pairs_rebuilt', test_sim_pairs, args: ['rebuilt', 'disk-lost', 'disk-lost'], env: unperturbed, suite: ['sim', 'sanitized'], timeout: sim_plain ? 120 : 600)
 test('sim_pairs_rebuilt_many', test_sim_pairs, args: ['rebuilt'], env: {'SIM_RUNS': sim_plain ? '288' : '8'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
 test('sim_pairs_spread', test_sim_pairs, args: ['spread'], env: {'SIM_RUNS': sim_plain ? '144' : '4'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
+test('sim_pairs_late_maps', test_sim_pairs, args: ['late-maps', 'stopped', 'disk-lost'], env: {'SIM_RUNS': sim_plain ? '100' : '4'}, suite: ['sim', 'full'], timeout: 900)
 test('sim_pairs_copying', test_sim_pairs, args: ['copying', 'drive-dies', 'reverted'], env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)
 test('sim_pairs_copying_many', test_sim_pairs, args: ['copying'], env: {'SIM_RUNS': sim_plain ? '576' : '8'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
 foreach mode, faults : {'plain': ['file-lost', 'crashed'], 'third-stopped': ['restarted', 'reverted'], 'third-lost': ['restarted', 'reverted']}

@@ -262,6 +262,8 @@ is_lost_message(const struct sim_net_msg *msg, void *arg)
 	struct run *r = arg;
 
 	folds_watch(msg, r);
+	if (r->late_maps && sc_msg_has(msg, OPC_ENG_MAP_PUSH, 0))
+		return roll(r, 2) == 0;
 	if (!r->stalls ||
 	    !(sc_msg_has(msg, OPC_CATCH, CATCH_PULL) || sc_msg_has(msg, OPC_CATCH, CATCH_HEADS)))
 		return false;

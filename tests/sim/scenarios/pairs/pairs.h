@@ -66,6 +66,7 @@ struct run {
 	uint32_t pull_nr;
 	bool has_plain; /* the pool has a container with rd_fac 0 */
 	bool spread;    /* most objects have two groups */
+	bool late_maps; /* half of the maps that the service pushes are lost */
 	bool verbose;
 };
 

@@ -13,6 +13,7 @@
  *
  *	rebuilt		a third engine has failed before, and its shards were rebuilt elsewhere
  *	spread		the same with objects of two groups, which version 2 of placement places
+ *	late-maps	the engines learn of a new map at different times
  *	copying		the rebuild or resync is half done at the second fault, as in a large pool
  *	plain		the same, and the pool also has a container with rd_fac 0
  *	third-stopped	as copying, and a third engine stops between the faults
@@ -203,7 +204,7 @@ static const struct fault *named[2];
 
 static const struct mode {
 	const char *name;
-	bool former, copying, plain, spread;
+	bool former, copying, plain, spread, late_maps;
 	const char *third;
 } modes[] = {
     {.name = ""},
@@ -211,6 +212,7 @@ static const struct mode {
     {"copying", .copying = true},
     {"plain", .copying = true, .plain = true},
     {"spread", .former = true, .spread = true},
+    {"late-maps", .late_maps = true},
     {"third-stopped", .copying = true, .third = "stopped"},
     {"third-lost", .copying = true, .third = "disk-lost"},
 };
@@ -310,6 +312,7 @@ begin(uint64_t seed)
 	if (two_may_go)
 		sc_let_two_go(&r->sc);
 	r->has_plain = mode->plain;
+	r->late_maps = mode->late_maps;
 	r->spread = mode->spread;
 	if (mode->plain)
 		SC_RC(daos_cont_create_with_label(r->sc.clients[0].poh, "plain", NULL, NULL, NULL));
