@@ -103,6 +103,7 @@ scene_unrecorded(uint64_t seed)
 	uint32_t lost;
 
 	site_spare_service(s);
+	site_delay_maps(s);
 	for (uint32_t step = 0, nr = 2 + roll(s, 5); step < nr; step++) {
 		uint32_t node = s->order[step <= s->rd_fac ? step : roll(s, 3)];
 

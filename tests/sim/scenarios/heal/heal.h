@@ -52,6 +52,8 @@ const struct pool_map *site_map(struct site *s);
 void site_check(struct site *s, uint32_t missing);
 /* Put the nodes without a replica of the management service first in the order. */
 void site_spare_service(struct site *s);
+/* With an odd seed / 64, half of the maps that the service pushes are lost. */
+void site_delay_maps(struct site *s);
 void site_pass_ms(struct site *s, uint32_t ms);
 /* Wait until no rebuild is under way. */
 void site_rest(struct site *s);

@@ -4,6 +4,7 @@
 #include <daos_prop.h>
 
 #include "heal.h"
+#include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
 #include "stores.h"
 
@@ -189,6 +190,19 @@ site_leads(const struct site *s, uint32_t node)
 	const struct engine *e = s->sc.nodes[node].engine;
 
 	return e != NULL && e->mgmt != NULL && mgmt_is_leader(e->mgmt);
+}
+
+static bool
+is_lost_map(const struct sim_net_msg *msg, void *site)
+{
+	return sc_msg_has(msg, OPC_ENG_MAP_PUSH, 0) && roll(site, 2) == 0;
+}
+
+void
+site_delay_maps(struct site *s)
+{
+	if (s->sc.conf.seed / 64 % 2 == 1)
+		sim_net_lose_if(s->sc.sn, is_lost_map, s);
 }
 
 /* Its one dkey is in its first group. */

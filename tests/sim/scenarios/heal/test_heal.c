@@ -180,6 +180,7 @@ scene_random(uint64_t seed)
 			       .rebuild_delay_s = seed / 2 % 2 * 6};
 	struct site *s = site_create_with(conf, 1 + seed % 2);
 
+	site_delay_maps(s);
 	s->pairs = seed / 16 % 2 == 1;
 	for (uint32_t step = 0; step < 14; step++) {
 		uint32_t node = s->order[roll(s, 3 + seed / 4 % 2)];
