@@ -75,7 +75,7 @@ MOVES_DATA = *WRITES, "read", "read-shared", "load", "shuffle"
 # The most that an operation may cost in the guide's container.
 GOALS = {"ior-easy write": {"requests": 21, "disk": 1.3 * 2 * MIB}, "ior-hard write": {"requests": 6}, "64KiB create": {"requests": 16},
          "64KiB delete": {"requests": 16}, "rename rename": {"requests": 12}}
-TRIP_GOALS = {"ior-easy write": 2, "64KiB create": 3}
+TRIP_GOALS: dict[str, float] = {"ior-easy write": 2, "64KiB create": 3}
 BUFFERED_TRIP_GOALS = {"ior-hard write": 0.25, "ior-hard read": 0.25}
 BUFFERED_RATE_GOAL, BUFFERED_MIB = 2, 64
 # The programs of limits.c that do the least for a synchronous call.

@@ -44,6 +44,7 @@ buffered_requests() {
 		at_most 50 requests update buffered "stride$stride" release 200 "$stride"
 		at_most 50 requests fetch buffered "stride$stride" read 200 "$stride"
 	done
+	at_most 60000 request_bytes fetch buffered stride1 read 1 1
 }
 
 buffering_is_ignored() {

@@ -122,7 +122,8 @@ read_serve(struct buffered_file *f, dfs_obj_t *obj, const d_iov_t *iov, daos_off
 	if ((inode_entry(obj->inode).flags & E_SMALL) != 0)
 		return dfs_read_known(obj, iov->iov_buf, iov->iov_len, off, mono_ns() - stale_ns,
 				      read_size);
-	if (dfs_ahead_note(&host, &f->ahead, &rd) && dfs_ahead_copy(&rd, iov->iov_buf)) {
+	/* The first read may be of the whole file, and a fetch beyond its end asks many targets. */
+	if (dfs_ahead_note(&host, &f->ahead, &rd) && off > 0 && dfs_ahead_copy(&rd, iov->iov_buf)) {
 		*read_size = rd.bytes;
 		return true;
 	}
