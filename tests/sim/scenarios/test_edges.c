@@ -739,15 +739,24 @@ most_copies(struct world *w)
 	SC_CHECK(daos_obj_id2class(object_new(w, OC_RP_XSF)) == OC_RP_4G1);
 }
 
-/* The first stripe under an integer key; punched, it is so cell by cell, and keeps its parity. */
+/* The first stripe under an integer key; punched, it is so cell by cell, and keeps its parity.
+ * Outside a transaction, the last punch would remove that. */
 static void
 stripe_set(struct world *w, uint64_t key, bool punched)
 {
 	for (uint32_t cell = 0; cell < (punched ? 2 : 1); cell++) {
+		daos_handle_t th = DAOS_TX_NONE;
+
+		if (cell > 0)
+			SC_RC(daos_tx_open(w->coh, &th, 0, NULL));
 		extent_set(w, cell * CELL, punched ? CELL : 2 * CELL, !punched);
 		d_iov_set(&w->val.dkey, &key, sizeof(key));
-		SC_RC(daos_obj_update(w->oh, DAOS_TX_NONE, 0, &w->val.dkey, 1, &w->val.iod,
+		SC_RC(daos_obj_update(w->oh, th, 0, &w->val.dkey, 1, &w->val.iod,
 				      punched ? NULL : &w->val.sgl, NULL));
+		if (cell > 0) {
+			SC_RC(daos_tx_commit(th, NULL));
+			SC_RC(daos_tx_close(th, NULL));
+		}
 	}
 }
 
