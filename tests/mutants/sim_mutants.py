@@ -525,6 +525,8 @@ MUTANTS = [
      "rc == 0 && nr > 0 && modified > m->head.epoch ? -DER_NONEXIST : rc", "rc", "failed_write"),
     ("small punch: a member with data is left out", "../server/object/obj_ec_punch.c",
      "*members |= 1u << member;", "*members |= 1u << member % 2;", "small_punch"),
+    ("small punch: the extent list is ignored", "../server/object/obj_ec_punch.c",
+     "recx->rx_idx -= EC_EXTENTS_IDX;", "return 0;", "small_punch"),
     ("small punch: a write since the choice of the members is missed", OD,
      "if (members == 0 || (members & ~c->parts) != 0)", "if (members == 1)", "small_punch"),
     ("wide: growing overwrites the last cell", "../client/array/array_end.c",

@@ -1,10 +1,10 @@
 /*
  * The punch of a small erasure-coded file goes only to the members that store it.
  *
- * A parity member has a replica or a hole for every record of a stripe without parity, so it knows
- * those members. It reads just below the punch's epoch, with a read timestamp on the object, and
- * the other participants record that too. No write can then commit below the punch on a member that
- * it leaves out.
+ * A parity member has a replica or a hole for every record of a stripe without parity, and an
+ * extent list of an incomplete stripe with parity, so it knows those members. It reads just below
+ * the punch's epoch, with a read timestamp on the object, and the other participants record that
+ * too. No write can then commit below the punch on a member that it leaves out.
  */
 #define LOG_FACILITY "object"
 
@@ -15,6 +15,7 @@
 
 #include "cluster/map/ec_layout.h"
 #include "proto/feature.h"
+#include "server/ec/ec_extents.h"
 #include "server/object/obj_internal.h"
 #include "server/rebuild/move.h"
 
@@ -37,6 +38,40 @@ only_key_take(const struct vos_entry *entry, void *arg)
 	return 0;
 }
 
+/* The epoch of the newest extent list, or 0. */
+static uint64_t
+list_epoch(const struct vos_part *parts, uint32_t nr)
+{
+	uint64_t epoch = 0;
+
+	for (uint32_t i = 0; i < nr; i++)
+		if (parts[i].recx.rx_idx >= EC_EXTENTS_IDX && parts[i].epoch > epoch)
+			epoch = parts[i].epoch;
+	return epoch;
+}
+
+/* The update that has stored the list also has the parity, and a hole over the whole stripe. */
+static int
+part_members(const struct ec_layout *ec, struct vos_part part, uint64_t listed, uint32_t *members)
+{
+	const uint64_t stripe = ec_stripe_rec(ec);
+	daos_recx_t *recx = &part.recx;
+	uint32_t member;
+
+	if (recx->rx_idx >= EC_EXTENTS_IDX)
+		recx->rx_idx -= EC_EXTENTS_IDX;
+	else if (part.epoch == listed && recx->rx_idx >= EC_PARITY_BIT)
+		return ec_parity_stripe(ec, recx->rx_idx + recx->rx_nr - 1) == 0 ? 0
+										 : -DER_OVERFLOW;
+	else if (part.epoch == listed && part.hole && recx->rx_idx + recx->rx_nr <= stripe)
+		return 0;
+	if (recx->rx_idx + recx->rx_nr >= stripe)
+		return -DER_OVERFLOW;
+	for (daos_recx_t cell; ec_next_cell(ec, recx, &member, &cell);)
+		*members |= 1u << member;
+	return 0;
+}
+
 /* Adds the data members. -DER_OVERFLOW: the object is more than a part of one stripe. */
 static int co_fn
 storing_members(struct vos_cont *vos, const struct ec_layout *ec, struct vos_list list,
@@ -46,7 +81,7 @@ storing_members(struct vos_cont *vos, const struct ec_layout *ec, struct vos_lis
 	struct vos_range range = {
 	    .oid = list.oid, .dkey = &dkey.key, .akey = &akey.key, .recx.rx_nr = UINT64_MAX};
 	struct vos_part *parts = NULL;
-	uint32_t nr = 0, member;
+	uint32_t nr = 0;
 	int rc = vos_list(vos, &list, &(struct vos_anchor){0}, only_key_take, &dkey);
 
 	if (rc != 0 || dkey.key.iov_len == 0)
@@ -56,12 +91,10 @@ storing_members(struct vos_cont *vos, const struct ec_layout *ec, struct vos_lis
 	rc = vos_list(vos, &list, &(struct vos_anchor){0}, only_key_take, &akey);
 	if (rc == 0)
 		rc = vos_since(vos, &range, 0, list.epoch, PARTS_MAX, list.order, &parts, &nr);
-	if (rc == 0 && (nr == 0 || nr == PARTS_MAX ||
-			parts[nr - 1].recx.rx_idx + parts[nr - 1].recx.rx_nr >= ec_stripe_rec(ec)))
+	if (rc == 0 && (nr == 0 || nr == PARTS_MAX))
 		rc = -DER_OVERFLOW;
 	for (uint32_t i = 0; rc == 0 && i < nr; i++)
-		for (daos_recx_t cell; ec_next_cell(ec, &parts[i].recx, &member, &cell);)
-			*members |= 1u << member;
+		rc = part_members(ec, parts[i], list_epoch(parts, nr), members);
 	free(parts);
 	return rc;
 }

@@ -66,6 +66,18 @@ cells_check(struct world *w)
 	SC_CHECK(size == end);
 }
 
+/* Cells of no round rest until they have parity. Half of the punches come about when they get it.
+ */
+static void
+encoded_fill(struct world *w)
+{
+	w->round += ROUND_NR;
+	for (int i = 0; i < 3; i++)
+		writer(w);
+	w->round -= ROUND_NR;
+	sim_run_for(w->sc.sim, 12 * SC_SEC + (roll(w, 2) == 0 ? 2 * SC_SEC : roll(w, 10 * SC_MS)));
+}
+
 static void
 round_run(struct world *w)
 {
@@ -88,7 +100,7 @@ round_run(struct world *w)
 }
 
 static void
-races(uint64_t seed)
+rounds_run(uint64_t seed, bool encoded)
 {
 	static struct world w;
 	struct sim_link link = sim_link_default;
@@ -108,6 +120,8 @@ races(uint64_t seed)
 					    OC_EC_4P2G1, 0, 0));
 		SC_RC(daos_array_open_with_attr(w.sc.clients[0].coh, oid, DAOS_TX_NONE, DAOS_OO_RW,
 						1, CELL_NR * CELL_BYTES, &w.oh, NULL));
+		if (encoded)
+			encoded_fill(&w);
 		round_run(&w);
 		SC_RC(daos_array_close(w.oh, NULL));
 	}
@@ -115,10 +129,23 @@ races(uint64_t seed)
 	sc_close(&w.sc);
 }
 
+static void
+races(uint64_t seed)
+{
+	rounds_run(seed, false);
+}
+
+static void
+encoded_races(uint64_t seed)
+{
+	rounds_run(seed, true);
+}
+
 int
 main(int argc, char **argv)
 {
-	static const struct sc_scene scenes[] = {{"races", races}, {NULL, NULL}};
+	static const struct sc_scene scenes[] = {
+	    {"races", races}, {"encoded", encoded_races}, {NULL, NULL}};
 
 	sc_run_scenes(argc, argv, 3, scenes);
 	return 0;
