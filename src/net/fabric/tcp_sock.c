@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <netinet/tcp.h>
 #include <poll.h>
+#include <stdatomic.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <string.h>
@@ -65,27 +66,39 @@ tcp_sock_shows(int fd, short event)
 	return poll(&pfd, 1, 0) > 0;
 }
 
-static bool
-is_paced_nearby(int fd)
+static atomic_bool default_is_bbr;
+
+/* BBR takes the pauses between calls on a short link for a lack of bandwidth. It must be replaced
+ * before the handshake: a connection that has begun with it stays slow after a change. */
+static void
+pacing_avoid(int fd)
 {
 	char name[16] = "";
+
+	if (getsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, name, &(socklen_t){sizeof(name) - 1}) ==
+		0 &&
+	    strcmp(name, "bbr") == 0 && setsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, "reno", 4) == 0)
+		default_is_bbr = true;
+}
+
+static bool
+is_distant(int fd)
+{
 	struct tcp_info info;
 
-	return getsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, name, &(socklen_t){sizeof(name) - 1}) ==
-		   0 &&
-	       strcmp(name, "bbr") == 0 &&
-	       getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &(socklen_t){sizeof(info)}) == 0 &&
-	       info.tcpi_state == TCP_ESTABLISHED && info.tcpi_rtt < NEARBY_US;
+	return getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &(socklen_t){sizeof(info)}) == 0 &&
+	       info.tcpi_state == TCP_ESTABLISHED && info.tcpi_rtt >= NEARBY_US;
 }
 
 void
 tcp_sock_known(int fd, const union ip_addr *own, const union ip_addr *there)
 {
 	/* Within a host there is nothing to be polite to: congestion control that paces (BBR) costs
-	 * a third of the throughput there. On a short link it takes the pauses between calls for a
-	 * lack of bandwidth. */
-	if ((ip_same_host(own, there) || is_paced_nearby(fd)) && !tcp_sock_is_local(fd))
+	 * a third of the throughput there. */
+	if (ip_same_host(own, there) && !tcp_sock_is_local(fd))
 		(void)setsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, "reno", 4);
+	else if (default_is_bbr && is_distant(fd))
+		(void)setsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, "bbr", 3);
 }
 
 /* --- listening --- */
@@ -114,6 +127,7 @@ tcp_sock_listen(union ip_addr *sin, int *ret_fd)
 	if (fd < 0)
 		return err_from_errno(errno);
 	(void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one));
+	pacing_avoid(fd); /* its connections inherit that */
 	if (bind(fd, &sin->sa, len) != 0 || listen(fd, BACKLOG) != 0 ||
 	    getsockname(fd, &sin->sa, &len) != 0)
 		rc = listen_err(sin, "port");
@@ -239,6 +253,7 @@ connect_tcp(const union ip_addr *own, const union ip_addr *to, int *ret_fd, bool
 	(void)setsockopt(fd, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, &one, sizeof(one));
 	/* The kernel may pick the port of an engine that is not running; that can still start. */
 	(void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one));
+	pacing_avoid(fd);
 	tune(fd);
 	tcp_sock_known(fd, own, to);
 	*ret_connecting = false;
