@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Install, build and test. The last line printed is "N passed, N failed, N skipped"; exit status 1 if any failed.
 #
-#   ./check.sh                 a sample of every kind of test, as CI runs it (at most 15 minutes on two cores)
+#   ./check.sh                 a sample of every kind of test, as CI runs it
 #   ./check.sh --quick         the style checks and the unit tests (a minute or two on a warm build)
 #   ./check.sh --quick AREA    the tests of one area, such as store, client, sim, or mount
 #   ./check.sh --full          every test, also TSan, the static analyzer, fuzzing, mutants, a virtual machine and aarch64
