@@ -212,6 +212,10 @@ test_sim_file_delegs = executable('test_sim_file_delegs', 'scenarios/delegation/
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
 test('sim_file_delegs', test_sim_file_delegs, suite: ['sim', 'sanitized'], timeout: sim_plain ? 120 : 600)
 test('sim_file_delegs_many', test_sim_file_delegs, env: {'SIM_RUNS': '250'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
+test_sim_removal = executable('test_sim_removal', 'scenarios/delegation/test_removal.c',
+  link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
+test('sim_removal', test_sim_removal, suite: 'sim', timeout: sim_plain ? 120 : 600)
+test('sim_removal_many', test_sim_removal, args: 'races', env: {'SIM_RUNS': '30'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
 test_sim_paths = executable('test_sim_paths', 'scenarios/delegation/test_paths.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
 test('sim_paths', test_sim_paths, env: {'SIM_RUNS': '3'}, suite: 'sim', timeout: sim_plain ? 120 : 600)

@@ -15,7 +15,7 @@ dfs_sources = files(
   'delegation/trust.c', 'older_pools/copies.c', 'older_pools/delays.c', 'older_pools/names.c', 'older_pools/users.c',
   'widen/grow.c', 'widen/layout.c', 'widen/record.c', 'widen/route.c', 'widen/widen.c',
   'share/closing.c', 'share/homes.c', 'share/opens.c', 'share/writes.c',
-  'share/lock.c', 'share/orphan.c', 'share/rollback.c', 'share/set_id.c', 'share/sweep.c', 'share/users.c',
+  'share/lock.c', 'share/orphan.c', 'share/rollback.c', 'share/set_id.c', 'share/short.c', 'share/sweep.c', 'share/users.c',
 )
 
 dfs_cold = static_library('dfs_cold',

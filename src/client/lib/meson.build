@@ -58,6 +58,7 @@ client_sources = files(
   '../tx/tx_log.c',
   '../tx/tx_query.c',
   '../tx/tx_rw.c',
+  '../tx/tx_short.c',
   '../tx/tx_snap.c',
   'health.c',
   'init.c',

@@ -71,7 +71,19 @@ concerned(const struct tx_change *c)
 	return obj_is_ec(c->obj) && !c->punch
 		   ? ec_concerned(c->obj->oid, &c->obj->ec, c->dkey.iov_buf, c->dkey.iov_len,
 				  c->iods, c->iod_nr)
-		   : 0;
+		   : c->members;
+}
+
+/* The groups that it changes: returns the first. */
+static uint32_t
+groups_of(const struct tx_change *c, uint32_t *ret_end)
+{
+	uint32_t first = c->has_dkey ? obj_group_of(c->obj, &c->dkey) : 0;
+
+	if (c->is_short)
+		first = obj_group_at(c->obj, 0);
+	*ret_end = c->has_dkey || c->is_short ? first + 1 : c->obj->shape.group_nr;
+	return first;
 }
 
 static bool
@@ -143,13 +155,9 @@ put_update(struct commit *cm, const struct tx_change *c)
 static int
 put_punch(struct commit *cm, const struct tx_change *c)
 {
-	uint32_t first = 0, end = c->obj->shape.group_nr;
+	uint32_t end, first = groups_of(c, &end);
 	int rc = 0;
 
-	if (c->has_dkey) {
-		first = obj_group_of(c->obj, &c->dkey);
-		end = first + 1;
-	}
 	for (uint32_t g = first; rc == 0 && g < end; g++) {
 		struct obj_punch m = {
 		    .head = head_of(c, g),
@@ -157,6 +165,8 @@ put_punch(struct commit *cm, const struct tx_change *c)
 		    .dkey = c->dkey,
 		    .akey_nr = c->akey_nr,
 		    .akeys = c->akeys,
+		    .groups = c->is_short ? OBJ_PUNCH_ALONE : OBJ_PUNCH_PLAIN,
+		    .members = c->members,
 		};
 		struct codec_wr body;
 
@@ -266,8 +276,7 @@ commit_lost_too(struct obj_rpc *r, const struct pool_gone *gone)
 
 	list_for_each (l, &cm->rw->changes) {
 		const struct tx_change *c = list_entry(l, struct tx_change, link);
-		uint32_t g = c->has_dkey ? obj_group_of(c->obj, &c->dkey) : 0;
-		uint32_t end = c->has_dkey ? g + 1 : c->obj->shape.group_nr;
+		uint32_t end, g = groups_of(c, &end);
 
 		for (; g < end; g++)
 			if (obj_group_lost(c->obj, g, true, concerned(c), gone))
@@ -334,7 +343,7 @@ lead_of(const struct tx_rw *rw)
 	list_for_each (l, &rw->changes) {
 		const struct tx_change *c = list_entry(l, const struct tx_change, link);
 
-		if (c->obj->shape.group_size > 1)
+		if (c->obj->shape.group_size > 1 && !c->is_short)
 			return c;
 	}
 	return list_first(&rw->changes, struct tx_change, link);
@@ -372,10 +381,9 @@ tx_commit(struct op *op, struct tx_rw *rw)
 	full.cont = lead->obj->cont;
 	if ((rw->flags & DC_TF_RELIES) == 0) /* a delayed change cannot be refused any more */
 		full.punch = &cm.rpc;
-	if (lead->has_dkey) {
+	if (lead->has_dkey)
 		cm.rpc.dkey = &lead->dkey;
-		cm.rpc.group = obj_group_of(lead->obj, &lead->dkey);
-	}
+	cm.rpc.group = groups_of(lead, &(uint32_t){0});
 	cm.rpc.among = concerned(lead);
 	do
 		rc = commit_send(&cm);

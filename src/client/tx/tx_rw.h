@@ -42,6 +42,8 @@ struct tx_change {
 	/* punch */
 	uint32_t akey_nr;
 	daos_key_t *akeys;
+	bool is_short;    /* dc_tx_punch_short(): it concerns only the home group */
+	uint32_t members; /* of that group, as a mask; 0: all */
 };
 
 struct tx_rw {

@@ -32,6 +32,7 @@
 #include "server/object/directory/directory.h"
 #include "server/object/obj_ec_parts.h"
 #include "server/object/obj_quota.h"
+#include "server/object/wide/short.h"
 
 enum { DIRECT_RUN_MIN = 4096 }; /* bytes that are worth a transfer of their own */
 
@@ -93,6 +94,12 @@ change_dkey(const struct tx_list *l, uint32_t i)
 	if (l->ops[i].kind == TX_OP_UPDATE)
 		return &c->rw.dkey;
 	return c->punch.has_dkey ? &c->punch.dkey : NULL;
+}
+
+static bool
+is_short_punch(const struct tx_list *l, uint32_t i)
+{
+	return l->changes[i].punch.groups != OBJ_PUNCH_PLAIN;
 }
 
 /* Checksums of coded data are only counted here, so that they can be cut. */
@@ -179,7 +186,7 @@ change_decode(struct tx_list *l, uint32_t i)
 
 	if (op->kind == TX_OP_PUNCH) {
 		rc = obj_punch_decode(op->body, op->len, &l->scratch, &c->punch);
-		if (rc == 0 && c->punch.groups != OBJ_PUNCH_PLAIN)
+		if (rc == 0 && is_short_punch(l, i) && !obj_short_punch_valid(l->cont, &c->punch))
 			rc = -DER_INVAL;
 	} else {
 		rc = obj_rw_decode(op->body, op->len, &l->scratch, &c->rw);
@@ -399,6 +406,16 @@ work_directory(struct obj_svc *svc, struct work *w, const struct tx_list *l,
 					 &w->ops[w->op_nr++]);
 }
 
+/* What change i needs once the epoch is known. */
+static int co_fn
+work_at_epoch(struct obj_svc *svc, struct work *w, const struct tx_list *l, const struct rpc_in *in,
+	      struct cont_shard *cont, const struct obj_head *tx, uint32_t i, uint32_t shard)
+{
+	if (is_short_punch(l, i))
+		return obj_short_punch_check(svc, in, cont, tx, &l->changes[i].punch, shard);
+	return work_directory(svc, w, l, cont, tx, i, shard);
+}
+
 static int co_fn
 change_admit(struct obj_svc *svc, const struct tx_list *l, struct rpc_in *in,
 	     struct cont_shard *cont, uint32_t i)
@@ -412,7 +429,7 @@ change_admit(struct obj_svc *svc, const struct tx_list *l, struct rpc_in *in,
 	rc = obj_delegs_admit(svc, in, cont, &l->m->head, oid, true);
 	if (rc == 0 && punch == NULL)
 		rc = obj_dir_layout_admit(svc, in, cont, &l->m->head, &l->changes[i].rw);
-	if (rc == 0 && punch != NULL &&
+	if (rc == 0 && punch != NULL && !is_short_punch(l, i) &&
 	    obj_delegs_refuse(svc, in, cont, &l->m->head, oid,
 			      punch->has_dkey ? &punch->dkey : NULL))
 		rc = -DER_EXIST;
@@ -666,8 +683,8 @@ commit_keep(struct dtx_tx *tx, const struct obj_head *head, uint64_t *ret_clock)
 
 	for (const struct tx_take *t = own->take; rc == 0 && t < own->take + own->nr; t++)
 		if (t->item < cm->list.m->op_nr)
-			rc = work_directory(cm->svc, &w, &cm->list, tx->c.cont, head, t->item,
-					    t->shard);
+			rc = work_at_epoch(cm->svc, &w, &cm->list, tx->c.in, tx->c.cont, head,
+					   t->item, t->shard);
 	if (rc == 0) {
 		history_keep(cm->svc, tx->c.cont, head);
 		rc = proofs_check(cm->svc, &cm->list);
@@ -697,22 +714,23 @@ static uint32_t
 lead_of(const struct tx_list *l)
 {
 	for (uint32_t i = 0; i < l->m->op_nr; i++)
-		if (dtx_redundant(change_head(l, i)->oid))
+		if (dtx_redundant(change_head(l, i)->oid) && !is_short_punch(l, i))
 			return i;
 	return 0;
 }
 
-/* A rename, or a removal that makes an orphan, frees little. Its commit can wait for company. */
+/* A rename does, and a removal that makes an orphan or punches a short array. Their commits can
+ * wait for company. */
 static bool
-moves_entry(const struct tx_list *l)
+frees_little(const struct tx_list *l)
 {
-	bool conditional = false, stores = false;
+	bool conditional = false, little = false;
 
 	for (uint32_t i = 0; i < l->m->op_nr; i++) {
 		conditional |= change_head(l, i)->flags != 0;
-		stores |= l->ops[i].kind == TX_OP_UPDATE;
+		little |= l->ops[i].kind == TX_OP_UPDATE || is_short_punch(l, i);
 	}
-	return conditional && stores;
+	return conditional && little;
 }
 
 static int
@@ -733,6 +751,8 @@ commit_plan(struct commit *cm, struct obj_svc *svc)
 		    .oid = head->oid, .shard = head->shard, .dkey = change_dkey(l, i)};
 		if (l->changes[i].parts != NULL)
 			items[i].among = l->changes[i].parts->among;
+		else if (is_short_punch(l, i))
+			items[i].among = l->changes[i].punch.members;
 	}
 	for (uint32_t i = 0; i < l->m->read_nr; i++) {
 		const struct tx_read *read = &l->reads[i];
@@ -744,7 +764,7 @@ commit_plan(struct commit *cm, struct obj_svc *svc)
 		    .read = true,
 		};
 	}
-	cm->tx.c.patient = moves_entry(l);
+	cm->tx.c.patient = frees_little(l);
 	rc = tx_plan_create(svc->dtx, cm->tx.c.cont, items, nr, lead_of(l), &plan);
 	free(items);
 	if (rc == 0)
@@ -891,8 +911,8 @@ prepare_serve(struct obj_svc *svc, struct rpc_in *in, const struct tx_msg *m,
 	if (rc == 0)
 		rc = prepare_work(&work, &list, in, cont);
 	for (uint32_t i = 0; rc == 0 && i < m->op_nr; i++)
-		rc = work_directory(svc, &work, &list, cont, &m->head, i,
-				    change_head(&list, i)->shard);
+		rc = work_at_epoch(svc, &work, &list, in, cont, &m->head, i,
+				   change_head(&list, i)->shard);
 	if (rc == 0 && work.op_nr > 0)
 		history_keep(svc, cont, &m->head);
 	if (rc == 0)

@@ -2,6 +2,7 @@
 #include "memdaos_internal.h"
 
 #include "client/lib/directory.h"
+#include "client/lib/short_punch.h"
 #include "client/object/obj_position.h"
 
 bool
@@ -36,6 +37,12 @@ dc_dir_extension_drop(daos_handle_t coh, daos_obj_id_t extension, uint32_t gener
 int
 dc_tx_expect(daos_handle_t th, daos_handle_t oh, const daos_key_t *dkey, const daos_iod_t *seen,
 	     const void *bytes)
+{
+	return -DER_NOSYS;
+}
+
+int
+dc_tx_punch_short(daos_handle_t th, daos_handle_t oh, daos_size_t size)
 {
 	return -DER_NOSYS;
 }

@@ -237,17 +237,19 @@ dir_measure(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e, bool
 	return 0;
 }
 
-/* An array is freed in whole chunks. A file that seems to have lost some may have another one. */
+/* An array is freed in whole chunks. A file that seems to have lost some may have another one, or
+ * be gone. stat_found() checks the first size of a file. */
 static bool
 may_be_freed(const struct dfs_inode *inode, const struct dfs_entry *e, daos_size_t size)
 {
-	bool shrunk;
+	bool shrunk, told;
 
 	dfs_lock(DFS_LOCK_INODES);
-	shrunk = inode->measure.told ? size < inode->measure.size : size == 0;
+	told = inode->measure.told;
+	shrunk = told ? size < inode->measure.size : size == 0;
 	dfs_unlock(DFS_LOCK_INODES);
 	return shrunk && size % chunk_for_new(inode->dfs, NULL, e->chunk_size) == 0 &&
-	       array_is_doubtful(inode);
+	       (array_is_doubtful(inode) || (told && !file_has_users(inode->dfs, e->oid)));
 }
 
 static int
@@ -278,7 +280,7 @@ file_measure(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e)
 	m.asked_ns = asked_ns;
 	dfs_lock(DFS_LOCK_INODES);
 	m.generation = generation_of_locked(inode, probe);
-	if (asked_ns >= inode->measure.asked_ns)
+	if (asked_ns >= inode->measure.asked_ns && !inode->gone)
 		inode->measure = m;
 	dfs_unlock(DFS_LOCK_INODES);
 	return 0;

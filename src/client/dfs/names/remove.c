@@ -3,7 +3,8 @@
  *
  * A plain small file is all in its entry, so one conditional punch removes it. Everything else
  * takes a transaction: a directory must be empty when it goes, a hard link lowers its inode's
- * count, and a file with an array becomes an orphan (orphan.c).
+ * count, and a file with an array becomes an orphan (share/orphan.c), unless the array is short
+ * (share/short.h).
  */
 #include <errno.h>
 #include <stdlib.h>
@@ -14,6 +15,7 @@
 #include "client/dfs/atime/atime.h"
 #include "client/dfs/attr/permit.h"
 #include "client/dfs/older_pools/older_pools.h"
+#include "client/dfs/share/short.h"
 
 enum { TREE_DEPTH_MAX = 512, BATCH = 64 };
 
@@ -170,7 +172,8 @@ inode_drop(dfs_t *dfs, daos_handle_t th, struct name_change *nc, struct slot s, 
 	if (is_dir)
 		rc = dir_end(dfs, th, d->e.oid);
 	else if ((rc = inode_leaves(dfs, th, nc, s, &d->old, &opened)) == 0 &&
-		 (opened || becomes_orphan(dfs, &d->old)))
+		 (opened ||
+		  (becomes_orphan(dfs, &d->old) && !short_array_punch(dfs, th, nc, s, &d->old))))
 		rc = orphan_make(dfs, th, s, opened, d);
 	if (rc == 0 && is_dir && dfs->layout >= 4) {
 		const daos_obj_id_t stamps = dir_stamp_object(dfs, d->e.oid);

@@ -10,6 +10,7 @@
 enum {
 	TARGETS_MAX = 32, /* for which delegations wait */
 	WAIT_MS = 1000,   /* then the next close sends them */
+	GATHER_MS = 25,   /* for those that keep other mounts from caching */
 };
 
 /* It may outlive its mount. */
@@ -175,21 +176,54 @@ flush_worker(void *arg, uint32_t worker)
 	return 0;
 }
 
-bool
-dfs_closings_send(dfs_t *dfs, bool *ret_orphans)
+static void
+closings_flush(struct orphans *t)
 {
-	struct flushing f = {.owner = dfs->orphans};
-	bool left;
+	struct flushing f = {.owner = t};
 
 	dfs_lock(DFS_LOCK_MOUNTS);
 	f.left_nr = f.owner->closing_nr;
 	dfs_unlock(DFS_LOCK_MOUNTS);
 	if (f.left_nr > 0)
 		together(f.left_nr < TARGETS_MAX ? f.left_nr : TARGETS_MAX, flush_worker, &f);
+}
+
+static int
+gathering_job(void *arg)
+{
+	struct orphans *t = arg;
+
+	(void)dc_sleep(GATHER_MS * MS_NS);
+	t->closings_gather = false;
+	closings_flush(t);
+	orphans_put(t);
+	return 0;
+}
+
+void
+grant_close_gathered(dfs_t *dfs, daos_obj_id_t oid, struct file_grant g)
+{
+	grant_close_later(dfs, oid, g);
+	if (g.grant == 0 || !dfs->serves || dfs->unmounted ||
+	    atomic_exchange(&dfs->orphans->closings_gather, true))
+		return;
 	dfs_lock(DFS_LOCK_MOUNTS);
-	left = f.owner->closing_nr > 0;
-	*ret_orphans = f.owner->added;
-	f.owner->added = false;
+	dfs->orphans->refs++;
+	dfs_unlock(DFS_LOCK_MOUNTS);
+	later_run(gathering_job, dfs->orphans);
+}
+
+bool
+dfs_closings_send(dfs_t *dfs, bool *ret_orphans)
+{
+	struct orphans *t = dfs->orphans;
+	bool left;
+
+	closings_flush(t);
+	dfs_lock(DFS_LOCK_MOUNTS);
+	left = t->closing_nr > 0;
+	*ret_orphans = t->added;
+	t->added = false;
 	dfs_unlock(DFS_LOCK_MOUNTS);
 	return left;
 }

@@ -15,6 +15,7 @@
 #include <daos/common.h>
 
 #include "client/dfs/delegation/table.h"
+#include "client/dfs/share/orphan.h"
 #include "client/dfs/share/proxy_open.h"
 
 enum { MOVES_MAX = 100, LEAVING_PAUSE_NS = 100000 };
@@ -52,6 +53,24 @@ may_have_left(dfs_t *dfs, const struct dfs_inode *inode, const uint32_t *since)
 		if (slots[i]->nr > 0 || (since != NULL && (int32_t)(slots[i]->ended - *since) > 0))
 			return true;
 	return false;
+}
+
+bool
+opens_exclude(struct dfs_inode *inode)
+{
+	const uint32_t slot = file_tag(inode->oid) >> 1;
+	bool used;
+
+	leaving_begin(inode->dfs, slot);
+	dfs_lock(DFS_LOCK_INODES);
+	used = inode->open != NULL && inode->open->user_nr > 0;
+	if (inode->open != NULL && !used) {
+		inode->open->kept = false;
+		inode->open->renew_ns = 0;
+	}
+	dfs_unlock(DFS_LOCK_INODES);
+	leaving_end(inode->dfs, slot);
+	return !used;
 }
 
 /* --- at the entry --- */
@@ -114,10 +133,16 @@ kept_note(struct dfs_inode *inode, uint64_t began_ns)
 	inode->open->renew_ns = began_ns + DFS_USE_RENEW_MS * MS_NS;
 }
 
+static struct file_grant
+grant_of(const struct opening *op)
+{
+	return (struct file_grant){op->note.m.user, op->note.m.grant, op->note.target};
+}
+
 void
 opening_end(dfs_t *dfs, struct opening *op, struct dfs_inode *inode)
 {
-	struct file_grant g = {op->note.m.user, op->note.m.grant, op->note.target};
+	struct file_grant g = grant_of(op);
 
 	if (!op->note.sent)
 		return;
@@ -146,6 +171,11 @@ entry_ask(dfs_t *dfs, struct dfs_inode *inode)
 	rc = entry_fetch(p.slot, DAOS_TX_NONE, NULL, &e);
 	place_put(dfs, &p);
 	op.found = rc == 0 || rc == ENOENT;
+	/* The delegation keeps a file that was open before, but it makes no new open safe. */
+	if (op.found && op.note.sent && (rc != 0 || !same_oid(e.oid, inode->oid))) {
+		grant_close_later(dfs, inode->oid, entry_grant_swap(inode, grant_of(&op)));
+		return 0;
+	}
 	renew_ns = inode->open->renew_ns;
 	opening_end(dfs, &op, inode);
 	if (renew_ns != 0) /* only a renewal notices that a rollback has removed the file */

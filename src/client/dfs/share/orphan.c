@@ -21,15 +21,17 @@
 #include "client/dfs/migrate/guard.h"
 #include "client/dfs/mount/mount.h"
 #include "client/dfs/share/opens.h"
+#include "client/dfs/share/short.h"
 
 enum { REMEMBERED_MAX = 65536 }; /* further orphans are left to a sweep */
 
-enum { BATCH_NR = 64, GATHER_MS = 250, GATHER_STEP_MS = 25, GATHER_FILE_BYTES = 1 << 20 };
+enum { BATCH_NR = 64, GATHER_MS = 250, GATHER_STEP_MS = 25 };
 
 /* It may outlive its mount. */
 struct freeing {
 	daos_handle_t coh;
 	daos_obj_id_t oid, super;
+	struct dfs_inode *inode;      /* counted; NULL: the mount's own users do not matter */
 	struct dfs_entry e;           /* its inode, once that is known */
 	daos_obj_id_t home;           /* the object that has its inode; nil: none */
 	daos_obj_id_t side;           /* nil: it has no side object */
@@ -117,7 +119,7 @@ unused(const struct freeing *f, const struct value *opened)
 	return rc == 0 ? place_unused(f, f->at_home) : rc;
 }
 
-/* ENOENT: the file is no orphan; EBUSY: it is fresh. */
+/* ENOENT: the file is no orphan; EBUSY: it is fresh, or open in this mount. */
 static int
 inode_check(struct freeing *f, struct entry_more *more)
 {
@@ -129,7 +131,10 @@ inode_check(struct freeing *f, struct entry_more *more)
 		return rc;
 	rc = entry_fetch(s, DAOS_TX_NONE, more, &f->e);
 	daos_obj_close(s.oh, NULL);
-	return rc == 0 && orphan_is_fresh(&f->e, 0) ? EBUSY : rc;
+	if (rc != 0)
+		return rc;
+	return orphan_is_fresh(&f->e, 0) || (f->inode != NULL && !opens_exclude(f->inode)) ? EBUSY
+											   : 0;
 }
 
 /* ENOENT: the file is no orphan. */
@@ -321,9 +326,11 @@ orphan_get_locked(struct orphans *t, daos_obj_id_t oid)
 static struct orphan *
 orphan_begin(dfs_t *dfs, daos_obj_id_t oid)
 {
-	const struct freeing f = freeing_of(dfs, oid);
+	struct freeing f = freeing_of(dfs, oid);
 	struct orphan *o;
 
+	if (inode_get(dfs, oid, S_IFREG, &f.inode) != 0)
+		return NULL;
 	dfs_lock(DFS_LOCK_MOUNTS);
 	o = orphan_get_locked(dfs->orphans, oid);
 	if (o != NULL && list_empty(&o->link))
@@ -334,6 +341,8 @@ orphan_begin(dfs_t *dfs, daos_obj_id_t oid)
 		o->f = f;
 	}
 	dfs_unlock(DFS_LOCK_MOUNTS);
+	if (o == NULL)
+		inode_put(dfs, f.inode);
 	return o;
 }
 
@@ -342,6 +351,7 @@ orphan_end(struct orphan *o, bool freed)
 {
 	struct orphans *t = o->owner;
 
+	inode_put(o->f.inode->dfs, o->f.inode);
 	dfs_lock(DFS_LOCK_MOUNTS);
 	if (freed)
 		htable_remove(&t->all, &o->node);
@@ -577,14 +587,7 @@ gathering_job(void *arg)
 static bool
 is_known_small(dfs_t *dfs, daos_obj_id_t oid)
 {
-	struct dfs_inode *inode = inode_find(dfs, oid);
-	bool small;
-
-	dfs_lock(DFS_LOCK_INODES);
-	small = inode != NULL && inode->measure.told && inode->measure.size <= GATHER_FILE_BYTES;
-	dfs_unlock(DFS_LOCK_INODES);
-	inode_put(dfs, inode);
-	return small;
+	return size_last_seen(dfs, oid) <= DC_SHORT_BYTES;
 }
 
 static void

@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "client/dfs/migrate/guard.h"
 #include "client/dfs/share/opens.h"
+#include "client/dfs/share/orphan.h"
 
 enum {
 	RENEW_NS = DELEG_WRITE_MS * 600000ULL,
@@ -139,7 +140,7 @@ write_close(dfs_t *dfs, struct dfs_inode *inode, bool later)
 	}
 	dfs_unlock(DFS_LOCK_INODES);
 	if (later)
-		grant_close_later(dfs, inode->oid, g);
+		grant_close_gathered(dfs, inode->oid, g);
 	else
 		grant_close_soon(dfs, inode->oid, g);
 }

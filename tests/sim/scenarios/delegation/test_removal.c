@@ -1,0 +1,314 @@
+/*
+ * Removing files with arrays. A file that has a name, or is open, has all its data. Of any other
+ * file no member keeps a byte.
+ */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "host.h"
+#include "proto/opcodes.h"
+
+enum {
+	ENGINE_NR = 6,
+	CELL_BYTES = 128 << 10,
+	CHUNK_CELLS = 4,
+	CELL_NR = 2 * CHUNK_CELLS,
+	MARK_OFFSET = 2 * DFS_SMALL_MAX, /* of the only byte that a cell gets */
+	ROUND_NR = 24,
+	SETTLED_S = 20, /* the targets know all delegations by then */
+};
+
+struct site {
+	struct sc sc;
+	struct host remover, user;
+	daos_oclass_id_t class;
+	daos_obj_id_t oid;
+	uint32_t cell_nr;
+	dfs_obj_t *open, *measured;
+	uint32_t punch_nr; /* outside of transactions */
+};
+
+static uint64_t
+roll(struct site *s, uint64_t below)
+{
+	return sim_rand_below(s->sc.sim, below);
+}
+
+static void
+on(struct site *s, struct host *h, int (*fn)(void *site))
+{
+	struct call call = {.fn = fn, .arg = s};
+
+	host_spawn(h, &call);
+	OK(host_await(h, &call, 300));
+}
+
+/* --- the user --- */
+
+static int
+file_write(void *site)
+{
+	struct site *s = site;
+	dfs_obj_t *f;
+
+	OK(dfs_open(s->user.dfs, NULL, "f", S_IFREG | 0644, O_RDWR | O_CREAT, s->class,
+		    CHUNK_CELLS * CELL_BYTES, NULL, &f));
+	for (uint64_t cell = 0; cell < s->cell_nr; cell++)
+		OK(io_buffer(f->dfs, f, "x", 1, cell * CELL_BYTES + MARK_OFFSET, NULL, true, NULL));
+	s->oid = f->oid;
+	return dfs_release(f);
+}
+
+static int
+file_open(void *site)
+{
+	struct site *s = site;
+	int rc = dfs_lookup_rel(s->user.dfs, NULL, "f", O_RDONLY, &s->open, NULL, NULL);
+
+	if (rc == ENOENT)
+		s->open = NULL;
+	return rc == ENOENT ? 0 : rc;
+}
+
+static int
+file_check_and_close(void *site)
+{
+	struct site *s = site;
+
+	for (uint64_t cell = 0; cell < s->cell_nr; cell++) {
+		daos_size_t got;
+		char byte = 0;
+
+		OK(io_buffer(s->user.dfs, s->open, &byte, 1, cell * CELL_BYTES + MARK_OFFSET, &got,
+			     false, NULL));
+		SC_CHECK(got == 1 && byte == 'x');
+	}
+	OK(dfs_release(s->open));
+	s->open = NULL;
+	return 0;
+}
+
+static int
+closings_send(void *site)
+{
+	return dfs_closings_send(((struct site *)site)->user.dfs, &(bool){false});
+}
+
+/* --- the remover --- */
+
+static int
+file_measure(void *site)
+{
+	struct site *s = site;
+
+	return dfs_lookup_rel(s->remover.dfs, NULL, "f", O_RDONLY | O_PATH, &s->measured, NULL,
+			      &(struct stat){0});
+}
+
+static int
+file_remove(void *site)
+{
+	struct site *s = site;
+
+	OK(dfs_remove(s->remover.dfs, NULL, "f", false, NULL));
+	if (s->measured != NULL)
+		OK(dfs_release(s->measured));
+	s->measured = NULL;
+	return 0;
+}
+
+/* Each byte comes from the data member that had it. */
+static int
+nothing_left(void *site)
+{
+	struct site *s = site;
+	dfs_t *dfs = s->remover.dfs;
+	daos_handle_t oh;
+
+	for (bool waiting = true; waiting;) {
+		OK(dfs_sweep(dfs, &waiting));
+		SC_RC(dc_sleep(SC_SEC / 2));
+	}
+	SC_CHECK(dfs_stat(dfs, NULL, "f", &(struct stat){0}) == ENOENT);
+	OK(object_open(dfs, s->oid, &oh));
+	for (uint64_t cell = 0; cell < s->cell_nr; cell++) {
+		uint64_t chunk = cell / CHUNK_CELLS + 1;
+		daos_recx_t recx = {cell % CHUNK_CELLS * CELL_BYTES + MARK_OFFSET, 1};
+		daos_iod_t iod = {.iod_name = {"0", 1, 1},
+				  .iod_type = DAOS_IOD_ARRAY,
+				  .iod_size = 1,
+				  .iod_nr = 1,
+				  .iod_recxs = &recx};
+		char byte = 0;
+
+		SC_RC(daos_obj_fetch(
+		    oh, DAOS_TX_NONE, 0, &(d_iov_t){&chunk, sizeof(chunk), sizeof(chunk)}, 1, &iod,
+		    &(d_sg_list_t){.sg_nr = 1, .sg_iovs = &(d_iov_t){&byte, 1, 1}}, NULL, NULL));
+		SC_CHECK(byte == 0);
+	}
+	return daos_obj_close(oh, NULL);
+}
+
+/* --- scenes --- */
+
+static struct site *
+site_open(uint64_t seed)
+{
+	const struct sc_conf conf = {.seed = seed,
+				     .engine_nr = ENGINE_NR,
+				     .target_nr = 2,
+				     .client_nr = 1,
+				     .node_lease_s = 300};
+	struct site *s = calloc(1, sizeof(*s));
+
+	SC_CHECK(s != NULL);
+	sc_open_tank(&s->sc, &conf, 64ULL << 20, 0);
+	host_open(&s->remover, &s->sc, 0,
+		  &(dfs_attr_t){.da_oclass_id = OC_RP_3G1, .da_dir_oclass_id = OC_RP_3G1});
+	host_open(&s->user, &s->sc, 1, NULL);
+	sim_run_for(s->sc.sim, SETTLED_S * SC_SEC);
+	s->class = OC_EC_4P2G2;
+	s->cell_nr = 1;
+	return s;
+}
+
+static int
+unmount(void *host)
+{
+	return dfs_umount(((struct host *)host)->dfs);
+}
+
+static void
+site_close(struct site *s)
+{
+	OK(host_run(&s->user, unmount, &s->user));
+	OK(host_run(&s->remover, unmount, &s->remover));
+	host_close(&s->user);
+	host_close(&s->remover);
+	sc_close(&s->sc);
+	free(s);
+}
+
+static bool
+requests_count(const struct sim_net_msg *msg, void *site)
+{
+	struct site *s = site;
+
+	s->punch_nr += sc_msg_has(msg, OPC_DTX_PUNCH, 0);
+	return false;
+}
+
+static void
+one_transaction(uint64_t seed)
+{
+	struct site *s = site_open(seed);
+
+	for (uint32_t round = 0; round < 2 * CHUNK_CELLS; round++) {
+		s->class = round % 2 == 0 ? OC_EC_4P2G2 : OC_RP_3G2;
+		s->cell_nr = 1 + round / 2;
+		on(s, &s->user, file_write);
+		sim_run_for(s->sc.sim,
+			    SC_SEC + roll(s, 2) * SETTLED_S * SC_SEC); /* it may be encoded */
+		sim_net_lose_if(s->sc.sn, requests_count, s);
+		on(s, &s->remover, file_remove);
+		on(s, &s->remover, nothing_left);
+		sim_net_lose_if(s->sc.sn, NULL, NULL);
+		SC_CHECK(s->punch_nr == 0);
+	}
+	site_close(s);
+}
+
+/* The remover may know an older size, the user may open the file, and an engine may crash. */
+static void
+race(struct site *s)
+{
+	struct call removing = {.fn = file_remove, .arg = s}, opening = {.fn = file_open, .arg = s};
+	const bool opens = roll(s, 3) == 0, crashes = !opens && roll(s, 3) == 0;
+	const uint32_t engine = roll(s, ENGINE_NR);
+
+	s->class = roll(s, 3) == 0 ? OC_RP_3G2 : OC_EC_4P2G2;
+	s->cell_nr = 1 + roll(s, 2);
+	on(s, &s->user, file_write);
+	if (roll(s, 3) != 0)
+		on(s, &s->remover, file_measure);
+	s->cell_nr += roll(s, 2) * roll(s, CELL_NR - s->cell_nr);
+	on(s, &s->user, file_write);
+	host_spawn(&s->remover, &removing);
+	sim_run_for(s->sc.sim, roll(s, 5 * SC_MS));
+	if (opens) {
+		host_spawn(&s->user, &opening);
+		OK(host_await(&s->user, &opening, 60));
+	} else if (crashes) {
+		sc_crash(&s->sc, engine);
+		sim_run_for(s->sc.sim, roll(s, 10 * SC_SEC));
+		sc_start(&s->sc, engine);
+		SC_CHECK(sc_wait_whole(&s->sc, "tank", 300 * SC_SEC));
+		sim_run_for(s->sc.sim, SETTLED_S * SC_SEC);
+	}
+	OK(host_await(&s->remover, &removing, 300));
+	sim_run_for(s->sc.sim, SC_SEC);
+	if (s->open != NULL)
+		on(s, &s->user, file_check_and_close);
+	on(s, &s->user, closings_send);
+	on(s, &s->remover, nothing_left);
+}
+
+static void
+races(uint64_t seed)
+{
+	struct site *s = site_open(seed);
+	struct sim_link link = sim_link_default;
+
+	link.reorder = 0.3;
+	link.reorder_ns = 2 * SC_MS;
+	SC_RC(sim_net_set_link(s->sc.sn, SIM_NODE_ANY, SIM_NODE_ANY, &link));
+	for (uint32_t round = 0; round < ROUND_NR; round++)
+		race(s);
+	site_close(s);
+}
+
+/* The second request waits for a batch. */
+static int
+freeing_queue(void *site)
+{
+	struct site *s = site;
+	dfs_obj_t *f;
+
+	dfs_serve(s->user.dfs);
+	OK(dfs_lookup_rel(s->user.dfs, NULL, "f", O_RDONLY | O_PATH, &f, NULL, &(struct stat){0}));
+	dfs_orphan_adopt(s->user.dfs, s->oid);
+	SC_RC(dc_sleep(20 * SC_MS));
+	dfs_orphan_adopt(s->user.dfs, s->oid);
+	return dfs_release(f);
+}
+
+/* A target may ask a mount to free a file that only has the name of an orphan. By the time that the
+ * mount looks, the file is open there and an orphan too. */
+static void
+opened_before_its_batch(uint64_t seed)
+{
+	struct site *s = site_open(seed);
+
+	on(s, &s->user, file_write);
+	on(s, &s->user, freeing_queue);
+	on(s, &s->user, file_open);
+	on(s, &s->remover, file_remove);
+	sim_run_for(s->sc.sim, SC_SEC);
+	on(s, &s->user, file_check_and_close);
+	on(s, &s->remover, nothing_left);
+	site_close(s);
+}
+
+int
+main(int argc, char **argv)
+{
+	static const struct sc_scene scenes[] = {
+	    {"one_transaction", one_transaction},
+	    {"races", races},
+	    {"opened_before_its_batch", opened_before_its_batch},
+	    {NULL, NULL}};
+
+	sc_run_scenes(argc, argv, 2, scenes);
+	return 0;
+}
