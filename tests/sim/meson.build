@@ -224,6 +224,8 @@ test_sim_waits = executable('test_sim_waits', 'scenarios/delegation/test_waits.c
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
 test('sim_waits', test_sim_waits, suite: ['sim', 'sanitized'], timeout: sim_plain ? 120 : 600)
 test('sim_waits_many', test_sim_waits, env: {'SIM_RUNS': '60'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
+test('sim_stat_ahead', executable('test_sim_stat_ahead', 'scenarios/delegation/test_stat_ahead.c',
+  link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep]), suite: 'sim')
 test_sim_by_name = executable('test_sim_by_name', 'scenarios/delegation/test_by_name.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
 test('sim_by_name', test_sim_by_name, env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)

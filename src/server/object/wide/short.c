@@ -44,7 +44,7 @@ covers_all(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont
 	for (uint32_t i = 0; i < g.shape.group_size; i++)
 		if (g.members[i].absent)
 			return false;
-	if (obj_is_ec(head->oid) && head->shard % g.shape.group_size < g.shape.data_nr)
+	if (obj_is_ec(head->oid) && head->shard - g.members[0].shard < g.shape.data_nr)
 		return true;
 	if (daos_obj_id2grp_nr(head->oid) > 1 &&
 	    (obj_summary_read(svc, in, cont, head, &summary) != 0 || summary.set.prefix != 0))
