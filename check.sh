@@ -184,12 +184,7 @@ part_lint() {
 	[ $full = 0 ] || depth=()
 	step lint env GLIBC_TUNABLES=$searching nice -n 19 tools/lint.py "${depth[@]}"
 }
-gcc_units() {
-	local suites=()
-	# The default tier runs the unit tests with the sanitizers. These suites do more, or run other code, without them.
-	[ "$tier" != default ] || suites=(--suite bulk --suite plain --suite runtime)
-	build gcc ninja && run_tests gcc "${suites[@]}" "${units[@]}" "${in_tier[@]}"
-}
+gcc_units() { build gcc ninja && run_tests gcc "${units[@]}" "${in_tier[@]}"; }
 gcc_searches() { build gcc ninja && niceness=19 run_tests gcc "${searches[@]}" "${in_tier[@]}"; }
 part_gcc() {
 	gcc_units
@@ -201,6 +196,8 @@ part_clang() { build clang ninja && run_tests clang "${in_tier[@]}"; }
 asan_suites=("${in_tier[@]}")
 [ $long = 1 ] || asan_suites+=(--no-suite bulk)
 [ $full = 1 ] || asan_suites+=("${units[@]}")
+# The default tier takes the code that reads messages or runs inside programs, and so need not build the servers a second time.
+[ $full = 1 ] || [ "$only" = asan ] || asan_suites+=(--suite={base,runtime,net,proto,common,gurt,dfs})
 only_build=(meson test --wrapper true) # builds what the selected tests need, and runs nothing
 asan_build() { build asan "${only_build[@]}" "${asan_suites[@]}"; }
 run_sanitized() { # run_sanitized OPTION-OF-MESON-TEST...
@@ -292,7 +289,7 @@ run_area() { # an area is a suite of meson, or a file of tests/cluster
 	build gcc ninja || return
 	suites=$(meson introspect build/quick --tests | python3 -c '
 import json, sys
-print(*sorted({s.partition(":")[2] for t in json.load(sys.stdin) for s in t["suite"]} - {"", "full", "bulk", "plain", "sanitized"}))')
+print(*sorted({s.partition(":")[2] for t in json.load(sys.stdin) for s in t["suite"]} - {"", "full", "bulk", "sanitized"}))')
 	files=$(tests/cluster/run.sh --list | cut -d ' ' -f 1 | uniq | xargs)
 	[[ " $suites $files " = *" $area "* ]] || refuse "no area is called '$area'. In one process: $suites. On real processes: $files"
 	[[ " $suites " != *" $area "* ]] || run_tests gcc --suite "$area" "${in_tier[@]}"

@@ -23,5 +23,5 @@ if is_variable('cluster_dep') and is_variable('dfs_sources')
   test('api_pipeline', executable('test_pipeline', 'test_pipeline.c', objects: dfs_all_objects,
     link_with: client_scenes_lib, dependencies: [cluster_dep, cmocka_dep]), suite: 'api', timeout: 120)
   test('api_fork', executable('test_api_fork', 'test_fork.c', objects: dfs_objects,
-    dependencies: [cluster_dep, cmocka_dep]), suite: ['api', 'plain'], timeout: 120, is_parallel: false)
+    dependencies: [cluster_dep, cmocka_dep]), suite: 'api', timeout: 120, is_parallel: false)
 endif

@@ -8,7 +8,7 @@ vos_model_dep = declare_dependency(include_directories: inc, dependencies: [vos_
 test_vos_model = executable('test_vos_model', 'test_vos_model.c', 'vos_model_steps.c',
   'vos_model_txn.c', 'vos_model_copy.c', 'vos_model_survey.c', include_directories: inc,
   c_args: searching_args, dependencies: [vos_model_dep, cmocka_dep])
-test('vos_model', test_vos_model, suite: ['store', 'plain'], timeout: 300)
+test('vos_model', test_vos_model, suite: 'store', timeout: 300)
 # Many more steps, other seeds; in pieces, so that they run beside each other. A step costs more the longer its run has been:
 # most are in short runs, some in very long ones. Steps of one run, and in all:
 foreach i, steps : {'1': [200, 850000], '2': [200, 850000], '3': [400, 260000], '4': [1000, 40000]}
