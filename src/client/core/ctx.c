@@ -902,17 +902,11 @@ uint64_t
 op_ident_low(const struct op *op, const struct op_ident *id)
 {
 	const struct ctx *ctx = op->ctx;
-	struct list *l;
+	const struct op_ident *oldest = list_first(&ctx->idents, struct op_ident, link);
 
 	if (!ident_current(ctx, id))
 		return 0;
-	list_for_each (l, &ctx->idents) {
-		const struct op_ident *other = list_entry(l, struct op_ident, link);
-
-		if (ident_current(ctx, other))
-			return other->seq;
-	}
-	return ctx->seq + 1;
+	return oldest != NULL ? oldest->seq : ctx->seq + 1;
 }
 
 void
@@ -942,6 +936,9 @@ op_ident_end(struct op *op, struct op_ident *id)
 		return;
 	env_rand_fill(client_env(ctx->client), ctx->incarnation, sizeof(ctx->incarnation));
 	ctx->seq = 0;
+	/* The others belong to the old incarnation, and op_ident_low() has no use for them. */
+	while (!list_empty(&ctx->idents))
+		list_del(ctx->idents.next);
 }
 
 struct each {
