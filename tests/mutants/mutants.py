@@ -48,6 +48,7 @@ EF = "../server/ec/ec_fold.c"
 
 MUTANTS = [
     # --- the log
+    ("records without turns starve a job", "wal/wal_turn.c", "if (nr == OVERTAKEN_NR) {", "if (false) {", "wal_edge"),
     ("log batches are not written synchronously", W,
      "batch->buf, first, DEV_WRITE_SYNC);", "batch->buf, first, 0);", "points mixed"),
     ("the second part of a batch at the ring's end is not synchronous", W,

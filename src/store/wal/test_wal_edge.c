@@ -16,6 +16,7 @@
 #include "base/log.h"
 #include "runtime/sim.h"
 #include "runtime/xs.h"
+#include "store/dev/queue.h"
 #include "store/wal/wal_internal.h"
 
 enum { LOG_BYTES = 12 << 20, BASE = WAL_SUPER_NR * DEV_BLOCK };
@@ -391,6 +392,55 @@ test_witness(void **state)
 	run(do_witness);
 }
 
+enum { DELETION_NR = 80, DELETION_BYTES = 64 << 10 };
+
+static int co_fn
+put_without_turn(void *f)
+{
+	fair_work_as(FAIR_SYSTEM);
+	put(f, DELETION_BYTES, 1);
+	return 0;
+}
+
+static int co_fn
+put_in_turn(void *f)
+{
+	fair_work_for(fair_client(1, 2, 1));
+	return put(f, 100, 3) < DELETION_NR / 2 * DELETION_BYTES ? 0 : -DER_TIMEDOUT;
+}
+
+/* A job's record is written long before a stream of records that take no turns has ended. */
+static int
+do_overtaken(void *arg)
+{
+	struct fixture *f = arg;
+	struct dev_gauge gauge = {0};
+	struct dev_queue queue;
+	struct co_group writers;
+	int rc;
+
+	dev_queue_init(&queue, f->xs, &gauge, 1);
+	f->dev->queue = &queue;
+	mem_disk_latency(f->disk, 0, 50000000, 0);
+	fair_work_for(fair_client(1, 1, 1));
+	put(f, 100, 2);
+	co_group_init(&writers);
+	for (int i = 0; i < DELETION_NR; i++) {
+		assert_int_equal(
+		    co_group_spawn(&writers, i == 8 ? put_in_turn : put_without_turn, f), 0);
+		co_sleep_ns(10000000);
+	}
+	rc = co_group_join(&writers);
+	f->dev->queue = NULL;
+	return rc;
+}
+
+static void
+test_overtaken(void **state)
+{
+	run(do_overtaken);
+}
+
 int
 main(void)
 {
@@ -398,7 +448,7 @@ main(void)
 	    cmocka_unit_test(test_forged),        cmocka_unit_test(test_borders),
 	    cmocka_unit_test(test_trim_fails),    cmocka_unit_test(test_two_writes),
 	    cmocka_unit_test(test_large_batches), cmocka_unit_test(test_ring_end),
-	    cmocka_unit_test(test_witness),
+	    cmocka_unit_test(test_witness),       cmocka_unit_test(test_overtaken),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -20,6 +20,7 @@ enum {
 	ALONE_PCT = 250,
 	DOUBT_NR = 16,
 	FAR_TIMES = 8,
+	OVERTAKEN_NR = 3 * WAL_WRITER_NR, /* batches */
 };
 
 static uint64_t
@@ -36,15 +37,38 @@ unwritten_bytes(const struct wal *wal)
 	return bytes;
 }
 
+static uint64_t
+writing_bytes(const struct dev_logs *t)
+{
+	const struct list *pos;
+	uint64_t bytes = 0;
+
+	list_for_each (pos, &t->writing)
+		bytes += unwritten_bytes(list_entry(pos, const struct wal, of_writing));
+	return bytes;
+}
+
 /* How many whole windows do the logs fill that are being written, and `bytes` more? */
 static uint64_t
 windows_filled(const struct dev_logs *t, uint64_t bytes)
 {
-	const struct list *pos;
+	return (writing_bytes(t) + bytes) / (t->slow_nr >= SAMPLE_NR ? 1 : t->window);
+}
 
-	list_for_each (pos, &t->writing)
-		bytes += unwritten_bytes(list_entry(pos, const struct wal, of_writing));
-	return bytes / (t->slow_nr >= SAMPLE_NR ? 1 : t->window);
+/* Records that take no turns, such as deletions, can keep the window full for ever. The waiting
+ * writers then get as much room as those records have. */
+static void co_fn
+window_await(const struct wal *wal, struct dev_logs *t)
+{
+	for (uint32_t nr = 0; wal->rc == 0 && windows_filled(t, 0) > 0; nr++) {
+		if (nr == OVERTAKEN_NR) {
+			t->window = MAX(t->window, MIN(2 * writing_bytes(t), WINDOW_MAX));
+			t->slow_nr = 0;
+			return;
+		}
+		t->waited = true;
+		(void)co_waitq_wait(&t->written, 0);
+	}
 }
 
 bool co_fn
@@ -64,10 +88,7 @@ wal_turn_begin(struct wal *wal, uint64_t cost)
 	fair_mutex_lock(&t->next, cost);
 	if (wal->writing_nr == 0 && windows_filled(t, unwritten_bytes(wal)) > 0)
 		co_yield(); /* a writer takes the batch, unless nobody waits for it */
-	while (wal->rc == 0 && windows_filled(t, 0) > 0) {
-		t->waited = true;
-		(void)co_waitq_wait(&t->written, 0);
-	}
+	window_await(wal, t);
 	fair_mutex_unlock(&t->next); /* a full ring must not stop the other pools */
 	return true;
 }
