@@ -535,6 +535,8 @@ MUTANTS = [
     ("short array: other groups are left out", "../server/object/wide/short.c",
      " || summary.set.prefix != 0", "", "removal"),
     ("short array: its mount frees an open orphan", "../client/dfs/share/opens.c", "return !used;", "return true;", "removal"),
+    ("short array: a pending open vouches for a size", "../client/dfs/attr/stat.c", "inode->open->kept ||", "true ||", "removal"),
+    ("short array: a truncation by name keeps nothing", "../client/dfs/attr/attr.c", "obj->is_open || dfs->helps", "true", "removal"),
     ("wide: growing overwrites the last cell", "../client/array/array_end.c",
      "rc = zero_write(op, e, OBJ_COND_PAST_END);", "rc = zero_write(op, e, 0);", "wide"),
     ("wide: a group that a spreading target did not reach is not asked", "../client/object/obj_spread.c",

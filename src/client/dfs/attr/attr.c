@@ -187,6 +187,22 @@ change(dfs_t *dfs, dfs_obj_t *obj, const struct stat *st, int flags, bool measur
 	return measure ? inode_measure(dfs, obj->inode) : 0;
 }
 
+/* A write to an array that has just been freed would leak it, so the file counts as open. */
+static int
+size_change(dfs_t *dfs, dfs_obj_t *obj, daos_size_t size)
+{
+	int rc;
+
+	if (obj->is_open || dfs->helps)
+		return file_truncate(dfs, obj->inode, size);
+	rc = file_enter(dfs, obj->inode, true);
+	if (rc != 0)
+		return rc;
+	rc = file_truncate(dfs, obj->inode, size);
+	file_leave(dfs, obj->inode, true);
+	return rc == ESTALE && !file_has_users(dfs, obj->oid) ? ENOENT : rc;
+}
+
 int
 dfs_osetattr(dfs_t *dfs, dfs_obj_t *obj, struct stat *stbuf, int flags)
 {
@@ -202,9 +218,8 @@ dfs_osetattr(dfs_t *dfs, dfs_obj_t *obj, struct stat *stbuf, int flags)
 	if (rc == 0 && (flags & DFS_SET_ATTR_SIZE) != 0) {
 		if (!S_ISREG(obj->mode))
 			return S_ISDIR(obj->mode) ? EISDIR : EINVAL;
-		rc = (obj->flags & O_ACCMODE) == O_RDONLY
-			 ? EPERM
-			 : file_truncate(dfs, obj->inode, stbuf->st_size);
+		rc = (obj->flags & O_ACCMODE) == O_RDONLY ? EPERM
+							  : size_change(dfs, obj, stbuf->st_size);
 	}
 	if (rc != 0)
 		return rc;

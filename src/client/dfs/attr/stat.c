@@ -237,6 +237,19 @@ dir_measure(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e, bool
 	return 0;
 }
 
+/* An open that is still under way keeps no file from being freed. */
+static bool
+is_kept(const struct dfs_inode *inode)
+{
+	bool kept;
+
+	dfs_lock(DFS_LOCK_INODES);
+	kept = inode->open != NULL && inode->open->user_nr > 0 &&
+	       (inode->open->kept || inode->open->user != 0);
+	dfs_unlock(DFS_LOCK_INODES);
+	return kept;
+}
+
 /* An array is freed in whole chunks. A file that seems to have lost some may have another one, or
  * be gone. stat_found() checks the first size of a file. */
 static bool
@@ -249,7 +262,7 @@ may_be_freed(const struct dfs_inode *inode, const struct dfs_entry *e, daos_size
 	shrunk = told ? size < inode->measure.size : size == 0;
 	dfs_unlock(DFS_LOCK_INODES);
 	return shrunk && size % chunk_for_new(inode->dfs, NULL, e->chunk_size) == 0 &&
-	       (array_is_doubtful(inode) || (told && !file_has_users(inode->dfs, e->oid)));
+	       (array_is_doubtful(inode) || (told && !is_kept(inode)));
 }
 
 static int
@@ -258,7 +271,7 @@ file_measure(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e)
 	struct generation_probe probe = {0};
 	uint64_t asked_ns;
 	struct measure m;
-	bool known;
+	bool known, doubted;
 	int rc;
 
 	if ((e->flags & E_HANDED_OUT) == 0)
@@ -268,7 +281,8 @@ file_measure(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e)
 	dfs_unlock(DFS_LOCK_INODES);
 	asked_ns = mono_ns();
 	rc = known ? 0 : entry_measure(dfs, e, &m);
-	if (!known && rc == 0 && may_be_freed(inode, e, m.size))
+	doubted = !known && rc == 0 && may_be_freed(inode, e, m.size);
+	if (doubted)
 		(void)inode_read(dfs, inode, DAOS_TX_NONE, NULL, &(struct dfs_entry){0}, NULL);
 	else if (!known && rc == 0)
 		rc = read_guard(dfs, inode);
@@ -276,6 +290,9 @@ file_measure(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e)
 		return inode_measure(dfs, inode);
 	if (known || rc != 0)
 		return rc;
+	/* dfuse may be about to answer a lookup, so a file that is being freed keeps its size. */
+	if (doubted && inode_entry(inode).nlink == 0 && dfs->serves && !is_kept(inode))
+		return 0;
 	m.told = true;
 	m.asked_ns = asked_ns;
 	dfs_lock(DFS_LOCK_INODES);
@@ -381,7 +398,7 @@ stat_found(dfs_t *dfs, struct dfs_inode *inode, struct stat *st)
 		return rc;
 	inode_stat(dfs, inode, st);
 	if (!S_ISREG(e.mode) || !entry_is_measured(&e) || st->st_size % st->st_blksize != 0 ||
-	    dfs->epoch != 0 || file_has_users(dfs, e.oid))
+	    dfs->epoch != 0 || is_kept(inode))
 		return 0;
 	rc = inode_read(dfs, inode, DAOS_TX_NONE, NULL, &after, NULL);
 	if (rc == 0 && array_has_changed(inode, &e))

@@ -16,7 +16,6 @@
 #include "client/dfs/attr/idmap.h"
 #include "client/dfs/attr/permit.h"
 #include "client/dfs/find/filtered.h"
-#include "client/dfs/migrate/guard.h"
 
 enum { SCANS_MAX = 32, COMPLETERS_MAX = 64, DEPTH_MAX = 4096, RAW_PAGE_NR = 128 };
 
@@ -199,9 +198,9 @@ is_measured(const struct walker *k, const struct dfs_entry *e)
 	       entry_is_measured(e);
 }
 
-/* The file may have left the array that the listing has named. */
+/* An array is freed in whole chunks. The file may have left it since the listing, or be gone. */
 static int
-migrated_measure(struct walker *k, struct scan *s, uint32_t i)
+size_confirm(struct walker *k, struct scan *s, uint32_t i)
 {
 	struct dfs_entry *e = &s->page.entries[i], was;
 	struct dfs_inode *inode = NULL;
@@ -215,7 +214,7 @@ migrated_measure(struct walker *k, struct scan *s, uint32_t i)
 		rc = entry_measure(k->dfs, e, &s->measures[i]);
 	}
 	inode_put(k->dfs, inode);
-	return rc;
+	return rc == 0 && e->nlink == 0 ? ENOENT : rc;
 }
 
 static int
@@ -238,10 +237,7 @@ entry_complete(struct walker *k, struct scan *s, uint32_t i)
 	if (rc != 0 || !S_ISREG(e->mode) ||
 	    s->measures[i].size % chunk_for_new(k->dfs, NULL, e->chunk_size) != 0)
 		return rc;
-	return (e->flags & E_MIGRATING) != 0 ||
-		       mono_ns() - s->page.began_ns > ARRAY_TRUST_MS * MS_NS
-		   ? migrated_measure(k, s, i)
-		   : 0;
+	return k->dfs->epoch == 0 ? size_confirm(k, s, i) : 0;
 }
 
 /* Move the cursor to the next entry that needs requests. False: there is none. */

@@ -76,6 +76,7 @@ user_leave(dfs_t *dfs, struct dfs_inode *inode)
 		orphan = inode->at == AT_ORPHAN && !inode->gone && (user != 0 || o->user == 0);
 		later = series_closed_locked(inode);
 		o->user = 0;
+		o->kept = false;
 		atomic_store(&o->renew_ns, 0);
 	}
 	e = inode->e;

@@ -124,6 +124,7 @@ nothing_left(void *site)
 {
 	struct site *s = site;
 	dfs_t *dfs = s->remover.dfs;
+	struct measure m;
 	daos_handle_t oh;
 
 	for (bool waiting = true; waiting;) {
@@ -131,6 +132,8 @@ nothing_left(void *site)
 		SC_RC(dc_sleep(SC_SEC / 2));
 	}
 	SC_CHECK(dfs_stat(dfs, NULL, "f", &(struct stat){0}) == ENOENT);
+	OK(entry_measure(dfs, &(struct dfs_entry){.mode = S_IFREG, .oid = s->oid}, &m));
+	SC_CHECK(m.size == 0);
 	OK(object_open(dfs, s->oid, &oh));
 	for (uint64_t cell = 0; cell < s->cell_nr; cell++) {
 		uint64_t chunk = cell / CHUNK_CELLS + 1;
@@ -255,16 +258,84 @@ race(struct site *s)
 }
 
 static void
-races(uint64_t seed)
+messages_reorder(struct site *s)
 {
-	struct site *s = site_open(seed);
 	struct sim_link link = sim_link_default;
 
 	link.reorder = 0.3;
 	link.reorder_ns = 2 * SC_MS;
 	SC_RC(sim_net_set_link(s->sc.sn, SIM_NODE_ANY, SIM_NODE_ANY, &link));
+}
+
+static void
+races(uint64_t seed)
+{
+	struct site *s = site_open(seed);
+
+	messages_reorder(s);
 	for (uint32_t round = 0; round < ROUND_NR; round++)
 		race(s);
+	site_close(s);
+}
+
+static int
+name_stat(void *site)
+{
+	struct stat st;
+	int rc = dfs_stat(((struct site *)site)->remover.dfs, NULL, "f", &st);
+
+	SC_CHECK(rc != 0 || st.st_size > MARK_OFFSET);
+	return rc;
+}
+
+static int
+name_open(void *site)
+{
+	dfs_obj_t *f;
+	int rc =
+	    dfs_lookup_rel(((struct site *)site)->remover.dfs, NULL, "f", O_RDONLY, &f, NULL, NULL);
+
+	return rc == 0 ? dfs_release(f) : rc;
+}
+
+static int
+name_extend(void *site)
+{
+	dfs_t *dfs = ((struct site *)site)->remover.dfs;
+	dfs_obj_t *f;
+	int rc = dfs_lookup_rel(dfs, NULL, "f", O_RDWR | O_PATH, &f, NULL, NULL);
+
+	if (rc != 0)
+		return rc;
+	rc = dfs_osetattr(dfs, f, &(struct stat){.st_size = CELL_BYTES}, DFS_SET_ATTR_SIZE);
+	OK(dfs_release(f));
+	return rc;
+}
+
+/* The targets do not protect a mount's calls from its own removals. */
+static void
+threads_of_the_remover(uint64_t seed)
+{
+	struct site *s = site_open(seed);
+
+	messages_reorder(s);
+	for (uint32_t round = 0; round < 4 * ROUND_NR; round++) {
+		struct call calls[] = {{file_remove, s},
+				       {round % 2 == 0 ? name_open : name_extend, s},
+				       {name_stat, s},
+				       {name_stat, s},
+				       {NULL}};
+
+		on(s, &s->user, file_write);
+		on(s, &s->user, closings_send);
+		for (struct call *c = calls; c->fn != NULL; c++) {
+			host_spawn(&s->remover, c);
+			sim_run_for(s->sc.sim, roll(s, c == calls ? 4 * SC_MS : SC_MS));
+		}
+		for (struct call *c = calls; c->fn != NULL; c++)
+			SC_CHECK(host_await(&s->remover, c, 60) == 0 || c->rc == ENOENT);
+		on(s, &s->remover, nothing_left);
+	}
 	site_close(s);
 }
 
@@ -306,6 +377,7 @@ main(int argc, char **argv)
 	static const struct sc_scene scenes[] = {
 	    {"one_transaction", one_transaction},
 	    {"races", races},
+	    {"threads_of_the_remover", threads_of_the_remover},
 	    {"opened_before_its_batch", opened_before_its_batch},
 	    {NULL, NULL}};
 
