@@ -52,6 +52,16 @@ eventually() { # eventually COMMAND...: repeats it until it succeeds, for at lea
 	return 1
 }
 
+# --- earlier releases ---
+
+need_release() { # need_release COMMIT [PREFIX]: sets $old to the prefix of that release, and builds it if none is given
+	local status=0
+	old=${2:-}
+	[ -n "$old" ] || old=$("$root/tools/build-commit.sh" --unoptimized "$1") || status=$?
+	[ $status != 77 ] || skip "this clone lacks $1"
+	return $status
+}
+
 # --- ordinary users ---
 
 need_users() { [ -d "$home1" ] || skip "this machine does not allow a private mount namespace"; }

@@ -68,7 +68,7 @@ read_kinds() { # read_kinds KIND...
 
 stripes_of_4_0_0() { # they shrink after the pool's upgrade, and not before
 	local old kind kinds=(short:8:250000:1.65 gaps:1:4194304:1.55)
-	old=$("$root/tools/build-commit.sh" 55226260) || { [ $? = 77 ] && skip "this clone lacks 55226260"; }
+	need_release 55226260 "${DAOS_TEST_4_0_0:-}"
 	PATH=$old/bin:$PATH daos-local start --dir "$work/sys" --mount "$mnt" --port "$port" --ranks 4 --size 2GiB
 	for kind in "${kinds[@]}"; do
 		PATH=$old/bin:$PATH write_kind "$kind" --properties=rd_fac:1,ec_cell_sz:131072,cksum:crc32 --file-oclass=EC_2P1GX

@@ -124,8 +124,8 @@ replace_client() { # replace_client NODE PREFIX [OPTION-OF-DFUSE]
 checksums() { on "$1" sh -c 'cd /srv && find rp ec -type f | sort | xargs md5sum'; }
 
 upgrade_while_running() {
-	local old=${DAOS_TEST_LAST_RELEASE:-} new node sums
-	[ -n "$old" ] || old=$("$root/tools/build-commit.sh" $last_release) || { [ $? = 77 ] && skip "this clone lacks $last_release"; }
+	local old new node sums
+	need_release $last_release "${DAOS_TEST_LAST_RELEASE:-}"
 	PATH=$old/bin:$PATH start_cluster 5
 	PATH=$old/bin:$PATH make_containers
 	start_writers c1:rp c1:ec c2:rp c2:ec
@@ -192,7 +192,7 @@ feature_names() { sed -n 's/^ *{FEAT_[A-Z_]*, "\([^"]*\)".*/\1/p' | sort; } # in
 
 upgrade_from_5e59c7e2() { # the steps of docs/upgrade.md, with mounts that cache
 	local old new sums
-	old=$("$root/tools/build-commit.sh" 5e59c7e2) || { [ $? = 77 ] && skip "this clone lacks 5e59c7e2"; }
+	need_release 5e59c7e2
 	ln -sfn "$old" "$work/installed"
 	PATH=$work/installed/bin:$PATH start_cluster 5
 	PATH=$old/bin:$PATH make_containers
@@ -236,8 +236,8 @@ upgrade_from_5e59c7e2() { # the steps of docs/upgrade.md, with mounts that cache
 }
 
 upgrade_from_4_0_0() { # no writer stops, and no mount is made again
-	local old=${DAOS_TEST_4_0_0:-} commit=55226260 node cont agent
-	[ -n "$old" ] || old=$("$root/tools/build-commit.sh" $commit) || { [ $? = 77 ] && skip "this clone lacks $commit"; }
+	local old commit=55226260 node cont agent
+	need_release $commit "${DAOS_TEST_4_0_0:-}"
 	ln -sfn "$old" "$work/installed"
 	PATH=$work/installed/bin:$PATH start_cluster 5
 	PATH=$old/bin:$PATH make_containers

@@ -107,7 +107,7 @@ s3_users() {
 
 s3_older_gateway() { # that release knows no limits
 	local old
-	old=$("$root/tools/build-commit.sh" 5e59c7e2) || { [ $? = 77 ] && skip "this clone lacks 5e59c7e2"; }
+	need_release 5e59c7e2
 	local work=$work/older port=$((port + 1))
 	local mnt=$work/mnt
 	mkdir "$work"
