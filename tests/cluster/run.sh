@@ -5,7 +5,7 @@
 #   tests/cluster/run.sh --full      also the full tier; --long: all tests, with longer runs
 #   tests/cluster/run.sh NAME...     these tests, or those of test_NAME.sh that are in the tier
 #   tests/cluster/run.sh --list      print file, tier and name of the selected tests, and run nothing
-#   tests/cluster/run.sh --jobs N    run N files at a time (default: 3)
+#   tests/cluster/run.sh --jobs N    run N files at a time (default: 3, or 5 with --full)
 #
 # Each test prints "ok NAME (N s)", "fail NAME (N s)" or "skip NAME (REASON)", and logs to build/system-NAME.log.
 # The systems use the 2 * N ports from $DAOS_TEST_PORT on (default: 12001).
@@ -17,7 +17,7 @@ die() {
 	exit 2
 }
 
-tiers=default jobs=3 list=0 names=()
+tiers=default jobs="" list=0 names=()
 while [ $# -gt 0 ]; do
 	case $1 in
 	--full) tiers="default full" ;;
@@ -35,6 +35,7 @@ while [ $# -gt 0 ]; do
 	shift
 done
 [ "${DAOS_TEST_LONG:-0}" = 0 ] || tiers="default full long"
+if [ "$tiers" = "default full" ]; then : "${jobs:=5}"; else : "${jobs:=3}"; fi # many tests of the full tier mostly wait
 
 declared_tests() { # prints "FILE TIER NAME" for every test
 	local file name
@@ -97,6 +98,19 @@ if ! prepare >"$root/build/system.prepare.log" 2>&1; then
 	exit 1
 fi
 
+# A wrapper such as pyenv's takes ten times as long to start as Python itself.
+python=$(python3 -c 'import sys; print(sys.executable)')
+[ "$python" -ef "$(command -v python3)" ] || PATH=${python%/*}:$PATH
+
+limit_s=900 # for one test; it only ends a test that hangs
+! grep -q ' full ' <<<"$selected" || limit_s=2400
+[ "${DAOS_TEST_LONG:-0}" = 0 ] || limit_s=3600
+
+files_in_order() { # the longest begin first, so that none of them runs alone at the end
+	local longest=(contract interception operations upgrade rebuild python delegs space)
+	printf '%s\n' "${longest[@]}" "$selected" | awk '!seen[$1]++ { print $1 }' | grep -xF "$(cut -d ' ' -f 1 <<<"$selected")"
+}
+
 status=0
 mapfile -t free_lanes < <(seq 0 $((jobs - 1)))
 wait_for_one() {
@@ -107,12 +121,12 @@ wait_for_one() {
 }
 isolate=(unshare --mount --propagation private)
 "${isolate[@]}" true 2>/dev/null || isolate=()
-for file in $(cut -d ' ' -f 1 <<<"$selected" | uniq); do
+for file in $(files_in_order); do
 	[ ${#free_lanes[@]} -gt 0 ] || wait_for_one
 	lane=${free_lanes[-1]}
 	unset 'free_lanes[-1]'
 	mapfile -t tests < <(awk -v file="$file" '$1 == file { print $3 }' <<<"$selected")
-	"${isolate[@]}" "$here/run_file.sh" "$shared" $((first_port + 2 * lane)) "$file" "${tests[@]}" &
+	"${isolate[@]}" "$here/run_file.sh" "$shared" $((first_port + 2 * lane)) $limit_s "$file" "${tests[@]}" &
 	lane_of[$!]=$lane
 done
 while [ ${#lane_of[@]} -gt 0 ]; do wait_for_one; done

@@ -1,14 +1,13 @@
 #!/usr/bin/env bash
 # Run tests of one file on a system of its own. run.sh calls this in a new mount namespace, if the machine allows one.
 #
-#   run_file.sh SHARED PORT FILE TEST...
+#   run_file.sh SHARED PORT SECONDS-PER-TEST FILE TEST...
 set -uo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
-root=${here%/tests/cluster} shared=$1 port=$2 file=$3 work=$1/$3.work
-shift 3
+root=${here%/tests/cluster} shared=$1 port=$2 limit_s=$3 file=$4 work=$1/$4.work
+shift 4
 mkdir "$work" && cd "$work" || exit 1
 . "$here/lib.sh"
-limit_s=$((${DAOS_TEST_LONG:-0} ? 3600 : 900)) # for one test; it only ends a test that hangs
 
 fuse_mounts() { awk '$3 ~ /^fuse(blk)?(\.|$)/ { print $2 }' /proc/mounts; }
 
