@@ -82,6 +82,16 @@ may_find(const struct call *reader, long off, bool exists)
 	return false;
 }
 
+/* The offset of the change's last update. A truncation can come inside a split write. */
+static long
+last_part_off(const struct call *c, const struct call *truncation)
+{
+	bool parted = c->split && c->node != truncation->node && !is_due(truncation, c);
+	long off = parted ? roundup(c->off, getpagesize()) : c->off;
+
+	return MAX(off < end_of(c) ? off : c->off, (end_of(c) - 1) / CHUNK_BYTES * CHUNK_BYTES);
+}
+
 /*
  * A cleared byte reads as zero only if the file has grown past it since. The chunks of a write land
  * in any order. A read that meets a truncation may return zeros, as on a local file system.
@@ -98,7 +108,7 @@ hole_end(const struct call *reader, const struct call *truncation)
 
 		if ((c->kind == WRITE || c->len == 0) && c->began < reader->returned &&
 		    !is_due(c, truncation))
-			end = MAX(end, MAX(c->off, (end_of(c) - 1) / CHUNK_BYTES * CHUNK_BYTES));
+			end = MAX(end, last_part_off(c, truncation));
 	}
 	return end;
 }

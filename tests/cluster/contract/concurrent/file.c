@@ -86,6 +86,7 @@ file_write(struct process *p, long off, long len)
 {
 	struct call *c = call_begin(p, WRITE, off, len, "pwrite %s", mode_of(p));
 
+	c->split = p->flags == O_RDWR && getenv("MODEL_SPLITS") != NULL;
 	if (call_end(c, pwrite(p->fd, data_of(c), len, off)))
 		grown(p, off + len);
 }

@@ -53,6 +53,7 @@ struct call {
 	enum kind kind;
 	int process, node;
 	bool has_library, locked;
+	bool split; /* the kernel may send the first, partial page of this write by itself */
 	unsigned began, returned;
 	unsigned published; /* from then on all nodes must see the change */
 	unsigned refreshed; /* when the process last opened or locked the file */
