@@ -25,13 +25,15 @@ c_decl {
 #define WHOLE_TARGETS 4
 #define HASTY_MOVE 5
 #define SILENT_LOSS 6
+#define SLOW 7
+#define SLOW_WHOLE 8
 
 byte rules, crashes, writes, wipes;
 byte dead, down;                               /* sets of targets */
 byte members[G], away[G], copied[G], blank[G]; /* likewise, in each group */
 byte version, fseq[G * N];                     /* of the record that counts in the group */
 int missed[G * N * 4];
-byte may_resync[G];
+byte may_resync[G], current[G];
 byte unclean; /* the groups with a recorded loss */
 
 /* Target 3 replaces target 0 in group 0. */
@@ -55,6 +57,7 @@ inline judge()
 
 		for (int g = 0; g < G; g++) {
 			now.may_resync[g] = now.away[g] & ~now.down & ~now.copied[g];
+			now.current[g] = 0;
 			for (int m = 0; m < N; m++) {
 				struct absence_group group = {.tolerated = g == 2 ? 2 : 1};
 
@@ -62,6 +65,8 @@ inline judge()
 					if (o != m && (now.away[g] & BIT(o)))
 						absence_group_add(&group, now.blank[g] & BIT(m) ? ABSENCE_NEED_ALWAYS :
 						    absence_need(ABSENCE(g, m), now.FSEQ(g, m), now.FSEQ(g, o)));
+				if (absence_group_current(&group))
+					now.current[g] |= now.away[g] & ~now.down & BIT(m);
 				if ((now.may_resync[g] & BIT(m)) && absence_group_waits(&group)) {
 					waiting |= BIT(m);
 					now.may_resync[g] &= ~BIT(m);
@@ -125,7 +130,7 @@ end:	do
 		judge()
 	}
 	:: d_step { /* It asks all targets that are not down, which ends their older attempts. */
-		(ANY(may_resync) & ~ANY(copied) & BIT(t)) && (dead & ~down) == 0 ->
+		(ANY(may_resync) & ~ANY(copied) & BIT(t)) && (dead & ~down) == 0 && rules < SLOW ->
 		write_end();
 		for (i : 0 .. G - 1) {
 			if
@@ -136,6 +141,17 @@ end:	do
 			:: else
 			fi;
 			copied[i] = copied[i] | (may_resync[i] & BIT(t))
+		}
+		judge()
+	}
+	:: d_step { /* It serves where it has missed nothing, and all resyncs begin again. */
+		(ANY(current) & BIT(t)) && (rules == PRESENT || rules == SLOW) ->
+		for (i : 0 .. G - 1) {
+			copied[i] = 0;
+			if
+			:: current[i] & BIT(t) -> forget(t)
+			:: else
+			fi
 		}
 		judge()
 	}
@@ -251,8 +267,8 @@ inline check_healed()
 		assert(COUNT(members[i] & (dead | suspect[i] | blank[i])) > TOLERATED(i) ||
 		       COUNT(members[i] & (dead | away[i])) <= TOLERATED(i));
 		/* and then its other running members have resynced. */
-		assert(!GOES_ON(i) || (away[i] & ~dead & ~blank[i]) == 0);
-		assert((members[i] & dead) != 0 || away[i] == 0)
+		assert(rules >= SLOW || !GOES_ON(i) || (away[i] & ~dead & ~blank[i]) == 0);
+		assert(rules >= SLOW || (members[i] & dead) != 0 || away[i] == 0)
 	}
 	assert(phase == moved || !CAN_COPY);
 	i = 0

@@ -9,7 +9,7 @@ trap 'rm -rf "$work"' EXIT
 cd "$work"
 cp "$here/resync.pml" .
 spin -o2 -a resync.pml
-gcc -w -DSAFETY -DNOREDUCE -I"$here/../../src" -o pan pan.c
+gcc -Og -w -DSAFETY -DNOREDUCE -I"$here/../../src" -o pan pan.c
 export CRASHES=$1 WRITES=$2 WIPES=1
 
 expect() { # expect RULES NAME PATTERN
@@ -23,6 +23,7 @@ expect() { # expect RULES NAME PATTERN
 }
 
 expect 0 present 'errors: 0'
+CRASHES=$((CRASHES - 1)) WIPES=0 expect 7 slow 'errors: 0'
 export CRASHES=2 WRITES=1
 expect 6 silent-loss 'assertion violated.*stale'
 export WIPES=0
@@ -31,3 +32,4 @@ WRITES=0 expect 2 unconfirmed 'assertion violated.*members.*dead'
 expect 3 trusting 'assertion violated.*stale'
 expect 4 whole-targets 'assertion violated.*away'
 expect 5 hasty-move 'assertion violated.*copy_lags'
+expect 8 slow-whole 'assertion violated.*members.*dead'

@@ -47,7 +47,7 @@ test('sim_limits_storms', test_sim_limits, args: 'storm', env: {'SIM_RUNS': sim_
 test('sim_survival', executable('test_sim_survival', 'scenarios/test_survival.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: ['sim', 'sanitized'], timeout: sim_plain ? 300 : 1200)
 test_sim_heal = executable('test_sim_heal', 'scenarios/heal/test_heal.c', 'scenarios/heal/site.c', 'scenarios/heal/space.c', 'scenarios/heal/groups.c',
-  'scenarios/heal/bypass.c', 'scenarios/heal/alarms.c',
+  'scenarios/heal/bypass.c', 'scenarios/heal/alarms.c', 'scenarios/heal/waits.c',
   dependencies: sim_cluster_dep)
 test('sim_heal', test_sim_heal, env: [unperturbed, 'SIM_FIRST=34', 'SIM_RUNS=1'], suite: 'sim', timeout: sim_plain ? 300 : 1200)
 test('sim_heal_variants', test_sim_heal, env: {'SIM_RUNS': sim_plain ? '16' : '4'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)

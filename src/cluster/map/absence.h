@@ -45,11 +45,21 @@ absence_unconfirmed(const struct absence *a)
 	return nr;
 }
 
+/* How the service may make the resync of a target cover an older attempt. Sent. */
+enum absence_cover {
+	ABSENCE_COVER_ANY = 1,
+	ABSENCE_COVER_EVERYTHING = 2, /* the attempt's history may be gone */
+	ABSENCE_COVER_ESTIMATE = 3,   /* the attempt is not worth comparing everything */
+};
+
 /* What a resyncing target needs of another one that is away. From 1 to ABSENCE_TOLERATED_MAX, the
  * other may have had a write that the target lacks in groups that tolerate at least so much. */
 enum {
 	ABSENCE_NEED_ALWAYS = 0, /* the target waits for it in all common groups */
 	ABSENCE_NEED_NONE = ABSENCE_TOLERATED_MAX + 1,
+	/* In a RULE_AWAY of the target itself: its gap gets all groups in which it is not current.
+	 */
+	ABSENCE_NEED_RESYNC,
 };
 
 /* The target has been away since own_ver, and the other since other_ver. */
@@ -76,6 +86,13 @@ absence_group_add(struct absence_group *g, uint32_t need)
 	g->away_nr++;
 	g->early_nr += need == ABSENCE_NEED_NONE || need > g->tolerated;
 	g->blocked |= need == ABSENCE_NEED_ALWAYS;
+}
+
+/* The group cannot have gone on without the member, which thus has nothing to copy. */
+static inline bool
+absence_group_current(const struct absence_group *g)
+{
+	return !g->blocked && g->early_nr >= g->tolerated;
 }
 
 /* The member waits if the group has too few sources now, and may have gone on without it. */

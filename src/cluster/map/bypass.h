@@ -2,7 +2,7 @@
 #ifndef CLUSTER_MAP_BYPASS_H
 #define CLUSTER_MAP_BYPASS_H
 
-#include <stdbool.h>
+#include "cluster/map/rule.h"
 
 enum { RULE_BYPASS = 8 }; /* a map_rule_kind: these were away; value: enum map_bypass */
 enum map_bypass { BYPASS_NONE, BYPASS_AWAITED, BYPASS_REPLACED };
@@ -10,8 +10,23 @@ enum map_bypass { BYPASS_NONE, BYPASS_AWAITED, BYPASS_REPLACED };
 /* With so many rules, corrupt data gets no further RULE_HELD, because each one slows placement. */
 enum { BYPASS_RULE_MAX = 512 };
 
+/* A RULE_HELD has the held_rank_bit() of its group's members in `gap`, and one of these in `id`. */
+enum held_scope {
+	HELD_ONE,
+	HELD_ALL, /* in a part: also every group that has all of those bits */
+};
+
+static inline uint32_t
+held_rank_bit(uint32_t rank)
+{
+	return 1u << rank % 32;
+}
+
 /* Can the goal get a RULE_HELD that leaves a group on all of its targets? */
 struct pool_map;
 bool pool_map_may_skip(const struct pool_map *map);
+bool pool_map_has_held(const struct pool_map *map);
+/* At most so many ranks get no shard in the next part, because it bypasses them. */
+uint32_t pool_map_bypassed_nr(const struct pool_map *map);
 
 #endif

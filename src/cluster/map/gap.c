@@ -17,6 +17,7 @@ map_gaps_at(const struct pool_map *map, uint32_t out_seq, const uint32_t *ids, u
 {
 	struct absence_group group = {.tolerated = tolerated};
 	bool any = out_seq != 0; /* those gaps may have resynced since */
+	bool resyncs = false;
 
 	memset(ret_gaps, 0, nr * sizeof(*ret_gaps));
 	for (uint32_t m = 0; m < nr; m++)
@@ -29,15 +30,21 @@ map_gaps_at(const struct pool_map *map, uint32_t out_seq, const uint32_t *ids, u
 		for (uint32_t m = 0; m < nr; m++) {
 			if (!map_rule_names(rule, ids[m]) || rule->gap != ret_gaps[m])
 				continue;
-			if (rule->kind == RULE_AWAY)
+			if (rule->kind == RULE_AWAY && rule->value == ABSENCE_NEED_RESYNC)
+				resyncs = true;
+			else if (rule->kind == RULE_AWAY)
 				absence_group_add(&group, rule->value);
-			else if (rule->kind == RULE_SPLIT && absence_group_waits(&group))
+			else if (rule->kind == RULE_SPLIT &&
+				 (resyncs ? !absence_group_current(&group)
+					  : absence_group_waits(&group)))
 				ret_gaps[m] = rule->value;
 			else if (rule->kind == RULE_MERGE)
 				ret_gaps[m] = 0;
 		}
-		if (rule->kind == RULE_SPLIT)
+		if (rule->kind == RULE_SPLIT) {
 			group = (struct absence_group){.tolerated = tolerated};
+			resyncs = false;
+		}
 	}
 }
 
@@ -129,5 +136,33 @@ pool_map_may_skip(const struct pool_map *map)
 	for (uint32_t i = 0; i < map->rule_nr; i++)
 		if (map->rules[i].kind == RULE_BYPASS && map->rules[i].out_seq == 0)
 			return map->rule_nr < BYPASS_RULE_MAX;
+	return false;
+}
+
+uint32_t
+pool_map_bypassed_nr(const struct pool_map *map)
+{
+	uint32_t nr = 0, last = UINT32_MAX;
+
+	for (uint32_t i = 0; i < map->rule_nr; i++) {
+		const struct map_rule *rule = &map->rules[i];
+
+		for (uint32_t k = 0;
+		     rule->kind == RULE_BYPASS && rule->out_seq == 0 && k < rule->nr; k++) {
+			uint32_t rank = pool_map_target_find(map, rule->id + k).rank;
+
+			nr += rank != last;
+			last = rank;
+		}
+	}
+	return nr;
+}
+
+bool
+pool_map_has_held(const struct pool_map *map)
+{
+	for (uint32_t i = 0; i < map->rule_nr; i++)
+		if (map->rules[i].kind == RULE_HELD)
+			return true;
 	return false;
 }

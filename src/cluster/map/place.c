@@ -534,6 +534,18 @@ part_replay(struct placer *pl, struct members *g)
 		pl->used[i] = map_run_of(pl->map, g->ids[i])->dom[pl->lvl];
 }
 
+static bool
+is_held_by(const struct placer *pl, const struct members *g, const struct map_rule *rule)
+{
+	uint32_t ranks = 0;
+
+	if (rule->id != HELD_ALL || pl->no_object)
+		return rule->value == g->hash;
+	for (uint32_t i = 0; i < pl->shape->group_size; i++)
+		ranks |= held_rank_bit(own_record(pl, g, i)->rank);
+	return (rule->gap & ~ranks) == 0;
+}
+
 static void
 departure_replay(struct placer *pl, struct members *g)
 {
@@ -545,7 +557,7 @@ departure_replay(struct placer *pl, struct members *g)
 
 		pl->part |= rule->out_seq == pl->seq && rule->kind == RULE_PART;
 		held |=
-		    rule->out_seq == pl->seq && rule->kind == RULE_HELD && rule->value == g->hash;
+		    rule->out_seq == pl->seq && rule->kind == RULE_HELD && is_held_by(pl, g, rule);
 	}
 	if (held)
 		g->held_seq = MIN(g->held_seq, pl->seq);

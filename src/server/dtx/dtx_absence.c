@@ -5,8 +5,6 @@
 
 #include <sys/param.h>
 
-#include "cluster/map/absence.h"
-
 uint32_t
 dtx_absence_of(const struct dtx_group *g)
 {
@@ -50,10 +48,8 @@ dtx_absence_confirm(struct dtx_svc *svc, struct pool_shard *pool, uint32_t map_v
 
 void co_fn
 dtx_absence_cover(struct dtx_svc *svc, struct pool_shard *pool, const struct map_target *t,
-		  uint64_t epoch, bool may_be_old)
+		  uint64_t epoch, enum absence_cover how)
 {
-	uint32_t scope = may_be_old ? DTX_COVER_INTERRUPTED : DTX_COVER_ANY;
-
 	if (t->state == TGT_ST_DOWN && epoch <= t->lacks_from)
-		(void)svc->ops->confirm(svc->ops_arg, pool, scope, epoch);
+		(void)svc->ops->confirm(svc->ops_arg, pool, how, epoch);
 }

@@ -5,6 +5,7 @@
 #ifndef SERVER_DTX_ABSENCE_H
 #define SERVER_DTX_ABSENCE_H
 
+#include "cluster/map/absence.h"
 #include "server/dtx/dtx_internal.h"
 
 #define DTX_NOBODY_ABSENT UINT32_MAX
@@ -17,12 +18,8 @@ uint32_t dtx_absence_of(const struct dtx_group *g);
 int co_fn dtx_absence_confirm(struct dtx_svc *svc, struct pool_shard *pool, uint32_t map_ver,
 			      uint32_t tolerated);
 /* An attempt of this epoch waits for a target whose resync would not cover it. Ask for a map in
- * which it does. may_be_old: it may have waited for a target that left the layout, while the pool
- * dropped history that this resync would need. */
+ * which it does. The request has `how` in place of `tolerated`. */
 void co_fn dtx_absence_cover(struct dtx_svc *svc, struct pool_shard *pool,
-			     const struct map_target *t, uint64_t epoch, bool may_be_old);
-/* In place of `tolerated` in such a request: the second is only for what a lost lease interrupted.
- */
-enum { DTX_COVER_ANY = 1, DTX_COVER_INTERRUPTED = 2 };
+			     const struct map_target *t, uint64_t epoch, enum absence_cover how);
 
 #endif

@@ -23,6 +23,7 @@
 #include "base/bytes.h"
 #include "base/err.h"
 #include "base/log.h"
+#include "cluster/map/bypass.h"
 #include "proto/feature.h"
 #include "server/cont/cont_snaps.h"
 #include "server/ec/ec_unpin.h"
@@ -141,7 +142,14 @@ somebody_lacks(const struct pool_shard *pool)
 	return is_rebuilt(pool);
 }
 
-/* If space is scarce, drop what is kept for nobody any more; the container is entered. Returns
+/* A corrupt value that was deleted holds up a rebuild for as long as its version is kept. */
+static bool
+needs_sweep(const struct pool_shard *pool)
+{
+	return pressed(pool) || (pool->map != NULL && pool_map_has_held(pool->map));
+}
+
+/* If that is needed, drop what is kept for nobody any more; the container is entered. Returns
  * whether to come back for that: with every new snapshot it begins anew, and others need their
  * turn. */
 static bool co_fn
@@ -152,7 +160,7 @@ agg_sweep(struct target *t, struct cont_shard *cont)
 	bool more = true;
 	int rc;
 
-	if (cont->pool->settings.reclaim == DAOS_RECLAIM_DISABLED || !pressed(cont->pool))
+	if (cont->pool->settings.reclaim == DAOS_RECLAIM_DISABLED || !needs_sweep(cont->pool))
 		return false;
 	rc = cont_vos(cont, false, &vos);
 	while (rc == 0 && vos != NULL && more && !t->stopping && !cont_closing(cont)) {

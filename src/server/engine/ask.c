@@ -130,11 +130,12 @@ engine_absence_confirm(struct engine *e, const struct confirmation *c)
 
 	if (c->epoch != 0 &&
 	    ((engine_features(e) & FEAT_ABSENCES) == 0 ||
-	     (!was_interrupted(e, c->epoch) && c->tolerated == DTX_COVER_INTERRUPTED)))
+	     (!was_interrupted(e, c->epoch) && c->tolerated == ABSENCE_COVER_ESTIMATE)))
 		return rc;
 	req.pool = msg_uuid(c->pool);
 	req.map_version = c->map_ver;
-	req.tolerated = c->tolerated;
+	req.tolerated = c->epoch != 0 && !was_interrupted(e, c->epoch) ? ABSENCE_COVER_EVERYTHING
+								       : c->tolerated;
 	if (c->epoch != 0) /* for its other attempts too */
 		req.epoch =
 		    1 + (was_interrupted(e, c->epoch) ? e->whole_to

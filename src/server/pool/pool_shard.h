@@ -164,8 +164,7 @@ struct move_stats {
 	uint64_t work;                       /* ... how much it will give in the first round */
 	uint64_t work_done;                  /* what it has copied, or has found that it had */
 	uint64_t margin_work[MAP_MARGIN_NR]; /* work, by the margin of the groups */
-	uint32_t held[32],
-	    held_nr; /* place_group_hash() of groups that cannot move (catch_clean()) */
+	uint32_t held[64], held_nr;          /* as Eng.TargetSpace.move_held */
 };
 
 /* Everything before this position is resynced; kept by server/rebuild/catch_run.c. */

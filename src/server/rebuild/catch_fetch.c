@@ -292,7 +292,7 @@ group_skip(const struct fetch *f)
 
 	if (!over(f->p) && pool_map_may_skip(f->p->pool->map) &&
 	    move_group_now(f->cont, &f->from, &g, &m) == 0)
-		catch_group_hold(&f->p->pool->move, f->from.id, &g);
+		catch_group_hold(f->p->pool, f->from.id, &g);
 }
 
 static int co_fn

@@ -16,6 +16,7 @@
 #include <string.h>
 
 #include "base/crc.h"
+#include "cluster/map/bypass.h"
 #include "server/dtx/tx/tx.h"
 #include "server/rebuild/catch.h"
 #include "server/rebuild/catch_pass.h"
@@ -147,15 +148,21 @@ resync_misses(const struct cont_shard *cont, const struct vos_dtx_info *info,
 }
 
 void
-catch_group_hold(struct move_stats *move, daos_obj_id_t oid, const struct dtx_group *g)
+catch_group_hold(struct pool_shard *pool, daos_obj_id_t oid, const struct dtx_group *g)
 {
-	uint32_t hash = place_group_hash(oid, g->first / g->shape.group_size);
+	uint32_t hash = place_group_hash(oid, g->first / g->shape.group_size), ranks = 0;
+	struct move_stats *move = &pool->move;
 
-	for (uint32_t i = 0; i < move->held_nr; i++)
+	for (uint32_t i = 0; i < move->held_nr; i += 2)
 		if (move->held[i] == hash)
 			return;
-	if (move->held_nr < sizeof(move->held) / sizeof(*move->held))
-		move->held[move->held_nr++] = hash;
+	if (move->held_nr == sizeof(move->held) / sizeof(*move->held))
+		return;
+	for (uint32_t m = 0; m < g->shape.group_size; m++)
+		if (!g->members[m].vacant)
+			ranks |= held_rank_bit(place_record(pool->map, &g->members[m]).rank);
+	move->held[move->held_nr++] = hash;
+	move->held[move->held_nr++] = ranks;
 }
 
 static void
@@ -172,7 +179,7 @@ undecidable_see(struct older *o, const struct vos_dtx_info *info)
 		if (o->purpose == CLEAN_FOR_RESYNC && resync_misses(o->cont, info, &g))
 			o->rc = -DER_TX_BUSY;
 		if (o->purpose == CLEAN_FOR_REBUILD && move_adds_member(o->cont, oid->id, &g)) {
-			catch_group_hold(&o->cont->pool->move, oid->id, &g);
+			catch_group_hold(o->cont->pool, oid->id, &g);
 			o->rc = -DER_AGAIN;
 		}
 	}

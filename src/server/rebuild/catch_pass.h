@@ -92,6 +92,6 @@ void co_fn catch_make_room(struct pass *p);
 /* --- catch_give.c --- */
 
 /* Ask the service to leave the group out of this map's goal. */
-void catch_group_hold(struct move_stats *move, daos_obj_id_t oid, const struct dtx_group *g);
+void catch_group_hold(struct pool_shard *pool, daos_obj_id_t oid, const struct dtx_group *g);
 
 #endif

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "cluster/map/bypass.h"
 #include "proto/feature.h"
 #include "server/rebuild/catch_pass.h"
 #include "server/rebuild/move.h"
@@ -266,13 +267,15 @@ object_add(struct source *s, uint32_t taker, const struct vos_change *ch, bool l
 	return rc;
 }
 
-/* The pool must go on allowing a class that is too wide for the goal. */
+/* The pool must go on allowing a class that is too wide for the goal. A bypass leaves such a group
+ * where it is. */
 static void
 width_note(struct pool_shard *pool, const struct oclass_shape *shape)
 {
 	const struct pool_map *goal = pool_map_goal(pool->map);
 
-	if (shape->group_size > pool_map_usable_domain_nr(goal, shape->rank_level) &&
+	if (shape->group_size + pool_map_bypassed_nr(pool->map) >
+		pool_map_usable_domain_nr(goal, shape->rank_level) &&
 	    shape->group_size > pool->move.width)
 		pool->move.width = shape->group_size;
 }

@@ -252,15 +252,24 @@ tx_abandon(struct cont_shard *cont, const struct vos_dtx_id *id)
 	return rc != 0 || vos == NULL ? rc : vos_dtx_abandon(vos, id);
 }
 
-/* For dtx_absence_cover(). A target that leaves needs no history. */
-static bool
-may_be_old(const struct orphan *o, const struct map_target *away)
+/* It may have waited for a target that has left, for which the pool kept no history. While a group
+ * is not available, it will mostly stay undecided anyway. */
+static void co_fn
+absences_cover(const struct orphan *o)
 {
+	struct tx_group g = {.map = o->cont->pool->map, .attempt_ver = o->ref.map_ver};
+	bool stranded = false, waits = false;
+
+	while (tx_group_next(&g, o->who, o->who_len))
+		waits |= !tx_group_is_lost(&g) && tx_group_absent_nr(&g) > g.bears;
 	for (const struct fellow *f = o->fellows; f < o->fellows + o->nr; f++)
-		if (map_role_keeps(f->t.role) &&
-		    (away->goal == TGT_ROLE_IN || f->t.state == TGT_ST_DOWN))
-			return true;
-	return false;
+		stranded |= map_role_keeps(f->t.role);
+	for (uint32_t i = 0;
+	     !(stranded && waits) && i < o->nr && o->cont->pool->map_ver == o->map_ver; i++)
+		dtx_absence_cover(o->svc, o->cont->pool, &o->fellows[i].t, o->ref.epoch,
+				  stranded ? ABSENCE_COVER_EVERYTHING
+				  : waits  ? ABSENCE_COVER_ESTIMATE
+					   : ABSENCE_COVER_ANY);
 }
 
 static int co_fn
@@ -281,9 +290,8 @@ decide(struct orphan *o)
 	if (o->cont->pool->map_ver != o->map_ver)
 		return -DER_AGAIN;
 	fate = fate_of(o);
-	for (uint32_t i = 0; fate == FATE_NOT_NOW && i < o->nr; i++)
-		dtx_absence_cover(svc, o->cont->pool, &o->fellows[i].t, o->ref.epoch,
-				  may_be_old(o, &o->fellows[i].t));
+	if (fate == FATE_NOT_NOW)
+		absences_cover(o);
 	if (fate == FATE_WAIT || fate == FATE_NOT_NOW ||
 	    dtx_absence_confirm(svc, o->cont->pool, o->map_ver, absence_of(o)) != 0)
 		return -DER_AGAIN;

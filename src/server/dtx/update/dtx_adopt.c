@@ -159,6 +159,7 @@ is_other(const struct orphan *o, uint32_t member)
 	return member != o->leader && dtx_concerns(o->among, member);
 }
 
+/* The attempt may then have waited for a target for which the pool kept no history. */
 static bool
 is_stranded(const struct orphan *o, const struct pool_map *map)
 {
@@ -228,7 +229,8 @@ collect(struct dtx_svc *svc, struct orphan *o, uint32_t map_ver, enum fate *ret_
 		if (!dtx_takes_part(m)) {
 			one = fate_without(&t, &o->ref);
 			dtx_absence_cover(svc, cont->pool, &t, o->ref.epoch,
-					  t.goal == TGT_ROLE_IN && is_stranded(o, cont->pool->map));
+					  is_stranded(o, cont->pool->map) ? ABSENCE_COVER_EVERYTHING
+									  : ABSENCE_COVER_ANY);
 		} else {
 			int rc = dtx_resolve_call(svc, cont, m->target_id, DTX_COLLECT, &o->ref, 1,
 						  map_ver, deadline, &state);

@@ -227,7 +227,7 @@ apply_absence_confirm(struct ap *a)
 	if (a->cmd->known_map_version != pool->map_version)
 		return -DER_STALE;
 	if (a->cmd->number != 0)
-		state_absences_cover(a->st, pool, a->cmd->number);
+		state_absences_cover(a->st, pool, a->cmd->number, a->cmd->state);
 	else
 		state_absences_confirm(pool, a->cmd->state);
 	return 0;

@@ -248,7 +248,9 @@ apply_caught_up(struct ap *a)
 		return -DER_NONEXIST;
 	if (rank->incarnation != a->cmd->incarnation)
 		return -DER_STALE;
-	if (a->cmd->state != 0)
+	if (a->cmd->state == RESYNC_SLOW)
+		return state_rank_serve_current(a->st, pool, rank->rank);
+	if (a->cmd->state == RESYNC_BLOCKED)
 		return state_rank_blocked(a->st, pool, rank->rank, (uint32_t)a->cmd->number);
 	return state_rank_caught_up(a->st, pool, rank->rank, (uint32_t)a->cmd->number);
 }

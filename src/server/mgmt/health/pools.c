@@ -87,7 +87,7 @@ good_copy_judge(struct health *h, const struct st_pool *pool, struct finding *f)
 		bool down = false;
 
 		for (const struct st_target *t = span.first; t < span.end; t++)
-			down |= t->role == TGT_ROLE_IN && t->state == TGT_ST_DOWN;
+			down |= t->role == TGT_ROLE_IN && t->state == TGT_ST_DOWN && t->leave != 0;
 		if (down)
 			h->scratch[nr++] = pool->ranks[i];
 	}
@@ -98,8 +98,9 @@ good_copy_judge(struct health *h, const struct st_pool *pool, struct finding *f)
 	    health_text(h,
 			"The rebuild of pool %s has met corrupt data whose only good copy may "
 			"be on rank%s %s. Bring that copy back. If it is gone for good, give "
-			"the data up with 'dmg pool exclude %s --ranks=%s --force'.",
-			name, nr > 1 ? "s" : "", list, name, list);
+			"the data up with 'dmg pool exclude %s --ranks=%s --force', or delete the "
+			"corrupt files and run 'dmg pool rebuild start %s'.",
+			name, nr > 1 ? "s" : "", list, name, list, name);
 	f->ranks = h->scratch;
 	f->rank_nr = nr;
 	f->command = health_start_command(h, h->scratch, nr);

@@ -221,7 +221,7 @@ health_unreadable(struct health *h, const struct st_pool *pool)
 		const struct st_cont *cont = pool->conts.v[i];
 		struct awaited *a = &all[state_protection_idx(cont)];
 		struct group_search search = {
-		    .flags = awaited_flags, .visit = awaited_visit, .arg = a};
+		    .flags = awaited_flags, .visit = awaited_visit, .arg = a, .advisory = true};
 
 		if (a->h == NULL && rd_fac(cont) != 0) {
 			a->h = h;

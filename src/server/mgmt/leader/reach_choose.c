@@ -10,6 +10,9 @@
 
 #include "base/cleanup.h"
 
+/* With more ranks in faults, only the final choice is judged: each judgement reads all pools. */
+enum { JUDGED_MAX = 32 };
+
 struct vertex {
 	const struct st_rank *rank;
 	uint32_t degree;   /* of its edges that are not covered */
@@ -151,9 +154,12 @@ static bool
 cover(struct graph *g, struct reach_choice *choice)
 {
 	struct vertex *chosen[REACH_COVER_MAX], *v;
-	uint32_t nr = 0;
+	uint32_t nr = 0, faulty_nr = 0;
 
 	for (v = g->vertices; v < g->vertices + g->mgmt->st->rank_nr; v++)
+		faulty_nr += v->degree > 0;
+	for (v = g->vertices; faulty_nr <= JUDGED_MAX && v < g->vertices + g->mgmt->st->rank_nr;
+	     v++)
 		v->may_go = v->degree > 0 && state_ranks_may_go(g->mgmt->st, &v->rank->rank, 1);
 	while ((v = next_vertex(g)) != NULL && nr < REACH_COVER_MAX) {
 		v->chosen = true;

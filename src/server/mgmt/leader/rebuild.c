@@ -31,9 +31,9 @@ enum {
 	TOGETHER_MS = 3 * HEARTBEAT_MS,
 	SHORT_ROUND_MS = 1000, /* after a round of copying this short, the last one follows */
 	SWITCH_MS = 5000,      /* at least: the last round is given up after it */
-	BYPASS_MS = 5000, /* a rebuild waits so long for a target that may only be restarting */
+	BYPASS_MS = 5000,      /* groups and rebuilds wait so long for a quick restart or resync */
 	PART_NR = 8,   /* a large rebuild has about so many parts, and one more for each margin */
-	HELD_NR = 256, /* groups that one command holds back */
+	HELD_NR = 512, /* two words for each group that one command holds back */
 	RATE_MIN_MS = 2000, /* of copying, before the time left is estimated */
 	RATE_MS = 15000,    /* the rate is that of the last one to two such periods */
 };
@@ -342,9 +342,12 @@ step(struct driver *d, uint32_t next, uint64_t copied_to, int failed)
 	else if (failed != 0)
 		log_err("pool " UUID_F ": the rebuild has failed: " ERR_F, UUID_P(d->pool),
 			ERR_P(failed));
-	else if (next == MOVE_NONE)
+	else if (next == MOVE_NONE && pool != NULL && pool->move.status != 0)
+		log_note("pool " UUID_F ": the rebuild has ended, and is incomplete: " ERR_F,
+			 UUID_P(d->pool), ERR_P(pool->move.status));
+	else if (next == MOVE_NONE && pool != NULL)
 		log_note("pool " UUID_F ": the rebuild has ended, %llu bytes were copied",
-			 UUID_P(d->pool), (unsigned long long)msg.bytes);
+			 UUID_P(d->pool), (unsigned long long)pool->move.bytes);
 }
 
 /* Rounds follow each other while they get shorter; the last one blocks the groups that move. */
@@ -697,6 +700,49 @@ rebuild_begin(struct mgmt *mgmt, const struct st_pool *pool)
 	       state_bypass_due(pool, down_by_ms) && bypass(mgmt, pool, down_by_ms) == 0;
 }
 
+/* --- slow resyncs --- */
+
+/* Returns whether the map has changed. */
+static bool co_fn
+serve_current(struct mgmt *mgmt, const struct st_pool *pool, uint32_t rank)
+{
+	uuid_t uuid;
+	Ms__Cmd cmd;
+
+	uuid_copy(uuid, pool->uuid);
+	ms_cmd_start(mgmt, &cmd, MS_CMD_CAUGHT_UP);
+	cmd.pool = msg_uuid(uuid);
+	cmd.rank = rank;
+	cmd.incarnation = state_rank(mgmt->st, rank)->incarnation;
+	cmd.state = RESYNC_SLOW;
+	if (ms_commit(mgmt, &cmd, NULL) != 0)
+		return false;
+	log_note("pool " UUID_F ": rank %u serves the objects of which it has missed nothing",
+		 UUID_P(uuid), rank);
+	ms_map_spread(mgmt, uuid);
+	return true;
+}
+
+/* A rank whose resync holds up groups in which it is current, or MGMT_RANK_NONE. */
+static uint32_t
+slow_rank(struct mgmt *mgmt, const struct st_pool *pool)
+{
+	uint32_t last = MGMT_RANK_NONE;
+
+	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
+		const struct beat *b;
+
+		if (t->state != TGT_ST_UP || t->rank == last)
+			continue;
+		last = t->rank;
+		b = ms_beat(mgmt, last, false);
+		if (b != NULL && b->steady.heard_ns >= b->steady.since_ns + BYPASS_MS * NS_PER_MS &&
+		    state_rank_has_current(mgmt->st, pool, last))
+			return last;
+	}
+	return MGMT_RANK_NONE;
+}
+
 void co_fn
 ms_rebuilds_look(struct mgmt *mgmt)
 {
@@ -704,12 +750,15 @@ ms_rebuilds_look(struct mgmt *mgmt)
 	 */
 	for (uint32_t i = 0; mgmt->leading && i < mgmt->st->pools.nr; i++) {
 		const struct st_pool *pool = mgmt->st->pools.v[i];
+		uint32_t slow;
 
 		if (pool->state != POOL_ST_READY)
 			continue;
 		if (needs_driver(mgmt, pool) && driver_find(mgmt, pool->uuid) == NULL)
 			driver_start(mgmt, pool);
-		if (rebuild_begin(mgmt, pool))
+		slow = slow_rank(mgmt, pool);
+		if (slow != MGMT_RANK_NONE ? serve_current(mgmt, pool, slow)
+					   : rebuild_begin(mgmt, pool))
 			i = UINT32_MAX; /* from the beginning, to start its driver */
 	}
 }

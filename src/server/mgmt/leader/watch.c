@@ -371,7 +371,7 @@ svc_caught_up(struct mgmt *mgmt, struct ms_req *req)
 	cmd.incarnation = msg->incarnation;
 	cmd.pool = msg->pool;
 	cmd.number = msg->up_ver;
-	cmd.state = msg->blocked;
+	cmd.state = msg->blocked ? RESYNC_BLOCKED : RESYNC_DONE;
 	rc = ms_commit(mgmt, &cmd, NULL);
 	if (rc == 0) {
 		log_note("rank %u %s", msg->rank,

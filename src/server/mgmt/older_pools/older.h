@@ -4,8 +4,14 @@
 
 #include "server/mgmt/state/state.h"
 
-/* Without FEAT_ABSENCES: may a rank that has lost its lease be marked down? */
-bool older_may_mark(const struct state *st, const struct st_pool *pool, uint32_t rank);
+/* Without FEAT_ABSENCES: may these ranks be marked down? The fault domains that are away must not
+ * outnumber the largest rd_fac. */
+bool older_can_do_without(const struct state *st, const struct st_pool *pool, const uint32_t *ranks,
+			  uint32_t nr);
+/* Without FEAT_GROUP_RECOVERY: does a set that leaves count as empty? It does beside any other
+ * absence. */
+struct target_set;
+bool older_writes_off(const struct st_pool *pool, const struct target_set *set);
 /* Without FEAT_PARTIAL_REBUILD: state_may_leave(), when so many ranks are not down. */
 bool older_may_leave(const struct state *st, const struct st_pool *pool, uint32_t rank_nr);
 /* Without FEAT_GROUP_RECOVERY: the percentage that this space_rb reserves. */

@@ -26,7 +26,7 @@ stalled_by(struct mgmt *mgmt, const struct st_pool *pool)
 		if (is_unmarked(mgmt, t))
 			unmarked = t;
 	}
-	return away && unmarked != NULL && !older_may_mark(mgmt->st, pool, unmarked->rank)
+	return away && unmarked != NULL && !older_can_do_without(mgmt->st, pool, &unmarked->rank, 1)
 		   ? unmarked
 		   : NULL;
 }

@@ -11,12 +11,8 @@
  *
  * state_turn.c has the exceptions to that order.
  *
- * With FEAT_ABSENCES every rank without a lease is marked. The following bound then holds only for
- * ranks that the service takes out although they run.
- * Never more of a pool than its containers are made to survive (at least one: classes with copies
- * may be used in any container), and never the last one. Counted are fault domains, or ranks where
- * there are hardly any domains (all on one machine). What is beyond that waits for its owner, and
- * so does everything in pools whose property self_heal does not say "exclude".
+ * Every rank without a lease is marked, except the last one, and except in pools whose property
+ * self_heal does not say "exclude". older_pools/ has a further bound.
  *
  * A target that has lost its part of a pool goes from UPIN to UP at once, and lacks everything.
  * That is for pools in which everything has copies, while no other rank is DOWN. Others that are UP
@@ -30,15 +26,15 @@
  * anything, unless it has the last copy of some (state_cost.c).
  */
 #include <string.h>
+#include <sys/param.h>
 
 #include <daos_errno.h>
 #include <daos_prop.h>
 
 #include "server/mgmt/state/prop.h"
+#include "server/mgmt/state/state_groups.h"
 #include "server/mgmt/state/state_move.h"
 #include "server/mgmt/older_pools/older.h"
-
-enum { DOMAINS_MIN = 3 };
 
 static bool
 target_behind(const struct st_target *t)
@@ -106,36 +102,16 @@ state_pool_tolerated(const struct st_pool *pool)
 	return most;
 }
 
-struct selection {
-	bool (*test)(const struct st_target *t);
-	const uint32_t *besides;
-	uint32_t besides_nr;
-};
+static bool
+is_away_or_in_set(const void *set, const struct st_target *t)
+{
+	return st_target_away(t) || (map_role_has_shards(t->role) && target_set_has(set, t));
+}
 
 static bool
-is_selected(const void *arg, const struct st_target *t)
+is_away_or_of_rank(const void *rank, const struct st_target *t)
 {
-	const struct selection *s = arg;
-
-	return s->test(t) || (t->index == 0 && u32s_has(s->besides, s->besides_nr, t->rank));
-}
-
-/* Distinct units among the pool's ranks that pass the test, and these ranks besides. */
-static uint32_t
-units_with(const struct state *st, const struct st_pool *pool,
-	   bool (*test)(const struct st_target *t), const uint32_t *besides, uint32_t besides_nr,
-	   bool by_domain)
-{
-	struct selection s = {test, besides, besides_nr};
-
-	return state_census(st, pool, by_domain ? BY_PATH : BY_RANK, is_selected, &s);
-}
-
-static uint32_t
-units(const struct state *st, const struct st_pool *pool, bool (*test)(const struct st_target *t),
-      uint32_t besides, bool by_domain)
-{
-	return units_with(st, pool, test, &besides, 1, by_domain);
+	return st_target_away(t) || t->rank == *(const uint32_t *)rank;
 }
 
 static bool
@@ -143,27 +119,6 @@ excludes(const struct st_pool *pool)
 {
 	return (prop_num(&pool->props, DAOS_PROP_PO_SELF_HEAL, DAOS_SELF_HEAL_AUTO_EXCLUDE) &
 		DAOS_SELF_HEAL_AUTO_EXCLUDE) != 0;
-}
-
-bool
-state_can_do_without(const struct state *st, const struct st_pool *pool, const uint32_t *ranks,
-		     uint32_t nr)
-{
-	bool by_domain;
-	uint32_t all;
-	uint32_t away;
-
-	if (!excludes(pool))
-		return false;
-	by_domain = units(st, pool, target_member, MGMT_RANK_NONE, true) >= DOMAINS_MIN;
-	all = units(st, pool, target_member, MGMT_RANK_NONE, by_domain);
-	away = units_with(st, pool, target_away, ranks, nr, by_domain);
-	/* More may resync than the bound allows (state_rank_doubt()). They must not wait for one of
-	 * them that fails again. */
-	if ((st->features & FEAT_LAST_COPIES) != 0 && away < all &&
-	    away == units(st, pool, target_away, MGMT_RANK_NONE, by_domain))
-		return true;
-	return away < all && away <= state_pool_tolerated(pool);
 }
 
 /* Would another rank gain anything if this one were marked down? */
@@ -183,9 +138,44 @@ may_go(const struct state *st, const struct st_pool *pool, uint32_t rank)
 		return false;
 	if (!rank_has(pool, rank, target_member))
 		return true;
-	if ((st->features & FEAT_ABSENCES) != 0)
-		return excludes(pool) && others_run(pool, rank);
-	return older_may_mark(st, pool, rank);
+	if ((st->features & FEAT_ABSENCES) == 0)
+		return excludes(pool) && older_can_do_without(st, pool, &rank, 1);
+	return excludes(pool) && others_run(pool, rank);
+}
+
+/* Ranks that run are taken out only if every group of the best protected containers goes on without
+ * them, or if they are current in no group. */
+static bool
+groups_go_on(const struct state *st, const struct st_pool *pool, const uint32_t *ranks, uint32_t nr)
+{
+	const struct target_set set = {.ranks = ranks, .rank_nr = nr};
+	bool serves = false, others_serve = false;
+	uint32_t best = 0;
+
+	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
+		serves |= target_in(t) && target_set_has(&set, t);
+		others_serve |= target_in(t) && !target_set_has(&set, t);
+	}
+	for (uint32_t i = 0; !serves && i < nr; i++)
+		serves = state_rank_has_current(st, pool, ranks[i]);
+	for (uint32_t i = 0; i < pool->conts.nr; i++)
+		best = MAX(best, state_protection(pool->conts.v[i]).rd_fac);
+	for (uint32_t i = 0, seen = 0; serves && i < pool->conts.nr; i++) {
+		const struct st_cont *cont = pool->conts.v[i];
+
+		if (state_protection(cont).rd_fac == best && !state_protection_seen(cont, &seen) &&
+		    !state_groups_bear(st, cont, is_away_or_in_set, &set))
+			return false;
+	}
+	return others_serve;
+}
+
+static bool
+may_take_out(const struct state *st, const struct st_pool *pool, const uint32_t *ranks, uint32_t nr)
+{
+	if ((st->features & FEAT_ABSENCES) == 0)
+		return excludes(pool) && older_can_do_without(st, pool, ranks, nr);
+	return excludes(pool) && groups_go_on(st, pool, ranks, nr);
 }
 
 bool
@@ -205,7 +195,7 @@ state_ranks_may_go(const struct state *st, const uint32_t *ranks, uint32_t nr)
 				return false;
 			needed[needed_nr++] = ranks[k];
 		}
-		if (needed_nr > 0 && !state_can_do_without(st, pool, needed, needed_nr))
+		if (needed_nr > 0 && !may_take_out(st, pool, needed, needed_nr))
 			return false;
 	}
 	return true;
@@ -498,7 +488,7 @@ state_target_may_anew(const struct state *st, const struct st_pool *pool, uint32
 	if (!excludes(pool) || borne(st, pool) == 0 || pool->rank_nr < 2)
 		return -DER_NO_PERM;
 	if (pool->state != POOL_ST_READY ||
-	    units(st, pool, target_away, rank, false) > borne(st, pool))
+	    state_census(st, pool, BY_RANK, is_away_or_of_rank, &rank) > borne(st, pool))
 		return -DER_BUSY;
 	/* What is DOWN comes back with all it has, this one does not. */
 	for (uint32_t i = 0; i < st_record_nr(pool); i++) {
@@ -534,6 +524,29 @@ awaits_kept(const struct st_pool *pool, const struct st_target *t)
 	return false;
 }
 
+/* Returns whether it has missed the first purge of the present rebuild. */
+static bool
+mark_up_to_date(const struct st_pool *pool, struct st_target *t)
+{
+	t->state = TGT_ST_UPIN;
+	t->lacks_from = 0;
+	t->blank = t->needed = false;
+	if (!awaits_kept(pool, t))
+		st_target_forget_copy(t);
+	return (pool->features & FEAT_GROUP_RECOVERY) != 0 && t->gap == 0 &&
+	       t->up_ver < pool->move.kept_ver;
+}
+
+static void
+plan_with_returned(const struct state *st, struct st_pool *pool, bool unpurged)
+{
+	/* A rebuild has begun without it, so its old shards would pass for copies of that one. */
+	if (unpurged)
+		pool->move.kept_ver = 0;
+	/* It may have deleted the copies of an extension's step, to make room. */
+	state_move_plan(st, pool, unpurged || pool->move.goal_rest != pool->move.rest);
+}
+
 int
 state_rank_caught_up(struct state *st, struct st_pool *pool, uint32_t rank, uint32_t up_ver)
 {
@@ -565,19 +578,29 @@ state_rank_caught_up(struct state *st, struct st_pool *pool, uint32_t rank, uint
 			t->up_ver = pool->map_version; /* a repetition does not speak for it */
 			continue;
 		}
-		t->state = TGT_ST_UPIN;
-		t->lacks_from = 0;
-		t->blank = t->needed = false;
-		unpurged |= (pool->features & FEAT_GROUP_RECOVERY) != 0 && t->gap == 0 &&
-			    t->up_ver < pool->move.kept_ver;
-		if (!awaits_kept(pool, t))
-			st_target_forget_copy(t);
+		unpurged |= mark_up_to_date(pool, t);
 	}
 	state_turns_wake(pool, last_fseq);
-	/* A rebuild has begun without it, so its old shards would pass for copies of that one. */
-	if (unpurged)
-		pool->move.kept_ver = 0;
-	/* It may have deleted the copies of an extension's step, to make room. */
-	state_move_plan(st, pool, unpurged || pool->move.goal_rest != pool->move.rest);
+	plan_with_returned(st, pool, unpurged);
+	return 0;
+}
+
+int
+state_rank_serve_current(struct state *st, struct st_pool *pool, uint32_t rank)
+{
+	uint32_t first_gap = st_record_nr(pool);
+	bool unpurged = false;
+
+	if (!state_rank_has_current(st, pool, rank))
+		return -DER_STALE;
+	state_map_changed(st, pool);
+	state_current_split(pool, rank);
+	for (const struct st_target *g = pool->targets + first_gap; g < st_records_end(pool); g++)
+		unpurged |= mark_up_to_date(pool, state_target(pool, rank, g->index));
+	/* The resyncs so far have passed over the groups that now go on. */
+	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
+		if (target_behind(t))
+			t->up_ver = pool->map_version;
+	plan_with_returned(st, pool, unpurged);
 	return 0;
 }

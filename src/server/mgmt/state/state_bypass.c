@@ -34,11 +34,30 @@ state_bypass_replaces(const struct st_pool *pool, const struct st_target *t)
 	return t->state != TGT_ST_UPIN && rule_of(pool, 0, t).value == BYPASS_REPLACED;
 }
 
+/* Has a gap taken over its resync? Most shards that it got would then belong to that gap. */
 static bool
-is_absent(const struct st_target *t)
+resyncs_as_gap(const struct st_pool *pool, const struct st_target *t)
+{
+	bool resyncs = false;
+
+	for (const struct st_target *g = pool->targets + pool->target_nr; g < st_records_end(pool);
+	     g++)
+		resyncs |= g->id == t->id && g->state == TGT_ST_UP && !g->waits;
+	for (uint32_t i = 0; resyncs && i < pool->rule_nr; i++) {
+		const struct map_rule *rule = &pool->rules[i];
+
+		if (rule->kind == RULE_AWAY && rule->value == ABSENCE_NEED_RESYNC &&
+		    rule->out_seq == 0 && map_rule_names(rule, t->id))
+			return true;
+	}
+	return false;
+}
+
+static bool
+is_absent(const struct st_pool *pool, const struct st_target *t)
 {
 	return t->gap == 0 && map_role_has_shards(t->role) &&
-	       (t->state != TGT_ST_UPIN || t->failed);
+	       (t->state != TGT_ST_UPIN || t->failed || resyncs_as_gap(pool, t));
 }
 
 bool
@@ -47,7 +66,7 @@ state_bypass_holds(const struct st_pool *pool)
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		struct map_rule rule = rule_of(pool, 0, t);
 
-		if (is_absent(t) != (rule.value != BYPASS_NONE) ||
+		if (is_absent(pool, t) != (rule.value != BYPASS_NONE) ||
 		    (rule.value == BYPASS_REPLACED && t->up_ver > rule.map_ver))
 			return false;
 	}
@@ -69,8 +88,8 @@ survey_of(const struct st_pool *pool, uint64_t down_by_ms)
 
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		s.awaited |= st_target_awaited(t);
-		s.impossible |=
-		    is_absent(t) && t->state == TGT_ST_UPIN; /* the map cannot show it */
+		s.impossible |= t->failed && t->state == TGT_ST_UPIN &&
+				is_absent(pool, t); /* the map cannot show it */
 		recalls |= t->recalled != 0;
 		former_away |=
 		    t->recalled != 0 && t->state != TGT_ST_UPIN && t->leave == 0 && t->copy_to != 0;
@@ -86,14 +105,14 @@ survey_of(const struct st_pool *pool, uint64_t down_by_ms)
 }
 
 static enum map_bypass
-treatment(const struct survey *s, const struct st_target *t)
+treatment(const struct st_pool *pool, const struct survey *s, const struct st_target *t)
 {
 	bool stuck = t->state == TGT_ST_DOWN ? s->needed && t->down_ms <= s->down_by_ms
 					     : t->waits || (s->needed && t->fseq < s->stuck_fseq);
 
-	if (!is_absent(t))
+	if (!is_absent(pool, t))
 		return BYPASS_NONE;
-	return t->role == TGT_ROLE_IN && t->recalled == 0 &&
+	return t->role == TGT_ROLE_IN && t->state != TGT_ST_UPIN && t->recalled == 0 &&
 		       (t->leave != 0 || (stuck && s->down_by_ms != 0))
 		   ? BYPASS_REPLACED
 		   : BYPASS_AWAITED;
@@ -127,7 +146,7 @@ state_bypass_due(const struct st_pool *pool, uint64_t down_by_ms)
 	    pool->move.stopped || state_bypasses(pool))
 		return false;
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
-		enum map_bypass now = treatment(&s, t);
+		enum map_bypass now = treatment(pool, &s, t);
 		struct map_rule then = rule_of(pool, seq, t);
 
 		any |= now == BYPASS_REPLACED;
@@ -146,12 +165,12 @@ state_bypass_begin(struct state *st, struct st_pool *pool, uint64_t down_by_ms)
 		return -DER_ALREADY;
 	state_map_changed(st, pool);
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
-		if (is_absent(t))
+		if (is_absent(pool, t))
 			state_rule_add(pool, (struct map_rule){.kind = RULE_BYPASS,
 							       .id = t->id,
 							       .nr = 1,
 							       .map_ver = pool->map_version,
-							       .value = treatment(&s, t)});
+							       .value = treatment(pool, &s, t)});
 	state_goals_plan(st, pool, true);
 	return 0;
 }

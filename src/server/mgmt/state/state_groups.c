@@ -11,6 +11,7 @@
 #include "server/mgmt/apply/apply.h"
 #include "server/mgmt/arena.h"
 #include "server/mgmt/state/prop.h"
+#include "server/mgmt/state/state_held.h"
 #include "server/mgmt/state/state_move.h"
 #include "server/mgmt/state/state_rule.h"
 
@@ -105,7 +106,7 @@ struct walk {
 	const struct st_target *suspects[GROUP_SUSPECT_MAX];
 	uint32_t suspect_nr;
 	struct st_group group;
-	bool complete;
+	bool complete, bypasses_fit;
 };
 
 /* 0 for a member that serves, and for a target that has left all of its groups. */
@@ -212,9 +213,10 @@ subset_visit(struct walk *w, uint32_t mask, struct protection of)
 	}
 	/* All classes that tolerate the loss of all these members fare alike. */
 	g->tolerated = MAX(of.rd_fac, 1);
-	do
-		place_possible(w->map, ids, g->nr, g->tolerated, group_visit, w);
-	while (g->tolerated++ < g->nr);
+	do {
+		if (!w->bypasses_fit || !state_group_has_moved(w->pool, g))
+			place_possible(w->map, ids, g->nr, g->tolerated, group_visit, w);
+	} while (g->tolerated++ < g->nr);
 }
 
 bool
@@ -231,6 +233,7 @@ state_groups_visit(const struct state *st, const struct st_pool *pool, struct pr
 	must0(
 	    pool_map_from_msg(state_layout_msg(&arena, st, pool, order_describe, search), &w.map));
 	arena_fini(&arena);
+	w.bypasses_fit = state_bypasses_fit(st, pool, of.rank_level, search->advisory);
 	w.complete = !pool_map_move(w.map)->recalls;
 	for (uint32_t mask = 1; w.complete && mask < 1u << w.suspect_nr; mask++)
 		subset_visit(&w, mask, of);

@@ -43,6 +43,7 @@ struct group_search {
 	uint32_t (*fseq)(void *arg, const struct st_target *t);
 	void (*visit)(void *arg, const struct st_group *group);
 	void *arg;
+	bool advisory; /* nothing is given up by the answer: see state_bypasses_fit() */
 };
 
 /* False: there may be further groups. */

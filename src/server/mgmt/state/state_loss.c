@@ -277,19 +277,29 @@ go_first(struct st_pool *pool, const struct target_set *set)
 		if (!st_target_away(t) || !goes_first(set, t))
 			continue;
 		t->fseq = fseq;
+		t->absence = (struct absence){{0}};
 		t->lacks_from = 1;
 		t->lacks_unsure = false;
 	}
 	state_turns_reset(pool);
 }
 
+/* A resync may need any later failure, for an empty disk or a corrupt cell. It would then wait for
+ * the set, whose rebuild waits for that resync. */
 static bool
-others_away(const struct st_pool *pool, const struct target_set *set)
+may_hold_up_resync(const struct st_pool *pool, const struct target_set *set)
 {
-	for (uint32_t i = 0; i < st_record_nr(pool); i++)
-		if (st_target_away(&pool->targets[i]) && !target_set_has(set, &pool->targets[i]))
-			return true;
-	return false;
+	uint32_t last_fseq = 0, first_other = UINT32_MAX;
+
+	if ((pool->features & FEAT_GROUP_RECOVERY) == 0)
+		return older_writes_off(pool, set);
+	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
+		if (target_set_has(set, t))
+			last_fseq = MAX(last_fseq, st_target_away(t) ? t->fseq : pool->map_version);
+		else if (st_target_away(t))
+			first_other = MIN(first_other, t->fseq);
+	}
+	return first_other <= last_fseq;
 }
 
 /* Note the least rd_fac with which all groups can do without the targets that are away. */
@@ -330,7 +340,7 @@ state_targets_leave(struct state *st, struct st_pool *pool, const struct target_
 		role = TGT_ROLE_PARTIAL;
 		partial_note(st, pool, false);
 		partial_note(st, pool, true);
-	} else if (others_away(pool, set)) {
+	} else if (may_hold_up_resync(pool, set)) {
 		/* Otherwise a target that returns in time still needs only what it missed. */
 		go_first(pool, set);
 	}
@@ -349,6 +359,10 @@ state_partials_release(const struct state *st, struct st_pool *pool)
 
 	if ((pool->features & FEAT_GROUP_RECOVERY) == 0 || facs[true] == 0)
 		return false;
+	/* After a bypass they have yet to leave, so no group shows a vacant member. */
+	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
+		if (t->role == TGT_ROLE_IN && t->leave == TGT_ROLE_PARTIAL)
+			return false;
 	for (int rank_level = 0; rank_level < 2; rank_level++) {
 		uint32_t fac = state_groups_whole_fac(st, pool, rank_level);
 
@@ -370,7 +384,7 @@ void
 state_targets_abandon(struct state *st, struct st_pool *pool, const struct target_set *set,
 		      bool for_good)
 {
-	bool recent, written_off = for_good || others_away(pool, set);
+	bool recent, written_off = for_good || may_hold_up_resync(pool, set);
 
 	state_map_changed(st, pool);
 	recent = state_loss_record(st, pool, set);

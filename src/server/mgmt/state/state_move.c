@@ -14,6 +14,7 @@
 #include <daos_errno.h>
 
 #include "server/mgmt/state/prop.h"
+#include "server/mgmt/state/state_held.h"
 #include "server/mgmt/state/state_move.h"
 #include "server/mgmt/state/state_rule.h"
 #include "server/mgmt/older_pools/older.h"
@@ -364,20 +365,13 @@ state_move_may_hold(const struct st_pool *pool)
 }
 
 int
-state_move_hold(struct state *st, struct st_pool *pool, const uint32_t *hashes, uint32_t nr)
+state_move_hold(struct state *st, struct st_pool *pool, const uint32_t *words, uint32_t nr)
 {
-	uint32_t before_nr = pool->rule_nr;
+	bool any = false;
 
-	for (uint32_t i = 0; i < nr; i++) {
-		const struct map_rule rule = {.kind = RULE_HELD, .value = hashes[i]};
-		bool known = false;
-
-		for (uint32_t k = 0; k < pool->rule_nr; k++)
-			known |= memcmp(&pool->rules[k], &rule, sizeof(rule)) == 0;
-		if (!known)
-			state_rule_add(pool, rule);
-	}
-	if (pool->rule_nr == before_nr)
+	for (uint32_t i = 0; i + 1 < nr; i += 2)
+		any |= state_group_hold(pool, words[i], words[i + 1]);
+	if (!any)
 		return -DER_ALREADY;
 	state_map_changed(st, pool);
 	begin(st, pool);
@@ -533,6 +527,8 @@ reach_part(struct st_pool *pool)
 	bool bypasses = state_bypasses(pool), goes_on = next_part_end(pool) != BYPASS_PART_END;
 	uint32_t out_seq = state_rules_depart(pool);
 
+	if (bypasses)
+		pool->move.width = MAX(pool->move.width, pool->move.goal_width);
 	/* The gaps stay open. */
 	for (uint32_t i = 0, nr = pool->rule_nr; i < nr; i++) {
 		struct map_rule rule = pool->rules[i];
@@ -588,15 +584,17 @@ state_move_stop(const struct state *st, struct st_move *move, bool stop)
 	move->stopped = stop;
 }
 
-/* For users this is the end of the same rebuild. */
+/* For users, the purge after a bypass and the release of PARTIAL targets end the same rebuild. */
 static void
-partials_plan(const struct state *st, struct st_pool *pool)
+plan_after_switch(const struct state *st, struct st_pool *pool)
 {
 	struct st_move *move = &pool->move, done = *move;
 
-	if (state_move_has_goal(pool) || !state_partials_release(st, pool))
-		return;
 	state_move_plan(st, pool, false);
+	if ((pool->features & FEAT_GROUP_RECOVERY) == 0 || state_move_has_goal(pool))
+		return;
+	if (state_partials_release(st, pool))
+		state_move_plan(st, pool, false);
 	move->begin_ms = done.begin_ms;
 	move->obj_nr = done.obj_nr;
 	move->rec_nr = done.rec_nr;
@@ -630,8 +628,7 @@ state_move_step(struct state *st, struct st_pool *pool, uint32_t next, uint64_t 
 	reach_rest(pool);
 	move->layout_ver = pool->map_version;
 	move->copied_to = 0;
-	state_move_plan(st, pool, false);
-	partials_plan(st, pool);
+	plan_after_switch(st, pool);
 }
 
 void

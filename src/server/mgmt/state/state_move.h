@@ -109,9 +109,12 @@ st_target_awaited(const struct st_target *t)
 
 /* --- away.c --- */
 
-/* Does the redundancy cover these ranks, together with those that are away? */
-bool state_can_do_without(const struct state *st, const struct st_pool *pool, const uint32_t *ranks,
-			  uint32_t nr);
+/* The `state` of MS_CMD_CAUGHT_UP. */
+enum resync_report { RESYNC_DONE, RESYNC_BLOCKED, RESYNC_SLOW };
+
+/* The rank's resync is slow. It serves the groups in which it has missed nothing, and resyncs the
+ * others as a gap. -DER_STALE: there are none. */
+int state_rank_serve_current(struct state *st, struct st_pool *pool, uint32_t rank);
 
 /* The rank's targets begin their resync again, all of them, because it reports them at once. */
 void state_resync_again(struct st_pool *pool, uint32_t rank);
@@ -145,9 +148,9 @@ bool state_move_may_shrink(const struct st_pool *pool);
 bool state_move_divisible(const struct st_pool *pool);
 /* The groups whose map_part_key() is below `end` get their new members first. */
 int state_move_narrow(struct state *st, struct st_pool *pool, uint32_t end);
-/* The groups with these hashes stay as they are, since no target can decide their transactions. */
+/* These groups stay as they are. The words are pairs as in Eng.TargetSpace.move_held. */
 bool state_move_may_hold(const struct st_pool *pool);
-int state_move_hold(struct state *st, struct st_pool *pool, const uint32_t *hashes, uint32_t nr);
+int state_move_hold(struct state *st, struct st_pool *pool, const uint32_t *words, uint32_t nr);
 /* Has the present layout rules that the goal does without? */
 bool state_move_drops_rules(const struct st_pool *pool);
 /* All targets have ended the present phase; next follows. After MOVE_SWITCH, MOVE_PURGE gives the
@@ -169,12 +172,17 @@ void state_turns_wake(struct st_pool *pool, uint32_t fseq);
 void state_turns_reset(struct st_pool *pool);
 /* The rank cannot finish its resync without those that it overtakes. -DER_STALE: it does not. */
 int state_rank_blocked(struct state *st, struct st_pool *pool, uint32_t rank, uint32_t up_ver);
+/* May some group wait for the rank's resync, although the rank has missed nothing of it? */
+bool state_rank_has_current(const struct state *st, const struct st_pool *pool, uint32_t rank);
+/* Give the rank's resyncing targets a gap each, for all their other groups. */
+void state_current_split(struct st_pool *pool, uint32_t rank);
 /* As in struct map_move. */
 uint32_t state_unconfirmed(const struct st_pool *pool);
 /* From this map version on, groups that tolerate so many failures go on without members. */
 void state_absences_confirm(struct st_pool *pool, uint32_t tolerated);
-/* Lower the estimates of lacks_from below this epoch. */
-void state_absences_cover(struct state *st, struct st_pool *pool, uint64_t epoch);
+/* Lower the lacks_from of the targets that are down below this epoch. */
+void state_absences_cover(struct state *st, struct st_pool *pool, uint64_t epoch,
+			  enum absence_cover how);
 /* From now on the targets that are away may have missed anything. */
 void state_absences_forget(struct st_pool *pool);
 

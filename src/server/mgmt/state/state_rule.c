@@ -176,6 +176,18 @@ state_gap_open(struct st_pool *pool, uint32_t idx, uint32_t gap)
 }
 
 void
+state_gap_resyncing(struct st_pool *pool, uint32_t idx, uint32_t gap)
+{
+	struct st_target t = pool->targets[idx];
+
+	state_rule_add(pool,
+		       (struct map_rule){.kind = RULE_SPLIT, .id = t.id, .nr = 1, .value = gap});
+	t.gap = gap;
+	t.in_seq = 0;
+	gap_add(pool, t);
+}
+
+void
 state_gaps_rejoin(struct st_pool *pool, uint32_t in_seq)
 {
 	uint32_t gap = state_gap_number(pool);

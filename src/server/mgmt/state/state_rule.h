@@ -37,6 +37,8 @@ uint32_t state_gap_number(const struct st_pool *pool);
 struct st_target *state_gap_like(const struct st_pool *pool, const struct st_target *t);
 /* Split the record with this index into that gap, or into a new one with this number. */
 void state_gap_open(struct st_pool *pool, uint32_t idx, uint32_t gap);
+/* Split off a new gap that takes over the resync of the target with this index. */
+void state_gap_resyncing(struct st_pool *pool, uint32_t idx, uint32_t gap);
 /* Keep the records of the targets that are about to enter again, for the earlier layouts. */
 void state_gaps_rejoin(struct st_pool *pool, uint32_t in_seq);
 /* Remove the gaps that have resynced, and their rules with the last one. */

@@ -6,7 +6,9 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "cluster/map/bypass.h"
 #include "server/mgmt/state/prop.h"
+#include "server/mgmt/state/state_groups.h"
 #include "server/mgmt/state/state_move.h"
 #include "server/mgmt/state/state_rule.h"
 
@@ -44,54 +46,42 @@ lack_lower(struct st_pool *pool, struct st_target *t, uint64_t lacks_from)
 	if (t->lacks_from <= lacks_from)
 		return;
 	t->lacks_from = lacks_from;
-	if (t->lacks_unsure)
+	if (t->lacks_unsure && lacks_from != 1)
 		t->copy_to = MIN(t->copy_to, lacks_from);
 	state_resync_again(pool, t->rank);
 }
 
-/* Nobody has kept the history below a lacks_from that is no estimate, so the rank has to compare
- * everything. Beside other absences that would cost it its turn, and is left to go_first(). */
-static void
-sole_absence_cover(struct state *st, struct st_pool *pool, uint64_t epoch)
-{
-	const struct st_target *away = NULL;
-	bool needed = false;
-
-	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
-		if (st_target_in_loss(t))
-			return;
-		if (!st_target_away(t))
-			continue;
-		if (t->state != TGT_ST_DOWN || (away != NULL && away->rank != t->rank))
-			return;
-		away = t;
-		needed |= t->lacks_from >= epoch;
-	}
-	if (!needed)
-		return;
-	state_map_changed(st, pool);
-	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
-		if (st_target_away(t))
-			t->lacks_from = 1;
-	state_move_plan(st, pool, false);
-}
-
+/* A resync may begin earlier only as far as the pool has kept its history: for another absence, or
+ * since a power cut. Otherwise it compares everything, which after a loss would mean an empty disk.
+ */
 void
-state_absences_cover(struct state *st, struct st_pool *pool, uint64_t epoch)
+state_absences_cover(struct state *st, struct st_pool *pool, uint64_t epoch, enum absence_cover how)
 {
+	bool kept = false, after_loss = false, any = false;
 	uint32_t last_fseq = 0;
 
-	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
-		if (t->lacks_unsure && t->lacks_from >= epoch)
-			last_fseq = MAX(last_fseq, t->fseq);
-	if (last_fseq == 0) {
-		sole_absence_cover(st, pool, epoch);
-		return;
+	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
+		after_loss |= st_target_in_loss(t);
+		kept |= t->lacks_from > 1 && (t->lacks_from < epoch ||
+					      (t->lacks_unsure && how != ABSENCE_COVER_EVERYTHING));
 	}
+	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
+		if (t->state != TGT_ST_DOWN || t->lacks_from < epoch ||
+		    (after_loss && !t->lacks_unsure))
+			continue;
+		last_fseq = MAX(last_fseq, t->fseq);
+		any = true;
+	}
+	if (!any || (!kept && (after_loss || how == ABSENCE_COVER_ESTIMATE)))
+		return;
 	state_map_changed(st, pool);
-	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
-		if (t->fseq <= last_fseq)
-			lack_lower(pool, t, epoch - 1);
+	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
+		if (t->fseq > last_fseq)
+			continue;
+		lack_lower(pool, t, epoch - 1);
+		if (!kept)
+			lack_lower(pool, t, 1);
+	}
 	state_move_plan(st, pool, false);
 }
 
@@ -196,13 +186,20 @@ is_in_turn(const struct turn *turn, const struct st_target *t)
 	return t->rank == turn->rank && t->fseq == turn->fseq && t->state == TGT_ST_UP && !t->waits;
 }
 
+/* A target that only has to compare everything still has its copy and its facts. */
+static bool
+counts_as_empty(const struct st_target *t)
+{
+	return t->lacks_from == 1 && (t->copy_to == 0 || t->absence.missed_ver[0] == 0);
+}
+
 /* A member that is overtaken copies all that the overtaker has copied. That would be everything
  * after an empty one, so an empty one leaves the common groups for later. So does any after a loss.
  */
 static uint32_t
 need_of(const struct turn *turn, const struct st_target *t, uint32_t other_fseq)
 {
-	if ((t->lacks_from == 1 || turn->after_loss) && other_fseq > t->fseq)
+	if ((counts_as_empty(t) || turn->after_loss) && other_fseq > t->fseq)
 		return ABSENCE_NEED_ALWAYS;
 	return absence_need(&t->absence, t->fseq, other_fseq);
 }
@@ -315,12 +312,86 @@ members_plan(const struct state *st, struct st_pool *pool)
 			state_resync_again(pool, t->rank);
 		t->overtakes = overtakes;
 		t->waits &= st_target_away(t);
-		if (overtakes && t->lacks_from != 1)
+		if (overtakes && !counts_as_empty(t))
 			lacks_from = MIN(lacks_from, t->lacks_from);
 	}
 	for (struct st_target *t = pool->targets; any && t < st_records_end(pool); t++)
 		if (t->fseq > turn.fseq)
 			lack_lower(pool, t, lacks_from);
+}
+
+/* --- members that have missed nothing --- */
+
+static bool
+may_be_current(const struct st_target *t)
+{
+	return t->state == TGT_ST_UP && t->role == TGT_ROLE_IN && t->leave == 0 && !t->waits &&
+	       !t->failed && t->copy_to != 0 && !counts_as_empty(t);
+}
+
+struct returned {
+	const struct st_target *own;
+	uint32_t tolerated;
+};
+
+/* Was the record absent at every write that the returned one may have missed? */
+static bool
+was_absent_too(const void *arg, const struct st_target *t)
+{
+	const struct returned *r = arg;
+
+	return t == r->own || (st_target_away(t) && absence_need(&r->own->absence, r->own->fseq,
+								 t->fseq) > r->tolerated);
+}
+
+bool
+state_rank_has_current(const struct state *st, const struct st_pool *pool, uint32_t rank)
+{
+	struct target_span span = state_rank_targets(pool, rank);
+	struct returned r = {.own = span.first};
+
+	while (r.own < span.end && !may_be_current(r.own))
+		r.own++;
+	if (r.own == span.end || (pool->features & FEAT_GROUP_RECOVERY) == 0 ||
+	    pool->rule_nr >= BYPASS_RULE_MAX / 2)
+		return false;
+	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
+		if (st_target_in_loss(t))
+			return false;
+	for (uint32_t i = 0, seen = 0; i < pool->conts.nr; i++) {
+		const struct st_cont *cont = pool->conts.v[i];
+
+		r.tolerated = MAX(state_protection(cont).rd_fac, 1);
+		if (!state_protection_seen(cont, &seen) &&
+		    !state_cont_bears(st, cont, was_absent_too, &r))
+			return true;
+	}
+	return false;
+}
+
+void
+state_current_split(struct st_pool *pool, uint32_t rank)
+{
+	struct target_span span = state_rank_targets(pool, rank);
+	uint32_t first = span.first - pool->targets, end = span.end - pool->targets, gap = 0;
+
+	for (uint32_t i = first; i < end; i++) {
+		const struct st_target *t = &pool->targets[i];
+
+		if (!may_be_current(t)) {
+			gap = 0;
+			continue;
+		}
+		if (gap == 0 || !shares_rules(t - 1, t) || t[-1].fseq != t->fseq) {
+			gap = state_gap_number(pool);
+			state_rule_add(pool, (struct map_rule){.kind = RULE_AWAY,
+							       .id = t->id,
+							       .nr = end - i,
+							       .value = ABSENCE_NEED_RESYNC});
+			away_rules_add(pool, &(struct turn){0}, t);
+		}
+		state_gap_resyncing(pool, i, gap);
+	}
 }
 
 /* --- targets that have left as PARTIAL --- */

@@ -10,6 +10,7 @@
 #include <daos_errno.h>
 
 #include "server/dtx/dtx_internal.h"
+#include "server/dtx/dtx_internal.h"
 #include "server/object/directory/directory.h"
 #include "store/vos/usage/vos_usage.h"
 
@@ -44,8 +45,11 @@ conditions_check(struct obj_svc *svc, struct cont_shard *cont, const struct obj_
 	head.epoch = tx->epoch;
 	head.seq = tx->seq;
 	memcpy(head.client, tx->client, sizeof(head.client));
+	rc = dtx_is_whole(svc->dtx, cont->pool) ? 0 : dtx_know(svc->dtx, cont);
+	if (rc != 0)
+		return rc;
 	/* A resyncing member cannot tell, and nothing commits without an up-to-date one. */
-	current = !dtx_redundant(head.oid) || dtx_may_answer(svc->dtx, cont->pool);
+	current = !dtx_redundant(head.oid) || dtx_is_current(svc->dtx, cont, head.oid, shard);
 	rc = (current ? obj_dir_change_check : obj_dir_fence)(svc, cont, &head, head.epoch);
 	if (rc == 0 && current)
 		rc = obj_dir_admit(svc, cont, &head);

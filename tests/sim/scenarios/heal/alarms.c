@@ -131,3 +131,25 @@ scene_unrecorded(uint64_t seed)
 	SC_RC(sc_targets(&s->sc, "tank", TARGETS_REINTEGRATE, 1u << lost, false, 30 * SC_SEC));
 	(pool_map_move(site_map(s))->loss_ver == 0 ? site_finish : site_destroy)(s);
 }
+
+/* With so many absences the service counts fault domains, which must hide no group that waits. */
+void
+scene_many_away(uint64_t seed)
+{
+	struct site *s = site_create(seed, 14, 1 + seed % 2, 0);
+
+	site_spare_service(s);
+	for (uint32_t i = 0; i < 9; i++) {
+		site_stir_briefly(s);
+		sc_crash(&s->sc, s->order[i]);
+		site_pass_ms(s, i < 3 || i == 8 ? 5000 : 0);
+	}
+	site_check_named(s, true);
+	sc_start(&s->sc, s->order[roll(s, 3)]);
+	site_pass_ms(s, 5000);
+	site_check_named(s, false);
+	SC_RC(sc_targets(&s->sc, "tank", TARGETS_REBUILD_START, 0, false, 10 * SC_SEC));
+	site_rest(s);
+	site_check_named(s, false);
+	site_finish(s);
+}

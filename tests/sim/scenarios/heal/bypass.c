@@ -1,17 +1,8 @@
 /* Scenes in which a rebuild has to go on while the pool waits for another server. */
 #include "findings.h"
 #include "heal.h"
-#include "proto/object/catch_proto.h"
-#include "proto/opcodes.h"
-#include "stores.h"
 
 enum { NODE_NR = 9, DELAY_S = 25 };
-
-static bool
-is_resync(const struct sim_net_msg *msg, void *arg)
-{
-	return sc_msg_has(msg, OPC_CATCH, CATCH_OBJS);
-}
 
 static uint32_t
 count(uint32_t mask)
@@ -47,6 +38,8 @@ scene_bypass(uint64_t seed)
 		bool stays = count(nodes & both) > s->rd_fac || parity_nodes(&s->files[i]) == both;
 
 		wanted[i] = count(nodes & ~(stays ? both : second));
+		wanted[i] +=
+		    seed / 2 % 2 == 1 && count(nodes & both) > s->rd_fac; /* it is current */
 	}
 	if (in_parts)
 		site_blobs(s, true);
@@ -54,7 +47,7 @@ scene_bypass(uint64_t seed)
 	site_pass_ms(s, (DELAY_S - 3) * 1000);
 	site_stir_briefly(s);
 	sc_crash(&s->sc, s->order[1]);
-	sim_net_lose_if(s->sc.sn, is_resync, NULL);
+	sim_net_lose_if(s->sc.sn, site_is_resync, NULL);
 	for (uint32_t step = 0; step < 20; step++) {
 		if (step == 5 && seed / 2 % 2 == 1)
 			sc_start(&s->sc, s->order[1]);
@@ -152,23 +145,6 @@ scene_overlapping(uint64_t seed)
 	site_finish(s);
 }
 
-static uint64_t
-draw(void *sim)
-{
-	return sim_rand_below(sim, UINT64_MAX);
-}
-
-static void
-data_corrupt(struct site *s, uint32_t node)
-{
-	char pool[37], name[STORES_NAME];
-
-	stores_pool(&s->sc, node, pool);
-	stores_data_name(pool, 0, name);
-	mem_disk_rest(s->sc.nodes[node].disk);
-	mem_disk_rot(s->sc.nodes[node].disk, name, MEM_ROT_BIT, 1, draw, s->sc.sim);
-}
-
 /* A returned server cannot compute a cell, because one member is off and another is corrupt. All
  * other files get their members back. */
 void
@@ -188,7 +164,7 @@ scene_corrupt_cell(uint64_t seed)
 	site_pass_ms(s, 30000);
 	sc_crash(&s->sc, members[0]);
 	site_pass_ms(s, 6000);
-	data_corrupt(s, members[3]);
+	site_corrupt(s, members[3]);
 	sc_start(&s->sc, members[2]);
 	site_pass_ms(s, 90000);
 	for (uint32_t i = 0; i < FILE_NR; i++)
@@ -215,7 +191,7 @@ scene_corrupt_source(uint64_t seed)
 		site_blobs(s, true);
 	site_pass_ms(s, 30000);
 	sc_crash(&s->sc, good);
-	data_corrupt(s, corrupt);
+	site_corrupt(s, corrupt);
 	while ((both >> third & 1) != 0)
 		third++;
 	for (uint32_t round = 0; round <= seed / 2 % 2; round++) {
@@ -261,7 +237,7 @@ scene_reboot_beside_gone(uint64_t seed)
 	sc_crash(&s->sc, s->order[1]);
 	site_pass_ms(s, 6000);
 	site_stir(s);
-	sim_net_lose_if(s->sc.sn, is_resync, NULL);
+	sim_net_lose_if(s->sc.sn, site_is_resync, NULL);
 	sc_start(&s->sc, s->order[1]);
 	site_pass_ms(s, 8000);
 	sim_net_lose_if(s->sc.sn, NULL, NULL);

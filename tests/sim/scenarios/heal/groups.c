@@ -2,7 +2,6 @@
 #include <string.h>
 
 #include "heal.h"
-#include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
 
 enum { SETTLE_MS = 9000, NODE_NR = 8, VICTIM_NR = 4 };
@@ -121,12 +120,6 @@ scene_empty_beside_dead(uint64_t seed)
 	site_finish(s);
 }
 
-static bool
-is_decision(const struct sim_net_msg *msg, void *arg)
-{
-	return sc_msg_has(msg, OPC_DTX_RESOLVE, 0);
-}
-
 /* A replicated file that is written in transactions. If possible, the next has one of its nodes. */
 static struct file *
 pair_choose(struct site *s)
@@ -155,7 +148,7 @@ scene_undecided(uint64_t seed)
 	file_check(f + 1);
 	file_check(f);
 	site_pass_ms(s, 600);
-	sim_net_lose_if(s->sc.sn, is_decision, NULL);
+	sim_net_lose_if(s->sc.sn, site_is_decision, NULL);
 	s->pairs = true;
 	file_check(f);
 	s->pairs = false;
@@ -200,7 +193,7 @@ scene_undecided_missed(uint64_t seed)
 		sc_crash(&s->sc, third);
 	file_check(f + 1);
 	site_pass_ms(s, 4000);
-	sim_net_lose_if(s->sc.sn, is_decision, NULL);
+	sim_net_lose_if(s->sc.sn, site_is_decision, NULL);
 	s->pairs = true;
 	file_check(f);
 	s->pairs = false;

@@ -54,6 +54,11 @@ void site_check(struct site *s, uint32_t missing);
 void site_spare_service(struct site *s);
 /* With an odd seed / 64, half of the maps that the service pushes are lost. */
 void site_delay_maps(struct site *s);
+/* For sim_net_lose_if(): no resync ends, or no member learns the outcome of a write. */
+bool site_is_resync(const struct sim_net_msg *msg, void *arg);
+bool site_is_decision(const struct sim_net_msg *msg, void *arg);
+/* All large values of the node. */
+void site_corrupt(struct site *s, uint32_t node);
 void site_pass_ms(struct site *s, uint32_t ms);
 /* Wait until no rebuild is under way. */
 void site_rest(struct site *s);
@@ -91,6 +96,14 @@ void site_check_named(struct site *s, bool exact);
 void scene_unrecorded(uint64_t seed);
 void scene_none_kept(uint64_t seed);
 void scene_missed_nothing(uint64_t seed);
+void scene_many_away(uint64_t seed);
+
+/* --- waits.c --- */
+
+void scene_current_serves(uint64_t seed);
+void scene_slow_resyncs(uint64_t seed);
+void scene_old_attempt(uint64_t seed);
+void scene_corrupt_groups(uint64_t seed);
 
 /* --- space.c --- */
 /* Write or read so much that a rebuild goes in parts. */

@@ -4,6 +4,7 @@
 #include <daos_prop.h>
 
 #include "heal.h"
+#include "proto/object/catch_proto.h"
 #include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
 #include "stores.h"
@@ -350,4 +351,33 @@ site_rest(struct site *s)
 {
 	site_pass_ms(s, 2000);
 	SC_RC(sim_run_until(s->sc.sim, is_at_rest, s, sim_now_ns(s->sc.sim) + 60 * SC_SEC));
+}
+
+bool
+site_is_resync(const struct sim_net_msg *msg, void *arg)
+{
+	return sc_msg_has(msg, OPC_CATCH, CATCH_OBJS);
+}
+
+bool
+site_is_decision(const struct sim_net_msg *msg, void *arg)
+{
+	return sc_msg_has(msg, OPC_DTX_RESOLVE, 0);
+}
+
+static uint64_t
+draw(void *sim)
+{
+	return sim_rand_below(sim, UINT64_MAX);
+}
+
+void
+site_corrupt(struct site *s, uint32_t node)
+{
+	char pool[37], name[STORES_NAME];
+
+	stores_pool(&s->sc, node, pool);
+	stores_data_name(pool, 0, name);
+	mem_disk_rest(s->sc.nodes[node].disk);
+	mem_disk_rot(s->sc.nodes[node].disk, name, MEM_ROT_BIT, 1, draw, s->sc.sim);
 }

@@ -6,7 +6,6 @@
  */
 #include "findings.h"
 #include "heal.h"
-#include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
 
 static void
@@ -33,12 +32,6 @@ scene_power_cut(uint64_t seed)
 		  seed % 4 == 3 ? 0 : 9000);
 }
 
-static bool
-is_decision(const struct sim_net_msg *msg, void *arg)
-{
-	return sc_msg_has(msg, OPC_DTX_RESOLVE, 0);
-}
-
 /* The power returns only for a moment, in which nobody decides the interrupted writes. One server
  * never boots again, or fails in that moment. */
 static void
@@ -54,7 +47,7 @@ scene_two_cuts(uint64_t seed)
 		site_pass_ms(s, 40000);
 		site_check(s, 0);
 	}
-	sim_net_lose_if(s->sc.sn, is_decision, NULL);
+	sim_net_lose_if(s->sc.sn, site_is_decision, NULL);
 	site_stir_briefly(s);
 	for (uint32_t i = 0; i < 5; i++)
 		sc_crash(&s->sc, s->order[i]);
@@ -279,6 +272,11 @@ main(int argc, char **argv)
 	    {"none-kept", scene_none_kept},
 	    {"missed-nothing", scene_missed_nothing},
 	    {"unrecorded", scene_unrecorded},
+	    {"many-away", scene_many_away},
+	    {"current-serves", scene_current_serves},
+	    {"slow-resyncs", scene_slow_resyncs},
+	    {"old-attempt", scene_old_attempt},
+	    {"corrupt-groups", scene_corrupt_groups},
 	    {"parts", scene_parts},
 	    {"flapping", scene_flapping},
 	    {"crawling", scene_crawling},

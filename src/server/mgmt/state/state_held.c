@@ -1,0 +1,123 @@
+/* The groups that a rebuild leaves where they are: see state_held.h. */
+#include "server/mgmt/state/state_held.h"
+
+#include "server/mgmt/state/state_bypass.h"
+#include "server/mgmt/state/state_move.h"
+#include "server/mgmt/state/state_rule.h"
+
+enum { SINGLE_MAX = 32 }; /* groups that a bypass holds one by one, since each slows placement */
+
+/* Many corrupt groups mostly share a bad device. Their rule keeps the ranks that they have in
+ * common, of which one must run. */
+bool
+state_group_hold(struct st_pool *pool, uint32_t hash, uint32_t ranks)
+{
+	struct map_rule *like = NULL;
+	uint32_t down = 0, nr = 0;
+
+	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
+		if (st_target_away(t))
+			down |= held_rank_bit(t->rank);
+	for (uint32_t i = 0; i < pool->rule_nr; i++) {
+		struct map_rule *rule = &pool->rules[i];
+
+		if (rule->kind != RULE_HELD || rule->out_seq != 0)
+			continue;
+		if (rule->id == HELD_ALL ? (rule->gap & ~ranks) == 0 : rule->value == hash)
+			return false;
+		if (like == NULL && (rule->gap == ranks || (rule->gap & ranks & ~down) != 0))
+			like = rule;
+		nr++;
+	}
+	if (nr < SINGLE_MAX || like == NULL || !state_bypasses(pool)) {
+		state_rule_add(pool,
+			       (struct map_rule){.kind = RULE_HELD, .gap = ranks, .value = hash});
+		return true;
+	}
+	like->id = HELD_ALL;
+	like->gap &= ranks;
+	return true;
+}
+
+/* The first past RULE_BYPASS that names the target, or NULL. */
+static const struct map_rule *
+bypass_of(const struct st_pool *pool, const struct st_target *t)
+{
+	for (uint32_t i = 0; i < pool->rule_nr && pool->rules[i].out_seq != 0; i++)
+		if (pool->rules[i].kind == RULE_BYPASS && map_rule_names(&pool->rules[i], t->id))
+			return &pool->rules[i];
+	return NULL;
+}
+
+static bool
+took_shards(const void *pool, const struct st_target *t)
+{
+	return t->role == TGT_ROLE_IN && bypass_of(pool, t) == NULL;
+}
+
+/* The answer is no after any history in which groups may have stayed for another reason. Until the
+ * bypassed targets have left, programs can create objects that need their fault domains. */
+bool
+state_bypasses_fit(const struct state *st, const struct st_pool *pool, bool rank_level,
+		   bool stored_only)
+{
+	uint32_t first_ver = 0, last_seq = 0;
+
+	for (uint32_t i = 0; i < pool->rule_nr && pool->rules[i].out_seq != 0; i++) {
+		const struct map_rule *rule = &pool->rules[i];
+
+		if (rule->kind != RULE_PART && rule->kind != RULE_HELD &&
+		    (rule->kind != RULE_BYPASS || rule->value != BYPASS_REPLACED))
+			return false;
+		if (rule->kind == RULE_BYPASS && first_ver == 0)
+			first_ver = rule->map_ver;
+		last_seq = rule->out_seq;
+	}
+	if (first_ver == 0 || pool->move.rest != 0)
+		return false;
+	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
+		const struct map_rule *rule = bypass_of(pool, t);
+
+		if (t->in_ver > first_ver || t->in_seq != 0 || t->recalled != 0 ||
+		    (t->role == TGT_ROLE_PARTIAL && t->out_seq < last_seq))
+			return false;
+		if (rule == NULL)
+			continue;
+		if (t->state != TGT_ST_DOWN || t->up_ver > rule->map_ver ||
+		    (t->role != TGT_ROLE_PARTIAL && !(t->role == TGT_ROLE_IN && stored_only)))
+			return false;
+	}
+	return pool->move.width <=
+	       state_census(st, pool, rank_level ? BY_RANK : BY_DOMAIN, took_shards, pool);
+}
+
+/* By the last part of a bypass. */
+static bool
+moved_in(const struct st_pool *pool, uint32_t out_seq, const struct st_group *g)
+{
+	uint32_t ranks = 0, replaced_nr = 0;
+
+	for (uint32_t m = 0; m < g->nr; m++)
+		ranks |= held_rank_bit(g->members[m].own->rank);
+	for (uint32_t i = 0; i < pool->rule_nr; i++) {
+		const struct map_rule *rule = &pool->rules[i];
+
+		if (rule->out_seq != out_seq)
+			continue;
+		if (rule->kind == RULE_HELD && (rule->id == HELD_ALL || (ranks & ~rule->gap) == 0))
+			return false;
+		for (uint32_t m = 0; rule->kind == RULE_PART && m < g->nr; m++)
+			replaced_nr += map_rule_names(rule, g->members[m].own->id);
+	}
+	return replaced_nr > 0 && replaced_nr <= g->tolerated;
+}
+
+bool
+state_group_has_moved(const struct st_pool *pool, const struct st_group *g)
+{
+	for (uint32_t i = 0; i < pool->rule_nr && pool->rules[i].out_seq != 0; i++)
+		if (pool->rules[i].kind == RULE_PART && pool->rules[i].value == BYPASS_PART_END &&
+		    moved_in(pool, pool->rules[i].out_seq, g))
+			return true;
+	return false;
+}
