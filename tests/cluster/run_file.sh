@@ -39,7 +39,6 @@ cleanup() {
 		[[ $m = "$mnt" || $root/ = "$m"/* ]] || [[ $isolated = 0 && $m != "$work"/* ]] || fusermount3 -uz "$m"
 	done
 	resume_engines
-	[ "$failed" = 0 ] || cp -r "$work/sys/log" "$shared/$file.log"
 	qs --clean >/dev/null 2>&1 || { fusermount3 -uz "$mnt" && qs --clean; } >/dev/null 2>&1
 	rm -rf --one-file-system "$work"
 }
@@ -66,8 +65,9 @@ call() { # call LOG FUNCTION ARGUMENT...: in a shell of its own, where any faili
 }
 
 explain() { # explain NAME LOG
-	local log
-	echo "--- $1 failed. Its log is $2; the daemons' logs will be in $shared/$file.log. The end of its log:"
+	local log kept=$shared/${2##*/system-}
+	cp -r --one-file-system "$work/sys/log" "$kept" # the next test may remove them
+	echo "--- $1 failed. Its log is $2; the daemons' logs are in $kept. The end of its log:"
 	tail -n 15 "$2" | sed 's/^/| /'
 	echo "--- The last warnings of each daemon:"
 	for log in "$work"/sys/log/*.log; do
