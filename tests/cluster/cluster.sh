@@ -48,6 +48,7 @@ format_cluster() { # starts and formats what make_cluster has configured, and st
 	for node in "${servers[@]}"; do launch "$node" daos_server start; done
 	for node in "${servers[@]}"; do eventually listens "$node"; done
 	dmg storage format
+	eventually joined adm ${#servers[@]} # the format of an earlier release may return sooner
 	for node in "${servers[@]}"; do on "$node" sed -i '/^  rank:/d' /etc/daos/daos_server.yml; done
 	for node in c1 c2; do start_agent "$node"; done
 }

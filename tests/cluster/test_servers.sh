@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/nodes.sh"
 
 default_tests two_servers
-full_tests server_order ipv6_servers wiped_first_server taken_ports opaque_addresses
+full_tests server_order slow_first_server ipv6_servers wiped_first_server taken_ports opaque_addresses
 
 setup() { :; }
 
@@ -61,6 +61,22 @@ server_order() {
 
 	echo "name: other" | on client tee -a /etc/daos/daos_control.yml
 	says "key 'name': srv1 belongs to system 'daos_server', not to 'other'" on client dmg pool list
+}
+
+slow_first_server() { # it takes longer than the 10 s that another server waits for a system
+	make_nodes srv1 srv2 client
+	configure_site '' srv1 srv2 client
+	mkdir -p slow/bin
+	cp "$prefix/bin/daos_server" slow/bin
+	ln -s "$prefix/lib64" slow
+	printf '#!/bin/sh\nsleep 14\ntouch "%s"\nexec "%s" "$@"\n' "$work/slow/slept" "$prefix/bin/daos_engine" >slow/bin/daos_engine
+	chmod +x slow/bin/daos_engine
+	PATH=$work/slow/bin:$PATH start_server srv1
+	start_server srv2
+	on client dmg storage format 2>&1 | tee said
+	test -e slow/slept
+	not grep "not joined" said
+	joined client 2
 }
 
 ipv6_servers() {

@@ -96,13 +96,12 @@ lose_ranks() { # lose_ranks RANK...
 }
 
 stripes_on_22_ranks() { # three servers are lost and rebuilt, and then three more are down
-	local kind chunk rank
+	local kind chunk
 	. "$root/tests/cluster/cluster.sh"
 	server_yml="transport_config: {allow_insecure: true}" # so many TLS handshakes at once time out on a small machine
 	make_cluster 22
 	echo "$server_yml" | tee -a "$work"/nodes/{c1,c2}/etc/daos/daos_agent.yml "$work/nodes/adm/etc/daos/daos_control.yml"
 	format_cluster
-	for rank in {0..21}; do eventually rank_is "$rank" joined; done
 	dmg pool create --scm-size=64MiB --nvme-size=256MiB --properties=rd_fac:3 tank
 	no_rebuilds
 	for kind in "${wide_kinds[@]}"; do

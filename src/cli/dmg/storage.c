@@ -315,6 +315,49 @@ format_print(FILE *out, const char *host, const json_t *rep)
 			host, (unsigned)json_u64(rep, "waiting"));
 }
 
+static bool
+is_waiting(const struct http_answer *a)
+{
+	return a->rc == 0 && json_u64(a->response, "waiting") > 0;
+}
+
+/*
+ * A server waits only briefly for a system to appear, and the first server's format can take
+ * longer. If one host has joined, the others therefore wait again. Earlier releases refuse that
+ * request.
+ */
+static void
+joins_await(struct cli *cli, struct dmg_answers *formats)
+{
+	json_auto_t *hosts = json_array(), *req = json_object();
+	struct dmg_answers joins;
+	bool has_system = false;
+
+	for (uint32_t i = 0; i < formats->nr; i++) {
+		if (is_waiting(&formats->all[i]))
+			json_array_append_new(hosts, json_string(formats->all[i].host));
+		else
+			has_system |= formats->all[i].rc == 0;
+	}
+	if (!has_system || json_array_size(hosts) == 0)
+		return;
+	dmg_call_all(cli, hosts, "storage-await-join", req, DMG_CHANGE_MS, &joins);
+	for (uint32_t i = 0, j = 0; i < formats->nr && j < joins.nr; i++) {
+		struct http_answer *format = &formats->all[i], *join = &joins.all[j];
+
+		if (!is_waiting(format))
+			continue;
+		if (join->rc == 0) {
+			json_object_update(format->response, join->response);
+		} else if (join->rc == -DER_EXIST) {
+			format->rc = join->rc;
+			memcpy(format->err, join->err, sizeof(format->err));
+		}
+		j++;
+	}
+	dmg_answers_free(&joins);
+}
+
 /* A host that was formatted before is an error only if there was nothing to do anywhere. */
 static int
 run_format(struct cli *cli)
@@ -327,6 +370,7 @@ run_format(struct cli *cli)
 	int rc = dmg_call_all(cli, NULL, "storage-format", req, DMG_CHANGE_MS, &answers);
 
 	json_decref(req);
+	joins_await(cli, &answers);
 	for (uint32_t i = 0; i < answers.nr; i++)
 		if (answers.all[i].rc == 0)
 			json_array_append(done, answers.all[i].response);

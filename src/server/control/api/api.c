@@ -58,6 +58,7 @@ static const struct method {
     {"pool-list-quotas", do_pool_list_quotas, CERT_ADMIN},
     {"pool-set-quota", do_pool_set_quota, CERT_ADMIN},
     {"storage-format", do_storage_format, CERT_ADMIN},
+    {"storage-await-join", do_storage_await_join, CERT_ADMIN},
     {"storage-usage", do_storage_usage, CERT_ADMIN},
     {"storage-scan", do_storage_scan, CERT_ADMIN},
     {"network-scan", do_network_scan, CERT_ADMIN},

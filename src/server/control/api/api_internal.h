@@ -137,6 +137,7 @@ int do_support_read(struct call *call);
 
 /* --- api_storage.c --- */
 int do_storage_format(struct call *call);
+int do_storage_await_join(struct call *call);
 int do_storage_scan(struct call *call);
 int do_network_scan(struct call *call);
 int do_storage_usage(struct call *call);

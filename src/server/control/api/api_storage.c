@@ -113,6 +113,25 @@ unclean_containers(struct call *call)
 	return list;
 }
 
+/* The number of engines that have yet to join, or the error of one that cannot. */
+static int
+waiting_count(struct call *call, bool formatted)
+{
+	struct sup *sup = call->api->c.sup;
+	int nr = 0;
+
+	for (uint32_t i = 0; i < sup_engine_nr(sup); i++) {
+		struct sup_engine e;
+
+		sup_snapshot(sup, i, &e);
+		if (e.state == SYS_ST_AWAIT_FORMAT ||
+		    (formatted && e.state == SYS_ST_ERRORED && e.rank == MGMT_RANK_NONE))
+			return fail(call, -DER_EXIST, "engine %u: %s", i, e.error);
+		nr += e.state == SYS_ST_STARTING || e.state == SYS_ST_READY;
+	}
+	return nr;
+}
+
 int
 do_storage_format(struct call *call)
 {
@@ -120,9 +139,8 @@ do_storage_format(struct call *call)
 	bool replace = bool_of(call, "replace");
 	struct format_opts opts = {bool_of(call, "force"), replace};
 	struct formatted done = {0};
-	uint32_t waiting_nr = 0;
 	char err[CONF_ERR_LEN];
-	int nr, rc;
+	int nr, waiting_nr, rc;
 
 	await_started(sup);
 	rc = devices_format(call, opts, &done);
@@ -142,15 +160,9 @@ do_storage_format(struct call *call)
 				    : "storage format invoked on a running system");
 	if (nr > 0 && system_appears(call->api->c.peers))
 		wait_states(call, NULL, 0, true);
-	for (uint32_t i = 0; i < sup_engine_nr(sup); i++) {
-		struct sup_engine e;
-
-		sup_snapshot(sup, i, &e);
-		if (e.state == SYS_ST_AWAIT_FORMAT ||
-		    (nr > 0 && e.state == SYS_ST_ERRORED && e.rank == MGMT_RANK_NONE))
-			return fail(call, -DER_EXIST, "engine %u: %s", i, e.error);
-		waiting_nr += e.state == SYS_ST_STARTING || e.state == SYS_ST_READY;
-	}
+	waiting_nr = waiting_count(call, nr > 0);
+	if (waiting_nr < 0)
+		return waiting_nr;
 	if (rc != 0)
 		return rc;
 	call->response =
@@ -159,6 +171,19 @@ do_storage_format(struct call *call)
 		      (json_int_t)done.device_nr, "waiting", (json_int_t)waiting_nr);
 	if (replace)
 		json_object_set_new(call->response, "unclean", unclean_containers(call));
+	return 0;
+}
+
+int
+do_storage_await_join(struct call *call)
+{
+	int nr;
+
+	wait_states(call, NULL, 0, true);
+	nr = waiting_count(call, true);
+	if (nr < 0)
+		return nr;
+	call->response = json_pack("{s:i}", "waiting", nr);
 	return 0;
 }
 
