@@ -3,12 +3,13 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests container_quota project_quota
-full_tests owner_quota quota_input df_of_full_metadata handles_listed rollback_under_quota usage_shown usage_survives
+full_tests owner_quota quota_input df_of_full_metadata handles_listed rollback_under_quota usage_shown usage_survives \
+	rebuilt_data_counts_once
 
 setup() {
 	qs --ranks 4 --size 1GiB --no-copy
 	eventually has_replicas 3
-	mkdir "$work/a" "$work/b"
+	mkdir -p "$work/a" "$work/b"
 }
 
 two_mounts() { # two_mounts CONTAINER
@@ -298,4 +299,25 @@ usage_survives() {
 	eventually rebuilt
 	eventually files_are kept "$nr"
 	agrees_with_dump "$engine"
+}
+
+rebuilt_data_counts_once() { # the drive holds enough for a rebuild in parts, and its engine keeps running
+	local i drive
+	qs --clean
+	setup
+	dmg pool create --scm-size=32MiB --nvme-size=64MiB parts
+	daos container create --type=POSIX --properties=rd_fac:1 --file-oclass=RP_2G1 parts tight
+	dfuse -m "$work/a" --pool parts --cont tight
+	for i in $(seq 60); do write "$work/a/$i" 1; done
+	daos container set-prop parts tight quota:124MiB
+	counts_once() { daos -j container query parts tight | jq -e '.response.usage.bytes / 1048576 | ., (. >= 120 and . < 122)'; }
+	counts_once
+	drive=$(dmg -j storage query list-devices --rank=3 | jq -r '[.response.host_storage_map[].storage.smd_info.devices[].uuid] | last')
+	dmg storage set nvme-faulty --force --uuid="$drive"
+	dmg pool exclude parts --ranks=3 --wait &
+	while kill -0 $! 2>/dev/null; do counts_once; done
+	wait $!
+	for i in 1 2 3 4 5; do counts_once; done # each query is a round, and the cap ends after two
+	write "$work/a/more" 1
+	unmount "$work/a"
 }

@@ -2,8 +2,8 @@
  * Telling the engine how the accounts on this target have changed. VOS says which counters to read.
  * Each slot keeps what it told last, so the engine only adds up differences.
  *
- * A shard that cannot be entered keeps its last figures. Containers that are older than their
- * counters are counted here too, for a bounded time in each collection.
+ * A shard that cannot be entered keeps its last figures, until it leaves the layout. Containers
+ * that are older than their counters are counted here too, for a bounded time in each collection.
  */
 #define LOG_FACILITY "quota"
 
@@ -145,6 +145,15 @@ pool_count(struct quota_pool *pool, struct pool_shard *shard)
 	return rc;
 }
 
+static bool
+pool_counts(struct collection *c, const struct pool_shard *shard)
+{
+	if (c->pool->map_ver != shard->map_ver)
+		c->pool->counts = c->qt->ops->counts(c->qt->ops_arg, shard->map);
+	c->pool->map_ver = shard->map_ver;
+	return c->pool->counts;
+}
+
 static int co_fn
 pool_read(struct collection *c, struct pool_shard *shard)
 {
@@ -152,10 +161,8 @@ pool_read(struct collection *c, struct pool_shard *shard)
 
 	if (shard->map == NULL)
 		return 0;
-	if (c->pool->map_ver != shard->map_ver)
-		c->pool->counts = c->qt->ops->counts(c->qt->ops_arg, shard->map);
-	c->pool->map_ver = shard->usage_ver = shard->map_ver;
-	if (!c->pool->counts)
+	shard->usage_ver = shard->map_ver;
+	if (!pool_counts(c, shard))
 		return pool_list(c, NULL);
 	rc = vos_usage_changes(shard->vos, c->qt->changed, usage_heard, c);
 	if (rc != 0 || !c->pool->listed)
@@ -180,7 +187,7 @@ pool_collect(struct collection *c)
 		return rc;
 	}
 	if (pool_shard_reenter(shard) != 0)
-		return 0;
+		return shard->map == NULL || pool_counts(c, shard) ? 0 : pool_list(c, NULL);
 	rc = pool_read(c, shard);
 	pool_shard_leave(shard);
 	return rc;

@@ -4,6 +4,7 @@
 #include <daos_errno.h>
 
 #include "base/mem.h"
+#include "cluster/map/rule.h"
 
 enum { UNSURE_MS = 3000 }; /* an engine that serves has renewed its lease by then */
 
@@ -172,6 +173,15 @@ owner_tally(struct ledger_pool *p, const struct st_pool *pool, uint32_t kind,
 	return 0;
 }
 
+static bool
+has_limit(const struct account *a, int unit)
+{
+	for (int i = 0; i < TALLY_NR; i++)
+		if (a->tallies[i] != NULL && a->tallies[i]->limit[unit] != 0)
+			return unit == QUOTA_BYTES || a->posix;
+	return false;
+}
+
 /* The account is in no owner's tally before. */
 static int
 account_link(struct account *a, const struct st_cont *cont)
@@ -200,6 +210,12 @@ account_link(struct account *a, const struct st_cont *cont)
 			tally_add(a->tallies[i], &a->own, a->posix);
 	}
 	mgmt__prop_get_rep__free_unpacked(rep, NULL);
+	for (int u = 0; u < QUOTA_UNIT_NR; u++) {
+		if (!has_limit(a, u))
+			a->limited_round[u] = 0;
+		else if (a->limited_round[u] == 0)
+			a->limited_round[u] = a->pool->ready_round;
+	}
 	return rc;
 }
 
@@ -219,6 +235,7 @@ pool_relink(struct ledger *l, struct ledger_pool *p, const struct st_pool *pool)
 	struct list *pos;
 	int rc = 0;
 
+	p->ready_round = l->round + 1; /* so far nobody was charged under these limits */
 	htable_walk(&p->owners, owner_clear, NULL);
 	list_for_each (pos, &p->accounts) {
 		struct account *a = list_entry(pos, struct account, link);
@@ -228,7 +245,6 @@ pool_relink(struct ledger *l, struct ledger_pool *p, const struct st_pool *pool)
 	}
 	if (rc == 0)
 		p->limits_version = pool->limits.version;
-	p->ready_round = l->round + 1; /* so far nobody was charged under these limits */
 	return rc;
 }
 
@@ -492,15 +508,6 @@ behind_follow(struct ledger *l, struct ledger_pool *p, const struct st_pool *poo
 	return 0;
 }
 
-static bool
-has_limit(const struct account *a, int unit)
-{
-	for (int i = 0; i < TALLY_NR; i++)
-		if (a->tallies[i] != NULL && a->tallies[i]->limit[unit] != 0)
-			return unit == QUOTA_BYTES || a->posix;
-	return false;
-}
-
 /* Do the sums lack a rank that has counted up to this map? A new leader lacks those that are down.
  */
 static bool
@@ -527,8 +534,7 @@ cap_begin(struct ledger *l, struct ledger_pool *p, const struct st_pool *pool, u
 	struct list *pos;
 
 	p->layout_version = pool->move.layout_ver;
-	if (pool->limits.version == 0 ||
-	    (!p->capped && (l->ended_round < p->ready_round || lacks_rank(l, p, pool))))
+	if (pool->limits.version == 0 || (!p->capped && lacks_rank(l, p, pool)))
 		return;
 	list_for_each (pos, &p->accounts) {
 		struct account *a = list_entry(pos, struct account, link);
@@ -536,13 +542,27 @@ cap_begin(struct ledger *l, struct ledger_pool *p, const struct st_pool *pool, u
 		for (int u = 0; u < QUOTA_UNIT_NR; u++) {
 			if (!a->capped[u])
 				a->cap[u] = a->own.used[u];
-			a->capped[u] = has_limit(a, u);
+			a->capped[u] = has_limit(a, u) && l->ended_round >= a->limited_round[u];
 		}
 	}
 	l->any_capped = p->capped = true;
 	p->uncap_round = 0;
 	if (moved)
 		p->unsure_until_ns = now_ns + UNSURE_MS * 1000000ull;
+}
+
+static bool
+is_partly_rebuilt(const struct st_pool *pool)
+{
+	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
+		if (t->role != TGT_ROLE_IN || t->state == TGT_ST_UPIN)
+			continue;
+		for (uint32_t i = 0; i < pool->rule_nr; i++)
+			if (pool->rules[i].kind == RULE_PART && pool->rules[i].out_seq != 0 &&
+			    map_rule_names(&pool->rules[i], t->id))
+				return true;
+	}
+	return false;
 }
 
 static void
@@ -552,7 +572,7 @@ cap_follow(struct ledger *l, struct ledger_pool *p, const struct st_pool *pool, 
 
 	if (p->unsure_until_ns > now_ns && pool->move.phase == MOVE_PURGE)
 		return;
-	if (p->uncap_round == 0 && pool->move.phase != MOVE_PURGE)
+	if (p->uncap_round == 0 && pool->move.phase != MOVE_PURGE && !p->partly_rebuilt)
 		p->uncap_round = l->round + 1;
 	p->capped = p->uncap_round == 0 || l->ended_round < p->uncap_round;
 	if (p->capped && (p->unsure_until_ns == 0 || p->unsure_until_ns > now_ns))
@@ -611,6 +631,7 @@ pool_follow(struct ledger *l, struct ledger_pool *p, const struct st_pool *pool,
 		return 0;
 	}
 	if (p->map_version != pool->map_version) {
+		p->partly_rebuilt = is_partly_rebuilt(pool);
 		cap_begin(l, p, pool, now_ns);
 		p->last_out_seq = last_out_seq(pool);
 		if (behind_follow(l, p, pool) != 0 || pool_drop_ranks(l, p, pool) != 0)

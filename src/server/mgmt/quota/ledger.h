@@ -52,6 +52,8 @@ struct account {
 	 */
 	uint64_t measured[QUOTA_UNIT_NR], cap[QUOTA_UNIT_NR];
 	bool capped[QUOTA_UNIT_NR];
+	/* 0: it has no limit. After this round the figures have all that nobody was charged for. */
+	uint64_t limited_round[QUOTA_UNIT_NR];
 };
 
 struct ledger_pool {
@@ -67,6 +69,7 @@ struct ledger_pool {
 	 * they have deleted those, usage under a limit is capped: it grows only by what is spent.
 	 */
 	bool capped;
+	bool partly_rebuilt;  /* a failed target is, and it counts in full until the last part */
 	uint64_t uncap_round; /* not 0: the cap ends with this one */
 	/* Not 0: shards have changed owners, and until then some engines may not have heard of it.
 	 * The figures are ignored, and nobody is refused. */
