@@ -52,10 +52,10 @@ never_wrong() { # each file on $work/m has its bytes or gives an I/O error, and 
 shows() { dmg pool query "$1" >"$work/query" && grep -q "$2" "$work/query"; }
 rebuilt() { shows "$1" 'Rebuild done' && grep -q 'Data redundancy: normal' "$work/query"; }
 uuid_of() { dmg pool query "$1" | sed -n 's/^Pool \([0-9a-f-]*\),.*/\1/p'; }
-nvme_used() { # nvme_used POOL RANK: in bytes
+nvme_used() { # nvme_used POOL RANK: in bytes, without the 5 % that space_rb keeps
 	dmg -j pool query-targets "$1" --rank="$2" | python3 -c 'import json, sys
 space = json.load(sys.stdin)["response"]["Infos"][0]["space"][1]
-print(space["total"] - space["free"])'
+print(space["total"] - space["free"] - space["total"] // 100 * 5)'
 }
 wipe() { # wipe ENGINE...: stops them and empties their storage
 	local i

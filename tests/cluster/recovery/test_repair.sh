@@ -98,7 +98,7 @@ after_rollback() {
 	done
 }
 
-bulk_mib() { dmg -j pool query lean | jq '.response.tier_stats[1] | (.total - .free) / 1048576 | floor'; }
+bulk_mib() { dmg -j pool query lean | jq '.response.tier_stats[1] | (0.95 * .total - .free) / 1048576 | floor'; } # space_rb keeps 5 %
 snapshot_frees() {
 	daos container create-snap lean c --snap=s
 	daos container destroy-snap lean c --snap=s
