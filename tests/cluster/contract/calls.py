@@ -171,8 +171,8 @@ class Calls:
     def read(self, fd, size):
         return summary(os.read(fd, size))
 
-    def seek(self, fd, whence):
-        return os.lseek(fd, 0, getattr(os, "SEEK_" + whence))
+    def seek(self, fd, whence, offset=0):
+        return os.lseek(fd, offset, getattr(os, "SEEK_" + whence))
 
     def tree(self, path):
         found = {}

@@ -71,10 +71,19 @@ class History:
         if self.site.is_full and name in NEED_ROOM and self.was_refused(client, got, name, *args):
             self.steps[-1] = (None, "refused", *self.steps[-1])
             self.site.refused_nr += 1
-            return
-        self.compare(self.model.make(name, *args), got)
-        if name == "open":
-            self.owners[args[0]] = client
+        else:
+            self.compare(self.model.make(name, *args), got)
+            if name == "open":
+                self.owners[args[0]] = client
+        if name == "write":
+            self.place_after_append(client, args[0])
+
+    def place_after_append(self, client: int, descriptor: str) -> None:
+        """The contract promises that position only under a lock. SEEK_SET makes no request, so it refreshes no cache."""
+        fd = self.model.fds[descriptor]
+        if self.model.write_offset(fd) is not None:
+            position = os.lseek(fd, 0, os.SEEK_CUR)
+            self.expect(client, position, "seek", descriptor, "SET", position)
 
     def was_refused(self, client, got, name, *args):
         """A refused call has no effect, except that a write may have stored some of its bytes."""
