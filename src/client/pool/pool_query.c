@@ -5,6 +5,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include <gurt/common.h>
 
@@ -19,6 +20,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "proto/engine.pb-c.h"
+#include "proto/feature.h"
 #include "proto/mgmt_defs.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
@@ -121,9 +123,22 @@ svc_list_from_rep(const Mgmt__PoolQueryRep *rep, daos_prop_t *prop)
 	return 0;
 }
 
+/* What space_rb keeps is neither free nor used. A rebuild of failed ranks releases it. */
+static void
+rebuild_space_deduct(const Mgmt__PoolQueryRep *rep, struct daos_space *s)
+{
+	int tier = s->s_total[DAOS_MEDIA_NVME] > 0 ? DAOS_MEDIA_NVME : DAOS_MEDIA_SCM;
+	uint64_t pct = prop_msg_num(rep->props, rep->n_props, DAOS_PROP_PO_SPACE_RB, 0);
+
+	if (rep->info == NULL || (rep->info->features & FEAT_GROUP_RECOVERY) == 0 ||
+	    (rep->degraded && rep->rebuild_state == DRS_IN_PROGRESS) || pct >= 100)
+		return;
+	s->s_total[tier] = MAX(s->s_total[tier] - s->s_total[tier] / 100 * pct, s->s_free[tier]);
+}
+
 static int co_fn
-query_within(struct op *op, struct pool *pool, uint32_t max_age_ms, d_rank_list_t **ranks,
-	     daos_pool_info_t *info, daos_prop_t *prop)
+query_run(struct op *op, struct pool *pool, bool for_df, d_rank_list_t **ranks,
+	  daos_pool_info_t *info, daos_prop_t *prop)
 {
 	Mgmt__PoolQueryReq req = MGMT__POOL_QUERY_REQ__INIT;
 	Mgmt__PoolQueryRep *rep = NULL;
@@ -132,6 +147,7 @@ query_within(struct op *op, struct pool *pool, uint32_t max_age_ms, d_rank_list_
 			       .rep_desc = &mgmt__pool_query_rep__descriptor,
 			       .ret_rep = &rep};
 	uint64_t bits = info == NULL ? 0 : info->pi_bits;
+	uint32_t max_age_ms = for_df ? RELAY_SPACE_MS : 0;
 	int rc = 0;
 
 	req.pool = pool->uuid_str;
@@ -151,6 +167,8 @@ query_within(struct op *op, struct pool *pool, uint32_t max_age_ms, d_rank_list_
 		rc = ranks_from_rep(rep, bits, ranks);
 	if (rc == 0 && info != NULL)
 		info_from_rep(pool, rep, info);
+	if (rc == 0 && info != NULL && for_df)
+		rebuild_space_deduct(rep, &info->pi_space.ps_space);
 	mgmt__pool_query_rep__free_unpacked(rep, NULL);
 	return rc;
 }
@@ -159,12 +177,12 @@ int co_fn
 pool_query(struct op *op, struct pool *pool, d_rank_list_t **ranks, daos_pool_info_t *info,
 	   daos_prop_t *prop)
 {
-	return query_within(op, pool, 0, ranks, info, prop);
+	return query_run(op, pool, false, ranks, info, prop);
 }
 
 struct query_args {
 	daos_handle_t poh;
-	uint32_t max_age_ms;
+	bool for_df;
 	d_rank_list_t **ranks;
 	daos_pool_info_t *info;
 	daos_prop_t *prop;
@@ -179,7 +197,7 @@ pool_query_op(struct op *op, void *arg)
 
 	if (pool == NULL)
 		return -DER_NO_HDL;
-	rc = query_within(op, pool, args->max_age_ms, args->ranks, args->info, args->prop);
+	rc = query_run(op, pool, args->for_df, args->ranks, args->info, args->prop);
 	pool_hdl_put(op->ctx->client, args->poh);
 	return rc;
 }
@@ -197,7 +215,7 @@ int
 dc_pool_space(daos_handle_t poh, struct daos_pool_space *ret_space)
 {
 	daos_pool_info_t info = {.pi_bits = DPI_SPACE};
-	struct query_args args = {.poh = poh, .max_age_ms = RELAY_SPACE_MS, .info = &info};
+	struct query_args args = {.poh = poh, .for_df = true, .info = &info};
 	int rc = op_run(NULL, pool_query_op, &args, sizeof(args));
 
 	if (rc == 0)

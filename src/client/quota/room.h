@@ -17,7 +17,7 @@ struct dc_room {
 	bool has_file_nr;
 };
 
-/* As daos_pool_query(), but the figures are up to a second old. */
+/* As daos_pool_query(), but the figures are up to a second old, and the size lacks space_rb. */
 __attribute__((visibility("default"))) int dc_pool_space(daos_handle_t poh,
 							 struct daos_pool_space *ret_space);
 /* project may be 0. The figures are up to 2.5 s old. */
