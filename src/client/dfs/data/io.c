@@ -10,6 +10,7 @@
 
 #include "client/dfs/data/series.h"
 #include "client/dfs/migrate/guard.h"
+#include "client/dfs/share/rollback.h"
 #include "client/dfs/share/opens.h"
 
 static daos_size_t
@@ -187,6 +188,10 @@ io_confirm(const struct io *io)
 
 	if (due)
 		return file_register(io->dfs, io->inode, false, NULL);
+	/* The exporter of a handle may have closed the file, and a freed array looks empty. */
+	if (!io->is_user && !io->write && io->oh.cookie != 0 && io->iod.arr_nr_read == 0 &&
+	    io->iod.arr_nr > 0 && !io->dfs->helps && io->dfs->epoch == 0)
+		return file_confirm(io->dfs, io->inode);
 	return io->is_user ? 0 : read_guard(io->dfs, io->inode);
 }
 

@@ -248,7 +248,7 @@ listed_measure(struct listed *l, uint32_t i)
 	rc = dfs_lookup_rel(dfs, l->dir, l->dirs[i].d_name, dfs->amode | O_PATH | O_NOFOLLOW,
 			    &successor, NULL, &st);
 	if (rc != 0)
-		return rc == ENOENT ? 0 : rc;
+		return rc;
 	dfs_release(l->objs[i]);
 	l->objs[i] = successor;
 	l->entries[i] = inode_entry(successor->inode);

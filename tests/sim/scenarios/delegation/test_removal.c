@@ -289,6 +289,19 @@ name_stat(void *site)
 }
 
 static int
+names_list(void *site)
+{
+	dfs_t *dfs = ((struct site *)site)->remover.dfs;
+	struct dirent name;
+	struct stat st;
+	uint32_t nr = 1;
+
+	OK(dfs_readdirplus(dfs, dfs->root, &(daos_anchor_t){0}, &nr, &name, &st));
+	SC_CHECK(nr == 0 || st.st_size > MARK_OFFSET);
+	return 0;
+}
+
+static int
 name_open(void *site)
 {
 	dfs_obj_t *f;
@@ -320,11 +333,10 @@ threads_of_the_remover(uint64_t seed)
 
 	messages_reorder(s);
 	for (uint32_t round = 0; round < 4 * ROUND_NR; round++) {
-		struct call calls[] = {{file_remove, s},
-				       {round % 2 == 0 ? name_open : name_extend, s},
-				       {name_stat, s},
-				       {name_stat, s},
-				       {NULL}};
+		struct call calls[] = {
+		    {file_remove, s}, {round % 2 == 0 ? name_open : name_extend, s},
+		    {name_stat, s},   {name_stat, s},
+		    {names_list, s},  {NULL}};
 
 		on(s, &s->user, file_write);
 		on(s, &s->user, closings_send);
@@ -336,6 +348,34 @@ threads_of_the_remover(uint64_t seed)
 			SC_CHECK(host_await(&s->remover, c, 60) == 0 || c->rc == ENOENT);
 		on(s, &s->remover, nothing_left);
 	}
+	site_close(s);
+}
+
+static int
+imported_read(void *site)
+{
+	struct site *s = site;
+	dfs_t *dfs = s->user.dfs;
+	char bytes[1024];
+	d_iov_t glob = {bytes, sizeof(bytes), sizeof(bytes)};
+	dfs_obj_t *f;
+
+	OK(dfs_obj_local2global(dfs, s->open, &glob));
+	OK(dfs_obj_global2local(dfs, 0, glob, &f));
+	OK(file_check_and_close(s));
+	OK(dfs_remove(dfs, NULL, "f", false, NULL));
+	SC_CHECK(io_buffer(dfs, f, bytes, 1, 0, &(daos_size_t){0}, false, NULL) == ESTALE);
+	return dfs_release(f);
+}
+
+static void
+exporter_has_left(uint64_t seed)
+{
+	struct site *s = site_open(seed);
+
+	on(s, &s->user, file_write);
+	on(s, &s->user, file_open);
+	on(s, &s->user, imported_read);
 	site_close(s);
 }
 
@@ -377,6 +417,7 @@ main(int argc, char **argv)
 	static const struct sc_scene scenes[] = {
 	    {"one_transaction", one_transaction},
 	    {"races", races},
+	    {"exporter_has_left", exporter_has_left},
 	    {"threads_of_the_remover", threads_of_the_remover},
 	    {"opened_before_its_batch", opened_before_its_batch},
 	    {NULL, NULL}};
