@@ -1,0 +1,55 @@
+# shellcheck shell=bash
+# The concurrent model of docs/consistency.md. Its programs are in contract/concurrent/.
+. "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
+
+default_tests contract_concurrent
+full_tests concurrent_on_local_files concurrent_with_delays concurrent_on_older_kernels concurrent_with_libraries concurrent_with_takeovers \
+	concurrent_with_hidden_callers
+long_tests concurrent_at_length
+
+setup() {
+	qs --ranks 3 --size 2GiB --no-copy
+	eventually has_replicas 3
+	no_rebuilds
+	"$helpers/contract/concurrent/build.sh" "$work"
+}
+
+check_concurrent() { # check_concurrent CONTAINER OPTION...: the runner keeps sys/log after a failure
+	daos container create --type=POSIX --properties=rd_fac:1 tank "$1"
+	"$helpers/contract/concurrent/run.sh" "$work" "$work/sys/log/$1" "$work/sys/etc/daos_agent.yml" tank "$1" \
+		--seed="${DAOS_TEST_SEED:-1}" "${@:2}"
+	daos container destroy --force tank "$1"
+}
+
+contract_concurrent() { check_concurrent concurrent --rest=0; }
+
+concurrent_on_local_files() { # the control: the model demands nothing that a local file system does not give
+	mkdir -p local/witness
+	ln -s witness local/node0
+	ln -s witness local/node1
+	MODEL_NODES=2 MODEL_PROCESSES=4 MODEL_CALLS=100000 ./model "$work/local"
+}
+
+concurrent_with_delays() { check_concurrent delays --calls=40000 --delay=5; }
+
+concurrent_on_older_kernels() {
+	check_concurrent linux_6_1 --calls=30000 --kernel=6.1 --delay=2 -append_plus
+	check_concurrent linux_5_14 --calls=30000 --kernel=5.14 --dfuse-option=--atomic-append -locked_plus
+}
+
+concurrent_with_libraries() { check_concurrent libraries --calls=30000 --libraries; }
+
+concurrent_with_takeovers() {
+	check_concurrent takeovers --replace --crash --rest=0
+	check_concurrent older_takeovers --replace --crash --rest=0 --kernel=6.1 records modes append truncate locked
+}
+
+concurrent_with_hidden_callers() {
+	unshare --pid --fork true || skip "this machine does not allow PID namespaces"
+	check_concurrent hidden --calls=8000 --pid-namespace modes locked names contested
+}
+
+concurrent_at_length() {
+	check_concurrent long --calls=200000 --delay=2 --libraries --replace --crash
+	check_concurrent long_6_1 --calls=200000 --delay=2 --kernel=6.1 -append_plus
+}
