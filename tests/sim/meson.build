@@ -22,24 +22,24 @@ test('sim_away',
   suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_disks',
   executable('test_sim_disks', 'scenarios/test_disks.c', dependencies: sim_cluster_dep),
-  env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
+  env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_pool_query',
   executable('test_sim_pool_query', 'scenarios/test_pool_query.c', dependencies: [sim_cluster_dep, gurt_dep]),
   env: unperturbed, suite: 'sim', timeout: 300)
 test('sim_devices',
   executable('test_sim_devices', 'scenarios/test_devices.c', dependencies: sim_cluster_dep),
-  env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200)
+  env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 300 : 1200)
 test_sim_busy = executable('test_sim_busy', 'scenarios/fair/test_busy.c', 'scenarios/fair/jobs.c', dependencies: sim_cluster_dep)
 test('sim_busy_shared', test_sim_busy, args: 'shared-drive', env: unperturbed, suite: ['sim', 'full'], timeout: 600)
 test('sim_busy', test_sim_busy, args: ['reads', 'slow', 'slow-unprotected'],
   env: unperturbed, suite: 'sim', timeout: 300)
 test_sim_fair = executable('test_sim_fair', 'scenarios/fair/test_fair.c', 'scenarios/fair/jobs.c', dependencies: sim_cluster_dep)
-test('sim_fair', test_sim_fair, env: unperturbed, suite: 'sim', timeout: 600)
+test('sim_fair', test_sim_fair, env: unperturbed, suite: ['sim', 'full'], timeout: 600)
 test_sim_rebuild_share = executable('test_sim_rebuild_share', 'scenarios/fair/test_rebuild_share.c', 'scenarios/fair/jobs.c', dependencies: sim_cluster_dep)
 test('sim_rebuild_share', test_sim_rebuild_share, args: 'usual', env: unperturbed, suite: 'sim', timeout: 600)
 test('sim_rebuild_share_all', test_sim_rebuild_share, env: unperturbed, suite: ['sim', 'full'], timeout: 600)
 test_sim_limits = executable('test_sim_limits', 'scenarios/fair/test_limits.c', 'scenarios/fair/jobs.c', dependencies: sim_cluster_dep)
-test('sim_limits', test_sim_limits, env: unperturbed, suite: 'sim', timeout: 600)
+test('sim_limits', test_sim_limits, env: unperturbed, suite: ['sim', 'full'], timeout: 600)
 # This seed found a limited job that paid for its attempts at a failed target.
 test('sim_limits_failed_target', test_sim_limits, args: 'storm', env: long_run + {'SIM_SEED': '1271'},
   suite: ['sim', 'full'], timeout: 300)
@@ -50,7 +50,7 @@ test('sim_survival', executable('test_sim_survival', 'scenarios/test_survival.c'
 test_sim_heal = executable('test_sim_heal', 'scenarios/heal/test_heal.c', 'scenarios/heal/site.c', 'scenarios/heal/space.c', 'scenarios/heal/groups.c',
   'scenarios/heal/bypass.c', 'scenarios/heal/alarms.c',
   dependencies: sim_cluster_dep)
-test('sim_heal', test_sim_heal, env: [unperturbed, 'SIM_FIRST=34', 'SIM_RUNS=1'], suite: 'sim', timeout: sim_plain ? 300 : 1200)
+test('sim_heal', test_sim_heal, env: [unperturbed, 'SIM_FIRST=34', 'SIM_RUNS=1'], suite: ['sim', 'full'], timeout: sim_plain ? 300 : 1200)
 test('sim_heal_variants', test_sim_heal, env: long_run + {'SIM_RUNS': sim_plain ? '16' : '4'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
 test('sim_heal_full_resync', test_sim_heal, args: 'full-extended', env: {'SIM_SEED': '700221'}, suite: ['sim', 'full'], timeout: 600)
 test('sim_heal_new_seeds', test_sim_heal, env: long_run + {'SIM_FIRST': 'random', 'SIM_RUNS': sim_plain ? '40' : '1'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
@@ -87,12 +87,12 @@ test('sim_corrupt', executable('test_sim_corrupt', 'scenarios/pairs/test_corrupt
   env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)
 test('sim_pairs_many', test_sim_pairs, env: long_run + {'SIM_RUNS': sim_plain ? '1008' : '16'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
 test('sim_reach', executable('test_sim_reach', 'scenarios/test_reach.c', dependencies: sim_cluster_dep),
-  env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200)
+  env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 300 : 1200)
 test('sim_shared', executable('test_sim_shared', 'scenarios/test_shared.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 300 : 1200)
 test('sim_leases',
   executable('test_sim_leases', 'scenarios/test_leases.c', dependencies: [sim_cluster_dep, agent_lease_dep]),
-  suite: 'sim', timeout: sim_plain ? 120 : 600)
+  suite: ['sim', 'full'], timeout: sim_plain ? 120 : 600)
 test('sim_revoke', executable('test_sim_revoke', 'scenarios/test_revoke.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 120 : 600)
 test('sim_metadata', executable('test_sim_metadata', 'scenarios/test_metadata.c', dependencies: sim_cluster_dep),
@@ -109,7 +109,7 @@ test('sim_small_punch', executable('test_sim_small_punch', 'scenarios/scale/test
 test('sim_streams', executable('test_sim_streams', 'scenarios/scale/test_streams.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: 600)
 test('sim_direct', executable('test_sim_direct', 'scenarios/test_direct.c', dependencies: sim_cluster_dep),
-  suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
+  suite: ['sim', 'full'], timeout: sim_plain ? 120 : 600, priority: 10)
 test('sim_csum', executable('test_sim_csum', 'scenarios/test_csum.c', dependencies: sim_cluster_dep),
   suite: ['sim', 'full'], timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_ec', executable('test_sim_ec', 'scenarios/test_ec.c', dependencies: sim_cluster_dep),
@@ -137,26 +137,26 @@ test('sim_ec_index',
   executable('test_sim_ec_index', 'workloads/load_ec.c', 'harness/shapes.c', 'scenarios/test_ec_index.c', dependencies: sim_cluster_dep),
   suite: ['sim', 'full'], timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_full', executable('test_sim_full', 'scenarios/test_full.c', dependencies: sim_cluster_dep),
-  suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
+  suite: ['sim', 'full'], timeout: sim_plain ? 120 : 600, priority: 10)
 test('sim_schedule', executable('test_sim_schedule', 'scenarios/snapshots/test_schedule.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 120 : 600)
 test_sim_resume = executable('test_sim_resume', 'scenarios/scale/test_resume.c', dependencies: sim_cluster_dep)
 test('sim_resume', test_sim_resume, args: 'resync', env: unperturbed, suite: 'sim', timeout: 600)
 test('sim_resume_all', test_sim_resume, env: unperturbed, suite: ['sim', 'full', 'bulk'], timeout: 1200)
 test_sim_many = executable('test_sim_many', 'scenarios/scale/test_many.c', dependencies: sim_cluster_dep)
-test('sim_many', test_sim_many, env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)
+test('sim_many', test_sim_many, env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 120 : 600)
 test('sim_many_seeds', test_sim_many, args: ['faults'], env: long_run + {'SIM_RUNS': '30'}, suite: ['sim', 'full', 'bulk'], timeout: 1200)
 test('sim_rollback_space',
   executable('test_sim_rollback_space', 'scenarios/snapshots/test_rollback_space.c', dependencies: sim_cluster_dep),
-  env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)
+  env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 120 : 600)
 test('sim_gone', executable('test_sim_gone', 'scenarios/test_gone.c', dependencies: sim_cluster_dep),
-  env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
+  env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 120 : 600, priority: 10)
 test('sim_tx_api', executable('test_sim_tx_api', 'scenarios/test_tx_api.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
 test('sim_scans', executable('test_sim_scans', 'scenarios/test_scans.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
 test('sim_edges', executable('test_sim_edges', 'scenarios/test_edges.c', dependencies: sim_cluster_dep),
-  suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
+  suite: ['sim', 'full'], timeout: sim_plain ? 120 : 600, priority: 10)
 test('sim_odd', executable('test_sim_odd', 'scenarios/test_odd.c', c_args: searching_args, dependencies: sim_cluster_dep),
   env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 300 : 1200, priority: 10)
 test('sim_verify', executable('test_sim_verify', 'scenarios/test_verify.c', dependencies: sim_cluster_dep),
@@ -168,7 +168,7 @@ test_sim_moments = executable('test_sim_moments', 'scenarios/moments/test_moment
     'scenarios/moments/parity.c', 'scenarios/moments/partial.c', 'scenarios/moments/size.c', 'scenarios/moments/stage.c',
     'scenarios/moments/clock.c', 'scenarios/moments/coordinator.c', 'scenarios/moments/past.c',
     dependencies: sim_cluster_dep)
-test('sim_moments', test_sim_moments, env: unperturbed, suite: 'sim', timeout: sim_plain ? 300 : 1200, priority: 10)
+test('sim_moments', test_sim_moments, env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 300 : 1200, priority: 10)
 foreach name, program : {'heal': test_sim_heal, 'pairs': test_sim_pairs, 'moments': test_sim_moments}
   test('sim_' + name + '_on_rings', executable('test_sim_' + name + '_on_rings', 'harness/all_on_rings.c',
     objects: program.extract_all_objects(recursive: false), link_args: '-Wl,--wrap=ring_places', dependencies: sim_cluster_dep),
@@ -219,7 +219,7 @@ test('sim_removal', test_sim_removal, suite: 'sim', timeout: sim_plain ? 120 : 6
 test('sim_removal_many', test_sim_removal, args: 'races', env: long_run + {'SIM_RUNS': '30'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
 test_sim_paths = executable('test_sim_paths', 'scenarios/delegation/test_paths.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
-test('sim_paths', test_sim_paths, env: {'SIM_RUNS': '3'}, suite: 'sim', timeout: sim_plain ? 120 : 600)
+test('sim_paths', test_sim_paths, env: {'SIM_RUNS': '3'}, suite: ['sim', 'full'], timeout: sim_plain ? 120 : 600)
 test('sim_paths_many', test_sim_paths, args: 'model', env: long_run + {'SIM_RUNS': '250'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
 test_sim_waits = executable('test_sim_waits', 'scenarios/delegation/test_waits.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
@@ -229,7 +229,7 @@ test('sim_stat_ahead', executable('test_sim_stat_ahead', 'scenarios/delegation/t
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep]), suite: 'sim')
 test_sim_by_name = executable('test_sim_by_name', 'scenarios/delegation/test_by_name.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
-test('sim_by_name', test_sim_by_name, env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)
+test('sim_by_name', test_sim_by_name, env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 120 : 600)
 test_sim_migrate = executable('test_sim_migrate', 'scenarios/delegation/test_migrate.c',
   objects: [libdfs.extract_objects('find/filtered.c', 'find/walk.c'),
     dfs_cold.extract_objects('migrate/copy.c', 'migrate/migrate.c', 'migrate/transfer.c')],
@@ -238,13 +238,28 @@ test('sim_migrate', test_sim_migrate, env: unperturbed, suite: 'sim', timeout: s
 test('sim_migrate_many', test_sim_migrate, env: long_run + {'SIM_RUNS': '150'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
 test_sim_widen = executable('test_sim_widen', 'scenarios/directory/test_widen.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
-test('sim_widen', test_sim_widen, env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)
+test('sim_widen', test_sim_widen, env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 120 : 600)
 test('sim_widen_many', test_sim_widen, args: ['race', 'renamed_while_changed'], env: long_run + {'SIM_RUNS': '250'},
   suite: ['sim', 'full', 'bulk'], timeout: 3600)
 test_sim_behind = executable('test_sim_behind', 'scenarios/delegation/test_behind.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
 test('sim_behind', test_sim_behind, suite: ['sim', 'sanitized'], timeout: sim_plain ? 120 : 600)
 test('sim_behind_many', test_sim_behind, env: long_run + {'SIM_RUNS': '250'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
+
+# The default tier runs these short scenes of programs that the full tier runs whole.
+scene_samples = {
+  'moments': [test_sim_moments, ['refused', 'order', 'back', 'adopted-while-led', 'last-to-go', 'abandoned', 'deaf', 'cells', 'untold',
+    'briefly-back', 'asking', 'held-back', 'damaged', 'starved', 'fold', 'parity-untold', 'punch-forgotten', 'log-fails', 'interrupted',
+    'knocking', 'ahead', 'step-then-silent', 'client-clock', 'reverted', 'restored-service', 'retyped', 'combed', 'view', 'snapshot-missed',
+    'parity-void', 'old-parity', 'drained', 'drained-parts', 'wiped', 'removed']],
+  'heal': [test_sim_heal, ['power-cut', 'first-returns', 'one-stays-off', 'undecided', 'corrupt-source', 'flapping', 'roomless']],
+  'fair': [test_sim_fair, ['deep', 'one-log']],
+  'limits': [test_sim_limits, ['storm']],
+  'widen': [test_sim_widen, ['outdated', 'open_files']],
+}
+foreach name, sample : scene_samples
+  test('sim_' + name + '_sample', sample[0], args: sample[1], env: [unperturbed, 'SIM_RUNS=1'], suite: ['sim', 'bulk'], timeout: 300)
+endforeach
 
 # The names of opcodes for traces: rows made of the one list that there is.
 opc_names = custom_target('opc_names',
@@ -267,7 +282,7 @@ test('sim_storm_disks', test_sim_storm,
   env: unperturbed, suite: ['sim', 'bulk', 'full'], timeout: sim_plain ? 900 : 1800, priority: 10)
 foreach load : sim_plain ? ['deaths', 'ec'] : ['deaths']
   test('sim_trace_' + load, find_program('harness/test_trace.py'), env: unperturbed, args: [test_sim_storm, load],
-    suite: load == 'ec' ? ['sim', 'full'] : 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
+    suite: ['sim', 'full'], timeout: sim_plain ? 120 : 600, priority: 10)
 endforeach
 # The index of coded objects is damaged; the other faults take nobody away meanwhile.
 test('sim_storm_index', test_sim_storm,
@@ -311,22 +326,20 @@ test('sim_storm_drives', test_sim_storm, args: ['--faults', drive_faults, '--run
 # Every request between engines waits for, and carries, a proof of the system key.
 test('sim_storm_secure', test_sim_storm, args: ['--secure', '--brief', '--first', '400', '--runs', sim_plain ? '48' : '2'],
   env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 900 : 1800, priority: 10)
-# The default tier's sample of the storms above. Seeds 33 to 64 have each workload with and without copies, and the shape "two".
+# Short samples of the storms above; the default tier runs three. Seeds 33 to 64 have each workload with and without copies, and the shape "two".
 storm_samples = {
   'plain': ['--brief', '--first', '33', '--runs', '8'],
   'two': ['--brief', '--first', '49', '--runs', '8'],
   'past': ['--faults', 'past,clock-step,rough', '--shape', 'one', '--load', 'slots', '--runs', '1'],
-  'disks': ['--faults', 'power,absence,cut,bad-disk', '--load', 'bank', '--first', '100', '--runs', '1'],
-  'index': ['--faults', 'index,flip,rough,garble,clock,slow-disk', '--load', 'ec', '--shape', 'plain', '--runs', '2'],
-  'common': ['--faults', 'common,rough,garble,clock,slow-disk', '--shape', 'two', '--runs', '2'],
   'moves': ['--faults', 'drain,extend,power,absence,cut', '--shape', 'plain', '--first', '5', '--runs', '1'],
   'drives': ['--brief', '--faults', 'dead-drive,slow-drive,power', '--shape', 'two', '--first', '2', '--runs', '2'],
   'lost': ['--faults', 'lost-disk,drain,rough,slow-disk', '--shape', 'one', '--first', '2', '--runs', '1'],
 }
 foreach name, args : storm_samples
   if sim_plain or name in ['plain', 'moves']
+    tier = name in ['two', 'drives', 'lost'] ? [] : ['full']
     test('sim_storm_sample_' + name, test_sim_storm, args: args + ['--jobs', '1'], env: unperturbed,
-      suite: sim_plain ? 'sim' : ['sim', 'sanitized'], timeout: 300, priority: 20)
+      suite: ['sim'] + (sim_plain ? tier : ['sanitized']), timeout: 300, priority: 20)
   endif
 endforeach
 # Single seeds print their digests, which all builds must share.
