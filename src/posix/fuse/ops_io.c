@@ -51,6 +51,32 @@ is_direct(const struct node *n, int flags)
 			      : (flags & O_APPEND) != 0 && d->conf.atomic_append;
 }
 
+static bool
+is_cached_writer(const struct handle *h)
+{
+	return !h->direct && writes(h->flags) && (h->flags & O_DIRECT) == 0;
+}
+
+/* The ranks of a job also lock their file, but write it at the same time. A write through the cache
+ * may clear bytes that another one is reading, to write them back (pages/README.md). */
+static bool
+is_second_writer_locked(const struct handle *h)
+{
+	const struct dfuse *d = h->node->vol->d;
+	const struct list *pos;
+
+	if (!d->direct_maps || !is_cached_writer(h) || h->node->opened->cached_writer_nr == 0)
+		return false;
+	list_for_each (pos, &d->handles) {
+		const struct handle *other = list_entry(pos, const struct handle, link);
+
+		if (other->node == h->node && is_cached_writer(other) && !other->closing &&
+		    (other->opener != h->opener || h->opener == 0))
+			return true;
+	}
+	return false;
+}
+
 /* With cache times, a later lock has to drop that name from the kernel's cache, if it has gone by
  * then. */
 static struct dir_name *
@@ -140,6 +166,7 @@ handle_open(fuse_req_t req, struct node *n, dfs_obj_t *obj, struct fuse_file_inf
 		delay_end(n);
 	bypass_open(h, opener);
 	dfuse_lock(d);
+	h->direct |= is_second_writer_locked(h);
 	handle_link_locked(h);
 	handle_save_locked(h);
 	dfuse_unlock(d);

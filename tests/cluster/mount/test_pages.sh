@@ -5,7 +5,7 @@
 default_tests rewritten_under_dirty_page read_into_mapping end_after_truncation
 default_tests dirty_last_byte lock_gives_size shared_last_page unaligned_write_is_one_update tail_asks_few_groups
 default_tests shrunk_beside_writers async_writes_beside_reader appends_on_older_kernel
-full_tests writes_run_in_parallel
+full_tests writes_run_in_parallel one_writer_is_cached
 
 setup() {
 	qs --ranks 6 --size 3GiB --no-copy
@@ -33,6 +33,21 @@ unaligned_write_is_one_update() {
 	before=$(metric daos_target_requests_total update)
 	dd if=/dev/zero bs=10001 count=100 1<>"$mnt/unaligned"
 	[ $(($(metric daos_target_requests_total update) - before)) -lt 130 ]
+}
+
+one_writer_is_cached() {
+	printf '6.6\n%s\n' "$(uname -r)" | sort -VC || skip "the kernel is older than 6.6"
+	fills_cache() { # its standard input
+		dd if="$mnt/locked" iflag=nocache count=0
+		head -c 5000 >/dev/null
+		[ "$(fincore -nbo RES "$mnt/locked")" -gt 0 ]
+	}
+	opens_cached() { exec 7<>"$mnt/locked" && fills_cache <&7; }
+	head -c 1M /dev/urandom >"$mnt/locked"
+	flock "$mnt/locked" true
+	eventually opens_cached
+	(not opens_cached) &
+	wait $!
 }
 
 tail_asks_few_groups() { # the size of a file that is appended to needs its first group and its last
