@@ -86,7 +86,7 @@ if not find_program('protoc-c', required: false).found()
   lacking += 'protoc-c is missing (package protobuf-c-compiler)'
 endif
 if lacking.length() > 0
-  error('\n  '.join(['install or update these and try again (see docs/install.md):'] + lacking))
+  error('\n  '.join(['install or update these and try again (see docs/setup/install.md):'] + lacking))
 endif
 
 # The release of DAOS whose interfaces and commands the product has. Programs and build systems test this number.

@@ -13,7 +13,7 @@ case ${1:-} in
 esac
 if ! command -v dpkg-query >/dev/null; then # "meson setup" names the libraries that are missing
 	for program in gcc meson ninja pkg-config; do
-		command -v $program >/dev/null || { echo "ERROR: $program is not installed; docs/install.md lists what the build needs" >&2; exit 1; }
+		command -v $program >/dev/null || { echo "ERROR: $program is not installed; docs/setup/install.md lists what the build needs" >&2; exit 1; }
 	done
 	exit 0
 fi

@@ -112,7 +112,7 @@ fails_with() { # fails_with TEXT COMMAND...
 # The files of "Set up several servers" in the manual, for two servers.
 manual_file() { # manual_file server|agent|control
 	awk -v first="# /etc/daos/daos_$1.yml" '/^## / { here = $0 == "## Set up several servers" }
-		/^```/ { inside = 0 } here && index($0, first) == 1 { inside = 1 } inside' "$root/docs/servers.md"
+		/^```/ { inside = 0 } here && index($0, first) == 1 { inside = 1 } inside' "$root/docs/setup/servers.md"
 }
 configure_site() { # configure_site SED-SCRIPT NODE...: the manual's files, edited, and certificates
 	local node file

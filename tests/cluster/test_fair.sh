@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2154,SC2016
-# The steps of docs/sharing.md, with the jobs of three users.
+# The steps of docs/operation/sharing.md, with the jobs of three users.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 full_tests greedy_job_is_slowed site_mount_charges_caller site_mount_charges_later_writes limit_holds_up_nobody_else \

@@ -117,7 +117,7 @@ container_moved() { # by the commands of the manual; a second system stands in f
 	setfacl -m u:bin:rw "$work/mnt-old/tree"
 	unmount "$work/mnt-old"
 
-	eval "$(awk '/^## / { here = /Move a POSIX container/ } /^```/ { inside = /sh/; next } here && inside' "$root/docs/from-daos.md" |
+	eval "$(awk '/^## / { here = /Move a POSIX container/ } /^```/ { inside = /sh/; next } here && inside' "$root/docs/setup/from-daos.md" |
 		sed "s|/mnt/|$work/mnt-|g")" >moved.log
 	grep -x identical moved.log
 	says user:bin:rw- getfacl "$work/mnt-new/tree"

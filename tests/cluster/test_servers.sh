@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Systems of several servers, each in namespaces of its own, set up as docs/servers.md says.
+# Systems of several servers, each in namespaces of its own, set up as docs/setup/servers.md says.
 . "$(dirname "${BASH_SOURCE[0]}")/nodes.sh"
 
 default_tests two_servers

@@ -190,7 +190,7 @@ upgrade_while_running() {
 
 feature_names() { sed -n 's/^ *{FEAT_[A-Z_]*, "\([^"]*\)".*/\1/p' | sort; } # in a version of feature.c
 
-upgrade_from_5e59c7e2() { # the steps of docs/upgrade.md, with mounts that cache
+upgrade_from_5e59c7e2() { # the steps of docs/operation/upgrade.md, with mounts that cache
 	local old new sums
 	need_release 5e59c7e2
 	ln -sfn "$old" "$work/installed"

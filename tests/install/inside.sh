@@ -37,7 +37,7 @@ use_packages() {
 }
 as_user() { runuser -u user -- "$@"; }
 restarted() { [ "$(systemctl show --value -p NRestarts "$1")" = 1 ] && systemctl -q is-active "$1"; }
-use_services() { # with the sample configuration, as docs/install.md describes it
+use_services() { # with the sample configuration, as docs/setup/install.md describes it
 	local unit
 	trap 'journalctl -n 40 -u daos_server -u daos_agent' EXIT
 	daos_server generate-certs
@@ -79,7 +79,7 @@ find_data() {
 }
 
 fetch_upgrade() { install --download-only /srv/new/*.deb; }
-upgrade_services() { # as docs/upgrade.md describes it
+upgrade_services() { # as docs/operation/upgrade.md describes it
 	local mount=/home/user/mine
 	trap 'journalctl -n 40 -u daos_server -u daos_agent' EXIT
 	echo '# edited' >>/etc/daos/daos_server.yml

@@ -69,9 +69,9 @@ def copy_pages() -> None:
 
 def contents() -> Contents:
     tables = re.findall(r"^\| (.*) \| Read it to \|\n((?:\|.*\n)+)", (ROOT / "README.md").read_text(), re.M)
-    for page in ROOT.glob("docs/*.md"):
-        if not any(f"(docs/{page.name})" in rows for _, rows in tables):
-            sys.exit(f"README.md: add docs/{page.name} to a table of the manual")
+    for page in (path.relative_to(ROOT) for path in ROOT.glob("docs/**/*.md")):
+        if not any(f"({page})" in rows for _, rows in tables):
+            sys.exit(f"README.md: add {page} to a table of the manual")
     return [{title: [{name: path} for name, path in re.findall(r"^\| \[(.*?)\]\((.*?)\)", rows, re.M)]} for title, rows in tables]
 
 

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The management service loses its replicas, and is recovered as docs/recovery.md says.
+# The management service loses its replicas, and is recovered as docs/operation/recovery.md says.
 . "$(dirname "${BASH_SOURCE[0]}")/../cluster.sh"
 
 default_tests restored_locally

@@ -57,7 +57,7 @@ s3_recipe() { # the manual's commands, with $user3 as daos_s3 and $user1 as the 
 	need_users
 	allow_users tank
 	as_user daos container create --type=POSIX tank results
-	sed -n '/^    dmg pool update-acl/,/^    sudo systemctl/s/^    //p' "$root/docs/s3.md" | sed "s/daos_s3/$user3/g; s,/tmp/,$home1/,g" >recipe
+	sed -n '/^    dmg pool update-acl/,/^    sudo systemctl/s/^    //p' "$root/docs/setup/s3.md" | sed "s/daos_s3/$user3/g; s,/tmp/,$home1/,g" >recipe
 	while read -r line; do
 		case $line in
 		dmg*) eval "$line" ;;
