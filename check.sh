@@ -298,7 +298,7 @@ print(*sorted({s.partition(":")[2] for t in json.load(sys.stdin) for s in t["sui
 
 run_tier() {
 	local beside=(gcc_searches released_beside_asan_build part_lint)
-	[ $full = 0 ] || beside+=(part_mutants part_fuzz)
+	[ $full = 0 ] || beside+=(part_vm part_mutants part_fuzz)
 	part_style
 	if [ "$tier" = quick ]; then
 		gcc_units
@@ -310,7 +310,6 @@ run_tier() {
 	asan_tests
 	if [ $full = 1 ]; then
 		part_tsan
-		part_vm
 		part_arm
 		step "sim: a seed's run, gcc and asan" same_run gcc asan
 	fi
