@@ -6,7 +6,9 @@
 #include <stdlib.h>
 
 #include "client/dfs/dfs_internal.h"
+#include "client/pool/pool.h"
 #include "nodes.h"
+#include "proto/mgmt.pb-c.h"
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
 
@@ -359,6 +361,28 @@ nothing_is_left(struct site *s)
 	}
 }
 
+/* These clients have no agent, which would close the handles of a killed process. */
+static int co_fn
+handles_close(struct sc *sc, void *arg)
+{
+	struct sc_client *c = arg;
+	struct pool *pool = pool_hdl_get(c->client, c->poh);
+	ProtobufCBinaryData handle = {.data = pool->handle, .len = sizeof(uuid_t)};
+	Mgmt__PoolEvictReq req = MGMT__POOL_EVICT_REQ__INIT;
+	struct ms_cmd cmd;
+	int rc;
+
+	ms_cmd_begin(sc->admin_ms, &cmd);
+	req.id = &cmd.id;
+	req.pool = "tank";
+	req.handles = &handle;
+	req.n_handles = 1;
+	rc = ms_call(sc->admin_ms, OPC_MS_POOL_EVICT, &req.base, NULL, NULL, 0);
+	ms_cmd_end(&cmd);
+	pool_hdl_put(c->client, c->poh);
+	return rc;
+}
+
 /* After a new map nothing can be freed for a while. Then one mount frees the files of all. */
 static void
 orphan_storm(uint64_t seed)
@@ -374,6 +398,8 @@ orphan_storm(uint64_t seed)
 	SC_CHECK(sc_join(&s->sc, 120 * SC_SEC));
 	for (uint32_t i = 1; i < CLIENT_NR; i++)
 		sc_kill(&s->sc, i);
+	for (uint32_t i = 1; i < CLIENT_NR; i++)
+		SC_RC(sc_admin(&s->sc, handles_close, &s->sc.clients[i]));
 	sc_spawn(&s->sc, 0, tender, &s->actors[0]);
 	SC_CHECK(sc_join(&s->sc, 120 * SC_SEC));
 	nothing_is_left(s);
