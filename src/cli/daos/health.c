@@ -184,6 +184,14 @@ cont_health(struct target *t, const char *uuid)
 }
 
 static int
+label_compare(const void *a, const void *b)
+{
+	const struct daos_pool_cont_info *x = a, *y = b;
+
+	return strcmp(x->pci_label, y->pci_label);
+}
+
+static int
 conts_add(struct cli *cli, struct target *t, json_t *pool)
 {
 	struct daos_pool_cont_info *conts = NULL;
@@ -191,6 +199,8 @@ conts_add(struct cli *cli, struct target *t, json_t *pool)
 	daos_size_t nr = 0;
 	int rc = pool_conts_fetch(cli, t, &conts, &nr);
 
+	if (nr > 1)
+		qsort(conts, nr, sizeof(*conts), label_compare);
 	json_object_set_new(pool, "containers", list);
 	for (daos_size_t i = 0; rc == 0 && i < nr; i++) {
 		bool named = strcmp(conts[i].pci_label, DAOS_PROP_NO_CO_LABEL) != 0;
