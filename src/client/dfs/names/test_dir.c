@@ -162,7 +162,7 @@ test_plus(void **state)
 	assert_int_equal(entries[63].mode, st.st_mode);
 }
 
-/* Files that go after they were listed are no error, and what has no entry is left out. */
+/* Files that go after they were listed have no size. They are left out, like what has no entry. */
 static int
 vanish_hook(enum mem_op op, void *arg)
 {
@@ -197,11 +197,11 @@ test_plus_vanishing(void **state)
 	ok(daos_obj_update(dir->inode->oh, DAOS_TX_NONE, 0, &dkey, 1, &iod, &sgl, NULL));
 	memdaos_set_hook(vanish_hook, NULL);
 	ok(dfs_readdirplus(t_dfs, dir, &anchor, &nr, ents, sts));
-	assert_int_equal(nr, 50);
+	assert_int_equal(nr, 25);
 	for (i = 0; i < nr; i++)
 		saw(ents[i].d_name);
 	for (i = 0; i < 50; i++)
-		assert_int_equal(seen[i], 1);
+		assert_int_equal(seen[i], i % 2);
 }
 
 static int
