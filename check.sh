@@ -42,7 +42,7 @@ passed=0 failed=0 skipped=0
 declare -A digests # of the simulator's fixed scenarios and single storms, by build that ran them
 jobs=$(nproc)
 # Page faults would take a third of the time: huge pages, and what is freed stays in the process.
-searching=glibc.malloc.hugetlb=1:glibc.malloc.mmap_threshold=0x2000000:glibc.malloc.trim_threshold=0x40000000:glibc.malloc.tcache_count=4096
+searching=glibc.malloc.hugetlb=1:glibc.malloc.mmap_threshold=0x2000000:glibc.malloc.trim_threshold=0x40000000
 start=$SECONDS
 
 say() { printf '[%4ds] %s\n' $((SECONDS - start)) "$*"; }
