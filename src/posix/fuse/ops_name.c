@@ -244,7 +244,7 @@ make(fuse_req_t req, struct node *dir, const char *name, struct dfs_new *what,
 	rc = create_once(dir, name, what, ret_obj);
 	/* Another node has removed the directory, and may have made a new one of that name. */
 	if (rc != 0)
-		return rc == ENOENT ? gone_error(dir, rc) : rc;
+		return rc == ENOENT && gone_error(dir, rc) == ESTALE ? ESTALE : rc;
 	dir_changed(dir, S_ISDIR(what->mode));
 	rc = node_of_obj(dir->vol, *ret_obj, ret_node);
 	if (rc != 0)

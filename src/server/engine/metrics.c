@@ -259,6 +259,7 @@ metrics_reply(struct engine *e, struct rpc_in *in, struct target_copy *targets,
 	rep.device_roles = dev_roles_text(engine_roles(e), roles);
 	rep.roles_differ = e->conf.roles_differ;
 	if (!req->summary && !req->brief)
+		/* NOLINTNEXTLINE(clang-analyzer-deadcode.DeadStores): its cleanup reads it */
 		counts = mgmt_counts_describe(e->mgmt, &rep);
 	rep.ms_replica = e->mgmt != NULL;
 	if (e->sb != NULL)

@@ -75,7 +75,7 @@ dfs_obj_cover(dfs_obj_t *obj, bool obtain)
 static bool
 trust_add(struct dfs_trust *t, const struct cached *c, uint64_t until_ns)
 {
-	if (until_ns == 0)
+	if (c == NULL || until_ns == 0)
 		return false;
 	t->until_ns = t->nr == 0 || until_ns < t->until_ns ? until_ns : t->until_ns;
 	t->by[t->nr++] = c->oid;

@@ -44,7 +44,7 @@ prepare(struct vos_cont *cont, struct vos_dtx_ref ref, uint64_t obj, uint32_t le
 static bool co_fn
 holds(struct vos_cont *cont, uint64_t obj, uint32_t len, uint8_t byte)
 {
-	uint8_t got[LEN];
+	uint8_t got[LEN] = {0};
 
 	return tget(cont, toid(DAOS_OT_MULTI_HASHED, obj), UINT64_MAX, 0, skey("d"), "a",
 		    &(daos_recx_t){.rx_nr = len}, got, len, NULL) == len &&
