@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,7 +16,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "posix/fuse/dfuse.h"
+#include "posix/fuse/kernel_cache.h"
 #include "posix/fuse/start/start.h"
 
 /*
@@ -254,6 +255,18 @@ caller_syscall(pid_t tid, unsigned long ret_args[4])
 		   &ret_args[3]) == 5)
 		return number;
 	return text[0] == 'r' ? SYSCALL_RUNNING : SYSCALL_UNKNOWN;
+}
+
+long
+caller_syscall_await(pid_t tid, unsigned long ret_args[4])
+{
+	long number = caller_syscall(tid, ret_args);
+
+	for (int ms = 0; number == SYSCALL_RUNNING && ms < APPLY_MS; ms++) {
+		poll(NULL, 0, 1);
+		number = caller_syscall(tid, ret_args);
+	}
+	return number;
 }
 
 /* FUSE sends both kinds of lock alike. */

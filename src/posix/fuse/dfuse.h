@@ -149,12 +149,11 @@ struct opened {
 	bool set_by_write;
 	pid_t asker; /* the thread that last got attributes; when it did, and when another did */
 	uint64_t asker_ns, other_asker_ns;
-	uint32_t awaiting_nr; /* requests that wait for the setters */
-	uint64_t wrote_ns;    /* when the last write() ended */
-	uint64_t zeroed_off;  /* a smaller size that the thread zeroed_by was given; 0: none */
-	pid_t zeroed_by;
-	uint32_t zeroing_nr; /* answers with it that the kernel may be applying */
-	uint64_t looked_ns;  /* of the last lookup that keeps it open (gone.c); 0: none does */
+	uint32_t awaiting_nr;      /* requests that wait for the setters */
+	uint64_t wrote_ns;         /* when the last write() ended */
+	struct list zeroings;      /* see pages/zeroing.c */
+	uint64_t gap_off, gap_end; /* see pages/gap.c */
+	uint64_t looked_ns; /* of the last lookup that keeps it open (gone.c); 0: none does */
 	struct bypass_file bypass;
 };
 
@@ -317,7 +316,7 @@ struct dfuse {
 	uint32_t cache_entry_nr[NAME_SLOT_NR]; /* of those, by a hash of their delegations */
 	_Atomic uint32_t loss_nr;              /* how often delayed changes were lost */
 	bool tending, tend_due, sweeping, sweep_due;
-	struct notifier notifier, range_notifier, call_threads;
+	struct notifier notifier, range_notifier, call_threads, inode_lock_threads;
 	_Atomic uint32_t range_waiter_nr;
 	struct bypass bypass;
 	_Atomic enum leaving leaving;
@@ -541,6 +540,8 @@ bool caller_descriptor(pid_t tid, int fd, uint64_t *ret_ino, off_t *ret_position
 /* The system call in which a thread sleeps: its number, or one of these. */
 enum { SYSCALL_UNKNOWN = -1, SYSCALL_RUNNING = -2 };
 long caller_syscall(pid_t tid, unsigned long ret_args[4]);
+/* Outside of jobs: the same, once the thread has begun to wait for its answer. */
+long caller_syscall_await(pid_t tid, unsigned long ret_args[4]);
 /* What a thread waits for that has sent a request for a lock. */
 enum lock_call { CALL_UNKNOWN, CALL_RUNNING, CALL_OF_PROCESS, CALL_OF_DESCRIPTION };
 enum lock_call caller_lock_call(pid_t tid);

@@ -5,6 +5,7 @@
 
 #include "base/hash.h"
 #include "posix/fuse/dfuse.h"
+#include "posix/fuse/pages/pages.h"
 #include "posix/fuse/takeover/takeover.h"
 
 enum { BUCKETS_MIN = 1024 };
@@ -472,8 +473,10 @@ node_open(struct node *n)
 	int rc = ENOMEM;
 
 	dfuse_lock(n->vol->d);
-	if (n->opened == NULL && (n->opened = calloc(1, sizeof(*n->opened))) != NULL)
+	if (n->opened == NULL && (n->opened = calloc(1, sizeof(*n->opened))) != NULL) {
 		list_init(&n->opened->turns);
+		list_init(&n->opened->zeroings);
+	}
 	if (n->opened != NULL) {
 		n->opened->handle_nr++;
 		n->refs++;
@@ -493,8 +496,10 @@ node_close(struct node *n)
 	if (o != NULL)
 		n->opened = NULL;
 	dfuse_unlock(n->vol->d);
-	if (o != NULL)
+	if (o != NULL) {
 		locks_free(o->locks);
+		zeroings_free(o);
+	}
 	free(o);
 	node_forget(n, 1);
 }

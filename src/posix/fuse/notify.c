@@ -79,7 +79,8 @@ thread_start(struct dfuse *d, struct notifier *t, uint32_t thread_max)
 	t->d = d;
 	t->last = &t->first;
 	t->thread_max = thread_max;
-	return t != &d->call_threads ? thread_add(t) : 0; /* most mounts never need those */
+	/* Most mounts never need the others. */
+	return t == &d->notifier || t == &d->range_notifier ? thread_add(t) : 0;
 }
 
 static void
@@ -100,6 +101,8 @@ notifier_start(struct dfuse *d)
 
 	if (rc == 0 && (rc = thread_start(d, &d->range_notifier, NOTIFIER_THREADS_MAX)) != 0)
 		thread_stop(&d->notifier);
+	if (rc == 0)
+		rc = thread_start(d, &d->inode_lock_threads, NOTIFIER_THREADS_MAX);
 	return rc != 0 ? rc : thread_start(d, &d->call_threads, NOTIFIER_THREADS_MAX);
 }
 
@@ -109,6 +112,7 @@ notifier_stop(struct dfuse *d)
 	thread_stop(&d->notifier);
 	thread_stop(&d->range_notifier);
 	thread_stop(&d->call_threads);
+	thread_stop(&d->inode_lock_threads);
 }
 
 static void
@@ -168,11 +172,10 @@ call_send(struct dfuse *d, struct notice *notice)
 	call->fn(d, call->data);
 }
 
-int
-call_in_thread(struct dfuse *d, void (*fn)(const struct dfuse *d, void *data), void *data,
-	       size_t bytes)
+static int
+call_until(struct notifier *t, void (*fn)(const struct dfuse *d, void *data), void *data,
+	   size_t bytes, uint64_t until_ns)
 {
-	struct notifier *t = &d->call_threads;
 	struct call *call = NULL;
 
 	pthread_mutex_lock(&t->lock);
@@ -183,7 +186,22 @@ call_in_thread(struct dfuse *d, void (*fn)(const struct dfuse *d, void *data), v
 		return ENOMEM;
 	*call = (struct call){.notice.send = call_send, .fn = fn, .bytes = bytes};
 	memcpy(call->data, data, bytes);
-	return enqueue_until(t, &call->notice, UINT64_MAX, data) ? 0 : EIO;
+	return enqueue_until(t, &call->notice, until_ns, data) ? 0 : EIO;
+}
+
+int
+call_in_thread(struct dfuse *d, void (*fn)(const struct dfuse *d, void *data), void *data,
+	       size_t bytes)
+{
+	return call_until(&d->call_threads, fn, data, bytes, UINT64_MAX);
+}
+
+/* The holder of the lock may need any other thread, and may be waiting for absent servers. */
+void
+call_with_inode_lock(struct dfuse *d, void (*fn)(const struct dfuse *d, void *data), void *data,
+		     size_t bytes)
+{
+	call_until(&d->inode_lock_threads, fn, data, bytes, dfuse_now_ns() + SECOND_NS);
 }
 
 /* Not every libfuse can send the flag. */

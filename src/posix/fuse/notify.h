@@ -40,6 +40,10 @@ bool notify_until(struct dfuse *d, struct notice *notice, uint64_t until_ns);
  * copied back. */
 int call_in_thread(struct dfuse *d, void (*fn)(const struct dfuse *d, void *data), void *data,
 		   size_t bytes);
+/* The same for a function that takes the kernel's lock of an inode. The wait ends after a second.
+ */
+void call_with_inode_lock(struct dfuse *d, void (*fn)(const struct dfuse *d, void *data),
+			  void *data, size_t bytes);
 /* For send(): make the kernel look the name up again before it uses it. */
 void name_expire(struct dfuse *d, fuse_ino_t dir, const char *name);
 /* Drop the kernel's pages and attributes of n, and then answer req, if any, with success. */

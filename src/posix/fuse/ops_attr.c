@@ -55,7 +55,8 @@ attr_timeout_locked(struct node *n, uint64_t asked_ns)
 
 	if (timeout == 0 || n->obj == NULL || !others_may_write(n->vol))
 		return timeout;
-	if (S_ISREG(n->mode) && n->opened != NULL && !pages_are_good_locked(n))
+	if (S_ISREG(n->mode) && n->opened != NULL &&
+	    (!pages_are_good_locked(n) || has_gap_locked(n)))
 		return 0;
 	return keep_attrs_locked(n);
 }
@@ -328,6 +329,8 @@ file_getattr(fuse_req_t req, struct node *n, struct handle *h)
 		size_lower(n, &state);
 	if (rc == 0)
 		rc = pages_refresh(n, &state, h != NULL && !h->direct ? FOR_READ : FOR_STAT);
+	if (rc == 0 && h != NULL && !h->direct && state.setting == NULL)
+		rc = gap_drop(n);
 	if (rc != 0)
 		reply_rc(req, rc);
 	else

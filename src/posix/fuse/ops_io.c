@@ -565,7 +565,7 @@ op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t of
 		rc = ECANCELED;
 	bypass_page_io(n, turn.kind != TURN_DIRECT);
 	if (rc == 0 && turn.kind == TURN_CACHED)
-		rc = size_check_write(n, data, off, size);
+		rc = zeroing_check_write(n, data, off, size);
 	if (rc == 0 && turn.kind == TURN_WRITEBACK)
 		rc = writeback_cut(h, off, &len);
 	if (rc == 0 && len > 0 && !dfs_delay_write(n->obj, data, len, &at, append, &rc) &&

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "posix/fuse/dfuse.h"
+#include "posix/fuse/pages/pages.h"
 
 static bool
 is_acl(const char *name)
@@ -120,6 +121,8 @@ op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t size)
 	char *buf;
 	int rc;
 
+	if (strcmp(name, "security.capability") == 0)
+		zeroing_note_writer(n);
 	if (strncmp(name, IL_XATTR, strlen(IL_XATTR)) == 0) {
 		bypass_getxattr(req, n, name, size);
 	} else if (surely_lacks(n, name)) {

@@ -52,4 +52,5 @@ concurrent_with_hidden_callers() {
 concurrent_at_length() {
 	check_concurrent long --calls=200000 --delay=2 --libraries --replace --crash
 	check_concurrent long_6_1 --calls=200000 --delay=2 --kernel=6.1 -append_plus
+	check_concurrent preempted --calls=200000 --preempt --rest=0 --kernel=5.14 modes truncate
 }

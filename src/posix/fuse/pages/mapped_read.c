@@ -7,7 +7,6 @@
  */
 #include <fcntl.h>
 #include <inttypes.h>
-#include <poll.h>
 #include <stdlib.h>
 #include <sys/param.h>
 #include <sys/syscall.h>
@@ -49,16 +48,14 @@ static void
 call_get(const struct search *s, struct read_call *c)
 {
 	unsigned long args[4];
-	long number = caller_syscall(s->tid, args);
+	long number =
+	    s->may_be_async ? caller_syscall(s->tid, args) : caller_syscall_await(s->tid, args);
 	uint64_t ino;
 	bool vector;
 
-	for (int ms = 0; number == SYSCALL_RUNNING && !s->may_be_async && ms < APPLY_MS; ms++) {
-		poll(NULL, 0, 1);
-		number = caller_syscall(s->tid, args);
-	}
 	vector = number == SYS_readv || number == SYS_preadv || number == SYS_preadv2;
 	c->iov_nr = 0;
+	c->off = 0;
 	if ((!vector && number != SYS_read && number != SYS_pread64) ||
 	    !caller_descriptor(s->tid, (int)args[0], &ino, &c->off) || ino != s->ino)
 		return;

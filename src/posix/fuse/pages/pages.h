@@ -68,13 +68,29 @@ void size_set(struct node *n, uint64_t size);
 void size_written_locked(struct node *n, uint64_t off, uint64_t at, uint64_t len);
 /* A read of pages that began at asked_ns has ended early. EAGAIN: repeat it. EINTR: fail it. */
 int size_check_read(struct handle *h, struct write_turn *load, uint64_t end, uint64_t asked_ns);
+
+/* --- zeroing.c --- */
+
+/* The running request is answered with the newest size, which may be less than the kernel's. */
+void zeroing_begin_locked(struct node *n);
+/* The caller asks for the file's capabilities, as the first write after new attributes does. */
+void zeroing_note_writer(struct node *n);
 /* EINTR if the kernel may have replaced the data of this write through its cache by zeros. */
-int size_check_write(struct node *n, const char *data, uint64_t off, size_t len);
+int zeroing_check_write(struct node *n, const char *data, uint64_t off, size_t len);
+void zeroings_free(struct opened *o);
 
 /* --- lower.c --- */
 
 /* Call before pages_refresh(), in a request whose caller has the file open. */
 void size_lower(struct node *n, const struct file_state *state);
+
+/* --- gap.c --- */
+
+/* A raise adds these bytes, which a write through the cache may be about to clear. */
+void gap_note_locked(struct node *n, uint64_t off, uint64_t end);
+bool has_gap_locked(const struct node *n);
+/* Call after pages_refresh(), in a request whose caller is about to read the pages. */
+int gap_drop(struct node *n);
 
 /* --- mapped_read.c --- */
 

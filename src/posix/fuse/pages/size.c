@@ -114,14 +114,19 @@ raise_locked(struct node *n, uint64_t size)
 	uint64_t shrunk_ns = s->shrunk_ns, from = s->least;
 	struct dfuse *d = n->vol->d;
 	struct opened *o = n->opened;
+	bool is_unknown = size > s->newest;
 	int rc;
 
+	if (is_unknown)
+		gap_note_locked(n, from, size);
 	grown_locked(s, size);
 	o->raise_nr++;
 	dfuse_unlock(d);
 	rc = notify_size(n, size);
 	dfuse_lock(d);
 	o->raise_nr--;
+	if (is_unknown) /* a writer may have opened the file meanwhile */
+		gap_note_locked(n, from, size);
 	s->most = MAX(s->most, size);
 	job_wake(&o->raise_nr);
 	if (rc == 0 && o->cached_nr > 0) {
@@ -211,37 +216,19 @@ size_set_end(struct node *n)
 	node_close(n);
 }
 
+/* The kernel keeps a smaller size until the thread has applied the answer, and ignores other
+ * answers meanwhile. A reader therefore still needs a raise, which waits for that thread. */
 void
 size_set(struct node *n, uint64_t size)
 {
+	uint64_t least;
+
 	dfuse_lock(n->vol->d);
+	least = MIN(n->size.least, size);
 	set_locked(&n->size, size);
+	n->size.least = least;
 	n->size.shrunk_ns = dfuse_now_ns();
 	dfuse_unlock(n->vol->d);
-}
-
-/* The thread clears the page when it has applied the answer, and has got the page's lock. A write
- * that this has damaged is in the kernel's queue by then. */
-static void
-zeroing_watch(void *arg)
-{
-	struct node *n = arg;
-	struct dfuse *d = n->vol->d;
-	struct opened *o = n->opened;
-	uint64_t sent_ns = dfuse_now_ns();
-	pid_t tid = o->zeroed_by;
-
-	answer_await(d, tid, sent_ns);
-	dfuse_lock(d);
-	loads_await_locked(n);
-	dfuse_unlock(d);
-	answer_await(d, tid, sent_ns);
-	writebacks_await(d);
-	dfuse_lock(d);
-	if (--o->zeroing_nr == 0)
-		o->zeroed_off = 0;
-	dfuse_unlock(d);
-	node_close(n);
 }
 
 /* The answer has the newest size, and the kernel may take it. */
@@ -251,16 +238,11 @@ answered_locked(struct node *n)
 	struct kernel_size *s = &n->size;
 	struct opened *o = n->opened;
 
-	if (o == NULL || o->reader_nr == 0 || s->most == SIZE_UNKNOWN) {
+	if (o == NULL || o->reader_nr == 0 || s->most == SIZE_UNKNOWN)
 		s->most = s->newest;
-	} else if ((s->too_large || s->most > s->newest) && o->cached_writer_nr > 0 &&
-		   job_start(zeroing_watch, n) == 0) {
-		o->handle_nr++;
-		n->refs++;
-		o->zeroing_nr++;
-		o->zeroed_off = s->newest;
-		o->zeroed_by = request_tid();
-	}
+	else if ((s->too_large || s->most > s->newest || (s->unchecked && o->shrunk)) &&
+		 o->cached_writer_nr > 0)
+		zeroing_begin_locked(n);
 	s->too_large = false;
 }
 
@@ -372,26 +354,4 @@ size_check_read(struct handle *h, struct write_turn *load, uint64_t end, uint64_
 	else if (found) /* so that no earlier answer disturbs the second attempt */
 		fuse_lowlevel_notify_inval_inode(n->vol->d->session, node_id(n), -1, 0);
 	return rc;
-}
-
-/* A refusal ends the suspicion, because the program may really be writing zeros. */
-int
-size_check_write(struct node *n, const char *data, uint64_t off, size_t len)
-{
-	struct opened *o = n->opened;
-	uint64_t from, to;
-	bool zeroed;
-
-	dfuse_lock(n->vol->d);
-	if (o->zeroed_by > 0 && o->zeroed_by == request_tid())
-		o->zeroed_off = 0;
-	from = MAX(off, o->zeroed_off);
-	to = MIN(off + len, roundup(o->zeroed_off, getpagesize()));
-	zeroed = from < to;
-	for (; zeroed && from < to; from++)
-		zeroed = data[from - off] == 0;
-	if (zeroed)
-		o->zeroed_off = 0;
-	dfuse_unlock(n->vol->d);
-	return zeroed ? EINTR : 0;
 }

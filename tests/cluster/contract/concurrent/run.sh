@@ -9,6 +9,7 @@
 #   --rest=PERCENT             of the rounds first wait until the servers grant delegations (10)
 #   --delay=PERCENT            of dfuse's messages are delayed (0)
 #   --kernel=6.1|5.14          imitate that kernel
+#   --preempt                  any other thread interrupts the model, also inside the kernel
 #   --libraries                one process on each node uses an interception library
 #   --replace, --crash         a takeover in every fourth round
 #   --pid-namespace            hide the callers from dfuse; not with takeovers
@@ -16,13 +17,13 @@
 #   --keep-going               go on with a scenario after a round has failed
 set -euo pipefail
 usage() {
-	sed -n '2,16s/^# \{0,1\}//p' "$0" >&2
+	sed -n '2,17s/^# \{0,1\}//p' "$0" >&2
 	exit 2
 }
 [ $# -ge 5 ] || usage
 programs=$(realpath "$1") scratch=$(realpath -m "$2") agent_configuration=$3 pool=$4 container=$5
 export scratch MODEL_SEED=1 MODEL_NODES=3 MODEL_PROCESSES=3 MODEL_REST=10 MODEL_DELAY=0
-kernel="" wrapper=() dfuse_options=() scenarios=() agents=() mounts=()
+kernel="" wrapper=() scheduler=() dfuse_options=() scenarios=() agents=() mounts=()
 for word in "${@:6}"; do
 	name=${word#--} name=${name%%=*} name=${name//-/_}
 	case $word in
@@ -32,6 +33,7 @@ for word in "${@:6}"; do
 		;;
 	--replace | --crash | --keep-going) export "MODEL_${name^^}=1" ;;
 	--kernel=6.1 | --kernel=5.14) kernel=${word#*=} ;;
+	--preempt) scheduler=(chrt --idle 0) ;;
 	--libraries) MODEL_LIBRARIES=$(dirname "$(command -v dfuse)")/../lib64 && export MODEL_LIBRARIES ;;
 	--pid-namespace) wrapper=(unshare --pid --fork) && export MODEL_HIDDEN=1 ;;
 	--dfuse-option=*) dfuse_options+=("${word#*=}") ;;
@@ -101,4 +103,4 @@ done
 mounts+=(witness) wrapper=()
 mount_start witness --disable-caching
 for name in "${mounts[@]}"; do await is_mounted "$name"; done
-"$programs/model" "$scratch" "${scenarios[@]}"
+"${scheduler[@]}" "$programs/model" "$scratch" "${scenarios[@]}"

@@ -1,0 +1,98 @@
+/*
+ * The bytes between the kernel's size of a file and a write through the cache beyond it.
+ *
+ * Recent kernels clear them in the cache before they send any request (fuse_perform_write), though
+ * another node may have written them. A writer that has read the size before a raise can do that
+ * long after the raise. It holds the lock of the inode all that time, so dfuse waits for this lock
+ * and drops the pages again before it lets a program read them.
+ */
+#include <sys/param.h>
+#include <sys/syscall.h>
+#include <sys/xattr.h>
+
+#include "posix/fuse/pages/pages.h"
+
+struct reader {
+	pid_t tid;
+	uint64_t ino;
+};
+
+void
+gap_note_locked(struct node *n, uint64_t off, uint64_t end)
+{
+	struct opened *o = n->opened;
+
+	if (o->cached_writer_nr == 0)
+		return;
+	o->gap_off = o->gap_off < o->gap_end ? MIN(o->gap_off, off) : off;
+	o->gap_end = MAX(o->gap_end, end);
+}
+
+bool
+has_gap_locked(const struct node *n)
+{
+	return n->opened->gap_off < MIN(n->opened->gap_end, n->size.least);
+}
+
+/* Returns -1 for any other call. A seek holds the lock of the inode itself. */
+static int
+descriptor_of_read_or_lock(pid_t tid)
+{
+	unsigned long args[4];
+
+	switch (caller_syscall_await(tid, args)) {
+	case SYS_read:
+	case SYS_readv:
+	case SYS_pread64:
+	case SYS_preadv:
+	case SYS_preadv2:
+	case SYS_fcntl:
+	case SYS_flock:
+		return (int)args[0];
+	default:
+		return -1;
+	}
+}
+
+/* The kernel takes the lock before it finds that no file can have this attribute. */
+static void
+inode_lock_await(const struct dfuse *d, void *data)
+{
+	const struct reader *r = data;
+	int fd = descriptor_of_read_or_lock(r->tid);
+	char path[48];
+	uint64_t ino;
+
+	if (fd < 0 || !caller_descriptor(r->tid, fd, &ino, &(off_t){0}) || ino != r->ino)
+		return;
+	snprintf(path, sizeof(path), "/proc/%d/fd/%d", r->tid, fd);
+	(void)removexattr(path, "system.dfuse");
+}
+
+int
+gap_drop(struct node *n)
+{
+	struct dfuse *d = n->vol->d;
+	struct reader r = {.tid = caller_id(d, request_tid()), .ino = node_ino(n)};
+	struct opened *o = n->opened;
+	uint64_t off, end, shrunk_ns;
+	bool has_cleared;
+	int rc;
+
+	dfuse_lock(d);
+	off = o->gap_off;
+	end = MIN(o->gap_end, n->size.least);
+	shrunk_ns = n->size.shrunk_ns;
+	has_cleared = o->cached_writer_nr == 0 || has_turn_locked(o, TURN_CACHED);
+	dfuse_unlock(d);
+	if (off >= end)
+		return 0;
+	if (!has_cleared && r.tid != 0)
+		call_with_inode_lock(d, inode_lock_await, &r, sizeof(r));
+	rc = pages_evict(n, (off_t)off, (off_t)(end - off));
+	dfuse_lock(d);
+	if (rc == 0 && shrunk_ns == n->size.shrunk_ns)
+		o->gap_off = MAX(o->gap_off, end);
+	dfuse_unlock(d);
+	return rc;
+}
