@@ -549,6 +549,12 @@ member_call(struct asking *g, const struct obj_target *target, uint32_t shard)
 	q->sent = true;
 	q->target = (struct dc_deleg_target){target->rank, target->index};
 	rc = ask_send(c->op, c->obj, 0, c->map_ver, &g->ask);
+	/* A target that is starting, or reopening a device, has not gone away with its table. */
+	if (!g->ask.waits && rc != 0 && rc != -DER_UNREACH && rc != -DER_STALE) {
+		g->ask.waits = true;
+		rc = ask_send(c->op, c->obj, 0, c->map_ver, &g->ask);
+		g->ask.waits = false;
+	}
 	if (rc == 0 && q->op == DELEG_FREE)
 		rc = free_again(g);
 	if (rc == 0) {
