@@ -236,8 +236,9 @@ bool orphan_home_is_lost(dfs_t *dfs, daos_obj_id_t oid);
 void orphan_try(dfs_t *dfs, const struct dfs_entry *e);
 /* The same for a file that this mount has just closed, and that may be one. */
 void orphan_closed(dfs_t *dfs, daos_obj_id_t oid);
-/* 0 if no other mount has the delegation or registration that keeps it from being freed. */
-int file_unused(dfs_t *dfs, daos_obj_id_t oid);
+/* 0 if no other mount has the delegation or registration that keeps the file in s from being freed,
+ * other than at that entry. ENOENT: it has left the entry. */
+int file_unused(dfs_t *dfs, struct slot s, const struct dfs_entry *e);
 /* May it have users that are yet to register? Then nobody frees it. */
 bool orphan_is_fresh(const struct dfs_entry *e, uint32_t margin_ms);
 /* Try that for all orphans. With force they are freed in any case. */

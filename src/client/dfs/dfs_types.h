@@ -217,7 +217,8 @@ struct dfs_open {
 	_Atomic bool kept;         /* it has had an open delegation since it had a name */
 	_Atomic bool lent;         /* other processes write under that write delegation */
 	bool at_home_asked;
-	_Atomic bool resumed; /* counted in dfs.resumed_nr */
+	bool named_though_freed; /* its home has allowed a removal that has not taken place */
+	_Atomic bool resumed;    /* counted in dfs.resumed_nr */
 	/* For data/series.h: */
 	_Atomic bool created;
 	_Atomic uint64_t written_end;

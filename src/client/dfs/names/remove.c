@@ -353,9 +353,14 @@ remove_directly(dfs_t *dfs, struct removal *r)
 	if (!S_ISREG(r->e.mode) || (r->e.flags & E_LINK) != 0)
 		return EEXIST;
 	leaving_begin(dfs, slot);
-	if (!dfs_delegates(dfs) ||
-	    ((r->e.flags & E_OPENED) == 0 && !file_has_users(dfs, r->e.oid))) {
-		rc = remove_unopened(r, &r->e);
+	if (!dfs_delegates(dfs) || !file_has_users(dfs, r->e.oid)) {
+		rc = (r->e.flags & E_OPENED) != 0
+			 ? file_unused(dfs, slot_in(r->dir, r->name), &r->e)
+			 : 0;
+		if (rc == 0)
+			rc = remove_unopened(r, &r->e);
+		else if (rc == EBUSY)
+			rc = EEXIST;
 		r->contested = rc == EEXIST;
 	}
 	leaving_end(dfs, slot);
@@ -402,7 +407,8 @@ static int
 remove_homeless(dfs_t *dfs, struct removal *r)
 {
 	int rc = S_ISREG(r->e.mode) && !file_has_users(dfs, r->e.oid) &&
-			 orphan_home_is_lost(dfs, r->e.oid) && file_unused(dfs, r->e.oid) == 0
+			 orphan_home_is_lost(dfs, r->e.oid) &&
+			 file_unused(dfs, slot_in(r->dir, r->name), &r->e) == 0
 		     ? remove_directly(dfs, r)
 		     : EEXIST;
 

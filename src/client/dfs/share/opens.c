@@ -227,10 +227,14 @@ home_keep(dfs_t *dfs, struct dfs_inode *inode, uint8_t *body)
 	if (rc == 0)
 		rc = inode_read(dfs, inode, DAOS_TX_NONE, &(struct entry_more){.body = body}, &e,
 				NULL);
-	if (rc == 0 && e.nlink == 0 && (freed || !inode->open->kept))
+	if (rc == 0 && e.nlink != 0)
+		inode->open->named_though_freed = freed;
+	else if (rc == 0 && ((freed && !inode->open->named_though_freed) || !inode->open->kept))
 		rc = ENOENT;
-	/* A migration that has asked the home already is refused only by the entry. */
-	if (rc == 0 && (e.flags & E_MIGRATING) != 0 && (rc = entry_ask(dfs, inode)) == 0)
+	/* A migration, or a removal from a full pool, that has asked the home already is refused
+	 * only by the entry. */
+	if (rc == 0 && ((e.flags & E_MIGRATING) != 0 || (freed && e.nlink != 0)) &&
+	    (rc = entry_ask(dfs, inode)) == 0)
 		return inode_read(dfs, inode, DAOS_TX_NONE, &(struct entry_more){.body = body}, &e,
 				  NULL);
 	if (rc == 0)

@@ -245,11 +245,20 @@ orphan_home_is_lost(dfs_t *dfs, daos_obj_id_t oid)
 }
 
 int
-file_unused(dfs_t *dfs, daos_obj_id_t oid)
+file_unused(dfs_t *dfs, struct slot s, const struct dfs_entry *e)
 {
-	const struct freeing f = freeing_of(dfs, oid);
+	const struct freeing f = freeing_of(dfs, e->oid);
+	uint8_t place[OPENED_BYTES];
+	struct entry_more more = {.value_nr = 1, .values = {{OPENED_AKEY, place, sizeof(place)}}};
+	struct dfs_entry now;
+	int rc;
 
-	return unused(&f, NULL);
+	if ((e->flags & E_OPENED) == 0)
+		return unused(&f, NULL);
+	rc = entry_fetch(s, DAOS_TX_NONE, &more, &now);
+	if (rc != 0)
+		return rc;
+	return same_oid(now.oid, e->oid) ? unused(&f, more.values) : ENOENT;
 }
 
 int
