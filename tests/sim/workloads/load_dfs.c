@@ -131,7 +131,8 @@ open_file(struct program *p, uint32_t client, uint32_t dir, uint32_t idx, int fl
 
 /*
  * A write for all of which there was no room. Every chunk is as it was or as it should be; what was
- * written beyond the end has made the file longer. The model follows.
+ * written beyond the end has made the file longer. After the first missing chunk, the part beyond a
+ * chunk's former end is taken back. The model follows.
  */
 static void
 written_in_part(struct program *p, struct node *n, dfs_obj_t *obj, uint32_t off, const uint8_t *buf,
@@ -140,18 +141,30 @@ written_in_part(struct program *p, struct node *n, dfs_obj_t *obj, uint32_t off,
 	uint8_t *now = calloc(1, FILE_MAX + 1);
 	d_iov_t iov;
 	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
+	static const uint8_t zeros[CHUNK];
 	uint32_t end = off + len;
+	bool missing = false;
 	daos_size_t size;
 
 	SC_CHECK(now != NULL);
 	d_iov_set(&iov, now, FILE_MAX + 1);
 	DFS_RC(dfs_read(p->ld->dfs[p->client], obj, &sgl, 0, &size, NULL));
 	for (uint32_t at = off, next; at < end; at = next) {
+		uint32_t stored = at;
+
 		next = (at / CHUNK + 1) * CHUNK;
 		if (next > end)
 			next = end;
-		if (size < next || memcmp(now + at, buf + (at - off), next - at) != 0)
+		while (stored < next && stored < size && now[stored] == buf[stored - off])
+			stored++;
+		if (stored < next) {
+			const uint32_t rest = (at / CHUNK + 1) * CHUNK - stored;
+
+			if (missing && memcmp(n->content + stored, zeros, rest) == 0)
+				memcpy(n->content + at, now + at, stored - at);
+			missing = true;
 			continue;
+		}
 		memcpy(n->content + at, now + at, next - at);
 		if (next > n->len)
 			n->len = next;
