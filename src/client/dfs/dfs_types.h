@@ -247,6 +247,7 @@ struct dfs_inode {
 	struct dfs_inode
 	    *dir; /* the directory and name that it last had; counted; NULL: not known */
 	char *name;
+	daos_obj_id_t former_dir;    /* the id of dir, if that was dropped to avoid a cycle */
 	struct delay *_Atomic delay; /* changed under the lock of struct behind */
 	_Atomic uint64_t data_seq;   /* of the delayed change that has the data of its array */
 	uint64_t generation;      /* AT_SIDE: the delegs_generation() that e was read under, or 0 */

@@ -200,6 +200,7 @@ rename_locked(struct dfs_inode *inode, struct dfs_inode *dir, const char *name,
 		if (up->dir == inode) {
 			dropped[0] = inode;
 			up->dir = NULL;
+			up->former_dir = inode->oid;
 			up->at = AT_UNKNOWN;
 		}
 	}

@@ -342,7 +342,7 @@ one_name_read(void *arg, uint32_t i)
 	return 0;
 }
 
-/* Returns the result of the old name. */
+/* Returns the result of the old name, unless the new one could not be read. */
 static int
 names_read(dfs_t *dfs, struct reading *r)
 {
@@ -353,7 +353,9 @@ names_read(dfs_t *dfs, struct reading *r)
 	else
 		for (uint32_t i = 0; i < 2 && r->rc[0] == 0; i++)
 			one_name_read(r, i);
-	return rc != 0 ? rc : r->rc[0];
+	if (rc == 0)
+		rc = r->rc[0];
+	return rc == 0 && r->rc[1] != ENOENT ? r->rc[1] : rc;
 }
 
 static int
@@ -367,7 +369,7 @@ move_steps(dfs_t *dfs, daos_handle_t th, struct move *m)
 	if (rc != 0 || (same_dir && strcmp(from->name, to->name) == 0))
 		return rc == 0 && m->flags == RENAME_NOREPLACE ? EEXIST : rc;
 	rc = r.rc[1];
-	if (rc != 0 && (rc != ENOENT || m->flags == RENAME_EXCHANGE))
+	if (rc != 0 && m->flags == RENAME_EXCHANGE)
 		return rc;
 	if (rc == 0 && m->flags == RENAME_NOREPLACE)
 		return EEXIST;

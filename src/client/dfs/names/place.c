@@ -117,7 +117,9 @@ int
 place_last(dfs_t *dfs, struct dfs_inode *inode, struct place *ret_p)
 {
 	struct dfs_inode *dir = NULL;
+	daos_obj_id_t former;
 	enum place_kind at;
+	int rc;
 
 	if (same_oid(inode->oid, dfs->root_oid)) {
 		place_init(ret_p, AT_NAME, slot_of_super(dfs));
@@ -126,9 +128,13 @@ place_last(dfs_t *dfs, struct dfs_inode *inode, struct place *ret_p)
 	}
 	dfs_lock(DFS_LOCK_INODES);
 	at = inode->at;
+	former = inode->former_dir;
 	dfs_unlock(DFS_LOCK_INODES);
-	if (at == AT_NAME)
+	if (at == AT_NAME || !daos_obj_id_is_nil(former))
 		dir = inode_parent(inode, ret_p->key);
+	if (dir == NULL && !daos_obj_id_is_nil(former) &&
+	    (rc = inode_get(dfs, former, S_IFDIR, &dir)) != 0)
+		return rc;
 	if (dir != NULL)
 		place_init(ret_p, AT_NAME, slot_in(dir, ""));
 	else if (at == AT_ORPHAN)
@@ -248,7 +254,7 @@ is_unplaced(const struct dfs_inode *inode)
 	bool unknown;
 
 	dfs_lock(DFS_LOCK_INODES);
-	unknown = inode->at == AT_UNKNOWN;
+	unknown = inode->at == AT_UNKNOWN && daos_obj_id_is_nil(inode->former_dir);
 	dfs_unlock(DFS_LOCK_INODES);
 	return unknown;
 }

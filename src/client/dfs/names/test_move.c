@@ -774,6 +774,33 @@ test_ways_no_circle(void **state)
 	ok(dfs_release(y));
 }
 
+/* Another mount turns a/b/c into c/a/b. This one forgets b's parent, but b has never moved. */
+static void
+test_unmoved_in_cycle(void **state)
+{
+	dfs_obj_t *a = t_dir(NULL, "a"), *b = t_dir(a, "b"), *c = t_dir(b, "c"), *dir;
+	struct stat st;
+
+	ok(dfs_mount(t_poh, t_coh, O_RDWR, &o_dfs));
+	ok(dfs_lookup(o_dfs, "/a/b", O_RDWR, &dir, NULL, NULL));
+	ok(dfs_move(o_dfs, dir, "c", NULL, "c", NULL));
+	ok(dfs_release(dir));
+	ok(dfs_lookup(o_dfs, "/c", O_RDWR, &dir, NULL, NULL));
+	ok(dfs_move(o_dfs, NULL, "a", dir, "a", NULL));
+	ok(dfs_release(dir));
+	ok(dfs_umount(o_dfs));
+
+	ok(dfs_ostat(t_dfs, a, &st));
+	t_file(NULL, "f", "x");
+	ok(dfs_move(t_dfs, NULL, "f", b, "f", NULL));
+	t_content(b, "f", "x");
+	ok(dfs_ostat(t_dfs, b, &st));
+	ok(dfs_ostat(t_dfs, c, &st));
+	ok(dfs_release(c));
+	ok(dfs_release(b));
+	ok(dfs_release(a));
+}
+
 /* A rename by an older version that was interrupted left both names: another one mends that. */
 static void
 test_rename_both_names(void **state)
@@ -861,6 +888,7 @@ main(void)
 	    T(test_rename_told),
 	    T(test_rename_target_placed),
 	    T(test_ways_no_circle),
+	    T(test_unmoved_in_cycle),
 	    T(test_rename_both_names),
 	    T(test_exchange),
 	};
