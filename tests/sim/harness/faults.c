@@ -392,8 +392,8 @@ faults_all_whole(const struct storm *st)
 
 			if (shard == NULL || shard->state != POOL_SHARD_OPEN || shard->map == NULL)
 				return false;
-			for (uint32_t i = 0; i < pool_map_target_nr(shard->map); i++)
-				if (pool_map_target(shard->map, i).state != TGT_ST_UPIN)
+			for (uint32_t i = 0; i < pool_map_record_nr(shard->map); i++)
+				if (pool_map_record(shard->map, i).state != TGT_ST_UPIN)
 					return false;
 		}
 	}

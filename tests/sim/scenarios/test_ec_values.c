@@ -576,8 +576,10 @@ needed(void)
 	while (w.sc.nodes[1].engine->targets[0].ec.stats.rebuilt_nr < 5)
 		sim_run_for(w.sc.sim, SC_MS);
 	sc_stop(&w.sc, 2);
-	while (sc_ask_whole(&w.sc, "ec", &whole) != 0 || whole.lacking_nr != 2)
+	for (uint32_t i = 0; sc_ask_whole(&w.sc, "ec", &whole) != 0 || whole.lacking_nr != 2; i++) {
+		SC_CHECK(i < 600);
 		sim_run_for(w.sc.sim, 100 * SC_MS);
+	}
 	SC_CHECK(w.sc.nodes[1].engine->targets[0].ec.stats.rebuilt_nr < STRIPE_NR);
 	damage(&w, 3, name);
 	sim_run_for(w.sc.sim, 5 * SC_SEC);

@@ -632,6 +632,16 @@ query_rebuild(struct mgmt *mgmt, struct arena *a, const struct st_pool *pool,
 	return rep->rebuild_waits_for != NULL ? 0 : -DER_NOMEM;
 }
 
+/* A target that serves some groups has not finished its resync while it has a gap. */
+static bool
+is_active(const struct st_pool *pool, const struct st_target *t)
+{
+	for (uint32_t i = pool->target_nr; i < st_record_nr(pool); i++)
+		if (pool->targets[i].id == t->id && pool->targets[i].state != TGT_ST_UPIN)
+			return false;
+	return t->state == TGT_ST_UPIN && t->role == TGT_ROLE_IN && !is_excluded(t);
+}
+
 static int
 query_ranks(struct mgmt *mgmt, struct arena *a, const struct st_pool *pool, Mgmt__PoolQueryRep *rep)
 {
@@ -649,8 +659,7 @@ query_ranks(struct mgmt *mgmt, struct arena *a, const struct st_pool *pool, Mgmt
 		if (state_rank_is_removed(mgmt->st, t->rank))
 			continue;
 		rep->target_nr++;
-		rep->active_target_nr +=
-		    t->state == TGT_ST_UPIN && t->role == TGT_ROLE_IN && !is_excluded(t);
+		rep->active_target_nr += is_active(pool, t);
 		rep->disabled_nr += is_disabled(t);
 	}
 	for (i = 0; i < pool->rank_nr; i++) {
