@@ -406,7 +406,7 @@ join_once(struct engine *e)
 	return rc;
 }
 
-/* It fires at the end of a heartbeat's period, also if the heartbeat takes longer. */
+/* It fires by the end of a heartbeat's period, also if the heartbeat takes longer. */
 struct pulse {
 	struct xs_timer timer;
 	struct engine *e;
@@ -427,8 +427,8 @@ pulse_arm(struct pulse *p, uint64_t due_ns)
 {
 	if (p->due_ns != 0)
 		return;
-	p->due_ns = due_ns;
-	xs_timer_arm(p->e->sys, &p->timer, due_ns);
+	p->due_ns = crawl_next_ns(&p->e->crawl, xs_now_ns(p->e->sys), due_ns);
+	xs_timer_arm(p->e->sys, &p->timer, p->due_ns);
 }
 
 static void co_fn
