@@ -2,9 +2,14 @@
 sim_cluster_lib = static_library('sim_cluster', 'harness/cluster.c', 'harness/drives.c', 'harness/findings.c', 'harness/service.c', 'harness/stores.c', c_args: searching_args,
   include_directories: inc,
   dependencies: [engine_dep, client_dep, cmocka_dep])
+# The names of opcodes for traces: rows made of the one list that there is.
+opc_names = custom_target('opc_names',
+  input: files('../../src/proto/opcodes.h'), output: 'opc_names.inc', capture: true,
+  command: [find_program('sed'), '-n', '-f', files('harness/opc_names.sed'), '@INPUT@'])
 # What many scenarios share. The linker takes only the files that a program uses.
 sim_shared_lib = static_library('sim_shared',
   'harness/large.c', 'harness/large_light.c', 'harness/nodes.c', 'scenarios/delegation/host.c', 'workloads/workload.c',
+  'harness/trace.c', 'harness/trace_filter.c', 'harness/trace_msg.c', opc_names,
   include_directories: [inc, include_directories('harness', 'workloads')],
   dependencies: [engine_dep, client_dep, cmocka_dep])
 sim_cluster_dep = declare_dependency(
@@ -77,7 +82,7 @@ test('sim_pairs_down_twice', test_sim_pairs, args: ['third-stopped', 'severed', 
 foreach name, seed : {'idle_source': '0x7dc', 'renumbered': '0x885'}
   test('sim_pairs_' + name, test_sim_pairs, args: ['third-lost', 'severed', 'reverted'], env: {'SIM_SEED': seed}, suite: ['sim', 'full'], timeout: 600)
 endforeach
-foreach name, run : {'no_witness': ['0x509c', ['reverted', 'disk-lost']], 'remains': ['0x13e4', ['third-lost']],
+foreach name, run : {'no_witness': ['0x509c', ['reverted', 'disk-lost']], 'remains': ['0x13e4', ['third-lost']], 'given_up_first': ['0x1ab', ['third-stopped']],
                      'no_turn': ['0x76', ['third-lost', 'severed', 'reverted']], 'empty_first': ['0xa1', ['third-lost', 'severed', 'reverted']]}
   test('sim_pairs_' + name, test_sim_pairs, args: run[1], env: {'SIM_SEED': run[0]}, suite: ['sim', 'full'], timeout: 600)
 endforeach
@@ -261,15 +266,10 @@ foreach name, sample : scene_samples
   test('sim_' + name + '_sample', sample[0], args: sample[1], env: [unperturbed, 'SIM_RUNS=1'], suite: ['sim', 'bulk'], timeout: 300)
 endforeach
 
-# The names of opcodes for traces: rows made of the one list that there is.
-opc_names = custom_target('opc_names',
-  input: files('../../src/proto/opcodes.h'), output: 'opc_names.inc', capture: true,
-  command: [find_program('sed'), '-n', '-f', files('harness/opc_names.sed'), '@INPUT@'])
-
 test_sim_storm = executable('test_sim_storm',
   'workloads/churn.c', 'harness/faults.c', 'harness/faults_drive.c', 'harness/faults_time.c', 'workloads/hoard.c', 'harness/lasting.c', 'harness/leaks.c', 'workloads/linear.c', 'workloads/load_bank.c', 'workloads/load_deaths.c', 'workloads/load_dfs.c', 'workloads/load_ec.c', 'workloads/load_names.c',
   'workloads/load_registers.c', 'workloads/load_slots.c', 'workloads/load_snapshots.c', 'harness/shapes.c', 'harness/sim_storm.c', 'harness/storm.c',
-  'harness/trace.c', 'harness/trace_filter.c', 'harness/trace_msg.c', 'workloads/workload.c', opc_names,
+  'workloads/workload.c',
   c_args: searching_args, link_with: sim_dfs_lib,
   dependencies: [sim_cluster_dep, daos_common_dep, gurt_dep])
 test('sim_storm', test_sim_storm, env: unperturbed,

@@ -3,6 +3,7 @@
  * makes and removes pools, so that joining, starting and stopping meet what they can meet.
  */
 #include "storm.h"
+#include "trace.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -281,7 +282,8 @@ storm_run(const struct storm_conf *conf, struct storm_result *ret_result)
 		sc_conf.rebuild_delay_s = REBUILD_DELAY_SEC;
 	}
 	sc_open(&st->sc, &sc_conf);
-	trace_begin(st, conf);
+	trace_begin(&st->sc, conf->trace,
+		    (daos_obj_id_t){.lo = conf->trace_oid_lo, .hi = conf->trace_oid_hi});
 	st->copies = conf->seed % 2 == 0 || shape->rd_fac != 0;
 	st->faults = faults_choose(st, conf->faults);
 	faults_begin(st);

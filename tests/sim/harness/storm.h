@@ -244,8 +244,6 @@ void faults_drive_keep(struct storm *st);
 void faults_drive_end(struct storm *st);
 
 /* --- trace.c --- */
-void trace_begin(struct storm *st, const struct storm_conf *conf);
 void trace_note(struct storm *st, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
-void trace_end(void);
 
 #endif

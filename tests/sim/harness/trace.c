@@ -176,23 +176,23 @@ on_message(const struct sim_net_msg *msg, void *arg)
 }
 
 void
-trace_begin(struct storm *st, const struct storm_conf *conf)
+trace_begin(struct sc *sc, const char *path, daos_obj_id_t only)
 {
 	enum { LINE_BYTES = 256 };
 
-	if (conf->trace == NULL)
+	if (path == NULL)
 		return;
 	tr = (struct trace){
-	    .file = fopen(conf->trace, "w"),
-	    .sc = &st->sc,
-	    .only = {.hi = conf->trace_oid_hi, .lo = conf->trace_oid_lo},
-	    .filtered = conf->trace_oid_hi != 0 || conf->trace_oid_lo != 0,
+	    .file = fopen(path, "w"),
+	    .sc = sc,
+	    .only = only,
+	    .filtered = only.hi != 0 || only.lo != 0,
 	    .line = malloc(LINE_BYTES),
 	    .size = LINE_BYTES,
 	};
 	SC_CHECK(tr.file != NULL && tr.line != NULL);
 	setvbuf(tr.file, NULL, _IOLBF, 0); /* whole lines also of a run that aborts */
-	sim_net_on_message(st->sc.sn, on_message, NULL);
+	sim_net_on_message(sc->sn, on_message, NULL);
 	log_set_sink(on_log, NULL);
 	log_set_level(LOG_LVL_DEBUG);
 }

@@ -1,5 +1,5 @@
 /*
- * Between the files of the trace. README.md says how to read one; storm.h has what a storm calls.
+ * The trace of a run. README.md says how to read one.
  *
  * A traced run is the same run as an untraced one: nothing here yields, draws a random number, or
  * takes memory that a fault counts (base/mem.h).
@@ -11,6 +11,10 @@
 
 #include "cluster.h"
 #include "net/fabric/sim.h"
+
+/* A path of NULL writes no trace, and an id of zero traces all objects. */
+void trace_begin(struct sc *sc, const char *path, daos_obj_id_t only);
+void trace_end(void);
 
 /* --- trace.c: one line at a time --- */
 void trace_line_begin(const char *kind);

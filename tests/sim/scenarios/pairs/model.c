@@ -179,7 +179,7 @@ write_one(struct obj *o, uint32_t kind)
 	     kind, version, rc);
 	/* Survivors cannot tell it from one that was acknowledged. */
 	for (uint32_t k = first; rc != 0 && k <= last; k++)
-		o->slots[k].skipped |= away;
+		o->slots[k].skipped |= away | far_ends_away(o->run);
 	for (uint32_t k = first; rc == 0 && k <= last; k++) {
 		o->slots[k].acked = version;
 		o->slots[k].acked_at = o->run->version;

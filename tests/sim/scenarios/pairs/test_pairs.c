@@ -20,6 +20,7 @@
  *	third-lost	as copying, and a third engine loses its disk between the faults
  *
  * SIM_SEED, SIM_FIRST and SIM_RUNS choose the seeds. SIM_VERBOSE shows findings and commands.
+ * SIM_TRACE names a file for all messages.
  */
 #include <stdarg.h>
 #include <stdio.h>
@@ -33,6 +34,7 @@
 #include "server/engine/engine_internal.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "stores.h"
+#include "trace.h"
 
 enum {
 	SCM_BYTES = 16 << 20, /* per target */
@@ -308,6 +310,7 @@ begin(uint64_t seed)
 	SC_CHECK(r != NULL);
 	r->verbose = getenv("SIM_VERBOSE") != NULL;
 	sc_open_tank(&r->sc, &conf, SCM_BYTES, NVME_BYTES);
+	trace_begin(&r->sc, getenv("SIM_TRACE"), (daos_obj_id_t){0});
 	sc_connect(&r->sc, "tank", "c", &(daos_prop_t){.dpp_nr = 3, .dpp_entries = props});
 	if (two_may_go)
 		sc_let_two_go(&r->sc);
@@ -471,6 +474,7 @@ run(uint64_t seed)
 	one_more(r);
 	model_end(r);
 	sc_disconnect(&r->sc);
+	trace_end();
 	sc_close(&r->sc);
 	free(r);
 }
