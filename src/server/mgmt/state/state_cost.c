@@ -351,6 +351,22 @@ reaches(const struct state *st, const struct st_target *t, uint64_t epoch)
 	return copy_of(st, t) != 0 && (t->reverted ? t->copy_to : epoch_of_ms(down_ms)) >= epoch;
 }
 
+/* No PARTIAL target may pass one that left with it and was given up. Placement would take their
+ * common groups for lost and give them new members, so that no record of the loss would show them.
+ */
+static uint32_t
+earliest_fseq(const struct st_pool *pool, const struct st_target *t)
+{
+	uint32_t fseq = 0;
+
+	for (const struct st_target *o = pool->targets; o < st_records_end(pool); o++)
+		if ((st_target_map_role(o) == TGT_ROLE_OUT ||
+		     st_target_map_role(o) == TGT_ROLE_EXCLUDED) &&
+		    o->out_seq == t->out_seq && o->fseq <= t->fseq)
+			fseq = MAX(fseq, o->fseq);
+	return fseq;
+}
+
 /* The place of a PARTIAL target of the set. It counts as the first to have failed, so placement
  * makes it vacant and keeps a member that has a newer copy. */
 static uint32_t
@@ -362,12 +378,11 @@ vacant_fseq(const struct st_pool *pool, const struct loss *loss, const struct st
 		if (o->role == TGT_ROLE_PARTIAL && older_copy(loss, o) != 0 && o->fseq <= fseq &&
 		    reaches(loss->st, o, loss->reverted_to))
 			fseq = o->fseq > 0 ? o->fseq - 1 : 0;
+	if (fseq == t->fseq || (pool->features & FEAT_GROUP_RECOVERY) == 0)
+		return fseq;
 	/* An empty one must not share its place with storage from the past that follows it there.
 	 */
-	if (fseq != t->fseq && loss->reverted_to == 0 &&
-	    (pool->features & FEAT_GROUP_RECOVERY) != 0)
-		return 0;
-	return fseq;
+	return MAX(loss->reverted_to != 0 ? fseq : 0, earliest_fseq(pool, t));
 }
 
 static uint32_t
@@ -381,7 +396,7 @@ fseq_after(const struct st_pool *pool, const struct loss *loss, const struct st_
 	if (loss->reverted_to != 0 && loss->kept != NULL && t->copy_to == 0 &&
 	    (pool->features & FEAT_GROUP_RECOVERY) != 0 &&
 	    t->fseq == vacant_fseq(pool, loss, loss->kept))
-		return 0;
+		return earliest_fseq(pool, t);
 	return t->fseq;
 }
 
