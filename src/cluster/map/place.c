@@ -80,12 +80,13 @@ struct placer {
 	bool by_ring;
 	uint32_t used[PLACE_SHARD_MAX]; /* domains of the other members */
 	uint32_t used_nr;
-	bool replay;        /* only targets that had not left by ... */
-	uint32_t seq;       /* ... this departure */
-	bool part;          /* which is only of some groups (RULE_PART) */
-	uint32_t order_seq; /* not 0: by the RULE_ORDER of this departure */
-	bool no_object;     /* for place_possible(), which chooses no target */
-	bool replaced;      /* it would have had to */
+	bool replay;                   /* only targets that had not left by ... */
+	uint32_t seq;                  /* ... this departure */
+	bool part;                     /* which is only of some groups (RULE_PART) */
+	uint32_t first_rule, rule_end; /* no rule outside these indexes is of that departure */
+	uint32_t order_seq;            /* not 0: by the RULE_ORDER of this departure */
+	bool no_object;                /* for place_possible(), which chooses no target */
+	bool replaced;                 /* it would have had to */
 };
 
 static uint64_t
@@ -157,7 +158,7 @@ given_up(const struct placer *pl, const struct map_target *t)
 static const struct map_rule *
 part_rule(const struct placer *pl, uint32_t kind, uint32_t id)
 {
-	for (uint32_t i = 0; i < pl->map->rule_nr && pl->map->rules[i].out_seq != 0; i++) {
+	for (uint32_t i = pl->first_rule; i < pl->rule_end; i++) {
 		const struct map_rule *rule = &pl->map->rules[i];
 
 		if (rule->kind == kind && rule->out_seq == pl->seq && map_rule_names(rule, id))
@@ -552,12 +553,17 @@ departure_replay(struct placer *pl, struct members *g)
 	bool final = pl->seq <= pl->map->join_seq, held = false;
 
 	pl->part = false;
+	pl->first_rule = pl->rule_end = 0;
 	for (uint32_t i = 0; i < pl->map->rule_nr && pl->map->rules[i].out_seq != 0; i++) {
 		const struct map_rule *rule = &pl->map->rules[i];
 
-		pl->part |= rule->out_seq == pl->seq && rule->kind == RULE_PART;
-		held |=
-		    rule->out_seq == pl->seq && rule->kind == RULE_HELD && is_held_by(pl, g, rule);
+		if (rule->out_seq != pl->seq)
+			continue;
+		if (pl->rule_end == 0)
+			pl->first_rule = i;
+		pl->rule_end = i + 1;
+		pl->part |= rule->kind == RULE_PART;
+		held |= rule->kind == RULE_HELD && is_held_by(pl, g, rule);
 	}
 	if (held)
 		g->held_seq = MIN(g->held_seq, pl->seq);
@@ -659,7 +665,7 @@ place_in(const struct pool_map *map, daos_obj_id_t oid, const struct oclass_shap
 	pl.by_ring = ring_places(oid, shape);
 	pl.used_nr = 0;
 	pl.replay = pl.part = pl.no_object = false;
-	pl.seq = 0;
+	pl.seq = pl.first_rule = pl.rule_end = 0;
 	pl.order_seq = later != NULL && later->rejoins ? later->join_seq - 1 : 0;
 
 	if (!members_choose(&pl, group, g.ids))
