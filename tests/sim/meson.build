@@ -82,7 +82,8 @@ test('sim_pairs_down_twice', test_sim_pairs, args: ['third-stopped', 'severed', 
 foreach name, seed : {'idle_source': '0x7dc', 'renumbered': '0x885'}
   test('sim_pairs_' + name, test_sim_pairs, args: ['third-lost', 'severed', 'reverted'], env: {'SIM_SEED': seed}, suite: ['sim', 'full'], timeout: 600)
 endforeach
-foreach name, run : {'no_witness': ['0x509c', ['reverted', 'disk-lost']], 'remains': ['0x13e4', ['third-lost']], 'given_up_first': ['0x1ab', ['third-stopped']],
+foreach name, run : {'no_witness': ['0x509c', ['reverted', 'disk-lost']], 'remains': ['0x13e4', ['third-lost']],
+                     'given_up_first': ['0x1ab', ['third-stopped']], 'hole_without_parity': ['0x284', ['third-stopped']],
                      'no_turn': ['0x76', ['third-lost', 'severed', 'reverted']], 'empty_first': ['0xa1', ['third-lost', 'severed', 'reverted']]}
   test('sim_pairs_' + name, test_sim_pairs, args: run[1], env: {'SIM_SEED': run[0]}, suite: ['sim', 'full'], timeout: 600)
 endforeach

@@ -47,6 +47,7 @@ _Static_assert(sizeof(struct catch_pos) <= CATCH_POS_MAX, "fits into a message")
 struct catch_coded {
 	struct ec_layout l; /* p 0: copies, all members keep the same */
 	uint32_t from, to;
+	bool resyncs; /* the receiver does, so a loss may make its unfinished copy the last one */
 };
 int catch_coded_init(struct catch_coded *c, const struct cont_shard *cont, daos_obj_id_t oid,
 		     uint32_t from_shard, uint32_t to);

@@ -33,6 +33,7 @@ catch_coded_init(struct catch_coded *c, const struct cont_shard *cont, daos_obj_
 	if (rc != 0)
 		return rc;
 	c->from = from_shard - group.first;
+	c->resyncs = to < group.shape.group_size && group.members[to].behind;
 	return to < group.shape.group_size ? ec_layout_init(&c->l, &group.shape, cont->ec_cell)
 					   : -DER_INVAL;
 }

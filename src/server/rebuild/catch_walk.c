@@ -357,6 +357,61 @@ parity_give(struct catch_walk *k, const struct vos_change *ch, const daos_key_t 
 	return nr > 0 ? 0 : parity_put(k, ch, &extents, ret_full);
 }
 
+/* The parts of a range that are visible now, and not older than this version. */
+static int co_fn
+parts_since(const struct catch_walk *k, const struct vos_change *ch, const struct vos_range *range,
+	    struct vos_part **ret_parts, uint32_t *ret_nr)
+{
+	int rc =
+	    vos_since(k->vos, range, ch->at.epoch - 1, UINT64_MAX, 0, &blind, ret_parts, ret_nr);
+
+	return rc == -DER_TX_RESTART ? -DER_AGAIN : rc;
+}
+
+/* The hole that parity leaves over its stripe reads as zeros without that parity, which has a
+ * higher index. A resync may end between the two, so the parity also comes before the hole. */
+static int co_fn
+hole_give(struct catch_walk *k, const struct vos_change *ch, const daos_key_t *dkey,
+	  const daos_key_t *akey, bool *ret_full)
+{
+	const struct ec_layout *l = &k->coded.l;
+	const uint64_t first = ec_stripe_of(l, ch->recx.rx_idx);
+	const uint64_t last = ec_stripe_of(l, ch->recx.rx_idx + ch->recx.rx_nr - 1);
+	struct vos_range range = {.oid = k->oid, .dkey = dkey, .akey = akey, .recx = ch->recx};
+	CLEANUP(freep)
+	struct vos_part *records = NULL;
+	CLEANUP(freep)
+	struct vos_part *parity = NULL;
+	uint32_t record_nr = 0, parity_nr = 0;
+	bool visible = false;
+	int rc = parts_since(k, ch, &range, &records, &record_nr);
+
+	for (uint32_t i = 0; i < record_nr; i++)
+		visible |= records[i].hole && records[i].epoch == ch->at.epoch;
+	range.recx = ec_parity_recx(l, first);
+	range.recx.rx_nr *= last - first + 1;
+	if (rc == 0 && visible)
+		rc = parts_since(k, ch, &range, &parity, &parity_nr);
+	for (uint32_t i = 0; rc == 0 && !*ret_full && i < parity_nr; i++) {
+		const struct vos_part *p = &parity[i];
+		const struct vos_change one = {.at = {.epoch = p->epoch, .op = p->op},
+					       .recx = p->recx,
+					       .rec_size = p->rec_size};
+
+		if (p->hole || p->epoch != ch->at.epoch)
+			continue;
+		if (vos_op_is_encoding(p->op))
+			rc = vos_modified_get(k->vos, &k->oid, &k->modified);
+		if (rc == 0)
+			rc = parity_give(k, &one, dkey, akey, ret_full);
+	}
+	if (rc == 0 && !*ret_full)
+		rc = value_give(k, ch, dkey, akey, ret_full);
+	if (*ret_full && k->room < CATCH_BULK_BYTES)
+		k->need = CATCH_BULK_BYTES; /* the next answer repeats the parity */
+	return rc;
+}
+
 /* The records that a data member keeps, cell by cell. */
 static int co_fn
 cells_give(struct catch_walk *k, const struct vos_change *ch, const daos_key_t *dkey,
@@ -424,6 +479,9 @@ share_give(struct catch_walk *k, const struct vos_change *ch, const daos_key_t *
 	case SHARE_PART:
 		return mark_give(k, CATCH_PART, ch, ret_full);
 	default:
+		if (k->coded.resyncs && !ch->single && ch->punched &&
+		    ch->recx.rx_idx < EC_PARITY_BIT)
+			return hole_give(k, ch, dkey, akey, ret_full);
 		if (k->tells_pins && !ch->single && !ch->punched && k->coded.l.p > 0 &&
 		    ec_is_parity(&k->coded.l, k->coded.from))
 			return replica_give(k, ch, dkey, akey, ret_full);
