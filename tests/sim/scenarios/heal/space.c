@@ -2,6 +2,7 @@
 #include <daos_prop.h>
 
 #include "findings.h"
+#include "cluster/map/ring.h"
 #include "heal.h"
 #include "proto/object/catch_proto.h"
 #include "proto/opcodes.h"
@@ -260,7 +261,11 @@ scene_full_extended(uint64_t seed)
 		SC_CHECK(sc_wait_finding(&s->sc, "rebuild_waits", SC_ANY_NODE, true, 60 * SC_SEC));
 	}
 	SC_RC(sc_targets(&s->sc, "tank", TARGETS_EXTEND, 3 << 4, false, 10 * SC_SEC));
-	SC_RC(sim_run_until(s->sc.sim, is_half_moved, s, sim_now_ns(s->sc.sim) + 60 * SC_SEC));
+	/* On rings (all_on_rings.c) shards move only to new targets, which needs no parts. */
+	if (!ring_places((daos_obj_id_t){0},
+			 &(struct oclass_shape){.group_nr = 1, .group_size = 2}))
+		SC_RC(sim_run_until(s->sc.sim, is_half_moved, s,
+				    sim_now_ns(s->sc.sim) + 60 * SC_SEC));
 	site_stir(s);
 	if (seed % 4 != 0) {
 		sc_crash(&s->sc, victim);

@@ -52,6 +52,8 @@ work_for(struct stage *s, uint64_t ns)
 		uint32_t value = (uint32_t)(begin / SC_MS);
 
 		put_all(s, 0, value);
+		SC_CHECK(sim_now_ns(s->sc.sim) - begin < 2 * SC_SEC);
+		begin = sim_now_ns(s->sc.sim); /* the reader has its own connections to renew */
 		expect_all(s, DAOS_TX_NONE, value, "while clocks are wrong");
 		SC_CHECK(sim_now_ns(s->sc.sim) - begin < 2 * SC_SEC);
 		sim_run_for(s->sc.sim, 300 * SC_MS);

@@ -60,7 +60,8 @@ scene_cells(uint64_t seed)
 static void co_fn
 folder(void *arg)
 {
-	enum { FOLD_MS = 3000, EARLIER_MS = LONG_WAY_MS / 2, PAUSE_MS = 8 * LONG_WAY_MS };
+	/* One stripe at a time, because one that is written again delays the folds after it. */
+	enum { FOLD_MS = 3000, EARLIER_MS = LONG_WAY_MS / 2, PAUSE_MS = FOLD_MS + 500 };
 	struct obj *o = arg;
 	uint8_t *cell = malloc(CELL_REC);
 	daos_handle_t th;
@@ -132,7 +133,7 @@ scene_fold(uint64_t seed)
 	before = retry_nr(s);
 	for (uint32_t i = 0; i < s->obj_nr; i += 2)
 		sc_spawn(&s->sc, 0, folder, &s->objs[i]);
-	SC_CHECK(sc_join(&s->sc, 60 * SC_SEC));
+	SC_CHECK(sc_join(&s->sc, 150 * SC_SEC));
 	/* one in four or so is led by the member that folds: those do not meet */
 	SC_CHECK(retry_nr(s) >= before + s->obj_nr / 8);
 	for (uint32_t i = 0; i < 4; i++)

@@ -86,6 +86,20 @@ long_writer(void *arg)
 	SC_RC(daos_obj_update(o->oh[0], DAOS_TX_NONE, 0, &v.dkey, 1, &v.iod, &v.sgl, NULL));
 }
 
+/* The engine that has a member of an object's first group. */
+static uint32_t
+member_node(const struct stage *s, const struct obj *o, uint32_t member)
+{
+	struct hnode *n = pool_tab_first(&s->sc.nodes[0].engine->targets[0].pools);
+	const struct pool_map *map = container_of(n, struct pool_shard, node)->map;
+	struct place_shard shards[PLACE_SHARD_MAX];
+	struct oclass_shape shape;
+
+	SC_RC(oclass_shape(map, daos_obj_id2class(o->oid), false, &shape));
+	SC_RC(place_group(map, o->oid, &shape, 0, shards));
+	return node_of(s, pool_map_target_find(map, shards[member].target_id).rank);
+}
+
 /*
  * Two engines hold changes of keys that are damaged there, each of other objects, and each has what
  * the other needs for its repair. Neither waits for the other's.
@@ -102,8 +116,15 @@ scene_mutual(uint64_t seed)
 	sim_net_lose_if(s->sc.sn, nobody_told, NULL);
 	put_long(s, 2);
 	sim_run_for(s->sc.sim, 8 * SC_SEC); /* a checkpoint: what is in memory can be dropped */
-	for (uint32_t i = 0; i < s->obj_nr; i += 2)
-		stores_spoil_key(&s->sc, 1 + i / 2 % 2, s->objs[i].oid, &key);
+	for (uint32_t i = 0; i < s->obj_nr; i += 2) {
+		const struct oclass_shape shape = {.group_nr = 1, .group_size = 3, .data_nr = 1};
+		const struct obj *o = &s->objs[i];
+		uint32_t leader =
+		    member_node(s, o, place_leader(o->oid, &shape, key.iov_buf, key.iov_len));
+
+		/* Only a leader's last change stays undecided, and only on the other members. */
+		stores_spoil_key(&s->sc, leader != 0 ? 3 - leader : 1 + i / 2 % 2, o->oid, &key);
+	}
 	sim_net_lose_if(s->sc.sn, catches_up, NULL); /* no repairs yet */
 	sim_run_for(s->sc.sim, 3 * SC_SEC);
 	SC_CHECK(stores_undecided(&s->sc, 1) && stores_undecided(&s->sc, 2));
@@ -114,20 +135,6 @@ scene_mutual(uint64_t seed)
 	}
 	SC_CHECK(sc_join(&s->sc, 30 * SC_SEC));
 	stage_close(s);
-}
-
-/* The engine that has a member of an object's first group. */
-static uint32_t
-member_node(const struct stage *s, const struct obj *o, uint32_t member)
-{
-	struct hnode *n = pool_tab_first(&s->sc.nodes[0].engine->targets[0].pools);
-	const struct pool_map *map = container_of(n, struct pool_shard, node)->map;
-	struct place_shard shards[PLACE_SHARD_MAX];
-	struct oclass_shape shape;
-
-	SC_RC(oclass_shape(map, daos_obj_id2class(o->oid), false, &shape));
-	SC_RC(place_group(map, o->oid, &shape, 0, shards));
-	return node_of(s, pool_map_target_find(map, shards[member].target_id).rank);
 }
 
 /* A stripe, or not quite all of it: then every member keeps that as it is. */
