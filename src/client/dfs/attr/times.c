@@ -364,7 +364,9 @@ settle_fn(struct edit *ed, void *arg)
 	const struct settling *s = arg;
 	struct dfs_entry *e = &ed->e;
 
-	if ((e->flags & E_SMALL) != 0 || ed->conflict_nr >= SETTLE_CONFLICTS_MAX ||
+	/* A migration may have made it a replicated file since the write. */
+	if ((e->flags & E_SMALL) != 0 || !file_settles(ed->dfs, entry_array(e)) ||
+	    ed->conflict_nr >= SETTLE_CONFLICTS_MAX ||
 	    ((e->flags & E_SETTLED) != 0 && (!s->own || time_after(e->ctime, s->time))))
 		return EDIT_NOTHING;
 	e->mtime = s->time;
