@@ -209,7 +209,11 @@ change_at_random(void *arg)
 		dc_sleep((1 + pick(s, 25000)) * SC_MS);
 		for (uint32_t nr = 1 + pick(s, 12); nr > 0 && !s->stop; nr--) {
 			entry_change(u, pick(s, ENTRY_NR), names && pick(s, 4) != 0);
-			dc_sleep(pick(s, 600) * SC_MS + 1);
+			/* As dfuse does, the host stores the time of delayed changes a little
+			 * later. */
+			dc_sleep(pick(s, 100) * SC_MS + 1);
+			dfs_dir_store_time(u->top);
+			dc_sleep(pick(s, 500) * SC_MS + 1);
 		}
 	}
 	return 0;
