@@ -2,6 +2,8 @@
 #ifndef PROTO_MGMT_DEFS_H
 #define PROTO_MGMT_DEFS_H
 
+#include <stdint.h>
+
 enum sys_rank_state { /* of a rank in the system, as shown by dmg */
 		      SYS_ST_UNKNOWN = 0,
 		      SYS_ST_AWAIT_FORMAT = 1,
@@ -93,5 +95,11 @@ enum { UNREACHED_MAX = 16 }; /* in one heartbeat, which must stay smaller than a
 #define HEARTBEAT_MS   500
 /* From the first step of taking a snapshot the leader records it within this, or not at all. */
 #define SNAP_TAKE_MS 15000
+
+/* An element of JoinReq.unopened. */
+struct mgmt_unopened {
+	uint8_t pool[16];
+	uint8_t index[2]; /* of the target, the low byte first */
+};
 
 #endif

@@ -23,6 +23,7 @@
 #include "server/engine/checks.h"
 #include "server/engine/storage/devices.h"
 #include "server/engine/storage/keys.h"
+#include "server/engine/storage/unopened.h"
 #include "server/engine/usage.h"
 
 enum {
@@ -371,7 +372,7 @@ join_once(struct engine *e)
 	Mgmt__Encryption encryption;
 	Mgmt__ClockReport clock;
 	ProtobufCMessage *rep = NULL;
-	int rc;
+	int rc = e->sb->rank != MGMT_RANK_NONE ? engine_unopened(e, &req.unopened) : 0;
 
 	req.uuid = msg_uuid(e->sb->uuid);
 	req.rank = e->sb->rank != MGMT_RANK_NONE ? e->sb->rank : e->conf.rank;
@@ -396,8 +397,10 @@ join_once(struct engine *e)
 	req.news_pos = &first_page;
 	req.control_addr = (char *)(e->conf.control_addr != NULL ? e->conf.control_addr : "");
 	engine_space(e, &req.scm_total, &scm_free, &req.nvme_total, &nvme_free);
-	rc = ms_call(e->ms, OPC_MS_JOIN, &req.base, &mgmt__join_rep__descriptor, &rep,
-		     xs_now_ns(e->sys) + JOIN_MS * 1000000ull);
+	if (rc == 0)
+		rc = ms_call(e->ms, OPC_MS_JOIN, &req.base, &mgmt__join_rep__descriptor, &rep,
+			     xs_now_ns(e->sys) + JOIN_MS * 1000000ull);
+	free(req.unopened.data);
 	life_reach_joined(e, rc);
 	if (rc == 0)
 		rc = take_join(e, (const Mgmt__JoinRep *)rep, sent_ns);

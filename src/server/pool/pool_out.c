@@ -187,6 +187,17 @@ pool_tab_take_out(struct pool_tab *tab, bool bulk_only)
 	pool_tab_walk_all(tab, take_out_one, &bulk_only);
 }
 
+bool
+pool_shard_name_unopened(struct pool_shard *shard)
+{
+	bool unopened =
+	    shard->returning && !shard->out.ended &&
+	    (shard->state == POOL_SHARD_FAILED || (is_lost(shard) && shard->open_rc == -DER_IO));
+
+	shard->out.named |= unopened;
+	return unopened;
+}
+
 /* --- coming back --- */
 
 /* May a group be waiting for this target, because it lacks another member too? */
@@ -242,7 +253,7 @@ pool_out_end(struct pool_shard *shard, bool works)
 	co_waitq_wake_all(&shard->changed);
 	while (out->reporting)
 		co_waitq_wait(&shard->idle, 0);
-	while (works && out->reported && is_lost(shard) &&
+	while (works && (out->reported || out->named) && is_lost(shard) &&
 	       tab->return_ops->in(shard, tab->return_arg) != 0 && is_lost(shard))
 		co_waitq_wait(&shard->changed, xs_now_ns(tab->xs) + GRACE_MS * NS_PER_MS);
 	out->ended = out->urgent = false;

@@ -251,7 +251,7 @@ pool_shard_opened(struct pool_shard *shard)
 	pool_tab_look_soon(shard->tab);
 	shard->doubted = false;
 	shard->written_off = false;
-	shard->out.reported = false;
+	shard->out.reported = shard->out.named = false;
 	vos_pool_on_damage(shard->vos, pool_shard_damaged, shard);
 	vos_pool_on_failure(shard->vos, device_failed, shard);
 	pool_stamp_begin(shard, 0);

@@ -188,6 +188,7 @@ struct shard_out {
 	bool reporting; /* a coroutine is at it, */
 	bool ended;     /* and is to end */
 	bool reported;  /* since it served last */
+	bool named;     /* the same, in a request to join */
 	bool stuck;     /* it counts in stuck_nr */
 	uint32_t away_ms;
 	uint64_t away_until_ns; /* if it is DOWN, it does not come back earlier */
@@ -350,6 +351,8 @@ void pool_tab_take_out(struct pool_tab *tab, bool bulk_only);
 void pool_tab_retry(struct pool_tab *tab);
 /* Is the pool here, and has the pool not been told to go on without this shard? */
 bool pool_tab_counted_on(struct pool_tab *tab, const uuid_t uuid);
+/* Shall a request to join name this shard as unopened? It then reports its return. */
+bool pool_shard_name_unopened(struct pool_shard *shard);
 /* Some shard of the table, NULL when it is empty. */
 struct hnode *pool_tab_first(struct pool_tab *tab);
 /* Calls fn for each shard; fn must not yield. */

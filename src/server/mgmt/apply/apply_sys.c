@@ -91,6 +91,24 @@ rank_replaced(struct state *st, struct st_rank *rank, const uuid_t uuid)
 	}
 }
 
+/* A PARTIAL target serves as soon as it is back, and the vacant members of its groups then give up
+ * their copies. One that cannot open its shard must therefore stay down. */
+static void
+unopened_keep_down(struct state *st, uint32_t rank, const ProtobufCBinaryData *list)
+{
+	const struct mgmt_unopened *shards = (const struct mgmt_unopened *)list->data;
+
+	for (size_t i = 0; i < list->len / sizeof(*shards); i++) {
+		struct st_pool *pool = state_pool(st, shards[i].pool);
+		uint32_t index = shards[i].index[0] | (uint32_t)shards[i].index[1] << 8;
+		struct st_target *t = pool != NULL ? state_target(pool, rank, index) : NULL;
+
+		if (t != NULL && (pool->features & FEAT_GROUP_RECOVERY) != 0 &&
+		    t->role == TGT_ROLE_PARTIAL && t->state == TGT_ST_DOWN && !t->blank)
+			state_target_failed(st, pool, t, 0);
+	}
+}
+
 static int
 join(struct ap *a, const Mgmt__JoinReq *req)
 {
@@ -140,6 +158,7 @@ join(struct ap *a, const Mgmt__JoinReq *req)
 	if (a->cmd->number != 0) /* leader/restart.c */
 		state_rank_doubt(st, rank, a->cmd->number, a->cmd->state != 0, a->cmd->ranks,
 				 (uint32_t)a->cmd->n_ranks);
+	unopened_keep_down(st, rank->rank, &req->unopened);
 	state_rank_up(st, rank, req->whole_to);
 	rank->handed_over = false;
 	ap_reply_rep(a, rank->rank, NULL);
