@@ -365,7 +365,9 @@ test_sim_scale = executable('test_sim_scale', 'scenarios/scale/test_scale.c', 's
 test('sim_scale_maps', test_sim_scale, args: ['maps', '40', '2'], suite: 'sim', timeout: 600)
 test('sim_scale_rebuild', test_sim_scale, args: ['job', '26', '2', '8'], suite: 'sim', timeout: 600)
 test('sim_scale_traffic', test_sim_scale, args: ['rebuild', '26', '2'], suite: 'sim', timeout: 600)
-test('sim_scale_traffic_4096', test_sim_scale, args: ['rebuild', '128', '32'], env: unperturbed, suite: ['sim', 'full', 'bulk'], timeout: 1200)
+# It needs more than 10 GB, so it runs alone.
+test('sim_scale_traffic_4096', test_sim_scale, args: ['rebuild', '128', '32'], env: unperturbed, suite: ['sim', 'full', 'bulk'],
+  is_parallel: false, timeout: 1200)
 test('sim_scale_lock', test_sim_scale, args: ['lock', '8', '2', '2'], suite: 'sim', timeout: 600)
 test('sim_scale_lock_4096', test_sim_scale, args: ['lock', '128', '32', '2'], env: unperturbed, suite: ['sim', 'full', 'bulk'], timeout: 1200)
 test('sim_scale_maps_1024', test_sim_scale, args: ['maps', '1024', '32'], env: unperturbed, suite: ['sim', 'full', 'bulk'], timeout: 1200)

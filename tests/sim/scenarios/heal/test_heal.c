@@ -5,6 +5,7 @@
  *	test_sim_heal [SCENE...]	SIM_SEED, SIM_FIRST and SIM_RUNS choose the seeds
  */
 #include "findings.h"
+#include "drives.h"
 #include "heal.h"
 #include "server/engine/engine_internal.h"
 
@@ -87,6 +88,34 @@ scene_together(uint64_t seed)
 	sc_start(&s->sc, s->order[0]);
 	site_check(s, 0);
 	site_finish(s);
+}
+
+/* Two servers fail together, and the rest is rebuilt. One returns without its data file, or with a
+ * dead drive. The other one then has the only copies, and serves them. */
+static void
+scene_returns_unopened(uint64_t seed)
+{
+	struct site *s = site_create(seed, 5, 1, 1);
+	const struct drive drive = {s->order[0]};
+
+	site_pass_ms(s, 2000);
+	sc_crash(&s->sc, s->order[0]);
+	sc_crash(&s->sc, s->order[1]);
+	site_pass_ms(s, 30000);
+	site_rest(s);
+	SC_CHECK(pool_map_target(site_map(s), s->sc.nodes[s->order[0]].rank).role ==
+		 TGT_ROLE_PARTIAL);
+	if (seed % 2 == 0)
+		SC_RC(mem_disk_replace(s->sc.nodes[s->order[0]].disk, ".0.data"));
+	else
+		drive_set(&s->sc, drive, DRIVE_DEAD);
+	sc_start(&s->sc, s->order[0]);
+	site_pass_ms(s, 8000);
+	sc_start(&s->sc, s->order[1]);
+	site_pass_ms(s, 8000);
+	site_check(s, 1u << s->order[0]);
+	drive_set(&s->sc, drive, DRIVE_WORKS);
+	(seed % 2 == 0 ? site_destroy : site_finish)(s);
 }
 
 /* The first of two failures returns. It serves alone if it has missed nothing, and only then. */
@@ -254,6 +283,7 @@ main(int argc, char **argv)
 	    {"very-late", scene_very_late},
 	    {"together", scene_together},
 	    {"first-returns", scene_first_returns},
+	    {"returns-unopened", scene_returns_unopened},
 	    {"two-at-a-time", scene_two_at_a_time},
 	    {"one-too-many", scene_one_too_many},
 	    {"random", scene_random},

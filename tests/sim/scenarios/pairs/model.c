@@ -431,7 +431,7 @@ demand_of(const struct obj *o, uint32_t kind)
 			lost |= lacking_at(o, at) & 1u << v->node;
 	/* No leader sends a write to a member that is down. */
 	if (lost != 0 && skipped != 0 && exceeds(o, lacking_at(o, at) | skipped))
-		return o->data_nr == 0 ? MAY_BE_OLDER
+		return o->data_nr == 0 ? (is_lost(o) ? MAY_FAIL : MAY_BE_OLDER)
 		       : is_stored_plain(o, kind, lost | skipped | lacking_at(o, changed_at(s)))
 			   ? NEWEST
 			   : MAY_FAIL;
