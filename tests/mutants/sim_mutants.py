@@ -822,7 +822,7 @@ MUTANTS = [
     ("devices: a late report takes out a target that serves", "../server/mgmt/apply/apply_device.c",
      "if (a->cmd->known_map_version >= t->up_ver) {", "if (true) {", "drive-late"),
     ("devices: a target serves again without telling the service", "../server/pool/pool_out.c",
-     "while (works && out->reported &&", "while (works && !out->reported &&", "drive-late"),
+     "while (works && (out->reported || out->named) &&", "while (works && !(out->reported || out->named) &&", "drive-late"),
     ("devices: a drive that is slow stays in service", "../server/engine/health.c",
      "if (now.sluggish_nr >= HANG_LOOK_NR)", "if (false)", "drive-slow"),
     ("devices: a drive returns while it is slow", "../server/pool/pool_return.c",

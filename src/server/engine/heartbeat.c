@@ -372,7 +372,8 @@ join_once(struct engine *e)
 	Mgmt__Encryption encryption;
 	Mgmt__ClockReport clock;
 	ProtobufCMessage *rep = NULL;
-	int rc = e->sb->rank != MGMT_RANK_NONE ? engine_unopened(e, &req.unopened) : 0;
+	int rc =
+	    (engine_features(e) & FEAT_TARGET_OUT) != 0 ? engine_unopened(e, &req.unopened) : 0;
 
 	req.uuid = msg_uuid(e->sb->uuid);
 	req.rank = e->sb->rank != MGMT_RANK_NONE ? e->sb->rank : e->conf.rank;

@@ -243,6 +243,15 @@ pool_tab_retry(struct pool_tab *tab)
 	pool_tab_walk(tab, retry_one, NULL);
 }
 
+/* The service has ignored the name of a shard that it does not know. */
+static bool co_fn
+return_tell(struct pool_shard *shard)
+{
+	int rc = shard->tab->return_ops->in(shard, shard->tab->return_arg);
+
+	return rc == 0 || (rc == -DER_NONEXIST && !shard->out.reported);
+}
+
 void co_fn
 pool_out_end(struct pool_shard *shard, bool works)
 {
@@ -253,8 +262,8 @@ pool_out_end(struct pool_shard *shard, bool works)
 	co_waitq_wake_all(&shard->changed);
 	while (out->reporting)
 		co_waitq_wait(&shard->idle, 0);
-	while (works && (out->reported || out->named) && is_lost(shard) &&
-	       tab->return_ops->in(shard, tab->return_arg) != 0 && is_lost(shard))
+	while (works && (out->reported || out->named) && is_lost(shard) && !return_tell(shard) &&
+	       is_lost(shard))
 		co_waitq_wait(&shard->changed, xs_now_ns(tab->xs) + GRACE_MS * NS_PER_MS);
 	out->ended = out->urgent = false;
 }
