@@ -5,7 +5,7 @@
 default_tests rewritten_under_dirty_page read_into_mapping end_after_truncation
 default_tests dirty_last_byte lock_gives_size shared_last_page unaligned_write_is_one_update tail_asks_few_groups
 default_tests shrunk_beside_writers async_writes_beside_reader appends_on_older_kernel
-full_tests writes_run_in_parallel one_writer_is_cached
+full_tests writes_run_in_parallel one_writer_is_cached stalled_write
 
 setup() {
 	qs --ranks 6 --size 3GiB --no-copy
@@ -20,6 +20,18 @@ rewritten_under_dirty_page() { pages; }
 read_into_mapping() { pages; }
 end_after_truncation() { pages; }
 shrunk_beside_writers() { pages; }
+
+stalled_write() { # older kernels let every writer use the cache
+	gcc -U_FORTIFY_SOURCE -shared -fPIC -o stalled.so "$helpers/programs/fuse_channel.c" -ldl
+	for dir in cached slow; do
+		mkdir "$dir"
+		CHANNEL_KERNEL=6.1 LD_PRELOAD=$work/stalled.so dfuse -f -m "$work/$dir" --pool tank --cont home &
+		eventually mountpoint -q "$dir"
+	done
+	SLOW_DFUSE=$! SLOW_MOUNT=$work/slow mnt=$work/cached pages
+	unmount "$work/cached"
+	unmount "$work/slow"
+}
 
 async_writes_beside_reader() { # the writes can take all places that the kernel has for read-ahead
 	head -c 4M /dev/zero >"$mnt/async"

@@ -149,6 +149,41 @@ def end_after_truncation():
             fcntl.flock(log, fcntl.LOCK_UN)
 
 
+def stalled_write():
+    """The second page of the buffer maps a file of a stopped mount, so the writer sleeps when it has copied the first."""
+    page, dfuse = mmap.PAGESIZE, int(os.environ["SLOW_DFUSE"])
+    source = opened(Path(os.environ["SLOW_MOUNT"], "source"))
+    os.pwrite(source, b"+" * 2 * page, 0)
+    here.write_bytes(b"-" * 3 * page)
+    own, other = opened(here), opened(there)
+    for sizes in [100], range(200, 100, -1):
+        buffer = mmap.mmap(source, 2 * page, mmap.MAP_PRIVATE)
+        buffer[0] = ord("+")
+        buffer.madvise(mmap.MADV_DONTNEED, page, page)
+        os.posix_fadvise(source, 0, 0, os.POSIX_FADV_DONTNEED)
+        os.pread(own, 3 * page, 0)
+        writer = threading.Thread(target=os.pwrite, args=(own, buffer, 0))
+        os.kill(dfuse, signal.SIGSTOP)
+        try:
+            time.sleep(0.2)
+            writer.start()
+            writer.join(0.3)
+            for size in sizes:
+                os.ftruncate(other, size)
+                assert os.fstat(own).st_size == size
+            writer.join(1.5)
+            assert writer.is_alive()
+        finally:
+            os.kill(dfuse, signal.SIGCONT)
+        writer.join()
+        buffer.close()
+        assert there.read_bytes() == b"+" * 2 * page
+    os.ftruncate(other, 100)
+    os.fstat(own)
+    time.sleep(1.5)
+    assert ctypes.CDLL(None).pwrite(own, bytes(50), 50, ctypes.c_long(100)) == 50  # Python would hide EINTR
+
+
 def signal_engines(number):
     for pid in os.environ["ENGINES"].split():
         os.kill(int(pid), number)

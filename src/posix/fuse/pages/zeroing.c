@@ -12,31 +12,45 @@
 #include "posix/fuse/kernel_cache.h"
 #include "posix/fuse/pages/pages.h"
 
+enum { APPLIED_MAX = 32 }; /* the last of them also stands for all further answers */
+
 /* An answer with a size that may be smaller than the kernel's. */
 struct zeroing {
 	struct list link; /* in zeroings of struct opened */
 	struct node *node;
-	uint64_t size;
+	uint64_t size;       /* SIZE_UNKNOWN: any */
 	uint64_t applied_ns; /* 0: its job still waits for that */
 	pid_t tid;           /* has got the answer */
 	pid_t later_writer;  /* has begun a write after applied_ns */
 	bool harmless;
 };
 
-/* The kernel may have ignored the answer. It then gives no sign of a later write. */
+/* Only a write ends the suspicion, because a writer can stand still for any time. */
 static void
 prune_locked(struct opened *o)
 {
+	struct zeroing *last = NULL;
 	struct list *pos, *next;
+	int nr = 0;
 
 	list_for_each_safe (pos, next, &o->zeroings) {
 		struct zeroing *z = list_entry(pos, struct zeroing, link);
 
-		if (z->applied_ns != 0 &&
-		    (z->harmless || dfuse_now_ns() > z->applied_ns + SECOND_NS)) {
-			list_del(&z->link);
-			free(z);
+		if (z->applied_ns == 0)
+			continue;
+		if (!z->harmless && ++nr <= APPLIED_MAX) {
+			last = z;
+			continue;
 		}
+		if (!z->harmless && last != NULL) {
+			last->size = last->size == z->size ? z->size : SIZE_UNKNOWN;
+			last->tid = last->tid == z->tid ? z->tid : 0;
+			last->later_writer =
+			    last->later_writer == z->later_writer ? z->later_writer : 0;
+			last->applied_ns = MAX(last->applied_ns, z->applied_ns);
+		}
+		list_del(&z->link);
+		free(z);
 	}
 }
 
@@ -93,14 +107,36 @@ zeroing_note_writer(struct node *n)
 }
 
 static bool
+has_page_ending_in_zero(const char *data, uint64_t off, size_t len)
+{
+	for (uint64_t end = off; end < off + len;) {
+		end = MIN(roundup(end + 1, getpagesize()), off + len);
+		if (data[end - 1 - off] == 0)
+			return true;
+	}
+	return false;
+}
+
+static bool
 looks_zeroed(const struct zeroing *z, const char *data, uint64_t off, size_t len)
 {
 	uint64_t from = MAX(off, z->size), to = MIN(off + len, roundup(z->size, getpagesize()));
 	bool zeroed = from < to;
 
+	if (z->size == SIZE_UNKNOWN)
+		return has_page_ending_in_zero(data, off, len);
 	for (; zeroed && from < to; from++)
 		zeroed = data[from - off] == 0;
 	return zeroed;
+}
+
+/* Callers in another PID namespace all look the same, so their sign counts only after a while. */
+static bool
+has_begun_later(const struct zeroing *z, pid_t tid)
+{
+	if (tid > 0)
+		return tid == z->tid || tid == z->later_writer;
+	return tid == z->later_writer && dfuse_now_ns() > z->applied_ns + SECOND_NS;
 }
 
 /* An answer causes only one refusal, because the program may really be writing zeros. */
@@ -116,7 +152,7 @@ zeroing_check_write(struct node *n, const char *data, uint64_t off, size_t len)
 	list_for_each (pos, &n->opened->zeroings) {
 		struct zeroing *z = list_entry(pos, struct zeroing, link);
 
-		z->harmless |= tid > 0 && (tid == z->tid || tid == z->later_writer);
+		z->harmless |= has_begun_later(z, tid);
 		if (!z->harmless && looks_zeroed(z, data, off, len)) {
 			z->harmless = true;
 			rc = EINTR;
