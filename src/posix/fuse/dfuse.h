@@ -137,6 +137,7 @@ struct opened {
 	uint32_t cached_writer_nr, cached_nr; /* handles that are not direct */
 	uint32_t distrust_nr;                 /* calls of pages_distrust() */
 	_Atomic uint32_t drop_nr;             /* notifications about its pages that are under way */
+	uint32_t refresh_nr;                  /* requests that may be about to send one */
 	_Atomic bool overtaken; /* the kernel has heard of it since size_check_read() last failed */
 	uint64_t refused_off,
 	    refused_end; /* of that read; a read within it is its second attempt */

@@ -5,7 +5,7 @@
 default_tests rewritten_under_dirty_page read_into_mapping end_after_truncation
 default_tests dirty_last_byte lock_gives_size shared_last_page unaligned_write_is_one_update tail_asks_few_groups
 default_tests shrunk_beside_writers async_writes_beside_reader appends_on_older_kernel
-full_tests writes_run_in_parallel one_writer_is_cached stalled_write
+full_tests writes_run_in_parallel one_writer_is_cached stalled_write lockers_after_truncation
 
 setup() {
 	qs --ranks 6 --size 3GiB --no-copy
@@ -31,6 +31,15 @@ stalled_write() { # older kernels let every writer use the cache
 	SLOW_DFUSE=$! SLOW_MOUNT=$work/slow mnt=$work/cached pages
 	unmount "$work/cached"
 	unmount "$work/slow"
+}
+
+lockers_after_truncation() { # without the callers' descriptors, only a short read lowers the size
+	unshare --pid --fork true || skip "this machine does not allow PID namespaces"
+	mkdir hidden
+	unshare --pid --fork dfuse -f -m "$work/hidden" --pool tank --cont home &
+	eventually mountpoint -q hidden
+	mnt=$work/hidden pages
+	unmount "$work/hidden"
 }
 
 async_writes_beside_reader() { # the writes can take all places that the kernel has for read-ahead

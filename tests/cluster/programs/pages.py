@@ -149,6 +149,28 @@ def end_after_truncation():
             fcntl.flock(log, fcntl.LOCK_UN)
 
 
+def lockers_after_truncation():
+    def send(fd):
+        fcntl.flock(fd, fcntl.LOCK_SH)
+        sent.append(os.sendfile(null, fd, 9000, 900))
+        fcntl.flock(fd, fcntl.LOCK_UN)
+
+    other, null = opened(there), opened(os.devnull)
+    readers = [opened(here, os.O_RDONLY) for _ in range(4)]
+    for _ in range(40):
+        fcntl.flock(other, fcntl.LOCK_EX)
+        os.pwrite(other, b"-" * 9100, 0)
+        os.pread(readers[0], 9100, 0)
+        sent, lockers = [], [threading.Thread(target=send, args=[fd]) for fd in readers]
+        for locker in lockers:
+            locker.start()
+        os.ftruncate(other, 9050)
+        fcntl.flock(other, fcntl.LOCK_UN)
+        for locker in lockers:
+            locker.join()
+        assert sent == [50] * 4, sent
+
+
 def stalled_write():
     """The second page of the buffer maps a file of a stopped mount, so the writer sleeps when it has copied the first."""
     page, dfuse = mmap.PAGESIZE, int(os.environ["SLOW_DFUSE"])

@@ -138,6 +138,7 @@ refresh_once(struct node *n, struct file_state *state, enum refresh_for purpose)
 	paged = n->paged;
 	io_nr = o->bypass.page_io_nr;
 	distrust_nr = o->distrust_nr;
+	o->refresh_nr += !left && rc == 0;
 	dfuse_unlock(d);
 	if (stale || left)
 		node_outdated(n);
@@ -152,6 +153,11 @@ refresh_once(struct node *n, struct file_state *state, enum refresh_for purpose)
 		n->paged = false;
 	if (rc == 0 && checks && distrust_nr == o->distrust_nr)
 		version_note_locked(n, &state->known);
+	if (--o->refresh_nr == 0 && o->shrunk)
+		job_wake(&o->refresh_nr);
+	/* A short read has to lower the size, and the kernel ignores it after a notification. */
+	if (rc == 0 && purpose == FOR_MAPPING && o->shrunk && n->size.most > n->size.newest)
+		none_await_locked(d, &o->refresh_nr);
 	dfuse_unlock(d);
 	return rc;
 }

@@ -62,6 +62,8 @@ void size_set_end(struct node *n);
 struct node *size_set_begin_locked(struct node *n);
 /* Wait, with the lock released, until the kernel has applied those answers. */
 int size_await_locked(struct node *n);
+/* Wait, with the lock released, until *nr is 0 or a second has passed. */
+void none_await_locked(struct dfuse *d, const uint32_t *nr);
 /* The answer to such a request has this size. */
 void size_set(struct node *n, uint64_t size);
 /* The kernel believes that it has written len bytes at off. They went to `at`. */

@@ -165,7 +165,7 @@ size_set_begin_locked(struct node *n)
 
 /* A raise sets the size and then waits for a page. That page may wait for this truncation, so the
  * wait here has an end. */
-static void
+void
 none_await_locked(struct dfuse *d, const uint32_t *nr)
 {
 	uint64_t until_ns = dfuse_now_ns() + SECOND_NS;
