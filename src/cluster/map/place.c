@@ -583,6 +583,23 @@ departure_replay(struct placer *pl, struct members *g)
 			g->outcomes[i] = OUTCOME_VACANT;
 }
 
+/* Advances *idx past the rules of one departure. Most are parts that move other targets. */
+static bool
+rules_concern(const struct placer *pl, const struct members *g, uint32_t *idx)
+{
+	const struct map_rule *rules = pl->map->rules, *r = &rules[*idx];
+	bool part = false, named = false;
+
+	for (; r < rules + pl->map->rule_nr && r->out_seq == rules[*idx].out_seq; r++) {
+		part |= r->kind == RULE_PART;
+		named |= r->kind == RULE_HELD;
+		for (uint32_t i = 0; r->kind == RULE_PART && i < pl->shape->group_size; i++)
+			named |= map_rule_names(r, g->ids[i]);
+	}
+	*idx = (uint32_t)(r - rules);
+	return named || !part;
+}
+
 /* The first departure from this one on that may concern the group, or UINT32_MAX. */
 static uint32_t
 departure_next(const struct placer *pl, const struct members *g, uint32_t from)
@@ -595,9 +612,14 @@ departure_next(const struct placer *pl, const struct members *g, uint32_t from)
 		if (g->outcomes[i] == OUTCOME_OPEN && given_up(pl, t) && t->out_seq >= from)
 			seq = MIN(seq, t->out_seq);
 	}
-	for (uint32_t i = 0; i < pl->map->rule_nr && pl->map->rules[i].out_seq != 0; i++)
-		if (pl->map->rules[i].out_seq >= from)
-			seq = MIN(seq, pl->map->rules[i].out_seq);
+	for (uint32_t i = 0; i < pl->map->rule_nr && pl->map->rules[i].out_seq != 0;) {
+		uint32_t out_seq = pl->map->rules[i].out_seq;
+
+		if (out_seq < from || out_seq >= seq)
+			i++;
+		else if (rules_concern(pl, g, &i))
+			seq = out_seq;
+	}
 	return seq;
 }
 
