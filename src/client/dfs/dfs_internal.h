@@ -297,7 +297,7 @@ uint64_t dir_time_next(dfs_t *dfs, struct dfs_inode *dir);
 void dir_stamp_at(dfs_t *dfs, struct dfs_inode *dir, uint64_t ns);
 /* The same for a change that has carried none. */
 void dir_stamp(dfs_t *dfs, struct dfs_inode *dir);
-/* Store it now, if this mount has one to store. */
+/* Store the time of delayed changes, before the mount gives up their delegation. */
 void dir_time_store(struct dfs_inode *dir);
 /* The time of the last change of a name, also if that is not stored yet. */
 int dir_time_read(dfs_t *dfs, daos_obj_id_t oid, uint64_t *ret_ns);

@@ -195,8 +195,19 @@ dfs_dir_changed(dfs_obj_t *dir, uint64_t ns)
 	dir_stamp_at(dir->dfs, dir->inode, ns);
 }
 
-void
-dir_time_store(struct dfs_inode *dir)
+/* Without the delegation, a write could replace the later time of another client's change. */
+static bool
+time_is_stored(struct dfs_inode *dir, uint64_t ns)
+{
+	uint64_t stored_ns;
+
+	return has_header(dir->dfs, dir->oid) &&
+	       (!delegs_has_delayed(dir) ||
+		(dir_stamps_read(dir->dfs, dir->oid, &stored_ns) == 0 && stored_ns >= ns));
+}
+
+static void
+time_store(struct dfs_inode *dir, bool exclusive)
 {
 	struct stamp *s;
 	uint64_t ns;
@@ -209,14 +220,21 @@ dir_time_store(struct dfs_inode *dir)
 	ns = dir->measure.changed;
 	due = (dir->e.flags & E_STAMPED) != 0 && !dir->gone && ns > dir->e.obj_hlc;
 	dfs_unlock(DFS_LOCK_INODES);
-	if (due && !delegs_stamp_delay(dir, ns) && (s = stamp_new(dir->dfs, dir, ns)) != NULL)
+	if (due && !delegs_stamp_delay(dir, ns) && (exclusive || !time_is_stored(dir, ns)) &&
+	    (s = stamp_new(dir->dfs, dir, ns)) != NULL)
 		stamp_job(s);
+}
+
+void
+dir_time_store(struct dfs_inode *dir)
+{
+	time_store(dir, true);
 }
 
 void
 dfs_dir_store_time(dfs_obj_t *dir)
 {
-	dir_time_store(dir->inode);
+	time_store(dir->inode, false);
 }
 
 /* Asking every group of a wide directory would cost more than storing its time at once. */

@@ -87,6 +87,8 @@ void delegs_subdirs_note(struct dfs_inode *dir, uint64_t begun, int nr);
 int delegs_stamp(struct dfs_inode *dir, bool exact, struct measure *m);
 /* This mount has changed the directory at ns; or with asked_ns, has read that from the servers. */
 void delegs_stamp_note(struct dfs_inode *dir, uint64_t ns, uint64_t asked_ns);
+/* May this mount, which delays changes, have delayed one in the directory? */
+bool delegs_has_delayed(struct dfs_inode *dir);
 /* Store that time with the delayed changes. False: the caller has to. */
 bool delegs_stamp_delay(struct dfs_inode *dir, uint64_t ns);
 

@@ -153,6 +153,20 @@ own_change_counts(const struct looks *l)
 	return l->wide || (l->change_nr > 0 && mono_ns() < l->changed_ns + WINDOW_MAX_NS);
 }
 
+bool
+delegs_has_delayed(struct dfs_inode *dir)
+{
+	struct delegs *r = dir->dfs->delegs;
+	const struct cached *c;
+	bool delayed;
+
+	delegs_lock(r);
+	c = cached_find(r, dir->oid, false);
+	delayed = c == NULL || c->seq != 0;
+	delegs_unlock(r);
+	return delayed;
+}
+
 void
 delegs_stamp_note(struct dfs_inode *dir, uint64_t ns, uint64_t asked_ns)
 {

@@ -435,14 +435,45 @@ kept_open(uint64_t seed)
 	site_close(s);
 }
 
+static int
+file_create(void *arg)
+{
+	char name[16];
+
+	dc_sleep(20 * SC_MS);
+	return dfs_release(name_create(arg, S_IFREG, name));
+}
+
+static int
+time_store(void *arg)
+{
+	dfs_dir_store_time(((struct user *)arg)->top);
+	return 0;
+}
+
+/* Another node changes a name before a host stores the time of its own change. */
+static void
+overtaken(uint64_t seed)
+{
+	struct site *s = site_open(seed, HOST_ALL);
+
+	for (uint32_t nr = 1; nr < 100; nr *= 8) {
+		for (uint32_t i = 0; i < nr; i++)
+			OK(host_run(&s->users[1].host, file_create, &s->users[1]));
+		OK(host_run(&s->users[2].host, file_create, &s->users[2]));
+		OK(host_run(&s->users[1].host, time_store, &s->users[1]));
+		OK(host_run(&s->users->host, time_is_exact, s->users));
+		sim_run_for(s->sc.sim, SETTLED_S * SC_SEC);
+	}
+	site_close(s);
+}
+
 int
 main(int argc, char **argv)
 {
-	static const struct sc_scene scenes[] = {{"cheap", cheap},
-						 {"late", late},
-						 {"kept_open", kept_open},
-						 {"model", model},
-						 {NULL, NULL}};
+	static const struct sc_scene scenes[] = {{"cheap", cheap},         {"late", late},
+						 {"kept_open", kept_open}, {"overtaken", overtaken},
+						 {"model", model},         {NULL, NULL}};
 
 	sc_run_scenes(argc, argv, SHAPE_NR, scenes);
 	return 0;
