@@ -48,7 +48,7 @@ write_markers() { # write_markers WORD: through the mounts of rp
 markers_are_seen() { # markers_are_seen WORD
 	local kind
 	record write_markers "$1"
-	for kind in data name attribute label; do grep -qaF -- "$1-$kind" "$work/frames"; done
+	for kind in data name attribute label; do grep -aoF -m 1 -- "$1-$kind" "$work/frames" | uniq | grep .; done
 }
 markers_are_hidden() { # markers_are_hidden WORD
 	record write_markers "$1"
@@ -108,5 +108,6 @@ fabric_changes_over() {
 	start_writers
 	dmg system restart --rolling
 	stop_writers
+	sleep 10 # until the agent's cache has expired, a new program still encrypts
 	markers_are_seen plainagain
 }
