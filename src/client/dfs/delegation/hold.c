@@ -188,10 +188,9 @@ static void
 refused(struct cached *c, const struct dc_deleg *deleg, int rc)
 {
 	uint64_t now_ns = mono_ns(), *retry_ns = &c->retry_ns[(deleg->flags & DELEG_WRITE) != 0];
+	uint64_t bit = 1ULL << deleg->key % 64; /* the key of a part is a hash */
 
-	c->refused = rc != -DER_BUSY      ? UINT64_MAX
-		     : now_ns < *retry_ns ? c->refused | 1ULL << deleg->key
-					  : 1ULL << deleg->key;
+	c->refused = rc != -DER_BUSY ? UINT64_MAX : now_ns < *retry_ns ? c->refused | bit : bit;
 	if (rc != -DER_BUSY || now_ns >= *retry_ns)
 		*retry_ns = now_ns + (rc == -DER_BUSY ? REFUSED_MS : FAILED_MS) * MS_NS;
 }
