@@ -119,6 +119,7 @@ anew_run(void *arg)
 		rc = begin_anew(shard);
 	pool_out_end(shard, rc == 0);
 	shard->returning = false;
+	shard->tab->damaged_nr--;
 	if (rc == 0 && shard->state != POOL_SHARD_CLOSING)
 		pool_shard_back(shard, lost_ns);
 	co_waitq_wake_all(&shard->idle);
@@ -139,6 +140,7 @@ pool_shard_failed(struct pool_shard *shard, int rc)
 	if (!is_damage(rc) || tab->return_ops == NULL || co_spawn(tab->xs, anew_run, shard) != 0)
 		return;
 	shard->returning = true;
+	shard->tab->damaged_nr++;
 	pool_shard_ref(shard);
 	shard->pause_ms = POOL_PAUSE_MIN_MS;
 }

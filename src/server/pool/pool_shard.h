@@ -109,6 +109,7 @@ struct pool_tab {
 	void *return_arg;
 	_Atomic uint32_t failing_nr; /* shards whose devices keep failing; any thread may read it */
 	_Atomic uint32_t lost_nr;    /* likewise, from their first failure on */
+	_Atomic uint32_t damaged_nr; /* likewise, shards that wait to be created again */
 	uint32_t stuck_nr;           /* shards with requests that do not end: no shard may answer */
 };
 

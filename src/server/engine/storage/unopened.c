@@ -32,12 +32,26 @@ target_add(struct target *t, void *arg)
 	return 0;
 }
 
+/* An engine with a hung target must still try to join, or the service takes it for dead. */
+static bool
+may_have_any(const struct engine *e)
+{
+	for (uint32_t i = 0; i < e->target_nr; i++)
+		if (e->targets[i].pools.lost_nr > 0 || e->targets[i].pools.damaged_nr > 0)
+			return true;
+	return !e->has_joined;
+}
+
 int co_fn
 engine_unopened(struct engine *e, ProtobufCBinaryData *ret_list)
 {
-	struct unopened list = {.v = mem_calloc(UNOPENED_MAX, sizeof(*list.v))};
-	int rc = list.v != NULL ? engine_each_target(e, target_add, &list) : -DER_NOMEM;
+	struct unopened list = {0};
+	int rc = 0;
 
+	if (may_have_any(e)) {
+		list.v = mem_calloc(UNOPENED_MAX, sizeof(*list.v));
+		rc = list.v != NULL ? engine_each_target(e, target_add, &list) : -DER_NOMEM;
+	}
 	ret_list->data = (uint8_t *)list.v;
 	ret_list->len = MIN(list.nr, UNOPENED_MAX) * sizeof(*list.v);
 	return rc;
