@@ -114,6 +114,29 @@ is_told(void *arg)
 	return e->outdated_mark != 0;
 }
 
+static void
+links_mend(struct sim_event *ev)
+{
+	struct storm *st = ev->arg;
+
+	trace_note(st, "links are mended");
+	sim_net_heal(st->sc.sn);
+	st->mend_ns = 0;
+}
+
+/* No fault ends during a probe, and a pool with all its ranks must cope with that. In another pool
+ * a cut may hide the last current member of a group, so there it ends when it was meant to. */
+static void
+probe_any_pool(struct storm *st)
+{
+	struct sim_event mend = {.fn = links_mend, .arg = st};
+
+	if (st->mend_ns != 0 && !faults_all_whole(st))
+		sim_event_at(st->sc.sim, &mend, st->mend_ns);
+	probe(st);
+	sim_event_cancel(st->sc.sim, &mend);
+}
+
 /* The first strike makes the copy, and a later one brings it back. */
 void
 storage_past(struct storm *st)
@@ -129,7 +152,7 @@ storage_past(struct storm *st)
 		t->copied_ns = sim_now_ns(sc->sim);
 		trace_note(st, "the disk of engine %u is copied", t->copied);
 		SC_RC(mem_disk_copy(sc->nodes[t->copied].disk, &t->copy));
-		probe(st);
+		probe_any_pool(st);
 		return;
 	}
 	if (sim_now_ns(sc->sim) - t->copied_ns < COPY_AGE_SEC * SC_SEC || !faults_all_whole(st) ||
