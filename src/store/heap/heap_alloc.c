@@ -262,6 +262,28 @@ heap_alloc_idle(const struct heap *heap, uint32_t page)
 	return off >= a->slab_off && idx < a->slab_nr && a->slabs[idx].kind == SLAB_FREE;
 }
 
+bool co_fn
+heap_alloc_vacant(struct heap *heap, uint32_t page)
+{
+	const struct heap_alloc *a = &heap->alloc;
+	uint64_t off = (uint64_t)page * HEAP_PAGE, idx = (off - a->slab_off) / SLAB_BYTES;
+	const uint8_t *map;
+	uint32_t size;
+
+	if (off < a->slab_off || idx >= a->slab_nr ||
+	    heap_fault(heap, map_at(a, idx), SLAB_MAP_BYTES) != 0)
+		return false;
+	map = heap_try(heap, map_at(a, idx), SLAB_MAP_BYTES);
+	if (map == NULL || a->slabs[idx].kind != SLAB_OBJS)
+		return false;
+	size = class_size[a->slabs[idx].class_idx];
+	off -= slab_at(a, idx);
+	for (uint64_t bit = off / size; bit * size < off + HEAP_PAGE; bit++)
+		if (map[bit / 8] >> (bit % 8) & 1)
+			return false;
+	return true;
+}
+
 void
 heap_alloc_avoid(struct heap *heap, uint64_t off)
 {

@@ -276,6 +276,8 @@ void heap_alloc_settle(struct heap_tx *tx);
 void heap_alloc_rollback(struct heap_tx *tx);
 /* Nobody needs what is in the page: it belongs to a free slab. */
 bool heap_alloc_idle(const struct heap *heap, uint32_t page);
+/* The page lies in a slab that is in use, but no allocated object touches it. False on errors. */
+bool co_fn heap_alloc_vacant(struct heap *heap, uint32_t page);
 /* What the allocator wanted at off is damaged: it takes other slabs from now on. */
 void heap_alloc_avoid(struct heap *heap, uint64_t off);
 /* Free slabs that are not for a transaction with these flags (enum heap_resv_flags). */

@@ -3,7 +3,8 @@
  *
  * A page in memory was compared when it came in, and is all there is to know of it; what the device
  * has of it is read again only when it has left. So a page that is rotten there and good here is
- * made dirty, and the next checkpoint writes it anew. One that is not in memory is reported.
+ * made dirty, and the next checkpoint writes it anew. One that is not in memory is reported, unless
+ * it holds only free objects: then it is cleared.
  *
  * Others go on meanwhile. The table says what a page is on the device or about to be, so a
  * difference means something only if neither the entry changed nor a write was under way.
@@ -51,18 +52,44 @@ crc_of(const struct scrub *s, uint32_t idx)
 }
 
 /* The page is the i-th of those that were read. */
+static bool
+is_corrupt(const struct scrub *s, uint32_t idx, uint32_t i)
+{
+	return crc_of(s, idx) == s->crc[i] && is_settled(s->heap, idx) &&
+	       heap_page_crc(s->buf + (size_t)i * HEAP_PAGE) != s->crc[i];
+}
+
+/* The write waits for the whole log. Otherwise a crash could undo the freeing of an object, which
+ * would then read as zeros. */
 static void
+clear_vacant(struct heap *heap, uint32_t idx)
+{
+	if (heap->conf.read_only || heap->rc != 0 || heap_page_fresh(heap, idx) != 0)
+		return;
+	log_warn("%s: page %u is rotten on the device, and is cleared because it holds no data",
+		 heap->pages->name, idx);
+	heap_page(heap, idx)->last_lsn = heap->last_lsn;
+	write_anew(heap, idx);
+}
+
+static void co_fn
 compare(struct scrub *s, uint32_t idx, uint32_t i)
 {
 	struct heap *heap = s->heap;
+	bool vacant;
 
-	if (crc_of(s, idx) != s->crc[i] || !is_settled(heap, idx) ||
-	    heap_page_crc(s->buf + (size_t)i * HEAP_PAGE) == s->crc[i])
+	if (!is_corrupt(s, idx, i))
+		return;
+	vacant = !(heap->region.state[idx] & PAGE_RESIDENT) && !heap_alloc_idle(heap, idx) &&
+		 heap_alloc_vacant(heap, idx);
+	if (!is_corrupt(s, idx, i)) /* it was written meanwhile */
 		return;
 	if (heap->region.state[idx] & PAGE_RESIDENT) {
 		log_warn("%s: page %u is rotten on the device, and written again from memory",
 			 heap->pages->name, idx);
 		write_anew(heap, idx);
+	} else if (vacant) {
+		clear_vacant(heap, idx);
 	} else if (!heap_pending_whole(heap, idx) && !heap_alloc_idle(heap, idx)) {
 		log_err("%s: page %u (device offset %#llx) does not match its checksum",
 			heap->pages->name, idx,

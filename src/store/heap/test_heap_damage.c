@@ -220,12 +220,75 @@ test_scrub(void **state)
 	assert_int_equal(xs_call(w.f->xs, do_scrub, &w), 0);
 }
 
+static bool
+touches(const struct world *w, uint32_t i, uint64_t page)
+{
+	return w->off[i] / HEAP_PAGE == page || (w->off[i] + SIZE - 1) / HEAP_PAGE == page;
+}
+
+static void
+change_one(struct world *w, uint32_t i, int (*fn)(struct heap_tx *tx, void *arg))
+{
+	struct one o = {.w = w, .i = i};
+
+	assert_int_equal(heap_tx_run(w->f->heap, 0, 0, 0, fn, &o, NULL), 0);
+}
+
+/* A corrupt page is reported while any object touches it, and is then cleared and used again. The
+ * objects go in both orders, because the first and the last one lie partly in other pages. */
+static int
+do_vacant(void *arg)
+{
+	struct world *w = arg;
+	struct heap_super_df super = w->f->heap->super;
+	uint64_t page;
+
+	each(w, 1, one_alloc);
+	page = w->off[0] / HEAP_PAGE + 1;
+	log_set_level(LOG_LVL_CRIT);
+	for (int backwards = 0; backwards < 2; backwards++) {
+		close_clean(w);
+		flip(w, &super, page * HEAP_PAGE + 1000);
+		open_again(w);
+		for (uint32_t n = 0; n < OBJS; n++) {
+			uint32_t i = backwards ? OBJS - 1 - n : n;
+
+			if (!touches(w, i, page))
+				continue;
+			assert_int_equal(scrub(w), 1);
+			change_one(w, i, one_free);
+		}
+		assert_int_equal(scrub(w), 0);
+		assert_int_equal(stats(w).mended_nr, 1);
+		close_clean(w);
+		open_again(w);
+		for (uint32_t i = 0; i < OBJS; i++) {
+			if (touches(w, i, page))
+				change_one(w, i, one_alloc);
+			assert_int_equal(look(w, i), 0);
+		}
+		assert_int_equal(stats(w).damaged_nr, 0);
+		assert_int_equal(heap_verify(w->f->heap, NULL, NULL), 0);
+	}
+	log_set_level(LOG_LVL_ERR);
+	return 0;
+}
+
+static void
+test_vacant(void **state)
+{
+	struct world w = {.f = *state};
+
+	assert_int_equal(xs_call(w.f->xs, do_vacant, &w), 0);
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test_setup_teardown(test_avoid, setup, teardown),
 	    cmocka_unit_test_setup_teardown(test_scrub, setup, teardown),
+	    cmocka_unit_test_setup_teardown(test_vacant, setup, teardown),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
