@@ -58,6 +58,7 @@ test_sim_heal = executable('test_sim_heal', 'scenarios/heal/test_heal.c', 'scena
 test('sim_heal', test_sim_heal, env: [unperturbed, 'SIM_FIRST=34', 'SIM_RUNS=1'], suite: ['sim', 'full'], timeout: sim_plain ? 300 : 1200)
 test('sim_heal_variants', test_sim_heal, env: long_run + {'SIM_RUNS': sim_plain ? '16' : '4'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
 test('sim_heal_full_resync', test_sim_heal, args: 'full-extended', env: {'SIM_SEED': '700221'}, suite: ['sim', 'full'], timeout: 600)
+test('sim_heal_held_group', test_sim_heal, args: 'one-stays-off', env: {'SIM_SEED': '0x6b37c240000b'}, suite: ['sim', 'full'], timeout: 600)
 test('sim_heal_new_seeds', test_sim_heal, env: long_run + {'SIM_FIRST': 'random', 'SIM_RUNS': sim_plain ? '40' : '1'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
 if sim_plain
   test('sim_year', executable('test_sim_year', 'scenarios/heal/test_year.c', dependencies: sim_cluster_dep),

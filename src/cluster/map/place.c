@@ -351,7 +351,7 @@ enum outcome { OUTCOME_OPEN, OUTCOME_VACANT, OUTCOME_KEPT };
 /* A group while its departures are replayed. */
 struct members {
 	uint32_t first_shard, hash;
-	uint32_t held_seq; /* the first departure with a RULE_HELD for it, or UINT32_MAX */
+	uint32_t held_seq; /* the first departure whose RULE_HELD still counts, or UINT32_MAX */
 	uint32_t ids[PLACE_SHARD_MAX];
 	uint32_t gaps[PLACE_SHARD_MAX];
 	uint8_t outcomes[PLACE_SHARD_MAX];
@@ -550,7 +550,7 @@ is_held_by(const struct placer *pl, const struct members *g, const struct map_ru
 static void
 departure_replay(struct placer *pl, struct members *g)
 {
-	bool final = pl->seq <= pl->map->join_seq, held = false;
+	bool final = pl->seq <= pl->map->join_seq, held = false, bypass = false;
 
 	pl->part = false;
 	pl->first_rule = pl->rule_end = 0;
@@ -563,9 +563,12 @@ departure_replay(struct placer *pl, struct members *g)
 			pl->first_rule = i;
 		pl->rule_end = i + 1;
 		pl->part |= rule->kind == RULE_PART;
-		held |= rule->kind == RULE_HELD && is_held_by(pl, g, rule);
+		bypass |= rule->kind == RULE_BYPASS;
+		held |= rule->kind == RULE_HELD && !final && is_held_by(pl, g, rule);
 	}
-	if (held)
+	/* Targets that enter again may have decided the transaction. If not, it gets a new rule.
+	 * A bypass also holds groups for corrupt values, which an entry cannot do. */
+	if (held && (bypass || pl->seq >= pl->order_seq))
 		g->held_seq = MIN(g->held_seq, pl->seq);
 	if (pl->part) {
 		if (!held && !final && !pl->no_object)

@@ -132,6 +132,17 @@ pair_choose(struct site *s)
 	return f;
 }
 
+static void
+leave_and_enter(struct site *s, uint32_t node)
+{
+	sc_crash(&s->sc, node);
+	site_pass_ms(s, 4000 + SETTLE_MS);
+	site_rest(s);
+	sc_start(&s->sc, node);
+	site_pass_ms(s, SETTLE_MS);
+	site_rest(s);
+}
+
 /* Both replicas of a file die with the outcome of a transaction that also wrote another file. The
  * rebuild ends nevertheless, and that file is whole once they return or are given up. */
 void
@@ -161,6 +172,8 @@ scene_undecided(uint64_t seed)
 		sc_start(&s->sc, first);
 	site_pass_ms(s, SETTLE_MS);
 	site_rest(s);
+	if (seed / 6 % 2 == 1 && seed / 2 % 3 == 0)
+		leave_and_enter(s, __builtin_ctz(~(both | file_nodes(f + 1))));
 	/* A new member would not know of the transaction. */
 	if (seed / 2 % 3 == 0)
 		SC_CHECK(file_member_nr(f + 1) == 3 - shared_nr);
