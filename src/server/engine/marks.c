@@ -203,24 +203,36 @@ mark_missed(const struct superblock *sb, const Eng__PingRep *rep)
 	return 0;
 }
 
-static int co_fn
-peer_ask_run(void *arg)
+/* Returns whether the peer has answered. */
+static bool co_fn
+peer_ask_once(struct peer_ask *ask, struct rpc_peer *peer, uint64_t deadline_ns)
 {
-	struct peer_ask *ask = arg;
-	struct rpc_call call = {.opc = OPC_ENG_PING,
-				.deadline_ns = xs_now_ns(ask->e->sys) + ASK_PEER_MS * 1000000ull};
+	struct rpc_call call = {.opc = OPC_ENG_PING, .deadline_ns = deadline_ns};
+	bool answered = rpc_call_send(ask->e->ep, peer, &call) == 0;
 	Eng__PingRep *rep = NULL;
-	struct rpc_peer *peer;
 
-	if (rpc_peer_get(ask->e->ep, ask->uri, &peer) != 0)
-		return 0;
-	if (rpc_call_send(ask->e->ep, peer, &call) == 0 && call.status == 0)
+	if (answered && call.status == 0)
 		rep = eng__ping_rep__unpack(NULL, call.reply_len, call.reply);
 	if (rep != NULL) {
 		ask->mark = mark_missed(ask->e->sb, rep);
 		eng__ping_rep__free_unpacked(rep, NULL);
 	}
 	rpc_call_fini(&call);
+	return answered;
+}
+
+/* A peer that has not seen this machine go sends its first answer over the old connection. */
+static int co_fn
+peer_ask_run(void *arg)
+{
+	struct peer_ask *ask = arg;
+	uint64_t deadline_ns = xs_now_ns(ask->e->sys) + ASK_PEER_MS * 1000000ull;
+	struct rpc_peer *peer;
+
+	if (rpc_peer_get(ask->e->ep, ask->uri, &peer) != 0)
+		return 0;
+	if (!peer_ask_once(ask, peer, deadline_ns) && xs_now_ns(ask->e->sys) < deadline_ns)
+		(void)peer_ask_once(ask, peer, deadline_ns);
 	rpc_peer_put(peer);
 	return 0;
 }

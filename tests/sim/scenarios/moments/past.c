@@ -560,6 +560,36 @@ scene_restored_beside_down(uint64_t seed)
 	stage_close(s);
 }
 
+static bool
+knows_outdated(void *arg)
+{
+	const struct engine *e = arg;
+
+	return e->outdated_mark != 0;
+}
+
+/* The machine vanishes and is back at once, so the others answer over connections that are dead. */
+void
+scene_restored_at_once(uint64_t seed)
+{
+	struct stage *s = stage_open(seed, 3, 1, redundant, 1, OBJ_NR);
+	struct sc *sc = &s->sc;
+	struct mem_disk *copy = copy_while_stopped(s, 0);
+
+	put_all(s, 0, 2);
+	sim_run_for(sc->sim, 5 * SC_SEC);
+	sim_net_node_down(sc->sn, 0, true);
+	revert(s, 0, copy);
+	sc_start(sc, 0);
+	SC_RC(sim_run_until(sc->sim, knows_outdated, sc->nodes[0].engine,
+			    sim_now_ns(sc->sim) + 15 * SC_SEC));
+	SC_CHECK(sc->nodes[0].engine->mgmt == NULL);
+	sim_run_for(sc->sim, 10 * SC_SEC);
+	SC_CHECK(sc_wait_whole(sc, "tank", 60 * SC_SEC));
+	without_each(s, expect_two);
+	stage_close(s);
+}
+
 /* With the vote of the outdated replica, one that has missed a new pool would become the leader. */
 void
 scene_restored_replica(uint64_t seed)

@@ -79,6 +79,7 @@ static const struct sc_scene scenes[] = {
     {"restored-pools", scene_restored_pools},
     {"two-restored", scene_two_restored},
     {"restored-beside-down", scene_restored_beside_down},
+    {"restored-at-once", scene_restored_at_once},
     {"restored-replica", scene_restored_replica},
     {"restored-service", scene_restored_service},
     {"restored-whole", scene_restored_whole},
