@@ -141,10 +141,19 @@ is_shared(const struct end *e)
 	return conn_of(e)->rx_shared && conn_of(e)->tx_shared;
 }
 
+/* All reads so far count as those of the current second, however slow the machine is. */
+static void
+keep_read_count(struct pair *p)
+{
+	conn_of(&p->a)->reads_since_ns = xs_now_ns(p->xs);
+	conn_of(&p->b)->reads_since_ns = xs_now_ns(p->xs);
+}
+
 static void
 keep_busy(struct pair *p)
 {
 	for (int i = 0; i < 4 * TCP_RING_BUSY; i++) {
+		keep_read_count(p);
 		message(p, &p->a, &p->b, (uint8_t)i);
 		message(p, &p->b, &p->a, (uint8_t)~i);
 	}
@@ -668,6 +677,7 @@ test_switch(void **state)
 		pair_open(&p);
 		for (int i = 0; i < TCP_RING_BUSY + 4; i++) {
 			memset(p.a_mem, i, 3 << 20);
+			keep_read_count(&p);
 			move(&p, put, 0, 3 << 20);
 			wait_op(&p, 0);
 			assert_memory_equal(p.a_mem, p.b_mem, 3 << 20);
