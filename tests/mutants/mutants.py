@@ -410,7 +410,7 @@ MUTANTS = [
     ("what is newer is held for parity of older data", VH,
      "if (seg->df.ver.epoch > r->epoch) return -DER_AGAIN;", "", "vos_hold"),
     ("merging forgets what parity refers to", VM,
-     "part &= m->now.ver[m->now.seg[i].ver + l].df.op_kept;", "", "ec_group;vos_hold"),
+     "part &= m->now.ver[m->now.seg[i].ver + l].df.op_kept;", "part = VOS_VER_PART;", "vos_hold;ec_group"),
     ("what is lost elsewhere takes the place of what is here", VA,
      "if (c == 0 && t->hold & VOS_HOLD_THERE) return vos_ver_free(t, ver, seg->df.len);", "", "vos_repair"),
     ("an intent forgets what it is to hold", "vos/dtx/vos_dtx_rec.c",
@@ -545,4 +545,6 @@ MUTANTS = [
     ("a punch is not recorded as a change", VZ, "rc = vos_changed_path(t, &path);", "rc = 0;", "vos_changed"),
     ("an akey's change in a compact record is not recorded", "vos/index/vos_fold.c", "rc = vos_changed_akey(t, path);", "rc = 0;", "vos_changed"),
     ("a pass ignores a snapshot that goes meanwhile", VC, "cont->agg->done_to = dropped;", "(void)0;", "vos_changed"),
+    ("merging pins what it makes", VM,
+     "part &= m->now.ver[m->now.seg[i].ver + l].df.op_kept;", "continue;", "vos_hold"),
 ]

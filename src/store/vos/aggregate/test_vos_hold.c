@@ -504,13 +504,80 @@ test_appended(void **state)
 	free(w);
 }
 
+enum { PIECE_NR = 8, PIECE_RECS = RECS / PIECE_NR };
+
+static int
+change_copy(const struct vos_change *change, void *arg)
+{
+	*(struct vos_change *)arg = *change;
+	return 0;
+}
+
+/* All pieces are partial stripe writes, except the one that is `whole` (PIECE_NR: none). */
+static int co_fn
+merge_pieces(struct walk *w, uint32_t whole)
+{
+	daos_key_t dkey = skey("d"), akey = skey("a");
+	struct vos_changes q = {.kind = VOS_LIST_RECX, .oid = oid, .dkey = &dkey, .akey = &akey};
+	struct vos_anchor anchor = {0};
+	struct vos_change last = {0};
+
+	for (uint32_t i = 0; i < PIECE_NR; i++) {
+		uint8_t hold = i == whole ? 0 : VOS_HOLD_HIDDEN;
+
+		check_rc(write_at(w, i * PIECE_RECS, PIECE_RECS, false, hold), 0);
+	}
+	check_rc(aggregate(w), 0);
+	q.hi = w->now;
+	check_rc(vos_changes(w->cont, &q, &anchor, change_copy, &last), 0);
+	check(last.recx.rx_nr == RECS);
+	check(!last.kept);
+	check(last.pins == (whole == PIECE_NR));
+	if (whole == PIECE_NR)
+		return 0;
+	check_rc(write_at(w, 0, RECS, false, VOS_HOLD_HIDDEN), 0);
+	check_rc(aggregate(w), 0);
+	return check_version(w, q.hi, whole * PIECE_RECS, PIECE_RECS);
+}
+
+/* Merging pins nothing. If parity refers to a piece, a later partial write still pins that. */
+static int co_fn
+merged(void *arg)
+{
+	struct walk *w = arg;
+
+	check_rc(vos_pool_create(w->t.dir, w->t.xs, &w->t.conf), 0);
+	check_rc(vos_pool_open(w->t.dir, w->t.xs, &w->t.conf, &w->t.pool), 0);
+	for (uint8_t whole = 0; whole <= PIECE_NR; whole++) {
+		const uuid_t id = {3, whole};
+
+		check_rc(vos_cont_create(w->t.pool, id), 0);
+		check_rc(vos_cont_open(w->t.pool, id, &w->cont), 0);
+		check_rc(merge_pieces(w, whole), 0);
+		vos_cont_close(w->cont);
+	}
+	vos_pool_close(w->t.pool);
+	return 0;
+}
+
+static void
+test_merged(void **state)
+{
+	struct walk *w = calloc(1, sizeof(*w));
+
+	tpool_init(&w->t, 16 << 20, 0);
+	tpool_run(&w->t, merged, w);
+	tpool_fini(&w->t);
+	free(w);
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(test_intent), cmocka_unit_test(test_over_and_over),
 	    cmocka_unit_test(test_exact),  cmocka_unit_test(test_appended),
-	    cmocka_unit_test(test_walk),
+	    cmocka_unit_test(test_merged), cmocka_unit_test(test_walk),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
