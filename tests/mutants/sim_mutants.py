@@ -967,4 +967,6 @@ MUTANTS = [
     ("mid-copy: a diverged copy stays", SC, "m->copy |= TGT_COPY_DIVERGED;", "m->copy |= 0;", "third-stopped"),
     ("mid-copy: the later writes of a needed copy are ignored", CR, "|| !has_emptied_target(map)", "|| has_emptied_target(map)", "third-lost"),
     ("a map that comes during the creation of a pool starts no resync", "../server/engine/ctl.c", "dtx_map_changed(&t->dtx);", "(void)t;", "third-stopped"),
+    ("a repair leaves the hidden part of a corrupt range", "../server/object/obj_repair.c",
+     "m->seen.nr != 1 || m->seen.recxs[0].rx_nr != d->recx.rx_nr;", "m->seen.nr == 0;", "csum"),
 ]

@@ -663,16 +663,16 @@ mend_cont(struct mend *m)
 {
 	const struct vos_damage *d = &m->it->d;
 	int rc = cont_vos(m->cont, false, &m->vos);
-	bool unseen, snapshots;
+	bool hidden, snapshots;
 
 	if (rc != 0 || m->vos == NULL)
 		return rc != 0 ? rc : -DER_NONEXIST;
 	rc = mend_seen(m, 0);
-	unseen = m->seen.nr == 0;
+	hidden = m->seen.nr != 1 || m->seen.recxs[0].rx_nr != d->recx.rx_nr; /* at least a part */
 	if (rc == 0 || rc == -DER_NONEXIST)
 		rc = either(rc, mend_seen(m, VOS_DAMAGE_KEPT));
 	snapshots = m->seen.at != 0;
-	if ((rc == 0 || rc == -DER_NONEXIST) && (unseen || snapshots) && obj_is_ec(d->oid.id) &&
+	if ((rc == 0 || rc == -DER_NONEXIST) && (hidden || snapshots) && obj_is_ec(d->oid.id) &&
 	    !d->single)
 		rc = either(rc, mend_held(m, snapshots));
 	return rc;

@@ -567,6 +567,49 @@ away(struct world *w, const char *label, uint32_t first, uint32_t obj_nr)
 	SC_RC(daos_cont_destroy(w->sc.clients[0].poh, label, 0, NULL));
 }
 
+/* The same extent of each stripe of the coded object, which is the only one. */
+static void
+write_each_stripe(struct world *w, uint32_t off, uint32_t nr)
+{
+	struct cell *c = &w->objs[0].cells[0];
+
+	for (uint32_t at = off; at + nr <= ARRAY_BYTES; at += 2 * CELL_BYTES) {
+		struct io io = {.recx_nr = 1, .recxs = {{at, nr}}};
+
+		io_begin(w, &io, 0, nr, 0);
+		for (uint32_t i = 0; i < nr; i++)
+			io.buf[i] = (uint8_t)roll(w, 256);
+		update(w, &w->objs[0], &io, 1);
+		memcpy(c->array + at, io.buf, nr);
+		memset(c->written + at, 1, nr);
+		free(io.buf);
+	}
+}
+
+/* A small write into an incomplete stripe makes no new parity, so the records beneath it stay
+ * pinned. They share a damaged block with visible records. */
+static void
+partly_hidden(struct world *w)
+{
+	cont_make(w, "hidden", DAOS_PROP_CO_CSUM_CRC32, 4096, CODED, 1);
+	write_each_stripe(w, 0, 2 * CELL_BYTES - 100);
+	sim_run_for(w->sc.sim, 30 * SC_SEC);
+	write_each_stripe(w, 1000, 50);
+	sim_run_for(w->sc.sim, 30 * SC_SEC);
+	for (uint32_t node = 0; node < ENGINE_NR; node++) {
+		flip_disk(w, node, 6000);
+		scrub_until_clean(w);
+	}
+	SC_CHECK(stores_repairs(&w->sc).repaired_nr > 0);
+	for (uint32_t node = 0; node < ENGINE_NR; node++) {
+		sc_stop(&w->sc, node);
+		read_all(w);
+		sc_start(&w->sc, node);
+		SC_CHECK(sc_wait_whole(&w->sc, "tank", 120 * SC_SEC));
+	}
+	cont_end(w);
+}
+
 /* --- what only snapshots have --- */
 
 struct snap {
@@ -872,6 +915,10 @@ main(void)
 
 	snprintf(hint, sizeof(hint), "replay: SIM_SEED=%#" PRIx64 " test_sim_csum", seed);
 	sc_fail_hint(hint);
+	world_open(&w, seed);
+	partly_hidden(&w);
+	world_close(&w);
+
 	world_open(&w, seed);
 	transactions(&w);
 	wire(&w);
