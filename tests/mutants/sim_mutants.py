@@ -232,7 +232,7 @@ MUTANTS = [
     ("files are created in directories that are gone", FE,
      "DAOS_COND_DKEY_INSERT | DAOS_COND_NOT_PUNCHED;", "DAOS_COND_DKEY_INSERT;", "names"),
     ("directories are moved into themselves", FM,
-     "if (rc == 0 && within) rc = EINVAL;", "", "names"),
+     "if (rc == 0 && within) rc = EINVAL;", "", "dfs_move"),
     # --- directories that widen
     ("the base takes any name from a client with an old layout", "../server/object/directory/layout.c",
      "obj_unless_committed(cont, head, -DER_NONEXIST) : rc;", "0 : rc;", "widen"),
@@ -338,7 +338,7 @@ MUTANTS = [
      "if (rc == -DER_INVAL && vos_order_hidden(&t, &p->ops, &p->order) != 0) rc = -DER_INPROGRESS;", "", "cluster"),
     # --- reads at an epoch
     ("reads at an epoch leave no timestamps", OD,
-     ".flags = fixed ? VOS_ORDER_READ : 0};", ".flags = 0};", "bank"),
+     ".flags = fixed ? VOS_ORDER_READ : 0};", ".flags = 0};", "tx_api;fences"),
     ("reads at an epoch read past what is undecided", OD,
      "ro->past = !fixed;", "ro->past = true;", "bank"),
     # --- the client
@@ -675,7 +675,7 @@ MUTANTS = [
     ("a snapshot waits for what a member held before it was away", DS, "left->oid == NULL && behind ?", "false ?", "waiting"),
     ("who is behind punches parity that the other one keeps", "../server/object/obj_ec_parts.c",
      "nr > 0 && !all->as_replicas)", "nr > 0)", "parity-late"),
-    ("who went first lacks less than who went later", "../server/mgmt/state/away.c", "t->lacks_from = later->lacks_from;", "", "overtaken"),
+    ("who went first lacks less than who went later", "../server/mgmt/state/away.c", "t->lacks_from = later->lacks_from;", "", "parity;third-stopped"),
     ("who stops without a lease forgets until when it had everything", "../server/engine/engine.c",
      "if (whole)\n\t\te->sb->whole_to = whole_to;", "if (e->sb != NULL)\n\t\te->sb->whole_to = whole ? whole_to : 2;", "alone"),
     ("what one device cannot read is an error of the program", "../client/object/obj_rpc.c",
@@ -740,7 +740,7 @@ MUTANTS = [
     ("recent copy: bytes after the last stamp are trusted", "../server/pool/pool_shard.c",
      "pool_stamp_note_gap(shard);", "", "file-reverted"),
     ("a write makes no mark", "../server/engine/target.c",
-     "target_mark_soon(t);", "", "past"),
+     "target_mark_soon(t);", "", "just-reverted;file-reverted;last-copy-reverted"),
     ("older storage is resynced without being discarded", "../server/engine/outdated.c",
      "rc = vos_obj_drop(vos, &b->oids[i]);", "rc = 0;", "past"),
     ("older storage is discarded although a silent rank may be outdated too", "../server/mgmt/leader/marks.c",

@@ -72,6 +72,7 @@ struct world {
 	uint32_t obj_nr; /* of them in use */
 	uint32_t serial;
 	bool in_tx;
+	bool only_arrays;
 	enum mem_rot rot;
 	daos_handle_t reading; /* a snapshot; DAOS_TX_NONE */
 	uint64_t write_nr, read_nr;
@@ -219,6 +220,8 @@ write_some(struct world *w, struct tobj *o, uint32_t d)
 	uint64_t bytes = io_extents(w, &io), off = 0;
 	uint64_t value = roll(w, 2) * (1 + roll(w, roll(w, 2) ? VALUE_MAX : 300));
 
+	if (w->only_arrays)
+		value = 0;
 	io_begin(w, &io, d, bytes, value);
 	w->serial++;
 	for (uint64_t i = 0; i < bytes + value; i++)
@@ -852,7 +855,7 @@ outage(struct world *w, uint32_t first, uint32_t obj_nr)
 }
 
 static void
-unreadable(struct world *w)
+unreadable_each_node(struct world *w)
 {
 	uint64_t copies = 0, coded = 0;
 
@@ -861,6 +864,12 @@ unreadable(struct world *w)
 		coded += unreadable_plain(w, node, CODED, 1);
 	}
 	SC_CHECK(copies > 0 && coded > 0);
+}
+
+static void
+unreadable(struct world *w)
+{
+	unreadable_each_node(w);
 	outage(w, COPIES, CODED - COPIES);
 	outage(w, CODED, 1);
 }
@@ -917,6 +926,12 @@ main(void)
 	sc_fail_hint(hint);
 	world_open(&w, seed);
 	partly_hidden(&w);
+	world_close(&w);
+
+	world_open(&w, seed);
+	w.rot = MEM_ROT_UNREADABLE;
+	w.only_arrays = true; /* so that no repair of a single value counts */
+	unreadable_each_node(&w);
 	world_close(&w);
 
 	world_open(&w, seed);
