@@ -185,6 +185,7 @@ TESTS = {
     "csum": ("tests/sim/test_sim_csum", []),
     "full": ("tests/sim/test_sim_full", []),
     "kept": ("tests/sim/test_sim_full", ["kept"]),
+    "mgmt_state": ("src/server/mgmt/test_mgmt_state", []),
     "creation": ("src/server/mgmt/test_mgmt", ["test_creation"]),
     "overload": ("tests/sim/test_sim_fair", ["overload"]),
     "crowd": ("tests/sim/test_sim_full", ["crowd"]),
@@ -338,7 +339,7 @@ MUTANTS = [
      "if (rc == -DER_INVAL && vos_order_hidden(&t, &p->ops, &p->order) != 0) rc = -DER_INPROGRESS;", "", "cluster"),
     # --- reads at an epoch
     ("reads at an epoch leave no timestamps", OD,
-     ".flags = fixed ? VOS_ORDER_READ : 0};", ".flags = 0};", "tx_api;fences"),
+     ".flags = fixed ? VOS_ORDER_READ : 0};", ".flags = 0};", "tx_api"),
     ("reads at an epoch read past what is undecided", OD,
      "ro->past = !fixed;", "ro->past = true;", "bank"),
     # --- the client
@@ -675,7 +676,8 @@ MUTANTS = [
     ("a snapshot waits for what a member held before it was away", DS, "left->oid == NULL && behind ?", "false ?", "waiting"),
     ("who is behind punches parity that the other one keeps", "../server/object/obj_ec_parts.c",
      "nr > 0 && !all->as_replicas)", "nr > 0)", "parity-late"),
-    ("who went first lacks less than who went later", "../server/mgmt/state/away.c", "t->lacks_from = later->lacks_from;", "", "parity;third-stopped"),
+    ("who went first lacks less than who went later", "../server/mgmt/state/away.c", "t->lacks_from = later->lacks_from;", "",
+     "mgmt_state;overtaken"),
     ("who stops without a lease forgets until when it had everything", "../server/engine/engine.c",
      "if (whole)\n\t\te->sb->whole_to = whole_to;", "if (e->sb != NULL)\n\t\te->sb->whole_to = whole ? whole_to : 2;", "alone"),
     ("what one device cannot read is an error of the program", "../client/object/obj_rpc.c",

@@ -374,6 +374,72 @@ scene_conflict(struct stage *s)
 	SC_RC(daos_tx_close(t1, NULL));
 }
 
+static void
+delay_between_engines(struct stage *s, uint64_t ns)
+{
+	struct sim_link link = sim_link_default;
+
+	link.delay_min_ns += ns;
+	link.delay_max_ns += ns;
+	for (uint32_t i = 0; i < ENGINE_NR * ENGINE_NR; i++)
+		SC_RC(sim_net_set_link(s->sc.sn, i / ENGINE_NR, i % ENGINE_NR, &link));
+}
+
+/* A commit has its epoch, and is on its way to the members, when a later transaction reads. */
+static void
+read_ahead_of_commit(struct stage *s, daos_handle_t eq, uint32_t obj, const char *dkey)
+{
+	daos_handle_t writer = tx_open(s, 0, 0), reader;
+	daos_event_t ev, *done;
+	const char *text;
+	bool was_empty;
+	int rc;
+
+	for (uint32_t i = 0; i < 2; i++)
+		SC_RC(put(s->oh[0][i], writer, 0, dkey, "a", "new"));
+	SC_RC(daos_event_init(&ev, eq, NULL));
+	SC_RC(daos_tx_commit(writer, &ev));
+	rc = daos_eq_poll(eq, 1, 5000, 1, &done);
+	SC_CHECK(rc >= 0);
+
+	reader = tx_open(s, 1, DAOS_TF_RDONLY);
+	text = get_rc(s->oh[1][obj], reader, dkey, "a", &(int){0});
+	SC_CHECK(text != NULL);
+	was_empty = text[0] == '\0';
+
+	use(s, 0);
+	SC_CHECK(rc == 1 || daos_eq_poll(eq, 1, DAOS_EQ_WAIT, 1, &done) == 1);
+	SC_RC(ev.ev_error);
+	SC_RC(daos_event_fini(&ev));
+	SC_RC(daos_tx_close(writer, NULL));
+
+	use(s, 1);
+	for (uint32_t i = 0; i < 2; i++) {
+		text = get_rc(s->oh[1][i], reader, dkey, "a", &rc);
+		if (rc == -DER_TX_RESTART)
+			break;
+		SC_RC(rc);
+		SC_CHECK(strcmp(text, was_empty ? "" : "new") == 0);
+	}
+	SC_RC(daos_tx_close(reader, NULL));
+}
+
+/* Nothing commits beneath what a transaction has read, even if that one writes nothing. */
+static void
+scene_repeatable_read(struct stage *s)
+{
+	static const char *const dkeys[] = {"a", "b", "c", "d", "e", "f"};
+	daos_handle_t eq;
+
+	SC_RC(daos_eq_create(&eq));
+	delay_between_engines(s, SC_SEC / 50);
+	for (uint32_t i = 0; i < sizeof(dkeys) / sizeof(dkeys[0]); i++)
+		read_ahead_of_commit(s, eq, i % 2, dkeys[i]);
+	delay_between_engines(s, 0);
+	use(s, 0);
+	SC_RC(daos_eq_destroy(eq, 0));
+}
+
 /* Conditions see what is buffered, and hold until the commit. */
 static void
 scene_conditions(struct stage *s)
@@ -1006,6 +1072,7 @@ main(void)
 	    {"most", scene_most},
 	    {"view", scene_view},
 	    {"too wide", scene_too_wide},
+	    {"repeatable read", scene_repeatable_read},
 	};
 	static const struct {
 		const char *name;
