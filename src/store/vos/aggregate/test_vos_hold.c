@@ -548,8 +548,8 @@ merged(void *arg)
 
 	check_rc(vos_pool_create(w->t.dir, w->t.xs, &w->t.conf), 0);
 	check_rc(vos_pool_open(w->t.dir, w->t.xs, &w->t.conf, &w->t.pool), 0);
-	for (uint8_t whole = 0; whole <= PIECE_NR; whole++) {
-		const uuid_t id = {3, whole};
+	for (uint32_t whole = 0; whole <= PIECE_NR; whole++) {
+		const uuid_t id = {3, (uint8_t)whole};
 
 		check_rc(vos_cont_create(w->t.pool, id), 0);
 		check_rc(vos_cont_open(w->t.pool, id, &w->cont), 0);
