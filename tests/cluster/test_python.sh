@@ -2,7 +2,7 @@
 # pydaos, as an ordinary user who has loaded the module. The programs are in python/.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-default_tests python_dicts python_files python_shared
+default_tests python_dicts python_files python_saves python_shared
 full_tests python_pandas python_torch python_ranks python_distributed python_arrays python_wheel python_full_pool
 
 setup() {
@@ -29,6 +29,7 @@ with_mount() { # with_mount COMMAND...: container "files" is at $MOUNT
 
 python_dicts() { with_pydaos python3 "$helpers/python/dicts.py"; }
 python_files() { with_mount python3 "$helpers/python/files.py"; }
+python_saves() { with_pydaos python3 "$helpers/python/saves.py"; }
 python_torch() { with_mount python3 "$helpers/python/torch_io.py" Training Datasets Checkpoints; }
 python_full_pool() { with_mount python3 "$helpers/python/torch_io.py" FullPool; } # the last one: space returns only later
 

@@ -1,7 +1,9 @@
 """torch.distributed.checkpoint, in the container tank/files. $MOUNT is an uncached mount of it."""
 import os
 import pathlib
+import pickle
 import tempfile
+import threading
 import unittest
 
 import torch
@@ -56,6 +58,23 @@ class Distributed(unittest.TestCase):
         writer.finish = lambda **_: 1 / 0
         self.assertRaises(dcp.CheckpointException, save, writer, 2)
         self.assertEqual(load(DaosReader("tank", "files", "/failing")), (list(range(1, 11)), 1))
+
+    def test_overlapping_saves_share_a_writer(self):
+        for ids, steps in (("/both", "/both"), {1, 2}), (("/first", "/second"), {1}):
+            writer, written = pickle.loads(pickle.dumps(DaosWriter("tank", "files", "/unused"))), threading.Barrier(2, timeout=60)
+            writer.finish = lambda **arguments: (written.wait(), DaosWriter.finish(writer, **arguments))
+            for future in [dcp.async_save({"view": torch.ones(10) * step, "step": step}, storage_writer=writer, checkpoint_id=path)
+                           for step, path in enumerate(ids, 1)]:
+                future.result()
+            self.assertIn(load(DaosReader("tank", "files", ids[0])), [([step] * 10, step) for step in steps])
+            self.assertEqual(len(os.listdir(f"{MOUNT}{ids[1]}")), 2)
+
+    def test_cached_plan_overwrites_nothing(self):
+        writer = DaosWriter("tank", "files", "/cached")
+        save(writer, 1, planner=dcp.DefaultSavePlanner(enable_plan_caching=True))
+        writer.finish = lambda **_: 1 / 0
+        self.assertRaises(dcp.CheckpointException, save, writer, 2, planner=dcp.DefaultSavePlanner(enable_plan_caching=True))
+        self.assertEqual(load(DaosReader("tank", "files", "/cached"))[1], 1)
 
     def test_urls(self):
         writer = DaosWriter("tank", "files", "/unused")

@@ -5,13 +5,12 @@ The files have the format of PyTorch's `FileSystemWriter`, so `FileSystemReader`
 from __future__ import annotations
 
 import dataclasses
-import errno
 import io
 import os
 import pickle
 import re
+import threading
 from collections.abc import Iterator
-from contextlib import suppress
 from typing import Any
 
 import torch
@@ -19,6 +18,7 @@ from torch.futures import Future
 
 from .. import _native
 from .._mount import Mount, absolute
+from .._saves import Save, metadata_name, require_no_collective
 from .._streams import MIB, BufferedReader, WriteBuffer
 
 try:
@@ -29,13 +29,8 @@ except ModuleNotFoundError as error:
 
 __all__ = ["DaosReader", "DaosWriter"]
 
-_RANK_FILE = re.compile(r"__(\d+)(_[0-9a-f]{16}\.distcp|\.metadata)")
 _URL = re.compile(r"daos:/|[a-zA-Z][\w+.:-]*://")  # pathlib makes one slash of two
 _BATCH_BYTES = 64 * MIB
-
-
-def _metadata_name(rank: int | None) -> str:
-    return ".metadata" if rank is None else f"__{rank}.metadata"
 
 
 def _finished(result: Any) -> Future[Any]:
@@ -73,35 +68,59 @@ class _Directory:
         return plan
 
 
+class _Running(threading.local):
+    """The save that a thread runs. `async_save()` starts a thread for each save, and they may share a writer."""
+
+    directory: str | None = None  # if the save has named one
+    lone_rank: int | None = None  # this rank, if it saves without the others
+    save: Save | None = None
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return _Running, ()
+
+
 class DaosWriter(_Directory, storage.StorageWriter):
     """Saves a checkpoint in the directory `path` of a POSIX container, with one file per rank.
 
     The checkpoint appears when all ranks have written their files. An earlier one in the same directory stays valid until then.
-    With `use_collectives=False`, that holds for the part of each rank by itself.
+    Of saves that overlap, the one that began last stays. With `use_collectives=False`, that holds for the part of each rank by itself.
     """
 
     def __init__(self, pool: str, cont: str, path: str | os.PathLike[str]) -> None:
         super().__init__(pool, cont, path, writable=True)
-        self._lone_rank: int | None = None  # this rank, if it saves without the others
+        self._running = _Running()
+
+    def reset(self, checkpoint_id: str | os.PathLike[str] | None = None) -> None:
+        super().reset(checkpoint_id)
+        self._running.directory = self._inner(checkpoint_id) if checkpoint_id else None
 
     def set_up_storage_writer(self, is_coordinator: bool, *args: Any, **kwargs: Any) -> None:
-        self._lone_rank = None if kwargs.get("use_collectives", True) else kwargs["rank"]
-        if self._lone_rank is not None:
-            with suppress(FileNotFoundError):
-                self._mount.lookup(absolute(self.path, _metadata_name(None)))
-                raise OSError(errno.EEXIST, "A save with use_collectives=False cannot replace a collective one; use another directory",
-                              self._mount.url(self.path))
+        running = self._running
+        running.save, running.lone_rank = None, None if kwargs.get("use_collectives", True) else kwargs["rank"]
+        if running.lone_rank is not None:
+            require_no_collective(self._mount, running.directory or self.path)
+
+    def _save(self) -> Save:
+        running = self._running
+        if running.save is None:
+            running.save, running.directory = Save(self._mount, running.directory or self.path, running.lone_rank), None
+        return running.save
+
+    def prepare_local_plan(self, plan: Any) -> Any:
+        """The save takes its place in the order here, before this rank waits for the others."""
+        self._save()
+        return plan
 
     def prepare_global_plan(self, plans: list[Any]) -> list[Any]:
-        """Each save has file names of its own, so it overwrites nothing that the current metadata names."""
-        self._mount.makedirs(self.path)
-        save_id = os.urandom(8).hex()
-        return [dataclasses.replace(plan, storage_data=f"__{rank}_{save_id}.distcp")
-                for rank, plan in enumerate(plans, self._lone_rank or 0)]
+        """A plan names no file, because PyTorch may cache it for later saves."""
+        self._mount.makedirs(self._save().directory)
+        return [dataclasses.replace(plan, storage_data=rank) for rank, plan in enumerate(plans, self._running.lone_rank or 0)]
 
     def write_data(self, plan: Any, save_planner: Any) -> Future[Any]:
-        results = []
-        with WriteBuffer(self._mount, absolute(self.path, plan.storage_data)) as stream:
+        if not plan.items:
+            return _finished([])
+        results, name = [], self._save().new_file_name(plan.storage_data)
+        with WriteBuffer(self._mount, absolute(self._save().directory, name)) as stream:
             for item in plan.items:
                 offset, data = stream.tell(), save_planner.resolve_data(item)
                 if item.type == planner.WriteItemType.BYTE_IO:
@@ -109,19 +128,13 @@ class DaosWriter(_Directory, storage.StorageWriter):
                 else:
                     torch.save(_alone(data), stream)
                 length = stream.tell() - offset
-                place = filesystem._StorageInfo(plan.storage_data, offset, length)
+                place = filesystem._StorageInfo(name, offset, length)
                 results.append(storage.WriteResult(index=item.index, size_in_bytes=length, storage_data=place))
         return _finished(results)
 
     def finish(self, metadata: Any, results: list[list[Any]]) -> None:
         metadata.storage_data = {result.index: result.storage_data for of_rank in results for result in of_rank}
-        with WriteBuffer(self._mount, absolute(self.path, _metadata_name(self._lone_rank))) as stream:
-            pickle.dump(metadata, stream)
-        used = {place.relative_path for place in metadata.storage_data.values()} | {_metadata_name(self._lone_rank)}
-        for path, _ in self._mount.list_dir(self.path):
-            name = _RANK_FILE.fullmatch(os.path.basename(path))
-            if name and name[0] not in used and self._lone_rank in (None, int(name[1])):
-                self._mount.remove(path)
+        self._save().publish(pickle.dumps(metadata), {place.relative_path for place in metadata.storage_data.values()})
 
 
 def _alone(tensor: torch.Tensor) -> torch.Tensor:
@@ -138,7 +151,7 @@ class DaosReader(_Directory, storage.StorageReader):
         self._places: dict[Any, Any] = {}
 
     def read_metadata(self, *args: Any, **kwargs: Any) -> Any:
-        with BufferedReader(self._mount, absolute(self.path, _metadata_name(kwargs.get("rank")))) as stream:
+        with BufferedReader(self._mount, absolute(self.path, metadata_name(kwargs.get("rank")))) as stream:
             return pickle.load(stream)
 
     def set_up_storage_reader(self, metadata: Any, is_coordinator: bool, *args: Any, **kwargs: Any) -> None:
