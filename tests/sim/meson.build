@@ -111,6 +111,8 @@ test('sim_wide', test_sim_wide, suite: ['sim', 'sanitized'], timeout: sim_plain 
 test('sim_wide_many', test_sim_wide, env: {'SIM_FIRST': '3', 'SIM_RUNS': '30'}, suite: ['sim', 'full'], timeout: 1200)
 test('sim_failed_write', executable('test_sim_failed_write', 'scenarios/scale/test_failed_write.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: 600)
+test('sim_rewritten', executable('test_sim_rewritten', 'scenarios/scale/test_rewritten.c', dependencies: sim_cluster_dep),
+  suite: 'sim', timeout: 600)
 test('sim_small_punch', executable('test_sim_small_punch', 'scenarios/scale/test_small_punch.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: 600)
 test('sim_streams', executable('test_sim_streams', 'scenarios/scale/test_streams.c', dependencies: sim_cluster_dep),

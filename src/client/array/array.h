@@ -12,6 +12,7 @@ struct array {
 	struct obj *obj; /* counted */
 	uint64_t cell_bytes;
 	_Atomic uint64_t chunk_cells; /* changed only by daos_array_update_chunk_size() */
+	_Atomic uint64_t end_seen;    /* a digest of the last size query of a read; 0: none */
 };
 
 struct array *array_hdl_get(struct client *client, daos_handle_t oh);
@@ -20,6 +21,8 @@ void array_hdl_put(struct client *client, daos_handle_t oh);
 /* Index behind the last cell, and what the query for the last extent has found. */
 int co_fn array_last(struct op *op, struct array *array, uint64_t *ret_cells,
 		     struct obj_found *ret_found);
+/* Find out whether a cell has been written. */
+int co_fn array_has_cell(struct op *op, struct array *array, uint64_t cell, bool *ret_there);
 /* Write zeros to one cell: the mark of an end where nothing was written. */
 int co_fn array_mark_end(struct op *op, struct array *array, uint64_t cell);
 /* Punch cells of one chunk that were written at this epoch. -DER_NONEXIST: they have changed since.

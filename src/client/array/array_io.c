@@ -5,9 +5,7 @@
  * request. Requests to different chunks run at the same time. A call that stays in one chunk, by
  * far the most frequent, needs no allocation.
  *
- * A read remembers the holes that it met. Those before any data that it saw are inside the array
- * and are filled with zeros. Only if the last cells asked for are a hole is the size of the array
- * needed to tell how much of it counts.
+ * A read remembers the holes that it met, and array_holes.c decides what they mean.
  */
 #define LOG_FACILITY "array"
 
@@ -15,73 +13,13 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "client/array/array.h"
+#include "client/array/array_io.h"
 #include "client/array/dense.h"
 #include "client/event/event.h"
 #include "base/cleanup.h"
 #include "base/err.h"
 #include "base/iov.h"
 #include "base/mem.h"
-
-enum {
-	CHUNK_PAR_MAX = 32,    /* requests of one call at a time */
-	CHUNK_RECX_MAX = 1024, /* extents of one request */
-	CHUNK_BYTES_MAX = 16 * 1024 * 1024,
-	RECX_FIXED = 4,
-};
-
-struct array_io_args {
-	daos_handle_t oh;
-	daos_handle_t th;
-	daos_array_iod_t *iod;
-	d_sg_list_t *sgl; /* NULL: punch */
-	enum { IO_READ, IO_WRITE, IO_PUNCH } kind;
-	bool dense; /* dc_array_read_dense() */
-};
-
-struct array_io;
-
-/* One request: extents of one chunk and their memory. */
-struct chunk_req {
-	struct array_io *io;
-	uint64_t chunk;
-	daos_recx_t *recxs;
-	uint32_t recx_nr;
-	uint32_t recx_max;
-	daos_recx_t recx_fixed[RECX_FIXED];
-	uint64_t bytes;
-	uint64_t data_end; /* reads: cell behind the last one that had data */
-	bool written;
-	struct obj_stored stored; /* its epoch is 0 if the write cannot be taken back */
-	struct sgl_vec vec;
-	struct chunk_req *next_part;
-};
-
-/* A part of the array that a read found empty. */
-struct hole {
-	uint64_t cell;
-	uint64_t bytes; /* a multiple of the cell size */
-	struct chunk_req *req;
-	uint64_t off; /* in the request's memory */
-};
-
-struct array_io {
-	struct op *op;
-	struct array *array;
-	uint64_t chunk_cells;
-	struct array_io_args *args;
-	uint64_t cells; /* from here on the ranges mean nothing */
-	bool undoable;  /* a write of several requests */
-	struct chunk_req *reqs;
-	uint32_t req_nr;
-	uint32_t req_max;
-	struct chunk_req first;  /* reqs points here while one is enough */
-	struct chunk_req *parts; /* of requests that had to be divided, chained */
-	uint64_t data_end;       /* the highest of all requests */
-	struct hole *holes;
-	uint32_t hole_nr;
-	uint32_t hole_max;
-};
 
 /* --- cutting --- */
 
@@ -391,34 +329,26 @@ chunk_do(struct array_io *io, struct chunk_req *req)
 	return rc == 0 ? chunk_do(io, b) : rc;
 }
 
-static int co_fn
-chunk_run(void *arg, uint32_t i)
+int co_fn
+array_io_send(void *arg, uint32_t i)
 {
 	struct array_io *io = arg;
 
 	return chunk_do(io, &io->reqs[i]);
 }
 
-/* --- reads: what of the holes is inside the array --- */
-
-static void
-hole_zero(const struct hole *hole, uint64_t bytes)
+int
+array_io_add_hole(struct array_io *io, const struct hole *hole, uint64_t cells)
 {
 	struct iov_iter it;
 
 	iov_iter_init(&it, hole->req->vec.iov, (int)hole->req->vec.nr);
 	iov_iter_skip(&it, hole->off);
-	iov_iter_zero(&it, bytes);
+	return io_add(io, hole->req->chunk, hole->cell % io->chunk_cells, cells, &it);
 }
 
-static uint64_t
-hole_cells_below(const struct array_io *io, const struct hole *hole, uint64_t end)
-{
-	return hole->cell >= end ? 0 : MIN(end - hole->cell, hole->bytes / io->array->cell_bytes);
-}
-
-static void
-io_fini(struct array_io *io)
+void
+array_io_fini(struct array_io *io)
 {
 	for (uint32_t i = 0; i < io->req_nr; i++)
 		req_fini(&io->reqs[i]);
@@ -434,83 +364,6 @@ io_fini(struct array_io *io)
 	free(io->holes);
 }
 
-/* Did one reading of one target, or one epoch, show both the hole and something behind it? */
-static bool
-hole_is_certain(const struct array_io *io, const struct hole *hole)
-{
-	return io->op->tx != NULL ||
-	       (hole->cell < hole->req->data_end && io->array->obj->shape.parity_nr == 0);
-}
-
-/*
- * Fill the holes below end. What looked like a hole may have been the end of an array that has
- * grown since, so that is read once more.
- */
-static int co_fn
-holes_fill(struct array_io *io, uint64_t end)
-{
-	const uint64_t cell_bytes = io->array->cell_bytes;
-	struct array_io again = {
-	    .op = io->op, .array = io->array, .chunk_cells = io->chunk_cells, .args = io->args};
-	int rc = 0;
-
-	again.reqs = &again.first;
-	for (uint32_t i = 0; rc == 0 && i < io->hole_nr; i++) {
-		const struct hole *hole = &io->holes[i];
-		uint64_t cells = hole_cells_below(io, hole, end);
-		struct iov_iter it;
-
-		if (cells == 0 || hole_is_certain(io, hole)) {
-			hole_zero(hole, cells * cell_bytes);
-			continue;
-		}
-		iov_iter_init(&it, hole->req->vec.iov, (int)hole->req->vec.nr);
-		iov_iter_skip(&it, hole->off);
-		rc = io_add(&again, hole->req->chunk, hole->cell % io->chunk_cells, cells, &it);
-	}
-	if (rc == 0 && again.req_nr > 0)
-		rc = op_for_each(again.req_nr, CHUNK_PAR_MAX, chunk_run, &again);
-	for (uint32_t i = 0; rc == 0 && i < again.hole_nr; i++)
-		hole_zero(&again.holes[i], again.holes[i].bytes);
-	io_fini(&again);
-	return rc;
-}
-
-static int co_fn
-read_finish(struct array_io *io)
-{
-	uint64_t cell_bytes = io->array->cell_bytes;
-	uint64_t end = io->data_end, short_cells = 0, total = 0;
-	bool beyond = false;
-	daos_size_t r;
-	uint32_t i;
-	int rc;
-
-	for (r = 0; r < io->args->iod->arr_nr; r++)
-		total += io->args->iod->arr_rgs[r].rg_len;
-	for (i = 0; i < io->hole_nr; i++)
-		if (io->holes[i].cell + io->holes[i].bytes / cell_bytes > end)
-			beyond = true;
-	if (beyond) {
-		uint64_t size;
-
-		rc = array_last(io->op, io->array, &size, &(struct obj_found){0});
-		if (rc != 0)
-			return rc;
-		if (size > end)
-			end = size;
-	}
-	rc = holes_fill(io, end);
-	if (rc != 0)
-		return rc;
-	for (i = 0; i < io->hole_nr; i++)
-		short_cells +=
-		    io->holes[i].bytes / cell_bytes - hole_cells_below(io, &io->holes[i], end);
-	io->args->iod->arr_nr_short_read = short_cells;
-	io->args->iod->arr_nr_read = total - short_cells;
-	return 0;
-}
-
 static int co_fn
 dense_part(void *arg, uint32_t i)
 {
@@ -519,7 +372,7 @@ dense_part(void *arg, uint32_t i)
 	int rc;
 
 	if (i < io->req_nr) {
-		rc = chunk_run(io, i);
+		rc = array_io_send(io, i);
 		return rc == 0 && io->hole_nr > 0 ? -DER_MISMATCH : rc;
 	}
 	rc = array_last(io->op, io->array, &size, &(struct obj_found){0});
@@ -634,6 +487,7 @@ array_io_run(struct op *op, struct array *array, struct array_io_args *args)
 			      .chunk_cells = atomic_load(&array->chunk_cells),
 			      .cells = UINT64_MAX,
 			      .args = args};
+	const uint64_t end_seen = atomic_load(&array->end_seen);
 	CLEANUP(sgl_vec_fini)
 	struct sgl_vec vec;
 	struct iov_iter it;
@@ -661,12 +515,12 @@ array_io_run(struct op *op, struct array *array, struct array_io_args *args)
 	if (rc == 0 && args->dense)
 		rc = op_for_each(io.req_nr + 1, CHUNK_PAR_MAX, dense_part, &io);
 	else if (rc == 0 && io.req_nr > 0)
-		rc = op_for_each(io.req_nr, CHUNK_PAR_MAX, chunk_run, &io);
+		rc = op_for_each(io.req_nr, CHUNK_PAR_MAX, array_io_send, &io);
 	if (rc != 0 && io.undoable)
 		write_undo(&io);
 	if (rc == 0 && args->kind == IO_READ)
-		rc = read_finish(&io);
-	io_fini(&io);
+		rc = array_read_finish(&io, end_seen);
+	array_io_fini(&io);
 	return rc;
 }
 

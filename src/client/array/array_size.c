@@ -169,8 +169,8 @@ cell_on_reply(struct obj_io *io, const struct obj_rw_rep *rep)
 	    rep->piece_nr != NULL && rep->piece_nr[0] > 0 && !(rep->piece_len[0] & OBJ_PIECE_HOLE);
 }
 
-static int co_fn
-cell_exists(struct op *op, struct array *array, uint64_t cell, bool *ret_there)
+int co_fn
+array_has_cell(struct op *op, struct array *array, uint64_t cell, bool *ret_there)
 {
 	CLEANUP(freep)
 	void *buf = mem_alloc(array->cell_bytes);
@@ -288,7 +288,7 @@ array_shrink(struct op *op, struct array *array, uint64_t size, uint64_t cur,
 	if (size == 0 && !has_meta)
 		return obj_punch(op, array->obj, 0, NULL, 0, NULL);
 	/* What may need room comes first: if there is none the array stays as it is. */
-	rc = size > 0 ? cell_exists(op, array, size - 1, &there) : 0;
+	rc = size > 0 ? array_has_cell(op, array, size - 1, &there) : 0;
 	if (rc == 0 && !there)
 		rc = mark_end_if(op, array, size - 1, OBJ_COND_UNCHANGED, found->max_epoch);
 	unmarked = rc == -DER_NONEXIST;

@@ -3,6 +3,7 @@
 client_sources = files(
   '../array/array.c',
   '../array/array_end.c',
+  '../array/array_holes.c',
   '../array/array_io.c',
   '../array/array_size.c',
   '../array/listed.c',

@@ -1,0 +1,77 @@
+/* One read, write or punch of an array, cut into requests. Private to client/array. */
+#ifndef CLIENT_ARRAY_IO_H
+#define CLIENT_ARRAY_IO_H
+
+#include "client/array/array.h"
+
+enum {
+	CHUNK_PAR_MAX = 32,    /* requests of one call at a time */
+	CHUNK_RECX_MAX = 1024, /* extents of one request */
+	CHUNK_BYTES_MAX = 16 * 1024 * 1024,
+	RECX_FIXED = 4,
+};
+
+struct array_io_args {
+	daos_handle_t oh;
+	daos_handle_t th;
+	daos_array_iod_t *iod;
+	d_sg_list_t *sgl; /* NULL: punch */
+	enum { IO_READ, IO_WRITE, IO_PUNCH } kind;
+	bool dense; /* dc_array_read_dense() */
+};
+
+struct array_io;
+
+/* One request: extents of one chunk and their memory. */
+struct chunk_req {
+	struct array_io *io;
+	uint64_t chunk;
+	daos_recx_t *recxs;
+	uint32_t recx_nr;
+	uint32_t recx_max;
+	daos_recx_t recx_fixed[RECX_FIXED];
+	uint64_t bytes;
+	uint64_t data_end; /* reads: cell behind the last one that had data */
+	bool written;
+	struct obj_stored stored; /* its epoch is 0 if the write cannot be taken back */
+	struct sgl_vec vec;
+	struct chunk_req *next_part;
+};
+
+/* A part of the array that a read found empty. */
+struct hole {
+	uint64_t cell;
+	uint64_t bytes; /* a multiple of the cell size */
+	struct chunk_req *req;
+	uint64_t off; /* in the request's memory */
+};
+
+struct array_io {
+	struct op *op;
+	struct array *array;
+	uint64_t chunk_cells;
+	struct array_io_args *args;
+	uint64_t cells; /* from here on the ranges mean nothing */
+	bool undoable;  /* a write of several requests */
+	struct chunk_req *reqs;
+	uint32_t req_nr;
+	uint32_t req_max;
+	struct chunk_req first;  /* reqs points here while one is enough */
+	struct chunk_req *parts; /* of requests that had to be divided, chained */
+	uint64_t data_end;       /* the highest of all requests */
+	struct hole *holes;
+	uint32_t hole_nr;
+	uint32_t hole_max;
+};
+
+/* Add a request for the first cells of a hole that another read has found, into the same memory. */
+int array_io_add_hole(struct array_io *io, const struct hole *hole, uint64_t cells);
+/* Send request i. The argument is a struct array_io. */
+int co_fn array_io_send(void *arg, uint32_t i);
+void array_io_fini(struct array_io *io);
+
+/* Fill the holes of a read that lie inside the array, and count the cells beyond its end. end_seen
+ * is what the array had under that name before the first request of the read. */
+int co_fn array_read_finish(struct array_io *io, uint64_t end_seen);
+
+#endif

@@ -1,0 +1,202 @@
+/*
+ * Reads beside a writer on another client, in each kind of class, also while an engine is down:
+ *	- an array that is truncated and written again without holes never reads as zeros
+ *	- the holes of a sparse array read as zeros, without a long wait, while its data is overwritten
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include "cluster.h"
+
+enum {
+	SCM_BYTES = 64 << 20, /* per target */
+	CHUNK_CELLS = 8 << 10,
+	CELLS_MAX = 8 * CHUNK_CELLS,
+	READER_NR = 4,
+	CHANGE_NR = 100,
+	FILLER = 0x5a,
+	PIECE_CELLS = 100,
+};
+
+struct scene {
+	struct sc sc;
+	daos_handle_t writer, reader;
+	uint64_t cells_max;
+	uint32_t data_read_nr;
+	bool ended;
+};
+
+static uint64_t co_fn
+transfer(daos_handle_t oh, uint8_t *buf, uint64_t first, uint64_t end, bool write)
+{
+	daos_array_iod_t iod = {.arr_nr = 1,
+				.arr_rgs = &(daos_range_t){.rg_idx = first, .rg_len = end - first}};
+	d_iov_t iov;
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
+
+	d_iov_set(&iov, buf, end - first);
+	SC_RC((write ? daos_array_write : daos_array_read)(oh, DAOS_TX_NONE, &iod, &sgl, NULL));
+	return iod.arr_nr_read;
+}
+
+static void co_fn
+fill(const struct scene *s, uint64_t first, uint64_t end)
+{
+	static uint8_t data[CELLS_MAX];
+
+	transfer(s->writer, memset(data, FILLER, sizeof(data)), first, end, true);
+}
+
+static void co_fn
+dense_write(void *arg)
+{
+	struct scene *s = arg;
+	uint64_t size = 0;
+
+	for (int i = 0; i < CHANGE_NR; i++) {
+		uint64_t kept = i % 3 == 2 ? sim_rand_below(s->sc.sim, size) : 0;
+
+		SC_RC(daos_array_set_size(s->writer, DAOS_TX_NONE, kept, NULL));
+		size = s->cells_max - (i % 2 == 0 ? sim_rand_below(s->sc.sim, s->cells_max - kept) : 0);
+		fill(s, kept, size);
+	}
+	s->ended = true;
+}
+
+static void co_fn
+dense_read(void *arg)
+{
+	struct scene *s = arg;
+
+	while (!s->ended) {
+		uint64_t first = sim_rand_below(s->sc.sim, s->cells_max), got;
+		uint64_t len = 1 + sim_rand_below(s->sc.sim, s->cells_max);
+		uint8_t *buf = calloc(1, len);
+
+		got = transfer(s->reader, buf, first, first + len, false);
+		SC_CHECK(memchr(buf, 0, got) == NULL);
+		s->data_read_nr += got > 0;
+		free(buf);
+	}
+}
+
+static void co_fn
+sparse_write(void *arg)
+{
+	struct scene *s = arg;
+
+	while (!s->ended) {
+		fill(s, 0, PIECE_CELLS);
+		fill(s, CELLS_MAX - PIECE_CELLS, CELLS_MAX);
+	}
+}
+
+static void co_fn
+sparse_read(void *arg)
+{
+	static uint8_t buf[CELLS_MAX + 1];
+	struct scene *s = arg;
+
+	for (int i = 0; i < 10; i++) {
+		memset(buf, 1, sizeof(buf));
+		SC_CHECK(transfer(s->reader, buf, 0, sizeof(buf), false) == CELLS_MAX);
+		for (int c = 0; c < CELLS_MAX; c++)
+			SC_CHECK(buf[c] == (c < PIECE_CELLS || c >= CELLS_MAX - PIECE_CELLS ? FILLER : 0));
+		SC_CHECK(buf[CELLS_MAX] == 1);
+	}
+	s->ended = true;
+}
+
+static void
+dense_run(struct scene *s, uint64_t cells_max)
+{
+	s->cells_max = cells_max;
+	s->data_read_nr = 0;
+	s->ended = false;
+	sc_use(&s->sc, 0);
+	SC_RC(daos_array_set_size(s->writer, DAOS_TX_NONE, 0, NULL));
+	sc_spawn(&s->sc, 0, dense_write, s);
+	for (int i = 0; i < READER_NR; i++)
+		sc_spawn(&s->sc, 1, dense_read, s);
+	SC_CHECK(sc_join(&s->sc, 600 * SC_SEC) && s->data_read_nr > 0);
+}
+
+static void
+sparse_run(struct scene *s, bool punches, bool overwrites)
+{
+	daos_range_t hole = {.rg_idx = PIECE_CELLS, .rg_len = CELLS_MAX - 2 * PIECE_CELLS};
+
+	sc_use(&s->sc, 0);
+	fill(s, 0, CELLS_MAX);
+	if (punches) {
+		SC_RC(daos_array_punch(s->writer, DAOS_TX_NONE,
+				       &(daos_array_iod_t){.arr_nr = 1, .arr_rgs = &hole}, NULL));
+	} else {
+		SC_RC(daos_array_set_size(s->writer, DAOS_TX_NONE, PIECE_CELLS, NULL));
+		fill(s, CELLS_MAX - PIECE_CELLS, CELLS_MAX);
+	}
+	s->ended = false;
+	if (overwrites)
+		sc_spawn(&s->sc, 0, sparse_write, s);
+	sc_spawn(&s->sc, 1, sparse_read, s);
+	SC_CHECK(sc_join(&s->sc, 3 * SC_SEC));
+}
+
+static void
+run(uint64_t seed, daos_oclass_id_t class, bool degraded)
+{
+	static struct scene s;
+	daos_obj_id_t oid = {.lo = seed};
+
+	sc_open_tank(&s.sc,
+		     &(struct sc_conf){.seed = seed, .engine_nr = 3, .target_nr = 2, .client_nr = 2},
+		     SCM_BYTES, 0);
+	sc_connect(&s.sc, "tank", "home", NULL);
+	sc_use(&s.sc, 0);
+	SC_RC(daos_obj_generate_oid(s.sc.clients[0].coh, &oid, DAOS_OT_ARRAY_BYTE, class, 0, 0));
+	for (int c = 0; c < 2; c++) {
+		sc_use(&s.sc, c);
+		SC_RC(daos_array_open_with_attr(s.sc.clients[c].coh, oid, DAOS_TX_NONE, DAOS_OO_RW,
+						1, CHUNK_CELLS, c == 0 ? &s.writer : &s.reader, NULL));
+	}
+	if (degraded) {
+		sc_let_two_go(&s.sc);
+		sc_crash(&s.sc, seed % 3);
+	}
+	dense_run(&s, CHUNK_CELLS);
+	sparse_run(&s, true, false);
+	sparse_run(&s, false, false);
+	sparse_run(&s, false, true);
+	for (int c = 0; c < 2; c++) {
+		sc_use(&s.sc, c);
+		SC_RC(daos_array_close(c == 0 ? s.writer : s.reader, NULL));
+	}
+	sc_disconnect(&s.sc);
+	sc_close(&s.sc);
+}
+
+static void
+healthy(uint64_t seed)
+{
+	run(seed, OC_S1, false);
+	run(seed, OC_SX, false);
+	run(seed, OC_RP_2GX, false);
+	run(seed, OC_EC_2P1GX, false);
+}
+
+static void
+degraded(uint64_t seed)
+{
+	run(seed, OC_RP_2GX, true);
+	run(seed, OC_EC_2P1GX, true);
+}
+
+int
+main(int argc, char **argv)
+{
+	static const struct sc_scene scenes[] = {
+	    {"healthy", healthy}, {"degraded", degraded}, {NULL, NULL}};
+
+	sc_run_scenes(argc, argv, 4, scenes);
+	return 0;
+}
