@@ -164,6 +164,7 @@ struct kernel_size {
 	uint64_t grown_ns, shrunk_ns; /* when newest last changed */
 	bool too_large;               /* the file has shrunk, and no answer has said so */
 	bool unchecked; /* the file has shrunk, and size_lower() has not seen the kernel follow */
+	_Atomic uint32_t truncated_s; /* when it was last found shorter; 0: never */
 };
 
 #define SIZE_UNKNOWN UINT64_MAX /* most, after a takeover */

@@ -36,6 +36,26 @@ is_private_database(const struct node *n, int flags)
 	       dfs_data_trust(n->obj, &(struct dfs_trust){0});
 }
 
+/* May the file be cached? Another node that has truncated it is likely to do so again. A pool
+ * without delegations cannot tell who writes. */
+static bool
+is_quiet(const struct node *n)
+{
+	enum { SHRUNK_S = 60 };
+	struct dfs_known known;
+
+	if (!others_may_write(n->vol))
+		return true;
+	if (n->size.truncated_s != 0 && dfuse_now_ns() / SECOND_NS < n->size.truncated_s + SHRUNK_S)
+		return false;
+	if (!n->vol->dfs->delegates || dfs_is_delaying(n->obj))
+		return true;
+	dfs_obj_known(n->obj, &known);
+	if ((known.e.flags & E_SMALL) == 0)
+		dfs_obj_cover(n->obj, true);
+	return dfs_data_trust(n->obj, &(struct dfs_trust){0});
+}
+
 /* A descriptor that cannot be read cannot be mapped either. */
 static bool
 is_direct(const struct node *n, int flags)
@@ -45,8 +65,10 @@ is_direct(const struct node *n, int flags)
 	if (!n->vol->cache.pages || !reads(flags))
 		return true;
 	/* O_DIRECT bypasses the cache anyway, and asks for the size before an asynchronous read. */
-	if (!writes(flags) || (flags & O_DIRECT) != 0)
+	if ((flags & O_DIRECT) != 0)
 		return false;
+	if (!writes(flags))
+		return d->direct_maps && !is_quiet(n);
 	return d->direct_maps ? !is_private_database(n, flags)
 			      : (flags & O_APPEND) != 0 && d->conf.atomic_append;
 }

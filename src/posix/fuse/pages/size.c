@@ -33,6 +33,7 @@ size_found_locked(struct node *n, uint64_t size, uint64_t asked_ns)
 	s->newest = size;
 	s->least = MIN(s->least, size);
 	s->shrunk_ns = dfuse_now_ns();
+	s->truncated_s = s->shrunk_ns / SECOND_NS;
 	s->too_large = s->unchecked = true;
 	if (n->opened != NULL)
 		n->opened->shrunk = true;
