@@ -150,8 +150,14 @@ struct opened {
 	bool set_by_write;
 	pid_t asker; /* the thread that last got attributes; when it did, and when another did */
 	uint64_t asker_ns, other_asker_ns;
-	uint32_t awaiting_nr;      /* requests that wait for the setters */
-	uint64_t wrote_ns;         /* when the last write() ended */
+	uint32_t awaiting_nr;   /* requests that wait for the setters */
+	uint64_t wrote_ns;      /* when the last write() ended */
+	pid_t writer;           /* its thread, if the file has cached handles */
+	uint32_t unanswered_nr; /* such writes that have ended, and whose answer is not sent yet */
+	struct list raises;     /* those that raise_nr counts */
+	uint32_t lowering_nr;   /* jobs that are lowering the kernel's size (pages/lower.c) */
+	uint64_t lower_to;
+	uint32_t conflict_nr;      /* writebacks that have failed for a write of another node */
 	struct list zeroings;      /* see pages/zeroing.c */
 	uint64_t gap_off, gap_end; /* see pages/gap.c */
 	uint64_t looked_ns; /* of the last lookup that keeps it open (gone.c); 0: none does */
@@ -161,7 +167,8 @@ struct opened {
 /* The kernel's size of a file lies from least to most, because it may have ignored an answer. */
 struct kernel_size {
 	uint64_t least, newest, most;
-	uint64_t grown_ns, shrunk_ns; /* when newest last changed */
+	uint64_t coming;              /* the largest size that a request is about to raise it to */
+	uint64_t grown_ns, shrunk_ns; /* when newest or coming last changed */
 	bool too_large;               /* the file has shrunk, and no answer has said so */
 	bool unchecked; /* the file has shrunk, and size_lower() has not seen the kernel follow */
 	_Atomic uint32_t truncated_s; /* when it was last found shorter; 0: never */
@@ -192,9 +199,10 @@ struct node {
 	bool echo;      /* directories: the kernel has dropped the attributes after a change here */
 	bool shared;    /* directories: the mount had no delegation at its last look */
 	bool stamping;  /* directories: a job will store the time */
-	_Atomic bool unread; /* this successor has yet to read the inode */
-	uint16_t name_slot;  /* of the name that the kernel was last given */
-	bool paged;          /* the kernel may hold pages */
+	_Atomic bool unread;     /* this successor has yet to read the inode */
+	uint16_t name_slot;      /* of the name that the kernel was last given */
+	bool paged;              /* the kernel may hold pages */
+	_Atomic bool unrecorded; /* some of them are unknown to pages/originals.c */
 	uint64_t
 	    changed_ns; /* of the last change through this mount, or when caches were dropped */
 	uint64_t
@@ -273,9 +281,10 @@ struct handle {
 	pid_t opener; /* the thread */
 	uid_t uid;    /* who is charged for its writebacks; -1 after a takeover */
 	uint64_t opened_ns;
-	uint64_t checked_ns; /* the strayed_ns of its file that its last lock has dealt with */
-	uint64_t flushed_ns; /* when a descriptor of it was last closed */
-	uint32_t pin_nr;     /* requests that were answered early and still use it */
+	uint64_t checked_ns;  /* the strayed_ns of its file that its last lock has dealt with */
+	uint64_t flushed_ns;  /* when a descriptor of it was last closed */
+	uint32_t pin_nr;      /* requests that were answered early and still use it */
+	uint32_t conflict_nr; /* that of its file when it was opened, or last reported one */
 	struct holder holder;
 	struct dir_name *name; /* by which it was opened, if locks are stored; may be NULL */
 	struct dfs_ahead *ahead;
@@ -656,6 +665,8 @@ double node_stat(struct node *n, uint64_t asked_ns, struct stat *ret_st);
 void node_count(struct node *n);
 /* Drop the kernel's copy of the attributes. This never waits. */
 void node_attrs_drop(struct node *n);
+/* Get the attributes that the mount has, without a request. */
+void node_stat_known(struct node *n, struct stat *st);
 /* The same if they differ from what the mount knows. */
 void node_attrs_check(struct node *n);
 /* Read the inode again if the mount has last done so more than age_ms ago. Returns the mode. */

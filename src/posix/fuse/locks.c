@@ -831,9 +831,9 @@ reply_taken(fuse_req_t req, struct handle *h)
 	if (!good)
 		pages_distrust(n);
 	state = file_state_known(n, good ? asked_ns : 0);
-	size_lower(n, &state);
+	size_lower(n, &state, true);
 	pages_refresh(n, &state, FOR_MAPPING);
-	gap_drop(n);
+	gap_drop(n, true);
 	if (others_may_write(n->vol)) {
 		fuse_reply_err(req, 0);
 		return;

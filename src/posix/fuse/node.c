@@ -408,7 +408,7 @@ resume_locked(struct node *n, struct saved_node *s)
 	n->refs += s->lookup_nr;
 	n->unlinked = s->name_hash == 0;
 	n->unread = n->obj != NULL;
-	n->paged = S_ISREG(n->mode);
+	n->unrecorded = n->paged = S_ISREG(n->mode);
 	if (n->paged)
 		n->size.most = SIZE_UNKNOWN;
 	n->told = UINT64_MAX;
@@ -476,6 +476,7 @@ node_open(struct node *n)
 	if (n->opened == NULL && (n->opened = calloc(1, sizeof(*n->opened))) != NULL) {
 		list_init(&n->opened->turns);
 		list_init(&n->opened->zeroings);
+		list_init(&n->opened->raises);
 	}
 	if (n->opened != NULL) {
 		n->opened->handle_nr++;

@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/param.h>
 #include <sys/uio.h>
+#include <unistd.h>
 
 #include "posix/fuse/dfuse.h"
 
@@ -43,6 +44,8 @@ notifier_run(void *arg)
 			t->first = notice->next;
 		if (t->first == NULL)
 			t->last = &t->first;
+		if (notice != NULL && notice->wait != NULL && notice->sender != NULL)
+			*notice->sender = gettid();
 		pthread_mutex_unlock(&t->lock);
 		if (notice == NULL)
 			return NULL;
@@ -196,12 +199,19 @@ call_in_thread(struct dfuse *d, void (*fn)(const struct dfuse *d, void *data), v
 	return call_until(&d->call_threads, fn, data, bytes, UINT64_MAX);
 }
 
-/* The holder of the lock may need any other thread, and may be waiting for absent servers. */
+int
+call_briefly(struct dfuse *d, void (*fn)(const struct dfuse *d, void *data), void *data,
+	     size_t bytes)
+{
+	return call_until(&d->call_threads, fn, data, bytes, dfuse_now_ns() + SECOND_NS);
+}
+
+/* The holder of the lock may need any other thread. */
 void
 call_with_inode_lock(struct dfuse *d, void (*fn)(const struct dfuse *d, void *data), void *data,
-		     size_t bytes)
+		     size_t bytes, uint64_t until_ns)
 {
-	call_until(&d->inode_lock_threads, fn, data, bytes, dfuse_now_ns() + SECOND_NS);
+	call_until(&d->inode_lock_threads, fn, data, bytes, until_ns);
 }
 
 /* Not every libfuse can send the flag. */
@@ -323,9 +333,10 @@ notify_range(struct node *n, off_t off, off_t len)
 }
 
 int
-notify_size(struct node *n, uint64_t size)
+notify_size(struct node *n, uint64_t size, _Atomic pid_t *ret_sender)
 {
-	return range_send(n, (struct flush){.notice.send = size_send, .off = (off_t)size - 1});
+	return range_send(n, (struct flush){.notice = {.send = size_send, .sender = ret_sender},
+					    .off = (off_t)size - 1});
 }
 
 void

@@ -14,6 +14,7 @@ struct notice {
 	void (*send)(struct dfuse *d, struct notice *notice);
 	fuse_req_t req;           /* that send() answers, or NULL */
 	struct notice_wait *wait; /* under the notifier's lock; NULL: no job waits for it */
+	_Atomic pid_t *sender; /* of that job: it gets the id of the sending thread; may be NULL */
 };
 
 enum { NOTIFIER_THREADS_MAX = 32 };
@@ -40,10 +41,13 @@ bool notify_until(struct dfuse *d, struct notice *notice, uint64_t until_ns);
  * copied back. */
 int call_in_thread(struct dfuse *d, void (*fn)(const struct dfuse *d, void *data), void *data,
 		   size_t bytes);
-/* The same for a function that takes the kernel's lock of an inode. The wait ends after a second.
+/* The same, but it gives up with EIO after a second. */
+int call_briefly(struct dfuse *d, void (*fn)(const struct dfuse *d, void *data), void *data,
+		 size_t bytes);
+/* The same until a given time, for a function that takes the kernel's lock of an inode or a page.
  */
 void call_with_inode_lock(struct dfuse *d, void (*fn)(const struct dfuse *d, void *data),
-			  void *data, size_t bytes);
+			  void *data, size_t bytes, uint64_t until_ns);
 /* For send(): make the kernel look the name up again before it uses it. */
 void name_expire(struct dfuse *d, fuse_ino_t dir, const char *name);
 /* Drop the kernel's pages and attributes of n, and then answer req, if any, with success. */
@@ -53,7 +57,7 @@ void notify_pages(struct node *n, fuse_req_t req);
  */
 int notify_range(struct node *n, off_t off, off_t len);
 /* In a job: raise the size that the kernel has of an open file. No page changes. */
-int notify_size(struct node *n, uint64_t size);
+int notify_size(struct node *n, uint64_t size, _Atomic pid_t *ret_sender);
 /* Make the kernel forget a name. Notifications are sent in order. */
 void notify_entry(struct node *dir, const char *name);
 /* Make the kernel forget the name of the directory n. */

@@ -18,8 +18,8 @@ digest(const struct stat *st)
 	return (ns_of_time(st->st_ctim) * 31 + ns_of_time(st->st_mtim)) * 31 + st->st_size;
 }
 
-static void
-stat_known(struct node *n, struct stat *st)
+void
+node_stat_known(struct node *n, struct stat *st)
 {
 	if (n->obj != NULL)
 		dfs_stat_known(n->obj, st);
@@ -71,7 +71,7 @@ attrs_give(struct node *n, uint64_t asked_ns, const struct file_state *shown, st
 	dfuse_lock(n->vol->d);
 	timeout = attr_timeout_locked(n, asked_ns);
 	dfuse_unlock(n->vol->d);
-	stat_known(n, st);
+	node_stat_known(n, st);
 	if (shown != NULL && (uint64_t)st->st_size != shown->size) {
 		st->st_size = (off_t)shown->size;
 		timeout = 0;
@@ -151,7 +151,7 @@ node_attrs_check(struct node *n)
 	struct stat st;
 	bool same;
 
-	stat_known(n, &st);
+	node_stat_known(n, &st);
 	dfuse_lock(n->vol->d);
 	same = n->told == digest(&st);
 	n->mode = st.st_mode;
@@ -312,6 +312,8 @@ file_getattr(fuse_req_t req, struct node *n, struct handle *h)
 	struct stat st = {0};
 	int rc = 0;
 
+	if (h == NULL && size_lower_answer(req, n))
+		return;
 	if (h != NULL)
 		h->in_read = !h->direct;
 	if (dfs_delay_stat(n->obj, &st)) {
@@ -325,12 +327,12 @@ file_getattr(fuse_req_t req, struct node *n, struct handle *h)
 		if (state.known.gone && n->opened == NULL)
 			state.size = n->size.newest; /* its array may have been freed */
 	}
-	if (rc == 0 && h != NULL)
-		size_lower(n, &state);
+	if (rc == 0)
+		size_lower(n, &state, h != NULL);
 	if (rc == 0)
 		rc = pages_refresh(n, &state, h != NULL && !h->direct ? FOR_READ : FOR_STAT);
 	if (rc == 0 && h != NULL && !h->direct && state.setting == NULL)
-		rc = gap_drop(n);
+		rc = gap_drop(n, false);
 	if (rc != 0)
 		reply_rc(req, rc);
 	else
@@ -389,7 +391,7 @@ node_mode_within(struct node *n, uint32_t age_ms)
 	dfs_obj_known(n->obj, &known);
 	if (!known.gone && known.e.nlink != 0 && dfuse_now_ns() > known.sure_ns + age_ms * MS_NS)
 		dfs_obj_check(n->obj);
-	stat_known(n, &st);
+	node_stat_known(n, &st);
 	return st.st_mode;
 }
 
@@ -488,7 +490,7 @@ op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to_set, struct
 	if (rc == ENOENT)
 		rc = dfs_removed_setattr(n->obj, &st, flags);
 	if (rc == 0) {
-		stat_known(n, &st);
+		node_stat_known(n, &st);
 		dfuse_lock(n->vol->d);
 		n->mode = st.st_mode;
 		dfuse_unlock(n->vol->d);

@@ -301,6 +301,7 @@ open_pages(struct handle *h, struct file_state *state, struct fuse_file_info *fi
 	struct node *n = h->node;
 
 	fi->keep_cache = others_may_write(n->vol) || pages_still_good(n);
+	size_lower(n, state, false);
 	return pages_refresh(n, state, FOR_MAPPING);
 }
 
@@ -440,6 +441,8 @@ read_answer(fuse_req_t req, struct handle *h, size_t size, off_t off, bool loads
 		if (rc == 0 && loads && got < size) {
 			rc = size_check_read(h, &turn, off + got, asked_ns);
 			again = rc == EAGAIN;
+		} else if (rc == 0 && loads) {
+			size_check_full_read(n, off + got);
 		}
 		if (rc == 0 && got > 0 && read_may_be_mapped(h))
 			rc = mapped_read_store(h, buf, got, off);
@@ -451,7 +454,7 @@ read_answer(fuse_req_t req, struct handle *h, size_t size, off_t off, bool loads
 		reply_rc(req, rc);
 	else if (!again && !answered)
 		fuse_reply_buf(req, buf, got);
-	size_set_end(turn.setting);
+	write_turn_answered(n, &turn);
 	free(buf);
 	return !again;
 }
@@ -540,7 +543,7 @@ mapping_write(struct handle *h, char *data, size_t len, off_t off)
 	dc_session_bind(request_admission()->session);
 	node_changed(n);
 	rc = write_turn_end(n, &turn, off, rc);
-	size_set_end(turn.setting);
+	write_turn_answered(n, &turn);
 	return rc;
 }
 
@@ -613,7 +616,7 @@ op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t of
 		reply_rc(req, delay_error(h) != 0 ? delay_error(h) : rc);
 	else
 		fuse_reply_write(req, size);
-	size_set_end(turn.setting);
+	write_turn_answered(n, &turn);
 }
 
 static int

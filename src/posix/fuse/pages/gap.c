@@ -15,6 +15,7 @@
 struct reader {
 	pid_t tid;
 	uint64_t ino;
+	bool locks;
 };
 
 void
@@ -36,7 +37,7 @@ has_gap_locked(const struct node *n)
 
 /* Returns -1 for any other call. A seek holds the lock of the inode itself. */
 static int
-descriptor_of_read_or_lock(pid_t tid)
+descriptor_of_read(pid_t tid)
 {
 	unsigned long args[4];
 
@@ -46,8 +47,6 @@ descriptor_of_read_or_lock(pid_t tid)
 	case SYS_pread64:
 	case SYS_preadv:
 	case SYS_preadv2:
-	case SYS_fcntl:
-	case SYS_flock:
 		return (int)args[0];
 	default:
 		return -1;
@@ -59,7 +58,7 @@ static void
 inode_lock_await(const struct dfuse *d, void *data)
 {
 	const struct reader *r = data;
-	int fd = descriptor_of_read_or_lock(r->tid);
+	int fd = r->locks ? descriptor_find(d, r->tid, r->ino) : descriptor_of_read(r->tid);
 	char path[48];
 	uint64_t ino;
 
@@ -70,10 +69,11 @@ inode_lock_await(const struct dfuse *d, void *data)
 }
 
 int
-gap_drop(struct node *n)
+gap_drop(struct node *n, bool for_lock)
 {
 	struct dfuse *d = n->vol->d;
-	struct reader r = {.tid = caller_id(d, request_tid()), .ino = node_ino(n)};
+	struct reader r = {
+	    .tid = caller_id(d, request_tid()), .ino = node_ino(n), .locks = for_lock};
 	struct opened *o = n->opened;
 	uint64_t off, end, shrunk_ns;
 	bool has_cleared;
@@ -87,8 +87,10 @@ gap_drop(struct node *n)
 	dfuse_unlock(d);
 	if (off >= end)
 		return 0;
+	/* The holder of the lock may be waiting for absent servers. */
 	if (!has_cleared && r.tid != 0)
-		call_with_inode_lock(d, inode_lock_await, &r, sizeof(r));
+		call_with_inode_lock(d, inode_lock_await, &r, sizeof(r),
+				     dfuse_now_ns() + SECOND_NS);
 	rc = pages_evict(n, (off_t)off, (off_t)(end - off));
 	dfuse_lock(d);
 	if (rc == 0 && shrunk_ns == n->size.shrunk_ns)

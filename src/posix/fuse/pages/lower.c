@@ -1,27 +1,44 @@
 /*
  * Lowering the size that the kernel has of a file that another node has truncated.
  *
- * Only an answer with attributes does that, and the kernel does not say whether it has taken one.
- * dfuse therefore calls stat() on the caller's descriptor, until the kernel's cached size is right.
+ * An answer with attributes does that, and the kernel does not say whether it has taken one. A
+ * thread of dfuse therefore calls stat() on the caller's descriptor, until the kernel's cached size
+ * is right. The kernel stores the size first, and then waits for the pages beyond it. A load of
+ * those pages can thus hold back its answer until no reader will look at their zeros.
  */
 #include <dirent.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <sys/sysmacros.h>
+#include <unistd.h>
 
+#include "posix/fuse/kernel_cache.h"
 #include "posix/fuse/pages/pages.h"
 
-/* The kernel ignores answers while a program of this node extends the file. */
-enum { ATTEMPT_NR = 16 };
+enum {
+	ATTEMPT_NR = 16, /* the kernel ignores answers while a cached write extends the file */
+	LOOK_NS = 100000,
+	LOOK_NR = 400, /* with growing pauses, 8 s */
+};
 
 struct probe {
 	pid_t tid;
-	int fd; /* -1: not found */
+	bool allowed; /* dfuse may see the thread's descriptors */
+	int fd;       /* -1: not found */
 	uint64_t ino, size;
 };
 
+/* One stat() that asks dfuse. */
+struct lowering {
+	struct node *node;
+	struct probe probe;
+	bool *done; /* of the request that waits for it, on the same thread; NULL: none does */
+};
+
 static bool
-cached_size_get(const struct dfuse *d, struct probe *p, int fd, bool refresh)
+descriptor_stat(const struct dfuse *d, struct probe *p, int fd, int flags)
 {
 	struct statx st;
 	char path[48];
@@ -29,41 +46,148 @@ cached_size_get(const struct dfuse *d, struct probe *p, int fd, bool refresh)
 
 	snprintf(path, sizeof(path), "/proc/%d/fd/%d", p->tid, fd);
 	if (!caller_descriptor(p->tid, fd, &ino, &(off_t){0}) || ino != p->ino ||
-	    (refresh && statx(AT_FDCWD, path, AT_STATX_FORCE_SYNC, STATX_SIZE, &st) != 0) ||
-	    statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, STATX_SIZE, &st) != 0)
+	    statx(AT_FDCWD, path, flags, STATX_SIZE, &st) != 0)
 		return false;
 	p->size = st.stx_size;
 	return st.stx_ino == ino && makedev(st.stx_dev_major, st.stx_dev_minor) == d->device;
 }
 
 static void
-probe_begin(const struct dfuse *d, void *data)
+cached_size_get(const struct dfuse *d, void *data)
 {
 	struct probe *p = data;
 	const struct dirent *e;
 	char path[32];
 	DIR *dir;
 
+	if (p->fd >= 0 && descriptor_stat(d, p, p->fd, AT_STATX_DONT_SYNC))
+		return;
+	p->fd = -1;
 	snprintf(path, sizeof(path), "/proc/%d/fd", p->tid);
 	dir = opendir(path);
+	p->allowed = dir != NULL;
 	if (dir == NULL)
 		return;
 	while (p->fd < 0 && (e = readdir(dir)) != NULL) {
 		int fd = (int)strtol(e->d_name, NULL, 10);
 
-		if (cached_size_get(d, p, fd, false))
+		if (descriptor_stat(d, p, fd, AT_STATX_DONT_SYNC))
 			p->fd = fd;
 	}
 	closedir(dir);
 }
 
+int
+descriptor_find(const struct dfuse *d, pid_t tid, uint64_t ino)
+{
+	struct probe p = {.tid = tid, .fd = -1, .ino = ino};
+
+	cached_size_get(d, &p);
+	return p.fd;
+}
+
+static struct probe
+probe_of_caller(const struct node *n)
+{
+	return (struct probe){
+	    .tid = caller_id(n->vol->d, request_tid()), .fd = -1, .ino = node_ino(n)};
+}
+
+/* A thread in execve() can hold up /proc while it waits for a page. */
+static bool
+probe_run(struct node *n, struct probe *p)
+{
+	return p->tid != 0 && call_briefly(n->vol->d, cached_size_get, p, sizeof(*p)) == 0 &&
+	       p->fd >= 0;
+}
+
 static void
-probe_refresh(const struct dfuse *d, void *data)
+lowering_begin_locked(struct node *n)
+{
+	if (n->opened->lowering_nr++ == 0)
+		n->opened->lower_to = n->size.newest;
+}
+
+static void
+lowering_end(struct node *n)
+{
+	dfuse_lock(n->vol->d);
+	n->opened->lowering_nr--;
+	dfuse_unlock(n->vol->d);
+	job_wake(&n->opened->lowering_nr);
+}
+
+static void
+size_refresh(const struct dfuse *d, void *data)
 {
 	struct probe *p = data;
 
-	if (!cached_size_get(d, p, p->fd, true))
-		p->fd = -1;
+	descriptor_stat(d, p, p->fd, AT_STATX_FORCE_SYNC);
+}
+
+static void
+lowering_run(void *arg)
+{
+	struct lowering *l = arg;
+
+	call_with_inode_lock(l->node->vol->d, size_refresh, &l->probe, sizeof(l->probe),
+			     UINT64_MAX);
+	if (l->done != NULL) {
+		*l->done = true;
+		job_wake(l->done);
+	}
+	lowering_end(l->node);
+	node_close(l->node);
+	free(l);
+}
+
+/* Have the kernel ask for the size, and wait until it has applied the answer or is at most `end`
+ * bytes long. */
+static bool
+lower_once(struct node *n, struct probe *p, uint64_t end)
+{
+	struct lowering *l = malloc(sizeof(*l));
+	bool done = false, visible = true;
+
+	if (l == NULL || job_start(lowering_run, l) != 0) {
+		free(l);
+		return false;
+	}
+	*l = (struct lowering){.node = n, .probe = *p, .done = &done};
+	node_open(n);
+	dfuse_lock(n->vol->d);
+	lowering_begin_locked(n);
+	dfuse_unlock(n->vol->d);
+	for (uint64_t i = 1; visible && !done && p->size > end; i++)
+		visible =
+		    i < LOOK_NR && job_wait(&done, i * LOOK_NS) == 0 && (done || probe_run(n, p));
+	if (!done)
+		l->done = NULL;
+	return visible;
+}
+
+bool
+size_lower_answer(fuse_req_t req, struct node *n)
+{
+	struct dfuse *d = n->vol->d;
+	struct kernel_size *s = &n->size;
+	struct stat st;
+	bool lowers;
+
+	dfuse_lock(d);
+	lowers = n->opened != NULL && n->opened->lowering_nr > 0;
+	dfuse_unlock(d);
+	if (!lowers || tgkill(getpid(), request_tid(), 0) != 0)
+		return false;
+	node_stat_known(n, &st);
+	dfuse_lock(d);
+	st.st_size = (off_t)MIN(s->newest, n->opened->lower_to);
+	s->least = MIN(s->least, (uint64_t)st.st_size);
+	if (n->opened->cached_writer_nr > 0)
+		zeroing_begin_locked(n, st.st_size);
+	dfuse_unlock(d);
+	fuse_reply_attr(req, &st, 0);
+	return true;
 }
 
 /* The answer to a write may bring the old size back. */
@@ -75,31 +199,129 @@ has_followed(struct node *n, const struct probe *p, uint64_t probed_ns)
 
 	dfuse_lock(n->vol->d);
 	followed = p->size <= s->newest;
-	if (followed && s->shrunk_ns < probed_ns && !is_being_written_locked(n->opened)) {
+	if (followed && s->shrunk_ns < probed_ns && n->opened->raise_nr == 0 &&
+	    !is_being_written_locked(n->opened)) {
 		s->most = s->newest;
 		s->unchecked = false;
 	}
-	s->too_large = !followed;
+	s->too_large = false;
 	dfuse_unlock(n->vol->d);
 	return followed;
 }
 
+/* With the smaller size the kernel clears the rest of the last page, which a reader may be copying.
+ * It leaves a page alone that has been dropped. */
+static void
+lower_for_caller(struct node *n, struct probe *p, bool is_news)
+{
+	uint64_t probed_ns = dfuse_now_ns();
+	bool visible = probe_run(n, p);
+
+	if (is_news && p->allowed && (!visible || p->size > n->size.newest) && n->paged &&
+	    n->opened->cached_nr > 0) {
+		notify_range(n, (off_t)n->size.newest, 0);
+		dfuse_lock(n->vol->d);
+		n->size.too_large = false; /* without a descriptor, the next read lowers it */
+		dfuse_unlock(n->vol->d);
+	}
+	for (int i = 0; visible && !has_followed(n, p, probed_ns) && i < ATTEMPT_NR; i++) {
+		visible = lower_once(n, p, n->size.newest);
+		probed_ns = dfuse_now_ns();
+		visible = visible && probe_run(n, p);
+	}
+}
+
 void
-size_lower(struct node *n, const struct file_state *state)
+size_lower(struct node *n, const struct file_state *state, bool has_handle)
+{
+	struct probe p = probe_of_caller(n);
+	struct kernel_size *s = &n->size;
+	bool lowers = false, is_news = false;
+
+	dfuse_lock(n->vol->d);
+	if (n->opened != NULL && p.tid != 0) {
+		size_found_locked(n, state->size, state->asked_ns);
+		is_news = s->too_large;
+		lowers = has_handle ? s->unchecked || s->most == SIZE_UNKNOWN
+				    : is_news && n->opened->cached_nr > 0;
+	}
+	if (lowers) {
+		n->opened->handle_nr++;
+		n->refs++;
+	}
+	if (lowers && is_news)
+		lowering_begin_locked(n);
+	dfuse_unlock(n->vol->d);
+	if (!lowers)
+		return;
+	lower_for_caller(n, &p, is_news);
+	if (is_news)
+		lowering_end(n);
+	node_close(n);
+}
+
+/* The thread of a raise has stored the size when it waits for a page. */
+static bool
+is_rising_locked(const struct opened *o)
+{
+	const struct list *pos;
+
+	list_for_each (pos, &o->raises) {
+		pid_t sender = list_entry(pos, const struct raise, link)->sender;
+
+		if (sender == 0 || caller_may_run(sender, &(unsigned long){0}))
+			return true;
+	}
+	return o->unanswered_nr > 0 || has_turn_locked(o, TURN_CACHED);
+}
+
+/* Wait, with the lock released, until the kernel has applied what may raise its size. */
+static int
+rises_await_locked(struct node *n)
 {
 	struct dfuse *d = n->vol->d;
-	struct probe p = {.tid = caller_id(d, request_tid()), .fd = -1, .ino = node_ino(n)};
-	bool goes_on;
+	struct opened *o = n->opened;
+	int rc = o->raise_nr == 0 ? setters_await_locked(n) : 0;
+	uint64_t wrote_ns;
+	pid_t writer;
 
-	dfuse_lock(d);
-	size_found_locked(n, state->size, state->asked_ns);
-	goes_on = (n->size.unchecked || n->size.most == SIZE_UNKNOWN) && p.tid != 0;
-	dfuse_unlock(d);
-	for (int i = 0; goes_on && i <= ATTEMPT_NR; i++) {
-		uint64_t probed_ns = dfuse_now_ns();
-
-		goes_on =
-		    call_in_thread(d, i == 0 ? probe_begin : probe_refresh, &p, sizeof(p)) == 0 &&
-		    p.fd >= 0 && !has_followed(n, &p, probed_ns);
+	for (uint64_t i = 1; rc == 0 && is_rising_locked(o); i++) {
+		dfuse_unlock(d);
+		rc = i < LOOK_NR ? job_wait(&rc, i * LOOK_NS) : EBUSY;
+		dfuse_lock(d);
 	}
+	writer = o->writer;
+	wrote_ns = o->wrote_ns;
+	dfuse_unlock(d);
+	if (rc == 0)
+		rc = answer_await(d, writer, wrote_ns);
+	dfuse_lock(d);
+	return rc;
+}
+
+int
+size_lower_for_load_locked(struct node *n, uint64_t end, uint64_t asked_ns)
+{
+	struct probe p = probe_of_caller(n);
+	struct opened *o = n->opened;
+
+	for (int i = 0; p.tid != 0 && i < ATTEMPT_NR; i++) {
+		uint64_t wrote_ns = o->wrote_ns;
+		int rc = rises_await_locked(n);
+		bool visible, lowered;
+
+		if (rc != 0)
+			return rc;
+		if (has_grown_locked(n, end, asked_ns))
+			return EAGAIN;
+		dfuse_unlock(n->vol->d);
+		visible = probe_run(n, &p);
+		lowered = visible && (p.size <= end || lower_once(n, &p, end)) && p.size <= end;
+		dfuse_lock(n->vol->d);
+		if (!visible)
+			return ENOENT;
+		if (lowered && wrote_ns == o->wrote_ns)
+			return has_grown_locked(n, end, asked_ns) ? EAGAIN : 0;
+	}
+	return p.tid != 0 ? EBUSY : ENOENT;
 }

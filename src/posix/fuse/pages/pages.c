@@ -133,6 +133,7 @@ refresh_once(struct node *n, struct file_state *state, enum refresh_for purpose)
 			n->size.most = state->size; /* nothing will overtake the answer */
 		state->setting = size_set_begin_locked(n);
 	}
+	size_expect_locked(n, state->size, state->asked_ns);
 	least = n->size.least;
 	stale = (checks || state->size > least) && !is_same_locked(n, &state->known);
 	paged = n->paged;
@@ -194,6 +195,7 @@ pages_extend(struct node *n, uint64_t size)
 
 	dfuse_lock(n->vol->d);
 	n->opened->set_ns = 0; /* as for a write */
+	size_expect_locked(n, size, UINT64_MAX);
 	least = n->size.least;
 	paged = n->paged;
 	dfuse_unlock(n->vol->d);

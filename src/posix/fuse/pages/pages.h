@@ -39,6 +39,17 @@ void pages_resume(struct dfuse *d);
 
 /* --- size.c --- */
 
+/* A notification that raises the size, while it is under way. */
+struct raise {
+	struct list link;
+	_Atomic pid_t sender; /* 0: no thread has begun to send it */
+};
+
+/* Announce a raise before the last page is dropped for it. A load that then finds the file shorter
+ * makes size_raise() fail. */
+void size_expect_locked(struct node *n, uint64_t size, uint64_t asked_ns);
+/* Has dfuse learned since asked_ns that the file is longer than `end`? */
+bool has_grown_locked(const struct node *n, uint64_t end, uint64_t asked_ns);
 /* The file had this size at asked_ns or later. */
 void size_found_locked(struct node *n, uint64_t size, uint64_t asked_ns);
 /* Is a write() under way, or may the kernel still have to apply the answer to one? */
@@ -61,6 +72,8 @@ void size_set_end(struct node *n);
 /* The same for an open file whose size nobody is raising. */
 struct node *size_set_begin_locked(struct node *n);
 /* Wait, with the lock released, until the kernel has applied those answers. */
+int setters_await_locked(struct node *n);
+/* The same, and for lower.c too. The caller's request must not hold the lock of a page. */
 int size_await_locked(struct node *n);
 /* Wait, with the lock released, until *nr is 0 or a second has passed. */
 void none_await_locked(struct dfuse *d, const uint32_t *nr);
@@ -70,11 +83,13 @@ void size_set(struct node *n, uint64_t size);
 void size_written_locked(struct node *n, uint64_t off, uint64_t at, uint64_t len);
 /* A read of pages that began at asked_ns has ended early. EAGAIN: repeat it. EINTR: fail it. */
 int size_check_read(struct handle *h, struct write_turn *load, uint64_t end, uint64_t asked_ns);
+/* Call before the answer to any other read of pages. */
+void size_check_full_read(struct node *n, uint64_t end);
 
 /* --- zeroing.c --- */
 
-/* The running request is answered with the newest size, which may be less than the kernel's. */
-void zeroing_begin_locked(struct node *n);
+/* The running request is answered with this size, which may be less than the kernel's. */
+void zeroing_begin_locked(struct node *n, uint64_t size);
 /* The caller asks for the file's capabilities, as the first write after new attributes does. */
 void zeroing_note_writer(struct node *n);
 /* EINTR if the kernel may have replaced the data of this write through its cache by zeros. */
@@ -83,8 +98,16 @@ void zeroings_free(struct opened *o);
 
 /* --- lower.c --- */
 
-/* Call before pages_refresh(), in a request whose caller has the file open. */
-void size_lower(struct node *n, const struct file_state *state);
+/* Lower the kernel's size if the file has shrunk. Call before pages_refresh(). */
+void size_lower(struct node *n, const struct file_state *state, bool has_handle);
+/* Make sure, with the lock released, that the kernel's size is at most the end that a load has
+ * found. EAGAIN: the file has grown. ENOENT: dfuse sees no descriptor. EBUSY: the kernel keeps its
+ * size. */
+int size_lower_for_load_locked(struct node *n, uint64_t end, uint64_t asked_ns);
+/* Answer a request for attributes if one of those two has caused it. */
+bool size_lower_answer(fuse_req_t req, struct node *n);
+/* Return a descriptor that the thread has of this file, or -1. Do not call it in a job. */
+int descriptor_find(const struct dfuse *d, pid_t tid, uint64_t ino);
 
 /* --- gap.c --- */
 
@@ -92,7 +115,7 @@ void size_lower(struct node *n, const struct file_state *state);
 void gap_note_locked(struct node *n, uint64_t off, uint64_t end);
 bool has_gap_locked(const struct node *n);
 /* Call after pages_refresh(), in a request whose caller is about to read the pages. */
-int gap_drop(struct node *n);
+int gap_drop(struct node *n, bool for_lock);
 
 /* --- mapped_read.c --- */
 

@@ -19,7 +19,7 @@ static void
 set_locked(struct kernel_size *s, uint64_t size)
 {
 	grown_locked(s, size);
-	s->least = s->newest = s->most = size;
+	s->least = s->newest = s->most = s->coming = size;
 	s->too_large = s->unchecked = false;
 }
 
@@ -28,15 +28,34 @@ size_found_locked(struct node *n, uint64_t size, uint64_t asked_ns)
 {
 	struct kernel_size *s = &n->size;
 
-	if (size >= s->newest || asked_ns <= s->grown_ns)
+	if (size >= MAX(s->newest, s->coming) || asked_ns <= s->grown_ns)
 		return;
-	s->newest = size;
+	s->coming = s->newest = MIN(s->newest, size);
 	s->least = MIN(s->least, size);
 	s->shrunk_ns = dfuse_now_ns();
 	s->truncated_s = s->shrunk_ns / SECOND_NS;
 	s->too_large = s->unchecked = true;
-	if (n->opened != NULL)
+	if (n->opened != NULL) {
 		n->opened->shrunk = true;
+		n->opened->lower_to = MIN(n->opened->lower_to, size);
+	}
+}
+
+void
+size_expect_locked(struct node *n, uint64_t size, uint64_t asked_ns)
+{
+	struct kernel_size *s = &n->size;
+
+	if (size <= MAX(s->newest, s->coming) || asked_ns <= s->shrunk_ns)
+		return;
+	s->coming = size;
+	s->grown_ns = dfuse_now_ns();
+}
+
+bool
+has_grown_locked(const struct node *n, uint64_t end, uint64_t asked_ns)
+{
+	return end < MAX(n->size.newest, n->size.coming) && asked_ns <= n->size.grown_ns;
 }
 
 bool
@@ -59,7 +78,7 @@ has_other_askers_locked(const struct opened *o)
 }
 
 int
-size_await_locked(struct node *n)
+setters_await_locked(struct node *n)
 {
 	struct dfuse *d = n->vol->d;
 	struct opened *o = n->opened;
@@ -81,14 +100,26 @@ size_await_locked(struct node *n)
 	return rc;
 }
 
+int
+size_await_locked(struct node *n)
+{
+	int rc;
+
+	none_await_locked(n->vol->d, &n->opened->lowering_nr);
+	rc = setters_await_locked(n);
+	none_await_locked(n->vol->d, &n->opened->lowering_nr);
+	return rc;
+}
+
 bool
 size_is_falling(struct node *n)
 {
 	bool falling;
 
 	dfuse_lock(n->vol->d);
-	falling = n->opened != NULL && n->opened->shrunk &&
-		  (n->opened->setter_nr > 0 || n->opened->set_ns != 0);
+	falling =
+	    n->opened != NULL && n->opened->shrunk &&
+	    (n->opened->setter_nr > 0 || n->opened->set_ns != 0 || n->opened->lowering_nr > 0);
 	dfuse_unlock(n->vol->d);
 	return falling;
 }
@@ -116,16 +147,19 @@ raise_locked(struct node *n, uint64_t size)
 	struct dfuse *d = n->vol->d;
 	struct opened *o = n->opened;
 	bool is_unknown = size > s->newest;
+	struct raise raise = {0};
 	int rc;
 
 	if (is_unknown)
 		gap_note_locked(n, from, size);
 	grown_locked(s, size);
 	o->raise_nr++;
+	list_push_back(&o->raises, &raise.link);
 	dfuse_unlock(d);
-	rc = notify_size(n, size);
+	rc = notify_size(n, size, &raise.sender);
 	dfuse_lock(d);
 	o->raise_nr--;
+	list_del(&raise.link);
 	if (is_unknown) /* a writer may have opened the file meanwhile */
 		gap_note_locked(n, from, size);
 	s->most = MAX(s->most, size);
@@ -243,7 +277,7 @@ answered_locked(struct node *n)
 		s->most = s->newest;
 	else if ((s->too_large || s->most > s->newest || (s->unchecked && o->shrunk)) &&
 		 o->cached_writer_nr > 0)
-		zeroing_begin_locked(n);
+		zeroing_begin_locked(n, s->newest);
 	s->too_large = false;
 }
 
@@ -319,13 +353,39 @@ is_undisturbed_locked(const struct opened *o, const struct write_turn *load)
 	       (uint64_t)load->off >= o->refused_off && (uint64_t)load->off < o->refused_end;
 }
 
-/* Beside writes, dfuse knows only for a second attempt what has happened since the kernel asked. A
- * page fault must not fail, and may have zeros beyond the end. */
+/* Without the caller's descriptor, the short read itself has to lower the size. Beside writes,
+ * dfuse knows only for a second attempt what has happened since the kernel asked. A page fault must
+ * not fail, and may have zeros beyond the end. */
+static int
+short_read_check_locked(struct handle *h, const struct write_turn *load, uint64_t end, bool *unsure)
+{
+	bool must_succeed = (!h->in_read || h->holder.keeps) && load->size <= (size_t)getpagesize();
+	struct opened *o = h->node->opened;
+
+	*unsure |= is_being_written_locked(o) && !is_undisturbed_locked(o, load);
+	if (*unsure && !must_succeed) {
+		refusal_note_locked(o, load);
+		return EINTR;
+	}
+	if (!*unsure && o->drop_nr == 0)
+		h->node->size.most = end;
+	return 0;
+}
+
+/* The data of a page that the kernel is about to cut must not reach a reader before the size. */
+void
+size_check_full_read(struct node *n, uint64_t end)
+{
+	dfuse_lock(n->vol->d);
+	if (n->size.unchecked && end > n->size.newest && n->opened->cached_nr > 0)
+		size_lower_for_load_locked(n, n->size.newest, dfuse_now_ns());
+	dfuse_unlock(n->vol->d);
+}
+
 int
 size_check_read(struct handle *h, struct write_turn *load, uint64_t end, uint64_t asked_ns)
 {
-	bool must_succeed = (!h->in_read || h->holder.keeps) && load->size <= (size_t)getpagesize();
-	bool found = false, unsure = false;
+	bool found = false, unsure = false, too_large;
 	struct node *n = h->node;
 	struct kernel_size *s = &n->size;
 	struct opened *o = n->opened;
@@ -333,18 +393,23 @@ size_check_read(struct handle *h, struct write_turn *load, uint64_t end, uint64_
 
 	dfuse_lock(n->vol->d);
 	/* A setter may be waiting for a raise, and that for this page. */
-	rc = o->raise_nr == 0 ? size_await_locked(n) : 0;
-	if (rc == 0 && end < s->newest && asked_ns <= s->grown_ns) {
+	rc = o->raise_nr == 0 ? setters_await_locked(n) : 0;
+	if (rc == 0 && has_grown_locked(n, end, asked_ns))
 		rc = EAGAIN;
-	} else if (rc == 0 && end < (s->most != SIZE_UNKNOWN ? s->most : s->newest)) {
+	if (rc == 0) {
 		found = end < s->newest;
 		size_found_locked(n, end, asked_ns);
-		unsure = found || (is_being_written_locked(o) && !is_undisturbed_locked(o, load));
-		if (unsure && !must_succeed) {
-			refusal_note_locked(o, load);
-			rc = EINTR;
-		} else {
-			s->most = unsure || o->drop_nr > 0 ? s->most : end;
+	}
+	if (rc == 0 && (end < s->most || s->unchecked)) {
+		rc = size_lower_for_load_locked(n, end, asked_ns);
+		too_large = s->most != SIZE_UNKNOWN ? end < s->most : found;
+		unsure = rc == EBUSY || (rc == ENOENT && found);
+		if (rc == EBUSY || (rc == ENOENT && too_large))
+			rc = short_read_check_locked(h, load, end, &unsure);
+		else if (rc == ENOENT)
+			rc = 0;
+		if (rc == 0 && too_large) {
+			o->shrunk = true;
 			load->setting = size_set_begin_locked(n);
 		}
 	}
@@ -352,7 +417,7 @@ size_check_read(struct handle *h, struct write_turn *load, uint64_t end, uint64_
 	dfuse_unlock(n->vol->d);
 	if (rc == 0 && unsure)
 		pages_distrust(n);
-	else if (found) /* so that no earlier answer disturbs the second attempt */
+	else if (rc == EINTR && found) /* so that no earlier answer disturbs the second attempt */
 		fuse_lowlevel_notify_inval_inode(n->vol->d->session, node_id(n), -1, 0);
 	return rc;
 }

@@ -100,6 +100,8 @@ direct_finish(struct node *n, struct write_turn *turn, off_t at)
 	mapped = paged && o->mapper_nr > 0;
 	leftover = o->bypass.page_io_nr == 1 && o->cached_nr == 0;
 	cached = paged || o->cached_nr > 0;
+	if (cached)
+		size_expect_locked(n, end, request_began_ns());
 	dfuse_unlock(n->vol->d);
 	if (paged && leftover) { /* else each further write would have to drop some */
 		job_wake(&o->turns);
@@ -160,7 +162,10 @@ shrunk_finish_locked(struct node *n, struct write_turn *turn, uint64_t end)
 	struct opened *o = n->opened;
 	bool drops;
 
-	size_await_locked(n);
+	if (turn->kind == TURN_DIRECT)
+		size_await_locked(n);
+	else
+		setters_await_locked(n);
 	drops = n->paged && turn->kind == TURN_DIRECT;
 	while (drops) {
 		uint32_t short_nr = o->short_nr;
@@ -172,7 +177,8 @@ shrunk_finish_locked(struct node *n, struct write_turn *turn, uint64_t end)
 		drops &= short_nr != o->short_nr;
 	}
 	n->size.most = MAX(n->size.most, end);
-	o->shrunk = n->size.most > n->size.newest;
+	o->lower_to = MAX(o->lower_to, end);
+	o->shrunk = n->size.most > n->size.newest || o->lowering_nr > 0;
 	turn->setting = size_set_begin_locked(n);
 }
 
@@ -201,10 +207,30 @@ write_turn_end(struct node *n, struct write_turn *turn, off_t at, int rc)
 		o->overtaken = true;
 		o->wrote_ns = dfuse_now_ns();
 	}
+	turn->counted = is_call && o->cached_nr > 0;
+	if (turn->counted) {
+		o->unanswered_nr++;
+		o->handle_nr++;
+		n->refs++;
+	}
 	list_del(&turn->link);
 	others = !list_empty(&o->turns);
 	dfuse_unlock(n->vol->d);
 	if (turn->awaited || (others && turn->kind != TURN_LOAD))
 		job_wake(&o->turns);
 	return rc;
+}
+
+void
+write_turn_answered(struct node *n, struct write_turn *turn)
+{
+	size_set_end(turn->setting);
+	if (!turn->counted)
+		return;
+	dfuse_lock(n->vol->d);
+	n->opened->unanswered_nr--;
+	n->opened->writer = request_tid();
+	n->opened->wrote_ns = dfuse_now_ns();
+	dfuse_unlock(n->vol->d);
+	node_close(n);
 }

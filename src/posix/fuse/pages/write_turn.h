@@ -27,6 +27,7 @@ struct write_turn {
 	off_t off;
 	bool stored;          /* only for a direct write */
 	struct node *setting; /* for size_set_end(), after the answer */
+	bool counted;         /* in unanswered_nr of struct opened */
 	bool awaited;         /* only for a load */
 	bool stale;           /* only for a load: it has to be repeated */
 };
@@ -35,6 +36,8 @@ struct write_turn {
 int write_turn_begin(struct node *n, struct write_turn *turn);
 /* The request went to the offset `at`, with the result rc. Returns the result for the program. */
 int write_turn_end(struct node *n, struct write_turn *turn, off_t at, int rc);
+/* Call when the request has its answer. */
+void write_turn_answered(struct node *n, struct write_turn *turn);
 /* Wait, with the lock released, for the loads that are under way. */
 void loads_await_locked(struct node *n);
 bool has_turn_locked(const struct opened *o, enum turn_kind kind);

@@ -75,7 +75,7 @@ watch(void *arg)
 }
 
 void
-zeroing_begin_locked(struct node *n)
+zeroing_begin_locked(struct node *n, uint64_t size)
 {
 	struct zeroing *z = malloc(sizeof(*z));
 
@@ -84,7 +84,7 @@ zeroing_begin_locked(struct node *n)
 		free(z);
 		return;
 	}
-	*z = (struct zeroing){.node = n, .size = n->size.newest, .tid = request_tid()};
+	*z = (struct zeroing){.node = n, .size = size, .tid = request_tid()};
 	list_push_back(&n->opened->zeroings, &z->link);
 	n->opened->handle_nr++;
 	n->refs++;
