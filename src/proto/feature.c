@@ -34,6 +34,7 @@ const struct feature feature_rows[] = {
     {FEAT_API_RESULTS, "API results", FEATURE_OF_SYSTEM},
 
     {FEAT_WIDE_FILES, "wide files", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 3},
+    {FEAT_SPANS, "changes in progress", FEATURE_OF_POOL, 5},
 
     {FEAT_ORPHAN_OBJECTS, "orphan objects", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 3},
     {FEAT_TARGET_LOCKS, "lock queues", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 3},

@@ -63,6 +63,8 @@
 /* Summaries of arrays, append locks and spread requests (object/wide_proto.h). */
 #define FEAT_WIDE_FILES (1ull << 36)
 
+#define FEAT_SPANS (1ull << 46) /* struct obj_span */
+
 #define FEAT_ORPHAN_OBJECTS (1ull << 40) /* libdfs stores orphans outside the superblock */
 #define FEAT_TARGET_LOCKS   (1ull << 41) /* OPC_OBJ_LOCK */
 

@@ -21,6 +21,9 @@ void array_hdl_put(struct client *client, daos_handle_t oh);
 /* Index behind the last cell, and what the query for the last extent has found. */
 int co_fn array_last(struct op *op, struct array *array, uint64_t *ret_cells,
 		     struct obj_found *ret_found);
+/* The same with other flags of OBJ_QUERY_OWN than OBJ_QUERY_LAST alone. */
+int co_fn array_measure(struct op *op, struct array *array, uint64_t more, uint64_t *ret_cells,
+			struct obj_found *found);
 /* Find out whether a cell has been written. */
 int co_fn array_has_cell(struct op *op, struct array *array, uint64_t cell, bool *ret_there);
 /* Write zeros to one cell: the mark of an end where nothing was written. */

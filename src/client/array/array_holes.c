@@ -9,6 +9,10 @@
  *	   The handle remembers the last query, so an array that does not change needs only one.
  *	3. The holes and the last cell are fetched at one epoch. That makes progress beside writers,
  *	   but needs all members of the groups, so it comes last.
+ *
+ * A write or truncation of several chunks leaves holes while it is in progress. The size query
+ *names its span, and the read fetches the holes there again until they are gone or the span has
+ *ended.
  */
 #define LOG_FACILITY "array"
 
@@ -36,6 +40,8 @@ struct reading {
 	uint64_t end;          /* the read returns no cell from here on */
 	uint64_t size;         /* by the latest query */
 	uint64_t end_before;   /* a digest of the query before `last`; 0: there was none */
+	uint64_t punch_stamp;  /* the same */
+	bool waits;            /* a hole lies in the span of that query */
 	bool proven;           /* the array had that size at the epoch of `last` */
 	uint32_t restart_nr;
 };
@@ -58,13 +64,15 @@ has_fixed_epoch(const struct array_io *io)
 	return io->op->tx != NULL || tx_read_epoch(io->op, io->array->obj->cont) != DAOS_EPOCH_MAX;
 }
 
-/* The members of an erasure code answer separately. */
+/* The members of an erasure code answer separately, and one write may send a large chunk several
+ * requests. */
 static bool
 has_data_behind(const struct array_io *io, const struct hole *hole)
 {
 	if (has_fixed_epoch(io))
 		return hole_end(io, hole) <= io->data_end;
-	return hole_end(io, hole) <= hole->req->data_end && io->array->obj->shape.parity_nr == 0;
+	return hole_end(io, hole) <= hole->req->data_end && io->array->obj->shape.parity_nr == 0 &&
+	       io->chunk_cells <= CHUNK_BYTES_MAX / io->array->cell_bytes;
 }
 
 /* Fill the holes that are decided, and take them and those beyond the end off the list. */
@@ -90,6 +98,17 @@ holes_fill(struct reading *r, bool all)
 	io->hole_nr = kept_nr;
 }
 
+static bool
+has_hole_in(const struct reading *r, struct obj_span span)
+{
+	const struct array_io *io = r->last;
+
+	for (const struct hole *h = io->holes; h < io->holes + io->hole_nr; h++)
+		if (MAX(h->cell, span.first) < MIN(MIN(hole_end(io, h), span.end), r->end))
+			return true;
+	return false;
+}
+
 /* Ask for the size. The read ends in the first hole that reaches beyond it. */
 static int co_fn
 holes_judge(struct reading *r)
@@ -97,7 +116,8 @@ holes_judge(struct reading *r)
 	const struct array_io *io = r->last;
 	struct obj_found found;
 	uint64_t seen;
-	int rc = array_last(io->op, io->array, &r->size, &found);
+	int rc =
+	    array_measure(io->op, io->array, OBJ_QUERY_LAST | OBJ_QUERY_SPAN, &r->size, &found);
 
 	if (rc != 0)
 		return rc;
@@ -108,8 +128,12 @@ holes_judge(struct reading *r)
 		holes_fill(r, true);
 		return 0;
 	}
-	seen = hash_combine(r->size, found.max_epoch) | 1;
-	holes_fill(r, r->proven || seen == r->end_before);
+	seen = hash_combine(hash_combine(r->size, found.max_epoch), found.punch_stamp);
+	seen = hash_combine(hash_combine(seen, found.span.first), found.span.end) | 1;
+	r->waits = has_hole_in(r, found.span);
+	r->proven &= found.punch_stamp == r->punch_stamp;
+	holes_fill(r, !r->waits && (r->proven || seen == r->end_before));
+	r->punch_stamp = found.punch_stamp;
 	r->end_before = seen;
 	atomic_store(&io->array->end_seen, seen);
 	return 0;
@@ -197,7 +221,7 @@ round_run(struct reading *r, uint32_t round)
 		rc = op_sleep(r->first->op, (uint64_t)round * PAUSE_STEP_NS);
 	if (rc == 0)
 		rc = holes_judge(r);
-	return rc == 0 && r->last->hole_nr > 0 ? holes_fetch(r, at_epoch) : rc;
+	return rc == 0 && r->last->hole_nr > 0 ? holes_fetch(r, at_epoch && !r->waits) : rc;
 }
 
 int co_fn

@@ -250,6 +250,7 @@ chunk_send(struct array_io *io, struct chunk_req *req)
 			     .sizes = &bytes,
 			     .iov = req->vec.iov,
 			     .iov_nr = req->vec.nr,
+			     .span = req->span,
 			     .on_reply = chunk_on_reply,
 			     .arg = &cf};
 	int rc;
@@ -428,6 +429,8 @@ punch_end(struct array_io *io)
 	daos_size_t i;
 	int rc = array_last(io->op, io->array, &size, &(struct obj_found){0});
 
+	if (rc == 0)
+		rc = obj_will_punch(io->op, io->array->obj, (struct obj_span){0});
 	if (rc != 0)
 		return rc;
 	io->cells = size > 0 ? size - 1 : 0;
@@ -461,6 +464,25 @@ iod_check(const struct array_io_args *args, uint64_t cell_bytes)
 	if (__builtin_mul_overflow(cells, cell_bytes, &bytes) || bytes != sgl_data_bytes(args->sgl))
 		return -DER_INVAL;
 	return 0;
+}
+
+/* Give each request of a write the cells that lead up to its first extent without a gap. */
+static void
+spans_set(struct array_io *io)
+{
+	struct obj_span run = {0};
+
+	for (struct chunk_req *req = io->reqs; req < io->reqs + io->req_nr; req++) {
+		for (uint32_t r = 0; r < req->recx_nr; r++) {
+			uint64_t first = req->chunk * io->chunk_cells + req->recxs[r].rx_idx;
+
+			if (first != run.end)
+				run.first = first;
+			run.end = first + req->recxs[r].rx_nr;
+			if (r == 0)
+				req->span = run;
+		}
+	}
 }
 
 /* A write of several chunks: have all their groups entered by one request. */
@@ -510,6 +532,8 @@ array_io_run(struct op *op, struct array *array, struct array_io_args *args)
 		rc = io_cut(&io, args->iod, args->sgl == NULL ? NULL : &it);
 	if (rc == 0 && args->kind == IO_WRITE && io.req_nr > 1) {
 		io.undoable = op->tx == NULL && obj_has_append(array->obj);
+		if (op->tx == NULL && obj_has_spans(array->obj))
+			spans_set(&io);
 		rc = io_announce(&io);
 	}
 	if (rc == 0 && args->dense)
@@ -518,6 +542,9 @@ array_io_run(struct op *op, struct array *array, struct array_io_args *args)
 		rc = op_for_each(io.req_nr, CHUNK_PAR_MAX, array_io_send, &io);
 	if (rc != 0 && io.undoable)
 		write_undo(&io);
+	if ((rc == -DER_NOSPACE || rc == -DER_QUOTA_LIMIT) && io.reqs->span.end != 0)
+		(void)obj_will_punch(op, array->obj,
+				     (struct obj_span){0}); /* its holes will stay */
 	if (rc == 0 && args->kind == IO_READ)
 		rc = array_read_finish(&io, end_seen);
 	array_io_fini(&io);

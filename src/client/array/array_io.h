@@ -33,6 +33,7 @@ struct chunk_req {
 	uint64_t bytes;
 	uint64_t data_end; /* reads: cell behind the last one that had data */
 	bool written;
+	struct obj_span span;
 	struct obj_stored stored; /* its epoch is 0 if the write cannot be taken back */
 	struct sgl_vec vec;
 	struct chunk_req *next_part;

@@ -31,8 +31,7 @@ enum {
 	LIST_NR = 512,
 };
 
-/* more: flags of OBJ_QUERY_OWN. */
-static int co_fn
+int co_fn
 array_measure(struct op *op, struct array *array, uint64_t more, uint64_t *ret_cells,
 	      struct obj_found *found)
 {
@@ -285,8 +284,6 @@ array_shrink(struct op *op, struct array *array, uint64_t size, uint64_t cur,
 	bool there = true, unmarked;
 	int rc;
 
-	if (size == 0 && !has_meta)
-		return obj_punch(op, array->obj, 0, NULL, 0, NULL);
 	/* What may need room comes first: if there is none the array stays as it is. */
 	rc = size > 0 ? array_has_cell(op, array, size - 1, &there) : 0;
 	if (rc == 0 && !there)
@@ -294,6 +291,12 @@ array_shrink(struct op *op, struct array *array, uint64_t size, uint64_t cur,
 	unmarked = rc == -DER_NONEXIST;
 	if (rc != 0 && !unmarked)
 		return rc;
+	/* The last chunk alone goes in one step, and before the trim. */
+	rc = last > first ? obj_will_punch(op, array->obj, (struct obj_span){size, UINT64_MAX}) : 0;
+	if (rc != 0)
+		return rc;
+	if (size == 0 && !has_meta)
+		return obj_punch(op, array->obj, 0, NULL, 0, NULL);
 	if (last >= first && last - first >= by_number_max(op, found))
 		rc = punch_listed(op, array, first);
 	else

@@ -98,6 +98,7 @@ struct obj_io {
 	bool want_part;           /* fetch: of single values that are cut, what the member keeps */
 	uint64_t unchanged_since; /* update: the epoch of OBJ_COND_UNCHANGED */
 	struct obj_stored *ret_stored; /* update of one array, with obj_has_append(); may be NULL */
+	struct obj_span span;          /* update, with obj_has_spans() */
 	/* Set on the way down, for erasure-coded objects (obj_ec.c). */
 	enum obj_from from;
 	uint32_t member;       /* OBJ_FROM_DATA, _COPY, _ONE */
@@ -139,14 +140,23 @@ struct obj_found {
 	struct obj_groups set; /* of a query for the dkey: the groups that may hold something */
 	bool summarized;       /* the set is that of a stored summary */
 	uint32_t asked_nr;     /* not 0: all of the set were asked, so many */
+	struct obj_span span;  /* with OBJ_QUERY_SPAN: as in struct obj_query_rep */
+	uint64_t punch_stamp;
 };
 #define OBJ_QUERY_COUNT (1ULL << 63)
 /* Only the largest dkey and what is below it matter, so a summary's limit may spare some groups. */
 #define OBJ_QUERY_LAST (1ULL << 62)
 #define OBJ_QUERY_ANY  (1ULL << 61) /* only `found` matters */
-#define OBJ_QUERY_OWN  (OBJ_QUERY_COUNT | OBJ_QUERY_LAST | OBJ_QUERY_ANY)
+#define OBJ_QUERY_SPAN (1ULL << 60)
+#define OBJ_QUERY_OWN  (OBJ_QUERY_SPAN | OBJ_QUERY_COUNT | OBJ_QUERY_LAST | OBJ_QUERY_ANY)
 int co_fn obj_query(struct op *op, struct obj *obj, uint64_t flags, const daos_key_t *dkey,
 		    const daos_key_t *akey, struct obj_found *ret_found);
+
+/* Do the targets keep the spans of this object? */
+bool obj_has_spans(const struct obj *obj);
+/* Tell all used groups that cells will be punched, before the first request that does so. Only a
+ * truncation has a span. It does nothing in a transaction, or without obj_has_spans(). */
+int co_fn obj_will_punch(struct op *op, struct obj *obj, struct obj_span span);
 
 /* May the group of this dkey hold something, according to a query's result? */
 bool obj_found_has(const struct obj *obj, const struct obj_found *found, uint64_t dkey);

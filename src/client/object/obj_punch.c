@@ -238,11 +238,21 @@ punch_many(struct punch_all *all, enum obj_punch_groups groups, bool with_home)
 	return rc;
 }
 
+/* libdfs sets the condition to empty a file that may have readers, and not to free a removed one.
+ */
+static int co_fn
+truncation_announce(const struct punch_all *all)
+{
+	if ((all->flags & DAOS_COND_PUNCH) == 0)
+		return 0;
+	return obj_will_punch(all->op, all->obj, (struct obj_span){.end = UINT64_MAX});
+}
+
 /* All groups of the set, the home group last. */
 static int co_fn
 punch_set(struct punch_all *all)
 {
-	int rc = 0;
+	int rc = truncation_announce(all);
 
 	for (uint32_t round = 0; rc == 0 && round < PUNCH_ROUNDS_MAX; round++) {
 		if (round > 0) {
@@ -305,6 +315,8 @@ punch_summarized(struct punch_all *all)
 	int rc = obj_append_lock(all->op, all->obj, OBJ_APPEND_LOCK_MS, &owner);
 
 	if (rc == 0)
+		rc = truncation_announce(all);
+	if (rc == 0)
 		rc = punch_summarized_locked(all);
 	obj_append_unlock(all->op, all->obj, owner);
 	return rc;
@@ -341,7 +353,9 @@ punch_obj(struct op *op, struct obj *obj, uint64_t flags)
 
 	if (obj->shape.group_size > 1 && !obj_has_summary(obj)) {
 		all.set = obj_groups_first(obj->shape.group_nr);
-		rc = punch_many(&all, OBJ_PUNCH_MEMBER, true);
+		rc = truncation_announce(&all);
+		if (rc == 0)
+			rc = punch_many(&all, OBJ_PUNCH_MEMBER, true);
 	} else {
 		op_ident_begin(op, &ident);
 		rc = punch_used(&all);

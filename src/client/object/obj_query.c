@@ -18,6 +18,7 @@
 #include "base/cleanup.h"
 #include "base/err.h"
 #include "base/log.h"
+#include "proto/feature.h"
 #include "proto/opcodes.h"
 #include "runtime/co_share.h"
 
@@ -294,6 +295,7 @@ obj_query(struct op *op, struct obj *obj, uint64_t flags, const daos_key_t *dkey
 	    .m = {.query_flags = flags & ~OBJ_QUERY_OWN,
 		  .dkey = dkey != NULL ? *dkey : (daos_key_t){0},
 		  .akey = akey != NULL ? *akey : (daos_key_t){0},
+		  .want_span = (flags & OBJ_QUERY_SPAN) != 0 && obj_has_spans(obj),
 		  .want_dkey_nr = (flags & OBJ_QUERY_COUNT) != 0},
 	};
 	struct tx_rw *rw = tx_rw_of(op);
@@ -319,6 +321,8 @@ obj_query(struct op *op, struct obj *obj, uint64_t flags, const daos_key_t *dkey
 	found.recx = all.best.recx;
 	found.max_epoch = all.best.max_epoch;
 	found.dkey_nr = all.best.dkey_nr;
+	found.span = all.best.span;
+	found.punch_stamp = all.best.punch_stamp;
 	if (rc == 0)
 		*ret_found = found;
 	return rw != NULL ? tx_result(rw, rc) : rc;
@@ -338,6 +342,26 @@ obj_query_revoking(struct op *op, struct obj *obj, const struct obj_groups *set,
 
 	*ret_dkey = all.best.dkey;
 	return rc;
+}
+
+bool
+obj_has_spans(const struct obj *obj)
+{
+	return daos_is_array(obj->oid) && (pool_features(obj->cont->pool) & FEAT_SPANS) != 0;
+}
+
+/* A handle that may only write cannot query, and a damaged array must still be removable. */
+int co_fn
+obj_will_punch(struct op *op, struct obj *obj, struct obj_span span)
+{
+	struct query_all all = {.op = op, .obj = obj, .m = {.punches = true, .span = span}};
+	int rc;
+
+	if (op->tx != NULL || !obj_has_spans(obj))
+		return 0;
+	rc = obj->shape.group_nr == 1 ? query_group(&all, 0, &all.best)
+				      : query_used(&all, 0, &(struct obj_found){0});
+	return rc == -DER_NO_PERM || rc == -DER_DATA_LOSS || rc == -DER_CSUM ? 0 : rc;
 }
 
 /* Any read will do: this one is of the size of a value. */

@@ -160,6 +160,7 @@ rw_build(struct obj_rpc *r, const struct obj_head *head, struct codec_wr *w)
 	    .iod_nr = io->iod_nr,
 	    .iods = io->iods,
 	    .data_sizes = r->change ? NULL : io->sizes,
+	    .span = io->span,
 	};
 	int rc;
 

@@ -46,7 +46,8 @@ enum rw_bits {
 	RW_PROOF = 8,
 	RW_SUMS = 16,      /* update: checksums */
 	RW_SUMS_ROOM = 32, /* fetch: room for them */
-	RW_ALL = 63,
+	RW_SPAN = 64,
+	RW_ALL = 127,
 };
 enum rw_rep_bits {
 	REP_PIECES = 1,
@@ -62,12 +63,16 @@ enum query_bits { /* releases without FEAT_WIDE_FILES know only the first of eac
 		  QUERY_SET = 1,
 		  QUERY_SUMMARY = 2,
 		  QUERY_REVOKE = 4,
-		  QUERY_ALL = 7,
+		  QUERY_SPAN = 8,
+		  QUERY_PUNCHES = 16,
+		  QUERY_ALL = 31,
 };
 enum query_rep_bits {
 	QUERY_REP_FOUND = 1,
 	QUERY_REP_LIMIT = 2,
-	QUERY_REP_ALL = 3,
+	QUERY_REP_SPAN = 4,
+	QUERY_REP_STAMP = 8,
+	QUERY_REP_ALL = 15,
 };
 enum iod_bits {
 	IOD_TYPE_MASK = 3,
@@ -611,6 +616,27 @@ obj_rw_fits(uint64_t data_bytes, const daos_key_t *dkey, const daos_iod_t *iods,
 	return data_bytes <= OBJ_INLINE_MAX && sum <= RPC_INLINE_MAX;
 }
 
+static void
+wr_span(struct codec_wr *w, struct obj_span span)
+{
+	wr_var(w, span.first);
+	wr_var(w, span.end);
+}
+
+static struct obj_span
+rd_span_if(struct codec_rd *rd, bool there, bool may_be_empty)
+{
+	struct obj_span span = {0};
+
+	if (!there)
+		return span;
+	span.first = rd_var(rd);
+	span.end = rd_var(rd);
+	if (span.end == 0 && !may_be_empty)
+		codec_rd_fail(rd);
+	return span;
+}
+
 void
 obj_rw_encode(struct codec_wr *w, const struct obj_rw *m)
 {
@@ -628,11 +654,15 @@ obj_rw_encode(struct codec_wr *w, const struct obj_rw *m)
 		bits |= RW_SUMS;
 	if (m->sums_room > 0)
 		bits |= RW_SUMS_ROOM;
+	if (m->span.end != 0)
+		bits |= RW_SPAN;
 	wr_head(w, &m->head);
 	codec_wr_u8(w, bits);
 	wr_var(w, m->rw_flags);
 	if (bits & RW_PROOF)
 		codec_wr_u64(w, m->proof);
+	if (bits & RW_SPAN)
+		wr_span(w, m->span);
 	if (m->rw_flags & (OBJ_RW_RECONSTRUCT | OBJ_RW_PARTS))
 		wr_var(w, m->members);
 	wr_key(w, &m->dkey);
@@ -671,6 +701,7 @@ obj_rw_decode(const uint8_t *buf, size_t len, struct obj_scratch *s, struct obj_
 	if (((bits & RW_PROOF) != 0) != ((m->rw_flags & OBJ_RW_PROOF) != 0))
 		codec_rd_fail(&rd);
 	m->proof = (bits & RW_PROOF) ? codec_rd_u64(&rd) : 0;
+	m->span = rd_span_if(&rd, bits & RW_SPAN, false);
 	m->members = 0;
 	if (m->rw_flags & (OBJ_RW_RECONSTRUCT | OBJ_RW_PARTS))
 		m->members = (uint32_t)rd_var_max(&rd, UINT32_MAX);
@@ -1114,7 +1145,10 @@ obj_query_encode(struct codec_wr *w, const struct obj_query *m)
 	wr_key(w, &m->dkey);
 	wr_key(w, &m->akey);
 	codec_wr_u8(w, (m->want_set ? QUERY_SET : 0) | (m->want_summary ? QUERY_SUMMARY : 0) |
-			   (m->revoke != 0 ? QUERY_REVOKE : 0));
+			   (m->revoke != 0 ? QUERY_REVOKE : 0) | (m->want_span ? QUERY_SPAN : 0) |
+			   (m->punches ? QUERY_PUNCHES : 0));
+	if (m->punches)
+		wr_span(w, m->span);
 	if (m->revoke != 0)
 		codec_wr_u64(w, m->revoke);
 	codec_wr_bool(w, m->want_dkey_nr);
@@ -1136,6 +1170,9 @@ obj_query_decode(const uint8_t *buf, size_t len, struct obj_scratch *s, struct o
 	bits = rd_bits(&rd, QUERY_ALL);
 	m->want_set = (bits & QUERY_SET) != 0;
 	m->want_summary = (bits & QUERY_SUMMARY) != 0;
+	m->want_span = (bits & QUERY_SPAN) != 0;
+	m->punches = (bits & QUERY_PUNCHES) != 0;
+	m->span = rd_span_if(&rd, m->punches, true);
 	m->revoke = rd_u64_if(&rd, (bits & QUERY_REVOKE) != 0);
 	m->want_dkey_nr = codec_rd_bool(&rd);
 	return codec_rd_end(&rd);
@@ -1144,7 +1181,13 @@ obj_query_decode(const uint8_t *buf, size_t len, struct obj_scratch *s, struct o
 void
 obj_query_rep_encode(struct codec_wr *w, const struct obj_query_rep *m)
 {
-	codec_wr_u8(w, (m->found ? QUERY_REP_FOUND : 0) | (m->limit != 0 ? QUERY_REP_LIMIT : 0));
+	codec_wr_u8(w, (m->found ? QUERY_REP_FOUND : 0) | (m->limit != 0 ? QUERY_REP_LIMIT : 0) |
+			   (m->span.end != 0 ? QUERY_REP_SPAN : 0) |
+			   (m->punch_stamp != 0 ? QUERY_REP_STAMP : 0));
+	if (m->span.end != 0)
+		wr_span(w, m->span);
+	if (m->punch_stamp != 0)
+		codec_wr_u64(w, m->punch_stamp);
 	if (m->limit != 0)
 		codec_wr_u64(w, m->limit);
 	codec_wr_u64(w, m->dkey);
@@ -1168,6 +1211,8 @@ obj_query_rep_decode(const uint8_t *buf, size_t len, struct obj_query_rep *ret_m
 	codec_rd_init(&rd, buf, len);
 	bits = rd_bits(&rd, QUERY_REP_ALL);
 	m->found = (bits & QUERY_REP_FOUND) != 0;
+	m->span = rd_span_if(&rd, bits & QUERY_REP_SPAN, false);
+	m->punch_stamp = rd_u64_if(&rd, (bits & QUERY_REP_STAMP) != 0);
 	m->limit = rd_u64_if(&rd, (bits & QUERY_REP_LIMIT) != 0);
 	m->dkey = codec_rd_u64(&rd);
 	m->akey = codec_rd_u64(&rd);

@@ -177,6 +177,12 @@ obj_sums_in_packet(uint32_t csum_type, bool bulk)
 	return !bulk && csum_type == DAOS_PROP_CO_CSUM_CRC32;
 }
 
+/* With FEAT_SPANS: the cells of an array that a call of several requests writes or truncates. Until
+ * all of them have arrived, it leaves holes there (server/object/wide/README.md). */
+struct obj_span {
+	uint64_t first, end; /* end 0: there is none */
+};
+
 struct obj_rw { /* OPC_OBJ_UPDATE, OPC_OBJ_FETCH request */
 	struct obj_head head;
 	uint32_t rw_flags;
@@ -199,6 +205,7 @@ struct obj_rw { /* OPC_OBJ_UPDATE, OPC_OBJ_FETCH request */
 	/* Mask of members of the group. RECONSTRUCT: which cannot be asked; PARTS: which take part,
 	 * the leader included. */
 	uint32_t members;
+	struct obj_span span; /* update: what its call writes without a gap, up to this request */
 	struct obj_sums sums; /* update, OBJ_RW_SUMS */
 	uint64_t sums_room;   /* fetch, OBJ_RW_SUMS: bytes in the bulk for checksums; 0 = none */
 };
@@ -302,6 +309,9 @@ struct obj_query { /* OPC_OBJ_QUERY_KEY */
 	bool want_dkey_nr;
 	bool want_summary; /* home group: the set and the limit of the array's summary */
 	uint64_t revoke;   /* not 0: the members first refuse proofs up to this one */
+	bool want_span;
+	bool punches;         /* the client is about to punch cells, so earlier spans end */
+	struct obj_span span; /* with punches: that of a truncation */
 };
 struct obj_query_rep {
 	uint64_t dkey;
@@ -313,6 +323,8 @@ struct obj_query_rep {
 	uint64_t seen;         /* with the set: the moment it was looked at */
 	struct obj_groups set; /* prefix 0: not asked for, or none is stored */
 	uint64_t limit;        /* not 0: no other group has a higher dkey */
+	struct obj_span span; /* if wanted: of a recent call that has left this dkey the last one */
+	uint64_t punch_stamp; /* if wanted: it changes with every query that has `punches` */
 };
 struct obj_enter { /* OPC_OBJ_GROUPS, to the home group: have these groups in the set */
 	struct obj_head head;

@@ -233,6 +233,7 @@ obj_query_rep_merge(struct obj_query_rep *all, const struct obj_query_rep *one,
 	if (one->max_epoch > all->max_epoch)
 		all->max_epoch = one->max_epoch;
 	all->dkey_nr += one->dkey_nr;
+	all->punch_stamp += one->punch_stamp;
 	if (one->set.prefix != 0) {
 		all->set = one->set;
 		all->limit = one->limit;
@@ -244,4 +245,5 @@ obj_query_rep_merge(struct obj_query_rep *all, const struct obj_query_rep *one,
 	all->dkey = one->dkey;
 	all->akey = one->akey;
 	all->recx = one->recx;
+	all->span = one->span;
 }

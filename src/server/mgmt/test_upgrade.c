@@ -169,7 +169,7 @@ body_new(struct tc *tc)
 	assert_int_equal(system_features(tc), features_supported());
 	assert_int_equal(tc_pool_create(tc, "tank", TC_GIB, pool), 0);
 	assert_true(pool_features(tc, pool) & FEAT_FENCING);
-	assert_int_equal(features_layout(pool_features(tc, pool)), 4);
+	assert_int_equal(features_layout(pool_features(tc, pool)), 5);
 	assert_int_equal(features_layout(0), 1);
 	/* A leader of an earlier release does not know a later request. */
 	assert_int_equal(ms_call(tc->ms, OPC_MS_POOL_CREATE - 1, NULL, NULL, NULL, 0),

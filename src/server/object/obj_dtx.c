@@ -495,6 +495,8 @@ obj_keep_update_handle(struct rpc_in *in, void *arg)
 		rc = update_check(&m, &bytes);
 	if (rc == 0)
 		rc = obj_dir_layout_admit(svc, in, cont, &m.head, &m);
+	if (rc == 0)
+		rc = obj_span_update(svc, cont, &m);
 	if (rc == 0) {
 		obj_groups_admitted(svc, &m.head);
 		rc = keep_fence(svc, cont, &m.head, &m.dkey);

@@ -181,6 +181,7 @@ update_build(struct dtx_change *c, const struct obj_head *head, struct codec_wr 
 	    .iods = p->iods,
 	    .rw_flags = OBJ_RW_PARTS | obj_ec_hold(&u->cut, member),
 	    .members = c->parts,
+	    .span = u->m->span,
 	};
 
 	if (p->iod_nr > OBJ_IOD_MAX) /* an akey may be in a part several times */

@@ -251,8 +251,9 @@ static int co_fn
 query_begin(struct obj_svc *svc, struct rpc_in *in, struct obj_query *m,
 	    struct cont_shard **ret_cont)
 {
-	int rc = obj_begin(svc, in, &m->head, m->revoke != 0 ? CAP_READ | CAP_WRITE : CAP_READ,
-			   ret_cont);
+	int rc =
+	    obj_begin(svc, in, &m->head,
+		      m->revoke != 0 || m->punches ? CAP_READ | CAP_WRITE : CAP_READ, ret_cont);
 
 	if (rc != 0)
 		return rc;
@@ -272,7 +273,7 @@ obj_query_handle(struct rpc_in *in, void *arg)
 	struct obj_svc *svc = arg;
 	struct cont_shard *cont = NULL;
 	struct obj_query_rep rep = {0};
-	uint8_t buf[192];
+	uint8_t buf[224];
 	struct codec_wr wr;
 	struct obj_query m;
 	struct iovec body;
@@ -285,6 +286,8 @@ obj_query_handle(struct rpc_in *in, void *arg)
 		rc = summary_tell(svc, in, cont, &m.head, &rep);
 	if (rc == 0)
 		rc = obj_read_damaged(svc, cont, &m.head, query_run(svc, in, cont, &m, &rep));
+	if (rc == 0)
+		rc = obj_span_query(svc, cont, &m, &rep);
 	if (rc == 0)
 		svc->stats.query_nr++;
 	codec_wr_init_fixed(&wr, buf, sizeof(buf));

@@ -338,6 +338,8 @@ obj_update_handle(struct rpc_in *in, void *arg)
 		rc = obj_delegs_open(svc, in, cont, &m.head, &m.dkey);
 	if (rc == 0)
 		rc = obj_dir_layout_admit(svc, in, cont, &m.head, &m);
+	if (rc == 0)
+		rc = obj_span_update(svc, cont, &m);
 	if (rc == 0 && (m.rw_flags & OBJ_RW_FORMER_END) != 0) {
 		m.rw_flags &= ~(uint32_t)OBJ_RW_FORMER_END;
 		former_end = obj_end_before(svc, in, cont, &m);

@@ -200,7 +200,8 @@ spread_serve(struct spread *s, const struct rpc_in *in)
 	if (s->answer == NULL)
 		return -DER_NOMEM;
 	wide->spread_nr++;
-	rc = s->m.is_punch || s->m.query.revoke != 0 ? groups_ask(s) : groups_ask_shared(s);
+	rc = s->m.is_punch || s->m.query.revoke != 0 || s->m.query.punches ? groups_ask(s)
+									   : groups_ask_shared(s);
 	wide->spread_nr--;
 	return rc;
 }

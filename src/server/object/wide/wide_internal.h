@@ -17,4 +17,10 @@ int co_fn obj_end_holds(struct obj_svc *svc, const struct rpc_in *in, struct con
 uint64_t co_fn obj_end_before(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 			      const struct obj_rw *m);
 
+/* Record the span of an update, or that it has none. Call before it is stored. */
+int obj_span_update(struct obj_svc *svc, const struct cont_shard *cont, const struct obj_rw *m);
+/* Record the span of a query, or add the wanted one to its reply. */
+int obj_span_query(struct obj_svc *svc, const struct cont_shard *cont, const struct obj_query *m,
+		   struct obj_query_rep *rep);
+
 #endif

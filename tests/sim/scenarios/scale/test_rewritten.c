@@ -1,7 +1,8 @@
 /*
  * Reads beside a writer on another client, in each kind of class, also while an engine is down:
  *	- an array that is truncated and written again without holes never reads as zeros
- *	- the holes of a sparse array read as zeros, without a long wait, while its data is overwritten
+ *	- the holes of a sparse array read as zeros, without a long wait, while its data is
+ *overwritten
  */
 #include <stdlib.h>
 #include <string.h>
@@ -13,7 +14,7 @@ enum {
 	CHUNK_CELLS = 8 << 10,
 	CELLS_MAX = 8 * CHUNK_CELLS,
 	READER_NR = 4,
-	CHANGE_NR = 100,
+	CHANGE_NR = 50,
 	FILLER = 0x5a,
 	PIECE_CELLS = 100,
 };
@@ -57,7 +58,8 @@ dense_write(void *arg)
 		uint64_t kept = i % 3 == 2 ? sim_rand_below(s->sc.sim, size) : 0;
 
 		SC_RC(daos_array_set_size(s->writer, DAOS_TX_NONE, kept, NULL));
-		size = s->cells_max - (i % 2 == 0 ? sim_rand_below(s->sc.sim, s->cells_max - kept) : 0);
+		size = s->cells_max -
+		       (i % 2 == 0 ? sim_rand_below(s->sc.sim, s->cells_max - kept) : 0);
 		fill(s, kept, size);
 	}
 	s->ended = true;
@@ -101,7 +103,8 @@ sparse_read(void *arg)
 		memset(buf, 1, sizeof(buf));
 		SC_CHECK(transfer(s->reader, buf, 0, sizeof(buf), false) == CELLS_MAX);
 		for (int c = 0; c < CELLS_MAX; c++)
-			SC_CHECK(buf[c] == (c < PIECE_CELLS || c >= CELLS_MAX - PIECE_CELLS ? FILLER : 0));
+			SC_CHECK(buf[c] ==
+				 (c < PIECE_CELLS || c >= CELLS_MAX - PIECE_CELLS ? FILLER : 0));
 		SC_CHECK(buf[CELLS_MAX] == 1);
 	}
 	s->ended = true;
@@ -148,22 +151,24 @@ run(uint64_t seed, daos_oclass_id_t class, bool degraded)
 	static struct scene s;
 	daos_obj_id_t oid = {.lo = seed};
 
-	sc_open_tank(&s.sc,
-		     &(struct sc_conf){.seed = seed, .engine_nr = 3, .target_nr = 2, .client_nr = 2},
-		     SCM_BYTES, 0);
+	sc_open_tank(
+	    &s.sc, &(struct sc_conf){.seed = seed, .engine_nr = 3, .target_nr = 2, .client_nr = 2},
+	    SCM_BYTES, 0);
 	sc_connect(&s.sc, "tank", "home", NULL);
 	sc_use(&s.sc, 0);
 	SC_RC(daos_obj_generate_oid(s.sc.clients[0].coh, &oid, DAOS_OT_ARRAY_BYTE, class, 0, 0));
 	for (int c = 0; c < 2; c++) {
 		sc_use(&s.sc, c);
 		SC_RC(daos_array_open_with_attr(s.sc.clients[c].coh, oid, DAOS_TX_NONE, DAOS_OO_RW,
-						1, CHUNK_CELLS, c == 0 ? &s.writer : &s.reader, NULL));
+						1, CHUNK_CELLS, c == 0 ? &s.writer : &s.reader,
+						NULL));
 	}
 	if (degraded) {
 		sc_let_two_go(&s.sc);
 		sc_crash(&s.sc, seed % 3);
 	}
 	dense_run(&s, CHUNK_CELLS);
+	dense_run(&s, CELLS_MAX);
 	sparse_run(&s, true, false);
 	sparse_run(&s, false, false);
 	sparse_run(&s, false, true);
