@@ -4,7 +4,7 @@ dfs_sources = files(
   'behind/extents.c', 'stream/ahead.c', 'stream/choice.c', 'stream/file.c', 'stream/io.c', 'stream/pattern.c', 'stream/stat_ahead.c',
   'attr/acl.c', 'attr/attr.c', 'attr/stat.c', 'attr/times.c', 'attr/xattr.c',
   'attr/caller.c', 'attr/ctime.c', 'attr/permit.c',
-  'data/batch.c', 'data/io.c', 'data/seek.c', 'data/series.c', 'data/size.c', 'data/small.c',
+  'data/batch.c', 'data/changes.c', 'data/io.c', 'data/seek.c', 'data/series.c', 'data/size.c', 'data/small.c',
   'mount/class.c', 'mount/connect.c', 'mount/cont.c', 'mount/fork.c', 'mount/jobs.c', 'mount/mount.c', 'mount/superblock.c',
   'migrate/guard.c', 'mount/layout.c', 'mount/snapshots.c', 'mount/upgrade.c',
   'names/dir.c', 'names/edit.c', 'names/entry.c', 'names/inode.c', 'names/lookup.c', 'names/move.c', 'names/obj.c',

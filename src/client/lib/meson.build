@@ -4,6 +4,7 @@ client_sources = files(
   '../array/array.c',
   '../array/array_end.c',
   '../array/array_holes.c',
+  '../array/merge.c',
   '../array/array_io.c',
   '../array/array_size.c',
   '../array/listed.c',

@@ -637,11 +637,6 @@ delay_end(struct node *n)
 /* Call once the volume has its cache settings. */
 void delegs_begin(struct volume *vol);
 
-/* --- pages/ahead.c: read-ahead --- */
-
-/* Answer a read from what was read ahead, if that is possible. */
-bool ahead_read(fuse_req_t req, struct handle *h, size_t size, off_t off);
-
 /* --- locks.c --- */
 
 /* A process closes a descriptor; or with owner NULL, the handle ends. */

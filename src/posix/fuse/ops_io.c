@@ -23,82 +23,6 @@ reads(int flags)
 	return (flags & O_ACCMODE) != O_WRONLY;
 }
 
-/* Databases lock their files, write them in turns, and read them again and again. fcntl() can
- * still add O_APPEND. */
-static bool
-is_private_database(const struct node *n, int flags)
-{
-	struct dfs_known known;
-
-	dfs_obj_known(n->obj, &known);
-	return (flags & (O_APPEND | O_TRUNC)) == 0 &&
-	       (known.e.flags & (E_LOCKS | E_SMALL)) == E_LOCKS && !n->vol->d->conf.atomic_append &&
-	       dfs_data_trust(n->obj, &(struct dfs_trust){0});
-}
-
-/* May the file be cached? Another node that has truncated it is likely to do so again. A pool
- * without delegations cannot tell who writes. */
-static bool
-is_quiet(const struct node *n)
-{
-	enum { SHRUNK_S = 60 };
-	struct dfs_known known;
-
-	if (!others_may_write(n->vol))
-		return true;
-	if (n->size.truncated_s != 0 && dfuse_now_ns() / SECOND_NS < n->size.truncated_s + SHRUNK_S)
-		return false;
-	if (!n->vol->dfs->delegates || dfs_is_delaying(n->obj))
-		return true;
-	dfs_obj_known(n->obj, &known);
-	if ((known.e.flags & E_SMALL) == 0)
-		dfs_obj_cover(n->obj, true);
-	return dfs_data_trust(n->obj, &(struct dfs_trust){0});
-}
-
-/* A descriptor that cannot be read cannot be mapped either. */
-static bool
-is_direct(const struct node *n, int flags)
-{
-	const struct dfuse *d = n->vol->d;
-
-	if (!n->vol->cache.pages || !reads(flags))
-		return true;
-	/* O_DIRECT bypasses the cache anyway, and asks for the size before an asynchronous read. */
-	if ((flags & O_DIRECT) != 0)
-		return false;
-	if (!writes(flags))
-		return d->direct_maps && !is_quiet(n);
-	return d->direct_maps ? !is_private_database(n, flags)
-			      : (flags & O_APPEND) != 0 && d->conf.atomic_append;
-}
-
-static bool
-is_cached_writer(const struct handle *h)
-{
-	return !h->direct && writes(h->flags) && (h->flags & O_DIRECT) == 0;
-}
-
-/* The ranks of a job also lock their file, but write it at the same time. A write through the cache
- * may clear bytes that another one is reading, to write them back (pages/README.md). */
-static bool
-is_second_writer_locked(const struct handle *h)
-{
-	const struct dfuse *d = h->node->vol->d;
-	const struct list *pos;
-
-	if (!d->direct_maps || !is_cached_writer(h) || h->node->opened->cached_writer_nr == 0)
-		return false;
-	list_for_each (pos, &d->handles) {
-		const struct handle *other = list_entry(pos, const struct handle, link);
-
-		if (other->node == h->node && is_cached_writer(other) && !other->closing &&
-		    (other->opener != h->opener || h->opener == 0))
-			return true;
-	}
-	return false;
-}
-
 /* With cache times, a later lock has to drop that name from the kernel's cache, if it has gone by
  * then. */
 static struct dir_name *
@@ -177,7 +101,7 @@ handle_open(fuse_req_t req, struct node *n, dfs_obj_t *obj, struct fuse_file_inf
 			     .obj = obj,
 			     .fh = fi->fh,
 			     .flags = fi->flags,
-			     .direct = is_direct(n, fi->flags),
+			     .direct = opens_direct(n, fi->flags),
 			     .opener = fuse_req_ctx(req)->pid,
 			     .uid = fuse_req_ctx(req)->uid,
 			     .opened_ns = dfuse_now_ns(),
@@ -188,10 +112,15 @@ handle_open(fuse_req_t req, struct node *n, dfs_obj_t *obj, struct fuse_file_inf
 		delay_end(n);
 	bypass_open(h, opener);
 	dfuse_lock(d);
-	h->direct |= is_second_writer_locked(h);
+	h->conflict_nr = n->opened->conflict_nr;
 	handle_link_locked(h);
 	handle_save_locked(h);
 	dfuse_unlock(d);
+	/* With O_TRUNC the kernel drops the pages itself. */
+	if ((fi->flags & O_TRUNC) == 0 && mapper_open(h) != 0) {
+		handle_release(h);
+		return EIO;
+	}
 	tend_soon(d, false);
 	fi->direct_io = h->direct;
 	fi->keep_cache = 0;
@@ -349,6 +278,8 @@ op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 
 	if (writes(h->flags) || h->delays)
 		rc = writes_finish(h, dfs_delay_flush(h->obj, DFS_FLUSH_CLOSE));
+	if (rc == 0)
+		rc = conflict_report(h);
 	locks_drop(h, &fi->lock_owner);
 	reply_rc(req, rc);
 }
@@ -434,7 +365,8 @@ read_answer(fuse_req_t req, struct handle *h, size_t size, off_t off, bool loads
 		rc = delay_drain(n);
 	if (h->holder.loss != LOST_NOTHING)
 		rc = EIO;
-	answered = rc == 0 && ahead_read(req, h, size, off);
+	load_begin(n, &turn);
+	answered = rc == 0 && ahead_read(req, h, &turn);
 	if (rc == 0 && !answered) {
 		buf = malloc(size + 1);
 		rc = buf != NULL ? read_now(h, buf, size, off, &got) : ENOMEM;
@@ -444,6 +376,8 @@ read_answer(fuse_req_t req, struct handle *h, size_t size, off_t off, bool loads
 		} else if (rc == 0 && loads) {
 			size_check_full_read(n, off + got);
 		}
+		if (rc == 0 && !turn.stale)
+			rc = load_record(n, &turn, buf, got);
 		if (rc == 0 && got > 0 && read_may_be_mapped(h))
 			rc = mapped_read_store(h, buf, got, off);
 	}
@@ -564,6 +498,18 @@ appends_tell(struct node *n)
 	user_tell(n->vol->d, text);
 }
 
+/* The pages have the data already. The kernel may also have cleared them from its size on. */
+static int
+cached_write_begin(struct handle *h, const char *data, size_t size, off_t off)
+{
+	const off_t end = (off_t)MIN(h->node->size.most, (uint64_t)off);
+	int rc = end < off ? cache_change_record(h, end, NULL, off - end) : 0;
+
+	if (rc == 0)
+		rc = cache_change_record(h, off, data, size);
+	return rc != 0 ? rc : zeroing_check_write(h->node, data, off, size);
+}
+
 void
 op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t off,
 	 struct fuse_file_info *fi)
@@ -590,11 +536,13 @@ op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t of
 		rc = ECANCELED;
 	bypass_page_io(n, turn.kind != TURN_DIRECT);
 	if (rc == 0 && turn.kind == TURN_CACHED)
-		rc = zeroing_check_write(n, data, off, size);
+		rc = cached_write_begin(h, data, size, off);
 	if (rc == 0 && turn.kind == TURN_WRITEBACK)
 		rc = writeback_cut(h, off, &len);
-	if (rc == 0 && len > 0 && !dfs_delay_write(n->obj, data, len, &at, append, &rc) &&
-	    h->holder.loss == LOST_NOTHING)
+	if (rc == 0 && len > 0 && turn.kind == TURN_WRITEBACK)
+		rc = writeback_store(h, data, size, len, off);
+	else if (rc == 0 && len > 0 && !dfs_delay_write(n->obj, data, len, &at, append, &rc) &&
+		 h->holder.loss == LOST_NOTHING)
 		rc = write_now(h, data, len, &at, append);
 	if (rc == 0 && kill && !fi->writepage) /* the write may have met a new set-id bit */
 		rc = node_kill_suid(n);
@@ -635,6 +583,17 @@ allocate(struct handle *h, off_t offset, off_t end, bool keep_size)
 	return rc == 0 && !keep_size ? dfs_grow(vol->dfs, h->obj, end) : rc;
 }
 
+/* The kernel would clear parts of the first and the last page, and not their originals. */
+static int
+zero(struct handle *h, off_t offset, off_t length, bool keep_size)
+{
+	struct node *n = h->node;
+	int rc = dfs_zero(n->vol->dfs, h->obj, offset, length, !keep_size);
+
+	node_changed(n);
+	return rc == 0 && n->paged ? pages_evict(n, offset, length) : rc;
+}
+
 /* Space is not reserved ahead (there is nothing to reserve it in); sizes and holes are what
  * programs see. */
 void
@@ -651,7 +610,7 @@ op_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t offset, off_t lengt
 		rc = allocate(h, offset, offset + length, keep_size);
 	else if (rc == 0 &&
 		 (kind == FALLOC_FL_ZERO_RANGE || (kind == FALLOC_FL_PUNCH_HOLE && keep_size)))
-		rc = dfs_zero(h->node->vol->dfs, h->obj, offset, length, !keep_size);
+		rc = zero(h, offset, length, keep_size);
 	else if (rc == 0)
 		rc = ENOTSUP;
 	/* The kernel has judged by a mode that may be old. */

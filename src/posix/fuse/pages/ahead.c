@@ -5,6 +5,7 @@
  */
 #include <fcntl.h>
 #include <sys/param.h>
+#include <unistd.h>
 
 #include "client/dfs/stream/ahead.h"
 #include "posix/fuse/charge.h"
@@ -20,9 +21,17 @@ static struct dfs_ahead_host host = {.window_bytes = DFUSE_MAX_IO,
 				     .wake = job_wake,
 				     .insist = request_insist};
 
+/* Nobody drops what a direct descriptor has fetched, and no page that a mapping may store can be
+ * older than its delegation. A delegation has to vouch for their windows. */
+static bool
+needs_delegation(const struct handle *h, const struct write_turn *read)
+{
+	return h->direct || read->recorded;
+}
+
 /* The first part of the version is this mount's last change of the file. */
 static bool
-node_allows(struct handle *h, struct dfs_ahead_read *rd)
+node_allows(struct handle *h, struct dfs_ahead_read *rd, bool delegated)
 {
 	const struct node *n = h->node;
 	bool allows;
@@ -32,7 +41,8 @@ node_allows(struct handle *h, struct dfs_ahead_read *rd)
 	rd->version[0] = n->changed_ns;
 	allows = n->size.newest > (h->direct ? DFS_SMALL_MAX : DFUSE_MAX_IO) &&
 		 !n->opened->bypass.written &&
-		 (h->direct
+		 (!n->size.unchecked || rd->off + rd->len <= rd->file_bytes) &&
+		 (delegated
 		      ? n->changed_ns <= h->read_ns || h->read_ns == 0
 		      : n->generation != 0 || !others_may_write(n->vol) || !n->vol->dfs->delegates);
 	h->read_ns = request_began_ns();
@@ -40,13 +50,12 @@ node_allows(struct handle *h, struct dfs_ahead_read *rd)
 	return allows;
 }
 
-/* Nobody drops what a direct descriptor has fetched, so a delegation has to vouch for it. */
 static bool
-others_allow(struct handle *h, struct dfs_ahead_read *rd)
+others_allow(struct handle *h, struct dfs_ahead_read *rd, bool delegated)
 {
 	struct dfs_known known;
 
-	if (!h->direct || !others_may_write(h->node->vol)) {
+	if (!delegated || !others_may_write(h->node->vol)) {
 		rd->max_age_ns =
 		    (uint64_t)(MIN(MAX(h->node->vol->cache.attr, 1), UINT32_MAX) * SECOND_NS);
 		return true;
@@ -56,26 +65,42 @@ others_allow(struct handle *h, struct dfs_ahead_read *rd)
 	return rd->version[1] != 0 && dfs_data_trust(h->obj, &(struct dfs_trust){0});
 }
 
+static bool
+parts_record(struct node *n, const struct write_turn *load, const struct dfs_ahead_read *rd)
+{
+	struct write_turn part = *load;
+
+	for (int i = 0; i < rd->part_nr; part.off += (off_t)part.size, i++) {
+		part.size = rd->parts[i].iov_len;
+		if (part.size % getpagesize() != 0 ||
+		    load_record(n, &part, rd->parts[i].iov_base, part.size) != 0)
+			return false;
+	}
+	return true;
+}
+
 /* A short read tells the kernel the file's size, so it is left to the caller. */
 bool
-ahead_read(fuse_req_t req, struct handle *h, size_t size, off_t off)
+ahead_read(fuse_req_t req, struct handle *h, struct write_turn *read)
 {
 	const struct fuse_read_in *in = request_body();
 	const bool loads = (in->read_flags & FUSE_READ_LOCKOWNER) == 0;
 	struct dfs_ahead_read rd = {
-	    .obj = h->obj, .off = off, .len = (int64_t)size, .paged = loads};
+	    .obj = h->obj, .off = read->off, .len = (int64_t)read->size, .paged = loads};
 	struct node *n = h->node;
 	bool good;
 
-	if ((h->flags & O_DIRECT) != 0 || !n->vol->cache.pages || read_may_be_mapped(h) ||
-	    (!h->direct && (h->flags & O_ACCMODE) != O_RDONLY))
+	if ((h->flags & O_DIRECT) != 0 || !n->vol->cache.pages || read_may_be_mapped(h))
 		return false;
-	if (!node_allows(h, &rd) || !dfs_ahead_note(&host, &h->ahead, &rd) ||
-	    !others_allow(h, &rd) || !dfs_ahead_get(&rd))
+	if (!node_allows(h, &rd, needs_delegation(h, read)) ||
+	    !dfs_ahead_note(&host, &h->ahead, &rd) ||
+	    !others_allow(h, &rd, needs_delegation(h, read)) || !dfs_ahead_get(&rd))
 		return false;
 	dfuse_lock(n->vol->d);
-	good = rd.bytes == rd.len && n->changed_ns == rd.version[0] && !read_may_be_mapped(h);
+	good = rd.bytes == rd.len && n->changed_ns == rd.version[0] && !read->stale &&
+	       !read_may_be_mapped(h);
 	dfuse_unlock(n->vol->d);
+	good = good && (!read->recorded || parts_record(n, read, &rd));
 	if (good)
 		fuse_reply_iov(req, rd.parts, rd.part_nr);
 	dfs_ahead_put(&rd);

@@ -117,6 +117,30 @@ bool has_gap_locked(const struct node *n);
 /* Call after pages_refresh(), in a request whose caller is about to read the pages. */
 int gap_drop(struct node *n, bool for_lock);
 
+/* --- direct.c --- */
+
+/* Decide whether a descriptor with these flags bypasses the page cache. */
+bool opens_direct(struct node *n, int flags);
+
+/* --- ahead.c --- */
+
+/* Answer a read from the read-ahead. Returns false if the caller has to. */
+bool ahead_read(fuse_req_t req, struct handle *h, struct write_turn *read);
+
+/* --- writeback.c --- */
+
+/* Drop the pages without a known original if this new handle can map them for writing. */
+int mapper_open(struct handle *h);
+/* Note the delegation before a load fetches its data, and record that data before the answer. */
+void load_begin(struct node *n, struct write_turn *load);
+int load_record(struct node *n, const struct write_turn *load, const char *data, size_t len);
+/* Record that the kernel has put these bytes into its pages, before they are stored. */
+int cache_change_record(struct handle *h, off_t off, const char *data, size_t len);
+/* Store the changes in the first len bytes of a writeback. EIO: it cannot tell them for a page. */
+int writeback_store(struct handle *h, const char *data, size_t size, size_t len, off_t off);
+/* Return EIO if that has happened since the handle was opened, or since the last call. */
+int conflict_report(struct handle *h);
+
 /* --- mapped_read.c --- */
 
 /* May the buffer of the running direct read be a shared mapping of a file on this mount? */

@@ -57,6 +57,9 @@ write_turn_begin(struct node *n, struct write_turn *turn)
 	}
 	list_push_back(&o->turns, &turn->link);
 	writeback_arrived();
+	turn->recorded = turn->kind == TURN_LOAD && o->mapper_nr > 0;
+	if (turn->kind == TURN_LOAD && !turn->recorded)
+		n->unrecorded = true;
 	if (turn->kind == TURN_WRITEBACK)
 		d->mapping_ns = o->written_back_ns = dfuse_now_ns();
 	if ((!o->shrunk || o->set_by_write) &&

@@ -27,6 +27,8 @@ struct write_turn {
 	off_t off;
 	bool stored;          /* only for a direct write */
 	struct node *setting; /* for size_set_end(), after the answer */
+	bool recorded;        /* only for a load: a program could map its pages for writing */
+	uint32_t generation;  /* of the delegation under which such a load has begun */
 	bool counted;         /* in unanswered_nr of struct opened */
 	bool awaited;         /* only for a load */
 	bool stale;           /* only for a load: it has to be repeated */

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "client/cont/adopt.h"
+#include "posix/fuse/pages/originals.h"
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/snapshots/snapshots.h"
 #include "posix/fuse/takeover/takeover.h"
@@ -250,6 +251,7 @@ mount_resume(struct dfuse *d)
 	keeper_appoint(d->keeper);
 	replace_answer();
 	state_get()->failure_nr = 0;
+	originals_resume();
 	pages_resume(d);
 	journal_resume();
 	tend_soon(d, true);

@@ -31,6 +31,12 @@ state_fd(void)
 	return memory.fd;
 }
 
+size_t
+state_bytes(void)
+{
+	return memory.bytes;
+}
+
 static int
 state_map(int fd, size_t bytes)
 {

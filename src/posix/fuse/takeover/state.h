@@ -1,6 +1,7 @@
 /*
  * The state: a header, and then records whose bounds never change. It passes between programs of
- * different releases on one machine, so any change here needs a new STATE_VERSION.
+ * different releases on one machine, so any change here needs a new STATE_VERSION. Only a kind of
+ * record that earlier releases may ignore does not.
  */
 #ifndef POSIX_FUSE_TAKEOVER_STATE_H
 #define POSIX_FUSE_TAKEOVER_STATE_H
@@ -20,7 +21,9 @@ enum record_kind {
 	RECORD_HANDLE,
 	RECORD_LOCK,
 	RECORD_GUEST,
-	RECORD_REQUEST
+	RECORD_REQUEST,
+	RECORD_PAGES,
+	RECORD_COPIES, /* the contents of pages, which their hashes confirm */
 };
 
 struct record {
@@ -74,6 +77,20 @@ struct saved_lock {
 	struct record head;
 	uint64_t fh, owner, session;
 	struct dfs_range_lock range;
+};
+
+enum { SAVED_PAGE_NR = 61 }; /* the record then has 1 KiB */
+
+/* The originals of neighbouring pages of a file (pages/originals.h). */
+struct saved_pages {
+	struct record head;
+	uint64_t node_id, block_idx;
+	uint32_t start_nr; /* of the last dfuse that has kept it up to date */
+	struct saved_page {
+		uint64_t hash;       /* 0: the page is not known */
+		uint32_t copy;       /* where the state may have its contents; 0: nowhere */
+		uint32_t generation; /* of the delegation that vouches for it; 0: none does */
+	} pages[SAVED_PAGE_NR];
 };
 
 /* A request that is short enough to be kept whole. */
@@ -132,6 +149,8 @@ static_assert(sizeof(struct dfs_range_lock) == 24, "the state needs a new versio
 struct state *state_get(void);
 /* -1: the state is private, because the process's limits allow no such file. */
 int state_fd(void);
+/* Return the most that the state can hold. */
+size_t state_bytes(void);
 int state_create(void);
 /* EPROTO: it has another version, so only its first fields may be used. */
 int state_attach(int fd);

@@ -1,5 +1,6 @@
 /*
- * The spans of the writes and truncations that may still be in progress. README.md has the protocol.
+ * The spans of the writes and truncations that may still be in progress. README.md has the
+ * protocol.
  *
  * The table has one entry for each chunk whose last update had a span, and one for each shard in
  * which a client has announced a punch. It is set-associative, and the oldest entry makes room.

@@ -1,0 +1,156 @@
+/* See merge.h. Each chunk gets one update, on the condition that its range is unchanged. */
+#define LOG_FACILITY "array"
+
+#include "client/array/merge.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "base/cleanup.h"
+#include "base/err.h"
+#include "base/mem.h"
+#include "client/array/array.h"
+#include "client/event/event.h"
+#include "proto/object/wide_proto.h"
+
+enum { ATTEMPT_NR = 4 };
+
+struct merge {
+	daos_handle_t oh;
+	const uint8_t *data;
+	const uint8_t *original; /* NULL: write all of data, if it is unchanged since that epoch */
+	uint64_t off, len, since;
+};
+
+struct piece {
+	struct obj *obj;
+	uint64_t number; /* of its chunk's dkey */
+	daos_recx_t recx;
+};
+
+/* With since 0 it is a fetch, which leaves the memory of holes alone. */
+static int co_fn
+piece_transfer(struct op *op, struct piece *p, const uint8_t *buf, uint64_t since)
+{
+	uint64_t bytes = p->recx.rx_nr;
+	daos_iod_t iod = {
+	    .iod_type = DAOS_IOD_ARRAY, .iod_size = 1, .iod_nr = 1, .iod_recxs = &p->recx};
+	daos_key_t dkey;
+	struct obj_io io = {.flags = since != 0 ? OBJ_COND_UNCHANGED : 0,
+			    .unchanged_since = since,
+			    .keeps_holes = true,
+			    .dkey = &dkey,
+			    .iod_nr = 1,
+			    .iods = &iod,
+			    .sizes = &bytes,
+			    .iov = &(struct iovec){.iov_base = (void *)buf, .iov_len = bytes},
+			    .iov_nr = 1};
+	int rc;
+
+	d_iov_set(&dkey, &p->number, sizeof(p->number));
+	array_akey(&iod.iod_name);
+	rc = since != 0 ? obj_update(op, p->obj, &io) : obj_fetch(op, p->obj, &io);
+	return rc == -DER_NONEXIST ? -DER_AGAIN : rc;
+}
+
+/* The query leaves a read timestamp, so every write that it has not seen gets a higher epoch. */
+static int co_fn
+piece_epoch(struct op *op, struct piece *p, uint64_t *ret_epoch)
+{
+	struct obj_found found = {0};
+	daos_key_t dkey, akey;
+	int rc;
+
+	d_iov_set(&dkey, &p->number, sizeof(p->number));
+	array_akey(&akey);
+	op->epoch = OBJ_EPOCH_NOW;
+	rc = obj_query(op, p->obj, DAOS_GET_MAX | DAOS_GET_RECX, &dkey, &akey, &found);
+	op->epoch = 0;
+	*ret_epoch = MAX(found.max_epoch, 1);
+	return rc;
+}
+
+static int co_fn
+piece_merge(struct op *op, struct piece *p, const uint8_t *data, const uint8_t *original)
+{
+	CLEANUP(freep)
+	uint8_t *stored = mem_alloc(p->recx.rx_nr);
+	int rc = stored != NULL ? -DER_AGAIN : -DER_NOMEM;
+
+	for (int attempt = 0; rc == -DER_AGAIN && attempt < ATTEMPT_NR; attempt++) {
+		uint64_t since;
+
+		memset(stored, 0, p->recx.rx_nr);
+		rc = piece_epoch(op, p, &since);
+		if (rc == 0)
+			rc = piece_transfer(op, p, stored, 0);
+		if (rc != 0)
+			return rc;
+		for (uint64_t i = 0; i < p->recx.rx_nr; i++)
+			stored[i] = data[i] != original[i] ? data[i] : stored[i];
+		rc = piece_transfer(op, p, stored, since);
+	}
+	return rc;
+}
+
+static int co_fn
+merge_run(struct op *op, struct array *array, const struct merge *m)
+{
+	const uint64_t chunk_cells = atomic_load(&array->chunk_cells);
+	int rc = array->cell_bytes == 1 ? obj_check_writable(array->obj) : -DER_INVAL;
+
+	if (rc == 0 && !obj_has_append(array->obj))
+		rc = -DER_AGAIN;
+	for (uint64_t done = 0; rc == 0 && done < m->len;) {
+		uint64_t idx = (m->off + done) % chunk_cells;
+		struct piece p = {.obj = array->obj,
+				  .number = (m->off + done) / chunk_cells + 1,
+				  .recx = {idx, MIN(m->len - done, chunk_cells - idx)}};
+
+		rc = m->original != NULL ? piece_merge(op, &p, m->data + done, m->original + done)
+					 : piece_transfer(op, &p, m->data + done, MAX(m->since, 1));
+		done += p.recx.rx_nr;
+	}
+	return rc;
+}
+
+static int co_fn
+merge_op(struct op *op, void *arg)
+{
+	const struct merge *m = arg;
+	struct array *array = array_hdl_get(op->ctx->client, m->oh);
+	int rc;
+
+	if (array == NULL)
+		return -DER_NO_HDL;
+	rc = merge_run(op, array, m);
+	array_hdl_put(op->ctx->client, m->oh);
+	return rc;
+}
+
+daos_epoch_t
+dc_epoch_seen(void)
+{
+	struct client *client = client_default();
+
+	return client != NULL ? client_hlc(client) : 0;
+}
+
+int
+dc_array_write_unchanged(daos_handle_t oh, const void *data, daos_off_t off, daos_size_t len,
+			 daos_epoch_t since)
+{
+	struct merge m = {.oh = oh, .data = data, .off = off, .len = len, .since = since};
+
+	return op_run(NULL, merge_op, &m, sizeof(m));
+}
+
+int
+dc_array_merge(daos_handle_t oh, const void *data, const void *original, daos_off_t off,
+	       daos_size_t len)
+{
+	struct merge m = {.oh = oh, .data = data, .original = original, .off = off, .len = len};
+
+	return op_run(NULL, merge_op, &m, sizeof(m));
+}

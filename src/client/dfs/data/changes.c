@@ -1,0 +1,103 @@
+/*
+ * See changes.h. A few runs of changed bytes become the extents of one write. An array of numbers
+ * has thousands of them in a page, so those are merged with the stored bytes into one extent.
+ */
+#include "client/dfs/data/changes.h"
+
+#include <errno.h>
+
+#include <daos/common.h>
+
+#include "client/array/merge.h"
+#include "client/dfs/delegation/host.h"
+#include "client/dfs/dfs_internal.h"
+#include "client/dfs/share/opens.h"
+
+enum { RUNS_FEW = 16, RUNS_MAX = 256 };
+
+struct changes {
+	const uint8_t *data, *original;
+	daos_off_t off;
+	daos_size_t len;
+};
+
+/* With an original it merges. EAGAIN: the caller has to write the runs. */
+static int
+array_write(dfs_obj_t *obj, const struct changes *c, daos_epoch_t since)
+{
+	daos_handle_t oh;
+	int der, rc = io_check(obj->dfs, obj, true);
+
+	if (rc == 0 && (inode_entry(obj->inode).flags & E_SMALL) != 0)
+		rc = EAGAIN;
+	if (rc == 0)
+		rc = array_prepare(obj->dfs, obj->inode, true, &oh);
+	if (rc != 0)
+		return rc;
+	der = c->original != NULL ? dc_array_merge(oh, c->data, c->original, c->off, c->len)
+				  : dc_array_write_unchanged(oh, c->data, c->off, c->len, since);
+	rc = array_changed(obj->dfs, obj->inode, oh, der == -DER_AGAIN ? 0 : daos_der2errno(der));
+	return rc == ESTALE || (rc == 0 && der != 0) ? EAGAIN : rc;
+}
+
+/* Whoever recalls the delegation later writes above the epoch. */
+int
+dfs_write_covered(dfs_obj_t *obj, const void *data, daos_off_t off, daos_size_t len,
+		  uint64_t generation)
+{
+	daos_epoch_t since = dc_epoch_seen();
+
+	if (generation == 0 || generation != dfs_obj_cover(obj, false) ||
+	    (inode_entry(obj->inode).flags & E_HANDED_OUT) != 0)
+		return EAGAIN;
+	return array_write(obj, &(struct changes){.data = data, .off = off, .len = len}, since);
+}
+
+/* Find the next run from *at on, and leave *at behind it. Returns its length. */
+static daos_size_t
+run_next(const struct changes *c, daos_size_t *at)
+{
+	daos_size_t first = *at, end;
+
+	while (first < c->len && c->data[first] == c->original[first])
+		first++;
+	for (end = first; end < c->len && c->data[end] != c->original[end];)
+		end++;
+	*at = end;
+	return end - first;
+}
+
+static int
+runs_write(dfs_obj_t *obj, const struct changes *c)
+{
+	daos_range_t ranges[RUNS_MAX];
+	d_iov_t iovs[RUNS_MAX];
+	int rc = 0;
+
+	for (daos_size_t at = 0, len; rc == 0 && at < c->len;) {
+		uint32_t nr = 0;
+
+		for (; nr < RUNS_MAX && (len = run_next(c, &at)) > 0; nr++) {
+			ranges[nr] = (daos_range_t){.rg_idx = c->off + at - len, .rg_len = len};
+			d_iov_set(&iovs[nr], (void *)(c->data + at - len), len);
+		}
+		if (nr > 0)
+			rc = dfs_writex(obj->dfs, obj, &(dfs_iod_t){.iod_nr = nr, .iod_rgs = ranges},
+					&(d_sg_list_t){.sg_nr = nr, .sg_iovs = iovs}, NULL);
+	}
+	return rc;
+}
+
+int
+dfs_write_changes(dfs_obj_t *obj, const void *data, const void *original, daos_off_t off,
+		  daos_size_t len)
+{
+	const struct changes c = {.data = data, .original = original, .off = off, .len = len};
+	uint32_t run_nr = 0;
+	int rc;
+
+	for (daos_size_t at = 0; run_nr <= RUNS_FEW && run_next(&c, &at) > 0;)
+		run_nr++;
+	rc = run_nr > RUNS_FEW ? array_write(obj, &c, 0) : EAGAIN;
+	return rc == EAGAIN ? runs_write(obj, &c) : rc;
+}

@@ -1,0 +1,20 @@
+/* Storing a cached copy of a file's bytes, without undoing what other clients have written since. */
+#ifndef DFS_DATA_CHANGES_H
+#define DFS_DATA_CHANGES_H
+
+#include <daos.h>
+#include <daos_fs.h>
+
+#pragma GCC visibility push(default)
+
+/* Write a range whole, if the file's read delegation still has this generation (dfs_obj_cover()).
+ * EAGAIN: another client may have changed the range. Parts that it has not may be written. */
+int dfs_write_covered(dfs_obj_t *obj, const void *data, daos_off_t off, daos_size_t len,
+		      uint64_t generation);
+/* Write only the bytes of data that differ from the original. */
+int dfs_write_changes(dfs_obj_t *obj, const void *data, const void *original, daos_off_t off,
+		      daos_size_t len);
+
+#pragma GCC visibility pop
+
+#endif

@@ -1,0 +1,54 @@
+/* Which descriptors bypass the page cache. ../README.md gives the reasons. */
+#include <fcntl.h>
+
+#include "posix/fuse/pages/pages.h"
+
+enum { TRUNCATED_S = 60 }; /* a node that has truncated a file is likely to do so again */
+
+/* A pool without delegations cannot tell who writes, so there only readers use the cache. */
+static bool
+is_quiet(const struct node *n, bool writes)
+{
+	uint32_t truncated_s = n->size.truncated_s;
+	struct dfs_known known;
+
+	if (!writes && !others_may_write(n->vol))
+		return true;
+	if (truncated_s != 0 && dfuse_now_ns() / SECOND_NS < truncated_s + TRUNCATED_S)
+		return false;
+	if (!n->vol->dfs->delegates || dfs_is_delaying(n->obj))
+		return !writes;
+	dfs_obj_known(n->obj, &known);
+	if ((known.e.flags & E_SMALL) == 0)
+		dfs_obj_cover(n->obj, true);
+	else if (!writes && caller_id(n->vol->d, request_tid()) != 0)
+		return true; /* a small file has only the delegation of its whole directory */
+	return dfs_data_trust(n->obj, &(struct dfs_trust){0});
+}
+
+/* fcntl() can still add O_APPEND. */
+static bool
+is_output(struct node *n, int flags)
+{
+	const struct dfuse_conf *conf = &n->vol->d->conf;
+
+	return (flags & (O_APPEND | O_TRUNC)) != 0 || conf->atomic_append ||
+	       conf->parallel_writes || file_state_known(n, 0).size == 0;
+}
+
+bool
+opens_direct(struct node *n, int flags)
+{
+	const bool writes = (flags & O_ACCMODE) != O_RDONLY;
+	const struct dfuse *d = n->vol->d;
+
+	/* A descriptor that cannot be read cannot be mapped either. */
+	if (!n->vol->cache.pages || (flags & O_ACCMODE) == O_WRONLY)
+		return true;
+	/* O_DIRECT bypasses the cache anyway, and asks for the size before an asynchronous read. */
+	if ((flags & O_DIRECT) != 0)
+		return false;
+	if (!d->direct_maps)
+		return writes && (flags & O_APPEND) != 0 && d->conf.atomic_append;
+	return (writes && is_output(n, flags)) || !is_quiet(n, writes);
+}

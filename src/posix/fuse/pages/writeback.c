@@ -1,0 +1,290 @@
+/*
+ * Storing the dirty pages of mappings.
+ *
+ * The kernel writes a page back whole, though another node may have written other bytes of it. dfuse
+ * stores it whole only if the delegation under which it was loaded still holds. Otherwise it stores
+ * the bytes that differ from the page's original (originals.h).
+ */
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+#include <unistd.h>
+
+#include "client/dfs/data/changes.h"
+#include "posix/fuse/pages/originals.h"
+#include "posix/fuse/pages/pages.h"
+
+enum { SEARCH_NR = 2 }; /* a range has two ends, and a search takes milliseconds */
+
+struct writeback {
+	struct handle *handle;
+	off_t off;
+	size_t size;  /* that the kernel has sent */
+	size_t bytes; /* of whole pages, as the following are */
+	char *pages, *originals;
+	char *stored; /* NULL until it is needed */
+	uint32_t search_nr;
+	off_t conflict_off; /* of the first page that cannot be stored, or -1 */
+};
+
+/* The data of a small file is under the delegation of its directory. */
+static uint64_t
+generation_get(struct node *n, bool obtain)
+{
+	struct dfs_known known;
+
+	dfs_obj_known(n->obj, &known);
+	return others_may_write(n->vol) && (known.e.flags & (E_SMALL | E_DELAYED)) == 0
+		   ? dfs_obj_cover(n->obj, obtain)
+		   : 0;
+}
+
+/* Returns the bytes and zeros beyond the end, for free(). */
+static int
+stored_read(struct handle *h, off_t off, size_t bytes, char **ret_stored)
+{
+	char *stored = malloc(bytes);
+	daos_size_t got = 0;
+	d_iov_t iov;
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
+	int rc = stored != NULL ? delay_drain(h->node) : ENOMEM;
+
+	d_iov_set(&iov, stored, bytes);
+	if (rc == 0)
+		rc = dfs_read(h->node->vol->dfs, h->obj, &sgl, off, &got, NULL);
+	if (rc != 0) {
+		free(stored);
+		return rc;
+	}
+	memset(stored + got, 0, bytes - got);
+	*ret_stored = stored;
+	return 0;
+}
+
+/* --- keeping the originals up to date --- */
+
+int
+mapper_open(struct handle *h)
+{
+	struct node *n = h->node;
+	int rc;
+
+	if ((h->flags & O_ACCMODE) != O_RDWR || !n->unrecorded)
+		return 0;
+	rc = pages_evict(n, 0, 0);
+	if (rc == 0)
+		n->unrecorded = false;
+	return rc;
+}
+
+void
+load_begin(struct node *n, struct write_turn *load)
+{
+	if (load->recorded)
+		load->generation = (uint32_t)generation_get(n, true);
+}
+
+int
+load_record(struct node *n, const struct write_turn *load, const char *data, size_t len)
+{
+	return load->recorded ? originals_put(n, load->off, load->size, data, len, load->generation)
+			      : 0;
+}
+
+/* If another node has changed a page whose copy is gone, its original stays unknown. */
+static int
+original_patch(struct handle *h, off_t off, const char *data, size_t len)
+{
+	const size_t page_bytes = getpagesize(), skip = off % page_bytes;
+	const struct saved_page original = original_find(h->node, off);
+	char *page = original.hash != 0 ? malloc(page_bytes) : NULL;
+	bool known;
+	int rc = 0;
+
+	if (page == NULL)
+		return original.hash != 0 ? ENOMEM : 0;
+	off -= (off_t)skip;
+	known = original_read(original, page);
+	if (!known) {
+		free(page);
+		rc = stored_read(h, off, page_bytes, &page);
+		if (rc != 0)
+			return rc;
+		known = original_hash(page) == original.hash;
+	}
+	if (data != NULL)
+		memcpy(page + skip, data, len);
+	else
+		memset(page + skip, 0, len);
+	if (known)
+		rc = originals_put(h->node, off, page_bytes, page, page_bytes, original.generation);
+	free(page);
+	return rc;
+}
+
+/* With data NULL the kernel clears parts of pages, and drops the whole ones. */
+int
+cache_change_record(struct handle *h, off_t off, const char *data, size_t len)
+{
+	const size_t page_bytes = getpagesize();
+	const size_t head = MIN(len, -(size_t)off % page_bytes), tail = (len - head) % page_bytes;
+	const size_t whole = len - head - tail;
+	int rc = head > 0 ? original_patch(h, off, data, head) : 0;
+
+	if (rc == 0 && whole > 0 && data != NULL)
+		rc = originals_put(h->node, off + (off_t)head, whole, data + head, whole,
+				   (uint32_t)generation_get(h->node, false));
+	if (rc == 0 && tail > 0)
+		rc = original_patch(h, off + (off_t)(len - tail), data != NULL ? data + len - tail : NULL, tail);
+	return rc;
+}
+
+/* --- storing --- */
+
+/* Find the original if each node has changed one end of the page, as neighbouring ranks do. It then
+ * begins as one version does, and ends as the other. */
+static bool
+original_search(uint64_t hash, const char *head, const char *tail, char *ret_page)
+{
+	memcpy(ret_page, tail, getpagesize());
+	for (int i = 0; i < getpagesize(); i++) {
+		if (ret_page[i] == head[i])
+			continue;
+		ret_page[i] = head[i];
+		if (original_hash(ret_page) == hash)
+			return true;
+	}
+	return false;
+}
+
+/* Only a predecessor of an earlier release leaves a page without a record. */
+static int
+original_get(struct writeback *w, size_t skip, bool *ret_known)
+{
+	const struct saved_page o = original_find(w->handle->node, w->off + (off_t)skip);
+	const char *page = w->pages + skip, *stored;
+	char *original = w->originals + skip;
+	int rc;
+
+	*ret_known = true;
+	if (original_read(o, original))
+		return 0;
+	if (original_hash(page) == o.hash) {
+		memcpy(original, page, getpagesize());
+		return 0;
+	}
+	rc = w->stored == NULL ? stored_read(w->handle, w->off, w->bytes, &w->stored) : 0;
+	if (rc != 0)
+		return rc;
+	stored = w->stored + skip;
+	memcpy(original, stored, getpagesize());
+	if (o.hash == 0 || original_hash(stored) == o.hash || memcmp(page, stored, getpagesize()) == 0)
+		return 0;
+	*ret_known = w->search_nr++ < SEARCH_NR && (original_search(o.hash, page, stored, original) ||
+		      original_search(o.hash, stored, page, original));
+	return 0;
+}
+
+/* A page with a conflict keeps its record, and nothing of it is stored. */
+static int
+changes_store(struct writeback *w, size_t len, bool *known)
+{
+	const size_t page_bytes = getpagesize();
+	int rc = 0;
+
+	for (size_t skip = 0; rc == 0 && skip < len; skip += page_bytes) {
+		rc = original_get(w, skip, &known[skip / page_bytes]);
+		if (known[skip / page_bytes])
+			continue;
+		memcpy(w->originals + skip, w->pages + skip, page_bytes);
+		if (w->conflict_off < 0)
+			w->conflict_off = w->off + (off_t)skip;
+	}
+	if (rc == 0)
+		rc = dfs_write_changes(w->handle->obj, w->pages, w->originals, w->off, len);
+	/* The kernel does not send what lies beyond its size. */
+	memcpy(w->originals, w->pages, w->size);
+	for (size_t skip = 0; rc == 0 && skip < len; skip += page_bytes)
+		if (known[skip / page_bytes])
+			rc = originals_put(w->handle->node, w->off + (off_t)skip, page_bytes,
+					   w->originals + skip, page_bytes, 0);
+	return rc;
+}
+
+static void
+conflict_tell(struct node *n, off_t off)
+{
+	char name[DFS_MAX_NAME + 1] = "", text[DFS_MAX_NAME + 256];
+	bool is_first;
+
+	dfuse_lock(n->vol->d);
+	is_first = n->opened->conflict_nr++ == 0;
+	dfuse_unlock(n->vol->d);
+	if (!is_first)
+		return;
+	node_parent_id(n, name);
+	snprintf(text, sizeof(text),
+		 "changes to a mapping of '%s' (inode %lu) at offset %ld were not stored, because "
+		 "another node has written the same page; give each node whole pages, or use a lock",
+		 name, (unsigned long)node_ino(n), (long)off);
+	user_tell(n->vol->d, text);
+}
+
+static int
+differences_store(struct handle *h, const char *data, size_t size, size_t len, off_t off)
+{
+	struct writeback w = {.handle = h, .off = off, .size = size,
+			      .bytes = roundup(size, getpagesize()), .conflict_off = -1};
+	bool *known = calloc(w.bytes / getpagesize(), sizeof(*known));
+	int rc = ENOMEM;
+
+	w.pages = calloc(2, w.bytes);
+	if (w.pages != NULL && known != NULL) {
+		w.originals = w.pages + w.bytes;
+		memcpy(w.pages, data, size);
+		rc = changes_store(&w, len, known);
+	}
+	free(w.pages);
+	free(w.stored);
+	free(known);
+	if (rc != 0 || w.conflict_off < 0)
+		return rc;
+	conflict_tell(h->node, w.conflict_off);
+	return EIO;
+}
+
+int
+writeback_store(struct handle *h, const char *data, size_t size, size_t len, off_t off)
+{
+	struct node *n = h->node;
+	uint64_t generation = 0;
+	int rc = 0;
+
+	if (!dfs_delay_write(n->obj, data, len, &(off_t){off}, false, &rc)) {
+		if (h->holder.loss != LOST_NOTHING)
+			return EIO;
+		generation = generation_get(n, true);
+		for (size_t skip = 0; generation != 0 && skip < len; skip += getpagesize())
+			if (original_find(n, off + (off_t)skip).generation != (uint32_t)generation)
+				generation = 0;
+		rc = dfs_write_covered(h->obj, data, off, len, generation);
+		if (rc == EAGAIN)
+			return differences_store(h, data, size, len, off);
+	}
+	return rc != 0 ? rc : originals_put(n, off, size, data, size, (uint32_t)generation);
+}
+
+/* The kernel reports it to every msync() and fsync(), but only to the first close() on the node. */
+int
+conflict_report(struct handle *h)
+{
+	bool is_new;
+
+	if ((h->flags & O_ACCMODE) != O_RDWR)
+		return 0;
+	dfuse_lock(h->node->vol->d);
+	is_new = h->conflict_nr != h->node->opened->conflict_nr;
+	h->conflict_nr = h->node->opened->conflict_nr;
+	dfuse_unlock(h->node->vol->d);
+	return is_new ? EIO : 0;
+}
