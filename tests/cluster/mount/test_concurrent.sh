@@ -27,7 +27,7 @@ concurrent_on_local_files() { # the control: the model demands nothing that a lo
 	mkdir -p local/witness
 	ln -s witness local/node0
 	ln -s witness local/node1
-	MODEL_NODES=2 MODEL_PROCESSES=4 MODEL_CALLS=100000 ./model "$work/local"
+	MODEL_LOCAL=1 MODEL_NODES=2 MODEL_PROCESSES=4 MODEL_CALLS=100000 ./model "$work/local"
 }
 
 concurrent_with_delays() { check_concurrent delays --calls=40000 --delay=5; }

@@ -82,27 +82,32 @@ may_find(const struct call *reader, long off, bool exists)
 	return false;
 }
 
-/* The offset of the change's last update. A truncation can come inside a split write. */
+/* The offset below which the change leaves a hole. The truncation of another client can come
+ * between the updates of one write, and so can a crash. */
 static long
 last_part_off(const struct call *c, const struct call *truncation)
 {
-	bool parted = c->split && c->node != truncation->node && !is_due(truncation, c);
-	long off = parted ? roundup(c->off, getpagesize()) : c->off;
+	bool elsewhere = c->node != truncation->node || c->has_library || truncation->has_library;
+	bool parted = elsewhere && !is_due(truncation, c);
+	long off = parted && c->split ? roundup(c->off, getpagesize()) : c->off;
 
+	if (!parted && !met_crash(c))
+		return c->off;
 	return MAX(off < end_of(c) ? off : c->off, (end_of(c) - 1) / CHUNK_BYTES * CHUNK_BYTES);
 }
 
 /*
- * A cleared byte reads as zero only if the file has grown past it since. The chunks of a write land
- * in any order. A read that meets a truncation may return zeros, as on a local file system.
+ * A cleared byte reads as zero only if the file has grown past it since. As on a local file system,
+ * a truncation clears the rest of its last page under the readers of its own kernel.
  */
 static long
 hole_end(const struct call *reader, const struct call *truncation)
 {
 	long end = 0;
 
-	if (!is_due(truncation, reader))
-		return LONG_MAX;
+	if (!is_due(truncation, reader) &&
+	    (truncation->node == reader->node || getenv("MODEL_LOCAL")))
+		end = roundup(truncation->off, getpagesize());
 	for (int i = 0; i < changes.nr; i++) {
 		const struct call *c = changes.at[i];
 
@@ -292,6 +297,16 @@ appends_place(const struct call *stored)
 }
 
 static bool
+meets_cached_write(const struct call *c)
+{
+	for (const struct call *o = shared->calls; o < shared->calls + shared->round.call_nr; o++)
+		if (o->split && o->node == c->node && o->began < c->returned &&
+		    c->began < o->returned)
+			return true;
+	return false;
+}
+
+static bool
 is_alone_on_node(const struct call *c)
 {
 	for (const struct call *o = shared->calls; o < shared->calls + shared->round.call_nr; o++)
@@ -301,14 +316,16 @@ is_alone_on_node(const struct call *c)
 	return true;
 }
 
-/* Beside a truncation, dfuse fails the request for a page rather than pass on zeros. The call then
- * ends at that page. Other calls of the node can keep its kernel from taking the smaller size. */
+/* The kernel takes no smaller size during a write through its cache, and dfuse cannot make it take
+ * one for a hidden caller. dfuse then fails the request for a page rather than pass on zeros. */
 static bool
 is_interrupted_by_truncation(const struct call *c)
 {
 	bool ended = c->result == -EINTR || (c->result > 0 && c->result < c->len &&
 					     (c->off + c->result) % getpagesize() == 0);
 
+	ended = ended && getenv("MODEL_DIRECT") == NULL &&
+		(getenv("MODEL_HIDDEN") != NULL || meets_cached_write(c));
 	for (int i = 1; ended && (c->kind == READ || c->kind == WRITE) && i < changes.nr; i++)
 		if (changes.at[i]->kind == TRUNCATE && changes.at[i]->began < c->returned &&
 		    (!is_due(changes.at[i], c) || !is_alone_on_node(c)))

@@ -86,7 +86,7 @@ file_write(struct process *p, long off, long len)
 {
 	struct call *c = call_begin(p, WRITE, off, len, "pwrite %s", mode_of(p));
 
-	c->split = p->flags == O_RDWR && getenv("MODEL_SPLITS") != NULL;
+	c->split = p->flags == O_RDWR && getenv("MODEL_DIRECT") == NULL;
 	if (call_end(c, pwrite(p->fd, data_of(c), len, off)))
 		grown(p, off + len);
 }
@@ -96,6 +96,7 @@ file_append(struct process *p, long off, long len)
 {
 	struct call *c = call_begin(p, APPEND, off, len, "append %s", mode_of(p));
 
+	c->split = (p->flags & O_RDWR) != 0 && getenv("MODEL_SPLITS") != NULL;
 	if (call_end(c, write(p->fd, data_of(c), len)))
 		shared->round.size += len;
 	return c;
@@ -110,6 +111,20 @@ file_truncate(struct process *p, long size)
 		shared->round.shrunk = true;
 	if (call_end(c, ftruncate(p->fd, size)))
 		shared->round.size = p->known_bytes = size;
+}
+
+void
+file_empty(struct process *p)
+{
+	char path[PATH_MAX];
+	struct call *c;
+
+	file_close(p);
+	p->flags = O_WRONLY;
+	c = call_begin(p, TRUNCATE, 0, 0, "open O_TRUNC");
+	p->fd = open(path_of(p, "file", path), O_WRONLY | O_TRUNC);
+	if (call_end(c, p->fd))
+		shared->round.size = p->known_bytes = 0;
 }
 
 void

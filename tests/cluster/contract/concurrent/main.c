@@ -244,8 +244,11 @@ round_play(const struct scenario *s, unsigned seed, bool takes_over)
 	round_init(s, seed, is_of_file);
 	phase_run(PHASE_LOOK);
 	phase_run(PHASE_FILL);
-	if (chance(&witness, option("MODEL_REST")))
+	if (chance(&witness, option("MODEL_REST"))) {
 		usleep(REST_US);
+		if (is_of_file && chance(&witness, 75))
+			phase_run(PHASE_OPEN);
+	}
 	phase_begin(PHASE_RUN);
 	if (takes_over)
 		takeover_begin(s);

@@ -53,7 +53,8 @@ struct call {
 	enum kind kind;
 	int process, node;
 	bool has_library, locked;
-	bool split; /* the kernel may send the first, partial page of this write by itself */
+	bool
+	    split; /* this write may use the cache, which sends its first, partial page by itself */
 	unsigned began, returned;
 	unsigned published; /* from then on all nodes must see the change */
 	unsigned refreshed; /* when the process last opened or locked the file */
@@ -64,7 +65,7 @@ struct call {
 	char complaint[96]; /* what the process itself has found wrong */
 };
 
-enum phase { PHASE_LOOK, PHASE_FILL, PHASE_RUN, PHASE_VERIFY, PHASE_EXIT };
+enum phase { PHASE_LOOK, PHASE_FILL, PHASE_OPEN, PHASE_RUN, PHASE_VERIFY, PHASE_EXIT };
 
 struct name {
 	atomic_uint version; /* odd while a process changes the name */
@@ -150,6 +151,7 @@ void file_close(struct process *p);
 void file_write(struct process *p, long off, long len);
 struct call *file_append(struct process *p, long off, long len);
 void file_truncate(struct process *p, long size);
+void file_empty(struct process *p);
 void file_allocate(struct process *p, long size);
 long file_read(struct process *p, enum kind kind, long off, long len);
 void file_size(struct process *p);

@@ -45,6 +45,7 @@ done
 kernel_is_at_least() { printf '%s\n' "$1" "${kernel:-$(uname -r)}" | sort --check=quiet --version-sort; }
 if kernel_is_at_least 6.9; then export MODEL_RESENDS=1; fi
 kernel_is_at_least 6.6 || export MODEL_SPLITS=1
+[[ " ${dfuse_options[*]} " != *" --disable-caching "* ]] || export MODEL_DIRECT=1
 export channel="" CHANNEL_KERNEL=$kernel CHANNEL_DELAY=$MODEL_DELAY CHANNEL_SEED=$MODEL_SEED
 [[ -z $kernel && $MODEL_DELAY = 0 ]] || channel=$programs/fuse_channel.so
 

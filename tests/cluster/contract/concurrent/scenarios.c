@@ -2,7 +2,7 @@
  */
 #include "model.h"
 
-enum { READ_MAX_BYTES = 9000, POLL_US = 5000 };
+enum { READ_MAX_BYTES = 9000, WATCH_MAX_BYTES = 40000, POLL_US = 5000 };
 
 static bool
 can_read(const struct process *p)
@@ -179,6 +179,54 @@ truncate_step(struct process *p)
 }
 
 static void
+watch(struct process *p, long size)
+{
+	if ((can_read(p) || file_open(p, O_RDONLY)) && reopen_sometimes(p, O_RDONLY))
+		for (int i = 0; i < 3; i++)
+			file_read(p, READ, pick(p, size + 1), 1 + pick(p, WATCH_MAX_BYTES));
+}
+
+/* One process keeps writing the file anew, as fopen() does with "w". No read may return a zero. */
+static void
+rewrite_step(struct process *p)
+{
+	const struct round *r = &shared->round;
+	long most = r->first_bytes * 3 / 2 + 100;
+
+	if (p->idx != r->first_node + (int)(r->seed % 2) * (shared->process_nr - shared->node_nr)) {
+		watch(p, most);
+		return;
+	}
+	file_empty(p);
+	if (p->fd >= 0)
+		file_write(p, 0, most - pick(p, most / 2));
+	if (chance(p, 50))
+		file_close(p);
+}
+
+/* One process of each node appends to a log or empties it, in turns. The others read it. */
+static void
+emptied_step(struct process *p)
+{
+	struct round *r = &shared->round;
+
+	if (p->local_idx != 0) {
+		watch(p, r->size);
+	} else if (atomic_exchange(&r->writer_nr, 1) != 0) {
+		usleep(POLL_US);
+	} else {
+		if (chance(p, 30)) {
+			file_empty(p);
+			file_close(p);
+		} else if (reopen_sometimes(p, O_WRONLY | O_APPEND)) {
+			file_append(p, r->size, 1 + pick(p, WATCH_MAX_BYTES));
+		}
+		r->writer_nr = 0;
+		usleep(pick(p, POLL_US));
+	}
+}
+
+static void
 sendfile_step(struct process *p)
 {
 	modes_step(p);
@@ -187,7 +235,7 @@ sendfile_step(struct process *p)
 }
 
 /*
- * The kernel writes a dirty page back whole, so each page belongs to one node. Every third page
+ * Each page belongs to one node. Every third page
  * belongs to none: all nodes write it, and none stores into it.
  */
 static void
@@ -238,6 +286,25 @@ static void
 mapped_writes_step(struct process *p)
 {
 	mapped_with(p, true);
+}
+
+/* Each record belongs to one node, so all nodes store into the same pages and write to them. */
+static void
+mapped_records_step(struct process *p)
+{
+	long len = shared->round.record_bytes, stride = len * shared->node_nr;
+	long off = near_end(p, shared->round.size) / stride * stride + p->node * len;
+
+	if (!reopen_sometimes(p, any_mode(p)))
+		return;
+	if (p->flags == O_RDWR && off < p->known_bytes && chance(p, 70))
+		file_access_map(p, STORE, off, len);
+	else if (wants_change(p))
+		file_write(p, off, len);
+	if (chance(p, 40))
+		look(p);
+	if (chance(p, 20))
+		file_sync(p);
 }
 
 /* In turns, a process dirties the end of the file, reads, and moves the end to a new page. */
@@ -368,6 +435,9 @@ const struct scenario scenarios[] = {
     {"last_byte", last_byte_step, file_verify, CRASH_IF_RESENT},
     {"names", names_step, names_verify, CRASH_IF_RESENT},
     {"contested", contested_step, NULL, CRASH_IF_RESENT},
+    {"rewrite", rewrite_step, file_verify, CRASH_NEVER},
+    {"emptied", emptied_step, file_verify, CRASH_NEVER},
+    {"mapped_records", mapped_records_step, file_verify, CRASH_IF_RESENT},
 };
 const int scenario_nr = COUNT(scenarios);
 
@@ -386,6 +456,18 @@ fill(struct process *p)
 		file_truncate(p, size);
 }
 
+/* A descriptor that is opened before any node writes uses the cache, and stays open for the run. */
+static void
+open_early(struct process *p, const struct scenario *s)
+{
+	bool only_reads = s->step == append_step || s->step == append_plus_step ||
+			  s->step == seek_end_step || s->step == rewrite_step ||
+			  s->step == emptied_step;
+
+	if ((!only_reads || p->local_idx != 0) && file_open(p, only_reads ? O_RDONLY : any_mode(p)))
+		look(p);
+}
+
 void
 phase_play(struct process *p)
 {
@@ -400,6 +482,9 @@ phase_play(struct process *p)
 	} else if (shared->phase == PHASE_FILL) {
 		if (r->seed % shared->process_nr == (unsigned)p->idx)
 			fill(p);
+	} else if (shared->phase == PHASE_OPEN) {
+		open_early(p, s);
+		return;
 	} else if (shared->phase == PHASE_RUN) {
 		while (p->node != r->first_node && r->step_idx < r->alone_step_nr && !r->failed)
 			usleep(POLL_US);
