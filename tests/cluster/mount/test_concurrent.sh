@@ -4,7 +4,7 @@
 
 default_tests contract_concurrent
 full_tests concurrent_on_local_files concurrent_with_delays concurrent_on_older_kernels concurrent_with_libraries concurrent_with_takeovers \
-	concurrent_with_hidden_callers
+	concurrent_with_hidden_callers concurrent_on_cached_files concurrent_with_remedies
 long_tests concurrent_at_length
 
 setup() {
@@ -21,7 +21,12 @@ check_concurrent() { # check_concurrent CONTAINER OPTION...: the runner keeps sy
 	daos container destroy --force tank "$1"
 }
 
-contract_concurrent() { check_concurrent concurrent --rest=0; }
+contract_concurrent() {
+	check_concurrent concurrent --rest=0
+	check_concurrent cached --rest=0 --kernel=6.1 rewrite emptied
+}
+
+concurrent_on_cached_files() { check_concurrent rested --calls=30000 --rest=100 -names -contested; }
 
 concurrent_on_local_files() { # the control: the model demands nothing that a local file system does not give
 	mkdir -p local/witness
@@ -47,6 +52,12 @@ concurrent_with_takeovers() {
 concurrent_with_hidden_callers() {
 	unshare --pid --fork true || skip "this machine does not allow PID namespaces"
 	check_concurrent hidden --calls=8000 --pid-namespace modes locked names contested
+}
+
+concurrent_with_remedies() { # the manual's options help also where dfuse knows nothing of its callers
+	unshare --pid --fork true || skip "this machine does not allow PID namespaces"
+	check_concurrent uncached --calls=9000 --rest=0 --pid-namespace --kernel=6.1 --dfuse-option=--disable-caching truncate rewrite emptied
+	check_concurrent parallel --calls=6000 --rest=100 --pid-namespace --dfuse-option=--parallel-writes records modes
 }
 
 concurrent_at_length() {

@@ -5,7 +5,8 @@
 default_tests rewritten_under_dirty_page read_into_mapping end_after_truncation
 default_tests dirty_last_byte lock_gives_size shared_last_page unaligned_write_is_one_update tail_asks_few_groups
 default_tests shrunk_beside_writers async_writes_beside_reader appends_on_older_kernel
-full_tests writes_run_in_parallel one_writer_is_cached stalled_write lockers_after_truncation
+default_tests neighbours_share_a_page mapping_restores_old_bytes mapping_without_copies copy_into_mapping fstat_refreshes_the_size
+full_tests mapping_beyond_the_hashes writes_run_in_parallel delegation_decides_caching stalled_write lockers_after_truncation
 
 setup() {
 	qs --ranks 6 --size 3GiB --no-copy
@@ -20,6 +21,27 @@ rewritten_under_dirty_page() { pages; }
 read_into_mapping() { pages; }
 end_after_truncation() { pages; }
 shrunk_beside_writers() { pages; }
+neighbours_share_a_page() { pages; }
+mapping_restores_old_bytes() { pages; }
+copy_into_mapping() { pages; }
+fstat_refreshes_the_size() { pages; }
+
+mapping_without_copies() {
+	mkdir logged
+	dfuse -f -m "$work/logged" --pool tank --cont home 2>logged.log &
+	eventually mountpoint -q logged
+	mnt=$work/logged pages
+	grep "mapping of 'mapping_without_copies'.*another node" logged.log
+	unmount "$work/logged"
+}
+
+mapping_beyond_the_hashes() { # this limit leaves dfuse a state of 64 MiB, with 8,192 records of pages
+	mkdir limited
+	prlimit --fsize=$((64 << 20)) dfuse -f -m "$work/limited" --pool tank --cont home &
+	eventually mountpoint -q limited
+	PAGE_COUNT=9000 mnt=$work/limited pages
+	unmount "$work/limited"
+}
 
 stalled_write() { # older kernels let every writer use the cache
 	gcc -U_FORTIFY_SOURCE -shared -fPIC -o stalled.so "$helpers/programs/fuse_channel.c" -ldl
@@ -56,19 +78,22 @@ unaligned_write_is_one_update() {
 	[ $(($(metric daos_target_requests_total update) - before)) -lt 130 ]
 }
 
-one_writer_is_cached() {
+delegation_decides_caching() {
 	printf '6.6\n%s\n' "$(uname -r)" | sort -VC || skip "the kernel is older than 6.6"
 	fills_cache() { # its standard input
-		dd if="$mnt/locked" iflag=nocache count=0
+		dd if="$mnt/input" iflag=nocache count=0
 		head -c 5000 >/dev/null
-		[ "$(fincore -nbo RES "$mnt/locked")" -gt 0 ]
+		[ "$(fincore -nbo RES "$mnt/input")" -gt 0 ]
 	}
-	opens_cached() { exec 7<>"$mnt/locked" && fills_cache <&7; }
-	head -c 1M /dev/urandom >"$mnt/locked"
-	flock "$mnt/locked" true
+	opens_cached() { exec 7<>"$mnt/input" && fills_cache <&7; }
+	head -c 1M /dev/urandom >"$mnt/input"
 	eventually opens_cached
-	(not opens_cached) &
+	(opens_cached) &
 	wait $!
+	exec 8>>"$work/other/input"
+	echo more >&8
+	not opens_cached
+	not fills_cache <"$mnt/input"
 }
 
 tail_asks_few_groups() { # the size of a file that is appended to needs its first group and its last

@@ -2,7 +2,7 @@
 # An MPI job of an ordinary user on four client nodes, in a container with wide erasure coding. A node is an agent and a mount.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
-full_tests shared_job_on_four_nodes shared_job_with_records
+full_tests shared_job_on_four_nodes shared_job_with_records shared_job_is_watched
 
 setup() { qs --ranks 20 --no-copy; }
 
@@ -68,5 +68,30 @@ shared_job_with_records() { # three ranks on each node; a mount without a cache 
 		done
 	done
 	as_user fusermount3 -u "$home1/uncached"
+	end_job
+}
+
+shared_job_is_watched() { # a login node reads the files that the job rewrites and empties
+	local library dir watcher
+	start_job watched
+	as_user start-dfuse.sh -m "$home1/login" --pool tank --cont watched
+	mpicc.mpich -O2 -Wall -Werror -o ranks_records "$helpers/programs/ranks_records.c"
+	# shellcheck disable=SC2016
+	printf '#!/bin/sh\n/usr/bin/python3 %s job "$1" && exec %s mpi "$1/result" 47008 5\n' \
+		"$helpers/programs/watched.py" "$work/ranks_records" >watched_job
+	chmod 755 watched_job
+	for library in "" "$prefix/lib64/libpil4dfs.so"; do
+		dir=$home1/login/run${library:+.intercepted}
+		as_user mkdir "$dir"
+		as_user touch "$dir"/{status,table,log}
+		as_user /usr/bin/python3 "$helpers/programs/watched.py" watch "$dir" &
+		watcher=$!
+		eventually as_user test -e "$dir/watching"
+		run_ranks 1 "$library" watched_job "${dir##*/}"
+		as_user touch "$dir/ended"
+		wait $watcher
+		as_user UCX_TLS=self,sm "$work/ranks_records" verify "$dir/result" $((4 * 47008)) 5
+	done
+	as_user fusermount3 -u "$home1/login"
 	end_job
 }

@@ -1,6 +1,7 @@
 """pages.py CASE DIR DIR: the page cache and the size of a file, seen through two mounts."""
 import contextlib
 import ctypes
+import errno
 import fcntl
 import mmap
 import multiprocessing
@@ -204,6 +205,122 @@ def stalled_write():
     os.fstat(own)
     time.sleep(1.5)
     assert ctypes.CDLL(None).pwrite(own, bytes(50), 50, ctypes.c_long(100)) == 50  # Python would hide EINTR
+
+
+def forget_copies():
+    """Load more pages for writing than dfuse keeps copies of."""
+    Path(f"{here}.large").write_bytes(os.urandom(34 << 20))
+    with mmap.mmap(opened(f"{here}.large"), 0) as mapping:
+        assert len(mapping[::mmap.PAGESIZE]) > 0
+
+
+def neighbours_share_a_page():
+    for size, step in (9000, 3000), (200_000, 3000), (200_000, 8):
+        expected = bytearray(os.urandom(size))
+        here.write_bytes(expected)
+        mappings = [mmap.mmap(opened(path), 0) for path in (here, there)]
+        for index, off in enumerate(range(128, size - step, step)):
+            mappings[index % 2][off:off + step] = expected[off:off + step] = os.urandom(step)
+        expected[:5] = b"shape"
+        os.pwrite(opened(there, os.O_WRONLY), b"shape", 0)
+        for mapping in mappings:
+            mapping.flush()
+            mapping.close()
+        assert here.read_bytes() == there.read_bytes() == expected
+
+
+def mapping_restores_old_bytes():
+    """A byte counts as changed if it differs from what the node wrote last, in whatever way."""
+    here.write_bytes(b"-" * 90000)
+    own, other = opened(here), opened(there, os.O_WRONLY)
+    mapping = mmap.mmap(own, 0)
+    fallocate = ctypes.CDLL(None).fallocate
+
+    def store():
+        mapping[10:12] = b"++"
+        mapping.flush()
+
+    def punch():
+        assert fallocate(own, 3, ctypes.c_long(10), ctypes.c_long(2)) == 0
+
+    for change in store, punch, lambda: os.pwrite(own, b"++", 10):
+        os.pwrite(other, b"-", 80000)
+        assert mapping[10:12] == b"--"
+        change()
+        mapping[10:12] = b"--"
+        mapping.flush()
+        assert there.read_bytes() == b"-" * 90000
+
+
+def mapping_without_copies():
+    page = mmap.PAGESIZE
+    here.write_bytes(b"-" * 20 * page)
+    own, other = opened(here), opened(there, os.O_WRONLY)
+    mapping = mmap.mmap(own, 0)
+    expected = bytearray(mapping)
+    forget_copies()
+    for off in page + 200, 2 * page + 200:
+        os.pwrite(other, b"o", off)
+        expected[off] = ord("o")
+    for off in 100, page + 100:  # a page of its own, and one end of a shared one
+        mapping[off] = expected[off] = ord("+")
+    mapping.flush()
+    assert there.read_bytes() == expected
+    mapping[2 * page + 100] = mapping[2 * page + 300] = ord("+")
+    for call in mapping.flush, lambda: os.close(own):
+        try:
+            call()
+        except OSError as error:
+            assert error.errno == errno.EIO
+        else:
+            raise AssertionError("the conflict was not reported")
+    assert there.read_bytes() == expected
+
+
+def mapping_beyond_the_hashes():
+    """Each of these pages needs a record of its own, and the mount has room for fewer."""
+    step, count = 64 * mmap.PAGESIZE, int(os.environ["PAGE_COUNT"])
+    own, other = opened(here), opened(there, os.O_WRONLY)
+    os.ftruncate(own, step * count)
+    with mmap.mmap(own, 0) as mapping:
+        mapping.madvise(mmap.MADV_RANDOM)
+        assert mapping[step] == 0
+        mapping[0] = ord("+")
+        for off in 1, step + 1:
+            os.pwrite(other, b"o", off)
+        assert not any(mapping[2 * step::step])
+        assert mapping[step + 1] == ord("o"), "the oldest pages are still there"
+        mapping[step] = ord("+")
+        mapping.flush()
+    assert [os.pread(opened(there), 2, off) for off in (0, step)] == [b"+o"] * 2
+
+
+def copy_into_mapping():
+    """The manual's remedy for a direct read into a mapping of another mount."""
+    def drop_pages(fd):
+        os.pwrite(other, b"-", 0)
+        os.close(opened(here, os.O_RDONLY))
+
+    size, source, other = 1 << 20, opened(f"{there}.source"), opened(there)
+    os.ftruncate(other, 8192 + size)
+    with beside(drop_pages), mmap.mmap(opened(here), 0, offset=8192) as mapping:
+        for _ in range(4):
+            data = os.urandom(size)
+            os.pwrite(source, data, 0)
+            mapping[:] = os.pread(source, size, 0)
+            mapping.flush()
+            assert there.read_bytes()[8192:] == data
+
+
+def fstat_refreshes_the_size():
+    """The manual's remedy for calls that end at the size which the kernel has."""
+    other = opened(there, os.O_WRONLY | os.O_APPEND)
+    os.write(other, b"-" * 50000)
+    own, copy = opened(here, os.O_RDONLY), opened(f"{here}.copy")
+    for size in range(60000, 90000, 10000):
+        os.write(other, b"-" * 10000)
+        os.fstat(own)
+        assert os.copy_file_range(own, copy, 20000, size - 10000, 0) == 10000
 
 
 def signal_engines(number):
