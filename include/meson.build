@@ -52,10 +52,10 @@ foreach name : all_headers
   alone_cpp += configure_file(input: 'alone.c.in', output: 'alone_' + unit + '.cc',
     configuration: {'HEADER': name, 'UNIT': unit})
 endforeach
-static_library('headers_alone', alone_c, 'test_abi.c', 'test_signatures.c',
-  include_directories: inc, build_by_default: true)
+compiled_alone = [static_library('headers_alone', alone_c, 'test_abi.c', 'test_signatures.c',
+  include_directories: inc, build_by_default: true)]
 if have_cpp
-  static_library('headers_alone_cpp', alone_cpp,
+  compiled_alone += static_library('headers_alone_cpp', alone_cpp,
     cpp_args: ['-Wno-unused-parameter', '-Wno-missing-field-initializers'],
     include_directories: inc, build_by_default: true)
 endif
@@ -64,4 +64,4 @@ test('headers',
   executable('test_headers', 'test_headers.c', 'test_own_names.c',
     include_directories: inc,
     dependencies: [cmocka_dep, dependency('uuid')]),
-  suite: 'include')
+  depends: compiled_alone, suite: 'include')

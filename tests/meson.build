@@ -4,3 +4,4 @@ foreach m : ['support', 'client', 'sim', 'model', 'crash', 'soak', 'fuzz', 'clus
   endif
 endforeach
 subdir('arm')
+test('check_results', find_program('runner/test_results.sh'), suite: 'runner')

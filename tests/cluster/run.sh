@@ -6,6 +6,7 @@
 #   tests/cluster/run.sh NAME...     these tests, or those of test_NAME.sh that are in the tier
 #   tests/cluster/run.sh --list      print file, tier and name of the selected tests, and run nothing
 #   tests/cluster/run.sh --jobs N    run N files at a time (default: 3, or 5 with --full)
+#   tests/cluster/run.sh --except F  leave out the tests that file F names, one on each line
 #
 # Each test prints "ok NAME (N s)", "fail NAME (N s)" or "skip NAME (REASON)", and logs to build/system-NAME.log.
 # The systems use the 2 * N ports from $DAOS_TEST_PORT on (default: 12001).
@@ -17,7 +18,7 @@ die() {
 	exit 2
 }
 
-tiers=default jobs="" list=0 names=()
+tiers=default jobs="" list=0 except=/dev/null names=()
 while [ $# -gt 0 ]; do
 	case $1 in
 	--full) tiers="default full" ;;
@@ -28,7 +29,12 @@ while [ $# -gt 0 ]; do
 		jobs=$2
 		shift
 		;;
-	-h | --help) exec sed -n '2,11s/^# \{0,1\}//p' "$0" ;;
+	--except)
+		[ -r "${2:-}" ] || die "--except needs a file that can be read"
+		except=$2
+		shift
+		;;
+	-h | --help) exec sed -n '2,12s/^# \{0,1\}//p' "$0" ;;
 	-*) die "unknown option '$1' (--help shows them)" ;;
 	*) names+=("$1") ;;
 	esac
@@ -49,11 +55,14 @@ all=$(declared_tests | sort -s -k 1,1) || die "a file of tests cannot be read"
 twice=$(cut -d ' ' -f 3 <<<"$all" | sort | uniq -d | xargs)
 [ -z "$twice" ] || die "more than one test is called: $twice"
 for name in "${names[@]}"; do
-	grep -qwF -- "$name" < <(cut -d ' ' -f 1,3 <<<"$all") || die "no test and no file is called '$name' (--long --list shows them)"
+	grep -qwF -- "$name" < <(cut -d ' ' -f 1,3 <<<"$all") ||
+		die "no test and no file is called '$name' (--long --list shows the tests); the files are: $(cut -d ' ' -f 1 <<<"$all" | uniq | xargs)"
 done
 selected=$(awk -v tiers=" $tiers " -v names=" ${names[*]} " '
 	index(names, " " $3 " ") || (index(tiers, " " $2 " ") && (names == "  " || index(names, " " $1 " ")))' <<<"$all")
 [ -n "$selected" ] || die "these files have no test in this tier; add --full or --long"
+selected=$(awk -v except=" $(xargs <"$except") " '!index(except, " " $3 " ")' <<<"$selected")
+[ -n "$selected" ] || exec echo "plan 0"
 if [ $list = 1 ]; then
 	echo "$selected"
 	exit 0
@@ -69,15 +78,20 @@ first_port=${DAOS_TEST_PORT:-12001}
 shared=$(mktemp -d /tmp/daos-cluster.XXXXXX)
 chmod 755 "$shared"
 declare -A lane_of=() # by process id, for the files that are running
+end_strays() { # ends the daemons that an interrupted test has left; they have this run's folder in their PATH
+	grep -lszE "^PATH=(.*:)?$shared/" /proc/[0-9]*/environ | cut -d / -f 3 | xargs -r kill -KILL 2>/dev/null
+}
 cleanup() {
+	trap '' INT TERM HUP
 	[ ${#lane_of[@]} -eq 0 ] || kill "${!lane_of[@]}" 2>/dev/null
 	wait
 	"$root/quickstart.sh" --dir "$shared/build" --clean >/dev/null 2>&1
+	end_strays
 	rm -rf "$shared"/{out,helpers,tree,small_tree,build,build.mnt}
 	rmdir --ignore-fail-on-non-empty "$shared" # a file with a failure leaves its logs
 }
 trap cleanup EXIT
-trap 'exit 1' INT TERM
+trap 'trap "" INT TERM HUP; exit 1' INT TERM HUP
 
 prepare() { # build, and put what the tests need where ordinary users can read it
 	local packages=--test
@@ -97,6 +111,8 @@ if ! prepare >"$root/build/system.prepare.log" 2>&1; then
 	echo "fail build and start"
 	exit 1
 fi
+
+echo "plan $(wc -l <<<"$selected")"
 
 # A wrapper such as pyenv's takes ten times as long to start as Python itself.
 python=$(python3 -c 'import sys; print(sys.executable)')

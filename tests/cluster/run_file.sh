@@ -34,6 +34,7 @@ group="" # the process group of the test that is running
 [ "$(readlink /proc/self/ns/mnt)" = "$(readlink "/proc/$PPID/ns/mnt")" ] || isolated=1
 cleanup() {
 	local m
+	trap '' INT TERM HUP # an interrupt may come from both the terminal and run.sh
 	end_group
 	for m in $(fuse_mounts); do # what a failed test left mounted
 		[[ $m = "$mnt" || $root/ = "$m"/* ]] || [[ $isolated = 0 && $m != "$work"/* ]] || fusermount3 -uz "$m"
@@ -48,7 +49,7 @@ end_group() { # what a test left in the background; daemons have sessions of the
 }
 resume_engines() { engines 2>/dev/null | xargs -r kill -CONT; }
 trap cleanup EXIT
-trap 'exit 1' INT TERM
+trap 'trap "" INT TERM HUP; exit 1' INT TERM HUP
 
 call() { # call LOG FUNCTION ARGUMENT...: in a shell of its own, where any failing command ends it
 	# shellcheck disable=SC2016
@@ -93,6 +94,7 @@ for name in "$@"; do
 		failed=1
 		echo "fail $name ($((SECONDS - begin)) s)"
 		explain "$name" "$log"
+		echo "repeat tests/cluster/run.sh $([ "${DAOS_TEST_LONG:-0}" = 0 ] || echo '--long ')$name"
 		resume_engines # the next test needs those that this one suspended or stopped
 		dmg system start >/dev/null 2>&1
 		;;

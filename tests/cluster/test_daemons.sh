@@ -2,7 +2,7 @@
 # What administrators expect of a daemon: rotation of its logs, renewed certificates, options in any place, and any path.
 . "$(dirname "${BASH_SOURCE[0]}")/nodes.sh"
 
-default_tests logs_reopened
+full_tests logs_reopened
 full_tests logrotate_files site_certificates agent_certificate_expires options_first odd_paths json_of_any_bytes
 
 certs=$work/sys/etc/certs

@@ -2,7 +2,7 @@
 # The files, scripts and habits of a site that comes from the original DAOS.
 . "$(dirname "${BASH_SOURCE[0]}")/nodes.sh"
 
-default_tests site_playbook ssds_given_back
+full_tests site_playbook ssds_given_back
 full_tests older_files original_package_stays container_moved
 
 setup() { :; }

@@ -3,7 +3,8 @@
 # that die, eviction. Also who owns a new pool, and a user who may only read.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-default_tests pool_of_caller reader_only killed_programs agent_restart evictions dead_node
+default_tests pool_of_caller reader_only killed_programs agent_restart evictions
+full_tests dead_node
 full_tests many_handles
 
 setup() {

@@ -2,7 +2,9 @@
 # What a site puts around a job: modules, launch scripts, prologue and epilogue, and the examples.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-default_tests modules job_nodes launch_on_nodes launch_options launch_two_users job_hooks example_job example_programs
+default_tests modules job_nodes launch_on_nodes
+full_tests launch_options launch_two_users job_hooks
+default_tests example_job example_programs
 full_tests job_hooks_busy
 
 pool=jobs-${shared##*[./]} # /tmp is the machine's, so /tmp/POOL needs a name of its own

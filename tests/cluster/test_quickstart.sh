@@ -2,7 +2,8 @@
 # quickstart.sh and daos-local: the first run, stopping and starting, and two systems on one machine.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-default_tests first_run stop_start two_systems
+default_tests first_run stop_start
+full_tests two_systems
 full_tests ordinary_user twenty_ranks
 
 setup() { # first_run starts the system itself

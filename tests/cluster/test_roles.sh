@@ -2,7 +2,7 @@
 # bdev_roles puts logs and metadata on drives, and formatting spares what the original DAOS has stored. The drives are loop devices.
 . "$(dirname "${BASH_SOURCE[0]}")/nodes.sh"
 
-default_tests original_spared roles_on_drives
+full_tests original_spared roles_on_drives
 full_tests original_on_pmem roles_encrypted roles_on_directories roles_come_later
 
 setup() { :; }

@@ -2,7 +2,8 @@
 # A system with certificates and three ordinary users: sharing, each right of an ACL, a user without rights, bad certificates.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-default_tests sharing no_rights
+default_tests sharing
+full_tests no_rights
 full_tests each_right pool_rights many_groups domains bad_certificates rsa_certificates quiet_logs insecure_system
 
 certs=$work/sys/etc/certs

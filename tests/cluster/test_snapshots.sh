@@ -2,7 +2,7 @@
 # Snapshots and rollback through the daos command and dfuse.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-default_tests snapshots
+full_tests snapshots
 
 snapshots() { # taken while files are written, mounted, kept over kill -9 and changes, destroyed
 	local e err oid

@@ -2,7 +2,7 @@
 # encrypt_fabric: what a record of the test's own switch shows, and the change-over of a running system.
 . "$(dirname "${BASH_SOURCE[0]}")/cluster.sh"
 
-default_tests encrypted_fabric
+full_tests encrypted_fabric
 full_tests fabric_changes_over
 
 encrypt() { on "$1" sh -c "echo 'transport_config: {encrypt_fabric: true}' >>/etc/daos/daos_$2.yml"; } # encrypt NODE server|agent

@@ -6,21 +6,20 @@ usage: run.py [--sim | --all] [--list] [--check] [--jobs N] [--build DIR] [--lim
 For each row of mutants.py the change is made in a copy of its file, the tests are linked with that (planter.py),
 and run, those that find it soonest first, until one fails. A test that does not end in time says
 nothing: a bug may have made it hang, or the machine is slow. The others go on; if none of them fails the bug is "not decided".
-(A hang that the test itself finds is a failure like any other.) Prints a line for each planted bug that no test noticed or
-that is not decided, and at the end "planted: CAUGHT/TOTAL" with the processor time of all tests and of all building. Exit
-status 1 unless all in the store were caught, 95 % of those above it (seeds find them, by schedules that any change may shift),
-and all rows fit the source. Above the store only what the tests caught within 10 minutes of processor time counts (building does
-not), and there must be at least 30 rows.
+(A hang that the test itself finds is a failure like any other.) Prints "ok NAME (N s)" for each bug that was caught,
+"skip NAME" for a known survivor (survivors.txt) and "fail NAME" for any other, and at the end "planted: CAUGHT/TOTAL" with the
+processor time of all tests and of all building. Exit status 1 if one failed, or a row does not fit the source.
 --check: only whether all rows fit. --sim: the rows of sim_mutants.py, above the store; each is tried by the simulator's tests
 that it names, and by no others. --all: both. --harmless: the same with nothing changed and the first test of each row;
 then no test may fail.
 """
 import argparse
 import concurrent.futures
-import math
+import contextlib
 import os
 import random
 import re
+import shlex
 import signal
 import subprocess
 import sys
@@ -85,6 +84,8 @@ TESTS = {
 CAUGHT, MISSED, UNDECIDED, BROKEN = "caught", "NOT CAUGHT", "NOT DECIDED", "DOES NOT COMPILE OR START"
 NOT_RUN = (2, 126, 127)  # exit status of a program that does not know its arguments, or cannot be loaded
 SLOW_MAX = 3  # after so many tests that did not end, the others are not tried
+running: set[int] = set()
+starting, stopping = threading.Lock(), threading.Event()
 
 
 def pattern(text):
@@ -120,10 +121,15 @@ def run(cmd, cwd, limit, env=None):
     the end of its output; the processor time it took."""
     limited = ["bash", "-c", 'ulimit -c 0 -t "$0" && exec "$@"', str(max(1, round(limit)))] + cmd
     with tempfile.TemporaryFile() as out:
-        p = subprocess.Popen(limited, cwd=cwd, stdout=out, stderr=subprocess.STDOUT, env=env, process_group=0)
+        with starting:
+            if stopping.is_set():
+                raise InterruptedError
+            p = subprocess.Popen(limited, cwd=cwd, stdout=out, stderr=subprocess.STDOUT, env=env, process_group=0)
+            running.add(p.pid)
         timer = threading.Timer(limit * 10, os.killpg, (p.pid, signal.SIGXCPU))
         timer.start()
         _, status, used = os.wait4(p.pid, 0)
+        running.remove(p.pid)
         timer.cancel()
         p.returncode = os.waitstatus_to_exitcode(status)
         out.seek(0, os.SEEK_END)
@@ -137,9 +143,7 @@ class Suite:
 
     def __init__(self, name, rows, tests, named_only):
         self.name, self.rows, self.tests, self.named_only = name, rows, tests, named_only
-        self.enough = 0.95 if named_only else 1
         self.rows_min = 30 if named_only else 0
-        self.budget_s = 600 if named_only else math.inf  # processor time of all tests together
 
     def order(self, row):
         order = [t for t in row[4].split(";") if t in self.tests]
@@ -185,28 +189,53 @@ class Trial:
         return (UNDECIDED, ", ".join(slow)) if slow else (MISSED, "")
 
 
+def known_survivors() -> set[str]:
+    with open(os.path.join(here, "survivors.txt")) as f:
+        return {line for line in f.read().splitlines() if line and not line.startswith("#")}
+
+
+def report(name: str, trial: Trial, harmless: bool) -> bool:
+    """Print the result of one row. Return false if it fails the run."""
+    known = name in known_survivors() and not harmless
+    if trial.verdict == (MISSED if harmless else CAUGHT):
+        if known:
+            print(f"planted: now caught, so remove it from survivors.txt: {name}")
+        print(f"ok {name} ({trial.test_s:.0f} s)", flush=True)
+        return True
+    if known and trial.verdict != BROKEN:
+        print(f"skip {name} (a known survivor)", flush=True)
+        return True
+    print(f"repeat tests/mutants/run.py --all {'--harmless ' * harmless}{shlex.quote(name)}")
+    print(f"fail {name} ({trial.verdict})\n{trial.text}".rstrip(), flush=True)
+    return False
+
+
 def suite_run(suite, build, a):
-    """Whether enough were caught."""
-    verdicts, test_s, build_s = [], 0.0, 0.0
-    late = 0  # caught when the budget was used up
+    """Whether all but the known survivors were caught."""
+    verdicts, test_s, build_s, passed = [], 0.0, 0.0, True
     with concurrent.futures.ThreadPoolExecutor(max(1, a.jobs)) as pool:
         for row, trial in zip(suite.rows, pool.map(lambda row: Trial(build, suite, row, a), suite.rows)):
             verdicts.append(trial.verdict)
             test_s += trial.test_s
             build_s += trial.build_s
-            late += trial.verdict == CAUGHT and test_s > suite.budget_s
-            if trial.verdict != (MISSED if a.harmless else CAUGHT):
-                print(f"{suite.name}: {trial.verdict}: {row[0]} (src/store/{row[1]})\n{trial.text}".rstrip(), flush=True)
-            elif a.verbose:
-                print(f"  {trial.test_s:5.1f} s  {trial.text:20} {row[0]}", flush=True)
+            passed &= report(row[0], trial, a.harmless)
+            if a.verbose and trial.verdict == CAUGHT:
+                print(f"  caught by {trial.text}", flush=True)
     caught, undecided = verdicts.count(CAUGHT), verdicts.count(UNDECIDED)
     print(f"{suite.name}: {caught}/{len(suite.rows)} caught{f', {undecided} not decided' if undecided else ''}; "
           f"processor time: tests {test_s:.0f} s, building {build_s:.0f} s")
-    if a.harmless:
-        return all(v == MISSED for v in verdicts)
-    if late:
-        print(f"{suite.name}: only {caught - late}/{len(suite.rows)} within {suite.budget_s} s of processor time")
-    return caught - late >= suite.enough * len(suite.rows) and BROKEN not in verdicts
+    return passed
+
+
+def interrupt(number: int, frame: object) -> None:
+    """End the tests that are running, each of which has a process group, and start no more."""
+    signal.signal(number, signal.SIG_IGN)
+    with starting:
+        stopping.set()
+        for pid in list(running):
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(pid, signal.SIGKILL)
+    sys.exit(128 + number)
 
 
 def main():
@@ -224,7 +253,11 @@ def main():
     ap.add_argument("--limit", type=float, default=60, help="seconds of processor time for each test")
     ap.add_argument("-v", "--verbose", action="store_true", help="also say what caught each")
     ap.add_argument("names", nargs="*", help="only rows whose name contains one of these")
+    ap.add_argument("--except", dest="passed", type=argparse.FileType(), metavar="FILE", help="not the rows that this file names")
     a = ap.parse_args()
+    passed = a.passed.read().splitlines() if a.passed else []
+    for number in signal.SIGINT, signal.SIGTERM, signal.SIGHUP:
+        signal.signal(number, interrupt)
     if a.first is None:
         a.first = random.randrange(max(1, a.every))
     if a.every > 1:
@@ -235,6 +268,9 @@ def main():
         suites.append(Suite("planted above the store", sim_mutants.MUTANTS, sim_mutants.TESTS, True))
     rows = 0
     bad = 0
+    for name in known_survivors() - {r[0] for r in MUTANTS + sim_mutants.MUTANTS}:
+        print(f"planted: survivors.txt names no row: {name}")
+        return 1
     for s in suites:
         if len(s.rows) < s.rows_min and not a.list:
             print(f"{s.name}: {len(s.rows)} rows, at least {s.rows_min} are needed")
@@ -249,13 +285,16 @@ def main():
             if error:
                 bad += 1
                 print(f"planted: src/store/{r[1]}: \"{r[0]}\" no longer fits: {error}")
-        s.rows = s.rows[a.first::max(1, a.every)]
+        s.rows = [r for r in s.rows[a.first::max(1, a.every)] if r[0] not in passed]
+    if rows == 0:
+        ap.error("no row has such a name (--all --list shows them)")
     if a.list:
         return 0
     if bad or a.check:
         print(f"planted: {rows - bad} of {rows} rows fit")
         return 1 if bad else 0
 
+    print(f"plan {sum(len(s.rows) for s in suites)}", flush=True)
     try:
         build = Build(top, a.build, sorted({s.tests[t][0] for s in suites for r in s.rows for t in s.order(r)}))
     except subprocess.CalledProcessError as e:

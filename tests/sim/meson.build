@@ -56,30 +56,30 @@ test_sim_heal = executable('test_sim_heal', 'scenarios/heal/test_heal.c', 'scena
   'scenarios/heal/bypass.c', 'scenarios/heal/alarms.c', 'scenarios/heal/waits.c',
   dependencies: sim_cluster_dep)
 test('sim_heal', test_sim_heal, env: [unperturbed, 'SIM_FIRST=34', 'SIM_RUNS=1'], suite: ['sim', 'full'], timeout: sim_plain ? 300 : 1200)
-test('sim_heal_variants', test_sim_heal, env: long_run + {'SIM_RUNS': sim_plain ? '16' : '4'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
+test('sim_heal_variants', test_sim_heal, env: long_run + {'SIM_RUNS': sim_plain ? '16' : '4'}, suite: ['sim', 'long'], timeout: 3600)
 test('sim_heal_full_resync', test_sim_heal, args: 'full-extended', env: {'SIM_SEED': '700221'}, suite: ['sim', 'full'], timeout: 600)
 test('sim_heal_held_group', test_sim_heal, args: 'one-stays-off', env: {'SIM_SEED': '0x6b37c240000b'}, suite: ['sim', 'full'], timeout: 600)
-test('sim_heal_new_seeds', test_sim_heal, env: long_run + {'SIM_FIRST': 'random', 'SIM_RUNS': sim_plain ? '40' : '1'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
+test('sim_heal_new_seeds', test_sim_heal, env: long_run + {'SIM_FIRST': 'random', 'SIM_RUNS': sim_plain ? '40' : '1'}, suite: ['sim', 'long'], timeout: 3600)
 if sim_plain
   test('sim_year', executable('test_sim_year', 'scenarios/heal/test_year.c', dependencies: sim_cluster_dep),
-    env: long_run + {'SIM_FIRST': 'random'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
+    env: long_run + {'SIM_FIRST': 'random'}, suite: ['sim', 'long'], timeout: 3600)
 endif
 test_sim_pairs = executable('test_sim_pairs', 'scenarios/pairs/test_pairs.c', 'scenarios/pairs/model.c', 'scenarios/pairs/operator.c',
   dependencies: sim_cluster_dep)
 test('sim_pairs', test_sim_pairs, env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)
 test('sim_pairs_last_copy', test_sim_pairs, args: ['stopped', 'disk-lost'], env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)
 test('sim_pairs_rebuilt', test_sim_pairs, args: ['rebuilt', 'disk-lost', 'disk-lost'], env: unperturbed, suite: ['sim', 'sanitized'], timeout: sim_plain ? 120 : 600)
-test('sim_pairs_rebuilt_many', test_sim_pairs, args: ['rebuilt'], env: long_run + {'SIM_RUNS': sim_plain ? '288' : '8'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
-test('sim_pairs_spread', test_sim_pairs, args: ['spread'], env: long_run + {'SIM_RUNS': sim_plain ? '144' : '4'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
+test('sim_pairs_rebuilt_many', test_sim_pairs, args: ['rebuilt'], env: long_run + {'SIM_RUNS': sim_plain ? '288' : '8'}, suite: ['sim', 'long'], timeout: 3600)
+test('sim_pairs_spread', test_sim_pairs, args: ['spread'], env: long_run + {'SIM_RUNS': sim_plain ? '144' : '4'}, suite: ['sim', 'long'], timeout: 3600)
 test('sim_pairs_late_maps', test_sim_pairs, args: ['late-maps', 'stopped', 'disk-lost'], env: {'SIM_RUNS': sim_plain ? '100' : '4'}, suite: ['sim', 'full'], timeout: 900)
 test('sim_pairs_copying', test_sim_pairs, args: ['copying', 'drive-dies', 'reverted'], env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)
-test('sim_pairs_copying_many', test_sim_pairs, args: ['copying'], env: long_run + {'SIM_RUNS': sim_plain ? '576' : '8'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
+test('sim_pairs_copying_many', test_sim_pairs, args: ['copying'], env: long_run + {'SIM_RUNS': sim_plain ? '576' : '8'}, suite: ['sim', 'long'], timeout: 3600)
 foreach mode, faults : {'plain': ['file-lost', 'crashed'], 'third-stopped': ['restarted', 'reverted'], 'third-lost': ['restarted', 'reverted']}
   test('sim_pairs_' + mode.underscorify(), test_sim_pairs, args: [mode, faults], env: {'SIM_RUNS': sim_plain ? '40' : '4'}, suite: ['sim', 'full'], timeout: 600)
 endforeach
 test('sim_pairs_waiting_copy', test_sim_pairs, args: ['third-lost', 'cut-off', 'disk-lost'], env: {'SIM_RUNS': sim_plain ? '100' : '4'}, suite: ['sim', 'full'], timeout: 600)
 test('sim_pairs_abandoned_fold', test_sim_pairs, args: ['third-lost', 'severed', 'file-lost'], env: {'SIM_RUNS': sim_plain ? '200' : '4'}, suite: ['sim', 'full'], timeout: 900)
-test('sim_pairs_down_twice', test_sim_pairs, args: ['third-stopped', 'severed', 'reverted'], env: long_run + {'SIM_RUNS': sim_plain ? '432' : '4'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
+test('sim_pairs_down_twice', test_sim_pairs, args: ['third-stopped', 'severed', 'reverted'], env: long_run + {'SIM_RUNS': sim_plain ? '432' : '4'}, suite: ['sim', 'long'], timeout: 3600)
 foreach name, seed : {'idle_source': '0x7dc', 'renumbered': '0x885'}
   test('sim_pairs_' + name, test_sim_pairs, args: ['third-lost', 'severed', 'reverted'], env: {'SIM_SEED': seed}, suite: ['sim', 'full'], timeout: 600)
 endforeach
@@ -88,11 +88,11 @@ foreach name, run : {'no_witness': ['0x509c', ['reverted', 'disk-lost']], 'remai
                      'no_turn': ['0x76', ['third-lost', 'severed', 'reverted']], 'empty_first': ['0xa1', ['third-lost', 'severed', 'reverted']]}
   test('sim_pairs_' + name, test_sim_pairs, args: run[1], env: {'SIM_SEED': run[0]}, suite: ['sim', 'full'], timeout: 600)
 endforeach
-test('sim_pairs_new_seeds', test_sim_pairs, env: long_run + {'SIM_FIRST': 'random', 'SIM_RUNS': sim_plain ? '144' : '2'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
-test('sim_pairs_third_many', test_sim_pairs, args: ['third-stopped'], env: long_run + {'SIM_RUNS': sim_plain ? '1008' : '8'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
+test('sim_pairs_new_seeds', test_sim_pairs, env: long_run + {'SIM_FIRST': 'random', 'SIM_RUNS': sim_plain ? '144' : '2'}, suite: ['sim', 'long'], timeout: 3600)
+test('sim_pairs_third_many', test_sim_pairs, args: ['third-stopped'], env: long_run + {'SIM_RUNS': sim_plain ? '1008' : '8'}, suite: ['sim', 'long'], timeout: 3600)
 test('sim_corrupt', executable('test_sim_corrupt', 'scenarios/pairs/test_corrupt.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)
-test('sim_pairs_many', test_sim_pairs, env: long_run + {'SIM_RUNS': sim_plain ? '1008' : '16'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
+test('sim_pairs_many', test_sim_pairs, env: long_run + {'SIM_RUNS': sim_plain ? '1008' : '16'}, suite: ['sim', 'long'], timeout: 3600)
 test('sim_reach', executable('test_sim_reach', 'scenarios/test_reach.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 300 : 1200)
 test('sim_shared', executable('test_sim_shared', 'scenarios/test_shared.c', dependencies: sim_cluster_dep),
@@ -138,7 +138,7 @@ test('sim_ec_filled', test_sim_ec_space, args: ['full', 'short', 'kept', 'over']
 test_sim_ec_short = executable('test_sim_ec_short', 'scenarios/test_ec_short.c', c_args: searching_args, dependencies: sim_cluster_dep)
 test('sim_ec_short', test_sim_ec_short, env: unperturbed, suite: 'sim', timeout: 600)
 test('sim_ec_short_new_seeds', test_sim_ec_short, args: 'random', env: long_run + {'SIM_FIRST': 'random', 'SIM_RUNS': sim_plain ? '100' : '4'},
-  suite: ['sim', 'full', 'bulk'], timeout: 3600)
+  suite: ['sim', 'long'], timeout: 3600)
 test('sim_ec_away',
   executable('test_sim_ec_away', 'workloads/load_ec.c', 'harness/shapes.c', 'scenarios/test_ec_away.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 300 : 1200, priority: 10)
@@ -154,7 +154,7 @@ test('sim_resume', test_sim_resume, args: 'resync', env: unperturbed, suite: 'si
 test('sim_resume_all', test_sim_resume, env: unperturbed, suite: ['sim', 'full', 'bulk'], timeout: 1200)
 test_sim_many = executable('test_sim_many', 'scenarios/scale/test_many.c', dependencies: sim_cluster_dep)
 test('sim_many', test_sim_many, env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 120 : 600)
-test('sim_many_seeds', test_sim_many, args: ['faults'], env: long_run + {'SIM_RUNS': '30'}, suite: ['sim', 'full', 'bulk'], timeout: 1200)
+test('sim_many_seeds', test_sim_many, args: ['faults'], env: long_run + {'SIM_RUNS': '30'}, suite: ['sim', 'long'], timeout: 1200)
 test('sim_rollback_space',
   executable('test_sim_rollback_space', 'scenarios/snapshots/test_rollback_space.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 120 : 600)
@@ -181,7 +181,7 @@ test('sim_moments', test_sim_moments, env: unperturbed, suite: ['sim', 'full'], 
 foreach name, program : {'heal': test_sim_heal, 'pairs': test_sim_pairs, 'moments': test_sim_moments}
   test('sim_' + name + '_on_rings', executable('test_sim_' + name + '_on_rings', 'harness/all_on_rings.c',
     objects: program.extract_all_objects(recursive: false), link_args: '-Wl,--wrap=ring_places', dependencies: sim_cluster_dep),
-    env: unperturbed, suite: ['sim', 'full', 'bulk'], timeout: 3600)
+    env: unperturbed, suite: ['sim', 'long'], timeout: 3600)
 endforeach
 test('sim_overloaded', test_sim_moments, args: 'overloaded', env: unperturbed, suite: ['sim', 'full'], timeout: 1200)
 test('sim_starved',
@@ -206,34 +206,34 @@ test_sim_sharing = executable('test_sim_sharing', 'scenarios/scale/test_sharing.
   dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
 test('sim_sharing', test_sim_sharing, env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)
 test('sim_sharing_many', test_sim_sharing, args: ['lock_storm', 'orphan_storm'], env: long_run + {'SIM_RUNS': '500'},
-  suite: ['sim', 'full', 'bulk'], timeout: 3600)
+  suite: ['sim', 'long'], timeout: 3600)
 test_sim_sessions = executable('test_sim_sessions', 'scenarios/test_sessions.c', link_with: sim_dfs_lib,
   dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
 test('sim_sessions', test_sim_sessions, suite: ['sim', 'sanitized'], timeout: sim_plain ? 120 : 600)
 test('sim_sessions_many', test_sim_sessions, args: ['random_faults'], env: long_run + {'SIM_RUNS': '500'},
-  suite: ['sim', 'full', 'bulk'], timeout: 3600)
+  suite: ['sim', 'long'], timeout: 3600)
 test_sim_delegs = executable('test_sim_delegs', 'scenarios/delegation/test_delegs.c',
   link_with: sim_dfs_lib,
   dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
 test('sim_delegs', test_sim_delegs, suite: ['sim', 'sanitized'], timeout: sim_plain ? 120 : 600)
 test('sim_delegs_many', test_sim_delegs, args: ['clients_away', 'engines_away'], env: long_run + {'SIM_RUNS': '100'},
-  suite: ['sim', 'full', 'bulk'], timeout: 3600)
+  suite: ['sim', 'long'], timeout: 3600)
 test_sim_file_delegs = executable('test_sim_file_delegs', 'scenarios/delegation/test_file_delegs.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
 test('sim_file_delegs', test_sim_file_delegs, suite: ['sim', 'sanitized'], timeout: sim_plain ? 120 : 600)
-test('sim_file_delegs_many', test_sim_file_delegs, env: long_run + {'SIM_RUNS': '250'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
+test('sim_file_delegs_many', test_sim_file_delegs, env: long_run + {'SIM_RUNS': '250'}, suite: ['sim', 'long'], timeout: 3600)
 test_sim_removal = executable('test_sim_removal', 'scenarios/delegation/test_removal.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
 test('sim_removal', test_sim_removal, suite: 'sim', timeout: sim_plain ? 120 : 600)
-test('sim_removal_many', test_sim_removal, args: 'races', env: long_run + {'SIM_RUNS': '30'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
+test('sim_removal_many', test_sim_removal, args: 'races', env: long_run + {'SIM_RUNS': '30'}, suite: ['sim', 'long'], timeout: 3600)
 test_sim_paths = executable('test_sim_paths', 'scenarios/delegation/test_paths.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
 test('sim_paths', test_sim_paths, env: {'SIM_RUNS': '3'}, suite: ['sim', 'full'], timeout: sim_plain ? 120 : 600)
-test('sim_paths_many', test_sim_paths, args: 'model', env: long_run + {'SIM_RUNS': '250'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
+test('sim_paths_many', test_sim_paths, args: 'model', env: long_run + {'SIM_RUNS': '250'}, suite: ['sim', 'long'], timeout: 3600)
 test_sim_waits = executable('test_sim_waits', 'scenarios/delegation/test_waits.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
 test('sim_waits', test_sim_waits, suite: ['sim', 'sanitized'], timeout: sim_plain ? 120 : 600)
-test('sim_waits_many', test_sim_waits, env: long_run + {'SIM_RUNS': '60'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
+test('sim_waits_many', test_sim_waits, env: long_run + {'SIM_RUNS': '60'}, suite: ['sim', 'long'], timeout: 3600)
 test('sim_stat_ahead', executable('test_sim_stat_ahead', 'scenarios/delegation/test_stat_ahead.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep]), suite: 'sim')
 test_sim_by_name = executable('test_sim_by_name', 'scenarios/delegation/test_by_name.c',
@@ -244,16 +244,16 @@ test_sim_migrate = executable('test_sim_migrate', 'scenarios/delegation/test_mig
     dfs_cold.extract_objects('migrate/copy.c', 'migrate/migrate.c', 'migrate/transfer.c')],
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
 test('sim_migrate', test_sim_migrate, env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)
-test('sim_migrate_many', test_sim_migrate, env: long_run + {'SIM_RUNS': '150'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
+test('sim_migrate_many', test_sim_migrate, env: long_run + {'SIM_RUNS': '150'}, suite: ['sim', 'long'], timeout: 3600)
 test_sim_widen = executable('test_sim_widen', 'scenarios/directory/test_widen.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
 test('sim_widen', test_sim_widen, env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 120 : 600)
 test('sim_widen_many', test_sim_widen, args: ['race', 'renamed_while_changed'], env: long_run + {'SIM_RUNS': '250'},
-  suite: ['sim', 'full', 'bulk'], timeout: 3600)
+  suite: ['sim', 'long'], timeout: 3600)
 test_sim_behind = executable('test_sim_behind', 'scenarios/delegation/test_behind.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
 test('sim_behind', test_sim_behind, suite: ['sim', 'sanitized'], timeout: sim_plain ? 120 : 600)
-test('sim_behind_many', test_sim_behind, env: long_run + {'SIM_RUNS': '250'}, suite: ['sim', 'full', 'bulk'], timeout: 3600)
+test('sim_behind_many', test_sim_behind, env: long_run + {'SIM_RUNS': '250'}, suite: ['sim', 'long'], timeout: 3600)
 
 # The default tier runs these short scenes of programs that the full tier runs whole.
 scene_samples = {
@@ -273,12 +273,12 @@ endforeach
 test_sim_storm = executable('test_sim_storm',
   'workloads/churn.c', 'harness/faults.c', 'harness/faults_drive.c', 'harness/faults_time.c', 'workloads/hoard.c', 'harness/lasting.c', 'harness/leaks.c', 'workloads/linear.c', 'workloads/load_bank.c', 'workloads/load_deaths.c', 'workloads/load_dfs.c', 'workloads/load_ec.c', 'workloads/load_names.c',
   'workloads/load_registers.c', 'workloads/load_slots.c', 'workloads/load_snapshots.c', 'harness/shapes.c', 'harness/sim_storm.c', 'harness/storm.c',
-  'workloads/workload.c',
   c_args: searching_args, link_with: sim_dfs_lib,
   dependencies: [sim_cluster_dep, daos_common_dep, gurt_dep])
-test('sim_storm', test_sim_storm, env: unperturbed,
-  args: ['--runs', sim_plain ? '300' : '8'],
-  suite: ['sim', 'full'], timeout: sim_plain ? 900 : 1800, is_parallel: not sim_plain, priority: 30)
+test('sim_storm', test_sim_storm, env: unperturbed, args: ['--runs', sim_plain ? '96' : '8'],
+  suite: ['sim', 'full'], timeout: sim_plain ? 900 : 1800, priority: 30)
+test('sim_storm_many', test_sim_storm, env: unperturbed, args: ['--first', '97', '--runs', sim_plain ? '204' : '8'],
+  suite: ['sim', 'long'], timeout: 1800)
 # Disks that cannot be written beside engines that are away; seed 100 found a transaction that lost a part.
 test('sim_storm_disks', test_sim_storm,
   args: ['--faults', 'power,absence,cut,bad-disk', '--load', 'bank', '--first', '100',
@@ -369,11 +369,11 @@ test('sim_scale_maps', test_sim_scale, args: ['maps', '40', '2'], suite: 'sim', 
 test('sim_scale_rebuild', test_sim_scale, args: ['job', '26', '2', '8'], suite: 'sim', timeout: 600)
 test('sim_scale_traffic', test_sim_scale, args: ['rebuild', '26', '2'], suite: 'sim', timeout: 600)
 # It needs more than 10 GB, so it runs alone.
-test('sim_scale_traffic_4096', test_sim_scale, args: ['rebuild', '128', '32'], env: unperturbed, suite: ['sim', 'full', 'bulk'],
+test('sim_scale_traffic_4096', test_sim_scale, args: ['rebuild', '128', '32'], env: unperturbed, suite: ['sim', 'long'],
   is_parallel: false, timeout: 1200)
 test('sim_scale_lock', test_sim_scale, args: ['lock', '8', '2', '2'], suite: 'sim', timeout: 600)
-test('sim_scale_lock_4096', test_sim_scale, args: ['lock', '128', '32', '2'], env: unperturbed, suite: ['sim', 'full', 'bulk'], timeout: 1200)
-test('sim_scale_maps_1024', test_sim_scale, args: ['maps', '1024', '32'], env: unperturbed, suite: ['sim', 'full', 'bulk'], timeout: 1200)
+test('sim_scale_lock_4096', test_sim_scale, args: ['lock', '128', '32', '2'], env: unperturbed, suite: ['sim', 'long'], timeout: 1200)
+test('sim_scale_maps_1024', test_sim_scale, args: ['maps', '1024', '32'], env: unperturbed, suite: ['sim', 'long'], timeout: 1200)
 test_sim_counts = executable('test_sim_counts', 'scenarios/scale/test_counts.c', 'scenarios/scale/calls.c', 'scenarios/scale/job.c',
   opc_names, objects: dfs_cold.extract_objects('mount/space.c'),
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, daos_common_dep, gurt_dep])
@@ -386,6 +386,6 @@ test_sim_quota = executable('test_sim_quota', 'scenarios/quota/test_quota.c',
 test('sim_quota', test_sim_quota, args: ['5', '2', '2', '24'], suite: ['sim', 'sanitized'], timeout: 600)
 # A scene needs up to 11 GB at this size, so each has a process, and they run alone.
 foreach scene : ['files', 'replicas', 'new-leader']
-  test('sim_quota_4096_' + scene, test_sim_quota, args: ['128', '32', '8', '256', scene], env: unperturbed, suite: ['sim', 'full', 'bulk'],
+  test('sim_quota_4096_' + scene, test_sim_quota, args: ['128', '32', '8', '256', scene], env: unperturbed, suite: ['sim', 'long'],
     is_parallel: false, timeout: 1200)
 endforeach

@@ -44,7 +44,7 @@ mkdir -p "$root/build"
 scratch=$(mktemp -d "$root/build/vm.XXXXXX")
 . "$here/machine.sh"
 trap 'power_off; rm -rf "$scratch"' EXIT
-trap 'exit 1' INT TERM
+trap 'trap "" INT TERM HUP; exit 1' INT TERM HUP
 
 prepare() {
 	if [ "$building" = 1 ]; then

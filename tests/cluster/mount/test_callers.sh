@@ -2,7 +2,7 @@
 # Mounts whose dfuse cannot see its callers, because it has a PID namespace of its own.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
-default_tests hidden_callers_succeed
+full_tests hidden_callers_succeed
 full_tests hidden_caller_is_interrupted hidden_caller_is_fenced
 
 setup() { qs --ranks 1 --size 1GiB --no-copy; }

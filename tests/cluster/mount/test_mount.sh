@@ -3,7 +3,9 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 default_tests copy_compare posix_calls in_background caching defaults created_beside two_mounts
-default_tests close_to_open write_behind one_name ordinary_users without_container saved_handles
+default_tests close_to_open write_behind
+full_tests one_name
+default_tests ordinary_users without_container saved_handles
 full_tests renamed_elsewhere write_behind_when_full dead_mount busy_mapping
 
 copy_compare() {

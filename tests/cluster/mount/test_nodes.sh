@@ -43,7 +43,7 @@ be_away() {            # be_away NODE HOW SECONDS
 }
 
 nodes_come_and_go() { # nothing that was acknowledged is lost, and the same mounts work at the end
-	local kinds=(sqlite flock lockf ofd drafts) ways=(frozen cut-off agentless) seed=${DAOS_TEST_SEED:-$RANDOM}
+	local kinds=(sqlite flock lockf ofd drafts) ways=(frozen cut-off agentless) seed=${DAOS_TEST_SEED:-$((${DAOS_TEST_LONG:-0} ? RANDOM : 1))}
 	local node kind end workers=() pid
 	server_yml="client_lease_timeout: 15"
 	start_cluster 5

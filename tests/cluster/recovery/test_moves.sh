@@ -2,7 +2,7 @@
 # Stopped systems whose servers get other addresses, names or ports, and servers that have lost their storage.
 . "$(dirname "${BASH_SOURCE[0]}")/../cluster.sh"
 
-default_tests ports_shifted
+full_tests ports_shifted
 full_tests recovered_after_move servers_moved address_of_absent_rank wiped_beside_unlisted wiped_and_only_entry other_port_only
 
 fill() { # files of many sizes in $work/in

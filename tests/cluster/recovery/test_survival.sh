@@ -2,7 +2,7 @@
 # Storage that hangs, or that would not survive a restart. The engines run without io_uring.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
-default_tests io_threads_serve restart_is_checked
+full_tests io_threads_serve restart_is_checked
 full_tests metadata_and_log_hang deleted_storage_is_drained replica_leaves_crowded_domain
 
 export DAOS_IO_URING=0

@@ -5,6 +5,7 @@
  */
 #include "cluster.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -874,12 +875,27 @@ sc_close(struct sc *sc)
 	return hash;
 }
 
+uint64_t
+sc_number(const char *name, const char *text)
+{
+	uint64_t value;
+	char *end;
+
+	errno = 0;
+	value = strtoull(text, &end, 0);
+	if (text[0] >= '0' && text[0] <= '9' && *end == '\0' && errno == 0)
+		return value;
+	fprintf(stderr, "%s must be a number of up to 64 bits, such as 17 or 0x2a, not \"%s\"\n",
+		name, text);
+	exit(2);
+}
+
 void
 sc_run_seeds(const char *program, uint64_t nr, void (*run)(uint64_t seed))
 {
 	const char *one = getenv("SIM_SEED"), *runs = getenv("SIM_RUNS"),
 		   *from = getenv("SIM_FIRST");
-	uint64_t first = from != NULL ? strtoull(from, NULL, 0) : 1;
+	uint64_t first = 1;
 	char text[200];
 
 	setvbuf(stdout, NULL, _IOLBF, 0);
@@ -887,15 +903,17 @@ sc_run_seeds(const char *program, uint64_t nr, void (*run)(uint64_t seed))
 	if (getenv("D_LOG_MASK") != NULL)
 		log_set_mask(getenv("D_LOG_MASK"));
 	if (runs != NULL)
-		nr = strtoull(runs, NULL, 0);
+		nr = sc_number("SIM_RUNS", runs);
 	else if (getenv("DAOS_TEST_BRIEF") != NULL)
 		nr = (nr + 3) / 4;
 	if (from != NULL && strcmp(from, "random") == 0) {
 		first = (uint64_t)time(NULL) << 16;
 		printf("sim: %s: seeds from %#" PRIx64 "\n", program, first);
+	} else if (from != NULL) {
+		first = sc_number("SIM_FIRST, unless it is \"random\",", from);
 	}
 	if (one != NULL) {
-		first = strtoull(one, NULL, 0);
+		first = sc_number("SIM_SEED", one);
 		nr = 1;
 	}
 	for (uint64_t seed = first; seed < first + nr; seed++) {
@@ -926,7 +944,10 @@ sc_run_scenes(int argc, char **argv, uint64_t nr, const struct sc_scene *scenes)
 		for (scene = scenes; scene->name != NULL && strcmp(scene->name, argv[i]) != 0;)
 			scene++;
 		if (scene->name == NULL) {
-			fprintf(stderr, "%s: no scene \"%s\"\n", argv[0], argv[i]);
+			fprintf(stderr, "%s: no scene \"%s\"; the scenes are:", argv[0], argv[i]);
+			for (scene = scenes; scene->name != NULL; scene++)
+				fprintf(stderr, " %s", scene->name);
+			fprintf(stderr, "\n");
 			exit(2);
 		}
 		run_scene(argv[0], nr, scene);

@@ -222,6 +222,8 @@ void sc_value_init(struct sc_value *v, void *buf, size_t bytes);
 	} while (0)
 /* What to print with a failure, e.g. how to replay it. */
 void sc_fail_hint(const char *text);
+/* Parse the value of an option or a variable. Exit with status 2 if it is no number. */
+uint64_t sc_number(const char *name, const char *text);
 /* The seeds 1 to nr, one after the other, or what SIM_SEED, SIM_FIRST and SIM_RUNS say. A quarter
  * of them with DAOS_TEST_BRIEF: a sanitizer wants the paths, not every schedule. */
 void sc_run_seeds(const char *program, uint64_t nr, void (*run)(uint64_t seed));

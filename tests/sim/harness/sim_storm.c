@@ -56,7 +56,8 @@ struct options {
 	uint64_t seconds; /* 0 = no limit */
 	uint32_t jobs;
 	bool verbose;
-	bool traces; /* of seeds that fail */
+	bool results; /* print a line for each seed, as check.sh reads them */
+	bool traces;  /* of seeds that fail */
 };
 
 /* What the children tell. */
@@ -197,6 +198,17 @@ tell_failure(const struct job *job, int status, const char *program)
 }
 
 static void
+tell_result(const struct storm_conf *conf, bool passed)
+{
+	char command[400];
+
+	command_of("tests/sim/run", conf, command, sizeof(command));
+	if (!passed)
+		printf("repeat %s\n", command);
+	printf("%s seed %#" PRIx64 "\n", passed ? "ok" : "fail", conf->seed);
+}
+
+static void
 trace_failure(const struct job *failed, struct storm_result *result, const char *program)
 {
 	const char *dir = getenv("TMPDIR");
@@ -269,6 +281,8 @@ run_many(const char *program, const struct options *o)
 		i = reap(jobs, o->jobs, &status);
 		running--;
 		done_nr++;
+		if (o->results)
+			tell_result(&jobs[i].conf, status == 0);
 		if (status != 0) {
 			bad_nr++;
 			tell_failure(&jobs[i], status, program);
@@ -282,7 +296,8 @@ run_many(const char *program, const struct options *o)
 		}
 		fclose(jobs[i].said);
 		/* every 10 s; every minute of a run of hours */
-		if (real_ns() - told > (told - begin < 600 * SC_SEC ? 10 : 60) * SC_SEC) {
+		if (!o->results &&
+		    real_ns() - told > (told - begin < 600 * SC_SEC ? 10 : 60) * SC_SEC) {
 			told = real_ns();
 			tell_progress(o, done_nr, bad_nr, (double)(told - begin) / 1e9);
 		}
@@ -317,7 +332,10 @@ load_find(const char *name)
 		if (strcmp(loads[i]->name, name) == 0)
 			return loads[i];
 	}
-	fprintf(stderr, "no workload \"%s\": see --list\n", name);
+	fprintf(stderr, "no workload \"%s\"; the workloads are:", name);
+	for (uint32_t i = 0; loads[i] != NULL; i++)
+		fprintf(stderr, " %s", loads[i]->name);
+	fprintf(stderr, "\n");
 	exit(2);
 }
 
@@ -328,7 +346,10 @@ shape_find(const char *name)
 		if (strcmp(s->name, name) == 0)
 			return s;
 	}
-	fprintf(stderr, "no shape \"%s\": see --list\n", name);
+	fprintf(stderr, "no shape \"%s\"; the shapes are:", name);
+	for (const struct shape *s = storm_shapes; s->name != NULL; s++)
+		fprintf(stderr, " %s", s->name);
+	fprintf(stderr, "\n");
 	exit(2);
 }
 
@@ -344,25 +365,15 @@ faults_parse(char *names)
 		while (i < fault_nr && strcmp(fault_atlas[i].name, n) != 0)
 			i++;
 		if (i == fault_nr) {
-			fprintf(stderr, "no fault \"%s\": see --list\n", n);
+			fprintf(stderr, "no fault \"%s\"; the faults are:", n);
+			for (i = 0; i < fault_nr; i++)
+				fprintf(stderr, " %s", fault_atlas[i].name);
+			fprintf(stderr, "\n");
 			exit(2);
 		}
 		mask |= 1ull << i;
 	}
 	return mask;
-}
-
-static uint64_t
-number(const char *text)
-{
-	char *end;
-	uint64_t v = strtoull(text, &end, 0);
-
-	if (end == text || *end != '\0') {
-		fprintf(stderr, "\"%s\" is no number\n", text);
-		exit(2);
-	}
-	return v;
 }
 
 static void
@@ -378,30 +389,22 @@ static void
 options_parse(int argc, char **argv, struct options *o)
 {
 	static const struct option longs[] = {
-	    {"seed", required_argument, NULL, 's'},
-	    {"load", required_argument, NULL, 'l'},
-	    {"shape", required_argument, NULL, 'S'},
-	    {"faults", required_argument, NULL, 'f'},
-	    {"first", required_argument, NULL, '1'},
-	    {"runs", required_argument, NULL, 'n'},
-	    {"jobs", required_argument, NULL, 'j'},
-	    {"seconds", required_argument, NULL, 't'},
-	    {"long", no_argument, NULL, 'L'},
-	    {"brief", no_argument, NULL, 'b'},
-	    {"trace", required_argument, NULL, 'T'},
-	    {"object", required_argument, NULL, 'o'},
-	    {"verbose", no_argument, NULL, 'v'},
-	    {"list", no_argument, NULL, 'i'},
-	    {"no-traces", no_argument, NULL, 'N'},
-	    {"secure", no_argument, NULL, 'k'},
-	    {NULL, 0, NULL, 0},
+	    {"seed", required_argument, NULL, 's'},  {"load", required_argument, NULL, 'l'},
+	    {"shape", required_argument, NULL, 'S'}, {"faults", required_argument, NULL, 'f'},
+	    {"first", required_argument, NULL, '1'}, {"runs", required_argument, NULL, 'n'},
+	    {"jobs", required_argument, NULL, 'j'},  {"seconds", required_argument, NULL, 't'},
+	    {"long", no_argument, NULL, 'L'},        {"brief", no_argument, NULL, 'b'},
+	    {"trace", required_argument, NULL, 'T'}, {"object", required_argument, NULL, 'o'},
+	    {"verbose", no_argument, NULL, 'v'},     {"list", no_argument, NULL, 'i'},
+	    {"no-traces", no_argument, NULL, 'N'},   {"results", no_argument, NULL, 'r'},
+	    {"secure", no_argument, NULL, 'k'},      {NULL, 0, NULL, 0},
 	};
 	int c;
 
 	while ((c = getopt_long(argc, argv, "s:l:f:n:j:v", longs, NULL)) != -1) {
 		switch (c) {
 		case 's':
-			o->one.seed = number(optarg);
+			o->one.seed = sc_number("--seed", optarg);
 			o->seed_given = true;
 			break;
 		case 'l':
@@ -414,17 +417,18 @@ options_parse(int argc, char **argv, struct options *o)
 			o->one.faults = faults_parse(optarg);
 			break;
 		case '1':
-			o->first = strcmp(optarg, "random") == 0 ? (uint64_t)time(NULL) << 16
-								 : number(optarg);
+			o->first = strcmp(optarg, "random") == 0
+				       ? (uint64_t)time(NULL) << 16
+				       : sc_number("--first, unless it is \"random\",", optarg);
 			break;
 		case 'n':
-			o->run_nr = number(optarg);
+			o->run_nr = sc_number("--runs", optarg);
 			break;
 		case 'j':
-			o->jobs = (uint32_t)number(optarg);
+			o->jobs = (uint32_t)sc_number("--jobs", optarg);
 			break;
 		case 't':
-			o->seconds = number(optarg);
+			o->seconds = sc_number("--seconds", optarg);
 			break;
 		case 'L':
 			o->run_nr = UINT64_MAX;
@@ -444,6 +448,9 @@ options_parse(int argc, char **argv, struct options *o)
 		case 'v':
 			o->verbose = true;
 			break;
+		case 'r':
+			o->results = true;
+			break;
 		case 'N':
 			o->traces = false;
 			break;
@@ -455,7 +462,8 @@ options_parse(int argc, char **argv, struct options *o)
 				"usage: %s [--seed N [--trace FILE [--object HI.LO]]] "
 				"[--load NAME] [--shape NAME] [--faults A,B] [--brief] [--secure]\n"
 				"       [--first N|random] [--runs N] [--jobs N] "
-				"[--seconds N] [--long] [--verbose] [--no-traces] [--list]\n",
+				"[--seconds N] [--long] [--verbose] [--results] [--no-traces] "
+				"[--list]\n",
 				argv[0]);
 			exit(2);
 		}
