@@ -286,8 +286,8 @@ void entry_to_stat(const dfs_t *dfs, const struct dfs_entry *e, const struct mea
 		   struct stat *ret_st);
 /* Ask the objects behind the inode, and remember the answer. */
 int inode_measure(dfs_t *dfs, struct dfs_inode *inode);
-/* The same for a directory. With exact, its time does not run ahead. */
-int dir_measure(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e, bool exact);
+/* The same for a directory. */
+int dir_measure(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e);
 /* Read the inode and measure it, in one round where that is possible. */
 int inode_refresh(dfs_t *dfs, struct dfs_inode *inode, uint8_t *body);
 void inode_stat(dfs_t *dfs, struct dfs_inode *inode, struct stat *ret_st);

@@ -108,6 +108,7 @@ struct dfs {
 	bool balanced;            /* every change of a name is a transaction */
 	bool serves, helps;       /* dfs_serve(), dfs_help() */
 	bool checks;              /* dfs_check_permissions() */
+	bool stops_at_links;      /* dfs_stop_at_links() */
 	bool buffered;            /* stream/ */
 	_Atomic int buffered_err; /* of a write, for the next dfs_sync() */
 	uuid_t cont;
@@ -157,6 +158,8 @@ struct dfs {
 	_Atomic uint32_t open_names[DFS_NAME_SLOTS];
 	/* By name_slot() too: when a directory last lost such a name. */
 	_Atomic uint64_t vacated_ns[DFS_NAME_SLOTS];
+	/* Versions of directories that link to no container (names/cont_link.c). */
+	_Atomic uint64_t plain_dirs[DFS_NAME_SLOTS];
 	struct atimes *_Atomic atimes;         /* NULL until it is needed */
 	uint64_t atimes_since_ns;              /* 0: the container records no accesses */
 	struct dir_writes *_Atomic dir_writes; /* NULL until it is needed */
@@ -182,7 +185,6 @@ struct measure {
 	uint64_t changed;    /* an epoch, or with E_STAMPED a time in ns */
 	uint64_t generation; /* files: the delegs_generation() that it was read under, or 0 */
 	uint64_t asked_ns;   /* files */
-	uint64_t ahead_ns;   /* directories: a time to show that is not before the real one, or 0 */
 	uint32_t chunk_nr;   /* at least those that hold data */
 	bool told;           /* directories: a caller has seen changed */
 };

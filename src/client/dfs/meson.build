@@ -1,6 +1,7 @@
 dfs_sources = files(
   'atime/atime.c', 'atime/blocks.c', 'atime/prune.c', 'attr/idmap.c',
   'sys.c',
+  'names/cont_link.c', 'names/reserved.c',
   'behind/extents.c', 'stream/ahead.c', 'stream/choice.c', 'stream/file.c', 'stream/io.c', 'stream/pattern.c', 'stream/stat_ahead.c',
   'attr/acl.c', 'attr/attr.c', 'attr/stat.c', 'attr/times.c', 'attr/xattr.c',
   'attr/caller.c', 'attr/ctime.c', 'attr/permit.c',
@@ -21,7 +22,7 @@ dfs_sources = files(
 dfs_cold = static_library('dfs_cold',
   'check/check.c', 'check/fix.c', 'check/leak.c', 'diff/diff.c', 'diff/graph.c', 'export/number.c', 'mount/resume.c',
   'migrate/copy.c', 'migrate/migrate.c', 'migrate/transfer.c', 'mount/space.c',
-  'share/released.c',
+  'share/released.c', 'check/links.c',
   c_args: cold_args, include_directories: inc, dependencies: [base_dep, libdaos_dep])
 dfs_versions = custom_target(input: 'libdfs.symbols', output: 'libdfs.map', command: [private_symbols, '@INPUT@'], capture: true)
 # No soversion: clients know the library as libdfs.so. Calls of libdaos go through the dynamic symbol table, so that tools

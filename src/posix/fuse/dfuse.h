@@ -74,6 +74,7 @@ struct dfuse_conf {
 	bool replace; /* the command only asks for that */
 	char *mountpoint;
 	char *pool, *cont, *sys; /* without cont, the mount shows containers by name */
+	char *rel_path;          /* what --path names inside the container, or NULL */
 	const char *dump_handles, *read_handles;
 	uint32_t thread_nr;    /* 0: the default */
 	const char *snap_name; /* what to mount instead of the latest state, or ... */

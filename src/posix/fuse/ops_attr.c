@@ -5,6 +5,7 @@
 #include "client/dfs/share/set_id.h"
 #include "posix/fuse/kernel_cache.h"
 #include "posix/fuse/pages/pages.h"
+#include "posix/fuse/path_walk.h"
 
 enum {
 	SETTLED_MS = 100, /* a directory's time stamp covers the changes of its tick */
@@ -275,17 +276,14 @@ size_is_enough(struct handle *h, struct file_state *state)
 	return true;
 }
 
-/* The permission check of a library's open needs only the inode of a directory. */
 static int
 refresh(fuse_req_t req, struct node *n)
 {
-	bool for_library = S_ISDIR(n->mode) && others_may_write(n->vol) &&
-			   bypass_opener(req) != NULL &&
-			   !dfs_name_trust(n->obj, NULL, n->obj->oid, &(struct dfs_trust){0});
-	int rc = for_library ? dfs_obj_check(n->obj) : look(n);
+	bool inode_only = path_walk_needs_inode_only(req, n);
+	int rc = inode_only ? dfs_obj_check(n->obj) : look(n);
 	struct dfs_known known;
 
-	n->shared |= for_library;
+	n->shared |= inode_only;
 	dfs_obj_known(n->obj, &known);
 	if ((rc != 0 && rc != ENOENT) || !known.gone)
 		return rc;

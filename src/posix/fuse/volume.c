@@ -12,6 +12,7 @@
 
 #include "base/hash.h"
 #include "client/core/advice.h"
+#include "client/dfs/names/cont_link.h"
 #include "posix/fuse/dfuse.h"
 #include "posix/fuse/snapshots/snapshots.h"
 #include "posix/fuse/takeover/takeover.h"
@@ -277,6 +278,19 @@ root_get(struct volume *vol, struct node **ret_node)
 	return rc == 0 ? node_get(vol, obj, ret_node) : rc;
 }
 
+/* A daos:// path that reaches a link names another container than the one that was opened. */
+static int
+link_refuse(const struct volume *vol, const char *path, char *err, size_t err_len)
+{
+	struct dfs_link_path found;
+
+	if (path == NULL || vol->dfs == NULL || dfs_cont_link_find(vol->dfs, path, 0, &found) != 0)
+		return 0;
+	snprintf(err, err_len, "--path: %s links to another container; use --pool %s --cont %s",
+		 found.path, found.link.pool, found.link.cont);
+	return EREMOTE;
+}
+
 int
 volume_home(struct dfuse *d, char *err, size_t err_len)
 {
@@ -300,6 +314,8 @@ volume_home(struct dfuse *d, char *err, size_t err_len)
 		rc = volume_connect(vol, conf->pool, conf->cont, err, err_len);
 	if (rc == 0)
 		rc = volume_ready(vol, err, err_len);
+	if (rc == 0 && !d->resuming)
+		rc = link_refuse(vol, conf->rel_path, err, err_len);
 	if (rc == 0 && !d->resuming && (rc = volume_save(vol)) == 0)
 		state_get()->home = record_off(vol->saved);
 	if (rc == 0 && !d->resuming && conf->dump_handles != NULL)

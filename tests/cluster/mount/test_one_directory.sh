@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 default_tests acls_are_cached_and_delayed library_inherits_acls library_uses_the_cache lookups_run_in_parallel
-default_tests moved_directory_moves_on
+default_tests moved_directory_moves_on time_changes_with_names
 full_tests killed_writer_keeps_its_lock
 
 pil4dfs=$prefix/lib64/libpil4dfs.so
@@ -70,6 +70,14 @@ moved_directory_moves_on() { # this kernel still knows it by its first name
 		python3 -c 'import os, sys; os.rename(*sys.argv[1:])' "$mnt/running/job" "$mnt/$place/job"
 		rmdir "on/$place/job"
 	done
+}
+
+time_changes_with_names() { # and only a program that looks at the time pays for it
+	local times=(python3 "$helpers/programs/dir_times.py")
+	start-dfuse.sh -m "$work/second" --pool tank --cont home
+	mkdir "$mnt/turns"
+	"${times[@]}" compare "$mnt/turns" second/turns
+	costs_less 800 requests '' "${times[@]}" create "$mnt/turns" second/turns
 }
 
 lookups_run_in_parallel() { # the kernel keeps the directory's attributes, and the mount knows only some of its names

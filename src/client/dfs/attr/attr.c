@@ -150,8 +150,7 @@ change_time(struct change *c)
 		atomic_store(&c->inode->open->wrote_ns, 0);
 	dfs_unlock(DFS_LOCK_INODES);
 	e = inode_entry(c->inode);
-	rc = S_ISDIR(e.mode) ? dir_measure(c->dfs, c->inode, &e, true)
-			     : inode_measure(c->dfs, c->inode);
+	rc = S_ISDIR(e.mode) ? dir_measure(c->dfs, c->inode, &e) : inode_measure(c->dfs, c->inode);
 	dfs_lock(DFS_LOCK_INODES);
 	c->changed = c->inode->measure.changed;
 	dfs_unlock(DFS_LOCK_INODES);
@@ -270,6 +269,7 @@ set_by_name(dfs_t *dfs, dfs_obj_t *parent, const char *name, bool follow, struct
 		rc = target_of(dfs, parent, name, follow, &obj, &own);
 	if (rc != 0)
 		return rc;
+	(void)buffered_flush(obj);
 	rc = may_set_attrs(dfs, obj, st, &flags);
 	if (rc == 0)
 		rc = change(dfs, obj, st, flags, false);

@@ -135,9 +135,7 @@ entry_to_stat(const dfs_t *dfs, const struct dfs_entry *e, const struct measure 
 			    used > m->size)
 				used = m->size;
 		}
-		if (m->ahead_ns != 0)
-			stat_changed(st, time_of_ns(max(m->ahead_ns, m->changed)));
-		else if (changed_since(e, m, &t))
+		if (changed_since(e, m, &t))
 			stat_changed(st, t);
 	}
 	st->st_blocks = (blkcnt_t)(used / BLOCK_BYTES + (used % BLOCK_BYTES != 0));
@@ -187,6 +185,8 @@ inode_stat(dfs_t *dfs, struct dfs_inode *inode, struct stat *ret_st)
 	entry_to_stat(dfs, &e, &m, ret_st);
 	if (wrote_ns != 0)
 		stat_changed(ret_st, time_of_ns(wrote_ns));
+	if (S_ISREG(e.mode))
+		buffered_size_seen(inode, ret_st->st_size);
 }
 
 void
@@ -210,11 +210,11 @@ measure_is_final(dfs_t *dfs, const struct dfs_inode *inode)
 }
 
 int
-dir_measure(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e, bool exact)
+dir_measure(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e)
 {
 	bool stamped = (e->flags & E_STAMPED) != 0;
 	struct measure m = {0};
-	int rc = stamped ? delegs_stamp(inode, exact, &m) : DELEGS_MISS;
+	int rc = stamped ? delegs_stamp(inode, &m.changed) : DELEGS_MISS;
 
 	if (rc == DELEGS_MISS) {
 		uint64_t asked_ns = mono_ns();
@@ -226,7 +226,7 @@ dir_measure(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e, bool
 	if (rc != 0)
 		return rc;
 	m.told = true;
-	if (stamped && m.ahead_ns == 0)
+	if (stamped)
 		stamp_recheck(dfs, inode, m.changed);
 	dfs_lock(DFS_LOCK_INODES);
 	/* This mount's last stamp may still be on its way. */
@@ -314,7 +314,7 @@ inode_measure(dfs_t *dfs, struct dfs_inode *inode)
 		atime_refresh(dfs, &e);
 	if (rc != 0 || !entry_is_measured(&e) || measure_is_final(dfs, inode))
 		return rc;
-	return S_ISDIR(e.mode) ? dir_measure(dfs, inode, &e, false) : file_measure(dfs, inode, &e);
+	return S_ISDIR(e.mode) ? dir_measure(dfs, inode, &e) : file_measure(dfs, inode, &e);
 }
 
 struct refresh {

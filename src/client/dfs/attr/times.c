@@ -169,7 +169,7 @@ dir_stamp_at(dfs_t *dfs, struct dfs_inode *dir, uint64_t ns)
 	dfs_lock(DFS_LOCK_INODES);
 	if ((dir->e.flags & E_STAMPED) != 0) {
 		ns = max(ns, dir->measure.changed);
-		dir->measure = (struct measure){.changed = ns, .ahead_ns = dir->measure.ahead_ns};
+		dir->measure = (struct measure){.changed = ns};
 	}
 	dfs_unlock(DFS_LOCK_INODES);
 	delegs_stamp_note(dir, ns, 0);

@@ -108,6 +108,8 @@ dfs_setxattr(dfs_t *dfs, dfs_obj_t *obj, const char *name, const void *value, da
 		rc = akey_make(dfs, obj, name, W_OK, akey);
 	if (rc == 0)
 		rc = acl_prepare(obj, name, value, size, &s);
+	if (rc == 0)
+		rc = buffered_flush(obj);
 	if (rc != 0)
 		return rc;
 	s.value.buf = calloc(1, size + 1);
@@ -134,7 +136,8 @@ dfs_removexattr(dfs_t *dfs, dfs_obj_t *obj, const char *name)
 	if (rc != 0)
 		return rc;
 	s.is_default = strcmp(name, ACL_DEFAULT) == 0;
-	return inode_edit(dfs, obj->inode, 0, set_fn, &s);
+	rc = buffered_flush(obj);
+	return rc != 0 ? rc : inode_edit(dfs, obj->inode, 0, set_fn, &s);
 }
 
 /* An open file that is gone has no attributes left. */

@@ -22,6 +22,7 @@
 #include "client/dfs/attr/permit.h"
 #include "client/dfs/check/check.h"
 #include "client/dfs/check/leak.h"
+#include "client/dfs/check/links.h"
 #include "client/dfs/dfs_internal.h"
 #include "client/dfs/find/find.h"
 #include "client/dfs/migrate/guard.h"
@@ -364,6 +365,7 @@ visit(struct dfs_walk *tree, struct dfs_found *f)
 	if (S_ISDIR(f->st.st_mode))
 		mark(w, dir_header_oid(f->oid));
 	atime_prune_keep(&w->atimes, f->oid);
+	link_report(w->title, f);
 	if (w->rc == 0 && f->entry != NULL) {
 		++*f->sum;
 		w->dir = f->parent;

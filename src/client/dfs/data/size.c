@@ -44,10 +44,15 @@ size_get(dfs_t *dfs, struct dfs_inode *inode, daos_size_t *ret_size)
 int
 dfs_get_size(dfs_t *dfs, dfs_obj_t *obj, daos_size_t *size)
 {
+	int rc;
+
 	if (dfs == NULL || obj == NULL || size == NULL || !S_ISREG(obj->mode) || !obj->is_open)
 		return EINVAL;
 	(void)buffered_flush(obj);
-	return size_get(dfs, obj->inode, size);
+	rc = size_get(dfs, obj->inode, size);
+	if (rc == 0)
+		buffered_size_seen(obj->inode, *size);
+	return rc;
 }
 
 struct wanted {

@@ -83,8 +83,8 @@ void delegs_listing_end(struct dfs_inode *dir, uint64_t begun, const struct dire
 bool delegs_subdirs(struct dfs_inode *dir, uint32_t most, int *ret_nr, uint64_t *ret_begun);
 /* The servers have counted them since then. */
 void delegs_subdirs_note(struct dfs_inode *dir, uint64_t begun, int nr);
-/* Set m->changed, or unless it has to be exact m->ahead_ns. DELEGS_MISS. */
-int delegs_stamp(struct dfs_inode *dir, bool exact, struct measure *m);
+/* Get the time of the directory's last change, if a delegation covers it. DELEGS_MISS. */
+int delegs_stamp(struct dfs_inode *dir, uint64_t *ret_ns);
 /* This mount has changed the directory at ns; or with asked_ns, has read that from the servers. */
 void delegs_stamp_note(struct dfs_inode *dir, uint64_t ns, uint64_t asked_ns);
 /* May this mount, which delays changes, have delayed one in the directory? */

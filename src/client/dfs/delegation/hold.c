@@ -172,7 +172,6 @@ granted(struct delegs *r, struct cached *c, const struct dc_deleg *deleg, uint64
 		c->stamp_known = true;
 	}
 	c->version = deleg_is_part(c->oid) ? 0 : deleg->version;
-	c->looks = (struct looks){0};
 	c->grantor = deleg->targets[0];
 	c->files = deleg->files;
 	c->opened = deleg->opened;

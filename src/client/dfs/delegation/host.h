@@ -48,6 +48,8 @@ bool dfs_data_trust(dfs_obj_t *obj, struct dfs_trust *ret_trust);
 /* A number that stays the same while no other client can have changed the file's array. 0: the
  * mount has no read delegation of the file. obtain: ask for one. */
 uint64_t dfs_obj_cover(dfs_obj_t *obj, bool obtain);
+/* Ask for a delegation that covers a directory's time. False: each look at it costs requests. */
+bool dfs_dir_time_cover(dfs_obj_t *dir);
 
 /* Other processes of the node are about to change names there. Release what they would recall. */
 void dfs_dir_give_way(dfs_obj_t *dir);

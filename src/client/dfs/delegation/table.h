@@ -50,17 +50,6 @@ struct item {
 
 enum tenure { DELEG_NONE, DELEG_HELD, DELEG_LEAVING };
 
-/* The requests for the time of a directory that no delegation covers (time.c). */
-struct looks {
-	uint64_t looked_ns;
-	uint64_t found_ns, changed_ns; /* the newest time, and the same by the monotonic clock */
-	uint32_t window_ns;            /* after that, a further change is likely */
-	uint32_t serial;               /* of the inode */
-	uint8_t request_nr, change_nr;
-	bool wide;
-	bool idle; /* the last look has found no change */
-};
-
 /* An object that has items, a part of a directory, or a home. Of the objects, only a directory and
  * the superblock can have a delegation. */
 struct cached {
@@ -91,7 +80,6 @@ struct cached {
 	bool opened, wide;       /* DELEG_OPENED, DELEG_WIDE */
 	uint32_t group_nr;       /* a part: of the object that has granted it */
 	uint32_t subdir_nr;      /* the part ".", if it is complete */
-	struct looks looks;
 
 	uint8_t state; /* enum tenure */
 	bool getting, recalled;

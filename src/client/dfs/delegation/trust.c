@@ -170,8 +170,7 @@ dir_trust(struct delegs *r, const struct remembered *m, struct dfs_trust *t)
 	struct cached *c = time_find(r, m->e.oid);
 
 	return trust_add(t, c, deleg_until(r, c)) && (m->e.flags & E_STAMPED) != 0 &&
-	       c->stamp_known && m->measure.told && m->measure.ahead_ns == 0 &&
-	       m->measure.changed >= c->stamp_ns;
+	       c->stamp_known && m->measure.told && m->measure.changed >= c->stamp_ns;
 }
 
 bool

@@ -12,6 +12,7 @@
 #include "client/dfs/attr/found.h"
 #include "client/dfs/attr/permit.h"
 #include "client/dfs/dfs_internal.h"
+#include "client/dfs/names/cont_link.h"
 
 /*
  * A walk: where it stands, and what is left of the path. It goes down by entries, and up by the
@@ -25,7 +26,8 @@ struct walk {
 	bool read;             /* ... if the walk has read that */
 	struct for_open *open; /* of the last name; NULL: that is not wanted */
 	int links;
-	char *path; /* what is left; owned */
+	char *path;                  /* what is left; owned */
+	struct dfs_link_path *found; /* not NULL: the walk searches a link to a container */
 };
 
 /* The reference is taken over. */
@@ -87,6 +89,24 @@ walk_follow(struct walk *w, const char *target, const char *rest)
 	return rc;
 }
 
+/* EREMOTE: the walk stands at a link to a container, and has to stop there. */
+static int
+walk_check_link(struct walk *w, int flags, const char *rest)
+{
+	struct dfs_cont_link link;
+	int rc;
+
+	if (w->found == NULL &&
+	    (!w->dfs->stops_at_links || (*rest == '\0' && (flags & O_NOFOLLOW) != 0)))
+		return 0;
+	rc = cont_link_read(w->at, &link);
+	if (rc == 0 && w->found != NULL) {
+		w->found->link = link;
+		snprintf(w->found->rest, sizeof(w->found->rest), "%s", rest);
+	}
+	return rc == 0 ? EREMOTE : rc == ENODATA ? 0 : rc;
+}
+
 /* *rest: the path after name. It moves if name is a link that is followed. */
 static int
 walk_name(struct walk *w, const char *name, int flags, char **rest)
@@ -99,7 +119,9 @@ walk_name(struct walk *w, const char *name, int flags, char **rest)
 		return rc;
 	if (!S_ISLNK(w->e.mode) || (**rest == '\0' && (flags & O_NOFOLLOW) != 0)) {
 		walk_stand(w, inode, true);
-		return S_ISDIR(w->e.mode) || **rest == '\0' ? 0 : ENOTDIR;
+		if (S_ISDIR(w->e.mode))
+			return walk_check_link(w, flags, *rest);
+		return **rest == '\0' ? 0 : ENOTDIR;
 	}
 	w->read = false;
 	rc = link_target(w->dfs, inode, &target);
@@ -132,6 +154,47 @@ walk(struct walk *w, int flags)
 	}
 	return rc == 0 && !w->read ? inode_read(w->dfs, w->at, DAOS_TX_NONE, NULL, &w->e, NULL)
 				   : rc;
+}
+
+/* Go up to the root, and write the path of where the walk stood. */
+static int
+walk_retrace(struct walk *w, char path[DFS_MAX_PATH])
+{
+	char name[DFS_MAX_NAME + 1];
+	size_t at = DFS_MAX_PATH - 1;
+	struct dfs_inode *up;
+
+	path[at] = '\0';
+	while (!same_oid(w->at->oid, w->dfs->root_oid) &&
+	       (up = inode_parent(w->at, name)) != NULL) {
+		const size_t len = strlen(name);
+
+		walk_stand(w, up, false);
+		if (len >= at)
+			return ENAMETOOLONG;
+		at -= len + 1;
+		path[at] = '/';
+		memcpy(path + at + 1, name, len);
+	}
+	memmove(path, path + at, DFS_MAX_PATH - at);
+	return 0;
+}
+
+int
+dfs_cont_link_find(dfs_t *dfs, const char *path, int flags, struct dfs_link_path *ret_found)
+{
+	struct walk w = {.dfs = dfs,
+			 .at = inode_ref(dfs->root->inode),
+			 .path = strdup(path),
+			 .found = ret_found};
+	int rc = w.path == NULL                 ? ENOMEM
+		 : strlen(path) >= DFS_MAX_PATH ? ENAMETOOLONG
+						: walk(&w, flags);
+
+	rc = rc == EREMOTE ? walk_retrace(&w, ret_found->path) : rc == 0 ? ENODATA : rc;
+	inode_put(dfs, w.at);
+	free(w.path);
+	return rc;
 }
 
 /* Open what a walk from start finds. ESTALE: it was freed right after the walk. */

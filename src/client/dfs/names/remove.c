@@ -541,7 +541,7 @@ remove_in(dfs_t *dfs, dfs_obj_t *parent, struct removal *r, bool force)
 {
 	int rc = name_prepare(dfs, &parent, r->name);
 
-	buffered_flush_all(dfs);
+	buffered_flush_fitting(dfs);
 	if (rc != 0)
 		return rc;
 	r->parent = parent;

@@ -23,6 +23,8 @@ bool buffered_io(dfs_obj_t *obj, const daos_array_iod_t *iod, const d_sg_list_t 
 		 daos_size_t *read_size, bool may_buffer, int *ret_rc);
 /* After any change of a file: what was fetched ahead is out of date. */
 void buffered_changed(const struct dfs_inode *inode);
+/* Drop what was fetched ahead if the program sees another size of the file than before. */
+void buffered_size_seen(const struct dfs_inode *inode, daos_size_t size);
 
 /* Store the buffered writes of a file. Returns the error with which any has ever failed. */
 int buffered_flush(const dfs_obj_t *obj);
@@ -30,7 +32,10 @@ int buffered_flush(const dfs_obj_t *obj);
 int buffered_stop(const dfs_obj_t *obj);
 /* Store those of a container, before a call that finds files by their names. */
 void buffered_flush_all(const dfs_t *dfs);
-/* The same. Returns the error of an open file that has this name, or lies below it. */
+/* The same before a removal. Writes for which there is no room yet stay buffered. */
+void buffered_flush_fitting(const dfs_t *dfs);
+/* Store those of a container. Returns the error of an open file that has this name, or lies below
+ * it. */
 int buffered_flush_name(const dfs_obj_t *dir, const char *name);
 /* The same, and forget what was fetched ahead. Returns any error of the mount's writes. */
 int buffered_sync(dfs_t *dfs, bool unmounting);

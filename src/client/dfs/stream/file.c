@@ -18,6 +18,12 @@
 
 enum { PAUSE_NS = 100000, RESCUE_MS = 20000, FILES_AT_ONCE = 32 };
 
+enum flush {
+	FLUSH_ALL,
+	FLUSH_AND_FREE, /* the buffer too */
+	FLUSH_FITTING,  /* writes for which the servers have no room stay buffered */
+};
+
 /* Under DFS_LOCK_BUFFERS. */
 static struct {
 	struct htable by_oid;
@@ -195,14 +201,16 @@ failure_note(struct buffered_file *f, int err)
 	dfs->buffered_err = f->err;
 }
 
-int
-buffered_store(struct buffered_file *f)
+static int
+store(struct buffered_file *f, enum flush how)
 {
 	int rc;
 
 	if (f->writes.nr == 0)
 		return f->err;
 	rc = extents_write(&f->writes, f->writer);
+	if (how == FLUSH_FITTING && no_room(rc))
+		return 0;
 	if (rc != 0)
 		failure_note(f, rc);
 	extents_clear(&f->writes);
@@ -213,14 +221,22 @@ buffered_store(struct buffered_file *f)
 	return f->err;
 }
 
+int
+buffered_store(struct buffered_file *f)
+{
+	return store(f, FLUSH_ALL);
+}
+
 /* With the lock of the table, which it releases meanwhile. The file may be gone afterwards. */
 static void
-flush_locked(struct buffered_file *f, bool frees)
+flush_locked(struct buffered_file *f, enum flush how)
 {
+	const bool frees = how == FLUSH_AND_FREE;
+
 	f->refs++;
 	files_unlock();
 	buffered_lock(f);
-	(void)buffered_store(f);
+	(void)store(f, how);
 	if (frees)
 		extents_fini(&f->writes);
 	files_lock();
@@ -252,7 +268,7 @@ buffered_reserve(struct buffered_file *f, size_t bytes)
 			largest = other;
 	}
 	buffered_unlock(f);
-	flush_locked(largest, true);
+	flush_locked(largest, FLUSH_AND_FREE);
 	files_unlock();
 	buffered_lock(f);
 	return false;
@@ -266,7 +282,7 @@ same_flush_locked(const struct dfs_inode *inode, const struct dfs_inode *except)
 
 	for (struct buffered_file *f = NULL; (f = same_next_locked(inode, f)) != NULL;) {
 		if (f->inode != except && f->dirty_seq != 0 && f->dirty_seq <= seq) {
-			flush_locked(f, false);
+			flush_locked(f, FLUSH_ALL);
 			f = NULL;
 		}
 	}
@@ -329,10 +345,25 @@ buffered_changed(const struct dfs_inode *inode)
 	files_unlock();
 }
 
+void
+buffered_size_seen(const struct dfs_inode *inode, daos_size_t size)
+{
+	if (files.nr == 0)
+		return;
+	files_lock();
+	for (struct buffered_file *f = NULL; (f = same_next_locked(inode, f)) != NULL;) {
+		if (f->seen_bytes != size)
+			ahead_forget(f);
+		f->seen_bytes = size;
+	}
+	files_unlock();
+}
+
 /* --- all files --- */
 
 struct flushing {
 	const dfs_t *dfs;
+	enum flush how;
 	uint64_t begun_seq, last_seq; /* the files between these are left */
 };
 
@@ -354,7 +385,7 @@ flush_worker(void *arg, uint32_t worker)
 
 		if (is_left(all, f)) {
 			all->begun_seq = f->dirty_seq;
-			flush_locked(f, false);
+			flush_locked(f, all->how);
 			pos = &files.dirty;
 		}
 	}
@@ -363,10 +394,10 @@ flush_worker(void *arg, uint32_t worker)
 }
 
 /* Writes that come meanwhile are not waited for. dfs NULL: those of all containers. */
-void
-buffered_flush_all(const dfs_t *dfs)
+static void
+flush_each(const dfs_t *dfs, enum flush how)
 {
-	struct flushing all = {.dfs = dfs};
+	struct flushing all = {.dfs = dfs, .how = how};
 	struct list *pos;
 	uint32_t nr = 0;
 
@@ -379,6 +410,18 @@ buffered_flush_all(const dfs_t *dfs)
 	files_unlock();
 	if (nr > 0 && together(MIN(nr, FILES_AT_ONCE), flush_worker, &all) != 0)
 		flush_worker(&all, 0); /* each file must get its error */
+}
+
+void
+buffered_flush_all(const dfs_t *dfs)
+{
+	flush_each(dfs, FLUSH_ALL);
+}
+
+void
+buffered_flush_fitting(const dfs_t *dfs)
+{
+	flush_each(dfs, FLUSH_FITTING);
 }
 
 static bool
@@ -543,15 +586,19 @@ int
 buffered_open(dfs_obj_t *obj, bool just_read)
 {
 	struct buffered_file *f;
+	struct dfs_entry e;
 
 	stat_ahead_forget();
 	if (!obj->dfs->buffered)
 		return 0;
 	exit_register(&files.ends_at_exit, process_ends);
+	e = inode_entry(obj->inode);
 	files_lock();
 	f = own_locked(obj->inode);
 	if (f == NULL)
 		f = create_locked(obj->inode);
+	if (f != NULL)
+		f->seen_bytes = (e.flags & E_SMALL) != 0 ? e.body_len : DFS_MAX_FSIZE;
 	if (f != NULL && (f->obj_nr++ > 0 || !just_read))
 		ahead_forget(f);
 	files_unlock();

@@ -26,6 +26,7 @@ struct buffered_file {
 	uint32_t obj_nr, refs;
 	uint64_t dirty_seq; /* 0: it has no writes */
 	size_t reserved_bytes;
+	daos_size_t seen_bytes; /* the last size that a call has found; DFS_MAX_FSIZE: none */
 
 	pthread_mutex_t lock;
 	const void *_Atomic holder; /* names the thread that has the lock, or NULL */

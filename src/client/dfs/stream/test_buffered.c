@@ -152,6 +152,62 @@ no_space(enum mem_op op, void *arg)
 }
 
 static void
+test_removal_makes_room(void **state)
+{
+	dfs_obj_t *obj = file_open(dfs, "new", 0);
+
+	t_file(NULL, "old", "whole");
+	ok(record_write(obj, 0));
+	memdaos_set_hook(no_space, NULL);
+	ok(dfs_remove(dfs, NULL, "old", false, NULL));
+	memdaos_set_hook(NULL, NULL);
+	ok(record_write(obj, 1));
+	assert_true(record_is_right(obj, 0));
+	ok(dfs_release(obj));
+	rc_is(stored_bytes("new"), 2 * RECORD);
+}
+
+static void
+test_attributes_follow_data(void **state)
+{
+	dfs_obj_t *obj = file_open(dfs, "f", 0);
+
+	ok(record_write(obj, 0));
+	ok(dfs_setxattr(dfs, obj, "user.done", "1", 1, 0));
+	rc_is(stored_bytes("f"), RECORD);
+	ok(record_write(obj, 1));
+	ok(dfs_removexattr(dfs, obj, "user.done"));
+	rc_is(stored_bytes("f"), 2 * RECORD);
+	ok(record_write(obj, 2));
+	ok(dfs_chmod(dfs, NULL, "f", 0444));
+	rc_is(stored_bytes("f"), 3 * RECORD);
+	ok(record_write(obj, 3));
+	memdaos_set_hook(no_space, NULL);
+	rc_is(dfs_setxattr(dfs, obj, "user.done", "1", 1, 0), ENOSPC);
+	memdaos_set_hook(NULL, NULL);
+	rc_is(dfs_release(obj), ENOSPC);
+	rc_is(dfs_sync(dfs), ENOSPC);
+}
+
+static void
+test_reads_reach_the_size(void **state)
+{
+	dfs_obj_t *writer = file_open(stranger, "f", 0), *reader = file_open(dfs, "f", 0);
+	daos_size_t size;
+	struct stat st;
+
+	for (int i = 0; i < 12; i++) {
+		ok(record_write(writer, i));
+		ok(i % 3 == 0   ? dfs_get_size(dfs, reader, &size)
+		   : i % 3 == 1 ? dfs_ostat(dfs, reader, &st)
+				: dfs_stat(dfs, NULL, "f", &st));
+		assert_true(record_is_right(reader, i));
+	}
+	ok(dfs_release(reader));
+	ok(dfs_release(writer));
+}
+
+static void
 test_failure(void **state)
 {
 	dfs_obj_t *obj = file_open(dfs, "new", 0);
@@ -316,9 +372,18 @@ int
 main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
-	    TEST(test_model),        TEST(test_batches),    TEST(test_choice),
-	    TEST(test_array_handle), TEST(test_failure),    TEST(test_bound),
-	    TEST(test_threads),      TEST(test_stat_ahead), TEST(test_stat_ahead_ends),
+	    TEST(test_model),
+	    TEST(test_batches),
+	    TEST(test_choice),
+	    TEST(test_array_handle),
+	    TEST(test_failure),
+	    TEST(test_bound),
+	    TEST(test_threads),
+	    TEST(test_stat_ahead),
+	    TEST(test_stat_ahead_ends),
+	    TEST(test_removal_makes_room),
+	    TEST(test_attributes_follow_data),
+	    TEST(test_reads_reach_the_size),
 	};
 
 	if (argc > 1)

@@ -241,7 +241,7 @@ take_path(struct dfuse_conf *c, const char *path)
 	}
 	c->pool = strdup(attr.da_pool);
 	c->cont = strdup(attr.da_cont);
-	duns_destroy_attr(&attr);
+	c->rel_path = attr.da_rel_path;
 	return 0;
 }
 

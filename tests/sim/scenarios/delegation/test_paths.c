@@ -1,6 +1,6 @@
 /*
  * Walking through a directory that others change: a narrow one, a wide one, and one that widens.
- * A call sees every change that has returned, and the directory's time never lags.
+ * A call sees every change that has returned, and the directory's time changes with its names.
  */
 #include <errno.h>
 #include <stdlib.h>
@@ -293,10 +293,33 @@ walk_often(void *arg)
 		OK(dfs_subdirs_count(u->host.dfs, u->top, &nr));
 		SC_CHECK(nr == (u->site->shape == NARROW ? SUBDIR_NR + u->site->further_nr : -1));
 		entry_check(arg, i % SUBDIR_NR);
-		time_check(arg);
+		/* As dfuse does for a check of permissions. */
+		if (u->site->names && !u->site->stop && !dfs_dir_time_cover(u->top))
+			OK(dfs_obj_check(u->top));
+		else
+			time_check(arg);
 		dc_sleep(2 * SC_MS);
 	}
 	return 0;
+}
+
+/* Each new name is created and renamed. */
+static int
+time_follows_changes(void *arg)
+{
+	struct user *u = arg;
+	const uint32_t name_nr = u->site->name_nr;
+	uint64_t last_ns = time_check(u);
+	uint32_t step_nr = 0;
+
+	for (uint32_t i = 0; i < 300; i++) {
+		const uint64_t ns = time_check(u);
+
+		step_nr += ns != last_ns;
+		last_ns = ns;
+		dc_sleep(2 * SC_MS);
+	}
+	return step_nr > 2 * (u->site->name_nr - name_nr + 1);
 }
 
 static int
@@ -340,6 +363,7 @@ cheap(uint64_t seed)
 	walks_are_cheap(s);
 	OK(host_run(&s->users->host, time_is_exact, s->users));
 	s->names = true;
+	OK(host_run(&s->users->host, time_follows_changes, s->users));
 	walks_are_cheap(s);
 	OK(host_run(&other->host, subdirs_change, other));
 	OK(host_run(&s->users->host, walk_often, s->users));
@@ -348,7 +372,6 @@ cheap(uint64_t seed)
 	walks_are_cheap(s);
 	s->stop = true;
 	OK(host_await(&other->host, &changing, 10));
-	sim_run_for(s->sc.sim, 300 * SC_MS);
 	OK(host_run(&s->users->host, time_is_exact, s->users));
 	OK(host_run(&s->users->host, time_is_exact, s->users));
 	sim_run_for(s->sc.sim, 2 * SC_SEC);

@@ -1,0 +1,34 @@
+/* Reporting the files that lie beneath a link to a container, where no mount shows them. */
+#include "client/dfs/check/links.h"
+
+#include <stdio.h>
+
+#include "client/dfs/dfs_types.h"
+#include "client/dfs/names/cont_link.h"
+
+/* The walk itself reports a directory that cannot be read. Its objects do not know their entries.
+ */
+void
+link_report(const char *title, const struct dfs_found *f)
+{
+	struct dfs_cont_link link = {0};
+	dfs_obj_t *dir;
+	int rc;
+
+	if (!S_ISDIR(f->st.st_mode) || !f->has_xattrs ||
+	    dfs_lookup_rel(f->parent->dfs, f->parent, f->name, O_PATH | O_NOFOLLOW, &dir, NULL,
+			   NULL) != 0)
+		return;
+	rc = dfs_cont_link_read(dir, &link);
+	dfs_release(dir);
+	if (!link.has_entries)
+		return;
+	if (rc == 0)
+		printf("%s: files hidden beneath a link to container %s; `daos filesystem "
+		       "fix-link` moves them out: %s\n",
+		       title, link.cont, f->path);
+	else
+		printf("%s: files beneath a link to the missing container %s; `daos filesystem "
+		       "fix-link` removes the link: %s\n",
+		       title, link.cont, f->path);
+}
