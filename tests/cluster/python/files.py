@@ -1,7 +1,9 @@
 """The fsspec file system and the streams below it, in the container tank/files. $MOUNT is an uncached mount of it."""
 import array
 import concurrent.futures
+import contextlib
 import errno
+import gzip
 import os
 import pathlib
 import pickle
@@ -135,6 +137,69 @@ class Files(unittest.TestCase):
             with fsspec.open(url, "a") as file:
                 file.write(" twice")
         self.assertEqual(self.fs.cat(url), b"completed twice")
+
+    def test_append_keeps_what_was_flushed(self):
+        for number, opener in enumerate((self.fs.open, fsspec.open) * 2):
+            url, log = f"daos://{self.top}/{number}", self.mounted / str(number)
+            with self.assertRaises(ZeroDivisionError), opener(url, "ab" if number < 2 else "a") as file:
+                for text in "one ", "two " * 20000, "three ":
+                    file.write(text.encode() if number < 2 else text)
+                    file.flush()
+                    with log.open("a") as other:
+                        other.write("| ")
+                file.write(b"half" if number < 2 else "half")
+                1 / 0
+            self.assertTrue(log.read_text() == f"one | {'two ' * 20000}| three | ")
+        self.assertEqual(len(os.listdir(self.mounted)), 4)
+
+    def test_append_flushed_in_other_ways(self):
+        url = f"daos://{self.top}/f"
+        with self.assertRaises(ZeroDivisionError), self.fs.open(url, "a") as file, contextlib.ExitStack() as stack:
+            stack.callback(lambda: print("failed", file=file, flush=True))
+            1 / 0
+        with self.fs.open(url, "a+b") as file:
+            for size in 4, 2:
+                file.write(b"more")
+                file.flush()
+                file.truncate(size)
+                file.flush()
+                file.seek(0)
+                self.assertEqual((file.read(), self.fs.cat(url)), (b"failed"[:size],) * 2)
+        with self.assertRaises(ZeroDivisionError), self.fs.transaction, self.fs.open(url, "a") as file:
+            print("undone", file=file, flush=True)
+            1 / 0
+        self.assertEqual(self.fs.cat(url), b"fa")
+        with self.assertRaises(ZeroDivisionError), fsspec.open(f"{url}.gz", "at", compression="gzip") as file:
+            print("outer", file=file, flush=True)
+            with fsspec.open(f"{url}.gz", "at", compression="gzip") as other:
+                print("inner", file=other)
+            1 / 0
+        self.assertEqual(gzip.decompress(self.fs.cat(f"{url}.gz")), b"inner\nouter\n")
+
+    def test_container_that_has_gone(self):
+        def daos(*words):
+            subprocess.run(["daos", "container", *words], check=True, stdout=subprocess.DEVNULL)
+
+        def reads_fail(fs, top):
+            store = fs.get_mapper(top)
+            for read in lambda: store.get("0"), lambda: store.getitems(["0"]), lambda: fs.open(f"{top}/0"):
+                with self.assertRaises(OSError) as caught:
+                    read()
+                self.assertNotIsInstance(caught.exception, FileNotFoundError)
+
+        daos("create", "--type=POSIX", "tank", "before")
+        old = fsspec.filesystem("daos", skip_instance_cache=True)
+        old.pipe("tank/before/a/0", b"chunk")
+        self.assertEqual(old.cat("tank/before/a/0"), b"chunk")
+        daos("set-prop", "tank", "before", "label:after")
+        for top in "tank/before/a", "tank/after@none/a", "nopool/after/a":
+            reads_fail(self.fs, top)
+            self.assertFalse(self.fs.exists(f"{top}/0"))
+            self.assertRaises(FileNotFoundError, self.fs.ls, top)
+        for cache in "filecache", "simplecache", "blockcache":
+            reads_fail(fsspec.filesystem(cache, fs=self.fs), "tank/before/a")
+        daos("destroy", "--force", "tank", "after")
+        reads_fail(old, "tank/before/a")
 
     def test_exclusive(self):
         first, second = (self.fs.open(f"{self.top}/f", "xb") for _ in range(2))

@@ -97,7 +97,12 @@ class Datasets(Case):
             self.put(name, b"1234")
         for name, target in (("link", "a"), ("loop", "."), ("dangling", "none")):
             os.symlink(target, self.mounted / name)
-        with self.files.writer("unfinished"):
+        for name in ".daos-backup/state.json", ".daos-s3.7/t.1", ".daos-copy.0123456789abcdef":
+            self.put(name, b"no sample")
+        subprocess.run(["daos", "container", "create", "--type=POSIX", f"--path={self.mounted}/other", "tank"], check=True)
+        self.assertRaisesRegex(OSError, "other links to another container", Dataset, "tank", "files", f"{self.top}/other")
+        self.assertRaisesRegex(OSError, "other links to another container", self.files.writer, "other/f")
+        with self.files.writer("unfinished"), self.assertWarnsRegex(RuntimeWarning, "leaves out 3 .*/dangling .*/loop .*/other "):
             data = Dataset("tank", "files", self.top)
         self.assertEqual(data.objects, [(f"{self.top}/{name}", 4) for name in ("a", "b", "c", "link")])
         self.put("a", b"grown and grown")

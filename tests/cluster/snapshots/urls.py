@@ -25,7 +25,7 @@ with fsspec.open(f"daos://tank/{cont}@then/text") as file:
 assert fs.glob(f"tank/{cont}@then/te*") == [f"tank/{cont}@then/text"]
 assert error_of(fs.pipe, f"tank/{cont}@then/text", b"x") == errno.EROFS
 assert error_of(fs.rm_file, f"tank/{cont}@then/text") == errno.EROFS
-assert error_of(fs.cat_file, f"tank/{cont}@never/text") == errno.ENOENT
+assert error_of(fs.cat_file, f"tank/{cont}@never/text") == errno.ENXIO
 assert error_of(fs.cat_file, f"tank/{cont}@/text") == errno.EINVAL
 subprocess.run(["daos", "container", "destroy-snap", "tank", cont, "--snap=then"], check=True)
 while (number := error_of(fs.cat_file, f"tank/{cont}@then/text")) == 0:

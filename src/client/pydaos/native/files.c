@@ -15,6 +15,10 @@ int dfs_replace(dfs_t *dfs, dfs_obj_t *parent, const char *name, const char *new
 		const struct stat *expected);
 int dfs_append_named(dfs_t *dfs, dfs_obj_t *obj, d_sg_list_t *sgl);
 int dfs_permits(dfs_obj_t *obj, int access, bool real);
+/* And these (client/dfs/names/cont_link.h and reserved.h). */
+void dfs_stop_at_links(dfs_t *dfs);
+int dfs_cont_link_describe(dfs_t *dfs, const char *path, char **ret_link, char **ret_url);
+unsigned int dfs_name_reserved(const char *name, bool is_dir);
 /* And these (client/dfs/stream/ahead.h). */
 bool dfs_ahead_stream(struct dfs_ahead **ahead, dfs_obj_t *obj, int64_t file_bytes, void *buf,
 		      int64_t len, int64_t off);
@@ -88,6 +92,7 @@ mount_connect(PyObject *module, PyObject *args)
 	WITHOUT_GIL(rc = dfs_connect_checked(pool, cont, writable ? O_RDWR : O_RDONLY, &dfs));
 	if (rc != 0)
 		return raise_errno(rc);
+	dfs_stop_at_links(dfs);
 	capsule = PyCapsule_New(dfs, MOUNT, mount_free);
 	if (capsule == NULL)
 		dfs_disconnect(dfs);
@@ -173,6 +178,40 @@ file_lookup(PyObject *module, PyObject *args)
 		return NULL;
 	WITHOUT_GIL(rc = dfs_lookup(dfs, path, flags, &obj, &mode, NULL));
 	return rc != 0 ? raise_errno(rc) : Py_BuildValue("NI", file_wrap(mount, obj), mode);
+}
+
+static PyObject *
+cont_link_find(PyObject *module, PyObject *args)
+{
+	PyObject *mount, *result;
+	char *link, *url;
+	const char *path;
+	dfs_t *dfs;
+	int rc;
+
+	if (!PyArg_ParseTuple(args, "Oy", &mount, &path))
+		return NULL;
+	dfs = PyCapsule_GetPointer(mount, MOUNT);
+	if (dfs == NULL)
+		return NULL;
+	WITHOUT_GIL(rc = dfs_cont_link_describe(dfs, path, &link, &url));
+	if (rc != 0)
+		return raise_errno(rc);
+	result = Py_BuildValue("yy", link, url);
+	free(link);
+	free(url);
+	return result;
+}
+
+static PyObject *
+name_reserved(PyObject *module, PyObject *args)
+{
+	const char *name;
+	int is_dir;
+
+	if (!PyArg_ParseTuple(args, "yp", &name, &is_dir))
+		return NULL;
+	return PyLong_FromLong(dfs_name_reserved(name, is_dir));
 }
 
 static PyObject *
@@ -531,6 +570,8 @@ file_append(PyObject *module, PyObject *args)
 PyMethodDef file_methods[] = {
     {"connect", mount_connect, METH_VARARGS},
     {"lookup", file_lookup, METH_VARARGS},
+    {"find_cont_link", cont_link_find, METH_VARARGS},
+    {"reserved", name_reserved, METH_VARARGS},
     {"create", file_create, METH_VARARGS},
     {"remove", file_remove, METH_VARARGS},
     {"move", file_move, METH_VARARGS},

@@ -15,6 +15,7 @@ from ._errors import EVICTED, require_names
 from ._paths import O_PATH, Opened, Walker
 
 LIST_BATCH = 128
+RESERVED_UNFINISHED = 1
 _LINKS_MAX = 40  # in one path, as on Linux
 _CONNECT_HINTS = {
     errno.ENOENT: "there is no such pool, container or snapshot",
@@ -40,6 +41,11 @@ def absolute(*parts: str | os.PathLike[str]) -> str:
     return "/" + posixpath.normpath(posixpath.join("/", *parts)).lstrip("/")
 
 
+def reserved(path: str, st: Stat) -> int:
+    """Tell for what libdfs reserves an entry's name. 0 is a user's name."""
+    return _native.reserved(os.fsencode(posixpath.basename(path)), stat.S_ISDIR(st.mode)) if "/." in path else 0
+
+
 def _connect_error(error: OSError, url: str) -> OSError:
     hint = _CONNECT_HINTS.get(error.errno, "check that daos_agent and the servers run, and DAOS_AGENT_DRPC_DIR")
     return OSError(error.errno, f"{error.strerror} ({hint})", url)
@@ -57,6 +63,7 @@ class Mount:
     """Paths must come from `absolute()`. Every `OSError` has the URL of the path as its file name. A pickled copy connects anew.
 
     A `cont` of the form `CONTAINER@SNAPSHOT` gives that snapshot, in which every change fails with EROFS.
+    A path at or through a link to another container fails with EREMOTE.
     """
 
     def __init__(self, pool: Any, cont: Any, writable: bool, expiry_s: float = 0) -> None:
@@ -84,6 +91,11 @@ class Mount:
 
     def error(self, number: int, path: str) -> OSError:
         handle = self._handle
+        if number == errno.EREMOTE and handle is not None:
+            with suppress(OSError):
+                link, url = map(os.fsdecode, _native.find_cont_link(handle, os.fsencode(path)))
+                advice = "which the snapshot does not contain; its present files are at" if "@" in self.cont else "so use"
+                return OSError(number, f"{link} links to another container, {advice} {url}", self.url(path))
         if number == errno.ECONNABORTED or (number not in _ANSWERS and handle is not None and _native.evicted(handle)):
             return OSError(errno.ECONNABORTED, EVICTED, self.url(path))
         if number == errno.ERESTART and "@" in self.cont:
@@ -149,8 +161,16 @@ class Mount:
             return self.open_dir(parent), os.fsencode(name)
 
     def stat(self, path: str) -> Stat:
+        """A link to a container is a directory, as in the listing of its parent."""
         with self.naming(path):
-            return Stat(*_native.stat(self.lookup(path)[0]))
+            file, mode = self.lookup(path, O_PATH | os.O_NOFOLLOW)
+            return Stat(*_native.stat(self.lookup(path)[0] if stat.S_ISLNK(mode) else file))
+
+    def refuse_cont_link(self, path: str) -> None:
+        """Raise EREMOTE if the path names a link to a container, which only looks like an empty directory."""
+        with suppress(FileNotFoundError), self.naming(path):
+            if stat.S_ISDIR(self.lookup(path, O_PATH | os.O_NOFOLLOW)[1]):
+                self.lookup(path)
 
     def list_dir(self, path: str, batch: int = LIST_BATCH) -> list[tuple[str, Stat]]:
         """The paths in a directory, sorted. A symbolic link has the attributes of its target, or its own if it leads nowhere."""
@@ -163,7 +183,7 @@ class Mount:
             try:
                 return path, self.stat(path)
             except OSError as error:
-                if error.errno not in (errno.ENOENT, errno.ENOTDIR, errno.ELOOP, errno.EINVAL, errno.EACCES):
+                if error.errno not in (errno.ENOENT, errno.ENOTDIR, errno.ELOOP, errno.EINVAL, errno.EACCES, errno.EREMOTE):
                     raise
         return path, own
 
@@ -204,10 +224,12 @@ class Mount:
                 self.mkdir(path)
 
     def remove(self, path: str, recursive: bool = False) -> None:
+        self.refuse_cont_link(path)
         with self.naming(path):
             _native.remove(*self.place(path), recursive)
 
     def rename(self, path: str, new_path: str) -> None:
+        self.refuse_cont_link(new_path)
         try:
             _native.move(*self.place(path), *self.place(new_path))
         except OSError as error:

@@ -31,6 +31,8 @@ def evicted(mount: Mount) -> bool: ...
 def uuids(mount: Mount) -> tuple[str, str]: ...  # pool, container
 def read_link(link: File) -> bytes: ...
 def lookup(mount: Mount, path: bytes, flags: int) -> tuple[File, int]: ...  # with its mode
+def find_cont_link(mount: Mount, path: bytes) -> tuple[bytes, bytes]: ...  # the link, and the URL that the path leads to
+def reserved(name: bytes, is_dir: bool) -> int: ...  # 0: no; 1: for unfinished work; 2: for the state of a backup
 def create(directory: File, name: bytes, mode: int, class_id: int, chunk_bytes: int) -> File: ...  # exclusive
 def require(file: File, access: int) -> None: ...  # os.R_OK, os.W_OK or os.X_OK
 def copy_permissions(old: File, new: File) -> None: ...  # mode and ACL; group and owner where the user may

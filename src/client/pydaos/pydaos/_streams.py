@@ -5,7 +5,6 @@ import errno
 import io
 import mmap
 import os
-import re
 import stat
 import sys
 import threading
@@ -25,7 +24,6 @@ CALL_BYTES = 1024 * MIB  # per call of the extension, which Ctrl-C cannot interr
 STEP_BYTES = 8 * 1024  # smaller reads do not each call the extension
 KEPT_STEP_NR = 4
 WHOLE_BYTES = 64 * 1024  # a stream reads a file of up to this size at once
-PARTIAL_NAME = re.compile(r"\.pydaos-[0-9a-f]{16}\.partial")
 
 
 @dataclass(frozen=True)
@@ -183,6 +181,10 @@ class WriteBuffer(io.BufferedIOBase):
         self._failure: BaseException | None = None
         self._stored_bytes = self._gathered_bytes = 0
         self._gathered = mmap.mmap(-1, GATHER_BYTES, mmap.MAP_PRIVATE)  # takes memory only as it fills
+        self._create_hidden()
+
+    def _create_hidden(self) -> None:
+        mount, path, options = self._mount, self._path, self._options
         self._partial_name = f".pydaos-{os.urandom(8).hex()}.partial".encode()
         old = self._check_target()
         mode = options.mode if old is None else options.mode & 0o700
@@ -217,6 +219,7 @@ class WriteBuffer(io.BufferedIOBase):
                 return None
             raise
         if stat.S_ISDIR(mode):
+            self._mount.refuse_cont_link(self._path)
             raise self._mount.error(errno.EISDIR, self._path)
         if self._options.open_flags & os.O_EXCL:
             raise self._mount.error(errno.EEXIST, self._path)

@@ -19,6 +19,7 @@ from ._streams import CALL_BYTES, GATHER_BYTES, MIB, BufferedReader, Options, Re
 
 _WITH_EXCEPT_START = dis.opmap["WITH_EXCEPT_START"]
 _APPEND_BYTES = MIB  # per transaction, as through a mount
+_COMPRESSED = (b"\x1f\x8b\x08", b"\x28\xb5\x2f\xfd", b"\x04\x22\x4d\x18")  # gzip, Zstandard and LZ4 pass flush() on
 
 
 def _reopen(fs: Any, path: str, version: tuple[int, float], position: int, options: dict[str, Any]) -> Any:
@@ -62,16 +63,23 @@ class CachedFile(AbstractBufferedFile):
         return _reopen, (self.fs, self.path, self.raw.version(), self.tell(), self._options)
 
 
-def _with_block_fails() -> bool:
-    """Is a caller the `__exit__` of a block that an exception leaves?
+def _failing_exit() -> list[FrameType] | None:
+    """Return the callers up to the `__exit__` of a block that an exception leaves, or None if there is no such block.
 
     Text wrappers, compressors and `fsspec.open()` call `close()` from there without passing the exception on. `sys.exc_info()`
     alone would also be set in an `except` clause that completes the file.
     """
-    frame: FrameType | None = sys._getframe()
+    callers, frame = [], sys._getframe().f_back
     while frame is not None and frame.f_code.co_code[frame.f_lasti] != _WITH_EXCEPT_START:
+        callers.append(frame)
         frame = frame.f_back
-    return frame is not None
+    return callers if frame is not None else None
+
+
+def _only_close(callers: list[FrameType]) -> bool:
+    """Tell whether these callers of `flush()` are wrappers that close, and not the program's own `__exit__`."""
+    names = {frame.f_code.co_name for frame in callers if frame.f_globals.get("__name__") != "contextlib"}
+    return "close" in names or names == {"flush"}
 
 
 class WriteFile(WriteBuffer):
@@ -153,7 +161,7 @@ class WriteFile(WriteBuffer):
 
     def close(self) -> None:
         error = sys.exc_info()[1]
-        self._end(error if error not in (None, self._handled) and _with_block_fails() else None)
+        self._end(error if error not in (None, self._handled) and _failing_exit() else None)
 
     def _end(self, error: BaseException | None) -> None:
         """`error` leaves the `with` block. GeneratorExit is the regular end of a generator that writes what it is sent."""
@@ -185,17 +193,20 @@ class UpdateFile(WriteFile):
 
     def __init__(self, mount: Mount, path: str, options: Options) -> None:
         super().__init__(mount, path, options)
-        self._loaded = False
         try:
-            self._old_bytes, self._version = 0, b""
-            with suppress(FileNotFoundError), mount.naming(path):
-                self._old_bytes, self._version = _native.version(self._opened()[0], self._final_name)
-            self._bytes = self._old_bytes
+            self._look()
             if self._loads_at_once:
                 self._load()
         except BaseException:
             self.discard()
             raise
+
+    def _look(self) -> None:
+        """Take the file as it is now for the old contents."""
+        self._loaded, self._old_bytes, self._version = False, 0, b""
+        with suppress(FileNotFoundError), self._mount.naming(self._path):
+            self._old_bytes, self._version = _native.version(self._opened()[0], self._final_name)
+        self._bytes = self._old_bytes
 
     def _load(self) -> None:
         """Copy the old contents into the hidden file, once."""
@@ -226,21 +237,55 @@ def _appended(file: _native.File, data: memoryview) -> bool:
 
 
 class AppendFile(UpdateFile):
-    """Mode `a`: `close()` appends the new data to the file, after whatever others have appended.
+    """Mode `a`: `flush()` and `close()` append the new data to the file, after whatever others have appended.
 
     Only a program that reads or truncates needs the old contents. After a truncation the file is replaced as in mode `r+`.
+    A compressed stream is appended only as a whole, because half of one would make all later data unreadable.
     """
 
     _loads_at_once = False
 
     def __init__(self, mount: Mount, path: str, options: Options) -> None:
-        self._truncated = False
+        self._truncated = self._flushed = False
+        self._head = b""  # the first bytes that were written
         super().__init__(mount, path, options)
         self._stored_bytes = self._bytes
 
     def write(self, data: Any) -> int:
         self.seek(0, os.SEEK_END)
+        if len(self._head) < 4:
+            self._head += bytes_of(data)[:4]
         return super().write(data)
+
+    def _has_changes(self) -> bool:
+        return self._truncated or self._bytes > self._old_bytes
+
+    def flush(self) -> None:
+        super().flush()
+        if self._open is None or not self.autocommit or self._pid != os.getpid() or not self._has_changes():
+            return
+        if sys.exc_info()[1] not in (None, self._handled) and _only_close(_failing_exit() or []):
+            return
+        self._flushed = True
+        if not self._head.startswith(_COMPRESSED):
+            self._publish_and_continue()
+
+    def _publish_and_continue(self) -> None:
+        position = self.tell() if self.tell() != self._bytes else None
+        with self._settled() as hidden:
+            self._publish()
+            if self._open is None:
+                self._create_hidden()
+            else:
+                _native.truncate(hidden, 0)
+            self._look()
+        self._truncated, self._stored_bytes = False, self._bytes if position is None else position
+
+    def _end(self, error: BaseException | None) -> None:
+        if self._flushed and self._failure is None and not self._has_changes():
+            self.discard()
+        else:
+            super()._end(None if self._flushed and self._head.startswith(_COMPRESSED) else error)
 
     def readinto(self, buffer: Any) -> int:
         self._load()

@@ -6,6 +6,8 @@ import errno
 import os
 import shutil
 import stat
+import sys
+import warnings
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from pathlib import PurePosixPath
@@ -13,14 +15,15 @@ from typing import Any
 
 from fsspec import AbstractFileSystem
 
-from ._mount import Mount, Stat, absolute, list_names
+from ._mount import RESERVED_UNFINISHED, Mount, Stat, absolute, list_names, reserved
 from ._paths import O_PATH
-from ._streams import GATHER_BYTES, PARTIAL_NAME, Options, Reader
+from ._streams import GATHER_BYTES, Options, Reader
 from ._url_files import AppendFile, CachedFile, ReadFile, UpdateFile, WriteFile
 
 __all__ = ["DaosFileSystem"]
 
 _ABSENT = (errno.ENOENT, errno.ENOTDIR, errno.ELOOP, errno.ENAMETOOLONG)  # no file can be at such a path
+_CACHE_OPEN = "fsspec.implementations.cached", "_open"  # it makes FileNotFoundError of a False from exists()
 _RANGES_MAX = 256  # per call of the extension, which Ctrl-C cannot interrupt
 
 
@@ -74,6 +77,21 @@ class DaosFileSystem(AbstractFileSystem):
             mounts.setdefault(key, Mount(*key, 0 if writable else self._expiry_s))
         return mounts[key], absolute(path)
 
+    def _locate_file(self, url: str) -> tuple[Mount, str]:
+        """Locate a file to read. Zarr takes ENOENT for an empty chunk, so a missing pool, container or snapshot gives ENXIO."""
+        try:
+            return self._locate(url)
+        except FileNotFoundError:
+            if not self._split(url)[2]:
+                raise
+            raise OSError(errno.ENXIO, "There is no such pool, container or snapshot", f"daos://{self._name(url)}") from None
+
+    def ukey(self, path: str) -> str:
+        """fsspec's caches call this before they read a file."""
+        if self._split(path)[2]:
+            self._locate_file(path)
+        return str(super().ukey(path))
+
     def info(self, path: str, **kwargs: Any) -> dict[str, Any]:
         pool, cont, rest = self._split(path)
         if not cont and not rest:
@@ -98,6 +116,9 @@ class DaosFileSystem(AbstractFileSystem):
         return mount.is_link(inner)
 
     def exists(self, path: str, **kwargs: Any) -> bool:
+        caller = sys._getframe().f_back
+        if caller and (caller.f_globals.get("__name__"), caller.f_code.co_name) == _CACHE_OPEN:
+            self._locate_file(path)
         return self._type(path) is not None
 
     def isdir(self, path: str) -> bool:
@@ -107,7 +128,10 @@ class DaosFileSystem(AbstractFileSystem):
         return self._type(path) == "file"
 
     def walk(self, path: str, maxdepth: int | None = None, topdown: bool = True, on_error: Any = "omit", **kwargs: Any) -> Iterator[Any]:
-        """This leaves out what is gone, directories that the user may not read, and containers of other types. It raises other errors."""
+        """This leaves out what is gone, directories that the user may not read, and containers of other types. It raises other errors.
+
+        A link to another container below `path` is not entered, and gives a warning.
+        """
         if maxdepth is not None and maxdepth < 1:
             raise ValueError("maxdepth must be at least 1")
         top = self._strip_protocol(path).lstrip("/")
@@ -120,6 +144,8 @@ class DaosFileSystem(AbstractFileSystem):
             other_type = error.errno == errno.EINVAL and path != top and path.count("/") == 1
             if callable(on_error):
                 on_error(error)
+            elif error.errno == errno.EREMOTE and path != top and on_error != "raise":
+                warnings.warn(f"The files of daos://{path} are left out: {error.strerror}", RuntimeWarning, stacklevel=1)
             elif on_error == "raise" or not (isinstance(error, PermissionError) or error.errno in _ABSENT or other_type):
                 raise
             return
@@ -150,7 +176,7 @@ class DaosFileSystem(AbstractFileSystem):
             return [_upper_info(f"{pool}/{name}".lstrip("/")) for name in list_names(pool)]
         mount, inner = self._locate(path)
         try:
-            return [_info(mount, *entry) for entry in mount.list_dir(inner) if not PARTIAL_NAME.fullmatch(os.path.basename(entry[0]))]
+            return [_info(mount, *entry) for entry in mount.list_dir(inner) if not reserved(*entry)]
         except NotADirectoryError:
             return [self.info(path)]
 
@@ -252,7 +278,9 @@ class DaosFileSystem(AbstractFileSystem):
     def _copy_tree(self, old: str, new: str) -> list[str]:
         """Returns the names to remove, contents first. The copy follows symbolic links, but only the link is to be removed."""
         self.cp_file(old, new)
-        names = self.ls(old, detail=False) if self.isdir(old) else []
+        mount, inner = self._locate(old)
+        entries = mount.list_dir(inner) if self.isdir(old) else []
+        names = [_info(mount, *entry)["name"] for entry in entries if reserved(*entry) != RESERVED_UNFINISHED]
         below = [copied for name in names for copied in self._copy_tree(name, f"{new}/{os.path.basename(name)}")]
         return [old] if below and self._is_link(old) else [*below, old]
 
@@ -267,7 +295,7 @@ class DaosFileSystem(AbstractFileSystem):
         """This fetches only the bytes from `start` to `end`, which count as in a slice."""
         if kwargs.get("compression"):
             return bytes(super().cat_file(path, start, end, **kwargs))
-        with Reader(*self._locate(path)) as file:
+        with Reader(*self._locate_file(path)) as file:
             part = range(file.size)[start:end]
             file.seek(part.start)
             return file.load(len(part)).getvalue()
@@ -305,10 +333,10 @@ class DaosFileSystem(AbstractFileSystem):
               cache_options: Any = None, **kwargs: Any) -> ReadFile | CachedFile | WriteFile:
         kind = mode.replace("b", "")
         if kind == "r" and "cache_type" in kwargs:
-            return CachedFile(self, path, Reader(*self._locate(path)), block_size=block_size or "default",
+            return CachedFile(self, path, Reader(*self._locate_file(path)), block_size=block_size or "default",
                               cache_type=kwargs["cache_type"], cache_options=cache_options)
         if kind == "r":
-            return ReadFile(self, path, *self._locate(path))
+            return ReadFile(self, path, *self._locate_file(path))
         if kind not in ("w", "x", "a", "r+", "w+", "x+", "a+"):
             raise ValueError(f"cannot open daos://{path} in mode {mode!r}; use r, w, x or a")
         mount, inner = self._locate(path, writable=True)

@@ -3,8 +3,8 @@ from __future__ import annotations
 
 import errno
 import os
-import posixpath
 import stat
+import warnings
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, TypeVar
@@ -12,10 +12,11 @@ from typing import Any, TypeVar
 import torch.utils.data
 
 from .. import _native
-from .._mount import LIST_BATCH, Mount, Stat, absolute
-from .._streams import PARTIAL_NAME, Reader
+from .._mount import LIST_BATCH, Mount, Stat, absolute, reserved
+from .._streams import Reader
 
 _Self = TypeVar("_Self", bound="_Files")
+_NAMED_MAX = 5  # omissions in a warning
 
 
 def transform_fn_default(data: bytearray) -> bytearray:
@@ -28,10 +29,26 @@ def _require_positive(**values: int) -> None:
             raise ValueError(f"{name} must be a positive integer, not {value!r}")
 
 
+def _omission(path: str, st: Stat) -> str:
+    if stat.S_ISDIR(st.mode):
+        return f"{path} is a symbolic link to a directory"
+    if stat.S_ISLNK(st.mode):
+        return f"{path} is a symbolic link that leads to no file in this container, so make it relative"
+    return f"{path} is no regular file"
+
+
 def _scan(mount: Mount, top: str, batch: int, workers: int) -> list[tuple[str, int]]:
     """Path and size of every file below `top`. The order is fixed, so that all ranks of a job agree on the indices."""
+    omissions: list[str] = []
+
     def list_dir(path: str) -> list[tuple[str, Stat]]:
-        return mount.list_dir(path, batch)
+        try:
+            return [entry for entry in mount.list_dir(path, batch) if not reserved(*entry)]
+        except OSError as error:
+            if error.errno != errno.EREMOTE or path == top:
+                raise
+            omissions.append(str(error.strerror))
+            return []
 
     files, level = [], [top]
     with ThreadPoolExecutor(workers) as pool:
@@ -42,8 +59,13 @@ def _scan(mount: Mount, top: str, batch: int, workers: int) -> list[tuple[str, i
                 for path, st in listing:
                     if stat.S_ISDIR(st.mode) and not mount.is_link(path):
                         level.append(path)
-                    elif stat.S_ISREG(st.mode) and not PARTIAL_NAME.fullmatch(posixpath.basename(path)):
+                    elif stat.S_ISREG(st.mode):
                         files.append((path, st.size))
+                    else:
+                        omissions.append(_omission(path, st))
+    if omissions:
+        named = "; ".join(sorted(omissions)[:_NAMED_MAX]) + ("; ..." if len(omissions) > _NAMED_MAX else "")
+        warnings.warn(f"The dataset {mount.url(top)} leaves out {len(omissions)} of its entries: {named}", RuntimeWarning, stacklevel=4)
     return sorted(files)
 
 
