@@ -1,6 +1,4 @@
 /* Trees that hold only directories. S3 sees no key in them, so they must stand in nobody's way. */
-#include <daos_uns.h>
-
 #include "s3/files/files.h"
 
 enum { TREE_DEPTH_MAX = 128 };
@@ -11,18 +9,6 @@ struct level {
 	dfs_obj_t *dir;
 	uint32_t depth;
 };
-
-/* A link to a container and a project directory with its quota only look empty. */
-static int
-dir_check_plain(const struct level *l, dfs_obj_t *dir)
-{
-	daos_size_t size = 0;
-	int rc = dfs_getxattr(l->bucket->dfs, dir, DUNS_XATTR_NAME, NULL, &size);
-
-	if (rc == 0 || project_of_obj(dir) != project_of_obj(l->dir))
-		return ENOTEMPTY;
-	return rc == ENODATA ? 0 : rc;
-}
 
 static int
 name_visit(const char *name, mode_t mode, void *arg)
@@ -35,7 +21,7 @@ name_visit(const char *name, mode_t mode, void *arg)
 	daos_obj_id_t oid;
 	int rc;
 
-	if (S_ISDIR(mode) && l->purpose == CHECK_BUCKET && starts_with(name, HIDDEN_PREFIX))
+	if (S_ISDIR(mode) && l->purpose == CHECK_BUCKET && starts_with(name, STAGING_PREFIX))
 		return 0;
 	if (!S_ISDIR(mode) || l->depth == TREE_DEPTH_MAX)
 		return ENOTEMPTY;
@@ -44,14 +30,17 @@ name_visit(const char *name, mode_t mode, void *arg)
 		return ENOTEMPTY;
 	if (rc == 0)
 		rc = dir_open(l->bucket, l->dir, name, &dir);
-	if (rc == 0 && l->purpose != CHECK_BUCKET && (rc = dfs_permits(l->dir, W_OK, false)) == 0)
-		rc = dir_check_plain(l, dir);
+	if (rc == 0 && l->purpose != CHECK_BUCKET && (rc = dfs_permits(l->dir, W_OK, false)) == 0 &&
+	    project_of_obj(dir) != project_of_obj(l->dir))
+		rc = ENOTEMPTY; /* a project directory has its quota */
 	if (rc == 0)
 		rc = dir_each(l->bucket, dir, name_visit,
 			      &(struct level){l->bucket, l->purpose, dir, l->depth + 1});
 	if (rc == 0 && l->purpose == REMOVE_TREE)
 		rc = dfs_rmdir(l->bucket->dfs, l->dir, name, &oid);
-	return rc == ENOENT ? 0 : rc;
+	return rc == ENOENT                                                   ? 0
+	       : rc == LINKED && (l->depth > 0 || l->purpose == CHECK_BUCKET) ? ENOTEMPTY
+									      : rc;
 }
 
 int

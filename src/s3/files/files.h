@@ -4,12 +4,12 @@
 
 #include "client/common/acl_eval.h"
 #include "client/dfs/attr/identity.h"
+#include "client/dfs/names/cont_link.h"
+#include "client/dfs/names/reserved.h"
 #include "s3/gateway.h"
 
 /* All that the gateway stores about a file is in this attribute, as a query string. */
 #define META_ATTR "user.daos.s3"
-/* Names that begin like this are no objects. */
-#define HIDDEN_PREFIX ".daos-s3."
 
 enum {
 	KEY_MAX = 1024,
@@ -17,6 +17,7 @@ enum {
 	UPLOAD_ID_LEN = 32,
 	BUCKET_IDLE_S = 3,
 	PRECONDITION = EBADE,  /* a result: a condition of the request does not hold */
+	LINKED = EREMOTE,      /* a result: the key reaches a link to another container */
 	UNKNOWN_USER = EUSERS, /* a result */
 };
 

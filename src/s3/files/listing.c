@@ -195,12 +195,28 @@ name_add(struct cursor *c, const char *name, size_t len, bool is_dir)
 	return 0;
 }
 
+struct reading {
+	struct bucket *bucket;
+	struct cursor *cursor;
+};
+
+/* A reserved name is listed only if it came through S3, as those of a backup into a bucket do. */
 static int
-entry_add(const char *name, mode_t mode, void *cursor)
+entry_add(const char *name, mode_t mode, void *arg)
 {
-	if ((!S_ISREG(mode) && !S_ISDIR(mode)) || starts_with(name, HIDDEN_PREFIX))
+	const struct reading *r = arg;
+
+	if ((!S_ISREG(mode) && !S_ISDIR(mode)) || starts_with(name, STAGING_PREFIX))
 		return 0;
-	return name_add(cursor, name, strlen(name), S_ISDIR(mode));
+	if (dfs_name_reserved(name, S_ISDIR(mode)) != DFS_NOT_RESERVED) {
+		CLEANUP(object_fini)
+		struct object o = {0};
+		int rc = record_get(r->bucket, r->cursor->top->dir, name, false, &o);
+
+		if (rc != 0 || o.whole.attr == NULL)
+			return rc == ENOENT ? 0 : rc;
+	}
+	return name_add(r->cursor, name, strlen(name), S_ISDIR(mode));
 }
 
 static int
@@ -223,11 +239,11 @@ frame_sort(struct frame *f)
 	return 0;
 }
 
-/* What has gone, or is closed to the user, has no keys. */
+/* What has gone, is closed to the user, or is in another container has no keys. */
 static bool
 is_absent(int rc)
 {
-	return rc == ENOENT || rc == ENOTDIR || rc == EACCES;
+	return rc == ENOENT || rc == ENOTDIR || rc == EACCES || rc == LINKED;
 }
 
 /* Open the directory of a frame, and those above it. */
@@ -285,7 +301,9 @@ frame_push(struct bucket *b, struct cursor *c)
 	if (rc == 0 && slash != NULL)
 		rc = name_add(c, way, slash - way, true);
 	else if (rc == 0 && (f->up == NULL || (rc = marker_add(b, c)) == 0))
-		rc = dir_each(b, f->dir, entry_add, c);
+		rc = dir_each(b, f->dir, entry_add, &(struct reading){b, c});
+	if (rc == LINKED && f->path_len <= strlen(c->prefix) + 1) /* the prefix names the link */
+		return rc;
 	if (f->up != NULL && is_absent(rc))
 		rc = 0;
 	return rc != 0 ? rc : frame_sort(f);

@@ -1,4 +1,5 @@
-/* Keys as paths. A walk looks up one name at a time, and never follows a symbolic link. */
+/* Keys as paths. A walk looks up one name at a time, and follows neither symbolic links nor links
+ * to containers. */
 #include "s3/files/files.h"
 
 enum { NAMES_PER_READ = 512, AT_ONCE = 32, MAKE_TRIES = 8 };
@@ -19,8 +20,8 @@ key_refusal(const char *key, bool *ret_too_long)
 			return "A key is a path, and may have at most 255 bytes between slashes.";
 		if (len <= 2 && strspn(key, ".") == len)
 			return "A key is a path, and no part of it may be empty, . or ..";
-		if (starts_with(key, HIDDEN_PREFIX))
-			return "Names that begin with " HIDDEN_PREFIX " are reserved.";
+		if (starts_with(key, STAGING_PREFIX))
+			return "Names that begin with " STAGING_PREFIX " are reserved.";
 		key += len + (key[len] == '/');
 	} while (*key != '\0');
 	return NULL;
@@ -32,10 +33,13 @@ dir_open(struct bucket *b, dfs_obj_t *parent, const char *name, dfs_obj_t **ret_
 	mode_t mode;
 	int rc = dfs_lookup_rel(b->dfs, parent, name, O_PATH | O_NOFOLLOW, ret_dir, &mode, NULL);
 
-	if (rc != 0 || S_ISDIR(mode))
+	if (rc != 0)
 		return rc;
+	rc = S_ISDIR(mode) ? dfs_cont_link_read(*ret_dir, &(struct dfs_cont_link){0}) : ENOTDIR;
+	if (rc == ENODATA)
+		return 0;
 	obj_releasep(ret_dir);
-	return ENOTDIR;
+	return rc == 0 ? LINKED : rc;
 }
 
 int
@@ -76,6 +80,13 @@ path_open(struct bucket *b, const char *key, bool create, struct path *p)
 		dfs_obj_t *parent = steal_ptr(p->dir);
 
 		rc = (create ? dir_make : dir_open)(b, parent, p->name, &p->dir);
+	}
+	if (rc == 0 && p->is_dir) {
+		CLEANUP(obj_releasep)
+		dfs_obj_t *last = NULL;
+
+		rc = dir_open(b, p->dir, p->name, &last);
+		return rc == ENOENT || rc == ENOTDIR ? 0 : rc;
 	}
 	return rc;
 }

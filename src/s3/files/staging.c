@@ -73,7 +73,7 @@ area_in(struct bucket *b, dfs_obj_t *top, bool create, dfs_obj_t **ret_area)
 	struct stat st;
 	int rc;
 
-	snprintf(name, sizeof(name), HIDDEN_PREFIX "%u", uid);
+	snprintf(name, sizeof(name), STAGING_PREFIX "%u", uid);
 	rc = dir_open(b, top, name, ret_area);
 	if (rc == ENOENT && create && (rc = area_create(b, top, name)) == 0)
 		rc = dir_open(b, top, name, ret_area);
@@ -94,7 +94,7 @@ area_may_exist(struct bucket *b, uid_t uid)
 	dfs_obj_t *area = NULL;
 	char name[AREA_NAME_BYTES];
 
-	snprintf(name, sizeof(name), HIDDEN_PREFIX "%u", uid);
+	snprintf(name, sizeof(name), STAGING_PREFIX "%u", uid);
 	return dir_open(b, b->root, name, &area) != ENOENT;
 }
 
@@ -179,7 +179,7 @@ area_visit(const char *name, mode_t mode, void *arg)
 			       NULL);
 	if (rc == 0 && project_of_obj(area) != project_of_obj(v->root_area))
 		return v->fn(area, v->arg);
-	return rc == ENOENT || rc == EXDEV || rc == EACCES ? 0 : rc;
+	return rc == ENOENT || rc == EXDEV || rc == EACCES || rc == LINKED ? 0 : rc;
 }
 
 int

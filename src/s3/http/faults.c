@@ -46,7 +46,7 @@ static const struct {
      "In a sticky directory, only the owner may replace or delete a file."},
     {UNKNOWN_USER, "AccessDenied", "The gateway's machine does not know the key's user."},
     {EXDEV, "AccessDenied",
-     "The key's user needs its own directory " HIDDEN_PREFIX
+     "The key's user needs its own directory " STAGING_PREFIX
      "UID at the top of the bucket and of the project, and cannot create it."},
     {ENOTDIR, "InvalidRequest",
      "A key is a path, and a part of this one exists and is no directory. Choose another key."},
@@ -101,6 +101,20 @@ fault_of_errno(struct fault *f, int rc, const char *missing)
 	fault_set(f, "InternalError", "The storage system reports: %s.", strerror(rc));
 }
 
+void
+fault_of_link(struct fault *f, struct bucket *b, const char *key)
+{
+	struct dfs_link_path found;
+
+	if (dfs_cont_link_find(b->dfs, key, 0, &found) != 0)
+		fault_of_errno(f, EAGAIN, NULL);
+	else
+		fault_set(f, "InvalidRequest",
+			  "%.200s links to the container daos://%s/%s, and the gateway follows no "
+			  "links. Use the bucket of that container.",
+			  found.path + 1, found.link.pool, found.link.cont);
+}
+
 int
 fail_errno(struct request *r, int rc, const char *missing)
 {
@@ -109,6 +123,10 @@ fail_errno(struct request *r, int rc, const char *missing)
 	if (r->bucket != NULL && dc_cont_evicted(r->bucket->coh))
 		return fail(r, "ServiceUnavailable",
 			    "The container's handle was evicted. Try again.");
-	fault_of_errno(&r->fault, rc, missing);
+	if (rc == LINKED && r->bucket != NULL)
+		fault_of_link(&r->fault, r->bucket,
+			      *r->key != '\0' ? r->key : or_empty(pairs_get(&r->query, "prefix")));
+	else
+		fault_of_errno(&r->fault, rc, missing);
 	return FAILED;
 }

@@ -21,7 +21,7 @@ enum { FAILED = -1 };
 struct fault {
 	unsigned int status; /* 0: there is none */
 	const char *code;
-	char message[240];
+	char message[400];
 };
 
 struct body {
@@ -106,6 +106,8 @@ void fault_set(struct fault *f, const char *code, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 /* From a result of files.h. `missing` is the code for ENOENT. */
 void fault_of_errno(struct fault *f, int rc, const char *missing);
+/* Set the fault for the result LINKED. It names the link that the key reaches. */
+void fault_of_link(struct fault *f, struct bucket *b, const char *key);
 #define fail(r, ...) (fault_set(&(r)->fault, __VA_ARGS__), FAILED)
 /* The same for a request; 0 gives 0. */
 int fail_errno(struct request *r, int rc, const char *missing);

@@ -27,14 +27,17 @@ delete_one(void *arg, uint32_t i)
 			       .size = xml_text(d->element, "Size"),
 			       .mtime = xml_text(d->element, "LastModifiedTime")};
 	const char *why = key_refusal(key, NULL);
-	int rc;
+	int rc = 0;
 
 	if (version != NULL && *version != '\0' && !equal(version, "null"))
 		fault_set(&d->fault, "NoSuchVersion", ONLY_VERSION);
 	else if (why != NULL)
 		fault_set(&d->fault, "InvalidArgument", "%s", why);
-	else if (auth_reaches(d->request, key, &d->fault) &&
-		 (rc = object_delete(d->request->bucket, key, &c)) != 0)
+	else if (auth_reaches(d->request, key, &d->fault))
+		rc = object_delete(d->request->bucket, key, &c);
+	if (rc == LINKED)
+		fault_of_link(&d->fault, d->request->bucket, key);
+	else if (rc != 0)
 		fault_of_errno(&d->fault, rc, NULL);
 	reply_keep_alive(d->request);
 	return 0;

@@ -114,6 +114,7 @@ source_open(struct request *r, struct source *s)
 	const char *text = header(r, "x-amz-copy-source");
 	size_t len = strcspn(text, "?");
 	char *rest, *name;
+	int rc;
 
 	if (text[len] != '\0' && !equal(text + len, "?versionId=null"))
 		return fail(r, "InvalidArgument", ONLY_VERSION);
@@ -125,8 +126,12 @@ source_open(struct request *r, struct source *s)
 		return fail(r, "InvalidArgument",
 			    "x-amz-copy-source must be BUCKET/KEY, URL-encoded.");
 	if (auth_permits(r, name, false) != 0 || key_verify(r, s->key) != 0 ||
-	    fail_errno(r, bucket_get(r->gw, r->user, name, &s->bucket), "NoSuchBucket") != 0 ||
-	    fail_errno(r, object_find(s->bucket, s->key, true, &s->object), "NoSuchKey") != 0)
+	    fail_errno(r, bucket_get(r->gw, r->user, name, &s->bucket), "NoSuchBucket") != 0)
+		return FAILED;
+	rc = object_find(s->bucket, s->key, true, &s->object);
+	if (rc == LINKED)
+		fault_of_link(&r->fault, s->bucket, s->key);
+	if (rc == LINKED || fail_errno(r, rc, "NoSuchKey") != 0)
 		return FAILED;
 	if (conditions_judge(r, "x-amz-copy-source-", &s->object) != CONDITIONS_HOLD)
 		return fail_errno(r, PRECONDITION, NULL);
