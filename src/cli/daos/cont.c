@@ -8,6 +8,7 @@
 #include "cli/daos/cell_fit.h"
 #include "cli/daos/chunk_advice.h"
 #include "cli/daos/daos_cmd.h"
+#include "cli/daos/links.h"
 #include "cli/daos/quota.h"
 #include "client/dfs/dfs_ext.h"
 #include "proto/ms_limits.h"
@@ -487,7 +488,18 @@ run_destroy(struct cli *cli)
 		rc = target_connect(cli, &t, DAOS_PC_RW | DAOS_PC_RO, 0);
 	if (rc == 0 && path != NULL) {
 		rc = duns_destroy_path(t.poh, path);
-		if (rc != 0)
+		if (rc == EINVAL && path_is_url(path) && t.rel_path == NULL)
+			rc = cli_fail(cli, -DER_INVAL,
+				      "%s is a link to container %s; give its path in a mount to "
+				      "destroy both",
+				      path, t.cont);
+		else if (rc == ENOTEMPTY)
+			rc = cli_fail_errno(
+			    cli, rc,
+			    "failed to destroy container at path %s (files lie beneath the link; "
+			    "in a container, `daos filesystem fix-link` moves them out)",
+			    path);
+		else if (rc != 0)
 			rc = cli_fail_errno(cli, rc, "failed to destroy container at path %s%s",
 					    path,
 					    busy_advice(rc == EBUSY ? -DER_BUSY : 0, &t, busy));

@@ -24,10 +24,12 @@ struct snapshot_id {
 struct target {
 	char pool[DAOS_PROP_LABEL_MAX_LEN + 1]; /* as typed */
 	char cont[DAOS_PROP_LABEL_MAX_LEN + 1];
-	char *rel_path;          /* of --path, below the container; NULL = none */
-	bool path_may_be_new;    /* --path need not exist, only its parent */
-	bool from_env;           /* names that are not given come from $DAOS_POOL and $DAOS_CONT */
-	uint32_t arg_next;       /* first positional that names neither */
+	char *rel_path;       /* of --path, below the container; NULL = none */
+	bool path_may_be_new; /* --path need not exist, only its parent */
+	bool ignores_links;   /* to other containers, in a path that a repair names */
+	int path_flags;    /* O_NOFOLLOW: a symbolic link at the end of the path is meant itself */
+	bool from_env;     /* names that are not given come from $DAOS_POOL and $DAOS_CONT */
+	uint32_t arg_next; /* first positional that names neither */
 	struct snapshot_id snap; /* that the path leads into */
 	daos_handle_t poh, coh;
 	bool connected, opened;

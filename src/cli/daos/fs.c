@@ -7,6 +7,7 @@
 
 #include "cli/daos/chunk_advice.h"
 #include "cli/daos/daos_cmd.h"
+#include "cli/daos/links.h"
 #include "cli/daos/find/search.h"
 #include "cli/daos/quota.h"
 #include "client/dfs/check/check.h"
@@ -52,6 +53,8 @@ fs_target_open(struct cli *cli, struct fs_target *f, unsigned flags)
 
 	if (rc == 0)
 		rc = fs_path(cli, f);
+	if (rc == 0 && cli_value(cli, "path") == NULL)
+		rc = links_follow(cli, &f->t, f->path, f->t.path_flags);
 	return rc != 0 ? rc : fs_target_mount(cli, f, flags);
 }
 
@@ -130,7 +133,7 @@ class_json(daos_oclass_id_t cid, char text[MAX_OBJ_CLASS_NAME_LEN])
 static int
 run_get_attr(struct cli *cli)
 {
-	struct fs_target f = {0};
+	struct fs_target f = {.t.path_flags = O_NOFOLLOW};
 	dfs_obj_info_t info = {0};
 	daos_oclass_id_t extension = OC_UNKNOWN;
 	dfs_obj_t *obj = NULL;
@@ -377,7 +380,7 @@ unlink_path(struct fs_target *f)
 static int
 run_unlink(struct cli *cli)
 {
-	struct fs_target f = {0};
+	struct fs_target f = {.t.ignores_links = true};
 	int rc = fs_target_open(cli, &f, DAOS_COO_RW);
 
 	if (rc == 0) {
@@ -507,6 +510,8 @@ const struct cli_cmd daos_fs_cmds[] = {
      run_fs_find, 0, UINT32_MAX, find_words},
     {"fix-entry", NULL, "repair the type or chunk size of an entry", FS_ARGS, fix_entry_opts, NULL,
      run_fs_fix_entry, 0, 2},
+    {"fix-link", NULL, "move hidden files out from beneath a link to a container", FS_ARGS,
+     get_opts, NULL, run_fs_fix_link, 0, 2},
     {"fix-root", NULL, "give the root directory its lost entry again", FS_ARGS, fix_root_opts, NULL,
      run_fs_fix_root, 0, 2},
     {"fix-sb", NULL, "write a lost superblock anew", FS_ARGS, fix_sb_opts, NULL, run_fs_fix_sb, 0,

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "cli/daos/daos_cmd.h"
+#include "cli/daos/links.h"
 #include "client/dfs/check/check.h"
 
 static int
@@ -75,11 +76,16 @@ static int
 run_walk(struct cli *cli, struct walk_args a)
 {
 	struct target t = {0};
+	char path[PATH_MAX];
 	int rc = a.scans ? target_cont_or_snapshot(cli, &t) : target_cont(cli, &t);
 
 	if (rc == 0 && target_is_snapshot(&t))
 		rc = cli_fail(cli, -DER_INVAL,
 			      "scan cannot count a snapshot; use `daos filesystem du`");
+	if (rc == 0 && a.scans && a.name != NULL && strlen(a.name) < sizeof(path)) {
+		a.name = memcpy(path, a.name, strlen(a.name) + 1);
+		rc = links_follow(cli, &t, path, 0);
+	}
 	if (a.scans && a.name == NULL && t.rel_path != NULL && t.rel_path[0] != '\0')
 		a.name = t.rel_path;
 	if (rc == 0)

@@ -112,7 +112,7 @@ int
 run_fs_fix_entry(struct cli *cli)
 {
 	struct dfs_entry_fix fix = {.type = cli_flag(cli, "type")};
-	struct fs_target f = {0};
+	struct fs_target f = {.t.ignores_links = true};
 	int rc = size_value(cli, "chunk-size", &fix.chunk_size);
 
 	if (rc == 0 && !fix.type && fix.chunk_size == 0)

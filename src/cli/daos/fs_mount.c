@@ -10,6 +10,7 @@
 #include <sys/xattr.h>
 
 #include "cli/daos/daos_cmd.h"
+#include "cli/daos/links.h"
 #include "client/dfs/mount/snapshots.h"
 #include "client/duns/snapshot.h"
 #include "client/duns/usage.h"
@@ -98,7 +99,7 @@ place_resolve(const char *path, struct duns_attr_t *attr, struct snapshot_id *re
 		return url_resolve(path, attr, ret_snap);
 	ret_snap->epoch = place_epoch(path);
 	if (ret_snap->epoch == 0)
-		return duns_resolve_path(path, attr);
+		return path_to_container(path, attr);
 	return realpath(path, real) == NULL ? errno : snapshot_resolve(real, ret_snap->epoch, attr);
 }
 
@@ -135,7 +136,7 @@ target_cont_or_snapshot(struct cli *cli, struct target *t)
 	snprintf(t->pool, sizeof(t->pool), "%s", attr.da_pool);
 	snprintf(t->cont, sizeof(t->cont), "%s", attr.da_cont);
 	t->rel_path = attr.da_rel_path;
-	return 0;
+	return links_follow_rel_path(cli, t, path);
 }
 
 /* --- query and evict --- */

@@ -12,6 +12,7 @@
 #include "base/bytes.h"
 #include "cli/daos/daos_cmd.h"
 #include "cli/daos/quota.h"
+#include "cli/daos/links.h"
 #include "cli/daos/s3_key.h"
 #include "client/core/advice.h"
 
@@ -27,7 +28,7 @@ resolve_new_path(const char *path, struct duns_attr_t *attr)
 
 	snprintf(dir, sizeof(dir), "%s", path);
 	snprintf(name, sizeof(name), "%s", path);
-	rc = duns_resolve_path(dirname(dir), attr);
+	rc = path_to_container(dirname(dir), attr);
 	if (rc != 0)
 		return rc;
 	rc = asprintf(&rel, "%s/%s", attr->da_rel_path != NULL ? attr->da_rel_path : "",
@@ -46,7 +47,7 @@ take_path(struct cli *cli, struct target *t)
 	const char *path = cli_value(cli, "path");
 	int rc;
 
-	rc = duns_resolve_path(path, &attr);
+	rc = path_to_container(path, &attr);
 	if (rc == ENOENT && t->path_may_be_new)
 		rc = resolve_new_path(path, &attr);
 	if (rc == ENODATA)
@@ -55,10 +56,8 @@ take_path(struct cli *cli, struct target *t)
 		return cli_fail_errno(cli, rc, "failed to resolve path %s", path);
 	snprintf(t->pool, sizeof(t->pool), "%s", attr.da_pool);
 	snprintf(t->cont, sizeof(t->cont), "%s", attr.da_cont);
-	if (attr.da_rel_path != NULL)
-		t->rel_path = strdup(attr.da_rel_path);
-	duns_destroy_attr(&attr);
-	return 0;
+	t->rel_path = attr.da_rel_path;
+	return links_follow_rel_path(cli, t, path);
 }
 
 int

@@ -11,8 +11,10 @@
 
 #include "base/hash.h"
 #include "base/list.h"
+#include "cli/daos/links.h"
 #include "client/dfs/dfs_ext.h"
 #include "client/dfs/dfs_types.h"
+#include "client/dfs/names/cont_link.h"
 
 const char *
 owner_name(uint32_t id, bool group)
@@ -56,10 +58,8 @@ search_fail(struct search *s, const char *path, int rc)
 bool
 search_leads_away(struct search *s, const struct dfs_found *f)
 {
-	daos_size_t size = 0;
-
 	if (!f->has_xattrs || !S_ISDIR(f->st.st_mode) ||
-	    dfs_getxattr(s->dfs, f->obj, DUNS_XATTR_NAME, NULL, &size) != 0 || size == 0)
+	    dfs_cont_link_read(f->obj, &(struct dfs_cont_link){0}) != 0)
 		return false;
 	progress_clear(&s->progress);
 	fprintf(stderr, "NOTE: daos: '%s' leads to another container, which is left out\n",
@@ -149,7 +149,10 @@ path_walk(struct search *s, const char *path)
 		search_fail(s, path, rc);
 		return 0;
 	}
-	rc = mount_for(s, &f);
+	if (path_is_url(path))
+		rc = links_follow(s->cli, &f.t, f.path, O_NOFOLLOW);
+	if (rc == 0)
+		rc = mount_for(s, &f);
 	if (rc == 0 && s->begin != NULL)
 		rc = s->begin(s, path);
 	if (rc == 0) {

@@ -78,6 +78,13 @@ xattr_travels(const char *name)
 	       strchr(name, '.') == NULL;
 }
 
+/* A restore in place gives back what there was, also a link together with the files beneath it. */
+static bool
+source_drops(const struct attr_pair *p, const char *name)
+{
+	return !p->copy->in_place && link_would_hide(p->src, name);
+}
+
 static int
 xattrs_copy(const struct attr_pair *p, size_t names_len)
 {
@@ -91,8 +98,14 @@ xattrs_copy(const struct attr_pair *p, size_t names_len)
 	for (char *name = names; rc == 0 && name < names + names_len; name += strlen(name) + 1) {
 		size_t size = XATTR_SIZE_MAX;
 
-		if (!xattr_travels(name))
+		if (!xattr_travels(name) || source_drops(p, name))
 			continue;
+		if (link_would_hide(p->dst, name) && !link_would_hide(p->src, name)) {
+			copy_notice(p->copy, p->dir, p->name,
+				    "the link is not copied, because it would hide the files that "
+				    "the destination has there");
+			continue;
+		}
 		rc = p->src->fs->ops->get_xattr(p->src, name, value, &size);
 		if (rc != 0) {
 			rc = rc == ENODATA ? 0 : rc;
@@ -128,7 +141,8 @@ xattrs_prune(const struct attr_pair *p)
 		size_t size = 0;
 
 		if (xattr_travels(name) &&
-		    p->src->fs->ops->get_xattr(p->src, name, NULL, &size) == ENODATA)
+		    (p->src->fs->ops->get_xattr(p->src, name, NULL, &size) == ENODATA ||
+		     source_drops(p, name)))
 			rc = ops->set_xattr(p->dst, name, NULL, 0);
 		if (is_refusal(rc) && has_prefix(name, "security."))
 			rc = 0; /* a label of the destination's own */

@@ -37,7 +37,7 @@ xattrs_compare(const struct fs_node *a, const struct fs_node *b)
 		char *ours = names + len, *theirs = ours + XATTR_SIZE_MAX;
 		size_t size = XATTR_SIZE_MAX, their_size = XATTR_SIZE_MAX;
 
-		if (!xattr_travels(name))
+		if (!xattr_travels(name) || link_would_hide(a, name))
 			continue;
 		rc = a->fs->ops->get_xattr(a, name, ours, &size);
 		if (rc == 0)

@@ -36,8 +36,8 @@ struct run {
 	bool top_is_copy;            /* and so gets the attributes of the source */
 	char src_text[PATH_MAX];
 	const char *snap; /* of the source; NULL: none */
-	char url[PATH_MAX], url_snap[DAOS_SNAPSHOT_MAX_LEN];
-	bool restores, in_place;
+	char url[PATH_MAX];
+	bool restores;
 	bool incomplete;      /* the source is a backup whose last run did not complete */
 	bool unverified;      /* it is a backup without a manifest for this user */
 	struct record record; /* of top.dir.src in that backup's manifest; type 0: none */
@@ -206,6 +206,8 @@ source_open(struct run *r)
 		return cli_fail_errno(r->cli, rc, "cannot read %s", r->src.text);
 	rc = r->restores ? 0 : backup_notice(r);
 	source_name(r);
+	if (rc == 0 && r->top.only == NULL && !r->src.is_root)
+		(void)link_notice(&r->copy, &r->top.dir, "", dir);
 	if (rc == 0 && (r->top.only == NULL || r->copy.from_backup) &&
 	    (rc = dir_describe(&r->copy, &r->top.dir, &r->record)) != 0)
 		return cli_fail_errno(r->cli, rc, "cannot read %s", r->src.text);
@@ -270,6 +272,9 @@ is_source(const struct run *r, const struct fs_node *dir, const char *name)
 static int
 dst_fail(struct run *r, int err)
 {
+	if (err == EREMOTE)
+		return cli_fail(r->cli, -DER_INVAL, "cannot copy %s to %s: " LINK_IN_DESTINATION,
+				r->src.text, r->dst.text);
 	return cli_fail_errno(r->cli, err, "cannot copy %s to %s", r->src.text, r->dst.text);
 }
 
@@ -286,8 +291,9 @@ file_place(struct run *r)
 {
 	struct fs_node *dir = &r->top.dir.dst;
 	const char *text = r->dst.text;
-	const bool names_dir = text[strlen(text) - 1] == '/' && !r->in_place;
-	int rc = r->in_place ? ENOTDIR : r->dst.fs.ops->open_path(&r->dst.fs, r->dst.path, dir);
+	const bool names_dir = text[strlen(text) - 1] == '/' && !r->copy.in_place;
+	int rc =
+	    r->copy.in_place ? ENOTDIR : r->dst.fs.ops->open_path(&r->dst.fs, r->dst.path, dir);
 
 	r->top.only_dst_name = r->name;
 	if ((rc == ENOENT || rc == EACCES) && names_dir && r->dst.is_bucket)
@@ -438,7 +444,7 @@ restored_dir_place(struct run *r)
 static int
 place(struct run *r)
 {
-	int rc = r->in_place && r->dst.fs.dfs != NULL ? parents_restore(r) : 0;
+	int rc = r->copy.in_place && r->dst.fs.dfs != NULL ? parents_restore(r) : 0;
 
 	if (r->dst.fs.ops == NULL) /* a dry run has not created the container */
 		return 0;
@@ -715,7 +721,7 @@ mount_refresh(const struct run *r)
 	if (!r->dst.in_mount || r->dst.fs.dfs == NULL)
 		return;
 	snprintf(inside, sizeof(inside), "%s", r->dst.local);
-	for (char *slash = inside; r->in_place && (slash = strchr(slash + 1, '/')) != NULL;) {
+	for (char *slash = inside; r->copy.in_place && (slash = strchr(slash + 1, '/')) != NULL;) {
 		*slash = '\0';
 		if (access(inside, F_OK) != 0) /* a parent that was restored */
 			mount_look_again(inside);
@@ -732,13 +738,13 @@ restore_resolve(struct run *r)
 	const char *path = cli_value(r->cli, "path"), *dst = cli_value(r->cli, "dst");
 	int rc = side_parse(r->cli, "--path", path, true, &r->src);
 
-	r->in_place = dst == NULL;
+	r->copy.in_place = dst == NULL;
 	r->copy.compare = r->copy.exact = r->copy.keeps_layout = true;
 	if (rc == 0 && r->snap == NULL)
 		return cli_fail(r->cli, -DER_INVAL, "--snap is required");
-	return rc != 0
-		   ? rc
-		   : side_parse(r->cli, "--dst", dst != NULL ? dst : path, r->in_place, &r->dst);
+	return rc != 0 ? rc
+		       : side_parse(r->cli, "--dst", dst != NULL ? dst : path, r->copy.in_place,
+				    &r->dst);
 }
 
 /* Take the snapshot out of daos://POOL/CONTAINER@SNAPSHOT/PATH. */
@@ -752,9 +758,10 @@ url_without_snap(struct run *r, const char *url)
 	(void)sscanf(url, "daos://%*[^/]/%*[^/@]%n@%*[^/]%n", &mark, &end);
 	if (end == 0 || end - mark > DAOS_SNAPSHOT_MAX_LEN)
 		return url;
-	snprintf(r->url_snap, sizeof(r->url_snap), "%.*s", end - mark - 1, url + mark + 1);
+	snprintf(r->src.t.snap.name, sizeof(r->src.t.snap.name), "%.*s", end - mark - 1,
+		 url + mark + 1);
 	snprintf(r->url, sizeof(r->url), "%.*s%s", mark, url, url + end);
-	r->snap = r->url_snap;
+	r->snap = r->src.t.snap.name;
 	return r->url;
 }
 
@@ -782,7 +789,7 @@ copy_run(struct run *r)
 		rc = source_open(r);
 	if (rc == 0)
 		rc = side_open(r->cli, &r->dst, true);
-	if (rc == 0 && r->in_place && r->src.local[0] == '\0')
+	if (rc == 0 && r->copy.in_place && r->src.local[0] == '\0')
 		rc = side_links_check(r->cli, &r->src, &r->src.fs, &r->dst.fs, true);
 	if (rc == 0)
 		rc = containers_prepare(r);

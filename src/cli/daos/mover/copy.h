@@ -11,10 +11,7 @@
 #include "cli/daos/mover/fs.h"
 #include "cli/daos/mover/manifest/manifest.h"
 #include "client/cmdline/progress.h"
-
-#define TEMP_PREFIX    ".daos-copy."
-#define STAGING_PREFIX ".daos-s3."    /* and a user's number: the S3 gateway's unfinished uploads */
-#define BACKUP_DIR     ".daos-backup" /* in the top of a backup: its state */
+#include "client/dfs/names/reserved.h"
 
 enum {
 	TEMP_NAME_SIZE = sizeof(TEMP_PREFIX) + 16,
@@ -30,6 +27,7 @@ struct copy {
 	bool verify, ignore_unsupported;
 	bool compare;      /* the data of what looks copied; implied by verify */
 	bool exact;        /* what was there before loses other links and extended attributes */
+	bool in_place;     /* a restore into the place that the source had */
 	bool backs_up;     /* the source is a snapshot, and what is copied gets a record */
 	bool from_backup;  /* the source is verified with its manifest */
 	bool all_recorded; /* that backup is complete */
@@ -168,14 +166,25 @@ struct file_pair;
 /* EUCLEAN: the source is not what its record says. It is read unless its sum is known. */
 int item_verify(struct file_pair *pair);
 
+/* --- links.c --- */
+
+#define LINK_IN_DESTINATION                                                                        \
+	"in the destination this name links to another container; copy the contents separately, "  \
+	"with the link as --dst"
+
+/* Tell the user if a node of the source links to a container. */
+int link_notice(struct copy *c, const struct copy_dir *dir, const char *name,
+		const struct fs_node *node);
+/* Tell whether this extended attribute would make a link of a directory that has entries. */
+bool link_would_hide(const struct fs_node *node, const char *xattr);
+/* Refuse with EREMOTE to copy entries into a directory of the destination that is a link. */
+int link_guard(const struct copy *c, const struct copy_dir *dir);
+
 /* --- dir.c --- */
 
 enum omission { OMIT_NOT, OMIT_EXCLUDED, OMIT_RESERVED };
 /* Is the entry left out? The directories above it are not tested. */
 enum omission copy_omits(const struct copy *c, const char *dir_path, const char *name, bool is_dir);
-/* Tell the user if a node of the source links to a container. */
-int link_notice(struct copy *c, const struct copy_dir *dir, const char *name,
-		const struct fs_node *node);
 uint64_t dir_id_of(daos_obj_id_t oid);
 /* Fill in what follows from dir->src and from its record, which may be NULL. */
 int dir_describe(struct copy *c, struct copy_dir *dir, const struct record *recorded);

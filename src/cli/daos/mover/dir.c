@@ -2,21 +2,14 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include <daos_uns.h>
-
 #include "cli/daos/mover/copy.h"
 #include "client/dfs/dfs_ext.h"
 
 static bool
 is_reserved(const struct copy *c, const char *path, bool is_dir)
 {
-	const char *name = path_name(path);
-
-	if (is_dir && strncmp(name, STAGING_PREFIX, strlen(STAGING_PREFIX)) == 0) {
-		name += strlen(STAGING_PREFIX);
-		return *name != '\0' && name[strspn(name, "0123456789")] == '\0';
-	}
-	return is_temp_name(name) || (c->skips_state && strcmp(path, BACKUP_DIR) == 0);
+	return dfs_name_reserved(path_name(path), is_dir) == DFS_RESERVED_UNFINISHED ||
+	       (c->skips_state && strcmp(path, BACKUP_DIR) == 0);
 }
 
 enum omission
@@ -33,18 +26,6 @@ copy_omits(const struct copy *c, const char *dir_path, const char *name, bool is
 		why = OMIT_RESERVED;
 	free(path);
 	return why;
-}
-
-int
-link_notice(struct copy *c, const struct copy_dir *dir, const char *name,
-	    const struct fs_node *node)
-{
-	bool is_link;
-	int rc = container_has_xattr(node, DUNS_XATTR_NAME, &is_link);
-
-	if (is_link && !c->from_backup)
-		copy_left_out(c, dir, name, NOTE_LINK);
-	return rc;
 }
 
 uint64_t
@@ -99,11 +80,16 @@ dir_make(struct copy *c, const struct fs_node *parent, const char *name, struct 
 {
 	int rc;
 
-	if (c->dry)
-		return dir_compare(c, parent, name, dir);
+	if (c->dry) {
+		rc = dir_compare(c, parent, name, dir);
+		return rc != 0 ? rc : link_guard(c, dir);
+	}
 	rc = layout_create(parent, name, S_IFDIR, layout_fit(c, dir, "", dir->layout), &dir->dst);
 	dir->is_new = rc == 0;
-	return rc == EEXIST ? fs_open_permitted(parent, name, &dir->dst) : rc;
+	if (rc != EEXIST)
+		return rc;
+	rc = fs_open_permitted(parent, name, &dir->dst);
+	return rc != 0 ? rc : link_guard(c, dir);
 }
 
 int

@@ -60,6 +60,8 @@ reason(int err)
 		return "the file has become shorter";
 	if (err == EILSEQ)
 		return "its key is no safe path";
+	if (err == EREMOTE)
+		return LINK_IN_DESTINATION;
 	if (err == ENOLINK)
 		return "it is missing from the backup";
 	if (err == EUCLEAN)

@@ -11,6 +11,7 @@
 #include <uuid/uuid.h>
 
 #include "base/hash.h"
+#include "cli/daos/links.h"
 #include "cli/daos/mover/s3/s3.h"
 #include "client/dfs/dfs_ext.h"
 #include "client/dfs/widen/extension.h"
@@ -105,7 +106,7 @@ local_resolve(struct side *s, bool entry)
 		s->in_mount = true;
 		s->read_only = (st.f_flags & ST_RDONLY) != 0;
 	}
-	return duns_resolve_path(real, &attr) == 0 ? container_take(s, &attr, rest) : 0;
+	return path_to_container(real, &attr) == 0 ? container_take(s, &attr, rest) : 0;
 }
 
 static bool
@@ -143,7 +144,13 @@ side_parse(struct cli *cli, const char *what, const char *text, bool entry, stru
 		return cli_fail(cli, -DER_INVAL,
 				"%s: \"%s\" is not of the form daos://POOL/CONTAINER[/PATH]", what,
 				text);
-	return rc == 0 ? 0 : cli_fail_errno(cli, rc, "%s: %s", what, text);
+	if (rc != 0)
+		return cli_fail_errno(cli, rc, "%s: %s", what, text);
+	if (s->in_mount || s->t.cont[0] == '\0' || s->layout != DAOS_PROP_CO_LAYOUT_POSIX)
+		return 0;
+	rc = links_follow(cli, &s->t, s->path, entry ? O_NOFOLLOW : 0);
+	s->is_root = strcmp(s->path, "/") == 0;
+	return rc;
 }
 
 int

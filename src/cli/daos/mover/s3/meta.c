@@ -185,7 +185,9 @@ xattrs_collect(const struct fs_node *node, struct codec_wr *w)
 	for (char *name = names; rc == 0 && name < names + len; name += strlen(name) + 1) {
 		size_t size = XATTR_SIZE_MAX;
 
-		rc = xattr_travels(name) ? ops->get_xattr(node, name, names + len, &size) : ENODATA;
+		rc = xattr_travels(name) && !link_would_hide(node, name)
+			 ? ops->get_xattr(node, name, names + len, &size)
+			 : ENODATA;
 		if (rc == 0) {
 			codec_wr_blob(w, name, strlen(name));
 			codec_wr_blob(w, names + len, size);

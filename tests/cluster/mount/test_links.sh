@@ -1,0 +1,124 @@
+# shellcheck shell=bash
+# Links to containers, and reserved names: a path names the same place in every front end, or gives an error that names the link.
+. "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
+. "$(dirname "${BASH_SOURCE[0]}")/../s3/lib.sh"
+
+default_tests links_in_commands links_in_copies links_hide_files links_to_nothing links_in_python_and_s3
+
+linked() { # linked NAME: $top/link leads to the container NAME, which has dir/file. It sets $top and its $url
+	top=$MNT/$1 url=daos://tank/home/$1
+	mkdir "$top"
+	daos container create --type=POSIX --path "$top/link" tank "$1"
+	mkdir "$top/link/dir"
+	echo inside >"$top/link/dir/file"
+}
+says() { # says TEXT COMMAND...: on standard error
+	"${@:2}" 2>said
+	grep -F -- "$1" said
+}
+copy() { daos filesystem copy --src "$1" --dst "${@:2}"; }
+is_link() { getfattr -n user.daos "$1"; }
+
+links_in_commands() {
+	linked followed
+	daos container create --type=POSIX --path "$top/link/next" tank nested
+	daos container create --type=PYTHON --path "$top/dicts" tank dicts
+	ln -s link/dir "$top/short"
+	daos container query --path "$url/link" | grep -w followed
+	daos container query --path "$url/link/next/" | grep -w nested
+	daos container query --path "$url/dicts" | grep -w dicts
+	diff <(daos filesystem get-attr --path "$top/link/dir/file") <(daos filesystem get-attr --path "$url/short/file")
+	[ "$(daos filesystem find "$url/link" -type f)" = "$url/link/dir/file" ]
+	[ "$(daos filesystem find "$url/short")" = "$url/short" ]
+	daos filesystem scan tank home --dfs-path /followed/link/dir
+	daos filesystem set-attr tank home --dfs-path /followed/link/new --oclass S1
+	daos filesystem chmod --path "$url/link/new" --mode 0604
+	[ "$(stat -c %a "$top/link/new")" = 604 ]
+	says "/followed/link links to" not daos filesystem du "$url/link/.."
+	says "is a link to container" not daos container destroy --path "$url/link"
+	mkdir point
+	says "/followed/link links to" not dfuse -m point --path "$url/link"
+
+	daos container create-snap tank home -s outer
+	says "not part of the snapshot" not copy daos://tank/home@outer/followed/link old
+	says "not part of the snapshot" not daos filesystem find daos://tank/home@outer/followed/link/dir
+	daos container create-snap --path "$url/link" -s inner
+	rm "$top/link/dir/file"
+	daos filesystem restore --path "$url/link/dir/file" --snap inner
+	daos filesystem backup "$url/link" backup
+	grep inside backup/dir/file
+}
+
+links_in_copies() {
+	linked copied
+	copy "$url/link" contents
+	grep inside contents/dir/file
+	not is_link contents
+	copy contents/dir/file "$url/link"
+	grep inside "$top/link/file"
+	for _ in first again; do says "link/: it links to another container" copy "$url/." "$url.2"; done
+	grep inside "$top.2/link/file"
+
+	mkdir -p plain/link
+	touch plain/link/own plain/beside
+	says "links to another container" not copy plain/. "$url" --dry-run
+	says "plain/./link: cannot create the copy" not copy plain/. "$url"
+	says "links to another container" not copy plain/link "$url"
+	test -e "$top/beside"
+	daos filesystem fix-link --path "$top/link" | grep "hides no files"
+	says "it would hide the files" copy "$url/." plain
+	not is_link plain/link
+}
+
+links_hide_files() {
+	linked hiding
+	daos container create --type=POSIX tank outer
+	start-dfuse.sh -m "$work/outer" --pool tank --cont outer
+	mkdir outer/old
+	touch outer/old/{1..70}
+	setfattr -n user.daos -v "$(getfattr --only-values -n user.daos "$top/link")" outer/old
+	unmount "$work/outer"
+	daos filesystem check --flags=evict tank outer | grep "hidden beneath a link.*: /old$"
+	says "gets these files, and no link" copy daos://tank/outer both
+	says "gets these files, and no link" daos filesystem backup daos://tank/outer saved
+	daos filesystem backup --check daos://tank/outer saved
+	for name in both saved; do
+		test -e $name/old/70
+		not is_link $name/old
+	done
+	daos -j filesystem fix-link tank outer --dfs-path /old | jq -e '.response.moved == 70'
+	daos filesystem check tank outer | not grep beneath
+	daos filesystem backup daos://tank/outer saved
+	test -e saved/old.hidden/70
+	is_link saved/old
+	says "is no link" not daos filesystem fix-link --path daos://tank/outer/old.hidden
+}
+
+links_to_nothing() { # as in a copy from another system
+	local nowhere=11111111-2222-3333-4444-555555555555 name
+	mkdir -p {foreign,"$MNT"}/{filled,empty}
+	touch {foreign,"$MNT"}/filled/file
+	setfattr -n user.daos -v "DAOS.POSIX://$nowhere/$nowhere" {foreign,"$MNT"}/{filled,empty}
+	for name in "$MNT/filled" daos://tank/home/filled; do
+		[ "$(daos filesystem find "$name" -type f)" = "$name/file" ]
+		daos container query --path "$name/file" | grep -w home
+	done
+	says "which does not exist" not copy foreign daos://tank/home/empty
+	says "gets these files, and no link" copy foreign "$MNT"
+	test -e "$MNT/foreign/filled/file"
+	not is_link "$MNT/foreign/filled"
+	is_link "$MNT/foreign/empty"
+	daos filesystem fix-link --path "$MNT/filled" | grep "ordinary directory"
+	not is_link "$MNT/filled"
+}
+
+links_in_python_and_s3() {
+	linked refused
+	mkdir "$top"/{.daos-backup,.daos-s3.7}
+	touch "$top"/{own,.daos-copy.notes,.daos-backup/f,.daos-s3.7/f,.daos-copy.0123456789abcdef,.pydaos-0123456789abcdef.partial}
+	use_gateway
+	PYTHONPATH=$(echo "$prefix"/lib64/python3*/site-packages) /usr/bin/python3 "$helpers/s3/links.py"
+	daos filesystem fix-link --path "$url/link" | grep "hides no files"
+	copy "$url" finished
+	[ "$(find finished -type f -printf '%P\n' | LC_ALL=C sort | xargs)" = ".daos-backup/f .daos-copy.notes own" ]
+}
