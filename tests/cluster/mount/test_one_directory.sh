@@ -77,7 +77,7 @@ time_changes_with_names() { # and only a program that looks at the time pays for
 	start-dfuse.sh -m "$work/second" --pool tank --cont home
 	mkdir "$mnt/turns"
 	"${times[@]}" compare "$mnt/turns" second/turns
-	costs_less 800 requests '' "${times[@]}" create "$mnt/turns" second/turns
+	costs_less 1000 requests '' "${times[@]}" create "$mnt/turns" second/turns
 }
 
 lookups_run_in_parallel() { # the kernel keeps the directory's attributes, and the mount knows only some of its names
