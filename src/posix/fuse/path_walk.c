@@ -12,15 +12,18 @@
 /* None of these is the number of a stat() for a 32-bit program. */
 static const long calls_without_attrs[] = {
 #if defined(__x86_64__)
-    SYS_open,      SYS_creat,     SYS_mkdir,     SYS_unlink,   SYS_rename,
-    SYS_link,      SYS_symlink,   SYS_access,
+    SYS_open,       SYS_creat,     SYS_mkdir,     SYS_unlink,   SYS_rename,
+    SYS_link,       SYS_symlink,   SYS_access,
+#endif
+#if defined(SYS_faccessat2)
+    SYS_faccessat2,
 #endif
 #if defined(SYS_renameat)
     SYS_renameat,
 #endif
-    SYS_openat,    SYS_mkdirat,   SYS_mknodat,   SYS_unlinkat, SYS_renameat2,
-    SYS_linkat,    SYS_symlinkat, SYS_faccessat, SYS_fchmodat, SYS_fchownat,
-    SYS_utimensat, SYS_getxattr,  SYS_lgetxattr,
+    SYS_openat,     SYS_mkdirat,   SYS_mknodat,   SYS_unlinkat, SYS_renameat2,
+    SYS_linkat,     SYS_symlinkat, SYS_faccessat, SYS_fchmodat, SYS_fchownat,
+    SYS_utimensat,  SYS_getxattr,  SYS_lgetxattr,
 };
 
 static bool
