@@ -4,6 +4,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../s3/lib.sh"
 
 default_tests links_in_commands links_in_copies links_hide_files links_to_nothing links_in_python_and_s3
+full_tests links_of_a_user
 
 linked() { # linked NAME: $top/link leads to the container NAME, which has dir/file. It sets $top and its $url
 	top=$MNT/$1 url=daos://tank/home/$1
@@ -92,6 +93,26 @@ links_hide_files() {
 	test -e saved/old.hidden/70
 	is_link saved/old
 	says "is no link" not daos filesystem fix-link --path daos://tank/outer/old.hidden
+}
+
+links_of_a_user() {
+	need_users
+	allow_users tank
+	local m=$home1/mine
+	as_user daos container create --type=POSIX tank mine
+	as_user daos container create --type=POSIX --path "$home1/model" tank behind
+	as_user mkdir "$m"
+	as_user dfuse -m "$m" --pool tank --cont mine
+	as_user mkdir -p "$m/link/hidden"
+	as_user setfattr -n user.daos -v "$(getfattr --only-values -n user.daos "$home1/model" | tr -d '\0')" "$m/link"
+	as_user daos container create-snap tank mine -s both
+	as_user daos filesystem restore --path "$m" --snap both
+	as_user daos container clone --src daos://tank/mine/link --dst daos://tank/cloned
+	says fix-link not as_user daos container destroy --path "$m/link"
+	as_user daos filesystem fix-link --path "$m/link"
+	as_user test -d "$m/link.hidden/hidden"
+	as_user daos container destroy --path "$m/link"
+	unmount "$m"
 }
 
 links_to_nothing() { # as in a copy from another system
