@@ -216,7 +216,10 @@ sys_open(void *arg)
 	}
 	strncpy(e->uri, rpc_ep_uri(e->ep), sizeof(e->uri) - 1);
 	e->incarnation = env_rand_u64(e->env) | 1;
-	return engine_ctl_register(e);
+	/* Until the replica runs, an unknown opcode would make clients take it for an earlier
+	 * release. */
+	rc = mgmt_register_hints(e->ep, NULL);
+	return rc != 0 ? rc : engine_ctl_register(e);
 }
 
 static int
