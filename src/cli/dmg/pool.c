@@ -683,7 +683,7 @@ static const struct cli_opt overwrite_acl_opts[] = {
 };
 static const struct cli_opt update_acl_opts[] = {
     {"acl-file", 'a', "FILE", "entries to add or replace", false},
-    {"entry", 'e', "ENTRY", "one entry to add or replace, as in A::name@:rw", false},
+    {"entry", 'e', "ENTRY", "one entry to add or replace, as in A::name@:rc", false},
     {0},
 };
 static const struct cli_opt delete_acl_opts[] = {

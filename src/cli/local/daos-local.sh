@@ -448,7 +448,7 @@ The system is up. What you can do next:
   export PATH=$(q "$prefix")/bin:\$PATH
   export DAOS_AGENT_DRPC_DIR=$(q "$DAOS_AGENT_DRPC_DIR")
   module use $(q "$prefix")/share/modulefiles; module load daos   after that: headers, libraries and pydaos
-  dmg -o $(q "$dir")/etc/daos_control.yml pool update-acl $pool -e A::USER@:rw   let USER create containers
+  dmg -o $(q "$dir")/etc/daos_control.yml pool update-acl $pool -e A::USER@:rc   let USER create containers
   daos container create --type=POSIX $pool mine   another container
   daos container list $pool
   LD_PRELOAD=$(q "$prefix")/lib64/libpil4dfs.so PROGRAM   run a program on the fast path

@@ -259,6 +259,11 @@ certs_check(const struct conf_transport *files, enum cert_role role, int64_t at_
 		rc = certs_read(files->cert, &chain, err);
 	if (rc == 0)
 		rc = certs_read_key(files->key, &key, err);
+	if (rc == -DER_NO_PERM && role == CERT_ADMIN && chain != NULL)
+		snprintf(err, CONF_ERR_LEN,
+			 "%.150s: permission denied; dmg is for the administrators who may read "
+			 "that key, and users have the command daos",
+			 files->key);
 	if (rc == 0)
 		rc = key_mode_check(files->key, role, err);
 	if (rc == 0)
