@@ -32,13 +32,9 @@ age_text(uint64_t s, char *text, size_t len)
 		snprintf(text, len, "%ud%02uh", (unsigned)(s / 86400), (unsigned)(s / 3600 % 24));
 }
 
-/* Another user has chosen the text, so it must not steer the terminal. */
 static const char *
-printable(char *text)
+or_dash(const char *text)
 {
-	for (char *p = text; *p != '\0'; p++)
-		if ((unsigned char)*p < ' ' || (unsigned char)*p > '~')
-			*p = '?';
 	return text[0] != '\0' ? text : "-";
 }
 
@@ -60,11 +56,11 @@ handles_show(struct cli *cli, const Quota__HandlesRep *rep)
 			      cli_json_text(h->job), "age_seconds", (json_int_t)h->age_s, "mode",
 			      mode_name(h->flags)));
 		age_text(h->age_s, age, sizeof(age));
-		snprintf(node, sizeof(node), "%.255s", printable(h->machine));
+		snprintf(node, sizeof(node), "%.255s", or_dash(h->machine));
 		if (h->node_nr > 1)
 			snprintf(node + strlen(node), 32, " and %u more", h->node_nr - 1);
-		cli_table_row(table, (const char *[]){printable(h->user), node, printable(h->job),
-						      age, mode_name(h->flags)});
+		cli_table_row(table, (const char *[]){or_dash(h->user), node, or_dash(h->job), age,
+						      mode_name(h->flags)});
 	}
 	if (rep->n_handles == 0)
 		fprintf(cli_out(cli), "No handles.\n");

@@ -164,10 +164,12 @@ static void
 csv_row(FILE *out, const char *const *cells, uint32_t nr)
 {
 	for (uint32_t i = 0; i < nr; i++) {
-		const char *quote = strpbrk(cells[i], ",\"\r\n") != NULL ? "\"" : "";
+		CLEANUP(freep)
+		char *cell = cli_printable(cells[i]);
+		const char *quote = strpbrk(cells[i], ",\"") != NULL ? "\"" : "";
 
 		fputs(quote, out);
-		for (const char *c = cells[i]; *c != '\0'; c++)
+		for (const char *c = cell ?: ""; *c != '\0'; c++)
 			fprintf(out, *c == '"' ? "%c\"" : "%c", *c);
 		fprintf(out, "%s%c", quote, i + 1 < nr ? ',' : '\n');
 	}

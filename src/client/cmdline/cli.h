@@ -111,10 +111,16 @@ int cli_fail_errno(struct cli *cli, int en, const char *fmt, ...)
 bool cli_is_utf8(const char *text);
 /* JSON holds only UTF-8. If the text is not, its bytes above ASCII become "\xNN". NULL gives "". */
 json_t *cli_json_text(const char *text);
+/* Returns a copy that cannot steer a terminal: control characters become "\xNN", and so do all
+ * bytes above ASCII if the text is not UTF-8. NULL gives "". Tables and blocks do this by
+ * themselves. */
+char *cli_printable(const char *text);
 
 /* --- tables: header, dashes as wide as each title, padded columns --- */
 struct cli_table;
 struct cli_table *cli_table_create(const char *const *titles, uint32_t col_nr);
+/* Leaves the last column unpadded, for cells of very different lengths. */
+void cli_table_ragged(struct cli_table *t);
 void cli_table_row(struct cli_table *t, const char *const *cells);
 void cli_table_print(const struct cli_table *t, FILE *out, const char *indent);
 void cli_table_destroy(struct cli_table *t);

@@ -8,6 +8,7 @@ struct cli_table {
 	uint32_t col_nr;
 	uint32_t row_nr;
 	uint32_t row_cap;
+	bool ragged;
 	char **titles;
 	char **cells; /* row_nr * col_nr */
 };
@@ -28,6 +29,13 @@ cli_table_create(const char *const *titles, uint32_t col_nr)
 }
 
 void
+cli_table_ragged(struct cli_table *t)
+{
+	if (t != NULL)
+		t->ragged = true;
+}
+
+void
 cli_table_row(struct cli_table *t, const char *const *cells)
 {
 	uint32_t i;
@@ -44,8 +52,7 @@ cli_table_row(struct cli_table *t, const char *const *cells)
 		t->row_cap = cap;
 	}
 	for (i = 0; i < t->col_nr; i++)
-		t->cells[(size_t)t->row_nr * t->col_nr + i] =
-		    strdup(cells[i] == NULL ? "" : cells[i]);
+		t->cells[(size_t)t->row_nr * t->col_nr + i] = cli_printable(cells[i]);
 	t->row_nr++;
 }
 
@@ -70,7 +77,8 @@ print_row(const struct cli_table *t, FILE *out, const char *indent, char *const 
 	for (i = 0; i < t->col_nr; i++) {
 		const char *cell = cells[i] == NULL ? "" : cells[i];
 
-		fprintf(out, "%s%*s ", cell, (int)(widths[i] - width(cell)), "");
+		fprintf(out, "%s%*s ", cell,
+			widths[i] > width(cell) ? (int)(widths[i] - width(cell)) : 0, "");
 	}
 	fputc('\n', out);
 }
@@ -90,7 +98,7 @@ cli_table_print(const struct cli_table *t, FILE *out, const char *indent)
 		for (r = 0; r < t->row_nr; r++) {
 			size_t w = width(t->cells[(size_t)r * t->col_nr + i]);
 
-			if (w > widths[i])
+			if (w > widths[i] && !(t->ragged && i + 1 == t->col_nr))
 				widths[i] = w;
 		}
 	}
@@ -137,9 +145,12 @@ cli_pairs_print(FILE *out, const char *indent, const struct cli_pair *pairs, uin
 		if (width(pairs[i].value) > value_w)
 			value_w = width(pairs[i].value);
 	}
-	for (i = 0; i < nr; i++)
+	for (i = 0; i < nr; i++) {
+		char *value = cli_printable(pairs[i].value);
+
 		fprintf(out, "%s%s%*s: %s%*s\n", indent, pairs[i].key,
-			(int)(key_w - width(pairs[i].key)), "",
-			pairs[i].value == NULL ? "" : pairs[i].value,
+			(int)(key_w - width(pairs[i].key)), "", value == NULL ? "" : value,
 			(int)(value_w - width(pairs[i].value)), "");
+		free(value);
+	}
 }

@@ -214,6 +214,24 @@ test_table(void **state)
 }
 
 static void
+test_printable(void **state)
+{
+	static const char *const cases[][2] = {
+	    {"j\xc3\xbcrg \\ \"", "j\xc3\xbcrg \\ \""},
+	    {"\033[2J\r\n\x7f", "\\x1b[2J\\x0d\\x0a\\x7f"},
+	    {"\xc2\x9bJ\xe2\x80\xa8", "\\xc2\\x9bJ\\xe2\\x80\\xa8"},
+	    {"\x9bJ\xe2", "\\x9bJ\\xe2"},
+	};
+
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		char *text = cli_printable(cases[i][0]);
+
+		assert_string_equal(text, cases[i][1]);
+		free(text);
+	}
+}
+
+static void
 test_ranks(void **state)
 {
 	static const char *const bad[] = {"",  "-",  "1-", "3-1", "1,,2",
@@ -283,7 +301,7 @@ main(void)
 	    cmocka_unit_test(test_forms),     cmocka_unit_test(test_errors),
 	    cmocka_unit_test(test_no_effect), cmocka_unit_test(test_advice),
 	    cmocka_unit_test(test_table),     cmocka_unit_test(test_ranks),
-	    cmocka_unit_test(test_progress),
+	    cmocka_unit_test(test_progress),  cmocka_unit_test(test_printable),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -31,3 +31,33 @@ cli_json_text(const char *text)
 	free(escaped);
 	return json;
 }
+
+/* The length of the control character at p, or 0. Those of Unicode end or reverse a line. */
+static size_t
+control_len(const unsigned char *p)
+{
+	if (p[0] == 0xc2 && p[1] >= 0x80 && p[1] < 0xa0)
+		return 2;
+	if (p[0] == 0xe2 && ((p[1] == 0x80 && p[2] >= 0xa8 && p[2] <= 0xae) ||
+			     (p[1] == 0x81 && p[2] >= 0xa6 && p[2] <= 0xa9)))
+		return 3;
+	return p[0] < ' ' || p[0] == 0x7f;
+}
+
+char *
+cli_printable(const char *text)
+{
+	const unsigned char *p = (const unsigned char *)(text != NULL ? text : "");
+	char *copy = calloc(4 * strlen((const char *)p) + 1, 1), *end = copy;
+	bool is_utf8 = cli_is_utf8((const char *)p);
+
+	while (copy != NULL && *p != '\0') {
+		size_t len = *p >= 0x80 && !is_utf8 ? 1 : control_len(p);
+
+		if (len == 0)
+			*end++ = (char)*p++;
+		for (; len > 0; len--)
+			end += sprintf(end, "\\x%02x", *p++);
+	}
+	return copy;
+}
