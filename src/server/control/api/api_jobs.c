@@ -139,6 +139,10 @@ do_system_limits(struct call *call)
 	}
 	call->response =
 	    json_pack("{s:o,s:i}", "limits", limits, "rebuild_share", rep->rebuild_pct);
+	if (rep->user_unseen || rep->had_none)
+		json_object_set_new(call->response,
+				    rep->had_none ? "had_no_limit" : "user_not_connected",
+				    json_true());
 	share__limits_rep__free_unpacked(rep, NULL);
 	return 0;
 }

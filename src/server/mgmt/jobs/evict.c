@@ -74,7 +74,7 @@ svc_evict_job(struct mgmt *mgmt, struct ms_req *req)
 	Mgmt__PoolEvictRep *rep = ms_new(req, Mgmt__PoolEvictRep, mgmt__pool_evict_rep__init);
 	struct batch *batches = NULL;
 	struct job_subject subject;
-	int rc = ms_subject_find(mgmt, msg->user, msg->job, &subject);
+	int rc = ms_subject_find(mgmt, msg->user, msg->job, SUBJECT_CONNECTED, &subject);
 
 	if (rep == NULL)
 		return -DER_NOMEM;

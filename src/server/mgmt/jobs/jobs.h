@@ -11,6 +11,8 @@ uint64_t ms_names_note(struct mgmt *mgmt, const struct st_handle *h);
 /* Sets user, and with_job also job, where they are known. */
 void ms_names_fill(struct mgmt *mgmt, struct arena *a, Share__Load **rows, size_t nr,
 		   bool with_job);
+/* Returns whether the user has a handle, or has had one lately. */
+bool ms_user_seen(struct mgmt *mgmt, const char *user);
 void ms_names_forget(struct mgmt *mgmt);
 
 /* What an administrator has named. */
@@ -18,9 +20,12 @@ struct job_subject {
 	char user[DAOS_ACL_MAX_PRINCIPAL_BUF_LEN];
 	char job[NAME_TEXT_LEN]; /* escaped; empty: all */
 };
-/* An empty user becomes the one who has that job open, or a limit for it. -DER_NONEXIST: nobody
- * has; -DER_MISMATCH: several have; -DER_INVAL. */
-int ms_subject_find(struct mgmt *mgmt, const char *user, const char *job, struct job_subject *ret);
+enum { SUBJECT_LIMITED = 1, SUBJECT_CONNECTED = 2 };
+/* Finds the subject. An empty user becomes the one who has that job, looking first among those that
+ * the flags name, and then among all recent ones. -DER_NONEXIST: nobody has; -DER_MISMATCH: several
+ * have; -DER_INVAL. */
+int ms_subject_find(struct mgmt *mgmt, const char *user, const char *job, unsigned first,
+		    struct job_subject *ret);
 bool ms_subject_has(const struct job_subject *subject, const struct st_handle *pool_handle);
 
 /* --- limits.c --- */

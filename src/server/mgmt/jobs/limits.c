@@ -109,13 +109,15 @@ attr_commit(struct mgmt *mgmt, struct ms_req *req, const char *name, const char 
 }
 
 static int co_fn
-limit_set(struct mgmt *mgmt, struct ms_req *req, const Share__Limit *msg)
+limit_set(struct mgmt *mgmt, struct ms_req *req, const Share__Limit *msg, Share__LimitsRep *rep)
 {
 	uint64_t rates[RATE_UNIT_NR] = {msg->bytes, msg->requests};
 	struct job_subject subject;
 	char name[sizeof(LIMIT_ATTR) + sizeof(subject)], value[VALUE_LEN] = "";
 	const struct rate_limit *old;
-	int rc = ms_subject_find(mgmt, msg->user, msg->job, &subject);
+	bool removes = msg->bytes == 0 && msg->requests == 0;
+	int rc = ms_subject_find(mgmt, msg->user, msg->job,
+				 SUBJECT_LIMITED | (removes ? 0 : SUBJECT_CONNECTED), &subject);
 
 	if (rc != 0)
 		return rc;
@@ -128,12 +130,14 @@ limit_set(struct mgmt *mgmt, struct ms_req *req, const Share__Limit *msg)
 			 rates[RATE_REQUESTS]);
 	if (old == NULL && value[0] != '\0' && mgmt->limits->nr == RATE_LIMITS_MAX)
 		return -DER_OVERFLOW;
+	rep->had_none = old == NULL && value[0] == '\0';
+	rep->user_unseen = value[0] != '\0' && !ms_user_seen(mgmt, subject.user);
 	snprintf(name, sizeof(name), LIMIT_ATTR "%s:%s", subject.user, subject.job);
 	return attr_commit(mgmt, req, name, value);
 }
 
 static int co_fn
-change(struct mgmt *mgmt, struct ms_req *req)
+change(struct mgmt *mgmt, struct ms_req *req, Share__LimitsRep *rep)
 {
 	const Share__LimitsReq *msg = req->msg;
 	char value[VALUE_LEN];
@@ -141,20 +145,19 @@ change(struct mgmt *mgmt, struct ms_req *req)
 	if (msg->rebuild_pct > 99 || (msg->limit != NULL && msg->rebuild_pct != 0))
 		return -DER_INVAL;
 	if (msg->limit != NULL)
-		return limit_set(mgmt, req, msg->limit);
+		return limit_set(mgmt, req, msg->limit, rep);
 	snprintf(value, sizeof(value), "%u", msg->rebuild_pct);
 	return msg->rebuild_pct != 0 ? attr_commit(mgmt, req, REBUILD_ATTR, value) : 0;
 }
 
 static int
-list(struct mgmt *mgmt, struct ms_req *req)
+list(struct mgmt *mgmt, struct ms_req *req, Share__LimitsRep *rep)
 {
-	Share__LimitsRep *rep = ms_new(req, Share__LimitsRep, share__limits_rep__init);
 	Share__Limit **msgs =
 	    (Share__Limit **)arena_alloc(&req->arena, RATE_LIMITS_MAX * sizeof(Share__Limit *));
 	const struct ms_limits *limits = ms_limits(mgmt);
 
-	if (rep == NULL || msgs == NULL || limits == NULL)
+	if (msgs == NULL || limits == NULL)
 		return -DER_NOMEM;
 	for (uint32_t i = 0; i < limits->nr; i++) {
 		struct job_subject *subject =
@@ -179,11 +182,14 @@ int co_fn
 svc_limits(struct mgmt *mgmt, struct ms_req *req)
 {
 	const Share__LimitsReq *msg = req->msg;
+	Share__LimitsRep *rep = ms_new(req, Share__LimitsRep, share__limits_rep__init);
 	int rc = 0;
 
+	if (rep == NULL)
+		return -DER_NOMEM;
 	co_mutex_lock(&mgmt->limits_lock); /* a change builds on the one before */
 	if (!state_result_known(mgmt->st, msg->id))
-		rc = change(mgmt, req);
+		rc = change(mgmt, req, rep);
 	co_mutex_unlock(&mgmt->limits_lock);
-	return rc != 0 ? rc : list(mgmt, req);
+	return rc != 0 ? rc : list(mgmt, req, rep);
 }

@@ -38,15 +38,13 @@ ms_names_forget(struct mgmt *mgmt)
 	mgmt->names = NULL;
 }
 
-/* Calls fn for the recent names and then for all handles, until it returns false. */
+typedef bool (*name_fn)(const char *user, const char *job, void *arg);
+
 static void
-names_walk(struct mgmt *mgmt, bool (*fn)(const char *user, const char *job, void *arg), void *arg)
+handles_walk(struct mgmt *mgmt, name_fn fn, void *arg)
 {
 	struct list *pos;
 
-	for (uint32_t i = 0; mgmt->names != NULL && i < RECENT_NR; i++)
-		if (mgmt->names[i].who != 0 && !fn(mgmt->names[i].user, mgmt->names[i].job, arg))
-			return;
 	for (uint32_t p = 0; p < mgmt->st->pools.nr; p++) {
 		struct st_pool *pool = mgmt->st->pools.v[p];
 
@@ -57,6 +55,33 @@ names_walk(struct mgmt *mgmt, bool (*fn)(const char *user, const char *job, void
 				return;
 		}
 	}
+}
+
+/* Calls fn for the recent names and then for all handles, until it returns false. */
+static void
+names_walk(struct mgmt *mgmt, name_fn fn, void *arg)
+{
+	for (uint32_t i = 0; mgmt->names != NULL && i < RECENT_NR; i++)
+		if (mgmt->names[i].who != 0 && !fn(mgmt->names[i].user, mgmt->names[i].job, arg))
+			return;
+	handles_walk(mgmt, fn, arg);
+}
+
+static bool
+user_tick_off(const char *user, const char *job, void *arg)
+{
+	const char **wanted = (const char **)arg;
+
+	if (strcmp(user, *wanted) == 0)
+		*wanted = NULL;
+	return *wanted != NULL;
+}
+
+bool
+ms_user_seen(struct mgmt *mgmt, const char *user)
+{
+	names_walk(mgmt, user_tick_off, (void *)&user);
+	return user == NULL;
 }
 
 struct filling {
@@ -131,7 +156,8 @@ job_cut(char *escaped)
 }
 
 int
-ms_subject_find(struct mgmt *mgmt, const char *user, const char *job, struct job_subject *ret)
+ms_subject_find(struct mgmt *mgmt, const char *user, const char *job, unsigned first,
+		struct job_subject *ret)
 {
 	const struct ms_limits *limits = ms_limits(mgmt);
 	struct search search = {ret, -DER_NONEXIST};
@@ -146,9 +172,12 @@ ms_subject_find(struct mgmt *mgmt, const char *user, const char *job, struct job
 	job_cut(ret->job);
 	if (user[0] != '\0')
 		return 0;
-	for (uint32_t i = 0; i < limits->nr; i++)
+	for (uint32_t i = 0; (first & SUBJECT_LIMITED) != 0 && i < limits->nr; i++)
 		(void)user_match(limits->all[i].subject.user, limits->all[i].subject.job, &search);
-	names_walk(mgmt, user_match, &search);
+	if ((first & SUBJECT_CONNECTED) != 0)
+		handles_walk(mgmt, user_match, &search);
+	if (search.rc == -DER_NONEXIST)
+		names_walk(mgmt, user_match, &search);
 	return search.rc;
 }
 

@@ -41,8 +41,9 @@ row_copy(struct mgmt *mgmt, struct ms_req *req, const Share__Load *from)
 
 		row->pool = label_or_uuid(&req->arena, pool != NULL ? pool->label : "",
 					  from->pool_uuid.data);
-		row->cont = label_or_uuid(&req->arena, cont != NULL ? cont->label : "",
-					  from->cont_uuid.data);
+		row->cont =
+		    label_or_uuid(&req->arena, cont != NULL && cont->labeled ? cont->label : "",
+				  from->cont_uuid.data);
 	}
 	return row;
 }
