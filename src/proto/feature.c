@@ -54,6 +54,8 @@ const struct feature feature_rows[] = {
     {FEAT_RESERVATIONS, "reservations", FEATURE_OF_POOL, 3},
 
     {FEAT_JOB_LIMITS, "job limits", FEATURE_OF_SYSTEM},
+    {FEAT_UNDELETE, "undelete", FEATURE_OF_SYSTEM},
+    {FEAT_CHANGE_HISTORY, "history of changes", FEATURE_OF_SYSTEM},
 
     {FEAT_LARGE_TARGETS, "large targets", FEATURE_OF_SYSTEM},
 

@@ -85,7 +85,9 @@
 #define FEAT_QUOTAS       (1ull << 45) /* limits, project directories, and VOS 9, which counts files */
 #define FEAT_RESERVATIONS (1ull << 14) /* OPC_OBJ_RESERVE */
 
-#define FEAT_JOB_LIMITS (1ull << 21) /* proto/share.proto, CAP_CALLERS */
+#define FEAT_JOB_LIMITS     (1ull << 21) /* proto/share.proto, CAP_CALLERS */
+#define FEAT_UNDELETE       (1ull << 22) /* proto/undelete.h, proto/undelete.proto */
+#define FEAT_CHANGE_HISTORY (1ull << 23) /* proto/history.proto */
 
 #define FEAT_LARGE_TARGETS (1ull << 53) /* a bulk tier above 8 TiB on a target */
 

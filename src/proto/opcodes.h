@@ -57,6 +57,12 @@ enum proto_opc {
 	OPC_MS_LIMITS,
 	OPC_MS_EVICT_JOB,
 
+	OPC_MS_CONT_LIST_KEPT = 0x015b, /* proto/undelete.proto */
+	OPC_MS_CONT_UNDELETE,
+	OPC_MS_CONT_PURGE,
+	OPC_MS_HISTORY_ADD, /* proto/history.proto */
+	OPC_MS_HISTORY_LIST,
+
 	OPC_MS_POOL_CREATE = 0x0181,
 	OPC_MS_POOL_DESTROY,
 	OPC_MS_POOL_LIST,

@@ -7,6 +7,7 @@
 #include <sys/resource.h>
 #include <sys/socket.h>
 
+#include "base/duration.h"
 #include "client/cmdline/cli.h"
 #include "client/core/advice.h"
 #include "s3/http/certificate.h"

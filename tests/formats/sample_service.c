@@ -6,11 +6,14 @@
 #include "base/mem.h"
 #include "cluster/raft/rlog.h"
 #include "server/engine/storage/stamps.h"
+#include "server/mgmt/history/store.h"
 #include "server/mgmt/mscmd.pb-c.h"
 #include "server/mgmt/recovery/image.h"
+#include "server/mgmt/state/prop.h"
 #include "server/mgmt/state/snapshot_format.h"
 #include "server/mgmt/state/state.h"
 #include "server/mgmt/state/state_fence.h"
+#include "server/mgmt/undelete/kept.h"
 #include "tests/formats/sample.h"
 
 static const char system_name[] = "sample_system";
@@ -442,6 +445,28 @@ service_check(struct dev_dir *dir, struct xs *xs)
 
 /* --- the files in recovery/, which a real system wrote --------------------------------------- */
 
+static int
+kept_check(const struct state *st)
+{
+	const struct st_pool *pool = state_pool_by_label(st, "tank");
+	const struct st_change *last = list_entry(st->history.changes.prev, struct st_change, link);
+	const struct st_cont *cont = NULL;
+	History__Entry *entry;
+
+	check(pool != NULL && state_cont_by_label(pool, "thesis") == NULL && st->history.nr > 0);
+	check(state_cont_is_protected(state_cont_by_label(pool, "home")));
+	check(prop_num(&pool->props, PROP_PO_PROTECT, 0) == 1);
+	check(prop_num(&pool->props, PROP_PO_KEEP_DESTROYED, 0) == 3600);
+	check_rc(state_kept_find(pool, "thesis", "root@", &cont), 0);
+	check(cont->kept_until_ms - cont->destroyed_ms == 3600000 && cont->snap_nr == 1);
+	check(strcmp(cont->destroyed_by, "root@") == 0);
+	entry = history__entry__unpack(NULL, last->len, last->packed);
+	check(entry != NULL && strcmp(entry->operation, "container destroy") == 0);
+	check(strcmp(entry->container, "thesis") == 0 && strcmp(entry->job, "4711") == 0);
+	history__entry__free_unpacked(entry, NULL);
+	return 0;
+}
+
 int co_fn
 copies_check(struct dev_dir *dir, struct xs *xs)
 {
@@ -457,6 +482,10 @@ copies_check(struct dev_dir *dir, struct xs *xs)
 	check(pool != NULL && state_cont_by_label(pool, "plain") != NULL);
 	check_rc(sealed_read(&a, xs, dir, NEWS_FILE, &rec__news__descriptor, &news), 0);
 	check(news->n_maps == 1 && news->n_snaps == 1 && news->sys_version > image->sys_version);
+	state_destroy(st);
+	check_rc(sealed_read(&a, xs, dir, "backup.kept", &rec__image__descriptor, &image), 0);
+	check_rc(image_state(image, &st), 0);
+	check_rc(kept_check(st), 0);
 	state_destroy(st);
 	arena_fini(&a);
 	return 0;

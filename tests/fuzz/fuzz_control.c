@@ -30,6 +30,8 @@
 #include "proto/health.pb-c.h"
 #include "proto/mgmt_defs.h"
 #include "proto/msg.h"
+#include "proto/history.pb-c.h"
+#include "proto/undelete.pb-c.h"
 #include "proto/opcodes.h"
 #include "proto/quota_defs.h"
 #include "proto/recovery.pb-c.h"
@@ -331,6 +333,26 @@ ask_rest(struct sc *sc)
 }
 
 static void
+remember_mistakes(ProtobufCBinaryData pool_handle)
+{
+	Undelete__ChangeReq change = UNDELETE__CHANGE_REQ__INIT;
+	Undelete__ListReq list = UNDELETE__LIST_REQ__INIT;
+	History__ListReq history = HISTORY__LIST_REQ__INIT;
+	History__AddReq add = HISTORY__ADD_REQ__INIT;
+	History__Entry entry = HISTORY__ENTRY__INIT;
+
+	change.pool = list.pool = entry.pool = "tank";
+	change.cont = change.label = list.cont = entry.container = "home";
+	change.pool_handle = list.pool_handle = pool_handle;
+	add.entry = &entry;
+	remember_msg(OPC_MS_CONT_LIST_KEPT, &list.base);
+	remember_msg(OPC_MS_CONT_UNDELETE, &change.base);
+	remember_msg(OPC_MS_CONT_PURGE, &change.base);
+	remember_msg(OPC_MS_HISTORY_ADD, &add.base);
+	remember_msg(OPC_MS_HISTORY_LIST, &history.base);
+}
+
+static void
 ask_quotas(struct sc *sc, const Mgmt__ContQueryReq *query)
 {
 	Quota__ReportReq report = QUOTA__REPORT_REQ__INIT;
@@ -369,6 +391,7 @@ ask_quotas(struct sc *sc, const Mgmt__ContQueryReq *query)
 	handles.pool_handle = create->pool_handle;
 	handles.cont = "home";
 	remember_msg(OPC_MS_CONT_HANDLES, &handles.base);
+	remember_mistakes(create->pool_handle);
 	mgmt__cont_create_req__free_unpacked(create, NULL);
 }
 

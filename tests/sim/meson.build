@@ -149,6 +149,9 @@ test('sim_full', executable('test_sim_full', 'scenarios/test_full.c', dependenci
   suite: ['sim', 'full'], timeout: sim_plain ? 120 : 600, priority: 10)
 test('sim_schedule', executable('test_sim_schedule', 'scenarios/snapshots/test_schedule.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: sim_plain ? 120 : 600)
+test_sim_undelete = executable('test_sim_undelete', 'scenarios/mistakes/test_undelete.c', dependencies: sim_cluster_dep)
+test('sim_undelete', test_sim_undelete, env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)
+test('sim_undelete_many', test_sim_undelete, env: long_run + {'SIM_RUNS': '30'}, suite: ['sim', 'full', 'bulk'], timeout: 1200)
 test_sim_resume = executable('test_sim_resume', 'scenarios/scale/test_resume.c', dependencies: sim_cluster_dep)
 test('sim_resume', test_sim_resume, args: 'resync', env: unperturbed, suite: 'sim', timeout: 600)
 test('sim_resume_all', test_sim_resume, env: unperturbed, suite: ['sim', 'full', 'bulk'], timeout: 1200)

@@ -12,6 +12,7 @@
 
 #include <gurt/common.h>
 
+#include "cli/daos/cont_destroy.h"
 #include "cli/daos/daos_cmd.h"
 
 enum {
@@ -468,7 +469,7 @@ step_destroy(struct autotest *a, struct report *r)
 	uint32_t i;
 
 	for (i = 0; i < CONT_NR; i++) {
-		int rc = a->created[i] ? daos_cont_destroy(a->t.poh, a->label[i], 1, NULL) : 0;
+		int rc = a->created[i] ? cont_discard(a->t.poh, a->label[i], true) : 0;
 
 		a->created[i] = false;
 		if (rc != 0)

@@ -7,12 +7,13 @@
 #include "cli/acl/acl_file.h"
 #include "cli/daos/cell_fit.h"
 #include "cli/daos/chunk_advice.h"
+#include "cli/daos/cont_destroy.h"
 #include "cli/daos/daos_cmd.h"
-#include "cli/daos/links.h"
 #include "cli/daos/quota.h"
 #include "client/dfs/dfs_ext.h"
 #include "proto/ms_limits.h"
 #include "proto/snap_schedule.h"
+#include "proto/undelete.h"
 
 int run_list_containers(struct cli *cli);
 
@@ -394,7 +395,7 @@ create_path(struct cli *cli, struct target *t)
 	rc = duns_link_cont(t->poh, t->cont, path);
 	if (rc == 0)
 		return 0;
-	daos_cont_destroy(t->poh, t->cont, 1, NULL);
+	cont_discard(t->poh, t->cont, true);
 	return cli_fail_errno(cli, rc, "failed to create container: path %s", path);
 }
 
@@ -411,6 +412,7 @@ run_create(struct cli *cli)
 	daos_prop_t *prop = NULL;
 	json_t *o = NULL;
 	uint32_t arg = 0;
+	bool protect;
 	int rc;
 
 	if (type != NULL && !cont_layout_parse(type, &layout))
@@ -433,6 +435,7 @@ run_create(struct cli *cli)
 		rc = quota_props_take(cli, &list, &quota);
 	if (rc == 0)
 		rc = create_props(cli, label, list, layout, &prop);
+	protect = protect_take(prop);
 	if (rc == 0)
 		rc = target_connect(cli, &t, DAOS_PC_RW, 0);
 	if (rc == 0)
@@ -442,9 +445,11 @@ run_create(struct cli *cli)
 	if (rc == 0)
 		rc = target_open(cli, &t, DAOS_COO_RW);
 	if (rc == 0 && (rc = quota_props_set(cli, &t, &quota)) != 0)
-		daos_cont_destroy(t.poh, t.cont, 1, NULL);
+		cont_discard(t.poh, t.cont, true);
 	if (rc == 0)
 		rc = create_path(cli, &t);
+	if (rc == 0 && protect)
+		rc = protect_new(cli, &t);
 	if (rc == 0 && cli_value(cli, "attrs") != NULL) {
 		struct attr_target at = {.kind = "container",
 					 .name = label[0] != '\0' ? label : t.cont,
@@ -474,49 +479,6 @@ run_create(struct cli *cli)
 }
 
 /* --- the others --- */
-
-static int
-run_destroy(struct cli *cli)
-{
-	const char *path = cli_value(cli, "path");
-	char busy[BUSY_TEXT_LEN];
-	struct target t = {0};
-	int rc;
-
-	rc = target_cont(cli, &t);
-	if (rc == 0)
-		rc = target_connect(cli, &t, DAOS_PC_RW | DAOS_PC_RO, 0);
-	if (rc == 0 && path != NULL) {
-		rc = duns_destroy_path(t.poh, path);
-		if (rc == EINVAL && path_is_url(path) && t.rel_path == NULL)
-			rc = cli_fail(cli, -DER_INVAL,
-				      "%s is a link to container %s; give its path in a mount to "
-				      "destroy both",
-				      path, t.cont);
-		else if (rc == ENOTEMPTY)
-			rc = cli_fail_errno(
-			    cli, rc,
-			    "failed to destroy container at path %s (files lie beneath the link; "
-			    "in a container, `daos filesystem fix-link` moves them out)",
-			    path);
-		else if (rc != 0)
-			rc = cli_fail_errno(cli, rc, "failed to destroy container at path %s%s",
-					    path,
-					    busy_advice(rc == EBUSY ? -DER_BUSY : 0, &t, busy));
-	} else if (rc == 0) {
-		rc = daos_cont_destroy(t.poh, t.cont, cli_flag(cli, "force"), NULL);
-		if (rc != 0)
-			rc = cli_fail_der(
-			    cli, rc,
-			    "failed to destroy container %s: failed to destroy container \"%s\"%s",
-			    t.cont, t.cont, busy_advice(rc, &t, busy));
-	}
-	if (rc == 0)
-		fprintf(cli_out(cli), "Successfully destroyed container %s\n",
-			path != NULL ? path : t.cont);
-	target_close(&t);
-	return rc;
-}
 
 /* --path is the link to create here, so it does not name the container. */
 static int
@@ -590,10 +552,11 @@ run_get_prop(struct cli *cli)
 		rc = target_open(cli, &t, DAOS_COO_RO | DAOS_COO_FORCE);
 	if (rc != 0)
 		goto out;
-	prop = daos_prop_alloc(DAOS_PROP_CO_NUM + 1);
+	prop = daos_prop_alloc(DAOS_PROP_CO_NUM + 2);
 	for (type = DAOS_PROP_CO_MIN + 1; type < DAOS_PROP_CO_MAX; type++)
 		prop->dpp_entries[i++].dpe_type = type;
 	prop->dpp_entries[i++].dpe_type = PROP_CO_SNAP_SCHEDULE;
+	prop->dpp_entries[i++].dpe_type = PROP_CO_PROTECT;
 	rc = daos_cont_query(t.coh, NULL, prop, NULL);
 	if (rc != 0) {
 		rc = cli_fail_der(cli, rc, "failed to get properties for container %s", t.cont);
@@ -757,11 +720,6 @@ static const struct cli_opt create_opts[] = {
     {"group", 'g', "NAME@", "owner group", false},
     {0},
 };
-static const struct cli_opt destroy_opts[] = {
-    TARGET_OPTS,
-    {"force", 'f', NULL, "although it is open somewhere", false},
-    {0},
-};
 static const struct cli_opt prop_opts[] = {
     TARGET_OPTS,
     {"properties", 0, "NAMES", "names (get) or name:value pairs (set)", false},
@@ -786,6 +744,7 @@ static const struct cli_opt list_attr_opts[] = {
 static const struct cli_opt list_opts[] = {
     TARGET_OPTS,
     {"verbose", 'v', NULL, "show the layout and the usage of each", false},
+    DESTROYED_OPT,
     {0},
 };
 static const struct cli_opt get_acl_opts[] = {
@@ -873,8 +832,8 @@ const struct cli_cmd daos_cont_cmds[] = {
      NULL, run_delete_acl, 0, 2},
     {"del-attr", "delattr", "delete attributes", CONT_ARGS " key[,key...]", attr_opts, NULL,
      run_del_attr, 0, 3},
-    {"destroy", NULL, "destroy a container and everything in it", CONT_ARGS, destroy_opts, NULL,
-     run_destroy, 0, 2},
+    {"destroy", NULL, "destroy a container and everything in it", CONT_ARGS, cont_destroy_opts,
+     NULL, run_destroy, 0, 2},
     {"destroy-snap", NULL, "destroy snapshots", CONT_ARGS, destroy_snap_opts, NULL,
      run_destroy_snap, 0, 2},
     {"evict", NULL, "close the caller's handles of a container, on all nodes", CONT_ARGS,
@@ -899,14 +858,18 @@ const struct cli_cmd daos_cont_cmds[] = {
      run_list_snap, 0, 2},
     {"overwrite-acl", "replace", "replace the access control list", CONT_ARGS, overwrite_acl_opts,
      NULL, run_overwrite_acl, 0, 2},
+    {"purge", NULL, "free the space of a destroyed container; there is no way back", CONT_ARGS,
+     NULL, NULL, run_purge, 2, 2},
     {"query", NULL, "state of a container", CONT_ARGS, target_opts, NULL, run_query, 0, 2},
     {"rollback", NULL, "go back to a snapshot", CONT_ARGS, rollback_opts, NULL, run_rollback, 0, 2},
     {"set-attr", "setattr", "set attributes", CONT_ARGS " key:val[,key:val...]", set_attr_opts,
      NULL, run_set_attr, 0, 3},
     {"set-owner", "chown", "change the owner", CONT_ARGS, owner_opts, NULL, run_set_owner, 0, 2},
-    {"set-prop", "setprop", "change properties (label, status, quota, quota_files)",
+    {"set-prop", "setprop", "change properties (label, status, protect, quota, quota_files)",
      CONT_ARGS " name:value[,name:value...]", prop_opts, NULL, run_set_prop, 0, 3},
     {"stat", NULL, "the same as query", CONT_ARGS, target_opts, NULL, run_query, 0, 2},
+    {"undelete", NULL, "bring back a destroyed container that the pool still keeps", CONT_ARGS,
+     cont_undelete_opts, NULL, run_undelete, 2, 2},
     {"update-acl", NULL, "add or replace entries of the access control list", CONT_ARGS,
      update_acl_opts, NULL, run_update_acl, 0, 2},
     {0},

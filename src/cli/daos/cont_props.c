@@ -8,6 +8,7 @@
 #include "cli/daos/daos_cmd.h"
 #include "cli/props/props.h"
 #include "client/common/schedule_text.h"
+#include "proto/undelete.h"
 
 static const struct prop_row rows[] = {
     {DAOS_PROP_CO_ACL, "Access Control List", false},
@@ -30,6 +31,7 @@ static const struct prop_row rows[] = {
     {DAOS_PROP_CO_OBJ_VERSION, "Object Version", false},
     {DAOS_PROP_CO_OWNER, "Owner", false},
     {DAOS_PROP_CO_PERF_DOMAIN, "Performance domain level", false},
+    {PROP_CO_PROTECT, "Protection Against Destroy", false},
     {DAOS_PROP_CO_REDUN_FAC, "Redundancy Factor (0-4)", false},
     {DAOS_PROP_CO_REDUN_LVL, "Redundancy Level (rank=1, node=2)", false},
     {DAOS_PROP_CO_ROOTS, "Root OIDs", false},
@@ -112,11 +114,7 @@ pair_parse(struct cli *cli, char *pair, unsigned int flag, struct daos_prop_entr
 		return e->dpe_str == NULL ? cli_fail(cli, -DER_NOMEM, "out of memory") : 0;
 	}
 	if (prop_num_parse(desc, value, strlen(value), &e->dpe_val) != 0)
-		return desc->type != PROP_CO_SNAP_SCHEDULE
-			   ? props_bad_value(cli, desc, value)
-			   : cli_fail(cli, 0,
-				      "invalid value \"%s\" for property \"%s\"; " SCHEDULE_FORM,
-				      value, desc->name);
+		return props_bad_value(cli, desc, value);
 	if (!prop_num_is_done(desc, e->dpe_val))
 		return cli_fail(cli, -DER_NOTSUPPORTED, "%s:%s is not supported", desc->name,
 				value);

@@ -2,7 +2,7 @@ s3_config_files = files('mover/s3/credentials.c', 'mover/s3/endpoint.c', 'mover/
 executable('daos', 'main.c', 'attr.c', 'autotest.c', 'cont.c', 'cont_acl.c', 'cont_props.c', 'cont_snap.c', 'fs.c',
   'fs_check.c', 'fs_fix.c', 'fs_mount.c', 'health.c', 'long_work.c', 'object.c', 'pool.c', 'system.c',
   'find/cond.c', 'find/du.c', 'find/expr.c', 'find/find.c', 'find/format.c', 'find/migrate.c', 'find/search.c',
-  'cell_fit.c', 'chunk_advice.c', 'handles.c', 'links.c', 'quota.c', 's3_key.c',
+  'cell_fit.c', 'chunk_advice.c', 'cont_destroy.c', 'handles.c', 'links.c', 'quota.c', 's3_key.c',
   'mover/attrs.c', 'mover/clone.c', 'mover/copy.c', 'mover/data.c', 'mover/fs.c', 'mover/fs_container.c',
   'mover/fs_kernel.c', 'mover/item.c', 'mover/objects.c', 'mover/report.c', 'mover/settings.c', 'mover/side.c',
   'mover/tree.c', 'mover/diff.c', 'mover/compare.c', 'mover/dir.c', 'mover/exclude.c', 'mover/layout.c', 'mover/times.c',
@@ -13,7 +13,7 @@ executable('daos', 'main.c', 'attr.c', 'autotest.c', 'cont.c', 'cont_acl.c', 'co
   s3_config_files, 'mover/s3/meta.c', 'mover/s3/read.c', 'mover/s3/request.c', 'mover/s3/write.c',
   c_args: cold_args,
   include_directories: inc,
-  dependencies: [client_cmdline_dep, client_health_dep, client_quota_dep, cli_pool_dep, cli_props_dep, cli_acl_dep, base_dep, proto_dep, libdaos_dep, libdfs_dep, libduns_dep, gurt_dep,
+  dependencies: [client_cmdline_dep, client_health_dep, client_quota_dep, client_undelete_dep, cli_pool_dep, cli_props_dep, cli_acl_dep, base_dep, proto_dep, libdaos_dep, libdfs_dep, libduns_dep, gurt_dep,
     s3_keys_dep, daos_common_dep, curl_dep, s3_wire_dep, dependency('uuid'), dependency('threads'), cc.find_library('m')],
   install: true, install_rpath: '$ORIGIN/../lib64')
 

@@ -6,6 +6,7 @@
 #include <gurt/common.h>
 #include <daos_mgmt.h>
 
+#include "cli/daos/cont_destroy.h"
 #include "cli/daos/daos_cmd.h"
 #include "cli/daos/quota.h"
 #include "cli/pool/pool_text.h"
@@ -238,6 +239,8 @@ run_list_containers(struct cli *cli)
 	json_t *list;
 	int rc;
 
+	if (cli_flag(cli, "destroyed"))
+		return run_list_destroyed(cli);
 	rc = target_pool(cli, &t);
 	if (rc == 0)
 		rc = target_connect(cli, &t, DAOS_PC_RO, 0);
@@ -359,6 +362,7 @@ static const struct cli_opt query_opts[] = {
 };
 static const struct cli_opt list_opts[] = {
     {"verbose", 'v', NULL, "show the layout of each", false},
+    DESTROYED_OPT,
     {0},
 };
 static const struct cli_opt list_attr_opts[] = {

@@ -5,6 +5,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/duration.h"
 #include "client/s3_keys/keys.h"
 #include "client/s3_wire/text.h"
 

@@ -84,11 +84,21 @@ void dmg_jobs_print(FILE *out, const json_t *rows, const char *none);
 /* From 1 to max; the unit may follow it. *number stays if the option is not given. */
 int dmg_number_opt(struct cli *cli, const char *opt, const char *unit, uint64_t max,
 		   uint64_t *number);
+/* Warns if this machine does not know the user or group. also: what the service says of it. */
+void dmg_warn_if_unknown(const char *principal, bool is_group, const char *also);
 int run_system_top(struct cli *cli);
 int run_system_set_limit(struct cli *cli);
 int run_system_del_limit(struct cli *cli);
 int run_system_list_limits(struct cli *cli);
 int run_system_evict(struct cli *cli);
+
+/* --- history.c, undelete.c --- */
+extern const struct cli_opt dmg_history_opts[], dmg_undelete_opts[];
+int run_system_history(struct cli *cli);
+int run_cont_list_destroyed(struct cli *cli);
+int run_cont_undelete(struct cli *cli);
+int run_cont_purge(struct cli *cli);
+int run_cont_unprotect(struct cli *cli);
 
 /* --- targets.c --- */
 int run_pool_exclude(struct cli *cli);

@@ -1,6 +1,8 @@
 /* dmg system set-limit, del-limit, list-limits and evict. */
 #include <ctype.h>
+#include <grp.h>
 #include <inttypes.h>
+#include <pwd.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -86,6 +88,25 @@ rate_add(struct cli *cli, json_t *req, const char *opt)
 	return rc;
 }
 
+void
+dmg_warn_if_unknown(const char *principal, bool is_group, const char *also)
+{
+	char name[DAOS_ACL_MAX_PRINCIPAL_BUF_LEN];
+	size_t len = strlen(principal);
+
+	if (len == 0)
+		return;
+	snprintf(name, sizeof(name), "%.*s", (int)(len - (principal[len - 1] == '@')), principal);
+	if (is_group ? getgrnam(name) != NULL : getpwnam(name) != NULL)
+		return;
+	fprintf(
+	    stderr,
+	    "WARNING: dmg: %s %s is not known on this machine and %s; the limit is set, but %s\n",
+	    is_group ? "group" : "user", principal, also,
+	    name[strspn(name, "0123456789")] == '\0' ? "limits go by names, not by numbers"
+						     : "check the name");
+}
+
 static int
 limits_call(struct cli *cli, json_t *req)
 {
@@ -94,6 +115,10 @@ limits_call(struct cli *cli, json_t *req)
 
 	if (rc != 0)
 		return rc;
+	if (json_is_true(json_object_get(rep, "user_not_connected")))
+		dmg_warn_if_unknown(json_str(req, "user"), false, "is not connected");
+	if (json_is_true(json_object_get(rep, "had_no_limit")))
+		fputs("WARNING: dmg: that user or job had no limit\n", stderr);
 	dmg_jobs_print(cli_out(cli), json_object_get(rep, "limits"), "No user or job has a limit.");
 	fprintf(cli_out(cli), "A rebuild gets %" PRIu64 " %% of a busy target.\n",
 		json_u64(rep, "rebuild_share"));

@@ -178,8 +178,17 @@ static const struct cli_opt owner_opts[] = {
     {"group", 'g', "NAME@", "new owner group", false},
     {0},
 };
+#define CONT_ARGS "<pool label or UUID> <container label or UUID>"
 const struct cli_cmd dmg_cont_cmds[] = {
-    {"set-owner", NULL, "change the owner of a container",
-     "<pool label or UUID> <container label or UUID>", owner_opts, NULL, run_set_owner, 2, 2},
+    {"list-destroyed", NULL, "destroyed containers that a pool still keeps", "<pool label or UUID>",
+     NULL, NULL, run_cont_list_destroyed, 1, 1},
+    {"purge", NULL, "free the space of a destroyed container; there is no way back", CONT_ARGS,
+     NULL, NULL, run_cont_purge, 2, 2},
+    {"set-owner", NULL, "change the owner of a container", CONT_ARGS, owner_opts, NULL,
+     run_set_owner, 2, 2},
+    {"undelete", NULL, "bring a destroyed container back for its owner", CONT_ARGS,
+     dmg_undelete_opts, NULL, run_cont_undelete, 2, 2},
+    {"unprotect", NULL, "turn the property protect of a container off", CONT_ARGS, NULL, NULL,
+     run_cont_unprotect, 2, 2},
     {0},
 };

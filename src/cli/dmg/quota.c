@@ -110,6 +110,8 @@ run_pool_set_quota(struct cli *cli)
 	fprintf(cli_out(cli), "Pool-set-quota command succeeded\n");
 	warn_all(report, kind, name);
 	row = usage_row_find(report, kind, name);
+	if (row != NULL && json_u64(row, "bytes") == 0)
+		dmg_warn_if_unknown(name, kind == QUOTA_GROUP, "stores nothing in the pool");
 	cli_respond(cli, row != NULL ? json_incref(row) : json_null());
 	return 0;
 }

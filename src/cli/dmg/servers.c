@@ -1,13 +1,17 @@
 /* dmg: which servers it talks to, and the calls to one or all of them. */
+#include <pwd.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/random.h>
 #include <unistd.h>
 
 #include <daos_errno.h>
 
 #include "cli/dmg/dmg.h"
 #include "client/control/certs.h"
+#include "client/control/changes.h"
 #include "client/control/hostlist.h"
+#include "client/core/job_id.h"
 
 /* Read once for the whole command, so that each warning appears once. */
 static struct {
@@ -18,6 +22,7 @@ static struct {
 	const char *first;    /* NULL, or whom dmg_call() asks before the others */
 	uint32_t warned_nr;
 	bool name_checked;
+	json_t *caller; /* NULL: not needed yet */
 } site;
 
 static void
@@ -102,16 +107,95 @@ dmg_hosts(struct cli *cli, json_t **ret_hosts)
 	return rc;
 }
 
+static bool
+is_foreign(const struct http_answer *a)
+{
+	return site.conf->name != NULL && a->system[0] != '\0' &&
+	       strcmp(a->system, site.conf->name) != 0;
+}
+
 static void
 name_check(const struct http_answer *a)
 {
-	if (site.name_checked || site.conf == NULL || site.conf->name == NULL ||
-	    a->system[0] == '\0' || strcmp(a->system, site.conf->name) == 0)
+	if (site.name_checked || !is_foreign(a))
 		return;
 	site.name_checked = true;
 	conf_warn(site.conf->file, "name", "%s belongs to system '%s', not to '%.64s'", a->host,
 		  a->system, site.conf->name);
 	warnings_print();
+}
+
+/* Under sudo, the history names the person. */
+static json_t *
+caller_json(void)
+{
+	const struct passwd *pw = getpwuid(getuid());
+	const char *person = getuid() == 0 ? getenv("SUDO_USER") : NULL;
+	char user[HOST_NAME_LEN], node[HOST_NAME_LEN] = "";
+	uint64_t run = 0;
+
+	if (person != NULL || pw != NULL)
+		snprintf(user, sizeof(user), "%s@", person != NULL ? person : pw->pw_name);
+	else
+		snprintf(user, sizeof(user), "%u@", getuid());
+	(void)gethostname(node, sizeof(node) - 1);
+	if (getrandom(&run, sizeof(run), 0) < 0)
+		run = 0;
+	return json_pack("{s:o,s:o,s:o,s:I}", "user", cli_json_text(user), "node",
+			 cli_json_text(node), "job", cli_json_text(job_id()), "run",
+			 (json_int_t)(run >> 1));
+}
+
+/* Servers of earlier releases do not know METHOD@SYSTEM, but their error names their system. */
+static void
+earlier_call(struct http_answer *answers, uint32_t nr, const char *method, const json_t *req,
+	     uint32_t timeout_ms)
+{
+	struct http_answer *again = calloc(nr + 1, sizeof(*again));
+	uint32_t again_nr = 0;
+
+	for (struct http_answer *a = answers; again != NULL && a < answers + nr; a++) {
+		if (a->rc == -DER_NOSYS && is_foreign(a)) {
+			a->rc = -DER_INVAL;
+			snprintf(a->err, sizeof(a->err), WRONG_SYSTEM_F, a->host, a->system,
+				 site.conf->name);
+		} else if (a->rc == -DER_NOSYS) {
+			again[again_nr++].host = a->host;
+		}
+	}
+	if (again_nr > 0)
+		http_call(again, again_nr, site.port, method, req, timeout_ms);
+	for (uint32_t i = 0, k = 0; i < nr && k < again_nr; i++)
+		if (answers[i].rc == -DER_NOSYS)
+			answers[i] = again[k++];
+	free(again);
+}
+
+/* Another system than the configured one answers a question, with a warning, but refuses a change.
+ */
+static void
+servers_call(struct http_answer *answers, uint32_t nr, const char *method, const json_t *req,
+	     uint32_t timeout_ms)
+{
+	const char *system = site.conf->name;
+	json_auto_t *change = NULL;
+	char path[96];
+
+	if (change_method_of(method, req) == NULL) {
+		http_call(answers, nr, site.port, method, req, timeout_ms);
+		for (uint32_t i = 0; i < nr; i++)
+			name_check(&answers[i]);
+		return;
+	}
+	if (site.caller == NULL)
+		site.caller = caller_json();
+	change = req != NULL ? json_incref((json_t *)req) : json_object();
+	json_object_set(change, "caller", site.caller);
+	snprintf(path, sizeof(path), "%s%s%s", method, system != NULL ? "@" : "", system ?: "");
+	http_call(answers, nr, site.port, path, change, timeout_ms);
+	if (system != NULL)
+		earlier_call(answers, nr, method, change, timeout_ms);
+	json_object_del(change, "caller");
 }
 
 static bool
@@ -180,12 +264,11 @@ dmg_call(struct cli *cli, const char *method, json_t *req, uint32_t timeout_ms, 
 
 	if (site.first != NULL) {
 		a.host = site.first;
-		http_call(&a, 1, site.port, method, req, timeout_ms);
+		servers_call(&a, 1, method, req, timeout_ms);
 	}
 	for (size_t i = 0; rc == 0 && i < json_array_size(site.hosts) && is_unanswered(&a); i++) {
 		a.host = json_string_value(json_array_get(site.hosts, i));
-		http_call(&a, 1, site.port, method, req, timeout_ms);
-		name_check(&a);
+		servers_call(&a, 1, method, req, timeout_ms);
 		/* A server that has answered knows more than one that is down. */
 		if ((a.turned_away || a.system[0] != '\0') && refused.rc == 0)
 			refused = a;
@@ -220,6 +303,7 @@ int
 dmg_call_all(struct cli *cli, json_t *hosts, const char *method, const json_t *req,
 	     uint32_t timeout_ms, struct dmg_answers *ret)
 {
+	const char *refusal = NULL;
 	int rc = site_read(cli);
 
 	*ret = (struct dmg_answers){0};
@@ -232,10 +316,17 @@ dmg_call_all(struct cli *cli, json_t *hosts, const char *method, const json_t *r
 	ret->nr = json_array_size(ret->hosts);
 	for (uint32_t i = 0; i < ret->nr; i++)
 		ret->all[i].host = json_string_value(json_array_get(ret->hosts, i));
-	http_call(ret->all, ret->nr, site.port, method, req, timeout_ms);
-	for (uint32_t i = 0; i < ret->nr; i++)
-		name_check(&ret->all[i]);
-	return 0;
+	servers_call(ret->all, ret->nr, method, req, timeout_ms);
+	for (uint32_t i = 0; i < ret->nr; i++) {
+		if (ret->all[i].rc == 0)
+			return 0;
+		if (ret->all[i].rc == -DER_INVAL && is_foreign(&ret->all[i]))
+			refusal = ret->all[i].err;
+	}
+	if (refusal == NULL)
+		return 0;
+	ret->nr = 0; /* one line says it all */
+	return cli_fail(cli, -DER_INVAL, "%s", refusal);
 }
 
 void

@@ -641,6 +641,8 @@ const struct cli_cmd dmg_system_cmds[] = {
      run_system_get_attr, 0, 1},
     {"get-prop", NULL, "properties of the system", "[name[,name...]]", NULL, NULL,
      run_system_get_prop, 0, 1},
+    {"history", NULL, "who has changed the system, its pools and its containers", NULL,
+     dmg_history_opts, NULL, run_system_history, 0, 0},
     {"leader-query", NULL, "where the management service's leader is", NULL, leader_opts, NULL,
      run_leader, 0, 0},
     {"list-limits", NULL, "the limits of users and jobs, and the share of rebuilds", NULL, NULL,

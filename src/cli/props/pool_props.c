@@ -7,6 +7,7 @@
 #include <daos_prop.h>
 
 #include "cli/props/props.h"
+#include "proto/undelete.h"
 
 static const struct prop_row rows[] = {
     {DAOS_PROP_PO_CHECKPOINT_MODE, "WAL checkpointing behavior", false},
@@ -16,8 +17,10 @@ static const struct prop_row rows[] = {
     {DAOS_PROP_PO_EC_CELL_SZ, "EC cell size", true},
     {DAOS_PROP_PO_EC_PDA, "Performance domain affinity level of EC", true},
     {DAOS_PROP_PO_GLOBAL_VERSION, "Global Version", true},
+    {PROP_PO_KEEP_DESTROYED, "Time for which destroyed containers are kept", false},
     {DAOS_PROP_PO_LABEL, "Pool label", false},
     {DAOS_PROP_PO_PERF_DOMAIN, "Pool performance domain", false},
+    {PROP_PO_PROTECT, "Protection against destroy", false},
     {DAOS_PROP_PO_REDUN_FAC, "Pool redundancy factor", true},
     {DAOS_PROP_PO_RECLAIM, "Reclaim strategy", false},
     {DAOS_PROP_PO_REINT_MODE, "Reintegration mode", false},
@@ -177,6 +180,10 @@ pool_props_print(struct cli *cli, const char *pool, const json_t *rep, const cha
 		v = row->type == DAOS_PROP_PO_SVC_LIST
 			? svc_list_json(json_object_get(rep, "svc_reps"), text, sizeof(text))
 			: value_json(row, prop_given(list, row->type), text, sizeof(text));
+		/* One that DAOS lacks is shown if it is set, or asked for by name. */
+		if (v == NULL && row->type >= PROP_PO_OWN_MIN && names != NULL &&
+		    strcasestr(names, short_name) != NULL)
+			v = props_num_json(row, 0, text, sizeof(text));
 		if (v == NULL)
 			continue;
 		snprintf(name, sizeof(name), "%s (%s)", row->title, short_name);

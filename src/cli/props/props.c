@@ -4,6 +4,8 @@
 
 #include "base/bytes.h"
 #include "cli/props/props.h"
+#include "client/common/schedule_text.h"
+#include "proto/undelete.h"
 
 const struct prop_row *
 props_named(const struct prop_table *t, const char *name, size_t len)
@@ -72,10 +74,27 @@ props_split(struct cli *cli, char *pair, char **ret_value)
 	return 0;
 }
 
+static const char *
+form_of(uint32_t type)
+{
+	switch (type) {
+	case PROP_CO_SNAP_SCHEDULE:
+		return "; " SCHEDULE_FORM;
+	case PROP_PO_KEEP_DESTROYED:
+		return "; write off, or a time such as 90m, 12h or 7d, up to 3650d";
+	case PROP_PO_PROTECT:
+	case PROP_CO_PROTECT:
+		return "; write on or off";
+	default:
+		return "";
+	}
+}
+
 int
 props_bad_value(struct cli *cli, const struct prop_desc *desc, const char *value)
 {
-	return cli_fail(cli, 0, "invalid value \"%s\" for property \"%s\"", value, desc->name);
+	return cli_fail(cli, 0, "invalid value \"%s\" for property \"%s\"%s", value, desc->name,
+			form_of(desc->type));
 }
 
 json_t *

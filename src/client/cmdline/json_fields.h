@@ -19,4 +19,11 @@ json_str(const json_t *o, const char *key)
 	return s == NULL ? "" : s;
 }
 
+/* Returns a string for a table, in which "-" stands for an empty one. */
+static inline const char *
+json_cell(const json_t *o, const char *key)
+{
+	return json_str(o, key)[0] != '\0' ? json_str(o, key) : "-";
+}
+
 #endif

@@ -12,7 +12,9 @@
 
 #include "client/common/prop_desc.h"
 
+#include "base/duration.h"
 #include "client/common/schedule_text.h"
+#include "proto/undelete.h"
 
 #define KIB 1024ull
 #define MIB (1024ull * KIB)
@@ -63,6 +65,9 @@ static const struct prop_word csum_words[] = {{"off", DAOS_PROP_CO_CSUM_OFF},
 					      {0}};
 static const struct prop_word on_off_words[] = {{"off", 0}, {"on", 1}, {0}};
 static const struct prop_word bool_words[] = {{"false", 0}, {"true", 1}, {0}};
+static const struct prop_word switch_words[] = {{"off", 0}, {"on", 1},  {"false", 0}, {"true", 1},
+						{"no", 0},  {"yes", 1}, {0}};
+static const struct prop_word off_words[] = {{"off", 0}, {"none", 0}, {"0", 0}, {0}};
 static const struct prop_word level_words[] = {
     {"rank", DAOS_PROP_CO_REDUN_RANK}, {"node", DAOS_PROP_CO_REDUN_NODE}, {0}};
 static const struct prop_word dedup_words[] = {{"off", DAOS_PROP_CO_DEDUP_OFF},
@@ -190,9 +195,13 @@ static const struct prop_desc cont_descs[] = {
      .dflt = DAOS_PROP_CO_PERF_DOMAIN_DEFAULT},
 };
 
-/* Properties of containers that DAOS does not have. A query gives one only if it names it. */
+/* Properties that DAOS does not have. A query gives one only if it names it. */
 static const struct prop_desc own_descs[] = {
     {.type = PROP_CO_SNAP_SCHEDULE, .name = "snap_schedule", .flags = RW, .max = UINT64_MAX},
+    {.type = PROP_CO_PROTECT, .name = "protect", .flags = RW, .words = switch_words, .max = 1},
+    {.type = PROP_PO_PROTECT, .name = "protect", .flags = RW, .words = switch_words, .max = 1},
+    {.type = PROP_PO_KEEP_DESTROYED, .name = "keep_destroyed", .flags = RW, .words = off_words,
+     .max = KEEP_DESTROYED_MAX_S},
 };
 /* clang-format on */
 
@@ -239,8 +248,9 @@ prop_desc_named(bool pool, const char *name, size_t name_len)
 		if (text_eq(descs[i].name, name, name_len) ||
 		    text_eq(descs[i].old_name, name, name_len))
 			return &descs[i];
-	for (i = 0; !pool && i < ROW_NR(own_descs); i++)
-		if (text_eq(own_descs[i].name, name, name_len))
+	for (i = 0; i < ROW_NR(own_descs); i++)
+		if ((own_descs[i].type >= PROP_PO_OWN_MIN) == pool &&
+		    text_eq(own_descs[i].name, name, name_len))
 			return &own_descs[i];
 	return NULL;
 }
@@ -343,6 +353,8 @@ prop_num_parse(const struct prop_desc *desc, const char *text, size_t text_len, 
 		return -DER_INVAL;
 	memcpy(buf, text, text_len);
 	buf[text_len] = '\0';
+	if (desc->type == PROP_PO_KEEP_DESTROYED)
+		return duration_parse(buf, ret_val) && *ret_val <= desc->max ? 0 : -DER_INVAL;
 	errno = 0;
 	val = strtoull(buf, &end, 10);
 	if (!isdigit((unsigned char)buf[0]) || errno != 0)
@@ -386,6 +398,8 @@ prop_num_print(const struct prop_desc *desc, uint64_t val, char *buf, size_t siz
 
 	if (desc->type == PROP_CO_SNAP_SCHEDULE)
 		return schedule_print(val, buf, size);
+	if (desc->type == PROP_PO_KEEP_DESTROYED && val != 0)
+		return duration_print(val, buf, size);
 	if (desc->flags & PROP_FLAGS)
 		return flags_print(desc, val, buf, size);
 	if (desc->words == status_words) {

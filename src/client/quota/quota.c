@@ -3,6 +3,7 @@
 
 #include "client/cont/cont.h"
 #include "client/event/event.h"
+#include "client/pool/ask.h"
 #include "client/quota/room.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
@@ -12,26 +13,8 @@ struct asking {
 	daos_handle_t handle;
 	struct ms_request request;
 	ProtobufCBinaryData *uuid;
-	char **pool; /* may be NULL */
 	bool relayed;
 };
-
-static int co_fn
-pool_ask_op(struct op *op, void *arg)
-{
-	const struct asking *a = arg;
-	struct pool *pool = pool_hdl_get(op->ctx->client, a->handle);
-	int rc;
-
-	if (pool == NULL)
-		return -DER_NO_HDL;
-	*a->uuid = msg_uuid(pool->handle);
-	if (a->pool != NULL)
-		*a->pool = pool->uuid_str;
-	rc = pool_request(op, pool, &a->request);
-	pool_hdl_put(op->ctx->client, a->handle);
-	return rc;
-}
 
 static int co_fn
 cont_ask_op(struct op *op, void *arg)
@@ -62,9 +45,7 @@ usage_request(const Quota__UsageReq *req, Quota__UsageRep **ret_rep)
 int
 dc_pool_usage(daos_handle_t poh, Quota__UsageReq *req, Quota__UsageRep **ret_rep)
 {
-	struct asking a = {poh, usage_request(req, ret_rep), &req->pool_handle, &req->pool};
-
-	return op_run(NULL, pool_ask_op, &a, sizeof(a));
+	return pool_ask(poh, usage_request(req, ret_rep), &req->pool_handle, &req->pool);
 }
 
 int
@@ -96,13 +77,11 @@ int
 dc_cont_handles(daos_handle_t poh, const char *cont, Quota__HandlesRep **ret_rep)
 {
 	Quota__HandlesReq req = QUOTA__HANDLES_REQ__INIT;
-	struct asking a = {
-	    poh,
-	    {OPC_MS_CONT_HANDLES, &req.base, NULL, &quota__handles_rep__descriptor, ret_rep},
-	    &req.pool_handle};
+	struct ms_request r = {OPC_MS_CONT_HANDLES, &req.base, NULL,
+			       &quota__handles_rep__descriptor, ret_rep};
 
 	req.cont = (char *)cont;
-	return op_run(NULL, pool_ask_op, &a, sizeof(a));
+	return pool_ask(poh, r, &req.pool_handle, NULL);
 }
 
 static void

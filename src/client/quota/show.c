@@ -53,6 +53,8 @@ row_json(const Quota__Usage *u)
 		json_object_set_new(row, "by_default", json_boolean(u->by_default));
 	if (l->kind == QUOTA_PROJECT)
 		json_object_set_new(row, "project", json_integer(l->project));
+	if (u->destroyed)
+		json_object_set_new(row, "destroyed", json_true());
 	if (u->owner[0] != '\0')
 		json_object_set_new(row, "owner", cli_json_text(u->owner));
 	if (u->cont.len != 0)
@@ -141,18 +143,15 @@ usage_text(const json_t *row, enum quota_unit unit, char text[USAGE_TEXT_LEN])
 	return text;
 }
 
-/* Control characters in a path must not reach the terminal. */
 static void
 name_text(const json_t *row, char *text, size_t len)
 {
 	bool is_project = json_object_get(row, "project") != NULL;
 
-	snprintf(text, len, "%s%s%s", is_project ? text_of(row, "container") : "",
+	snprintf(text, len, "%s%s%s%s", is_project ? text_of(row, "container") : "",
 		 is_project ? ":" : "",
-		 text_of(row, "name")[0] != '\0' ? text_of(row, "name") : "(every user)");
-	for (; *text != '\0'; text++)
-		if ((unsigned char)*text < ' ' || *text == 0x7f)
-			*text = '?';
+		 text_of(row, "name")[0] != '\0' ? text_of(row, "name") : "(every user)",
+		 json_is_true(json_object_get(row, "destroyed")) ? " (destroyed)" : "");
 }
 
 void
@@ -201,16 +200,18 @@ usage_notes_print(FILE *out, const json_t *report)
 void
 usage_warn_if_over(const json_t *row)
 {
-	char text[USAGE_TEXT_LEN], name[2 * QUOTA_NAME_MAX];
+	char text[USAGE_TEXT_LEN], name[2 * QUOTA_NAME_MAX], *shown;
 
 	for (int unit = 0; unit < QUOTA_UNIT_NR; unit++) {
 		if (percent_of(row, unit) < 100)
 			continue;
 		name_text(row, name, sizeof(name));
+		shown = cli_printable(name);
 		fprintf(stderr, "WARNING: %s %s already has %s%s, so %s until some are deleted\n",
-			text_of(row, "type"), name,
+			text_of(row, "type"), shown ?: "",
 			unit == QUOTA_FILES ? "files: " : "data: ", usage_text(row, unit, text),
 			unit == QUOTA_FILES ? "no file can be created" : "writes fail");
+		free(shown);
 	}
 }
 

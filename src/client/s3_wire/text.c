@@ -9,7 +9,7 @@
 
 #include <openssl/evp.h>
 
-enum { PAIRS_MAX = 512, BASE64_BYTES_MAX = 48, DURATION_MAX = 999999 };
+enum { PAIRS_MAX = 512, BASE64_BYTES_MAX = 48 };
 
 void *
 must(void *p)
@@ -331,21 +331,6 @@ bool
 decimal_parse(const char *s, uint64_t *ret_value)
 {
 	return s != NULL && digits_take(&s, ret_value) && *s == '\0';
-}
-
-bool
-duration_parse(const char *s, uint64_t *ret_s)
-{
-	static const char units[] = "smhd";
-	static const uint32_t seconds[] = {1, 60, 3600, 86400};
-	const char *unit;
-	uint64_t nr = 0;
-
-	if (!digits_take(&s, &nr) || nr == 0 || nr > DURATION_MAX || strlen(s) != 1 ||
-	    (unit = strchr(units, *s)) == NULL)
-		return false;
-	*ret_s = nr * seconds[unit - units];
-	return true;
 }
 
 /* --- header values --- */

@@ -73,8 +73,6 @@ bool base64_decode(const char *s, uint8_t *out, size_t len);
 char *base64_encode(const uint8_t *bytes, size_t len, char *out);
 /* Decimal digits only, below 2^63. s may be NULL. */
 bool decimal_parse(const char *s, uint64_t *ret_value);
-/* A time such as 45s, 90m, 12h or 7d that is not zero. */
-bool duration_parse(const char *s, uint64_t *ret_s);
 
 enum { HTTP_DATE_BYTES = 40 };
 char *http_date(time_t time, char out[HTTP_DATE_BYTES]);

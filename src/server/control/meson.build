@@ -1,6 +1,6 @@
 microhttpd_dep = dependency('libmicrohttpd')
 control_server_deps = [base_dep, runtime_dep, net_dep, proto_dep, client_control_dep, client_core_dep, client_cmdline_dep,
-  client_health_dep, client_quota_dep, declare_dependency(link_with: findings_lib),
+  client_health_dep, client_quota_dep, client_undelete_dep, declare_dependency(link_with: findings_lib),
   mgmt_dep, superblock_dep, store_low_dep, topo_dep, hardware_dep, web_dep, client_metrics_dep,
   microhttpd_dep, dependency('gnutls'), jansson_dep, daos_common_dep, dependency('uuid'), dependency('threads')]
 subdir('monitor')
@@ -24,6 +24,8 @@ control_server_lib = static_library('control_server',
   'api/api_targets.c',
   'api/api_jobs.c',
   'api/api_quota.c',
+  'api/api_history.c',
+  'api/api_undelete.c',
   'api/api_upgrade.c',
   'api/callers.c',
   'api/session.c',

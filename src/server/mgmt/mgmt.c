@@ -28,10 +28,12 @@
 #include "runtime/answers.h"
 #include "runtime/io_thread.h"
 #include "server/mgmt/leader/reach.h"
+#include "server/mgmt/history/history.h"
 #include "server/mgmt/jobs/jobs.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/schedule/schedule.h"
 #include "server/mgmt/quota/svc.h"
+#include "server/mgmt/undelete/undelete.h"
 
 const struct ms_row ms_rows[] = {
     {OPC_MS_JOIN, &mgmt__join_req__descriptor, svc_join, MS_CHANGE},
@@ -75,6 +77,17 @@ const struct ms_row ms_rows[] = {
     {OPC_MS_TOP, &share__top_req__descriptor, svc_top, MS_READ, FEAT_JOB_LIMITS},
     {OPC_MS_LIMITS, &share__limits_req__descriptor, svc_limits, MS_READ, FEAT_JOB_LIMITS},
     {OPC_MS_EVICT_JOB, &share__evict_req__descriptor, svc_evict_job, MS_READ, FEAT_JOB_LIMITS},
+
+    {OPC_MS_CONT_LIST_KEPT, &undelete__list_req__descriptor, svc_cont_list_kept, MS_READ,
+     FEAT_UNDELETE},
+    {OPC_MS_CONT_UNDELETE, &undelete__change_req__descriptor, svc_cont_undelete, MS_CHANGE,
+     FEAT_UNDELETE},
+    {OPC_MS_CONT_PURGE, &undelete__change_req__descriptor, svc_cont_purge, MS_CHANGE,
+     FEAT_UNDELETE},
+    {OPC_MS_HISTORY_ADD, &history__add_req__descriptor, svc_history_add, MS_CHANGE,
+     FEAT_CHANGE_HISTORY},
+    {OPC_MS_HISTORY_LIST, &history__list_req__descriptor, svc_history_list, MS_READ,
+     FEAT_CHANGE_HISTORY},
 
     {OPC_MS_POOL_CREATE, &mgmt__pool_create_req__descriptor, svc_pool_create, MS_CHANGE},
     {OPC_MS_POOL_DESTROY, &mgmt__pool_destroy_req__descriptor, svc_pool_destroy, MS_CHANGE},
@@ -421,7 +434,8 @@ ms_request_run(struct mgmt *mgmt, const struct ms_row *row, struct ms_req *req,
 		if (rc != 0)
 			return -DER_NOTLEADER;
 	}
-	rc = (row->feature & ~mgmt->st->features) == 0 ? row->fn(mgmt, req) : -DER_NOTSUPPORTED;
+	rc = (row->feature & ~mgmt->st->features) == 0 ? ms_history_handle(mgmt, req)
+						       : -DER_NOTSUPPORTED;
 	if (rc != 0 && rc != -DER_NOTLEADER && (row->flags & MS_CHANGE) != 0 &&
 	    ms_confirm(mgmt, false) != 0)
 		rc = -DER_NOTLEADER;
@@ -537,6 +551,7 @@ lead(void *arg)
 			} else if (mgmt->st->inited) {
 				ms_schedules_look_after(mgmt);
 				ms_members_look_after(mgmt);
+				ms_kept_expire(mgmt);
 				ms_reap(mgmt);
 				ms_ended_forget(mgmt);
 			}

@@ -119,6 +119,7 @@ struct ms_req {
 	uint32_t max_age_ms; /* figures from the engines may be so old */
 	struct arena arena;
 	const ProtobufCMessage *reply; /* in the arena; NULL = none */
+	struct ms_change *change;      /* its entry of the history, or NULL */
 };
 /* printf helpers */
 #define UUID_F    "%02x%02x%02x%02x"
@@ -246,6 +247,8 @@ struct st_handle *ms_cont_handle(struct mgmt *mgmt, const ProtobufCBinaryData *h
 int ms_replica_uris(struct mgmt *mgmt, struct arena *arena, char ***ret_uris, size_t *ret_nr);
 
 /* --- admit.c --------------------------------------------------------------------------------- */
+/* Returns the address of a field of the request, or NULL if it has none of that name. */
+const void *ms_req_field(const struct ms_req *req, const char *name);
 /* May the sender make this request at all? -DER_NO_PERM, -DER_NO_HDL. */
 int ms_admit(struct mgmt *mgmt, const struct ms_req *req, const struct rpc_in *in);
 /* Admit it, confirm the leadership as its row demands, and run its handler. */

@@ -33,6 +33,26 @@ def staged():
     return glob.glob(f"{mnt}/.daos-s3.*/[tu].*")
 
 
+def undeleted() -> None:
+    def container(verb: str, *more: str) -> None:
+        subprocess.run(["daos", "container", verb, "tank", "kept", *more], check=True)
+
+    s3("PUT", "/kept").ok()
+    container("set-prop", "protect:on")
+    s3("DELETE", "/kept").fails(403, "AccessDenied")
+    container("set-prop", "protect:off")
+    s3("DELETE", "/kept").ok()
+    container("undelete")
+    s3.put("/kept/key", b"data").ok()
+    container("destroy", "--force")
+    assert "kept" not in s3("GET", "/").all("Buckets/Bucket/Name")
+    eventually(lambda: s3("GET", "/kept/key").status == 404)
+    s3("PUT", "/kept").ok()
+    s3("GET", "/kept/key").fails(404, "NoSuchKey")
+    container("undelete", "--label=former")
+    assert s3.get("/former/key") == b"data"
+
+
 def objects():
     for size in 0, 1, 32768, 32769, MIB, 2 * MIB + 1:
         data = rng.randbytes(size)

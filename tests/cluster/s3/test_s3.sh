@@ -5,6 +5,7 @@
 
 default_tests s3_objects s3_bad_input
 full_tests s3_gateway_killed s3_multipart s3_wide_listing s3_keys s3_buckets s3_new_label s3_options s3_slow_connections s3_quota s3_classes s3_evicted
+full_tests s3_undeleted
 
 s3_objects() {
 	use_gateway
@@ -29,6 +30,13 @@ s3_bad_input() {
 	not grep -e X-Amz-Signature -e "$AWS_SECRET_ACCESS_KEY" "$gateway_log"
 	python3 -c 'import sys, urllib.request; print(urllib.request.urlopen(sys.argv[1]).read().decode())' \
 		"$(sed -n 's/.*metrics are at //p' "$gateway_log")" | grep -x 'daos_s3_requests_total{operation="DeleteObjects",status="4xx"} 4'
+}
+
+s3_undeleted() {
+	use_gateway
+	dmg pool set-prop tank keep_destroyed:1h
+	check undeleted
+	dmg pool set-prop tank keep_destroyed:off
 }
 
 nothing_staged() { ! compgen -G "$MNT/.daos-s3.0/[tu].*"; }

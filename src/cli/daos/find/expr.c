@@ -10,6 +10,7 @@
 #include <string.h>
 #include <sys/param.h>
 #include <time.h>
+#include "client/cmdline/times.h"
 
 struct parser {
 	struct cli *cli;
@@ -129,21 +130,13 @@ take_newer(struct parser *k, const struct primary *row, const char *arg, struct 
 static const char *
 take_date(struct parser *k, const struct primary *row, const char *arg, struct expr *e)
 {
-	static const char *const formats[] = {"%Y-%m-%d", "%Y-%m-%d %H:%M", "%Y-%m-%d %H:%M:%S",
-					      "%Y-%m-%dT%H:%M:%S", "@%s"};
+	time_t time;
 
-	for (size_t i = 0; i < sizeof(formats) / sizeof(formats[0]); i++) {
-		struct tm tm = {.tm_isdst = -1};
-		const char *end = strptime(arg, formats[i], &tm);
-
-		if (end == NULL || *end != '\0' ||
-		    __builtin_mul_overflow(mktime(&tm), SECOND_NS, &e->lo))
-			continue;
-		e->lo++;
-		e->hi = INT64_MAX;
-		return NULL;
-	}
-	return "YYYY-MM-DD, 'YYYY-MM-DD HH:MM[:SS]' or @SECONDS";
+	if (!cli_time_parse(arg, &time) || __builtin_mul_overflow(time, SECOND_NS, &e->lo))
+		return CLI_TIME_FORMS;
+	e->lo++;
+	e->hi = INT64_MAX;
+	return NULL;
 }
 
 static const char *

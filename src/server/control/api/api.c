@@ -2,7 +2,8 @@
  * The management API (see api.h). libmicrohttpd gives each connection a thread; a method is a row
  * of the table: a function from a JSON request to a JSON response. Most of them ask the management
  * service through a session; what concerns this server alone (its processes, its storage
- * directories) is answered from the supervisor.
+ * directories) is answered from the supervisor. A method that changes something also needs a row in
+ * client/control/changes.c.
  */
 #define LOG_FACILITY "control"
 #include <inttypes.h>
@@ -22,6 +23,7 @@
 #include "proto/mgmt.pb-c.h"
 #include "proto/opcodes.h"
 #include "server/control/api/api.h"
+#include "server/control/api/api_history.h"
 #include "server/control/api/api_internal.h"
 #include "server/control/api/api_jobs.h"
 #include "server/control/api/api_quota.h"
@@ -74,6 +76,11 @@ static const struct method {
     {"pool-get-acl", do_pool_get_acl, CERT_ADMIN},
     {"pool-change-acl", do_pool_change_acl, CERT_ADMIN},
     {"cont-set-owner", do_cont_set_owner, CERT_ADMIN},
+    {"cont-list-destroyed", do_cont_list_destroyed, CERT_ADMIN},
+    {"cont-undelete", do_cont_undelete, CERT_ADMIN},
+    {"cont-purge", do_cont_purge, CERT_ADMIN},
+    {"cont-unprotect", do_cont_unprotect, CERT_ADMIN},
+    {"system-history", do_system_history, CERT_ADMIN},
     {"pool-evict", do_pool_evict, CERT_ADMIN},
     {"system-exclude", do_system_exclude, CERT_ADMIN},
     {"system-accept-storage", do_system_accept_storage, CERT_ADMIN},
@@ -179,45 +186,70 @@ refuse(const struct api *api, struct MHD_Connection *conn, const char *why)
 	return send_answer(api, conn, 403, -DER_NO_PERM, why, NULL);
 }
 
+static const struct method *
+method_find(const char *name, size_t len)
+{
+	for (size_t i = 0; i < sizeof(methods) / sizeof(methods[0]); i++)
+		if (strlen(methods[i].name) == len && strncmp(methods[i].name, name, len) == 0)
+			return &methods[i];
+	return NULL;
+}
+
+/* system: the one that the caller means, or NULL. */
+static int
+method_run(struct call *call, const struct method *method, const struct caller *caller,
+	   const char *system)
+{
+	const struct change_method *change = change_method_of(method->name, call->req);
+	const struct api_conf *c = &call->api->c;
+
+	if (change == NULL)
+		return method->fn(call);
+	if (system == NULL || strcmp(system, c->conf->name) == 0)
+		return change_run(call, change, caller, method->fn);
+	change_refuse(call, change, caller, -DER_INVAL);
+	return fail(call, -DER_INVAL, WRONG_SYSTEM_F, c->control_addr, c->conf->name, system);
+}
+
+/* path: METHOD or METHOD@SYSTEM. */
 static enum MHD_Result
-serve_method(struct api *api, struct MHD_Connection *conn, const char *verb, const char *name,
+serve_method(struct api *api, struct MHD_Connection *conn, const char *verb, const char *path,
 	     const struct upload *up)
 {
-	struct call call = {.api = api};
-	json_error_t je;
+	const char *at = strchrnul(path, '@');
+	const struct method *method = method_find(path, at - path);
+	json_auto_t *req = up->len == 0 ? json_object() : json_loadb(up->data, up->len, 0, NULL);
+	struct call call = {.api = api, .req = req};
 	enum MHD_Result res;
-	size_t i;
 	int rc;
 
-	for (i = 0; i < sizeof(methods) / sizeof(methods[0]); i++)
-		if (strcmp(methods[i].name, name) == 0)
-			break;
-	if (i == sizeof(methods) / sizeof(methods[0]))
+	if (method == NULL)
 		return send_answer(api, conn, 404, -DER_NOSYS, "this server has no such method",
 				   NULL);
-	if ((methods[i].roles & up->caller.roles) == 0)
+	if ((method->roles & up->caller.roles) == 0) {
+		const struct change_method *change = change_method_of(method->name, req);
+
+		if (change != NULL)
+			change_refuse(&call, change, &up->caller, -DER_NO_PERM);
 		return refuse(api, conn, "the role of this certificate may not call this method");
-	if (methods[i].fn == NULL && strcmp(verb, "GET") == 0)
+	}
+	if (method->fn == NULL && strcmp(verb, "GET") == 0)
 		return serve_attach_info(api, conn, &up->caller);
-	if (methods[i].fn == NULL || strcmp(verb, "POST") != 0)
+	if (method->fn == NULL || strcmp(verb, "POST") != 0)
 		return send_answer(api, conn, 405, -DER_INVAL, "methods are called by POST", NULL);
 	if (up->too_large)
 		return send_answer(api, conn, 413, -DER_INVAL, "the request is too large", NULL);
-	call.req = up->len == 0 ? json_object() : json_loadb(up->data, up->len, 0, &je);
-	if (!json_is_object(call.req)) {
-		json_decref(call.req);
+	if (!json_is_object(req))
 		return send_answer(api, conn, 400, -DER_INVAL, "the request is not a JSON object",
 				   NULL);
-	}
-	rc = methods[i].fn(&call);
+	rc = method_run(&call, method, &up->caller, *at == '@' ? at + 1 : NULL);
 	if (rc != 0 && call.error[0] == '\0')
-		fail_der(&call, rc, name);
+		fail_der(&call, rc, method->name);
 	if (rc != 0)
-		log_note("%s: %s", name, call.error);
+		log_note("%s: %s", method->name, call.error);
 	res = send_answer(api, conn, 200, rc, call.error, rc == 0 ? call.response : NULL);
 	if (rc != 0)
 		json_decref(call.response);
-	json_decref(call.req);
 	return res;
 }
 
@@ -353,6 +385,8 @@ api_start(const struct api_conf *conf, struct api **ret_api)
 		return -DER_NOMEM;
 	api->c = *conf;
 	pthread_mutex_init(&api->paged_lock, NULL);
+	pthread_mutex_init(&api->unsent_lock, NULL);
+	list_init(&api->unsent);
 	idle_conns_init(&api->unknown, CALLERS_UNKNOWN_MAX);
 	if (reporter_start(api) != 0) {
 		api_stop(api);
@@ -377,6 +411,7 @@ api_stop(struct api *api)
 	for (uint32_t i = 0; i < LISTENERS_MAX && api->daemons[i] != NULL; i++)
 		MHD_stop_daemon(api->daemons[i]);
 	reporter_stop(api->reporter);
+	changes_fini(api);
 	for (int i = 0; i < PAGED_NR; i++)
 		free(api->paged[i].data);
 	free(api);

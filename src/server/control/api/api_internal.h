@@ -7,6 +7,7 @@
 
 #include <daos_security.h>
 
+#include "base/list.h"
 #include "proto/mgmt.pb-c.h"
 #include "server/control/api/api.h"
 #include "server/control/api/session.h"
@@ -34,6 +35,9 @@ struct api {
 	struct MHD_Daemon *daemons[LISTENERS_MAX];
 	struct idle_conns unknown; /* connections that have shown no role */
 	struct reporter *reporter; /* health/report.c */
+	pthread_mutex_t unsent_lock;
+	struct list unsent; /* entries of the history that wait for the service (api_history.c) */
+	uint32_t unsent_nr;
 };
 
 /* One request on its way through a method. */
@@ -93,6 +97,16 @@ int do_pool_set_prop(struct call *call);
 int do_pool_get_acl(struct call *call);
 int do_pool_change_acl(struct call *call);
 int do_cont_set_owner(struct call *call);
+int do_cont_unprotect(struct call *call);
+
+/* --- api_undelete.c --- */
+int do_cont_list_destroyed(struct call *call);
+int do_cont_undelete(struct call *call);
+int do_cont_purge(struct call *call);
+/* Says what protects the request's pool from being destroyed. */
+int fail_protected(struct call *call);
+/* Returns whether that pool keeps a destroyed container. */
+bool keeps_destroyed(struct call *call);
 
 /* --- api_system.c --- */
 int do_system_query(struct call *call);

@@ -417,7 +417,9 @@ do_pool_create(struct call *call)
 		    "pool create failed: a pool has at most 1 TiB of SCM and 512 TiB of NVMe "
 		    "on each target; give a smaller --scm-size or --nvme-size");
 	if (rc == -DER_NOTSUPPORTED)
-		return fail_der(call, rc, "cannot give a target more than 8 TiB of NVMe");
+		return fail_der(call, rc,
+				"cannot give a target more than 8 TiB of NVMe, or set protect or "
+				"keep_destroyed");
 	if (rc == -DER_OVERFLOW)
 		return fail(call, rc,
 			    "pool create failed: a rank holds at most 1,024 pools, and a system "
@@ -492,6 +494,13 @@ do_pool_destroy(struct call *call)
 	call_session_end(call, s);
 	if (rc == 0)
 		log_note("pool %s was destroyed", req.pool);
+	if (rc == -DER_NO_PERM)
+		return fail_protected(call);
+	if (rc == -DER_BUSY && !req.recursive && keeps_destroyed(call))
+		return fail(call, rc,
+			    "pool destroy failed: it keeps destroyed containers, and --recursive "
+			    "ends them for good with all others: %s(%d)",
+			    err_name(rc), rc);
 	if (rc == -DER_BUSY)
 		return fail(call, rc,
 			    "pool destroy failed: it has open handles (--force) or containers "

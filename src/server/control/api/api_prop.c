@@ -13,6 +13,7 @@
 #include "client/cmdline/cli.h"
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
+#include "proto/undelete.h"
 #include "server/control/api/api_internal.h"
 
 /* Without the name of the command: dmg says it. */
@@ -23,6 +24,8 @@ fail_prop(struct call *call, int rc, const char *pool)
 		return rc == 0 ? 0 : fail_pool(call, rc, "", pool);
 	if (call->error[0] != '\0')
 		return rc;
+	if (rc == -DER_NOTSUPPORTED)
+		return fail_der(call, rc, "the property is new");
 	return fail(call, rc, "%s(%d): %s", err_name(rc), rc, err_text(rc));
 }
 
@@ -400,5 +403,25 @@ do_cont_set_owner(struct call *call)
 		return rc;
 	rc = set_props(s, OPC_MS_CONT_SET_PROP, pool, cont, ptrs, nr);
 	call_session_end(call, s);
+	return fail_prop(call, rc, pool);
+}
+
+int
+do_cont_unprotect(struct call *call)
+{
+	const char *pool = str_of(call, "pool"), *cont = str_of(call, "cont");
+	Mgmt__Prop off = MGMT__PROP__INIT, *one = &off;
+	struct session *s = NULL;
+	int rc = call_session(call, &s);
+
+	if (rc != 0)
+		return rc;
+	off.type = PROP_CO_PROTECT;
+	off.kind = PROP_KIND_NUM;
+	rc = set_props(s, OPC_MS_CONT_SET_PROP, pool, cont, &one, 1);
+	call_session_end(call, s);
+	if (rc == -DER_NONEXIST)
+		return fail(call, rc, "there is no pool \"%s\" with a container \"%s\"", pool,
+			    cont);
 	return fail_prop(call, rc, pool);
 }

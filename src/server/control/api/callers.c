@@ -52,6 +52,7 @@ role_find(const struct conf_transport *files, const gnutls_datum_t *der, struct 
 	const unsigned char *pos = der->data;
 	X509 *cert = d2i_X509(NULL, &pos, der->size);
 	enum cert_role role = cert != NULL ? cert_role_of(cert) : 0;
+	unsigned char digest[EVP_MAX_MD_SIZE];
 	const char *why = NULL;
 
 	if (role == 0)
@@ -62,6 +63,10 @@ role_find(const struct conf_transport *files, const gnutls_datum_t *der, struct 
 		    "the agent's certificate is not in the server's client_cert_dir; copy it there";
 	else
 		*ret_caller = (struct caller){.roles = role, .expires_s = cert_expires_s(cert)};
+	if (why == NULL && X509_digest(cert, EVP_sha256(), digest, NULL) == 1)
+		snprintf(ret_caller->certificate, sizeof(ret_caller->certificate),
+			 "%s:%02x%02x%02x%02x", cert_role_name(role), digest[0], digest[1],
+			 digest[2], digest[3]);
 	X509_free(cert);
 	return why;
 }

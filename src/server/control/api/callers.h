@@ -16,6 +16,7 @@ struct caller {
 	unsigned roles;     /* enum cert_role; all of them in an insecure system */
 	uint64_t expires_s; /* of its certificate */
 	char addr[CALLER_ADDR_LEN];
+	char certificate[24]; /* ROLE:FINGERPRINT, with the first 4 bytes of its SHA-256; or "" */
 };
 
 /* A new connection gets the certificates that were loaded last. */

@@ -23,6 +23,8 @@ void report_make(struct api *api, struct report *ret_report);
 int reporter_start(struct api *api);
 /* Accepts NULL. */
 void reporter_stop(struct reporter *reporter);
+/* Makes the thread look for something to send. For any thread. */
+void reporter_wake(struct reporter *reporter);
 /* A caller has shown its certificate. For any thread. */
 void reporter_saw(struct reporter *reporter, const struct caller *caller);
 

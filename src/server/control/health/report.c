@@ -1,6 +1,7 @@
 /*
  * The report of this server to the management service: engines that have ended for good, and
- * certificates that end soon. The thread sleeps while there is nothing to report.
+ * certificates that end soon. The thread also sends entries of the history that have had to wait.
+ * It sleeps while there is nothing to report.
  */
 #include <poll.h>
 #include <pthread.h>
@@ -17,6 +18,7 @@
 #include "client/control/certs.h"
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
+#include "server/control/api/api_history.h"
 #include "server/control/certs/identity.h"
 #include "server/control/health/health.h"
 
@@ -50,6 +52,12 @@ ends_soon(uint64_t expires_s)
 }
 
 void
+reporter_wake(struct reporter *r)
+{
+	(void)eventfd_write(r->wake_fd, 1);
+}
+
+void
 reporter_saw(struct reporter *r, const struct caller *caller)
 {
 	struct seen *seen = caller->roles == CERT_AGENT   ? &r->agent
@@ -67,7 +75,7 @@ reporter_saw(struct reporter *r, const struct caller *caller)
 	}
 	pthread_mutex_unlock(&r->lock);
 	if (news)
-		(void)eventfd_write(r->wake_fd, 1);
+		reporter_wake(r);
 }
 
 static struct caller
@@ -169,12 +177,13 @@ reporter_run(void *arg)
 	struct reporter *r = arg;
 	struct report *report = mem_new(struct report);
 	bool sent = false; /* the service may have a report that is not empty */
+	bool resend = false;
 
 	while (report != NULL) {
 		struct call call = {.api = r->api};
 		bool any;
 
-		await_news(r, sent ? HEALTH_REPORT_MS : LOOK_MS);
+		await_news(r, sent || resend ? HEALTH_REPORT_MS : LOOK_MS);
 		if (atomic_load(&r->stopping))
 			break;
 		report_make(r->api, report);
@@ -183,6 +192,7 @@ reporter_run(void *arg)
 			(void)ms_ask(&call, OPC_MS_SERVER_REPORT, &report->msg.base, NULL, NULL,
 				     MS_SHORT_MS);
 		sent = any;
+		resend = changes_resend(r->api);
 	}
 	free(report);
 	return NULL;
@@ -214,7 +224,7 @@ reporter_stop(struct reporter *r)
 	if (r == NULL)
 		return;
 	atomic_store(&r->stopping, true);
-	(void)eventfd_write(r->wake_fd, 1);
+	reporter_wake(r);
 	pthread_join(r->thread, NULL);
 	close(r->wake_fd);
 	free(r);

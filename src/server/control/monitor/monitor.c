@@ -8,6 +8,7 @@
 #include "client/metrics/prom.h"
 #include "server/control/monitor/monitor.h"
 #include "server/control/monitor/monitor_internal.h"
+#include "server/mgmt/history/record.h"
 #include "client/web/web.h"
 
 struct monitor {
@@ -64,7 +65,7 @@ static const struct web_page pages[] = {
 static bool
 is_event(const struct log_rec *rec)
 {
-	return true;
+	return strcmp(rec->facility, HISTORY_FACILITY) != 0;
 }
 
 int

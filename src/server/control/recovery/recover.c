@@ -25,6 +25,7 @@
 #include "client/cmdline/cli.h"
 #include "runtime/xs.h"
 #include "server/mgmt/recovery/reconcile.h"
+#include "server/mgmt/undelete/kept.h"
 
 /* Generations count time, so that two recoveries that know nothing of each other differ. */
 enum { GENERATION_FROM_S = 1767225600, GENERATION_S = 16, GENERATION_TIME_MAX = 1 << 26 };
@@ -384,6 +385,7 @@ service_write(void *arg)
 	env_rand_fill(env, r->rebirth.cap_key, CAP_KEY_BYTES);
 	absent_put_down(r, (uint64_t)time(NULL) * 1000000000);
 	reconcile_begin(r->st, &r->rebirth);
+	state_kept_postpone(r->st, (uint64_t)time(NULL) * 1000);
 	rc = image_make(&r->s->arena, r->st, r->rebirth.generation << GENERATION_SHIFT,
 			r->chosen.image->index + 1, &image);
 	if (rc == 0)

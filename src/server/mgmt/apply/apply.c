@@ -18,6 +18,7 @@
 
 #include "proto/msg.h"
 #include "server/mgmt/apply/apply.h"
+#include "server/mgmt/history/store.h"
 #include "server/mgmt/state/prop.h"
 
 void
@@ -52,6 +53,12 @@ ap_props_set(struct blob *props, const Mgmt__PropSetReq *req)
 }
 
 /* --- all of them ----------------------------------------------------------------------------- */
+
+static int
+apply_nothing(struct ap *a)
+{
+	return 0;
+}
 
 typedef int (*apply_fn)(struct ap *a);
 static const apply_fn apply_fns[] = {
@@ -89,6 +96,9 @@ static const apply_fn apply_fns[] = {
     [MS_CMD_POOL_ATTR_DEL] = apply_pool_attr_del,
     [MS_CMD_CONT_CREATE] = apply_cont_create,
     [MS_CMD_CONT_DESTROY] = apply_cont_destroy,
+    [MS_CMD_CONT_UNDELETE] = apply_cont_undelete,
+    [MS_CMD_CONT_PURGE] = apply_cont_purge,
+    [MS_CMD_HISTORY_ADD] = apply_nothing,
     [MS_CMD_CONT_REAPED] = apply_cont_reaped,
     [MS_CMD_CONT_FORGET] = apply_cont_forget,
     [MS_CMD_CONT_OPEN] = apply_cont_open,
@@ -146,6 +156,24 @@ is_final(const Ms__Cmd *cmd, int rc)
 	return cmd->kind != MS_CMD_POOL_BEGIN || (rc != 0 && rc != -DER_INPROGRESS);
 }
 
+/* Any command can carry an entry of the history, which gets its error. */
+static int
+apply_and_record(struct ap *a)
+{
+	const ProtobufCBinaryData *packed = &a->cmd->change;
+	History__Entry *entry =
+	    packed->len > 0 ? history__entry__unpack(NULL, packed->len, packed->data) : NULL;
+	int rc = apply_fns[a->cmd->kind](a);
+
+	if (entry == NULL)
+		return rc;
+	if (rc != 0)
+		entry->status = rc;
+	must0(state_history_add(a->st, entry));
+	history__entry__free_unpacked(entry, NULL);
+	return rc;
+}
+
 static int
 apply_once(struct ap *a)
 {
@@ -156,7 +184,7 @@ apply_once(struct ap *a)
 	int rc;
 
 	if (cmd->client.len != 16 || cmd->seq == 0)
-		return apply_fns[cmd->kind](a);
+		return apply_and_record(a);
 	s = state_session(st, cmd->client.data);
 	if (s == NULL)
 		s = must(state_session_new(st, cmd->client.data));
@@ -178,7 +206,7 @@ apply_once(struct ap *a)
 		return -DER_CANCELED; /* its sender said it was done with it */
 	if (cmd->low_seq > s->low_seq && cmd->low_seq <= cmd->seq)
 		s->low_seq = cmd->low_seq;
-	rc = apply_fns[cmd->kind](a);
+	rc = apply_and_record(a);
 	if (is_final(cmd, rc))
 		must0(state_session_add(s, cmd->seq, rc, a->reply, a->reply_len));
 	return rc;

@@ -64,12 +64,21 @@ pool_of(struct ap *a)
 }
 
 static inline struct st_cont *
-cont_of(struct ap *a)
+any_cont_of(struct ap *a)
 {
 	struct st_pool *pool = pool_of(a);
 	uuid_t uuid;
 
 	return pool != NULL && uuid_of(&a->cmd->cont, uuid) ? state_cont(pool, uuid) : NULL;
+}
+
+/* Returns NULL also for a container that was destroyed after the command was proposed. */
+static inline struct st_cont *
+cont_of(struct ap *a)
+{
+	struct st_cont *cont = any_cont_of(a);
+
+	return cont != NULL && !st_cont_is_destroyed(cont) ? cont : NULL;
 }
 
 /* Requests inside commands were packed by a leader: not understanding one is a fault of ours. */
@@ -189,6 +198,9 @@ int apply_target_back(struct ap *a);
 
 int apply_cont_create(struct ap *a);
 int apply_cont_destroy(struct ap *a);
+/* Both act on a destroyed container whose revoked_at is number. name: a new label, or "". */
+int apply_cont_undelete(struct ap *a);
+int apply_cont_purge(struct ap *a);
 int apply_cont_reaped(struct ap *a);
 /* Graves that no rank needs and whose capabilities have expired: died before number. */
 int apply_cont_forget(struct ap *a);

@@ -14,6 +14,7 @@
 #include "server/mgmt/state/state_cost.h"
 #include "server/mgmt/apply/apply.h"
 #include "server/mgmt/quota/limits.h"
+#include "server/mgmt/undelete/kept.h"
 
 /* --- containers ------------------------------------------------------------------------------ */
 
@@ -54,22 +55,13 @@ apply_cont_create(struct ap *a)
 	return rc;
 }
 
-int
-apply_cont_destroy(struct ap *a)
+/* Replaces the record by a tombstone, which makes the ranks delete the data. */
+static void
+cont_remove(struct ap *a, struct st_cont *cont)
 {
+	struct st_tomb *tomb = must(mem_new(struct st_tomb));
 	struct state *st = a->st;
-	struct st_cont *cont = cont_of(a);
-	struct st_tomb *tomb;
-	bool force;
 
-	if (cont == NULL)
-		return -DER_NONEXIST;
-	REQ(Mgmt__ContDestroyReq, mgmt__cont_destroy_req);
-	force = req->force;
-	REQ_FREE();
-	if (cont->handle_nr > 0 && !force)
-		return -DER_BUSY;
-	tomb = must(mem_new(struct st_tomb));
 	uuid_copy(tomb->pool, cont->pool->uuid);
 	uuid_copy(tomb->cont, cont->uuid);
 	tomb->died_ms = a->cmd->now_ms;
@@ -78,9 +70,86 @@ apply_cont_destroy(struct ap *a)
 	state_drop_removed(a->st, tomb->pending, &tomb->pending_nr);
 	list_push_back(&st->tombs, &tomb->link);
 	st->tomb_nr++;
+	state_cont_free(st, cont);
+}
+
+/* For the ranks and the clients, this is an eviction of all handles. */
+static void
+cont_keep(struct ap *a, struct st_cont *cont, uint64_t keep_s)
+{
+	while (!list_empty(&cont->handles))
+		state_handle_free(a->st, list_first(&cont->handles, struct st_handle, link));
+	ap_lapsed_evict_cont(a->st, cont, NULL);
+	cont->revoked_at = ++a->st->sys_version;
+	must0(state_cont_keep(a->st, cont, a->cmd->user, a->cmd->now_ms,
+			      a->cmd->now_ms + keep_s * 1000));
+}
+
+int
+apply_cont_destroy(struct ap *a)
+{
+	struct st_cont *cont = cont_of(a);
+	uint64_t keep_s;
+	bool force;
+
+	if (cont == NULL)
+		return -DER_NONEXIST;
+	if (state_cont_is_protected(cont))
+		return -DER_NO_PERM;
+	REQ(Mgmt__ContDestroyReq, mgmt__cont_destroy_req);
+	force = req->force;
+	REQ_FREE();
+	if (cont->handle_nr > 0 && !force)
+		return -DER_BUSY;
 	cont->pool->cont_destroy_nr++;
 	ap_reply_rep(a, 0, cont->uuid);
-	state_cont_free(st, cont);
+	keep_s = prop_num(&cont->pool->props, PROP_PO_KEEP_DESTROYED, 0);
+	if (keep_s != 0)
+		cont_keep(a, cont, keep_s);
+	else
+		cont_remove(a, cont);
+	return 0;
+}
+
+static struct st_cont *
+kept_of(struct ap *a)
+{
+	struct st_cont *cont = any_cont_of(a);
+
+	return cont != NULL && st_cont_is_destroyed(cont) && cont->revoked_at == a->cmd->number
+		   ? cont
+		   : NULL;
+}
+
+int
+apply_cont_undelete(struct ap *a)
+{
+	struct st_cont *cont = kept_of(a);
+	const char *label;
+
+	if (cont == NULL)
+		return -DER_NONEXIST;
+	label = a->cmd->name[0] != '\0' ? a->cmd->name : cont->label;
+	if (state_cont_by_label(cont->pool, label) != NULL)
+		return -DER_EXIST;
+	state_cont_set_label(cont, label);
+	free(cont->destroyed_by);
+	cont->destroyed_by = NULL;
+	cont->destroyed_ms = cont->kept_until_ms = 0;
+	cont->modify_hlc = a->cmd->now_hlc;
+	ap_reply_rep(a, 0, cont->uuid);
+	return 0;
+}
+
+int
+apply_cont_purge(struct ap *a)
+{
+	struct st_cont *cont = kept_of(a);
+
+	if (cont == NULL)
+		return -DER_NONEXIST;
+	ap_reply_rep(a, 0, cont->uuid);
+	cont_remove(a, cont);
 	return 0;
 }
 

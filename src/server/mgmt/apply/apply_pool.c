@@ -13,6 +13,7 @@
 #include "server/mgmt/state/prop.h"
 #include "proto/quota_defs.h"
 #include "server/mgmt/apply/apply.h"
+#include "server/mgmt/undelete/kept.h"
 
 static bool
 same_command(const struct st_pool *pool, const Ms__Cmd *cmd)
@@ -181,6 +182,8 @@ apply_pool_destroy(struct ap *a)
 	REQ(Mgmt__PoolDestroyReq, mgmt__pool_destroy_req);
 	if (pool->state == POOL_ST_CREATING)
 		rc = -DER_BUSY;
+	else if (state_pool_is_protected(pool))
+		rc = -DER_NO_PERM;
 	else if (pool->handle_nr > 0 && !req->force)
 		rc = -DER_BUSY;
 	else if (pool->conts.nr > 0 && !req->recursive)

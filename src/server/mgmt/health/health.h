@@ -122,6 +122,11 @@ bool health_rebuild_stranded(struct health *h, const struct st_pool *pool);
 void health_unreadable(struct health *h, const struct st_pool *pool);
 void health_too_wide(struct health *h, const struct st_pool *pool);
 
+/* destroyed.c */
+void health_destroyed(struct health *h, const struct st_pool *pool);
+/* Turns a finding about a destroyed container into a notice, because nobody can use that. */
+void health_add_destroyed(struct health *h, const struct finding *finding);
+
 /* records.c */
 void health_records(struct health *h);
 

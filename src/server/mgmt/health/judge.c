@@ -19,6 +19,7 @@ static void (*const pool_kinds[])(struct health *h, const struct st_pool *pool) 
     health_rebuild,    health_unreadable, health_too_wide,
     health_unclean,    health_space,      health_pool_upgrade,
     health_older_data, health_schedules,  health_pool_after_failure,
+    health_destroyed, /* it reads the findings of the others */
 };
 
 struct health_rank *
@@ -83,6 +84,10 @@ health_add(struct health *h, const struct finding *finding)
 	bool visible = finding->cont == NULL && finding->pool == NULL;
 	const char *text = finding->text;
 
+	if (finding->cont != NULL && st_cont_is_destroyed(finding->cont)) {
+		health_add_destroyed(h, finding);
+		return;
+	}
 	for (uint32_t i = 0; i < h->pool_nr; i++) {
 		visible |= h->pools[i] == pool;
 		if (finding->severity >= HEALTH_WARNING && concerns(finding, h->pools[i]))

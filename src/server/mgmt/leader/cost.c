@@ -113,6 +113,8 @@ ms_cost_text(const struct ms_cost *cost, char text[COST_TEXT_LEN])
 	       flags >= COST_UNPROTECTED ? "would lose data"
 	       : flags >= COST_RECENT    ? "may lose recent writes"
 					 : "may lose data");
+	if (st_cont_is_destroyed(cont))
+		append(text, " (it is destroyed, but not purged)");
 	if (cost->cont_nr > 1)
 		append(text, " (%u containers are affected)", cost->cont_nr);
 	if ((cost->flags & COST_RECENT) != 0)

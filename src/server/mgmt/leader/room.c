@@ -287,8 +287,9 @@ void
 ms_room_note(struct mgmt *mgmt, uint32_t kind)
 {
 	if (kind == MS_CMD_POOL_DESTROY || kind == MS_CMD_CONT_DESTROY ||
-	    kind == MS_CMD_CONT_SNAP_DESTROY || kind == MS_CMD_CONT_PROP_SET ||
-	    kind == MS_CMD_CONT_ATTR_DEL || kind == MS_CMD_POOL_ATTR_DEL)
+	    kind == MS_CMD_CONT_PURGE || kind == MS_CMD_CONT_SNAP_DESTROY ||
+	    kind == MS_CMD_CONT_PROP_SET || kind == MS_CMD_CONT_ATTR_DEL ||
+	    kind == MS_CMD_POOL_ATTR_DEL)
 		mgmt->room.counted_ns = 0;
 }
 

@@ -4,6 +4,7 @@
 #include <daos_errno.h>
 
 #include "proto/msg.h"
+#include "server/mgmt/history/history.h"
 
 static bool
 is_of_container(uint32_t kind)
@@ -96,6 +97,7 @@ svc_quota_set(struct mgmt *mgmt, struct ms_req *req)
 		return rc;
 	ms_cmd_start(mgmt, &cmd, MS_CMD_QUOTA_SET);
 	ms_cmd_ident(&cmd, msg->id);
+	ms_history_attach(req, &cmd);
 	uuid_copy(pool_uuid, pool->uuid);
 	cmd.pool = msg_uuid(pool_uuid);
 	if (cont != NULL) {

@@ -89,7 +89,8 @@ account_row(struct listing *s, const struct st_cont *cont, const struct st_limit
 	if (u == NULL)
 		return NULL;
 	u->cont = msg_uuid(cont->uuid);
-	u->cont_label = (char *)cont->label;
+	u->destroyed = st_cont_is_destroyed(cont);
+	u->cont_label = u->destroyed ? "" : (char *)cont->label;
 	u->snapshot_nr = cont->snap_nr;
 	u->has_files = posix && (cont->pool->features & FEAT_QUOTAS) != 0 &&
 		       (whole == NULL || whole->uncounted_nr == 0);
@@ -342,4 +343,13 @@ svc_usage_query(struct mgmt *mgmt, struct ms_req *req)
 	free(s.rows);
 	free(s.missing);
 	return rc;
+}
+
+uint64_t
+ms_cont_bytes(struct mgmt *mgmt, const struct st_cont *cont)
+{
+	const struct ledger *l = ledger_of(mgmt);
+	const struct account *a = l != NULL ? ledger_find(l, cont, 0) : NULL;
+
+	return a != NULL ? a->own.used[QUOTA_BYTES] : 0;
 }

@@ -45,6 +45,8 @@ changes_image(uint32_t kind)
 	case MS_CMD_POOL_ATTR_SET:
 	case MS_CMD_POOL_ATTR_DEL:
 	case MS_CMD_CONT_CREATE:
+	case MS_CMD_CONT_UNDELETE:
+	case MS_CMD_HISTORY_ADD:
 	case MS_CMD_CONT_PROP_SET:
 	case MS_CMD_CONT_ATTR_SET:
 	case MS_CMD_CONT_ATTR_DEL:

@@ -305,6 +305,9 @@ cont_compare(const struct st_cont *old, const struct st_cont *cont, const struct
 	if (strcmp(old->label, cont->label) != 0 || blobs_differ(&old->props, &cont->props) ||
 	    blobs_differ(&old->attrs, &cont->attrs))
 		note(notes, "container %s: properties, ACL or attributes changed", name);
+	if (st_cont_is_destroyed(old) != st_cont_is_destroyed(cont))
+		note(notes, "container %s: %s", name,
+		     st_cont_is_destroyed(cont) ? "destroyed, and kept" : "undeleted");
 	if (limits_differ(&old->limits, &cont->limits))
 		note(notes, "container %s: quotas changed", name);
 	for (uint32_t i = 0; i < cont->snap_nr; i++)

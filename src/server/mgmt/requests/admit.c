@@ -13,9 +13,8 @@
 #include "runtime/system_clock.h"
 #include "server/mgmt/mgmt_internal.h"
 
-/* NULL: the request has no such field. */
-static const void *
-field_of(const struct ms_req *req, const char *name)
+const void *
+ms_req_field(const struct ms_req *req, const char *name)
 {
 	const ProtobufCFieldDescriptor *field =
 	    protobuf_c_message_descriptor_get_field_by_name(req->row->desc, name);
@@ -46,7 +45,7 @@ credential_check_at_any(struct mgmt *mgmt, const Mgmt__Credential *cred, const c
 static int
 credential_check(struct mgmt *mgmt, const struct ms_req *req, const struct rpc_peer *peer)
 {
-	Mgmt__Credential *const *cred = field_of(req, "cred");
+	Mgmt__Credential *const *cred = ms_req_field(req, "cred");
 	const char *why = "";
 	int rc = credential_check_at_any(mgmt, cred != NULL ? *cred : NULL, &why);
 
@@ -62,7 +61,7 @@ handle_check(struct mgmt *mgmt, const struct ms_req *req)
 	static const char *const names[] = {"cont_handle", "pool_handle", "handle"};
 
 	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
-		const ProtobufCBinaryData *handle = field_of(req, names[i]);
+		const ProtobufCBinaryData *handle = ms_req_field(req, names[i]);
 
 		if (handle != NULL && handle->len == sizeof(uuid_t) &&
 		    state_handle(mgmt->st, handle->data) != NULL)

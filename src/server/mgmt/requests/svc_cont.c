@@ -23,10 +23,12 @@
 #include "proto/security/capability.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
+#include "server/mgmt/history/history.h"
 #include "server/mgmt/jobs/jobs.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/schedule/schedule.h"
 #include "server/mgmt/quota/svc.h"
+#include "server/mgmt/undelete/undelete.h"
 
 /* --- helpers --------------------------------------------------------------------------------- */
 
@@ -261,7 +263,7 @@ svc_cont_create(struct mgmt *mgmt, struct ms_req *req)
 	if ((ph->rights & DAOS_ACL_PERM_CREATE_CONT) == 0 ||
 	    !ms_may_charge(ph->pool, ph, msg->props, msg->n_props))
 		return -DER_NO_PERM;
-	if (!ms_schedule_allowed(mgmt, msg->props, msg->n_props))
+	if (!prop_all_enabled(mgmt->st, msg->props, msg->n_props, true))
 		return -DER_NOTSUPPORTED;
 	rc = create_props(&req->arena, msg, ph, &label, &props);
 	encrypted = rc == 0 && prop_num(&props, DAOS_PROP_CO_ENCRYPT, 0) == PROP_ENCRYPT_KEPT;
@@ -273,6 +275,7 @@ svc_cont_create(struct mgmt *mgmt, struct ms_req *req)
 				      room_of_schedule(&props));
 	if (rc == 0) {
 		ms_cmd_start(mgmt, &cmd, MS_CMD_CONT_CREATE);
+		ms_history_attach(req, &cmd);
 		ms_cmd_ident(&cmd, msg->id);
 		cmd.pool = msg->pool;
 		cmd.name = (char *)label;
@@ -295,8 +298,11 @@ static int co_fn
 destroyed_tell(struct mgmt *mgmt, const uuid_t pool, const uuid_t cont)
 {
 	uint64_t since_ns = xs_now_fresh_ns(mgmt->xs);
+	const struct st_pool *record = state_pool(mgmt->st, pool);
 	struct list *pos;
 
+	if (record != NULL && state_cont(record, cont) != NULL) /* it is kept */
+		return ms_revoke(mgmt, pool, cont);
 	ms_cont_reap(mgmt, pool, cont);
 	list_for_each (pos, &mgmt->st->tombs) {
 		const struct st_tomb *tomb = list_entry(pos, struct st_tomb, link);
@@ -308,8 +314,8 @@ destroyed_tell(struct mgmt *mgmt, const uuid_t pool, const uuid_t cont)
 }
 
 /* A read-only handle destroys nothing, unless the pool's ACL gives its user no other kind. */
-static bool
-is_read_only_by_choice(const struct st_handle *ph)
+bool
+ms_read_only_by_choice(const struct st_handle *ph)
 {
 	struct access_who who = who_of(ph);
 
@@ -319,14 +325,27 @@ is_read_only_by_choice(const struct st_handle *ph)
 }
 
 int co_fn
+ms_commit_for_cont(struct mgmt *mgmt, const Ms__Cmd *cmd, uuid_t ret_cont)
+{
+	struct blob packed = {0};
+	int rc = ms_commit(mgmt, cmd, &packed);
+	Ms__CmdRep *rep = rc == 0 ? ms__cmd_rep__unpack(NULL, packed.len, packed.data) : NULL;
+
+	if (rep != NULL && rep->uuid.len == sizeof(uuid_t))
+		uuid_copy(ret_cont, rep->uuid.data);
+	if (rep != NULL)
+		ms__cmd_rep__free_unpacked(rep, NULL);
+	blob_fini(&packed);
+	return rc;
+}
+
+int co_fn
 svc_cont_destroy(struct mgmt *mgmt, struct ms_req *req)
 {
 	const Mgmt__ContDestroyReq *msg = req->msg;
 	const struct st_handle *ph = pool_handle_of(mgmt, &msg->pool, &msg->pool_handle);
 	const struct st_cont *cont;
 	uuid_t cont_uuid = {0};
-	Ms__CmdRep *cmd_rep;
-	struct blob rep = {0};
 	Ms__Cmd cmd;
 	int rc;
 
@@ -334,7 +353,7 @@ svc_cont_destroy(struct mgmt *mgmt, struct ms_req *req)
 		return -DER_NO_HDL;
 	cont = state_cont_by_name(ph->pool, msg->cont);
 	if (cont != NULL) {
-		if (is_read_only_by_choice(ph))
+		if (ms_read_only_by_choice(ph))
 			return -DER_NO_PERM;
 		if ((ph->rights & DAOS_ACL_PERM_DEL_CONT) == 0 &&
 		    (perms_of(cont, ph) & DAOS_ACL_PERM_DEL_CONT) == 0)
@@ -343,22 +362,16 @@ svc_cont_destroy(struct mgmt *mgmt, struct ms_req *req)
 	}
 	/* Not found: perhaps a repetition, whose result is kept under its identity. */
 	ms_cmd_start(mgmt, &cmd, MS_CMD_CONT_DESTROY);
+	ms_history_attach(req, &cmd);
 	ms_cmd_ident(&cmd, msg->id);
 	cmd.pool = msg->pool;
 	cmd.cont.data = cont_uuid;
 	cmd.cont.len = sizeof(cont_uuid);
 	cmd.req.data = (uint8_t *)req->body;
 	cmd.req.len = req->body_len;
-	rc = ms_commit(mgmt, &cmd, &rep);
-	if (rc == 0) {
-		cmd_rep = ms__cmd_rep__unpack(NULL, rep.len, rep.data);
-		if (cmd_rep != NULL && cmd_rep->uuid.len == sizeof(uuid_t))
-			rc = destroyed_tell(mgmt, msg->pool.data, cmd_rep->uuid.data);
-		if (cmd_rep != NULL)
-			ms__cmd_rep__free_unpacked(cmd_rep, NULL);
-	}
-	blob_fini(&rep);
-	return rc;
+	cmd.user = ph->user ?: "";
+	rc = ms_commit_for_cont(mgmt, &cmd, cont_uuid);
+	return rc != 0 ? rc : destroyed_tell(mgmt, msg->pool.data, cont_uuid);
 }
 
 /* --- handles --------------------------------------------------------------------------------- */
@@ -490,6 +503,7 @@ svc_cont_open(struct mgmt *mgmt, struct ms_req *req)
 		return rc;
 	uuid_copy(uuid, cont->uuid);
 	ms_cmd_start(mgmt, &cmd, MS_CMD_CONT_OPEN);
+	ms_history_attach(req, &cmd);
 	ms_cmd_ident(&cmd, msg->id);
 	cmd.pool = msg->pool;
 	cmd.cont.data = uuid;
@@ -633,8 +647,11 @@ svc_cont_list(struct mgmt *mgmt, struct ms_req *req)
 		return -DER_NOMEM;
 	for (; pos < pool->conts.nr; pos++) {
 		const struct st_cont *cont = pool->conts.v[pos];
-		Mgmt__ContInfo *info = info_msg(a, cont);
+		Mgmt__ContInfo *info;
 
+		if (st_cont_is_destroyed(cont))
+			continue;
+		info = info_msg(a, cont);
 		if (info == NULL)
 			return -DER_NOMEM;
 		bytes += mgmt__cont_info__get_packed_size(info) + 8;

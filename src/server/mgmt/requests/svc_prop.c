@@ -16,6 +16,8 @@
 #include "base/mem.h"
 #include "proto/opcodes.h"
 #include "proto/object/atime_defs.h"
+#include "proto/undelete.h"
+#include "server/mgmt/history/history.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/schedule/schedule.h"
 #include "server/mgmt/quota/svc.h"
@@ -138,6 +140,8 @@ may_set(const struct target *t, const Mgmt__PropSetReq *msg)
 			need = DAOS_ACL_PERM_SET_OWNER;
 		if (msg->props[i]->type == PROP_CO_SNAP_SCHEDULE) /* it destroys snapshots */
 			need |= DAOS_ACL_PERM_WRITE;
+		if (msg->props[i]->type == PROP_CO_PROTECT) /* the group has SET_PROP by default */
+			need |= DAOS_ACL_PERM_SET_ACL;
 		if (!may(t, need))
 			return false;
 	}
@@ -167,7 +171,7 @@ svc_set_prop(struct mgmt *mgmt, struct ms_req *req)
 		return rc;
 	if (!may_set(&t, msg))
 		return -DER_NO_PERM;
-	if (!ms_schedule_allowed(mgmt, msg->props, msg->n_props))
+	if (!prop_all_enabled(mgmt->st, msg->props, msg->n_props, t.cont != NULL))
 		return -DER_NOTSUPPORTED;
 	rc = room_take(mgmt, msg->id, &t,
 		       room_of_props(t.cont != NULL ? &t.cont->props : &t.pool->props, msg->props,
@@ -193,6 +197,7 @@ svc_set_prop(struct mgmt *mgmt, struct ms_req *req)
 	}
 	ms_cmd_start(mgmt, &cmd, t.cont != NULL ? MS_CMD_CONT_PROP_SET : MS_CMD_POOL_PROP_SET);
 	ms_cmd_ident(&cmd, msg->id);
+	ms_history_attach(req, &cmd);
 	uuid_copy(pool, t.pool->uuid);
 	cmd.pool.data = pool;
 	cmd.pool.len = sizeof(pool);
@@ -332,6 +337,7 @@ attr_change(struct mgmt *mgmt, struct ms_req *req, bool del)
 	else
 		ms_cmd_start(mgmt, &cmd, del ? MS_CMD_POOL_ATTR_DEL : MS_CMD_POOL_ATTR_SET);
 	ms_cmd_ident(&cmd, msg->id);
+	ms_history_attach(req, &cmd);
 	uuid_copy(pool, t.pool->uuid);
 	cmd.pool.data = pool;
 	cmd.pool.len = sizeof(pool);

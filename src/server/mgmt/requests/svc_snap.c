@@ -39,6 +39,7 @@
 #include "base/mem.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
+#include "server/mgmt/history/history.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/schedule/schedule.h"
 
@@ -336,9 +337,10 @@ is_refusal(int rc)
  * succeed when its sender has heard that it failed.
  */
 static int co_fn
-record(struct mgmt *mgmt, const Mgmt__ContSnapCreateReq *msg, struct snap_op *op, int failed,
-       uint64_t epoch, uint64_t *ret_epoch)
+record(struct mgmt *mgmt, struct ms_req *req, struct snap_op *op, int failed, uint64_t epoch,
+       uint64_t *ret_epoch)
 {
+	const Mgmt__ContSnapCreateReq *msg = req->msg;
 	Mgmt__ContSnapCreateRep *got;
 	struct blob rep = {0};
 	uint64_t ignored = 0;
@@ -347,6 +349,7 @@ record(struct mgmt *mgmt, const Mgmt__ContSnapCreateReq *msg, struct snap_op *op
 
 	ms_cmd_start(mgmt, &cmd, MS_CMD_CONT_SNAP_CREATE);
 	ms_cmd_ident(&cmd, msg->id);
+	ms_history_attach(req, &cmd);
 	cmd.pool = msg_uuid(op->pool);
 	cmd.cont = msg_uuid(op->cont);
 	cmd.number = epoch;
@@ -402,7 +405,7 @@ svc_cont_snap_create(struct mgmt *mgmt, struct ms_req *req)
 		list_push_back(&mgmt->snap_ops, &op.link);
 		rc = take(mgmt, &op, &epoch);
 		if (rc != -DER_NOTLEADER && rc != -DER_AGAIN) /* a recorded result is final */
-			rc = record(mgmt, msg, &op, rc, epoch, &rep->epoch);
+			rc = record(mgmt, req, &op, rc, epoch, &rep->epoch);
 		op_end(mgmt, &op);
 	}
 	if (rc == 0)
@@ -520,6 +523,7 @@ svc_cont_snap_destroy(struct mgmt *mgmt, struct ms_req *req)
 	uuid_copy(cont, h->cont->uuid);
 	ms_cmd_start(mgmt, &cmd, MS_CMD_CONT_SNAP_DESTROY);
 	ms_cmd_ident(&cmd, msg->id);
+	ms_history_attach(req, &cmd);
 	cmd.pool = (ProtobufCBinaryData){.data = pool, .len = sizeof(pool)};
 	cmd.cont = (ProtobufCBinaryData){.data = cont, .len = sizeof(cont)};
 	cmd.req.data = (uint8_t *)req->body;

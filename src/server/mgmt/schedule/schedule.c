@@ -55,8 +55,9 @@ static const struct st_cont *
 cont_of(const struct mgmt *mgmt, const struct plan *plan)
 {
 	const struct st_pool *pool = state_pool(mgmt->st, plan->pool);
+	const struct st_cont *cont = pool != NULL ? state_cont(pool, plan->cont) : NULL;
 
-	return pool != NULL && pool->state == POOL_ST_READY ? state_cont(pool, plan->cont) : NULL;
+	return cont != NULL && !st_cont_is_destroyed(cont) ? cont : NULL;
 }
 
 /* -DER_NONEXIST: the container is gone, or has no schedule. */
@@ -292,19 +293,17 @@ ms_schedules_look_after(struct mgmt *mgmt)
 		worker_add(mgmt);
 }
 
-bool
-ms_schedule_allowed(const struct mgmt *mgmt, Mgmt__Prop *const *props, size_t nr)
-{
-	return (mgmt->st->features & FEAT_SNAP_SCHEDULE) != 0 ||
-	       prop_find(props, nr, PROP_CO_SNAP_SCHEDULE) == NULL;
-}
-
 void
 ms_schedule_changed(struct mgmt *mgmt, const uuid_t pool, const uuid_t cont,
 		    Mgmt__Prop *const *props, size_t nr)
 {
-	if (prop_find(props, nr, PROP_CO_SNAP_SCHEDULE) == NULL)
-		return;
+	if (prop_find(props, nr, PROP_CO_SNAP_SCHEDULE) != NULL)
+		ms_schedule_resume(mgmt, pool, cont);
+}
+
+void
+ms_schedule_resume(struct mgmt *mgmt, const uuid_t pool, const uuid_t cont)
+{
 	if (mgmt->schedules == NULL)
 		ms_kick(mgmt);
 	else if (plan_make_due(mgmt->schedules, pool, cont) == 0)
@@ -316,7 +315,8 @@ ms_schedule_changed(struct mgmt *mgmt, const uuid_t pool, const uuid_t cont,
 int
 ms_schedule_failure(const struct mgmt *mgmt, const struct st_cont *cont)
 {
-	const struct plan *plan = plan_find(mgmt->schedules, cont->uuid);
+	const struct plan *plan =
+	    st_cont_is_destroyed(cont) ? NULL : plan_find(mgmt->schedules, cont->uuid);
 
 	return plan != NULL && (plan->failure == -DER_OVERFLOW || plan->failure_nr >= FAILURES_TOLD)
 		   ? plan->failure

@@ -9,8 +9,8 @@
 
 /* The leader's background: begin what is due. It does not yield. */
 void ms_schedules_look_after(struct mgmt *mgmt);
-/* False if these properties have a schedule, and the system has not been upgraded for that. */
-bool ms_schedule_allowed(const struct mgmt *mgmt, Mgmt__Prop *const *props, size_t nr);
+/* Makes the leader look at the schedule of the container now. */
+void ms_schedule_resume(struct mgmt *mgmt, const uuid_t pool, const uuid_t cont);
 /* A command may have given the container these properties. */
 void ms_schedule_changed(struct mgmt *mgmt, const uuid_t pool, const uuid_t cont,
 			 Mgmt__Prop *const *props, size_t nr);

@@ -14,12 +14,14 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "server/mgmt/arena.h"
+#include "server/mgmt/history/store.h"
 #include "server/mgmt/quota/limits.h"
 #include "server/mgmt/mscmd.pb-c.h"
 #include "server/mgmt/state/snapshot_format.h"
 #include "server/mgmt/state/state.h"
 #include "server/mgmt/state/state_fence.h"
 #include "server/mgmt/state/state_rule.h"
+#include "server/mgmt/undelete/kept.h"
 
 /* --- writing --------------------------------------------------------------------------------- */
 
@@ -275,6 +277,9 @@ put_cont(struct codec_wr *wr, struct codec_wr *scratch, const struct st_cont *co
 	m.open_hlc = cont->open_hlc;
 	m.modify_hlc = cont->modify_hlc;
 	behind.snaps_at = cont->snaps_at;
+	behind.kept_until_ms = cont->kept_until_ms;
+	behind.destroyed_ms = cont->destroyed_ms;
+	behind.destroyed_by = cont->destroyed_by ?: "";
 	set_blob(&behind.losses, &cont->losses);
 	behind.loss_ver = cont->loss_ver;
 	behind.older_epoch = cont->older_epoch;
@@ -446,6 +451,12 @@ state_snapshot(const struct state *st, void **ret_buf, size_t *ret_len)
 	list_for_each (pos, &st->session_lru)
 		put_session(&wr, list_entry(pos, struct st_session, link));
 	put_ended(&wr, st);
+	list_for_each (pos, &st->history.changes) {
+		const struct st_change *change = list_entry(pos, struct st_change, link);
+
+		codec_wr_u8(&wr, SNAP_CHANGE);
+		codec_wr_blob(&wr, change->packed, change->len);
+	}
 	codec_wr_u8(&wr, SNAP_END);
 	rc = codec_wr_err(&wr);
 	if (rc == 0)
@@ -711,6 +722,8 @@ get_cont(struct state *st, const Ms__SnapCont *m)
 	cont->modify_hlc = m->modify_hlc;
 	cont->snaps_at = m->snaps_at;
 	rc = get_snaps(cont, m);
+	if (rc == 0 && m->kept_until_ms != 0)
+		rc = state_cont_keep(st, cont, m->destroyed_by, m->destroyed_ms, m->kept_until_ms);
 	if (rc != 0)
 		return rc;
 	cont->loss_ver = m->loss_ver;
@@ -849,6 +862,7 @@ static const struct {
     [SNAP_SESSION] = {&ms__snap_session__descriptor, (get_fn)get_session},
     [SNAP_FENCE] = {&ms__snap_fence__descriptor, (get_fn)state_fence_restore},
     [SNAP_LAPSED] = {&ms__snap_lapsed__descriptor, (get_fn)state_lapsed_restore},
+    [SNAP_CHANGE] = {&history__entry__descriptor, (get_fn)state_history_restore},
 };
 
 int

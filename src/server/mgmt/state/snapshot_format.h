@@ -27,6 +27,7 @@ enum snap_kind {
 	SNAP_SESSION = 7,
 	SNAP_FENCE = 70,
 	SNAP_LAPSED = 71,
+	SNAP_CHANGE = 72, /* History.Entry of proto/history.proto */
 	SNAP_END = 255,
 };
 

@@ -14,6 +14,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "server/mgmt/history/store.h"
 #include "server/mgmt/state/census.h"
 #include "server/mgmt/quota/limits.h"
 #include "proto/cont_alias.h"
@@ -307,6 +308,7 @@ state_cont_free(struct state *st, struct st_cont *cont)
 	blob_fini(&cont->losses);
 	blob_fini(&cont->attrs);
 	state_snaps_free(cont);
+	free(cont->destroyed_by);
 	free(cont);
 }
 
@@ -342,7 +344,9 @@ state_cont_by_name(const struct st_pool *pool, const char *name)
 	if (uuid_parse(name, uuid) != 0)
 		return state_cont_by_label(pool, name);
 	cont = state_cont(pool, uuid);
-	return cont != NULL ? cont : state_cont_by_label(pool, cont_alias_label(uuid, alias));
+	return cont != NULL && !st_cont_is_destroyed(cont)
+		   ? cont
+		   : state_cont_by_label(pool, cont_alias_label(uuid, alias));
 }
 
 /* --- pools ----------------------------------------------------------------------------------- */
@@ -722,6 +726,7 @@ state_create(struct state **ret_st)
 	htable_init(&st->sessions);
 	list_init(&st->orphans);
 	list_init(&st->tombs);
+	list_init(&st->history.changes);
 	list_init(&st->session_lru);
 	*ret_st = st;
 	return 0;
@@ -749,6 +754,7 @@ state_destroy(struct state *st)
 	free(st->pools.v);
 	free(st->nodes.v);
 	state_ended_fini(st);
+	state_history_fini(st);
 	free(st->name);
 	free(st->boot_uri);
 	blob_fini(&st->attrs);

@@ -66,6 +66,10 @@ enum ms_cmd_kind { /* part of the log's format: never reused */
 		   MS_CMD_CONT_ATTR_SET = 47,
 		   MS_CMD_CONT_ATTR_DEL = 48,
 		   MS_CMD_CONT_ALLOC_OIDS = 49,
+		   MS_CMD_CONT_UNDELETE = 220,
+		   MS_CMD_CONT_PURGE = 221,
+
+		   MS_CMD_HISTORY_ADD = 222,
 
 		   MS_CMD_NODE_HOLD = 60,
 		   MS_CMD_NODE_EXPIRE = 61,
@@ -290,7 +294,17 @@ struct st_cont {
 	struct list sessions; /* st_handle.link */
 	struct list handles;  /* st_handle.link */
 	uint32_t handle_nr;
+	/* Not 0: it is destroyed, and label is only its former one (undelete/README.md). */
+	uint64_t kept_until_ms;
+	uint64_t destroyed_ms;
+	char *destroyed_by;
 };
+
+static inline bool
+st_cont_is_destroyed(const struct st_cont *cont)
+{
+	return cont->kept_until_ms != 0;
+}
 
 struct st_handle {   /* of a pool, or of a container (cont != NULL) */
 	uuid_t uuid; /* first: uvec */
@@ -360,6 +374,12 @@ struct st_session { /* a client incarnation */
 	uint32_t result_nr;
 };
 
+struct st_history {          /* history/store.h */
+	struct list changes; /* the oldest first */
+	struct uvec queues;
+	uint32_t nr, bytes;
+};
+
 struct state {
 	bool inited;
 	uuid_t uuid;
@@ -391,6 +411,8 @@ struct state {
 	struct uvec lapsed;    /* st_lapsed */
 	struct list tombs;
 	uint32_t tomb_nr;
+	uint64_t purge_due_ms; /* no kept container expires earlier; not stored */
+	struct st_history history;
 	struct htable sessions;
 	struct list session_lru;
 	uint32_t session_nr;
@@ -424,6 +446,7 @@ struct st_pool *state_pool(const struct state *st, const uuid_t uuid);
 struct st_pool *state_pool_by_label(const struct state *st, const char *label);
 /* By label or uuid text. */
 struct st_pool *state_pool_by_name(const struct state *st, const char *name);
+/* Also finds a destroyed container that is kept, which the next two do not. */
 struct st_cont *state_cont(const struct st_pool *pool, const uuid_t uuid);
 struct st_cont *state_cont_by_label(const struct st_pool *pool, const char *label);
 struct st_cont *state_cont_by_name(const struct st_pool *pool, const char *name);

@@ -346,5 +346,7 @@ main(void)
 	failed += access_tests();
 	failed += nodes_tests();
 	failed += news_tests();
+	failed += history_tests();
+	failed += kept_tests();
 	return failed;
 }

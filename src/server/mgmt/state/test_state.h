@@ -85,5 +85,7 @@ int log_tests(void);
 int access_tests(void);
 int nodes_tests(void);
 int news_tests(void);
+int history_tests(void);
+int kept_tests(void);
 
 #endif

@@ -1,0 +1,17 @@
+/* The properties keep_destroyed and protect, which DAOS does not have. Their numbers are stored. */
+#ifndef PROTO_UNDELETE_H
+#define PROTO_UNDELETE_H
+
+#include <daos_prop.h>
+
+#define PROP_CO_PROTECT (DAOS_PROP_CO_MIN + 51)
+
+/* Those of pools also lie above DAOS_PROP_CO_MAX, because clients hide only such numbers from a
+ * program that asks for all properties. */
+#define PROP_PO_OWN_MIN        (DAOS_PROP_CO_MIN + 60)
+#define PROP_PO_KEEP_DESTROYED PROP_PO_OWN_MIN /* in seconds; 0: off */
+#define PROP_PO_PROTECT        (PROP_PO_OWN_MIN + 1)
+
+enum { KEEP_DESTROYED_MAX_S = 3650 * 86400 };
+
+#endif

@@ -1,0 +1,110 @@
+/* Methods of the management API on destroyed and protected containers. */
+#include <daos_errno.h>
+
+#include "base/err.h"
+#include "client/cmdline/json_fields.h"
+#include "client/undelete/show.h"
+#include "proto/opcodes.h"
+#include "server/control/api/api_quota.h"
+
+static int
+page_fetch(void *call, Undelete__ListReq *req, Undelete__ListRep **ret_rep)
+{
+	req->pool = (char *)str_of(call, "pool");
+	return ms_ask(call, OPC_MS_CONT_LIST_KEPT, &req->base, &undelete__list_rep__descriptor,
+		      (ProtobufCMessage **)ret_rep, MS_QUERY_MS);
+}
+
+static int
+destroyed_fetch(struct call *call, json_t **ret_list)
+{
+	int rc = kept_fetch(page_fetch, call, str_of(call, "cont"), false, ret_list);
+
+	if (rc == -DER_NOTSUPPORTED)
+		return fail_der(call, rc, "no pool keeps destroyed containers");
+	return rc == 0 ? 0 : fail_pool(call, rc, "query", str_of(call, "pool"));
+}
+
+int
+do_cont_list_destroyed(struct call *call)
+{
+	json_auto_t *report = NULL;
+	int rc = destroyed_fetch(call, &call->response);
+
+	if (json_array_size(call->response) > 0 &&
+	    usage_report_get(call, str_of(call, "pool"), true, MS_QUERY_MS, &report) == 0)
+		kept_sizes_add(call->response, report);
+	return rc;
+}
+
+static int
+change(struct call *call, uint32_t opc)
+{
+	Undelete__ChangeReq req = UNDELETE__CHANGE_REQ__INIT;
+	Undelete__ChangeRep *rep = NULL;
+	json_auto_t *list = NULL;
+	struct session *s = NULL;
+	int rc =
+	    destroyed_fetch(call, &list); /* it tells an unknown pool from an unknown container */
+
+	if (rc == 0)
+		rc = call_session(call, &s);
+	if (rc != 0)
+		return rc;
+	req.id = session_cmd_id(s);
+	req.pool = (char *)str_of(call, "pool");
+	req.cont = (char *)str_of(call, "cont");
+	req.label = (char *)str_of(call, "label");
+	rc = session_call(s, opc, &req.base, &undelete__change_rep__descriptor,
+			  (ProtobufCMessage **)&rep, MS_CHANGE_MS);
+	call_session_end(call, s);
+	if (kept_error_text(rc) != NULL)
+		return fail(call, rc, "%s: %s(%d)", kept_error_text(rc), err_name(rc), rc);
+	if (rc != 0)
+		return rc;
+	call->response = json_pack("{s:s}", "container_uuid", rep->uuid);
+	undelete__change_rep__free_unpacked(rep, NULL);
+	return 0;
+}
+
+int
+do_cont_undelete(struct call *call)
+{
+	return change(call, OPC_MS_CONT_UNDELETE);
+}
+
+int
+do_cont_purge(struct call *call)
+{
+	return change(call, OPC_MS_CONT_PURGE);
+}
+
+int
+fail_protected(struct call *call)
+{
+	const char *pool = str_of(call, "pool"), *name;
+	const int rc = -DER_NO_PERM;
+	json_auto_t *list = NULL;
+	const json_t *first;
+
+	(void)kept_fetch(page_fetch, call, "", true, &list);
+	first = json_array_get(list, 0);
+	if (first == NULL)
+		return fail(call, rc,
+			    "pool destroy failed: the pool is protected; 'dmg pool set-prop %s "
+			    "protect:off' lifts that: %s(%d)",
+			    pool, err_name(rc), rc);
+	name = json_str(first, json_str(first, "label")[0] != '\0' ? "label" : "uuid");
+	return fail(call, rc,
+		    "pool destroy failed: its container %s is protected (%zu in all); 'dmg "
+		    "container unprotect %s %s' lifts that: %s(%d)",
+		    name, json_array_size(list), pool, name, err_name(rc), rc);
+}
+
+bool
+keeps_destroyed(struct call *call)
+{
+	json_auto_t *list = NULL;
+
+	return kept_fetch(page_fetch, call, "", false, &list) == 0 && json_array_size(list) > 0;
+}

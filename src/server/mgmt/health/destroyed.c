@@ -1,0 +1,99 @@
+/* Destroyed containers that a pool keeps (undelete/README.md). */
+#include "base/bytes.h"
+#include "server/mgmt/health/health.h"
+#include "server/mgmt/quota/svc.h"
+
+enum { NAMED_NR = 3 };
+
+/* Every finding about a lack of space offers to enlarge the pool. */
+static bool
+is_short_of_space(struct health *h, const struct st_pool *pool)
+{
+	const char *remedy = health_text(h, "dmg pool resize %s ", health_pool_name(h, pool));
+
+	for (size_t i = 0; i < h->findings->nr; i++)
+		if (strncmp(h->findings->list[i]->command ?: "", remedy, strlen(remedy)) == 0)
+			return true;
+	return false;
+}
+
+struct sized {
+	const struct st_cont *cont;
+	uint64_t bytes;
+};
+
+static void
+largest_add(struct sized largest[NAMED_NR], struct sized one)
+{
+	for (int i = 0; i < NAMED_NR && one.cont != NULL; i++) {
+		struct sized other = largest[i];
+
+		if (other.cont == NULL || other.bytes < one.bytes) {
+			largest[i] = one;
+			one = other;
+		}
+	}
+}
+
+static const char *
+former_name(struct health *h, const struct st_cont *cont)
+{
+	return cont->label[0] != '\0' ? cont->label : health_cont_name(h, cont);
+}
+
+void
+health_destroyed(struct health *h, const struct st_pool *pool)
+{
+	const char *name = health_pool_name(h, pool), *list = "";
+	struct sized largest[NAMED_NR] = {{0}};
+	char size[BYTES_STR_LEN];
+	uint64_t bytes = 0;
+	uint32_t nr = 0;
+
+	for (uint32_t i = 0; i < pool->conts.nr; i++) {
+		struct sized one = {pool->conts.v[i]};
+
+		if (!st_cont_is_destroyed(one.cont))
+			continue;
+		one.bytes = ms_cont_bytes(h->mgmt, one.cont);
+		largest_add(largest, one);
+		bytes += one.bytes;
+		nr++;
+	}
+	if (nr == 0 || !is_short_of_space(h, pool))
+		return;
+	for (int i = 0; i < NAMED_NR && largest[i].cont != NULL; i++)
+		list = health_text(h, "%s%s%s", list, i > 0 ? ", " : "",
+				   former_name(h, largest[i].cont));
+	if (nr > NAMED_NR)
+		list = health_text(h, "%s and %u more", list, nr - NAMED_NR);
+	health_add(
+	    h, &(struct finding){
+		   .kind = "pool_keeps_destroyed",
+		   .severity = HEALTH_NOTICE,
+		   .pool = pool,
+		   .text = health_text(h,
+				       "Pool %s is short of space, and keeps %s in destroyed "
+				       "containers: %s. 'dmg container purge' frees one for good.",
+				       name, bytes_fmt_bin(bytes, size), list),
+		   .command = health_text(h, "dmg container list-destroyed %s", name),
+	       });
+}
+
+void
+health_add_destroyed(struct health *h, const struct finding *finding)
+{
+	const struct st_cont *cont = finding->cont;
+	const char *name = health_pool_name(h, cont->pool);
+
+	health_add(h, &(struct finding){
+			  .kind = "container_destroyed_damaged",
+			  .severity = HEALTH_NOTICE,
+			  .pool = cont->pool,
+			  .text = health_text(h,
+					      "The destroyed container %s of pool %s would have "
+					      "the finding %s after an undelete.",
+					      former_name(h, cont), name, finding->kind),
+			  .command = health_text(h, "dmg container list-destroyed %s", name),
+		      });
+}

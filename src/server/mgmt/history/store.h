@@ -1,0 +1,35 @@
+/* The entries of the history in the replicated state. Like state.h, all of this is pure. */
+#ifndef MGMT_HISTORY_STORE_H
+#define MGMT_HISTORY_STORE_H
+
+#include "proto/history.pb-c.h"
+#include "server/mgmt/state/state.h"
+
+/* All replicas must drop the same entries, so other values need a new feature. */
+enum {
+	HISTORY_BYTES = 2 << 20,
+	HISTORY_QUEUE_BYTES = 128 << 10,
+	HISTORY_ADMIN_WEIGHT = 4, /* an administrator's queue may be so many times as large */
+	HISTORY_RECENT_DAYS = 90,
+};
+
+struct st_change {
+	struct list link; /* st_history.changes */
+	struct list queue_link;
+	struct st_change_queue *queue;
+	uint64_t id, time_ms;
+	int status;
+	bool provisional;
+	uint32_t len;
+	uint8_t packed[]; /* History.Entry */
+};
+
+/* Returns whether the history has this entry already, or its result. */
+bool state_history_has(const struct state *st, const History__Entry *entry);
+/* Adds a new entry, and drops old ones to stay within the bounds. -DER_NOMEM. */
+int state_history_add(struct state *st, const History__Entry *entry);
+/* Appends an entry of a snapshot. -DER_NOMEM. */
+int state_history_restore(struct state *st, const History__Entry *entry);
+void state_history_fini(struct state *st);
+
+#endif
