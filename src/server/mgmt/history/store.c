@@ -59,7 +59,7 @@ queue_create(struct st_history *h, const History__Entry *e)
 static struct st_change *
 oldest_of(const struct st_change_queue *q)
 {
-	return list_first(&q->changes, struct st_change, queue_link);
+	return list_entry(q->changes.next, struct st_change, queue_link);
 }
 
 static void
@@ -134,7 +134,7 @@ state_history_restore(struct state *st, const History__Entry *entry)
 static struct st_change *
 least_wanted(const struct st_history *h, const struct st_change *newest)
 {
-	struct st_change *victim = list_first(&h->changes, struct st_change, link);
+	struct st_change *victim = list_entry(h->changes.next, struct st_change, link);
 
 	if (victim->time_ms + HISTORY_RECENT_DAYS * 86400000ull < newest->time_ms)
 		return victim;
@@ -174,6 +174,7 @@ void
 state_history_fini(struct state *st)
 {
 	while (!list_empty(&st->history.changes))
-		change_drop(&st->history, list_first(&st->history.changes, struct st_change, link));
+		change_drop(&st->history,
+			    list_entry(st->history.changes.next, struct st_change, link));
 	free((void *)st->history.queues.v);
 }
