@@ -3,6 +3,7 @@
 #include <sys/param.h>
 
 #include "posix/fuse/kernel_cache.h"
+#include "posix/fuse/pages/pages.h"
 
 /* With less free space, a pool without grants gets no delayed changes, so that the call that fills
  * the pool gets the error. */
@@ -42,13 +43,21 @@ host_has_room(void *host)
 	       s.free_bytes >= MIN(MAX(s.bytes / ROOM_MIN_SHARE, ROOM_MIN_BYTES), s.bytes / 4);
 }
 
+static void
+host_recall(void *host, const daos_obj_id_t *oids, uint32_t nr)
+{
+	if (!host_ending(host))
+		mappings_tend(((struct volume *)host)->d, true);
+	kernel_cache_recall(host, oids, nr);
+}
+
 void
 delegs_begin(struct volume *vol)
 {
 	static const struct dfs_host ops = {.start = host_start,
 					    .sleep = host_sleep,
 					    .ending = host_ending,
-					    .recall = kernel_cache_recall,
+					    .recall = host_recall,
 					    .waits_without_limit = host_is_hard,
 					    .has_room = host_has_room};
 

@@ -158,7 +158,11 @@ struct opened {
 	struct list raises;     /* those that raise_nr counts */
 	uint32_t lowering_nr;   /* jobs that are lowering the kernel's size (pages/lower.c) */
 	uint64_t lower_to;
-	uint32_t conflict_nr;      /* writebacks that have failed for a write of another node */
+	_Atomic pid_t lowerer; /* the thread of dfuse that last got a size for that, and when */
+	_Atomic uint64_t lowered_ns;
+	uint32_t conflict_nr;       /* writebacks that have failed for a write of another node */
+	uint64_t mapped_generation; /* see pages/mapped.c */
+	bool mapped_in_doubt;
 	struct list zeroings;      /* see pages/zeroing.c */
 	uint64_t gap_off, gap_end; /* see pages/gap.c */
 	uint64_t looked_ns; /* of the last lookup that keeps it open (gone.c); 0: none does */
@@ -324,6 +328,9 @@ struct dfuse {
 	_Atomic uint64_t contested_ns[NAME_SLOT_NR]; /* until when; see gone.c */
 	_Atomic uint64_t mapping_ns; /* when a writable mapping last loaded or stored a page */
 	_Atomic uint64_t plain_readers[THREAD_SLOT_NR]; /* see mapped_read.c */
+	_Atomic bool has_mappings;                      /* some file may have a mapped_generation */
+	uint32_t mapping_check_nr;             /* jobs that may drop the pages of such a file */
+	_Atomic int found_fds[THREAD_SLOT_NR]; /* see pages/lower.c */
 	struct list cache_entries;
 	uint32_t cache_entry_nr[NAME_SLOT_NR]; /* of those, by a hash of their delegations */
 	_Atomic uint32_t loss_nr;              /* how often delayed changes were lost */

@@ -8,7 +8,7 @@ executable('dfuse', 'bypass.c', 'bypass_files.c', 'bypass_names.c', 'cache.c', '
   'handles.c', 'locks.c', 'node.c', 'notify.c', 'ops_attr.c', 'ops_dir.c', 'ops_io.c',
   'ops_name.c', 'ops_xattr.c', 'kernel_cache.c', 'gone.c', 'delegation.c', 'serve.c', 'session.c', 'setgid.c', 'tend.c', 'volume.c',
   'export.c', 'pages/ahead.c', 'pages/gap.c', 'pages/lower.c', 'pages/mapped_read.c', 'pages/pages.c', 'pages/size.c', 'pages/write_turn.c',
-  'pages/zeroing.c', 'pages/direct.c', 'pages/originals.c', 'pages/writeback.c', '../../base/htable.c',
+  'pages/zeroing.c', 'pages/direct.c', 'pages/mapped.c', 'pages/originals.c', 'pages/writeback.c', '../../base/htable.c',
   'takeover/journal.c', 'takeover/state.c',
   'atime.c', 'bypass_memory.c', 'charge.c', 'path_walk.c',
   link_whole: dfuse_cold,

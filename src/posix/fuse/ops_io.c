@@ -299,7 +299,10 @@ handle_sync(struct handle *h)
 void
 op_fsync(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_file_info *fi)
 {
-	reply_rc(req, handle_sync(handle_of(fi)));
+	struct handle *h = handle_of(fi);
+	int rc = handle_sync(h);
+
+	reply_rc(req, rc != 0 ? rc : mapping_synced(h->node));
 }
 
 void
@@ -310,7 +313,8 @@ op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	fuse_reply_err(req, 0);
 }
 
-/* The kernel has just had the attributes confirmed, which are those of the mount's copy. */
+/* The kernel has just had the attributes confirmed, which are those of the mount's copy. A page
+ * fault has not, which matters if the program goes on to write the page. */
 static bool
 read_known(struct handle *h, void *buf, size_t size, off_t off, daos_size_t *ret_size)
 {
@@ -318,6 +322,8 @@ read_known(struct handle *h, void *buf, size_t size, off_t off, daos_size_t *ret
 
 	return (in->read_flags & FUSE_READ_LOCKOWNER) == 0 && (in->flags & O_DIRECT) == 0 &&
 	       h->node->vol->cache.coherent &&
+	       (h->node->opened->mapper_nr == 0 ||
+		dfs_data_trust(h->obj, &(struct dfs_trust){0})) &&
 	       dfs_read_known(h->obj, buf, size, off, UINT64_MAX, ret_size);
 }
 

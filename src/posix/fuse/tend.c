@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "posix/fuse/atime.h"
+#include "posix/fuse/pages/pages.h"
 #include "posix/fuse/snapshots/snapshots.h"
 #include "posix/fuse/takeover/takeover.h"
 
@@ -155,6 +156,7 @@ tend(void *arg)
 		dfuse_unlock(d);
 		sessions_tend(d);
 		rollbacks_tend(d);
+		mappings_tend(d, false);
 		renew_all(d);
 		more = bypass_creations_end(d, false);
 		more |= closings_send(d);

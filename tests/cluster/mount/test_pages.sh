@@ -5,7 +5,8 @@
 default_tests rewritten_under_dirty_page read_into_mapping end_after_truncation
 default_tests dirty_last_byte lock_gives_size shared_last_page unaligned_write_is_one_update tail_asks_few_groups
 default_tests shrunk_beside_writers async_writes_beside_reader appends_on_older_kernel
-default_tests neighbours_share_a_page mapping_restores_old_bytes mapping_without_copies copy_into_mapping fstat_refreshes_the_size
+default_tests neighbours_share_a_page mappings_take_turns
+default_tests mapping_restores_old_bytes mapping_without_copies copy_into_mapping fstat_refreshes_the_size
 full_tests mapping_beyond_the_hashes writes_run_in_parallel delegation_decides_caching stalled_write lockers_after_truncation
 
 setup() {
@@ -23,6 +24,7 @@ end_after_truncation() { pages; }
 shrunk_beside_writers() { pages; }
 neighbours_share_a_page() { pages; }
 mapping_restores_old_bytes() { pages; }
+mappings_take_turns() { pages; }
 copy_into_mapping() { pages; }
 fstat_refreshes_the_size() { pages; }
 

@@ -229,6 +229,24 @@ def neighbours_share_a_page():
         assert here.read_bytes() == there.read_bytes() == expected
 
 
+def mappings_take_turns():
+    for size in 9000, 300_000:
+        here.write_bytes(os.urandom(size))
+        mappings = [mmap.mmap(opened(path), 0) for path in (here, there)]
+        for turn in range(4):
+            mappings[turn % 2][:] = data = os.urandom(size)
+            mappings[turn % 2].flush()
+        assert there.read_bytes() == data
+    mappings[0][:3] = b"---"
+    mappings[0].flush()
+    mappings[0][:3] = b"+-+"
+    mappings[1][:3] = b"ooo"
+    with contextlib.suppress(OSError):
+        mappings[1].flush()
+        mappings[0].flush()
+    assert there.read_bytes()[:3] in (b"ooo", b"+-+")
+
+
 def mapping_restores_old_bytes():
     """A byte counts as changed if it differs from what the node wrote last, in whatever way."""
     here.write_bytes(b"-" * 90000)
@@ -259,14 +277,18 @@ def mapping_without_copies():
     mapping = mmap.mmap(own, 0)
     expected = bytearray(mapping)
     forget_copies()
-    for off in page + 200, 2 * page + 200:
+    for off in range(page + 200, 9 * page, page):
         os.pwrite(other, b"o", off)
         expected[off] = ord("o")
-    for off in 100, page + 100:  # a page of its own, and one end of a shared one
+    for off in range(100, 9 * page, page):  # a page of its own, and one end of shared ones
         mapping[off] = expected[off] = ord("+")
     mapping.flush()
     assert there.read_bytes() == expected
-    mapping[2 * page + 100] = mapping[2 * page + 300] = ord("+")
+    assert mapping[10 * page] == ord("-")
+    forget_copies()
+    os.pwrite(other, b"o", 10 * page + 200)
+    expected[10 * page + 200] = ord("o")
+    mapping[10 * page + 100] = mapping[10 * page + 300] = ord("+")
     for call in mapping.flush, lambda: os.close(own):
         try:
             call()

@@ -82,8 +82,9 @@ runs_write(dfs_obj_t *obj, const struct changes *c)
 			d_iov_set(&iovs[nr], (void *)(c->data + at - len), len);
 		}
 		if (nr > 0)
-			rc = dfs_writex(obj->dfs, obj, &(dfs_iod_t){.iod_nr = nr, .iod_rgs = ranges},
-					&(d_sg_list_t){.sg_nr = nr, .sg_iovs = iovs}, NULL);
+			rc =
+			    dfs_writex(obj->dfs, obj, &(dfs_iod_t){.iod_nr = nr, .iod_rgs = ranges},
+				       &(d_sg_list_t){.sg_nr = nr, .sg_iovs = iovs}, NULL);
 	}
 	return rc;
 }

@@ -1,4 +1,5 @@
-/* Storing a cached copy of a file's bytes, without undoing what other clients have written since. */
+/* Storing a cached copy of a file's bytes, without undoing what other clients have written since.
+ */
 #ifndef DFS_DATA_CHANGES_H
 #define DFS_DATA_CHANGES_H
 

@@ -19,14 +19,17 @@
 
 enum {
 	ATTEMPT_NR = 16, /* the kernel ignores answers while a cached write extends the file */
+	SEARCH_NR = 256, /* descriptors in one call of a thread */
 	LOOK_NS = 100000,
 	LOOK_NR = 400, /* with growing pauses, 8 s */
 };
 
 struct probe {
 	pid_t tid;
-	bool allowed; /* dfuse may see the thread's descriptors */
-	int fd;       /* -1: not found */
+	bool has_handle; /* without one, the thread probably has no descriptor of the file */
+	bool allowed;    /* dfuse may see the thread's descriptors */
+	int fd;          /* -1: not found */
+	long position;   /* in their directory, where the search goes on; 0: it has ended */
 	uint64_t ino, size;
 };
 
@@ -52,28 +55,45 @@ descriptor_stat(const struct dfuse *d, struct probe *p, int fd, int flags)
 	return st.stx_ino == ino && makedev(st.stx_dev_major, st.stx_dev_minor) == d->device;
 }
 
+/* Try the descriptor that was found last, and then the first argument of the thread's call. */
+static bool
+likely_descriptor_stat(const struct dfuse *d, struct probe *p)
+{
+	unsigned long args[4];
+
+	if (p->fd >= 0 && descriptor_stat(d, p, p->fd, AT_STATX_DONT_SYNC))
+		return true;
+	p->fd = caller_syscall(p->tid, args) >= 0 && args[0] <= INT_MAX ? (int)args[0] : -1;
+	return p->fd >= 0 && descriptor_stat(d, p, p->fd, AT_STATX_DONT_SYNC);
+}
+
 static void
 cached_size_get(const struct dfuse *d, void *data)
 {
 	struct probe *p = data;
-	const struct dirent *e;
+	const struct dirent *e = NULL;
 	char path[32];
 	DIR *dir;
 
-	if (p->fd >= 0 && descriptor_stat(d, p, p->fd, AT_STATX_DONT_SYNC))
+	p->allowed = true;
+	if (p->position == 0 && likely_descriptor_stat(d, p))
 		return;
 	p->fd = -1;
 	snprintf(path, sizeof(path), "/proc/%d/fd", p->tid);
 	dir = opendir(path);
-	p->allowed = dir != NULL;
-	if (dir == NULL)
+	if (dir == NULL) {
+		p->allowed = false;
+		p->position = 0;
 		return;
-	while (p->fd < 0 && (e = readdir(dir)) != NULL) {
+	}
+	seekdir(dir, p->position);
+	for (int i = 0; i < SEARCH_NR && p->fd < 0 && (e = readdir(dir)) != NULL; i++) {
 		int fd = (int)strtol(e->d_name, NULL, 10);
 
 		if (descriptor_stat(d, p, fd, AT_STATX_DONT_SYNC))
 			p->fd = fd;
 	}
+	p->position = p->fd < 0 && e != NULL ? telldir(dir) : 0;
 	closedir(dir);
 }
 
@@ -82,23 +102,34 @@ descriptor_find(const struct dfuse *d, pid_t tid, uint64_t ino)
 {
 	struct probe p = {.tid = tid, .fd = -1, .ino = ino};
 
-	cached_size_get(d, &p);
+	do
+		cached_size_get(d, &p);
+	while (p.position != 0);
 	return p.fd;
 }
 
 static struct probe
-probe_of_caller(const struct node *n)
+probe_of_caller(const struct node *n, bool has_handle)
 {
-	return (struct probe){
-	    .tid = caller_id(n->vol->d, request_tid()), .fd = -1, .ino = node_ino(n)};
+	pid_t tid = caller_id(n->vol->d, request_tid());
+
+	return (struct probe){.tid = tid,
+			      .has_handle = has_handle,
+			      .fd = n->vol->d->found_fds[tid % THREAD_SLOT_NR],
+			      .ino = node_ino(n)};
 }
 
 /* A thread in execve() can hold up /proc while it waits for a page. */
 static bool
 probe_run(struct node *n, struct probe *p)
 {
-	return p->tid != 0 && call_briefly(n->vol->d, cached_size_get, p, sizeof(*p)) == 0 &&
-	       p->fd >= 0;
+	do
+		if (call_briefly(n->vol->d, cached_size_get, p, sizeof(*p)) != 0)
+			return false;
+	while (p->position != 0 && p->has_handle);
+	if (p->fd >= 0)
+		n->vol->d->found_fds[p->tid % THREAD_SLOT_NR] = p->fd;
+	return p->fd >= 0;
 }
 
 static void
@@ -134,20 +165,23 @@ lowering_run(void *arg)
 			     UINT64_MAX);
 	if (l->done != NULL) {
 		*l->done = true;
-		job_wake(l->done);
+		job_wake(&l->node->opened->lowered_ns);
 	}
 	lowering_end(l->node);
 	node_close(l->node);
 	free(l);
 }
 
-/* Have the kernel ask for the size, and wait until it has applied the answer or is at most `end`
- * bytes long. */
+/* Have the kernel ask for the size. Wait until the thread has applied the answer, or waits for a
+ * page. */
 static bool
-lower_once(struct node *n, struct probe *p, uint64_t end)
+lower_once(struct node *n, const struct probe *p)
 {
 	struct lowering *l = malloc(sizeof(*l));
-	bool done = false, visible = true;
+	const uint64_t began_ns = dfuse_now_ns();
+	struct opened *o = n->opened;
+	bool done = false;
+	int rc = 0;
 
 	if (l == NULL || job_start(lowering_run, l) != 0) {
 		free(l);
@@ -158,12 +192,13 @@ lower_once(struct node *n, struct probe *p, uint64_t end)
 	dfuse_lock(n->vol->d);
 	lowering_begin_locked(n);
 	dfuse_unlock(n->vol->d);
-	for (uint64_t i = 1; visible && !done && p->size > end; i++)
-		visible =
-		    i < LOOK_NR && job_wait(&done, i * LOOK_NS) == 0 && (done || probe_run(n, p));
+	for (uint64_t i = 1; rc == 0 && !done && o->lowered_ns < began_ns; i++)
+		rc = i < LOOK_NR ? job_wait(&o->lowered_ns, i * LOOK_NS) : EBUSY;
+	if (rc == 0 && !done)
+		rc = answer_await(n->vol->d, o->lowerer, o->lowered_ns);
 	if (!done)
 		l->done = NULL;
-	return visible;
+	return rc == 0;
 }
 
 bool
@@ -177,7 +212,7 @@ size_lower_answer(fuse_req_t req, struct node *n)
 	dfuse_lock(d);
 	lowers = n->opened != NULL && n->opened->lowering_nr > 0;
 	dfuse_unlock(d);
-	if (!lowers || tgkill(getpid(), request_tid(), 0) != 0)
+	if (!lowers || tgkill(getpid(), request_tid(), 0) != 0 || node_open(n) != 0)
 		return false;
 	node_stat_known(n, &st);
 	dfuse_lock(d);
@@ -187,6 +222,10 @@ size_lower_answer(fuse_req_t req, struct node *n)
 		zeroing_begin_locked(n, st.st_size);
 	dfuse_unlock(d);
 	fuse_reply_attr(req, &st, 0);
+	n->opened->lowerer = request_tid();
+	n->opened->lowered_ns = dfuse_now_ns();
+	job_wake(&n->opened->lowered_ns);
+	node_close(n);
 	return true;
 }
 
@@ -225,7 +264,7 @@ lower_for_caller(struct node *n, struct probe *p, bool is_news)
 		dfuse_unlock(n->vol->d);
 	}
 	for (int i = 0; visible && !has_followed(n, p, probed_ns) && i < ATTEMPT_NR; i++) {
-		visible = lower_once(n, p, n->size.newest);
+		visible = lower_once(n, p);
 		probed_ns = dfuse_now_ns();
 		visible = visible && probe_run(n, p);
 	}
@@ -234,7 +273,7 @@ lower_for_caller(struct node *n, struct probe *p, bool is_news)
 void
 size_lower(struct node *n, const struct file_state *state, bool has_handle)
 {
-	struct probe p = probe_of_caller(n);
+	struct probe p = probe_of_caller(n, has_handle);
 	struct kernel_size *s = &n->size;
 	bool lowers = false, is_news = false;
 
@@ -302,7 +341,7 @@ rises_await_locked(struct node *n)
 int
 size_lower_for_load_locked(struct node *n, uint64_t end, uint64_t asked_ns)
 {
-	struct probe p = probe_of_caller(n);
+	struct probe p = probe_of_caller(n, true);
 	struct opened *o = n->opened;
 
 	for (int i = 0; p.tid != 0 && i < ATTEMPT_NR; i++) {
@@ -316,10 +355,11 @@ size_lower_for_load_locked(struct node *n, uint64_t end, uint64_t asked_ns)
 			return EAGAIN;
 		dfuse_unlock(n->vol->d);
 		visible = probe_run(n, &p);
-		lowered = visible && (p.size <= end || lower_once(n, &p, end)) && p.size <= end;
+		lowered = p.size <= end;
+		rc = !visible ? ENOENT : lowered || lower_once(n, &p) ? 0 : EBUSY;
 		dfuse_lock(n->vol->d);
-		if (!visible)
-			return ENOENT;
+		if (rc != 0)
+			return rc;
 		if (lowered && wrote_ns == o->wrote_ns)
 			return has_grown_locked(n, end, asked_ns) ? EAGAIN : 0;
 	}

@@ -1,6 +1,6 @@
 /*
- * See originals.h. The copies form a ring. When the hashes reach their bound, the kernel has to drop
- * the pages that were recorded longest ago.
+ * See originals.h. The copies form a ring. When the hashes reach their bound, the kernel has to
+ * drop the pages that were recorded longest ago.
  */
 #include "posix/fuse/pages/originals.h"
 
@@ -20,7 +20,7 @@ enum {
 	COPIES_BYTES = 1 << 20, /* of one record */
 	COPIES_MAX = 32,
 	BLOCK_MAX = 1 << 16,
-	STATE_SHARE = 8, /* of a small state, copies and hashes each take only this part */
+	STATE_SHARE = 8,   /* of a small state, copies and hashes each take only this part */
 	HASH_OF_ZEROS = 2, /* other hashes are odd */
 };
 
@@ -53,8 +53,8 @@ original_hash(const char *page)
 static struct block *
 block_find_locked(uint64_t node_id, uint64_t block_idx)
 {
-	for (struct hnode *h = htable_first(&all.blocks, hash_combine(node_id, block_idx)); h != NULL;
-	     h = htable_next(h)) {
+	for (struct hnode *h = htable_first(&all.blocks, hash_combine(node_id, block_idx));
+	     h != NULL; h = htable_next(h)) {
 		struct block *b = list_entry(h, struct block, by_key);
 
 		if (b->saved->node_id == node_id && b->saved->block_idx == block_idx)
@@ -167,7 +167,8 @@ copy_add_locked(const char *page)
 	if (*r == NULL && (*r = record_alloc(COPIES_BYTES)) == NULL)
 		return 0;
 	(*r)->kind = RECORD_COPIES;
-	return record_off(memcpy((char *)(*r + 1) + all.copy_nr++ % page_nr * page_bytes, page, page_bytes));
+	return record_off(
+	    memcpy((char *)(*r + 1) + all.copy_nr++ % page_nr * page_bytes, page, page_bytes));
 }
 
 static int
@@ -180,10 +181,12 @@ page_put(struct node *n, off_t off, const char *page, uint32_t generation)
 	b = block_use_locked(node_id(n), page_idx / SAVED_PAGE_NR);
 	if (b != NULL) {
 		struct saved_page *p = &b->saved->pages[page_idx % SAVED_PAGE_NR];
-		bool has_copy = hash == HASH_OF_ZEROS || (p->hash == hash && p->copy != 0 &&
-				 memcmp(record_at(p->copy), page, getpagesize()) == 0);
+		bool has_copy =
+		    hash == HASH_OF_ZEROS || (p->hash == hash && p->copy != 0 &&
+					      memcmp(record_at(p->copy), page, getpagesize()) == 0);
 
-		*p = (struct saved_page){hash, has_copy ? p->copy : copy_add_locked(page), generation};
+		*p = (struct saved_page){hash, has_copy ? p->copy : copy_add_locked(page),
+					 generation};
 	}
 	if (!all.trimming && has_too_many_locked())
 		all.trimming = job_start(blocks_trim, n->vol->d) == 0;

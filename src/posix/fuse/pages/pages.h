@@ -141,6 +141,16 @@ int writeback_store(struct handle *h, const char *data, size_t size, size_t len,
 /* Return EIO if that has happened since the handle was opened, or since the last call. */
 int conflict_report(struct handle *h);
 
+/* --- mapped.c --- */
+
+/* Note a writeback under the delegation of this generation, or with 0 under none. */
+void mapping_note(struct node *n, uint64_t generation);
+/* Drop the pages at fsync() if there was a writeback under none. */
+int mapping_synced(struct node *n);
+/* Keep those delegations in use, and drop the pages of the ones that have ended. A recall waits for
+ * that, for a second at most. */
+void mappings_tend(struct dfuse *d, bool waits);
+
 /* --- mapped_read.c --- */
 
 /* May the buffer of the running direct read be a shared mapping of a file on this mount? */

@@ -33,7 +33,7 @@ must_wait_locked(const struct opened *o, const struct write_turn *turn)
 
 		if ((turn->kind == TURN_DIRECT && t->kind == TURN_WRITEBACK) ||
 		    (turn->kind == TURN_WRITEBACK && t->kind == TURN_DIRECT && !t->stored) ||
-		    load_needs(turn, t))
+		    (turn->kind == TURN_WRITEBACK && t->kind == TURN_CACHED) || load_needs(turn, t))
 			return true;
 	}
 	return false;

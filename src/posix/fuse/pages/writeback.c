@@ -1,9 +1,9 @@
 /*
  * Storing the dirty pages of mappings.
  *
- * The kernel writes a page back whole, though another node may have written other bytes of it. dfuse
- * stores it whole only if the delegation under which it was loaded still holds. Otherwise it stores
- * the bytes that differ from the page's original (originals.h).
+ * The kernel writes a page back whole, though another node may have written other bytes of it.
+ * dfuse stores it whole only if the delegation under which it was loaded still holds. Otherwise it
+ * stores the bytes that differ from the page's original (originals.h).
  */
 #include <stdlib.h>
 #include <string.h>
@@ -14,16 +14,12 @@
 #include "posix/fuse/pages/originals.h"
 #include "posix/fuse/pages/pages.h"
 
-enum { SEARCH_NR = 2 }; /* a range has two ends, and a search takes milliseconds */
-
 struct writeback {
 	struct handle *handle;
 	off_t off;
 	size_t size;  /* that the kernel has sent */
 	size_t bytes; /* of whole pages, as the following are */
-	char *pages, *originals;
-	char *stored; /* NULL until it is needed */
-	uint32_t search_nr;
+	char *pages, *originals, *stored;
 	off_t conflict_off; /* of the first page that cannot be stored, or -1 */
 };
 
@@ -135,7 +131,8 @@ cache_change_record(struct handle *h, off_t off, const char *data, size_t len)
 		rc = originals_put(h->node, off + (off_t)head, whole, data + head, whole,
 				   (uint32_t)generation_get(h->node, false));
 	if (rc == 0 && tail > 0)
-		rc = original_patch(h, off + (off_t)(len - tail), data != NULL ? data + len - tail : NULL, tail);
+		rc = original_patch(h, off + (off_t)(len - tail),
+				    data != NULL ? data + len - tail : NULL, tail);
 	return rc;
 }
 
@@ -158,31 +155,43 @@ original_search(uint64_t hash, const char *head, const char *tail, char *ret_pag
 }
 
 /* Only a predecessor of an earlier release leaves a page without a record. */
-static int
-original_get(struct writeback *w, size_t skip, bool *ret_known)
+static bool
+original_get(struct writeback *w, size_t skip)
 {
 	const struct saved_page o = original_find(w->handle->node, w->off + (off_t)skip);
-	const char *page = w->pages + skip, *stored;
+	const char *page = w->pages + skip, *stored = w->stored + skip;
 	char *original = w->originals + skip;
-	int rc;
 
-	*ret_known = true;
 	if (original_read(o, original))
-		return 0;
-	if (original_hash(page) == o.hash) {
-		memcpy(original, page, getpagesize());
-		return 0;
+		return true;
+	memcpy(original, original_hash(page) == o.hash ? page : stored, getpagesize());
+	if (o.hash == 0 || original_hash(original) == o.hash ||
+	    memcmp(page, stored, getpagesize()) == 0)
+		return true;
+	job_wait(w, 1); /* a search can take a millisecond */
+	return original_search(o.hash, page, stored, original) ||
+	       original_search(o.hash, stored, page, original);
+}
+
+/*
+ * A program may have stored the value that a byte of its outdated page had already. If it has
+ * overwritten some bytes of another node, nobody can tell whether it has overwritten the others
+ * too.
+ */
+static bool
+is_ambiguous(const struct writeback *w, size_t skip, size_t end)
+{
+	bool overwrites = false, keeps = false;
+
+	if (memcmp(w->stored + skip, w->originals + skip, end - skip) == 0)
+		return false;
+	for (size_t i = skip; i < end; i++) {
+		if (w->stored[i] == w->originals[i] || w->stored[i] == w->pages[i])
+			continue;
+		overwrites |= w->pages[i] != w->originals[i];
+		keeps |= w->pages[i] == w->originals[i];
 	}
-	rc = w->stored == NULL ? stored_read(w->handle, w->off, w->bytes, &w->stored) : 0;
-	if (rc != 0)
-		return rc;
-	stored = w->stored + skip;
-	memcpy(original, stored, getpagesize());
-	if (o.hash == 0 || original_hash(stored) == o.hash || memcmp(page, stored, getpagesize()) == 0)
-		return 0;
-	*ret_known = w->search_nr++ < SEARCH_NR && (original_search(o.hash, page, stored, original) ||
-		      original_search(o.hash, stored, page, original));
-	return 0;
+	return overwrites && keeps;
 }
 
 /* A page with a conflict keeps its record, and nothing of it is stored. */
@@ -190,10 +199,11 @@ static int
 changes_store(struct writeback *w, size_t len, bool *known)
 {
 	const size_t page_bytes = getpagesize();
-	int rc = 0;
+	int rc = stored_read(w->handle, w->off, w->bytes, &w->stored);
 
 	for (size_t skip = 0; rc == 0 && skip < len; skip += page_bytes) {
-		rc = original_get(w, skip, &known[skip / page_bytes]);
+		known[skip / page_bytes] =
+		    original_get(w, skip) && !is_ambiguous(w, skip, MIN(len, skip + page_bytes));
 		if (known[skip / page_bytes])
 			continue;
 		memcpy(w->originals + skip, w->pages + skip, page_bytes);
@@ -223,18 +233,22 @@ conflict_tell(struct node *n, off_t off)
 	if (!is_first)
 		return;
 	node_parent_id(n, name);
-	snprintf(text, sizeof(text),
-		 "changes to a mapping of '%s' (inode %lu) at offset %ld were not stored, because "
-		 "another node has written the same page; give each node whole pages, or use a lock",
-		 name, (unsigned long)node_ino(n), (long)off);
+	snprintf(
+	    text, sizeof(text),
+	    "changes to a mapping of '%s' (inode %lu) at offset %ld were not stored, because "
+	    "another node has written the same page; give each node whole pages, or use a lock",
+	    name, (unsigned long)node_ino(n), (long)off);
 	user_tell(n->vol->d, text);
 }
 
 static int
 differences_store(struct handle *h, const char *data, size_t size, size_t len, off_t off)
 {
-	struct writeback w = {.handle = h, .off = off, .size = size,
-			      .bytes = roundup(size, getpagesize()), .conflict_off = -1};
+	struct writeback w = {.handle = h,
+			      .off = off,
+			      .size = size,
+			      .bytes = roundup(size, getpagesize()),
+			      .conflict_off = -1};
 	bool *known = calloc(w.bytes / getpagesize(), sizeof(*known));
 	int rc = ENOMEM;
 
@@ -268,6 +282,7 @@ writeback_store(struct handle *h, const char *data, size_t size, size_t len, off
 			if (original_find(n, off + (off_t)skip).generation != (uint32_t)generation)
 				generation = 0;
 		rc = dfs_write_covered(h->obj, data, off, len, generation);
+		mapping_note(n, rc == 0 ? generation : 0);
 		if (rc == EAGAIN)
 			return differences_store(h, data, size, len, off);
 	}
