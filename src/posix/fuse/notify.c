@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
+#include <sys/syscall.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
@@ -24,6 +25,7 @@ struct notice_wait {
 struct call {
 	struct notice notice;
 	void (*fn)(const struct dfuse *d, void *data);
+	const struct dfuse *d;
 	size_t bytes;
 	max_align_t data[];
 };
@@ -175,6 +177,33 @@ call_send(struct dfuse *d, struct notice *notice)
 	call->fn(d, call->data);
 }
 
+/* A thread that waits for an answer of dfuse survives SIGKILL. If it had the descriptor of the
+ * device, the kernel would never end the mount. */
+static void *
+call_run_apart(void *arg)
+{
+	struct call *call = arg;
+
+#ifdef SYS_close_range
+	enum { UNSHARE = 2 };
+
+	syscall(SYS_close_range, 0, ~0U, UNSHARE);
+#endif
+	call->fn(call->d, call->data);
+	return NULL;
+}
+
+static void
+call_send_apart(struct dfuse *d, struct notice *notice)
+{
+	pthread_t thread;
+
+	if (pthread_create(&thread, NULL, call_run_apart, notice) == 0)
+		pthread_join(thread, NULL);
+	else
+		call_send(d, notice);
+}
+
 static int
 call_until(struct notifier *t, void (*fn)(const struct dfuse *d, void *data), void *data,
 	   size_t bytes, uint64_t until_ns)
@@ -187,7 +216,9 @@ call_until(struct notifier *t, void (*fn)(const struct dfuse *d, void *data), vo
 	pthread_mutex_unlock(&t->lock);
 	if (call == NULL)
 		return ENOMEM;
-	*call = (struct call){.notice.send = call_send, .fn = fn, .bytes = bytes};
+	*call = (struct call){.notice.send = call_send, .fn = fn, .d = t->d, .bytes = bytes};
+	if (t == &t->d->inode_lock_threads)
+		call->notice.send = call_send_apart;
 	memcpy(call->data, data, bytes);
 	return enqueue_until(t, &call->notice, until_ns, data) ? 0 : EIO;
 }
