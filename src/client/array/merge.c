@@ -1,4 +1,6 @@
-/* See merge.h. Each chunk gets one update, on the condition that its range is unchanged. */
+/* See merge.h. Each chunk gets one update, on the condition that its range is unchanged. Older
+ * pools and coded groups without parity members refuse that condition, so a merge can also use a
+ * transaction. */
 #define LOG_FACILITY "array"
 
 #include "client/array/merge.h"
@@ -7,17 +9,21 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include <daos_api.h>
+
 #include "base/cleanup.h"
 #include "base/err.h"
 #include "base/mem.h"
 #include "client/array/array.h"
 #include "client/event/event.h"
+#include "client/lib/for_dfs.h"
+#include "client/tx/tx_rw.h"
 #include "proto/object/wide_proto.h"
 
-enum { ATTEMPT_NR = 4 };
+enum { ATTEMPT_NR = 2, TX_ATTEMPT_NR = 64 };
 
 struct merge {
-	daos_handle_t oh;
+	daos_handle_t oh, th;
 	const uint8_t *data;
 	const uint8_t *original; /* NULL: write all of data, if it is unchanged since that epoch */
 	uint64_t off, len, since;
@@ -36,9 +42,10 @@ piece_transfer(struct op *op, struct piece *p, const uint8_t *buf, uint64_t sinc
 	uint64_t bytes = p->recx.rx_nr;
 	daos_iod_t iod = {
 	    .iod_type = DAOS_IOD_ARRAY, .iod_size = 1, .iod_nr = 1, .iod_recxs = &p->recx};
+	const bool has_condition = since != 0 && op->tx == NULL;
 	daos_key_t dkey;
-	struct obj_io io = {.flags = since != 0 ? OBJ_COND_UNCHANGED : 0,
-			    .unchanged_since = since,
+	struct obj_io io = {.flags = has_condition ? OBJ_COND_UNCHANGED : 0,
+			    .unchanged_since = has_condition ? since : 0,
 			    .keeps_holes = true,
 			    .dkey = &dkey,
 			    .iod_nr = 1,
@@ -79,10 +86,10 @@ piece_merge(struct op *op, struct piece *p, const uint8_t *data, const uint8_t *
 	int rc = stored != NULL ? -DER_AGAIN : -DER_NOMEM;
 
 	for (int attempt = 0; rc == -DER_AGAIN && attempt < ATTEMPT_NR; attempt++) {
-		uint64_t since;
+		uint64_t since = DAOS_EPOCH_MAX;
 
 		memset(stored, 0, p->recx.rx_nr);
-		rc = piece_epoch(op, p, &since);
+		rc = op->tx == NULL ? piece_epoch(op, p, &since) : 0;
 		if (rc == 0)
 			rc = piece_transfer(op, p, stored, 0);
 		if (rc != 0)
@@ -100,7 +107,9 @@ merge_run(struct op *op, struct array *array, const struct merge *m)
 	const uint64_t chunk_cells = atomic_load(&array->chunk_cells);
 	int rc = array->cell_bytes == 1 ? obj_check_writable(array->obj) : -DER_INVAL;
 
-	if (rc == 0 && !obj_has_append(array->obj))
+	if (rc == 0)
+		rc = tx_join(op, array->obj->cont, m->th, true);
+	if (rc == 0 && op->tx == NULL && !obj_has_append(array->obj))
 		rc = -DER_AGAIN;
 	for (uint64_t done = 0; rc == 0 && done < m->len;) {
 		uint64_t idx = (m->off + done) % chunk_cells;
@@ -129,6 +138,30 @@ merge_op(struct op *op, void *arg)
 	return rc;
 }
 
+static int
+merge_in_tx(struct merge *m)
+{
+	struct array *array = array_hdl_get(client_default(), m->oh);
+	int rc;
+
+	if (array == NULL)
+		return -DER_NO_HDL;
+	rc = tx_rw_open(array->obj->cont, DC_TF_NO_HISTORY, &m->th);
+	array_hdl_put(array->client, m->oh);
+	if (rc != 0)
+		return rc;
+	for (int attempt = 1; rc == 0; attempt++) {
+		rc = op_run(NULL, merge_op, m, sizeof(*m));
+		if (rc == 0)
+			rc = daos_tx_commit(m->th, NULL);
+		if (rc != -DER_TX_RESTART)
+			break;
+		rc = attempt < TX_ATTEMPT_NR ? daos_tx_restart(m->th, NULL) : -DER_AGAIN;
+	}
+	daos_tx_close(m->th, NULL);
+	return rc == -DER_OVERFLOW ? -DER_AGAIN : rc; /* it has too many chunks */
+}
+
 daos_epoch_t
 dc_epoch_seen(void)
 {
@@ -151,6 +184,7 @@ dc_array_merge(daos_handle_t oh, const void *data, const void *original, daos_of
 	       daos_size_t len)
 {
 	struct merge m = {.oh = oh, .data = data, .original = original, .off = off, .len = len};
+	int rc = op_run(NULL, merge_op, &m, sizeof(m));
 
-	return op_run(NULL, merge_op, &m, sizeof(m));
+	return rc == -DER_AGAIN ? merge_in_tx(&m) : rc;
 }

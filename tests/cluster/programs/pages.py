@@ -7,6 +7,7 @@ import mmap
 import multiprocessing
 import os
 import signal
+import subprocess
 import sys
 import threading
 import time
@@ -315,6 +316,20 @@ def mapping_beyond_the_hashes():
         mapping[step] = ord("+")
         mapping.flush()
     assert [os.pread(opened(there), 2, off) for off in (0, step)] == [b"+o"] * 2
+
+
+def successor_keeps_dirty_pages():
+    here.write_bytes(b"-" * 90000)
+    with beside(*[lambda fd: os.lseek(fd, 0, os.SEEK_END)] * 3), mmap.mmap(opened(here), 0) as mapping:
+        replacing, other = subprocess.Popen(["dfuse", "--replace", here.parent]), opened(there)
+        count = mapping[80000]
+        os.pwrite(other, b"o", 80001)
+        while replacing.poll() is None:
+            assert mapping[80000] == count
+            mapping[80000] = count = (count + 1) % 256
+            time.sleep(0.001)
+        mapping.flush()
+    assert replacing.returncode == 0 and there.read_bytes()[80000:80002] == bytes([count]) + b"o"
 
 
 def copy_into_mapping():

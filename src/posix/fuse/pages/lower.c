@@ -229,6 +229,22 @@ size_lower_answer(fuse_req_t req, struct node *n)
 	return true;
 }
 
+/* A successor knows no size yet. What both the file and the kernel have must stay. */
+static void
+size_inherit(struct node *n, const struct probe *p, uint64_t size)
+{
+	struct kernel_size *s = &n->size;
+
+	dfuse_lock(n->vol->d);
+	if (s->most == SIZE_UNKNOWN) {
+		s->newest = MAX(s->newest, MIN(p->size, size));
+		n->opened->lower_to = s->newest;
+		n->opened->shrunk |= p->size > s->newest;
+		s->unchecked |= p->size > s->newest;
+	}
+	dfuse_unlock(n->vol->d);
+}
+
 /* The answer to a write may bring the old size back. */
 static bool
 has_followed(struct node *n, const struct probe *p, uint64_t probed_ns)
@@ -251,11 +267,13 @@ has_followed(struct node *n, const struct probe *p, uint64_t probed_ns)
 /* With the smaller size the kernel clears the rest of the last page, which a reader may be copying.
  * It leaves a page alone that has been dropped. */
 static void
-lower_for_caller(struct node *n, struct probe *p, bool is_news)
+lower_for_caller(struct node *n, struct probe *p, uint64_t size, bool is_news)
 {
 	uint64_t probed_ns = dfuse_now_ns();
 	bool visible = probe_run(n, p);
 
+	if (visible)
+		size_inherit(n, p, size);
 	if (is_news && p->allowed && (!visible || p->size > n->size.newest) && n->paged &&
 	    n->opened->cached_nr > 0) {
 		notify_range(n, (off_t)n->size.newest, 0);
@@ -278,7 +296,7 @@ size_lower(struct node *n, const struct file_state *state, bool has_handle)
 	bool lowers = false, is_news = false;
 
 	dfuse_lock(n->vol->d);
-	if (n->opened != NULL && p.tid != 0) {
+	if (n->opened != NULL && p.tid != 0 && (state->asked_ns != 0 || s->most != SIZE_UNKNOWN)) {
 		size_found_locked(n, state->size, state->asked_ns);
 		is_news = s->too_large;
 		lowers = has_handle ? s->unchecked || s->most == SIZE_UNKNOWN
@@ -293,7 +311,7 @@ size_lower(struct node *n, const struct file_state *state, bool has_handle)
 	dfuse_unlock(n->vol->d);
 	if (!lowers)
 		return;
-	lower_for_caller(n, &p, is_news);
+	lower_for_caller(n, &p, state->size, is_news);
 	if (is_news)
 		lowering_end(n);
 	node_close(n);
@@ -356,6 +374,8 @@ size_lower_for_load_locked(struct node *n, uint64_t end, uint64_t asked_ns)
 		dfuse_unlock(n->vol->d);
 		visible = probe_run(n, &p);
 		lowered = p.size <= end;
+		if (visible)
+			size_inherit(n, &p, end);
 		rc = !visible ? ENOENT : lowered || lower_once(n, &p) ? 0 : EBUSY;
 		dfuse_lock(n->vol->d);
 		if (rc != 0)

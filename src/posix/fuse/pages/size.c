@@ -153,6 +153,7 @@ raise_locked(struct node *n, uint64_t size)
 	if (is_unknown)
 		gap_note_locked(n, from, size);
 	grown_locked(s, size);
+	o->lower_to = MAX(o->lower_to, size);
 	o->raise_nr++;
 	list_push_back(&o->raises, &raise.link);
 	dfuse_unlock(d);
@@ -377,7 +378,8 @@ void
 size_check_full_read(struct node *n, uint64_t end)
 {
 	dfuse_lock(n->vol->d);
-	if (n->size.unchecked && end > n->size.newest && n->opened->cached_nr > 0)
+	if (n->size.unchecked && n->size.most != SIZE_UNKNOWN && end > n->size.newest &&
+	    n->opened->cached_nr > 0)
 		size_lower_for_load_locked(n, n->size.newest, dfuse_now_ns());
 	dfuse_unlock(n->vol->d);
 }

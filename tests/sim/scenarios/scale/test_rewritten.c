@@ -1,12 +1,13 @@
 /*
  * Reads beside a writer on another client, in each kind of class, also while an engine is down:
  *	- an array that is truncated and written again without holes never reads as zeros
- *	- the holes of a sparse array read as zeros, without a long wait, while its data is
- *overwritten
+ *	- the holes of a sparse array soon read as zeros, also while its data is overwritten
+ *	- two clients that merge alternate cells into one range both keep theirs
  */
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/array/merge.h"
 #include "cluster.h"
 
 enum {
@@ -145,6 +146,39 @@ sparse_run(struct scene *s, bool punches, bool overwrites)
 	SC_CHECK(sc_join(&s->sc, 3 * SC_SEC));
 }
 
+struct merger {
+	daos_handle_t oh;
+	uint8_t parity, data[CELLS_MAX], original[CELLS_MAX];
+};
+
+static void co_fn
+merger_run(void *arg)
+{
+	struct merger *m = arg;
+
+	for (int turn = 1; turn <= 5; turn++) {
+		for (int c = m->parity; c < CELLS_MAX; c += 2)
+			m->data[c] = turn;
+		SC_RC(dc_array_merge(m->oh, m->data, m->original, 0, CELLS_MAX));
+		SC_CHECK(transfer(m->oh, m->original, 0, CELLS_MAX, false) == CELLS_MAX);
+		for (int c = m->parity; c < CELLS_MAX; c += 2)
+			SC_CHECK(m->original[c] == turn);
+		memcpy(m->original, m->data, CELLS_MAX);
+	}
+}
+
+static void
+merges_run(struct scene *s)
+{
+	static struct merger mergers[2];
+
+	for (int c = 0; c < 2; c++) {
+		mergers[c] = (struct merger){.oh = c == 0 ? s->writer : s->reader, .parity = c};
+		sc_spawn(&s->sc, c, merger_run, &mergers[c]);
+	}
+	SC_CHECK(sc_join(&s->sc, 60 * SC_SEC));
+}
+
 static void
 run(uint64_t seed, daos_oclass_id_t class, bool degraded)
 {
@@ -172,6 +206,7 @@ run(uint64_t seed, daos_oclass_id_t class, bool degraded)
 	sparse_run(&s, true, false);
 	sparse_run(&s, false, false);
 	sparse_run(&s, false, true);
+	merges_run(&s);
 	for (int c = 0; c < 2; c++) {
 		sc_use(&s.sc, c);
 		SC_RC(daos_array_close(c == 0 ? s.writer : s.reader, NULL));
