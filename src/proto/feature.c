@@ -58,6 +58,7 @@ const struct feature feature_rows[] = {
     {FEAT_CHANGE_HISTORY, "history of changes", FEATURE_OF_SYSTEM},
 
     {FEAT_LARGE_TARGETS, "large targets", FEATURE_OF_SYSTEM},
+    {FEAT_LOSS_RESET, "salvage", FEATURE_OF_SYSTEM},
 
     {FEAT_DIRECTORIES, "directories", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 4},
     {FEAT_PLACEMENT, "even placement", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 4},

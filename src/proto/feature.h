@@ -97,6 +97,8 @@
 /* Version 2 of placement; migrated files; targets tell clients how full they are. */
 #define FEAT_PLACEMENT (1ull << 55)
 
+#define FEAT_LOSS_RESET (1ull << 56) /* lost groups can serve again (object/reset_defs.h) */
+
 #define FEAT_CHANGE_INDEX (1ull << 52) /* VOS 10, whose trees record where keys have changed */
 
 enum feature_scope {

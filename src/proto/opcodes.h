@@ -45,6 +45,8 @@ enum proto_opc {
 
 	OPC_MS_RELAYED = 0x0170, /* proto/relay.proto */
 
+	OPC_MS_LOSS_RESET = 0x0136, /* proto/object/reset_defs.h */
+
 	OPC_MS_POOL_RESIZE = 0x0130,
 	OPC_MS_SYSTEM_REMOVE = 0x0131,
 
@@ -163,6 +165,7 @@ enum proto_opc {
 	OPC_OBJ_SPREAD,
 
 	OPC_OBJ_EXECUTED = 0x0460, /* proto/object/executed.h */
+	OPC_OBJ_RESET = 0x0468,    /* proto/object/reset_defs.h */
 
 	/* between the members of a redundancy group (proto/object/dtx_proto.h): tags of targets */
 	OPC_DTX_UPDATE = 0x0481,

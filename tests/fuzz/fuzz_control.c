@@ -359,6 +359,7 @@ ask_quotas(struct sc *sc, const Mgmt__ContQueryReq *query)
 	Quota__Account account = QUOTA__ACCOUNT__INIT, *accounts = &account;
 	Quota__Amount amount = QUOTA__AMOUNT__INIT;
 	Quota__HandlesReq handles = QUOTA__HANDLES_REQ__INIT;
+	Mgmt__LossResetReq reset = MGMT__LOSS_RESET_REQ__INIT;
 	Quota__UsageReq usage = QUOTA__USAGE_REQ__INIT;
 	Quota__SetReq set = QUOTA__SET_REQ__INIT;
 	Quota__Limit limit = QUOTA__LIMIT__INIT;
@@ -392,6 +393,8 @@ ask_quotas(struct sc *sc, const Mgmt__ContQueryReq *query)
 	handles.cont = "home";
 	remember_msg(OPC_MS_CONT_HANDLES, &handles.base);
 	remember_mistakes(create->pool_handle);
+	reset.cont_handle = query->cont_handle;
+	remember_msg(OPC_MS_LOSS_RESET, &reset.base);
 	mgmt__cont_create_req__free_unpacked(create, NULL);
 }
 

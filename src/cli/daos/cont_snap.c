@@ -11,6 +11,7 @@
 #include "cli/daos/snap_advice.h"
 #include "client/cmdline/progress.h"
 #include "client/dfs/dfs_ext.h"
+#include "client/dfs/find/find.h"
 #include "client/object/whole/rollback.h"
 #include "proto/ms_limits.h"
 
@@ -381,6 +382,12 @@ rollback_fail(struct cli *cli, int rc, const char *cont, const struct rollback_c
 		return cli_fail_der(
 		    cli, rc, "failed to roll back container %s to the end; repeat the command",
 		    cont);
+	if (rc == -DER_DATA_LOSS)
+		return cli_fail_der(
+		    cli, rc,
+		    "failed to roll back container %s, which is unchanged: it or the snapshot has "
+		    "lost data; copy the files that you need from the snapshot",
+		    cont);
 	if (c->excess.kind != NULL)
 		return rollback_refuse(cli, cont, &c->excess);
 	if (rc != -DER_NOSPACE && rc != -DER_QUOTA_LIMIT)
@@ -399,6 +406,44 @@ rollback_fail(struct cli *cli, int rc, const char *cont, const struct rollback_c
 			    "snapshots, or enlarge the pool",
 			    cont, c->lack.bulk ? "bulk" : "metadata", c->lack.rank, c->lack.target,
 			    needed, there);
+}
+
+struct damage_search {
+	struct dfs_walk walk; /* the first member */
+	bool found;
+};
+
+static enum dfs_walk_next
+damage_visit(struct dfs_walk *w, struct dfs_found *f)
+{
+	return ((struct damage_search *)w)->found ? DFS_WALK_STOP : DFS_WALK_ON;
+}
+
+static void
+damage_note(struct dfs_walk *w, const char *path, int rc)
+{
+	((struct damage_search *)w)->found = true;
+}
+
+/* The sizes suffice, because the rollback itself fails on an array that has lost only a part. */
+static bool
+snapshot_is_intact(const struct target *t, daos_epoch_t epoch)
+{
+	struct damage_search s = {
+	    .walk = {.measure_files = true, .visit = damage_visit, .fail = damage_note}};
+	dfs_obj_t *root;
+	dfs_t *dfs;
+	int rc = dfs_mount_snap(t->poh, t->coh, O_RDONLY, epoch, NULL, &dfs);
+
+	if (rc != 0)
+		return false;
+	rc = dfs_lookup(dfs, "/", O_RDONLY, &root, NULL, NULL);
+	if (rc == 0) {
+		rc = dfs_walk(dfs, root, "/", &s.walk);
+		dfs_release(root);
+	}
+	dfs_umount(dfs);
+	return rc == 0 && !s.found;
 }
 
 int
@@ -423,6 +468,8 @@ run_rollback(struct cli *cli)
 		struct rollback_watch w = {.progress = progress_begin(cli, counting, "objects")};
 
 		rc = dc_cont_rollback(t.coh, epoch, rollback_tell, &w);
+		if (rc == -DER_DATA_LOSS && !w.last.counted && snapshot_is_intact(&t, epoch))
+			rc = dc_cont_rollback_intact(t.coh, epoch, rollback_tell, &w);
 		progress_clear(&w.progress);
 		if (rc != 0)
 			rc = rollback_fail(cli, rc, t.cont, &w.last);

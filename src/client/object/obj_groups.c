@@ -21,6 +21,7 @@
 #include <string.h>
 
 #include "client/event/event.h"
+#include "client/object/whole/losses.h"
 #include "client/object/obj_internal.h"
 #include "base/err.h"
 #include "proto/opcodes.h"
@@ -214,6 +215,12 @@ obj_groups_enter(struct op *op, struct obj *obj, const daos_key_t *dkey, uint64_
 		return set_enter(op, obj, number, number, ret_proof);
 	memcpy(&key, dkey->iov_buf, sizeof(key));
 	return obj_summary_enter(op, obj, SUMMARY_ENTER, le64toh(key), le64toh(key), ret_proof);
+}
+
+int co_fn
+obj_groups_use_all(struct op *op, struct obj *obj)
+{
+	return set_enter(op, obj, 0, obj->shape.group_nr - 1, &(uint64_t){0});
 }
 
 static uint32_t

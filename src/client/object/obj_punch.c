@@ -9,6 +9,7 @@
 
 #include "client/cont/cont_snap.h"
 #include "client/event/event.h"
+#include "client/object/whole/losses.h"
 #include "client/object/obj_alias.h"
 #include "client/object/obj_internal.h"
 #include "client/tx/tx_rw.h"
@@ -342,6 +343,14 @@ punch_used(struct punch_all *all)
 	/* What is left of a damaged array can be anywhere. */
 	all->set = obj_groups_first(obj->shape.group_nr);
 	return punch_many(all, OBJ_PUNCH_MEMBER, true);
+}
+
+int co_fn
+obj_punch_everywhere(struct op *op, struct obj *obj)
+{
+	struct punch_all all = {.op = op, .obj = obj, .set = obj_groups_first(obj->shape.group_nr)};
+
+	return punch_many(&all, OBJ_PUNCH_MEMBER, true);
 }
 
 static int co_fn

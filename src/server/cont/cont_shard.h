@@ -11,6 +11,7 @@
 
 #include "base/htable.h"
 #include "base/list.h"
+#include "proto/object/reset_defs.h"
 #include "proto/security/capability.h"
 #include "runtime/co.h"
 #include "server/cont/cont_revoked.h"
@@ -66,6 +67,8 @@ struct cont_loss {
 	struct pool_map *map; /* of that moment; the lost targets are DOWN in it */
 	uint64_t oid_from;    /* objects whose id has at least this low word are newer */
 	uint64_t to;          /* as in Mgmt.Loss */
+	/* As in Mgmt.Loss. The last one, for the objects of no scope, is always 0. */
+	uint64_t reset_epochs[RESET_SCOPE_NR + 1];
 	/* Working space of rebuild/move_loss.c: what this loss meant for the group in question. */
 	struct {
 		bool spared; /* storage from the past kept its shard */

@@ -200,6 +200,9 @@ loss_take(const Mgmt__ContConfRep *rep, struct cont_losses *losses)
 	losses->v = v;
 	v[losses->nr].oid_from = rep->loss->oid_from;
 	v[losses->nr].to = rep->loss->to;
+	memset(v[losses->nr].reset_epochs, 0, sizeof(v->reset_epochs));
+	for (size_t i = 0; i < RESET_SCOPE_NR && i < rep->loss->n_reset_epochs; i++)
+		v[losses->nr].reset_epochs[i] = rep->loss->reset_epochs[i];
 	rc = pool_map_from_msg(rep->loss->map, &v[losses->nr].map);
 	losses->nr += rc == 0;
 	return rc != 0 ? rc : losses->nr < rep->loss_nr;

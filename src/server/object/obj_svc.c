@@ -29,6 +29,7 @@
 #include "server/object/directory/directory.h"
 #include "server/object/obj_atime.h"
 #include "server/object/obj_diff.h"
+#include "server/object/loss/reset.h"
 #include "server/object/obj_executed.h"
 #include "server/object/obj_quota.h"
 #include "proto/object/summary_defs.h"
@@ -96,6 +97,8 @@ of_group(const struct rpc_in *in, const struct obj_head *head, const struct cont
 	if (in->opc == OPC_OBJ_PUNCH && head->flags == 0)
 		return 0;
 	rc = move_check_loss(cont, head->oid, head->shard);
+	if (rc == 0 && head->epoch != 0 && move_was_lost(cont, head->oid, head->shard, head->epoch))
+		return -DER_DATA_LOSS;
 	frame->remains = rc == -DER_DATA_LOSS && in->opc == OPC_OBJ_FETCH && head->flags == 0 &&
 			 !move_loss_is_open(cont) && dtx_redundant(head->oid) &&
 			 !oid_is_summary(head->oid);
@@ -496,6 +499,7 @@ obj_svc_init(struct obj_svc *svc, struct rpc_ep *ep, struct cont_tab *conts, str
 	    {OPC_OBJ_APPEND_LOCK, obj_append_lock_handle, true},
 	    {OPC_OBJ_RESERVE, obj_reserve_handle},
 	    {OPC_OBJ_EXECUTED, obj_executed_handle},
+	    {OPC_OBJ_RESET, obj_reset_handle},
 	};
 	int rc = 0;
 

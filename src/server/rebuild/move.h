@@ -59,6 +59,9 @@ bool move_loss_is_open(const struct cont_shard *cont);
  * are not known yet. */
 int move_check_copies(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard);
 bool move_is_lost(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard);
+/* Has a reset emptied the group at this epoch or later? It then cannot be read at that epoch. */
+bool move_was_lost(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard,
+		   uint64_t epoch);
 /* Do the records of later losses show that the target took part in the writes of this map version,
  * and has kept its storage? */
 bool move_took_part(const struct cont_shard *cont, const struct place_shard *member,

@@ -267,7 +267,7 @@ outlives_gaps(const struct then *g)
 
 /* *g then has as absent only the members without any copy. */
 static enum fate
-fate_next(struct then *g, uint32_t idx)
+fate_then(struct then *g, uint32_t idx)
 {
 	struct cont_loss *loss = &g->cont->losses.v[idx];
 	bool hit = false;
@@ -296,6 +296,29 @@ fate_next(struct then *g, uint32_t idx)
 	for (uint32_t m = 0; m < g->shape.group_size; m++)
 		loss->group.absent[m] = g->members[m].absent;
 	return loss->group.older ? FATE_OLDER : FATE_LOST;
+}
+
+/* The same, but a lost group that was reset since is whole. */
+static enum fate
+fate_next(struct then *g, uint32_t idx)
+{
+	enum fate fate = fate_then(g, idx);
+
+	return fate == FATE_LOST && g->loss->reset_epochs[reset_scope_of(g->oid)] != 0 ? FATE_WHOLE
+										       : fate;
+}
+
+bool
+move_was_lost(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard, uint64_t epoch)
+{
+	struct then g;
+
+	then_first(&g, cont, oid, shard);
+	for (uint32_t i = 0; epoch < OBJ_EPOCH_NOW && i < cont->losses.nr; i++)
+		if (fate_then(&g, i) == FATE_LOST &&
+		    epoch <= g.loss->reset_epochs[reset_scope_of(oid)])
+			return true;
+	return false;
 }
 
 /* Pass over the losses before this one. */

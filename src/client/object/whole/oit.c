@@ -283,6 +283,13 @@ loss_covered(const struct pool_map *map, const struct cont *cont)
 	return nr <= (has_partial_groups(map, cont) ? 0 : cont->redun_fac);
 }
 
+bool
+oit_target_is_missing(const struct pool_map *map, const struct cont *cont,
+		      const struct map_target *t)
+{
+	return has_shards(map, t, cont) && target_lost(map, t);
+}
+
 uint32_t
 oit_targets(const struct pool_map *map, const struct cont *cont, struct obj_target *ret_v,
 	    bool *ret_degraded)

@@ -25,5 +25,8 @@ void oit_destroy(struct oit *oit);
 /* The next ids, ascending; *ret_nr may be 0 although there are more: the anchor tells. */
 int co_fn oit_next(struct op *op, struct oit *oit, daos_anchor_t *anchor, daos_obj_id_t *oids,
 		   uint32_t max, uint32_t *ret_nr);
+/* Does a target that may have shards of the container lack changes? */
+bool oit_target_is_missing(const struct pool_map *map, const struct cont *cont,
+			   const struct map_target *t);
 
 #endif

@@ -17,6 +17,7 @@
  * one compare. The targets then reserve those amounts, so that other writers cannot take them.
  */
 #define LOG_FACILITY "object"
+#include "client/object/whole/losses.h"
 #include "client/object/whole/rollback.h"
 
 #include <endian.h>
@@ -553,7 +554,17 @@ struct rollback_args {
 	daos_handle_t coh;
 	daos_epoch_t epoch;
 	struct tally tally;
+	bool intact;
 };
+
+static int co_fn
+reset_check(const struct roll *r)
+{
+	struct dc_losses losses;
+	int rc = cont_losses_query(r->op, r->cont, &losses);
+
+	return rc == 0 && r->then <= losses.reset_epoch ? -DER_DATA_LOSS : rc;
+}
 
 static int co_fn
 rollback_op(struct op *op, void *arg)
@@ -568,6 +579,8 @@ rollback_op(struct op *op, void *arg)
 	rc = (r.cont->flags & (DAOS_COO_RW | DAOS_COO_EX)) != 0 ? 0 : -DER_NO_PERM;
 	if (rc == 0)
 		rc = cont_snap_find(op, r.cont, args->epoch);
+	if (rc == 0 && !args->intact)
+		rc = reset_check(&r);
 	/* Whoever sees the progress needs no deadline. A silent server still ends the wait. */
 	if (r.tally->tell != NULL)
 		op->deadline_ns = 0;
@@ -592,6 +605,15 @@ dc_cont_rollback(daos_handle_t coh, daos_epoch_t epoch, rollback_tell_t tell, vo
 {
 	struct rollback_args args = {
 	    .coh = coh, .epoch = epoch, .tally = {.tell = tell, .arg = arg}};
+
+	return op_run(NULL, rollback_op, &args, sizeof(args));
+}
+
+int
+dc_cont_rollback_intact(daos_handle_t coh, daos_epoch_t epoch, rollback_tell_t tell, void *arg)
+{
+	struct rollback_args args = {
+	    .coh = coh, .epoch = epoch, .tally = {.tell = tell, .arg = arg}, .intact = true};
 
 	return op_run(NULL, rollback_op, &args, sizeof(args));
 }

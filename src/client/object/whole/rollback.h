@@ -33,5 +33,12 @@ typedef void (*rollback_tell_t)(const struct rollback_count *count, void *arg);
 
 __attribute__((visibility("default"))) int dc_cont_rollback(daos_handle_t coh, daos_epoch_t epoch,
 							    rollback_tell_t tell, void *arg);
+/*
+ * Roll back to a snapshot in which the caller has found no damaged file. dc_cont_rollback() refuses
+ * one from before a reset of lost groups with -DER_DATA_LOSS, because it would bring back the
+ * entries of lost files, which would then read as empty.
+ */
+__attribute__((visibility("default"))) int
+dc_cont_rollback_intact(daos_handle_t coh, daos_epoch_t epoch, rollback_tell_t tell, void *arg);
 
 #endif

@@ -19,6 +19,7 @@
 #include "proto/msg.h"
 #include "server/mgmt/apply/apply.h"
 #include "server/mgmt/history/store.h"
+#include "server/mgmt/requests/loss_reset.h"
 #include "server/mgmt/state/prop.h"
 
 void
@@ -107,6 +108,7 @@ static const apply_fn apply_fns[] = {
     [MS_CMD_CONT_ATTR_SET] = apply_cont_attr_set,
     [MS_CMD_CONT_ATTR_DEL] = apply_cont_attr_del,
     [MS_CMD_CONT_ALLOC_OIDS] = apply_cont_alloc_oids,
+    [MS_CMD_LOSS_RESET] = apply_loss_reset,
     [MS_CMD_NODE_HOLD] = apply_node_hold,
     [MS_CMD_NODE_EXPIRE] = apply_node_expire,
     [MS_CMD_ORPHANS_CLOSE] = apply_orphans_close,

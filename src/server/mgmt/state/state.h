@@ -41,6 +41,7 @@ enum ms_cmd_kind { /* part of the log's format: never reused */
 		   MS_CMD_TARGET_OUT = 90,
 		   MS_CMD_TARGET_BACK = 91,
 		   MS_CMD_ABSENCE_CONFIRM = 95,
+		   MS_CMD_LOSS_RESET = 156,
 
 		   MS_CMD_POOL_BEGIN = 20,
 		   MS_CMD_POOL_READY = 21,

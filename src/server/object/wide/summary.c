@@ -12,7 +12,9 @@
 #include <daos_errno.h>
 
 #include "base/err.h"
+#include "server/dtx/dtx_internal.h"
 #include "server/object/wide/wide_internal.h"
+#include "server/rebuild/move.h"
 
 #define KEY_OF(text)                                                                               \
 	((daos_key_t){.iov_buf = (text), .iov_buf_len = strlen(text), .iov_len = strlen(text)})
@@ -171,6 +173,27 @@ cover(struct summary *s, const struct summary_req *m)
 	s->limit = m->verb == SUMMARY_EXTEND ? m->dkey : SUMMARY_NO_LIMIT;
 }
 
+/* An intact array must not grow into a lost group, because its size could then no longer be read.
+ */
+static bool
+reaches_lost_group(const struct call *c)
+{
+	const struct obj_head *head = &c->m.head;
+	const struct obj_groups *set = &c->summary.set;
+	struct dtx_group home;
+
+	if (c->cont->losses.nr == 0 || dtx_group_of(c->cont, head->oid, head->shard, &home) != 0)
+		return false;
+	for (uint32_t i = 0; i < obj_groups_nr(set); i++) {
+		const uint32_t number = obj_groups_at(set, i), size = home.shape.group_size;
+
+		if (move_is_lost(c->cont, head->oid,
+				 (home.first / size + number) % home.shape.group_nr * size))
+			return true;
+	}
+	return false;
+}
+
 enum { UNCHANGED = 1 };
 
 static int co_fn
@@ -183,7 +206,7 @@ verb_apply(struct call *c)
 		if (summary_covers(s, m->first, m->last, m->dkey) && s->generation > m->generation)
 			return UNCHANGED;
 		cover(s, m);
-		return call_write(c);
+		return reaches_lost_group(c) ? -DER_DATA_LOSS : call_write(c);
 	}
 	if (s->set.prefix == 0)
 		return UNCHANGED;

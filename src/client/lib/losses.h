@@ -1,0 +1,43 @@
+/* What libdaos exports for the repair of a container that has lost data. Results are DER codes. */
+#ifndef CLIENT_LIB_LOSSES_H
+#define CLIENT_LIB_LOSSES_H
+
+#include "proto/object/reset_defs.h"
+
+struct dc_losses {
+	uint32_t loss_ver;    /* the map version of the container's last loss; 0: it has had none */
+	uint32_t pending;     /* one bit for each enum reset_scope that may have lost groups */
+	uint64_t reset_epoch; /* of the last reset, or 0 */
+	uint32_t absence_ver; /* the last map version in which a target went down or returned */
+	uint64_t gave_up_ns;  /* when a request last failed because a rank was silent */
+	bool whole;           /* no target is down or resyncs */
+	/* What a reset would give now. -DER_NOTSUPPORTED: the system needs an upgrade.
+	 * -DER_UNREACH: a target is down, or a rebuild waits. -DER_BUSY: a rebuild or resync runs.
+	 */
+	int reset_rc;
+};
+
+/* Were the I/O errors between two queries final, and not those of ranks that may return? A pool
+ * without self_heal marks no rank down. */
+static inline bool
+dc_errors_were_final(const struct dc_losses *before, const struct dc_losses *after)
+{
+	return before->whole && after->whole && before->absence_ver == after->absence_ver &&
+	       before->gave_up_ns == after->gave_up_ns && before->loss_ver == after->loss_ver;
+}
+
+#pragma GCC visibility push(default)
+
+/* Ask the management service about the container's losses. */
+int dc_losses_query(daos_handle_t coh, struct dc_losses *ret_losses);
+/* Empty the lost groups of these scopes, and have them serve again. The handle is exclusive.
+ * -DER_RF: loss_ver is no longer that of the last loss. Other errors are those of reset_rc. */
+int dc_losses_reset(daos_handle_t coh, uint32_t scopes, uint32_t loss_ver);
+/* Record all groups of an object with hashed or lexical dkeys as used. */
+int dc_obj_groups_use_all(daos_handle_t oh);
+/* Punch an object in all its groups, also in those that are not recorded as used. */
+int dc_obj_punch_everywhere(daos_handle_t oh);
+
+#pragma GCC visibility pop
+
+#endif

@@ -1,0 +1,286 @@
+/* The client's part in the reset of lost groups: see client/lib/losses.h. */
+#include "client/object/whole/losses.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "base/mem.h"
+#include "proto/msg.h"
+#include "client/event/event.h"
+#include "client/object/whole/oit.h"
+#include "proto/opcodes.h"
+
+struct reset {
+	struct op *op;
+	struct cont *cont;
+	struct dc_losses losses;
+	struct pool_map *map; /* at least as new as losses */
+	/* Of a round of requests to all targets: */
+	struct obj *any;
+	struct obj_target *targets;
+	uint32_t scopes;
+	uint64_t epoch; /* the highest of their clocks */
+};
+
+/* --- the management service --- */
+
+/* With scopes it records their reset. The caller frees *ret_rep. */
+static int co_fn
+service_call(const struct reset *r, uint32_t scopes, Mgmt__LossResetRep **ret_rep)
+{
+	Mgmt__LossResetReq req = MGMT__LOSS_RESET_REQ__INIT;
+
+	req.cont_handle = msg_uuid(r->cont->handle);
+	req.scopes = scopes;
+	req.map_version = scopes != 0 ? pool_map_version(r->map) : 0;
+	req.epoch = r->epoch;
+	return cont_request(r->op, r->cont,
+			    &(struct ms_request){.opc = OPC_MS_LOSS_RESET,
+						 .msg = &req.base,
+						 .rep_desc = &mgmt__loss_reset_rep__descriptor,
+						 .ret_rep = ret_rep});
+}
+
+static void
+map_judge(const struct pool_map *map, const struct cont *cont, struct dc_losses *l)
+{
+	bool down = false, resyncs = false;
+
+	for (uint32_t i = 0; i < pool_map_target_nr(map); i++) {
+		const struct map_target t = pool_map_target(map, i);
+
+		l->absence_ver = MAX(l->absence_ver, MAX(t.fseq, t.up_ver));
+		if (oit_target_is_missing(map, cont, &t))
+			*(t.state == TGT_ST_DOWN ? &down : &resyncs) = true;
+	}
+	l->whole = !down && !resyncs;
+	l->gave_up_ns = atomic_load(&cont->pool->said_ns);
+	if (pool_map_move(map)->phase != MOVE_NONE && pool_map_move(map)->phase != MOVE_WAIT)
+		l->reset_rc = -DER_BUSY;
+	else if (down || (!resyncs && pool_map_move(map)->phase == MOVE_WAIT))
+		l->reset_rc = -DER_UNREACH;
+	else
+		l->reset_rc = resyncs ? -DER_BUSY : 0;
+}
+
+/* A service of an earlier release does not know the request, and has reset nothing. */
+static int co_fn
+losses_read(struct reset *r)
+{
+	Mgmt__LossResetRep *got = NULL, rep = MGMT__LOSS_RESET_REP__INIT;
+	struct pool *pool = r->cont->pool;
+	int rc = service_call(r, 0, &got);
+
+	if (rc == 0) {
+		rep = *got;
+		mgmt__loss_reset_rep__free_unpacked(got, NULL);
+	} else if (rc == -DER_NOTSUPPORTED) {
+		rc = 0;
+	}
+	while (rc == 0 && atomic_load(&pool->map_ver) < rep.map_version)
+		rc = pool_refresh(r->op, pool, atomic_load(&pool->map_ver));
+	if (rc != 0)
+		return rc;
+	pool_map_put(r->map);
+	r->map = pool_cur_map(pool);
+	r->losses = (struct dc_losses){
+	    .loss_ver = rep.loss_ver, .pending = rep.pending, .reset_epoch = rep.epoch};
+	map_judge(r->map, r->cont, &r->losses);
+	if (!rep.enabled)
+		r->losses.reset_rc = -DER_NOTSUPPORTED;
+	return 0;
+}
+
+int co_fn
+cont_losses_query(struct op *op, struct cont *cont, struct dc_losses *ret_losses)
+{
+	struct reset r = {.op = op, .cont = cont};
+	int rc = losses_read(&r);
+
+	pool_map_put(r.map);
+	if (rc == 0)
+		*ret_losses = r.losses;
+	return rc;
+}
+
+/* --- the targets --- */
+
+struct page {
+	struct obj_rpc rpc;
+	struct reset *reset;
+	uint8_t position[OBJ_ANCHOR_BYTES];
+	bool end;
+};
+
+static int
+page_build(struct obj_rpc *r, const struct obj_head *head, struct codec_wr *w)
+{
+	struct page *p = container_of(r, struct page, rpc);
+	struct obj_query m = {.head = *head, .query_flags = p->reset->scopes};
+
+	/* The epoch advances the target's clock, so no transaction reads from before the reset. */
+	m.head.epoch = p->reset->losses.reset_epoch;
+	d_iov_set(&m.dkey, p->position, sizeof(p->position));
+	obj_query_encode(w, &m);
+	return 0;
+}
+
+static int
+page_reply(struct obj_rpc *r, int status, const uint8_t *buf, size_t len)
+{
+	struct page *p = container_of(r, struct page, rpc);
+	struct codec_rd rd;
+	uint64_t epoch;
+
+	if (status != 0 || len < sizeof(p->position))
+		return status != 0 ? status : -DER_PROTO;
+	memcpy(p->position, buf, sizeof(p->position));
+	codec_rd_init(&rd, buf + sizeof(p->position), len - sizeof(p->position));
+	epoch = codec_rd_u64(&rd);
+	p->reset->epoch = MAX(p->reset->epoch, epoch);
+	p->end = codec_rd_bool(&rd);
+	return codec_rd_end(&rd);
+}
+
+static int co_fn
+target_call(void *arg, uint32_t i)
+{
+	struct reset *r = arg;
+	struct page p = {.reset = r};
+	int rc = 0;
+
+	while (rc == 0 && !p.end) {
+		p.rpc = (struct obj_rpc){.op = r->op,
+					 .obj = r->any,
+					 .fixed = &r->targets[i],
+					 .fixed_ver = pool_map_version(r->map),
+					 .opc = OPC_OBJ_RESET,
+					 .build = page_build,
+					 .reply = page_reply};
+		rc = obj_rpc_run(&p.rpc);
+	}
+	return rc;
+}
+
+static int co_fn
+targets_call(struct reset *r)
+{
+	bool degraded;
+	int rc = -DER_NOMEM;
+
+	r->targets = mem_calloc(pool_map_target_nr(r->map) + 1, sizeof(*r->targets));
+	if (r->targets != NULL)
+		rc = op_for_each(oit_targets(r->map, r->cont, r->targets, &degraded), OBJ_PAR_MAX,
+				 target_call, r);
+	free(r->targets);
+	return rc;
+}
+
+/* --- the calls --- */
+
+struct call {
+	daos_handle_t handle;
+	uint32_t scopes, loss_ver;
+	struct dc_losses *losses;
+	int co_fn (*fn)(struct op *op, struct obj *obj);
+};
+
+/* -DER_STALE: the map has changed. The round after the commit waits until all targets know it. */
+static int co_fn
+round_run(struct reset *r, const struct call *c)
+{
+	Mgmt__LossResetRep *rep;
+	int rc = losses_read(r);
+
+	if (rc != 0)
+		return rc;
+	if (r->losses.loss_ver != c->loss_ver)
+		return -DER_RF;
+	r->scopes = c->scopes & r->losses.pending;
+	rc = r->scopes != 0 && r->losses.reset_rc != 0 ? r->losses.reset_rc : targets_call(r);
+	if (rc != 0 || r->scopes == 0)
+		return rc;
+	rc = service_call(r, r->scopes, &rep);
+	if (rc != 0)
+		return rc;
+	mgmt__loss_reset_rep__free_unpacked(rep, NULL);
+	return -DER_STALE;
+}
+
+static int co_fn
+reset_run(struct op *op, struct cont *cont, const struct call *c)
+{
+	struct reset r = {.op = op, .cont = cont};
+	int rc = obj_open_any(cont, oid_make(DAOS_OT_MULTI_HASHED, OC_S1, 0), DAOS_OO_RW, &r.any);
+
+	if (rc != 0)
+		return rc;
+	op->deadline_ns = 0; /* the time grows with the container; a silent server ends the wait */
+	do
+		rc = round_run(&r, c);
+	while (rc == -DER_STALE);
+	pool_map_put(r.map);
+	obj_unref(r.any);
+	return rc;
+}
+
+static int co_fn
+cont_op(struct op *op, void *arg)
+{
+	const struct call *c = arg;
+	struct cont *cont = cont_hdl_get(op->ctx->client, c->handle);
+	int rc;
+
+	if (cont == NULL)
+		return -DER_NO_HDL;
+	rc = c->losses != NULL ? cont_losses_query(op, cont, c->losses) : reset_run(op, cont, c);
+	cont_hdl_put(op->ctx->client, c->handle);
+	return rc;
+}
+
+int
+dc_losses_query(daos_handle_t coh, struct dc_losses *ret_losses)
+{
+	struct call c = {.handle = coh, .losses = ret_losses};
+
+	return op_run(NULL, cont_op, &c, sizeof(c));
+}
+
+int
+dc_losses_reset(daos_handle_t coh, uint32_t scopes, uint32_t loss_ver)
+{
+	struct call c = {.handle = coh, .scopes = scopes, .loss_ver = loss_ver};
+
+	return op_run(NULL, cont_op, &c, sizeof(c));
+}
+
+static int co_fn
+obj_op(struct op *op, void *arg)
+{
+	const struct call *c = arg;
+	struct obj *obj = obj_hdl_get(op->ctx->client, c->handle);
+	int rc;
+
+	if (obj == NULL)
+		return -DER_NO_HDL;
+	rc = c->fn(op, obj);
+	obj_hdl_put(op->ctx->client, c->handle);
+	return rc;
+}
+
+int
+dc_obj_groups_use_all(daos_handle_t oh)
+{
+	struct call c = {.handle = oh, .fn = obj_groups_use_all};
+
+	return op_run(NULL, obj_op, &c, sizeof(c));
+}
+
+int
+dc_obj_punch_everywhere(daos_handle_t oh)
+{
+	struct call c = {.handle = oh, .fn = obj_punch_everywhere};
+
+	return op_run(NULL, obj_op, &c, sizeof(c));
+}

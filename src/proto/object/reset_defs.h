@@ -1,0 +1,49 @@
+/*
+ * The reset of lost groups in a POSIX container, with FEAT_LOSS_RESET. A group that is reset is
+ * empty, and serves again. client/dfs/check/README.md has the protocol.
+ *
+ * OPC_OBJ_RESET has a target delete its shards of lost groups. The request is a struct obj_query:
+ * query_flags has one bit for each scope, and dkey is the position (OBJ_ANCHOR_BYTES, zeros at
+ * first). The reply has the next position, the target's clock (8 bytes), and one byte that is 1 at
+ * the end. Without a scope the target only confirms that it knows the losses of the request's map.
+ */
+#ifndef PROTO_RESET_DEFS_H
+#define PROTO_RESET_DEFS_H
+
+#include "base/dir_header.h"
+#include "base/usage.h"
+
+/* The objects that one reset applies to. These numbers are stored. */
+enum reset_scope {
+	RESET_SUPERBLOCK,
+	RESET_METADATA, /* directories, and the other objects that libdfs keeps for itself */
+	RESET_DATA,     /* the arrays of files */
+	RESET_SCOPE_NR,
+};
+enum { RESET_ALL = (1 << RESET_SCOPE_NR) - 1 };
+
+/* Return the scope of an object, or RESET_SCOPE_NR if libdfs makes no objects of its kind. */
+static inline enum reset_scope
+reset_scope_of(daos_obj_id_t oid)
+{
+	const bool replicated = usage_replica_nr(oid) != 0;
+
+	if (oid_is_dir_header(oid))
+		return RESET_METADATA;
+	switch (daos_obj_id2type(dir_of_header(oid))) { /* an array's summary has the same bit */
+	case DAOS_OT_ARRAY_BYTE:
+		return RESET_DATA;
+	case DAOS_OT_MULTI_HASHED:
+		if (!replicated)
+			return RESET_SCOPE_NR;
+		return usage_is_directory(oid) ? RESET_METADATA : RESET_SUPERBLOCK;
+	case DAOS_OT_DKEY_LEXICAL:
+		return replicated ? RESET_METADATA : RESET_SCOPE_NR;
+	case DAOS_OT_DKEY_UINT64: /* the home of a file's delegations */
+		return replicated && daos_obj_id2grp_nr(oid) == 1 ? RESET_METADATA : RESET_SCOPE_NR;
+	default:
+		return RESET_SCOPE_NR;
+	}
+}
+
+#endif

@@ -1,0 +1,125 @@
+/* Recording that lost groups are empty and serve again: see loss_reset.h. */
+#include "server/mgmt/requests/loss_reset.h"
+
+#include <sys/param.h>
+
+#include <daos_cont.h>
+
+#include "proto/feature.h"
+#include "proto/object/reset_defs.h"
+#include "server/mgmt/apply/apply.h"
+#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/state/state_move.h"
+
+/* Each loss of the result has an epoch for every scope. NULL: no memory. */
+static Mgmt__Losses *
+losses_unpack(struct arena *a, const struct st_cont *cont)
+{
+	ProtobufCAllocator in_arena = {
+	    .alloc = arena_pb_alloc, .free = arena_pb_free, .allocator_data = a};
+	Mgmt__Losses *all = mgmt__losses__unpack(&in_arena, cont->losses.len, cont->losses.data);
+	const uint64_t none[RESET_SCOPE_NR] = {0};
+
+	for (size_t i = 0; all != NULL && i < all->n_losses; i++) {
+		Mgmt__Loss *loss = all->losses[i];
+
+		if (loss->n_reset_epochs >= RESET_SCOPE_NR)
+			continue;
+		loss->n_reset_epochs = RESET_SCOPE_NR;
+		loss->reset_epochs = arena_dup(a, none, sizeof(none));
+		if (loss->reset_epochs == NULL)
+			return NULL;
+	}
+	return all;
+}
+
+/* Only the losses of a POSIX container have an oid_from. Groups that went on with older copies need
+ * no reset. */
+static bool
+awaits_reset(const Mgmt__Loss *loss, uint32_t scope)
+{
+	return loss->oid_from != UINT64_MAX && (loss->to == 0 || loss->gone) &&
+	       loss->reset_epochs[scope] == 0;
+}
+
+int
+apply_loss_reset(struct ap *a)
+{
+	struct st_cont *cont = cont_of(a);
+	struct arena arena = {0};
+	Mgmt__Losses *all;
+	uint8_t *packed;
+
+	if (cont == NULL)
+		return -DER_NONEXIST;
+	/* Under another map, a rebuild may have copied the shards that the targets have deleted. */
+	if (cont->pool->map_version != a->cmd->known_map_version)
+		return -DER_STALE;
+	all = must(losses_unpack(&arena, cont));
+	for (size_t i = 0; i < all->n_losses; i++)
+		for (uint32_t scope = 0; scope < RESET_SCOPE_NR; scope++)
+			if ((a->cmd->state >> scope & 1) != 0 &&
+			    awaits_reset(all->losses[i], scope))
+				all->losses[i]->reset_epochs[scope] = a->cmd->number;
+	packed = must(arena_alloc(&arena, mgmt__losses__get_packed_size(all) + 1));
+	must0(blob_set(&cont->losses, packed, mgmt__losses__pack(all, packed)));
+	arena_fini(&arena);
+	state_map_changed(a->st, cont->pool);
+	cont->pool->move.loss_ver = cont->pool->map_version; /* the engines ask again */
+	return 0;
+}
+
+static int co_fn
+reset_commit(struct mgmt *mgmt, const struct st_handle *h, const Mgmt__LossResetReq *msg)
+{
+	uuid_t pool, cont;
+	Ms__Cmd cmd;
+	int rc;
+
+	if ((mgmt->st->features & FEAT_LOSS_RESET) == 0)
+		return -DER_NOTSUPPORTED;
+	if ((h->rights & DAOS_ACL_PERM_WRITE) == 0 || (h->flags & DAOS_COO_EX) == 0)
+		return -DER_NO_PERM;
+	if (msg->epoch == 0 || msg->scopes > RESET_ALL)
+		return -DER_INVAL;
+	if (h->cont->accepted_ver < h->cont->loss_ver)
+		return -DER_RF;
+	uuid_copy(pool, h->pool->uuid);
+	uuid_copy(cont, h->cont->uuid);
+	ms_cmd_start(mgmt, &cmd, MS_CMD_LOSS_RESET);
+	cmd.pool = (ProtobufCBinaryData){.data = pool, .len = sizeof(pool)};
+	cmd.cont = (ProtobufCBinaryData){.data = cont, .len = sizeof(cont)};
+	cmd.state = msg->scopes;
+	cmd.number = msg->epoch;
+	cmd.known_map_version = msg->map_version;
+	rc = ms_commit(mgmt, &cmd, NULL);
+	if (rc == 0)
+		ms_map_push(mgmt, pool);
+	return rc;
+}
+
+int co_fn
+svc_loss_reset(struct mgmt *mgmt, struct ms_req *req)
+{
+	const Mgmt__LossResetReq *msg = req->msg;
+	const struct st_handle *h = ms_cont_handle(mgmt, &msg->cont_handle);
+	Mgmt__LossResetRep *rep = ms_new(req, Mgmt__LossResetRep, mgmt__loss_reset_rep__init);
+	const Mgmt__Losses *all;
+
+	if (h == NULL)
+		return -DER_NO_HDL;
+	all = losses_unpack(&req->arena, h->cont);
+	if (rep == NULL || all == NULL)
+		return -DER_NOMEM;
+	for (size_t i = 0; i < all->n_losses; i++) {
+		for (uint32_t scope = 0; scope < RESET_SCOPE_NR; scope++) {
+			rep->pending |= (uint32_t)awaits_reset(all->losses[i], scope) << scope;
+			rep->epoch = MAX(rep->epoch, all->losses[i]->reset_epochs[scope]);
+		}
+	}
+	rep->loss_ver = h->cont->loss_ver;
+	rep->map_version = h->pool->map_version;
+	rep->enabled = (mgmt->st->features & FEAT_LOSS_RESET) != 0;
+	req->reply = &rep->base;
+	return (msg->scopes & rep->pending) != 0 ? reset_commit(mgmt, h, msg) : 0;
+}

@@ -1,0 +1,139 @@
+/*
+ * Deleting what is left of lost groups. Their members disagree, and a punch would leave the old
+ * versions to the snapshots, where no rebuild could compute them. So the shards go with all their
+ * history.
+ */
+#include "server/object/loss/reset.h"
+
+#include <assert.h>
+#include <string.h>
+
+#include <daos_errno.h>
+
+#include "proto/object/reset_defs.h"
+#include "server/dtx/dtx_internal.h"
+#include "server/object/obj_internal.h"
+#include "server/rebuild/move.h"
+
+enum { PAGE_NR = 256 }; /* shards that one request looks at */
+
+struct page {
+	struct cont_shard *cont;
+	uint32_t scopes, map_ver;
+	uint32_t seen_nr, nr;
+	struct vos_oid lost[PAGE_NR];
+};
+
+static bool
+is_lost(const struct page *p, const struct vos_oid *oid)
+{
+	struct dtx_group group;
+	uint32_t member;
+
+	return (p->scopes >> reset_scope_of(oid->id) & 1) != 0 &&
+	       move_group_now(p->cont, oid, &group, &member) == 0 &&
+	       move_is_lost(p->cont, oid->id, group.first + member);
+}
+
+/* The reset comes with a new map, so a late request deletes nothing that was written after it. */
+static int
+map_check(const struct page *p)
+{
+	if (p->map_ver < p->cont->pool->map_ver)
+		return -DER_STALE;
+	if (p->map_ver > p->cont->pool->map_ver || !move_losses_known(p->cont))
+		return -DER_AGAIN;
+	return move_loss_is_open(p->cont) ? -DER_RF : 0;
+}
+
+static int
+intent_count(const struct vos_dtx_info *info, void *arg)
+{
+	struct page *p = arg;
+
+	for (uint32_t i = 0; i < info->key_nr; i++)
+		p->nr += is_lost(p, &info->keys[i].oid);
+	return p->nr > 0;
+}
+
+static int
+shard_add(const struct vos_change *ch, void *arg)
+{
+	struct page *p = arg;
+
+	if (p->seen_nr++ == PAGE_NR)
+		return 1;
+	if (is_lost(p, &ch->oid))
+		p->lost[p->nr++] = ch->oid;
+	return 0;
+}
+
+static int co_fn
+page_delete(struct obj_svc *svc, struct page *p, struct vos_cont *vos, struct vos_anchor *anchor)
+{
+	static const struct vos_order blind = {.flags = VOS_ORDER_IGNORE};
+	struct vos_changes all = {.kind = VOS_LIST_OBJ, .hi = UINT64_MAX, .order = &blind};
+	int rc =
+	    vos_dtx_list(vos, 1u << VOS_DTX_PREPARED, &(struct vos_dtx_id){{0}}, intent_count, p);
+
+	if (rc == 0 && p->nr > 0) { /* a later commit would bring a shard back */
+		dtx_intents_there(svc->dtx, p->cont);
+		return -DER_AGAIN;
+	}
+	if (rc == 0)
+		rc = vos_changes(vos, &all, anchor, shard_add, p);
+	for (uint32_t i = 0; rc == 0 && i < p->nr; i++) {
+		co_mutex_lock(&p->cont->opening); /* it keeps aggregation out */
+		rc = map_check(p);
+		if (rc == 0)
+			rc = vos_obj_drop(vos, &p->lost[i]);
+		co_mutex_unlock(&p->cont->opening);
+	}
+	return rc;
+}
+
+static int co_fn
+serve(struct obj_svc *svc, const struct obj_query *m, struct page *p, struct codec_wr *reply)
+{
+	struct vos_cont *vos = NULL;
+	struct vos_anchor anchor;
+	uint64_t epoch = 0;
+	int rc = map_check(p);
+
+	static_assert(sizeof(anchor) == OBJ_ANCHOR_BYTES, "the position is an anchor");
+	if (m->query_flags > RESET_ALL || m->dkey.iov_len != sizeof(anchor))
+		return -DER_INVAL;
+	memcpy(&anchor, m->dkey.iov_buf, sizeof(anchor));
+	p->scopes = m->query_flags;
+	if (rc == 0 && p->scopes != 0)
+		rc = cont_vos(p->cont, false, &vos);
+	if (rc == 0 && vos != NULL)
+		rc = page_delete(svc, p, vos, &anchor);
+	if (rc == 0)
+		rc = obj_epoch_next(svc, &epoch);
+	codec_wr_bytes(reply, &anchor, sizeof(anchor));
+	codec_wr_u64(reply, epoch);
+	codec_wr_bool(reply, vos == NULL || anchor.state == 2);
+	return rc;
+}
+
+void co_fn
+obj_reset_handle(struct rpc_in *in, void *arg)
+{
+	uint8_t buf[OBJ_ANCHOR_BYTES + sizeof(uint64_t) + 1];
+	struct page p = {.map_ver = in->map_ver};
+	struct obj_svc *svc = arg;
+	struct codec_wr reply;
+	struct obj_query m;
+	int rc = obj_query_decode(in->body, in->body_len, NULL, &m);
+
+	codec_wr_init_fixed(&reply, buf, sizeof(buf));
+	if (rc == 0)
+		rc = obj_begin_cont(svc, in, &m.head, CAP_WRITE, &p.cont);
+	if (rc == 0)
+		rc = serve(svc, &m, &p, &reply);
+	obj_reply(svc, in, p.cont, rc, &(struct iovec){.iov_base = buf, .iov_len = reply.len},
+		  rc == 0 ? 1 : 0);
+	if (p.cont != NULL)
+		cont_leave(p.cont);
+}
