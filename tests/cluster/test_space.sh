@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests chunks_fit migrate_refusals
-full_tests migrate_tree migrate_in_use migrate_killed migrate_without_room migrate_sparse migrate_backup class_widens fills_evenly
+full_tests migrate_tree migrate_in_use migrate_killed migrate_without_room migrate_sparse migrate_backup migrate_warns migrate_leaves_room class_widens fills_evenly
 
 m=$work/m
 
@@ -166,6 +166,35 @@ migrate_backup() {
 	cmp "$m/.snapshots/before/a" "$work/data"
 	daos container rollback tank saved --snap=before
 	cmp "$m/c" "$work/data"
+}
+
+migrate_warns() {
+	fresh tank exposed
+	mkdir "$m/d"
+	random 1M "$m/d/f"
+	migrates '.migrated == 1 and .unprotected == 1' --oclass=RP_2G1 "$m/d/f" 2>"$work/said"
+	grep "WARNING: the directories of '$m/d/f'.*rd_fac" "$work/said"
+	fresh tank protected --properties=rd_fac:1
+	random 1M "$m/f"
+	migrates '.migrated == 1 and .unprotected == 0' --oclass=RP_2G1 "$m" 2>"$work/said"
+	not grep WARNING "$work/said"
+}
+
+migrate_leaves_room() {
+	tenth_is_free() { dmg -j pool query shared | jq -e '.response.tier_stats[1] | .free >= 0.09 * .total'; }
+	dmg pool create --ranks=0-1 --scm-size=32MiB --nvme-size=64MiB shared
+	fresh shared c
+	random 2M "$m"/{1..36}
+	sync "$m"/*
+	daos container create-snap shared c --snap=monday
+	migrates '.migrated > 10 and .migrated < 36 and .snapshots == ["monday"]' --chunk-size=512KiB "$m" 2>"$work/said"
+	grep 'snapshots exist: monday' "$work/said"
+	jq -e '.error | test("a tenth of the pool")' "$work/result"
+	tenth_is_free
+	daos container destroy-snap shared c --snap=monday
+	migrates '.migrated + .unchanged == 36' --chunk-size=512KiB "$m"
+	migrates '.migrated > 10 and .migrated < 36' --oclass=RP_2G1 "$m"
+	tenth_is_free
 }
 
 class_widens() {

@@ -244,7 +244,7 @@ test_sim_by_name = executable('test_sim_by_name', 'scenarios/delegation/test_by_
 test('sim_by_name', test_sim_by_name, env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 120 : 600)
 test_sim_migrate = executable('test_sim_migrate', 'scenarios/delegation/test_migrate.c',
   objects: [libdfs.extract_objects('find/filtered.c', 'find/walk.c'),
-    dfs_cold.extract_objects('migrate/copy.c', 'migrate/migrate.c', 'migrate/transfer.c')],
+    dfs_cold.extract_objects('migrate/copy.c', 'migrate/migrate.c', 'migrate/reserve.c', 'migrate/transfer.c', 'mount/space.c')],
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
 test('sim_migrate', test_sim_migrate, env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)
 test('sim_migrate_many', test_sim_migrate, env: long_run + {'SIM_RUNS': '150'}, suite: ['sim', 'long'], timeout: 3600)

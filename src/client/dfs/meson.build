@@ -21,7 +21,7 @@ dfs_sources = files(
 
 dfs_cold = static_library('dfs_cold',
   'check/check.c', 'check/fix.c', 'check/leak.c', 'diff/diff.c', 'diff/graph.c', 'export/number.c', 'mount/resume.c',
-  'migrate/copy.c', 'migrate/migrate.c', 'migrate/transfer.c', 'mount/space.c',
+  'migrate/copy.c', 'migrate/migrate.c', 'migrate/reserve.c', 'migrate/transfer.c', 'mount/space.c',
   'share/released.c', 'check/links.c',
   c_args: cold_args, include_directories: inc, dependencies: [base_dep, libdaos_dep])
 dfs_versions = custom_target(input: 'libdfs.symbols', output: 'libdfs.map', command: [private_symbols, '@INPUT@'], capture: true)

@@ -11,8 +11,9 @@
 #include "cli/daos/find/search.h"
 #include "client/dfs/dfs_types.h"
 #include "client/dfs/migrate/migrate.h"
+#include "client/dfs/mount/snapshots.h"
 
-enum { CHUNK_MIN = 4096, SIZE_TEXT = 32 };
+enum { CHUNK_MIN = 4096, SIZE_TEXT = 32, SNAPSHOTS_SHOWN = 8 };
 
 struct migrate {
 	struct search s;
@@ -20,7 +21,9 @@ struct migrate {
 	void *linked; /* a search tree of the ids of files with several names */
 	bool warned;
 	uint64_t migrated_nr, unchanged_nr, bytes, old_raw_bytes, raw_bytes;
-	json_t *skipped, *failed;
+	uint64_t unprotected_nr;
+	json_t *skipped, *failed, *snapshots;
+	uint32_t snapshot_nr; /* of the present container */
 };
 
 const struct cli_opt migrate_opts[] = {
@@ -57,6 +60,15 @@ file_done(struct dfs_migration *m, const struct dfs_migrated *f)
 	struct migrate *k = container_of(m, struct migrate, m);
 	const bool skipped = f->rc == EBUSY || f->rc == ETXTBSY;
 
+	if (f->unprotected && (f->rc == 0 || m->oclass != 0) && k->unprotected_nr++ == 0) {
+		progress_clear(&k->s.progress);
+		fprintf(
+		    stderr,
+		    "WARNING: the directories of '%s' tolerate fewer failures than its class, and "
+		    "are not migrated. Such files cannot be reached while a directory's server is "
+		    "down. To protect them, copy them into a container with rd_fac.\n",
+		    f->path);
+	}
 	if (f->rc == EALREADY) {
 		k->unchanged_nr++;
 	} else if (f->rc == 0) {
@@ -121,6 +133,31 @@ visit(struct dfs_walk *w, struct dfs_found *f)
 	return progress(&k->m) ? DFS_WALK_ON : DFS_WALK_STOP;
 }
 
+static void
+snapshots_warn(struct migrate *k, const char *path)
+{
+	struct dfs_snapshot *snaps;
+
+	k->snapshot_nr = 0;
+	if (dfs_snapshots_list(k->s.dfs->coh, &snaps, &k->snapshot_nr) != 0)
+		return;
+	if (k->snapshot_nr > 0)
+		fprintf(stderr,
+			"WARNING: the old copies of '%s' take space while these snapshots exist:",
+			path);
+	for (uint32_t i = 0; i < k->snapshot_nr; i++) {
+		if (snaps[i].name[0] == '\0')
+			snprintf(snaps[i].name, sizeof(snaps[i].name), "%#" PRIx64, snaps[i].epoch);
+		json_array_append_new(k->snapshots, cli_json_text(snaps[i].name));
+		if (i < SNAPSHOTS_SHOWN)
+			fprintf(stderr, " %s%c", snaps[i].name,
+				i + 1 < k->snapshot_nr ? ',' : '\n');
+	}
+	if (k->snapshot_nr > SNAPSHOTS_SHOWN)
+		fprintf(stderr, " and %u more\n", k->snapshot_nr - SNAPSHOTS_SHOWN);
+	free(snaps);
+}
+
 static int
 container_begin(struct search *s, const char *path)
 {
@@ -143,6 +180,7 @@ container_begin(struct search *s, const char *path)
 	if (rc != 0)
 		return cli_fail_errno(s->cli, rc, "failed to migrate '%s'", path);
 	k->warned = k->warned || chunk_warn(s->dfs->coh, k->m.oclass, k->m.chunk_bytes);
+	snapshots_warn(k, path);
 	return 0;
 }
 
@@ -159,6 +197,14 @@ container_end(struct search *s)
 		return cli_fail(s->cli, -DER_EVICTED,
 				"the container was rolled back or evicted meanwhile; run the "
 				"command again, after repeating a rollback that began before it");
+	if (rc == ENOSPC)
+		return cli_fail(
+		    s->cli, -DER_NOSPACE,
+		    "the migration has stopped to leave a tenth of the pool free; %s, and run the "
+		    "command again",
+		    k->snapshot_nr > 0
+			? "destroy the container's snapshots (the next backup replaces its own)"
+			: "make room");
 	if (rc == ECANCELED)
 		return cli_fail(s->cli, -DER_CANCELED,
 				"interrupted; run the command again to go on");
@@ -177,11 +223,12 @@ summary_print(struct migrate *k)
 		bytes_fmt_bin(k->old_raw_bytes, was), bytes_fmt_bin(k->raw_bytes, is),
 		k->unchanged_nr, json_array_size(k->skipped), json_array_size(k->failed));
 	cli_respond(k->s.cli,
-		    json_pack("{s:I,s:I,s:I,s:I,s:I,s:O,s:O}", "migrated",
+		    json_pack("{s:I,s:I,s:I,s:I,s:I,s:O,s:O,s:I,s:O}", "migrated",
 			      (json_int_t)k->migrated_nr, "unchanged", (json_int_t)k->unchanged_nr,
 			      "bytes", (json_int_t)k->bytes, "raw_bytes_before",
 			      (json_int_t)k->old_raw_bytes, "raw_bytes", (json_int_t)k->raw_bytes,
-			      "skipped", k->skipped, "failed", k->failed));
+			      "skipped", k->skipped, "failed", k->failed, "unprotected",
+			      (json_int_t)k->unprotected_nr, "snapshots", k->snapshots));
 }
 
 static int
@@ -219,6 +266,7 @@ run_fs_migrate(struct cli *cli)
 		return rc;
 	k.skipped = json_array();
 	k.failed = json_array();
+	k.snapshots = json_array();
 	ends_defer();
 	rc = search_run(&k.s, cli_arg_nr(cli));
 	left_nr = json_array_size(k.skipped) + json_array_size(k.failed);
@@ -230,6 +278,7 @@ run_fs_migrate(struct cli *cli)
 			      left_nr, left_nr == 1 ? "file keeps" : "files keep");
 	json_decref(k.skipped);
 	json_decref(k.failed);
+	json_decref(k.snapshots);
 	fflush(stdout);
 	end_if_deferred();
 	return rc;

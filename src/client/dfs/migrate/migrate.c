@@ -30,7 +30,7 @@ struct task {
 	struct list link;
 	struct transfer t;
 	uint64_t due_ns, last_ns; /* of the next attempt, and of the last one */
-	bool alone;               /* it has found no room beside others */
+	uint32_t path_failures;
 	bool copied;
 	char path[];
 };
@@ -41,6 +41,7 @@ struct migrator {
 	uint64_t session;
 	struct list ready, copied, busy, roomless, orphans;
 	struct shortage shortage;
+	struct reserve reserve;
 	uint64_t freed_ns;
 	uint32_t added_nr;
 	bool ending;
@@ -52,6 +53,8 @@ file_end(struct migrator *g, struct task *k, int rc)
 {
 	k->t.result.path = k->path;
 	k->t.result.rc = rc;
+	k->t.result.unprotected =
+	    (rc == 0 || rc == EALREADY) && k->path_failures < class_failures(k->t.result.oclass);
 	if (rc != ENOENT && (rc == 0 || g->rc == 0))
 		g->m->done(g->m, &k->t.result);
 	inode_put(g->dfs, k->t.inode);
@@ -111,12 +114,15 @@ file_run(struct migrator *g, struct task *k)
 		g->rc = ESTALE;
 	else if (rc == ECANCELED && g->rc == 0)
 		g->rc = rc;
+	if (rc == ENOSPC && g->rc == 0 && k->t.alone &&
+	    reserve_is_reached(&g->reserve, &k->t.result))
+		g->rc = rc;
 	if (rc == EBUSY && k->last_ns == 0)
 		k->last_ns = mono_ns() + BUSY_MS * MS_NS;
 	if (rc == EBUSY && began_ns < k->last_ns) {
 		k->due_ns = mono_ns() + BUSY_PAUSE_MS * MS_NS;
 		list_push_back(&g->busy, &k->link);
-	} else if (no_room(rc) && !k->alone && !transfer_is_too_large(&k->t)) {
+	} else if (no_room(rc) && !k->t.alone && !transfer_is_too_large(&k->t)) {
 		list_push_back(&g->roomless, &k->link);
 	} else {
 		if (rc == 0 && k->t.result.raw_bytes < k->t.result.old_raw_bytes)
@@ -199,7 +205,7 @@ roomless_run(struct migrator *g)
 	while (g->rc == 0 && (k = due_take(&g->roomless)) != NULL) {
 		const struct list *last = g->roomless.prev;
 
-		k->alone = has_all_room(g);
+		k->t.alone = has_all_room(g);
 		file_run(g, k);
 		if (g->roomless.prev != last)
 			break;
@@ -267,6 +273,7 @@ dfs_migration_begin(dfs_t *dfs, struct dfs_migration *m)
 	list_init(&g->roomless);
 	list_init(&g->orphans);
 	(void)orphans_sweep(dfs, false); /* for what a killed migration has left */
+	reserve_measure(&g->reserve, dfs, true);
 	return 0;
 }
 
@@ -285,6 +292,20 @@ inode_of_found(dfs_t *dfs, const struct dfs_found *f, struct dfs_inode **ret_ino
 	    NULL, ret_inode);
 }
 
+/* The failures that the superblock and all directories down to this object tolerate. */
+static uint32_t
+path_failures(const dfs_t *dfs, const dfs_obj_t *obj)
+{
+	uint32_t least = class_failures(daos_obj_id2class(dfs->super_oid));
+
+	dfs_lock(DFS_LOCK_INODES);
+	for (const struct dfs_inode *at = obj->inode; at != NULL; at = at->dir)
+		if (S_ISDIR(at->type))
+			least = min(least, class_failures(daos_obj_id2class(at->oid)));
+	dfs_unlock(DFS_LOCK_INODES);
+	return least;
+}
+
 int
 dfs_migration_add(struct dfs_migration *m, const struct dfs_found *file)
 {
@@ -296,7 +317,8 @@ dfs_migration_add(struct dfs_migration *m, const struct dfs_found *file)
 	if (k == NULL)
 		return g->rc = ENOMEM;
 	memcpy(k->path, file->path, len);
-	k->t = (struct transfer){.dfs = g->dfs, .m = m};
+	k->t = (struct transfer){.dfs = g->dfs, .m = m, .reserve = &g->reserve};
+	k->path_failures = path_failures(g->dfs, file->entry != NULL ? file->parent : file->obj);
 	rc = file->entry != NULL ? transfer_plan(g->dfs, m, file->entry, &k->t.result) : 0;
 	if (rc == 0)
 		rc = inode_of_found(g->dfs, file, &k->t.inode);

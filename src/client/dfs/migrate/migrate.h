@@ -15,6 +15,7 @@ struct dfs_migrated {
 	daos_oclass_id_t oclass;
 	daos_size_t chunk_bytes;
 	uint64_t bytes, old_raw_bytes, raw_bytes;
+	bool unprotected; /* a directory on its path tolerates fewer failures than oclass */
 };
 
 struct dfs_migration {
@@ -33,7 +34,8 @@ struct dfs_migration {
 int dfs_migration_begin(dfs_t *dfs, struct dfs_migration *m);
 /* Migrate a regular file, now or later. An error concerns all files, so the caller should end. */
 int dfs_migration_add(struct dfs_migration *m, const struct dfs_found *file);
-/* Finish all files, and free their old data. ESTALE: a rollback or an eviction has interfered. */
+/* Finish all files, and free their old data. ESTALE: a rollback or an eviction has interfered.
+ * ENOSPC: the migration has stopped, so as not to fill the pool. */
 int dfs_migration_end(struct dfs_migration *m);
 #pragma GCC visibility pop
 

@@ -274,15 +274,30 @@ raw_sizes_set(struct transfer *t, daos_oclass_id_t entry_class)
 	t->result.raw_bytes = raw_bytes_of(t->dfs, &t->e, entry_class, t->result.bytes);
 }
 
+static int
+room_check(const struct transfer *t)
+{
+	if (transfer_is_too_large(t))
+		return t->shortage.rc;
+	return reserve_allows(t->reserve, &t->result, t->alone) ? 0 : ENOSPC;
+}
+
 /* st_blocks counts whole chunks, so a sparse file may fit although it seems too large. */
 static int
 copy_if_fits(struct transfer *t, const struct measure *old, daos_oclass_id_t entry_class)
 {
-	int rc = transfer_is_too_large(t) ? transfer_copy(t, old, true) : 0;
+	uint64_t raw_bytes;
+	int rc;
 
+	reserve_measure(t->reserve, t->dfs, t->alone);
+	rc = room_check(t) != 0 ? transfer_copy(t, old, true) : 0;
 	raw_sizes_set(t, entry_class);
-	if (rc == 0)
-		rc = transfer_is_too_large(t) ? t->shortage.rc : transfer_copy(t, old, false);
+	if (rc != 0 || (rc = room_check(t)) != 0)
+		return rc;
+	raw_bytes = t->result.raw_bytes;
+	t->reserve->begun_bytes += raw_bytes;
+	rc = transfer_copy(t, old, false);
+	t->reserve->ended_bytes += raw_bytes;
 	raw_sizes_set(t, entry_class);
 	return rc;
 }

@@ -3,7 +3,7 @@
 #define CLIENT_DFS_MIGRATE_TRANSFER_H
 
 #include "client/dfs/migrate/guard.h"
-#include "client/dfs/migrate/migrate.h"
+#include "client/dfs/migrate/reserve.h"
 
 /* The orphan that owns the new array at first, and the old one in the end. */
 struct stage {
@@ -29,6 +29,8 @@ struct transfer {
 	struct name_change change;
 	uint8_t *body; /* of a small file */
 	struct shortage shortage;
+	struct reserve *reserve;
+	bool alone; /* it has found no room beside others, and now runs without them */
 	uint64_t commit_ns;
 	bool may_have_won; /* the exchange was sent */
 };
