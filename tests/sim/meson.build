@@ -242,6 +242,13 @@ test('sim_stat_ahead', executable('test_sim_stat_ahead', 'scenarios/delegation/t
 test_sim_by_name = executable('test_sim_by_name', 'scenarios/delegation/test_by_name.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
 test('sim_by_name', test_sim_by_name, env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 120 : 600)
+test_sim_salvage = executable('test_sim_salvage', 'scenarios/salvage/test_salvage.c', 'scenarios/salvage/oracle.c',
+  objects: [libdfs.extract_objects('find/filtered.c', 'find/walk.c'), dfs_cold.extract_objects(dfs_check_sources)],
+  link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
+test('sim_salvage', test_sim_salvage, env: unperturbed, suite: ['sim', 'sanitized'], timeout: sim_plain ? 120 : 600)
+test('sim_salvage_many', test_sim_salvage, args: 'loss', env: long_run + {'SIM_FIRST': '41', 'SIM_RUNS': sim_plain ? '40' : '4'}, suite: ['sim', 'full'], timeout: 600)
+test('sim_salvage_new_seeds', test_sim_salvage, args: 'loss', env: long_run + {'SIM_FIRST': 'random', 'SIM_RUNS': sim_plain ? '500' : '10'},
+  suite: ['sim', 'long'], timeout: 3600)
 test_sim_migrate = executable('test_sim_migrate', 'scenarios/delegation/test_migrate.c',
   objects: [libdfs.extract_objects('find/filtered.c', 'find/walk.c'),
     dfs_cold.extract_objects('migrate/copy.c', 'migrate/migrate.c', 'migrate/reserve.c', 'migrate/transfer.c', 'mount/space.c')],

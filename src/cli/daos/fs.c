@@ -388,6 +388,10 @@ run_unlink(struct cli *cli)
 		if (rc == EEXIST)
 			rc = cli_fail(cli, -DER_INVAL,
 				      "%s is not damaged; remove it through a mount", f.path);
+		else if (rc == EINVAL && strcmp(f.path, "/") == 0)
+			rc = cli_fail(cli, -DER_INVAL,
+				      "/ has no name to remove; `daos filesystem check "
+				      "--flags=relink` repairs it");
 		else if (rc != 0)
 			rc = cli_fail_errno(cli, rc, "failed to unlink %s", f.path);
 	}
@@ -411,8 +415,10 @@ static const struct cli_opt set_opts[] = {
 };
 static const struct cli_opt check_opts[] = {
     {"flags", 'f', "FLAG,...",
-     "print, remove or relink leaked objects; verify; evict; foreign; quick", false},
+     "print, remove or relink leaked objects; unlink damaged files; verify; evict; foreign; quick",
+     false},
     {"chunk-size", 'z', "SIZE", "of the relinked files that do not show theirs", false},
+    {"oid", 0, "HI.LO", "the only file that --chunk-size is for", false},
     {"dir-name", 'n', "NAME", "directory in /lost+found for relink (default: the time)", false},
     TARGET_OPTS,
     {0},

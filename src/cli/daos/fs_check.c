@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/list.h"
 #include "cli/daos/daos_cmd.h"
 #include "cli/daos/links.h"
 #include "client/dfs/check/check.h"
@@ -17,7 +18,7 @@ flags_parse(struct cli *cli, uint64_t *ret_flags)
 	    {"print", DFS_CHECK_PRINT},     {"remove", DFS_CHECK_REMOVE},
 	    {"relink", DFS_CHECK_RELINK},   {"verify", DFS_CHECK_VERIFY},
 	    {"evict", DFS_CHECK_EVICT_ALL}, {"foreign", DFS_CHECK_FOREIGN},
-	    {"quick", DFS_CHECK_READ},
+	    {"quick", DFS_CHECK_READ},      {"unlink", DFS_CHECK_UNLINK},
 	};
 	const size_t known_nr = sizeof(known) / sizeof(known[0]);
 	const char *text = cli_value(cli, "flags");
@@ -31,7 +32,7 @@ flags_parse(struct cli *cli, uint64_t *ret_flags)
 		if (i == known_nr)
 			return cli_fail(cli, -DER_INVAL,
 					"--flags: '%.*s' is none of print, remove, relink, verify, "
-					"evict, foreign, quick",
+					"evict, foreign, quick, unlink",
 					(int)len, text);
 		*ret_flags |= known[i].flag;
 		text += len + (text[len] == ',');
@@ -39,6 +40,10 @@ flags_parse(struct cli *cli, uint64_t *ret_flags)
 	*ret_flags ^= DFS_CHECK_READ; /* "quick" turns it off */
 	if ((*ret_flags & DFS_CHECK_REMOVE) != 0 && (*ret_flags & DFS_CHECK_RELINK) != 0)
 		return cli_fail(cli, -DER_INVAL, "--flags: remove and relink cannot be combined");
+	if ((*ret_flags & DFS_CHECK_REMOVE) != 0 && (*ret_flags & DFS_CHECK_UNLINK) != 0)
+		return cli_fail(cli, -DER_INVAL,
+				"--flags: remove and unlink cannot be combined; save the intact "
+				"files with unlink,relink first");
 	if (cli_value(cli, "dir-name") != NULL && (*ret_flags & DFS_CHECK_RELINK) == 0)
 		return cli_fail(cli, -DER_INVAL, "--dir-name needs --flags=relink");
 	if (cli_value(cli, "chunk-size") != NULL && (*ret_flags & DFS_CHECK_RELINK) == 0)
@@ -50,13 +55,27 @@ flags_parse(struct cli *cli, uint64_t *ret_flags)
 
 struct walk_args {
 	bool scans;
-	uint64_t flags, chunk_size;
-	const char *name;
+	const char *name; /* of a scan */
+	struct dfs_check check;
+	struct progress progress;
 };
+
+static void
+check_progress(struct dfs_check *check, const char *step, uint64_t done, uint64_t total)
+{
+	struct progress *p = &container_of(check, struct walk_args, check)->progress;
+
+	p->what = step;
+	if (step == NULL)
+		progress_clear(p);
+	else
+		progress_tell(p, (struct progress_count){.done = done, .total = total},
+			      clock_now_ns());
+}
 
 /* libdfs prints its report. With -j it goes to standard error, so that the output stays JSON. */
 static int
-walk_call(struct cli *cli, const struct target *t, const struct walk_args *a)
+walk_call(struct cli *cli, const struct target *t, struct walk_args *a)
 {
 	int saved = cli_out(cli) != stdout ? dup(STDOUT_FILENO) : -1;
 	int rc;
@@ -64,12 +83,45 @@ walk_call(struct cli *cli, const struct target *t, const struct walk_args *a)
 	if (saved >= 0)
 		dup2(STDERR_FILENO, STDOUT_FILENO);
 	rc = a->scans ? dfs_cont_scan(t->poh, t->cont, 0, a->name)
-		      : dfs_cont_check_with(t->poh, t->cont, a->flags, a->name, a->chunk_size);
+		      : dfs_check_run(t->poh, t->cont, &a->check);
+	progress_clear(&a->progress);
 	if (saved >= 0) {
 		dup2(saved, STDOUT_FILENO);
 		close(saved);
 	}
 	return rc;
+}
+
+static int
+walk_fail(struct cli *cli, const struct target *t, bool scans, int rc)
+{
+	if (rc == EBUSY)
+		return cli_fail(cli, -DER_BUSY,
+				"container %s is in use; close it, or check it with --flags=evict",
+				t->cont);
+	if (rc == ENODATA && !scans)
+		return cli_fail(cli, -DER_INVAL,
+				"some files of container %s are kept without a name; give their "
+				"chunk size with 'daos filesystem check --flags=relink "
+				"--chunk-size=SIZE %s %s', and with --oid if they differ",
+				t->cont, t->pool, t->cont);
+	if (rc == ENOMEDIUM)
+		return cli_fail(cli, -DER_IO,
+				"container %s has lost its superblock; write one with 'daos "
+				"filesystem fix-sb %s %s', and check it again",
+				t->cont, t->pool, t->cont);
+	if (rc == ESRCH)
+		return cli_fail(cli, -DER_NONEXIST,
+				"--oid: container %s has no file without a name that has this id",
+				t->cont);
+	if (rc == EHOSTDOWN)
+		return cli_fail(
+		    cli, -DER_UNREACH,
+		    "the check of container %s has stopped, because a rank of pool %s is or was "
+		    "down; repeat it when 'daos health check' finds the pool healthy",
+		    t->cont, t->pool);
+	return cli_fail_errno(cli, rc, "%s of container %s failed", scans ? "scan" : "check",
+			      t->cont);
 }
 
 static int
@@ -98,35 +150,39 @@ run_walk(struct cli *cli, struct walk_args a)
 			      t.cont, t.pool, t.cont);
 	if (daos_handle_is_valid(t.coh))
 		daos_cont_close(t.coh, NULL);
-	if (rc == 0) {
-		rc = walk_call(cli, &t, &a);
-		if (rc == EBUSY)
-			rc = cli_fail(
-			    cli, -DER_BUSY,
-			    "container %s is in use; close it, or check it with --flags=evict",
-			    t.cont);
-		else if (rc == ENODATA && !a.scans)
-			rc = cli_fail(cli, -DER_INVAL,
-				      "some files of container %s are kept without a name; give "
-				      "their chunk size with 'daos filesystem check --flags=relink "
-				      "--chunk-size=SIZE %s %s'",
-				      t.cont, t.pool, t.cont);
-		else if (rc != 0)
-			rc = cli_fail_errno(cli, rc, "%s of container %s failed",
-					    a.scans ? "scan" : "check", t.cont);
-	}
+	if (rc == 0 && (rc = walk_call(cli, &t, &a)) != 0)
+		rc = walk_fail(cli, &t, a.scans, rc);
 	target_close(&t);
 	return rc;
+}
+
+static int
+oid_take(struct cli *cli, struct dfs_check *check)
+{
+	const char *text = cli_value(cli, "oid"), *end;
+
+	if (text == NULL)
+		return 0;
+	if (!number_parse(text, '.', &check->oid.hi, &end) ||
+	    !number_parse(end + 1, '\0', &check->oid.lo, &end) || !daos_is_array(check->oid))
+		return cli_fail(cli, -DER_INVAL,
+				"--oid \"%s\": expected the id of a file, as HI.LO", text);
+	return check->chunk_size != 0 ? 0 : cli_fail(cli, -DER_INVAL, "--oid needs --chunk-size");
 }
 
 int
 run_fs_check(struct cli *cli)
 {
-	struct walk_args a = {.name = cli_value(cli, "dir-name")};
-	int rc = flags_parse(cli, &a.flags);
+	struct walk_args a = {.check = {.dir_name = cli_value(cli, "dir-name"),
+					.out = stdout,
+					.progress = check_progress},
+			      .progress = progress_begin(cli, "checking", "objects")};
+	int rc = flags_parse(cli, &a.check.flags);
 
 	if (rc == 0)
-		rc = size_value(cli, "chunk-size", &a.chunk_size);
+		rc = size_value(cli, "chunk-size", &a.check.chunk_size);
+	if (rc == 0)
+		rc = oid_take(cli, &a.check);
 	return rc != 0 ? rc : run_walk(cli, a);
 }
 

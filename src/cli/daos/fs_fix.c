@@ -32,6 +32,11 @@ run_fs_fix_sb(struct cli *cli)
 		if (rc == EEXIST)
 			rc = cli_fail(cli, -DER_EXIST, "the superblock of %s is not damaged",
 				      t.cont);
+		else if (rc == EHOSTDOWN)
+			rc = cli_fail(cli, -DER_UNREACH,
+				      "the superblock of %s is not replaced while a rank of pool "
+				      "%s is down or rebuilding; repeat the command afterwards",
+				      t.cont, t.pool);
 		else if (rc != 0)
 			rc =
 			    cli_fail_errno(cli, rc, "failed to write the superblock of %s", t.cont);
@@ -48,7 +53,7 @@ run_fs_fix_root(struct cli *cli)
 
 	if (rc == 0) {
 		rc = dfs_fix_root(t.coh);
-		if (rc == ENOENT)
+		if (rc == ENOENT || rc == EIO)
 			rc = cli_fail(cli, -DER_NONEXIST,
 				      "%s has no superblock; run `daos filesystem fix-sb`", t.cont);
 		else if (rc != 0)

@@ -169,6 +169,7 @@ struct dfs {
 	_Atomic uint64_t dir_gen;    /* directories and links moved or removed through this mount */
 	struct dfs_connection *conn; /* of dfs_connect(), else NULL */
 	uint8_t automatic;           /* enum dfs_automatic */
+	bool under_repair;           /* the superblock has SB_UNDER_REPAIR */
 };
 
 /* Where an inode is stored. */

@@ -19,10 +19,12 @@ dfs_sources = files(
   'share/lock.c', 'share/orphan.c', 'share/rollback.c', 'share/set_id.c', 'share/short.c', 'share/sweep.c', 'share/users.c',
 )
 
-dfs_cold = static_library('dfs_cold',
-  'check/check.c', 'check/fix.c', 'check/leak.c', 'diff/diff.c', 'diff/graph.c', 'export/number.c', 'mount/resume.c',
+dfs_check_sources = files('check/array.c', 'check/check.c', 'check/fix.c', 'check/found.c', 'check/leak.c', 'check/hard_links.c',
+  'check/links.c', 'check/objects.c', 'check/reset.c', 'check/tree.c', 'check/unnamed.c', 'widen/repair.c')
+dfs_cold = static_library('dfs_cold', dfs_check_sources,
+  'diff/diff.c', 'diff/graph.c', 'export/number.c', 'mount/resume.c',
   'migrate/copy.c', 'migrate/migrate.c', 'migrate/reserve.c', 'migrate/transfer.c', 'mount/space.c',
-  'share/released.c', 'check/links.c',
+  'share/released.c',
   c_args: cold_args, include_directories: inc, dependencies: [base_dep, libdaos_dep])
 dfs_versions = custom_target(input: 'libdfs.symbols', output: 'libdfs.map', command: [private_symbols, '@INPUT@'], capture: true)
 # No soversion: clients know the library as libdfs.so. Calls of libdaos go through the dynamic symbol table, so that tools

@@ -7,6 +7,7 @@
 #include <daos/common.h>
 
 #include "client/dfs/mount/mount.h"
+#include "client/lib/losses.h"
 
 enum {
 	INODE_HEAD_BYTES = 44, /* from the mode to the chunk size */
@@ -48,59 +49,98 @@ sb_read_at(daos_handle_t coh, daos_obj_id_t oid, struct sb *sb)
 	return rc;
 }
 
-/* A group that has lost its data stays unusable, so the superblock moves to a new object. */
+/* A superblock that cannot be written in place moves to a new object. It keeps its class, because
+ * the ids of side objects follow from that. */
 static int
 sb_move(daos_handle_t coh, const struct sb *sb, struct daos_prop_co_roots *roots)
 {
 	struct daos_prop_entry entry = {.dpe_type = DAOS_PROP_CO_ROOTS, .dpe_val_ptr = roots};
 	daos_prop_t prop = {.dpp_nr = 1, .dpp_entries = &entry};
 	daos_obj_id_t *oid = &roots->cr_oids[0];
+	const daos_oclass_id_t class = daos_obj_id2class(*oid);
 	uint64_t lo;
 	int rc = daos_der2errno(daos_cont_alloc_oids(coh, 1, &lo, NULL));
 
 	for (uint32_t hi = 0; hi < MOVE_TRIES && (hi == 0 ? rc == 0 : rc == EIO); hi++) {
 		*oid = (daos_obj_id_t){.lo = lo, .hi = hi};
 		rc = daos_der2errno(
-		    daos_obj_generate_oid(coh, oid, DAOS_OT_MULTI_HASHED, sb->dir_oclass, 0, 0));
+		    daos_obj_generate_oid(coh, oid, DAOS_OT_MULTI_HASHED, class, 0, 0));
 		if (rc == 0)
 			rc = dfs_sb_write(coh, sb, *oid, roots->cr_oids[1]);
 	}
 	return rc != 0 ? rc : daos_der2errno(daos_cont_set_prop(coh, &prop, NULL));
 }
 
-/* With fresh, replace a superblock that is missing or cannot be read. */
+/* EHOSTDOWN: the superblock may be on a rank that is down, or the pool allows no reset now. */
 static int
-sb_fix(daos_handle_t coh, const struct sb *fresh)
+sb_groups_reset(daos_handle_t coh, const struct dc_losses *before)
 {
-	struct daos_prop_co_roots roots = {0};
-	struct sb sb;
-	int rc = roots_get(coh, &roots);
+	struct dc_losses losses;
+	int rc = dc_losses_query(coh, &losses);
 
-	if (rc != 0)
-		return rc;
-	rc = sb_read_at(coh, roots.cr_oids[0], &sb);
-	if (fresh == NULL)
-		return rc != 0 ? rc : dfs_sb_write(coh, &sb, roots.cr_oids[0], roots.cr_oids[1]);
-	if (rc == 0 || (rc == EINVAL && sb.magic == SB_MAGIC))
-		return EEXIST; /* perhaps of a later layout */
-	if (rc == ENOENT)
-		return dfs_sb_write(coh, fresh, roots.cr_oids[0], roots.cr_oids[1]);
-	return rc == EINVAL || rc == EIO ? sb_move(coh, fresh, &roots) : rc;
+	if (rc == 0 && !dc_errors_were_final(before, &losses))
+		return EHOSTDOWN;
+	if (rc == 0 && (losses.pending & 1 << RESET_SUPERBLOCK) != 0)
+		rc = dc_losses_reset(coh, 1 << RESET_SUPERBLOCK, losses.loss_ver);
+	if (rc == -DER_UNREACH || rc == -DER_BUSY)
+		return EHOSTDOWN;
+	return rc == -DER_NOTSUPPORTED ? 0 : daos_der2errno(rc);
+}
+
+/* Unless a class is named, new directories get that of the root. */
+static int
+sb_prepare(daos_handle_t coh, const dfs_attr_t *attr, daos_obj_id_t root, struct sb *sb)
+{
+	int rc = dfs_sb_prepare(coh, attr, sb);
+
+	if (rc == 0 && !sb->dir_class_named && sb->hints[0] == '\0' &&
+	    sb->dir_oclass != daos_obj_id2class(root) &&
+	    class_usable(coh, daos_obj_id2class(root)) == 0) {
+		sb->dir_oclass = daos_obj_id2class(root);
+		sb->dir_class_named = true;
+	}
+	return rc;
 }
 
 int
 dfs_fix_sb(daos_handle_t coh, const dfs_attr_t *attr)
 {
-	struct sb sb;
-	int rc = dfs_sb_prepare(coh, attr, &sb);
+	struct daos_prop_co_roots roots = {0};
+	struct sb sb, fresh;
+	struct dc_losses losses;
+	int rc = roots_get(coh, &roots);
 
-	return rc != 0 ? rc : sb_fix(coh, &sb);
+	if (rc == 0)
+		rc = daos_der2errno(dc_losses_query(coh, &losses));
+	if (rc != 0 || (rc = sb_prepare(coh, attr, roots.cr_oids[1], &fresh)) != 0)
+		return rc;
+	rc = sb_read_at(coh, roots.cr_oids[0], &sb);
+	if (rc == EIO && (rc = sb_groups_reset(coh, &losses)) == 0)
+		rc = sb_read_at(coh, roots.cr_oids[0], &sb);
+	if (rc == 0 || (rc == EINVAL && sb.magic == SB_MAGIC))
+		return EEXIST; /* perhaps of a later layout */
+	if (rc == ENOENT)
+		return dfs_sb_write(coh, &fresh, roots.cr_oids[0], roots.cr_oids[1]);
+	return rc == EINVAL || rc == EIO ? sb_move(coh, &fresh, &roots) : rc;
 }
 
 int
 dfs_fix_root(daos_handle_t coh)
 {
-	return sb_fix(coh, NULL);
+	struct daos_prop_co_roots roots = {0};
+	struct sb sb;
+	struct dc_losses losses;
+	int rc = roots_get(coh, &roots);
+
+	if (rc == 0)
+		rc = daos_der2errno(dc_losses_query(coh, &losses));
+	if (rc != 0 || (rc = sb_read_at(coh, roots.cr_oids[0], &sb)) != 0)
+		return rc;
+	rc = dfs_sb_write(coh, &sb, roots.cr_oids[0], roots.cr_oids[1]);
+	if (rc == EIO &&
+	    (rc = sb_groups_reset(coh, &losses)) == 0) /* a wide one has lost another group */
+		rc = dfs_sb_write(coh, &sb, roots.cr_oids[0], roots.cr_oids[1]);
+	return rc;
 }
 
 static bool
@@ -166,12 +206,14 @@ int
 dfs_fix_entry(daos_handle_t coh, dfs_obj_t *parent, const char *name,
 	      const struct dfs_entry_fix *fix, mode_t *ret_mode)
 {
-	daos_obj_id_t oid;
 	daos_handle_t oh;
-	int rc = name[0] == '\0' ? EINVAL : dfs_obj2id(parent, &oid);
+	int rc = name[0] == '\0' || parent == NULL ? EINVAL : S_ISDIR(parent->mode) ? 0 : ENOTDIR;
 
+	if (rc == 0) /* the mount learns whether the directory has widened */
+		rc = dir_anchor_of(parent->inode, name, &(daos_anchor_t){0});
 	if (rc == 0)
-		rc = daos_der2errno(daos_obj_open(coh, oid, DAOS_OO_RW, &oh, NULL));
+		rc = daos_der2errno(daos_obj_open(coh, slot_object(slot_in(parent->inode, name)),
+						  DAOS_OO_RW, &oh, NULL));
 	if (rc != 0)
 		return rc;
 	rc = inode_fix(oh, name, fix, ret_mode);

@@ -11,26 +11,24 @@ enum leak_kind {
 	LEAK_FOREIGN, /* a program has stored it beside the file system */
 };
 
-/* An object that has lost a part is judged by its type. */
+/* Judge an object by its keys. EIO: it has lost a part, and is judged by its type. */
 int leak_kind_of(dfs_t *dfs, daos_obj_id_t oid, enum leak_kind *ret_kind);
 
 /* Under a punch of the whole directory, names that a snapshot keeps would count as files. */
 int leak_names_remove(dfs_t *dfs, daos_obj_id_t dir);
 
-/* The first is the container's default. */
-enum { CHUNK_SIZES_MAX = 32 };
-struct chunk_sizes {
-	daos_size_t v[CHUNK_SIZES_MAX];
-	uint32_t nr;
-};
-void chunk_sizes_add(struct chunk_sizes *sizes, daos_size_t size);
+#define CELL_AKEY "0"
 
-struct chunk_guess {
-	daos_size_t least; /* the end of the longest chunk */
-	daos_size_t size;  /* 0: holes leave it open */
-};
-/* The chunk size of a file is stored only in its entry. in_use: those of the other entries. */
-int leak_chunk_guess(dfs_t *dfs, daos_obj_id_t oid, const struct chunk_sizes *in_use,
-		     struct chunk_guess *ret_guess);
+typedef int key_fn(daos_handle_t oh, daos_key_t *dkey, void *arg);
+/* Call fn for each dkey until it returns something but 0. With fn NULL this only tests the listing.
+ * E2BIG: a key is longer than a name. */
+int dkeys_each(dfs_t *dfs, daos_obj_id_t oid, key_fn *fn, void *arg);
+/* The same for one group, counted from the home group. */
+int group_dkeys_each(dfs_t *dfs, daos_obj_id_t oid, uint32_t group, key_fn *fn, void *arg);
+/* The same for all groups that can be listed. fn may get a key twice. EIO: it has had them all, but
+ * some groups could not be listed. */
+int dkeys_left_each(dfs_t *dfs, daos_obj_id_t oid, key_fn *fn, void *arg);
+/* Find where the bytes under an akey end. ENOENT: there are none. */
+int bytes_end(daos_handle_t oh, daos_key_t *dkey, const char *name, uint64_t *ret_end);
 
 #endif

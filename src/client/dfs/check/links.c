@@ -1,15 +1,11 @@
 /* Reporting the files that lie beneath a link to a container, where no mount shows them. */
-#include "client/dfs/check/links.h"
-
-#include <stdio.h>
-
-#include "client/dfs/dfs_types.h"
+#include "client/dfs/check/checker.h"
 #include "client/dfs/names/cont_link.h"
 
 /* The walk itself reports a directory that cannot be read. Its objects do not know their entries.
  */
 void
-link_report(const char *title, const struct dfs_found *f)
+link_report(const struct walk *w, const struct dfs_found *f)
 {
 	struct dfs_cont_link link = {0};
 	dfs_obj_t *dir;
@@ -24,11 +20,13 @@ link_report(const char *title, const struct dfs_found *f)
 	if (!link.has_entries)
 		return;
 	if (rc == 0)
-		printf("%s: files hidden beneath a link to container %s; `daos filesystem "
-		       "fix-link` moves them out: %s\n",
-		       title, link.cont, f->path);
+		walk_print(w,
+			   "files hidden beneath a link to container %s; `daos filesystem "
+			   "fix-link` moves them out: %s",
+			   link.cont, f->path);
 	else
-		printf("%s: files beneath a link to the missing container %s; `daos filesystem "
-		       "fix-link` removes the link: %s\n",
-		       title, link.cont, f->path);
+		walk_print(w,
+			   "files beneath a link to the missing container %s; `daos filesystem "
+			   "fix-link` removes the link: %s",
+			   link.cont, f->path);
 }

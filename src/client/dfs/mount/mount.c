@@ -205,6 +205,7 @@ mount_roots(dfs_t *dfs, bool attr_known)
 		dfs->attr.da_mode = sb.mode;
 		dfs->automatic = automatic_of(dfs->coh, &sb);
 		dfs->layout = sb.layout_version;
+		dfs->under_repair = (sb.sb_version & SB_UNDER_REPAIR) != 0;
 		dfs->orphan_object_nr = sb.orphan_object_nr;
 		dfs->atimes_since_ns = sb.atimes_since_ns;
 		memcpy(dfs->attr.da_hints, sb.hints, sizeof(sb.hints));
@@ -234,7 +235,8 @@ mode_choose(dfs_t *dfs, bool balanced)
 
 /* epoch 0: the latest state. */
 static int
-mount_at(daos_handle_t poh, daos_handle_t coh, int flags, daos_epoch_t epoch, dfs_t **ret_dfs)
+mount_at(daos_handle_t poh, daos_handle_t coh, int flags, daos_epoch_t epoch, bool repairs,
+	 dfs_t **ret_dfs)
 {
 	dfs_t *dfs;
 	int rc;
@@ -251,8 +253,14 @@ mount_at(daos_handle_t poh, daos_handle_t coh, int flags, daos_epoch_t epoch, df
 	}
 	if (rc == 0)
 		rc = mount_roots(dfs, false);
+	if (rc == 0 && dfs->under_repair && !repairs) {
+		D_ERROR("the repair of the container was interrupted; repeat `daos filesystem "
+			"check`\n");
+		rc = EUCLEAN;
+	}
 	if (rc == 0)
-		rc = mode_choose(dfs, (flags & DFS_BALANCED) != 0);
+		rc = mode_choose(dfs, repairs ? dfs->attr.da_mode == DFS_BALANCED
+					      : (flags & DFS_BALANCED) != 0);
 	if (rc != 0) {
 		dfs_free(dfs);
 		return rc;
@@ -264,7 +272,13 @@ mount_at(daos_handle_t poh, daos_handle_t coh, int flags, daos_epoch_t epoch, df
 int
 dfs_mount(daos_handle_t poh, daos_handle_t coh, int flags, dfs_t **ret_dfs)
 {
-	return ret_dfs == NULL ? EINVAL : mount_at(poh, coh, flags, 0, ret_dfs);
+	return ret_dfs == NULL ? EINVAL : mount_at(poh, coh, flags, 0, false, ret_dfs);
+}
+
+int
+dfs_mount_for_repair(daos_handle_t poh, daos_handle_t coh, dfs_t **ret_dfs)
+{
+	return mount_at(poh, coh, O_RDWR, 0, true, ret_dfs);
 }
 
 int
@@ -288,7 +302,7 @@ dfs_mount_snap(daos_handle_t poh, daos_handle_t coh, int flags, daos_epoch_t epo
 		rc = snapshot_find(coh, name, &epoch);
 	/* nothing changes there: every mode will do */
 	flags = O_RDONLY | DFS_BALANCED | (flags & BUFFERING_FLAGS);
-	return rc != 0 ? rc : mount_at(poh, coh, flags, epoch, ret_dfs);
+	return rc != 0 ? rc : mount_at(poh, coh, flags, epoch, false, ret_dfs);
 }
 
 static int

@@ -8,6 +8,8 @@
 #define ROOT_NAME     "/"
 #define ORPHAN_PREFIX "orphan "
 enum { SB_VERSION = 2, LAYOUT_VERSION = 4, SB_NR = 13 };
+/* A flag in the version, so that earlier releases do not mount the container either. */
+enum { SB_UNDER_REPAIR = 1 << 15 };
 enum { ORPHAN_FIRST_HI = 2, ORPHAN_OBJECTS_MAX = 4096 };
 
 static inline bool
@@ -43,6 +45,13 @@ int dfs_sb_write(daos_handle_t coh, const struct sb *sb, daos_obj_id_t super, da
 /* Say that the container has the present layout, and as many orphan objects as suit its pool. It
  * must have no orphans and no other mount. */
 int dfs_sb_upgrade(dfs_t *dfs);
+/* Set or clear SB_UNDER_REPAIR. While it is set, other mounts fail with EUCLEAN. */
+int dfs_sb_repair_mark(dfs_t *dfs, bool under_repair);
+
+/* --- mount.c --- */
+
+/* Mount a container for writing, in its own mode, and also if it has SB_UNDER_REPAIR. */
+int dfs_mount_for_repair(daos_handle_t poh, daos_handle_t coh, dfs_t **ret_dfs);
 
 /* --- layout.c --- */
 

@@ -74,8 +74,8 @@ dfs_sb_read(daos_handle_t oh, struct sb *sb)
 		return ENOENT;
 	if (sb->magic != SB_MAGIC)
 		return EINVAL;
-	if (sb->sb_version > SB_VERSION || sb->layout_version > LAYOUT_VERSION ||
-	    sb->orphan_object_nr > ORPHAN_OBJECTS_MAX)
+	if ((sb->sb_version & ~SB_UNDER_REPAIR) > SB_VERSION ||
+	    sb->layout_version > LAYOUT_VERSION || sb->orphan_object_nr > ORPHAN_OBJECTS_MAX)
 		return EINVAL; /* made by something newer */
 	sb->hints[sizeof(sb->hints) - 1] = '\0';
 	return 0;
@@ -89,10 +89,19 @@ orphan_objects_for(daos_handle_t coh, daos_obj_id_t super)
 		   ORPHAN_OBJECTS_MAX);
 }
 
+static int
+sb_update(dfs_t *dfs, struct sb *sb)
+{
+	struct sb_io io;
+
+	sb_io_init(&io, sb);
+	return daos_der2errno(daos_obj_update(dfs->super_oh, DAOS_TX_NONE, 0, &io.dkey, SB_NR,
+					      io.iods, io.sgls, NULL));
+}
+
 int
 dfs_sb_upgrade(dfs_t *dfs)
 {
-	struct sb_io io;
 	struct sb sb;
 	int rc = dfs_sb_read(dfs->super_oh, &sb);
 
@@ -102,9 +111,20 @@ dfs_sb_upgrade(dfs_t *dfs)
 	sb.orphan_object_nr = orphan_objects_for(dfs->coh, dfs->super_oid);
 	if (sb.atimes_since_ns == 0 && dc_cont_has_atimes(dfs->coh))
 		sb.atimes_since_ns = dc_clock_ns(true);
-	sb_io_init(&io, &sb);
-	return daos_der2errno(daos_obj_update(dfs->super_oh, DAOS_TX_NONE, 0, &io.dkey, SB_NR,
-					      io.iods, io.sgls, NULL));
+	return sb_update(dfs, &sb);
+}
+
+int
+dfs_sb_repair_mark(dfs_t *dfs, bool under_repair)
+{
+	struct sb sb;
+	int rc = dfs_sb_read(dfs->super_oh, &sb);
+
+	if (rc != 0)
+		return rc;
+	sb.sb_version = (sb.sb_version & ~SB_UNDER_REPAIR) | (under_repair ? SB_UNDER_REPAIR : 0);
+	dfs->under_repair = under_repair;
+	return sb_update(dfs, &sb);
 }
 
 int

@@ -118,8 +118,7 @@ dir_fini(struct dfs_inode *dir)
 
 /* --- reading --- */
 
-/* *ret_record is NULL if the directory has not widened. */
-static int
+int
 record_fetch(dfs_t *dfs, daos_handle_t th, daos_obj_id_t dir, struct layout_df **ret_record)
 {
 	enum { USUAL_BYTES = 24 << 10 };

@@ -42,9 +42,13 @@ struct dir_layout *layout_get(const struct dfs_inode *dir);
 void layout_put(struct dir_layout *layout);
 /* Ask the servers. Outside transactions the mount remembers the answer. Returns a DER code. */
 int layout_read(struct dfs_inode *dir, daos_handle_t th, struct dir_layout **ret_layout);
+/* Read the stored layout, which the caller frees; NULL if there is none. Returns a DER code. */
+int record_fetch(dfs_t *dfs, daos_handle_t th, daos_obj_id_t dir, struct layout_df **ret_record);
 
 /* --- widen.c --- */
 
+/* Store the layout in the base's header. Returns a DER code. */
+int record_store(daos_handle_t header, daos_handle_t th, struct layout_df *record);
 /* Widen the directory if it has at least so many names. A failure leaves it as it is. */
 void dir_widen(daos_handle_t coh, daos_obj_id_t dir, uint32_t name_nr);
 

@@ -51,26 +51,30 @@ positions_read(struct widening *w, daos_handle_t th, uint64_t enough)
 	return rc;
 }
 
-static int
-record_write(const struct widening *w, daos_handle_t th)
+int
+record_store(daos_handle_t header, daos_handle_t th, struct layout_df *record)
 {
-	struct layout_df *record =
-	    record_create(w->generation, dir_group_nr(w->extension), w->positions, w->nr);
 	struct dir_key key;
 	daos_key_t dkey = dir_key_make(&key, DIR_KEY_LAYOUT, 0);
 	daos_iod_t iods[2];
 	d_iov_t iovs[2];
 	d_sg_list_t sgls[2] = {{.sg_nr = 1, .sg_iovs = &iovs[0]},
 			       {.sg_nr = 1, .sg_iovs = &iovs[1]}};
-	int rc;
 
-	if (record == NULL)
-		return -DER_NOMEM;
 	d_iov_set(&iovs[0], record, record_bytes(record));
 	d_iov_set(&iovs[1], &record->generation, sizeof(record->generation));
 	iods[0] = dir_value_iod(DIR_LAYOUT_AKEY, strlen(DIR_LAYOUT_AKEY), iovs[0].iov_len);
 	iods[1] = dir_value_iod(iovs[1].iov_buf, iovs[1].iov_len, iovs[1].iov_len);
-	rc = daos_obj_update(w->header, th, 0, &dkey, ARRAY_SIZE(iods), iods, sgls, NULL);
+	return daos_obj_update(header, th, 0, &dkey, ARRAY_SIZE(iods), iods, sgls, NULL);
+}
+
+static int
+record_write(const struct widening *w, daos_handle_t th)
+{
+	struct layout_df *record =
+	    record_create(w->generation, dir_group_nr(w->extension), w->positions, w->nr);
+	int rc = record != NULL ? record_store(w->header, th, record) : -DER_NOMEM;
+
 	free(record);
 	return rc;
 }

@@ -73,4 +73,12 @@ void dir_budget_extend(const struct dfs_inode *from, const struct dfs_inode *to)
 /* The mount has added a name. This widens the directory if that is due. */
 void dir_grown(struct dfs_inode *dir);
 
+/* --- repair.c: only while nobody else has the container open --- */
+
+/* If the directory has widened, store its generation in the groups of the extension that lack it.
+ */
+int dir_extension_repair(dfs_t *dfs, daos_obj_id_t dir);
+/* If the object is an extension whose base has lost everything, give that base a layout. */
+int dir_base_repair(dfs_t *dfs, daos_obj_id_t extension);
+
 #endif

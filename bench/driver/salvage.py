@@ -1,0 +1,49 @@
+"""The group salvage: the time and memory of the checker after a loss, at two sizes."""
+import shutil
+import tempfile
+import time
+from pathlib import Path
+from typing import Any
+
+from .procs import call
+from .system import System
+from .table import Limit
+
+GROUP = "salvage"
+FEW_NR, MANY_NR = 10 ** 4, 10 ** 5
+STEPS = {"unlink,relink": "relinking", "remove": "removing", "print": "a check afterwards"}
+
+
+def step_cost(system: System, flags: str) -> tuple[float, float]:
+    """Return the seconds and the peak MiB of one run. GNU time measures the memory, because a child of Python starts with its parent's."""
+    peak = Path(system.path("peak"))
+    begin = time.monotonic()
+    system.call(["time", "-o", str(peak), "-f", "%M", "daos", "filesystem", "check", f"--flags={flags}", System.POOL, System.CONT], 3600)
+    return time.monotonic() - begin, int(peak.read_text()) / 1024
+
+
+def repair_costs(bench: Any, file_nr: int) -> dict[str, tuple[float, float]]:
+    """Lose one of four ranks. Each file has an array and the directory is wide, so a quarter lose their names and a quarter their data."""
+    local = Path(tempfile.mkdtemp(prefix="daos-bench.", dir="/dev/shm"))
+    system = System(bench.args.prefix, str(local / "s"), ranks=4)
+    try:
+        system.configure(1, 1)
+        system.start()
+        system.call([*system.mgmt, "pool", "create", "--scm-size=192MiB", "--nvme-size=16MiB", System.POOL])
+        system.call(["daos", "container", "create", "--type=POSIX", "--dir-oclass=SX", System.POOL, System.CONT])
+        call([bench.tool("dfs_fill"), System.POOL, System.CONT, str(file_nr), "100"], 1800, env=system.env)
+        system.call([*system.mgmt, "system", "stop", "--ranks=3"])
+        system.call([*system.mgmt, "pool", "exclude", System.POOL, "--ranks=3", "--force", "--wait"], 600)
+        system.call(["daos", "container", "set-prop", System.POOL, System.CONT, "status:HEALTHY"])
+        return {flags: step_cost(system, flags) for flags in STEPS}
+    finally:
+        system.stop()
+        shutil.rmtree(local)
+
+
+def run_salvage(bench: Any) -> None:
+    few, many = repair_costs(bench, FEW_NR), repair_costs(bench, MANY_NR)
+    for flags, name in STEPS.items():
+        for unit, at_few, at_many in zip(("s", "MiB"), few[flags], many[flags]):
+            bench.table.add(GROUP, f"{name}, {MANY_NR:,} files, in {unit}", at_many, unit,
+                            Limit(f"ten times that of {FEW_NR:,}", 10 * at_few, True))

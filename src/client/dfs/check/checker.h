@@ -1,0 +1,150 @@
+/* What the files of the checker share. README.md has its steps. Results are errno values. */
+#ifndef DFS_CHECKER_H
+#define DFS_CHECKER_H
+
+#include "client/dfs/atime/prune.h"
+#include "client/dfs/check/array.h"
+#include "client/dfs/check/check.h"
+#include "client/dfs/check/leak.h"
+#include "client/dfs/find/find.h"
+#include "client/lib/losses.h"
+
+#define LOST_FOUND    "/lost+found"
+#define UNCERTAIN_END LOST_FOUND "/uncertain-end"
+
+enum { TIME_TEXT = 32, OID_TEXT = 42 };
+enum { DFS_CHECK_REPAIRS = DFS_CHECK_REMOVE | DFS_CHECK_RELINK | DFS_CHECK_UNLINK };
+
+struct object {
+	daos_obj_id_t oid;
+	bool named;                  /* a directory has an entry for it */
+	bool walked;                 /* a directory that has been queued */
+	uint16_t extension_group_nr; /* of a widened directory */
+	uint8_t kind;                /* enum leak_kind, if it is leaked */
+};
+
+struct tally {
+	uint64_t file_nr, link_nr, dir_nr, depth_max, bytes, bytes_max, entries_max;
+	uint64_t damaged_nr, damaged_dir_nr, damaged_link_nr; /* that are still there */
+	uint64_t unlinked_nr, uncertain_nr;
+	uint64_t leaked_nr, foreign_nr;
+	uint64_t unsized_nr; /* leaked files that wait for their chunk size */
+	uint64_t unsafe_nr;  /* leaked objects whose lost parts a reset would turn into holes */
+};
+
+/* One run of the checker or the scanner. */
+struct walk {
+	struct dfs_walk tree; /* the first member */
+	int rc;               /* that has ended it */
+	const char *title;    /* of each line */
+	struct dfs_check *asked;
+	uint64_t flags;
+	time_t begin;
+	char begin_text[TIME_TEXT];
+	daos_handle_t coh;
+	dfs_t *dfs;
+	daos_obj_id_t top; /* where the walk began */
+	struct tally n;
+	/* The rest is the checker's. */
+	bool only_dirs;  /* the walk examines no file */
+	bool was_hidden; /* no earlier check could report the files that the walk meets */
+	struct dc_losses losses;
+	daos_epoch_t epoch;     /* of its snapshot, or 0 */
+	struct object *objects; /* in the order of their ids */
+	size_t object_nr;
+	daos_obj_id_t *links; /* the id of each hard link that the walk has met */
+	size_t link_nr, link_room;
+	struct atime_prune atimes;
+	struct chunk_sizes chunk_sizes;
+	dfs_obj_t *found; /* this run's directory in lost+found, once it is needed */
+};
+
+/* Does the run have one of these flags? */
+static inline bool
+is_asked(const struct walk *w, uint64_t flags)
+{
+	return (w->flags & flags) != 0;
+}
+
+/* May objects of this scope have lost groups? */
+static inline bool
+is_pending(const struct walk *w, enum reset_scope scope)
+{
+	return (w->losses.pending >> scope & 1) != 0;
+}
+
+/* --- check.c --- */
+
+/* Print a line of the report. */
+void walk_print(const struct walk *w, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+/* Show the progress of a step. */
+void step_tell(const struct walk *w, const char *step, uint64_t done, uint64_t total);
+/* Write an id as HI.LO, and return text. */
+const char *oid_text(daos_obj_id_t oid, char text[OID_TEXT]);
+
+/* --- objects.c --- */
+
+/* Compare two ids, for qsort(). */
+int object_cmp(const void *a, const void *b);
+/* List the objects anew, from a snapshot that stays until objects_release(). */
+int objects_list(struct walk *w);
+int objects_release(struct walk *w);
+/* Find an object in the list. NULL: nothing is stored in it. */
+struct object *object_find(const struct walk *w, daos_obj_id_t oid);
+/* Return the id of a directory's extension, or nil. */
+daos_obj_id_t extension_of(const struct walk *w, daos_obj_id_t dir);
+/* Note that an object has a name. */
+void object_mark(const struct walk *w, daos_obj_id_t oid);
+/* The same for all objects of an inode. */
+void inode_mark(const struct walk *w, const struct dfs_entry *e);
+
+/* --- tree.c --- */
+
+/* Examine and mark all that is below a directory. */
+int walk_from(struct walk *w, daos_obj_id_t top, const char *path);
+
+/* --- links.c --- */
+
+/* Report a link to a container whose own directory has entries. */
+void link_report(const struct walk *w, const struct dfs_found *f);
+
+/* --- hard_links.c --- */
+
+/* Read the inode of a file that has had hard links. */
+int link_inode_read(dfs_t *dfs, daos_obj_id_t oid, struct dfs_entry *ret_e);
+/* Give a new inode to a file that has lost it. ENOENT: its array does not suffice for that. */
+int link_inode_restore(struct walk *w, daos_obj_id_t oid, struct dfs_entry *ret_e);
+/* Count one name of such a file. */
+int link_count(struct walk *w, daos_obj_id_t oid);
+/* Lower the link counts to the names that were counted. */
+int link_counts_store(struct walk *w);
+
+/* --- found.c --- */
+
+/* Make up the inode of an object that has none. */
+struct dfs_entry entry_guess(const struct walk *w, daos_obj_id_t oid);
+/* Give an inode its id as a name: in this run's directory, or else in UNCERTAIN_END. */
+int found_insert(struct walk *w, const struct dfs_entry *e, enum array_state state);
+/* Move a file to its path below UNCERTAIN_END. */
+int uncertain_move(struct walk *w, const struct dfs_found *f);
+
+/* --- unnamed.c --- */
+
+/* Find the kind of each object that is not marked. */
+int leaks_judge(struct walk *w);
+/* Count, relink or remove them. */
+int leaks_handle(struct walk *w);
+
+/* --- reset.c --- */
+
+/* Read the state of the pool again. EHOSTDOWN: the container has had another loss. */
+int losses_renew(struct walk *w);
+/* Confirm that the I/O errors since then are not those of ranks that may return. Else EHOSTDOWN. */
+int damage_confirm(const struct walk *w);
+/* Wait until the pool allows a reset. ENOTSUP, EHOSTDOWN: waiting does not help. */
+int reset_await(const struct walk *w);
+/* Reset the lost groups of these scopes, and repair the directories that had some. */
+int groups_reset(struct walk *w, uint32_t scopes);
+
+#endif

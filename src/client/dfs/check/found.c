@@ -1,0 +1,165 @@
+/* The names that the checker makes below /lost+found. */
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "client/dfs/check/checker.h"
+
+struct dfs_entry
+entry_guess(const struct walk *w, daos_obj_id_t oid)
+{
+	bool is_file = daos_obj_id2type(oid) == DAOS_OT_ARRAY_BYTE;
+	struct dfs_entry e = {
+	    .mode = is_file ? S_IFREG | 0600 : S_IFDIR | 0700,
+	    .oid = oid,
+	    .chunk_size = is_file ? w->dfs->attr.da_chunk_size : 0,
+	    .uid = geteuid(),
+	    .gid = getegid(),
+	    .nlink = 1,
+	    .flags =
+		E_EXTENDED | E_XATTRS | (daos_obj_id_is_nil(extension_of(w, oid)) ? 0 : E_STAMPED),
+	};
+
+	if (object_find(w, side_oid(w->dfs->super_oid, oid)) != NULL)
+		e.flags |= E_SIDE;
+	now(&e.mtime);
+	e.atime = e.ctime = e.mtime;
+	return e;
+}
+
+/* Replace *dir by its subdirectory, which is created if it is missing. NULL stands for the root,
+ * and is the result after an error. */
+static int
+dir_enter(struct walk *w, dfs_obj_t **dir, const char *name, mode_t mode)
+{
+	dfs_obj_t *below = NULL;
+	int rc = dfs_open(w->dfs, *dir, name, S_IFDIR, O_RDWR, 0, 0, NULL, &below);
+
+	if (rc == ENOENT)
+		rc = dfs_open(w->dfs, *dir, name, S_IFDIR | mode, O_RDWR | O_CREAT, 0, 0, NULL,
+			      &below);
+	if (rc != 0)
+		walk_print(w, "Cannot use the directory %s for found files: %s", name,
+			   strerror(rc));
+	if (*dir != NULL)
+		dfs_release(*dir);
+	*dir = rc == 0 ? below : NULL;
+	return rc;
+}
+
+static int
+found_open(struct walk *w)
+{
+	const char *name = w->asked->dir_name != NULL ? w->asked->dir_name : w->begin_text;
+	int rc = dir_enter(w, &w->found, basename(LOST_FOUND), 0755);
+
+	if (rc == 0)
+		rc = dir_enter(w, &w->found, name, 0755);
+	if (rc == 0)
+		walk_print(w, "Leaked OIDs will be inserted in " LOST_FOUND "/%s", name);
+	return rc;
+}
+
+/* Open the directory of a path below UNCERTAIN_END. It is private, as the file's own may have been.
+ */
+static int
+uncertain_open(struct walk *w, const char *path, dfs_obj_t **dir)
+{
+	char name[DFS_MAX_NAME + 1];
+	int rc = dir_enter(w, dir, basename(LOST_FOUND), 0755);
+
+	if (rc == 0)
+		rc = dir_enter(w, dir, basename(UNCERTAIN_END), 0700);
+	for (const char *end; rc == 0 && (end = strchr(path, '/')) != NULL; path = end + 1) {
+		snprintf(name, sizeof(name), "%.*s", (int)(end - path), path);
+		rc = dir_enter(w, dir, name, 0700);
+	}
+	return rc;
+}
+
+static void
+uncertain_report(struct walk *w, const char *path, size_t dir_len, const char *name)
+{
+	walk_print(w, "file with an uncertain end: " UNCERTAIN_END "/%.*s%s", (int)dir_len, path,
+		   name);
+	w->n.uncertain_nr++;
+}
+
+int
+found_insert(struct walk *w, const struct dfs_entry *e, enum array_state state)
+{
+	dfs_obj_t *dir = NULL;
+	char name[OID_TEXT];
+	int rc = 0;
+
+	oid_text(e->oid, name);
+	if (state != ARRAY_WHOLE)
+		rc = uncertain_open(w, name, &dir);
+	else if (w->found != NULL || (rc = found_open(w)) == 0)
+		dir = w->found;
+	if (rc != 0)
+		return rc;
+	rc = entry_insert(slot_in(dir->inode, name), DAOS_TX_NONE, e, NULL);
+	if (rc == 0)
+		dir_grown(dir->inode);
+	if (rc == 0 && state != ARRAY_WHOLE)
+		uncertain_report(w, "", 0, name);
+	if (dir != w->found)
+		dfs_release(dir);
+	return rc;
+}
+
+struct move {
+	struct slot from, to;
+};
+
+/* dfs_move() would refuse to leave a project directory. */
+static int
+move_tx(dfs_t *dfs, daos_handle_t th, void *arg)
+{
+	const struct move *m = arg;
+	struct entry_copy *copy = NULL;
+	struct dfs_entry e;
+	int rc = entry_read(m->to, th, NULL, &e);
+
+	if (rc != ENOENT)
+		return rc == 0 ? EEXIST : rc;
+	rc = entry_read(m->from, th, NULL, &e);
+	if (rc == 0)
+		rc = entry_copy_read(m->from, th, &e, NULL, &copy);
+	if (rc == 0)
+		rc = entry_remove(m->from, th, &e);
+	if (rc == 0 && (e.flags & (E_SIDE | E_LINK)) == E_SIDE) {
+		entry_advance(&e);
+		rc = forward_write(dfs, th, &e, m->to.dir, m->to.key);
+	}
+	if (rc == 0)
+		rc = entry_copy_write(copy, &e, m->to, th);
+	entry_copy_free(copy);
+	return rc;
+}
+
+int
+uncertain_move(struct walk *w, const struct dfs_found *f)
+{
+	const char *path = f->path + (f->path[0] == '/');
+	struct move m = {.from = slot_in(f->parent->inode, f->name)};
+	dfs_obj_t *dir = NULL;
+	char id[OID_TEXT];
+	int rc = damage_confirm(w);
+
+	if (rc != 0 || (rc = uncertain_open(w, path, &dir)) != 0)
+		return rc;
+	m.to = slot_in(dir->inode, f->name);
+	rc = tx_run(w->dfs, move_tx, &m);
+	if (rc == EEXIST) { /* from an earlier loss */
+		m.to.key = oid_text(f->oid, id);
+		rc = tx_run(w->dfs, move_tx, &m);
+	}
+	if (rc == 0) {
+		uncertain_report(w, path, f->name - path, m.to.key);
+		dir_stamp(w->dfs, f->parent->inode);
+	}
+	dfs_release(dir);
+	return rc;
+}

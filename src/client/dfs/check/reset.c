@@ -1,0 +1,117 @@
+/* The checker's part in the reset of lost groups. README.md has the protocol. */
+#include <daos/common.h>
+
+#include "client/dfs/check/checker.h"
+#include "client/dfs/mount/mount.h"
+
+enum { POLL_MS = 1000 };
+
+static int
+reset_errno(int der)
+{
+	if (der == -DER_UNREACH || der == -DER_BUSY || der == -DER_RF)
+		return EHOSTDOWN;
+	return der == -DER_NOTSUPPORTED ? ENOTSUP : daos_der2errno(der);
+}
+
+int
+losses_renew(struct walk *w)
+{
+	const uint32_t loss_ver = w->losses.loss_ver;
+	int rc = daos_der2errno(dc_losses_query(w->coh, &w->losses));
+
+	return rc == 0 && w->losses.loss_ver != loss_ver ? EHOSTDOWN : rc;
+}
+
+int
+damage_confirm(const struct walk *w)
+{
+	struct dc_losses now;
+	int rc = daos_der2errno(dc_losses_query(w->coh, &now));
+
+	if (rc != 0)
+		return rc;
+	return dc_errors_were_final(&w->losses, &now) ? 0 : EHOSTDOWN;
+}
+
+int
+reset_await(const struct walk *w)
+{
+	for (bool told = false;; told = true) {
+		struct dc_losses now;
+		int rc = dc_losses_query(w->coh, &now);
+
+		if (rc != 0 || now.reset_rc != -DER_BUSY)
+			return reset_errno(rc != 0 ? rc : now.reset_rc);
+		if (!told)
+			walk_print(w,
+				   "Waiting for the pool's rebuild, which `daos pool query` shows");
+		rc = dc_sleep(POLL_MS * MS_NS);
+		if (rc != 0)
+			return daos_der2errno(rc);
+	}
+}
+
+static int
+reset_call(const struct walk *w, uint32_t scopes)
+{
+	int rc;
+
+	while ((rc = dc_losses_reset(w->coh, scopes, w->losses.loss_ver)) == -DER_BUSY)
+		if ((rc = reset_await(w)) != 0)
+			return rc;
+	return reset_errno(rc);
+}
+
+/* The first group of a wide object has the set of the groups that a listing visits. */
+static int
+object_repair(dfs_t *dfs, daos_obj_id_t oid)
+{
+	daos_handle_t oh;
+	int rc;
+
+	if (oid_is_dir_header(oid))
+		return dir_group_nr(oid) == 1 ? dir_extension_repair(dfs, dir_of_header(oid)) : 0;
+	if (reset_scope_of(oid) >= RESET_DATA || dir_group_nr(oid) == 1)
+		return 0;
+	rc = object_open(dfs, oid, &oh);
+	if (rc != 0)
+		return rc;
+	rc = daos_der2errno(dc_obj_groups_use_all(oh));
+	daos_obj_close(oh, NULL);
+	return rc == 0 && usage_is_directory(oid) ? dir_base_repair(dfs, oid) : rc;
+}
+
+/* A corrupt object is left to the walk, which reports it. */
+static int
+objects_repair(struct walk *w)
+{
+	int rc = objects_list(w);
+
+	for (size_t i = 0; rc == 0 && i < w->object_nr; i++) {
+		step_tell(w, "repairing", i, w->object_nr);
+		rc = object_repair(w->dfs, w->objects[i].oid);
+		if (rc == EIO)
+			rc = damage_confirm(w);
+	}
+	return rc;
+}
+
+int
+groups_reset(struct walk *w, uint32_t scopes)
+{
+	const bool repairs = w->dfs->under_repair || is_pending(w, RESET_METADATA);
+	int rc = repairs ? dfs_sb_repair_mark(w->dfs, true) : 0;
+
+	/* A wide superblock can be read without its first group, but not written. */
+	if (rc == EIO && (rc = reset_call(w, 1 << RESET_SUPERBLOCK)) == 0)
+		rc = dfs_sb_repair_mark(w->dfs, true);
+	if (rc == 0)
+		rc = reset_call(w, scopes);
+	if (rc != 0)
+		return rc;
+	w->losses.pending &= ~scopes;
+	if (repairs && (rc = objects_repair(w)) == 0)
+		rc = dfs_sb_repair_mark(w->dfs, false);
+	return rc;
+}

@@ -1,0 +1,156 @@
+# shellcheck shell=bash
+# After an accepted loss, the manual's steps bring back every file that is left, and the container works as before.
+. "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
+
+default_tests lost_root
+full_tests lost_superblock widened_directory small_files_grow rank_only_stopped salvage_refusals
+
+setup() {
+	qs --ranks 4 --size 1GiB --no-copy
+	no_rebuilds
+	mkdir m
+	head -c 300000 /dev/urandom >data
+	head -c 5M /dev/urandom >large
+}
+
+mounted() { # mounted COMMAND...: with $pool/c at m
+	start-dfuse.sh -m "$work/m" --pool "$pool" --cont c
+	"$@"
+	unmount "$work/m"
+}
+fresh() { # fresh POOL [OPTION...]: with the container c
+	pool=$1
+	dmg pool create --scm-size=16MiB --nvme-size=64MiB --properties=self_heal:exclude "$pool"
+	daos container create --type=POSIX "${@:2}" "$pool" c
+}
+check() { daos filesystem check "$@" "$pool" c; }
+rank_of_id() { daos object query "$pool" c --oid "$1" | awk -F'[ :]' '/^replica/ { print $3 }'; }
+id_of() { daos filesystem get-attr "$pool" c --dfs-path "$1" | awk '/^OID/ { print $3 }'; }
+rank_of() { rank_of_id "$(id_of "$1")"; }
+superblock_rank() { rank_of_id "$(($(id_of / | cut -d . -f 1) - 1)).0"; }
+spare_rank() { seq 0 3 | grep -vxF "$(superblock_rank && rank_of / && rank_of "$1")" | tail -n 1; } # also without that path
+lose() {
+	dmg system stop --ranks="$1"
+	dmg pool exclude "$pool" --ranks="$1" --force --wait
+	dmg system start --ranks="$1"
+	daos container set-prop "$pool" c status:HEALTHY
+}
+repair() {
+	check --flags=evict,unlink,relink | tee said
+	check --flags=remove | tee -a said
+	grep 'The repair is complete' said
+	check | grep 'leaked OIDs in namespace = 0'
+}
+
+copies_store() { for i in {1..8}; do install -D data "m/d$i/f"; done; }
+copies_found() { [ "$(find m -type f -exec cmp -s data {} \; -print | wc -l)" = "$1" ]; }
+lost_root() {
+	fresh root --file-oclass=EC_2P1G1
+	mounted copies_store
+	daos container create-snap root c --snap=old
+	daos filesystem backup daos://root/c backup
+	lose "$(rank_of /)"
+	not check
+	repair
+	grep 'repairing damaged directory: /$' said
+	mounted copies_found 8
+	not daos container rollback root c --snap=old 2>said
+	grep 'which is unchanged: it or the snapshot has lost data' said
+	daos filesystem copy --src backup --dst daos://root/c
+	mounted copies_found 16
+	daos filesystem backup daos://root/c backup
+	cmp data backup/d8/f
+}
+
+lost_superblock() {
+	fresh super --file-oclass=RP_2G1
+	mounted copies_store
+	lose "$(superblock_rank)"
+	not check 2>said
+	grep 'has lost its superblock.*fix-sb super c' said
+	daos filesystem fix-sb --chunk-size=2MiB super c
+	repair
+	mounted copies_found 8
+	daos container query super c | grep 'Chunk Size *: 2.0 MiB'
+}
+
+names_store() {
+	mkdir m/d
+	for i in $(seq "$1"); do echo "$i" >"m/d/$i"; done
+}
+listings_fail() {
+	not ls -f m/d >/dev/null
+	not env LD_PRELOAD="$prefix/lib64/libpil4dfs.so" ls -f "$work/m/d" >/dev/null
+	not daos filesystem find "$work/m/d" >/dev/null
+	not daos filesystem copy --src "daos://$pool/c/d" --dst copy
+	{ cat m/d/{1..200} 2>/dev/null || true; } | sort >readable
+}
+names_are_left() {
+	cat m/d/* | sort | diff readable -
+	touch m/d/{1..200}
+	rm -r m/d
+}
+widened_directory() {
+	fresh wide
+	DFS_WIDEN_NAMES=16 dfuse -m "$work/m" --pool wide --cont c --disable-caching
+	names_store 200
+	unmount "$work/m"
+	daos filesystem fix-entry --type wide c --dfs-path=/d/200
+	lose "$(spare_rank /d)"
+	mounted listings_fail
+	[ "$(wc -l <readable)" -gt 100 ]
+	repair
+	grep 'repairing damaged directory: /d$' said
+	mounted names_are_left
+}
+
+growth_harms_nothing() {
+	for i in {1..12}; do
+		not dd if=large of="m/d/$i" bs=5M oflag=append conv=notrunc,fsync
+		[ "$(head -n 1 "m/d/$i")" = "$i" ]
+	done
+}
+all_grow() {
+	for i in {1..12}; do
+		cp large "m/d/$i"
+		cmp large "m/d/$i"
+	done
+}
+small_files_grow() {
+	fresh small
+	mounted names_store 12
+	daos container create-snap small c --snap=old
+	lose "$(spare_rank /d)"
+	mounted growth_harms_nothing
+	check | grep 'The repair is complete'
+	mounted all_grow
+	daos container rollback small c --snap=old
+	mounted grep -x 12 m/d/12
+}
+
+rank_only_stopped() {
+	local rank
+	fresh stopped
+	mounted copies_store
+	rank=$(superblock_rank)
+	dmg system stop --ranks="$rank"
+	DAOS_OP_TIMEOUT=0 not daos filesystem fix-sb stopped c 2>said
+	grep 'is not replaced while a rank' said
+	dmg system start --ranks="$rank"
+	mounted copies_found 8
+}
+
+salvage_refusals() {
+	refused() { # refused PATTERN OPTION...
+		not check "${@:2}" 2>said
+		grep -- "$1" said
+	}
+	fresh refusals
+	mounted copies_store
+	refused 'cannot be combined' --flags=unlink,remove
+	refused 'expected the id of a file' --flags=relink --chunk-size=1MiB --oid=12
+	refused 'needs --chunk-size' --flags=relink --oid="$(id_of /d1/f)"
+	refused 'no file without a name' --flags=relink --chunk-size=1MiB --oid="$(id_of /d1/f)"
+	not daos filesystem unlink --dfs-path=/ refusals c 2>said
+	grep 'relink` repairs it' said
+}

@@ -1,0 +1,382 @@
+/*
+ * A container loses more than its redundancy, and its owner follows docs/operation/data-loss.md.
+ * The seed chooses the pool, how full it is, the ranks, and where the checker is killed.
+ * SIM_REPORT=1 prints the checker's reports.
+ */
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "client/dfs/check/check.h"
+#include "proto/mgmt_defs.h"
+#include "salvage.h"
+
+enum { FULL_PERCENT = 85, WAIT_S = 300, KILLS_MAX = 3 };
+
+/* --- the client --- */
+
+static void
+client_start(struct site *s)
+{
+	process_start(&s->process, s->node, true);
+	OK(daos_pool_connect("tank", NULL, DAOS_PC_RW, &s->process.poh, NULL, NULL));
+}
+
+static int
+mount_try(struct site *s)
+{
+	struct process *p = &s->process;
+
+	s->dfs = NULL;
+	OK(daos_cont_open(p->poh, "c", DAOS_COO_RW, &p->coh, NULL, NULL));
+	return dfs_mount_as_made(p->poh, p->coh, O_RDWR, &s->dfs);
+}
+
+static void
+unmount(struct site *s)
+{
+	if (s->dfs != NULL)
+		OK(dfs_umount(s->dfs));
+	OK(daos_cont_close(s->process.coh, NULL));
+}
+
+static struct site *
+site_open(uint64_t seed)
+{
+	const uint32_t rd_fac = seed % 2;
+	const struct sc_conf conf = {.seed = seed,
+				     .engine_nr = rd_fac == 0 ? 4 : 5,
+				     .target_nr = 1 + (seed % 3 == 0),
+				     .client_nr = 1,
+				     .node_lease_s = 300};
+	struct daos_prop_entry props[] = {
+	    {.dpe_type = DAOS_PROP_CO_REDUN_FAC, .dpe_val = rd_fac},
+	    {.dpe_type = DAOS_PROP_CO_EC_CELL_SZ, .dpe_val = 32 << 10}};
+	dfs_attr_t attr = {.da_chunk_size = 64 << 10,
+			   .da_props = &(daos_prop_t){.dpp_nr = 2, .dpp_entries = props}};
+	struct site *s = calloc(1, sizeof(*s));
+
+	SC_CHECK(s != NULL);
+	s->rd_fac = rd_fac;
+	sc_open_tank(&s->sc, &conf, 16 << 20, 4 << 20);
+	SC_CHECK(sc_wait_replicas(&s->sc, 2 * rd_fac + 3, WAIT_S * SC_SEC));
+	s->node = node_open(&s->sc, 1);
+	client_start(s);
+	attr.da_mode = roll(s, 5) == 0 ? DFS_BALANCED : DFS_RELAXED;
+	if (roll(s, 6) == 0)
+		attr.da_dir_oclass_id = rd_fac == 0 ? OC_S2 : OC_RP_2G2;
+	OK(dfs_cont_create_with_label(s->process.poh, "c", &attr, NULL, NULL, NULL));
+	return s;
+}
+
+static void
+site_close(struct site *s)
+{
+	process_kill(&s->process);
+	node_close(s->node);
+	sc_close(&s->sc);
+	free(s);
+}
+
+/* --- the administrator's steps --- */
+
+static uint32_t
+victims_choose(struct site *s, uint32_t nr)
+{
+	uint32_t nodes = 0;
+
+	s->lost_ranks = 0;
+	while ((uint32_t)__builtin_popcount(nodes) < nr) {
+		const uint32_t node = roll(s, s->sc.conf.engine_nr);
+
+		nodes |= 1u << node;
+		s->lost_ranks |= 1u << s->sc.nodes[node].rank;
+	}
+	return nodes;
+}
+
+static void
+nodes_each(struct site *s, uint32_t nodes, void (*fn)(struct sc *sc, uint32_t node))
+{
+	for (uint32_t node = 0; node < s->sc.conf.engine_nr; node++)
+		if ((nodes >> node & 1) != 0)
+			fn(&s->sc, node);
+}
+
+static void
+storage_replace(struct site *s, uint32_t nodes)
+{
+	nodes_each(s, nodes, sc_crash);
+	nodes_each(s, nodes, sc_wipe);
+	nodes_each(s, nodes, sc_start);
+	SC_CHECK(sc_wait_whole(&s->sc, "tank", WAIT_S * SC_SEC));
+}
+
+static void
+ranks_change(struct site *s, uint32_t op, uint32_t nodes)
+{
+	OK(sc_targets(&s->sc, "tank", op, nodes, op == TARGETS_EXCLUDE, WAIT_S * SC_SEC));
+	SC_CHECK(sc_wait_rebuilt(&s->sc, "tank", WAIT_S * SC_SEC));
+}
+
+/* --- the owner's steps --- */
+
+static void
+loss_accept(struct site *s)
+{
+	struct process *p = &s->process;
+
+	SC_CHECK(daos_cont_open(p->poh, "c", DAOS_COO_RW, &p->coh, NULL, NULL) == -DER_RF);
+	OK(daos_cont_open(p->poh, "c", DAOS_COO_RW | DAOS_COO_FORCE, &p->coh, NULL, NULL));
+	OK(daos_cont_status_clear(p->coh, NULL));
+	OK(daos_cont_close(p->coh, NULL));
+}
+
+static char report[1 << 17];
+
+static int
+check(struct site *s, uint64_t flags, const struct file *sized)
+{
+	struct dfs_check asked = {.flags = flags | DFS_CHECK_EVICT_ALL,
+				  .dir_name = FOUND_DIR,
+				  .out = fmemopen(report, sizeof(report), "w+")};
+	int rc;
+
+	if (roll(s, 4) == 0)
+		asked.flags |= DFS_CHECK_READ;
+	if (sized != NULL) {
+		asked.oid = sized->oid;
+		asked.chunk_size = sized->chunk;
+	}
+	rc = dfs_check_run(s->process.poh, "c", &asked);
+	fclose(asked.out);
+	if (getenv("SIM_REPORT") != NULL)
+		fprintf(stderr, "%sflags %#" PRIx64 ": %d\n", report, asked.flags, rc);
+	return rc;
+}
+
+static uint32_t messages_left;
+
+static bool
+is_killed(void)
+{
+	return messages_left == 0;
+}
+
+static bool
+message_lose(const struct sim_net_msg *msg, void *arg)
+{
+	const struct site *s = arg;
+
+	return msg->from_node == s->node->id && (is_killed() || --messages_left == 0);
+}
+
+/* The servers hear nothing of the checker after one of its messages. */
+static void
+check_killed(struct site *s, uint64_t flags)
+{
+	messages_left = 1 + roll(s, roll(s, 2) == 0 ? 250 : 900);
+	dc_give_up_when(is_killed);
+	sim_net_lose_if(s->sc.sn, message_lose, s);
+	(void)check(s, flags, NULL);
+	process_kill(&s->process);
+	sim_net_lose_if(s->sc.sn, NULL, NULL);
+	client_start(s);
+}
+
+static int
+step_run(struct site *s, uint64_t flags, bool kills)
+{
+	for (uint32_t i = kills ? roll(s, KILLS_MAX + 1) : 0; i > 0; i--)
+		check_killed(s, flags);
+	return check(s, flags, NULL);
+}
+
+/* The first one in the report. */
+static const struct file *
+unsized_file(struct site *s)
+{
+	char *at = strstr(report, "its chunk size is unknown");
+	daos_obj_id_t oid;
+
+	SC_CHECK(at != NULL);
+	while (strncmp(at, "File ", strlen("File ")) != 0)
+		at--;
+	oid.hi = strtoull(at + strlen("File "), &at, 10);
+	oid.lo = strtoull(at + 1, NULL, 10);
+	return file_of(s, oid);
+}
+
+/* Some owners look first, and some remove before they have given all chunk sizes. */
+static void
+repair(struct site *s, bool kills)
+{
+	int rc = roll(s, 2) == 0 ? check(s, 0, NULL) : 0;
+
+	SC_CHECK(rc == 0 || rc == EIO || rc == ENOMEDIUM);
+	rc = step_run(s, DFS_CHECK_UNLINK | DFS_CHECK_RELINK, kills);
+	if (rc == ENODATA && roll(s, 2) == 0)
+		SC_CHECK(check(s, DFS_CHECK_REMOVE, NULL) == ENODATA);
+	for (uint32_t i = 0; rc == ENODATA && i < FILES_MAX; i++)
+		rc = check(s, DFS_CHECK_RELINK, unsized_file(s));
+	OK(rc);
+	OK(step_run(s, DFS_CHECK_REMOVE, kills));
+}
+
+static void
+clean_check(struct site *s, uint64_t flags)
+{
+	OK(check(s, flags, NULL));
+	SC_CHECK(strstr(report, "in namespace = 0") != NULL && strstr(report, "may fail") == NULL &&
+		 strstr(report, "programs") == NULL);
+}
+
+/* --- the scenes --- */
+
+static void
+old_snapshot_check(struct site *s, daos_epoch_t epoch)
+{
+	struct process *p = &s->process;
+	dfs_t *old;
+	int rc = dfs_mount_snap(p->poh, p->coh, O_RDONLY, epoch, NULL, &old);
+
+	SC_CHECK(rc == 0 || rc == EIO);
+	if (rc == 0) {
+		damage_check(s, old);
+		OK(dfs_umount(old));
+	}
+	SC_CHECK(daos_cont_rollback(p->coh, epoch, NULL) == -DER_DATA_LOSS);
+}
+
+static void
+space_await(struct site *s, uint64_t bytes)
+{
+	for (uint32_t i = 0; bulk_used(s, &(uint64_t){0}) > bytes; i++) {
+		SC_CHECK(i < WAIT_S);
+		sim_run_for(s->sc.sim, SC_SEC);
+	}
+}
+
+/* An exclusion needs room on the other ranks, and a snapshot keeps what the repair frees. */
+static void
+disaster(struct site *s)
+{
+	const uint32_t percent = roll(s, 3) == 0 ? FULL_PERCENT : 1;
+	const bool excludes = percent != FULL_PERCENT && roll(s, 3) == 0;
+	const uint32_t nodes = victims_choose(s, s->rd_fac + 1);
+	daos_epoch_t snapshot = 0;
+	uint64_t total;
+
+	OK(mount_try(s));
+	tree_create(s, percent);
+	printf("%u files, %" PRIu64 " KiB of ", s->file_nr, bulk_used(s, &total) >> 10);
+	printf("%" PRIu64 "; ranks %#x are %s\n", total >> 10, s->lost_ranks,
+	       excludes ? "excluded" : "replaced");
+	if (percent != FULL_PERCENT && roll(s, 2) == 0)
+		OK(daos_cont_create_snap(s->process.coh, &snapshot, NULL, NULL));
+	oracle_judge(s);
+	unmount(s);
+	clean_check(s, 0); /* it frees the files that did not fit */
+	if (excludes) {
+		nodes_each(s, nodes, sc_crash);
+		sim_run_for(s->sc.sim, 8 * SC_SEC);
+		ranks_change(s, TARGETS_EXCLUDE, nodes);
+	} else {
+		storage_replace(s, nodes);
+	}
+	loss_accept(s);
+	if (mount_try(s) == 0)
+		damage_check(s, s->dfs);
+	unmount(s);
+
+	repair(s, roll(s, 3) == 0);
+	clean_check(s, 0);
+	OK(mount_try(s));
+	survivors_check(s);
+	if (snapshot != 0)
+		old_snapshot_check(s, snapshot);
+	survivors_grow(s);
+
+	/* The groups that were lost take part in rebuilds again. */
+	if (excludes) {
+		nodes_each(s, nodes, sc_start);
+		SC_CHECK(sc_wait_joined(&s->sc, WAIT_S * SC_SEC));
+		ranks_change(s, TARGETS_REINTEGRATE, nodes);
+	} else if (s->rd_fac > 0 && percent != FULL_PERCENT) {
+		storage_replace(s, victims_choose(s, 1));
+	}
+	survivors_check(s);
+	if (snapshot != 0)
+		OK(daos_cont_destroy_snap(s->process.coh, (daos_epoch_range_t){snapshot, snapshot},
+					  NULL));
+	tree_remove(s);
+	unmount(s);
+	clean_check(s, DFS_CHECK_VERIFY);
+}
+
+static void
+loss(uint64_t seed)
+{
+	struct site *s = site_open(seed);
+	const uint64_t empty_bytes = bulk_used(s, &(uint64_t){0});
+
+	for (uint32_t nr = 1 + (roll(s, 6) == 0); nr > 0; nr--) {
+		disaster(s);
+		space_await(s, empty_bytes);
+	}
+	site_close(s);
+}
+
+struct outage {
+	struct dfs_check check; /* the first member */
+	struct site *site;
+	uint32_t node;
+};
+
+static void
+outage_begin(struct dfs_check *check, const char *step, uint64_t done, uint64_t total)
+{
+	struct outage *o = (struct outage *)check;
+
+	if (step != NULL && strcmp(step, "checking") == 0 && done > 0 &&
+	    o->site->sc.nodes[o->node].engine != NULL)
+		sc_crash(&o->site->sc, o->node);
+}
+
+/* A rank that fails during a repair makes files look damaged, and nothing may be removed for that.
+ */
+static void
+rank_down(uint64_t seed)
+{
+	struct site *s = site_open(2 * seed);
+	struct outage o = {.check = {.flags = seed % 2 == 0 ? DFS_CHECK_REMOVE
+							    : DFS_CHECK_UNLINK | DFS_CHECK_RELINK,
+				     .out = stdout,
+				     .progress = outage_begin},
+			   .site = s,
+			   .node = roll(s, s->sc.conf.engine_nr)};
+
+	sc_let_go(&s->sc, "tank", seed % 4 < 2);
+	OK(mount_try(s));
+	tree_create(s, 1);
+	oracle_judge(s);
+	unmount(s);
+	SC_CHECK(dfs_check_run(s->process.poh, "c", &o.check) != 0);
+	sc_start(&s->sc, o.node);
+	SC_CHECK(sc_wait_whole(&s->sc, "tank", WAIT_S * SC_SEC));
+	clean_check(s, 0);
+	OK(mount_try(s));
+	survivors_check(s);
+	unmount(s);
+	site_close(s);
+}
+
+int
+main(int argc, char **argv)
+{
+	static const struct sc_scene scenes[] = {
+	    {"loss", loss}, {"rank_down", rank_down}, {NULL, NULL}};
+
+	sc_run_scenes(argc, argv, 2, scenes);
+	return 0;
+}
