@@ -18,7 +18,8 @@ def step_cost(system: System, flags: str) -> tuple[float, float]:
     """Return the seconds and the peak MiB of one run. GNU time measures the memory, because a child of Python starts with its parent's."""
     peak = Path(system.path("peak"))
     begin = time.monotonic()
-    system.call(["time", "-o", str(peak), "-f", "%M", "daos", "filesystem", "check", f"--flags={flags}", System.POOL, System.CONT], 3600)
+    call(["time", "-o", str(peak), "-f", "%M", "daos", "filesystem", "check", f"--flags={flags}", System.POOL, System.CONT], 3600,
+         env=system.env)
     return time.monotonic() - begin, int(peak.read_text()) / 1024
 
 

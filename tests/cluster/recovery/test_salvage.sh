@@ -53,6 +53,7 @@ lost_root() {
 	not check
 	repair
 	grep 'repairing damaged directory: /$' said
+	dmg system history | grep 'container repair'
 	mounted copies_found 8
 	not daos container rollback root c --snap=old 2>said
 	grep 'which is unchanged: it or the snapshot has lost data' said
@@ -128,14 +129,17 @@ small_files_grow() {
 	mounted grep -x 12 m/d/12
 }
 
+superblock_stays() { # at first the command only times out
+	DAOS_SILENCE_TIMEOUT=5 DAOS_OP_TIMEOUT=5 not daos filesystem fix-sb stopped c 2>said
+	grep 'is not replaced while a rank' said
+}
 rank_only_stopped() {
 	local rank
 	fresh stopped
 	mounted copies_store
 	rank=$(superblock_rank)
 	dmg system stop --ranks="$rank"
-	DAOS_OP_TIMEOUT=0 not daos filesystem fix-sb stopped c 2>said
-	grep 'is not replaced while a rank' said
+	eventually superblock_stays
 	dmg system start --ranks="$rank"
 	mounted copies_found 8
 }

@@ -177,6 +177,14 @@ of_rollback(struct describing *d)
 	return ((const Mgmt__SessionFenceReq *)d->msg)->session == 0;
 }
 
+/* One run of the checker can make several resets. */
+static bool
+of_loss_reset(struct describing *d)
+{
+	d->r->msg.id = hash_u64(d->handle->opened_ms);
+	return ((const Mgmt__LossResetReq *)d->msg)->scopes != 0;
+}
+
 static bool
 of_quota(struct describing *d)
 {
@@ -214,6 +222,7 @@ static const struct change_kind {
     {OPC_MS_CONT_SNAP_CREATE, false, "create-snap", of_snap_create},
     {OPC_MS_CONT_SNAP_DESTROY, true, "destroy-snap", of_snap_destroy},
     {OPC_MS_SESSION_FENCE, true, "rollback", of_rollback},
+    {OPC_MS_LOSS_RESET, true, "repair", of_loss_reset},
     {OPC_MS_QUOTA_SET, false, "set-quota", of_quota},
     {0},
 };
