@@ -30,6 +30,10 @@
  *
  * OPC_EC_VOID: store this parity cell of this epoch as lost. Only in a group that uses older
  * copies.
+ *
+ * OPC_EC_PIN: as OPC_EC_HOLD, also at the epoch of a snapshot. The reply is the record size as a
+ * varint, and the extent list of the cell, which may be empty. -DER_MISMATCH: no list can describe
+ * the cell. It needs FEAT_LEAN_RESYNC.
  */
 #ifndef PROTO_EC_PROTO_H
 #define PROTO_EC_PROTO_H
@@ -50,6 +54,9 @@ enum {
 	EC_GIVES_BACK = 1 << 0,
 	EC_FOR_REBUILD = 1 << 1,  /* it counts toward the share of rebuilds; FEAT_JOB_LIMITS */
 	EC_READ_EXTENTS = 1 << 2, /* FEAT_SHORT_STRIPES */
+	/* The read fails with -DER_AGAIN if the records have changed since the epoch, unless that
+	 * is a snapshot's. It needs FEAT_LEAN_RESYNC. */
+	EC_READ_UNCHANGED = 1 << 3,
 };
 
 struct ec_msg {

@@ -217,6 +217,17 @@ cont_pins_of(const struct cont_shard *cont)
 	return s != NULL ? &s->pins : NULL;
 }
 
+int
+cont_pins_search_all(struct cont_shard *cont)
+{
+	struct snaps *s = snaps_get(cont->tab, cont->pool->uuid, cont->uuid);
+
+	if (s == NULL)
+		return -DER_NOMEM;
+	s->pins.destroyed = 1;
+	return 0;
+}
+
 /* VOS also knows the snapshots that went while this target was down. */
 static void
 destroyed_note(const struct cont_tab *tab, struct snaps *s, const struct vos_cont *vos)

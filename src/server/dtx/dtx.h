@@ -83,6 +83,10 @@ struct dtx_svc {
 	 * only compared. extents: those that the parity encodes. */
 	int co_fn (*compute)(void *arg, struct cont_shard *cont, const struct vos_io *io,
 			     const struct ec_extents *extents, bool had);
+	/* Store parity in place of the version that io describes, which this parity member is
+	 * copying from a data member. DTX_COMPUTED: it has done so. DTX_THERE: an earlier call has.
+	 * 0: the version is to be stored as a replica. */
+	int co_fn (*encode)(void *arg, struct cont_shard *cont, const struct vos_io *io);
 	void *compute_arg;
 	/* End the pool's delegations if its shards are about to move. -DER_AGAIN: some are left. */
 	int co_fn (*hand_over)(void *arg, struct pool_shard *pool);

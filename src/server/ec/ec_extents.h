@@ -7,7 +7,7 @@
 
 #include "base/codec.h"
 #include "cluster/map/ec_layout.h"
-#include "store/vos/vos.h"
+#include "store/vos/vos_modified.h"
 
 /* A parity member stores each extent as a pinned tombstone of the parity's epoch, at this record
  * plus the extent's own. Parity ends below it. */
@@ -19,6 +19,16 @@ enum {
 	EC_EXTENTS_MAX = 1024,                          /* of a stored list */
 	EC_EXTENTS_BYTES_MAX = 2 + EC_EXTENTS_MAX * 10, /* of an encoded one */
 };
+
+/* The operation number of parity that a member has encoded without the other parity members
+ * (ec_encode.c). Its repairs have the following numbers. */
+enum { EC_OP_ALONE = (VOS_OP_ENCODING + VOS_OP_ENCODING_END) / 2 };
+
+static inline bool
+ec_op_is_alone(uint32_t op)
+{
+	return op >= EC_OP_ALONE && op < VOS_OP_ENCODING_END;
+}
 
 /* A list without extents stands for a complete stripe, and so does NULL. */
 struct ec_extents {

@@ -118,6 +118,15 @@ suits_parity(const struct ec_group *g, const struct plan *p)
 	       p->now.parity.rx_nr * p->rec_size <= SHORT_PARITY_BYTES_MAX;
 }
 
+bool
+ec_suits_parity(const struct ec_group *g, uint64_t stripe, const struct ec_extents *records,
+		uint32_t rec_size)
+{
+	return records->rec_nr == ec_stripe_rec(&g->l) ||
+	       suits_parity(
+		   g, &(struct plan){.stripe = stripe, .now = *records, .rec_size = rec_size});
+}
+
 /* What the stripe needs. */
 static enum ec_step
 step_of(const struct ec_group *g, const struct plan *p)
@@ -396,6 +405,36 @@ ec_fold_make(const struct ec_group *g, const struct ec_key *key, uint64_t stripe
 	if (rc != 0)
 		ec_fold_fini(ret_f);
 	return rc;
+}
+
+int co_fn
+ec_fold_from_cells(const struct ec_group *g, const struct ec_key *key,
+		   const struct ec_extents *records, struct ec_fold *f)
+{
+	CLEANUP(freep)
+	uint8_t *buf = mem_alloc(g->l.k * records->parity.rx_nr * f->rec_size);
+	const struct cells c = {
+	    .buf = buf, .width = records->parity.rx_nr, .rec_size = f->rec_size};
+	struct ec_gather x = {.g = g,
+			      .key = key,
+			      .stripe = f->stripe,
+			      .nr = c.width,
+			      .parity = f->epoch,
+			      .extents = records,
+			      .rec_size = f->rec_size};
+	uint8_t *cells[EC_CELL_MAX] = {NULL};
+	uint32_t failed;
+	int rc;
+
+	if (buf == NULL)
+		return -DER_NOMEM;
+	for (uint32_t m = 0; m < g->l.k; m++)
+		cells[m] = record_at(&g->l, &c, m * g->l.cell_rec);
+	rc = ec_ask(&x, (1u << g->l.k) - 1, cells, &failed);
+	if (failed != 0)
+		return x.lost != 0 ? -DER_DATA_LOSS : rc;
+	f->step = EC_STEP_FOLD;
+	return fold_encode(g, &(struct plan){.now = *records}, &c, f);
 }
 
 int co_fn

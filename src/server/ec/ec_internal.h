@@ -36,6 +36,28 @@ int co_fn ec_state_holds(const struct ec_group *g, const struct ec_key *key,
 /* May this member encode an incomplete stripe? That must not take the last space from users. */
 bool ec_short_has_room(struct vos_pool *pool, bool frees_more);
 
+/* The epochs between two snapshots. `until` is UINT64_MAX after the last one. */
+struct ec_interval {
+	uint64_t after, until;
+};
+struct ec_interval ec_interval_of(const struct vos_cont *vos, uint64_t epoch);
+
+/* Pin this data member's cell for parity of that epoch, which may be a snapshot's. -DER_AGAIN: a
+ * write is undecided, or newer than an epoch without a snapshot. */
+int co_fn ec_local_pin(const struct ec_group *g, const struct vos_range *cell, uint64_t epoch);
+/* List a range as of such an epoch, or with ret_parts NULL only check it. -DER_AGAIN: the range has
+ * changed since, and no snapshot keeps it. */
+int co_fn ec_local_parts(struct vos_cont *vos, const struct vos_range *range, uint64_t epoch,
+			 struct vos_part **ret_parts, uint32_t *ret_nr);
+
+/* Tell whether a stripe with these records is better stored as parity than as replicas. */
+bool ec_suits_parity(const struct ec_group *g, uint64_t stripe, const struct ec_extents *records,
+		     uint32_t rec_size);
+/* Compute a fold from the data members' cells alone, which are pinned and have these records. f has
+ * its stripe, epoch and record size. -DER_DATA_LOSS: a cell is corrupt. -DER_AGAIN. */
+int co_fn ec_fold_from_cells(const struct ec_group *g, const struct ec_key *key,
+			     const struct ec_extents *records, struct ec_fold *f);
+
 /* vos_since() with intents out of the way. */
 int co_fn ec_since(const struct ec_group *g, const struct ec_key *key, const daos_recx_t *recx,
 		   uint64_t lo, uint64_t hi, uint32_t max_nr, bool strict,

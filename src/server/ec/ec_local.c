@@ -10,6 +10,8 @@
 #define LOG_FACILITY "ec"
 #include "server/ec/ec_internal.h"
 
+#include "store/vos/vos_pin.h"
+
 enum { ROUNDS_MAX = 16, IGNORE_MAX = 64 };
 
 /* Intents in the way: have them decided. 0: look again. */
@@ -115,11 +117,11 @@ ec_local_part(struct vos_cont *vos, const struct vos_oid *oid, const struct ec_k
 	return read_decided(vos, &io, whole, len, buf, ops, arg);
 }
 
-int co_fn
-ec_local_hold(struct vos_cont *vos, const struct vos_oid *oid, const struct ec_key *key,
-	      const daos_recx_t *cell, uint64_t epoch, const struct ec_ops *ops, void *arg)
+/* Have all writes up to the epoch decided, and refuse further ones. */
+static int co_fn
+close_to(struct vos_cont *vos, const struct vos_range *range, uint64_t epoch,
+	 const struct ec_ops *ops, void *arg)
 {
-	struct vos_range range = {.oid = *oid, .dkey = key->dkey, .akey = key->akey, .recx = *cell};
 	struct vos_conflict conflict = {0};
 	struct vos_order order = {.flags = VOS_ORDER_READ, .conflict = &conflict}; /* a fence */
 	struct vos_part *parts;
@@ -127,16 +129,73 @@ ec_local_hold(struct vos_cont *vos, const struct vos_oid *oid, const struct ec_k
 	int rc;
 
 	do {
-		/* up to the epoch of the parity: another coordinator may draw that very one */
-		rc = vos_since(vos, &range, 0, epoch + 1, 1, &order, &parts, &nr);
+		rc = vos_since(vos, range, 0, epoch, 1, &order, &parts, &nr);
 		if (rc == 0)
 			free(parts);
 		if (rc != -DER_INPROGRESS)
 			break;
 		rc = have_decided(ops, arg, &conflict, &rounds);
 	} while (rc == 0);
+	return rc;
+}
+
+int co_fn
+ec_local_hold(struct vos_cont *vos, const struct vos_oid *oid, const struct ec_key *key,
+	      const daos_recx_t *cell, uint64_t epoch, const struct ec_ops *ops, void *arg)
+{
+	struct vos_range range = {.oid = *oid, .dkey = key->dkey, .akey = key->akey, .recx = *cell};
+	/* up to the epoch of the parity: another coordinator may draw that very one */
+	int rc = close_to(vos, &range, epoch + 1, ops, arg);
+
 	if (rc == 0)
 		rc = vos_hold_at(vos, &range, epoch);
+	return rc == -DER_TX_RESTART ? -DER_AGAIN : rc;
+}
+
+struct ec_interval
+ec_interval_of(const struct vos_cont *vos, uint64_t epoch)
+{
+	uint32_t nr, i = 0;
+	const uint64_t *kept = vos_cont_kept(vos, &nr);
+
+	while (i < nr && kept[i] < epoch)
+		i++;
+	return (struct ec_interval){.after = i > 0 ? kept[i - 1] : 0,
+				    .until = i < nr ? kept[i] : UINT64_MAX};
+}
+
+int co_fn
+ec_local_parts(struct vos_cont *vos, const struct vos_range *range, uint64_t epoch,
+	       struct vos_part **ret_parts, uint32_t *ret_nr)
+{
+	static const struct vos_order blind = {.flags = VOS_ORDER_IGNORE};
+	uint64_t hi = ec_interval_of(vos, epoch).until == epoch ? epoch : UINT64_MAX;
+	CLEANUP(freep)
+	struct vos_part *parts = NULL;
+	uint32_t nr;
+	int rc = vos_since(vos, range, 0, hi, 0, &blind, &parts, &nr);
+
+	if (rc != 0)
+		return rc == -DER_TX_RESTART ? -DER_AGAIN : rc;
+	for (uint32_t i = 0; i < nr; i++)
+		if (parts[i].epoch > epoch)
+			return -DER_AGAIN;
+	if (ret_parts != NULL) {
+		*ret_parts = steal_ptr(parts);
+		*ret_nr = nr;
+	}
+	return 0;
+}
+
+int co_fn
+ec_local_pin(const struct ec_group *g, const struct vos_range *cell, uint64_t epoch)
+{
+	int rc = close_to(g->vos, cell, epoch, g->ops, g->arg);
+
+	if (rc == 0)
+		rc = ec_interval_of(g->vos, epoch).until == epoch
+			 ? vos_hold_kept(g->vos, cell, epoch)
+			 : vos_hold_at(g->vos, cell, epoch);
 	return rc == -DER_TX_RESTART ? -DER_AGAIN : rc;
 }
 

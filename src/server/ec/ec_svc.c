@@ -24,7 +24,7 @@
 #include "proto/object/obj_proto.h"
 #include "proto/opcodes.h"
 #include "server/dtx/dtx_internal.h"
-#include "server/ec/ec_extents.h"
+#include "server/ec/ec_internal.h"
 #include "server/rebuild/move.h"
 #include "server/share/steps.h"
 
@@ -37,15 +37,8 @@ enum {
 /* --- asking ---------------------------------------------------------------------------------- */
 
 int co_fn
-ec_call(struct ec_bound *b, uint32_t member, uint32_t opc, const struct ec_msg *m, uint8_t *buf,
-	uint64_t len)
+ec_send(struct ec_bound *b, uint32_t member, const struct ec_msg *m, struct rpc_call *call)
 {
-	struct rpc_call call = {
-	    .opc = opc,
-	    .map_ver = b->cont->pool->map_ver,
-	    .deadline_ns = b->deadline_ns,
-	    .body_nr = 1,
-	};
 	struct rpc_peer *peer;
 	struct codec_wr w;
 	struct iovec body;
@@ -61,11 +54,25 @@ ec_call(struct ec_bound *b, uint32_t member, uint32_t opc, const struct ec_msg *
 	ec_msg_encode(&w, m);
 	rc = codec_wr_err(&w);
 	body = (struct iovec){.iov_base = w.base, .iov_len = w.len};
-	call.body = &body;
+	call->map_ver = b->cont->pool->map_ver;
+	call->deadline_ns = b->deadline_ns;
+	call->body = &body;
+	call->body_nr = 1;
 	if (rc == 0)
-		rc = rpc_call_send(b->svc->ep, peer, &call);
+		rc = rpc_call_send(b->svc->ep, peer, call);
+	call->body = NULL;
 	codec_wr_fini(&w);
 	rpc_peer_put(peer);
+	return rc;
+}
+
+int co_fn
+ec_call(struct ec_bound *b, uint32_t member, uint32_t opc, const struct ec_msg *m, uint8_t *buf,
+	uint64_t len)
+{
+	struct rpc_call call = {.opc = opc};
+	int rc = ec_send(b, member, m, &call);
+
 	if (rc != 0)
 		return rc;
 	rc = call.status;
@@ -155,6 +162,7 @@ read_member(void *arg, uint32_t member, const struct ec_key *key, const daos_rec
 		struct ec_msg m = ec_msg_of(b, member, key, &part, epoch);
 
 		m.rec_size = rec_size;
+		m.flags |= b->read_flags;
 		rc = read_msg(b, member, &m, buf + done * rec_size);
 	}
 	return rc;
@@ -504,7 +512,13 @@ read_local(struct ec_svc *svc, struct cont_shard *cont, const struct ec_msg *m, 
 	if (m->whole != 0)
 		return ec_local_part(vos, &oid, &key, m->epoch, m->whole, m->rec_size, buf, &ec_ops,
 				     &b);
-	return ec_local_read(vos, &oid, &key, &m->recx, m->epoch, m->rec_size, buf, &ec_ops, &b);
+	rc = ec_local_read(vos, &oid, &key, &m->recx, m->epoch, m->rec_size, buf, &ec_ops, &b);
+	if (rc != 0 || (m->flags & EC_READ_UNCHANGED) == 0)
+		return rc;
+	return ec_local_parts(
+	    vos,
+	    &(struct vos_range){.oid = oid, .dkey = key.dkey, .akey = key.akey, .recx = m->recx},
+	    m->epoch, NULL, NULL);
 }
 
 /* Push them, and have their checksum as the reply. */
@@ -744,7 +758,10 @@ ec_svc_init(struct ec_svc *svc, struct rpc_ep *ep, struct dtx_svc *dtx)
 		rc = rpc_register(ep, OPC_EC_GIVE, ec_give_handle, svc);
 	if (rc == 0)
 		rc = rpc_register(ep, OPC_EC_VOID, ec_void_handle, svc);
+	if (rc == 0)
+		rc = rpc_register(ep, OPC_EC_PIN, ec_pin_handle, svc);
 	dtx->compute = ec_catch;
+	dtx->encode = ec_encode_copy;
 	dtx->compute_arg = svc;
 	return rc != 0 ? rc : ec_bg_init(svc);
 }

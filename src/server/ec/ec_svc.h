@@ -65,6 +65,7 @@ struct ec_bound {
 	uint64_t busy_bytes; /* of the replicas that ec_fold_dkey() has left until the dkey rests */
 	bool moves;          /* a member moves, or the group is lost: nothing is folded */
 	bool coming;         /* this target is only the future owner of the shard */
+	uint8_t read_flags;  /* for each OPC_EC_READ of records */
 	uint64_t deadline_ns; /* of what is asked of others */
 };
 
@@ -129,12 +130,21 @@ int co_fn ec_catch(void *arg, struct cont_shard *cont, const struct vos_io *io,
 		   const struct ec_extents *extents, bool had);
 
 struct ec_msg;
+/* Send a request to a member. The call has its opcode, and needs rpc_call_fini() after a success.
+ */
+int co_fn ec_send(struct ec_bound *b, uint32_t member, const struct ec_msg *m,
+		  struct rpc_call *call);
 /* One request to a member, whose reply has len bytes. */
 int co_fn ec_call(struct ec_bound *b, uint32_t member, uint32_t opc, const struct ec_msg *m,
 		  uint8_t *buf, uint64_t len);
 /* Memory for the records of a request that is being served. */
 void co_fn ec_bytes_get(struct ec_svc *svc, uint64_t bytes);
 void ec_bytes_put(struct ec_svc *svc, uint64_t bytes);
+
+/* --- ec_encode.c --- */
+/* As dtx_svc.encode. */
+int co_fn ec_encode_copy(void *arg, struct cont_shard *cont, const struct vos_io *io);
+void co_fn ec_pin_handle(struct rpc_in *in, void *arg);
 
 /* --- ec_give.c --- */
 /* The mask of the other members whose cells this future owner computes too. If there are any,

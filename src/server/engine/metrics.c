@@ -119,6 +119,7 @@ shard_copy(struct pool_shard *shard, void *arg)
 	msg->scrub_bytes = shard->scrub.total_bytes;
 	msg->scrub_errors = shard->scrub.total_bad_nr;
 	msg->scrub_urgent = shard->scrub.urgent;
+	msg->resync_full = shard->resync.full && shard->resync.map_ver == shard->map_ver;
 }
 
 static size_t

@@ -178,6 +178,7 @@ struct resync_pos {
 	uint64_t settled; /* every version that a source gets after step 1 is above this epoch */
 	bool beyond;      /* it is past the position that an earlier attempt has stored */
 	bool coded;       /* it has copied erasure-coded objects */
+	bool full;        /* the last attempt at this step has found no room */
 	struct move_stats copied;
 };
 

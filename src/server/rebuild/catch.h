@@ -22,6 +22,7 @@ enum {
 	CATCH_PASS_BYTES = 16 * 1024 * 1024, /* of answers */
 	CATCH_PASS_STRIPES = 32,             /* that are computed */
 	CATCH_PASS_RUNS = 256,               /* beside the first of each object (catch_apply.c) */
+	CATCH_LOCK_NR = 1024,                /* of dkeys, by their hash */
 	CATCH_CALL_MS = 10000,               /* deadline of a request */
 	CATCH_SEARCH_MS = 500, /* a source looks so long for changes, and then says how far it is */
 	CATCH_SETTLE_NR = 32,  /* lists of objects between two positions of a resync */
@@ -51,6 +52,12 @@ struct catch_coded {
 };
 int catch_coded_init(struct catch_coded *c, const struct cont_shard *cont, daos_obj_id_t oid,
 		     uint32_t from_shard, uint32_t to);
+/* Tell whether the receiver may store parity of its own in place of the source's data. */
+bool catch_may_encode(const struct catch_coded *c, const struct cont_shard *cont,
+		      const struct vos_oid *to);
+/* Find out whether a shard has such parity from after lo. */
+int co_fn catch_has_encoded(struct vos_cont *vos, const struct vos_oid *oid, uint64_t lo,
+			    bool *ret_yes);
 
 /* --- catch_walk.c: what changed of an object, as a stream --- */
 struct catch_walk {
@@ -103,7 +110,8 @@ struct catch_budget {
 	struct co_sem objects, stripes;
 	struct byte_sem bytes;
 	uint32_t run_nr;
-	uint64_t entering_bytes[2]; /* of values under way to the metadata and the bulk tier */
+	uint64_t entering_bytes[2];  /* of values under way to the metadata and the bulk tier */
+	struct co_mutex *dkey_locks; /* NULL, unless a dkey can come from several sources at once */
 };
 void catch_budget_init(struct catch_budget *b, uint32_t object_nr);
 
@@ -117,6 +125,7 @@ struct catch_into {
 	bool was_there;      /* this member lacks only what changed while it was away */
 	uint64_t folded_to;  /* move_last_copy() */
 	uint64_t stamped_to; /* with was_there: its storage may have lost what came later */
+	bool encodes;        /* catch_may_encode() */
 	bool computed;       /* something came of it that is DTX_COMPUTED */
 	bool full;           /* there was no room for something */
 	bool leaves_room;    /* as in struct pass */
@@ -192,6 +201,9 @@ int co_fn catch_object(struct dtx_svc *svc, struct cont_shard *cont, const struc
  * writes of the group that the shard had. */
 int co_fn catch_empty(struct dtx_svc *svc, struct cont_shard *cont, struct vos_cont *vos,
 		      const struct vos_oid *oid);
+/* catch_mend.c: replace a shard of an available group with a new copy, beside writes. */
+int co_fn catch_replace(struct dtx_svc *svc, struct cont_shard *cont, struct vos_cont *vos,
+			const struct vos_oid *oid);
 /* Only have everything up to `settled` decided there. Of coded data also every fold that is led
  * there, and everything up to that member's own clock. */
 int co_fn catch_settle(struct dtx_svc *svc, struct cont_shard *cont, const struct dtx_group *g,

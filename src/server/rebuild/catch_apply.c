@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/hash.h"
 #include "server/cont/cont_snaps.h"
 #include "server/ec/ec_extents.h"
 #include "server/rebuild/catch.h"
@@ -569,6 +570,28 @@ frees_more(const struct pool_shard *pool)
 	       !vos_pool_reserve_is_scarce(pool->vos);
 }
 
+/* Returns as dtx_svc.encode. */
+static int co_fn
+apply_as_parity(const struct apply *a, const struct vos_io *io)
+{
+	struct catch_into *into = a->into;
+	struct dtx_svc *svc = into->svc;
+	struct share_copy copy;
+	int rc, how;
+
+	co_sem_get(&into->budget->stripes);
+	copy = share_copy_begin(svc->steps, &svc->steps->stripes, 0);
+	how = svc->stopping ? -DER_AGAIN : svc->encode(svc->compute_arg, into->cont, io);
+	share_copy_end(svc->steps, copy);
+	co_sem_put(&into->budget->stripes);
+	if (how <= 0)
+		return how;
+	into->from_others = true;
+	rc = vos_op_is_encoding(io->op_nr) ? 0
+					   : vos_modified_raise(into->vos, &into->oid, io->epoch);
+	return rc != 0 ? rc : how;
+}
+
 static int co_fn
 apply_value(struct apply *a, struct change *c)
 {
@@ -592,6 +615,14 @@ apply_value(struct apply *a, struct change *c)
 	};
 	struct vos_range parity;
 
+	if (a->into->encodes && !lost && parity_of(a, c, &parity)) {
+		int rc = apply_as_parity(a, &io);
+
+		if (rc != 0)
+			return rc > 0 ? 0 : rc;
+	}
+	if (c->rec == CATCH_PARITY && ec_op_is_alone(io.op_nr))
+		io.op_nr = VOS_OP_ENCODING;
 	if (is_head(c->rec))
 		return dtx_catch_doubts(a->into->cont, a->into->vos, &io) ? CATCH_MISSING
 									  : apply_head(a, c, &io);
@@ -635,6 +666,27 @@ apply_leaving_room(struct apply *a, struct change *c)
 	return rc;
 }
 
+/* Sources that gave their cells at the same time would each find the stripe empty, and so none
+ * would have it encoded. */
+static int co_fn
+apply_in_turn(struct apply *a, struct change *c)
+{
+	const struct catch_into *into = a->into;
+	struct co_mutex *lock = into->encodes ? into->budget->dkey_locks : NULL;
+	int rc;
+
+	if (lock != NULL) {
+		lock += hash_bytes(a->r.dkey.iov_buf, a->r.dkey.iov_len,
+				   hash_combine(into->oid.id.hi, into->oid.id.lo)) %
+			CATCH_LOCK_NR;
+		co_mutex_lock(lock);
+	}
+	rc = into->leaves_room ? apply_leaving_room(a, c) : apply_value(a, c);
+	if (lock != NULL)
+		co_mutex_unlock(lock);
+	return rc;
+}
+
 /* alone: nobody else of this stream holds room. */
 static int co_fn
 run_apply(struct apply *a, bool alone)
@@ -651,7 +703,7 @@ run_apply(struct apply *a, bool alone)
 					 c.rec == CATCH_DKEY ? NULL : &a->r.akey, c.punch,
 					 c.punch_nr);
 		} else if (rc == 0) {
-			rc = into->leaves_room ? apply_leaving_room(a, &c) : apply_value(a, &c);
+			rc = apply_in_turn(a, &c);
 			if (rc == 0 && c.modified != 0)
 				rc = vos_modified_raise(into->vos, &into->oid, c.modified);
 			into->rec_nr += rc == 0 && !is_head(c.rec);

@@ -7,7 +7,8 @@
  *			parity leaves behind
  *	parity to parity	copies and holes as they are; parity, too, is computed
  *	data to parity	everything, as copies: nobody who holds parity is left, so all data
- *			members together have everything, and the group folds it later
+ *			members together have everything, and the receiver encodes it
+ *			(server/ec/ec_encode.c), or the group folds it later
  *	data to the same	in a rebuild of a group without parity: what the present owner keeps
  *	single values	from those who know of all: members with parity, and one with data. Whole
  *			ones as they are, to those who keep them; of large ones each member's part
@@ -16,6 +17,7 @@
  */
 #define LOG_FACILITY "dtx"
 
+#include "proto/feature.h"
 #include "server/ec/ec_extents.h"
 #include "server/rebuild/catch.h"
 
@@ -36,6 +38,32 @@ catch_coded_init(struct catch_coded *c, const struct cont_shard *cont, daos_obj_
 	c->resyncs = to < group.shape.group_size && group.members[to].behind;
 	return to < group.shape.group_size ? ec_layout_init(&c->l, &group.shape, cont->ec_cell)
 					   : -DER_INVAL;
+}
+
+/* All parity members must end with the same parity. So one of several encodes only in a resync that
+ * the others follow, because they then copy from it. */
+bool
+catch_may_encode(const struct catch_coded *c, const struct cont_shard *cont,
+		 const struct vos_oid *to)
+{
+	const struct pool_map *map = cont->pool->map;
+	struct dtx_group g;
+
+	if (c->l.p == 0 || !ec_is_parity(&c->l, c->to) || ec_is_parity(&c->l, c->from) ||
+	    (pool_map_features(map) & FEAT_LEAN_RESYNC) == 0 || vos_anew_is(to) ||
+	    dtx_group_of(cont, to->id, to->shard, &g) != 0)
+		return false;
+	for (uint32_t m = 0; m < g.shape.group_size; m++) {
+		if (g.members[m].absent != ec_is_parity(&c->l, m))
+			return false;
+		if (m != c->to && g.members[m].behind &&
+		    place_record(map, &g.members[m]).fseq ==
+			place_record(map, &g.members[c->to]).fseq)
+			return false;
+	}
+	if (g.members[c->to].target_id == cont->pool->self_id && c->resyncs)
+		return true;
+	return c->l.p == 1 && pool_map_move(map)->phase != MOVE_SWITCH; /* requests wait for that */
 }
 
 static enum catch_share

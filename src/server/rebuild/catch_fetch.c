@@ -29,6 +29,7 @@ struct listing {
 	bool failed;
 	uint32_t done_nr;
 	uint64_t stored_ns;
+	struct co_mutex replacing;       /* the store replaces one shard of a container at a time */
 	const struct vos_copied_df *end; /* not NULL: the objects from there on are left out */
 };
 
@@ -157,6 +158,30 @@ stamped_to(const struct pass *p)
 	return p->pool->unstamped_from <= heard ? p->pool->unstamped_from : 0;
 }
 
+/* This member may have encoded stripes before another parity member went ahead of it. The two
+ * would never agree, so it takes that member's form of the whole shard. */
+static int co_fn
+own_parity_drop(const struct fetch *f, const struct catch_into *into)
+{
+	const struct catch_coded *c = &into->coded;
+	bool encoded;
+	int rc;
+
+	if (c->l.p < 2 || !ec_is_parity(&c->l, c->to) || f->p->listing == NULL || into->encodes ||
+	    into->folded_to != 0 || (pool_map_features(f->p->pool->map) & FEAT_LEAN_RESYNC) == 0)
+		return 0;
+	rc = catch_has_encoded(into->vos, &f->to, f->p->lo, &encoded);
+	if (rc == -DER_CSUM)
+		(void)dtx_mend(f->p->svc, f->p->pool->uuid, f->cont->uuid, f->to.id, f->to.shard);
+	if (rc != 0 || !encoded)
+		return rc;
+	co_mutex_lock(&f->p->listing->replacing);
+	rc = over(f->p) ? -DER_AGAIN : catch_replace(f->p->svc, f->cont, into->vos, &f->to);
+	co_mutex_unlock(&f->p->listing->replacing);
+	/* Beside corrupt cells, its own parity may be what can repair them. */
+	return rc == -DER_CSUM ? 0 : rc;
+}
+
 static int co_fn
 fetch_obj(struct fetch *f)
 {
@@ -183,6 +208,10 @@ fetch_obj(struct fetch *f)
 	}
 	if (f->p->listing != NULL && into.coded.l.p > 0)
 		f->p->pool->resync.coded = true;
+	into.encodes = into.folded_to == 0 && catch_may_encode(&into.coded, f->cont, &f->to);
+	rc = own_parity_drop(f, &into);
+	if (rc != 0)
+		return rc;
 	f->heads_left = holds_some(f, &into) ? HEADS_TRIES : 0;
 	rc = ask_init(&a, f->p, f->target_id, CATCH_PULL, f->cont->uuid);
 	a.m.oid = f->from.id;
@@ -466,6 +495,7 @@ fetch_from(struct pass *p, uint32_t target_id, struct cont_shard *cont, struct v
 	int rc = ask_init(&a, p, target_id, CATCH_OBJS, cont->uuid);
 
 	list_init(&listing.fetches);
+	co_mutex_init(&listing.replacing);
 	p->listing = &listing;
 	memcpy(a.pos, anchor, sizeof(*anchor));
 	a.m.lo = end != NULL ? end->epoch : a.m.lo;
@@ -523,6 +553,7 @@ catch_budget_init(struct catch_budget *b, uint32_t object_nr)
 	co_sem_init(&b->stripes, CATCH_PASS_STRIPES);
 	byte_sem_init(&b->bytes, CATCH_PASS_BYTES);
 	b->run_nr = CATCH_PASS_RUNS;
+	b->dkey_locks = NULL;
 	b->entering_bytes[0] = b->entering_bytes[1] = 0;
 }
 

@@ -203,19 +203,32 @@ copy_from_others(struct copy *c)
 	return rc;
 }
 
+static int co_fn
+copy_in_resync(struct copy c)
+{
+	int rc = dtx_group_of(c.cont, c.oid.id, c.oid.shard, &c.g);
+
+	if (rc != 0 || !place_goes_on(&c.g.shape, c.g.members))
+		return rc;
+	c.self = c.oid.shard - c.g.first;
+	c.from = catch_giver_after(&c.g, c.self, c.self);
+	rc = changes_end(&c);
+	return rc != 0 ? rc : copy_make(&c);
+}
+
 int co_fn
 catch_empty(struct dtx_svc *svc, struct cont_shard *cont, struct vos_cont *vos,
 	    const struct vos_oid *oid)
 {
-	struct copy c = {.svc = svc, .cont = cont, .vos = vos, .oid = *oid, .empty = true};
-	int rc = dtx_group_of(cont, oid->id, oid->shard, &c.g);
+	return copy_in_resync(
+	    (struct copy){.svc = svc, .cont = cont, .vos = vos, .oid = *oid, .empty = true});
+}
 
-	if (rc != 0 || !place_goes_on(&c.g.shape, c.g.members))
-		return rc;
-	c.self = oid->shard - c.g.first;
-	c.from = catch_giver_after(&c.g, c.self, c.self);
-	rc = changes_end(&c);
-	return rc != 0 ? rc : copy_make(&c);
+int co_fn
+catch_replace(struct dtx_svc *svc, struct cont_shard *cont, struct vos_cont *vos,
+	      const struct vos_oid *oid)
+{
+	return copy_in_resync((struct copy){.svc = svc, .cont = cont, .vos = vos, .oid = *oid});
 }
 
 /* 0: there is nothing wrong with it. */

@@ -110,6 +110,7 @@ steps_run(struct pass *p)
 						   .settled = pos->settled,
 						   .coded = pos->coded,
 						   .copied = pos->copied};
+		pos->full |= rc == -DER_NOSPACE;
 	}
 	return rc;
 }

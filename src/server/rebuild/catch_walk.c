@@ -610,3 +610,58 @@ catch_walk(struct catch_walk *k)
 	k->more = full;
 	return rc != 0 ? rc : codec_wr_err(k->w);
 }
+
+/* --- parity that this member has encoded alone --- */
+
+static int
+alone_see(const struct vos_change *ch, void *found)
+{
+	*(bool *)found =
+	    ch->recx.rx_idx >= EC_PARITY_BIT && !ch->punched && ec_op_is_alone(ch->at.op);
+	return *(bool *)found ? 1 : 0;
+}
+
+/* Search below the dkeys or akeys that q lists. */
+static int co_fn
+alone_search(struct catch_walk *k, struct vos_changes q, bool *found)
+{
+	struct vos_anchor anchor = {0}, after;
+	struct item it = {.found = true};
+	int rc = 0;
+
+	while (rc == 0 && it.found && !*found) {
+		struct vos_changes below;
+		daos_key_t key;
+		bool full;
+
+		rc = item_next(k, &q, &anchor, &after, &it, &full);
+		anchor = after;
+		below = q;
+		d_iov_set(&key, it.key, it.key_len);
+		if (rc == 0 && it.found && q.kind == VOS_LIST_DKEY) {
+			below.kind = VOS_LIST_AKEY;
+			below.dkey = &key;
+			rc = alone_search(k, below, found);
+			co_yield();
+		} else if (rc == 0 && it.change.array) {
+			below.kind = VOS_LIST_RECX;
+			below.akey = &key;
+			rc = vos_changes(k->vos, &below, &(struct vos_anchor){0}, alone_see, found);
+		}
+		item_fini(&it);
+	}
+	return rc;
+}
+
+int co_fn
+catch_has_encoded(struct vos_cont *vos, const struct vos_oid *oid, uint64_t lo, bool *ret_yes)
+{
+	const struct vos_changes dkeys = {.kind = VOS_LIST_DKEY};
+	struct catch_walk k = {.vos = vos, .oid = *oid, .lo = lo};
+	int rc;
+
+	*ret_yes = false;
+	rc = alone_search(&k, dkeys, ret_yes);
+	k.lo = 0; /* if aggregation has passed lo here */
+	return rc == -DER_TX_RESTART ? alone_search(&k, dkeys, ret_yes) : rc;
+}

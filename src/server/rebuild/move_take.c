@@ -25,6 +25,7 @@ struct move_intake {
 	struct list jobs;
 	uint32_t job_nr;
 	struct catch_budget budget;
+	struct co_mutex dkey_locks[CATCH_LOCK_NR];
 };
 
 struct job {
@@ -133,6 +134,9 @@ intake_add(struct pool_shard *pool, struct job *job)
 			return -DER_NOMEM;
 		list_init(&pool->intake->jobs);
 		catch_budget_init(&pool->intake->budget, CATCH_MOVE_WIDTH);
+		pool->intake->budget.dkey_locks = pool->intake->dkey_locks;
+		for (uint32_t i = 0; i < CATCH_LOCK_NR; i++)
+			co_mutex_init(&pool->intake->dkey_locks[i]);
 	}
 	if (pool->intake->job_nr == JOB_MAX)
 		return -DER_AGAIN;

@@ -135,6 +135,45 @@ roomless_judge(struct health *h, const struct st_pool *pool, const struct st_tar
 	health_add(h, &f);
 }
 
+/* Put the ranks whose resync has found no room into h->scratch, and return their number. */
+static uint32_t
+ranks_too_full(struct health *h, const struct st_pool *pool)
+{
+	uint32_t nr = 0;
+
+	for (uint32_t i = 0; i < pool->rank_nr; i++) {
+		struct target_span span = state_rank_targets(pool, pool->ranks[i]);
+		bool full = false;
+
+		for (const struct st_target *t = span.first; t < span.end; t++) {
+			const Met__Shard *shard = health_shard(h, pool, t);
+
+			full |= shard != NULL && shard->resync_full;
+		}
+		if (full)
+			h->scratch[nr++] = pool->ranks[i];
+	}
+	return nr;
+}
+
+static void
+too_full_judge(struct health *h, const struct st_pool *pool, struct finding *f)
+{
+	const char *name = health_pool_name(h, pool);
+	bool lean = (pool->features & FEAT_LEAN_RESYNC) != 0;
+
+	f->kind = "rebuild_waits";
+	f->ranks = h->scratch;
+	f->rank_nr = ranks_too_full(h, pool);
+	f->text = health_text(
+	    h,
+	    "%s no room for the resync of pool %s, which stays degraded. Delete data, or enlarge "
+	    "the pool. The resync then goes on by itself.%s",
+	    findings_of_ranks(h->findings, f->ranks, f->rank_nr, "has", "have"), name,
+	    lean ? "" : " After 'dmg pool upgrade', erasure-coded data needs less room for it.");
+	f->command = health_text(h, "dmg pool resize %s --size=SIZE", name);
+}
+
 void
 health_rebuild(struct health *h, const struct st_pool *pool)
 {
@@ -162,6 +201,8 @@ health_rebuild(struct health *h, const struct st_pool *pool)
 		f.kind = "rebuild_stopped";
 		f.text = health_text(h, "The rebuild of pool %s is stopped.", name);
 		f.command = health_text(h, "dmg pool rebuild start %s", name);
+	} else if (busy && ranks_too_full(h, pool) > 0) {
+		too_full_judge(h, pool, &f);
 	} else if (busy && awaited != NULL && awaited->state != TGT_ST_UP) {
 		f.kind = "rebuild_waits";
 		f.ranks = &awaited->rank;

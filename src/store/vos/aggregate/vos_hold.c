@@ -27,6 +27,7 @@
 #include "store/vos/dtx/vos_order.h"
 #include "store/vos/index/vos_resume.h"
 #include "store/vos/usage/vos_charge.h"
+#include "store/vos/vos_pin.h"
 
 enum {
 	STEP_VERS = 256, /* versions looked at in one transaction, about */
@@ -58,6 +59,7 @@ struct release {
 	const struct vos_range *range;
 	struct names n;
 	bool hold; /* the other way round */
+	bool kept; /* with hold: the container keeps the versions of the epoch */
 	uint64_t epoch;
 	const uint64_t *needed;
 	uint32_t needed_nr;
@@ -151,6 +153,24 @@ marks_set(struct vos_tx *t, struct vos_seg *seg, uint16_t op_kept)
 			     &op_kept, sizeof(op_kept));
 }
 
+static int
+hold_hidden(struct vos_tx *t, const struct release *r, const struct vos_seg *seg)
+{
+	struct vos_hist h = {.heap = t->heap, .older = seg->df.ver.older};
+	struct vos_ver_df ver;
+	uint64_t off;
+	int rc = vos_hist_near(&h, (struct vos_ord){r->epoch, UINT32_MAX}, NULL, &off);
+
+	if (rc != 0 || off == 0)
+		return rc;
+	ver = *(const struct vos_ver_df *)heap_ptr(t->heap, off);
+	if (ver.kind == VOS_VER_PUNCH || (ver.op_kept & VOS_VER_KEPT) != 0)
+		return 0;
+	ver.op_kept |= VOS_VER_KEPT;
+	return heap_tx_write(t->tx, off + offsetof(struct vos_ver_df, op_kept), &ver.op_kept,
+			     sizeof(ver.op_kept));
+}
+
 /* The newest version is not a part any more. */
 static int
 hold_seg(struct vos_tx *t, const struct release *r, const struct vos_krec *k, struct vos_seg *seg)
@@ -160,7 +180,7 @@ hold_seg(struct vos_tx *t, const struct release *r, const struct vos_krec *k, st
 	int rc = 0;
 
 	if (seg->df.ver.epoch > r->epoch)
-		return -DER_AGAIN;
+		return r->kept ? hold_hidden(t, r, seg) : -DER_AGAIN;
 	if (k->fold_top == 0 && is_data(r, seg))
 		rc = borders_hole(t->heap, r, k, seg, &edge);
 	return rc != 0 ? rc : marks_set(t, seg, edge ? op_kept | VOS_VER_KEPT : op_kept);
@@ -300,6 +320,14 @@ int co_fn
 vos_hold_at(struct vos_cont *cont, const struct vos_range *range, uint64_t epoch)
 {
 	struct release r = {.range = range, .hold = true, .epoch = epoch};
+
+	return release_run(cont, &r);
+}
+
+int co_fn
+vos_hold_kept(struct vos_cont *cont, const struct vos_range *range, uint64_t epoch)
+{
+	struct release r = {.range = range, .hold = true, .kept = true, .epoch = epoch};
 
 	return release_run(cont, &r);
 }

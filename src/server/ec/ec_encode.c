@@ -1,0 +1,390 @@
+/*
+ * Parity for a member that copies from the data members, because no other parity member is up to
+ * date. Replicas of all their data would take k times its share. README.md, "Encoding during a
+ * copy", has the steps.
+ *
+ * A replica is always correct. So the member stores one whenever a stripe cannot be encoded now.
+ */
+#define LOG_FACILITY "ec"
+#include "server/ec/ec_svc.h"
+
+#include <sys/param.h>
+
+#include "proto/object/ec_proto.h"
+#include "proto/opcodes.h"
+#include "server/cont/cont_pins.h"
+#include "server/ec/ec_internal.h"
+
+enum {
+	REPLICA_PARTS = 16, /* replicas over parity may take this part of its length */
+	TRIES_MAX = 4,      /* while programs write the stripe */
+	SNAPSHOT_WAIT_MS = 1000,
+	PAUSE_MS = 10,
+	CALL_MS = 10000,
+};
+
+static const struct vos_order blind = {.flags = VOS_ORDER_IGNORE | VOS_ORDER_UNSYNCED};
+
+/* The records of a cell or a stripe. Here an empty list means none. */
+struct records {
+	struct ec_extents extents;
+	uint32_t rec_size;
+};
+
+static void
+records_fini(struct records *r)
+{
+	ec_extents_fini(&r->extents);
+}
+
+static int
+records_add(struct records *r, const struct ec_layout *l, daos_recx_t recx, uint64_t rec_size)
+{
+	if (rec_size == 0 || (r->extents.nr > 0 && r->rec_size != rec_size))
+		return -DER_MISMATCH;
+	r->rec_size = (uint32_t)rec_size;
+	return ec_extents_add(&r->extents, l, recx);
+}
+
+/* --- the data member --- */
+
+static int co_fn
+cell_describe(const struct ec_group *g, const struct vos_range *cell, uint64_t epoch,
+	      struct codec_wr *reply)
+{
+	CLEANUP(records_fini)
+	struct records r = {0};
+	CLEANUP(freep)
+	struct vos_part *parts = NULL;
+	uint32_t nr = 0;
+	int rc = ec_local_parts(g->vos, cell, epoch, &parts, &nr);
+
+	for (uint32_t i = 0; rc == 0 && i < nr; i++)
+		if (!parts[i].hole)
+			rc = records_add(&r, &g->l, parts[i].recx, parts[i].rec_size);
+	if (rc != 0 || r.extents.nr > EC_EXTENTS_MAX)
+		return rc != 0 ? rc : -DER_MISMATCH;
+	codec_wr_varint(reply, r.rec_size);
+	ec_extents_encode(reply, &g->l, &r.extents);
+	return codec_wr_err(reply);
+}
+
+static int co_fn
+pin_serve(struct ec_svc *svc, struct cont_shard *cont, const struct ec_msg *m,
+	  struct codec_wr *reply)
+{
+	struct vos_range cell = {
+	    .oid = {.id = m->oid, .shard = m->shard}, .dkey = &m->dkey, .akey = &m->akey};
+	struct vos_cont *vos;
+	struct ec_bound b;
+	int rc = ec_fence_begin(svc, cont, m->epoch);
+
+	if (rc == 0) /* a member with an empty cell needs the read timestamp too */
+		rc = cont_vos(cont, true, &vos);
+	if (rc == 0)
+		rc = ec_bind_any(svc, cont, m->oid, m->shard, 0, &b);
+	if (rc != 0)
+		return rc;
+	if (ec_is_parity(&b.g.l, b.g.me) || m->recx.rx_idx >= EC_EXTENTS_REC_MAX)
+		return -DER_MISMATCH;
+	cell.recx = ec_cell_recx(&b.g.l, ec_stripe_of(&b.g.l, m->recx.rx_idx), b.g.me);
+	rc = ec_local_pin(&b.g, &cell, m->epoch);
+	/* No EC aggregation will come to release what was pinned for the former parity. */
+	if (rc == 0 && vos_has_older(vos, &cell))
+		rc = cont_pins_search_all(cont);
+	svc->dtx->ops->wrote(svc->dtx->ops_arg, cont);
+	return rc != 0 ? rc : cell_describe(&b.g, &cell, m->epoch, reply);
+}
+
+void co_fn
+ec_pin_handle(struct rpc_in *in, void *arg)
+{
+	CLEANUP(freep)
+	uint64_t *needed = mem_calloc(EC_NEEDED_MAX, sizeof(*needed));
+	struct ec_svc *svc = arg;
+	struct cont_shard *cont;
+	struct codec_wr w;
+	struct ec_msg m;
+	int rc = needed == NULL ? -DER_NOMEM : ec_msg_decode(in->body, in->body_len, needed, &m);
+
+	codec_wr_init(&w, RPC_INLINE_MAX);
+	if (rc == 0)
+		rc = ec_admit(svc, in, &m, &cont);
+	if (rc == 0) {
+		rc = pin_serve(svc, cont, &m, &w);
+		cont_leave(cont);
+	}
+	if (rc == 0 && !svc->dtx->ops->may_serve(svc->dtx->ops_arg))
+		rc = -DER_AGAIN;
+	rpc_reply(in, rc, &(struct iovec){.iov_base = w.base, .iov_len = w.len}, rc == 0);
+	codec_wr_fini(&w);
+}
+
+/* --- the parity member: whether to encode --- */
+
+struct stripe {
+	struct ec_bound b;
+	const struct vos_io *io; /* the version that has come */
+	struct ec_key key;
+	uint64_t idx;
+	struct ec_interval interval; /* of that version */
+	/* What this member has of the stripe from that interval: */
+	struct vos_part parity; /* epoch 0: none */
+	uint64_t replica_rec;
+	uint64_t new_rec;         /* of the version, over which nothing newer lies here */
+	struct ec_extents joined; /* only the counts of the replicas together with the version */
+};
+
+static int co_fn
+parts_list(const struct stripe *s, daos_recx_t recx, struct vos_part **ret_parts, uint32_t *ret_nr)
+{
+	const struct vos_range range = {
+	    .oid = s->io->oid, .dkey = s->key.dkey, .akey = s->key.akey, .recx = recx};
+
+	return vos_since(s->b.g.vos, &range, s->interval.after, s->interval.until, 0, &blind,
+			 ret_parts, ret_nr);
+}
+
+static uint64_t
+overlap_of(daos_recx_t a, daos_recx_t b)
+{
+	uint64_t from = MAX(a.rx_idx, b.rx_idx), to = MIN(a.rx_idx + a.rx_nr, b.rx_idx + b.rx_nr);
+
+	return to > from ? to - from : 0;
+}
+
+/* Count an extent, of which so many records are counted already. */
+static void
+joined_add(struct stripe *s, daos_recx_t recx, uint64_t counted_rec)
+{
+	uint64_t cell_rec = s->b.g.l.cell_rec;
+	uint64_t reach = MIN(recx.rx_idx % cell_rec + recx.rx_nr, cell_rec);
+
+	s->joined.rec_nr += recx.rx_nr - counted_rec;
+	s->joined.parity.rx_nr = MAX(s->joined.parity.rx_nr, reach);
+}
+
+static int co_fn
+stripe_look(struct stripe *s)
+{
+	const daos_recx_t version = *s->io->iods->iod_recxs;
+	CLEANUP(freep)
+	struct vos_part *parity = NULL;
+	CLEANUP(freep)
+	struct vos_part *parts = NULL;
+	uint32_t nr = 0;
+	int rc = parts_list(s, ec_parity_recx(&s->b.g.l, s->idx), &parity, &nr);
+
+	if (rc == 0 && nr > 0 && !parity->hole)
+		s->parity = *parity;
+	if (rc == 0)
+		rc = parts_list(s, ec_stripe_recx(&s->b.g.l, s->idx), &parts, &nr);
+	s->new_rec = version.rx_nr;
+	joined_add(s, version, 0);
+	for (uint32_t i = 0; rc == 0 && i < nr; i++) {
+		uint64_t common = overlap_of(parts[i].recx, version);
+
+		if (parts[i].epoch >= s->io->epoch)
+			s->new_rec -= common;
+		if (!parts[i].hole) {
+			s->replica_rec += parts[i].recx.rx_nr;
+			joined_add(s, parts[i].recx, common);
+		}
+	}
+	return rc;
+}
+
+/* A full member also encodes the replicas that programs have written during its resync. */
+static bool
+saves_space(const struct stripe *s)
+{
+	if (s->new_rec == 0 && (s->replica_rec == 0 || !s->b.cont->pool->resync.full))
+		return false;
+	if (s->parity.epoch != 0)
+		return s->joined.rec_nr > s->parity.recx.rx_nr / REPLICA_PARTS;
+	return ec_suits_parity(&s->b.g, s->idx, &s->joined, (uint32_t)s->io->iods->iod_size);
+}
+
+/* --- the parity member: encoding --- */
+
+struct pin {
+	struct stripe *s;
+	uint32_t member;
+	uint64_t epoch;
+	struct records cell;
+};
+
+static int co_fn
+pin_ask(void *arg)
+{
+	struct pin *p = arg;
+	struct ec_bound *b = &p->s->b;
+	daos_recx_t cell = ec_cell_recx(&b->g.l, p->s->idx, p->member);
+	struct ec_msg m = ec_msg_of(b, p->member, &p->s->key, &cell, p->epoch);
+	struct rpc_call call = {.opc = OPC_EC_PIN};
+	struct ec_extents *extents = &p->cell.extents;
+	struct codec_rd rd;
+	int rc;
+
+	if (ec_send(b, p->member, &m, &call) != 0)
+		return -DER_UNREACH;
+	rc = call.status;
+	if (rc == 0) {
+		codec_rd_init(&rd, call.reply, call.reply_len);
+		p->cell.rec_size = (uint32_t)codec_rd_varint_max(&rd, UINT32_MAX);
+		rc = ec_extents_decode(&rd, &b->g.l, p->s->idx, extents);
+	}
+	if (rc == 0 && extents->nr > 0 && ec_extents_count(extents, cell) != extents->rec_nr)
+		rc = -DER_PROTO;
+	rpc_call_fini(&call);
+	return rc;
+}
+
+/* Have all data members pin their cells, and add their records to `all`. */
+static int co_fn
+cells_pin(struct stripe *s, uint64_t epoch, struct records *all)
+{
+	const struct ec_layout *l = &s->b.g.l;
+	struct pin pins[EC_DATA_MAX];
+	struct co_group group;
+	uint32_t nr = 0;
+	int rc = 0, join_rc;
+
+	co_group_init(&group);
+	for (; rc == 0 && nr < l->k; nr++) {
+		pins[nr] = (struct pin){.s = s, .member = nr, .epoch = epoch};
+		rc = co_group_spawn(&group, pin_ask, &pins[nr]);
+	}
+	join_rc = co_group_join(&group);
+	rc = rc != 0 ? rc : join_rc;
+	for (struct pin *p = pins; p < pins + nr; p++) {
+		for (uint32_t i = 0; rc == 0 && i < p->cell.extents.nr; i++)
+			rc = records_add(all, l, p->cell.extents.v[i], p->cell.rec_size);
+		records_fini(&p->cell);
+	}
+	return rc;
+}
+
+static int co_fn
+parity_write(const struct stripe *s, const struct ec_fold *f)
+{
+	const uint8_t *data = ec_fold_data(f, s->b.g.me - s->b.g.l.k);
+	daos_iod_t iods[EC_FOLD_IODS];
+	struct vos_io io = *s->io;
+	const struct iovec *iov;
+	struct vos_update *up;
+	uint32_t nr;
+	int rc;
+
+	io.epoch = f->epoch;
+	io.op_nr = EC_OP_ALONE;
+	io.gives_back |= s->parity.recx.rx_nr + s->replica_rec >= f->recxs[0].rx_nr &&
+			 ec_short_has_room(s->b.g.pool, true);
+	ec_fold_io(s->key.akey, f->rec_size, f->recxs, f->data_nr, f->data_nr + f->punch_nr, iods,
+		   &io);
+	rc = vos_update_begin(s->b.g.vos, &io, &up);
+	if (rc != 0)
+		return rc;
+	iov = vos_update_iov(up, 0, &nr);
+	for (uint32_t i = 0; i < nr; data += iov[i++].iov_len)
+		memcpy(iov[i].iov_base, data, iov[i].iov_len);
+	return vos_update_end(up);
+}
+
+static bool
+is_over(const struct ec_bound *b)
+{
+	return b->svc->stopping || cont_closing(b->cont) || b->cont->pool->map_ver != b->map_ver;
+}
+
+/* The parity gets the epoch of the snapshot that follows the version, or else the present one. A
+ * snapshot that begins after this call has a higher epoch. */
+static int co_fn
+epoch_choose(const struct stripe *s, uint64_t *ret_epoch)
+{
+	const struct dtx_svc *dtx = s->b.svc->dtx;
+	int rc = dtx->ops->clock(dtx->ops_arg, MAX(s->io->epoch, vos_pool_max_epoch(s->b.g.pool)));
+
+	for (uint32_t ms = 0; rc == 0 && ms < SNAPSHOT_WAIT_MS && !is_over(&s->b); ms += PAUSE_MS) {
+		uint64_t now = 0, snapshot;
+
+		rc = dtx->ops->epoch(dtx->ops_arg, &now);
+		snapshot = ec_interval_of(s->b.g.vos, s->io->epoch).until;
+		if (snapshot != UINT64_MAX || !cont_snaps_unsure(s->b.cont, s->b.g.vos)) {
+			*ret_epoch = snapshot != UINT64_MAX ? snapshot : now;
+			return rc;
+		}
+		co_sleep_ns(PAUSE_MS * 1000000ull);
+	}
+	return -DER_BUSY;
+}
+
+static int co_fn
+stripe_encode(struct stripe *s)
+{
+	CLEANUP(ec_fold_fini)
+	struct ec_fold f = {.stripe = s->idx};
+	CLEANUP(records_fini)
+	struct records all = {0};
+	int rc = epoch_choose(s, &f.epoch);
+
+	s->b.deadline_ns = xs_now_ns(s->b.svc->xs) + CALL_MS * 1000000ull;
+	s->b.read_flags = EC_READ_UNCHANGED;
+	if (rc == 0)
+		rc = cells_pin(s, f.epoch, &all);
+	if (rc != 0)
+		return rc;
+	if (!ec_suits_parity(&s->b.g, s->idx, &all.extents, all.rec_size))
+		return -DER_MISMATCH;
+	f.rec_size = all.rec_size;
+	rc = ec_fold_from_cells(&s->b.g, &s->key, &all.extents, &f);
+	if (rc == 0)
+		rc = is_over(&s->b) ? -DER_STALE : parity_write(s, &f);
+	log_debug("object %016lx.%016lx: stripe %lu encoded during a copy @%lx: " ERR_F,
+		  s->b.oid.hi, s->b.oid.lo, s->idx, f.epoch, ERR_P(rc));
+	return rc;
+}
+
+static int co_fn
+version_take(struct stripe *s)
+{
+	const daos_recx_t *recx = s->io->iods->iod_recxs;
+	int rc = -DER_AGAIN;
+
+	s->idx = ec_stripe_of(&s->b.g.l, recx->rx_idx);
+	s->interval = ec_interval_of(s->b.g.vos, s->io->epoch);
+	if (s->idx != ec_stripe_of(&s->b.g.l, recx->rx_idx + recx->rx_nr - 1) ||
+	    stripe_look(s) != 0)
+		return 0;
+	if (s->parity.epoch >= s->io->epoch)
+		return ec_op_is_alone(s->parity.op) ? DTX_THERE : 0;
+	if (!saves_space(s))
+		return 0;
+	for (uint32_t i = 0; (rc == -DER_AGAIN || rc == -DER_UNREACH) && i < TRIES_MAX; i++)
+		rc = stripe_encode(s);
+	if (rc == 0)
+		return DTX_COMPUTED;
+	/* These failures would turn all following stripes into replicas too. */
+	return rc == -DER_UNREACH || rc == -DER_STALE || is_over(&s->b) ? -DER_AGAIN : 0;
+}
+
+int co_fn
+ec_encode_copy(void *arg, struct cont_shard *cont, const struct vos_io *io)
+{
+	CLEANUP(freep)
+	struct stripe *s = mem_new(struct stripe);
+	struct ec_svc *svc = arg;
+	int rc;
+
+	if (s == NULL || svc->stopping)
+		return s == NULL ? -DER_NOMEM : -DER_SHUTDOWN;
+	s->io = io;
+	s->key = (struct ec_key){.dkey = io->dkey, .akey = &io->iods->iod_name};
+	svc->catching_nr++;
+	rc = ec_bind_fetching(svc, cont, &io->oid, &s->b);
+	if (rc == 0)
+		rc = version_take(s);
+	svc->catching_nr--;
+	co_waitq_wake_all(&svc->work);
+	return rc;
+}
