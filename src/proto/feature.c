@@ -24,6 +24,7 @@ const struct feature feature_rows[] = {
     {FEAT_LEAN_RESYNC, "parity in resyncs", FEATURE_OF_POOL, 5},
     {FEAT_SYSTEM_TIME, "system time", FEATURE_OF_SYSTEM},
     {FEAT_STORAGE_MARKS, "storage marks", FEATURE_OF_SYSTEM},
+    {FEAT_HISTORIES, "histories", FEATURE_OF_SYSTEM},
 
     {FEAT_PIPELINES, "pipelines", FEATURE_OF_POOL, 2},
     {FEAT_SNAP_SCHEDULE, "snapshot schedules", FEATURE_OF_SYSTEM},

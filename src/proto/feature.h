@@ -43,6 +43,8 @@
 					 */
 #define FEAT_SYSTEM_TIME   (1ull << 12) /* a step of the system time ends no session */
 #define FEAT_STORAGE_MARKS (1ull << 13) /* the service and the superblock record storage marks */
+/* They also record the last change by a user, and ranks whose storage is of another history. */
+#define FEAT_HISTORIES (1ull << 17)
 
 /* Every rank without a lease is marked down, OPC_MS_ABSENCE_CONFIRM, and copies that outlast a
  * change of the goals. */

@@ -56,6 +56,10 @@ struct rnode_conf {
 	uint32_t heartbeat_ms;      /* 0: RNODE_HEARTBEAT_MS */
 	uint32_t snapshot_every;    /* 0: RNODE_SNAPSHOT_EVERY */
 	uint32_t snapshot_trailing; /* 0: RNODE_SNAPSHOT_TRAILING */
+	/* Tells whether to take messages from that peer now; others count as lost. It may be NULL.
+	 */
+	bool (*hears)(const char *uri, void *arg);
+	void *hears_arg;
 };
 
 /* Make an empty replica; what was there is lost. group may be all zeros for a new member: then ids,

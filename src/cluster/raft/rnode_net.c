@@ -260,6 +260,8 @@ handle_messages(struct rnode *node, struct rnode_in *in)
 	peer = peer_heard(node, &env);
 	if (peer == NULL)
 		return -DER_NOMEM;
+	if (node->conf.hears != NULL && !node->conf.hears(peer->uri, node->conf.hears_arg))
+		return in->waiting ? -DER_AGAIN : 0;
 	for (i = 0; i < env.msg_nr; i++) {
 		struct raft_message msg;
 

@@ -278,6 +278,8 @@ rdb_open(const struct rdb_conf *conf, struct rdb **ret_rdb)
 	    .prefix = conf->prefix,
 	    .election_ms = conf->election_ms,
 	    .heartbeat_ms = conf->heartbeat_ms,
+	    .hears = conf->hears,
+	    .hears_arg = conf->hears_arg,
 	    .snapshot_every = conf->snapshot_every,
 	    .snapshot_trailing = conf->snapshot_trailing,
 	    .fsm =

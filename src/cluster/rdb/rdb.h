@@ -43,6 +43,8 @@ struct rdb_conf {
 	uint32_t heartbeat_ms;
 	uint32_t snapshot_every;
 	uint32_t snapshot_trailing;
+	bool (*hears)(const char *uri, void *arg); /* as in struct rnode_conf */
+	void *hears_arg;
 };
 
 /* rnode_format() makes the replica. */

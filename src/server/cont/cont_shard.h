@@ -100,6 +100,7 @@ struct cont_shard {
 	bool viewed;         /* history is kept for transactions (cont_snaps.c) */
 	struct list work[CONT_WORK_NR]; /* in a queue of the table while it waits for that */
 	uint64_t written_ns;            /* monotonic, of the last write */
+	bool user_wrote;                /* the next call of ops->wrote() is for a user's change */
 	uint64_t agg_asked;        /* epoch up to which a client wants it aggregated; 0: none */
 	struct vos_cont_conf conf; /* for when it is created */
 	struct vos_cont *vos;      /* NULL: not opened yet, or nothing was ever written here */

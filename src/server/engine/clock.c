@@ -199,6 +199,8 @@ ceiling_store_locked(struct engine *e, uint64_t ceiling)
 
 	if (leased)
 		e->sb->whole_to = engine_whole_to(e);
+	if (atomic_exchange(&e->user_wrote, false))
+		e->sb->changed = ceiling;
 	e->sb->epoch_ceiling = ceiling;
 	rc = sb_write(e->sb);
 	if (rc != 0) {

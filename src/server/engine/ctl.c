@@ -632,9 +632,8 @@ ping(struct rpc_in *in, void *arg)
 
 	rep.rank = atomic_load(&e->rank);
 	rep.incarnation = e->incarnation;
-	for (uint32_t i = 0; e->sb != NULL && i < e->sb->mark_nr; i++) {
-		ranks[rep.n_mark_ranks++] = e->sb->marks[i].rank;
-		marks[rep.n_marks++] = e->sb->marks[i].mark;
+	if (e->sb != NULL && e->sb->mark_nr > 0) {
+		rep.n_mark_ranks = rep.n_marks = sb_marks_list(e->sb, ranks, marks);
 		rep.system_uuid = msg_uuid(e->sb->system_uuid);
 	}
 	rep.mark_ranks = ranks;
@@ -643,6 +642,7 @@ ping(struct rpc_in *in, void *arg)
 	 */
 	rep.ms_replica = e->mgmt != NULL || !e->ms_tried || e->stopping;
 	engine_reply_msg(in, 0, &rep.base);
+	life_vetting_ask(e); /* the caller may have just started */
 }
 
 static void co_fn

@@ -27,6 +27,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "runtime/answers.h"
+#include "server/engine/life.h"
 #include "server/engine/usage.h"
 
 /* --- work on other xstreams --- */
@@ -157,6 +158,7 @@ engine_free(struct engine *e)
 	share_limits_fini(&e->limits);
 	engine_checks_fini(e);
 	engine_copy_fini(e);
+	life_vetting_fini(e);
 	engine_usage_fini(e);
 	free((char *)e->conf.system_name);
 	free((char *)e->conf.fault_domain);

@@ -133,6 +133,7 @@ struct engine {
 	_Atomic uint64_t time_asked_ns; /* monotonic: the request whose answer last set the clock */
 	_Atomic bool ceiling_asked;     /* a renewal is under way */
 	_Atomic bool wrote;             /* since the last mark */
+	_Atomic bool user_wrote;        /* since the last stored ceiling */
 	_Atomic uint64_t wrote_ns;      /* monotonic, coarse: the last write */
 	_Atomic bool usage_changed;     /* since the last report (usage.c) */
 	_Atomic bool ending;            /* as stopping */
@@ -183,8 +184,9 @@ struct engine {
 	uint64_t mark, first_mark; /* of this run; 0: none yet */
 	uint64_t marked_version;   /* sys_version at the last mark */
 	bool storage_passed; /* the service has let it join since its start, and since that mark: */
-	uint64_t outdated_mark; /* the service has said that the storage is older than this */
-	bool replica_outdated;  /* so the one that is stored here was not started */
+	uint64_t outdated_mark;  /* the service has said that the storage is older than this */
+	struct vetting *vetting; /* of the replica that it found at its start, or NULL */
+	bool replica_outdated;   /* so the one that is stored here was not started */
 	uint8_t cap_key[CAP_KEY_BYTES];
 	bool has_key;
 	struct co_mutex pool_ops;              /* one creation or destruction of a pool at a time */

@@ -369,6 +369,9 @@ join_once(struct engine *e)
 	Mgmt__NewsPos first_page = MGMT__NEWS_POS__INIT;
 	uint64_t sent_ns = xs_now_fresh_ns(e->sys);
 	Mgmt__StorageReport storage;
+	Mgmt__StorageMarks heard = MGMT__STORAGE_MARKS__INIT;
+	uint32_t heard_ranks[SB_MARK_MAX];
+	uint64_t heard_marks[SB_MARK_MAX];
 	Mgmt__Encryption encryption;
 	Mgmt__ClockReport clock;
 	ProtobufCMessage *rep = NULL;
@@ -386,6 +389,10 @@ join_once(struct engine *e)
 	life_clock_report(e, &clock);
 	req.clock = &clock;
 	life_storage_report(e, &storage);
+	heard.n_ranks = heard.n_marks = sb_marks_list(e->sb, heard_ranks, heard_marks);
+	heard.ranks = heard_ranks;
+	heard.marks = heard_marks;
+	storage.heard = &heard;
 	req.storage = &storage;
 	req.release = release_own();
 	req.encryption = engine_encryption(e, &encryption);

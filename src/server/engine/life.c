@@ -411,29 +411,23 @@ static int co_fn
 start_mgmt(struct engine *e)
 {
 	struct mgmt_conf mc;
-	uint64_t missed;
 	int rc;
 
-	e->hints = (struct mgmt_hints){.replica_uri = hint_uri, .arg = e};
+	e->hints =
+	    (struct mgmt_hints){.replica_uri = hint_uri, .hears = life_vetting_hears, .arg = e};
 	mc = mgmt_conf_of(e);
 	co_mutex_lock(&e->ms_start);
-	missed = life_missed_mark(e);
-	rc = mgmt_start(&mc, &e->mgmt);
-	/* A replica that an administrator has made the only one is right by that decision. */
-	if (rc == 0 && missed != 0 && !mgmt_is_alone(e->mgmt)) {
-		log_crit(
-		    "the replica of the management service stored here is older than the others "
-		    "know it; it does not vote, and they replace it. If they have no majority, "
-		    "put the newer storage back, or run 'daos_server ms recover' where it is");
-		mgmt_stop(e->mgmt);
-		e->replica_outdated = true;
-		life_note_outdated(e, missed);
-		rc = -DER_NONEXIST;
+	rc = life_vetting_begin(e);
+	if (rc != 0) {
+		co_mutex_unlock(&e->ms_start);
+		return rc;
 	}
+	rc = mgmt_start(&mc, &e->mgmt);
 	if (rc != 0)
 		e->mgmt = NULL;
 	e->ms_tried = true;
 	co_mutex_unlock(&e->ms_start);
+	life_vetting_started(e);
 	if (rc == 0)
 		return 0;
 	if (rc != -DER_NONEXIST) {
@@ -478,6 +472,7 @@ life_revive_mgmt(struct engine *e)
 		revive_later(e);
 	}
 	co_mutex_unlock(&e->ms_start);
+	life_vetting_started(e);
 }
 
 int co_fn

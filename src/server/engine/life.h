@@ -46,8 +46,21 @@ int co_fn life_ceiling_restore(struct engine *e, uint64_t mark);
 void co_fn life_mark(struct engine *e);
 void life_storage_report(struct engine *e, Mgmt__StorageReport *ret_report);
 void life_take_marks(struct engine *e, const Mgmt__StorageMarks *marks); /* may be NULL */
-/* For storage with a replica: a mark above its ceiling that the other replicas know, or 0. */
-uint64_t co_fn life_missed_mark(struct engine *e);
+
+/* --- vetting.c --- */
+
+/* Ask the other engines about this storage, before its replica starts. -DER_NOMEM. */
+int co_fn life_vetting_begin(struct engine *e);
+/* Act on their answers, after an attempt to start the replica. */
+void co_fn life_vetting_started(struct engine *e);
+/* Ask those again that have not answered. */
+void life_vetting_ask(struct engine *e);
+/* Tell whether the replica may take messages from the peer at this address. */
+bool life_vetting_hears(const char *uri, void *engine);
+/* Stop the replica that the engine found at its start, because the storage is older than the mark.
+ */
+void co_fn life_vetting_fail(struct engine *e, uint64_t mark);
+void life_vetting_fini(struct engine *e);
 
 /* --- outdated.c --- */
 

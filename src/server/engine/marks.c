@@ -1,10 +1,7 @@
 /*
  * The engine's part in detecting storage from the past (server/mgmt/leader/marks.c): it makes and
  * reports its marks.
- *
- * A replica of the management service must not vote with an outdated log, and it would vote before
- * any leader can judge it. So every engine also stores the marks of the ranks that have a replica,
- * and an engine asks the other replicas' engines before it starts its own.
+ * It also stores the marks of the ranks that have a replica of the service, for vetting.c.
  */
 #define LOG_FACILITY "engine"
 
@@ -18,7 +15,7 @@
 #include "proto/opcodes.h"
 #include "server/engine/storage/stamps.h"
 
-enum { ASK_PEER_MS = 500, PAUSE_MS = 750, COARSE_MS = 50 };
+enum { PAUSE_MS = 750, COARSE_MS = 50 };
 
 static bool
 has_marks(const struct engine *e)
@@ -182,91 +179,4 @@ target_stamped(const struct pool_shard *shard, void *arg)
 	uuid_copy(m->stamp.pool, shard->uuid);
 	atomic_fetch_add(&t->engine->stamp_msg_nr, 1);
 	xs_post(t->engine->sys, &m->msg);
-}
-
-struct peer_ask {
-	struct engine *e;
-	const char *uri;
-	uint64_t mark;
-};
-
-/* This rank's mark as the other engine knows it, if the storage is older. Otherwise 0. */
-static uint64_t
-mark_missed(const struct superblock *sb, const Eng__PingRep *rep)
-{
-	if (rep->system_uuid.len != sizeof(uuid_t) ||
-	    uuid_compare(rep->system_uuid.data, sb->system_uuid) != 0)
-		return 0;
-	for (size_t i = 0; i < rep->n_mark_ranks && i < rep->n_marks; i++)
-		if (rep->mark_ranks[i] == sb->rank && rep->marks[i] > sb->epoch_ceiling)
-			return rep->marks[i];
-	return 0;
-}
-
-/* Returns whether the peer has answered. */
-static bool co_fn
-peer_ask_once(struct peer_ask *ask, struct rpc_peer *peer, uint64_t deadline_ns)
-{
-	struct rpc_call call = {.opc = OPC_ENG_PING, .deadline_ns = deadline_ns};
-	bool answered = rpc_call_send(ask->e->ep, peer, &call) == 0;
-	Eng__PingRep *rep = NULL;
-
-	if (answered && call.status == 0)
-		rep = eng__ping_rep__unpack(NULL, call.reply_len, call.reply);
-	if (rep != NULL) {
-		ask->mark = mark_missed(ask->e->sb, rep);
-		eng__ping_rep__free_unpacked(rep, NULL);
-	}
-	rpc_call_fini(&call);
-	return answered;
-}
-
-/* A peer that has not seen this machine go sends its first answer over the old connection. */
-static int co_fn
-peer_ask_run(void *arg)
-{
-	struct peer_ask *ask = arg;
-	uint64_t deadline_ns = xs_now_ns(ask->e->sys) + ASK_PEER_MS * 1000000ull;
-	struct rpc_peer *peer;
-
-	if (rpc_peer_get(ask->e->ep, ask->uri, &peer) != 0)
-		return 0;
-	if (!peer_ask_once(ask, peer, deadline_ns) && xs_now_ns(ask->e->sys) < deadline_ns)
-		(void)peer_ask_once(ask, peer, deadline_ns);
-	rpc_peer_put(peer);
-	return 0;
-}
-
-static bool
-is_asked(const struct engine *e, const struct peer_ask *asks, uint32_t nr, const char *uri)
-{
-	for (uint32_t i = 0; i < nr; i++)
-		if (strcmp(asks[i].uri, uri) == 0)
-			return true;
-	return strcmp(uri, e->uri) == 0;
-}
-
-/* The copy may not know all replicas yet, so it also asks the configured addresses. */
-uint64_t co_fn
-life_missed_mark(struct engine *e)
-{
-	struct peer_ask asks[SB_URI_MAX];
-	struct co_group group;
-	const char *uri;
-	uint32_t nr = 0;
-	uint64_t mark = 0;
-
-	if (!has_marks(e) || !mgmt_is_stored(e->sys, e->conf.dir))
-		return 0;
-	co_group_init(&group);
-	for (uint32_t i = 0; nr < SB_URI_MAX && (uri = e->hints.replica_uri(i, e)) != NULL; i++) {
-		if (is_asked(e, asks, nr, uri))
-			continue;
-		asks[nr] = (struct peer_ask){.e = e, .uri = uri};
-		(void)co_group_spawn(&group, peer_ask_run, &asks[nr++]);
-	}
-	(void)co_group_join(&group);
-	for (uint32_t i = 0; i < nr; i++)
-		mark = asks[i].mark > mark ? asks[i].mark : mark;
-	return mark;
 }

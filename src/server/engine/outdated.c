@@ -227,6 +227,7 @@ life_outdated(struct engine *e, const Mgmt__Outdated *outdated)
 		return -DER_PROTO;
 	if (outdated->mark != e->outdated_mark) {
 		life_note_outdated(e, outdated->mark);
+		life_vetting_fail(e, outdated->mark);
 		return 0;
 	}
 	if (outdated->verdict == OUTDATED_DISCARD || outdated->verdict == OUTDATED_SPARE)

@@ -135,6 +135,9 @@ svc_wrote(void *arg, struct cont_shard *cont)
 	cont_work_set(cont, CONT_DIRTY, true);
 	cont->written_ns = xs_now_ns(t->xs);
 	t->wrote_ns = cont->written_ns;
+	if (cont->user_wrote && !atomic_load_explicit(&t->engine->user_wrote, memory_order_relaxed))
+		atomic_store(&t->engine->user_wrote, true);
+	cont->user_wrote = false;
 	target_mark_soon(t);
 	if (!t->agg_urgent && cont_snaps_view_pressed(cont)) {
 		t->agg_urgent = true;

@@ -25,6 +25,7 @@ struct mgmt;
 /* Where an engine that is no replica sends those who ask: uris of replicas it knows, NULL ends. */
 struct mgmt_hints {
 	const char *(*replica_uri)(uint32_t i, void *arg);
+	bool (*hears)(const char *uri, void *arg); /* as in struct rnode_conf */
 	void *arg;
 };
 

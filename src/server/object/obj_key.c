@@ -5,6 +5,7 @@
 
 #include "cluster/map/ec_layout.h"
 #include "net/rpc/rpc_alive.h"
+#include "server/cont/cont_change.h"
 #include "server/object/directory/directory.h"
 #include "server/object/wide/wide_internal.h"
 #include "server/rebuild/move.h"
@@ -103,8 +104,10 @@ obj_punch_entered(struct obj_svc *svc, struct rpc_in *in, const struct obj_punch
 	if (rc == 0)
 		rc = punch_run(svc, in, cont, m, vos, rep);
 	pool_plain_end(cont->pool, map_ver);
-	if (rc == 0 && rep->done && vos != NULL)
+	if (rc == 0 && rep->done && vos != NULL) {
+		cont_note_change(cont, m->head.oid);
 		svc->ops->wrote(svc->ops_arg, cont);
+	}
 	return rc;
 }
 

@@ -25,6 +25,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "net/rpc/rpc_alive.h"
+#include "server/cont/cont_change.h"
 #include "server/dtx/dtx_internal.h"
 #include "server/object/obj_quota.h"
 #include "cluster/map/ec_layout.h"
@@ -230,6 +231,7 @@ update_run(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m, struc
 	if (rc == -DER_ALREADY)
 		rc = 0; /* a repeated request: the first one's work stands */
 	if (rc == 0) {
+		cont_note_change(cont, m->head.oid);
 		svc->ops->wrote(svc->ops_arg, cont);
 		*ret_epoch = epoch;
 	}

@@ -12,6 +12,7 @@
 #include "base/cleanup.h"
 #include "base/log.h"
 #include "client/control/http.h"
+#include "server/control/recovery/histories.h"
 #include "server/control/recovery/recover.h"
 #include "server/control/storage/keys.h"
 #include "server/control/storage/storage.h"
@@ -89,6 +90,8 @@ rank_show(const struct survey *s, const struct st_rank *rank, struct cli_table *
 
 	if (f == NULL)
 		engine = survey_is_silent(s, rank) ? "no answer" : "storage lost";
+	else if (survey_is_outdated(s, f))
+		engine = "outdated";
 	if (h->replica_damaged)
 		no_replica = "damaged";
 	else if (rank->raft_id != 0)
@@ -103,8 +106,17 @@ rank_show(const struct survey *s, const struct st_rank *rank, struct cli_table *
 			 image_json(h->replica), "copy", image_json(h->copy));
 }
 
+static bool
+has_two_histories(struct survey *s)
+{
+	CLEANUP(histories_fini)
+	struct histories h = {0};
+
+	return histories_find(s, &h) == 0 && h.parted;
+}
+
 static const char *
-verdict_of(const struct survey *s, struct quorum q, const char **ret_advice)
+verdict_of(struct survey *s, struct quorum q, const char **ret_advice)
 {
 	for (uint32_t i = 0; i < s->found_nr; i++) {
 		*ret_advice = "A recovery is unfinished. Start all servers to complete it.";
@@ -114,6 +126,10 @@ verdict_of(const struct survey *s, struct quorum q, const char **ret_advice)
 	*ret_advice = "The service is running.";
 	if (s->service_at != NULL || q.running_nr > q.nr / 2)
 		return "running";
+	*ret_advice = "The ranks have two different histories. Stop a server, and run 'daos_server "
+		      "ms recover' there.";
+	if (has_two_histories(s))
+		return "diverged";
 	*ret_advice = "The service is stopped. Start its servers and ranks.";
 	if (q.intact_nr > q.nr / 2)
 		return "stopped";
@@ -202,8 +218,15 @@ static int
 recover(struct cli *cli, struct survey *s)
 {
 	json_t *report = NULL;
-	int rc = recover_run(s, cli_flag(cli, "force"), &report);
+	const char *keep = cli_value(cli, "keep-rank");
+	CLEANUP(freep)
+	uint32_t *ranks = NULL;
+	uint32_t nr = 0;
+	int rc;
 
+	if (keep != NULL && (cli_ranks_parse(keep, &ranks, &nr) != 0 || nr != 1))
+		return survey_fail(s, -DER_INVAL, "--keep-rank takes the number of one rank");
+	rc = recover_run(s, cli_flag(cli, "force"), nr > 0 ? ranks[0] : MGMT_RANK_NONE, &report);
 	if (rc != 0)
 		return rc;
 	report_print(cli_out(cli), report);
@@ -277,16 +300,17 @@ run_restore(struct cli *cli)
 static const struct cli_opt opts[] = {
     {"path", 'p', "FILE", "the backup", false},
     {"force", 'f', NULL, "go on although servers are silent, or something may be lost", false},
+    {"keep-rank", 0, "RANK", "of two histories, keep the one that this rank has", false},
     {"config", 'o', "FILE", "configuration (default " CONF_DIR_DEFAULT "/daos_server.yml)", false},
     {"ignore-config", 0, NULL, "refused: the storage is named there", false},
     {"insecure", 'i', NULL, "ask the other servers without certificates", false},
     {0},
 };
-/* Each command has one option more than the next. */
+/* Each command has the options of the next, and more. */
 const struct cli_cmd recovery_cmds[] = {
     {"restore", NULL, "rebuild the service from a backup", NULL, opts, NULL, run_restore, 0, 0},
     {"recover", NULL, "rebuild the service from this server's replica", NULL, opts + 1, NULL,
      run_recover, 0, 0},
-    {"status", NULL, "what each rank holds of the service", NULL, opts + 2, NULL, run_status, 0, 0},
+    {"status", NULL, "what each rank holds of the service", NULL, opts + 3, NULL, run_status, 0, 0},
     {0},
 };

@@ -42,7 +42,9 @@ identity_take(struct reading *r, const struct superblock *sb)
 	uuid_t *uuids = arena_alloc(r->arena, (sb->pool_nr + 2) * sizeof(uuid_t));
 
 	h->pools = arena_alloc(r->arena, sb->pool_nr * sizeof(*h->pools));
-	if (uuids == NULL || h->pools == NULL)
+	h->mark_ranks = arena_alloc(r->arena, SB_MARK_MAX * sizeof(*h->mark_ranks));
+	h->marks = arena_alloc(r->arena, SB_MARK_MAX * sizeof(*h->marks));
+	if (uuids == NULL || h->pools == NULL || h->mark_ranks == NULL || h->marks == NULL)
 		return -DER_NOMEM;
 	for (h->n_pools = 0; h->n_pools < sb->pool_nr; h->n_pools++) {
 		uuid_copy(uuids[2 + h->n_pools], sb->pools[h->n_pools].uuid);
@@ -54,6 +56,10 @@ identity_take(struct reading *r, const struct superblock *sb)
 	h->system_uuid = msg_uuid(uuids[1]);
 	h->rank = sb->rank;
 	h->features = sb->features;
+	h->ceiling = sb->epoch_ceiling;
+	h->recorded = sb->recorded;
+	h->changed = (sb->features & FEAT_HISTORIES) != 0 ? sb->changed : sb->epoch_ceiling;
+	h->n_mark_ranks = h->n_marks = sb_marks_list(sb, h->mark_ranks, h->marks);
 	return 0;
 }
 

@@ -24,6 +24,7 @@
 #include "base/mem.h"
 #include "client/cmdline/cli.h"
 #include "runtime/xs.h"
+#include "server/control/recovery/histories.h"
 #include "server/mgmt/recovery/reconcile.h"
 #include "server/mgmt/undelete/kept.h"
 
@@ -33,6 +34,9 @@ enum { GENERATION_FROM_S = 1767225600, GENERATION_S = 16, GENERATION_TIME_MAX = 
 struct recovery {
 	struct survey *s;
 	bool force;
+	uint32_t keep_rank; /* as in recover_run() */
+	struct histories histories;
+	const struct history *given_up;          /* of those, or NULL */
 	struct dev_dir *dirs[SERVER_ENGINE_MAX]; /* locked */
 	struct candidate source;
 	struct candidate chosen;
@@ -88,6 +92,7 @@ recovery_fini(struct recovery *r)
 	for (uint32_t i = 0; i < SERVER_ENGINE_MAX; i++)
 		dev_dir_close(r->dirs[i]);
 	state_destroy(r->st);
+	histories_fini(&r->histories);
 	json_decref(r->newer);
 	json_decref(r->warnings);
 }
@@ -103,7 +108,8 @@ alive_refuse(struct survey *s)
 		return survey_fail(
 		    s, -DER_BUSY,
 		    "the management service is running and answers through %s, so it "
-		    "needs no recovery",
+		    "needs no recovery; if 'dmg system query' calls it outdated, run 'dmg system "
+		    "stop --force' first",
 		    s->service_at);
 	if (q.running_nr > q.nr / 2)
 		return survey_fail(
@@ -176,6 +182,56 @@ choose(struct recovery *r)
 	return doubt(r, what, "start their servers and ranks instead, or add --force");
 }
 
+static bool
+history_has(const struct history *one, uint32_t rank)
+{
+	return one != NULL && u32s_has(one->ranks, one->rank_nr, rank);
+}
+
+static int
+history_choose(struct recovery *r)
+{
+	const struct history *two = r->histories.two;
+	char texts[2][HISTORY_TEXT_LEN];
+	int kept = two[1].changed != 0;
+
+	history_text(&two[0], texts[0]);
+	history_text(&two[1], texts[1]);
+	if (history_has(&two[0], r->keep_rank) || history_has(&two[1], r->keep_rank))
+		kept = history_has(&two[1], r->keep_rank);
+	else if (r->keep_rank != MGMT_RANK_NONE)
+		return survey_fail(r->s, -DER_INVAL,
+				   "--keep-rank: rank %u is in neither of the two histories; name "
+				   "one of %s or of %s",
+				   r->keep_rank, texts[0], texts[1]);
+	else if (two[0].changed != 0 && two[1].changed != 0)
+		return survey_fail(
+		    r->s, -DER_NO_PERM,
+		    "the system has two histories, and users have changed data in both: that "
+		    "of %s, and that of %s; choose one with 'daos_server ms recover "
+		    "--keep-rank=%u' or '--keep-rank=%u', and the changes of the other are lost",
+		    texts[0], texts[1], two[0].ranks[0], two[1].ranks[0]);
+	r->chosen = two[kept].newest;
+	r->given_up = &two[!kept];
+	if (r->source.at != NULL && history_has(r->given_up, r->source.at->h->rank))
+		r->source = r->chosen;
+	note(&(struct notes){line_add, r->warnings},
+	     "the system has two histories; that of %s is kept; that of %s is given up, and its "
+	     "storage "
+	     "counts as outdated",
+	     texts[kept], texts[!kept]);
+	return 0;
+}
+
+/* Nothing counts that such storage knows. */
+static bool
+is_given_up(const struct recovery *r, const Rec__Holding *h)
+{
+	const struct st_rank *rank = state_rank(r->st, h->rank);
+
+	return history_has(r->given_up, h->rank) || (rank != NULL && rank->diverged_at != 0);
+}
+
 static int
 state_assemble(struct recovery *r)
 {
@@ -195,7 +251,9 @@ state_assemble(struct recovery *r)
 			r->rebirth.maps_doubtful = false;
 		if (version_known(h) > r->rebirth.known_version)
 			r->rebirth.known_version = version_known(h);
-		rc = h->news != NULL ? reconcile_news(r->st, h->news, &warnings) : 0;
+		rc = h->news != NULL && !is_given_up(r, h)
+			 ? reconcile_news(r->st, h->news, &warnings)
+			 : 0;
 		if (rc != 0)
 			survey_fail(s, rc,
 				    "the pool maps of rank %u do not fit the newest state that was "
@@ -207,6 +265,9 @@ state_assemble(struct recovery *r)
 	if (rc == 0) {
 		reconcile_compare(source, r->st, &newer);
 		reconcile_counters(r->st, s->st);
+		if (r->given_up != NULL)
+			history_give_up(s, &r->histories, r->given_up, r->st);
+		histories_take_marks(s, r->st);
 	}
 	state_destroy(source);
 	return rc;
@@ -268,7 +329,7 @@ strangers_doubt(struct recovery *r)
 	for (uint32_t i = 0; i < r->s->found_nr; i++) {
 		const Rec__Holding *h = r->s->found[i]->h;
 
-		for (size_t k = 0; rc == 0 && k < h->n_pools; k++) {
+		for (size_t k = 0; rc == 0 && !is_given_up(r, h) && k < h->n_pools; k++) {
 			if (h->pools[k].len != sizeof(uuid_t) ||
 			    state_pool(r->st, h->pools[k].data) != NULL)
 				continue;
@@ -291,8 +352,15 @@ strangers_doubt(struct recovery *r)
 static int
 plan(struct recovery *r)
 {
-	int rc = choose(r);
+	int rc = histories_find(r->s, &r->histories);
 
+	if (rc == 0 && r->keep_rank != MGMT_RANK_NONE && state_rank(r->s->st, r->keep_rank) == NULL)
+		rc = survey_fail(r->s, -DER_NONEXIST,
+				 "--keep-rank: the system has no rank %u; 'daos_server ms status' "
+				 "lists the ranks",
+				 r->keep_rank);
+	if (rc == 0)
+		rc = r->histories.parted ? history_choose(r) : choose(r);
 	if (rc == 0)
 		rc = silent_doubt(r);
 	if (rc == 0)
@@ -339,9 +407,12 @@ image_store(struct dev_dir *dir, const char *name, const Rec__Image *image)
 static int co_fn
 pending_write(void *arg)
 {
-	const struct recovery *r = arg;
+	struct recovery *r = arg;
+	Rec__Image image = *r->chosen.image;
 
-	return image_store(r->dirs[r->home->h->engine], PENDING_FILE, r->chosen.image);
+	image.keep_rank = &r->keep_rank;
+	image.n_keep_rank = r->keep_rank != MGMT_RANK_NONE;
+	return image_store(r->dirs[r->home->h->engine], PENDING_FILE, &image);
 }
 
 static int co_fn
@@ -476,11 +547,14 @@ report_of(const struct recovery *r)
 }
 
 int
-recover_run(struct survey *s, bool force, json_t **ret_report)
+recover_run(struct survey *s, bool force, uint32_t keep_rank, json_t **ret_report)
 {
 	CLEANUP(recovery_fini)
-	struct recovery r = {
-	    .s = s, .force = force, .newer = json_array(), .warnings = json_array()};
+	struct recovery r = {.s = s,
+			     .force = force,
+			     .keep_rank = keep_rank,
+			     .newer = json_array(),
+			     .warnings = json_array()};
 	int rc = source_find(&r);
 
 	if (rc == 0)
@@ -541,6 +615,8 @@ resume_once(struct survey *s, bool last)
 
 	if (rc == 0)
 		rc = holding_run(pending_read, &r);
+	r.keep_rank =
+	    rc == 0 && s->given->n_keep_rank > 0 ? s->given->keep_rank[0] : MGMT_RANK_NONE;
 	if (rc == 0)
 		rc = source_find(&r);
 	if (rc == 0)

@@ -111,12 +111,19 @@ survey_fini(struct survey *s)
 
 /* --- images --- */
 
-static void
-consider(struct candidate *best, struct candidate c, uint64_t generation_max)
+void
+survey_consider(struct candidate *best, struct candidate c, uint64_t generation_max)
 {
 	if (c.image != NULL && generation_of(c.image->sys_version) <= generation_max &&
 	    image_is_newer(c.image, best->image))
 		*best = c;
+}
+
+void
+survey_consider_found(struct candidate *best, const struct found *f, uint64_t generation_max)
+{
+	survey_consider(best, (struct candidate){f->h->replica, f, true}, generation_max);
+	survey_consider(best, (struct candidate){f->h->copy, f, false}, generation_max);
 }
 
 struct candidate
@@ -124,13 +131,9 @@ survey_newest(const struct survey *s, uint64_t generation_max)
 {
 	struct candidate best = {0};
 
-	consider(&best, (struct candidate){.image = s->given}, generation_max);
-	for (uint32_t i = 0; i < s->found_nr; i++) {
-		const struct found *f = s->found[i];
-
-		consider(&best, (struct candidate){f->h->replica, f, true}, generation_max);
-		consider(&best, (struct candidate){f->h->copy, f, false}, generation_max);
-	}
+	survey_consider(&best, (struct candidate){.image = s->given}, generation_max);
+	for (uint32_t i = 0; i < s->found_nr; i++)
+		survey_consider_found(&best, s->found[i], generation_max);
 	return best;
 }
 
@@ -307,6 +310,20 @@ survey_is_silent(const struct survey *s, const struct st_rank *rank)
 	return true;
 }
 
+bool
+survey_is_outdated(const struct survey *s, const struct found *f)
+{
+	/* A running engine may have raised its ceiling since it was read. */
+	for (uint32_t i = 0; s->service_at == NULL && f->h->ceiling != 0 && i < s->found_nr; i++) {
+		const Rec__Holding *h = s->found[i]->h;
+
+		for (size_t k = 0; k < h->n_mark_ranks && k < h->n_marks; k++)
+			if (h->mark_ranks[k] == f->h->rank && h->marks[k] > f->h->ceiling)
+				return true;
+	}
+	return false;
+}
+
 struct quorum
 survey_quorum(const struct survey *s)
 {
@@ -317,6 +334,10 @@ survey_quorum(const struct survey *s)
 		const struct found *f = rank->raft_id != 0 ? survey_rank(s, rank) : NULL;
 		bool intact = f != NULL && f->h->replica != NULL && f->h->raft_id == rank->raft_id;
 
+		if (intact && survey_is_outdated(s, f)) {
+			q.outdated_nr++;
+			intact = false;
+		}
 		q.nr += rank->raft_id != 0;
 		q.intact_nr += intact;
 		q.running_nr += intact && f->h->running;

@@ -43,6 +43,10 @@ int survey_init(struct survey *s, const struct server_conf *conf);
 int survey_ask(struct survey *s);
 void survey_fini(struct survey *s);
 
+/* Make c, or an image of that storage, the best one if it is newer and of at most this generation.
+ */
+void survey_consider(struct candidate *best, struct candidate c, uint64_t generation_max);
+void survey_consider_found(struct candidate *best, const struct found *f, uint64_t generation_max);
 /* The newest image up to this generation. */
 struct candidate survey_newest(const struct survey *s, uint64_t generation_max);
 /* Fetches the image if it is on another server. *ret_st is a new state. */
@@ -51,12 +55,15 @@ int survey_state(struct survey *s, struct candidate *c, struct state **ret_st);
 const struct found *survey_rank(const struct survey *s, const struct st_rank *rank);
 /* Has neither its storage been seen, nor its server answered? */
 bool survey_is_silent(const struct survey *s, const struct st_rank *rank);
+/* Tell whether another rank knows a mark that this storage lacks. */
+bool survey_is_outdated(const struct survey *s, const struct found *f);
 
 /* The replicas that the newest state has. */
 struct quorum {
 	uint32_t nr;
 	uint32_t intact_nr;
-	uint32_t running_nr; /* of the intact ones */
+	uint32_t outdated_nr; /* would be intact, but do not vote */
+	uint32_t running_nr;  /* of the intact ones */
 	uint32_t silent_nr;
 };
 struct quorum survey_quorum(const struct survey *s);

@@ -223,6 +223,7 @@ tx_keep(struct dtx_svc *svc, struct cont_shard *cont, const struct tx_keep *k, u
 		rc = too_late(vos, &ref);
 	switch (rc) {
 	case 0:
+		cont->user_wrote = true;
 		svc->ops->wrote(svc->ops_arg, cont);
 		/* Yes only to those who have our map; an intent that stays is asked about. */
 		return cont->pool->map_ver == k->map_ver ? 0 : -DER_STALE;

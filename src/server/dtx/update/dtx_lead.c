@@ -13,6 +13,7 @@
 
 #include "base/hlc.h"
 #include "net/rpc/rpc_alive.h"
+#include "server/cont/cont_change.h"
 #include "server/dtx/dtx_absence.h"
 #include "server/dtx/dtx_internal.h"
 #include "server/dtx/dtx_vote.h"
@@ -410,6 +411,8 @@ decide(struct attempt *at)
 		  SHARD_P(at->c->head->oid, at->c->head->shard));
 	at->held = 0;
 	svc->stats.led_nr++;
+	if (at->c->opc != OPC_EC_FOLD)
+		cont_note_change(at->c->cont, at->c->head->oid);
 	svc->ops->wrote(svc->ops_arg, at->c->cont);
 	for (uint32_t i = 0; i < at->nr; i++)
 		(at->c->patient ? dtx_tell_later : dtx_tell)(svc, at->c->cont,

@@ -12,6 +12,8 @@
 #include <string.h>
 
 #include "base/hlc.h"
+#include "cluster/map/ec_layout.h"
+#include "server/cont/cont_change.h"
 #include "server/dtx/dtx_internal.h"
 #include "server/rebuild/move.h"
 #include "store/vos/vos.h"
@@ -136,6 +138,8 @@ dtx_keep(struct dtx_svc *svc, struct cont_shard *cont, const struct obj_head *he
 			  SHARD_P(head->oid, head->shard));
 	else
 		dtx_log_state(&ref, "kept", rc);
+	if (rc == 0 && op->op_nr < EC_OP_FOLD)
+		cont_note_change(cont, head->oid);
 	return kept(svc, cont, head, map_ver, rc, &conflict, ret_clock);
 }
 

@@ -30,6 +30,8 @@ marks_encode(const struct superblock *sb, struct codec_wr *wr)
 {
 	codec_wr_u64(wr, sb->whole_to);
 	codec_wr_u64(wr, sb->recorded);
+	if ((sb->features & FEAT_HISTORIES) != 0)
+		codec_wr_u64(wr, sb->changed);
 	codec_wr_varint(wr, sb->mark_nr);
 	for (uint32_t i = 0; i < sb->mark_nr; i++) {
 		codec_wr_u32(wr, sb->marks[i].rank);
@@ -42,6 +44,8 @@ marks_decode(struct superblock *sb, struct codec_rd *rd)
 {
 	sb->whole_to = codec_rd_u64(rd);
 	sb->recorded = codec_rd_u64(rd);
+	if ((sb->features & FEAT_HISTORIES) != 0)
+		sb->changed = codec_rd_u64(rd);
 	sb->mark_nr = (uint32_t)codec_rd_varint_max(rd, SB_MARK_MAX);
 	for (uint32_t i = 0; i < sb->mark_nr; i++) {
 		sb->marks[i].rank = codec_rd_u32(rd);
@@ -434,4 +438,14 @@ sb_set_uris(struct superblock *sb, char *const *uris, size_t nr)
 			memcpy(sb->uris[sb->uri_nr++], uris[i], len + 1);
 	}
 	return old_nr != sb->uri_nr || memcmp(old, sb->uris, sizeof(old)) != 0;
+}
+
+uint32_t
+sb_marks_list(const struct superblock *sb, uint32_t ranks[SB_MARK_MAX], uint64_t marks[SB_MARK_MAX])
+{
+	for (uint32_t i = 0; i < sb->mark_nr; i++) {
+		ranks[i] = sb->marks[i].rank;
+		marks[i] = sb->marks[i].mark;
+	}
+	return sb->mark_nr;
 }

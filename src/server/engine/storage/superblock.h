@@ -52,8 +52,9 @@ struct superblock {
 	uint32_t uri_nr;
 	uint64_t features; /* of the system (proto/feature.h) */
 	/* stored only with FEAT_STORAGE_MARKS (marks.c) */
-	uint64_t whole_to;                 /* as in Mgmt.JoinReq; 0: it follows from the ceiling */
-	uint64_t recorded;                 /* as in Mgmt.StorageReport */
+	uint64_t whole_to; /* as in Mgmt.JoinReq; 0: it follows from the ceiling */
+	uint64_t recorded; /* as in Mgmt.StorageReport */
+	uint64_t changed;  /* the first ceiling after a user's last write; FEAT_HISTORIES */
 	struct sb_mark marks[SB_MARK_MAX]; /* of the ranks with a replica */
 	uint32_t mark_nr;
 	struct sb_stamp *stamps; /* by pool and target */
@@ -76,6 +77,10 @@ int co_fn sb_open(struct dev_dir *dir, struct xs *xs, struct superblock **ret_sb
 /* Durable in both slots on return. After an error this state or the one before is stored. */
 int co_fn sb_write(struct superblock *sb);
 void sb_close(struct superblock *sb); /* NULL is fine */
+
+/* Copy the marks into two arrays, as messages have them, and return their number. */
+uint32_t sb_marks_list(const struct superblock *sb, uint32_t ranks[SB_MARK_MAX],
+		       uint64_t marks[SB_MARK_MAX]);
 
 struct sb_pool *sb_pool_find(struct superblock *sb, const uuid_t uuid);
 /* In memory only. -DER_EXIST, -DER_NOSPACE. */

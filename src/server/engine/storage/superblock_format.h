@@ -6,7 +6,8 @@
  *	body:	uuid 16 | system uuid 16 | system name str | rank 4 | target_nr 4 | epoch_ceiling 8
  *		| v pool_nr, (uuid 16, scm 8, nvme 8, data_thresh 4) each | v uri_nr, str each
  *		| features 8 (not in version 1)
- *		| with FEAT_STORAGE_MARKS: whole_to 8, recorded 8, v mark_nr, (rank 4, mark 8) each,
+ *		| with FEAT_STORAGE_MARKS: whole_to 8, recorded 8, changed 8 (with FEAT_HISTORIES),
+ *		  v mark_nr, (rank 4, mark 8) each,
  *		  and up to the end as many stamps as fit: (v pool index, v target, v stamp) each
  *
  * The checksum covers everything behind it up to the end of the body.

@@ -235,6 +235,8 @@ state_apply(struct state *st, const void *buf, size_t len, void **ret_reply, siz
 		rc = -DER_UNINIT;
 	else
 		rc = apply_once(&a);
+	if (rc == 0)
+		apply_note_change(&a);
 	ms__cmd__free_unpacked(cmd, NULL);
 	*ret_reply = a.reply;
 	*ret_len = a.reply_len;

@@ -117,6 +117,7 @@ int apply_pool_upgrade(struct ap *a);
 
 /* --- apply_marks.c --- */
 
+void apply_note_change(struct ap *a); /* after each command that has succeeded */
 int apply_storage_marks(struct ap *a);
 int apply_storage_outdated(struct ap *a);
 int apply_storage_accept(struct ap *a);

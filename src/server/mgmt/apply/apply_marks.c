@@ -7,6 +7,22 @@
 #include "server/mgmt/state/prop.h"
 #include "server/mgmt/state/state_cost.h"
 
+/* Membership, maps, handles and scheduled snapshots change without a user's wish to keep them. */
+void
+apply_note_change(struct ap *a)
+{
+	static const uint32_t kinds[] = {
+	    MS_CMD_POOL_READY,    MS_CMD_POOL_DESTROY,     MS_CMD_POOL_PROP_SET,
+	    MS_CMD_POOL_ATTR_SET, MS_CMD_POOL_ATTR_DEL,    MS_CMD_CONT_CREATE,
+	    MS_CMD_CONT_DESTROY,  MS_CMD_CONT_PROP_SET,    MS_CMD_CONT_ATTR_SET,
+	    MS_CMD_CONT_ATTR_DEL, MS_CMD_CONT_SNAP_CREATE, MS_CMD_CONT_SNAP_DESTROY,
+	    MS_CMD_QUOTA_SET};
+
+	for (size_t i = 0; i < sizeof(kinds) / sizeof(*kinds); i++)
+		if (a->cmd->kind == kinds[i] && (a->st->features & FEAT_HISTORIES) != 0)
+			a->st->changed_ms = a->st->now_ms;
+}
+
 /* A higher mark comes from an engine that has joined, so whatever was decided is done. */
 int
 apply_storage_marks(struct ap *a)
@@ -67,6 +83,7 @@ apply_storage_outdated(struct ap *a)
 
 	if (rank == NULL)
 		return -DER_NONEXIST;
+	rank->diverged_at = 0; /* its mark is now above its ceiling */
 	if ((rank->mark_flags & MARK_SPARING) != 0)
 		return 0; /* the engine goes on by the first record */
 	rank->mark_flags |= MARK_DISCARDING | a->cmd->state;

@@ -59,23 +59,23 @@ health_storage_ages(struct health *h)
 	}
 	if (nr == 0)
 		return;
-	health_add(
-	    h,
-	    &(struct finding){
-		.kind = "service_outdated",
-		.severity = HEALTH_CRITICAL,
-		.ranks = h->scratch,
-		.rank_nr = nr,
-		.explains_ranks = true,
-		.text = health_text(
-		    h,
-		    "%s newer storage than the management service, so no rank serves. Put the "
-		    "newer storage of the service's replicas back, or go on without these ranks. "
-		    "'dmg system accept-storage' would mix old and new data.",
-		    findings_of_ranks(h->findings, h->scratch, nr, "has", "have")),
-		.command = health_text(h, "dmg system exclude --ranks=%s",
-				       health_ranks_text(h, h->scratch, nr)),
-	    });
+	health_add(h, &(struct finding){
+			  .kind = "service_outdated",
+			  .severity = HEALTH_CRITICAL,
+			  .ranks = h->scratch,
+			  .rank_nr = nr,
+			  .explains_ranks = true,
+			  .text = health_text(
+			      h,
+			      "%s newer storage than the management service, so no rank serves. To "
+			      "keep the newer "
+			      "data, run 'dmg system stop --force', stop daos_server on %s, and "
+			      "recover the service "
+			      "there. 'dmg system accept-storage' would mix old and new data.",
+			      findings_of_ranks(h->findings, h->scratch, nr, "has", "have"),
+			      state_rank(h->st, h->scratch[0])->control_addr),
+			  .command = "daos_server ms recover",
+		      });
 }
 
 void

@@ -22,6 +22,7 @@
  * The check also works the other way round. Each engine stores the highest of its marks that the
  * service has logged. If the log lacks that one, the service is from the past, and so may be the
  * data next to its replicas. The leader then grants no lease until an administrator decides.
+ * A recovery keeps one of the two histories, and the ranks of the other one count as outdated.
  */
 #define LOG_FACILITY "mgmt"
 
@@ -35,6 +36,7 @@
 #include "proto/msg.h"
 #include "server/mgmt/health/health.h"
 #include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/recovery/reconcile.h"
 #include "server/mgmt/state/state_cost.h"
 
 enum { RECORD_EVERY_MS = 2000, TEST_EVERY_MS = 2000 };
@@ -84,7 +86,7 @@ judge(struct mgmt *mgmt, const struct st_rank *rank, const Mgmt__StorageReport *
 {
 	if (report->ceiling < mark_of(mgmt, rank))
 		return STORAGE_OUTDATED;
-	if (report->recorded <= rank->mark || (rank->mark_flags & MARK_MAY_BE_NEWER) != 0)
+	if (!reconcile_is_newer(mgmt->st, rank, report->recorded, report->heard))
 		return STORAGE_CURRENT;
 	log_every(60000, LOG_LVL_CRIT,
 		  "the management service is older than the storage of rank %u, so no rank serves; "
@@ -359,6 +361,14 @@ pools_list(struct mgmt *mgmt, struct arena *a, Mgmt__Outdated *out)
 	return 0;
 }
 
+/* Up to which epoch outdated storage has this history's writes. */
+static uint64_t
+outdated_since(const struct st_rank *rank, const Mgmt__StorageReport *report)
+{
+	return rank->diverged_at != 0 && rank->diverged_at < report->ceiling ? rank->diverged_at
+									     : report->ceiling;
+}
+
 /* The engine has confirmed the mark. */
 static int co_fn
 decide(struct mgmt *mgmt, struct ms_req *req, const struct st_rank *rank, Mgmt__Outdated *out)
@@ -385,7 +395,7 @@ decide(struct mgmt *mgmt, struct ms_req *req, const struct st_rank *rank, Mgmt__
 	b->lost_raft_id = rank->raft_id;
 	ms_cmd_start(mgmt, &cmd, MS_CMD_STORAGE_OUTDATED);
 	cmd.rank = rank_nr;
-	cmd.number = msg->storage->ceiling;
+	cmd.number = outdated_since(rank, msg->storage);
 	cmd.marks = &out->mark;
 	cmd.n_marks = 1;
 	rc = cost != 0 ? spare(mgmt, &req->arena, &cmd) : 0;
@@ -435,7 +445,7 @@ answer_outdated(struct mgmt *mgmt, struct ms_req *req, const struct st_rank *ran
 	if (s->age != STORAGE_OUTDATED)
 		*s = (struct rank_storage){.mark = s->mark, .judged_ns = xs_now_fresh_ns(mgmt->xs)};
 	s->age = STORAGE_OUTDATED;
-	s->ceiling = report->ceiling;
+	s->ceiling = outdated_since(rank, report);
 	note_death(mgmt, rank, req->msg);
 	/* The other copies may be on a rank or an idle device that has only just died. */
 	if (ms_storage_cost(mgmt, rank->rank) == 0 ||
@@ -468,6 +478,8 @@ ms_marks_join(struct mgmt *mgmt, struct ms_req *req, uint32_t rank_nr)
 		return -DER_NOMEM;
 	if (msg->storage->outdated > msg->storage->ceiling && msg->storage->outdated > s->mark)
 		s->mark = msg->storage->outdated; /* other engines have it from an earlier leader */
+	if (rank->diverged_at != 0 && msg->storage->ceiling >= mark_of(mgmt, rank))
+		s->mark = msg->storage->ceiling + 1;
 	age = judge(mgmt, rank, msg->storage);
 	if (age != STORAGE_OUTDATED) {
 		s->age = age;

@@ -264,6 +264,7 @@ int
 ms_generation_check(struct mgmt *mgmt, uint32_t rank, uint64_t known_version, bool joining)
 {
 	const struct state *st = mgmt->st;
+	const struct st_rank *known = state_rank(st, rank);
 
 	if (generation_of(known_version) > generation_of(st->sys_version)) {
 		log_crit("rank %u belongs to a service that was recovered elsewhere; this replica "
@@ -275,6 +276,10 @@ ms_generation_check(struct mgmt *mgmt, uint32_t rank, uint64_t known_version, bo
 	}
 	if (!joining || generation_of(known_version) == generation_of(st->sys_version) ||
 	    st->recovered_version == 0 || known_version <= st->recovered_version)
+		return 0;
+	/* What it knows has been given up. */
+	if (known != NULL &&
+	    (known->diverged_at != 0 || (known->mark_flags & MARK_DISCARDING) != 0))
 		return 0;
 	log_every(
 	    10000, LOG_LVL_ERR,

@@ -319,22 +319,48 @@ read_restore(void *arg, const void *buf, size_t len)
 	return state_restore(buf, len, st);
 }
 
-int co_fn
-replica_read(struct arena *a, struct xs *xs, struct dev_dir *dir, Rec__Image **ret_image,
-	     uint64_t *ret_raft_id)
+/* The caller destroys *st whatever the result. */
+static int co_fn
+replica_replay(struct xs *xs, struct dev_dir *dir, struct state **st,
+	       struct rnode_stored *ret_stored)
 {
-	struct state *st = NULL;
 	struct rdb_conf conf = {
 	    .xs = xs,
 	    .dir = dir,
 	    .prefix = MS_PREFIX,
-	    .sm = {.apply = read_apply, .restore = read_restore, .arg = &st},
+	    .sm = {.apply = read_apply, .restore = read_restore, .arg = st},
 	};
-	struct rnode_stored stored = {0};
-	int rc = state_create(&st);
+	int rc = state_create(st);
 
+	return rc != 0 ? rc : rdb_read(&conf, ret_stored);
+}
+
+int co_fn
+replica_state(struct xs *xs, struct dev_dir *dir, struct state **ret_st)
+{
+	struct state *st = NULL;
+	struct dev_dir *overlay; /* opening a log may repair it */
+	int rc = dev_dir_overlay(dir, &overlay);
+
+	if (rc != 0)
+		return rc;
+	rc = replica_replay(xs, overlay, &st, &(struct rnode_stored){0});
+	dev_dir_close(overlay);
 	if (rc == 0)
-		rc = rdb_read(&conf, &stored);
+		*ret_st = st;
+	else
+		state_destroy(st);
+	return rc;
+}
+
+int co_fn
+replica_read(struct arena *a, struct xs *xs, struct dev_dir *dir, Rec__Image **ret_image,
+	     uint64_t *ret_raft_id)
+{
+	struct rnode_stored stored = {0};
+	struct state *st = NULL;
+	int rc = replica_replay(xs, dir, &st, &stored);
+
 	if (rc == 0)
 		rc = st->inited ? image_make(a, st, stored.term, stored.index, ret_image)
 				: -DER_NONEXIST;

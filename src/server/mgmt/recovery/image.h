@@ -77,5 +77,7 @@ int co_fn replica_write(struct xs *xs, struct dev_dir *dir, const Rec__Image *im
 			const struct st_rank *rank);
 /* Delete it if it is of an earlier generation. -DER_NONEXIST: there is no such replica. */
 int co_fn replica_retire(struct xs *xs, struct dev_dir *dir, uint64_t generation);
+/* Read the state of a stopped replica, with its whole log. The caller destroys it. */
+int co_fn replica_state(struct xs *xs, struct dev_dir *dir, struct state **ret_st);
 
 #endif

@@ -406,6 +406,20 @@ reconcile_away(struct state *st, const struct st_rank *rank, uint64_t now_ns)
 	state_rank_down(st, rank, hlc_from_ns(now_ns - MS_LACKS_MS * 1000000ull), true);
 }
 
+bool
+reconcile_is_newer(const struct state *st, const struct st_rank *rank, uint64_t recorded,
+		   const Mgmt__StorageMarks *heard)
+{
+	if (recorded <= rank->mark || (rank->mark_flags & MARK_MAY_BE_NEWER) != 0)
+		return false;
+	if ((rank->mark_flags & MARK_UNSEEN) == 0)
+		return true;
+	for (size_t i = 0; heard != NULL && i < heard->n_ranks && i < heard->n_marks; i++)
+		if (heard->ranks[i] == st->witness.rank)
+			return recorded > st->witness.after && heard->marks[i] < st->witness.mark;
+	return false;
+}
+
 static void
 pool_begin_anew(const struct state *st, struct st_pool *pool, const struct rebirth *r)
 {
@@ -448,8 +462,9 @@ reconcile_begin(struct state *st, const struct rebirth *r)
 		struct st_rank *rank = st->ranks[i];
 
 		rank->raft_id = rank->rank == r->rank ? r->raft_id : 0;
-		rank->incarnation = 0;                 /* so a running engine must join again */
-		rank->mark_flags |= MARK_MAY_BE_NEWER; /* no image has the last marks */
+		rank->incarnation = 0; /* so a running engine must join again */
+		if ((rank->mark_flags & MARK_UNSEEN) == 0)
+			rank->mark_flags |= MARK_MAY_BE_NEWER; /* no image has the last marks */
 		if (rank->state == SYS_ST_JOINED)
 			rank->state = SYS_ST_STOPPED;
 	}

@@ -24,6 +24,11 @@ void reconcile_compare(const struct state *source, const struct state *st,
  * otherwise need it for a resync. now_ns: the wall clock. */
 void reconcile_away(struct state *st, const struct st_rank *rank, uint64_t now_ns);
 
+/* Tell whether a rank's storage shows a state of the service that this state cannot account for.
+ * The storage has that recorded mark, and knows those marks of others, which may be NULL. */
+bool reconcile_is_newer(const struct state *st, const struct st_rank *rank, uint64_t recorded,
+			const Mgmt__StorageMarks *heard);
+
 struct rebirth {
 	uint64_t generation;
 	uint64_t known_version; /* the highest that any engine has shown */

@@ -78,6 +78,10 @@ put_system(struct codec_wr *wr, const struct state *st)
 	}
 	m.sys_version = st->sys_version;
 	m.recovered_version = st->recovered_version;
+	m.changed_ms = st->changed_ms;
+	m.witness_rank = st->witness.rank;
+	m.witness_mark = st->witness.mark;
+	m.witness_after = st->witness.after;
 	m.raft_id_next = st->raft_id_next;
 	m.boot_raft_id = st->boot_raft_id;
 	m.now_ms = st->now_ms;
@@ -113,6 +117,7 @@ put_rank(struct codec_wr *wr, const struct st_rank *rank)
 	m.raft_id = rank->raft_id;
 	m.mark = rank->mark;
 	m.mark_flags = rank->mark_flags;
+	m.diverged_at = rank->diverged_at;
 	put(wr, SNAP_RANK, &m.base);
 	free(m.info.data);
 }
@@ -486,6 +491,9 @@ get_system(struct state *st, const Ms__SnapSystem *m)
 	st->features = m->features;
 	st->sys_version = m->sys_version;
 	st->recovered_version = m->recovered_version;
+	st->changed_ms = m->changed_ms;
+	st->witness = (struct st_witness){
+	    .rank = m->witness_rank, .mark = m->witness_mark, .after = m->witness_after};
 	st->raft_id_next = m->raft_id_next;
 	st->boot_raft_id = m->boot_raft_id;
 	st->now_ms = m->now_ms;
@@ -521,6 +529,7 @@ get_rank(struct state *st, const Ms__SnapRank *m)
 	rank->raft_id = m->raft_id;
 	rank->mark = m->mark;
 	rank->mark_flags = m->mark_flags;
+	rank->diverged_at = m->diverged_at;
 	rank->uri = mem_strdup(info->uri);
 	rank->fault_domain = mem_strdup(info->fault_domain);
 	rank->control_addr = mem_strdup(info->control_addr);

@@ -125,6 +125,14 @@ enum mark_flags {
 	MARK_ACCEPTED = 2,     /* it may join although it is outdated */
 	MARK_MAY_BE_NEWER = 4, /* it may join although it knows of a later state of the service */
 	MARK_SPARING = 8,      /* with MARK_DISCARDING: except what the other ranks may not have */
+	MARK_UNSEEN = 16, /* as MARK_MAY_BE_NEWER, unless it contradicts the recovery's witness */
+};
+
+/* A mark that the last recovery has found. Every rank that has run in the same history after that
+ * epoch knows it. */
+struct st_witness {
+	uint32_t rank;
+	uint64_t mark, after;
 };
 
 struct st_rank {
@@ -141,7 +149,8 @@ struct st_rank {
 	uint64_t raft_id; /* 0: no replica here */
 	uint64_t mark;    /* storage with a lower epoch ceiling is outdated (leader/marks.c) */
 	uint32_t mark_flags;
-	bool handed_over; /* it is down, and had no delegations when it stopped; not stored */
+	uint64_t diverged_at; /* not 0: from this epoch on, its storage is of another history */
+	bool handed_over;     /* it is down, and had no delegations when it stopped; not stored */
 };
 
 struct st_target {
@@ -389,6 +398,8 @@ struct state {
 	uint64_t sys_version; /* raised by every change that ranks must hear of */
 	uint64_t features; /* that are enabled; a pool's feature here is one that new pools get */
 	uint64_t recovered_version; /* the highest that the last recovery knew of; 0: none was */
+	struct st_witness witness;
+	uint64_t changed_ms; /* of the last command that changed what users store; FEAT_HISTORIES */
 	uint64_t raft_id_next;
 	uint64_t boot_raft_id; /* of the first replica, whose rank becomes known when it joins */
 	char *boot_uri;
