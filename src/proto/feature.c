@@ -22,6 +22,7 @@ const struct feature feature_rows[] = {
     {FEAT_EXTEND_IN_PARTS, "extension in parts", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 4},
     {FEAT_GROUP_RECOVERY, "recovery by groups", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 4},
     {FEAT_LEAN_RESYNC, "parity in resyncs", FEATURE_OF_POOL, 5},
+    {FEAT_REENTRY, "return of targets", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 5},
     {FEAT_SYSTEM_TIME, "system time", FEATURE_OF_SYSTEM},
     {FEAT_STORAGE_MARKS, "storage marks", FEATURE_OF_SYSTEM},
     {FEAT_HISTORIES, "histories", FEATURE_OF_SYSTEM},

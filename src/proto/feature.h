@@ -52,6 +52,8 @@
 #define FEAT_EXTEND_IN_PARTS (1ull << 29) /* placement reads TGT_COPY_ENTERING */
 #define FEAT_GROUP_RECOVERY  (1ull << 30) /* the map has gaps and rules (cluster/map/rule.h) */
 #define FEAT_LEAN_RESYNC     (1ull << 31) /* OPC_EC_PIN; an empty target overtakes others */
+/* A forced exclusion can be taken back, and placement reads HELD_UNTIL_ENTRY. */
+#define FEAT_REENTRY (1ull << 18)
 
 #define FEAT_PIPELINES     (1ull << 47) /* OPC_OBJ_PIPELINE */
 #define FEAT_SNAP_SCHEDULE (1ull << 49) /* the service takes snapshots by a schedule */

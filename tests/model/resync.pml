@@ -63,8 +63,9 @@ inline judge()
 
 				for (int o = 0; o < N; o++)
 					if (o != m && (now.away[g] & BIT(o)))
-						absence_group_add(&group, now.blank[g] & BIT(m) ? ABSENCE_NEED_ALWAYS :
-						    absence_need(ABSENCE(g, m), now.FSEQ(g, m), now.FSEQ(g, o)));
+						absence_group_add(&group, absence_need(
+						    now.blank[g] & BIT(m) ? &(struct absence){{0}} : ABSENCE(g, m),
+						    now.FSEQ(g, m), now.FSEQ(g, o)));
 				if (absence_group_current(&group))
 					now.current[g] |= now.away[g] & ~now.down & BIT(m);
 				if ((now.may_resync[g] & BIT(m)) && absence_group_waits(&group)) {
@@ -267,7 +268,7 @@ inline check_healed()
 		assert(COUNT(members[i] & (dead | suspect[i] | blank[i])) > TOLERATED(i) ||
 		       COUNT(members[i] & (dead | away[i])) <= TOLERATED(i));
 		/* and then its other running members have resynced. */
-		assert(rules >= SLOW || !GOES_ON(i) || (away[i] & ~dead & ~blank[i]) == 0);
+		assert(rules >= SLOW || !GOES_ON(i) || (away[i] & ~dead) == 0);
 		assert(rules >= SLOW || (members[i] & dead) != 0 || away[i] == 0)
 	}
 	assert(phase == moved || !CAN_COPY);

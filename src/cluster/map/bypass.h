@@ -16,6 +16,9 @@ enum held_scope {
 	HELD_ALL, /* in a part: also every group that has all of those bits */
 };
 
+/* With this in `nr`, the rule of a bypass also ends when targets enter again. FEAT_REENTRY. */
+enum { HELD_UNTIL_ENTRY = 1 };
+
 static inline uint32_t
 held_rank_bit(uint32_t rank)
 {

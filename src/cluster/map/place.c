@@ -550,7 +550,7 @@ is_held_by(const struct placer *pl, const struct members *g, const struct map_ru
 static void
 departure_replay(struct placer *pl, struct members *g)
 {
-	bool final = pl->seq <= pl->map->join_seq, held = false, bypass = false;
+	bool final = pl->seq <= pl->map->join_seq, held = false, bypass = false, lasts = false;
 
 	pl->part = false;
 	pl->first_rule = pl->rule_end = 0;
@@ -564,11 +564,15 @@ departure_replay(struct placer *pl, struct members *g)
 		pl->rule_end = i + 1;
 		pl->part |= rule->kind == RULE_PART;
 		bypass |= rule->kind == RULE_BYPASS;
-		held |= rule->kind == RULE_HELD && !final && is_held_by(pl, g, rule);
+		if (rule->kind == RULE_HELD && !final && is_held_by(pl, g, rule)) {
+			held = true;
+			lasts |= rule->nr != HELD_UNTIL_ENTRY;
+		}
 	}
 	/* Targets that enter again may have decided the transaction. If not, it gets a new rule.
-	 * A bypass also holds groups for corrupt values, which an entry cannot do. */
-	if (held && (bypass || pl->seq >= pl->order_seq))
+	 * A target with the only good copy of a value has by then returned, left, or kept the
+	 * group. */
+	if (held && ((bypass && lasts) || pl->seq >= pl->order_seq))
 		g->held_seq = MIN(g->held_seq, pl->seq);
 	if (pl->part) {
 		if (!held && !final && !pl->no_object)

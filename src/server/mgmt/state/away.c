@@ -569,7 +569,8 @@ state_rank_caught_up(struct state *st, struct st_pool *pool, uint32_t rank, uint
 		return 0; /* a repetition */
 	pool->map_version++;
 	pool->changed_at = ++st->sys_version;
-	for (i = 0; i < st_record_nr(pool); i++) {
+	/* The gaps come first, because the report does not speak for those that wake here. */
+	for (i = st_record_nr(pool); i-- > 0;) {
 		struct st_target *t = &pool->targets[i];
 
 		if (t->rank != rank || !target_behind(t) || t->given_up)
@@ -578,6 +579,7 @@ state_rank_caught_up(struct state *st, struct st_pool *pool, uint32_t rank, uint
 			t->up_ver = pool->map_version; /* a repetition does not speak for it */
 			continue;
 		}
+		state_turns_refilled(pool, t);
 		unpurged |= mark_up_to_date(pool, t);
 	}
 	state_turns_wake(pool, last_fseq);

@@ -30,8 +30,11 @@ state_group_hold(struct st_pool *pool, uint32_t hash, uint32_t ranks)
 		nr++;
 	}
 	if (nr < SINGLE_MAX || like == NULL || !state_bypasses(pool)) {
-		state_rule_add(pool,
-			       (struct map_rule){.kind = RULE_HELD, .gap = ranks, .value = hash});
+		uint32_t until = (pool->features & FEAT_REENTRY) != 0 ? HELD_UNTIL_ENTRY : 0;
+
+		state_rule_add(
+		    pool,
+		    (struct map_rule){.kind = RULE_HELD, .nr = until, .gap = ranks, .value = hash});
 		return true;
 	}
 	like->id = HELD_ALL;

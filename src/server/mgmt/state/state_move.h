@@ -168,6 +168,8 @@ void state_move_fail(struct state *st, struct st_pool *pool, int rc);
 void state_turns_plan(const struct state *st, struct st_pool *pool);
 /* Targets with this place in the order of failures have resynced. */
 void state_turns_wake(struct st_pool *pool, uint32_t fseq);
+/* Let the gaps of an empty target go ahead, because it is about to be marked up to date. */
+void state_turns_refilled(struct st_pool *pool, const struct st_target *own);
 /* The order of failures has changed, so every resync is judged again. */
 void state_turns_reset(struct st_pool *pool);
 /* The rank cannot finish its resync without those that it overtakes. -DER_STALE: it does not. */

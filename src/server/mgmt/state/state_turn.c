@@ -178,6 +178,7 @@ struct turn {
 	uint32_t last_fseq, away_nr;
 	bool may_split;
 	bool after_loss; /* older copies are waiting for their turn */
+	bool fills_gaps; /* may_fill_gaps() */
 };
 
 static bool
@@ -193,15 +194,43 @@ counts_as_empty(const struct st_target *t)
 	return t->lacks_from == 1 && (t->copy_to == 0 || t->absence.missed_ver[0] == 0);
 }
 
-/* A member that is overtaken copies all that the overtaker has copied. That would be everything
- * after an empty one, so an empty one leaves the common groups for later. So does any after a loss.
- */
+/* Can a group have sources while it lacks an empty member and another one? */
+static bool
+may_fill_gaps(const struct st_pool *pool)
+{
+	return (pool->features & FEAT_LEAN_RESYNC) != 0 && state_pool_tolerated(pool) > 1;
+}
+
+void
+state_turns_refilled(struct st_pool *pool, const struct st_target *own)
+{
+	if (own->gap != 0 || !counts_as_empty(own) || !may_fill_gaps(pool))
+		return;
+	for (struct st_target *t = pool->targets + pool->target_nr; t < st_records_end(pool); t++) {
+		if (t->id == own->id && counts_as_empty(t)) {
+			t->waits = false;
+			t->judged_fseq = 0;
+		}
+	}
+}
+
+/* A member that is overtaken compares all that the overtaker has copied. That is everything after
+ * an empty one, which would make a mere restart slow. So an empty target leaves the common groups
+ * to its gap, which goes ahead only when all other groups are done. */
+static bool
+leaves_common(const struct turn *turn, const struct st_target *t)
+{
+	return counts_as_empty(t) && (t->gap == 0 || !turn->fills_gaps || turn->after_loss);
+}
+
+/* After a loss, every target leaves the common groups for later. */
 static uint32_t
 need_of(const struct turn *turn, const struct st_target *t, uint32_t other_fseq)
 {
-	if ((counts_as_empty(t) || turn->after_loss) && other_fseq > t->fseq)
+	if ((leaves_common(turn, t) || turn->after_loss) && other_fseq > t->fseq)
 		return ABSENCE_NEED_ALWAYS;
-	return absence_need(&t->absence, t->fseq, other_fseq);
+	return absence_need(counts_as_empty(t) ? &(struct absence){{0}} : &t->absence, t->fseq,
+			    other_fseq);
 }
 
 /* May the record stand for groups in which it has to wait? */
@@ -220,6 +249,7 @@ turn_find(const struct state *st, const struct st_pool *pool, struct turn *turn)
 	bool later = false;
 
 	turn->may_split = (pool->features & FEAT_GROUP_RECOVERY) != 0;
+	turn->fills_gaps = may_fill_gaps(pool);
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		if (t->state == TGT_ST_UP && !t->waits && (next == NULL || t->fseq > next->fseq))
 			next = t;
@@ -312,7 +342,7 @@ members_plan(const struct state *st, struct st_pool *pool)
 			state_resync_again(pool, t->rank);
 		t->overtakes = overtakes;
 		t->waits &= st_target_away(t);
-		if (overtakes && !counts_as_empty(t))
+		if (overtakes && !leaves_common(&turn, t))
 			lacks_from = MIN(lacks_from, t->lacks_from);
 	}
 	for (struct st_target *t = pool->targets; any && t < st_records_end(pool); t++)
