@@ -59,6 +59,7 @@ do_pool_targets(struct call *call)
 		return fail(call, -DER_INVAL, "there is no such operation on targets");
 	req.pool = (char *)str_of(call, "pool");
 	req.force = bool_of(call, "force");
+	req.revocable = bool_of(call, "revocable");
 	req.ranks = ranks_of(call, "ranks", &req.n_ranks);
 	req.indexes = ranks_of(call, "targets", &req.n_indexes);
 	rc = targets_change(call, &req, &replaced_nr);

@@ -12,6 +12,7 @@
 
 #include "server/mgmt/state/prop.h"
 #include "server/mgmt/state/state_cost.h"
+#include "server/mgmt/state/state_exclusion.h"
 #include "server/mgmt/apply/apply.h"
 #include "server/mgmt/quota/limits.h"
 #include "server/mgmt/undelete/kept.h"
@@ -36,6 +37,9 @@ cont_create(struct ap *a, struct st_pool *pool, const Mgmt__ContCreateReq *req)
 	/* A copy of another container goes on behind the ids given out there. */
 	cont->oid_next = prop_num(&cont->props, DAOS_PROP_CO_ALLOCED_OID, 0) + 1;
 	cont->modify_hlc = a->cmd->now_hlc;
+	/* Placement would put some of its objects on the excluded targets. */
+	if (state_exclusions_hit(a->st, cont))
+		state_exclusions_complete(a->st, pool);
 	must0(state_cont_link(cont));
 	state_cont_set_label(cont, a->cmd->name);
 	return 0;

@@ -6,9 +6,12 @@
 
 #include <string.h>
 
+#include "base/hlc.h"
 #include "server/mgmt/apply/apply.h"
+#include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/state/state_cost.h"
 #include "server/mgmt/state/state_bypass.h"
+#include "server/mgmt/state/state_exclusion.h"
 
 static struct st_pool *
 ready_pool_of(struct ap *a)
@@ -28,6 +31,24 @@ replan(struct state *st, struct st_pool *pool)
 	state_move_plan(st, pool, false);
 }
 
+/* Would the move of a target have to wait for pending exclusions? The reintegration of a returned
+ * one may, because the others may follow it. */
+static bool
+needs_completion(const struct st_pool *pool, const struct target_set *set, uint32_t op)
+{
+	bool moves = false, blocks = op != TARGETS_REINTEGRATE;
+
+	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
+		blocks |= t->exclusion == EXCLUSION_PENDING && t->leave == TGT_ROLE_EXCLUDED;
+		if (op == TARGETS_REINTEGRATE)
+			moves |= st_target_wants_move(t) && target_set_has(set, t) &&
+				 (t->role == TGT_ROLE_OUT || t->blank);
+		else
+			moves |= st_target_wants_move(t) && t->retire;
+	}
+	return op != TARGETS_EXTEND && moves && blocks;
+}
+
 /* Record whether op, an enum targets_op, wants the set out of the layout. */
 static int
 retire(struct state *st, struct st_pool *pool, const struct target_set *set, uint32_t op)
@@ -41,7 +62,11 @@ retire(struct state *st, struct st_pool *pool, const struct target_set *set, uin
 			continue;
 		t->retire = yes;
 		t->excluded = excluded;
+		if (t->exclusion == EXCLUSION_RETURNED)
+			t->exclusion = EXCLUSION_NONE;
 	}
+	if (needs_completion(pool, set, op))
+		state_exclusions_complete(st, pool);
 	if (yes)
 		state_map_count(st, pool, set);
 	replan(st, pool);
@@ -56,10 +81,12 @@ is_marked(const void *arg, const struct st_target *t)
 
 /* Targets that work are drained; the others are given up. cmd->ranks have no lease any more. */
 static int
-exclude(struct ap *a, struct st_pool *pool, const struct target_set *set, bool force)
+exclude(struct ap *a, struct st_pool *pool, const struct target_set *set,
+	const Mgmt__PoolTargetsReq *req)
 {
+	uint64_t lacks_from = hlc_from_ns((a->st->now_ms - MS_LACKS_MS) * 1000000);
 	struct target_set dead = {.only = is_marked};
-	bool any = false;
+	bool force = req->force, any = false;
 	int rc = 0;
 
 	for (uint32_t i = 0; i < st_record_nr(pool); i++) {
@@ -72,7 +99,8 @@ exclude(struct ap *a, struct st_pool *pool, const struct target_set *set, bool f
 	}
 	if (any && !force && state_loss_hits(a->st, pool, &dead))
 		rc = -DER_RF;
-	else if (any)
+	else if (any && !(force && req->revocable &&
+			  state_exclusion_defer(a->st, pool, &dead, lacks_from)))
 		state_targets_abandon(a->st, pool, &dead, force);
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		t->marked = false;
@@ -158,7 +186,7 @@ pool_targets(struct ap *a, struct st_pool *pool, const Mgmt__PoolTargetsReq *req
 
 	switch (req->op) {
 	case TARGETS_EXCLUDE:
-		return exclude(a, pool, &set, req->force);
+		return exclude(a, pool, &set, req);
 	case TARGETS_DRAIN:
 	case TARGETS_REINTEGRATE:
 		return retire(a->st, pool, &set, req->op);

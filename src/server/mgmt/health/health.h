@@ -118,6 +118,7 @@ void health_unclean(struct health *h, const struct st_pool *pool);
 /* redundancy.c */
 /* Each adds a finding if it can say why nothing moves, and returns whether it has. */
 bool health_rebuild_delayed(struct health *h, const struct st_pool *pool);
+bool health_excluded_back(struct health *h, const struct st_pool *pool);
 bool health_rebuild_stranded(struct health *h, const struct st_pool *pool);
 void health_unreadable(struct health *h, const struct st_pool *pool);
 void health_too_wide(struct health *h, const struct st_pool *pool);

@@ -2,6 +2,7 @@
 #include <sys/param.h>
 
 #include "server/mgmt/health/health.h"
+#include "server/mgmt/state/state_exclusion.h"
 
 enum { HOSTS_MAX = 32 }; /* in one command */
 
@@ -99,6 +100,23 @@ start_keepers(struct health *h, const struct st_cont *cont)
 	return health_start_command(h, h->scratch, nr);
 }
 
+/* The finding has the command that accepts the loss, and gets a harmless one if there is any. */
+static void
+exclusion_judge(struct health *h, const struct st_cont *cont, struct finding *f)
+{
+	struct finding in_pool = {.pool = cont->pool};
+	const char *start;
+
+	health_cost(h, &state_pending_exclusions, &in_pool);
+	start = start_keepers(h, cont);
+	f->text = health_text(h,
+			      "%s The forced exclusion can still be taken back. '%s' accepts the "
+			      "loss, and makes it final for the whole pool.",
+			      f->text, f->command);
+	f->loses = in_pool.loses;
+	f->command = start != NULL ? start : f->command;
+}
+
 static void
 unclean_judge(struct health *h, const struct st_cont *cont)
 {
@@ -121,7 +139,9 @@ unclean_judge(struct health *h, const struct st_cont *cont)
 		       "What is left of a damaged object may be outdated";
 	f.text = health_text(h, "Container %s of pool %s is UNCLEAN: %s.", name, pool_name, what);
 	f.command = health_text(h, "daos container set-prop %s %s status:HEALTHY", pool_name, name);
-	if (sum.to == 0 && !sum.gone && start_keepers(h, cont) != NULL) {
+	if (state_exclusions_hit(h->st, cont)) {
+		exclusion_judge(h, cont, &f);
+	} else if (sum.to == 0 && !sum.gone && start_keepers(h, cont) != NULL) {
 		f.text = health_text(h, "%s To accept it, run '%s'.", f.text, f.command);
 		f.command = start_keepers(h, cont);
 	}

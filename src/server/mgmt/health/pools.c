@@ -235,7 +235,8 @@ health_rebuild(struct health *h, const struct st_pool *pool)
 		    h, "Pool %s is degraded until its missing targets return or are rebuilt.",
 		    name);
 	} else {
-		if (!degraded && !health_rebuild_stranded(h, pool))
+		if (!degraded && !health_excluded_back(h, pool) &&
+		    !health_rebuild_stranded(h, pool))
 			unused_targets(h, pool);
 		return;
 	}

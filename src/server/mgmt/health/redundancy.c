@@ -1,6 +1,6 @@
 /* What a rebuild cannot mend: why it does not begin, and the data that stays out of reach. */
 #include "server/mgmt/health/health.h"
-#include "server/mgmt/state/state_move.h"
+#include "server/mgmt/state/state_exclusion.h"
 #include "server/mgmt/state/state_groups.h"
 
 typedef bool target_test(const struct health *h, const struct st_cont *cont,
@@ -92,10 +92,39 @@ static bool
 wants_to_move(const struct st_pool *pool)
 {
 	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
-		if (t->state == TGT_ST_UPIN && !t->failed && t->role != TGT_ROLE_NEW &&
-		    t->role != (t->retire ? TGT_ROLE_OUT : TGT_ROLE_IN))
+		if (st_target_wants_move(t))
 			return true;
 	return false;
+}
+
+static bool
+is_back_with_data(const struct health *h, const struct st_cont *cont, const struct st_target *t)
+{
+	return t->retire && t->state == TGT_ST_UPIN && !t->failed && map_role_keeps(t->role);
+}
+
+bool
+health_excluded_back(struct health *h, const struct st_pool *pool)
+{
+	struct finding f = {
+	    .kind = "pool_degraded", .severity = HEALTH_WARNING, .pool = pool, .ranks = h->scratch};
+	const char *name = health_pool_name(h, pool);
+
+	if (ranks_with(h, pool, NULL, is_stranded) > 0 && !state_move_may_rejoin(pool))
+		return false;
+	f.rank_nr = ranks_with(h, pool, NULL, is_back_with_data);
+	if (f.rank_nr == 0)
+		return false;
+	f.text = health_text(h,
+			     "%s back with data that pool %s could not rebuild elsewhere. Take the "
+			     "exclusion back to restore the pool.",
+			     findings_of_ranks(h->findings, f.ranks, f.rank_nr,
+					       "was excluded, and is", "were excluded, and are"),
+			     name);
+	f.command = health_text(h, "dmg pool reintegrate %s --ranks=%s", name,
+				health_ranks_text(h, f.ranks, f.rank_nr));
+	health_add(h, &f);
+	return true;
 }
 
 bool

@@ -13,6 +13,7 @@
 #include "proto/msg.h"
 #include "server/mgmt/leader/cost.h"
 #include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/state/state_exclusion.h"
 
 enum {
 	REASON_BYTES = COST_TEXT_LEN + 160,
@@ -86,7 +87,7 @@ check_running(struct change *c, const struct st_pool *pool)
 	for (uint32_t i = 0; i < pool->target_nr; i++) {
 		const struct st_target *t = &pool->targets[i];
 		bool stuck =
-		    !extends_anyway(c, pool) &&
+		    !extends_anyway(c, pool) && t->exclusion != EXCLUSION_PENDING &&
 		    (map_role_keeps(t->role) || (t->role == TGT_ROLE_IN && pool->move.status != 0));
 
 		if (t->state != TGT_ST_DOWN || !(stuck || target_set_has(&c->set, t)))

@@ -299,6 +299,22 @@ state_rank_down(struct state *st, const struct st_rank *rank, uint64_t lacks_fro
 	return nr;
 }
 
+void
+state_targets_down(struct state *st, struct st_pool *pool, const struct target_set *set,
+		   uint64_t lacks_from)
+{
+	uint32_t rank = MGMT_RANK_NONE;
+
+	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
+		if (!target_set_has(set, t) || !target_may_go(t))
+			continue;
+		if (t->rank != rank) /* each gets its own place in the order of failures */
+			state_map_changed(st, pool);
+		rank = t->rank;
+		go_down(st, pool, t, lacks_from, true);
+	}
+}
+
 /* Has the rank sources for a resync, and do all of them answer? */
 static bool
 can_resync(const struct st_pool *pool, uint32_t rank, const uint32_t *absent, uint32_t absent_nr)

@@ -197,6 +197,7 @@ put_pool(struct codec_wr *wr, const struct st_pool *pool)
 		t[i].reverted = pool->targets[i].reverted;
 		t[i].needed = pool->targets[i].needed;
 		t[i].given_up = pool->targets[i].given_up;
+		t[i].exclusion = pool->targets[i].exclusion;
 		t[i].former = pool->targets[i].former;
 		t[i].recalled = pool->targets[i].recalled;
 		tp[i] = &t[i];
@@ -651,6 +652,7 @@ get_pool(struct state *st, const Ms__SnapPool *m)
 		    .reverted = m->targets[i]->reverted,
 		    .needed = m->targets[i]->needed,
 		    .given_up = m->targets[i]->given_up,
+		    .exclusion = m->targets[i]->exclusion,
 		    .former = m->targets[i]->former,
 		    .recalled = m->targets[i]->recalled,
 		};

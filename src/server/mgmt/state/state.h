@@ -191,6 +191,7 @@ struct st_target {
 	uint32_t gap;         /* as in struct map_target */
 	uint32_t judged_fseq; /* the failures up to this one are settled for its resync */
 	bool waits;           /* TGT_COPY_WAITS: for one of those */
+	uint32_t exclusion;   /* enum exclusion (state_exclusion.h), with FEAT_REENTRY */
 };
 
 /* The rebuild of a pool that is under way, or the last one. */

@@ -19,6 +19,7 @@
 #include "server/mgmt/apply/apply.h"
 #include "server/mgmt/arena.h"
 #include "server/mgmt/state/prop.h"
+#include "server/mgmt/state/state_exclusion.h"
 #include "server/mgmt/state/state_groups.h"
 
 enum { EPOCH_AHEAD_MS = 1000 }; /* of the system time, for a write */
@@ -338,6 +339,16 @@ bool
 state_loss_hits(const struct state *st, const struct st_pool *pool, const struct target_set *set)
 {
 	return state_loss_cost(st, pool, &(struct loss_question){.set = set}, NULL, NULL) != 0;
+}
+
+bool
+state_loss_hits_cont(const struct state *st, const struct st_cont *cont,
+		     const struct target_set *set)
+{
+	const struct loss_question q = {.set = set};
+	struct loss loss = loss_of(st, cont->pool, &q);
+
+	return cost_of(cont, &loss) != 0;
 }
 
 /* --- the order of the failures --- */
@@ -769,6 +780,10 @@ state_loss_record_reverted(const struct state *st, struct st_pool *pool,
 void
 state_loss_accept(struct state *st, struct st_cont *cont)
 {
+	if (state_exclusions_hit(st, cont)) {
+		state_exclusions_complete(st, cont->pool);
+		state_cont_status_set(cont, DAOS_PROP_CO_HEALTHY);
+	}
 	if ((st->features & FEAT_LAST_COPIES) == 0 || cont->accepted_ver >= cont->loss_ver)
 		return;
 	cont->accepted_ver = cont->loss_ver;

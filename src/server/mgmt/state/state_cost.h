@@ -36,6 +36,9 @@ uint32_t state_loss_cost(const struct state *st, const struct st_pool *pool,
 /* Would the loss of the set make a container UNCLEAN? */
 bool state_loss_hits(const struct state *st, const struct st_pool *pool,
 		     const struct target_set *set);
+/* The same for one container, which need not be in its pool yet. */
+bool state_loss_hits_cont(const struct state *st, const struct st_cont *cont,
+			  const struct target_set *set);
 
 /* Record the loss of the set in the containers that it hits, and keep the pool waiting for the
  * older copies. Returns whether there are any. */

@@ -14,6 +14,7 @@
 #include <daos_errno.h>
 
 #include "server/mgmt/state/prop.h"
+#include "server/mgmt/state/state_exclusion.h"
 #include "server/mgmt/state/state_held.h"
 #include "server/mgmt/state/state_move.h"
 #include "server/mgmt/state/state_rule.h"
@@ -119,6 +120,8 @@ static uint32_t
 wished_role(const struct st_target *t)
 {
 	if (t->gap != 0) /* it ends with its rules */
+		return t->role;
+	if (t->exclusion == EXCLUSION_RETURNED)
 		return t->role;
 	if (t->retire)
 		return t->role == TGT_ROLE_NEW ? TGT_ROLE_NEW : TGT_ROLE_OUT;
@@ -269,6 +272,7 @@ state_move_plan(const struct state *st, struct st_pool *pool, bool restart)
 
 	state_turns_plan(st, pool);
 	leave_along(pool);
+	state_exclusions_judge(st, pool);
 	if (state_bypasses(pool) && (restart || rule_nr != pool->rule_nr ||
 				     gap_nr != pool->gap_nr || !state_bypass_holds(pool))) {
 		state_rules_cancel(pool, RULE_BYPASS);

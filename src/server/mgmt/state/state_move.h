@@ -116,6 +116,10 @@ enum resync_report { RESYNC_DONE, RESYNC_BLOCKED, RESYNC_SLOW };
  * others as a gap. -DER_STALE: there are none. */
 int state_rank_serve_current(struct state *st, struct st_pool *pool, uint32_t rank);
 
+/* Mark the set down, whatever self_heal says. The epoch is an estimate. The caller plans anew. */
+void state_targets_down(struct state *st, struct st_pool *pool, const struct target_set *set,
+			uint64_t lacks_from);
+
 /* The rank's targets begin their resync again, all of them, because it reports them at once. */
 void state_resync_again(struct st_pool *pool, uint32_t rank);
 

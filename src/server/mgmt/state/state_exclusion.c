@@ -1,0 +1,131 @@
+/*
+ * See state_exclusion.h. The targets leave as they would after rebuild_delay, so their return needs
+ * no rule of its own. Only the status of the containers shows the loss ahead of time.
+ */
+#include "server/mgmt/state/state_exclusion.h"
+
+#include <daos_errno.h>
+#include <daos_prop.h>
+
+#include "server/mgmt/state/prop.h"
+#include "server/mgmt/state/state_cost.h"
+#include "server/mgmt/state/state_groups.h"
+
+static bool
+is_pending(const void *arg, const struct st_target *t)
+{
+	return t->exclusion == EXCLUSION_PENDING;
+}
+
+const struct target_set state_pending_exclusions = {.only = is_pending};
+
+static bool
+any_in(const struct st_pool *pool, const struct target_set *set)
+{
+	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
+		if (target_set_has(set, t))
+			return true;
+	return false;
+}
+
+/* --- beginning --- */
+
+static bool
+is_pending_or_in(const void *set, const struct st_target *t)
+{
+	return is_pending(NULL, t) || target_set_has(set, t);
+}
+
+static bool
+has_to_leave(const void *set, const struct st_target *t)
+{
+	return target_set_has(set, t) && !map_role_keeps(t->leave);
+}
+
+/* An exclusion is also what ends the wait for an older copy, or for the good copy of a value. */
+static bool
+may_defer(const struct st_pool *pool)
+{
+	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
+		if (st_target_in_loss(t))
+			return false;
+	return (pool->features & FEAT_REENTRY) != 0 && pool->move.status != -DER_RF &&
+	       pool->move.status != -DER_CSUM;
+}
+
+bool
+state_exclusion_defer(struct state *st, struct st_pool *pool, const struct target_set *set,
+		      uint64_t lacks_from)
+{
+	const struct target_set leaving = {.only = has_to_leave, .arg = set};
+
+	if (!may_defer(pool) ||
+	    !state_loss_hits(st, pool, &(struct target_set){.only = is_pending_or_in, .arg = set}))
+		return false;
+	state_targets_down(st, pool, set, lacks_from);
+	if (any_in(pool, &leaving))
+		state_targets_leave(st, pool, &leaving);
+	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
+		if (target_set_has(set, t))
+			t->exclusion = EXCLUSION_PENDING;
+	return true;
+}
+
+/* --- meanwhile --- */
+
+static enum exclusion
+exclusion_next(const struct st_target *t)
+{
+	if (t->exclusion == EXCLUSION_NONE || !t->retire || t->leave == TGT_ROLE_OUT)
+		return EXCLUSION_NONE;
+	if (t->state == TGT_ST_DOWN)
+		return t->exclusion;
+	/* Any other is drained, like a target that was excluded while it ran. */
+	return map_role_keeps(t->role) && !t->blank ? EXCLUSION_RETURNED : EXCLUSION_NONE;
+}
+
+/* state_unclean_clear() looks after the containers without redundancy. */
+static void
+status_update(struct st_cont *cont, bool hit)
+{
+	struct daos_co_status status;
+
+	daos_prop_val_2_co_status(prop_num(&cont->props, DAOS_PROP_CO_STATUS, 0), &status);
+	if (hit && status.dcs_status == DAOS_PROP_CO_HEALTHY)
+		state_cont_status_set(cont, DAOS_PROP_CO_UNCLEAN);
+	else if (!hit && status.dcs_status == DAOS_PROP_CO_UNCLEAN &&
+		 status.dcs_pm_ver > cont->loss_ver && state_protection(cont).rd_fac != 0)
+		state_cont_status_set(cont, DAOS_PROP_CO_HEALTHY);
+}
+
+void
+state_exclusions_judge(const struct state *st, struct st_pool *pool)
+{
+	const struct loss_question q = {.set = &state_pending_exclusions};
+	uint32_t costs[PROTECTION_NR] = {0};
+	bool any = any_in(pool, q.set);
+
+	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
+		t->exclusion = exclusion_next(t);
+	if (!any)
+		return;
+	state_loss_cost(st, pool, &q, costs, NULL);
+	for (uint32_t i = 0; i < pool->conts.nr; i++)
+		status_update(pool->conts.v[i], costs[state_protection_idx(pool->conts.v[i])] != 0);
+}
+
+/* --- completing --- */
+
+bool
+state_exclusions_hit(const struct state *st, const struct st_cont *cont)
+{
+	return any_in(cont->pool, &state_pending_exclusions) &&
+	       state_loss_hits_cont(st, cont, &state_pending_exclusions);
+}
+
+void
+state_exclusions_complete(struct state *st, struct st_pool *pool)
+{
+	if (any_in(pool, &state_pending_exclusions))
+		state_targets_abandon(st, pool, &state_pending_exclusions, true);
+}

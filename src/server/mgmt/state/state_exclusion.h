@@ -1,0 +1,41 @@
+/*
+ * Forced exclusions that can be taken back. Like state.h, all of this is pure.
+ * server/rebuild/README.md, "Pending exclusions", has the rules.
+ */
+#ifndef MGMT_STATE_EXCLUSION_H
+#define MGMT_STATE_EXCLUSION_H
+
+#include "server/mgmt/state/state_move.h"
+
+enum exclusion { /* stored */
+		 EXCLUSION_NONE,
+		 EXCLUSION_PENDING,  /* it is down, and keeps the shards that would be lost */
+		 EXCLUSION_RETURNED, /* it serves those shards again, until it is reintegrated or
+					drained */
+};
+
+/* The targets with EXCLUSION_PENDING. */
+extern const struct target_set state_pending_exclusions;
+
+/* Exclude the set, whose targets do not answer, without giving up their data yet. Those that are
+ * not marked down lack the writes from that epoch on. False: the exclusion loses nothing, or cannot
+ * wait, and nothing has changed. */
+bool state_exclusion_defer(struct state *st, struct st_pool *pool, const struct target_set *set,
+			   uint64_t lacks_from);
+/* Update the exclusions and the status of the containers after a target has changed. */
+void state_exclusions_judge(const struct state *st, struct st_pool *pool);
+/* Tell whether the pending exclusions would take data from the container. */
+bool state_exclusions_hit(const struct state *st, const struct st_cont *cont);
+/* Give up the data of the pending exclusions, if there are any. */
+void state_exclusions_complete(struct state *st, struct st_pool *pool);
+
+/* Tell whether a drain or reintegration of this target has yet to happen. */
+static inline bool
+st_target_wants_move(const struct st_target *t)
+{
+	return t->state == TGT_ST_UPIN && !t->failed && t->role != TGT_ROLE_NEW &&
+	       t->exclusion != EXCLUSION_RETURNED &&
+	       t->role != (t->retire ? TGT_ROLE_OUT : TGT_ROLE_IN);
+}
+
+#endif
