@@ -57,22 +57,39 @@ found_ahead(const struct survey *s, const struct st_rank *rank)
 	return reconcile_is_newer(s->st, rank, f->h->recorded, &heard) ? f : NULL;
 }
 
-/* A pending recovery may already have replaced the replica that it was given. */
-static struct candidate
-newest_ahead(const struct survey *s)
+/* Consider an image of a rank that is ahead, if it is ahead too. */
+static int
+ahead_consider(struct survey *s, const struct st_rank *rank, struct candidate c,
+	       struct candidate *best)
 {
-	struct candidate best = {0};
+	struct state *st = NULL;
+	int rc = c.image != NULL ? survey_state(s, &c, &st) : 0;
 
-	for (uint32_t i = 0; i < s->st->rank_nr; i++) {
-		const struct found *f = found_ahead(s, s->st->ranks[i]);
+	if (st != NULL && mark_in(st, rank->rank) > rank->mark)
+		survey_consider(best, c, UINT64_MAX);
+	state_destroy(st);
+	return rc;
+}
 
-		if (f != NULL && f->h->pending && f->h->replica == NULL &&
-		    s->given != s->newest.image)
-			survey_consider(&best, (struct candidate){.image = s->given}, UINT64_MAX);
-		if (f != NULL)
-			survey_consider_found(&best, f, UINT64_MAX);
+/* The other history's leader may have overwritten the replica of such a rank, and so may a pending
+ * recovery. Its copy is safe, because it has had no lease. */
+static int
+newest_ahead(struct survey *s, struct candidate *best)
+{
+	int rc = 0;
+
+	for (uint32_t i = 0; rc == 0 && i < s->st->rank_nr; i++) {
+		const struct st_rank *rank = s->st->ranks[i];
+		const struct found *f = found_ahead(s, rank);
+
+		if (f == NULL)
+			continue;
+		rc = ahead_consider(s, rank, (struct candidate){f->h->replica, f, true}, best);
+		if (rc == 0 && f->h->pending)
+			rc = ahead_consider(s, rank, (struct candidate){.image = s->given}, best);
+		survey_consider(best, (struct candidate){f->h->copy, f, false}, UINT64_MAX);
 	}
-	return best;
+	return rc;
 }
 
 /* Has the newest state every command that its service has committed? */
@@ -164,10 +181,12 @@ int
 histories_find(struct survey *s, struct histories *h)
 {
 	struct history *first = &h->two[0], *second = &h->two[1];
-	struct candidate ahead = newest_ahead(s);
-	int rc = ahead.image != NULL ? history_load(s, ahead, first) : 0;
+	struct candidate ahead = {0};
+	int rc = newest_ahead(s, &ahead);
 	bool contradicts;
 
+	if (rc == 0 && ahead.image != NULL)
+		rc = history_load(s, ahead, first);
 	if (rc != 0 || ahead.image == NULL)
 		return rc;
 	contradicts = contradicts_newest(s, first->st);

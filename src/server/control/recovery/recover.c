@@ -213,13 +213,14 @@ history_choose(struct recovery *r)
 		    texts[0], texts[1], two[0].ranks[0], two[1].ranks[0]);
 	r->chosen = two[kept].newest;
 	r->given_up = &two[!kept];
-	if (r->source.at != NULL && history_has(r->given_up, r->source.at->h->rank))
+	if (r->source.at != NULL)
 		r->source = r->chosen;
-	note(&(struct notes){line_add, r->warnings},
-	     "the system has two histories; that of %s is kept; that of %s is given up, and its "
-	     "storage "
-	     "counts as outdated",
-	     texts[kept], texts[!kept]);
+	notes_add(
+	    &(struct notes){line_add, r->warnings},
+	    "the system has two histories; that of %s is kept; that of %s is given up, and its "
+	    "storage "
+	    "counts as outdated",
+	    texts[kept], texts[!kept]);
 	return 0;
 }
 

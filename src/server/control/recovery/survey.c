@@ -119,21 +119,18 @@ survey_consider(struct candidate *best, struct candidate c, uint64_t generation_
 		*best = c;
 }
 
-void
-survey_consider_found(struct candidate *best, const struct found *f, uint64_t generation_max)
-{
-	survey_consider(best, (struct candidate){f->h->replica, f, true}, generation_max);
-	survey_consider(best, (struct candidate){f->h->copy, f, false}, generation_max);
-}
-
 struct candidate
 survey_newest(const struct survey *s, uint64_t generation_max)
 {
 	struct candidate best = {0};
 
 	survey_consider(&best, (struct candidate){.image = s->given}, generation_max);
-	for (uint32_t i = 0; i < s->found_nr; i++)
-		survey_consider_found(&best, s->found[i], generation_max);
+	for (uint32_t i = 0; i < s->found_nr; i++) {
+		const struct found *f = s->found[i];
+
+		survey_consider(&best, (struct candidate){f->h->replica, f, true}, generation_max);
+		survey_consider(&best, (struct candidate){f->h->copy, f, false}, generation_max);
+	}
 	return best;
 }
 

@@ -43,10 +43,8 @@ int survey_init(struct survey *s, const struct server_conf *conf);
 int survey_ask(struct survey *s);
 void survey_fini(struct survey *s);
 
-/* Make c, or an image of that storage, the best one if it is newer and of at most this generation.
- */
+/* Make c the best one if it is newer, and of at most this generation. */
 void survey_consider(struct candidate *best, struct candidate c, uint64_t generation_max);
-void survey_consider_found(struct candidate *best, const struct found *f, uint64_t generation_max);
 /* The newest image up to this generation. */
 struct candidate survey_newest(const struct survey *s, uint64_t generation_max);
 /* Fetches the image if it is on another server. *ret_st is a new state. */

@@ -24,7 +24,7 @@ enum {
 };
 
 void
-note(const struct notes *notes, const char *fmt, ...)
+notes_add(const struct notes *notes, const char *fmt, ...)
 {
 	char line[1024];
 	va_list ap;
@@ -154,9 +154,9 @@ losses_unknown(struct st_pool *pool, const struct notes *notes)
 	char name[NAME_LEN];
 	int rc = 0;
 
-	note(notes,
-	     "pool %s: it has lost data, and no record says which; its containers are UNCLEAN",
-	     name_of(pool, NULL, name));
+	notes_add(notes,
+		  "pool %s: it has lost data, and no record says which; its containers are UNCLEAN",
+		  name_of(pool, NULL, name));
 	for (uint32_t i = 0; rc == 0 && i < pool->conts.nr; i++) {
 		struct st_cont *cont = pool->conts.v[i];
 
@@ -299,26 +299,26 @@ cont_compare(const struct st_cont *old, const struct st_cont *cont, const struct
 
 	name_of(cont->pool, cont, name);
 	if (old == NULL) {
-		note(notes, "container %s: created", name);
+		notes_add(notes, "container %s: created", name);
 		return;
 	}
 	if (strcmp(old->label, cont->label) != 0 || blobs_differ(&old->props, &cont->props) ||
 	    blobs_differ(&old->attrs, &cont->attrs))
-		note(notes, "container %s: properties, ACL or attributes changed", name);
+		notes_add(notes, "container %s: properties, ACL or attributes changed", name);
 	if (st_cont_is_destroyed(old) != st_cont_is_destroyed(cont))
-		note(notes, "container %s: %s", name,
-		     st_cont_is_destroyed(cont) ? "destroyed, and kept" : "undeleted");
+		notes_add(notes, "container %s: %s", name,
+			  st_cont_is_destroyed(cont) ? "destroyed, and kept" : "undeleted");
 	if (limits_differ(&old->limits, &cont->limits))
-		note(notes, "container %s: quotas changed", name);
+		notes_add(notes, "container %s: quotas changed", name);
 	for (uint32_t i = 0; i < cont->snap_nr; i++)
 		for (uint32_t k = 0; k < old->snap_nr; k++)
 			common_nr += cont->snaps[i].epoch == old->snaps[k].epoch;
 	if (common_nr < cont->snap_nr || common_nr < old->snap_nr)
-		note(notes, "container %s: snapshots: %u created, %u destroyed", name,
-		     cont->snap_nr - common_nr, old->snap_nr - common_nr);
+		notes_add(notes, "container %s: snapshots: %u created, %u destroyed", name,
+			  cont->snap_nr - common_nr, old->snap_nr - common_nr);
 	if (cont->oid_next > old->oid_next)
-		note(notes, "container %s: object ids given out: %" PRIu64 " or more", name,
-		     cont->oid_next - old->oid_next);
+		notes_add(notes, "container %s: object ids given out: %" PRIu64 " or more", name,
+			  cont->oid_next - old->oid_next);
 }
 
 static void
@@ -328,21 +328,21 @@ pool_compare(const struct st_pool *old, const struct st_pool *pool, const struct
 
 	name_of(pool, NULL, name);
 	if (old == NULL)
-		note(notes, "pool %s: created", name);
+		notes_add(notes, "pool %s: created", name);
 	if (old != NULL && pool->map_version != old->map_version)
-		note(notes, "pool %s: map version %u instead of %u%s", name, pool->map_version,
-		     old->map_version,
-		     pool->move.layout_ver != old->move.layout_ver ? "; data has moved" : "");
+		notes_add(notes, "pool %s: map version %u instead of %u%s", name, pool->map_version,
+			  old->map_version,
+			  pool->move.layout_ver != old->move.layout_ver ? "; data has moved" : "");
 	if (old != NULL &&
 	    (pool->scm_bytes != old->scm_bytes || pool->nvme_bytes != old->nvme_bytes))
-		note(notes, "pool %s: resized", name);
+		notes_add(notes, "pool %s: resized", name);
 	if (old != NULL && pool->features != old->features)
-		note(notes, "pool %s: upgraded", name);
+		notes_add(notes, "pool %s: upgraded", name);
 	if (old != NULL &&
 	    (blobs_differ(&old->props, &pool->props) || blobs_differ(&old->attrs, &pool->attrs)))
-		note(notes, "pool %s: properties, ACL or attributes changed", name);
+		notes_add(notes, "pool %s: properties, ACL or attributes changed", name);
 	if (old != NULL && limits_differ(&old->limits, &pool->limits))
-		note(notes, "pool %s: quotas changed", name);
+		notes_add(notes, "pool %s: quotas changed", name);
 	for (uint32_t i = 0; i < pool->conts.nr; i++) {
 		const struct st_cont *cont = pool->conts.v[i];
 
@@ -352,7 +352,7 @@ pool_compare(const struct st_pool *old, const struct st_pool *pool, const struct
 		const struct st_cont *cont = old->conts.v[i];
 
 		if (state_cont(pool, cont->uuid) == NULL)
-			note(notes, "container %s: destroyed", name_of(old, cont, name));
+			notes_add(notes, "container %s: destroyed", name_of(old, cont, name));
 	}
 }
 
@@ -370,19 +370,19 @@ reconcile_compare(const struct state *source, const struct state *st, const stru
 	char name[NAME_LEN];
 
 	if (st->features != source->features)
-		note(notes, "system: upgraded");
+		notes_add(notes, "system: upgraded");
 	if (blobs_differ(&source->attrs, &st->attrs))
-		note(notes, "system: attributes changed");
+		notes_add(notes, "system: attributes changed");
 	for (uint32_t i = 0; i < st->rank_nr; i++) {
 		const struct st_rank *old = state_rank(source, st->ranks[i]->rank);
 
 		if (old == NULL || uuid_compare(old->uuid, st->ranks[i]->uuid) != 0)
-			note(notes, "rank %u: %s", st->ranks[i]->rank,
-			     old == NULL ? "joined" : "storage replaced");
+			notes_add(notes, "rank %u: %s", st->ranks[i]->rank,
+				  old == NULL ? "joined" : "storage replaced");
 	}
 	for (uint32_t i = 0; i < source->rank_nr; i++)
 		if (state_rank(st, source->ranks[i]->rank) == NULL)
-			note(notes, "rank %u: removed", source->ranks[i]->rank);
+			notes_add(notes, "rank %u: removed", source->ranks[i]->rank);
 	for (uint32_t i = 0; i < st->pools.nr; i++) {
 		const struct st_pool *pool = st->pools.v[i];
 
@@ -393,7 +393,7 @@ reconcile_compare(const struct state *source, const struct state *st, const stru
 		const struct st_pool *old = source->pools.v[i];
 
 		if (old->state != POOL_ST_DESTROYING && living_pool(st, old->uuid) == NULL)
-			note(notes, "pool %s: destroyed", name_of(old, NULL, name));
+			notes_add(notes, "pool %s: destroyed", name_of(old, NULL, name));
 	}
 }
 

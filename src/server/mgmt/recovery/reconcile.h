@@ -9,7 +9,8 @@ struct notes {
 	void (*add)(const char *line, void *arg);
 	void *arg;
 };
-void note(const struct notes *notes, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+void notes_add(const struct notes *notes, const char *fmt, ...)
+    __attribute__((format(printf, 2, 3)));
 
 /* Take over the maps and snapshots of an engine that are newer than the state's. -DER_NONEXIST: a
  * map has a rank that the state lacks; -DER_PROTO; -DER_NOMEM. */
