@@ -250,6 +250,7 @@ fetch_obj(struct fetch *f)
 		stats->rec_nr += into.rec_nr;
 	}
 	f->p->full |= into.full;
+	f->p->pool->resync.full |= into.full && f->p->listing != NULL;
 	f->computed = into.computed;
 	return rc == 0 && into.missed ? -DER_RF : rc;
 }

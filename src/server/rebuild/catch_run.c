@@ -110,7 +110,7 @@ steps_run(struct pass *p)
 						   .settled = pos->settled,
 						   .coded = pos->coded,
 						   .copied = pos->copied};
-		pos->full |= rc == -DER_NOSPACE;
+		pos->full |= p->full || rc == -DER_NOSPACE;
 	}
 	return rc;
 }

@@ -89,7 +89,8 @@ static const char *
 start_keepers(struct health *h, const struct st_cont *cont)
 {
 	const struct st_pool *pool = cont->pool;
-	uint32_t nr = 0;
+	uint32_t nr = 0, barred_nr = 0;
+	const char *command;
 
 	for (uint32_t i = 0; i < pool->rank_nr; i++) {
 		const struct st_target *t = state_target(pool, pool->ranks[i], 0);
@@ -97,7 +98,13 @@ start_keepers(struct health *h, const struct st_cont *cont)
 		if (t != NULL && t->state == TGT_ST_DOWN && map_role_keeps(t->leave))
 			h->scratch[nr++] = t->rank;
 	}
-	return health_start_command(h, h->scratch, nr);
+	command = health_start_command(h, h->scratch, nr);
+	for (uint32_t i = 0; command == NULL && i < nr; i++)
+		if (state_rank(h->st, h->scratch[i])->state == SYS_ST_ADMIN_EXCLUDED)
+			h->scratch[barred_nr++] = h->scratch[i];
+	return barred_nr == 0 ? command
+			      : health_text(h, "dmg system clear-exclude --ranks=%s",
+					    health_ranks_text(h, h->scratch, barred_nr));
 }
 
 /* The finding has the command that accepts the loss, and gets a harmless one if there is any. */

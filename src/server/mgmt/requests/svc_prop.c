@@ -19,6 +19,7 @@
 #include "proto/undelete.h"
 #include "server/mgmt/history/history.h"
 #include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/state/state_exclusion.h"
 #include "server/mgmt/schedule/schedule.h"
 #include "server/mgmt/quota/svc.h"
 
@@ -192,7 +193,8 @@ svc_set_prop(struct mgmt *mgmt, struct ms_req *req)
 			p->num =
 			    DAOS_PROP_CO_STATUS_VAL(DAOS_PROP_CO_HEALTHY, 0, t.pool->map_version);
 			copy.props[i] = p;
-			accepts_loss = t.cont->accepted_ver < t.cont->loss_ver;
+			accepts_loss = t.cont->accepted_ver < t.cont->loss_ver ||
+				       state_exclusions_hit(mgmt->st, t.cont);
 		}
 	}
 	ms_cmd_start(mgmt, &cmd, t.cont != NULL ? MS_CMD_CONT_PROP_SET : MS_CMD_POOL_PROP_SET);

@@ -121,8 +121,6 @@ wished_role(const struct st_target *t)
 {
 	if (t->gap != 0) /* it ends with its rules */
 		return t->role;
-	if (t->exclusion == EXCLUSION_RETURNED)
-		return t->role;
 	if (t->retire)
 		return t->role == TGT_ROLE_NEW ? TGT_ROLE_NEW : TGT_ROLE_OUT;
 	return t->state == TGT_ST_UPIN && !t->failed ? TGT_ROLE_IN : t->role;
@@ -286,6 +284,9 @@ state_goals_plan(const struct state *st, struct st_pool *pool, bool restart)
 {
 	bool bypasses = state_bypasses(pool);
 	bool always_extends = (pool->features & FEAT_PARTIAL_REBUILD) != 0, all_there, rejoins;
+	/* Such a move may place any group anew, so it also drains the excluded targets that are
+	 * back. */
+	bool reshuffles = any_target(pool, st_target_wants_move);
 	struct st_move *move = &pool->move;
 
 	all_there = !any_target(pool, is_leaving) && !any_target(pool, st_target_stranded);
@@ -304,6 +305,8 @@ state_goals_plan(const struct state *st, struct st_pool *pool, bool restart)
 			goal = state_bypass_replaces(pool, t) ? TGT_ROLE_PARTIAL : t->role;
 		else if (move->status == 0 && t->recalled != 0)
 			goal = t->recalled;
+		else if (t->exclusion == EXCLUSION_RETURNED && !reshuffles)
+			goal = t->role;
 		else if (move->status == 0 && (all_there || (rejoins && !t->retire) ||
 					       (always_extends && t->role == TGT_ROLE_NEW)))
 			goal = wished_role(t);
