@@ -53,7 +53,7 @@ test('sim_limits_storms', test_sim_limits, args: 'storm', env: long_run + {'SIM_
 test('sim_survival', executable('test_sim_survival', 'scenarios/test_survival.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: ['sim', 'sanitized'], timeout: sim_plain ? 300 : 1200)
 test_sim_heal = executable('test_sim_heal', 'scenarios/heal/test_heal.c', 'scenarios/heal/site.c', 'scenarios/heal/space.c', 'scenarios/heal/groups.c',
-  'scenarios/heal/bypass.c', 'scenarios/heal/alarms.c', 'scenarios/heal/waits.c',
+  'scenarios/heal/bypass.c', 'scenarios/heal/alarms.c', 'scenarios/heal/waits.c', 'scenarios/heal/refill.c', 'scenarios/heal/exclusion.c',
   dependencies: sim_cluster_dep)
 test('sim_heal', test_sim_heal, env: [unperturbed, 'SIM_FIRST=34', 'SIM_RUNS=1'], suite: ['sim', 'full'], timeout: sim_plain ? 300 : 1200)
 test('sim_heal_variants', test_sim_heal, env: long_run + {'SIM_RUNS': sim_plain ? '16' : '4'}, suite: ['sim', 'long'], timeout: 3600)
@@ -271,7 +271,7 @@ scene_samples = {
     'briefly-back', 'asking', 'held-back', 'damaged', 'starved', 'fold', 'parity-untold', 'punch-forgotten', 'log-fails', 'interrupted',
     'knocking', 'ahead', 'step-then-silent', 'client-clock', 'reverted', 'restored-service', 'retyped', 'combed', 'view', 'snapshot-missed',
     'parity-void', 'old-parity', 'drained', 'drained-parts', 'wiped', 'removed']],
-  'heal': [test_sim_heal, ['power-cut', 'first-returns', 'one-stays-off', 'undecided', 'corrupt-source', 'flapping', 'roomless']],
+  'heal': [test_sim_heal, ['power-cut', 'first-returns', 'one-stays-off', 'undecided', 'corrupt-source', 'flapping', 'roomless', 'refill', 'taken-back']],
   'fair': [test_sim_fair, ['deep', 'one-log']],
   'limits': [test_sim_limits, ['storm']],
   'widen': [test_sim_widen, ['outdated', 'open_files']],

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "heal.h"
+#include "cluster/map/bypass.h"
 #include "server/engine/engine_internal.h"
 
 enum { SETTLE_MS = 9000, NODE_NR = 8, VICTIM_NR = 4 };
@@ -112,6 +113,9 @@ scene_empty_beside_dead(uint64_t seed)
 	sc_wipe(&s->sc, s->order[0]);
 	sc_start(&s->sc, s->order[0]);
 	site_pass_ms(s, SETTLE_MS);
+	for (struct file *f = s->files; f < s->files + FILE_NR; f++)
+		SC_CHECK(file_member_nr(f) ==
+			 (uint32_t)__builtin_popcount(file_nodes(f) & ~(1u << s->order[1])));
 	sc_crash(&s->sc, s->order[2]);
 	sc_crash(&s->sc, s->order[3]);
 	for (struct file *f = s->files; f < s->files + FILE_NR; f++)
@@ -290,5 +294,44 @@ scene_gap_wiped(uint64_t seed)
 	sc_start(&s->sc, s->order[0]);
 	site_pass_ms(s, SETTLE_MS);
 	SC_CHECK(pool_map_move(site_map(s))->loss_ver == 0);
+	site_finish(s);
+}
+
+/* A bypass holds a group for an undecided transaction. The servers that can decide it return, and
+ * the group gets its members although two others stay off. */
+void
+scene_held_by_bypass(uint64_t seed)
+{
+	struct site *s = site_create(seed, NODE_NR + 4, 1, 25);
+	struct file *f = pair_choose(s);
+	uint32_t both = file_nodes(f), all = both | file_nodes(f + 1), off_nr = 0;
+	bool shares_one = __builtin_popcount(both & file_nodes(f + 1)) == 1;
+
+	file_check(f + 1);
+	file_check(f);
+	site_pass_ms(s, 600);
+	sim_net_lose_if(s->sc.sn, site_is_decision, NULL);
+	s->pairs = true;
+	file_check(f);
+	s->pairs = false;
+	sc_crash(&s->sc, __builtin_ctz(both));
+	sc_crash(&s->sc, 31 - __builtin_clz(both));
+	sim_net_lose_if(s->sc.sn, NULL, NULL);
+	site_pass_ms(s, 20000);
+	for (uint32_t i = 0; off_nr < 2; i++) {
+		if ((all >> s->order[i] & 1) == 0 &&
+		    s->sc.nodes[s->order[i]].engine->mgmt == NULL) {
+			sc_crash(&s->sc, s->order[i]);
+			off_nr++;
+		}
+	}
+	site_pass_ms(s, 15000);
+	SC_CHECK(!shares_one || pool_map_has_held(site_map(s)));
+	site_pass_ms(s, 45000);
+	sc_start(&s->sc, __builtin_ctz(both));
+	sc_start(&s->sc, 31 - __builtin_clz(both));
+	site_pass_ms(s, SETTLE_MS);
+	site_rest(s);
+	SC_CHECK(file_member_nr(f + 1) == 3);
 	site_finish(s);
 }

@@ -79,6 +79,7 @@ void scene_one_stays_off(uint64_t seed);
 void scene_gap_wiped(uint64_t seed);
 void scene_undecided(uint64_t seed);
 void scene_undecided_missed(uint64_t seed);
+void scene_held_by_bypass(uint64_t seed);
 
 /* --- bypass.c --- */
 
@@ -105,12 +106,27 @@ void scene_slow_resyncs(uint64_t seed);
 void scene_old_attempt(uint64_t seed);
 void scene_corrupt_groups(uint64_t seed);
 
+/* --- refill.c --- */
+
+void scene_refill(uint64_t seed);
+void scene_refill_missed(uint64_t seed);
+void scene_refill_elsewhere(uint64_t seed);
+void scene_refill_overtaken(uint64_t seed);
+void scene_refill_unpins(uint64_t seed);
+
+/* --- exclusion.c --- */
+
+void scene_taken_back(uint64_t seed);
+void scene_taken_back_unmarked(uint64_t seed);
+void scene_not_taken_back(uint64_t seed);
+
 /* --- space.c --- */
 /* Write or read so much that a rebuild goes in parts. */
 void site_blobs(struct site *s, bool write);
 void scene_second_failure(uint64_t seed);
 void scene_parts(uint64_t seed);
 void scene_no_room(uint64_t seed);
+void scene_resync_full(uint64_t seed);
 void scene_roomless(uint64_t seed);
 void scene_space_rb(uint64_t seed);
 void scene_full_extended(uint64_t seed);

@@ -101,6 +101,40 @@ scene_second_failure(uint64_t seed)
 	site_finish(s);
 }
 
+static bool
+blob_is_on(struct site *s, uint64_t object, uint32_t node)
+{
+	struct file f = {.site = s, .oid.lo = 1000 + object};
+
+	SC_RC(daos_obj_generate_oid(s->sc.clients[0].coh, &f.oid, DAOS_OT_MULTI_HASHED, OC_RP_2G1,
+				    0, 0));
+	return (file_nodes(&f) >> node & 1) != 0;
+}
+
+/* More is written for a server that is off than it can hold. Health says so until there is room. */
+void
+scene_resync_full(uint64_t seed)
+{
+	struct site *s = site_create(seed, 5, 1, 0);
+	uint32_t node = s->order[0];
+
+	sc_stop(&s->sc, node);
+	sc_use(&s->sc, 0);
+	for (uint32_t i = 0, nr = 0; nr < 140; i++) {
+		if (blob_is_on(s, i, node)) {
+			SC_RC(blob(s, i, 0, BLOB_PUT));
+			nr++;
+		}
+	}
+	sc_start(&s->sc, node);
+	SC_CHECK(sc_wait_finding(&s->sc, "rebuild_waits", node, true, 30 * SC_SEC));
+	site_pass_ms(s, roll(s, 8000));
+	SC_CHECK(sc_finding_nr(&s->sc, "rebuild_waits", node) == 1);
+	SC_RC(sc_resize(&s->sc, "tank", 16 << 20, 32 << 20, 30 * SC_SEC));
+	SC_CHECK(sc_wait_finding(&s->sc, "rebuild_waits", node, false, 30 * SC_SEC));
+	site_finish(s);
+}
+
 enum { PARTS_BLOB_NR = 130 };
 
 void

@@ -127,6 +127,7 @@ void scene_two_restored(uint64_t seed);
 void scene_restored_beside_down(uint64_t seed);
 void scene_restored_at_once(uint64_t seed);
 void scene_restored_replica(uint64_t seed);
+void scene_restored_first(uint64_t seed);
 void scene_restored_service(uint64_t seed);
 void scene_restored_whole(uint64_t seed);
 

@@ -619,6 +619,53 @@ scene_restored_replica(uint64_t seed)
 	stage_close(s);
 }
 
+/* The outdated replica starts long before the only engine that can tell. That one has a replica, or
+ * has none and runs beside a replica that knows nothing. */
+void
+scene_restored_first(uint64_t seed)
+{
+	struct stage *s = stage_open(seed, 4, 1, redundant, 1, OBJ_NR);
+	struct sc *sc = &s->sc;
+	uint32_t with[4] = {0}, nr = 0, without = 0;
+	struct mem_disk *copy;
+	struct sc_whole whole;
+
+	put_all(s, 0, 1);
+	for (uint32_t n = 0; n < 4; n++)
+		*(sc->nodes[n].engine->mgmt != NULL ? &with[nr++] : &without) = n;
+	if (seed % 2 == 0)
+		sc_stop(sc, with[1]);
+	copy = copy_of(s, with[0]);
+	for (int round = 0; round < 2;
+	     round++) { /* an engine stores the marks with its next write */
+		put_all(s, 0, 2);
+		sim_run_for(sc->sim, 2 * SC_SEC);
+	}
+	sc_crash(sc, with[2]);
+	revert(s, with[0], copy);
+	if (seed % 2 == 1)
+		sc_crash(sc, with[1]);
+	sc_crash(sc, without);
+	sc_start(sc, with[0]);
+	sim_run_for(sc->sim, 5 * SC_SEC);
+	if (seed % 2 == 0)
+		sc_start(sc, without);
+	sim_run_for(sc->sim, SC_SEC);
+	sc_start(sc, with[1]);
+	SC_CHECK(sc_ask_whole(sc, "tank", &whole) == -DER_TIMEDOUT);
+	SC_CHECK(sc->nodes[with[0]].engine->mgmt == NULL);
+	sc_start(sc, with[2]);
+	if (seed % 2 == 1)
+		sc_start(sc, without);
+	sim_run_for(sc->sim, 10 * SC_SEC);
+	SC_CHECK(sc_finding_nr(sc, "service_outdated", SC_ANY_NODE) == 0);
+	accept_storage(sc, with[0]);
+	SC_CHECK(sc_wait_whole(sc, "tank", 60 * SC_SEC));
+	if (seed % 2 == 1)
+		without_each(s, expect_two);
+	stage_close(s);
+}
+
 /* The only replica of the service is on the restored rank. */
 void
 scene_restored_service(uint64_t seed)

@@ -81,6 +81,7 @@ static const struct sc_scene scenes[] = {
     {"restored-beside-down", scene_restored_beside_down},
     {"restored-at-once", scene_restored_at_once},
     {"restored-replica", scene_restored_replica},
+    {"restored-first", scene_restored_first},
     {"restored-service", scene_restored_service},
     {"restored-whole", scene_restored_whole},
     {"garbled", scene_garbled},

@@ -1,0 +1,106 @@
+# shellcheck shell=bash
+# Servers from older copies form a service of their own, and a recovery has to choose. See docs/operation/recovery.md.
+. "$(dirname "${BASH_SOURCE[0]}")/../cluster.sh"
+
+full_tests newer_history_kept history_chosen history_of_silent_servers
+
+rewrite() { # rewrite WORD
+	# shellcheck disable=SC2016
+	with_mount c1 tank c sh -c 'for i in $(seq 9); do yes "$0" | head -c 90000 >"/srv/mnt/$i"; done' "$1"
+}
+accepted() { # health asks for that, because "later" may have objects with two replicas
+	if finds 'Rank . has returned with older storage.*may not have all'; then dmg system accept-storage --ranks=0-2; fi
+	joined adm 3
+}
+holds() { # holds WORD: in all files and on all replicas
+	eventually accepted
+	eventually redundancy_is tank normal
+	# shellcheck disable=SC2016
+	with_mount c2 tank c sh -ec 'for i in $(seq 9); do yes "$0" | head -c 90000 | cmp - "/srv/mnt/$i"; done' "$1"
+	on c2 daos container check tank c
+}
+boot() {
+	local node
+	for node; do launch "$node" daos_server start; done
+	for node; do eventually listens "$node"; done
+}
+finds() { { dmg system query 2>&1 || true; } | grep "$1"; }
+
+# Rank 0 is off, and alone has "second" and the container "later". The others run with "first".
+part_histories() {
+	server_yml="rebuild_delay: 0"
+	start_cluster 3
+	dmg pool create --size=300MiB --tier-ratio=40,60 tank
+	eventually has_replicas 3
+	on c1 daos container create --type=POSIX --properties=rd_fac:2 --file-oclass=RP_3G1 tank c
+	rewrite first
+	kill_server s3
+	eventually redundancy_is tank degraded
+	sleep 3 # the service logs the marks
+	kill -STOP "$(engine_pid s2)"
+	cp -a --sparse=always "$nodes/s2/srv/daos" "$nodes/s2/srv/copy"
+	kill -CONT "$(engine_pid s2)"
+	rewrite second
+	on c1 daos container create tank later
+	sleep 3
+	rewrite second # an engine stores with its next write which of its marks are logged
+	kill_server s1
+	kill_server s2
+	rm -r "$nodes/s2/srv/daos"
+	mv "$nodes/s2/srv/copy" "$nodes/s2/srv/daos"
+	boot s2 s3
+	eventually rank_is 2 joined
+	with_mount c2 tank c grep -c first /srv/mnt/1 # a reader changes nothing
+}
+meet() { # meet SERVER...: they start, health finds the two histories, and all engines stop
+	boot "$@"
+	eventually finds 'newer storage than the management service\|newer than the recovered'
+	dmg system stop --force
+}
+go_on() { # go_on SERVER: after a recovery there
+	boot "$1"
+	dmg system start || true # it may return before the outdated ranks have joined
+}
+
+newer_history_kept() {
+	part_histories
+	meet s1
+	stop_server s2
+	says "two different histories" on s2 daos_server ms status
+	says "that of ranks 1-2 (no user has changed it) is given up" on s2 daos_server ms recover
+	on s2 daos_server ms recover # it may be run again
+	go_on s2
+	holds second
+	on c1 daos container query tank later
+}
+
+history_chosen() {
+	part_histories
+	rewrite third
+	meet s1
+	stop_server s3
+	fails_with "users have changed data in both" on s3 daos_server ms recover --force
+	fails_with "the system has no rank 7" on s3 daos_server ms recover --keep-rank=7
+	fails_with "takes the number of one rank" on s3 daos_server ms recover --keep-rank=0-1
+	on s3 daos_server ms recover --keep-rank=2
+	go_on s3
+	holds third
+	not on c1 daos container query tank later
+}
+
+# The first recovery cannot see the other history.
+history_of_silent_servers() {
+	part_histories
+	rewrite third
+	kill_server s2
+	kill_server s3
+	on s1 daos_server ms recover --force
+	boot s1
+	eventually rank_is 0 joined
+	meet s2 s3
+	stop_server s1
+	fails_with "users have changed data in both" on s1 daos_server ms recover --force
+	on s1 daos_server ms recover --keep-rank=0
+	go_on s1
+	holds second
+}

@@ -1,0 +1,298 @@
+/* Scenes in which parity members copy from data members, and must fit into their share. */
+#include <string.h>
+#include <sys/param.h>
+
+#include "findings.h"
+#include "heal.h"
+#include "proto/object/catch_proto.h"
+#include "proto/opcodes.h"
+#include "server/engine/engine_internal.h"
+#include "server/rebuild/catch.h"
+
+enum { ARRAY_NR = 90, ARRAY_CELL_NR = 24, FREED_MS = 110000 };
+
+/* Arrays of EC_4Pp. Each cell is filled with one byte of the model; 0 is a hole. */
+struct arrays {
+	struct site *s;
+	uint8_t now[ARRAY_NR][ARRAY_CELL_NR], snapped[ARRAY_NR][ARRAY_CELL_NR];
+	daos_epoch_t snapshot; /* or 0 */
+	uint64_t peak_bytes[SC_ENGINES_MAX];
+};
+
+static int
+array_io(struct arrays *a, uint32_t idx, daos_handle_t th, daos_recx_t cells, uint8_t *buf,
+	 bool write)
+{
+	daos_recx_t recx = {cells.rx_idx * CELL_BYTES, cells.rx_nr * CELL_BYTES};
+	daos_handle_t coh = a->s->sc.clients[0].coh, oh;
+	daos_obj_id_t oid = {.lo = 5000 + idx};
+	struct sc_value v;
+	int rc;
+
+	sc_use(&a->s->sc, 0);
+	SC_RC(daos_obj_generate_oid(coh, &oid, DAOS_OT_MULTI_HASHED,
+				    a->s->rd_fac == 1 ? OC_EC_4P1G1 : OC_EC_4P2G1, 0, 0));
+	SC_RC(daos_obj_open(coh, oid, DAOS_OO_RW, &oh, NULL));
+	sc_value_init(&v, buf, recx.rx_nr);
+	v.iod.iod_type = DAOS_IOD_ARRAY;
+	v.iod.iod_size = 1;
+	v.iod.iod_recxs = &recx;
+	rc = write ? daos_obj_update(oh, th, 0, &v.dkey, 1, &v.iod, &v.sgl, NULL)
+		   : daos_obj_fetch(oh, th, 0, &v.dkey, 1, &v.iod, &v.sgl, NULL, NULL);
+	SC_RC(daos_obj_close(oh, NULL));
+	return rc;
+}
+
+static void
+array_write(struct arrays *a, uint32_t idx, uint32_t first, uint32_t nr)
+{
+	static uint8_t cells[ARRAY_CELL_NR][CELL_BYTES];
+
+	for (uint32_t c = first; c < first + nr; c++) {
+		a->now[idx][c] = 1 + roll(a->s, 255);
+		memset(cells[c], a->now[idx][c], CELL_BYTES);
+	}
+	SC_RC(array_io(a, idx, DAOS_TX_NONE, (daos_recx_t){first, nr}, cells[first], true));
+}
+
+/* Full stripes, stripes that are written in parts, and stripes with a hole. */
+static void
+arrays_write(struct arrays *a)
+{
+	for (uint32_t i = 0; i < ARRAY_NR; i++) {
+		uint32_t step = i % 3 == 0 ? ARRAY_CELL_NR : 2 + i % 3;
+
+		for (uint32_t c = 0; c < ARRAY_CELL_NR; c += step)
+			array_write(a, i, c, i % 3 == 0 ? step : 3);
+	}
+}
+
+static void
+arrays_snap_and_change(struct arrays *a)
+{
+	SC_RC(daos_cont_create_snap(a->s->sc.clients[0].coh, &a->snapshot, NULL, NULL));
+	memcpy(a->snapped, a->now, sizeof(a->now));
+	for (uint32_t i = 0; i < ARRAY_NR; i++)
+		array_write(a, i, roll(a->s, ARRAY_CELL_NR - 8), 1 + roll(a->s, 8));
+}
+
+static void
+arrays_compare(struct arrays *a, daos_handle_t th, uint8_t model[ARRAY_NR][ARRAY_CELL_NR])
+{
+	static uint8_t cells[ARRAY_CELL_NR][CELL_BYTES];
+
+	for (uint32_t i = 0; i < ARRAY_NR; i++) {
+		memset(cells, 0, sizeof(cells));
+		SC_RC(array_io(a, i, th, (daos_recx_t){0, ARRAY_CELL_NR}, cells[0], false));
+		for (uint32_t c = 0; c < ARRAY_CELL_NR; c++)
+			SC_CHECK(cells[c][0] == model[i][c] &&
+				 memcmp(cells[c], cells[c] + 1, CELL_BYTES - 1) == 0);
+	}
+}
+
+/* Read everything without the last nodes, so that the parity of the first ones has to serve. */
+static void
+arrays_check(struct arrays *a)
+{
+	struct site *s = a->s;
+	daos_handle_t th;
+
+	for (uint32_t i = 1; i <= s->rd_fac; i++)
+		sc_stop(&s->sc, s->order[s->sc.conf.engine_nr - i]);
+	arrays_compare(a, DAOS_TX_NONE, a->now);
+	if (a->snapshot == 0)
+		return;
+	SC_RC(daos_tx_open_snap(s->sc.clients[0].coh, a->snapshot, &th, NULL));
+	arrays_compare(a, th, a->snapped);
+	SC_RC(daos_tx_close(th, NULL));
+	/* Parity of that time may still be the newest, and must keep its cells. */
+	SC_RC(daos_cont_destroy_snap(s->sc.clients[0].coh,
+				     (daos_epoch_range_t){a->snapshot, a->snapshot}, NULL));
+	site_pass_ms(s, 40000);
+	arrays_compare(a, DAOS_TX_NONE, a->now);
+}
+
+static uint64_t
+used_bytes(struct site *s, uint32_t node)
+{
+	struct engine *e = s->sc.nodes[node].engine;
+	struct pool_shard *shard =
+	    e != NULL ? pool_shard_find(&e->targets[0].pools, s->pool) : NULL;
+	struct vos_space space;
+
+	return shard != NULL && pool_shard_space(shard, &space, NULL) ? space.nvme_used : 0;
+}
+
+/* It loses no message, and only measures at each one. */
+static bool
+peaks_note(const struct sim_net_msg *msg, void *arrays)
+{
+	struct arrays *a = arrays;
+
+	for (uint32_t n = 0; n < a->s->sc.conf.engine_nr; n++)
+		a->peak_bytes[n] = MAX(a->peak_bytes[n], used_bytes(a->s, n));
+	return false;
+}
+
+/* Write the arrays, with an odd seed also over a snapshot, and let EC aggregation do what it can.
+ */
+static void
+arrays_fill(struct arrays *a)
+{
+	arrays_write(a);
+	site_pass_ms(a->s, FREED_MS);
+	if (a->s->sc.conf.seed % 2 == 0)
+		return;
+	arrays_snap_and_change(a);
+	site_pass_ms(a->s, FREED_MS);
+}
+
+static void
+copies_await(struct arrays *a)
+{
+	struct sc *sc = &a->s->sc;
+
+	sim_net_lose_if(sc->sn, peaks_note, a);
+	SC_CHECK(sc_wait_joined(sc, 60 * SC_SEC));
+	SC_CHECK(sc_wait_rebuilt(sc, "tank", 120 * SC_SEC));
+	peaks_note(NULL, a);
+	sim_net_lose_if(sc->sn, NULL, NULL);
+}
+
+/* The stripes that are under way count at this small size. */
+static void
+check_fits(uint64_t peak_bytes, uint64_t share_bytes)
+{
+	SC_CHECK(peak_bytes > share_bytes / 2 &&
+		 peak_bytes <= share_bytes * 11 / 10 + (uint64_t)CATCH_PASS_STRIPES * CELL_BYTES);
+}
+
+/* As many servers get new storage as the class has parity cells. */
+void
+scene_refill(uint64_t seed)
+{
+	struct site *s = site_create(seed, 6, 1 + seed / 2 % 2, 0);
+	uint64_t before[SC_ENGINES_MAX] = {0};
+	struct arrays a = {.s = s};
+
+	arrays_fill(&a);
+	for (uint32_t i = 0; i < s->rd_fac; i++) {
+		before[i] = used_bytes(s, s->order[i]);
+		sc_stop(&s->sc, s->order[i]);
+		sc_wipe(&s->sc, s->order[i]);
+	}
+	for (uint32_t i = 0; i < s->rd_fac; i++)
+		sc_start(&s->sc, s->order[i]);
+	copies_await(&a);
+	for (uint32_t i = 0; i < s->rd_fac; i++)
+		check_fits(a.peak_bytes[s->order[i]], before[i]);
+	site_pass_ms(s, 15000); /* the service replaces its lost replicas */
+	arrays_check(&a);
+	site_destroy(s);
+}
+
+/* A server was off while everything was written, or written again. */
+void
+scene_refill_missed(uint64_t seed)
+{
+	struct site *s = site_create(seed, 6, 1, 0);
+	struct arrays a = {.s = s};
+
+	/* Beneath partial writes, every data member would keep the old cells too. */
+	for (uint32_t i = 0; seed / 2 % 2 == 1 && i < ARRAY_NR; i += 3)
+		array_write(&a, i, 0, ARRAY_CELL_NR);
+	sc_stop(&s->sc, s->order[0]);
+	arrays_fill(&a);
+	sc_start(&s->sc, s->order[0]);
+	copies_await(&a);
+	site_pass_ms(s, FREED_MS);
+	check_fits(a.peak_bytes[s->order[0]], used_bytes(s, s->order[0]));
+	arrays_check(&a);
+	site_destroy(s);
+}
+
+/* The others together need no more than the failed server had. */
+void
+scene_refill_elsewhere(uint64_t seed)
+{
+	struct site *s = site_create(seed, 6, 1, 0);
+	struct arrays a = {.s = s};
+	uint64_t share, before = 0, peak = 0;
+
+	arrays_fill(&a);
+	share = used_bytes(s, s->order[0]);
+	sc_stop(&s->sc, s->order[0]);
+	site_pass_ms(s, 5000);
+	for (uint32_t n = 0; n < s->sc.conf.engine_nr; n++)
+		before += used_bytes(s, n);
+	SC_RC(sc_targets(&s->sc, "tank", TARGETS_REBUILD_START, 0, false, 10 * SC_SEC));
+	copies_await(&a);
+	for (uint32_t n = 0; n < s->sc.conf.engine_nr; n++)
+		peak += a.peak_bytes[n];
+	check_fits(peak - before, share);
+	arrays_check(&a);
+	site_destroy(s);
+}
+
+static bool
+is_last_step(const struct sim_net_msg *msg, void *arg)
+{
+	return sc_msg_has(msg, OPC_CATCH, CATCH_IDS);
+}
+
+static int co_fn
+encode_never(void *arg, struct cont_shard *cont, const struct vos_io *io)
+{
+	return 0;
+}
+
+/* One parity member has encoded its stripes and fails again. The other one then resyncs first, and
+ * keeps its stripes as replicas. Both must end with the same parity. */
+void
+scene_refill_overtaken(uint64_t seed)
+{
+	struct site *s = site_create(seed, 6, 2, 0);
+	struct arrays a = {.s = s};
+
+	for (uint32_t i = 0; i < 2; i++) {
+		sc_stop(&s->sc, s->order[i]);
+		site_check(s, 0);
+	}
+	arrays_write(&a);
+	if (seed % 2 == 1)
+		arrays_snap_and_change(&a);
+	sim_net_lose_if(s->sc.sn, is_last_step, NULL);
+	sc_start(&s->sc, s->order[1]);
+	site_pass_ms(s, 4000);
+	SC_CHECK(used_bytes(s, s->order[1]) > (uint64_t)ARRAY_NR * 4 * CELL_BYTES);
+	sc_stop(&s->sc, s->order[1]);
+	sim_net_lose_if(s->sc.sn, NULL, NULL);
+	sc_start(&s->sc, s->order[0]);
+	s->sc.nodes[s->order[0]].engine->targets[0].dtx.encode = encode_never;
+	SC_CHECK(sc_wait_one_lacks(&s->sc, "tank", 60 * SC_SEC));
+	sc_start(&s->sc, s->order[1]);
+	SC_CHECK(sc_wait_whole(&s->sc, "tank", 120 * SC_SEC));
+	arrays_check(&a);
+	site_destroy(s);
+}
+
+/* What was pinned for the parity of the time before is released. */
+void
+scene_refill_unpins(uint64_t seed)
+{
+	struct site *s = site_create(seed, 6, 1, 0);
+	struct arrays a = {.s = s};
+	uint64_t before;
+
+	arrays_write(&a);
+	site_pass_ms(s, 60000);
+	before = used_bytes(s, s->order[1]);
+	sc_stop(&s->sc, s->order[0]);
+	arrays_write(&a);
+	SC_CHECK(used_bytes(s, s->order[1]) > before * 5 / 4);
+	sc_start(&s->sc, s->order[0]);
+	site_pass_ms(s, 120000);
+	SC_CHECK(used_bytes(s, s->order[1]) <= before);
+	arrays_check(&a);
+	site_destroy(s);
+}
