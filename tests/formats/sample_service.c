@@ -40,8 +40,9 @@ superblock_make(struct dev_dir *dir, struct xs *xs)
 	strcpy(sb->system_name, system_name);
 	sb->rank = 3;
 	sb->target_nr = 1;
-	sb->epoch_ceiling = PLAIN_CEILING + 1;
-	sb->features = SAMPLE_FEATURES;
+	sb->epoch_ceiling = PLAIN_CEILING + 2;
+	sb->features = SAMPLE_FEATURES | FEAT_HISTORIES;
+	sb->changed = 750;
 	sb->whole_to = 700;
 	sb->recorded = 800;
 	sb->marks[sb->mark_nr++] = (struct sb_mark){.rank = 1, .mark = 900};
@@ -64,7 +65,12 @@ superblock_check(struct dev_dir *dir, struct xs *xs)
 	if (sb->epoch_ceiling == PLAIN_CEILING) {
 		check(sb->features == 0 && sb->mark_nr == 0);
 	} else {
-		check(sb->epoch_ceiling == PLAIN_CEILING + 1 && sb->features == SAMPLE_FEATURES);
+		if (sb->epoch_ceiling == PLAIN_CEILING + 2)
+			check(sb->features == (SAMPLE_FEATURES | FEAT_HISTORIES) &&
+			      sb->changed == 750);
+		else
+			check(sb->epoch_ceiling == PLAIN_CEILING + 1 &&
+			      sb->features == SAMPLE_FEATURES);
 		check(sb->whole_to == 700 && sb->recorded == 800);
 		check(sb->mark_nr == 1 && sb->marks[0].rank == 1 && sb->marks[0].mark == 900);
 		check_rc(stamps_load(sb, xs, dir), 0);

@@ -408,7 +408,7 @@ MUTANTS = [
      "uint16_t op_kept = seg->df.ver.op_kept & ~(uint32_t)VOS_VER_PART;", "uint16_t op_kept = seg->df.ver.op_kept;",
      "vos_hold;ec_group"),
     ("what is newer is held for parity of older data", VH,
-     "if (seg->df.ver.epoch > r->epoch) return -DER_AGAIN;", "", "vos_hold"),
+     "if (seg->df.ver.epoch > r->epoch) return r->kept ? hold_hidden(t, r, seg) : -DER_AGAIN;", "", "vos_hold"),
     ("merging forgets what parity refers to", VM,
      "part &= m->now.ver[m->now.seg[i].ver + l].df.op_kept;", "part = VOS_VER_PART;", "vos_hold;ec_group"),
     ("what is lost elsewhere takes the place of what is here", VA,

@@ -24,7 +24,7 @@ boot() {
 	for node; do launch "$node" daos_server start; done
 	for node; do eventually listens "$node"; done
 }
-finds() { { dmg system query 2>&1 || true; } | grep "$1"; }
+finds() { { dmg -l s2 system query -v 2>&1 || true; } | grep "$1"; }
 
 # Rank 0 is off, and alone has "second" and the container "later". The others run with "first".
 part_histories() {
@@ -64,7 +64,10 @@ go_on() { # go_on SERVER: after a recovery there
 
 newer_history_kept() {
 	part_histories
-	meet s1
+	boot s1
+	eventually finds 'newer storage than the management service'
+	fails_with "would mix old and new data" dmg system accept-storage --ranks=0
+	dmg system stop --force
 	stop_server s2
 	says "two different histories" on s2 daos_server ms status
 	says "that of ranks 1-2 (no user has changed it) is given up" on s2 daos_server ms recover

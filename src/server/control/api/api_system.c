@@ -346,6 +346,11 @@ do_system_accept_storage(struct call *call)
 	rc = ms_ask(call, OPC_MS_STORAGE_ACCEPT, &req.base, NULL, NULL, MS_CHANGE_MS);
 	if (rc == -DER_NONEXIST)
 		rc = fail(call, rc, "a rank in the list is not a member of the system");
+	else if (rc == -DER_MISMATCH)
+		rc = fail(
+		    call, rc,
+		    "a rank in the list is newer than the management service, so that would mix "
+		    "old and new data; 'dmg system query' says how to recover the service");
 	else if (rc != 0 && call->error[0] == '\0')
 		rc = fail_der(call, rc, "system accept-storage failed");
 	results = json_array();

@@ -215,12 +215,10 @@ history_choose(struct recovery *r)
 	r->given_up = &two[!kept];
 	if (r->source.at != NULL)
 		r->source = r->chosen;
-	notes_add(
-	    &(struct notes){line_add, r->warnings},
-	    "the system has two histories; that of %s is kept; that of %s is given up, and its "
-	    "storage "
-	    "counts as outdated",
-	    texts[kept], texts[!kept]);
+	notes_add(&(struct notes){line_add, r->warnings},
+		  "the system has two histories; that of %s is kept; that of %s is given "
+		  "up, and its storage counts as outdated",
+		  texts[kept], texts[!kept]);
 	return 0;
 }
 

@@ -67,11 +67,9 @@ health_storage_ages(struct health *h)
 			  .explains_ranks = true,
 			  .text = health_text(
 			      h,
-			      "%s newer storage than the management service, so no rank serves. To "
-			      "keep the newer "
-			      "data, run 'dmg system stop --force', stop daos_server on %s, and "
-			      "recover the service "
-			      "there. 'dmg system accept-storage' would mix old and new data.",
+			      "%s newer storage than the management service, so no rank serves. "
+			      "To keep the newer data, run 'dmg system stop --force', stop "
+			      "daos_server on %s, and recover the service there.",
 			      findings_of_ranks(h->findings, h->scratch, nr, "has", "have"),
 			      state_rank(h->st, h->scratch[0])->control_addr),
 			  .command = "daos_server ms recover",

@@ -21,8 +21,8 @@
  *
  * The check also works the other way round. Each engine stores the highest of its marks that the
  * service has logged. If the log lacks that one, the service is from the past, and so may be the
- * data next to its replicas. The leader then grants no lease until an administrator decides.
- * A recovery keeps one of the two histories, and the ranks of the other one count as outdated.
+ * data next to its replicas. The leader then grants no lease until the service is recovered.
+ * That keeps one of the two histories, and the ranks of the other one count as outdated.
  */
 #define LOG_FACILITY "mgmt"
 
@@ -506,9 +506,7 @@ accept_one(struct mgmt *mgmt, uint32_t rank_nr)
 	cmd.rank = rank_nr;
 	cmd.marks = &mark;
 	cmd.n_marks = 1;
-	cmd.state = age == STORAGE_OUTDATED ? MARK_ACCEPTED
-		    : age == STORAGE_NEWER  ? MARK_MAY_BE_NEWER
-					    : 0;
+	cmd.state = age == STORAGE_OUTDATED ? MARK_ACCEPTED : 0;
 	if (cmd.state != 0)
 		log_warn("an administrator has accepted the storage of rank %u", rank_nr);
 	return ms_commit(mgmt, &cmd, NULL);
@@ -520,9 +518,14 @@ svc_storage_accept(struct mgmt *mgmt, struct ms_req *req)
 	const Mgmt__StorageAcceptReq *msg = req->msg;
 	int rc = 0;
 
-	for (size_t i = 0; i < msg->n_ranks; i++)
+	for (size_t i = 0; i < msg->n_ranks; i++) {
 		if (state_rank(mgmt->st, msg->ranks[i]) == NULL)
 			return -DER_NONEXIST;
+		/* Its replicas would differ from the others for good, and nothing would show that.
+		 */
+		if (ms_storage_age(mgmt, msg->ranks[i]) == STORAGE_NEWER)
+			return -DER_MISMATCH;
+	}
 	for (size_t i = 0; rc == 0 && i < msg->n_ranks; i++)
 		rc = accept_one(mgmt, msg->ranks[i]);
 	return rc;
