@@ -5,6 +5,8 @@
  */
 #include "net/rpc/test_client.h"
 
+#include <unistd.h>
+
 #include "net/fabric/fabric_internal.h"
 #include "net/fabric/verbs/verbs_internal.h"
 
@@ -403,8 +405,17 @@ test_bound(void **state)
 	rig_run(&(struct rig){.body = body_bound, .server_nr = SERVER_NR});
 }
 
+static __typeof__(rdma_accept) *real_accept;
+
+static int
+slow_accept(struct rdma_cm_id *id, struct rdma_conn_param *param)
+{
+	usleep(150000);
+	return real_accept(id, param);
+}
+
 /* A server closes the connections beyond its bound long before they count as idle, and their
- * clients connect again. */
+ * clients connect again. Connecting takes longer than the server keeps such a connection. */
 static void
 body_served(struct rig *r)
 {
@@ -414,6 +425,8 @@ body_served(struct rig *r)
 	struct t_client clients[CLIENT_NR];
 
 	server->net->idle_ns = 3600000 * VERBS_MS;
+	real_accept = server->net->lib.accept;
+	server->net->lib.accept = slow_accept;
 	for (struct t_client *c = clients; c < clients + CLIENT_NR; c++) {
 		*c = r->c;
 		assert_int_equal(rpc_ep_open(&conf, &c->ep), 0);
@@ -422,8 +435,11 @@ body_served(struct rig *r)
 	for (int round = 0; round < 2; round++) {
 		uint64_t made_nr = server->conn_serial;
 
+		/* Those that are still connected go first: a request that crosses the closing of
+		 * its connection fails, and this test does not repeat it. */
 		for (int i = 0; i < CLIENT_NR; i++)
-			assert_int_equal(t_check_echo(&clients[i], 1, 0), 0);
+			assert_int_equal(
+			    t_check_echo(&clients[round == 0 ? i : CLIENT_NR - 1 - i], 1, 0), 0);
 		assert_true(server->conn_serial >= made_nr + CLIENT_NR - server->net->served_max);
 		for (int i = 0; i < 100 && server->conn_nr > server->net->served_max; i++)
 			co_sleep_ns(100 * VERBS_MS);

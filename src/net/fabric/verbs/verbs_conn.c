@@ -89,6 +89,7 @@ void
 verbs_conn_used(struct verbs_conn *conn)
 {
 	conn->used_ns = xs_now_ns(conn->ep->base.xs);
+	conn->used = true;
 	conn->checking = false;
 	list_del(&conn->link);
 	list_push_back(&conn->ep->conns, &conn->link);

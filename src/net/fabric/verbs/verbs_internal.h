@@ -146,6 +146,7 @@ struct verbs_conn {
 	bool indexed;  /* false once closed, and for the accepting end of a connection to itself */
 	bool lost;     /* closed, and the owner is still to be told */
 	bool checking; /* a message waits until the events say whether it is still open */
+	bool used;     /* it has carried a message */
 	uint64_t used_ns;
 	uint64_t serial;
 	uint64_t since_ns; /* in this state */

@@ -204,7 +204,8 @@ verbs_sweep(struct verbs_ep *ep)
 
 		if (!unused_for(conn, idle_limit_ns(ep)))
 			break;
-		if (is_idle(conn))
+		/* A peer connects because it has a request, which may be slow to arrive. */
+		if (is_idle(conn) && (conn->used || unused_for(conn, ep->net->idle_ns)))
 			verbs_conn_close(conn, false);
 	}
 	verbs_ep_wake_in(ep, idle_limit_ns(ep) / 2);
