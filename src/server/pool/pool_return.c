@@ -111,6 +111,8 @@ try_until_back(struct pool_shard *shard)
 		shard->out.overtaken = false;
 		if (!pool_out_holds(shard))
 			rc = shard_try(shard);
+		if (rc != 0) /* a resize waits only for a shard whose devices work */
+			co_waitq_wake_all(&shard->idle);
 	}
 	atomic_fetch_sub(&shard->tab->failing_nr, failing);
 	return rc;

@@ -294,10 +294,28 @@ not_upgraded(uint64_t seed)
 	end(r);
 }
 
+/* A shard cannot be opened at its new size. The resize must not keep its engine from stopping. */
+static void
+scene_fails_to_grow(uint64_t seed)
+{
+	const struct sc_conf conf = {.seed = seed, .engine_nr = 3, .target_nr = 1, .client_nr = 1};
+	uint64_t begin_ns;
+	struct sc sc;
+
+	sc_open_tank(&sc, &conf, 16 << 20, 16 << 20);
+	mem_disk_break(sc.nodes[1].disk, ".heap", -DER_IO);
+	(void)sc_resize(&sc, "tank", 20 << 20, 20 << 20, SC_SEC);
+	begin_ns = sim_now_ns(sc.sim);
+	sc_stop(&sc, 1);
+	SC_CHECK(sim_now_ns(sc.sim) - begin_ns < 15 * SC_SEC);
+	sc_close(&sc);
+}
+
 int
 main(int argc, char **argv)
 {
-	static const struct sc_scene scenes[] = {{"writes", writes_fail},
+	static const struct sc_scene scenes[] = {{"fails-to-grow", scene_fails_to_grow},
+						 {"writes", writes_fail},
 						 {"reads", reads_fail},
 						 {"hangs", hangs},
 						 {"replaced", one_replaced},
