@@ -9,6 +9,8 @@
 
 #include <string.h>
 
+#include "base/dir_header.h"
+#include "base/usage.h"
 #include "server/rebuild/catch.h"
 #include "server/rebuild/move.h"
 
@@ -218,6 +220,15 @@ dtx_map_changed(struct dtx_svc *svc)
 	co_waitq_wake_all(&svc->catch_wake);
 	move_look(svc);
 	dtx_mend_again(svc); /* who could not help before may be there */
+}
+
+bool
+dtx_mend_used(struct dtx_svc *svc, const struct cont_shard *cont, daos_obj_id_t id, uint32_t shard)
+{
+	const bool header = usage_is_directory(id) &&
+			    dtx_mend(svc, cont->pool->uuid, cont->uuid, dir_header_oid(id), shard);
+
+	return dtx_mend(svc, cont->pool->uuid, cont->uuid, id, shard) || header;
 }
 
 static int co_fn

@@ -127,6 +127,9 @@ bool dtx_catch_doubts(const struct cont_shard *cont, struct vos_cont *vos, const
  * True: that is under way, and may help. */
 bool dtx_mend(struct dtx_svc *svc, const uuid_t pool, const uuid_t cont, daos_obj_id_t id,
 	      uint32_t shard);
+/* Call dtx_mend() for what a request on an object uses: that object, and a directory's header. */
+bool dtx_mend_used(struct dtx_svc *svc, const struct cont_shard *cont, daos_obj_id_t id,
+		   uint32_t shard);
 
 /* Does the object keep more than one copy of things? Then its changes go through dtx_lead(). */
 bool dtx_redundant(daos_obj_id_t oid);

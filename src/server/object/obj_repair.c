@@ -844,7 +844,7 @@ obj_read_damaged(struct obj_svc *svc, const struct cont_shard *cont, const struc
 	struct dtx_group g;
 
 	if (rc != -DER_CSUM || cont == NULL ||
-	    !dtx_mend(svc->dtx, cont->pool->uuid, cont->uuid, head->oid, head->shard) ||
+	    !dtx_mend_used(svc->dtx, cont, head->oid, head->shard) ||
 	    dtx_group_of(cont, head->oid, head->shard, &g) != 0 || g.shape.parity_nr == 0)
 		return rc;
 	return head->shard - g.first >= g.shape.data_nr ? -DER_AGAIN : rc;

@@ -411,9 +411,13 @@ static int co_fn
 work_at_epoch(struct obj_svc *svc, struct work *w, const struct tx_list *l, const struct rpc_in *in,
 	      struct cont_shard *cont, const struct obj_head *tx, uint32_t i, uint32_t shard)
 {
-	if (is_short_punch(l, i))
-		return obj_short_punch_check(svc, in, cont, tx, &l->changes[i].punch, shard);
-	return work_directory(svc, w, l, cont, tx, i, shard);
+	const int rc = is_short_punch(l, i)
+			   ? obj_short_punch_check(svc, in, cont, tx, &l->changes[i].punch, shard)
+			   : work_directory(svc, w, l, cont, tx, i, shard);
+
+	if (rc == -DER_CSUM && dtx_mend_used(svc->dtx, cont, change_head(l, i)->oid, shard))
+		return -DER_AGAIN;
+	return rc;
 }
 
 static int co_fn

@@ -150,6 +150,10 @@ tx_reads_hold(struct dtx_svc *svc, struct cont_shard *cont, const struct obj_hea
 					    : wait_for(&wait, &conflict);
 	} while (rc == 0);
 	free(passed.ids);
+	for (uint32_t i = 0; rc == -DER_CSUM && i < nr; i++)
+		if (!reads[i].fence &&
+		    dtx_mend_used(svc, cont, reads[i].oid.id, reads[i].oid.shard))
+			return -DER_AGAIN;
 	/* when time is up, one of the two must give way */
 	return rc == -DER_TX_RESTART || rc == -DER_TIMEDOUT ? -DER_MISMATCH : rc;
 }
@@ -232,6 +236,11 @@ tx_keep(struct dtx_svc *svc, struct cont_shard *cont, const struct tx_keep *k, u
 		return rc;
 	case -DER_TIMEDOUT:
 		return -DER_AGAIN;
+	case -DER_CSUM:
+		for (uint32_t i = 0; i < k->op_nr; i++)
+			if (dtx_mend_used(svc, cont, k->ops[i].oid.id, k->ops[i].oid.shard))
+				return -DER_AGAIN;
+		return rc;
 	case -DER_INVAL: /* what does not fit here may have been punched while we were away */
 		return dtx_is_whole(svc, cont->pool) ? rc : -DER_AGAIN;
 	default:

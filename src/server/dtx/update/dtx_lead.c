@@ -424,8 +424,7 @@ decide(struct attempt *at)
 static int
 not_if_mended(struct dtx_svc *svc, const struct dtx_change *c, int rc)
 {
-	return rc == -DER_CSUM && dtx_mend(svc, c->cont->pool->uuid, c->cont->uuid, c->head->oid,
-					   c->head->shard)
+	return rc == -DER_CSUM && dtx_mend_used(svc, c->cont, c->head->oid, c->head->shard)
 		   ? -DER_AGAIN
 		   : rc;
 }

@@ -87,9 +87,7 @@ kept(struct dtx_svc *svc, struct cont_shard *cont, const struct obj_head *head, 
 	case -DER_INVAL: /* what does not fit here may have been punched while we were away */
 		return dtx_is_current(svc, cont, head->oid, head->shard) ? rc : -DER_AGAIN;
 	case -DER_CSUM:
-		return dtx_mend(svc, cont->pool->uuid, cont->uuid, head->oid, head->shard)
-			   ? -DER_AGAIN
-			   : rc;
+		return dtx_mend_used(svc, cont, head->oid, head->shard) ? -DER_AGAIN : rc;
 	default:
 		return rc;
 	}
