@@ -141,13 +141,17 @@ part_fuzz() {
 		results fuzz nice -n 19 tests/fuzz/run.sh build/fuzz
 }
 part_mutants() { results mutants "${idly[@]}" tests/mutants/run.py --all --except "$(passed_in mutants)"; }
+new_seeds() { # new_seeds PART SECONDS OPTION...
+	[ "$2" -le 0 ] || results "$1" nice -n 19 tests/sim/run --long --first random --results --seconds "${@:2}"
+}
 part_storms() { # part_storms [SECONDS]: new seeds. The time ends a search, so that is no unfinished part.
 	local end=$((SECONDS + ${1:-$((budget_s - SECONDS))})) journal="" unfinished=()
 	[ "$end" -gt $SECONDS ] || return 0
-	local deadline=$((SECONDS + (end - SECONDS) / 3))
+	local deadline=$((SECONDS + (end - SECONDS) / 4))
 	niceness=19 run_tests gcc "scenarios with new seeds" --tier new-seeds
-	deadline=$end
-	results storms nice -n 19 tests/sim/run --long --first random --results
+	deadline="" # these end by themselves, after the seeds that have begun
+	new_seeds "storms: all features" $(((end - SECONDS) * 2 / 3)) --load mixed
+	new_seeds "storms: other workloads" $((end - SECONDS))
 }
 begin_system() { begin system tests/cluster/run.sh "${tier_option[@]}" --except "$(passed_in system)" "$@"; }
 part_system() { build_product && begin_system "$@" && finish system; }

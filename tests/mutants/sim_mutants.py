@@ -49,6 +49,8 @@ SEEDS = {"SIM_RUNS": "20"}  # the first few are enough for nearly all
 # name: (target, arguments, environment)
 TESTS = {
     "cluster": ("tests/sim/test_sim_cluster", []),
+    "damaged-directory": ("tests/sim/test_sim_damaged_directory", []),
+    "fails-to-grow": ("tests/sim/test_sim_devices", ["fails-to-grow"]),
     "tx_api": ("tests/sim/test_sim_tx_api", []),
     "fences": ("tests/sim/test_sim_fences", []),
     "direct": ("tests/sim/test_sim_direct", []),
@@ -210,6 +212,12 @@ TESTS = {
 }
 
 MUTANTS = [
+    ("a resize waits for a shard whose device has failed", "../server/pool/pool_return.c",
+     "rc = shard_try(shard); if (rc != 0)", "rc = shard_try(shard); if (false)", "fails-to-grow"),
+    ("damaged index: a directory's header is not repaired", "../server/dtx/dtx.c",
+     "usage_is_directory(id) &&", "false &&", "damaged-directory"),
+    ("damaged index: a transaction's conditions ask for no repair", OT,
+     "dtx_mend_used(svc->dtx, cont, change_head(l, i)->oid, shard)", "false", "damaged-directory"),
     ("a member keeps other bytes of the client than its leader got", "../server/object/obj_direct.c",
      "rc = -DER_MISMATCH;", "rc = 0;", "direct"),
     ("a pull counts although the client had its memory back", "../net/rpc/rpc_bulk.c",

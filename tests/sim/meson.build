@@ -1,5 +1,5 @@
 # The whole system in one process on virtual time, network and disks.
-sim_cluster_lib = static_library('sim_cluster', 'harness/cluster.c', 'harness/drives.c', 'harness/findings.c', 'harness/service.c', 'harness/stores.c', c_args: searching_args,
+sim_cluster_lib = static_library('sim_cluster', 'harness/cluster.c', 'harness/drives.c', 'harness/findings.c', 'harness/service.c', 'harness/storage.c', 'harness/stores.c', c_args: searching_args,
   include_directories: inc,
   dependencies: [engine_dep, client_dep, cmocka_dep])
 # The names of opcodes for traces: rows made of the one list that there is.
@@ -194,7 +194,7 @@ test('sim_fences', executable('test_sim_fences', 'scenarios/test_fences.c', depe
   suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
 
 # libdfs on the client in this process
-sim_dfs_lib = static_library('sim_dfs', objects: dfs_objects)
+sim_dfs_lib = static_library('sim_dfs', objects: dfs_all_objects)
 
 test('sim_clocks',
   executable('test_sim_clocks', 'scenarios/test_clocks.c', link_with: sim_dfs_lib,
@@ -260,6 +260,8 @@ test_sim_widen = executable('test_sim_widen', 'scenarios/directory/test_widen.c'
 test('sim_widen', test_sim_widen, env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 120 : 600)
 test('sim_widen_many', test_sim_widen, args: ['race', 'renamed_while_changed'], env: long_run + {'SIM_RUNS': '250'},
   suite: ['sim', 'long'], timeout: 3600)
+test('sim_damaged_directory', executable('test_sim_damaged_directory', 'scenarios/directory/test_damaged.c',
+  link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep]), env: unperturbed, suite: 'sim')
 test_sim_behind = executable('test_sim_behind', 'scenarios/delegation/test_behind.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
 test('sim_behind', test_sim_behind, suite: ['sim', 'sanitized'], timeout: sim_plain ? 120 : 600)
@@ -283,12 +285,20 @@ endforeach
 test_sim_storm = executable('test_sim_storm',
   'workloads/churn.c', 'harness/faults.c', 'harness/faults_drive.c', 'harness/faults_time.c', 'workloads/hoard.c', 'harness/lasting.c', 'harness/leaks.c', 'workloads/linear.c', 'workloads/load_bank.c', 'workloads/load_deaths.c', 'workloads/load_dfs.c', 'workloads/load_ec.c', 'workloads/load_names.c',
   'workloads/load_registers.c', 'workloads/load_slots.c', 'workloads/load_snapshots.c', 'harness/shapes.c', 'harness/sim_storm.c', 'harness/storm.c',
+  'mixed/checks.c', 'mixed/mixed.c', 'mixed/operator.c', 'mixed/owner.c', 'mixed/plan.c', 'mixed/users.c',
   c_args: searching_args, link_with: sim_dfs_lib,
-  dependencies: [sim_cluster_dep, daos_common_dep, gurt_dep])
+  dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
 test('sim_storm', test_sim_storm, env: unperturbed, args: ['--runs', sim_plain ? '96' : '8'],
   suite: ['sim', 'full'], timeout: sim_plain ? 900 : 1800, priority: 30)
 test('sim_storm_many', test_sim_storm, env: unperturbed, args: ['--first', '97', '--runs', sim_plain ? '204' : '8'],
   suite: ['sim', 'long'], timeout: 1800)
+# Files with all features together (mixed/README.md).
+test('sim_mixed_sample', test_sim_storm, args: ['--load', 'mixed', '--runs', '2', '--jobs', '1'], env: unperturbed,
+  suite: ['sim', 'sanitized'], timeout: 300, priority: 20)
+if sim_plain
+  test('sim_mixed', test_sim_storm, args: ['--load', 'mixed', '--runs', '100', '--all-pairs'], env: unperturbed,
+    suite: ['sim', 'full'], timeout: 900, priority: 30)
+endif
 # Disks that cannot be written beside engines that are away; seed 100 found a transaction that lost a part.
 test('sim_storm_disks', test_sim_storm,
   args: ['--faults', 'power,absence,cut,bad-disk', '--load', 'bank', '--first', '100',

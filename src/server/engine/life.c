@@ -392,6 +392,7 @@ mgmt_conf_of(struct engine *e)
 	    .bootstrap = e->conf.bootstrap && (e->sb == NULL || uuid_is_null(e->sb->system_uuid)),
 	    .rebuild_delay_s = e->conf.rebuild_delay_s,
 	    .node_lease_s = e->conf.node_lease_s,
+	    .features_held_back = e->conf.features_held_back,
 	    .keep_copies = e->conf.keep_copies,
 	    .hints = &e->hints,
 	};

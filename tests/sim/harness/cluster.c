@@ -25,8 +25,9 @@
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
+#include "storage.h"
 
-static char fail_hint[256];
+static char fail_hint[1024];
 
 void
 sc_fail_hint(const char *text)
@@ -89,6 +90,7 @@ sc_start(struct sc *sc, uint32_t node)
 	    .replace = n->replace,
 	    .rebuild_delay_s = sc->conf.rebuild_delay_s,
 	    .node_lease_s = sc->conf.node_lease_s,
+	    .features_held_back = sc->conf.features_held_back,
 	    .scm_bytes = 256ull << 20,
 	    .nvme_bytes = 1ull << 30,
 	    .memory_bytes = sc->conf.memory_bytes,
@@ -110,8 +112,7 @@ sc_start(struct sc *sc, uint32_t node)
 	n->state = 0;
 	n->error[0] = '\0';
 	n->start_nr++;
-	SC_RC(mem_disk_open(n->disk, &n->dir));
-	conf.dir = n->dir;
+	storage_open(n, &conf);
 	SC_RC(engine_start(&conf, &n->engine));
 	snprintf(n->uri, sizeof(n->uri), "%s", engine_uri(n->engine));
 }
@@ -123,8 +124,7 @@ sc_stop(struct sc *sc, uint32_t node)
 
 	engine_stop(n->engine);
 	n->engine = NULL;
-	dev_dir_close(n->dir);
-	n->dir = NULL;
+	storage_close(n);
 }
 
 static uint64_t

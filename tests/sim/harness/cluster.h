@@ -37,8 +37,9 @@ struct sc_node {
 	struct net *net;
 	struct mem_disk *disk;
 	struct dev_dir *dir;
-	struct engine *engine; /* NULL while down */
-	uint32_t state;        /* last one told: enum sys_rank_state */
+	struct dev_dir *own_dir, *devices; /* with roles: the parts of dir */
+	struct engine *engine;             /* NULL while down */
+	uint32_t state;                    /* last one told: enum sys_rank_state */
 	uint32_t rank;
 	char uri[RPC_URI_MAX];
 	char error[200]; /* told by the engine */
@@ -70,6 +71,10 @@ struct sc_conf {
 	const char *const *users; /* of each client; NULL: all are the owner of the pools */
 	bool secure;              /* engines, the administrator and agents have keys */
 	bool ordered;             /* every endpoint is like TCP; else the seed decides */
+	bool encrypted;           /* the storage of the engines */
+	const char *roles;        /* of up to three devices, as in roles.h; may be NULL */
+
+	uint64_t features_held_back; /* until an upgrade, as if an older release had formatted it */
 };
 
 struct sc {

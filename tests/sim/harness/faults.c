@@ -5,6 +5,7 @@
 #include "storm.h"
 
 #include "base/hash.h"
+#include "proto/feature.h"
 #include "server/engine/engine_internal.h"
 #include "stores.h"
 #include "store/dev/dev.h"
@@ -162,7 +163,8 @@ other_end(struct storm *st, uint32_t idx)
 	uint32_t other;
 
 	if (storm_roll(st, 2) == 0)
-		return SC_CLIENT_NODE + (uint32_t)storm_roll(st, st->sc.conf.client_nr);
+		return SC_CLIENT_NODE +
+		       (uint32_t)storm_roll(st, st->sc.conf.client_nr + st->more_client_nr);
 	other = (uint32_t)storm_roll(st, st->sc.conf.engine_nr - 1);
 	return other < idx ? other : other + 1;
 }
@@ -240,7 +242,8 @@ isolate(struct storm *st)
 	if (st->mend_ns != 0)
 		return;
 	trace_note(st, "engine %u is cut off", idx);
-	for (uint32_t i = 0; i < st->sc.conf.engine_nr + st->sc.conf.client_nr; i++) {
+	for (uint32_t i = 0; i < st->sc.conf.engine_nr + st->sc.conf.client_nr + st->more_client_nr;
+	     i++) {
 		uint32_t other =
 		    i < st->sc.conf.engine_nr ? i : SC_CLIENT_NODE + (i - st->sc.conf.engine_nr);
 
@@ -664,7 +667,7 @@ const struct fault fault_atlas[] = {
      "one of 8 blocks of large values has a wrong bit or, in half of the seeds, cannot be read; on "
      "one engine, when all members of all "
      "groups have them and nobody is away; written at least 8 s before",
-     flip, FAULT_COPIES | FAULT_SUMS | FAULT_MILD},
+     flip, FAULT_LOSS | FAULT_COPIES | FAULT_SUMS | FAULT_MILD},
     {"clock", "wall clocks of engines jump within 200 ms of the true time", clock_jump, FAULT_MILD},
     {"no-memory",
      "on the targets of an engine from one in 64 allocations to all of them fail, for up to 3 s",
@@ -673,7 +676,7 @@ const struct fault fault_atlas[] = {
      "a wrong bit in up to 3 records of keys of coded objects on each target of the engine that "
      "rots, once, when nobody is away; it is stopped for that, and back within 2 s; not beside "
      "faults that take others away before that is made good",
-     rot_index, FAULT_COPIES | FAULT_SUMS | FAULT_NAME},
+     rot_index, FAULT_ROOM | FAULT_LOSS | FAULT_COPIES | FAULT_SUMS | FAULT_NAME},
     {"bad-disk", "pools of an engine cannot be written for up to 5 s", bad_disk, FAULT_COPIES},
     {"full-pool",
      "somebody fills the pool, a small one, of one tier or two, for up to 8 s, three times: "
@@ -683,7 +686,7 @@ const struct fault fault_atlas[] = {
      "shapes with rd_fac: a wrong bit in a container's tree of objects, identities or attempts on "
      "one engine, once, when nobody is away; it is stopped for that, and back within 2 s, perhaps "
      "beside the absence of another; not beside other faults that take somebody away, or \"flip\"",
-     rot_common, FAULT_COPIES | FAULT_SUMS | FAULT_NAME | FAULT_ANEW},
+     rot_common, FAULT_LOSS | FAULT_COPIES | FAULT_SUMS | FAULT_NAME | FAULT_ANEW},
     {"blink", "any engine loses power and starts again within 10 ms, before anybody has noticed",
      blink, 0},
     {"mute-disk", "one engine, the one that rots, cannot read large values for up to 5 s",
@@ -694,17 +697,17 @@ const struct fault fault_atlas[] = {
      "shapes with rd_fac: an engine loses its disk when nobody is away, and has an empty one "
      "within 15 s or, if the faults end first, after the rebuild; not beside faults that keep as "
      "many others away as rd_fac",
-     lost_disk, FAULT_COPIES | FAULT_NAME | FAULT_MOVES | FAULT_ANEW},
+     lost_disk, FAULT_LOSS | FAULT_COPIES | FAULT_NAME | FAULT_MOVES | FAULT_ANEW},
     {"clock-step",
      "the wall clock of one engine, of all engines or of a client steps by 5 s to 20 years, either "
      "way, for 5 to 20 s or, of all engines, for good; beside mild faults alone, I/O returns and "
      "health tells of it meanwhile",
-     clock_step, FAULT_MILD},
+     clock_step, FAULT_MILD, FEAT_SYSTEM_TIME},
     {"past",
      "shapes with rd_fac: an engine comes back with a copy of its disk that is at least 4 s old, "
      "when nobody is away; I/O returns and health tells of it meanwhile; beside faults that take a "
      "rank out only with rd_fac 2",
-     storage_past, FAULT_COPIES | FAULT_NAME | FAULT_ANEW},
+     storage_past, FAULT_LOSS | FAULT_COPIES | FAULT_NAME | FAULT_ANEW, FEAT_STORAGE_MARKS},
     {"severed", "one direction between two engines, for up to 12 s or until I/O has returned",
      sever, 0},
     {"narrow",
@@ -715,9 +718,9 @@ const struct fault fault_atlas[] = {
      "the bulk device of one target fails for good, once, when nobody is away and nothing rots; "
      "other "
      "faults pause until the pool goes on without it",
-     fault_dead_drive, FAULT_COPIES | FAULT_NAME | FAULT_ANEW},
+     fault_dead_drive, FAULT_LOSS | FAULT_COPIES | FAULT_NAME | FAULT_ANEW, FEAT_TARGET_OUT},
     {"slow-drive", "the same, but each request takes seconds, or hangs; not beside \"stop\"",
-     fault_slow_drive, FAULT_COPIES | FAULT_NAME | FAULT_ANEW},
+     fault_slow_drive, FAULT_LOSS | FAULT_COPIES | FAULT_NAME | FAULT_ANEW, FEAT_TARGET_OUT},
     {"resize", "the pool grows by a few MiB on each target", resize, FAULT_NAME},
 };
 const uint32_t fault_nr = sizeof(fault_atlas) / sizeof(fault_atlas[0]);

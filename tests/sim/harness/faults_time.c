@@ -84,6 +84,7 @@ clock_step(struct storm *st)
 	trace_note(st, "the clock of node %d (-1: all engines) steps by %+ld s%s", (int)t->stepped,
 		   (long)(step / (int64_t)SC_SEC), kind == 0 ? ", for good" : "");
 	skew_set(st, step);
+	t->all_stepped |= t->stepped == SC_ANY_NODE;
 	t->common += kind == 0 ? step : 0;
 	t->check_ns = now + NOTICED_SEC * SC_SEC;
 	t->end_ns = t->check_ns + SC_SEC + storm_roll(st, kind == 0 ? 60 * SC_SEC : 15 * SC_SEC);

@@ -13,6 +13,7 @@ struct storm_time {
 	uint32_t copied;               /* whose disk it is */
 	uint64_t copied_ns;
 	uint64_t probe_nr;
+	bool all_stepped; /* at some time; the system time may have followed */
 };
 
 struct storm;

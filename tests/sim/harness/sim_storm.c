@@ -25,11 +25,13 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "../mixed/plan.h"
 #include "base/log.h"
 #include "storm.h"
 
 enum {
 	RUNS = 300,
+	COMMAND_LEN = PATH_MAX + 800,
 	JOBS_MAX = 16,
 	TRACES_MAX = 3,
 	CPU_SEC_MAX = 120,  /* a storm takes one or two; with sanitizers ten times that */
@@ -44,9 +46,10 @@ extern const struct load load_ec;
 extern const struct load load_dfs;
 extern const struct load load_names;
 extern const struct load load_deaths;
-const struct load *const loads[] = {&load_slots,     &load_registers, &load_bank,
-				    &load_snapshots, &load_ec,        &load_dfs,
-				    &load_names,     &load_deaths,    NULL};
+extern const struct load load_mixed;
+const struct load *const loads[] = {
+    &load_slots, &load_registers, &load_bank,   &load_snapshots, &load_ec,
+    &load_dfs,   &load_names,     &load_deaths, &load_mixed,     NULL};
 
 struct options {
 	struct storm_conf one;
@@ -56,8 +59,9 @@ struct options {
 	uint64_t seconds; /* 0 = no limit */
 	uint32_t jobs;
 	bool verbose;
-	bool results; /* print a line for each seed, as check.sh reads them */
-	bool traces;  /* of seeds that fail */
+	bool all_pairs; /* fail unless all features of the mixed workload meet */
+	bool results;   /* print a line for each seed, as check.sh reads them */
+	bool traces;    /* of seeds that fail */
 };
 
 /* What the children tell. */
@@ -91,12 +95,13 @@ cpu_sec(void)
 	       (double)(use.ru_utime.tv_usec + use.ru_stime.tv_usec) / 1e6;
 }
 
+/* Of those that take turns in a series of seeds. The others run by name only. */
 static uint32_t
 load_nr(void)
 {
 	uint32_t nr = 0;
 
-	while (loads[nr] != NULL)
+	while (loads[nr] != NULL && loads[nr]->run == NULL)
 		nr++;
 	return nr;
 }
@@ -113,6 +118,11 @@ command_of(const char *program, const struct storm_conf *c, char *buf, size_t si
 		n += snprintf(buf + n, size - (size_t)n, " --brief");
 	if (c->secure)
 		n += snprintf(buf + n, size - (size_t)n, " --secure");
+	if (c->without != 0) {
+		n += snprintf(buf + n, size - (size_t)n, " --without ");
+		plan_features_text(c->without, buf + n, size - (size_t)n);
+		n = (int)strlen(buf);
+	}
 	if (c->faults == 0)
 		return;
 	n += snprintf(buf + n, size - (size_t)n, " --faults ");
@@ -126,16 +136,16 @@ command_of(const char *program, const struct storm_conf *c, char *buf, size_t si
 static void
 run_one(const char *program, const struct storm_conf *conf, struct storm_result *ret_result)
 {
-	char command[400], hint[430];
+	char command[COMMAND_LEN], hint[COMMAND_LEN + 30];
 
 	command_of(program, conf, command, sizeof(command));
 	snprintf(hint, sizeof(hint), "replay: %s", command);
 	sc_fail_hint(hint);
-	storm_run(conf, ret_result);
+	(conf->load->run ?: storm_run)(conf, ret_result);
 	if (conf->seed % REPLAY_ONE_IN == 0 && conf->trace == NULL) {
 		struct storm_result again;
 
-		storm_run(conf, &again);
+		(conf->load->run ?: storm_run)(conf, &again);
 		if (again.digest != ret_result->digest)
 			sc_fail(__FILE__, __LINE__, "the same seed gave another run");
 		ret_result->sim_ns += again.sim_ns;
@@ -182,7 +192,7 @@ reap(struct job *jobs, uint32_t nr, int *ret_status)
 static void
 tell_failure(const struct job *job, int status, const char *program)
 {
-	char line[1000], command[400];
+	char line[1000], command[COMMAND_LEN];
 
 	command_of(program, &job->conf, command, sizeof(command));
 	printf("sim: VIOLATION, seed %#" PRIx64 ", load %s\n", job->conf.seed,
@@ -200,7 +210,7 @@ tell_failure(const struct job *job, int status, const char *program)
 static void
 tell_result(const struct storm_conf *conf, bool passed)
 {
-	char command[400];
+	char command[COMMAND_LEN];
 
 	command_of("tests/sim/run", conf, command, sizeof(command));
 	if (!passed)
@@ -256,6 +266,7 @@ run_many(const char *program, const struct options *o)
 	uint64_t begin = real_ns(), next = o->first, sim_ns = 0;
 	uint64_t done_nr = 0, bad_nr = 0, told = begin;
 	double cpu_before = cpu_sec();
+	struct meetings meetings = {0};
 	uint32_t running = 0;
 
 	SC_CHECK(sh != MAP_FAILED);
@@ -289,6 +300,7 @@ run_many(const char *program, const struct options *o)
 			if (o->traces && bad_nr <= TRACES_MAX)
 				trace_failure(&jobs[i], &sh->results[i], program);
 		} else {
+			meetings_add(&meetings, sh->results[i].features);
 			sim_ns += sh->results[i].sim_ns;
 			if (o->verbose)
 				printf("sim: seed %#" PRIx64 " %s: %s\n", jobs[i].conf.seed,
@@ -307,6 +319,8 @@ run_many(const char *program, const struct options *o)
 	       done_nr, bad_nr, (uint64_t)(sim_ns / SC_SEC), (double)(real_ns() - begin) / 1e9,
 	       (double)sim_ns / (double)(real_ns() - begin),
 	       (double)sim_ns / 1e9 / (cpu_sec() - cpu_before));
+	if (o->one.load == &load_mixed && meetings_print(&meetings) > 0 && o->all_pairs)
+		bad_nr++;
 	munmap(sh, sizeof(*sh));
 	return bad_nr == 0 ? 0 : 1;
 }
@@ -389,15 +403,16 @@ static void
 options_parse(int argc, char **argv, struct options *o)
 {
 	static const struct option longs[] = {
-	    {"seed", required_argument, NULL, 's'},  {"load", required_argument, NULL, 'l'},
-	    {"shape", required_argument, NULL, 'S'}, {"faults", required_argument, NULL, 'f'},
-	    {"first", required_argument, NULL, '1'}, {"runs", required_argument, NULL, 'n'},
-	    {"jobs", required_argument, NULL, 'j'},  {"seconds", required_argument, NULL, 't'},
-	    {"long", no_argument, NULL, 'L'},        {"brief", no_argument, NULL, 'b'},
-	    {"trace", required_argument, NULL, 'T'}, {"object", required_argument, NULL, 'o'},
-	    {"verbose", no_argument, NULL, 'v'},     {"list", no_argument, NULL, 'i'},
-	    {"no-traces", no_argument, NULL, 'N'},   {"results", no_argument, NULL, 'r'},
-	    {"secure", no_argument, NULL, 'k'},      {NULL, 0, NULL, 0},
+	    {"seed", required_argument, NULL, 's'},    {"load", required_argument, NULL, 'l'},
+	    {"shape", required_argument, NULL, 'S'},   {"faults", required_argument, NULL, 'f'},
+	    {"first", required_argument, NULL, '1'},   {"runs", required_argument, NULL, 'n'},
+	    {"jobs", required_argument, NULL, 'j'},    {"seconds", required_argument, NULL, 't'},
+	    {"long", no_argument, NULL, 'L'},          {"brief", no_argument, NULL, 'b'},
+	    {"trace", required_argument, NULL, 'T'},   {"object", required_argument, NULL, 'o'},
+	    {"verbose", no_argument, NULL, 'v'},       {"list", no_argument, NULL, 'i'},
+	    {"no-traces", no_argument, NULL, 'N'},     {"results", no_argument, NULL, 'r'},
+	    {"without", required_argument, NULL, 'w'}, {"all-pairs", no_argument, NULL, 'p'},
+	    {"secure", no_argument, NULL, 'k'},        {NULL, 0, NULL, 0},
 	};
 	int c;
 
@@ -451,6 +466,12 @@ options_parse(int argc, char **argv, struct options *o)
 		case 'r':
 			o->results = true;
 			break;
+		case 'w':
+			o->one.without = plan_features_parse(optarg);
+			break;
+		case 'p':
+			o->all_pairs = true;
+			break;
 		case 'N':
 			o->traces = false;
 			break;
@@ -461,12 +482,19 @@ options_parse(int argc, char **argv, struct options *o)
 			fprintf(stderr,
 				"usage: %s [--seed N [--trace FILE [--object HI.LO]]] "
 				"[--load NAME] [--shape NAME] [--faults A,B] [--brief] [--secure]\n"
+				"       [--without FEATURE,...] [--all-pairs]\n"
 				"       [--first N|random] [--runs N] [--jobs N] "
 				"[--seconds N] [--long] [--verbose] [--results] [--no-traces] "
 				"[--list]\n",
 				argv[0]);
 			exit(2);
 		}
+	}
+	if (o->one.load == &load_mixed ? o->one.shape != NULL || o->one.brief || o->one.secure
+				       : o->one.without != 0 || o->all_pairs) {
+		fprintf(stderr, "only --load mixed takes --without and --all-pairs; "
+				"only the others take --shape, --brief and --secure\n");
+		exit(2);
 	}
 	if (o->jobs == 0 || o->jobs > JOBS_MAX || o->run_nr == 0) {
 		fprintf(stderr, "--jobs: 1 to %d; --runs: 1 or more\n", JOBS_MAX);

@@ -19,6 +19,7 @@
 #include "base/crc.h"
 #include "base/hash.h"
 #include "server/engine/engine_internal.h"
+#include "storage.h"
 #include "store/heap/heap_internal.h"
 #include "store/vos/integrity/vos_inspect.h"
 #include "store/vos/vos_internal.h"
@@ -519,14 +520,12 @@ static int co_fn
 look_at_all(struct sc *sc, void *arg)
 {
 	for (uint32_t n = 0; n < sc->conf.engine_nr; n++) {
-		struct dev_dir *dir, *overlay;
+		struct stored stored;
 
-		SC_RC(mem_disk_open(sc->nodes[n].disk, &dir));
-		SC_RC(dev_dir_overlay(dir, &overlay));
+		stored_open(&sc->nodes[n], &stored);
 		for (uint32_t t = 0; t < sc->conf.target_nr; t++)
-			look_at(sc, arg, overlay, n, t);
-		dev_dir_close(overlay);
-		dev_dir_close(dir);
+			look_at(sc, arg, stored.dir, n, t);
+		stored_close(&stored);
 	}
 	return 0;
 }
@@ -674,7 +673,8 @@ rot_run(struct sc *sc, void *arg)
 	struct mem_disk *disk = sc->nodes[r->node].disk;
 	char name[STORES_NAME];
 	struct vos_pool_conf conf = {.name = name, .read_only = true};
-	struct dev_dir *dir, *overlay;
+	struct dev_dir *overlay;
+	struct stored stored;
 	struct conts conts = {0};
 	struct vos_pool *pool;
 	char heap[STORES_NAME];
@@ -682,8 +682,8 @@ rot_run(struct sc *sc, void *arg)
 
 	snprintf(name, sizeof(name), "%s.%u", r->pool, r->target);
 	snprintf(heap, sizeof(heap), "%s.%u.heap", r->pool, r->target);
-	SC_RC(mem_disk_open(disk, &dir));
-	SC_RC(dev_dir_overlay(dir, &overlay));
+	stored_open(&sc->nodes[r->node], &stored);
+	SC_RC(dev_dir_overlay(stored.dir, &overlay));
 	SC_RC(vos_pool_open(overlay, sc->admin_xs, &conf, &pool));
 	SC_RC(vos_cont_list(pool, conts_add, &conts));
 	for (uint32_t i = 0; i < conts.nr; i++) {
@@ -703,14 +703,14 @@ rot_run(struct sc *sc, void *arg)
 		uint64_t bit = off * 8 + sim_rand_below(sc->sim, 64);
 
 		SC_RC(mem_disk_flip_bit(disk, heap, bit));
-		if (r->common || rot_bearable(sc, dir, name))
+		if (r->common || rot_bearable(sc, stored.dir, name))
 			r->any = true;
 		else
 			SC_RC(mem_disk_flip_bit(disk, heap, bit));
 	}
 	if (r->key_nr > 0 && !r->any) /* or the next call would make it whole again */
 		SC_RC(mem_disk_flip_bit(disk, heap, (2 * DEV_BLOCK + 8) * 8));
-	dev_dir_close(dir);
+	stored_close(&stored);
 	return 0;
 }
 

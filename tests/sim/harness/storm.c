@@ -37,8 +37,8 @@ enum {
 	    2, /* with rebuilds: one that the pool can do without, and one that it lacks */
 };
 
-static void
-strike(struct storm *st)
+void
+storm_strike(struct storm *st)
 {
 	uint32_t nth;
 
@@ -66,7 +66,7 @@ storm_rages(struct storm *st)
 		if (st->shape.rd_fac != 0 && faults_down_nr(st) > 1)
 			st->several_ns += sim_now_ns(st->sc.sim) - begin;
 		if (storm_roll(st, st->brief ? BRIEF_ONE_IN : STRIKE_ONE_IN) == 0)
-			strike(st);
+			storm_strike(st);
 	}
 	faults_end(st);
 }
@@ -76,8 +76,8 @@ storm_rages(struct storm *st)
  * copies are repaired, and what is old goes. Old versions that the workload keeps are found again
  * and again.
  */
-static void
-make_good(struct storm *st)
+void
+storm_make_good(struct storm *st)
 {
 	uint64_t found, now, bad, compared = stores_compared(&st->sc, &bad);
 	uint32_t nr = 0;
@@ -157,8 +157,8 @@ without_each(struct storm *st)
 	}
 }
 
-static void
-restart_all(struct storm *st, void (*end)(struct sc *sc, uint32_t node), bool alike)
+void
+storm_restart_all(struct storm *st, void (*end)(struct sc *sc, uint32_t node), bool alike)
 {
 	uint32_t without = st->old && st->rotten != 0 ? st->rotten - 1 : UINT32_MAX;
 
@@ -223,8 +223,8 @@ end_rebuilds(struct storm *st)
 
 /* A rebuild keeps enough fault domains only for objects that have data. A workload's coded files
  * may all be empty, and could then not be opened in a pool that has shrunk. */
-static void
-store_widest(struct storm *st)
+void
+storm_store_widest(struct storm *st)
 {
 	daos_obj_id_t oid = {.lo = UINT32_MAX};
 	uint64_t word = 1;
@@ -292,7 +292,7 @@ storm_run(const struct storm_conf *conf, struct storm_result *ret_result)
 	baseline = leaks_baseline(&st->sc, !st->one_tier);
 	st->ld = load->open(st, st->copies);
 	if (faults_move(conf->faults) && shape->rd_fac != 0)
-		store_widest(st);
+		storm_store_widest(st);
 	SC_CHECK(sc_wait_replicas(&st->sc, storm_replica_nr(st), 60 * SC_SEC));
 	if (st->small)
 		hoard_begin(&st->hoard, &st->sc, st->copies ? storm_class(st, OC_RP_2GX) : OC_SX,
@@ -315,16 +315,16 @@ storm_run(const struct storm_conf *conf, struct storm_result *ret_result)
 	hoard_end(&st->hoard);
 	leaks_check_idle(&st->sc);
 	if (st->copies)
-		make_good(st);
+		storm_make_good(st);
 	load->verify(st->ld);
 	if (load->spare(st->ld))
 		without_each(st);
 	if (st->stripes) /* now also what was written without members, and given to them */
-		make_good(st);
-	restart_all(st, sc_stop, st->copies);
+		storm_make_good(st);
+	storm_restart_all(st, sc_stop, st->copies);
 	load->verify(st->ld);
 	if (!st->brief) {
-		restart_all(st, sc_crash, false);
+		storm_restart_all(st, sc_crash, false);
 		load->verify(st->ld);
 	}
 

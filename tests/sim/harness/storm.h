@@ -33,12 +33,16 @@
 #include "proto/mgmt_defs.h"
 
 struct storm;
+struct storm_conf;
+struct storm_result;
 
 /* What clients do. */
 struct load {
 	const char *name;
 	const char *what;
 	uint32_t engine_nr, target_nr, client_nr;
+	/* NULL, or what replaces storm_run(). The faults then need only turn, verify and spare. */
+	void (*run)(const struct storm_conf *conf, struct storm_result *ret_result);
 	/* After the pool "tank" was made. copies: with classes that keep more than one. */
 	void *(*open)(struct storm *st, bool copies);
 	/* Let ns of virtual time pass, working. */
@@ -110,6 +114,7 @@ struct storm {
 	enum drive_fault drive_fault;
 	uint32_t drive_start_nr; /* of its engine when it failed */
 	const char *drive_end;   /* what became of it; NULL: none has failed */
+	uint32_t more_client_nr; /* nodes of nodes.h, which follow the clients of sc */
 	bool brief;
 	uint32_t strike_nr;
 	struct storm_time time;
@@ -121,6 +126,7 @@ struct storm_conf {
 	const struct load *load;
 	const struct shape *shape; /* NULL: that of the seed */
 	uint64_t faults;           /* 0: the seed takes some of the atlas */
+	uint32_t without;          /* features that the mixed workload must not draw */
 	bool brief;
 	bool secure;
 	const char *trace;                   /* file; NULL = none */
@@ -129,9 +135,19 @@ struct storm_conf {
 struct storm_result {
 	uint64_t digest;
 	uint64_t sim_ns;
+	uint32_t features; /* of the mixed workload, that have taken effect */
 	char text[400];
 };
 void storm_run(const struct storm_conf *conf, struct storm_result *ret_result);
+
+/* Strike with one of st->faults. */
+void storm_strike(struct storm *st);
+/* Scrub until all damage is repaired. */
+void storm_make_good(struct storm *st);
+/* End all engines, verify their stores, and start them. alike: also compare the replicas. */
+void storm_restart_all(struct storm *st, void (*end)(struct sc *sc, uint32_t node), bool alike);
+/* Store an object of the shape's widest class, so that the pool keeps enough fault domains. */
+void storm_store_widest(struct storm *st);
 
 static inline uint64_t
 storm_roll(struct storm *st, uint64_t below)
@@ -202,6 +218,8 @@ enum fault_needs {
 	FAULT_ANEW = 1 << 6,     /* all containers have the rd_fac of the shape */
 	FAULT_MILD = 1 << 7,     /* all engines go on answering */
 	FAULT_MOVES = 1 << 8,    /* spare engines, and a short rebuild_delay */
+	FAULT_LOSS = 1 << 9,     /* it destroys one copy of some data */
+	FAULT_ROOM = 1 << 10,    /* its repair stores whole objects a second time */
 };
 /* One way things go wrong, with the bound within which everything must still hold. */
 struct fault {
@@ -209,6 +227,7 @@ struct fault {
 	const char *limit;
 	void (*strike)(struct storm *st);
 	uint32_t needs;
+	uint64_t features; /* FEAT_*, without which a system makes no promise for it */
 };
 extern const struct fault fault_atlas[];
 extern const uint32_t fault_nr;

@@ -117,6 +117,15 @@ hoard_end(struct hoard *h)
 		}
 		SC_RC(rc);
 	}
+	hoard_remove(h);
+}
+
+void
+hoard_remove(struct hoard *h)
+{
+	if (!h->open)
+		return;
+	sc_use(h->sc, h->client);
 	SC_RC(daos_obj_close(h->oh, NULL));
 	SC_RC(daos_cont_close(h->coh, NULL));
 	SC_RC(daos_cont_destroy(h->sc->clients[h->client].poh, "hoard", 0, NULL));

@@ -28,5 +28,7 @@ void hoard_fill(struct hoard *h, uint64_t ns);
 void hoard_calm(struct hoard *h);
 /* When all engines are there: everything is removed, and the pool can be written again. */
 void hoard_end(struct hoard *h);
+/* Only remove everything, for a pool that others may keep full. */
+void hoard_remove(struct hoard *h);
 
 #endif

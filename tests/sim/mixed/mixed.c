@@ -1,0 +1,384 @@
+/* One run of the mixed workload, from the empty cluster to the empty pool: see README.md. */
+#include "mixed.h"
+
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "leaks.h"
+#include "stores.h"
+#include "trace.h"
+
+enum {
+	SCM_BYTES = 24 << 20, /* of each target */
+	NVME_BYTES = 8 << 20,
+	ROUND_S = 10,
+	TURN_MS = 20,
+	STRIKE_ONE_IN = 30, /* turns */
+	CONFIGURE_ONE_IN = 150,
+	ASK_MS = 500,
+	WIDEN_NAMES = 8,
+};
+
+void
+mixed_fail(struct mixed *mx, const char *fmt, ...)
+{
+	char text[2400];
+	const int len = snprintf(text, sizeof(text), "at %.3f s, round %u: ",
+				 (double)sim_now_ns(mx->st.sc.sim) / SC_SEC, mx->round);
+	va_list args;
+
+	va_start(args, fmt);
+	vsnprintf(text + len, sizeof(text) - len, fmt, args);
+	va_end(args);
+	sc_fail(__FILE__, __LINE__, text);
+}
+
+static uint32_t
+replicas_of(const struct plan *plan)
+{
+	return plan->shape.rd_fac == 2 ? OR_RP_3 : OR_RP_2;
+}
+
+daos_oclass_id_t
+class_draw(struct mixed *mx, bool on_all_targets)
+{
+	const daos_oclass_id_t width = on_all_targets || roll(mx, 2) == 0 ? OC_SX : OC_S1;
+	enum plan_feature kind;
+
+	do
+		kind = roll(mx, WITH_PARITY + 1);
+	while (!plan_has(&mx->plan, kind));
+	took_effect(mx, kind);
+	if (kind == WITH_UNPROTECTED)
+		return width;
+	return sc_class_with(width,
+			     kind == WITH_PARITY ? mx->plan.shape.coded : replicas_of(&mx->plan));
+}
+
+/* --- the actors --- */
+
+static void
+actor_start(struct actor *a, int (*fn)(void *actor))
+{
+	a->call = (struct call){.fn = fn, .arg = a};
+	host_spawn(&a->host, &a->call);
+}
+
+void
+actor_run(struct actor *a, int (*fn)(void *actor))
+{
+	actor_start(a, fn);
+	SC_RC(host_await(&a->host, &a->call, PATIENCE_S));
+}
+
+static void
+actor_open(struct mixed *mx, enum actor_role role)
+{
+	struct actor *a = &mx->actors[role];
+	struct host *h = &a->host;
+
+	a->mx = mx;
+	a->role = role;
+	host_open(h, &mx->st.sc, role, NULL);
+	if (role == BUFFERING_USER && plan_has(&mx->plan, WITH_BUFFERING)) {
+		SC_RC(dfs_umount(h->dfs));
+		SC_RC(dfs_mount(h->process.poh, h->process.coh, O_RDWR | DFS_BUFFERED, &h->dfs));
+		/* The mounts of one real process store each other's buffers, and find them by this
+		 * id. */
+		h->dfs->cont[0] ^= 1;
+	}
+	if (plan_has(&mx->plan, WITH_WIDENING))
+		h->dfs->widen_names = WIDEN_NAMES;
+	for (uint32_t i = 0; role != OWNER && i < DIR_NR; i++)
+		SC_RC(dfs_open(h->dfs, NULL, DIR_NAME(i), S_IFDIR | 0755, O_RDWR | O_CREAT, 0, 0,
+			       NULL, &a->dirs[i]));
+	if (role == DELAYING_USER)
+		host_delegate(h, plan_has(&mx->plan, WITH_WRITE_BEHIND) ? HOST_ON + roll(mx, 2)
+									: HOST_CACHES);
+}
+
+static void
+actor_close(struct actor *a)
+{
+	struct process *p = &a->host.process;
+	const bool buffered = a->host.dfs->buffered;
+	int rc;
+
+	process_use(p);
+	for (uint32_t i = 0; a->role != OWNER && i < DIR_NR; i++)
+		SC_RC(dfs_release(a->dirs[i]));
+	/* A buffered mount reports a refused write once more. */
+	rc = dfs_umount(a->host.dfs);
+	SC_RC(buffered && is_refusal(a->mx, rc) ? 0 : rc);
+	SC_RC(daos_cont_close(p->coh, NULL));
+	SC_RC(daos_pool_disconnect(p->poh, NULL));
+	host_close(&a->host);
+}
+
+/* --- the beginning --- */
+
+/* The container "probes" is for the faults that write to see whether the pool serves. */
+static void
+containers_create(struct mixed *mx)
+{
+	daos_prop_t *prop = storm_props(&mx->st, 1);
+	dfs_attr_t attr = {.da_props = prop,
+			   .da_chunk_size = mx->plan.chunk_bytes,
+			   .da_file_oclass_id = class_draw(mx, true)};
+
+	prop->dpp_entries[0] = (struct daos_prop_entry){.dpe_type = DAOS_PROP_CO_EC_CELL_SZ,
+							.dpe_val = mx->plan.cell_bytes};
+	sc_connect(&mx->st.sc, "tank", "probes", prop);
+	SC_RC(
+	    dfs_cont_create_with_label(mx->st.sc.clients[0].poh, "home", &attr, NULL, NULL, NULL));
+	daos_prop_free(prop);
+}
+
+/* Returns the baseline of leaks.h. */
+static uint64_t
+system_open(struct mixed *mx, const struct storm_conf *conf)
+{
+	struct storm *st = &mx->st;
+	uint64_t baseline;
+
+	*st = (struct storm){.load = conf->load,
+			     .ld = mx,
+			     .shape = mx->plan.shape,
+			     .copies = mx->plan.shape.rd_fac != 0,
+			     .scm_bytes = SCM_BYTES,
+			     .nvme_bytes = NVME_BYTES,
+			     .more_client_nr = ACTOR_NR,
+			     .faults = mx->plan.faults[0]};
+	mx->held_back = mx->plan.cluster.features_held_back;
+	mx->met =
+	    mx->plan.features & (1u << WITH_RD_FAC_2 | 1u << WITH_CHECKSUMS |
+				 1u << WITH_ENCRYPTION | 1u << WITH_ROLES | 1u << WITH_OLD_RELEASE);
+	sc_open(&st->sc, &mx->plan.cluster);
+	trace_begin(&st->sc, conf->trace,
+		    (daos_obj_id_t){.lo = conf->trace_oid_lo, .hi = conf->trace_oid_hi});
+	faults_begin(st);
+	st->sums = plan_has(&mx->plan, WITH_CHECKSUMS);
+	SC_CHECK(sc_wait_replicas(&st->sc, 3, 60 * SC_SEC));
+	SC_RC(sc_pool_create(&st->sc, "tank", st->scm_bytes * st->sc.conf.target_nr,
+			     st->nvme_bytes * st->sc.conf.target_nr));
+	sc_pool_set(&st->sc, "tank", DAOS_PROP_PO_SPACE_RB, 5); /* the default */
+	stores_pool(&st->sc, 0, st->pool);
+	baseline = leaks_baseline(&st->sc, true);
+	containers_create(mx);
+	if (st->copies)
+		storm_store_widest(st);
+	SC_CHECK(sc_wait_replicas(&st->sc, storm_replica_nr(st), 60 * SC_SEC));
+	for (enum actor_role role = 0; role < ACTOR_NR; role++)
+		actor_open(mx, role);
+	actor_run(&mx->actors[OWNER], owner_fill);
+	return baseline;
+}
+
+/* --- a round of faults --- */
+
+static void
+turn(void *ld, uint64_t ns)
+{
+	struct mixed *mx = ld;
+
+	sim_run_for(mx->st.sc.sim, ns);
+	(void)fullness_of(mx);
+}
+
+static void
+engines_start(struct sc *sc)
+{
+	for (uint32_t i = 0; i < sc->conf.engine_nr; i++)
+		if (sc->nodes[i].engine == NULL)
+			sc_start(sc, i);
+}
+
+static void
+work_under_faults(struct mixed *mx)
+{
+	struct storm *st = &mx->st;
+	const uint64_t until_ns = sim_now_ns(st->sc.sim) + ROUND_S * SC_SEC;
+
+	st->faults = mx->plan.faults[mx->round];
+	faults_begin(st);
+	if (st->small)
+		hoard_begin(&st->hoard, &st->sc, sc_class_with(OC_SX, replicas_of(&mx->plan)),
+			    DEV_BLOCK);
+	mx->tight |= st->full;
+	mx->stop = false;
+	for (struct actor *a = mx->actors; a < mx->actors + ACTOR_NR; a++)
+		actor_start(a, a->role == OWNER      ? owner_run
+			       : a->role == MIGRATOR ? migrator_run
+						     : user_run);
+	while (sim_now_ns(st->sc.sim) < until_ns || st->rot_ns != 0) {
+		turn(mx, TURN_MS * SC_MS);
+		faults_look_after(st);
+		SC_CHECK(sim_now_ns(st->sc.sim) < until_ns + PATIENCE_S * SC_SEC);
+		if (sim_now_ns(st->sc.sim) < until_ns && roll(mx, STRIKE_ONE_IN) == 0)
+			storm_strike(st);
+		if (roll(mx, CONFIGURE_ONE_IN) == 0)
+			operator_configure(mx, ASK_MS * SC_MS);
+	}
+	faults_end(st);
+	engines_start(&st->sc);
+	mx->stop = true;
+	hoard_calm(&st->hoard);
+	operator_await_programs(mx);
+	for (struct actor *a = mx->actors; a < mx->actors + ACTOR_NR; a++)
+		SC_RC(a->call.rc);
+}
+
+/* The later rounds and the final checks need all engines in the pool. */
+static void
+pool_extend(struct mixed *mx)
+{
+	struct sc *sc = &mx->st.sc;
+	const int rc = sc_targets(sc, "tank", TARGETS_EXTEND, 1u << (sc->conf.engine_nr - 1), false,
+				  60 * SC_SEC);
+
+	SC_RC(rc == -DER_ALREADY ? 0 : rc);
+	operator_restore(mx);
+}
+
+static void
+round_run(struct mixed *mx)
+{
+	struct storm *st = &mx->st;
+
+	trace_note(st, "round %u begins", mx->round);
+	work_under_faults(mx);
+	hoard_remove(&st->hoard);
+	faults_drive_end(st);
+	if (mx->round == LOSS_ROUND && st->rotten != 0) {
+		SC_CHECK(sc_wait_joined(&st->sc, PATIENCE_S * SC_SEC));
+		storm_make_good(st);
+	}
+	operator_restore(mx);
+	st->drained = 0;
+	if (mx->round == 0 && st->sc.conf.spare_nr > 0)
+		pool_extend(mx);
+	operator_configure(mx, 60 * SC_SEC);
+	check_files(mx);
+	if (plan_has(&mx->plan, WITH_ROLLBACK)) {
+		actor_run(&mx->actors[OWNER], owner_roll_back);
+		check_files(mx);
+	}
+}
+
+/* --- the end --- */
+
+/* Redundancy is really back if everything can be read without rd_fac engines. */
+static void
+check_redundancy(struct mixed *mx)
+{
+	struct sc *sc = &mx->st.sc;
+
+	sc_let_go(sc, "tank", true); /* and rebuild no more */
+	SC_CHECK(sc_wait_replicas(sc, storm_replica_nr(&mx->st), PATIENCE_S * SC_SEC));
+	for (uint32_t i = 0; i < mx->plan.shape.rd_fac; i++) {
+		const uint32_t idx = roll(mx, sc->conf.engine_nr);
+
+		if (sc->nodes[idx].engine == NULL || !storm_service_bears(&mx->st, idx))
+			continue;
+		trace_note(&mx->st, "reading without engine %u", idx);
+		engine_hand_over(sc->nodes[idx].engine);
+		sc_stop(sc, idx);
+	}
+	check_files(mx);
+	check_fillers(mx);
+	engines_start(sc);
+	operator_restore(mx);
+}
+
+static void
+check_space_returns(struct mixed *mx)
+{
+	struct actor *owner = &mx->actors[OWNER];
+
+	actor_open(mx, OWNER);
+	actor_run(owner, owner_remove_all);
+	for (uint32_t i = 0; !mx->st.spoilt && fullness_of(mx).used_bytes != 0; i++) {
+		if (i == PATIENCE_S)
+			mixed_fail(mx, "%lu bulk bytes outlast the files",
+				   fullness_of(mx).used_bytes);
+		sim_run_for(mx->st.sc.sim, SC_SEC);
+		SC_RC(orphans_sweep(owner->host.dfs, false));
+	}
+	check_usage(mx, 0);
+	actor_close(owner);
+}
+
+static void
+system_check(struct mixed *mx, uint64_t baseline)
+{
+	struct storm *st = &mx->st;
+	const struct sc_client *client = &st->sc.clients[0];
+	uint64_t name_nr = DIR_NR + 1 + mx->filler_nr;
+
+	SC_CHECK(!plan_has(&mx->plan, WITH_UPGRADE) || mx->held_back == 0);
+	sc_use(&st->sc, 0);
+	SC_RC(daos_cont_close(client->coh, NULL));
+	SC_RC(daos_cont_destroy(client->poh, "probes", 0, NULL));
+	check_redundancy(mx);
+	for (uint32_t i = 0; i < NAME_NR; i++)
+		name_nr += mx->files[i].exists;
+	check_usage(mx, name_nr);
+	for (struct actor *a = mx->actors; a < mx->actors + ACTOR_NR; a++)
+		actor_close(a);
+	leaks_check_idle(&st->sc);
+	storm_restart_all(st, sc_stop, st->copies);
+	operator_restore(mx);
+	check_container(mx);
+	check_space_returns(mx);
+	leaks_check_empty(&st->sc, baseline, st->spoilt ? st->rotten - 1 : UINT32_MAX);
+	SC_RC(daos_pool_disconnect(client->poh, NULL));
+	mx->tight = mx->has_quota = false;
+	operator_restore(mx);
+}
+
+static void
+run(const struct storm_conf *conf, struct storm_result *ret_result)
+{
+	struct mixed *mx = calloc(1, sizeof(*mx));
+	uint64_t baseline;
+
+	SC_CHECK(mx != NULL);
+	plan_draw(conf, &mx->plan);
+	plan_print(&mx->plan, stderr);
+	baseline = system_open(mx, conf);
+	for (; mx->round < ROUND_NR; mx->round++)
+		round_run(mx);
+	system_check(mx, baseline);
+	ret_result->features = mx->met;
+	ret_result->sim_ns = sim_now_ns(mx->st.sc.sim);
+	snprintf(
+	    ret_result->text, sizeof(ret_result->text),
+	    "%u steps, %u refusals, %u losses of delayed changes, %u faults, %u remedies, %llu s",
+	    mx->call_nr, mx->refusal_nr, mx->loss_nr, mx->st.strike_nr, mx->remedy_nr,
+	    ret_result->sim_ns / SC_SEC);
+	trace_end();
+	ret_result->digest = sc_close(&mx->st.sc);
+	free(mx);
+}
+
+static void
+verify(void *ld)
+{
+	check_files(ld);
+}
+
+static bool
+spare(const void *ld)
+{
+	return ((const struct mixed *)ld)->st.copies;
+}
+
+const struct load load_mixed = {
+    .name = "mixed",
+    .what = "files with the features, the release and the faults that the seed draws",
+    .run = run,
+    .turn = turn,
+    .verify = verify,
+    .spare = spare,
+};

@@ -1,0 +1,262 @@
+/* The administrator: the upgrade, a limit of rates, and the remedies that health names. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "mixed.h"
+#include "proto/feature.h"
+#include "proto/health_defs.h"
+#include "proto/opcodes.h"
+#include "proto/share.pb-c.h"
+#include "server/engine/engine_internal.h"
+
+enum {
+	CALL_S = 30,
+	COMPLAINT_S = 20,
+	TIGHT_PCT = 75, /* from here on, reservations and a few writes may fill a target */
+	ROOMLESS_PCT = 85,
+	GROWTH_BYTES = 8 << 20,
+};
+
+static int
+by_value(const void *a, const void *b)
+{
+	return *(const int *)a - *(const int *)b;
+}
+
+struct fullness
+fullness_of(struct mixed *mx)
+{
+	struct sc *sc = &mx->st.sc;
+	int pcts[2 * SC_ENGINES_MAX] = {0};
+	struct fullness f = {0};
+	uint32_t nr = 0;
+
+	for (uint32_t i = 0; i < sc->conf.engine_nr * sc->conf.target_nr; i++) {
+		const struct pool_shard *shard =
+		    drive_shard(sc, (struct drive){i / sc->conf.target_nr, i % sc->conf.target_nr},
+				mx->st.pool);
+		struct vos_space space;
+
+		if (shard == NULL || shard->state != POOL_SHARD_OPEN || shard->vos == NULL)
+			continue;
+		vos_pool_space(shard->vos, &space);
+		pcts[nr++] = (int)(100 - 100 * space.nvme_free / space.nvme_total);
+		f.used_bytes += space.nvme_used;
+		for (uint32_t k = 0; shard->map != NULL && k < pool_map_target_nr(shard->map); k++)
+			f.moved |= pool_map_target(shard->map, k).role != TGT_ROLE_IN;
+	}
+	qsort(pcts, nr, sizeof(pcts[0]), by_value);
+	f.median_pct = pcts[nr / 2];
+	f.most_pct = pcts[nr > 0 ? nr - 1 : 0];
+	mx->tight |= f.most_pct >= TIGHT_PCT;
+	if (f.moved)
+		took_effect(mx, WITH_REBUILD);
+	return f;
+}
+
+struct request {
+	uint32_t opc;
+	const ProtobufCMessage *req;
+	const ProtobufCMessageDescriptor *rep_type;
+	void *ret_rep;
+	uint64_t limit_ns;
+};
+
+static int co_fn
+request_send(struct sc *sc, void *arg)
+{
+	const struct request *r = arg;
+
+	return ms_call(sc->admin_ms, r->opc, r->req, r->rep_type, r->ret_rep,
+		       xs_now_ns(sc->admin_xs) + r->limit_ns);
+}
+
+static void
+upgrade_try(struct mixed *mx, uint64_t limit_ns)
+{
+	Mgmt__UpgradeReq req = MGMT__UPGRADE_REQ__INIT;
+	Mgmt__UpgradeRep *rep = NULL;
+
+	req.pool = "tank";
+	if (sc_admin(&mx->st.sc, request_send,
+		     &(struct request){OPC_MS_UPGRADE, &req.base, &mgmt__upgrade_rep__descriptor,
+				       &rep, limit_ns}) != 0)
+		return;
+	trace_note(&mx->st, "upgrade: %d %s", rep->status, rep->reason);
+	SC_CHECK(rep->status == 0 || rep->status == -DER_BUSY);
+	if (rep->status == 0) {
+		mx->held_back = 0;
+		took_effect(mx, WITH_UPGRADE);
+	}
+	mgmt__upgrade_rep__free_unpacked(rep, NULL);
+}
+
+static void
+limit_try(struct mixed *mx, uint64_t limit_ns)
+{
+	Share__LimitsReq req = SHARE__LIMITS_REQ__INIT;
+	Share__Limit limit = SHARE__LIMIT__INIT;
+
+	limit.user = "me@";
+	limit.bytes = (2 + roll(mx, 8)) << 20;
+	limit.requests = 100 + roll(mx, 400);
+	req.limit = &limit;
+	mx->has_limit =
+	    sc_admin(&mx->st.sc, request_send,
+		     &(struct request){OPC_MS_LIMITS, &req.base, NULL, NULL, limit_ns}) == 0;
+	trace_note(&mx->st, "limit of rates: %s", mx->has_limit ? "set" : "no answer");
+	if (mx->has_limit)
+		took_effect(mx, WITH_LIMITS);
+}
+
+void
+operator_configure(struct mixed *mx, uint64_t limit_ns)
+{
+	if (plan_has(&mx->plan, WITH_UPGRADE) && mx->held_back != 0 &&
+	    mx->round >= mx->plan.upgrade_round)
+		upgrade_try(mx, limit_ns);
+	else if (can_use(mx, WITH_LIMITS, FEAT_JOB_LIMITS) && !mx->has_limit)
+		limit_try(mx, limit_ns);
+}
+
+/* --- health --- */
+
+static void
+targets_ask(struct mixed *mx, uint32_t op, const Health__Finding *f)
+{
+	struct sc *sc = &mx->st.sc;
+	uint32_t nodes = 0;
+
+	for (size_t i = 0; op != TARGETS_REBUILD_START && i < f->n_ranks; i++)
+		for (uint32_t n = 0; n < sc->conf.engine_nr; n++)
+			nodes |= (uint32_t)(sc->nodes[n].rank == f->ranks[i]) << n;
+	trace_note(&mx->st, "the command returns %d",
+		   sc_targets(sc, "tank", op, nodes, false, CALL_S * SC_SEC));
+}
+
+/* What a target held before fits on it again, so a resync needs no more room than its peers use. */
+static void
+pool_grow(struct mixed *mx)
+{
+	struct storm *st = &mx->st;
+	const uint32_t target_nr = st->sc.conf.target_nr;
+
+	if (!plan_has(&mx->plan, WITH_REBUILD) && !st->hoard.open &&
+	    fullness_of(mx).median_pct < ROOMLESS_PCT)
+		return;
+	/* The command would refuse, and name the upgrade. */
+	if ((mx->held_back & FEAT_POOL_RESIZE) != 0) {
+		upgrade_try(mx, CALL_S * SC_SEC);
+		return;
+	}
+	st->nvme_bytes += GROWTH_BYTES;
+	SC_RC(sc_resize(&st->sc, "tank", st->scm_bytes * target_nr, st->nvme_bytes * target_nr,
+			CALL_S * SC_SEC));
+	sim_run_for(st->sc.sim, 10 * SC_SEC);
+}
+
+static void
+rebuild_resume(struct mixed *mx, const Health__Finding *f)
+{
+	if (strstr(f->text, "DER_NOSPACE") != NULL)
+		pool_grow(mx);
+	targets_ask(mx, TARGETS_REBUILD_START, f);
+}
+
+/* The faults stay within the redundancy, so a remedy that gives data up is never needed. */
+static void
+remedy_apply(struct mixed *mx, const Health__Finding *f)
+{
+	trace_note(&mx->st, "health: %s: %s [%s]", f->kind, f->text, f->command);
+	if (f->loses[0] != '\0')
+		return;
+	if (strstr(f->command, "pool reintegrate") != NULL)
+		targets_ask(mx, TARGETS_REINTEGRATE, f);
+	else if (strstr(f->command, "rebuild start") != NULL)
+		rebuild_resume(mx, f);
+	else if (strstr(f->text, "dmg pool upgrade") != NULL)
+		upgrade_try(mx, CALL_S * SC_SEC);
+	else if (strstr(f->command, "pool resize") != NULL)
+		pool_grow(mx);
+	else
+		return;
+	mx->remedy_nr++;
+}
+
+/* Return whether a finding only states what the plan has chosen. */
+static bool
+is_expected(struct mixed *mx, const Health__Finding *f)
+{
+	if (strcmp(f->kind, "pool_full") == 0)
+		return mx->tight;
+	if (strcmp(f->kind, "rebuild_would_not_fit") == 0)
+		return fullness_of(mx).used_bytes > 0;
+	if (strncmp(f->kind, "quota_", strlen("quota_")) == 0)
+		return mx->has_quota;
+	if (strstr(f->kind, "_not_upgraded") != NULL)
+		return mx->held_back != 0;
+	if (strcmp(f->kind, "system_time_differs") == 0 ||
+	    strcmp(f->kind, "client_clock_wrong") == 0)
+		return mx->st.time.all_stepped;
+	return f->severity < HEALTH_WARNING && strcmp(f->kind, "targets_unused") != 0;
+}
+
+/* Act on the findings, and return whether there were none. */
+static bool
+health_follow(struct mixed *mx, bool print)
+{
+	Health__Request req = HEALTH__REQUEST__INIT;
+	Health__Reply *rep = NULL;
+	bool clean = true;
+
+	if (sc_admin(&mx->st.sc, request_send,
+		     &(struct request){OPC_MS_HEALTH, &req.base, &health__reply__descriptor, &rep,
+				       CALL_S * SC_SEC}) != 0)
+		return false;
+	(void)fullness_of(mx);
+	for (size_t i = 0; i < rep->n_findings; i++) {
+		const Health__Finding *f = rep->findings[i];
+
+		if (print)
+			fprintf(stderr, "health: %s: %s\n", f->kind, f->text);
+		if (is_expected(mx, f))
+			continue;
+		clean = false;
+		remedy_apply(mx, f);
+	}
+	health__reply__free_unpacked(rep, NULL);
+	return clean;
+}
+
+void
+operator_await_programs(struct mixed *mx)
+{
+	for (uint32_t waited_s = 0; !sc_join(&mx->st.sc, COMPLAINT_S * SC_SEC);
+	     waited_s += COMPLAINT_S) {
+		SC_CHECK(waited_s < PATIENCE_S);
+		(void)health_follow(mx, false);
+	}
+}
+
+void
+operator_restore(struct mixed *mx)
+{
+	struct sc *sc = &mx->st.sc;
+	const uint64_t until_ns = sim_now_ns(sc->sim) + PATIENCE_S * SC_SEC;
+	struct sc_whole whole;
+	struct fullness f;
+
+	while (sim_now_ns(sc->sim) < until_ns) {
+		if (health_follow(mx, false) && sc_wait_joined(sc, SC_MS) &&
+		    sc_ask_whole(sc, "tank", &whole) == 0 && whole.yes && !whole.rebuilds &&
+		    !whole.degraded)
+			return;
+		sim_run_for(sc->sim, SC_SEC);
+	}
+	f = fullness_of(mx);
+	(void)health_follow(mx, true);
+	mixed_fail(
+	    mx,
+	    "the pool does not become healthy; the median target is %u %% full, the fullest %u %%",
+	    f.median_pct, f.most_pct);
+}

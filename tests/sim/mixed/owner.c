@@ -1,0 +1,236 @@
+/* What the container's owner does beside the users: filling, quotas, snapshots and migration. */
+#include <string.h>
+
+#include "client/dfs/migrate/migrate.h"
+#include "client/lib/placement.h"
+#include "client/quota/quota.h"
+#include "mixed.h"
+#include "proto/feature.h"
+#include "proto/quota_defs.h"
+
+enum { QUOTA_ROOM_BYTES = 6 << 20, AFTER_ROLLBACK_S = 4, LOOK_MS = 50 };
+
+static void
+think(struct mixed *mx, uint32_t max_s)
+{
+	for (uint64_t nr = 1 + roll(mx, max_s * 1000 / LOOK_MS); nr > 0 && !mx->stop; nr--)
+		dc_sleep(LOOK_MS * SC_MS);
+}
+
+/* --- migration --- */
+
+struct migration {
+	struct dfs_walk walk;
+	struct dfs_migration m;
+	struct mixed *mx;
+};
+
+static void
+file_done(struct dfs_migration *m, const struct dfs_migrated *file)
+{
+	struct mixed *mx = container_of(m, struct migration, m)->mx;
+	const int rc = file->rc;
+
+	trace_note(&mx->st, "migration of %s: %d", file->path, rc);
+	if (rc == 0)
+		took_effect(mx, WITH_MIGRATION);
+	else if (rc != EBUSY && rc != EALREADY && rc != EAGAIN && rc != ENOENT &&
+		 !is_refusal(mx, rc))
+		mixed_fail(mx, "cannot migrate %s: %s", file->path, strerror(rc));
+}
+
+static bool
+goes_on(struct dfs_migration *m)
+{
+	return true;
+}
+
+static enum dfs_walk_next
+visit(struct dfs_walk *w, struct dfs_found *f)
+{
+	if (S_ISREG(f->st.st_mode))
+		SC_RC(dfs_migration_add(&container_of(w, struct migration, walk)->m, f));
+	return DFS_WALK_ON;
+}
+
+static void
+walk_fail(struct dfs_walk *w, const char *path, int rc)
+{
+	mixed_fail(container_of(w, struct migration, walk)->mx, "cannot walk %s: %s", path,
+		   strerror(rc));
+}
+
+static void
+directory_migrate(struct actor *a)
+{
+	struct mixed *mx = a->mx;
+	struct migration g = {
+	    .walk = {.visit = visit, .fail = walk_fail},
+	    .m = {.oclass = class_draw(mx, false), .done = file_done, .progress = goes_on},
+	    .mx = mx};
+
+	g.m.chunk_bytes = (uint64_t)mx->plan.chunk_bytes << roll(mx, 2);
+	/* The command would connect anew. This mount learns of an upgrade from a reply. */
+	SC_RC(dfs_stat(a->host.dfs, NULL, DIR_NAME(0), &(struct stat){0}));
+	if (!dc_cont_placement(a->host.process.coh).enabled)
+		return;
+	SC_RC(dfs_migration_begin(a->host.dfs, &g.m));
+	SC_RC(dfs_walk(a->host.dfs, a->dirs[roll(mx, DIR_NR)], "", &g.walk));
+	SC_RC(dfs_migration_end(&g.m));
+}
+
+int
+migrator_run(void *actor)
+{
+	struct actor *a = actor;
+
+	for (think(a->mx, 4); !a->mx->stop; think(a->mx, 4))
+		if (can_use(a->mx, WITH_MIGRATION, FEAT_PLACEMENT))
+			directory_migrate(a);
+	return dc_later_wait(0);
+}
+
+/* --- quotas --- */
+
+struct usage
+owner_usage(struct actor *a)
+{
+	Quota__UsageReq req = QUOTA__USAGE_REQ__INIT;
+	const Quota__Usage *row;
+	Quota__UsageRep *rep;
+	struct usage usage;
+
+	req.fresh = true;
+	SC_RC(dc_cont_usage(a->host.process.coh, &req, &rep));
+	row = rep->rows[0];
+	usage = (struct usage){row->bytes, row->bytes - row->scm_bytes,
+			       row->has_files ? row->files : UINT64_MAX};
+	quota__usage_rep__free_unpacked(rep, NULL);
+	return usage;
+}
+
+/* The users reach some of these limits, and not others. */
+static void
+quota_set(struct actor *a)
+{
+	Quota__SetReq req = QUOTA__SET_REQ__INIT;
+	Quota__Limit limit = QUOTA__LIMIT__INIT;
+	struct mixed *mx = a->mx;
+
+	limit.kind = QUOTA_CONTAINER;
+	limit.bytes = owner_usage(a).bytes + 1;
+	limit.bytes +=
+	    roll(mx, QUOTA_ROOM_BYTES) * (uint64_t[]){1, 1, 100}[mx->plan.cluster.seed % 3];
+	limit.files = mx->filler_nr + NAME_NR / 2 + roll(mx, NAME_NR);
+	req.limit = &limit;
+	mx->has_quota = true;
+	trace_note(&mx->st, "quota: %lu bytes, %lu files", limit.bytes, limit.files);
+	SC_RC(dc_cont_quota_set(a->host.process.coh, &req, &(uint32_t){0}));
+	took_effect(mx, WITH_QUOTAS);
+}
+
+/* --- snapshots --- */
+
+static void
+snapshot_destroy(struct actor *a, struct snapshot *s)
+{
+	if (s->epoch != 0)
+		SC_RC(daos_cont_destroy_snap(a->host.process.coh,
+					     (daos_epoch_range_t){s->epoch, s->epoch}, NULL));
+	s->epoch = 0;
+}
+
+/* The users pause, so that the model knows the snapshot. Faults and migrations go on. */
+static void
+snapshot_take(struct actor *a)
+{
+	struct mixed *mx = a->mx;
+	struct snapshot *s = &mx->snapshots[roll(mx, SNAPSHOT_NR)];
+
+	snapshot_destroy(a, s);
+	mx->pause = true;
+	while (memchr(mx->taken, true, sizeof(mx->taken)) != NULL)
+		dc_sleep(10 * SC_MS);
+	SC_RC(daos_cont_create_snap(a->host.process.coh, &s->epoch, NULL, NULL));
+	trace_note(&mx->st, "snapshot @%lx", s->epoch);
+	memcpy(s->files, mx->files, sizeof(s->files));
+	mx->pause = false;
+	took_effect(mx, WITH_SNAPSHOTS);
+}
+
+int
+owner_run(void *actor)
+{
+	struct actor *a = actor;
+
+	if (can_use(a->mx, WITH_QUOTAS, FEAT_QUOTAS))
+		quota_set(a);
+	for (think(a->mx, 9); !a->mx->stop; think(a->mx, 9))
+		if (plan_has(&a->mx->plan, WITH_SNAPSHOTS))
+			snapshot_take(a);
+	return 0;
+}
+
+/* A refused rollback must change nothing. */
+int
+owner_roll_back(void *actor)
+{
+	struct actor *a = actor;
+	struct mixed *mx = a->mx;
+	const struct snapshot *s = &mx->snapshots[roll(mx, SNAPSHOT_NR)];
+	int rc;
+
+	if (s->epoch == 0)
+		return 0;
+	rc = daos_cont_rollback(a->host.process.coh, s->epoch, NULL);
+	trace_note(&mx->st, "rollback to @%lx: %d", s->epoch, rc);
+	if (rc != 0)
+		return is_refusal(mx, rc) ? 0 : rc;
+	memcpy(mx->files, s->files, sizeof(s->files));
+	took_effect(mx, WITH_ROLLBACK);
+	return dc_sleep(AFTER_ROLLBACK_S * SC_SEC);
+}
+
+/* --- filling and emptying --- */
+
+int
+owner_fill(void *actor)
+{
+	struct actor *a = actor;
+	struct mixed *mx = a->mx;
+	dfs_t *dfs = a->host.dfs;
+	dfs_obj_t *dir, *file;
+	char name[16];
+	int rc = 0;
+
+	SC_RC(dfs_open(dfs, NULL, "fillers", S_IFDIR | 0755, O_RDWR | O_CREAT, 0, 0, NULL, &dir));
+	while (rc == 0 && fullness_of(mx).most_pct < mx->plan.fill_pct) {
+		snprintf(name, sizeof(name), "%u", mx->filler_nr);
+		filler_data(mx->filler_nr, a->buf);
+		SC_RC(dfs_open(dfs, dir, name, S_IFREG | 0644, O_RDWR | O_CREAT,
+			       class_draw(mx, true), 0, NULL, &file));
+		rc = io_buffer(dfs, file, a->buf, FILLER_BYTES, 0, NULL, true, NULL);
+		SC_RC(dfs_release(file));
+		if (rc == 0)
+			mx->filler_nr++;
+		else
+			SC_RC(is_refusal(mx, rc) ? dfs_remove(dfs, dir, name, false, NULL) : rc);
+	}
+	if (fullness_of(mx).most_pct >= FULL_PCT)
+		took_effect(mx, WITH_FULL_POOL);
+	dfs_closings_send(dfs, &(bool){false});
+	return dfs_release(dir);
+}
+
+int
+owner_remove_all(void *actor)
+{
+	struct actor *a = actor;
+
+	for (uint32_t i = 0; i < SNAPSHOT_NR; i++)
+		snapshot_destroy(a, &a->mx->snapshots[i]);
+	for (uint32_t i = 0; i < DIR_NR; i++)
+		SC_RC(dfs_remove(a->host.dfs, NULL, DIR_NAME(i), true, NULL));
+	SC_RC(dfs_remove(a->host.dfs, NULL, "fillers", true, NULL));
+	return dc_later_wait(0);
+}

@@ -1,0 +1,68 @@
+/* What a seed of the mixed workload draws, and which features have met in a series of seeds. */
+#ifndef SIM_MIXED_PLAN_H
+#define SIM_MIXED_PLAN_H
+
+#include <stdio.h>
+
+#include "storm.h"
+
+enum plan_feature {
+	WITH_UNPROTECTED,
+	WITH_REPLICAS,
+	WITH_PARITY,
+	WITH_RD_FAC_2,
+	WITH_CHECKSUMS,
+	WITH_ENCRYPTION,
+	WITH_ROLES,
+	WITH_QUOTAS,
+	WITH_SNAPSHOTS,
+	WITH_ROLLBACK,
+	WITH_WRITE_BEHIND,
+	WITH_BUFFERING,
+	WITH_WIDENING,
+	WITH_MIGRATION,
+	WITH_LIMITS,
+	WITH_FULL_POOL,
+	WITH_OLD_RELEASE,
+	WITH_UPGRADE,
+	WITH_REBUILD,
+	WITH_NR,
+};
+enum { ROUND_NR = 3, LOSS_ROUND = 1, FULL_PCT = 60 };
+
+struct plan {
+	uint32_t features; /* a bit for each enum plan_feature */
+	struct sc_conf cluster;
+	struct shape shape;
+	uint32_t layout;   /* of an older release's pools; 0 = this release */
+	uint32_t fill_pct; /* of the fullest target */
+	uint32_t cell_bytes, chunk_bytes;
+	uint32_t upgrade_round;
+	uint64_t faults[ROUND_NR]; /* masks of the atlas */
+};
+
+static inline bool
+plan_has(const struct plan *plan, enum plan_feature feature)
+{
+	return (plan->features >> feature & 1) != 0;
+}
+
+/* Draw the plan of conf->seed. conf->without and conf->faults narrow it, and leave the rest as it
+ * is. */
+void plan_draw(const struct storm_conf *conf, struct plan *ret_plan);
+/* Print the plan for people. */
+void plan_print(const struct plan *plan, FILE *to);
+/* Parse names of features, separated by commas, to a mask. Exit with status 2 if one is unknown. */
+uint32_t plan_features_parse(const char *names);
+/* Print the names of a mask of features in the same way. */
+void plan_features_text(uint32_t features, char *buf, size_t size);
+
+struct meetings {
+	uint32_t with[WITH_NR]; /* for each feature, a mask of those that it has met */
+};
+/* Record that these features have taken effect in one run. */
+void meetings_add(struct meetings *m, uint32_t features);
+/* Print the pairs that can meet and have not, and return their number. */
+uint32_t meetings_print(const struct meetings *m);
+
+#endif

@@ -1,0 +1,305 @@
+/*
+ * The users. Each takes a few names, makes random calls on them, syncs, and gives the names back.
+ * So one user changes a name at a time, while all of them share the directories.
+ */
+#include <string.h>
+#include <sys/param.h>
+
+#include "mixed.h"
+
+enum { HELD_NR = 3, STEPS_MAX = 6, THINK_MS = 700, PIECES_MAX = 4 };
+
+bool
+is_refusal(struct mixed *mx, int rc)
+{
+	const bool quota = (rc == EDQUOT || rc == -DER_QUOTA_LIMIT) && mx->has_quota;
+	const bool space = (rc == ENOSPC || rc == -DER_NOSPACE) && mx->tight;
+
+	mx->refusal_nr += quota || space;
+	return quota || space;
+}
+
+static dfs_obj_t *
+dir_of(const struct actor *a, uint32_t name)
+{
+	return a->dirs[name % DIR_NR];
+}
+
+static bool
+has_lost(const struct actor *a)
+{
+	return a->host.loss_nr != a->known_loss_nr;
+}
+
+/* --- calls, as dfuse makes them --- */
+
+static int
+file_create(struct actor *a, uint32_t name, dfs_obj_t **ret_obj)
+{
+	struct dfs_new what = {.mode = S_IFREG | 0644};
+	dfs_obj_t *dir = dir_of(a, name);
+	struct stat st;
+	int rc;
+
+	if (a->role != DELAYING_USER)
+		return dfs_open(dir->dfs, dir, FILE_NAME(name), what.mode,
+				O_RDWR | O_CREAT | O_EXCL, class_draw(a->mx, false), 0, NULL,
+				ret_obj);
+	what.delayer = dfs_delay_session(dir, FILE_NAME(name));
+	rc = dfs_create_as(dir->dfs, dir, FILE_NAME(name), &what, ret_obj, &st);
+	if (rc == 0 && what.delayer != 0 && dfs_delay_begin(*ret_obj))
+		took_effect(a->mx, WITH_WRITE_BEHIND);
+	return rc;
+}
+
+static int
+file_open(struct actor *a, uint32_t name, dfs_obj_t **ret_obj)
+{
+	struct file *f = &a->mx->files[name];
+	int rc;
+
+	if (f->exists)
+		return dfs_lookup_rel(a->host.dfs, dir_of(a, name), FILE_NAME(name), O_RDWR,
+				      ret_obj, NULL, NULL);
+	rc = file_create(a, name, ret_obj);
+	if (rc == 0) {
+		memset(f, 0, sizeof(*f));
+		f->exists = true;
+		f->mode = S_IFREG | 0644;
+	}
+	return rc;
+}
+
+/* Returns rc, or else the error of the close. */
+static int
+file_close(dfs_obj_t *obj, int rc)
+{
+	const int flushed = dfs_delay_flush(obj, DFS_FLUSH_CLOSE);
+	const int ended = dfs_delay_flush(obj, DFS_FLUSH_END);
+	const int released = dfs_release(obj);
+
+	return rc ?: flushed ?: ended ?: released;
+}
+
+static int
+piece_write(struct actor *a, dfs_obj_t *obj, off_t off, size_t len)
+{
+	d_iov_t iov = {a->next.data + off, len, len};
+	int rc;
+
+	if (obj->dfs->buffered)
+		took_effect(a->mx, WITH_BUFFERING);
+	if (dfs_delay_write(obj, iov.iov_buf, len, &off, false, &rc))
+		return rc;
+	return dfs_write(obj->dfs, obj, &(d_sg_list_t){.sg_nr = 1, .sg_iovs = &iov}, off, NULL);
+}
+
+/* --- changes of an open file, which are first made in a->next --- */
+
+static int
+change_data(struct actor *a, dfs_obj_t *obj)
+{
+	struct mixed *mx = a->mx;
+	const size_t len = 1 + roll(mx, roll(mx, 3) == 0 ? FILE_BYTES : 9000);
+	const size_t wanted = roll(mx, 2) == 0 ? a->next.size : roll(mx, a->next.size + 9000);
+	const size_t off = MIN(wanted, FILE_BYTES - len),
+		     piece = 1 + len / (1 + roll(mx, PIECES_MAX));
+	const uint32_t salt = roll(mx, UINT32_MAX);
+	int rc = 0;
+
+	trace_note(&mx->st, "user %d writes %zu bytes at %zu of %lx.%lx", a->role, len, off,
+		   obj->oid.hi, obj->oid.lo);
+	for (size_t i = off; i < off + len; i++)
+		a->next.data[i] = ((uint32_t)i + salt) * 2654435761u >> 24;
+	a->next.size = MAX(a->next.size, off + len);
+	for (size_t done = 0; rc == 0 && done < len; done += piece)
+		rc = piece_write(a, obj, (off_t)(off + done), MIN(piece, len - done));
+	return rc;
+}
+
+static int
+change_size(struct actor *a, dfs_obj_t *obj)
+{
+	const size_t size = roll(a->mx, 1 + roll(a->mx, FILE_BYTES));
+
+	trace_note(&a->mx->st, "user %d sets the size to %zu", a->role, size);
+	a->next.size = size;
+	memset(a->next.data + size, 0, FILE_BYTES - size);
+	return dfs_delay_flush(obj, DFS_FLUSH_END)
+		   ?: dfs_osetattr(obj->dfs, obj, &(struct stat){.st_size = (off_t)size},
+				   DFS_SET_ATTR_SIZE);
+}
+
+static int
+change_mode(struct actor *a, dfs_obj_t *obj)
+{
+	struct stat st = {.st_mode = S_IFREG | 0600 | roll(a->mx, 0100)};
+
+	a->next.mode = st.st_mode;
+	if (dfs_delay_setattr(obj, &st, DFS_SET_ATTR_MODE))
+		return 0;
+	return dfs_delay_flush(obj, DFS_FLUSH_END)
+		   ?: dfs_osetattr(obj->dfs, obj, &st, DFS_SET_ATTR_MODE);
+}
+
+/* After a refusal each byte must be old or new. The model takes what the file has. */
+static int
+partial_change_adopt(struct actor *a, uint32_t name)
+{
+	struct file *f = &a->mx->files[name];
+	daos_size_t got = 0;
+	dfs_obj_t *obj;
+	int rc = file_open(a, name, &obj);
+
+	if (rc == 0)
+		rc = file_close(obj,
+				io_buffer(obj->dfs, obj, a->buf, FILE_BYTES, 0, &got, false, NULL));
+	if (rc != 0 || has_lost(a))
+		return rc;
+	trace_note(&a->mx->st, "user %d was refused, and finds %zu bytes", a->role, got);
+	SC_CHECK(got >= MIN(f->size, a->next.size) && got <= MAX(f->size, a->next.size));
+	memset(a->buf + got, 0, FILE_BYTES - got);
+	for (size_t i = 0; i < got; i++)
+		if (a->buf[i] != f->data[i] && a->buf[i] != a->next.data[i])
+			mixed_fail(a->mx, "after a refusal, byte %zu of %s is neither old nor new",
+				   i, FILE_NAME(name));
+	memcpy(f->data, a->buf, FILE_BYTES);
+	f->size = got;
+	return 0;
+}
+
+/* --- steps --- */
+
+static int
+step_change(struct actor *a, uint32_t name, uint32_t other)
+{
+	const uint64_t kind = roll(a->mx, 8);
+	dfs_obj_t *obj;
+	int rc = file_open(a, name, &obj);
+
+	if (rc != 0)
+		return !a->mx->files[name].exists && is_refusal(a->mx, rc) ? 0 : rc;
+	a->next = a->mx->files[name];
+	rc = file_close(obj, (kind == 0   ? change_size
+			      : kind == 1 ? change_mode
+					  : change_data)(a, obj));
+	if (rc == 0)
+		a->mx->files[name] = a->next;
+	return is_refusal(a->mx, rc) ? partial_change_adopt(a, name) : rc;
+}
+
+static int
+step_read(struct actor *a, uint32_t name, uint32_t other)
+{
+	return file_check(a, dir_of(a, name), name, &a->mx->files[name]);
+}
+
+static int
+step_remove(struct actor *a, uint32_t name, uint32_t other)
+{
+	const bool existed = a->mx->files[name].exists;
+	const int rc = dfs_remove(a->host.dfs, dir_of(a, name), FILE_NAME(name), false, NULL);
+
+	a->mx->files[name].exists = false;
+	return existed ? rc : rc == ENOENT ? 0 : rc ?: EEXIST;
+}
+
+static int
+step_rename(struct actor *a, uint32_t name, uint32_t other)
+{
+	struct file *files = a->mx->files;
+	int rc;
+
+	if (!files[name].exists || name == other)
+		return 0;
+	rc = dfs_move(a->host.dfs, dir_of(a, name), FILE_NAME(name), dir_of(a, other),
+		      FILE_NAME(other), NULL);
+	if (rc != 0)
+		return is_refusal(a->mx, rc) ? 0 : rc;
+	files[other] = files[name];
+	files[name].exists = false;
+	return 0;
+}
+
+static void
+step(struct actor *a, const uint32_t names[HELD_NR])
+{
+	static const struct step {
+		const char *name;
+		int (*run)(struct actor *a, uint32_t name, uint32_t other);
+		uint32_t below_pct;
+	} steps[] = {{"change", step_change, 55},
+		     {"read", step_read, 75},
+		     {"rename", step_rename, 88},
+		     {"remove", step_remove, 100}};
+	const uint32_t name = names[roll(a->mx, HELD_NR)], other = names[roll(a->mx, HELD_NR)];
+	const uint64_t pct = roll(a->mx, 100);
+	const struct step *s = steps;
+	int rc;
+
+	while (pct >= s->below_pct)
+		s++;
+	trace_note(&a->mx->st, "user %d: %s %s %s", a->role, s->name, FILE_NAME(name),
+		   s->run == step_rename ? FILE_NAME(other) : "");
+	rc = s->run(a, name, other);
+	a->mx->call_nr++;
+	if (rc != 0 && !has_lost(a))
+		mixed_fail(a->mx, "user %d cannot %s %s: %s", a->role, s->name, FILE_NAME(name),
+			   strerror(rc));
+}
+
+/* Make the changes durable. A user who is told that delayed changes were lost removes the files. */
+static void
+names_sync(struct actor *a, const uint32_t names[HELD_NR])
+{
+	for (;;) {
+		int rc = dfs_obj_sync(a->host.dfs->root);
+
+		if (!has_lost(a)) {
+			SC_RC(rc);
+			return;
+		}
+		trace_note(&a->mx->st, "user %d has lost delayed changes", a->role);
+		SC_CHECK(!a->mx->st.mild);
+		a->known_loss_nr = a->host.loss_nr;
+		a->mx->loss_nr++;
+		for (uint32_t i = 0; i < HELD_NR; i++) {
+			rc = step_remove(a, names[i], 0);
+			SC_CHECK(rc == 0 || rc == ENOENT || rc == EEXIST || has_lost(a));
+		}
+	}
+}
+
+static void
+names_use(struct actor *a)
+{
+	struct mixed *mx = a->mx;
+	uint32_t names[HELD_NR];
+
+	for (uint32_t i = 0; i < HELD_NR; i++) {
+		do
+			names[i] = roll(mx, NAME_NR);
+		while (mx->taken[names[i]]);
+		mx->taken[names[i]] = true;
+	}
+	for (uint64_t nr = 1 + roll(mx, STEPS_MAX); nr > 0 && !has_lost(a); nr--)
+		step(a, names);
+	names_sync(a, names);
+	dfs_closings_send(a->host.dfs, &(bool){false});
+	for (uint32_t i = 0; i < HELD_NR; i++)
+		mx->taken[names[i]] = false;
+}
+
+int
+user_run(void *actor)
+{
+	struct actor *a = actor;
+
+	a->known_loss_nr = a->host.loss_nr;
+	while (!a->mx->stop) {
+		if (!a->mx->pause)
+			names_use(a);
+		dc_sleep(1 + roll(a->mx, THINK_MS * SC_MS));
+	}
+	return dc_later_wait(0);
+}
