@@ -121,8 +121,10 @@ directories_repair(struct walk *w)
 
 	if (is_pending(w, RESET_METADATA)) {
 		rc = reset_await(w);
-		if (rc == ENOTSUP)
+		if (rc == ENOTSUP) {
+			walk_print(w, "Directories are not repaired before `dmg system upgrade`");
 			return 0;
+		}
 		w->only_dirs = true;
 		if (rc == 0)
 			rc = objects_list(w);
