@@ -8,6 +8,7 @@ full_tests delegs_open_file_is_stored delegs_slow_rival delegs_library_keeps_ord
 full_tests delegs_changed_while_replaced delegs_dead_remover delegs_descriptor_calls
 full_tests delegs_set_id_bit delegs_read_only_lock delegs_delayed_holes delegs_starved_reader delegs_refused_write
 full_tests delegs_removed_directory delegs_time_set_after_write delegs_regained delegs_renames_when_full delegs_removals_when_full
+full_tests delegs_time_of_delayed_names
 
 mount_as() { # mount_as NAME POOL CONTAINER [OPTION...]: at $work/NAME; sets $pid, and logs to NAME.log
 	mkdir -p "$work/$1"
@@ -572,6 +573,14 @@ for remover in sys.argv[1:]:
     os.utime(fd, (5, 7))
     st = os.fstat(fd)
     assert (st.st_gid, st.st_mode & 0o777, st.st_mtime, st.st_nlink) == (1917, 0o711, 7, 0), st' "$mnt" remover
+}
+
+delegs_time_of_delayed_names() { # they follow a direct change, whose time the target remembers
+	mount_as delayer tank home --write-behind=all
+	mkdir delayer/{mixed,moved}
+	mv delayer/moved delayer/mixed/
+	touch delayer/mixed/{1..20}
+	[ "$(stat -c %y delayer/mixed)" = "$(stat -c %y "$mnt/mixed")" ]
 }
 
 delegs_time_set_after_write() { # the library's stat shows a time that the mount has set, and not that of its own earlier write

@@ -350,6 +350,9 @@ obj_delegs_admit(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont
 	if (waited && head->note.time_ns != 0 &&
 	    head->note.time_ns < record_time(r, xs_now_ns(svc->xs)))
 		return -DER_AGAIN;
+	/* Delayed changes name no time, so only the one that their holder stores is right. */
+	if (r != NULL && head->relies)
+		r->time_ns = 0;
 	if (r != NULL)
 		record_changed(&svc->delegs, r, head->holder);
 	pass_begin(svc, in, head, oid);
