@@ -19,8 +19,7 @@
 
 #define URL_PREFIX "daos://"
 
-/* The snapshot that dfuse shows at a path, or 0. */
-static daos_epoch_t
+daos_epoch_t
 place_epoch(const char *path)
 {
 	daos_epoch_t epoch;
@@ -108,6 +107,9 @@ place_error_text(int rc)
 {
 	if (rc == ENODATA)
 		return "not in a container; give a path in a mount, or daos://POOL/CONTAINER";
+	if (rc == EREMOTE)
+		return "a link to a container, which is not part of the snapshot; name a snapshot "
+		       "of that container";
 	return rc == EXDEV ? "a list of snapshots; name those in it, as in .snapshots/*"
 			   : strerror(rc);
 }

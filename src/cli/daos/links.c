@@ -158,7 +158,7 @@ links_follow_rel_path(struct cli *cli, struct target *t, const char *text)
 	char path[PATH_MAX];
 	int rc;
 
-	if (!path_is_url(text) || t->rel_path == NULL)
+	if (!(path_is_url(text) || target_is_snapshot(t)) || t->rel_path == NULL)
 		return 0;
 	if (snprintf(path, sizeof(path), "%s", t->rel_path) >= (int)sizeof(path))
 		return cli_fail_errno(cli, ENAMETOOLONG, "%s", text);
@@ -199,6 +199,15 @@ entry_resolve(const char *top, struct duns_attr_t *outer, char path[PATH_MAX])
 	return rc;
 }
 
+static bool
+parent_is_in_snapshot(const char *path)
+{
+	char copy[PATH_MAX];
+
+	snprintf(copy, sizeof(copy), "%s", path);
+	return place_epoch(path) != 0 && place_epoch(dirname(copy)) != 0;
+}
+
 int
 path_to_container(const char *path, struct duns_attr_t *attr)
 {
@@ -208,11 +217,15 @@ path_to_container(const char *path, struct duns_attr_t *attr)
 	char top[PATH_MAX];
 	int rc = duns_resolve_path(path, attr);
 
-	if (rc != 0 || path_is_url(path) || attr->da_type != DAOS_PROP_CO_LAYOUT_POSIX ||
-	    realpath(path, top) == NULL || strlen(top) < strlen(rel_path_of(attr)))
+	if (rc != 0 || path_is_url(path) || realpath(path, top) == NULL ||
+	    strlen(top) < strlen(rel_path_of(attr)))
 		return rc;
 	top[strlen(top) - strlen(rel_path_of(attr))] = '\0';
-	if (entry_resolve(top, &outer, f.path) != 0)
+	if (parent_is_in_snapshot(top)) {
+		duns_destroy_attr(attr);
+		return EREMOTE;
+	}
+	if (attr->da_type != DAOS_PROP_CO_LAYOUT_POSIX || entry_resolve(top, &outer, f.path) != 0)
 		return 0;
 	names_set(&f.t, outer.da_pool, outer.da_cont);
 	if (mount_quietly(NULL, &f) == 0 &&

@@ -6,7 +6,7 @@
 
 bool path_is_url(const char *path);
 /* Resolve a path as duns_resolve_path() does, but pass over a link in whose place a mount shows the
- * directory's own files. */
+ * directory's own files. EREMOTE: the link is in a snapshot, and would lead to the present. */
 int path_to_container(const char *path, struct duns_attr_t *attr);
 /* Follow the links on a path in the container of t, which is not connected yet, and change both.
  * flags: 0, or O_NOFOLLOW for a symbolic link at the end. It reports its errors. */

@@ -43,6 +43,11 @@ links_in_commands() {
 	daos container create-snap tank home -s outer
 	says "not part of the snapshot" not copy daos://tank/home@outer/followed/link old
 	says "not part of the snapshot" not daos filesystem find daos://tank/home@outer/followed/link/dir
+	says "not part of the snapshot" not copy "$top/.snapshots/outer/link" old
+	says "not part of the snapshot" not daos filesystem du "$top/.snapshots/outer/link"
+	says "not part of the snapshot" not daos container destroy --force --path "$top/.snapshots/outer/link"
+	says "link/: it links to another container" copy "$top/.snapshots/outer" old
+	says "link leads to another container" daos filesystem scan --path "$url"
 	daos container create-snap --path "$url/link" -s inner
 	rm "$top/link/dir/file"
 	daos filesystem restore --path "$url/link/dir/file" --snap inner

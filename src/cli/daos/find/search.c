@@ -149,7 +149,7 @@ path_walk(struct search *s, const char *path)
 		search_fail(s, path, rc);
 		return 0;
 	}
-	if (path_is_url(path))
+	if (path_is_url(path) || target_is_snapshot(&f.t))
 		rc = links_follow(s->cli, &f.t, f.path, O_NOFOLLOW);
 	if (rc == 0)
 		rc = mount_for(s, &f);

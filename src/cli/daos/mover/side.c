@@ -106,7 +106,8 @@ local_resolve(struct side *s, bool entry)
 		s->in_mount = true;
 		s->read_only = (st.f_flags & ST_RDONLY) != 0;
 	}
-	return path_to_container(real, &attr) == 0 ? container_take(s, &attr, rest) : 0;
+	rc = path_to_container(real, &attr);
+	return rc == 0 ? container_take(s, &attr, rest) : rc == EREMOTE ? rc : 0;
 }
 
 static bool
@@ -144,6 +145,8 @@ side_parse(struct cli *cli, const char *what, const char *text, bool entry, stru
 		return cli_fail(cli, -DER_INVAL,
 				"%s: \"%s\" is not of the form daos://POOL/CONTAINER[/PATH]", what,
 				text);
+	if (rc == EREMOTE)
+		return cli_fail(cli, -DER_INVAL, "%s: %s: %s", what, text, place_error_text(rc));
 	if (rc != 0)
 		return cli_fail_errno(cli, rc, "%s: %s", what, text);
 	if (s->in_mount || s->t.cont[0] == '\0' || s->layout != DAOS_PROP_CO_LAYOUT_POSIX)

@@ -106,7 +106,7 @@ int walk_from(struct walk *w, daos_obj_id_t top, const char *path);
 
 /* --- links.c --- */
 
-/* Report a link to a container whose own directory has entries. */
+/* Name a link to a container, and report it if its own directory has entries. */
 void link_report(const struct walk *w, const struct dfs_found *f);
 
 /* --- hard_links.c --- */

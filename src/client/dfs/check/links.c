@@ -17,6 +17,9 @@ link_report(const struct walk *w, const struct dfs_found *f)
 		return;
 	rc = dfs_cont_link_read(dir, &link);
 	dfs_release(dir);
+	if (rc == 0)
+		fprintf(stderr, "%s: %s leads to another container, which is left out\n", w->title,
+			f->path);
 	if (!link.has_entries)
 		return;
 	if (rc == 0)
