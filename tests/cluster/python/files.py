@@ -176,6 +176,67 @@ class Files(unittest.TestCase):
             1 / 0
         self.assertEqual(gzip.decompress(self.fs.cat(f"{url}.gz")), b"inner\nouter\n")
 
+    def test_append_in_threads_and_signal_handlers(self):
+        def log(number):
+            file.write(b"%d\n" % number)
+            file.flush()
+
+        def interrupted():
+            del file._look
+            log(40)
+            file._look()
+
+        with self.fs.open(f"{self.top}/f", "ab") as file, concurrent.futures.ThreadPoolExecutor(4) as pool:
+            list(pool.map(log, range(40)))
+            file._look = interrupted
+            log(41)
+            self.assertEqual(sorted(map(int, self.fs.cat(f"{self.top}/f").split())), list(range(42)))
+
+    def test_append_flushed_while_the_program_closes(self):
+        class Log:
+            def close(self):
+                print("last", file=file, flush=True)
+
+        with self.assertRaises(ZeroDivisionError), self.fs.open(f"{self.top}/f", "a") as file, contextlib.closing(Log()):
+            1 / 0
+        with self.assertRaises(ZeroDivisionError), self.fs.open(f"{self.top}/f", "a") as file, contextlib.ExitStack() as stack:
+            stack.callback(file.flush)
+            file.write("words")
+            1 / 0
+        self.assertEqual(self.fs.cat(f"{self.top}/f"), b"last\nwords")
+
+    def test_append_beside_renames(self):
+        with self.fs.open(f"{self.top}/a/log", "a") as file:
+            for old, new in ("a", "b"), ("b", "c"), ("c/log", "c/old"):
+                self.fs.mv(f"{self.top}/{old}", f"{self.top}/{new}")
+                print(old, file=file, flush=True)
+        self.assertEqual({path.name: path.read_text() for path in self.mounted.glob("c/*")}, {"old": "a\nb\n", "log": "c/log\n"})
+        with self.assertRaises(OSError), self.fs.open(f"{self.top}/c/log", "ab") as file:
+            self.fs.rm(f"{self.top}/c", recursive=True)
+            file.write(b"nowhere")
+
+    def test_append_only_whole_compressed_streams(self):
+        url, member = f"daos://{self.top}/f", gzip.compress(os.urandom(40000))
+        with self.assertWarnsRegex(RuntimeWarning, "dropped"), self.assertRaises(ZeroDivisionError), self.fs.open(url, "ab") as file:
+            for data in member * 2, member[:-9]:
+                file.write(data)
+                file.flush()
+                self.assertTrue(self.fs.cat(url) == member * 2)
+            1 / 0
+        for kind in "bz2", "xz":
+            with self.assertWarnsRegex(RuntimeWarning, "dropped"), self.assertRaises(ZeroDivisionError):
+                with fsspec.open(url, "at", compression=kind) as file:
+                    print("line", file=file, flush=True)
+                    1 / 0
+        self.assertTrue(self.fs.cat(url) == member * 2)
+
+    def test_move_with_leftovers(self):
+        subprocess.run(["daos", "container", "create", "--type=POSIX", "tank", "moved"], check=True, stdout=subprocess.DEVNULL)
+        self.addCleanup(subprocess.run, ["daos", "container", "destroy", "--force", "tank", "moved"], check=True)
+        self.fs.pipe({f"{self.top}/d/{name}": b"x" for name in ("own", ".daos-copy.0123456789abcdef")})
+        self.fs.mv(f"{self.top}/d", "tank/moved/d", recursive=True)
+        self.assertEqual((os.listdir(self.mounted), self.fs.cat("tank/moved/d/own")), ([], b"x"))
+
     def test_container_that_has_gone(self):
         def daos(*words):
             subprocess.run(["daos", "container", *words], check=True, stdout=subprocess.DEVNULL)
@@ -186,7 +247,14 @@ class Files(unittest.TestCase):
                 with self.assertRaises(OSError) as caught:
                     read()
                 self.assertNotIsInstance(caught.exception, FileNotFoundError)
+            for read in lambda: store["0"], lambda: "0" in store:
+                self.assertRaisesRegex(RuntimeError, "cannot access a chunk", as_zarr2, read)
 
+        module = {"__name__": "zarr.core"}
+        exec("def _chunk_getitems(read): return read()", module)
+        as_zarr2 = module["_chunk_getitems"]
+        self.assertEqual(as_zarr2(lambda: self.fs.get_mapper(self.top).getitems(["0"], on_error="omit")), {})
+        self.assertRaises(RuntimeError, as_zarr2, lambda: self.fs.get_mapper("tank/before/a").getitems(["0"], on_error="omit"))
         daos("create", "--type=POSIX", "tank", "before")
         old = fsspec.filesystem("daos", skip_instance_cache=True)
         old.pipe("tank/before/a/0", b"chunk")

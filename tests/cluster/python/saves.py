@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
 from pydaos._mount import Mount
-from pydaos._saves import Save
+from pydaos._saves import Save, _Order
 from pydaos._streams import Reader, WriteBuffer
 
 MOUNT = Mount("tank", "files", writable=True)
@@ -57,6 +57,13 @@ class Saves(unittest.TestCase):
                 self.assertEqual(self.checkpoint(), saves[-1].files)
                 self.assertEqual(len(self.names()), 3)
 
+    def test_late_thread_keeps_its_place(self) -> None:
+        with ThreadPoolExecutor(1, "AsyncCheckpointExecutor") as thread:
+            thread.submit(int)
+            final = Written(self.top).finish()
+            thread.submit(Written, self.top).result().finish()
+        self.assertEqual(self.names(), final.files | {".metadata"})
+
     def test_leftovers_go(self) -> None:
         Written(self.top)
         for name in "__7_ffffffffffffffff.distcp", "notes":
@@ -65,7 +72,7 @@ class Saves(unittest.TestCase):
 
     def test_clock_behind(self) -> None:
         Written(self.top).finish()
-        with mock.patch("time.time_ns", return_value=5):
+        with mock.patch("time.time_ns", return_value=5), mock.patch("pydaos._saves._ORDER", _Order()):
             self.assertEqual(Written(self.top).finish().files | {".metadata"}, self.names())
 
     def test_missing_file_keeps_the_checkpoint(self) -> None:

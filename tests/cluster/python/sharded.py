@@ -60,7 +60,7 @@ class Distributed(unittest.TestCase):
         self.assertEqual(load(DaosReader("tank", "files", "/failing")), (list(range(1, 11)), 1))
 
     def test_overlapping_saves_share_a_writer(self):
-        for ids, steps in (("/both", "/both"), {1, 2}), (("/first", "/second"), {1}):
+        for ids, steps in (("/both", "/both"), {2}), (("/first", "/second"), {1}):
             writer, written = pickle.loads(pickle.dumps(DaosWriter("tank", "files", "/unused"))), threading.Barrier(2, timeout=60)
             writer.finish = lambda **arguments: (written.wait(), DaosWriter.finish(writer, **arguments))
             for future in [dcp.async_save({"view": torch.ones(10) * step, "step": step}, storage_writer=writer, checkpoint_id=path)
@@ -68,6 +68,15 @@ class Distributed(unittest.TestCase):
                 future.result()
             self.assertIn(load(DaosReader("tank", "files", ids[0])), [([step] * 10, step) for step in steps])
             self.assertEqual(len(os.listdir(f"{MOUNT}{ids[1]}")), 2)
+
+    def test_late_thread_does_not_replace_a_later_save(self):
+        late, saved = DaosWriter("tank", "files", "/final"), threading.Event()
+        late.storage_meta = lambda: saved.wait(60) and None
+        future = dcp.async_save({"view": torch.ones(10), "step": 1}, storage_writer=late)
+        save(DaosWriter("tank", "files", "/final"), 2)
+        saved.set()
+        future.result()
+        self.assertEqual(load(DaosReader("tank", "files", "/final"))[1], 2)
 
     def test_cached_plan_overwrites_nothing(self):
         writer = DaosWriter("tank", "files", "/cached")

@@ -15,7 +15,6 @@ from ._errors import EVICTED, require_names
 from ._paths import O_PATH, Opened, Walker
 
 LIST_BATCH = 128
-RESERVED_UNFINISHED = 1
 _LINKS_MAX = 40  # in one path, as on Linux
 _CONNECT_HINTS = {
     errno.ENOENT: "there is no such pool, container or snapshot",

@@ -5,7 +5,9 @@ import errno
 import os
 import posixpath
 import re
+import threading
 import time
+import weakref
 from collections.abc import Collection
 from contextlib import suppress
 
@@ -17,6 +19,7 @@ _RANK_FILE = re.compile(r"__(?P<rank>\d+)(_((?P<kind>[cl])(?P<number>[0-9a-f]{16
 _TRAILER = b"\npydaos %016x %016x\n"
 _TRAILER_PATTERN = re.compile(rb"\npydaos ([0-9a-f]{16}) ([0-9a-f]{16})\n")
 _ATTEMPTS_MAX = 1000  # each further attempt means that another save has finished
+_ASYNC_THREAD = "AsyncCheckpointExecutor"  # async_save() starts such a thread for each save before it returns
 
 
 def metadata_name(rank: int | None) -> str:
@@ -27,6 +30,43 @@ def _number(name: str) -> int:
     """Return the number in the name of a rank's file. The files of releases up to 5.0.0 have none."""
     parts = _RANK_FILE.fullmatch(name)
     return int(parts["number"], 16) if parts and parts["number"] else 0
+
+
+class _Order:
+    """Numbers the saves of this process in the order of the program's calls, however late their threads run."""
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._last_ns = 0
+        self._began: weakref.WeakKeyDictionary[threading.Thread, int] = weakref.WeakKeyDictionary()
+        self._latest: dict[object, tuple[int, int]] = {}  # the beginning and the number of each checkpoint's latest save
+
+    def _now_ns(self) -> int:
+        self._last_ns = max(time.time_ns(), self._last_ns + 1)
+        return self._last_ns
+
+    def begin(self) -> int:
+        """Return a time for the calling thread's save, after giving one to every asynchronous save that has none."""
+        with self._lock:
+            threads = [thread for thread in threading.enumerate() if thread.name.startswith(_ASYNC_THREAD) and thread not in self._began]
+            with suppress(OSError):  # Linux lists threads in the order of their creation, and Python only nearly so
+                places = {name: place for place, name in enumerate(os.listdir("/proc/self/task"))}
+                threads.sort(key=lambda thread: places.get(str(thread.native_id), len(places)))
+            for thread in threads:
+                self._began[thread] = self._now_ns()
+            return self._began.get(threading.current_thread()) or self._now_ns()
+
+    def number(self, checkpoint: object, began_ns: int, published: int) -> int:
+        """Return a number above `published`, unless a later save of this process has overtaken this one."""
+        with self._lock:
+            latest_ns, latest = self._latest.get(checkpoint, (0, 0))
+            if began_ns < latest_ns:
+                return latest - (latest_ns - began_ns)
+            self._latest[checkpoint] = began_ns, max(began_ns, published + 1, latest + 1)
+            return self._latest[checkpoint][1]
+
+
+_ORDER = _Order()
 
 
 class _Replacement(WriteBuffer):
@@ -56,7 +96,7 @@ class Save:
     def __init__(self, mount: Mount, directory: str, lone_rank: int | None) -> None:
         self._mount, self.directory, self._lone_rank = mount, directory, lone_rank
         self._metadata_path = absolute(directory, metadata_name(lone_rank))
-        self._number = max(time.time_ns(), self._published()[1] + 1)
+        self._number = _ORDER.number((mount.uuids, self._metadata_path), _ORDER.begin(), self._published()[1])
 
     def new_file_name(self, rank: int) -> str:
         return f"__{rank}_{'c' if self._lone_rank is None else 'l'}{self._number:016x}_{os.urandom(8).hex()}.distcp"

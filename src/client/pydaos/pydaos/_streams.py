@@ -183,12 +183,12 @@ class WriteBuffer(io.BufferedIOBase):
         self._gathered = mmap.mmap(-1, GATHER_BYTES, mmap.MAP_PRIVATE)  # takes memory only as it fills
         self._create_hidden()
 
-    def _create_hidden(self) -> None:
+    def _create_hidden(self, place: tuple[_native.File, bytes] | None = None) -> None:
         mount, path, options = self._mount, self._path, self._options
         self._partial_name = f".pydaos-{os.urandom(8).hex()}.partial".encode()
         old = self._check_target()
         mode = options.mode if old is None else options.mode & 0o700
-        directory, self._final_name = mount.place(path)
+        directory, self._final_name = place or mount.place(path)
         with mount.naming(path):
             self._open = directory, _native.create(directory, self._partial_name, stat.S_IFREG | stat.S_IMODE(mode),
                                                    options.class_id, options.file_chunk_bytes)

@@ -4,7 +4,9 @@ from __future__ import annotations
 import dis
 import errno
 import os
+import stat
 import sys
+import threading
 import warnings
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -14,12 +16,13 @@ from typing import Any
 from fsspec.spec import AbstractBufferedFile
 
 from . import _native
-from ._mount import Mount
+from ._compressed import Compression
+from ._mount import Mount, Stat
 from ._streams import CALL_BYTES, GATHER_BYTES, MIB, BufferedReader, Options, Reader, WriteBuffer, bytes_of
 
 _WITH_EXCEPT_START = dis.opmap["WITH_EXCEPT_START"]
 _APPEND_BYTES = MIB  # per transaction, as through a mount
-_COMPRESSED = (b"\x1f\x8b\x08", b"\x28\xb5\x2f\xfd", b"\x04\x22\x4d\x18")  # gzip, Zstandard and LZ4 pass flush() on
+_WRAPPERS = {"pydaos", "fsspec", "contextlib", "codecs", "gzip", "compression", "lz4", "zstandard", "pandas"}  # they flush when they close
 
 
 def _reopen(fs: Any, path: str, version: tuple[int, float], position: int, options: dict[str, Any]) -> Any:
@@ -77,9 +80,9 @@ def _failing_exit() -> list[FrameType] | None:
 
 
 def _only_close(callers: list[FrameType]) -> bool:
-    """Tell whether these callers of `flush()` are wrappers that close, and not the program's own `__exit__`."""
-    names = {frame.f_code.co_name for frame in callers if frame.f_globals.get("__name__") != "contextlib"}
-    return "close" in names or names == {"flush"}
+    """Tell whether these callers of `flush()` are all wrappers that close. The program's own code and callbacks may mean it."""
+    return bool(callers) and all(frame.f_globals.get("__name__", "").partition(".")[0] in _WRAPPERS
+                                 and frame.f_code.co_name != "_exit_wrapper" for frame in callers)
 
 
 class WriteFile(WriteBuffer):
@@ -247,55 +250,98 @@ class AppendFile(UpdateFile):
 
     def __init__(self, mount: Mount, path: str, options: Options) -> None:
         self._truncated = self._flushed = False
-        self._head = b""  # the first bytes that were written
+        self._flush_waits = False  # for the end of a compressed stream
+        self._compression = Compression()
+        self._lock = threading.RLock()  # threads share a log
+        self._late: list[bytes] | None = None  # during a flush: what signal handlers have written
         super().__init__(mount, path, options)
         self._stored_bytes = self._bytes
 
     def write(self, data: Any) -> int:
-        self.seek(0, os.SEEK_END)
-        if len(self._head) < 4:
-            self._head += bytes_of(data)[:4]
-        return super().write(data)
+        view = bytes_of(data)
+        with self._lock:
+            if self._late is not None:
+                self._late.append(bytes(view))
+                return len(view)
+            self.seek(0, os.SEEK_END)
+            self._compression.note(view)
+            return super().write(view)
 
     def _has_changes(self) -> bool:
         return self._truncated or self._bytes > self._old_bytes
 
     def flush(self) -> None:
         super().flush()
-        if self._open is None or not self.autocommit or self._pid != os.getpid() or not self._has_changes():
+        if not self.autocommit or self._pid != os.getpid():
             return
         if sys.exc_info()[1] not in (None, self._handled) and _only_close(_failing_exit() or []):
             return
-        self._flushed = True
-        if not self._head.startswith(_COMPRESSED):
-            self._publish_and_continue()
+        with self._lock:
+            while self._open is not None and self._late is None and self._has_changes():
+                self._flushed, self._flush_waits = True, self._compression.may_be_unfinished()
+                if self._flush_waits:
+                    return
+                late: list[bytes] = []
+                self._late = late
+                try:
+                    self._publish_and_continue()
+                finally:
+                    self._late = None
+                if late:
+                    self.write(b"".join(late))
 
     def _publish_and_continue(self) -> None:
         position = self.tell() if self.tell() != self._bytes else None
+        place = self._opened()[0], self._final_name
         with self._settled() as hidden:
             self._publish()
             if self._open is None:
-                self._create_hidden()
+                self._create_hidden(place)
             else:
                 _native.truncate(hidden, 0)
             self._look()
         self._truncated, self._stored_bytes = False, self._bytes if position is None else position
 
     def _end(self, error: BaseException | None) -> None:
-        if self._flushed and self._failure is None and not self._has_changes():
-            self.discard()
-        else:
-            super()._end(None if self._flushed and self._head.startswith(_COMPRESSED) else error)
+        if self._pid != os.getpid():  # a thread of the parent may have had the lock
+            self._lock, self._late = threading.RLock(), None
+        with self._lock:
+            if self._late is not None:
+                raise RuntimeError(f"a signal handler cannot close {self.name} during a flush")
+            if self._flushed and self._failure is None and not self._has_changes():
+                self.discard()
+            elif self._flush_waits and not self._compression.is_unfinished():
+                super()._end(None)
+            else:
+                drops = self._open is not None and error is not None and not isinstance(error, GeneratorExit)
+                super()._end(error)
+                if drops and (self._flush_waits or self._compression.hides_flush()):
+                    warnings.warn(f"An exception has dropped the compressed data for {self.name}, also what was flushed",
+                                  RuntimeWarning, stacklevel=1)
 
     def readinto(self, buffer: Any) -> int:
-        self._load()
-        return super().readinto(buffer)
+        with self._lock:
+            self._load()
+            return super().readinto(buffer)
 
     def truncate(self, size: int | None = None) -> int:
-        self._load()
-        size = super().truncate(size)
-        self._truncated |= size < self._old_bytes
-        return size
+        with self._lock:
+            self._load()
+            size = super().truncate(size)
+            self._truncated |= size < self._old_bytes
+            return size
+
+    def _target(self) -> _native.File:
+        """Open the file in its directory, which may have been renamed. Create it if it has gone, as a rotated log has."""
+        place = self._opened()[0], self._final_name
+        found = _native.lookup_each((place,), os.O_WRONLY)[0]
+        if found == errno.ENOENT:
+            with suppress(FileExistsError):
+                _native.create(*place, stat.S_IFREG | stat.S_IMODE(Stat(*_native.stat(self._opened()[1])).mode), 0, 0)
+            found = _native.lookup_each((place,), os.O_WRONLY)[0]
+        if isinstance(found, int):
+            raise OSError(found, "")
+        return found[0]
 
     def _publish(self) -> None:
         if self._truncated:
@@ -305,9 +351,9 @@ class AppendFile(UpdateFile):
             with suppress(FileExistsError):
                 self._rename(exclusive=True)
                 return
-        target = self._mount.lookup(self._path, os.O_WRONLY)[0]
+        target = self._target()
         buffer = memoryview(bytearray(min(self._bytes - self._old_bytes, _APPEND_BYTES)))
         self.seek(self._old_bytes)
         while nr := WriteFile.readinto(self, buffer):
             while not _appended(target, buffer[:nr]):  # another writer has replaced the file
-                target = self._mount.lookup(self._path, os.O_WRONLY)[0]
+                target = self._target()

@@ -15,10 +15,11 @@ from typing import Any
 
 from fsspec import AbstractFileSystem
 
-from ._mount import RESERVED_UNFINISHED, Mount, Stat, absolute, list_names, reserved
+from ._mount import Mount, Stat, absolute, list_names, reserved
 from ._paths import O_PATH
 from ._streams import GATHER_BYTES, Options, Reader
 from ._url_files import AppendFile, CachedFile, ReadFile, UpdateFile, WriteFile
+from ._zarr2 import ChunkError, escalate, escalating
 
 __all__ = ["DaosFileSystem"]
 
@@ -74,7 +75,11 @@ class DaosFileSystem(AbstractFileSystem):
             raise OSError(errno.EINVAL, "A path must have the form daos://POOL/CONTAINER/PATH", url)
         mounts, key = self._mounts, (pool, cont, writable)
         if key not in mounts:
-            mounts.setdefault(key, Mount(*key, 0 if writable else self._expiry_s))
+            try:
+                mounts.setdefault(key, Mount(*key, 0 if writable else self._expiry_s))
+            except OSError as error:
+                escalate(error)
+                raise
         return mounts[key], absolute(path)
 
     def _locate_file(self, url: str) -> tuple[Mount, str]:
@@ -92,6 +97,7 @@ class DaosFileSystem(AbstractFileSystem):
             self._locate_file(path)
         return str(super().ukey(path))
 
+    @escalating
     def info(self, path: str, **kwargs: Any) -> dict[str, Any]:
         pool, cont, rest = self._split(path)
         if not cont and not rest:
@@ -280,7 +286,7 @@ class DaosFileSystem(AbstractFileSystem):
         self.cp_file(old, new)
         mount, inner = self._locate(old)
         entries = mount.list_dir(inner) if self.isdir(old) else []
-        names = [_info(mount, *entry)["name"] for entry in entries if reserved(*entry) != RESERVED_UNFINISHED]
+        names = [_info(mount, *entry)["name"] for entry in entries if not (reserved(*entry) and entry[0].endswith(".partial"))]
         below = [copied for name in names for copied in self._copy_tree(name, f"{new}/{os.path.basename(name)}")]
         return [old] if below and self._is_link(old) else [*below, old]
 
@@ -291,6 +297,21 @@ class DaosFileSystem(AbstractFileSystem):
         with self.open(path1, "rb") as source, self.open(path2, "wb") as target:
             shutil.copyfileobj(source, target, GATHER_BYTES)
 
+    def get_file(self, rpath: str, *args: Any, **kwargs: Any) -> None:
+        """Older releases of fsspec create the local file first. After an error, `simplecache::` would then serve an empty file."""
+        if not self.isdir(rpath):
+            self._open(rpath).close()
+        super().get_file(rpath, *args, **kwargs)
+
+    def cat(self, path: Any, recursive: bool = False, on_error: str = "raise", **kwargs: Any) -> Any:
+        """This never returns a `ChunkError`, which older releases of Zarr 2 would ignore."""
+        results = super().cat(path, recursive=recursive, on_error=on_error, **kwargs)
+        for result in results.values() if isinstance(results, dict) else ():
+            if isinstance(result, ChunkError):
+                raise result
+        return results
+
+    @escalating
     def cat_file(self, path: str, start: int | None = None, end: int | None = None, **kwargs: Any) -> bytes:
         """This fetches only the bytes from `start` to `end`, which count as in a slice."""
         if kwargs.get("compression"):
@@ -329,6 +350,7 @@ class DaosFileSystem(AbstractFileSystem):
         with self.open(path, "xb" if mode == "create" else "wb", **kwargs) as file:
             file.write(value)
 
+    @escalating
     def _open(self, path: str, mode: str = "rb", block_size: int | None = None, autocommit: bool = True,
               cache_options: Any = None, **kwargs: Any) -> ReadFile | CachedFile | WriteFile:
         kind = mode.replace("b", "")
