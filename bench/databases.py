@@ -1,11 +1,13 @@
-"""databases.py DIRECTORY: print as JSON how long SQLite and h5py take, which read through descriptors that can write."""
+"""databases.py DIRECTORY: print as JSON how long SQLite, h5py and other users of O_RDWR descriptors take."""
 import json
+import mmap
 import os
 import random
 import sqlite3
 import sys
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
 
 ROW_NR = 100_000  # 22 MB, where SQLite caches 2
@@ -57,6 +59,31 @@ def hdf5(path: str) -> None:
     os.unlink(path)
 
 
+def existing_file(path: str) -> None:
+    def write(record_bytes: int, rank: int = 0, rank_nr: int = 1) -> None:
+        with open(path, "r+b", 0) as f:
+            for i in range(rank, 600, rank_nr):
+                os.pwrite(f.fileno(), data[:record_bytes], i * record_bytes)
+
+    data = random.Random(1).randbytes(40 << 20)
+    with open(path, "wb") as out:
+        out.write(data)
+    with timed("r+, unaligned writes"):
+        write(47_008)
+    with timed("r+, 4 aligned writers"), ThreadPoolExecutor(4) as pool:
+        list(pool.map(lambda rank: write(65_536, rank, 4), range(4)))
+    with timed("r+, 3 readings"):
+        for _ in range(3):
+            with open(path, "r+b", 0) as f:
+                while f.read(1 << 17):
+                    pass
+    with timed("r+, filling a mapping"), open(path, "r+b", 0) as f, mmap.mmap(f.fileno(), 0) as mapping:
+        mapping[:] = data
+        mapping.flush()
+    os.unlink(path)
+
+
 sqlite(os.path.join(sys.argv[1], "bench.db"))
 hdf5(os.path.join(sys.argv[1], "bench.h5"))
+existing_file(os.path.join(sys.argv[1], "bench.dat"))
 print(json.dumps(seconds))
