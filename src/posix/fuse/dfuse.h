@@ -158,11 +158,17 @@ struct opened {
 	struct list raises;     /* those that raise_nr counts */
 	uint32_t lowering_nr;   /* jobs that are lowering the kernel's size (pages/lower.c) */
 	uint64_t lower_to;
+	pid_t reader; /* the last thread that has asked for the size through a descriptor */
 	_Atomic pid_t lowerer; /* the thread of dfuse that last got a size for that, and when */
 	_Atomic uint64_t lowered_ns;
 	uint32_t conflict_nr;       /* writebacks that have failed for a write of another node */
 	uint64_t mapped_generation; /* see pages/mapped.c */
-	bool mapped_in_doubt;
+	uint32_t mapped_drop_nr; /* requests for a drop of all pages that its job has yet to meet */
+	struct mapped_pages {    /* what was loaded or written back since the last fsync() */
+		uint64_t generation;
+		bool in_doubt; /* not all of it was under that delegation */
+		off_t written_off, written_end;
+	} mapped;
 	struct list zeroings;      /* see pages/zeroing.c */
 	uint64_t gap_off, gap_end; /* see pages/gap.c */
 	uint64_t looked_ns; /* of the last lookup that keeps it open (gone.c); 0: none does */

@@ -594,10 +594,13 @@ static int
 zero(struct handle *h, off_t offset, off_t length, bool keep_size)
 {
 	struct node *n = h->node;
-	int rc = dfs_zero(n->vol->dfs, h->obj, offset, length, !keep_size);
+	struct write_turn turn = {.kind = TURN_DIRECT, .size = length, .off = offset};
+	int rc = write_turn_begin(n, &turn);
 
+	if (rc == 0)
+		rc = dfs_zero(n->vol->dfs, h->obj, offset, length, !keep_size);
 	node_changed(n);
-	return rc == 0 && n->paged ? pages_evict(n, offset, length) : rc;
+	return zero_turn_end(n, &turn, rc);
 }
 
 /* Space is not reserved ahead (there is nothing to reserve it in); sizes and holes are what

@@ -7,7 +7,8 @@ default_tests dirty_last_byte lock_gives_size shared_last_page unaligned_write_i
 default_tests shrunk_beside_writers async_writes_beside_reader appends_on_older_kernel
 default_tests neighbours_share_a_page mappings_take_turns
 default_tests mapping_restores_old_bytes mapping_without_copies copy_into_mapping fstat_refreshes_the_size
-full_tests successor_keeps_dirty_pages mapping_beyond_the_hashes writes_run_in_parallel delegation_decides_caching stalled_write lockers_after_truncation
+full_tests successor_keeps_dirty_pages punch_beside_mapping mapping_without_descriptor
+full_tests mapping_beyond_the_hashes writes_run_in_parallel delegation_decides_caching stalled_write lockers_after_truncation
 
 setup() {
 	qs --ranks 6 --size 3GiB --no-copy
@@ -26,6 +27,8 @@ neighbours_share_a_page() { pages; }
 mapping_restores_old_bytes() { pages; }
 mappings_take_turns() { pages; }
 successor_keeps_dirty_pages() { pages; }
+punch_beside_mapping() { pages; }
+mapping_without_descriptor() { pages; }
 copy_into_mapping() { pages; }
 fstat_refreshes_the_size() { pages; }
 

@@ -238,6 +238,12 @@ def mappings_take_turns():
             mappings[turn % 2][:] = data = os.urandom(size)
             mappings[turn % 2].flush()
         assert there.read_bytes() == data
+        assert mappings[0][:] == data  # a turn that only reads
+        mappings[0].flush()
+        for mapping, contents in (mappings[1], bytes(size)), (mappings[0], data):
+            mapping[:] = contents
+            mapping.flush()
+        assert there.read_bytes() == data
     mappings[0][:3] = b"---"
     mappings[0].flush()
     mappings[0][:3] = b"+-+"
@@ -330,6 +336,45 @@ def successor_keeps_dirty_pages():
             time.sleep(0.001)
         mapping.flush()
     assert replacing.returncode == 0 and there.read_bytes()[80000:80002] == bytes([count]) + b"o"
+
+
+def punch_beside_mapping():
+    def store(fd):
+        mapping[0] = (mapping[0] + 1) % 256
+
+    here.write_bytes(b"-" * 90000)
+    own, fallocate = opened(here), ctypes.CDLL(None).fallocate
+    with mmap.mmap(own, 0) as mapping, beside(store):
+        for off in range(100, 4000, 100):
+            assert fallocate(own, 3, ctypes.c_long(off), ctypes.c_long(50)) == 0
+            assert os.pread(own, 51, off) == bytes(50) + b"-"
+
+
+def mapping_without_descriptor():
+    """A page fault finds the truncation, in a process that has closed the file."""
+    libc = ctypes.CDLL(None)
+    libc.mmap.restype = ctypes.c_void_p
+    there.write_bytes(b"-" * 20000)
+    reader, other, done = opened(here, os.O_RDONLY), opened(there), multiprocessing.Value("b")
+
+    def fault():
+        base = libc.mmap(None, ctypes.c_size_t(20000), mmap.PROT_READ, mmap.MAP_SHARED, reader, ctypes.c_long(0))
+        os.close(reader)
+        while not done.value:
+            ctypes.string_at(base + 8500, 1)
+
+    def rewrite(fd):
+        os.ftruncate(other, 9000)
+        os.pwrite(other, b"-" * 11000, 9000)
+
+    mapper = multiprocessing.get_context("fork").Process(target=fault, daemon=True)
+    mapper.start()
+    with beside(rewrite):
+        for _ in range(1000):
+            assert 0 not in os.pread(reader, 20000, 0)
+    done.value = True
+    mapper.join()
+    assert mapper.exitcode == 0
 
 
 def copy_into_mapping():

@@ -20,6 +20,7 @@
 enum {
 	ATTEMPT_NR = 16, /* the kernel ignores answers while a cached write extends the file */
 	SEARCH_NR = 256, /* descriptors in one call of a thread */
+	OPENER_NR = 64,
 	LOOK_NS = 100000,
 	LOOK_NR = 400, /* with growing pauses, 8 s */
 };
@@ -109,9 +110,9 @@ descriptor_find(const struct dfuse *d, pid_t tid, uint64_t ino)
 }
 
 static struct probe
-probe_of_caller(const struct node *n, bool has_handle)
+probe_of(const struct node *n, pid_t requester, bool has_handle)
 {
-	pid_t tid = caller_id(n->vol->d, request_tid());
+	pid_t tid = caller_id(n->vol->d, requester);
 
 	return (struct probe){.tid = tid,
 			      .has_handle = has_handle,
@@ -291,7 +292,7 @@ lower_for_caller(struct node *n, struct probe *p, uint64_t size, bool is_news)
 void
 size_lower(struct node *n, const struct file_state *state, bool has_handle)
 {
-	struct probe p = probe_of_caller(n, has_handle);
+	struct probe p = probe_of(n, request_tid(), has_handle);
 	struct kernel_size *s = &n->size;
 	bool lowers = false, is_news = false;
 
@@ -299,6 +300,8 @@ size_lower(struct node *n, const struct file_state *state, bool has_handle)
 	if (n->opened != NULL && p.tid != 0 && (state->asked_ns != 0 || s->most != SIZE_UNKNOWN)) {
 		size_found_locked(n, state->size, state->asked_ns);
 		is_news = s->too_large;
+		if (has_handle)
+			n->opened->reader = p.tid;
 		lowers = has_handle ? s->unchecked || s->most == SIZE_UNKNOWN
 				    : is_news && n->opened->cached_nr > 0;
 	}
@@ -356,13 +359,41 @@ rises_await_locked(struct node *n)
 	return rc;
 }
 
+/* The caller may only have a mapping. Then the descriptor of any reader of these pages serves. */
+static bool
+probe_run_any(struct node *n, struct probe *p)
+{
+	struct dfuse *d = n->vol->d;
+	pid_t tids[OPENER_NR];
+	size_t nr = 0;
+
+	if (p->tid != 0 && probe_run(n, p))
+		return true;
+	dfuse_lock(d);
+	tids[nr++] = n->opened->reader;
+	for (struct list *pos = d->handles.prev; pos != &d->handles && nr < OPENER_NR;
+	     pos = pos->prev) {
+		const struct handle *h = list_entry(pos, struct handle, link);
+
+		if (h->node == n && !h->direct && h->opener != tids[nr - 1])
+			tids[nr++] = h->opener;
+	}
+	dfuse_unlock(d);
+	for (size_t i = 0; i < nr; i++) {
+		*p = probe_of(n, tids[i], true);
+		if (p->tid != 0 && probe_run(n, p))
+			return true;
+	}
+	return false;
+}
+
 int
 size_lower_for_load_locked(struct node *n, uint64_t end, uint64_t asked_ns)
 {
-	struct probe p = probe_of_caller(n, true);
+	struct probe p = probe_of(n, request_tid(), true);
 	struct opened *o = n->opened;
 
-	for (int i = 0; p.tid != 0 && i < ATTEMPT_NR; i++) {
+	for (int i = 0; n->vol->d->sees_callers && i < ATTEMPT_NR; i++) {
 		uint64_t wrote_ns = o->wrote_ns;
 		int rc = rises_await_locked(n);
 		bool visible, lowered;
@@ -372,7 +403,7 @@ size_lower_for_load_locked(struct node *n, uint64_t end, uint64_t asked_ns)
 		if (has_grown_locked(n, end, asked_ns))
 			return EAGAIN;
 		dfuse_unlock(n->vol->d);
-		visible = probe_run(n, &p);
+		visible = probe_run_any(n, &p);
 		lowered = p.size <= end;
 		if (visible)
 			size_inherit(n, &p, end);
@@ -383,5 +414,5 @@ size_lower_for_load_locked(struct node *n, uint64_t end, uint64_t asked_ns)
 		if (lowered && wrote_ns == o->wrote_ns)
 			return has_grown_locked(n, end, asked_ns) ? EAGAIN : 0;
 	}
-	return p.tid != 0 ? EBUSY : ENOENT;
+	return n->vol->d->sees_callers ? EBUSY : ENOENT;
 }

@@ -1,34 +1,121 @@
 /*
- * Dropping the pages of a mapping that a program writes, when other nodes may change its file.
+ * Dropping the pages of a mapping that a program has synced, when other nodes may change its file.
  *
  * dfuse cannot tell the changes in an outdated page if they overlap those of another node. Nodes
  * that take turns, and call msync() at the end of each, therefore have to load their pages again.
  */
+#include <sys/param.h>
+
 #include "posix/fuse/pages/pages.h"
 
-void
-mapping_note(struct node *n, uint64_t generation)
+uint64_t
+pages_generation(struct node *n, bool obtain)
 {
-	if (!others_may_write(n->vol) || !n->vol->dfs->delegates)
-		return;
+	struct dfs_known known;
+
+	dfs_obj_known(n->obj, &known);
+	return others_may_write(n->vol) && (known.e.flags & (E_SMALL | E_DELAYED)) == 0
+		   ? dfs_obj_cover(n->obj, obtain)
+		   : 0;
+}
+
+void
+mapping_note(struct node *n, uint64_t generation, off_t written_off, size_t written_len)
+{
+	struct mapped_pages *m = &n->opened->mapped;
+
+	dfuse_lock(n->vol->d);
+	m->in_doubt |= generation == 0 || (m->generation != 0 && m->generation != generation);
+	m->generation = generation;
+	if (written_len > 0) {
+		m->written_off =
+		    m->written_end != 0 ? MIN(m->written_off, written_off) : written_off;
+		m->written_end = MAX(m->written_end, written_off + (off_t)written_len);
+	}
+	dfuse_unlock(n->vol->d);
+	if (written_len > 0)
+		job_wake(&n->opened->mapped_drop_nr);
+}
+
+static void
+watch(struct node *n, uint64_t generation)
+{
 	dfuse_lock(n->vol->d);
 	n->opened->mapped_generation = generation;
-	n->opened->mapped_in_doubt |= generation == 0;
-	if (generation != 0)
-		n->vol->d->has_mappings = true;
+	n->vol->d->has_mappings = true;
 	dfuse_unlock(n->vol->d);
 }
 
+static void
+drops_run(void *arg)
+{
+	struct node *n = arg;
+	struct opened *o = n->opened;
+
+	dfuse_lock(n->vol->d);
+	while (o->mapped_drop_nr > 0) {
+		uint32_t nr = o->mapped_drop_nr;
+
+		dfuse_unlock(n->vol->d);
+		pages_evict(n, 0, 0);
+		dfuse_lock(n->vol->d);
+		o->mapped_drop_nr -= nr;
+	}
+	dfuse_unlock(n->vol->d);
+	job_wake(&o->mapped_drop_nr);
+	node_close(n);
+}
+
+/* The kernel stores dirty pages one at a time before it drops them. A program that has any is not
+ * at the end of its turn, so the first writeback ends the wait. */
+static int
+pages_drop(struct node *n)
+{
+	const uint64_t began_ns = dfuse_now_ns();
+	struct opened *o = n->opened;
+	int rc = 0;
+
+	dfuse_lock(n->vol->d);
+	if (o->mapped_drop_nr == 0 && (rc = job_start(drops_run, n)) == 0) {
+		o->handle_nr++;
+		n->refs++;
+	}
+	o->mapped_drop_nr += rc == 0;
+	while (rc == 0 && o->mapped_drop_nr > 0 && o->written_back_ns < began_ns) {
+		dfuse_unlock(n->vol->d);
+		rc = job_await(&o->mapped_drop_nr);
+		dfuse_lock(n->vol->d);
+	}
+	dfuse_unlock(n->vol->d);
+	return rc;
+}
+
+/* A mount without delegations would never keep a page, so it drops only those that were written. */
 int
 mapping_synced(struct node *n)
 {
-	bool in_doubt;
+	struct mapped_pages m;
+	uint64_t generation;
+	bool may_be_mapped;
 
 	dfuse_lock(n->vol->d);
-	in_doubt = n->opened->mapped_in_doubt;
-	n->opened->mapped_in_doubt = false;
+	m = n->opened->mapped;
+	n->opened->mapped = (struct mapped_pages){0};
+	may_be_mapped = n->paged && n->opened->mapper_nr > 0;
+	if (m.generation == 0)
+		m.generation = n->opened->mapped_generation;
 	dfuse_unlock(n->vol->d);
-	return in_doubt ? pages_evict(n, 0, 0) : 0;
+	if (!may_be_mapped)
+		return 0;
+	if (!others_may_write(n->vol) || !n->vol->dfs->delegates || n->vol->dfs->delegs == NULL)
+		return m.written_end != 0
+			   ? pages_evict(n, m.written_off, m.written_end - m.written_off)
+			   : 0;
+	generation = pages_generation(n, true);
+	if (m.in_doubt || generation == 0 || generation != (m.generation ?: n->generation))
+		return pages_drop(n);
+	watch(n, generation);
+	return 0;
 }
 
 /* A delegation that has only lapsed comes back with the same generation. */
@@ -43,9 +130,9 @@ mapping_check(void *arg)
 	n->opened->mapped_generation = 0;
 	dfuse_unlock(n->vol->d);
 	if (generation != 0 && generation == dfs_obj_cover(n->obj, true))
-		mapping_note(n, generation);
+		watch(n, generation);
 	else if (generation != 0)
-		pages_evict(n, 0, 0);
+		pages_drop(n);
 	dfuse_lock(n->vol->d);
 	n->vol->d->mapping_check_nr--;
 	dfuse_unlock(n->vol->d);

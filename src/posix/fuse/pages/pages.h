@@ -143,9 +143,11 @@ int conflict_report(struct handle *h);
 
 /* --- mapped.c --- */
 
-/* Note a writeback under the delegation of this generation, or with 0 under none. */
-void mapping_note(struct node *n, uint64_t generation);
-/* Drop the pages at fsync() if there was a writeback under none. */
+/* Return the generation of the file's read delegation, or 0. A small file has none of its own. */
+uint64_t pages_generation(struct node *n, bool obtain);
+/* Note a load or a writeback under the delegation of this generation, or with 0 under none. */
+void mapping_note(struct node *n, uint64_t generation, off_t written_off, size_t written_len);
+/* At fsync(), drop the pages unless one delegation covers them all. */
 int mapping_synced(struct node *n);
 /* Keep those delegations in use, and drop the pages of the ones that have ended. A recall waits for
  * that, for a second at most. */

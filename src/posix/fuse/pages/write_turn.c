@@ -13,7 +13,9 @@ copy_overlap(const struct write_turn *from, struct write_turn *to)
 	off_t start = MAX(from->off, to->off);
 	off_t end = MIN(from->off + (off_t)from->size, to->off + (off_t)to->size);
 
-	if (start < end)
+	if (start < end && from->data == NULL)
+		memset(to->data + (start - to->off), 0, end - start);
+	else if (start < end)
 		memcpy(to->data + (start - to->off), from->data + (start - from->off), end - start);
 }
 
@@ -124,6 +126,29 @@ direct_finish(struct node *n, struct write_turn *turn, off_t at)
 		pages_distrust(n);
 	/* A mapping that is in use could still undo the write. */
 	return o->written_back_ns > request_began_ns() ? rc : 0;
+}
+
+int
+zero_turn_end(struct node *n, struct write_turn *turn, int rc)
+{
+	struct dfuse *d = n->vol->d;
+	bool drops;
+
+	dfuse_lock(d);
+	if (rc == 0)
+		mark_stored_locked(n->opened, turn, turn->off);
+	drops = rc == 0 && n->paged;
+	dfuse_unlock(d);
+	if (drops) {
+		job_wake(&n->opened->turns);
+		rc = pages_evict(n, turn->off, (off_t)turn->size);
+		writebacks_await(d);
+	}
+	dfuse_lock(d);
+	list_del(&turn->link);
+	dfuse_unlock(d);
+	job_wake(&n->opened->turns);
+	return rc;
 }
 
 bool

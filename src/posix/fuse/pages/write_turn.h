@@ -38,6 +38,8 @@ struct write_turn {
 int write_turn_begin(struct node *n, struct write_turn *turn);
 /* The request went to the offset `at`, with the result rc. Returns the result for the program. */
 int write_turn_end(struct node *n, struct write_turn *turn, off_t at, int rc);
+/* The same for a direct turn without data, which has cleared its range and left the size alone. */
+int zero_turn_end(struct node *n, struct write_turn *turn, int rc);
 /* Call when the request has its answer. */
 void write_turn_answered(struct node *n, struct write_turn *turn);
 /* Wait, with the lock released, for the loads that are under way. */

@@ -23,18 +23,6 @@ struct writeback {
 	off_t conflict_off; /* of the first page that cannot be stored, or -1 */
 };
 
-/* The data of a small file is under the delegation of its directory. */
-static uint64_t
-generation_get(struct node *n, bool obtain)
-{
-	struct dfs_known known;
-
-	dfs_obj_known(n->obj, &known);
-	return others_may_write(n->vol) && (known.e.flags & (E_SMALL | E_DELAYED)) == 0
-		   ? dfs_obj_cover(n->obj, obtain)
-		   : 0;
-}
-
 /* Returns the bytes and zeros beyond the end, for free(). */
 static int
 stored_read(struct handle *h, off_t off, size_t bytes, char **ret_stored)
@@ -76,8 +64,11 @@ mapper_open(struct handle *h)
 void
 load_begin(struct node *n, struct write_turn *load)
 {
+	uint64_t generation = load->recorded ? pages_generation(n, true) : 0;
+
+	load->generation = (uint32_t)generation;
 	if (load->recorded)
-		load->generation = (uint32_t)generation_get(n, true);
+		mapping_note(n, generation, 0, 0);
 }
 
 int
@@ -129,7 +120,7 @@ cache_change_record(struct handle *h, off_t off, const char *data, size_t len)
 
 	if (rc == 0 && whole > 0 && data != NULL)
 		rc = originals_put(h->node, off + (off_t)head, whole, data + head, whole,
-				   (uint32_t)generation_get(h->node, false));
+				   (uint32_t)pages_generation(h->node, false));
 	if (rc == 0 && tail > 0)
 		rc = original_patch(h, off + (off_t)(len - tail),
 				    data != NULL ? data + len - tail : NULL, tail);
@@ -277,15 +268,15 @@ writeback_store(struct handle *h, const char *data, size_t size, size_t len, off
 	if (!dfs_delay_write(n->obj, data, len, &(off_t){off}, false, &rc)) {
 		if (h->holder.loss != LOST_NOTHING)
 			return EIO;
-		generation = generation_get(n, true);
+		generation = pages_generation(n, true);
 		for (size_t skip = 0; generation != 0 && skip < len; skip += getpagesize())
 			if (original_find(n, off + (off_t)skip).generation != (uint32_t)generation)
 				generation = 0;
 		rc = dfs_write_covered(h->obj, data, off, len, generation);
-		mapping_note(n, rc == 0 ? generation : 0);
-		if (rc == EAGAIN)
-			return differences_store(h, data, size, len, off);
 	}
+	mapping_note(n, rc == 0 ? generation : 0, off, size);
+	if (rc == EAGAIN)
+		return differences_store(h, data, size, len, off);
 	return rc != 0 ? rc : originals_put(n, off, size, data, size, (uint32_t)generation);
 }
 
