@@ -6,7 +6,6 @@
 #include "client/array/merge.h"
 
 #include <stdlib.h>
-#include <string.h>
 #include <sys/param.h>
 
 #include <daos_api.h>
@@ -20,7 +19,7 @@
 #include "client/tx/tx_rw.h"
 #include "proto/object/wide_proto.h"
 
-enum { ATTEMPT_NR = 2, TX_ATTEMPT_NR = 64 };
+enum { TX_ATTEMPT_NR = 2 };
 
 struct merge {
 	daos_handle_t oh, th;
@@ -82,23 +81,19 @@ static int co_fn
 piece_merge(struct op *op, struct piece *p, const uint8_t *data, const uint8_t *original)
 {
 	CLEANUP(freep)
-	uint8_t *stored = mem_alloc(p->recx.rx_nr);
-	int rc = stored != NULL ? -DER_AGAIN : -DER_NOMEM;
+	uint8_t *stored = mem_calloc(1, p->recx.rx_nr);
+	uint64_t since = DAOS_EPOCH_MAX;
+	int rc = stored != NULL ? 0 : -DER_NOMEM;
 
-	for (int attempt = 0; rc == -DER_AGAIN && attempt < ATTEMPT_NR; attempt++) {
-		uint64_t since = DAOS_EPOCH_MAX;
-
-		memset(stored, 0, p->recx.rx_nr);
-		rc = op->tx == NULL ? piece_epoch(op, p, &since) : 0;
-		if (rc == 0)
-			rc = piece_transfer(op, p, stored, 0);
-		if (rc != 0)
-			return rc;
-		for (uint64_t i = 0; i < p->recx.rx_nr; i++)
-			stored[i] = data[i] != original[i] ? data[i] : stored[i];
-		rc = piece_transfer(op, p, stored, since);
-	}
-	return rc;
+	if (rc == 0 && op->tx == NULL)
+		rc = piece_epoch(op, p, &since);
+	if (rc == 0)
+		rc = piece_transfer(op, p, stored, 0);
+	if (rc != 0)
+		return rc;
+	for (uint64_t i = 0; i < p->recx.rx_nr; i++)
+		stored[i] = data[i] != original[i] ? data[i] : stored[i];
+	return piece_transfer(op, p, stored, since);
 }
 
 static int co_fn

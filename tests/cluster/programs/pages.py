@@ -338,6 +338,20 @@ def successor_keeps_dirty_pages():
     assert replacing.returncode == 0 and there.read_bytes()[80000:80002] == bytes([count]) + b"o"
 
 
+def scattered_changes_beside_writer():
+    """An extent for each changed byte would fill the pool."""
+    size = 1 << 20
+    here.write_bytes(b"-" * size)
+    other, free = opened(there, os.O_WRONLY), os.statvfs(here)
+    with beside(lambda fd: os.pwrite(other, b"o", 500_001)), mmap.mmap(opened(here), 0) as mapping:
+        mapping[::4] = b"+" * (size // 4)
+        mapping.flush()
+        time.sleep(1.1)  # the mount keeps the free space for a second
+        assert (free.f_bfree - os.statvfs(here).f_bfree) * free.f_frsize < 100 << 20
+    stored = there.read_bytes()
+    assert stored[::4] == b"+" * (size // 4) and stored[500_001] == ord("o")
+
+
 def punch_beside_mapping():
     def store(fd):
         mapping[0] = (mapping[0] + 1) % 256

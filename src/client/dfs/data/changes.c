@@ -13,7 +13,7 @@
 #include "client/dfs/dfs_internal.h"
 #include "client/dfs/share/opens.h"
 
-enum { RUNS_FEW = 16, RUNS_MAX = 256 };
+enum { RUNS_FEW = 16, RUNS_MAX = 256, CONFLICTS_MAX = 1024 };
 
 struct changes {
 	const uint8_t *data, *original;
@@ -21,7 +21,7 @@ struct changes {
 	daos_size_t len;
 };
 
-/* With an original it merges. EAGAIN: the caller has to write the runs. */
+/* With an original it merges. EAGAIN: the file has no array, or another client was in the way. */
 static int
 array_write(dfs_obj_t *obj, const struct changes *c, daos_epoch_t since)
 {
@@ -89,16 +89,29 @@ runs_write(dfs_obj_t *obj, const struct changes *c)
 	return rc;
 }
 
-int
-dfs_write_changes(dfs_obj_t *obj, const void *data, const void *original, daos_off_t off,
-		  daos_size_t len)
+/* A shorter range meets fewer writes of other clients, and at last has few runs. */
+static int
+changes_write(dfs_obj_t *obj, struct changes c, uint32_t *conflict_nr)
 {
-	const struct changes c = {.data = data, .original = original, .off = off, .len = len};
+	const daos_size_t half = c.len / 2;
 	uint32_t run_nr = 0;
 	int rc;
 
 	for (daos_size_t at = 0; run_nr <= RUNS_FEW && run_next(&c, &at) > 0;)
 		run_nr++;
-	rc = run_nr > RUNS_FEW ? array_write(obj, &c, 0) : EAGAIN;
-	return rc == EAGAIN ? runs_write(obj, &c) : rc;
+	if (run_nr <= RUNS_FEW || (inode_entry(obj->inode).flags & E_SMALL) != 0)
+		return runs_write(obj, &c);
+	rc = array_write(obj, &c, 0);
+	if (rc != EAGAIN || ++*conflict_nr == CONFLICTS_MAX)
+		return rc;
+	rc = changes_write(obj, (struct changes){c.data, c.original, c.off, half}, conflict_nr);
+	c = (struct changes){c.data + half, c.original + half, c.off + half, c.len - half};
+	return rc != 0 ? rc : changes_write(obj, c, conflict_nr);
+}
+
+int
+dfs_write_changes(dfs_obj_t *obj, const void *data, const void *original, daos_off_t off,
+		  daos_size_t len)
+{
+	return changes_write(obj, (struct changes){data, original, off, len}, &(uint32_t){0});
 }

@@ -252,7 +252,9 @@ differences_store(struct handle *h, const char *data, size_t size, size_t len, o
 	free(w.pages);
 	free(w.stored);
 	free(known);
-	if (rc != 0 || w.conflict_off < 0)
+	if (rc == EAGAIN)
+		w.conflict_off = off;
+	else if (rc != 0 || w.conflict_off < 0)
 		return rc;
 	conflict_tell(h->node, w.conflict_off);
 	return EIO;

@@ -155,11 +155,15 @@ static void co_fn
 merger_run(void *arg)
 {
 	struct merger *m = arg;
+	int rc;
 
 	for (int turn = 1; turn <= 5; turn++) {
 		for (int c = m->parity; c < CELLS_MAX; c += 2)
 			m->data[c] = turn;
-		SC_RC(dc_array_merge(m->oh, m->data, m->original, 0, CELLS_MAX));
+		do
+			rc = dc_array_merge(m->oh, m->data, m->original, 0, CELLS_MAX);
+		while (rc == -DER_AGAIN);
+		SC_RC(rc);
 		SC_CHECK(transfer(m->oh, m->original, 0, CELLS_MAX, false) == CELLS_MAX);
 		for (int c = m->parity; c < CELLS_MAX; c += 2)
 			SC_CHECK(m->original[c] == turn);
