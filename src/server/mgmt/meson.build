@@ -148,4 +148,4 @@ test('mgmt_upgrade', executable('test_mgmt_upgrade', 'test_upgrade.c',
 test('mgmt_state', executable('test_mgmt_state', 'state/test_state.c', 'state/test_state_pools.c', 'state/test_state_ranks.c',
   'state/test_state_log.c', 'state/test_state_access.c', 'state/test_state_nodes.c', 'state/test_state_news.c',
   'history/test_store.c', 'undelete/test_kept.c',
-  dependencies: [mgmt_dep, cmocka_dep]), suite: 'mgmt')
+  dependencies: [mgmt_dep, cmocka_dep]), suite: 'mgmt', env: unperturbed)
