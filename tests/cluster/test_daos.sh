@@ -135,6 +135,7 @@ daos_net_test() {
 	dmg system start --ranks 1
 }
 
+rebuilt() { dmg pool query tank | grep 'Rebuild done'; }
 daos_fix_sb_lost() { # the last one: the pool loses a rank
 	local cont ids ranks
 	rank_of() { daos object query tank "$cont" "$1" | awk -F '[ :]+' '/replica/ { print $3 }'; }
@@ -149,6 +150,7 @@ daos_fix_sb_lost() { # the last one: the pool loses a rank
 	dmg system stop --ranks "${ranks[0]}"
 	dmg pool exclude tank --ranks "${ranks[0]}" --force --wait
 	daos container set-prop tank "$cont" status:HEALTHY
+	eventually rebuilt
 	not daos filesystem get-attr tank "$cont" --dfs-path /name
 	daos filesystem fix-sb tank "$cont"
 	daos filesystem get-attr tank "$cont" --dfs-path /name
