@@ -23,6 +23,7 @@ struct migration {
 	struct dfs_walk walk;
 	struct dfs_migration m;
 	struct mixed *mx;
+	int rc; /* the error that ends it */
 };
 
 static void
@@ -48,8 +49,10 @@ goes_on(struct dfs_migration *m)
 static enum dfs_walk_next
 visit(struct dfs_walk *w, struct dfs_found *f)
 {
-	if (S_ISREG(f->st.st_mode))
-		SC_RC(dfs_migration_add(&container_of(w, struct migration, walk)->m, f));
+	struct migration *g = container_of(w, struct migration, walk);
+
+	if (g->rc == 0 && S_ISREG(f->st.st_mode))
+		g->rc = dfs_migration_add(&g->m, f);
 	return DFS_WALK_ON;
 }
 
@@ -76,7 +79,8 @@ directory_migrate(struct actor *a)
 		return;
 	SC_RC(dfs_migration_begin(a->host.dfs, &g.m));
 	SC_RC(dfs_walk(a->host.dfs, a->dirs[roll(mx, DIR_NR)], "", &g.walk));
-	SC_RC(dfs_migration_end(&g.m));
+	g.rc = dfs_migration_end(&g.m) ?: g.rc;
+	SC_RC(is_refusal(mx, g.rc) ? 0 : g.rc);
 }
 
 int
@@ -146,15 +150,23 @@ snapshot_take(struct actor *a)
 {
 	struct mixed *mx = a->mx;
 	struct snapshot *s = &mx->snapshots[roll(mx, SNAPSHOT_NR)];
+	daos_epoch_t epoch;
+	int rc;
 
 	snapshot_destroy(a, s);
 	mx->pause = true;
 	while (memchr(mx->taken, true, sizeof(mx->taken)) != NULL)
 		dc_sleep(10 * SC_MS);
-	SC_RC(daos_cont_create_snap(a->host.process.coh, &s->epoch, NULL, NULL));
+	rc = daos_cont_create_snap(a->host.process.coh, &epoch, NULL, NULL);
+	mx->pause = false;
+	/* The service gives up if engines that may still serve do not answer within SNAP_TAKE_MS.
+	 */
+	if (rc == -DER_TIMEDOUT && !mx->st.mild)
+		return;
+	SC_RC(rc);
+	s->epoch = epoch;
 	trace_note(&mx->st, "snapshot @%lx", s->epoch);
 	memcpy(s->files, mx->files, sizeof(s->files));
-	mx->pause = false;
 	took_effect(mx, WITH_SNAPSHOTS);
 }
 
