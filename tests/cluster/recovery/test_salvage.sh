@@ -29,12 +29,10 @@ id_of() { daos filesystem get-attr "$pool" c --dfs-path "$1" | awk '/^OID/ { pri
 rank_of() { rank_of_id "$(id_of "$1")"; }
 superblock_rank() { rank_of_id "$(($(id_of / | cut -d . -f 1) - 1)).0"; }
 spare_rank() { seq 0 3 | grep -vxF "$(superblock_rank && rank_of / && rank_of "$1")" | tail -n 1; } # also without that path
-rebuilt() { dmg pool query "$pool" | grep 'Rebuild done'; }
 lose() { # a rank that starts before the loss is accepted would bring its data back
 	dmg system stop --ranks="$1"
 	dmg pool exclude "$pool" --ranks="$1" --force --wait
 	daos container set-prop "$pool" c status:HEALTHY
-	eventually rebuilt
 	dmg system start --ranks="$1"
 }
 repair() {

@@ -146,12 +146,11 @@ repair_finish(struct walk *w)
 	int rc = w->losses.reset_rc == -DER_NOTSUPPORTED ? ENOTSUP : EUCLEAN;
 
 	if (rc == EUCLEAN && w->n.damaged_nr + w->n.unsafe_nr == 0)
-		rc = w->losses.reset_rc == 0 || is_asked(w, DFS_CHECK_REPAIRS) ? reset_await(w)
-									       : EHOSTDOWN;
+		rc = reset_await(w);
 	if (rc == ENOTSUP)
 		need = "a check has run after `dmg system upgrade`";
 	else if (rc == EHOSTDOWN)
-		need = "a check has run while no rank is down or rebuilding";
+		need = "a check has run while no rank is down";
 	else if (rc != EUCLEAN && rc != 0)
 		return rc;
 	if (rc != 0) {

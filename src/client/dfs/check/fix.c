@@ -11,7 +11,8 @@
 
 enum {
 	INODE_HEAD_BYTES = 44, /* from the mode to the chunk size */
-	MOVE_TRIES = 32,       /* ids, to find one in a group that is not lost */
+	REBUILD_POLL_MS = 1000,
+	MOVE_TRIES = 32, /* ids, to find one in a group that is not lost */
 };
 
 /* EINVAL: not a POSIX container. */
@@ -71,7 +72,7 @@ sb_move(daos_handle_t coh, const struct sb *sb, struct daos_prop_co_roots *roots
 	return rc != 0 ? rc : daos_der2errno(daos_cont_set_prop(coh, &prop, NULL));
 }
 
-/* EHOSTDOWN: the superblock may be on a rank that is down, or the pool allows no reset now. */
+/* EHOSTDOWN: the superblock may be on a rank that is down. The reset waits for a rebuild. */
 static int
 sb_groups_reset(daos_handle_t coh, const struct dc_losses *before)
 {
@@ -81,8 +82,10 @@ sb_groups_reset(daos_handle_t coh, const struct dc_losses *before)
 	if (rc == 0 && !dc_errors_were_final(before, &losses))
 		return EHOSTDOWN;
 	if (rc == 0 && (losses.pending & 1 << RESET_SUPERBLOCK) != 0)
-		rc = dc_losses_reset(coh, 1 << RESET_SUPERBLOCK, losses.loss_ver);
-	if (rc == -DER_UNREACH || rc == -DER_BUSY)
+		do
+			rc = dc_losses_reset(coh, 1 << RESET_SUPERBLOCK, losses.loss_ver);
+		while (rc == -DER_BUSY && (rc = dc_sleep(REBUILD_POLL_MS * MS_NS)) == 0);
+	if (rc == -DER_UNREACH)
 		return EHOSTDOWN;
 	return rc == -DER_NOTSUPPORTED ? 0 : daos_der2errno(rc);
 }

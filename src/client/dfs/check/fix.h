@@ -8,7 +8,7 @@
 
 #pragma GCC visibility push(default)
 /* Write a superblock with these attributes, and the root's entry. EEXIST: the superblock is sound.
- * EHOSTDOWN: a rank is down, or the pool is rebuilding. */
+ * EHOSTDOWN: a rank is down or resyncs. */
 int dfs_fix_sb(daos_handle_t coh, const dfs_attr_t *attr);
 /* Write the root's entry if the superblock has none. ENOENT: there is no superblock. */
 int dfs_fix_root(daos_handle_t coh);
