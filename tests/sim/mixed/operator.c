@@ -172,7 +172,7 @@ remedy_apply(struct mixed *mx, const Health__Finding *f)
 		return;
 	if (strstr(f->command, "pool reintegrate") != NULL)
 		targets_ask(mx, TARGETS_REINTEGRATE, f);
-	else if (strstr(f->command, "rebuild start") != NULL)
+	else if (strcmp(f->kind, "rebuild_failed") == 0)
 		rebuild_resume(mx, f);
 	else if (strstr(f->text, "dmg pool upgrade") != NULL)
 		upgrade_try(mx, CALL_S * SC_SEC);
