@@ -393,7 +393,7 @@ run_unlink(struct cli *cli)
 				      "/ has no name to remove; `daos filesystem check "
 				      "--flags=relink` repairs it");
 		else if (rc != 0)
-			rc = cli_fail_errno(cli, rc, "failed to unlink %s", f.path);
+			rc = links_repair_fail(cli, &f, rc, "unlink");
 	}
 	fs_target_close(&f);
 	return rc;

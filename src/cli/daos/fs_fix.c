@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "cli/daos/daos_cmd.h"
+#include "cli/daos/links.h"
 #include "client/dfs/dfs_ext.h"
 #include "client/dfs/check/fix.h"
 
@@ -102,10 +103,11 @@ entry_fix(struct cli *cli, struct fs_target *f, const struct dfs_entry_fix *fix)
 		rc = dfs_fix_entry(f->t.coh, dir, name, fix, &mode);
 		dfs_release(dir);
 	}
+	if (rc == EINVAL && fix->chunk_size != 0)
+		return cli_fail_errno(cli, rc, "failed to repair %s (only a file has a chunk size)",
+				      f->path);
 	if (rc != 0)
-		return cli_fail_errno(
-		    cli, rc, "failed to repair %s%s", f->path,
-		    rc == EINVAL && fix->chunk_size != 0 ? " (only a file has a chunk size)" : "");
+		return links_repair_fail(cli, f, rc, "repair");
 	fprintf(cli_out(cli), "%s is a %s\n", f->path,
 		S_ISDIR(mode)   ? "directory"
 		: S_ISLNK(mode) ? "symbolic link"

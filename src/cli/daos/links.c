@@ -170,6 +170,17 @@ links_follow_rel_path(struct cli *cli, struct target *t, const char *text)
 	return rc;
 }
 
+int
+links_repair_fail(struct cli *cli, const struct fs_target *f, int err, const char *verb)
+{
+	struct dfs_link_path found;
+
+	if (err != ENOENT || dfs_cont_link_find(f->dfs, f->path, O_NOFOLLOW, &found) != 0)
+		return cli_fail_errno(cli, err, "failed to %s %s", verb, f->path);
+	return link_refuse(cli, -DER_NONEXIST, &found,
+			   "and a repair follows no links; give the path in that container");
+}
+
 /* --- paths in mounts --- */
 
 static const char *
@@ -356,7 +367,7 @@ run_fs_fix_link(struct cli *cli)
 
 	if (rc == 0) {
 		rc = dfs_lookup(f.dfs, f.path, O_RDWR | O_PATH | O_NOFOLLOW, &dir, NULL, NULL);
-		rc = rc == 0 ? link_fix(cli, &f, dir) : cli_fail_errno(cli, rc, "%s", f.path);
+		rc = rc == 0 ? link_fix(cli, &f, dir) : links_repair_fail(cli, &f, rc, "repair");
 	}
 	if (dir != NULL)
 		dfs_release(dir);

@@ -14,6 +14,8 @@ int links_follow(struct cli *cli, struct target *t, char path[PATH_MAX], int fla
 /* Do the same for t->rel_path, which was resolved from text. It may end at a link to a container of
  * any type. */
 int links_follow_rel_path(struct cli *cli, struct target *t, const char *text);
+/* Report the errno value of a repair, or the link behind which its path was not found. */
+int links_repair_fail(struct cli *cli, const struct fs_target *f, int err, const char *verb);
 
 int run_fs_fix_link(struct cli *cli);
 

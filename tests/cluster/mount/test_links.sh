@@ -37,6 +37,8 @@ links_in_commands() {
 	[ "$(stat -c %a "$top/link/new")" = 604 ]
 	says "/followed/link links to" not daos filesystem du "$url/link/.."
 	says "is a link to container" not daos container destroy --path "$url/link"
+	says "/followed/link links to" not daos filesystem unlink --path "$url/link/dir/file"
+	says "/followed/link links to" not daos filesystem fix-link --path "$url/link/next"
 	mkdir point
 	says "/followed/link links to" not dfuse -m point --path "$url/link"
 
@@ -92,6 +94,7 @@ links_hide_files() {
 		test -e $name/old/70
 		not is_link $name/old
 	done
+	says "/old links to" not daos filesystem fix-entry tank outer --dfs-path /old/dir --type
 	daos -j filesystem fix-link tank outer --dfs-path /old | jq -e '.response.moved == 70'
 	daos filesystem check tank outer | not grep beneath
 	daos filesystem backup daos://tank/outer saved
@@ -144,6 +147,11 @@ links_in_python_and_s3() {
 	touch "$top"/{own,.daos-copy.notes,.daos-backup/f,.daos-s3.7/f,.daos-copy.0123456789abcdef,.pydaos-0123456789abcdef.partial}
 	use_gateway
 	PYTHONPATH=$(echo "$prefix"/lib64/python3*/site-packages) /usr/bin/python3 "$helpers/s3/links.py"
+	says "link: it links to another container" copy s3://home/refused fetched
+	diff <(LC_ALL=C ls -A fetched) <(printf '%s\n' .daos-copy.notes own)
+	mkdir -p sent/link
+	says "links to another container" not copy sent/. s3://home/refused
+	rm -f "$top/.daos-dir"
 	daos filesystem fix-link --path "$url/link" | grep "hides no files"
 	copy "$url" finished
 	[ "$(find finished -type f -printf '%P\n' | LC_ALL=C sort | xargs)" = ".daos-backup/f .daos-copy.notes own" ]

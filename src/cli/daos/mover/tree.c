@@ -410,7 +410,9 @@ page_entry(void *arg, uint32_t lane, uint64_t idx)
 		copy_notice(c, &w->dir->pair, e->name,
 			    "no backup has stored it, so it is copied without verification");
 	c->seen_nr += rc == 0 && !S_ISDIR(e->st.st_mode);
-	if (rc != 0)
+	if (rc == EREMOTE && src->fs->s3 != NULL && !recorded)
+		copy_left_out(c, &w->dir->pair, e->name, NOTE_LINK);
+	else if (rc != 0)
 		copy_fail(c, &w->dir->pair, e->name, "read its attributes", rc);
 	else if (!S_ISDIR(e->st.st_mode) && !copy_has_part(c, &e->st))
 		return 0;

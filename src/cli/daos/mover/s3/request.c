@@ -437,10 +437,13 @@ attempt_judge(struct attempt *a)
 		return 0;
 	snprintf(a->code, sizeof(a->code), "%s", or_empty(xml_text(r->doc, "Code")));
 	snprintf(a->message, sizeof(a->message), "%s", or_empty(xml_text(r->doc, "Message")));
+	if (equal(a->code, "InvalidRequest") &&
+	    strstr(a->message, " links to the container daos://") != NULL)
+		return EREMOTE; /* from daos_s3 */
 	return r->status / 100 == 2 ? EAGAIN : refusal_errno(r->status, a->code);
 }
 
-/* The refusal of a HEAD gives no reason, so a GET asks whether the keys are at fault. */
+/* The refusal of a HEAD gives no reason, so a GET asks whether the keys or a link are at fault. */
 static int
 head_explain(struct s3 *s3, struct attempt *head, int head_rc)
 {
@@ -457,7 +460,7 @@ head_explain(struct s3 *s3, struct attempt *head, int head_rc)
 	memcpy(head->message, a.message, sizeof(a.message));
 	if (a.keys_version != head->keys_version)
 		return EKEYEXPIRED;
-	return rc == EKEYEXPIRED || rc == EAGAIN ? rc : head_rc;
+	return rc == EKEYEXPIRED || rc == EAGAIN || rc == EREMOTE ? rc : head_rc;
 }
 
 static void
@@ -584,8 +587,8 @@ s3_request_run(struct s3 *s3, struct s3_request *r)
 		dc_sleep(1 + dc_random() % (backoff_ms * 1000000));
 		backoff_ms = MIN(2 * backoff_ms, BACKOFF_MAX_MS);
 	}
-	if (rc == EAGAIN ||
-	    (rc != 0 && rc != ENOMEM && !r->has_fallback && (rc != ENOENT || r->is_probe)))
+	if (rc == EAGAIN || (rc != 0 && rc != ENOMEM && !r->has_fallback &&
+			     ((rc != ENOENT && rc != EREMOTE) || r->is_probe)))
 		trouble_note(s3, &a);
 	return rc == EAGAIN ? ETIMEDOUT : rc;
 }
