@@ -1,9 +1,12 @@
 """The fsspec file system and the streams below it, in the container tank/files. $MOUNT is an uncached mount of it."""
 import array
+import bz2
 import concurrent.futures
 import contextlib
 import errno
 import gzip
+import lzma
+import multiprocessing
 import os
 import pathlib
 import pickle
@@ -223,12 +226,44 @@ class Files(unittest.TestCase):
                 file.flush()
                 self.assertTrue(self.fs.cat(url) == member * 2)
             1 / 0
-        for kind in "bz2", "xz":
-            with self.assertWarnsRegex(RuntimeWarning, "dropped"), self.assertRaises(ZeroDivisionError):
-                with fsspec.open(url, "at", compression=kind) as file:
-                    print("line", file=file, flush=True)
-                    1 / 0
         self.assertTrue(self.fs.cat(url) == member * 2)
+
+    def test_append_with_bz2_and_xz(self):
+        lines = [f"{7 ** number}\n" for number in range(8)]
+        for kind, module in ("bz2", bz2), ("xz", lzma):
+            url = f"daos://{self.top}/{kind}"
+            with self.assertWarnsRegex(RuntimeWarning, "dropped"), self.assertRaises(ZeroDivisionError), self.fs.open(url, "ab") as file:
+                file.write(module.compress(b"half")[:-1])
+                file.flush()
+                1 / 0
+            for line in lines:
+                with self.assertRaises(ZeroDivisionError), fsspec.open(url, "at", compression=kind) as file:
+                    print(line, end="", file=file, flush=True)
+                    1 / 0
+            self.assertEqual(module.decompress(self.fs.cat(url)).decode(), "".join(lines))
+
+    def test_append_in_forked_children(self):
+        def in_child(*steps):
+            child = multiprocessing.get_context("fork").Process(target=lambda: [step() for step in steps])
+            child.start()
+            child.join()
+            self.assertEqual(child.exitcode, 0)
+
+        with self.fs.open(f"{self.top}/f", "a+b") as file:
+            in_child(lambda: file.write(b"closed "), file.close)
+            in_child(lambda: file.write(b"flushed "), file.flush)
+            file.write(b"parent")
+            file.seek(0)
+            in_child(lambda: self.assertRaisesRegex(OSError, "before the fork", file.write, b"refused"))
+        self.assertEqual(self.fs.cat(f"{self.top}/f"), b"closed flushed parent")
+
+    def test_copy_takes_the_state_of_a_backup(self):
+        self.fs.pipe({f"{self.top}/d/{name}": b"x" for name in ("own", ".daos-backup/f", ".daos-copy.0123456789abcdef")})
+        self.fs.copy(f"{self.top}/d", f"{self.top}/copied", recursive=True)
+        self.fs.get(f"{self.top}/d", str(self.mounted / "got"), recursive=True)
+        for top in self.mounted / "copied", self.mounted / "got":
+            self.assertEqual(sorted(path.name for path in top.rglob("*")), [".daos-backup", "f", "own"])
+        self.assertEqual(self.fs.find(f"{self.top}/d"), [f"{self.top}/d/own"])
 
     def test_move_with_leftovers(self):
         subprocess.run(["daos", "container", "create", "--type=POSIX", "tank", "moved"], check=True, stdout=subprocess.DEVNULL)

@@ -64,6 +64,13 @@ class Saves(unittest.TestCase):
             thread.submit(Written, self.top).result().finish()
         self.assertEqual(self.names(), final.files | {".metadata"})
 
+    def test_callback_saves_in_the_same_thread(self) -> None:
+        with ThreadPoolExecutor(1, "AsyncCheckpointExecutor") as thread:
+            thread.submit(Written, self.top).result().finish()
+            Written(self.top).finish()
+            final = thread.submit(Written, self.top).result().finish()
+        self.assertEqual(self.checkpoint(), final.files)
+
     def test_leftovers_go(self) -> None:
         Written(self.top)
         for name in "__7_ffffffffffffffff.distcp", "notes":

@@ -14,6 +14,7 @@ from . import _native
 from ._errors import EVICTED, require_names
 from ._paths import O_PATH, Opened, Walker
 
+BACKUP_STATE = 2  # a result of reserved()
 LIST_BATCH = 128
 _LINKS_MAX = 40  # in one path, as on Linux
 _CONNECT_HINTS = {

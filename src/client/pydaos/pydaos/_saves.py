@@ -38,7 +38,7 @@ class _Order:
     def __init__(self) -> None:
         self._lock = threading.Lock()
         self._last_ns = 0
-        self._began: weakref.WeakKeyDictionary[threading.Thread, int] = weakref.WeakKeyDictionary()
+        self._began: weakref.WeakKeyDictionary[threading.Thread, int] = weakref.WeakKeyDictionary()  # 0: the time is used
         self._latest: dict[object, tuple[int, int]] = {}  # the beginning and the number of each checkpoint's latest save
 
     def _now_ns(self) -> int:
@@ -54,7 +54,9 @@ class _Order:
                 threads.sort(key=lambda thread: places.get(str(thread.native_id), len(places)))
             for thread in threads:
                 self._began[thread] = self._now_ns()
-            return self._began.get(threading.current_thread()) or self._now_ns()
+            began_ns = self._began.get(threading.current_thread())
+            self._began[threading.current_thread()] = 0  # a callback of the future may save again in this thread
+            return began_ns or self._now_ns()
 
     def number(self, checkpoint: object, began_ns: int, published: int) -> int:
         """Return a number above `published`, unless a later save of this process has overtaken this one."""

@@ -252,18 +252,49 @@ class AppendFile(UpdateFile):
         self._truncated = self._flushed = False
         self._flush_waits = False  # for the end of a compressed stream
         self._compression = Compression()
-        self._lock = threading.RLock()  # threads share a log
+        self._locks: dict[int, threading.RLock] = {}  # by process, because a thread may have the lock during a fork
         self._late: list[bytes] | None = None  # during a flush: what signal handlers have written
         super().__init__(mount, path, options)
         self._stored_bytes = self._bytes
 
+    def _lock(self) -> threading.RLock:
+        """Return the lock for the threads of this process. A forked child first gets a hidden file of its own."""
+        pid = os.getpid()
+        lock = self._locks.get(pid) or self._locks.setdefault(pid, threading.RLock())
+        if self._pid != pid:
+            with lock:
+                if self._pid != pid and self._open is not None:
+                    self._leave_parent()
+        return lock
+
+    def _leave_parent(self) -> None:
+        """The child inherits what is buffered in memory, as with a local file, unless the parent was flushing it."""
+        place, parent_flushes = (self._opened()[0], self._final_name), self._late is not None
+        self._open = self._behind = self._late = None
+        self._pid, self._loaded = os.getpid(), False
+        try:
+            if not parent_flushes and (self._truncated or self._bytes - self._gathered_bytes > self._old_bytes):
+                raise OSError(errno.EBUSY, "The parent process has unflushed changes; call flush() before the fork", self.name)
+            self._create_hidden(place)
+            if parent_flushes:
+                self._look()
+                self._truncated, self._stored_bytes, self._gathered_bytes = False, self._bytes, 0
+            self._bytes = self._old_bytes + self._gathered_bytes
+        except BaseException as failure:
+            self._fail(failure)
+            raise
+
+    def seek(self, offset: int, whence: int = os.SEEK_SET) -> int:
+        with self._lock():
+            return super().seek(offset, whence)
+
     def write(self, data: Any) -> int:
         view = bytes_of(data)
-        with self._lock:
+        with self._lock():
             if self._late is not None:
                 self._late.append(bytes(view))
                 return len(view)
-            self.seek(0, os.SEEK_END)
+            super().seek(0, os.SEEK_END)
             self._compression.note(view)
             return super().write(view)
 
@@ -272,11 +303,11 @@ class AppendFile(UpdateFile):
 
     def flush(self) -> None:
         super().flush()
-        if not self.autocommit or self._pid != os.getpid():
+        if not self.autocommit or self._pid != os.getpid():  # a child that has written nothing
             return
         if sys.exc_info()[1] not in (None, self._handled) and _only_close(_failing_exit() or []):
             return
-        with self._lock:
+        with self._lock():
             while self._open is not None and self._late is None and self._has_changes():
                 self._flushed, self._flush_waits = True, self._compression.may_be_unfinished()
                 if self._flush_waits:
@@ -303,29 +334,31 @@ class AppendFile(UpdateFile):
         self._truncated, self._stored_bytes = False, self._bytes if position is None else position
 
     def _end(self, error: BaseException | None) -> None:
-        if self._pid != os.getpid():  # a thread of the parent may have had the lock
-            self._lock, self._late = threading.RLock(), None
-        with self._lock:
+        if self._pid != os.getpid() and (error is not None or self._open is None):
+            self.discard()
+            return
+        with self._lock():
             if self._late is not None:
                 raise RuntimeError(f"a signal handler cannot close {self.name} during a flush")
+            may_be_flushed = self._flush_waits or (self._compression.hides_flush() and self.autocommit and self._open is not None)
             if self._flushed and self._failure is None and not self._has_changes():
                 self.discard()
-            elif self._flush_waits and not self._compression.is_unfinished():
+            elif may_be_flushed and not self._compression.is_unfinished():
                 super()._end(None)
             else:
                 drops = self._open is not None and error is not None and not isinstance(error, GeneratorExit)
                 super()._end(error)
-                if drops and (self._flush_waits or self._compression.hides_flush()):
+                if drops and may_be_flushed:
                     warnings.warn(f"An exception has dropped the compressed data for {self.name}, also what was flushed",
                                   RuntimeWarning, stacklevel=1)
 
     def readinto(self, buffer: Any) -> int:
-        with self._lock:
+        with self._lock():
             self._load()
             return super().readinto(buffer)
 
     def truncate(self, size: int | None = None) -> int:
-        with self._lock:
+        with self._lock():
             self._load()
             size = super().truncate(size)
             self._truncated |= size < self._old_bytes

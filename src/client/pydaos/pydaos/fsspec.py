@@ -10,12 +10,13 @@ import sys
 import warnings
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
+from contextvars import ContextVar
 from pathlib import PurePosixPath
 from typing import Any
 
 from fsspec import AbstractFileSystem
 
-from ._mount import Mount, Stat, absolute, list_names, reserved
+from ._mount import BACKUP_STATE, Mount, Stat, absolute, list_names, reserved
 from ._paths import O_PATH
 from ._streams import GATHER_BYTES, Options, Reader
 from ._url_files import AppendFile, CachedFile, ReadFile, UpdateFile, WriteFile
@@ -26,6 +27,7 @@ __all__ = ["DaosFileSystem"]
 _ABSENT = (errno.ENOENT, errno.ENOTDIR, errno.ELOOP, errno.ENAMETOOLONG)  # no file can be at such a path
 _CACHE_OPEN = "fsspec.implementations.cached", "_open"  # it makes FileNotFoundError of a False from exists()
 _RANGES_MAX = 256  # per call of the extension, which Ctrl-C cannot interrupt
+_LISTED: ContextVar[tuple[int, ...]] = ContextVar("listed", default=(0,))  # results of reserved()
 
 
 def _info(mount: Mount, path: str, st: Stat) -> dict[str, Any]:
@@ -182,13 +184,21 @@ class DaosFileSystem(AbstractFileSystem):
             return [_upper_info(f"{pool}/{name}".lstrip("/")) for name in list_names(pool)]
         mount, inner = self._locate(path)
         try:
-            return [_info(mount, *entry) for entry in mount.list_dir(inner) if not reserved(*entry)]
+            return [_info(mount, *entry) for entry in mount.list_dir(inner) if reserved(*entry) in _LISTED.get()]
         except NotADirectoryError:
             return [self.info(path)]
 
     def ls(self, path: str, detail: bool = True, **kwargs: Any) -> list[Any]:
         entries = self._entries(path)
         return entries if detail else [entry["name"] for entry in entries]
+
+    def expand_path(self, path: Any, recursive: bool = False, *args: Any, **kwargs: Any) -> list[str]:
+        """`copy()` and `get()` find a tree's files with this. It includes the state of a backup, which a restore needs."""
+        token = _LISTED.set((0, BACKUP_STATE) if recursive else (0,))
+        try:
+            return list(super().expand_path(path, recursive, *args, **kwargs))
+        finally:
+            _LISTED.reset(token)
 
     def mkdir(self, path: str, create_parents: bool = True, **kwargs: Any) -> None:
         mount, inner = self._locate(path, writable=True)
