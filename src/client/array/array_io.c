@@ -420,6 +420,16 @@ write_undo(struct array_io *io)
 
 /* --- punch: the size stays --- */
 
+static bool
+ranges_meet(const daos_array_iod_t *iod, struct obj_span span)
+{
+	for (daos_size_t i = 0; i < iod->arr_nr; i++)
+		if (iod->arr_rgs[i].rg_idx < span.end &&
+		    span.first < iod->arr_rgs[i].rg_idx + iod->arr_rgs[i].rg_len)
+			return true;
+	return false;
+}
+
 /* The last cell becomes one of zeros instead. That may need room, so it comes first. */
 static int co_fn
 punch_end(struct array_io *io)
@@ -427,9 +437,10 @@ punch_end(struct array_io *io)
 	const daos_array_iod_t *iod = io->args->iod;
 	uint64_t size;
 	daos_size_t i;
-	int rc = array_last(io->op, io->array, &size, &(struct obj_found){0});
+	struct obj_found found;
+	int rc = array_measure(io->op, io->array, OBJ_QUERY_LAST | OBJ_QUERY_SPAN, &size, &found);
 
-	if (rc == 0)
+	if (rc == 0 && ranges_meet(iod, found.span))
 		rc = obj_will_punch(io->op, io->array->obj, (struct obj_span){0});
 	if (rc != 0)
 		return rc;

@@ -291,8 +291,9 @@ array_shrink(struct op *op, struct array *array, uint64_t size, uint64_t cur,
 	unmarked = rc == -DER_NONEXIST;
 	if (rc != 0 && !unmarked)
 		return rc;
-	/* The last chunk alone goes in one step, and before the trim. */
-	rc = last > first ? obj_will_punch(op, array->obj, (struct obj_span){size, UINT64_MAX}) : 0;
+	rc = last >= first && last > 1
+		 ? obj_will_punch(op, array->obj, (struct obj_span){size, UINT64_MAX})
+		 : 0;
 	if (rc != 0)
 		return rc;
 	if (size == 0 && !has_meta)
@@ -317,6 +318,24 @@ struct size_args {
 	uint64_t *ret_chunk_nr;
 };
 
+/* Copying programs skip what they take for holes. An array therefore counts as sparse only if it is
+ * not changing, and if no call in progress explains the missing chunks. */
+static uint64_t co_fn
+chunks_count(struct op *op, struct array *array, const struct obj_found *found, uint64_t cells)
+{
+	uint64_t chunk_cells = atomic_load(&array->chunk_cells), again_cells;
+	struct obj_found again;
+
+	if (found->dkey_nr >= found->dkey || tx_read_epoch(op, array->obj->cont) != DAOS_EPOCH_MAX)
+		return found->dkey_nr;
+	if (array_measure(op, array, OBJ_QUERY_COUNT | OBJ_QUERY_SPAN, &again_cells, &again) != 0 ||
+	    again_cells != cells || again.dkey_nr != found->dkey_nr ||
+	    again.max_epoch != found->max_epoch ||
+	    (again.span.end != 0 && again.span.first / chunk_cells <= found->dkey_nr))
+		return found->dkey;
+	return found->dkey_nr;
+}
+
 static int co_fn
 array_get_size_op(struct op *op, void *arg)
 {
@@ -334,7 +353,7 @@ array_get_size_op(struct op *op, void *arg)
 				   &cells, &found);
 	epoch = found.max_epoch;
 	if (args->ret_chunk_nr != NULL)
-		*args->ret_chunk_nr = found.dkey_nr;
+		*args->ret_chunk_nr = rc == 0 ? chunks_count(op, array, &found, cells) : 0;
 	if (rc == 0 && cells == 0 && epoch == 0 && (array->obj->mode & DC_OO_STORED_SIZE) == 0 &&
 	    tx_rw_of(op) == NULL)
 		rc = listed_size(array->obj->cont->uuid, array->obj->oid, &cells);

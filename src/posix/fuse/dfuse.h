@@ -166,8 +166,8 @@ struct opened {
 	uint32_t mapped_drop_nr; /* requests for a drop of all pages that its job has yet to meet */
 	struct mapped_pages {    /* what was loaded or written back since the last fsync() */
 		uint64_t generation;
-		bool in_doubt; /* not all of it was under that delegation */
-		off_t written_off, written_end;
+		bool in_doubt;                  /* not all of it was under that delegation */
+		off_t written_off, written_end; /* these stay until their pages are dropped */
 	} mapped;
 	struct list zeroings;      /* see pages/zeroing.c */
 	uint64_t gap_off, gap_end; /* see pages/gap.c */

@@ -75,6 +75,8 @@ attrs_give(struct node *n, uint64_t asked_ns, const struct file_state *shown, st
 	node_stat_known(n, st);
 	if (shown != NULL && (uint64_t)st->st_size != shown->size) {
 		st->st_size = (off_t)shown->size;
+		st->st_blocks =
+		    (st->st_size + S_BLKSIZE - 1) / S_BLKSIZE; /* it must not look sparse */
 		timeout = 0;
 	}
 	if (S_ISREG(st->st_mode) && !size_answer(n, &st->st_size, asked_ns, shown != NULL))

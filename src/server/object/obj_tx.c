@@ -33,6 +33,7 @@
 #include "server/object/obj_ec_parts.h"
 #include "server/object/obj_quota.h"
 #include "server/object/wide/short.h"
+#include "server/object/wide/wide_internal.h"
 
 enum { DIRECT_RUN_MIN = 4096 }; /* bytes that are worth a transfer of their own */
 
@@ -415,6 +416,12 @@ work_at_epoch(struct obj_svc *svc, struct work *w, const struct tx_list *l, cons
 			   ? obj_short_punch_check(svc, in, cont, tx, &l->changes[i].punch, shard)
 			   : work_directory(svc, w, l, cont, tx, i, shard);
 
+	if (rc == 0 && l->ops[i].kind == TX_OP_UPDATE) {
+		struct obj_rw rw = l->changes[i].rw;
+
+		rw.head.shard = shard;
+		return obj_span_update(svc, cont, &rw);
+	}
 	if (rc == -DER_CSUM && dtx_mend_used(svc->dtx, cont, change_head(l, i)->oid, shard))
 		return -DER_AGAIN;
 	return rc;

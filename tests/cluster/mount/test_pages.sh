@@ -7,6 +7,7 @@ default_tests dirty_last_byte lock_gives_size shared_last_page unaligned_write_i
 default_tests shrunk_beside_writers async_writes_beside_reader appends_on_older_kernel
 default_tests neighbours_share_a_page mappings_take_turns
 default_tests mapping_restores_old_bytes mapping_without_copies copy_into_mapping fstat_refreshes_the_size
+full_tests turns_beside_dirty_pages rewritten_file_is_not_sparse
 full_tests scattered_changes_beside_writer successor_keeps_dirty_pages punch_beside_mapping mapping_without_descriptor
 full_tests mapping_beyond_the_hashes writes_run_in_parallel delegation_decides_caching stalled_write lockers_after_truncation
 
@@ -30,6 +31,8 @@ successor_keeps_dirty_pages() { pages; }
 punch_beside_mapping() { pages; }
 mapping_without_descriptor() { pages; }
 scattered_changes_beside_writer() { pages; }
+turns_beside_dirty_pages() { pages; }
+rewritten_file_is_not_sparse() { pages; }
 copy_into_mapping() { pages; }
 fstat_refreshes_the_size() { pages; }
 

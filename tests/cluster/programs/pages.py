@@ -352,6 +352,37 @@ def scattered_changes_beside_writer():
     assert stored[::4] == b"+" * (size // 4) and stored[500_001] == ord("o")
 
 
+def turns_beside_dirty_pages():
+    def store(fd):
+        low[::page] = os.urandom(16)
+        time.sleep(0.002)
+
+    page = mmap.PAGESIZE
+    here.write_bytes(b"-" * 256 * page)
+    low = mmap.mmap(opened(here), 16 * page)
+    mappings = [mmap.mmap(opened(path), page, offset=255 * page) for path in (here, there)]
+    with beside(store):
+        for turn in range(20):
+            mappings[turn % 2][0] = turn % 2
+            mappings[turn % 2].flush()
+            assert there.read_bytes()[255 * page] == turn % 2
+
+
+def rewritten_file_is_not_sparse():
+    def rewrite(fd):
+        there.write_bytes(b"-" * (9 << 20))
+
+    own = opened(here, os.O_RDONLY)
+    with beside(rewrite):
+        for _ in range(400):
+            status = os.fstat(own)
+            assert status.st_blocks * 512 >= status.st_size
+            try:
+                assert os.lseek(own, 2 << 20, os.SEEK_DATA) == 2 << 20
+            except OSError as error:
+                assert error.errno == errno.ENXIO
+
+
 def punch_beside_mapping():
     def store(fd):
         mapping[0] = (mapping[0] + 1) % 256

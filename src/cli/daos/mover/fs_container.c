@@ -217,8 +217,8 @@ container_next_data(const struct fs_node *file, uint64_t off)
 	daos_off_t data = off;
 	int rc = dfs_seek(file->fs->dfs, file->obj, off, SEEK_DATA, &data);
 
-	if (rc == ENXIO)
-		rc = dfs_get_size(file->fs->dfs, file->obj, &data);
+	/* A file ends with data, so ENXIO means that it was truncated, and not that the rest is a
+	 * hole. */
 	return rc == 0 && data > off ? data : off;
 }
 

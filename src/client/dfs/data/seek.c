@@ -111,10 +111,29 @@ search(dfs_t *dfs, daos_obj_id_t oid, struct seeker *s, uint64_t *off)
 	return rc;
 }
 
+/* A hole of a file that has changed since `before` may be a step of a write or truncation. The read
+ * waits for one that is still in progress. */
+static bool
+hole_is_certain(dfs_t *dfs, dfs_obj_t *obj, daos_off_t off, const struct stat *before)
+{
+	daos_size_t got = 0;
+	struct stat st;
+	char byte = 0;
+
+	if (dfs->epoch != 0)
+		return true;
+	if (io_buffer(dfs, obj, &byte, 1, off, &got, false, NULL) == 0 && (got == 0 || byte != 0))
+		return false;
+	return dfs_ostat(dfs, obj, &st) == 0 && st.st_size == before->st_size &&
+	       st.st_ctim.tv_sec == before->st_ctim.tv_sec &&
+	       st.st_ctim.tv_nsec == before->st_ctim.tv_nsec;
+}
+
 int
 dfs_seek(dfs_t *dfs, dfs_obj_t *obj, daos_off_t off, int whence, daos_off_t *ret_off)
 {
 	struct seeker s = {.data = whence == SEEK_DATA};
+	const daos_off_t from = off;
 	struct stat st;
 	bool dense;
 	int rc = S_ISREG(obj->mode) ? delegs_settle_data(dfs, obj->inode) : EINVAL;
@@ -133,6 +152,10 @@ dfs_seek(dfs_t *dfs, dfs_obj_t *obj, daos_off_t off, int whence, daos_off_t *ret
 		rc = search(dfs, inode_array(obj->inode), &s, &off);
 	else if (!s.data)
 		off = s.size;
+	if (rc == 0 && s.data && off > from && !hole_is_certain(dfs, obj, from, &st))
+		off = from;
+	else if (rc == 0 && !s.data && off == from && !hole_is_certain(dfs, obj, from, &st))
+		off += s.chunk_bytes - off % s.chunk_bytes;
 	*ret_off = off < s.size ? off : s.size;
 	return rc == 0 && s.data && off >= s.size ? ENXIO : rc;
 }

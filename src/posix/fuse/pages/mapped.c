@@ -66,15 +66,39 @@ drops_run(void *arg)
 	node_close(n);
 }
 
-/* The kernel stores dirty pages one at a time before it drops them. A program that has any is not
- * at the end of its turn, so the first writeback ends the wait. */
+/* The range stays on record meanwhile, so that the msync() of another process waits too. */
+static int
+written_pages_drop(struct node *n)
+{
+	struct opened *o = n->opened;
+	struct mapped_pages m;
+	uint64_t written_ns;
+	int rc;
+
+	dfuse_lock(n->vol->d);
+	m = o->mapped;
+	written_ns = o->written_back_ns;
+	dfuse_unlock(n->vol->d);
+	rc = m.written_end != 0 ? pages_evict(n, m.written_off, m.written_end - m.written_off) : 0;
+	dfuse_lock(n->vol->d);
+	if (rc == 0 && written_ns == o->written_back_ns && m.written_off == o->mapped.written_off &&
+	    m.written_end == o->mapped.written_end)
+		o->mapped.written_end = 0;
+	dfuse_unlock(n->vol->d);
+	return rc;
+}
+
+/* The kernel stores dirty pages one at a time before it drops them, which can take minutes. The
+ * first writeback therefore ends the wait for the pages that were only read. */
 static int
 pages_drop(struct node *n)
 {
+	int rc = written_pages_drop(n);
 	const uint64_t began_ns = dfuse_now_ns();
 	struct opened *o = n->opened;
-	int rc = 0;
 
+	if (rc != 0)
+		return rc;
 	dfuse_lock(n->vol->d);
 	if (o->mapped_drop_nr == 0 && (rc = job_start(drops_run, n)) == 0) {
 		o->handle_nr++;
@@ -100,7 +124,8 @@ mapping_synced(struct node *n)
 
 	dfuse_lock(n->vol->d);
 	m = n->opened->mapped;
-	n->opened->mapped = (struct mapped_pages){0};
+	n->opened->mapped.generation = 0;
+	n->opened->mapped.in_doubt = false;
 	may_be_mapped = n->paged && n->opened->mapper_nr > 0;
 	if (m.generation == 0)
 		m.generation = n->opened->mapped_generation;
@@ -108,9 +133,7 @@ mapping_synced(struct node *n)
 	if (!may_be_mapped)
 		return 0;
 	if (!others_may_write(n->vol) || !n->vol->dfs->delegates || n->vol->dfs->delegs == NULL)
-		return m.written_end != 0
-			   ? pages_evict(n, m.written_off, m.written_end - m.written_off)
-			   : 0;
+		return written_pages_drop(n);
 	generation = pages_generation(n, true);
 	if (m.in_doubt || generation == 0 || generation != (m.generation ?: n->generation))
 		return pages_drop(n);

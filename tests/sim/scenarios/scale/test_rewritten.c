@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "client/array/merge.h"
+#include "client/lib/for_dfs.h"
 #include "cluster.h"
 
 enum {
@@ -146,6 +147,23 @@ sparse_run(struct scene *s, bool punches, bool overwrites)
 	SC_CHECK(sc_join(&s->sc, 3 * SC_SEC));
 }
 
+/* An append across chunks is a transaction, which has to end the span of the truncation too. */
+static void
+append_run(struct scene *s)
+{
+	uint8_t buf[PIECE_CELLS] = {FILLER};
+	d_iov_t iov = {buf, sizeof(buf), sizeof(buf)};
+	uint64_t began_ns = sim_now_ns(s->sc.sim);
+
+	sc_use(&s->sc, 0);
+	SC_RC(daos_array_set_size(s->writer, DAOS_TX_NONE, 0, NULL));
+	fill(s, 2 * CHUNK_CELLS - 2, 2 * CHUNK_CELLS - 1);
+	SC_RC(dc_array_append(s->writer, &(d_sg_list_t){.sg_nr = 1, .sg_iovs = &iov}, NULL, NULL,
+			      NULL));
+	SC_CHECK(transfer(s->writer, buf, 0, 1, false) == 1 && buf[0] == 0);
+	SC_CHECK(sim_now_ns(s->sc.sim) - began_ns < 3 * SC_SEC);
+}
+
 struct merger {
 	daos_handle_t oh;
 	uint8_t parity, data[CELLS_MAX], original[CELLS_MAX];
@@ -211,6 +229,7 @@ run(uint64_t seed, daos_oclass_id_t class, bool degraded)
 	sparse_run(&s, false, false);
 	sparse_run(&s, false, true);
 	merges_run(&s);
+	append_run(&s);
 	for (int c = 0; c < 2; c++) {
 		sc_use(&s.sc, c);
 		SC_RC(daos_array_close(c == 0 ? s.writer : s.reader, NULL));
