@@ -154,7 +154,7 @@ merge_in_tx(struct merge *m)
 		rc = attempt < TX_ATTEMPT_NR ? daos_tx_restart(m->th, NULL) : -DER_AGAIN;
 	}
 	daos_tx_close(m->th, NULL);
-	return rc == -DER_OVERFLOW ? -DER_AGAIN : rc; /* it has too many chunks */
+	return rc;
 }
 
 daos_epoch_t
@@ -181,5 +181,8 @@ dc_array_merge(daos_handle_t oh, const void *data, const void *original, daos_of
 	struct merge m = {.oh = oh, .data = data, .original = original, .off = off, .len = len};
 	int rc = op_run(NULL, merge_op, &m, sizeof(m));
 
-	return rc == -DER_AGAIN ? merge_in_tx(&m) : rc;
+	if (rc == -DER_AGAIN)
+		rc = merge_in_tx(&m);
+	/* A shorter range has fewer chunks and extents. */
+	return rc == -DER_OVERFLOW || rc == -DER_REC2BIG ? -DER_AGAIN : rc;
 }
