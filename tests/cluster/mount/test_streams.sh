@@ -73,7 +73,7 @@ if sys.argv[2] == "pydaos":
     from pydaos.fsspec import DaosFileSystem
     file = DaosFileSystem().open("tank/home/zeros")
 else:
-    file = open(sys.argv[1], "rb" if sys.argv[2] == "pages" else "r+b", 0)
+    file = open(sys.argv[1], {"pages": "rb", "mount": "a+b", "library": "r+b"}[sys.argv[2]], 0)  # a+ bypasses the page cache
 for run in random.Random(1).sample(range(500 // records // stride), runs):
     for record in range(records):
         file.seek((run * records + record) * stride * 47008 + 1)
