@@ -97,7 +97,9 @@ session_renew(struct op *op, struct cont *cont, uint64_t id, uint32_t max_age_ms
 		rc = -DER_EVICTED;
 	} else {
 		rc = rc == 0 ? answer_note_locked(s, rep, sent_ns) : rc;
-		s->asked_ns = xs_now_ns(op->ctx->xs);
+		/* A late answer may be too old to rely on although the agent is not silent. The
+		 * next request then need not wait. */
+		s->asked_ns = rc == 0 && s->sure_ns > sent_ns ? sent_ns : xs_now_ns(op->ctx->xs);
 	}
 	pthread_mutex_unlock(cont->lock);
 	client_hold_drop(cont->client, &hold);

@@ -486,14 +486,44 @@ evicted_while_away(uint64_t seed)
 	site_close(s);
 }
 
+static void co_fn
+session_ask(void *arg)
+{
+	struct worker *w = arg;
+	uint64_t session;
+
+	SC_RC(dc_session_get(w->process.coh, &session));
+	w->turn_nr++;
+}
+
+/* A renewal that has waited long for the service does not mean that the agent is silent. */
+static void
+late_answer(uint64_t seed)
+{
+	struct site *s = site_open(seed);
+	struct worker *w = worker_use(s, 0);
+	uint64_t session;
+
+	SC_RC(dc_session_get(w->process.coh, &session));
+	for (uint32_t i = 0; i < ENGINE_NR; i++)
+		sc_crash(&s->sc, i);
+	sim_run_for(s->sc.sim, 8 * SC_SEC);
+	process_spawn(&w->process, session_ask, w);
+	sim_run_for(s->sc.sim, 8 * SC_SEC);
+	for (uint32_t i = 0; i < ENGINE_NR; i++)
+		sc_start(&s->sc, i);
+	sim_run_for(s->sc.sim, 20 * SC_SEC);
+	SC_CHECK(w->turn_nr == 1);
+	site_close(s);
+}
+
 int
 main(int argc, char **argv)
 {
-	static const struct sc_scene scenes[] = {{"fence_lasts", fence_lasts},
-						 {"unwanted", unwanted},
-						 {"evicted_while_away", evicted_while_away},
-						 {"random_faults", random_faults},
-						 {NULL, NULL}};
+	static const struct sc_scene scenes[] = {
+	    {"fence_lasts", fence_lasts},     {"unwanted", unwanted},
+	    {"late_answer", late_answer},     {"evicted_while_away", evicted_while_away},
+	    {"random_faults", random_faults}, {NULL, NULL}};
 
 	sc_run_scenes(argc, argv, 4, scenes);
 	return 0;
