@@ -22,7 +22,7 @@ enum {
 
 /* The operation number of parity that a member has encoded without the other parity members
  * (ec_encode.c). Its repairs have the following numbers. */
-enum { EC_OP_ALONE = (VOS_OP_ENCODING + VOS_OP_ENCODING_END) / 2 };
+enum { EC_OP_ALONE = VOS_OP_ENCODING_APART };
 
 static inline bool
 ec_op_is_alone(uint32_t op)

@@ -10,6 +10,8 @@
 /* The operation number of an update that stores existing data in another form. The following
  * numbers are those of its repairs. Releases before format version 12 must never meet it. */
 enum { VOS_OP_ENCODING = 14 << 10, VOS_OP_ENCODING_END = 15 << 10 };
+/* The numbers from here on are for encodings that may share their epoch with a neighbour. */
+enum { VOS_OP_ENCODING_APART = (VOS_OP_ENCODING + VOS_OP_ENCODING_END) / 2 };
 
 static inline bool
 vos_op_is_encoding(uint32_t op)

@@ -482,6 +482,48 @@ all_rebuilt(uint64_t seed)
 	world_close(w);
 }
 
+/* A parity member that copies from the data members encodes all stripes of a snapshot at one epoch.
+ * Each stripe must keep its own extent list, also after VOS aggregation and in further copies. */
+static void
+same_epoch(uint64_t seed)
+{
+	struct world *w = world_open(seed, &shapes[seed % 2]);
+	const uint32_t stripe = w->rec_nr / 2, p = w->shape->p;
+	uint32_t nodes[SC_ENGINES_MAX]; /* the parity members come first */
+	struct io io;
+
+	io_init(&io, w, 0, 0, 0);
+	SC_CHECK(sc_members(&w->sc, w->oid, &io.dkey, nodes) > p);
+	for (uint32_t d = 0; d < DKEY_NR; d++) /* the holes over these replicas will stay */
+		put(w, d, stripe - 200, 400, false);
+	snapshot(w, &w->snap[1]);
+	for (uint32_t m = 0; m < p; m++)
+		sc_crash(&w->sc, nodes[m]);
+	for (uint32_t d = 0; d < DKEY_NR; d++) {
+		put(w, d, 0, stripe - d % 2 * 100, false);
+		put(w, d, stripe, CELL_REC - d / 4 * 100, false);
+		put(w, d, stripe + CELL_REC, CELL_REC - d / 2 * 300, false);
+	}
+	snapshot(w, &w->snap[0]);
+	for (uint32_t m = 0; m < p; m++) {
+		sc_start(&w->sc, nodes[m]);
+		pass(w, REST_S);
+	}
+	SC_CHECK(sc_wait_whole(&w->sc, "tank", 120 * SC_SEC));
+	pass(w, MERGED_S);
+	check_all(w);
+	sc_crash(&w->sc, nodes[1]);
+	SC_CHECK(sc_wait_one_lacks(&w->sc, "tank", 120 * SC_SEC));
+	sc_wipe(&w->sc, nodes[1]);
+	sc_start(&w->sc, nodes[1]);
+	SC_CHECK(sc_wait_whole(&w->sc, "tank", 120 * SC_SEC));
+	check_all(w);
+	SC_RC(daos_obj_verify(w->coh, w->oid, DAOS_EPOCH_MAX));
+	scrub(w, 5);
+	rebuild(w, nodes[p]);
+	world_close(w);
+}
+
 /* An array whose encoded records are all punched is gone at once, as a replicated one is. */
 static void
 emptied(uint64_t seed)
@@ -503,11 +545,9 @@ emptied(uint64_t seed)
 int
 main(int argc, char **argv)
 {
-	static const struct sc_scene scenes[] = {{"random", random_changes},
-						 {"log", slow_log},
-						 {"rebuilt", all_rebuilt},
-						 {"emptied", emptied},
-						 {0}};
+	static const struct sc_scene scenes[] = {
+	    {"random", random_changes}, {"log", slow_log},    {"rebuilt", all_rebuilt},
+	    {"same-epoch", same_epoch}, {"emptied", emptied}, {0}};
 
 	sc_run_scenes(argc, argv, 2, scenes);
 	return 0;

@@ -8,6 +8,7 @@
 
 #include "base/err.h"
 #include "base/log.h"
+#include "store/vos/vos_modified.h"
 
 /* --- what may merge ------------------------------------------------------------------------- */
 
@@ -40,6 +41,18 @@ punch_between(const struct vos_punches *p, const struct mver *a, const struct mv
 	return vos_punch_after(p, lo, &after) && vos_ord_cmp(after, hi) <= 0;
 }
 
+/* Tell whether a version must not grow beyond its stripe. Several stripes can be encoded at one
+ * epoch, each with its own extent list, and VOS does not know where a stripe ends. */
+static bool
+is_of_one_stripe(const struct mseg *s, const struct mver *v)
+{
+	uint32_t op = vos_ver_ord(&v->df).op;
+
+	if (v->df.kind == VOS_VER_PUNCH)
+		return op >= VOS_OP_ENCODING_APART && op < VOS_OP_ENCODING_END;
+	return s->start >= VOS_EXACT_IDX && op >= VOS_OP_ENCODING;
+}
+
 bool
 vos_mergeable(const struct vos_trim *trim, const struct window *w, const struct vos_punches *p,
 	      const struct mseg *a, const struct mseg *b)
@@ -57,6 +70,8 @@ vos_mergeable(const struct vos_trim *trim, const struct window *w, const struct 
 		    punch_between(p, x, y))
 			return false;
 		if ((x->df.op_kept | y->df.op_kept) & VOS_VER_KEPT)
+			return false;
+		if (is_of_one_stripe(a, x))
 			return false;
 		if ((a->start >= VOS_EXACT_IDX || x->df.kind == VOS_VER_PUNCH) &&
 		    vos_ord_cmp(vos_ver_ord(&x->df), vos_ver_ord(&y->df)) != 0)
