@@ -5,15 +5,18 @@ import concurrent.futures
 import contextlib
 import errno
 import gzip
+import io
 import lzma
 import multiprocessing
 import os
 import pathlib
 import pickle
 import random
+import signal
 import subprocess
 import sys
 import tempfile
+import threading
 import unittest
 from unittest import mock
 
@@ -122,7 +125,7 @@ class Files(unittest.TestCase):
     def test_exception_behind_wrappers(self):
         url = f"daos://{self.top}/f"
         self.fs.pipe(url, b"old")
-        for number, opener in enumerate((lambda: fsspec.open(url, "wb"), lambda: fsspec.open(url, "w"), lambda: self.fs.open(url, "a"),
+        for number, opener in enumerate((lambda: fsspec.open(url, "wb"), lambda: fsspec.open(url, "w"), lambda: self.fs.open(url, "w"),
                                          lambda: fsspec.open(url, "wt", compression="gzip"),
                                          lambda: self.fs.open(url, "wb", compression="gzip"))):
             with self.subTest(number):
@@ -141,7 +144,7 @@ class Files(unittest.TestCase):
                 file.write(" twice")
         self.assertEqual(self.fs.cat(url), b"completed twice")
 
-    def test_append_keeps_what_was_flushed(self):
+    def test_append_keeps_what_was_written(self):
         for number, opener in enumerate((self.fs.open, fsspec.open) * 2):
             url, log = f"daos://{self.top}/{number}", self.mounted / str(number)
             with self.assertRaises(ZeroDivisionError), opener(url, "ab" if number < 2 else "a") as file:
@@ -152,8 +155,39 @@ class Files(unittest.TestCase):
                         other.write("| ")
                 file.write(b"half" if number < 2 else "half")
                 1 / 0
-            self.assertTrue(log.read_text() == f"one | {'two ' * 20000}| three | ")
+            self.assertTrue(log.read_text() == f"one | {'two ' * 20000}| three | half")
         self.assertEqual(len(os.listdir(self.mounted)), 4)
+
+    def test_append_behind_a_buffered_writer(self):
+        with self.assertRaises(ZeroDivisionError), io.BufferedWriter(self.fs.open(f"{self.top}/f", "ab")) as file:
+            file.write(b"flushed")
+            file.flush()
+            1 / 0
+        self.assertEqual(self.fs.cat(f"{self.top}/f"), b"flushed")
+
+    def test_append_goes_on_after_ctrl_c(self):
+        def interrupt(step):
+            def interrupted():
+                delattr(file, step)
+                signal.pthread_kill(threading.main_thread().ident, signal.SIGINT)
+                return getattr(file, step)()
+            setattr(file, step, interrupted)
+
+        self.addCleanup(signal.signal, signal.SIGINT, signal.signal(signal.SIGINT, signal.default_int_handler))
+        file, written = self.fs.open(f"{self.top}/f", "ab"), b""
+        for step, call in ("_store_rest", file.flush), ("_look", file.flush), ("_target", file.close):
+            written += step.encode()
+            file.write(step.encode())
+            interrupt(step)
+            self.assertRaises(KeyboardInterrupt, call)
+            self.assertEqual(self.fs.cat(f"{self.top}/f"), written)
+        self.assertRaises(ValueError, file.write, b"closed")
+
+    def test_append_when_a_thread_cannot_start(self):
+        with self.fs.open(f"{self.top}/f", "ab") as file, mock.patch("_thread.start_new_thread", side_effect=[RuntimeError]):
+            file.write(b"line")
+            file.flush()
+            self.assertEqual((self.mounted / "f").read_bytes(), b"line")
 
     def test_append_flushed_in_other_ways(self):
         url = f"daos://{self.top}/f"

@@ -46,7 +46,3 @@ class Compression:
 
     def may_be_unfinished(self) -> bool:
         return self.is_unfinished() or self._head.startswith(_PASS_FLUSH)
-
-    def hides_flush(self) -> bool:
-        """Tell whether the compressor is one that does not pass `flush()` on to its file."""
-        return self._head.startswith(_XZ) or _BZ2.match(self._head) is not None

@@ -8,21 +8,23 @@ import stat
 import sys
 import threading
 import warnings
+from collections import deque
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
-from types import FrameType
-from typing import Any
+from functools import partial
+from typing import Any, Callable
 
 from fsspec.spec import AbstractBufferedFile
 
 from . import _native
 from ._compressed import Compression
 from ._mount import Mount, Stat
+from ._signals import Result, uninterrupted
 from ._streams import CALL_BYTES, GATHER_BYTES, MIB, BufferedReader, Options, Reader, WriteBuffer, bytes_of
 
 _WITH_EXCEPT_START = dis.opmap["WITH_EXCEPT_START"]
 _APPEND_BYTES = MIB  # per transaction, as through a mount
-_WRAPPERS = {"pydaos", "fsspec", "contextlib", "codecs", "gzip", "compression", "lz4", "zstandard", "pandas"}  # they flush when they close
+_QUEUE_BYTES = MIB
 
 
 def _reopen(fs: Any, path: str, version: tuple[int, float], position: int, options: dict[str, Any]) -> Any:
@@ -66,23 +68,16 @@ class CachedFile(AbstractBufferedFile):
         return _reopen, (self.fs, self.path, self.raw.version(), self.tell(), self._options)
 
 
-def _failing_exit() -> list[FrameType] | None:
-    """Return the callers up to the `__exit__` of a block that an exception leaves, or None if there is no such block.
+def _failing_exit() -> bool:
+    """Tell whether a caller is the `__exit__` of a block that an exception leaves.
 
     Text wrappers, compressors and `fsspec.open()` call `close()` from there without passing the exception on. `sys.exc_info()`
     alone would also be set in an `except` clause that completes the file.
     """
-    callers, frame = [], sys._getframe().f_back
+    frame = sys._getframe().f_back
     while frame is not None and frame.f_code.co_code[frame.f_lasti] != _WITH_EXCEPT_START:
-        callers.append(frame)
         frame = frame.f_back
-    return callers if frame is not None else None
-
-
-def _only_close(callers: list[FrameType]) -> bool:
-    """Tell whether these callers of `flush()` are all wrappers that close. The program's own code and callbacks may mean it."""
-    return bool(callers) and all(frame.f_globals.get("__name__", "").partition(".")[0] in _WRAPPERS
-                                 and frame.f_code.co_name != "_exit_wrapper" for frame in callers)
+    return frame is not None
 
 
 class WriteFile(WriteBuffer):
@@ -244,39 +239,58 @@ class AppendFile(UpdateFile):
 
     Only a program that reads or truncates needs the old contents. After a truncation the file is replaced as in mode `r+`.
     A compressed stream is appended only as a whole, because half of one would make all later data unreadable.
+    A small write only joins a queue. All other work happens in `_run()`, where no signal handler can leave it half done.
     """
 
     _loads_at_once = False
 
     def __init__(self, mount: Mount, path: str, options: Options) -> None:
         self._truncated = self._flushed = False
-        self._flush_waits = False  # for the end of a compressed stream
+        self._busy_thread = 0
+        self._ending = self._flush_wanted = False
+        self._queue: deque[bytes] = deque()
+        self._queued_bytes = 0  # an estimate, because no lock protects it
         self._compression = Compression()
         self._locks: dict[int, threading.RLock] = {}  # by process, because a thread may have the lock during a fork
-        self._late: list[bytes] | None = None  # during a flush: what signal handlers have written
         super().__init__(mount, path, options)
         self._stored_bytes = self._bytes
 
-    def _lock(self) -> threading.RLock:
-        """Return the lock for the threads of this process. A forked child first gets a hidden file of its own."""
+    def _is_nested(self) -> bool:
+        return self._busy_thread == threading.get_ident() and self._pid == os.getpid()
+
+    def _run(self, call: Callable[[], Result]) -> Result:
+        """Write the queue and make the call, for one thread at a time."""
+        return call() if self._is_nested() else uninterrupted(lambda: self._run_locked(call))
+
+    def _run_locked(self, call: Callable[[], Result]) -> Result:
         pid = os.getpid()
-        lock = self._locks.get(pid) or self._locks.setdefault(pid, threading.RLock())
-        if self._pid != pid:
-            with lock:
-                if self._pid != pid and self._open is not None:
-                    self._leave_parent()
-        return lock
+        with self._locks.get(pid) or self._locks.setdefault(pid, threading.RLock()):
+            if self._pid != pid and self._open is not None:
+                self._leave_parent()
+            try:
+                self._busy_thread = threading.get_ident()
+                self._write_queue()
+                result = call()
+                while self._flush_wanted:  # a finalizer may write and flush during a flush
+                    self._flush_wanted = False
+                    self._write_queue()
+                    self._publish_and_continue()
+                return result
+            finally:
+                self._busy_thread = 0
 
     def _leave_parent(self) -> None:
-        """The child inherits what is buffered in memory, as with a local file, unless the parent was flushing it."""
-        place, parent_flushes = (self._opened()[0], self._final_name), self._late is not None
-        self._open = self._behind = self._late = None
+        """Give a forked child its own hidden file. It inherits what is buffered in memory, unless the parent was storing that."""
+        place, parent_flushes = (self._opened()[0], self._final_name), self._busy_thread != 0
+        self._open = self._behind = None
+        self._busy_thread, self._flush_wanted = 0, False
         self._pid, self._loaded = os.getpid(), False
         try:
             if not parent_flushes and (self._truncated or self._bytes - self._gathered_bytes > self._old_bytes):
                 raise OSError(errno.EBUSY, "The parent process has unflushed changes; call flush() before the fork", self.name)
             self._create_hidden(place)
             if parent_flushes:
+                self._queue.clear()
                 self._look()
                 self._truncated, self._stored_bytes, self._gathered_bytes = False, self._bytes, 0
             self._bytes = self._old_bytes + self._gathered_bytes
@@ -285,43 +299,52 @@ class AppendFile(UpdateFile):
             raise
 
     def seek(self, offset: int, whence: int = os.SEEK_SET) -> int:
-        with self._lock():
-            return super().seek(offset, whence)
+        return self._run(partial(super().seek, offset, whence))
+
+    def tell(self) -> int:
+        return self._run(super().tell)
+
+    def _write_at_end(self, view: memoryview) -> int:
+        super().seek(0, os.SEEK_END)
+        self._compression.note(view)
+        return super().write(view)
+
+    def _write_queue(self) -> None:
+        self._queued_bytes = 0
+        pieces = [self._queue.popleft() for _ in range(len(self._queue))]
+        if pieces and self._open is not None:
+            self._write_at_end(memoryview(b"".join(pieces)))
 
     def write(self, data: Any) -> int:
         view = bytes_of(data)
-        with self._lock():
-            if self._late is not None:
-                self._late.append(bytes(view))
-                return len(view)
-            super().seek(0, os.SEEK_END)
-            self._compression.note(view)
-            return super().write(view)
+        nr = len(view)
+        if nr >= GATHER_BYTES:
+            return self._run(partial(self._write_at_end, view))
+        if self._queued_bytes >= _QUEUE_BYTES or self._pid != os.getpid():
+            self._run(self._opened)
+        self._queued_bytes += nr
+        self._queue += (bytes(view),)  # a handler could run after a call of append(), and io.BufferedWriter would repeat the data
+        if self._ending or self._open is None:
+            self._run(self._opened)
+        return nr
 
     def _has_changes(self) -> bool:
         return self._truncated or self._bytes > self._old_bytes
 
     def flush(self) -> None:
         super().flush()
-        if not self.autocommit or self._pid != os.getpid():  # a child that has written nothing
-            return
-        if sys.exc_info()[1] not in (None, self._handled) and _only_close(_failing_exit() or []):
-            return
-        with self._lock():
-            while self._open is not None and self._late is None and self._has_changes():
-                self._flushed, self._flush_waits = True, self._compression.may_be_unfinished()
-                if self._flush_waits:
-                    return
-                late: list[bytes] = []
-                self._late = late
-                try:
-                    self._publish_and_continue()
-                finally:
-                    self._late = None
-                if late:
-                    self.write(b"".join(late))
+        if self.autocommit and self._pid == os.getpid():  # not in a child that has written nothing
+            self._run(self._want_flush)
+
+    def _want_flush(self) -> None:
+        if self._failure is not None and self.closed:  # another thread's flush has failed with this thread's data
+            raise self._failure
+        self._flush_wanted = True
 
     def _publish_and_continue(self) -> None:
+        if self._open is None or not self._has_changes() or self._compression.may_be_unfinished():
+            return
+        self._flushed = True
         position = self.tell() if self.tell() != self._bytes else None
         place = self._opened()[0], self._final_name
         with self._settled() as hidden:
@@ -337,32 +360,45 @@ class AppendFile(UpdateFile):
         if self._pid != os.getpid() and (error is not None or self._open is None):
             self.discard()
             return
-        with self._lock():
-            if self._late is not None:
-                raise RuntimeError(f"a signal handler cannot close {self.name} during a flush")
-            may_be_flushed = self._flush_waits or (self._compression.hides_flush() and self.autocommit and self._open is not None)
-            if self._flushed and self._failure is None and not self._has_changes():
-                self.discard()
-            elif may_be_flushed and not self._compression.is_unfinished():
-                super()._end(None)
-            else:
-                drops = self._open is not None and error is not None and not isinstance(error, GeneratorExit)
-                super()._end(error)
-                if drops and may_be_flushed:
-                    warnings.warn(f"An exception has dropped the compressed data for {self.name}, also what was flushed",
-                                  RuntimeWarning, stacklevel=1)
+        if self._is_nested():
+            raise RuntimeError(f"a finalizer cannot close {self.name} during a flush")
+        self._ending = True
+        self._run(partial(self._finish, None if isinstance(error, GeneratorExit) else error))
+
+    def _finish(self, error: BaseException | None) -> None:
+        """Keep what was written, as a local file does, also if `error` leaves the `with` block."""
+        if not self.autocommit or self._open is None:
+            super()._end(error)
+        elif self._flushed and not self._has_changes():
+            self.discard()
+        elif error is not None and self._compression.is_unfinished():
+            self.discard()
+            warnings.warn(f"An exception has dropped the unfinished compressed data for {self.name}", RuntimeWarning, stacklevel=1)
+        else:
+            super().commit()
+
+    def commit(self) -> None:
+        self._ending = True
+        self._run(super().commit)
+
+    def read(self, size: int | None = -1) -> bytes:
+        return self._run(partial(super().read, size))
+
+    read1 = read
 
     def readinto(self, buffer: Any) -> int:
-        with self._lock():
+        def load_and_read() -> int:
             self._load()
-            return super().readinto(buffer)
+            return WriteFile.readinto(self, buffer)
+        return self._run(load_and_read)
 
     def truncate(self, size: int | None = None) -> int:
-        with self._lock():
+        def load_and_truncate() -> int:
             self._load()
-            size = super().truncate(size)
-            self._truncated |= size < self._old_bytes
-            return size
+            new_bytes = WriteFile.truncate(self, size)
+            self._truncated |= new_bytes < self._old_bytes
+            return new_bytes
+        return self._run(load_and_truncate)
 
     def _target(self) -> _native.File:
         """Open the file in its directory, which may have been renamed. Create it if it has gone, as a rotated log has."""
