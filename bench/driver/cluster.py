@@ -100,6 +100,10 @@ class Cluster:
 
     # -- the storage
 
+    def storage(self, rank: int) -> str:
+        return (f"  - class: file\n    scm_mount: {self.path(f's{rank}', 'scm')}\n"
+                f"  - class: file\n    bdev_list: [{self.path(f's{rank}', 'nvme')}]\n")
+
     def mount_tiers(self) -> None:
         """Before the start: each tier gets a file system of its own, which can be frozen."""
         for path in (self.path(f"s{rank}", tier) for rank in range(self.server_nr) for tier in ("scm", "nvme")):
@@ -140,8 +144,7 @@ class Cluster:
             self.configure(f"s{rank}", "server", (
                 f"{self.SERVER_KEYS}mgmt_svc_replicas: [{first}]\ncontrol_iface: eth0\nfault_path: /s{rank}\nengines:\n"
                 f"- targets: 1\n  rank: {rank}\n  fabric_iface: eth0\n  fabric_iface_port: {FABRIC_PORT}\n  storage:\n"
-                f"  - class: file\n    scm_mount: {self.path(f's{rank}', 'scm')}\n"
-                f"  - class: file\n    bdev_list: [{self.path(f's{rank}', 'nvme')}]\n"))
+                + self.storage(rank)))
             self.start_server(rank)
         self.spawn(CLIENT, "daos_agent", "-o", self.path("agent.yml"))
         wait_for("the start of the system", self.is_healthy)

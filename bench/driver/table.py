@@ -22,6 +22,7 @@ GROUPS = {
     "rebuild": "three ranks rebuild the data of a fourth: large files, small files, and beside a client",
     "failover": "the longest pause of a writer on three replicas while one of five servers fails",
     "fair": "two users on a busy drive, limits of rates, and one user alone",
+    "saturated": "the servers' CPU time with deep queues on block devices, over TCP, until they are idle again",
     "salvage": "the time and memory of a repair after a loss",
     "takeover": "the pause while dfuse is replaced",
     "usage": "what quotas cost and how exact they are; how fast a user learns who uses the space; find and du; two users on one target",
