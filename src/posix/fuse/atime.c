@@ -24,9 +24,7 @@ store_soon(struct volume *vol)
 {
 	if (!dfs_atimes_want_tending(vol->dfs))
 		return;
-	dfuse_lock(vol->d);
 	vol->refs += job_start(store, vol) == 0;
-	dfuse_unlock(vol->d);
 }
 
 void

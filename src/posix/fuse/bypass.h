@@ -13,20 +13,21 @@ struct dfuse;
 struct handle;
 struct node;
 
-/* Of a mount; under its lock. */
+/* Of a mount. */
 struct bypass {
 	uint64_t memory_bytes;    /* of the node */
 	struct il_shared *shared; /* NULL: the libraries are refused */
 	struct il_state *state;
 	int shm_id, state_shm_id;
-	struct guest *guests;
-	uint32_t file_nr;     /* records of shared->files that were ever used */
-	uint32_t *free_files; /* those among them that are free */
+	struct guest *_Atomic guests; /* only grows, under the mount's lock */
+	pthread_mutex_t files_lock;   /* of the next three */
+	uint32_t file_nr;             /* records of shared->files that were ever used */
+	uint32_t *free_files;         /* those among them that are free */
 	uint32_t free_nr;
 	struct creating *_Atomic creating[IL_MAILBOX_NR]; /* opened for that mailbox, or NULL */
 };
 
-/* Of an open node; under the mount's lock. */
+/* Of an open node; under its lock. */
 struct bypass_file {
 	struct il_file *file;      /* from the first adoption until the last release */
 	struct il_shared *segment; /* that has it; only its users adopt the file */
@@ -44,9 +45,9 @@ void bypass_init(struct dfuse *d);
 void bypass_fini(struct dfuse *d);
 /* A successor has resumed all open files, so the libraries may go on. */
 void bypass_resumed(struct dfuse *d);
-int bypass_segment_id_locked(const struct dfuse *d, const struct il_shared *segment);
+int bypass_segment_id(const struct dfuse *d, const struct il_shared *segment);
 /* NULL: the mount has no such segment. */
-struct il_shared *bypass_segment_by_id_locked(const struct dfuse *d, int id);
+struct il_shared *bypass_segment_by_id(const struct dfuse *d, int id);
 /* The segment of the requesting user, or NULL. With ret_id, a guest who has none gets one. */
 struct il_shared *bypass_segment(fuse_req_t req, int *ret_id);
 
@@ -88,7 +89,7 @@ void bypass_changed(fuse_req_t req, const struct il_mailbox *mailbox);
 
 /* --- bypass_files.c: open files --- */
 
-/* opener: from bypass_opener(). */
+/* Decide who does the I/O of a new handle, and save it. opener: from bypass_opener(). */
 void bypass_open(struct handle *h, struct il_mailbox *opener);
 /* file_idx: the record that the predecessor has given the file, or IL_FILE_NR. */
 void bypass_resume_locked(struct handle *h, int shm_id, uint32_t file_idx);
@@ -97,7 +98,8 @@ void bypass_release(struct handle *h);
 void bypass_page_io(struct node *n, bool cached);
 /* Call after the data or the mode of a node has changed. */
 void bypass_node_changed_locked(struct node *n);
-/* Call after the mount's holders have changed, or its handles that have lost something. */
+/* Call after the mount's holders have changed, or its handles that have lost something. Both need
+ * the mount's lock, and the second takes those of the nodes. */
 void bypass_holders_changed_locked(struct dfuse *d);
 void bypass_losses_changed_locked(struct dfuse *d);
 /* Call after the session of the node's locks has changed. */

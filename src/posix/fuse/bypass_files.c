@@ -11,21 +11,29 @@
 #include "posix/fuse/takeover/takeover.h"
 
 static struct il_file *
-file_alloc_locked(struct bypass *b, struct il_shared *segment)
+file_alloc(struct bypass *b, struct il_shared *segment)
 {
+	struct il_file *file = NULL;
+
+	pthread_mutex_lock(&b->files_lock);
 	if (b->free_nr > 0)
-		return &segment->files[b->free_files[--b->free_nr]];
-	return b->file_nr < IL_FILE_NR ? &segment->files[b->file_nr++] : NULL;
+		file = &segment->files[b->free_files[--b->free_nr]];
+	else if (b->file_nr < IL_FILE_NR)
+		file = &segment->files[b->file_nr++];
+	pthread_mutex_unlock(&b->files_lock);
+	return file;
 }
 
 static void
-file_free_locked(struct bypass *b, const struct il_shared *segment, struct il_file *file)
+file_free(struct bypass *b, const struct il_shared *segment, struct il_file *file)
 {
 	atomic_store(&file->ino, 0);
 	atomic_store(&file->contended, false);
 	atomic_store(&file->writer_nr, 0);
 	atomic_store(&file->moves, 0);
+	pthread_mutex_lock(&b->files_lock);
 	b->free_files[b->free_nr++] = (uint32_t)(file - segment->files);
+	pthread_mutex_unlock(&b->files_lock);
 }
 
 static void
@@ -68,13 +76,16 @@ bypass_holders_changed_locked(struct dfuse *d)
 		     d->home->holder_nr > 0 ? d->home->lock_session : 0);
 }
 
+static void
+handle_publish(struct handle *h, void *arg)
+{
+	publish_locked(h->node);
+}
+
 void
 bypass_losses_changed_locked(struct dfuse *d)
 {
-	struct list *pos;
-
-	list_for_each (pos, &d->handles)
-		publish_locked(list_entry(pos, struct handle, link)->node);
+	handles_visit(d, handle_publish, NULL);
 }
 
 /* Add a handle to the node's counts (delta 1), or take it away (-1). */
@@ -108,7 +119,7 @@ adopt_locked(struct handle *h, struct il_shared *segment, struct il_object *obje
 
 	if (h->user == HANDLE_DISOWNED || dfs_is_delaying(h->obj))
 		return false;
-	if (b->file == NULL && (b->file = file_alloc_locked(mount, segment)) != NULL) {
+	if (b->file == NULL && (b->file = file_alloc(mount, segment)) != NULL) {
 		b->segment = segment;
 		atomic_store(&b->file->written_ns, 0);
 		b->file->read_kib =
@@ -140,19 +151,21 @@ bypass_open(struct handle *h, struct il_mailbox *opener)
 	bypass_busy(n, 1);
 	if (opener != NULL && bypass_describe(n, &object) != 0)
 		opener = NULL;
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	count_locked(h, 1);
 	if (opener != NULL && adopt_locked(h, n->vol->d->bypass.shared, &object))
 		opener->object = object;
+	else
+		handle_save_locked(h);
 	/* Whoever opens the file reads it anew. */
 	bypass_node_changed_locked(n);
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 }
 
 void
 bypass_resume_locked(struct handle *h, int shm_id, uint32_t file_idx)
 {
-	struct il_shared *segment = bypass_segment_by_id_locked(h->node->vol->d, shm_id);
+	struct il_shared *segment = bypass_segment_by_id(h->node->vol->d, shm_id);
 	struct bypass *mount = &h->node->vol->d->bypass;
 	struct bypass_file *b = &h->node->opened->bypass;
 
@@ -181,7 +194,7 @@ bypass_release(struct handle *h)
 	struct node *n = h->node;
 	struct bypass_file *b = &n->opened->bypass;
 
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	count_locked(h, -1);
 	if (b->library_nr == 0 && b->written) {
 		b->written = false;
@@ -193,10 +206,10 @@ bypass_release(struct handle *h)
 	if (b->library_nr + b->kernel_nr == 0 && b->file != NULL) {
 		n->read_kib = b->file->read_kib;
 		n->read_parts = b->file->read_parts;
-		file_free_locked(&n->vol->d->bypass, b->segment, b->file);
+		file_free(&n->vol->d->bypass, b->segment, b->file);
 		b->file = NULL;
 	}
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	bypass_busy(n, -1);
 }
 
@@ -217,12 +230,13 @@ bypass_page_io(struct node *n, bool cached)
 {
 	struct il_file *file;
 
-	dfuse_lock(n->vol->d);
-	n->paged |= cached;
+	node_lock(n);
+	if (cached)
+		n->paged = true;
 	n->opened->bypass.page_io_nr++;
 	publish_locked(n);
 	file = n->opened->bypass.file;
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	writers_await(file);
 	bypass_writes_note(n);
 }
@@ -242,7 +256,7 @@ bypass_writes_note(struct node *n)
 {
 	uint64_t written_ns = 0;
 
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	/* A guest who may only read the file must not change its time. */
 	if (n->opened != NULL && n->opened->bypass.file != NULL &&
 	    (n->opened->bypass.written || n->opened->bypass.segment == n->vol->d->bypass.shared))
@@ -256,7 +270,7 @@ bypass_writes_note(struct node *n)
 		if (n->saved != NULL)
 			n->saved->own_ns = n->own_ns;
 	}
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 }
 
 double
@@ -305,9 +319,9 @@ ioctl_adopt(fuse_req_t req, struct il_shared *segment, struct handle *h, uint32_
 	}
 	if (h->user != HANDLE_DISOWNED && !stays_delayed(n) && delay_end(n) == 0 &&
 	    (!prepares || dfs_obj_prepare_array(h->obj) == 0) && bypass_describe(n, &object) == 0) {
-		dfuse_lock(n->vol->d);
+		node_lock(n);
 		adopted = adopt_locked(h, segment, &object);
-		dfuse_unlock(n->vol->d);
+		node_unlock(n);
 	}
 	if (adopted)
 		fuse_reply_ioctl(req, 0, &object, sizeof(object));
@@ -320,13 +334,13 @@ ioctl_disown(fuse_req_t req, struct handle *h)
 {
 	struct node *n = h->node;
 
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	count_locked(h, -1);
 	h->user = HANDLE_DISOWNED;
 	handle_save_locked(h);
 	count_locked(h, 1);
 	publish_locked(n);
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	fuse_reply_ioctl(req, 0, NULL, 0);
 }
 
@@ -343,15 +357,15 @@ pages_drop(struct dfuse *d, struct notice *notice)
 	uint32_t io_nr;
 	int rc;
 
-	dfuse_lock(d);
+	node_lock(n);
 	io_nr = n->opened->bypass.page_io_nr;
-	dfuse_unlock(d);
+	node_unlock(n);
 	rc = fuse_lowlevel_notify_inval_inode(d->session, node_id(n), 0, 0);
-	dfuse_lock(d);
+	node_lock(n);
 	if (rc == 0 && io_nr == n->opened->bypass.page_io_nr)
 		n->paged = false;
 	publish_locked(n);
-	dfuse_unlock(d);
+	node_unlock(n);
 	fuse_reply_ioctl(notice->req, 0, NULL, 0);
 }
 
@@ -362,10 +376,10 @@ caches_drop(fuse_req_t req, struct node *n)
 	struct page_drop *drop;
 	bool paged;
 
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	n->opened->bypass.written = true;
 	paged = n->paged;
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	if (!paged) {
 		node_attrs_drop(n);
 		node_outdated(n);
@@ -399,12 +413,12 @@ ioctl_write(fuse_req_t req, struct handle *h)
 		return;
 	}
 	mode = node_mode_within(n, SET_ID_LEASE_MS);
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	n->mode = mode;
 	publish_locked(n);
 	if (n->opened->bypass.file != NULL)
 		n->opened->bypass.file->write_ms = (uint32_t)(until_ns / MS_NS);
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	dfs_dup(n->vol->dfs, h->obj, O_RDWR, &obj);
 	caches_drop(req, n);
 	if (obj != NULL) {
@@ -425,13 +439,13 @@ ioctl_read(fuse_req_t req, struct handle *h)
 		dfs_obj_check(n->obj);
 	else
 		dfs_obj_cover(n->obj, true);
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	file = n->opened->bypass.file;
 	if (file != NULL && others_may_write(n->vol))
 		keep_data_locked(n, file);
 	if (file != NULL && !il_before(file->read_ms, IL_LEASE_MS))
 		file->refused_ms = il_now_ms() + IL_REFUSED_MS;
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	fuse_reply_ioctl(req, 0, NULL, 0);
 }
 

@@ -119,7 +119,7 @@ bypass_resumed(struct dfuse *d)
 }
 
 int
-bypass_segment_id_locked(const struct dfuse *d, const struct il_shared *segment)
+bypass_segment_id(const struct dfuse *d, const struct il_shared *segment)
 {
 	for (const struct guest *g = d->bypass.guests; g != NULL; g = g->next)
 		if (g->shared == segment)
@@ -128,7 +128,7 @@ bypass_segment_id_locked(const struct dfuse *d, const struct il_shared *segment)
 }
 
 struct il_shared *
-bypass_segment_by_id_locked(const struct dfuse *d, int id)
+bypass_segment_by_id(const struct dfuse *d, int id)
 {
 	for (const struct guest *g = d->bypass.guests; g != NULL; g = g->next)
 		if (g->shm_id == id)
@@ -143,6 +143,7 @@ bypass_init(struct dfuse *d)
 	pthread_mutexattr_t attr;
 	uint64_t cookie;
 
+	b->files_lock = BRIEF_LOCK;
 	b->memory_bytes = (uint64_t)sysconf(_SC_PHYS_PAGES) * getpagesize();
 	b->free_files = calloc(IL_FILE_NR, sizeof(*b->free_files));
 	if (b->free_files == NULL || getrandom(&cookie, sizeof(cookie), 0) != sizeof(cookie))
@@ -210,7 +211,8 @@ guest_get_locked(struct bypass *b, uid_t uid, bool create)
 	g->shared = segment_create(sizeof(*g->shared), uid, 0600, b->state->cookie, &g->shm_id);
 	if (g->shared != NULL) {
 		guest_save(g);
-		return b->guests = g;
+		b->guests = g;
+		return g;
 	}
 	free(g);
 	return NULL;

@@ -156,11 +156,13 @@ tentative_node(struct node *dir, struct il_object object, struct node **ret_node
 		return rc;
 	}
 	node_changed(dir);
-	dfuse_lock(dir->vol->d);
+	node_lock(*ret_node);
 	(*ret_node)->opened->bypass.tentative = true;
+	node_unlock(*ret_node);
+	node_lock(dir);
 	dir->direct_ns = dfuse_now_ns();
 	dir->echo = true;
-	dfuse_unlock(dir->vol->d);
+	node_unlock(dir);
 	return 0;
 }
 
@@ -198,9 +200,9 @@ bypass_name_pending(struct node *dir, const char *name)
 
 	if (n == NULL)
 		return false;
-	dfuse_lock(dir->vol->d);
+	node_lock(n);
 	pending = n->opened != NULL && n->opened->bypass.tentative;
-	dfuse_unlock(dir->vol->d);
+	node_unlock(n);
 	node_forget(n, 1);
 	return pending;
 }
@@ -278,11 +280,11 @@ change_finish(struct dfuse *d, const struct il_change *c)
 	}
 	dfs_dir_changed(dir->obj, c->time_ns);
 	tend_dir(dir);
-	dfuse_lock(d);
+	node_lock(dir);
 	dir->echo = !c->of_dir;
 	if (c->of_dir && dir->nlink > 1)
 		dir->nlink = 0; /* the subdirectories have to be counted again */
-	dfuse_unlock(d);
+	node_unlock(dir);
 	node_forget(dir, 1);
 }
 

@@ -132,7 +132,7 @@ delay_error(const struct handle *h)
 void
 op_fsyncdir(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_file_info *fi)
 {
-	struct node *dir = node_of(dfuse_of(req), ino);
+	struct node *dir = request_node();
 	int rc = datasync ? 0 : dir_times_store(dir->vol);
 
 	if (rc == 0 && dir->obj != NULL)

@@ -3,7 +3,7 @@
  *
  * A node stands for a file, directory or link that the kernel knows.
  * Each request runs as a job of libdaos (serve.c), so code here reads as if it blocked,
- * but must never hold the lock across a call that waits.
+ * but must never hold a lock across a call that waits. README.md has the order of the locks.
  */
 #ifndef POSIX_FUSE_DFUSE_H
 #define POSIX_FUSE_DFUSE_H
@@ -30,6 +30,7 @@
 #include "client/dfs/delegation/host.h"
 #include "posix/fuse/bypass.h"
 #include "posix/fuse/notify.h"
+#include "posix/fuse/shard.h"
 
 enum {
 	DFUSE_THREADS_DEFAULT = 64, /* or half of the processors, if that is less */
@@ -98,10 +99,9 @@ struct dfuse_conf {
 struct volume {
 	struct list link; /* of the mount's volumes, unless it has failed */
 	struct dfuse *d;
-	uint64_t refs; /* nodes and callers; under the lock */
+	_Atomic uint64_t refs; /* nodes and callers; the last goes under the mount's lock */
 	daos_handle_t poh, coh;
 	dfs_t *dfs;
-	struct node *frame; /* without dfs: its only node */
 	struct dfuse_cache cache;
 	ino_t ino_bits; /* set its inode numbers apart */
 	/* The same for its node ids and their generations, but equal on every mount. */
@@ -125,27 +125,28 @@ struct volume {
 	uint64_t rollback_ns, rollback_read_ns;
 };
 
-/* What a node has only while it is open. */
+/* What a node has only while it is open. It changes under the node's lock. */
 struct opened {
+	struct list handles; /* of a file, oldest first */
 	uint32_t handle_nr;
-	struct locks *locks;   /* NULL: there have been none */
-	int page_error;        /* of the last mapped page that could not be written */
-	uint64_t lock_session; /* in which this mount holds locks on it; 0: it holds none */
-	uint32_t lost_nr, lost_writer_nr;     /* handles that have lost something */
-	struct list turns;                    /* what is under way (write_turn.h), oldest first */
-	uint32_t reader_nr;                   /* handles that can be read or mapped */
-	uint32_t mapper_nr;                   /* of them, those that allow a writable mapping */
-	uint32_t cached_writer_nr, cached_nr; /* handles that are not direct */
-	uint32_t distrust_nr;                 /* calls of pages_distrust() */
-	_Atomic uint32_t drop_nr;             /* notifications about its pages that are under way */
-	uint32_t refresh_nr;                  /* requests that may be about to send one */
+	struct locks *locks;           /* NULL: there have been none */
+	int page_error;                /* of the last mapped page that could not be written */
+	_Atomic uint64_t lock_session; /* in which this mount holds locks on it; 0: it holds none */
+	_Atomic uint32_t lost_nr, lost_writer_nr; /* handles that have lost something */
+	struct list turns;          /* what is under way (write_turn.h), oldest first */
+	uint32_t reader_nr;         /* handles that can be read or mapped */
+	_Atomic uint32_t mapper_nr; /* of them, those that allow a writable mapping */
+	_Atomic uint32_t cached_writer_nr, cached_nr; /* handles that are not direct */
+	uint32_t distrust_nr;                         /* calls of pages_distrust() */
+	_Atomic uint32_t drop_nr; /* notifications about its pages that are under way */
+	uint32_t refresh_nr;      /* requests that may be about to send one */
 	_Atomic bool overtaken; /* the kernel has heard of it since size_check_read() last failed */
 	uint64_t refused_off,
 	    refused_end; /* of that read; a read within it is its second attempt */
 	bool shrunk;     /* its size has been too large, and no write has shown it right since */
-	uint64_t written_back_ns;     /* when a mapping last sent changes */
-	uint32_t short_nr;            /* reads of pages that have ended early */
-	uint32_t raise_nr, setter_nr; /* requests within size_raise(), and size_set_begin() */
+	_Atomic uint64_t written_back_ns; /* when a mapping last sent changes */
+	uint32_t short_nr;                /* reads of pages that have ended early */
+	uint32_t raise_nr, setter_nr;     /* requests within size_raise(), and size_set_begin() */
 	pid_t setter; /* the thread of the last of those, and when it was answered */
 	uint64_t set_ns;
 	bool set_by_write;
@@ -177,7 +178,8 @@ struct opened {
 
 /* The kernel's size of a file lies from least to most, because it may have ignored an answer. */
 struct kernel_size {
-	uint64_t least, newest, most;
+	uint64_t least;
+	_Atomic uint64_t newest, most;
 	uint64_t coming;              /* the largest size that a request is about to raise it to */
 	uint64_t grown_ns, shrunk_ns; /* when newest or coming last changed */
 	bool too_large;               /* the file has shrunk, and no answer has said so */
@@ -193,27 +195,29 @@ struct dir_name {
 	char text[];
 };
 
-/* vol, obj and the type in mode never change. The rest is under the mount's lock. */
+/* vol, obj and the type in mode never change. The rest is under the node's lock, but a single
+ * atomic field can be read without it. */
 struct node {
-	struct node *next, *name_next; /* in the buckets of its id and of its name */
+	struct hnode by_id, by_name; /* under the locks of their shards */
+	pthread_mutex_t lock;
 	fuse_ino_t id;
-	uint64_t name_hash; /* of the name that the kernel was last given; 0: none */
+	_Atomic uint64_t name_hash; /* of the name that the kernel was last given; 0: none */
 	struct volume *vol;
-	dfs_obj_t *obj; /* names the object; NULL in a volume without dfs */
-	uint64_t refs;  /* lookups that the kernel has not forgotten, handles and callers */
-	struct opened *opened;
+	dfs_obj_t *obj;        /* names the object; NULL in a volume without dfs */
+	_Atomic uint64_t refs; /* lookups that the kernel has not forgotten, handles and callers */
+	struct opened *_Atomic opened;
 	struct saved_node *saved; /* may be NULL */
-	uint64_t told;            /* a digest of the attributes that the kernel was last given */
-	mode_t mode;
-	uid_t told_uid; /* the owner that the kernel was last given */
-	bool unlinked;  /* the kernel has seen a name of it go */
-	bool echo;      /* directories: the kernel has dropped the attributes after a change here */
-	bool shared;    /* directories: the mount had no delegation at its last look */
-	bool stamping;  /* directories: a job will store the time */
-	_Atomic bool unread;     /* this successor has yet to read the inode */
-	uint16_t name_slot;      /* of the name that the kernel was last given */
-	bool paged;              /* the kernel may hold pages */
-	_Atomic bool unrecorded; /* some of them are unknown to pages/originals.c */
+	_Atomic uint64_t told;    /* a digest of the attributes that the kernel was last given */
+	_Atomic mode_t mode;
+	_Atomic uid_t told_uid; /* the owner that the kernel was last given */
+	bool unlinked;          /* the kernel has seen a name of it go */
+	bool echo; /* directories: the kernel has dropped the attributes after a change here */
+	_Atomic bool shared;        /* directories: the mount had no delegation at its last look */
+	_Atomic bool stamping;      /* directories: a job will store the time */
+	_Atomic bool unread;        /* this successor has yet to read the inode */
+	_Atomic uint16_t name_slot; /* of the name that the kernel was last given */
+	_Atomic bool paged;         /* the kernel may hold pages */
+	_Atomic bool unrecorded;    /* some of them are unknown to pages/originals.c */
 	uint64_t
 	    changed_ns; /* of the last change through this mount, or when caches were dropped */
 	uint64_t
@@ -221,7 +225,8 @@ struct node {
 	uint64_t direct_ns; /* when a library last stopped writing it, or created a file in it */
 	union {
 		struct { /* files: the data that the kernel's pages are of, and since when */
-			uint64_t version, generation, data_ns;
+			uint64_t version, data_ns;
+			_Atomic uint64_t generation;
 			struct kernel_size size;
 			uint32_t read_kib, read_version; /* as in struct il_file */
 			uint64_t read_parts;
@@ -230,7 +235,7 @@ struct node {
 			uint64_t counted_ns;
 			uint32_t nlink, counted_s;
 			uint64_t defaults; /* a digest of what its new files inherit */
-			uint64_t
+			_Atomic uint64_t
 			    stamped_ns; /* when a request last waited for its time to be stored */
 			uint64_t
 			    name_cached_ns; /* when the kernel last got time for a name in it */
@@ -258,16 +263,17 @@ struct holder_key {
 	uint64_t value;
 };
 
-/* What a handle holds in a session, or has lost with it (session.c). Under the mount's lock. */
+/* What a handle holds in a session, or has lost with it (session.c). A change needs the mount's
+ * lock and the node's, so either is enough to read it. */
 struct holder {
 	struct holder_key keys[HOLDER_KEY_NR];
-	uint64_t session;  /* of its locks */
-	uint64_t since_ns; /* when it took them, by the wall clock */
+	_Atomic uint64_t session; /* of its locks */
+	uint64_t since_ns;        /* when it took them, by the wall clock */
 	uint64_t lost_ns;
 	_Atomic enum loss loss;
-	int err;    /* of LOST_WRITES */
-	bool told;  /* a request on it has failed for that */
-	bool keeps; /* it has locks, with or without a session */
+	int err;           /* of LOST_WRITES */
+	_Atomic bool told; /* a request on it has failed for that */
+	bool keeps;        /* it has locks, with or without a session */
 };
 
 struct admission {
@@ -279,18 +285,19 @@ struct admission {
 
 /* An open file, as the kernel's fh. */
 struct handle {
-	struct list link; /* of the mount's handles */
+	struct list link; /* of its node's handles */
+	struct hnode of_mount;
 	struct node *node;
 	dfs_obj_t *obj;
 	uint64_t fh;
 	int flags;
-	enum { HANDLE_KERNEL, HANDLE_LIBRARY, HANDLE_DISOWNED } user;
-	bool direct;  /* its reads and writes bypass the page cache */
-	bool in_read; /* the kernel has prepared a read() since its last lock */
-	bool closing; /* nobody may pin it any more */
-	bool delays;  /* it has created a file with write-behind */
-	pid_t opener; /* the thread */
-	uid_t uid;    /* who is charged for its writebacks; -1 after a takeover */
+	_Atomic enum { HANDLE_KERNEL, HANDLE_LIBRARY, HANDLE_DISOWNED } user;
+	bool direct;          /* its reads and writes bypass the page cache */
+	_Atomic bool in_read; /* the kernel has prepared a read() since its last lock */
+	bool closing;         /* nobody may pin it any more */
+	bool delays;          /* it has created a file with write-behind */
+	pid_t opener;         /* the thread */
+	uid_t uid;            /* who is charged for its writebacks; -1 after a takeover */
 	uint64_t opened_ns;
 	uint64_t checked_ns;  /* the strayed_ns of its file that its last lock has dealt with */
 	uint64_t flushed_ns;  /* when a descriptor of it was last closed */
@@ -305,6 +312,8 @@ struct handle {
 struct cache_entry;
 
 struct dfuse {
+	struct shard ids[SHARD_NR], names[SHARD_NR]; /* the nodes */
+	struct shard handles[SHARD_NR];
 	struct dfuse_conf conf;
 	struct fuse_session *session;
 	uid_t uid;
@@ -320,10 +329,9 @@ struct dfuse {
 	bool sees_callers; /* the ids in requests are those of /proc */
 	dev_t device;      /* of the mount; 0: not known */
 	struct server *server;
-	pthread_mutex_t lock; /* of all below, and of all nodes */
-	struct node **buckets, **name_buckets;
-	size_t bucket_nr, node_nr;
-	struct list volumes, handles, lock_waiters;
+	struct kernel_cache *kernel_cache;
+	pthread_mutex_t lock; /* of all below */
+	struct list volumes, lock_waiters;
 	struct list due_times;                 /* see tend.c */
 	struct list holders[HOLDER_BUCKET_NR]; /* by the values of their keys */
 	_Atomic uint32_t holder_nr;
@@ -337,10 +345,8 @@ struct dfuse {
 	_Atomic bool has_mappings;                      /* some file may have a mapped_generation */
 	uint32_t mapping_check_nr;             /* jobs that may drop the pages of such a file */
 	_Atomic int found_fds[THREAD_SLOT_NR]; /* see pages/lower.c */
-	struct list cache_entries;
-	uint32_t cache_entry_nr[NAME_SLOT_NR]; /* of those, by a hash of their delegations */
 	_Atomic uint32_t loss_nr;              /* how often delayed changes were lost */
-	bool tending, tend_due, sweeping, sweep_due;
+	_Atomic bool tending, tend_due, sweeping, sweep_due;
 	struct notifier notifier, range_notifier, call_threads, inode_lock_threads;
 	_Atomic uint32_t range_waiter_nr;
 	struct bypass bypass;
@@ -349,7 +355,7 @@ struct dfuse {
 	_Atomic uint32_t late_change_nr;   /* changes under locks whose programs no longer wait */
 	_Atomic uint32_t unstored_lock_nr; /* files whose released locks the servers still have */
 	_Atomic uint32_t notice_nr;        /* notifications that are not sent yet */
-	bool resuming;                     /* new nodes get the records of the predecessor */
+	_Atomic bool resuming;             /* new nodes get the records of the predecessor */
 	pid_t keeper;                      /* the lasting one, or 0 */
 	int ready_fd; /* told once when the kernel has said hello; -1 = nobody waits */
 };
@@ -364,6 +370,30 @@ static inline void
 dfuse_unlock(struct dfuse *d)
 {
 	pthread_mutex_unlock(&d->lock);
+}
+
+static inline void
+node_lock(struct node *n)
+{
+	pthread_mutex_lock(&n->lock);
+}
+
+static inline void
+node_unlock(struct node *n)
+{
+	pthread_mutex_unlock(&n->lock);
+}
+
+/* Drop nr references, unless they are the last. Returns whether it has. */
+static inline bool
+refs_drop_unless_last(_Atomic uint64_t *refs, uint64_t nr)
+{
+	uint64_t old = *refs;
+
+	while (old > nr)
+		if (atomic_compare_exchange_weak(refs, &old, old - nr))
+			return true;
+	return false;
 }
 
 static inline struct dfuse *
@@ -407,7 +437,7 @@ reply_rc(fuse_req_t req, int rc)
 uint64_t dfuse_now_ns(void);
 /* The present, as libdfs would store it in a file's times. */
 struct timespec dfuse_file_time(void);
-int node_table_init(struct dfuse *d);
+void node_table_init(struct dfuse *d);
 void node_table_fini(struct dfuse *d);
 /* The node of an object, with one more reference. It takes obj, which must only name the object. */
 int node_get(struct volume *vol, dfs_obj_t *obj, struct node **ret_node);
@@ -430,7 +460,7 @@ void node_named(struct node *n, const struct node *dir, const char *name);
 /* The kernel no longer has this name. Returns whether it had. */
 bool node_name_drop(const struct node *dir, const char *name);
 /* The path within the container by which the kernel knows name in dir. False if that is unknown. */
-bool node_path(const struct node *dir, const char *name, char path[PATH_MAX]);
+bool node_path(struct node *dir, const char *name, char path[PATH_MAX]);
 /* Count a user of n->opened, which also holds a reference. */
 int node_open(struct node *n);
 void node_close(struct node *n);
@@ -438,11 +468,19 @@ void node_close(struct node *n);
 void node_changed(struct node *n);
 /* What is cached of it may be old, but this mount has changed nothing. */
 void node_outdated(struct node *n);
+void node_outdated_locked(struct node *n);
 /* The inode number shown to programs. */
 ino_t node_ino(const struct node *n);
 /* The kernel's id of the directory that n was last seen in, and the name there; 0 if it has none.
  */
 fuse_ino_t node_parent_id(struct node *n, char name[DFS_MAX_NAME + 1]);
+
+/* --- visit.c --- */
+
+/* Call fn for each node or open file, with the node's lock. The caller may hold only the mount's
+ * lock. One that comes or goes meanwhile may be left out. */
+void nodes_visit(struct dfuse *d, void (*fn)(struct node *n, void *arg), void *arg);
+void handles_visit(struct dfuse *d, void (*fn)(struct handle *h, void *arg), void *arg);
 
 /* --- volume.c: containers --- */
 
@@ -499,6 +537,10 @@ void job_wake(const void *key);
  * for that key. */
 void *job_worker(void);
 void job_kick(void *worker);
+/* Return the index of the running job's thread. */
+uint32_t job_thread_idx(void);
+/* Return the node in the header of the running request. It is valid until the answer. */
+struct node *request_node(void);
 /* The body of the running job's request, as the kernel sent it. */
 const void *request_body(void);
 /*
@@ -573,15 +615,16 @@ enum lock_call caller_lock_call(pid_t tid);
 
 /* --- session.c: what the mount holds, and what it has lost --- */
 
-/* The handle has locks in this session now, or with 0 none. */
+/* The handle has locks in this session now, or with 0 none. It needs the mount's lock and the
+ * node's, as holder_resume_locked() does. */
 void holder_set_locked(struct handle *h, uint64_t session, pid_t pid);
 /* The process pid has taken a lock that belongs to the open file description. */
 void holder_add_opener(struct handle *h, pid_t pid);
 /* A lock of the handle has outlasted the close of a descriptor. */
 void holder_inherited(struct handle *h);
 void holder_resume_locked(struct handle *h, const struct saved_handle *s);
-/* The handle ends. */
-void holder_end_locked(struct handle *h);
+/* Forget a handle that has left the tables. */
+void holder_end(struct handle *h);
 /* Has the session ended? Then the handles that held something in it fail from now on. ask: as in
  * dc_session_ended(). */
 bool session_lost(struct volume *vol, uint64_t session, bool ask);
@@ -598,8 +641,8 @@ struct handle *request_handle(const struct fuse_in_header *in);
 /* Before a request is served: returns its error, or binds its job to the session. */
 int session_admit(struct dfuse *d, const struct fuse_in_header *in,
 		  struct admission *ret_admission);
-/* Set n->own_ns after a change. */
-void session_note_change(struct node *n);
+/* Get the value of n->own_ns after a change that ended at now_ns. False: it stays as it is. */
+bool session_change_time(const struct node *n, uint64_t now_ns, uint64_t *ret_ns);
 
 /* --- tend.c: what has to be done now and then --- */
 

@@ -27,12 +27,10 @@ export_note(const struct node *n)
 	if (!vol->d->conf.exported || vol->hints == NULL || !dfs_hint_note(vol->hints, n->obj) ||
 	    atomic_exchange(&vol->storing_hints, true))
 		return;
-	dfuse_lock(vol->d);
 	if (job_start(hints_store, vol) == 0)
 		vol->refs++;
 	else
 		vol->storing_hints = false;
-	dfuse_unlock(vol->d);
 }
 
 /* The numbers of files are small, and the bits of another volume make one look random. Returns a

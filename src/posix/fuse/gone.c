@@ -36,12 +36,12 @@ gone_error(struct node *n, int otherwise)
 	struct volume *vol = n->vol;
 	bool repeats;
 
-	dfuse_lock(vol->d);
+	node_lock(n);
 	if (S_ISDIR(n->mode))
 		repeats = !n->unlinked && !others_may_write(vol) && vol->cache.dentry_dir > 0;
 	else
 		repeats = S_ISREG(n->mode) && n->opened == NULL;
-	dfuse_unlock(vol->d);
+	node_unlock(n);
 	return repeats || otherwise == ESTALE ? name_contest(vol->d, n->name_slot) : otherwise;
 }
 
@@ -54,16 +54,16 @@ contested_hold(struct node *n)
 	bool first;
 	int rc = 0;
 
-	dfuse_lock(d);
+	node_lock(n);
 	first = o->looked_ns == 0;
 	o->looked_ns = dfuse_now_ns();
 	while (first && rc == 0 && n->refs > o->handle_nr && !serve_ending(d) &&
 	       dfuse_now_ns() < o->looked_ns + CONTESTED_S * SECOND_NS) {
-		dfuse_unlock(d);
+		node_unlock(n);
 		rc = job_wait(n, SECOND_NS);
-		dfuse_lock(d);
+		node_lock(n);
 	}
 	if (first)
 		o->looked_ns = 0;
-	dfuse_unlock(d);
+	node_unlock(n);
 }

@@ -7,6 +7,10 @@
  * holder may be waiting for another node's recall, which may be waiting for this one. A recall
  * therefore waits no longer than until the kernel would have dropped the name by itself. That time
  * counts from when the asking thread next runs, so the record of a name is kept much longer.
+ *
+ * Each thread has a log of its answers, and holds that log's lock from the check of a delegation
+ * until the answer is on record. libdfs stops trusting a delegation before its recall goes through
+ * all logs, so the recall either finds an answer or has prevented it.
  */
 #include "posix/fuse/kernel_cache.h"
 
@@ -19,11 +23,12 @@ enum {
 	NAME_MS = 80,  /* with TICKS_MS, the longest wait of a recall or a rename */
 	TICKS_MS = 20, /* the kernel rounds the time up to its ticks */
 	LOOK_NS = 200000,
+	LOG_NR = DFUSE_THREADS_DEFAULT, /* further threads share them */
 };
 
 /* One answer. */
 struct cache_entry {
-	struct list link;                /* of the mount's, oldest first */
+	struct list link;                /* of its log, oldest first */
 	struct cache_entry *next_unsent; /* of its request */
 	const struct volume *vol;
 	uint64_t by[2]; /* by_of() the delegations; 0: none */
@@ -34,6 +39,42 @@ struct cache_entry {
 	struct il_file *file;
 	char name[];
 };
+
+struct answer_log {
+	pthread_mutex_t lock;
+	struct list entries;
+	uint32_t entry_nr[NAME_SLOT_NR]; /* by a hash of their delegations */
+};
+
+struct kernel_cache {
+	struct answer_log *_Atomic logs[LOG_NR]; /* NULL until its thread needs it */
+};
+
+/* Lock the log of this thread. NULL: there is no memory for one. */
+static struct answer_log *
+log_lock(struct dfuse *d)
+{
+	struct answer_log *_Atomic *place = &d->kernel_cache->logs[job_thread_idx() % LOG_NR];
+	struct answer_log *log;
+
+	if (*place == NULL && (log = calloc(1, sizeof(*log))) != NULL) {
+		log->lock = BRIEF_LOCK;
+		list_init(&log->entries);
+		if (!atomic_compare_exchange_strong(place, &(struct answer_log *){NULL}, log))
+			free(log);
+	}
+	log = *place;
+	if (log != NULL)
+		pthread_mutex_lock(&log->lock);
+	return log;
+}
+
+static void
+log_unlock(struct answer_log *log)
+{
+	if (log != NULL)
+		pthread_mutex_unlock(&log->lock);
+}
 
 static uint64_t
 by_of(daos_obj_id_t oid)
@@ -48,20 +89,20 @@ slot_of(uint64_t by)
 }
 
 static void
-count_locked(struct dfuse *d, const struct cache_entry *k, int delta)
+count_locked(struct answer_log *log, const struct cache_entry *k, int delta)
 {
 	for (int i = 0; i < 2 && k->by[i] != 0; i++)
-		d->cache_entry_nr[slot_of(k->by[i])] += delta;
+		log->entry_nr[slot_of(k->by[i])] += delta;
 }
 
 static void
-expired_free_locked(struct dfuse *d, uint64_t now_ns)
+expired_free_locked(struct answer_log *log, uint64_t now_ns)
 {
 	struct cache_entry *k;
 
-	while ((k = list_first(&d->cache_entries, struct cache_entry, link)) != NULL &&
+	while ((k = list_first(&log->entries, struct cache_entry, link)) != NULL &&
 	       k->sent_ns != 0 && k->sent_ns + (KEEP_MS + TICKS_MS) * MS_NS < now_ns) {
-		count_locked(d, k, -1);
+		count_locked(log, k, -1);
 		list_del(&k->link);
 		free(k);
 	}
@@ -69,17 +110,17 @@ expired_free_locked(struct dfuse *d, uint64_t now_ns)
 
 /* NULL: nothing may be kept. */
 static struct cache_entry *
-entry_add_locked(const struct node *n, const char *name, const struct dfs_trust *t,
-		 uint32_t most_ms)
+entry_add_locked(struct answer_log *log, const struct node *n, const char *name,
+		 const struct dfs_trust *t, uint32_t most_ms)
 {
 	uint64_t now_ns = dfuse_now_ns(), end_ns = t->until_ns - TICKS_MS * MS_NS;
-	struct cache_entry *k = end_ns > now_ns && n->vol->d->leaving == LEAVING_NOT
+	struct cache_entry *k = log != NULL && end_ns > now_ns && n->vol->d->leaving == LEAVING_NOT
 				    ? malloc(sizeof(*k) + strlen(name) + 1)
 				    : NULL;
 
-	expired_free_locked(n->vol->d, now_ns);
 	if (k == NULL)
 		return NULL;
+	expired_free_locked(log, now_ns);
 	*k = (struct cache_entry){.vol = n->vol,
 				  .until_ns = MIN(end_ns, now_ns + most_ms * MS_NS),
 				  .sent_ns = now_ns,
@@ -87,8 +128,8 @@ entry_add_locked(const struct node *n, const char *name, const struct dfs_trust 
 	for (uint32_t i = 0; i < t->nr; i++)
 		k->by[i] = by_of(t->by[i]);
 	memcpy(k->name, name, strlen(name) + 1);
-	count_locked(n->vol->d, k, 1);
-	list_push_back(&n->vol->d->cache_entries, &k->link);
+	count_locked(log, k, 1);
+	list_push_back(&log->entries, &k->link);
 	return k;
 }
 
@@ -108,52 +149,60 @@ entry_answer_locked(struct cache_entry *k)
 }
 
 static struct cache_entry *
-name_add_locked(struct node *dir, const char *name, const struct dfs_trust *t)
+name_add_locked(struct answer_log *log, struct node *dir, const char *name,
+		const struct dfs_trust *t)
 {
 	dir->name_cached_ns = dfuse_now_ns();
 	if (!deleg_is_part(t->by[0]))
 		dir->file_cached_ns = dir->name_cached_ns;
-	return entry_add_locked(dir, name, t, NAME_MS);
+	return entry_add_locked(log, dir, name, t, NAME_MS);
 }
 
 double
 keep_name(struct node *dir, const char *name, daos_obj_id_t oid)
 {
-	struct dfuse *d = dir->vol->d;
+	struct answer_log *log;
 	struct dfs_trust trust;
 	double seconds = 0;
 
-	dfuse_lock(d);
+	node_lock(dir);
+	log = log_lock(dir->vol->d);
 	if (!dir->renaming && dir->moving_ns < dfuse_now_ns() &&
 	    dfs_name_trust(dir->obj, name, oid, &trust))
-		seconds = entry_answer_locked(name_add_locked(dir, name, &trust));
-	dfuse_unlock(d);
+		seconds = entry_answer_locked(name_add_locked(log, dir, name, &trust));
+	log_unlock(log);
+	node_unlock(dir);
 	return seconds;
 }
 
 double
 keep_attrs_locked(struct node *n)
 {
+	struct answer_log *log = log_lock(n->vol->d);
 	struct dfs_trust trust;
+	double seconds = 0;
 
-	return dfs_obj_trust(n->obj, true, &trust)
-		   ? entry_answer_locked(entry_add_locked(n, "", &trust, KEEP_MS))
-		   : 0;
+	if (dfs_obj_trust(n->obj, true, &trust))
+		seconds = entry_answer_locked(entry_add_locked(log, n, "", &trust, KEEP_MS));
+	log_unlock(log);
+	return seconds;
 }
 
 void
 keep_data_locked(struct node *n, struct il_file *file)
 {
+	struct answer_log *log = log_lock(n->vol->d);
 	struct dfs_trust trust;
 	struct cache_entry *k =
-	    dfs_data_trust(n->obj, &trust) ? entry_add_locked(n, "", &trust, KEEP_MS) : NULL;
+	    dfs_data_trust(n->obj, &trust) ? entry_add_locked(log, n, "", &trust, KEEP_MS) : NULL;
 
-	if (k == NULL)
-		return;
-	if (!il_before(file->read_ms, KEEP_MS))
-		file->version++;
-	k->file = file;
-	file->read_ms = (uint32_t)(k->until_ns / MS_NS) - TICKS_MS;
+	if (k != NULL) {
+		if (!il_before(file->read_ms, KEEP_MS))
+			file->version++;
+		k->file = file;
+		file->read_ms = (uint32_t)(k->until_ns / MS_NS) - TICKS_MS;
+	}
+	log_unlock(log);
 }
 
 static void
@@ -171,27 +220,32 @@ keep_move_begin(struct node *from, const char *name, struct node *to, const char
 {
 	struct dfuse *d = from->vol->d;
 	uint64_t now_ns = dfuse_now_ns(), until_ns = now_ns + (NAME_MS + TICKS_MS) * MS_NS;
+	struct answer_log *log;
 	struct dfs_trust trust;
 	struct node *n = node_by_name(from, name);
 	bool is_file = n != NULL && !S_ISDIR(n->mode), kept, safe;
 
 	if (n != NULL)
 		node_forget(n, 1);
-	dfuse_lock(d);
+	node_lock(from);
 	from->renaming = true;
 	kept = (is_file ? from->file_cached_ns : from->name_cached_ns) + KEEP_MS * MS_NS > now_ns;
-	dfuse_unlock(d);
+	node_unlock(from);
 	/* A further lookup asks for the delegation. */
 	if (kept && !dfs_name_trust(to->obj, NULL, to->obj->oid, &trust))
 		dfs_entry_get(to->vol->dfs, to->obj, new_name, &(struct dfs_entry){0});
-	dfuse_lock(d);
+	node_lock(to);
+	log = log_lock(d);
 	safe = dfs_name_trust(to->obj, NULL, to->obj->oid, &trust) && trust.until_ns >= until_ns &&
-	       (!kept || name_add_locked(to, new_name, &trust) != NULL);
+	       (!kept || name_add_locked(log, to, new_name, &trust) != NULL);
+	log_unlock(log);
+	node_unlock(to);
+	node_lock(from);
 	if (!safe)
 		from->moving_ns = now_ns + KEEP_MS * MS_NS;
 	if (!safe && kept)
 		from->name_cached_ns = from->file_cached_ns = 0;
-	dfuse_unlock(d);
+	node_unlock(from);
 	if (kept && !safe)
 		sleep_until(d, until_ns);
 }
@@ -199,23 +253,24 @@ keep_move_begin(struct node *from, const char *name, struct node *to, const char
 void
 keep_move_end(struct node *from)
 {
-	dfuse_lock(from->vol->d);
+	node_lock(from);
 	from->renaming = false;
-	dfuse_unlock(from->vol->d);
+	node_unlock(from);
 }
 
 void
 kernel_cache_sent(struct dfuse *d, struct cache_entry **first)
 {
+	struct answer_log *log;
 	uint64_t now_ns;
 
 	if (*first == NULL)
 		return;
 	now_ns = dfuse_now_ns();
-	dfuse_lock(d);
+	log = log_lock(d);
 	for (; *first != NULL; *first = (*first)->next_unsent)
 		(*first)->sent_ns = now_ns;
-	dfuse_unlock(d);
+	log_unlock(log);
 }
 
 void
@@ -225,23 +280,47 @@ kernel_cache_applied(struct dfuse *d, pid_t tid, uint64_t now_ns)
 			      (uint64_t)tid << 32 | (uint32_t)(now_ns >> 10), memory_order_relaxed);
 }
 
+static bool
+log_is_empty(struct answer_log *log)
+{
+	bool empty;
+
+	if (log == NULL)
+		return true;
+	pthread_mutex_lock(&log->lock);
+	expired_free_locked(log, dfuse_now_ns());
+	empty = list_empty(&log->entries);
+	log_unlock(log);
+	return empty;
+}
+
 void
 kernel_cache_await(struct dfuse *d)
 {
-	bool any;
+	for (uint32_t i = 0; i < LOG_NR; i++)
+		while (!log_is_empty(d->kernel_cache->logs[i]))
+			if (job_wait(&i, TICKS_MS * MS_NS) != 0)
+				return;
+}
 
-	do {
-		dfuse_lock(d);
-		expired_free_locked(d, dfuse_now_ns());
-		any = !list_empty(&d->cache_entries);
-		dfuse_unlock(d);
-	} while (any && job_wait(&any, TICKS_MS * MS_NS) == 0);
+int
+kernel_cache_init(struct dfuse *d)
+{
+	d->kernel_cache = calloc(1, sizeof(*d->kernel_cache));
+	return d->kernel_cache != NULL ? 0 : ENOMEM;
 }
 
 void
 kernel_cache_free(struct dfuse *d)
 {
-	expired_free_locked(d, UINT64_MAX);
+	for (uint32_t i = 0; d->kernel_cache != NULL && i < LOG_NR; i++) {
+		struct answer_log *log = d->kernel_cache->logs[i];
+
+		if (log != NULL)
+			expired_free_locked(log, UINT64_MAX);
+		free(log);
+	}
+	free(d->kernel_cache);
 }
 
 /* --- recalls --- */
@@ -283,15 +362,14 @@ copies_free(struct list *copies)
 
 /* No answer before this one is recalled. A removed directory has only recent ones. */
 static struct list *
-oldest_find_locked(const struct recall *r)
+oldest_find_locked(struct answer_log *log, const struct recall *r)
 {
-	struct dfuse *d = r->vol->d;
 	bool wanted[NAME_SLOT_NR] = {false};
-	struct list *pos = &d->cache_entries;
+	struct list *pos = &log->entries;
 	uint32_t left_nr = 0;
 
 	for (uint32_t i = 0; i < r->nr; i++) {
-		left_nr += wanted[slot_of(r->by[i])] ? 0 : d->cache_entry_nr[slot_of(r->by[i])];
+		left_nr += wanted[slot_of(r->by[i])] ? 0 : log->entry_nr[slot_of(r->by[i])];
 		wanted[slot_of(r->by[i])] = true;
 	}
 	while (left_nr > 0) {
@@ -307,17 +385,14 @@ oldest_find_locked(const struct recall *r)
 /* The answers stay on record, because another recall may need them too. False: one of them is yet
  * to be sent. */
 static bool
-recall_collect(struct recall *r)
+log_collect(struct answer_log *log, struct recall *r)
 {
-	struct dfuse *d = r->vol->d;
 	struct list *pos;
 	bool sent = true;
 
-	copies_free(&r->cache_entries);
-	r->whole = true;
-	dfuse_lock(d);
-	expired_free_locked(d, dfuse_now_ns());
-	for (pos = oldest_find_locked(r); pos != &d->cache_entries; pos = pos->next) {
+	pthread_mutex_lock(&log->lock);
+	expired_free_locked(log, dfuse_now_ns());
+	for (pos = oldest_find_locked(log, r); pos != &log->entries; pos = pos->next) {
 		const struct cache_entry *k = list_entry(pos, struct cache_entry, link);
 		/* NOLINTNEXTLINE: a list has no NULL links */
 		size_t bytes = sizeof(*k) + strlen(k->name) + 1;
@@ -338,7 +413,21 @@ recall_collect(struct recall *r)
 			list_push_back(&r->cache_entries,
 				       &((struct cache_entry *)memcpy(copy, k, bytes))->link);
 	}
-	dfuse_unlock(d);
+	log_unlock(log);
+	return sent;
+}
+
+static bool
+recall_collect(struct recall *r)
+{
+	struct kernel_cache *cache = r->vol->d->kernel_cache;
+	bool sent = true;
+
+	copies_free(&r->cache_entries);
+	r->whole = true;
+	for (uint32_t i = 0; i < LOG_NR; i++)
+		if (cache->logs[i] != NULL)
+			sent &= log_collect(cache->logs[i], r);
 	return sent;
 }
 

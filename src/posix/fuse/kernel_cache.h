@@ -13,9 +13,9 @@ enum { APPLY_MS = 100 }; /* a thread that keeps running has taken its answer by 
 
 /* That name in dir leads to oid. */
 double keep_name(struct node *dir, const char *name, daos_obj_id_t oid);
-/* The attributes of n, as the mount knows them after this call. With the mount's lock. */
+/* The attributes of n, as the mount knows them after this call. With the node's lock. */
 double keep_attrs_locked(struct node *n);
-/* The data of an open file, in the libraries. With the mount's lock. */
+/* The data of an open file, in the libraries. With the node's lock. */
 void keep_data_locked(struct node *n, struct il_file *file);
 /* Call both around a rename, with which the kernel moves a name that it keeps. The first waits
  * until the name has expired, unless a delegation vouches for the new one. */
@@ -33,6 +33,7 @@ int answer_await(const struct dfuse *d, pid_t tid, uint64_t sent_ns);
 void kernel_cache_recall(void *vol, const daos_obj_id_t *oids, uint32_t nr);
 /* Once d->leaving is set: wait until the kernel keeps nothing. */
 void kernel_cache_await(struct dfuse *d);
+int kernel_cache_init(struct dfuse *d);
 void kernel_cache_free(struct dfuse *d);
 
 #endif

@@ -38,13 +38,13 @@ struct lock {
 
 /* Whoever has set busy may read and change the rest. */
 struct locks {
-	bool busy;     /* under the mount's lock */
+	bool busy;     /* under the node's lock */
 	bool unstored; /* the servers may have other locks of this mount than these */
 	bool tended;   /* a job looks after the marks and after unstored */
 	uint64_t session;
 	uint32_t nr;
 	struct lock *v;
-	struct queued *queued; /* under the mount's lock */
+	struct queued *queued; /* under the node's lock */
 };
 
 /* A request that is in a target's queue. Those for the same range wait behind it, in dfuse. */
@@ -72,6 +72,7 @@ static void
 locks_replace(struct node *n, struct locks *locks, const struct locks *next)
 {
 	dfuse_lock(n->vol->d);
+	node_lock(n);
 	for (const struct lock *l = locks->v; l < locks->v + locks->nr; l++)
 		if (l->handle != NULL)
 			l->handle->holder.keeps = false;
@@ -89,6 +90,7 @@ locks_replace(struct node *n, struct locks *locks, const struct locks *next)
 		}
 	n->opened->lock_session = next->nr > 0 ? locks->session : 0;
 	bypass_locks_changed_locked(n);
+	node_unlock(n);
 	dfuse_unlock(n->vol->d);
 	free(locks->v);
 	locks->v = next->v;
@@ -110,21 +112,20 @@ locks_forget_lost(struct node *n, struct locks *locks)
 static int
 locks_enter(struct node *n, struct locks **ret_locks)
 {
-	struct dfuse *d = n->vol->d;
 	int rc = 0;
 
-	dfuse_lock(d);
+	node_lock(n);
 	if (n->opened->locks == NULL)
 		n->opened->locks = calloc(1, sizeof(struct locks));
 	*ret_locks = n->opened->locks;
 	while (rc == 0 && *ret_locks != NULL && (*ret_locks)->busy) {
-		dfuse_unlock(d);
+		node_unlock(n);
 		rc = job_await(&(*ret_locks)->busy);
-		dfuse_lock(d);
+		node_lock(n);
 	}
 	if (rc == 0 && *ret_locks != NULL)
 		(*ret_locks)->busy = true;
-	dfuse_unlock(d);
+	node_unlock(n);
 	if (rc == 0 && *ret_locks != NULL)
 		locks_forget_lost(n, *ret_locks);
 	return rc == 0 && *ret_locks == NULL ? ENOLCK : rc;
@@ -133,9 +134,9 @@ locks_enter(struct node *n, struct locks **ret_locks)
 static void
 locks_leave(struct node *n, struct locks *locks)
 {
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	locks->busy = false;
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	job_wake(&locks->busy);
 }
 
@@ -260,7 +261,7 @@ tend_round(struct tending *t, struct locks *locks)
 
 	if (next.v == NULL)
 		return true;
-	dfuse_lock(t->node->vol->d);
+	node_lock(t->node);
 	for (uint32_t i = 0; i < next.nr; i++) {
 		struct lock *l = memcpy(&next.v[i], &locks->v[i], sizeof(*l));
 
@@ -268,7 +269,7 @@ tend_round(struct tending *t, struct locks *locks)
 		    l->handle != NULL && l->handle->flushed_ns + CLOSING_MS * MS_NS > now_ns;
 		marked |= l->range.closing;
 	}
-	dfuse_unlock(t->node->vol->d);
+	node_unlock(t->node);
 	rc = store(t->obj, locks, &next, NULL, NULL);
 	free(locks->v);
 	locks->v = next.v;
@@ -414,14 +415,14 @@ pages_write(struct node *n)
 	bool dirty;
 	int rc;
 
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	dirty = n->paged && n->opened->bypass.kernel_writer_nr > 0;
 	n->opened->page_error = 0;
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	rc = dirty ? pages_evict(n, 0, 0) : 0;
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	rc = rc != 0 ? rc : n->opened->page_error;
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	return rc;
 }
 
@@ -475,10 +476,10 @@ locks_drop(struct handle *h, const uint64_t *owner)
 	struct locks *locks, next = {0};
 	bool marks = false;
 
-	dfuse_lock(h->node->vol->d);
+	node_lock(h->node);
 	locks = h->node->opened->locks;
 	h->flushed_ns = locks != NULL ? dfuse_now_ns() : 0;
-	dfuse_unlock(h->node->vol->d);
+	node_unlock(h->node);
 	if (locks == NULL)
 		return;
 	late_changes_await(h);
@@ -633,31 +634,31 @@ wait_for(fuse_req_t req, const struct lock *wanted, const struct refusal *r, uin
 
 /* False: a request for the same range is in the target's queue already. */
 static bool
-queue_enter(struct dfuse *d, struct locks *locks, struct queued *me)
+queue_enter(struct node *n, struct locks *locks, struct queued *me)
 {
 	const struct queued *q;
 
-	dfuse_lock(d);
+	node_lock(n);
 	for (q = locks->queued; q != NULL && range_cmp(q->range, me->range) != 0;)
 		q = q->next;
 	if (q == NULL) {
 		me->next = locks->queued;
 		locks->queued = me;
 	}
-	dfuse_unlock(d);
+	node_unlock(n);
 	return q == NULL;
 }
 
 static void
-queue_leave(struct dfuse *d, struct locks *locks, const struct queued *me)
+queue_leave(struct node *n, struct locks *locks, const struct queued *me)
 {
 	struct queued **at = &locks->queued;
 
-	dfuse_lock(d);
+	node_lock(n);
 	while (*at != me)
 		at = &(*at)->next;
 	*at = me->next;
-	dfuse_unlock(d);
+	node_unlock(n);
 	job_wake(&locks->queued);
 }
 
@@ -669,7 +670,7 @@ wait_for_node(fuse_req_t req, const struct lock *wanted, const struct refusal *r
 	bool behind = false;
 	int rc = 0;
 
-	for (; !queue_enter(d, r->locks, &me); behind = true)
+	for (; !queue_enter(wanted->handle->node, r->locks, &me); behind = true)
 		if (job_wait(&r->locks->queued, PAUSE_MAX_NS) != 0 || request_is_interrupted() ||
 		    serve_ending(d))
 			return EINTR;
@@ -679,7 +680,7 @@ wait_for_node(fuse_req_t req, const struct lock *wanted, const struct refusal *r
 				   (dfuse_now_ns() - request_began_ns()) / MS_NS);
 		request_interruptible(false);
 	}
-	queue_leave(d, r->locks, &me);
+	queue_leave(wanted->handle->node, r->locks, &me);
 	if (request_is_interrupted() || serve_ending(d))
 		return EINTR;
 	return rc == 0 ? 0 : wait_for(req, wanted, r, pause_ns);
@@ -781,10 +782,10 @@ names_drop(struct handle *h)
 	bool strayed;
 
 	dfs_obj_known(n->obj, &known);
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	strayed = known.strayed_ns > h->checked_ns;
 	h->checked_ns = known.strayed_ns;
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	if (!strayed)
 		return false;
 	if (h->name != NULL)
@@ -798,17 +799,13 @@ names_drop(struct handle *h)
 static bool
 may_have_inherited(const struct handle *h)
 {
-	struct dfuse *d = h->node->vol->d;
 	const struct list *pos;
 	bool found = false;
 
-	dfuse_lock(d);
-	list_for_each (pos, &d->handles) {
-		const struct handle *other = list_entry(pos, struct handle, link);
-
-		found |= other->node == h->node && other->closing;
-	}
-	dfuse_unlock(d);
+	node_lock(h->node);
+	list_for_each (pos, &h->node->opened->handles)
+		found |= list_entry(pos, struct handle, link)->closing;
+	node_unlock(h->node);
 	return found;
 }
 
@@ -846,9 +843,9 @@ reply_taken(fuse_req_t req, struct handle *h)
 		return;
 	}
 	node_outdated(n);
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	queued |= n->paged;
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	if (queued) {
 		notify_pages(n, req);
 	} else {

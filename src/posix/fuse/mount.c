@@ -167,29 +167,28 @@ session_serve(struct dfuse *d, char *err, size_t err_len)
 	return rc;
 }
 
-/* Files that were open at the end. */
-static void
-handles_close(struct dfuse *d)
+/* For a file that was open at the end. */
+static int
+handle_close(struct hnode *entry, void *arg)
 {
-	while (!list_empty(&d->handles)) {
-		struct handle *h = list_first(&d->handles, struct handle, link);
+	struct handle *h = container_of(entry, struct handle, of_mount);
 
-		list_del(&h->link);
-		dfs_ahead_destroy(h->ahead);
-		dfs_release(h->obj);
-		free(h->name);
-		free(h);
-	}
+	dfs_ahead_destroy(h->ahead);
+	dfs_release(h->obj);
+	free(h->name);
+	free(h);
+	return 0;
 }
 
 int
 dfuse_run(const struct dfuse_conf *conf, int ready_fd, char *err, size_t err_len)
 {
-	struct dfuse *d = calloc(1, sizeof(*d));
+	struct dfuse *d = aligned_alloc(_Alignof(struct dfuse), sizeof(*d));
 	int rc;
 
 	if (d == NULL)
 		return ENOMEM;
+	memset(d, 0, sizeof(*d));
 	mallopt(M_MMAP_THRESHOLD, MMAP_MIN_BYTES);
 	mallopt(M_TRIM_THRESHOLD, TRIM_MIN_BYTES);
 	d->conf = *conf;
@@ -197,18 +196,17 @@ dfuse_run(const struct dfuse_conf *conf, int ready_fd, char *err, size_t err_len
 	d->uid = getuid();
 	d->sees_callers = callers_are_visible(conf);
 	d->resuming = conf->role != ROLE_FIRST;
-	/* All threads take it, each for less time than a sleep would cost. */
-	d->lock = (pthread_mutex_t)PTHREAD_ADAPTIVE_MUTEX_INITIALIZER_NP;
+	d->lock = BRIEF_LOCK;
 	list_init(&d->volumes);
-	list_init(&d->handles);
+	shards_init(d->handles);
+	node_table_init(d);
 	list_init(&d->due_times);
-	list_init(&d->cache_entries);
 	list_init(&d->lock_waiters);
 	for (uint32_t i = 0; i < HOLDER_BUCKET_NR; i++)
 		list_init(&d->holders[i]);
 	if (conf->role != ROLE_TRIAL)
 		bypass_init(d);
-	rc = node_table_init(d);
+	rc = kernel_cache_init(d);
 	if (rc == 0)
 		rc = volume_home(d, err, err_len);
 	if (rc == 0 && conf->hard)
@@ -225,7 +223,9 @@ dfuse_run(const struct dfuse_conf *conf, int ready_fd, char *err, size_t err_len
 		fuse_session_destroy(d->session);
 	bypass_creations_end(d, true);
 	bypass_fini(d);
-	handles_close(d);
+	for (size_t i = 0; i < SHARD_NR; i++)
+		htable_walk(&d->handles[i].table, handle_close, NULL);
+	shards_fini(d->handles);
 	kernel_cache_free(d);
 	node_table_fini(d);
 	daos_fini();

@@ -8,8 +8,6 @@
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/takeover/takeover.h"
 
-enum { BUCKETS_MIN = 1024 };
-
 struct timespec
 dfuse_file_time(void)
 {
@@ -33,87 +31,27 @@ node_ino(const struct node *n)
 	return (n->obj != NULL ? il_ino(n->obj->oid) : 1) ^ n->vol->ino_bits;
 }
 
-static struct node **
-bucket_of(const struct dfuse *d, fuse_ino_t id)
+static struct shard *
+id_shard(struct dfuse *d, fuse_ino_t id)
 {
-	return &d->buckets[hash_u64(id) & (d->bucket_nr - 1)];
-}
-
-static struct node **
-name_bucket_of(const struct dfuse *d, uint64_t hash)
-{
-	return &d->name_buckets[hash >> 32 & (d->bucket_nr - 1)];
+	return shard_of(d->ids, hash_u64(id));
 }
 
 static void
-link_locked(struct dfuse *d, struct node *n)
+name_set_locked(struct node *n, uint64_t hash)
 {
-	struct node **bucket = bucket_of(d, n->id);
-
-	n->next = *bucket;
-	*bucket = n;
+	if (n->name_hash != 0)
+		shards_remove(n->vol->d->names, &n->by_name);
+	n->name_hash = hash;
+	if (hash != 0)
+		shards_insert(n->vol->d->names, &n->by_name, hash_u64(hash));
 }
 
-static void
-unlink_locked(struct dfuse *d, struct node *n)
-{
-	struct node **link = bucket_of(d, n->id);
-
-	while (*link != n)
-		link = &(*link)->next;
-	*link = n->next;
-}
-
-static void
-name_link_locked(struct dfuse *d, struct node *n)
-{
-	struct node **bucket = name_bucket_of(d, n->name_hash);
-
-	n->name_next = *bucket;
-	*bucket = n;
-}
-
-static void
-name_unlink_locked(struct dfuse *d, struct node *n)
-{
-	struct node **link = name_bucket_of(d, n->name_hash);
-
-	if (n->name_hash == 0)
-		return;
-	while (*link != n)
-		link = &(*link)->name_next;
-	*link = n->name_next;
-	n->name_hash = 0;
-}
-
-/* Without memory the chains get longer. */
-static int
-table_resize(struct dfuse *d, size_t nr)
-{
-	struct node **old = d->buckets, **both = calloc(2 * nr, sizeof(struct node *));
-	size_t old_nr = d->bucket_nr;
-
-	if (both == NULL)
-		return ENOMEM;
-	d->buckets = both;
-	d->name_buckets = both + nr;
-	d->bucket_nr = nr;
-	for (size_t i = 0; i < old_nr; i++) {
-		for (struct node *n = old[i], *next; n != NULL; n = next) {
-			next = n->next;
-			link_locked(d, n);
-			if (n->name_hash != 0)
-				name_link_locked(d, n);
-		}
-	}
-	free(old);
-	return 0;
-}
-
-int
+void
 node_table_init(struct dfuse *d)
 {
-	return table_resize(d, BUCKETS_MIN);
+	shards_init(d->ids);
+	shards_init(d->names);
 }
 
 static void
@@ -135,26 +73,30 @@ node_free(struct node *n)
 	volume_put(vol);
 }
 
+static int
+entry_free(struct hnode *entry, void *arg)
+{
+	node_free(container_of(entry, struct node, by_id));
+	return 0;
+}
+
 void
 node_table_fini(struct dfuse *d)
 {
-	for (size_t i = 0; i < d->bucket_nr; i++) {
-		for (struct node *n = d->buckets[i], *next; n != NULL; n = next) {
-			next = n->next;
-			node_free(n);
-		}
-	}
-	free(d->buckets);
+	for (size_t i = 0; i < SHARD_NR; i++)
+		htable_walk(&d->ids[i].table, entry_free, NULL);
+	shards_fini(d->ids);
+	shards_fini(d->names);
 }
 
 static struct node *
-with_id_locked(const struct dfuse *d, fuse_ino_t id)
+with_id_locked(struct dfuse *d, fuse_ino_t id)
 {
-	struct node *n = *bucket_of(d, id);
-
-	while (n != NULL && n->id != id)
-		n = n->next;
-	return n;
+	for (struct hnode *e = htable_first(&id_shard(d, id)->table, hash_u64(id)); e != NULL;
+	     e = htable_next(e))
+		if (container_of(e, struct node, by_id)->id == id)
+			return container_of(e, struct node, by_id);
+	return NULL;
 }
 
 struct node *
@@ -162,9 +104,11 @@ node_of(struct dfuse *d, fuse_ino_t id)
 {
 	struct node *n;
 
-	dfuse_lock(d);
+	if (id == d->root->id)
+		return d->root;
+	pthread_mutex_lock(&id_shard(d, id)->lock);
 	n = with_id_locked(d, id);
-	dfuse_unlock(d);
+	pthread_mutex_unlock(&id_shard(d, id)->lock);
 	return n;
 }
 
@@ -173,11 +117,11 @@ node_by_id(struct dfuse *d, fuse_ino_t id)
 {
 	struct node *n;
 
-	dfuse_lock(d);
+	pthread_mutex_lock(&id_shard(d, id)->lock);
 	n = with_id_locked(d, id);
 	if (n != NULL)
 		n->refs++;
-	dfuse_unlock(d);
+	pthread_mutex_unlock(&id_shard(d, id)->lock);
 	return n;
 }
 
@@ -190,38 +134,81 @@ id_of(const struct volume *vol, daos_obj_id_t oid, bool second)
 	       vol->id_bits;
 }
 
-static struct node *
-peek_locked(const struct volume *vol, daos_obj_id_t oid)
-{
-	for (int second = 0; second < 2; second++) {
-		struct node *n = with_id_locked(vol->d, id_of(vol, oid, second));
+/* The node of a volume without dfs has the id of a root. */
+static const daos_obj_id_t frame_oid = {.hi = FUSE_ROOT_ID};
 
-		if (n != NULL && n->vol == vol && n->obj != NULL && same_oid(n->obj->oid, oid))
+static daos_obj_id_t
+oid_of(const struct node *n)
+{
+	return n->obj != NULL ? n->obj->oid : frame_oid;
+}
+
+/* The two ids that the node of an object can have, and their shards in the order of locking. */
+struct choices {
+	fuse_ino_t ids[2];
+	struct shard *low, *high;
+};
+
+static struct choices
+choices_lock(const struct volume *vol, daos_obj_id_t oid)
+{
+	struct choices c = {.ids = {id_of(vol, oid, false), id_of(vol, oid, true)}};
+	struct shard *a = id_shard(vol->d, c.ids[0]), *b = id_shard(vol->d, c.ids[1]);
+
+	c.low = a < b ? a : b;
+	c.high = a < b ? b : a;
+	pthread_mutex_lock(&c.low->lock);
+	if (c.high != c.low)
+		pthread_mutex_lock(&c.high->lock);
+	return c;
+}
+
+static void
+choices_unlock(const struct choices *c)
+{
+	if (c->high != c->low)
+		pthread_mutex_unlock(&c->high->lock);
+	pthread_mutex_unlock(&c->low->lock);
+}
+
+static struct node *
+find_locked(const struct volume *vol, daos_obj_id_t oid, const struct choices *c)
+{
+	for (int i = 0; i < 2; i++) {
+		struct node *n = with_id_locked(vol->d, c->ids[i]);
+
+		if (n != NULL && n->vol == vol && same_oid(oid_of(n), oid)) {
+			n->refs++;
 			return n;
+		}
 	}
 	return NULL;
 }
 
-/* The node of a volume without dfs has the id of a root. */
-static daos_obj_id_t
-oid_of(const struct node *n)
+/* obj is NULL in a volume without dfs. No other thread sees a new node before it has its record. */
+static struct node *
+find_or_add(struct volume *vol, dfs_obj_t *obj)
 {
-	return n->obj != NULL ? n->obj->oid : (daos_obj_id_t){.hi = FUSE_ROOT_ID};
-}
+	const daos_obj_id_t oid = obj != NULL ? obj->oid : frame_oid;
+	const struct choices c = choices_lock(vol, oid);
+	struct node *n = find_locked(vol, oid, &c);
 
-static void
-insert_locked(struct node *n)
-{
-	struct dfuse *d = n->vol->d;
-
-	n->id = id_of(n->vol, oid_of(n), false);
-	if (n->id == 0 || with_id_locked(d, n->id) != NULL)
-		n->id = id_of(n->vol, oid_of(n), true);
-	if (++d->node_nr > 2 * d->bucket_nr)
-		table_resize(d, 2 * d->bucket_nr);
-	link_locked(d, n);
-	n->vol->refs++;
-	node_save_locked(n);
+	if (n == NULL && (n = malloc(sizeof(*n))) != NULL) {
+		*n = (struct node){
+		    .lock = BRIEF_LOCK,
+		    .id = c.ids[c.ids[0] == 0 || with_id_locked(vol->d, c.ids[0]) != NULL],
+		    .vol = vol,
+		    .obj = obj,
+		    .refs = 1,
+		    .mode = obj != NULL ? obj->mode : S_IFDIR | 0555};
+		htable_insert(&id_shard(vol->d, n->id)->table, &n->by_id, hash_u64(n->id));
+		vol->refs++;
+		node_save_locked(n);
+		if (obj != NULL && S_ISDIR(obj->mode))
+			bypass_busy(n, 1);
+	}
+	choices_unlock(&c);
+	return n;
 }
 
 struct fuse_entry_param
@@ -236,24 +223,13 @@ node_entry(struct node *n)
 					 .generation = n->id != FUSE_ROOT_ID ? generation : 0};
 }
 
-static struct node *
-find_locked(const struct volume *vol, daos_obj_id_t oid)
-{
-	struct node *n = peek_locked(vol, oid);
-
-	if (n != NULL)
-		n->refs++;
-	return n;
-}
-
 struct node *
 node_by_oid(struct volume *vol, daos_obj_id_t oid)
 {
-	struct node *n;
+	const struct choices c = choices_lock(vol, oid);
+	struct node *n = find_locked(vol, oid, &c);
 
-	dfuse_lock(vol->d);
-	n = find_locked(vol, oid);
-	dfuse_unlock(vol->d);
+	choices_unlock(&c);
 	return n;
 }
 
@@ -263,20 +239,31 @@ name_hash(const struct node *dir, const char *name)
 	return il_name_hash(node_ino(dir), name) | 1;
 }
 
+/* A node keeps its name for a moment after its last reference. */
+static bool
+ref_unless_gone(struct node *n)
+{
+	uint64_t old = n->refs;
+
+	while (old > 0)
+		if (atomic_compare_exchange_weak(&n->refs, &old, old + 1))
+			return true;
+	return false;
+}
+
 struct node *
 node_by_name(const struct node *dir, const char *name)
 {
-	struct dfuse *d = dir->vol->d;
-	uint64_t hash = name_hash(dir, name);
-	struct node *n;
+	uint64_t hash = hash_u64(name_hash(dir, name));
+	struct shard *s = shard_of(dir->vol->d->names, hash);
+	struct hnode *e;
 
-	dfuse_lock(d);
-	for (n = *name_bucket_of(d, hash); n != NULL && n->name_hash != hash; n = n->name_next)
-		;
-	if (n != NULL)
-		n->refs++;
-	dfuse_unlock(d);
-	return n;
+	pthread_mutex_lock(&s->lock);
+	e = htable_first(&s->table, hash);
+	while (e != NULL && !ref_unless_gone(container_of(e, struct node, by_name)))
+		e = htable_next(e);
+	pthread_mutex_unlock(&s->lock);
+	return e != NULL ? container_of(e, struct node, by_name) : NULL;
 }
 
 bool
@@ -286,10 +273,10 @@ node_name_drop(const struct node *dir, const char *name)
 
 	if (n == NULL)
 		return false;
-	dfuse_lock(n->vol->d);
-	name_unlink_locked(n->vol->d, n);
+	node_lock(n);
+	name_set_locked(n, 0);
 	node_save_locked(n);
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	node_forget(n, 1);
 	return true;
 }
@@ -305,26 +292,44 @@ dir_name_set_locked(struct node *n, const daos_obj_id_t *dir, const char *name)
 	}
 }
 
-bool
-node_path(const struct node *dir, const char *name, char path[PATH_MAX])
+/* Exchange a reference to a directory for one to its parent, or for NULL. */
+static struct node *
+dir_ascend(struct node *dir, char ret_name[DFS_MAX_NAME + 1])
 {
-	struct volume *vol = dir->vol;
-	char *begin = path + PATH_MAX - 1;
+	daos_obj_id_t oid = {0};
+	struct node *parent;
+
+	node_lock(dir);
+	if (dir->dir_name != NULL) {
+		oid = dir->dir_name->parent;
+		snprintf(ret_name, DFS_MAX_NAME + 1, "%s", dir->dir_name->text);
+	}
+	node_unlock(dir);
+	parent = daos_obj_id_is_nil(oid) ? NULL : node_by_oid(dir->vol, oid);
+	node_forget(dir, 1);
+	return parent;
+}
+
+bool
+node_path(struct node *dir, const char *name, char path[PATH_MAX])
+{
+	char *begin = path + PATH_MAX - 1, text[DFS_MAX_NAME + 1];
 	bool whole = false;
 
 	*begin = '\0';
-	dfuse_lock(vol->d);
+	node_ref(dir);
 	while (dir != NULL && strlen(name) < (size_t)(begin - path)) {
 		begin -= strlen(name);
 		memcpy(begin, name, strlen(name)); /* NOLINT(bugprone-not-null-terminated-result) */
 		*--begin = '/';
-		whole = same_oid(dir->obj->oid, vol->dfs->root_oid);
-		if (whole || dir->dir_name == NULL)
+		whole = same_oid(dir->obj->oid, dir->vol->dfs->root_oid);
+		if (whole)
 			break;
-		name = dir->dir_name->text;
-		dir = peek_locked(vol, dir->dir_name->parent);
+		dir = dir_ascend(dir, text);
+		name = text;
 	}
-	dfuse_unlock(vol->d);
+	if (dir != NULL)
+		node_forget(dir, 1);
 	memmove(path, begin, path + PATH_MAX - begin);
 	return whole;
 }
@@ -332,41 +337,27 @@ node_path(const struct node *dir, const char *name, char path[PATH_MAX])
 void
 node_named(struct node *n, const struct node *dir, const char *name)
 {
-	struct dfuse *d = n->vol->d;
 	uint64_t hash = dir != NULL ? name_hash(dir, name) : 0;
 
-	dfuse_lock(d);
+	node_lock(n);
 	n->unlinked |= dir == NULL;
 	if (dir != NULL)
 		n->name_slot = name_slot(name);
 	if (n->obj != NULL && n->name_hash != hash) {
-		name_unlink_locked(d, n);
-		n->name_hash = hash;
+		name_set_locked(n, hash);
 		if (S_ISDIR(n->mode))
 			dir_name_set_locked(
 			    n, dir != NULL && dir->vol == n->vol ? &dir->obj->oid : NULL, name);
-		if (hash != 0)
-			name_link_locked(d, n);
 		node_save_locked(n);
 	}
-	dfuse_unlock(d);
+	node_unlock(n);
 }
 
 int
 node_get(struct volume *vol, dfs_obj_t *obj, struct node **ret_node)
 {
-	struct dfuse *d = vol->d;
-	struct node *n;
+	struct node *n = find_or_add(vol, obj);
 
-	dfuse_lock(d);
-	n = find_locked(vol, obj->oid);
-	if (n == NULL && (n = malloc(sizeof(*n))) != NULL) {
-		*n = (struct node){.vol = vol, .obj = obj, .refs = 1, .mode = obj->mode};
-		insert_locked(n);
-		if (S_ISDIR(n->mode))
-			bypass_busy(n, 1);
-	}
-	dfuse_unlock(d);
 	if (n == NULL || n->obj != obj)
 		dfs_release(obj);
 	*ret_node = n;
@@ -376,15 +367,7 @@ node_get(struct volume *vol, dfs_obj_t *obj, struct node **ret_node)
 int
 node_of_frame(struct volume *vol, struct node **ret_node)
 {
-	dfuse_lock(vol->d);
-	if (vol->frame == NULL && (vol->frame = malloc(sizeof(struct node))) != NULL) {
-		*vol->frame = (struct node){.vol = vol, .mode = S_IFDIR | 0555};
-		insert_locked(vol->frame);
-	}
-	*ret_node = vol->frame;
-	if (vol->frame != NULL)
-		vol->frame->refs++;
-	dfuse_unlock(vol->d);
+	*ret_node = find_or_add(vol, NULL);
 	return *ret_node != NULL ? 0 : ENOMEM;
 }
 
@@ -392,15 +375,8 @@ node_of_frame(struct volume *vol, struct node **ret_node)
 static void
 resume_locked(struct node *n, struct saved_node *s)
 {
-	struct dfuse *d = n->vol->d;
-
-	unlink_locked(d, n);
-	n->id = s->id;
-	link_locked(d, n);
-	n->name_hash = s->name_hash;
+	name_set_locked(n, s->name_hash);
 	n->name_slot = name_slot(s->name);
-	if (n->name_hash != 0)
-		name_link_locked(d, n);
 	if (S_ISDIR(n->mode) && s->name[0] != '\0')
 		dir_name_set_locked(n, &s->dir, s->name);
 	n->saved = s;
@@ -408,7 +384,8 @@ resume_locked(struct node *n, struct saved_node *s)
 	n->refs += s->lookup_nr;
 	n->unlinked = s->name_hash == 0;
 	n->unread = n->obj != NULL;
-	n->unrecorded = n->paged = S_ISREG(n->mode);
+	n->paged = S_ISREG(n->mode);
+	n->unrecorded = n->paged;
 	if (n->paged)
 		n->size.most = SIZE_UNKNOWN;
 	n->told = UINT64_MAX;
@@ -426,7 +403,12 @@ node_resume(struct volume *vol, struct saved_node *s)
 		rc = obj != NULL ? node_get(vol, obj, &n) : node_of_frame(vol, &n);
 	if (rc != 0)
 		return rc;
-	dfuse_lock(vol->d);
+	if (n->saved == NULL && n->id != s->id) {
+		shards_remove(vol->d->ids, &n->by_id);
+		n->id = s->id;
+		shards_insert(vol->d->ids, &n->by_id, hash_u64(n->id));
+	}
+	node_lock(n);
 	if (n->saved == NULL) {
 		resume_locked(n, s);
 		n->own_ns = s->own_ns;
@@ -434,56 +416,60 @@ node_resume(struct volume *vol, struct saved_node *s)
 		n->saved->lookup_nr += s->lookup_nr;
 		n->refs += s->lookup_nr - 1;
 	}
-	dfuse_unlock(vol->d);
+	node_unlock(n);
 	return n->saved == s ? 0 : EEXIST;
 }
 
 void
 node_ref(struct node *n)
 {
-	dfuse_lock(n->vol->d);
 	n->refs++;
-	dfuse_unlock(n->vol->d);
 }
 
+/* The last reference goes under the lock of the shard, so a node that is found by id has one. */
 void
 node_forget(struct node *n, uint64_t nr)
 {
 	struct dfuse *d = n->vol->d;
-	bool gone;
+	struct shard *s;
+	uint64_t old;
 
-	dfuse_lock(d);
-	n->refs -= nr < n->refs ? nr : n->refs;
-	gone = n->refs == 0 && n != d->root;
-	if (gone && n->obj == NULL)
-		n->vol->frame = NULL;
-	if (gone) {
-		unlink_locked(d, n);
-		name_unlink_locked(d, n);
-		d->node_nr--;
-	}
-	dfuse_unlock(d);
-	if (gone)
-		node_free(n);
+	if (refs_drop_unless_last(&n->refs, nr) || n == d->root)
+		return;
+	s = id_shard(d, n->id);
+	pthread_mutex_lock(&s->lock);
+	old = n->refs;
+	while (!atomic_compare_exchange_weak(&n->refs, &old, old > nr ? old - nr : 0))
+		;
+	if (old <= nr)
+		htable_remove(&s->table, &n->by_id);
+	pthread_mutex_unlock(&s->lock);
+	if (old > nr)
+		return;
+	name_set_locked(n, 0);
+	node_free(n);
 }
 
 int
 node_open(struct node *n)
 {
+	struct opened *o;
 	int rc = ENOMEM;
 
-	dfuse_lock(n->vol->d);
-	if (n->opened == NULL && (n->opened = calloc(1, sizeof(*n->opened))) != NULL) {
-		list_init(&n->opened->turns);
-		list_init(&n->opened->zeroings);
-		list_init(&n->opened->raises);
+	node_lock(n);
+	if (n->opened == NULL && (o = calloc(1, sizeof(*o))) != NULL) {
+		list_init(&o->handles);
+		list_init(&o->turns);
+		list_init(&o->zeroings);
+		list_init(&o->raises);
+		n->opened = o;
 	}
 	if (n->opened != NULL) {
 		n->opened->handle_nr++;
 		n->refs++;
 		rc = 0;
 	}
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	return rc;
 }
 
@@ -492,11 +478,11 @@ node_close(struct node *n)
 {
 	struct opened *o;
 
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	o = --n->opened->handle_nr == 0 ? n->opened : NULL;
 	if (o != NULL)
 		n->opened = NULL;
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	if (o != NULL) {
 		locks_free(o->locks);
 		zeroings_free(o);
@@ -506,22 +492,34 @@ node_close(struct node *n)
 }
 
 void
+node_outdated_locked(struct node *n)
+{
+	n->changed_ns = dfuse_now_ns();
+	bypass_node_changed_locked(n);
+}
+
+void
 node_outdated(struct node *n)
 {
-	uint64_t now_ns = dfuse_now_ns();
-
-	dfuse_lock(n->vol->d);
-	n->changed_ns = now_ns;
-	bypass_node_changed_locked(n);
-	dfuse_unlock(n->vol->d);
+	node_lock(n);
+	node_outdated_locked(n);
+	node_unlock(n);
 }
 
 void
 node_changed(struct node *n)
 {
-	session_note_change(n);
-	node_outdated(n);
-	node_mark_unstored(n);
+	uint64_t own_ns;
+	bool made = session_change_time(n, dfuse_now_ns(), &own_ns);
+
+	node_lock(n);
+	if (made)
+		n->own_ns = own_ns;
+	if (made && n->saved != NULL)
+		n->saved->own_ns = own_ns;
+	node_outdated_locked(n);
+	node_mark_unstored_locked(n);
+	node_unlock(n);
 }
 
 fuse_ino_t

@@ -434,7 +434,7 @@ notify_moved(struct node *n, const struct node *dir)
 	daos_obj_id_t parent = {0};
 
 	moved_await(d);
-	dfuse_lock(d);
+	node_lock(n);
 	if (n->vol == dir->vol && n->dir_name != NULL &&
 	    !same_oid(n->dir_name->parent, dir->obj->oid) &&
 	    (drop = malloc(sizeof(*drop))) != NULL) {
@@ -442,7 +442,7 @@ notify_moved(struct node *n, const struct node *dir)
 		parent = n->dir_name->parent;
 		snprintf(drop->name, sizeof(drop->name), "%s", n->dir_name->text);
 	}
-	dfuse_unlock(d);
+	node_unlock(n);
 	former = drop != NULL ? node_by_oid(n->vol, parent) : NULL;
 	named = former != NULL ? node_by_name(former, drop->name) : NULL;
 	if (named != NULL && named == n) {

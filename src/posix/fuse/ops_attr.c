@@ -69,9 +69,9 @@ attrs_give(struct node *n, uint64_t asked_ns, const struct file_state *shown, st
 {
 	double timeout;
 
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	timeout = attr_timeout_locked(n, asked_ns);
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	node_stat_known(n, st);
 	if (shown != NULL && (uint64_t)st->st_size != shown->size) {
 		st->st_size = (off_t)shown->size;
@@ -81,7 +81,7 @@ attrs_give(struct node *n, uint64_t asked_ns, const struct file_state *shown, st
 	}
 	if (S_ISREG(st->st_mode) && !size_answer(n, &st->st_size, asked_ns, shown != NULL))
 		timeout = 0;
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	if (S_ISDIR(st->st_mode) && n->obj != NULL) {
 		if (st->st_nlink != 0)
 			st->st_nlink = n->nlink != 0 ? n->nlink : 1;
@@ -90,7 +90,7 @@ attrs_give(struct node *n, uint64_t asked_ns, const struct file_state *shown, st
 	n->mode = st->st_mode;
 	n->told = digest(st);
 	n->told_uid = st->st_uid;
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	return timeout;
 }
 
@@ -108,12 +108,12 @@ count_note(struct node *n, int nr, uint64_t began_ns)
 	struct stat st;
 
 	dfs_stat_known(n->obj, &st);
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	n->nlink = nr < 0 ? 1 : 2 + nr;
 	n->counted_ns =
 	    began_ns > ns_of_time(st.st_ctim) + SETTLED_MS * MS_NS ? ns_of_time(st.st_ctim) : 0;
 	n->counted_s = dfuse_now_ns() / SECOND_NS;
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 }
 
 void
@@ -129,10 +129,10 @@ node_count(struct node *n)
 		return;
 	dfs_stat_known(n->obj, &st);
 	changed_ns = ns_of_time(st.st_ctim);
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	known = n->nlink != 0 &&
 		(n->counted_ns == changed_ns || (n->nlink == 1 && now_s - n->counted_s < LARGE_S));
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	if (!known && dfs_subdirs_count(n->vol->dfs, n->obj, &nr) == 0)
 		count_note(n, nr, began_ns);
 }
@@ -140,11 +140,11 @@ node_count(struct node *n)
 void
 node_attrs_drop(struct node *n)
 {
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	n->echo = false;
 	if (n->opened != NULL)
 		n->opened->overtaken = true;
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	fuse_lowlevel_notify_inval_inode(n->vol->d->session, node_id(n), -1, 0);
 }
 
@@ -155,10 +155,10 @@ node_attrs_check(struct node *n)
 	bool same;
 
 	node_stat_known(n, &st);
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	same = n->told == digest(&st);
 	n->mode = st.st_mode;
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	if (!same)
 		node_attrs_drop(n);
 }
@@ -184,10 +184,10 @@ echoes(struct node *n, uint64_t *ret_asked_ns)
 	struct dfs_known known;
 	bool echo;
 
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	echo = n->echo && n->nlink != 0 && !others_may_write(n->vol);
 	n->echo = false;
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	if (!echo)
 		return false;
 	dfs_obj_known(n->obj, &known);
@@ -202,9 +202,9 @@ is_held(struct node *n)
 {
 	bool held;
 
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	held = n->unlinked || n->opened != NULL;
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	return held;
 }
 
@@ -234,10 +234,10 @@ look(struct node *n)
 	struct dfs_trust trust;
 	bool counts;
 
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	counts = S_ISDIR(n->mode) && (n->shared || n->vol->dfs->delegs == NULL) && n->nlink != 1 &&
 		 n->counted_ns == 0;
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	if (counts)
 		dc_together(2, look_part, &l);
 	else
@@ -285,7 +285,8 @@ refresh(fuse_req_t req, struct node *n)
 	int rc = inode_only ? dfs_obj_check(n->obj) : look(n);
 	struct dfs_known known;
 
-	n->shared |= inode_only;
+	if (inode_only)
+		n->shared = true;
 	dfs_obj_known(n->obj, &known);
 	if ((rc != 0 && rc != ENOENT) || !known.gone)
 		return rc;
@@ -343,7 +344,7 @@ file_getattr(fuse_req_t req, struct node *n, struct handle *h)
 void
 op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
-	struct node *n = node_of(dfuse_of(req), ino);
+	struct node *n = request_node();
 	uint64_t asked_ns = request_began_ns();
 	int rc = 0;
 
@@ -480,7 +481,7 @@ change_result(struct node *n, int rc)
 void
 op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to_set, struct fuse_file_info *fi)
 {
-	struct node *n = node_of(dfuse_of(req), ino);
+	struct node *n = request_node();
 	struct node *setting = size_set_begin(n);
 	struct stat st = *attr;
 	int flags = flags_of(n, to_set, &st), rc;
@@ -491,9 +492,9 @@ op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to_set, struct
 		rc = dfs_removed_setattr(n->obj, &st, flags);
 	if (rc == 0) {
 		node_stat_known(n, &st);
-		dfuse_lock(n->vol->d);
+		node_lock(n);
 		n->mode = st.st_mode;
-		dfuse_unlock(n->vol->d);
+		node_unlock(n);
 		node_changed(n);
 		if ((to_set & FUSE_SET_ATTR_SIZE) != 0 && S_ISREG(st.st_mode))
 			size_set(n, attr->st_size);

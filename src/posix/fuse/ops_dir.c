@@ -94,7 +94,7 @@ listing_create(struct node *dir)
 void
 op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
-	struct listing *l = listing_create(node_of(dfuse_of(req), ino));
+	struct listing *l = listing_create(request_node());
 
 	if (!reply_opened_dir(req, ino, fi, l) && l != NULL)
 		listing_free(l);
@@ -103,7 +103,7 @@ op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 bool
 reply_opened_dir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, void *listing)
 {
-	fi->fh = listing != NULL ? fh_create(listing, node_of(dfuse_of(req), ino)) : 0;
+	fi->fh = listing != NULL ? fh_create(listing, request_node()) : 0;
 	if (fi->fh == 0)
 		fuse_reply_err(req, ENOMEM);
 	else if (fuse_reply_open(req, fi) != -ENOENT)
@@ -198,9 +198,9 @@ changed_since(struct node *n, uint64_t ns)
 {
 	bool changed;
 
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	changed = n->changed_ns >= ns;
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	return changed;
 }
 

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "base/hash.h"
 #include "client/dfs/stream/ahead.h"
 #include "posix/fuse/atime.h"
 #include "posix/fuse/pages/pages.h"
@@ -46,13 +47,41 @@ name_remember(struct node *n)
 }
 
 static void
-handle_link_locked(struct handle *h)
+handle_count_locked(const struct handle *h, int delta)
 {
-	list_push_back(&h->node->vol->d->handles, &h->link);
-	h->node->opened->reader_nr += reads(h->flags);
-	h->node->opened->mapper_nr += reads(h->flags) && writes(h->flags);
-	h->node->opened->cached_nr += !h->direct;
-	h->node->opened->cached_writer_nr += !h->direct && writes(h->flags);
+	struct opened *o = h->node->opened;
+
+	if (reads(h->flags))
+		o->reader_nr += delta;
+	if (reads(h->flags) && writes(h->flags))
+		o->mapper_nr += delta;
+	if (!h->direct)
+		o->cached_nr += delta;
+	if (!h->direct && writes(h->flags))
+		o->cached_writer_nr += delta;
+}
+
+static void
+handle_link(struct handle *h)
+{
+	struct node *n = h->node;
+
+	node_lock(n);
+	h->conflict_nr = n->opened->conflict_nr;
+	list_push_back(&n->opened->handles, &h->link);
+	handle_count_locked(h, 1);
+	node_unlock(n);
+	shards_insert(n->vol->d->handles, &h->of_mount, hash_u64(h->fh));
+}
+
+static void
+handle_unlink(struct handle *h)
+{
+	shards_remove(h->node->vol->d->handles, &h->of_mount);
+	node_lock(h->node);
+	list_del(&h->link);
+	handle_count_locked(h, -1);
+	node_unlock(h->node);
 }
 
 struct handle *
@@ -75,10 +104,12 @@ handle_resume(struct node *n, const struct saved_handle *s)
 			     .uid = (uid_t)-1,
 			     .opened_ns = s->opened_ns,
 			     .name = name_remember(n)};
+	handle_link(h);
 	dfuse_lock(n->vol->d);
-	handle_link_locked(h);
+	node_lock(n);
 	bypass_resume_locked(h, s->shm_id, s->file_idx);
 	holder_resume_locked(h, s);
+	node_unlock(n);
 	dfuse_unlock(n->vol->d);
 	return s->loss == LOST_NOTHING || s->session == 0 || lock_resume(h, NULL) == 0 ? h : NULL;
 }
@@ -110,12 +141,8 @@ handle_open(fuse_req_t req, struct node *n, dfs_obj_t *obj, struct fuse_file_inf
 		h->delays = dfs_delay_begin(obj);
 	else if ((fi->flags & (O_SYNC | O_DIRECT)) != 0)
 		delay_end(n);
+	handle_link(h);
 	bypass_open(h, opener);
-	dfuse_lock(d);
-	h->conflict_nr = n->opened->conflict_nr;
-	handle_link_locked(h);
-	handle_save_locked(h);
-	dfuse_unlock(d);
 	/* With O_TRUNC the kernel drops the pages itself. */
 	if ((fi->flags & O_TRUNC) == 0 && mapper_open(h) != 0) {
 		handle_release(h);
@@ -137,33 +164,27 @@ handle_release(struct handle *h)
 	struct dfuse *d = n->vol->d;
 	struct dfs_known known;
 
-	dfuse_lock(d);
+	node_lock(n);
 	h->closing = true;
 	while (h->pin_nr > 0) {
-		dfuse_unlock(d);
+		node_unlock(n);
 		if (job_wait(h, SECOND_NS) != 0)
 			request_insist();
-		dfuse_lock(d);
+		node_lock(n);
 	}
-	dfuse_unlock(d);
+	node_unlock(n);
 	if (writes(h->flags) || h->delays)
 		delay_end(n);
 	locks_drop(h, NULL);
 	dfs_ahead_destroy(h->ahead);
 	bypass_writes_note(n);
-	dfuse_lock(d);
+	node_lock(n);
 	record_free(fh_record(h->fh));
 	h->fh = 0;
-	dfuse_unlock(d);
+	node_unlock(n);
 	bypass_release(h);
-	dfuse_lock(d);
-	list_del(&h->link);
-	n->opened->mapper_nr -= reads(h->flags) && writes(h->flags);
-	n->opened->reader_nr -= reads(h->flags);
-	n->opened->cached_nr -= !h->direct;
-	n->opened->cached_writer_nr -= !h->direct && writes(h->flags);
-	holder_end_locked(h);
-	dfuse_unlock(d);
+	handle_unlink(h);
+	holder_end(h);
 	dfs_obj_known(h->obj, &known);
 	dfs_release(h->obj);
 	if (known.gone) {
@@ -202,10 +223,10 @@ open_truncate(struct node *n, dfs_obj_t *obj, struct node **ret_setting)
 	*ret_setting = size_set_begin(n);
 	node_close(n);
 	rc = node_truncate(n, obj);
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	if (rc == 0 && n->opened->handle_nr == 1)
 		n->paged = false; /* the kernel drops them all */
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	return rc == 0 && kill ? node_kill_suid(n) : rc;
 }
 
@@ -237,7 +258,7 @@ open_pages(struct handle *h, struct file_state *state, struct fuse_file_info *fi
 void
 op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
-	struct node *n = node_of(dfuse_of(req), ino), *setting = NULL;
+	struct node *n = request_node(), *setting = NULL;
 	bool truncates = (fi->flags & O_TRUNC) != 0;
 	struct file_state state;
 	dfs_obj_t *obj;
@@ -438,9 +459,9 @@ write_now(struct handle *h, const char *data, size_t size, off_t *off, bool appe
 static void
 pages_failed(struct node *n, int rc)
 {
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	n->opened->page_error = rc;
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	pages_distrust(n);
 	node_attrs_drop(n);
 }
@@ -450,12 +471,13 @@ static int
 writeback_cut(struct handle *h, off_t off, size_t *len)
 {
 	struct node *n = h->node;
+	uint64_t generation = n->generation;
 	daos_size_t size;
 	int rc;
 
 	if (off + *len <= n->size.newest &&
 	    (dfs_is_delaying(n->obj) ||
-	     (n->generation != 0 && n->generation == dfs_obj_cover(n->obj, false))))
+	     (generation != 0 && generation == dfs_obj_cover(n->obj, false))))
 		return 0;
 	rc = delay_drain(n);
 	if (rc == 0)
@@ -508,7 +530,8 @@ appends_tell(struct node *n)
 static int
 cached_write_begin(struct handle *h, const char *data, size_t size, off_t off)
 {
-	const off_t end = (off_t)MIN(h->node->size.most, (uint64_t)off);
+	const uint64_t most = h->node->size.most;
+	const off_t end = (off_t)MIN(most, (uint64_t)off);
 	int rc = end < off ? cache_change_record(h, end, NULL, off - end) : 0;
 
 	if (rc == 0)

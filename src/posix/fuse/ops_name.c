@@ -133,7 +133,7 @@ is_too_early(struct dfuse *d)
 void
 op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
-	struct node *dir = node_of(dfuse_of(req), parent), *n;
+	struct node *dir = request_node(), *n;
 	int rc;
 
 	if (strcmp(name, ".") == 0 || strcmp(name, "..") == 0) {
@@ -187,7 +187,7 @@ op_forget_multi(fuse_req_t req, size_t count, struct fuse_forget_data *forgets)
 void
 op_readlink(fuse_req_t req, fuse_ino_t ino)
 {
-	struct node *n = node_of(dfuse_of(req), ino);
+	struct node *n = request_node();
 	char buf[PATH_MAX + 1];
 	daos_size_t size = sizeof(buf);
 	int rc = dfs_get_symlink_value(n->obj, buf, &size);
@@ -207,13 +207,13 @@ dir_changed(struct node *dir, int subdirs)
 {
 	node_changed(dir);
 	tend_dir(dir);
-	dfuse_lock(dir->vol->d);
+	node_lock(dir);
 	dir->echo = true;
 	if (dir->nlink > 1 && subdirs != 0) {
 		dir->nlink = (int)dir->nlink + subdirs > 1 ? dir->nlink + subdirs : 0;
 		dir->counted_ns = 0;
 	}
-	dfuse_unlock(dir->vol->d);
+	node_unlock(dir);
 }
 
 static int
@@ -247,19 +247,22 @@ make(fuse_req_t req, struct node *dir, const char *name, struct dfs_new *what,
 		return rc == ENOENT && gone_error(dir, rc) == ESTALE ? ESTALE : rc;
 	dir_changed(dir, S_ISDIR(what->mode));
 	rc = node_of_obj(dir->vol, *ret_obj, ret_node);
-	if (rc != 0)
+	if (rc != 0) {
 		dfs_release(*ret_obj);
-	else if (S_ISDIR(what->mode))
+	} else if (S_ISDIR(what->mode)) {
+		node_lock(*ret_node);
 		(*ret_node)->nlink = 2;
-	else
+		node_unlock(*ret_node);
+	} else {
 		node_changed(*ret_node);
+	}
 	return rc;
 }
 
 static void
 make_and_reply(fuse_req_t req, fuse_ino_t parent, const char *name, struct dfs_new what)
 {
-	struct node *dir = node_of(dfuse_of(req), parent), *n;
+	struct node *dir = request_node(), *n;
 	dfs_obj_t *obj;
 	int rc = make(req, dir, name, &what, &n, &obj);
 
@@ -292,7 +295,7 @@ op_symlink(fuse_req_t req, const char *link, fuse_ino_t parent, const char *name
 void
 op_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t newparent, const char *newname)
 {
-	struct node *n = node_of(dfuse_of(req), ino), *dir = node_of(dfuse_of(req), newparent);
+	struct node *n = node_of(dfuse_of(req), ino), *dir = request_node();
 	int rc = n->vol != dir->vol ? EXDEV : name_prepare_in(dir, newname);
 	struct node *setting;
 
@@ -433,7 +436,7 @@ void
 op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
 	  struct fuse_file_info *fi)
 {
-	struct node *dir = node_of(dfuse_of(req), parent), *n;
+	struct node *dir = request_node(), *n;
 	struct dfs_new what = {.mode = S_IFREG | (mode & 07777)};
 	dfs_obj_t *obj;
 	int rc;
@@ -472,7 +475,7 @@ name_gone(struct node *n)
 void
 op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
-	struct node *dir = node_of(dfuse_of(req), parent), *n;
+	struct node *dir = request_node(), *n;
 	struct dfs_known known = {0}; /* a name without a node is mostly a hard link */
 	int rc = name_prepare_in(dir, name);
 	struct dfs_entry e;
@@ -499,7 +502,7 @@ op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
 void
 op_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
-	struct node *dir = node_of(dfuse_of(req), parent);
+	struct node *dir = request_node();
 	int rc = name_prepare_in(dir, name);
 	daos_obj_id_t oid;
 
@@ -534,7 +537,7 @@ void
 op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t newparent,
 	  const char *newname, unsigned int flags)
 {
-	struct node *from = node_of(dfuse_of(req), parent), *to = node_of(dfuse_of(req), newparent);
+	struct node *from = request_node(), *to = node_of(dfuse_of(req), newparent);
 	int rc = from->vol != to->vol ? EXDEV : name_prepare_in(to, newname);
 	bool keeps = rc == 0 && others_may_write(from->vol);
 	struct dfs_entry e[2];

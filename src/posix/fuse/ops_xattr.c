@@ -83,7 +83,7 @@ void
 op_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const char *value, size_t size,
 	    int flags)
 {
-	struct node *n = node_of(dfuse_of(req), ino);
+	struct node *n = request_node();
 	int rc = 0;
 
 	if (!is_storable(name) || is_own_uns(n, name)) {
@@ -116,7 +116,7 @@ reply_value(fuse_req_t req, int rc, const char *value, size_t len, size_t size)
 void
 op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t size)
 {
-	struct node *n = node_of(dfuse_of(req), ino);
+	struct node *n = request_node();
 	daos_size_t len = size;
 	char *buf;
 	int rc;
@@ -143,7 +143,7 @@ op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t size)
 void
 op_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size)
 {
-	struct node *n = node_of(dfuse_of(req), ino);
+	struct node *n = request_node();
 	daos_size_t len = size;
 	char *buf = malloc(size + 1);
 	int rc = buf == NULL ? ENOMEM : dfs_listxattr(n->vol->dfs, n->obj, buf, &len);
@@ -162,7 +162,7 @@ op_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size)
 void
 op_removexattr(fuse_req_t req, fuse_ino_t ino, const char *name)
 {
-	struct node *n = node_of(dfuse_of(req), ino);
+	struct node *n = request_node();
 	int rc;
 
 	if (surely_lacks(n, name))

@@ -55,6 +55,7 @@ struct job {
 	void (*fn)(void *arg); /* NULL: it serves a request */
 	void *arg;
 	struct fuse_in_header *in;
+	struct node *node;             /* that in names, or NULL */
 	struct request_buffer *buffer; /* that in points into; NULL: the job has a copy */
 	uint64_t unique, began_ns;
 	uint32_t absence_nr;      /* dc_absence_nr() at the last look */
@@ -144,6 +145,20 @@ static struct job *
 job_self(void)
 {
 	return dc_job_arg();
+}
+
+uint32_t
+job_thread_idx(void)
+{
+	const struct worker *w = job_self()->worker;
+
+	return w - w->d->server->workers;
+}
+
+struct node *
+request_node(void)
+{
+	return job_self()->node;
 }
 
 const void *
@@ -359,7 +374,7 @@ is_by_handle(const struct fuse_in_header *in)
 
 /* The directories above containers can only be walked through. */
 static int
-frame_refusal(struct dfuse *d, const struct fuse_in_header *in)
+frame_refusal(const struct node *n, const struct fuse_in_header *in)
 {
 	switch (in->opcode) {
 	case FUSE_LOOKUP:
@@ -368,9 +383,9 @@ frame_refusal(struct dfuse *d, const struct fuse_in_header *in)
 	case FUSE_STATFS:
 		return 0;
 	default:
-		if (in->nodeid == 0 || node_of(d, in->nodeid)->obj != NULL)
+		if (n->obj != NULL)
 			return 0;
-		if (snapdir_is(node_of(d, in->nodeid)))
+		if (snapdir_is(n))
 			return snapdir_refusal(in);
 		if (in->nodeid == FUSE_ROOT_ID &&
 		    (in->opcode == FUSE_OPENDIR || in->opcode == FUSE_IOCTL ||
@@ -389,10 +404,13 @@ request_pin(struct dfuse *d, const struct fuse_in_header *in, bool pin)
 			  renames ? ((const struct fuse_rename_in *)(in + 1))->newdir : 0};
 	struct handle *h = request_handle(in);
 
-	dfuse_lock(d);
-	if (h != NULL)
+	if (h != NULL) {
+		struct node *n = h->node;
+
+		node_lock(n);
 		h->pin_nr += pin ? 1 : -1;
-	dfuse_unlock(d);
+		node_unlock(n);
+	}
 	for (int i = 0; i < 2 && ids[i] != 0; i++) {
 		if (pin)
 			node_ref(node_of(d, ids[i]));
@@ -410,6 +428,7 @@ request_admit(struct dfuse *d, struct job *job)
 
 	if (in->nodeid == 0 || in->opcode == FUSE_FORGET || is_by_handle(in))
 		return 0;
+	job->node = node_of(d, in->nodeid);
 	if (job->saved == NULL)
 		return ENOMEM;
 	if (job->saved->crash_nr >= CRASHES_MAX && in->opcode != FUSE_SETLKW)
@@ -417,7 +436,7 @@ request_admit(struct dfuse *d, struct job *job)
 	if (d->conf.role == ROLE_SUCCESSOR)
 		rc = resumed_admit(d, in);
 	if (rc == 0)
-		rc = frame_refusal(d, in);
+		rc = frame_refusal(job->node, in);
 	if (rc == 0)
 		rc = session_admit(d, in, &job->admission);
 	return rc == 0 ? repeat_admit(d, in) : rc;
@@ -450,7 +469,8 @@ request_run(struct job *job)
 	dc_receipt_bind(NULL);
 	job->answered = true;
 	kernel_cache_sent(d, &job->cache_entries);
-	d->late_change_nr -= job->left_behind && job->admission.under_lock;
+	if (job->left_behind && job->admission.under_lock)
+		d->late_change_nr--;
 	if (job->left_behind)
 		request_pin(d, job->in, false);
 	request_release(job->buffer);
@@ -654,7 +674,8 @@ request_start(struct worker *w, struct fuse_in_header *in, struct request_buffer
 		return;
 	}
 	job->arriving = is_writeback(in);
-	w->d->server->arriving_nr += job->arriving;
+	if (job->arriving)
+		w->d->server->arriving_nr++;
 	w->spare_nr -= large;
 	job->transfers = large || (in->opcode == FUSE_READ &&
 				   ((struct fuse_read_in *)(in + 1))->size > COPY_MAX);

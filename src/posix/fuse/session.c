@@ -111,9 +111,11 @@ holder_add_opener(struct handle *h, pid_t pid)
 	    pids[0] == pid)
 		return;
 	dfuse_lock(h->node->vol->d);
+	node_lock(h->node);
 	if (has_key(h, BY_LOCKER))
 		key_set_locked(h, BY_OPENER, (uint64_t)pids[0]);
 	handle_save_locked(h);
+	node_unlock(h->node);
 	dfuse_unlock(h->node->vol->d);
 }
 
@@ -123,27 +125,35 @@ holder_inherited(struct handle *h)
 	struct dfuse *d = h->node->vol->d;
 
 	dfuse_lock(d);
+	node_lock(h->node);
 	if (has_key(h, BY_LOCKER) && !has_key(h, BY_DESCRIPTOR)) {
 		key_set_locked(h, BY_DESCRIPTOR, node_ino(h->node));
 		d->inherited_nr++;
 		handle_save_locked(h);
 	}
+	node_unlock(h->node);
 	dfuse_unlock(d);
 }
 
 void
-holder_end_locked(struct handle *h)
+holder_end(struct handle *h)
 {
 	struct opened *opened = h->node->opened;
 	struct dfuse *d = h->node->vol->d;
+	bool lost = h->holder.loss != LOST_NOTHING;
 
-	holder_unlink_locked(h);
-	if (h->holder.loss == LOST_NOTHING)
+	if (!lost && h->holder.session == 0)
 		return;
-	opened->lost_nr--;
-	opened->lost_writer_nr -= can_write(h);
-	d->lost_nr--;
-	bypass_losses_changed_locked(d);
+	dfuse_lock(d);
+	node_lock(h->node);
+	holder_unlink_locked(h);
+	opened->lost_nr -= lost;
+	opened->lost_writer_nr -= lost && can_write(h);
+	d->lost_nr -= lost;
+	node_unlock(h->node);
+	if (lost)
+		bypass_losses_changed_locked(d);
+	dfuse_unlock(d);
 }
 
 /* --- losing --- */
@@ -218,33 +228,41 @@ loss_tell(struct volume *vol, uint32_t nr, const char *name, bool abandoned)
 	user_tell(vol->d, text);
 }
 
+struct lock_loss {
+	const struct volume *vol;
+	uint64_t session;
+	struct node *first; /* with a reference */
+	uint32_t nr;
+};
+
+static void
+handle_locks_lose(struct handle *h, void *arg)
+{
+	struct lock_loss *l = arg;
+
+	if (h->node->vol != l->vol || h->holder.session != l->session ||
+	    h->holder.loss != LOST_NOTHING)
+		return;
+	lose_locked(h, LOST_LOCKS);
+	if (l->nr++ == 0)
+		node_ref(l->first = h->node);
+}
+
 static void
 locks_lose(struct volume *vol, uint64_t session, bool abandoned)
 {
+	struct lock_loss l = {.vol = vol, .session = session};
 	char name[NAME_BYTES] = "";
-	struct node *first = NULL;
-	struct list *pos;
-	uint32_t nr = 0;
 
 	dfuse_lock(vol->d);
-	list_for_each (pos, &vol->d->handles) {
-		struct handle *h = list_entry(pos, struct handle, link);
-
-		if (h->node->vol != vol || h->holder.session != session ||
-		    h->holder.loss != LOST_NOTHING)
-			continue;
-		lose_locked(h, LOST_LOCKS);
-		nr++;
-		if (first == NULL)
-			(first = h->node)->refs++;
-	}
-	if (first != NULL)
+	handles_visit(vol->d, handle_locks_lose, &l);
+	if (l.first != NULL)
 		bypass_losses_changed_locked(vol->d);
 	dfuse_unlock(vol->d);
-	if (first != NULL) {
-		node_parent_id(first, name);
-		loss_tell(vol, nr, name, abandoned);
-		node_forget(first, 1);
+	if (l.first != NULL) {
+		node_parent_id(l.first, name);
+		loss_tell(vol, l.nr, name, abandoned);
+		node_forget(l.first, 1);
 	}
 }
 
@@ -269,18 +287,16 @@ locks_abandon(struct volume *vol)
 		locks_lose(vol, session, true);
 }
 
-bool
-writes_lost(struct node *n, int err)
+static bool
+writers_lose_locked(struct node *n, int err)
 {
-	struct dfuse *d = n->vol->d;
 	struct list *pos;
 	bool any = false;
 
-	dfuse_lock(d);
-	list_for_each (pos, &d->handles) {
+	list_for_each (pos, &n->opened->handles) {
 		struct handle *h = list_entry(pos, struct handle, link);
 
-		if (h->node != n || !(can_write(h) || h->delays))
+		if (!(can_write(h) || h->delays))
 			continue;
 		any = true;
 		if (h->holder.loss == LOST_WRITES)
@@ -290,6 +306,19 @@ writes_lost(struct node *n, int err)
 			lose_locked(h, LOST_WRITES);
 		h->holder.loss = LOST_WRITES;
 	}
+	return any;
+}
+
+bool
+writes_lost(struct node *n, int err)
+{
+	struct dfuse *d = n->vol->d;
+	bool any;
+
+	dfuse_lock(d);
+	node_lock(n);
+	any = n->opened != NULL && writers_lose_locked(n, err);
+	node_unlock(n);
 	if (any)
 		bypass_losses_changed_locked(d);
 	else if (n->opened != NULL)
@@ -378,7 +407,7 @@ struct request {
 static struct request
 request_of(struct dfuse *d, const struct fuse_in_header *in)
 {
-	struct request r = {.in = in, .node = node_of(d, in->nodeid), .handle = request_handle(in)};
+	struct request r = {.in = in, .node = request_node(), .handle = request_handle(in)};
 	const char *body = (const char *)(in + 1);
 
 	switch (in->opcode) {
@@ -446,21 +475,20 @@ static bool
 has_own_handle_locked(const struct request *r, const struct handle *h)
 {
 	const struct list *pos;
+	bool found = false;
 
-	if (h->node->opened->handle_nr == 1)
-		return false;
-	list_for_each (pos, &h->node->vol->d->handles) {
+	node_lock(h->node);
+	list_for_each (pos, &h->node->opened->handles) {
 		const struct handle *other = list_entry(pos, struct handle, link);
 
-		if (other->node != h->node || other->holder.loss != LOST_NOTHING)
+		if (other->holder.loss != LOST_NOTHING)
 			continue;
-		if (other->opener == (pid_t)r->in->pid)
-			return true;
+		found |= other->opener == (pid_t)r->in->pid;
 		for (uint32_t i = 0; i < r->pid_nr; i++)
-			if (other->opener == r->pids[i])
-				return true;
+			found |= other->opener == r->pids[i];
 	}
-	return false;
+	node_unlock(h->node);
+	return found;
 }
 
 /* Add the holders that have this process id, or with by_descriptor this inode number. */
@@ -524,43 +552,41 @@ standing_of(const struct request *r)
 	struct handle *h = r->handle;
 	struct standing s = {0};
 
-	dfuse_lock(d);
+	node_lock(r->node);
 	if (r->of_pages) {
 		s.refused = r->node->opened->lost_writer_nr > 0;
 		s.session = r->node->opened->lock_session;
 	} else if (h != NULL && h->holder.loss != LOST_NOTHING) {
-		s.refused = h->holder.told = true;
+		h->holder.told = s.refused = true;
 	} else if (h != NULL && h->holder.session != 0) {
 		s.session = h->holder.session;
 		s.locked = true;
-	} else if (r->changes && r->pid_nr == 0) {
-		standing_assume_locked(&s, r);
-	} else {
+	}
+	node_unlock(r->node);
+	if (r->changes && !s.refused && !s.locked) {
+		dfuse_lock(d);
+		if (r->pid_nr == 0)
+			standing_assume_locked(&s, r);
 		for (uint32_t i = 0; i < r->pid_nr; i++)
 			standing_find_locked(&s, r, (uint64_t)r->pids[i], false);
+		dfuse_unlock(d);
 	}
-	dfuse_unlock(d);
 	if (!s.refused && !s.locked && (s.session == 0 || d->lost_nr > 0) && d->inherited_nr > 0)
 		standing_inherit(&s, r);
 	return s;
 }
 
 /* A refused change was not made. A late reply may have waited while another node made its own. */
-void
-session_note_change(struct node *n)
+bool
+session_change_time(const struct node *n, uint64_t now_ns, uint64_t *ret_ns)
 {
 	const struct admission *a = request_admission();
-	uint64_t ns = dfuse_now_ns();
 
-	if (a != NULL && dc_session_ended(n->vol->coh, a->session, false))
-		return;
-	if (a != NULL)
-		ns = a->bystander ? 0 : MIN(ns, request_began_ns() + SECOND_NS);
-	dfuse_lock(n->vol->d);
-	n->own_ns = ns;
-	if (n->saved != NULL)
-		n->saved->own_ns = ns;
-	dfuse_unlock(n->vol->d);
+	*ret_ns = now_ns;
+	if (a == NULL)
+		return true;
+	*ret_ns = a->bystander ? 0 : MIN(now_ns, request_began_ns() + SECOND_NS);
+	return !dc_session_ended(n->vol->coh, a->session, false);
 }
 
 /* n may be NULL. What the process has changed after the loss has passed this check already. */
@@ -572,10 +598,10 @@ changed_by_others(struct node *n, const struct stat *st, const struct standing *
 
 	if (n != NULL) {
 		bypass_writes_note(n);
-		dfuse_lock(n->vol->d);
+		node_lock(n);
 		own_ns = n->own_ns;
 		own = own_ns > s->lost_ns || (own_ns != 0 && dfs_is_delaying(n->obj));
-		dfuse_unlock(n->vol->d);
+		node_unlock(n);
 	}
 	if (own || ctime_ns <= s->since_ns)
 		return false;
@@ -623,8 +649,7 @@ session_admit(struct dfuse *d, const struct fuse_in_header *in, struct admission
 
 	if (in->nodeid == 0 || in->opcode == FUSE_FLUSH || in->opcode == FUSE_FORGET ||
 
-	    (d->holder_nr == 0 && d->lost_nr == 0 &&
-	     !node_of(d, in->nodeid)->vol->cache.write_behind))
+	    (d->holder_nr == 0 && d->lost_nr == 0 && !request_node()->vol->cache.write_behind))
 		return 0;
 	r = request_of(d, in);
 	/* A file that is opened after a loss must not share in it. */

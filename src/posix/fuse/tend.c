@@ -14,59 +14,65 @@ enum { STAMP_MS = 50, WIDE_TICK_MS = 4, TICK_MS = 1000, SWEEP_TICKS_MAX = 30, AT
 enum { LONG_OPEN_S = 3600 };
 
 struct renewal {
-	dfs_obj_t **objs;
-	struct volume **vols;
-	size_t nr, next;
+	struct renewal *next;
+	dfs_obj_t *obj;
+	struct volume *vol;
+};
+
+struct renewals {
+	struct renewal *first;
+	size_t handle_nr;
 };
 
 static int
 renew_worker(void *arg, uint32_t worker)
 {
-	struct renewal *r = arg;
+	struct renewals *all = arg;
+	struct renewal *r;
 
-	while (r->next < r->nr) {
-		size_t i = r->next++;
-
-		if (r->vols[i]->d->leaving < LEAVING_PAUSED)
-			dfs_obj_renew(r->objs[i], NULL);
-		access_note(r->vols[i], r->objs[i], r->objs[i]->flags);
-		dfs_release(r->objs[i]);
-		volume_put(r->vols[i]);
+	while ((r = all->first) != NULL) {
+		all->first = r->next;
+		if (r->vol->d->leaving < LEAVING_PAUSED)
+			dfs_obj_renew(r->obj, NULL);
+		access_note(r->vol, r->obj, r->obj->flags);
+		dfs_release(r->obj);
+		volume_put(r->vol);
+		free(r);
 	}
 	return 0;
 }
 
 static void
+renewal_add(struct handle *h, void *arg)
+{
+	struct renewal *r = malloc(sizeof(*r));
+	struct renewals *all = arg;
+	/* A file that stays open for days is still in use. */
+	int flags = dfuse_now_ns() - h->opened_ns > LONG_OPEN_S * SECOND_NS
+			? h->flags & (O_ACCMODE | O_NOATIME)
+			: O_NOATIME;
+
+	all->handle_nr++;
+	if (r == NULL || dfs_dup(h->node->vol->dfs, h->obj, flags, &r->obj) != 0) {
+		free(r);
+		return;
+	}
+	r->vol = h->node->vol;
+	r->vol->refs++;
+	r->next = all->first;
+	all->first = r;
+	handle_save_locked(h); /* the last renewal has changed its grants */
+}
+
+/* Returns whether any file is open. */
+static bool
 renew_all(struct dfuse *d)
 {
-	struct renewal r = {0};
-	struct list *pos;
-	size_t nr = 1;
+	struct renewals all = {0};
 
-	dfuse_lock(d);
-	list_for_each (pos, &d->handles)
-		nr++;
-	r.objs = calloc(nr, sizeof(dfs_obj_t *));
-	r.vols = calloc(nr, sizeof(struct volume *));
-	list_for_each (pos, &d->handles) {
-		struct handle *h = list_entry(pos, struct handle, link);
-		struct volume *vol = h->node->vol;
-		/* A file that stays open for days is still in use. */
-		int flags = dfuse_now_ns() - h->opened_ns > LONG_OPEN_S * SECOND_NS
-				? h->flags & (O_ACCMODE | O_NOATIME)
-				: O_NOATIME;
-
-		if (r.objs != NULL && r.vols != NULL &&
-		    dfs_dup(vol->dfs, h->obj, flags, &r.objs[r.nr]) == 0) {
-			r.vols[r.nr++] = vol;
-			vol->refs++;
-			handle_save_locked(h); /* the last renewal has changed its grants */
-		}
-	}
-	dfuse_unlock(d);
-	dc_together(r.nr < AT_ONCE ? 1 : AT_ONCE, renew_worker, &r);
-	free(r.objs);
-	free(r.vols);
+	handles_visit(d, renewal_add, &all);
+	dc_together(all.handle_nr < AT_ONCE ? 1 : AT_ONCE, renew_worker, &all);
+	return all.handle_nr > 0;
 }
 
 /* The list is in the order of ino_bits. Returns the volume with a reference, or NULL. */
@@ -123,7 +129,7 @@ sweeper(void *arg)
 			sweep_in = pause;
 		}
 		dfuse_lock(d);
-		more = d->sweeping = sweep_in > 0 || d->sweep_due;
+		d->sweeping = more = sweep_in > 0 || d->sweep_due;
 		dfuse_unlock(d);
 	}
 }
@@ -151,17 +157,15 @@ tend(void *arg)
 	bool more = true;
 
 	while (more && job_wait(&d->tending, TICK_MS * MS_NS) == 0 && !serve_ending(d)) {
-		dfuse_lock(d);
-		d->tend_due = !list_empty(&d->handles);
-		dfuse_unlock(d);
+		d->tend_due = false;
 		sessions_tend(d);
 		rollbacks_tend(d);
 		mappings_tend(d, false);
-		renew_all(d);
-		more = bypass_creations_end(d, false);
+		more = renew_all(d);
+		more |= bypass_creations_end(d, false);
 		more |= closings_send(d);
 		dfuse_lock(d);
-		more = d->tending = more || d->tend_due;
+		d->tending = more = more || d->tend_due;
 		dfuse_unlock(d);
 	}
 }
@@ -169,8 +173,12 @@ tend(void *arg)
 void
 tend_soon(struct dfuse *d, bool sweep)
 {
+	/* A job clears its flag before a round, and does not end while it is set. */
+	if (d->tend_due && d->tending && (!sweep || (d->sweep_due && d->sweeping)))
+		return;
 	dfuse_lock(d);
-	d->sweep_due |= sweep;
+	if (sweep)
+		d->sweep_due = true;
 	d->tend_due = true;
 	if (sweep && !d->sweeping)
 		d->sweeping = job_start(sweeper, d) == 0;
@@ -194,9 +202,7 @@ stamp(void *arg)
 
 	if (dir->vol->cache.attr > 0 && !serve_ending(dir->vol->d))
 		job_wait(&dir->stamping, STAMP_MS * MS_NS);
-	dfuse_lock(dir->vol->d);
 	dir->stamping = false;
-	dfuse_unlock(dir->vol->d);
 	dfs_dir_store_time(dir->obj);
 	dfuse_lock(dir->vol->d);
 	list_del(&due->link);
@@ -218,17 +224,17 @@ tend_dir(struct node *dir)
 		dir->stamped_ns = dfuse_now_ns();
 		return;
 	}
-	dfuse_lock(dir->vol->d);
 	due = dir->stamping ? NULL : malloc(sizeof(*due));
-	if (due != NULL && job_start(stamp, due) == 0) {
-		due->dir = dir;
-		list_push_back(&dir->vol->d->due_times, &due->link);
-		dir->stamping = true;
-		dir->refs++;
-	} else {
+	if (due == NULL || job_start(stamp, due) != 0) {
 		free(due);
+		return;
 	}
+	due->dir = dir;
+	node_ref(dir);
+	dfuse_lock(dir->vol->d);
+	list_push_back(&dir->vol->d->due_times, &due->link);
 	dfuse_unlock(dir->vol->d);
+	dir->stamping = true;
 }
 
 int

@@ -12,6 +12,21 @@ struct eviction {
 	struct node *node; /* the request keeps it known to the kernel */
 };
 
+struct census {
+	struct dfuse_usage *usage;
+	uint64_t ino;
+};
+
+static void
+node_add(struct node *n, void *arg)
+{
+	const struct census *c = arg;
+
+	c->usage->inode_nr += n->obj != NULL;
+	c->usage->open_nr += n->opened != NULL ? n->opened->handle_nr : 0;
+	c->usage->resident |= node_ino(n) == c->ino;
+}
+
 static void
 usage_reply(struct dfuse *d, fuse_req_t req, uint64_t ino, size_t size)
 {
@@ -19,14 +34,8 @@ usage_reply(struct dfuse *d, fuse_req_t req, uint64_t ino, size_t size)
 
 	dfuse_lock(d);
 	volumes_count(d, &u.pool_nr, &u.cont_nr);
-	for (size_t i = 0; i < d->bucket_nr; i++) {
-		for (const struct node *n = d->buckets[i]; n != NULL; n = n->next) {
-			u.inode_nr += n->obj != NULL;
-			u.open_nr += n->opened != NULL ? n->opened->handle_nr : 0;
-			u.resident |= node_ino(n) == ino;
-		}
-	}
 	dfuse_unlock(d);
+	nodes_visit(d, node_add, &(struct census){&u, ino});
 	fuse_reply_buf(req, (const char *)&u,
 		       size < sizeof(u) ? offsetof(struct dfuse_usage, loss_nr) : sizeof(u));
 }

@@ -52,6 +52,8 @@ volume_put(struct volume *vol)
 {
 	bool last;
 
+	if (refs_drop_unless_last(&vol->refs, 1))
+		return;
 	dfuse_lock(vol->d);
 	last = --vol->refs == 0;
 	if (last) {

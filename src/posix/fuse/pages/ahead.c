@@ -33,10 +33,10 @@ needs_delegation(const struct handle *h, const struct write_turn *read)
 static bool
 node_allows(struct handle *h, struct dfs_ahead_read *rd, bool delegated)
 {
-	const struct node *n = h->node;
+	struct node *n = h->node;
 	bool allows;
 
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	rd->file_bytes = (int64_t)n->size.newest;
 	rd->version[0] = n->changed_ns;
 	allows = n->size.newest > (h->direct ? DFS_SMALL_MAX : DFUSE_MAX_IO) &&
@@ -46,7 +46,7 @@ node_allows(struct handle *h, struct dfs_ahead_read *rd, bool delegated)
 		      ? n->changed_ns <= h->read_ns || h->read_ns == 0
 		      : n->generation != 0 || !others_may_write(n->vol) || !n->vol->dfs->delegates);
 	h->read_ns = request_began_ns();
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	return allows;
 }
 
@@ -68,7 +68,8 @@ others_allow(struct handle *h, struct dfs_ahead_read *rd, bool delegated)
 static bool
 parts_record(struct node *n, const struct write_turn *load, const struct dfs_ahead_read *rd)
 {
-	struct write_turn part = *load;
+	struct write_turn part = {
+	    .off = load->off, .recorded = load->recorded, .generation = load->generation};
 
 	for (int i = 0; i < rd->part_nr; part.off += (off_t)part.size, i++) {
 		part.size = rd->parts[i].iov_len;
@@ -96,10 +97,10 @@ ahead_read(fuse_req_t req, struct handle *h, struct write_turn *read)
 	    !dfs_ahead_note(&host, &h->ahead, &rd) ||
 	    !others_allow(h, &rd, needs_delegation(h, read)) || !dfs_ahead_get(&rd))
 		return false;
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	good = rd.bytes == rd.len && n->changed_ns == rd.version[0] && !read->stale &&
 	       !read_may_be_mapped(h);
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	good = good && (!read->recorded || parts_record(n, read, &rd));
 	if (good)
 		fuse_reply_iov(req, rd.parts, rd.part_nr);

@@ -79,12 +79,12 @@ gap_drop(struct node *n, bool for_lock)
 	bool has_cleared;
 	int rc;
 
-	dfuse_lock(d);
+	node_lock(n);
 	off = o->gap_off;
 	end = MIN(o->gap_end, n->size.least);
 	shrunk_ns = n->size.shrunk_ns;
 	has_cleared = o->cached_writer_nr == 0 || has_turn_locked(o, TURN_CACHED);
-	dfuse_unlock(d);
+	node_unlock(n);
 	if (off >= end)
 		return 0;
 	/* The holder of the lock may be waiting for absent servers. */
@@ -92,9 +92,9 @@ gap_drop(struct node *n, bool for_lock)
 		call_with_inode_lock(d, inode_lock_await, &r, sizeof(r),
 				     dfuse_now_ns() + SECOND_NS);
 	rc = pages_evict(n, (off_t)off, (off_t)(end - off));
-	dfuse_lock(d);
+	node_lock(n);
 	if (rc == 0 && shrunk_ns == n->size.shrunk_ns)
 		o->gap_off = MAX(o->gap_off, end);
-	dfuse_unlock(d);
+	node_unlock(n);
 	return rc;
 }

@@ -143,9 +143,9 @@ lowering_begin_locked(struct node *n)
 static void
 lowering_end(struct node *n)
 {
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	n->opened->lowering_nr--;
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	job_wake(&n->opened->lowering_nr);
 }
 
@@ -190,9 +190,9 @@ lower_once(struct node *n, const struct probe *p)
 	}
 	*l = (struct lowering){.node = n, .probe = *p, .done = &done};
 	node_open(n);
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	lowering_begin_locked(n);
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	for (uint64_t i = 1; rc == 0 && !done && o->lowered_ns < began_ns; i++)
 		rc = i < LOOK_NR ? job_wait(&o->lowered_ns, i * LOOK_NS) : EBUSY;
 	if (rc == 0 && !done)
@@ -205,23 +205,22 @@ lower_once(struct node *n, const struct probe *p)
 bool
 size_lower_answer(fuse_req_t req, struct node *n)
 {
-	struct dfuse *d = n->vol->d;
 	struct kernel_size *s = &n->size;
 	struct stat st;
 	bool lowers;
 
-	dfuse_lock(d);
+	node_lock(n);
 	lowers = n->opened != NULL && n->opened->lowering_nr > 0;
-	dfuse_unlock(d);
+	node_unlock(n);
 	if (!lowers || tgkill(getpid(), request_tid(), 0) != 0 || node_open(n) != 0)
 		return false;
 	node_stat_known(n, &st);
-	dfuse_lock(d);
+	node_lock(n);
 	st.st_size = (off_t)MIN(s->newest, n->opened->lower_to);
 	s->least = MIN(s->least, (uint64_t)st.st_size);
 	if (n->opened->cached_writer_nr > 0)
 		zeroing_begin_locked(n, st.st_size);
-	dfuse_unlock(d);
+	node_unlock(n);
 	fuse_reply_attr(req, &st, 0);
 	n->opened->lowerer = request_tid();
 	n->opened->lowered_ns = dfuse_now_ns();
@@ -236,14 +235,14 @@ size_inherit(struct node *n, const struct probe *p, uint64_t size)
 {
 	struct kernel_size *s = &n->size;
 
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	if (s->most == SIZE_UNKNOWN) {
 		s->newest = MAX(s->newest, MIN(p->size, size));
 		n->opened->lower_to = s->newest;
 		n->opened->shrunk |= p->size > s->newest;
 		s->unchecked |= p->size > s->newest;
 	}
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 }
 
 /* The answer to a write may bring the old size back. */
@@ -253,7 +252,7 @@ has_followed(struct node *n, const struct probe *p, uint64_t probed_ns)
 	struct kernel_size *s = &n->size;
 	bool followed;
 
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	followed = p->size <= s->newest;
 	if (followed && s->shrunk_ns < probed_ns && n->opened->raise_nr == 0 &&
 	    !is_being_written_locked(n->opened)) {
@@ -261,7 +260,7 @@ has_followed(struct node *n, const struct probe *p, uint64_t probed_ns)
 		s->unchecked = false;
 	}
 	s->too_large = false;
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	return followed;
 }
 
@@ -278,9 +277,9 @@ lower_for_caller(struct node *n, struct probe *p, uint64_t size, bool is_news)
 	if (is_news && p->allowed && (!visible || p->size > n->size.newest) && n->paged &&
 	    n->opened->cached_nr > 0) {
 		notify_range(n, (off_t)n->size.newest, 0);
-		dfuse_lock(n->vol->d);
+		node_lock(n);
 		n->size.too_large = false; /* without a descriptor, the next read lowers it */
-		dfuse_unlock(n->vol->d);
+		node_unlock(n);
 	}
 	for (int i = 0; visible && !has_followed(n, p, probed_ns) && i < ATTEMPT_NR; i++) {
 		visible = lower_once(n, p);
@@ -296,7 +295,7 @@ size_lower(struct node *n, const struct file_state *state, bool has_handle)
 	struct kernel_size *s = &n->size;
 	bool lowers = false, is_news = false;
 
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	if (n->opened != NULL && p.tid != 0 && (state->asked_ns != 0 || s->most != SIZE_UNKNOWN)) {
 		size_found_locked(n, state->size, state->asked_ns);
 		is_news = s->too_large;
@@ -311,7 +310,7 @@ size_lower(struct node *n, const struct file_state *state, bool has_handle)
 	}
 	if (lowers && is_news)
 		lowering_begin_locked(n);
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	if (!lowers)
 		return;
 	lower_for_caller(n, &p, state->size, is_news);
@@ -346,16 +345,16 @@ rises_await_locked(struct node *n)
 	pid_t writer;
 
 	for (uint64_t i = 1; rc == 0 && is_rising_locked(o); i++) {
-		dfuse_unlock(d);
+		node_unlock(n);
 		rc = i < LOOK_NR ? job_wait(&rc, i * LOOK_NS) : EBUSY;
-		dfuse_lock(d);
+		node_lock(n);
 	}
 	writer = o->writer;
 	wrote_ns = o->wrote_ns;
-	dfuse_unlock(d);
+	node_unlock(n);
 	if (rc == 0)
 		rc = answer_await(d, writer, wrote_ns);
-	dfuse_lock(d);
+	node_lock(n);
 	return rc;
 }
 
@@ -363,22 +362,21 @@ rises_await_locked(struct node *n)
 static bool
 probe_run_any(struct node *n, struct probe *p)
 {
-	struct dfuse *d = n->vol->d;
 	pid_t tids[OPENER_NR];
 	size_t nr = 0;
 
 	if (p->tid != 0 && probe_run(n, p))
 		return true;
-	dfuse_lock(d);
+	node_lock(n);
 	tids[nr++] = n->opened->reader;
-	for (struct list *pos = d->handles.prev; pos != &d->handles && nr < OPENER_NR;
-	     pos = pos->prev) {
+	for (struct list *pos = n->opened->handles.prev;
+	     pos != &n->opened->handles && nr < OPENER_NR; pos = pos->prev) {
 		const struct handle *h = list_entry(pos, struct handle, link);
 
-		if (h->node == n && !h->direct && h->opener != tids[nr - 1])
+		if (!h->direct && h->opener != tids[nr - 1])
 			tids[nr++] = h->opener;
 	}
-	dfuse_unlock(d);
+	node_unlock(n);
 	for (size_t i = 0; i < nr; i++) {
 		*p = probe_of(n, tids[i], true);
 		if (p->tid != 0 && probe_run(n, p))
@@ -402,13 +400,13 @@ size_lower_for_load_locked(struct node *n, uint64_t end, uint64_t asked_ns)
 			return rc;
 		if (has_grown_locked(n, end, asked_ns))
 			return EAGAIN;
-		dfuse_unlock(n->vol->d);
+		node_unlock(n);
 		visible = probe_run_any(n, &p);
 		lowered = p.size <= end;
 		if (visible)
 			size_inherit(n, &p, end);
 		rc = !visible ? ENOENT : lowered || lower_once(n, &p) ? 0 : EBUSY;
-		dfuse_lock(n->vol->d);
+		node_lock(n);
 		if (rc != 0)
 			return rc;
 		if (lowered && wrote_ns == o->wrote_ns)

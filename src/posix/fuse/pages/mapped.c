@@ -24,7 +24,7 @@ mapping_note(struct node *n, uint64_t generation, off_t written_off, size_t writ
 {
 	struct mapped_pages *m = &n->opened->mapped;
 
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	m->in_doubt |= generation == 0 || (m->generation != 0 && m->generation != generation);
 	m->generation = generation;
 	if (written_len > 0) {
@@ -32,7 +32,7 @@ mapping_note(struct node *n, uint64_t generation, off_t written_off, size_t writ
 		    m->written_end != 0 ? MIN(m->written_off, written_off) : written_off;
 		m->written_end = MAX(m->written_end, written_off + (off_t)written_len);
 	}
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	if (written_len > 0)
 		job_wake(&n->opened->mapped_drop_nr);
 }
@@ -41,7 +41,9 @@ static void
 watch(struct node *n, uint64_t generation)
 {
 	dfuse_lock(n->vol->d);
+	node_lock(n);
 	n->opened->mapped_generation = generation;
+	node_unlock(n);
 	n->vol->d->has_mappings = true;
 	dfuse_unlock(n->vol->d);
 }
@@ -52,16 +54,16 @@ drops_run(void *arg)
 	struct node *n = arg;
 	struct opened *o = n->opened;
 
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	while (o->mapped_drop_nr > 0) {
 		uint32_t nr = o->mapped_drop_nr;
 
-		dfuse_unlock(n->vol->d);
+		node_unlock(n);
 		pages_evict(n, 0, 0);
-		dfuse_lock(n->vol->d);
+		node_lock(n);
 		o->mapped_drop_nr -= nr;
 	}
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	job_wake(&o->mapped_drop_nr);
 	node_close(n);
 }
@@ -75,16 +77,16 @@ written_pages_drop(struct node *n)
 	uint64_t written_ns;
 	int rc;
 
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	m = o->mapped;
 	written_ns = o->written_back_ns;
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	rc = m.written_end != 0 ? pages_evict(n, m.written_off, m.written_end - m.written_off) : 0;
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	if (rc == 0 && written_ns == o->written_back_ns && m.written_off == o->mapped.written_off &&
 	    m.written_end == o->mapped.written_end)
 		o->mapped.written_end = 0;
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	return rc;
 }
 
@@ -99,18 +101,18 @@ pages_drop(struct node *n)
 
 	if (rc != 0)
 		return rc;
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	if (o->mapped_drop_nr == 0 && (rc = job_start(drops_run, n)) == 0) {
 		o->handle_nr++;
 		n->refs++;
 	}
 	o->mapped_drop_nr += rc == 0;
 	while (rc == 0 && o->mapped_drop_nr > 0 && o->written_back_ns < began_ns) {
-		dfuse_unlock(n->vol->d);
+		node_unlock(n);
 		rc = job_await(&o->mapped_drop_nr);
-		dfuse_lock(n->vol->d);
+		node_lock(n);
 	}
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	return rc;
 }
 
@@ -122,14 +124,14 @@ mapping_synced(struct node *n)
 	uint64_t generation;
 	bool may_be_mapped;
 
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	m = n->opened->mapped;
 	n->opened->mapped.generation = 0;
 	n->opened->mapped.in_doubt = false;
 	may_be_mapped = n->paged && n->opened->mapper_nr > 0;
 	if (m.generation == 0)
 		m.generation = n->opened->mapped_generation;
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	if (!may_be_mapped)
 		return 0;
 	if (!others_may_write(n->vol) || !n->vol->dfs->delegates || n->vol->dfs->delegs == NULL)
@@ -148,10 +150,10 @@ mapping_check(void *arg)
 	struct node *n = arg;
 	uint64_t generation;
 
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	generation = n->opened->mapped_generation;
 	n->opened->mapped_generation = 0;
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	if (generation != 0 && generation == dfs_obj_cover(n->obj, true))
 		watch(n, generation);
 	else if (generation != 0)
@@ -163,31 +165,34 @@ mapping_check(void *arg)
 	node_close(n);
 }
 
+static void
+mapping_tend(struct handle *h, void *any)
+{
+	struct node *n = h->node;
+	struct opened *o = n->opened;
+
+	if (o->mapped_generation == 0 || o->mapper_nr == 0)
+		return;
+	*(bool *)any = true;
+	if (o->mapped_generation != dfs_obj_cover(n->obj, false) &&
+	    job_start(mapping_check, n) == 0) {
+		o->handle_nr++;
+		n->refs++;
+		n->vol->d->mapping_check_nr++;
+	}
+}
+
 void
 mappings_tend(struct dfuse *d, bool waits)
 {
 	bool any = false;
-	struct list *pos;
 
 	if (!d->has_mappings || d->leaving != LEAVING_NOT)
 		return;
 	dfuse_lock(d);
-	list_for_each (pos, &d->handles) {
-		struct node *n = list_entry(pos, struct handle, link)->node;
-		struct opened *o = n->opened;
-
-		if (o->mapped_generation == 0 || o->mapper_nr == 0)
-			continue;
-		any = true;
-		if (o->mapped_generation != dfs_obj_cover(n->obj, false) &&
-		    job_start(mapping_check, n) == 0) {
-			o->handle_nr++;
-			n->refs++;
-			d->mapping_check_nr++;
-		}
-	}
+	handles_visit(d, mapping_tend, &any);
 	d->has_mappings = any || d->mapping_check_nr > 0;
 	if (waits)
-		none_await_locked(d, &d->mapping_check_nr);
+		none_await_locked(&d->lock, &d->mapping_check_nr);
 	dfuse_unlock(d);
 }

@@ -123,39 +123,41 @@ search_run(const struct dfuse *d, void *data)
 	fclose(f);
 }
 
-/* Returns a pinned handle, or NULL. */
-static struct handle *
-mapper_find(struct dfuse *d, uint64_t ino)
+struct mapper {
+	uint64_t ino;
+	struct handle *handle; /* pinned; NULL: none is found yet */
+};
+
+static void
+mapper_match(struct handle *h, void *arg)
 {
-	struct handle *found = NULL;
-	struct list *pos;
+	struct mapper *m = arg;
 
-	dfuse_lock(d);
-	list_for_each (pos, &d->handles) {
-		struct handle *h = list_entry(pos, struct handle, link);
-
-		if ((h->flags & O_ACCMODE) == O_RDWR && !h->closing && node_ino(h->node) == ino)
-			found = h;
+	if (m->handle == NULL && (h->flags & O_ACCMODE) == O_RDWR && !h->closing &&
+	    node_ino(h->node) == m->ino) {
+		m->handle = h;
+		h->pin_nr++;
+		node_ref(h->node);
 	}
-	if (found != NULL)
-		found->pin_nr++;
-	dfuse_unlock(d);
-	return found;
 }
 
 static int
 piece_store(struct dfuse *d, const struct piece *p, char *data)
 {
-	struct handle *h = mapper_find(d, p->ino);
+	struct mapper m = {.ino = p->ino};
+	struct node *n;
 	int rc;
 
-	if (h == NULL)
+	handles_visit(d, mapper_match, &m);
+	if (m.handle == NULL)
 		return 0;
-	rc = mapping_write(h, data + p->skip, p->len, p->off);
-	dfuse_lock(d);
-	h->pin_nr--;
-	dfuse_unlock(d);
-	job_wake(h);
+	n = m.handle->node;
+	rc = mapping_write(m.handle, data + p->skip, p->len, p->off);
+	node_lock(n);
+	m.handle->pin_nr--;
+	node_unlock(n);
+	job_wake(m.handle);
+	node_forget(n, 1);
 	return rc;
 }
 

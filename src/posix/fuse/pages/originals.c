@@ -118,11 +118,11 @@ block_pages_drop(struct dfuse *d, const struct saved_pages *saved)
 
 	if (n == NULL)
 		return 0;
-	dfuse_lock(d);
+	node_lock(n);
 	mapped = n->opened != NULL && n->opened->mapper_nr > 0;
 	if (!mapped)
 		n->unrecorded = true;
-	dfuse_unlock(d);
+	node_unlock(n);
 	if (mapped && (rc = node_open(n)) == 0) {
 		rc = pages_evict(n, (off_t)saved->block_idx * bytes, bytes);
 		writebacks_await(d);

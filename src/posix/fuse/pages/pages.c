@@ -63,36 +63,36 @@ pages_still_good(struct node *n)
 	bool good;
 
 	dfs_obj_known(n->obj, &known);
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	good = is_same_locked(n, &known) &&
 	       (double)(dfuse_now_ns() - n->data_ns) / SECOND_NS < n->vol->cache.data;
 	version_note_locked(n, &known);
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	return good;
 }
 
 void
 pages_distrust(struct node *n)
 {
-	dfuse_lock(n->vol->d);
-	n->data_ns = n->generation = 0;
+	node_lock(n);
+	n->generation = n->data_ns = 0;
 	n->opened->distrust_nr++;
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 }
 
 /* A load that finds the file shorter needs two attempts. */
 int
 pages_evict(struct node *n, off_t off, off_t len)
 {
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	for (int attempt = 0; attempt < 2 && n->opened->shrunk; attempt++) {
-		dfuse_unlock(n->vol->d);
+		node_unlock(n);
 		writebacks_await(n->vol->d);
-		dfuse_lock(n->vol->d);
+		node_lock(n);
 		loads_await_locked(n);
 		size_await_locked(n);
 	}
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	return notify_range(n, off, len);
 }
 
@@ -111,13 +111,12 @@ static int
 refresh_once(struct node *n, struct file_state *state, enum refresh_for purpose)
 {
 	bool checks = purpose != FOR_STAT && others_may_write(n->vol), stale, paged, left, alone;
-	struct dfuse *d = n->vol->d;
 	struct opened *o = n->opened;
 	uint32_t io_nr, distrust_nr;
 	uint64_t least;
 	int rc = 0;
 
-	dfuse_lock(d);
+	node_lock(n);
 	if (o->shrunk)
 		rc = size_await_locked(n);
 	if (state->asked_ns == 0)
@@ -140,7 +139,7 @@ refresh_once(struct node *n, struct file_state *state, enum refresh_for purpose)
 	io_nr = o->bypass.page_io_nr;
 	distrust_nr = o->distrust_nr;
 	o->refresh_nr += !left && rc == 0;
-	dfuse_unlock(d);
+	node_unlock(n);
 	if (stale || left)
 		node_outdated(n);
 	if (left || rc != 0)
@@ -149,7 +148,7 @@ refresh_once(struct node *n, struct file_state *state, enum refresh_for purpose)
 		rc = pages_evict(n, stale ? 0 : (off_t)least, 0);
 	if (rc == 0 && state->size > least)
 		rc = size_raise(n, state->size, state->asked_ns);
-	dfuse_lock(d);
+	node_lock(n);
 	if (rc == 0 && stale && io_nr == o->bypass.page_io_nr)
 		n->paged = false;
 	if (rc == 0 && checks && distrust_nr == o->distrust_nr)
@@ -158,8 +157,8 @@ refresh_once(struct node *n, struct file_state *state, enum refresh_for purpose)
 		job_wake(&o->refresh_nr);
 	/* A short read has to lower the size, and the kernel ignores it after a notification. */
 	if (rc == 0 && purpose == FOR_MAPPING && o->shrunk && n->size.most > n->size.newest)
-		none_await_locked(d, &o->refresh_nr);
-	dfuse_unlock(d);
+		none_await_locked(&n->lock, &o->refresh_nr);
+	node_unlock(n);
 	return rc;
 }
 
@@ -170,9 +169,9 @@ pages_refresh(struct node *n, struct file_state *state, enum refresh_for purpose
 	bool in_use;
 	int rc;
 
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	in_use = n->opened != NULL || n->paged;
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	rc = in_use ? node_open(n) : 0;
 	if (!in_use || rc != 0)
 		return rc;
@@ -193,48 +192,59 @@ pages_extend(struct node *n, uint64_t size)
 	bool paged;
 	int rc;
 
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	n->opened->set_ns = 0; /* as for a write */
 	size_expect_locked(n, size, UINT64_MAX);
 	least = n->size.least;
 	paged = n->paged;
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	rc = paged && size > least ? pages_evict(n, (off_t)least, 0) : 0;
 	return rc == 0 && size > least ? size_raise(n, size, UINT64_MAX) : rc;
+}
+
+/* A list of nodes, each with a reference. */
+struct resumed {
+	struct resumed *next;
+	struct node *node;
+};
+
+static void
+resumed_add(struct handle *h, void *arg)
+{
+	struct resumed **first = arg, *r = malloc(sizeof(*r));
+
+	if (r == NULL)
+		return;
+	*r = (struct resumed){*first, h->node};
+	*first = r;
+	node_ref(h->node);
 }
 
 static void
 resumed_refresh(void *arg)
 {
-	for (struct node **n = arg; *n != NULL; n++) {
+	struct resumed *first = NULL;
+	struct dfuse *d = arg;
+
+	handles_visit(d, resumed_add, &first);
+	for (struct resumed *r = first, *next; r != NULL; r = next) {
 		uint64_t asked_ns = dfuse_now_ns();
-		struct dfuse *d = (*n)->vol->d;
+		struct node *n = r->node;
 
-		if (!serve_ending(d) && d->leaving == LEAVING_NOT && (*n)->opened != NULL &&
-		    (*n)->size.newest == 0 && dfs_obj_load((*n)->obj) == 0) {
-			struct file_state state = file_state_known(*n, asked_ns);
+		if (!serve_ending(d) && d->leaving == LEAVING_NOT && n->opened != NULL &&
+		    n->size.newest == 0 && dfs_obj_load(n->obj) == 0) {
+			struct file_state state = file_state_known(n, asked_ns);
 
-			pages_refresh(*n, &state, FOR_MAPPING);
+			pages_refresh(n, &state, FOR_MAPPING);
 		}
-		node_forget(*n, 1);
+		node_forget(n, 1);
+		next = r->next;
+		free(r);
 	}
-	free(arg);
 }
 
 void
 pages_resume(struct dfuse *d)
 {
-	struct node **nodes;
-	struct list *pos;
-	size_t nr = 0;
-
-	list_for_each (pos, &d->handles)
-		nr++;
-	nodes = calloc(nr + 1, sizeof(struct node *));
-	if (nodes == NULL || job_start(resumed_refresh, nodes) != 0) {
-		free(nodes);
-		return;
-	}
-	list_for_each (pos, &d->handles)
-		node_ref(*nodes++ = list_entry(pos, struct handle, link)->node);
+	job_start(resumed_refresh, d);
 }

@@ -76,7 +76,7 @@ int setters_await_locked(struct node *n);
 /* The same, and for lower.c too. The caller's request must not hold the lock of a page. */
 int size_await_locked(struct node *n);
 /* Wait, with the lock released, until *nr is 0 or a second has passed. */
-void none_await_locked(struct dfuse *d, const uint32_t *nr);
+void none_await_locked(pthread_mutex_t *lock, const uint32_t *nr);
 /* The answer to such a request has this size. */
 void size_set(struct node *n, uint64_t size);
 /* The kernel believes that it has written len bytes at off. They went to `at`. */

@@ -19,7 +19,8 @@ static void
 set_locked(struct kernel_size *s, uint64_t size)
 {
 	grown_locked(s, size);
-	s->least = s->newest = s->most = s->coming = size;
+	s->newest = s->least = size;
+	s->most = s->coming = size;
 	s->too_large = s->unchecked = false;
 }
 
@@ -30,7 +31,7 @@ size_found_locked(struct node *n, uint64_t size, uint64_t asked_ns)
 
 	if (size >= MAX(s->newest, s->coming) || asked_ns <= s->grown_ns)
 		return;
-	s->coming = s->newest = MIN(s->newest, size);
+	s->newest = s->coming = MIN(s->newest, size);
 	s->least = MIN(s->least, size);
 	s->shrunk_ns = dfuse_now_ns();
 	s->truncated_s = s->shrunk_ns / SECOND_NS;
@@ -89,9 +90,9 @@ setters_await_locked(struct node *n)
 		uint64_t set_ns = o->setter_nr > 0 ? 0 : o->set_ns;
 		pid_t tid = o->setter > 0 && o->setter == request_tid() ? 0 : o->setter;
 
-		dfuse_unlock(d);
+		node_unlock(n);
 		rc = set_ns != 0 ? answer_await(d, tid, set_ns) : job_await(&o->setter_nr);
-		dfuse_lock(d);
+		node_lock(n);
 		if (rc == 0 && o->set_ns == set_ns)
 			o->set_ns = 0;
 	}
@@ -105,9 +106,9 @@ size_await_locked(struct node *n)
 {
 	int rc;
 
-	none_await_locked(n->vol->d, &n->opened->lowering_nr);
+	none_await_locked(&n->lock, &n->opened->lowering_nr);
 	rc = setters_await_locked(n);
-	none_await_locked(n->vol->d, &n->opened->lowering_nr);
+	none_await_locked(&n->lock, &n->opened->lowering_nr);
 	return rc;
 }
 
@@ -116,11 +117,11 @@ size_is_falling(struct node *n)
 {
 	bool falling;
 
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	falling =
 	    n->opened != NULL && n->opened->shrunk &&
 	    (n->opened->setter_nr > 0 || n->opened->set_ns != 0 || n->opened->lowering_nr > 0);
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	return falling;
 }
 
@@ -129,9 +130,9 @@ size_fall_await(struct node *n)
 {
 	if (!size_is_falling(n) || node_open(n) != 0)
 		return;
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	size_await_locked(n);
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	node_close(n);
 }
 
@@ -144,7 +145,6 @@ raise_locked(struct node *n, uint64_t size)
 {
 	struct kernel_size *s = &n->size;
 	uint64_t shrunk_ns = s->shrunk_ns, from = s->least;
-	struct dfuse *d = n->vol->d;
 	struct opened *o = n->opened;
 	bool is_unknown = size > s->newest;
 	struct raise raise = {0};
@@ -156,9 +156,9 @@ raise_locked(struct node *n, uint64_t size)
 	o->lower_to = MAX(o->lower_to, size);
 	o->raise_nr++;
 	list_push_back(&o->raises, &raise.link);
-	dfuse_unlock(d);
+	node_unlock(n);
 	rc = notify_size(n, size, &raise.sender);
-	dfuse_lock(d);
+	node_lock(n);
 	o->raise_nr--;
 	list_del(&raise.link);
 	if (is_unknown) /* a writer may have opened the file meanwhile */
@@ -166,9 +166,9 @@ raise_locked(struct node *n, uint64_t size)
 	s->most = MAX(s->most, size);
 	job_wake(&o->raise_nr);
 	if (rc == 0 && o->cached_nr > 0) {
-		dfuse_unlock(d);
+		node_unlock(n);
 		rc = pages_evict(n, (off_t)from, (off_t)(size - from));
-		dfuse_lock(d);
+		node_lock(n);
 	}
 	if (rc == 0 && s->shrunk_ns == shrunk_ns)
 		s->least = MAX(s->least, size);
@@ -180,13 +180,13 @@ size_raise(struct node *n, uint64_t size, uint64_t asked_ns)
 {
 	int rc;
 
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	rc = size_await_locked(n);
 	if (rc == 0 && size > n->size.newest && asked_ns <= n->size.shrunk_ns)
 		rc = EAGAIN;
 	if (rc == 0 && size > n->size.least)
 		rc = raise_locked(n, size);
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	return rc;
 }
 
@@ -202,15 +202,15 @@ size_set_begin_locked(struct node *n)
 /* A raise sets the size and then waits for a page. That page may wait for this truncation, so the
  * wait here has an end. */
 void
-none_await_locked(struct dfuse *d, const uint32_t *nr)
+none_await_locked(pthread_mutex_t *lock, const uint32_t *nr)
 {
 	uint64_t until_ns = dfuse_now_ns() + SECOND_NS;
 
 	while (*nr > 0 && dfuse_now_ns() < until_ns) {
-		dfuse_unlock(d);
+		pthread_mutex_unlock(lock);
 		if (job_await(nr) != 0)
 			request_insist();
-		dfuse_lock(d);
+		pthread_mutex_lock(lock);
 	}
 }
 
@@ -218,20 +218,19 @@ none_await_locked(struct dfuse *d, const uint32_t *nr)
 struct node *
 size_set_begin(struct node *n)
 {
-	struct dfuse *d = n->vol->d;
 	struct opened *o;
 
 	size_fall_await(n);
-	dfuse_lock(d);
+	node_lock(n);
 	o = S_ISREG(n->mode) ? n->opened : NULL;
 	if (o != NULL) {
 		o->handle_nr++;
 		n->refs++;
-		none_await_locked(d, &o->awaiting_nr);
+		none_await_locked(&n->lock, &o->awaiting_nr);
 		o->setter_nr++;
-		none_await_locked(d, &o->raise_nr);
+		none_await_locked(&n->lock, &o->raise_nr);
 	}
-	dfuse_unlock(d);
+	node_unlock(n);
 	return o != NULL ? n : NULL;
 }
 
@@ -240,14 +239,14 @@ size_set_end(struct node *n)
 {
 	if (n == NULL)
 		return;
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	n->opened->setter_nr--;
 	n->opened->overtaken = true;
 	n->opened->setter = request_tid();
 	n->opened->set_by_write =
 	    ((const struct fuse_in_header *)request_body())[-1].opcode == FUSE_WRITE;
 	n->opened->set_ns = dfuse_now_ns();
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	job_wake(&n->opened->setter_nr);
 	node_close(n);
 }
@@ -259,12 +258,12 @@ size_set(struct node *n, uint64_t size)
 {
 	uint64_t least;
 
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	least = MIN(n->size.least, size);
 	set_locked(&n->size, size);
 	n->size.least = least;
 	n->size.shrunk_ns = dfuse_now_ns();
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 }
 
 /* The answer has the newest size, and the kernel may take it. */
@@ -288,7 +287,7 @@ size_answer(struct node *n, off_t *size, uint64_t asked_ns, bool shown)
 	struct kernel_size *s = &n->size;
 	bool raising, same, ignored;
 
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	if (n->told == 0 && s->most == 0) {
 		set_locked(s, *size);
 	} else if (n->opened == NULL && !n->paged) {
@@ -309,7 +308,7 @@ size_answer(struct node *n, off_t *size, uint64_t asked_ns, bool shown)
 	if (!ignored)
 		answered_locked(n);
 	same &= s->most == s->newest;
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	if (ignored)
 		node_attrs_drop(n);
 	return same && !ignored;
@@ -377,11 +376,11 @@ short_read_check_locked(struct handle *h, const struct write_turn *load, uint64_
 void
 size_check_full_read(struct node *n, uint64_t end)
 {
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	if (n->size.unchecked && n->size.most != SIZE_UNKNOWN && end > n->size.newest &&
 	    n->opened->cached_nr > 0)
 		size_lower_for_load_locked(n, n->size.newest, dfuse_now_ns());
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 }
 
 int
@@ -393,7 +392,7 @@ size_check_read(struct handle *h, struct write_turn *load, uint64_t end, uint64_
 	struct opened *o = n->opened;
 	int rc;
 
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	/* A setter may be waiting for a raise, and that for this page. */
 	rc = o->raise_nr == 0 ? setters_await_locked(n) : 0;
 	if (rc == 0 && has_grown_locked(n, end, asked_ns))
@@ -416,7 +415,7 @@ size_check_read(struct handle *h, struct write_turn *load, uint64_t end, uint64_
 		}
 	}
 	o->short_nr += rc == 0;
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	if (rc == 0 && unsure)
 		pages_distrust(n);
 	else if (rc == EINTR && found) /* so that no earlier answer disturbs the second attempt */

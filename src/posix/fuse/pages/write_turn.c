@@ -49,30 +49,33 @@ write_turn_begin(struct node *n, struct write_turn *turn)
 	struct list *pos;
 	int rc = 0;
 
-	dfuse_lock(d);
+	node_lock(n);
 	list_for_each (pos, &o->turns) {
 		struct write_turn *earlier = list_entry(pos, struct write_turn, link);
 
 		if (turn->kind == TURN_WRITEBACK && earlier->stored)
 			copy_overlap(earlier, turn);
-		earlier->stale |= load_needs(earlier, turn);
+		if (load_needs(earlier, turn))
+			earlier->stale = true;
 	}
 	list_push_back(&o->turns, &turn->link);
 	writeback_arrived();
 	turn->recorded = turn->kind == TURN_LOAD && o->mapper_nr > 0;
 	if (turn->kind == TURN_LOAD && !turn->recorded)
 		n->unrecorded = true;
-	if (turn->kind == TURN_WRITEBACK)
-		d->mapping_ns = o->written_back_ns = dfuse_now_ns();
+	if (turn->kind == TURN_WRITEBACK) {
+		o->written_back_ns = dfuse_now_ns();
+		d->mapping_ns = o->written_back_ns;
+	}
 	if ((!o->shrunk || o->set_by_write) &&
 	    (turn->kind == TURN_DIRECT || turn->kind == TURN_CACHED))
 		o->set_ns = 0; /* it has the file's lock, which the last setter has released */
 	while (rc == 0 && must_wait_locked(o, turn)) {
-		dfuse_unlock(d);
+		node_unlock(n);
 		rc = job_await(&o->turns);
-		dfuse_lock(d);
+		node_lock(n);
 	}
-	dfuse_unlock(d);
+	node_unlock(n);
 	return rc;
 }
 
@@ -98,7 +101,7 @@ direct_finish(struct node *n, struct write_turn *turn, off_t at)
 	bool paged, mapped, cached, leftover;
 	int rc = 0;
 
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	mark_stored_locked(o, turn, at);
 	least = (off_t)n->size.least;
 	paged = n->paged;
@@ -107,13 +110,13 @@ direct_finish(struct node *n, struct write_turn *turn, off_t at)
 	cached = paged || o->cached_nr > 0;
 	if (cached)
 		size_expect_locked(n, end, request_began_ns());
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	if (paged && leftover) { /* else each further write would have to drop some */
 		job_wake(&o->turns);
 		rc = pages_evict(n, 0, 0);
-		dfuse_lock(n->vol->d);
+		node_lock(n);
 		n->paged = rc != 0 || o->bypass.page_io_nr > 1;
-		dfuse_unlock(n->vol->d);
+		node_unlock(n);
 	} else if (paged) {
 		job_wake(&o->turns);
 		rc = pages_evict(n, MIN(at, least), end - MIN(at, least));
@@ -134,19 +137,19 @@ zero_turn_end(struct node *n, struct write_turn *turn, int rc)
 	struct dfuse *d = n->vol->d;
 	bool drops;
 
-	dfuse_lock(d);
+	node_lock(n);
 	if (rc == 0)
 		mark_stored_locked(n->opened, turn, turn->off);
 	drops = rc == 0 && n->paged;
-	dfuse_unlock(d);
+	node_unlock(n);
 	if (drops) {
 		job_wake(&n->opened->turns);
 		rc = pages_evict(n, turn->off, (off_t)turn->size);
 		writebacks_await(d);
 	}
-	dfuse_lock(d);
+	node_lock(n);
 	list_del(&turn->link);
-	dfuse_unlock(d);
+	node_unlock(n);
 	job_wake(&n->opened->turns);
 	return rc;
 }
@@ -176,9 +179,9 @@ loads_await_locked(struct node *n)
 
 			any |= t->awaited |= first && t->kind == TURN_LOAD;
 		}
-		dfuse_unlock(n->vol->d);
+		node_unlock(n);
 		any = any && job_await(&o->turns) == 0;
-		dfuse_lock(n->vol->d);
+		node_lock(n);
 	}
 }
 
@@ -199,9 +202,9 @@ shrunk_finish_locked(struct node *n, struct write_turn *turn, uint64_t end)
 		uint32_t short_nr = o->short_nr;
 		off_t least = (off_t)n->size.least;
 
-		dfuse_unlock(n->vol->d);
+		node_unlock(n);
 		drops = pages_evict(n, least, 0) == 0;
-		dfuse_lock(n->vol->d);
+		node_lock(n);
 		drops &= short_nr != o->short_nr;
 	}
 	n->size.most = MAX(n->size.most, end);
@@ -226,7 +229,7 @@ write_turn_end(struct node *n, struct write_turn *turn, off_t at, int rc)
 		node_attrs_drop(n);
 		notify_pages(n, NULL);
 	}
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	if (is_call && rc == 0)
 		size_written_locked(n, off, at, turn->size);
 	if (is_call && rc == 0 && o->shrunk)
@@ -243,7 +246,7 @@ write_turn_end(struct node *n, struct write_turn *turn, off_t at, int rc)
 	}
 	list_del(&turn->link);
 	others = !list_empty(&o->turns);
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	if (turn->awaited || (others && turn->kind != TURN_LOAD))
 		job_wake(&o->turns);
 	return rc;
@@ -255,10 +258,10 @@ write_turn_answered(struct node *n, struct write_turn *turn)
 	size_set_end(turn->setting);
 	if (!turn->counted)
 		return;
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	n->opened->unanswered_nr--;
 	n->opened->writer = request_tid();
 	n->opened->wrote_ns = dfuse_now_ns();
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	node_close(n);
 }

@@ -18,7 +18,7 @@ enum turn_kind {
 	TURN_LOAD,
 };
 
-/* Under the mount's lock. */
+/* Under the node's lock. */
 struct write_turn {
 	struct list link;
 	enum turn_kind kind;
@@ -31,7 +31,7 @@ struct write_turn {
 	uint32_t generation;  /* of the delegation under which such a load has begun */
 	bool counted;         /* in unanswered_nr of struct opened */
 	bool awaited;         /* only for a load */
-	bool stale;           /* only for a load: it has to be repeated */
+	_Atomic bool stale;   /* only for a load: it has to be repeated */
 };
 
 /* Wait for the earlier requests that must come first. They may change the data of a writeback. */

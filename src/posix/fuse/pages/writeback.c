@@ -218,9 +218,9 @@ conflict_tell(struct node *n, off_t off)
 	char name[DFS_MAX_NAME + 1] = "", text[DFS_MAX_NAME + 256];
 	bool is_first;
 
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	is_first = n->opened->conflict_nr++ == 0;
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	if (!is_first)
 		return;
 	node_parent_id(n, name);
@@ -290,9 +290,9 @@ conflict_report(struct handle *h)
 
 	if ((h->flags & O_ACCMODE) != O_RDWR)
 		return 0;
-	dfuse_lock(h->node->vol->d);
+	node_lock(h->node);
 	is_new = h->conflict_nr != h->node->opened->conflict_nr;
 	h->conflict_nr = h->node->opened->conflict_nr;
-	dfuse_unlock(h->node->vol->d);
+	node_unlock(h->node);
 	return is_new ? EIO : 0;
 }

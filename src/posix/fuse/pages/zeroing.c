@@ -64,13 +64,13 @@ watch(void *arg)
 	uint64_t sent_ns = dfuse_now_ns();
 
 	answer_await(d, z->tid, sent_ns);
-	dfuse_lock(d);
+	node_lock(n);
 	loads_await_locked(n);
-	dfuse_unlock(d);
+	node_unlock(n);
 	answer_await(d, z->tid, sent_ns);
-	dfuse_lock(d);
+	node_lock(n);
 	z->applied_ns = dfuse_now_ns();
-	dfuse_unlock(d);
+	node_unlock(n);
 	node_close(n);
 }
 
@@ -95,7 +95,7 @@ zeroing_note_writer(struct node *n)
 {
 	struct list *pos;
 
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	if (n->opened != NULL) {
 		list_for_each (pos, &n->opened->zeroings) {
 			struct zeroing *z = list_entry(pos, struct zeroing, link);
@@ -103,7 +103,7 @@ zeroing_note_writer(struct node *n)
 			z->later_writer = z->applied_ns != 0 ? request_tid() : 0;
 		}
 	}
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 }
 
 static bool
@@ -147,7 +147,7 @@ zeroing_check_write(struct node *n, const char *data, uint64_t off, size_t len)
 	struct list *pos;
 	int rc = 0;
 
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	prune_locked(n->opened);
 	list_for_each (pos, &n->opened->zeroings) {
 		struct zeroing *z = list_entry(pos, struct zeroing, link);
@@ -159,7 +159,7 @@ zeroing_check_write(struct node *n, const char *data, uint64_t off, size_t len)
 		}
 		z->harmless |= z->applied_ns != 0;
 	}
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	return rc;
 }
 

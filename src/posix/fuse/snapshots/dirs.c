@@ -86,9 +86,7 @@ snapdir_new(struct catalog *c, daos_obj_id_t dir, const char *path)
 	s->catalog = c;
 	s->dir = dir;
 	memcpy(s->path, path, strlen(path) + 1);
-	dfuse_lock(base->d);
 	base->refs++;
-	dfuse_unlock(base->d);
 	return s;
 }
 

@@ -117,7 +117,8 @@ ino_at(const struct snap_listing *l, off_t off)
 
 	if (off >= DOT_NR)
 		return l->inos[off - DOT_NR];
-	return off == 0 ? node_ino(s->vol.frame) : il_ino(s->dir) ^ s->catalog->vol->ino_bits;
+	return off == 0 ? FUSE_ROOT_ID ^ s->vol.ino_bits
+			: il_ino(s->dir) ^ s->catalog->vol->ino_bits;
 }
 
 /* No entry comes with a node, because only a lookup checks the caller. */

@@ -16,11 +16,21 @@ enum {
 	STARTS_MAX = 64, /* a request that has not come again after so many was answered */
 };
 
+struct bucket {
+	_Alignas(CACHE_LINE_BYTES) pthread_mutex_t lock;
+	void *first; /* struct saved_request, linked by head.local */
+};
+
 static struct {
-	pthread_mutex_t lock;
-	void *buckets[BUCKET_NR]; /* struct saved_request, linked by head.local */
+	struct bucket buckets[BUCKET_NR];
 	_Atomic uint32_t nr;
-} journal = {.lock = PTHREAD_MUTEX_INITIALIZER};
+} journal = {.buckets = {[0 ... BUCKET_NR - 1] = {.lock = PTHREAD_MUTEX_INITIALIZER}}};
+
+static struct bucket *
+bucket_of(uint64_t unique)
+{
+	return &journal.buckets[unique / 2 % BUCKET_NR];
+}
 
 static bool
 needs_answer(uint32_t opcode)
@@ -32,7 +42,7 @@ needs_answer(uint32_t opcode)
 static void **
 link_of_locked(uint64_t unique)
 {
-	void **link = &journal.buckets[unique / 2 % BUCKET_NR];
+	void **link = &bucket_of(unique)->first;
 	struct saved_request *s;
 
 	while ((s = *link) != NULL &&
@@ -67,7 +77,7 @@ journal_begin(const struct fuse_in_header *in)
 
 	if (!needs_answer(in->opcode))
 		return NULL;
-	pthread_mutex_lock(&journal.lock);
+	pthread_mutex_lock(&bucket_of(in->unique)->lock);
 	link = link_of_locked(in->unique);
 	s = *link;
 	if (s != NULL) {
@@ -80,7 +90,7 @@ journal_begin(const struct fuse_in_header *in)
 		s->head.kind = RECORD_REQUEST;
 		journal.nr++;
 	}
-	pthread_mutex_unlock(&journal.lock);
+	pthread_mutex_unlock(&bucket_of(in->unique)->lock);
 	return s;
 }
 
@@ -90,14 +100,14 @@ journal_end(uint64_t unique)
 	struct saved_request *s;
 	void **link;
 
-	pthread_mutex_lock(&journal.lock);
+	pthread_mutex_lock(&bucket_of(unique)->lock);
 	link = link_of_locked(unique);
 	s = *link;
 	if (s != NULL) {
 		*link = s->head.local;
 		journal.nr -= s->start_nr == state_get()->start_nr;
 	}
-	pthread_mutex_unlock(&journal.lock);
+	pthread_mutex_unlock(&bucket_of(unique)->lock);
 	record_free(s);
 }
 

@@ -205,7 +205,7 @@ repeat_admit(struct dfuse *d, const struct fuse_in_header *in)
 		return EIO;
 	}
 	dc_receipt_bind(&intent->receipt);
-	n = node_of(d, in->nodeid);
+	n = request_node();
 	switch (in->opcode) {
 	case FUSE_WRITE:
 		return write_admit(n, (const struct fuse_write_in *)body);

@@ -144,7 +144,8 @@ requests_drain(struct dfuse *d)
 /* --- making way --- */
 
 struct each {
-	const struct list *end, *next;
+	struct dfuse *d;
+	struct saved_handle *next;
 	void (*fn)(struct handle *h);
 };
 
@@ -153,11 +154,12 @@ each_worker(void *arg, uint32_t worker)
 {
 	struct each *e = arg;
 
-	while (e->next != e->end) {
-		struct handle *h = list_entry(e->next, struct handle, link);
+	while (e->next != NULL) {
+		const struct saved_handle *s = e->next;
 
-		e->next = e->next->next;
-		e->fn(h);
+		e->next = record_next(s, RECORD_HANDLE);
+		if (!S_ISDIR(node_of(e->d, s->node_id)->mode))
+			e->fn(s->head.local);
 	}
 	return 0;
 }
@@ -165,7 +167,7 @@ each_worker(void *arg, uint32_t worker)
 void
 handles_each(struct dfuse *d, void (*fn)(struct handle *h))
 {
-	dc_together(AT_ONCE, each_worker, &(struct each){&d->handles, d->handles.next, fn});
+	dc_together(AT_ONCE, each_worker, &(struct each){d, record_next(NULL, RECORD_HANDLE), fn});
 }
 
 /* A handle keeps the error of what it has lost. */
@@ -220,12 +222,17 @@ replace_serve(fuse_req_t req, const char *program)
 }
 
 static void
-losses_save(struct dfuse *d)
+loss_save(struct node *n, void *arg)
 {
-	for (size_t i = 0; d->loss_nr > 0 && i < d->bucket_nr; i++)
-		for (struct node *n = d->buckets[i]; n != NULL; n = n->next)
-			if (n->obj != NULL && n->saved != NULL && dfs_obj_loss(n->obj) != 0)
-				n->saved->lost = true;
+	if (n->obj != NULL && n->saved != NULL && dfs_obj_loss(n->obj) != 0)
+		n->saved->lost = true;
+}
+
+static void
+handle_and_locks_save(struct handle *h, void *clean)
+{
+	handle_save_locked(h);
+	*(bool *)clean &= locks_save(h) == 0;
 }
 
 /* exec() would wait for ever for a thread whose notification waits for an unread request. The
@@ -234,16 +241,11 @@ void
 replace_finish(struct dfuse *d)
 {
 	bool clean = true;
-	struct list *pos;
 	pid_t keeper;
 
-	losses_save(d);
-	dfuse_lock(d);
-	list_for_each (pos, &d->handles) {
-		handle_save_locked(list_entry(pos, struct handle, link));
-		clean &= locks_save(list_entry(pos, struct handle, link)) == 0;
-	}
-	dfuse_unlock(d);
+	if (d->loss_nr > 0)
+		nodes_visit(d, loss_save, NULL);
+	handles_visit(d, handle_and_locks_save, &clean);
 	keeper = keeper_fork(&d->conf);
 	if (keeper != 0)
 		keeper_appoint(keeper);

@@ -56,7 +56,8 @@ sessions_resume(struct dfuse *d)
 			(void)dc_cont_release_tell(vol->coh);
 		if (!keeps && session != 0)
 			dc_session_fence(vol->coh, session, true);
-		vol->lock_session = vol->saved->lock_session = keeps ? session : 0;
+		vol->saved->lock_session = keeps ? session : 0;
+		vol->lock_session = vol->saved->lock_session;
 	}
 }
 

@@ -67,10 +67,10 @@ node_save_locked(struct node *n)
 void
 node_lookups_add(struct node *n, int64_t nr)
 {
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	if (n->saved != NULL)
 		n->saved->lookup_nr = MAX((int64_t)n->saved->lookup_nr + nr, 0);
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 }
 
 /* --- delayed changes --- */
@@ -89,20 +89,18 @@ unstored_count(int delta)
 }
 
 void
-node_mark_unstored(struct node *n)
+node_mark_unstored_locked(struct node *n)
 {
 	uint64_t unstored;
 
 	if (!n->vol->cache.write_behind || n->obj == NULL)
 		return;
-	dfuse_lock(n->vol->d);
 	unstored = state_get()->unstored;
 	if (n->saved != NULL)
 		n->saved->unstored_round =
 		    (uint32_t)unstored != 0 && (n->vol->cache.delays_all || dfs_is_delaying(n->obj))
 			? unstored >> 32
 			: 0;
-	dfuse_unlock(n->vol->d);
 }
 
 int
@@ -110,7 +108,7 @@ node_synced(struct node *n, uint64_t began_ns)
 {
 	bool lost = false;
 
-	dfuse_lock(n->vol->d);
+	node_lock(n);
 	if (n->saved != NULL) {
 		lost = n->saved->lost;
 		n->saved->lost = false;
@@ -119,7 +117,7 @@ node_synced(struct node *n, uint64_t began_ns)
 		if (n->own_ns != 0 && dfs_is_delaying(n->obj)) /* storing has set its ctime */
 			n->saved->own_ns = dfuse_now_ns();
 	}
-	dfuse_unlock(n->vol->d);
+	node_unlock(n);
 	return lost ? EIO : 0;
 }
 
@@ -172,7 +170,7 @@ handle_save_locked(const struct handle *h)
 	s->opener = h->opener;
 	s->opened_ns = h->opened_ns;
 	s->file_idx = b->file != NULL ? b->file - b->segment->files : IL_FILE_NR;
-	s->shm_id = b->file != NULL ? bypass_segment_id_locked(h->node->vol->d, b->segment) : -1;
+	s->shm_id = b->file != NULL ? bypass_segment_id(h->node->vol->d, b->segment) : -1;
 	s->user = h->user;
 	s->session = o->session;
 	s->since_ns = o->since_ns;

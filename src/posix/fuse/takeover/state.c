@@ -19,6 +19,14 @@ static struct {
 	struct record *free[CLASS_NR];
 } memory = {.fd = -1, .lock = PTHREAD_MUTEX_INITIALIZER};
 
+/* A thread keeps some small free records, and exchanges them with the free lists in batches. */
+enum { BATCH_NR = 16, BATCH_CLASS_MAX = FINE_NR + 1 };
+
+static _Thread_local struct spares {
+	struct record *first;
+	uint32_t nr;
+} spares[CLASS_NR];
+
 struct state *
 state_get(void)
 {
@@ -112,23 +120,69 @@ class_of(size_t bytes)
 	return size_idx;
 }
 
+static void
+push(struct record **first, struct record *r)
+{
+	r->local = *first;
+	*first = r;
+}
+
+static struct record *
+pop(struct record **first)
+{
+	struct record *r = *first;
+
+	if (r != NULL)
+		*first = r->local;
+	return r;
+}
+
+static struct record *
+record_append_locked(size_t bytes)
+{
+	struct record *r = record_at(memory.state->used_bytes);
+
+	if (memory.state->used_bytes + bytes > memory.bytes)
+		return NULL;
+	r->bytes = bytes;
+	memory.state->used_bytes += r->bytes;
+	return r;
+}
+
+/* Take or return records until the thread has nr of this size, or the state is full. */
+static void
+spares_adjust(uint32_t size_idx, uint32_t nr)
+{
+	struct spares *own = &spares[size_idx];
+	struct record *r;
+
+	pthread_mutex_lock(&memory.lock);
+	for (; own->nr > nr && (r = pop(&own->first)) != NULL; own->nr--)
+		push(&memory.free[size_idx], r);
+	for (; own->nr < nr && (r = pop(&memory.free[size_idx])) != NULL; own->nr++)
+		push(&own->first, r);
+	for (; own->nr < nr && (r = record_append_locked(class_bytes(size_idx))) != NULL; own->nr++)
+		push(&own->first, r);
+	pthread_mutex_unlock(&memory.lock);
+}
+
+static uint32_t
+batch_nr(uint32_t size_idx)
+{
+	return size_idx <= BATCH_CLASS_MAX ? BATCH_NR : 0;
+}
+
 void *
 record_alloc(size_t bytes)
 {
 	uint32_t size_idx = class_of(bytes);
 	struct record *r;
 
-	pthread_mutex_lock(&memory.lock);
-	r = memory.free[size_idx];
+	if (spares[size_idx].nr == 0)
+		spares_adjust(size_idx, batch_nr(size_idx) + 1);
+	r = pop(&spares[size_idx].first);
 	if (r != NULL) {
-		memory.free[size_idx] = r->local;
-	} else if (memory.state->used_bytes + class_bytes(size_idx) <= memory.bytes) {
-		r = record_at(memory.state->used_bytes);
-		r->bytes = class_bytes(size_idx);
-		memory.state->used_bytes += r->bytes;
-	}
-	pthread_mutex_unlock(&memory.lock);
-	if (r != NULL) {
+		spares[size_idx].nr--;
 		r->local = NULL;
 		memset(r + 1, 0, bytes - sizeof(*r));
 	}
@@ -139,14 +193,15 @@ void
 record_free(void *record)
 {
 	struct record *r = record;
+	uint32_t size_idx;
 
 	if (r == NULL)
 		return;
 	r->kind = RECORD_FREE;
-	pthread_mutex_lock(&memory.lock);
-	r->local = memory.free[class_of(r->bytes)];
-	memory.free[class_of(r->bytes)] = r;
-	pthread_mutex_unlock(&memory.lock);
+	size_idx = class_of(r->bytes);
+	push(&spares[size_idx].first, r);
+	if (++spares[size_idx].nr > 2 * batch_nr(size_idx))
+		spares_adjust(size_idx, batch_nr(size_idx));
 }
 
 static struct record *

@@ -34,7 +34,9 @@ struct record {
 
 struct saved_volume {
 	struct record head;
-	uint64_t ino_bits, mount_id, lock_session, epoch;
+	uint64_t ino_bits, mount_id;
+	_Atomic uint64_t lock_session;
+	uint64_t epoch;
 	uint32_t base;     /* below .snapshots: the offset of the container's volume */
 	daos_obj_id_t dir; /* and the directory */
 	char pool[DAOS_PROP_MAX_LABEL_BUF_LEN], cont[DAOS_PROP_MAX_LABEL_BUF_LEN];

@@ -22,7 +22,7 @@ void handle_save_locked(const struct handle *h);
 /* Count what the mount has delayed. */
 void unstored_count(int delta);
 /* Call after a change of n, before it is acknowledged. */
-void node_mark_unstored(struct node *n);
+void node_mark_unstored_locked(struct node *n);
 /* The changes of n up to that time are stored. EIO, once: a predecessor has lost some. */
 int node_synced(struct node *n, uint64_t began_ns);
 
