@@ -253,7 +253,8 @@ uring_wait(struct uring *u, struct io_uring_sqe *sqe)
 	while (!op.done)
 		co_park();
 	co_sem_put(&u->slots);
-	return op.res;
+	/* Nothing here cancels or signals a request, so the kernel has only failed to run it. */
+	return op.res == -EINTR || op.res == -ECANCELED ? -EAGAIN : op.res;
 }
 
 /* Outcome of a transfer of want bytes. */

@@ -7,7 +7,7 @@
  *
  * Every call returns 0 or a -DER_* code made from errno: -DER_NOSPACE, -DER_IO, … and -DER_NOSYS
  * where the kernel or a container's rules do not allow io_uring (or inside the simulator, which has
- * no files).
+ * no files). -DER_AGAIN is no error of the file: the caller must repeat the request.
  */
 #ifndef RUNTIME_URING_H
 #define RUNTIME_URING_H

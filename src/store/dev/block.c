@@ -8,10 +8,15 @@
 #define LOG_FACILITY "dev"
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/blkzoned.h>
+#include <linux/fs.h>
 #include <pthread.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/ioctl.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -23,13 +28,21 @@
 #include "base/list.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "runtime/xs.h"
 #include "store/dev/block_label.h"
 #include "store/dev/dev_internal.h"
+
+enum {
+	DISCARD_STEP_UNITS = 1024, /* other requests get their turn between two steps */
+	DISCARD_MAX_S = 20,        /* for a file or a device, because a command waits */
+};
 
 struct block_dir {
 	struct dev_dir dir;
 	int fd;
 	bool read_only;
+	/* Shared while freed units are discarded, exclusive to allocate. Taken before the next. */
+	pthread_rwlock_t free_units;
 	pthread_mutex_t lock; /* of the label */
 	struct block_label label;
 	char path[];
@@ -210,6 +223,32 @@ extents_zero(int fd, const struct block_file *f)
 	return rc == 0 && fdatasync(fd) != 0 ? -DER_IO : rc;
 }
 
+/* Tells the drive that nobody needs these blocks. Not every drive can use that. */
+static void
+extents_discard(int fd, const char *path, const struct block_extent *extents, uint32_t nr)
+{
+	struct env env;
+	uint64_t end_ns;
+
+	env_init_real(&env);
+	end_ns = env_mono_ns(&env) + DISCARD_MAX_S * 1000000000ull;
+	for (uint32_t i = 0; i < nr; i++) {
+		for (uint64_t u = 0; u < extents[i].nr; u += DISCARD_STEP_UNITS) {
+			uint64_t range[] = {(extents[i].start + u) * BLOCK_UNIT_BYTES,
+					    MIN(extents[i].nr - u, DISCARD_STEP_UNITS) *
+						BLOCK_UNIT_BYTES};
+
+			if (env_mono_ns(&env) > end_ns) {
+				log_note("%s discards slowly, so some free space is left as it is",
+					 path);
+				return;
+			}
+			if (ioctl(fd, BLKDISCARD, range) != 0)
+				return;
+		}
+	}
+}
+
 static int
 create_locked(struct block_dir *d, struct xs *xs, struct block_file *f, bool zeroed,
 	      struct dev **ret_dev)
@@ -248,9 +287,11 @@ dir_create(struct dev_dir *dir, struct xs *xs, const char *name, uint64_t size, 
 	if (d->read_only)
 		return -DER_NO_PERM;
 	strcpy(f.name, name);
+	pthread_rwlock_wrlock(&d->free_units);
 	pthread_mutex_lock(&d->lock);
 	rc = create_locked(d, xs, &f, zeroed, ret_dev);
 	pthread_mutex_unlock(&d->lock);
+	pthread_rwlock_unlock(&d->free_units);
 	return rc;
 }
 
@@ -264,7 +305,7 @@ take_out(struct block_label *label, const char *name)
 
 /* to NULL: remove the file. If the label cannot be written, no space becomes free. */
 static int
-rename_locked(struct block_dir *d, const char *from, const char *to)
+rename_locked(struct block_dir *d, const char *from, const char *to, struct block_file *ret_gone)
 {
 	struct block_file moved = take_out(&d->label, from), replaced, renamed = moved;
 	int rc;
@@ -278,7 +319,7 @@ rename_locked(struct block_dir *d, const char *from, const char *to)
 	}
 	rc = block_label_write(d->fd, &d->label);
 	if (rc == 0) {
-		free(to != NULL ? replaced.extents : moved.extents);
+		*ret_gone = to != NULL ? replaced : moved;
 		return 0;
 	}
 	take_out(&d->label, to);
@@ -292,15 +333,20 @@ static int
 dir_rename(struct dev_dir *dir, const char *from, const char *to)
 {
 	struct block_dir *d = to_dir(dir);
+	struct block_file gone = {.extents = NULL};
 	int rc;
 
 	if (!dev_name_ok(from) || (to != NULL && !dev_name_ok(to)))
 		return -DER_INVAL;
 	if (d->read_only)
 		return -DER_NO_PERM;
+	pthread_rwlock_rdlock(&d->free_units);
 	pthread_mutex_lock(&d->lock);
-	rc = rename_locked(d, from, to);
+	rc = rename_locked(d, from, to, &gone);
 	pthread_mutex_unlock(&d->lock);
+	extents_discard(d->fd, d->path, gone.extents, gone.extent_nr);
+	pthread_rwlock_unlock(&d->free_units);
+	free(gone.extents);
 	return rc;
 }
 
@@ -335,6 +381,7 @@ dir_resize(struct dev_dir *dir, const char *name, uint64_t size)
 
 	if (d->read_only)
 		return -DER_NO_PERM;
+	pthread_rwlock_wrlock(&d->free_units);
 	pthread_mutex_lock(&d->lock);
 	f = block_label_find(&d->label, name);
 	if (f == NULL)
@@ -342,6 +389,7 @@ dir_resize(struct dev_dir *dir, const char *name, uint64_t size)
 	else if (f->size_bytes != size)
 		rc = resize_locked(d, f, size);
 	pthread_mutex_unlock(&d->lock);
+	pthread_rwlock_unlock(&d->free_units);
 	return rc;
 }
 
@@ -456,7 +504,12 @@ dev_block_format(const char *path, const struct dev_block_id *id)
 	if (rc == 0) /* so that no copy of an old label, with its higher sequence, is left */
 		rc = extents_zero(fd, &(struct block_file){.extents = &labels, .extent_nr = 1});
 	memcpy(label.set, id->set, sizeof(label.set));
-	return rc != 0 ? rc : block_label_write(fd, &label);
+	if (rc == 0)
+		rc = block_label_write(fd, &label);
+	if (rc == 0)
+		extents_discard(fd, path,
+				&(struct block_extent){labels.nr, label.unit_nr - labels.nr}, 1);
+	return rc;
 }
 
 static bool
@@ -470,6 +523,23 @@ static bool
 outside_files(const struct dev_signature *sig, void *arg)
 {
 	return !block_label_covers(arg, sig->off, true);
+}
+
+static void
+find_unusable(int fd, char *why, size_t size)
+{
+	int sector_bytes = 0, read_only = 0;
+	uint32_t zone_sectors = 0;
+
+	if (ioctl(fd, BLKSSZGET, &sector_bytes) == 0 && sector_bytes > DEV_BLOCK)
+		snprintf(why, size,
+			 "has sectors of %d bytes, and an engine needs at most %d; choose another "
+			 "sector size with 'nvme format --lbaf'",
+			 sector_bytes, DEV_BLOCK);
+	else if (ioctl(fd, BLKGETZONESZ, &zone_sectors) == 0 && zone_sectors != 0)
+		snprintf(why, size, "is zoned, and an engine writes at random; use another device");
+	else if (ioctl(fd, BLKROGET, &read_only) == 0 && read_only)
+		snprintf(why, size, "is read-only; run 'blockdev --setrw', or use another device");
 }
 
 void
@@ -492,6 +562,7 @@ dev_block_look(const char *path, struct dev_block_info *ret_info)
 	    .has_files = label.file_nr > 0,
 	};
 	memcpy(ret_info->id.set, label.set, sizeof(label.set));
+	find_unusable(fd, ret_info->unusable, sizeof(ret_info->unusable));
 	rc = dev_signature_find(path, outside_label, &label, &sig);
 	if (rc == 1) {
 		strcpy(ret_info->any, sig.type);
@@ -534,6 +605,7 @@ dev_dir_open_block(const char *path, bool read_only, struct dev_dir **ret_dir)
 	*d = (struct block_dir){.dir.ops = &block_dir_ops, .fd = -1, .read_only = read_only};
 	strcpy(d->path, path);
 	pthread_mutex_init(&d->lock, NULL);
+	pthread_rwlock_init(&d->free_units, NULL);
 	rc = device_open(path, read_only, &d->fd, &unit_nr);
 	if (rc == 0)
 		rc = block_label_read(d->fd, &d->label, &both);

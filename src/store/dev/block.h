@@ -14,7 +14,7 @@ struct dev_block_id {
 	uint32_t generation; /* higher than that of the device that this one replaces */
 };
 
-/* Write a label without files, and erase whatever signature the device has. -DER_BUSY: it is
+/* Write a label without files, erase every signature, and discard the rest. -DER_BUSY: it is
  * mounted or open; -DER_NOSPACE: it is too small. */
 int dev_block_format(const char *path, const struct dev_block_id *id);
 
@@ -23,6 +23,7 @@ struct dev_block_info {
 	struct dev_block_id id;
 	uint64_t size_bytes;
 	bool has_files;
+	char unusable[160]; /* why no engine can use it, to follow its name; or "" */
 	/* Somebody else has written this signature. "": nobody. */
 	char foreign[DEV_SIGNATURE_LEN];
 	/* The same, or a signature that may be part of what a user has stored in a file. */

@@ -66,7 +66,8 @@ struct file_dev {
 	int fd;
 	struct co_sem threads;
 	bool in_memory;  /* on tmpfs */
-	bool no_discard; /* the file system cannot punch holes */
+	bool is_drive;   /* a block device */
+	bool no_discard; /* the file system or the drive cannot do that */
 };
 
 struct file_dir {
@@ -97,9 +98,10 @@ io_failed(struct file_dev *fdev, const char *what, uint64_t off, int rc)
 }
 
 struct file_op {
-	enum { OP_READ, OP_WRITE, OP_SYNC, OP_DISCARD } kind;
+	enum { OP_READ, OP_WRITE, OP_SYNC, OP_PUNCH, OP_DISCARD } kind;
 	int fd;
 	uint64_t off, len;
+	size_t done; /* bytes that io_uring has transferred */
 	const struct iovec *iov;
 	int iov_nr;
 	int flags; /* of pwritev2() or fallocate() */
@@ -110,7 +112,7 @@ transfer_blocking(const struct file_op *op)
 {
 	struct iovec rest[DEV_IOV_MAX];
 
-	for (uint64_t done = 0; done < op->len;) {
+	for (uint64_t done = op->done / DEV_BLOCK * DEV_BLOCK; done < op->len;) {
 		int nr = iov_slice(op->iov, op->iov_nr, done, op->len - done, rest, DEV_IOV_MAX);
 		ssize_t n = op->kind == OP_WRITE
 				? pwritev2(op->fd, rest, nr, op->off + done, op->flags)
@@ -135,24 +137,39 @@ op_blocking(void *arg)
 
 	if (op->kind == OP_READ || op->kind == OP_WRITE)
 		return transfer_blocking(op);
-	rc = op->kind == OP_SYNC ? fdatasync(op->fd)
-				 : fallocate(op->fd, op->flags, op->off, op->len);
+	do
+		rc = op->kind == OP_SYNC ? fdatasync(op->fd)
+		     : op->kind == OP_PUNCH
+			 ? fallocate(op->fd, op->flags, op->off, op->len)
+			 : ioctl(op->fd, BLKDISCARD, (uint64_t[]){op->off, op->len});
+	while (rc != 0 && errno == EINTR);
 	return rc == 0 ? 0 : err_from_errno(errno);
 }
 
+/*
+ * -DER_AGAIN: an I/O thread must do the rest. Older kernels refuse or shorten a request while the
+ * drive's queue is full. A thread sleeps until there is room, where submitting again would spin.
+ */
 static int co_fn
-op_by_uring(struct xs *xs, const struct file_op *op)
+op_by_uring(struct xs *xs, struct file_op *op)
 {
+	int rc;
+
 	switch (op->kind) {
 	case OP_READ:
-		return uring_readv(xs, op->fd, op->iov, op->iov_nr, op->off, NULL);
+		rc = uring_readv(xs, op->fd, op->iov, op->iov_nr, op->off, &op->done);
+		break;
 	case OP_WRITE:
-		return uring_writev(xs, op->fd, op->iov, op->iov_nr, op->off, op->flags, NULL);
+		rc = uring_writev(xs, op->fd, op->iov, op->iov_nr, op->off, op->flags, &op->done);
+		break;
 	case OP_SYNC:
 		return uring_fsync(xs, op->fd, false);
-	default:
+	case OP_PUNCH:
 		return uring_fallocate(xs, op->fd, op->flags, op->off, op->len);
+	default:
+		return -DER_AGAIN;
 	}
+	return rc == 0 && op->done < op->len ? -DER_AGAIN : rc;
 }
 
 static int co_fn
@@ -165,8 +182,9 @@ op_run(struct file_dev *fdev, struct file_op *op)
 	 */
 	if (co_self() == NULL || (fdev->in_memory && op->len <= INLINE_MAX))
 		return op_blocking(op);
-	if (uring_probe(fdev->xs) == 0)
-		return op_by_uring(fdev->xs, op);
+	rc = uring_probe(fdev->xs) == 0 ? op_by_uring(fdev->xs, op) : -DER_AGAIN;
+	if (rc != -DER_AGAIN)
+		return rc;
 	co_sem_get(&fdev->threads);
 	rc = io_thread_call(op_blocking, op);
 	co_sem_put(&fdev->threads);
@@ -198,11 +216,12 @@ file_sync(struct dev *dev)
 	return io_failed(to_file(dev), "sync", 0, op_run(to_file(dev), &(struct file_op){OP_SYNC}));
 }
 
+/* On a block device, punching a hole would write zeros. */
 static int co_fn
 file_discard(struct dev *dev, uint64_t off, uint64_t len)
 {
 	struct file_dev *fdev = to_file(dev);
-	struct file_op op = {OP_DISCARD, .off = off, .len = len,
+	struct file_op op = {fdev->is_drive ? OP_DISCARD : OP_PUNCH, .off = off, .len = len,
 			     .flags = FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE};
 	int rc = fdev->no_discard ? 0 : op_run(fdev, &op);
 
@@ -305,6 +324,7 @@ static int
 file_dev_new(struct xs *xs, int fd, const char *name, uint64_t size, struct file_dev **ret_fdev)
 {
 	struct file_dev *fdev = mem_new(struct file_dev);
+	struct stat st;
 
 	if (fdev == NULL) {
 		close(fd);
@@ -317,6 +337,7 @@ file_dev_new(struct xs *xs, int fd, const char *name, uint64_t size, struct file
 	fdev->fd = fd;
 	co_sem_init(&fdev->threads, THREADS_MAX);
 	fdev->in_memory = is_in_memory(fd);
+	fdev->is_drive = fstat(fd, &st) == 0 && S_ISBLK(st.st_mode);
 	*ret_fdev = fdev;
 	return 0;
 }

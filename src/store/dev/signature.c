@@ -47,7 +47,8 @@ probe_open(int fd)
 		return NULL;
 	}
 	blkid_probe_set_superblocks_flags(probe, BLKID_SUBLKS_TYPE | BLKID_SUBLKS_LABEL |
-						     BLKID_SUBLKS_MAGIC | BLKID_SUBLKS_BADCSUM);
+						     BLKID_SUBLKS_USAGE | BLKID_SUBLKS_MAGIC |
+						     BLKID_SUBLKS_BADCSUM);
 	blkid_probe_enable_partitions(probe, 1);
 	blkid_probe_set_partitions_flags(probe, BLKID_PARTS_MAGIC | BLKID_PARTS_FORCE_GPT);
 	return probe;
@@ -70,6 +71,7 @@ signature_of(blkid_probe probe)
 
 	snprintf(sig.type, sizeof(sig.type), "%s", type != NULL ? type : "a partition table");
 	snprintf(sig.label, sizeof(sig.label), "%s", value_of(probe, "LABEL", ""));
+	sig.is_file_system = strcmp(value_of(probe, "USAGE", ""), "filesystem") == 0;
 	return sig;
 }
 

@@ -10,6 +10,7 @@ enum { DEV_SIGNATURE_LEN = 64 };
 struct dev_signature {
 	char type[DEV_SIGNATURE_LEN]; /* "ext4", "a partition table" */
 	char label[DEV_SIGNATURE_LEN];
+	bool is_file_system;
 	uint64_t off; /* of its magic number */
 };
 
