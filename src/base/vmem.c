@@ -6,10 +6,18 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #ifndef MADV_COLLAPSE
 #define MADV_COLLAPSE 25 /* Linux 6.1 */
+#endif
+
+#ifndef SYS_pidfd_open
+#define SYS_pidfd_open 434
+#endif
+#ifndef SYS_process_madvise
+#define SYS_process_madvise 440 /* takes MADV_DONTNEED from Linux 6.13 on */
 #endif
 
 size_t
@@ -136,4 +144,30 @@ vmem_clear(void *mem, size_t bytes)
 	}
 	memset(p, 0, skip);
 	memset(p + skip + len, 0, bytes - skip - len);
+}
+
+bool
+vmem_clear_ranges(struct iovec *ranges, size_t nr)
+{
+	int self = (int)syscall(SYS_pidfd_open, getpid(), 0);
+	size_t whole_nr = 0, total = 0;
+	bool done;
+
+	if (self < 0)
+		return false;
+	for (size_t i = 0; i < nr; i++) {
+		uint8_t *p = ranges[i].iov_base;
+		size_t skip, bytes = ranges[i].iov_len, len = pages_within(p, bytes, &skip);
+
+		memset(p, 0, len == 0 ? bytes : skip);
+		if (len == 0)
+			continue;
+		memset(p + skip + len, 0, bytes - skip - len);
+		ranges[whole_nr++] = (struct iovec){p + skip, len};
+		total += len;
+	}
+	done =
+	    syscall(SYS_process_madvise, self, ranges, whole_nr, MADV_DONTNEED, 0) == (long)total;
+	close(self);
+	return done;
 }

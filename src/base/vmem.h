@@ -10,6 +10,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <sys/uio.h>
 
 enum { VMEM_HUGE_PAGE = 2 << 20 }; /* also a multiple of every page size */
 
@@ -30,5 +31,8 @@ void vmem_prefer_huge(void *mem, size_t bytes, bool huge);
 bool vmem_make_huge(void *mem);
 /* Zeroes the range, and gives the whole pages in it back to the system. */
 void vmem_clear(void *mem, size_t bytes);
+/* Clears several ranges with one call to the kernel, and overwrites the array. False: the kernel
+ * cannot, and the caller must clear each range. */
+bool vmem_clear_ranges(struct iovec *ranges, size_t nr);
 
 #endif

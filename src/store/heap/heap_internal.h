@@ -142,7 +142,8 @@ struct heap {
 	bool loading_all; /* none of its pages is evicted */
 	struct co_waitq dirty_wq;
 	uint32_t evict_hand;
-	bool small_pages; /* the bound of memory was reached: no more huge pages */
+	uint64_t release_nr; /* calls that gave memory back */
+	bool small_pages;    /* the bound of memory was reached: no more huge pages */
 	struct co_waitq load_wq;
 	struct heap_pending pending;
 
@@ -196,6 +197,14 @@ heap_page(const struct heap *heap, uint32_t idx)
 	return &heap->records[idx];
 }
 
+static inline bool
+heap_page_missing(const struct heap *heap, uint32_t idx)
+{
+	return (heap->region.state[idx] & (PAGE_RESIDENT | PAGE_LOADING)) == 0;
+}
+
+/* Tells the budget what the heap holds now. */
+void heap_account(struct heap *heap);
 /* Read the checksums of the first bytes of the region ahead, as far as the budget allows. */
 void co_fn heap_sums_preload(struct heap *heap, uint64_t bytes);
 /* The page becomes resident as it is in memory (zeros, if it never was): for pages without content.
@@ -206,6 +215,12 @@ uint32_t heap_sum_crc(const struct heap_sum_df *sum);
 uint32_t heap_page_crc(const void *page);
 void heap_page_dirty(struct heap *heap, uint32_t idx, uint64_t rec_lsn, uint64_t lsn);
 void heap_page_clean(struct heap *heap, uint32_t idx);
+
+/* heap_evict.c */
+/* Gives back the memory of missing pages, which then read as zeros. */
+void heap_pages_release(struct heap *heap, const uint32_t *pages, uint32_t nr);
+/* Makes room for so many pages, if the budget is exceeded. */
+void heap_evict_for_miss(struct heap *heap, uint32_t page_nr);
 /* Before a transaction, which makes pages dirty: wait for a checkpoint while too much of the memory
  * is (nowait: -DER_AGAIN), and drop what is too much otherwise. The checkpoint needs nothing that
  * whoever waits could hold, so the wait ends. */

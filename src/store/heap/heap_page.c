@@ -5,7 +5,7 @@
  * in state[] says resident. A missing page is read straight into its place, checked against the
  * checksum table and then declared resident. A page that was never written has checksum 0 in the
  * table and needs no read: anonymous memory is zero. What the log changes in a page is done when it
- * comes in (heap_pending.c). Dropping a page returns its memory to the system.
+ * comes in (heap_pending.c). heap_evict.c drops pages.
  *
  * A lookup is a chain of dependent reads all over the region, and in small pages each of them
  * misses the TLB. So a group of pages that is nearly all in memory gets huge pages, and so does the
@@ -77,8 +77,8 @@ heap_map(struct heap *heap)
 
 /* The tables cannot be evicted. They count only as much as the pages do, so that these keep half of
  * the budget. */
-static void
-account(struct heap *heap)
+void
+heap_account(struct heap *heap)
 {
 	uint64_t pages = (uint64_t)heap->resident_nr * HEAP_PAGE;
 	uint64_t tables = heap->table_bytes < pages ? heap->table_bytes : pages;
@@ -115,7 +115,7 @@ page_arrived(struct heap *heap, uint32_t idx)
 	if (!heap->group_seen[idx / PAGE_GROUP])
 		heap->table_bytes += PAGE_GROUP * sizeof(struct page);
 	heap->group_seen[idx / PAGE_GROUP] = true;
-	account(heap);
+	heap_account(heap);
 	if (++heap->group_resident[idx / PAGE_GROUP] == GROUP_DENSE)
 		advise_huge(heap, idx / PAGE_GROUP);
 	heap_pending_apply(heap, idx);
@@ -345,26 +345,6 @@ heap_sums_preload(struct heap *heap, uint64_t bytes)
 
 /* --- loading --- */
 
-static bool
-is_missing(const struct heap *heap, uint32_t idx)
-{
-	return (heap->region.state[idx] & (PAGE_RESIDENT | PAGE_LOADING)) == 0;
-}
-
-/* A page that is not in memory reads as zeros. The system's page may hold several of ours, and goes
- * back to the system with the last of them. */
-static void
-page_clear(struct heap *heap, uint32_t idx)
-{
-	uint32_t nr = vmem_page_bytes() / HEAP_PAGE, first = idx / nr * nr;
-	bool last = first + nr <= heap->page_nr;
-
-	for (uint32_t i = first; last && i < first + nr; i++)
-		last = is_missing(heap, i);
-	vmem_clear(heap->region.base + (uint64_t)(last ? first : idx) * HEAP_PAGE,
-		   (size_t)(last ? nr : 1) * HEAP_PAGE);
-}
-
 /* The page was read into place: check and admit it, or drop it. */
 static int
 page_admit(struct heap *heap, uint32_t idx, uint32_t crc)
@@ -375,7 +355,7 @@ page_admit(struct heap *heap, uint32_t idx, uint32_t crc)
 		page_arrived(heap, idx);
 		return 0;
 	}
-	page_clear(heap, idx);
+	heap_pages_release(heap, &idx, 1);
 	log_err("%s: page %u (device offset %#llx) does not match its checksum", heap->pages->name,
 		idx, (unsigned long long)(heap->super.page_blk + idx) * DEV_BLOCK);
 	heap->stats.damaged_nr++;
@@ -439,7 +419,7 @@ load_run(struct heap *heap, uint32_t idx, uint32_t max, uint32_t *ret_nr)
 	queue = crc_to_read(heap, sum, idx) != 0 ? heap->pages->queue : NULL;
 	dev_queue_enter(queue, false, (uint64_t)MIN(max, LOAD_RUN_MAX) * HEAP_PAGE, &ticket);
 	while (nr < max && nr < LOAD_RUN_MAX && slot + nr < HEAP_SUM_PER_BLK &&
-	       is_missing(heap, idx + nr)) {
+	       heap_page_missing(heap, idx + nr)) {
 		crc[nr] = crc_to_read(heap, sum, idx + nr);
 		if ((crc[nr] != 0) != (crc[0] != 0))
 			break;
@@ -456,151 +436,6 @@ load_run(struct heap *heap, uint32_t idx, uint32_t max, uint32_t *ret_nr)
 	return rc;
 }
 
-static void
-page_drop(struct heap *heap, uint32_t idx)
-{
-	heap->region.state[idx] = 0;
-	heap->resident_nr--;
-	account(heap);
-	heap->group_resident[idx / PAGE_GROUP]--;
-	page_clear(heap, idx);
-}
-
-/* The next resident page at or after the hand, which it moves there; PAGE_NONE: none within this
- * step. Passes over groups, or 8 pages, without any at once. */
-static uint32_t
-hand_step(struct heap *heap)
-{
-	uint32_t idx = heap->evict_hand;
-	uint64_t eight;
-
-	if (heap->group_resident[idx / PAGE_GROUP] == 0) {
-		idx = (idx / PAGE_GROUP + 1) * PAGE_GROUP;
-		heap->evict_hand = idx < heap->page_nr ? idx : 0;
-		return PAGE_NONE;
-	}
-	if (idx % 8 == 0 && idx + 8 <= heap->page_nr) {
-		memcpy(&eight, &heap->region.state[idx], sizeof(eight));
-		if (eight == 0) {
-			heap->evict_hand = idx + 8 < heap->page_nr ? idx + 8 : 0;
-			return PAGE_NONE;
-		}
-	}
-	heap->evict_hand = idx + 1 < heap->page_nr ? idx + 1 : 0;
-	return heap->region.state[idx] & PAGE_RESIDENT ? idx : PAGE_NONE;
-}
-
-/* Drop up to nr pages that were not used since the hand last passed (a clock). Makes room softly:
- * gives up after a while, and when the hand has gone `way` pages. Returns how many are still to
- * be dropped. */
-static uint32_t
-evict_here(struct heap *heap, uint32_t nr, int64_t way)
-{
-	uint64_t scan;
-
-	if (!heap->small_pages)
-		vmem_prefer_huge(heap->region.base, heap->region.size, false);
-	heap->small_pages = true;
-	for (scan = (uint64_t)nr * EVICT_SCAN; scan > 0 && nr > 0 && way > 0; scan--) {
-		uint32_t from = heap->evict_hand, idx = hand_step(heap);
-		const struct page *page;
-
-		way -= (heap->evict_hand > from ? heap->evict_hand : heap->page_nr) - from;
-		if (idx == PAGE_NONE)
-			continue;
-		if (heap->region.state[idx] & PAGE_USED) {
-			heap->region.state[idx] &= ~PAGE_USED;
-			continue;
-		}
-		page = heap_page(heap, idx);
-		if (page->dirty || page->writing || page->pin_nr > 0)
-			continue;
-		page_drop(heap, idx);
-		nr--;
-	}
-	return nr;
-}
-
-/* The same in all heaps of the budget, through which the hand goes `laps` times at most. */
-static void
-evict(struct budget *b, uint32_t nr, uint32_t laps)
-{
-	for (uint32_t i = 0; i < laps * b->heap_nr && nr > 0; i++) {
-		struct heap *heap = list_first(&b->heaps, struct heap, account.link);
-
-		if (b->heap_nr == 1) {
-			evict_here(heap, nr, (int64_t)laps * heap->page_nr);
-			return;
-		}
-		if (!heap->loading_all && heap->resident_nr > 0) {
-			nr = evict_here(heap, nr, heap->page_nr - heap->evict_hand);
-			if (heap->evict_hand != 0)
-				return;
-		}
-		/* It may have stopped writing when its share was larger. */
-		if (heap->ckpt_running && heap->dirty_nr > heap_dirty_max(heap) / 2)
-			heap_ckpt_kick(heap);
-		list_del(&heap->account.link);
-		list_push_back(&b->heaps, &heap->account.link);
-	}
-}
-
-static bool
-over_limit(struct heap *heap)
-{
-	account(heap);
-	return budget_exceeded(heap->budget) && !heap->loading_all;
-}
-
-uint32_t
-heap_dirty_max(const struct heap *heap)
-{
-	const struct budget *b = heap->budget;
-	uint64_t nr = b->max_bytes / HEAP_PAGE / DIRTY_SHARE;
-
-	if (b->max_bytes == 0)
-		return 0;
-	if (b->writer_nr > 1)
-		nr /= b->writer_nr;
-	return nr < DIRTY_MIN ? DIRTY_MIN : nr > UINT32_MAX ? UINT32_MAX : nr;
-}
-
-uint32_t
-heap_unwritten(const struct heap *heap)
-{
-	return heap->dirty_nr + heap->pending.live_bytes / HEAP_PAGE;
-}
-
-void co_fn
-heap_evict_excess(struct heap *heap)
-{
-	while (over_limit(heap)) {
-		uint64_t before = heap->budget->heap_bytes;
-
-		evict(heap->budget, EVICT_SLICE, 2);
-		if (heap->budget->heap_bytes == before)
-			break; /* dirty, pinned, or all used lately */
-		co_yield();
-	}
-}
-
-int co_fn
-heap_make_room(struct heap *heap, bool nowait)
-{
-	while (heap_dirty_max(heap) != 0 && heap_unwritten(heap) > heap_dirty_max(heap) &&
-	       heap->ckpt_running && !heap->stopping && heap->rc == 0) {
-		if (!heap->ckpt_want)
-			heap_ckpt_kick(heap);
-		if (nowait)
-			return -DER_AGAIN;
-		heap->stats.dirty_wait_nr++;
-		co_waitq_wait(&heap->dirty_wq, 0);
-	}
-	if (over_limit(heap))
-		evict(heap->budget, EVICT_SLICE, 2);
-	return heap->rc;
-}
-
 int co_fn
 heap_fault(struct heap *heap, uint64_t off, uint64_t len)
 {
@@ -612,10 +447,7 @@ heap_fault(struct heap *heap, uint64_t off, uint64_t len)
 	assert(!heap->tx.open);
 	idx = pinned_end = off / HEAP_PAGE;
 	last = (off + len - 1) / HEAP_PAGE;
-	/* One lap leaves what the caller has just used and will need again when it starts over: it
-	 * gets on also while all other pages are dirty. */
-	if (over_limit(heap))
-		evict(heap->budget, 2 * (last - idx + 1), 1);
+	heap_evict_for_miss(heap, last - idx + 1);
 	while (rc == 0 && idx <= last) {
 		if (heap->region.state[idx] & PAGE_RESIDENT) {
 			heap->region.state[idx++] |= PAGE_USED;
@@ -663,7 +495,7 @@ heap_load_all(struct heap *heap)
 		while (
 		    rc == 0 && idx + nr < heap->page_nr && nr < LOAD_RUN_MAX &&
 		    (idx + nr) / HEAP_SUM_PER_BLK == idx / HEAP_SUM_PER_BLK &&
-		    is_missing(heap, idx + nr) &&
+		    heap_page_missing(heap, idx + nr) &&
 		    (crc_to_read(heap, sum, idx + nr) != 0 || heap_pending_has(heap, idx + nr)) &&
 		    (crc_to_read(heap, sum, idx + nr) != 0) == (crc_to_read(heap, sum, idx) != 0))
 			nr++;

@@ -7,9 +7,12 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <sys/resource.h>
 #include <cmocka.h>
 
+#include "base/vmem.h"
 #include "store/heap/heap_fixture.h"
+#include "store/heap/heap_internal.h"
 
 enum {
 	OBJS = 6000, /* 20 MiB */
@@ -552,6 +555,50 @@ test_unused(void **state)
 	assert_int_equal(xs_call(f->xs, do_unused, f), 0);
 }
 
+static void
+read_at_random(struct load *l)
+{
+	struct fixture *f = l->f;
+	uint64_t fault_nr = faults(f), release_nr = f->heap->release_nr;
+
+	for (int i = 0; i < OBJS / 2; i++)
+		check_obj(l, next_rnd(&f->rnd) % OBJS);
+	assert_true(resident(f) <= RESIDENT + 4 * HEAP_PAGE);
+	if (vmem_page_bytes() == HEAP_PAGE)
+		assert_in_range(f->heap->release_nr - release_nr, 1, (faults(f) - fault_nr) / 10);
+	for (uint32_t idx = 0; idx < f->heap->page_nr; idx++)
+		if (heap_page_missing(f->heap, idx))
+			assert_int_equal(f->heap->region.base[(uint64_t)idx * HEAP_PAGE], 0);
+}
+
+/* Without a free descriptor, the heap has to release memory as it does on older kernels. */
+static int
+do_batches(void *arg)
+{
+	struct load *l = calloc(1, sizeof(*l));
+	struct rlimit files;
+
+	l->f = arg;
+	make_objs(l);
+	l->f->conf.resident_max = RESIDENT;
+	reopen(l->f, true);
+	read_at_random(l);
+	assert_int_equal(getrlimit(RLIMIT_NOFILE, &files), 0);
+	assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){0, files.rlim_max}), 0);
+	read_at_random(l);
+	assert_int_equal(setrlimit(RLIMIT_NOFILE, &files), 0);
+	free(l);
+	return 0;
+}
+
+static void
+test_batches(void **state)
+{
+	struct fixture *f = *state;
+
+	assert_int_equal(xs_call(f->xs, do_batches, f), 0);
+}
+
 static int
 setup_large(void **state)
 {
@@ -563,6 +610,7 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test_setup_teardown(test_larger, setup_sim, teardown),
+	    cmocka_unit_test_setup_teardown(test_batches, setup_sim, teardown),
 	    cmocka_unit_test_setup_teardown(test_dirty, setup_dirty, teardown),
 	    cmocka_unit_test_setup_teardown(test_pause, setup_pause, teardown),
 	    cmocka_unit_test_setup_teardown(test_range, setup_sim, teardown),
