@@ -153,7 +153,11 @@ part_storms() { # part_storms [SECONDS]: new seeds. The time ends a search, so t
 	new_seeds "storms: all features" $(((end - SECONDS) * 2 / 3)) --load mixed
 	new_seeds "storms: other workloads" $((end - SECONDS))
 }
-begin_system() { begin system tests/cluster/run.sh "${tier_option[@]}" --except "$(passed_in system)" "$@"; }
+begin_system() {
+	local build=()
+	[ "$tier" != full ] || build=(--packaged)
+	begin system tests/cluster/run.sh "${tier_option[@]}" "${build[@]}" --except "$(passed_in system)" "$@"
+}
 part_system() { build_product && begin_system "$@" && finish system; }
 part_vm() { results vm tests/vm/run.sh; }
 part_arm() { install_product && results arm tests/arm/run.sh; }

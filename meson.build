@@ -123,19 +123,29 @@ if cc.has_multi_arguments('-mtune=icelake-server', '-mstringop-strategy=libcall'
   add_project_arguments('-mtune=icelake-server', '-mstringop-strategy=libcall', language: 'c')
 endif
 
-# A release spends the compiler's time where a profile shows the program's. The default is -O2.
+# A release has at least -O2 throughout. The quick build, which the quickstart and the tests share, spends the compiler's time only where a
+# profile shows the program's.
+quick = get_option('quick').enabled()
+if get_option('quick').auto() and fs.is_dir('build/quick')
+  quick = fs.is_samepath(meson.project_build_root(), 'build/quick')
+endif
 hot_args = []  # the inner loops: the store, checksums and placement
 warm_args = [] # every request passes through once; -O2 would save about 1 % of its instructions
 cold_args = [] # commands, management and recovery
 if get_option('optimization') == '3'
   hot_args = ['-O3']
-  warm_args = ['-O1']
   add_project_arguments('-O2', language: 'c')
   if host_machine.cpu_family() == 'x86_64' # these processors reorder instructions themselves
     add_project_arguments(cc.get_supported_arguments('-fno-schedule-insns2'), language: 'c')
   endif
-  # At this level gcc does not follow conditions far enough for that warning. The build with sanitizers in --full gives it.
-  cold_args = ['-Og'] + cc.get_supported_arguments('-Wno-maybe-uninitialized')
+  if quick
+    warm_args = ['-O1']
+    # At this level gcc does not follow conditions far enough for that warning. The build with sanitizers in --full gives it.
+    cold_args = ['-Og'] + cc.get_supported_arguments('-Wno-maybe-uninitialized')
+  else # CI does not see the warnings that only the optimizer finds in these files, so they must not stop a user's build
+    warm_args = ['-Wno-error']
+    cold_args = ['-Wno-error']
+  endif
 endif
 
 # Every file tells the fuzzer what it runs through, so only the fuzz targets can be linked: ninja fuzzers.

@@ -89,7 +89,7 @@ if [ ! -x out/bin/daos-local ] || [ "$(cat build/quick.stamp 2>/dev/null)" != "$
 fi
 
 # --- start ---------------------------------------------------------------------------------------------------------
-cd "$caller" && "$here/out/bin/daos-local" start "${options[@]}" "${copy[@]}" || exit 1
+cd "$caller" && "${DAOS_TEST_PREFIX:-$here/out}/bin/daos-local" start "${options[@]}" "${copy[@]}" || exit 1
 # "module load daos" finds the agent through this link. Another system of this clone keeps it while it is running.
 link=$here/out/etc/daos/daos_agent.yml
 if [ ! -e "$link" ] || { [ -L "$link" ] && [ ! -S "$("$here/out/bin/daos-agent-dir.sh" "$link")/daos_agent.sock" ]; }; then

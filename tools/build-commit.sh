@@ -21,6 +21,7 @@ if [ ! -e "$top/installed" ]; then
 	git archive "$name" | tar -x -C "$top/source"
 	cd "$top"
 	trap '[ -e installed ] || tail -n 20 log >&2' EXIT
+	! grep -qs "^option(.quick." source/meson_options.txt || options+=(-Dquick=enabled) # like the build that it is compared with
 	meson setup build source --prefix="$top/out" "${options[@]}" >log 2>&1
 	meson introspect build --targets | jq -r --arg dir "$top/build/" '.[] | select(.installed).filename[] | ltrimstr($dir)' |
 		xargs ninja -C build >>log 2>&1

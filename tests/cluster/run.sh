@@ -7,6 +7,7 @@
 #   tests/cluster/run.sh --list      print file, tier and name of the selected tests, and run nothing
 #   tests/cluster/run.sh --jobs N    run N files at a time (default: 3, or 5 with --full)
 #   tests/cluster/run.sh --except F  leave out the tests that file F names, one on each line
+#   tests/cluster/run.sh --packaged  test a build with the packages' options (build/packaged) instead of the quickstart's
 #
 # Each test prints "ok NAME (N s)", "fail NAME (N s)" or "skip NAME (REASON)", and logs to build/system-NAME.log.
 # The systems use the 2 * N ports from $DAOS_TEST_PORT on (default: 12001).
@@ -18,12 +19,14 @@ die() {
 	exit 2
 }
 
+unset DAOS_TEST_PREFIX # with it, quickstart.sh starts its systems from there
 tiers=default jobs="" list=0 except=/dev/null names=()
 while [ $# -gt 0 ]; do
 	case $1 in
 	--full) tiers="default full" ;;
 	--long) export DAOS_TEST_LONG=1 ;;
 	--list) list=1 ;;
+	--packaged) export DAOS_TEST_PREFIX=$root/build/packaged/out ;;
 	--jobs)
 		[[ ${2:-} =~ ^[1-9]$ ]] || die "--jobs needs a number from 1 to 9"
 		jobs=$2
@@ -34,7 +37,7 @@ while [ $# -gt 0 ]; do
 		except=$2
 		shift
 		;;
-	-h | --help) exec sed -n '2,12s/^# \{0,1\}//p' "$0" ;;
+	-h | --help) exec sed -n '2,13s/^# \{0,1\}//p' "$0" ;;
 	-*) die "unknown option '$1' (--help shows them)" ;;
 	*) names+=("$1") ;;
 	esac
@@ -93,15 +96,21 @@ cleanup() {
 trap cleanup EXIT
 trap 'trap "" INT TERM HUP; exit 1' INT TERM HUP
 
+build_packaged() {
+	local build=${DAOS_TEST_PREFIX%/out}
+	{ [ -f "$build/build.ninja" ] || CC=gcc meson setup "$build" "$root" --prefix="$build/out" -Dtests=false -Dwerror=false; } &&
+		meson install -C "$build" --quiet && ln -sfn lib64 "$build/out/lib"
+}
 prepare() { # build, and put what the tests need where ordinary users can read it
-	local packages=--test
+	local packages=--test out=${DAOS_TEST_PREFIX:-$root/out}
 	! grep -qE '^(python|status_page|s3_clients) (full|long) ' <<<"$selected" || packages=--full # only these need the large packages
 	"$root/tools/install-packages.sh" $packages &&
+		{ [ "$out" = "$root/out" ] || build_packaged; } &&
 		"$root/quickstart.sh" --dir "$shared/build" --mount "$shared/build.mnt" --port "$first_port" --ranks 1 --size 1GiB --no-copy &&
 		"$root/quickstart.sh" --dir "$shared/build" --clean &&
-		cp -a "$root/out" "$shared/out" && cp -a "$here" "$shared/helpers" &&
+		cp -a "$out" "$shared/out" && cp -a "$here" "$shared/helpers" &&
 		ninja -C "$root/build/quick" tests/cluster/outsider && cp "$root/build/quick/tests/cluster/outsider" "$shared/helpers" &&
-		{ grep -rlIZF "$root/out" "$shared/out" || true; } | xargs -0r sed -i "s|$root/out|$shared/out|g" &&
+		{ grep -rlIZF "$out" "$shared/out" || true; } | xargs -0r sed -i "s|$out|$shared/out|g" &&
 		python3 "$here/programs/make_tree.py" "$shared/tree" 800 && python3 "$here/programs/make_tree.py" "$shared/small_tree" 40 &&
 		chmod -R a+rX "$shared"
 }
