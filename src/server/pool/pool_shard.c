@@ -186,6 +186,7 @@ pool_shard_vos_open(struct pool_shard *shard, const struct pool_shard_conf *conf
 	    .scm_bytes = conf->scm_bytes,
 	    .nvme_bytes = conf->nvme_bytes,
 	    .grow = true,
+	    .log_room = shard->tab->log_room,
 	    .data_thresh = conf->data_thresh,
 	    .cache_bytes = conf->cache_bytes,
 	    .budget = &shard->tab->budget,
@@ -267,6 +268,7 @@ pool_shard_format(struct pool_tab *tab, const uuid_t uuid, const struct pool_sha
 	    .nvme_bytes = conf->nvme_bytes,
 	    .data_thresh = conf->data_thresh,
 	    .stamp = conf->stamp,
+	    .log_room = conf->spare_log_room ? VOS_LOG_SPARE : tab->log_room,
 	};
 	int rc;
 
@@ -289,6 +291,7 @@ pool_shard_create(struct pool_tab *tab, const uuid_t uuid, const struct pool_sha
 	if (rc != 0)
 		return rc;
 	shard->conf = *conf;
+	shard->conf.spare_log_room = false; /* a replacement of the drive may be smaller */
 	shard->is_new = true;
 	/* what may be there is left over from a creation that a crash interrupted: nothing ever
 	 * referred to it */

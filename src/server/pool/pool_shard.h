@@ -40,6 +40,7 @@ struct pool_shard_conf {
 	uint64_t read_floor;  /* open: no read before was at an epoch above it */
 	uint64_t stamp;       /* the last one (pool_stamp.c): older files do not open */
 	bool discard;         /* open: freed space of the NVMe tier is given back */
+	bool spare_log_room;  /* create: VOS_LOG_SPARE */
 };
 
 enum shard_work {
@@ -97,7 +98,8 @@ struct pool_room {
 struct pool_tab {
 	struct xs *xs;
 	struct dev_dir *dir;
-	uint32_t target_idx; /* part of the device names */
+	uint32_t target_idx;        /* part of the device names */
+	enum vos_log_room log_room; /* of its shards */
 	struct htable shards;
 	struct pool_room room;
 	struct budget budget; /* of their caches; without a bound at first */

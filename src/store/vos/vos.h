@@ -23,6 +23,7 @@
 
 #include "runtime/co.h"
 #include "store/dev/dev.h"
+#include "store/vos/vos_log_size.h"
 
 struct budget;
 struct vos_pool;
@@ -39,6 +40,8 @@ struct vos_pool_conf {
 	uint64_t wal_bytes;   /* 0 = default */
 	uint32_t data_thresh; /* see vos_pool_set_data_thresh() */
 	uint64_t cache_bytes; /* bound of the read cache over the NVMe tier; 0 = default */
+	/* create; VOS_LOG_FROM_TIER also at each open */
+	enum vos_log_room log_room;
 	/* open: if the pool is smaller than scm_bytes or nvme_bytes, it grows where it can */
 	bool grow;
 	/* open: bound of the heap kept in memory; 0 = all of it */

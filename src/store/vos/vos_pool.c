@@ -23,7 +23,6 @@
 
 enum {
 	WAL_MIN = 4 << 20,
-	WAL_DEFAULT = 32 << 20,
 	SCM_MIN = 4 << 20,
 	DEV_NAME_MAX = 60,
 	VOS_DISCARD_RATE = 256 << 20, /* bytes a second */
@@ -50,8 +49,8 @@ wal_bytes_for(const struct vos_pool_conf *conf)
 
 	if (bytes == 0) {
 		bytes = conf->scm_bytes / 2;
-		if (bytes > WAL_DEFAULT)
-			bytes = WAL_DEFAULT;
+		if (bytes > VOS_LOG_BASE_MAX)
+			bytes = VOS_LOG_BASE_MAX;
 	}
 	if (bytes < WAL_MIN)
 		bytes = WAL_MIN;
@@ -178,11 +177,31 @@ remove_leftovers(struct dev_dir *dir, const char *pool)
 	return rc;
 }
 
+/* Only the base is zeroed now, so that a large pool is created as quickly as a small one. The log
+ * zeroes its extension as it gets there. */
+static int co_fn
+create_log(struct dev_dir *dir, struct xs *xs, const struct vos_pool_conf *conf,
+	   struct dev **ret_log)
+{
+	uint64_t base = wal_bytes_for(conf), extension = vos_log_extension_for(conf->scm_bytes);
+	char name[DEV_NAME_MAX + 1];
+	int rc = dev_name(conf->name, "wal", name);
+
+	if (rc == 0)
+		rc = dir->ops->create(dir, xs, name, base, true, ret_log);
+	if (rc != 0 || conf->log_room == VOS_LOG_NO_ROOM || extension == 0)
+		return rc;
+	dev_close(steal_ptr(*ret_log));
+	rc = dev_dir_resize(dir, name, base + extension);
+	return rc != 0 ? rc : dir->ops->open(dir, xs, name, false, ret_log);
+}
+
 static int co_fn
 create_devs(struct dev_dir *dir, struct xs *xs, const struct vos_pool_conf *conf)
 {
 	CLEANUP(dev_closep)
 	struct dev *pages = NULL, *log = NULL, *data = NULL;
+	uint64_t heap_bytes = round_blocks(conf->scm_bytes);
 	char name[DEV_NAME_MAX + 1];
 	int rc;
 
@@ -194,14 +213,14 @@ create_devs(struct dev_dir *dir, struct xs *xs, const struct vos_pool_conf *conf
 		if (rc != 0)
 			return rc;
 	}
-	rc = dev_name(conf->name, "wal", name);
-	if (rc == 0)
-		rc = dir->ops->create(dir, xs, name, wal_bytes_for(conf), true, &log);
+	rc = create_log(dir, xs, conf, &log);
 	if (rc != 0)
 		return rc;
+	if (conf->log_room == VOS_LOG_FROM_TIER)
+		heap_bytes -= vos_log_extension(log->size_bytes);
 	rc = dev_name(conf->name, "heap.new", name);
 	if (rc == 0)
-		rc = dir->ops->create(dir, xs, name, round_blocks(conf->scm_bytes), false, &pages);
+		rc = dir->ops->create(dir, xs, name, heap_bytes, false, &pages);
 	if (rc != 0)
 		return rc;
 	return format(xs, conf, pages, log);
@@ -450,6 +469,16 @@ at_least(uint64_t bytes, uint64_t least)
 	return bytes > least ? round_blocks(bytes) : least;
 }
 
+/* The size of the heap's device in a metadata tier of this size, or of the present one if larger.
+ */
+static uint64_t
+heap_bytes_for(const struct vos_pool *pool, uint64_t scm_bytes)
+{
+	uint64_t of_log = pool->log_from_tier ? vos_log_extension(pool->dev_wal->size_bytes) : 0;
+
+	return at_least(at_least(scm_bytes, pool->df->scm_bytes), of_log) - of_log;
+}
+
 static int co_fn
 reserve_data(struct vos_pool *pool, uint64_t bytes)
 {
@@ -469,12 +498,12 @@ reserve_data(struct vos_pool *pool, uint64_t bytes)
 int co_fn
 vos_pool_reserve(struct vos_pool *pool, uint64_t scm_bytes, uint64_t nvme_bytes)
 {
-	uint64_t scm_used = at_least(heap_dev_bytes(pool->heap), pool->df->scm_bytes);
+	uint64_t heap_bytes = at_least(heap_bytes_for(pool, scm_bytes), heap_dev_bytes(pool->heap));
 	char name[DEV_NAME_MAX + 1];
 	int rc = dev_name(pool->name, "heap", name);
 
 	if (rc == 0)
-		rc = dev_dir_resize(pool->dir, name, at_least(scm_bytes, scm_used));
+		rc = dev_dir_resize(pool->dir, name, heap_bytes);
 	return rc != 0 ? rc : reserve_data(pool, at_least(nvme_bytes, pool->df->nvme_bytes));
 }
 
@@ -528,18 +557,18 @@ grow(struct vos_pool *pool, const struct vos_pool_conf *conf)
 	struct sizes s = {pool, at_least(conf->scm_bytes, pool->df->scm_bytes),
 			  at_least(conf->nvme_bytes, pool->df->nvme_bytes)};
 	bool smaller = vos_pool_is_smaller(pool, s.scm_bytes, s.nvme_bytes);
-	uint64_t lsn = 0;
+	uint64_t heap_bytes = heap_bytes_for(pool, s.scm_bytes), lsn = 0;
 	int why = 0, rc = 0;
 
 	/* Filling it up would hide the damage that open_data() reports. */
 	if (data_dev_bytes(pool) < pool->df->nvme_bytes)
 		return 0;
-	if (pool->dev_heap->size_bytes != s.scm_bytes || data_dev_bytes(pool) != s.nvme_bytes) {
+	if (pool->dev_heap->size_bytes != heap_bytes || data_dev_bytes(pool) != s.nvme_bytes) {
 		why = vos_pool_reserve(pool, s.scm_bytes, s.nvme_bytes);
 		rc = reopen_heap(pool, conf);
 	}
-	if (rc == 0 && why == 0 && smaller && heap_can_grow(pool->heap, s.scm_bytes)) {
-		why = heap_grow(pool->heap, s.scm_bytes);
+	if (rc == 0 && why == 0 && smaller && heap_can_grow(pool->heap, heap_bytes)) {
+		why = heap_grow(pool->heap, heap_bytes);
 		rc = reopen_heap(pool, conf);
 	}
 	if (rc == 0 && why == 0 && smaller)
@@ -620,6 +649,7 @@ vos_pool_open(struct dev_dir *dir, struct xs *xs, const struct vos_pool_conf *co
 	pool->xs = xs;
 	strcpy(pool->name, conf->name);
 	pool->read_only = conf->read_only;
+	pool->log_from_tier = conf->log_room == VOS_LOG_FROM_TIER;
 	pool->data_optional = conf->read_only && conf->data_optional;
 	vos_pool_set_data_thresh(pool, conf->data_thresh);
 	pool->ts_floor = conf->ts_floor;

@@ -343,7 +343,7 @@ run(int co_fn (*fn)(void *f))
 	assert_int_equal(sim_create(3, &f.sim), 0);
 	xc.env = sim_env_create(f.sim, 0);
 	assert_int_equal(xs_create(&xc, &f.xs), 0);
-	assert_int_equal(mem_disk_create(f.sim, 16 << 20, &f.disk), 0);
+	assert_int_equal(mem_disk_create(f.sim, 64 << 20, &f.disk), 0);
 	assert_int_equal(xs_call(f.xs, with_log, &t), 0);
 	xs_destroy(f.xs);
 	mem_disk_destroy(f.disk);
@@ -441,6 +441,49 @@ test_overtaken(void **state)
 	run(do_overtaken);
 }
 
+static uint32_t unwritten_nr;
+
+static bool co_fn
+slowly_unwritten(struct dev *dev, uint64_t off)
+{
+	unwritten_nr++;
+	co_sleep_ns(1000000000);
+	return true;
+}
+
+/* The log catches up with the zeroing, which must not overwrite its batches. */
+static int
+do_zero_ahead(void *arg)
+{
+	enum { REC_BYTES = 700 << 10, REC_NR = 51 };
+	struct fixture *f = arg, large = *f;
+	struct dev_ops ops;
+
+	assert_int_equal(f->dir->ops->create(f->dir, f->xs, "large", WAL_ZEROED_BYTES * 3 / 2,
+					     false, &large.dev),
+			 0);
+	ops = *large.dev->ops;
+	ops.unwritten = slowly_unwritten;
+	large.dev->ops = &ops;
+	assert_int_equal(wal_format(large.dev, (uint64_t[]){5, 6}), 0);
+	assert_int_equal(open_log(&large), 0);
+	for (int i = 1; i <= REC_NR; i++)
+		put(&large, REC_BYTES, i);
+	assert_true(unwritten_nr >= 2);
+	reopen(&large, REC_NR);
+	put(&large, REC_BYTES, 1);
+	reopen(&large, REC_NR + 1);
+	wal_close(large.wal);
+	dev_close(large.dev);
+	return 0;
+}
+
+static void
+test_zero_ahead(void **state)
+{
+	run(do_zero_ahead);
+}
+
 int
 main(void)
 {
@@ -449,6 +492,7 @@ main(void)
 	    cmocka_unit_test(test_trim_fails),    cmocka_unit_test(test_two_writes),
 	    cmocka_unit_test(test_large_batches), cmocka_unit_test(test_ring_end),
 	    cmocka_unit_test(test_witness),       cmocka_unit_test(test_overtaken),
+	    cmocka_unit_test(test_zero_ahead),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -536,6 +536,8 @@ batch_take(struct wal *wal)
 	list_for_each (pos, &wal->batches) {
 		struct wal_batch *batch = list_entry(pos, struct wal_batch, link);
 
+		if (wal->zeroing && batch_end(batch) > wal->zeroed_lsn)
+			return NULL;
 		if (batch->state == WAL_BATCH_CLOSED)
 			return batch;
 		if (batch->state != WAL_BATCH_OPEN)
@@ -616,6 +618,7 @@ writer_main(void *arg)
 		if (wal->rc == 0)
 			batches_retire(wal);
 		co_waitq_wake_all(&wal->work);
+		wal_zero_ahead(wal);
 	}
 }
 

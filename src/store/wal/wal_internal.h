@@ -25,6 +25,11 @@ enum {
 	/* Written behind a batch that is not durable yet. With one more batch that is the most that
 	 * can be unproven; a window holds it and the batch that proves it. */
 	WAL_AHEAD_MAX = 3 << 20,
+	/* Zeroing in the first lap: where it begins, its step, and how far ahead of the end it is.
+	 */
+	WAL_ZEROED_BYTES = 32 << 20,
+	WAL_ZERO_STEP = 1 << 20,
+	WAL_ZERO_AHEAD = 8 << 20,
 };
 
 /* A batch being filled, waiting for a writer, or being written. Order of wal.batches: by lsn. */
@@ -67,6 +72,8 @@ struct wal {
 	uint64_t open_ns;       /* when it got its first record */
 	uint64_t wanted_lsn;    /* up to here somebody waits for it */
 	struct xs_timer linger; /* armed: for the open batch, or an earlier one */
+	uint64_t zeroed_lsn;    /* zeroing goes on from here */
+	bool zeroing;           /* no batch is written beyond zeroed_lsn meanwhile */
 	uint32_t writing_nr;
 	uint32_t sleeper_nr;               /* in wal_wait() */
 	uint64_t write_start_ns;           /* of the latest write */
@@ -94,6 +101,10 @@ bool co_fn wal_turn_begin(struct wal *wal, uint64_t cost);
 /* Around a write, while writing_nr does not count it. Returns whether it is the only one. */
 bool wal_turn_writing(struct wal *wal);
 void wal_turn_written(struct wal *wal, uint32_t bytes, bool alone, uint64_t took_ns);
+
+/* wal_zero.c */
+/* Zeroes one step of the ring ahead of the log's end, if that is due. */
+void co_fn wal_zero_ahead(struct wal *wal);
 
 /* wal_replay.c */
 uint32_t wal_super_crc(const struct wal_super_df *super);
