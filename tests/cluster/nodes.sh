@@ -60,11 +60,11 @@ make_nodes() { # make_nodes NAME...
 	done
 }
 
-make_device() { # make_device VARIABLE SIZE: the kernel detaches it when the test's processes have ended
+make_device() { # make_device VARIABLE SIZE [LOSETUP-OPTION...]: the kernel detaches it when the test's processes have ended
 	local device file
 	file=$(mktemp "$nodes/device.XXXXXX")
 	truncate -s "$2" "$file"
-	device=$(losetup --find --show "$file") || skip "this machine does not allow loop devices"
+	device=$(losetup --find --show "${@:3}" "$file") || skip "this machine does not allow loop devices"
 	# shellcheck disable=SC2217 # it only holds the device open
 	sleep infinity <"$device" &
 	until [ "$(readlink "/proc/$!/fd/0")" = "$device" ]; do sleep 0.01; done

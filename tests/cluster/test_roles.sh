@@ -64,7 +64,6 @@ roles_on_drives() {
 	make_device log1 100M
 	make_device a 300M
 	make_device b 300M
-	head -c 40M /dev/urandom | dd of="$a" bs=1M seek=260 status=none # the metadata will lie there
 	configure_tiers srv1 "$ram" "{class: kdev, bdev_list: [$log0, $small], bdev_roles: [wal]}" \
 		"{class: kdev, bdev_list: [$a, $b], bdev_roles: [meta, data]}"
 	on srv1 sed -i '1a control_metadata: {path: /srv/control}' /etc/daos/daos_server.yml
@@ -76,6 +75,7 @@ roles_on_drives() {
 	on srv1 sed -i "s|$small]|$log1]|" /etc/daos/daos_server.yml
 	start_server srv1
 	on srv1 dmg storage format
+	head -c 40M /dev/urandom | dd of="$a" bs=1M seek=260 conv=fsync status=none # the metadata will lie there
 	fill --size=100%
 	on srv1 dmg storage query list-devices | grep -A 1 -F "TrAddr:$log1]" | grep -F 'Roles:wal Targets:[1 3]'
 	not says bdev_roles on srv1 dmg system query

@@ -18,6 +18,7 @@
 #include "net/fabric/ip.h"
 #include "net/rpc/rpc.h"
 #include "server/agent/agent_internal.h"
+#include "server/topo/subnet.h"
 #include "server/topo/topo.h"
 
 enum { NODES_MAX = 64 };
@@ -25,6 +26,7 @@ enum { NODES_MAX = 64 };
 struct nics {
 	const struct agent_conf *conf;
 	struct topo *topo;             /* NULL until there is a choice to make */
+	uint32_t checked_nr;           /* the most candidates whose subnets were checked */
 	uint32_t turns[NODES_MAX + 1]; /* by node; the last for processes without one */
 };
 
@@ -61,23 +63,6 @@ candidate_add(const struct agent_conf *conf, struct candidates *all, const char 
 	all->v[all->nr++].node = node;
 }
 
-static bool
-in_subnet(const struct ifaddrs *ifa, const union ip_addr *addr)
-{
-	bool v6 = addr->sa.sa_family == AF_INET6;
-	size_t at =
-	    v6 ? offsetof(union ip_addr, v6.sin6_addr) : offsetof(union ip_addr, v4.sin_addr);
-	size_t end = at + (v6 ? sizeof(struct in6_addr) : sizeof(struct in_addr));
-	const uint8_t *own = (const uint8_t *)ifa->ifa_addr,
-		      *mask = (const uint8_t *)ifa->ifa_netmask;
-
-	if (own == NULL || mask == NULL || ifa->ifa_addr->sa_family != addr->sa.sa_family)
-		return false;
-	while (at < end && ((own[at] ^ ((const uint8_t *)addr)[at]) & mask[at]) == 0)
-		at++;
-	return at == end;
-}
-
 /* None for a server on this machine: a client reaches it fastest from the same address. */
 static void
 candidates_by_route(const struct agent_conf *conf, const char *server_uri, struct candidates *all)
@@ -89,7 +74,7 @@ candidates_by_route(const struct agent_conf *conf, const char *server_uri, struc
 	    ip_same_host(&server, &routed) || getifaddrs(&ifs) != 0)
 		return;
 	for (const struct ifaddrs *ifa = ifs; ifa != NULL; ifa = ifa->ifa_next)
-		if (in_subnet(ifa, &routed))
+		if (subnet_contains(ifa, &routed))
 			candidate_add(conf, all, ifa->ifa_name, NULL, NULL);
 	freeifaddrs(ifs);
 	if (all->nr == 0 && conf->exclude_fabric_ifaces_count > 0)
@@ -135,6 +120,19 @@ candidates_find(const struct agent_conf *conf, const char *server_uri, struct ca
 	candidates_keep_plugged(all);
 }
 
+static void
+candidates_check(struct nics *nics, const struct candidates *all)
+{
+	char advice[SUBNET_ADVICE_LEN];
+
+	if (all->nr <= nics->checked_nr)
+		return;
+	nics->checked_nr = all->nr;
+	for (uint32_t i = 0; i < all->nr; i++)
+		if (subnet_is_misconfigured(all->v[i].nic.interface, advice))
+			log_warn("%s", advice);
+}
+
 /* Keeps those on the process's node, if there are any. Returns the index of their turn. */
 static uint32_t
 candidates_narrow(struct nics *nics, pid_t pid, struct candidates *all)
@@ -165,6 +163,7 @@ nics_choose(struct nics *nics, const char *server_uri, pid_t pid, struct nic *re
 	uint32_t turn = 0;
 
 	candidates_find(nics->conf, server_uri, &all);
+	candidates_check(nics, &all);
 	if (all.nr > 1)
 		turn = nics->turns[candidates_narrow(nics, pid, &all)]++;
 	if (all.nr == 0)

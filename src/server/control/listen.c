@@ -10,6 +10,7 @@
 #include "net/rpc/rpc.h"
 #include "runtime/xs.h"
 #include "server/control/listen.h"
+#include "server/topo/subnet.h"
 
 static bool
 names_loopback(const char *host)
@@ -136,4 +137,18 @@ listen_try_engine(const struct server_conf *conf, uint32_t idx, char err[CONF_ER
 		 t.ep.port, rc == -DER_BUSY ? "it is in use" : err_text(rc), *e->fabric_iface_port,
 		 *e->fabric_iface_port + *e->targets);
 	return rc;
+}
+
+void
+listen_check_subnets(const struct server_conf *conf)
+{
+	char advice[SUBNET_ADVICE_LEN], key[64];
+
+	for (unsigned i = 0; i < conf->engines_count; i++) {
+		const char *interface = conf->engines[i].fabric_iface;
+
+		snprintf(key, sizeof(key), "engines[%u].fabric_iface", i);
+		if (interface != NULL && subnet_is_misconfigured(interface, advice))
+			conf_warn(conf->file, key, "%s", advice);
+	}
 }

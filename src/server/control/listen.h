@@ -11,5 +11,7 @@ int listen_for_api(struct server_conf *conf, struct listeners *ret, char err[CON
 
 /* Could this engine open its provider, interface and ports? Not for coroutines. */
 int listen_try_engine(const struct server_conf *conf, uint32_t idx, char err[CONF_ERR_LEN]);
+/* Adds a warning for each engine's interface that shares a subnet without the settings for that. */
+void listen_check_subnets(const struct server_conf *conf);
 
 #endif

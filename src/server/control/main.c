@@ -228,6 +228,7 @@ serve(struct server *s, bool auto_format)
 	int rc = peers_create(s->conf, &s->peers);
 
 	pinning_plan(s->conf);
+	listen_check_subnets(s->conf);
 	sc.peers = ac.peers = s->peers;
 	if (rc == 0)
 		rc = sup_create(&sc, &s->sup);
@@ -292,6 +293,7 @@ conf_read(struct cli *cli, struct server *s)
 	const char *path = cli_value(cli, "config");
 	struct server_overrides over = {
 	    .insecure = cli_flag(cli, "insecure"),
+	    .mount = !cli_flag(cli, "check"),
 	    .name = cli_value(cli, "group"),
 	    .scm_mount = cli_value(cli, "storage"),
 	};
@@ -349,6 +351,7 @@ start_check(struct cli *cli, struct server *s)
 		rc = storage_attach_check(s->conf, s->err);
 	if (rc == 0)
 		pinning_plan(s->conf); /* for its warnings */
+	listen_check_subnets(s->conf);
 	for (uint32_t i = 0; rc == 0 && conf_warning(s->conf->file, i) != NULL; i++)
 		fprintf(stderr, "WARNING: daos_server: %s\n", conf_warning(s->conf->file, i));
 	if (rc != 0)

@@ -25,6 +25,7 @@
 #include "proto/mgmt_defs.h"
 #include "server/control/storage/bulk.h"
 #include "server/control/storage/disks.h"
+#include "server/control/storage/layout.h"
 #include "server/control/certs/identity.h"
 #include "server/control/supervise.h"
 
@@ -183,6 +184,10 @@ args_fill(const struct sup *sup, uint32_t idx, int status_fd, int ms_fd, struct 
 		arg_add(a, "--nvme-roles=%s", dev_roles_text(&e->roles, roles));
 	if (e->roles_differ)
 		arg_add(a, "--roles-differ");
+	if (layout_has_log_drives(e))
+		arg_add(a, "--log-drives");
+	if (layout_is_in_memory(e))
+		arg_add(a, "--dir-in-memory");
 	if (e->nvme_bytes != 0)
 		arg_add(a, "--nvme-bytes=%llu", (unsigned long long)e->nvme_bytes);
 	if (e->nvme_discard)

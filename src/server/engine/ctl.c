@@ -189,6 +189,7 @@ pool_create_locked(struct engine *e, const struct sb_pool *pool)
 	if (rc != 0)
 		return rc;
 	uuid_copy(w.uuid, pool->uuid);
+	w.conf.spare_log_room = engine_has_spare_log_room(e, pool->scm_bytes);
 	rc = engine_pool_key_create(e, pool->uuid);
 	if (rc == 0)
 		rc = engine_each_target(e, create_there, &w);

@@ -55,6 +55,8 @@ struct engine_conf {
 	/* Not 0: bulk_dir is a spread of so many parts, which can be exchanged. Their names: */
 	uint32_t device_nr;
 	const char *const *device_paths; /* read only by engine_start() */
+	bool log_drives;                 /* the logs are on block devices that hold nothing else */
+	bool dir_in_memory;              /* a reboot loses its directory, which its drives need */
 	bool roles_differ; /* bdev_roles asks for another layout than the storage has */
 	/* NULL or empty: the storage is plain. Read only by engine_start(). */
 	const struct master_keys *master_keys;

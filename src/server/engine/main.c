@@ -177,6 +177,8 @@ enum option_id {
 	OPT_NVME_DETACHED,
 	OPT_NVME_ROLES,
 	OPT_ROLES_DIFFER,
+	OPT_LOG_DRIVES,
+	OPT_DIR_IN_MEMORY,
 	OPT_NVME_BYTES,
 	OPT_NVME_DISCARD,
 	OPT_MEMORY_BYTES,
@@ -215,6 +217,8 @@ static const struct option long_options[] = {
     {"nvme-detached", required_argument, NULL, OPT_NVME_DETACHED},
     {"nvme-roles", required_argument, NULL, OPT_NVME_ROLES},
     {"roles-differ", no_argument, NULL, OPT_ROLES_DIFFER},
+    {"log-drives", no_argument, NULL, OPT_LOG_DRIVES},
+    {"dir-in-memory", no_argument, NULL, OPT_DIR_IN_MEMORY},
     {"nvme-bytes", required_argument, NULL, OPT_NVME_BYTES},
     {"nvme-discard", no_argument, NULL, OPT_NVME_DISCARD},
     {"memory-bytes", required_argument, NULL, OPT_MEMORY_BYTES},
@@ -258,6 +262,8 @@ usage(FILE *f)
 		   "  --nvme-detached NAME   in the place of one that is not to be opened\n"
 		   "  --nvme-roles DIGITS    for each, the sum of 1 (data), 2 (meta) and 4 (wal)\n"
 		   "  --roles-differ         report that the configuration asks for others\n"
+		   "  --log-drives           the logs have block devices of their own\n"
+		   "  --dir-in-memory        report that a reboot would lose --scm\n"
 		   "  --nvme-bytes N\n"
 		   "  --nvme-discard         give freed space back to its file system\n"
 		   "  --memory-bytes N       its budget; default: a share of the memory\n"
@@ -408,6 +414,12 @@ option_set(int id, const char *text, struct options *o)
 		return true;
 	case OPT_ROLES_DIFFER:
 		o->conf.roles_differ = true;
+		return true;
+	case OPT_LOG_DRIVES:
+		o->conf.log_drives = true;
+		return true;
+	case OPT_DIR_IN_MEMORY:
+		o->conf.dir_in_memory = true;
 		return true;
 	case OPT_CORES:
 		return option_cores(text, o);

@@ -259,6 +259,7 @@ metrics_reply(struct engine *e, struct rpc_in *in, struct target_copy *targets,
 	rep.n_devices = e->conf.device_nr;
 	rep.device_roles = dev_roles_text(engine_roles(e), roles);
 	rep.roles_differ = e->conf.roles_differ;
+	rep.dir_in_memory = e->conf.dir_in_memory;
 	if (!req->summary && !req->brief)
 		/* NOLINTNEXTLINE(clang-analyzer-deadcode.DeadStores): its cleanup reads it */
 		counts = mgmt_counts_describe(e->mgmt, &rep);

@@ -2,12 +2,14 @@
 #include <errno.h>
 #include <net/if.h>
 #include <net/if_arp.h>
+#include <net/if.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include <daos_errno.h>
 
 #include "net/rpc/rpc.h"
+#include "server/topo/subnet.h"
 #include "server/topo/topo.h"
 
 /* Fastest first. */
@@ -105,6 +107,20 @@ topo_scan_network(const char *provider)
 	return scan;
 }
 
+static void
+subnets_note(void)
+{
+	struct if_nameindex *all = if_nameindex();
+	char advice[SUBNET_ADVICE_LEN];
+
+	if (all == NULL)
+		return;
+	for (const struct if_nameindex *i = all; i->if_name != NULL; i++)
+		if (subnet_is_misconfigured(i->if_name, advice))
+			fprintf(stderr, "NOTE: %s\n", advice);
+	if_freenameindex(all);
+}
+
 int
 topo_run_scan(struct cli *cli)
 {
@@ -113,6 +129,8 @@ topo_run_scan(struct cli *cli)
 	if (scan == NULL)
 		return cli_fail(cli, -DER_MISC, "hwloc cannot read the topology of this machine");
 	cli_fabric_print(cli_out(cli), "localhost", scan);
+	if (!cli_json(cli))
+		subnets_note();
 	cli_respond(cli, scan);
 	return 0;
 }

@@ -14,6 +14,7 @@
 #include "proto/memory_defs.h"
 #include "proto/mgmt_defs.h"
 #include "server/control/config/server_conf.h"
+#include "server/control/storage/storage.h"
 
 enum { FABRIC_PORT_DEFAULT = 31416, CORE_MAX = 65535, KEY_LEN = 64 };
 
@@ -61,7 +62,7 @@ static const char *const status_page_words[] = {[STATUS_PAGE_LOOPBACK] = "loopba
 
 static const struct conf_field control_metadata_fields[] = {
     {CONF_KEY(CONF_STRING, struct conf_control_metadata, path)},
-    {"device", CONF_UNUSED},
+    {CONF_KEY(CONF_STRING, struct conf_control_metadata, device)},
     {0},
 };
 
@@ -404,9 +405,9 @@ check(struct server_conf *conf, const struct server_overrides *over, char err[CO
 	return rc;
 }
 
-int
-server_conf_load(const char *path, const struct server_overrides *over,
-		 struct server_conf **ret_conf, char err[CONF_ERR_LEN])
+static int
+load(const char *path, const struct server_overrides *over, struct server_conf **ret_conf,
+     char err[CONF_ERR_LEN])
 {
 	struct server_conf *conf;
 	struct conf_file *file;
@@ -421,6 +422,19 @@ server_conf_load(const char *path, const struct server_overrides *over,
 	else
 		*ret_conf = conf;
 	return rc;
+}
+
+int
+server_conf_load(const char *path, const struct server_overrides *over,
+		 struct server_conf **ret_conf, char err[CONF_ERR_LEN])
+{
+	int rc = load(path, over, ret_conf, err);
+
+	if (rc != 0 || !over->mount || !storage_mount_early(*ret_conf))
+		return rc;
+	conf_free((*ret_conf)->file);
+	*ret_conf = NULL;
+	return load(path, over, ret_conf, err);
 }
 
 struct net_conf

@@ -76,6 +76,7 @@ struct conf_engine {
 	bool roles_differ;      /* the storage was formatted otherwise than bdev_roles says */
 	uint64_t nvme_bytes;
 	bool nvme_discard;
+	bool has_vmd;           /* an address in bdev_list has no drive, so it may be a VMD */
 	struct key_source keys; /* its own, or else the server's */
 	const char *domain;
 	const char *cores; /* of the targets, "3,2,1", by pinning_plan(); or NULL */
@@ -83,6 +84,7 @@ struct conf_engine {
 
 struct conf_control_metadata {
 	char *path;
+	char *device; /* to be mounted there */
 };
 
 /* Who may see it. */
@@ -126,6 +128,7 @@ struct server_conf {
 /* What the command line says instead of the file. Zero or NULL: nothing. */
 struct server_overrides {
 	bool insecure;
+	bool mount; /* first mount the devices whose files say how engines were formatted */
 	bool ignore_transport; /* check no certificate; transport_config is then not for use */
 	const char *name;
 	const char *scm_mount;

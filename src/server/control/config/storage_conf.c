@@ -6,6 +6,7 @@
 
 #include "server/control/storage/disks.h"
 #include "server/control/storage/layout.h"
+#include "server/control/storage/vmd.h"
 #include "server/control/config/server_conf.h"
 
 #define GIB                  (1ull << 30)
@@ -247,6 +248,27 @@ check_bulk(struct tier *t)
 	return 0;
 }
 
+/* Checks the tier as if it listed the drives behind each VMD. */
+static int
+check_bulk_expanded(const struct tier *t)
+{
+	struct conf_storage s = *t->s;
+	struct tier expanded = *t;
+	char *names[VMD_LIST_MAX];
+
+	if (s.class == STORAGE_NVME) {
+		int nr = vmd_expand(t->file, t->engine, t->s, names);
+
+		if (nr < 0)
+			return conf_bad(t->err, t->file, key(&expanded, "bdev_list"),
+					"out of memory");
+		s.bdev_list = names;
+		s.bdev_list_count = nr;
+	}
+	expanded.s = &s;
+	return check_bulk(&expanded);
+}
+
 /* What the tiers mean depends on how the storage was formatted, so this comes first. */
 static int
 check_layout(struct server_conf *conf, struct conf_engine *e, char err[CONF_ERR_LEN])
@@ -277,7 +299,7 @@ storage_conf_check(struct server_conf *conf, unsigned idx, char err[CONF_ERR_LEN
 
 	for (t.idx = 0; rc == 0 && t.idx < e->storage_count; t.idx++) {
 		t.s = &e->storage[t.idx];
-		rc = t.s->scm_mount != NULL ? check_scm(&t) : check_bulk(&t);
+		rc = t.s->scm_mount != NULL ? check_scm(&t) : check_bulk_expanded(&t);
 	}
 	if (rc != 0)
 		return rc;

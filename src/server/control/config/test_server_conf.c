@@ -64,7 +64,7 @@ test_unused(void **state)
 		 &conf, err) != 0)
 		fail_msg("%s", err);
 	assert_string_equal(conf_test_warned(conf->file),
-			    "socket_dir control_metadata.device support_config client_env_vars "
+			    "socket_dir support_config client_env_vars "
 			    "fault_cb crt_timeout disable_srx "
 			    "bdev_exclude disable_vfio disable_vmd disable_hotplug "
 			    "nr_hugepages disable_hugepages allow_numa_imbalance "

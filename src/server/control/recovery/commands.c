@@ -22,7 +22,7 @@ enum { LINES_SHOWN = 100 };
 static int
 with_survey(struct cli *cli, int (*fn)(struct cli *cli, struct survey *s))
 {
-	struct server_overrides over = {.insecure = cli_flag(cli, "insecure")};
+	struct server_overrides over = {.insecure = cli_flag(cli, "insecure"), .mount = true};
 	const char *path = cli_value(cli, "config");
 	struct server_conf *conf = NULL;
 	char err[CONF_ERR_LEN];

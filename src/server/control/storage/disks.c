@@ -10,7 +10,7 @@
 
 #include "server/control/storage/disks.h"
 
-enum { VALUE_LEN = 256, SECTOR_BYTES = 512 };
+enum { VALUE_LEN = 256, SECTOR_BYTES = 512, VMD_DEPTH_MAX = 6 /* levels of bridges and drives */ };
 
 /* --- sysfs --- */
 
@@ -111,6 +111,77 @@ disks_is_pci_address(const char *text)
 	return pci_normalize(text, address);
 }
 
+/* --- Intel VMD ---
+ *
+ * The kernel gives the drives of each VMD a PCI domain from 10000 on, which may change at a reboot.
+ * Their names here have the VMD's own address in its place.
+ */
+
+/* The beginning of those names, with its colon. vmd: as sysfs writes it. */
+static const char *
+vmd_prefix(const char *vmd, char prefix[VALUE_LEN])
+{
+	char *rest;
+	unsigned long domain = strtoul(vmd, &rest, 16);
+
+	for (int i = 0; i < 3 && *rest != '\0'; i++)
+		domain = domain << 8 | strtoul(rest + 1, &rest, 16);
+	snprintf(prefix, VALUE_LEN, "%04lx:", domain);
+	return prefix;
+}
+
+/* Maps the name of each controller behind a VMD of the machine to its directory. */
+static json_t *
+vmd_controllers(const char *sysfs)
+{
+	static const char levels[] = "/*:*.?/*:*.?/*:*.?/*:*.?/*:*.?/*:*.?";
+	size_t vmd_at = strlen(sysfs) + strlen("/bus/pci/devices/");
+	json_t *all = json_object();
+
+	for (int depth = 1; depth <= VMD_DEPTH_MAX; depth++) {
+		glob_t g;
+
+		paths_find(&g, "%s/bus/pci/devices/*/pci*:*%.*s", sysfs,
+			   depth * (int)strlen(levels) / VMD_DEPTH_MAX, levels);
+		for (size_t i = 0; i < g.gl_pathc; i++) {
+			char prefix[VALUE_LEN], name[2 * VALUE_LEN];
+			const char *dir = g.gl_pathv[i];
+
+			snprintf(name, sizeof(name), "%s%s", vmd_prefix(dir + vmd_at, prefix),
+				 strchr(strrchr(dir, '/'), ':') + 1);
+			if (any_match(dir, "nvme/nvme*"))
+				json_object_set_new(all, name, json_string(dir));
+		}
+		globfree(&g);
+	}
+	return all;
+}
+
+bool
+disks_is_behind_vmd(const char *name, const char *address)
+{
+	char vmd[VALUE_LEN], prefix[VALUE_LEN];
+
+	if (!pci_normalize(address, vmd))
+		return false;
+	vmd_prefix(vmd, prefix);
+	return strncmp(name, prefix, strlen(prefix)) == 0 && strcmp(prefix, "0000:") != 0;
+}
+
+json_t *
+disks_behind_vmd(const char *sysfs, const char *address)
+{
+	json_auto_t *all = vmd_controllers(sysfs);
+	json_t *names = json_array();
+
+	for (void *it = json_object_iter(all); it != NULL; it = json_object_iter_next(all, it))
+		if (disks_is_behind_vmd(json_object_iter_key(it), address))
+			json_array_append_new(names, json_string(json_object_iter_key(it)));
+	return names;
+}
+
+/* --- paths --- */
+
 bool
 disks_path(const char *sysfs, const char *name, char path[PATH_MAX])
 {
@@ -122,6 +193,13 @@ disks_path(const char *sysfs, const char *name, char path[PATH_MAX])
 	if (!pci_normalize(name, address))
 		return true;
 	paths_find(&g, "%s/bus/pci/devices/%s/nvme/nvme*/nvme*n*", sysfs, address);
+	if (g.gl_pathc == 0) {
+		json_auto_t *behind = vmd_controllers(sysfs);
+		const char *dir = json_string_value(json_object_get(behind, address));
+
+		if (dir != NULL)
+			paths_find(&g, "%s/nvme/nvme*/nvme*n*", dir);
+	}
 	found = g.gl_pathc > 0;
 	if (found)
 		snprintf(path, PATH_MAX, "/dev/%s", namespace_name(g.gl_pathv[0], device));
@@ -216,17 +294,31 @@ disks_scan(const char *sysfs)
 
 /* --- drivers --- */
 
+/* The kernel's driver for an NVMe controller or a VMD, which poses as Intel's RAID controller. */
+static const char *
+kernel_driver(const char *dir)
+{
+	char class[VALUE_LEN], vendor[VALUE_LEN];
+
+	if (strcmp(value_of(dir, "class", "", class), "0x010802") == 0)
+		return "nvme";
+	if (strcmp(class, "0x010400") == 0 &&
+	    strcmp(value_of(dir, "vendor", "", vendor), "0x8086") == 0)
+		return "vmd";
+	return NULL;
+}
+
 json_t *
 disks_taken(const char *sysfs)
 {
 	json_t *addresses = json_array();
-	char class[VALUE_LEN], driver[VALUE_LEN];
+	char driver[VALUE_LEN];
 	glob_t g;
 
 	paths_find(&g, "%s/bus/pci/devices/*", sysfs);
 	for (size_t i = 0; i < g.gl_pathc; i++) {
 		value_of(g.gl_pathv[i], "uevent", "DRIVER=", driver);
-		if (strcmp(value_of(g.gl_pathv[i], "class", "", class), "0x010802") == 0 &&
+		if (kernel_driver(g.gl_pathv[i]) != NULL &&
 		    (strcmp(driver, "vfio-pci") == 0 || strstr(driver, "uio") != NULL))
 			json_array_append_new(addresses,
 					      json_string(strrchr(g.gl_pathv[i], '/') + 1));
@@ -283,15 +375,19 @@ node_is_open(const char *dir, const char *pattern, const char *dev_dir)
 int
 disks_give_back(const char *sysfs, const char *address)
 {
+	const char *driver;
 	char dir[PATH_MAX];
 	int rc;
 
 	snprintf(dir, sizeof(dir), "%s/bus/pci/devices/%s", sysfs, address);
+	driver = kernel_driver(dir);
+	if (driver == NULL)
+		return -ENODEV;
 	if (node_is_open(dir, "iommu_group", "/dev/vfio") || node_is_open(dir, "uio/uio*", "/dev"))
 		return -EBUSY;
 	/* SPDK may have registered the device's id with its own driver, which would take it again.
 	 */
-	rc = value_set(dir, "driver_override", "nvme");
+	rc = value_set(dir, "driver_override", driver);
 	if (rc == 0)
 		rc = value_set(dir, "driver/unbind", address);
 	return rc != 0 ? rc : value_set(sysfs, "bus/pci/drivers_probe", address);

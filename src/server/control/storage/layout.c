@@ -3,9 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/magic.h>
 #include <string.h>
-#include <sys/vfs.h>
 #include <unistd.h>
 
 #include <daos_errno.h>
@@ -94,11 +92,27 @@ layout_restore(const struct server_conf *conf, struct conf_engine *e, const char
 	return 0;
 }
 
-int
-layout_check(const struct conf_engine *e, char err[CONF_ERR_LEN])
+bool
+layout_is_in_memory(const struct conf_engine *e)
 {
-	size_t len = strlen(e->scm_mount);
-	struct statfs fs;
+	return e->by_roles && volume_memory_kind(e->scm_dir) != NULL;
+}
+
+bool
+layout_has_log_drives(const struct conf_engine *e)
+{
+	for (unsigned i = 0; i < e->bulk_nr; i++)
+		if ((e->roles.of[i] & DEV_ROLE_WAL) != 0 &&
+		    (e->roles.of[i] != DEV_ROLE_WAL || !e->bulk[i].device))
+			return false;
+	return (dev_roles_any(&e->roles) & DEV_ROLE_WAL) != 0;
+}
+
+int
+layout_check(const struct server_conf *conf, const struct conf_engine *e, char err[CONF_ERR_LEN])
+{
+	const char *kind;
+	int rc;
 
 	if (!e->by_roles)
 		return 0;
@@ -106,14 +120,18 @@ layout_check(const struct conf_engine *e, char err[CONF_ERR_LEN])
 		return refuse(err, -DER_EXIST,
 			      "%.200s holds files now; restart daos_server, so that it uses them",
 			      e->scm_mount);
-	if (strncmp(e->scm_dir, e->scm_mount, len) == 0 && e->scm_dir[len] == '/' &&
-	    volume_is_mounted_at(e->scm_mount) && statfs(e->scm_mount, &fs) == 0 &&
-	    fs.f_type == TMPFS_MAGIC)
-		return refuse(err, -DER_INVAL,
-			      "%.200s is a tmpfs, so a reboot would lose the engine; unmount it, "
-			      "or set 'path' in 'control_metadata'",
-			      e->scm_mount);
-	return 0;
+	rc = control_device_check(conf, e, err);
+	if (rc != 0)
+		return rc < 0 ? rc : 0;
+	kind = volume_memory_kind(e->scm_dir);
+	if (kind == NULL)
+		return 0;
+	return refuse(err, -DER_INVAL,
+		      "%.*s is %s or lies on one, so a reboot would lose the engine; %s",
+		      (int)(strrchr(e->scm_dir, '/') - e->scm_dir), e->scm_dir, kind,
+		      (dev_roles_any(&e->roles) & DEV_ROLE_META) != 0
+			  ? "give 'control_metadata' a 'path' on a disk, or also a 'device'"
+			  : "put 'scm_mount' on a disk");
 }
 
 int

@@ -23,8 +23,14 @@ int layout_choose(struct server_conf *conf, struct conf_engine *e, uint32_t want
 int layout_restore(const struct server_conf *conf, struct conf_engine *e, const char *key,
 		   char err[CONF_ERR_LEN]);
 
+/* Tells whether the engine has roles, and a reboot would lose its own files. */
+bool layout_is_in_memory(const struct conf_engine *e);
+/* Tells whether its logs are on block devices that hold nothing else. */
+bool layout_has_log_drives(const struct conf_engine *e);
+
 /* For an engine that is being formatted. The first changes nothing. */
-int layout_check(const struct conf_engine *e, char err[CONF_ERR_LEN]);
+int layout_check(const struct server_conf *conf, const struct conf_engine *e,
+		 char err[CONF_ERR_LEN]);
 int layout_store(const struct conf_engine *e, char err[CONF_ERR_LEN]);
 
 #endif

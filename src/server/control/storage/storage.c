@@ -18,6 +18,7 @@
 #include "server/control/storage/disks.h"
 #include "server/control/storage/layout.h"
 #include "server/control/storage/storage_internal.h"
+#include "server/control/storage/vmd.h"
 #include "server/control/storage/volume.h"
 #include "server/engine/storage/superblock.h"
 #include "server/mgmt/mgmt.h"
@@ -184,6 +185,8 @@ device_may_overwrite(const struct server_conf *conf, const struct conf_engine *e
 			return refuse(err, -DER_EXIST,
 				      "%.200s holds the data of engine %d; correct 'bdev_list'",
 				      d->name, (int)(o - conf->engines));
+	if (d->info.unusable[0] != '\0')
+		return refuse(err, -DER_INVAL, "%.200s %s", d->name, d->info.unusable);
 	rc = volume_idle(d->path);
 	if (rc != 0)
 		return refuse(err, err_from_errno(-rc), "%.200s: %s", d->name,
@@ -243,7 +246,7 @@ storage_format_check(const struct server_conf *conf, const struct conf_engine *e
 				      "%.200s holds data of DAOS, which this server cannot read; "
 				      "to erase it, add --force",
 				      e->scm_mount);
-		rc = layout_check(e, err);
+		rc = layout_check(conf, e, err);
 	}
 	if (rc == 0 && e->scm_device != NULL && scm_needs_mount(e)) {
 		rc = device_look(e->scm_device, &d, err);
@@ -321,6 +324,8 @@ storage_format(const struct server_conf *conf, const struct conf_engine *e, stru
 	bool numbered = !anew || e->by_roles; /* the label tells the place, and so the roles */
 	int rc = storage_format_check(conf, e, opts, err);
 
+	if (rc == 0 && anew)
+		rc = control_device_format(conf, e, err);
 	if (rc == 0 && anew && opts.force && original_found(e->scm_mount))
 		rc = original_erase(e, err);
 	if (rc == 0 && anew)
@@ -329,6 +334,8 @@ storage_format(const struct server_conf *conf, const struct conf_engine *e, stru
 		rc = scm_format(e, err);
 	if (rc == 0 && anew)
 		rc = layout_store(e, err);
+	if (rc == 0 && anew)
+		rc = vmd_store(e, err);
 	if (rc == 0 && anew)
 		bulk_marks_forget(e);
 	for (unsigned i = 0; rc == 0 && i < e->bulk_nr; i++) {
@@ -346,6 +353,21 @@ storage_format(const struct server_conf *conf, const struct conf_engine *e, stru
 }
 
 /* --- when the server starts --- */
+
+/* scm_attach() reports what fails here. */
+bool
+storage_mount_early(const struct server_conf *conf)
+{
+	bool mounted = control_device_mount(conf);
+	char path[PATH_MAX], why[CONF_ERR_LEN];
+
+	for (const struct conf_engine *e = conf->engines; e < conf->engines + conf->engines_count;
+	     e++)
+		if (e->has_vmd && e->scm_device != NULL && scm_needs_mount(e) &&
+		    disks_path("/sys", e->scm_device, path) && volume_is_ours(path))
+			mounted |= scm_mount(e, path, why) == 0;
+	return mounted;
+}
 
 /* The devices so far, to find one that is named twice. */
 struct seen {
@@ -428,6 +450,7 @@ storage_attach_check(const struct server_conf *conf, char err[CONF_ERR_LEN])
 	struct seen seen = {.nr = 0};
 	int rc = 0;
 
+	control_device_warn(conf);
 	for (const struct conf_engine *e = conf->engines; e < conf->engines + conf->engines_count;
 	     e++)
 		for (unsigned k = 0; rc == 0 && k < e->bulk_nr; k++)
@@ -441,6 +464,7 @@ storage_attach(struct server_conf *conf, char err[CONF_ERR_LEN])
 	struct seen seen = {.nr = 0};
 	int rc = 0;
 
+	control_device_warn(conf);
 	for (unsigned i = 0; rc == 0 && i < conf->engines_count; i++) {
 		struct conf_engine *e = &conf->engines[i];
 

@@ -11,6 +11,9 @@
 #include "server/control/config/server_conf.h"
 #include "store/dev/dev.h"
 
+/* Mounts the devices whose files decide what the configuration means. True: it has mounted one, and
+ * the caller must load the configuration again. */
+bool storage_mount_early(const struct server_conf *conf);
 /* When the server starts: check the devices of all engines, and mount formatted metadata tiers. */
 int storage_attach(struct server_conf *conf, char err[CONF_ERR_LEN]);
 /* What that would find wrong with bdev_list. It changes nothing. */

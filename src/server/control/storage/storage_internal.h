@@ -27,6 +27,18 @@ int device_may_overwrite(const struct server_conf *conf, const struct conf_engin
 int device_format(const struct conf_engine *e, const struct device *d, uint32_t generation,
 		  char err[CONF_ERR_LEN]);
 
+/* --- control_device.c --- */
+/* Mounts the device of control_metadata if it has a file system. True: it has done that. */
+bool control_device_mount(const struct server_conf *conf);
+/* Adds a warning to the configuration if the device cannot be used. */
+void control_device_warn(const struct server_conf *conf);
+/* Checks the device for an engine that is to be formatted. Returns 1 if it is blank and needs
+ * control_device_format(), 0 if nothing has to be done, or an error. */
+int control_device_check(const struct server_conf *conf, const struct conf_engine *e,
+			 char err[CONF_ERR_LEN]);
+int control_device_format(const struct server_conf *conf, const struct conf_engine *e,
+			  char err[CONF_ERR_LEN]);
+
 /* --- original.c --- */
 /* Does the directory hold files of the original DAOS, and none of ours? */
 bool original_found(const char *dir);

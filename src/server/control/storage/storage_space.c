@@ -14,14 +14,15 @@
 #include "server/control/storage/disks.h"
 #include "server/control/storage/storage_internal.h"
 #include "store/dev/spread.h"
+#include "store/vos/vos_log_size.h"
 
 #define MIB (1ull << 20)
 
 enum {
-	LOG_MIB = 32,     /* a target's log is half of its metadata, and at most this (store/vos) */
-	SERVICE_MIB = 64, /* for a replica of the management service */
-	LEAST_MIB = 16,   /* of a target's metadata, and of its data */
-	META_PART = 16,   /* of a device that also holds data; about the default of a pool */
+	LOG_MIB = VOS_LOG_BASE_MAX >> 20, /* or half of a target's metadata, if that is less */
+	SERVICE_MIB = 64,                 /* for a replica of the management service */
+	LEAST_MIB = 16,                   /* of a target's metadata, and of its data */
+	META_PART = 16,         /* of a device that also holds data; about the default of a pool */
 	FILE_SYSTEM_PART = 256, /* one part in so many is for the file system's own records */
 };
 
@@ -86,6 +87,8 @@ taken_add(const char *name, uint64_t size, void *arg)
 
 	if (dot != NULL && strcmp(dot, taken->suffix) == 0)
 		taken->bytes += size;
+	else if (dev_role_of(name) == DEV_ROLE_WAL && strcmp(taken->suffix, ".heap") == 0)
+		taken->bytes += vos_log_extension(size);
 	return 0;
 }
 

@@ -3,10 +3,15 @@
 #include <fcntl.h>
 #include <spawn.h>
 #include <limits.h>
+#include <linux/magic.h>
+#include <mntent.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
+#include <sys/sysmacros.h>
+#include <sys/vfs.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -39,6 +44,28 @@ volume_is_ours(const char *device)
 
 	return dev_signature_find(device, is_ours, NULL, &sig) == 1 &&
 	       dev_signature_find(device, is_foreign, NULL, &sig) != 1;
+}
+
+static bool
+is_any(const struct dev_signature *sig, void *arg)
+{
+	return true;
+}
+
+static bool
+is_file_system(const struct dev_signature *sig, void *arg)
+{
+	return sig->is_file_system;
+}
+
+/* libblkid finds a member of a RAID before the file system that shows through it. */
+bool
+volume_has_file_system(const char *device)
+{
+	struct dev_signature sig;
+
+	return volume_is_ours(device) ||
+	       (dev_signature_find(device, is_any, NULL, &sig) == 1 && sig.is_file_system);
 }
 
 int
@@ -74,7 +101,11 @@ volume_create(const char *device)
 int
 volume_mount(const char *device, const char *dir)
 {
-	return mount(device, dir, "ext4", MOUNT_FLAGS, NULL) == 0 ? 0 : -errno;
+	struct dev_signature sig = {.type = "ext4"};
+
+	if (!volume_is_ours(device))
+		(void)dev_signature_find(device, is_file_system, NULL, &sig);
+	return mount(device, dir, sig.type, MOUNT_FLAGS, NULL) == 0 ? 0 : -errno;
 }
 
 int
@@ -102,4 +133,98 @@ volume_is_mounted_at(const char *dir)
 	snprintf(parent, sizeof(parent), "%s/..", dir);
 	return statx(AT_FDCWD, parent, 0, 0, &above) == 0 &&
 	       (above.stx_dev_major != st.stx_dev_major || above.stx_dev_minor != st.stx_dev_minor);
+}
+
+/* --- what a directory lies on --- */
+
+/* The real path of the directory, or of its nearest ancestor that exists. */
+static void
+nearest_existing(const char *dir, char real[PATH_MAX])
+{
+	char path[PATH_MAX], *slash;
+
+	snprintf(path, sizeof(path), "%s", dir);
+	while (realpath(path, real) == NULL) {
+		slash = strrchr(path, '/');
+		if (slash == NULL) {
+			snprintf(real, PATH_MAX, "/");
+			return;
+		}
+		*slash = '\0';
+	}
+}
+
+struct mount_info {
+	char source[PATH_MAX];
+	char upper_dir[PATH_MAX]; /* where an overlay stores changes, or "" */
+};
+
+static void
+mount_find(const char *real, struct mount_info *ret_info)
+{
+	FILE *f = setmntent("/proc/self/mounts", "re");
+	char line[4 * PATH_MAX];
+	size_t longest = 0;
+	struct mntent m;
+
+	ret_info->source[0] = ret_info->upper_dir[0] = '\0';
+	while (f != NULL && getmntent_r(f, &m, line, sizeof(line)) != NULL) {
+		size_t len = strcmp(m.mnt_dir, "/") == 0 ? 0 : strlen(m.mnt_dir);
+		const char *upper = strstr(m.mnt_opts, ",upperdir=");
+
+		if (len < longest || strncmp(real, m.mnt_dir, len) != 0 ||
+		    (real[len] != '/' && real[len] != '\0'))
+			continue;
+		longest = len;
+		upper = upper != NULL ? strchr(upper, '=') + 1 : "";
+		snprintf(ret_info->source, PATH_MAX, "%s", m.mnt_fsname);
+		snprintf(ret_info->upper_dir, PATH_MAX, "%.*s", (int)strcspn(upper, ","), upper);
+	}
+	if (f != NULL)
+		endmntent(f);
+}
+
+bool
+volume_holds(const char *device, const char *dir)
+{
+	struct stat wanted, st;
+	struct mount_info m;
+	char real[PATH_MAX];
+
+	nearest_existing(dir, real);
+	if (stat(device, &wanted) != 0 || !S_ISBLK(wanted.st_mode) || stat(real, &st) != 0)
+		return false;
+	if (major(st.st_dev) != 0)
+		return st.st_dev == wanted.st_rdev;
+	mount_find(real, &m); /* btrfs gives its files a device number of their own */
+	return stat(m.source, &st) == 0 && S_ISBLK(st.st_mode) && st.st_rdev == wanted.st_rdev;
+}
+
+static const char *
+memory_kind(const char *path)
+{
+	char link[64], device[PATH_MAX];
+	struct statfs fs;
+	struct stat st;
+
+	if (statfs(path, &fs) != 0 || stat(path, &st) != 0)
+		return NULL;
+	if (fs.f_type == TMPFS_MAGIC || fs.f_type == RAMFS_MAGIC)
+		return fs.f_type == TMPFS_MAGIC ? "a tmpfs" : "a ramfs";
+	snprintf(link, sizeof(link), "/sys/dev/block/%u:%u", major(st.st_dev), minor(st.st_dev));
+	if (realpath(link, device) != NULL &&
+	    (strstr(device, "/block/ram") != NULL || strstr(device, "/block/zram") != NULL))
+		return "a RAM disk";
+	return NULL;
+}
+
+const char *
+volume_memory_kind(const char *dir)
+{
+	struct mount_info m;
+	char real[PATH_MAX];
+
+	nearest_existing(dir, real);
+	mount_find(real, &m);
+	return memory_kind(m.upper_dir) != NULL ? "an overlay in memory" : memory_kind(real);
 }

@@ -7,6 +7,8 @@
 
 /* Did volume_create() make it, and has nobody else written a signature since? */
 bool volume_is_ours(const char *device);
+/* Tells whether it has a file system that volume_mount() can try. */
+bool volume_has_file_system(const char *device);
 /* 0, or -EBUSY if it is mounted or open exclusively. */
 int volume_idle(const char *device);
 /* Overwrite the device with an empty ext4. */
@@ -15,5 +17,11 @@ int volume_mount(const char *device, const char *dir);
 /* bytes 0: the kernel's default, half of the memory. */
 int volume_mount_ram(const char *dir, uint64_t bytes);
 bool volume_is_mounted_at(const char *dir);
+
+/* These two also take a directory that has yet to be created. */
+/* Tells whether the directory lies on the device. */
+bool volume_holds(const char *device, const char *dir);
+/* Returns what keeps the directory in memory, as in "a tmpfs", or NULL. */
+const char *volume_memory_kind(const char *dir);
 
 #endif

@@ -21,8 +21,7 @@
 #include "store/dev/spread.h"
 
 enum {
-	LOG_BYTES_MAX = 32 << 20, /* of a shard (store/vos) */
-	CLOSE_MS = 10000,         /* for the targets to close their files */
+	CLOSE_MS = 10000, /* for the targets to close their files */
 	CLOSE_POLL_MS = 20,
 	ASK_SLOW_MS = 500, /* the search for devices that hang waits meanwhile */
 };
@@ -67,6 +66,28 @@ engine_roles(const struct engine *e)
 	static const struct dev_roles one_for_data = {.nr = 1, .of = {DEV_ROLE_DATA}};
 
 	return e->conf.device_nr > 0 ? dev_spread_roles(e->conf.bulk_dir) : &one_for_data;
+}
+
+enum vos_log_room
+engine_log_room(const struct engine *e)
+{
+	const struct dev_roles *roles = engine_roles(e);
+
+	for (uint32_t i = 0; i < roles->nr; i++)
+		if (!(roles->of[i] & DEV_ROLE_WAL) != !(roles->of[i] & DEV_ROLE_META))
+			return VOS_LOG_NO_ROOM;
+	return VOS_LOG_FROM_TIER;
+}
+
+bool co_fn
+engine_has_spare_log_room(const struct engine *e, uint64_t scm_bytes)
+{
+	uint64_t extension = vos_log_extension_for(scm_bytes), free_bytes, total;
+
+	if (!e->conf.log_drives || extension == 0)
+		return false;
+	dev_spread_space(e->conf.bulk_dir, DEV_ROLE_WAL, &free_bytes, &total);
+	return free_bytes / e->target_nr >= extension + (uint64_t)SB_POOL_MAX * VOS_LOG_BASE_MAX;
 }
 
 /* The roles for which the target lacks its device. */
@@ -196,7 +217,7 @@ shard_bytes(const struct sb_pool *p, uint32_t roles)
 {
 	return ((roles & DEV_ROLE_DATA) != 0 ? p->nvme_bytes : 0) +
 	       ((roles & DEV_ROLE_META) != 0 ? p->scm_bytes : 0) +
-	       ((roles & DEV_ROLE_WAL) != 0 ? MIN(p->scm_bytes / 2, LOG_BYTES_MAX) : 0);
+	       ((roles & DEV_ROLE_WAL) != 0 ? MIN(p->scm_bytes / 2, VOS_LOG_BASE_MAX) : 0);
 }
 
 static bool co_fn

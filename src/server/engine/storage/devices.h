@@ -26,4 +26,10 @@ int co_fn target_tell_out(struct target *t, struct pool_shard *shard, bool back)
  * system xstream. */
 void target_device_changed(struct target *t);
 
+/* Tells whether logs can take their extensions from the metadata tier. */
+enum vos_log_room engine_log_room(const struct engine *e);
+/* Tells whether drives that hold only logs can extend those of a new pool, and still have room for
+ * the base logs of as many pools as an engine can have. */
+bool co_fn engine_has_spare_log_room(const struct engine *e, uint64_t scm_bytes);
+
 #endif

@@ -292,9 +292,23 @@ has_other_roles(const struct health_rank *r)
 	return r->engine != NULL && r->engine->roles_differ;
 }
 
+static bool
+has_dir_in_memory(const struct health_rank *r)
+{
+	return r->engine != NULL && r->engine->dir_in_memory;
+}
+
 void
 health_device_roles(struct health *h)
 {
+	health_add_ranks(
+	    h, has_dir_in_memory,
+	    (struct finding){.kind = "engine_dir_in_memory", .severity = HEALTH_WARNING},
+	    "keeps its own files in memory, so a reboot would lose all data on its drives. Stop "
+	    "daos_server, and move the files to a disk that control_metadata names.",
+	    "keep their own files in memory, so a reboot would lose all data on their drives. On "
+	    "one server at a time, stop daos_server and move the files to a disk that "
+	    "control_metadata names.");
 	health_add_ranks(
 	    h, has_other_roles,
 	    (struct finding){.kind = "roles_not_applied", .severity = HEALTH_NOTICE},

@@ -1,0 +1,16 @@
+/* Interfaces that share a subnet, for which the defaults of Linux are wrong. */
+#ifndef SERVER_TOPO_SUBNET_H
+#define SERVER_TOPO_SUBNET_H
+
+#include <ifaddrs.h>
+
+#include "net/fabric/ip.h"
+
+enum { SUBNET_ADVICE_LEN = 400 };
+
+bool subnet_contains(const struct ifaddrs *ifa, const union ip_addr *addr);
+/* Tells whether traffic for the interface's address may take another interface of this machine.
+ * advice then has a sentence with the commands that correct it. Sends nothing. */
+bool subnet_is_misconfigured(const char *interface, char advice[SUBNET_ADVICE_LEN]);
+
+#endif
