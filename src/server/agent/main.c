@@ -75,6 +75,8 @@ run_start(struct cli *cli)
 	rc = conf_read(cli, &conf);
 	if (rc != 0)
 		return rc;
+	if (cli_flag(cli, "check"))
+		goto out;
 	if (cli_flag(cli, "debug"))
 		log_set_level(LOG_LVL_DEBUG);
 	dir = cli_value(cli, "runtime_dir");
@@ -181,9 +183,13 @@ static const struct cli_opt dump_opts[] = {
     {"output", 'o', "FILE", "write there instead of to standard output", false},
     {0},
 };
+static const struct cli_opt start_opts[] = {
+    {"check", 0, NULL, "only check the configuration", false},
+    {0},
+};
 static const struct cli_opt scan_opts[] = {TOPO_OPT_PROVIDER, {0}};
 static const struct cli_cmd cmds[] = {
-    {"start", NULL, "serve local clients (the default)", NULL, NULL, NULL, run_start, 0, 0},
+    {"start", NULL, "serve local clients (the default)", NULL, start_opts, NULL, run_start, 0, 0},
     {"dump-attachinfo", NULL, "print what clients are told about the system", NULL, dump_opts, NULL,
      run_dump, 0, 0},
     {"dump-topology", NULL, "cores and interfaces of each NUMA node", NULL, topo_dump_opts, NULL,

@@ -12,6 +12,8 @@
 #include "client/control/hostlist.h"
 #include "client/hardware/hardware.h"
 #include "server/control/storage/disks.h"
+#include "server/control/storage/storage_internal.h"
+#include "server/control/storage/volume.h"
 #include "server/topo/topo.h"
 
 /* --- nvme --- */
@@ -37,6 +39,64 @@ run_nvme_scan(struct cli *cli)
 	hardware_controllers_print(cli_out(cli), devices);
 	note_taken();
 	cli_respond(cli, json_incref(devices));
+	return 0;
+}
+
+/* Returns what formatting would overwrite, or "" for a blank device. */
+static const char *
+content_text(const struct dev_block_info *info)
+{
+	if (info->foreign[0] != '\0')
+		return info->foreign;
+	if (info->label_rc == 0)
+		return info->has_files ? "data of pools" : "the label of an engine";
+	if (info->any[0] != '\0')
+		return info->any;
+	return info->probed && info->label_rc == -DER_UNINIT ? "" : "data that cannot be read";
+}
+
+/* Prints one line about the device, and returns the same as JSON. */
+static json_t *
+device_inspect(FILE *out, const char *name)
+{
+	char why[CONF_ERR_LEN], set[37] = "";
+	const char *holds;
+	struct device d;
+	bool busy;
+
+	if (device_look(name, &d, why) != 0) {
+		fprintf(out, "%s\n", why);
+		return json_pack("{s:o,s:o}", "name", cli_json_text(name), "error",
+				 cli_json_text(why));
+	}
+	holds = content_text(&d.info);
+	busy = volume_idle(d.path) != 0;
+	if (d.info.label_rc == 0)
+		uuid_unparse(d.info.id.set, set);
+	fprintf(out, "%s: %s%s%s\n", name, holds[0] != '\0' ? "holds " : "blank", holds,
+		busy ? "; mounted or in use" : "");
+	return json_pack("{s:o,s:o,s:I,s:o,s:b,s:b,s:s}", "name", cli_json_text(name), "path",
+			 cli_json_text(d.path), "size", (json_int_t)d.info.size_bytes, "holds",
+			 cli_json_text(holds), "in_use", busy, "has_pools", d.info.has_files, "set",
+			 set);
+}
+
+static int
+run_nvme_inspect(struct cli *cli)
+{
+	json_t *devices = json_array();
+	uint32_t bad_nr = 0;
+
+	for (uint32_t i = 0; i < cli_arg_nr(cli); i++) {
+		json_t *device = device_inspect(cli_out(cli), cli_arg(cli, i));
+
+		bad_nr += json_object_get(device, "error") != NULL;
+		json_array_append_new(devices, device);
+	}
+	cli_respond(cli, devices);
+	if (bad_nr > 0)
+		return cli_fail(cli, -DER_NONEXIST, "%u of %u devices cannot be opened", bad_nr,
+				cli_arg_nr(cli));
 	return 0;
 }
 
@@ -212,6 +272,8 @@ static const struct cli_opt nvme_reset_opts[] = {
     {0},
 };
 const struct cli_cmd storage_nvme_cmds[] = {
+    {"inspect", NULL, "say what drives hold", "<path or PCI address>...", NULL, NULL,
+     run_nvme_inspect, 1, UINT32_MAX},
     {"prepare", NULL, "say what the SSDs need", "[ADDRESSES]", nvme_prepare_opts, NULL,
      run_nvme_prepare, 0, 1},
     {"reset", NULL, "give SSDs back from SPDK to the kernel", "[ADDRESSES]", nvme_reset_opts, NULL,
