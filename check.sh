@@ -6,7 +6,7 @@
 #   ./check.sh --quick AREA    the tests of one area, such as store, client, sim, or mount
 #   ./check.sh --full          every scenario with fixed seeds, also with sanitizers
 #   ./check.sh --long [TIME]   new seeds, mutants, the largest systems and other machines, for a time such as 30m (default: 2h)
-#   ./check.sh --only PART     one part of the tier: style lint gcc system released asan tsan fuzz storms vm arm mutants clang
+#   ./check.sh --only PART     one part of the tier: style lint gcc system released deploy asan tsan fuzz storms vm arm mutants clang
 #   ./check.sh --restart       with --full or --long: also repeat the tests that have passed on this commit
 #
 # docs/testing.md says what each tier runs.
@@ -15,7 +15,7 @@ cd "$(dirname "$0")" || exit 1
 export GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0=safe.directory GIT_CONFIG_VALUE_0=$PWD # a clone may belong to another user
 
 refuse() { echo "check.sh: $*" >&2; exit 2; }
-parts="style lint gcc system released asan tsan fuzz storms vm arm mutants clang"
+parts="style lint gcc system released deploy asan tsan fuzz storms vm arm mutants clang"
 tier=default only="" area="" budget=2h restart=0
 while [ $# -gt 0 ]; do
 	case $1 in
@@ -159,6 +159,7 @@ begin_system() {
 	begin system tests/cluster/run.sh "${tier_option[@]}" "${build[@]}" --except "$(passed_in system)" "$@"
 }
 part_system() { build_product && begin_system "$@" && finish system; }
+part_deploy() { install_product && step deploy tests/install/deploy/run.sh; }
 part_vm() { results vm tests/vm/run.sh; }
 part_arm() { install_product && results arm tests/arm/run.sh; }
 part_released() { # programs and stored data of every release still work
@@ -194,6 +195,7 @@ run_fixed_seeds() { # the tests on real processes often wait, so other parts run
 	[ $full = 0 ] || build_tests asan --no-suite={sim,bulk}
 	finish system
 	gcc_units
+	[ $full = 0 ] || part_deploy
 	[ $full = 0 ] || part_asan
 	[ $full = 0 ] || part_tsan
 }

@@ -3,6 +3,7 @@
 set -euo pipefail
 find "$1" ! -type d -printf '/%P\n' | sort | while read -r path; do
 	case $path in
+	/usr/share/ansible/* | */daos-deploy*) part=deploy ;;
 	/usr/lib*/python3*) part=python ;;
 	/usr/share/daos/examples/*) part=examples ;;
 	/usr/include/* | /usr/share/pkgconfig/*) part=dev ;; # not the links *.so: the interception libraries load libdfs.so

@@ -2,6 +2,7 @@
 subdir('pool')
 subdir('props')
 subdir('acl')
+subdir('deploy')
 subdir('dmg')
 subdir('metrics')
 subdir('scripts')

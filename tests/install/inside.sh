@@ -4,7 +4,7 @@ set -euo pipefail
 trap 'echo "failed at line $LINENO: $BASH_COMMAND" >&2' ERR
 set -E
 export DEBIAN_FRONTEND=noninteractive
-packages=(daos-client daos-server daos-s3 daos-dev python3-daos daos-examples)
+packages=(daos-client daos-server daos-s3 daos-deploy daos-dev python3-daos daos-examples)
 
 install() { apt-get install -y -qq --no-install-recommends "$@" >/tmp/apt.log 2>&1 || { tail /tmp/apt.log; return 1; }; }
 
@@ -23,7 +23,7 @@ install_packages() {
 	apt-get update -qq
 	install /srv/daos-{client,server}_*.deb # these two must bring all that they need
 	daos_server version
-	install /srv/{daos-s3,daos-dev,python3-daos,daos-examples}_*.deb systemd
+	install /srv/{daos-s3,daos-deploy,daos-dev,python3-daos,daos-examples}_*.deb systemd
 	systemd-analyze verify --man=no /lib/systemd/system/daos_{server,agent}.service
 }
 use_packages() {

@@ -13,18 +13,12 @@
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 top=${here%/tests/install}
-roots=${DAOS_TEST_ROOTS:-$top/build/roots}
+. "$here/roots.sh"
 last_release=5e59c7e2
 die() { echo "ERROR: $1" >&2; exit 2; }
 
 new_root() { # new_root RELEASE: sets root to a fresh copy, with the user "user", this clone as /srv/daos.git, and inside.sh
-	if [ ! -d "$roots/$1" ]; then
-		command -v debootstrap >/dev/null || apt-get install -y debootstrap
-		mkdir -p "$roots"
-		rm -rf --one-file-system "$roots/$1.new"
-		debootstrap --variant=minbase "$1" "$roots/$1.new"
-		mv "$roots/$1.new" "$roots/$1"
-	fi
+	bootstrap "$1"
 	root=$roots/copy.$$
 	trap 'rm -rf --one-file-system "$root"' EXIT
 	cp -a "$roots/$1" "$root"
@@ -32,25 +26,6 @@ new_root() { # new_root RELEASE: sets root to a fresh copy, with the user "user"
 	cp "$here/inside.sh" "$root/usr/local/bin/inside"
 	git clone -q --bare --depth 1 "file://$top" "$root/srv/daos.git"
 	chroot "$root" sh -c 'useradd --create-home user && chown -R user /srv/daos.git'
-}
-
-# enter online|offline COMMAND...: run it in the root, as process 1. Its mounts and processes end with it. Offline it has its own loopback.
-enter() {
-	local -a network=()
-	[ "$1" = online ] || network=(--net)
-	# shellcheck disable=SC2016
-	unshare --mount --pid --fork --uts --ipc --cgroup "${network[@]}" bash -ec '
-		[ "$1" = online ] || { ip link set lo up; hostname localhost; }
-		mount --bind "$0" "$0"
-		cd "$0"
-		mount -t proc proc proc
-		mount --bind -o ro proc/sys proc/sys
-		mount -t sysfs -o ro sysfs sys
-		mount -t tmpfs -o mode=755 dev dev
-		cp -a /dev/{null,zero,full,random,urandom,tty,fd,stdin,stdout,stderr} dev
-		mkdir -m 1777 dev/shm
-		mknod -m 666 dev/fuse c 10 229
-		exec chroot . "${@:2}"' "$root" "$@"
 }
 
 inside() { # inside online|offline USER STEP: run a step of inside.sh
@@ -116,7 +91,7 @@ check_upgrade() {
 	mkdir "$root/srv/new"
 	cp "$old"/build/packages/*.deb "$root/srv"
 	cp "$top"/build/packages/*.deb "$root/srv/new"
-	rm -f "$root"/srv/new/*-dbgsym_*
+	rm -f "$root"/srv/new/{*-dbgsym,daos-deploy}_*
 	inside online root install_packages
 	inside online root fetch_upgrade
 	booted upgrade_services

@@ -28,4 +28,4 @@ _daos_complete() {
 	mapfile -t COMPREPLY < <(compgen -W "$words" -- "$current")
 }
 
-complete -o default -F _daos_complete daos dmg daos_server daos_agent daos_s3 dfuse daos-local self_test
+complete -o default -F _daos_complete daos dmg daos_server daos_agent daos_s3 dfuse daos-deploy daos-local self_test

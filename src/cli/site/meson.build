@@ -14,7 +14,7 @@ endforeach
 
 install_data('60-daos.conf', install_dir: 'share/daos/sysctl', install_mode: 'rw-r--r--')
 
-foreach command : ['daos', 'dmg', 'daos_agent', 'daos_s3', 'dfuse', 'self_test'] + (have['server'] ? ['daos_server', 'daos-local'] : [])
+foreach command : ['daos', 'daos-deploy', 'dmg', 'daos_agent', 'daos_s3', 'dfuse', 'self_test'] + (have['server'] ? ['daos_server', 'daos-local'] : [])
   install_data('completion.bash', rename: command, install_dir: 'share/bash-completion/completions', install_mode: 'rw-r--r--')
 endforeach
 

@@ -1,0 +1,26 @@
+"""Runs the module of this name with the host's part of the choices, and sends the packages that it asks for."""
+import time
+from pathlib import Path
+
+from ..module_utils.common import Json
+from ..plugin_utils import choices
+from ..plugin_utils.action import Action
+
+
+class ActionModule(Action):
+    def act(self, args: Json) -> Json:
+        host, base = self.variables["inventory_hostname"], Path(self.variables["playbook_dir"])
+        chosen = choices.complete(choices.check(args["choices"], base), base)
+        wanted = {key: value for key, value in chosen.items() if key not in ("clients", "hardware")}
+        wanted.update(chosen["hardware"].get(host, {}), roles=[role for role in ("servers", "clients", "admins") if host in chosen[role]])
+        offered = choices.package_files(chosen)
+        before = time.time()
+        result = self.module("survey", wanted=wanted, offered=offered)
+        if "send" in result:
+            received = self.send(chosen["packages"], result["send"])
+            before = time.time()
+            result = self.module("survey", wanted=wanted, offered=offered, received=received)
+        if "found" in result:
+            began, ended = result["found"]["clock"]
+            result["found"]["clock"] = [ended - time.time(), began - before]  # the least and the most that the host can be ahead
+        return result

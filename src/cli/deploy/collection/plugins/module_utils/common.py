@@ -1,0 +1,47 @@
+"""What the administrator's machine and the hosts share. It needs only Python's standard library."""
+import os
+import shutil
+from pathlib import Path
+from typing import Any
+
+Json = dict[str, Any]
+MARK = "# Written by daos-deploy, which overwrites changes to this file.\n"
+CERTS = "/etc/daos/certs"
+STATE = "/var/lib/daos_server"
+SERVER_YML, AGENT_YML, CONTROL_YML = (f"/etc/daos/daos_{name}.yml" for name in ("server", "agent", "control"))
+SERVER_DROP_IN = "/etc/systemd/system/daos_server.service.d/deploy.conf"
+
+
+class Refusal(Exception):
+    """Its text tells the administrator what is wrong and what to do."""
+
+
+def replace_file(path: Path, content: str, mode: int, owner: str = "") -> None:
+    """Writes a file so that a crash leaves the old content or the new one."""
+    new = path.with_name(f".{path.name}.new")
+    new.unlink(missing_ok=True)
+    with open(os.open(new, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w", encoding="utf-8") as file:
+        file.write(content)
+        file.flush()
+        if owner:
+            shutil.chown(new, owner, owner)
+        os.fchmod(file.fileno(), mode)
+        os.fsync(file.fileno())
+    new.replace(path)
+
+
+def mount_unit(directory: str) -> str:
+    return directory[1:].replace("-", r"\x2d").replace("/", "-") + ".mount"
+
+
+def address_of(member: Json) -> str:
+    return member["addr"].rpartition(":")[0].strip("[]")
+
+
+def faults(system: Json) -> list[str]:
+    """Returns the findings of "dmg system query" that stop a deployment, each with its remedy."""
+    harmless = {"old_leader", "system_not_upgraded", "pool_not_upgraded", "certificate_ends"}
+    if len({member["fault_domain"] for member in system["members"]}) < 3:
+        harmless.add("service_degraded")
+    return [finding["text"] + (f" Run: {finding['command']}" if finding["command"] else "")
+            for finding in system["findings"] if finding["severity"] != "notice" and finding["kind"] not in harmless]

@@ -1,0 +1,18 @@
+"""Generates the certificates of a system in memory and returns them. The host keeps none."""
+import tempfile
+from pathlib import Path
+
+from ansible.module_utils.basic import AnsibleModule
+
+from ..module_utils.common import Json
+from ..module_utils.host import RUN, run, serve
+
+
+def generate() -> Json:
+    with tempfile.TemporaryDirectory(dir=RUN) as name:
+        run("daos_server", "generate-certs", "--dir", name)
+        return {"files": {str(file.relative_to(name)): file.read_text() for file in Path(name).rglob("*") if file.is_file()}}
+
+
+if __name__ == "__main__":
+    serve(AnsibleModule({}), generate)

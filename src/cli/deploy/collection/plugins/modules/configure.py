@@ -1,0 +1,47 @@
+"""Writes the files of a systemd unit, and has the unit run with them. With "rolling", it leaves a restart to dmg."""
+import subprocess
+from pathlib import Path
+from typing import Optional
+
+from ansible.module_utils.basic import AnsibleModule
+
+from ..module_utils.common import Json, Refusal, replace_file
+from ..module_utils.host import RUN, attempt, run, serve, unit_state
+
+START_S = 180
+
+
+def start(unit: str) -> None:
+    attempt("systemctl", "reset-failed", unit)
+    try:
+        run("systemctl", "restart", unit, timeout=START_S)
+    except (Refusal, subprocess.TimeoutExpired):
+        log = attempt("journalctl", "--output=cat", "--lines=20", "--unit", unit).stdout.splitlines()
+        reason = next((f" ({line})" for line in reversed(log) if "ERR" in line), "")
+        raise Refusal(f"{unit} does not start{reason}; see: journalctl -u '{unit}'") from None
+
+
+def configure(unit: Optional[str], files: list[Json], rolling: bool, mount: Optional[str]) -> Json:
+    for file in files:
+        if unit and file["needs"]:
+            (RUN / f"{unit}.{file['needs']}").touch()
+        Path(file["path"]).parent.mkdir(parents=True, exist_ok=True)
+        replace_file(Path(file["path"]), file["content"], file["mode"], file["owner"])
+    if unit:
+        run("systemctl", "enable", unit)  # it also reloads systemd
+        state = unit_state(unit)
+        if not state["active"] or state["restart"] and not rolling and not mount:
+            start(unit)
+            (RUN / f"{unit}.restart").unlink(missing_ok=True)
+        elif state["restart"] and mount:
+            run("dfuse", "--replace", mount)
+        elif state["reload"]:
+            run("systemctl", "reload", unit)
+        (RUN / f"{unit}.reload").unlink(missing_ok=True)
+    return {"changed": True}
+
+
+if __name__ == "__main__":
+    FILE = {"path": {}, "content": {"no_log": True}, "mode": {"type": "int"}, "owner": {}, "needs": {}}
+    serve(AnsibleModule({"unit": {}, "files": {"type": "list", "elements": "dict", "options": FILE}, "mount": {},
+                         "rolling": {"type": "bool", "default": False}}), configure)

@@ -1,0 +1,17 @@
+"""Installs the package files that the action of the same name has sent."""
+from pathlib import Path
+
+from ansible.module_utils.basic import AnsibleModule
+
+from ..module_utils import packaging
+from ..module_utils.common import Json
+from ..module_utils.host import serve
+
+
+def install(files: list[str], received: str) -> Json:
+    packaging.manager().install([Path(received, file) for file in files])
+    return {"changed": True}
+
+
+if __name__ == "__main__":
+    serve(AnsibleModule({"files": {"type": "list", "elements": "str"}, "received": {}}), install)

@@ -1,0 +1,92 @@
+"""The checks of hosts. Each adds its problems, with their remedies, to the site."""
+import statistics
+
+from ..module_utils.common import STATE, Json, address_of
+from .hostlist import fold
+from .site import Site, is_loopback
+
+MIB = 1 << 20
+SERVER_CLOCK_S, CLIENT_CLOCK_S = 2, 120  # beyond these, health has a finding
+LIMITS = {"fs.nr_open": 65536, "vm.max_map_count": 65530}
+STATE_MIB = 512  # for each engine's replica of the management service
+
+
+def clocks(site: Site) -> None:
+    """Names a host only if its clock is off whatever the delays of ssh were."""
+    least = statistics.median_low(site.surveys[host]["clock"][0] for host in site.servers)
+    most = statistics.median_low(site.surveys[host]["clock"][1] for host in site.servers)
+    for host, survey in site.surveys.items():
+        ahead, behind = survey["clock"][0] - most, least - survey["clock"][1]
+        if max(ahead, behind) > (SERVER_CLOCK_S if host in site.servers else CLIENT_CLOCK_S):
+            site.problems.add(host, f"its clock is {max(ahead, behind):.0f} s {'ahead of' if ahead > behind else 'behind'} the servers'; "
+                              "synchronize it, as with the package chrony")
+
+
+def names(site: Site) -> None:
+    for host, survey in site.surveys.items():
+        unknown = [server for server, seen in survey["sees"].items() if not seen["address"]]
+        if unknown:
+            site.problems.add(host, f"it cannot resolve {fold(unknown)}; correct DNS or /etc/hosts")
+        for server, seen in survey["sees"].items():
+            if not seen["address"] or server == host and is_loopback(seen["address"]):
+                continue
+            if seen["address"] != site.address(server) or is_loopback(seen["address"]):
+                site.problems.add(host, f"it resolves {server} to {seen['address']}, where that server will not listen; "
+                                  "correct DNS or /etc/hosts")
+            elif seen["error"]:
+                site.problems.add(host, f"it cannot reach port {site.choices['port']} of {server} ({seen['error']}); "
+                                  "open that port and those from 31416 on in the firewall")
+    first: dict[str, str] = {}
+    for host in site.servers:
+        name = site.surveys[host]["hostname"].partition(".")[0]
+        if first.setdefault(name, host) != host:
+            site.problems.add(host, f"it has the same host name as {first[name]}; list each server once, or rename it with hostnamectl")
+
+
+def membership(site: Site) -> None:
+    listed = {one["rank"] for ranks in site.ranks.values() for one in ranks}
+    for one in site.system.get("members", []):
+        if one["rank"] not in listed and one["state"] == "joined":
+            site.problems.add(address_of(one), "this member is not in 'servers'; add it, or first retire its ranks with dmg")
+    if site.choices["formatted"] and not site.members:
+        site.problems.add("", "no server of 'formatted' is in 'servers'; for another system, name another --file and --certificates")
+    for host in site.servers:
+        if site.surveys[host]["sample_formatted"] or site.surveys[host]["formatted"] and host not in site.configs:
+            site.problems.add(host, f"{STATE} holds an engine without a daos_server.yml of daos-deploy; restore that file, "
+                              "or go on managing this system by hand")
+        for key in ("name", "port", "provider"):
+            present = site.configs.get(host, {}).get(key)
+            if present and str(site.choices[key] or present) != present:
+                site.problems.add(host, f"it was formatted with '{key}: {present}', which daos-deploy cannot change; restore that choice")
+
+
+def resources(site: Site, host: str, engines: list[Json]) -> None:
+    survey = site.surveys[host]
+    ports = {site.choices["port"]}.union(*(range(e["fabric_iface_port"], e["fabric_iface_port"] + e["targets"] + 1) for e in engines))
+    taken = sorted(ports.intersection(survey["ports"]))
+    if taken and not survey["units"]["daos_server"]["active"]:
+        site.problems.add(host, f"port {taken[0]} is in use; stop the program that 'ss -tlnp' shows there")
+    if host in site.members:
+        return
+    needed_mib = 512 + sum(16 + 64 * engine["targets"] for engine in engines)
+    if survey["memory"] < needed_mib * MIB:
+        site.problems.add(host, f"it has {survey['memory'] // MIB} MiB of memory and needs {needed_mib}; add memory, or lower --targets")
+    if survey["file_system"] in ("tmpfs", "ramfs"):
+        site.problems.add(host, f"{STATE} is in memory, so a reboot would lose all data; mount a disk there")
+    if survey["free"] < STATE_MIB * MIB * len(engines):
+        site.problems.add(host, f"{STATE} needs {STATE_MIB * len(engines)} MiB of free space; make room there")
+    for name, least in LIMITS.items():
+        if survey["limits"][name] < least:
+            site.problems.add(host, f"{name} is {survey['limits'][name]}; raise it to at least {least} in /etc/sysctl.d")
+
+
+def mount_point(site: Site, host: str, unit_changes: bool) -> None:
+    state, directory = site.surveys[host]["mount"], site.choices["mount"]
+    if not state["fuse"]:
+        site.problems.add(host, "there is no /dev/fuse; run: modprobe fuse")
+    if state["type"] and (unit_changes or state["type"] != "fuse.daos"):
+        site.problems.add(host, f"something else is mounted on {directory}; unmount it, or choose another --mount")
+    elif state["in_fstab"]:
+        site.problems.add(host, f"/etc/fstab has a line for {directory}; remove it, or choose another --mount")
+    elif state["unfit"]:
+        site.problems.add(host, f"{directory} is not an empty directory, or its path has a symbolic link; choose another --mount")

@@ -1,0 +1,4 @@
+---
+# daos_choices has no default. It has the keys of daos-deploy.yml.
+daos_force: false
+daos_allow_pause: false
