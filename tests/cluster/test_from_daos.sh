@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/nodes.sh"
 
 full_tests site_playbook ssds_given_back
-full_tests older_files original_package_stays container_moved
+full_tests older_files original_package_stays original_server_met container_moved
 
 setup() { :; }
 
@@ -99,14 +99,50 @@ original_package_stays() {
 	install_package 4.0.0 "$ours"
 }
 
+original_server_met() {
+	make_nodes srv1
+	configure_tiers srv1 '{class: file, scm_mount: /srv/scm}'
+	on srv1 mkdir -p /srv/scm/control_raft
+	start_server srv1
+	fails_with "/srv/scm holds data of DAOS" on srv1 dmg system query
+	# gRPC greets with a frame of HTTP/2.
+	launch srv1 python3 -c 'import socket
+server, peers = socket.create_server(("127.0.0.1", 10002)), []
+while True:
+    peers.append(server.accept()[0])
+    peers[-1].sendall(bytes([0, 0, 0, 4, 0, 0, 0, 0, 0]))'
+	eventually fails_with "a server of the original DAOS" on srv1 dmg -i -l 127.0.0.1:10002 system query
+}
+
+manual_commands() { # manual_commands HEADING
+	awk -v heading="## $1" '/^## / { here = $0 == heading } /^```/ { inside = /sh/; next } here && inside' "$root/docs/setup/from-daos.md" |
+		sed "s|/mnt/|$work/mnt-|g; s|/opt/daos/daos_|$work/sys/etc/daos_|; s|/opt/daos|$prefix|g; s|/run/daos_agent_new|$DAOS_AGENT_DRPC_DIR|"
+}
 container_moved() { # by the commands of the manual; a second system stands in for the original
 	local dir=$work/old
 	trap 'umount -l "$work"/mnt-{old,new} || true; daos-local remove --dir "$work/old"' EXIT
 	rm -rf "$work/sys" # the logs of other tests
 	qs --ranks 2 --size 1GiB --no-copy
 	daos-local start --dir "$dir" --mount "$dir.mnt" --port $((port + 1)) --ranks 2 --size 1GiB
-	old() { DAOS_AGENT_DRPC_DIR=$dir/run/agent "$@"; }
-	new() { "$@"; }
+	unset -f dmg
+	old() {
+		[ "$1" != dmg ] || set -- dmg -o "$dir/etc/daos_control.yml" "${@:2}"
+		DAOS_AGENT_DRPC_DIR=$dir/run/agent "$@"
+	}
+	eval "$(manual_commands "Two installations on one node" | sed -n '/^new()/,$p')"
+	mkdir -p theirs
+	echo 'raise SystemExit(1)' | tee theirs/pydaos.py >theirs/libdaos.so.2
+	PYTHONPATH=$PWD/theirs LD_LIBRARY_PATH=$PWD/theirs new sh -c 'daos pool query tank && python3 -c "import pydaos"'
+
+	daos -j pool query-targets tank --rank=0 | jq -e '.response.Infos[0].space'
+	DAOS_JSON_COMPAT=1 daos -j pool query-targets tank --rank=0 | jq -e '.response[0].space'
+	DAOS_JSON_COMPAT=maybe fails_with "must be 0 or 1" daos pool query-targets tank --rank=0
+
+	old dmg pool create --scm-size=64MiB --user=bin@ --group=daemon@ lake
+	old dmg pool update-acl lake --entry=A::sys@:r
+	eval "$(manual_commands "Create a pool" | sed 's/tank/lake/g; s/--size=10TB/--scm-size=64MiB/')"
+	new dmg pool get-acl lake | diff lake.acl -
+
 	old daos container create --type=POSIX --properties=rd_fac:1,cksum:crc32 tank results
 	old daos container update-acl tank results --entry=A::bin@:rt
 	old daos container set-attr tank results --attr="my note" --value="a, b: c"
@@ -117,8 +153,7 @@ container_moved() { # by the commands of the manual; a second system stands in f
 	setfacl -m u:bin:rw "$work/mnt-old/tree"
 	unmount "$work/mnt-old"
 
-	eval "$(awk '/^## / { here = /Move a POSIX container/ } /^```/ { inside = /sh/; next } here && inside' "$root/docs/setup/from-daos.md" |
-		sed "s|/mnt/|$work/mnt-|g")" >moved.log
+	eval "$(manual_commands "Move a POSIX container")" >moved.log
 	grep -x identical moved.log
 	says user:bin:rw- getfacl "$work/mnt-new/tree"
 	diff -r --no-dereference "$small_tree" "$work/mnt-new/tree"
@@ -126,4 +161,14 @@ container_moved() { # by the commands of the manual; a second system stands in f
 	says "a, b: c" daos container get-attr tank results "my note"
 	says A::bin@:rt daos container get-acl tank results
 	says crc32 daos container get-prop tank results
+
+	# A mount of DAOS lists user.daos on its root and on linked directories.
+	unmount "$work/mnt-old"
+	mkdir "$work/mnt-old/linked"
+	echo data >"$work/mnt-old/linked/file"
+	setfattr -n user.daos -v "$(getfattr --only-values -n user.daos "$dir.mnt")" "$work"/mnt-old{,/linked}
+	mount --bind "$work"/mnt-old{,}
+	eval "$(manual_commands "Move a POSIX container" | sed -n '/^mountpoint/,$p')" >moved.log
+	grep -x identical moved.log
+	says linked/file daos filesystem find "$work/mnt-new"
 }

@@ -19,6 +19,12 @@
 
 enum { CALLS_MAX = 256 }; /* at a time */
 
+#define ORIGINAL_HINT                                                                              \
+	"; if that is a server of the original DAOS, name this system's configuration with -o"
+#define CERTS_HINT                                                                                 \
+	"; if that server uses certificates, name yours in transport_config, without "             \
+	"allow_insecure and -i"
+
 static const struct conf_transport *certs; /* NULL: plain HTTP */
 
 void
@@ -196,11 +202,12 @@ failure_explain(const struct transfer *t, CURLcode code, char err[HTTP_ERR_LEN])
 	if (code == CURLE_SSL_CONNECT_ERROR)
 		hint = "; that server is stopping, runs with allow_insecure, or has a certificate "
 		       "from another CA";
-	else if (certs == NULL && (code == CURLE_GOT_NOTHING || code == CURLE_RECV_ERROR ||
-				   code == CURLE_UNSUPPORTED_PROTOCOL))
-		hint =
-		    "; if that server uses certificates, name yours in transport_config, without "
-		    "allow_insecure and -i";
+	else if (code == CURLE_UNSUPPORTED_PROTOCOL && certs != NULL)
+		hint = ORIGINAL_HINT;
+	else if (code == CURLE_UNSUPPORTED_PROTOCOL)
+		hint = ORIGINAL_HINT CERTS_HINT;
+	else if (certs == NULL && (code == CURLE_GOT_NOTHING || code == CURLE_RECV_ERROR))
+		hint = CERTS_HINT;
 	snprintf(err, HTTP_ERR_LEN, "%s: %s%s", t->where, curl_easy_strerror(code), hint);
 }
 

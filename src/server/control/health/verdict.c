@@ -146,6 +146,27 @@ verdict_of_own(const json_t *system, int rc, bool no_system, Mgmt__PoolQueryRep 
 	return list;
 }
 
+/* The kind and the command stay, because playbooks act on them. The format then refuses. */
+static void
+original_explain(const struct api *api, json_t *finding)
+{
+	if (strcmp(text_at(finding, "kind"), "server_empty") != 0)
+		return;
+	for (uint32_t i = 0; i < sup_engine_nr(api->c.sup); i++) {
+		const char *dir = api->c.conf->engines[i].scm_mount;
+		char text[CONF_ERR_LEN];
+
+		if (!original_found(dir))
+			continue;
+		snprintf(text, sizeof(text),
+			 "%.200s holds data of DAOS, which this server cannot read. Copy that data "
+			 "first: a format needs --force, and erases it.",
+			 dir);
+		json_object_set_new(finding, "text", cli_json_text(text));
+		return;
+	}
+}
+
 static json_t *
 judge_here(struct api *api, const json_t *system, int rc)
 {
@@ -157,6 +178,8 @@ judge_here(struct api *api, const json_t *system, int rc)
 	peers_view(api->c.peers, &others);
 	findings =
 	    verdict_of_own(system, rc, others.member[0] == '\0' && others.silent[0] == '\0', pools);
+	for (size_t i = 0; i < json_array_size(findings); i++)
+		original_explain(api, json_array_get(findings, i));
 	pools_free(pools);
 	protobuf_c_message_free_unpacked((ProtobufCMessage *)list, NULL);
 	return findings;

@@ -36,6 +36,8 @@ struct format_opts {
 	bool force;   /* overwrite file systems, and the data of pools */
 	bool replace; /* give up the data of pools whose metadata tier is gone */
 };
+/* Returns whether the directory holds files of the original DAOS, and none of ours. */
+bool original_found(const char *dir);
 /* Would storage_format() go ahead? It changes nothing. */
 int storage_format_check(const struct server_conf *conf, const struct conf_engine *e,
 			 struct format_opts opts, char err[CONF_ERR_LEN]);

@@ -40,8 +40,6 @@ int control_device_format(const struct server_conf *conf, const struct conf_engi
 			  char err[CONF_ERR_LEN]);
 
 /* --- original.c --- */
-/* Does the directory hold files of the original DAOS, and none of ours? */
-bool original_found(const char *dir);
 int original_erase(const struct conf_engine *e, char err[CONF_ERR_LEN]);
 
 /* --- storage_space.c --- */
