@@ -7,7 +7,7 @@ endif
 # Control messages: .proto files to protobuf-c code; included as "proto/NAME.pb-c.h".
 proto_gen = []
 proto_gen_headers = []
-foreach name : ['mgmt', 'engine', 'agent', 'transfer', 'metrics', 'health', 'recovery', 'quota', 'relay', 'share', 'delegs', 'history', 'undelete']
+foreach name : ['mgmt', 'engine', 'agent', 'transfer', 'bench', 'metrics', 'health', 'recovery', 'quota', 'relay', 'share', 'delegs', 'history', 'undelete']
   gen = custom_target('proto_' + name,
     input: name + '.proto',
     output: [name + '.pb-c.c', name + '.pb-c.h'],

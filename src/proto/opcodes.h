@@ -134,6 +134,9 @@ enum proto_opc {
 
 	OPC_ENG_TOP = 0x0388, /* proto/share.proto */
 
+	OPC_ENG_BENCH_START = 0x0368, /* proto/bench.proto */
+	OPC_ENG_BENCH_RESULT = 0x0369,
+
 	/* probes: any tag of any rank */
 	OPC_ENG_ECHO = 0x0361,     /* the reply is the request */
 	OPC_ENG_VERSION = 0x0362,  /* the reply is text, as in 2.8.0 */

@@ -26,7 +26,7 @@ enum { DMG_QUERY_MS = 20000, DMG_CHANGE_MS = 180000 };
 int dmg_call(struct cli *cli, const char *method, json_t *req, uint32_t timeout_ms,
 	     const char *what, json_t **ret);
 /* After a dmg_call() that succeeded: one more question to that host. NULL if it fails. */
-json_t *dmg_ask(const char *method);
+json_t *dmg_ask(const char *method, const json_t *req);
 /* The hosts to talk to, as a JSON array: --host-list, else the configuration's, else localhost. */
 int dmg_hosts(struct cli *cli, json_t **ret_hosts);
 
@@ -141,6 +141,10 @@ extern const struct cli_cmd dmg_system_rebuild_cmds[];
 /* --- restart.c --- */
 /* ranks NULL: all. */
 int dmg_restart_rolling(struct cli *cli, const json_t *ranks);
+
+/* --- bench/ --- */
+extern const struct cli_opt dmg_bench_opts[];
+int run_system_bench(struct cli *cli);
 
 /* --- backup.c --- */
 int run_system_backup(struct cli *cli);

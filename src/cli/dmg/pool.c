@@ -142,7 +142,7 @@ free_space(struct cli *cli, const json_t *ranks, uint64_t *ret_scm, uint64_t *re
 		rc =
 		    cli_fail(cli, -DER_UNREACH, "pool create failed: none of the ranks has joined");
 	*ret_scm = *ret_nvme = UINT64_MAX;
-	usage = rc == 0 ? dmg_ask("storage-usage") : NULL;
+	usage = rc == 0 ? dmg_ask("storage-usage", NULL) : NULL;
 	free_space_of(usage, left, ret_scm, ret_nvme);
 	json_object_foreach(left, key, m)
 	{
@@ -391,7 +391,7 @@ create_note_absent(struct cli *cli)
 	size_t i;
 
 	if (cli_value(cli, "ranks") == NULL && cli_value(cli, "nranks") == NULL)
-		system = dmg_ask("system-query");
+		system = dmg_ask("system-query", NULL);
 	json_array_foreach(json_object_get(system, "members"), i, m)
 	{
 		if (strcmp(json_str(m, "state"), "joined") != 0)

@@ -291,11 +291,11 @@ dmg_call(struct cli *cli, const char *method, json_t *req, uint32_t timeout_ms, 
 }
 
 json_t *
-dmg_ask(const char *method)
+dmg_ask(const char *method, const json_t *req)
 {
 	struct http_answer a = {.host = site.answered};
 
-	http_call(&a, 1, site.port, method, NULL, DMG_QUERY_MS);
+	http_call(&a, 1, site.port, method, req, DMG_QUERY_MS);
 	return a.response;
 }
 

@@ -623,6 +623,8 @@ const struct cli_cmd dmg_system_cmds[] = {
      NULL, run_system_backup, 0, 1},
     {"accept-storage", NULL, "go on with restored storage, although newer data is lost", NULL,
      exclude_opts, NULL, run_accept_storage, 0, 0},
+    {"bench", NULL, "measure all drives and links, and name the slow ones", NULL, dmg_bench_opts,
+     NULL, run_system_bench, 0, 0},
     {"cleanup", NULL, "close all handles that were opened on a client machine", "<machine>",
      cleanup_opts, NULL, run_system_cleanup, 1, 1},
     {"clear-exclude", NULL, "let excluded ranks join again", NULL, exclude_opts, NULL,

@@ -12,6 +12,7 @@
 #define LOG_FACILITY "engine"
 
 #include "proto/security/senders.h"
+#include "server/engine/bench/bench.h"
 #include "server/engine/checks.h"
 #include "server/engine/storage/devices.h"
 #include "server/engine/storage/keys.h"
@@ -157,6 +158,7 @@ engine_free(struct engine *e)
 	engine_devices_fini(e);
 	share_limits_fini(&e->limits);
 	engine_checks_fini(e);
+	engine_bench_fini(e);
 	engine_copy_fini(e);
 	life_vetting_fini(e);
 	engine_usage_fini(e);
@@ -221,6 +223,8 @@ sys_open(void *arg)
 	/* Until the replica runs, an unknown opcode would make clients take it for an earlier
 	 * release. */
 	rc = mgmt_register_hints(e->ep, NULL);
+	if (rc == 0)
+		rc = engine_bench_register(e);
 	return rc != 0 ? rc : engine_ctl_register(e);
 }
 

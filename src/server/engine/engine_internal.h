@@ -152,6 +152,7 @@ struct engine {
 	struct dev_watch watch; /* of its device */
 	struct tier_seen seen;
 	struct engine_checks *checks;
+	struct engine_bench *bench;
 	struct ms_conn *ms;
 	struct mgmt *mgmt;       /* NULL: no replica here */
 	uint64_t ms_revive_ns;   /* one that failed may be started again; 0: none did */

@@ -10,6 +10,7 @@ superblock_dep = declare_dependency(link_with: superblock_lib, include_directori
 
 engine_lib = static_library('engine',
   'engine.c', 'life.c', 'machine.c', 'maps.c', 'clock.c', 'copy.c', 'marks.c', 'vetting.c', 'outdated.c', 'handover.c', 'heard.c', 'heartbeat.c', 'health.c', 'checks.c', 'storage/devices.c', 'storage/keys.c', 'ask.c', 'ctl.c', 'probe.c', 'reach.c', 'relay.c', 'metrics.c', 'snap.c', 'storage/stamps.c', 'storage/unopened.c', 'target.c', 'top.c', 'aggregate.c', 'scrub.c', 'usage.c',
+  'bench/bench.c', 'bench/load.c', 'bench/scratch.c',
   c_args: cold_args,
   include_directories: inc,
   dependencies: [base_dep, runtime_dep, net_dep, proto_dep, client_core_dep, obj_svc_dep, mgmt_dep,

@@ -40,7 +40,9 @@ transfer_admit(const struct rpc_in *in, const Transfer__Request *req)
 	const struct mac_key *key = rpc_ep_key(in->ep);
 	uint64_t now_s = env_real_ns(xs_env(xs_self())) / 1000000000;
 	const char *why;
-	int rc = key != NULL ? credential_verify(req->cred, key, now_s, &why) : 0;
+	int rc = key != NULL && in->role != RPC_MEMBER
+		     ? credential_verify(req->cred, key, now_s, &why)
+		     : 0;
 
 	if (rc == -DER_NO_PERM && req->cred != NULL && req->cred->key_expires_s > now_s &&
 	    credential_verify(req->cred, key, req->cred->made_s, &why) == 0)

@@ -187,6 +187,16 @@ spread_list(struct dev_dir *dir, int (*fn)(const char *name, uint64_t size, void
 	return rc;
 }
 
+int co_fn
+dev_spread_part_space(struct dev_dir *dir, uint32_t idx, uint64_t *ret_free, uint64_t *ret_total)
+{
+	CLEANUP(use_end)
+	struct use part = use_begin(to_spread(dir), idx);
+
+	return part.dir == NULL ? -DER_NONEXIST
+				: part.dir->ops->space(part.dir, ret_free, ret_total);
+}
+
 void co_fn
 dev_spread_space(struct dev_dir *dir, uint32_t role, uint64_t *ret_free, uint64_t *ret_total)
 {
@@ -195,13 +205,11 @@ dev_spread_space(struct dev_dir *dir, uint32_t role, uint64_t *ret_free, uint64_
 
 	for (uint32_t i = 0; i < s->nr; i++) {
 		uint32_t targets = dev_roles_load(&s->roles, i, role, s->target_nr);
-		CLEANUP(use_end)
-		struct use part = use_begin(s, i);
 		uint64_t free_bytes, total;
 
 		if (targets == 0)
 			continue;
-		if (part.dir == NULL || part.dir->ops->space(part.dir, &free_bytes, &total) != 0) {
+		if (dev_spread_part_space(dir, i, &free_bytes, &total) != 0) {
 			each_free = 0;
 			continue;
 		}

@@ -20,6 +20,9 @@ const struct dev_roles *dev_spread_roles(struct dev_dir *dir);
 /* The space for one role. Roles that share a part each count all of it. */
 void co_fn dev_spread_space(struct dev_dir *dir, uint32_t role, uint64_t *ret_free,
 			    uint64_t *ret_total);
+/* Gives the space of one part. -DER_NONEXIST: it is absent. */
+int co_fn dev_spread_part_space(struct dev_dir *dir, uint32_t idx, uint64_t *ret_free,
+				uint64_t *ret_total);
 /* Takes the part over, which must be absent. */
 void dev_spread_attach(struct dev_dir *dir, uint32_t idx, struct dev_dir *part);
 /* Closes the part, if it is there, when no call uses it. Its open files stay open. */

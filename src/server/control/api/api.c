@@ -23,6 +23,7 @@
 #include "proto/mgmt.pb-c.h"
 #include "proto/opcodes.h"
 #include "server/control/api/api.h"
+#include "server/control/api/api_bench.h"
 #include "server/control/api/api_history.h"
 #include "server/control/api/api_internal.h"
 #include "server/control/api/api_jobs.h"
@@ -54,6 +55,9 @@ static const struct method {
     {"server-restart-check", do_server_restart_check, CERT_ADMIN},
     {"server-restart", do_server_restart, CERT_ADMIN},
     {"upgrade", do_upgrade, CERT_ADMIN},
+    {"bench-describe", do_bench_describe, CERT_ADMIN},
+    {"bench-start", do_bench_start, CERT_ADMIN},
+    {"bench-result", do_bench_result, CERT_ADMIN},
     {"system-top", do_system_top, CERT_ADMIN},
     {"system-limits", do_system_limits, CERT_ADMIN},
     {"system-evict", do_system_evict, CERT_ADMIN},

@@ -29,7 +29,8 @@ shard_name(const char *name, char pool[UUID_TEXT + 1], uint32_t *ret_target)
 	memcpy(pool, name, UUID_TEXT);
 	pool[UUID_TEXT] = '\0';
 	*ret_target = (uint32_t)strtoul(name + UUID_TEXT + 1, &end, 10);
-	return uuid_parse(pool, uuid) == 0 && strcmp(end, ".data") == 0;
+	/* The null uuid marks the scratch files of a benchmark. */
+	return uuid_parse(pool, uuid) == 0 && !uuid_is_null(uuid) && strcmp(end, ".data") == 0;
 }
 
 static json_t *

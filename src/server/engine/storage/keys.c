@@ -50,6 +50,14 @@ engine_keys_fini(struct engine *e)
 	free(e->keys);
 }
 
+struct dev_dir *
+engine_plain_dir(const struct engine *e)
+{
+	if (e->keys == NULL)
+		return e->dir;
+	return e->tiers != NULL ? e->tiers : e->keys->plain;
+}
+
 int co_fn
 engine_keys_open(struct engine *e)
 {

@@ -7,6 +7,8 @@
 /* From here on e->conf.dir and e->dir encrypt. */
 int engine_keys_init(struct engine *e);
 void engine_keys_fini(struct engine *e);
+/* Returns both tiers without encryption, for files that hold nothing of users. */
+struct dev_dir *engine_plain_dir(const struct engine *e);
 
 /* The steps of the start, before and after the superblock is opened. A failure has been told. */
 int co_fn engine_keys_open(struct engine *e);

@@ -1,0 +1,37 @@
+/* dmg system bench: what its files share. server/control/api/api_bench.h has the requests. */
+#ifndef CLI_DMG_BENCH_H
+#define CLI_DMG_BENCH_H
+
+#include "cli/dmg/bench/judge.h"
+#include "cli/dmg/dmg.h"
+#include "proto/bench.pb-c.h"
+
+struct bench {
+	struct cli *cli;
+	uint32_t time_ms; /* for each rate */
+	uint64_t end_ms;  /* monotonic: no step goes on after this */
+	json_t *report;
+	/* Those that take part, by rank, and server after server: "rank", "server", "host", "uri",
+	 * "targets". One that fails is removed. */
+	json_t *engines;
+};
+
+/* --- steps.c --- */
+/* Fills in the engines, and the report's servers and links. The time limit begins. */
+int bench_survey(struct bench *b, const json_t *members);
+/* Runs a step on the ranks of work, which maps each to its peers. Adds their answers to results, by
+ * rank. A rank without an answer gets a finding. */
+int bench_step(struct bench *b, Bench__Step step, json_t *work, json_t *results);
+/* Get and set the members of an object whose keys are ranks. The value is taken. */
+json_t *by_rank(const json_t *object, const json_t *rank);
+void by_rank_set(json_t *object, const json_t *rank, json_t *value);
+
+/* --- measure.c: each adds its part to the report --- */
+int bench_drives(struct bench *b);
+int bench_links(struct bench *b);
+int bench_whole(struct bench *b);
+
+/* --- print.c --- */
+void bench_print(FILE *out, const json_t *report);
+
+#endif

@@ -1,0 +1,82 @@
+/* What the files of the engine's benchmark share. */
+#ifndef SERVER_ENGINE_BENCH_INTERNAL_H
+#define SERVER_ENGINE_BENCH_INTERNAL_H
+
+#include "proto/bench.pb-c.h"
+#include "server/engine/engine_internal.h"
+#include "store/dev/roles.h"
+
+enum {
+	/* Of a large transfer. The kernel splits a larger request on most drives; io_uring then
+	 * submits it again, and the limit of a control group counts it twice. */
+	BENCH_PIECE_BYTES = 512 << 10,
+	BENCH_FILE_MAX = 3, /* of a target: one for each role */
+};
+#define BENCH_NS_PER_MS 1000000ull
+
+enum bench_phase {
+	BENCH_WRITE,
+	BENCH_READ,
+	BENCH_WRITE_LATENCY,
+	BENCH_READ_LATENCY,
+	BENCH_SEND,
+};
+
+/* What was moved in the last phase. */
+struct bench_amount {
+	uint64_t bytes, ns;
+};
+
+struct bench_drive {
+	Bench__Drive msg; /* owns its path */
+	bool has_rates;   /* false: only its latencies are measured */
+	uint32_t file_nr;
+	uint64_t file_bytes;
+};
+
+struct bench_file {
+	struct bench_drive *drive;
+	bool is_first; /* on its drive; its target measures the latencies */
+	char name[64];
+	struct dev *dev;
+	int rc;
+	uint64_t written_bytes; /* from its start; nothing else is read */
+	struct bench_amount moved;
+};
+
+/* The target's xstream owns this during a phase, and the system xstream between phases. */
+struct bench_target {
+	struct dev_watch watch;
+	struct bench_file files[BENCH_FILE_MAX];
+	uint32_t file_nr;
+	struct bench_amount sent;
+	uint32_t busy_pct;
+};
+
+struct engine_bench {
+	struct engine *engine;
+	Bench__Request *req; /* of the last step, or NULL */
+	bool running;
+	int rc;
+	struct co_waitq ended;
+	Bench__Result result;
+	/* The devices, and then the engine's directory. */
+	struct bench_drive *drives;
+	uint32_t drive_nr;
+	/* Only while a step runs: */
+	enum bench_phase phase;
+	struct bench_target *targets;
+	void *pattern; /* a piece of random bytes, which no drive can compress */
+};
+
+/* --- scratch.c --- */
+/* Lists the drives and creates their files. A failure of one drive is left in its status or in its
+ * file. Call bench_scratch_remove() in every case. */
+int co_fn bench_scratch_create(struct engine_bench *b);
+void co_fn bench_scratch_remove(struct engine_bench *b);
+
+/* --- load.c --- */
+/* Runs the phase of the engine_bench on one target. A drive's error is left in its file. */
+int co_fn bench_load(struct target *t, void *arg);
+
+#endif
