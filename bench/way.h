@@ -16,10 +16,12 @@ union way_file {
 extern const char way_usage[];
 /* Only takes the arguments. False: they are wrong. */
 bool way_init(int argc, char **argv);
-/* The directory is in the root, and is created if it is missing. The first call connects. */
+/* A name in the root is created if it is missing; an absolute path in the container must exist. The
+ * first call connects. */
 void way_enter(const char *name);
 union way_file way_open(const char *name, int flags);
 void way_transfer(union way_file file, bool write, void *buf, uint64_t len, uint64_t off);
+void way_sync(union way_file file);
 void way_close(union way_file file);
 void way_stat(const char *name);
 void way_unlink(const char *name);

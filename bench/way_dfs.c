@@ -33,7 +33,9 @@ way_enter(const char *name)
 	} else {
 		dfs_release(dir);
 	}
-	phase_check(dfs_open(dfs, NULL, name, S_IFDIR | 0755, O_RDWR | O_CREAT, 0, 0, NULL, &dir),
+	phase_check(name[0] == '/' ? dfs_lookup(dfs, name, O_RDWR, &dir, NULL, NULL)
+				   : dfs_open(dfs, NULL, name, S_IFDIR | 0755, O_RDWR | O_CREAT, 0,
+					      0, NULL, &dir),
 		    name);
 }
 
@@ -59,6 +61,12 @@ way_transfer(union way_file file, bool write, void *buf, uint64_t len, uint64_t 
 			  : dfs_read(dfs, file.obj, &sgl, off, &done, NULL),
 		    "transfer");
 	phase_check(done == len ? 0 : EIO, "short transfer");
+}
+
+void
+way_sync(union way_file file)
+{
+	phase_check(dfs_sync(dfs), "dfs_sync");
 }
 
 void

@@ -61,6 +61,12 @@ way_transfer(union way_file file, bool write, void *buf, uint64_t len, uint64_t 
 }
 
 void
+way_sync(union way_file file)
+{
+	checked(fsync(file.fd), "fsync");
+}
+
+void
 way_close(union way_file file)
 {
 	checked(close(file.fd), "close");

@@ -5,6 +5,7 @@
 
 #include "base/bytes.h"
 #include "cli/acl/acl_file.h"
+#include "cli/daos/bench/command.h"
 #include "cli/daos/cell_fit.h"
 #include "cli/daos/chunk_advice.h"
 #include "cli/daos/cont_destroy.h"
@@ -821,6 +822,8 @@ static const struct cli_opt link_opts[] = {
 };
 #define CONT_ARGS "<pool> <container>"
 const struct cli_cmd daos_cont_cmds[] = {
+    {"bench", NULL, "measure bandwidth, small I/O and metadata from this node", CONT_ARGS,
+     cont_bench_opts, NULL, run_cont_bench, 0, 2},
     {"check", NULL, "compare the copies, or parity and data, of all objects", CONT_ARGS,
      list_obj_opts, NULL, run_check, 0, 2},
     {"clone", NULL, "copy a container of any type into a new one", NULL, clone_opts, NULL,

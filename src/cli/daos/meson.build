@@ -3,6 +3,7 @@ executable('daos', 'main.c', 'attr.c', 'autotest.c', 'cont.c', 'cont_acl.c', 'co
   'fs_check.c', 'fs_fix.c', 'fs_mount.c', 'health.c', 'long_work.c', 'object.c', 'pool.c', 'system.c',
   'find/cond.c', 'find/du.c', 'find/expr.c', 'find/find.c', 'find/format.c', 'find/migrate.c', 'find/search.c',
   'cell_fit.c', 'chunk_advice.c', 'cont_destroy.c', 'handles.c', 'links.c', 'quota.c', 's3_key.c',
+  'bench/command.c', 'bench/processes.c', 'bench/report.c', 'bench/scratch.c',
   'mover/attrs.c', 'mover/clone.c', 'mover/copy.c', 'mover/data.c', 'mover/fs.c', 'mover/fs_container.c',
   'mover/fs_kernel.c', 'mover/item.c', 'mover/objects.c', 'mover/report.c', 'mover/settings.c', 'mover/side.c',
   'mover/tree.c', 'mover/diff.c', 'mover/compare.c', 'mover/dir.c', 'mover/exclude.c', 'mover/layout.c', 'mover/times.c',
@@ -14,8 +15,18 @@ executable('daos', 'main.c', 'attr.c', 'autotest.c', 'cont.c', 'cont_acl.c', 'co
   c_args: cold_args,
   include_directories: inc,
   dependencies: [client_cmdline_dep, client_health_dep, client_quota_dep, client_undelete_dep, cli_pool_dep, cli_props_dep, cli_acl_dep, base_dep, proto_dep, libdaos_dep, libdfs_dep, libduns_dep, gurt_dep,
-    s3_keys_dep, daos_common_dep, curl_dep, s3_wire_dep, dependency('uuid'), dependency('threads'), cc.find_library('m')],
+    s3_keys_dep, hardware_dep, daos_common_dep, curl_dep, s3_wire_dep, dependency('uuid'), dependency('threads'), cc.find_library('m')],
   install: true, install_rpath: '$ORIGIN/../lib64')
+
+# The processes of `daos container bench`. One does not link libdfs, like the programs that use a mount.
+bench_dir = meson.project_source_root() / 'bench'
+foreach way, deps : {'dfs': [libdfs_dep, libdaos_dep], 'posix': []}
+  executable('bench_' + way, bench_dir / 'container_io.c', bench_dir / 'phase.c', bench_dir / 'way_' + way + '.c',
+    include_directories: inc, dependencies: deps,
+    install: true, install_dir: get_option('libdir') / 'daos', install_rpath: '$ORIGIN/..')
+endforeach
 
 test('s3_config', find_program('python3'), suite: ['s3', 'full'], timeout: 120, args: [files('mover/s3/test_config.py'),
   executable('test_s3_config', 'mover/s3/test_config.c', s3_config_files, dependencies: [s3_wire_dep, dependency('jansson'), tests_only])])
+test('bench_report', executable('test_bench_report', 'bench/test_report.c', 'bench/report.c',
+  dependencies: [client_cmdline_dep, base_dep, cmocka_dep]), suite: 'cli')

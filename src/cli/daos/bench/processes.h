@@ -1,0 +1,32 @@
+/* The processes of one phase of `daos container bench`: bench/container_io.c, and dfuse. */
+#ifndef CLI_DAOS_BENCH_PROCESSES_H
+#define CLI_DAOS_BENCH_PROCESSES_H
+
+#include <stdint.h>
+
+#define BENCH_LIBRARY_PATH "/lib64/libpil4dfs.so" /* below the prefix */
+
+enum { BENCH_PROCESS_MAX = 256, BENCH_ERROR_LEN = 512 };
+enum bench_way { BENCH_LIBDFS, BENCH_LIBRARY, BENCH_MOUNT, BENCH_WAY_NR };
+
+struct bench_job {
+	const char *prefix; /* of the installation */
+	const char *pool, *cont;
+	const char *dir; /* in the container; process N works in its subdirectory N */
+	enum bench_way way;
+	const char *phase;
+	double seconds;
+	uint32_t process_nr;
+	uint64_t
+	    counts[BENCH_PROCESS_MAX]; /* the operations that each may make, and then has made */
+	uint64_t deadline_ns;          /* of clock_now_ns() */
+	/* results */
+	double wall_s, cpu_s;
+	char error[BENCH_ERROR_LEN]; /* "" after a success */
+};
+
+/* Runs the phase in new processes, on a new mount if the way needs one, so that nothing is cached.
+ * They all end before it returns, or when this process dies. */
+void bench_job_run(struct bench_job *job);
+
+#endif

@@ -1,0 +1,87 @@
+/*
+ * The directory is named after the user and the node. Many nodes can thus measure at once, and the
+ * next run finds the files of a killed one without a search.
+ */
+#include "cli/daos/bench/scratch.h"
+
+#include <errno.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <sys/utsname.h>
+#include <unistd.h>
+
+#include "base/cleanup.h"
+
+/* The name of an abstract socket is a lock that needs no file and ends with its process. */
+static int
+lock_take(const struct fs_target *f, struct scratch *s)
+{
+	struct sockaddr_un address = {.sun_family = AF_UNIX};
+	char cont[37];
+
+	uuid_unparse_lower(f->t.cont_info.ci_uuid, cont);
+	snprintf(address.sun_path + 1, sizeof(address.sun_path) - 1, "daos-bench.%u.%s", geteuid(),
+		 cont);
+	s->lock_fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	return s->lock_fd < 0 || bind(s->lock_fd, (struct sockaddr *)&address, sizeof(address)) != 0
+		   ? errno
+		   : 0;
+}
+
+int
+scratch_open(const struct fs_target *f, struct scratch *s)
+{
+	struct utsname node = {0};
+	mode_t mode = 0;
+	int rc;
+
+	*s = (struct scratch){.dfs = f->dfs};
+	uname(&node);
+	snprintf(s->name, sizeof(s->name), ".daos-bench.%u.%s", geteuid(), node.nodename);
+	rc = lock_take(f, s);
+	if (rc == 0)
+		rc = dfs_lookup(f->dfs, f->path, O_RDWR | O_PATH, &s->parent, &mode, NULL);
+	if (rc == 0 && !S_ISDIR(mode))
+		rc = ENOTDIR;
+	return rc != 0 ? rc : scratch_remove(s);
+}
+
+int
+scratch_create(const struct scratch *s, uint32_t nr)
+{
+	dfs_obj_t *dir = NULL;
+	int rc = dfs_open(s->dfs, s->parent, s->name, S_IFDIR | S_IRWXU, O_RDWR | O_CREAT | O_EXCL,
+			  0, 0, NULL, &dir);
+
+	for (uint32_t i = 0; rc == 0 && i < nr; i++) {
+		char name[16];
+
+		snprintf(name, sizeof(name), "%u", i);
+		rc = dfs_mkdir(s->dfs, dir, name, S_IRWXU, 0);
+	}
+	if (dir != NULL)
+		dfs_release(dir);
+	return rc;
+}
+
+int
+scratch_remove(const struct scratch *s)
+{
+	struct stat st;
+	int rc = dfs_stat(s->dfs, s->parent, s->name, &st);
+
+	if (rc != 0)
+		return rc == ENOENT ? 0 : rc;
+	if (!S_ISDIR(st.st_mode) || st.st_uid != geteuid())
+		return EEXIST;
+	return dfs_remove(s->dfs, s->parent, s->name, true, NULL);
+}
+
+void
+scratch_close(struct scratch *s)
+{
+	if (s->parent != NULL)
+		dfs_release(s->parent);
+	close_fdp(&s->lock_fd);
+}
