@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 default_tests widened_under_commands
-full_tests widened_after_restore widened_under_quota widened_in_full_pool
+full_tests widened_to_smaller_pool widened_after_restore widened_under_quota widened_in_full_pool
 
 setup() {
 	qs --ranks 3 --size 1GiB --no-copy
@@ -61,6 +61,30 @@ widened_under_commands() {
 	mount_at m c
 	has m/lost+found/found/* 21 40
 	unmount "$work/m"
+}
+
+widened_to_smaller_pool() {
+	dmg pool create --scm-size=64MiB --nvme-size=0 --ranks=0 single
+	daos container create --type=POSIX --properties=rd_fac:0 --oclass=S1 --dir-oclass=S1 tank large
+	mount_at m large
+	mkdir m/d
+	fill m/d 1 20
+	eventually is_widened m/d
+	fill m/d 21 40
+	exec {open}<m/d/40
+	mv m/d/40 m/d/renamed # its inode now names the extension
+	exec {open}<&-
+	daos container clone --src daos://tank/large --dst daos://single/clone
+	start-dfuse.sh -m "$work/other" --pool single --cont clone
+	not is_widened other/d
+	[ "$(stat -c %y other/d)" = "$(stat -c %y m/d)" ]
+	fill other/d 41 50
+	has other/d 1 50
+	rm -r other/d
+	unmount "$work/other"
+	unmount "$work/m"
+	daos filesystem check single clone | grep "leaked OIDs in namespace = 0"
+	dmg pool destroy --recursive --force single
 }
 
 widened_after_restore() {

@@ -203,11 +203,6 @@ contents_copy(struct clone *c)
 	rc = objects_copy(&copy);
 	progress_clear(&c->progress);
 	oid_text(copy.failed_oid, oid);
-	if (copy.widened)
-		return cli_fail(c->cli, rc,
-				"%s has widened directories, which pool %s cannot hold; run `dmg "
-				"pool upgrade`, or use `daos filesystem copy`",
-				c->src.text, c->dst.t.pool);
 	if (copy.class_refused)
 		return cli_fail(
 		    c->cli, rc,

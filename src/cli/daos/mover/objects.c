@@ -24,6 +24,8 @@ struct cloning {
 	daos_handle_t th; /* reads at the snapshot */
 	uint32_t busy_nr; /* objects in flight */
 	daos_obj_id_t oids[OID_PAGE];
+	daos_obj_id_t *merged; /* widened directories whose clones have no extension */
+	uint32_t merged_nr;
 };
 
 struct object {
@@ -196,23 +198,72 @@ keys_copy(const struct object *obj, daos_key_t *dkey)
 	return rc;
 }
 
-/* --- objects --- */
+/* --- widened directories --- */
 
-/* A pool without the feature takes no header. The clone sets the times of directories later, but
- * nobody would find the names in the extension of a widened one. */
 static int
-header_skip(const struct cloning *all, daos_handle_t src)
+layout_exists(const struct cloning *all, daos_obj_id_t header, bool *ret_exists)
 {
 	daos_iod_t iod = dir_value_iod(DIR_LAYOUT_AKEY, strlen(DIR_LAYOUT_AKEY), DAOS_REC_ANY);
 	struct dir_key key;
 	daos_key_t dkey = dir_key_make(&key, DIR_KEY_LAYOUT, 0);
-	int rc = daos_obj_fetch(src, all->th, 0, &dkey, 1, &iod, NULL, NULL, NULL);
+	daos_handle_t oh;
+	int rc = daos_obj_open(all->copy->src_coh, header, DAOS_OO_RO, &oh, NULL);
 
-	if (rc != 0 || iod.iod_size == 0)
+	if (rc != 0)
 		return rc;
-	all->copy->widened = true;
-	return -DER_NOTSUPPORTED;
+	rc = daos_obj_fetch(oh, all->th, 0, &dkey, 1, &iod, NULL, NULL, NULL);
+	daos_obj_close(oh, NULL);
+	*ret_exists = iod.iod_size != 0;
+	return rc;
 }
+
+static bool
+header_fits(const struct objects_copy *copy, daos_obj_id_t header)
+{
+	daos_handle_t oh;
+	int rc = dc_dirs_enabled(copy->dst_coh)
+		     ? daos_obj_open(copy->dst_coh, header, DAOS_OO_RW, &oh, NULL)
+		     : -DER_INVAL;
+
+	if (rc == 0)
+		daos_obj_close(oh, NULL);
+	return rc != -DER_INVAL;
+}
+
+/* If the destination cannot hold a directory's extension, the base gets all names. Every extension
+ * has a header. */
+static int
+merge_decide(struct cloning *all, daos_obj_id_t oid)
+{
+	daos_obj_id_t *merged;
+	bool widened;
+	int rc;
+
+	if (!oid_is_dir_header(oid) || dir_group_nr(oid) == 1 || header_fits(all->copy, oid))
+		return 0;
+	rc = layout_exists(all, dir_with_groups(oid, 1), &widened);
+	if (rc != 0 || !widened)
+		return rc;
+	merged = reallocarray(all->merged, all->merged_nr + 1, sizeof(*merged));
+	if (merged == NULL)
+		return -DER_NOMEM;
+	merged[all->merged_nr++] = dir_with_groups(dir_of_header(oid), 1);
+	all->merged = merged;
+	return 0;
+}
+
+static bool
+is_merged(const struct cloning *all, daos_obj_id_t oid)
+{
+	const daos_obj_id_t base = dir_with_groups(oid, 1);
+
+	for (uint32_t i = 0; usage_is_directory(oid) && i < all->merged_nr; i++)
+		if (all->merged[i].lo == base.lo && all->merged[i].hi == base.hi)
+			return true;
+	return false;
+}
+
+/* --- objects --- */
 
 static int
 object_copy(void *arg, uint32_t lane, uint64_t idx)
@@ -221,16 +272,24 @@ object_copy(void *arg, uint32_t lane, uint64_t idx)
 	struct objects_copy *copy = all->copy;
 	struct object obj = {.all = all};
 	bool refused = false;
-	int rc = daos_obj_open(copy->src_coh, all->oids[idx], DAOS_OO_RO, &obj.src, NULL);
+	const daos_obj_id_t oid = all->oids[idx];
+	int rc;
 
+	/* Besides a layout, a header has only the time, which the clone sets later. */
+	if (oid_is_dir_header(oid) &&
+	    (!header_fits(copy, oid) || is_merged(all, dir_of_header(oid)))) {
+		copy->done_nr++;
+		return 0;
+	}
+	rc = daos_obj_open(copy->src_coh, oid, DAOS_OO_RO, &obj.src, NULL);
 	if (rc == 0) {
-		rc = daos_obj_open(copy->dst_coh, all->oids[idx], DAOS_OO_RW, &obj.dst, NULL);
+		rc = daos_obj_open(copy->dst_coh,
+				   is_merged(all, oid) ? dir_with_groups(oid, 1) : oid, DAOS_OO_RW,
+				   &obj.dst, NULL);
 		refused = rc == -DER_INVAL;
 		if (rc == 0) {
 			all->busy_nr++;
-			rc = oid_is_dir_header(all->oids[idx]) && !dc_dirs_enabled(copy->dst_coh)
-				 ? header_skip(all, obj.src)
-				 : keys_copy(&obj, NULL);
+			rc = keys_copy(&obj, NULL);
 			all->busy_nr--;
 			daos_obj_close(obj.dst, NULL);
 		}
@@ -238,7 +297,7 @@ object_copy(void *arg, uint32_t lane, uint64_t idx)
 	}
 	if (rc != 0 && !copy->failed) {
 		copy->failed = true;
-		copy->failed_oid = all->oids[idx];
+		copy->failed_oid = oid;
 		copy->class_refused = refused;
 	}
 	copy->done_nr++;
@@ -264,6 +323,8 @@ objects_pass(struct cloning *all)
 			rc = lanes_run(nr, LANE_NR, object_copy, all);
 		else if (rc == 0)
 			copy->total_nr += nr;
+		for (uint32_t i = 0; rc == 0 && !copy->counted && i < nr; i++)
+			rc = merge_decide(all, all->oids[i]);
 		if (rc == 0)
 			rc = copy->tell(copy);
 	}
@@ -284,5 +345,6 @@ objects_copy(struct objects_copy *copy)
 	if (rc == 0)
 		rc = objects_pass(&all);
 	daos_tx_close(all.th, NULL);
+	free(all.merged);
 	return rc;
 }

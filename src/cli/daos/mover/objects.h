@@ -17,7 +17,6 @@ struct objects_copy {
 	 */
 	daos_obj_id_t failed_oid;
 	bool failed, class_refused;
-	bool widened; /* a directory has, and the destination's pool cannot hold that */
 };
 
 /* Copy every object of the snapshot under its own id. Returns 0 or -DER_*. */

@@ -98,6 +98,8 @@ opens_ask(struct transfer *t)
 	call.name = former.name;
 	if (rc == 0 && (e.flags & E_OPENED) != 0 && former.name[0] != '\0')
 		rc = users_ask(t->dfs, call);
+	if (rc == EINVAL && dir_group_nr(call.oid) > 1) /* a clone lacks that extension */
+		rc = 0;
 	return rc == 0 ? users_ask(t->dfs, home_call(t->dfs, e.oid, DELEG_FREE)) : rc;
 }
 

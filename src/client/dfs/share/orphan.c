@@ -115,6 +115,8 @@ unused(const struct freeing *f, const struct value *opened)
 		call.oid = (daos_obj_id_t){.lo = le64toh(id[0]), .hi = le64toh(id[1])};
 		call.name = name;
 		rc = place_unused(f, call);
+		if (rc == EINVAL && dir_group_nr(call.oid) > 1) /* a clone lacks that extension */
+			rc = 0;
 	}
 	return rc == 0 ? place_unused(f, f->at_home) : rc;
 }
