@@ -788,6 +788,15 @@ client_net_is_up(const struct client *client, uint32_t idx)
 	return false;
 }
 
+void
+client_net_say_silent(const struct client *client, uint32_t idx)
+{
+	log_every(60000, LOG_LVL_ERR,
+		  "no server answers on interface %s, so requests try the others; check its link "
+		  "and the servers",
+		  client->interfaces[idx]);
+}
+
 int
 client_net(struct client *client, uint32_t idx, struct net **ret_net)
 {

@@ -11,6 +11,7 @@ uint32_t client_net_nr(const struct client *client);
 uint32_t client_net_turn(struct client *client);
 /* Only if there are several. It asks the kernel. */
 bool client_net_is_up(const struct client *client, uint32_t idx);
+void client_net_say_silent(const struct client *client, uint32_t idx);
 /* Opens the first one if need be. */
 int client_net(struct client *client, uint32_t idx, struct net **ret_net);
 /* A connection to the management service over ep. -DER_NOTATTACH before client_attach(). */

@@ -21,6 +21,7 @@
 #include "client/core/ms_endpoint.h"
 #include "client/lib/changes.h"
 #include "client/lib/closing.h"
+#include "net/rpc/rpc_silence.h"
 #include "runtime/turn.h"
 #include "base/cleanup.h"
 #include "base/err.h"
@@ -106,23 +107,35 @@ ep_use(struct ctx *ctx, uint32_t idx)
 }
 
 /*
- * The endpoint for the next attempt: on the context's own interface, or while that is down on the
- * next one that works. A thread that stayed on a dead link would hold up other nodes, because the
- * other threads keep its delegations alive. Calls on the former endpoint fail, and are repeated.
+ * The endpoint for the next attempt: on the context's own interface, or while that is down or
+ * silent on the next one that works. A thread that stayed on a dead link would hold up other nodes,
+ * because the other threads keep its delegations alive. Calls on the former endpoint fail, and are
+ * repeated. A silent endpoint pings uri, unless that is NULL, so no call has to find out that it
+ * works again.
  */
 static struct rpc_ep *
-ep_choose(void *arg)
+ep_choose(void *arg, const char *uri)
 {
 	struct ctx *ctx = arg;
 	struct ctx_private *p = container_of(ctx, struct ctx_private, ctx);
 	const uint32_t nr = client_net_nr(ctx->client);
+	struct rpc_ep *first = NULL;
 
 	if (nr == 1 || xs_now_ns(ctx->xs) < p->check_ns)
 		return ctx->ep;
 	p->check_ns = xs_now_ns(ctx->xs) + LINK_CHECK_NS;
-	for (uint32_t i = p->own_idx; i < p->own_idx + nr; i++)
-		if (client_net_is_up(ctx->client, i % nr) && ep_use(ctx, i % nr) == 0)
-			break;
+	for (uint32_t i = p->own_idx; i < p->own_idx + nr; i++) {
+		if (!client_net_is_up(ctx->client, i % nr) || ep_use(ctx, i % nr) != 0)
+			continue;
+		if (!rpc_ep_is_silent(ctx->ep))
+			return ctx->ep;
+		client_net_say_silent(ctx->client, i % nr);
+		if (uri != NULL)
+			rpc_ep_ping(ctx->ep, uri);
+		first = first != NULL ? first : ctx->ep;
+	}
+	if (first != NULL) /* the servers are silent, not the links */
+		ctx->ep = first;
 	return ctx->ep;
 }
 
@@ -133,7 +146,7 @@ ctx_ep(struct ctx *ctx, struct rpc_ep **ret_ep)
 
 	if (ctx->ep == NULL)
 		container_of(ctx, struct ctx_private, ctx)->own_idx = client_net_turn(ctx->client);
-	rc = ep_choose(ctx) != NULL ? 0 : ep_use(ctx, 0);
+	rc = ep_choose(ctx, NULL) != NULL ? 0 : ep_use(ctx, 0);
 	if (rc == 0)
 		*ret_ep = ctx->ep;
 	else if (rc != -DER_NOMEM) /* a limit has been named */
@@ -242,7 +255,7 @@ ctx_peer(struct ctx *ctx, uint32_t rank, const char *uri, uint32_t tag, struct r
 		htable_insert(&ctx->peers, &cp->node, peer_hash(rank, tag));
 	}
 	/* A rank that came back may have another address. */
-	if (cp->peer == NULL || cp->ep != ep_choose(ctx) || strcmp(cp->uri, uri) != 0) {
+	if (cp->peer == NULL || cp->ep != ep_choose(ctx, uri) || strcmp(cp->uri, uri) != 0) {
 		rc = peer_bind(ctx, cp, uri);
 		if (rc != 0)
 			return rc;

@@ -66,7 +66,7 @@ struct ms_conn {
 	uint64_t give_up_ns;
 	void (*on_lost)(struct ms_conn *conn, void *arg);
 	void *lost_arg;
-	struct rpc_ep *(*ep_get)(void *arg); /* NULL: ep never changes */
+	struct rpc_ep *(*ep_get)(void *arg, const char *uri); /* NULL: ep never changes */
 	void *ep_arg;
 };
 
@@ -174,7 +174,8 @@ ms_conn_on_lost(struct ms_conn *conn, void (*fn)(struct ms_conn *conn, void *arg
 }
 
 void
-ms_conn_endpoint_from(struct ms_conn *conn, struct rpc_ep *(*fn)(void *arg), void *arg)
+ms_conn_endpoint_from(struct ms_conn *conn, struct rpc_ep *(*fn)(void *arg, const char *uri),
+		      void *arg)
 {
 	conn->ep_get = fn;
 	conn->ep_arg = arg;
@@ -383,7 +384,7 @@ ms_try(struct ms_conn *conn, uint32_t idx, uint32_t opc, const struct iovec *bod
 	*ret_hinted = false;
 	conn_note(conn, 0);
 	if (conn->ep_get != NULL)
-		conn->ep = conn->ep_get(conn->ep_arg);
+		conn->ep = conn->ep_get(conn->ep_arg, conn->addrs[idx].uri);
 	rc = rpc_peer_get(conn->ep, conn->addrs[idx].uri, &peer);
 	if (rc == 0) {
 		list_push_back(&conn->calls, &at.link);

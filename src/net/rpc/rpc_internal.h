@@ -133,6 +133,7 @@ struct rpc_ep {
 	struct xs_timer tick;
 
 	struct rpc_ep_stats stats;
+	uint64_t unanswered_ns; /* first ping or failure since any peer was heard, 0 = none */
 };
 
 /*

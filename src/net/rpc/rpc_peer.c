@@ -35,6 +35,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "net/rpc/rpc_internal.h"
+#include "net/rpc/rpc_silence.h"
 #include "net/rpc/rpc_stuck.h"
 
 enum { IN_PLACE_MIN = 24 << 10 }; /* two such bodies do not share a message anyway */
@@ -558,6 +559,31 @@ rpc_peer_greet(struct rpc_peer *peer)
 	(void)rpc_peer_queue(peer, &frame, NULL, 0);
 }
 
+static void
+answer_expect(struct rpc_ep *ep)
+{
+	if (ep->unanswered_ns == 0)
+		ep->unanswered_ns = xs_now_ns(ep->xs);
+}
+
+bool
+rpc_ep_is_silent(const struct rpc_ep *ep)
+{
+	return ep->unanswered_ns != 0 && xs_now_ns(ep->xs) - ep->unanswered_ns >= RPC_PING_EVERY_NS;
+}
+
+void
+rpc_ep_ping(struct rpc_ep *ep, const char *uri)
+{
+	struct rpc_peer *peer;
+
+	if (rpc_peer_get(ep, uri, &peer) != 0)
+		return;
+	answer_expect(ep);
+	rpc_peer_greet(peer);
+	rpc_peer_put(peer);
+}
+
 void
 rpc_peer_doubted(const struct rpc_peer *peer)
 {
@@ -569,6 +595,7 @@ void
 rpc_peer_heard(struct rpc_peer *peer)
 {
 	peer->heard_ns = xs_now_ns(peer->ep->xs);
+	peer->ep->unanswered_ns = 0;
 	peer->given_up_ns = 0;
 	peer->ping_silent_ns = 0;
 	peer->probe_ns = 0;
@@ -594,6 +621,7 @@ peer_fail_with(struct rpc_peer *peer, int rc)
 	struct fab_tx *tx;
 
 	ep->stats.unreach_nr++;
+	answer_expect(ep);
 	peer->doubt = true;
 	rpc_alive_cut_off(peer);
 	while ((tx = list_first(&peer->txq, struct fab_tx, link)) != NULL) {
@@ -638,6 +666,7 @@ peer_ping(struct rpc_peer *peer, uint64_t now)
 	body.iov_len = nr * sizeof(ids[0]);
 	frame.body_len = (uint32_t)body.iov_len;
 	peer->ping_ns = now;
+	answer_expect(peer->ep);
 	if (peer->ping_silent_ns == 0)
 		peer->ping_silent_ns = now;
 	peer->ping_now = false;

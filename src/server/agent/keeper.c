@@ -18,6 +18,7 @@
 #include "client/core/ms_endpoint.h"
 #include "net/fabric/carrier.h"
 #include "net/fabric/ip.h"
+#include "net/rpc/rpc_silence.h"
 #include "proto/mgmt.pb-c.h"
 #include "server/agent/agent_internal.h"
 #include "server/agent/lease.h"
@@ -115,8 +116,9 @@ network_move(struct keeper *k, const struct nic *nic)
 		net_close(net);
 		return;
 	}
-	log_warn("interface %s is down, so the lease is now renewed over %s", k->interface,
-		 nic->interface);
+	log_every(60000, LOG_LVL_WARN,
+		  "interface %s reaches no server, so the lease is now renewed over %s",
+		  k->interface, nic->interface);
 	rpc_ep_close(k->ep);
 	net_close(k->net);
 	k->ep = ep;
@@ -127,14 +129,21 @@ network_move(struct keeper *k, const struct nic *nic)
 /* Mounts go on over the node's other interfaces, and their locks need the lease. It makes one call
  * at a time, so the endpoint is idle here. */
 static struct rpc_ep *co_fn
-ep_choose(void *arg)
+ep_choose(void *arg, const char *uri)
 {
 	struct keeper *k = arg;
-	struct nic nic;
+	struct nic nics[NICS_MAX];
+	uint32_t nr, next = 0;
 
-	if (k->interface[0] != '\0' && !net_link_is_up(k->interface) &&
-	    nics_choose(k->nics, k->toward, getpid(), &nic) && net_link_is_up(nic.interface))
-		network_move(k, &nic);
+	if (k->interface[0] == '\0' || (net_link_is_up(k->interface) && !rpc_ep_is_silent(k->ep)))
+		return k->ep;
+	nr = nics_list(k->nics, k->toward, getpid(), nics);
+	for (uint32_t i = 0; i < nr; i++)
+		if (strcmp(nics[i].interface, k->interface) == 0)
+			next = (i + 1) % nr;
+	if (nr > 0 && strcmp(nics[next].interface, k->interface) != 0 &&
+	    net_link_is_up(nics[next].interface))
+		network_move(k, &nics[next]);
 	return k->ep;
 }
 

@@ -2,7 +2,7 @@
 # Servers with block devices, several NUMA nodes and several interfaces. All devices are loop devices that the test makes.
 . "$(dirname "${BASH_SOURCE[0]}")/../nodes.sh"
 
-full_tests three_servers_job device_guards replaced_device resized_pool mounted_tiers generated_file client_interfaces mount_interfaces
+full_tests three_servers_job device_guards replaced_device resized_pool mounted_tiers generated_file client_interfaces mount_interfaces mount_silent_link
 
 setup() { :; }
 
@@ -299,7 +299,7 @@ writers_run() { # eight processes at once
 		for n in {1..8}; do cmp "$1" /srv/mnt/$n; done' - "$work/random"
 }
 writers_use() { writers_run && [ "$(busy_addresses)" = "$1" ]; } # writers_use NR: of addresses
-mount_interfaces() {
+three_links_make() {
 	make_nodes srv1 client
 	add_link client eth1 10.0.0.11/24
 	add_link client eth2 10.0.0.12/24
@@ -311,17 +311,44 @@ mount_interfaces() {
 	on client daos container create --type=POSIX tank home
 	head -c 8M /dev/urandom >"$work/random"
 	on client mkdir -p /srv/mnt
-
-	on client dfuse -m /srv/mnt --pool tank --cont home
-	eventually writers_use 3
+}
+links_separate() { # each address uses only its own link
 	local n
 	on client sysctl -qw net.ipv4.conf.all.arp_ignore=1 net.ipv4.conf.all.arp_announce=2
 	on srv1 ip neighbour flush all
 	for n in 1 2; do
 		on client ip rule add from "10.0.0.1$n" table "1$n"
 		on client ip route add 10.0.0.0/24 dev "eth$n" table "1$n"
-		on_switch ip link set "client-eth$n" down # the cable is unplugged
 	done
+}
+link_carries() { # link_carries INTERFACE: the writers send more than 1 MB over it
+	local counter=/sys/class/net/$1/statistics/tx_bytes before
+	before=$(on client cat "$counter")
+	writers_run && [ "$(on client cat "$counter")" -gt $((before + 1000000)) ]
+}
+# A port that is no part of the bridge keeps its carrier.
+mount_silent_link() {
+	three_links_make
+	links_separate
+	on client dfuse -m /srv/mnt --pool tank --cont home --thread-count=3
+	eventually writers_use 3
+	on_switch ip link set client-eth1 nomaster
+	on_switch ip link set client-eth2 nomaster
+	writers_run
+	on_switch ip link set client-eth1 master br0
+	eventually link_carries eth1
+	on_switch ip link set client-eth0 nomaster # the agent's interface, for longer than its lease
+	on client flock /srv/mnt/log sh -ec 'exec 9>>/srv/mnt/log; sleep 30; echo more >&9'
+	writers_run
+	on client umount /srv/mnt
+}
+mount_interfaces() {
+	three_links_make
+	on client dfuse -m /srv/mnt --pool tank --cont home
+	eventually writers_use 3
+	links_separate
+	on_switch ip link set client-eth1 down # the cable is unplugged
+	on_switch ip link set client-eth2 down
 	writers_run
 	on_switch ip link set client-eth1 up
 	on client umount /srv/mnt
