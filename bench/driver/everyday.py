@@ -1,5 +1,6 @@
 """Everyday work on a tree of software, beside libfuse's passthrough_ll over the same disk."""
 import compileall
+import io
 import json
 import os
 import random
@@ -77,6 +78,16 @@ def make_archive(directory: Path, share: float) -> Path:
     return directory / "tree.tar"
 
 
+def make_dataset(path: Path, file_nr: int, dir_nr: int) -> Path:
+    data = bytes(range(250)) * 4
+    with tarfile.open(path, "w", format=tarfile.GNU_FORMAT) as archive:
+        for i in range(file_nr):
+            info = tarfile.TarInfo(f"part{i * dir_nr // file_nr}/sample{i}")
+            info.size = len(data)
+            archive.addfile(info, io.BytesIO(data))
+    return path
+
+
 @dataclass(frozen=True)
 class Way:
     where: str
@@ -136,6 +147,25 @@ class Everyday:
         preloaded = Way(plain.where, dict(plain.env, LD_PRELOAD=os.path.join(self.bench.args.prefix, "lib64", "libpil4dfs.so")))
         self.compare(name, preloaded, plain, "the mount", dict.fromkeys(ROWS, 1.05))
 
+    def one_directory(self) -> None:
+        file_nr = round(50_000 * min(1.0, self.bench.args.time / 2))
+        way = self.mount("everyday-dataset", ALL)
+        archives = [make_dataset(self.archive.with_name(f"dataset{dir_nr}.tar"), file_nr, dir_nr) for dir_nr in (1, 50)]
+        seconds: list[list[float]] = [[], []]
+        for turn in range(self.bench.args.repeat):
+            for side in (0, 1) if turn % 2 == 0 else (1, 0):
+                top = os.path.join(way.where, f"{turn}.{side}")
+                os.mkdir(top)
+                wait_quiet(self.bench.args.quiet)
+                begin = time.monotonic()
+                call(["tar", "-x", "-f", str(archives[side]), "-C", top], 900)
+                call(["sync", top], 900)
+                seconds[side].append(time.monotonic() - begin)
+                call(["rm", "-r", top], 900)
+        value, base = statistics.median(seconds[0]), statistics.median(seconds[1])
+        self.bench.table.add(GROUP, f"one directory: tar x of {file_nr:,} files", value, "s", Limit("50 directories", base, True), None,
+                             1.2 * base)
+
     def beside_older(self, name: str, *options: str) -> None:
         with older_system(self.bench) as system:
             older = Way(system.mount("m", *options), system.env)
@@ -172,6 +202,7 @@ class Everyday:
                 "default mode": lambda: beside_passthrough("default mode", self.mount("everyday-default"), None),
                 "library, default": lambda: self.library("library, default"),
                 "library, all": lambda: self.library("library, all", ALL),
+                "one directory": self.one_directory,
                 "databases": lambda: self.databases("databases", passthrough, "passthrough_ll", None),
             }
             if self.bench.args.older:

@@ -56,7 +56,8 @@ enum deleg_req_flags {
 	DELEG_EXTENDED = 1 << 4, /* request and reply have the fields of FEAT_DELEGATIONS */
 	DELEG_BRIEF = 1 << 5,    /* GET at a home: for DELEG_BRIEF_MS, without WAIT or RELEASE */
 	DELEG_PART = 1 << 6,     /* GET: only that part of a directory whose key is given */
-	DELEG_REQ_FLAGS = 127,
+	/* GET with DELEG_WRITE: the caller asks every group of a widened directory. */
+	DELEG_ALL_GROUPS = 1 << 7,
 };
 
 enum deleg_rep_flags {

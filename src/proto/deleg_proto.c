@@ -80,7 +80,7 @@ deleg_req_decode(const uint8_t *buf, size_t len, struct deleg_req *ret_m)
 		ret_m->tag = codec_rd_u32(&rd);
 	}
 	if (ret_m->op >= DELEG_OP_NR || (ret_m->op > DELEG_RELEASE && ret_m->user == 0) ||
-	    (ret_m->flags & ~DELEG_REQ_FLAGS) != 0)
+	    (ret_m->flags & (DELEG_ALL_GROUPS | DELEG_WRITE)) == DELEG_ALL_GROUPS)
 		codec_rd_fail(&rd);
 	return decode_end(&rd);
 }

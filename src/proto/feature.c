@@ -64,6 +64,8 @@ const struct feature feature_rows[] = {
     {FEAT_LOSS_RESET, "salvage", FEATURE_OF_SYSTEM},
 
     {FEAT_DIRECTORIES, "directories", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 4},
+    {FEAT_WIDE_DELEGATIONS, "wide delegations", FEATURE_OF_POOL, 5},
+    {FEAT_TX_PRECEDENCE, "precedence", FEATURE_OF_POOL, 5},
     {FEAT_PLACEMENT, "even placement", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 4},
 
     {FEAT_CHANGE_INDEX, "index of changes", FEATURE_OF_POOL, 3},

@@ -98,6 +98,10 @@
 
 /* Directories have headers and widen; transactions have conditions (object/dir_defs.h). */
 #define FEAT_DIRECTORIES (1ull << 54)
+/* Widened directories have write delegations (DELEG_ALL_GROUPS). */
+#define FEAT_WIDE_DELEGATIONS (1ull << 50)
+/* A transaction that keeps restarting gets precedence (obj_head.waits_since_ns). */
+#define FEAT_TX_PRECEDENCE (1ull << 57)
 
 /* Version 2 of placement; migrated files; targets tell clients how full they are. */
 #define FEAT_PLACEMENT (1ull << 55)

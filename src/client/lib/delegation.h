@@ -19,7 +19,8 @@ struct dc_deleg {
 	uint64_t session, grant;
 	uint64_t user;    /* as in struct deleg_note; 0 without FEAT_DELEGATIONS, here and below */
 	uint64_t key;     /* at a home: the file that it is for; with DELEG_PART: the part */
-	const char *name; /* of an entry whose group is to be asked; NULL: the first group */
+	const char *name; /* of an entry whose group is to be asked; NULL: that of `group` */
+	uint32_t group;
 	uint8_t flags;    /* enum deleg_req_flags */
 	uint64_t version; /* that the caller has a copy of, or 0; then the present one */
 	uint32_t map_ver; /* of the pool map by which it was asked for */

@@ -79,7 +79,7 @@ slot_write(struct batch *b, daos_handle_t th, const struct change *c)
 
 	if (c->superseded)
 		return 0;
-	rc = object_choose(b, c->oid);
+	rc = object_choose(b, c->of_widened ? slot_object(slot_in(c->inode, c->name)) : c->oid);
 	s.oh = b->oh;
 	/* A name that a snapshot keeps counts as a file until it has a punch of its own. */
 	if (rc == 0 && punch != NULL && punch != c && punch->seq >= c->seq)

@@ -109,7 +109,8 @@ doubt(struct delegs *r, struct cached *c)
 		return;
 	cached_clear(r, c);
 	c->version = 0;
-	c->retry_ns[0] = c->retry_ns[1] = mono_ns() + DOUBT_MS * MS_NS;
+	for (uint32_t kind = 0; kind < GET_KIND_NR; kind++)
+		c->retry_ns[kind] = mono_ns() + DOUBT_MS * MS_NS;
 	deleg_leave(r, c, false);
 }
 
@@ -433,12 +434,14 @@ delayed_dir_check(struct delegs *r, struct txn *t, daos_obj_id_t oid)
 
 	if (dir == NULL)
 		return txn_miss(t);
-	deleg_obtain(slot_in(dir, ""), WANT_WRITE);
-	page_load(r, slot_in(dir, ""));
+	if (!dir_is_widened(dir)) { /* a batch punches no extension */
+		deleg_obtain(slot_in(dir, ""), WANT_WRITE);
+		page_load(r, slot_in(dir, ""));
+	}
 	inode_put(r->dfs, dir);
 	delegs_lock(r);
 	c = cached_find(r, oid, false);
-	if (deleg_lets_delay(r, c) && c->busy_nr == 0 && read_note(t, c)) {
+	if (deleg_lets_delay(r, c) && !c->wide && c->busy_nr == 0 && read_note(t, c)) {
 		if (c->item_nr[ITEM_PRESENT] > 0)
 			rc = ENOTEMPTY;
 		else if (c->complete && c->item_nr[ITEM_UNKNOWN] == 0)

@@ -6,6 +6,7 @@
 enum {
 	MISSES_MIN = 2,      /* one lookup is cheaper than a delegation */
 	PART_MISSES_MIN = 6, /* more than a stat and an rmdir of a directory make */
+	GROUPS_PER_MISS = 4, /* of an extension, which are asked in one round trip */
 	REFUSED_MS = 1000,
 	YOUNG_MS = 500,
 	FAILED_MS = 5000,
@@ -106,9 +107,43 @@ deleg_leave(struct delegs *r, struct cached *c, bool lost)
 
 /* --- getting --- */
 
-static bool
-is_worth_asking(struct delegs *r, struct cached *c, enum want want, uint64_t key)
+/* One attempt to get a delegation. */
+struct asking {
+	struct slot s;
+	enum want want;
+	uint32_t kind;           /* enum get_kind */
+	daos_obj_id_t extension; /* or nil */
+	struct dc_deleg deleg;
+};
+
+static uint32_t
+kind_choose(const struct cached *c, const struct asking *a)
 {
+	if (a->want != WANT_WRITE)
+		return a->want >= WANT_EXTENSION ? GET_EXTENSION : GET_READ;
+	return (c != NULL && c->wide) || dir_is_widened(a->s.dir) ? GET_WRITE | GET_EXTENSION
+								  : GET_WRITE;
+}
+
+static bool
+extension_is_due(struct delegs *r, struct cached *c, const struct asking *a)
+{
+	const bool write = a->want == WANT_WRITE;
+
+	if (dir_group_nr(c->oid) != 1 || r->link_nr >= 2 * LINKS_MANY ||
+	    (write ? c->write || !log_may_grow(r)
+		   : c->state != DELEG_HELD || !deleg_lacks_groups(c)))
+		return false;
+	return a->want == WANT_LISTING || (!write && c->group_versions != NULL && c->complete) ||
+	       ++c->extension_miss_nr >=
+		   (write ? 0 : MISSES_MIN) + dir_group_nr(a->extension) / GROUPS_PER_MISS;
+}
+
+static bool
+is_worth_asking(struct delegs *r, struct cached *c, const struct asking *a)
+{
+	const enum want want = a->want;
+	const uint64_t key = a->deleg.key;
 	bool write = want == WANT_WRITE;
 	uint64_t now_ns = mono_ns();
 
@@ -117,9 +152,12 @@ is_worth_asking(struct delegs *r, struct cached *c, enum want want, uint64_t key
 		return false;
 	if (want == WANT_FILE)
 		return (c->state == DELEG_NONE || (c->files >> key & 1) == 0) &&
-		       (now_ns >= c->retry_ns[0] || (c->refused >> key & 1) == 0);
-	if ((c->state == DELEG_HELD && (!write || c->write)) || now_ns < c->retry_ns[write] ||
-	    (write && (c->wide || !log_may_grow(r))))
+		       (now_ns >= c->retry_ns[GET_READ] || (c->refused >> key & 1) == 0);
+	if (now_ns < c->retry_ns[a->kind])
+		return false;
+	if ((a->kind & GET_EXTENSION) != 0)
+		return extension_is_due(r, c, a);
+	if ((c->state == DELEG_HELD && (!write || c->write)) || (write && !log_may_grow(r)))
 		return false;
 	if (want == WANT_PART)
 		return r->link_nr < LINKS_MANY && ++c->miss_nr >= PART_MISSES_MIN;
@@ -128,6 +166,17 @@ is_worth_asking(struct delegs *r, struct cached *c, enum want want, uint64_t key
 	if (want == WANT_TIME)
 		return r->link_nr < LINKS_MANY;
 	return want == WANT_NAME && ++c->miss_nr >= MISSES_MIN;
+}
+
+/* A rollback ends all sessions, and changes files without their delegations. */
+void
+delegs_session_set(struct delegs *r, uint64_t session)
+{
+	if (r->session != 0 && r->session != session) {
+		table_outdate(r);
+		r->report = (struct report){0};
+	}
+	r->session = session;
 }
 
 /* A mount has the delegations of one session at a time. Delayed changes need one that is alive. */
@@ -139,14 +188,8 @@ session_choose(struct delegs *r, bool write, uint64_t *session)
 	if (*session == 0 || write || dc_session_ended(r->dfs->coh, *session, false))
 		rc = dc_holder_get(r->dfs->coh, session);
 	delegs_lock(r);
-	if (rc == 0 && (r->session == 0 || (r->deleg_nr == 0 && r->getting_nr == 1 && !r->first))) {
-		/* A rollback ends all sessions, and changes files without their delegations. */
-		if (r->session != 0 && r->session != *session) {
-			table_outdate(r);
-			r->report = (struct report){0};
-		}
-		r->session = *session;
-	}
+	if (rc == 0 && (r->session == 0 || (r->deleg_nr == 0 && r->getting_nr == 1 && !r->first)))
+		delegs_session_set(r, *session);
 	if (rc != 0 && rc != -DER_OP_CANCELED)
 		r->retry_ns = mono_ns() + REFUSED_MS * MS_NS;
 	if (rc == 0 && r->session != *session)
@@ -184,9 +227,9 @@ granted(struct delegs *r, struct cached *c, const struct dc_deleg *deleg, uint64
 }
 
 static void
-refused(struct cached *c, const struct dc_deleg *deleg, int rc)
+refused(struct cached *c, const struct dc_deleg *deleg, uint32_t kind, int rc)
 {
-	uint64_t now_ns = mono_ns(), *retry_ns = &c->retry_ns[(deleg->flags & DELEG_WRITE) != 0];
+	uint64_t now_ns = mono_ns(), *retry_ns = &c->retry_ns[kind];
 	uint64_t bit = 1ULL << deleg->key % 64; /* the key of a part is a hash */
 
 	c->refused = rc != -DER_BUSY ? UINT64_MAX : now_ns < *retry_ns ? c->refused | bit : bit;
@@ -196,8 +239,8 @@ refused(struct cached *c, const struct dc_deleg *deleg, int rc)
 
 /* Returns whether the mount has the delegation now. */
 static bool
-answer_note(struct delegs *r, struct cached *c, const struct dc_deleg *deleg, uint64_t sent_ns,
-	    int rc)
+answer_note(struct delegs *r, struct cached *c, const struct dc_deleg *deleg, uint32_t kind,
+	    uint64_t sent_ns, int rc)
 {
 	bool write = (deleg->flags & DELEG_WRITE) != 0;
 	uint64_t lease_ns = (deleg->flags & DELEG_BRIEF) != 0 ? BRIEF_NS : LEASE_NS;
@@ -212,12 +255,12 @@ answer_note(struct delegs *r, struct cached *c, const struct dc_deleg *deleg, ui
 		c->write |= write;
 		c->grant = deleg->grant;
 	}
-	if (!stakes_add(r, c, deleg))
+	if (!stakes_add(r, c, c->oid, deleg))
 		rc = -DER_NOMEM;
 	if (rc == 0)
 		granted(r, c, deleg, until_ns);
 	else
-		refused(c, deleg, rc);
+		refused(c, deleg, kind, rc);
 	if (c->recalled || (rc != 0 && deleg->target_nr > 0))
 		deleg_leave(r, c, false);
 	c->recalled = false;
@@ -239,7 +282,7 @@ further_note(struct delegs *r, const struct dc_deleg *first, uint64_t sent_ns, i
 
 		deleg.version = first->further->v[i].grant;
 		if (rc == 0 ? (first->further_granted >> i & 1) != 0 : first->target_nr > 0) {
-			answer_note(r, c, &deleg, sent_ns, rc);
+			answer_note(r, c, &deleg, GET_READ, sent_ns, rc);
 			continue;
 		}
 		c->getting = c->recalled = false;
@@ -253,78 +296,110 @@ delegs_user(const struct delegs *r)
 	return dfs_delegates(r->dfs) ? dfs_user(r->dfs) : 0;
 }
 
+/* Send the GETs. Returns whether the mount has the delegation, and with the lock. */
 static bool
-obtain(struct slot s, enum want want, uint64_t key)
+ask_and_lock(struct delegs *r, struct cached *c, struct asking *a)
 {
-	struct delegs *r = s.dfs->delegs;
+	struct dc_deleg deleg = a->deleg;
 	struct deleg_list further = {0};
-	struct dc_deleg deleg = {.further = &further,
-				 .flags = want == WANT_WRITE ? DELEG_WRITE : 0,
-				 .user = delegs_user(r),
-				 .name = deleg_possible(s.oid) && deleg_is_super(s.oid) ? ROOT_NAME
-											: NULL,
-				 .key = key};
-	daos_obj_id_t id = s.oid;
+	struct extension_get *groups = NULL;
+	bool extends = (a->kind & GET_EXTENSION) != 0;
+	int rc = session_choose(r, a->want == WANT_WRITE, &deleg.session);
 	uint64_t sent_ns;
-	struct cached *c;
-	uint32_t tenure;
-	bool has;
-	int rc;
 
-	if (dc_job_self() == NULL || (want == WANT_WRITE && dir_is_widened(s.dir)))
-		return false;
-	if (want == WANT_PART) {
-		id = deleg_part_id(s.oid, s.key, strlen(s.key));
-		deleg.flags = DELEG_PART;
-		deleg.key = id.lo;
-		deleg.name = s.key[0] != '\0' && strcmp(s.key, ".") != 0 ? s.key : NULL;
-		s.oid = deleg.name != NULL ? slot_object(s) : s.oid;
-	}
-	if (want == WANT_WRITE)
-		older_room_check(r);
+	if (rc == 0 && extends)
+		rc = extension_learn(r, c, a->s.dir, &a->extension);
+	deleg.further = &further;
 	delegs_lock(r);
-	c = cached_find(r, id, want != WANT_KNOWN);
-	has = is_worth_asking(r, c, want, key);
-	if (has && s.dfs->epoch != 0) {
-		tenure_begin(r, c);
-	} else if (has) {
-		c->getting = true;
-		r->getting_nr++;
-		deleg.session = r->session;
-		deleg.grant = ++r->grant;
-		deleg.version = c->version;
-		c->group_nr = dir_group_nr(s.oid);
-		if (want == WANT_FILE && c->state == DELEG_NONE && r->link_nr >= LINKS_MANY)
-			deleg.flags = DELEG_BRIEF;
-	}
-	table_trim(r);
-	delegs_unlock(r);
-	if (!has || s.dfs->epoch != 0)
-		return has;
-
-	rc = session_choose(r, want == WANT_WRITE, &deleg.session);
-	delegs_lock(r);
-	if (rc == 0 && deleg.flags == 0 && deleg.user != 0)
+	if (rc == 0 && deleg.flags == 0 && deleg.user != 0 && !extends)
 		regain_choose(r, c, &further);
 	if (further.nr > 0) /* above that of any release of them */
 		deleg.grant = ++r->grant;
 	delegs_unlock(r);
 	sent_ns = mono_ns();
 	if (rc == 0)
-		rc = dc_right_get(s.dfs->coh, s.oid, &deleg);
+		rc = dc_right_get(r->dfs->coh, a->s.oid, &deleg);
+	extends &= rc == 0;
+	if (extends)
+		groups = extension_ask(r, c, a->extension, &deleg);
 	if (deleg.flags == DELEG_BRIEF)
 		deleg.target_nr = 0;
 	delegs_lock(r);
 	r->map_ver = max(r->map_ver, deleg.map_ver);
 	if (rc == 0 && !report_holding(r))
 		r->retry_ns = mono_ns() + REFUSED_MS * MS_NS;
+	if (extends)
+		rc = extension_note(r, c, groups, &deleg, rc);
 	if (rc == 0 && deleg.unchanged)
 		regain_count(r);
 	further_note(r, &deleg, sent_ns, rc);
-	has = answer_note(r, c, &deleg, sent_ns, rc);
+	return answer_note(r, c, &deleg, a->kind, sent_ns, rc);
+}
+
+static bool
+obtain(struct slot s, enum want want, uint64_t key)
+{
+	struct delegs *r = s.dfs->delegs;
+	struct asking a = {
+	    .s = s,
+	    .want = want,
+	    .deleg = {.flags = want == WANT_WRITE ? DELEG_WRITE : 0,
+		      .user = delegs_user(r),
+		      .name = deleg_possible(s.oid) && deleg_is_super(s.oid) ? ROOT_NAME : NULL,
+		      .key = key}};
+	daos_obj_id_t id = s.oid;
+	struct dfs_inode *dir;
+	struct cached *c;
+	uint32_t tenure;
+	bool has;
+	int rc;
+
+	if (dc_job_self() == NULL)
+		return false;
+	if (want == WANT_PART) {
+		id = deleg_part_id(s.oid, s.key, strlen(s.key));
+		a.deleg.flags = DELEG_PART;
+		a.deleg.key = id.lo;
+		a.deleg.name = s.key[0] != '\0' && strcmp(s.key, ".") != 0 ? s.key : NULL;
+		a.s.oid = a.deleg.name != NULL ? slot_object(s) : s.oid;
+	}
+	if (want == WANT_WRITE)
+		older_room_check(r);
+	if (want == WANT_WRITE || want == WANT_EXTENSION)
+		a.extension = extension_known(s.dir);
+	delegs_lock(r);
+	c = cached_find(r, id, want != WANT_KNOWN);
+	a.kind = kind_choose(c, &a);
+	has = is_worth_asking(r, c, &a);
+	if (has && s.dfs->epoch != 0) {
+		tenure_begin(r, c);
+	} else if (has) {
+		c->getting = true;
+		r->getting_nr++;
+		a.deleg.session = r->session;
+		a.deleg.grant = ++r->grant;
+		a.deleg.version = c->version;
+		c->group_nr = dir_group_nr(a.s.oid);
+		if (want == WANT_FILE && c->state == DELEG_NONE && r->link_nr >= LINKS_MANY)
+			a.deleg.flags = DELEG_BRIEF;
+		if (a.kind == (GET_WRITE | GET_EXTENSION))
+			a.deleg.flags |= DELEG_ALL_GROUPS;
+	}
+	table_trim(r);
+	delegs_unlock(r);
+	if (!has || s.dfs->epoch != 0)
+		return has;
+
+	dir = (a.kind & GET_EXTENSION) != 0 ? inode_ref(s.dir) : NULL;
+	has = ask_and_lock(r, c, &a);
+	if (has && c->extended == NULL) {
+		c->extended = dir;
+		dir = NULL;
+	}
 	tenure = c->tenure;
 	c->pin_nr++;
 	delegs_unlock(r);
+	inode_put(s.dfs, dir);
 	jobs_start(r);
 
 	/* From now on nobody can remove the directory, but somebody may have before. */
@@ -339,7 +414,7 @@ obtain(struct slot s, enum want want, uint64_t key)
 bool
 deleg_obtain(struct slot s, enum want want)
 {
-	if (want == WANT_PART && (s.dir == NULL || !dc_dirs_enabled(s.dfs->coh)))
+	if (want >= WANT_PART && (s.dir == NULL || !dc_dirs_enabled(s.dfs->coh)))
 		return false;
 	return obtain(s, want, 0);
 }
@@ -375,7 +450,7 @@ give_way(struct delegs *r, daos_obj_id_t id)
 	c = cached_find(r, id, true);
 	holds = c != NULL && (c->getting || c->state != DELEG_NONE);
 	if (c != NULL) {
-		c->retry_ns[0] = max(c->retry_ns[0], mono_ns() + REFUSED_MS * MS_NS);
+		c->retry_ns[GET_READ] = max(c->retry_ns[GET_READ], mono_ns() + REFUSED_MS * MS_NS);
 		deleg_leave(r, c, false);
 	}
 	delegs_unlock(r);
@@ -415,25 +490,33 @@ claim_make(void *arg, uint32_t i)
 	struct dc_deleg deleg = {.user = delegs_user(r)};
 	uint64_t sent_ns = mono_ns();
 	int rc = -DER_BUSY;
-	bool needed, whole;
+	struct extension_get *groups = NULL;
+	daos_obj_id_t extension;
+	bool needed, extends, whole;
 
 	delegs_lock(r);
 	deleg.session = r->session;
 	deleg.grant = ++r->grant;
-	deleg.flags = DELEG_WRITE | c->claim;
 	needed = c->seq > r->stored_seq;
+	extends = needed && c->extended != NULL;
+	extension = c->extension;
+	deleg.flags = DELEG_WRITE | c->claim | (extends ? DELEG_ALL_GROUPS : 0);
 	c->getting = true;
 	r->getting_nr++;
 	delegs_unlock(r);
 	if (needed)
 		rc = dc_right_get(r->dfs->coh, c->oid, &deleg);
+	if (extends)
+		groups = extension_ask(r, c, extension, &deleg);
 	whole = dc_right_possible(r->dfs->coh, c->oid, true) &&
 		dc_map_version(r->dfs->coh) == deleg.map_ver;
 	delegs_lock(r);
 	c->getting = false;
 	r->getting_nr--;
 	c->grant = deleg.grant;
-	if (!stakes_add(r, c, &deleg))
+	if (extends)
+		rc = extension_note(r, c, groups, &deleg, rc);
+	if (!stakes_add(r, c, c->oid, &deleg))
 		rc = -DER_NOMEM;
 	if (c->claim == DELEG_NEW && rc == 0) {
 		c->version = deleg.version;
@@ -564,6 +647,7 @@ delegs_leave(struct delegs *r, bool write)
 void
 delegs_release(struct delegs *r, bool write)
 {
+	struct dfs_inode *extended[DELEG_LIST_MAX];
 	struct leaving l = {.dfs = r->dfs};
 
 	leaving_choose(r, &r->releasing[write], &l);
@@ -578,11 +662,15 @@ delegs_release(struct delegs *r, bool write)
 		list_del(&c->of_state);
 		c->state = DELEG_NONE;
 		c->write = c->writable = false;
-		c->until_ns = c->files = c->miss_nr = 0;
+		c->until_ns = c->files = c->miss_nr = c->extension_miss_nr = 0;
+		extended[i] = c->extended;
+		c->extended = NULL;
 		r->deleg_nr--;
 		if (c->version == 0 || c->removed)
 			cached_clear(r, c);
 		cached_tidy(r, c);
 	}
 	delegs_unlock(r);
+	for (uint32_t i = 0; i < l.nr; i++)
+		inode_put(r->dfs, extended[i]);
 }

@@ -77,17 +77,43 @@ links_follow_map(struct delegs *r)
 	}
 }
 
+static struct stake *
+stake_find(const struct cached *c, const struct link *l, daos_obj_id_t oid)
+{
+	struct list *pos;
+
+	list_for_each (pos, &c->stakes) {
+		struct stake *s = list_entry(pos, struct stake, of_cached);
+
+		if (s->link == l && same_oid(s->oid, oid))
+			return s;
+	}
+	return NULL;
+}
+
+/* The groups of an extension name its own id. */
+static struct cached *
+recalled_find(const struct link *l, daos_obj_id_t oid)
+{
+	struct cached *c = cached_find(l->delegs, oid, false);
+
+	if (c != NULL && (c->getting || c->state != DELEG_NONE))
+		return c;
+	c = oid_is_dir(oid) ? cached_find(l->delegs, dir_with_groups(oid, 1), false) : NULL;
+	return c != NULL && (c->getting || stake_find(c, l, oid) != NULL) ? c : NULL;
+}
+
 /* What is left in the list are delegations that the mount does not know of. */
 static void
-recalls_leave(struct delegs *r, struct deleg_list *list)
+recalls_leave(const struct link *l, struct deleg_list *list)
 {
 	uint32_t kept = 0;
 
 	for (uint32_t i = 0; i < list->nr; i++) {
-		struct cached *c = cached_find(r, list->v[i].oid, false);
+		struct cached *c = recalled_find(l, list->v[i].oid);
 
-		if (c != NULL && (c->getting || c->state != DELEG_NONE))
-			deleg_leave(r, c, false);
+		if (c != NULL)
+			deleg_leave(l->delegs, c, false);
 		else
 			list->v[kept++] = list->v[i];
 	}
@@ -104,7 +130,7 @@ link_renew(struct link *l, bool waits, uint32_t map_ver)
 	int rc = dc_rights_wait(r->dfs->coh, l->session, l->target, !waits, &map_ver, &rep);
 
 	delegs_lock(r);
-	recalls_leave(r, &rep.recalled);
+	recalls_leave(l, &rep.recalled);
 	if (rc != 0 || l->era != rep.era)
 		l->until_ns = 0;
 	l->era = rep.era;
@@ -194,29 +220,27 @@ link_get(struct delegs *r, uint64_t session, struct dc_deleg_target target)
 }
 
 static struct stake *
-stake_get(struct cached *c, struct link *l)
+stake_get(struct cached *c, struct link *l, daos_obj_id_t oid)
 {
-	struct stake *s;
-	struct list *pos;
+	struct stake *s = stake_find(c, l, oid);
 
-	list_for_each (pos, &c->stakes)
-		if ((s = list_entry(pos, struct stake, of_cached))->link == l)
-			return s;
+	if (s != NULL)
+		return s;
 	s = malloc(sizeof(*s));
 	if (s == NULL)
 		return NULL;
-	*s = (struct stake){.cached = c, .link = l};
+	*s = (struct stake){.cached = c, .link = l, .oid = oid};
 	list_push_back(&c->stakes, &s->of_cached);
 	list_push_back(&l->stakes, &s->of_link);
 	return s;
 }
 
 bool
-stakes_add(struct delegs *r, struct cached *c, const struct dc_deleg *deleg)
+stakes_add(struct delegs *r, struct cached *c, daos_obj_id_t oid, const struct dc_deleg *deleg)
 {
 	for (uint32_t i = 0; i < deleg->target_nr; i++) {
 		struct link *l = link_get(r, deleg->session, deleg->targets[i]);
-		struct stake *s = l != NULL ? stake_get(c, l) : NULL;
+		struct stake *s = l != NULL ? stake_get(c, l, oid) : NULL;
 
 		if (s == NULL)
 			return false;
@@ -247,9 +271,9 @@ stakes_take(const struct releasing *rel, struct deleg_list *list, bool *ret_writ
 			struct stake *s = list_entry(pos, struct stake, of_cached);
 
 			l = l != NULL ? l : s->link;
-			if (s->link != l)
+			if (s->link != l || list->nr == DELEG_LIST_MAX)
 				continue;
-			list->v[list->nr++] = (struct deleg_ref){rel->v[i]->oid, rel->v[i]->grant};
+			list->v[list->nr++] = (struct deleg_ref){s->oid, rel->v[i]->grant};
 			*ret_write |= rel->v[i]->write;
 			stake_free(s);
 		}

@@ -119,10 +119,13 @@ log_may_grow(const struct delegs *r)
 static bool
 change_reserve(struct delegs *r, uint64_t session, struct change *ch)
 {
+	const bool is_entry = ch->inode != NULL && oid_is_dir(ch->oid);
+	const daos_obj_id_t oid = is_entry ? slot_object(slot_in(ch->inode, ch->name)) : ch->oid;
+
 	ch->has_room =
-	    ch->has_room || room_take_slot(r->dfs->behind, session, ch->oid, ch->name,
-					   change_bytes(ch) - sizeof(*ch),
-					   ch->inserts && oid_is_dir(ch->oid), &ch->room);
+	    ch->has_room ||
+	    room_take_slot(r->dfs->behind, session, oid, ch->name, change_bytes(ch) - sizeof(*ch),
+			   ch->inserts && oid_is_dir(ch->oid), &ch->room);
 	return ch->has_room;
 }
 
@@ -201,6 +204,7 @@ change_apply(struct delegs *r, struct change *ch)
 	}
 	item = item_find(r, c, ch->name, false);
 	ch->inserts = item->state == ITEM_ABSENT;
+	ch->of_widened = c->extended != NULL;
 	item->seq = ch->seq;
 	item_change(r, item, ch);
 	if (ch->born)
@@ -265,7 +269,7 @@ log_adopt_session(dfs_t *dfs, uint64_t session)
 
 	delegs_lock(r);
 	if (r->deleg_nr == 0 && r->getting_nr == 0 && r->first == NULL)
-		r->session = session;
+		delegs_session_set(r, session);
 	adopted = r->session == session && log_may_grow(r);
 	delegs_unlock(r);
 	return adopted;

@@ -3,7 +3,7 @@
 
 enum {
 	PAGE_NR = 128,
-	LOAD_MAX = 8192,     /* names of a directory that are read ahead */
+	LOAD_MAX = 1 << 16,  /* names of a directory that are read ahead */
 	MISSES_PER_PAGE = 2, /* so reading ahead adds at most half to the requests */
 	BODY_CREDIT = 8,     /* lookups that also read the data, after one file was read */
 	AHEAD_NR = 16,       /* small files that are read together */
@@ -74,7 +74,8 @@ item_read(struct delegs *r, struct slot s, struct entry_more *more, struct dfs_e
 	if (item != NULL && item->busy_nr > 0)
 		return DELEGS_MISS;
 	ret_probe->change_nr = holds ? c->change_nr : 0;
-	ret_probe->opens = holds && !c->wide;
+	ret_probe->lacks_groups = holds && deleg_lacks_groups(c);
+	ret_probe->opens = holds && !ret_probe->lacks_groups;
 	ret_probe->wants_body = holds && c->body_credit > 0;
 	/* Others reach an inode outside the directories only through one of them. */
 	if (!oid_is_dir(s.oid) && delayed)
@@ -83,7 +84,7 @@ item_read(struct delegs *r, struct slot s, struct entry_more *more, struct dfs_e
 		return ENOENT;
 	if (!holds)
 		return ret_probe->seq == 0 ? part_read(r, s, more, ret_e, ret_probe) : DELEGS_MISS;
-	if (c->wide && s.note != NULL && (s.note->m.flags & NOTE_OPENS) != 0)
+	if (!ret_probe->opens && s.note != NULL && (s.note->m.flags & NOTE_OPENS) != 0)
 		return DELEGS_MISS;
 	return item != NULL ? item_give(item, more, ret_e) : c->complete ? ENOENT : DELEGS_MISS;
 }
@@ -130,8 +131,8 @@ page_load(struct delegs *r, struct slot s)
 
 	delegs_lock(r);
 	c = cached_find(r, s.oid, false);
-	if (oid_is_dir(s.oid) && deleg_holds(r, c) && !c->complete && !c->loading && !c->wide &&
-	    c->item_nr[ITEM_PRESENT] < LOAD_MAX)
+	if (oid_is_dir(s.oid) && deleg_holds(r, c) && !c->complete && !c->loading &&
+	    !deleg_lacks_groups(c) && c->item_nr[ITEM_PRESENT] < LOAD_MAX)
 		p = malloc(sizeof(*p));
 	if (p == NULL) {
 		delegs_unlock(r);
@@ -331,6 +332,8 @@ slot_read(struct delegs *r, struct slot s, struct entry_more *more, struct dfs_e
 	if (rc == DELEGS_MISS && probe.change_nr == 0 && slot_is_coverable(s.oid, s.key) &&
 	    deleg_obtain(s, WANT_NAME))
 		rc = lookup(r, s, more, ret_e, &probe, &loads);
+	if (rc == DELEGS_MISS && probe.lacks_groups && deleg_obtain(s, WANT_EXTENSION))
+		rc = lookup(r, s, more, ret_e, &probe, &loads);
 	if (rc == DELEGS_MISS && loads && page_load(r, s))
 		rc = lookup(r, s, more, ret_e, &probe, &loads);
 	if (rc == DELEGS_MISS && probe.opens && more != NULL && more->body != NULL &&
@@ -354,7 +357,7 @@ whole_find(struct delegs *r, const struct dfs_inode *dir)
 {
 	struct cached *c = cached_find(r, dir->oid, false);
 
-	if (!deleg_holds(r, c))
+	if (!deleg_holds(r, c) || deleg_lacks_groups(c))
 		return NULL;
 	cached_use(r, c);
 	return c->complete && c->busy_nr == 0 && c->item_nr[ITEM_UNKNOWN] == 0 ? c : NULL;
@@ -399,6 +402,7 @@ dfs_listing_get(dfs_obj_t *dir)
 	if (r == NULL)
 		return NULL;
 	deleg_obtain(s, WANT_ALL);
+	deleg_obtain(s, WANT_LISTING);
 	while (page_load(r, s))
 		;
 	delegs_lock(r);

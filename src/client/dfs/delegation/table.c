@@ -3,7 +3,7 @@
 
 #include "client/dfs/mount/mount.h"
 
-enum { CACHE_BYTES = 96 << 20, ITEMS_MAX = 1 << 15, TRIM_STEPS = 64 };
+enum { CACHE_BYTES = 96 << 20, TRIMMED_BYTES = 84 << 20, ITEMS_MAX = 1 << 18, TRIM_STEPS = 64 };
 
 uint64_t
 slot_hash(daos_obj_id_t oid, const char *name)
@@ -239,6 +239,7 @@ cached_free(struct delegs *r, struct cached *c)
 	list_del(&c->of_state);
 	r->bytes -= sizeof(*c);
 	free(c->anchor);
+	free(c->group_versions);
 	free(c);
 }
 
@@ -259,7 +260,24 @@ table_outdate(struct delegs *r)
 
 		cached_clear(r, c);
 		c->version = c->until_ns = 0;
+		c->wide = false;
+		c->extension = (daos_obj_id_t){0};
 	}
+}
+
+/* A large directory gives up the data of files first, because each create would cost a lookup
+ * without its names. Returns whether that has made enough room. */
+static bool
+bodies_drop(struct delegs *r, struct cached *c)
+{
+	for (struct list *pos = c->items.next; pos != &c->items && r->bytes > TRIMMED_BYTES;
+	     pos = pos->next) {
+		struct item *item = list_entry(pos, struct item, link);
+
+		if (item->seq <= r->stored_seq)
+			blob_assign(r, &item->body, NULL);
+	}
+	return r->bytes <= TRIMMED_BYTES;
 }
 
 void
@@ -270,7 +288,8 @@ table_trim(struct delegs *r)
 
 		list_del(&c->by_use);
 		list_push_back(&r->by_use, &c->by_use);
-		cached_clear(r, c);
+		if (!bodies_drop(r, c))
+			cached_clear(r, c);
 		if (is_idle(r, c))
 			cached_free(r, c);
 	}

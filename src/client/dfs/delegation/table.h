@@ -50,6 +50,9 @@ struct item {
 
 enum tenure { DELEG_NONE, DELEG_HELD, DELEG_LEAVING };
 
+/* What a GET asks for, as bits. A refusal of one kind does not hold up the others. */
+enum get_kind { GET_READ = 0, GET_WRITE = 1, GET_EXTENSION = 2, GET_KIND_NR = 4 };
+
 /* An object that has items, a part of a directory, or a home. Of the objects, only a directory and
  * the superblock can have a delegation. */
 struct cached {
@@ -81,6 +84,14 @@ struct cached {
 	uint32_t group_nr;       /* a part: of the object that has granted it */
 	uint32_t subdir_nr;      /* the part ".", if it is complete */
 
+	/* A widened directory (extension.c): */
+	daos_obj_id_t extension;    /* nil until its groups have granted a delegation */
+	uint64_t *group_versions;   /* that they gave for the items */
+	uint32_t extension_miss_nr; /* requests that their delegations could have spared */
+	/* The directory's inode, while the tenure covers the extension. The reference keeps the
+	 * layout known. */
+	struct dfs_inode *extended;
+
 	uint8_t state; /* enum tenure */
 	bool getting, recalled;
 	bool draining; /* it has to be given up, but the host or the log may still rely on it */
@@ -91,8 +102,8 @@ struct cached {
 	uint32_t tenure;
 	uint64_t claim_seq; /* the changes from this one on need the claim */
 	uint64_t grant, used_ns;
-	uint64_t until_ns;    /* of the last GET; without a tenure, that of a brief delegation */
-	uint64_t retry_ns[2]; /* by write */
+	uint64_t until_ns; /* of the last GET; without a tenure, that of a brief delegation */
+	uint64_t retry_ns[GET_KIND_NR];
 	struct list stakes;
 	struct delay *delay; /* a home that stands for this; it is held until that has ended */
 };
@@ -102,6 +113,7 @@ struct stake {
 	struct list of_cached, of_link;
 	struct cached *cached;
 	struct link *link;
+	daos_obj_id_t oid; /* of the cached object, or of its extension */
 	uint64_t era, since_ns;
 };
 
@@ -127,10 +139,11 @@ struct change {
 	uint64_t seq, made_ns;
 	const struct obj_caller *caller; /* may be NULL */
 	uint8_t kind;
-	bool born;    /* a new file or directory */
-	bool of_file; /* the slot has no directory, before or afterwards */
-	bool inserts; /* the slot was empty */
-	bool marks;   /* a change of the servers: it has made its item busy */
+	bool born;       /* a new file or directory */
+	bool of_file;    /* the slot has no directory, before or afterwards */
+	bool inserts;    /* the slot was empty */
+	bool of_widened; /* it was delayed in a widened directory */
+	bool marks;      /* a change of the servers: it has made its item busy */
 	daos_obj_id_t oid;
 	struct dfs_inode
 	    *inode;         /* counted: the slot's directory or NULL; the file of CHANGE_DATA */
@@ -249,6 +262,13 @@ oid_is_dir(daos_obj_id_t oid)
 	return deleg_possible(oid) && !deleg_is_super(oid);
 }
 
+/* Does only the first of the directory's groups know of the delegation? */
+static inline bool
+deleg_lacks_groups(const struct cached *c)
+{
+	return c->wide && c->extended == NULL;
+}
+
 /* --- table.c; all but the first four with the lock --- */
 
 uint64_t slot_hash(daos_obj_id_t oid, const char *name);
@@ -285,8 +305,22 @@ void table_free(struct delegs *r);
 
 /* --- hold.c --- */
 
-enum want { WANT_KNOWN, WANT_NAME, WANT_TIME, WANT_ALL, WANT_WRITE, WANT_FILE, WANT_PART };
+enum want {
+	WANT_KNOWN,
+	WANT_NAME,
+	WANT_TIME,
+	WANT_ALL,
+	WANT_WRITE,
+	WANT_FILE,
+	WANT_PART,
+	/* These extend the read delegation of a widened directory: after some misses, and at once.
+	 */
+	WANT_EXTENSION,
+	WANT_LISTING,
+};
 
+/* With the lock: use this session from now on. The mount must hold nothing of another one. */
+void delegs_session_set(struct delegs *r, uint64_t session);
 /* For dc_deleg.user. */
 uint64_t delegs_user(const struct delegs *r);
 /* Get a delegation of the slot's object if that is worth a request. True: there is a new one. */
@@ -307,6 +341,23 @@ void claims_make(struct delegs *r);
  * second, whose requests the targets may hold up until the mount has reported. */
 void delegs_leave(struct delegs *r, bool write);
 void delegs_release(struct delegs *r, bool write);
+
+/* --- extension.c; the results are DER codes --- */
+
+struct extension_get;
+
+/* Returns the id of the directory's extension. It is nil if the mount knows of none. */
+daos_obj_id_t extension_known(const struct dfs_inode *dir);
+/* Make sure of that id, and of the layout. -DER_BUSY: the directory has not widened. */
+int extension_learn(struct delegs *r, const struct cached *c, struct dfs_inode *dir,
+		    daos_obj_id_t *ret_oid);
+/* Send the GET of the base to every group of the extension oid. NULL: no memory. */
+struct extension_get *extension_ask(struct delegs *r, const struct cached *c, daos_obj_id_t oid,
+				    const struct dc_deleg *base);
+/* With the lock: add the groups' answers to that of the base, whose result is rc, and free g.
+ * Returns the result of all. */
+int extension_note(struct delegs *r, struct cached *c, struct extension_get *g,
+		   struct dc_deleg *base, int rc);
 
 /* --- regain.c; with the lock --- */
 
@@ -329,7 +380,8 @@ void report_job(struct delegs *r);
 /* --- link.c --- */
 
 /* With the lock. False: no memory. */
-bool stakes_add(struct delegs *r, struct cached *c, const struct dc_deleg *deleg);
+bool stakes_add(struct delegs *r, struct cached *c, daos_obj_id_t oid,
+		const struct dc_deleg *deleg);
 /* With the lock: give up what the targets have granted that are down in a new pool map. */
 void links_follow_map(struct delegs *r);
 /* Tell the targets of these objects, and remove their stakes. */
@@ -350,6 +402,7 @@ struct probe {
 	uint64_t change_nr; /* not 0: a delegation covers the answer */
 	daos_obj_id_t of;   /* the cached object that has the item */
 	bool opens;         /* that delegation includes the open one */
+	bool lacks_groups;  /* deleg_lacks_groups() */
 	bool wants_body;
 };
 

@@ -18,7 +18,7 @@ others_may_have_open(dfs_t *dfs, struct dfs_inode *inode)
 
 	if ((inode_entry(inode).flags & E_OPENED) != 0 || place_last(dfs, inode, &p) != 0)
 		return true;
-	call.oid = p.slot.oid;
+	call.oid = slot_object(p.slot);
 	call.name = p.key;
 	rc = dc_deleg_call(dfs->coh, &call);
 	place_put(dfs, &p);

@@ -202,13 +202,15 @@ layout_create(struct dfs_inode *dir, struct layout_df *record, struct dir_layout
 int
 layout_read(struct dfs_inode *dir, daos_handle_t th, struct dir_layout **ret_layout)
 {
+	const bool was_widened = dir_is_widened(dir);
 	struct layout_df *record;
 	int rc = record_fetch(dir->dfs, th, dir->oid, &record);
 
 	*ret_layout = NULL;
 	if (record != NULL)
 		rc = layout_create(dir, record, ret_layout);
-	if (rc == 0 && daos_handle_is_inval(th))
+	/* A read that a widening has overtaken must not make the mount forget the layout. */
+	if (rc == 0 && daos_handle_is_inval(th) && (*ret_layout != NULL || was_widened))
 		layout_remember(dir, *ret_layout);
 	return rc;
 }

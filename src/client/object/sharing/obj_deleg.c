@@ -122,12 +122,16 @@ call_run(struct call *c)
 /* --- getting --- */
 
 static bool
-shape_fits(const struct obj *obj, daos_obj_id_t oid, bool write)
+shape_fits(const struct obj *obj, daos_obj_id_t oid, uint8_t flags)
 {
 	const struct oclass_shape *shape = &obj->shape;
-	bool may_be_wide = !write && deleg_possible(oid) &&
-			   (pool_features(obj->cont->pool) & FEAT_DIRECTORIES) != 0;
+	const uint64_t features = pool_features(obj->cont->pool);
+	const bool write = (flags & DELEG_WRITE) != 0, asks_all = (flags & DELEG_ALL_GROUPS) != 0;
+	bool may_be_wide =
+	    (!write || asks_all) && deleg_possible(oid) && (features & FEAT_DIRECTORIES) != 0;
 
+	if (asks_all && (features & FEAT_WIDE_DELEGATIONS) == 0)
+		return false;
 	return (deleg_possible(oid) || (deleg_is_home(oid) && !write)) &&
 	       !oclass_is_ec(daos_obj_id2class(oid)) && (shape->group_nr == 1 || may_be_wide) &&
 	       (!write || shape->group_size <= DELEG_MEMBERS_MAX);
@@ -193,7 +197,7 @@ members_choose(struct getting *g)
 	const struct call *c = &g->call;
 	uint32_t most = (deleg->flags & DELEG_WRITE) != 0 ? DELEG_MEMBERS_MAX : 1, nr = 0;
 	bool optional = (deleg->flags & (DELEG_NEW | DELEG_RECLAIM)) == 0;
-	uint32_t group = 0;
+	uint32_t group = deleg->group;
 	daos_key_t dkey;
 
 	if (deleg->name != NULL) {
@@ -227,8 +231,7 @@ get_fn(struct call *c)
 	struct getting *g = container_of(c, struct getting, call);
 	struct dc_deleg *deleg = g->deleg;
 	uint32_t kept = 0;
-	int rc = shape_fits(c->obj, c->oid, (deleg->flags & DELEG_WRITE) != 0) ? members_choose(g)
-									       : -DER_NOSYS;
+	int rc = shape_fits(c->obj, c->oid, deleg->flags) ? members_choose(g) : -DER_NOSYS;
 
 	g->rc = 0;
 	deleg->map_ver = c->map_ver;
@@ -286,7 +289,7 @@ dc_right_possible(daos_handle_t coh, daos_obj_id_t oid, bool write)
 	if (cont == NULL)
 		return false;
 	if (obj_open_any(cont, oid, DAOS_OO_RO, &obj) == 0) {
-		fits = shape_fits(obj, oid, write) && (!write || is_whole(obj));
+		fits = shape_fits(obj, oid, write ? DELEG_WRITE : 0) && (!write || is_whole(obj));
 		obj_unref(obj);
 	}
 	cont_hdl_put(client, coh);

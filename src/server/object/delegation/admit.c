@@ -142,9 +142,13 @@ conflicts_recall(const struct access *a, struct record *r)
 	struct deleg *found = NULL;
 	struct list *pos, *next;
 
-	visit_note(&r->uses, a->head->holder, now_ns);
-	if (a->change)
-		visit_note(&r->changes, a->head->holder, now_ns);
+	if (a->head->dir.widener != 0) {
+		r->widening_ns = now_ns;
+	} else {
+		visit_note(&r->uses, a->head->holder, now_ns);
+		if (a->change)
+			visit_note(&r->changes, a->head->holder, now_ns);
+	}
 	list_for_each_safe (pos, next, &r->delegs) {
 		struct deleg *deleg = list_entry(pos, struct deleg, of_record);
 

@@ -70,6 +70,9 @@ may_grant(struct call *c, struct record *r, uint64_t unknown, uint64_t now_ns)
 		return true;
 	if ((c->m.flags & DELEG_RECLAIM) != 0)
 		return (own != NULL && own->write) || (unknown & SESSION_MAY_DELAY) != 0;
+	/* A caller that knows of the extension cannot hold up the widening any more. */
+	if (is_within(now_ns, r->widening_ns, QUIET_MS) && (c->m.flags & DELEG_ALL_GROUPS) == 0)
+		return false;
 	return may_add(c, own) && (unknown & (write ? SESSION_KINDS : SESSION_MAY_DELAY)) == 0 &&
 	       !(r->asked && others_lately(write ? &r->uses : &r->changes, c->session, now_ns));
 }
@@ -143,17 +146,21 @@ grant_confirm(struct call *c, bool of_all_groups)
 static int co_fn
 dir_get(struct call *c, struct record *r, uint64_t unknown, uint64_t now_ns)
 {
+	const bool asks_all = (c->m.flags & DELEG_ALL_GROUPS) != 0;
 	int rc = 0;
 
 	if (may_grant(c, r, unknown, now_ns))
 		grant(c, r, UINT64_MAX, now_ns);
+	/* The base does not see the delayed changes of the extension, which outdate all copies. */
+	if (asks_all && (c->rep.flags & DELEG_GRANTED) != 0)
+		record_changed(&c->svc->delegs, r, c->session);
 	r->asked = true;
 	visit_note(&r->uses, c->session, now_ns);
 	if ((r->file_nr[FILE_OPEN] > 0 && r->opener != c->m.user) || opens_unknown(c->svc, c->cont))
 		c->rep.flags |= DELEG_OPENED;
 	if ((c->rep.flags & (DELEG_GRANTED | DELEG_UNCHANGED)) == DELEG_GRANTED &&
 	    (c->m.flags & (DELEG_NEW | DELEG_RECLAIM)) == 0)
-		rc = grant_confirm(c, !deleg_is_super(c->m.head.oid));
+		rc = grant_confirm(c, !asks_all && !deleg_is_super(c->m.head.oid));
 	c->rep.time_ns =
 	    record_time(record_of(c->svc, c->cont, c->m.head.oid, false), xs_now_ns(c->svc->xs));
 	return rc;

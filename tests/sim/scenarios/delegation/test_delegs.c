@@ -62,6 +62,21 @@ roll(struct site *s, uint64_t below)
 
 /* --- the site --- */
 
+/* The names that the nodes use then go to the extension, except for one file. */
+static void
+dir_widen_now(dfs_t *dfs, dfs_obj_t *dir)
+{
+	daos_obj_id_t extension;
+
+	dfs->widen_names = 1;
+	OK(dfs_mkdir(dfs, dir, "1", 0755, 0));
+	dfs->widen_names = 0;
+	OK(dfs_remove(dfs, dir, "1", false, NULL));
+	OK(dir_extension_read(dfs, dir->oid, &extension));
+	SC_CHECK(!daos_obj_id_is_nil(extension));
+}
+
+/* With even seeds the directories are widened. */
 static struct site *
 site_open(uint64_t seed)
 {
@@ -86,6 +101,8 @@ site_open(uint64_t seed)
 		for (uint32_t k = 0; k < NODE_NR; k++)
 			OK(dfs_open(w->host.dfs, NULL, (char[]){(char)('a' + k), '\0'},
 				    S_IFDIR | 0755, O_RDWR | O_CREAT, 0, 0, NULL, &w->dirs[k]));
+		if (seed % 2 == 0)
+			dir_widen_now(w->host.dfs, w->dirs[i]);
 		host_delegate(&w->host, i < DELAYER_NR    ? HOST_ALL
 					: i < NODE_NR - 1 ? HOST_CACHES
 							  : HOST_PLAIN);
@@ -464,6 +481,7 @@ dead_reader(uint64_t seed)
 	uint32_t fetch_nr = 0;
 
 	OK(on(s, 3, replace_first));
+	sim_run_for(s->sc.sim, 8 * SC_SEC); /* a widened directory must have been quiet */
 	for (int i = 0; i < 3; i++)
 		OK(on(s, 2, check_of_last));
 	OK(on(s, 2, access_times_store)); /* of the first reads */
