@@ -262,6 +262,10 @@ test('sim_widen_many', test_sim_widen, args: ['race', 'renamed_while_changed'], 
   suite: ['sim', 'long'], timeout: 3600)
 test('sim_damaged_directory', executable('test_sim_damaged_directory', 'scenarios/directory/test_damaged.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep]), env: unperturbed, suite: 'sim')
+test_sim_widened = executable('test_sim_widened', 'scenarios/delegation/test_widened.c',
+  link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
+test('sim_widened', test_sim_widened, env: unperturbed, suite: ['sim'], timeout: sim_plain ? 120 : 600)
+test('sim_widened_many', test_sim_widened, env: long_run + {'SIM_RUNS': '100'}, suite: ['sim', 'long'], timeout: 3600)
 test_sim_behind = executable('test_sim_behind', 'scenarios/delegation/test_behind.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
 test('sim_behind', test_sim_behind, suite: ['sim', 'sanitized'], timeout: sim_plain ? 120 : 600)
@@ -276,7 +280,7 @@ scene_samples = {
   'heal': [test_sim_heal, ['power-cut', 'first-returns', 'one-stays-off', 'undecided', 'corrupt-source', 'flapping', 'roomless', 'refill', 'taken-back']],
   'fair': [test_sim_fair, ['deep', 'one-log']],
   'limits': [test_sim_limits, ['storm']],
-  'widen': [test_sim_widen, ['outdated', 'open_files']],
+  'widen': [test_sim_widen, ['outdated', 'open_files', 'renamed_while_written']],
 }
 foreach name, sample : scene_samples
   test('sim_' + name + '_sample', sample[0], args: sample[1], env: [unperturbed, 'SIM_RUNS=1'], suite: ['sim', 'bulk'], timeout: 300)

@@ -159,6 +159,7 @@ head_fill(const struct attempt *at, struct obj_head *head)
 	if (!r->change)
 		head->epoch = at->latest ? DAOS_EPOCH_MAX : tx_read_epoch(r->op, r->obj->cont);
 	head->view = r->op->tx != NULL && r->op->tx->view;
+	head->waits_since_ns = r->op->tx != NULL ? r->op->tx->waits_since_ns : 0;
 	head->flags = r->flags;
 	head->seen = r->seen;
 	head->dir = obj_dir_view(r->obj);

@@ -18,8 +18,9 @@ enum tx_kind {
 struct tx {
 	enum tx_kind kind;
 	struct client *client;
-	struct cont *cont; /* counted */
-	uint64_t epoch;    /* reads are done at it; 0: not known yet */
+	struct cont *cont;       /* counted */
+	uint64_t epoch;          /* reads are done at it; 0: not known yet */
+	uint64_t waits_since_ns; /* as in struct obj_head */
 	bool view; /* it only reads: engines are asked to keep what was there at the epoch */
 };
 

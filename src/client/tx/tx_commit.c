@@ -228,6 +228,7 @@ commit_build(struct obj_rpc *r, const struct obj_head *head, struct codec_wr *w)
 	if (proofs_outdated(cm))
 		return -DER_EP_OLD;
 	m.head.view = (cm->rw->flags & DC_TF_NO_HISTORY) == 0;
+	m.head.waits_since_ns = cm->rw->tx.waits_since_ns;
 	m.head.relies = (cm->rw->flags & DC_TF_RELIES) != 0;
 	r->data_bytes = cm->list.len;
 	cm->iov = (struct iovec){.iov_base = cm->list.base, .iov_len = cm->list.len};

@@ -12,12 +12,14 @@
 #include <daos_errno.h>
 
 #include "base/mem.h"
+#include "client/core/clock.h"
 #include "client/event/event.h"
 #include "client/lib/for_dfs.h"
 #include "client/lib/delegation.h"
 #include "client/tx/tx_rw.h"
+#include "proto/feature.h"
 
-enum { BACKOFF_MAX_MS = 64 };
+enum { BACKOFF_MAX_MS = 64, PRECEDENCE_RESTARTS = 3 };
 
 int
 tx_rw_allows(const struct tx *tx, bool change)
@@ -193,8 +195,13 @@ restart_fn(struct op *op, struct tx_rw *rw)
 	rw->tx.epoch = 0;
 	rw->state = TX_OPEN;
 	ms = rw->restart_nr < 6 ? 1ull << rw->restart_nr : BACKOFF_MAX_MS;
-	if (rw->restart_nr++ == 0)
+	if (rw->restart_nr++ == 0) {
+		rw->restarted_ns = client_time_ns(rw->tx.client);
 		return 0;
+	}
+	if (rw->restart_nr >= PRECEDENCE_RESTARTS && (rw->flags & DC_TF_NO_HISTORY) != 0 &&
+	    (pool_features(rw->tx.cont->pool) & FEAT_TX_PRECEDENCE) != 0)
+		rw->tx.waits_since_ns = rw->restarted_ns;
 	return op_sleep(op, env_rand_below(env, ms * 1000000ull));
 }
 

@@ -60,6 +60,7 @@ struct tx_rw {
 	uint32_t cursor_nr;
 	struct co_mutex first; /* held by the read that gets the epoch */
 	uint32_t restart_nr;
+	uint64_t restarted_ns; /* for the first time, by the system's clock */
 };
 
 /* The transaction that an operation is part of, or NULL. */

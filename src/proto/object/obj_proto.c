@@ -356,7 +356,7 @@ rd_sums(struct codec_rd *rd, struct obj_scratch *s, uint32_t iod_nr, struct obj_
 /* --- head --- */
 
 /* After the holder. */
-enum { HOLDER_RELIES = 1, HOLDER_NOTE = 2, HOLDER_DIR = 32, HOLDER_CALLER = 64 };
+enum { HOLDER_RELIES = 1, HOLDER_NOTE = 2, HOLDER_WAITS = 16, HOLDER_DIR = 32, HOLDER_CALLER = 64 };
 
 static void
 wr_note(struct codec_wr *w, const struct deleg_note *n)
@@ -426,7 +426,8 @@ wr_head(struct codec_wr *w, const struct obj_head *h)
 		bits |= HEAD_SEEN;
 	if (h->view)
 		bits |= HEAD_VIEW;
-	if (h->holder != 0 || h->note.user != 0 || h->caller.user != 0 || h->dir.generation != 0)
+	if (h->holder != 0 || h->note.user != 0 || h->caller.user != 0 || h->dir.generation != 0 ||
+	    h->waits_since_ns != 0)
 		bits |= HEAD_HOLDER;
 
 	codec_wr_u8(w, bits);
@@ -455,11 +456,14 @@ wr_head(struct codec_wr *w, const struct obj_head *h)
 		codec_wr_u64(w, h->holder);
 		codec_wr_u8(w, (h->relies ? HOLDER_RELIES : 0) |
 				   (h->note.user != 0 ? HOLDER_NOTE : 0) |
+				   (h->waits_since_ns != 0 ? HOLDER_WAITS : 0) |
 				   (h->dir.generation != 0 ? HOLDER_DIR : 0) |
 				   (h->caller.user != 0 ? HOLDER_CALLER : 0));
 	}
 	if (h->note.user != 0)
 		wr_note(w, &h->note);
+	if (h->waits_since_ns != 0)
+		codec_wr_u64(w, h->waits_since_ns);
 	if (h->dir.generation != 0) {
 		wr_var(w, h->dir.generation);
 		wr_var(w, h->dir.widener);
@@ -516,10 +520,13 @@ rd_head(struct codec_rd *rd, struct obj_head *ret_h)
 	}
 	if (bits & HEAD_HOLDER) {
 		h->holder = codec_rd_u64(rd);
-		bits = rd_bits(rd, HOLDER_RELIES | HOLDER_NOTE | HOLDER_DIR | HOLDER_CALLER);
+		bits = rd_bits(rd, HOLDER_RELIES | HOLDER_NOTE | HOLDER_WAITS | HOLDER_DIR |
+				       HOLDER_CALLER);
 		h->relies = (bits & HOLDER_RELIES) != 0;
 		if (bits & HOLDER_NOTE)
 			rd_note(rd, &h->note);
+		if ((bits & HOLDER_WAITS) && (h->waits_since_ns = codec_rd_u64(rd)) == 0)
+			codec_rd_fail(rd);
 		if (bits & HOLDER_DIR)
 			rd_dir(rd, &h->dir);
 		if (bits & HOLDER_CALLER)

@@ -105,6 +105,9 @@ struct obj_head {
 	struct dir_view dir;
 	uint64_t holder; /* the session whose rights this request does not recall, or 0 */
 	bool relies;     /* a commit of changes that were delayed under its rights */
+	/* Not 0: a read or the commit of a transaction that has been restarting since then, by the
+	 * system's clock. */
+	uint64_t waits_since_ns;
 	struct deleg_note note;
 	struct obj_caller caller; /* it counts only with CAP_CALLERS */
 	uint64_t client[2];       /* operation identity, 0 when not recorded */

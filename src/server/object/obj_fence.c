@@ -228,6 +228,8 @@ obj_read_begin(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *
 {
 	int rc = obj_read_now(svc, head);
 
+	if (rc == 0 && head->waits_since_ns != 0 && dkey != NULL)
+		obj_precedence_reserve(svc, cont, head, dkey);
 	if (rc == 0 && head->dir.widener != 0)
 		rc = cont_cap_may_write(svc->conts, head->cap_id) ? obj_dir_pause(svc, cont, head)
 								  : -DER_NO_PERM;

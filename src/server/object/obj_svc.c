@@ -216,6 +216,8 @@ begin(struct obj_svc *svc, struct rpc_in *in, const struct obj_head *head, uint6
 		rc = obj_atime_admit(cont);
 	if (rc == 0 && of_object && in->opc != OPC_TX_PREPARE && in->opc != OPC_OBJ_DELEG)
 		rc = obj_delegs_admit(svc, in, cont, head, head->oid, (rights & CAP_WRITE) != 0);
+	if (rc == 0 && of_object && (rights & CAP_WRITE) != 0)
+		rc = obj_precedence_admit(svc, cont, head, head->oid, frame->dkey);
 	return entered(svc, head, now_ns, rc, cont, ret_cont);
 }
 

@@ -438,6 +438,8 @@ change_admit(struct obj_svc *svc, const struct tx_list *l, struct rpc_in *in,
 
 	obj_changes_only(in, change_dkey(l, i));
 	rc = obj_delegs_admit(svc, in, cont, &l->m->head, oid, true);
+	if (rc == 0)
+		rc = obj_precedence_admit(svc, cont, &l->m->head, oid, change_dkey(l, i));
 	if (rc == 0 && punch == NULL)
 		rc = obj_dir_layout_admit(svc, in, cont, &l->m->head, &l->changes[i].rw);
 	if (rc == 0 && punch != NULL && !is_short_punch(l, i) &&

@@ -83,6 +83,15 @@ int co_fn obj_keep(struct obj_svc *svc, struct cont_shard *cont, const struct ob
 int co_fn obj_dir_apply(struct vos_cont *vos, const struct obj_head *head, uint64_t epoch,
 			struct vos_op op, const struct vos_order *order);
 
+/* --- precedence.c --- */
+
+/* Reserve the dkey for the transaction whose read has waits_since_ns. */
+void obj_precedence_reserve(struct obj_svc *svc, const struct cont_shard *cont,
+			    const struct obj_head *head, const daos_key_t *dkey);
+/* Check that a request may change the dkey, which may be NULL. -DER_AGAIN: it is reserved. */
+int obj_precedence_admit(struct obj_svc *svc, const struct cont_shard *cont,
+			 const struct obj_head *request, daos_obj_id_t oid, const daos_key_t *dkey);
+
 /* --- conditions.c --- */
 
 /* Check the conditions of one change of a transaction, on a member that is about to prepare it.

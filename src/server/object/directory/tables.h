@@ -5,7 +5,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-enum { DIR_SIZE_SLOTS = 256, DIR_PAUSE_SLOTS = 32 };
+enum { DIR_SIZE_SLOTS = 256, DIR_PAUSE_SLOTS = 32, DIR_RESERVATION_SLOTS = 256 };
 
 /* Directories share these slots by hash (size.c). */
 struct dir_size {
@@ -21,7 +21,16 @@ struct dir_pause {
 	uint32_t widener;
 };
 
+/* A dkey that a transaction with precedence has read (precedence.c). */
+struct dir_reservation {
+	uint64_t key;
+	uint64_t since_ns; /* obj_head.waits_since_ns */
+	uint64_t until_ns;
+};
+
 struct obj_dirs {
+	struct dir_reservation reservations[DIR_RESERVATION_SLOTS];
+	uint64_t reserved_until_ns; /* none lasts longer */
 	struct dir_size sizes[DIR_SIZE_SLOTS];
 	struct dir_pause pauses[DIR_PAUSE_SLOTS];
 };

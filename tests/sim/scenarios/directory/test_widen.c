@@ -557,6 +557,72 @@ renamed_while_changed(uint64_t seed)
 	site_close(s);
 }
 
+struct writer {
+	dfs_obj_t *file;
+	uint32_t idx, count;
+	bool stop;
+	struct call call;
+};
+
+static int
+writer_run(void *arg)
+{
+	struct writer *w = arg;
+
+	while (!w->stop) {
+		w->count++;
+		OK(io_buffer(w->file->dfs, w->file, &w->count, sizeof(w->count),
+			     w->idx * sizeof(w->count), NULL, true, NULL));
+	}
+	return 0;
+}
+
+static int
+rotate(void *arg)
+{
+	dfs_obj_t *dir = arg;
+
+	OK(dfs_move(dir->dfs, dir, "0", dir, "1", NULL));
+	OK(dfs_move(dir->dfs, dir, "1", NULL, "2", NULL));
+	return dfs_remove(dir->dfs, NULL, "2", false, NULL);
+}
+
+/* Faster nodes write a small file without a pause. Each write invalidates what a rename has read.
+ */
+static void
+renamed_while_written(uint64_t seed)
+{
+	const uint32_t writer_nr = 1 + seed / 2 % 2;
+	struct site *s = site_open(seed, 0);
+	struct call renaming = {.fn = rotate, .arg = s->dirs[0]};
+	struct sim_link far = sim_link_default;
+	struct writer writers[2];
+	uint32_t counts[2];
+
+	files_create(s, 0, 0, 1);
+	for (struct writer *w = writers; w < writers + writer_nr; w++) {
+		*w = (struct writer){.idx = w - writers, .call = {.fn = writer_run, .arg = w}};
+		OK(dfs_lookup_rel(use(s, 1 + w->idx), s->dirs[1 + w->idx], "0", O_RDWR, &w->file,
+				  NULL, NULL));
+		host_spawn(&s->hosts[1 + w->idx], &w->call);
+	}
+	far.delay_min_ns = far.delay_max_ns = SC_MS;
+	for (uint32_t i = 0; i < ENGINE_NR; i++)
+		SC_RC(sim_net_set_link(s->sc.sn, s->hosts[0].node->id, i, &far));
+	host_spawn(&s->hosts[0], &renaming);
+	OK(host_await(&s->hosts[0], &renaming, 1));
+	for (struct writer *w = writers; w < writers + writer_nr; w++)
+		w->stop = true;
+	for (struct writer *w = writers; w < writers + writer_nr; w++) {
+		OK(host_await(&s->hosts[1 + w->idx], &w->call, 10));
+		OK(io_buffer(use(s, 1 + w->idx), w->file, counts, sizeof(counts), 0,
+			     &(daos_size_t){0}, false, NULL));
+		SC_CHECK(counts[w->idx] == w->count);
+		OK(dfs_release(w->file));
+	}
+	site_close(s);
+}
+
 /* --- the time --- */
 
 /* All engines lose power when the call returns, and its mount does nothing more. */
@@ -648,6 +714,7 @@ main(int argc, char **argv)
 						 {"rank_down", rank_down},
 						 {"race", race},
 						 {"renamed_while_changed", renamed_while_changed},
+						 {"renamed_while_written", renamed_while_written},
 						 {"time_is_stored", time_is_stored},
 						 {"time_of_overtaken", time_of_overtaken},
 						 {"budget", budget},
