@@ -235,7 +235,7 @@ MUTANTS = [
     ("a leader pulls its part before the members", "../server/object/obj_ec.c", "!u->copies && obj_direct_attended(u->m)", "false", "direct"),
     ("a leader goes on sending members to a client that they cannot reach", "../server/object/obj_direct.c",
      "if (rc == -DER_AGAIN) slot_of(", "if (rc == -DER_INVAL) slot_of(", "direct"),
-    ("the slices of a large update are not flushed", "space/data.c",
+    ("the slices of a large update are not flushed", "space/data_writer.c",
      "blk * SPACE_BLOCK, iov, iov_nr, DEV_WRITE_SYNC);", "blk * SPACE_BLOCK, iov, iov_nr, 0);", "streams"),
     ("parts of an operation do not hear of its abort", "../client/core/ctx.c",
      "if (op->whole != NULL && atomic_load(&op->whole->aborted)) atomic_store(&op->aborted, true);", "", "rollback"),

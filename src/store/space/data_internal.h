@@ -103,6 +103,10 @@ lookup(const struct data *d, uint64_t blk)
 	return f;
 }
 
+void data_writer_init(struct data *d);
+/* Remove the blocks from the cache, including those that are being read. */
+void forget_blocks(struct data *d, uint64_t blk, uint64_t blk_nr);
+
 /* The block's content changes, or is in doubt. */
 void recall_drop(struct data *d, uint64_t blk);
 /* The frame has just been read from the device: trust it if its CRC is remembered. */
