@@ -1,5 +1,4 @@
 /* CRC-32C by ISA-L, which picks the processor's instructions; it leaves the inversions to us. */
-#include <assert.h>
 #include <isa-l/crc.h>
 #include <pthread.h>
 
@@ -35,11 +34,14 @@ crc32c_iov(const struct iovec *iov, uint32_t nr)
 
 /* --- joining --- */
 
+enum { CRC_JOIN_MAX = 4096 }; /* bytes that one multiplication can pass over */
+
 /*
  * A CRC is a polynomial modulo the generator, with x^0 in its highest bit. Behind n more bytes it
  * is worth x^(8n) times as much; the inversions at the joint cancel each other.
  */
 static uint32_t powers[CRC_JOIN_MAX + 1]; /* x^(8n) */
+static uint32_t doublings[32];            /* x^(8 * 2^n) */
 static uint32_t spill[256];               /* a lowest byte, times x^8 */
 
 static uint32_t
@@ -52,19 +54,6 @@ static uint32_t
 times_x8(uint32_t v)
 {
 	return v >> 8 ^ spill[v & 0xff];
-}
-
-static void
-join_init(void)
-{
-	for (uint32_t i = 0; i < 256; i++) {
-		spill[i] = i;
-		for (int bit = 0; bit < 8; bit++)
-			spill[i] = times_x(spill[i]);
-	}
-	powers[0] = 1u << 31;
-	for (uint32_t n = 1; n <= CRC_JOIN_MAX; n++)
-		powers[n] = times_x8(powers[n - 1]);
 }
 
 /* Without carries. Of factors with every fourth bit only, carries stay in the bits between. */
@@ -84,14 +73,41 @@ product(uint32_t a, uint32_t b)
 	return sum;
 }
 
+static uint32_t
+times(uint32_t a, uint32_t b)
+{
+	uint64_t wide = product(a, b) << 1; /* x^0 to x^31 in the upper half */
+
+	return wide >> 32 ^ times_x8(times_x8(times_x8(times_x8(wide))));
+}
+
+static void
+join_init(void)
+{
+	for (uint32_t i = 0; i < 256; i++) {
+		spill[i] = i;
+		for (int bit = 0; bit < 8; bit++)
+			spill[i] = times_x(spill[i]);
+	}
+	powers[0] = 1u << 31;
+	for (uint32_t n = 1; n <= CRC_JOIN_MAX; n++)
+		powers[n] = times_x8(powers[n - 1]);
+	doublings[0] = powers[1];
+	for (uint32_t n = 1; n < 32; n++)
+		doublings[n] = times(doublings[n - 1], doublings[n - 1]);
+}
+
 uint32_t
 crc32c_join(uint32_t first, uint32_t second, uint32_t second_len)
 {
 	static pthread_once_t once = PTHREAD_ONCE_INIT;
-	uint64_t wide;
 
-	assert(second_len <= CRC_JOIN_MAX);
 	pthread_once(&once, join_init);
-	wide = product(first, powers[second_len]) << 1; /* x^0 to x^31 in the upper half */
-	return second ^ wide >> 32 ^ times_x8(times_x8(times_x8(times_x8(wide))));
+	while (second_len > CRC_JOIN_MAX) {
+		int bit = 31 - __builtin_clz(second_len);
+
+		first = times(first, doublings[bit]);
+		second_len -= 1u << bit;
+	}
+	return second ^ times(first, powers[second_len]);
 }

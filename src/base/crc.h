@@ -11,9 +11,7 @@ uint32_t crc32c(uint32_t crc, const void *buf, size_t len);
 /* Of the pieces, one after the other. */
 uint32_t crc32c_iov(const struct iovec *iov, uint32_t nr);
 
-enum { CRC_JOIN_MAX = 4096 };
-/* Of two pieces, one after the other, from that of each; the second has at most CRC_JOIN_MAX bytes.
- */
+/* Of two pieces, one after the other, from that of each. */
 uint32_t crc32c_join(uint32_t first, uint32_t second, uint32_t second_len);
 
 #endif

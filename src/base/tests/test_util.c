@@ -242,11 +242,11 @@ test_crc(void **state)
 static void
 test_crc_join(void **state)
 {
-	uint8_t buf[CRC_JOIN_MAX + 7];
+	static uint8_t buf[70000];
 
 	for (uint32_t i = 0; i < sizeof(buf); i++)
 		buf[i] = hash_u64(i);
-	for (uint32_t len = 0; len <= CRC_JOIN_MAX; len++) {
+	for (uint32_t len = 0; len < sizeof(buf); len += len < 5120 ? 1 : 512) {
 		uint32_t cut = sizeof(buf) - len, second = crc32c(0, buf + cut, len);
 
 		assert_int_equal(crc32c_join(crc32c(0, buf, cut), second, len),

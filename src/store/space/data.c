@@ -3,8 +3,13 @@
  *
  * Memory is one reservation cut into frames of a block each. A frame is free, cached (in the
  * hash table under its block), or orphaned (unlinked while somebody still uses it). Frames are
- * taken by a hand that goes round (CLOCK: a second chance for what was used since the last visit),
- * so a view usually gets neighbouring frames and needs few segments. A view first claims its number
+ * taken by a hand that goes round (CLOCK: a second chance for what was used since the last visit).
+ * A large view takes one run of adjacent frames, so that the drive and the network get one buffer.
+ * Small views take single frames from a window behind the hand, which keeps them out of the gaps
+ * between runs. A run gets its second chance only when it is used again, so a stream does not evict
+ * what is read repeatedly.
+ *
+ * A view first claims its number
  * of blocks from a budget and waits while there is none left. Operations may hold one view and ask
  * for another; so that they never wait for each other for ever, who has waited long is served from
  * frames beyond the budget, whose memory is given back as soon as they are let go.
@@ -15,6 +20,7 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include <daos_errno.h>
 
@@ -33,7 +39,10 @@ enum {
 	IDLE_MS = 10000,
 	MERGE_DEFAULT = 1 << 20,
 	READ_MERGE_BLKS = 256,
-	OVERDRAFT = 4, /* frames there are for each one in the budget */
+	RUN_MIN = 16,    /* blocks of a large view */
+	PIECES_MAX = 4,  /* a large view that is cached in more pieces moves into one run */
+	SINGLES_NR = 64, /* frames of the window for small views */
+	OVERDRAFT = 4,   /* frames there are for each one in the budget */
 	CLAIM_PATIENCE_MS = 100,
 	HUGE_FRAMES = VMEM_HUGE_PAGE / SPACE_BLOCK,
 };
@@ -151,34 +160,87 @@ resize(struct budget_cache *account, uint64_t bytes)
 		touched_set(d, d->frame_nr);
 }
 
+/* Empty an unpinned frame for new content, and pin it. */
+static void
+frame_reuse(struct data *d, uint32_t f)
+{
+	struct frame *frame = &d->frames[f];
+
+	unlink_frame(d, f);
+	if (f >= d->touched_nr && f < d->frame_nr)
+		touched_set(d, f + 1);
+	d->live_nr++;
+	frame->loading = false;
+	frame->bad = false;
+	frame->used = false;
+	frame->pin_nr = 1;
+	frame->known = (struct frame_known){0};
+}
+
+/* The hand passes the frame. Returns whether it may take it. */
+static bool
+frame_pass(struct frame *frame)
+{
+	if (frame->pin_nr > 0)
+		return false;
+	if (!frame->linked || !frame->used)
+		return true;
+	frame->used = false;
+	return false;
+}
+
+/* Every frame within the budget may be in use while the overdraft is. */
+static uint32_t
+hand_end(const struct data *d)
+{
+	return d->claimed_nr > d->frame_nr ? d->frame_max : d->frame_nr;
+}
+
 /* A frame for new content, pinned. There is one: its block was claimed. */
 static uint32_t
 take_frame(struct data *d)
 {
-	/* Every frame within the budget may be in use while the overdraft is. */
-	uint32_t end = d->claimed_nr > d->frame_nr ? d->frame_max : d->frame_nr;
+	uint32_t end = hand_end(d), f;
 
-	for (;;) {
-		uint32_t f = d->hand < end ? d->hand : 0;
-		struct frame *frame = &d->frames[f];
-
-		d->hand = f + 1;
-		if (frame->pin_nr > 0)
-			continue;
-		if (frame->linked && frame->used) {
-			frame->used = false;
-			continue;
+	do {
+		if (d->single_next >= MIN(d->single_end, end)) {
+			d->single_next = d->hand < end ? d->hand : 0;
+			d->hand = d->single_end = MIN(d->single_next + SINGLES_NR, end);
 		}
-		unlink_frame(d, f);
-		if (f >= d->touched_nr && f < d->frame_nr)
-			touched_set(d, f + 1);
-		d->live_nr++;
-		frame->loading = false;
-		frame->bad = false;
-		frame->known = (struct frame_known){0};
-		pin(d, f);
-		return f;
+		f = d->single_next++;
+	} while (!frame_pass(&d->frames[f]));
+	frame_reuse(d, f);
+	d->frames[f].used = true;
+	return f;
+}
+
+/* Find adjacent frames that may be reused. FRAME_NONE: pinned frames leave no such run. */
+static uint32_t
+run_find(struct data *d, uint32_t nr)
+{
+	uint32_t end = hand_end(d), f = d->hand, found_nr = 0;
+
+	for (uint64_t left = 2ull * end + nr; found_nr < nr; left--) {
+		if (left == 0)
+			return FRAME_NONE;
+		if (f >= end)
+			f = found_nr = 0;
+		found_nr = frame_pass(&d->frames[f++]) ? found_nr + 1 : 0;
 	}
+	d->hand = f;
+	if (f > d->single_next && f - nr < d->single_end)
+		d->single_next = d->single_end = 0;
+	return f - nr;
+}
+
+/* Take frame i of a run, or any frame if there is no run. */
+static uint32_t
+take_frame_of(struct data *d, uint32_t run, uint32_t i)
+{
+	if (run == FRAME_NONE)
+		return take_frame(d);
+	frame_reuse(d, run + i);
+	return run + i;
 }
 
 static void
@@ -219,7 +281,7 @@ idle_due(struct xs_timer *t)
 		unlink_frame(d, f);
 	vmem_clear(d->mem, (uint64_t)d->frame_nr * SPACE_BLOCK);
 	vmem_clear(d->frames, d->frame_nr * sizeof(*d->frames));
-	d->hand = 0;
+	d->hand = d->single_next = d->single_end = 0;
 	vmem_clear(d->recalls, d->recall_nr * sizeof(*d->recalls));
 	d->has_recalls = false;
 	budget_leave(d);
@@ -381,7 +443,9 @@ data_view_evict(struct data_view *view)
 
 	for (uint32_t i = view->blk_nr; i-- > 0 && !d->conf.mapped;) {
 		unlink_frame(d, view->frame[i]);
-		if (d->hand == view->frame[i] + 1)
+		if (d->single_next == view->frame[i] + 1)
+			d->single_next--;
+		else if (d->hand == view->frame[i] + 1)
 			d->hand--;
 	}
 }
@@ -389,7 +453,7 @@ data_view_evict(struct data_view *view)
 int co_fn
 data_view_alloc(struct data *d, uint64_t blk, uint32_t blk_nr, struct data_view *view)
 {
-	uint32_t i;
+	uint32_t i, run;
 	int rc;
 
 	if (d->conf.mapped)
@@ -397,8 +461,9 @@ data_view_alloc(struct data *d, uint64_t blk, uint32_t blk_nr, struct data_view 
 	rc = view_init(d, blk, blk_nr, view);
 	if (rc != 0)
 		return rc;
+	run = blk_nr >= RUN_MIN ? run_find(d, blk_nr) : FRAME_NONE;
 	for (i = 0; i < blk_nr; i++)
-		view->frame[i] = take_frame(d);
+		view->frame[i] = take_frame_of(d, run, i);
 	__builtin_prefetch(bucket(d, blk + blk_nr)); /* small writes follow each other */
 	rc = view_describe(view);
 	if (rc != 0)
@@ -493,12 +558,54 @@ load_missing(struct data_view *view, const bool *missing)
 	return rc != 0 ? rc : rc2;
 }
 
+static bool
+is_scattered(uint32_t blk_nr, uint32_t piece_nr)
+{
+	return blk_nr >= RUN_MIN && piece_nr > PIECES_MAX;
+}
+
+/* The run in which a view is to be gathered. FRAME_NONE: it needs none, or there is none. */
+static uint32_t
+run_for(const struct data_view *view)
+{
+	struct data *d = view->d;
+	uint32_t piece_nr = 0, missing_nr = 0, next = FRAME_NONE;
+
+	if (view->blk_nr < RUN_MIN)
+		return FRAME_NONE;
+	for (uint32_t i = 0; i < view->blk_nr; i++) {
+		uint32_t f = lookup(d, view->blk + i);
+
+		if (f == FRAME_NONE) {
+			missing_nr++;
+			continue;
+		}
+		d->frames[f].used = true; /* the run is not to take it */
+		piece_nr += f != next;
+		next = f + 1;
+	}
+	return is_scattered(view->blk_nr, piece_nr + missing_nr) ? run_find(d, view->blk_nr)
+								 : FRAME_NONE;
+}
+
+/* Copy a cached block into another frame, which is then pinned. */
+static void
+frame_move(struct data *d, uint32_t from, uint32_t to)
+{
+	frame_reuse(d, to);
+	memcpy(frame_mem(d, to), frame_mem(d, from), SPACE_BLOCK);
+	d->frames[to].known = d->frames[from].known;
+	d->frames[to].used = true;
+	unlink_frame(d, from);
+	link_frame(d, to, d->frames[from].blk);
+}
+
 /* Find or take a frame for each block; *ret_nr of them are to be loaded by us. */
 static void
 gather(struct data_view *view, bool *missing, uint32_t *ret_nr)
 {
 	struct data *d = view->d;
-	uint32_t i;
+	uint32_t i, run = run_for(view);
 
 	*ret_nr = 0;
 	for (i = 0; i < view->blk_nr; i++) {
@@ -506,10 +613,14 @@ gather(struct data_view *view, bool *missing, uint32_t *ret_nr)
 
 		missing[i] = f == FRAME_NONE;
 		if (missing[i]) {
-			f = take_frame(d);
+			f = take_frame_of(d, run, i);
 			link_frame(d, f, view->blk + i);
 			d->frames[f].loading = true;
 			(*ret_nr)++;
+		} else if (run != FRAME_NONE && f != run + i && d->frames[f].pin_nr == 0) {
+			/* A pinned frame stays: its block may not be on the device yet. */
+			frame_move(d, f, run + i);
+			f = run + i;
 		} else {
 			pin(d, f);
 		}
@@ -615,7 +726,7 @@ data_view_find(struct data *d, uint64_t blk, uint32_t blk_nr, struct data_view *
 		return false;
 	for (i = 0; i < blk_nr && (view->frame[i] = frame_ready(d, blk + i)) != FRAME_NONE; i++)
 		;
-	if (i < blk_nr || view_describe(view) != 0) {
+	if (i < blk_nr || view_describe(view) != 0 || is_scattered(blk_nr, view->iov_nr)) {
 		unclaim(d, blk_nr);
 		view_free(view);
 		return false;
@@ -730,7 +841,9 @@ unwanted_flush(struct data *d)
 void
 data_unwanted(struct data *d, uint64_t blk, uint64_t blk_nr)
 {
-	for (uint64_t i = 0; !d->conf.mapped && i < blk_nr; i++) {
+	if (d->conf.mapped || blk_nr >= RUN_MIN) /* few runs have a second chance to lose */
+		return;
+	for (uint64_t i = 0; i < blk_nr; i++) {
 		d->unwanted[d->unwanted_nr++] = blk + i;
 		if (d->unwanted_nr == UNWANTED_MAX)
 			unwanted_flush(d);

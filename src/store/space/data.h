@@ -69,7 +69,8 @@ struct data_view {
 int co_fn data_view_alloc(struct data *d, uint64_t blk, uint32_t blk_nr,
 			  struct data_view *ret_view);
 int co_fn data_view_read(struct data *d, uint64_t blk, uint32_t blk_nr, struct data_view *ret_view);
-/* The same without a yield, if all of the blocks are in memory and nobody waits for any. */
+/* The same without a yield, if all of the blocks are in memory, in few pieces, and nobody
+ * waits for any. */
 bool data_view_find(struct data *d, uint64_t blk, uint32_t blk_nr, struct data_view *ret_view);
 /* That is to come: have the processor fetch what it needs of its first block meanwhile. */
 void data_prefetch(const struct data *d, uint64_t blk);

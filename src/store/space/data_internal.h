@@ -55,6 +55,7 @@ struct data {
 	struct budget_cache account; /* in conf.budget while the idle timer runs */
 	struct pinnable pinnable;    /* the frames of the budget, likewise */
 	uint32_t hand;
+	uint32_t single_next, single_end; /* the window from which single frames are taken */
 	uint32_t claimed_nr;
 	uint32_t live_nr;                /* frames with memory: linked or pinned */
 	uint64_t unwanted[UNWANTED_MAX]; /* blocks whose frames are not marked so yet */

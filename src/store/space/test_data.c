@@ -491,6 +491,85 @@ test_sums(void **state)
 	assert_int_equal(xs_call(f->xs, do_sums, f), 0);
 }
 
+/* Returns the number of its segments. */
+static uint32_t co_fn
+read_marked(struct fixture *f, uint32_t blk, uint32_t nr)
+{
+	struct data_view v;
+	uint32_t iov_nr;
+
+	if (!data_view_find(f->data, blk, nr, &v))
+		assert_int_equal(data_view_read(f->data, blk, nr, &v), 0);
+	for (iov_nr = 0; iov_nr < v.iov_nr; iov_nr++)
+		for (size_t at = 0; at < v.iov[iov_nr].iov_len; at += SPACE_BLOCK, blk++)
+			assert_memory_equal((char *)v.iov[iov_nr].iov_base + at, &blk, sizeof(blk));
+	data_view_put(&v);
+	return iov_nr;
+}
+
+/* A stream beside small reads gets few segments, and evicts nothing that is read repeatedly. */
+static int
+do_runs(void *arg)
+{
+	enum { LARGE = 64, HOT = 2 * LARGE };
+	struct data_stats before, after;
+	struct fixture *f = arg;
+
+	for (uint32_t blk = 0; blk < BLKS; blk++)
+		assert_int_equal(data_write(f->data, blk, &(struct iovec){&blk, sizeof(blk)}, 1),
+				 0);
+	for (uint32_t blk = LARGE; blk-- > 0;)
+		read_marked(f, blk, 1);
+	for (uint32_t i = 0; i < 500; i++) {
+		data_stats(f->data, &before);
+		assert_int_equal(read_marked(f, 0, LARGE), 1);
+		for (uint32_t blk = LARGE; blk < HOT; blk += 8)
+			read_marked(f, blk, 1);
+		data_stats(f->data, &after);
+		assert_true(i < 20 || after.read_nr == before.read_nr);
+		for (int k = 0; k < 5; k++)
+			read_marked(f, HOT + rnd(f) % (BLKS - HOT), 1);
+		assert_in_range(read_marked(f, HOT + i * LARGE % (BLKS - HOT), LARGE), 1, 4);
+	}
+	return 0;
+}
+
+static void
+test_runs(void **state)
+{
+	struct fixture *f = *state;
+
+	assert_int_equal(xs_call(f->xs, do_runs, f), 0);
+}
+
+/* A block that is shown before it is written stays readable, whatever passes through the cache. */
+static int
+do_unwritten(void *arg)
+{
+	struct data_view shown, v;
+	struct fixture *f = arg;
+	uint32_t blk = 7;
+
+	assert_int_equal(data_view_alloc(f->data, blk, 1, &shown), 0);
+	memcpy(shown.iov->iov_base, &blk, sizeof(blk));
+	data_view_show(&shown);
+	for (uint32_t at = 0; at < BLKS; at += 32) {
+		assert_int_equal(data_view_read(f->data, at, 32, &v), 0);
+		data_view_put(&v);
+	}
+	read_marked(f, blk, 1);
+	data_view_put(&shown);
+	return 0;
+}
+
+static void
+test_unwritten(void **state)
+{
+	struct fixture *f = *state;
+
+	assert_int_equal(xs_call(f->xs, do_unwritten, f), 0);
+}
+
 int
 main(void)
 {
@@ -498,6 +577,8 @@ main(void)
 	    cmocka_unit_test_setup_teardown(test_random, setup, teardown),
 	    cmocka_unit_test_setup_teardown(test_merge, setup, teardown),
 	    cmocka_unit_test_setup_teardown(test_find, setup, teardown),
+	    cmocka_unit_test_setup_teardown(test_runs, setup, teardown),
+	    cmocka_unit_test_setup_teardown(test_unwritten, setup, teardown),
 	    cmocka_unit_test_setup_teardown(test_trust, setup, teardown),
 	    cmocka_unit_test_setup_teardown(test_sums, setup, teardown),
 	    cmocka_unit_test_setup_teardown(test_faults, setup, teardown),

@@ -37,6 +37,8 @@ test('vos_early', executable('test_vos_early', 'index/test_vos_early.c', include
   dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
 test('vos_conc', executable('test_vos_conc', 'io/test_vos_conc.c', include_directories: inc,
   dependencies: [vos_model_dep, cmocka_dep]), suite: 'store', timeout: 120)
+test('vos_passes', executable('test_vos_passes', 'io/test_vos_passes.c', include_directories: inc,
+  link_args: '-Wl,--wrap=crc32_iscsi', dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
 test('vos_hist', executable('test_vos_hist', 'index/test_vos_hist.c', include_directories: inc,
   dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
 test('vos_hold', executable('test_vos_hold', 'aggregate/test_vos_hold.c', include_directories: inc,

@@ -362,8 +362,8 @@ enum {
 	/* A single value counts only if it is of that very epoch. An older one is not read. */
 	VOS_FETCH_EXACT = 512,
 	/* With VOS_FETCH_NEED_SUMS: whoever gets the data compares it, and asks again with
-	 * VOS_FETCH_DISTRUST if it differs. A mapped pool, which cannot remember what it has
-	 * compared, then leaves to it the chunks that come with the writer's checksums. */
+	 * VOS_FETCH_DISTRUST if it differs. VOS then leaves to it the blocks that come with
+	 * the writer's checksums. */
 	VOS_FETCH_READER_CHECKS = 1024,
 };
 /* -DER_CSUM: a value is damaged or its blocks cannot be read; it is reported (vos_pool_on_csum).

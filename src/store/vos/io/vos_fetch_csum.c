@@ -6,7 +6,8 @@
  * compare when all is in memory. Bytes that were compared are marked in the cache as trusted
  * (data.h): as long as they stay there they are neither compared again nor read with more around
  * them. Should they have left the cache between lookup and read, the fetch starts again and then
- * trusts nothing. So every byte that comes from the device is compared before it is returned.
+ * trusts nothing. So every byte that comes from the device is compared before it is returned,
+ * unless its reader gets the stored checksum and compares it (VOS_FETCH_READER_CHECKS).
  *
  * Of what small writes have cut up, finding the checksums costs as much as the rest of the lookup.
  * So the first attempt leaves out those that it cannot pass on anyway, in the hope that all is in
@@ -238,7 +239,40 @@ whole_add(struct vos_fetch *f, const struct fetch_check *check, const struct cov
 static bool
 reader_checks(const struct vos_fetch *f)
 {
-	return (f->flags & VOS_FETCH_READER_CHECKS) && f->cont->pool->mapped && !f->distrust;
+	return (f->flags & VOS_FETCH_READER_CHECKS) && !f->distrust;
+}
+
+/* Have records [idx, end) compared, which are a part of what `all` covers. */
+static int
+edge_note(struct vos_fetch *f, const struct fetch_check *all, uint64_t idx, uint64_t end,
+	  const uint8_t *sum)
+{
+	uint64_t skip = (idx - all->idx) * all->rec_size;
+	struct fetch_check edge = *all;
+
+	if (idx == end)
+		return 0;
+	edge.whole = true;
+	edge.idx = idx;
+	edge.nr = end - idx;
+	edge.dev_off += skip;
+	edge.at = edge.cover_at = f->nvme_bytes + skip;
+	edge.len = edge.cover_len = edge.nr * all->rec_size;
+	return check_note(f, &edge, sum, vos_sums_bytes(f->cont, idx, edge.nr, all->rec_size));
+}
+
+/* The reader compares the chunks of r. That leaves at most the first and the last of the cover. */
+static int
+edges_add(struct vos_fetch *f, const struct fetch_check *all, const struct cover *c,
+	  const struct fetch_reuse *r, uint64_t recs, uint64_t off)
+{
+	uint64_t end = c->idx + c->nr, before_nr = r->idx > c->idx;
+	uint64_t tail = before_nr + r->nr < c->sum_nr ? (r->idx / recs + r->nr) * recs : end;
+	int rc = edge_note(f, all, c->idx, r->idx, c->sum);
+
+	if (rc == 0)
+		rc = edge_note(f, all, tail, end, c->sum + (before_nr + r->nr) * f->cont->csum.len);
+	return rc != 0 ? rc : vos_fetch_nvme(f, off, all->len, c->addr, c->nr * all->rec_size);
 }
 
 int
@@ -272,10 +306,6 @@ vos_fetch_checked(struct vos_fetch *f, uint32_t iod, uint32_t recx, const struct
 		rc = reuse_find(f, iod, recx, recs, &c, lo, hi);
 	if (rc != 0)
 		return rc;
-	if (span.kind == VOS_VER_NVME && f->reuse_nr > reuse_nr &&
-	    f->reuse[reuse_nr].nr == c.sum_nr && reader_checks(f))
-		return vos_fetch_nvme(f, c.addr, c.nr * ver->rec_size, c.addr,
-				      c.nr * ver->rec_size);
 	skip = (lo - c.idx) * ver->rec_size;
 	if (span.kind == VOS_VER_INLINE) {
 		rc = cover_inline(f, iod, ver, &c, &p);
@@ -292,6 +322,8 @@ vos_fetch_checked(struct vos_fetch *f, uint32_t iod, uint32_t recx, const struct
 	    .dev_off = c.addr,
 	    .epoch = ver->epoch,
 	};
+	if (f->reuse_nr > reuse_nr && reader_checks(f))
+		return edges_add(f, &check, &c, &f->reuse[reuse_nr], recs, c.addr + skip);
 	check.whole =
 	    f->distrust || !data_is_trusted(f->cont->pool->data, c.addr + skip, check.len);
 	check.at = f->nvme_bytes + (check.whole ? skip : 0);
@@ -343,6 +375,8 @@ vos_fetch_checked_single(struct vos_fetch *f, uint32_t iod, const struct vos_sv 
 		return rc;
 	if (sv->kind == VOS_VER_INLINE)
 		return single_inline(f, iod, sv);
+	if ((f->flags & VOS_FETCH_NEED_SUMS) && reader_checks(f))
+		return 0;
 	run = vos_sv_runs(sv, &run_nr);
 	check.dev_off = run_nr != 0 ? run[0].blk * SPACE_BLOCK : 0;
 	return check_note(f, &check, sv->sum, sv->sum_len);

@@ -63,6 +63,7 @@ struct vos_update {
 	uint64_t buf_bytes;
 	uint64_t sums_bytes;
 	bool sums_filled; /* the checksums of the pieces are there */
+	bool sums_known;  /* with sums_filled: they were computed or verified here */
 	uint64_t nvme_bytes;
 	struct heap_resv resv;
 	struct vos_found found;
@@ -92,6 +93,8 @@ void vos_update_link(struct vos_update *up);
  */
 int vos_update_sums_prepare(struct vos_update *up);
 int co_fn vos_update_sums_fill(struct vos_update *up);
+/* Set the CRC of each view, after the checksums are filled in. */
+void vos_update_views_crc(struct vos_update *up);
 /* Of an update that repairs: may it still (vos_repair.c)? */
 int vos_repair_check(struct vos_tx *t, const struct vos_update *up);
 /* Heap space its commit may need, and what it needs when hardly a node of a tree is split. */

@@ -9,6 +9,13 @@
 #define LOG_FACILITY "vos"
 #include "store/vos/io/vos_update.h"
 
+#include <endian.h>
+#include <sys/param.h>
+
+#include <daos_prop.h>
+
+#include "base/crc.h"
+
 enum { SUMS_TURN_BYTES = 4 << 20 }; /* summed up between two yields, about */
 
 uint64_t
@@ -229,7 +236,42 @@ vos_update_sums_fill(struct vos_update *up)
 			data_view_trust(&up->views[i].view, up->views[i].ext.blk * SPACE_BLOCK,
 					(uint64_t)up->views[i].ext.blk_nr * SPACE_BLOCK);
 	up->sums_filled = rc == 0;
+	up->sums_known = known;
 	return rc;
+}
+
+/* The CRC of a piece's blocks, from the CRCs of its chunks. A single value is one record. */
+static uint32_t
+sums_join(const struct vos_cont *cont, const struct vos_piece *piece, uint32_t blk_nr)
+{
+	static const uint8_t zeros[SPACE_BLOCK];
+	uint64_t recs = csum_chunk_recs(cont->csum_chunk, piece->rec_size);
+	uint64_t pos = piece->idx, end = pos + piece->nr;
+	uint32_t crc = 0, one;
+
+	for (const uint8_t *sum = piece->sum; pos < end; sum += sizeof(one)) {
+		uint64_t next = MIN(csum_chunk_end(pos, recs), end);
+
+		memcpy(&one, sum, sizeof(one));
+		crc = crc32c_join(crc, le32toh(one), (next - pos) * piece->rec_size);
+		pos = next;
+	}
+	return crc32c(crc, zeros, (uint64_t)blk_nr * SPACE_BLOCK - piece->bytes);
+}
+
+/* Unverified checksums must not be joined: if one were wrong, recovery would take the write for a
+ * torn one, and drop its record and all later ones. */
+void
+vos_update_views_crc(struct vos_update *up)
+{
+	bool joins =
+	    up->sums_filled && up->sums_known && up->cont->csum.type == DAOS_PROP_CO_CSUM_CRC32;
+	struct update_view *v = up->views;
+
+	for (const struct vos_piece *p = up->pieces; p < up->pieces + up->piece_nr; p++)
+		for (uint32_t e = 0; e < p->ext_nr; e++, v++)
+			v->crc = joins && p->ext_nr == 1 ? sums_join(up->cont, p, v->ext.blk_nr)
+							 : crc32c_iov(v->view.iov, v->view.iov_nr);
 }
 
 int co_fn

@@ -12,8 +12,6 @@
 #define LOG_FACILITY "vos"
 #include "store/vos/io/vos_update.h"
 
-#include "base/crc.h"
-
 enum {
 	WRITERS_MAX = 64,        /* pieces of one update written at the same time */
 	OVERLAP_MAX = 256 << 10, /* bytes of an update written beside its log record */
@@ -157,6 +155,7 @@ vos_update_write_start(struct vos_update *up)
 	rc = vos_update_sums_fill(up);
 	if (rc != 0)
 		return rc;
+	vos_update_views_crc(up);
 	dev_queue_enter(up->cont->pool->dev_data->queue, true, up->nvme_bytes, &up->ticket);
 	up->overlapped = true;
 	up->writes_left = up->view_nr;
@@ -166,7 +165,6 @@ vos_update_write_start(struct vos_update *up)
 	for (i = 0; i < up->view_nr; i++) {
 		struct update_view *v = &up->views[i];
 
-		v->crc = crc32c_iov(v->view.iov, v->view.iov_nr);
 		v->write.done = view_written;
 		data_view_write_start(&v->view, &v->write);
 	}
