@@ -160,7 +160,8 @@ class Saturated:
         shape, quarters, peak_mib = Shape(1, 256, 2048, 128), [], 0.0
         with servers(self.args.prefix, self.bench.scratch, shape) as system:
             system.call("daos", "container", "create", "--type=POSIX", POOL, CONT)
-            with system.client(self.bench.tool("dfs_churn"), POOL, CONT, str(system.space(1)[1] * 8 // 10)) as client:
+            stored = system.space(1)[1] * 3 // 4  # partly overwritten extents take the rest
+            with system.client(self.bench.tool("dfs_churn"), POOL, CONT, str(stored)) as client:
                 def counters() -> tuple[float, ...]:
                     return int(next_line(client)), 1e6 * system.cpu_s(), system.drive_requests()
 
