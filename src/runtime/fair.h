@@ -22,7 +22,7 @@ enum fair_class {
 	FAIR_REBUILD,
 	FAIR_AGGREGATION,
 	FAIR_SCRUB,
-	FAIR_RECLAIM, /* EC aggregation, and aggregation while space is scarce */
+	FAIR_RECLAIM, /* EC aggregation, and aggregation that is late or short of space */
 	FAIR_CLASS_NR,
 };
 enum fair_level { FAIR_CLASS, FAIR_POOL, FAIR_USER, FAIR_JOB, FAIR_LEVEL_NR };

@@ -676,7 +676,7 @@ MUTANTS = [
     ("what was kept for who was away stays when it is back", "../server/engine/aggregate.c",
      "CONT_DIRTY, lacked);", "CONT_DIRTY, lacked && viewed);", "held-back"),
     ("what destroyed snapshots kept stays while somebody is away", "../server/engine/aggregate.c",
-     "again = agg_sweep(t, cont) || again;", "again = (false && agg_sweep(t, cont)) || again;", "kept"),
+     "again = agg_sweep(t, cont);", "again = false && agg_sweep(t, cont);", "kept"),
     ("a leader that is to stop waits for pools to be removed", "../server/mgmt/leader/fanout.c",
      "|| opc == OPC_ENG_POOL_DESTROY ||", "||", "creation"),
     ("parity stays where the other one has copies", CA, "rc = parity_punch(into->vos, parity, io);", "rc = 0 ? parity_punch(into->vos, parity, io) : 0;", "parity"),

@@ -101,7 +101,14 @@ struct cont_shard {
 	struct list work[CONT_WORK_NR]; /* in a queue of the table while it waits for that */
 	uint64_t written_ns;            /* monotonic, of the last write */
 	bool user_wrote;                /* the next call of ops->wrote() is for a user's change */
-	uint64_t agg_asked;        /* epoch up to which a client wants it aggregated; 0: none */
+	uint64_t agg_asked;         /* epoch up to which a client wants it aggregated; 0: none */
+	struct cont_backlog {       /* of aggregation (server/engine/backlog.c) */
+		uint64_t change_nr; /* since the last complete pass began */
+		uint64_t fresh_nr;  /* since a round last came to the container */
+		uint64_t late_nr;   /* in late rounds, since a round last left it */
+		uint64_t busy_ns;   /* the last write while it was busy; 0: none */
+		uint64_t passed_ns; /* when the last pass began, or else the first change came */
+	} backlog;
 	struct vos_cont_conf conf; /* for when it is created */
 	struct vos_cont *vos;      /* NULL: not opened yet, or nothing was ever written here */
 	struct cont_losses losses;

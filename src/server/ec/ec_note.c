@@ -230,6 +230,15 @@ ec_notes_wait_long(const struct ec_svc *svc, const uuid_t pool)
 	return waits_long(svc, svc->folding, pool);
 }
 
+uint64_t
+ec_notes_overdue_ms(const struct ec_svc *svc)
+{
+	const struct ec_noted *oldest = list_first(&svc->by_age, struct ec_noted, age);
+	uint64_t age_ms = oldest != NULL ? (xs_now_ns(svc->xs) - oldest->first_ns) / 1000000 : 0;
+
+	return age_ms > usual.long_ms ? age_ms - usual.long_ms : 0;
+}
+
 void
 ec_notes_init(struct ec_svc *svc)
 {

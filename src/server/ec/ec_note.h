@@ -28,6 +28,8 @@ bool ec_noted_rests(const struct ec_svc *svc, const struct ec_noted *e);
 /* Note it again, to wait for that with so many bytes of replicas. */
 void ec_noted_wait(struct ec_svc *svc, const struct cont_shard *cont, const struct ec_noted *e,
 		   uint64_t bytes);
+/* Returns how long the oldest dkey has waited beyond the longest time that is usual. */
+uint64_t ec_notes_overdue_ms(const struct ec_svc *svc);
 /* May a dkey of the pool wait that was not written in the last half minute? */
 bool ec_notes_wait_long(const struct ec_svc *svc, const uuid_t pool);
 

@@ -5,9 +5,10 @@
  * containers that were written and lets VOS trim what no reader needs any more, a millisecond at a
  * time. A container is looked at again until it was left alone for longer than AGG_SETTLED_MS,
  * because younger history is not touched. After a start it asks once which containers have
- * something left to do. The pool's property `reclaim` says when it may work: lazy, while nobody
- * writes or when space becomes scarce; time, always; disabled, never. Up to an epoch that a client
- * has asked for (daos_cont_aggregate) it works whatever the property says.
+ * something left to do. It works beside writers, within the share of its class. The pool's property
+ * `reclaim` says how often: time, in every round; lazy, likewise, but in a busy container once a
+ * minute; disabled, never. Up to an epoch that a client has asked for (daos_cont_aggregate) it
+ * works whatever the property says.
  *
  * When space is scarce, what snapshots and transactions have kept goes as soon as they do, however
  * young it is and whoever is away: it would never have been kept without them.
@@ -27,6 +28,7 @@
 #include "proto/feature.h"
 #include "server/cont/cont_snaps.h"
 #include "server/ec/ec_unpin.h"
+#include "server/engine/backlog.h"
 #include "store/vos/aggregate/vos_compact.h"
 #include "store/vos/dtx/vos_slot.h"
 
@@ -40,21 +42,11 @@ agg_sleep(struct target *t, uint64_t ms)
 	t->agg_urgent = false;
 }
 
-static bool
-pressed(const struct pool_shard *pool)
-{
-	struct vos_space space;
-
-	vos_pool_space(pool->vos, &space);
-	return space.scm_free < space.scm_total / 100 * AGG_PRESSURE_PCT ||
-	       space.nvme_free < space.nvme_total / 100 * AGG_PRESSURE_PCT;
-}
-
 /* After a slice of work. */
 static void co_fn
 agg_step(struct target *t, const struct pool_shard *pool)
 {
-	fair_work_as(pressed(pool) ? FAIR_RECLAIM : FAIR_AGGREGATION);
+	fair_work_as(backlog_presses(pool) || backlog_is_late(t) ? FAIR_RECLAIM : FAIR_AGGREGATION);
 	share_step(&t->steps);
 }
 
@@ -82,29 +74,12 @@ agg_safe(const struct target *t, const struct pool_shard *pool)
 	return target_may_serve((void *)t) && pool->map != NULL && !somebody_may_lack(t, pool);
 }
 
-/* Does the pool's property allow work now? *ret_later: not now, but without being told again. */
-static bool
-reclaim_allows(const struct target *t, const struct pool_shard *pool, bool *ret_later)
-{
-	*ret_later = false;
-	switch (pool->settings.reclaim) {
-	case DAOS_RECLAIM_DISABLED:
-		return false; /* changing that wakes it */
-	case DAOS_RECLAIM_TIME:
-		return true;
-	default:
-		if (t->wrote_ns == 0 || xs_now_ns(t->xs) - t->wrote_ns > AGG_BUSY_MS * 1000000ull)
-			return true;
-		*ret_later = !pressed(pool);
-		return !*ret_later;
-	}
-}
-
+/* May it work now? *ret_later: if not, it has to come back by itself. */
 static bool
 agg_allowed(const struct target *t, const struct pool_shard *pool, bool *ret_later)
 {
-	*ret_later = true;
-	return agg_safe(t, pool) && reclaim_allows(t, pool, ret_later);
+	*ret_later = !agg_safe(t, pool); /* a change of the property wakes it */
+	return !*ret_later && pool->settings.reclaim != DAOS_RECLAIM_DISABLED;
 }
 
 static bool
@@ -146,7 +121,7 @@ somebody_lacks(const struct pool_shard *pool)
 static bool
 needs_sweep(const struct pool_shard *pool)
 {
-	return pressed(pool) || (pool->map != NULL && pool_map_has_held(pool->map));
+	return backlog_presses(pool) || (pool->map != NULL && pool_map_has_held(pool->map));
 }
 
 /* If that is needed, drop what is kept for nobody any more; the container is entered. Returns
@@ -308,32 +283,47 @@ agg_note_settled(struct target *t, struct pool_shard *pool)
 		ec_scan_settled(&t->ec, pool, agg_below(t, pool));
 }
 
+/* One look at an entered container. Returns whether another look will be needed. */
+static bool co_fn
+agg_visit(struct target *t, struct cont_shard *cont)
+{
+	bool viewed = cont_snaps_view_age(cont), lacked = somebody_lacks(cont->pool);
+	uint64_t written_ns = cont->written_ns, begin_ns = xs_now_ns(t->xs);
+	uint64_t change_nr = cont->backlog.change_nr;
+	bool pinned, again, later;
+
+	if (backlog_gathers(t, cont) && !needs_sweep(cont->pool))
+		return true;
+	pinned = !lacked && agg_allowed(t, cont->pool, &later) &&
+		 ec_unpin_step(&t->ec, cont, agg_below(t, cont->pool));
+	again = agg_sweep(t, cont);
+	if (!agg_container(t, cont, &later))
+		return again || later || viewed;
+	cont->backlog.passed_ns = begin_ns;
+	cont->backlog.change_nr -= lacked ? 0 : change_nr;
+	if (viewed || pinned || cont->written_ns != written_ns ||
+	    begin_ns - written_ns <= AGG_SETTLED_MS * 1000000ull)
+		return true;
+	cont_work_set(cont, CONT_DIRTY, lacked); /* then the next map wakes this */
+	return again;
+}
+
 /* One look at every container that was written. Returns whether another look will be needed. */
 static bool co_fn
 agg_round(struct target *t, uint32_t round)
 {
 	struct cont_shard *cont;
-	bool again = agg_survey(t), later;
+	bool again = agg_survey(t);
 
+	t->agg_round_ns = xs_now_ns(t->xs);
 	while (!t->stopping && (cont = cont_tab_next(&t->conts, CONT_DIRTY, round)) != NULL) {
-		bool viewed = cont_snaps_view_age(cont);
-		bool lacked = somebody_lacks(cont->pool);
-		uint64_t written_ns = cont->written_ns;
-		bool pinned = !lacked && agg_allowed(t, cont->pool, &later) &&
-			      ec_unpin_step(&t->ec, cont, agg_below(t, cont->pool));
-
-		again = agg_sweep(t, cont) || again;
-		if (!agg_container(t, cont, &later))
-			again = again || later || viewed;
-		else if (!viewed && !pinned && cont->written_ns == written_ns &&
-			 xs_now_ns(t->xs) - written_ns > AGG_SETTLED_MS * 1000000ull)
-			cont_work_set(cont, CONT_DIRTY, lacked); /* then the next map wakes this */
-		else
-			again = true;
+		again = agg_visit(t, cont) || again;
+		cont->backlog.late_nr = 0;
 		agg_note_settled(t, cont->pool);
 		cont_leave(cont);
 		share_step(&t->steps);
 	}
+	t->agg_round_ns = 0;
 	return again;
 }
 
@@ -366,11 +356,11 @@ static void co_fn
 compact_pool(struct target *t, struct pool_shard *pool)
 {
 	uint64_t until_ns = xs_now_ns(t->xs) + AGG_PERIOD_MS * 1000000ull;
-	bool more = true, later;
+	bool more = true;
 	int rc = 0;
 
 	while (rc == 0 && more && !t->stopping && pool->state == POOL_SHARD_OPEN &&
-	       reclaim_allows(t, pool, &later)) {
+	       pool->settings.reclaim != DAOS_RECLAIM_DISABLED) {
 		if (xs_now_ns(t->xs) >= until_ns) {
 			t->agg_urgent = true; /* after the others' turn */
 			break;

@@ -36,8 +36,9 @@ enum {
 	CEILING_ALIVE_MS = 10000, /* it is moved on this often even if nothing is written */
 	AGG_TELL_MS = 3600000,    /* the log says this often how free space is cut up */
 	AGG_BUDGET_US = 1000,
-	AGG_BUSY_MS = 2000,    /* a target that wrote this lately is busy: reclaim:lazy waits, */
-	AGG_PRESSURE_PCT = 25, /* unless less than this of a tier is free */
+	AGG_BUSY_NR = 1000,    /* so many changes between two rounds make a container busy */
+	AGG_LATE_MS = 60000,   /* a round that takes longer does not keep pace */
+	AGG_PRESSURE_PCT = 25, /* space is scarce if less than this of a tier is free */
 	MAP_ASK_MS = 500,      /* between two questions for a newer map of one pool */
 };
 
@@ -68,8 +69,8 @@ struct target {
 	/* aggregation (target.c) */
 	struct co_waitq agg_wake;
 	bool agg_wanted;
-	bool agg_urgent;   /* it is not to sleep */
-	uint64_t wrote_ns; /* monotonic: the last write */
+	bool agg_urgent;       /* it is not to sleep */
+	uint64_t agg_round_ns; /* monotonic: when the present round began; 0: there is none */
 	bool stopping;
 	struct co_future agg_done;
 };

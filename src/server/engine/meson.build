@@ -9,7 +9,7 @@ superblock_dep = declare_dependency(link_with: superblock_lib, include_directori
   dependencies: [base_dep, runtime_dep, store_low_dep, proto_dep, dependency('uuid')])
 
 engine_lib = static_library('engine',
-  'engine.c', 'life.c', 'machine.c', 'maps.c', 'clock.c', 'copy.c', 'marks.c', 'vetting.c', 'outdated.c', 'handover.c', 'heard.c', 'heartbeat.c', 'health.c', 'checks.c', 'storage/devices.c', 'storage/keys.c', 'ask.c', 'ctl.c', 'probe.c', 'reach.c', 'relay.c', 'metrics.c', 'snap.c', 'storage/stamps.c', 'storage/unopened.c', 'target.c', 'top.c', 'aggregate.c', 'scrub.c', 'usage.c',
+  'engine.c', 'life.c', 'machine.c', 'maps.c', 'clock.c', 'copy.c', 'marks.c', 'vetting.c', 'outdated.c', 'handover.c', 'heard.c', 'heartbeat.c', 'health.c', 'checks.c', 'storage/devices.c', 'storage/keys.c', 'ask.c', 'ctl.c', 'probe.c', 'reach.c', 'relay.c', 'metrics.c', 'snap.c', 'storage/stamps.c', 'storage/unopened.c', 'target.c', 'top.c', 'aggregate.c', 'backlog.c', 'scrub.c', 'usage.c',
   'bench/bench.c', 'bench/load.c', 'bench/scratch.c',
   c_args: cold_args,
   include_directories: inc,
@@ -30,7 +30,7 @@ executable('daos_engine', 'main.c',
 test('superblock', executable('test_superblock', 'tests/test_superblock.c',
   dependencies: [superblock_dep, cmocka_dep]), suite: 'server')
 test('engine', executable('test_engine', 'tests/test_engine.c', 'tests/test_engine_io.c', 'tests/test_engine_pools.c',
-  'tests/test_engine_scrub.c', 'tests/test_engine_start.c', 'tests/test_engine_lost.c', 'tests/engine_testing.c',
+  'tests/test_engine_scrub.c', 'tests/test_engine_start.c', 'tests/test_engine_lost.c', 'tests/test_engine_backlog.c', 'tests/engine_testing.c',
   dependencies: [engine_dep, cmocka_dep]), suite: 'server', timeout: 120)
 test('catch_walk', executable('test_catch_walk', '../rebuild/test_catch_walk.c',
   dependencies: [engine_dep, cmocka_dep]), suite: 'server')

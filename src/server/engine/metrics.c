@@ -19,6 +19,7 @@
 #include "proto/msg.h"
 #include "proto/opcodes.h"
 #include "proto/security/senders.h"
+#include "server/engine/backlog.h"
 #include "server/engine/checks.h"
 #include "server/engine/storage/devices.h"
 #include "server/mgmt/counts.h"
@@ -113,6 +114,7 @@ shard_copy(struct pool_shard *shard, void *arg)
 		msg->ops = ops_describe(copy->ops);
 		msg->n_ops = OP_KIND_NR;
 	}
+	backlog_describe_shard(shard, msg);
 	msg->rebuild_objs = shard->move.obj_nr;
 	msg->rebuild_bytes = shard->move.bytes;
 	msg->scrub_passes = shard->scrub.pass_nr;
@@ -186,6 +188,7 @@ target_copy(struct target *t, void *arg)
 	copy->msg.csum_repaired = repair->repaired_nr;
 	copy->msg.csum_lost = repair->lost_nr;
 	target_devices_describe(t, &copy->msg);
+	backlog_describe_target(t, &copy->msg);
 	copy->msg.put_off = t->objs.share.put_off_nr;
 	copy->msg.memory_budget = t->pools.budget.max_bytes;
 	copy->msg.memory_meta = t->pools.budget.heap_bytes;

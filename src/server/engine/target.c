@@ -14,6 +14,7 @@
 #include "proto/feature.h"
 #include "proto/security/senders.h"
 #include "server/engine/aggregate.h"
+#include "server/engine/backlog.h"
 #include "server/dtx/dtx_internal.h"
 #include "server/engine/storage/devices.h"
 #include "server/engine/usage.h"
@@ -132,9 +133,9 @@ svc_wrote(void *arg, struct cont_shard *cont)
 {
 	struct target *t = arg;
 
+	backlog_note(t, cont);
 	cont_work_set(cont, CONT_DIRTY, true);
 	cont->written_ns = xs_now_ns(t->xs);
-	t->wrote_ns = cont->written_ns;
 	if (cont->user_wrote && !atomic_load_explicit(&t->engine->user_wrote, memory_order_relaxed))
 		atomic_store(&t->engine->user_wrote, true);
 	cont->user_wrote = false;
@@ -151,6 +152,7 @@ static const struct obj_svc_ops svc_ops = {
     .epoch_reserve = svc_epoch_reserve,
     .map_behind = svc_map_behind,
     .wrote = svc_wrote,
+    .change_gap_ns = backlog_gap_ns,
     .sessions = target_ask_sessions,
 };
 

@@ -162,6 +162,8 @@ admit(struct obj_svc *svc, struct rpc_in *in, const struct obj_head *head)
 	obj_share(in)->who = who;
 	obj_share(in)->changes =
 	    in->opc == OPC_OBJ_UPDATE || in->opc == OPC_OBJ_PUNCH || in->opc == OPC_TX_COMMIT;
+	if (obj_share(in)->changes)
+		obj_share(in)->gap_ns = svc->ops->change_gap_ns(svc->ops_arg, cont, head->oid);
 	obj_share(in)->modest = (head->note.flags & NOTE_OPENS) != 0; /* it may renew a lease */
 	return share_enter(&svc->share, obj_share(in), in, cont->pool->uuid, cont->uuid, who,
 			   urgency_of(svc, in, head));

@@ -55,6 +55,8 @@ struct obj_svc_ops {
 	void (*map_behind)(void *arg, struct pool_shard *pool, uint32_t version);
 	/* A container was written. */
 	void (*wrote)(void *arg, struct cont_shard *cont);
+	/* Returns share_request.gap_ns for a change of the object. */
+	uint32_t (*change_gap_ns)(void *arg, const struct cont_shard *cont, daos_obj_id_t oid);
 	/* Ask the management service. */
 	int co_fn (*sessions)(void *arg, const struct cont_shard *cont, struct delegs_question *q);
 };

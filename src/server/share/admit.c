@@ -12,7 +12,8 @@ enum {
 	TURN_MAX_NR = 32,
 	ALONE_NR = 2,
 	SHARED_MS = 1000,
-	BRIEF_NS = 50000000, /* the network can delay a request as long */
+	PACE_SLACK_NS = 1000000, /* a shorter wait is not worth a timer */
+	BRIEF_NS = 50000000,     /* the network can delay a request as long */
 };
 
 /* --- turns of the event loop --- */
@@ -81,6 +82,20 @@ room_check(const struct share_target *t, const struct share_account *job, const 
 	return rpc_ep_admit(in->ep, held_nr, 2 * free_nr);
 }
 
+static void co_fn
+pace_await(struct share_target *t, uint32_t gap_ns)
+{
+	uint64_t now_ns;
+
+	fair_mutex_lock(&t->pace, 0);
+	now_ns = xs_now_ns(t->xs);
+	if (t->pace_ns > now_ns + PACE_SLACK_NS)
+		co_sleep_ns(t->pace_ns - now_ns);
+	t->pace_ns = MAX(t->pace_ns, now_ns) + gap_ns;
+	t->paced_nr++;
+	fair_mutex_unlock(&t->pace);
+}
+
 static void
 held_add(struct share_target *t, struct share_source *s, int nr)
 {
@@ -113,6 +128,7 @@ share_target_init(struct share_target *t, struct xs *xs)
 	htable_init(&t->accounts);
 	list_init(&t->sources_by_age);
 	fair_init(&t->waiters);
+	fair_mutex_init(&t->pace);
 }
 
 int co_fn
@@ -155,6 +171,8 @@ share_enter(struct share_target *t, struct share_request *req, const struct rpc_
 	}
 	if (rc != 0)
 		return rc;
+	if (req->gap_ns > 0 && urgency < SHARE_PRESSING)
+		pace_await(t, req->gap_ns);
 	if (s->owner != t->last_owner)
 		owner_changed(t, s->owner);
 	if (req->begin_ns < t->jobs_until_ns)

@@ -31,6 +31,10 @@ struct share_target {
 	struct list sources_by_age; /* by the period of their last request */
 	uint32_t held_nr;           /* ordinary requests under way */
 	uint64_t put_off_nr;
+	/* Changes that are spaced out because of a backlog. */
+	struct fair_mutex pace;
+	uint64_t pace_ns; /* when the next one may begin */
+	uint64_t paced_nr;
 	/* Turns of the event loop. */
 	struct fair_queue waiters;
 	uint64_t last_owner;
@@ -45,6 +49,7 @@ struct share_request {
 	const char *caller;   /* likewise: obj_caller.name if `who` is that user, or NULL */
 	uint64_t who;         /* likewise */
 	bool changes;         /* likewise: it does not only read */
+	uint32_t gap_ns;      /* likewise: the time until the next request with a gap may begin */
 	uint64_t moved_bytes; /* before share_leave(), like status */
 	int status;
 	uint8_t charged, ahead; /* a bit for each limit; for those at which it has overtaken */

@@ -160,6 +160,7 @@ struct vos_pool {
 	/* background reclamation (vos_reclaim.c) */
 	struct list reclaim;
 	uint32_t reclaim_nr;
+	uint64_t reclaim_bytes; /* the memory of those jobs */
 	bool reclaim_running, reclaim_urgent;
 	struct vos_left left;
 	struct vos_compaction *compaction; /* under way */
@@ -216,6 +217,7 @@ struct vos_cont {
 	bool agg_running;
 	struct vos_trim *sweep; /* under way */
 	bool swept;             /* one has begun since the open, and since less is kept */
+	bool sweep_queued;      /* a job for the whole container waits (vos_reclaim.c) */
 	struct csum csum;       /* len 0: values have no checksums */
 	uint32_t csum_chunk;
 	bool csum_verify; /* what callers give is checked when it is stored */
@@ -768,9 +770,9 @@ int co_fn vos_shorten(struct vos_cont *cont, const struct vos_oid *oid, const st
  * (a snapshot is being taken). */
 int vos_too_big(const struct vos_cont *cont);
 void vos_trim_destroy(struct vos_trim *trim);
-/* Something was punched: drop what is beneath in the background. dkey NULL: the object. */
-void vos_reclaim_punched(struct vos_cont *cont, const struct vos_oid *oid,
-			 const struct vos_key *dkey);
+/* Something was punched: drop what is beneath in the background. */
+struct vos_punch;
+void vos_reclaim_punched(struct vos_cont *cont, const struct vos_punch *punch);
 /* After -DER_NOSPACE: is space about to come free? Waits a little, for a bounded number of times;
  * false: no, give up. *tries starts as 0. */
 bool co_fn vos_space_comes(struct vos_pool *pool, uint32_t *tries);

@@ -515,6 +515,6 @@ main(void)
 	failed += pools_tests();
 	failed += scrub_tests();
 	failed += start_tests();
-	failed += lost_tests();
+	failed += lost_tests() + backlog_tests();
 	return failed;
 }

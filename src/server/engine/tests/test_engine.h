@@ -105,5 +105,6 @@ int pools_tests(void);
 int scrub_tests(void);
 int start_tests(void);
 int lost_tests(void);
+int backlog_tests(void);
 
 #endif

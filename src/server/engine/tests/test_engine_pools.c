@@ -131,7 +131,7 @@ body_settings(struct world *w)
 	return 0;
 }
 
-/* Lazy: not while somebody writes. */
+/* Aggregation runs beside a writer. */
 static int
 body_lazy(struct world *w)
 {
@@ -145,8 +145,10 @@ body_lazy(struct world *w)
 		assert_int_equal(raw_put(&w->raw[0], oid(12), "k", &b, 1, 0), 0);
 		co_sleep_ns(SEC);
 	}
-	assert_int_equal(nvme_free(w), before);
+	assert_int_equal(nvme_free(w), before - 8192);
 	/* nothing is written after a restart, and yet it goes on */
+	write_pieces(w, 13);
+	co_sleep_ns(30 * SEC);
 	return 0;
 }
 

@@ -6,6 +6,10 @@
 #define LOG_FACILITY "vos"
 #include "store/vos/aggregate/vos_trim.h"
 
+/* With one step in each of its long turns, a saturated event loop would leave aggregation far less
+ * than its share. */
+enum { TURN_STEPS = 32 };
+
 /* Is every epoch of one list in the other? Duplicates do not matter. */
 static bool
 same_keep(const struct vos_cont *cont, const uint64_t *keep, uint32_t keep_nr)
@@ -85,11 +89,13 @@ static int co_fn
 steps_until(struct vos_trim *trim, uint64_t end_ns, bool *ret_more)
 {
 	struct xs *xs = trim->cont->pool->xs;
+	uint32_t step_nr = 0;
 	int rc;
 
 	while ((rc = vos_trim_step(trim, ret_more)) == 0 && *ret_more &&
 	       xs_now_fresh_ns(xs) < end_ns)
-		co_yield();
+		if (++step_nr % TURN_STEPS == 0)
+			co_yield();
 	return rc;
 }
 

@@ -86,8 +86,6 @@ layers_fini(struct vos_merge *m)
 	}
 	free(m->sums);
 	m->sums = NULL;
-	free(m->span);
-	m->span = NULL;
 }
 
 /* Is the group still there as it was planned, and may it still merge? */

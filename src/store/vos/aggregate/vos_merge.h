@@ -77,7 +77,6 @@ struct vos_merge {
 	uint64_t force_at, force_end;
 	bool incomplete; /* something was left for another time */
 	uint8_t *sums;   /* what was stored for the group's blocks, in the order they are read */
-	uint8_t *span;   /* bytes that checksums cover, when they are more than is wanted */
 	/* filled by the transaction: the group as it is now */
 	struct window now;
 };

@@ -7,6 +7,10 @@
 
 #include "base/err.h"
 
+/* A turn of a busy event loop writes many small extents, so one read in a turn would fall behind.
+ */
+enum { READERS_MAX = 16 };
+
 /* The stored bytes that the checksums of a part cover do not agree. */
 static int
 damaged(struct vos_merge *m, uint32_t i, uint32_t l, uint64_t bad, uint64_t bad_nr, uint64_t span)
@@ -112,9 +116,13 @@ read_part(struct vos_merge *m, uint32_t i, uint32_t l, uint8_t *dst, const uint8
 	uint64_t len = group_seg(m, i)->len, before = v->pre * v->df.rec_size, addr;
 	uint64_t span = span_bytes(v, len);
 	bool more = v->pre + v->post != 0;
-	uint8_t *p = more ? m->span : dst, kind;
+	CLEANUP(freep)
+	uint8_t *own = more ? mem_alloc(span) : NULL;
+	uint8_t *p = more ? own : dst, kind;
 	int rc;
 
+	if (p == NULL)
+		return -DER_NOMEM;
 	storage_of(v, &kind, &addr);
 	addr = addr * SPACE_BLOCK + v->df.ext_off - before;
 	rc = data_read(data, addr, p, span);
@@ -125,34 +133,61 @@ read_part(struct vos_merge *m, uint32_t i, uint32_t l, uint8_t *dst, const uint8
 	return rc;
 }
 
+/* The next part of a layer that no reader has taken. */
+struct reading {
+	struct vos_merge *m;
+	uint32_t layer, seg;
+	uint8_t *dst;
+	const uint8_t *sum;
+};
+
+static int co_fn
+reader_run(void *arg)
+{
+	struct reading *next = arg;
+	struct vos_merge *m = next->m;
+	int rc = 0;
+
+	while (rc == 0 && next->seg < m->nr) {
+		const struct reading at = *next;
+		const struct mseg *s = group_seg(m, at.seg);
+		const struct mver *v = group_ver(m, at.seg, at.layer);
+		uint64_t addr, bytes = ver_bytes(v, s->len);
+		uint8_t kind;
+
+		next->seg++;
+		next->dst += bytes;
+		storage_of(v, &kind, &addr);
+		if (bytes == 0 || kind != VOS_VER_NVME)
+			continue;
+		if (at.sum != NULL)
+			next->sum += vos_sums_bytes(m->trim->cont, s->start - v->pre,
+						    v->pre + s->len + v->post, v->df.rec_size);
+		rc = read_part(m, at.seg, at.layer, at.dst, at.sum);
+	}
+	next->seg = m->nr; /* an error stops the other readers */
+	return rc;
+}
+
 static int co_fn
 vos_merge_read_blocks(struct vos_merge *m)
 {
-	const struct vos_cont *cont = m->trim->cont;
-	const uint8_t *sum = m->sums;
-	uint64_t addr, bytes;
-	uint32_t i, l;
-	uint8_t kind;
-	int rc = 0;
+	struct reading next = {.m = m, .sum = m->sums};
+	/* Each reader may hold two chunks beyond its part. */
+	uint32_t reader_nr = m->trim->cont->csum_chunk <= MERGE_ENOUGH ? READERS_MAX : 1;
+	struct co_group others;
+	int rc = 0, rc2 = 0;
 
-	for (l = 0; l < group_seg(m, 0)->nr; l++) {
-		uint8_t *dst = m->layer[l].buf;
-
-		for (i = 0; rc == 0 && i < m->nr; i++, dst += bytes) {
-			const struct mseg *s = group_seg(m, i);
-			const struct mver *v = group_ver(m, i, l);
-
-			bytes = ver_bytes(v, s->len);
-			storage_of(v, &kind, &addr);
-			if (bytes == 0 || kind != VOS_VER_NVME)
-				continue;
-			rc = read_part(m, i, l, dst, sum);
-			if (sum != NULL)
-				sum += vos_sums_bytes(cont, s->start - v->pre,
-						      v->pre + s->len + v->post, v->df.rec_size);
-		}
+	for (; rc == 0 && rc2 == 0 && next.layer < group_seg(m, 0)->nr; next.layer++) {
+		next.seg = 0;
+		next.dst = m->layer[next.layer].buf;
+		co_group_init(&others);
+		for (uint32_t i = 1; i < reader_nr && i < m->nr / 2; i++)
+			(void)co_group_spawn(&others, reader_run, &next);
+		rc = reader_run(&next);
+		rc2 = co_group_join(&others);
 	}
-	return rc;
+	return rc != 0 ? rc : rc2;
 }
 
 /* Memory for the checksums that are stored, and those that will be. */
@@ -160,7 +195,7 @@ static int
 sums_alloc(struct vos_merge *m)
 {
 	const struct vos_cont *cont = m->trim->cont;
-	uint64_t stored = 0, span = 0, nr = 0;
+	uint64_t stored = 0, nr = 0;
 	uint32_t i, l;
 
 	for (i = 0; i < m->nr; i++)
@@ -173,12 +208,9 @@ sums_alloc(struct vos_merge *m)
 		for (i = 0; i < m->nr; i++) {
 			const struct mseg *s = group_seg(m, i);
 			const struct mver *v = group_ver(m, i, l);
-			uint64_t bytes = span_bytes(v, s->len);
 
 			stored += vos_sums_bytes(cont, s->start - v->pre, v->pre + s->len + v->post,
 						 v->df.rec_size);
-			if (v->pre + v->post != 0 && bytes > span)
-				span = bytes;
 		}
 		ly->sum_bytes = vos_sums_bytes(cont, group_seg(m, 0)->start, nr, ly->rec_size);
 		ly->sum = mem_alloc(ly->sum_bytes);
@@ -186,8 +218,7 @@ sums_alloc(struct vos_merge *m)
 			return -DER_NOMEM;
 	}
 	m->sums = stored == 0 ? NULL : mem_alloc(stored);
-	m->span = span == 0 ? NULL : mem_alloc(span);
-	return (stored != 0 && m->sums == NULL) || (span != 0 && m->span == NULL) ? -DER_NOMEM : 0;
+	return stored != 0 && m->sums == NULL ? -DER_NOMEM : 0;
 }
 
 /* Checksums of the layers as they will be. */

@@ -5,8 +5,15 @@
  * punch (its tombstone stays until an aggregation). Destroyed containers are freed piece by piece;
  * the list of them is in the heap, so a restart goes on with it. Jobs for punches are only in
  * memory: what is lost with a restart is found by the next aggregation.
+ *
+ * A job visits only what its punch has named. A turn of a saturated event loop brings many punches,
+ * so the coroutine's turns grow with its queue, and with the turns of the others.
  */
 #define LOG_FACILITY "vos"
+#include "store/vos/aggregate/vos_reclaim.h"
+
+#include <sys/param.h>
+
 #include "store/vos/dtx/vos_dtx.h"
 #include "store/vos/aggregate/vos_trim.h"
 
@@ -14,8 +21,11 @@
 #include "base/log.h"
 #include "store/vos/usage/vos_charge.h"
 
-/* More waiting jobs than this and whole containers are swept instead. */
-enum { JOB_MAX = 4096 };
+/* A turn takes one part in TURN_SHARE of the queue, or of the others' time, within these bounds. */
+enum { TURN_SHARE = 4, TURN_MAX_NS = 1000000, TURN_MAX_STEPS = 256 };
+
+/* So many steps of jobs cost about as much as one for a destroyed container. */
+enum { JOB_STEPS = 32 };
 
 /* Who finds the pool full waits this long, and often, for space that is on its way. */
 enum { SPACE_WAIT_NS = 1000000, SPACE_TRIES = 2000 };
@@ -29,31 +39,90 @@ enum { MEMORY_WAIT_NS = 50000000, MEMORY_TRIES = 2400 };
 
 struct vos_reclaim_job {
 	struct list link;
-	struct vos_trim *trim;
+	struct vos_trim *trim; /* NULL: it has not begun */
 	struct vos_cont *cont; /* referenced */
+	bool sweep;            /* it stands for all punches that found the queue full */
+	struct vos_oid oid;
+	uint32_t dkey_len, akey_len; /* 0: all keys of that level */
+	uint8_t keys[];
 };
+
+struct turn {
+	uint64_t begin_ns, share_ns;
+	uint32_t step_nr;
+};
+
+/* After a step: let others run if the turn is over. */
+static void co_fn
+turn_step(struct vos_pool *pool, struct turn *turn)
+{
+	uint64_t now_ns = xs_now_fresh_ns(pool->xs);
+	bool owes = ++turn->step_nr < pool->reclaim_nr / TURN_SHARE;
+
+	if (turn->step_nr < TURN_MAX_STEPS &&
+	    now_ns - turn->begin_ns < (owes ? TURN_MAX_NS : turn->share_ns))
+		return;
+	co_yield();
+	*turn = (struct turn){.begin_ns = xs_now_fresh_ns(pool->xs)};
+	turn->share_ns = MIN((turn->begin_ns - now_ns) / TURN_SHARE, TURN_MAX_NS);
+}
 
 static void
 job_destroy(struct vos_pool *pool, struct vos_reclaim_job *job)
 {
 	list_del(&job->link);
 	pool->reclaim_nr--;
+	pool->reclaim_bytes -= sizeof(*job) + job->dkey_len + job->akey_len;
 	vos_trim_destroy(job->trim);
 	vos_cont_close(job->cont);
 	free(job);
 }
 
-static int co_fn
-job_run(struct vos_pool *pool, struct vos_reclaim_job *job)
+static int
+job_begin(struct vos_reclaim_job *job)
 {
-	bool more = true;
+	struct vos_key dkey = {.buf = job->keys, .len = job->dkey_len};
+	struct vos_key akey = {.buf = job->keys + dkey.len, .len = job->akey_len};
+	int rc = vos_trim_create(job->cont, VOS_TRIM_FLOOR, 0, &job->trim);
+
+	if (job->sweep) {
+		job->cont->sweep_queued = false;
+		if (rc == 0)
+			job->trim->clean = job->cont->df->agg_done;
+		return rc;
+	}
+	if (rc == 0)
+		rc = vos_trim_scope(job->trim, &job->oid, dkey.len > 0 ? &dkey : NULL);
+	return rc == 0 && akey.len > 0 ? vos_trim_scope_akey(job->trim, &akey) : rc;
+}
+
+/* One step of the oldest job, if there is one. */
+static int co_fn
+job_step(struct vos_pool *pool, struct turn *turn)
+{
+	struct vos_reclaim_job *job = list_first(&pool->reclaim, struct vos_reclaim_job, link);
+	bool more = false;
 	int rc = 0;
 
-	while (rc == 0 && more && !pool->closing && !job->cont->dead) {
+	if (job == NULL)
+		return 0;
+	if (!job->cont->dead && job->trim == NULL)
+		rc = job_begin(job);
+	if (!job->cont->dead && rc == 0)
 		rc = vos_trim_step(job->trim, &more);
-		co_yield();
-	}
+	if (rc != 0 || !more)
+		job_destroy(pool, job);
+	turn_step(pool, turn);
 	return rc;
+}
+
+/* Beside a step for a destroyed container. A failed job leaves its data to aggregation. */
+static void co_fn
+jobs_keep_up(struct vos_pool *pool, struct turn *turn)
+{
+	turn_step(pool, turn);
+	for (int i = 0; i < JOB_STEPS && pool->reclaim_nr > 0 && !pool->closing; i++)
+		(void)job_step(pool, turn);
 }
 
 /* --- containers that are gone --- */
@@ -161,7 +230,7 @@ dying_next(struct vos_pool *pool, uint64_t *ret_off)
 
 /* Free everything in a container of the list. */
 static int co_fn
-dying_run(struct vos_pool *pool, uint64_t off)
+dying_run(struct vos_pool *pool, uint64_t off, struct turn *turn)
 {
 	struct vos_cont *cont = mem_new(struct vos_cont);
 	struct vos_trim *trim = NULL;
@@ -187,7 +256,7 @@ dying_run(struct vos_pool *pool, uint64_t off)
 	rc = vos_trim_create(cont, VOS_TRIM_ALL, 0, &trim);
 	while (rc == 0 && more && !pool->closing) {
 		rc = vos_trim_step(trim, &more);
-		co_yield();
+		jobs_keep_up(pool, turn);
 	}
 	if (rc == 0 && !more)
 		rc = trim->incomplete ? -DER_CSUM : dying_finish(pool, cont);
@@ -204,6 +273,7 @@ reclaim_main(void *arg)
 {
 	struct vos_pool *pool = arg;
 	struct vos_left *left = &pool->left;
+	struct turn turn = {0};
 	uint32_t memory_nr = 0;
 	uint64_t off;
 	int rc;
@@ -211,22 +281,14 @@ reclaim_main(void *arg)
 	if (!pool->reclaim_urgent && !pool->closing)
 		(void)co_waitq_wait(&pool->reclaim_gathering, xs_now_ns(pool->xs) + GATHER_NS);
 	while (!pool->closing) {
-		if (!list_empty(&pool->reclaim)) {
-			struct vos_reclaim_job *job =
-			    list_first(&pool->reclaim, struct vos_reclaim_job, link);
-
-			rc = job_run(pool, job);
-			job_destroy(pool, job);
-		} else {
-			rc = dying_next(pool, &off);
-			if (rc == 0 && off == 0)
-				break;
-			if (rc == 0)
-				rc = dying_run(pool, off);
-			if (rc == -DER_CSUM && left->nr < VOS_LEFT_MAX) {
-				left->off[left->nr++] = off;
-				rc = 0;
-			}
+		rc = dying_next(pool, &off);
+		if (rc == 0 && off == 0 && pool->reclaim_nr == 0)
+			break;
+		if (rc == 0)
+			rc = off != 0 ? dying_run(pool, off, &turn) : job_step(pool, &turn);
+		if (rc == -DER_CSUM && off != 0 && left->nr < VOS_LEFT_MAX) {
+			left->off[left->nr++] = off;
+			rc = 0;
 		}
 		if (rc == -DER_SHUTDOWN || rc == -DER_IO)
 			break;
@@ -235,6 +297,8 @@ reclaim_main(void *arg)
 			co_sleep_ns(MEMORY_WAIT_NS);
 		} else if (rc != 0 && rc != -DER_NO_HDL) {
 			log_warn("pool %s: reclamation stopped: " ERR_F, pool->name, ERR_P(rc));
+			while (pool->reclaim_nr > 0 && !pool->closing) /* writers wait for these */
+				(void)job_step(pool, &turn);
 			break;
 		}
 	}
@@ -266,33 +330,59 @@ vos_reclaim_dying(struct vos_pool *pool)
 		reclaim_start(pool);
 }
 
-void
-vos_reclaim_punched(struct vos_cont *cont, const struct vos_oid *oid, const struct vos_key *dkey)
+static void
+job_add(struct vos_cont *cont, const struct vos_punch *p, const struct vos_key *akey)
 {
 	struct vos_pool *pool = cont->pool;
-	struct vos_reclaim_job *job;
-	int rc;
+	bool full = pool->reclaim_bytes >= VOS_RECLAIM_BYTES_MAX;
+	uint32_t dkey_len = full || p->dkey.buf == NULL ? 0 : p->dkey.len;
+	uint32_t akey_len = full || akey == NULL ? 0 : akey->len;
+	size_t bytes = sizeof(struct vos_reclaim_job) + dkey_len + akey_len;
+	struct vos_reclaim_job *job = cont->sweep_queued ? NULL : mem_alloc(bytes);
 
-	if (pool->closing || cont->dead || pool->reclaim_nr >= JOB_MAX)
-		return;
-	job = mem_new(struct vos_reclaim_job);
 	if (job == NULL)
 		return;
-	rc = vos_trim_create(cont, VOS_TRIM_FLOOR, 0, &job->trim);
-	if (rc == 0) /* the last place in the queue: everything, for all that will not fit */
-		rc = pool->reclaim_nr == JOB_MAX - 1 ? 0 : vos_trim_scope(job->trim, oid, dkey);
-	if (rc != 0) {
-		vos_trim_destroy(job->trim);
-		free(job);
-		return;
-	}
-	if (!job->trim->one_obj)
-		job->trim->clean = cont->df->agg_done;
-	job->cont = cont;
+	*job = (struct vos_reclaim_job){
+	    .cont = cont, .sweep = full, .oid = p->oid, .dkey_len = dkey_len, .akey_len = akey_len};
+	if (dkey_len > 0)
+		memcpy(job->keys, p->dkey.buf, dkey_len);
+	if (akey_len > 0)
+		memcpy(job->keys + dkey_len, akey->buf, akey_len);
+	cont->sweep_queued = full;
 	cont->refs++;
 	list_push_back(&pool->reclaim, &job->link);
 	pool->reclaim_nr++;
-	reclaim_start(pool);
+	pool->reclaim_bytes += bytes;
+}
+
+void
+vos_reclaim_punched(struct vos_cont *cont, const struct vos_punch *punch)
+{
+	if (cont->pool->closing || cont->dead)
+		return;
+	if (punch->akey_nr == 0)
+		job_add(cont, punch, NULL);
+	for (uint32_t i = 0; i < punch->akey_nr; i++)
+		job_add(cont, punch, &punch->akeys[i]);
+	reclaim_start(cont->pool);
+}
+
+uint64_t
+vos_reclaim_bytes(const struct vos_pool *pool)
+{
+	return pool->reclaim_bytes;
+}
+
+void
+vos_pool_backlog(const struct vos_pool *pool, struct vos_backlog *ret_backlog)
+{
+	struct space_stats ss = {0};
+
+	if (pool->space != NULL)
+		space_stats(pool->space, &ss);
+	*ret_backlog = (struct vos_backlog){.punch_nr = pool->reclaim_nr,
+					    .freeing_bytes = ss.freeing_blk * SPACE_BLOCK,
+					    .destroying = pool->df->dying != 0};
 }
 
 void co_fn

@@ -292,34 +292,49 @@ keybuf_fini(struct vos_keybuf *kb)
 }
 
 static int
+trim_named_akey(struct walk *w, uint64_t dkey, enum btree_kind kind, const struct vos_key *key,
+		uint64_t akey, const struct vos_punches *p)
+{
+	bool gone = false;
+	int rc = level_enter(w, VOS_TRIM_AKEY, key);
+
+	if (rc == 0 && w->mover != NULL)
+		rc = vos_move_child(w, dkey, VOS_KEY_DKEY, kind, key, &akey);
+	if (rc == 0)
+		rc = trim_akey(w, akey, *p, &gone);
+	if (rc == 0 && gone)
+		rc = vos_child_del(w->t, dkey, VOS_KEY_DKEY, kind, key);
+	if (rc == 0)
+		level_leave(w, VOS_TRIM_AKEY);
+	return rc;
+}
+
+/* The akeys of a dkey, or the one in scope. */
+static int
 trim_akeys(struct walk *w, const struct vos_oid *oid, uint64_t dkey, const struct vos_punches *p)
 {
 	enum btree_kind kind = vos_akey_kind(oid->id);
 	CLEANUP(keybuf_fini)
 	struct vos_keybuf name = {0};
+	struct vos_key key;
 	uint64_t akey;
-	bool gone = false;
 	int rc;
 
+	if (w->trim->one_akey) {
+		key = (struct vos_key){.buf = w->trim->akey.buf, .len = w->trim->akey.len};
+		rc = vos_child_find(w->t->heap, dkey, VOS_KEY_DKEY, kind, &key, &akey);
+		return rc != 0 || akey == 0 ? rc : trim_named_akey(w, dkey, kind, &key, akey, p);
+	}
 	for (;;) {
-		struct vos_key key;
-
 		rc = child_at(w, VOS_TRIM_AKEY, dkey, VOS_KEY_DKEY, kind, p, &name, &akey);
 		if (rc != 0)
 			return rc == -DER_NONEXIST ? 0 : rc;
 		if (!spend(w, COST_RECORD))
 			return PAUSED;
 		key = (struct vos_key){.buf = name.buf, .len = name.len};
-		rc = level_enter(w, VOS_TRIM_AKEY, &key);
-		if (rc == 0 && w->mover != NULL)
-			rc = vos_move_child(w, dkey, VOS_KEY_DKEY, kind, &key, &akey);
-		if (rc == 0)
-			rc = trim_akey(w, akey, *p, &gone);
-		if (rc == 0 && gone)
-			rc = vos_child_del(w->t, dkey, VOS_KEY_DKEY, kind, &key);
+		rc = trim_named_akey(w, dkey, kind, &key, akey, p);
 		if (rc != 0)
 			return rc;
-		level_leave(w, VOS_TRIM_AKEY);
 	}
 }
 
@@ -613,7 +628,8 @@ pass_damage(struct vos_trim *trim)
 	w.pos->level[level].retained = 0; /* nobody knows what needs the tombstones above */
 	w.pos->merge = false;
 	level_leave(&w, level);
-	if ((trim->one_obj && level == VOS_TRIM_OBJ) || (trim->one_dkey && level == VOS_TRIM_DKEY))
+	if ((trim->one_obj && level == VOS_TRIM_OBJ) ||
+	    (trim->one_dkey && level == VOS_TRIM_DKEY) || trim->one_akey)
 		w.pos->objs_done = true; /* there is no other one in scope */
 	pos_advance(trim);
 	trim->careful = CAREFUL_STEPS;
@@ -694,6 +710,13 @@ vos_trim_scope(struct vos_trim *trim, const struct vos_oid *oid, const struct vo
 	return dkey == NULL ? 0 : vos_keybuf_set(&trim->dkey, dkey->buf, dkey->len);
 }
 
+int
+vos_trim_scope_akey(struct vos_trim *trim, const struct vos_key *akey)
+{
+	trim->one_akey = true;
+	return vos_keybuf_set(&trim->akey, akey->buf, akey->len);
+}
+
 void
 vos_trim_destroy(struct vos_trim *trim)
 {
@@ -706,6 +729,7 @@ vos_trim_destroy(struct vos_trim *trim)
 		keybuf_fini(&trim->next.level[i].key);
 	}
 	keybuf_fini(&trim->dkey);
+	keybuf_fini(&trim->akey);
 	vos_merge_destroy(trim->merge);
 	free(trim);
 }

@@ -58,9 +58,9 @@ struct vos_trim {
 	uint64_t clean;
 	uint64_t done_to; /* at its end; lower than `below` if a kept epoch went meanwhile */
 	/* scope */
-	bool one_obj, one_dkey;
+	bool one_obj, one_dkey, one_akey;
 	struct vos_oid oid;
-	struct vos_keybuf dkey;
+	struct vos_keybuf dkey, akey;
 	struct vos_trim_pos pos, next;
 	struct vos_merge *merge; /* while pos.merge */
 	bool incomplete;         /* not everything that could be done was done */
@@ -74,6 +74,8 @@ int vos_trim_create(struct vos_cont *cont, enum vos_trim_mode mode, uint64_t bel
 		    struct vos_trim **ret_trim);
 /* Restrict a fresh one. */
 int vos_trim_scope(struct vos_trim *trim, const struct vos_oid *oid, const struct vos_key *dkey);
+/* Restrict a walk of VOS_TRIM_FLOOR within its dkey. */
+int vos_trim_scope_akey(struct vos_trim *trim, const struct vos_key *akey);
 /* One transaction. *ret_more false: the walk is over. What lies beneath damaged metadata stays, and
  * the walk is incomplete. */
 int co_fn vos_trim_step(struct vos_trim *trim, bool *ret_more);

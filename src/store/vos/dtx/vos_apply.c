@@ -264,7 +264,7 @@ vos_ops_reclaim(const struct vos_ops *ops, uint64_t epoch)
 		const struct vos_punch *p = &ops->one[i].punch;
 
 		if (ops->one[i].up == NULL)
-			vos_reclaim_punched(cont, &p->oid, p->dkey.buf != NULL ? &p->dkey : NULL);
+			vos_reclaim_punched(cont, p);
 	}
 }
 

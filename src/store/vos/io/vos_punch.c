@@ -222,9 +222,9 @@ vos_punch_ordered(struct vos_cont *cont, const struct vos_oid *oid, uint64_t epo
 	if (args.too_big)
 		rc = -DER_REC2BIG;
 	vos_flight_end(&flight);
-	free(p->akeys);
 	if (rc == 0 && !cont->dead && epoch <= cont->df->floor)
-		vos_reclaim_punched(cont, oid, p->dkey.buf != NULL ? &p->dkey : NULL);
+		vos_reclaim_punched(cont, p);
+	free(p->akeys);
 	vos_cont_close(cont);
 	return rc;
 }

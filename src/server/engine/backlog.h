@@ -1,0 +1,22 @@
+/* How far the background work of a target is behind, and what that means for writers. */
+#ifndef SERVER_ENGINE_BACKLOG_H
+#define SERVER_ENGINE_BACKLOG_H
+
+#include "proto/metrics.pb-c.h"
+#include "server/engine/engine_internal.h"
+
+/* Is space scarce in one of the pool's tiers? */
+bool backlog_presses(const struct pool_shard *pool);
+/* Has the present round of aggregation taken more than AGG_LATE_MS? */
+bool backlog_is_late(const struct target *t);
+/* Count a change, before the container is marked for aggregation. */
+void backlog_note(const struct target *t, struct cont_shard *cont);
+/* Returns whether aggregation leaves the container out in this round. Each round asks once. */
+bool backlog_gathers(const struct target *t, struct cont_shard *cont);
+/* Returns the least time between two changes like this one, or 0. arg is the struct target. */
+uint32_t backlog_gap_ns(void *arg, const struct cont_shard *cont, daos_obj_id_t oid);
+
+void backlog_describe_target(const struct target *t, Met__Target *msg);
+void backlog_describe_shard(const struct pool_shard *pool, Met__Shard *msg);
+
+#endif
