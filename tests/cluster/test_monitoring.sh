@@ -48,6 +48,7 @@ server_metrics() {
 	eventually every_update_is_timed
 	[ "$(sum daos_target_request_errors_total) $(sum daos_engine_up) $(sum daos_rank_up)" = "0 4 4" ]
 	[ "$(sum daos_device_written_bytes_total)" -ge $((3 << 20)) ]
+	[ "$(dmg telemetry metrics list -p "$(telemetry_port)" | grep -c ^daos_backlog_)" = 8 ]
 	dmg telemetry metrics list -p "$(telemetry_port)" | grep '^daos_target_free_bytes  *Gauge'
 	[ "$(daos_metrics --port "$(telemetry_port)" -S 2 -p engine/up -C | grep -c 'engine=2)",1$')" = 1 ]
 	one_error "no engine 4" daos_metrics --port "$(telemetry_port)" -S 4
