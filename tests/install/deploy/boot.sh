@@ -4,12 +4,13 @@ set -euo pipefail
 [ $$ = 1 ]
 work=$1 name=$2
 cd "$work/$name"
-switch=/proc/$(<"$work/switch")/ns/net port=$name-$RANDOM
+switch=/proc/$(<"$work/switch")/ns/net
 hostname "$name"
 ip link set lo up
-nsenter --net="$switch" ip link add "$port" up master switch type veth peer name eth0 netns 1
+nsenter --net="$switch" ip link delete "$name" 2>/dev/null || true # the link of the last boot may linger
+nsenter --net="$switch" ip link add "$name" up master switch type veth peer name eth0 netns 1
 ip address add "10.92.0.$3/24" dev eth0
-ip link set eth0 up
+ip link set eth0 address "$(printf 02:00:00:00:00:%02x "$3")" up # the neighbours remember it across a reboot
 
 mount -t overlay -o lowerdir=image/,upperdir=files,workdir=overlay overlay root
 cd root

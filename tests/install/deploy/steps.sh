@@ -50,8 +50,8 @@ machines() {
 ansible_lint() {
 	local collections=$work/lint/usr/share/ansible/collections
 	dpkg-deb --extract "$work"/shared/old/daos-deploy_*.deb "$work/lint"
-	ln -s usr/share/ansible "$work/lint/.ansible"
-	(cd "$collections/ansible_collections/daos/deploy" && HOME=$work/lint LC_ALL=C.UTF-8 \
+	# ansible-lint finds our modules only if the path ends with a slash.
+	(cd "$collections/ansible_collections/daos/deploy" && HOME=$work/lint LC_ALL=C.UTF-8 ANSIBLE_COLLECTIONS_PATH=$collections/ \
 		unshare --net ansible-lint --offline --strict --nocolor {meta,playbooks,roles/*/*}/*.yml)
 }
 
