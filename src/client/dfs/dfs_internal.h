@@ -385,13 +385,51 @@ enum dfs_lock {
 	DFS_LOCK_SYS,        /* the caches of the path layers */
 	DFS_LOCK_MOUNTS,     /* what changes in mounts; changes of the list of connections */
 	DFS_LOCK_BUFFERS,    /* the table of buffered files */
-	DFS_LOCK_INODES,     /* the inodes of all mounts */
-	DFS_LOCK_ATIMES,     /* their access times */
+	DFS_LOCK_TREE,       /* the parents and names of directories; shard_lock() comes next */
+	DFS_LOCK_ATIMES,     /* access times */
 	DFS_LOCK_AHEAD,      /* all read-ahead */
 	DFS_LOCK_NR,
 };
 void dfs_lock(enum dfs_lock lock);
 void dfs_unlock(enum dfs_lock lock);
+/* Lock one of DFS_SHARD_NR parts of the inodes and objects of all mounts. A thread holds only one.
+ */
+void shard_lock(uint32_t idx);
+void shard_unlock(uint32_t idx);
+
+/* Choose a shard by the high bits of a hash. Its tables use the low ones. */
+static inline uint32_t
+shard_idx(uint64_t hash)
+{
+	return (hash >> 48) % DFS_SHARD_NR;
+}
+
+static inline void
+inode_lock(const struct dfs_inode *inode)
+{
+	shard_lock(shard_idx(inode->by_id.hash));
+}
+
+static inline void
+inode_unlock(const struct dfs_inode *inode)
+{
+	shard_unlock(shard_idx(inode->by_id.hash));
+}
+
+/* Lock the inode, and keep dir and name of all directories above it as they are. */
+static inline void
+inode_path_lock(const struct dfs_inode *inode)
+{
+	dfs_lock(DFS_LOCK_TREE);
+	inode_lock(inode);
+}
+
+static inline void
+inode_path_unlock(const struct dfs_inode *inode)
+{
+	inode_unlock(inode);
+	dfs_unlock(DFS_LOCK_TREE);
+}
 
 /* --- jobs.c --- */
 

@@ -15,6 +15,7 @@
 #include <daos_fs.h>
 
 #include "base/usage.h"
+#include "base/htable.h"
 #include "base/list.h"
 #include "client/lib/delegation.h"
 #include "client/lib/for_dfs.h"
@@ -86,6 +87,7 @@ enum {
 	DFS_LEAVING_SLOTS = 256,
 	DFS_ABSENT_NR = 32,
 	DFS_LAYOUT_NR = 16,
+	DFS_SHARD_NR = 256,
 	DFS_BUDGET_SLOTS = 64,
 	/* A client may rely on a directory's name for this long after it has read the entry. */
 	DFS_DIR_NAME_MS = 20,
@@ -100,6 +102,13 @@ enum {
 struct leaving_slot {
 	_Atomic uint32_t nr;    /* under way */
 	_Atomic uint32_t ended; /* dfs.left_nr after the last */
+};
+
+/* A part of a mount's inodes, under shard_lock() of its index. */
+struct inode_shard {
+	struct htable inodes;
+	struct list opens; /* struct dfs_open, if the mount has delegations */
+	_Atomic bool has_opens;
 };
 
 struct dfs {
@@ -144,12 +153,11 @@ struct dfs {
 	daos_obj_id_t next_oid; /* lo 0: none reserved */
 	uint64_t oid_process;   /* for whom: a child of fork() needs its own */
 	uint32_t borrowed;      /* pool and container handles not put back */
-	/* Under DFS_LOCK_INODES: */
-	struct dfs_inode **buckets;
-	size_t bucket_nr, inode_nr;
-	bool unmounted;                            /* the last inode frees the mount */
-	struct list opens;                         /* struct dfs_open, if the mount has rights */
-	struct dir_layout *layouts[DFS_LAYOUT_NR]; /* widen/layout.c */
+				/* names/inode.c: */
+	struct inode_shard shards[DFS_SHARD_NR];
+	_Atomic size_t refs; /* one for each inode, and one until it is unmounted */
+	_Atomic bool unmounted;
+	struct dir_layout *layouts[DFS_LAYOUT_NR]; /* widen/layout.c; under DFS_LOCK_TREE */
 	_Atomic uint64_t layout_nr;
 	/* widen/grow.c: */
 	_Atomic uint32_t over_budget[DFS_BUDGET_SLOTS]; /* file_tag() of such directories */
@@ -206,7 +214,7 @@ struct dfs_open {
 	uint32_t name_slot;    /* of dfs->open_names, while user_nr is not 0 */
 	bool lost;             /* the file was freed although it was open */
 	bool shared;           /* another process does its I/O, so the copy does not protect it */
-	bool delaying;         /* this mount has set E_DELAYED */
+	_Atomic bool delaying; /* this mount has set E_DELAYED */
 	_Atomic bool exported; /* other processes, or a refused write, may have changed the array */
 	_Atomic bool settled;  /* as E_SETTLED */
 	_Atomic uint64_t array;    /* the cookie of the array's handle, once the data is there */
@@ -236,16 +244,16 @@ struct dfs_open {
 };
 
 /* A file, directory or link as one mount knows it. The id, the type and oh never change. The other
- * fields are under DFS_LOCK_INODES. */
+ * fields are under inode_lock(). Changing dir or name of a directory also needs DFS_LOCK_TREE. */
 struct dfs_inode {
-	struct dfs_inode *next; /* in its bucket */
+	struct hnode by_id;
 	dfs_t *dfs;
 	daos_obj_id_t oid;
-	uint32_t refs;
-	uint16_t type;      /* S_IFMT bits */
-	uint8_t at;         /* enum place_kind */
-	bool gone;          /* the last look did not find it */
-	struct dfs_entry e; /* the newest version known */
+	_Atomic uint32_t refs; /* the last goes under the lock */
+	uint16_t type;         /* S_IFMT bits */
+	uint8_t at;            /* enum place_kind */
+	bool gone;             /* the last look did not find it */
+	struct dfs_entry e;    /* the newest version known */
 	struct measure measure;
 	struct dfs_inode
 	    *dir; /* the directory and name that it last had; counted; NULL: not known */
@@ -253,10 +261,10 @@ struct dfs_inode {
 	daos_obj_id_t former_dir;    /* the id of dir, if that was dropped to avoid a cycle */
 	struct delay *_Atomic delay; /* changed under the lock of struct behind */
 	_Atomic uint64_t data_seq;   /* of the delayed change that has the data of its array */
-	uint64_t generation;      /* AT_SIDE: the delegs_generation() that e was read under, or 0 */
-	uint32_t change_nr;       /* of this mount's changes that a generation does not notice */
-	uint8_t series_credit;    /* of a directory: data/series.c */
-	_Atomic uint8_t grown_nr; /* of a directory: widen/grow.c */
+	uint64_t generation; /* AT_SIDE: the delegs_generation() that e was read under, or 0 */
+	uint32_t change_nr;  /* of this mount's changes that a generation does not notice */
+	_Atomic uint8_t series_credit; /* of a directory: data/series.c */
+	_Atomic uint8_t grown_nr;      /* of a directory: widen/grow.c */
 	_Atomic bool should_widen;
 	struct dir_layout *_Atomic layout; /* counted; NULL unless it is a widened directory */
 	uint64_t stored_ns;                /* when e was stored here */

@@ -73,11 +73,11 @@ dfs_removed_setattr(dfs_obj_t *obj, const struct stat *st, int flags)
 	bool removed;
 
 	ed.now = ctime_next(&ed.e);
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	removed = inode->gone && S_ISDIR(inode->type);
 	if (removed && attrs_apply(&ed, st, flags, inode->measure.changed) == 0)
 		inode->e = ed.e;
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	return removed ? 0 : ENOENT;
 }
 
@@ -145,15 +145,15 @@ change_time(struct change *c)
 
 	if (rc != EDIT_ARRAY)
 		return rc;
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(c->inode);
 	if (S_ISREG(c->inode->type) && c->inode->open != NULL)
 		atomic_store(&c->inode->open->wrote_ns, 0);
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(c->inode);
 	e = inode_entry(c->inode);
 	rc = S_ISDIR(e.mode) ? dir_measure(c->dfs, c->inode, &e) : inode_measure(c->dfs, c->inode);
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(c->inode);
 	c->changed = c->inode->measure.changed;
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(c->inode);
 	c->measured = true;
 	return rc == 0 ? change_part(c, 0) : rc;
 }

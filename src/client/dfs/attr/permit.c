@@ -90,10 +90,10 @@ decide(struct request *r, int (*rule)(const struct request *r))
 	uint64_t stored_ns;
 	int rc;
 
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(r->inode);
 	r->e = r->inode->e;
 	stored_ns = r->inode->stored_ns;
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(r->inode);
 	if (stored_ns != 0 && mono_ns() - stored_ns < TRUSTED_MS * MS_NS && rule(r) == 0)
 		return 0;
 	rc = inode_read(r->dfs, r->inode, DAOS_TX_NONE, NULL, &r->e, NULL);

@@ -67,16 +67,16 @@ stamp_recheck(dfs_t *dfs, struct dfs_inode *dir, uint64_t stored_ns)
 {
 	uint64_t known_ns, rollback_ns;
 
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(dir);
 	known_ns = dir->measure.changed;
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(dir);
 	if (known_ns <= stored_ns || known_ns + STAMP_UNDERWAY_NS > dc_clock_ns(true) ||
 	    dfs_rollback_time(dfs, &rollback_ns) != 0 || rollback_ns < known_ns)
 		return;
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(dir);
 	if (dir->measure.changed == known_ns)
 		dir->measure.changed = stored_ns;
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(dir);
 }
 
 /* A change of the objects that the stored mtime does not account for. */
@@ -166,7 +166,7 @@ inode_stat(dfs_t *dfs, struct dfs_inode *inode, struct stat *ret_st)
 	struct dfs_entry e;
 	struct measure m;
 
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	e = inode->e;
 	m = inode->measure;
 	o = S_ISREG(inode->type) ? inode->open : NULL;
@@ -176,7 +176,7 @@ inode_stat(dfs_t *dfs, struct dfs_inode *inode, struct stat *ret_st)
 		e.nlink = 0;
 	if (inode->gone && o != NULL && o->copy_serial != 0)
 		e.body_len = o->copy_len;
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	/* As in file_settle(), a time that another client has set since then prevails. */
 	if ((e.flags & E_SETTLED) != 0 && time_after(e.ctime, time_of_ns(wrote_ns)))
 		wrote_ns = 0;
@@ -203,9 +203,9 @@ measure_is_final(dfs_t *dfs, const struct dfs_inode *inode)
 
 	if (dfs->epoch == 0 || dfs->delegs == NULL)
 		return delegs_data_is_delayed(dfs, inode);
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	told = inode->measure.told;
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	return told;
 }
 
@@ -228,12 +228,12 @@ dir_measure(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e)
 	m.told = true;
 	if (stamped)
 		stamp_recheck(dfs, inode, m.changed);
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	/* This mount's last stamp may still be on its way. */
 	if (stamped && inode->measure.changed > m.changed)
 		m.changed = inode->measure.changed;
 	inode->measure = m;
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	return 0;
 }
 
@@ -243,10 +243,10 @@ is_kept(const struct dfs_inode *inode)
 {
 	bool kept;
 
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	kept = inode->open != NULL && inode->open->user_nr > 0 &&
 	       (inode->open->kept || inode->open->user != 0);
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	return kept;
 }
 
@@ -257,10 +257,10 @@ may_be_freed(const struct dfs_inode *inode, const struct dfs_entry *e, daos_size
 {
 	bool shrunk, told;
 
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	told = inode->measure.told;
 	shrunk = told ? size < inode->measure.size : size == 0;
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	return shrunk && size % chunk_for_new(inode->dfs, NULL, e->chunk_size) == 0 &&
 	       (array_is_doubtful(inode) || (told && !is_kept(inode)));
 }
@@ -276,9 +276,9 @@ file_measure(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e)
 
 	if ((e->flags & E_HANDED_OUT) == 0)
 		probe = generation_probe(inode);
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	known = probe.generation != 0 && inode->measure.generation == probe.generation;
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	asked_ns = mono_ns();
 	rc = known ? 0 : entry_measure(dfs, e, &m);
 	doubted = !known && rc == 0 && may_be_freed(inode, e, m.size);
@@ -295,11 +295,11 @@ file_measure(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e)
 		return 0;
 	m.told = true;
 	m.asked_ns = asked_ns;
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	m.generation = generation_of_locked(inode, probe);
 	if (asked_ns >= inode->measure.asked_ns && !inode->gone)
 		inode->measure = m;
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	return 0;
 }
 

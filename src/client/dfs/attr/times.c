@@ -150,12 +150,12 @@ dir_time_next(dfs_t *dfs, struct dfs_inode *dir)
 
 	if (dfs->layout < 4)
 		return 0;
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(dir);
 	due = dfs->serves || dfs->helps || m->told || m->changed <= dir->e.obj_hlc ||
 	      ns - m->changed >= TICK_NS;
 	if ((dir->e.flags & E_STAMPED) != 0)
 		ns = max(ns, max(m->changed, dir->e.obj_hlc) + 1);
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(dir);
 	return due ? ns : 0;
 }
 
@@ -166,12 +166,12 @@ dir_stamp_at(dfs_t *dfs, struct dfs_inode *dir, uint64_t ns)
 
 	if (ns == 0)
 		return;
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(dir);
 	if ((dir->e.flags & E_STAMPED) != 0) {
 		ns = max(ns, dir->measure.changed);
 		dir->measure = (struct measure){.changed = ns};
 	}
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(dir);
 	delegs_stamp_note(dir, ns, 0);
 	if (!dfs->serves && !dfs->helps && !has_header(dfs, dir->oid) &&
 	    (s = stamp_new(dfs, dir, ns)) != NULL)
@@ -216,10 +216,10 @@ time_store(struct dfs_inode *dir, bool exclusive)
 	/* Only a delayed change has not stored it. */
 	if (has_header(dir->dfs, dir->oid) && !delegs_delays(dir->dfs))
 		return;
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(dir);
 	ns = dir->measure.changed;
 	due = (dir->e.flags & E_STAMPED) != 0 && !dir->gone && ns > dir->e.obj_hlc;
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(dir);
 	if (due && !delegs_stamp_delay(dir, ns) && (exclusive || !time_is_stored(dir, ns)) &&
 	    (s = stamp_new(dir->dfs, dir, ns)) != NULL)
 		stamp_job(s);
@@ -433,7 +433,7 @@ dfs_obj_written(dfs_obj_t *obj, uint64_t wall_ns)
 	if (file_settles(obj->dfs, inode_array(obj->inode)) &&
 	    wall_ns > atomic_load(&obj->inode->open->wrote_ns))
 		atomic_store(&obj->inode->open->wrote_ns, wall_ns);
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(obj->inode);
 	obj->inode->open->copy_serial = 0;
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(obj->inode);
 }

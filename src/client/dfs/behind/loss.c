@@ -94,12 +94,12 @@ inode_doubt(struct behind *b, struct dfs_inode *inode, bool born)
 	if (inode->delay != NULL)
 		buffers_drop(inode->delay);
 	behind_unlock(b);
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	inode->sure_ns = 0;
 	open = S_ISREG(inode->type) && inode->open != NULL;
 	if (open)
 		inode->open->lost |= born;
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	return open;
 }
 

@@ -154,11 +154,11 @@ is_delayed_elsewhere(const dfs_t *dfs, const struct dfs_inode *inode, struct dfs
 
 	if (!S_ISREG(inode->type) || dfs->epoch != 0)
 		return false;
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	*ret_e = inode->e;
 	delayed =
 	    (ret_e->flags & E_DELAYED) != 0 && (inode->open == NULL || !inode->open->delaying);
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	return delayed;
 }
 

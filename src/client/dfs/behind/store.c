@@ -98,9 +98,9 @@ size_note(const struct storing *s)
 	const daos_size_t chunk = chunk_for_new(s->obj->dfs, NULL, inode_entry(inode).chunk_size);
 	const uint32_t chunk_nr = min((uint64_t)s->st->st_blocks * 512 / chunk + 1, UINT32_MAX);
 
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	inode->measure = (struct measure){.size = s->st->st_size, .chunk_nr = chunk_nr};
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 }
 
 /* Such a write is atomic, so it can follow the log without the copies that a transaction makes. */
@@ -157,9 +157,9 @@ store(struct storing *s, bool logs)
 		if (s->ends || s->flags != 0)
 			rc2 = inode_edit(dfs, inode, 0, store_fn, s);
 	}
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	inode->open->delaying &= !s->ends;
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	return rc != 0 ? rc : rc2;
 }
 

@@ -63,11 +63,11 @@ array_in_doubt(const dfs_obj_t *obj, bool write)
 	uint64_t now_ns = mono_ns();
 	bool doubt;
 
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	doubt =
 	    (inode->e.flags & E_SMALL) != 0 || (write && write_needs_guard_locked(inode)) ||
 	    (inode->open->user_nr == 0 && obj->dfs->epoch == 0 && now_ns >= inode->open->watch_ns);
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	return doubt;
 }
 

@@ -15,13 +15,12 @@ enum {
 bool
 series_take(struct dfs_inode *dir)
 {
-	bool takes;
+	uint8_t credit = dir->series_credit;
 
-	dfs_lock(DFS_LOCK_INODES);
-	takes = dir->series_credit >= CREDIT_MIN;
-	dir->series_credit -= takes;
-	dfs_unlock(DFS_LOCK_INODES);
-	return takes;
+	while (credit >= CREDIT_MIN)
+		if (atomic_compare_exchange_weak(&dir->series_credit, &credit, credit - 1))
+			return true;
+	return false;
 }
 
 void

@@ -155,9 +155,9 @@ settle_unless_open(dfs_t *dfs, struct dfs_inode *inode)
 	bool is_open;
 	int rc;
 
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	is_open = inode->open->user_nr > 0;
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	rc = is_open ? 0 : file_settle(dfs, inode);
 	return no_room(rc) ? 0 : rc;
 }

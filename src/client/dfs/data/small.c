@@ -48,7 +48,7 @@ small_copy(struct dfs_inode *inode, uint8_t *body, uint32_t *ret_len, uint64_t *
 	const struct dfs_open *o;
 	bool there;
 
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	o = inode->open;
 	there = o != NULL && o->copy_serial != 0;
 	if (there) {
@@ -57,7 +57,7 @@ small_copy(struct dfs_inode *inode, uint8_t *body, uint32_t *ret_len, uint64_t *
 		*ret_len = o->copy_len;
 		*ret_serial = o->copy_serial;
 	}
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	return there;
 }
 
@@ -70,7 +70,7 @@ dfs_read_known(dfs_obj_t *obj, void *buf, size_t size, daos_off_t off, uint64_t 
 	uint64_t now_ns = mono_ns();
 	bool there;
 
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	there = o->copy_serial != 0 && o->copy_serial == inode->e.serial &&
 		now_ns - inode->sure_ns <= max_age_ns;
 	*ret_size = !there || off >= o->copy_len ? 0 : o->copy_len - off;
@@ -78,7 +78,7 @@ dfs_read_known(dfs_obj_t *obj, void *buf, size_t size, daos_off_t off, uint64_t 
 		*ret_size = size;
 	if (*ret_size > 0)
 		memcpy(buf, o->copy + off, *ret_size);
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	return there;
 }
 
@@ -111,9 +111,9 @@ copy_is_current(const dfs_t *dfs, const struct dfs_inode *inode)
 
 	if (dfs->epoch == 0)
 		return false;
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	stored_ns = inode->stored_ns;
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	return mono_ns() - stored_ns < SNAPSHOT_COPY_MS * MS_NS;
 }
 

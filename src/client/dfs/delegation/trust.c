@@ -138,7 +138,7 @@ remembered_get(const struct dfs_inode *inode, struct remembered *m)
 	const dfs_t *dfs = inode->dfs;
 	bool root = same_oid(inode->oid, dfs->root_oid), named;
 
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	m->e = inode->e;
 	m->measure = inode->measure;
 	m->generation = inode->generation;
@@ -149,7 +149,7 @@ remembered_get(const struct dfs_inode *inode, struct remembered *m)
 		m->dir = root ? dfs->super_oid : inode->dir->oid;
 		strcpy(m->name, root ? ROOT_NAME : inode->name); /* NOLINT: names are checked */
 	}
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	return named;
 }
 

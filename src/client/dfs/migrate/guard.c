@@ -60,9 +60,9 @@ array_is_doubtful(const struct dfs_inode *inode)
 	const uint64_t ns = ago_ns(ARRAY_TRUST_MS);
 	bool old;
 
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	old = is_read_before_locked(inode, ns);
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	return old && inode->dfs->epoch == 0;
 }
 
@@ -71,10 +71,10 @@ array_doubt(struct dfs_inode *inode, uint32_t ms)
 {
 	const uint64_t ns = ago_ns(ms);
 
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	if (is_read_before_locked(inode, ns))
 		inode->open->doubted_ns = max(inode->open->doubted_ns, ns);
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 }
 
 /* --- readers and writers --- */
@@ -158,17 +158,17 @@ write_guard(dfs_t *dfs, struct dfs_inode *inode)
 	bool needed;
 	int rc;
 
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	needed = write_needs_guard_locked(inode);
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	if (!needed)
 		return 0;
 	began_ns = mono_ns();
 	rc = dc_cont_placement(dfs->coh).enabled ? inode_reread(dfs, inode) : 0;
 	if (rc != 0)
 		return rc;
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	inode->open->confirmed_ns = max(inode->open->confirmed_ns, began_ns);
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	return (inode_entry(inode).flags & E_MIGRATING) != 0 ? migration_cancel(dfs, inode) : 0;
 }

@@ -23,7 +23,7 @@ struct retired_array {
 	daos_handle_t oh;
 };
 
-/* With DFS_LOCK_INODES: the file is about to get an inode that names another array. */
+/* With the inode's lock: the file is about to get an inode that names another array. */
 void array_retire_locked(struct dfs_inode *inode);
 void arrays_close(struct dfs_open *o);
 
@@ -34,7 +34,7 @@ bool array_is_doubtful(const struct dfs_inode *inode);
 int read_guard(dfs_t *dfs, struct dfs_inode *inode);
 /* The next write of an entered file needs an inode that was read in the last ms. */
 void array_doubt(struct dfs_inode *inode, uint32_t ms);
-/* With DFS_LOCK_INODES: would write_guard() make a request? */
+/* With the inode's lock: would write_guard() make a request? */
 bool write_needs_guard_locked(const struct dfs_inode *inode);
 /* After write_begin() and write_end(): learn the present array, and cancel its migration. */
 int write_guard(dfs_t *dfs, struct dfs_inode *inode);

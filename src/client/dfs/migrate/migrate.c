@@ -298,11 +298,11 @@ path_failures(const dfs_t *dfs, const dfs_obj_t *obj)
 {
 	uint32_t least = class_failures(daos_obj_id2class(dfs->super_oid));
 
-	dfs_lock(DFS_LOCK_INODES);
+	inode_path_lock(obj->inode);
 	for (const struct dfs_inode *at = obj->inode; at != NULL; at = at->dir)
 		if (S_ISDIR(at->type))
 			least = min(least, class_failures(daos_obj_id2class(at->oid)));
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_path_unlock(obj->inode);
 	return least;
 }
 

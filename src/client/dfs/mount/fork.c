@@ -10,6 +10,9 @@
  * free and what they guard whole. It does not wait for DFS_LOCK_CONNECTING, which is held as long
  * as servers take; the child gets a new one. Handlers are registered after those of libdaos and so
  * run before them, as they must: handles are closed under DFS_LOCK_SYS.
+ *
+ * ThreadSanitizer follows only 64 locks of a thread, so fork() does not hold those of the shards.
+ * It waits for their holders, and later threads wait for DFS_LOCK_TREE before they change anything.
  */
 #include <sys/mman.h>
 #include <unistd.h>
@@ -24,16 +27,35 @@ static _Thread_local volatile uint32_t held_nr;
 static _Thread_local int cancel_states[DFS_LOCK_NR];
 static pthread_mutex_t locks[DFS_LOCK_NR] = {[0 ... DFS_LOCK_NR - 1] = PTHREAD_MUTEX_INITIALIZER};
 
+static _Atomic bool forking; /* changes under DFS_LOCK_TREE */
+static struct {
+	_Alignas(64) pthread_mutex_t lock; /* a cache line each */
+} shards[DFS_SHARD_NR] = {[0 ... DFS_SHARD_NR - 1] = {PTHREAD_MUTEX_INITIALIZER}};
+
+static void
+shards_drain(void)
+{
+	forking = true;
+	for (int i = 0; i < DFS_SHARD_NR; i++) {
+		pthread_mutex_lock(&shards[i].lock);
+		pthread_mutex_unlock(&shards[i].lock);
+	}
+}
+
 static void
 fork_prepare(void)
 {
-	for (int i = DFS_LOCK_CONNECTING + 1; i < DFS_LOCK_NR; i++)
+	for (int i = DFS_LOCK_CONNECTING + 1; i < DFS_LOCK_NR; i++) {
 		pthread_mutex_lock(&locks[i]);
+		if (i == DFS_LOCK_TREE)
+			shards_drain();
+	}
 }
 
 static void
 fork_over(void)
 {
+	forking = false;
 	for (int i = DFS_LOCK_CONNECTING + 1; i < DFS_LOCK_NR; i++)
 		pthread_mutex_unlock(&locks[i]);
 }
@@ -45,6 +67,8 @@ fork_child(void)
 	if (known_pid != NULL) /* an emulator may ignore the advice */
 		*known_pid = 0;
 	pthread_mutex_init(&locks[DFS_LOCK_CONNECTING], NULL);
+	for (int i = 0; i < DFS_SHARD_NR; i++)
+		pthread_mutex_init(&shards[i].lock, NULL);
 	fork_over();
 }
 
@@ -104,4 +128,25 @@ dfs_unlock(enum dfs_lock lock)
 	held_nr--;
 	if (spans_calls(lock))
 		pthread_setcancelstate(cancel_states[lock], NULL);
+}
+
+void
+shard_lock(uint32_t idx)
+{
+	pthread_once(&watch_once, watch);
+	held_nr++;
+	pthread_mutex_lock(&shards[idx].lock);
+	if (!forking)
+		return;
+	pthread_mutex_unlock(&shards[idx].lock);
+	pthread_mutex_lock(&locks[DFS_LOCK_TREE]);
+	pthread_mutex_lock(&shards[idx].lock);
+	pthread_mutex_unlock(&locks[DFS_LOCK_TREE]);
+}
+
+void
+shard_unlock(uint32_t idx)
+{
+	pthread_mutex_unlock(&shards[idx].lock);
+	held_nr--;
 }

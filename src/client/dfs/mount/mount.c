@@ -142,6 +142,11 @@ dfs_alloc(daos_handle_t poh, daos_handle_t coh, int flags)
 		free(dfs);
 		return NULL;
 	}
+	for (int i = 0; i < DFS_SHARD_NR; i++) {
+		htable_init(&dfs->shards[i].inodes);
+		list_init(&dfs->shards[i].opens);
+	}
+	dfs->refs = 1;
 	dfs->poh = poh;
 	dfs->coh = coh;
 	dfs->id = dc_random();
@@ -153,7 +158,8 @@ dfs_alloc(daos_handle_t poh, daos_handle_t coh, int flags)
 void
 mount_free(dfs_t *dfs)
 {
-	free(dfs->buckets);
+	for (int i = 0; i < DFS_SHARD_NR; i++)
+		htable_fini(&dfs->shards[i].inodes);
 	free(dfs->prefix);
 	free(dfs);
 }

@@ -32,12 +32,12 @@ dfs_obj_place(const dfs_obj_t *obj, char name[DFS_MAX_NAME + 1])
 	daos_obj_id_t dir = {0};
 
 	name[0] = '\0';
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	if (inode->dir != NULL && inode->name != NULL) {
 		dir = inode->dir->oid;
 		memcpy(name, inode->name, strlen(inode->name) + 1);
 	}
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	return dir;
 }
 
@@ -82,9 +82,9 @@ dfs_obj_grants(const dfs_obj_t *obj)
 {
 	struct dfs_open_grants grants;
 
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(obj->inode);
 	grants = (struct dfs_open_grants){obj->inode->open->at_entry, obj->inode->open->at_home};
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(obj->inode);
 	return grants;
 }
 
@@ -98,7 +98,7 @@ dfs_obj_resume(dfs_obj_t *obj, const struct dfs_open_grants *grants, dfs_obj_t *
 		dfs_release(*ret_obj);
 	if (rc != 0)
 		return rc;
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(obj->inode);
 	o = obj->inode->open;
 	o->kept = true;
 	if (obj->dfs->predecessors_open && !atomic_exchange(&o->resumed, true))
@@ -106,6 +106,6 @@ dfs_obj_resume(dfs_obj_t *obj, const struct dfs_open_grants *grants, dfs_obj_t *
 	o->at_entry = grants->at_entry;
 	o->at_home = grants->at_home;
 	o->at_home_asked = o->at_home.grant != 0;
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(obj->inode);
 	return 0;
 }

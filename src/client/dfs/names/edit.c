@@ -37,10 +37,10 @@ load_known(struct editor *r)
 	uint32_t len;
 	bool known;
 
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(r->inode);
 	r->ed.e = r->inode->e;
 	known = r->inode->at != AT_UNKNOWN && !r->inode->gone;
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(r->inode);
 	if (known && wants_body(r) && r->ed.e.body_len > 0)
 		known = small_copy(r->inode, r->body, &len, &serial) && serial == r->ed.e.serial;
 	return known && place_last(r->ed.dfs, r->inode, &r->place) == 0;

@@ -10,68 +10,44 @@
 
 #include <daos/common.h>
 
+#include "base/hash.h"
 #include "client/dfs/dfs_internal.h"
 #include "client/dfs/migrate/guard.h"
 
-enum { BUCKETS_MIN = 64 };
-
-static struct dfs_inode **
-bucket_of(const dfs_t *dfs, daos_obj_id_t oid)
+static uint64_t
+id_hash(daos_obj_id_t oid)
 {
-	uint64_t x = (oid.lo * 0xff51afd7ed558ccdULL ^ oid.hi) * 0x9e3779b97f4a7c15ULL;
+	return hash_u64(oid.lo * 0xff51afd7ed558ccdULL ^ oid.hi);
+}
 
-	return &dfs->buckets[(x >> 32) & (dfs->bucket_nr - 1)];
+static struct htable *
+table_of(dfs_t *dfs, uint64_t hash)
+{
+	return &dfs->shards[shard_idx(hash)].inodes;
 }
 
 static struct dfs_inode *
-find_locked(const dfs_t *dfs, daos_obj_id_t oid)
+find_locked(dfs_t *dfs, daos_obj_id_t oid, uint64_t hash)
 {
-	struct dfs_inode *inode = dfs->bucket_nr == 0 ? NULL : *bucket_of(dfs, oid);
+	for (struct hnode *n = htable_first(table_of(dfs, hash), hash); n != NULL;
+	     n = htable_next(n)) {
+		struct dfs_inode *inode = container_of(n, struct dfs_inode, by_id);
 
-	while (inode != NULL && !same_oid(inode->oid, oid))
-		inode = inode->next;
-	if (inode != NULL)
-		inode->refs++;
-	return inode;
-}
-
-static void
-link_locked(dfs_t *dfs, struct dfs_inode *inode)
-{
-	struct dfs_inode **bucket = bucket_of(dfs, inode->oid);
-
-	inode->next = *bucket;
-	*bucket = inode;
-}
-
-/* Without memory the chains get longer. */
-static void
-grow_locked(dfs_t *dfs)
-{
-	size_t old_nr = dfs->bucket_nr, nr = old_nr == 0 ? BUCKETS_MIN : 2 * old_nr;
-	struct dfs_inode **old = dfs->buckets, **buckets = calloc(nr, sizeof(struct dfs_inode *));
-
-	if (buckets == NULL)
-		return;
-	dfs->buckets = buckets;
-	dfs->bucket_nr = nr;
-	for (size_t i = 0; i < old_nr; i++) {
-		for (struct dfs_inode *inode = old[i], *next; inode != NULL; inode = next) {
-			next = inode->next;
-			link_locked(dfs, inode);
-		}
+		if (same_oid(inode->oid, oid))
+			return inode_ref(inode);
 	}
-	free(old);
+	return NULL;
 }
 
 struct dfs_inode *
 inode_find(dfs_t *dfs, daos_obj_id_t oid)
 {
+	const uint64_t hash = id_hash(oid);
 	struct dfs_inode *inode;
 
-	dfs_lock(DFS_LOCK_INODES);
-	inode = find_locked(dfs, oid);
-	dfs_unlock(DFS_LOCK_INODES);
+	shard_lock(shard_idx(hash));
+	inode = find_locked(dfs, oid, hash);
+	shard_unlock(shard_idx(hash));
 	return inode;
 }
 
@@ -102,6 +78,7 @@ inode_get(dfs_t *dfs, daos_obj_id_t oid, mode_t mode, struct dfs_inode **ret_ino
 	fresh = calloc(1, sizeof(*fresh));
 	if (fresh == NULL)
 		return ENOMEM;
+	fresh->by_id.hash = id_hash(oid);
 	fresh->refs = 1;
 	fresh->dfs = dfs;
 	fresh->oid = oid;
@@ -112,51 +89,55 @@ inode_get(dfs_t *dfs, daos_obj_id_t oid, mode_t mode, struct dfs_inode **ret_ino
 		free(fresh);
 		return rc;
 	}
-	dfs_lock(DFS_LOCK_INODES);
-	if (dfs->inode_nr >= 2 * dfs->bucket_nr)
-		grow_locked(dfs);
-	inode = find_locked(dfs, oid);
-	if (inode == NULL && dfs->bucket_nr > 0) {
+	inode_lock(fresh);
+	inode = find_locked(dfs, oid, fresh->by_id.hash);
+	if (inode == NULL) {
 		inode = fresh;
-		link_locked(dfs, inode);
-		dfs->inode_nr++;
+		htable_insert(table_of(dfs, fresh->by_id.hash), &fresh->by_id, fresh->by_id.hash);
+		dfs->refs++;
 	}
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(fresh);
 	if (inode != fresh)
 		inode_free(fresh);
 	*ret_inode = inode;
-	return inode != NULL ? 0 : ENOMEM;
+	return 0;
 }
 
 struct dfs_inode *
 inode_ref(struct dfs_inode *inode)
 {
-	dfs_lock(DFS_LOCK_INODES);
 	inode->refs++;
-	dfs_unlock(DFS_LOCK_INODES);
 	return inode;
+}
+
+/* Drop a reference. Returns true if it was the last, and the inode has left its table. */
+static bool
+unref(struct dfs_inode *inode)
+{
+	const uint64_t hash = inode->by_id.hash;
+	struct htable *table = table_of(inode->dfs, hash);
+	uint32_t refs = inode->refs;
+	bool last;
+
+	while (refs > 1)
+		if (atomic_compare_exchange_weak(&inode->refs, &refs, refs - 1))
+			return false;
+	shard_lock(shard_idx(hash));
+	last = --inode->refs == 0;
+	if (last)
+		htable_remove(table, &inode->by_id);
+	shard_unlock(shard_idx(hash));
+	return last;
 }
 
 void
 inode_put(dfs_t *dfs, struct dfs_inode *inode)
 {
-	while (inode != NULL) {
-		struct dfs_inode *dir, **link;
-		bool last;
+	while (inode != NULL && unref(inode)) {
+		struct dfs_inode *dir = inode->dir;
 
-		dfs_lock(DFS_LOCK_INODES);
-		if (--inode->refs > 0) {
-			dfs_unlock(DFS_LOCK_INODES);
-			return;
-		}
-		for (link = bucket_of(dfs, inode->oid); *link != inode; link = &(*link)->next)
-			;
-		*link = inode->next;
-		last = --dfs->inode_nr == 0 && dfs->unmounted;
-		dfs_unlock(DFS_LOCK_INODES);
-		dir = inode->dir;
 		inode_free(inode);
-		if (last) {
+		if (--dfs->refs == 0) {
 			mount_free(dfs);
 			return;
 		}
@@ -167,13 +148,8 @@ inode_put(dfs_t *dfs, struct dfs_inode *inode)
 void
 inodes_abandon(dfs_t *dfs)
 {
-	bool last;
-
-	dfs_lock(DFS_LOCK_INODES);
 	dfs->unmounted = true;
-	last = dfs->inode_nr == 0;
-	dfs_unlock(DFS_LOCK_INODES);
-	if (last)
+	if (--dfs->refs == 0)
 		mount_free(dfs);
 }
 
@@ -186,30 +162,37 @@ is_named_locked(const struct dfs_inode *inode, const struct dfs_inode *dir, cons
 	       strcmp(inode->name, name) == 0;
 }
 
-/* The caller puts the references in dropped after it has unlocked. */
+/* Take DFS_LOCK_TREE before inode moves to dir. Another client may have moved a directory out of
+ * inode, and inode into that. The caller has a reference to inode. */
 static void
-rename_locked(struct dfs_inode *inode, struct dfs_inode *dir, const char *name,
-	      struct dfs_inode *dropped[2])
+tree_lock_for_move(struct dfs_inode *inode, struct dfs_inode *dir)
+{
+	dfs_lock(DFS_LOCK_TREE);
+	while (dir != NULL && dir->dir != inode)
+		dir = dir->dir;
+	if (dir == NULL)
+		return;
+	inode_lock(dir);
+	dir->dir = NULL;
+	dir->former_dir = inode->oid;
+	dir->at = AT_UNKNOWN;
+	inode_unlock(dir);
+	inode->refs--;
+}
+
+/* Returns the former directory or NULL, which the caller puts after it has unlocked. */
+static struct dfs_inode *
+rename_locked(struct dfs_inode *inode, struct dfs_inode *dir, const char *name)
 {
 	char *copy = dir == inode ? NULL : strdup(name);
+	struct dfs_inode *former = inode->dir;
 
 	if (copy == NULL)
-		return;
-	/* Another client may have moved a directory out of this one, and this one into that. */
-	for (struct dfs_inode *up = dir; up != NULL; up = up->dir) {
-		if (up->dir == inode) {
-			dropped[0] = inode;
-			up->dir = NULL;
-			up->former_dir = inode->oid;
-			up->at = AT_UNKNOWN;
-		}
-	}
-	dropped[1] = inode->dir;
-	inode->dir = dir;
-	if (dir != NULL)
-		dir->refs++;
+		return NULL;
+	inode->dir = dir != NULL ? inode_ref(dir) : NULL;
 	free(inode->name);
 	inode->name = copy;
+	return former;
 }
 
 static void
@@ -267,25 +250,39 @@ last_small_size_note_locked(struct dfs_inode *inode, const struct dfs_entry *e)
 		inode->measure.size = small->body_len;
 }
 
+/* A request that began after the last answer is right even if a rollback has lowered the serial
+ * number. */
+static bool
+is_newest_locked(const struct dfs_inode *inode, const struct dfs_entry *e,
+		 const struct sighting *seen)
+{
+	return inode->at == AT_UNKNOWN || seen->began_ns > inode->stored_ns ||
+	       (e->serial >= inode->e.serial && !inode->gone);
+}
+
 void
 inode_note(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e,
 	   const struct dfs_entry *old, const struct sighting *seen)
 {
-	struct dfs_inode *dropped[2] = {NULL, NULL};
+	const bool named = seen->name != NULL;
+	struct dfs_inode *former = NULL;
 	uint64_t now_ns = mono_ns();
+	bool moves_dir;
 
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
+	moves_dir = S_ISDIR(inode->type) && named && is_newest_locked(inode, e, seen) &&
+		    !is_named_locked(inode, seen->dir, seen->name);
+	if (moves_dir) {
+		inode_unlock(inode);
+		tree_lock_for_move(inode, seen->dir);
+		inode_lock(inode);
+	}
 	last_small_size_note_locked(inode, e);
-	/* A request that began after the last answer is right even if a rollback has lowered the
-	 * serial number. */
-	if (inode->at == AT_UNKNOWN || seen->began_ns > inode->stored_ns ||
-	    (e->serial >= inode->e.serial && !inode->gone)) {
-		bool named = seen->name != NULL;
-
+	if (is_newest_locked(inode, e, seen)) {
 		if (!seen->own && strays_locked(inode, e, seen))
 			inode->strayed_ns = now_ns;
 		if (named && !is_named_locked(inode, seen->dir, seen->name))
-			rename_locked(inode, seen->dir, seen->name, dropped);
+			former = rename_locked(inode, seen->dir, seen->name);
 		body_note_locked(inode, e, old, seen->body);
 		if (S_ISREG(inode->type) && !same_oid(entry_array(e), entry_array(&inode->e)))
 			array_retire_locked(inode);
@@ -296,9 +293,10 @@ inode_note(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e,
 		if (seen->at != AT_ORPHAN && seen->began_ns > inode->sure_ns)
 			inode->sure_ns = seen->began_ns;
 	}
-	dfs_unlock(DFS_LOCK_INODES);
-	inode_put(dfs, dropped[0]);
-	inode_put(dfs, dropped[1]);
+	inode_unlock(inode);
+	if (moves_dir)
+		dfs_unlock(DFS_LOCK_TREE);
+	inode_put(dfs, former);
 }
 
 void
@@ -315,10 +313,10 @@ inode_note_by_id(dfs_t *dfs, const struct dfs_entry *e, const struct dfs_entry *
 void
 inode_note_body(struct dfs_inode *inode, const struct dfs_entry *e, const uint8_t *body)
 {
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	if (S_ISLNK(e->mode) || (inode->e.flags & E_SMALL) != 0)
 		body_note_locked(inode, e, NULL, body);
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 }
 
 void
@@ -326,12 +324,12 @@ inode_note_gone(struct dfs_inode *inode, bool own)
 {
 	uint64_t now_ns = mono_ns();
 
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	if (!own && !inode->gone)
 		inode->strayed_ns = now_ns;
 	inode->gone = true;
 	inode->stored_ns = now_ns;
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 }
 
 struct dfs_entry
@@ -339,9 +337,9 @@ inode_entry(const struct dfs_inode *inode)
 {
 	struct dfs_entry e;
 
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	e = inode->e;
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	return e;
 }
 
@@ -350,9 +348,9 @@ inode_array(const struct dfs_inode *inode)
 {
 	daos_obj_id_t oid;
 
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	oid = entry_array(&inode->e);
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	return oid;
 }
 
@@ -361,25 +359,25 @@ inode_parent(const struct dfs_inode *inode, char name[DFS_MAX_NAME + 1])
 {
 	struct dfs_inode *dir;
 
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	dir = inode->dir;
 	if (dir != NULL)
 		dir->refs++;
 	strcpy(name, inode->name != NULL ? inode->name : ""); /* NOLINT: names are checked */
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	return dir;
 }
 
 void
 inode_rename(dfs_t *dfs, struct dfs_inode *inode, struct dfs_inode *dir, const char *name)
 {
-	struct dfs_inode *dropped[2] = {NULL, NULL};
+	struct dfs_inode *former;
 
-	dfs_lock(DFS_LOCK_INODES);
-	rename_locked(inode, dir, name, dropped);
-	dfs_unlock(DFS_LOCK_INODES);
-	inode_put(dfs, dropped[0]);
-	inode_put(dfs, dropped[1]);
+	tree_lock_for_move(inode, dir);
+	inode_lock(inode);
+	former = rename_locked(inode, dir, name);
+	inode_path_unlock(inode);
+	inode_put(dfs, former);
 }
 
 bool
@@ -387,10 +385,10 @@ inode_is_below(const struct dfs_inode *inode, daos_obj_id_t oid)
 {
 	bool found = false;
 
-	dfs_lock(DFS_LOCK_INODES);
-	for (; inode != NULL && !found; inode = inode->dir)
-		found = same_oid(inode->oid, oid);
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_path_lock(inode);
+	for (const struct dfs_inode *at = inode; at != NULL && !found; at = at->dir)
+		found = same_oid(at->oid, oid);
+	inode_path_unlock(inode);
 	return found;
 }
 
@@ -399,7 +397,7 @@ dfs_obj_known(dfs_obj_t *obj, struct dfs_known *ret_known)
 {
 	const struct dfs_inode *inode = obj->inode;
 
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	*ret_known = (struct dfs_known){
 	    .e = inode->e,
 	    .version = (inode->e.flags & E_SMALL) != 0
@@ -415,5 +413,5 @@ dfs_obj_known(dfs_obj_t *obj, struct dfs_known *ret_known)
 	    .gone = inode->gone || inode->at == AT_ORPHAN};
 	if (inode->dir != NULL)
 		ret_known->parent = inode->dir->oid;
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 }

@@ -81,10 +81,26 @@ open_flags_check(dfs_t *dfs, int flags)
 }
 
 /*
- * The objects that are not released, by address, under DFS_LOCK_INODES. DAOS survives the release
+ * The objects that are not released, by address, under shard_lock(). DAOS survives the release
  * of an object that was released before, and programs do that after an open has failed.
  */
-static struct htable live_objs = {.buckets = &live_objs.one};
+static struct htable live_objs[DFS_SHARD_NR];
+
+static uint32_t
+live_shard(const dfs_obj_t *obj)
+{
+	return shard_idx(hash_u64((uintptr_t)obj));
+}
+
+static struct htable *
+live_table_locked(const dfs_obj_t *obj)
+{
+	struct htable *table = &live_objs[live_shard(obj)];
+
+	if (table->buckets == NULL)
+		htable_init(table);
+	return table;
+}
 
 struct live_obj {
 	struct hnode node;
@@ -94,7 +110,7 @@ struct live_obj {
 static struct live_obj *
 live_find_locked(const dfs_obj_t *obj)
 {
-	struct hnode *n = htable_first(&live_objs, hash_u64((uintptr_t)obj));
+	struct hnode *n = htable_first(live_table_locked(obj), hash_u64((uintptr_t)obj));
 
 	while (n != NULL && &((struct live_obj *)n)->obj != obj)
 		n = htable_next(n);
@@ -106,9 +122,9 @@ obj_is_live(const dfs_obj_t *obj)
 {
 	bool found;
 
-	dfs_lock(DFS_LOCK_INODES);
+	shard_lock(live_shard(obj));
 	found = live_find_locked(obj) != NULL;
-	dfs_unlock(DFS_LOCK_INODES);
+	shard_unlock(live_shard(obj));
 	return found;
 }
 
@@ -126,9 +142,9 @@ obj_new(dfs_t *dfs, struct dfs_inode *inode, int flags, dfs_obj_t **ret_obj)
 				.oid = inode->oid,
 				.mode = inode_entry(inode).mode,
 				.flags = flags};
-	dfs_lock(DFS_LOCK_INODES);
-	htable_insert(&live_objs, &live->node, hash_u64((uintptr_t)&live->obj));
-	dfs_unlock(DFS_LOCK_INODES);
+	shard_lock(live_shard(&live->obj));
+	htable_insert(live_table_locked(&live->obj), &live->node, hash_u64((uintptr_t)&live->obj));
+	shard_unlock(live_shard(&live->obj));
 	*ret_obj = &live->obj;
 	return 0;
 }
@@ -162,11 +178,11 @@ dfs_release(dfs_obj_t *obj)
 		return EINVAL;
 	if (exit_has_interrupted())
 		return EBUSY;
-	dfs_lock(DFS_LOCK_INODES);
+	shard_lock(live_shard(obj));
 	live = live_find_locked(obj);
 	if (live != NULL)
-		htable_remove(&live_objs, &live->node);
-	dfs_unlock(DFS_LOCK_INODES);
+		htable_remove(live_table_locked(obj), &live->node);
+	shard_unlock(live_shard(obj));
 	if (live == NULL)
 		return EINVAL;
 	rc = obj->is_open ? buffered_release(obj) : 0;
@@ -324,9 +340,9 @@ target_known(const struct dfs_inode *inode)
 {
 	const char *target;
 
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	target = inode->target;
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	return target;
 }
 
@@ -473,13 +489,13 @@ dfs_obj_describe(dfs_t *dfs, dfs_obj_t *obj, d_iov_t *glob)
 	inode = obj->inode;
 	g.flags = obj->flags & ~O_PATH;
 	g.root = dfs->root_oid;
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	g.at = inode->at;
 	entry_encode(&inode->e, g.inode);
 	if (inode->dir != NULL)
 		g.parent = inode->dir->oid;
 	snprintf(g.name, sizeof(g.name), "%s", inode->name != NULL ? inode->name : "");
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	memcpy(glob->iov_buf, &g, sizeof(g));
 	glob->iov_len = sizeof(g);
 	return 0;
@@ -525,12 +541,12 @@ import_date(struct dfs_inode *inode, uint32_t open_ms)
 	const bool recent = age_ms < RECENT_MS;
 	const uint64_t now_ns = mono_ns();
 
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	if (recent && inode->open->open_nr == 1)
 		inode->open->confirmed_ns = now_ns - min(now_ns, age_ms * MS_NS);
 	else if (!recent)
 		inode->open->watch_ns = 0;
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 }
 
 /* The exporter's registration covers the file, so this process makes none. */

@@ -210,9 +210,9 @@ is_there(const dfs_t *dfs, const struct dfs_inode *dir, uint64_t seconds)
 {
 	uint64_t ns;
 
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(dir);
 	ns = dir->sure_ns;
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(dir);
 	return same_oid(dir->oid, dfs->root_oid) ||
 	       (ns != 0 && mono_ns() - ns < seconds * 1000 * MS_NS);
 }
@@ -233,9 +233,9 @@ there_check(dfs_t *dfs, struct dfs_inode *dir)
 		rc = dir_has_names(dir, DAOS_TX_NONE, &has_names);
 	if (rc != 0 || !has_names)
 		return rc != 0 ? rc : ENOENT;
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(dir);
 	dir->sure_ns = began_ns;
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(dir);
 	return 0;
 }
 

@@ -126,10 +126,10 @@ place_last(dfs_t *dfs, struct dfs_inode *inode, struct place *ret_p)
 		memcpy(ret_p->key, ROOT_NAME, sizeof(ROOT_NAME));
 		return 0;
 	}
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	at = inode->at;
 	former = inode->former_dir;
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	if (at == AT_NAME || !daos_obj_id_is_nil(former))
 		dir = inode_parent(inode, ret_p->key);
 	if (dir == NULL && !daos_obj_id_is_nil(former) &&
@@ -253,9 +253,9 @@ is_unplaced(const struct dfs_inode *inode)
 {
 	bool unknown;
 
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	unknown = inode->at == AT_UNKNOWN && daos_obj_id_is_nil(inode->former_dir);
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	return unknown;
 }
 
@@ -266,9 +266,9 @@ inode_is_covered(struct dfs_inode *inode, enum generation_kind kind)
 {
 	uint64_t generation;
 
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	generation = inode->at == AT_SIDE && !inode->gone ? inode->generation : 0;
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	return generation != 0 && generation == delegs_generation(inode->dfs, inode->oid, kind);
 }
 
@@ -278,9 +278,9 @@ generation_probe(struct dfs_inode *inode)
 	struct generation_probe probe = {
 	    .generation = delegs_generation(inode->dfs, inode->oid, GENERATION_OBTAIN)};
 
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	probe.change_nr = inode->change_nr;
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	return probe;
 }
 
@@ -297,10 +297,10 @@ static void
 side_generation_note(struct dfs_inode *inode, const struct dfs_entry *e,
 		     struct generation_probe probe)
 {
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	if (probe.generation != 0 && inode->at == AT_SIDE && inode->e.serial == e->serial)
 		inode->generation = generation_of_locked(inode, probe);
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 }
 
 static bool

@@ -22,9 +22,9 @@ doubt_resolve(dfs_t *dfs, struct dfs_inode *inode, bool orphan_is_lost)
 
 	if (rc == ENOENT ||
 	    (rc == 0 && e.nlink == 0 && orphan_is_lost && !orphan_is_fresh(&e, FRESH_MARGIN_MS))) {
-		dfs_lock(DFS_LOCK_INODES);
+		inode_lock(inode);
 		inode->open->lost = true;
-		dfs_unlock(DFS_LOCK_INODES);
+		inode_unlock(inode);
 		return ESTALE;
 	}
 	return rc;
@@ -39,7 +39,7 @@ older_register(dfs_t *dfs, struct dfs_inode *inode, bool force, bool is_new, boo
 	bool small, due, lost;
 	int rc;
 
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	/* The parent may end its registration at any time, so a child of fork() makes its own. */
 	if (o->user != 0 && is_of_a_parent(o->user_process)) {
 		o->user = 0;
@@ -58,7 +58,7 @@ older_register(dfs_t *dfs, struct dfs_inode *inode, bool force, bool is_new, boo
 	user = o->user;
 	sure_ns = renew_ns == 0 ? inode->sure_ns : renew_ns - DFS_USE_RENEW_MS * MS_NS;
 	lost = o->lost;
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	if (lost || !due)
 		return lost ? ESTALE : 0;
 	rc = dc_obj_use_begin(dfs->coh, inode->oid, user, sure_ns, &use);
@@ -86,12 +86,12 @@ older_watch_renew(dfs_t *dfs, struct dfs_inode *inode)
 	struct dfs_entry e;
 	bool due;
 
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	due = now_ns >= o->watch_ns && (inode->e.flags & (E_SMALL | E_WATCHED)) == E_SMALL &&
 	      !inode->gone && inode->at != AT_ORPHAN && !o->delaying && dfs->epoch == 0;
 	if (due)
 		o->watch_ns = now_ns + DFS_USE_RENEW_MS * MS_NS;
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	if (due && (more.body = malloc(DFS_SMALL_MAX)) != NULL)
 		inode_read(dfs, inode, DAOS_TX_NONE, &more, &e, NULL);
 	free(more.body);

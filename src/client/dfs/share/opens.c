@@ -62,13 +62,13 @@ opens_exclude(struct dfs_inode *inode)
 	bool used;
 
 	leaving_begin(inode->dfs, slot);
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	used = inode->open != NULL && inode->open->user_nr > 0;
 	if (inode->open != NULL && !used) {
 		inode->open->kept = false;
 		inode->open->renew_ns = 0;
 	}
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	leaving_end(inode->dfs, slot);
 	return !used;
 }
@@ -92,9 +92,9 @@ needs_home(const struct dfs_inode *inode)
 {
 	bool needs;
 
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	needs = needs_home_locked(inode);
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	return needs;
 }
 
@@ -118,10 +118,10 @@ entry_grant_swap(struct dfs_inode *inode, struct file_grant g)
 {
 	struct file_grant old;
 
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	old = inode->open->at_entry;
 	inode->open->at_entry = g;
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	return old;
 }
 
@@ -193,14 +193,14 @@ home_ask(dfs_t *dfs, struct dfs_inode *inode, bool *ret_freed)
 	struct file_grant *g = &inode->open->at_home, old;
 	int rc;
 
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	old = *g;
 	if (g->grant == 0 || g->user != call.user)
 		*g = (struct file_grant){.user = call.user, .grant = dc_random() | 1};
 	call.grant = g->grant;
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	rc = dc_deleg_call(dfs->coh, &call);
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	if (!inode->open->at_home_asked || !call.sent ||
 	    (old.user != call.user ? rc != 0
 				   : memcmp(&old.target, &call.target, sizeof(old.target)) == 0))
@@ -208,7 +208,7 @@ home_ask(dfs_t *dfs, struct dfs_inode *inode, bool *ret_freed)
 	if (call.sent)
 		g->target = call.target;
 	inode->open->at_home_asked = true;
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	grant_close_later(dfs, inode->oid, old);
 	*ret_freed = (call.flags & DELEG_FREED) != 0;
 	return rc == -DER_NONEXIST || (rc == -DER_UNREACH && !inode->open->resumed)
@@ -282,12 +282,12 @@ open_keep(dfs_t *dfs, struct dfs_inode *inode, uint8_t *body)
 	bool due, lost;
 	int rc;
 
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	if (o->kept && is_of_a_parent(o->user_process))
 		o->renew_ns = 0;
 	due = body != NULL || now_ns >= o->renew_ns || open_lacks_home_locked(inode);
 	lost = o->lost;
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	if (lost || !due)
 		return lost ? ESTALE : 0;
 	rc = keep_now(dfs, inode, body);
@@ -363,7 +363,7 @@ open_end(dfs_t *dfs, struct dfs_inode *inode, bool in_series)
 	struct file_grant at_entry = {0}, at_home = {0};
 	bool small, wanted;
 
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	if (o->user_nr == 0) {
 		at_entry = o->at_entry;
 		at_home = o->at_home_asked ? o->at_home : at_home;
@@ -372,7 +372,7 @@ open_end(dfs_t *dfs, struct dfs_inode *inode, bool in_series)
 		resumed_end(dfs, o);
 	}
 	small = (inode->e.flags & E_SMALL) != 0 && !needs_home_locked(inode);
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	if (small && at_home.grant == 0) {
 		grant_close_later(dfs, inode->oid, at_entry);
 		return false;

@@ -46,7 +46,7 @@ void opening_end(dfs_t *dfs, struct opening *op, struct dfs_inode *inode);
 int open_keep(dfs_t *dfs, struct dfs_inode *inode, uint8_t *body);
 /* Get it where the inode was last seen, or will be, without looking for the inode. */
 int open_announce(dfs_t *dfs, struct dfs_inode *inode);
-/* With DFS_LOCK_INODES: does it need one at its home, and lack that? */
+/* With the inode's lock: does it need one at its home, and lack that? */
 bool open_lacks_home_locked(const struct dfs_inode *inode);
 /* The last user has left. Returns whether somebody has wanted to free the file. */
 bool open_end(dfs_t *dfs, struct dfs_inode *inode, bool in_series);

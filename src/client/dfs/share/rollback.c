@@ -50,9 +50,9 @@ file_rolled_back(dfs_t *dfs, struct dfs_inode *inode)
 
 	if (rc != 0 || time_ns == 0)
 		return rc;
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	sure_ns = inode->sure_ns;
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	/* dfuse decides for a library, which may have received the file after the rollback. */
 	if (sure_ns == 0 || (dfs->helps && !file_has_users(dfs, inode->oid)))
 		return ESTALE;

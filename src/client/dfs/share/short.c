@@ -13,9 +13,11 @@ size_last_seen(dfs_t *dfs, daos_obj_id_t oid)
 	struct dfs_inode *inode = inode_find(dfs, oid);
 	daos_size_t size;
 
-	dfs_lock(DFS_LOCK_INODES);
-	size = inode != NULL && inode->measure.told ? inode->measure.size : DC_SIZE_UNKNOWN;
-	dfs_unlock(DFS_LOCK_INODES);
+	if (inode == NULL)
+		return DC_SIZE_UNKNOWN;
+	inode_lock(inode);
+	size = inode->measure.told ? inode->measure.size : DC_SIZE_UNKNOWN;
+	inode_unlock(inode);
 	inode_put(dfs, inode);
 	return size;
 }

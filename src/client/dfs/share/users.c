@@ -15,6 +15,12 @@
 
 enum { FIRST_WATCH_MS = 1000 };
 
+static struct inode_shard *
+inode_shard(const struct dfs_inode *inode)
+{
+	return &inode->dfs->shards[shard_idx(inode->by_id.hash)];
+}
+
 static struct dfs_open *
 open_new(dfs_t *dfs, struct dfs_inode *inode)
 {
@@ -24,8 +30,10 @@ open_new(dfs_t *dfs, struct dfs_inode *inode)
 		return NULL;
 	o->inode = inode;
 	list_init(&o->link);
-	if (dfs->delegs != NULL)
-		list_push_back(&dfs->opens, &o->link);
+	if (dfs->delegs != NULL) {
+		list_push_back(&inode_shard(inode)->opens, &o->link);
+		inode_shard(inode)->has_opens = true;
+	}
 	return o;
 }
 
@@ -34,7 +42,7 @@ file_enter(dfs_t *dfs, struct dfs_inode *inode, bool user)
 {
 	struct dfs_open *o;
 
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	if (inode->open == NULL) {
 		inode->open = open_new(dfs, inode);
 		if (inode->open != NULL && inode->e.body_len == 0 &&
@@ -54,7 +62,7 @@ file_enter(dfs_t *dfs, struct dfs_inode *inode, bool user)
 		o->name_slot = inode->name != NULL ? name_slot(inode->dir, inode->name) : 0;
 		atomic_fetch_add(&dfs->open_names[o->name_slot], 1);
 	}
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	return o != NULL ? 0 : ENOMEM;
 }
 
@@ -69,7 +77,7 @@ user_leave(dfs_t *dfs, struct dfs_inode *inode)
 
 	if (!dfs->unmounted)
 		file_settle(dfs, inode);
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	if (--o->user_nr == 0) {
 		atomic_fetch_sub(&dfs->open_names[o->name_slot], 1);
 		user = o->user != 0 && o->user_process == this_process() ? o->user : 0;
@@ -80,7 +88,7 @@ user_leave(dfs_t *dfs, struct dfs_inode *inode)
 		atomic_store(&o->renew_ns, 0);
 	}
 	e = inode->e;
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	if (dfs->unmounted)
 		return;
 	if (user != 0)
@@ -103,13 +111,13 @@ file_leave(dfs_t *dfs, struct dfs_inode *inode, bool user)
 		user_leave(dfs, inode);
 	else if (dfs->delegates)
 		write_close(dfs, inode, false);
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	o = --inode->open->open_nr == 0 ? inode->open : NULL;
 	if (o != NULL) {
 		inode->open = NULL;
 		list_del(&o->link);
 	}
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	if (o != NULL) {
 		arrays_close(o);
 		free(o->copy);
@@ -126,9 +134,9 @@ file_has_users(dfs_t *dfs, daos_obj_id_t oid)
 
 	if (inode == NULL)
 		return false;
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	used = S_ISREG(inode->type) && inode->open != NULL && inode->open->user_nr > 0;
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	inode_put(dfs, inode);
 	return used;
 }
@@ -147,11 +155,11 @@ array_open(dfs_t *dfs, struct dfs_inode *inode)
 
 	if (rc != 0)
 		return open_errno(rc);
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	wanted = inode->open->array == 0 && same_oid(entry_array(&e), entry_array(&inode->e));
 	if (wanted)
 		inode->open->array = oh.cookie;
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	if (!wanted)
 		daos_array_close(oh, NULL);
 	return 0;
@@ -174,10 +182,10 @@ unregistered_confirm(dfs_t *dfs, struct dfs_inode *inode, uint64_t now_ns)
 {
 	int rc = file_confirm(dfs, inode);
 
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	if (rc == 0)
 		inode->open->watch_ns = now_ns + DFS_USE_RENEW_MS * MS_NS;
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	return rc;
 }
 
@@ -190,10 +198,10 @@ file_register(dfs_t *dfs, struct dfs_inode *inode, bool force, bool *ret_others)
 
 	if (dfs->epoch != 0)
 		return 0;
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	used = o->user_nr > 0 || o->lost;
 	due = (inode->e.flags & E_SMALL) == 0 && now_ns >= o->watch_ns;
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	if (!used)
 		return due ? unregistered_confirm(dfs, inode, now_ns) : 0;
 	if (dfs_delegates(dfs) && ret_others == NULL)
@@ -312,9 +320,9 @@ dfs_reopen(dfs_obj_t *obj, enum dfs_reopen how, dfs_obj_t **ret_obj)
 void
 dfs_obj_share(dfs_obj_t *obj)
 {
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(obj->inode);
 	obj->inode->open->shared = true;
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(obj->inode);
 }
 
 int
@@ -330,8 +338,26 @@ dfs_obj_renew(dfs_obj_t *obj, bool *ret_others)
 struct announcing {
 	dfs_t *dfs;
 	struct dfs_inode **inodes;
-	size_t nr, next;
+	size_t nr, next, capacity;
 };
+
+static void
+announcing_add_locked(struct announcing *a, struct dfs_open *o)
+{
+	if (a->nr == a->capacity) {
+		size_t capacity = 2 * a->capacity + 16;
+		struct dfs_inode **more =
+		    reallocarray(a->inodes, capacity, sizeof(struct dfs_inode *));
+
+		if (more == NULL)
+			return;
+		a->inodes = more;
+		a->capacity = capacity;
+	}
+	o->open_nr++;
+	o->user_nr++;
+	a->inodes[a->nr++] = inode_ref(o->inode);
+}
 
 static int
 announce_worker(void *arg, uint32_t worker)
@@ -366,23 +392,22 @@ files_announce(dfs_t *dfs, bool (*among)(daos_obj_id_t oid, void *arg), void *ar
 	enum { AT_ONCE = 16 };
 	struct announcing a = {.dfs = dfs};
 	struct list *pos;
-	size_t most = 1;
 
-	dfs_lock(DFS_LOCK_INODES);
-	list_for_each (pos, &dfs->opens)
-		most++;
-	a.inodes = calloc(most, sizeof(struct dfs_inode *));
-	list_for_each (pos, &dfs->opens) {
-		struct dfs_open *o = list_entry(pos, struct dfs_open, link);
+	for (uint32_t i = 0; i < DFS_SHARD_NR; i++) {
+		struct inode_shard *shard = &dfs->shards[i];
 
-		if (a.inodes == NULL || o->user_nr == 0 || !is_among_locked(o->inode, among, arg))
+		if (!shard->has_opens)
 			continue;
-		o->open_nr++;
-		o->user_nr++;
-		o->inode->refs++;
-		a.inodes[a.nr++] = o->inode;
+		shard_lock(i);
+		shard->has_opens = !list_empty(&shard->opens);
+		list_for_each (pos, &shard->opens) {
+			struct dfs_open *o = list_entry(pos, struct dfs_open, link);
+
+			if (o->user_nr > 0 && is_among_locked(o->inode, among, arg))
+				announcing_add_locked(&a, o);
+		}
+		shard_unlock(i);
 	}
-	dfs_unlock(DFS_LOCK_INODES);
 	if (a.nr > 0 && together(min(a.nr, AT_ONCE), announce_worker, &a) != 0)
 		announce_worker(&a, 0);
 	free(a.inodes);

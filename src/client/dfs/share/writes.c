@@ -51,10 +51,10 @@ change_send(dfs_t *dfs, struct dc_deleg_call *call)
 static void
 own_change_note(struct dfs_inode *inode)
 {
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	inode->change_nr++;
 	inode->generation = inode->measure.generation = 0;
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 }
 
 /* --- files that are entered --- */
@@ -67,12 +67,12 @@ write_renew(dfs_t *dfs, struct dfs_inode *inode)
 	uint64_t sent_ns = mono_ns(), last_ns;
 	int rc;
 
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	last_ns = o->writing.user == call.user ? o->write_ns : 0;
 	if (o->writing.grant == 0 || o->writing.user != call.user)
 		o->writing = (struct file_grant){.user = call.user, .grant = dc_random() | 1};
 	call.grant = o->writing.grant;
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	rc = change_send(dfs, &call);
 	/* A migration can have begun only while the mount had no delegation. */
 	if (rc == 0 && (last_ns == 0 || mono_ns() - last_ns >= SURE_NS))
@@ -80,12 +80,12 @@ write_renew(dfs_t *dfs, struct dfs_inode *inode)
 	/* See set_id.h. Nobody else changes the mode of a delayed file. */
 	if (rc == 0 && (call.flags & DELEG_SET_ID) != 0 && !o->delaying)
 		(void)inode_read(dfs, inode, DAOS_TX_NONE, NULL, &(struct dfs_entry){0}, NULL);
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	if (rc == 0 && o->writing.grant == call.grant && sent_ns > o->write_ns) {
 		o->writing.target = call.target;
 		o->write_ns = sent_ns;
 	}
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	return rc;
 }
 
@@ -132,13 +132,13 @@ write_close(dfs_t *dfs, struct dfs_inode *inode, bool later)
 	struct dfs_open *o = inode->open;
 	struct file_grant g = {0};
 
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(inode);
 	if (o->open_nr == 1 && o->write_ns != 0) {
 		g = o->writing;
 		o->writing.grant = 0;
 		o->write_ns = 0;
 	}
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(inode);
 	if (later)
 		grant_close_gathered(dfs, inode->oid, g);
 	else

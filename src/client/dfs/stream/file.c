@@ -427,13 +427,14 @@ buffered_flush_fitting(const dfs_t *dfs)
 static bool
 is_at_or_below(const struct dfs_inode *inode, daos_obj_id_t dir, const char *name)
 {
+	const struct dfs_inode *const file = inode;
 	bool is = false;
 
-	dfs_lock(DFS_LOCK_INODES);
+	inode_path_lock(file);
 	for (int i = 0; !is && inode->dir != NULL && i < DFS_MAX_PATH; i++, inode = inode->dir)
 		is = same_oid(inode->dir->oid, dir) && inode->name != NULL &&
 		     strcmp(inode->name, name) == 0;
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_path_unlock(file);
 	return is;
 }
 

@@ -37,9 +37,9 @@ layout_get(const struct dfs_inode *dir)
 
 	if (!dir_is_widened(dir))
 		return NULL;
-	dfs_lock(DFS_LOCK_INODES);
+	inode_lock(dir);
 	layout = layout_ref(dir->layout);
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_unlock(dir);
 	return layout;
 }
 
@@ -71,7 +71,7 @@ layout_remember(struct dfs_inode *dir, struct dir_layout *layout)
 	struct dir_layout **recent, *replaced, *dropped = NULL;
 	dfs_t *dfs = dir->dfs;
 
-	dfs_lock(DFS_LOCK_INODES);
+	inode_path_lock(dir);
 	replaced = atomic_exchange(&dir->layout, layout_ref(layout));
 	recent = recent_find_locked(dfs, dir->oid);
 	if (recent == NULL && layout != NULL && !dfs->unmounted)
@@ -80,7 +80,7 @@ layout_remember(struct dfs_inode *dir, struct dir_layout *layout)
 		dropped = *recent;
 		*recent = layout_ref(layout);
 	}
-	dfs_unlock(DFS_LOCK_INODES);
+	inode_path_unlock(dir);
 	layout_put(replaced);
 	layout_put(dropped);
 }
@@ -102,10 +102,10 @@ dir_init(struct dfs_inode *dir)
 
 	if (rc != 0 || dir->dfs->layout_nr == 0)
 		return rc;
-	dfs_lock(DFS_LOCK_INODES);
+	dfs_lock(DFS_LOCK_TREE);
 	recent = recent_find_locked(dir->dfs, dir->oid);
 	dir->layout = recent != NULL ? layout_ref(*recent) : NULL;
-	dfs_unlock(DFS_LOCK_INODES);
+	dfs_unlock(DFS_LOCK_TREE);
 	return 0;
 }
 
