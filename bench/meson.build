@@ -31,6 +31,7 @@ executable('obj_tx', 'obj_tx.c', 'phase.c', include_directories: inc, dependenci
 executable('vos_bench', 'store/vos_bench.c', 'store/vos_bench_growth.c', 'store/vos_bench_scale.c', include_directories: inc, dependencies: [vos_dep])
 executable('rpc_bench', 'rpc_bench.c', dependencies: net_dep)
 executable('bench_client', 'bench_client.c', link_with: client_scenes_lib, dependencies: [cluster_dep, cmocka_dep])
+shared_module('lock_times', 'lock_times.c', include_directories: inc, dependencies: cc.find_library('dl', required: false))
 shared_module('count_sends', 'count_sends.c')
 shared_module('count_fuse', 'count_fuse.c', dependencies: cc.find_library('dl', required: false))
 

@@ -24,6 +24,7 @@ GROUPS = {
     "fair": "two users on a busy drive, limits of rates, and one user alone",
     "saturated": "the servers' CPU time with deep queues on block devices, over TCP, until they are idle again",
     "salvage": "the time and memory of a repair after a loss",
+    "locks": "how long dfuse holds its locks for one call, with 64 processes in directories of their own",
     "takeover": "the pause while dfuse is replaced",
     "usage": "what quotas cost and how exact they are; how fast a user learns who uses the space; find and du; two users on one target",
 }
