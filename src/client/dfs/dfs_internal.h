@@ -387,14 +387,17 @@ enum dfs_lock {
 	DFS_LOCK_BUFFERS,    /* the table of buffered files */
 	DFS_LOCK_TREE,       /* the parents and names of directories; shard_lock() comes next */
 	DFS_LOCK_ATIMES,     /* access times */
-	DFS_LOCK_AHEAD,      /* all read-ahead */
+	DFS_LOCK_AHEAD,      /* the memory of read-ahead */
 	DFS_LOCK_NR,
 };
 void dfs_lock(enum dfs_lock lock);
 void dfs_unlock(enum dfs_lock lock);
-/* Lock one of DFS_SHARD_NR parts of the inodes and objects of all mounts. A thread holds only one.
+/* Lock one of DFS_SHARD_NR parts of the inodes and objects of all mounts. The thread holds no
+ * other.
  */
 void shard_lock(uint32_t idx);
+/* Take a second one if it is free. */
+bool shard_trylock(uint32_t idx);
 void shard_unlock(uint32_t idx);
 
 /* Choose a shard by the high bits of a hash. Its tables use the low ones. */

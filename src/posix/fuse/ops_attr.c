@@ -119,14 +119,16 @@ count_note(struct node *n, int nr, uint64_t began_ns)
 void
 node_count(struct node *n)
 {
-	uint32_t now_s = dfuse_now_ns() / SECOND_NS;
-	uint64_t began_ns = dc_clock_ns(true), changed_ns;
+	uint64_t began_ns, changed_ns;
+	uint32_t now_s;
 	struct stat st;
 	bool known;
 	int nr;
 
 	if (n->obj == NULL || !S_ISDIR(n->obj->mode))
 		return;
+	now_s = dfuse_now_ns() / SECOND_NS;
+	began_ns = dc_clock_ns(true);
 	dfs_stat_known(n->obj, &st);
 	changed_ns = ns_of_time(st.st_ctim);
 	node_lock(n);
@@ -184,8 +186,10 @@ echoes(struct node *n, uint64_t *ret_asked_ns)
 	struct dfs_known known;
 	bool echo;
 
+	if (others_may_write(n->vol))
+		return false;
 	node_lock(n);
-	echo = n->echo && n->nlink != 0 && !others_may_write(n->vol);
+	echo = n->echo && n->nlink != 0;
 	n->echo = false;
 	node_unlock(n);
 	if (!echo)
@@ -392,6 +396,8 @@ node_mode_within(struct node *n, uint32_t age_ms)
 	dfs_obj_known(n->obj, &known);
 	if (!known.gone && known.e.nlink != 0 && dfuse_now_ns() > known.sure_ns + age_ms * MS_NS)
 		dfs_obj_check(n->obj);
+	else if (!n->vol->cache.write_behind)
+		return known.e.mode;
 	node_stat_known(n, &st);
 	return st.st_mode;
 }

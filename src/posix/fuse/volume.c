@@ -450,8 +450,10 @@ volume_follow(struct volume *vol, dfs_obj_t *dir, struct node **ret_node)
 	daos_size_t len = sizeof(text) - 1;
 	struct dfs_known known;
 
+	if (!S_ISDIR(dir->mode))
+		return ENODATA;
 	dfs_obj_known(dir, &known);
-	if (!S_ISDIR(known.e.mode) || (known.e.flags & E_XATTRS) == 0 || vol->dfs->epoch != 0 ||
+	if ((known.e.flags & E_XATTRS) == 0 || vol->dfs->epoch != 0 ||
 	    !link_trusted(vol, &known.e) ||
 	    dfs_getxattr(vol->dfs, dir, DUNS_XATTR_NAME, text, &len) != 0)
 		return ENODATA;

@@ -144,6 +144,16 @@ shard_lock(uint32_t idx)
 	pthread_mutex_unlock(&locks[DFS_LOCK_TREE]);
 }
 
+/* A fork() is still waiting for the caller's first shard. */
+bool
+shard_trylock(uint32_t idx)
+{
+	if (pthread_mutex_trylock(&shards[idx].lock) != 0)
+		return false;
+	held_nr++;
+	return true;
+}
+
 void
 shard_unlock(uint32_t idx)
 {

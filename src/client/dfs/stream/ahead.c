@@ -4,7 +4,8 @@
  * back, and every read of a run earns a fraction of its size. So the windows grow while they are
  * used, and what is never used stays below that fraction.
  *
- * All state is under DFS_LOCK_AHEAD, which is not held during a fetch or a copy.
+ * A reader is under the lock of its shard, which is not held during a fetch or a copy. The list and
+ * the bytes of a host are under DFS_LOCK_AHEAD.
  */
 #include "client/dfs/stream/ahead.h"
 
@@ -12,6 +13,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "base/hash.h"
 #include "client/dfs/dfs_internal.h"
 
 enum {
@@ -50,6 +52,12 @@ struct dfs_ahead {
 	struct window windows[WINDOW_NR];
 };
 
+static uint32_t
+shard_of(const struct dfs_ahead *a)
+{
+	return shard_idx(hash_u64((uintptr_t)a));
+}
+
 /* --- windows --- */
 
 static bool
@@ -86,10 +94,8 @@ windows_expire(const struct dfs_ahead_read *rd)
 }
 
 static void
-window_free(struct window *w)
+window_free_locked(struct window *w)
 {
-	if (w->data == NULL)
-		return;
 	w->ahead->host->bytes -= w->cap;
 	list_del(&w->link);
 	free(w->data);
@@ -97,11 +103,39 @@ window_free(struct window *w)
 }
 
 static void
+window_free(struct window *w)
+{
+	if (w->data == NULL)
+		return;
+	free(w->data);
+	w->data = NULL;
+	dfs_lock(DFS_LOCK_AHEAD);
+	window_free_locked(w);
+	dfs_unlock(DFS_LOCK_AHEAD);
+}
+
+/* Free a window of any reader for a, unless it or its reader is in use. */
+static void
+window_evict_locked(const struct dfs_ahead *a, struct window *w)
+{
+	const uint32_t shard = shard_of(w->ahead);
+
+	if (shard != shard_of(a) && !shard_trylock(shard))
+		return;
+	if (!is_busy(w))
+		window_free_locked(w);
+	if (shard != shard_of(a))
+		shard_unlock(shard);
+}
+
+static void
 window_touch(struct window *w)
 {
 	w->tick = w->ahead->pattern.tick;
+	dfs_lock(DFS_LOCK_AHEAD);
 	list_del(&w->link);
 	list_push_back(&w->ahead->host->windows, &w->link);
+	dfs_unlock(DFS_LOCK_AHEAD);
 }
 
 /* Memory that has been used before costs no page faults. */
@@ -128,19 +162,22 @@ window_allocate(struct dfs_ahead *a, struct window *w, int64_t bytes)
 	struct list *pos, *next;
 
 	window_free(w);
+	dfs_lock(DFS_LOCK_AHEAD);
+	if (host->windows.next == NULL)
+		list_init(&host->windows);
 	list_for_each_safe (pos, next, &host->windows) {
 		if (host->bytes + bytes <= host->max_bytes)
 			break;
-		if (!is_busy(list_entry(pos, struct window, link)))
-			window_free(list_entry(pos, struct window, link));
+		window_evict_locked(a, list_entry(pos, struct window, link));
 	}
-	if (host->bytes + bytes > host->max_bytes || (w->data = malloc(bytes)) == NULL)
-		return false;
-	w->ahead = a;
-	w->cap = bytes;
-	host->bytes += bytes;
-	list_push_back(&host->windows, &w->link);
-	return true;
+	if (host->bytes + bytes <= host->max_bytes && (w->data = malloc(bytes)) != NULL) {
+		w->ahead = a;
+		w->cap = bytes;
+		host->bytes += bytes;
+		list_push_back(&host->windows, &w->link);
+	}
+	dfs_unlock(DFS_LOCK_AHEAD);
+	return w->data != NULL;
 }
 
 /* A window that is paid for, and has yet to be fetched. NULL: there is none. */
@@ -181,7 +218,7 @@ window_fetch(struct window *w)
 		    (daos_range_t){.rg_idx = w->at.off + i * w->at.stride, .rg_len = w->at.len};
 	d_iov_set(&iov, w->data, w->at.len * w->at.nr);
 	rc = (host->fetch != NULL ? host->fetch : io_unbuffered)(w->obj, &iod, &sgl, &got);
-	dfs_lock(DFS_LOCK_AHEAD);
+	shard_lock(shard_of(w->ahead));
 	if (rc == 0) /* what lies beyond the end has cost nothing */
 		w->ahead->credit += w->unread - (int64_t)got;
 	w->unread = w->got = (int64_t)got;
@@ -195,21 +232,24 @@ window_fetch(struct window *w)
 static void
 window_job(void *arg)
 {
-	(void)window_fetch(arg);
-	dfs_unlock(DFS_LOCK_AHEAD);
+	struct window *w = arg;
+
+	(void)window_fetch(w);
+	shard_unlock(shard_of(w->ahead));
 }
 
 /* It releases the lock meanwhile. */
 static bool
 window_await(const struct dfs_ahead_host *host, struct window *w)
 {
+	const struct dfs_ahead *a = w->ahead;
 	int rc;
 
 	if (host->await == NULL)
 		return false;
-	dfs_unlock(DFS_LOCK_AHEAD);
+	shard_unlock(shard_of(a));
 	rc = host->await(w);
-	dfs_lock(DFS_LOCK_AHEAD);
+	shard_lock(shard_of(a));
 	return rc == 0;
 }
 
@@ -314,7 +354,7 @@ miss_fetch(struct dfs_ahead_read *rd, int64_t off)
 	}
 	w = window_begin(rd, at);
 	if (w != NULL) {
-		dfs_unlock(DFS_LOCK_AHEAD);
+		shard_unlock(shard_of(rd->ahead));
 		rd->err = window_fetch(w);
 	}
 	return w;
@@ -340,11 +380,24 @@ ahead_create(struct dfs_ahead_host *host)
 
 	if (a == NULL)
 		return NULL;
-	if (host->windows.next == NULL)
-		list_init(&host->windows);
 	a->host = host;
 	a->process = this_process();
 	a->credit = host->credit_bytes;
+	return a;
+}
+
+/* Return the reader at that place, and create it if no other thread has. NULL: no memory. */
+static struct dfs_ahead *
+ahead_at(struct dfs_ahead_host *host, struct dfs_ahead **place)
+{
+	struct dfs_ahead *a = __atomic_load_n(place, __ATOMIC_ACQUIRE), *fresh;
+
+	if (a != NULL || (fresh = ahead_create(host)) == NULL)
+		return a;
+	if (__atomic_compare_exchange_n(place, &a, fresh, false, __ATOMIC_ACQ_REL,
+					__ATOMIC_ACQUIRE))
+		return fresh;
+	free(fresh);
 	return a;
 }
 
@@ -368,15 +421,17 @@ read_note(struct dfs_ahead *a, struct dfs_ahead_read *rd)
 bool
 dfs_ahead_note(struct dfs_ahead_host *host, struct dfs_ahead **ahead, struct dfs_ahead_read *rd)
 {
+	struct dfs_ahead *a;
 	bool wanted;
 
 	if (rd->len <= 0 || rd->len > host->depth_bytes / 4 || rd->off < 0 || rd->off >= OFFSET_MAX)
 		return false;
-	dfs_lock(DFS_LOCK_AHEAD);
-	if (*ahead == NULL)
-		*ahead = ahead_create(host);
-	wanted = *ahead != NULL && read_note(*ahead, rd);
-	dfs_unlock(DFS_LOCK_AHEAD);
+	a = ahead_at(host, ahead);
+	if (a == NULL)
+		return false;
+	shard_lock(shard_of(a));
+	wanted = read_note(a, rd);
+	shard_unlock(shard_of(a));
 	return wanted;
 }
 
@@ -430,12 +485,12 @@ dfs_ahead_get(struct dfs_ahead_read *rd)
 	const bool has_jobs = rd->ahead->host->start != NULL && rd->run.bytes > 0;
 	bool served;
 
-	dfs_lock(DFS_LOCK_AHEAD);
+	shard_lock(shard_of(rd->ahead));
 	windows_expire(rd);
 	for (int i = 0; has_jobs && i < WINDOW_NR / 2 && job_start_next(rd); i++)
 		;
 	served = parts_gather(rd);
-	dfs_unlock(DFS_LOCK_AHEAD);
+	shard_unlock(shard_of(rd->ahead));
 	if (!served)
 		dfs_ahead_put(rd);
 	return served;
@@ -444,14 +499,14 @@ dfs_ahead_get(struct dfs_ahead_read *rd)
 void
 dfs_ahead_put(struct dfs_ahead_read *rd)
 {
-	dfs_lock(DFS_LOCK_AHEAD);
+	shard_lock(shard_of(rd->ahead));
 	while (rd->part_nr > 0) {
 		struct window *w = rd->windows[--rd->part_nr];
 
 		if (--w->reader_nr == 0 && rd->ahead->host->wake != NULL)
 			rd->ahead->host->wake(w);
 	}
-	dfs_unlock(DFS_LOCK_AHEAD);
+	shard_unlock(shard_of(rd->ahead));
 }
 
 bool
@@ -470,7 +525,7 @@ dfs_ahead_destroy(struct dfs_ahead *ahead)
 {
 	if (ahead == NULL)
 		return;
-	dfs_lock(DFS_LOCK_AHEAD);
+	shard_lock(shard_of(ahead));
 	fork_check(ahead);
 	for (struct window *w = ahead->windows; w < ahead->windows + WINDOW_NR; w++) {
 		while (ahead->host->start != NULL && is_busy(w))
@@ -478,7 +533,7 @@ dfs_ahead_destroy(struct dfs_ahead *ahead)
 				ahead->host->insist();
 		window_free(w);
 	}
-	dfs_unlock(DFS_LOCK_AHEAD);
+	shard_unlock(shard_of(ahead));
 	free(ahead);
 }
 

@@ -35,12 +35,21 @@ static struct {
 	pthread_mutex_t lock;
 	struct htable blocks;
 	struct list by_age; /* oldest first */
-	struct record *copies[COPIES_MAX];
-	uint64_t copy_nr; /* ever made */
+	struct record *_Atomic copies[COPIES_MAX];
+	_Atomic uint64_t copy_nr; /* ever made */
 	bool trimming;
 } all = {.lock = PTHREAD_MUTEX_INITIALIZER,
 	 .blocks.buckets = &all.blocks.one,
 	 .by_age = {&all.by_age, &all.by_age}};
+
+/* Return the lock of the bytes of a copy. */
+static pthread_mutex_t *
+copy_lock(uint32_t copy)
+{
+	static pthread_mutex_t locks[SHARD_NR] = {[0 ... SHARD_NR - 1] = PTHREAD_MUTEX_INITIALIZER};
+
+	return &locks[hash_u64(copy) % SHARD_NR];
+}
 
 uint64_t
 original_hash(const char *page)
@@ -158,36 +167,58 @@ blocks_trim(void *arg)
 
 /* Returns the offset of the copy in the state, or 0. */
 static uint32_t
-copy_add_locked(const char *page)
+copy_add(const char *page)
 {
 	const size_t page_bytes = getpagesize(), page_nr = COPIES_BYTES / page_bytes - 1;
 	const size_t record_nr = MIN(COPIES_MAX, state_bytes() / STATE_SHARE / COPIES_BYTES);
-	struct record **r = &all.copies[all.copy_nr / page_nr % record_nr];
+	const uint64_t idx = all.copy_nr++;
+	struct record *_Atomic *place = &all.copies[idx / page_nr % record_nr];
+	struct record *r;
+	uint32_t copy;
 
-	if (*r == NULL && (*r = record_alloc(COPIES_BYTES)) == NULL)
+	if (*place == NULL && (r = record_alloc(COPIES_BYTES)) != NULL) {
+		if (atomic_compare_exchange_strong(place, &(struct record *){NULL}, r))
+			r->kind = RECORD_COPIES;
+		else
+			record_free(r);
+	}
+	r = *place;
+	if (r == NULL)
 		return 0;
-	(*r)->kind = RECORD_COPIES;
-	return record_off(
-	    memcpy((char *)(*r + 1) + all.copy_nr++ % page_nr * page_bytes, page, page_bytes));
+	copy = record_off(r + 1) + idx % page_nr * page_bytes;
+	pthread_mutex_lock(copy_lock(copy));
+	memcpy(record_at(copy), page, page_bytes);
+	pthread_mutex_unlock(copy_lock(copy));
+	return copy;
+}
+
+/* The same, unless the page's former original has a copy with these bytes. */
+static uint32_t
+copy_get(struct saved_page former, const char *page, uint64_t hash)
+{
+	bool same = false;
+
+	if (former.hash == hash && former.copy != 0) {
+		pthread_mutex_lock(copy_lock(former.copy));
+		same = memcmp(record_at(former.copy), page, getpagesize()) == 0;
+		pthread_mutex_unlock(copy_lock(former.copy));
+	}
+	return same ? former.copy : copy_add(page);
 }
 
 static int
 page_put(struct node *n, off_t off, const char *page, uint32_t generation)
 {
 	const uint64_t page_idx = off / getpagesize(), hash = original_hash(page);
+	const uint32_t copy =
+	    hash != HASH_OF_ZEROS ? copy_get(original_find(n, off), page, hash) : 0;
 	struct block *b;
 
 	pthread_mutex_lock(&all.lock);
 	b = block_use_locked(node_id(n), page_idx / SAVED_PAGE_NR);
-	if (b != NULL) {
-		struct saved_page *p = &b->saved->pages[page_idx % SAVED_PAGE_NR];
-		bool has_copy =
-		    hash == HASH_OF_ZEROS || (p->hash == hash && p->copy != 0 &&
-					      memcmp(record_at(p->copy), page, getpagesize()) == 0);
-
-		*p = (struct saved_page){hash, has_copy ? p->copy : copy_add_locked(page),
-					 generation};
-	}
+	if (b != NULL)
+		b->saved->pages[page_idx % SAVED_PAGE_NR] =
+		    (struct saved_page){hash, copy, generation};
 	if (!all.trimming && has_too_many_locked())
 		all.trimming = job_start(blocks_trim, n->vol->d) == 0;
 	pthread_mutex_unlock(&all.lock);
@@ -241,9 +272,9 @@ original_read(struct saved_page original, char *ret_page)
 	}
 	if (original.copy == 0)
 		return false;
-	pthread_mutex_lock(&all.lock);
+	pthread_mutex_lock(copy_lock(original.copy));
 	memcpy(ret_page, record_at(original.copy), getpagesize());
-	pthread_mutex_unlock(&all.lock);
+	pthread_mutex_unlock(copy_lock(original.copy));
 	return original_hash(ret_page) == original.hash;
 }
 

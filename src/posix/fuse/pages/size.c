@@ -117,6 +117,8 @@ size_is_falling(struct node *n)
 {
 	bool falling;
 
+	if (n->opened == NULL)
+		return false;
 	node_lock(n);
 	falling =
 	    n->opened != NULL && n->opened->shrunk &&
