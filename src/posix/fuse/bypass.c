@@ -60,12 +60,16 @@ void
 bypass_name_cached(const struct node *dir, const char *name, const struct node *n, double seconds)
 {
 	struct dfuse *d = dir->vol->d;
+	const uint64_t hash = il_name_hash(node_ino(dir), name);
+	pthread_mutex_t *lock = &d->names[(hash >> 32) % IL_NAME_NR % SHARD_NR].lock;
 	bool is_file = n != NULL && n->obj != NULL && S_ISREG(n->obj->mode);
 
 	if (d->bypass.shared == NULL || dir->vol != d->home)
 		return;
-	il_name_set(d->bypass.shared, il_name_hash(node_ino(dir), name),
-		    il_now_ms() + to_ms(seconds), is_file ? n->obj->oid : (daos_obj_id_t){0});
+	pthread_mutex_lock(lock);
+	il_name_set(d->bypass.shared, hash, il_now_ms() + to_ms(seconds),
+		    is_file ? n->obj->oid : (daos_obj_id_t){0});
+	pthread_mutex_unlock(lock);
 }
 
 void

@@ -19,12 +19,24 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+#include "base/sanitize.h"
 #include "client/object/caller.h"
 #include "client/lib/interfaces.h"
 #include "posix/fuse/charge.h"
 #include "posix/fuse/kernel_cache.h"
 #include "posix/fuse/snapshots/snapshots.h"
 #include "posix/fuse/takeover/takeover.h"
+
+/* The kernel orders an answer before the requests that it causes, which ThreadSanitizer cannot see.
+ */
+#ifdef WITH_TSAN
+#include <sanitizer/tsan_interface.h>
+#define ANSWER_LEAVES(d)   __tsan_release(&(d)->session)
+#define REQUEST_ARRIVES(d) __tsan_acquire(&(d)->session)
+#else
+#define ANSWER_LEAVES(d)
+#define REQUEST_ARRIVES(d)
+#endif
 
 enum {
 	BUF_BYTES = DFUSE_WRITE_MAX + 4096,
@@ -725,6 +737,7 @@ device_poll(void *arg)
 	buffer = w->spares[w->spare_nr - 1];
 	s->arriving_nr++;
 	len = journal_read(w - s->workers, buffer->bytes, BUF_BYTES);
+	REQUEST_ARRIVES(w->d);
 	in = len >= (ssize_t)sizeof(*in) ? (struct fuse_in_header *)buffer->bytes : NULL;
 	if (in != NULL && in->opcode == FUSE_INTERRUPT)
 		interrupt_serve(s, in);
@@ -792,6 +805,7 @@ reply_write(int fd, struct iovec *iov, int nr, void *userdata)
 			open_amend(userdata, &iov[1]);
 		job_insist(job);
 	}
+	ANSWER_LEAVES((struct dfuse *)userdata);
 	len = syscall(SYS_writev, fd, iov, nr);
 	err = errno;
 	if (out->unique != 0)
