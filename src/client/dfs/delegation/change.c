@@ -22,6 +22,13 @@ struct txn {
 	uint64_t outside_seq; /* the oldest change that it has read outside directories, or 0 */
 };
 
+/* Return an id that chooses the shard of a transaction. */
+static daos_obj_id_t
+txn_id(uint64_t cookie)
+{
+	return (daos_obj_id_t){.hi = cookie ^ cookie >> 32};
+}
+
 static struct txn *
 txn_find(struct delegs *r, daos_handle_t th)
 {
@@ -30,11 +37,11 @@ txn_find(struct delegs *r, daos_handle_t th)
 
 	if (r == NULL || daos_handle_is_inval(th))
 		return NULL;
-	delegs_lock(r);
-	list_for_each (pos, &r->txns)
+	object_lock(r, txn_id(th.cookie));
+	list_for_each (pos, &object_shard(r, txn_id(th.cookie))->txns)
 		if (list_entry(pos, struct txn, link)->cookie == th.cookie)
 			found = list_entry(pos, struct txn, link);
-	delegs_unlock(r);
+	object_unlock(r, txn_id(th.cookie));
 	return found;
 }
 
@@ -42,9 +49,9 @@ static void
 txn_begin(struct delegs *r, struct txn *t, uint64_t cookie, bool delayed)
 {
 	*t = (struct txn){.cookie = cookie, .delayed = delayed, .last = &t->first};
-	delegs_lock(r);
-	list_push_back(&r->txns, &t->link);
-	delegs_unlock(r);
+	object_lock(r, txn_id(cookie));
+	list_push_back(&object_shard(r, txn_id(cookie))->txns, &t->link);
+	object_unlock(r, txn_id(cookie));
 }
 
 static bool
@@ -54,6 +61,34 @@ txn_writes(const struct txn *t, struct slot s)
 		if (same_oid(c->oid, s.oid) && strcmp(c->name, s.key) == 0)
 			return true;
 	return false;
+}
+
+/* Lock what is needed to begin a change of the servers, or to end one whose outcome is known.
+ * Returns whether that is only its directory. */
+static bool
+change_lock(struct delegs *r, const struct change *ch, bool known)
+{
+	if (known && ch->next == NULL && ch->kind != CHANGE_PUNCH && deleg_possible(ch->oid) &&
+	    !(ch->born && S_ISDIR(ch->e.mode))) {
+		const struct cached *c;
+
+		object_lock(r, ch->oid);
+		c = cached_find(r, ch->oid, false);
+		if (c != NULL && !c->removed)
+			return true;
+		object_unlock(r, ch->oid);
+	}
+	delegs_lock(r);
+	return false;
+}
+
+static void
+change_unlock(struct delegs *r, const struct change *ch, bool only_dir)
+{
+	if (only_dir)
+		object_unlock(r, ch->oid);
+	else
+		delegs_unlock(r);
 }
 
 static int
@@ -72,9 +107,10 @@ direct_begin(struct delegs *r, struct change *ch)
 	struct item *item = NULL;
 	struct cached *c;
 	uint64_t seq = 0;
+	bool only_dir;
 	int rc;
 
-	delegs_lock(r);
+	only_dir = change_lock(r, ch, true);
 	c = cached_find(r, ch->oid, true);
 	if (c != NULL && ch->kind != CHANGE_PUNCH)
 		item = item_find(r, c, ch->name, true);
@@ -88,7 +124,7 @@ direct_begin(struct delegs *r, struct change *ch)
 		c->change_nr = ++r->counter;
 		seq = r->seq;
 	}
-	delegs_unlock(r);
+	change_unlock(r, ch, only_dir);
 	rc = ch->marks ? log_settle(r, seq) : ENOMEM;
 	return rc == 0 && r->dfs->behind != NULL ? call_refusal(r->dfs->behind) : rc;
 }
@@ -159,15 +195,19 @@ direct_unmark(struct delegs *r, const struct change *ch)
 static void
 direct_end(struct delegs *r, struct change *first, int rc)
 {
-	delegs_lock(r);
+	bool only_dir;
+
+	if (first == NULL)
+		return;
+	only_dir = change_lock(r, first, first->marks && (rc == 0 || is_refusal(rc)));
 	for (const struct change *ch = first; ch != NULL && !is_refusal(rc); ch = ch->next)
 		direct_apply(r, ch, rc);
 	for (const struct change *ch = first; ch != NULL; ch = ch->next)
 		if (ch->marks)
 			direct_unmark(r, ch);
-	table_trim(r);
-	delegs_unlock(r);
-	if (first != NULL && !is_refusal(rc))
+	change_unlock(r, first, only_dir);
+	table_trim_if_full(r);
+	if (!only_dir && !is_refusal(rc))
 		jobs_start(r);
 	changes_free(r->dfs, first);
 }
@@ -541,9 +581,9 @@ delegs_tx_end(dfs_t *dfs, struct txn *txn, int rc)
 {
 	if (txn == NULL)
 		return;
-	delegs_lock(dfs->delegs);
+	object_lock(dfs->delegs, txn_id(txn->cookie));
 	list_del(&txn->link);
-	delegs_unlock(dfs->delegs);
+	object_unlock(dfs->delegs, txn_id(txn->cookie));
 	direct_end(dfs->delegs, txn->first, rc);
 	free(txn);
 }

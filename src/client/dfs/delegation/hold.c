@@ -336,6 +336,29 @@ ask_and_lock(struct delegs *r, struct cached *c, struct asking *a)
 	return answer_note(r, c, &deleg, a->kind, sent_ns, rc);
 }
 
+/* Decide most cases without the lock of the mount. True: obtain() decides, and counts the miss. */
+static bool
+may_be_worth_asking(struct delegs *r, daos_obj_id_t id, struct asking *a)
+{
+	bool worth = a->want != WANT_KNOWN;
+	struct cached *c;
+
+	object_lock(r, id);
+	c = cached_find(r, id, false);
+	if (c != NULL) {
+		const uint32_t miss_nr = c->miss_nr, extension_miss_nr = c->extension_miss_nr;
+
+		a->kind = kind_choose(c, a);
+		worth = is_worth_asking(r, c, a);
+		if (worth) {
+			c->miss_nr = miss_nr;
+			c->extension_miss_nr = extension_miss_nr;
+		}
+	}
+	object_unlock(r, id);
+	return worth;
+}
+
 static bool
 obtain(struct slot s, enum want want, uint64_t key)
 {
@@ -367,6 +390,8 @@ obtain(struct slot s, enum want want, uint64_t key)
 		older_room_check(r);
 	if (want == WANT_WRITE || want == WANT_EXTENSION)
 		a.extension = extension_known(s.dir);
+	if (!may_be_worth_asking(r, id, &a))
+		return false;
 	delegs_lock(r);
 	c = cached_find(r, id, want != WANT_KNOWN);
 	a.kind = kind_choose(c, &a);
@@ -432,10 +457,10 @@ delegs_others_open(struct slot s)
 	const struct cached *c;
 	bool opened;
 
-	delegs_lock(r);
+	object_lock(r, s.oid);
 	c = cached_find(r, s.oid, false);
 	opened = c != NULL && c->opened;
-	delegs_unlock(r);
+	object_unlock(r, s.oid);
 	return opened;
 }
 
@@ -600,9 +625,13 @@ time_store(void *arg, uint32_t i)
 {
 	const struct cached *c = ((struct leaving *)arg)->v[i];
 	dfs_t *dfs = ((struct leaving *)arg)->dfs;
-	bool recent = c->stamp_ns + STAMP_LATE_MS * MS_NS > dc_clock_ns(true);
-	struct dfs_inode *dir = recent && !c->removed ? inode_find(dfs, c->oid) : NULL;
+	struct dfs_inode *dir;
+	bool due;
 
+	object_lock(dfs->delegs, c->oid);
+	due = c->stamp_ns + STAMP_LATE_MS * MS_NS > dc_clock_ns(true) && !c->removed;
+	object_unlock(dfs->delegs, c->oid);
+	dir = due ? inode_find(dfs, c->oid) : NULL;
 	if (dir != NULL)
 		dir_time_store(dir);
 	inode_put(dfs, dir);

@@ -129,9 +129,9 @@ dfs_rights_begin(dfs_t *dfs, const struct dfs_host *ops, void *host, bool delays
 	r->last = &r->first;
 	pthread_mutex_init(&r->lock, NULL);
 	htable_init(&r->objects);
-	htable_init(&r->items);
+	delegs_shards_init(r);
 	for (struct list **l =
-		 (struct list *[]){&r->by_use, &r->txns, &r->held, &r->leaving[0], &r->leaving[1],
+		 (struct list *[]){&r->by_use, &r->held, &r->leaving[0], &r->leaving[1],
 				   &r->releasing[0], &r->releasing[1], &r->claims, &r->links, NULL};
 	     *l != NULL; l++)
 		list_init(*l);

@@ -129,13 +129,13 @@ page_load(struct delegs *r, struct slot s)
 	bool added;
 	int rc;
 
-	delegs_lock(r);
+	object_lock(r, s.oid);
 	c = cached_find(r, s.oid, false);
 	if (oid_is_dir(s.oid) && deleg_holds(r, c) && !c->complete && !c->loading &&
 	    !deleg_lacks_groups(c) && c->item_nr[ITEM_PRESENT] < LOAD_MAX)
 		p = malloc(sizeof(*p));
 	if (p == NULL) {
-		delegs_unlock(r);
+		object_unlock(r, s.oid);
 		return false;
 	}
 	p->anchor = c->anchor != NULL ? *c->anchor : (daos_anchor_t){0};
@@ -143,15 +143,15 @@ page_load(struct delegs *r, struct slot s)
 	content_nr = c->content_nr;
 	c->loading = true;
 	c->pin_nr++;
-	delegs_unlock(r);
+	object_unlock(r, s.oid);
 
 	rc = dir_entries_read(s.dir, &p->anchor, &p->nr, p->dirs, p->entries);
-	delegs_lock(r);
+	object_lock(r, s.oid);
 	added = rc == 0 && c->content_nr == content_nr && page_add(r, c, p);
 	c->loading = false;
 	c->pin_nr--;
-	table_trim(r);
-	delegs_unlock(r);
+	object_unlock(r, s.oid);
+	table_trim_if_full(r);
 	free(p);
 	return added;
 }
@@ -165,12 +165,12 @@ lookup(struct delegs *r, struct slot s, struct entry_more *more, struct dfs_entr
 	struct cached *c;
 	int rc;
 
-	delegs_lock(r);
+	object_lock(r, s.oid);
 	rc = item_read(r, s, more, ret_e, probe);
 	c = rc == DELEGS_MISS && probe->change_nr != 0 ? cached_find(r, s.oid, false) : NULL;
 	*ret_loads = c != NULL && item_find(r, c, s.key, false) == NULL &&
 		     (c->anchor == NULL || ++c->miss_nr % MISSES_PER_PAGE == 0);
-	delegs_unlock(r);
+	object_unlock(r, s.oid);
 	return rc;
 }
 
@@ -187,7 +187,7 @@ fill(struct delegs *r, struct slot s, const struct probe *probe, const struct df
 	struct item *item = NULL;
 	struct cached *c;
 
-	delegs_lock(r);
+	object_lock(r, probe->of);
 	c = cached_find(r, probe->of, false);
 	if (c != NULL && c->change_nr == probe->change_nr &&
 	    (!is_part || (e != NULL && S_ISDIR(e->mode) && c->group_nr == group_nr)))
@@ -199,8 +199,8 @@ fill(struct delegs *r, struct slot s, const struct probe *probe, const struct df
 			xattrs_fill(r, item, more->values);
 		item_tidy(r, item);
 	}
-	table_trim(r);
-	delegs_unlock(r);
+	object_unlock(r, probe->of);
+	table_trim_if_full(r);
 	blob_put(body);
 }
 
@@ -314,9 +314,9 @@ ahead_load(struct delegs *r, struct slot s, uint64_t change_nr)
 	*a = (struct ahead){
 	    .s = s,
 	    .probe = {.change_nr = change_nr, .of = s.oid, .opens = true, .wants_body = true}};
-	delegs_lock(r);
+	object_lock(r, s.oid);
 	ahead_choose(r, a);
-	delegs_unlock(r);
+	object_unlock(r, s.oid);
 	loaded = a->nr > 1 && together(a->nr, ahead_fetch, a) == 0;
 	free(a);
 	return loaded;
@@ -405,10 +405,10 @@ dfs_listing_get(dfs_obj_t *dir)
 	deleg_obtain(s, WANT_LISTING);
 	while (page_load(r, s))
 		;
-	delegs_lock(r);
+	object_lock(r, dir->oid);
 	c = whole_find(r, dir->inode);
 	l = c != NULL ? listing_make(c) : NULL;
-	delegs_unlock(r);
+	object_unlock(r, dir->oid);
 	return l;
 }
 
@@ -421,11 +421,11 @@ delegs_listing_begin(struct dfs_inode *dir)
 
 	if (r == NULL)
 		return 0;
-	delegs_lock(r);
+	object_lock(r, dir->oid);
 	c = cached_find(r, dir->oid, false);
 	change_nr =
 	    deleg_holds(r, c) && c->busy_nr == 0 && c->seq <= r->stored_seq ? c->change_nr : 0;
-	delegs_unlock(r);
+	object_unlock(r, dir->oid);
 	return change_nr;
 }
 
@@ -438,7 +438,7 @@ delegs_listing_end(struct dfs_inode *dir, uint64_t begun, const struct dirent *d
 
 	if (begun == 0)
 		return;
-	delegs_lock(r);
+	object_lock(r, dir->oid);
 	c = cached_find(r, dir->oid, false);
 	for (uint32_t i = 0; c != NULL && c->change_nr == begun && i < nr; i++) {
 		struct item *item = item_find(r, c, dirs[i].d_name, true);
@@ -446,8 +446,8 @@ delegs_listing_end(struct dfs_inode *dir, uint64_t begun, const struct dirent *d
 		if (item != NULL && item->state == ITEM_UNKNOWN)
 			item_set(r, item, &entries[i], NULL);
 	}
-	table_trim(r);
-	delegs_unlock(r);
+	object_unlock(r, dir->oid);
+	table_trim_if_full(r);
 }
 
 /* With the lock. A count may or may not include a change that is under way, whose end clears it. */
@@ -473,14 +473,14 @@ delegs_subdirs_note(struct dfs_inode *dir, uint64_t begun, int nr)
 
 	if (r == NULL)
 		return;
-	delegs_lock(r);
+	object_lock(r, dir->oid);
 	holds = deleg_holds(r, cached_find(r, dir->oid, false));
 	part = part_find(r, dir->oid, ".");
 	if (part != NULL && part->change_nr == begun) {
 		part->subdir_nr = nr;
 		part->complete = true;
 	}
-	delegs_unlock(r);
+	object_unlock(r, dir->oid);
 	if (!holds && dir->dfs->epoch == 0)
 		deleg_obtain(slot_in(dir, "."), WANT_PART);
 }
@@ -497,13 +497,13 @@ delegs_subdirs(struct dfs_inode *dir, uint32_t most, int *ret_nr, uint64_t *ret_
 	if (r == NULL)
 		return false;
 	deleg_obtain(slot_in(dir, ""), WANT_KNOWN);
-	delegs_lock(r);
+	object_lock(r, dir->oid);
 	c = cached_find(r, dir->oid, false);
 	loads = deleg_holds(r, c) && !c->complete && c->anchor == NULL;
-	delegs_unlock(r);
+	object_unlock(r, dir->oid);
 	if (loads)
 		page_load(r, slot_in(dir, ""));
-	delegs_lock(r);
+	object_lock(r, dir->oid);
 	c = cached_find(r, dir->oid, false);
 	many = deleg_holds(r, c) &&
 	       (c->item_nr[ITEM_PRESENT] > most || (c->anchor != NULL && !c->complete));
@@ -516,6 +516,6 @@ delegs_subdirs(struct dfs_inode *dir, uint32_t most, int *ret_nr, uint64_t *ret_
 		*ret_nr += item->state == ITEM_PRESENT && S_ISDIR(item->e.mode);
 	}
 	known = many || c != NULL || subdirs_of_part(r, dir->oid, ret_nr, ret_begun);
-	delegs_unlock(r);
+	object_unlock(r, dir->oid);
 	return known;
 }

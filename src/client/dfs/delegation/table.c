@@ -75,7 +75,8 @@ item_find(struct delegs *r, struct cached *c, const char *name, bool create)
 	size_t len = strlen(name) + 1;
 	struct item *item;
 
-	for (struct hnode *n = htable_first(&r->items, hash); n != NULL; n = htable_next(n)) {
+	for (struct hnode *n = htable_first(&object_shard(r, c->oid)->items, hash); n != NULL;
+	     n = htable_next(n)) {
 		item = container_of(n, struct item, node);
 		if (item->of == c && strcmp(item->name, name) == 0)
 			return item;
@@ -85,7 +86,7 @@ item_find(struct delegs *r, struct cached *c, const char *name, bool create)
 		return NULL;
 	*item = (struct item){.of = c, .state = c->complete ? ITEM_ABSENT : ITEM_UNKNOWN};
 	memcpy(item->name, name, len);
-	htable_insert(&r->items, &item->node, hash);
+	htable_insert(&object_shard(r, c->oid)->items, &item->node, hash);
 	list_push_back(&c->items, &item->link);
 	c->item_nr[item->state]++;
 	r->bytes += sizeof(*item) + len;
@@ -120,7 +121,7 @@ static void
 item_free(struct delegs *r, struct item *item)
 {
 	item_forget(r, item);
-	htable_remove(&r->items, &item->node);
+	htable_remove(&object_shard(r, item->of->oid)->items, &item->node);
 	list_del(&item->link);
 	item->of->item_nr[item->state]--;
 	r->bytes -= sizeof(*item) + strlen(item->name) + 1;
@@ -185,16 +186,29 @@ parts_clear(struct delegs *r, const struct change *ch)
 		cached_clear(r, part);
 }
 
-void
-cached_use(struct delegs *r, struct cached *c)
+/* All threads share the lists, so their order may be off by this much. */
+enum { SORT_MS = 100 };
+
+static void
+cached_sort(struct delegs *r, struct cached *c)
 {
+	c->sorted_ns = c->used_ns;
+	pthread_mutex_lock(&r->use_lock);
 	list_del(&c->by_use);
 	list_push_back(&r->by_use, &c->by_use);
-	c->used_ns = mono_ns();
 	if (c->state == DELEG_HELD) {
 		list_del(&c->of_state);
 		list_push_back(&r->held, &c->of_state);
 	}
+	pthread_mutex_unlock(&r->use_lock);
+}
+
+void
+cached_use(struct delegs *r, struct cached *c)
+{
+	c->used_ns = mono_ns();
+	if (c->used_ns - c->sorted_ns >= SORT_MS * MS_NS)
+		cached_sort(r, c);
 	if (c->item_nr[ITEM_UNKNOWN] + c->item_nr[ITEM_ABSENT] + c->item_nr[ITEM_PRESENT] >
 	    ITEMS_MAX)
 		cached_clear(r, c);
@@ -296,6 +310,16 @@ table_trim(struct delegs *r)
 }
 
 void
+table_trim_if_full(struct delegs *r)
+{
+	if (r->bytes <= CACHE_BYTES)
+		return;
+	delegs_lock(r);
+	table_trim(r);
+	delegs_unlock(r);
+}
+
+void
 table_free(struct delegs *r)
 {
 	struct list *pos, *next;
@@ -306,5 +330,6 @@ table_free(struct delegs *r)
 		cached_free(r, list_entry(pos, struct cached, by_use));
 	}
 	htable_fini(&r->objects);
-	htable_fini(&r->items);
+	for (uint32_t i = 0; i < DELEG_SHARD_NR; i++)
+		htable_fini(&r->shards[i].items);
 }

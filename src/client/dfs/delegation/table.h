@@ -1,6 +1,7 @@
 /*
- * The state of a mount's delegations. All of it is under delegations.lock, which is never held
- * across a call that waits, or one that takes another lock of libdfs.
+ * The state of a mount's delegations. delegs_lock() allows any access to it, and excludes all other
+ * threads. The common calls take only object_lock(). Neither is held across a call that waits, or
+ * one that takes another lock of libdfs.
  */
 #ifndef CLIENT_DFS_DELEGS_TABLE_H
 #define CLIENT_DFS_DELEGS_TABLE_H
@@ -11,6 +12,7 @@
 
 #include <daos/common.h>
 
+#include "base/hash.h"
 #include "base/htable.h"
 #include "base/list.h"
 #include "client/dfs/behind/state.h"
@@ -102,7 +104,8 @@ struct cached {
 	uint32_t tenure;
 	uint64_t claim_seq; /* the changes from this one on need the claim */
 	uint64_t grant, used_ns;
-	uint64_t until_ns; /* of the last GET; without a tenure, that of a brief delegation */
+	uint64_t sorted_ns; /* when a use last moved it in the lists */
+	uint64_t until_ns;  /* of the last GET; without a tenure, that of a brief delegation */
 	uint64_t retry_ns[GET_KIND_NR];
 	struct list stakes;
 	struct delay *delay; /* a home that stands for this; it is held until that has ended */
@@ -191,6 +194,16 @@ struct report {
 	bool idle;        /* the service may have heard that it has no delegation */
 };
 
+enum { DELEG_SHARD_BITS = 8, DELEG_SHARD_NR = 1 << DELEG_SHARD_BITS };
+
+struct deleg_shard {
+	pthread_mutex_t lock;
+	bool enabled; /* see locks.c */
+	struct deleg_shard *next_enabled;
+	struct htable items;
+	struct list txns;
+};
+
 struct delegs {
 	dfs_t *dfs;
 	const struct dfs_host *ops;
@@ -198,10 +211,12 @@ struct delegs {
 	bool delays;
 	pthread_mutex_t lock;
 
-	struct htable objects, items;
-	struct list by_use, txns;
-	size_t bytes;
-	uint64_t counter;
+	struct deleg_shard shards[DELEG_SHARD_NR], *enabled;
+	pthread_mutex_t use_lock; /* for the order of by_use and held; it comes last */
+	_Atomic size_t bytes;
+	_Atomic uint64_t counter;
+	struct htable objects;
+	struct list by_use;
 
 	uint64_t session, grant, retry_ns;
 	struct list held, leaving[2], releasing[2], claims, links;
@@ -238,10 +253,27 @@ struct delegs {
 	uint64_t room_ns, room_bytes; /* when it asked for room, and what it has stored since */
 };
 
-static inline void
-delegs_lock(struct delegs *r)
+/* --- locks.c --- */
+
+void delegs_shards_init(struct delegs *r);
+void delegs_lock(struct delegs *r);
+/*
+ * Lock an object and its parts. The holder may change their items, times and counts, and may read
+ * the state of the mount. It must not add or free an object, nor change a tenure or the log.
+ */
+void object_lock(struct delegs *r, daos_obj_id_t oid);
+
+/* The id of a part has these bits from its directory. */
+static inline struct deleg_shard *
+object_shard(struct delegs *r, daos_obj_id_t oid)
 {
-	pthread_mutex_lock(&r->lock);
+	return &r->shards[hash_u64(oid.hi & UINT32_MAX) >> (64 - DELEG_SHARD_BITS)];
+}
+
+static inline void
+object_unlock(struct delegs *r, daos_obj_id_t oid)
+{
+	pthread_mutex_unlock(&object_shard(r, oid)->lock);
 }
 
 static inline void
@@ -301,6 +333,8 @@ void item_tidy(struct delegs *r, struct item *item);
 void table_outdate(struct delegs *r);
 /* Keep the cache within its bound. */
 void table_trim(struct delegs *r);
+/* The same for a caller without a lock. */
+void table_trim_if_full(struct delegs *r);
 void table_free(struct delegs *r);
 
 /* --- hold.c --- */

@@ -26,14 +26,14 @@ covered_get(struct delegs *r, struct dfs_inode *dir, uint64_t *ret_ns)
 	bool known;
 	int rc;
 
-	delegs_lock(r);
+	object_lock(r, dir->oid);
 	c = time_find(r, dir->oid);
 	known = c != NULL && c->stamp_known;
 	if (c != NULL) {
 		*ret_ns = c->stamp_ns;
 		cached_use(r, c);
 	}
-	delegs_unlock(r);
+	object_unlock(r, dir->oid);
 	if (c == NULL || known)
 		return known ? 0 : DELEGS_MISS;
 	asked_ns = mono_ns();
@@ -59,9 +59,9 @@ time_cover(struct dfs_inode *dir)
 
 	if (r == NULL)
 		return false;
-	delegs_lock(r);
+	object_lock(r, dir->oid);
 	covered = time_find(r, dir->oid) != NULL;
-	delegs_unlock(r);
+	object_unlock(r, dir->oid);
 	if (covered || dir->dfs->epoch != 0)
 		return covered;
 	dir_call(dir, DAOS_TX_NONE, groups_count, &group_nr);
@@ -100,10 +100,10 @@ delegs_has_delayed(struct dfs_inode *dir)
 	const struct cached *c;
 	bool delayed;
 
-	delegs_lock(r);
+	object_lock(r, dir->oid);
 	c = cached_find(r, dir->oid, false);
 	delayed = c == NULL || c->seq != 0;
-	delegs_unlock(r);
+	object_unlock(r, dir->oid);
 	return delayed;
 }
 
@@ -115,9 +115,9 @@ delegs_stamp_note(struct dfs_inode *dir, uint64_t ns, uint64_t asked_ns)
 
 	if (r == NULL)
 		return;
-	delegs_lock(r);
+	object_lock(r, dir->oid);
 	c = cached_find(r, dir->oid, false);
 	stamp_note(r, c, ns, asked_ns);
 	stamp_note(r, part_find(r, dir->oid, ""), ns, asked_ns);
-	delegs_unlock(r);
+	object_unlock(r, dir->oid);
 }

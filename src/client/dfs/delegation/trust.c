@@ -33,14 +33,14 @@ generation_get(struct delegs *r, daos_obj_id_t home, uint64_t key, enum generati
 	struct cached *c;
 	uint64_t generation;
 
-	delegs_lock(r);
+	object_lock(r, home);
 	c = cached_find(r, home, false);
 	generation =
 	    file_until(r, c, key) != 0 && (kind != GENERATION_OPENS || c->state != DELEG_NONE)
 		? c->content_nr
 		: 0;
 	*ret_getting = c != NULL && c->getting;
-	delegs_unlock(r);
+	object_unlock(r, home);
 	return generation;
 }
 
@@ -109,7 +109,7 @@ dfs_name_trust(dfs_obj_t *dir, const char *name, daos_obj_id_t oid, struct dfs_t
 	ret_trust->nr = 0;
 	if (r == NULL)
 		return false;
-	delegs_lock(r);
+	object_lock(r, dir->oid);
 	if (name == NULL) {
 		const struct cached *c = cached_find(r, dir->oid, false);
 
@@ -118,7 +118,7 @@ dfs_name_trust(dfs_obj_t *dir, const char *name, daos_obj_id_t oid, struct dfs_t
 		e = entry_trust(r, dir->oid, name, ret_trust);
 		sure = e != NULL && same_oid(e->oid, oid);
 	}
-	delegs_unlock(r);
+	object_unlock(r, dir->oid);
 	return sure;
 }
 
@@ -157,20 +157,31 @@ static bool
 file_trust(struct delegs *r, const struct remembered *m, bool measured, struct dfs_trust *t)
 {
 	uint64_t key;
-	struct cached *c = cached_find(r, file_home(r->dfs, m->e.oid, &key), false);
+	const daos_obj_id_t home = file_home(r->dfs, m->e.oid, &key);
+	struct cached *c;
+	bool sure;
 
-	return trust_add(t, c, file_until(r, c, key)) &&
+	object_lock(r, home);
+	c = cached_find(r, home, false);
+	sure = trust_add(t, c, file_until(r, c, key)) &&
 	       (m->at != AT_SIDE || m->generation == c->content_nr) &&
 	       (!measured || m->measure.generation == c->content_nr);
+	object_unlock(r, home);
+	return sure;
 }
 
 static bool
 dir_trust(struct delegs *r, const struct remembered *m, struct dfs_trust *t)
 {
-	struct cached *c = time_find(r, m->e.oid);
+	struct cached *c;
+	bool sure;
 
-	return trust_add(t, c, deleg_until(r, c)) && (m->e.flags & E_STAMPED) != 0 &&
+	object_lock(r, m->e.oid);
+	c = time_find(r, m->e.oid);
+	sure = trust_add(t, c, deleg_until(r, c)) && (m->e.flags & E_STAMPED) != 0 &&
 	       c->stamp_known && m->measure.told && m->measure.changed >= c->stamp_ns;
+	object_unlock(r, m->e.oid);
+	return sure;
 }
 
 bool
@@ -189,17 +200,17 @@ dfs_obj_trust(dfs_obj_t *obj, bool measured, struct dfs_trust *ret_trust)
 	/* No server knows of an array that is delayed. */
 	measured =
 	    measured && entry_is_measured(&m.e) && !delegs_data_is_delayed(obj->dfs, obj->inode);
-	delegs_lock(r);
 	if (m.at == AT_NAME) {
+		object_lock(r, m.dir);
 		e = entry_trust(r, m.dir, m.name, ret_trust);
 		sure = e != NULL && same_oid(e->oid, m.e.oid) && e->serial == m.e.serial &&
 		       (e->flags & E_LINK) == 0;
+		object_unlock(r, m.dir);
 	}
 	if (sure && measured && S_ISDIR(m.e.mode))
 		sure = dir_trust(r, &m, ret_trust);
 	else if (sure && (measured || m.at == AT_SIDE))
 		sure = S_ISREG(m.e.mode) && file_trust(r, &m, measured, ret_trust);
-	delegs_unlock(r);
 	return sure;
 }
 
@@ -210,6 +221,7 @@ dfs_data_trust(dfs_obj_t *obj, struct dfs_trust *ret_trust)
 	uint32_t flags = inode_entry(obj->inode).flags;
 	struct cached *c;
 	uint64_t key;
+	const daos_obj_id_t home = file_home(obj->dfs, obj->oid, &key);
 	bool sure;
 
 	if ((flags & E_SMALL) != 0)
@@ -217,9 +229,9 @@ dfs_data_trust(dfs_obj_t *obj, struct dfs_trust *ret_trust)
 	ret_trust->nr = 0;
 	if (r == NULL || (flags & (E_HANDED_OUT | E_DELAYED)) != 0)
 		return false;
-	delegs_lock(r);
-	c = cached_find(r, file_home(obj->dfs, obj->oid, &key), false);
+	object_lock(r, home);
+	c = cached_find(r, home, false);
 	sure = trust_add(ret_trust, c, file_until(r, c, key));
-	delegs_unlock(r);
+	object_unlock(r, home);
 	return sure;
 }
