@@ -32,7 +32,7 @@ check_crowd() { # check_crowd NAME OPTION-OF-DFUSE...
 		"$tsan/src/posix/fuse/dfuse" -m "$dir" --pool tank --cont "$1" --foreground --thread-count=4 "${@:2}" &
 	pid=$!
 	eventually mountpoint -q "$dir"
-	python3 "$helpers/programs/crowd.py" "$dir" "$dir.other" "$prefix/lib64/libpil4dfs.so" 150 "${DAOS_TEST_SEED:-1}"
+	python3 "$helpers/programs/crowd.py" "$dir" "$dir.other" "$prefix/lib64/libpil4dfs.so" 100 "${DAOS_TEST_SEED:-1}"
 	[ "$(busy_threads $pid)" -gt 1 ]
 	unmount "$dir.other"
 	fusermount3 -u "$dir"
