@@ -115,7 +115,8 @@ class Locks:
         os.mkdir(mount)
         with tempfile.NamedTemporaryFile(dir="/dev/shm", buffering=0) as file:
             dfuse = system.spawn(name, ["env", f"LD_PRELOAD={self.bench.tool('liblock_times.so')}", f"BENCH_LOCKS={file.name}",
-                                        f"{prefix}/bin/dfuse", "--foreground", f"--thread-count={THREAD_NR}", mount, system.POOL, system.CONT])
+                                        f"{prefix}/bin/dfuse", "--foreground", f"--thread-count={THREAD_NR}",
+                                        mount, system.POOL, system.CONT])
             wait_mounted(mount, dfuse, system.path("log", name + ".out"))
             try:
                 return self.phases(mount, dfuse.pid, file)

@@ -115,7 +115,8 @@ def main(mount: str, other_mount: str, library: str, calls: str, seed: str) -> N
     for name, data in {"input": INPUT, "records": bytes(PAGE * (PROCESS_NR + 1)), "log": b"", "counter": b"0"}.items():
         write(f"{mount}/{name}", data)
     processes = [subprocess.Popen([sys.executable, os.path.abspath(__file__), "--process", str(i), seed, calls],
-                                  cwd=mount if i < PROCESS_NR else other_mount, env=dict(os.environ, LD_PRELOAD=library if i % 4 == 3 else ""))
+                                  cwd=mount if i < PROCESS_NR else other_mount,
+                                  env=dict(os.environ, LD_PRELOAD=library if i % 4 == 3 else ""))
                  for i in range(PROCESS_NR + 1)]
     statuses = [process.wait() for process in processes]
     assert not any(statuses), statuses
