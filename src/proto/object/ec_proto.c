@@ -152,7 +152,7 @@ ec_msg_decode(const uint8_t *buf, size_t len, uint64_t *needed, struct ec_msg *r
 	m->client[1] = codec_rd_u64(&rd);
 	m->seq = codec_rd_varint(&rd);
 	m->flags = codec_rd_u8(&rd);
-	if ((m->flags & ~(uint32_t)(EC_GIVES_BACK | EC_FOR_REBUILD | EC_READ_EXTENTS |
+	if ((m->flags & ~(uint32_t)(EC_GIVES_BACK | EC_COPIED | EC_FOR_REBUILD | EC_READ_EXTENTS |
 				    EC_READ_UNCHANGED)) != 0)
 		codec_rd_fail(&rd);
 	m->crc = codec_rd_u32(&rd);

@@ -57,6 +57,10 @@ enum {
 	/* The read fails with -DER_AGAIN if the records have changed since the epoch, unless that
 	 * is a snapshot's. It needs FEAT_LEAN_RESYNC. */
 	EC_READ_UNCHANGED = 1 << 3,
+	/* The group's only absent member resyncs, and has copied the dkey under this map. With
+	 * OPC_EC_RELEASE that member asks the leader to aggregate the dkey; the reply has no body.
+	 * The leader sets it in its requests to that member. It needs FEAT_LEAN_RESYNC. */
+	EC_COPIED = 1 << 4,
 };
 
 struct ec_msg {

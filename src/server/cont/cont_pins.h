@@ -16,6 +16,7 @@ struct pin_search {
 struct cont_pins {
 	uint64_t destroyed;    /* the oldest snapshot that went since the last search began, or 0 */
 	uint64_t destroyed_ns; /* when the latest one went */
+	bool restarted;        /* the target may have forgotten a search that was due */
 	struct pin_search search;
 };
 
@@ -23,5 +24,9 @@ struct cont_pins {
 struct cont_pins *cont_pins_of(const struct cont_shard *cont);
 /* Have the whole container searched, because pins may have lost their parity. -DER_NOMEM. */
 int cont_pins_search_all(struct cont_shard *cont);
+/* Have the recent changes searched, if no search has begun since the target's start. */
+int cont_pins_resume(struct cont_shard *cont);
+/* Does a container of the pool wait for one of these two searches, or for the end of any? */
+bool cont_pins_pending(struct cont_tab *tab, const uuid_t pool);
 
 #endif

@@ -228,6 +228,32 @@ cont_pins_search_all(struct cont_shard *cont)
 	return 0;
 }
 
+int
+cont_pins_resume(struct cont_shard *cont)
+{
+	struct snaps *s = snaps_get(cont->tab, cont->pool->uuid, cont->uuid);
+
+	if (s == NULL)
+		return -DER_NOMEM;
+	s->pins.restarted = s->pins.search.clean_to == 0;
+	return 0;
+}
+
+static int
+pins_are_pending(struct hnode *n, void *pool)
+{
+	const struct snaps *s = container_of(n, struct snaps, node);
+
+	return (s->pins.restarted || s->pins.destroyed == 1 || s->pins.search.running) &&
+	       uuid_compare(s->pool, pool) == 0;
+}
+
+bool
+cont_pins_pending(struct cont_tab *tab, const uuid_t pool)
+{
+	return htable_walk(&tab->snaps, pins_are_pending, (void *)pool) != 0;
+}
+
 /* VOS also knows the snapshots that went while this target was down. */
 static void
 destroyed_note(const struct cont_tab *tab, struct snaps *s, const struct vos_cont *vos)

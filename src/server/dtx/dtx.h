@@ -87,6 +87,9 @@ struct dtx_svc {
 	 * copying from a data member. DTX_COMPUTED: it has done so. DTX_THERE: an earlier call has.
 	 * 0: the version is to be stored as a replica. */
 	int co_fn (*encode)(void *arg, struct cont_shard *cont, const struct vos_io *io);
+	/* Have a dkey aggregated, of which this resyncing member now has every version. */
+	void co_fn (*copied)(void *arg, struct cont_shard *cont, const struct vos_oid *oid,
+			     const daos_key_t *dkey);
 	void *compute_arg;
 	/* End the pool's delegations if its shards are about to move. -DER_AGAIN: some are left. */
 	int co_fn (*hand_over)(void *arg, struct pool_shard *pool);

@@ -181,6 +181,8 @@ fold_would(struct dtx_change *c, uint64_t epoch)
 	int rc;
 
 	fold_drop(x);
+	if (x->b->copied != 0 && x->b->map_ver != x->b->cont->pool->map_ver)
+		return -DER_STALE;
 	x->b->unpinned = 0;
 	if (cont_snaps_unsure(x->b->cont, x->b->g.vos))
 		return -DER_AGAIN; /* a snapshot is being taken */
@@ -216,7 +218,7 @@ fold_build(struct dtx_change *c, const struct obj_head *head, struct codec_wr *w
 	m.client[0] = head->client[0];
 	m.client[1] = head->client[1];
 	m.seq = head->seq;
-	m.flags = x->f.gives_back ? EC_GIVES_BACK : 0;
+	m.flags = (m.flags & EC_COPIED) | (x->f.gives_back ? EC_GIVES_BACK : 0);
 	m.data_nr = x->f.data_nr;
 	m.recx_nr = x->f.data_nr + x->f.punch_nr;
 	m.recxs = x->f.recxs;
@@ -282,7 +284,7 @@ fold_stripe(struct ec_bound *b, const struct ec_key *key, uint64_t stripe, bool 
 	    .head = &x->head,
 	    .dkey = key->dkey,
 	    .conditional = true,
-	    .whole = true,
+	    .whole = b->copied == 0,
 	    .parts = ((1u << b->g.l.p) - 1) << b->g.l.k,
 	    .opc = OPC_EC_FOLD,
 	    .build = fold_build,

@@ -19,6 +19,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "proto/feature.h"
+#include "server/cont/cont_pins.h"
 #include "server/rebuild/catch.h"
 #include "server/ec/ec_note.h"
 #include "server/share/steps.h"
@@ -166,7 +167,7 @@ void co_fn
 ec_scan_settled(struct ec_svc *svc, struct pool_shard *pool, uint64_t epoch)
 {
 	if (pool->folded_ver == pool->map_ver && svc->rescan_ns == 0 &&
-	    !ec_notes_wait_long(svc, pool->uuid))
+	    !ec_notes_wait_long(svc, pool->uuid) && !cont_pins_pending(svc->dtx->conts, pool->uuid))
 		(void)vos_pool_set_folded(pool->vos, ec_folded_key(pool), epoch);
 }
 

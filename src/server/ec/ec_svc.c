@@ -45,7 +45,8 @@ ec_send(struct ec_bound *b, uint32_t member, const struct ec_msg *m, struct rpc_
 	int rc;
 
 	/* A scrub stays bound for long. A former owner would say that the cell does not exist. */
-	if (move_since(b->cont, b->map_ver))
+	if (move_since(b->cont, b->map_ver) ||
+	    (b->copied != 0 && b->map_ver != b->cont->pool->map_ver))
 		return -DER_STALE;
 	rc = dtx_peer(b->svc->dtx, b->cont, b->target[member], &peer);
 	if (rc != 0)
@@ -103,6 +104,8 @@ ec_msg_of(const struct ec_bound *b, uint32_t member, const struct ec_key *key,
 	uuid_copy(m.cont, b->cont->uuid);
 	if (fair_class_of(fair_self()) == FAIR_REBUILD && b->svc->dtx->steps->peers_share)
 		m.flags = EC_FOR_REBUILD;
+	if ((b->copied & 1u << member) != 0 && b->map_ver == b->cont->pool->map_ver)
+		m.flags |= EC_COPIED;
 	return m;
 }
 
@@ -443,7 +446,7 @@ ec_admit(struct ec_svc *svc, const struct rpc_in *in, const struct ec_msg *m,
 	rc = in->map_ver < cont->pool->map_ver   ? -DER_STALE
 	     : in->map_ver > cont->pool->map_ver ? -DER_AGAIN
 						 : 0;
-	if (rc == 0 && !dtx_is_current(dtx, cont, m->oid, m->shard))
+	if (rc == 0 && (m->flags & EC_COPIED) == 0 && !dtx_is_current(dtx, cont, m->oid, m->shard))
 		rc = -DER_AGAIN;
 	if (rc != 0)
 		cont_leave(cont);
@@ -664,9 +667,13 @@ release_serve(struct ec_svc *svc, struct rpc_in *in, const struct ec_msg *m, str
 	if (rc == 0 && m->shard - group.first >= group.shape.data_nr) {
 		uint64_t parity = 0;
 
-		ec_note(svc, cont, m->oid, m->shard, &m->dkey, 0);
-		rc = ec_release_again(svc, cont, m, in->deadline_ns, &parity);
-		codec_wr_u64(reply, parity);
+		if ((m->flags & EC_COPIED) != 0) {
+			rc = ec_copied_serve(svc, cont, m, in);
+		} else {
+			ec_note(svc, cont, m->oid, m->shard, &m->dkey, 0);
+			rc = ec_release_again(svc, cont, m, in->deadline_ns, &parity);
+			codec_wr_u64(reply, parity);
+		}
 		cont_leave(cont);
 		return rc;
 	}
@@ -762,6 +769,7 @@ ec_svc_init(struct ec_svc *svc, struct rpc_ep *ep, struct dtx_svc *dtx)
 		rc = rpc_register(ep, OPC_EC_PIN, ec_pin_handle, svc);
 	dtx->compute = ec_catch;
 	dtx->encode = ec_encode_copy;
+	dtx->copied = ec_copied_tell;
 	dtx->compute_arg = svc;
 	return rc != 0 ? rc : ec_bg_init(svc);
 }

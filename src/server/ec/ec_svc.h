@@ -61,6 +61,7 @@ struct ec_bound {
 	uint32_t target[EC_CELL_MAX]; /* of the members */
 	uint32_t map_ver;
 	uint32_t away;       /* mask: by that map */
+	uint32_t copied;     /* mask: it resyncs, but counts as present for this dkey */
 	uint32_t unpinned;   /* mask: in the present fold, these have nothing to release */
 	uint64_t busy_bytes; /* of the replicas that ec_fold_dkey() has left until the dkey rests */
 	bool moves;          /* a member moves, or the group is lost: nothing is folded */
@@ -145,6 +146,14 @@ void ec_bytes_put(struct ec_svc *svc, uint64_t bytes);
 /* As dtx_svc.encode. */
 int co_fn ec_encode_copy(void *arg, struct cont_shard *cont, const struct vos_io *io);
 void co_fn ec_pin_handle(struct rpc_in *in, void *arg);
+
+/* --- ec_copied.c --- */
+/* As dtx_svc.copied. */
+void co_fn ec_copied_tell(void *arg, struct cont_shard *cont, const struct vos_oid *oid,
+			  const daos_key_t *dkey);
+/* Aggregate the dkey on its leader, for such a request. */
+int co_fn ec_copied_serve(struct ec_svc *svc, struct cont_shard *cont, const struct ec_msg *m,
+			  const struct rpc_in *in);
 
 /* --- ec_give.c --- */
 /* The mask of the other members whose cells this future owner computes too. If there are any,

@@ -14,6 +14,7 @@
 
 #include "server/cont/cont_pins.h"
 #include "server/ec/ec_internal.h"
+#include "server/ec/ec_note.h"
 #include "server/share/steps.h"
 
 enum {
@@ -178,15 +179,22 @@ slice_run(struct search *s)
 }
 
 static void
-search_begin(struct cont_pins *pins, uint32_t layout_ver, uint64_t settled)
+search_begin(struct cont_pins *pins, const struct pool_shard *pool, uint64_t settled)
 {
+	const uint32_t layout_ver = pool_map_move(pool->map)->layout_ver;
 	uint64_t clean_to = pins->search.layout_ver == layout_ver ? pins->search.clean_to : 0;
 
 	pins->search = (struct pin_search){.running = true,
 					   .skip_to = MIN(clean_to, pins->destroyed),
 					   .clean_to = settled,
 					   .layout_ver = layout_ver};
+	/* That epoch does not advance while a member is away, or while a search is due. */
+	if (pins->destroyed == 0) {
+		pins->search.skip_to = vos_pool_folded(pool->vos, ec_folded_key(pool));
+		pins->search.clean_to = 1;
+	}
 	pins->destroyed = 0;
+	pins->restarted = false;
 }
 
 bool co_fn
@@ -195,12 +203,12 @@ ec_unpin_step(struct ec_svc *svc, struct cont_shard *cont, uint64_t settled)
 	struct cont_pins *pins = cont_pins_of(cont);
 	struct search s = {.svc = svc, .cont = cont};
 
-	if (pins == NULL || (!pins->search.running && pins->destroyed == 0))
+	if (pins == NULL || (!pins->search.running && pins->destroyed == 0 && !pins->restarted))
 		return false;
 	if (xs_now_ns(svc->xs) < pins->destroyed_ns + TOLD_MS * 1000000ull)
 		return true;
 	if (!pins->search.running)
-		search_begin(pins, pool_map_move(cont->pool->map)->layout_ver, settled);
+		search_begin(pins, cont->pool, settled);
 	s.state = pins->search;
 	if (cont_vos(cont, false, &s.vos) == 0 && (s.vos == NULL || slice_run(&s)))
 		s.state.running = false;

@@ -110,7 +110,10 @@ struct catch_budget {
 	struct co_sem objects, stripes;
 	struct byte_sem bytes;
 	uint32_t run_nr;
-	uint64_t entering_bytes[2];  /* of values under way to the metadata and the bulk tier */
+	uint64_t entering_bytes[2]; /* of values under way to the metadata and the bulk tier */
+	uint64_t surplus_bytes;     /* of the copied values that EC aggregation would free */
+	uint64_t running_bytes;     /* of the runs under way that may add to that */
+	struct co_waitq run_ended;
 	struct co_mutex *dkey_locks; /* NULL, unless a dkey can come from several sources at once */
 };
 void catch_budget_init(struct catch_budget *b, uint32_t object_nr);
@@ -126,11 +129,14 @@ struct catch_into {
 	uint64_t folded_to;  /* move_last_copy() */
 	uint64_t stamped_to; /* with was_there: its storage may have lost what came later */
 	bool encodes;        /* catch_may_encode() */
-	bool computed;       /* something came of it that is DTX_COMPUTED */
-	bool full;           /* there was no room for something */
-	bool leaves_room;    /* as in struct pass */
-	bool missed;         /* out: a value was left out, see move_misses_good_copy() */
-	bool from_others;    /* out: something was to be computed from what other members keep */
+	/* Not 0: under this map, the leader may aggregate each dkey that has been copied. */
+	uint32_t folds_ver;
+	bool more;        /* the stream's last dkey may continue in the next one */
+	bool computed;    /* something came of it that is DTX_COMPUTED */
+	bool full;        /* there was no room for something */
+	bool leaves_room; /* as in struct pass */
+	bool missed;      /* out: a value was left out, see move_misses_good_copy() */
+	bool from_others; /* out: something was to be computed from what other members keep */
 	uint64_t computed_bytes; /* out: of cells, which are not in the stream */
 	uint64_t rec_nr;         /* out: values that were entered */
 	uint64_t work;           /* out: move_work() of all values, also of those that were here */

@@ -11,6 +11,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/cleanup.h"
 #include "base/hash.h"
@@ -22,7 +23,9 @@
 #include "store/vos/vos_reserve.h"
 #include "store/vos/vos_modified.h"
 
-enum { INDEX_BYTES = 256 }; /* about what the index takes for a value and its keys */
+enum { INDEX_BYTES = 256 };  /* about what the index takes for a value and its keys */
+enum { SURPLUS_PARTS = 32 }; /* of the used space, which a resync may add before it aggregates */
+enum { RUNNING_BYTES_MIN = 128 << 10 };
 
 /* What comes was done elsewhere, perhaps before a snapshot that is there already, or below what was
  * aggregated here. */
@@ -278,6 +281,8 @@ dtx_catch_doubts(const struct cont_shard *cont, struct vos_cont *vos, const stru
 struct apply {
 	struct catch_into *into;
 	struct reader r;
+	uint64_t surplus_bytes; /* as in struct catch_budget */
+	bool skipped;           /* a value, for want of room */
 };
 
 /* Where this member keeps parity of the stripe that a copy of records belongs to. */
@@ -687,6 +692,47 @@ apply_in_turn(struct apply *a, struct change *c)
 	return rc;
 }
 
+/* A partial write is a replica on a parity member, and may pin an old cell on a data member. */
+static uint64_t
+surplus_of(const struct apply *a, const struct change *c)
+{
+	const struct catch_into *into = a->into;
+	const struct vos_range range = {
+	    .oid = into->oid, .dkey = &a->r.dkey, .akey = &a->r.akey, .recx = c->recx};
+
+	if (into->folds_ver == 0 || is_single(c->rec) || c->len == 0)
+		return 0;
+	return between_parity(&into->coded) || !into->was_there || vos_has_older(into->vos, &range)
+		   ? c->len
+		   : 0;
+}
+
+static uint64_t
+surplus_limit(const struct pool_shard *pool)
+{
+	struct vos_space space;
+
+	vos_pool_space(pool->vos, &space);
+	return (space.nvme_total != 0 ? space.nvme_used : space.scm_total - space.scm_free) /
+	       SURPLUS_PARTS;
+}
+
+/* The run has completed its dkey. Aggregation delays the resync, so a small surplus stays. */
+static void co_fn
+surplus_free(const struct apply *a)
+{
+	struct catch_into *into = a->into;
+	struct pool_shard *pool = into->cont->pool;
+
+	into->budget->surplus_bytes += a->surplus_bytes;
+	if (!pool->resync.full && into->budget->surplus_bytes <= surplus_limit(pool))
+		return;
+	co_sem_get(&into->budget->stripes);
+	if (pool->map_ver == into->folds_ver && !into->svc->stopping)
+		into->svc->copied(into->svc->compute_arg, into->cont, &into->oid, &a->r.dkey);
+	co_sem_put(&into->budget->stripes);
+}
+
 /* alone: nobody else of this stream holds room. */
 static int co_fn
 run_apply(struct apply *a, bool alone)
@@ -708,14 +754,35 @@ run_apply(struct apply *a, bool alone)
 				rc = vos_modified_raise(into->vos, &into->oid, c.modified);
 			into->rec_nr += rc == 0 && !is_head(c.rec);
 			into->work += rc == 0 ? work_of(into, &c) : 0;
+			a->surplus_bytes += rc == 0 ? surplus_of(a, &c) : 0;
 			/* What was removed makes room, and may be told of later. */
 			if (rc == -DER_NOSPACE && alone && !vos_anew_is(&into->oid)) {
-				into->full = true;
+				into->full = a->skipped = true;
 				rc = 0;
 			}
 		}
 		free(c.punch);
 	}
+	return rc;
+}
+
+/* The same with EC aggregation. The runs that wait for it take room too, so they are limited. */
+static int co_fn
+run_apply_lean(struct apply *a, bool alone, bool ends_dkey)
+{
+	struct catch_budget *budget = a->into->budget;
+	const uint64_t len = codec_rd_left(&a->r.rd);
+	const uint64_t limit = MAX(surplus_limit(a->into->cont->pool), RUNNING_BYTES_MIN);
+	int rc;
+
+	while (budget->running_bytes > 0 && budget->running_bytes + len > limit)
+		co_waitq_wait(&budget->run_ended, 0);
+	budget->running_bytes += len;
+	rc = run_apply(a, alone);
+	if (rc == 0 && a->surplus_bytes > 0 && ends_dkey && !a->skipped)
+		surplus_free(a);
+	budget->running_bytes -= len;
+	co_waitq_wake_all(&budget->run_ended);
 	return rc;
 }
 
@@ -726,6 +793,7 @@ struct crew {
 	struct reader stream;
 	struct co_group group;
 	bool alone; /* without helpers */
+	uint32_t run_nr;
 	int rc;
 };
 
@@ -760,11 +828,15 @@ crew_work(void *arg)
 	while (crew->rc == 0 && codec_rd_left(&crew->stream.rd) > 0) {
 		struct apply a = {.into = crew->into};
 		int rc = run_take(&crew->stream, crew->into->coded.l.p == 0, &a.r);
+		const bool ends_dkey = codec_rd_left(&crew->stream.rd) > 0 || !crew->into->more;
 
+		/* The first dkey may have begun in the stream before. */
+		a.skipped = crew->run_nr++ == 0 && crew->into->full;
 		if (rc == 0 && codec_rd_left(&crew->stream.rd) > 0)
 			call_helper(crew);
 		if (rc == 0)
-			rc = run_apply(&a, crew->alone);
+			rc = crew->into->folds_ver != 0 ? run_apply_lean(&a, crew->alone, ends_dkey)
+							: run_apply(&a, crew->alone);
 		if (crew->rc == 0)
 			crew->rc = rc;
 	}

@@ -63,6 +63,7 @@ fetch_answer(struct fetch *f, struct ask *a, struct catch_into *into)
 		if (rc != 0)
 			return rc;
 		into->work = 0;
+		into->more = a->more;
 		rc = catch_apply(into, a->buf, a->len);
 		if (rc == -DER_CSUM && !vos_anew_is(&f->to))
 			(void)dtx_mend(f->p->svc, f->p->pool->uuid, f->cont->uuid, f->to.id,
@@ -209,6 +210,10 @@ fetch_obj(struct fetch *f)
 	if (f->p->listing != NULL && into.coded.l.p > 0)
 		f->p->pool->resync.coded = true;
 	into.encodes = into.folded_to == 0 && catch_may_encode(&into.coded, f->cont, &f->to);
+	if (f->p->listing != NULL && into.coded.resyncs &&
+	    ec_is_parity(&into.coded.l, into.coded.from) &&
+	    (pool_map_features(f->p->pool->map) & FEAT_LEAN_RESYNC) != 0)
+		into.folds_ver = f->p->map_ver;
 	rc = own_parity_drop(f, &into);
 	if (rc != 0)
 		return rc;
@@ -555,6 +560,8 @@ catch_budget_init(struct catch_budget *b, uint32_t object_nr)
 	byte_sem_init(&b->bytes, CATCH_PASS_BYTES);
 	b->run_nr = CATCH_PASS_RUNS;
 	b->dkey_locks = NULL;
+	b->surplus_bytes = b->running_bytes = 0;
+	co_waitq_init(&b->run_ended);
 	b->entering_bytes[0] = b->entering_bytes[1] = 0;
 }
 

@@ -152,7 +152,8 @@ stale_see(const struct vos_dtx_info *info, void *arg)
 	bool kept = false, doubtful;
 	const struct vos_oid *witness = NULL;
 
-	if (info->ref.map_ver >= s->p->up_ver)
+	/* A fold during this resync has lost its leader, and no other member can decide it. */
+	if (info->ref.map_ver >= s->p->up_ver && stale_kind(s, info) != STALE_FOLD)
 		return 0;
 	for (uint32_t i = 0; i < info->key_nr; i++) {
 		const struct vos_dtx_key *key = &info->keys[i];

@@ -163,6 +163,7 @@ copies_await(struct arrays *a)
 static void
 check_fits(uint64_t peak_bytes, uint64_t share_bytes)
 {
+	printf("peak %lu KiB, share %lu KiB\n", peak_bytes >> 10, share_bytes >> 10);
 	SC_CHECK(peak_bytes > share_bytes / 2 &&
 		 peak_bytes <= share_bytes * 11 / 10 + (uint64_t)CATCH_PASS_STRIPES * CELL_BYTES);
 }
@@ -195,18 +196,62 @@ scene_refill(uint64_t seed)
 void
 scene_refill_missed(uint64_t seed)
 {
-	struct site *s = site_create(seed, 6, 1, 0);
+	struct site *s = site_create(seed, 6, 1 + seed / 4 % 2, 0);
 	struct arrays a = {.s = s};
 
-	/* Beneath partial writes, every data member would keep the old cells too. */
-	for (uint32_t i = 0; seed / 2 % 2 == 1 && i < ARRAY_NR; i += 3)
-		array_write(&a, i, 0, ARRAY_CELL_NR);
+	if (seed / 2 % 2 == 1) {
+		arrays_write(&a);
+		site_pass_ms(s, FREED_MS);
+	}
 	sc_stop(&s->sc, s->order[0]);
 	arrays_fill(&a);
 	sc_start(&s->sc, s->order[0]);
 	copies_await(&a);
 	site_pass_ms(s, FREED_MS);
 	check_fits(a.peak_bytes[s->order[0]], used_bytes(s, s->order[0]));
+	arrays_check(&a);
+	site_destroy(s);
+}
+
+static bool
+holds_count(const struct sim_net_msg *msg, void *left)
+{
+	*(int *)left -= sc_msg_has(msg, OPC_EC_HOLD, 0);
+	return false;
+}
+
+/* Any server fails while the leaders aggregate for one that resyncs, and programs write. */
+void
+scene_refill_interrupted(uint64_t seed)
+{
+	struct site *s = site_create(seed, 6, 1 + (seed % 4 != 0), 0);
+	const uint32_t victim = s->order[roll(s, 6)];
+	int left = 1 + (int)roll(s, 600);
+	struct arrays a = {.s = s};
+
+	for (uint32_t i = 0; i < ARRAY_NR; i++)
+		array_write(&a, i, 0, ARRAY_CELL_NR);
+	sc_stop(&s->sc, s->order[0]);
+	arrays_write(&a);
+	if (seed % 2 == 1)
+		arrays_snap_and_change(&a);
+	site_pass_ms(s, 20000);
+	sim_net_lose_if(s->sc.sn, holds_count, &left);
+	sc_start(&s->sc, s->order[0]);
+	for (const int all = left; left > 0; sim_run_for(s->sc.sim, SC_SEC / 5000))
+		if (left < all && roll(s, 8) == 0)
+			array_write(&a, roll(s, ARRAY_NR), roll(s, ARRAY_CELL_NR), 1);
+	sim_net_lose_if(s->sc.sn, NULL, NULL);
+	sc_crash(&s->sc, victim);
+	if (s->rd_fac == 2 && roll(s, 2) == 0) {
+		site_pass_ms(s, 8000);
+		/* After a snapshot it keeps a gap, for groups that tolerate only one failure. */
+		SC_CHECK(a.snapshot != 0 || sc_wait_one_lacks(&s->sc, "tank", 120 * SC_SEC));
+		arrays_compare(&a, DAOS_TX_NONE, a.now);
+	}
+	sc_start(&s->sc, victim);
+	site_pass_ms(s, 5000);
+	SC_CHECK(sc_wait_whole(&s->sc, "tank", 120 * SC_SEC));
 	arrays_check(&a);
 	site_destroy(s);
 }
@@ -276,7 +321,8 @@ scene_refill_overtaken(uint64_t seed)
 	site_destroy(s);
 }
 
-/* What was pinned for the parity of the time before is released. */
+/* What was pinned for the parity of the time before is released, with an odd seed across a restart.
+ */
 void
 scene_refill_unpins(uint64_t seed)
 {
@@ -291,6 +337,13 @@ scene_refill_unpins(uint64_t seed)
 	arrays_write(&a);
 	SC_CHECK(used_bytes(s, s->order[1]) > before * 5 / 4);
 	sc_start(&s->sc, s->order[0]);
+	if (seed % 2 == 1) {
+		sim_net_lose_if(s->sc.sn, is_last_step, NULL);
+		site_pass_ms(s, 4000);
+		sc_crash(&s->sc, s->order[1]);
+		sc_start(&s->sc, s->order[1]);
+		sim_net_lose_if(s->sc.sn, NULL, NULL);
+	}
 	site_pass_ms(s, 120000);
 	SC_CHECK(used_bytes(s, s->order[1]) <= before);
 	arrays_check(&a);

@@ -315,6 +315,7 @@ main(int argc, char **argv)
 	    {"resync-full", scene_resync_full},
 	    {"refill", scene_refill},
 	    {"refill-missed", scene_refill_missed},
+	    {"refill-interrupted", scene_refill_interrupted},
 	    {"refill-elsewhere", scene_refill_elsewhere},
 	    {"refill-overtaken", scene_refill_overtaken},
 	    {"refill-unpins", scene_refill_unpins},
