@@ -1,5 +1,6 @@
-"""The group salvage: the time and memory of the checker after a loss, at two sizes."""
+"""The group salvage: the time and memory of the checker after a loss, and the time of an undelete, at two sizes."""
 import shutil
+import statistics
 import tempfile
 import time
 from pathlib import Path
@@ -23,7 +24,19 @@ def step_cost(system: System, flags: str) -> tuple[float, float]:
     return time.monotonic() - begin, int(peak.read_text()) / 1024
 
 
-def repair_costs(bench: Any, file_nr: int) -> dict[str, tuple[float, float]]:
+def undelete_ms(system: System) -> float:
+    """Return the median time of the whole command."""
+    times = []
+    system.call([*system.mgmt, "pool", "set-prop", System.POOL, "keep_destroyed:1h"])
+    for _ in range(15):
+        system.call(["daos", "container", "destroy", "--force", System.POOL, System.CONT])
+        begin = time.monotonic()
+        system.call(["daos", "container", "undelete", System.POOL, System.CONT])
+        times.append(1000 * (time.monotonic() - begin))
+    return statistics.median(times)
+
+
+def repair_costs(bench: Any, file_nr: int) -> tuple[float, dict[str, tuple[float, float]]]:
     """Lose one of four ranks. Each file has an array and the directory is wide, so a quarter lose their names and a quarter their data."""
     local = Path(tempfile.mkdtemp(prefix="daos-bench.", dir="/dev/shm"))
     system = System(bench.args.prefix, str(local / "s"), ranks=4)
@@ -33,17 +46,19 @@ def repair_costs(bench: Any, file_nr: int) -> dict[str, tuple[float, float]]:
         system.call([*system.mgmt, "pool", "create", "--scm-size=192MiB", "--nvme-size=16MiB", System.POOL])
         system.call(["daos", "container", "create", "--type=POSIX", "--dir-oclass=SX", System.POOL, System.CONT])
         call([bench.tool("dfs_fill"), System.POOL, System.CONT, str(file_nr), "100"], 1800, env=system.env)
+        undelete = undelete_ms(system)
         system.call([*system.mgmt, "system", "stop", "--ranks=3"])
         system.call([*system.mgmt, "pool", "exclude", System.POOL, "--ranks=3", "--force", "--wait"], 600)
         system.call(["daos", "container", "set-prop", System.POOL, System.CONT, "status:HEALTHY"])
-        return {flags: step_cost(system, flags) for flags in STEPS}
+        return undelete, {flags: step_cost(system, flags) for flags in STEPS}
     finally:
         system.stop()
         shutil.rmtree(local)
 
 
 def run_salvage(bench: Any) -> None:
-    few, many = repair_costs(bench, FEW_NR), repair_costs(bench, MANY_NR)
+    (few_ms, few), (many_ms, many) = repair_costs(bench, FEW_NR), repair_costs(bench, MANY_NR)
+    bench.table.add(GROUP, f"an undelete, {MANY_NR:,} files", many_ms, "ms", Limit(f"that of {FEW_NR:,}", few_ms, True))
     for flags, name in STEPS.items():
         for unit, at_few, at_many in zip(("s", "MiB"), few[flags], many[flags]):
             bench.table.add(GROUP, f"{name}, {MANY_NR:,} files, in {unit}", at_many, unit,
