@@ -46,6 +46,7 @@ enum proto_opc {
 	OPC_MS_RELAYED = 0x0170, /* proto/relay.proto */
 
 	OPC_MS_LOSS_RESET = 0x0136, /* proto/object/reset_defs.h */
+	OPC_MS_LOSS_PARTED = 0x0137,
 
 	OPC_MS_POOL_RESIZE = 0x0130,
 	OPC_MS_SYSTEM_REMOVE = 0x0131,

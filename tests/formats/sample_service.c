@@ -5,10 +5,12 @@
 #include "base/codec.h"
 #include "base/mem.h"
 #include "cluster/raft/rlog.h"
+#include "proto/object/reset_defs.h"
 #include "server/engine/storage/stamps.h"
 #include "server/mgmt/history/store.h"
 #include "server/mgmt/mscmd.pb-c.h"
 #include "server/mgmt/recovery/image.h"
+#include "server/mgmt/state/id_use.h"
 #include "server/mgmt/state/prop.h"
 #include "server/mgmt/state/snapshot_format.h"
 #include "server/mgmt/state/state.h"
@@ -473,6 +475,26 @@ kept_check(const struct state *st)
 	return 0;
 }
 
+static int
+repaired_check(struct arena *a, const struct state *st)
+{
+	const struct st_cont *cont = state_cont_by_label(state_pool_by_label(st, "tank"), "coded");
+	Mgmt__Losses *all = mgmt__losses__unpack(NULL, cont->losses.len, cont->losses.data);
+	const Mgmt__Loss *loss;
+
+	check(all != NULL && all->n_losses > 0 && id_use_unpack(a, cont)->n_program_ranges == 2);
+	loss = all->losses[0];
+	check(loss->gone && loss->parted_at != 0 && loss->n_parted_groups > 0);
+	check(loss->n_program_ranges == 2 &&
+	      loss->program_ranges[1] - loss->program_ranges[0] == 5);
+	check(loss->n_reset_epochs == RESET_SCOPE_NR);
+	check(loss->reset_epochs[RESET_SUPERBLOCK] > loss->parted_at);
+	check(loss->reset_epochs[RESET_METADATA] == loss->reset_epochs[RESET_SUPERBLOCK]);
+	check(loss->reset_epochs[RESET_DATA] > loss->reset_epochs[RESET_METADATA]);
+	mgmt__losses__free_unpacked(all, NULL);
+	return 0;
+}
+
 int co_fn
 copies_check(struct dev_dir *dir, struct xs *xs)
 {
@@ -492,6 +514,10 @@ copies_check(struct dev_dir *dir, struct xs *xs)
 	check_rc(sealed_read(&a, xs, dir, "backup.kept", &rec__image__descriptor, &image), 0);
 	check_rc(image_state(image, &st), 0);
 	check_rc(kept_check(st), 0);
+	state_destroy(st);
+	check_rc(sealed_read(&a, xs, dir, "backup.repaired", &rec__image__descriptor, &image), 0);
+	check_rc(image_state(image, &st), 0);
+	check_rc(repaired_check(&a, st), 0);
 	state_destroy(st);
 	arena_fini(&a);
 	return 0;

@@ -231,6 +231,7 @@ ask_rest(struct sc *sc)
 	Mgmt__PoolTargetsReq targets = MGMT__POOL_TARGETS_REQ__INIT;
 	Mgmt__SystemExcludeReq exclude = MGMT__SYSTEM_EXCLUDE_REQ__INIT;
 	uint32_t rank = 0;
+	Mgmt__LossPartedReq parted = MGMT__LOSS_PARTED_REQ__INIT;
 	Mgmt__ContConfReq conf = MGMT__CONT_CONF_REQ__INIT;
 	Eng__PoolDestroyReq eng_destroy = ENG__POOL_DESTROY_REQ__INIT;
 	Eng__StopReq stop = ENG__STOP_REQ__INIT;
@@ -316,6 +317,11 @@ ask_rest(struct sc *sc)
 	conf.pool = snaps.pool = eng_destroy.pool = msg_uuid(pool.pi_uuid);
 	conf.cont = snaps.cont = msg_uuid(cont.ci_uuid);
 	remember_msg(OPC_MS_CONT_CONF, &conf.base);
+	parted.pool = conf.pool;
+	parted.cont = conf.cont;
+	parted.groups = &(uint64_t){1};
+	parted.n_groups = 1;
+	remember_msg(OPC_MS_LOSS_PARTED, &parted.base);
 	remember_msg(OPC_MS_CONT_SESSIONS, &conf.base); /* it begins with the same fields */
 
 	remember_msg(OPC_ENG_POOL_DESTROY, &eng_destroy.base);

@@ -12,7 +12,7 @@
 
 #include <gurt/common.h>
 
-#include "cli/daos/cont_destroy.h"
+#include "client/lib/cont_private.h"
 #include "cli/daos/daos_cmd.h"
 
 enum {
@@ -469,7 +469,7 @@ step_destroy(struct autotest *a, struct report *r)
 	uint32_t i;
 
 	for (i = 0; i < CONT_NR; i++) {
-		int rc = a->created[i] ? cont_discard(a->t.poh, a->label[i], true) : 0;
+		int rc = a->created[i] ? dc_cont_discard(a->t.poh, a->label[i], true) : 0;
 
 		a->created[i] = false;
 		if (rc != 0)

@@ -9,6 +9,7 @@
 #include "cli/daos/cell_fit.h"
 #include "cli/daos/chunk_advice.h"
 #include "cli/daos/cont_destroy.h"
+#include "client/lib/cont_private.h"
 #include "cli/daos/daos_cmd.h"
 #include "cli/daos/quota.h"
 #include "client/dfs/dfs_ext.h"
@@ -396,7 +397,7 @@ create_path(struct cli *cli, struct target *t)
 	rc = duns_link_cont(t->poh, t->cont, path);
 	if (rc == 0)
 		return 0;
-	cont_discard(t->poh, t->cont, true);
+	dc_cont_discard(t->poh, t->cont, true);
 	return cli_fail_errno(cli, rc, "failed to create container: path %s", path);
 }
 
@@ -446,7 +447,7 @@ run_create(struct cli *cli)
 	if (rc == 0)
 		rc = target_open(cli, &t, DAOS_COO_RW);
 	if (rc == 0 && (rc = quota_props_set(cli, &t, &quota)) != 0)
-		cont_discard(t.poh, t.cont, true);
+		dc_cont_discard(t.poh, t.cont, true);
 	if (rc == 0)
 		rc = create_path(cli, &t);
 	if (rc == 0 && protect)

@@ -56,17 +56,6 @@ kept_change(daos_handle_t poh, bool purge, const char *cont, const char *label,
 	return 0;
 }
 
-int
-cont_discard(daos_handle_t poh, const char *cont, bool force)
-{
-	int rc = daos_cont_destroy(poh, cont, force, NULL);
-	char uuid[UUID_STR_LEN];
-
-	if (rc == 0 && count_named(poh, cont, false) == 1)
-		(void)kept_change(poh, true, cont, "", uuid);
-	return rc;
-}
-
 /* --- destroy --- */
 
 static int

@@ -16,9 +16,6 @@ int run_undelete(struct cli *cli);
 int run_purge(struct cli *cli);
 int run_list_destroyed(struct cli *cli);
 
-/* Destroys and purges a container that the command has made itself, so that it takes no space. */
-int cont_discard(daos_handle_t poh, const char *cont, bool force);
-
 /* Turns protect off in the properties, so that a creation that fails can be undone. Returns whether
  * it was on. prop may be NULL. */
 bool protect_take(daos_prop_t *prop);

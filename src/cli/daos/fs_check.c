@@ -110,6 +110,21 @@ walk_fail(struct cli *cli, const struct target *t, bool scans, int rc)
 				"container %s has lost its superblock; write one with 'daos "
 				"filesystem fix-sb %s %s', and check it again",
 				t->cont, t->pool, t->cont);
+	if ((rc == EDQUOT || rc == ENOSPC) && !scans)
+		return cli_fail_errno(
+		    cli, rc,
+		    "the check of container %s has no room for new names; %s, and repeat it before "
+		    "you use --flags=remove",
+		    t->cont,
+		    rc == EDQUOT
+			? "have the quota raised or delete some files"
+			: "have the pool enlarged with 'dmg pool resize' or free space in it");
+	if (rc == EINPROGRESS)
+		return cli_fail(
+		    cli, -DER_BUSY,
+		    "nothing is removed from container %s, because its last relink has not ended; "
+		    "repeat 'daos filesystem check --flags=unlink,relink %s %s' first",
+		    t->cont, t->pool, t->cont);
 	if (rc == ESRCH)
 		return cli_fail(cli, -DER_NONEXIST,
 				"--oid: container %s has no file without a name that has this id",

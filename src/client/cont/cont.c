@@ -28,6 +28,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "client/lib/cont_private.h"
 #include "proto/feature.h"
 #include "proto/mgmt_defs.h"
 #include "proto/msg.h"
@@ -485,6 +486,7 @@ struct destroy_args {
 	daos_handle_t poh;
 	char name[DAOS_PROP_MAX_LABEL_BUF_LEN];
 	bool force;
+	bool discard;
 };
 
 static int co_fn
@@ -502,6 +504,7 @@ cont_destroy_op(struct op *op, void *arg)
 	req.pool_handle = msg_uuid(pool->handle);
 	req.cont = args->name;
 	req.force = args->force;
+	req.discard = args->discard;
 	rc = pool_request(
 	    op, pool,
 	    &(struct ms_request){.opc = OPC_MS_CONT_DESTROY, .msg = &req.base, .id = &req.id});
@@ -509,15 +512,26 @@ cont_destroy_op(struct op *op, void *arg)
 	return rc;
 }
 
-int
-daos_cont_destroy2(daos_handle_t poh, const char *name, int force, daos_event_t *ev)
+static int
+destroy_run(struct destroy_args args, const char *name, daos_event_t *ev)
 {
-	struct destroy_args args = {.poh = poh, .force = force != 0};
-
 	if (name == NULL || name[0] == '\0' || strlen(name) > DAOS_PROP_LABEL_MAX_LEN)
 		return -DER_INVAL;
 	strcpy(args.name, name);
 	return op_run(ev, cont_destroy_op, &args, sizeof(args));
+}
+
+int
+dc_cont_discard(daos_handle_t poh, const char *name, bool force)
+{
+	return destroy_run((struct destroy_args){.poh = poh, .force = force, .discard = true}, name,
+			   NULL);
+}
+
+int
+daos_cont_destroy2(daos_handle_t poh, const char *name, int force, daos_event_t *ev)
+{
+	return destroy_run((struct destroy_args){.poh = poh, .force = force != 0}, name, ev);
 }
 
 #undef daos_cont_destroy

@@ -15,6 +15,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "client/pool/fills.h"
+#include "client/lib/cont_private.h"
 #include "proto/mgmt_defs.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
@@ -445,6 +446,7 @@ struct oids_args {
 	daos_handle_t coh;
 	daos_size_t nr;
 	uint64_t *first;
+	uint64_t *chunk_bytes; /* NULL: a program asks */
 };
 
 static int co_fn
@@ -467,10 +469,14 @@ cont_alloc_oids_op(struct op *op, void *arg)
 	req.pool = msg_uuid(cont->pool->uuid);
 	req.cont_handle = msg_uuid(cont->handle);
 	req.nr = args->nr;
+	req.for_program = args->chunk_bytes == NULL;
+	req.chunk_bytes = req.for_program ? 0 : *args->chunk_bytes;
 	if (!cont->from_global || !pool_relay(op, cont->pool, &r, RELAY_LASTING_MS, NULL))
 		rc = cont_request(op, cont, &r);
 	if (rc == 0) {
 		*args->first = rep->first;
+		if (args->chunk_bytes != NULL)
+			*args->chunk_bytes = rep->chunk_max != 0 ? rep->chunk_max : UINT64_MAX;
 		pool_fills_take(cont->pool, rep->fills);
 		mgmt__cont_alloc_oids_rep__free_unpacked(rep, NULL);
 	}
@@ -486,4 +492,12 @@ daos_cont_alloc_oids(daos_handle_t coh, daos_size_t num_oids, uint64_t *oid, dao
 	if (num_oids == 0 || oid == NULL)
 		return -DER_INVAL;
 	return op_run(ev, cont_alloc_oids_op, &args, sizeof(args));
+}
+
+int
+dc_cont_alloc_file_ids(daos_handle_t coh, uint64_t *chunk_bytes, uint64_t *ret_lo)
+{
+	struct oids_args args = {.coh = coh, .nr = 1, .first = ret_lo, .chunk_bytes = chunk_bytes};
+
+	return op_run(NULL, cont_alloc_oids_op, &args, sizeof(args));
 }

@@ -258,6 +258,8 @@ int small_resize(struct edit *ed, daos_size_t size);
 bool small_copy(struct dfs_inode *inode, uint8_t *body, uint32_t *ret_len, uint64_t *ret_serial);
 /* Move the data to the array, unless it is there already. */
 int small_promote(dfs_t *dfs, struct dfs_inode *inode);
+/* Change a small inode into one whose data is in its array. */
+void entry_promote(struct dfs_entry *e);
 
 /* --- io.c --- */
 

@@ -150,10 +150,11 @@ struct dfs {
 	uint32_t absent_nr;
 	char *prefix;
 	size_t prefix_len;
-	daos_obj_id_t next_oid; /* lo 0: none reserved */
-	uint64_t oid_process;   /* for whom: a child of fork() needs its own */
-	uint32_t borrowed;      /* pool and container handles not put back */
-				/* names/inode.c: */
+	daos_obj_id_t next_oid;           /* lo 0: none reserved */
+	uint64_t oid_process;             /* for whom: a child of fork() needs its own */
+	_Atomic uint64_t chunk_announced; /* the service knows of chunks up to this size */
+	uint32_t borrowed;                /* pool and container handles not put back */
+					  /* names/inode.c: */
 	struct inode_shard shards[DFS_SHARD_NR];
 	_Atomic size_t refs; /* one for each inode, and one until it is unmounted */
 	_Atomic bool unmounted;

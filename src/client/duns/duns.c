@@ -20,6 +20,8 @@
 #include <daos_uns.h>
 #include <daos/common.h>
 
+#include "client/lib/cont_private.h"
+
 #define DIRECT_PREFIX "daos://"
 
 static const struct {
@@ -380,7 +382,7 @@ duns_create_path(daos_handle_t poh, const char *path, struct duns_attr_t *attrp)
 	uuid_unparse_lower(uuid, cont);
 	rc = path_make(path, attrp->da_type, pool, cont);
 	if (rc != 0) {
-		daos_cont_destroy(poh, cont, 1, NULL);
+		dc_cont_discard(poh, cont, true);
 		return rc;
 	}
 	snprintf(attrp->da_pool, sizeof(attrp->da_pool), "%s", pool);

@@ -8,6 +8,7 @@ struct dc_losses {
 	uint32_t loss_ver;    /* the map version of the container's last loss; 0: it has had none */
 	uint32_t pending;     /* one bit for each enum reset_scope that may have lost groups */
 	uint64_t reset_epoch; /* of the last reset, or 0 */
+	uint64_t chunk_max;   /* no file has larger chunks; 0: unknown */
 	uint32_t absence_ver; /* the last map version in which a target went down or returned */
 	uint64_t gave_up_ns;  /* when a request last failed because a rank was silent */
 	bool whole;           /* no target is down or resyncs */
@@ -33,6 +34,10 @@ int dc_losses_query(daos_handle_t coh, struct dc_losses *ret_losses);
 /* Empty the lost groups of these scopes, and have them serve again. The handle is exclusive.
  * -DER_RF: loss_ver is no longer that of the last loss. Other errors are those of reset_rc. */
 int dc_losses_reset(daos_handle_t coh, uint32_t scopes, uint32_t loss_ver);
+/* Exempt up to LOSS_HASHES_PAGE objects from the pending resets. The list has their loss_hash(). */
+int dc_losses_exempt(daos_handle_t coh, struct loss_list objects);
+/* Get the ids that programs have allocated for themselves. The caller frees ret_ranges->v. */
+int dc_program_ranges(daos_handle_t coh, struct loss_list *ret_ranges);
 /* Record all groups of an object with hashed or lexical dkeys as used. */
 int dc_obj_groups_use_all(daos_handle_t oh);
 /* Punch an object in all its groups, also in those that are not recorded as used. */

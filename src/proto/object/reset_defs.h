@@ -11,6 +11,7 @@
 #define PROTO_RESET_DEFS_H
 
 #include "base/dir_header.h"
+#include "base/hash.h"
 #include "base/usage.h"
 
 /* The objects that one reset applies to. These numbers are stored. */
@@ -44,6 +45,53 @@ reset_scope_of(daos_obj_id_t oid)
 	default:
 		return RESET_SCOPE_NR;
 	}
+}
+
+/* The limits of the lists in Mgmt.Loss, and of one request that adds to them. */
+enum { PROGRAM_RANGES_MAX = 4096, LOSS_HASHES_MAX = 1 << 17, LOSS_HASHES_PAGE = 4096 };
+
+/* Return the number that stands for a group in such a list. An object has that of its group 0. */
+static inline uint64_t
+loss_hash(daos_obj_id_t oid, uint32_t group)
+{
+	return hash_combine(hash_combine(hash_u64(oid.hi), oid.lo), group);
+}
+
+/* One of these lists. */
+struct loss_list {
+	uint64_t *v;
+	size_t nr;
+};
+
+/* Count the numbers up to and including this one. */
+static inline size_t
+loss_list_rank(struct loss_list list, uint64_t number)
+{
+	size_t from = 0, to = list.nr;
+
+	while (from < to) {
+		const size_t middle = from + (to - from) / 2;
+
+		if (list.v[middle] <= number)
+			from = middle + 1;
+		else
+			to = middle;
+	}
+	return from;
+}
+
+static inline bool
+loss_list_has(struct loss_list list, uint64_t hash)
+{
+	const size_t rank = loss_list_rank(list, hash);
+
+	return rank > 0 && list.v[rank - 1] == hash;
+}
+
+static inline bool
+program_ranges_have(struct loss_list ranges, daos_obj_id_t oid)
+{
+	return project_of(oid) == 0 && loss_list_rank(ranges, oid.lo) % 2 == 1;
 }
 
 #endif

@@ -14,6 +14,7 @@
 #define LOG_FACILITY "cont"
 
 #include "server/cont/cont_shard.h"
+#include "server/cont/cont_pins.h"
 #include "server/cont/cont_snaps.h"
 
 #include <assert.h>
@@ -153,8 +154,12 @@ cont_find(struct cont_tab *tab, const uuid_t pool, const uuid_t cont)
 void
 cont_losses_fini(struct cont_losses *losses)
 {
-	for (uint32_t i = 0; i < losses->nr; i++)
+	for (uint32_t i = 0; i < losses->nr; i++) {
 		pool_map_put(losses->v[i].map);
+		free(losses->v[i].program_ranges.v);
+		free(losses->v[i].program_objects.v);
+		free(losses->v[i].parted_groups.v);
+	}
 	free(losses->v);
 	*losses = (struct cont_losses){0};
 }
@@ -734,6 +739,7 @@ survey_one(struct cont_tab *tab, struct pool_shard *pool, const uuid_t uuid)
 	if (rc == 0 && vos != NULL) {
 		cont_work_set(cont, CONT_DIRTY, true);
 		cont->written_ns = xs_now_ns(tab->xs); /* not known: perhaps lately */
+		rc = cont_pins_resume(cont);
 	}
 	cont_put(cont);
 	return rc == -DER_NO_HDL ? 0 : rc;

@@ -69,6 +69,10 @@ struct cont_loss {
 	uint64_t to;          /* as in Mgmt.Loss */
 	/* As in Mgmt.Loss. The last one, for the objects of no scope, is always 0. */
 	uint64_t reset_epochs[RESET_SCOPE_NR + 1];
+	/* As in Mgmt.Loss: */
+	struct loss_list program_ranges, program_objects, parted_groups;
+	uint64_t parted_at;
+	bool parted_all;
 	/* Working space of rebuild/move_loss.c: what this loss meant for the group in question. */
 	struct {
 		bool spared; /* storage from the past kept its shard */

@@ -182,13 +182,38 @@ engine_target_anew(struct engine *e, const uuid_t pool, uint32_t index, enum ane
 	return rc;
 }
 
+static bool
+list_copy(const uint64_t *v, size_t nr, struct loss_list *ret_list)
+{
+	*ret_list = (struct loss_list){.v = nr > 0 ? mem_dup(v, nr * sizeof(*v)) : NULL, .nr = nr};
+	return nr == 0 || ret_list->v != NULL;
+}
+
+/* After a failure, *loss is only fit for cont_losses_fini(). */
+static int
+loss_copy(const Mgmt__Loss *m, struct cont_loss *loss)
+{
+	*loss = (struct cont_loss){.oid_from = m->oid_from,
+				   .to = m->to,
+				   .parted_at = m->parted_at,
+				   .parted_all = m->parted_all};
+	for (size_t i = 0; i < RESET_SCOPE_NR && i < m->n_reset_epochs; i++)
+		loss->reset_epochs[i] = m->reset_epochs[i];
+	if (!list_copy(m->program_ranges, m->n_program_ranges, &loss->program_ranges) ||
+	    !list_copy(m->program_objects, m->n_program_objects, &loss->program_objects) ||
+	    !list_copy(m->parted_groups, m->n_parted_groups, &loss->parted_groups))
+		return -DER_NOMEM;
+	return pool_map_from_msg(m->map, &loss->map);
+}
+
 static int
 loss_take(const Mgmt__ContConfRep *rep, struct cont_losses *losses)
 {
 	struct cont_loss *v;
 	int rc;
 
-	losses->loss_ver = rep->loss_ver;
+	if (losses->nr == 0 || rep->loss_ver < losses->loss_ver) /* a record may change meanwhile */
+		losses->loss_ver = rep->loss_ver;
 	losses->accepted_ver = rep->accepted_ver;
 	if (losses->nr >= rep->loss_nr)
 		return 0;
@@ -198,13 +223,7 @@ loss_take(const Mgmt__ContConfRep *rep, struct cont_losses *losses)
 	if (v == NULL)
 		return -DER_NOMEM;
 	losses->v = v;
-	v[losses->nr].oid_from = rep->loss->oid_from;
-	v[losses->nr].to = rep->loss->to;
-	memset(v[losses->nr].reset_epochs, 0, sizeof(v->reset_epochs));
-	for (size_t i = 0; i < RESET_SCOPE_NR && i < rep->loss->n_reset_epochs; i++)
-		v[losses->nr].reset_epochs[i] = rep->loss->reset_epochs[i];
-	rc = pool_map_from_msg(rep->loss->map, &v[losses->nr].map);
-	losses->nr += rc == 0;
+	rc = loss_copy(rep->loss, &v[losses->nr++]);
 	return rc != 0 ? rc : losses->nr < rep->loss_nr;
 }
 

@@ -6,6 +6,9 @@
  * containers that no longer exist. The resync then copies everything. Data without redundancy
  * stays, and so do the last copies that an administrator has accepted.
  *
+ * Coded shards that another history has changed are no such copies. The service records their
+ * groups as lost, and only then does the engine delete them.
+ *
  * The ceiling is raised last. Until then the service recognizes the storage again after a crash.
  */
 #define LOG_FACILITY "engine"
@@ -20,15 +23,24 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "proto/msg.h"
+#include "proto/object/obj_groups.h"
+#include "proto/opcodes.h"
 #include "server/rebuild/catch.h"
 #include "server/rebuild/move.h"
+#include "store/vos/vos_modified.h"
 
 enum { BATCH_NR = 256 }; /* intents or objects between two yields */
 
 struct batch {
 	const struct target *t;
 	const struct cont_shard *spared; /* NULL, or the container whose last copies stay */
-	uint32_t seen_nr, nr;
+	uint64_t parted_at;              /* as in the loss with this index, or 0 */
+	uint32_t loss_idx;
+	uint32_t parted_nr; /* shards that the service has yet to hear of */
+	struct vos_oid parted[LOSS_HASHES_PAGE];
+	uint64_t parted_groups[LOSS_HASHES_PAGE];
+	uint32_t nr;
 	union {
 		struct vos_dtx_ref refs[BATCH_NR];
 		struct vos_oid oids[BATCH_NR];
@@ -53,7 +65,7 @@ intent_add(const struct vos_dtx_info *info, void *arg)
 		return 1;
 	for (uint32_t i = 0; i < info->key_nr; i++)
 		redundant |= is_discarded(b, &info->keys[i].oid);
-	if (redundant)
+	if (redundant || (b->parted_at != 0 && info->ref.epoch > b->parted_at))
 		b->refs[b->nr++] = info->ref;
 	return 0;
 }
@@ -79,11 +91,59 @@ object_add(const struct vos_change *ch, void *arg)
 {
 	struct batch *b = arg;
 
-	if (b->seen_nr++ == BATCH_NR)
+	if (b->nr == BATCH_NR)
 		return 1;
-	if (is_discarded(b, &ch->oid))
-		b->oids[b->nr++] = ch->oid;
+	b->oids[b->nr++] = ch->oid;
 	return 0;
+}
+
+static int co_fn
+parted_tell(void *arg)
+{
+	Mgmt__LossPartedReq req = MGMT__LOSS_PARTED_REQ__INIT;
+	struct batch *b = arg;
+	struct engine *e = b->t->engine;
+
+	req.pool = msg_uuid(b->spared->pool->uuid);
+	req.cont = msg_uuid(b->spared->uuid);
+	req.loss_idx = b->loss_idx;
+	req.groups = b->parted_groups;
+	req.n_groups = b->parted_nr;
+	return ms_call(e->ms, OPC_MS_LOSS_PARTED, &req.base, NULL, NULL,
+		       xs_now_ns(e->sys) + LEASE_MS * 1000000ull);
+}
+
+static int co_fn
+parted_drop(struct vos_cont *vos, struct batch *b)
+{
+	int rc = b->parted_nr > 0 ? xs_call_remote(b->t->engine->sys, parted_tell, b) : 0;
+
+	while (rc == 0 && b->parted_nr > 0)
+		rc = vos_obj_drop(vos, &b->parted[--b->parted_nr]);
+	return rc;
+}
+
+static int co_fn
+shard_judge(struct vos_cont *vos, struct batch *b, const struct vos_oid *oid)
+{
+	const daos_oclass_id_t class = daos_obj_id2class(oid->id);
+	struct oclass_shape shape;
+	uint64_t modified = UINT64_MAX; /* if its index is corrupt */
+	int rc;
+
+	if (is_discarded(b, oid))
+		return vos_obj_drop(vos, oid);
+	if (b->parted_at == 0 || !oclass_is_ec(class) || oid->shard == OBJ_SHARD_GROUPS)
+		return 0;
+	rc = vos_modified_get(vos, oid, &modified);
+	if (rc == 0 || rc == -DER_CSUM)
+		rc = oclass_shape(b->spared->losses.v[b->loss_idx].map, class,
+				  b->spared->place_flags, &shape);
+	if (rc != 0 || modified <= b->parted_at)
+		return rc;
+	b->parted_groups[b->parted_nr] = loss_hash(oid->id, oid->shard / shape.group_size);
+	b->parted[b->parted_nr++] = *oid;
+	return b->parted_nr == LOSS_HASHES_PAGE ? parted_drop(vos, b) : 0;
 }
 
 static int co_fn
@@ -95,15 +155,15 @@ objects_drop(struct target *t, struct vos_cont *vos, struct batch *b)
 	int rc = 0;
 
 	while (rc == 0 && anchor.state != 2) {
-		b->seen_nr = b->nr = 0;
+		b->nr = 0;
 		rc = atomic_load(&t->engine->ending)
 			 ? -DER_SHUTDOWN
 			 : vos_changes(vos, &all, &anchor, object_add, b);
 		for (uint32_t i = 0; rc == 0 && i < b->nr; i++)
-			rc = vos_obj_drop(vos, &b->oids[i]);
+			rc = shard_judge(vos, b, &b->oids[i]);
 		co_yield();
 	}
-	return rc;
+	return rc == 0 ? parted_drop(vos, b) : rc;
 }
 
 /* The container's mutex keeps aggregation out. */
@@ -118,6 +178,8 @@ cont_discard(struct target *t, struct cont_shard *cont, bool spare)
 		b->t = t;
 		b->spared = cont;
 		rc = t->dtx.ops->learn(t->dtx.ops_arg, cont);
+		b->parted_at =
+		    move_parted_at(cont, atomic_load(&t->engine->rank), t->idx, &b->loss_idx);
 	}
 	if (rc == 0 && vos != NULL)
 		rc = intents_abort(vos, b);

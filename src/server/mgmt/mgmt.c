@@ -127,6 +127,7 @@ const struct ms_row ms_rows[] = {
     {OPC_MS_CONT_ALLOC_OIDS, &mgmt__cont_alloc_oids_req__descriptor, svc_cont_alloc_oids,
      MS_CHANGE},
     {OPC_MS_LOSS_RESET, &mgmt__loss_reset_req__descriptor, svc_loss_reset, MS_READ},
+    {OPC_MS_LOSS_PARTED, &mgmt__loss_parted_req__descriptor, svc_loss_parted, MS_READ},
     {OPC_MS_CONT_RENEW, &mgmt__cont_renew_req__descriptor, svc_cont_renew, MS_READ},
     {OPC_MS_CONT_CLIENTS, &mgmt__cont_clients_req__descriptor, svc_cont_clients, MS_READ},
     {OPC_MS_CONT_SNAP_CREATE, &mgmt__cont_snap_create_req__descriptor, svc_cont_snap_create,

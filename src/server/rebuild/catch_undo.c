@@ -1,6 +1,7 @@
 /*
  * Shards that were half filled when their groups went back to older copies. They have some of the
  * writes that were given up, so the members would disagree. The resync empties them first.
+ * It replaces a replica with writes of another history, if the group has a source.
  */
 #include <stdlib.h>
 
@@ -8,6 +9,7 @@
 #include "server/rebuild/catch_pass.h"
 #include "server/rebuild/move.h"
 #include "server/rebuild/position.h"
+#include "store/vos/vos_modified.h"
 
 enum { BATCH_NR = 32 };
 
@@ -43,10 +45,26 @@ undo_shard(struct pass *p, struct cont_shard *cont, struct vos_cont *vos, const 
 }
 
 static int co_fn
+parted_replace(struct pass *p, struct cont_shard *cont, struct vos_cont *vos,
+	       const struct vos_oid *oid, uint64_t parted_at)
+{
+	uint64_t modified = 0;
+	int rc;
+
+	if (usage_replica_nr(oid->id) < 2 || oid->shard == OBJ_SHARD_GROUPS ||
+	    !pass_covers(p, dtx_owner_of(cont, oid)) || move_is_lost(cont, oid->id, oid->shard))
+		return 0;
+	rc = vos_modified_get(vos, oid, &modified);
+	return rc == 0 && modified > parted_at ? catch_replace(p->svc, cont, vos, oid) : rc;
+}
+
+static int co_fn
 undo_cont(struct pass *p, struct cont_shard *cont, struct vos_cont *vos)
 {
 	static const struct vos_order blind = {.flags = VOS_ORDER_IGNORE};
 	struct vos_changes all = {.kind = VOS_LIST_OBJ, .hi = UINT64_MAX, .order = &blind};
+	const struct map_target own = pool_map_target_find(p->pool->map, p->pool->self_id);
+	const uint64_t parted_at = move_parted_at(cont, own.rank, own.index, &(uint32_t){0});
 	struct vos_anchor anchor = {0};
 	int rc = 0;
 
@@ -56,6 +74,9 @@ undo_cont(struct pass *p, struct cont_shard *cont, struct vos_cont *vos)
 		rc = vos_changes(vos, &all, &anchor, batch_add, &b);
 		for (uint32_t i = 0; rc == 0 && i < b.nr; i++)
 			rc = over(p) ? -DER_AGAIN : undo_shard(p, cont, vos, &b.oids[i]);
+		for (uint32_t i = 0; rc == 0 && parted_at != 0 && i < b.nr; i++)
+			rc = over(p) ? -DER_AGAIN
+				     : parted_replace(p, cont, vos, &b.oids[i], parted_at);
 		co_yield();
 	}
 	return rc;

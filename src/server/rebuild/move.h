@@ -98,6 +98,12 @@ uint64_t move_last_copy(const struct cont_shard *cont, daos_obj_id_t oid, uint32
 /* Does that target, whose storage is from the past, keep this shard? */
 bool move_spares(const struct cont_shard *cont, uint32_t rank, uint32_t index,
 		 const struct vos_oid *oid);
+/* Return the epoch above which that target's accepted storage had the writes of another history, or
+ * 0. It also names the loss that records this. */
+uint64_t move_parted_at(const struct cont_shard *cont, uint32_t rank, uint32_t index,
+			uint32_t *ret_loss_idx);
+/* Is the object known to be no part of the file system, so that resets leave it alone? */
+bool move_is_of_program(const struct cont_shard *cont, daos_obj_id_t oid);
 
 /* --- move_offer.c: the source of a round --- */
 

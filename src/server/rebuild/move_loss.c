@@ -265,6 +265,16 @@ outlives_gaps(const struct then *g)
 	return fseq != 0 && place_goes_on(&g->shape, left);
 }
 
+/* Cells of two histories cannot be combined, and a member cannot take its later writes back. */
+static bool
+has_parted(const struct then *g)
+{
+	return g->loss->group.spared && g->shape.parity_nr > 0 &&
+	       (g->loss->parted_all ||
+		loss_list_has(g->loss->parted_groups,
+			      loss_hash(g->oid, g->shard / g->shape.group_size)));
+}
+
 /* *g then has as absent only the members without any copy. */
 static enum fate
 fate_then(struct then *g, uint32_t idx)
@@ -289,7 +299,7 @@ fate_then(struct then *g, uint32_t idx)
 	}
 	if (!hit)
 		return FATE_WHOLE;
-	if (!drop_diverged(g))
+	if (has_parted(g) || !drop_diverged(g))
 		return FATE_LOST;
 	loss->group.older = place_goes_on(&g->shape, g->members) ||
 			    (g->shape.group_size > 1 && loss->to != 0 && recall(g));
@@ -298,14 +308,32 @@ fate_then(struct then *g, uint32_t idx)
 	return loss->group.older ? FATE_OLDER : FATE_LOST;
 }
 
+static bool
+is_of_program(const struct cont_loss *loss, daos_obj_id_t oid)
+{
+	return program_ranges_have(loss->program_ranges, oid) ||
+	       loss_list_has(loss->program_objects, loss_hash(dir_of_header(oid), 0));
+}
+
+bool
+move_is_of_program(const struct cont_shard *cont, daos_obj_id_t oid)
+{
+	for (uint32_t i = 0; i < cont->losses.nr; i++)
+		if (is_of_program(&cont->losses.v[i], oid))
+			return true;
+	return false;
+}
+
 /* The same, but a lost group that was reset since is whole. */
 static enum fate
 fate_next(struct then *g, uint32_t idx)
 {
 	enum fate fate = fate_then(g, idx);
 
-	return fate == FATE_LOST && g->loss->reset_epochs[reset_scope_of(g->oid)] != 0 ? FATE_WHOLE
-										       : fate;
+	return fate == FATE_LOST && g->loss->reset_epochs[reset_scope_of(g->oid)] != 0 &&
+		       !is_of_program(g->loss, g->oid)
+		   ? FATE_WHOLE
+		   : fate;
 }
 
 bool
@@ -553,4 +581,22 @@ move_spares(const struct cont_shard *cont, uint32_t rank, uint32_t index, const 
 			return was_spared(&g, t.id);
 	}
 	return false;
+}
+
+uint64_t
+move_parted_at(const struct cont_shard *cont, uint32_t rank, uint32_t index, uint32_t *ret_loss_idx)
+{
+	for (uint32_t idx = cont->losses.nr; idx-- > 0;) {
+		const struct cont_loss *loss = &cont->losses.v[idx];
+
+		for (uint32_t i = 0; i < pool_map_target_nr(loss->map); i++) {
+			struct map_target t = pool_map_target(loss->map, i);
+
+			if (t.rank == rank && t.index == index && t.state == TGT_ST_DOWN) {
+				*ret_loss_idx = idx;
+				return loss->parted_at;
+			}
+		}
+	}
+	return 0;
 }

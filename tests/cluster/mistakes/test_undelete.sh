@@ -4,7 +4,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests destroy_is_undone protected_ones_stay
-full_tests undeleted_links kept_space_is_charged kept_through_recovery kept_after_upgrade
+full_tests leftovers_are_not_kept undeleted_links kept_space_is_charged kept_through_recovery kept_after_upgrade
 
 mounted() { # mounted POOL CONTAINER COMMAND...: at m
 	mkdir -p "$work/m"
@@ -171,4 +171,15 @@ kept_after_upgrade() {
 	dmg system restart --rolling --force
 	daos container undelete tank data
 	PATH=$old/bin:$PATH is_whole tank data
+}
+
+leftovers_are_not_kept() {
+	dmg pool create --scm-size=16MiB --nvme-size=16MiB --properties=keep_destroyed:1d tidy
+	not daos container create --type=POSIX --properties=rd_fac:1 --dir-oclass=S1 tidy half
+	history_is 'length == 1' --container half --operation destroy
+	daos container create --type=POSIX tidy whole
+	daos container clone --src daos://tidy/whole --dst daos://tidy/twin
+	history_is 'map(select(.operation == "container destroy")) | length == 1' --pool tidy
+	kept_are tidy 'length == 0'
+	dmg pool destroy --recursive tidy
 }

@@ -2,13 +2,13 @@
 # Servers from older copies form a service of their own, and a recovery has to choose. See docs/operation/recovery.md.
 . "$(dirname "${BASH_SOURCE[0]}")/../cluster.sh"
 
-full_tests newer_history_kept history_chosen history_of_silent_servers
+full_tests newer_history_kept history_chosen history_of_silent_servers cells_not_mixed
 
 rewrite() { # rewrite WORD
 	# shellcheck disable=SC2016
 	with_mount c1 tank c sh -c 'for i in $(seq 9); do yes "$0" | head -c 90000 >"/srv/mnt/$i"; done' "$1"
 }
-accepted() { # health asks for that, because "later" may have objects with two replicas
+accepted() { # health asks for that if users have changed the other history
 	if finds 'Rank . has returned with older storage.*may not have all'; then dmg system accept-storage --ranks=0-2; fi
 	joined adm 3
 }
@@ -27,18 +27,20 @@ boot() {
 finds() { { dmg -l s2 system query -v 2>&1 || true; } | grep "$1"; }
 
 # Rank 0 is off, and alone has "second" and the container "later". The others run with "first".
-part_histories() {
+part_histories() { # part_histories [COMMAND]: it runs while there is one history
 	server_yml="rebuild_delay: 0"
 	start_cluster 3
 	dmg pool create --size=300MiB --tier-ratio=40,60 tank
 	eventually has_replicas 3
 	on c1 daos container create --type=POSIX --properties=rd_fac:2 --file-oclass=RP_3G1 tank c
 	rewrite first
+	"${@:-true}"
 	kill_server s3
 	eventually redundancy_is tank degraded
 	sleep 3 # the service logs the marks
 	kill -STOP "$(engine_pid s2)"
 	cp -a --sparse=always "$nodes/s2/srv/daos" "$nodes/s2/srv/copy"
+	sleep "${pause_s:-0}"
 	kill -CONT "$(engine_pid s2)"
 	rewrite second
 	on c1 daos container create tank later
@@ -73,6 +75,7 @@ newer_history_kept() {
 	says "that of ranks 1-2 (no user has changed it) is given up" on s2 daos_server ms recover
 	on s2 daos_server ms recover # it may be run again
 	go_on s2
+	eventually joined adm 3 # without a further command
 	holds second
 	on c1 daos container query tank later
 }
@@ -106,4 +109,40 @@ history_of_silent_servers() {
 	on s1 daos_server ms recover --keep-rank=0
 	go_on s1
 	holds second
+}
+
+coded_store() {
+	on c1 daos container create --type=POSIX --properties=rd_fac:1 --dir-oclass=RP_3G1 --file-oclass=EC_2P1G1 tank coded
+	# shellcheck disable=SC2016
+	with_mount c1 tank coded sh -c 'for i in $(seq 24); do yes first | head -c 1M >"/srv/mnt/$i"; done'
+}
+coded_check() { # a file has the kept history's contents, or gives an error if the other has changed it
+	# shellcheck disable=SC2016
+	with_mount c2 tank coded sh -ec 'for i in $(seq 24); do
+		if cat "/srv/mnt/$i" >/srv/got; then yes first | head -c 1M | cmp - /srv/got; else [ "$i" -le 18 ]; fi
+	done'
+}
+# Each stripe needs a rank of the history that is given up, which has overwritten, changed or removed files.
+cells_not_mixed() {
+	pause_s=6 part_histories coded_store # an election follows, so both histories usually get the same term
+	# shellcheck disable=SC2016
+	with_mount c1 tank coded sh -ec 'cd /srv/mnt; for i in $(seq 6); do
+		yes third | head -c 1M | dd of="$i" bs=1M iflag=fullblock conv=notrunc status=none
+		echo third | dd of="$((i + 6))" conv=notrunc status=none
+		rm "$((i + 12))"
+	done'
+	meet s1
+	stop_server s1
+	on s1 daos_server ms recover --keep-rank=0
+	go_on s1
+	eventually accepted
+	finds 'coded.*UNCLEAN' >"$work/unclean" || true
+	on c1 daos container set-prop tank coded status:HEALTHY
+	holds second
+	coded_check
+	[ -s "$work/unclean" ]
+	on c1 daos filesystem check --flags=evict,unlink,relink tank coded
+	says "The repair is complete" on c1 daos filesystem check --flags=evict,remove tank coded
+	kill_server s3
+	coded_check
 }

@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 default_tests lost_root
-full_tests lost_superblock widened_directory small_files_grow rank_only_stopped salvage_refusals
+full_tests relink_over_quota lost_root_entry chunk_sizes_are_proven lost_superblock widened_directory small_files_grow rank_only_stopped salvage_refusals
 
 setup() {
 	qs --ranks 4 --size 1GiB --no-copy
@@ -73,6 +73,55 @@ lost_superblock() {
 	repair
 	mounted copies_found 8
 	daos container query super c | grep 'Chunk Size *: 2.0 MiB'
+}
+
+relink_over_quota() {
+	fresh quota --file-oclass=RP_2G1
+	mounted copies_store
+	daos container set-prop quota c quota_files:1
+	lose "$(rank_of /)"
+	not check --flags=evict,unlink,relink 2>said
+	grep 'have the quota raised' said
+	not check --flags=remove 2>said
+	grep 'last relink has not ended' said
+	daos container set-prop quota c quota_files:100
+	repair
+	mounted copies_found 8
+}
+
+lost_root_entry() { # each rank has another part of a wide superblock
+	for rank in 0 1 2 3; do
+		fresh "entry$rank" --dir-oclass=SX
+		lose "$rank"
+		if ! check 2>said && grep fix-sb said; then daos filesystem fix-sb "$pool" c; fi
+		check --flags=unlink,relink
+		mounted touch m/new
+		dmg pool destroy --recursive "$pool"
+	done
+}
+
+chunks_store() { # with chunks of 1 MiB, "holes" would look like a file without any
+	cp large m/large
+	daos filesystem set-attr --path m/holes --chunk-size=4MiB
+	daos filesystem set-attr --path m/largest --chunk-size=4MiB
+	for file in holes m/holes; do
+		dd if=large of=$file bs=1M count=1 conv=notrunc
+		dd if=data of=$file bs=1M seek=4 conv=notrunc
+	done
+	cat large >>m/largest
+}
+chunk_sizes_are_proven() {
+	local holes large largest
+	fresh sizes --file-oclass=RP_2G1
+	mounted chunks_store
+	holes=$(id_of /holes) large=$(id_of /large) largest=$(id_of /largest)
+	lose "$(rank_of /)"
+	not check --flags=evict,unlink,relink --dir-name=f >said
+	[ "$(grep -c 'chunk size is unknown' said)" = 2 ]
+	not check --flags=remove
+	not check --flags=relink --dir-name=f --chunk-size=4MiB --oid="$holes"
+	check --flags=relink --dir-name=f --chunk-size=1MiB
+	mounted sh -ec "cd m/lost+found/f; cmp $holes $work/holes; cmp $large $work/large; cmp $largest $work/large"
 }
 
 names_store() {

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "client/lib/cont_private.h"
 #include "client/lib/closing.h"
 #include "client/lib/for_dfs.h"
 #include "client/lib/placement.h"
@@ -508,4 +509,17 @@ int
 dc_obj_lock(daos_handle_t oh, const char *key, const struct lock_req *req, struct lock_rep *ret_rep)
 {
 	return -DER_NOTSUPPORTED;
+}
+
+int
+dc_cont_alloc_file_ids(daos_handle_t coh, uint64_t *chunk_bytes, uint64_t *ret_lo)
+{
+	*chunk_bytes = UINT64_MAX;
+	return daos_cont_alloc_oids(coh, 1, ret_lo, NULL);
+}
+
+int
+dc_cont_discard(daos_handle_t poh, const char *name, bool force)
+{
+	return daos_cont_destroy(poh, name, force, NULL);
 }

@@ -14,7 +14,7 @@
 #include <daos_security.h>
 
 #include "base/hash.h"
-#include "cli/daos/cont_destroy.h"
+#include "client/lib/cont_private.h"
 #include "cli/daos/mover/objects.h"
 #include "cli/daos/mover/side.h"
 #include "cli/daos/snap_advice.h"
@@ -103,7 +103,7 @@ leftovers_remove(struct clone *c)
 	hash = hash_bytes(c->dst.t.pool_info.pi_uuid, sizeof(uuid_t), hash);
 	snprintf(c->temp, sizeof(c->temp), "unfinished-clone.%016" PRIx64,
 		 hash_bytes(dst, strlen(dst), hash));
-	rc = cont_discard(c->dst.t.poh, c->temp, false);
+	rc = dc_cont_discard(c->dst.t.poh, c->temp, false);
 	if (rc == -DER_BUSY)
 		return cli_fail(c->cli, rc, "another clone to %s is running", c->dst.text);
 	if (rc != 0 && rc != -DER_NONEXIST)
@@ -294,7 +294,7 @@ run_clone(struct cli *cli)
 	side_unmount(&c.dst);
 	uuid_unparse_lower(c.dst.t.cont_info.ci_uuid, uuid);
 	if (c.dst.created)
-		cont_discard(c.dst.t.poh, c.dst.t.opened ? uuid : c.temp, true);
+		dc_cont_discard(c.dst.t.poh, c.dst.t.opened ? uuid : c.temp, true);
 	if (c.own_snapshot && c.epoch != 0)
 		snap_rc = snapshot_destroy(&c, c.epoch);
 	if (rc == 0 && snap_rc != 0)

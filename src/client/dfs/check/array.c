@@ -47,8 +47,9 @@ end_judge(dfs_t *dfs, daos_obj_id_t oid, daos_size_t chunk_size, bool next_is_lo
 
 	if (rc == 0 && m.size == (s->last - 1) * chunk_size + s->last_end)
 		s->state = ARRAY_WHOLE;
-	else if (rc == EIO && s->has_first && (s->last_end < chunk_size || !next_is_lost))
-		s->state = ARRAY_UNCERTAIN_END;
+	else if (rc == EIO && s->has_first)
+		s->state = s->last_end < chunk_size || !next_is_lost ? ARRAY_UNCERTAIN_END
+								     : ARRAY_MAYBE_CUT;
 	return rc == EIO ? 0 : rc;
 }
 
@@ -168,8 +169,13 @@ daos_size_t
 chunk_size_shown(const struct array_survey *s, const struct chunk_sizes *in_use)
 {
 	const daos_size_t usual = in_use->v[0];
+	const daos_size_t fitting = (max(s->longest, 1) + usual - 1) / usual * usual;
 
-	if (s->last <= 1) /* any size gives the same contents */
-		return (max(s->longest, 1) + usual - 1) / usual * usual;
-	return chunks_show_size(s, in_use) ? s->longest : 0;
+	/* Any size gives the same contents. One above the limit would make other files uncertain.
+	 */
+	if (s->last <= 1)
+		return in_use->limit >= max(s->longest, 2) ? min(fitting, in_use->limit) : fitting;
+	if (s->longest == in_use->limit)
+		return s->longest;
+	return !in_use->needs_proof && chunks_show_size(s, in_use) ? s->longest : 0;
 }

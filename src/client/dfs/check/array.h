@@ -10,6 +10,8 @@ enum array_state {
 	/* Nothing is missing up to its last byte, or right behind it. But a lost group may have had
 	 * more data after a hole. */
 	ARRAY_UNCERTAIN_END,
+	/* The same, but its last chunk may be full, and the next one would be in a lost group. */
+	ARRAY_MAYBE_CUT,
 	ARRAY_DAMAGED,
 };
 
@@ -33,6 +35,8 @@ enum { CHUNK_SIZES_MAX = 32 };
 struct chunk_sizes {
 	daos_size_t v[CHUNK_SIZES_MAX], largest;
 	uint32_t nr;
+	bool needs_proof;  /* the container has had a loss */
+	daos_size_t limit; /* no file has ever had larger chunks; 0: unknown */
 };
 void chunk_sizes_add(struct chunk_sizes *sizes, daos_size_t size);
 /* Return the chunk size that the chunks show, or 0. in_use has those of the other entries. */

@@ -14,6 +14,8 @@
 #include "client/dfs/check/fix.h"
 #include "client/dfs/mount/mount.h"
 
+enum { PASSES_MAX = 8 };
+
 void
 step_tell(const struct walk *w, const char *step, uint64_t done, uint64_t total)
 {
@@ -79,7 +81,9 @@ walk_end(struct walk *w, int rc)
 
 	count_report(w, "Number of damaged files and directories", w->n.damaged_nr);
 	free(w->objects);
-	free(w->links);
+	free(w->names);
+	free(w->migrated);
+	free(w->program_ranges.v);
 	free(w->atimes.blocks);
 	if (w->found != NULL)
 		dfs_release(w->found);
@@ -164,16 +168,17 @@ repair_finish(struct walk *w)
 }
 
 static int
-check(struct walk *w)
+pass_run(struct walk *w)
 {
 	int rc;
 
-	orphans_sweep(w->dfs, true); /* nobody else has the container open */
+	w->name_nr = 0;
 	walk_print(w, "Create OIT table");
 	rc = objects_list(w);
+	if (rc == 0)
+		rc = migrations_list(w);
 	if (rc != 0)
 		return rc;
-	atime_prune_begin(&w->atimes, w->dfs);
 	walk_print(w, "Iterating namespace and marking objects");
 	rc = walk_from(w, w->dfs->root_oid, "");
 	if (rc != 0)
@@ -184,8 +189,25 @@ check(struct walk *w)
 	rc = leaks_judge(w);
 	if (rc == 0)
 		rc = leaks_handle(w);
-	if (rc == 0 && is_asked(w, DFS_CHECK_REMOVE | DFS_CHECK_RELINK) && w->n.damaged_nr == 0)
-		rc = link_counts_store(w);
+	return rc == 0 ? name_counts_check(w) : rc;
+}
+
+static int
+check(struct walk *w)
+{
+	int rc;
+
+	orphans_sweep(w->dfs, true); /* nobody else has the container open */
+	atime_prune_begin(&w->atimes, w->dfs);
+	/* A former name may have been the only way to a directory's newer one, or to an array. */
+	for (int nr = 1; (rc = pass_run(w)) == 0 && w->n.former_nr > 0; nr++) {
+		if (nr == PASSES_MAX)
+			return EAGAIN;
+		w->n = (struct tally){.unlinked_nr = w->n.unlinked_nr,
+				      .uncertain_nr = w->n.uncertain_nr};
+	}
+	if (rc == 0)
+		rc = relink_mark(w, false);
 	if (rc == 0 && w->losses.pending != 0)
 		rc = repair_finish(w);
 	if (rc != 0)
@@ -220,15 +242,23 @@ dfs_check_run(daos_handle_t poh, const char *cont, struct dfs_check *asked)
 		(void)reset_await(&w); /* the steps that need all ranks report the error */
 		rc = losses_renew(&w);
 	}
+	if (rc == 0 && w.losses.loss_ver != 0)
+		rc = daos_der2errno(dc_program_ranges(w.coh, &w.program_ranges));
 	if (rc == 0)
 		rc = checker_mount(&w, poh);
+	if (rc == 0)
+		rc = is_asked(&w, DFS_CHECK_REMOVE) ? relink_has_ended(&w) : relink_mark(&w, true);
 	if (rc != 0)
 		return walk_end(&w, rc);
 	walk_begin(&w);
+	w.chunk_sizes.needs_proof = w.losses.loss_ver != 0;
+	w.chunk_sizes.limit = w.losses.chunk_max;
 	chunk_sizes_add(&w.chunk_sizes, chunk_for_new(w.dfs, NULL, 0));
 	if (w.dfs->under_repair ||
 	    (is_pending(&w, RESET_METADATA) && is_asked(&w, DFS_CHECK_RELINK | DFS_CHECK_UNLINK)))
 		rc = directories_repair(&w);
+	else if (w.losses.loss_ver != 0 && is_asked(&w, DFS_CHECK_RELINK))
+		rc = objects_repair(&w); /* groups may have gone on with older copies */
 	return walk_end(&w, rc == 0 ? check(&w) : rc);
 }
 

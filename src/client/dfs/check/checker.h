@@ -21,12 +21,14 @@ struct object {
 	bool walked;                 /* a directory that has been queued */
 	uint16_t extension_group_nr; /* of a widened directory */
 	uint8_t kind;                /* enum leak_kind, if it is leaked */
+	bool stays_lost;             /* an object of a program that has lost a part */
 };
 
 struct tally {
 	uint64_t file_nr, link_nr, dir_nr, depth_max, bytes, bytes_max, entries_max;
 	uint64_t damaged_nr, damaged_dir_nr, damaged_link_nr; /* that are still there */
 	uint64_t unlinked_nr, uncertain_nr;
+	uint64_t former_nr; /* names that were removed because their inodes have newer ones */
 	uint64_t leaked_nr, foreign_nr;
 	uint64_t unsized_nr; /* leaked files that wait for their chunk size */
 	uint64_t unsafe_nr;  /* leaked objects whose lost parts a reset would turn into holes */
@@ -49,11 +51,14 @@ struct walk {
 	bool only_dirs;  /* the walk examines no file */
 	bool was_hidden; /* no earlier check could report the files that the walk meets */
 	struct dc_losses losses;
-	daos_epoch_t epoch;     /* of its snapshot, or 0 */
-	struct object *objects; /* in the order of their ids */
+	struct loss_list program_ranges; /* only after a loss */
+	daos_epoch_t epoch;              /* of its snapshot, or 0 */
+	struct object *objects;          /* in the order of their ids */
 	size_t object_nr;
-	daos_obj_id_t *links; /* the id of each hard link that the walk has met */
-	size_t link_nr, link_room;
+	struct name_note *names;
+	size_t name_nr, name_room;
+	struct migrated *migrated; /* the arrays that name their files, in the order of those */
+	size_t migrated_nr;
 	struct atime_prune atimes;
 	struct chunk_sizes chunk_sizes;
 	dfs_obj_t *found; /* this run's directory in lost+found, once it is needed */
@@ -103,6 +108,8 @@ void inode_mark(const struct walk *w, const struct dfs_entry *e);
 
 /* Examine and mark all that is below a directory. */
 int walk_from(struct walk *w, daos_obj_id_t top, const char *path);
+/* Remove a name, and leave its objects. */
+int name_remove(dfs_obj_t *dir, const char *name, const struct dfs_entry *e);
 
 /* --- links.c --- */
 
@@ -115,22 +122,46 @@ void link_report(const struct walk *w, const struct dfs_found *f);
 int link_inode_read(dfs_t *dfs, daos_obj_id_t oid, struct dfs_entry *ret_e);
 /* Give a new inode to a file that has lost it. ENOENT: its array does not suffice for that. */
 int link_inode_restore(struct walk *w, daos_obj_id_t oid, struct dfs_entry *ret_e);
-/* Count one name of such a file. */
-int link_count(struct walk *w, daos_obj_id_t oid);
-/* Lower the link counts to the names that were counted. */
-int link_counts_store(struct walk *w);
+/* Compare the link count with the number of names, and correct it if the run repairs. */
+int link_count_check(struct walk *w, daos_obj_id_t oid, uint32_t name_nr);
+
+/* --- name_counts.c --- */
+
+/* Note an entry that the run has met. */
+int name_note(struct walk *w, const struct dfs_entry *e);
+/* Report or repair wrong link counts, and further names of inodes without hard links. */
+int name_counts_check(struct walk *w);
+
+/* --- older.c --- */
+
+/* Read which files the arrays of migrations belong to. */
+int migrations_list(struct walk *w);
+/* Report or repair an inode that is older than its array. EIO: the file counts as damaged. */
+int older_entry_check(struct walk *w, const struct dfs_found *f, struct dfs_entry *e);
+/* Move the names of an extension into its base, which does not know of it. */
+int extension_merge(struct walk *w, daos_obj_id_t extension);
 
 /* --- found.c --- */
 
+/* After a loss, record in the superblock that a run with relink has begun or ended. */
+int relink_mark(const struct walk *w, bool unfinished);
+/* Check that the last such run has ended. Otherwise EINPROGRESS. */
+int relink_has_ended(const struct walk *w);
 /* Make up the inode of an object that has none. */
 struct dfs_entry entry_guess(const struct walk *w, daos_obj_id_t oid);
 /* Give an inode its id as a name: in this run's directory, or else in UNCERTAIN_END. */
 int found_insert(struct walk *w, const struct dfs_entry *e, enum array_state state);
+/* Move an entry in one transaction. EEXIST: the new name is taken. */
+int name_move(dfs_t *dfs, struct slot from, struct slot to);
 /* Move a file to its path below UNCERTAIN_END. */
-int uncertain_move(struct walk *w, const struct dfs_found *f);
+int uncertain_move(struct walk *w, const struct dfs_found *f, enum array_state state);
 
 /* --- unnamed.c --- */
 
+/* Delete an object, also one that has lost a part. */
+int object_remove(struct walk *w, daos_obj_id_t oid, bool has_names);
+/* Delete what is left of a damaged array. */
+int remains_punch(struct walk *w, daos_obj_id_t oid);
 /* Find the kind of each object that is not marked. */
 int leaks_judge(struct walk *w);
 /* Count, relink or remove them. */
@@ -144,6 +175,8 @@ int losses_renew(struct walk *w);
 int damage_confirm(const struct walk *w);
 /* Wait until the pool allows a reset. ENOTSUP, EHOSTDOWN: waiting does not help. */
 int reset_await(const struct walk *w);
+/* Restore the sets of used groups of all directories, and the layouts of widened ones. */
+int objects_repair(struct walk *w);
 /* Reset the lost groups of these scopes, and repair the directories that had some. */
 int groups_reset(struct walk *w, uint32_t scopes);
 

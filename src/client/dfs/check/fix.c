@@ -7,6 +7,7 @@
 #include <daos/common.h>
 
 #include "client/dfs/mount/mount.h"
+#include "client/lib/cont_private.h"
 #include "client/lib/losses.h"
 
 enum {
@@ -60,7 +61,7 @@ sb_move(daos_handle_t coh, const struct sb *sb, struct daos_prop_co_roots *roots
 	daos_obj_id_t *oid = &roots->cr_oids[0];
 	const daos_oclass_id_t class = daos_obj_id2class(*oid);
 	uint64_t lo;
-	int rc = daos_der2errno(daos_cont_alloc_oids(coh, 1, &lo, NULL));
+	int rc = daos_der2errno(dc_cont_alloc_file_ids(coh, &(uint64_t){1}, &lo));
 
 	for (uint32_t hi = 0; hi < MOVE_TRIES && (hi == 0 ? rc == 0 : rc == EIO); hi++) {
 		*oid = (daos_obj_id_t){.lo = lo, .hi = hi};
@@ -105,6 +106,20 @@ sb_prepare(daos_handle_t coh, const dfs_attr_t *attr, daos_obj_id_t root, struct
 	return rc;
 }
 
+/* A wide superblock can lose that entry alone. */
+static bool
+root_entry_is_lost(daos_handle_t coh, daos_obj_id_t super)
+{
+	struct slot root = {.key = ROOT_NAME};
+	int rc;
+
+	if (daos_obj_open(coh, super, DAOS_OO_RO, &root.oh, NULL) != 0)
+		return false;
+	rc = entry_read(root, DAOS_TX_NONE, NULL, &(struct dfs_entry){0});
+	daos_obj_close(root.oh, NULL);
+	return rc == EIO || rc == ENOENT;
+}
+
 int
 dfs_fix_sb(daos_handle_t coh, const dfs_attr_t *attr)
 {
@@ -120,6 +135,8 @@ dfs_fix_sb(daos_handle_t coh, const dfs_attr_t *attr)
 	rc = sb_read_at(coh, roots.cr_oids[0], &sb);
 	if (rc == EIO && (rc = sb_groups_reset(coh, &losses)) == 0)
 		rc = sb_read_at(coh, roots.cr_oids[0], &sb);
+	if (rc == 0 && losses.pending != 0 && root_entry_is_lost(coh, roots.cr_oids[0]))
+		return dfs_fix_root(coh);
 	if (rc == 0 || (rc == EINVAL && sb.magic == SB_MAGIC))
 		return EEXIST; /* perhaps of a later layout */
 	if (rc == ENOENT)
@@ -212,6 +229,9 @@ dfs_fix_entry(daos_handle_t coh, dfs_obj_t *parent, const char *name,
 	daos_handle_t oh;
 	int rc = name[0] == '\0' || parent == NULL ? EINVAL : S_ISDIR(parent->mode) ? 0 : ENOTDIR;
 
+	if (rc == 0 && fix->chunk_size != 0)
+		rc = daos_der2errno(
+		    dc_cont_alloc_file_ids(coh, &(uint64_t){fix->chunk_size}, &(uint64_t){0}));
 	if (rc == 0) /* the mount learns whether the directory has widened */
 		rc = dir_anchor_of(parent->inode, name, &(daos_anchor_t){0});
 	if (rc == 0)

@@ -3,7 +3,12 @@
 #include <string.h>
 #include <unistd.h>
 
+#include <daos/common.h>
+
 #include "client/dfs/check/checker.h"
+
+#define MARK_DKEY "DFS_SB_METADATA"
+#define MARK_AKEY "DFS_RELINKING"
 
 struct dfs_entry
 entry_guess(const struct walk *w, daos_obj_id_t oid)
@@ -78,10 +83,12 @@ uncertain_open(struct walk *w, const char *path, dfs_obj_t **dir)
 }
 
 static void
-uncertain_report(struct walk *w, const char *path, size_t dir_len, const char *name)
+uncertain_report(struct walk *w, const char *path, size_t dir_len, const char *name,
+		 enum array_state state)
 {
-	walk_print(w, "file with an uncertain end: " UNCERTAIN_END "/%.*s%s", (int)dir_len, path,
-		   name);
+	walk_print(w, "file %s: " UNCERTAIN_END "/%.*s%s",
+		   state == ARRAY_MAYBE_CUT ? "that may be cut short" : "with an uncertain end",
+		   (int)dir_len, path, name);
 	w->n.uncertain_nr++;
 }
 
@@ -103,7 +110,7 @@ found_insert(struct walk *w, const struct dfs_entry *e, enum array_state state)
 	if (rc == 0)
 		dir_grown(dir->inode);
 	if (rc == 0 && state != ARRAY_WHOLE)
-		uncertain_report(w, "", 0, name);
+		uncertain_report(w, "", 0, name, state);
 	if (dir != w->found)
 		dfs_release(dir);
 	return rc;
@@ -140,7 +147,13 @@ move_tx(dfs_t *dfs, daos_handle_t th, void *arg)
 }
 
 int
-uncertain_move(struct walk *w, const struct dfs_found *f)
+name_move(dfs_t *dfs, struct slot from, struct slot to)
+{
+	return tx_run(dfs, move_tx, &(struct move){from, to});
+}
+
+int
+uncertain_move(struct walk *w, const struct dfs_found *f, enum array_state state)
 {
 	const char *path = f->path + (f->path[0] == '/');
 	struct move m = {.from = slot_in(f->parent->inode, f->name)};
@@ -157,9 +170,43 @@ uncertain_move(struct walk *w, const struct dfs_found *f)
 		rc = tx_run(w->dfs, move_tx, &m);
 	}
 	if (rc == 0) {
-		uncertain_report(w, path, f->name - path, m.to.key);
+		uncertain_report(w, path, f->name - path, m.to.key, state);
 		dir_stamp(w->dfs, f->parent->inode);
 	}
 	dfs_release(dir);
 	return rc;
+}
+
+/* --- a relink that has not ended --- */
+
+static int
+relink_mark_io(const struct walk *w, uint8_t *mark, bool writes)
+{
+	daos_iod_t iod = {.iod_type = DAOS_IOD_SINGLE, .iod_size = 1, .iod_nr = 1};
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &(d_iov_t){mark, 1, 1}};
+	const daos_handle_t oh = w->dfs->super_oh;
+	daos_key_t dkey;
+	int rc;
+
+	if (w->losses.loss_ver == 0)
+		return 0;
+	d_iov_set(&dkey, MARK_DKEY, strlen(MARK_DKEY));
+	d_iov_set(&iod.iod_name, MARK_AKEY, strlen(MARK_AKEY));
+	rc = writes ? daos_obj_update(oh, DAOS_TX_NONE, 0, &dkey, 1, &iod, &sgl, NULL)
+		    : daos_obj_fetch(oh, DAOS_TX_NONE, 0, &dkey, 1, &iod, &sgl, NULL, NULL);
+	return rc == -DER_DATA_LOSS ? 0 : daos_der2errno(rc); /* the superblock awaits its reset */
+}
+
+int
+relink_mark(const struct walk *w, bool unfinished)
+{
+	return is_asked(w, DFS_CHECK_RELINK) ? relink_mark_io(w, &(uint8_t){unfinished}, true) : 0;
+}
+
+int
+relink_has_ended(const struct walk *w)
+{
+	uint8_t unfinished = 0;
+
+	return relink_mark_io(w, &unfinished, false) ?: unfinished != 0 ? EINPROGRESS : 0;
 }

@@ -1,7 +1,6 @@
 /* Files with hard links, whose names and inode are in different objects and can be lost apart. */
-#include <stdlib.h>
-
 #include "client/dfs/check/checker.h"
+#include "client/dfs/mount/layout.h"
 
 /* A count that is too high loses nothing, so a new inode has this one until its names are counted.
  */
@@ -38,7 +37,10 @@ int
 link_inode_restore(struct walk *w, daos_obj_id_t oid, struct dfs_entry *ret_e)
 {
 	/* The walk has not seen all chunk sizes yet, and each name must get the same answer. */
-	const struct chunk_sizes any = {.v = {w->chunk_sizes.v[0]}, .nr = 1, .largest = UINT64_MAX};
+	const struct chunk_sizes any = {.v = {w->chunk_sizes.v[0]},
+					.nr = 1,
+					.needs_proof = true,
+					.limit = w->chunk_sizes.limit};
 	struct array_survey s;
 	int rc = object_find(w, oid) != NULL ? array_survey(w->dfs, oid, 0, &s) : ENOENT;
 
@@ -48,43 +50,31 @@ link_inode_restore(struct walk *w, daos_obj_id_t oid, struct dfs_entry *ret_e)
 	ret_e->chunk_size = s.state != ARRAY_DAMAGED ? chunk_size_shown(&s, &any) : 0;
 	ret_e->nlink = NLINK_UNKNOWN;
 	ret_e->flags |= E_SIDE;
-	rc = ret_e->chunk_size != 0 ? inode_store(w->dfs, NULL, ret_e) : ENOENT;
+	rc = ret_e->chunk_size != 0 ? chunk_announce(w->dfs, ret_e->chunk_size) : ENOENT;
+	if (rc == 0)
+		rc = inode_store(w->dfs, NULL, ret_e);
 	return rc == EEXIST ? ENOENT : rc;
 }
 
+/* Only a run that has seen all names may lower a count. */
 int
-link_count(struct walk *w, daos_obj_id_t oid)
+link_count_check(struct walk *w, daos_obj_id_t oid, uint32_t name_nr)
 {
-	if (w->link_nr == w->link_room) {
-		daos_obj_id_t *more = reallocarray(w->links, 2 * w->link_room + 1, sizeof(*more));
+	const bool repairs = is_asked(w, DFS_CHECK_REMOVE | DFS_CHECK_RELINK);
+	struct dfs_entry old, e;
+	char text[OID_TEXT];
+	int rc = link_inode_read(w->dfs, oid, &old);
 
-		if (more == NULL)
-			return ENOMEM;
-		w->links = more;
-		w->link_room = 2 * w->link_room + 1;
+	if (rc != 0)
+		return (rc == EIO || rc == ENOENT) && w->n.damaged_link_nr > 0 ? 0 : rc;
+	if (old.nlink < name_nr) {
+		walk_print(w, "File %s has %u names, but %s a link count of %u",
+			   oid_text(oid, text), name_nr, repairs ? "had" : "has", old.nlink);
+		w->n.damaged_nr += !repairs;
 	}
-	w->links[w->link_nr++] = oid;
-	return 0;
-}
-
-int
-link_counts_store(struct walk *w)
-{
-	int rc = 0;
-
-	if (w->link_nr > 0)
-		qsort(w->links, w->link_nr, sizeof(*w->links), object_cmp);
-	for (size_t first = 0, end = 0; rc == 0 && first < w->link_nr; first = end) {
-		struct dfs_entry old, e;
-
-		while (end < w->link_nr && same_oid(w->links[end], w->links[first]))
-			end++;
-		rc = link_inode_read(w->dfs, w->links[first], &old);
-		if (rc != 0 || old.nlink <= end - first)
-			continue;
-		e = old;
-		e.nlink = end - first;
-		rc = inode_store(w->dfs, &old, &e);
-	}
-	return rc;
+	if (!repairs || old.nlink == name_nr || (old.nlink > name_nr && w->n.damaged_nr > 0))
+		return 0;
+	e = old;
+	e.nlink = name_nr;
+	return inode_store(w->dfs, &old, &e);
 }

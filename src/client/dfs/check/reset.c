@@ -1,4 +1,6 @@
 /* The checker's part in the reset of lost groups. README.md has the protocol. */
+#include <stdlib.h>
+
 #include <daos/common.h>
 
 #include "client/dfs/check/checker.h"
@@ -83,26 +85,53 @@ object_repair(dfs_t *dfs, daos_obj_id_t oid)
 }
 
 /* A corrupt object is left to the walk, which reports it. */
-static int
+int
 objects_repair(struct walk *w)
 {
 	int rc = objects_list(w);
 
 	for (size_t i = 0; rc == 0 && i < w->object_nr; i++) {
 		step_tell(w, "repairing", i, w->object_nr);
-		rc = object_repair(w->dfs, w->objects[i].oid);
+		if (!program_ranges_have(w->program_ranges, w->objects[i].oid))
+			rc = object_repair(w->dfs, w->objects[i].oid);
 		if (rc == EIO)
 			rc = damage_confirm(w);
 	}
 	return rc;
 }
 
+/* The service knows only the ids that programs have allocated under this release. */
+static int
+programs_exempt(const struct walk *w)
+{
+	struct loss_list page = {.v = calloc(LOSS_HASHES_PAGE, sizeof(*page.v))};
+	int rc = page.v != NULL ? 0 : -DER_NOMEM;
+
+	for (size_t i = 0; rc == 0 && i < w->object_nr; i++) {
+		const struct object *obj = &w->objects[i];
+
+		if (obj->stays_lost && !obj->named &&
+		    !program_ranges_have(w->program_ranges, obj->oid))
+			page.v[page.nr++] = loss_hash(obj->oid, 0);
+		if (page.nr == LOSS_HASHES_PAGE || (page.nr > 0 && i + 1 == w->object_nr)) {
+			rc = dc_losses_exempt(w->coh, page);
+			page.nr = 0;
+		}
+	}
+	free(page.v);
+	if (rc == -DER_OVERFLOW)
+		walk_print(w, "Too many objects of programs are damaged: delete them first");
+	return reset_errno(rc);
+}
+
 int
 groups_reset(struct walk *w, uint32_t scopes)
 {
 	const bool repairs = w->dfs->under_repair || is_pending(w, RESET_METADATA);
-	int rc = repairs ? dfs_sb_repair_mark(w->dfs, true) : 0;
+	int rc = programs_exempt(w);
 
+	if (rc == 0 && repairs)
+		rc = dfs_sb_repair_mark(w->dfs, true);
 	/* A wide superblock can be read without its first group, but not written. */
 	if (rc == EIO && (rc = reset_call(w, 1 << RESET_SUPERBLOCK)) == 0)
 		rc = dfs_sb_repair_mark(w->dfs, true);

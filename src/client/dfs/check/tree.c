@@ -110,7 +110,7 @@ link_follow(struct walk *w, const struct dfs_found *f, struct dfs_entry *ret_e)
 	return rc == ENOENT ? EIO : rc;
 }
 
-static int
+int
 name_remove(dfs_obj_t *dir, const char *name, const struct dfs_entry *e)
 {
 	int rc = entry_remove(slot_in(dir->inode, name), DAOS_TX_NONE, e);
@@ -142,8 +142,10 @@ file_visit(struct walk *w, const struct dfs_found *f)
 	enum array_state state = ARRAY_WHOLE;
 	struct dfs_entry e = *f->entry;
 	const int inode_rc = is_link ? link_follow(w, f, &e) : 0;
-	int rc = inode_rc != 0 || S_ISLNK(e.mode) ? inode_rc : file_examine(w, f, &e, &state);
+	int rc = inode_rc != 0 ? inode_rc : older_entry_check(w, f, &e);
 
+	if (rc == 0 && !S_ISLNK(e.mode))
+		rc = file_examine(w, f, &e, &state);
 	++*(S_ISLNK(e.mode) ? &w->n.link_nr : &w->n.file_nr);
 	if (rc == EIO && unlinks)
 		return file_unlink(w, f);
@@ -151,13 +153,11 @@ file_visit(struct walk *w, const struct dfs_found *f)
 	w->n.damaged_link_nr += inode_rc == EIO;
 	if (S_ISREG(e.mode))
 		chunk_sizes_add(&w->chunk_sizes, e.chunk_size);
-	if (is_link && inode_rc == 0 && is_asked(w, DFS_CHECK_REPAIRS) && link_count(w, e.oid) != 0)
-		return ENOMEM;
-	if (rc == 0 && state == ARRAY_UNCERTAIN_END) {
+	if (rc == 0 && state != ARRAY_WHOLE) {
 		if (strncmp(f->path, UNCERTAIN_END "/", strlen(UNCERTAIN_END "/")) == 0)
 			return 0;
 		if (unlinks)
-			return uncertain_move(w, f);
+			return uncertain_move(w, f, state);
 		rc = EIO;
 	}
 	if (rc == 0 && !S_ISLNK(e.mode))
@@ -193,6 +193,8 @@ visit(struct dfs_walk *tree, struct dfs_found *f)
 {
 	struct walk *w = (struct walk *)tree;
 
+	if (w->rc == 0 && f->entry != NULL && w->objects != NULL && !w->only_dirs)
+		w->rc = name_note(w, f->entry);
 	if (w->rc != 0)
 		return DFS_WALK_STOP;
 	step_tell(w, "checking", w->n.file_nr + w->n.link_nr + w->n.dir_nr, 0);

@@ -6,6 +6,7 @@
 
 #include "client/dfs/check/checker.h"
 #include "client/dfs/migrate/guard.h"
+#include "client/dfs/mount/layout.h"
 
 static bool
 is_leaked(const struct walk *w, const struct object *obj)
@@ -28,7 +29,9 @@ leak_judge(struct walk *w, struct object *obj)
 	const daos_obj_id_t extension = extension_of(w, obj->oid);
 	enum leak_kind kind = LEAK_FOREIGN;
 	char text[OID_TEXT];
-	int rc = leak_kind_of(w->dfs, obj->oid, &kind);
+	int rc = program_ranges_have(w->program_ranges, obj->oid)
+		     ? 0
+		     : leak_kind_of(w->dfs, obj->oid, &kind);
 
 	obj->kind = kind;
 	if (rc == EIO)
@@ -44,7 +47,8 @@ leak_judge(struct walk *w, struct object *obj)
 	if (rc != EIO)
 		return rc == E2BIG ? 0 : rc;
 	if (kind == LEAK_FOREIGN) {
-		walk_print(w, "Object %s of a program has lost a part, which a repair leaves empty",
+		obj->stays_lost = true;
+		walk_print(w, "Object %s of a program has lost a part, which keeps giving errors",
 			   oid_text(obj->oid, text));
 	} else {
 		removal_refuse(w, "directory without a name; relink it first");
@@ -147,11 +151,9 @@ side_relink(struct walk *w, daos_obj_id_t oid)
 		return rc;
 	inode_mark(w, &e);
 	leak_count(w, e.oid);
-	rc = found_insert(w,
-			  &(struct dfs_entry){
-			      .oid = e.oid, .mode = e.mode & S_IFMT, .flags = E_EXTENDED | E_LINK},
-			  state);
-	return rc == 0 ? link_count(w, e.oid) : rc;
+	e = (struct dfs_entry){.oid = e.oid, .mode = e.mode & S_IFMT, .flags = E_EXTENDED | E_LINK};
+	rc = found_insert(w, &e, state);
+	return rc == 0 ? name_note(w, &e) : rc;
 }
 
 /* The array of a migrated file becomes a file of its own. */
@@ -165,6 +167,8 @@ array_relink(struct walk *w, const struct dfs_entry *e, enum array_state state)
 	if (rc == 0 && entry_fetch(p.slot, DAOS_TX_NONE, NULL, &owner) == 0)
 		rc = entry_punch(p.slot, DAOS_TX_NONE, &owner);
 	place_put(w->dfs, &p);
+	if (rc == 0)
+		rc = chunk_announce(w->dfs, e->chunk_size);
 	return rc == 0 ? found_insert(w, e, state) : rc;
 }
 
@@ -197,17 +201,22 @@ file_relink(struct walk *w, daos_obj_id_t oid)
 static int
 leak_relink(struct walk *w, const struct object *obj)
 {
-	const struct dfs_entry e = entry_guess(w, obj->oid);
+	struct dfs_entry e = entry_guess(w, obj->oid);
+	int rc;
 
-	if (obj->kind == LEAK_DIRECTORY)
-		return found_insert(w, &e, ARRAY_WHOLE);
-	return obj->kind == LEAK_FILE ? file_relink(w, obj->oid) : 0;
+	if (obj->kind != LEAK_DIRECTORY)
+		return obj->kind == LEAK_FILE ? file_relink(w, obj->oid) : 0;
+	rc = dir_extension_test(w->dfs, obj->oid);
+	if (rc != ENOENT && rc != EIO)
+		return rc ?: extension_merge(w, obj->oid);
+	entry_advance(&e); /* it is newer than a name in a detached cycle */
+	return found_insert(w, &e, ARRAY_WHOLE) ?: name_note(w, &e);
 }
 
 /* --- removing --- */
 
 /* Without a condition, which the lost part of an object could not answer. */
-static int
+int
 object_remove(struct walk *w, daos_obj_id_t oid, bool has_names)
 {
 	daos_handle_t oh;
@@ -227,7 +236,7 @@ object_remove(struct walk *w, daos_obj_id_t oid, bool has_names)
 
 /* The first chunk goes first, so that the rest cannot pass for a short file after a kill. The
  * record of the used groups may be lost. */
-static int
+int
 remains_punch(struct walk *w, daos_obj_id_t oid)
 {
 	uint64_t first = htole64(1);
@@ -245,20 +254,17 @@ remains_punch(struct walk *w, daos_obj_id_t oid)
 	return daos_der2errno(rc);
 }
 
-/* After a loss, a file stays if relinking may have asked for its chunk size. Fewer sizes may have
- * been in use at that time. */
+/* After a loss, a file stays if relinking may have asked for its chunk size. */
 static int
 file_remove(struct walk *w, daos_obj_id_t oid)
 {
-	struct chunk_sizes fewest = w->chunk_sizes;
 	struct array_survey s;
 	bool unsized;
 	int rc = array_survey(w->dfs, oid, 0, &s);
 
 	if (rc != 0)
 		return rc;
-	fewest.nr = 1;
-	unsized = w->losses.loss_ver != 0 && chunk_size_shown(&s, &fewest) == 0;
+	unsized = w->losses.loss_ver != 0 && chunk_size_shown(&s, &w->chunk_sizes) == 0;
 	if (unsized || s.state != ARRAY_WHOLE)
 		rc = data_examine(w, oid, &s.state);
 	if (rc == 0 && unsized && s.state != ARRAY_DAMAGED) {
@@ -292,7 +298,7 @@ leak_handle(struct walk *w, const struct object *obj)
 {
 	/* A check that only looks has not examined the object, or what it refers to. */
 	w->n.unsafe_nr += !is_asked(w, DFS_CHECK_REMOVE | DFS_CHECK_RELINK) && obj->oid.lo != 0 &&
-			  !oid_is_dir_header(obj->oid) &&
+			  !oid_is_dir_header(obj->oid) && obj->kind != LEAK_FOREIGN &&
 			  reset_scope_of(obj->oid) != RESET_SCOPE_NR;
 	if (obj->kind == LEAK_FOREIGN && !is_asked(w, DFS_CHECK_FOREIGN)) {
 		w->n.foreign_nr++;

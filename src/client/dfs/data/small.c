@@ -238,7 +238,7 @@ small_write(dfs_t *dfs, struct dfs_inode *inode, const daos_array_iod_t *iod,
 /* --- moving to the array --- */
 
 /* The next write to the array sets mtime. */
-static void
+void
 entry_promote(struct dfs_entry *e)
 {
 	e->flags &= ~E_SMALL;

@@ -7,6 +7,7 @@
 #include "base/oid_range.h"
 #include "client/dfs/export/hints.h"
 #include "client/dfs/share/rollback.h"
+#include "client/lib/cont_private.h"
 
 enum {
 	NEAR_NR = 2, /* names that may share a position */
@@ -223,7 +224,7 @@ may_be_allocated(struct dfs_hints *hints, uint64_t number)
 	uint64_t lo;
 
 	if (number >> 32 < hints->lo_end || writable(hints->dfs) != 0 ||
-	    daos_cont_alloc_oids(hints->dfs->coh, 1, &lo, NULL) != 0)
+	    dc_cont_alloc_file_ids(hints->dfs->coh, &(uint64_t){1}, &lo) != 0)
 		return true;
 	hints->lo_end = oid_serial(lo);
 	return number >> 32 < oid_serial(lo);

@@ -235,8 +235,10 @@ static int
 begin(struct transfer *t)
 {
 	struct dfs_entry *s = &t->stage.e;
-	int rc = array_oid_new(t->dfs, project_of(t->old.oid), t->result.oclass, true, &s->oid);
+	int rc = chunk_announce(t->dfs, t->result.chunk_bytes);
 
+	if (rc == 0)
+		rc = array_oid_new(t->dfs, project_of(t->old.oid), t->result.oclass, true, &s->oid);
 	if (rc != 0)
 		return rc;
 	s->mode = S_IFREG;

@@ -10,6 +10,7 @@
 
 #include "client/dfs/mount/layout.h"
 #include "client/dfs/mount/mount.h"
+#include "client/lib/cont_private.h"
 
 static int
 root_oids(daos_handle_t coh, daos_oclass_id_t dir_class, daos_obj_id_t *super, daos_obj_id_t *root)
@@ -198,7 +199,7 @@ cont_create(daos_handle_t poh, const char *label, dfs_attr_t *attr, uuid_t *ret_
 	return 0;
 destroy:
 	daos_acl_free(acl);
-	daos_cont_destroy(poh, text, 1, NULL);
+	dc_cont_discard(poh, text, true);
 	return rc;
 }
 

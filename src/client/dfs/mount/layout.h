@@ -28,6 +28,8 @@ daos_size_t chunk_fit(const dfs_t *dfs, daos_oclass_id_t cid, daos_size_t chunk)
 /* That of a new file of the class in the directory. chunk 0: nobody has asked for one. */
 daos_size_t chunk_for_file(const dfs_t *dfs, const struct dfs_entry *parent, daos_oclass_id_t cid,
 			   daos_size_t chunk);
+/* Tell the service of a chunk size before a file gets it, unless it knows of a larger one. */
+int chunk_announce(dfs_t *dfs, daos_size_t chunk);
 /* oid_new() for a file's array. It has the present placement, and avoids full targets. */
 int array_oid_new(dfs_t *dfs, uint32_t project, daos_oclass_id_t cid, bool marked,
 		  daos_obj_id_t *ret_oid);

@@ -17,6 +17,7 @@
 #include "client/dfs/stream/stat_ahead.h"
 #include "client/dfs/mount/layout.h"
 #include "client/dfs/mount/mount.h"
+#include "client/lib/cont_private.h"
 #include "client/dfs/mount/snapshots.h"
 #include "client/dfs/share/opens.h"
 
@@ -437,6 +438,14 @@ dfs_sync(dfs_t *dfs)
 
 /* --- ids of new objects --- */
 
+static void
+range_offer_locked(dfs_t *dfs, uint64_t process, uint64_t lo)
+{
+	if (dfs->oid_process != process || dfs->next_oid.lo == 0)
+		dfs->next_oid = (daos_obj_id_t){.lo = lo};
+	dfs->oid_process = process;
+}
+
 /* The next id of the mount's range, which becomes lo if it has none. False: lo is 0, too. */
 static bool
 oid_take(dfs_t *dfs, uint64_t lo, daos_obj_id_t *ret_oid)
@@ -445,9 +454,7 @@ oid_take(dfs_t *dfs, uint64_t lo, daos_obj_id_t *ret_oid)
 	bool found;
 
 	dfs_lock(DFS_LOCK_MOUNTS);
-	if (dfs->oid_process != process || dfs->next_oid.lo == 0)
-		dfs->next_oid = (daos_obj_id_t){.lo = lo};
-	dfs->oid_process = process;
+	range_offer_locked(dfs, process, lo);
 	found = dfs->next_oid.lo != 0; /* ids with lo 0 belong to the superblock and the root */
 	if (found) {
 		*ret_oid = dfs->next_oid;
@@ -459,6 +466,35 @@ oid_take(dfs_t *dfs, uint64_t lo, daos_obj_id_t *ret_oid)
 	return found;
 }
 
+static int
+range_alloc(dfs_t *dfs, uint64_t chunk, uint64_t *ret_lo)
+{
+	int rc = dc_cont_alloc_file_ids(dfs->coh, &chunk, ret_lo);
+
+	if (rc == 0)
+		dfs->chunk_announced = chunk;
+	return rc;
+}
+
+/* The request is the one that a mount's first file needs anyway, for its id. */
+int
+chunk_announce(dfs_t *dfs, daos_size_t chunk)
+{
+	const uint64_t process = this_process();
+	uint64_t lo;
+	int rc;
+
+	if (chunk <= dfs->chunk_announced)
+		return 0;
+	rc = range_alloc(dfs, chunk, &lo);
+	if (rc != 0)
+		return daos_der2errno(rc);
+	dfs_lock(DFS_LOCK_MOUNTS);
+	range_offer_locked(dfs, process, lo);
+	dfs_unlock(DFS_LOCK_MOUNTS);
+	return 0;
+}
+
 int
 oid_new(dfs_t *dfs, uint32_t project, bool dir, daos_oclass_id_t cid, daos_obj_id_t *ret_oid)
 {
@@ -468,7 +504,7 @@ oid_new(dfs_t *dfs, uint32_t project, bool dir, daos_oclass_id_t cid, daos_obj_i
 
 	/* Without the lock. Of threads that reserve at the same time all but one do so in vain. */
 	while (rc == 0 && !oid_take(dfs, lo, &oid))
-		rc = daos_cont_alloc_oids(dfs->coh, 1, &lo, NULL);
+		rc = range_alloc(dfs, dfs->attr.da_chunk_size, &lo);
 	if (rc == 0 && project != 0) {
 		rc = oid_fits_project(oid.lo) ? 0 : -DER_OVERFLOW;
 		oid.lo = project_lo(oid_serial(oid.lo), project);

@@ -127,6 +127,8 @@ object_prepare(dfs_t *dfs, struct creation *c, const struct dfs_entry *parent)
 	/* A directory's defaults are its parent's, whatever its own class. */
 	e->oclass = is_dir ? parent->oclass : own;
 	e->chunk_size = is_dir ? parent->chunk_size : chunk_for_file(dfs, parent, own, c->chunk);
+	if (rc == 0 && !is_dir)
+		rc = chunk_announce(dfs, e->chunk_size);
 	if (rc == 0)
 		rc = is_dir ? oid_new(dfs, project_of(c->dir->oid), true, own, &e->oid)
 			    : array_oid_new(dfs, project_of(c->dir->oid), own, false, &e->oid);

@@ -66,6 +66,15 @@ generation_find(dfs_t *dfs, daos_obj_id_t extension, uint32_t *ret_generation_le
 	return rc == 0 && nr == 0 ? ENOENT : daos_der2errno(rc);
 }
 
+int
+dir_extension_test(dfs_t *dfs, daos_obj_id_t oid)
+{
+	if (dir_group_nr(oid) == 1 || dir_group_nr(oid) > DIR_GROUPS_MAX ||
+	    !dc_dirs_enabled(dfs->coh))
+		return ENOENT;
+	return generation_find(dfs, oid, &(uint32_t){0});
+}
+
 /* The filter of this layout accepts no name. */
 static int
 layout_write(dfs_t *dfs, daos_obj_id_t extension, uint32_t generation)

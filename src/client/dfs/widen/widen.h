@@ -78,6 +78,8 @@ void dir_grown(struct dfs_inode *dir);
 /* If the directory has widened, store its generation in the groups of the extension that lack it.
  */
 int dir_extension_repair(dfs_t *dfs, daos_obj_id_t dir);
+/* Return 0 if the object is an extension, and ENOENT if it is a directory. */
+int dir_extension_test(dfs_t *dfs, daos_obj_id_t oid);
 /* If the object is an extension whose base has lost everything, give that base a layout. */
 int dir_base_repair(dfs_t *dfs, daos_obj_id_t extension);
 

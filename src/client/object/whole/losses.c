@@ -15,7 +15,8 @@ struct reset {
 	struct op *op;
 	struct cont *cont;
 	struct dc_losses losses;
-	struct pool_map *map; /* at least as new as losses */
+	struct loss_list exempt; /* for the service to record */
+	struct pool_map *map;    /* at least as new as losses */
 	/* Of a round of requests to all targets: */
 	struct obj *any;
 	struct obj_target *targets;
@@ -35,6 +36,8 @@ service_call(const struct reset *r, uint32_t scopes, Mgmt__LossResetRep **ret_re
 	req.scopes = scopes;
 	req.map_version = scopes != 0 ? pool_map_version(r->map) : 0;
 	req.epoch = r->epoch;
+	req.program_objects = r->exempt.v;
+	req.n_program_objects = r->exempt.nr;
 	return cont_request(r->op, r->cont,
 			    &(struct ms_request){.opc = OPC_MS_LOSS_RESET,
 						 .msg = &req.base,
@@ -70,10 +73,12 @@ losses_read(struct reset *r)
 {
 	Mgmt__LossResetRep *got = NULL, rep = MGMT__LOSS_RESET_REP__INIT;
 	struct pool *pool = r->cont->pool;
+	uint64_t chunk_max = 0;
 	int rc = service_call(r, 0, &got);
 
 	if (rc == 0) {
 		rep = *got;
+		chunk_max = got->id_use != NULL ? got->id_use->chunk_max : 0;
 		mgmt__loss_reset_rep__free_unpacked(got, NULL);
 	} else if (rc == -DER_NOTSUPPORTED) {
 		rc = 0;
@@ -84,8 +89,10 @@ losses_read(struct reset *r)
 		return rc;
 	pool_map_put(r->map);
 	r->map = pool_cur_map(pool);
-	r->losses = (struct dc_losses){
-	    .loss_ver = rep.loss_ver, .pending = rep.pending, .reset_epoch = rep.epoch};
+	r->losses = (struct dc_losses){.loss_ver = rep.loss_ver,
+				       .pending = rep.pending,
+				       .reset_epoch = rep.epoch,
+				       .chunk_max = chunk_max};
 	map_judge(r->map, r->cont, &r->losses);
 	if (!rep.enabled)
 		r->losses.reset_rc = -DER_NOTSUPPORTED;
@@ -183,6 +190,7 @@ struct call {
 	daos_handle_t handle;
 	uint32_t scopes, loss_ver;
 	struct dc_losses *losses;
+	struct loss_list exempt, *ranges;
 	int co_fn (*fn)(struct op *op, struct obj *obj);
 };
 
@@ -226,6 +234,26 @@ reset_run(struct op *op, struct cont *cont, const struct call *c)
 }
 
 static int co_fn
+programs_call(struct op *op, struct cont *cont, const struct call *c)
+{
+	Mgmt__LossResetRep *rep;
+	int rc =
+	    service_call(&(struct reset){.op = op, .cont = cont, .exempt = c->exempt}, 0, &rep);
+
+	if (rc != 0)
+		return rc;
+	if (c->ranges != NULL && rep->id_use != NULL && rep->id_use->n_program_ranges > 0) {
+		const size_t nr = rep->id_use->n_program_ranges;
+		uint64_t *v = mem_dup(rep->id_use->program_ranges, nr * sizeof(*v));
+
+		*c->ranges = (struct loss_list){v, v != NULL ? nr : 0};
+		rc = v != NULL ? 0 : -DER_NOMEM;
+	}
+	mgmt__loss_reset_rep__free_unpacked(rep, NULL);
+	return rc;
+}
+
+static int co_fn
 cont_op(struct op *op, void *arg)
 {
 	const struct call *c = arg;
@@ -234,7 +262,10 @@ cont_op(struct op *op, void *arg)
 
 	if (cont == NULL)
 		return -DER_NO_HDL;
-	rc = c->losses != NULL ? cont_losses_query(op, cont, c->losses) : reset_run(op, cont, c);
+	if (c->losses != NULL)
+		rc = cont_losses_query(op, cont, c->losses);
+	else
+		rc = c->scopes != 0 ? reset_run(op, cont, c) : programs_call(op, cont, c);
 	cont_hdl_put(op->ctx->client, c->handle);
 	return rc;
 }
@@ -252,6 +283,23 @@ dc_losses_reset(daos_handle_t coh, uint32_t scopes, uint32_t loss_ver)
 {
 	struct call c = {.handle = coh, .scopes = scopes, .loss_ver = loss_ver};
 
+	return op_run(NULL, cont_op, &c, sizeof(c));
+}
+
+int
+dc_losses_exempt(daos_handle_t coh, struct loss_list objects)
+{
+	struct call c = {.handle = coh, .exempt = objects};
+
+	return op_run(NULL, cont_op, &c, sizeof(c));
+}
+
+int
+dc_program_ranges(daos_handle_t coh, struct loss_list *ret_ranges)
+{
+	struct call c = {.handle = coh, .ranges = ret_ranges};
+
+	*ret_ranges = (struct loss_list){0};
 	return op_run(NULL, cont_op, &c, sizeof(c));
 }
 

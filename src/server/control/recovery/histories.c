@@ -57,6 +57,40 @@ found_ahead(const struct survey *s, const struct st_rank *rank)
 	return reconcile_is_newer(s->st, rank, f->h->recorded, &heard) ? f : NULL;
 }
 
+/*
+ * Both histories may have elected a leader in the same term. Raft then takes their logs for one,
+ * and a returning replica appends the other history's last entries to its own. It looks as new as
+ * the leader's and has the marks of both. Of such equals, that of the rank that has served last is
+ * pure.
+ */
+static int
+newest_purify(struct survey *s)
+{
+	struct candidate last = s->newest;
+	struct state *st = NULL;
+	uint32_t rank;
+	int rc;
+
+	for (uint32_t i = 0; last.at != NULL && i < s->found_nr; i++) {
+		const struct found *f = s->found[i];
+
+		if (!image_is_newer(last.image, f->h->replica) &&
+		    f->h->recorded > last.at->h->recorded)
+			last = (struct candidate){f->h->replica, f, true};
+	}
+	if (last.at == s->newest.at)
+		return 0;
+	rank = s->newest.at->h->rank;
+	rc = survey_state(s, &last, &st);
+	if (rc == 0 && mark_in(st, rank) < mark_in(s->st, rank)) {
+		state_destroy(s->st);
+		s->st = steal_ptr(st);
+		s->newest = last;
+	}
+	state_destroy(st);
+	return rc;
+}
+
 /* Consider an image of a rank that is ahead, if it is ahead too. */
 static int
 ahead_consider(struct survey *s, const struct st_rank *rank, struct candidate c,
@@ -71,8 +105,8 @@ ahead_consider(struct survey *s, const struct st_rank *rank, struct candidate c,
 	return rc;
 }
 
-/* The other history's leader may have overwritten the replica of such a rank, and so may a pending
- * recovery. Its copy is safe, because it has had no lease. */
+/* The other history's leader may have overwritten or continued the replica of such a rank, and so
+ * may a pending recovery. Its copy is safe, because it has had no lease. */
 static int
 newest_ahead(struct survey *s, struct candidate *best)
 {
@@ -84,7 +118,10 @@ newest_ahead(struct survey *s, struct candidate *best)
 
 		if (f == NULL)
 			continue;
-		rc = ahead_consider(s, rank, (struct candidate){f->h->replica, f, true}, best);
+		if (f->h->replica != NULL &&
+		    (f->h->replica->term != s->newest.image->term || f->h->copy == NULL))
+			rc = ahead_consider(s, rank, (struct candidate){f->h->replica, f, true},
+					    best);
 		if (rc == 0 && f->h->pending)
 			rc = ahead_consider(s, rank, (struct candidate){.image = s->given}, best);
 		survey_consider(best, (struct candidate){f->h->copy, f, false}, UINT64_MAX);
@@ -182,7 +219,7 @@ histories_find(struct survey *s, struct histories *h)
 {
 	struct history *first = &h->two[0], *second = &h->two[1];
 	struct candidate ahead = {0};
-	int rc = newest_ahead(s, &ahead);
+	int rc = newest_purify(s) ?: newest_ahead(s, &ahead);
 	bool contradicts;
 
 	if (rc == 0 && ahead.image != NULL)
@@ -235,6 +272,18 @@ history_text(const struct history *one, char text[HISTORY_TEXT_LEN])
 
 /* --- the recovered state --- */
 
+/* The epoch above which a rank has the writes of this history. The second one began after a
+ * restart, but the first went on at once, below a mark that both know. */
+static uint64_t
+parted_at(const struct histories *h, const struct history *one, uint32_t rank)
+{
+	const bool is_first = one == &h->two[0];
+	const uint64_t known = mark_in(h->two[is_first].st, rank);
+	const uint64_t ahead = CEILING_AHEAD_MS * 1000000ull * HLC_UNITS_PER_NS;
+
+	return is_first ? MAX(known, ahead + 1) - ahead : MAX(known, h->common_to);
+}
+
 void
 history_give_up(const struct survey *s, const struct histories *h, const struct history *one,
 		struct state *st)
@@ -246,6 +295,8 @@ history_give_up(const struct survey *s, const struct histories *h, const struct 
 		if (rank == NULL)
 			continue;
 		rank->diverged_at = MAX(MIN(rank->mark, h->common_to), 1);
+		if (one->changed != 0 && (st->features & FEAT_HISTORIES) != 0)
+			rank->parted_at = MAX(parted_at(h, one, rank->rank), 1);
 		rank->mark_flags = 0;
 		if (f != NULL)
 			rank->mark = MAX(rank->mark, f->h->ceiling + 1);

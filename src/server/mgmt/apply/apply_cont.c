@@ -10,6 +10,7 @@
 #include <daos_errno.h>
 #include <daos_prop.h>
 
+#include "server/mgmt/state/id_use.h"
 #include "server/mgmt/state/prop.h"
 #include "server/mgmt/state/state_cost.h"
 #include "server/mgmt/state/state_exclusion.h"
@@ -108,7 +109,7 @@ apply_cont_destroy(struct ap *a)
 	cont->pool->cont_destroy_nr++;
 	ap_reply_rep(a, 0, cont->uuid);
 	keep_s = prop_num(&cont->pool->props, PROP_PO_KEEP_DESTROYED, 0);
-	if (keep_s != 0)
+	if (keep_s != 0 && a->cmd->state == 0) /* otherwise its owner discards it */
 		cont_keep(a, cont, keep_s);
 	else
 		cont_remove(a, cont);
@@ -354,6 +355,10 @@ apply_cont_alloc_oids(struct ap *a)
 		return -DER_INVAL;
 	if (cont->oid_next > UINT64_MAX - a->cmd->number)
 		return -DER_NOSPACE;
+	REQ(Mgmt__ContAllocOidsReq,
+	    mgmt__cont_alloc_oids_req); /* empty: it says nothing of their use */
+	rep.chunk_max = id_use_note(cont, req);
+	REQ_FREE();
 	rep.first = cont->oid_next;
 	cont->oid_next += a->cmd->number;
 	ap_reply_msg(a, &rep.base);

@@ -96,6 +96,7 @@ apply_storage_outdated(struct ap *a)
 		state_targets_outdated(a->st, pool, &q, a->cmd->state != 0 ? epoch : 0);
 		conts_older(pool, rank->rank, epoch);
 	}
+	rank->parted_at = 0;
 	return 0;
 }
 

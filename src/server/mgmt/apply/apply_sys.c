@@ -81,7 +81,7 @@ rank_replaced(struct state *st, struct st_rank *rank, const uuid_t uuid)
 	struct target_set set = {.ranks = &rank->rank, .rank_nr = 1};
 
 	uuid_copy(rank->uuid, uuid);
-	rank->mark = rank->diverged_at = rank->mark_flags = 0;
+	rank->mark = rank->diverged_at = rank->parted_at = rank->mark_flags = 0;
 	for (uint32_t i = 0; i < st->pools.nr; i++) {
 		struct st_pool *pool = st->pools.v[i];
 

@@ -79,8 +79,13 @@ static bool
 of_destroy(struct describing *d)
 {
 	const Mgmt__ContDestroyReq *msg = d->msg;
+	const struct st_cont *cont = state_cont_by_name(d->handle->pool, msg->cont);
 
-	named_cont(d->r, state_cont_by_name(d->handle->pool, msg->cont), msg->cont);
+	if (msg->discard && cont == NULL) /* a command looks for its leftovers */
+		return false;
+	named_cont(d->r, cont, msg->cont);
+	if (msg->discard)
+		record_detail(d->r, "not kept");
 	if (msg->force)
 		record_detail(d->r, "force");
 	return true;

@@ -37,7 +37,9 @@
 #include "server/mgmt/health/health.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/recovery/reconcile.h"
+#include "server/mgmt/state/prop.h"
 #include "server/mgmt/state/state_cost.h"
+#include "server/mgmt/state/state_groups.h"
 
 enum { RECORD_EVERY_MS = 2000, TEST_EVERY_MS = 2000 };
 
@@ -299,8 +301,9 @@ is_suspect(const void *arg, const struct st_target *t)
 	       !is_trusted(s->mgmt, state_rank(s->mgmt->st, t->rank), s->since_ns);
 }
 
-uint32_t
-ms_storage_cost(struct mgmt *mgmt, uint32_t rank)
+/* What the rank's storage may be needed for, in the containers with at least this rd_fac. */
+static uint32_t
+cost_from(struct mgmt *mgmt, uint32_t rank, uint32_t rd_fac)
 {
 	const struct state *st = mgmt->st;
 	struct suspicion s = {mgmt, storage_of(mgmt, rank, false)->judged_ns};
@@ -312,11 +315,34 @@ ms_storage_cost(struct mgmt *mgmt, uint32_t rank)
 		return 0;
 	for (uint32_t i = 0; i < st->pools.nr; i++) {
 		const struct st_pool *pool = st->pools.v[i];
+		uint32_t costs[PROTECTION_NR] = {0};
 
-		if (pool->state == POOL_ST_READY)
-			cost |= state_loss_cost(st, pool, &q, NULL, NULL);
+		if (pool->state != POOL_ST_READY || state_loss_cost(st, pool, &q, costs, NULL) == 0)
+			continue;
+		for (uint32_t k = 0; k < pool->conts.nr; k++) {
+			const struct st_cont *cont = pool->conts.v[k];
+
+			if (prop_num(&cont->props, DAOS_PROP_CO_REDUN_FAC, 0) >= rd_fac)
+				cost |= costs[state_protection_idx(cont)];
+		}
 	}
 	return cost & ~COST_UNPROTECTED; /* the engine keeps that */
+}
+
+uint32_t
+ms_storage_cost(struct mgmt *mgmt, uint32_t rank)
+{
+	return cost_from(mgmt, rank, 0);
+}
+
+/* A recovery has given up a history without changes. Containers with rd_fac 0 go on with older data
+ * in any case, under a warning, so they do not keep the others waiting. */
+static bool
+is_accepted(struct mgmt *mgmt, const struct st_rank *rank)
+{
+	return (rank->mark_flags & MARK_ACCEPTED) != 0 ||
+	       ((mgmt->st->features & FEAT_HISTORIES) != 0 && rank->diverged_at != 0 &&
+		rank->parted_at == 0 && cost_from(mgmt, rank->rank, 1) == 0);
 }
 
 static bool
@@ -375,7 +401,6 @@ decide(struct mgmt *mgmt, struct ms_req *req, const struct st_rank *rank, Mgmt__
 {
 	const Mgmt__JoinReq *msg = req->msg;
 	uint32_t rank_nr = rank->rank;
-	bool accepted = (rank->mark_flags & MARK_ACCEPTED) != 0;
 	struct beat *b = ms_beat(mgmt, rank_nr, false);
 	bool spares = (rank->mark_flags & MARK_SPARING) != 0;
 	uint32_t cost;
@@ -383,7 +408,7 @@ decide(struct mgmt *mgmt, struct ms_req *req, const struct st_rank *rank, Mgmt__
 	int rc;
 
 	cost = ms_storage_cost(mgmt, rank_nr);
-	if (cost != 0 && !accepted)
+	if (cost != 0 && !is_accepted(mgmt, rank))
 		return 0;
 	if (cost != 0 && (mgmt->st->features & FEAT_LAST_COPIES) == 0) {
 		out->verdict = OUTDATED_KEEP;

@@ -86,7 +86,7 @@ cont_bytes(const struct st_cont *cont)
 {
 	uint64_t planned = room_of_schedule(&cont->props), scheduled = 0;
 	uint64_t bytes = ROOM_CONT_BYTES + strlen(cont->label) + cont->props.len + cont->attrs.len +
-			 cont->losses.len + limits_bytes(&cont->limits);
+			 cont->losses.len + cont->id_use.len + limits_bytes(&cont->limits);
 
 	for (uint32_t i = 0; i < cont->snap_nr; i++) {
 		if (cont->snaps[i].scheduled)

@@ -14,6 +14,7 @@
 #include "cluster/map/map.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/quota/limits.h"
+#include "server/mgmt/state/id_use.h"
 #include "server/mgmt/state/state_move.h"
 #include "server/mgmt/state/state_rule.h"
 
@@ -439,6 +440,7 @@ pool_begin_anew(const struct state *st, struct st_pool *pool, const struct rebir
 	for (uint32_t i = 0; i < pool->conts.nr; i++) {
 		struct st_cont *cont = pool->conts.v[i];
 
+		id_use_doubt(cont);
 		cont->oid_next +=
 		    cont->oid_next < UINT64_MAX - OID_LEAP ? OID_LEAP : UINT64_MAX - cont->oid_next;
 		if ((pool->features & FEAT_QUOTAS) != 0)

@@ -1,6 +1,7 @@
-/* Recording that lost groups are empty and serve again: see loss_reset.h. */
+/* Changes of recorded losses: see loss_reset.h. */
 #include "server/mgmt/requests/loss_reset.h"
 
+#include <stdlib.h>
 #include <sys/param.h>
 
 #include <daos_cont.h>
@@ -9,6 +10,8 @@
 #include "proto/object/reset_defs.h"
 #include "server/mgmt/apply/apply.h"
 #include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/state/id_use.h"
+#include "server/mgmt/state/state_cost.h"
 #include "server/mgmt/state/state_move.h"
 
 /* Each loss of the result has an epoch for every scope. NULL: no memory. */
@@ -42,13 +45,127 @@ awaits_reset(const Mgmt__Loss *loss, uint32_t scope)
 	       loss->reset_epochs[scope] == 0;
 }
 
+static void
+losses_store(struct state *st, struct st_cont *cont, struct arena *a, const Mgmt__Losses *all)
+{
+	uint8_t *packed = must(arena_alloc(a, mgmt__losses__get_packed_size(all) + 1));
+
+	must0(blob_set(&cont->losses, packed, mgmt__losses__pack(all, packed)));
+	state_map_changed(st, cont->pool);
+	cont->pool->move.loss_ver = cont->pool->map_version; /* the engines ask again */
+}
+
+static int
+hash_cmp(const void *a, const void *b)
+{
+	const uint64_t *x = a, *y = b;
+
+	return *x < *y ? -1 : *x > *y;
+}
+
+/* Add the command's marks to a list. False: they do not fit, and the list is as it was. */
+static bool
+hashes_add(struct arena *a, const Ms__Cmd *cmd, uint64_t **list, size_t *nr)
+{
+	uint64_t *all = must(arena_alloc(a, (*nr + cmd->n_marks + 1) * sizeof(*all)));
+	size_t all_nr = 0;
+
+	for (; all_nr < *nr; all_nr++)
+		all[all_nr] = (*list)[all_nr];
+	for (size_t i = 0; i < cmd->n_marks; i++)
+		if (!loss_list_has((struct loss_list){*list, *nr}, cmd->marks[i]))
+			all[all_nr++] = cmd->marks[i];
+	if (all_nr > LOSS_HASHES_MAX)
+		return false;
+	qsort(all, all_nr, sizeof(*all), hash_cmp);
+	*list = all;
+	*nr = all_nr;
+	return true;
+}
+
+/* --- groups that another history has changed --- */
+
+int
+apply_loss_parted(struct ap *a)
+{
+	struct st_cont *cont = any_cont_of(a);
+	struct arena arena = {0};
+	Mgmt__Losses *all;
+	Mgmt__Loss *loss;
+	int rc = -DER_INVAL;
+
+	if (cont == NULL)
+		return -DER_NONEXIST;
+	all = must(losses_unpack(&arena, cont));
+	loss = a->cmd->number < all->n_losses ? all->losses[a->cmd->number] : NULL;
+	if (loss != NULL && loss->parted_at != 0) {
+		loss->parted_all |=
+		    !hashes_add(&arena, a->cmd, &loss->parted_groups, &loss->n_parted_groups);
+		loss->gone = true;
+		cont->accepted_ver = MIN(cont->accepted_ver, loss->map->version - 1);
+		losses_store(a->st, cont, &arena, all);
+		state_cont_status_set(cont, DAOS_PROP_CO_UNCLEAN);
+		rc = 0;
+	}
+	arena_fini(&arena);
+	return rc;
+}
+
+int co_fn
+svc_loss_parted(struct mgmt *mgmt, struct ms_req *req)
+{
+	const Mgmt__LossPartedReq *msg = req->msg;
+	Ms__Cmd cmd;
+	int rc;
+
+	if ((mgmt->st->features & FEAT_HISTORIES) == 0)
+		return -DER_NOTSUPPORTED;
+	if (msg->pool.len != sizeof(uuid_t) || msg->cont.len != sizeof(uuid_t))
+		return -DER_INVAL;
+	ms_cmd_start(mgmt, &cmd, MS_CMD_LOSS_PARTED);
+	cmd.pool = msg->pool;
+	cmd.cont = msg->cont;
+	cmd.number = msg->loss_idx;
+	cmd.marks = msg->groups;
+	cmd.n_marks = msg->n_groups;
+	rc = ms_commit(mgmt, &cmd, NULL);
+	if (rc == 0)
+		ms_map_push(mgmt, msg->pool.data);
+	return rc;
+}
+
+/* --- resets --- */
+
+int
+apply_loss_programs(struct ap *a)
+{
+	struct st_cont *cont = cont_of(a);
+	struct arena arena = {0};
+	Mgmt__Losses *all;
+	bool fits = true;
+
+	if (cont == NULL)
+		return -DER_NONEXIST;
+	all = must(losses_unpack(&arena, cont));
+	for (size_t i = 0; fits && i < all->n_losses; i++) {
+		Mgmt__Loss *loss = all->losses[i];
+
+		if (awaits_reset(loss, RESET_DATA)) /* that scope is the last */
+			fits = hashes_add(&arena, a->cmd, &loss->program_objects,
+					  &loss->n_program_objects);
+	}
+	if (fits)
+		losses_store(a->st, cont, &arena, all);
+	arena_fini(&arena);
+	return fits ? 0 : -DER_OVERFLOW;
+}
+
 int
 apply_loss_reset(struct ap *a)
 {
 	struct st_cont *cont = cont_of(a);
 	struct arena arena = {0};
 	Mgmt__Losses *all;
-	uint8_t *packed;
 
 	if (cont == NULL)
 		return -DER_NONEXIST;
@@ -61,11 +178,8 @@ apply_loss_reset(struct ap *a)
 			if ((a->cmd->state >> scope & 1) != 0 &&
 			    awaits_reset(all->losses[i], scope))
 				all->losses[i]->reset_epochs[scope] = a->cmd->number;
-	packed = must(arena_alloc(&arena, mgmt__losses__get_packed_size(all) + 1));
-	must0(blob_set(&cont->losses, packed, mgmt__losses__pack(all, packed)));
+	losses_store(a->st, cont, &arena, all);
 	arena_fini(&arena);
-	state_map_changed(a->st, cont->pool);
-	cont->pool->move.loss_ver = cont->pool->map_version; /* the engines ask again */
 	return 0;
 }
 
@@ -80,16 +194,18 @@ reset_commit(struct mgmt *mgmt, const struct st_handle *h, const Mgmt__LossReset
 		return -DER_NOTSUPPORTED;
 	if ((h->rights & DAOS_ACL_PERM_WRITE) == 0 || (h->flags & DAOS_COO_EX) == 0)
 		return -DER_NO_PERM;
-	if (msg->epoch == 0 || msg->scopes > RESET_ALL)
+	if ((msg->scopes != 0 && msg->epoch == 0) || msg->scopes > RESET_ALL)
 		return -DER_INVAL;
 	if (h->cont->accepted_ver < h->cont->loss_ver)
 		return -DER_RF;
 	uuid_copy(pool, h->pool->uuid);
 	uuid_copy(cont, h->cont->uuid);
-	ms_cmd_start(mgmt, &cmd, MS_CMD_LOSS_RESET);
+	ms_cmd_start(mgmt, &cmd, msg->scopes != 0 ? MS_CMD_LOSS_RESET : MS_CMD_LOSS_PROGRAMS);
 	cmd.pool = (ProtobufCBinaryData){.data = pool, .len = sizeof(pool)};
 	cmd.cont = (ProtobufCBinaryData){.data = cont, .len = sizeof(cont)};
 	cmd.state = msg->scopes;
+	cmd.marks = msg->program_objects;
+	cmd.n_marks = msg->n_program_objects;
 	cmd.number = msg->epoch;
 	cmd.known_map_version = msg->map_version;
 	rc = ms_commit(mgmt, &cmd, NULL);
@@ -109,7 +225,8 @@ svc_loss_reset(struct mgmt *mgmt, struct ms_req *req)
 	if (h == NULL)
 		return -DER_NO_HDL;
 	all = losses_unpack(&req->arena, h->cont);
-	if (rep == NULL || all == NULL)
+	if (rep == NULL || all == NULL ||
+	    (rep->id_use = id_use_unpack(&req->arena, h->cont)) == NULL)
 		return -DER_NOMEM;
 	for (size_t i = 0; i < all->n_losses; i++) {
 		for (uint32_t scope = 0; scope < RESET_SCOPE_NR; scope++) {
@@ -121,5 +238,7 @@ svc_loss_reset(struct mgmt *mgmt, struct ms_req *req)
 	rep->map_version = h->pool->map_version;
 	rep->enabled = (mgmt->st->features & FEAT_LOSS_RESET) != 0;
 	req->reply = &rep->base;
-	return (msg->scopes & rep->pending) != 0 ? reset_commit(mgmt, h, msg) : 0;
+	return (msg->scopes & rep->pending) != 0 || msg->n_program_objects > 0
+		   ? reset_commit(mgmt, h, msg)
+		   : 0;
 }

@@ -1,4 +1,5 @@
-/* The service's part in the reset of lost groups (proto/object/reset_defs.h). */
+/* Changes of recorded losses: the reset of lost groups (proto/object/reset_defs.h), and the groups
+ * that another history has changed (recovery/README.md). */
 #ifndef SERVER_MGMT_LOSS_RESET_H
 #define SERVER_MGMT_LOSS_RESET_H
 
@@ -13,5 +14,11 @@ int co_fn svc_loss_reset(struct mgmt *mgmt, struct ms_req *req);
 /* Record a reset in the container's losses. The command's state has the scopes, and its number the
  * epoch. */
 int apply_loss_reset(struct ap *a);
+/* Add the command's marks to Loss.program_objects. */
+int apply_loss_programs(struct ap *a);
+/* Serve OPC_MS_LOSS_PARTED. */
+int co_fn svc_loss_parted(struct mgmt *mgmt, struct ms_req *req);
+/* Add the command's marks to Loss.parted_groups. Its number is the index of the loss. */
+int apply_loss_parted(struct ap *a);
 
 #endif

@@ -369,6 +369,7 @@ svc_cont_destroy(struct mgmt *mgmt, struct ms_req *req)
 	cmd.cont.len = sizeof(cont_uuid);
 	cmd.req.data = (uint8_t *)req->body;
 	cmd.req.len = req->body_len;
+	cmd.state = msg->discard && cont != NULL && access_is_owner(&cont->props, ph->user ?: "");
 	cmd.user = ph->user ?: "";
 	rc = ms_commit_for_cont(mgmt, &cmd, cont_uuid);
 	return rc != 0 ? rc : destroyed_tell(mgmt, msg->pool.data, cont_uuid);
@@ -693,6 +694,9 @@ svc_cont_alloc_oids(struct mgmt *mgmt, struct ms_req *req)
 	cmd.cont.data = cont;
 	cmd.cont.len = sizeof(cont);
 	cmd.number = msg->nr;
+	if ((mgmt->st->features & FEAT_LOSS_RESET) != 0 &&
+	    prop_num(&h->cont->props, DAOS_PROP_CO_LAYOUT_TYPE, 0) == DAOS_PROP_CO_LAYOUT_POSIX)
+		cmd.req = (ProtobufCBinaryData){.data = (uint8_t *)req->body, .len = req->body_len};
 	rc = ms_commit(mgmt, &cmd, &rep);
 	if (rc == 0) {
 		Mgmt__ContAllocOidsRep *got =
@@ -704,6 +708,7 @@ svc_cont_alloc_oids(struct mgmt *mgmt, struct ms_req *req)
 			ms_copies_note_oids(mgmt, got->first, msg->nr);
 		if (got != NULL && out != NULL) {
 			out->first = got->first;
+			out->chunk_max = got->chunk_max;
 			out->fills = ms_fills_msg(mgmt, &req->arena, pool);
 			req->reply = &out->base;
 		} else {

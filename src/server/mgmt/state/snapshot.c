@@ -118,6 +118,7 @@ put_rank(struct codec_wr *wr, const struct st_rank *rank)
 	m.mark = rank->mark;
 	m.mark_flags = rank->mark_flags;
 	m.diverged_at = rank->diverged_at;
+	m.parted_at = rank->parted_at;
 	put(wr, SNAP_RANK, &m.base);
 	free(m.info.data);
 }
@@ -287,6 +288,7 @@ put_cont(struct codec_wr *wr, struct codec_wr *scratch, const struct st_cont *co
 	behind.destroyed_ms = cont->destroyed_ms;
 	behind.destroyed_by = cont->destroyed_by ?: "";
 	set_blob(&behind.losses, &cont->losses);
+	set_blob(&behind.id_use, &cont->id_use);
 	behind.loss_ver = cont->loss_ver;
 	behind.older_epoch = cont->older_epoch;
 	behind.older_rank = cont->older_rank;
@@ -531,6 +533,7 @@ get_rank(struct state *st, const Ms__SnapRank *m)
 	rank->mark = m->mark;
 	rank->mark_flags = m->mark_flags;
 	rank->diverged_at = m->diverged_at;
+	rank->parted_at = m->parted_at;
 	rank->uri = mem_strdup(info->uri);
 	rank->fault_domain = mem_strdup(info->fault_domain);
 	rank->control_addr = mem_strdup(info->control_addr);
@@ -742,6 +745,8 @@ get_cont(struct state *st, const Ms__SnapCont *m)
 	rc = blob_set(&cont->props, m->props.data, m->props.len);
 	if (rc == 0)
 		rc = blob_set(&cont->losses, m->losses.data, m->losses.len);
+	if (rc == 0)
+		rc = blob_set(&cont->id_use, m->id_use.data, m->id_use.len);
 	if (rc == 0)
 		rc = blob_set(&cont->attrs, m->attrs.data, m->attrs.len);
 	if (rc == 0)

@@ -306,6 +306,7 @@ state_cont_free(struct state *st, struct st_cont *cont)
 	limits_fini(&cont->limits);
 	blob_fini(&cont->props);
 	blob_fini(&cont->losses);
+	blob_fini(&cont->id_use);
 	blob_fini(&cont->attrs);
 	state_snaps_free(cont);
 	free(cont->destroyed_by);

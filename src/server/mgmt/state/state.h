@@ -42,6 +42,8 @@ enum ms_cmd_kind { /* part of the log's format: never reused */
 		   MS_CMD_TARGET_BACK = 91,
 		   MS_CMD_ABSENCE_CONFIRM = 95,
 		   MS_CMD_LOSS_RESET = 156,
+		   MS_CMD_LOSS_PROGRAMS = 157,
+		   MS_CMD_LOSS_PARTED = 158,
 
 		   MS_CMD_POOL_BEGIN = 20,
 		   MS_CMD_POOL_READY = 21,
@@ -150,6 +152,7 @@ struct st_rank {
 	uint64_t mark;    /* storage with a lower epoch ceiling is outdated (leader/marks.c) */
 	uint32_t mark_flags;
 	uint64_t diverged_at; /* not 0: from this epoch on, its storage is of another history */
+	uint64_t parted_at;   /* not 0: users have written in that history, above this epoch */
 	bool handed_over;     /* it is down, and had no delegations when it stopped; not stored */
 };
 
@@ -292,6 +295,7 @@ struct st_cont {
 	uint32_t loss_ver;     /* map version of the last one */
 	uint32_t accepted_ver; /* of the last one that an administrator has accepted */
 	uint64_t oid_next;     /* next to be given out by alloc_oids */
+	struct blob id_use;    /* packed Mgmt__IdUse */
 	uint64_t revoked_at;   /* sys_version of the last revocation of its capabilities, or 0 */
 	struct st_limits limits;
 	uint64_t open_hlc;

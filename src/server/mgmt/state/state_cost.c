@@ -18,6 +18,7 @@
 #include "base/hlc.h"
 #include "server/mgmt/apply/apply.h"
 #include "server/mgmt/arena.h"
+#include "server/mgmt/state/id_use.h"
 #include "server/mgmt/state/prop.h"
 #include "server/mgmt/state/state_exclusion.h"
 #include "server/mgmt/state/state_groups.h"
@@ -663,14 +664,19 @@ loss_append(struct st_cont *cont, Mgmt__Loss *loss)
 	    prop_num(&cont->props, DAOS_PROP_CO_LAYOUT_TYPE, 0) == DAOS_PROP_CO_LAYOUT_POSIX;
 	Mgmt__Losses list = MGMT__LOSSES__INIT;
 	struct blob *all = &cont->losses;
+	struct arena arena = {0};
+	const Mgmt__IdUse *use = must(id_use_unpack(&arena, cont));
 
 	/* libdfs takes the low word of every new id from the service; other programs need not. */
 	loss->oid_from = posix ? cont->oid_next : UINT64_MAX;
+	loss->program_ranges = use->program_ranges;
+	loss->n_program_ranges = use->n_program_ranges;
 	list.losses = &loss;
 	list.n_losses = 1;
 	all->data =
 	    must(mem_realloc(all->data, all->len + mgmt__losses__get_packed_size(&list), 1));
 	all->len += mgmt__losses__pack(&list, all->data + all->len);
+	arena_fini(&arena);
 	cont->loss_ver = cont->pool->move.loss_ver = loss->map->version;
 	state_absences_forget(cont->pool);
 	cont->pool->move.kept_ver = 0;
@@ -738,6 +744,7 @@ state_loss_record_reverted(const struct state *st, struct st_pool *pool,
 	struct arena arena = {0};
 
 	loss.reverted_to = m.from = epoch;
+	m.parted_at = state_rank(st, *q->set->ranks)->parted_at;
 	m.to = epoch_of_ms(st->now_ms + EPOCH_AHEAD_MS);
 	restart_diverged(pool, &loss);
 	m.map = loss_map(&arena, pool, &loss);

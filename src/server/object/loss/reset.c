@@ -31,6 +31,7 @@ is_lost(const struct page *p, const struct vos_oid *oid)
 	uint32_t member;
 
 	return (p->scopes >> reset_scope_of(oid->id) & 1) != 0 &&
+	       !move_is_of_program(p->cont, oid->id) &&
 	       move_group_now(p->cont, oid, &group, &member) == 0 &&
 	       move_is_lost(p->cont, oid->id, group.first + member);
 }

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "client/dfs/find/find.h"
+#include "client/dfs/migrate/migrate.h"
 #include "client/object/obj_shards.h"
 #include "cluster/map/map.h"
 #include "salvage.h"
@@ -38,7 +38,7 @@ file_of(struct site *s, daos_obj_id_t oid)
 {
 	struct file *f = s->files;
 
-	while (!same_oid(f->oid, oid))
+	while (!same_oid(f->oid, oid) && !same_oid(f->array, oid))
 		SC_CHECK(++f < s->files + s->file_nr);
 	return f;
 }
@@ -101,7 +101,7 @@ static void
 shape_choose(struct site *s, struct file *f, bool large)
 {
 	static const uint32_t chunks[] = {64 << 10, 64 << 10, 40000, 128 << 10};
-	const uint32_t kind = large ? 0 : 1 + roll(s, 10);
+	const uint32_t kind = large ? 0 : 1 + roll(s, 11);
 
 	f->chunk = chunks[large ? 0 : roll(s, 4)];
 	if (large) {
@@ -112,6 +112,10 @@ shape_choose(struct site *s, struct file *f, bool large)
 		f->size = DFS_SMALL_MAX + 1 + roll(s, (kind - 5) * f->chunk);
 	} else if (kind == 9) {
 		f->size = (1 + roll(s, 3)) * f->chunk;
+	} else if (kind == 10) { /* it looks like a file without holes, of half the chunk size */
+		f->hole_from = f->chunk / 2;
+		f->hole_to = f->chunk;
+		f->size = f->hole_to + 1 + roll(s, 9000);
 	} else {
 		f->hole_from = 1 + roll(s, f->chunk - 1);
 		f->hole_to = (2 + roll(s, 3)) * f->chunk;
@@ -138,7 +142,7 @@ file_create(struct site *s, dfs_obj_t **dirs, bool large)
 		    O_RDWR | O_CREAT,
 		    class == OC_RP_2G4 && s->sc.conf.target_nr == 1 ? OC_RP_2G1 : class, f->chunk,
 		    NULL, &obj));
-	f->oid = obj->oid;
+	f->oid = f->array = obj->oid;
 	contents_make(f);
 	rc = range_write(f, obj, 0, f->hole_from);
 	if (rc == 0)
@@ -155,6 +159,73 @@ file_create(struct site *s, dfs_obj_t **dirs, bool large)
 		OK(dfs_remove(s->dfs, dirs[f->names[0].dir], f->names[0].text, false, NULL));
 	s->file_nr += rc == 0;
 	return rc == 0;
+}
+
+struct migration {
+	struct dfs_walk walk; /* the first member */
+	struct site *site;
+	struct dfs_migration m;
+};
+
+static enum dfs_walk_next
+migration_visit(struct dfs_walk *w, struct dfs_found *at)
+{
+	struct migration *mig = (struct migration *)w;
+
+	if (S_ISREG(at->st.st_mode) && file_of(mig->site, at->oid)->size > DFS_SMALL_MAX &&
+	    roll(mig->site, 3) == 0)
+		OK(dfs_migration_add(&mig->m, at));
+	return DFS_WALK_ON;
+}
+
+static void
+migration_done(struct dfs_migration *m, const struct dfs_migrated *file)
+{
+	SC_CHECK(file->rc == 0 || file->rc == EALREADY ||
+		 file->rc == EBUSY); /* by its other name */
+}
+
+static bool
+migration_goes_on(struct dfs_migration *m)
+{
+	return true;
+}
+
+static void
+walk_fail(struct dfs_walk *w, const char *path, int rc)
+{
+	sc_fail_rc(__FILE__, __LINE__, path, rc);
+}
+
+/* Give a third of the arrays another class and chunk size. They get one group. */
+static void
+files_migrate(struct site *s)
+{
+	struct migration mig = {{.visit = migration_visit, .fail = walk_fail},
+				s,
+				{.oclass = s->rd_fac == 0 && roll(s, 2) == 0 ? OC_S1 : OC_EC_2P1G1,
+				 .chunk_bytes = (1ull + roll(s, 3)) << 16,
+				 .done = migration_done,
+				 .progress = migration_goes_on}};
+	char path[PATH_BYTES];
+
+	OK(dfs_migration_begin(s->dfs, &mig.m));
+	OK(dfs_walk(s->dfs, s->dfs->root, "/", &mig.walk));
+	OK(dfs_migration_end(&mig.m));
+	for (struct file *f = s->files; f < s->files + s->file_nr; f++) {
+		struct dfs_entry e;
+		dfs_obj_t *obj;
+
+		OK(dfs_lookup(s->dfs, path_of(s, f->names, f->oid, false, path), O_RDONLY, &obj,
+			      NULL, NULL));
+		e = inode_entry(obj->inode);
+		OK(dfs_release(obj));
+		if ((e.flags & E_MIGRATED) == 0)
+			continue;
+		f->array = entry_array(&e);
+		f->chunk = mig.m.chunk_bytes;
+		f->used = obj_groups_first(1);
+	}
 }
 
 void
@@ -181,6 +252,8 @@ tree_create(struct site *s, uint32_t percent)
 	s->file_nr = 0;
 	for (uint32_t i = 0; i < MIXED_NR; i++)
 		file_create(s, dirs, false);
+	if (roll(s, 2) == 0)
+		files_migrate(s);
 	while (s->file_nr < FILES_MAX && full_nr < 8 &&
 	       bulk_used(s, &total) * 100 / percent < total)
 		full_nr += !file_create(s, dirs, true);
@@ -190,7 +263,7 @@ tree_create(struct site *s, uint32_t percent)
 
 /* --- the oracle --- */
 
-static bool
+bool
 dkey_survives(struct site *s, daos_obj_id_t oid, const void *dkey, size_t len)
 {
 	struct obj_shards *all;
@@ -210,7 +283,7 @@ dkey_survives(struct site *s, daos_obj_id_t oid, const void *dkey, size_t len)
 static bool
 chunk_survives(struct site *s, const struct file *f, uint32_t idx)
 {
-	return dkey_survives(s, f->oid, &(uint64_t){idx + 1}, sizeof(uint64_t));
+	return dkey_survives(s, f->array, &(uint64_t){idx + 1}, sizeof(uint64_t));
 }
 
 static void
@@ -226,7 +299,7 @@ name_judge(struct site *s, dfs_obj_t **dirs, struct name *n)
 static enum fate
 fate_of(struct site *s, const struct file *f)
 {
-	bool has_data = true, has_groups = true;
+	bool has_data = true, has_groups = true, has_gap = false;
 
 	if (f->small || (f->size == 0 && !f->inode_survives))
 		return f->inode_survives ? FATE_WHOLE : FATE_LOST;
@@ -236,11 +309,13 @@ fate_of(struct site *s, const struct file *f)
 		return FATE_WHOLE;
 	if (f->hole_to != 0)
 		return FATE_UNDECIDABLE;
-	for (uint32_t i = 0; i == 0 || i * f->chunk < f->size; i++)
+	for (uint32_t i = 0; i == 0 || i * f->chunk < f->size; i++) {
+		has_gap |= !has_data && chunk_survives(s, f, i);
 		has_data &= chunk_survives(s, f, i);
+	}
 	if (!has_data)
-		return FATE_LOST;
-	return f->size % f->chunk == 0 ? FATE_UNDECIDABLE : FATE_UNCERTAIN_END;
+		return has_gap || !chunk_survives(s, f, 0) ? FATE_LOST : FATE_UNDECIDABLE;
+	return FATE_UNCERTAIN_END;
 }
 
 void
@@ -331,7 +406,7 @@ path_is_right(const struct site *s, const struct file *f, const struct dfs_found
 	for (uint32_t i = 0; i < 3; i++) {
 		if (names[i] == &lost ? !may_lack_name : !names[i]->survives)
 			continue;
-		path_of(s, names[i], f->oid, true, path);
+		path_of(s, names[i], f->inode_survives ? f->oid : f->array, true, path);
 		if (f->fate == FATE_WHOLE ? strcmp(path, at->path) == 0
 					  : strcmp(basename(path), at->name) == 0)
 			return true;
@@ -361,12 +436,6 @@ survivor_visit(struct dfs_walk *w, struct dfs_found *at)
 	f->nlink = at->st.st_nlink;
 	f->found_nr++;
 	return DFS_WALK_ON;
-}
-
-static void
-walk_fail(struct dfs_walk *w, const char *path, int rc)
-{
-	sc_fail_rc(__FILE__, __LINE__, path, rc);
 }
 
 void

@@ -27,14 +27,14 @@ enum fate {
 	FATE_LOST,
 	FATE_WHOLE,
 	FATE_UNCERTAIN_END, /* all its data survives, but a lost group may have had more */
-	/* It has holes or ends with a full chunk, so nothing tells it from a file that has lost a
-	 * part. A beginning of it may appear as a file with an uncertain end. */
+	/* It has holes, or has lost only its last chunks, so nothing tells it from a shorter file.
+	 * A beginning of it may appear as a file with an uncertain end. */
 	FATE_UNDECIDABLE,
 };
 
 struct file {
 	struct name names[2];
-	daos_obj_id_t oid;
+	daos_obj_id_t oid, array; /* they differ after a migration */
 	uint32_t size, chunk;
 	uint32_t hole_from, hole_to;
 	bool small;
@@ -70,6 +70,8 @@ roll(struct site *s, uint32_t below)
 uint64_t bulk_used(struct site *s, uint64_t *ret_total);
 /* Create directories and files until so many percent of the bulk tier are used. */
 void tree_create(struct site *s, uint32_t percent);
+/* Compute from the placement whether a dkey survives without s->lost_ranks. */
+bool dkey_survives(struct site *s, daos_obj_id_t oid, const void *dkey, size_t len);
 /* Compute from the placement what survives without s->lost_ranks. */
 void oracle_judge(struct site *s);
 /* Check that a tree with lost parts gives errors, and no wrong data or short listing. */

@@ -145,7 +145,7 @@ check(struct site *s, uint64_t flags, const struct file *sized)
 	if (roll(s, 4) == 0)
 		asked.flags |= DFS_CHECK_READ;
 	if (sized != NULL) {
-		asked.oid = sized->oid;
+		asked.oid = sized->array;
 		asked.chunk_size = sized->chunk;
 	}
 	rc = dfs_check_run(s->process.poh, "c", &asked);
@@ -327,6 +327,122 @@ loss(uint64_t seed)
 	site_close(s);
 }
 
+enum { OWN_OBJECT_NR = 24, OWN_KEY_NR = 12 };
+
+/* Store or check a value in an object of a program. Under the akey "0" it looks like a file's. */
+static int
+own_value_io(struct site *s, daos_obj_id_t oid, uint64_t key, bool write)
+{
+	uint64_t value = write ? key : 0;
+	struct sc_value v;
+	daos_handle_t oh;
+	int rc;
+
+	sc_value_init(&v, &value, sizeof(value));
+	d_iov_set(&v.dkey, &key, sizeof(key));
+	d_iov_set(&v.iod.iod_name, "0", 1);
+	v.iod.iod_type = DAOS_IOD_ARRAY;
+	v.iod.iod_size = 1;
+	v.iod.iod_recxs = &(daos_recx_t){0, sizeof(value)};
+	OK(object_open(s->dfs, oid, &oh));
+	rc = write ? daos_obj_update(oh, DAOS_TX_NONE, 0, &v.dkey, 1, &v.iod, &v.sgl, NULL)
+		   : daos_obj_fetch(oh, DAOS_TX_NONE, 0, &v.dkey, 1, &v.iod, &v.sgl, NULL, NULL);
+	OK(daos_obj_close(oh, NULL));
+	SC_CHECK(rc != 0 || value == key);
+	return rc;
+}
+
+/* Objects of a program have the types of the file system. The first has an id of its own choice. */
+static void
+programs(uint64_t seed)
+{
+	static const enum daos_otype_t types[] = {DAOS_OT_MULTI_HASHED, DAOS_OT_ARRAY_BYTE,
+						  DAOS_OT_DKEY_LEXICAL, DAOS_OT_DKEY_UINT64};
+	struct site *s = site_open(2 * seed);
+	const uint32_t nodes = victims_choose(s, 1);
+	daos_obj_id_t oids[OWN_OBJECT_NR] = {{.hi = 4711}};
+	bool survives[OWN_OBJECT_NR][OWN_KEY_NR];
+
+	OK(mount_try(s));
+	tree_create(s, 1);
+	for (uint32_t i = 0; i < OWN_OBJECT_NR; i++) {
+		if (i > 0)
+			OK(daos_cont_alloc_oids(s->process.coh, 1, &oids[i].lo, NULL));
+		OK(daos_obj_generate_oid(s->process.coh, &oids[i], types[i % 4],
+					 i < 4 ? OC_SX : OC_S1, 0, 0));
+		for (uint64_t key = 1; key < OWN_KEY_NR; key++) {
+			OK(own_value_io(s, oids[i], key, true));
+			survives[i][key] = dkey_survives(s, oids[i], &key, sizeof(key));
+		}
+	}
+	oracle_judge(s);
+	unmount(s);
+	storage_replace(s, nodes);
+	loss_accept(s);
+	repair(s, seed % 3 == 0);
+	OK(mount_try(s));
+	for (uint32_t i = 0; i < OWN_OBJECT_NR; i++)
+		for (uint64_t key = 1; key < OWN_KEY_NR; key++)
+			SC_CHECK(own_value_io(s, oids[i], key, false) ==
+				 (survives[i][key] ? 0 : -DER_DATA_LOSS));
+	survivors_check(s);
+	survivors_grow(s);
+	unmount(s);
+	site_close(s);
+}
+
+static dfs_obj_t *
+node_create(struct site *s, dfs_obj_t *dir, const char *name, mode_t type, struct dfs_entry *ret_e)
+{
+	dfs_obj_t *obj;
+
+	OK(dfs_open(s->dfs, dir, name, type | 0700, O_RDWR | O_CREAT, 0, 0, NULL, &obj));
+	OK(entry_read(slot_in(dir->inode, name), DAOS_TX_NONE, NULL, ret_e));
+	return obj;
+}
+
+/* The root gets entries back that were renamed or removed, as from an older copy. With an odd seed
+ * it also lacks a new one, so that only a former name leads to the newer one. */
+static void
+former_names(uint64_t seed)
+{
+	static const char *const names[] = {"file", "dir", "link"};
+	struct site *s = site_open(seed);
+	struct dfs_entry old[3], e;
+	dfs_obj_t *root, *objs[4];
+	struct stat st;
+
+	OK(mount_try(s));
+	root = s->dfs->root;
+	for (int i = 0; i < 3; i++)
+		objs[i] = node_create(s, root, names[i], i == 1 ? S_IFDIR : S_IFREG, &old[i]);
+	objs[3] = node_create(s, root, "new", S_IFDIR, &e);
+	OK(dfs_link(s->dfs, objs[2], objs[3], "link"));
+	OK(entry_read(slot_in(root->inode, "link"), DAOS_TX_NONE, NULL, &old[2]));
+	for (int i = 0; i < 3; i++) {
+		OK(i < 2 ? dfs_move(s->dfs, root, names[i], objs[3], names[i], NULL)
+			 : dfs_remove(s->dfs, root, names[i], false, NULL));
+		OK(entry_insert(slot_in(root->inode, names[i]), DAOS_TX_NONE, &old[i], NULL));
+	}
+	if (seed % 2 == 1) {
+		OK(entry_remove(slot_in(root->inode, "new"), DAOS_TX_NONE, &e));
+		OK(entry_insert(slot_in(objs[1]->inode, "new"), DAOS_TX_NONE, &e, NULL));
+	}
+	for (int i = 0; i < 4; i++)
+		OK(dfs_release(objs[i]));
+	unmount(s);
+	SC_CHECK(check(s, 0, NULL) == EIO && strstr(report, "directories = 3") != NULL);
+	repair(s, seed % 3 == 0);
+	clean_check(s, 0);
+	SC_CHECK(strstr(report, seed % 2 == 0 ? "marked 6 " : "marked 8 ") != NULL);
+	OK(mount_try(s));
+	SC_CHECK(dfs_stat(s->dfs, NULL, "file", &st) == ENOENT &&
+		 dfs_stat(s->dfs, NULL, "dir", &st) == ENOENT);
+	SC_CHECK(dfs_stat(s->dfs, NULL, "link", &st) == 0 && st.st_nlink == 2);
+	unmount(s);
+	site_close(s);
+}
+
 struct outage {
 	struct dfs_check check; /* the first member */
 	struct site *site;
@@ -374,8 +490,11 @@ rank_down(uint64_t seed)
 int
 main(int argc, char **argv)
 {
-	static const struct sc_scene scenes[] = {
-	    {"loss", loss}, {"rank_down", rank_down}, {NULL, NULL}};
+	static const struct sc_scene scenes[] = {{"loss", loss},
+						 {"former_names", former_names},
+						 {"programs", programs},
+						 {"rank_down", rank_down},
+						 {NULL, NULL}};
 
 	sc_run_scenes(argc, argv, 2, scenes);
 	return 0;

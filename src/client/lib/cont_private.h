@@ -1,0 +1,17 @@
+/* The variants of container calls that libdaos exports for libdfs and the commands. */
+#ifndef CLIENT_LIB_CONT_PRIVATE_H
+#define CLIENT_LIB_CONT_PRIVATE_H
+
+#include <daos_types.h>
+
+#pragma GCC visibility push(default)
+
+/* Allocate one `lo` for the file system, and announce that files get chunks of up to *chunk_bytes.
+ * That becomes the size up to which no further announcement is needed. */
+int dc_cont_alloc_file_ids(daos_handle_t coh, uint64_t *chunk_bytes, uint64_t *ret_lo);
+/* Destroy a temporary or half-made container. The pool does not keep it if the caller owns it. */
+int dc_cont_discard(daos_handle_t poh, const char *name, bool force);
+
+#pragma GCC visibility pop
+
+#endif

@@ -1,0 +1,59 @@
+/* See id_use.h. */
+#include "server/mgmt/state/id_use.h"
+
+#include <sys/param.h>
+
+#include "proto/object/reset_defs.h"
+#include "server/mgmt/apply/apply.h"
+
+Mgmt__IdUse *
+id_use_unpack(struct arena *a, const struct st_cont *cont)
+{
+	ProtobufCAllocator in_arena = {
+	    .alloc = arena_pb_alloc, .free = arena_pb_free, .allocator_data = a};
+
+	return mgmt__id_use__unpack(&in_arena, cont->id_use.len, cont->id_use.data);
+}
+
+static void
+range_add(struct arena *a, Mgmt__IdUse *use, uint64_t first, uint64_t end)
+{
+	const size_t nr = use->n_program_ranges;
+	uint64_t *ranges;
+
+	if (nr > 0 && use->program_ranges[nr - 1] == first) {
+		use->program_ranges[nr - 1] = end;
+	} else if (nr / 2 < PROGRAM_RANGES_MAX) {
+		ranges = must(arena_alloc(a, (nr + 2) * sizeof(*ranges)));
+		for (size_t i = 0; i < nr; i++)
+			ranges[i] = use->program_ranges[i];
+		ranges[nr] = first;
+		ranges[nr + 1] = end;
+		use->program_ranges = ranges;
+		use->n_program_ranges += 2;
+	}
+}
+
+uint64_t
+id_use_note(struct st_cont *cont, const Mgmt__ContAllocOidsReq *req)
+{
+	const uint64_t chunk = req->for_program ? 1 : req->chunk_bytes;
+	struct arena arena = {0};
+	Mgmt__IdUse use = *(Mgmt__IdUse *)must(id_use_unpack(&arena, cont));
+	const bool is_known = chunk != 0 && (cont->oid_next == 1 || use.chunk_max != 0);
+	uint8_t *packed;
+
+	use.chunk_max = is_known ? MAX(use.chunk_max, chunk) : 0;
+	if (req->for_program)
+		range_add(&arena, &use, cont->oid_next, cont->oid_next + req->nr);
+	packed = must(arena_alloc(&arena, mgmt__id_use__get_packed_size(&use) + 1));
+	must0(blob_set(&cont->id_use, packed, mgmt__id_use__pack(&use, packed)));
+	arena_fini(&arena);
+	return use.chunk_max;
+}
+
+void
+id_use_doubt(struct st_cont *cont)
+{
+	id_use_note(cont, &(Mgmt__ContAllocOidsReq)MGMT__CONT_ALLOC_OIDS_REQ__INIT);
+}

@@ -1,0 +1,16 @@
+/* What the object ids of a POSIX container were allocated for. The checker needs that after a loss
+ * (client/dfs/check/README.md). */
+#ifndef SERVER_MGMT_ID_USE_H
+#define SERVER_MGMT_ID_USE_H
+
+#include "server/mgmt/arena.h"
+#include "server/mgmt/state/state.h"
+
+/* Unpack the container's record. NULL: no memory. */
+Mgmt__IdUse *id_use_unpack(struct arena *a, const struct st_cont *cont);
+/* Record a request that is about to get the next ids, and return IdUse.chunk_max. */
+uint64_t id_use_note(struct st_cont *cont, const Mgmt__ContAllocOidsReq *req);
+/* Record that files may have been created of which the state knows nothing. */
+void id_use_doubt(struct st_cont *cont);
+
+#endif
