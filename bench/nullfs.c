@@ -6,6 +6,8 @@
  * of times. Reads give zeros, writes are dropped, unlink succeeds. As in a coherent distributed
  * file system the kernel keeps no attributes and no data: every call reaches the server. One thread
  * serves, which is the best case on a small machine (nobody has to be woken on another core).
+ *
+ * With --cached, the kernel keeps attributes and the names of directories, as under a delegation.
  */
 #define FUSE_USE_VERSION 314
 #include <errno.h>
@@ -47,12 +49,16 @@ fill_attr(fuse_ino_t ino, struct stat *st)
 	st->st_size = file ? (off_t)FILE_BYTES : 0;
 }
 
+static double cache_s;
+
 static void
 fill_entry(fuse_ino_t ino, struct fuse_entry_param *e)
 {
 	memset(e, 0, sizeof(*e));
 	e->ino = ino;
 	fill_attr(ino, &e->attr);
+	e->attr_timeout = cache_s;
+	e->entry_timeout = S_ISDIR(e->attr.st_mode) ? cache_s : 0;
 }
 
 static void
@@ -90,7 +96,7 @@ null_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	struct stat st;
 
 	fill_attr(ino, &st);
-	fuse_reply_attr(req, &st, 0);
+	fuse_reply_attr(req, &st, cache_s);
 }
 
 static void
@@ -187,8 +193,9 @@ main(int argc, char **argv)
 	struct fuse_session *se;
 	int rc = 1;
 
-	if (argc != 2) {
-		fprintf(stderr, "usage: nullfs MOUNTPOINT\n");
+	cache_s = argc == 3 && strcmp(argv[2], "--cached") == 0;
+	if (argc != 2 && cache_s == 0) {
+		fprintf(stderr, "usage: nullfs MOUNTPOINT [--cached]\n");
 		return 2;
 	}
 	se = fuse_session_new(&args, &null_ops, sizeof(null_ops), NULL);

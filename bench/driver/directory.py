@@ -8,7 +8,6 @@ from typing import Any
 from .cluster import CLIENT
 from .delayed import DelayedSite
 from .interception import Client
-from .procs import cpu_of
 from .site import POOL
 from .table import Limit
 
@@ -68,29 +67,10 @@ class Directory:
         with self.ranks("shared", 2, True) as ranks:
             self.add("library, 3,901 B from two nodes", self.site.round_trips(prepare, TRIP_NR), "trips", 2, 3)
 
-    def mdtest_costs(self, library: bool, size: int) -> dict[str, tuple[float, float]]:
-        """The FUSE requests and the node's CPU seconds for a file, by phase."""
-        costs = {}
-        with self.ranks(f"mdtest-{library}-{size}", 2 if size else 1, library) as ranks:
-            pids, nr = self.site.node_pids() + [rank.proc.pid for rank in ranks], FILE_NR * len(ranks)
-            for verb in "create", "stat", "unlink":
-                fuse, cpu = self.site.fuse_requests(), sum(map(cpu_of, pids))
-                tell(ranks, verb, f"{FILE_NR} {size}")
-                costs[verb] = (self.site.fuse_requests() - fuse) / nr, (sum(map(cpu_of, pids)) - cpu) / nr
-        return costs
-
-    def mdtest(self) -> None:
-        for name, size in ("easy", 0), ("hard", 3901):
-            direct = self.mdtest_costs(False, size)
-            for verb, (fuse, cpu) in self.mdtest_costs(True, size).items():
-                self.add(f"library, {name} {verb}, FUSE", fuse, "requests", 0, 4)
-                self.add(f"library, {name} {verb}, CPU", cpu / direct[verb][1], "x libdfs", 1, 2)
-
 
 def run_directory(bench: Any) -> None:
     with DelayedSite.running(bench.args.prefix, "/dev/shm", SERVER_NR, "--scm-size=64MiB", "--nvme-size=32MiB",
                              relay=bench.tool("delay_link")) as site:
-        site.count_fuse(bench.tool("libcount_fuse.so"))
         directory = Directory(bench, site)
-        for rows in directory.wide, directory.two_nodes, directory.mdtest, directory.spread:
+        for rows in directory.wide, directory.two_nodes, directory.spread:
             rows()

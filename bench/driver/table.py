@@ -13,6 +13,7 @@ GROUPS = {
     "mount": "dfuse beside libfuse's passthrough_ll, with the storage in memory unless a row says otherwise",
     "everyday": "tar, git, Python, du, grep and rm on a tree of software, on 4 ranks on the disk",
     "interception": "libpil4dfs beside libdfs and the mount, one operation after the other",
+    "metadata": "mdtest through libdfs, libpil4dfs and the mount; each row has the requests of one call, to the servers and of FUSE",
     "python": "pydaos: a PyTorch dataset beside a plain loader on the mount, checkpoints beside libdfs",
     "mover": "daos filesystem copy beside cp -a through the mount and beside libdfs",
     "backup": "daos filesystem backup beside rsync through the mount and beside a copy",
