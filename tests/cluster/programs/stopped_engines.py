@@ -9,12 +9,26 @@ import time
 from pathlib import Path
 
 
+def await_true(condition):
+    deadline = time.monotonic() + 20
+    while not condition():
+        assert time.monotonic() < deadline
+        time.sleep(0.01)
+
+
+def has_stopped(pid):
+    """The other threads run on until the one that gets the signal has had a processor."""
+    with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+        return all(path.read_text().rpartition(") ")[2][0] == "T" for path in Path(f"/proc/{pid}/task").glob("*/stat"))
+
+
 @contextlib.contextmanager
 def stopped():
     pids = [int(pid) for pid in os.environ["ENGINES"].split()]
     for pid in pids:
         os.kill(pid, signal.SIGSTOP)
     try:
+        await_true(lambda: all(map(has_stopped, pids)))
         yield
     finally:
         for pid in pids:
