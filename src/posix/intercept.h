@@ -1,10 +1,10 @@
 /*
  * The protocol between dfuse and the interception libraries. preload/README.md explains it.
  *
- * The two sides share two System V memory segments, il_state and il_shared. A library sends
- * requests as extended attribute reads, which need no open descriptor on the mount, and as ioctls
- * on open files. Both sides come from one build: a library that finds another IL_VERSION uses the
- * mount.
+ * The two sides share the System V memory segments il_state and il_shared, and for calls by name
+ * that of intercept_names.h. A library sends requests as extended attribute reads, which need no
+ * open descriptor on the mount, and as ioctls on open files. A library that finds another
+ * IL_VERSION uses the mount. Unused fields keep the layout that earlier releases expect.
  */
 #ifndef POSIX_INTERCEPT_H
 #define POSIX_INTERCEPT_H
@@ -20,8 +20,6 @@
 
 #include <daos_types.h>
 
-#include "client/dfs/share/proxy_open.h"
-
 enum {
 	/* It also changes with every feature that clients need, since libraries share the handles.
 	 */
@@ -29,25 +27,18 @@ enum {
 	IL_OBJECT_BYTES = 448, /* room for the result of dfs_obj_local2global() */
 	IL_HANDLE_BYTES = 65536,
 	IL_FILE_NR = 1 << 20,
-	IL_NAME_NR = 1 << 16,
 	IL_BUSY_NR = 1 << 16,
-	IL_HINT_MS = 2000,
-	IL_DIR_NR = 1 << 14,
 	IL_MAILBOX_NR = 1024,
 	IL_CLAIM_S = 10, /* a mailbox that was claimed earlier belongs to a thread that has died */
 };
 
 /* Requests by getxattr() on any path of the mount. */
-#define IL_XATTR         "system.daos."
-#define IL_XATTR_MOUNT   IL_XATTR "mount"   /* struct il_mount */
-#define IL_XATTR_POOL    IL_XATTR "pool"    /* global handles: the pool's, */
-#define IL_XATTR_CONT    IL_XATTR "cont"    /* the container's, */
-#define IL_XATTR_DFS     IL_XATTR "dfs"     /* and that of the DFS mount */
-#define IL_XATTR_CALLER  IL_XATTR "caller"  /* the pid_t by which dfuse knows the thread */
-#define IL_XATTR_OBJECT  IL_XATTR "object"  /* struct il_object of the path */
-#define IL_XATTR_ACL     IL_XATTR "acl"     /* its default ACL; the kernel's copy may be old */
-#define IL_XATTR_CHANGED IL_XATTR "changed" /* + a mailbox number: see struct il_change */
-#define IL_XATTR_CREATES IL_XATTR "creates" /* the same: open its file, before that has a name */
+#define IL_XATTR        "system.daos."
+#define IL_XATTR_MOUNT  IL_XATTR "mount"  /* struct il_mount */
+#define IL_XATTR_POOL   IL_XATTR "pool"   /* global handles: the pool's, */
+#define IL_XATTR_CONT   IL_XATTR "cont"   /* the container's, */
+#define IL_XATTR_DFS    IL_XATTR "dfs"    /* and that of the DFS mount */
+#define IL_XATTR_CALLER IL_XATTR "caller" /* the pid_t by which dfuse knows the thread */
 
 /* Requests by ioctl() on an open file. */
 #define IL_IOC_ADOPT  _IOR(0xA3, 1, struct il_object) /* the library does this handle's I/O */
@@ -62,12 +53,6 @@ enum {
 	IL_ADOPT_UNLESS_DELAYED = 1 << 5, /* EAGAIN if dfuse delays the file's writes */
 };
 
-/* Hints on whether the mount is the faster way to a directory. The deadline lasts IL_HINT_MS. */
-struct il_dir {
-	_Atomic uint32_t last_tid;   /* the thread that has last changed a name */
-	_Atomic uint32_t crowded_ms; /* several threads do so */
-};
-
 /* Why a mount does not let the caller bypass it. */
 enum il_refusal {
 	IL_ALLOWED,
@@ -76,8 +61,6 @@ enum il_refusal {
 	IL_NO_MEMORY,
 };
 
-/* How long a library may use the object of a directory before it asks dfuse again. */
-enum { IL_DIR_MS = 15, IL_VACATED_MS = 25 };
 /* No lease is longer; a library asks for a new one to write when less is left; and one that has not
  * got one to read waits that long. */
 enum { IL_LEASE_MS = 5000, IL_RENEW_MS = 1400, IL_REFUSED_MS = 250 };
@@ -140,44 +123,37 @@ enum {
 	IL_FILE_FITS = 1 << 3, /* the page cache can hold the file */
 };
 
-/*
- * What is known of a name. Anybody overwrites a record without a lock, so it is only a guess.
- */
-struct il_name {
-	uint32_t tag;       /* the part of il_name_hash() that is not the index */
-	uint32_t cached_ms; /* until when, in il_now_ms(), the kernel may answer from its cache */
-	daos_obj_id_t oid;  /* of a regular file, else zero */
-};
-
-/* A name that a library has created, removed or replaced. */
-struct il_change {
-	daos_obj_id_t dir;
-	daos_obj_id_t unlinked;  /* the file that had the name, if it has had others; else zero */
-	daos_obj_id_t orphan;    /* a file that may be left to free; else zero */
-	uint64_t time_ns;        /* dfs_known.changed_ns of the directory, or 0 */
-	bool of_dir;             /* it is the name of a directory */
-	bool vacated;            /* which was removed */
-	char name[NAME_MAX + 1]; /* "": only the directory's times are stale */
-};
-
+/* All but IL_IDLE say that the thread is in an open() of the library. dfuse fills in object. */
 enum il_purpose {
 	IL_IDLE,
-	IL_OPENS,   /* the thread's open() is the library's; dfuse fills in object */
-	IL_CREATES, /* the same for the file that change[0] and object describe */
-	IL_CHANGED, /* change[] holds what IL_XATTR_CHANGED refers to */
-	IL_INSERTS, /* IL_OPENS with O_EXCL, for the name in change[0]; dir.lo is its inode number
-		     */
+	IL_OPENS,
+	IL_INSERTS = 4, /* it has O_CREAT and O_EXCL, so its lookup need not ask the servers */
+	IL_CREATES,     /* it has neither, and its lookup creates the file */
 };
+
+/* The name that IL_INSERTS and IL_CREATES refer to. */
+struct il_creation {
+	uint64_t dir_ino;
+	/* For IL_CREATES. dfuse sets ino if it has created the file, and otherwise err. */
+	uint64_t ino;
+	uint32_t mode, umask;
+	int32_t err; /* EBUSY: the kernel has to create it */
+	uint8_t unused[30];
+	char name[NAME_MAX + 1];
+	uint8_t unused_end[326];
+};
+
+#define IL_CALL_NUMBERED (1U << 31)
 
 /* What one thread tells dfuse beside a system call. Thread tid uses mailbox tid % IL_MAILBOX_NR. */
 struct il_mailbox {
 	_Atomic uint64_t claim; /* il_claim(); 0: free */
 	_Atomic uint32_t purpose;
-	/* With IL_CREATES, dfuse clears this when it gives the kernel that file. */
-	uint32_t change_nr;
-	struct il_change change[2];
+	/* With IL_CALL_NUMBERED: it differs from that of the thread's earlier calls. */
+	_Atomic uint32_t call_nr;
+	struct il_creation creation;
 	struct il_object object;
-	struct dfs_proxy_open proxy; /* IL_CREATES */
+	uint8_t unused[40];
 };
 
 /* What every user may read, and only dfuse writes. */
@@ -197,15 +173,13 @@ struct il_state {
 /* The owner and root have one of these. Each guest has another, of which only files is used. */
 struct il_shared {
 	uint64_t cookie;
-	_Atomic uint32_t dir_version; /* incremented when a directory moves or gets new defaults */
-	/* Until then, only dfuse knows whether a new directory has to wait for its name. */
-	_Atomic uint32_t vacated_ms;
-	struct il_name names[IL_NAME_NR]; /* by il_name_of() */
+	_Atomic uint32_t generation; /* a dfuse that takes the mount over increments it */
+	uint8_t unused[4 + (24 << 16)];
 	/* By il_busy_idx(): how many directories the kernel knows and how many handles are open. */
 	_Atomic uint32_t busy_nr[IL_BUSY_NR];
 	struct il_mailbox mailboxes[IL_MAILBOX_NR];
 	struct il_file files[IL_FILE_NR];
-	struct il_dir dirs[IL_DIR_NR]; /* by il_dir_of() */
+	uint8_t unused_end[8 << 14];
 };
 
 /* Wraps around after 49 days: compare with il_before(). */
@@ -254,29 +228,10 @@ il_name_hash(uint64_t dir_ino, const char *name)
 	return (hash ^ hash >> 32) * 0x9e3779b97f4a7c15ULL;
 }
 
-static inline struct il_name *
-il_name_of(struct il_shared *shared, uint64_t hash)
-{
-	return &shared->names[(hash >> 32) % IL_NAME_NR];
-}
-
-static inline void
-il_name_set(struct il_shared *shared, uint64_t hash, uint32_t cached_ms, daos_obj_id_t oid)
-{
-	*il_name_of(shared, hash) =
-	    (struct il_name){.tag = (uint32_t)hash, .cached_ms = cached_ms, .oid = oid};
-}
-
 static inline uint32_t
 il_busy_idx(uint64_t ino)
 {
 	return (il_name_hash(ino, "") >> 32) % IL_BUSY_NR;
-}
-
-static inline struct il_dir *
-il_dir_of(struct il_shared *shared, uint64_t ino)
-{
-	return &shared->dirs[il_busy_idx(ino) % IL_DIR_NR];
 }
 
 #endif

@@ -260,6 +260,10 @@ test_sim_widen = executable('test_sim_widen', 'scenarios/directory/test_widen.c'
 test('sim_widen', test_sim_widen, env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 120 : 600)
 test('sim_widen_many', test_sim_widen, args: ['race', 'renamed_while_changed'], env: long_run + {'SIM_RUNS': '250'},
   suite: ['sim', 'long'], timeout: 3600)
+test_sim_helpers = executable('test_sim_helpers', 'scenarios/delegation/test_helpers.c',
+  link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
+test('sim_helpers', test_sim_helpers, env: unperturbed, suite: ['sim', 'sanitized'], timeout: sim_plain ? 120 : 600)
+test('sim_helpers_many', test_sim_helpers, env: long_run + {'SIM_RUNS': '300'}, suite: ['sim', 'long'], timeout: 3600)
 test('sim_damaged_directory', executable('test_sim_damaged_directory', 'scenarios/directory/test_damaged.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep]), env: unperturbed, suite: 'sim')
 test_sim_widened = executable('test_sim_widened', 'scenarios/delegation/test_widened.c',

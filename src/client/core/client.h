@@ -211,6 +211,7 @@ struct op {
 	uint64_t session;                 /* of an outermost operation: dc_session_bind() */
 	const struct obj_caller *caller;  /* the same: dc_caller_bind() */
 	const struct dc_urgency *urgency; /* the same: dc_urgency_bind() */
+	struct dc_deputy *deputy;         /* the same: dc_deputy_run() */
 	struct dc_note *notes;            /* the same: dc_noted() */
 	struct dc_receipt *receipt;       /* the same: dc_receipt_bind() */
 	struct tx *tx;                    /* client/tx: what it is part of, or NULL; */

@@ -78,14 +78,6 @@ int dfs_create_as(dfs_t *dfs, dfs_obj_t *parent, const char *name, const struct 
 int dfs_create_prepare(dfs_t *dfs, dfs_obj_t *parent, const char *name, const struct dfs_new *what,
 		       struct dfs_entry *ret_e, dfs_obj_t **obj, struct stat *stbuf);
 int dfs_create_commit(dfs_t *dfs, dfs_obj_t *parent, const char *name, const struct dfs_entry *e);
-/* The same for a caller that knows the directory's default ACL, as dfs_getxattr() gives it. */
-struct dfs_default_acl {
-	size_t len; /* 0: there is none */
-	uint8_t bytes[1024];
-};
-int dfs_create_prepare_acl(dfs_t *dfs, dfs_obj_t *parent, const char *name,
-			   const struct dfs_new *what, const struct dfs_default_acl *acl,
-			   struct dfs_entry *ret_e, dfs_obj_t **obj, struct stat *stbuf);
 int dfs_link(dfs_t *dfs, dfs_obj_t *obj, dfs_obj_t *parent, const char *name);
 
 /* --- names --- */

@@ -50,7 +50,6 @@ int tx_run(dfs_t *dfs, tx_fn_t fn, void *arg);
 struct name_change {
 	uint64_t time_ns; /* from dir_time_next() */
 	uint32_t dir_tag; /* file_tag() of the only directory that gets the time; 0: all do */
-	bool is_dated;    /* dfuse knows the time, so it stays unless the change is put off */
 	bool may_delay;   /* its function only uses entries */
 	bool keeps;       /* others may have its files open, so they get E_OPENED */
 	bool removes;     /* NOTE_REMOVES */

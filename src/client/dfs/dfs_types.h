@@ -131,6 +131,7 @@ struct dfs {
 	struct dfs_obj *root;
 	uint64_t id;                   /* random */
 	struct delegs *delegs;         /* dfs_rights_begin(), else NULL */
+	struct helpers *helpers;       /* dfs_helpers_begin(), else NULL */
 	struct behind *behind;         /* dfs_behind_begin(), else NULL */
 	_Atomic bool delegates;        /* dfs_delegates() has said so */
 	_Atomic uint64_t user_process; /* of dfs_user() */
@@ -213,6 +214,7 @@ struct dfs_open {
 	uint32_t open_nr;      /* open objects and running calls */
 	uint32_t user_nr;      /* the objects among them that keep the file from being freed */
 	uint32_t name_slot;    /* of dfs->open_names, while user_nr is not 0 */
+	uint32_t shared_idx;   /* the same for dfs_shared.open_nr */
 	bool lost;             /* the file was freed although it was open */
 	bool shared;           /* another process does its I/O, so the copy does not protect it */
 	_Atomic bool delaying; /* this mount has set E_DELAYED */

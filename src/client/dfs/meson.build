@@ -13,6 +13,7 @@ dfs_sources = files(
   'delegation/batch.c', 'delegation/change.c', 'delegation/extension.c', 'delegation/hold.c', 'delegation/jobs.c', 'delegation/link.c', 'delegation/log.c',
   'behind/buffer.c', 'behind/file.c', 'behind/grant.c', 'behind/loss.c', 'behind/mount.c', 'behind/recall.c', 'behind/store.c', 'behind/watch.c',
   'delegation/read.c', 'delegation/regain.c', 'delegation/report.c', 'delegation/table.c', 'delegation/time.c', 'share/dir_writes.c', 'delegation/xattrs.c', 'delegation/locks.c', '../../base/htable.c',
+  'helper/call.c', 'helper/follow.c', 'helper/publish.c',
   'delegation/trust.c', 'older_pools/copies.c', 'older_pools/delays.c', 'older_pools/names.c', 'older_pools/users.c',
   'widen/grow.c', 'widen/layout.c', 'widen/record.c', 'widen/route.c', 'widen/widen.c',
   'share/closing.c', 'share/homes.c', 'share/opens.c', 'share/writes.c',

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "client/core/client.h"
+#include "client/lib/for_dfs.h"
 #include "proto/security/capability.h"
 
 void
@@ -34,6 +35,39 @@ dc_urgency_bind(const struct dc_urgency *urgency)
 
 	outermost->urgency = urgency;
 	return was;
+}
+
+struct deputy_job {
+	struct dc_deputy *deputy;
+	int (*fn)(void *arg);
+	void *arg;
+};
+
+static int
+deputy_job_run(void *arg)
+{
+	const struct deputy_job *job = arg;
+	struct op *outermost = co_local();
+	int rc;
+
+	outermost->deputy = job->deputy;
+	rc = job->fn(job->arg);
+	outermost->deputy = NULL;
+	return rc;
+}
+
+int
+dc_deputy_run(struct dc_deputy *deputy, int (*fn)(void *arg), void *arg)
+{
+	return dc_job_launch(NULL, deputy_job_run, &(struct deputy_job){deputy, fn, arg});
+}
+
+struct dc_deputy *
+dc_deputy(void)
+{
+	const struct op *outermost = co_self() != NULL ? co_local() : NULL;
+
+	return outermost != NULL ? outermost->deputy : NULL;
 }
 
 uint32_t

@@ -21,6 +21,17 @@ struct dc_urgency {
 };
 /* Like dc_caller_bind(), for the urgency of that caller's requests. */
 const struct dc_urgency *dc_urgency_bind(const struct dc_urgency *urgency);
+
+/* A job that works for another process of its node. Its requests about directories recall no
+ * delegation of that process's session. */
+struct dc_deputy {
+	uint64_t holder; /* the session, or 0 */
+};
+/* Run fn as such a job. */
+int dc_deputy_run(struct dc_deputy *deputy, int (*fn)(void *arg), void *arg);
+/* Returns that of the running job, or NULL. */
+struct dc_deputy *dc_deputy(void);
+
 /* It grows while calls of this process wait for absent servers, and not while they are put off. */
 uint32_t dc_absence_nr(void);
 

@@ -23,6 +23,7 @@
 #include "base/cleanup.h"
 #include "base/err.h"
 #include "net/rpc/rpc_stuck.h"
+#include "proto/deleg_defs.h"
 #include "proto/opcodes.h"
 #include "base/log.h"
 
@@ -163,7 +164,11 @@ head_fill(const struct attempt *at, struct obj_head *head)
 	head->flags = r->flags;
 	head->seen = r->seen;
 	head->dir = obj_dir_view(r->obj);
-	head->holder = head->dir.widener == 0 ? r->obj->cont->holder : 0;
+	head->holder = r->obj->cont->holder;
+	if (outermost != NULL && outermost->deputy != NULL && !deleg_is_home(head->oid))
+		head->holder = outermost->deputy->holder;
+	if (head->dir.widener != 0)
+		head->holder = 0;
 	obj_note_fill(r, at->rank, at->tag - 1, &head->note);
 	if (r->change) {
 		head->client[0] = at->ident->client[0];

@@ -4,7 +4,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "client/dfs/delegation/host.h"
 #include "client/duns/snapshot.h"
 #include "client/duns/usage.h"
 #include "posix/fuse/dfuse.h"
@@ -42,7 +41,7 @@ bypass_opener(fuse_req_t req)
 	claim = atomic_load(&mailbox->claim);
 	if (claim >> 32 != tid || !il_claim_holds(claim))
 		return NULL;
-	return mailbox->purpose != IL_IDLE && mailbox->purpose != IL_CHANGED ? mailbox : NULL;
+	return mailbox->purpose != IL_IDLE ? mailbox : NULL;
 }
 
 int
@@ -54,22 +53,6 @@ bypass_describe(struct node *n, struct il_object *ret_object)
 	ret_object->len = global.iov_len;
 	ret_object->ino = rc == 0 ? node_ino(n) : 0;
 	return rc;
-}
-
-void
-bypass_name_cached(const struct node *dir, const char *name, const struct node *n, double seconds)
-{
-	struct dfuse *d = dir->vol->d;
-	const uint64_t hash = il_name_hash(node_ino(dir), name);
-	pthread_mutex_t *lock = &d->names[(hash >> 32) % IL_NAME_NR % SHARD_NR].lock;
-	bool is_file = n != NULL && n->obj != NULL && S_ISREG(n->obj->mode);
-
-	if (d->bypass.shared == NULL || dir->vol != d->home)
-		return;
-	pthread_mutex_lock(lock);
-	il_name_set(d->bypass.shared, hash, il_now_ms() + to_ms(seconds),
-		    is_file ? n->obj->oid : (daos_obj_id_t){0});
-	pthread_mutex_unlock(lock);
 }
 
 void
@@ -89,21 +72,7 @@ bypass_unmounted(struct dfuse *d)
 }
 
 void
-bypass_dirs_changed(struct dfuse *d)
-{
-	if (d->bypass.shared != NULL)
-		atomic_fetch_add(&d->bypass.shared->dir_version, 1);
-}
-
-void
-bypass_dir_left(struct dfuse *d)
-{
-	if (d->bypass.shared != NULL)
-		atomic_store(&d->bypass.shared->vacated_ms, il_now_ms() + IL_VACATED_MS);
-}
-
-static void
-reply_value(fuse_req_t req, const void *value, size_t len, size_t size)
+bypass_reply(fuse_req_t req, const void *value, size_t len, size_t size)
 {
 	if (size == 0)
 		fuse_reply_xattr(req, len);
@@ -154,7 +123,7 @@ reply_mount(fuse_req_t req, size_t size)
 	}
 	snprintf(mount.path, sizeof(mount.path), "%s", d->conf.mountpoint);
 	snprintf(mount.snapshots, sizeof(mount.snapshots), "%s", catalog_dir_name(d->home));
-	reply_value(req, &mount, sizeof(mount), size);
+	bypass_reply(req, &mount, sizeof(mount), size);
 }
 
 static void
@@ -173,7 +142,7 @@ reply_handle(fuse_req_t req, const char *name, size_t size)
 	else if (strcmp(name, IL_XATTR_DFS) == 0)
 		rc = dfs_local2global(d->home->dfs, &global);
 	if (rc == 0)
-		reply_value(req, global.iov_buf, global.iov_len, size);
+		bypass_reply(req, global.iov_buf, global.iov_len, size);
 	else
 		fuse_reply_err(req, rc);
 	free(global.iov_buf);
@@ -182,39 +151,19 @@ reply_handle(fuse_req_t req, const char *name, size_t size)
 void
 bypass_getxattr(fuse_req_t req, struct node *n, const char *name, size_t size)
 {
-	struct dfuse *d = fuse_req_userdata(req);
-	const size_t changed_len = strlen(IL_XATTR_CHANGED);
-	struct il_object object = {0};
-
 	if (strcmp(name, IL_XATTR_MOUNT) == 0) {
 		reply_mount(req, size);
 	} else if (strcmp(name, IL_XATTR_CALLER) == 0) {
-		reply_value(req, &fuse_req_ctx(req)->pid, sizeof(pid_t), size);
+		bypass_reply(req, &fuse_req_ctx(req)->pid, sizeof(pid_t), size);
 	} else if (strncmp(name, USAGE_XATTR, strlen(USAGE_XATTR)) == 0) {
 		usage_getxattr(req, n, name, size);
 	} else if (strcmp(name, SNAPSHOT_XATTR) == 0) {
 		daos_epoch_t epoch = n->vol->dfs != NULL ? n->vol->dfs->epoch : 0;
 
-		reply_value(req, &epoch, sizeof(epoch), size);
+		bypass_reply(req, &epoch, sizeof(epoch), size);
 	} else if (!bypass_allowed(req)) {
 		fuse_reply_err(req, EPERM);
-	} else if (strncmp(name, IL_XATTR_CHANGED, changed_len) == 0) {
-		unsigned long idx = strtoul(name + changed_len, NULL, 10);
-
-		bypass_changed(req, &d->bypass.shared->mailboxes[idx % IL_MAILBOX_NR]);
-	} else if (strncmp(name, IL_XATTR_CREATES, strlen(IL_XATTR_CREATES)) == 0) {
-		bypass_creates(req,
-			       strtoul(name + strlen(IL_XATTR_CREATES), NULL, 10) % IL_MAILBOX_NR);
-	} else if (strcmp(name, IL_XATTR_ACL) == 0) {
-		op_getxattr(req, node_id(n), ACL_DEFAULT, size);
-	} else if (strcmp(name, IL_XATTR_OBJECT) != 0) {
+	} else if (!bypass_names_getxattr(req, n, name, size)) {
 		reply_handle(req, name, size);
-	} else if (bypass_describe(n, &object) == 0) {
-		if (S_ISDIR(n->mode) &&
-		    il_before(il_dir_of(d->bypass.shared, object.ino)->crowded_ms, IL_HINT_MS))
-			dfs_dir_give_way(n->obj);
-		reply_value(req, &object, sizeof(object), size);
-	} else {
-		fuse_reply_err(req, ENODATA);
 	}
 }

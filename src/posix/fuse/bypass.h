@@ -7,7 +7,7 @@
 #ifndef POSIX_FUSE_BYPASS_H
 #define POSIX_FUSE_BYPASS_H
 
-#include "posix/intercept.h"
+#include "posix/intercept_names.h"
 
 struct dfuse;
 struct handle;
@@ -24,7 +24,11 @@ struct bypass {
 	uint32_t file_nr;             /* records of shared->files that were ever used */
 	uint32_t *free_files;         /* those among them that are free */
 	uint32_t free_nr;
-	struct creating *_Atomic creating[IL_MAILBOX_NR]; /* opened for that mailbox, or NULL */
+	struct il_names *names; /* NULL: the mount serves all calls by name */
+	int names_shm_id;
+	_Atomic uint64_t described_ns; /* when a library last asked for a directory */
+	struct dfs_gone_name *gone;    /* for the next bypass_names_tend() */
+	struct early_open *_Atomic early_opens[IL_MAILBOX_NR]; /* by mailbox; may be NULL */
 };
 
 /* Of an open node; under its lock. */
@@ -35,7 +39,6 @@ struct bypass_file {
 	uint32_t kernel_nr, kernel_writer_nr;
 	uint32_t page_io_nr; /* reads and writes that the kernel has sent */
 	bool written;        /* libraries write directly, so the kernel may keep no attributes */
-	bool tentative;      /* made by bypass_create() */
 };
 
 /* --- bypass_memory.c: the shared memory --- */
@@ -43,6 +46,8 @@ struct bypass_file {
 /* Call both in the thread that lives as long as the mount. */
 void bypass_init(struct dfuse *d);
 void bypass_fini(struct dfuse *d);
+/* Create the memory for calls by name. Call before the mount has an open file. */
+void bypass_names_init(struct dfuse *d);
 /* A successor has resumed all open files, so the libraries may go on. */
 void bypass_resumed(struct dfuse *d);
 int bypass_segment_id(const struct dfuse *d, const struct il_shared *segment);
@@ -56,18 +61,14 @@ struct il_shared *bypass_segment(fuse_req_t req, int *ret_id);
 bool bypass_allowed(fuse_req_t req);
 /* Answer a getxattr request whose name begins with IL_XATTR. */
 void bypass_getxattr(fuse_req_t req, struct node *n, const char *name, size_t size);
+/* Answer such a request with a value. size: the room that it has. */
+void bypass_reply(fuse_req_t req, const void *value, size_t len, size_t size);
 /* The mailbox of the requesting thread if a library is opening a file in it, or NULL. */
 struct il_mailbox *bypass_opener(fuse_req_t req);
 /* It fails for a node of another container than the mount's own. */
 int bypass_describe(struct node *n, struct il_object *ret_object);
-/* The kernel may keep for this long that name leads to n, or with n NULL to nothing. */
-void bypass_name_cached(const struct node *dir, const char *name, const struct node *n,
-			double seconds);
 /* Count a directory node or an open handle: delta is 1 or -1. */
 void bypass_busy(const struct node *n, int delta);
-void bypass_dirs_changed(struct dfuse *d);
-/* A directory has lost its name. */
-void bypass_dir_left(struct dfuse *d);
 void bypass_unmounted(struct dfuse *d);
 
 /* --- usage.c: client/duns/usage.h --- */
@@ -76,16 +77,34 @@ void usage_getxattr(fuse_req_t req, struct node *n, const char *name, size_t siz
 
 /* --- bypass_names.c: names that libraries change --- */
 
-/* Answer IL_XATTR_CREATES. */
-void bypass_creates(fuse_req_t req, uint32_t mailbox_idx);
-/* Close the files whose creation has failed, or all. Returns whether some are left. */
-bool bypass_creations_end(struct dfuse *d, bool all);
-/* Answer a lookup or a create if the requesting thread's library is creating that name. */
+/* Answer a request of intercept_names.h. False: it is another one. */
+bool bypass_names_getxattr(fuse_req_t req, struct node *dir, const char *name, size_t size);
+/* Tell the libraries that the kernel keeps a name, or with "" the attributes of dir. Returns the
+ * seconds, or 0 if a library may have changed that since asked_ns. */
+double bypass_keep(const struct node *dir, const char *name, double seconds, uint64_t asked_ns);
+/* The same before a rename, with which the kernel moves a name that it keeps. It may wait. */
+void bypass_keep_moved(const struct node *dir, const char *name);
+/* Make the kernel drop the attributes of a directory, if it may have any. */
+void bypass_uncache(struct node *dir);
+/* Clean up after the libraries. Returns whether that has to be repeated. */
+bool bypass_names_tend(struct dfuse *d);
+
+/* --- bypass_open.c: the requests of a library's open() --- */
+
+/* Answer a lookup if the requesting thread is creating that name. */
 bool bypass_lookup(fuse_req_t req, struct node *dir, const char *name);
-bool bypass_create(fuse_req_t req, struct node *dir, const char *name, struct fuse_file_info *fi);
-/* Might a library's request to create this name be on its way to the servers? */
-bool bypass_name_pending(struct node *dir, const char *name);
-void bypass_changed(fuse_req_t req, const struct il_mailbox *mailbox);
+/* Should this lookup open its file, for the open request that follows? */
+bool bypass_opens_early(fuse_req_t req, struct node *dir);
+/* Answer such a lookup. It takes obj, and the kernel gets the reference to n. */
+void bypass_reply_opened(fuse_req_t req, struct node *dir, const char *name, struct node *n,
+			 dfs_obj_t *obj);
+/* Has the lookup of this system call read all there is to know of n? */
+bool bypass_is_fresh(fuse_req_t req, const struct node *n);
+/* For an open request: take the object of its lookup, or NULL. *ret_asked_ns is 0 unless
+ * bypass_is_fresh(). Returns an errno value. */
+int bypass_open_take(fuse_req_t req, struct node *n, dfs_obj_t **ret_obj, uint64_t *ret_asked_ns);
+/* Close the files whose open request has not come, or all. Returns whether some are left. */
+bool bypass_early_opens_end(struct dfuse *d, bool all);
 
 /* --- bypass_files.c: open files --- */
 

@@ -276,18 +276,12 @@ bypass_writes_note(struct node *n)
 double
 bypass_attr_timeout_locked(const struct node *n, uint64_t asked_ns)
 {
-	enum { CREATE_NS = 10000000 }; /* about as long as a library's create may still take */
-	double timeout = n->vol->cache.attr;
-
 	/* The kernel then asks before each read, which a handle that has lost its lock refuses. */
 	if (n->opened != NULL && n->opened->lost_nr > 0)
 		return 0;
-	if (!S_ISDIR(n->mode))
-		return (n->opened != NULL && n->opened->bypass.written) || asked_ns <= n->direct_ns
-			   ? 0
-			   : timeout;
-	return asked_ns <= n->direct_ns + CREATE_NS && timeout > CREATE_NS / 1e9 ? CREATE_NS / 1e9
-										 : timeout;
+	if ((n->opened != NULL && n->opened->bypass.written) || asked_ns <= n->direct_ns)
+		return 0;
+	return n->vol->cache.attr;
 }
 
 /* --- ioctls --- */

@@ -6,10 +6,12 @@
  * opened.
  */
 #include <stdlib.h>
+#include <sys/param.h>
 #include <sys/random.h>
 #include <sys/shm.h>
 #include <unistd.h>
 
+#include "client/dfs/helper/helper.h"
 #include "posix/fuse/takeover/takeover.h"
 
 enum { GUEST_MAX = 1024 };
@@ -93,7 +95,7 @@ segments_inherit(struct bypass *b)
 	if (pthread_mutex_lock(&b->state->alive) == EOWNERDEAD)
 		pthread_mutex_consistent(&b->state->alive);
 	b->state->unstored_nr = 0;
-	b->shared->dir_version++;
+	b->shared->generation++;
 	for (uint32_t i = 0; i < IL_BUSY_NR; i++)
 		b->shared->busy_nr[i] = 0;
 	guests_inherit(b);
@@ -165,6 +167,31 @@ bypass_init(struct dfuse *d)
 	state_get()->il_version = b->shared != NULL ? IL_VERSION : 0;
 }
 
+/* libdfs uses the segment until the process ends. */
+void
+bypass_names_init(struct dfuse *d)
+{
+	const struct dfuse_cache *c = &d->home->cache;
+	const double kept_s = MAX(MAX(c->attr, c->negative), MAX(c->dentry, c->dentry_dir));
+	struct bypass *b = &d->bypass;
+	struct il_names *names;
+
+	if (b->shared == NULL || d->home->dfs == NULL)
+		return;
+	names = segment_create(sizeof(*names), d->uid, 0600,
+			       b->state->cookie + b->shared->generation, &b->names_shm_id);
+	if (names == NULL)
+		return;
+	names->generation = b->shared->generation;
+	if (d->resuming)
+		names->inherited_ms =
+		    il_clock_ms() + (uint64_t)(1000 * (1 + (c->coherent ? 1 : kept_s)));
+	if (dfs_helpers_begin(d->home->dfs, &names->dfs) == 0)
+		b->names = names;
+	else
+		shmdt(names);
+}
+
 void
 bypass_fini(struct dfuse *d)
 {
@@ -180,6 +207,10 @@ bypass_fini(struct dfuse *d)
 	if (b->state != NULL) {
 		pthread_mutex_unlock(&b->state->alive);
 		shmdt(b->state);
+	}
+	for (struct dfs_gone_name *next; b->gone != NULL; b->gone = next) {
+		next = b->gone->next;
+		free(b->gone);
 	}
 	free(b->free_files);
 	*b = (struct bypass){0};

@@ -1,313 +1,323 @@
-/* Names that an interception library has changed on the servers, and that the kernel must learn. */
+/*
+ * The names that libraries read and change without the kernel. libdfs keeps its own cache right
+ * (client/dfs/helper), and this file the kernel's.
+ *
+ * dfuse marks what it lets the kernel keep, and then looks for changes. A library announces its
+ * change, and then looks for marks. One of the two therefore sees the other.
+ */
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
-#include "posix/fuse/dfuse.h"
+#include "client/dfs/helper/helper.h"
+#include "client/lib/directory.h"
+#include "posix/fuse/kernel_cache.h"
 
-/*
- * A library has created a file on the servers, and the kernel creates it here, from the mailbox.
- * The kernel may not cache the name, since another node may have changed it meanwhile.
- */
-static struct il_mailbox *
-creator(fuse_req_t req, const struct node *dir, const char *name)
-{
-	struct il_mailbox *mailbox = bypass_opener(req);
-
-	if (mailbox == NULL || mailbox->purpose != IL_CREATES ||
-	    il_ino(mailbox->change[0].dir) != node_ino(dir) ||
-	    strncmp(mailbox->change[0].name, name, NAME_MAX + 1) != 0)
-		return NULL;
-	return mailbox;
-}
-
-/* The create that follows fails if the name exists, so the lookup need not ask the servers. */
-static bool
-insert_follows(fuse_req_t req, struct node *dir, const char *name)
-{
-	const struct il_mailbox *mailbox = bypass_opener(req);
-
-	return mailbox != NULL && mailbox->purpose == IL_INSERTS &&
-	       mailbox->change[0].dir.lo == node_ino(dir) &&
-	       strncmp(mailbox->change[0].name, name, NAME_MAX + 1) == 0 && dir->shared &&
-	       !dfs_name_trust(dir->obj, NULL, dir->obj->oid, &(struct dfs_trust){0});
-}
-
-/* If this mount knows the name as that of an earlier file, the library must open it anew.
- * EINTR is an error that leaves the kernel's entry in place, for those who have the file open. */
-bool
-bypass_lookup(fuse_req_t req, struct node *dir, const char *name)
-{
-	bool inserts = insert_follows(req, dir, name);
-	struct node *known;
-
-	if (!inserts && creator(req, dir, name) == NULL)
-		return false;
-	known = node_by_name(dir, name);
-	if (known != NULL)
-		node_forget(known, 1);
-	if (inserts && known != NULL)
-		return false;
-	fuse_reply_err(req, known != NULL ? EINTR : ENOENT);
-	return true;
-}
-
-static int
-object_import(dfs_t *dfs, struct il_object object, dfs_obj_t **ret_obj)
-{
-	d_iov_t global;
-
-	d_iov_set(&global, object.global, sizeof(object.global));
-	return dfs_obj_global2local(dfs, O_RDWR | O_PATH, global, ret_obj);
-}
-
-/* A file that a library is creating. */
-struct creating {
-	dfs_obj_t *obj;
-	struct dfs_proxy_open proxy;
+enum {
+	LATE_MS = APPLY_MS + TICKS_MS, /* the kernel may keep an answer that much longer */
+	YEAR_S = 365 * 86400,
 };
 
-/* c may be NULL. The mailbox may have passed to another thread. */
-static void
-creating_end(struct creating *c, const struct il_mailbox *mailbox)
+static struct il_names *
+names_of(const struct node *dir)
 {
-	struct dfs_proxy_open told = mailbox->proxy;
+	const struct dfuse *d = dir->vol->d;
 
-	if (c == NULL)
-		return;
-	dfs_proxy_open_end(c->obj, told.grant == c->proxy.grant ? &told : &c->proxy);
-	dfs_release(c->obj);
-	free(c);
+	return dir->vol == d->home && dir->obj != NULL ? d->bypass.names : NULL;
 }
 
+/* --- what the kernel keeps --- */
+
+/* With distinct, the word changes in any case, so that bypass_uncache() notices. */
 static void
-creating_set(struct dfuse *d, size_t mailbox_idx, struct creating *c)
+mark(struct il_names *names, struct shared_key key, double seconds, bool distinct)
 {
-	dfuse_lock(d);
-	c = atomic_exchange(&d->bypass.creating[mailbox_idx], c);
-	dfuse_unlock(d);
-	creating_end(c, &d->bypass.shared->mailboxes[mailbox_idx]);
+	const uint64_t now_ms = il_clock_ms();
+	const uint64_t until_ms = now_ms + (uint64_t)(1000 * MIN(seconds, YEAR_S)) + LATE_MS;
+	_Atomic uint64_t *word = &names->kept[key.index % IL_KEPT_NR];
+	uint64_t old = *word, value;
+
+	do {
+		const uint64_t old_ms = old >> IL_TAG_BITS;
+		const bool alone = old_ms <= now_ms || il_kept_tag(old) == il_tag(key);
+
+		value = MAX(until_ms, old_ms + (distinct && alone)) << IL_TAG_BITS |
+			(alone ? il_tag(key) : 0);
+	} while (!atomic_compare_exchange_weak(word, &old, value));
+}
+
+double
+bypass_keep(const struct node *dir, const char *name, double seconds, uint64_t asked_ns)
+{
+	struct il_names *names = names_of(dir);
+	struct shared_key key;
+
+	if (names == NULL || seconds == 0)
+		return seconds;
+	key = shared_key_of(dir->obj->oid, name);
+	if (dfs_helpers_changed(dir->vol->dfs, key, asked_ns))
+		return 0;
+	mark(names, key, seconds, name[0] == '\0');
+	return dfs_helpers_changed(dir->vol->dfs, key, asked_ns) ? 0 : seconds;
 }
 
 void
-bypass_creates(fuse_req_t req, uint32_t mailbox_idx)
+bypass_keep_moved(const struct node *dir, const char *name)
 {
-	struct dfuse *d = dfuse_of(req);
-	struct il_mailbox *mailbox = &d->bypass.shared->mailboxes[mailbox_idx];
-	struct creating *c = malloc(sizeof(*c));
-	struct dfs_proxy_open proxy;
-	dfs_obj_t *named;
-	int rc = c != NULL && mailbox->purpose == IL_CREATES && il_claim_holds(mailbox->claim)
-		     ? object_import(d->home->dfs, mailbox->object, &named)
-		     : EINVAL;
+	const struct dfuse_cache *c = &dir->vol->cache;
+	const double seconds = c->coherent ? NAME_MS / 1e3 : MAX(c->dentry, c->dentry_dir);
+	struct il_names *names = names_of(dir);
+	struct shared_key key;
 
-	if (rc == 0) {
-		rc =
-		    S_ISREG(named->mode) ? dfs_proxy_open_begin(named, &c->proxy, &c->obj) : EINVAL;
-		dfs_release(named);
-	}
-	if (rc != 0) {
-		free(c);
-		reply_rc(req, rc);
+	if (names == NULL || seconds == 0)
 		return;
-	}
-	proxy = c->proxy;
-	creating_set(d, mailbox_idx, c);
-	mailbox->proxy = proxy;
-	tend_soon(d, false);
-	fuse_reply_buf(req, NULL, 0);
+	key = shared_key_of(dir->obj->oid, name);
+	mark(names, key, seconds, false);
+	if (dfs_helpers_changed(dir->vol->dfs, key, UINT64_MAX))
+		job_wait(&key, (NAME_MS + LATE_MS) * MS_NS);
 }
 
-bool
-bypass_creations_end(struct dfuse *d, bool all)
+/* The kernel ignores the answers to the requests that it has sent before the notification. */
+void
+bypass_uncache(struct node *dir)
 {
-	bool left = false;
+	const struct shared_key key = shared_key_of(dir->obj->oid, "");
+	struct il_names *names = names_of(dir);
+	_Atomic uint64_t *word = &names->kept[key.index % IL_KEPT_NR];
+	uint64_t old = *word;
 
-	for (uint32_t i = 0; i < IL_MAILBOX_NR; i++) {
-		struct creating *c = NULL;
-
-		if (d->bypass.creating[i] == NULL)
-			continue;
-		dfuse_lock(d);
-		if (all || !il_claim_holds(d->bypass.shared->mailboxes[i].claim))
-			c = atomic_exchange(&d->bypass.creating[i], NULL);
-		dfuse_unlock(d);
-		left |= c == NULL;
-		creating_end(c, &d->bypass.shared->mailboxes[i]);
-	}
-	return left;
+	if (!il_kernel_keeps(names, key))
+		return;
+	node_attrs_drop(dir);
+	if (il_kept_tag(old) == il_tag(key))
+		atomic_compare_exchange_strong(word, &old, 0);
 }
 
-static int
-tentative_node(struct node *dir, struct il_object object, struct node **ret_node,
-	       dfs_obj_t **ret_obj)
-{
-	dfs_obj_t *obj;
-	int rc = object_import(dir->vol->dfs, object, &obj);
-
-	if (rc == 0)
-		rc = node_get(dir->vol, obj, ret_node);
-	if (rc != 0)
-		return rc;
-	rc = dfs_reopen((*ret_node)->obj, DFS_REOPEN_NEW, ret_obj);
-	if (rc == 0 && (rc = node_open(*ret_node)) != 0)
-		dfs_release(*ret_obj);
-	if (rc != 0) {
-		node_forget(*ret_node, 1);
-		return rc;
-	}
-	node_changed(dir);
-	node_lock(*ret_node);
-	(*ret_node)->opened->bypass.tentative = true;
-	node_unlock(*ret_node);
-	node_lock(dir);
-	dir->direct_ns = dfuse_now_ns();
-	dir->echo = true;
-	node_unlock(dir);
-	return 0;
-}
-
-bool
-bypass_create(fuse_req_t req, struct node *dir, const char *name, struct fuse_file_info *fi)
-{
-	struct il_mailbox *mailbox = creator(req, dir, name);
-	struct dfs_known known;
-	dfs_obj_t *obj;
-	struct node *n;
-	int rc;
-
-	if (mailbox == NULL)
-		return false;
-	rc = tentative_node(dir, mailbox->object, &n, &obj);
-	creating_set(dir->vol->d, mailbox - dir->vol->d->bypass.shared->mailboxes, NULL);
-	if (rc != 0) {
-		fuse_reply_err(req, rc);
-		return true;
-	}
-	mailbox->change_nr = 0;
-	dfs_obj_known(obj, &known);
-	dfs_dir_changed(dir->obj, ns_of_time(known.e.ctime));
-	tend_dir(dir);
-	reply_created(req, dir, name, n, obj, fi, false, false);
-	node_close(n);
-	return true;
-}
-
-bool
-bypass_name_pending(struct node *dir, const char *name)
+/* Returns whether the kernel knows the name. Dropping that of a directory or of an open file would
+ * also break its path. */
+static bool
+name_is_known(const struct node *dir, const char *name, bool *ret_in_use)
 {
 	struct node *n = node_by_name(dir, name);
-	bool pending;
 
+	*ret_in_use = false;
 	if (n == NULL)
 		return false;
 	node_lock(n);
-	pending = n->opened != NULL && n->opened->bypass.tentative;
+	*ret_in_use = !S_ISREG(n->mode) || n->opened != NULL;
 	node_unlock(n);
 	node_forget(n, 1);
-	return pending;
+	return true;
 }
 
-struct changes {
+/* --- requests --- */
+
+struct dropping {
 	struct notice notice;
-	uint32_t nr;
-	struct il_change changes[2];
+	struct node *dir; /* the request keeps it */
+	char name[NAME_MAX + 1];
 };
 
-/* The kernel may know the file by another name. */
+/* The notification waits for the lookups in the directory. */
 static void
-link_count_drop(struct dfuse *d, daos_obj_id_t oid)
+dropping_send(struct dfuse *d, struct notice *notice)
 {
-	struct node *n = daos_obj_id_is_nil(oid) ? NULL : node_by_oid(d->home, oid);
+	const struct dropping *drop = (struct dropping *)notice;
+	const uint64_t ino = node_ino(drop->dir);
+	bool in_use;
+	int rc = -EBUSY;
 
-	if (n == NULL)
-		return;
-	node_changed(n);
-	node_attrs_drop(n);
-	node_forget(n, 1);
+	if (!name_is_known(drop->dir, drop->name, &in_use) || !in_use)
+		rc = fuse_lowlevel_notify_inval_entry(d->session, node_id(drop->dir), drop->name,
+						      strlen(drop->name));
+	if (rc == 0 || rc == -ENOENT)
+		fuse_reply_buf(notice->req, (const char *)&ino, sizeof(ino));
+	else
+		fuse_reply_err(notice->req, EBUSY);
+}
+
+static bool
+drop_begin(fuse_req_t req, struct node *dir, const char *name, size_t size)
+{
+	struct dropping *drop = size == sizeof(uint64_t) ? malloc(sizeof(*drop)) : NULL;
+
+	if (drop == NULL)
+		return false;
+	*drop = (struct dropping){.notice = {.send = dropping_send, .req = req}, .dir = dir};
+	snprintf(drop->name, sizeof(drop->name), "%s", name);
+	bypass_uncache(dir);
+	request_insist();
+	notify(dfuse_of(req), &drop->notice);
+	return true;
 }
 
 static void
-change_apply(struct dfuse *d, const struct il_change *c)
+steps_fill(const struct node *n, struct il_directory *reply)
 {
-	struct node *dir = node_by_oid(d->home, c->dir), *n;
+	dfs_obj_t *dir = n->obj;
 
-	if (dir == NULL)
+	while (dir != NULL) {
+		struct il_step *step = &reply->steps[reply->step_nr];
+		char name[DFS_MAX_NAME + 1] = "";
+		dfs_obj_t *parent = NULL;
+		struct stat st;
+		bool proven;
+
+		if (!same_oid(dir->oid, dir->dfs->root_oid))
+			dfs_obj_parent(dir, &parent, name);
+		proven = dfs_obj_check(dir) == 0 && dfs_dir_prove(dir, parent, name, &step->proof);
+		dfs_stat_known(dir, &st);
+		step->oid = dir->oid;
+		step->mode = st.st_mode;
+		step->uid = st.st_uid;
+		reply->step_nr += proven;
+		if (dir != n->obj)
+			dfs_release(dir);
+		dir = proven && reply->step_nr < IL_DEPTH_MAX ? parent : NULL;
+		if (parent != dir)
+			dfs_release(parent);
+	}
+}
+
+/* The proofs come first, so that they are not newer than the attributes. */
+static void
+reply_directory(fuse_req_t req, struct node *n, size_t size)
+{
+	struct dfuse *d = n->vol->d;
+	const dfs_t *dfs = n->vol->dfs;
+	struct il_directory reply = {.cookie = d->bypass.names->cookie, .oid = n->obj->oid};
+	struct stat st;
+
+	steps_fill(n, &reply);
+	if (bypass_describe(n, &reply.object) != 0) {
+		fuse_reply_err(req, ENODATA);
 		return;
-	n = c->name[0] != '\0' ? node_by_name(dir, c->name) : NULL;
-	node_changed(dir);
-	/* This waits for lookups in the directory, which may have seen the old entry. With an entry
-	 * the kernel drops the directory's times, too. */
-	if (c->name[0] == '\0' || fuse_lowlevel_notify_inval_entry(d->session, node_id(dir),
-								   c->name, strlen(c->name)) != 0)
-		fuse_lowlevel_notify_inval_inode(d->session, node_id(dir), -1, 0);
-	if (n != NULL) {
-		node_named(n, NULL, NULL);
+	}
+	dfs_stat_known(n->obj, &st);
+	reply.mode = st.st_mode;
+	reply.uid = st.st_uid;
+	reply.gid = st.st_gid;
+	dfs_dir_time_cover(n->obj);
+	reply.shared = !dfs_name_trust(n->obj, NULL, reply.oid, &(struct dfs_trust){0});
+	reply.may_change = dfs->delegates && dfs->amode != O_RDONLY && !d->conf.read_only;
+	reply.stores_time = dc_dirs_enabled(dfs->coh) && dfs_dir_time_is_noted(n->obj);
+	d->bypass.described_ns = dfuse_now_ns();
+	tend_soon(d, false);
+	bypass_reply(req, &reply, sizeof(reply), size);
+}
+
+/* The library's process may end at any moment, so dfuse stamps the directory and frees the file.
+ * The kernel may know the file by another name. */
+static void
+change_finish(struct volume *vol, const char *text)
+{
+	daos_obj_id_t dir_oid, oid;
+	uint64_t time_ns;
+	struct node *n;
+
+	for (uint64_t **word =
+		 (uint64_t *[]){&dir_oid.lo, &dir_oid.hi, &time_ns, &oid.lo, &oid.hi, NULL};
+	     *word != NULL; word++)
+		**word = strtoull(text, (char **)&text, 16);
+	if ((n = node_by_oid(vol, dir_oid)) != NULL) {
+		dfs_dir_changed(n->obj, time_ns);
+		tend_dir(n);
+		node_forget(n, 1);
+	}
+	if (daos_obj_id_is_nil(oid))
+		return;
+	dfs_orphan_adopt(vol->dfs, oid);
+	tend_soon(vol->d, true);
+	if ((n = node_by_oid(vol, oid)) != NULL) {
 		node_changed(n);
 		node_attrs_drop(n);
 		node_forget(n, 1);
 	}
-	node_forget(dir, 1);
+}
+
+bool
+bypass_names_getxattr(fuse_req_t req, struct node *dir, const char *name, size_t size)
+{
+	struct dfuse *d = dfuse_of(req);
+
+	if (d->bypass.names != NULL && strcmp(name, IL_XATTR_NAMES) == 0) {
+		struct il_names_info info = {IL_NAMES_VERSION, d->bypass.names_shm_id,
+					     il_clock_ms()};
+
+		dfs_helpers_admit(d->home->dfs);
+		bypass_reply(req, &info, sizeof(info), size);
+		return true;
+	}
+	if (names_of(dir) == NULL || !S_ISDIR(dir->obj->mode))
+		return false;
+	if (strcmp(name, IL_XATTR_DIRECTORY) == 0) {
+		reply_directory(req, dir, size);
+		return true;
+	}
+	if (strncmp(name, IL_XATTR_DROP, strlen(IL_XATTR_DROP)) == 0)
+		return drop_begin(req, dir, name + strlen(IL_XATTR_DROP), size);
+	if (strcmp(name, IL_XATTR_UNCACHE) == 0)
+		bypass_uncache(dir);
+	else if (strcmp(name, IL_XATTR_CLOSINGS) == 0)
+		closings_send(d);
+	else if (strncmp(name, IL_XATTR_FINISH, strlen(IL_XATTR_FINISH)) == 0)
+		change_finish(dir->vol, name + strlen(IL_XATTR_FINISH));
+	else
+		return false;
+	bypass_reply(req, NULL, 0, size);
+	return true;
+}
+
+/* --- names that have gone --- */
+
+struct pruning {
+	struct notice notice;
+	struct dfs_gone_name *first;
+};
+
+/* The kernel would ask again before it used the name. Dropping it only frees memory, so a name that
+ * has come into use again stays. */
+static void
+name_prune(struct dfuse *d, const struct dfs_gone_name *g)
+{
+	struct node *dir = node_by_oid(d->home, g->dir);
+	bool in_use;
+
+	if (dir != NULL && name_is_known(dir, g->name, &in_use) && !in_use &&
+	    !il_kernel_keeps(d->bypass.names, shared_key_of(g->dir, g->name)))
+		fuse_lowlevel_notify_inval_entry(d->session, node_id(dir), g->name,
+						 strlen(g->name));
+	if (dir != NULL)
+		node_forget(dir, 1);
 }
 
 static void
-changes_send(struct dfuse *d, struct notice *notice)
+pruning_send(struct dfuse *d, struct notice *notice)
 {
-	struct changes *c = (struct changes *)notice;
-
-	for (uint32_t i = 0; i < c->nr; i++) {
-		change_apply(d, &c->changes[i]);
-		link_count_drop(d, c->changes[i].unlinked);
+	for (struct dfs_gone_name *g = ((struct pruning *)notice)->first, *next; g != NULL;
+	     g = next) {
+		next = g->next;
+		name_prune(d, g);
+		free(g);
 	}
-	fuse_reply_buf(notice->req, NULL, 0);
 }
 
-/* The library's process may end at any moment, so dfuse stamps the directory and frees the file.
- */
-static void
-change_finish(struct dfuse *d, const struct il_change *c)
+/* A program often creates a name again at once, so the names wait for the next round. */
+bool
+bypass_names_tend(struct dfuse *d)
 {
-	struct node *dir = node_by_oid(d->home, c->dir);
+	struct bypass *b = &d->bypass;
+	struct pruning *p;
 
-	if (!daos_obj_id_is_nil(c->orphan)) {
-		dfs_orphan_adopt(d->home->dfs, c->orphan);
-		tend_soon(d, true);
+	if (b->names == NULL)
+		return false;
+	if (b->gone != NULL) {
+		p = malloc(sizeof(*p));
+		if (p == NULL)
+			return true;
+		*p = (struct pruning){.notice.send = pruning_send, .first = b->gone};
+		notify(d, &p->notice);
 	}
-	if (dir == NULL)
-		return;
-	if (c->vacated) {
-		dfs_name_vacated(dir->obj, c->name);
-		bypass_dir_left(d);
-	}
-	dfs_dir_changed(dir->obj, c->time_ns);
-	tend_dir(dir);
-	node_lock(dir);
-	dir->echo = !c->of_dir;
-	if (c->of_dir && dir->nlink > 1)
-		dir->nlink = 0; /* the subdirectories have to be counted again */
-	node_unlock(dir);
-	node_forget(dir, 1);
-}
-
-void
-bypass_changed(fuse_req_t req, const struct il_mailbox *mailbox)
-{
-	struct changes *c;
-
-	if (mailbox->purpose != IL_CHANGED) {
-		fuse_reply_err(req, EINVAL);
-		return;
-	}
-	c = malloc(sizeof(*c));
-	if (c == NULL) {
-		fuse_reply_err(req, ENOMEM);
-		return;
-	}
-	c->notice = (struct notice){.send = changes_send, .req = req};
-	c->nr = mailbox->change_nr < 2 ? mailbox->change_nr : 2;
-	memcpy(c->changes, mailbox->change, sizeof(c->changes));
-	c->changes[0].name[NAME_MAX] = c->changes[1].name[NAME_MAX] = '\0';
-	for (uint32_t i = 0; i < c->nr; i++)
-		change_finish(dfuse_of(req), &c->changes[i]);
-	request_insist();
-	notify(dfuse_of(req), &c->notice);
+	return dfs_helpers_tend(d->home->dfs, &b->gone) || b->gone != NULL ||
+	       dfuse_now_ns() < b->described_ns + 2 * MS_NS * IL_DIRECTORY_MS;
 }

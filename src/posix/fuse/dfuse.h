@@ -222,7 +222,7 @@ struct node {
 	    changed_ns; /* of the last change through this mount, or when caches were dropped */
 	uint64_t
 	    own_ns; /* of the last change that a holder of locks may take for its own; 0: none */
-	uint64_t direct_ns; /* when a library last stopped writing it, or created a file in it */
+	uint64_t direct_ns; /* when a library last stopped writing it */
 	union {
 		struct { /* files: the data that the kernel's pages are of, and since when */
 			uint64_t version, data_ns;
@@ -234,7 +234,6 @@ struct node {
 		struct { /* directories: st_nlink, and the time stamp it goes with; 0: not known */
 			uint64_t counted_ns;
 			uint32_t nlink, counted_s;
-			uint64_t defaults; /* a digest of what its new files inherit */
 			_Atomic uint64_t
 			    stamped_ns; /* when a request last waited for its time to be stored */
 			uint64_t
@@ -736,9 +735,11 @@ void op_statfs(fuse_req_t req, fuse_ino_t ino);
 /* Describe n as name in dir to the kernel, which gets the caller's reference. */
 void entry_fill(struct node *dir, const char *name, struct node *n, uint64_t asked_ns,
 		struct fuse_entry_param *e);
-/* Answer a create. The kernel gets the reference to n, and the new handle gets obj. */
-void reply_created(fuse_req_t req, struct node *dir, const char *name, struct node *n,
-		   dfs_obj_t *obj, struct fuse_file_info *fi, bool delayed, bool cache_name);
+/* Get the node of an object that the caller keeps. */
+int node_of_obj(struct volume *vol, dfs_obj_t *obj, struct node **ret_node);
+/* Create a name for the requesting user. Of the owner in what, only the umask counts. */
+int node_make(fuse_req_t req, struct node *dir, const char *name, struct dfs_new *what,
+	      struct node **ret_node, dfs_obj_t **ret_obj);
 void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name);
 void op_forget(fuse_req_t req, fuse_ino_t ino, uint64_t nlookup);
 void op_forget_multi(fuse_req_t req, size_t count, struct fuse_forget_data *forgets);

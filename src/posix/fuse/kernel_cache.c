@@ -20,8 +20,6 @@
 
 enum {
 	KEEP_MS = 1000,
-	NAME_MS = 80,  /* with TICKS_MS, the longest wait of a recall or a rename */
-	TICKS_MS = 20, /* the kernel rounds the time up to its ticks */
 	LOOK_NS = 200000,
 	LOG_NR = DFUSE_THREADS_DEFAULT, /* further threads share them */
 };

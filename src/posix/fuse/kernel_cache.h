@@ -9,7 +9,11 @@
 
 #include "posix/fuse/dfuse.h"
 
-enum { APPLY_MS = 100 }; /* a thread that keeps running has taken its answer by then */
+enum {
+	APPLY_MS = 100, /* a thread that keeps running has taken its answer by then */
+	NAME_MS = 80,   /* with TICKS_MS, the longest wait of a recall or a rename */
+	TICKS_MS = 20,  /* the kernel rounds the time up to its ticks */
+};
 
 /* That name in dir leads to oid. */
 double keep_name(struct node *dir, const char *name, daos_obj_id_t oid);

@@ -766,7 +766,6 @@ name_drop(struct node *n, daos_obj_id_t parent, const char *name)
 
 	if (dir == NULL)
 		return;
-	bypass_name_cached(dir, name, NULL, 0);
 	notify_entry(dir, name);
 	node_forget(dir, 1);
 }

@@ -209,6 +209,8 @@ dfuse_run(const struct dfuse_conf *conf, int ready_fd, char *err, size_t err_len
 	rc = kernel_cache_init(d);
 	if (rc == 0)
 		rc = volume_home(d, err, err_len);
+	if (rc == 0)
+		bypass_names_init(d);
 	if (rc == 0 && conf->hard)
 		dc_wait_without_limit();
 	if (rc == 0 && !conf->foreground && chdir("/") != 0)
@@ -221,7 +223,7 @@ dfuse_run(const struct dfuse_conf *conf, int ready_fd, char *err, size_t err_len
 		rc = session_serve(d, err, err_len);
 	if (d->session != NULL)
 		fuse_session_destroy(d->session);
-	bypass_creations_end(d, true);
+	bypass_early_opens_end(d, true);
 	bypass_fini(d);
 	for (size_t i = 0; i < SHARD_NR; i++)
 		htable_walk(&d->handles[i].table, handle_close, NULL);

@@ -31,21 +31,6 @@ node_stat_known(struct node *n, struct stat *st)
 	st->st_ino = node_ino(n);
 }
 
-/* The libraries remember that, and ask for the directory's attributes before they use it. */
-static void
-defaults_note_locked(struct node *dir)
-{
-	struct dfs_known known;
-	uint64_t defaults;
-
-	dfs_obj_known(dir->obj, &known);
-	defaults =
-	    (known.e.chunk_size * 31 + known.e.oclass) * 31 + (known.e.flags & E_DEFAULT_ACL) + 1;
-	if (dir->defaults != 0 && dir->defaults != defaults)
-		bypass_dirs_changed(dir->vol->d);
-	dir->defaults = defaults;
-}
-
 /* While the kernel has attributes, it reads its pages without asking. */
 static double
 attr_timeout_locked(struct node *n, uint64_t asked_ns)
@@ -72,6 +57,8 @@ attrs_give(struct node *n, uint64_t asked_ns, const struct file_state *shown, st
 	node_lock(n);
 	timeout = attr_timeout_locked(n, asked_ns);
 	node_unlock(n);
+	if (n->obj != NULL && S_ISDIR(n->obj->mode))
+		timeout = bypass_keep(n, "", timeout, asked_ns);
 	node_stat_known(n, st);
 	if (shown != NULL && (uint64_t)st->st_size != shown->size) {
 		st->st_size = (off_t)shown->size;
@@ -82,11 +69,8 @@ attrs_give(struct node *n, uint64_t asked_ns, const struct file_state *shown, st
 	if (S_ISREG(st->st_mode) && !size_answer(n, &st->st_size, asked_ns, shown != NULL))
 		timeout = 0;
 	node_lock(n);
-	if (S_ISDIR(st->st_mode) && n->obj != NULL) {
-		if (st->st_nlink != 0)
-			st->st_nlink = n->nlink != 0 ? n->nlink : 1;
-		defaults_note_locked(n);
-	}
+	if (S_ISDIR(st->st_mode) && n->obj != NULL && st->st_nlink != 0)
+		st->st_nlink = n->nlink != 0 ? n->nlink : 1;
 	n->mode = st->st_mode;
 	n->told = digest(st);
 	n->told_uid = st->st_uid;
@@ -197,6 +181,7 @@ echoes(struct node *n, uint64_t *ret_asked_ns)
 	dfs_obj_known(n->obj, &known);
 	*ret_asked_ns = known.sure_ns < request_began_ns() ? known.sure_ns : request_began_ns();
 	return (known.e.flags & E_STAMPED) != 0 &&
+	       bypass_keep(n, "", n->vol->cache.attr, *ret_asked_ns) != 0 &&
 	       (double)(request_began_ns() - *ret_asked_ns) / SECOND_NS < n->vol->cache.attr;
 }
 
@@ -299,16 +284,6 @@ refresh(fuse_req_t req, struct node *n)
 	return is_held(n) ? 0 : gone_error(n, 0);
 }
 
-/* The kernel checks the permissions of a file that it has just created. A library's mailbox shows
- * that the thread is still in that call. */
-static bool
-is_being_created(fuse_req_t req, const struct node *n)
-{
-	const struct il_mailbox *mailbox = bypass_opener(req);
-
-	return mailbox != NULL && mailbox->object.ino == node_ino(n);
-}
-
 /* The kernel names a handle for a read, and for a seek to the end. */
 static void
 file_getattr(fuse_req_t req, struct node *n, struct handle *h)
@@ -324,7 +299,7 @@ file_getattr(fuse_req_t req, struct node *n, struct handle *h)
 	if (dfs_delay_stat(n->obj, &st)) {
 		state.size = st.st_size;
 		h = NULL; /* only this mount can have changed it */
-	} else if (h == NULL && is_being_created(req, n)) {
+	} else if (h == NULL && bypass_is_fresh(req, n)) {
 		state = file_state_known(n, 0);
 	} else if (h == NULL || !size_is_enough(h, &state)) {
 		rc = refresh(req, n);
@@ -504,7 +479,12 @@ op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to_set, struct
 		node_changed(n);
 		if ((to_set & FUSE_SET_ATTR_SIZE) != 0 && S_ISREG(st.st_mode))
 			size_set(n, attr->st_size);
-		reply_attr(req, n, request_began_ns(), NULL);
+		/* The kernel would apply this answer even after bypass_uncache(). */
+		reply_attr(req, n,
+			   S_ISDIR(st.st_mode) && n->vol->d->bypass.described_ns != 0
+			       ? 0
+			       : request_began_ns(),
+			   NULL);
 	} else {
 		reply_rc(req, rc);
 	}

@@ -231,15 +231,26 @@ open_truncate(struct node *n, dfs_obj_t *obj, struct node **ret_setting)
 }
 
 static int
-open_now(struct node *n, int flags, dfs_obj_t **ret_obj, struct file_state *ret_state)
+open_now(fuse_req_t req, struct node *n, int flags, dfs_obj_t **ret_obj,
+	 struct file_state *ret_state)
 {
 	const struct dfuse_cache *cache = &n->vol->cache;
 	bool asks = cache->data > 0 && (flags & O_TRUNC) == 0;
-	int rc = dfs_reopen(n->obj, asks ? DFS_REOPEN_READ : DFS_REOPEN_KNOWN, ret_obj);
+	uint64_t asked_ns;
+	dfs_obj_t *early;
+	int rc = bypass_open_take(req, n, &early, &asked_ns);
 
+	if (rc == 0 && asked_ns != 0) {
+		*ret_obj = early;
+	} else if (rc == 0) {
+		asked_ns = request_began_ns();
+		rc = dfs_reopen(n->obj, asks ? DFS_REOPEN_READ : DFS_REOPEN_KNOWN, ret_obj);
+		if (early != NULL)
+			dfs_release(early);
+	}
 	if (rc != 0)
 		return rc == ENOENT ? gone_error(n, ESTALE) : rc;
-	*ret_state = file_state_known(n, asks ? request_began_ns() : 0);
+	*ret_state = file_state_known(n, asks ? asked_ns : 0);
 	if (!cache->coherent)
 		node_attrs_check(n);
 	return 0;
@@ -265,7 +276,7 @@ op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	int rc = EROFS;
 
 	if (n->vol->dfs->amode != O_RDONLY || !(writes(fi->flags) || truncates))
-		rc = open_now(n, fi->flags, &obj, &state);
+		rc = open_now(req, n, fi->flags, &obj, &state);
 	if (rc == 0 && truncates && (rc = open_truncate(n, obj, &setting)) != 0)
 		dfs_release(obj);
 	if (rc == 0)

@@ -27,7 +27,7 @@ entry_fill_via(struct node *dir, const char *name, daos_obj_id_t oid, struct nod
 		e->entry_timeout = S_ISDIR(n->mode) ? cache->dentry_dir : cache->dentry;
 	e->attr_timeout = node_stat(n, asked_ns, &e->attr);
 	node_named(n, dir, name);
-	bypass_name_cached(dir, name, n, MIN(e->attr_timeout, e->entry_timeout));
+	e->entry_timeout = bypass_keep(dir, name, e->entry_timeout, asked_ns);
 }
 
 static daos_obj_id_t
@@ -66,15 +66,14 @@ reply_none(fuse_req_t req, const struct node *dir, const char *name)
 		node_named(was, NULL, NULL);
 		node_forget(was, 1);
 	}
-	bypass_name_cached(dir, name, NULL, e.entry_timeout);
+	e.entry_timeout = bypass_keep(dir, name, e.entry_timeout, request_began_ns());
 	if (e.entry_timeout > 0)
 		fuse_reply_entry(req, &e);
 	else
 		fuse_reply_err(req, ENOENT);
 }
 
-/* The node of an object that the caller keeps. */
-static int
+int
 node_of_obj(struct volume *vol, dfs_obj_t *obj, struct node **ret_node)
 {
 	dfs_obj_t *name_only;
@@ -88,8 +87,8 @@ lookup_in(fuse_req_t req, struct node *dir, const char *name)
 {
 	struct volume *vol = dir->vol;
 	bool contested = name_is_contested(vol->d, name);
-	int flags = vol->dfs->amode | O_NOFOLLOW | (contested ? 0 : O_PATH);
-	bool pending = bypass_name_pending(dir, name), held;
+	bool early = !contested && bypass_opens_early(req, dir), held;
+	int flags = vol->dfs->amode | O_NOFOLLOW | (contested || early ? 0 : O_PATH);
 	struct node *n = NULL;
 	dfs_obj_t *obj = NULL;
 	struct stat st;
@@ -97,7 +96,7 @@ lookup_in(fuse_req_t req, struct node *dir, const char *name)
 
 	if (rc == 0 && volume_follow(vol, obj, &n) != 0)
 		rc = node_of_obj(vol, obj, &n);
-	held = rc == 0 && obj->is_open && node_open(n) == 0;
+	held = rc == 0 && contested && obj->is_open && node_open(n) == 0;
 	if (rc == 0) {
 		if (S_ISDIR(n->mode))
 			notify_moved(n, dir);
@@ -105,8 +104,12 @@ lookup_in(fuse_req_t req, struct node *dir, const char *name)
 			charge_visit(fuse_req_ctx(req)->uid, node_id(n), false);
 		node_count(n);
 		size_fall_await(n);
+		if (early && obj->is_open) {
+			bypass_reply_opened(req, dir, name, n, obj);
+			return;
+		}
 		reply_entry(req, dir, name, n, obj);
-	} else if (rc == ENOENT && !pending) {
+	} else if (rc == ENOENT) {
 		if (!snapdir_reply(req, dir, name))
 			reply_none(req, dir, name);
 	} else {
@@ -225,9 +228,9 @@ name_prepare_in(const struct node *dir, const char *name)
 }
 
 /* A new thing belongs to its maker, or to the group of a set-group-id directory. */
-static int
-make(fuse_req_t req, struct node *dir, const char *name, struct dfs_new *what,
-     struct node **ret_node, dfs_obj_t **ret_obj)
+int
+node_make(fuse_req_t req, struct node *dir, const char *name, struct dfs_new *what,
+	  struct node **ret_node, dfs_obj_t **ret_obj)
 {
 	const struct fuse_ctx *ctx = fuse_req_ctx(req);
 	struct stat st;
@@ -235,7 +238,8 @@ make(fuse_req_t req, struct node *dir, const char *name, struct dfs_new *what,
 
 	if (rc != 0)
 		return rc;
-	what->owner = (struct dfs_owner){.uid = ctx->uid, .gid = ctx->gid, .umask = ctx->umask};
+	what->owner = (struct dfs_owner){
+	    .uid = ctx->uid, .gid = ctx->gid, .umask = ctx->umask | what->owner.umask};
 	dfs_stat_known(dir->obj, &st);
 	if ((st.st_mode & S_ISGID) != 0) {
 		what->owner.gid = st.st_gid;
@@ -264,7 +268,7 @@ make_and_reply(fuse_req_t req, fuse_ino_t parent, const char *name, struct dfs_n
 {
 	struct node *dir = request_node(), *n;
 	dfs_obj_t *obj;
-	int rc = make(req, dir, name, &what, &n, &obj);
+	int rc = node_make(req, dir, name, &what, &n, &obj);
 
 	if (rc != 0) {
 		reply_rc(req, rc);
@@ -313,9 +317,10 @@ op_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t newparent, const char *newnam
 	size_set_end(setting);
 }
 
-void
+/* The kernel gets the reference to n, and the new handle gets obj. */
+static void
 reply_created(fuse_req_t req, struct node *dir, const char *name, struct node *n, dfs_obj_t *obj,
-	      struct fuse_file_info *fi, bool delayed, bool cache_name)
+	      struct fuse_file_info *fi, bool delayed)
 {
 	struct file_state state = file_state_known(n, 0);
 	struct fuse_entry_param e;
@@ -334,10 +339,6 @@ reply_created(fuse_req_t req, struct node *dir, const char *name, struct node *n
 	entry_fill(dir, name, n, request_began_ns(), &e);
 	if ((fi->flags & O_TRUNC) != 0)
 		size_set(n, 0);
-	if (!cache_name) {
-		e.entry_timeout = 0;
-		bypass_name_cached(dir, name, n, 0);
-	}
 	if (fuse_reply_create(req, &e, fi) == -ENOENT) {
 		handle_release(handle_of(fi));
 		node_forget(n, 1);
@@ -441,11 +442,9 @@ op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
 	dfs_obj_t *obj;
 	int rc;
 
-	if (bypass_create(req, dir, name, fi))
-		return;
 	do {
 		what.delayer = delay_wanted(dir, name, fi->flags);
-		rc = make(req, dir, name, &what, &n, &obj);
+		rc = node_make(req, dir, name, &what, &n, &obj);
 		if (rc != EEXIST || (fi->flags & O_EXCL) != 0)
 			break;
 		what.delayer = 0;
@@ -454,7 +453,7 @@ op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
 	if (rc != 0)
 		reply_rc(req, rc);
 	else
-		reply_created(req, dir, name, n, obj, fi, what.delayer != 0, true);
+		reply_created(req, dir, name, n, obj, fi, what.delayer != 0);
 }
 
 /* --- removing and renaming --- */
@@ -510,7 +509,6 @@ op_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
 		rc = dfs_rmdir(dir->vol->dfs, dir->obj, name, &oid);
 	if (rc == 0) {
 		dir_changed(dir, -1);
-		bypass_dir_left(dir->vol->d);
 		name_gone(node_by_oid(dir->vol, oid));
 	}
 	reply_rc(req, rc);
@@ -521,10 +519,6 @@ name_arrived(struct node *dir, const char *name, const struct dfs_entry *e)
 {
 	struct node *n = node_by_oid(dir->vol, e->oid);
 
-	if (S_ISDIR(e->mode)) {
-		bypass_dirs_changed(dir->vol->d);
-		bypass_dir_left(dir->vol->d);
-	}
 	if (n == NULL)
 		return;
 	node_named(n, dir, name);
@@ -550,6 +544,9 @@ op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t newpar
 		keep_move_begin(from, name, to, newname);
 	if (keeps && flags == RENAME_EXCHANGE)
 		keep_move_begin(to, newname, from, name);
+	bypass_keep_moved(to, newname);
+	if (flags == RENAME_EXCHANGE)
+		bypass_keep_moved(from, name);
 	if (rc == 0)
 		rc = dfs_rename(from->vol->dfs, from->obj, name, to->obj, newname, flags, e);
 	keep_move_end(from);

@@ -55,8 +55,6 @@ static void
 reply_changed(fuse_req_t req, struct node *n, const char *name, int rc)
 {
 	node_changed(n);
-	if (rc == 0 && is_acl(name) && S_ISDIR(n->obj->mode))
-		bypass_dirs_changed(n->vol->d);
 	/* The directory leads to another container now, or no longer does. */
 	if (rc == 0 && S_ISDIR(n->obj->mode) && strcmp(name, DUNS_XATTR_NAME) == 0)
 		notify_name(n);

@@ -20,6 +20,7 @@
 #include <unistd.h>
 
 #include "base/sanitize.h"
+#include "client/dfs/helper/helper.h"
 #include "client/object/caller.h"
 #include "client/lib/interfaces.h"
 #include "posix/fuse/charge.h"
@@ -440,6 +441,7 @@ request_admit(struct dfuse *d, struct job *job)
 
 	if (in->nodeid == 0 || in->opcode == FUSE_FORGET || is_by_handle(in))
 		return 0;
+	dfs_helpers_follow(d->home->dfs);
 	job->node = node_of(d, in->nodeid);
 	if (job->saved == NULL)
 		return ENOMEM;

@@ -162,7 +162,8 @@ tend(void *arg)
 		rollbacks_tend(d);
 		mappings_tend(d, false);
 		more = renew_all(d);
-		more |= bypass_creations_end(d, false);
+		more |= bypass_early_opens_end(d, false);
+		more |= bypass_names_tend(d);
 		more |= closings_send(d);
 		dfuse_lock(d);
 		d->tending = more = more || d->tend_due;

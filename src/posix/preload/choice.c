@@ -1,7 +1,6 @@
 /*
- * Which calls go to the servers, and which to the mount. The mount keeps what its caches serve:
- * small files, files that are read again, and directories that one thread changes at a time.
- * Either way gives the right result.
+ * Which reads and writes go to the servers, and which to the mount. The mount keeps what its caches
+ * serve: small files, and files that are read again. Either way gives the right result.
  */
 #include <string.h>
 #include <sys/param.h>
@@ -29,38 +28,9 @@ mount_caches(const struct mount *m)
 }
 
 bool
-every_mount_caches(void)
+library_is_eager(void)
 {
-	bool any = false;
-
-	for (const struct mount *m = mount_first(); m != NULL; m = m->next) {
-		if (m->shared == NULL || m->retired)
-			continue;
-		if (!mount_caches(m))
-			return false;
-		any = true;
-	}
-	return any;
-}
-
-/* Threads would queue for the kernel's lock of the directory. That shows as another's change
- * between two of this thread. */
-bool
-change_uses_mount(const struct mount *m, uint64_t dir_ino)
-{
-	static THREAD_LOCAL uint64_t last_ino;
-	static THREAD_LOCAL uint32_t last_tid;
-	struct il_dir *c = il_dir_of(m->shared, dir_ino);
-	uint32_t tid;
-
-	if (!mount_caches(m))
-		return false;
-	tid = (uint32_t)gettid();
-	if (atomic_exchange(&c->last_tid, tid) != tid && last_ino == dir_ino && last_tid == tid)
-		c->crowded_ms = il_now_ms() + IL_HINT_MS;
-	last_ino = dir_ino;
-	last_tid = tid; /* a child of fork() has another */
-	return !il_before(c->crowded_ms, IL_HINT_MS);
+	return always_direct || report.summary;
 }
 
 /* Users try the library on small files, and expect their calls in the report. */

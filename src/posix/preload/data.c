@@ -349,6 +349,8 @@ data_io(int fd, const struct iovec *iov, int iov_nr, off_t off, bool write, ssiz
 	struct io io = {.fd = fd, .iov = iov, .iov_nr = iov_nr, .at = off, .write = write};
 	struct data_call call = {.write = write, .off = off};
 
+	if (lazy_io(fd, iov, iov_nr, off, write, ret))
+		return true;
 	for (int i = 0; i < iov_nr; i++)
 		call.bytes += iov[i].iov_len;
 	if (!file_run_io(fd, &call, io_run, &io) || !io.done)

@@ -154,6 +154,7 @@ fd_table_set(int fd, struct file *f)
 void
 fd_table_forget(unsigned int first, unsigned int last)
 {
+	lazy_close(first, last);
 	for (long fd = first; fd <= highest && fd <= last; fd++) {
 		const struct file *f = fd_table_get((int)fd);
 

@@ -284,11 +284,11 @@ file_refresh(int fd)
 
 /* Only the kernel knows where the path leads, so every mount is told. */
 void
-opening_begin(struct opening *o)
+opening_begin(struct opening *o, int flags)
 {
 	o->nr = 0;
 	o->wanted = guard_current == NULL && kernel_only_depth == 0;
-	if (!o->wanted || mount_first() == NULL)
+	if (!o->wanted || mount_first() == NULL || (flags & O_PATH) != 0)
 		return;
 	o->tid = (uint32_t)gettid();
 	for (struct mount *m = mount_first(); m != NULL && o->nr < OPENING_MOUNT_NR; m = m->next) {
@@ -333,7 +333,7 @@ open_adopted(int dir_fd, const char *path, int flags, mode_t mode)
 	struct opening o;
 	int fd;
 
-	opening_begin(&o);
+	opening_begin(&o, flags);
 	fd = REAL(openat)(dir_fd, path, flags, mode);
 	opening_end(&o, fd);
 	return fd;

@@ -52,6 +52,8 @@ void stack_run(void (*work)(void *arg), void *arg);
 
 /* --- hidden.c: the descriptors of libdaos, which the program must not notice --- */
 
+enum { DESCRIPTORS_MIN = 128 }; /* with fewer free ones, the library takes none */
+
 void hidden_init(void);
 /* A copy of fd among them, which lasts across fork(); -1 if that fails. */
 int hidden_copy(int fd);

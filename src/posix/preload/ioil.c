@@ -72,3 +72,25 @@ standalone_refuses(int fd)
 {
 	return false;
 }
+
+bool
+lazy_io(int fd, const struct iovec *iov, int iov_nr, off_t off, bool write, ssize_t *ret)
+{
+	return false;
+}
+
+bool
+lazy_seek(int fd, off_t off, int whence, off_t *ret)
+{
+	return false;
+}
+
+void
+lazy_end(int fd)
+{
+}
+
+void
+lazy_close(unsigned int first, unsigned int last)
+{
+}

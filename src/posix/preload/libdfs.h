@@ -8,9 +8,9 @@
 #include "client/dfs/atime/atime.h"
 #include "client/dfs/attr/found.h"
 #include "client/dfs/dfs_ext.h"
+#include "client/dfs/helper/helper.h"
 #include "client/dfs/mount/space.h"
 #include "client/dfs/stream/ahead.h"
-#include "client/dfs/share/proxy_open.h"
 
 /* clang-format off */
 #define LIBDFS_FUNCTIONS(X) \
@@ -20,7 +20,7 @@
 	X(dfs_read) X(dfs_write) X(dfs_get_size) X(dfs_punch) X(dfs_release) X(dfs_lookup) \
 	X(dfs_lookup_rel) X(dfs_stat) X(dfs_ostat) X(dfs_osetattr) X(dfs_create_as) \
 	X(dfs_entry_get) X(dfs_unlink) X(dfs_rmdir) X(dfs_rename) X(dfs_readdir_entries) X(d_errdesc) \
-	X(dfs_create_prepare_acl) X(dfs_proxy_create) X(dfs_obj_describe) X(dfs_obj_known) \
+	X(dfs_helper_run) X(dfs_obj_describe) X(dfs_obj_known) \
 	X(dfs_obj_parent) X(dfs_reopen) X(dfs_get_symlink_value) X(dfs_append) X(dfs_seek) \
 	X(dfs_accessed) X(dfs_help) X(dfs_obj_check) X(dfs_subdirs_count) X(dfs_stat_found) \
 	X(dfs_ahead_note) X(dfs_ahead_copy) X(dfs_ahead_destroy) X(dfs_readx) \

@@ -13,7 +13,8 @@ if get_option('b_sanitize') == 'none' and not get_option('fuzz')
 
   foreach name, sources : {
     'ioil': ['ioil.c'],
-    'pil4dfs': ['pil4dfs.c', 'covered.c', 'create.c', 'dirs.c', 'fs_type.c', 'names.c', 'standalone.c', 'standalone_dir.c', 'standalone_file.c',
+    'pil4dfs': ['pil4dfs.c', 'names/change.c', 'names/covered.c', 'names/create.c', 'names/dirs.c', 'names/lazy.c', 'names/stat.c', 'names/wrap_lazy.c',
+      'fs_type.c', 'standalone.c', 'standalone_dir.c', 'standalone_file.c',
       'standalone_names.c', 'standalone_path.c', 'wrap_attrs.c', 'wrap_exec.c', 'wrap_names.c', 'wrap_stat.c',
       'wrap_unsupported.c'],
   }

@@ -10,7 +10,7 @@
 
 #include "posix/preload/preload.h"
 
-enum { MINOR_NR = 1 << 20, DESCRIPTORS_MIN = 128 };
+enum { MINOR_NR = 1 << 20 };
 #define USING_MOUNT "using the mount, which is slower"
 
 static struct mount *_Atomic mounts;
@@ -327,6 +327,31 @@ mount_dfs(struct mount *m, struct spot spot)
 	return m->dfs;
 }
 
+/* Other threads may still read the segment of a former dfuse, so it stays attached. */
+struct il_names *
+mount_names(struct mount *m, struct spot spot)
+{
+	const uint32_t generation = m->shared->generation;
+	struct il_names *old = m->names, *names = NULL;
+	struct il_names_info info;
+	uint64_t began_ms;
+	ssize_t len;
+
+	if (old != NULL && old->generation == generation)
+		return old;
+	began_ms = il_clock_ms();
+	len = mount_ask(spot, IL_XATTR_NAMES, &info, sizeof(info));
+	if (len == sizeof(info) && info.version == IL_NAMES_VERSION && info.now_ms >= began_ms &&
+	    info.now_ms <= il_clock_ms())
+		names = segment_attach(info.shm_id, sizeof(*names), 0, m->info.cookie + generation);
+	else if (len >= 0 || errno == ENODATA || errno == ERANGE)
+		m->lacks_names = true;
+	if (names == NULL || atomic_compare_exchange_strong(&m->names, &old, names))
+		return names;
+	shmdt(names);
+	return old;
+}
+
 /* --- mailboxes --- */
 
 static bool
@@ -345,11 +370,13 @@ mailbox_take(struct il_mailbox *mailbox, uint32_t tid)
 struct il_mailbox *
 mailbox_claim(struct mount *m, uint32_t tid, enum il_purpose purpose)
 {
+	static THREAD_LOCAL uint32_t call_nr;
 	struct il_mailbox *mailbox = &m->shared->mailboxes[tid % IL_MAILBOX_NR];
 
 	if (m->other_tids || !mailbox_take(mailbox, tid))
 		return NULL;
 	mailbox->object.ino = 0;
+	mailbox->call_nr = ++call_nr | IL_CALL_NUMBERED;
 	atomic_store(&mailbox->purpose, purpose);
 	return mailbox;
 }
@@ -362,26 +389,6 @@ mailbox_release(struct il_mailbox *mailbox, uint32_t tid)
 	if (claim >> 32 != tid)
 		return;
 	atomic_store(&mailbox->purpose, IL_IDLE);
+	mailbox->call_nr = 0;
 	atomic_compare_exchange_strong(&mailbox->claim, &claim, 0);
-}
-
-/* Any mailbox will do here, since the request names it; claims run out, so one becomes free. */
-void
-mount_changed(struct mount *m, struct spot spot, const struct il_change *changes, uint32_t nr)
-{
-	uint32_t tid = (uint32_t)gettid(), idx = tid % IL_MAILBOX_NR;
-	struct il_mailbox *mailbox;
-	char request[64];
-
-	while (!mailbox_take(&m->shared->mailboxes[idx], tid))
-		idx = (idx + 1) % IL_MAILBOX_NR;
-	mailbox = &m->shared->mailboxes[idx];
-	memcpy(mailbox->change, changes, nr * sizeof(*changes));
-	mailbox->change_nr = nr;
-	atomic_store(&mailbox->purpose, IL_CHANGED);
-	snprintf(request, sizeof(request), IL_XATTR_CHANGED "%u", idx);
-	/* The directory may have been renamed meanwhile. */
-	if (mount_ask(spot, request, request, 1) != 0)
-		mount_ask((struct spot){AT_FDCWD, m->info.path}, request, request, 1);
-	mailbox_release(mailbox, tid);
 }

@@ -27,6 +27,7 @@ library_init(void)
 	REAL(umask)(process_umask);
 	dirs_init();
 	covered_init();
+	lazy_init();
 	standalone_init();
 	exec_init();
 }
@@ -79,6 +80,7 @@ library_open(int dir_fd, const char *path, int given, mode_t mode, int *ret)
 	else if (c.rewritten != NULL)
 		*ret = open_adopted(dir_fd, c.path, flags, mode);
 	else
-		return names_create(dir_fd, path, flags, mode, ret);
+		return lazy_open(dir_fd, path, flags, mode, ret) ||
+		       names_create(dir_fd, path, flags, mode, ret);
 	return true;
 }

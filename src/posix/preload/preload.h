@@ -9,7 +9,7 @@
 
 #include <errno.h>
 
-#include "posix/intercept.h"
+#include "posix/intercept_names.h"
 #include "posix/preload/guard.h"
 #include "posix/preload/libdfs.h"
 
@@ -25,6 +25,9 @@ struct mount {
 	_Atomic bool retired; /* its dfuse has ended */
 	_Atomic bool failed;  /* connecting failed */
 	dfs_t *_Atomic dfs;
+	struct il_names *_Atomic names;
+	_Atomic bool lacks_names;
+	_Atomic uint32_t passed_nr; /* calls by name that have gone to the mount for lack of dfs */
 };
 
 /* An open regular file whose I/O the library does; without a mount also a directory. */
@@ -84,6 +87,13 @@ bool standalone_stream(const char *path, const char *mode, FILE **stream);
 bool standalone_seek(int fd, off_t off, int whence, off_t *ret);
 /* Is the descriptor one of those without a mount? Then errno is ENOTSUP. */
 bool standalone_refuses(int fd);
+/* Serve a call on a lazy descriptor (names/lazy.c). */
+bool lazy_io(int fd, const struct iovec *iov, int iov_nr, off_t off, bool write, ssize_t *ret);
+bool lazy_seek(int fd, off_t off, int whence, off_t *ret);
+/* Make it the kernel's, if fd is one. */
+void lazy_end(int fd);
+/* Close the files of those from first to last. */
+void lazy_close(unsigned int first, unsigned int last);
 
 /* --- choice.c: where the mount is faster --- */
 
@@ -95,10 +105,10 @@ struct data_call {
 };
 
 void choice_init(void);
-/* Such a mount answers stat, and the rules below apply to it. */
+/* The rules below apply only to such a mount. */
 bool mount_caches(const struct mount *m);
-bool every_mount_caches(void);
-bool change_uses_mount(const struct mount *m, uint64_t dir_ino);
+/* Has the user asked that the library serves every call that it can, from the first one on? */
+bool library_is_eager(void);
 /* Do the rules for files apply? */
 bool mount_keeps_files(const struct mount *m);
 /* Such a call does not end the write-behind of its file. */
@@ -195,7 +205,8 @@ struct opening {
 	uint32_t tid;
 	bool wanted;
 };
-void opening_begin(struct opening *o);
+/* flags: those of open(). */
+void opening_begin(struct opening *o, int flags);
 /* fd: the result. Keeps errno. */
 void opening_end(struct opening *o, int fd);
 /* The library opens with the kernel's open(), as its own. */
@@ -221,8 +232,8 @@ ssize_t mount_ask(struct spot spot, const char *request, void *reply, size_t len
 /* The calling thread's mailbox; NULL if another thread is using it. */
 struct il_mailbox *mailbox_claim(struct mount *m, uint32_t tid, enum il_purpose purpose);
 void mailbox_release(struct il_mailbox *mailbox, uint32_t tid);
-/* Tell dfuse of changed names, and wait until the kernel's caches agree. */
-void mount_changed(struct mount *m, struct spot spot, const struct il_change *changes, uint32_t nr);
+/* The memory for calls by name, or NULL. Call in a guard. */
+struct il_names *mount_names(struct mount *m, struct spot spot);
 
 /* --- data.c --- */
 

@@ -46,7 +46,7 @@ _Static_assert(sizeof(off_t) == sizeof(long), "the *64 functions are the plain o
 	X(fsetxattr) X(listxattr) X(llistxattr) X(flistxattr) X(removexattr) X(lremovexattr) \
 	X(fremovexattr) X(execve) X(mkostemps) X(mkdtemp) X(opendir) X(fdopendir) X(readdir) \
 	X(readdir_r) X(closedir) X(dirfd) X(rewinddir) X(telldir) X(seekdir) X(unshare) \
-	X(execvpe) X(fexecve)
+	X(execvpe) X(fexecve) X(fsync) X(fdatasync) X(posix_fadvise)
 /* clang-format on */
 
 #define REAL_INDEX(name) REAL_##name,

@@ -205,9 +205,22 @@ call_guarded(void *arg)
 	target_close(&t);
 }
 
+/* A lazy descriptor becomes the kernel's by its path, so that happens before any call that may
+ * change where a path leads, or who may open it. */
+static void
+lazy_prepare(const struct call *c)
+{
+	if (c->work == work_stat || c->work == work_open || c->work == work_access ||
+	    c->work == work_make || c->work == work_readlink || c->work == work_realpath)
+		lazy_end(c->fd);
+	else
+		lazy_end_all();
+}
+
 bool
 standalone_call(struct call *c)
 {
+	lazy_prepare(c);
 	if (!standalone_configured() || (c->path != NULL && !memory_readable(c->path, 1)) ||
 	    !guard_run(call_guarded, c))
 		return false;

@@ -10,7 +10,7 @@
 #ifndef POSIX_PRELOAD_STANDALONE_H
 #define POSIX_PRELOAD_STANDALONE_H
 
-#include "posix/preload/names.h"
+#include "posix/preload/names/names.h"
 
 /* What a path or descriptor leads to in the container. */
 struct target {

@@ -152,6 +152,7 @@ wrap_pwritev2(int fd, const struct iovec *iov, int nr, off_t off, int flags)
 	if (off >= AT_POSITION && flags_ignorable(flags) &&
 	    vector_call(fd, iov, nr, off, true, &ret))
 		return ret;
+	lazy_end(fd);
 	if ((flags & RWF_APPEND) != 0)
 		file_disown(fd);
 	return standalone_refuses(fd) ? -1 : REAL(pwritev2)(fd, iov, nr, off, flags);
@@ -167,6 +168,8 @@ wrap_lseek(int fd, off_t off, int whence)
 
 	if (known != FD_UNKNOWN && known != FD_OTHER)
 		count(COUNT_SEEK);
+	if (lazy_seek(fd, off, whence, &ret))
+		return ret;
 	return standalone_seek(fd, off, whence, &ret) ? ret : REAL(lseek)(fd, off, whence);
 }
 WRAP(lseek, wrap_lseek);

@@ -94,6 +94,7 @@ exec_run(const struct exec *x, char *const env[])
 {
 	size_t nr = 0;
 
+	lazy_end_all();
 	if (library_path == NULL)
 		return exec_real(x, env);
 	while (env != NULL && env[nr] != NULL)

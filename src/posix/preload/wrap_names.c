@@ -142,7 +142,7 @@ wrap_mkostemps(char *template, int suffix_len, int flags)
 
 	if (standalone_configured())
 		return temp_create(template, suffix_len, flags, false);
-	opening_begin(&o);
+	opening_begin(&o, 0);
 	fd = REAL(mkostemps)(template, suffix_len, flags);
 	opening_end(&o, fd);
 	return fd;

@@ -89,7 +89,7 @@ stream_open(const char *path, const char *mode, FILE *stream)
 
 	if (guard_current == NULL && standalone_stream(path, mode, &stream))
 		return stream;
-	opening_begin(&o);
+	opening_begin(&o, 0);
 	stream = stream == NULL ? REAL(fopen)(path, mode) : REAL(freopen)(path, mode, stream);
 	opening_end(&o, stream == NULL ? -1 : stream->_fileno);
 	return stream;
@@ -190,6 +190,7 @@ duplicated(int fd)
 static int
 wrap_dup(int fd)
 {
+	lazy_end(fd);
 	return guard_current != NULL ? hidden_dup(fd) : duplicated(REAL(dup)(fd));
 }
 WRAP(dup, wrap_dup);
@@ -206,6 +207,7 @@ make_room(int new_fd)
 static int
 wrap_dup2(int fd, int new_fd)
 {
+	lazy_end(fd);
 	make_room(new_fd);
 	return duplicated(REAL(dup2)(fd, new_fd));
 }
@@ -214,6 +216,7 @@ WRAP(dup2, wrap_dup2);
 static int
 wrap_dup3(int fd, int new_fd, int flags)
 {
+	lazy_end(fd);
 	make_room(new_fd);
 	return duplicated(REAL(dup3)(fd, new_fd, flags));
 }

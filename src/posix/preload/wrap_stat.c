@@ -15,6 +15,8 @@ stat_any(struct call *c, struct statx *stx, int *ret)
 {
 	if (c->path == NULL && (c->flags & AT_EMPTY_PATH) == 0)
 		return false;
+	if ((c->flags & AT_EMPTY_PATH) != 0 && lazy_stat(c->fd, stx, ret))
+		return true;
 	c->work = work_stat;
 	c->out = stx;
 	if (!standalone_call(c))
@@ -31,6 +33,8 @@ wrap_statx(int dir_fd, const char *path, int flags, unsigned int mask, struct st
 	struct statx stx;
 	int ret;
 
+	if ((mask & ~known) != 0)
+		lazy_end(dir_fd);
 	if (((mask & ~known) != 0 && !standalone_configured()) || !stat_any(&c, &stx, &ret))
 		return REAL(statx)(dir_fd, c.path, flags, mask, buf);
 	if (ret == 0 && !memory_writable(buf, sizeof(*buf)))

@@ -17,6 +17,8 @@ wrap_fcntl(int fd, int command, ...)
 	va_start(args, command);
 	arg = va_arg(args, void *);
 	va_end(args);
+	if (command != F_GETFD && command != F_SETFD)
+		lazy_end(fd);
 	switch (command) {
 	case F_GETFL:
 		return standalone_call(&c) ? (int)c.result : REAL(fcntl)(fd, command);

@@ -174,15 +174,12 @@ for i in range(20):
 for i in range(20):
     os.rmdir(f"d{i}")' 2>report
 	for name in open mkdir rename stat unlink rmdir; do [ "$(counted $name report)" -ge 5 ]; done
-	local turns='import os, sys, threading
-for i in range(20):
-    os.mkdir(f"a{i}")
-    other = threading.Thread(target=os.mkdir, args=(f"b{i}",))
-    (other.start(), other.join()) if sys.argv[1] == "two" else other.run()'
-	under "$pil4dfs" D_IL_NO_BYPASS=0 D_IL_REPORT=1 /usr/bin/python3 -c "$turns" one 2>report
-	[ "$(counted mkdir report)" = 0 ]
-	under "$pil4dfs" D_IL_NO_BYPASS=0 D_IL_REPORT=1 /usr/bin/python3 -c "$turns" two 2>report
-	[ "$(counted mkdir report)" -ge 5 ]
+	local connects='import os, sys
+for i in range(int(sys.argv[1])):
+    os.mkdir(f"d{i}")
+print("libdfs" in open("/proc/self/maps").read())'
+	[ "$(under "$pil4dfs" D_IL_NO_BYPASS=0 /usr/bin/python3 -c "$connects" 20)" = False ]
+	[ "$(under "$pil4dfs" D_IL_NO_BYPASS=0 /usr/bin/python3 -c "$connects" 400)" = True ]
 	under "$ioil" D_IL_REPORT=3 dd if=/dev/zero of=f bs=5000 count=10 status=none 2>report
 	[ "$(uniq -c report | xargs)" = "3 [libioil] Intercepting write of size 5000" ]
 }

@@ -7,6 +7,7 @@
 
 #include "client/dfs/atime/blocks.h"
 #include "client/dfs/mount/snapshots.h"
+#include "client/dfs/helper/hooks.h"
 
 static bool
 has_record(const dfs_t *dfs, const struct dfs_entry *e)
@@ -57,6 +58,19 @@ atime_known(const dfs_t *dfs, const struct dfs_entry *e)
 		return e->atime;
 	copy = record_known(dfs, e->oid);
 	return copy.unreadable ? time_of_ns(dc_clock_ns(true)) : time_by(e, copy.record);
+}
+
+uint64_t
+atime_lasts_ms(const dfs_t *dfs, const struct dfs_entry *e)
+{
+	struct record_copy copy;
+
+	if (!has_record(dfs, e) || !is_a_day_old(e->atime))
+		return ATIME_SLACK_S * 1000ULL;
+	copy = record_known(dfs, e->oid);
+	if (!is_a_day_old(time_by(e, copy.record)))
+		return ATIME_SLACK_S * 1000ULL;
+	return copy.is_recent ? SHARED_LEASE_MS : 0;
 }
 
 void
@@ -126,8 +140,11 @@ dfs_accessed(dfs_obj_t *obj, int flags)
 	struct dfs_known known;
 
 	dfs_obj_known(obj, &known);
-	if (!known.gone)
-		atime_note(obj->dfs, &known.e, flags);
+	if (known.gone)
+		return;
+	atime_note(obj->dfs, &known.e, flags);
+	if ((flags & O_ACCMODE) != O_WRONLY)
+		attrs_republish(obj);
 }
 
 void

@@ -32,6 +32,8 @@ void atime_set(const dfs_t *dfs, struct dfs_entry *e, struct timespec time);
 struct timespec atime_known(const dfs_t *dfs, const struct dfs_entry *e);
 /* Make that right to within a day. */
 void atime_refresh(dfs_t *dfs, const struct dfs_entry *e);
+/* Returns how long atime_known() may be shown without atime_refresh(). */
+uint64_t atime_lasts_ms(const dfs_t *dfs, const struct dfs_entry *e);
 /* The time by a copy of the record that was read after since_ns (monotonic). */
 int atime_read(dfs_t *dfs, const struct dfs_entry *e, uint64_t since_ns, struct timespec *ret_time);
 /* The mount ends. */

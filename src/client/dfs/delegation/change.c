@@ -100,37 +100,44 @@ txn_miss(struct txn *t)
 
 /* --- changes of the servers --- */
 
+static void
+direct_mark(struct delegs *r, struct change *ch)
+{
+	struct cached *c = cached_find(r, ch->oid, true);
+	struct item *item = NULL;
+
+	if (c != NULL && ch->kind != CHANGE_PUNCH)
+		item = item_find(r, c, ch->name, true);
+	ch->marks = item != NULL || (c != NULL && ch->kind == CHANGE_PUNCH);
+	if (!ch->marks)
+		return;
+	if (item != NULL) {
+		item->torn |= item->busy_nr++ > 0;
+		item_withdraw(r, item);
+	}
+	c->punch_nr += item == NULL;
+	c->busy_nr++;
+	parts_clear(r, ch);
+	c->change_nr = ++r->counter;
+}
+
 /* No change of the slot is delayed from here on. */
 static int
 direct_begin(struct delegs *r, struct change *ch)
 {
-	struct item *item = NULL;
-	struct cached *c;
-	uint64_t seq = 0;
-	bool only_dir;
+	const bool only_dir = change_lock(r, ch, true);
+	uint64_t seq;
 	int rc;
 
-	only_dir = change_lock(r, ch, true);
-	c = cached_find(r, ch->oid, true);
-	if (c != NULL && ch->kind != CHANGE_PUNCH)
-		item = item_find(r, c, ch->name, true);
-	ch->marks = item != NULL || (c != NULL && ch->kind == CHANGE_PUNCH);
-	if (ch->marks) {
-		if (item != NULL && item->busy_nr++ > 0)
-			item->torn = true;
-		c->punch_nr += item == NULL;
-		c->busy_nr++;
-		parts_clear(r, ch);
-		c->change_nr = ++r->counter;
-		seq = r->seq;
-	}
+	direct_mark(r, ch);
+	seq = r->seq;
 	change_unlock(r, ch, only_dir);
 	rc = ch->marks ? log_settle(r, seq) : ENOMEM;
 	return rc == 0 && r->dfs->behind != NULL ? call_refusal(r->dfs->behind) : rc;
 }
 
-static bool
-is_refusal(int rc)
+bool
+change_was_refused(int rc)
 {
 	return rc == ENOENT || rc == EEXIST || rc == ENOTEMPTY || rc == ENOTDIR || rc == EISDIR ||
 	       rc == EINVAL || rc == ERESTART || no_room(rc) || rc == EPERM || rc == EMLINK ||
@@ -150,6 +157,16 @@ doubt(struct delegs *r, struct cached *c)
 	deleg_leave(r, c, false);
 }
 
+/* create: the mount also refrains from the delegations that it has not had so far. */
+static void
+slot_doubt(struct delegs *r, daos_obj_id_t dir, const char *name, bool create)
+{
+	doubt(r, cached_find(r, dir, create));
+	doubt(r, cached_find(r, deleg_part_id(dir, "", 0), create));
+	doubt(r, cached_find(r, deleg_part_id(dir, ".", 1), create));
+	doubt(r, cached_find(r, deleg_part_id(dir, name, strlen(name)), create));
+}
+
 static void
 direct_apply(struct delegs *r, const struct change *ch, int rc)
 {
@@ -167,11 +184,7 @@ direct_apply(struct delegs *r, const struct change *ch, int rc)
 	} else if (rc == 0 && item != NULL) {
 		item_forget(r, item);
 	} else if (deleg_possible(c->oid)) {
-		doubt(r, c);
-		doubt(r, cached_find(r, deleg_part_id(c->oid, "", 0), rc != 0));
-		doubt(r, cached_find(r, deleg_part_id(c->oid, ".", 1), rc != 0));
-		doubt(r,
-		      cached_find(r, deleg_part_id(c->oid, ch->name, strlen(ch->name)), rc != 0));
+		slot_doubt(r, c->oid, ch->name, rc != 0);
 	}
 }
 
@@ -187,6 +200,8 @@ direct_unmark(struct delegs *r, const struct change *ch)
 	c->change_nr = ++r->counter;
 	if (item != NULL && --item->busy_nr == 0) {
 		item->torn = false;
+		if (c->state == DELEG_HELD)
+			item_publish(r, item, c->oid);
 		item_tidy(r, item);
 	}
 	cached_tidy(r, c);
@@ -199,17 +214,72 @@ direct_end(struct delegs *r, struct change *first, int rc)
 
 	if (first == NULL)
 		return;
-	only_dir = change_lock(r, first, first->marks && (rc == 0 || is_refusal(rc)));
-	for (const struct change *ch = first; ch != NULL && !is_refusal(rc); ch = ch->next)
+	dfs_helpers_follow(r->dfs); /* one of their changes may have come first */
+	only_dir = change_lock(r, first, first->marks && (rc == 0 || change_was_refused(rc)));
+	for (const struct change *ch = first; ch != NULL && !change_was_refused(rc); ch = ch->next)
 		direct_apply(r, ch, rc);
 	for (const struct change *ch = first; ch != NULL; ch = ch->next)
 		if (ch->marks)
 			direct_unmark(r, ch);
 	change_unlock(r, first, only_dir);
 	table_trim_if_full(r);
-	if (!only_dir && !is_refusal(rc))
+	if (!only_dir && !change_was_refused(rc))
 		jobs_start(r);
 	changes_free(r->dfs, first);
+}
+
+/* --- changes of helpers --- */
+
+void
+helper_change_begin(struct delegs *r, struct slot s, struct change *ch)
+{
+	if (ch != NULL) {
+		const bool only_dir = change_lock(r, ch, true);
+		struct cached *c;
+
+		direct_mark(r, ch);
+		c = cached_find(r, s.oid, false);
+		/* The change of another node may have come after it. */
+		if (ch->marks && c->cleared_nr > r->shared->followed_nr)
+			item_find(r, c, s.key, false)->torn = true;
+		change_unlock(r, ch, only_dir);
+	}
+	if (ch == NULL || !ch->marks) {
+		delegs_lock(r);
+		slot_doubt(r, s.oid, s.key, true);
+		delegs_unlock(r);
+	}
+}
+
+/* The helper does not pass on the data or the attributes that it has stored with the inode. */
+static void
+outcome_apply(struct delegs *r, const struct change *ch, const struct shared_slot *slot)
+{
+	struct item *item = item_find(r, cached_find(r, ch->oid, false), ch->name, false);
+	const struct dfs_entry *e = slot->outcome == OUTCOME_PRESENT ? &slot->e : NULL;
+	struct cached *born;
+
+	item_forget(r, item);
+	if (!item->torn)
+		item_set(r, item, e, NULL);
+	time_advance(r, ch->oid, slot->time_ns);
+	if (e != NULL && !ch->of_file && (born = cached_find(r, e->oid, true)) != NULL)
+		born->born_ns = slot->born_ns;
+}
+
+void
+helper_change_end(struct delegs *r, struct change *ch, const struct shared_slot *slot)
+{
+	const bool only_dir = change_lock(r, ch, slot != NULL && ch->marks && ch->of_file);
+
+	if (slot == NULL || !ch->marks)
+		slot_doubt(r, ch->oid, ch->name, true);
+	else if (slot->outcome != OUTCOME_SAME)
+		outcome_apply(r, ch, slot);
+	if (ch->marks)
+		direct_unmark(r, ch);
+	change_unlock(r, ch, only_dir);
+	table_trim_if_full(r);
 }
 
 /* --- one change --- */
@@ -229,6 +299,19 @@ request_send(const struct request *q)
 		return entry_punch(q->s, q->th, q->old);
 	return q->old == NULL ? entry_store_new(q->s, q->th, q->e, q->more)
 			      : entry_store_over(q->s, q->th, q->old, q->e, q->more);
+}
+
+/* A mount without delegations may be the helper of one that has some. */
+static int
+request_send_plain(const struct request *q)
+{
+	int rc = helper_request_begin(q->s, q->e, q->more != NULL && q->more->born);
+
+	if (rc == 0)
+		rc = request_send(q);
+	if (daos_handle_is_inval(q->th))
+		helper_request_end(q->s.dfs, rc);
+	return rc;
 }
 
 static bool
@@ -343,7 +426,7 @@ request_run(const struct request *q)
 	int rc;
 
 	if (r == NULL)
-		return with_data ? ENOTSUP : request_send(q);
+		return with_data ? ENOTSUP : request_send_plain(q);
 	if (t != NULL && t->delayed && !request_is_plain(q))
 		return txn_miss(t);
 	if (t == NULL && (rc = buffers_pass(r->dfs)) != 0)
@@ -579,6 +662,7 @@ delegs_tx_begin(dfs_t *dfs, daos_handle_t th, struct txn **ret_txn)
 void
 delegs_tx_end(dfs_t *dfs, struct txn *txn, int rc)
 {
+	helper_request_end(dfs, rc);
 	if (txn == NULL)
 		return;
 	object_lock(dfs->delegs, txn_id(txn->cookie));

@@ -58,6 +58,8 @@ tenure_begin(struct delegs *r, struct cached *c)
 		return;
 	c->state = DELEG_HELD;
 	c->tenure++;
+	if (r->shared != NULL)
+		r->shared->holder = r->session;
 	c->used_ns = mono_ns();
 	list_push_back(&r->held, &c->of_state);
 	r->deleg_nr += r->dfs->epoch == 0;
@@ -85,6 +87,7 @@ deleg_leave(struct delegs *r, struct cached *c, bool lost)
 {
 	if (r->dfs->epoch != 0)
 		return;
+	lease_publish(r, c, 0);
 	if (lost && c->write && c->claim == 0 && c->seq > r->stored_seq)
 		claim_add(r, c, DELEG_RECLAIM, 0);
 	if (lost)
@@ -462,38 +465,6 @@ delegs_others_open(struct slot s)
 	opened = c != NULL && c->opened;
 	object_unlock(r, s.oid);
 	return opened;
-}
-
-/* Returns whether the targets may still count the mount as a holder. */
-static bool
-give_way(struct delegs *r, daos_obj_id_t id)
-{
-	struct cached *c;
-	bool holds;
-
-	delegs_lock(r);
-	c = cached_find(r, id, true);
-	holds = c != NULL && (c->getting || c->state != DELEG_NONE);
-	if (c != NULL) {
-		c->retry_ns[GET_READ] = max(c->retry_ns[GET_READ], mono_ns() + REFUSED_MS * MS_NS);
-		deleg_leave(r, c, false);
-	}
-	delegs_unlock(r);
-	if (holds)
-		jobs_start(r);
-	return holds;
-}
-
-void
-dfs_dir_give_way(dfs_obj_t *dir)
-{
-	struct delegs *r = dir->dfs->delegs;
-	uint64_t pause_ns = 0;
-
-	while (r != NULL && r->dfs->epoch == 0 &&
-	       (give_way(r, dir->oid) || give_way(r, deleg_part_id(dir->oid, "", 0))) &&
-	       jobs_pause(&pause_ns) == 0)
-		;
 }
 
 /* --- claiming --- */

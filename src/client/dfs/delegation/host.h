@@ -51,9 +51,6 @@ uint64_t dfs_obj_cover(dfs_obj_t *obj, bool obtain);
 /* Ask for a delegation that covers a directory's time. False: each look at it costs requests. */
 bool dfs_dir_time_cover(dfs_obj_t *dir);
 
-/* Other processes of the node are about to change names there. Release what they would recall. */
-void dfs_dir_give_way(dfs_obj_t *dir);
-
 /* NULL: the directory has to be listed by the servers. The caller frees the result. */
 struct dfs_listing *dfs_listing_get(dfs_obj_t *dir);
 /* As dfs_readdir_entries(). */

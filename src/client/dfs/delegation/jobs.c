@@ -161,6 +161,7 @@ delegs_end(dfs_t *dfs)
 	struct delegs *r = dfs->delegs;
 	uint64_t pause_ns = 0;
 
+	helpers_free(dfs);
 	if (r == NULL)
 		return;
 	while (is_busy(r)) {

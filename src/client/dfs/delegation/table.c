@@ -98,6 +98,7 @@ item_set(struct delegs *r, struct item *item, const struct dfs_entry *e, struct 
 {
 	bool same = e != NULL && item->state == ITEM_PRESENT && same_oid(e->oid, item->e.oid);
 
+	item_withdraw(r, item);
 	if (body != NULL || !same || e->body_len != item->e.body_len)
 		blob_assign(r, &item->body, body);
 	if (!same || (e->flags & E_XATTRS) == 0)
@@ -107,11 +108,13 @@ item_set(struct delegs *r, struct item *item, const struct dfs_entry *e, struct 
 	if (e != NULL)
 		item->e = *e;
 	state_set(item, e != NULL ? ITEM_PRESENT : ITEM_ABSENT);
+	item_publish(r, item, item->of->oid);
 }
 
 void
 item_forget(struct delegs *r, struct item *item)
 {
+	item_withdraw(r, item);
 	blob_assign(r, &item->body, NULL);
 	xattrs_reset(r, item, false);
 	state_set(item, ITEM_UNKNOWN);
@@ -234,6 +237,7 @@ cached_clear(struct delegs *r, struct cached *c)
 	c->anchor = NULL;
 	c->complete = c->stamp_known = false;
 	c->stamp_ns = c->body_miss_nr = 0;
+	c->cleared_nr = r->shared != NULL ? r->shared->posted_nr : 0;
 	c->change_nr = c->content_nr = ++r->counter;
 }
 

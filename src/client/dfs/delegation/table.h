@@ -1,7 +1,7 @@
 /*
  * The state of a mount's delegations. delegs_lock() allows any access to it, and excludes all other
  * threads. The common calls take only object_lock(). Neither is held across a call that waits, or
- * one that takes another lock of libdfs.
+ * one that takes another lock of libdfs than that of the access times.
  */
 #ifndef CLIENT_DFS_DELEGS_TABLE_H
 #define CLIENT_DFS_DELEGS_TABLE_H
@@ -17,6 +17,7 @@
 #include "base/list.h"
 #include "client/dfs/behind/state.h"
 #include "client/dfs/dfs_internal.h"
+#include "client/dfs/helper/hooks.h"
 #include "client/lib/delegation.h"
 
 enum { DELEGS_TICK_MS = 100 };
@@ -44,6 +45,9 @@ struct item {
 	uint32_t busy_nr;      /* such changes under way */
 	uint32_t unwatched_in; /* the tenure in which no other mount watches it */
 	uint64_t seq;          /* of its last delayed change */
+	uint32_t shared_idx,
+	    shared_seq;        /* of its copy for the helpers; the second is 0 without one */
+	uint64_t shared_atime; /* the access time of that copy, and how long it holds */
 	struct dfs_entry e;
 	struct blob *body;         /* NULL: it is empty, or has not been read */
 	struct blob *acls[ACL_NR]; /* likewise */
@@ -77,6 +81,7 @@ struct cached {
 	uint64_t born_ns;           /* when this mount has created the directory, or 0 */
 	uint64_t change_nr;         /* another number after any change of the items */
 	uint64_t content_nr;        /* the same when they are dropped */
+	uint64_t cleared_nr;        /* dfs_shared.posted_nr at that moment */
 	uint64_t seq;               /* of its last delayed change */
 	uint32_t busy_nr, punch_nr; /* changes of the servers under way: all, and of the whole */
 	uint32_t miss_nr, body_credit;
@@ -215,6 +220,7 @@ struct delegs {
 	pthread_mutex_t use_lock; /* for the order of by_use and held; it comes last */
 	_Atomic size_t bytes;
 	_Atomic uint64_t counter;
+	struct dfs_shared *_Atomic shared; /* NULL until there is a helper */
 	struct htable objects;
 	struct list by_use;
 
@@ -448,8 +454,19 @@ int slot_read(struct delegs *r, struct slot s, struct entry_more *more, struct d
 /* Read one more page of the slot's directory. False: that has not happened. */
 bool page_load(struct delegs *r, struct slot s);
 
+/* --- change.c --- */
+
+/* Has a request with this result certainly changed nothing? */
+bool change_was_refused(int rc);
+/* Make the item of a helper's change busy. ch NULL: there is no memory for following it. */
+void helper_change_begin(struct delegs *r, struct slot s, struct change *ch);
+/* Apply its outcome. slot NULL: nobody knows that. */
+void helper_change_end(struct delegs *r, struct change *ch, const struct shared_slot *slot);
+
 /* --- time.c; with the lock --- */
 
+/* Note a change of this node at that time. */
+void time_advance(struct delegs *r, daos_obj_id_t dir, uint64_t ns);
 /* The directory or its part, if the mount holds either. */
 struct cached *time_find(struct delegs *r, daos_obj_id_t dir);
 

@@ -93,6 +93,13 @@ stamp_note(struct delegs *r, struct cached *c, uint64_t ns, uint64_t asked_ns)
 	}
 }
 
+void
+time_advance(struct delegs *r, daos_obj_id_t dir, uint64_t ns)
+{
+	stamp_note(r, cached_find(r, dir, false), ns, 0);
+	stamp_note(r, part_find(r, dir, ""), ns, 0);
+}
+
 bool
 delegs_has_delayed(struct dfs_inode *dir)
 {

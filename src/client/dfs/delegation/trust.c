@@ -87,7 +87,7 @@ static const struct dfs_entry *
 entry_trust(struct delegs *r, daos_obj_id_t dir, const char *name, struct dfs_trust *t)
 {
 	struct cached *c = cached_find(r, dir, false);
-	const struct item *item = c != NULL ? item_find(r, c, name, false) : NULL;
+	struct item *item = c != NULL ? item_find(r, c, name, false) : NULL;
 
 	/* A change of this mount leaves the part without an item. */
 	if (!deleg_holds(r, c) && (c = part_find(r, dir, name)) != NULL)
@@ -96,6 +96,8 @@ entry_trust(struct delegs *r, daos_obj_id_t dir, const char *name, struct dfs_tr
 	    !trust_add(t, c, deleg_until(r, c)))
 		return NULL;
 	cached_use(r, c);
+	item_publish(r, item, dir);
+	lease_publish(r, c, t->until_ns);
 	return &item->e;
 }
 

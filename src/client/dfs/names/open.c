@@ -11,7 +11,7 @@
 #include "client/dfs/attr/permit.h"
 #include "client/dfs/mount/layout.h"
 #include "client/dfs/older_pools/older_pools.h"
-#include "client/dfs/share/proxy_open.h"
+#include "client/dfs/dfs_ext.h"
 
 /* Something new, with all that its entry will hold. */
 struct creation {
@@ -23,10 +23,8 @@ struct creation {
 	struct dfs_entry e;
 	struct entry_more more;
 	struct value inherited; /* the directory's default ACL; buf is from malloc() */
-	const struct dfs_default_acl *known_acl; /* NULL: it has to be read */
 	uint8_t *access_acl;
-	struct dfs_inode *opened;     /* a file that is entered, or NULL */
-	struct dfs_proxy_open *proxy; /* of the process that has it open instead, or NULL */
+	struct dfs_inode *opened; /* a file that is entered, or NULL */
 	struct name_change change;
 };
 
@@ -41,21 +39,11 @@ creation_fini(struct creation *c)
 static int
 default_acl_get(dfs_t *dfs, const struct creation *c, struct value *v)
 {
-	const struct dfs_default_acl *known = c->known_acl;
 	struct dfs_entry dir;
 	struct place p;
 	int rc;
 
 	v->akey = XATTR_PREFIX ACL_DEFAULT;
-	if (known != NULL) {
-		v->len = known->len + 1;
-		v->buf = calloc(1, v->len);
-		if (v->buf == NULL)
-			return ENOMEM;
-		memcpy((uint8_t *)v->buf + 1, known->bytes, known->len);
-		acl_ids_map((uint8_t *)v->buf + 1, known->len, id_to_stored);
-		return 0;
-	}
 	rc = inode_read(dfs, c->dir, DAOS_TX_NONE, NULL, &dir, &p);
 	if (rc != 0)
 		return rc;
@@ -241,38 +229,6 @@ there_check(dfs_t *dfs, struct dfs_inode *dir)
 	return 0;
 }
 
-static void
-proxy_note(const struct creation *c, struct slot *s, struct dc_note *note)
-{
-	note->m.user = c->proxy->user;
-	note->m.grant = c->proxy->grant;
-	note->m.tag = file_tag(c->e.oid);
-	note->m.flags |= NOTE_OPENS;
-	s->note = note;
-}
-
-static void
-proxy_obtained(const struct creation *c, const struct dc_note *note)
-{
-	c->proxy->rank = note->target.rank;
-	c->proxy->index = note->target.index;
-	c->proxy->obtained = note->sent;
-}
-
-static int
-proxy_announce(const struct creation *c)
-{
-	struct slot s = slot_in(c->dir, c->name);
-	struct dc_note note = {0};
-	struct dfs_entry e;
-	int rc;
-
-	proxy_note(c, &s, &note);
-	rc = entry_fetch(s, DAOS_TX_NONE, NULL, &e);
-	proxy_obtained(c, &note);
-	return rc == ENOENT ? 0 : rc;
-}
-
 static int
 insert_one(dfs_t *dfs, struct creation *c)
 {
@@ -283,13 +239,9 @@ insert_one(dfs_t *dfs, struct creation *c)
 	if (c->opened != NULL && dfs_delegates(dfs))
 		opening_begin(dfs, &op, &s, c->e.oid);
 	slot_note(&s, &op.note, S_ISDIR(c->e.mode) ? 0 : NOTE_OF_FILES, &c->change);
-	if (c->proxy != NULL)
-		proxy_note(c, &s, &op.note);
 	rc = entry_insert(s, DAOS_TX_NONE, &c->e, &c->more);
 	op.found = rc == 0;
-	if (c->proxy != NULL)
-		proxy_obtained(c, &op.note);
-	else if ((op.note.m.flags & NOTE_OPENS) != 0)
+	if ((op.note.m.flags & NOTE_OPENS) != 0)
 		opening_end(dfs, &op, c->opened);
 	return rc;
 }
@@ -302,8 +254,6 @@ insert_tx(dfs_t *dfs, struct creation *c)
 		     ? open_announce(dfs, c->opened)
 		     : 0;
 
-	if (c->proxy != NULL)
-		rc = proxy_announce(c);
 	c->change.may_delay = dfs->balanced;
 	return rc == 0 ? tx_run_names(dfs, insert_fn, c, &c->change) : rc;
 }
@@ -334,14 +284,12 @@ insert(dfs_t *dfs, struct creation *c)
 
 	if (S_ISDIR(c->e.mode) || S_ISLNK(c->e.mode))
 		name_vacated_wait(dfs, c->dir, c->name);
-	/* A helper's file is open in its dfuse, which watches it soon. */
 	if ((c->e.flags & E_SMALL) != 0 && !dfs_delegates(dfs))
-		c->more.watch = dfs->helps ? OBJ_WATCH : mount_watch(dfs, OBJ_WATCH);
+		c->more.watch = mount_watch(dfs, OBJ_WATCH);
 	if (c->what.chosen_oid != NULL)
 		*c->what.chosen_oid = c->e.oid;
 	c->more.born = true;
-	if (c->change.time_ns == 0)
-		c->change.time_ns = dir_time_next(dfs, c->dir);
+	c->change.time_ns = dir_time_next(dfs, c->dir);
 	rc = dfs->balanced ? insert_tx(dfs, c) : insert_relaxed(dfs, c);
 	if (rc == 0)
 		dir_stamp_at(dfs, c->dir, c->change.time_ns);
@@ -547,19 +495,16 @@ dfs_create_as(dfs_t *dfs, dfs_obj_t *parent, const char *name, const struct dfs_
 }
 
 int
-dfs_create_prepare_acl(dfs_t *dfs, dfs_obj_t *parent, const char *name, const struct dfs_new *what,
-		       const struct dfs_default_acl *acl, struct dfs_entry *ret_e, dfs_obj_t **obj,
-		       struct stat *stbuf)
+dfs_create_prepare(dfs_t *dfs, dfs_obj_t *parent, const char *name, const struct dfs_new *what,
+		   struct dfs_entry *ret_e, dfs_obj_t **obj, struct stat *stbuf)
 {
-	struct creation c = {.what = *what, .name = name, .known_acl = acl};
+	struct creation c = {.what = *what, .name = name};
 	int rc = S_ISREG(what->mode) ? name_prepare(dfs, &parent, name) : EINVAL;
 
 	if (rc != 0)
 		return rc;
 	c.dir = parent->inode;
-	rc = acl == NULL && (inode_entry(c.dir).flags & E_DEFAULT_ACL) != 0
-		 ? ENOTSUP
-		 : entry_prepare(dfs, &c);
+	rc = (inode_entry(c.dir).flags & E_DEFAULT_ACL) != 0 ? ENOTSUP : entry_prepare(dfs, &c);
 	if (rc == 0)
 		rc = obj_of_new(dfs, &c, O_RDWR, obj);
 	creation_fini(&c);
@@ -569,35 +514,12 @@ dfs_create_prepare_acl(dfs_t *dfs, dfs_obj_t *parent, const char *name, const st
 }
 
 int
-dfs_create_prepare(dfs_t *dfs, dfs_obj_t *parent, const char *name, const struct dfs_new *what,
-		   struct dfs_entry *ret_e, dfs_obj_t **obj, struct stat *stbuf)
-{
-	return dfs_create_prepare_acl(dfs, parent, name, what, NULL, ret_e, obj, stbuf);
-}
-
-int
-dfs_proxy_create(dfs_t *dfs, dfs_obj_t *parent, const char *name, const struct dfs_default_acl *acl,
-		 const struct dfs_entry *e, struct dfs_proxy_open *proxy)
-{
-	struct creation c = {.what.mode = e->mode,
-			     .dir = dir_or_root(dfs, parent)->inode,
-			     .name = name,
-			     .e = *e,
-			     .known_acl = acl,
-			     .proxy = proxy != NULL && proxy->grant != 0 ? proxy : NULL,
-			     .change = {.time_ns = ns_of_time(e->ctime), .is_dated = true}};
-	int rc = acl != NULL && (e->flags & E_XATTRS) != 0 ? acl_inherit(dfs, &c) : 0;
-
-	if (rc == 0)
-		rc = insert(dfs, &c);
-	creation_fini(&c);
-	return rc;
-}
-
-int
 dfs_create_commit(dfs_t *dfs, dfs_obj_t *parent, const char *name, const struct dfs_entry *e)
 {
-	return dfs_proxy_create(dfs, parent, name, NULL, e, NULL);
+	struct creation c = {
+	    .what.mode = e->mode, .dir = dir_or_root(dfs, parent)->inode, .name = name, .e = *e};
+
+	return insert(dfs, &c);
 }
 
 int

@@ -14,6 +14,7 @@
 
 #include "client/dfs/atime/atime.h"
 #include "client/dfs/attr/permit.h"
+#include "client/dfs/helper/hooks.h"
 #include "client/dfs/older_pools/older_pools.h"
 #include "client/dfs/share/short.h"
 
@@ -429,6 +430,8 @@ remove_plain(dfs_t *dfs, struct removal *r)
 		rc = remove_unopened(r, NULL);
 	leaving_end(dfs, slot);
 	r->e.mode = 0;
+	if (rc == EEXIST && helper_yields(dfs))
+		return ETXTBSY;
 	r->change.keeps = rc == EEXIST;
 	return rc == EEXIST ? ENOENT : rc;
 }

@@ -11,6 +11,7 @@
 
 #include <daos/common.h>
 
+#include "client/dfs/helper/hooks.h"
 #include "client/dfs/share/opens.h"
 #include "client/lib/for_dfs.h"
 
@@ -27,7 +28,7 @@ note_time_set(struct dc_note *note, struct name_change *nc)
 {
 	note->m.time_ns = nc->time_ns;
 	note->ret_time_ns = &nc->time_ns;
-	note->has_waited = !nc->is_dated; /* for its reads, or for a delegation */
+	note->has_waited = true; /* for its reads, or for a delegation */
 }
 
 void
@@ -115,6 +116,8 @@ run(dfs_t *dfs, tx_fn_t fn, void *arg, struct name_change *nc)
 		rc = run_once(dfs, fn, arg, nc, &again);
 		/* Another mount has one of the files open. */
 		if (rc == EEXIST && !again && nc != NULL && nc->checks) {
+			if (helper_yields(dfs))
+				return ETXTBSY;
 			nc->keeps = again = true;
 			before = 0;
 		}
@@ -171,7 +174,7 @@ name_read(struct name_change *nc, struct slot s, daos_handle_t th, struct entry_
 		expected_init(&nc->expected[nc->expected_nr++], s, rc == 0 ? ret_e : NULL);
 	nc->of_dirs |= rc == 0 && S_ISDIR(ret_e->mode);
 	nc->of_files |= rc == 0 && !S_ISDIR(ret_e->mode);
-	return rc;
+	return rc == 0 ? helper_entry_check(s.dfs, ret_e) : rc;
 }
 
 int

@@ -5,6 +5,7 @@
  */
 #include "client/dfs/delegation/table.h"
 #include "client/dfs/share/opens.h"
+#include "client/object/caller.h"
 
 enum {
 	UNUSED_S = 600,
@@ -16,6 +17,7 @@ struct dir_write {
 	struct hnode node;
 	struct list by_use;
 	daos_obj_id_t oid;
+	uint64_t spared; /* the session whose delegations it has not recalled, or 0 */
 	bool of_names;
 	uint64_t used_ns, asked_ns;
 	uint64_t granted_ns; /* when the last request that has succeeded was sent, or 0 */
@@ -43,12 +45,18 @@ unused_free(struct dir_writes *all, uint64_t now_ns)
 	}
 }
 
+static uint64_t
+spared_session(const dfs_t *dfs)
+{
+	return helper_is_calling(dfs) ? dc_deputy()->holder : 0;
+}
+
 /* NULL: no memory. */
 static struct dir_write *
 find_locked(dfs_t *dfs, daos_obj_id_t oid, bool of_names)
 {
 	struct dir_writes *all = dfs->dir_writes;
-	uint64_t hash = slot_hash(oid, "");
+	uint64_t hash = slot_hash(oid, ""), spared = spared_session(dfs);
 	struct dir_write *w;
 
 	if (all == NULL) {
@@ -61,14 +69,15 @@ find_locked(dfs_t *dfs, daos_obj_id_t oid, bool of_names)
 	}
 	for (struct hnode *n = htable_first(&all->table, hash); n != NULL; n = htable_next(n)) {
 		w = container_of(n, struct dir_write, node);
-		if (same_oid(w->oid, oid) && w->of_names == of_names)
+		if (same_oid(w->oid, oid) && w->of_names == of_names && w->spared == spared)
 			return w;
 	}
 	unused_free(all, mono_ns());
 	w = malloc(sizeof(*w));
 	if (w == NULL)
 		return NULL;
-	*w = (struct dir_write){.oid = oid, .of_names = of_names, .used_ns = mono_ns()};
+	*w = (struct dir_write){
+	    .oid = oid, .spared = spared, .of_names = of_names, .used_ns = mono_ns()};
 	htable_insert(&all->table, &w->node, hash);
 	list_push_back(&all->by_use, &w->by_use);
 	return w;
@@ -124,8 +133,9 @@ dir_write_begin(dfs_t *dfs, daos_obj_id_t dir, bool of_names)
 }
 
 static bool
-lapsed_find(struct dir_writes *all, uint64_t began_ns, uint64_t ended_ns, struct dir_write *ret_w)
+lapsed_find(dfs_t *dfs, uint64_t began_ns, uint64_t ended_ns, struct dir_write *ret_w)
 {
+	struct dir_writes *all = dfs->dir_writes;
 	bool found = false;
 
 	dfs_lock(DFS_LOCK_MOUNTS);
@@ -134,7 +144,8 @@ lapsed_find(struct dir_writes *all, uint64_t began_ns, uint64_t ended_ns, struct
 
 		if (w->used_ns < began_ns)
 			break;
-		found = w->granted_ns != 0 && !is_sure(w, ended_ns);
+		found =
+		    w->spared == spared_session(dfs) && w->granted_ns != 0 && !is_sure(w, ended_ns);
 		*ret_w = *w;
 	}
 	dfs_unlock(DFS_LOCK_MOUNTS);
@@ -148,8 +159,7 @@ dir_writes_end(dfs_t *dfs, uint64_t began_ns)
 	struct dir_write w;
 	int rc = 0;
 
-	while (rc == 0 && dfs->dir_writes != NULL &&
-	       lapsed_find(dfs->dir_writes, began_ns, ended_ns, &w))
+	while (rc == 0 && dfs->dir_writes != NULL && lapsed_find(dfs, began_ns, ended_ns, &w))
 		rc = renew(dfs, w.oid, w.of_names);
 	return rc != 0 ? EIO : 0;
 }

@@ -16,7 +16,6 @@
 
 #include "client/dfs/delegation/table.h"
 #include "client/dfs/share/orphan.h"
-#include "client/dfs/share/proxy_open.h"
 
 enum { MOVES_MAX = 100, LEAVING_PAUSE_NS = 100000 };
 
@@ -309,49 +308,6 @@ open_announce(dfs_t *dfs, struct dfs_inode *inode)
 	bool freed;
 
 	return needs_home(inode) ? home_ask(dfs, inode, &freed) : entry_ask(dfs, inode);
-}
-
-int
-dfs_proxy_open_begin(dfs_obj_t *named, struct dfs_proxy_open *ret, dfs_obj_t **ret_obj)
-{
-	dfs_t *dfs = named->dfs;
-	bool delegates = dfs_delegates(dfs);
-	int rc;
-
-	*ret = (struct dfs_proxy_open){.began_ns = mono_ns(), .left_nr = dfs->left_nr};
-	rc = dfs_reopen(named, delegates ? DFS_REOPEN_LOCAL : DFS_REOPEN_NEW, ret_obj);
-	if (rc != 0 || !delegates)
-		return rc;
-	ret->user = dfs_user(dfs);
-	ret->grant = dc_random() | 1;
-	named->inode->open->kept = true;
-	return 0;
-}
-
-void
-dfs_proxy_open_end(dfs_obj_t *obj, const struct dfs_proxy_open *proxy)
-{
-	struct opening op = {.note = {.m = {.user = proxy->user,
-					    .flags = NOTE_OPENS,
-					    .tag = file_tag(obj->oid),
-					    .grant = proxy->grant},
-				      .sent = proxy->obtained,
-				      .target = {proxy->rank, proxy->index}},
-			     .found = true,
-			     .began_ns = proxy->began_ns,
-			     .left_nr = proxy->left_nr};
-	struct dfs_entry e;
-	struct place p;
-
-	if (proxy->grant == 0)
-		return;
-	/* Asking for the same delegation again shows which target has it. */
-	if (!op.note.sent && place_last(obj->dfs, obj->inode, &p) == 0) {
-		p.slot.note = &op.note;
-		op.found = entry_fetch(p.slot, DAOS_TX_NONE, NULL, &e) == 0;
-		place_put(obj->dfs, &p);
-	}
-	opening_end(obj->dfs, &op, obj->inode);
 }
 
 /* Only a file that may have an array is worth a request of its own. Nobody waits for that of a

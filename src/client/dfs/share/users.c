@@ -9,6 +9,7 @@
 
 #include "client/array/listed.h"
 #include "client/dfs/data/series.h"
+#include "client/dfs/helper/hooks.h"
 #include "client/dfs/migrate/guard.h"
 #include "client/dfs/older_pools/older_pools.h"
 #include "client/dfs/share/rollback.h"
@@ -61,8 +62,11 @@ file_enter(dfs_t *dfs, struct dfs_inode *inode, bool user)
 	if (o != NULL && user && o->user_nr++ == 0) {
 		o->name_slot = inode->name != NULL ? name_slot(inode->dir, inode->name) : 0;
 		atomic_fetch_add(&dfs->open_names[o->name_slot], 1);
+		helpers_open_count(inode, 1);
 	}
 	inode_unlock(inode);
+	if (user)
+		dfs_helpers_follow(dfs);
 	return o != NULL ? 0 : ENOMEM;
 }
 
@@ -80,6 +84,7 @@ user_leave(dfs_t *dfs, struct dfs_inode *inode)
 	inode_lock(inode);
 	if (--o->user_nr == 0) {
 		atomic_fetch_sub(&dfs->open_names[o->name_slot], 1);
+		helpers_open_count(inode, -1);
 		user = o->user != 0 && o->user_process == this_process() ? o->user : 0;
 		orphan = inode->at == AT_ORPHAN && !inode->gone && (user != 0 || o->user == 0);
 		later = series_closed_locked(inode);

@@ -89,14 +89,14 @@ write_renew(dfs_t *dfs, struct dfs_inode *inode)
 	return rc;
 }
 
-/* A library writes under the delegation of its dfuse. */
+/* A library writes under the delegation of its dfuse, unless it has opened the file itself. */
 static bool
 is_younger(dfs_t *dfs, const struct dfs_inode *inode, uint64_t age_ns)
 {
 	const struct dfs_open *o = inode->open;
 	uint64_t write_ns = o->write_ns;
 
-	return dfs->helps || !dfs_delegates(dfs) ||
+	return (dfs->helps && o->user_nr == 0) || !dfs_delegates(dfs) ||
 	       (write_ns != 0 && mono_ns() - write_ns < age_ns && o->writing.user == dfs_user(dfs));
 }
 

@@ -188,6 +188,21 @@ write_admit(const struct node *n, const struct fuse_write_in *body)
 }
 
 int
+repeat_admit_change(struct dfuse *d)
+{
+	struct intent *intent = request_intent();
+
+	if (intent->receipt.unfenced) {
+		D_WARN(
+		    "a call fails, because its change by the former dfuse could not be fenced\n");
+		return EIO;
+	}
+	if (d->keeper != 0 || request_is_repeated())
+		dc_receipt_bind(&intent->receipt);
+	return 0;
+}
+
+int
 repeat_admit(struct dfuse *d, const struct fuse_in_header *in)
 {
 	const char *body = (const char *)(in + 1);
@@ -199,12 +214,8 @@ repeat_admit(struct dfuse *d, const struct fuse_in_header *in)
 		handle_release(fh_object(intent->fh)); /* the kernel does not know it */
 	if ((d->keeper == 0 && !request_is_repeated()) || !may_change(in))
 		return 0;
-	if (intent->receipt.unfenced) {
-		D_WARN(
-		    "a call fails, because its change by the former dfuse could not be fenced\n");
+	if (repeat_admit_change(d) != 0)
 		return EIO;
-	}
-	dc_receipt_bind(&intent->receipt);
 	n = request_node();
 	switch (in->opcode) {
 	case FUSE_WRITE:

@@ -53,6 +53,8 @@ enum { REPEAT_DONE = -1 };
 
 /* Before it is served: 0, its error, or REPEAT_DONE if it only lacks its empty answer. */
 int repeat_admit(struct dfuse *d, const struct fuse_in_header *in);
+/* Let a successor fence the changes of a request whose opcode does not show that it makes any. */
+int repeat_admit_change(struct dfuse *d);
 /* These make their change unless a predecessor has. */
 int create_once(struct node *dir, const char *name, struct dfs_new *what, dfs_obj_t **ret_obj);
 int link_once(struct node *n, struct node *dir, const char *name);

@@ -8,7 +8,7 @@
 #include <poll.h>
 #include <string.h>
 
-#include "posix/preload/names.h"
+#include "posix/preload/names/names.h"
 
 enum { BIT_NR = 1 << 16, ID_FIELD = 0, POINT_FIELD = 4, ESCAPE_LEN = 3 };
 
@@ -102,7 +102,9 @@ table_read_locked(void)
 
 	if (table_fd >= 0)
 		close(table_fd);
-	table_fd = hidden_open("/proc/thread-self/mountinfo");
+	table_fd = descriptors_free_nr(DESCRIPTORS_MIN) >= DESCRIPTORS_MIN
+		       ? hidden_open("/proc/thread-self/mountinfo")
+		       : -1;
 	version++;
 	memset(name_bits, 0, sizeof(name_bits));
 	memset(id_bits, 0, sizeof(id_bits));
@@ -114,9 +116,9 @@ table_read_locked(void)
 }
 
 bool
-name_covered(const struct name *n, uint32_t *ret_version)
+name_covered(const struct statx *dir, const char *name, uint32_t *ret_version)
 {
-	const uint64_t id = STX_MNT_ID(&n->stx); /* 0 before Linux 5.8 */
+	const uint64_t id = STX_MNT_ID(dir); /* 0 before Linux 5.8 */
 	struct pollfd change = {.events = POLLPRI};
 	bool listed;
 
@@ -128,7 +130,7 @@ name_covered(const struct name *n, uint32_t *ret_version)
 	listed = id == 0 || bit_test(id_bits, id);
 	if (!listed)
 		last_missing_id = id;
-	listed = listed && !bit_test(name_bits, name_bit(n->last));
+	listed = listed && !bit_test(name_bits, name_bit(name));
 	*ret_version = version;
 	pthread_mutex_unlock(&lock);
 	return !listed;

@@ -1,0 +1,252 @@
+/* The mount's side of its helpers' changes: its cache treats them as its own direct ones. */
+#include "client/dfs/delegation/table.h"
+
+enum { ACTIVITY_NR = 4096, GONE_MAX = 1 << 18, WORD_NR = SHARED_CHANGE_NR / 64 };
+
+/* The mount's copy of a call that has begun. */
+struct followed {
+	uint32_t nr; /* 0: there is none */
+	struct change *changes[2];
+	uint16_t activity_idx[4];
+};
+
+struct helpers {
+	struct dfs_shared *shared;
+	pthread_mutex_t lock; /* of all below; it comes before the lock of the delegations */
+	_Atomic bool admitted;
+	struct followed calls[SHARED_CHANGE_NR];
+	struct activity { /* by the key of a name or a directory */
+		_Atomic uint32_t nr;
+		_Atomic uint64_t ended_ns;
+	} activities[ACTIVITY_NR];
+	struct dfs_gone_name *gone;
+	uint32_t gone_nr;
+};
+
+int
+dfs_helpers_begin(dfs_t *dfs, struct dfs_shared *shared)
+{
+	if (delegs_delays(dfs))
+		return ENOTSUP;
+	dfs->helpers = calloc(1, sizeof(*dfs->helpers));
+	if (dfs->helpers == NULL)
+		return ENOMEM;
+	dfs->helpers->shared = shared;
+	pthread_mutex_init(&dfs->helpers->lock, NULL);
+	return 0;
+}
+
+void
+dfs_helpers_admit(dfs_t *dfs)
+{
+	struct helpers *h = dfs->helpers;
+	pthread_mutexattr_t attr;
+
+	pthread_mutexattr_init(&attr);
+	pthread_mutexattr_setpshared(&attr, PTHREAD_PROCESS_SHARED);
+	pthread_mutexattr_setrobust(&attr, PTHREAD_MUTEX_ROBUST);
+	pthread_mutex_lock(&h->lock);
+	for (uint32_t i = 0; !h->admitted && i < SHARED_CHANGE_NR; i++)
+		pthread_mutex_init(&h->shared->changes[i].owner, &attr);
+	if (!h->admitted && dfs->delegs != NULL) {
+		delegs_lock(dfs->delegs);
+		dfs->delegs->shared = h->shared;
+		h->shared->holder = dfs->delegs->session;
+		delegs_unlock(dfs->delegs);
+	}
+	h->admitted = true;
+	pthread_mutex_unlock(&h->lock);
+	pthread_mutexattr_destroy(&attr);
+}
+
+void
+helpers_free(dfs_t *dfs)
+{
+	struct helpers *h = dfs->helpers;
+
+	if (h == NULL)
+		return;
+	dfs->helpers = NULL;
+	for (struct followed *f = h->calls; f < h->calls + SHARED_CHANGE_NR; f++)
+		for (uint32_t i = 0; i < f->nr; i++)
+			changes_free(dfs, f->changes[i]);
+	for (struct dfs_gone_name *next; h->gone != NULL; h->gone = next) {
+		next = h->gone->next;
+		free(h->gone);
+	}
+	pthread_mutex_destroy(&h->lock);
+	free(h);
+}
+
+void
+helpers_open_count(struct dfs_inode *inode, int delta)
+{
+	const struct helpers *h = inode->dfs->helpers;
+
+	if (h == NULL)
+		return;
+	if (delta > 0 && inode->dir != NULL)
+		inode->open->shared_idx =
+		    shared_key_of(inode->dir->oid, inode->name).index % SHARED_OPEN_NR;
+	h->shared->open_nr[inode->open->shared_idx] += delta;
+	h->shared->open_nr[shared_key_of(inode->oid, "").index % SHARED_OPEN_NR] += delta;
+}
+
+/* --- one call --- */
+
+static void
+call_begin(dfs_t *dfs, struct followed *f, const struct shared_change *c)
+{
+	char name[DFS_MAX_NAME + 1] = "";
+
+	f->nr = c->nr == 2 ? 2 : 1;
+	for (size_t i = 0; i < f->nr; i++) {
+		const struct slot s = {.key = name, .dfs = dfs, .oid = c->slots[i].dir};
+
+		memcpy(name, c->slots[i].name, DFS_MAX_NAME);
+		f->activity_idx[2 * i] = shared_key_of(s.oid, name).index % ACTIVITY_NR;
+		f->activity_idx[2 * i + 1] = shared_key_of(s.oid, "").index % ACTIVITY_NR;
+		f->changes[i] = change_new(s, CHANGE_PUT, NULL, NULL);
+		if (f->changes[i] != NULL)
+			f->changes[i]->of_file = c->of_files;
+		if (dfs->delegs != NULL)
+			helper_change_begin(dfs->delegs, s, f->changes[i]);
+	}
+	for (uint32_t i = 0; i < 2 * f->nr; i++)
+		dfs->helpers->activities[f->activity_idx[i]].nr++;
+}
+
+static void
+gone_add(struct helpers *h, const struct change *ch)
+{
+	const size_t len = strlen(ch->name) + 1;
+	struct dfs_gone_name *g = h->gone_nr < GONE_MAX ? malloc(sizeof(*g) + len) : NULL;
+
+	if (g == NULL)
+		return;
+	*g = (struct dfs_gone_name){.next = h->gone, .dir = ch->oid};
+	memcpy(g->name, ch->name, len);
+	h->gone = g;
+	h->gone_nr++;
+}
+
+static void
+call_end(dfs_t *dfs, struct followed *f, struct shared_change *c)
+{
+	const uint64_t now_ns = mono_ns();
+
+	for (uint32_t i = 0; i < f->nr; i++) {
+		if (f->changes[i] == NULL)
+			continue;
+		if (dfs->delegs != NULL)
+			helper_change_end(dfs->delegs, f->changes[i],
+					  c->state == SHARED_ENDED ? &c->slots[i] : NULL);
+		if (c->of_files && c->slots[i].outcome == OUTCOME_ABSENT)
+			gone_add(dfs->helpers, f->changes[i]);
+		changes_free(dfs, f->changes[i]);
+	}
+	for (uint32_t i = 0; i < 2 * f->nr; i++) {
+		dfs->helpers->activities[f->activity_idx[i]].ended_ns = now_ns;
+		dfs->helpers->activities[f->activity_idx[i]].nr--;
+	}
+	f->nr = 0;
+	c->state = SHARED_FREE;
+}
+
+/* --- all calls --- */
+
+static uint32_t
+lowest_idx(uint32_t word_idx, uint64_t bits)
+{
+	return 64 * word_idx + __builtin_ctzll(bits);
+}
+
+/* Begin the posted calls. With ret_ended, also take their bits, and collect those that have ended.
+ */
+static void
+posted_begin(dfs_t *dfs, uint64_t *ret_ended)
+{
+	struct helpers *h = dfs->helpers;
+
+	for (uint32_t w = 0; w < WORD_NR; w++) {
+		uint64_t bits = h->shared->posted[w];
+
+		if (bits != 0 && ret_ended != NULL)
+			bits = atomic_exchange(&h->shared->posted[w], 0);
+		for (; bits != 0; bits &= bits - 1) {
+			const uint32_t idx = lowest_idx(w, bits);
+			const uint32_t state = h->shared->changes[idx].state;
+
+			if (state != SHARED_FREE && h->calls[idx].nr == 0)
+				call_begin(dfs, &h->calls[idx], &h->shared->changes[idx]);
+			if (state > SHARED_BEGUN && ret_ended != NULL)
+				ret_ended[w] |= 1ULL << idx % 64;
+		}
+	}
+}
+
+/* The second pass finds every call that came before one of those that have ended. Calls on one name
+ * then count as overlapping, so their order does not matter. */
+void
+dfs_helpers_follow(dfs_t *dfs)
+{
+	struct helpers *h = dfs != NULL ? dfs->helpers : NULL;
+	uint64_t ended[WORD_NR], posted_nr;
+
+	if (h == NULL || h->shared->posted_nr == h->shared->followed_nr)
+		return;
+	memset(ended, 0, sizeof(ended));
+	pthread_mutex_lock(&h->lock);
+	posted_nr = h->shared->posted_nr;
+	posted_begin(dfs, ended);
+	posted_begin(dfs, NULL);
+	for (uint32_t w = 0; w < WORD_NR; w++) {
+		for (uint64_t bits = ended[w]; bits != 0; bits &= bits - 1) {
+			const uint32_t idx = lowest_idx(w, bits);
+
+			call_end(dfs, &h->calls[idx], &h->shared->changes[idx]);
+		}
+	}
+	h->shared->followed_nr = posted_nr;
+	pthread_mutex_unlock(&h->lock);
+}
+
+bool
+dfs_helpers_changed(dfs_t *dfs, struct shared_key key, uint64_t since_ns)
+{
+	const struct activity *a = &dfs->helpers->activities[key.index % ACTIVITY_NR];
+
+	dfs_helpers_follow(dfs);
+	return a->nr > 0 || a->ended_ns >= since_ns;
+}
+
+bool
+dfs_helpers_tend(dfs_t *dfs, struct dfs_gone_name **ret_gone)
+{
+	struct helpers *h = dfs->helpers;
+	bool any = false;
+
+	dfs_helpers_follow(dfs);
+	pthread_mutex_lock(&h->lock);
+	for (uint32_t i = 0; h->admitted && i < SHARED_CHANGE_NR; i++) {
+		struct shared_change *c = &h->shared->changes[i];
+
+		if (c->state == SHARED_FREE)
+			continue;
+		any = true;
+		if (!shared_change_lock(c))
+			continue;
+		/* A helper may also have died between setting a state and posting it. */
+		shared_post(h->shared, c,
+			    c->state == SHARED_ENDED ? SHARED_ENDED : SHARED_IN_DOUBT);
+		pthread_mutex_unlock(&c->owner);
+	}
+	*ret_gone = h->gone;
+	h->gone = NULL;
+	h->gone_nr = 0;
+	pthread_mutex_unlock(&h->lock);
+	dfs_helpers_follow(dfs);
+	if (any && dfs->delegs != NULL)
+		jobs_start(dfs->delegs);
+	return any;
+}

@@ -1,0 +1,42 @@
+/* What the rest of libdfs tells this folder. Without helpers, these functions do nothing. */
+#ifndef CLIENT_DFS_HELPER_HOOKS_H
+#define CLIENT_DFS_HELPER_HOOKS_H
+
+#include "client/dfs/helper/helper.h"
+#include "client/dfs/names/entry.h"
+
+struct cached;
+struct delegs;
+struct item;
+
+/* --- follow.c --- */
+
+/* Count a file that gets its first user (delta 1) or loses its last (-1), under its lock. */
+void helpers_open_count(struct dfs_inode *inode, int delta);
+void helpers_free(dfs_t *dfs);
+
+/* --- publish.c; all but the first with the lock of the delegations --- */
+
+/* Publish a file again, because its access time may have changed. */
+void attrs_republish(dfs_obj_t *obj);
+/* Publish an item of this directory, unless it is published. */
+void item_publish(struct delegs *r, struct item *item, daos_obj_id_t dir);
+void item_withdraw(struct delegs *r, struct item *item);
+/* Publish when a delegation ends; with 0, it has ended. */
+void lease_publish(struct delegs *r, const struct cached *c, uint64_t until_ns);
+
+/* --- call.c --- */
+
+/* Is the running job within dfs_helper_run()? */
+bool helper_is_calling(const dfs_t *dfs);
+/* Does that call end with ETXTBSY when the target says that a file is open? */
+bool helper_yields(const dfs_t *dfs);
+/* Check an entry that is about to lose its name. EBUSY: only the mount may do that. */
+int helper_entry_check(const dfs_t *dfs, const struct dfs_entry *e);
+/* Note that a request is about to store e in the slot, or with NULL to empty it. EBUSY: the call
+ * has not announced that slot. */
+int helper_request_begin(struct slot s, const struct dfs_entry *e, bool born);
+/* Note the result of that request, or of its transaction. */
+void helper_request_end(const dfs_t *dfs, int rc);
+
+#endif

@@ -1,0 +1,138 @@
+/*
+ * open() with O_CREAT on a mount. dfuse creates the file, since it has to hold it open anyway.
+ *
+ * The kernel holds the directory's lock during a create request. While others create files in the
+ * directory too, the library therefore opens the name without O_CREAT, and has dfuse create the
+ * file in the lookup (fuse/bypass_open.c).
+ */
+#include <stdio.h>
+
+#include "posix/preload/names/names.h"
+
+struct creation {
+	struct name name;
+	int dir_fd, flags; /* the call's */
+	const char *path;
+	mode_t mode;
+	bool may_look_up; /* the lookup may create the file */
+	bool shared;
+	_Atomic uint64_t *creators; /* that counts this call, or NULL */
+};
+
+/* --- counting a directory's creators: the upper half of the word says until when, so that a killed
+ * process does not count for ever --- */
+
+/* Returns whether there are others. */
+static bool
+creator_enter(struct creation *c)
+{
+	struct il_names *names = c->name.mount->names;
+	uint64_t old, base;
+
+	if (names == NULL)
+		return false;
+	c->creators = &names->creators[il_busy_idx(c->name.stx.stx_ino) % IL_CREATOR_NR];
+	old = *c->creators;
+	do
+		base = il_before(old >> 32, IL_CLAIM_S * 1000)
+			   ? old
+			   : (uint64_t)(il_now_ms() + IL_CLAIM_S * 1000) << 32;
+	while (!atomic_compare_exchange_weak(c->creators, &old, base + 1));
+	return (uint32_t)base > 0;
+}
+
+static void
+creator_leave(const struct creation *c)
+{
+	uint64_t old = c->creators != NULL ? *c->creators : 0;
+
+	while ((uint32_t)old > 0 && !atomic_compare_exchange_weak(c->creators, &old, old - 1))
+		;
+}
+
+/* --- opening --- */
+
+/* Without O_CREAT, the kernel checks the new file's own permissions. */
+static int
+directory_check(struct name *n, void *arg)
+{
+	const mode_t needed = S_IRUSR | S_IWUSR;
+	struct creation *c = arg;
+
+	c->may_look_up = (c->mode & ~process_umask & needed) == needed && (c->mode & 07000) == 0 &&
+			 !umasks_differ && !n->mount->info.gathers &&
+			 !n->mount->state->holds_locks && !il_kernel_keeps(n->dir->names, n->key);
+	c->shared = n->dir->info.shared && n->dir->info.step_nr > 0;
+	return 0;
+}
+
+static int
+open_told(const struct creation *c, enum il_purpose purpose, int flags, uint64_t *ret_ino)
+{
+	struct opening o = {.tid = (uint32_t)gettid(), .wanted = true, .nr = 1};
+	struct il_mailbox *mailbox = o.mailboxes[0] = mailbox_claim(c->name.mount, o.tid, IL_IDLE);
+	struct il_creation *told;
+	int fd;
+
+	if (mailbox == NULL)
+		return result_of(EBUSY);
+	told = &mailbox->creation;
+	*told = (struct il_creation){
+	    .dir_ino = c->name.stx.stx_ino, .mode = c->mode, .umask = process_umask};
+	snprintf(told->name, sizeof(told->name), "%s", c->name.last);
+	atomic_store(&mailbox->purpose, purpose);
+	fd = REAL(openat)(c->dir_fd, c->path, flags, c->mode);
+	*ret_ino = told->ino;
+	if (fd < 0 && told->err != 0)
+		errno = told->err == ECANCELED ? EINTR : told->err;
+	opening_end(&o, fd);
+	return fd;
+}
+
+/* A failed open() leaves no file. The kernel may refuse one whose ACL is inherited, for example. */
+static int
+create_in_lookup(const struct creation *c)
+{
+	uint64_t ino = 0;
+	int fd = open_told(c, IL_CREATES, c->flags & ~(O_CREAT | O_EXCL | O_TRUNC), &ino);
+	struct statx stx;
+
+	if ((fd >= 0) == (ino != 0))
+		return fd;
+	if (fd >= 0) /* the path has led elsewhere */
+		close(fd);
+	else if (identify(c->dir_fd, c->path, &stx) && stx.stx_ino == ino)
+		REAL(unlinkat)(c->dir_fd, c->path, 0);
+	return result_of(EBUSY);
+}
+
+/* After a refusal the caller makes the program's own call. */
+bool
+names_create(int dir_fd, const char *path, int flags, mode_t mode, int *ret)
+{
+	struct creation c = {.dir_fd = dir_fd, .flags = flags, .path = path, .mode = mode};
+	const int saved_errno = errno;
+	struct name *n = &c.name;
+	bool checked, crowded;
+	uint64_t ino;
+
+	if ((flags & (O_CREAT | O_DIRECTORY | O_PATH)) != O_CREAT || !name_locate(dir_fd, path, n))
+		return false;
+	checked = n->frequent || (n->mount->names == NULL && n->mount->info.attr_ms == 0);
+	if (checked && !name_run(n, W_OK | X_OK, directory_check, &c, 0, ret) && n->mount == NULL)
+		return false;
+	crowded = creator_enter(&c);
+	if (crowded && !checked)
+		name_run(n, W_OK | X_OK, directory_check, &c, 0, ret);
+	*ret = c.may_look_up && (crowded || c.shared)
+		   ? create_in_lookup(&c)
+		   : open_told(&c, IL_INSERTS, flags | O_EXCL, &ino);
+	creator_leave(&c);
+	/* After these the call has waited, and may have made the file. */
+	if (*ret < 0 && (errno == EIO || errno == EINTR))
+		return true;
+	if (*ret < 0 && errno == EEXIST && (flags & O_EXCL) != 0)
+		return true;
+	errno = saved_errno;
+	return *ret >= 0;
+}

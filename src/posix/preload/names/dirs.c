@@ -1,0 +1,410 @@
+/*
+ * From a path to its directory. dfuse describes a directory once, with a proof for each step of the
+ * way. While those hold, the kernel resolves only the part of the path that comes before them.
+ */
+#include <linux/capability.h>
+#include <string.h>
+
+#include "posix/preload/names/names.h"
+
+enum {
+	PLACE_NR = 1024,
+	GROUP_NR = 4096, /* more of them are not compared */
+	/* The mount serves as many calls as it could in the time that these steps take: */
+	DESCRIBE_CALL_NR = 3,
+	CONNECT_CALL_NR = 64,
+	REFUSED_CALL_NR = 32, /* before a directory without a proof is tried again */
+};
+
+/* By name.path_key. */
+static struct place {
+	_Atomic uint64_t key;
+	_Atomic int32_t left_nr; /* calls until it counts as frequent */
+	struct dir *dir;         /* under the lock; may be NULL, or that of another key */
+	/* Copies for name_is_unpublished(). The first is NULL unless the mount caches it. */
+	const struct dfs_shared *_Atomic cache;
+	_Atomic uint64_t oid_lo, oid_hi;
+	_Atomic uint32_t valid_ms;
+} places[PLACE_NR];
+static pthread_mutex_t dirs_lock = PTHREAD_MUTEX_INITIALIZER; /* taken only in a guard */
+
+static void
+fork_prepare(void)
+{
+	pthread_mutex_lock(&dirs_lock);
+}
+
+static void
+fork_over(void)
+{
+	pthread_mutex_unlock(&dirs_lock);
+}
+
+void
+dirs_init(void)
+{
+	pthread_atfork(fork_prepare, fork_over, fork_over);
+}
+
+static bool
+split(const char *path, struct name *n)
+{
+	const char *slash = strrchr(path, '/');
+	size_t len = slash == NULL ? 0 : (size_t)(slash - path);
+
+	n->last = slash == NULL ? path : slash + 1;
+	if (len >= sizeof(n->path) || strlen(n->last) > NAME_MAX || n->last[0] == '\0' ||
+	    strcmp(n->last, ".") == 0 || strcmp(n->last, "..") == 0)
+		return false;
+	if (slash == path)
+		len = 1;
+	memcpy(n->path, path, len);
+	n->path[len] = '\0';
+	return true;
+}
+
+static struct place *
+place_of(const struct name *n)
+{
+	return &places[(n->path_key >> 32) % PLACE_NR];
+}
+
+/* dfuse would not accept the changes of a process that has become another user. */
+static bool
+mount_serves(const struct mount *m, const struct name *n)
+{
+	return m != NULL && mount_alive(m) && !m->info.delays && mount_same_user(m) &&
+	       strcmp(n->last, m->info.snapshots) != 0;
+}
+
+/* Let the kernel resolve the whole path of the directory. */
+static bool
+resolve(struct name *n)
+{
+	struct mount *m;
+
+	if (n->path[0] == '\0')
+		n->stx = n->start;
+	else if (!identify(n->spot.fd, n->path, &n->stx))
+		return false;
+	if (!S_ISDIR(n->stx.stx_mode) || !mount_possible(dev_of(&n->stx)))
+		return false;
+	m = mount_find(dev_of(&n->stx), n->spot);
+	n->mount = mount_serves(m, n) ? m : NULL;
+	return n->mount != NULL;
+}
+
+bool
+name_locate(int dir_fd, const char *path, struct name *n)
+{
+	struct place *p;
+
+	if (guard_current != NULL || kernel_only_depth > 0 || !memory_readable(path, 1) ||
+	    !split(path, n) || (path[0] != '/' && !identify(dir_fd, "", &n->start)))
+		return false;
+	n->spot = (struct spot){.fd = dir_fd, .path = n->path};
+	n->mount = NULL;
+	n->dir = NULL;
+	n->path_key =
+	    il_name_hash(path[0] != '/' ? n->start.stx_ino ^ dev_of(&n->start) << 20 : 0, n->path);
+	p = place_of(n);
+	n->frequent = p->key == n->path_key && p->left_nr <= 0;
+	if (n->frequent || !resolve(n))
+		return n->frequent;
+	if (atomic_exchange(&p->key, n->path_key) != n->path_key) {
+		p->left_nr = DESCRIBE_CALL_NR;
+		p->cache = NULL;
+	}
+	if (!n->mount->lacks_names) {
+		p->left_nr -= n->mount->info.attr_ms > 0;
+		n->frequent = library_is_eager();
+	}
+	return true;
+}
+
+bool
+name_is_unpublished(const struct name *n)
+{
+	const struct place *p = place_of(n);
+	const struct dfs_shared *cache = p->cache;
+	const daos_obj_id_t dir = {.lo = p->oid_lo, .hi = p->oid_hi};
+	struct shared_proof proof;
+	struct shared_attrs attrs;
+
+	return cache != NULL && il_before(p->valid_ms, IL_DIRECTORY_MS) &&
+	       !(shared_name_read(cache, shared_key_of(dir, n->last), il_now_ms(), &attrs,
+				  &proof) &&
+		 S_ISREG(attrs.mode));
+}
+
+/* --- directories --- */
+
+static void
+dir_put(struct dir *d)
+{
+	if (d == NULL || --d->refs > 0)
+		return;
+	if (d->obj != NULL)
+		libdfs.dfs_release(d->obj);
+	free(d);
+}
+
+/* NULL if that fails. */
+static dfs_obj_t *
+dir_object(struct dir *d, dfs_t *dfs)
+{
+	dfs_obj_t *obj, *none = NULL;
+	d_iov_t global;
+
+	d_iov_set(&global, d->info.object.global, sizeof(d->info.object.global));
+	if (d->obj == NULL && libdfs.dfs_obj_global2local(dfs, O_RDWR, global, &obj) == 0 &&
+	    !atomic_compare_exchange_strong(&d->obj, &none, obj))
+		libdfs.dfs_release(obj);
+	return d->obj;
+}
+
+/* Does the beginning of the path still lead to the last step? */
+static bool
+start_holds(const struct dir *d, const struct name *n)
+{
+	char path[DIR_PATH_BYTES];
+	struct statx stx;
+
+	memcpy(path, n->path, d->start_len);
+	path[d->start_len] = '\0';
+	if (d->start_len == 0)
+		stx = n->start;
+	else if (!identify(n->spot.fd, path, &stx))
+		return false;
+	return stx.stx_ino == il_ino(d->info.steps[d->info.step_nr - 1].oid) &&
+	       dev_of(&stx) == d->mount->dev && STX_MNT_ID(&stx) == STX_MNT_ID(&d->stx);
+}
+
+static bool
+dir_holds(const struct dir *d, const struct name *n)
+{
+	const uint32_t now_ms = il_now_ms();
+
+	if (strcmp(d->path, n->path) != 0 || !il_before(d->valid_ms, IL_DIRECTORY_MS) ||
+	    !mount_serves(d->mount, n) || d->names->generation != d->mount->shared->generation)
+		return false;
+	for (uint32_t i = 0; i < d->info.step_nr; i++)
+		if (!shared_proof_holds(&d->names->dfs, &d->info.steps[i].proof, now_ms))
+			return false;
+	return start_holds(d, n);
+}
+
+/* Take the last name off the beginning of the path, if it is that of step idx. */
+static bool
+step_take(struct dir *d, uint32_t idx)
+{
+	const struct il_step *step = &d->info.steps[idx];
+	uint32_t end = d->start_len, begin, version;
+	char name[DIR_PATH_BYTES];
+
+	while (end > 0 && d->path[end - 1] == '/')
+		end--;
+	for (begin = end; begin > 0 && d->path[begin - 1] != '/';)
+		begin--;
+	memcpy(name, d->path + begin, end - begin);
+	name[end - begin] = '\0';
+	if (shared_key_of(step[1].oid, name).index != step->proof.index ||
+	    name_covered(&d->stx, name, &version))
+		return false;
+	d->start_len = begin;
+	return true;
+}
+
+/* A symbolic link can have the name of its target, so the kernel confirms the choice. */
+static void
+steps_choose(struct dir *d, const struct name *n)
+{
+	uint32_t most = d->info.step_nr < IL_DEPTH_MAX ? d->info.step_nr : IL_DEPTH_MAX;
+
+	for (; most > 0; most = d->info.step_nr - 1) {
+		d->start_len = strlen(d->path);
+		d->info.step_nr = 1;
+		while (d->info.step_nr < most && step_take(d, d->info.step_nr - 1))
+			d->info.step_nr++;
+		if (d->info.step_nr == 1 || start_holds(d, n))
+			return;
+	}
+}
+
+static struct dir *
+dir_new(struct name *n)
+{
+	struct il_names *names = NULL;
+	struct dir *d;
+
+	if ((n->mount != NULL || resolve(n)) && !n->mount->lacks_names)
+		names = mount_names(n->mount, n->spot);
+	d = names != NULL ? calloc(1, sizeof(*d) + strlen(n->path) + 1) : NULL;
+	if (d == NULL)
+		return NULL;
+	d->refs = 1;
+	d->mount = n->mount;
+	d->names = names;
+	d->stx = n->stx;
+	d->valid_ms = il_now_ms() + IL_DIRECTORY_MS;
+	memcpy(d->path, n->path, strlen(n->path));
+	if (name_covered(&d->stx, n->last, &d->table_version) ||
+	    mount_ask(n->spot, IL_XATTR_DIRECTORY, &d->info, sizeof(d->info)) != sizeof(d->info) ||
+	    d->info.cookie != names->cookie || d->info.object.ino != n->stx.stx_ino) {
+		free(d);
+		return NULL;
+	}
+	steps_choose(d, n);
+	return d;
+}
+
+/* A directory without a proof serves only this call. */
+static struct dir *
+dir_get(struct name *n)
+{
+	struct place *p = place_of(n);
+	struct dir *d, *old;
+	uint32_t version;
+
+	pthread_mutex_lock(&dirs_lock);
+	d = p->dir;
+	if (d != NULL)
+		d->refs++;
+	pthread_mutex_unlock(&dirs_lock);
+	if (d != NULL && dir_holds(d, n) && !name_covered(&d->stx, n->last, &version) &&
+	    version == d->table_version)
+		return d;
+	old = d;
+	d = dir_new(n);
+	/* libdfs forgets the layout of a directory with its last object. */
+	if (d != NULL && old != NULL && old->obj != NULL && old->mount == d->mount)
+		dir_object(d, old->obj->dfs);
+	dir_put(old);
+	if (d == NULL || d->info.step_nr == 0) {
+		p->left_nr = d != NULL ? REFUSED_CALL_NR : DESCRIBE_CALL_NR;
+		return d;
+	}
+	d->refs++;
+	pthread_mutex_lock(&dirs_lock);
+	old = p->dir;
+	p->dir = d;
+	p->cache = !d->info.shared && mount_caches(d->mount) ? &d->names->dfs : NULL;
+	p->oid_lo = d->info.oid.lo;
+	p->oid_hi = d->info.oid.hi;
+	p->valid_ms = d->valid_ms;
+	pthread_mutex_unlock(&dirs_lock);
+	dir_put(old);
+	return d;
+}
+
+/* --- permissions --- */
+
+static bool
+owner_may(const struct dir *d, int access)
+{
+	for (uint32_t i = 0; i < d->info.step_nr; i++, access = X_OK)
+		if (d->info.steps[i].uid != d->mount->info.uid ||
+		    (access & ~(d->info.steps[i].mode >> 6)) != 0)
+			return false;
+	return true;
+}
+
+/* What a thread may change besides its ids. None of it counts if the owner's bits suffice. */
+static uint64_t
+rights_digest(const struct dir *d, int access)
+{
+	struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
+	struct __user_cap_data_struct sets[_LINUX_CAPABILITY_U32S_3] = {0};
+	gid_t groups[GROUP_NR];
+	uint64_t digest;
+
+	if (owner_may(d, access))
+		return 1;
+	syscall(SYS_capget, &header, sets);
+	digest = il_name_hash(sets[0].effective, "");
+	for (int i = getgroups(GROUP_NR, groups); i > 0; i--)
+		digest = il_name_hash(digest ^ groups[i - 1], "");
+	return digest | 2;
+}
+
+/* The kernel's answer lasts as long as the proofs, which end with any change of a mode or an ACL.
+ */
+static bool
+granted(const struct name *n, int access)
+{
+	_Atomic uint64_t *consent = &n->dir->granted[(access & W_OK) != 0];
+	const uint64_t digest = rights_digest(n->dir, access);
+
+	if (*consent == digest)
+		return true;
+	if (REAL(faccessat)(n->spot.fd, n->path[0] != '\0' ? n->path : ".", access, AT_EACCESS) !=
+	    0)
+		return false;
+	*consent = digest;
+	return true;
+}
+
+/* --- names --- */
+
+bool
+name_open(struct name *n, int access)
+{
+	n->dir = dir_get(n);
+	if (n->dir == NULL)
+		return false;
+	n->mount = n->dir->mount;
+	n->stx = n->dir->stx;
+	n->key = shared_key_of(n->dir->info.oid, n->last);
+	return granted(n, access);
+}
+
+bool
+name_connect(struct name *n)
+{
+	struct mount *m = n->mount;
+
+	if (m->dfs == NULL && !library_is_eager() && ++m->passed_nr <= CONNECT_CALL_NR)
+		return false;
+	n->dfs = mount_dfs(m, n->spot);
+	n->parent = n->dfs != NULL ? dir_object(n->dir, n->dfs) : NULL;
+	return n->parent != NULL;
+}
+
+void
+name_close(struct name *n)
+{
+	dir_put(n->dir);
+	n->dir = NULL;
+}
+
+struct name_work {
+	struct name *name;
+	int access, expected;
+	int (*work)(struct name *n, void *arg);
+	void *arg;
+	int err;
+};
+
+static void
+name_guarded(void *arg)
+{
+	struct name_work *w = arg;
+
+	w->err = name_open(w->name, w->access) ? w->work(w->name, w->arg) : PASS;
+	if (w->err > 0 && w->err != w->expected && mount_decides(&w->err))
+		w->err = PASS;
+	name_close(w->name);
+}
+
+bool
+name_run(struct name *n, int access, int (*work)(struct name *n, void *arg), void *arg,
+	 int expected, int *ret)
+{
+	struct name_work w = {
+	    .name = n, .access = access, .expected = expected, .work = work, .arg = arg};
+
+	if (!guard_run(name_guarded, &w) || w.err == PASS)
+		return false;
+	*ret = result_of(w.err);
+	return true;
+}

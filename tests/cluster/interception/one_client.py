@@ -1,0 +1,175 @@
+"""one_client.py CASE HERE THERE: under libpil4dfs.so. The two are one directory on two mounts."""
+import contextlib
+import ctypes
+import errno
+import fcntl
+import mmap
+import multiprocessing
+import os
+import random
+import signal
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+HERE, THERE = sys.argv[2:]
+KERNEL_KEEPS_S = 0.25  # then the library may change a name that the kernel has known
+fork = multiprocessing.get_context("fork")
+SERVER = """import os, sys
+for line in sys.stdin:
+    try: print(repr(eval(line)), flush=True)
+    except OSError as e: print(-e.errno, flush=True)
+"""
+server = subprocess.Popen([sys.executable, "-c", SERVER], env={}, text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+
+
+def plain(code):
+    """Evaluates it without the library."""
+    print(code, file=server.stdin, flush=True)
+    return eval(server.stdout.readline())
+
+
+def own(code):
+    try:
+        return eval(code)
+    except OSError as e:
+        return -e.errno
+
+
+def look(path):
+    return f"[(*s[:2], *s[3:7], s.st_mtime_ns, s.st_ctime_ns, s.st_blocks, s.st_blksize) for s in [os.lstat({path!r})]]"
+
+
+def agree(name):
+    views = own(look(f"{HERE}/{name}")), plain(look(f"{HERE}/{name}")), plain(look(f"{THERE}/{name}"))
+    assert views[0] == views[1] == views[2], (name, views)
+
+
+def together(work, nr):
+    ranks = [fork.Process(target=work, args=[rank]) for rank in range(nr)]
+    for rank in ranks:
+        rank.start()
+    for rank in ranks:
+        rank.join()
+    assert not any(rank.exitcode for rank in ranks)
+
+
+def views():
+    """The library, the kernel and another node agree after every change, whoever has made it."""
+    rng, nr = random.Random(1), 60
+    for i in range(nr):
+        Path(f"{HERE}/{i}").write_bytes(bytes(i))
+    time.sleep(KERNEL_KEEPS_S)
+    for i in range(nr):
+        a, b = f"{HERE}/{i}", f"{HERE}/new{i}"
+        os.stat(a)
+        before = plain(look(HERE))
+        rng.choice([lambda: os.unlink(a), lambda: os.rename(a, b), lambda: os.mkdir(b)])()
+        assert plain(look(HERE)) != before
+        for name in ".", str(i), f"new{i}":
+            agree(name)
+    assert sorted(os.listdir(HERE)) == sorted(plain(f"os.listdir({THERE!r})"))
+    for top in HERE, THERE:
+        for change in "open(p, 'w').write('ab')", "os.chmod(p, 0o600)", "os.link(p, p + '2')", "os.unlink(p + '2')", "os.unlink(p)":
+            plain(f"[{change} for p in ['{top}/f']]")
+            agree("f")
+            agree("f")
+
+
+def paths():
+    """A path that the library knows stops working when an ancestor changes."""
+    changes = {"os.rename(p, p + '2')": errno.ENOENT, "os.chmod(p, 0o600)": errno.EACCES,
+               "os.rename(p + '/b', p + '/x'), os.makedirs(p + '/b/c')": errno.ENOENT}
+    for idx, (top, change) in enumerate((top, change) for top in (HERE, THERE) for change in changes):
+        path = f"{HERE}/{idx}/a/b/c/f"
+        os.makedirs(os.path.dirname(path))
+        Path(path).touch()
+        for _ in range(50):
+            os.stat(path)
+        plain(f"[({change}) for p in ['{top}/{idx}/a']]")
+        assert own(look(path)) == own(f"os.unlink({path!r})") == -changes[change], (top, change)
+
+
+def exclusive():
+    """Of the processes of two nodes, exactly one creates each name."""
+    def work(rank):
+        for i in range(100):
+            with contextlib.suppress(FileExistsError):
+                fd = os.open(f"{(HERE, THERE)[rank % 2]}/{i}", os.O_CREAT | os.O_EXCL | os.O_WRONLY | os.O_APPEND, 0o666)
+                os.write(fd, b"x")
+                os.close(fd)
+
+    os.umask(0o027)
+    together(work, 6)
+    assert {(s.st_size, s.st_mode) for s in (os.stat(f"{HERE}/{i}") for i in range(100))} == {(1, 0o100640)}
+
+
+def signalled():
+    """A process that stops or dies within a change holds up nobody, and leaves no wrong cache."""
+    def work(top):
+        for i in range(10**6):
+            os.mkdir(f"{top}/{i}")
+            started.set()
+            os.rmdir(f"{top}/{i}")
+
+    for turn in range(6):
+        top, started = f"{HERE}/{turn}", fork.Event()
+        os.mkdir(top)
+        victim = fork.Process(target=work, args=[top])
+        victim.start()
+        started.wait()
+        for sig in signal.SIGSTOP, signal.SIGKILL:
+            os.kill(victim.pid, sig)
+            os.waitid(os.P_PID, victim.pid, os.WSTOPPED if sig == signal.SIGSTOP else os.WEXITED | os.WNOWAIT)
+            Path(f"{top}/file").touch()
+            # Its last request may still be on its way.
+            first, here, last = (sorted(plain(f"os.listdir('{side}/{turn}')")) for side in (THERE, HERE, THERE))
+            assert here in (first, last)
+
+
+def phases():
+    """For counting requests."""
+    def work(rank):
+        names = [f"{HERE}/{rank}.{i}" for i in range(200)]
+        for name in names:
+            Path(name).write_bytes(bytes(100))
+        assert all(os.stat(name).st_size == 100 for name in names)
+        time.sleep(KERNEL_KEEPS_S)
+        for name in names[::2]:
+            os.unlink(name)
+        assert all(len(Path(name).read_bytes()) == 100 for name in names[1::2])
+
+    together(work, 4)
+
+
+def lazy():
+    """A lazy descriptor keeps its position and its file when it becomes the kernel's."""
+    def child_writes(fd):
+        together(lambda _: os.write(fd, b"!"), 1)
+        os.lseek(fd, -1, os.SEEK_CUR)
+
+    def is_placeholder(fd):
+        return os.readlink(f"/proc/self/fd/{fd}") == "/proc/self"
+
+    calls = [os.dup, child_writes, lambda fd: mmap.mmap(fd, 0), lambda fd: fcntl.flock(fd, fcntl.LOCK_UN), lambda fd: os.fchmod(fd, 0o600),
+             lambda fd: os.pwrite(fd, b"far", 1 << 20), lambda _: os.unlink(path), lambda fd: ctypes.CDLL(None).fdopen(fd, b"r")]
+    for i, call in enumerate(calls):
+        path = f"{HERE}/{i}"
+        fd = os.open(path, os.O_CREAT | os.O_RDWR, 0o644)
+        os.write(fd, b"ab")
+        os.fsync(fd)
+        assert is_placeholder(fd) and os.fstat(fd)[:7] == os.stat(path)[:7] and os.lseek(fd, 0, os.SEEK_END) == 2
+        assert plain(f"open({path!r}).read()") == "ab"
+        call(fd)
+        assert not is_placeholder(fd) and os.write(fd, b"c") == 1 and os.pread(fd, 3, 0) == b"abc", i
+    for top in HERE, THERE:
+        fd = os.open(f"{HERE}/{len(top)}.old", os.O_CREAT | os.O_WRONLY, 0o644)
+        assert plain(f"os.rename('{top}/{len(top)}.old', '{top}/moved') or open('{HERE}/moved').read()") == ""
+        for data in b"a", bytes(100000):
+            os.write(fd, data)
+            agree("moved")
+        assert own(f"os.read({fd}, 1)") == -errno.EBADF and Path(f"{HERE}/moved").read_bytes() == b"a" + bytes(100000)
+
+
+globals()[sys.argv[1]]()

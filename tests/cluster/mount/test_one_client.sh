@@ -1,0 +1,40 @@
+# shellcheck shell=bash
+# libpil4dfs.so works under the delegations of its mount, for a user who is not root.
+. "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
+
+default_tests library_agrees_with_kernel library_paths_end library_creates_once lazy_descriptors
+full_tests library_stopped_or_killed library_keeps_the_cache
+
+setup() {
+	local side
+	qs --ranks 1 --size 1GiB --no-copy
+	[ -d "$home1" ] || return 0
+	allow_users tank
+	as_user daos container create --type=POSIX tank one
+	for side in here there; do
+		as_user mkdir -p "$home1/one_$side"
+		as_user dfuse -m "$home1/one_$side" --pool tank --cont one
+	done
+}
+run_case() { # run_case NAME [NAME=VALUE...]
+	need_users
+	as_user mkdir "$home1/one_here/$1"
+	as_user env LD_PRELOAD="$prefix/lib64/libpil4dfs.so" D_IL_REPORT=1 "${@:2}" \
+		/usr/bin/python3 "$helpers/interception/one_client.py" "$1" "$home1"/one_{here,there}/"$1" 2>&1 | tee report
+}
+served() { grep -Eq "^\[$1 *\] +[1-9]" report; }
+
+library_agrees_with_kernel() {
+	run_case views
+	served stat && served mkdir && served rename
+}
+library_paths_end() { run_case paths; }
+library_creates_once() { run_case exclusive; }
+library_stopped_or_killed() { run_case signalled; }
+lazy_descriptors() { run_case lazy D_IL_LAZY_OPEN=1; }
+library_keeps_the_cache() { # 800 files are looked at, half of them are removed, and the others are read
+	local before
+	before=$(metric daos_target_requests_total fetch)
+	run_case phases D_IL_REPORT=0
+	[ $(($(metric daos_target_requests_total fetch) - before)) -lt 100 ]
+}
