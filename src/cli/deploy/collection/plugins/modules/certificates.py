@@ -4,8 +4,8 @@ from pathlib import Path
 
 from ansible.module_utils.basic import AnsibleModule
 
-from ..module_utils.common import Json
-from ..module_utils.host import RUN, run, serve
+from ansible_collections.daos.deploy.plugins.module_utils.common import Json
+from ansible_collections.daos.deploy.plugins.module_utils.host import RUN, run, serve
 
 
 def generate() -> Json:

@@ -5,8 +5,8 @@ from typing import Optional
 
 from ansible.module_utils.basic import AnsibleModule
 
-from ..module_utils.common import Json, Refusal, replace_file
-from ..module_utils.host import RUN, attempt, run, serve, unit_state
+from ansible_collections.daos.deploy.plugins.module_utils.common import Json, Refusal, replace_file
+from ansible_collections.daos.deploy.plugins.module_utils.host import RUN, attempt, run, serve, unit_state
 
 START_S = 180
 

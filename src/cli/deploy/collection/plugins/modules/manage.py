@@ -4,8 +4,8 @@ from typing import Callable
 
 from ansible.module_utils.basic import AnsibleModule
 
-from ..module_utils.common import Json, Refusal, address_of, faults
-from ..module_utils.host import ask, run, serve
+from ansible_collections.daos.deploy.plugins.module_utils.common import Json, Refusal, address_of, faults
+from ansible_collections.daos.deploy.plugins.module_utils.host import ask, run, serve
 
 SETTLE_S = 120
 UNFINISHED = "daos-deploy.unfinished"  # an attribute of a container whose root does not have its mode yet

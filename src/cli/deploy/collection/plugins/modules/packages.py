@@ -3,9 +3,9 @@ from pathlib import Path
 
 from ansible.module_utils.basic import AnsibleModule
 
-from ..module_utils import packaging
-from ..module_utils.common import Json
-from ..module_utils.host import serve
+from ansible_collections.daos.deploy.plugins.module_utils import packaging
+from ansible_collections.daos.deploy.plugins.module_utils.common import Json
+from ansible_collections.daos.deploy.plugins.module_utils.host import serve
 
 
 def install(files: list[str], received: str) -> Json:

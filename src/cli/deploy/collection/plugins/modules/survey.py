@@ -12,9 +12,10 @@ from typing import Optional
 
 from ansible.module_utils.basic import AnsibleModule
 
-from ..module_utils import network, packaging
-from ..module_utils.common import AGENT_YML, CERTS, CONTROL_YML, MARK, SERVER_DROP_IN, SERVER_YML, STATE, Json, Refusal, mount_unit
-from ..module_utils.host import ask, attempt, failure, run, serve, unit_state
+from ansible_collections.daos.deploy.plugins.module_utils import network, packaging
+from ansible_collections.daos.deploy.plugins.module_utils.common import (
+    AGENT_YML, CERTS, CONTROL_YML, MARK, SERVER_DROP_IN, SERVER_YML, STATE, Json, Refusal, mount_unit)
+from ansible_collections.daos.deploy.plugins.module_utils.host import ask, attempt, failure, run, serve, unit_state
 
 
 def read(path: object) -> str:
