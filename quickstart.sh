@@ -89,10 +89,11 @@ if [ ! -x out/bin/daos-local ] || [ "$(cat build/quick.stamp 2>/dev/null)" != "$
 fi
 
 # --- start ---------------------------------------------------------------------------------------------------------
-cd "$caller" && "${DAOS_TEST_PREFIX:-$here/out}/bin/daos-local" start "${options[@]}" "${copy[@]}" || exit 1
+out=${DAOS_TEST_PREFIX:-$here/out} # the tests may choose another build
+cd "$caller" && "$out/bin/daos-local" start "${options[@]}" "${copy[@]}" || exit 1
 # "module load daos" finds the agent through this link. Another system of this clone keeps it while it is running.
-link=$here/out/etc/daos/daos_agent.yml
-if [ ! -e "$link" ] || { [ -L "$link" ] && [ ! -S "$("$here/out/bin/daos-agent-dir.sh" "$link")/daos_agent.sock" ]; }; then
+link=$out/etc/daos/daos_agent.yml
+if [ ! -e "$link" ] || { [ -L "$link" ] && [ ! -S "$("$out/bin/daos-agent-dir.sh" "$link")/daos_agent.sock" ]; }; then
 	mkdir -p "${link%/*}" && ln -sfn "$dir/etc/daos_agent.yml" "$link"
 fi
 again=./quickstart.sh # with what it needs to find this system again
