@@ -152,12 +152,14 @@ co_get(struct xs *xs)
 	struct co *co;
 
 	assert(xs_is_mine(xs));
+	/* A load that comes in waves keeps its stacks: unmapping one interrupts all threads. */
+	if (xs->free_nr < XS_STACK_KEEP)
+		xs->trim_ns = xs->now_ns + XS_STACK_HOLD_MS * 1000000ull;
 	if (xs->free_nr > 0) {
 		co = list_entry(xs->free_cos.next, struct co, link);
 		list_del(&co->link);
 		xs->free_nr--;
 	} else {
-		xs->trim_ns = xs->now_ns + XS_STACK_HOLD_MS * 1000000ull;
 		co = co_create(xs);
 		if (co == NULL) {
 			log_every(1000, LOG_LVL_ERR, "%s: no memory for a stack, %u coroutines",

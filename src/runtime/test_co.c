@@ -11,6 +11,7 @@
 #include <daos_errno.h>
 
 #include "base/list.h"
+#include "runtime/xs_internal.h"
 
 #define MS 1000000ull
 
@@ -691,27 +692,52 @@ test_call_nested(void **state)
 	test_xs_close(&t);
 }
 
+static int co_fn
+do_nothing(void *arg)
+{
+	return 0;
+}
+
+static int co_fn
+run_waves(void *arg)
+{
+	for (int wave = 0; wave < 2; wave++) {
+		struct co_group g;
+
+		co_xs()->trim_ns = 0;
+		co_group_init(&g);
+		for (int i = 0; i < 3 * XS_STACK_KEEP - wave; i++)
+			assert_int_equal(co_group_spawn(&g, do_nothing, NULL), 0);
+		assert_true(co_xs()->trim_ns > co_xs()->now_ns);
+		co_group_join(&g);
+	}
+	return 0;
+}
+
+/* The second wave needs no new stack, and must still postpone the release of the cached ones. */
+static void
+test_stacks_held(void **state)
+{
+	struct test_xs t;
+
+	test_xs_open(&t);
+	assert_int_equal(xs_call(t.xs, run_waves, NULL), 0);
+	test_xs_close(&t);
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(test_yield_order),
-	    cmocka_unit_test(test_never_started),
-	    cmocka_unit_test(test_deep),
-	    cmocka_unit_test(test_guard_page),
-	    cmocka_unit_test(test_many),
-	    cmocka_unit_test(test_token),
-	    cmocka_unit_test(test_hurry),
-	    cmocka_unit_test(test_step_aside),
-	    cmocka_unit_test(test_deadline),
-	    cmocka_unit_test(test_woken_in_time),
-	    cmocka_unit_test(test_wake_skips_expired),
-	    cmocka_unit_test(test_sleep),
-	    cmocka_unit_test(test_locks),
-	    cmocka_unit_test(test_group),
-	    cmocka_unit_test(test_cancel),
-	    cmocka_unit_test(test_registers),
-	    cmocka_unit_test(test_run_until),
+	    cmocka_unit_test(test_yield_order),   cmocka_unit_test(test_never_started),
+	    cmocka_unit_test(test_deep),          cmocka_unit_test(test_guard_page),
+	    cmocka_unit_test(test_many),          cmocka_unit_test(test_stacks_held),
+	    cmocka_unit_test(test_token),         cmocka_unit_test(test_hurry),
+	    cmocka_unit_test(test_step_aside),    cmocka_unit_test(test_deadline),
+	    cmocka_unit_test(test_woken_in_time), cmocka_unit_test(test_wake_skips_expired),
+	    cmocka_unit_test(test_sleep),         cmocka_unit_test(test_locks),
+	    cmocka_unit_test(test_group),         cmocka_unit_test(test_cancel),
+	    cmocka_unit_test(test_registers),     cmocka_unit_test(test_run_until),
 	    cmocka_unit_test(test_call_nested),
 	};
 

@@ -68,7 +68,7 @@ enum {
 	XS_RUN_MAX = 128,   /* coroutines resumed in one turn before the sources are polled again */
 	XS_STACK_KEEP = 64, /* cached stacks kept for good */
 	XS_STACK_TRIM = 16, /* of the others, released per sleep */
-	XS_STACK_HOLD_MS = 100, /* none is released so soon after a new one was needed */
+	XS_STACK_HOLD_MS = 100, /* none is released so soon after they ran low */
 	XS_SPIN_FULL = 16,      /* credit for spinning: top of xs.c */
 	XS_SPIN_MIN = 4,
 	XS_SPIN_DEFAULT = 50,    /* us */
