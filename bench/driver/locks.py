@@ -3,6 +3,7 @@ import multiprocessing
 import os
 import struct
 import tempfile
+from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import IO, Any
@@ -55,10 +56,11 @@ class Lock:
     held_us: float
     taken_nr: float
     shared: bool  # no single thread has nearly all acquisitions
+    unique: bool  # its caller is the first to take only few other mutexes
 
     def is_of_mount(self) -> bool:
-        """Each shard, directory and file has only a small part of the calls."""
-        return self.shared and self.taken_nr >= 0.9
+        """Each shard, directory and file is one of many, and has only a small part of the calls."""
+        return self.shared and (self.unique or self.taken_nr >= 0.9)
 
 
 def slots_read(file: IO[bytes]) -> dict[int, tuple[int, ...]]:
@@ -68,9 +70,11 @@ def slots_read(file: IO[bytes]) -> dict[int, tuple[int, ...]]:
 
 def locks_between(before: dict[int, tuple[int, ...]], after: dict[int, tuple[int, ...]]) -> list[Lock]:
     locks, call_nr = [], PROCESS_NR * FILE_NR
+    callers = Counter(slot[1] for slot in after.values())
     for address, slot in after.items():
         held_ns, *taken = (new - old for new, old in zip(slot[2:], before.get(address, (0,) * len(slot))[2:]))
-        locks.append(Lock(address, slot[1], held_ns / 1e3 / call_nr, sum(taken) / call_nr, max(taken) < 0.9 * sum(taken)))
+        locks.append(Lock(address, slot[1], held_ns / 1e3 / call_nr, sum(taken) / call_nr, max(taken) < 0.9 * sum(taken),
+                          callers[slot[1]] <= 8))
     return sorted(locks, key=lambda lock: -lock.held_us)
 
 

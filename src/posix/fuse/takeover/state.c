@@ -149,21 +149,38 @@ record_append_locked(size_t bytes)
 	return r;
 }
 
+/* Allocate the pages that the next records will get, so that their faults are not under the lock.
+ */
+static void
+pages_prepare(size_t former_bytes, size_t used_bytes)
+{
+#ifdef MADV_POPULATE_WRITE
+	const size_t step_bytes = 64 << 10, off = roundup(used_bytes, step_bytes);
+
+	if (off != roundup(former_bytes, step_bytes) && off + step_bytes <= memory.bytes)
+		madvise(record_at(off), step_bytes, MADV_POPULATE_WRITE);
+#endif
+}
+
 /* Take or return records until the thread has nr of this size, or the state is full. */
 static void
 spares_adjust(uint32_t size_idx, uint32_t nr)
 {
 	struct spares *own = &spares[size_idx];
+	size_t former_bytes, used_bytes;
 	struct record *r;
 
 	pthread_mutex_lock(&memory.lock);
+	former_bytes = memory.state->used_bytes;
 	for (; own->nr > nr && (r = pop(&own->first)) != NULL; own->nr--)
 		push(&memory.free[size_idx], r);
 	for (; own->nr < nr && (r = pop(&memory.free[size_idx])) != NULL; own->nr++)
 		push(&own->first, r);
 	for (; own->nr < nr && (r = record_append_locked(class_bytes(size_idx))) != NULL; own->nr++)
 		push(&own->first, r);
+	used_bytes = memory.state->used_bytes;
 	pthread_mutex_unlock(&memory.lock);
+	pages_prepare(former_bytes, used_bytes);
 }
 
 static uint32_t
