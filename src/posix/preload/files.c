@@ -320,6 +320,12 @@ opening_end(struct opening *o, int fd)
 		fd_table_set(fd, FD_UNKNOWN);
 		return;
 	}
+	if (answered && o->nr == 1 && mount_first()->next == NULL &&
+	    mount_keeps_files(mount_first())) {
+		file_note_delayed(fd, 0); /* as is_left_to_mount() would, after a system call */
+		fd_table_set(fd, FD_UNKNOWN);
+		return;
+	}
 	if (use_run(&(struct use){.fd = fd,
 				  .opened = true,
 				  .answer = answered ? &answer : NULL,

@@ -5,7 +5,8 @@ enum { ACTIVITY_NR = 4096, GONE_MAX = 1 << 18, WORD_NR = SHARED_CHANGE_NR / 64 }
 
 /* The mount's copy of a call that has begun. */
 struct followed {
-	uint32_t nr; /* 0: there is none */
+	uint32_t nr;  /* 0: there is none */
+	bool noticed; /* its beginning is among the events, or has been applied */
 	struct change *changes[2];
 	uint16_t activity_idx[4];
 };
@@ -19,6 +20,12 @@ struct helpers {
 		_Atomic uint32_t nr;
 		_Atomic uint64_t ended_ns;
 	} activities[ACTIVITY_NR];
+	struct event { /* what dfs_helpers_follow() is about to apply */
+		uint64_t nr;
+		uint32_t idx;
+		bool ends;
+	} events[2 * SHARED_CHANGE_NR];
+	uint32_t event_nr;
 	struct dfs_gone_name *gone;
 	uint32_t gone_nr;
 };
@@ -150,62 +157,66 @@ call_end(dfs_t *dfs, struct followed *f, struct shared_change *c)
 		dfs->helpers->activities[f->activity_idx[i]].nr--;
 	}
 	f->nr = 0;
+	f->noticed = false;
 	c->state = SHARED_FREE;
 }
 
 /* --- all calls --- */
 
-static uint32_t
-lowest_idx(uint32_t word_idx, uint64_t bits)
-{
-	return 64 * word_idx + __builtin_ctzll(bits);
-}
-
-/* Begin the posted calls. With ret_ended, also take their bits, and collect those that have ended.
- */
+/* Add the beginnings of the posted calls to the events. With ends, also take their bits and add
+ * their ends. */
 static void
-posted_begin(dfs_t *dfs, uint64_t *ret_ended)
+events_collect(struct helpers *h, bool ends)
 {
-	struct helpers *h = dfs->helpers;
-
 	for (uint32_t w = 0; w < WORD_NR; w++) {
 		uint64_t bits = h->shared->posted[w];
 
-		if (bits != 0 && ret_ended != NULL)
+		if (bits != 0 && ends)
 			bits = atomic_exchange(&h->shared->posted[w], 0);
 		for (; bits != 0; bits &= bits - 1) {
-			const uint32_t idx = lowest_idx(w, bits);
-			const uint32_t state = h->shared->changes[idx].state;
+			const uint32_t idx = 64 * w + __builtin_ctzll(bits);
+			const struct shared_change *c = &h->shared->changes[idx];
+			const uint32_t state = c->state;
 
-			if (state != SHARED_FREE && h->calls[idx].nr == 0)
-				call_begin(dfs, &h->calls[idx], &h->shared->changes[idx]);
-			if (state > SHARED_BEGUN && ret_ended != NULL)
-				ret_ended[w] |= 1ULL << idx % 64;
+			if (state == SHARED_FREE)
+				continue;
+			if (!h->calls[idx].noticed)
+				h->events[h->event_nr++] = (struct event){c->begun_nr, idx, false};
+			h->calls[idx].noticed = true;
+			if (state != SHARED_BEGUN && ends)
+				h->events[h->event_nr++] = (struct event){c->ended_nr, idx, true};
 		}
 	}
 }
 
-/* The second pass finds every call that came before one of those that have ended. Calls on one name
- * then count as overlapping, so their order does not matter. */
+static int
+event_compare(const void *first, const void *second)
+{
+	const struct event *a = first, *b = second;
+
+	return (a->nr > b->nr) - (a->nr < b->nr);
+}
+
+/* The second pass finds every call that has begun before one of the collected ends. */
 void
 dfs_helpers_follow(dfs_t *dfs)
 {
 	struct helpers *h = dfs != NULL ? dfs->helpers : NULL;
-	uint64_t ended[WORD_NR], posted_nr;
+	uint64_t posted_nr;
 
 	if (h == NULL || h->shared->posted_nr == h->shared->followed_nr)
 		return;
-	memset(ended, 0, sizeof(ended));
 	pthread_mutex_lock(&h->lock);
 	posted_nr = h->shared->posted_nr;
-	posted_begin(dfs, ended);
-	posted_begin(dfs, NULL);
-	for (uint32_t w = 0; w < WORD_NR; w++) {
-		for (uint64_t bits = ended[w]; bits != 0; bits &= bits - 1) {
-			const uint32_t idx = lowest_idx(w, bits);
-
-			call_end(dfs, &h->calls[idx], &h->shared->changes[idx]);
-		}
+	h->event_nr = 0;
+	events_collect(h, true);
+	events_collect(h, false);
+	qsort(h->events, h->event_nr, sizeof(*h->events), event_compare);
+	for (const struct event *e = h->events; e < h->events + h->event_nr; e++) {
+		if (e->ends)
+			call_end(dfs, &h->calls[e->idx], &h->shared->changes[e->idx]);
+		else
+			call_begin(dfs, &h->calls[e->idx], &h->shared->changes[e->idx]);
 	}
 	h->shared->followed_nr = posted_nr;
 	pthread_mutex_unlock(&h->lock);

@@ -53,8 +53,9 @@ enum shared_outcome { OUTCOME_SAME, OUTCOME_ABSENT, OUTCOME_PRESENT };
 
 /* One call of a helper that changes one or two entries. */
 struct shared_change {
-	pthread_mutex_t owner;  /* robust; the helper holds it until the call has ended */
-	_Atomic uint32_t state; /* only the mount sets SHARED_FREE */
+	pthread_mutex_t owner;       /* robust; the helper holds it until the call has ended */
+	_Atomic uint32_t state;      /* only the mount sets SHARED_FREE */
+	uint64_t begun_nr, ended_nr; /* from dfs_shared.event_nr */
 	uint32_t nr;
 	bool of_files; /* none of the names is that of a directory, before or afterwards */
 	struct shared_slot {
@@ -72,6 +73,7 @@ struct dfs_shared {
 	/* How often a change has got a new state, and up to which number the mount has followed. */
 	_Atomic uint64_t posted_nr, followed_nr;
 	_Atomic uint64_t posted[SHARED_CHANGE_NR / 64]; /* a bit for each of those changes */
+	_Atomic uint64_t event_nr; /* orders the beginnings and ends of the changes */
 	_Atomic uint32_t next_idx;
 	/* These tables go by the index of a key. A collision only sends a call to the mount. */
 	_Atomic uint64_t leases[SHARED_LEASE_NR];   /* the upper half of the index, and the end */
@@ -161,6 +163,7 @@ shared_post(struct dfs_shared *s, struct shared_change *c, enum shared_state sta
 {
 	const size_t idx = c - s->changes;
 
+	*(state == SHARED_BEGUN ? &c->begun_nr : &c->ended_nr) = ++s->event_nr;
 	c->state = state;
 	s->posted[idx / 64] |= 1ULL << idx % 64;
 	return ++s->posted_nr;
