@@ -312,6 +312,12 @@ MUTANTS = [
     # --- checksums of values
     ("a fetch does not compare what it read from the device", "vos/io/vos_fetch_csum.c",
      "if (compare(f, c, &bad, &bad_nr))", "if (true || compare(f, c, &bad, &bad_nr))", "vos_csum"),
+    ("a block that is not written yet moves to a frame that can be evicted", "space/data.c",
+     "f != run + i && d->frames[f].pin_nr == 0", "f != run + i", "data"),
+    ("unverified checksums are joined for the log", "vos/io/vos_update_csum.c",
+     "up->sums_known = known;", "up->sums_known = true;", "vos_passes"),
+    ("nobody compares a partial first chunk", "vos/io/vos_fetch_csum.c",
+     "edge_note(f, all, c->idx, r->idx, c->sum)", "0", "vos_passes"),
     ("a fetch does not compare values in the heap", "vos/io/vos_fetch_csum.c",
      "if (sv->kind == VOS_VER_INLINE) return single_inline(f, iod, sv);",
      "if (sv->kind == VOS_VER_INLINE) return sv->size == 0 ? single_inline(f, iod, sv) : 0;", "vos_csum"),

@@ -55,6 +55,7 @@ TESTS = {
     "vos_damage": ("src/store/vos/test_vos_damage", []),
     "ec_group": ("src/server/ec/test_ec_group", []),
     "vos_csum": ("src/store/vos/test_vos_csum", []),
+    "vos_passes": ("src/store/vos/test_vos_passes", []),
     "vos_repair": ("src/store/vos/test_vos_repair", []),
     "vos_slot": ("src/store/vos/test_vos_slot", []),
     "vos_dtx": ("src/store/vos/test_vos_dtx", []),
