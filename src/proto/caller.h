@@ -1,20 +1,22 @@
-/* The user for whom a mount of root makes a request. It decides shares and limits, and no rights.
- */
+/* The user and the job for which a request is made, if they are not those of its handle. They
+ * decide shares and limits, and no rights. */
 #ifndef PROTO_CALLER_H
 #define PROTO_CALLER_H
 
 #include <stdint.h>
 
-enum { CALLER_NAME_LEN = 27 };
+enum { CALLER_NAME_LEN = 27, CALLER_JOB_LEN = 64 };
 
 /* How long a limit may delay a request. Other users may wait for a lock of the kernel meanwhile. */
 enum caller_urgency { CALLER_ORDINARY, CALLER_PRESSING, CALLER_IMMEDIATE };
 
 struct obj_caller {
-	uint32_t user;              /* the upper half of cap_who(); 0: there is no caller */
+	uint32_t user;              /* the upper half of cap_who(); 0: that of the handle */
 	char name[CALLER_NAME_LEN]; /* for display: its beginning, without a final zero if it is
 				       full */
 	uint8_t urgency;
+	uint32_t job;                  /* the lower half of cap_who(); 0: none */
+	char job_name[CALLER_JOB_LEN]; /* like name */
 };
 
 #endif

@@ -59,6 +59,7 @@ const struct feature feature_rows[] = {
     {FEAT_JOB_LIMITS, "job limits", FEATURE_OF_SYSTEM},
     {FEAT_UNDELETE, "undelete", FEATURE_OF_SYSTEM},
     {FEAT_CHANGE_HISTORY, "history of changes", FEATURE_OF_SYSTEM},
+    {FEAT_CALLER_JOBS, "job ids", FEATURE_OF_SYSTEM},
 
     {FEAT_LARGE_TARGETS, "large targets", FEATURE_OF_SYSTEM},
     {FEAT_LOSS_RESET, "salvage", FEATURE_OF_SYSTEM},

@@ -93,6 +93,7 @@
 #define FEAT_JOB_LIMITS     (1ull << 21) /* proto/share.proto, CAP_CALLERS */
 #define FEAT_UNDELETE       (1ull << 22) /* proto/undelete.h, proto/undelete.proto */
 #define FEAT_CHANGE_HISTORY (1ull << 23) /* proto/history.proto */
+#define FEAT_CALLER_JOBS    (1ull << 59) /* CAP_JOBS */
 
 #define FEAT_LARGE_TARGETS (1ull << 53) /* a bulk tier above 8 TiB on a target */
 

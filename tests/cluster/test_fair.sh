@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 full_tests greedy_job_is_slowed site_mount_charges_caller site_mount_charges_later_writes limit_holds_up_nobody_else \
-	killed_writer_stays_dead killed_flusher_loses_nothing common_file_holds_up_nobody limit_refusals
+	killed_writer_stays_dead killed_flusher_loses_nothing common_file_holds_up_nobody limit_refusals library_names_its_job
 
 odd_job=$'<b>"\e[2J\xff'
 
@@ -63,6 +63,45 @@ site_mount_charges_caller() {
 	touch "$work/site/stop"
 	wait $!
 	unmount "$work/site"
+}
+
+library_job() { # library_job USER JOB LIBRARY DIRECTORY BYTES: it rewrites one large file, or creates small ones
+	run_as "$1" env SLURM_JOB_ID="$2" LD_PRELOAD="$prefix/lib64/lib$3.so" /usr/bin/python3 - "$4" "$5" <<-'END'
+		import os, sys, time
+		top, size = sys.argv[1], int(sys.argv[2])
+		fd = os.open(f"{top}/{os.getpid()}", os.O_CREAT | os.O_WRONLY)
+		while not os.path.exists(os.path.expanduser("~/enough")):
+		    if size < 4096:
+		        os.close(fd)
+		        fd = os.open(f"{top}/{time.time_ns()}", os.O_CREAT | os.O_WRONLY)
+		    os.pwrite(fd, b"x" * size, 0)
+		    time.sleep(0.05)
+	END
+}
+
+library_names_its_job() {
+	local long pid pids=()
+	long=$(printf '%070d' 7)
+	site_mount jobs
+	dmg pool update-acl tank -e "A::$user1@:rw"
+	as_user daos container create --type=POSIX tank own
+	as_user mkdir "$home1/own"
+	as_user dfuse -m "$home1/own" --pool tank --cont own
+	library_job "$user1" "$long" ioil "$home1/own" 1048576 & pids+=($!)
+	library_job "$user1" "small$odd_job" pil4dfs "$home1/own" 100 & pids+=($!)
+	library_job "$user2" guest pil4dfs "$work/jobs" 100 & pids+=($!)
+	eventually dmg system set-limit --job "$long" --bytes 1MB
+	eventually top_has "any(.job == \"${long:0:64}\" and .user == \"$user1@\" and .limited and .bytes_per_second > 5e5 and .wait_seconds > 0.1)"
+	eventually top_has "any((.job | startswith(\"small<b>\")) and .user == \"$user1@\" and (.limited | not) and .requests_per_second > 5)"
+	eventually top_has "any(.job == \"guest\" and .user == \"$user2@\" and .requests_per_second > 5)"
+	eventually top_has 'all(.job != "" or .bytes_per_second < 1e4)'
+	dmg system top
+	refused 'has no handle' evict --job "$long"
+	dmg system del-limit --job "$long"
+	touch "$home1/enough" "$work/$user2/enough"
+	for pid in "${pids[@]}"; do wait "$pid"; done
+	as_user fusermount3 -u "$home1/own"
+	unmount "$work/jobs" && unmount "$work/jobs.other"
 }
 
 site_mount_charges_later_writes() {

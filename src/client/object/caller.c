@@ -5,13 +5,60 @@
 
 #include "client/core/client.h"
 #include "client/lib/for_dfs.h"
+#include "proto/quota_defs.h"
 #include "proto/security/capability.h"
+
+_Static_assert((int)CALLER_JOB_LEN == HANDLE_JOB_MAX, "requests and handles cut a job id alike");
+
+static const struct obj_caller *_Atomic process_caller;
 
 void
 dc_caller_init(struct obj_caller *caller, const char *principal)
 {
 	*caller = (struct obj_caller){.user = cap_who(principal, NULL) >> CAP_USER_SHIFT};
 	memcpy(caller->name, principal, strnlen(principal, CALLER_NAME_LEN));
+}
+
+void
+dc_caller_job_set(struct obj_caller *caller, const char *job)
+{
+	char cut[CALLER_JOB_LEN + 1] = "";
+
+	memcpy(cut, job, strnlen(job, CALLER_JOB_LEN));
+	memcpy(caller->job_name, cut, CALLER_JOB_LEN);
+	caller->job = cap_who("", cut) & CAP_JOB_MASK;
+}
+
+void
+dc_caller_job_default(const char *job)
+{
+	static struct obj_caller caller;
+	static _Atomic bool is_set;
+
+	if (job[0] == '\0' || atomic_exchange(&is_set, true))
+		return;
+	dc_caller_job_set(&caller, job);
+	process_caller = &caller;
+}
+
+void
+caller_fill(uint64_t rights, struct obj_caller *caller)
+{
+	const struct op *outermost = co_local();
+	const struct obj_caller *bound = outermost != NULL ? outermost->caller : NULL;
+	const struct obj_caller *from = bound != NULL ? bound : process_caller;
+
+	if (from == NULL)
+		return;
+	*caller = *from;
+	if ((rights & CAP_CALLERS) == 0 &&
+	    caller->user != 0) /* the job is not the handle's user's */
+		caller->user = caller->job = 0;
+	if ((rights & CAP_JOBS) == 0 || (caller->user == 0 && (rights & CAP_JOB_MASK) != 0))
+		caller->job = 0;
+	if (bound != NULL && outermost->urgency != NULL &&
+	    xs_now_ns(co_xs()) < outermost->urgency->until_ns)
+		caller->urgency = outermost->urgency->level;
 }
 
 const struct obj_caller *

@@ -1,4 +1,4 @@
-/* Charging the requests of a job to another user. The servers accept that only from root. */
+/* Charging requests to a batch job or, for root only, to another user. */
 #ifndef CLIENT_OBJECT_CALLER_H
 #define CLIENT_OBJECT_CALLER_H
 
@@ -10,6 +10,10 @@
 
 /* principal: "name@". */
 void dc_caller_init(struct obj_caller *caller, const char *principal);
+/* Sets the batch job of a caller. */
+void dc_caller_job_set(struct obj_caller *caller, const char *job);
+/* Makes this process name its batch job on handles that have none. Only the first call counts. */
+void dc_caller_job_default(const char *job);
 /* Inside a job: its requests are this caller's from now on, or with NULL its own. The caller must
  * outlive the job. Returns the former one. */
 const struct obj_caller *dc_caller_bind(const struct obj_caller *caller);
@@ -47,5 +51,8 @@ dc_caller(void)
 }
 
 #pragma GCC visibility pop
+
+/* Fills the zeroed caller of a request with what a capability with these rights may state. */
+void caller_fill(uint64_t rights, struct obj_caller *caller);
 
 #endif

@@ -144,12 +144,7 @@ head_fill(const struct attempt *at, struct obj_head *head)
 	const struct op *outermost = co_local();
 
 	memset(head, 0, sizeof(*head));
-	if (outermost != NULL && outermost->caller != NULL &&
-	    (cap_rights(at->cap.cap) & CAP_CALLERS) != 0) {
-		head->caller = *outermost->caller;
-		if (outermost->urgency != NULL && xs_now_ns(co_xs()) < outermost->urgency->until_ns)
-			head->caller.urgency = outermost->urgency->level;
-	}
+	caller_fill(cap_rights(at->cap.cap), &head->caller);
 	memcpy(head->cap_id, at->cap.id, sizeof(head->cap_id));
 	if (at->send_cap) {
 		head->cap = at->cap.cap;

@@ -6,8 +6,10 @@
 
 #include "client/duns/snapshot.h"
 #include "client/duns/usage.h"
+#include "posix/fuse/charge.h"
 #include "posix/fuse/dfuse.h"
 #include "posix/fuse/snapshots/snapshots.h"
+#include "posix/intercept_job.h"
 
 enum { DAY_S = 86400 };
 
@@ -155,6 +157,10 @@ bypass_getxattr(fuse_req_t req, struct node *n, const char *name, size_t size)
 		reply_mount(req, size);
 	} else if (strcmp(name, IL_XATTR_CALLER) == 0) {
 		bypass_reply(req, &fuse_req_ctx(req)->pid, sizeof(pid_t), size);
+	} else if (strncmp(name, IL_XATTR_JOB, strlen(IL_XATTR_JOB)) == 0) {
+		charge_job_note(fuse_req_ctx(req)->uid, fuse_req_ctx(req)->pid,
+				name + strlen(IL_XATTR_JOB));
+		bypass_reply(req, NULL, 0, size);
 	} else if (strncmp(name, USAGE_XATTR, strlen(USAGE_XATTR)) == 0) {
 		usage_getxattr(req, n, name, size);
 	} else if (strcmp(name, SNAPSHOT_XATTR) == 0) {

@@ -74,7 +74,7 @@ charge_to(uid_t uid)
 		u = u->next;
 	if (u == NULL)
 		user_add(&chains[uid % CHAIN_NR], uid);
-	else if (u->named)
+	else if (u->named && charged_user() != &u->caller)
 		(void)dc_caller_bind(&u->caller);
 }
 
@@ -115,7 +115,7 @@ charge_name_call(bool moves)
 {
 	static const struct user *_Atomic last_mover;
 	static struct dc_urgency contested = {.level = CALLER_IMMEDIATE};
-	const struct obj_caller *caller = dc_caller();
+	const struct obj_caller *caller = charged_user();
 	struct user *u = caller != NULL ? container_of(caller, struct user, caller) : NULL;
 	uint64_t now_ns = dfuse_now_ns(), until_ns = now_ns + VISIT_MS * MS_NS;
 	const struct user *last = moves ? atomic_exchange(&last_mover, u) : NULL;

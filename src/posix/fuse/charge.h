@@ -1,4 +1,5 @@
-/* On a mount for all users, the servers charge each request to the user who has caused it. */
+/* The servers charge each request to the batch job that has caused it, and on a mount for all users
+ * also to its user. */
 #ifndef POSIX_FUSE_CHARGE_H
 #define POSIX_FUSE_CHARGE_H
 
@@ -22,5 +23,12 @@ void charge_visit(uid_t uid, uint64_t id, bool opens);
 void charge_name_call(bool moves);
 /* job_start() for work on behalf of the same user. */
 int job_start_charged(void (*fn)(void *arg), void *arg);
+
+/* Records the batch job that a thread under a library has named. */
+void charge_job_note(uid_t uid, uint32_t tid, const char *name);
+/* Adds the thread's batch job, if it has one, after any charge_to(). owner: that of the mount. */
+void charge_to_job(uid_t owner, uid_t uid, uint32_t tid);
+/* Returns what charge_to() has bound, or NULL. */
+const struct obj_caller *charged_user(void);
 
 #endif

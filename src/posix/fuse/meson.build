@@ -10,7 +10,7 @@ executable('dfuse', 'bypass.c', 'bypass_files.c', 'bypass_names.c', 'bypass_open
   'export.c', 'pages/ahead.c', 'pages/gap.c', 'pages/lower.c', 'pages/mapped_read.c', 'pages/pages.c', 'pages/size.c', 'pages/write_turn.c',
   'pages/zeroing.c', 'pages/direct.c', 'pages/mapped.c', 'pages/originals.c', 'pages/writeback.c', '../../base/htable.c',
   'takeover/journal.c', 'takeover/state.c',
-  'atime.c', 'bypass_memory.c', 'charge.c', 'path_walk.c',
+  'atime.c', 'bypass_memory.c', 'charge.c', 'charge_job.c', 'path_walk.c',
   link_whole: dfuse_cold,
   c_args: warm_args,
   include_directories: inc,

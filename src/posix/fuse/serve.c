@@ -475,6 +475,7 @@ request_run(struct job *job)
 
 	if (d->conf.multi_user)
 		request_charge(job->in);
+	charge_to_job(d->uid, job->in->uid, job->in->pid);
 	if (refusal != 0)
 		reply_raw(job->in, refusal == REPEAT_DONE ? 0 : job->given_up ? EINTR : refusal);
 	else

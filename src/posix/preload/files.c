@@ -175,6 +175,7 @@ use_run(struct use *u)
 {
 	if (guard_current != NULL || u->fd < 0 || !identify(u->fd, "", &u->stx))
 		return false;
+	job_announce(dev_of(&u->stx), (struct spot){.fd = u->fd});
 	if (S_ISREG(u->stx.stx_mode) &&
 	    (mount_possible(dev_of(&u->stx)) || standalone_configured()))
 		return !is_left_to_mount(u) && guard_run(use_guarded, u) && u->found;

@@ -35,6 +35,7 @@ init(void)
 		library_report(report_value);
 	fd_table_init();
 	choice_init();
+	job_init();
 	hidden_init();
 	guard_init();
 	library_init();

@@ -11,6 +11,7 @@
 #include "client/dfs/helper/helper.h"
 #include "client/dfs/mount/space.h"
 #include "client/dfs/stream/ahead.h"
+#include "client/object/caller.h"
 
 /* clang-format off */
 #define LIBDFS_FUNCTIONS(X) \
@@ -23,7 +24,7 @@
 	X(dfs_helper_run) X(dfs_obj_describe) X(dfs_obj_known) \
 	X(dfs_obj_parent) X(dfs_reopen) X(dfs_get_symlink_value) X(dfs_append) X(dfs_seek) \
 	X(dfs_accessed) X(dfs_help) X(dfs_obj_check) X(dfs_subdirs_count) X(dfs_stat_found) \
-	X(dfs_ahead_note) X(dfs_ahead_copy) X(dfs_ahead_destroy) X(dfs_readx) \
+	X(dfs_ahead_note) X(dfs_ahead_copy) X(dfs_ahead_destroy) X(dfs_readx) X(dc_caller_job_default) \
 	X(dc_session_ended) X(dc_session_join) X(dc_session_run) X(dc_wait_without_limit) X(dc_thread_end)
 /* clang-format on */
 

@@ -302,6 +302,7 @@ mount_connect(const struct mount *m, struct spot spot)
 		libdfs.dc_wait_without_limit();
 	if (is_guest(m))
 		return guest_connect(m);
+	libdfs.dc_caller_job_default(job_name());
 	buf = malloc(IL_HANDLE_BYTES);
 	problem = buf == NULL ? strerror(ENOMEM) : handles_import(spot, buf, &dfs);
 	free(buf);

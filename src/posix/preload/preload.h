@@ -212,6 +212,14 @@ void opening_end(struct opening *o, int fd);
 /* The library opens with the kernel's open(), as its own. */
 int open_adopted(int dir_fd, const char *path, int flags, mode_t mode);
 
+/* --- job.c --- */
+
+void job_init(void);
+/* Returns the batch job with which the process has started, or "". */
+const char *job_name(void);
+/* Tells that job to the dfuse of the device, unless this thread has done so lately. */
+void job_announce(dev_t dev, struct spot spot);
+
 /* --- mounts.c --- */
 
 /* False if the device is known to be no dfuse mount. */

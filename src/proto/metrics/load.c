@@ -54,6 +54,8 @@ load_merge(Share__Load **rows, size_t nr)
 			rows[++last] = rows[i];
 			continue;
 		}
+		if (rows[last]->job[0] == '\0')
+			rows[last]->job = rows[i]->job;
 		rows[last]->requests += rows[i]->requests;
 		rows[last]->bytes += rows[i]->bytes;
 		rows[last]->put_off += rows[i]->put_off;

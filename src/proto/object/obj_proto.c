@@ -356,7 +356,14 @@ rd_sums(struct codec_rd *rd, struct obj_scratch *s, uint32_t iod_nr, struct obj_
 /* --- head --- */
 
 /* After the holder. */
-enum { HOLDER_RELIES = 1, HOLDER_NOTE = 2, HOLDER_WAITS = 16, HOLDER_DIR = 32, HOLDER_CALLER = 64 };
+enum {
+	HOLDER_RELIES = 1,
+	HOLDER_NOTE = 2,
+	HOLDER_WAITS = 16,
+	HOLDER_DIR = 32,
+	HOLDER_CALLER = 64,
+	HOLDER_JOB = 128
+};
 
 static void
 wr_note(struct codec_wr *w, const struct deleg_note *n)
@@ -399,6 +406,18 @@ rd_caller(struct codec_rd *rd, struct obj_caller *caller)
 }
 
 static void
+rd_job(struct codec_rd *rd, struct obj_caller *caller)
+{
+	size_t len;
+
+	caller->job = codec_rd_u32(rd);
+	len = rd_var_max(rd, CALLER_JOB_LEN);
+	codec_rd_bytes(rd, caller->job_name, len);
+	if (caller->job == 0 || strnlen(caller->job_name, len) != len)
+		codec_rd_fail(rd);
+}
+
+static void
 rd_dir(struct codec_rd *rd, struct dir_view *dir)
 {
 	dir->generation = (uint32_t)rd_var_max(rd, UINT32_MAX);
@@ -427,7 +446,7 @@ wr_head(struct codec_wr *w, const struct obj_head *h)
 	if (h->view)
 		bits |= HEAD_VIEW;
 	if (h->holder != 0 || h->note.user != 0 || h->caller.user != 0 || h->dir.generation != 0 ||
-	    h->waits_since_ns != 0)
+	    h->waits_since_ns != 0 || h->caller.job != 0)
 		bits |= HEAD_HOLDER;
 
 	codec_wr_u8(w, bits);
@@ -458,7 +477,8 @@ wr_head(struct codec_wr *w, const struct obj_head *h)
 				   (h->note.user != 0 ? HOLDER_NOTE : 0) |
 				   (h->waits_since_ns != 0 ? HOLDER_WAITS : 0) |
 				   (h->dir.generation != 0 ? HOLDER_DIR : 0) |
-				   (h->caller.user != 0 ? HOLDER_CALLER : 0));
+				   (h->caller.user != 0 ? HOLDER_CALLER : 0) |
+				   (h->caller.job != 0 ? HOLDER_JOB : 0));
 	}
 	if (h->note.user != 0)
 		wr_note(w, &h->note);
@@ -472,6 +492,10 @@ wr_head(struct codec_wr *w, const struct obj_head *h)
 		codec_wr_u32(w, h->caller.user);
 		codec_wr_bytes(w, h->caller.name, CALLER_NAME_LEN);
 		codec_wr_u8(w, h->caller.urgency);
+	}
+	if (h->caller.job != 0) {
+		codec_wr_u32(w, h->caller.job);
+		wr_blob(w, h->caller.job_name, strnlen(h->caller.job_name, CALLER_JOB_LEN));
 	}
 }
 
@@ -521,7 +545,7 @@ rd_head(struct codec_rd *rd, struct obj_head *ret_h)
 	if (bits & HEAD_HOLDER) {
 		h->holder = codec_rd_u64(rd);
 		bits = rd_bits(rd, HOLDER_RELIES | HOLDER_NOTE | HOLDER_WAITS | HOLDER_DIR |
-				       HOLDER_CALLER);
+				       HOLDER_CALLER | HOLDER_JOB);
 		h->relies = (bits & HOLDER_RELIES) != 0;
 		if (bits & HOLDER_NOTE)
 			rd_note(rd, &h->note);
@@ -531,6 +555,8 @@ rd_head(struct codec_rd *rd, struct obj_head *ret_h)
 			rd_dir(rd, &h->dir);
 		if (bits & HOLDER_CALLER)
 			rd_caller(rd, &h->caller);
+		if (bits & HOLDER_JOB)
+			rd_job(rd, &h->caller);
 		if (h->holder == 0 && (bits == 0 || h->relies))
 			codec_rd_fail(rd);
 	}

@@ -109,7 +109,7 @@ struct obj_head {
 	 * system's clock. */
 	uint64_t waits_since_ns;
 	struct deleg_note note;
-	struct obj_caller caller; /* it counts only with CAP_CALLERS */
+	struct obj_caller caller; /* it counts only with CAP_CALLERS or CAP_JOBS */
 	uint64_t client[2];       /* operation identity, 0 when not recorded */
 	uint64_t seq;
 	uint64_t low_seq;

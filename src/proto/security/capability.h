@@ -23,15 +23,17 @@ enum {
 enum cap_rights {
 	CAP_READ = 1,
 	CAP_WRITE = 2,
-	CAP_SESSION = 4,   /* handle is the uuid of a session (proto/session.h) */
-	CAP_ATIME = 8,     /* it may record access times (proto/object/atime_defs.h) */
-	CAP_CALLERS = 128, /* its requests may name a caller (proto/caller.h) */
+	CAP_SESSION = 4, /* handle is the uuid of a session (proto/session.h) */
+	CAP_ATIME = 8,   /* it may record access times (proto/object/atime_defs.h) */
+	CAP_JOBS = 64, /* its requests may name a job where they would have none (proto/caller.h) */
+	CAP_CALLERS = 128, /* they may name a user */
 };
 /* The upper half of the rights is a hash of the user's name, and the 24 bits below it are a hash of
  * the job's. Targets share their time by them. Each is 0 if the service has not stated it. */
 enum { CAP_USER_SHIFT = 32, CAP_JOB_SHIFT = 8 };
 #define CAP_USER_MASK (UINT64_MAX << CAP_USER_SHIFT)
 #define CAP_WHO_MASK  (UINT64_MAX << CAP_JOB_SHIFT)
+#define CAP_JOB_MASK  (CAP_WHO_MASK & ~CAP_USER_MASK)
 /* Those bits. job may be NULL or empty. Its name_escape() gives the same bits. */
 uint64_t cap_who(const char *user, const char *job);
 

@@ -22,7 +22,7 @@ struct survey {
 struct row {
 	Share__Load msg;
 	uuid_t pool, cont;
-	char host[SOURCE_NODE_LEN], caller[CALLER_NAME_LEN + 1];
+	char host[SOURCE_NODE_LEN], caller[CALLER_NAME_LEN + 1], job[CALLER_JOB_LEN + 1];
 };
 
 static void
@@ -37,6 +37,8 @@ row_name(struct row *row, const struct share_source *s, enum load_by by)
 	} else {
 		row->msg.user = memcpy(row->caller, s->caller, CALLER_NAME_LEN);
 		row->msg.who = by == LOAD_BY_USER ? s->who & CAP_USER_MASK : s->who;
+		if (by == LOAD_BY_JOB && s->job_name != NULL)
+			row->msg.job = memcpy(row->job, s->job_name, strlen(s->job_name) + 1);
 	}
 }
 

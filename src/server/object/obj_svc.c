@@ -159,6 +159,10 @@ admit(struct obj_svc *svc, struct rpc_in *in, const struct obj_head *head)
 		who = (uint64_t)head->caller.user << CAP_USER_SHIFT;
 		obj_share(in)->caller = head->caller.name;
 	}
+	if (head->caller.job != 0 && (rights & CAP_JOBS) != 0 && (who & CAP_JOB_MASK) == 0) {
+		who |= head->caller.job & CAP_JOB_MASK;
+		obj_share(in)->job_name = head->caller.job_name;
+	}
 	obj_share(in)->who = who;
 	obj_share(in)->changes =
 	    in->opc == OPC_OBJ_UPDATE || in->opc == OPC_OBJ_PUNCH || in->opc == OPC_TX_COMMIT;

@@ -3,6 +3,7 @@
 
 #include <daos_errno.h>
 
+#include "base/mem.h"
 #include "net/rpc/rpc_alive.h"
 #include "proto/object/obj_proto.h"
 #include "server/share/buckets.h"
@@ -158,6 +159,8 @@ share_enter(struct share_target *t, struct share_request *req, const struct rpc_
 		return -DER_NOMEM;
 	if (req->caller != NULL)
 		memcpy(s->caller, req->caller, CALLER_NAME_LEN);
+	if (req->job_name != NULL && s->job_name == NULL)
+		s->job_name = mem_strndup(req->job_name, CALLER_JOB_LEN);
 	req->source = s;
 	req->begin_ns = xs_now_ns(t->xs);
 	req->bytes = MIN(req->bytes, OBJ_IO_BYTES_MAX); /* nobody has checked the request yet */

@@ -47,6 +47,7 @@ struct share_target {
 struct share_request {
 	uint64_t bytes;       /* before share_enter(): at most so many of the program's will move */
 	const char *caller;   /* likewise: obj_caller.name if `who` is that user, or NULL */
+	const char *job_name; /* likewise: obj_caller.job_name, or NULL */
 	uint64_t who;         /* likewise */
 	bool changes;         /* likewise: it does not only read */
 	uint32_t gap_ns;      /* likewise: the time until the next request with a gap may begin */

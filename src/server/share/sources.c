@@ -56,6 +56,7 @@ source_remove(struct share_target *t, struct share_source *s)
 	accounts_put(t, s->job);
 	htable_remove(&t->sources, &s->node);
 	list_del(&s->age);
+	free(s->job_name);
 	free(s);
 }
 

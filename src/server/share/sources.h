@@ -33,6 +33,7 @@ struct share_source {
 	struct hnode node; /* the hash of those stands for them */
 	struct list age;
 	struct share_account *job;
+	char *job_name; /* NULL unless a request has stated it */
 	uint64_t who, owner;
 	uint32_t held_nr, period;
 	struct share_counts now, before; /* in that period, and in the one before it */

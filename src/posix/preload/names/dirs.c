@@ -90,6 +90,7 @@ resolve(struct name *n)
 	if (!S_ISDIR(n->stx.stx_mode) || !mount_possible(dev_of(&n->stx)))
 		return false;
 	m = mount_find(dev_of(&n->stx), n->spot);
+	job_announce(dev_of(&n->stx), n->spot);
 	n->mount = mount_serves(m, n) ? m : NULL;
 	return n->mount != NULL;
 }
@@ -354,6 +355,7 @@ name_open(struct name *n, int access)
 		return false;
 	n->mount = n->dir->mount;
 	n->stx = n->dir->stx;
+	job_announce(n->mount->dev, n->spot);
 	n->key = shared_key_of(n->dir->info.oid, n->last);
 	return granted(n, access);
 }

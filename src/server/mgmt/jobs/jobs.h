@@ -8,7 +8,8 @@
 /* --- names.c --- */
 /* cap_who() of a pool handle. Its names are remembered for a while after it is closed. */
 uint64_t ms_names_note(struct mgmt *mgmt, const struct st_handle *h);
-/* Sets user, and with_job also job, where they are known. */
+/* Sets user, and with_job also job, where they are known. Remembers the jobs that the
+ * engines have named. */
 void ms_names_fill(struct mgmt *mgmt, struct arena *a, Share__Load **rows, size_t nr,
 		   bool with_job);
 /* Returns whether the user has a handle, or has had one lately. */
@@ -23,9 +24,9 @@ struct job_subject {
 enum { SUBJECT_LIMITED = 1, SUBJECT_CONNECTED = 2 };
 /* Finds the subject. An empty user becomes the one who has that job, looking first among those that
  * the flags name, and then among all recent ones. -DER_NONEXIST: nobody has; -DER_MISMATCH: several
- * have; -DER_INVAL. */
-int ms_subject_find(struct mgmt *mgmt, const char *user, const char *job, unsigned first,
-		    struct job_subject *ret);
+ * have; -DER_INVAL. May yield. */
+int co_fn ms_subject_find(struct mgmt *mgmt, const char *user, const char *job, unsigned first,
+			  struct job_subject *ret);
 bool ms_subject_has(const struct job_subject *subject, const struct st_handle *pool_handle);
 
 /* --- limits.c --- */
@@ -59,6 +60,8 @@ int co_fn svc_limits(struct mgmt *mgmt, struct ms_req *req);
 int ms_rates_beat(struct mgmt *mgmt, struct ms_req *req, Mgmt__HeartbeatRep *rep);
 
 /* --- top.c, evict.c --- */
+/* Asks the engines for the busy jobs, some of which have no handle of their own. May yield. */
+int co_fn ms_jobs_survey(struct mgmt *mgmt);
 int co_fn svc_top(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_evict_job(struct mgmt *mgmt, struct ms_req *req);
 

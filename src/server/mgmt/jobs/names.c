@@ -1,4 +1,4 @@
-/* Engines know users and jobs only as hashes. The pool handles have their names. */
+/* Engines know most users and jobs only as hashes. The pool handles have their names. */
 #include <stdio.h>
 
 #include <daos_errno.h>
@@ -12,12 +12,13 @@ enum { RECENT_NR = 1024 };
 struct recent_name {
 	uint64_t who;
 	char user[DAOS_ACL_MAX_PRINCIPAL_BUF_LEN], job[HANDLE_JOB_MAX + 1];
+	bool stated; /* by requests, in the last survey of the engines */
 };
 
-uint64_t
-ms_names_note(struct mgmt *mgmt, const struct st_handle *h)
+static uint64_t
+name_note(struct mgmt *mgmt, const char *user, const char *job, bool stated)
 {
-	uint64_t who = cap_who(h->user ?: "", h->job);
+	uint64_t who = cap_who(user, job);
 	struct recent_name *name;
 
 	if (mgmt->names == NULL)
@@ -25,10 +26,19 @@ ms_names_note(struct mgmt *mgmt, const struct st_handle *h)
 	name = mgmt->names != NULL ? &mgmt->names[hash_u64(who) % RECENT_NR] : NULL;
 	if (name != NULL && name->who != who) {
 		name->who = who;
-		snprintf(name->user, sizeof(name->user), "%s", h->user ?: "");
-		snprintf(name->job, sizeof(name->job), "%s", h->job ?: "");
+		name->stated = false;
+		snprintf(name->user, sizeof(name->user), "%s", user);
+		snprintf(name->job, sizeof(name->job), "%s", job);
 	}
+	if (name != NULL)
+		name->stated |= stated;
 	return who;
+}
+
+uint64_t
+ms_names_note(struct mgmt *mgmt, const struct st_handle *h)
+{
+	return name_note(mgmt, h->user ?: "", h->job ?: "", false);
 }
 
 void
@@ -113,15 +123,35 @@ row_fill(const char *user, const char *job, void *arg)
 	return f->nr > 0;
 }
 
+/* A client states both the name and the hash, so they may not match. */
+static void
+stated_note(struct mgmt *mgmt, Share__Load *row)
+{
+	uint64_t who = cap_who(row->user ?: "", row->job);
+
+	if (who == row->who)
+		(void)name_note(mgmt, row->user ?: "", row->job ?: "", true);
+	else if (((who ^ row->who) & CAP_JOB_MASK) != 0)
+		row->job = "";
+}
+
 void
 ms_names_fill(struct mgmt *mgmt, struct arena *a, Share__Load **rows, size_t nr, bool with_job)
 {
 	struct filling f = {.arena = a, .with_job = with_job};
+	bool stated[LOAD_ROWS_MAX];
 
-	for (size_t i = 0; i < nr; i++)
+	for (size_t i = 0; i < nr; i++) {
+		stated[i] = rows[i]->job != NULL && rows[i]->job[0] != '\0';
 		if (rows[i]->who != 0)
 			f.missing[f.nr++] = rows[i];
+	}
 	names_walk(mgmt, row_fill, &f);
+	for (uint32_t i = 0; with_job && mgmt->names != NULL && i < RECENT_NR; i++)
+		mgmt->names[i].stated = false;
+	while (nr-- > 0) /* the busiest last, so that no other replaces it */
+		if (stated[nr])
+			stated_note(mgmt, rows[nr]);
 }
 
 struct search {
@@ -155,15 +185,16 @@ job_cut(char *escaped)
 	*escaped = '\0';
 }
 
-int
+int co_fn
 ms_subject_find(struct mgmt *mgmt, const char *user, const char *job, unsigned first,
 		struct job_subject *ret)
 {
+	int rc = user[0] == '\0' && (first & SUBJECT_CONNECTED) != 0 ? ms_jobs_survey(mgmt) : 0;
 	const struct ms_limits *limits = ms_limits(mgmt);
 	struct search search = {ret, -DER_NONEXIST};
 
-	if (limits == NULL)
-		return -DER_NOMEM;
+	if (rc != 0 || limits == NULL)
+		return rc ?: -DER_NOMEM;
 	if ((user[0] == '\0' && job[0] == '\0') || strlen(user) >= sizeof(ret->user) ||
 	    strchr(user, ':') != NULL)
 		return -DER_INVAL;
@@ -174,8 +205,12 @@ ms_subject_find(struct mgmt *mgmt, const char *user, const char *job, unsigned f
 		return 0;
 	for (uint32_t i = 0; (first & SUBJECT_LIMITED) != 0 && i < limits->nr; i++)
 		(void)user_match(limits->all[i].subject.user, limits->all[i].subject.job, &search);
-	if ((first & SUBJECT_CONNECTED) != 0)
+	if ((first & SUBJECT_CONNECTED) != 0) {
 		handles_walk(mgmt, user_match, &search);
+		for (uint32_t i = 0; mgmt->names != NULL && i < RECENT_NR; i++)
+			if (mgmt->names[i].stated)
+				(void)user_match(mgmt->names[i].user, mgmt->names[i].job, &search);
+	}
 	if (search.rc == -DER_NONEXIST)
 		names_walk(mgmt, user_match, &search);
 	return search.rc;

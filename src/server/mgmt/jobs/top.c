@@ -26,6 +26,7 @@ row_copy(struct mgmt *mgmt, struct ms_req *req, const Share__Load *from)
 		return NULL;
 	row->who = from->who;
 	row->user = arena_str(&req->arena, from->user);
+	row->job = arena_str(&req->arena, from->job);
 	row->node = arena_str(&req->arena, from->node);
 	row->requests = from->requests;
 	row->bytes = from->bytes;
@@ -101,5 +102,18 @@ svc_top(struct mgmt *mgmt, struct ms_req *req)
 			ASK_MS);
 	rc = reply_make(mgmt, req, answers, nr);
 	ms_answers_free(answers, nr);
+	return rc;
+}
+
+int co_fn
+ms_jobs_survey(struct mgmt *mgmt)
+{
+	Share__TopReq msg = SHARE__TOP_REQ__INIT;
+	struct ms_req req = {.msg = &msg.base};
+	int rc;
+
+	msg.by = LOAD_BY_JOB;
+	rc = svc_top(mgmt, &req);
+	arena_fini(&req.arena);
 	return rc;
 }

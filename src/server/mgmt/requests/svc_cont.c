@@ -138,7 +138,8 @@ ms_capability(struct mgmt *mgmt, struct arena *a, const struct st_handle *h,
 {
 	struct capability cap = {
 	    .rights = (h->rights & (CAP_READ | CAP_WRITE)) | (h->is_session ? CAP_SESSION : 0) |
-		      atime_bit(h) | user_bits(mgmt, h),
+		      atime_bit(h) | user_bits(mgmt, h) |
+		      ((mgmt->st->features & FEAT_CALLER_JOBS) != 0 ? CAP_JOBS : 0),
 	    .expires_ms = env_real_ns(xs_env(mgmt->xs)) / 1000000 + CAP_LIFE_MS,
 	    .generation = mgmt->st->sys_version,
 	};

@@ -110,9 +110,12 @@ static int co_fn
 run_bound(void *arg)
 {
 	const struct job *job = arg;
-	struct obj_caller caller;
+	struct obj_caller caller = {0};
 
-	dc_caller_init(&caller, job->caller);
+	if (job->caller != NULL)
+		dc_caller_init(&caller, job->caller);
+	if (job->caller_job != NULL)
+		dc_caller_job_set(&caller, job->caller_job);
 	(void)dc_caller_bind(&caller);
 	job_run(arg);
 	(void)dc_caller_bind(NULL);
@@ -132,7 +135,9 @@ site_start(struct site *s)
 	for (uint32_t i = 0; i < s->conf.client_nr; i++)
 		for (uint32_t k = 0; k < s->jobs[i].depth; k++)
 			sc_spawn(&s->sc, i,
-				 s->jobs[i].caller != NULL ? job_run_for_caller : job_run,
+				 s->jobs[i].caller != NULL || s->jobs[i].caller_job != NULL
+				     ? job_run_for_caller
+				     : job_run,
 				 &s->jobs[i]);
 }
 

@@ -11,8 +11,9 @@ struct job {
 	const char *user, *name; /* user NULL: the end of the list */
 	const char *pool;        /* NULL: "tank" */
 	uint32_t depth, bytes;
-	uint32_t key_nr;    /* 0: more than the caches hold */
-	const char *caller; /* whom its requests name, or NULL */
+	uint32_t key_nr;        /* 0: more than the caches hold */
+	const char *caller;     /* whom its requests name, or NULL */
+	const char *caller_job; /* likewise */
 	bool writes;
 	/* results, since site_measure() began */
 	uint64_t done_nr, longest_ns;

@@ -171,6 +171,35 @@ callers(uint64_t seed)
 	site_close(&s);
 }
 
+/* Requests name a job where their handle has none, but cannot leave the job of their handle. */
+static void
+named_jobs(uint64_t seed)
+{
+	static const struct job others[] = {
+	    {"root@", "5", .depth = 2, .bytes = BYTES, .key_nr = KEY_NR, .caller = "ann@",
+	     .caller_job = "17"},
+	    {"ann@", "17", .depth = 2, .bytes = BYTES, .key_nr = KEY_NR, .caller_job = "18"}};
+
+	for (int i = 0; i < 2; i++) {
+		struct site s = {.conf = {.seed = seed, .engine_nr = 3, .target_nr = 1},
+				 .class = OC_RP_2GX,
+				 .jobs = {{"ann@", "", .depth = 2, .bytes = BYTES,
+					   .caller_job = "17", .writes = true},
+					  others[i]}};
+
+		site_open(&s);
+		SC_RC(limit(&s, "ann@", "", 0, RATE));
+		sim_run_for(s.sc.sim, SC_SEC);
+		site_start(&s);
+		check_rate(&s);
+		SC_RC(limit(&s, "", "17", 0, RATE));
+		SC_RC(limit(&s, "ann@", "", 0, 0));
+		check_rate(&s);
+		check_top(&s);
+		site_close(&s);
+	}
+}
+
 /* Calls wait for many minutes while one of their two members is away. */
 static void
 severe(uint64_t seed)
@@ -262,6 +291,7 @@ main(int argc, char **argv)
 						 {"user", user},
 						 {"two-jobs", two_jobs},
 						 {"callers", callers},
+						 {"named-jobs", named_jobs},
 						 {"severe", severe},
 						 {"storm", storm},
 						 {0}};
