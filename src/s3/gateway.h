@@ -22,7 +22,7 @@ struct settings {
 	mode_t umask;
 	uint32_t thread_nr, connection_max, timeout_s;
 	uint64_t upload_expiry_s;
-	bool log_requests;
+	bool log_requests, follow_symlinks;
 };
 
 struct gateway {

@@ -152,6 +152,7 @@ settings_read(struct cli *cli, struct settings *conf)
 				  .thread_nr = min(max(half, 1), THREADS_DEFAULT_MAX),
 				  .connection_max = 1024,
 				  .timeout_s = 60,
+				  .follow_symlinks = cli_flag(cli, "follow-symlinks"),
 				  .log_requests = cli_flag(cli, "log-requests")};
 	umask(conf->umask);
 	if (user != NULL)
@@ -333,6 +334,7 @@ static const struct cli_opt start_opts[] = {
     {"max-connections", 0, "N", "limit of connections (default: 1024)"},
     {"timeout", 0, "SECONDS", "close idle and slow connections after this time (default: 60)"},
     {"upload-expiry", 0, "TIME", "remove uploads without a new part for this long (default: 7d)"},
+    {"follow-symlinks", 0, NULL, "read through symbolic links that stay within the key's reach"},
     {"log-requests", 0, NULL, "log every request, not only those that the gateway fails"},
     {"sys-name", 'G', "NAME", "system (default: the agent's)"},
     {0},

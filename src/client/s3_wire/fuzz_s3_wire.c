@@ -3,6 +3,7 @@
 
 #include "net/fuzz_corpus.h"
 #include "client/s3_wire/chunked.h"
+#include "client/s3_wire/sigv2.h"
 #include "client/s3_wire/xml.h"
 
 /* The data and the verdict, with the input in pieces of that size. */
@@ -57,6 +58,12 @@ fuzz_signature(char *lines)
 		const char *name = strsep(&value, ":");
 
 		pairs_add(&headers, name, or_empty(value));
+	}
+	if (sigv2_is_used(&headers, &query)) {
+		struct sigv2 old;
+
+		assert(!sigv2_take(&old, &headers, &query) ||
+		       !sigv2_verify(&old, "secret", "GET", "/", &headers, &query));
 	}
 	if (sigv4_parse(&s, &headers, &query) != SIGV4_OK)
 		return;

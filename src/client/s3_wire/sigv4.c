@@ -78,8 +78,7 @@ sigv4_parse(struct sigv4 *s, const struct pairs *headers, const struct pairs *qu
 
 	s->presigned = algorithm != NULL;
 	if (authorization == NULL && algorithm == NULL)
-		return pairs_get(query, "AWSAccessKeyId") != NULL ? SIGV4_OTHER_VERSION
-								  : SIGV4_ABSENT;
+		return SIGV4_ABSENT;
 	if (s->presigned ? !equal(algorithm, SIGV4_ALGORITHM)
 			 : !starts_with(authorization, SIGV4_ALGORITHM " "))
 		return SIGV4_OTHER_VERSION;

@@ -18,6 +18,7 @@ enum {
 	BUCKET_IDLE_S = 3,
 	PRECONDITION = EBADE,  /* a result: a condition of the request does not hold */
 	LINKED = EREMOTE,      /* a result: the key reaches a link to another container */
+	SYMLINKED = EMULTIHOP, /* a result: a change would go through a symbolic link */
 	UNKNOWN_USER = EUSERS, /* a result */
 };
 
@@ -177,6 +178,18 @@ int object_delete(struct bucket *b, const char *key, const struct conditions *c)
 int object_amend(struct bucket *b, const char *key, const char *const *prefixes,
 		 const struct pairs *with, const struct conditions *c);
 
+/* --- symlinks.c. reach is the prefix of the access key. Without --follow-symlinks, and where a
+ * link loops or leaves the reach, the result is ENOENT. --- */
+
+/* Open the file or directory that a key leads to. */
+int symlink_open(struct bucket *b, const char *reach, const char *key, dfs_obj_t **ret_obj,
+		 bool *ret_is_dir);
+/* Find an object as object_find() does, but also through symbolic links. */
+int object_follow(struct bucket *b, const char *reach, const char *key, bool with_data,
+		  struct object *o);
+/* Return the result for a change that has found no object: SYMLINKED, or else ENOENT. */
+int symlink_refusal(struct bucket *b, const char *key);
+
 /* --- staging.c: data on its way to a name --- */
 
 /* The staging area for a key. *ret_info, if not NULL, gets the defaults of the key's directory. */
@@ -265,6 +278,7 @@ int uploads_expire(struct bucket *b);
 
 struct listing {
 	const char *prefix, *delimiter, *after; /* may be empty */
+	const char *reach;                      /* see symlinks.c */
 	uint32_t max;
 	/* Pages with the same id continue one listing, and may use what an earlier one has read.
 	 * With 0 only a page that begins exactly where one ended does so. */

@@ -11,6 +11,7 @@ enum {
 	CURSORS_MAX = 256,
 	CURSOR_IDLE_S = 60,
 	DEPTH_MAX = KEY_MAX / 2 + 1,
+	NESTED_LINKS_MAX = 2, /* to directories, below the prefix: each level multiplies the work */
 };
 
 /* One directory. The empty name stands for the directory itself, if that is an object. */
@@ -18,6 +19,7 @@ struct frame {
 	struct frame *up;
 	size_t path_len;
 	dfs_obj_t *dir; /* NULL between pages */
+	bool is_symlink;
 	char *bytes;
 	size_t len, cap;
 	char **names;
@@ -30,8 +32,10 @@ struct cursor {
 	const struct user *user; /* who was allowed to read these names */
 	uint64_t id, kept_ns;
 	size_t bytes;
-	char *prefix, *delimiter;
-	struct text after; /* the last key or common prefix that was given out */
+	char *prefix, *delimiter, *reach;
+	uint32_t omitted_nr; /* symbolic links, since the last line in the log */
+	struct text omitted; /* the first of them, URL-encoded */
+	struct text after;   /* the last key or common prefix that was given out */
 	struct frame *top;
 	char
 	    path[KEY_MAX + DFS_MAX_NAME + 2]; /* of the top frame, and the name under examination */
@@ -65,6 +69,8 @@ cursor_destroyp(struct cursor **cursor)
 			frame_pop(c);
 		free(c->prefix);
 		free(c->delimiter);
+		free(c->reach);
+		text_fini(&c->omitted);
 		text_fini(&c->after);
 		free(c);
 	}
@@ -132,7 +138,7 @@ cursor_fits(const struct cursor *c, const struct bucket *b, const struct listing
 
 	return c->user == b->user && c->id == l->id && (order == 0 || (order < 0 && l->id != 0)) &&
 	       uuid_compare(c->bucket, b->uuid) == 0 && equal(c->prefix, l->prefix) &&
-	       equal(c->delimiter, l->delimiter);
+	       equal(c->delimiter, l->delimiter) && equal(c->reach, l->reach);
 }
 
 static struct cursor *
@@ -195,6 +201,70 @@ name_add(struct cursor *c, const char *name, size_t len, bool is_dir)
 	return 0;
 }
 
+/* What has gone, is closed to the user, or is in another container has no keys. */
+static bool
+is_absent(int rc)
+{
+	return rc == ENOENT || rc == ENOTDIR || rc == EACCES || rc == LINKED;
+}
+
+static void
+omission_note(struct cursor *c, const char *key)
+{
+	if (c->omitted_nr++ == 0)
+		text_url(&c->omitted, key, true);
+}
+
+static void
+omissions_log(const struct bucket *b, struct cursor *c)
+{
+	if (c->omitted_nr == 0)
+		return;
+	say("a listing of %s leaves out %u symbolic link%s, such as %s; %s", b->name, c->omitted_nr,
+	    c->omitted_nr == 1 ? "" : "s", c->omitted.s,
+	    b->gw->conf.follow_symlinks
+		? "a link must be relative, must not loop, and must lead to something that the key "
+		  "may read"
+		: "--follow-symlinks serves those that stay within what the key may read");
+	c->omitted_nr = c->omitted.len = 0;
+}
+
+/* Would a link to this directory make the walk endless, or too long? */
+static bool
+is_too_deep(const struct cursor *c, dfs_obj_t *dir)
+{
+	daos_obj_id_t oid, above;
+	uint32_t nr = 0;
+
+	dfs_obj2id(dir, &oid);
+	for (const struct frame *f = c->top; f != NULL; f = f->up) {
+		dfs_obj2id(f->dir, &above);
+		if (above.lo == oid.lo && above.hi == oid.hi)
+			return true;
+		nr += f->is_symlink && f->path_len > strlen(c->prefix);
+	}
+	return nr >= NESTED_LINKS_MAX;
+}
+
+static int
+symlink_add(struct bucket *b, struct cursor *c, const char *name)
+{
+	CLEANUP(obj_releasep)
+	dfs_obj_t *target = NULL;
+	const char *key = path_with(c, name, strlen(name), true);
+	bool is_dir;
+	int rc;
+
+	if (!starts_with(key, c->prefix) || !is_ahead(c, key, true))
+		return 0;
+	key = path_with(c, name, strlen(name), false);
+	rc = symlink_open(b, c->reach, key, &target, &is_dir);
+	if (rc == 0 && !(is_dir && is_too_deep(c, target)))
+		return name_add(c, name, strlen(name), is_dir);
+	omission_note(c, key);
+	return is_absent(rc) ? 0 : rc;
+}
+
 struct reading {
 	struct bucket *bucket;
 	struct cursor *cursor;
@@ -206,7 +276,8 @@ entry_add(const char *name, mode_t mode, void *arg)
 {
 	const struct reading *r = arg;
 
-	if ((!S_ISREG(mode) && !S_ISDIR(mode)) || starts_with(name, STAGING_PREFIX))
+	if ((!S_ISREG(mode) && !S_ISDIR(mode) && !S_ISLNK(mode)) ||
+	    starts_with(name, STAGING_PREFIX))
 		return 0;
 	if (dfs_name_reserved(name, S_ISDIR(mode)) != DFS_NOT_RESERVED) {
 		CLEANUP(object_fini)
@@ -216,6 +287,8 @@ entry_add(const char *name, mode_t mode, void *arg)
 		if (rc != 0 || o.whole.attr == NULL)
 			return rc == ENOENT ? 0 : rc;
 	}
+	if (S_ISLNK(mode))
+		return symlink_add(r->bucket, r->cursor, name);
 	return name_add(r->cursor, name, strlen(name), S_ISDIR(mode));
 }
 
@@ -239,16 +312,27 @@ frame_sort(struct frame *f)
 	return 0;
 }
 
-/* What has gone, is closed to the user, or is in another container has no keys. */
-static bool
-is_absent(int rc)
+/* Open a frame whose name is no directory, but may be a symbolic link to one. */
+static int
+frame_follow(struct bucket *b, struct cursor *c, struct frame *f, const char *name)
 {
-	return rc == ENOENT || rc == ENOTDIR || rc == EACCES || rc == LINKED;
+	CLEANUP(freep)
+	char *key = must(strndup(c->path, f->path_len));
+	struct stat st;
+	int rc = dfs_stat(b->dfs, f->up->dir, name, &st);
+
+	if (rc != 0 || !S_ISLNK(st.st_mode))
+		return rc ?: ENOTDIR;
+	f->is_symlink = true;
+	rc = symlink_open(b, c->reach, key, &f->dir, &(bool){0});
+	if (is_absent(rc))
+		omission_note(c, key);
+	return rc;
 }
 
 /* Open the directory of a frame, and those above it. */
 static int
-frame_open(struct bucket *b, const struct cursor *c, struct frame *f)
+frame_open(struct bucket *b, struct cursor *c, struct frame *f)
 {
 	struct frame *chain[DEPTH_MAX + 1];
 	char name[DFS_MAX_NAME + 1];
@@ -266,6 +350,8 @@ frame_open(struct bucket *b, const struct cursor *c, struct frame *f)
 		snprintf(name, sizeof(name), "%.*s", (int)(f->path_len - f->up->path_len - 1),
 			 c->path + f->up->path_len);
 		rc = dir_open(b, f->up->dir, name, &f->dir);
+		if (rc == ENOTDIR)
+			rc = frame_follow(b, c, f, name);
 	}
 	return rc;
 }
@@ -384,6 +470,7 @@ page_collect(struct bucket *b, struct cursor *c, struct listing *l)
 struct page {
 	struct bucket *bucket;
 	struct listed *items;
+	const char *reach;
 };
 
 static int
@@ -399,8 +486,9 @@ item_describe(void *arg, uint32_t i)
 
 	if (item->is_prefix || item->gone)
 		return 0;
-	rc = item->dir != NULL ? object_get(page->bucket, &p, false, &o)
-			       : object_find(page->bucket, item->key, false, &o);
+	rc = item->dir != NULL ? object_get(page->bucket, &p, false, &o) : ENOENT;
+	if (rc == ENOENT)
+		rc = object_follow(page->bucket, page->reach, item->key, false, &o);
 	item->gone = is_absent(rc);
 	item->size = o.size;
 	item->mtime = o.whole.st.st_mtime;
@@ -438,6 +526,7 @@ listing_read(struct bucket *b, struct listing *l)
 		c->id = l->id;
 		c->prefix = must(strdup(l->prefix));
 		c->delimiter = must(strdup(l->delimiter));
+		c->reach = must(strdup(l->reach));
 	}
 	c->after.len = 0;
 	text_str(&c->after, l->after);
@@ -447,7 +536,9 @@ listing_read(struct bucket *b, struct listing *l)
 	if (rc == 0)
 		rc = page_collect(b, c, l);
 	if (rc == 0)
-		rc = in_parallel(l->nr, item_describe, &(struct page){b, l->items});
+		rc = in_parallel(l->nr, item_describe, &(struct page){b, l->items, l->reach});
+	if (rc == 0)
+		omissions_log(b, c);
 	if (rc == 0 && l->truncated)
 		cursor_keep(b->gw->cursors, &c);
 	return rc;

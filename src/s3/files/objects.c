@@ -331,7 +331,9 @@ object_delete(struct bucket *b, const char *key, const struct conditions *c)
 		rc = delete_once(b, &p, c);
 	if (rc == 0)
 		path_prune(b, key);
-	return rc == ENOENT || rc == ENOTDIR ? 0 : rc == ESTALE ? EAGAIN : rc;
+	if (rc == ENOENT || rc == ENOTDIR)
+		rc = symlink_refusal(b, key);
+	return rc == ENOENT ? 0 : rc == ESTALE ? EAGAIN : rc;
 }
 
 static int
@@ -366,5 +368,7 @@ object_amend(struct bucket *b, const char *key, const char *const *prefixes,
 
 	for (int i = 0; (i == 0 ? rc == 0 : rc == ESTALE) && i < TRIES; i++)
 		rc = amend_once(b, &p, prefixes, with, c);
-	return rc == ENOTDIR ? ENOENT : rc == ESTALE ? EAGAIN : rc;
+	if (rc == ENOENT || rc == ENOTDIR)
+		rc = symlink_refusal(b, key);
+	return rc == ESTALE ? EAGAIN : rc;
 }

@@ -3,6 +3,7 @@
  * request renews while the others go on with the old one. No request uses a copy of more than
  * TRUSTED_S, and an unknown key is looked for in a copy that is younger than the request.
  */
+#include "client/s3_wire/sigv2.h"
 #include "s3/http/request.h"
 
 enum {
@@ -202,8 +203,8 @@ time_check(struct request *r)
 	return 0;
 }
 
-int
-auth_verify(struct request *r)
+static int
+version_4_verify(struct request *r)
 {
 	const char *name;
 
@@ -218,7 +219,6 @@ auth_verify(struct request *r)
 	name = sigv4_unsigned_header(&r->signature, &r->headers);
 	if (name != NULL)
 		return fail(r, "AccessDenied", "The header %s is not signed.", name);
-	r->authenticated = true;
 	/* A presigned URL may carry headers as parameters. */
 	for (uint32_t i = 0; r->signature.presigned && i < r->query.nr; i++) {
 		CLEANUP(freep)
@@ -227,6 +227,66 @@ auth_verify(struct request *r)
 		if (starts_with(lower, "x-amz-"))
 			pairs_add(&r->headers, lower, r->query.v[i].value);
 	}
+	return 0;
+}
+
+/* Clients differ in whether the path of a bucket ends with a slash. Some versions of boto3 also
+ * count the first parameter as a part of the path. */
+static bool
+version_2_signs(const struct request *r, const struct sigv2 *s)
+{
+	CLEANUP(text_fini)
+	struct text path = {0};
+	const char *query = strchrnul(r->target, '?');
+
+	if (r->bucket_in_host)
+		text_printf(&path, "/%s", r->bucket_name);
+	text_add(&path, r->target, query - r->target);
+	if (sigv2_verify(s, r->access.secret, r->method, path.s, &r->headers, &r->query))
+		return true;
+	text_add(&path, query, strcspn(query, "&"));
+	if (sigv2_verify(s, r->access.secret, r->method, path.s, &r->headers, &r->query))
+		return true;
+	path.len -= strcspn(query, "&");
+	text_str(&path, "/");
+	return *r->key == '\0' &&
+	       sigv2_verify(s, r->access.secret, r->method, path.s, &r->headers, &r->query);
+}
+
+static int
+version_2_verify(struct request *r)
+{
+	const char *name;
+	struct sigv2 s;
+
+	if (!sigv2_take(&s, &r->headers, &r->query))
+		return fail(r, "AccessDenied",
+			    "The URL needs one AWSAccessKeyId, Expires and Signature, and its "
+			    "other parameters must agree with the headers.");
+	if ((uint64_t)wall_time().tv_sec >= s.expires)
+		return fail(r, "AccessDenied", "Request has expired");
+	snprintf(r->signature.key_id, sizeof(r->signature.key_id), "%s", s.key_id);
+	if (auth_renew(r) != 0)
+		return FAILED;
+	name = sigv2_unsigned_parameter(&r->query);
+	if (name != NULL)
+		return fail(
+		    r, "AccessDenied",
+		    "Signature version 2 does not protect ?%s. Presign with version 4 (s3v4).",
+		    name);
+	if (!version_2_signs(r, &s))
+		return fail(r, "SignatureDoesNotMatch",
+			    "The signature is wrong. Check the secret key, and send a Content-Type "
+			    "only if the URL was made with it.");
+	return 0;
+}
+
+int
+auth_verify(struct request *r)
+{
+	if ((sigv2_is_used(&r->headers, &r->query) ? version_2_verify : version_4_verify)(r) != 0)
+		return FAILED;
+	r->authenticated = true;
 	return fail_errno(r, user_get(r->gw, r->access.user, &r->user), NULL);
 }
 

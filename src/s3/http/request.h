@@ -76,6 +76,7 @@ struct request {
 	/* Set by the job: */
 	char *path;
 	struct pairs query;
+	bool bucket_in_host;
 	char *bucket_name;
 	const char *key; /* both are empty if the request names none */
 	uint32_t operation;

@@ -131,6 +131,33 @@ op_get_versioning(struct request *r)
 }
 
 int
+op_get_policy(struct request *r)
+{
+	return fail(r, "NoSuchBucketPolicy", "The bucket policy does not exist");
+}
+
+int
+op_get_lifecycle(struct request *r)
+{
+	return fail(r, "NoSuchLifecycleConfiguration",
+		    "The lifecycle configuration does not exist");
+}
+
+int
+op_get_encryption(struct request *r)
+{
+	return fail(r, "ServerSideEncryptionConfigurationNotFoundError",
+		    "The server side encryption configuration was not found");
+}
+
+int
+op_get_object_lock(struct request *r)
+{
+	return fail(r, "ObjectLockConfigurationNotFoundError",
+		    "Object Lock configuration does not exist for this bucket");
+}
+
+int
 op_delete_bucket(struct request *r)
 {
 	int rc = bucket_destroy(r->gw, r->user, r->bucket_name);

@@ -182,7 +182,8 @@ op_get_object(struct request *r)
 	struct range range = {0};
 	enum verdict verdict;
 
-	if (fail_errno(r, object_find(r->bucket, r->key, !is_head, &o), "NoSuchKey") != 0)
+	if (fail_errno(r, object_follow(r->bucket, r->access.prefix, r->key, !is_head, &o),
+		       "NoSuchKey") != 0)
 		return FAILED;
 	verdict = conditions_judge(r, "", &o);
 	if (verdict == CONDITIONS_FAIL)
@@ -255,7 +256,8 @@ op_get_attributes(struct request *r)
 
 	if (wanted == NULL)
 		return fail(r, "InvalidArgument", "The header x-amz-object-attributes is missing.");
-	if (fail_errno(r, object_find(r->bucket, r->key, false, &o), "NoSuchKey") != 0)
+	if (fail_errno(r, object_follow(r->bucket, r->access.prefix, r->key, false, &o),
+		       "NoSuchKey") != 0)
 		return FAILED;
 	pairs_add(&r->reply.headers, "Last-Modified", http_date(o.whole.st.st_mtime, date));
 	t = reply_xml(r, "GetObjectAttributesResponse");

@@ -131,7 +131,8 @@ op_list_objects(struct request *r)
 	const char *token = or_empty(parameter(r, "continuation-token"));
 	bool is_v2 = equal(parameter(r, "list-type"), "2");
 	CLEANUP(listing_fini)
-	struct listing l = {.prefix = or_empty(parameter(r, "prefix")),
+	struct listing l = {.reach = r->access.prefix,
+			    .prefix = or_empty(parameter(r, "prefix")),
 			    .delimiter = or_empty(parameter(r, "delimiter")),
 			    .after = or_empty(parameter(r, is_v2 ? "start-after" : "marker")),
 			    .id = is_v2 ? dc_random() | 1 : 0,
@@ -162,7 +163,8 @@ op_list_versions(struct request *r)
 {
 	const char *version = or_empty(parameter(r, "version-id-marker"));
 	CLEANUP(listing_fini)
-	struct listing l = {.prefix = or_empty(parameter(r, "prefix")),
+	struct listing l = {.reach = r->access.prefix,
+			    .prefix = or_empty(parameter(r, "prefix")),
 			    .delimiter = or_empty(parameter(r, "delimiter")),
 			    .after = or_empty(parameter(r, "key-marker"))};
 	struct text *t;

@@ -237,8 +237,10 @@ op_get_tags(struct request *r)
 	struct object o = {0};
 	struct text *t;
 
-	if ((*r->key != '\0' ? fail_errno(r, object_find(r->bucket, r->key, false, &o), "NoSuchKey")
-			     : bucket_tags_get(r, &o.meta)) != 0)
+	if ((*r->key != '\0'
+		 ? fail_errno(r, object_follow(r->bucket, r->access.prefix, r->key, false, &o),
+			      "NoSuchKey")
+		 : bucket_tags_get(r, &o.meta)) != 0)
 		return FAILED;
 	t = reply_xml(r, "Tagging");
 	text_str(t, "<TagSet>");
@@ -290,7 +292,8 @@ subject_check(struct request *r)
 
 	if (*r->key == '\0')
 		return 0;
-	return fail_errno(r, object_find(r->bucket, r->key, false, &o), "NoSuchKey");
+	return fail_errno(r, object_follow(r->bucket, r->access.prefix, r->key, false, &o),
+			  "NoSuchKey");
 }
 
 int

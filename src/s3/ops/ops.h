@@ -54,6 +54,11 @@ int op_delete_bucket(struct request *r);
 int op_get_location(struct request *r);
 int op_list_objects(struct request *r);
 int op_get_versioning(struct request *r);
+/* These four answer that the bucket has no such setting. */
+int op_get_policy(struct request *r);
+int op_get_lifecycle(struct request *r);
+int op_get_encryption(struct request *r);
+int op_get_object_lock(struct request *r);
 int op_list_versions(struct request *r);
 int op_list_uploads(struct request *r);
 

@@ -128,7 +128,7 @@ source_open(struct request *r, struct source *s)
 	if (auth_permits(r, name, false) != 0 || key_verify(r, s->key) != 0 ||
 	    fail_errno(r, bucket_get(r->gw, r->user, name, &s->bucket), "NoSuchBucket") != 0)
 		return FAILED;
-	rc = object_find(s->bucket, s->key, true, &s->object);
+	rc = object_follow(s->bucket, r->access.prefix, s->key, true, &s->object);
 	if (rc == LINKED)
 		fault_of_link(&r->fault, s->bucket, s->key);
 	if (rc == LINKED || fail_errno(r, rc, "NoSuchKey") != 0)

@@ -63,6 +63,10 @@ static const struct operation operations[] = {
     {"PutBucketCors", "PUT", BUCKET, "cors", op_put_cors, WRITES},
     {"DeleteBucketCors", "DELETE", BUCKET, "cors", op_delete_cors, WRITES},
     {"GetBucketVersioning", "GET", BUCKET, "versioning", op_get_versioning, ANY_PREFIX},
+    {"GetBucketPolicy", "GET", BUCKET, "policy", op_get_policy, ANY_PREFIX},
+    {"GetBucketLifecycleConfiguration", "GET", BUCKET, "lifecycle", op_get_lifecycle, ANY_PREFIX},
+    {"GetBucketEncryption", "GET", BUCKET, "encryption", op_get_encryption, ANY_PREFIX},
+    {"GetObjectLockConfiguration", "GET", BUCKET, "object-lock", op_get_object_lock, ANY_PREFIX},
     {"ListObjectVersions", "GET", BUCKET, "versions", op_list_versions, LISTS,
      " prefix delimiter key-marker version-id-marker max-keys encoding-type "},
     {"ListMultipartUploads", "GET", BUCKET, "uploads", op_list_uploads, LISTS,
@@ -196,6 +200,7 @@ target_parse(struct request *r)
 	if (len > 0) {
 		r->bucket_name = must(strndup(host, len));
 		r->key = r->path + 1;
+		r->bucket_in_host = true;
 		return 0;
 	}
 	len = strcspn(r->path + 1, "/");

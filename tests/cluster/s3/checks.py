@@ -238,8 +238,12 @@ def bad_bodies():
     for body in b"<Delete>", b"<a>" * 9 + b"</a>" * 9, b'<!DOCTYPE d [<!ENTITY e "body">]><Delete><Object><Key>&e;</Key></Object></Delete>':
         s3("POST", "/home", {"delete": ""}, None, body).fails(400, "MalformedXML")
     s3("POST", "/home", {"delete": ""}, None, bytes(4 * MIB + 1)).fails(400, "MaxMessageLengthExceeded")
-    for name in "lifecycle", "policy":
-        s3("GET", "/home", {name: ""}).fails(501, "NotImplemented")
+    for name, code in {"policy": "NoSuchBucketPolicy", "lifecycle": "NoSuchLifecycleConfiguration",
+                       "encryption": "ServerSideEncryptionConfigurationNotFoundError",
+                       "object-lock": "ObjectLockConfigurationNotFoundError"}.items():
+        s3("GET", "/home", {name: ""}).fails(404, code)
+        s3("GET", "/nosuch", {name: ""}).fails(404, "NoSuchBucket")
+        s3("DELETE", "/home", {name: ""}).fails(501, "NotImplemented")
     assert s3.get(path) == old
 
 

@@ -5,7 +5,7 @@
 
 default_tests s3_objects s3_bad_input
 full_tests s3_gateway_killed s3_multipart s3_wide_listing s3_keys s3_buckets s3_new_label s3_options s3_slow_connections s3_quota s3_classes s3_evicted
-full_tests s3_undeleted
+full_tests s3_undeleted s3_symlinks
 
 s3_objects() {
 	use_gateway
@@ -30,6 +30,20 @@ s3_bad_input() {
 	not grep -e X-Amz-Signature -e "$AWS_SECRET_ACCESS_KEY" "$gateway_log"
 	python3 -c 'import sys, urllib.request; print(urllib.request.urlopen(sys.argv[1]).read().decode())' \
 		"$(sed -n 's/.*metrics are at //p' "$gateway_log")" | grep -x 'daos_s3_requests_total{operation="DeleteObjects",status="4xx"} 4'
+}
+
+s3_symlinks() {
+	local plain_log
+	eval "$(daos s3 key create tank --buckets home --prefix sym/in/)"
+	start_gateway
+	plain_log=$gateway_log
+	start_gateway --follow-symlinks
+	python3 "$helpers/s3/symlinks.py"
+	grep 'a listing of home leaves out 17 symbolic links, such as sym/in/.*--follow-symlinks' "$plain_log"
+	grep 'leaves out 1 symbolic link, such as sym/in/latest/;' "$plain_log"
+	grep 'leaves out 11 symbolic links' "$gateway_log"
+	not grep -v '^daos_s3: ' "$plain_log" "$gateway_log"
+	rm -r "$MNT/sym"
 }
 
 s3_undeleted() {

@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-full_tests s3_awscli s3_s3cmd s3_rclone s3_restic s3_boto3 s3_backup
+full_tests s3_awscli s3_s3cmd s3_rclone s3_restic s3_boto3 s3_presigned s3_backup
 
 prepare_client() { # a gateway with HTTPS unless the argument is "plain", and the tree "files"
 	export HOME=$work
@@ -79,6 +79,12 @@ s3_boto3() { # DAOS_TEST_BOTO3_PYTHON may name a Python with a newer boto3
 	prepare_client
 	AWS_CA_BUNDLE=s3.crt "${DAOS_TEST_BOTO3_PYTHON:-/usr/bin/python3}" "$helpers/s3/with_boto3.py" "files/large + ü"
 	cmp "files/large + ü" "$MNT/boto3/large"
+}
+
+s3_presigned() {
+	prepare_client plain
+	start_gateway --domain s3.test
+	AWS_CONFIG_FILE=/dev/null "${DAOS_TEST_BOTO3_PYTHON:-/usr/bin/python3}" "$helpers/s3/presigned.py"
 }
 
 s3_backup() {
