@@ -137,7 +137,7 @@ dispensable() { # all engines, first those without which the management service 
 	done
 	echo "${with[0]}" "${others[@]}" "${with[@]:1}"
 }
-ranks_of() { # ENGINE...: as a list for dmg; ranks are given in the order of joining
+ranks_of() { # ENGINE...: as a list for dmg; older releases gave ranks in the order of joining
 	dmg -j system query | python3 -c 'import json, sys
 rank = {m["fault_domain"]: m["rank"] for m in json.load(sys.stdin)["response"]["members"]}
 print(*(rank["/local/rank" + engine] for engine in sys.argv[1:]), sep=",")' "$@"

@@ -2,6 +2,7 @@
 # The smaller commands of `daos`: the system, links, attributes of paths, repairs and questions to a mount.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
+full_tests daos_first_look
 full_tests daos_system daos_names_from_env daos_link daos_reset_and_chmod daos_mount_usage daos_fix_sb daos_fix_entry daos_net_test
 full_tests daos_fix_sb_lost
 
@@ -11,6 +12,17 @@ setup() {
 }
 
 field() { python3 -c 'import json, sys; r = json.load(sys.stdin)["response"]; print(eval(sys.argv[1]))' "$1"; }
+
+daos_first_look() {
+	local tool
+	for tool in dmg daos; do
+		$tool pool list | grep -E '^tank .* Ready +0% '
+		$tool pool query tank | grep -F -- '- Reserve (space_rb): '
+		$tool -j pool query tank | jq -e '.response.tier_stats | .[0].reserve == 0 and (.[1] | .reserve / .total * 100 | round) == 5'
+	done
+	dmg -j system query | jq -e '.response.members | all(.fault_domain == "/local/rank\(.rank)")'
+	[ "$(daos container get-prop tank home | wc -L)" -le 100 ]
+}
 
 daos_system() {
 	daos system query | grep 'name: daos_server'

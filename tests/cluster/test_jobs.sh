@@ -137,6 +137,8 @@ job_nodes() { # with each remote shell: every node once, the arguments unchanged
 	done
 	refuses "cannot expand" env SLURM_JOB_NODELIST='n[1' job-nodes.sh true
 	refuses "cannot read PBS_NODEFILE" env PBS_NODEFILE=nosuch job-nodes.sh true
+	refuses "PBS_NODEFILE (/dev/null) names no node" env PBS_NODEFILE=/dev/null job-nodes.sh true
+	refuses "names no node" env SLURM_JOB_NODELIST=, job-nodes.sh true
 	refuses "clush, pdsh or ssh" env PBS_NODEFILE=nodes DAOS_REMOTE_SHELL=rsh job-nodes.sh true
 	printf 'a.invalid\n-v\n' >broken
 	refuses "'-v' in PBS_NODEFILE" env PBS_NODEFILE=broken job-nodes.sh true

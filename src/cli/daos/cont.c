@@ -577,9 +577,9 @@ run_get_prop(struct cli *cli)
 	rc = quota_names_take(cli, &names, &quota);
 	if (rc == 0)
 		rc = cont_props_print(cli, t.cont, all || names != NULL ? prop : NULL, names,
-				      quota_props_get(&t, &quota, all));
-	if (rc == 0 && t.pool_info.pi_ndisabled > 0)
-		health_warn_unreadable(cli, &t);
+				      quota_props_get(&t, &quota, all),
+				      t.pool_info.pi_ndisabled > 0 &&
+					  health_warn_unreadable(cli, &t));
 out:
 	daos_prop_free(acl);
 	daos_prop_free(prop);

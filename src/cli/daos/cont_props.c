@@ -244,7 +244,7 @@ value_json(const struct prop_row *row, const struct daos_prop_entry *e, char **r
 
 int
 cont_props_print(struct cli *cli, const char *cont, daos_prop_t *prop, const char *names,
-		 json_t *more)
+		 json_t *more, bool unreadable)
 {
 	json_auto_t *rest = more;
 	static const char *const titles[] = {"Name", "Value"};
@@ -261,6 +261,7 @@ cont_props_print(struct cli *cli, const char *cont, daos_prop_t *prop, const cha
 		struct daos_prop_entry *e = daos_prop_entry_get(prop, row->type);
 		const char *short_name = prop_desc_of(row->type)->name;
 		char name[160];
+		bool unavailable;
 		char *text = NULL;
 		json_t *v;
 
@@ -271,8 +272,14 @@ cont_props_print(struct cli *cli, const char *cont, daos_prop_t *prop, const cha
 					     strstr(names, short_name) == NULL))
 			continue;
 		v = value_json(row, e, &text);
-		snprintf(name, sizeof(name), "%s (%s)", row->title, short_name);
-		cli_table_row(t, (const char *[]){name, text});
+		snprintf(name, sizeof(name), "%s (%s)",
+			 row->type == DAOS_PROP_CO_LAYOUT_TYPE ? "Layout Type" : row->title,
+			 short_name);
+		unavailable = unreadable && row->type == DAOS_PROP_CO_STATUS &&
+			      strcmp(cont_health_name(e->dpe_val), "HEALTHY") == 0;
+		if (unavailable)
+			json_string_set(v, "UNAVAILABLE");
+		cli_table_row(t, (const char *[]){name, unavailable ? "UNAVAILABLE" : text});
 		json_array_append_new(list, json_pack("{s:o,s:s,s:s}", "value", v, "name",
 						      short_name, "description", row->title));
 		free(text);

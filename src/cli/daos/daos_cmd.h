@@ -83,9 +83,9 @@ void end_if_deferred(void);
  * create's. */
 int cont_props_parse(struct cli *cli, const char *text, bool set_prop, daos_prop_t **ret_prop);
 /* Print those named in names ("all", NULL or "": all) and respond in JSON. prop may be NULL.
- * more: further rows, from quota_props_get(); taken. */
+ * more: further rows, from quota_props_get(); taken. unreadable: see health_warn_unreadable(). */
 int cont_props_print(struct cli *cli, const char *cont, daos_prop_t *prop, const char *names,
-		     json_t *more);
+		     json_t *more, bool unreadable);
 const char *cont_layout_name(uint64_t layout);
 bool cont_layout_parse(const char *name, uint64_t *ret_layout);
 const char *cont_health_name(uint64_t status);
@@ -198,8 +198,8 @@ int run_fs_scan(struct cli *cli);
 /* --- all pools, targets, health (health.c) --- */
 int run_pool_list(struct cli *cli);
 int run_query_targets(struct cli *cli);
-/* Say on standard error if some data of the open container is out of reach. */
-void health_warn_unreadable(struct cli *cli, const struct target *t);
+/* Say on standard error if some data of the open container is out of reach, and return that. */
+bool health_warn_unreadable(struct cli *cli, const struct target *t);
 
 extern const struct cli_cmd daos_health_cmds[];
 extern const struct cli_cmd daos_pool_cmds[];

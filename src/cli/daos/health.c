@@ -264,11 +264,12 @@ is_called(const char *name, const daos_prop_t *label, const uuid_t uuid)
 					   strcmp(name, label->dpp_entries->dpe_str) == 0);
 }
 
-void
+bool
 health_warn_unreadable(struct cli *cli, const struct target *t)
 {
 	daos_prop_t *pool = daos_prop_alloc(1), *cont = daos_prop_alloc(1);
 	Health__Reply *rep = NULL;
+	bool found = false;
 
 	if (pool != NULL && cont != NULL) {
 		pool->dpp_entries->dpe_type = DAOS_PROP_PO_LABEL;
@@ -283,12 +284,15 @@ health_warn_unreadable(struct cli *cli, const struct target *t)
 		if ((strcmp(f->kind, "container_unreadable") == 0 ||
 		     strcmp(f->kind, "container_unprotected") == 0) &&
 		    is_called(f->pool, pool, t->pool_info.pi_uuid) &&
-		    is_called(f->container, cont, t->cont_info.ci_uuid))
+		    is_called(f->container, cont, t->cont_info.ci_uuid)) {
 			fprintf(stderr, "WARNING: %s\n", f->text);
+			found = true;
+		}
 	}
 	protobuf_c_message_free_unpacked((ProtobufCMessage *)rep, NULL);
 	daos_prop_free(pool);
 	daos_prop_free(cont);
+	return found;
 }
 
 /* Returns how many of the pool and its containers are not healthy. */

@@ -52,7 +52,7 @@ class Choices(InDirectory):
         for content, text in {"server: a": "did you mean 'servers'", "pool: a\npool: b": "line 2: .*twice", "servers: [a[1-2]]": "quotes",
                               "- a": "key: value", "pool: a,b": "pool: ", "mount: /a/../etc": "mount: ", "rd_fac: 5": "0 to 4",
                               "hardware: {a: {drives: sda}}": "hardware: a: drives: ", "server_options: {port: 1}": "itself",
-                              "\0": "not YAML"}.items():
+                              "servers:\n\t- a": "line 2: found a tab", "\0": "not YAML"}.items():
             FILE.write_text(content)
             self.assertRaisesRegex(Refusal, f"^{FILE}: .*{text}", choices.load, FILE)
 

@@ -16,7 +16,8 @@
 #define USER_HELP "all jobs of this user together, or with --job the user of that job"
 #define JOB_HELP  "this job, as 'dmg system top' shows it"
 #define SITE_MOUNT_ADVICE                                                                          \
-	"Calls through a site-wide mount go on; 'dmg system set-limit --user' slows those"
+	"Calls through a site-wide mount or a mount from outside the job go on; 'dmg system "      \
+	"set-limit' slows those"
 
 const struct cli_opt dmg_job_opts[] = {
     {"user", 'u', "NAME@", USER_HELP, false},

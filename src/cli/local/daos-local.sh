@@ -269,6 +269,7 @@ YAML
 		for ((i = 0; i < n; i++)); do
 			cat <<YAML
 - targets: 1
+  rank: $i
   fault_path: /local/rank$i
   fabric_iface: lo
   fabric_iface_port: $((base_port + i * stride))

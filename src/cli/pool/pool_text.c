@@ -127,6 +127,8 @@ pool_query_print(struct cli *cli, const json_t *pool, bool show_enabled)
 	FILE *out = cli_out(cli);
 	const json_t *tiers = json_object_get(pool, "tier_stats");
 	char a[BYTES_STR_LEN], b[BYTES_STR_LEN], c[BYTES_STR_LEN], d[BYTES_STR_LEN];
+	uint64_t reserve =
+	    u64(json_array_get(tiers, 0), "reserve") + u64(json_array_get(tiers, 1), "reserve");
 	size_t i;
 
 	fprintf(out, "Pool %s, ntarget=%llu, disabled=%llu, leader=%llu, version=%llu, state=%s\n",
@@ -145,6 +147,8 @@ pool_query_print(struct cli *cli, const json_t *pool, bool show_enabled)
 		return;
 	fprintf(out, "Pool space info:\n- Target count:%llu\n",
 		(unsigned long long)u64(pool, "active_targets"));
+	if (reserve != 0)
+		fprintf(out, "- Reserve (space_rb): %s\n", bytes_fmt_dec(reserve, a));
 	for (i = 0; i < json_array_size(tiers); i++) {
 		const json_t *t = json_array_get(tiers, i);
 
@@ -193,7 +197,9 @@ row_normal(const json_t *pool, struct cells *c)
 
 	for (i = 0; i < 2; i++) {
 		uint64_t t = u64(tier(pool, i), "total");
-		uint64_t used = t == 0 ? 0 : (t - u64(tier(pool, i), "free")) * 100 / t;
+		uint64_t usable = t - u64(tier(pool, i), "reserve");
+		uint64_t used =
+		    usable == 0 ? 0 : (usable - u64(tier(pool, i), "free")) * 100 / usable;
 
 		total += t;
 		used_max = used > used_max ? used : used_max;
@@ -220,7 +226,7 @@ row_verbose(const json_t *pool, struct cells *c)
 	snprintf(c->text[3], 64, "%s", svc == NULL ? "" : svc);
 	for (i = 0; i < 2; i++) {
 		uint64_t total = u64(tier(pool, i), "total");
-		uint64_t used = total - u64(tier(pool, i), "free");
+		uint64_t used = total - u64(tier(pool, i), "free") - u64(tier(pool, i), "reserve");
 
 		snprintf(c->text[4 + 3 * i], 64, "%s", bytes_fmt_dec(total, size));
 		snprintf(c->text[5 + 3 * i], 64, "%s", bytes_fmt_dec(used, size));

@@ -44,6 +44,7 @@ else
 fi
 # The first word of each line counts. A file from an editor may have a byte order mark, carriage returns and comments.
 mapfile -t nodes < <(tr '\r' '\n' <<<"${list#$'\xef\xbb\xbf'}" | awk '$1 != "" && $1 !~ /^#/ && !seen[$1]++ { print $1 }')
+[ ${#nodes[@]} -gt 0 ] || [ -z "${PBS_NODEFILE:-}${SLURM_JOB_NODELIST:-}" ] || die "$origin names no node; unset it to run on this machine alone"
 for node in "${nodes[@]}"; do
 	[[ $node =~ ^[[:alnum:]_][[:alnum:]_.:@-]*$ ]] || die "'$node' in $origin is not a host name"
 done

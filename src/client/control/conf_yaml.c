@@ -18,7 +18,7 @@ enum { ANCHORS_MAX = 1024 };
 
 struct text {
 	const char *path;
-	const unsigned char *bytes;
+	const unsigned char *bytes; /* a zero follows them */
 	size_t len;
 };
 
@@ -44,12 +44,89 @@ file_read(const char *path, unsigned char *buf, size_t *ret_len, char err[CONF_E
 	return -DER_INVAL;
 }
 
+/* Spaces that come with text from a web page or a word processor. YAML takes them for letters. */
+static const struct odd_space {
+	const char *bytes, *name;
+} odd_spaces[] = {
+    {"\xc2\xa0", "a no-break space (U+00A0)"},
+    {"\xe2\x80\x87", "a no-break space (U+2007)"},
+    {"\xe2\x80\xaf", "a no-break space (U+202F)"},
+    {"\xe2\x80\x8b", "a zero-width space (U+200B)"},
+    {"\xe3\x80\x80", "an ideographic space (U+3000)"},
+    {0},
+};
+
+/* Returns the one that begins at `at`, unless it is inside a word, where it may belong to a path.
+ */
+static const struct odd_space *
+odd_space_at(const char *at, char before)
+{
+	for (const struct odd_space *s = odd_spaces; s->bytes != NULL; s++) {
+		const char *next = at;
+
+		while (strncmp(next, s->bytes, strlen(s->bytes)) == 0)
+			next += strlen(s->bytes);
+		if (next != at &&
+		    (strchr(" \t\r\n:-,[{'\"", before) != NULL ||
+		     strchr(" \t\r\n:,]}#", *next) != NULL ||
+		     (before >= '0' && before <= '9' && strchr("kKMGTP", *next) != NULL)))
+			return s;
+	}
+	return NULL;
+}
+
+/* Comments and quoted text may have any character. */
+static int
+spaces_check(const struct text *text, char err[CONF_ERR_LEN])
+{
+	char before = '\n', closer = 0;
+	size_t line = 1;
+
+	for (const char *at = (const char *)text->bytes; *at != '\0'; before = *at++) {
+		const struct odd_space *s = closer == 0 ? odd_space_at(at, before) : NULL;
+
+		if (s != NULL) {
+			snprintf(err, CONF_ERR_LEN,
+				 "%s: line %zu: found %s; use an ordinary space, or put the value "
+				 "in quotes",
+				 text->path, line, s->name);
+			return -DER_INVAL;
+		}
+		line += *at == '\n';
+		if (closer == '"' && *at == '\\' && (at[1] == '"' || at[1] == '\\'))
+			at++;
+		else if (*at == '\n' || *at == closer)
+			closer = 0;
+		else if (closer == 0 && *at == '#' && strchr(" \t\n\xbf", before) != NULL)
+			closer = '\n'; /* 0xbf ends a byte order mark */
+		else if (closer == 0 && strchr("'\"", *at) != NULL &&
+			 strchr(" \t\n,[{'", before) != NULL)
+			closer = *at;
+	}
+	return 0;
+}
+
+static bool
+is_indented_by_tab(const struct text *text, size_t line)
+{
+	const char *at = (const char *)text->bytes;
+
+	for (; line > 1 && *at != '\0'; at++)
+		line -= *at == '\n';
+	return at[strspn(at, " -")] == '\t';
+}
+
 static int
 syntax_error(const struct text *text, const yaml_parser_t *parser, char err[CONF_ERR_LEN])
 {
 	size_t line = parser->problem_mark.line + 1;
 	const char *advice = "";
 
+	if (parser->error == YAML_SCANNER_ERROR && is_indented_by_tab(text, line)) {
+		snprintf(err, CONF_ERR_LEN, "%s: line %zu: found a tab; indent with spaces",
+			 text->path, line);
+		return -DER_INVAL;
+	}
 	if (parser->error == YAML_READER_ERROR) {
 		line = 1;
 		for (size_t i = 0; i < parser->problem_offset && i < text->len; i++)
@@ -129,6 +206,10 @@ conf_yaml_read(const char *path, yaml_document_t *ret_doc, size_t *ret_next_line
 	if (buf == NULL)
 		return -DER_NOMEM;
 	rc = file_read(path, buf, &text.len, err);
+	if (rc != 0)
+		return rc;
+	buf[text.len] = 0;
+	rc = spaces_check(&text, err);
 	if (rc != 0)
 		return rc;
 	if (!parser_start(&parser, &text))

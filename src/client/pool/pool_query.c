@@ -24,6 +24,7 @@
 #include "proto/mgmt_defs.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
+#include "proto/rebuild_reserve.h"
 
 /* --- query --- */
 
@@ -123,17 +124,11 @@ svc_list_from_rep(const Mgmt__PoolQueryRep *rep, daos_prop_t *prop)
 	return 0;
 }
 
-/* What space_rb keeps is neither free nor used. A rebuild of failed ranks releases it. */
 static void
 rebuild_space_deduct(const Mgmt__PoolQueryRep *rep, struct daos_space *s)
 {
-	int tier = s->s_total[DAOS_MEDIA_NVME] > 0 ? DAOS_MEDIA_NVME : DAOS_MEDIA_SCM;
-	uint64_t pct = prop_msg_num(rep->props, rep->n_props, DAOS_PROP_PO_SPACE_RB, 0);
-
-	if (rep->info == NULL || (rep->info->features & FEAT_GROUP_RECOVERY) == 0 ||
-	    (rep->degraded && rep->rebuild_state == DRS_IN_PROGRESS) || pct >= 100)
-		return;
-	s->s_total[tier] = MAX(s->s_total[tier] - s->s_total[tier] / 100 * pct, s->s_free[tier]);
+	s->s_total[DAOS_MEDIA_SCM] -= rebuild_reserve_of(rep, rep->scm);
+	s->s_total[DAOS_MEDIA_NVME] -= rebuild_reserve_of(rep, rep->nvme);
 }
 
 static int co_fn

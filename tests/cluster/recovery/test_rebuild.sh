@@ -129,6 +129,8 @@ beside_unprotected() { # two ranks fail at once: what can bear that is rebuilt, 
 	eventually health_says 'Container RP_2G1 of pool mixed has lost more than its rd_fac of 1 covers'
 	health_says 'Container S1 of pool mixed has data without redundancy'
 	daos container get-prop mixed RP_2G1 2>&1 >/dev/null | grep '^WARNING: Container RP_2G1 of pool mixed'
+	daos container get-prop mixed RP_2G1 | grep '^Health (status) *UNAVAILABLE'
+	daos container get-prop mixed RP_3GX | grep '^Health (status) *HEALTHY'
 	[ -z "$(daos container get-prop mixed RP_3GX 2>&1 >/dev/null)" ]
 	dmg system stop --force --ranks=4
 	intact mixed RP_3GX
@@ -321,7 +323,7 @@ unclean() { # more is lost than rd_fac covers: the container must be opened on p
 	dmg system stop --ranks="$ranks"
 	not dmg pool exclude lossy --ranks="$ranks" 2>"$work/said"
 	grep 'container c has rd_fac 1 and would lose data' "$work/said"
-	daos container get-prop lossy c | grep 'Health.*HEALTHY'
+	eventually eval 'daos container get-prop lossy c | grep "Health.*UNAVAILABLE"'
 	dmg pool exclude lossy --ranks="$ranks" --force --wait
 	daos health check | grep 'Container c: UNCLEAN'
 	daos cont get-prop lossy c | grep '^Health (status) *UNCLEAN'

@@ -17,6 +17,7 @@
 #include "proto/mgmt_defs.h"
 #include "proto/ms_limits.h"
 #include "proto/opcodes.h"
+#include "proto/rebuild_reserve.h"
 #include "server/control/api/api_internal.h"
 #include "server/control/api/session.h"
 
@@ -54,15 +55,16 @@ pool_state_name(uint32_t state)
 }
 
 static json_t *
-tier_stats(const Mgmt__TierSpace *t, const char *media)
+tier_stats(const Mgmt__PoolQueryRep *rep, const Mgmt__TierSpace *t, const char *media)
 {
 	Mgmt__TierSpace none = MGMT__TIER_SPACE__INIT;
 
 	if (t == NULL)
 		t = &none;
-	return json_pack("{s:I,s:I,s:I,s:I,s:I,s:s}", "total", (json_int_t)t->total, "free",
+	return json_pack("{s:I,s:I,s:I,s:I,s:I,s:s,s:I}", "total", (json_int_t)t->total, "free",
 			 (json_int_t)t->free, "min", (json_int_t)t->min, "max", (json_int_t)t->max,
-			 "mean", (json_int_t)t->mean, "media_type", media);
+			 "mean", (json_int_t)t->mean, "media_type", media, "reserve",
+			 (json_int_t)rebuild_reserve_of(rep, t));
 }
 
 /* Imbalance: how far the emptiest target is from the fullest, in percent of a target's size. */
@@ -141,9 +143,9 @@ pool_json(const Mgmt__PoolQueryRep *rep, const char *mask, bool space)
 		      ranks_json(rep->info->svc_ranks, rep->info->n_svc_ranks));
 	json_object_set_new(o, "rebuild", rebuild_json(rep));
 	if (space)
-		json_object_set_new(
-		    o, "tier_stats",
-		    json_pack("[o,o]", tier_stats(rep->scm, "scm"), tier_stats(rep->nvme, "nvme")));
+		json_object_set_new(o, "tier_stats",
+				    json_pack("[o,o]", tier_stats(rep, rep->scm, "scm"),
+					      tier_stats(rep, rep->nvme, "nvme")));
 	else
 		json_object_set_new(o, "tier_stats", json_null());
 	json_object_set_new(o, "enabled_ranks",

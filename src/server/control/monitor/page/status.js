@@ -163,9 +163,10 @@ function meter(tone, title, text, part, fullest) {
 
 function tierMeter(tier) {
   const tone = tier.fullest >= 0.99 ? "critical" : tier.fullest >= 0.9 ? "warning" : "good";
-  const used = tier.size - tier.free;
-  return meter(tone, `${tier.name === "scm" ? "Metadata" : "Bulk"}: ${bytes(used)} of ${bytes(tier.size)}`,
-    `emptiest target ${percent(tier.emptiest)}, fullest ${percent(tier.fullest)}`, used / tier.size, tier.fullest);
+  const size = tier.size - (tier.reserve ?? 0), used = size - tier.free;
+  const reserve = tier.reserve ? ` · ${bytes(tier.reserve)} reserved for rebuilds` : "";
+  return meter(tone, `${tier.name === "scm" ? "Metadata" : "Bulk"}: ${bytes(used)} of ${bytes(size)}`,
+    `emptiest target ${percent(tier.emptiest)}, fullest ${percent(tier.fullest)}${reserve}`, used / size, tier.fullest);
 }
 
 function rebuildMeter(rebuild) {

@@ -212,6 +212,8 @@ def from_yaml(source: str) -> Json:
     try:
         return mapping(yaml.load(source, Loader) or {})
     except yaml.MarkedYAMLError as error:
+        if source.startswith("\t", error.problem_mark.index):
+            raise Refusal(f"line {error.problem_mark.line + 1}: found a tab; use spaces") from None
         remedy = "; inside brackets, a range needs quotes" if "'['" in str(error.problem) else ""
         raise Refusal(f"line {error.problem_mark.line + 1}: {error.problem}{remedy}") from None
     except (yaml.YAMLError, RecursionError):
