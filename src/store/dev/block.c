@@ -34,7 +34,10 @@
 
 enum {
 	DISCARD_STEP_UNITS = 1024, /* other requests get their turn between two steps */
-	DISCARD_MAX_S = 20,        /* for a file or a device, because a command waits */
+	FORMAT_DISCARD_S = 20,
+	/* The service waits 10 s for an engine to remove all files of a pool. */
+	REMOVAL_DISCARD_S = 4,
+	REMOVAL_PERIOD_S = 10,
 };
 
 struct block_dir {
@@ -223,22 +226,27 @@ extents_zero(int fd, const struct block_file *f)
 	return rc == 0 && fdatasync(fd) != 0 ? -DER_IO : rc;
 }
 
-/* Tells the drive that nobody needs these blocks. Not every drive can use that. */
-static void
-extents_discard(int fd, const char *path, const struct block_extent *extents, uint32_t nr)
+static uint64_t
+deadline_ns(uint32_t seconds)
 {
 	struct env env;
-	uint64_t end_ns;
 
 	env_init_real(&env);
-	end_ns = env_mono_ns(&env) + DISCARD_MAX_S * 1000000000ull;
+	return env_mono_ns(&env) + seconds * 1000000000ull;
+}
+
+/* Tells the drive that nobody needs these blocks. Not every drive can use that. */
+static void
+extents_discard(int fd, const char *path, const struct block_extent *extents, uint32_t nr,
+		uint64_t end_ns)
+{
 	for (uint32_t i = 0; i < nr; i++) {
 		for (uint64_t u = 0; u < extents[i].nr; u += DISCARD_STEP_UNITS) {
 			uint64_t range[] = {(extents[i].start + u) * BLOCK_UNIT_BYTES,
 					    MIN(extents[i].nr - u, DISCARD_STEP_UNITS) *
 						BLOCK_UNIT_BYTES};
 
-			if (env_mono_ns(&env) > end_ns) {
+			if (deadline_ns(0) > end_ns) {
 				log_note("%s discards slowly, so some free space is left as it is",
 					 path);
 				return;
@@ -247,6 +255,21 @@ extents_discard(int fd, const char *path, const struct block_extent *extents, ui
 				return;
 		}
 	}
+}
+
+/* The removals of one period share their time, on all drives of the process. */
+static void
+removed_discard(const struct block_dir *d, const struct block_extent *extents, uint32_t nr)
+{
+	static _Atomic uint64_t period_end_ns, spent_ns;
+	const uint64_t began_ns = deadline_ns(0);
+
+	if (began_ns > period_end_ns) {
+		period_end_ns = deadline_ns(REMOVAL_PERIOD_S);
+		spent_ns = 0;
+	}
+	extents_discard(d->fd, d->path, extents, nr, deadline_ns(REMOVAL_DISCARD_S) - spent_ns);
+	spent_ns += deadline_ns(0) - began_ns;
 }
 
 static int
@@ -344,7 +367,7 @@ dir_rename(struct dev_dir *dir, const char *from, const char *to)
 	pthread_mutex_lock(&d->lock);
 	rc = rename_locked(d, from, to, &gone);
 	pthread_mutex_unlock(&d->lock);
-	extents_discard(d->fd, d->path, gone.extents, gone.extent_nr);
+	removed_discard(d, gone.extents, gone.extent_nr);
 	pthread_rwlock_unlock(&d->free_units);
 	free(gone.extents);
 	return rc;
@@ -508,7 +531,8 @@ dev_block_format(const char *path, const struct dev_block_id *id)
 		rc = block_label_write(fd, &label);
 	if (rc == 0)
 		extents_discard(fd, path,
-				&(struct block_extent){labels.nr, label.unit_nr - labels.nr}, 1);
+				&(struct block_extent){labels.nr, label.unit_nr - labels.nr}, 1,
+				deadline_ns(FORMAT_DISCARD_S));
 	return rc;
 }
 
