@@ -11,6 +11,7 @@
 #include <fcntl.h>
 #include <sched.h>
 #include <signal.h>
+#include <stdarg.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -32,6 +33,10 @@
 
 _Static_assert(sizeof(off_t) == sizeof(long), "the *64 functions are the plain ones");
 
+/* The C library declares it only for fortified programs. */
+/* NOLINTNEXTLINE */
+int __vdprintf_chk(int fd, int level, const char *format, va_list args);
+
 /* clang-format off */
 #define REAL_FUNCTIONS(X) \
 	X(read) X(write) X(pread) X(pwrite) X(readv) X(writev) X(preadv) X(pwritev) X(preadv2) \
@@ -46,7 +51,8 @@ _Static_assert(sizeof(off_t) == sizeof(long), "the *64 functions are the plain o
 	X(fsetxattr) X(listxattr) X(llistxattr) X(flistxattr) X(removexattr) X(lremovexattr) \
 	X(fremovexattr) X(execve) X(mkostemps) X(mkdtemp) X(opendir) X(fdopendir) X(readdir) \
 	X(readdir_r) X(closedir) X(dirfd) X(rewinddir) X(telldir) X(seekdir) X(unshare) \
-	X(execvpe) X(fexecve) X(fsync) X(fdatasync) X(posix_fadvise)
+	X(execvpe) X(fexecve) X(fsync) X(fdatasync) X(posix_fadvise) X(sync_file_range) X(syncfs) \
+	X(readahead) X(vdprintf) X(__vdprintf_chk)
 /* clang-format on */
 
 #define REAL_INDEX(name) REAL_##name,

@@ -15,7 +15,7 @@ stat_any(struct call *c, struct statx *stx, int *ret)
 {
 	if (c->path == NULL && (c->flags & AT_EMPTY_PATH) == 0)
 		return false;
-	if ((c->flags & AT_EMPTY_PATH) != 0 && lazy_stat(c->fd, stx, ret))
+	if ((c->flags & AT_EMPTY_PATH) != 0 && lazy_stat(c->fd, c->path, stx, ret))
 		return true;
 	c->work = work_stat;
 	c->out = stx;

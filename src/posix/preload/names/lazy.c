@@ -277,11 +277,12 @@ stat_work(struct lazy *l, struct use *u)
 }
 
 bool
-lazy_stat(int fd, struct statx *ret_stx, int *ret)
+lazy_stat(int fd, const char *path, struct statx *ret_stx, int *ret)
 {
 	struct use u = {.fd = fd, .work = stat_work, .stx = ret_stx};
 
-	if (!use_run(&u))
+	if (!is_lazy(fd) || (path != NULL && (!memory_readable(path, 1) || path[0] != '\0')) ||
+	    !use_run(&u))
 		return false;
 	*ret = result_of(u.err);
 	return true;

@@ -75,7 +75,7 @@ bool names_create(int dir_fd, const char *path, int flags, mode_t mode, int *ret
 
 void lazy_init(void);
 bool lazy_open(int dir_fd, const char *path, int flags, mode_t mode, int *ret);
-bool lazy_stat(int fd, struct statx *ret_stx, int *ret);
+bool lazy_stat(int fd, const char *path, struct statx *ret_stx, int *ret);
 /* Serve fsync(). False: the kernel has to. */
 bool lazy_sync(int fd);
 /* Make all lazy descriptors the kernel's. */
