@@ -334,10 +334,14 @@ struct dfuse {
 	struct list due_times;                 /* see tend.c */
 	struct list holders[HOLDER_BUCKET_NR]; /* by the values of their keys */
 	_Atomic uint32_t holder_nr;
-	_Atomic uint32_t inherited_nr;               /* holders with the key BY_DESCRIPTOR */
-	_Atomic uint32_t lost_nr;                    /* handles that have lost something */
-	uint32_t volume_nr;                          /* ever opened */
-	_Atomic uint64_t requests[THREAD_SLOT_NR];   /* a thread, and when it last asked */
+	_Atomic uint32_t inherited_nr;             /* holders with the key BY_DESCRIPTOR */
+	_Atomic uint32_t lost_nr;                  /* handles that have lost something */
+	uint32_t volume_nr;                        /* ever opened */
+	_Atomic uint64_t requests[THREAD_SLOT_NR]; /* a thread, and when it last asked */
+	struct last_lookup {                       /* of a thread; see gone.c */
+		_Atomic uint64_t file, name, refused;
+		_Atomic uint8_t spared_nr;
+	} last_lookups[THREAD_SLOT_NR];
 	_Atomic uint64_t contested_ns[NAME_SLOT_NR]; /* until when; see gone.c */
 	_Atomic uint64_t mapping_ns; /* when a writable mapping last loaded or stored a page */
 	_Atomic uint64_t plain_readers[THREAD_SLOT_NR]; /* see mapped_read.c */
@@ -663,6 +667,11 @@ uint16_t name_slot(const char *name);
 /* Returns ESTALE. Lookups of the name keep their files open from now on. */
 int name_contest(struct dfuse *d, uint16_t slot);
 bool name_is_contested(const struct dfuse *d, const char *name);
+/* Note a lookup that has found the file n. Returns whether the kernel has to repeat the call,
+ * because the thread's last lookup has found n under another name. */
+bool lookup_meets_move(const struct node *dir, const char *name, struct node *n);
+/* The thread's lookups so far have served their call. */
+void lookups_end(struct dfuse *d);
 /* After such a lookup: wait until no call can need the file. */
 void contested_hold(struct node *n);
 

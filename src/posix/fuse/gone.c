@@ -67,3 +67,47 @@ contested_hold(struct node *n)
 		o->looked_ns = 0;
 	node_unlock(n);
 }
+
+static struct last_lookup *
+last_lookup_of(struct dfuse *d)
+{
+	return &d->last_lookups[(uint32_t)request_tid() % THREAD_SLOT_NR];
+}
+
+void
+lookups_end(struct dfuse *d)
+{
+	last_lookup_of(d)->file = 0;
+}
+
+/*
+ * For a rename the kernel looks both names up. If another client makes the same rename in between,
+ * both lead to one file, and the kernel reports success without a request. While the kernel still
+ * has another file under the second name, it will repeat that lookup, and ignores an error.
+ */
+bool
+lookup_meets_move(const struct node *dir, const char *name, struct node *n)
+{
+	enum { CALL_LOOKUP_NR = 3 }; /* so that the repeated call is not refused again */
+	struct last_lookup *last = last_lookup_of(n->vol->d);
+	const uint64_t file = node_id(n) * 0x9e3779b97f4a7c15ULL + request_tid();
+	const uint64_t hash = il_name_hash(node_ino(dir), name);
+	bool moved = last->file == file && last->name != hash && request_tid() > 0;
+	struct node *other = moved ? node_by_name(dir, name) : NULL;
+	struct dfs_known known;
+
+	if (other != NULL)
+		node_forget(other, 1);
+	if (other != NULL && other != n)
+		return false;
+	if (moved) {
+		dfs_obj_known(n->obj, &known);
+		moved = !known.linked && (last->spared_nr == 0 || last->refused != hash);
+	}
+	last->file = file;
+	last->name = hash;
+	if (moved)
+		last->refused = hash;
+	last->spared_nr = moved ? CALL_LOOKUP_NR : last->spared_nr - (last->spared_nr > 0);
+	return moved;
+}

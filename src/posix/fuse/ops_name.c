@@ -96,6 +96,10 @@ lookup_in(fuse_req_t req, struct node *dir, const char *name)
 
 	if (rc == 0 && volume_follow(vol, obj, &n) != 0)
 		rc = node_of_obj(vol, obj, &n);
+	if (rc == 0 && !S_ISDIR(obj->mode) && lookup_meets_move(dir, name, n)) {
+		node_forget(n, 1);
+		rc = name_contest(vol->d, name_slot(name));
+	}
 	held = rc == 0 && contested && obj->is_open && node_open(n) == 0;
 	if (rc == 0) {
 		if (S_ISDIR(n->mode))

@@ -442,6 +442,8 @@ request_admit(struct dfuse *d, struct job *job)
 	if (in->nodeid == 0 || in->opcode == FUSE_FORGET || is_by_handle(in))
 		return 0;
 	dfs_helpers_follow(d->home->dfs);
+	if (in->opcode != FUSE_LOOKUP && in->opcode != FUSE_GETATTR)
+		lookups_end(d);
 	job->node = node_of(d, in->nodeid);
 	if (job->saved == NULL)
 		return ENOMEM;

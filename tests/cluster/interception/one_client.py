@@ -105,6 +105,23 @@ def exclusive():
     assert {(s.st_size, s.st_mode) for s in (os.stat(f"{HERE}/{i}") for i in range(100))} == {(1, 0o100640)}
 
 
+def claimed():
+    """Of the processes that make the same rename, with and without the library, exactly one succeeds."""
+    def work(rank):
+        libc, top = ctypes.CDLL("libc.so.6" if rank % 2 else None), (HERE, THERE)[rank // 2]
+        for i in range(len(wins)):
+            step.wait(60)
+            if libc.rename(f"{top}/todo{i}".encode(), f"{top}/doing{i}".encode()) == 0:
+                with wins.get_lock():
+                    wins[i] += 1
+
+    wins, step = fork.Array("i", 600), fork.Barrier(4)
+    for i in range(len(wins)):
+        Path(f"{HERE}/todo{i}").touch()
+    together(work, 4)
+    assert set(wins) == {1}, list(wins)
+
+
 def signalled():
     """A process that stops or dies within a change holds up nobody, and leaves no wrong cache."""
     def work(top):
@@ -153,7 +170,8 @@ def lazy():
         return os.readlink(f"/proc/self/fd/{fd}") == "/proc/self"
 
     calls = [os.dup, child_writes, lambda fd: mmap.mmap(fd, 0), lambda fd: fcntl.flock(fd, fcntl.LOCK_UN), lambda fd: os.fchmod(fd, 0o600),
-             lambda fd: os.pwrite(fd, b"far", 1 << 20), lambda _: os.unlink(path), lambda fd: ctypes.CDLL(None).fdopen(fd, b"r")]
+             lambda fd: os.pwrite(fd, b"far", 1 << 20), lambda _: os.unlink(path), lambda fd: ctypes.CDLL(None).fdopen(fd, b"r"),
+             lambda fd: ctypes.CDLL(None).dprintf(fd, b"")]
     for i, call in enumerate(calls):
         path = f"{HERE}/{i}"
         fd = os.open(path, os.O_CREAT | os.O_RDWR, 0o644)

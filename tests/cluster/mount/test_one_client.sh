@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 default_tests library_agrees_with_kernel library_paths_end library_creates_once lazy_descriptors
-full_tests library_stopped_or_killed library_keeps_the_cache
+full_tests one_rename_wins library_stopped_or_killed library_keeps_the_cache
 
 setup() {
 	local side
@@ -31,6 +31,7 @@ library_agrees_with_kernel() {
 library_paths_end() { run_case paths; }
 library_creates_once() { run_case exclusive; }
 library_stopped_or_killed() { run_case signalled; }
+one_rename_wins() { run_case claimed; }
 lazy_descriptors() { run_case lazy D_IL_LAZY_OPEN=1; }
 library_keeps_the_cache() { # 800 files are looked at, half of them are removed, and the others are read
 	local before
