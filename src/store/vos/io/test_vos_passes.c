@@ -115,6 +115,7 @@ compared(struct with_pool *w, struct value v, uint32_t flags)
 static int co_fn
 reads(struct with_pool *w)
 {
+	static const uint8_t zero[CELL / CHUNK * 4];
 	struct value whole = {{0, CELL}, 1}, single = {{0}, CELL}, inner;
 
 	check_rc(use_checksums(w), 0);
@@ -136,6 +137,10 @@ reads(struct with_pool *w)
 		check_rc(compared(w, inner, READER), edge ? -DER_CSUM : 2 * CHUNK);
 		check_rc(mem_disk_flip_bit(w->t.disk, POOL_NAME ".data", bit), 0);
 	}
+	/* A reader would skip a checksum of zero, so the target finds that these are wrong. */
+	whole.sums = &(struct vos_iod_sums){.sum = zero, .bytes = sizeof(zero)};
+	check_rc(value_write(w, &whole), 0);
+	check_rc(compared(w, whole, READER), -DER_CSUM);
 	return 0;
 }
 

@@ -236,10 +236,19 @@ whole_add(struct vos_fetch *f, const struct fetch_check *check, const struct cov
 	return rc;
 }
 
+/* Will the reader compare these chunks? It may take a checksum of zero for one that is left out. */
 static bool
-reader_checks(const struct vos_fetch *f)
+reader_checks(const struct vos_fetch *f, const struct fetch_reuse *r)
 {
-	return (f->flags & VOS_FETCH_READER_CHECKS) && !f->distrust;
+	static const uint8_t zero[CSUM_LEN_MAX];
+	const uint32_t len = f->cont->csum.len;
+
+	if ((f->flags & VOS_FETCH_READER_CHECKS) == 0 || f->distrust)
+		return false;
+	for (uint64_t i = 0; i < r->nr; i++)
+		if (memcmp(f->sums + r->sum + i * len, zero, len) == 0)
+			return false;
+	return true;
 }
 
 /* Have records [idx, end) compared, which are a part of what `all` covers. */
@@ -322,7 +331,7 @@ vos_fetch_checked(struct vos_fetch *f, uint32_t iod, uint32_t recx, const struct
 	    .dev_off = c.addr,
 	    .epoch = ver->epoch,
 	};
-	if (f->reuse_nr > reuse_nr && reader_checks(f))
+	if (f->reuse_nr > reuse_nr && reader_checks(f, &f->reuse[reuse_nr]))
 		return edges_add(f, &check, &c, &f->reuse[reuse_nr], recs, c.addr + skip);
 	check.whole =
 	    f->distrust || !data_is_trusted(f->cont->pool->data, c.addr + skip, check.len);
@@ -375,7 +384,7 @@ vos_fetch_checked_single(struct vos_fetch *f, uint32_t iod, const struct vos_sv 
 		return rc;
 	if (sv->kind == VOS_VER_INLINE)
 		return single_inline(f, iod, sv);
-	if ((f->flags & VOS_FETCH_NEED_SUMS) && reader_checks(f))
+	if ((f->flags & VOS_FETCH_NEED_SUMS) && reader_checks(f, &f->reuse[f->reuse_nr - 1]))
 		return 0;
 	run = vos_sv_runs(sv, &run_nr);
 	check.dev_off = run_nr != 0 ? run[0].blk * SPACE_BLOCK : 0;
