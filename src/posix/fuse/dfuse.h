@@ -28,7 +28,7 @@
 #include "client/dfs/export/export.h"
 #include "client/dfs/mount/space.h"
 #include "client/dfs/delegation/host.h"
-#include "posix/fuse/bypass.h"
+#include "posix/fuse/bypass/bypass.h"
 #include "posix/fuse/notify.h"
 #include "posix/fuse/shard.h"
 

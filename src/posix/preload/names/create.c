@@ -3,7 +3,7 @@
  *
  * The kernel holds the directory's lock during a create request. While others create files in the
  * directory too, the library therefore opens the name without O_CREAT, and has dfuse create the
- * file in the lookup (fuse/bypass_open.c).
+ * file in the lookup (fuse/bypass/open.c).
  */
 #include <stdio.h>
 

@@ -4,8 +4,8 @@
  * The libraries reach the servers without the kernel. dfuse lends them its handles, tells them
  * when the kernel must take part, and removes from the kernel's caches what they make stale.
  */
-#ifndef POSIX_FUSE_BYPASS_H
-#define POSIX_FUSE_BYPASS_H
+#ifndef POSIX_FUSE_BYPASS_BYPASS_H
+#define POSIX_FUSE_BYPASS_BYPASS_H
 
 #include "posix/intercept_names.h"
 
@@ -41,7 +41,7 @@ struct bypass_file {
 	bool written;        /* libraries write directly, so the kernel may keep no attributes */
 };
 
-/* --- bypass_memory.c: the shared memory --- */
+/* --- memory.c: the shared memory --- */
 
 /* Call both in the thread that lives as long as the mount. */
 void bypass_init(struct dfuse *d);
@@ -75,7 +75,7 @@ void bypass_unmounted(struct dfuse *d);
 
 void usage_getxattr(fuse_req_t req, struct node *n, const char *name, size_t size);
 
-/* --- bypass_names.c: names that libraries change --- */
+/* --- names.c: names that libraries change --- */
 
 /* Answer a request of intercept_names.h. False: it is another one. */
 bool bypass_names_getxattr(fuse_req_t req, struct node *dir, const char *name, size_t size);
@@ -89,7 +89,7 @@ void bypass_uncache(struct node *dir);
 /* Clean up after the libraries. Returns whether that has to be repeated. */
 bool bypass_names_tend(struct dfuse *d);
 
-/* --- bypass_open.c: the requests of a library's open() --- */
+/* --- open.c: the requests of a library's open() --- */
 
 /* Answer a lookup if the requesting thread is creating that name. */
 bool bypass_lookup(fuse_req_t req, struct node *dir, const char *name);
@@ -106,7 +106,7 @@ int bypass_open_take(fuse_req_t req, struct node *n, dfs_obj_t **ret_obj, uint64
 /* Close the files whose open request has not come, or all. Returns whether some are left. */
 bool bypass_early_opens_end(struct dfuse *d, bool all);
 
-/* --- bypass_files.c: open files --- */
+/* --- files.c: open files --- */
 
 /* Decide who does the I/O of a new handle, and save it. opener: from bypass_opener(). */
 void bypass_open(struct handle *h, struct il_mailbox *opener);
