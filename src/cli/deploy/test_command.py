@@ -52,7 +52,8 @@ class Choices(InDirectory):
         for content, text in {"server: a": "did you mean 'servers'", "pool: a\npool: b": "line 2: .*twice", "servers: [a[1-2]]": "quotes",
                               "- a": "key: value", "pool: a,b": "pool: ", "mount: /a/../etc": "mount: ", "rd_fac: 5": "0 to 4",
                               "hardware: {a: {drives: sda}}": "hardware: a: drives: ", "server_options: {port: 1}": "itself",
-                              "servers:\n\t- a": "line 2: found a tab", "\0": "not YAML"}.items():
+                              "servers:\n\t- a": "line 2: found a tab",
+                              "\0": "not YAML", "pool: 11111111-2222-3333-4444-55555555555a": "UUID"}.items():
             FILE.write_text(content)
             self.assertRaisesRegex(Refusal, f"^{FILE}: .*{text}", choices.load, FILE)
 
@@ -73,7 +74,7 @@ class Command(InDirectory):
         Path("ansible-playbook").chmod(0o755)
         self.enterContext(mock.patch.dict(os.environ, PATH=f"{Path.cwd()}:/usr/bin:/bin", ANSIBLE_HOST_KEY_CHECKING="0"))
         plan = {"steps": ["a: format"], "notes": [], "faults": [], "hosts": {"a": {}}, "system": {"dmg_host": "a", "format": {}},
-                "choices": choices.complete({"servers": ["a"]}, Path())}
+                "choices": choices.complete({"servers": ["a"], "server_options": {"fabric_auth_key": "secret"}}, Path())}
         self.answer("check", {"event": "ok", "plan": plan})
         self.answer("apply", {"event": "task", "name": "Format", "tags": ["daos_format"]}, {"event": "ok", "plan": None})
 
@@ -95,6 +96,7 @@ class Command(InDirectory):
         self.assertEqual(self.deploy("--servers=a", "--save"), (0, ["check"], True))
         self.assertEqual(self.deploy("-j", typed="Y\n"), (0, ["check", "apply"], True))
         self.assertTrue(json.loads(self.out)["response"]["changed"])
+        self.assertNotIn("secret", self.out + self.err)
         self.assertEqual(choices.load(FILE)["formatted"], ["a"])
 
     def test_wrong_options(self):
@@ -117,6 +119,13 @@ class Command(InDirectory):
         FILE.write_text("servers: a[1-2]\npool: p\n")
         chosen = command.gather(command.make_parser().parse_args(["--servers=a0,a2", "--pool=q"]))
         self.assertEqual([chosen[key] for key in ("servers", "admins", "pool")], [["a1", "a2", "a0"], ["a1"], "q"])
+
+    def test_an_option_does_not_replace_the_drives_of_one_server(self):
+        FILE.write_text("servers: a,b\ndrives: /dev/sdc\nhardware: {b: {drives: /dev/sdb}}\n")
+        self.assertEqual(self.deploy("--drives=/dev/sda", "--force", "--yes"), (2, [], True))
+        self.assertIn("other drives for b", self.err)
+        chosen = command.gather(command.make_parser().parse_args(["--drives=/dev/sdc"]))
+        self.assertEqual(chosen["hardware"], {"b": {"drives": ["/dev/sdb"]}})
 
     def test_the_man_page_has_every_option(self):
         options = set(re.findall("--[a-z-]+", command.make_parser().format_help())) - {"--help"}

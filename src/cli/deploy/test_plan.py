@@ -136,6 +136,21 @@ class Plans(unittest.TestCase):
         self.assertNotIn("format", self.plan(force=True, formatted="s[1-3]")["system"])
         self.refused("^s2: .*may be a member", force=True)
 
+    def test_a_spare_drive_does_not_make_a_member_new(self):
+        self.deploy()
+        self.hosts["s1"] = {**bare("s1"), "drives": [drive(1, holds="data of pools"), drive(2)]}
+        self.refused("^s1: .*may be a member", hardware={})
+
+    def test_the_pool_must_fit(self):
+        self.assertIn("pool", self.plan(pool_size="5.5TB")["system"])
+        self.refused("only 6.0 TB", pool_size="5.5TiB")
+
+    def test_storage_keys(self):
+        self.deploy(server_options={"encryption_key_command": "fetch --token=t"})
+        self.assertEqual(self.hosts["s1"]["files"][SERVER_YML][1:], [0o400, "daos_server"])
+        self.refused("formatted with a key", server_options={})
+        self.assertIn("restart", self.plan(server_options={}, engine_options={"encryption_key_file": "/k"})["system"])
+
     def test_a_new_first_server_joins(self):
         self.deploy(servers="s1")
         plan = self.plan(servers="s4,s1")
@@ -153,6 +168,7 @@ class Plans(unittest.TestCase):
         for key, value in {"name": "x", "port": 2000, "targets": 4, "rd_fac": 2, "pool_size": "1TB"}.items():
             self.refused(f"'{key}: ", **{key: value})
         self.refused("^s1: .*'drives: ", hardware={"s1": {"drives": "/dev/sda"}})
+        self.refused("formatted without a key", server_options={"encryption_key_file": "/k"})
         self.refused("10.0.0.3: this member", servers="s[1-2]", hardware={})
 
     def test_upgrade(self):

@@ -1,7 +1,7 @@
 # shellcheck shell=bash disable=SC2154,SC2016,SC2034
 # The steps of run.sh, which follow one system through its life. The administrator works on the machine "admin".
 steps=(machines ansible_lint unfit_hosts used_drives dry_run first_run second_run added_server reboot_all unhealthy_upgrade upgrade
-	own_playbook lost_member)
+	own_playbook lost_member unrecorded_member)
 first=(--servers 'srv[1-3]' --clients cn1 --packages '/srv/shared/old {{ 1 + 1 }} $(x)')
 
 deploy() { on admin daos-deploy "$@" 2>&1 | tee "$work/said"; }
@@ -42,6 +42,8 @@ machines() {
 	cp "$work/shared/known_hosts" "$work/admin/files/root/.ssh"
 	printf 'StrictHostKeyChecking no\nKexAlgorithms curve25519-sha256\nHost srv3\nUser operator1\n' >"$work/admin/files/root/.ssh/config"
 	mkfs.ext4 -q "$(tail -n 1 "$work/srv1/drives")"
+	truncate -s 2G "$work/srv2/read-only"
+	losetup --find --show --read-only "$work/srv2/read-only" >>"$work/srv2/drives"
 	boot srv{1..4} cn1 admin
 	on srv3 sh -ec 'mv .ssh ~operator1; chown -R operator1 ~operator1; echo "operator1 ALL=(ALL) NOPASSWD: ALL" >/etc/sudoers.d/test'
 	on admin sh -c 'dpkg --install /srv/shared/old/daos-deploy_*.deb'
@@ -99,6 +101,7 @@ dry_run() { # srv4 lacks the libraries that the check of its drives needs
 	state srv{1..4} cn1 admin >"$work/before"
 	deploy "${first[@]}" --servers srv4 --dry-run
 	said 'srv\[1-4\]: format 0000:80:00.0, 0000:81:00.0 for'
+	said 'srv2: 0000:82:00.0 is read-only'
 	state srv{1..4} cn1 admin | diff "$work/before" -
 }
 
@@ -107,6 +110,8 @@ first_run() {
 	foreign=$(drive_sum srv1 /dev/nvme2n1)
 	deploy "${first[@]}" --targets 2 <<<yes
 	not grep -q PRIVATE "$work/said"
+	for name in srv1 srv3 cn1; do on $name journalctl --all -o verbose; done >"$work/journals"
+	not grep -qE 'PRIVATE KEY|server_options' "$work/journals"
 	as_alice cp /usr/bin/python3 /scratch/first
 	data_is_intact
 	[ "$(drive_sum srv1 /dev/nvme2n1)" = "$foreign" ]
@@ -140,6 +145,9 @@ added_server() { # one of its drives is a copy of a member's, which blkid takes 
 	refused "${options[@]}" --yes
 	said 'srv4: /dev/nvme0n1 holds data of pools'
 	interrupt srv4_is_installing "${options[@]}" --force
+	{ eventually said 'Carry out' && mkfs.ext4 -q "$(tail -n 1 "$work/srv4/drives")" >&2 && echo yes; } | not deploy --force
+	said 'srv4: /dev/nvme1n1 has changed since the plan was made'
+	on srv4 blkid -p /dev/nvme1n1 | grep ext4
 	deploy --force --yes
 	said 'srv4: ERASE /dev/nvme0n1'
 	[ "$(ranks incarnation | head -n 3)" = "$before" ]
@@ -208,4 +216,12 @@ lost_member() { # srv2 looks new after the loss of its system disk
 	on srv1 dmg -l 10.92.0.2 storage format --replace
 	eventually healthy
 	data_is_intact
+}
+
+unrecorded_member() { # srv1 has lost all its disks and with them dmg, and the file does not say that it was formatted
+	on admin sed -i '/^formatted:/d' daos-deploy.yml
+	on srv1 sh -ec 'systemctl stop daos_server; rm -r /var/lib/daos_server /etc/daos/*; blkdiscard /dev/nvme0n1; blkdiscard /dev/nvme1n1'
+	not deploy --yes
+	said '10.92.0.1 is a member, and is not formatted again'
+	on srv1 daos_server nvme inspect /dev/nvme0n1 | grep blank
 }

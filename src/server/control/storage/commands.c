@@ -63,8 +63,11 @@ device_inspect(FILE *out, const char *name)
 	const char *holds;
 	struct device d;
 	bool busy;
+	int rc = device_look(name, &d, why);
 
-	if (device_look(name, &d, why) != 0) {
+	if (rc == 0 && d.info.unusable[0] != '\0')
+		rc = refuse(why, -DER_INVAL, "%.200s %s", name, d.info.unusable);
+	if (rc != 0) {
 		fprintf(out, "%s\n", why);
 		return json_pack("{s:o,s:o}", "name", cli_json_text(name), "error",
 				 cli_json_text(why));
@@ -95,7 +98,7 @@ run_nvme_inspect(struct cli *cli)
 	}
 	cli_respond(cli, devices);
 	if (bad_nr > 0)
-		return cli_fail(cli, -DER_NONEXIST, "%u of %u devices cannot be opened", bad_nr,
+		return cli_fail(cli, -DER_NONEXIST, "%u of %u devices cannot be used", bad_nr,
 				cli_arg_nr(cli));
 	return 0;
 }

@@ -2,10 +2,9 @@
 import tempfile
 from pathlib import Path
 
-from ansible.module_utils.basic import AnsibleModule
-
 from ansible_collections.daos.deploy.plugins.module_utils.common import Json
 from ansible_collections.daos.deploy.plugins.module_utils.host import RUN, run, serve
+from ansible_collections.daos.deploy.plugins.module_utils.module import UnloggedModule
 
 
 def generate() -> Json:
@@ -15,4 +14,4 @@ def generate() -> Json:
 
 
 if __name__ == "__main__":
-    serve(AnsibleModule({}), generate)
+    serve(UnloggedModule({}), generate)

@@ -3,10 +3,9 @@ import subprocess
 from pathlib import Path
 from typing import Optional
 
-from ansible.module_utils.basic import AnsibleModule
-
 from ansible_collections.daos.deploy.plugins.module_utils.common import Json, Refusal, replace_file
 from ansible_collections.daos.deploy.plugins.module_utils.host import RUN, attempt, run, serve, unit_state
+from ansible_collections.daos.deploy.plugins.module_utils.module import UnloggedModule
 
 START_S = 180
 
@@ -43,5 +42,5 @@ def configure(unit: Optional[str], files: list[Json], rolling: bool, mount: Opti
 
 if __name__ == "__main__":
     FILE = {"path": {}, "content": {"no_log": True}, "mode": {"type": "int"}, "owner": {}, "needs": {}}
-    serve(AnsibleModule({"unit": {}, "files": {"type": "list", "elements": "dict", "options": FILE}, "mount": {},
-                         "rolling": {"type": "bool", "default": False}}), configure)
+    serve(UnloggedModule({"unit": {}, "files": {"type": "list", "elements": "dict", "options": FILE}, "mount": {},
+                          "rolling": {"type": "bool", "default": False}}), configure)

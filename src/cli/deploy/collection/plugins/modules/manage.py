@@ -1,11 +1,12 @@
 """Carries out one step of the plan with dmg or daos."""
+import contextlib
 import time
 from typing import Callable
 
-from ansible.module_utils.basic import AnsibleModule
-
+from ansible_collections.daos.deploy.plugins.module_utils import drives
 from ansible_collections.daos.deploy.plugins.module_utils.common import Json, Refusal, address_of, faults
 from ansible_collections.daos.deploy.plugins.module_utils.host import ask, run, serve
+from ansible_collections.daos.deploy.plugins.module_utils.module import UnloggedModule
 
 SETTLE_S = 120
 UNFINISHED = "daos-deploy.unfinished"  # an attribute of a container whose root does not have its mode yet
@@ -41,9 +42,19 @@ def restart(allow_pause: bool) -> Json:
     return {**health(), "changed": True}
 
 
-def format_servers(servers: list[Json], joining: bool) -> Json:
+def known_ranks(members: list[str], joining: bool) -> list[Json]:
+    """Asks the management service for its ranks. Until the first server is formatted, there may be no service."""
+    if joining:
+        return await_system(lambda system: [one["text"] for one in system["findings"] if one["kind"] == "service_down"])["members"]
+    with contextlib.suppress(Refusal):
+        if members:
+            return ask("dmg", "-l", ",".join(members), "system", "query", "-v")["members"]
+    return []
+
+
+def format_servers(servers: list[Json], members: list[str], joining: bool) -> Json:
     """Formats the first server of a new system first, and forces only the servers whose plan erases a drive."""
-    known = {address_of(member) for member in await_system(lambda system: [])["members"]} if joining else set()
+    known = set(map(address_of, known_ranks(members, joining)))
     for server in servers:
         if known.intersection(server["addresses"]):
             raise Refusal(f"{server['host']} is a member, and is not formatted again; run daos-deploy once more for the remedy")
@@ -84,6 +95,7 @@ def container(pool: str, label: str, file_class: str) -> Json:
 
 
 if __name__ == "__main__":
-    STEPS: Json = {"health": health, "restart": restart, "format": format_servers, "pool": pool, "container": container}
-    serve(AnsibleModule({"step": {"choices": list(STEPS)}, "settings": {"type": "dict", "default": {}}}),
+    STEPS: Json = {"health": health, "restart": restart, "drives": drives.confirm, "format": format_servers, "pool": pool,
+                   "container": container}
+    serve(UnloggedModule({"step": {"choices": list(STEPS)}, "settings": {"type": "dict", "default": {}}}),
           lambda step, settings: STEPS[step](**settings))

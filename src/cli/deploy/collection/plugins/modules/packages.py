@@ -1,11 +1,10 @@
 """Installs the package files that the action of the same name has sent."""
 from pathlib import Path
 
-from ansible.module_utils.basic import AnsibleModule
-
 from ansible_collections.daos.deploy.plugins.module_utils import packaging
 from ansible_collections.daos.deploy.plugins.module_utils.common import Json
 from ansible_collections.daos.deploy.plugins.module_utils.host import serve
+from ansible_collections.daos.deploy.plugins.module_utils.module import UnloggedModule
 
 
 def install(files: list[str], received: str) -> Json:
@@ -14,4 +13,4 @@ def install(files: list[str], received: str) -> Json:
 
 
 if __name__ == "__main__":
-    serve(AnsibleModule({"files": {"type": "list", "elements": "str"}, "received": {}}), install)
+    serve(UnloggedModule({"files": {"type": "list", "elements": "str"}, "received": {}}), install)

@@ -6,16 +6,14 @@ import re
 import socket
 import tempfile
 import time
-import uuid
 from pathlib import Path
 from typing import Optional
 
-from ansible.module_utils.basic import AnsibleModule
-
-from ansible_collections.daos.deploy.plugins.module_utils import network, packaging
+from ansible_collections.daos.deploy.plugins.module_utils import drives, network, packaging
 from ansible_collections.daos.deploy.plugins.module_utils.common import (
     AGENT_YML, CERTS, CONTROL_YML, MARK, SERVER_DROP_IN, SERVER_YML, STATE, Json, Refusal, mount_unit)
 from ansible_collections.daos.deploy.plugins.module_utils.host import ask, attempt, failure, run, serve, unit_state
+from ansible_collections.daos.deploy.plugins.module_utils.module import UnloggedModule
 
 
 def read(path: object) -> str:
@@ -72,18 +70,12 @@ def hardware(wanted: Json, work: Path, member: bool) -> Json:
     node_of = {f"/dev/{space['blockdev']}": one["socket_id"] for one in controllers for space in one["namespaces"]}
     names = wanted["drives"] or [one["pci_addr"] for one in controllers]
     if names:
-        done = attempt(tool, "-j", "nvme", "inspect", *names, env=env)
-        found["drives"] = json.loads(done.stdout or "{}").get("response")
-        if not found["drives"]:
-            raise Refusal(f"these packages cannot inspect drives; use a release after 5.0.1 ({failure(done)})")
-    own_sets = {str(uuid.UUID(bytes=file.read_bytes())) for file in Path(STATE).glob("daos_engine*/.bdev_set") if file.stat().st_size == 16}
+        found["drives"] = drives.inspect(tool, names, env=env)
     for drive in found["drives"]:
         if "error" not in drive:
             device = os.path.realpath(drive["path"])
             drive.update(path=stable_name(drive["path"]), device=device, node=node_of.get(device),
                          partitions=[f"/dev/{file.parent.name}" for file in Path("/sys/block", Path(device).name).glob("*/partition")])
-            if drive["set"] in own_sets and drive["holds"] == "the label of an engine":  # an interrupted format wrote it
-                drive["holds"] = ""
     return found
 
 
@@ -151,5 +143,5 @@ def survey(wanted: Json, offered: list[str], received: Optional[str]) -> Json:
 
 
 if __name__ == "__main__":
-    serve(AnsibleModule({"wanted": {"type": "dict"}, "offered": {"type": "list", "elements": "str"}, "received": {}},
-                        supports_check_mode=True), survey, changes=False)
+    serve(UnloggedModule({"wanted": {"type": "dict"}, "offered": {"type": "list", "elements": "str"}, "received": {}},
+                         supports_check_mode=True), survey, changes=False)

@@ -17,7 +17,7 @@ from .runner import Runner
 
 DEFAULT_FILE = "daos-deploy.yml"
 # The tasks for each entry of a plan have the tag "daos_" and its name.
-STEPS = ("server_packages", "certificates", "server", "admin", "restart", "format", "pool", "client_upgrade", "client_packages",
+STEPS = ("server_packages", "certificates", "server", "admin", "restart", "drives", "format", "pool", "client_upgrade", "client_packages",
          "agent", "container", "mount")
 
 
@@ -59,8 +59,10 @@ def gather(args: argparse.Namespace) -> Json:
     for name in given.keys() & choices.PER_SERVER:
         if not new and given[name] != kept.get(name):
             raise Refusal(f"--{name} is for new servers, and all are formatted; leave it out, or add a server")
-        for host in new:
-            chosen["hardware"].get(host, {}).pop(name, None)
+        others = [host for host in new if chosen["hardware"].get(host, {}).get(name, given[name]) != given[name]]
+        if others and given[name] != kept.get(name):
+            raise Refusal(f"{file} names other {name} for {fold(others)} under 'hardware'; remove them there, "
+                          f"or keep them and write '{name}' into the file instead of giving --{name}")
     if args.force and not chosen["drives"] and not any("drives" in one for one in chosen["hardware"].values()):
         raise Refusal("--force erases only drives that you name; add --drives")
     choices.package_files(chosen)
@@ -162,6 +164,7 @@ def main(argv: list[str], collections: Path) -> int:
     if deployment.args.json if deployment else "-j" in argv or "--json" in argv:
         response = None
         if deployment and deployment.plan:
-            response = {"changed": deployment.changed, **{key: deployment.plan[key] for key in ("steps", "notes", "choices")}}
+            shown = {name: value for name, value in deployment.plan["choices"].items() if not name.endswith("_options")}  # may be secret
+            response = {"changed": deployment.changed, **{key: deployment.plan[key] for key in ("steps", "notes")}, "choices": shown}
         print(json.dumps({"response": response, "error": error or None, "status": status}, indent=2))
     return status

@@ -76,6 +76,11 @@ def system_keys(site: Site) -> Json:
     return {"name": site.choices["name"], "port": site.choices["port"]}
 
 
+def encrypts(config: Json) -> list[bool]:
+    """Tells for each engine whether it has a key for its storage."""
+    return [not {"encryption_key_file", "encryption_key_command"}.isdisjoint([*config, *engine]) for engine in config["engines"]]
+
+
 def for_server(site: Site, host: str, provider: str, engines: list[Json], first: list[str]) -> list[Json]:
     config = {**system_keys(site), "mgmt_svc_replicas": first, "control_iface": site.surveys[host]["addresses"][site.address(host)],
               "provider": provider, "control_metadata": {"path": STATE}, **site.choices["server_options"]}
@@ -85,10 +90,13 @@ def for_server(site: Site, host: str, provider: str, engines: list[Json], first:
     if host in site.configs and site.configs[host].get("fault_path") != fault_path:
         site.problems.add(host, f"it was formatted with 'fault_path: {site.configs[host].get('fault_path', '')}'; restore that choice")
     content = to_yaml({**config, "engines": [{**engine, **site.choices["engine_options"]} for engine in engines]})
+    if site.surveys[host]["formatted"] and encrypts(site.configs[host]) != encrypts(from_yaml(content)):
+        site.problems.add(host, f"it was formatted {'with' if any(encrypts(site.configs[host])) else 'without'} a key for its storage; "
+                          "restore that choice, or first convert it as the manual's section 'Encrypt an existing system' says")
     # A running member knows the other servers without that list.
     same = from_yaml(content) == {**site.configs.get(host, {}), "mgmt_svc_replicas": first}
     return [*credentials(site, "server", "daos_server"), text_file(SERVER_DROP_IN, "[Service]\nSupplementaryGroups=disk\n"),
-            text_file(SERVER_YML, content, "" if same else "restart")]
+            {**text_file(SERVER_YML, content, "" if same else "restart"), "mode": 0o400, "owner": "daos_server"}]  # options may be secret
 
 
 def for_admin(site: Site) -> list[Json]:

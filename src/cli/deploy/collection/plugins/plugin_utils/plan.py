@@ -12,6 +12,11 @@ def size_text(size: int) -> str:
     return f"{size / 1e12:.1f} TB" if size >= 1e12 else f"{size / 1e9:.1f} GB"
 
 
+def size_bytes(size: str) -> float:
+    number = size.rstrip("MGTPiB")
+    return float(number) * (1024 if "i" in size else 1000) ** (2 + "MGTP".index(size[len(number)]))
+
+
 class Planner:
     """Each step has a line in "steps", and an entry for the roles in "hosts" or "system"."""
 
@@ -93,15 +98,20 @@ class Planner:
             erased = [drive for drive in self.drives[host] if drive["holds"]]
             for drive in erased:
                 self.steps.add(host, f"ERASE {drive['name']}, which holds {drive['holds']}")
-                if drive["holds"] == "data of pools" and site.members and not site.system:
-                    site.problems.add(host, "it holds data of pools and may be a member, but the system does not answer; start that first")
+            if site.members and not site.system and any(drive.get("holds") == "data of pools" for drive in site.surveys[host]["drives"]):
+                site.problems.add(host, "it holds data of pools and may be a member, but the system does not answer; start that first, "
+                                  "or add a member to 'formatted'")
+            listed = engines.drives_of(self.engines[host])
+            self.hosts[host]["drives"] = {"planned": [{"name": drive["name" if drive["name"] in listed else "path"], "size": drive["size"],
+                                                       "holds": drive["holds"]} for drive in self.drives[host]]}
             servers.append({"host": site.endpoint(host), "addresses": [host, *site.addresses(host)], "force": bool(erased)})
         for host in site.new:
             parts = [f"{', '.join(engines.drives_of([one]))} for {one['targets']} target{'s' * (one['targets'] > 1)} "
                      f"on {one['fabric_iface']}" for one in self.engines[host]]
             self.steps.add(host, f"format {' and '.join(parts)} ({size_text(sum(d['size'] for d in self.drives[host]))}, {self.provider})")
         if servers:
-            self.system["format"] = {"servers": servers, "joining": self.replicas[0] != servers[0]["host"]}
+            self.system["format"] = {"servers": servers, "joining": self.replicas[0] != servers[0]["host"],
+                                     "members": [site.endpoint(host) for host in site.members if host not in site.lost]}
         for host in site.lost:
             site.notes.add(host, "this member has lost its storage, and daos-deploy does not format it again; "
                            f"restore that, or run on {self.system['dmg_host']}: dmg -l {site.endpoint(host)} storage format --replace")
@@ -131,6 +141,9 @@ class Planner:
         elif self.rd_fac >= self.domain_nr:
             site.problems.add("", f"rd_fac {self.rd_fac} needs {self.rd_fac + 1} fault domains; add servers, or lower --rd-fac")
         else:
+            room = sum(drive["size"] for some in self.drives.values() for drive in some)
+            if not site.members and not size.endswith("%") and size_bytes(size) > room:
+                site.problems.add("", f"the drives have only {size_text(room)} for a pool of {size}; lower --pool-size")
             unless = ", unless it exists" if site.members and not site.system else ""
             self.steps.add("", f"create pool {label} with size {size}, rd_fac {self.rd_fac} and keep_destroyed {keep}{unless}")
             if self.rd_fac == 0:

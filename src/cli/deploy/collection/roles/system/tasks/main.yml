@@ -17,6 +17,13 @@
       when: daos_system.restart is defined
       tags: [daos_restart, daos_quiet]
 
+    - name: Compare the drives with the plan
+      daos.deploy.manage:
+        step: drives
+        settings: "{{ daos_host.drives }}"
+      when: daos_host.drives is defined
+      tags: [daos_drives]
+
     - name: Format the new servers
       daos.deploy.manage:
         step: format

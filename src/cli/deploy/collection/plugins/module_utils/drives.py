@@ -1,0 +1,32 @@
+"""What the drives of a host hold."""
+import json
+import uuid
+from pathlib import Path
+from typing import Any
+
+from .common import STATE, Json, Refusal
+from .host import attempt, failure
+
+
+def inspect(tool: Any, names: list[str], **options: Any) -> list[Json]:
+    """Returns the answer of "nvme inspect". A label that an interrupted format of this host has written counts as blank."""
+    done = attempt(tool, "-j", "nvme", "inspect", *names, **options)
+    drives = json.loads(done.stdout or "{}").get("response")
+    if not drives:
+        raise Refusal(f"these packages cannot inspect drives; use a release after 5.0.1 ({failure(done)})")
+    own_sets = {str(uuid.UUID(bytes=file.read_bytes())) for file in Path(STATE).glob("daos_engine*/.bdev_set") if file.stat().st_size == 16}
+    for drive in drives:
+        if drive.get("set") in own_sets and drive["holds"] == "the label of an engine":
+            drive["holds"] = ""
+    return drives
+
+
+def confirm(planned: list[Json]) -> Json:
+    """Refuses a drive that differs from the plan, because "storage format --force" applies to all drives of a server."""
+    for old, new in zip(planned, inspect("daos_server", [drive["name"] for drive in planned])):
+        if "error" in new:
+            raise Refusal(new["error"])
+        if new["holds"] not in ("", old["holds"]) or new["size"] != old["size"]:
+            raise Refusal(f"{old['name']} has changed since the plan was made, and holds {new['holds'] or 'nothing'}; "
+                          "no drive was formatted, so run daos-deploy again for a new plan")
+    return {}
