@@ -34,10 +34,6 @@
 
 enum {
 	DISCARD_STEP_UNITS = 1024, /* other requests get their turn between two steps */
-	FORMAT_DISCARD_S = 20,
-	/* The service waits 10 s for an engine to remove all files of a pool. */
-	REMOVAL_DISCARD_S = 4,
-	REMOVAL_PERIOD_S = 10,
 };
 
 struct block_dir {
@@ -257,19 +253,27 @@ extents_discard(int fd, const char *path, const struct block_extent *extents, ui
 	}
 }
 
-/* The removals of one period share their time, on all drives of the process. */
+/* A command waits for all drives and files of the process, so their discards share their time. */
+struct discard_budget {
+	uint32_t seconds, period_s;
+	_Atomic uint64_t period_end_ns, spent_ns;
+};
+
+static struct discard_budget for_formats = {.seconds = 20, .period_s = 60};
+static struct discard_budget for_removals = {.seconds = 4, .period_s = 10};
+
 static void
-removed_discard(const struct block_dir *d, const struct block_extent *extents, uint32_t nr)
+discard_within(struct discard_budget *b, int fd, const char *path,
+	       const struct block_extent *extents, uint32_t nr)
 {
-	static _Atomic uint64_t period_end_ns, spent_ns;
 	const uint64_t began_ns = deadline_ns(0);
 
-	if (began_ns > period_end_ns) {
-		period_end_ns = deadline_ns(REMOVAL_PERIOD_S);
-		spent_ns = 0;
+	if (began_ns > b->period_end_ns) {
+		b->period_end_ns = deadline_ns(b->period_s);
+		b->spent_ns = 0;
 	}
-	extents_discard(d->fd, d->path, extents, nr, deadline_ns(REMOVAL_DISCARD_S) - spent_ns);
-	spent_ns += deadline_ns(0) - began_ns;
+	extents_discard(fd, path, extents, nr, deadline_ns(b->seconds) - b->spent_ns);
+	b->spent_ns += deadline_ns(0) - began_ns;
 }
 
 static int
@@ -367,7 +371,7 @@ dir_rename(struct dev_dir *dir, const char *from, const char *to)
 	pthread_mutex_lock(&d->lock);
 	rc = rename_locked(d, from, to, &gone);
 	pthread_mutex_unlock(&d->lock);
-	removed_discard(d, gone.extents, gone.extent_nr);
+	discard_within(&for_removals, d->fd, d->path, gone.extents, gone.extent_nr);
 	pthread_rwlock_unlock(&d->free_units);
 	free(gone.extents);
 	return rc;
@@ -530,9 +534,8 @@ dev_block_format(const char *path, const struct dev_block_id *id)
 	if (rc == 0)
 		rc = block_label_write(fd, &label);
 	if (rc == 0)
-		extents_discard(fd, path,
-				&(struct block_extent){labels.nr, label.unit_nr - labels.nr}, 1,
-				deadline_ns(FORMAT_DISCARD_S));
+		discard_within(&for_formats, fd, path,
+			       &(struct block_extent){labels.nr, label.unit_nr - labels.nr}, 1);
 	return rc;
 }
 
