@@ -59,11 +59,11 @@ server_metrics() {
 }
 
 service_requests() { # intercepted processes ask an engine, which asks the service once for all
-	local i relayed asked
-	write_mib 1 "$mnt/first" D_IL_NO_BYPASS=1
+	local i relayed asked make=(env LD_PRELOAD="$prefix/lib64/libpil4dfs.so" D_IL_NO_BYPASS=1 mkdir)
+	"${make[@]}" "$mnt/first"
 	relayed=$(sum daos_engine_requests_total kind=client op=eng_relay)
 	asked=$(sum daos_engine_requests_total kind=service op=ms_relayed)
-	for i in $(seq 12); do write_mib 1 "$mnt/next$i" D_IL_NO_BYPASS=1; done
+	for i in $(seq 12); do "${make[@]}" "$mnt/next$i"; done
 	between 12 $(($(sum daos_engine_requests_total kind=client op=eng_relay) - relayed)) 48
 	between 0 $(($(sum daos_engine_requests_total kind=service op=ms_relayed) - asked)) 4
 	between 1 "$(sum daos_engine_connections)" "$(sum daos_engine_connections_total)"

@@ -117,6 +117,18 @@ dc_caller_bind(const struct obj_caller *caller)
 	return NULL;
 }
 
+struct dc_deputy *
+dc_deputy(void)
+{
+	return NULL;
+}
+
+int
+dc_deputy_run(struct dc_deputy *deputy, int (*fn)(void *arg), void *arg)
+{
+	return -DER_NOSYS;
+}
+
 bool
 dc_grant_possible(daos_handle_t coh)
 {
