@@ -29,7 +29,7 @@ enum {
 	IL_FILE_NR = 1 << 20,
 	IL_BUSY_NR = 1 << 16,
 	IL_MAILBOX_NR = 1024,
-	IL_CLAIM_S = 10, /* a mailbox that was claimed earlier belongs to a thread that has died */
+	IL_CLAIM_S = 10, /* dfuse ignores a mailbox that was claimed earlier */
 };
 
 /* Requests by getxattr() on any path of the mount. */

@@ -75,6 +75,13 @@ il_clock_ms(void)
 	return ns_of_time(ts) / MS_NS;
 }
 
+/* Directories have words of their own, which the many names would otherwise come to share. */
+static inline uint32_t
+il_kept_idx(struct shared_key key)
+{
+	return (key.index << 1 | (key.check & 1)) % IL_KEPT_NR;
+}
+
 static inline uint64_t
 il_tag(struct shared_key key)
 {
@@ -91,7 +98,7 @@ il_kept_tag(uint64_t word)
 static inline bool
 il_kernel_keeps(const struct il_names *names, struct shared_key key)
 {
-	const uint64_t word = names->kept[key.index % IL_KEPT_NR], now_ms = il_clock_ms();
+	const uint64_t word = names->kept[il_kept_idx(key)], now_ms = il_clock_ms();
 
 	return now_ms < names->inherited_ms ||
 	       (now_ms < word >> IL_TAG_BITS &&

@@ -339,7 +339,7 @@ struct dfuse {
 	uint32_t volume_nr;                        /* ever opened */
 	_Atomic uint64_t requests[THREAD_SLOT_NR]; /* a thread, and when it last asked */
 	struct last_lookup {                       /* of a thread; see gone.c */
-		_Atomic uint64_t file, name, refused;
+		_Atomic uint64_t file, name, refused, repeated;
 		_Atomic uint8_t spared_nr;
 	} last_lookups[THREAD_SLOT_NR];
 	_Atomic uint64_t contested_ns[NAME_SLOT_NR]; /* until when; see gone.c */

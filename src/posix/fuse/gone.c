@@ -94,16 +94,16 @@ lookup_meets_move(const struct node *dir, const char *name, struct node *n)
 	const uint64_t hash = il_name_hash(node_ino(dir), name);
 	bool moved = last->file == file && last->name != hash && request_tid() > 0;
 	struct node *other = moved ? node_by_name(dir, name) : NULL;
-	struct dfs_known known;
 
 	if (other != NULL)
 		node_forget(other, 1);
-	if (other != NULL && other != n)
+	if (other != NULL && other != n) {
+		last->repeated = hash;
 		return false;
-	if (moved) {
-		dfs_obj_known(n->obj, &known);
-		moved = !known.linked && (last->spared_nr == 0 || last->refused != hash);
 	}
+	moved &= (other == NULL || last->repeated == hash) &&
+		 (last->spared_nr == 0 || last->refused != hash);
+	last->repeated = 0;
 	last->file = file;
 	last->name = hash;
 	if (moved)

@@ -96,7 +96,9 @@ lookup_in(fuse_req_t req, struct node *dir, const char *name)
 
 	if (rc == 0 && volume_follow(vol, obj, &n) != 0)
 		rc = node_of_obj(vol, obj, &n);
-	if (rc == 0 && !S_ISDIR(obj->mode) && lookup_meets_move(dir, name, n)) {
+	if (rc != 0 || n->vol != vol || (!S_ISDIR(obj->mode) && st.st_nlink > 1)) {
+		lookups_end(vol->d);
+	} else if (lookup_meets_move(dir, name, n)) {
 		node_forget(n, 1);
 		rc = name_contest(vol->d, name_slot(name));
 	}

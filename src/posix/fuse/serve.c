@@ -442,7 +442,7 @@ request_admit(struct dfuse *d, struct job *job)
 	if (in->nodeid == 0 || in->opcode == FUSE_FORGET || is_by_handle(in))
 		return 0;
 	dfs_helpers_follow(d->home->dfs);
-	if (in->opcode != FUSE_LOOKUP && in->opcode != FUSE_GETATTR)
+	if (in->opcode != FUSE_LOOKUP)
 		lookups_end(d);
 	job->node = node_of(d, in->nodeid);
 	if (job->saved == NULL)
@@ -681,8 +681,10 @@ request_start(struct worker *w, struct fuse_in_header *in, struct request_buffer
 				    .absence_nr = dc_absence_nr(),
 				    .saved = journal_begin(in),
 				    .optional = has_caller(in)};
-		if (is_awaited(in->opcode))
+		if (is_awaited(in->opcode)) {
 			kernel_cache_applied(w->d, (pid_t)in->pid, job->began_ns);
+			bypass_applied(w->d, (pid_t)in->pid);
+		}
 	}
 	if (large)
 		atomic_init(&buffer->holder_nr, 1);

@@ -355,12 +355,24 @@ mount_names(struct mount *m, struct spot spot)
 
 /* --- mailboxes --- */
 
+/* A thread that was suspended has yet to read dfuse's answer. */
+static bool
+thread_exists(uint32_t tid)
+{
+	const int saved_errno = errno;
+	const bool exists = sched_getscheduler((pid_t)tid) >= 0;
+
+	errno = saved_errno;
+	return exists;
+}
+
 static bool
 mailbox_take(struct il_mailbox *mailbox, uint32_t tid)
 {
 	uint64_t claim = atomic_load(&mailbox->claim);
 
-	if (il_claim_holds(claim))
+	if (il_claim_holds(claim) ||
+	    (claim != 0 && claim >> 32 != tid && thread_exists(claim >> 32)))
 		return false;
 	/* A thread that died has left its purpose. */
 	if (claim != 0)

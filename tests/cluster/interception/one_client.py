@@ -117,7 +117,7 @@ def claimed():
 
     wins, step = fork.Array("i", 600), fork.Barrier(4)
     for i in range(len(wins)):
-        Path(f"{HERE}/todo{i}").touch()
+        (Path.mkdir if i % 3 == 0 else Path.touch)(Path(f"{HERE}/todo{i}"))
     together(work, 4)
     assert set(wins) == {1}, list(wins)
 

@@ -19,7 +19,8 @@ enum {
 
 /* Two hashes of a name in a directory. With the name "", they stand for the object itself. */
 struct shared_key {
-	uint64_t index, check;
+	uint64_t index;
+	uint64_t check; /* it is odd for the object itself */
 };
 
 /* What stat() shows of a small file. For a directory, only the first three fields are set. */
@@ -94,6 +95,7 @@ static inline struct shared_key
 shared_key_of(daos_obj_id_t dir, const char *name)
 {
 	const uint64_t first = 0x9e3779b97f4a7c15ULL, second = 0xff51afd7ed558ccdULL;
+	const bool itself = name[0] == '\0';
 	struct shared_key key = {shared_mix(shared_mix(1, dir.lo, first), dir.hi, first),
 				 shared_mix(shared_mix(2, dir.hi, second), dir.lo, second)};
 
@@ -101,6 +103,7 @@ shared_key_of(daos_obj_id_t dir, const char *name)
 		key.index = shared_mix(key.index, (uint8_t)*name, first);
 		key.check = shared_mix(key.check, (uint8_t)*name, second);
 	} while (*name++ != '\0');
+	key.check = (key.check & ~1ULL) | itself;
 	return key;
 }
 

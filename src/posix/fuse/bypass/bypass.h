@@ -26,8 +26,9 @@ struct bypass {
 	uint32_t free_nr;
 	struct il_names *names; /* NULL: the mount serves all calls by name */
 	int names_shm_id;
-	_Atomic uint64_t described_ns; /* when a library last asked for a directory */
-	struct dfs_gone_name *gone;    /* for the next bypass_names_tend() */
+	_Atomic uint64_t last_marks[IL_MAILBOX_NR]; /* by thread; see names.c */
+	_Atomic uint64_t described_ns;              /* when a library last asked for a directory */
+	struct dfs_gone_name *gone;                 /* for the next bypass_names_tend() */
 	struct early_open *_Atomic early_opens[IL_MAILBOX_NR]; /* by mailbox; may be NULL */
 };
 
@@ -83,7 +84,9 @@ bool bypass_names_getxattr(fuse_req_t req, struct node *dir, const char *name, s
  * seconds, or 0 if a library may have changed that since asked_ns. */
 double bypass_keep(const struct node *dir, const char *name, double seconds, uint64_t asked_ns);
 /* The same before a rename, with which the kernel moves a name that it keeps. It may wait. */
-void bypass_keep_moved(const struct node *dir, const char *name);
+void bypass_keep_moved(struct node *dir, const char *name);
+/* Shorten the mark of the name in the last answer to a thread, which has asked again. */
+void bypass_applied(struct dfuse *d, pid_t tid);
 /* Make the kernel drop the attributes of a directory, if it may have any. */
 void bypass_uncache(struct node *dir);
 /* Clean up after the libraries. Returns whether that has to be repeated. */

@@ -14,7 +14,8 @@
 #include "posix/fuse/kernel_cache.h"
 
 enum {
-	LATE_MS = APPLY_MS + TICKS_MS, /* the kernel may keep an answer that much longer */
+	LATE_MS = 5000, /* the kernel starts the time of an answer only when its thread next runs */
+	BRIEF_MS = NAME_MS + TICKS_MS,
 	YEAR_S = 365 * 86400,
 };
 
@@ -28,22 +29,54 @@ names_of(const struct node *dir)
 
 /* --- what the kernel keeps --- */
 
-/* With distinct, the word changes in any case, so that bypass_uncache() notices. */
+/* The mark that a thread's last answer has set, packed into one word. */
+union last_mark {
+	uint64_t word;
+	struct {
+		uint64_t idx : 17, tid : 23, until_ms : 24;
+	};
+};
+_Static_assert(IL_KEPT_NR == 1 << 17, "last_mark.idx");
+
+/* The word changes, so that nobody shortens or clears it by an older look. */
 static void
-mark(struct il_names *names, struct shared_key key, double seconds, bool distinct)
+mark(struct bypass *b, struct shared_key key, double seconds, bool of_dir)
 {
-	const uint64_t now_ms = il_clock_ms();
-	const uint64_t until_ms = now_ms + (uint64_t)(1000 * MIN(seconds, YEAR_S)) + LATE_MS;
-	_Atomic uint64_t *word = &names->kept[key.index % IL_KEPT_NR];
-	uint64_t old = *word, value;
+	const uint64_t now_ms = il_clock_ms(), ms = (uint64_t)(1000 * MIN(seconds, YEAR_S));
+	_Atomic uint64_t *word = &b->names->kept[il_kept_idx(key)];
+	uint64_t old = *word, old_ms, until_ms, tag;
+	const pid_t tid = request_tid();
 
 	do {
-		const uint64_t old_ms = old >> IL_TAG_BITS;
-		const bool alone = old_ms <= now_ms || il_kept_tag(old) == il_tag(key);
+		old_ms = old >> IL_TAG_BITS;
+		tag = old_ms <= now_ms || il_kept_tag(old) == il_tag(key) ? il_tag(key) : 0;
+		until_ms = now_ms + ms + LATE_MS;
+		/* A word that is far ahead has no last_mark. Only that of a directory is cleared.
+		 */
+		if (until_ms <= old_ms)
+			until_ms = old_ms + (old_ms < until_ms + BRIEF_MS || (of_dir && tag != 0));
+	} while (!atomic_compare_exchange_weak(word, &old, until_ms << IL_TAG_BITS | tag));
+	if (!of_dir && ms <= NAME_MS && old_ms <= now_ms + BRIEF_MS && tid > 0)
+		b->last_marks[tid % IL_MAILBOX_NR] =
+		    (union last_mark){.idx = il_kept_idx(key), .tid = tid, .until_ms = until_ms}
+			.word;
+}
 
-		value = MAX(until_ms, old_ms + (distinct && alone)) << IL_TAG_BITS |
-			(alone ? il_tag(key) : 0);
-	} while (!atomic_compare_exchange_weak(word, &old, value));
+void
+bypass_applied(struct dfuse *d, pid_t tid)
+{
+	_Atomic uint64_t *place = &d->bypass.last_marks[(uint32_t)tid % IL_MAILBOX_NR], *word;
+	const union last_mark last = {*place};
+	uint64_t old;
+
+	if (last.word == 0 || last.tid != tid)
+		return;
+	*place = 0;
+	word = &d->bypass.names->kept[last.idx];
+	old = *word;
+	if ((union last_mark){.until_ms = old >> IL_TAG_BITS}.until_ms == last.until_ms)
+		atomic_compare_exchange_strong(
+		    word, &old, (il_clock_ms() + BRIEF_MS) << IL_TAG_BITS | il_kept_tag(old));
 }
 
 double
@@ -57,12 +90,12 @@ bypass_keep(const struct node *dir, const char *name, double seconds, uint64_t a
 	key = shared_key_of(dir->obj->oid, name);
 	if (dfs_helpers_changed(dir->vol->dfs, key, asked_ns))
 		return 0;
-	mark(names, key, seconds, name[0] == '\0');
+	mark(&dir->vol->d->bypass, key, seconds, name[0] == '\0');
 	return dfs_helpers_changed(dir->vol->dfs, key, asked_ns) ? 0 : seconds;
 }
 
 void
-bypass_keep_moved(const struct node *dir, const char *name)
+bypass_keep_moved(struct node *dir, const char *name)
 {
 	const struct dfuse_cache *c = &dir->vol->cache;
 	const double seconds = c->coherent ? NAME_MS / 1e3 : MAX(c->dentry, c->dentry_dir);
@@ -72,9 +105,13 @@ bypass_keep_moved(const struct node *dir, const char *name)
 	if (names == NULL || seconds == 0)
 		return;
 	key = shared_key_of(dir->obj->oid, name);
-	mark(names, key, seconds, false);
-	if (dfs_helpers_changed(dir->vol->dfs, key, UINT64_MAX))
-		job_wait(&key, (NAME_MS + LATE_MS) * MS_NS);
+	mark(&dir->vol->d->bypass, key, seconds, false);
+	if (!dfs_helpers_changed(dir->vol->dfs, key, UINT64_MAX))
+		return;
+	/* The notification waits for the directory's lock, which the rename holds. */
+	if (!c->coherent)
+		notify_entry(dir, name);
+	job_wait(&key, (BRIEF_MS + APPLY_MS) * MS_NS);
 }
 
 /* The kernel ignores the answers to the requests that it has sent before the notification. */
@@ -83,7 +120,7 @@ bypass_uncache(struct node *dir)
 {
 	const struct shared_key key = shared_key_of(dir->obj->oid, "");
 	struct il_names *names = names_of(dir);
-	_Atomic uint64_t *word = &names->kept[key.index % IL_KEPT_NR];
+	_Atomic uint64_t *word = &names->kept[il_kept_idx(key)];
 	uint64_t old = *word;
 
 	if (!il_kernel_keeps(names, key))
