@@ -82,32 +82,36 @@ lookups_end(struct dfuse *d)
 
 /*
  * For a rename the kernel looks both names up. If another client makes the same rename in between,
- * both lead to one file, and the kernel reports success without a request. While the kernel still
- * has another file under the second name, it will repeat that lookup, and ignores an error.
+ * both lead to one file, and the kernel reports success without a request. ESTALE makes it begin
+ * again. If the same then happens once more, the call has two paths, and ENOENT for the second one
+ * makes the kernel send its request.
  */
-bool
-lookup_meets_move(const struct node *dir, const char *name, struct node *n)
+int
+lookup_check_move(const struct node *dir, const char *name, struct node *n)
 {
-	enum { CALL_LOOKUP_NR = 3 }; /* so that the repeated call is not refused again */
-	struct last_lookup *last = last_lookup_of(n->vol->d);
-	const uint64_t file = node_id(n) * 0x9e3779b97f4a7c15ULL + request_tid();
-	const uint64_t hash = il_name_hash(node_ino(dir), name);
-	bool moved = last->file == file && last->name != hash && request_tid() > 0;
+	struct dfuse *d = dir->vol->d;
+	struct last_lookup *last = last_lookup_of(d);
+	const uint64_t file = n != NULL ? node_id(n) * 0x9e3779b97f4a7c15ULL + request_tid() : 0;
+	const uint64_t hash = il_name_hash(node_ino(dir), name) + request_tid();
+	bool moved = n != NULL && last->file == file && last->name != hash && request_tid() > 0;
 	struct node *other = moved ? node_by_name(dir, name) : NULL;
+	const bool again = last->refused == hash;
 
 	if (other != NULL)
 		node_forget(other, 1);
+	/* The kernel is only checking its entry. It ignores an error, and looks the name up anew.
+	 */
 	if (other != NULL && other != n) {
 		last->repeated = hash;
-		return false;
+		return 0;
 	}
-	moved &= (other == NULL || last->repeated == hash) &&
-		 (last->spared_nr == 0 || last->refused != hash);
+	moved &= other == NULL || last->repeated == hash;
 	last->repeated = 0;
 	last->file = file;
 	last->name = hash;
-	if (moved)
+	if (again || n == NULL)
+		last->refused = 0;
+	else if (moved)
 		last->refused = hash;
-	last->spared_nr = moved ? CALL_LOOKUP_NR : last->spared_nr - (last->spared_nr > 0);
-	return moved;
+	return !moved ? 0 : again ? ENOENT : name_contest(d, name_slot(name));
 }

@@ -87,20 +87,20 @@ lookup_in(fuse_req_t req, struct node *dir, const char *name)
 {
 	struct volume *vol = dir->vol;
 	bool contested = name_is_contested(vol->d, name);
-	bool early = !contested && bypass_opens_early(req, dir), held;
+	bool early = !contested && bypass_opens_early(req, dir), held, single;
 	int flags = vol->dfs->amode | O_NOFOLLOW | (contested || early ? 0 : O_PATH);
 	struct node *n = NULL;
 	dfs_obj_t *obj = NULL;
 	struct stat st;
-	int rc = dfs_lookup_rel(vol->dfs, dir->obj, name, flags, &obj, NULL, &st);
+	int rc = dfs_lookup_rel(vol->dfs, dir->obj, name, flags, &obj, NULL, &st), refusal;
 
 	if (rc == 0 && volume_follow(vol, obj, &n) != 0)
 		rc = node_of_obj(vol, obj, &n);
-	if (rc != 0 || n->vol != vol || (!S_ISDIR(obj->mode) && st.st_nlink > 1)) {
-		lookups_end(vol->d);
-	} else if (lookup_meets_move(dir, name, n)) {
+	single = rc == 0 && n->vol == vol && (S_ISDIR(obj->mode) || st.st_nlink == 1);
+	refusal = lookup_check_move(dir, name, single ? n : NULL);
+	if (refusal != 0) {
 		node_forget(n, 1);
-		rc = name_contest(vol->d, name_slot(name));
+		rc = refusal;
 	}
 	held = rc == 0 && contested && obj->is_open && node_open(n) == 0;
 	if (rc == 0) {
@@ -115,7 +115,7 @@ lookup_in(fuse_req_t req, struct node *dir, const char *name)
 			return;
 		}
 		reply_entry(req, dir, name, n, obj);
-	} else if (rc == ENOENT) {
+	} else if (rc == ENOENT && refusal == 0) {
 		if (!snapdir_reply(req, dir, name))
 			reply_none(req, dir, name);
 	} else {
