@@ -21,7 +21,7 @@
 	X(dfs_read) X(dfs_write) X(dfs_get_size) X(dfs_punch) X(dfs_release) X(dfs_lookup) \
 	X(dfs_lookup_rel) X(dfs_stat) X(dfs_ostat) X(dfs_osetattr) X(dfs_create_as) \
 	X(dfs_entry_get) X(dfs_unlink) X(dfs_rmdir) X(dfs_rename) X(dfs_readdir_entries) X(d_errdesc) \
-	X(dfs_helper_run) X(dfs_obj_describe) X(dfs_obj_known) \
+	X(dfs_helper_run) X(dfs_closings_send) X(dfs_obj_describe) X(dfs_obj_known) \
 	X(dfs_obj_parent) X(dfs_reopen) X(dfs_get_symlink_value) X(dfs_append) X(dfs_seek) \
 	X(dfs_accessed) X(dfs_help) X(dfs_obj_check) X(dfs_subdirs_count) X(dfs_stat_found) \
 	X(dfs_ahead_note) X(dfs_ahead_copy) X(dfs_ahead_destroy) X(dfs_readx) X(dc_caller_job_default) \

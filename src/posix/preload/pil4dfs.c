@@ -35,6 +35,7 @@ library_init(void)
 void
 library_exit(void)
 {
+	lazy_exit();
 	standalone_exit();
 }
 

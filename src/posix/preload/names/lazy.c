@@ -151,6 +151,20 @@ lazy_close(unsigned int first, unsigned int last)
 		use_run(&(struct use){.fd = (int)fd});
 }
 
+static void
+closings_send(void *dfs)
+{
+	libdfs.dfs_closings_send(dfs, &(bool){false});
+}
+
+void
+lazy_exit(void)
+{
+	for (struct mount *m = mount_first(); enabled && m != NULL; m = m->next)
+		if (m->dfs != NULL)
+			guard_run(closings_send, m->dfs);
+}
+
 /* The kernel may have changed pages of a file that is open on the mount. */
 static bool
 needs_mount(const struct lazy *l)

@@ -74,6 +74,8 @@ bool names_create(int dir_fd, const char *path, int flags, mode_t mode, int *ret
 /* --- lazy.c, which also has some functions of ../preload.h --- */
 
 void lazy_init(void);
+/* Tell the servers of the closed files, which they would otherwise take for open. */
+void lazy_exit(void);
 bool lazy_open(int dir_fd, const char *path, int flags, mode_t mode, int *ret);
 bool lazy_stat(int fd, const char *path, struct statx *ret_stx, int *ret);
 /* Serve fsync(). False: the kernel has to. */
