@@ -5,7 +5,7 @@ import unittest
 from pathlib import Path
 from types import SimpleNamespace
 
-from collection.plugins.module_utils import packaging
+from collection.plugins.module_utils import drives, packaging
 from collection.plugins.module_utils.common import SERVER_YML, Refusal
 from collection.plugins.plugin_utils import choices, files
 from collection.plugins.plugin_utils.plan import make_plan
@@ -16,7 +16,7 @@ STOPPED = {"kind": "rank_stopped", "severity": "warning", "text": "Rank 1 is sto
 
 def drive(i, **more):
     return {"name": f"0000:0{i}:00.0", "path": f"/dev/nvme{i}n1", "device": f"/dev/nvme{i}n1", "size": 10**12, "holds": "", "in_use": False,
-            "node": 0, "partitions": [], **more}
+            "node": 0, "partitions": [], "set": "", "wwid": "", "partition": "", **more}
 
 
 def bare(host):
@@ -25,7 +25,7 @@ def bare(host):
             "sees": {name: {"address": address, "error": ""} for name, address in ADDRESSES.items()},
             "units": {unit: dict.fromkeys(("active", "enabled", "restart", "reload"), False)
                       for unit in ("daos_server", "daos_agent", "scratch.mount")},
-            "config": "", "ports": [22], "formatted": False, "sample_formatted": False, "memory": 64 << 30, "free": 9 << 30,
+            "config": "", "sets": [], "ports": [22], "formatted": False, "sample_formatted": False, "memory": 64 << 30, "free": 9 << 30,
             "file_system": "xfs", "limits": {"fs.nr_open": 1 << 20, "vm.max_map_count": 65530}, "drives": [drive(1), drive(2)],
             "fabric": {"Interfaces": [{"Provider": "ofi+tcp", "Device": f"eth{i}", "NumaNode": i} for i in (0, 1)],
                        "Providers": ["ofi+tcp"], "NumaCount": 2, "CoresPerNuma": 8},
@@ -116,6 +116,26 @@ class Plans(unittest.TestCase):
         self.refused("^s2: .*mounted", drives=named, force=True)
         self.hosts["s2"]["drives"] = [drive(1), drive(1, name="/dev/nvme1n1")]
         self.refused("^s2: .*overlaps", drives=named, force=True)
+
+    def test_a_drive_that_two_servers_see(self):
+        one, two = self.hosts["s1"]["drives"][0], self.hosts["s3"]["drives"][1]
+        one["wwid"] = two["wwid"] = "naa.5"
+        for one["partition"], two["partition"] in [("", ""), ("1", ""), ("", "1"), ("1", "1")]:
+            self.refused("^s3: 0000:02:00.0 is the same drive as 0000:01:00.0 of s1")
+        two["partition"] = "2"
+        self.deploy()
+        self.hosts["s2"]["sets"] = ["u"]
+        self.hosts["s4"]["drives"][0].update(holds="data of pools", set="u")
+        self.refused("^s4: .*has the label of s2", servers="s[1-4]", drives="0000:0[1-2]:00.0", force=True)
+
+    def test_worldwide_names(self):
+        for name, text in {"sda/device/wwid": "naa.5", "sda/sda2/partition": "2", "n1/wwid": "eui.7", "n1/device/serial": "S1 ",
+                           "n2/wwid": "nvme.1b36-00", "dm-0/dm/uuid": "mpath-35", "dm-0/slaves/sda/device/wwid": "naa.5"}.items():
+            (self.base / name).parent.mkdir(parents=True, exist_ok=True)
+            (self.base / name).write_text(text + "\n")
+        (self.base / "sda2").symlink_to("sda/sda2")
+        self.assertEqual([tuple(drives.identity(self.base / name).values()) for name in ("sda", "sda2", "dm-0", "n1", "n2", "loop0")],
+                         [("naa.5", ""), ("naa.5", "2"), ("naa.5", ""), ("eui.7 S1", ""), ("", ""), ("", "")])
 
     def test_two_engines(self):
         self.hosts["s1"]["drives"] = [drive(1, node=1), drive(2, node=1), drive(3), drive(4)]

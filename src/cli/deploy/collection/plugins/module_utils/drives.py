@@ -1,4 +1,5 @@
 """What the drives of a host hold."""
+import contextlib
 import json
 import uuid
 from pathlib import Path
@@ -8,15 +9,36 @@ from .common import STATE, Json, Refusal
 from .host import attempt, failure
 
 
+def own_sets() -> list[str]:
+    """Returns the UUIDs with which this host's engines label their drives."""
+    return [str(uuid.UUID(bytes=file.read_bytes())) for file in Path(STATE).glob("daos_engine*/.bdev_set") if file.stat().st_size == 16]
+
+
+def identity(entry: Path) -> Json:
+    """Returns the worldwide name, if any, and the partition number of an entry of /sys/class/block."""
+    def attribute(path: Path) -> str:
+        with contextlib.suppress(OSError):
+            return path.read_text(errors="replace").strip()
+        return ""
+
+    partition = attribute(entry / "partition")
+    disk = entry.resolve().parent if partition else entry
+    if attribute(disk / "dm/uuid").startswith("mpath-"):
+        disk = min(disk.glob("slaves/*"), default=disk)
+    wwid = attribute(disk / "wwid") or attribute(disk / "device/wwid")
+    # Virtual machines repeat the other kinds of name, and some repeat an EUI under different serial numbers.
+    unique = wwid.startswith(("eui.", "naa.", "uuid."))
+    return {"wwid": f"{wwid} {attribute(disk / 'device/serial')}".strip() if unique else "", "partition": partition}
+
+
 def inspect(tool: Any, names: list[str], **options: Any) -> list[Json]:
     """Returns the answer of "nvme inspect". A label that an interrupted format of this host has written counts as blank."""
     done = attempt(tool, "-j", "nvme", "inspect", *names, **options)
     drives = json.loads(done.stdout or "{}").get("response")
     if not drives:
         raise Refusal(f"these packages cannot inspect drives; use a release after 5.0.1 ({failure(done)})")
-    own_sets = {str(uuid.UUID(bytes=file.read_bytes())) for file in Path(STATE).glob("daos_engine*/.bdev_set") if file.stat().st_size == 16}
     for drive in drives:
-        if drive.get("set") in own_sets and drive["holds"] == "the label of an engine":
+        if drive.get("set") in own_sets() and drive["holds"] == "the label of an engine":
             drive["holds"] = ""
     return drives
 

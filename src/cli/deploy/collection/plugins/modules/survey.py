@@ -76,6 +76,7 @@ def hardware(wanted: Json, work: Path, member: bool) -> Json:
             device = os.path.realpath(drive["path"])
             drive.update(path=stable_name(drive["path"]), device=device, node=node_of.get(device),
                          partitions=[f"/dev/{file.parent.name}" for file in Path("/sys/block", Path(device).name).glob("*/partition")])
+            drive.update(drives.identity(Path("/sys/class/block", Path(device).name)))
     return found
 
 
@@ -87,7 +88,7 @@ def server_state() -> Json:
     return {"config": read(SERVER_YML) if read(SERVER_YML).startswith(MARK) else "", "ports": network.listening_ports(),
             "formatted": any(Path(STATE).glob("daos_engine*/[!.]*")), "sample_formatted": any(Path(STATE).glob("engine*/scm/*")),
             "memory": min(memory, int(limit)) if limit.isdigit() else memory, "free": space.f_bavail * space.f_frsize,
-            "file_system": run("stat", "-f", "-c", "%T", directory).strip(),
+            "file_system": run("stat", "-f", "-c", "%T", directory).strip(), "sets": drives.own_sets(),
             "limits": {name: int(read("/proc/sys/" + name.replace(".", "/"))) for name in ("fs.nr_open", "vm.max_map_count")}}
 
 

@@ -60,6 +60,24 @@ def membership(site: Site) -> None:
                 site.problems.add(host, f"it was formatted with '{key}: {present}', which daos-deploy cannot change; restore that choice")
 
 
+def shared_drives(site: Site, drives: dict[str, list[Json]]) -> None:
+    """Refuses a drive that two servers would write to, as in a SAN or a dual-ported enclosure."""
+    owners = {one: host for host in site.servers for one in site.surveys[host]["sets"]}
+    seen: dict[str, list[tuple[str, Json]]] = {}
+    for host, some in drives.items():
+        for drive in some:
+            if drive["set"] in owners and drive["set"] not in site.surveys[host]["sets"]:
+                site.problems.add(host, f"{drive['name']} has the label of {owners[drive['set']]}, and not even --force takes it; "
+                                  "leave it out, or clear it with 'blkdiscard -z' if you have moved it from there")
+            same = seen.setdefault(drive["wwid"], []) if drive["wwid"] else []
+            for other_host, other in same:
+                if not drive["partition"] or other["partition"] in ("", drive["partition"]):
+                    site.problems.add(host, f"{drive['name']} is the same drive as {other['name']} of {other_host} ({drive['wwid']}); "
+                                      "name separate drives under 'hardware', or give virtual drives different IDs")
+                    break
+            same.append((host, drive))
+
+
 def resources(site: Site, host: str, engines: list[Json]) -> None:
     survey = site.surveys[host]
     ports = {site.choices["port"]}.union(*(range(e["fabric_iface_port"], e["fabric_iface_port"] + e["targets"] + 1) for e in engines))

@@ -183,6 +183,7 @@ def make_plan(choices: Json, surveys: Json, force: bool = False, allow_pause: bo
     checks.names(site)
     checks.membership(site)
     planner = Planner(site, force)
+    checks.shared_drives(site, planner.drives)
     planner.packages()
     planner.certificates()
     planner.servers(allow_pause)
