@@ -4,7 +4,7 @@
 
 default_tests bench_of_container
 full_tests bench_of_container_refused bench_of_container_ended bench_of_local_system bench_killed bench_of_roles bench_names_slow_parts
-long_tests bench_of_even_system
+long_tests bench_of_container_frozen bench_of_even_system
 
 setup() { qs --ranks 2 --size 1GiB --no-copy; }
 
@@ -37,6 +37,9 @@ bench_of_container_refused() {
 	fails_with "name a directory of yours" as_user daos container bench tank home
 	install -d -o "$user1" "$mnt/my files"
 	says "1 MiB write" as_user daos container bench tank home --dfs-path="/my files" -t 0.05 -n 2
+	ln -s "/../my files" "$mnt/my files/link"
+	daos container bench tank home --dfs-path="/../my files/./link/../my files/link/" -t 0.01 -n 1
+	rm "$mnt/my files/link"
 	rmdir "$mnt/my files"
 
 	TMPDIR=/absent not daos -j container bench --path="$mnt" -t 0.05 -n 1 >report.json
@@ -60,6 +63,20 @@ bench_of_container_ended() {
 	done
 	has_bench_files home
 	daos container bench tank home -t 0.01 -n 1
+	not has_bench_files home
+}
+
+bench_of_container_frozen() { # without a timeout of the library, only the command's own limit ends it
+	local status=0
+	TMPDIR=$work DAOS_OP_TIMEOUT=0 timeout -s KILL 200 daos -j container bench tank home -t 0.3 -n 1 >report.json &
+	until has_bench_mount; do kill -0 $!; sleep 0.01; done
+	signal_engines STOP
+	wait $! || status=$?
+	signal_engines CONT
+	[ $status = 1 ]
+	report_has '.results | .libdfs.stats_per_second > 0 and any(.error // "" | contains("time limit"))'
+	not has_bench_mount
+	eventually daos container bench tank home -t 0.01 -n 1
 	not has_bench_files home
 }
 

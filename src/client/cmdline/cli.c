@@ -16,6 +16,7 @@
 #include <strings.h>
 
 #include "base/err.h"
+#include "client/cmdline/exit.h"
 #include "base/release.h"
 #include "client/cmdline/cli.h"
 
@@ -560,6 +561,12 @@ report(struct cli *cli)
 		fprintf(stderr, "ERROR: %s: %s\n", cli->tool->name,
 			cli->error == NULL ? "out of memory" : cli->error);
 	return cli->failed ? 1 : 0;
+}
+
+void
+cli_exit(struct cli *cli)
+{
+	_Exit(report(cli));
 }
 
 int

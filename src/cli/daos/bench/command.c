@@ -12,6 +12,8 @@
 #include "cli/daos/bench/processes.h"
 #include "cli/daos/bench/report.h"
 #include "cli/daos/bench/scratch.h"
+#include "cli/daos/bench/watchdog.h"
+#include "client/cmdline/exit.h"
 #include "client/cmdline/json_fields.h"
 #include "client/dfs/mount/space.h"
 #include "client/hardware/node.h"
@@ -23,6 +25,7 @@ enum {
 	/* The time limit is the larger one of these: */
 	TOTAL_S = 105,
 	TOTAL_PER_PHASE = 50,
+	CLEANUP_S = 10, /* after that limit */
 	/* A phase takes this part of the free space. That leaves room for replicas, and for what
 	 * the earlier phases have deleted but the servers have not yet freed. */
 	SPACE_DIVISOR = 32,
@@ -71,6 +74,7 @@ struct run {
 	uint64_t done[PHASE_NR][BENCH_PROCESS_MAX];
 	struct progress progress;
 	json_t *report;
+	bool is_reported;
 };
 
 /* --- before the measurements --- */
@@ -229,19 +233,21 @@ ways_measure(struct run *r)
 	int rc = 0;
 
 	r->progress = progress_begin(r->cli, "measuring", "rates");
-	r->job.deadline_ns =
-	    clock_now_ns() + (uint64_t)(MAX(TOTAL_S, TOTAL_PER_PHASE * r->seconds) * 1e9);
 	for (enum bench_way way = 0; rc == 0 && way < BENCH_WAY_NR && !end_is_deferred(); way++) {
 		json_t *result = json_object();
 		int removal_rc;
 
 		json_object_set_new(json_object_get(r->report, "results"), ways[way].key, result);
 		r->job.way = way;
+		watchdog_arm();
 		rc = scratch_create(&r->scratch, r->job.process_nr);
+		watchdog_disarm();
 		for (enum phase_idx p = 0; rc == 0 && p < PHASE_NR && phase_measure(r, p, result);
 		     p++)
 			;
+		watchdog_arm();
 		removal_rc = scratch_remove(&r->scratch);
+		watchdog_disarm();
 		rc = rc != 0 ? rc : removal_rc;
 	}
 	progress_clear(&r->progress);
@@ -264,13 +270,40 @@ report_give(struct run *r)
 	return 0;
 }
 
+/* Ends the command with the rates that it has, while the main thread waits for the servers. */
+static void
+run_abandon(void *arg)
+{
+	struct run *r = arg;
+
+	progress_clear(&r->progress);
+	end_if_deferred();
+	if (!r->is_reported) {
+		fprintf(stderr, "%s may be left; your next run on this node removes it.\n",
+			r->job.dir);
+		if (report_give(r) == 0)
+			cli_fail(r->cli, -DER_TIMEDOUT, BENCH_LATE_TEXT);
+	}
+	cli_exit(r->cli);
+}
+
+static int
+time_limit_start(struct run *r)
+{
+	const uint32_t seconds = (uint32_t)MAX(TOTAL_S, TOTAL_PER_PHASE * r->seconds);
+	int rc = watchdog_start(seconds + CLEANUP_S, run_abandon, r);
+
+	r->job.deadline_ns = clock_now_ns() + (uint64_t)(seconds * 1e9);
+	return rc != 0 ? cli_fail_errno(r->cli, rc, "cannot start a thread") : 0;
+}
+
 static int
 measure(struct run *r)
 {
 	CLEANUP(freep)
 	char *program = realpath("/proc/self/exe", NULL);
 	CLEANUP(freep)
-	char *dir = mem_printf("%s/%s", r->f.path[1] != '\0' ? r->f.path : "", r->scratch.name);
+	char *dir = mem_printf("%s/%s", r->scratch.parent_path, r->scratch.name);
 	int rc;
 
 	if (program == NULL || dir == NULL)
@@ -280,7 +313,9 @@ measure(struct run *r)
 	r->job.pool = r->f.t.pool;
 	r->job.cont = r->f.t.cont;
 	r->job.dir = dir;
-	rc = room_plan(r);
+	rc = time_limit_start(r);
+	if (rc == 0)
+		rc = room_plan(r);
 	if (rc != 0)
 		return rc;
 	setting_describe(r);
@@ -303,7 +338,10 @@ run_cont_bench(struct cli *cli)
 		rc = rc != 0 ? scratch_fail(&r, rc) : measure(&r);
 		scratch_close(&r.scratch);
 	}
+	r.is_reported = true;
+	watchdog_arm();
 	fs_target_close(&r.f);
+	watchdog_disarm();
 	end_if_deferred();
 	return rc;
 }

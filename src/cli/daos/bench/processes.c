@@ -2,6 +2,7 @@
 #include "cli/daos/bench/processes.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
 #include <string.h>
@@ -9,6 +10,7 @@
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -17,7 +19,7 @@
 #include "cli/daos/daos_cmd.h"
 #include "client/cmdline/json_fields.h"
 
-enum { POLL_MS = 10, END_MS = 5000, NUMBER_LEN = 32 };
+enum { POLL_MS = 10, AWAIT_MS = 500, END_MS = 5000, NUMBER_LEN = 32 };
 
 struct child {
 	pid_t pid; /* 0: it was not started */
@@ -42,8 +44,7 @@ job_goes_on(struct bench_job *job)
 {
 	if (end_is_deferred())
 		return job_fail(job, "interrupted");
-	return clock_now_ns() < job->deadline_ns ||
-	       job_fail(job, "the time limit has passed; 'daos health check' may say why");
+	return clock_now_ns() < job->deadline_ns || job_fail(job, BENCH_LATE_TEXT);
 }
 
 /* --- one process --- */
@@ -99,7 +100,7 @@ child_await(struct bench_job *job, const struct child *c, const char *wanted,
 
 	snprintf(line, BENCH_ERROR_LEN, "a process has ended early");
 	while (job_goes_on(job)) {
-		if (poll(&(struct pollfd){.fd = c->fd, .events = POLLIN}, 1, END_MS) <= 0)
+		if (poll(&(struct pollfd){.fd = c->fd, .events = POLLIN}, 1, AWAIT_MS) <= 0)
 			continue;
 		if (read(c->fd, &byte, 1) != 1)
 			return job_fail(job, "%s", line);
@@ -208,7 +209,8 @@ mount_start(struct bench_job *job, const char *dir, struct child *ret)
 	const char *argv[] = {program,   "--foreground", "--mountpoint", dir, "--pool",
 			      job->pool, "--container",  job->cont,      NULL};
 	char line[BENCH_ERROR_LEN];
-	struct stat before, now;
+	struct stat before;
+	struct statx now;
 
 	if (program == NULL || stat(dir, &before) != 0)
 		return job_fail(job, "%s: %s", dir, strerror(errno));
@@ -217,7 +219,9 @@ mount_start(struct bench_job *job, const char *dir, struct child *ret)
 	while (job_goes_on(job)) {
 		if (poll(&(struct pollfd){.fd = ret->fd, .events = POLLRDHUP}, 1, POLL_MS) > 0)
 			return child_await(job, ret, "\n", line); /* no line matches */
-		if (stat(dir, &now) == 0 && now.st_dev != before.st_dev)
+		/* stat() would wait for the servers. */
+		if (statx(AT_FDCWD, dir, AT_STATX_DONT_SYNC, 0, &now) == 0 &&
+		    makedev(now.stx_dev_major, now.stx_dev_minor) != before.st_dev)
 			return true;
 	}
 	return false;

@@ -5,6 +5,8 @@
 #include "cli/daos/bench/scratch.h"
 
 #include <errno.h>
+#include <string.h>
+#include <sys/param.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -29,6 +31,55 @@ lock_take(const struct fs_target *f, struct scratch *s)
 		   : 0;
 }
 
+/* Reads the target of a symbolic link. Anything else gives "". */
+static int
+link_read(dfs_t *dfs, const char *path, char target[PATH_MAX])
+{
+	daos_size_t size = PATH_MAX;
+	dfs_obj_t *obj;
+	mode_t mode;
+	int rc = dfs_lookup(dfs, path, O_PATH | O_NOFOLLOW, &obj, &mode, NULL);
+
+	target[0] = '\0';
+	if (rc != 0)
+		return rc;
+	if (S_ISLNK(mode))
+		rc = dfs_get_symlink_value(obj, target, &size);
+	dfs_release(obj);
+	return rc;
+}
+
+/* Moves `real` along the path as libdfs does. In a mount, "/.." and an absolute symbolic link
+ * would lead out of the container. */
+static int
+path_resolve(dfs_t *dfs, const char *path, uint32_t depth, char real[PATH_MAX])
+{
+	char target[PATH_MAX];
+	int rc = depth > MAXSYMLINKS ? ELOOP : 0;
+
+	if (path[0] == '/')
+		real[0] = '\0';
+	for (size_t len = 0; rc == 0 && *(path += strspn(path, "/")) != '\0'; path += len) {
+		const size_t end = strlen(real);
+
+		len = strcspn(path, "/");
+		if (strncmp(path, "..", len) == 0) {
+			if (len == 2)
+				*(strrchr(real, '/') ?: real) = '\0';
+			continue;
+		}
+		if (end + 1 + len >= PATH_MAX)
+			return ENAMETOOLONG;
+		snprintf(real + end, PATH_MAX - end, "/%.*s", (int)len, path);
+		rc = link_read(dfs, real, target);
+		if (rc == 0 && target[0] != '\0') {
+			real[end] = '\0';
+			rc = path_resolve(dfs, target, depth + 1, real);
+		}
+	}
+	return rc;
+}
+
 int
 scratch_open(const struct fs_target *f, struct scratch *s)
 {
@@ -44,6 +95,8 @@ scratch_open(const struct fs_target *f, struct scratch *s)
 		rc = dfs_lookup(f->dfs, f->path, O_RDWR | O_PATH, &s->parent, &mode, NULL);
 	if (rc == 0 && !S_ISDIR(mode))
 		rc = ENOTDIR;
+	if (rc == 0)
+		rc = path_resolve(f->dfs, f->path, 0, s->parent_path);
 	return rc != 0 ? rc : scratch_remove(s);
 }
 

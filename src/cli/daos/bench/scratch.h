@@ -7,6 +7,7 @@
 struct scratch {
 	dfs_t *dfs;
 	dfs_obj_t *parent;
+	char parent_path[PATH_MAX]; /* without ".." and symbolic links; "" for the root */
 	char name[DFS_MAX_NAME];
 	int lock_fd;
 };
