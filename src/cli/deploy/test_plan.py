@@ -4,9 +4,10 @@ import tempfile
 import unittest
 from pathlib import Path
 from types import SimpleNamespace
+from unittest import mock
 
 from collection.plugins.module_utils import drives, packaging
-from collection.plugins.module_utils.common import SERVER_YML, Refusal
+from collection.plugins.module_utils.common import MARK, SERVER_YML, Refusal, confirm_file
 from collection.plugins.plugin_utils import choices, files
 from collection.plugins.plugin_utils.plan import make_plan
 
@@ -25,11 +26,11 @@ def bare(host):
             "sees": {name: {"address": address, "error": ""} for name, address in ADDRESSES.items()},
             "units": {unit: dict.fromkeys(("active", "enabled", "restart", "reload"), False)
                       for unit in ("daos_server", "daos_agent", "scratch.mount")},
-            "config": "", "sets": [], "ports": [22], "formatted": False, "sample_formatted": False, "memory": 64 << 30, "free": 9 << 30,
+            "config": "", "ports": [22], "formatted": False, "sample_formatted": False, "memory": 64 << 30, "free": 9 << 30,
             "file_system": "xfs", "limits": {"fs.nr_open": 1 << 20, "vm.max_map_count": 65530}, "drives": [drive(1), drive(2)],
             "fabric": {"Interfaces": [{"Provider": "ofi+tcp", "Device": f"eth{i}", "NumaNode": i} for i in (0, 1)],
                        "Providers": ["ofi+tcp"], "NumaCount": 2, "CoresPerNuma": 8},
-            "generated": "provider: ofi+tcp\nengines: [{fabric_iface: eth0}]",
+            "sets": [], "wwids": [], "generated": "provider: ofi+tcp\nengines: [{fabric_iface: eth0}]",
             "mount": {"type": "", "unfit": False, "fuse": True, "in_fstab": False}}
 
 
@@ -125,8 +126,26 @@ class Plans(unittest.TestCase):
         two["partition"] = "2"
         self.deploy()
         self.hosts["s2"]["sets"] = ["u"]
-        self.hosts["s4"]["drives"][0].update(holds="data of pools", set="u")
-        self.refused("^s4: .*has the label of s2", servers="s[1-4]", drives="0000:0[1-2]:00.0", force=True)
+        self.hosts["s4"]["drives"][0].update(holds="data of pools", set="u", wwid="naa.6")
+        more = {"servers": "s[1-4]", "drives": "0000:0[1-2]:00.0", "force": True}
+        self.assertIn("has the label of s2", str(self.plan(**more)["notes"]))
+        self.hosts["s2"]["wwids"] = ["naa.6"]
+        self.refused("^s4: .*is a drive of s2", **more)
+
+    def test_a_file_that_another_run_has_written(self):
+        for name, present in (("server.key", "theirs"), ("daos_server.yml", MARK + "theirs")):
+            (self.base / name).write_text(present)
+            self.assertRaisesRegex(Refusal, "has changed", confirm_file, self.base / name, "ours", "")
+            confirm_file(self.base / name, present, "")
+            confirm_file(self.base / name, "ours", files.digest({"content": present}))
+
+    def test_drives_that_another_run_has_formatted(self):
+        now = [drive(1, holds="data of pools", set="new")]
+        with mock.patch.multiple(drives, STATE=self.base, inspect=lambda *_: now):
+            drives.confirm(now)
+            self.assertRaisesRegex(Refusal, "has changed", drives.confirm, [{**now[0], "set": "old"}])
+            (self.base / "daos_engine0/superblock").mkdir(parents=True)
+            self.assertRaisesRegex(Refusal, "has been formatted", drives.confirm, now)
 
     def test_worldwide_names(self):
         for name, text in {"sda/device/wwid": "naa.5", "sda/sda2/partition": "2", "n1/wwid": "eui.7", "n1/device/serial": "S1 ",

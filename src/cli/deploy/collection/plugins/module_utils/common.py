@@ -1,4 +1,5 @@
 """What the administrator's machine and the hosts share. It needs only Python's standard library."""
+import hashlib
 import os
 import shutil
 from pathlib import Path
@@ -28,6 +29,16 @@ def replace_file(path: Path, content: str, mode: int, owner: str = "") -> None:
         os.fchmod(file.fileno(), mode)
         os.fsync(file.fileno())
     new.replace(path)
+
+
+def confirm_file(path: Path, content: str, replaces: str) -> None:
+    """Refuses a file that another run has written since the survey, which saw the digest "replaces". A package may have added a sample."""
+    if not path.is_file():
+        return
+    present = path.read_bytes()
+    deployed = path.suffix in (".crt", ".key") or present.startswith(MARK.encode())
+    if deployed and present != content.encode() and hashlib.sha256(present).hexdigest() != replaces:
+        raise Refusal(f"{path} has changed since the plan was made; run daos-deploy again for a new plan")
 
 
 def mount_unit(directory: str) -> str:

@@ -9,6 +9,10 @@ from .common import STATE, Json, Refusal
 from .host import attempt, failure
 
 
+def is_formatted() -> bool:
+    return any(Path(STATE).glob("daos_engine*/[!.]*"))
+
+
 def own_sets() -> list[str]:
     """Returns the UUIDs with which this host's engines label their drives."""
     return [str(uuid.UUID(bytes=file.read_bytes())) for file in Path(STATE).glob("daos_engine*/.bdev_set") if file.stat().st_size == 16]
@@ -45,10 +49,12 @@ def inspect(tool: Any, names: list[str], **options: Any) -> list[Json]:
 
 def confirm(planned: list[Json]) -> Json:
     """Refuses a drive that differs from the plan, because "storage format --force" applies to all drives of a server."""
+    if is_formatted():
+        raise Refusal("it has been formatted since the plan was made; run daos-deploy again for a new plan")
     for old, new in zip(planned, inspect("daos_server", [drive["name"] for drive in planned])):
         if "error" in new:
             raise Refusal(new["error"])
-        if new["holds"] not in ("", old["holds"]) or new["size"] != old["size"]:
+        if new["holds"] and (new["holds"], new["set"]) != (old["holds"], old["set"]) or new["size"] != old["size"]:
             raise Refusal(f"{old['name']} has changed since the plan was made, and holds {new['holds'] or 'nothing'}; "
                           "no drive was formatted, so run daos-deploy again for a new plan")
     return {}

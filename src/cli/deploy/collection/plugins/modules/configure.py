@@ -3,7 +3,7 @@ import subprocess
 from pathlib import Path
 from typing import Optional
 
-from ansible_collections.daos.deploy.plugins.module_utils.common import Json, Refusal, replace_file
+from ansible_collections.daos.deploy.plugins.module_utils.common import Json, Refusal, confirm_file, replace_file
 from ansible_collections.daos.deploy.plugins.module_utils.host import RUN, attempt, run, serve, unit_state
 from ansible_collections.daos.deploy.plugins.module_utils.module import UnloggedModule
 
@@ -21,6 +21,8 @@ def start(unit: str) -> None:
 
 
 def configure(unit: Optional[str], files: list[Json], rolling: bool, mount: Optional[str]) -> Json:
+    for file in files:
+        confirm_file(Path(file["path"]), file["content"], file["replaces"])
     for file in files:
         if unit and file["needs"]:
             (RUN / f"{unit}.{file['needs']}").touch()
@@ -41,6 +43,6 @@ def configure(unit: Optional[str], files: list[Json], rolling: bool, mount: Opti
 
 
 if __name__ == "__main__":
-    FILE = {"path": {}, "content": {"no_log": True}, "mode": {"type": "int"}, "owner": {}, "needs": {}}
+    FILE = {"path": {}, "content": {"no_log": True}, "mode": {"type": "int"}, "owner": {}, "needs": {}, "replaces": {}}
     serve(UnloggedModule({"unit": {}, "files": {"type": "list", "elements": "dict", "options": FILE}, "mount": {},
                           "rolling": {"type": "bool", "default": False}}), configure)

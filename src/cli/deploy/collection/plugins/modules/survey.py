@@ -86,9 +86,10 @@ def server_state() -> Json:
     memory = int(read("/proc/meminfo").split()[1]) << 10
     limit = read("/sys/fs/cgroup/memory.max").strip()
     return {"config": read(SERVER_YML) if read(SERVER_YML).startswith(MARK) else "", "ports": network.listening_ports(),
-            "formatted": any(Path(STATE).glob("daos_engine*/[!.]*")), "sample_formatted": any(Path(STATE).glob("engine*/scm/*")),
+            "formatted": drives.is_formatted(), "sample_formatted": any(Path(STATE).glob("engine*/scm/*")),
             "memory": min(memory, int(limit)) if limit.isdigit() else memory, "free": space.f_bavail * space.f_frsize,
             "file_system": run("stat", "-f", "-c", "%T", directory).strip(), "sets": drives.own_sets(),
+            "wwids": sorted({drives.identity(entry)["wwid"] for entry in Path("/sys/class/block").glob("*")} - {""}),
             "limits": {name: int(read("/proc/sys/" + name.replace(".", "/"))) for name in ("fs.nr_open", "vm.max_map_count")}}
 
 

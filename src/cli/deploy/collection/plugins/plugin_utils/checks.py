@@ -66,9 +66,11 @@ def shared_drives(site: Site, drives: dict[str, list[Json]]) -> None:
     seen: dict[str, list[tuple[str, Json]]] = {}
     for host, some in drives.items():
         for drive in some:
-            if drive["set"] in owners and drive["set"] not in site.surveys[host]["sets"]:
-                site.problems.add(host, f"{drive['name']} has the label of {owners[drive['set']]}, and not even --force takes it; "
-                                  "leave it out, or clear it with 'blkdiscard -z' if you have moved it from there")
+            owner = owners.get(drive["set"], host)
+            if owner != host and drive["wwid"] in site.surveys[owner]["wwids"]:
+                site.problems.add(host, f"{drive['name']} is a drive of {owner}; leave it out, because not even --force takes it")
+            elif owner != host:
+                site.notes.add(host, f"{drive['name']} has the label of {owner}; make sure that {owner} no longer uses it")
             same = seen.setdefault(drive["wwid"], []) if drive["wwid"] else []
             for other_host, other in same:
                 if not drive["partition"] or other["partition"] in ("", drive["partition"]):

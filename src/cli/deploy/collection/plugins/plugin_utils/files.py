@@ -50,7 +50,8 @@ def outdated(site: Site, host: str, files: list[Json]) -> list[Json]:
         elif present and file["path"].endswith(("daosCA.crt", "server.key")) and present[0] != digest(file):
             site.problems.add(host, f"its {CERTS} is not from {site.choices['certificates']}; name the directory of its system with "
                               "--certificates, or move it away if no system needs it")
-    return [file for file in files if survey["files"].get(file["path"]) != [digest(file), file["mode"], file["owner"]]]
+    return [{**file, "replaces": survey["files"].get(file["path"], [""])[0]}
+            for file in files if survey["files"].get(file["path"]) != [digest(file), file["mode"], file["owner"]]]
 
 
 def needs_certificates(site: Site) -> bool:

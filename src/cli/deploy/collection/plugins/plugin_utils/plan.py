@@ -103,7 +103,7 @@ class Planner:
                                   "or add a member to 'formatted'")
             listed = engines.drives_of(self.engines[host])
             self.hosts[host]["drives"] = {"planned": [{"name": drive["name" if drive["name"] in listed else "path"], "size": drive["size"],
-                                                       "holds": drive["holds"]} for drive in self.drives[host]]}
+                                                       "holds": drive["holds"], "set": drive["set"]} for drive in self.drives[host]]}
             servers.append({"host": site.endpoint(host), "addresses": [host, *site.addresses(host)], "force": bool(erased)})
         for host in site.new:
             parts = [f"{', '.join(engines.drives_of([one]))} for {one['targets']} target{'s' * (one['targets'] > 1)} "
