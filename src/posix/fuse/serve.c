@@ -63,8 +63,6 @@ struct job {
 	struct list link; /* of its worker's jobs */
 	struct worker *worker;
 	struct dc_job *dc;
-	const void *key;       /* what it waits for */
-	struct list wait_link; /* of its worker's waiting jobs */
 	void (*fn)(void *arg); /* NULL: it serves a request */
 	void *arg;
 	struct fuse_in_header *in;
@@ -293,16 +291,22 @@ request_insist(void)
 	job_insist(job_self());
 }
 
+/* Several coroutines of one job may wait at the same time. */
+struct waiter {
+	struct list link; /* in its worker's list */
+	struct job *job;
+	const void *key;
+};
+
 int
 job_wait(const void *key, uint64_t ns)
 {
-	struct job *job = job_self();
+	struct waiter waiter = {.job = job_self(), .key = key};
 	int rc;
 
-	job->key = key;
-	list_push_back(&job->worker->waiting, &job->wait_link);
+	list_push_back(&waiter.job->worker->waiting, &waiter.link);
 	rc = dc_sleep(ns);
-	list_del(&job->wait_link);
+	list_del(&waiter.link);
 	return rc != 0 ? ECANCELED : 0;
 }
 
@@ -320,10 +324,10 @@ worker_wake(struct worker *w, const void *key)
 	struct list *pos;
 
 	list_for_each (pos, &w->waiting) {
-		struct job *job = list_entry(pos, struct job, wait_link);
+		const struct waiter *waiter = list_entry(pos, struct waiter, link);
 
-		if (key == NULL || job->key == key)
-			dc_job_wake(job->dc);
+		if (key == NULL || waiter->key == key)
+			dc_job_wake(waiter->job->dc);
 	}
 }
 
