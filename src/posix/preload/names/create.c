@@ -11,6 +11,8 @@
 
 struct creation {
 	struct name name;
+	struct mount *mount; /* these two are only a guess, unless may_look_up is set */
+	uint64_t dir_ino;
 	int dir_fd, flags; /* the call's */
 	const char *path;
 	mode_t mode;
@@ -26,12 +28,12 @@ struct creation {
 static bool
 creator_enter(struct creation *c)
 {
-	struct il_names *names = c->name.mount->names;
+	struct il_names *names = c->mount->names;
 	uint64_t old, base;
 
 	if (names == NULL)
 		return false;
-	c->creators = &names->creators[il_busy_idx(c->name.stx.stx_ino) % IL_CREATOR_NR];
+	c->creators = &names->creators[il_busy_idx(c->dir_ino) % IL_CREATOR_NR];
 	old = *c->creators;
 	do
 		base = il_before(old >> 32, IL_CLAIM_S * 1000)
@@ -59,6 +61,8 @@ directory_check(struct name *n, void *arg)
 	const mode_t needed = S_IRUSR | S_IWUSR;
 	struct creation *c = arg;
 
+	c->mount = n->mount;
+	c->dir_ino = n->stx.stx_ino;
 	c->may_look_up = (c->mode & ~process_umask & needed) == needed && (c->mode & 07000) == 0 &&
 			 !umasks_differ && !n->mount->info.gathers &&
 			 !n->mount->state->holds_locks && !il_kernel_keeps(n->dir->names, n->key);
@@ -70,15 +74,15 @@ static int
 open_told(const struct creation *c, enum il_purpose purpose, int flags, uint64_t *ret_ino)
 {
 	struct opening o = {.tid = (uint32_t)gettid(), .wanted = true, .nr = 1};
-	struct il_mailbox *mailbox = o.mailboxes[0] = mailbox_claim(c->name.mount, o.tid, IL_IDLE);
+	struct il_mailbox *mailbox = o.mailboxes[0] = mailbox_claim(c->mount, o.tid, IL_IDLE);
 	struct il_creation *told;
 	int fd;
 
 	if (mailbox == NULL)
 		return result_of(EBUSY);
 	told = &mailbox->creation;
-	*told = (struct il_creation){
-	    .dir_ino = c->name.stx.stx_ino, .mode = c->mode, .umask = process_umask};
+	*told =
+	    (struct il_creation){.dir_ino = c->dir_ino, .mode = c->mode, .umask = process_umask};
 	snprintf(told->name, sizeof(told->name), "%s", c->name.last);
 	atomic_store(&mailbox->purpose, purpose);
 	fd = REAL(openat)(c->dir_fd, c->path, flags, c->mode);
@@ -118,8 +122,16 @@ names_create(int dir_fd, const char *path, int flags, mode_t mode, int *ret)
 
 	if ((flags & (O_CREAT | O_DIRECTORY | O_PATH)) != O_CREAT || !name_locate(dir_fd, path, n))
 		return false;
-	checked = n->frequent || (n->mount->names == NULL && n->mount->info.attr_ms == 0);
-	if (checked && !name_run(n, W_OK | X_OK, directory_check, &c, 0, ret) && n->mount == NULL)
+	c.mount = n->frequent ? name_guess_cached(n, &c.dir_ino) : NULL;
+	checked =
+	    n->frequent ? c.mount == NULL : n->mount->names == NULL && n->mount->info.attr_ms == 0;
+	if (checked)
+		name_run(n, W_OK | X_OK, directory_check, &c, 0, ret);
+	if (n->mount != NULL) {
+		c.mount = n->mount;
+		c.dir_ino = n->stx.stx_ino;
+	}
+	if (c.mount == NULL)
 		return false;
 	crowded = creator_enter(&c);
 	if (crowded && !checked)

@@ -21,8 +21,9 @@ static struct place {
 	_Atomic uint64_t key;
 	_Atomic int32_t left_nr; /* calls until it counts as frequent */
 	struct dir *dir;         /* under the lock; may be NULL, or that of another key */
-	/* Copies for name_is_unpublished(). The first is NULL unless the mount caches it. */
+	/* Copies for guesses. The first is NULL unless the mount caches it. */
 	const struct dfs_shared *_Atomic cache;
+	struct mount *_Atomic mount;
 	_Atomic uint64_t oid_lo, oid_hi;
 	_Atomic uint32_t valid_ms;
 } places[PLACE_NR];
@@ -121,6 +122,15 @@ name_locate(int dir_fd, const char *path, struct name *n)
 		n->frequent = library_is_eager();
 	}
 	return true;
+}
+
+struct mount *
+name_guess_cached(const struct name *n, uint64_t *ret_ino)
+{
+	const struct place *p = place_of(n);
+
+	*ret_ino = il_ino((daos_obj_id_t){.lo = p->oid_lo, .hi = p->oid_hi});
+	return p->cache != NULL && il_before(p->valid_ms, IL_DIRECTORY_MS) ? p->mount : NULL;
 }
 
 bool
@@ -289,6 +299,7 @@ dir_get(struct name *n)
 	pthread_mutex_lock(&dirs_lock);
 	old = p->dir;
 	p->dir = d;
+	p->mount = d->mount;
 	p->cache = !d->info.shared && mount_caches(d->mount) ? &d->names->dfs : NULL;
 	p->oid_lo = d->info.oid.lo;
 	p->oid_hi = d->info.oid.hi;
