@@ -7,9 +7,11 @@ import os
 import re
 import tempfile
 import unittest
+import warnings
 from pathlib import Path
 from unittest import mock
 
+from collection.plugins.module_utils import host
 from collection.plugins.module_utils.common import Refusal
 from collection.plugins.plugin_utils import choices, command, hostlist
 
@@ -130,6 +132,24 @@ class Command(InDirectory):
     def test_the_man_page_has_every_option(self):
         options = set(re.findall("--[a-z-]+", command.make_parser().format_help())) - {"--help"}
         self.assertEqual(options, set(re.findall("--[a-z-]+", MAN_PAGE.read_text().replace("\\-", "-"))))
+
+
+class Limits(unittest.TestCase):
+    def test_a_command_that_hangs(self):
+        self.assertTrue(host.ends_within(3600, "true"))
+        self.assertRaisesRegex(Refusal, "sh failed: why", host.ends_within, 3600, "sh", "-c", "echo why >&2; false")
+        with warnings.catch_warnings(action="ignore", category=ResourceWarning):
+            self.assertFalse(host.ends_within(0.01, "sleep", "3600"))
+
+    def test_a_step_that_keeps_the_lock(self):
+        with tempfile.TemporaryDirectory() as name:
+            host.lock(Path(name), 0)
+            self.assertRaisesRegex(Refusal, "another run", host.lock, Path(name), 0)
+
+    def test_only_the_owner_reads_new_choices(self):
+        with tempfile.TemporaryDirectory() as name:
+            choices.save(name / FILE, choices.complete({"servers": ["s1"]}, Path(name)))
+            self.assertEqual((name / FILE).stat().st_mode & 0o777, 0o600)
 
 
 if __name__ == "__main__":

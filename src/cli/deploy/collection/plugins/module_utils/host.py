@@ -4,6 +4,7 @@ import fcntl
 import json
 import os
 import subprocess
+import time
 from pathlib import Path
 from typing import Any, Callable
 
@@ -11,6 +12,18 @@ from .common import Json, Refusal
 
 # UNIT.restart and UNIT.reload here say that a file has changed under a running service. They outlive an interrupted run, unlike a handler.
 RUN = Path("/run/daos-deploy")
+LOCK_S = 600
+
+
+def lock(directory: Path, seconds: float) -> None:
+    """Locks the directory until this process ends."""
+    descriptor, deadline = os.open(directory, os.O_RDONLY), time.monotonic() + seconds
+    while True:
+        with contextlib.suppress(BlockingIOError):
+            return fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        if time.monotonic() >= deadline:
+            raise Refusal(f"a step of another run still runs there; try again later, or end the process that 'lslocks' shows for {RUN}")
+        time.sleep(0.5)
 
 
 def serve(module: Any, work: Callable[..., Json], changes: bool = True) -> None:
@@ -22,7 +35,7 @@ def serve(module: Any, work: Callable[..., Json], changes: bool = True) -> None:
         if changes:
             RUN.mkdir(0o700, exist_ok=True)
         if RUN.exists():
-            fcntl.flock(os.open(RUN, os.O_RDONLY), fcntl.LOCK_EX)
+            lock(RUN, LOCK_S)
         module.exit_json(**work(**module.params))
     except (Refusal, OSError, subprocess.TimeoutExpired) as error:
         module.fail_json(msg=str(error))
@@ -43,6 +56,20 @@ def run(*command: Any, **options: Any) -> str:
     if done.returncode != 0:
         raise failure(done)
     return done.stdout
+
+
+def ends_within(seconds: float, *command: str) -> bool:
+    """Runs a command like run(), but kills it after that time. It does not wait then, because a hung mount can delay even SIGKILL."""
+    process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, errors="replace",
+                               start_new_session=True)
+    try:
+        output = process.communicate(timeout=seconds)
+    except subprocess.TimeoutExpired:
+        process.kill()
+        return False
+    if process.returncode != 0:
+        raise failure(subprocess.CompletedProcess(command, process.returncode, *output))
+    return True
 
 
 def ask(tool: Any, *words: Any, **options: Any) -> Any:

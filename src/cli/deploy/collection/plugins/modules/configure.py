@@ -4,7 +4,7 @@ from pathlib import Path
 from typing import Optional
 
 from ansible_collections.daos.deploy.plugins.module_utils.common import Json, Refusal, confirm_file, replace_file
-from ansible_collections.daos.deploy.plugins.module_utils.host import RUN, attempt, run, serve, unit_state
+from ansible_collections.daos.deploy.plugins.module_utils.host import RUN, attempt, ends_within, run, serve, unit_state
 from ansible_collections.daos.deploy.plugins.module_utils.module import UnloggedModule
 
 START_S = 180
@@ -35,7 +35,8 @@ def configure(unit: Optional[str], files: list[Json], rolling: bool, mount: Opti
             start(unit)
             (RUN / f"{unit}.restart").unlink(missing_ok=True)
         elif state["restart"] and mount:
-            run("dfuse", "--replace", mount)
+            if not ends_within(START_S, "dfuse", "--replace", mount):
+                raise Refusal(f"{mount} does not answer, so its dfuse was not replaced; see: systemctl status '{unit}'")
         elif state["reload"]:
             run("systemctl", "reload", unit)
         (RUN / f"{unit}.reload").unlink(missing_ok=True)

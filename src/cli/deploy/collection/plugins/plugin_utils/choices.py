@@ -268,7 +268,7 @@ def save(file: Path, new: Json) -> None:
         faithful = False
     if not faithful:  # JSON and anchors cannot be edited key by key
         source = edited(HEADING, {}, new, base)
-    replace_file(file.resolve(), source, file.stat().st_mode & 0o777 if file.exists() else 0o644)
+    replace_file(file.resolve(), source, file.stat().st_mode & 0o777 if file.exists() else 0o600)  # options may be secret
 
 
 def package_files(choices: Json) -> list[str]:
