@@ -59,11 +59,11 @@ server_metrics() {
 }
 
 service_requests() { # intercepted processes ask an engine, which asks the service once for all
-	local i relayed asked make=(env LD_PRELOAD="$prefix/lib64/libpil4dfs.so" D_IL_NO_BYPASS=1 mkdir)
-	"${make[@]}" "$mnt/first"
+	local i relayed asked dir=$mnt/${1:-made} make=(env LD_PRELOAD="$prefix/lib64/libpil4dfs.so" D_IL_NO_BYPASS=1 mkdir)
+	"${make[@]}" "$dir"
 	relayed=$(sum daos_engine_requests_total kind=client op=eng_relay)
 	asked=$(sum daos_engine_requests_total kind=service op=ms_relayed)
-	for i in $(seq 12); do "${make[@]}" "$mnt/next$i"; done
+	for i in $(seq 12); do "${make[@]}" "$dir/$i"; done
 	between 12 $(($(sum daos_engine_requests_total kind=client op=eng_relay) - relayed)) 48
 	between 0 $(($(sum daos_engine_requests_total kind=service op=ms_relayed) - asked)) 4
 	between 1 "$(sum daos_engine_connections)" "$(sum daos_engine_connections_total)"
@@ -74,7 +74,7 @@ marked_handles() { # the agent marks a handle if its round falls between the hol
 	pid=$(pgrep -f -- "^([^ ]*/)?dfuse .*$mnt( |\$)")
 	holds=$(grep -o '/dev/shm/daos_agent\..*' "/proc/$pid/maps")
 	for hold in $holds; do printf '\1' 1<>"$hold"; done
-	service_requests
+	service_requests marked
 }
 
 idle_connections() { # many more than the port takes, of which some have sent half a request
