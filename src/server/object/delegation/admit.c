@@ -168,12 +168,25 @@ conflicts_recall(const struct access *a, struct record *r)
 }
 
 static bool
+part_conflicts(const struct access *a, struct record *part)
+{
+	const bool was_awaited = part->awaited;
+
+	if (!is_within(xs_now_ns(a->svc->xs), part->changes.ns, QUIET_MS))
+		part->recall_nr = 0;
+	part->awaited = conflicts_recall(a, part) != NULL;
+	if (part->awaited && !was_awaited && part->recall_nr < UINT8_MAX)
+		part->recall_nr++;
+	return part->awaited;
+}
+
+static bool
 part_recall(const struct access *a, const struct record *whole, const char *name, size_t len)
 {
 	struct record *part = record_find(&a->svc->delegs, whole->domain,
 					  deleg_part_id(whole->oid, name, len), false);
 
-	return part != NULL && conflicts_recall(a, part) != NULL;
+	return part != NULL && part_conflicts(a, part);
 }
 
 /* Returns whether the delegation of a part is in the way of the change. */
@@ -188,7 +201,7 @@ parts_recall(const struct access *a, struct record *whole)
 	if (a->dkey != NULL)
 		return part_recall(a, whole, a->dkey->iov_buf, a->dkey->iov_len) || found;
 	list_for_each_safe (pos, next, &whole->parts)
-		found |= conflicts_recall(a, list_entry(pos, struct record, parts)) != NULL;
+		found |= part_conflicts(a, list_entry(pos, struct record, parts));
 	return found;
 }
 

@@ -58,6 +58,17 @@ may_add(const struct call *c, const struct deleg *own)
 	       !move_is_near(c->cont->pool, xs_now_ns(c->svc->xs));
 }
 
+/* A directory's entry changes a few times while a job sets it up, and every path below needs it. */
+static bool
+is_calm_entry(const struct call *c, const struct record *r)
+{
+	enum { RECALL_MAX = 3 };
+
+	return deleg_is_part(r->oid) && !r->awaited && r->recall_nr <= RECALL_MAX &&
+	       r->oid.lo != deleg_part_id(c->m.head.oid, "", 0).lo &&
+	       r->oid.lo != deleg_part_id(c->m.head.oid, ".", 1).lo;
+}
+
 static bool
 may_grant(struct call *c, struct record *r, uint64_t unknown, uint64_t now_ns)
 {
@@ -74,7 +85,8 @@ may_grant(struct call *c, struct record *r, uint64_t unknown, uint64_t now_ns)
 	if (is_within(now_ns, r->widening_ns, QUIET_MS) && (c->m.flags & DELEG_ALL_GROUPS) == 0)
 		return false;
 	return may_add(c, own) && (unknown & (write ? SESSION_KINDS : SESSION_MAY_DELAY)) == 0 &&
-	       !(r->asked && others_lately(write ? &r->uses : &r->changes, c->session, now_ns));
+	       (!r->asked || !others_lately(write ? &r->uses : &r->changes, c->session, now_ns) ||
+		is_calm_entry(c, r));
 }
 
 /* The caller's copy has followed its own changes. */

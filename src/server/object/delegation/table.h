@@ -66,6 +66,9 @@ struct record {
 	};
 	bool asked;   /* a mount has wanted the directory, so a recall may have been needed */
 	bool divided; /* a mount has wanted a part */
+	/* Parts: a change waits for a recall; how many have had to since the last quiet time. */
+	bool awaited;
+	uint8_t recall_nr;
 };
 
 /* A session that has delegations here. */
