@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <pthread.h>
 #include <sched.h>
+#include <sys/auxv.h>
 
 #include "base/compat.h"
 #include "posix/intercept.h"
@@ -16,7 +17,7 @@ static _Atomic pid_t own_pid; /* 0 until the library is initialised */
 static _Atomic uint32_t inside_nr;
 static _Atomic bool shut;
 static sigset_t deferred;
-static uintptr_t page_bytes;
+static uintptr_t page_bytes, stack_top;
 static bool can_populate;
 static pthread_key_t end_key;
 static THREAD_LOCAL bool end_key_set;
@@ -54,6 +55,8 @@ guard_init(void)
 	for (size_t i = 0; i < sizeof(faults) / sizeof(faults[0]); i++)
 		sigdelset(&deferred, faults[i]);
 	page_bytes = (uintptr_t)getpagesize();
+	stack_top =
+	    getauxval(AT_RANDOM); /* the kernel puts those bytes above the arguments' pointers */
 	can_populate = madvise(NULL, 0, MADV_POPULATE_READ) == 0;
 	pthread_key_create(&end_key, thread_ends);
 	pthread_atfork(NULL, NULL, forked);
@@ -155,6 +158,18 @@ guard_give_up(void)
 	return false;
 }
 
+/* The main thread's stack is mapped between the running function and its top. The kernel maps
+ * nothing else that close to it. */
+static bool
+is_on_main_stack(const void *buf, size_t len)
+{
+	enum { NEAR_BYTES = 1 << 20 };
+	const uintptr_t frame = (uintptr_t)__builtin_frame_address(0), at = (uintptr_t)buf;
+
+	return stack_top - frame < NEAR_BYTES && at >= frame && at <= stack_top &&
+	       len <= stack_top - at;
+}
+
 /* advice 0: only look whether the range is mapped. */
 static bool
 probe(const void *buf, size_t len, int advice)
@@ -163,7 +178,7 @@ probe(const void *buf, size_t len, int advice)
 	char *start = (char *)buf - skew;
 	int saved_errno = errno, rc;
 
-	if (len == 0)
+	if (len == 0 || is_on_main_stack(buf, len))
 		return true;
 	if (buf == NULL || page_bytes == 0)
 		return false;

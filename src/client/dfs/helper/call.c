@@ -39,7 +39,8 @@ helper_yields(const dfs_t *dfs)
 	return c != NULL && !c->call->insists;
 }
 
-/* The targets do not know which files the mount has opened under a read delegation. */
+/* The targets do not know which files the mount has opened under a read delegation. The mount also
+ * recalls a file whose writes another node delays. */
 int
 helper_entry_check(const dfs_t *dfs, const struct dfs_entry *e)
 {
@@ -48,7 +49,7 @@ helper_entry_check(const dfs_t *dfs, const struct dfs_entry *e)
 	if (c == NULL)
 		return 0;
 	if (shared_is_open(c->call->shared, shared_key_of(e->oid, "")) ||
-	    (c->call->of_files && S_ISDIR(e->mode)))
+	    (e->flags & E_DELAYED) != 0 || (c->call->of_files && S_ISDIR(e->mode)))
 		return EBUSY;
 	return c->call->permits == NULL || c->call->permits(c->call->arg, e) ? 0 : EBUSY;
 }

@@ -7,8 +7,10 @@
  */
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/param.h>
 
+#include "base/compat.h"
 #include "client/dfs/helper/helper.h"
 #include "client/lib/directory.h"
 #include "posix/fuse/kernel_cache.h"
@@ -272,6 +274,26 @@ change_finish(struct volume *vol, const char *text)
 	}
 }
 
+static void
+populating_send(struct dfuse *d, struct notice *notice)
+{
+	(void)madvise(d->bypass.names, sizeof(*d->bypass.names), MADV_POPULATE_WRITE);
+}
+
+/* The tables are hashed, so each of the first calls would fault, in dfuse and in every library. One
+ * fault maps 16 pages that are present. */
+static void
+memory_populate(struct dfuse *d)
+{
+	static atomic_flag begun = ATOMIC_FLAG_INIT;
+	struct notice *notice = atomic_flag_test_and_set(&begun) ? NULL : malloc(sizeof(*notice));
+
+	if (notice == NULL)
+		return;
+	*notice = (struct notice){.send = populating_send};
+	notify(d, notice);
+}
+
 bool
 bypass_names_getxattr(fuse_req_t req, struct node *dir, const char *name, size_t size)
 {
@@ -282,6 +304,7 @@ bypass_names_getxattr(fuse_req_t req, struct node *dir, const char *name, size_t
 					     il_clock_ms()};
 
 		dfs_helpers_admit(d->home->dfs);
+		memory_populate(d);
 		bypass_reply(req, &info, sizeof(info), size);
 		return true;
 	}

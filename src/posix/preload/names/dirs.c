@@ -4,6 +4,7 @@
  */
 #include <linux/capability.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "posix/preload/names/names.h"
 
@@ -13,14 +14,15 @@ enum {
 	/* The mount serves as many calls as it could in the time that these steps take: */
 	DESCRIBE_CALL_NR = 3,
 	CONNECT_CALL_NR = 64,
-	REFUSED_CALL_NR = 32, /* before a directory without a proof is tried again */
+	REFUSED_CALL_NR = 32, /* at most, before a directory without a proof is tried again */
 };
 
 /* By name.path_key. */
 static struct place {
 	_Atomic uint64_t key;
-	_Atomic int32_t left_nr; /* calls until it counts as frequent */
-	struct dir *dir;         /* under the lock; may be NULL, or that of another key */
+	_Atomic int32_t left_nr;  /* calls until it counts as frequent */
+	_Atomic int32_t pause_nr; /* left_nr after the last refusal; it doubles */
+	struct dir *dir;          /* under the lock; may be NULL, or that of another key */
 	/* Copies for guesses. The first is NULL unless the mount caches it. */
 	const struct dfs_shared *_Atomic cache;
 	struct mount *_Atomic mount;
@@ -292,9 +294,11 @@ dir_get(struct name *n)
 		dir_object(d, old->obj->dfs);
 	dir_put(old);
 	if (d == NULL || d->info.step_nr == 0) {
-		p->left_nr = d != NULL ? REFUSED_CALL_NR : DESCRIBE_CALL_NR;
+		p->pause_nr = MIN(2 * p->pause_nr + 1, REFUSED_CALL_NR);
+		p->left_nr = d != NULL ? p->pause_nr : DESCRIBE_CALL_NR;
 		return d;
 	}
+	p->pause_nr = 0;
 	d->refs++;
 	pthread_mutex_lock(&dirs_lock);
 	old = p->dir;

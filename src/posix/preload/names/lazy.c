@@ -155,6 +155,7 @@ static void
 closings_send(void *dfs)
 {
 	libdfs.dfs_closings_send(dfs, &(bool){false});
+	libdfs.dc_thread_end(); /* an earlier request may still be under way */
 }
 
 void
