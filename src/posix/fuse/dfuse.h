@@ -338,8 +338,13 @@ struct dfuse {
 	_Atomic uint32_t lost_nr;                  /* handles that have lost something */
 	uint32_t volume_nr;                        /* ever opened */
 	_Atomic uint64_t requests[THREAD_SLOT_NR]; /* a thread, and when it last asked */
-	struct last_lookup {                       /* of a thread; see gone.c */
-		_Atomic uint64_t file, name, refused, repeated;
+	struct last_lookup {                       /* of a thread; see rename_race.c */
+		_Atomic uint64_t file, name; /* hashes of the last one that has found something */
+		_Atomic uint64_t missing,
+		    failed;               /* its name, if it has found nothing or got the error */
+		_Atomic uint64_t pair[2]; /* the repeated call begins with one of these names */
+		_Atomic int error;
+		_Atomic bool was_source; /* the lookup was that beginning */
 	} last_lookups[THREAD_SLOT_NR];
 	_Atomic uint64_t contested_ns[NAME_SLOT_NR]; /* until when; see gone.c */
 	_Atomic uint64_t mapping_ns; /* when a writable mapping last loaded or stored a page */
@@ -666,9 +671,9 @@ uint16_t name_slot(const char *name);
 /* Returns ESTALE. Lookups of the name keep their files open from now on. */
 int name_contest(struct dfuse *d, uint16_t slot);
 bool name_is_contested(const struct dfuse *d, const char *name);
-/* Note a lookup that has found n, or with NULL nothing that has only one name. Returns the error
- * for it if the thread's last lookup has found n under another name, and otherwise 0. */
-int lookup_check_move(const struct node *dir, const char *name, struct node *n);
+/* Note a lookup that has found n, or with NULL nothing. Returns the error for it if the thread is
+ * in a rename whose last lookup has found n under another name, and otherwise 0. */
+int lookup_check_move(struct node *dir, const char *name, struct node *n, bool linked);
 /* The thread's lookups so far have served their call. */
 void lookups_end(struct dfuse *d);
 /* After such a lookup: wait until no call can need the file. */

@@ -87,7 +87,7 @@ lookup_in(fuse_req_t req, struct node *dir, const char *name)
 {
 	struct volume *vol = dir->vol;
 	bool contested = name_is_contested(vol->d, name);
-	bool early = !contested && bypass_opens_early(req, dir), held, single;
+	bool early = !contested && bypass_opens_early(req, dir), held;
 	int flags = vol->dfs->amode | O_NOFOLLOW | (contested || early ? 0 : O_PATH);
 	struct node *n = NULL;
 	dfs_obj_t *obj = NULL;
@@ -96,8 +96,8 @@ lookup_in(fuse_req_t req, struct node *dir, const char *name)
 
 	if (rc == 0 && volume_follow(vol, obj, &n) != 0)
 		rc = node_of_obj(vol, obj, &n);
-	single = rc == 0 && n->vol == vol && (S_ISDIR(obj->mode) || st.st_nlink == 1);
-	refusal = lookup_check_move(dir, name, single ? n : NULL);
+	refusal = lookup_check_move(dir, name, rc == 0 && n->vol == vol ? n : NULL,
+				    rc == 0 && !S_ISDIR(obj->mode) && st.st_nlink > 1);
 	if (refusal != 0) {
 		node_forget(n, 1);
 		rc = refusal;

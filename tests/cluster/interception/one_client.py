@@ -10,11 +10,13 @@ import random
 import signal
 import subprocess
 import sys
+import threading
 import time
 from pathlib import Path
 
 HERE, THERE = sys.argv[2:]
 KERNEL_KEEPS_S = 0.25  # then the library may change a name that the kernel has known
+CLAIM_S, MAILBOX_NR = 10, 1024  # as in posix/intercept.h
 fork = multiprocessing.get_context("fork")
 SERVER = """import os, sys
 for line in sys.stdin:
@@ -118,8 +120,72 @@ def claimed():
     wins, step = fork.Array("i", 600), fork.Barrier(4)
     for i in range(len(wins)):
         (Path.mkdir if i % 3 == 0 else Path.touch)(Path(f"{HERE}/todo{i}"))
+        if i % 3 == 1:
+            os.link(f"{HERE}/todo{i}", f"{HERE}/link{i}")
     together(work, 4)
     assert set(wins) == {1}, list(wins)
+
+
+def token():
+    """A file that processes take by a rename is a mutex, and a loser gets only ENOENT."""
+    def work(rank):
+        libc, top = ctypes.CDLL("libc.so.6", use_errno=True), (HERE, THERE)[rank % 2].encode()
+        for _ in range(1500):
+            libc.access(top + b"/held", os.F_OK)  # the kernel then has entries for both names
+            if libc.rename(top + b"/free", top + b"/held") == 0:
+                assert libc.rename(top + b"/held", top + b"/free") == 0, ctypes.get_errno()
+            else:
+                assert ctypes.get_errno() == errno.ENOENT
+
+    Path(f"{HERE}/free").touch()
+    together(work, 4)
+
+
+def moved():
+    """A thread that has last seen a file under its old name gets the usual results at the new one."""
+    calls = {"os.mkdir(b)": -errno.EEXIST, "os.symlink('x', b)": -errno.EEXIST, "os.mkfifo(b)": -errno.EEXIST, "os.rename(b, a)": [None],
+             "os.link(b, a) or os.rename(a, b) or os.lstat(a).st_nlink": [2]}
+    for i, (call, result) in enumerate(calls.items()):
+        Path(f"{THERE}/a{i}").touch()
+        plain(f"os.lstat('{HERE}/a{i}').st_ino")
+        os.rename(f"{THERE}/a{i}", f"{THERE}/b{i}")
+        assert plain(f"[{call} for a, b in [('{HERE}/a{i}', '{HERE}/b{i}')]]") == result, call
+
+
+def delayed():
+    """A node that delays the writes of a new file sees at once that the library has removed it."""
+    for i in range(12):
+        fd = plain(f"os.open('{THERE}/{i}', os.O_CREAT | os.O_RDWR)")
+        plain(f"os.write({fd}, b'x')")
+        os.unlink(f"{HERE}/{i}")
+        assert plain(f"os.fstat({fd}).st_nlink, os.pread({fd}, 2, 0)") == (0, b"x")
+
+
+def suspended():
+    """A create that is suspended for longer than its claim of a mailbox still succeeds."""
+    def work(name):
+        for i in range(10**6):
+            os.close(os.open(f"{HERE}/{name}.{i}", os.O_CREAT | os.O_EXCL | os.O_WRONLY, 0o644))
+            if done.value:
+                return
+
+    done = fork.RawValue("i", 0)
+    victims = [fork.Process(target=work, args=[rank]) for rank in range(16)]
+    for victim in victims:
+        victim.start()
+    time.sleep(1)
+    for victim in victims:
+        os.kill(victim.pid, signal.SIGSTOP)
+    done.value = 1
+    time.sleep(CLAIM_S + 1)
+    for i in range(2 * MAILBOX_NR):  # each thread has another id
+        thread = threading.Thread(target=work, args=[f"thread{i}"])
+        thread.start()
+        thread.join()
+    for victim in victims:
+        os.kill(victim.pid, signal.SIGCONT)
+        victim.join()
+    assert not any(victim.exitcode for victim in victims)
 
 
 def signalled():

@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 default_tests library_agrees_with_kernel library_paths_end library_creates_once lazy_descriptors
-full_tests one_rename_wins library_stopped_or_killed library_keeps_the_cache
+full_tests rename_as_mutex calls_after_a_move library_removes_delayed library_suspended one_rename_wins library_stopped_or_killed library_keeps_the_cache
 
 setup() {
 	local side
@@ -20,7 +20,7 @@ run_case() { # run_case NAME [NAME=VALUE...]
 	need_users
 	as_user mkdir "$home1/one_here/$1"
 	as_user env LD_PRELOAD="$prefix/lib64/libpil4dfs.so" D_IL_REPORT=1 "${@:2}" \
-		/usr/bin/python3 "$helpers/interception/one_client.py" "$1" "$home1"/one_{here,there}/"$1" 2>&1 | tee report
+		/usr/bin/python3 "$helpers/interception/one_client.py" "$1" "$home1"/one_{here,"${there:-there}"}/"$1" 2>&1 | tee report
 }
 served() { grep -Eq "^\[$1 *\] +[1-9]" report; }
 
@@ -32,6 +32,15 @@ library_paths_end() { run_case paths; }
 library_creates_once() { run_case exclusive; }
 library_stopped_or_killed() { run_case signalled; }
 one_rename_wins() { run_case claimed; }
+rename_as_mutex() { run_case token; }
+calls_after_a_move() { run_case moved; }
+library_suspended() { run_case suspended; }
+library_removes_delayed() {
+	need_users
+	as_user mkdir -p "$home1/one_delaying"
+	as_user dfuse -m "$home1/one_delaying" --pool tank --cont one --write-behind=on
+	there=delaying run_case delayed
+}
 lazy_descriptors() { run_case lazy D_IL_LAZY_OPEN=1; }
 library_keeps_the_cache() { # 800 files are looked at, half of them are removed, and the others are read
 	local before
