@@ -167,11 +167,7 @@ searching_args = optimised ? ['-O' + {'none': '2'}.get(get_option('b_sanitize'),
 inc = include_directories('src', 'include')
 
 # Without tests, meson leaves out every target that depends on one of these two. Both bring the simulated scheduler, network and disk.
-tests_only = disabler()
-if get_option('tests')
-  tests_only = declare_dependency(
-    link_with: static_library('sim', 'src/runtime/sim.c', 'src/net/fabric/fabric_sim.c', 'src/store/dev/mem.c', include_directories: inc))
-endif
+subdir('tests/doubles') # tests_only
 cmocka_dep = declare_dependency(dependencies: [tests_only, dependency('cmocka', required: false)],
   compile_args: optimised ? ['-Og', '-g1'] : [],
   link_args: cc.get_supported_link_arguments('-fuse-ld=gold'))

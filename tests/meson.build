@@ -1,4 +1,4 @@
-foreach m : ['support', 'client', 'sim', 'model', 'crash', 'soak', 'fuzz', 'cluster', 'api', 'formats']
+foreach m : ['doubles/store/vos/model', 'support', 'client', 'sim', 'model', 'crash', 'soak', 'fuzz', 'cluster', 'api', 'formats']
   if fs.exists(m / 'meson.build')
     subdir(m)
   endif

@@ -22,7 +22,6 @@
 #include <daos_errno.h>
 
 #include "base/log.h"
-#include "runtime/sim.h"
 #include "runtime/xs_internal.h"
 
 __thread struct co_tls co_tls __attribute__((tls_model("initial-exec")));

@@ -40,7 +40,7 @@ endforeach
 
 # the portable switch, too
 test('co_ucontext',
-  executable('test_co_ucontext', 'test_co.c', 'sim.c', runtime_src,
+  executable('test_co_ucontext', 'test_co.c', sim_source, runtime_src,
     c_args: '-DCO_FORCE_UCONTEXT',
     include_directories: inc,
     dependencies: [base_dep, uring_dep, threads_dep, cmocka_dep]),

@@ -47,7 +47,6 @@
 #include "base/mem.h"
 #include "runtime/fair.h"
 #include "runtime/fork_gen.h"
-#include "runtime/sim.h"
 #include "runtime/turn.h"
 #include "runtime/xs_internal.h"
 

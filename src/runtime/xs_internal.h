@@ -8,7 +8,7 @@
 
 #include "runtime/co.h"
 #include "runtime/co_switch.h"
-#include "runtime/sim.h"
+#include "runtime/sim_event.h"
 #include "runtime/xs.h"
 
 enum { XS_READY_MAX = 64 };

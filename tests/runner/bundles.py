@@ -45,7 +45,7 @@ class Program:
             return "dfs"
         if "tests/sim/libsim_cluster.a" in self.arguments:
             return "sim"
-        if "src/store/vos/model/libvos_model.a" in self.arguments:
+        if "tests/doubles/store/vos/model/libvos_model.a" in self.arguments:
             return "store"
         return self.path.split("/")[1]
 

@@ -2,7 +2,7 @@
 if is_variable('engine_dep')
   cluster_lib = static_library('test_cluster', 'cluster.c',
     include_directories: [inc, include_directories('..')],
-    dependencies: [engine_dep, client_dep])
+    dependencies: [engine_dep, client_dep, tests_only])
   cluster_dep = declare_dependency(
     link_with: cluster_lib,
     include_directories: [inc, include_directories('..')],

@@ -34,7 +34,7 @@ test('engine', executable('test_engine', 'tests/test_engine.c', 'tests/test_engi
   dependencies: [engine_dep, cmocka_dep]), suite: 'server', timeout: 120)
 test('catch_walk', executable('test_catch_walk', '../rebuild/test_catch_walk.c',
   dependencies: [engine_dep, cmocka_dep]), suite: 'server')
-test('move_loss', executable('test_move_loss', '../rebuild/test_move_loss.c', '../../cluster/map/map_testing.c',
+test('move_loss', executable('test_move_loss', '../rebuild/test_move_loss.c', map_testing_source,
   link_args: '-Wl,--wrap=place_group', dependencies: [engine_dep, cmocka_dep]), suite: 'server')
 test('machine', executable('test_machine', 'tests/test_machine.c', 'machine.c', include_directories: inc,
   dependencies: cmocka_dep), suite: 'server')

@@ -23,8 +23,6 @@ vos_lib = static_library('vos', 'vos_cont.c', 'vos_pool.c', 'vos_tx.c',
 vos_dep = declare_dependency(link_with: vos_lib, include_directories: inc,
   dependencies: [store_low_dep, dependency('uuid')])
 
-subdir('model')
-
 test('vos', executable('test_vos', 'test_vos.c', 'io/test_vos_values.c', 'io/test_vos_listing.c', include_directories: inc,
   dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
 test('vos_dtx', executable('test_vos_dtx', 'dtx/test_vos_dtx.c', include_directories: inc,
@@ -35,8 +33,6 @@ test('vos_cuts', executable('test_vos_cuts', 'dtx/test_vos_cuts.c', include_dire
   dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
 test('vos_early', executable('test_vos_early', 'index/test_vos_early.c', include_directories: inc,
   dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
-test('vos_conc', executable('test_vos_conc', 'io/test_vos_conc.c', include_directories: inc,
-  dependencies: [vos_model_dep, cmocka_dep]), suite: 'store', timeout: 120)
 test('vos_passes', executable('test_vos_passes', 'io/test_vos_passes.c', include_directories: inc,
   link_args: '-Wl,--wrap=crc32_iscsi', dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
 test('vos_hist', executable('test_vos_hist', 'index/test_vos_hist.c', include_directories: inc,

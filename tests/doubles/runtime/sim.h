@@ -14,6 +14,7 @@
 #include <stdint.h>
 
 #include "base/list.h"
+#include "runtime/sim_event.h"
 #include "runtime/xs.h"
 
 struct sim;
@@ -54,17 +55,6 @@ void sim_freeze(struct xs *xs, bool frozen);
  * is process-wide and belongs to one node at a time, or to the test. */
 void sim_on_turn(struct sim *sim, void (*fn)(struct xs *xs, void *arg), void *arg);
 
-/*
- * A one-shot event at a virtual time; fn runs outside any coroutine and xstream and may wake
- * coroutines of any of them. Embedded in the user's struct; zeroed before its first use.
- */
-struct sim_event {
-	uint64_t at_ns;
-	uint64_t seq;
-	uint32_t heap_idx; /* 0 = not scheduled */
-	void (*fn)(struct sim_event *ev);
-	void *arg;
-};
 void sim_event_at(struct sim *sim, struct sim_event *ev, uint64_t at_ns);
 /* Let the calling coroutine's operation take its time: half to one and a half of ns. Nothing
  * without a simulator (NULL). */

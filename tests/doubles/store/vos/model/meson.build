@@ -15,3 +15,6 @@ foreach i, steps : {'1': [200, 850000], '2': [200, 850000], '3': [400, 260000], 
   test('vos_model_' + i, test_vos_model, suite: ['crash', 'full'], timeout: 900, priority: 20,
     env: ['VOS_SEED=@0@000000'.format(i), 'VOS_STEPS=@0@'.format(steps[0]), 'VOS_MODEL_STEPS=@0@'.format(steps[1]), unperturbed])
 endforeach
+
+test('vos_conc', executable('test_vos_conc', 'test_vos_conc.c', include_directories: inc,
+  dependencies: [vos_model_dep, cmocka_dep]), suite: 'store', timeout: 120)
