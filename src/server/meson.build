@@ -1,4 +1,4 @@
-foreach m : ['mgmt', 'pool', 'cont', 'quota', 'share', 'rebuild', 'dtx', 'ec', 'object', 'engine', 'topo', 'control', 'agent',
+foreach m : ['mgmt', 'pool', 'cont', 'quota', 'share', 'dtx', 'ec', 'rebuild', 'object', 'engine', 'topo', 'control', 'agent',
     'vos_dump']
   if have['server'] or m in ['topo', 'agent']
     subdir(m)

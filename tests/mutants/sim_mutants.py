@@ -29,7 +29,7 @@ LC = "../client/object/ec/obj_ec_lost.c"
 MR = "../server/rebuild/move_run.c"
 MO = "../server/rebuild/move_offer.c"
 MT = "../server/rebuild/move_take.c"
-MG = "../server/rebuild/move_gate.c"
+MG = "../server/dtx/move_gate.c"
 SC = "../server/mgmt/state/state_cost.c"
 ST = "../server/mgmt/state/state_turn.c"
 PL = "../cluster/map/place.c"
@@ -928,9 +928,9 @@ MUTANTS = [
      "room->open_nr >= room->open_max)", "room->open_nr >= 2 * room->open_max)", "many-pools"),
     ("losses: the copy of a rank that was away is given up", SC,
      "if ((st->features & FEAT_LAST_COPIES) == 0)\n\t\treturn 0;", "if (st != NULL)\n\t\treturn 0;", "last-copy"),
-    ("losses: older data is served before anybody has accepted it", "../server/rebuild/move_loss.c",
+    ("losses: older data is served before anybody has accepted it", "../server/dtx/move_loss.c",
      "shard, cont->losses.accepted_ver);", "shard, UINT32_MAX);", "last-copy"),
-    ("salvage: an old snapshot reads lost groups as empty", "../server/rebuild/move_loss.c",
+    ("salvage: an old snapshot reads lost groups as empty", "../server/dtx/move_loss.c",
      "epoch <= g.loss->reset_epochs[", "epoch == g.loss->reset_epochs[", "salvage"),
     ("salvage: a listing misses the groups behind a lost first one", "../client/object/obj_groups.c",
      "set_enter(op, obj, 0, obj->shape.group_nr - 1,", "set_enter(op, obj, 0, 0,", "salvage"),
@@ -941,7 +941,7 @@ MUTANTS = [
     ("losses: old cells are combined with new parity", "../server/rebuild/catch_fetch.c",
      "g->first + self, p->lo) != 0;", "g->first + self, p->lo) == 1;", "last-copy"),
     ("losses: a rank that was rebuilt elsewhere is not recalled", SC, "costs) & COST_GONE) != 0)", "costs) & COST_GONE) != 0 && map != NULL)", "recalled"),
-    ("losses: a corrupt value replaces the good copy while another rank is away", "../server/rebuild/move_loss.c",
+    ("losses: a corrupt value replaces the good copy while another rank is away", "../server/dtx/move_loss.c",
      "(t.lacks_from > 1 || (t.copy & TGT_COPY_KEPT) != 0)", "t.lacks_from > 1", "corrupt"),
     ("losses: health recommends a loss in silence", "../server/mgmt/health/losses.c",
      "if (cost.flags != 0)", "if (cost.flags == UINT32_MAX)", "last-copy"),

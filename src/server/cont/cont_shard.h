@@ -73,7 +73,7 @@ struct cont_loss {
 	struct loss_list program_ranges, program_objects, parted_groups;
 	uint64_t parted_at;
 	bool parted_all;
-	/* Working space of rebuild/move_loss.c: what this loss meant for the group in question. */
+	/* Working space of dtx/move_loss.c: what this loss meant for the group in question. */
 	struct {
 		bool spared; /* storage from the past kept its shard */
 		bool older;  /* the group went on with older copies, but without these members: */

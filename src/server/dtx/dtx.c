@@ -11,8 +11,8 @@
 
 #include "base/dir_header.h"
 #include "base/usage.h"
-#include "server/rebuild/catch.h"
-#include "server/rebuild/move.h"
+#include "server/dtx/dtx_internal.h"
+#include "server/dtx/move.h"
 
 bool
 dtx_redundant(daos_obj_id_t oid)
@@ -204,13 +204,6 @@ tell_entry(void *arg)
 	return 0;
 }
 
-static int co_fn
-catch_entry(void *arg)
-{
-	dtx_catch_run(arg);
-	return 0;
-}
-
 void
 dtx_map_changed(struct dtx_svc *svc)
 {
@@ -218,8 +211,15 @@ dtx_map_changed(struct dtx_svc *svc)
 	if (!svc->stopping)
 		dtx_tell_now(svc);
 	co_waitq_wake_all(&svc->catch_wake);
-	move_look(svc);
-	dtx_mend_again(svc); /* who could not help before may be there */
+	if (svc->rebuild != NULL)
+		svc->rebuild->map_changed(svc);
+}
+
+bool
+dtx_mend(struct dtx_svc *svc, const uuid_t pool, const uuid_t cont, daos_obj_id_t id,
+	 uint32_t shard)
+{
+	return svc->rebuild != NULL && svc->rebuild->repair(svc, pool, cont, id, shard);
 }
 
 bool
@@ -229,13 +229,6 @@ dtx_mend_used(struct dtx_svc *svc, const struct cont_shard *cont, daos_obj_id_t 
 			    dtx_mend(svc, cont->pool->uuid, cont->uuid, dir_header_oid(id), shard);
 
 	return dtx_mend(svc, cont->pool->uuid, cont->uuid, id, shard) || header;
-}
-
-static int co_fn
-mend_entry(void *arg)
-{
-	dtx_mend_run(arg);
-	return 0;
 }
 
 static int co_fn
@@ -274,14 +267,6 @@ dtx_svc_init(struct dtx_svc *svc, struct rpc_ep *ep, struct xs *xs, struct cont_
 		rc = co_group_spawn(&svc->background, tell_entry, svc);
 	if (rc == 0)
 		rc = co_group_spawn(&svc->background, ask_entry, svc);
-	if (rc == 0)
-		rc = rpc_register_once(ep, OPC_CATCH, catch_handle, svc);
-	if (rc == 0)
-		rc = rpc_register(ep, OPC_MOVE_OFFER, move_offer_handle, svc);
-	if (rc == 0)
-		rc = co_group_spawn(&svc->background, catch_entry, svc);
-	if (rc == 0)
-		rc = co_group_spawn(&svc->background, mend_entry, svc);
 	return rc;
 }
 

@@ -41,6 +41,14 @@ struct dtx_svc_ops {
 	/* Have cont_learn() called, and the container's losses brought up to date. */
 	int co_fn (*learn)(void *arg, struct cont_shard *cont);
 };
+/* The calls from this module up into server/rebuild. */
+struct dtx_svc;
+struct dtx_rebuild_ops {
+	void (*map_changed)(struct dtx_svc *svc);
+	/* See dtx_mend(). */
+	bool (*repair)(struct dtx_svc *svc, const uuid_t pool, const uuid_t cont, daos_obj_id_t id,
+		       uint32_t shard);
+};
 struct dtx_stats {
 	uint64_t led_nr;     /* changes committed as leader */
 	uint64_t retry_nr;   /* attempts after the first */
@@ -73,6 +81,8 @@ struct dtx_svc {
 	uint32_t tell_nr;          /* messages under way */
 	struct co_waitq work;      /* of the two background coroutines */
 	bool intents;              /* some container has intents to look after */
+	/* NULL until rebuild_start(). */
+	const struct dtx_rebuild_ops *rebuild;
 	struct co_waitq catch_wake;
 	/* Coded data that this target missed (server/ec): of the stripes whose parity was written
 	 * at io->epoch, in the one extent of io, or of a single value that was cut, of iod_size

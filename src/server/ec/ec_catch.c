@@ -33,7 +33,7 @@
 
 #include "server/cont/cont_snaps.h"
 #include "server/ec/ec_internal.h"
-#include "server/rebuild/move.h"
+#include "server/dtx/move.h"
 #include "store/vos/vos_modified.h"
 
 enum {

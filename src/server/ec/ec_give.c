@@ -16,7 +16,7 @@
 #include "proto/object/obj_proto.h"
 #include "proto/opcodes.h"
 #include "server/dtx/dtx_internal.h"
-#include "server/rebuild/move.h"
+#include "server/dtx/move.h"
 
 uint32_t
 ec_give_members(const struct ec_bound *b, uint32_t *ret_targets)

@@ -20,7 +20,8 @@
 #include "base/mem.h"
 #include "proto/feature.h"
 #include "server/cont/cont_pins.h"
-#include "server/rebuild/catch.h"
+#include "server/dtx/dtx_internal.h"
+#include "server/pool/cont_list.h"
 #include "server/ec/ec_note.h"
 #include "server/share/steps.h"
 

@@ -25,7 +25,7 @@
 #include "proto/opcodes.h"
 #include "server/dtx/dtx_internal.h"
 #include "server/ec/ec_internal.h"
-#include "server/rebuild/move.h"
+#include "server/dtx/move.h"
 #include "server/share/steps.h"
 
 enum {

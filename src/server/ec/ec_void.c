@@ -10,9 +10,9 @@
 
 #include "base/cleanup.h"
 #include "proto/object/ec_proto.h"
+#include "server/dtx/dtx_internal.h"
 #include "server/ec/ec_internal.h"
-#include "server/rebuild/catch.h"
-#include "server/rebuild/move.h"
+#include "server/dtx/move.h"
 
 int co_fn
 ec_void(struct ec_bound *b, const struct vos_io *io, uint64_t stripe)

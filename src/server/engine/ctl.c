@@ -22,7 +22,7 @@
 #include "server/engine/checks.h"
 #include "server/engine/storage/devices.h"
 #include "server/engine/storage/keys.h"
-#include "server/rebuild/move.h"
+#include "server/rebuild/rebuild.h"
 
 enum {
 	READY_WAIT_MS = 5000,

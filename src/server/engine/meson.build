@@ -13,13 +13,13 @@ engine_lib = static_library('engine',
   'bench/bench.c', 'bench/load.c', 'bench/scratch.c',
   c_args: cold_args,
   include_directories: inc,
-  dependencies: [base_dep, runtime_dep, net_dep, proto_dep, client_core_dep, obj_svc_dep, mgmt_dep,
+  dependencies: [base_dep, runtime_dep, net_dep, proto_dep, client_core_dep, obj_svc_dep, rebuild_dep, mgmt_dep,
     superblock_dep],
   pic: true)
 engine_dep = declare_dependency(
   link_with: engine_lib,
   include_directories: inc,
-  dependencies: [base_dep, runtime_dep, net_dep, proto_dep, client_core_dep, obj_svc_dep, mgmt_dep,
+  dependencies: [base_dep, runtime_dep, net_dep, proto_dep, client_core_dep, obj_svc_dep, rebuild_dep, mgmt_dep,
     superblock_dep])
 
 executable('daos_engine', 'main.c',
@@ -34,7 +34,7 @@ test('engine', executable('test_engine', 'tests/test_engine.c', 'tests/test_engi
   dependencies: [engine_dep, cmocka_dep]), suite: 'server', timeout: 120)
 test('catch_walk', executable('test_catch_walk', '../rebuild/test_catch_walk.c',
   dependencies: [engine_dep, cmocka_dep]), suite: 'server')
-test('move_loss', executable('test_move_loss', '../rebuild/test_move_loss.c', map_testing_source,
+test('move_loss', executable('test_move_loss', '../dtx/test_move_loss.c', map_testing_source,
   link_args: '-Wl,--wrap=place_group', dependencies: [engine_dep, cmocka_dep]), suite: 'server')
 test('machine', executable('test_machine', 'tests/test_machine.c', 'machine.c', include_directories: inc,
   dependencies: cmocka_dep), suite: 'server')

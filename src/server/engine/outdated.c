@@ -26,8 +26,9 @@
 #include "proto/msg.h"
 #include "proto/object/obj_groups.h"
 #include "proto/opcodes.h"
-#include "server/rebuild/catch.h"
-#include "server/rebuild/move.h"
+#include "server/dtx/dtx_internal.h"
+#include "server/pool/cont_list.h"
+#include "server/dtx/move.h"
 #include "store/vos/vos_modified.h"
 
 enum { BATCH_NR = 256 }; /* intents or objects between two yields */

@@ -18,6 +18,7 @@
 #include "server/dtx/dtx_internal.h"
 #include "server/engine/storage/devices.h"
 #include "server/engine/usage.h"
+#include "server/rebuild/rebuild.h"
 #include "store/vos/aggregate/vos_compact.h"
 
 /* --- what the object service asks of the engine --- */
@@ -585,6 +586,8 @@ target_open(struct target *t)
 	target_reach_open(t);
 	rc = dtx_svc_init(&t->dtx, t->ep, t->xs, &t->conts, &dtx_ops, t);
 	t->dtx.steps = &t->steps;
+	if (rc == 0)
+		rc = rebuild_start(&t->dtx);
 	if (rc == 0)
 		rc = obj_svc_init(&t->objs, t->ep, &t->conts, &t->dtx, &svc_ops, t);
 	t->objs.share.limits = &t->engine->limits;

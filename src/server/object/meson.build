@@ -2,7 +2,7 @@ obj_svc_lib = static_library('obj_svc', 'obj_svc.c', 'obj_rw.c', 'obj_key.c', 'o
   'obj_newest.c', 'obj_pipeline.c', 'obj_quota.c', 'obj_direct.c', 'obj_count.c', 'obj_diff.c',
   'obj_groups.c', 'obj_csum.c', 'obj_dtx.c', 'obj_ec.c', 'obj_ec_csum.c', 'obj_ec_fetch.c', 'obj_ec_parts.c', 'obj_ec_query.c',
   'obj_atime.c', 'obj_ec_punch.c',
-  'loss/reset.c', 'obj_executed.c', 'obj_fence.c', 'obj_flight.c', 'obj_repair.c', 'obj_seen.c', 'obj_tx.c', 'older_pools/users.c', 'older_pools/watches.c', 'byte_sem.c',
+  'loss/reset.c', 'obj_executed.c', 'obj_fence.c', 'obj_flight.c', 'obj_repair.c', 'obj_seen.c', 'obj_tx.c', 'older_pools/users.c', 'older_pools/watches.c',
   'wide/append_lock.c', 'wide/end.c', 'wide/short.c', 'wide/spans.c', 'wide/spread.c', 'wide/summary.c',
   'directory/conditions.c', 'directory/layout.c', 'directory/precedence.c', 'directory/size.c', 'directory/time.c',
   'locks/merge.c', 'locks/queue.c', 'locks/stored.c',
@@ -18,5 +18,5 @@ obj_svc_dep = declare_dependency(
 
 test('share', executable('test_share', '../share/test_share.c', link_args: '-Wl,--wrap=rpc_peer_host,--wrap=rpc_ep_admit',
   dependencies: [obj_svc_dep, cmocka_dep]), suite: 'server')
-test('byte_sem', executable('test_byte_sem', 'test_byte_sem.c',
+test('byte_sem', executable('test_byte_sem', '../share/test_byte_sem.c',
   dependencies: [obj_svc_dep, cmocka_dep]), suite: 'server')

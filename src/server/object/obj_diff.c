@@ -18,7 +18,7 @@
 #include "proto/object/diff_proto.h"
 #include "server/dtx/dtx_internal.h"
 #include "server/object/obj_internal.h"
-#include "server/rebuild/move.h"
+#include "server/dtx/move.h"
 #include "store/vos/vos_diff.h"
 
 static_assert((int)VOS_DIFF_RECX_MAX <= (int)OBJ_DIFF_RECX_MAX, "a reply holds a dkey's extents");

@@ -17,7 +17,7 @@
 #include "proto/feature.h"
 #include "server/ec/ec_extents.h"
 #include "server/object/obj_internal.h"
-#include "server/rebuild/move.h"
+#include "server/dtx/move.h"
 
 enum { PARTS_MAX = 64 };
 

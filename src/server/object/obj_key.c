@@ -8,7 +8,7 @@
 #include "server/cont/cont_change.h"
 #include "server/object/directory/directory.h"
 #include "server/object/wide/wide_internal.h"
-#include "server/rebuild/move.h"
+#include "server/dtx/move.h"
 #include "store/vos/vos_modified.h"
 
 /* --- punch --- */

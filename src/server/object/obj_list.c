@@ -18,7 +18,7 @@
 #include "server/dtx/dtx.h"
 #include "server/object/directory/directory.h"
 #include "server/object/obj_list.h"
-#include "server/rebuild/move.h"
+#include "server/dtx/move.h"
 
 static_assert(sizeof(struct vos_anchor) == OBJ_ANCHOR_BYTES, "a position travels as its bytes");
 

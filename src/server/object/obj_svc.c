@@ -33,7 +33,7 @@
 #include "server/object/obj_executed.h"
 #include "server/object/obj_quota.h"
 #include "proto/object/summary_defs.h"
-#include "server/rebuild/move.h"
+#include "server/dtx/move.h"
 
 /* Take note of a stamp. If it is far ahead, the engine finds out whether its own time is behind. */
 static inline int co_fn

@@ -14,7 +14,7 @@
 #include "runtime/co.h"
 #include "server/cont/cont_shard.h"
 #include "server/dtx/dtx.h"
-#include "server/object/byte_sem.h"
+#include "server/share/byte_sem.h"
 #include "server/object/directory/tables.h"
 #include "server/object/locks/locks.h"
 #include "server/object/obj_repair.h"

@@ -1,5 +1,5 @@
 pool_svc_cold = static_library('pool_svc_cold',
-  'pool_anew.c', 'pool_grow.c', 'pool_out.c', 'pool_return.c', 'pool_stamp.c',
+  'cont_list.c', 'pool_anew.c', 'pool_grow.c', 'pool_out.c', 'pool_return.c', 'pool_stamp.c',
   c_args: cold_args, include_directories: inc, dependencies: [vos_dep, map_dep])
 pool_svc_lib = static_library('pool_svc', 'owners.c', 'pool_shard.c',
   'pool_sleep.c',

@@ -5,7 +5,9 @@
 #include "cluster/map/ec_layout.h"
 #include "proto/object/catch_proto.h"
 #include "server/dtx/dtx_internal.h"
-#include "server/object/byte_sem.h"
+#include "server/dtx/move.h"
+#include "server/pool/cont_list.h"
+#include "server/share/byte_sem.h"
 #include "store/vos/vos.h"
 
 enum {
@@ -29,7 +31,6 @@ enum {
 	CATCH_TRIES = 5,       /* of one that gets lost */
 	CATCH_AGAIN_MS = 500,  /* the longest pause after one that failed */
 	CATCH_LATE_MS = 10000, /* of failing by the same map: the log says why */
-	CATCH_OP_VOID = 2 * EC_OP_FOLD - 2,  /* of parity that is given up: above its repairs */
 	CATCH_PUNCH_MAX = 64 * 1024,         /* of one key */
 	CATCH_CONT_NR = CATCH_BUF_BYTES / 16 /* containers of one answer */
 };
@@ -191,8 +192,6 @@ int co_fn catch_all_objects(struct pass *p);
 int co_fn catch_all_ids(struct pass *p);
 
 void co_fn dtx_catch_run(struct dtx_svc *svc);
-/* The member that gives to `self`, after `from` in the circle; PLACE_NONE. */
-uint32_t catch_giver_after(const struct dtx_group *g, uint32_t self, uint32_t from);
 /* Does member `self` copy from the others although the group does not go on? It does if it has one
  * of the last cells, because the others' newer parity does not fit its old ones. */
 bool catch_salvages(const struct pass *p, const struct cont_shard *cont, daos_obj_id_t oid,
@@ -216,17 +215,25 @@ int co_fn catch_settle(struct dtx_svc *svc, struct cont_shard *cont, const struc
 		       uint32_t from, daos_obj_id_t id, uint64_t settled);
 
 /* --- catch_mend.c: objects whose index is damaged here --- */
+/* Queue a shard for repair. This implements dtx_mend(). */
+bool dtx_mend_queue(struct dtx_svc *svc, const uuid_t pool, const uuid_t cont, daos_obj_id_t id,
+		    uint32_t shard);
 void co_fn dtx_mend_run(struct dtx_svc *svc);
 void dtx_mend_again(struct dtx_svc *svc); /* the map has changed: try all of them at once */
 
-/* Containers of a pool, for vos_cont_list(): arg is a struct catch_conts, v to be freed. */
-struct catch_conts {
-	uuid_t *v;
-	uint32_t nr, cap;
-};
-int catch_conts_add(const uuid_t uuid, void *arg);
-
 /* Sets the class of this coroutine, which copies for the pool. */
 void catch_work_for(const struct dtx_svc *svc, const struct pool_shard *pool);
+
+/* --- move_offer.c: the source of a round --- */
+
+/* Return when the future owners have what changed of the container after p->lo, and in the last
+ * round its request ids. What they had no room for sets p->full. */
+int co_fn move_offer_cont(struct pass *p, struct cont_shard *cont, struct vos_cont *vos);
+/* Add to p->work an estimate of what the first round will offer of the container. */
+int co_fn move_count_cont(struct pass *p, struct cont_shard *cont, struct vos_cont *vos);
+
+/* --- move_take.c: the future owner --- */
+
+void move_offer_handle(struct rpc_in *in, void *arg);
 
 #endif

@@ -10,7 +10,7 @@
 #include "cluster/map/bypass.h"
 #include "proto/feature.h"
 #include "server/rebuild/catch_pass.h"
-#include "server/rebuild/move.h"
+#include "server/dtx/move.h"
 #include "server/rebuild/position.h"
 #include "server/share/steps.h"
 
@@ -258,21 +258,6 @@ fetch_obj(struct fetch *f)
 	f->p->pool->resync.full |= into.full && f->p->listing != NULL;
 	f->computed = into.computed;
 	return rc == 0 && into.missed ? -DER_RF : rc;
-}
-
-/* Who gives to a member: the first after `from` in the circle that lacks nothing; of coded data the
- * first that has parity, or if there is none (PLACE_NONE) every one that has data. */
-uint32_t
-catch_giver_after(const struct dtx_group *g, uint32_t self, uint32_t from)
-{
-	uint32_t size = g->shape.group_size,
-		 data_nr = g->shape.parity_nr > 0 ? g->shape.data_nr : 0;
-
-	for (uint32_t m = (from + 1) % size; m != self; m = (m + 1) % size) {
-		if (!g->members[m].absent && m >= data_nr)
-			return m;
-	}
-	return PLACE_NONE;
 }
 
 bool

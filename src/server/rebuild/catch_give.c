@@ -20,7 +20,7 @@
 #include "server/dtx/tx/tx.h"
 #include "server/rebuild/catch.h"
 #include "server/rebuild/catch_pass.h"
-#include "server/rebuild/move.h"
+#include "server/dtx/move.h"
 #include "server/rebuild/position.h"
 #include "server/share/steps.h"
 #include "server/dtx/tx/tx_who.h"
@@ -36,24 +36,6 @@ struct give {
 };
 
 /* --- containers --- */
-
-int
-catch_conts_add(const uuid_t uuid, void *arg)
-{
-	struct catch_conts *c = arg;
-
-	if (c->nr == c->cap) {
-		uint32_t cap = c->cap == 0 ? 64 : 2 * c->cap;
-		uuid_t *v = mem_realloc(c->v, cap, sizeof(uuid_t));
-
-		if (v == NULL)
-			return -DER_NOMEM;
-		c->v = v;
-		c->cap = cap;
-	}
-	uuid_copy(c->v[c->nr++], uuid);
-	return 0;
-}
 
 static int
 cmp_uuid(const void *a, const void *b)

@@ -312,8 +312,8 @@ mend_free(struct dtx_svc *svc, struct dtx_mend *it)
 }
 
 bool
-dtx_mend(struct dtx_svc *svc, const uuid_t pool, const uuid_t cont, daos_obj_id_t id,
-	 uint32_t shard)
+dtx_mend_queue(struct dtx_svc *svc, const uuid_t pool, const uuid_t cont, daos_obj_id_t id,
+	       uint32_t shard)
 {
 	struct dtx_mend *it = mend_find(svc, cont, id, shard);
 

@@ -7,7 +7,7 @@
 
 #include "proto/object/obj_groups.h"
 #include "server/rebuild/catch_pass.h"
-#include "server/rebuild/move.h"
+#include "server/dtx/move.h"
 #include "server/rebuild/position.h"
 #include "store/vos/vos_modified.h"
 

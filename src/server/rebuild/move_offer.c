@@ -13,7 +13,7 @@
 #include "cluster/map/bypass.h"
 #include "proto/feature.h"
 #include "server/rebuild/catch_pass.h"
-#include "server/rebuild/move.h"
+#include "server/dtx/move.h"
 #include "server/rebuild/position.h"
 #include "server/share/steps.h"
 

@@ -14,8 +14,9 @@
 #include "proto/feature.h"
 #include "proto/object/obj_groups.h"
 #include "server/rebuild/catch_pass.h"
-#include "server/rebuild/move.h"
+#include "server/dtx/move.h"
 #include "server/rebuild/position.h"
+#include "server/rebuild/rebuild.h"
 #include "store/vos/usage/vos_usage.h"
 #include "server/dtx/tx/tx.h"
 

@@ -12,7 +12,7 @@
 
 #include "proto/object/obj_groups.h"
 #include "server/rebuild/catch_pass.h"
-#include "server/rebuild/move.h"
+#include "server/dtx/move.h"
 #include "store/vos/usage/vos_usage.h"
 
 enum {

@@ -10,7 +10,7 @@
 #include <daos_errno.h>
 
 #include "base/compat.h"
-#include "server/object/byte_sem.h"
+#include "server/share/byte_sem.h"
 #include "server/share/buckets.h"
 #include "server/share/sources.h"
 #include "server/share/steps.h"

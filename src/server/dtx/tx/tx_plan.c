@@ -17,7 +17,7 @@
 #include "server/dtx/dtx_internal.h"
 #include "server/dtx/tx/tx.h"
 #include "server/dtx/tx/tx_who.h"
-#include "server/rebuild/move.h"
+#include "server/dtx/move.h"
 
 /* *ret_part is good until the next call. */
 static int

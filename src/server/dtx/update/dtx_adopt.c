@@ -16,7 +16,7 @@
 #include "server/dtx/dtx_absence.h"
 #include "server/dtx/dtx_internal.h"
 #include "server/dtx/tx/tx.h"
-#include "server/rebuild/move.h"
+#include "server/dtx/move.h"
 #include "store/vos/vos.h"
 
 struct vos_dtx_ref

@@ -15,7 +15,7 @@
 #include "cluster/map/ec_layout.h"
 #include "server/cont/cont_change.h"
 #include "server/dtx/dtx_internal.h"
-#include "server/rebuild/move.h"
+#include "server/dtx/move.h"
 #include "store/vos/vos.h"
 
 /* --- keeping --- */

@@ -4,7 +4,7 @@
  * Of the members of a group that are away, the last one to go has every change (away.c). So the
  * loss of a target takes with it what those that went before it cannot supply. If a container's
  * rd_fac covers them all, the loss costs nothing. If not, the container is UNCLEAN, and keeps the
- * pool map of that moment. From that map engines tell the fate of each group (rebuild/move_loss.c):
+ * pool map of that moment. From that map engines tell the fate of each group (dtx/move_loss.c):
  * it goes on with the older copies of the targets that went before, or it is lost.
  */
 #define LOG_FACILITY "mgmt"

@@ -13,7 +13,7 @@
 #include "proto/object/reset_defs.h"
 #include "server/dtx/dtx_internal.h"
 #include "server/object/obj_internal.h"
-#include "server/rebuild/move.h"
+#include "server/dtx/move.h"
 
 enum { PAGE_NR = 256 }; /* shards that one request looks at */
 

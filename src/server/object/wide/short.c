@@ -14,7 +14,7 @@
 #include "cluster/map/ec_layout.h"
 #include "server/dtx/dtx_internal.h"
 #include "server/object/wide/wide_internal.h"
-#include "server/rebuild/move.h"
+#include "server/dtx/move.h"
 
 /* With the parity and the first data member, a participant survives what the class tolerates. */
 bool

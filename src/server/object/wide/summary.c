@@ -14,7 +14,7 @@
 #include "base/err.h"
 #include "server/dtx/dtx_internal.h"
 #include "server/object/wide/wide_internal.h"
-#include "server/rebuild/move.h"
+#include "server/dtx/move.h"
 
 #define KEY_OF(text)                                                                               \
 	((daos_key_t){.iov_buf = (text), .iov_buf_len = strlen(text), .iov_len = strlen(text)})

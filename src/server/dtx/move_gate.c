@@ -2,13 +2,13 @@
  * Questions about one redundancy group that compare layouts: the present one, and the goal of a
  * rebuild. In a pool that was never rebuilt they compute no placement.
  */
-#include "server/rebuild/move.h"
+#include "server/dtx/move.h"
 
 #include <string.h>
 
 #include "proto/feature.h"
 #include "proto/object/obj_groups.h"
-#include "server/rebuild/catch.h"
+#include "server/dtx/dtx_internal.h"
 
 int
 move_group_now(const struct cont_shard *cont, const struct vos_oid *oid,
@@ -63,6 +63,21 @@ move_group_goal(const struct cont_shard *cont, daos_obj_id_t oid, const struct d
 	if ((pool_map_features(cont->pool->map) & FEAT_PARTIAL_REBUILD) == 0)
 		absent_nr = 0;
 	return rc == 0 && vacant_nr > absent_nr ? -DER_DOMAIN : rc;
+}
+
+/* Who gives to a member: the first after `from` in the circle that lacks nothing; of coded data the
+ * first that has parity, or if there is none (PLACE_NONE) every one that has data. */
+uint32_t
+catch_giver_after(const struct dtx_group *g, uint32_t self, uint32_t from)
+{
+	uint32_t size = g->shape.group_size,
+		 data_nr = g->shape.parity_nr > 0 ? g->shape.data_nr : 0;
+
+	for (uint32_t m = (from + 1) % size; m != self; m = (m + 1) % size) {
+		if (!g->members[m].absent && m >= data_nr)
+			return m;
+	}
+	return PLACE_NONE;
 }
 
 /* The present owner gives if it can. Of coded data only members with parity know every change, so

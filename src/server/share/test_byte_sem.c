@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "runtime/xs.h"
-#include "server/object/byte_sem.h"
+#include "server/share/byte_sem.h"
 
 static struct byte_sem sem;
 static uint64_t in_use, most;

@@ -2,7 +2,7 @@
  * Waiters stand in a queue; who gives back serves its head as long as it fits and wakes it with its
  * bytes already taken, so nobody who comes later can slip in between.
  */
-#include "server/object/byte_sem.h"
+#include "server/share/byte_sem.h"
 
 #include <assert.h>
 

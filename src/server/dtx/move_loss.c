@@ -1,9 +1,9 @@
 /*
  * What a container's recorded losses mean for one redundancy group. Each record has the pool map of
  * its moment (Mgmt.Loss), so every target comes to the same answer, wherever the group is placed
- * later. README.md, "When data is lost".
+ * later. ../rebuild/README.md, "When data is lost".
  */
-#include "server/rebuild/move.h"
+#include "server/dtx/move.h"
 
 #include "base/oid_range.h"
 #include "server/dtx/dtx_internal.h"

@@ -10,7 +10,7 @@
 #include "cluster/map/map_testing.h"
 #include "proto/mgmt.pb-c.h"
 #include "server/cont/cont_shard.h"
-#include "server/rebuild/move.h"
+#include "server/dtx/move.h"
 
 enum { MEMBER_NR = 3, EPOCH = 1000 };
 

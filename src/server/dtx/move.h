@@ -1,9 +1,9 @@
 /*
- * Rebuild: shards move from the layout of the pool map to that of its goal. README.md has the
- * protocol. The functions on groups take a container that is known (dtx_know()) and do not yield.
+ * What a rebuild or a loss means for one redundancy group. ../rebuild/README.md has the protocol.
+ * The functions take a container that is known (dtx_know()) and do not yield.
  */
-#ifndef SERVER_REBUILD_MOVE_H
-#define SERVER_REBUILD_MOVE_H
+#ifndef SERVER_DTX_MOVE_H
+#define SERVER_DTX_MOVE_H
 
 #include "server/dtx/dtx.h"
 
@@ -39,6 +39,8 @@ int move_group_now(const struct cont_shard *cont, const struct vos_oid *oid,
 int move_group_goal(const struct cont_shard *cont, daos_obj_id_t oid, const struct dtx_group *now,
 		    struct place_shard *ret_members);
 
+/* The member that gives to `self`, after `from` in the circle; PLACE_NONE. */
+uint32_t catch_giver_after(const struct dtx_group *g, uint32_t self, uint32_t from);
 /* Has a target to copy a shard of the group? */
 bool move_adds_member(const struct cont_shard *cont, daos_obj_id_t oid,
 		      const struct dtx_group *now);
@@ -104,24 +106,5 @@ uint64_t move_parted_at(const struct cont_shard *cont, uint32_t rank, uint32_t i
 			uint32_t *ret_loss_idx);
 /* Is the object known to be no part of the file system, so that resets leave it alone? */
 bool move_is_of_program(const struct cont_shard *cont, daos_obj_id_t oid);
-
-/* --- move_offer.c: the source of a round --- */
-
-/* Return when the future owners have what changed of the container after p->lo, and in the last
- * round its request ids. What they had no room for sets p->full. */
-struct pass;
-struct vos_cont;
-int co_fn move_offer_cont(struct pass *p, struct cont_shard *cont, struct vos_cont *vos);
-/* Add to p->work an estimate of what the first round will offer of the container. */
-int co_fn move_count_cont(struct pass *p, struct cont_shard *cont, struct vos_cont *vos);
-
-/* --- move_take.c: the future owner --- */
-
-void move_offer_handle(struct rpc_in *in, void *arg);
-
-/* --- move_run.c --- */
-
-/* Begin or continue this target's part in each pool that is being rebuilt. */
-void move_look(struct dtx_svc *svc);
 
 #endif

@@ -1,0 +1,60 @@
+/* Stores a version that this member missed. Resync copies it, or erasure coding computes it. */
+#include <string.h>
+
+#include "server/dtx/dtx.h"
+#include "store/vos/vos.h"
+
+static int co_fn
+write_once(struct vos_cont *vos, const struct vos_io *io, const uint8_t *data)
+{
+	const struct iovec *iov;
+	struct vos_update *up;
+	uint32_t nr;
+	int rc = vos_update_begin(vos, io, &up);
+
+	if (rc != 0)
+		return rc;
+	iov = vos_update_iov(up, 0, &nr);
+	for (uint64_t i = 0, off = 0; io->iods->iod_size > 0 && i < nr; off += iov[i++].iov_len) {
+		if (io->lost)
+			memset(iov[i].iov_base, 0, iov[i].iov_len);
+		else
+			memcpy(iov[i].iov_base, data + off, iov[i].iov_len);
+	}
+	return vos_update_end(up);
+}
+
+int co_fn
+dtx_catch_write(struct vos_cont *vos, const struct vos_io *io, const uint8_t *data)
+{
+	int rc = write_once(vos, io, data);
+	daos_iod_t iod = *io->iods;
+	struct vos_io part = *io;
+	daos_recx_t half;
+
+	if (rc != -DER_REC2BIG || iod.iod_type != DAOS_IOD_ARRAY || iod.iod_recxs->rx_nr < 2)
+		return rc;
+	half = (daos_recx_t){.rx_idx = iod.iod_recxs->rx_idx, .rx_nr = iod.iod_recxs->rx_nr / 2};
+	iod.iod_recxs = &half;
+	part.iods = &iod;
+	rc = dtx_catch_write(vos, &part, data);
+	if (rc != 0)
+		return rc;
+	if (data != NULL)
+		data += half.rx_nr * iod.iod_size;
+	half.rx_idx += half.rx_nr;
+	half.rx_nr = io->iods->iod_recxs->rx_nr - half.rx_nr;
+	return dtx_catch_write(vos, &part, data);
+}
+
+bool
+dtx_catch_doubts(const struct cont_shard *cont, struct vos_cont *vos, const struct vos_io *io)
+{
+	struct vos_cont_conf conf;
+
+	if (io->epoch <= cont->pool->unstamped_from || io->epoch > cont->pool->unstamped_to ||
+	    vos_anew_is(&io->oid))
+		return false;
+	vos_cont_conf_get(vos, &conf);
+	return conf.csum_type == DAOS_PROP_CO_CSUM_OFF;
+}

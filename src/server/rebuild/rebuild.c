@@ -1,0 +1,42 @@
+/* Attaches resync, rebuild and repair to a target's transaction service. */
+#include "server/rebuild/rebuild.h"
+
+#include "server/rebuild/catch.h"
+
+static int co_fn
+catch_entry(void *arg)
+{
+	dtx_catch_run(arg);
+	return 0;
+}
+
+static int co_fn
+mend_entry(void *arg)
+{
+	dtx_mend_run(arg);
+	return 0;
+}
+
+static void
+map_changed(struct dtx_svc *svc)
+{
+	move_look(svc);
+	dtx_mend_again(svc); /* a source that was down may be back */
+}
+
+int
+rebuild_start(struct dtx_svc *svc)
+{
+	static const struct dtx_rebuild_ops ops = {.map_changed = map_changed,
+						   .repair = dtx_mend_queue};
+	int rc = rpc_register_once(svc->ep, OPC_CATCH, catch_handle, svc);
+
+	svc->rebuild = &ops;
+	if (rc == 0)
+		rc = rpc_register(svc->ep, OPC_MOVE_OFFER, move_offer_handle, svc);
+	if (rc == 0)
+		rc = co_group_spawn(&svc->background, catch_entry, svc);
+	if (rc == 0)
+		rc = co_group_spawn(&svc->background, mend_entry, svc);
+	return rc;
+}

@@ -1,0 +1,13 @@
+/* Resync, rebuild and repair on one target. README.md has the protocols. */
+#ifndef REBUILD_REBUILD_H
+#define REBUILD_REBUILD_H
+
+#include "server/dtx/dtx.h"
+
+/* Register the handlers and start the background work. Call it right after dtx_svc_init(). The work
+ * ends with that service. */
+int rebuild_start(struct dtx_svc *svc);
+/* Begin or continue this target's part in each pool that is being rebuilt. */
+void move_look(struct dtx_svc *svc);
+
+#endif
