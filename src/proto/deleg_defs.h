@@ -9,18 +9,9 @@
 #include <daos_obj.h>
 
 #include "proto/deleg_note.h"
+#include "proto/leases.h"
 
 enum {
-	DELEG_LEASE_MS = 3000,     /* from the sending of a GET or a WAIT that succeeds */
-	DELEG_WAIT_MS = 1000,      /* how long a target holds a WAIT */
-	DELEG_BRIEF_MS = 500,      /* the lease of a read delegation that nobody recalls */
-	DELEG_WRITE_MS = 5000,     /* the lease of a file's write delegation */
-	DELEG_DIR_WRITE_MS = 2000, /* that of a wide directory's; its key is 1 if names change */
-	/* A target that may have lost open delegations gives their holders this long to ask again.
-	 */
-	DELEG_REOPEN_MS = 15000,
-	DELEG_REPORT_MS =
-	    10000,             /* no delegation is used for longer after its holder's last report */
 	DELEG_HOME_FILES = 64, /* files that share a home */
 	DELEG_LIST_MAX = 128,
 	DELEG_MEMBERS_MAX = 8, /* a group with more grants no write delegation */

@@ -4,6 +4,8 @@
 
 #include <stdint.h>
 
+#include "proto/leases.h"
+
 enum grant_unit {
 	GRANT_INDEX, /* bytes of keys, and of values below GRANT_BLOCK */
 	GRANT_DATA,  /* bytes of values, in whole blocks */
@@ -13,8 +15,6 @@ enum grant_unit {
 
 enum {
 	GRANT_BLOCK = 4096,
-	/* A client spends a grant for this long, and then renews what it has not stored. */
-	GRANT_USE_MS = 2000,
 };
 
 struct grant_amount {

@@ -4,6 +4,8 @@
 
 #include <stdint.h>
 
+#include "proto/leases.h"
+
 enum sys_rank_state { /* of a rank in the system, as shown by dmg */
 		      SYS_ST_UNKNOWN = 0,
 		      SYS_ST_AWAIT_FORMAT = 1,
@@ -80,7 +82,6 @@ enum {
 	NODE_LEASE_DEFAULT_S = 300,
 	NODE_LEASE_MIN_S = 2,
 	NODE_LEASE_MAX_S = 7 * 86400,
-	NODE_RENEW_MAX_MS = 3000, /* agents renew at least this often */
 	NODE_HANDLES_PAGE = 2048, /* handles in one message */
 };
 
@@ -91,8 +92,6 @@ enum { ROLLING_RESTART_S = 600 };
 enum { UNREACHED_MAX = 16 }; /* in one heartbeat, which must stay smaller than a frame */
 
 #define MGMT_RANK_NONE UINT32_MAX
-#define LEASE_MS       3000
-#define HEARTBEAT_MS   500
 /* From the first step of taking a snapshot the leader records it within this, or not at all. */
 #define SNAP_TAKE_MS 15000
 

@@ -16,8 +16,7 @@
 #include <string.h>
 #include <uuid/uuid.h>
 
-/* A client whose node has been silent for this long may be fenced. */
-enum { SESSION_SILENT_MS = 7000 };
+#include "proto/leases.h"
 
 /* Pools without FEAT_FENCING store a client_token() instead, which always has this bit. */
 #define SESSION_CLEAR_BIT (1ull << 24)

@@ -11,15 +11,12 @@
 
 #include <stdint.h>
 
+#include "proto/leases.h"
+
 /* A fetch: the caller watches the dkey. An insert: it is the only one, unless its number is 0. */
 #define OBJ_WATCH (1ull << 28)
 /* A fetch, or an update with a condition on a value: -DER_EXIST if another may be watching. */
 #define OBJ_UNWATCHED (1ull << 29)
-
-enum {
-	/* A watch holds for this long in any case, and then until the target needs its room. */
-	WATCH_SURE_MS = 15000,
-};
 
 static inline uint64_t
 watch_flags(uint64_t kind, uint32_t caller)

@@ -19,6 +19,7 @@
 #include "base/list.h"
 #include "client/lib/delegation.h"
 #include "client/lib/for_dfs.h"
+#include "proto/leases.h"
 
 #define ACL_ACCESS  "system.posix_acl_access"
 #define ACL_DEFAULT "system.posix_acl_default"
@@ -91,9 +92,6 @@ enum {
 	DFS_BUDGET_SLOTS = 64,
 	/* A client may rely on a directory's name for this long after it has read the entry. */
 	DFS_DIR_NAME_MS = 20,
-	DFS_USE_RENEW_MS = 4000,
-	/* An orphan with E_WATCHED is kept for this long, so that its users can register. */
-	DFS_WATCHED_MS = 10000,
 };
 
 #define MS_NS 1000000ULL

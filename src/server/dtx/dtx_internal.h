@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "proto/leases.h"
 #include "proto/object/obj_text.h"
 #include "proto/opcodes.h"
 #include "runtime/xs.h"
@@ -23,9 +24,6 @@ enum {
 	DTX_ASK_MS = 5000,       /* deadline of a question */
 	DTX_REST_MS = 500,       /* what is left to tell when the service stops */
 	DTX_ATTEMPTS_MAX = 8,    /* of one request, before its client is told to repeat */
-	/* An attempt that is older is given up: what a member lacks that goes away is younger than
-	 * this before it was heard of last (server/mgmt: MS_LACKS_MS). */
-	DTX_AGE_MS = 10000,
 };
 
 /* For debugging: an attempt (struct vos_dtx_ref) is `what` here from now on, or why it is not. */

@@ -18,6 +18,7 @@
 
 #include "base/err.h"
 #include "base/log.h"
+#include "proto/leases.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
 #include "server/engine/checks.h"
@@ -28,7 +29,6 @@
 
 enum {
 	RETRY_MS = 1000,
-	HEARTBEAT_DEADLINE_MS = 1000, /* then again, with a later beginning of the lease */
 };
 
 static int co_fn

@@ -2,10 +2,8 @@
 #ifndef SERVER_ENGINE_LIFE_H
 #define SERVER_ENGINE_LIFE_H
 
+#include "proto/leases.h"
 #include "server/engine/engine_internal.h"
-
-/* Changes that a rank took no part in began at most this long before it was cut off. */
-enum { WHOLE_BEFORE_MS = 20000 };
 
 /* --- life.c --- */
 

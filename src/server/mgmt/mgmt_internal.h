@@ -6,6 +6,7 @@
 #include "base/list.h"
 #include "cluster/rdb/rdb.h"
 #include "proto/engine.pb-c.h"
+#include "proto/leases.h"
 #include "proto/mgmt.pb-c.h"
 #include "proto/silence.h"
 #include "runtime/xs.h"
@@ -29,19 +30,12 @@ enum {
 	MS_POOL_CREATE_PAUSE_MS = 300,
 	MS_POOL_QUERY_CALL_MS = 2000,
 	MS_BARRIER_MS = 3000,
-	MS_SILENT_MS = 2 * LEASE_MS,  /* without heartbeats: shown as unresponsive */
 	MS_REPLICA_SILENT_MS = 10000, /* a replica this long without answers is looked at */
 	MS_GROW_AGAIN_MS = 10000,     /* after a new replica could not be made */
 	MS_REPLICAS_3_FROM = 3,       /* ranks */
 	MS_REPLICAS_5_FROM = 8,       /* ranks, in as many fault domains */
 	MS_FANOUT_MAX = 64,           /* engines asked at a time */
 	MS_TOMB_LIFE_MS = CAP_LIFE_MS + 60000,
-	/* After the last word from a rank it has no lease any more, its clock being a little slow.
-	 */
-	MS_GONE_MS = LEASE_MS + LEASE_MS / 10,
-	/* Attempts at changes that a rank took no part in began at most this long before the
-	 * service heard of it last (server/dtx: DTX_AGE_MS), clocks that differ included. */
-	MS_LACKS_MS = 20000,
 };
 
 /* What the leader knows from heartbeats; not replicated, empty after a change of leaders. */

@@ -20,16 +20,13 @@
 #include "base/usage.h"
 #include "proto/deleg_defs.h"
 #include "proto/feature.h"
+#include "proto/leases.h"
 #include "runtime/xs.h"
 
 #define MS 1000000ull
 
 enum {
-	/* Updates wait for reserved quota, and delayed changes pass without it, so it lapses soon.
-	 */
-	QUOTA_LEASE_MS = 3 * GRANT_USE_MS,
 	SPACE_LEASE_MS = 60000,
-	RESTART_MS = GRANT_USE_MS + 1000,
 	TICK_MS = 1000,
 	DRAW_MS = 1000,
 	GRANTS_MAX = 1 << 17,
@@ -407,7 +404,7 @@ quota_grants_unknown(struct quota_target *qt, const struct pool_shard *pool)
 
 	if (qt->serving_ns == 0)
 		qt->serving_ns = now_ns;
-	return now_ns - qt->serving_ns < RESTART_MS * MS && !pool->is_new && is_enabled(pool)
+	return now_ns - qt->serving_ns < GRANT_RESTART_MS * MS && !pool->is_new && is_enabled(pool)
 		   ? MOST_SHARE
 		   : 0;
 }

@@ -15,8 +15,8 @@ enum {
 	LINKS_MANY =
 	    256, /* targets; beyond them the mount takes few delegations that need a WAIT */
 	NEW_NS = 1000000000, /* the lease of a directory that nobody else knows of */
-	BRIEF_NS = DELEG_BRIEF_MS * 900000ULL,
-	LEASE_NS = DELEG_LEASE_MS * 900000ULL, /* clocks run at different speeds */
+	BRIEF_NS = LEASE_VALID_NS(DELEG_BRIEF_MS),
+	LEASE_NS = LEASE_VALID_NS(DELEG_LEASE_MS),
 };
 
 uint64_t

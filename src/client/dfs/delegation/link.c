@@ -5,7 +5,7 @@
 #include "client/dfs/delegation/table.h"
 
 enum {
-	LEASE_NS = DELEG_LEASE_MS * 900000ULL,
+	LEASE_NS = LEASE_VALID_NS(DELEG_LEASE_MS),
 	LATE_MS = DELEG_WAIT_MS * 5 / 4, /* after such an answer the lease cannot bear a wait */
 	GONE_MS = 10, /* the target has no delegations, and some are being given up */
 	POLL_MS = 250,

@@ -8,7 +8,7 @@
  */
 #include "client/dfs/delegation/table.h"
 
-#define LEASE_NS (DELEG_REPORT_MS * 900000ULL) /* clocks run at different speeds */
+#define LEASE_NS LEASE_VALID_NS(DELEG_REPORT_MS)
 
 static bool
 is_holder(const struct delegs *r)

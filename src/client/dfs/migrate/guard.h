@@ -3,16 +3,13 @@
 #define CLIENT_DFS_MIGRATE_GUARD_H
 
 #include "client/dfs/dfs_internal.h"
+#include "proto/leases.h"
 
 /* Keys of side objects (../FORMAT.md). */
 #define TICKET_DKEY "m"
 #define OWNER_DKEY  "o"
 
 enum {
-	/* A mount uses an array without asking if it has read the inode within this time. */
-	ARRAY_TRUST_MS = DFS_USE_RENEW_MS + 1000,
-	/* A migration lasts at least so long. Clocks run at different speeds. */
-	MIGRATION_MIN_MS = ARRAY_TRUST_MS * 11 / 10,
 	/* The old array stays for this long, for programs that have just listed its id. */
 	ARRAY_GRACE_MS = 1000,
 };

@@ -10,7 +10,7 @@
 enum {
 	UNUSED_S = 600,
 	RENEW_NS = DELEG_DIR_WRITE_MS * 700000,
-	SURE_NS = DELEG_DIR_WRITE_MS * 900000, /* clocks run at different speeds */
+	SURE_NS = LEASE_VALID_NS(DELEG_DIR_WRITE_MS),
 };
 
 struct dir_write {

@@ -5,8 +5,6 @@
 
 #include "client/dfs/share/opens.h"
 
-static_assert((int)SET_ID_LEASE_MS <= DELEG_WRITE_MS, "a home remembers a new bit for long enough");
-
 /* At an entry FREE only asks. At a home it would keep others from opening the file as an orphan. */
 static bool
 others_may_have_open(dfs_t *dfs, struct dfs_inode *inode)
@@ -38,7 +36,7 @@ others_may_write(dfs_t *dfs, const struct dfs_inode *inode)
 int
 set_id_outwait(dfs_t *dfs, struct dfs_inode *inode)
 {
-	const uint64_t lease_ns = DELEG_WRITE_MS * 1100000ULL; /* clocks run at different speeds */
+	const uint64_t lease_ns = LEASE_EXPIRED_MS(DELEG_WRITE_MS) * MS_NS;
 	uint64_t began_ns, waited_ns = 0;
 
 	if (!dfs_delegates(dfs) || inode_entry(inode).nlink == 0 ||

@@ -9,10 +9,6 @@
 
 #include "client/dfs/dfs_ext.h"
 
-enum {
-	SET_ID_LEASE_MS = 5000, /* longer than an open file goes without reading its inode anyway */
-};
-
 /* Call after such a bit was set. */
 int set_id_outwait(dfs_t *dfs, struct dfs_inode *inode);
 

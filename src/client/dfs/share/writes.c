@@ -12,7 +12,7 @@
 
 enum {
 	RENEW_NS = DELEG_WRITE_MS * 600000ULL,
-	SURE_NS = DELEG_WRITE_MS * 900000ULL, /* clocks run at different speeds */
+	SURE_NS = LEASE_VALID_NS(DELEG_WRITE_MS),
 };
 
 /* A home that is out of service grants nothing, but what it has granted may still hold. One wait

@@ -5,8 +5,9 @@
 
 #include "base/mem.h"
 #include "cluster/map/rule.h"
+#include "proto/leases.h"
 
-enum { UNSURE_MS = 3000 }; /* an engine that serves has renewed its lease by then */
+enum { UNSURE_MS = LEASE_MS }; /* an engine that serves has renewed its lease by then */
 
 struct owner {
 	struct hnode node;

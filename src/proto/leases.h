@@ -1,0 +1,112 @@
+/*
+ * The times that safety depends on. One process relies on each of them, and another one waits it
+ * out. They derive from the lease of an engine, and the assertions state how they must relate.
+ *
+ * Releases run side by side and do not negotiate these times, so a new value needs a feature
+ * (feature.h). A time that only affects speed belongs in the file that uses it.
+ */
+#ifndef PROTO_LEASES_H
+#define PROTO_LEASES_H
+
+/* An engine serves for this long after it has sent a heartbeat that succeeds. */
+#define LEASE_MS 3000
+
+/* Clocks may differ in speed by a tenth. Either the holder of a lease of ms stops early, or the
+ * other side waits longer. */
+#define LEASE_VALID_NS(ms)   (900000ULL * (ms))
+#define LEASE_EXPIRED_MS(ms) ((ms) + (ms) / 10)
+
+/* --- Engines --- */
+
+#define HEARTBEAT_MS (LEASE_MS / 6)
+/* An engine waits this long for the reply, and then sends a new heartbeat. */
+#define HEARTBEAT_DEADLINE_MS (LEASE_MS / 3)
+/* The service knows that a rank which has been silent for this long has no lease. */
+#define MS_GONE_MS LEASE_EXPIRED_MS(LEASE_MS)
+/* It shows the rank as unresponsive after this long. */
+#define MS_SILENT_MS (2 * LEASE_MS)
+/* A leader gives up an attempt at an update at this age. */
+#define DTX_AGE_MS (LEASE_MS * 10 / 3)
+/* The updates that a rank has missed began at most this long before the service last heard it. */
+#define MS_LACKS_MS (2 * DTX_AGE_MS)
+/* The rank itself uses the same bound. */
+#define WHOLE_BEFORE_MS MS_LACKS_MS
+
+_Static_assert(2 * HEARTBEAT_MS + HEARTBEAT_DEADLINE_MS < LEASE_MS,
+	       "a lease survives one lost heartbeat");
+_Static_assert(MS_GONE_MS > LEASE_MS && MS_SILENT_MS >= MS_GONE_MS,
+	       "a rank stops serving before the service gives it up");
+_Static_assert(MS_LACKS_MS > LEASE_EXPIRED_MS(DTX_AGE_MS),
+	       "a resync covers every attempt that was under way");
+
+/* --- Client nodes --- */
+
+/* An agent renews the lease of its node at least this often. */
+#define NODE_RENEW_MAX_MS LEASE_MS
+/* The session of a node that has been silent for this long may be fenced. */
+#define SESSION_SILENT_MS (LEASE_MS * 7 / 3)
+
+_Static_assert(SESSION_SILENT_MS > 2 * NODE_RENEW_MAX_MS, "a session survives one lost renewal");
+
+/* --- Delegations --- */
+
+/* A delegation lasts this long from the sending of a GET or a WAIT that succeeds. */
+#define DELEG_LEASE_MS LEASE_MS
+/* A target holds a WAIT for this long. */
+#define DELEG_WAIT_MS (DELEG_LEASE_MS / 3)
+/* The lease of a read delegation that nobody recalls. */
+#define DELEG_BRIEF_MS (DELEG_LEASE_MS / 6)
+/* The lease of a file's write delegation. */
+#define DELEG_WRITE_MS (DELEG_LEASE_MS * 5 / 3)
+/* The lease of a wide directory's write delegation, whose key is 1 if names change. */
+#define DELEG_DIR_WRITE_MS (DELEG_LEASE_MS * 2 / 3)
+/* A target that may have lost open delegations gives their holders this long to ask again. */
+#define DELEG_REOPEN_MS (5 * DELEG_LEASE_MS)
+/* A mount uses no delegation for longer after its last report to the service. */
+#define DELEG_REPORT_MS (DELEG_LEASE_MS * 10 / 3)
+
+_Static_assert(2000000ULL * DELEG_WAIT_MS < LEASE_VALID_NS(DELEG_LEASE_MS),
+	       "the next WAIT returns within the lease of the last one");
+_Static_assert(DELEG_BRIEF_MS <= DELEG_LEASE_MS,
+	       "a new owner that waits for one lease outlasts all read delegations");
+_Static_assert(DELEG_LEASE_MS < SESSION_SILENT_MS,
+	       "a silent mount stops using its cache before it is fenced");
+
+/* --- Open files --- */
+
+/* A mount renews its use of an open file this often. */
+#define DFS_USE_RENEW_MS (DELEG_LEASE_MS * 4 / 3)
+/* A mount uses a file's array without asking if it has read the inode within this time. */
+#define ARRAY_TRUST_MS (DELEG_LEASE_MS * 5 / 3)
+/* A migration to another array lasts at least this long. */
+#define MIGRATION_MIN_MS LEASE_EXPIRED_MS(ARRAY_TRUST_MS)
+/* A writer trusts for this long that a file has no set-user-id or set-group-id bit. */
+#define SET_ID_LEASE_MS (DELEG_LEASE_MS * 5 / 3)
+/* Without delegations: an orphan with E_WATCHED stays this long, so that its users can register. */
+#define DFS_WATCHED_MS (LEASE_MS * 10 / 3)
+/* Without delegations: a target keeps a watch this long, and then until it needs the room. */
+#define WATCH_SURE_MS (5 * LEASE_MS)
+
+_Static_assert(DELEG_REOPEN_MS > 2 * DFS_USE_RENEW_MS && DFS_WATCHED_MS > 2 * DFS_USE_RENEW_MS &&
+		   WATCH_SURE_MS > 2 * DFS_USE_RENEW_MS,
+	       "an open file survives one lost renewal");
+_Static_assert(ARRAY_TRUST_MS > DFS_USE_RENEW_MS, "a renewal comes before the array is in doubt");
+_Static_assert(SET_ID_LEASE_MS > DFS_USE_RENEW_MS, "a renewal comes before the mode is in doubt");
+_Static_assert(MIGRATION_MIN_MS > ARRAY_TRUST_MS,
+	       "every writer notices a migration before it ends");
+_Static_assert(SET_ID_LEASE_MS <= DELEG_WRITE_MS, "a target remembers a new bit for long enough");
+
+/* --- Grants of space --- */
+
+/* A client spends a grant for this long, and then renews what it has not stored. */
+#define GRANT_USE_MS (LEASE_MS * 2 / 3)
+/* A target reserves the quota of a grant for this long. It is short because updates wait for it. */
+#define QUOTA_LEASE_MS (3 * GRANT_USE_MS)
+/* A target that has restarted gives the holders of grants this long to renew them. */
+#define GRANT_RESTART_MS (GRANT_USE_MS * 3 / 2)
+
+_Static_assert(QUOTA_LEASE_MS > LEASE_EXPIRED_MS(GRANT_USE_MS) &&
+		   GRANT_RESTART_MS > LEASE_EXPIRED_MS(GRANT_USE_MS),
+	       "a target honours a grant while its client may spend it");
+
+#endif
