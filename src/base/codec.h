@@ -103,18 +103,6 @@ codec_rd_u64(struct codec_rd *rd)
 	return le64toh(v);
 }
 
-static inline int32_t
-codec_rd_i32(struct codec_rd *rd)
-{
-	return (int32_t)codec_rd_u32(rd);
-}
-
-static inline int64_t
-codec_rd_i64(struct codec_rd *rd)
-{
-	return (int64_t)codec_rd_u64(rd);
-}
-
 /* 0 or 1; anything else is malformed. */
 static inline bool
 codec_rd_bool(struct codec_rd *rd)
@@ -250,18 +238,6 @@ codec_wr_u64(struct codec_wr *wr, uint64_t v)
 	v = htole64(v);
 	if (p != NULL)
 		memcpy(p, &v, 8);
-}
-
-static inline void
-codec_wr_i32(struct codec_wr *wr, int32_t v)
-{
-	codec_wr_u32(wr, (uint32_t)v);
-}
-
-static inline void
-codec_wr_i64(struct codec_wr *wr, int64_t v)
-{
-	codec_wr_u64(wr, (uint64_t)v);
 }
 
 static inline void

@@ -18,8 +18,8 @@ write_all(struct codec_wr *wr)
 	codec_wr_u16(wr, 0xbeef);
 	codec_wr_u32(wr, 0xdeadbeef);
 	codec_wr_u64(wr, 0x0123456789abcdefull);
-	codec_wr_i32(wr, -2);
-	codec_wr_i64(wr, INT64_MIN);
+	codec_wr_u32(wr, -2);
+	codec_wr_u64(wr, INT64_MIN);
 	codec_wr_bool(wr, true);
 	codec_wr_bool(wr, false);
 	codec_wr_varint(wr, 0);
@@ -51,8 +51,8 @@ read_all(const void *buf, size_t len)
 	v[1] = codec_rd_u16(&rd);
 	v[2] = codec_rd_u32(&rd);
 	v[3] = codec_rd_u64(&rd);
-	v[4] = (uint64_t)(int64_t)codec_rd_i32(&rd);
-	v[5] = (uint64_t)codec_rd_i64(&rd);
+	v[4] = (uint64_t)(int64_t)(int32_t)codec_rd_u32(&rd);
+	v[5] = codec_rd_u64(&rd);
 	v[6] = codec_rd_bool(&rd);
 	v[7] = codec_rd_bool(&rd);
 	v[8] = codec_rd_varint(&rd);

@@ -102,7 +102,6 @@ void pool_map_uuid(const struct pool_map *map, uuid_t ret_uuid);
 uint32_t pool_map_target_nr(const struct pool_map *map);
 uint32_t pool_map_target_active_nr(const struct pool_map *map); /* UPIN or DRAIN */
 uint32_t pool_map_rank_nr(const struct pool_map *map);
-uint32_t pool_map_domain_nr(const struct pool_map *map); /* with at least one active target */
 /* By position, in the order of ids, or by id. The result's id is MAP_NO_TARGET if there is none. */
 struct map_target pool_map_target(const struct pool_map *map, uint32_t idx);
 struct map_target pool_map_target_find(const struct pool_map *map, uint32_t id);

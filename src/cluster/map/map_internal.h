@@ -78,7 +78,6 @@ struct pool_map {
 	uint32_t dom_nr[MAP_LVL_NR];    /* all domains, also those without a member */
 	uint32_t member_dom_nr[MAP_LVL_NR];
 	uint32_t usable_dom_nr[MAP_LVL_NR];
-	uint32_t active_dom_nr;
 	struct rings *rings[MAP_LVL_NR]; /* ring.h */
 };
 

@@ -574,16 +574,6 @@ prepare(struct pool_map *map)
 		if (rc != 0)
 			return rc;
 	}
-	for (uint32_t d = 0; d < map->dom_nr[MAP_LVL_NODE]; d++) {
-		const struct map_domain *dom = &map->doms[MAP_LVL_NODE][d];
-
-		for (uint32_t r = 0; r < dom->run_nr; r++) {
-			if (map_target_active(&map->runs[dom->runs[r]].first)) {
-				map->active_dom_nr++;
-				break;
-			}
-		}
-	}
 	return rings_create(map);
 }
 
@@ -836,12 +826,6 @@ uint32_t
 pool_map_rank_nr(const struct pool_map *map)
 {
 	return map->rank_nr;
-}
-
-uint32_t
-pool_map_domain_nr(const struct pool_map *map)
-{
-	return map->active_dom_nr;
 }
 
 uint32_t

@@ -45,7 +45,6 @@ test_round_trip(void **state)
 	assert_int_equal(pool_map_member_nr(again), 23);
 	assert_int_equal(pool_map_target_active_nr(again), 22);
 	assert_int_equal(pool_map_rank_nr(again), 6);
-	assert_int_equal(pool_map_domain_nr(again), 3);
 	assert_int_equal(pool_map_member_domain_nr(again, true), 6);
 	assert_int_equal(pool_map_target_find(again, 5).state, TGT_ST_DOWN);
 	assert_int_equal(pool_map_target_find(again, 5).fseq, 9);

@@ -117,9 +117,6 @@ int rpc_ep_open(const struct rpc_ep_conf *conf, struct rpc_ep **ret_ep);
 void co_fn rpc_ep_shut(struct rpc_ep *ep);
 /* The same unless it has been done, and then frees the endpoint. */
 void co_fn rpc_ep_close(struct rpc_ep *ep);
-/* In a child of fork(), whose copy of the xstream never runs again: close this process's copies of
- * the descriptors and free what can be freed, without a sign to anybody. Instead of close. */
-void rpc_ep_drop(struct rpc_ep *ep);
 /* This endpoint's own address, e.g. "ofi+net://127.0.0.1:31416". */
 const char *rpc_ep_uri(const struct rpc_ep *ep);
 /* NULL: it has none, as in an insecure system. */

@@ -20,7 +20,6 @@
 #include "base/mem.h"
 #include "net/rpc/rpc_internal.h"
 #include "net/rpc/rpc_stuck.h"
-#include "runtime/fork_gen.h"
 
 /* --- bodies ----------------------------------------------------------------------------------- */
 
@@ -283,7 +282,6 @@ rpc_ep_open(const struct rpc_ep_conf *conf, struct rpc_ep **ret_ep)
 	ep->least_role = conf->least_role;
 	ep->stream_nr_max = conf->stream_nr_max != 0 ? conf->stream_nr_max : RPC_STREAM_NR_DEFAULT;
 	ep->slot_free = UINT32_MAX;
-	ep->fork_gen = fork_gen();
 	htable_init(&ep->by_uri);
 	list_init(&ep->strangers);
 	list_init(&ep->peers);
@@ -376,19 +374,6 @@ rpc_ep_close(struct rpc_ep *ep)
 		return;
 	if (!ep->closing)
 		rpc_ep_shut(ep);
-	ep_free(ep);
-}
-
-void
-rpc_ep_drop(struct rpc_ep *ep)
-{
-	if (ep == NULL)
-		return;
-	assert(ep->fork_gen != fork_gen());
-	ep->closing = true;
-	/* Coroutines of the parent that were waiting are not here to wake up. */
-	rpc_calls_drop(ep);
-	rpc_serve_drop(ep);
 	ep_free(ep);
 }
 

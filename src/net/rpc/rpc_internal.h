@@ -90,7 +90,6 @@ struct rpc_ep {
 	const _Atomic bool *stuck_flag;
 	void (*on_doubt)(const char *uri, void *arg);
 	void *doubt_arg;
-	uint32_t fork_gen;
 	const char *addr; /* uri without the provider */
 	uint32_t addr_len;
 
@@ -290,7 +289,6 @@ void rpc_call_cancelled(struct rpc_peer *peer, uint64_t id);
 /* Nothing of this peer can touch local memory any more. */
 void rpc_unsettled_clear(struct rpc_peer *peer);
 void rpc_calls_close(struct rpc_ep *ep);
-void rpc_calls_drop(struct rpc_ep *ep);
 void rpc_calls_fini(struct rpc_ep *ep);
 
 /* --- rpc_serve.c ------------------------------------------------------------------------------ */
@@ -304,7 +302,6 @@ bool rpc_serve_knows(const struct rpc_peer *peer, uint64_t id);
 void rpc_serve_settle(struct rpc_in_state *is);
 /* Closing: end the transfers of all handlers. */
 void rpc_serve_close(struct rpc_ep *ep);
-void rpc_serve_drop(struct rpc_ep *ep);
 void rpc_serve_fini(struct rpc_ep *ep);
 
 /* --- rpc_trust.c ------------------------------------------------------------------------------ */

@@ -385,23 +385,6 @@ rpc_serve_close(struct rpc_ep *ep)
 	}
 }
 
-/* After fork(): requests the parent is handling. */
-void
-rpc_serve_drop(struct rpc_ep *ep)
-{
-	struct rpc_in_state *is;
-	struct rpc_peer *peer;
-	struct list *pos;
-
-	list_for_each (pos, &ep->peers) {
-		peer = list_entry(pos, struct rpc_peer, link);
-		while ((is = list_first(&peer->ins, struct rpc_in_state, link)) != NULL) {
-			in_put(ep, is);
-			peer->ref--;
-		}
-	}
-}
-
 void
 rpc_serve_fini(struct rpc_ep *ep)
 {

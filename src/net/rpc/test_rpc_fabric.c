@@ -650,13 +650,12 @@ fork_child_body(struct side *s)
 	t_check_echoes(&s->c);
 }
 
+/* As in libdaos, the child leaves the parent's endpoint alone. */
 static int
 fork_child(struct side *parent, const char *uri)
 {
 	struct side s = {0};
 
-	rpc_peer_put(parent->c.peer);
-	rpc_ep_drop(parent->c.ep);
 	xs_destroy(parent->xs);
 	side_run(&s, uri, fork_child_body);
 	return 0;

@@ -198,7 +198,7 @@ t_status(struct rpc_in *in, void *arg)
 	struct codec_rd rd;
 
 	codec_rd_init(&rd, in->body, in->body_len);
-	rpc_reply(in, codec_rd_i32(&rd), NULL, 0);
+	rpc_reply(in, (int32_t)codec_rd_u32(&rd), NULL, 0);
 }
 
 static inline void
