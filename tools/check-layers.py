@@ -3,12 +3,14 @@
 
 A file in src/<layer>/ may include its own folder's headers and those of lower layers; never upward, never sideways between
 store and net. `client` sees of `cluster` only map and ec. Public headers (include/) include nothing of src/.
+Within client/dfs and within the services of a target, the folders have an order too (STACKS). There calls count as well as includes.
 What the simulator runs takes time and randomness from runtime/env.c alone.
 Prints one line per violation; exit status 1 if there is any. `--self-test` proves that it can fail.
 """
 import os
 import re
 import sys
+from pathlib import Path
 
 RANK = {"base": 0, "runtime": 1, "store": 2, "net": 2, "proto": 3, "cluster": 4, "client": 5, "server": 6, "cli": 6,
         "posix": 6, "s3": 6}
@@ -19,6 +21,13 @@ FORBIDDEN = [
     (r"^s3/", r"^(server|store|cluster|net)/"),
     (r"^posix/", r"^(server|store|cluster|net)/"), (r"^cli/", r"^(server|store|cluster|posix)/"),
 ]
+# Folders from the lowest to the highest; "" is the parent itself. A subfolder belongs to its parent. Unit tests may use any of them.
+STACKS = {
+    "client/dfs/": ["", "core", "widen", "entry", "stream", "delayed", "delegation", "atime", "inode", "older_pools", "attr", "helper",
+                    "data", "names", "behind", "mount", "sys", "find", "export", "diff", "migrate", "check"],
+    "server/": ["topo", "mgmt", "pool", "cont", "quota", "share", "dtx", "ec", "object", "rebuild", "engine", "control", "agent", "vos_dump"],
+}
+TEST = re.compile(r"/(test_|fuzz_|tests/)")
 # posix and cli live on the public API; what they may take besides
 INCLUDE = re.compile(r'^\s*#\s*include\s*"([^"]+)"')
 OUTSIDE = re.compile(r"(?<![\w.>])(clock_gettime|gettimeofday|time|getrandom|rand|random|uuid_generate\w*)\(")
@@ -34,6 +43,40 @@ def check_edge(user, line):
     return None
 
 
+def place_of(path: str) -> tuple[str, str]:
+    """Return the stack and the folder of a file. The stack is "" for a file outside all of them."""
+    for stack in STACKS:
+        if path.startswith(stack):
+            return stack, os.path.dirname(path[len(stack):]).split("/")[0]
+    return "", ""
+
+
+def points_up(user: str, used: str) -> bool:
+    """Tell whether the second file is in a higher folder of the same stack."""
+    (stack, low), (other, high) = place_of(user), place_of(used)
+    order = STACKS.get(stack, [])
+    return stack == other and low in order and high in order and order.index(low) < order.index(high) and not TEST.search(user)
+
+
+def check_calls(sources: dict[str, str]) -> list[str]:
+    """Return the upward calls among these files. Includes alone miss those that a low or a public header declares."""
+    code = {path: re.sub(r'/\*.*?\*/|"[^"\n]*"', "", text, flags=re.S) for path, text in sources.items()}
+    homes: dict[tuple[str, str], list[str]] = {}
+    found = []
+    for path, text in code.items():
+        for name in re.findall(r"^(?!static).+\n(\w+)\(", text, re.M):
+            homes.setdefault((place_of(path)[0], name), []).append(path)
+    for path, text in code.items():
+        stack, folder = place_of(path)
+        if folder not in STACKS[stack]:
+            found.append(f"{path}: its folder has no place in STACKS of tools/check-layers.py")
+        for name in sorted(set(re.findall(r"(?<![\w.>])(\w+)\(", text)) - set(re.findall(r"^(\w+)\(", text, re.M))):
+            used = homes.get((stack, name), [])
+            if used and all(points_up(path, home) for home in used):
+                found.append(f"{path}: calls {name}() of {used[0]}, which is in a higher folder")
+    return found
+
+
 def check_line(user, used):
     """user, used: paths relative to src/. Returns a complaint or None."""
     u, v = user.split("/")[0], used.split("/")[0]
@@ -44,10 +87,15 @@ def check_line(user, used):
             return f"{user}: includes {used}, which its layer must not see"
     if u != v and RANK[v] >= RANK[u]:
         return f"{user}: includes {used}, which is not below {u}"
+    if points_up(user, used):
+        return f"{user}: includes {used}, which is in a higher folder"
     return None
 
 
 def complaints(root):
+    src = Path(root, "src")
+    stacked = [str(path.relative_to(src)) for stack in STACKS for path in sorted((src / stack).rglob("*.c"))]
+    yield from check_calls({path: (src / path).read_text() for path in stacked if not TEST.search(path)})
     for top in ("src", "include"):
         for d, _, files in os.walk(os.path.join(root, top)):
             for f in files:
@@ -76,11 +124,14 @@ def complaints(root):
 def self_test():
     bad = [("base/a.c", "runtime/co.h"), ("store/x.c", "net/rpc/rpc.h"), ("client/a.c", "store/vos/vos.h"),
            ("client/a.c", "server/mgmt/mgmt.h"), ("client/a.c", "cluster/raft/r.h"), ("cli/a.c", "server/e.h"),
-           ("net/a.c", "proto/o.h")]
+           ("net/a.c", "proto/o.h"), ("client/dfs/core/a.c", "client/dfs/names/n.h"), ("server/dtx/tx/a.c", "server/rebuild/r.h")]
     good = [("server/a.c", "client/core/ms.h"), ("client/a.c", "cluster/map/map.h"), ("proto/a.c", "net/rpc/rpc.h"),
-            ("store/a.c", "runtime/co.h"), ("base/a.c", "base/list.h")]
+            ("store/a.c", "runtime/co.h"), ("base/a.c", "base/list.h"), ("server/rebuild/a.c", "server/dtx/d.h")]
     edges = check_edge("client/dfs/a.c", "t = time(NULL);") and not check_edge("runtime/env.c", "time(NULL);")
-    return edges and all(check_line(*b) for b in bad) and not any(check_line(*g) for g in good)
+    caller, callee = "int\nf(void) { return g(); }", "int\ng(void) { return 0; }"
+    up = check_calls({"server/dtx/a.c": caller, "server/ec/b.c": callee})
+    down = check_calls({"server/ec/a.c": caller, "server/dtx/b.c": callee})
+    return up and not down and edges and all(check_line(*b) for b in bad) and not any(check_line(*g) for g in good)
 
 
 if __name__ == "__main__":

@@ -5,7 +5,7 @@
 #ifndef POSIX_INTERCEPT_NAMES_H
 #define POSIX_INTERCEPT_NAMES_H
 
-#include "client/dfs/helper/shared.h"
+#include "client/dfs/core/helper_memory.h"
 #include "posix/intercept.h"
 
 enum {

@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "base/bytes.h"
-#include "client/dfs/mount/layout.h"
+#include "client/dfs/core/layout.h"
 
 static double
 raw_per_byte(daos_handle_t coh, daos_oclass_id_t cid, daos_size_t chunk)

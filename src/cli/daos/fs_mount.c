@@ -11,7 +11,7 @@
 
 #include "cli/daos/daos_cmd.h"
 #include "cli/daos/links.h"
-#include "client/dfs/mount/snapshots.h"
+#include "client/dfs/core/snapshots.h"
 #include "client/duns/snapshot.h"
 #include "client/duns/usage.h"
 

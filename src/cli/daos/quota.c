@@ -6,7 +6,7 @@
 #include <strings.h>
 
 #include "base/usage.h"
-#include "client/dfs/mount/space.h"
+#include "client/dfs/core/space.h"
 #include "client/quota/quota.h"
 
 /* --- usage --- */

@@ -96,7 +96,7 @@ enum {
 
 #define MS_NS 1000000ULL
 
-/* Changes of this mount that take an inode from its entry (share/opens.c). */
+/* Changes of this mount that take an inode from its entry (inode/opens.c). */
 struct leaving_slot {
 	_Atomic uint32_t nr;    /* under way */
 	_Atomic uint32_t ended; /* dfs.left_nr after the last */
@@ -142,7 +142,7 @@ struct dfs {
 	/* Under DFS_LOCK_MOUNTS: */
 	uint32_t down_map_ver;  /* the last pool map in which a home was out of service, */
 	uint64_t down_since_ns; /* and when the mount first met that */
-	/* The last delayers that a read-only mount has waited for in vain (behind/recall.c). */
+	/* The last delayers that a read-only mount has waited for in vain (inode/recall.c). */
 	struct absent_delayer {
 		uint64_t delayer, since_ns; /* wall clock */
 	} absent[DFS_ABSENT_NR];
@@ -153,13 +153,13 @@ struct dfs {
 	uint64_t oid_process;             /* for whom: a child of fork() needs its own */
 	_Atomic uint64_t chunk_announced; /* the service knows of chunks up to this size */
 	uint32_t borrowed;                /* pool and container handles not put back */
-					  /* names/inode.c: */
+					  /* entry/inode_table.c: */
 	struct inode_shard shards[DFS_SHARD_NR];
 	_Atomic size_t refs; /* one for each inode, and one until it is unmounted */
 	_Atomic bool unmounted;
 	struct dir_layout *layouts[DFS_LAYOUT_NR]; /* widen/layout.c; under DFS_LOCK_TREE */
 	_Atomic uint64_t layout_nr;
-	/* widen/grow.c: */
+	/* names/dir_grow.c: */
 	_Atomic uint32_t over_budget[DFS_BUDGET_SLOTS]; /* file_tag() of such directories */
 	uint32_t widen_names;                           /* DFS_WIDEN_NAMES, or 0 */
 	/* By name_slot(): how many files that were opened under such a name are open. */
@@ -231,14 +231,14 @@ struct dfs_open {
 	bool at_home_asked;
 	bool named_though_freed; /* its home has allowed a removal that has not taken place */
 	_Atomic bool resumed;    /* counted in dfs.resumed_nr */
-	/* For data/series.h: */
+	/* For core/series.h: */
 	_Atomic bool created;
 	_Atomic uint64_t written_end;
 	/* The contents of a small file, as of copy_serial; 0: there is no copy. */
 	uint64_t copy_serial;
 	uint32_t copy_len;
 	uint8_t *copy;
-	/* For migrate/guard.h: */
+	/* For inode/guard.h: */
 	uint64_t doubted_ns,
 	    confirmed_ns; /* a write needs an inode that was read after the first */
 	struct retired_array *retired;
@@ -264,8 +264,8 @@ struct dfs_inode {
 	_Atomic uint64_t data_seq;   /* of the delayed change that has the data of its array */
 	uint64_t generation; /* AT_SIDE: the delegs_generation() that e was read under, or 0 */
 	uint32_t change_nr;  /* of this mount's changes that a generation does not notice */
-	_Atomic uint8_t series_credit; /* of a directory: data/series.c */
-	_Atomic uint8_t grown_nr;      /* of a directory: widen/grow.c */
+	_Atomic uint8_t series_credit; /* of a directory: core/series.c */
+	_Atomic uint8_t grown_nr;      /* of a directory: names/dir_grow.c */
 	_Atomic bool should_widen;
 	struct dir_layout *_Atomic layout; /* counted; NULL unless it is a widened directory */
 	uint64_t stored_ns;                /* when e was stored here */

@@ -1,32 +1,36 @@
 dfs_sources = files(
-  'atime/atime.c', 'atime/blocks.c', 'atime/prune.c', 'attr/idmap.c',
-  'sys.c',
-  'names/cont_link.c', 'names/reserved.c',
-  'behind/extents.c', 'stream/ahead.c', 'stream/choice.c', 'stream/file.c', 'stream/io.c', 'stream/pattern.c', 'stream/stat_ahead.c',
-  'attr/acl.c', 'attr/attr.c', 'attr/stat.c', 'attr/times.c', 'attr/xattr.c',
-  'attr/caller.c', 'attr/ctime.c', 'attr/permit.c',
-  'data/batch.c', 'data/changes.c', 'data/io.c', 'data/seek.c', 'data/series.c', 'data/size.c', 'data/small.c',
-  'mount/class.c', 'mount/connect.c', 'mount/cont.c', 'mount/fork.c', 'mount/jobs.c', 'mount/mount.c', 'mount/superblock.c',
-  'migrate/guard.c', 'mount/layout.c', 'mount/snapshots.c', 'mount/upgrade.c',
-  'names/dir.c', 'names/edit.c', 'names/entry.c', 'names/inode.c', 'names/lookup.c', 'names/move.c', 'names/obj.c',
-  'names/open.c', 'names/place.c', 'names/project.c', 'names/remove.c', 'names/tx.c',
-  'delegation/batch.c', 'delegation/change.c', 'delegation/extension.c', 'delegation/hold.c', 'delegation/jobs.c', 'delegation/link.c', 'delegation/log.c',
-  'behind/buffer.c', 'behind/file.c', 'behind/grant.c', 'behind/loss.c', 'behind/mount.c', 'behind/recall.c', 'behind/store.c', 'behind/watch.c',
-  'delegation/read.c', 'delegation/regain.c', 'delegation/report.c', 'delegation/table.c', 'delegation/time.c', 'share/dir_writes.c', 'delegation/xattrs.c', 'delegation/locks.c', '../../base/htable.c',
+  '../../base/htable.c',
+  'core/acl.c', 'core/basics.c', 'core/class.c', 'core/fork.c', 'core/homes.c', 'core/idmap.c', 'core/ids.c', 'core/jobs.c', 'core/layout.c',
+  'core/series.c', 'core/snapshots.c', 'core/value.c',
+  'widen/budget.c', 'widen/layout.c', 'widen/record.c', 'widen/route.c', 'widen/widen.c',
+  'entry/dir_writes.c', 'entry/entry.c', 'entry/inode_table.c',
+  'stream/ahead.c', 'stream/choice.c', 'stream/extents.c', 'stream/file.c', 'stream/io.c', 'stream/pattern.c', 'stream/stat_ahead.c',
+  'delayed/calls.c', 'delayed/grant.c', 'delayed/loss.c',
+  'delegation/batch.c', 'delegation/change.c', 'delegation/dir_times.c', 'delegation/extension.c', 'delegation/hold.c', 'delegation/jobs.c',
+  'delegation/link.c', 'delegation/locks.c', 'delegation/log.c', 'delegation/read.c', 'delegation/regain.c', 'delegation/report.c',
+  'delegation/table.c', 'delegation/time.c', 'delegation/trust.c', 'delegation/xattrs.c',
+  'atime/atime.c', 'atime/blocks.c', 'atime/prune.c',
+  'inode/closing.c', 'inode/edit.c', 'inode/entry_copy.c', 'inode/guard.c', 'inode/lock.c', 'inode/opens.c', 'inode/orphan.c', 'inode/place.c',
+  'inode/recall.c', 'inode/rollback.c', 'inode/set_id.c', 'inode/short.c', 'inode/superblock.c', 'inode/sweep.c', 'inode/tx.c', 'inode/users.c',
+  'inode/writes.c',
+  'older_pools/copies.c', 'older_pools/delays.c', 'older_pools/names.c', 'older_pools/users.c',
+  'attr/caller.c', 'attr/ctime.c', 'attr/file_times.c', 'attr/permit.c', 'attr/stat.c', 'attr/xattr.c',
   'helper/call.c', 'helper/follow.c', 'helper/publish.c',
-  'delegation/trust.c', 'older_pools/copies.c', 'older_pools/delays.c', 'older_pools/names.c', 'older_pools/users.c',
-  'widen/grow.c', 'widen/layout.c', 'widen/record.c', 'widen/route.c', 'widen/widen.c',
-  'share/closing.c', 'share/homes.c', 'share/opens.c', 'share/writes.c',
-  'share/lock.c', 'share/orphan.c', 'share/rollback.c', 'share/set_id.c', 'share/short.c', 'share/sweep.c', 'share/users.c',
+  'data/changes.c', 'data/io.c', 'data/seek.c', 'data/size.c', 'data/small.c',
+  'names/batch.c', 'names/cont_link.c', 'names/dir.c', 'names/dir_grow.c', 'names/lookup.c', 'names/move.c', 'names/obj.c', 'names/open.c',
+  'names/project.c', 'names/remove.c', 'names/reopen.c', 'names/reserved.c', 'names/setattr.c',
+  'behind/buffer.c', 'behind/file.c', 'behind/mount.c', 'behind/store.c', 'behind/watch.c',
+  'mount/connect.c', 'mount/cont.c', 'mount/mount.c', 'mount/upcalls.c', 'mount/upgrade.c',
+  'sys/sys.c',
 )
 
 dfs_check_sources = files('check/array.c', 'check/check.c', 'check/fix.c', 'check/found.c', 'check/leak.c', 'check/hard_links.c',
   'check/links.c', 'check/name_counts.c', 'check/objects.c', 'check/older.c',
-  'check/reset.c', 'check/tree.c', 'check/unnamed.c', 'widen/repair.c')
+  'check/reset.c', 'check/tree.c', 'check/unnamed.c', 'check/extension.c')
 dfs_cold = static_library('dfs_cold', dfs_check_sources,
   'diff/diff.c', 'diff/graph.c', 'export/number.c', 'mount/resume.c',
-  'migrate/copy.c', 'migrate/migrate.c', 'migrate/reserve.c', 'migrate/transfer.c', 'mount/space.c',
-  'share/released.c',
+  'migrate/copy.c', 'migrate/migrate.c', 'migrate/reserve.c', 'migrate/transfer.c', 'core/space.c',
+  'inode/released.c',
   c_args: cold_args, include_directories: inc, dependencies: [base_dep, libdaos_dep])
 dfs_versions = custom_target(input: 'libdfs.symbols', output: 'libdfs.map', command: [private_symbols, '@INPUT@'], capture: true)
 # No soversion: clients know the library as libdfs.so. Calls of libdaos go through the dynamic symbol table, so that tools
@@ -58,7 +62,7 @@ dfs_test_lib = static_library('dfs_test', memdaos_sources, objects: dfs_objects,
 dfs_test_dep = declare_dependency(link_with: dfs_test_lib, include_directories: [inc, memdaos_inc],
   dependencies: [base_dep, daos_common_dep, gurt_dep, dependency('threads'), dependency('uuid'), cmocka_dep])
 foreach t, folder : {'mount': 'mount', 'layout': 'mount', 'names': 'names', 'move': 'names', 'dir': 'names', 'links': 'names',
-    'atime': 'atime', 'file': 'data', 'attr': 'attr', 'xattr': 'attr', 'permit': 'attr', 'shared': 'share', 'open': 'share', 'sys': '.'}
+    'atime': 'atime', 'file': 'data', 'attr': 'attr', 'xattr': 'attr', 'permit': 'attr', 'shared': 'inode', 'open': 'inode', 'sys': 'sys'}
   exe = executable('test_dfs_' + t, folder / 'test_' + t + '.c', dependencies: dfs_test_dep)
   test('dfs_' + t, exe, suite: 'dfs')
   test('dfs_' + t + '_balanced', exe, env: {'DFS_USE_DTX': '1'}, suite: 'dfs')

@@ -18,7 +18,7 @@
 #include <daos_fs.h>
 #include <daos_fs_sys.h>
 
-#include "client/dfs/dfs_internal.h"
+#include "client/dfs/names/names.h"
 #include "memdaos.h"
 
 #define ok(_call)     assert_int_equal((_call), 0)

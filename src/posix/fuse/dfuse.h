@@ -23,10 +23,10 @@
 #include <daos_uns.h>
 
 #include "base/list.h"
-#include "client/dfs/behind/host.h"
+#include "client/dfs/delayed/host.h"
 #include "client/dfs/dfs_ext.h"
 #include "client/dfs/export/export.h"
-#include "client/dfs/mount/space.h"
+#include "client/dfs/core/space.h"
 #include "client/dfs/delegation/host.h"
 #include "posix/fuse/bypass/bypass.h"
 #include "posix/fuse/notify.h"

@@ -2,7 +2,7 @@
 #include <time.h>
 
 #include "client/dfs/attr/removed.h"
-#include "client/dfs/share/set_id.h"
+#include "client/dfs/inode/set_id.h"
 #include "posix/fuse/kernel_cache.h"
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/path_walk.h"

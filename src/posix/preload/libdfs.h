@@ -9,7 +9,7 @@
 #include "client/dfs/attr/found.h"
 #include "client/dfs/dfs_ext.h"
 #include "client/dfs/helper/helper.h"
-#include "client/dfs/mount/space.h"
+#include "client/dfs/core/space.h"
 #include "client/dfs/stream/ahead.h"
 #include "client/object/caller.h"
 

@@ -6,7 +6,7 @@
 #include <sys/resource.h>
 #include <sys/syscall.h>
 
-#include "client/dfs/share/set_id.h"
+#include "client/dfs/inode/set_id.h"
 #include "posix/preload/standalone.h"
 
 #define DESCRIPTION_MAGIC (0xda05f11e00000000ULL | IL_VERSION)

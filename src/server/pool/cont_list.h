@@ -1,6 +1,6 @@
 /* A copy of the list of a pool's containers, for work that yields between them. */
-#ifndef POOL_CONT_LIST_H
-#define POOL_CONT_LIST_H
+#ifndef SERVER_POOL_CONT_LIST_H
+#define SERVER_POOL_CONT_LIST_H
 
 #include <stdint.h>
 #include <uuid/uuid.h>

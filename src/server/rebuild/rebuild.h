@@ -1,6 +1,6 @@
 /* Resync, rebuild and repair on one target. README.md has the protocols. */
-#ifndef REBUILD_REBUILD_H
-#define REBUILD_REBUILD_H
+#ifndef SERVER_REBUILD_H
+#define SERVER_REBUILD_H
 
 #include "server/dtx/dtx.h"
 

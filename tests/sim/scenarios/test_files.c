@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/dfs/dfs_internal.h"
+#include "client/dfs/names/names.h"
 #include "nodes.h"
 
 enum {

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/dfs/dfs_internal.h"
+#include "client/dfs/names/names.h"
 #include "nodes.h"
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"

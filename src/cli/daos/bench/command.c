@@ -15,7 +15,7 @@
 #include "cli/daos/bench/watchdog.h"
 #include "client/cmdline/exit.h"
 #include "client/cmdline/json_fields.h"
-#include "client/dfs/mount/space.h"
+#include "client/dfs/core/space.h"
 #include "client/hardware/node.h"
 
 enum {

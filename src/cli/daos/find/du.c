@@ -11,7 +11,7 @@
 #include "base/list.h"
 #include "cli/daos/find/search.h"
 #include "client/dfs/dfs_ext.h"
-#include "client/dfs/mount/layout.h"
+#include "client/dfs/core/layout.h"
 
 enum { AMOUNT_TEXT = 32 };
 

@@ -11,7 +11,7 @@
 #include "cli/daos/find/search.h"
 #include "client/dfs/dfs_types.h"
 #include "client/dfs/migrate/migrate.h"
-#include "client/dfs/mount/snapshots.h"
+#include "client/dfs/core/snapshots.h"
 
 enum { CHUNK_MIN = 4096, SIZE_TEXT = 32, SNAPSHOTS_SHOWN = 8 };
 

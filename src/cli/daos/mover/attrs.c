@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "cli/daos/mover/s3/s3.h"
-#include "client/dfs/attr/idmap.h"
+#include "client/dfs/core/idmap.h"
 
 enum { GROUPS_MAX = 1024 };
 

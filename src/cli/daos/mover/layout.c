@@ -5,7 +5,7 @@
 #include "cli/daos/mover/copy.h"
 #include "client/dfs/attr/ctime.h"
 #include "client/dfs/dfs_ext.h"
-#include "client/dfs/mount/layout.h"
+#include "client/dfs/core/layout.h"
 #include "client/object/class_fit.h"
 
 int

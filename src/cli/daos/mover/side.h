@@ -4,7 +4,7 @@
 
 #include "cli/daos/daos_cmd.h"
 #include "cli/daos/mover/fs.h"
-#include "client/dfs/mount/snapshots.h"
+#include "client/dfs/core/snapshots.h"
 
 /* Zero-initialise; side_close() in every case. */
 struct side {

@@ -6,8 +6,10 @@
 #include <daos/common.h>
 
 #include "client/dfs/atime/blocks.h"
-#include "client/dfs/mount/snapshots.h"
-#include "client/dfs/helper/hooks.h"
+#include "client/dfs/core/helper_memory.h"
+#include "client/dfs/core/snapshots.h"
+#include "client/dfs/core/upcalls.h"
+#include "client/dfs/delegation/delegation.h"
 
 static bool
 has_record(const dfs_t *dfs, const struct dfs_entry *e)
@@ -97,21 +99,6 @@ atime_read(dfs_t *dfs, const struct dfs_entry *e, uint64_t since_ns, struct time
 	return rc;
 }
 
-int
-dfs_stat_exact(dfs_t *dfs, dfs_obj_t *parent, const char *name, struct stat *ret_st)
-{
-	uint64_t began_ns = mono_ns();
-	struct dfs_entry e;
-	dfs_obj_t *obj;
-	int rc = dfs_lookup_rel(dfs, parent, name, O_PATH | O_NOFOLLOW, &obj, NULL, ret_st);
-
-	if (rc != 0)
-		return rc;
-	e = inode_entry(obj->inode);
-	dfs_release(obj);
-	return atime_read(dfs, &e, began_ns, &ret_st->st_atim);
-}
-
 /* The rule of relatime, but for one update in a day at most. */
 static void
 access_record(dfs_t *dfs, const struct dfs_entry *e)
@@ -144,7 +131,7 @@ dfs_accessed(dfs_obj_t *obj, int flags)
 		return;
 	atime_note(obj->dfs, &known.e, flags);
 	if ((flags & O_ACCMODE) != O_WRONLY)
-		attrs_republish(obj);
+		dfs_upcalls.attrs_republish(obj);
 }
 
 void

@@ -9,8 +9,8 @@
 
 #include "base/hash.h"
 #include "base/htable.h"
-#include "client/dfs/share/opens.h"
-#include "client/dfs/mount/exit.h"
+#include "client/dfs/delegation/delegation.h"
+#include "client/dfs/core/exit.h"
 
 enum {
 	BLOCK_MAX = 8192, /* of 2.4 KB; more only while all have changes */

@@ -8,7 +8,7 @@
 #include <daos/common.h>
 
 #include "client/dfs/atime/blocks.h"
-#include "client/dfs/share/opens.h"
+#include "client/dfs/delegation/delegation.h"
 
 enum { PAGE_NR = 256 };
 

@@ -1,8 +1,8 @@
 /* Giving a restored file its old ctime. */
 #include "client/dfs/attr/ctime.h"
 
+#include "client/dfs/attr/attr.h"
 #include "client/dfs/attr/permit.h"
-#include "client/dfs/dfs_internal.h"
 
 static int
 ctime_fn(struct edit *ed, void *ns)

@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "client/dfs/attr/identity.h"
-#include "client/dfs/attr/idmap.h"
+#include "client/dfs/core/idmap.h"
 
 enum { TRUSTED_MS = 1000, USUAL_ACL_BYTES = 1024 };
 

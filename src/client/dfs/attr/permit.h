@@ -5,7 +5,7 @@
 #ifndef CLIENT_DFS_PERMIT_H
 #define CLIENT_DFS_PERMIT_H
 
-#include "client/dfs/dfs_internal.h"
+#include "client/dfs/attr/attr.h"
 
 /* --- caller.c: the calling thread, as the kernel's file systems see it --- */
 

@@ -6,22 +6,17 @@
 
 #include "client/array/listed.h"
 #include "client/dfs/atime/atime.h"
+#include "client/dfs/attr/attr.h"
 #include "client/dfs/attr/found.h"
-#include "client/dfs/attr/idmap.h"
-#include "client/dfs/dfs_internal.h"
-#include "client/dfs/migrate/guard.h"
-#include "client/dfs/mount/snapshots.h"
-#include "client/dfs/share/rollback.h"
+#include "client/dfs/core/idmap.h"
+#include "client/dfs/inode/guard.h"
+#include "client/dfs/core/snapshots.h"
+#include "client/dfs/inode/rollback.h"
+#include "client/dfs/stream/buffered.h"
 #include "client/dfs/stream/stat_ahead.h"
 
 enum { DIR_BYTES = 144, BLOCK_BYTES = 512, PAGE_BYTES = 4096 };
 enum { STAMP_UNDERWAY_NS = 2000000000 }; /* less than a rollback waits at its end */
-
-bool
-entry_is_measured(const struct dfs_entry *e)
-{
-	return S_ISDIR(e->mode) || (S_ISREG(e->mode) && (e->flags & E_SMALL) == 0);
-}
 
 static int
 array_measure(dfs_t *dfs, const struct dfs_entry *e, struct measure *m)

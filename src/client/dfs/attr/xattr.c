@@ -10,9 +10,10 @@
 
 #include <daos/common.h>
 
-#include "client/dfs/attr/idmap.h"
+#include "client/dfs/attr/attr.h"
+#include "client/dfs/core/idmap.h"
 #include "client/dfs/attr/permit.h"
-#include "client/dfs/dfs_internal.h"
+#include "client/dfs/stream/buffered.h"
 
 enum { AKEY_BYTES = DFS_MAX_XATTR_NAME + sizeof(XATTR_PREFIX), PROBE_BYTES = 1024 };
 

@@ -6,7 +6,9 @@
  * does not matter. With the log, only one file has an open buffer, and the sealed ones of all files
  * pass through one queue. They thus reach the log in the order of their calls.
  */
-#include "client/dfs/behind/state.h"
+#include "client/dfs/behind/behind.h"
+#include "client/dfs/delayed/state.h"
+#include "client/dfs/inode/inode.h"
 #include "client/object/caller.h"
 
 enum { RANGES_MAX = 256, SEALED_MAX = 8, BUFFER_MIN_BYTES = 4096, PAUSE_MIN_NS = 10000 };

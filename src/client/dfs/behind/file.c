@@ -2,7 +2,9 @@
  * The calls on a new file whose changes are delayed. That lasts until the file is closed, or
  * another client wants it. Meanwhile the mount answers for its size and attributes.
  */
-#include "client/dfs/behind/state.h"
+#include "client/dfs/behind/behind.h"
+#include "client/dfs/data/data.h"
+#include "client/dfs/delayed/state.h"
 #include "client/object/caller.h"
 
 enum {

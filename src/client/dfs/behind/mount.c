@@ -1,6 +1,8 @@
 /* The beginning and end of a mount's write-behind, and which calls it may delay. */
-#include "client/dfs/behind/state.h"
+#include "client/dfs/delayed/state.h"
 
+#include "client/dfs/behind/behind.h"
+#include "client/dfs/inode/inode.h"
 #include "client/lib/delegation.h"
 #include "client/lib/grant.h"
 #include "proto/session.h"
@@ -69,60 +71,6 @@ behind_end(dfs_t *dfs)
 	htable_fini(&b->grants);
 	pthread_mutex_destroy(&b->lock);
 	free(b);
-}
-
-void
-behind_count(struct behind *b, int delta)
-{
-	b->unstored_nr += delta;
-	b->ops->count(b->host, delta);
-}
-
-uint64_t
-job_session(void)
-{
-	uint64_t bound = dc_job_self() != NULL ? dc_session_bind(0) : 0;
-
-	if (bound != 0)
-		dc_session_bind(bound);
-	return bound;
-}
-
-bool
-job_stores(const struct behind *b)
-{
-	return (job_session() & SESSION_KINDS) != 0;
-}
-
-bool
-session_is_fenced(const struct behind *b, uint64_t session)
-{
-	return token_is_session(session) && !dc_session_is_sure(b->dfs->coh, session) &&
-	       dc_session_ended(b->dfs->coh, session, true);
-}
-
-int
-call_refusal(const struct behind *b)
-{
-	return b->has_lost && !job_stores(b) ? b->ops->refusal(b->host) : 0;
-}
-
-/* Another node may have the lock that a call relies on, unless its session is certainly alive. The
- * engines then have to decide. */
-bool
-call_may_delay(const struct behind *b)
-{
-	uint64_t bound = job_session();
-
-	return dc_job_self() != NULL && call_refusal(b) == 0 &&
-	       (bound == 0 || dc_session_is_sure(b->dfs->coh, bound));
-}
-
-bool
-behind_is_ahead(const dfs_t *dfs)
-{
-	return dfs->behind != NULL && dfs->behind->ordered &&
-	       (dfs->behind->unstored_nr > 0 || call_refusal(dfs->behind) != 0);
 }
 
 int

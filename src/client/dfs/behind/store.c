@@ -2,7 +2,9 @@
  * Storing a buffer. A small file's data, attributes and end are one change of its entry. For a
  * larger file the data comes first, and goes to the log if the mount has one.
  */
-#include "client/dfs/behind/state.h"
+#include "client/dfs/behind/behind.h"
+#include "client/dfs/delayed/state.h"
+#include "client/dfs/names/names.h"
 
 enum { LARGE_BYTES = 1 << 20 };
 

@@ -1,5 +1,6 @@
 /* The jobs of a file whose changes are delayed: they bound their age, and end the delay for others.
  */
+#include "client/dfs/behind/behind.h"
 #include "client/dfs/delegation/table.h"
 #include "client/dfs/older_pools/older_pools.h"
 

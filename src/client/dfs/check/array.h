@@ -3,7 +3,7 @@
 #ifndef DFS_CHECK_ARRAY_H
 #define DFS_CHECK_ARRAY_H
 
-#include "client/dfs/dfs_internal.h"
+#include "client/dfs/names/names.h"
 
 enum array_state {
 	ARRAY_WHOLE,

@@ -12,6 +12,7 @@
 
 #include "client/dfs/check/checker.h"
 #include "client/dfs/check/fix.h"
+#include "client/dfs/core/superblock.h"
 #include "client/dfs/mount/mount.h"
 
 enum { PASSES_MAX = 8 };

@@ -6,6 +6,7 @@
 
 #include <daos/common.h>
 
+#include "client/dfs/core/superblock.h"
 #include "client/dfs/mount/mount.h"
 #include "client/lib/cont_private.h"
 #include "client/lib/losses.h"

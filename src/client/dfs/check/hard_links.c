@@ -1,6 +1,6 @@
 /* Files with hard links, whose names and inode are in different objects and can be lost apart. */
 #include "client/dfs/check/checker.h"
-#include "client/dfs/mount/layout.h"
+#include "client/dfs/core/layout.h"
 
 /* A count that is too high loses nothing, so a new inode has this one until its names are counted.
  */

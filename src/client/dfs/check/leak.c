@@ -7,8 +7,8 @@
 
 #include <daos/common.h>
 
-#include "client/dfs/migrate/guard.h"
-#include "client/dfs/mount/mount.h"
+#include "client/dfs/inode/guard.h"
+#include "client/dfs/core/superblock.h"
 
 enum { KEY_PAGE = 128, KEY_PAGE_BYTES = 4096, EXTENT_PAGE = 64, ENOUGH = -1 };
 

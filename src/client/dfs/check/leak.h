@@ -2,7 +2,7 @@
 #ifndef DFS_LEAK_H
 #define DFS_LEAK_H
 
-#include "client/dfs/dfs_internal.h"
+#include "client/dfs/names/names.h"
 
 enum leak_kind {
 	LEAK_FILE,

@@ -4,7 +4,7 @@
 #include <daos/common.h>
 
 #include "client/dfs/check/checker.h"
-#include "client/dfs/mount/snapshots.h"
+#include "client/dfs/core/snapshots.h"
 
 /* By this name a run finds the snapshot that a killed one has left. */
 #define SNAPSHOT_NAME "daos-filesystem-check"

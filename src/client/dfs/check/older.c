@@ -8,7 +8,7 @@
 #include <daos/common.h>
 
 #include "client/dfs/check/checker.h"
-#include "client/dfs/migrate/guard.h"
+#include "client/dfs/inode/guard.h"
 
 /* --- migrated files --- */
 

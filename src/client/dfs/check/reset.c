@@ -4,7 +4,8 @@
 #include <daos/common.h>
 
 #include "client/dfs/check/checker.h"
-#include "client/dfs/mount/mount.h"
+#include "client/dfs/check/extension.h"
+#include "client/dfs/core/superblock.h"
 
 enum { POLL_MS = 1000 };
 

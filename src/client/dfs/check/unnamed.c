@@ -5,8 +5,9 @@
 #include <daos/common.h>
 
 #include "client/dfs/check/checker.h"
-#include "client/dfs/migrate/guard.h"
-#include "client/dfs/mount/layout.h"
+#include "client/dfs/check/extension.h"
+#include "client/dfs/inode/guard.h"
+#include "client/dfs/core/layout.h"
 
 static bool
 is_leaked(const struct walk *w, const struct object *obj)

@@ -9,9 +9,8 @@
 #include <daos/common.h>
 
 #include "client/array/merge.h"
+#include "client/dfs/data/data.h"
 #include "client/dfs/delegation/host.h"
-#include "client/dfs/dfs_internal.h"
-#include "client/dfs/share/opens.h"
 
 enum { RUNS_FEW = 16, RUNS_MAX = 256, CONFLICTS_MAX = 1024 };
 

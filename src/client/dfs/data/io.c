@@ -8,10 +8,14 @@
 
 #include <daos/common.h>
 
-#include "client/dfs/data/series.h"
-#include "client/dfs/migrate/guard.h"
-#include "client/dfs/share/rollback.h"
-#include "client/dfs/share/opens.h"
+#include "client/dfs/core/series.h"
+#include "client/dfs/core/upcalls.h"
+#include "client/dfs/data/data.h"
+#include "client/dfs/delayed/state.h"
+#include "client/dfs/inode/guard.h"
+#include "client/dfs/inode/rollback.h"
+#include "client/dfs/inode/opens.h"
+#include "client/dfs/stream/buffered.h"
 
 static daos_size_t
 sgl_bytes(const d_sg_list_t *sgl)
@@ -105,7 +109,7 @@ array_prepare(dfs_t *dfs, struct dfs_inode *inode, bool write, daos_handle_t *re
 	if (rc == 0 && write)
 		rc = file_unsettle(dfs, inode);
 	if (rc == 0)
-		rc = write ? behind_settle(dfs) : delegs_settle_data(dfs, inode);
+		rc = write ? dfs_upcalls.behind_settle(dfs) : delegs_settle_data(dfs, inode);
 	if (rc == 0)
 		rc = file_array(dfs, inode, ret_oh);
 	return rc;
@@ -502,4 +506,10 @@ int
 dfs_append_named(dfs_t *dfs, dfs_obj_t *obj, d_sg_list_t *sgl)
 {
 	return append(dfs, obj, sgl, true, &(daos_off_t){0});
+}
+
+int
+dfs_obj_prepare_array(dfs_obj_t *obj)
+{
+	return array_prepare(obj->dfs, obj->inode, true, &(daos_handle_t){0});
 }

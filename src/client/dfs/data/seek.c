@@ -8,7 +8,7 @@
 
 #include <daos/common.h>
 
-#include "client/dfs/dfs_internal.h"
+#include "client/dfs/data/data.h"
 
 enum {
 	EXTENT_PAGE = 64,

@@ -9,8 +9,9 @@
 
 #include <daos/common.h>
 
+#include "client/dfs/data/data.h"
 #include "client/dfs/older_pools/older_pools.h"
-#include "client/dfs/share/rollback.h"
+#include "client/dfs/inode/rollback.h"
 
 /* Writers that meet this often in one write are better off with the array. */
 enum { CONFLICTS_MAX = 3 };
@@ -40,46 +41,6 @@ cursor_move(struct cursor *c, uint8_t *buf, size_t len, bool to_list)
 		if (c->off == iov->iov_len)
 			*c = (struct cursor){.sgl = c->sgl, .idx = c->idx + 1};
 	}
-}
-
-bool
-small_copy(struct dfs_inode *inode, uint8_t *body, uint32_t *ret_len, uint64_t *ret_serial)
-{
-	const struct dfs_open *o;
-	bool there;
-
-	inode_lock(inode);
-	o = inode->open;
-	there = o != NULL && o->copy_serial != 0;
-	if (there) {
-		if (o->copy_len > 0)
-			memcpy(body, o->copy, o->copy_len);
-		*ret_len = o->copy_len;
-		*ret_serial = o->copy_serial;
-	}
-	inode_unlock(inode);
-	return there;
-}
-
-bool
-dfs_read_known(dfs_obj_t *obj, void *buf, size_t size, daos_off_t off, uint64_t max_age_ns,
-	       daos_size_t *ret_size)
-{
-	const struct dfs_inode *inode = obj->inode;
-	const struct dfs_open *o = inode->open;
-	uint64_t now_ns = mono_ns();
-	bool there;
-
-	inode_lock(inode);
-	there = o->copy_serial != 0 && o->copy_serial == inode->e.serial &&
-		now_ns - inode->sure_ns <= max_age_ns;
-	*ret_size = !there || off >= o->copy_len ? 0 : o->copy_len - off;
-	if (*ret_size > size)
-		*ret_size = size;
-	if (*ret_size > 0)
-		memcpy(buf, o->copy + off, *ret_size);
-	inode_unlock(inode);
-	return there;
 }
 
 static void

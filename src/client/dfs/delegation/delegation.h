@@ -1,11 +1,11 @@
 /*
- * What the rest of libdfs needs to know of delegations (README.md). The functions of names/entry.h
+ * What the rest of libdfs needs to know of delegations (README.md). The functions of entry/entry.h
  * do most of it unseen. On a mount without delegations these do nothing.
  */
 #ifndef CLIENT_DFS_DELEGS_H
 #define CLIENT_DFS_DELEGS_H
 
-#include "client/dfs/names/entry.h"
+#include "client/dfs/entry/inode_table.h"
 #include "client/dfs/delegation/host.h"
 
 /* A result beside the errno values: only the servers can do this. */
@@ -27,6 +27,7 @@ bool delegs_delays(const dfs_t *dfs);
 
 /* --- transactions --- */
 
+struct room;
 struct txn;
 
 /* Run fn on the cache and delay its changes. DELEGS_MISS: nothing was done. */
@@ -91,5 +92,51 @@ void delegs_stamp_note(struct dfs_inode *dir, uint64_t ns, uint64_t asked_ns);
 bool delegs_has_delayed(struct dfs_inode *dir);
 /* Store that time with the delayed changes. False: the caller has to. */
 bool delegs_stamp_delay(struct dfs_inode *dir, uint64_t ns);
+
+/* --- dir_times.c --- */
+
+/* The time for the next change of a name in the directory; 0: that of the last one will do. */
+uint64_t dir_time_next(dfs_t *dfs, struct dfs_inode *dir);
+/* A name in the directory has changed, with that time. */
+void dir_stamp_at(dfs_t *dfs, struct dfs_inode *dir, uint64_t ns);
+/* The same for a change that has carried none. */
+void dir_stamp(dfs_t *dfs, struct dfs_inode *dir);
+/* Store the time of delayed changes, before the mount gives up their delegation. */
+void dir_time_store(struct dfs_inode *dir);
+/* The time of the last change of a name, also if that is not stored yet. */
+int dir_time_read(dfs_t *dfs, daos_obj_id_t oid, uint64_t *ret_ns);
+int dir_stamps_read(dfs_t *dfs, daos_obj_id_t oid, uint64_t *ret_ns);
+/* The object that gets the time: the header, or else the side object. */
+daos_obj_id_t dir_stamp_object(const dfs_t *dfs, daos_obj_id_t dir);
+/* In a transaction. oh is that of object, a result of dir_stamp_object(). */
+int dir_stamp_write(dfs_t *dfs, daos_handle_t th, daos_handle_t oh, daos_obj_id_t object,
+		    uint64_t ns);
+
+/* --- log.c --- */
+
+/* Let the log be that of this session. False: it still has changes of another. */
+bool log_adopt_session(dfs_t *dfs, uint64_t session);
+/* Append writes to the array of a file that has E_DELAYED. */
+int log_add_data(dfs_t *dfs, const struct array_data *data);
+/* Keep the room until the log has stored what it has now. */
+void log_keep_room(dfs_t *dfs, struct room **room);
+/* Return when all of it is stored or lost. Fails also if it was lost. */
+int log_settle_all(dfs_t *dfs);
+/* The same, but only if the log has changes and its session has ended. */
+void log_check(dfs_t *dfs);
+
+/* --- change.c --- */
+
+/* ENOENT; ERANGE if a value is larger than its room, and then only its len is set. */
+int entry_read(struct slot s, daos_handle_t th, struct entry_more *more, struct dfs_entry *ret_e);
+/* Outside a transaction: EEXIST, and ENOENT if the directory was removed. */
+int entry_insert(struct slot s, daos_handle_t th, const struct dfs_entry *e,
+		 const struct entry_more *more);
+/* Outside a transaction: ENOENT unless the stored inode is still old; EEXIST for OBJ_UNWATCHED. */
+int entry_replace(struct slot s, daos_handle_t th, const struct dfs_entry *old,
+		  const struct dfs_entry *e, const struct entry_more *more);
+/* Outside a transaction: ENOENT unless the stored inode is old or, with old NULL, E_PLAIN_SMALL.
+ * EEXIST for NOTE_UNOPENED. */
+int entry_remove(struct slot s, daos_handle_t th, const struct dfs_entry *old);
 
 #endif

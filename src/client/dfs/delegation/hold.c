@@ -1,7 +1,8 @@
 /* Getting a delegation, claiming one for delayed changes, and giving it up. */
+#include "client/dfs/core/upcalls.h"
+#include "client/dfs/delegation/delegation.h"
 #include "client/dfs/delegation/table.h"
-#include "client/dfs/mount/mount.h"
-#include "client/dfs/older_pools/older_pools.h"
+#include "client/dfs/core/superblock.h"
 
 enum {
 	MISSES_MIN = 2,      /* one lookup is cheaper than a delegation */
@@ -87,7 +88,7 @@ deleg_leave(struct delegs *r, struct cached *c, bool lost)
 {
 	if (r->dfs->epoch != 0)
 		return;
-	lease_publish(r, c, 0);
+	dfs_upcalls.lease_publish(r, c, 0);
 	if (lost && c->write && c->claim == 0 && c->seq > r->stored_seq)
 		claim_add(r, c, DELEG_RECLAIM, 0);
 	if (lost)
@@ -98,7 +99,7 @@ deleg_leave(struct delegs *r, struct cached *c, bool lost)
 	}
 	if (c->delay != NULL) {
 		c->recalled = true;
-		delay_recalled(c->delay);
+		dfs_upcalls.delay_recalled(c->delay);
 	} else if (c->getting && c->claim == 0) {
 		c->recalled = true; /* the getter gives it up */
 	} else if (c->state == DELEG_HELD) {
@@ -390,7 +391,7 @@ obtain(struct slot s, enum want want, uint64_t key)
 		a.s.oid = a.deleg.name != NULL ? slot_object(s) : s.oid;
 	}
 	if (want == WANT_WRITE)
-		older_room_check(r);
+		dfs_upcalls.older_room_check(r);
 	if (want == WANT_WRITE || want == WANT_EXTENSION)
 		a.extension = extension_known(s.dir);
 	if (!may_be_worth_asking(r, id, &a))
@@ -431,7 +432,7 @@ obtain(struct slot s, enum want want, uint64_t key)
 	jobs_start(r);
 
 	/* From now on nobody can remove the directory, but somebody may have before. */
-	rc = has && want == WANT_WRITE ? dir_there(s.dfs, DAOS_TX_NONE, s.dir) : ENOENT;
+	rc = has && want == WANT_WRITE ? dfs_upcalls.dir_there(s.dfs, DAOS_TX_NONE, s.dir) : ENOENT;
 	delegs_lock(r);
 	c->pin_nr--;
 	c->writable |= rc == 0 && c->state == DELEG_HELD && c->tenure == tenure;
@@ -652,7 +653,7 @@ delegs_release(struct delegs *r, bool write)
 
 	leaving_choose(r, &r->releasing[write], &l);
 	if (!r->ops->ending(r->host) || r->dfs->hands_over)
-		files_announce(r->dfs, is_leaving, &l);
+		dfs_upcalls.files_announce(r->dfs, is_leaving, &l);
 	stakes_release(r, l.v, l.nr);
 
 	delegs_lock(r);

@@ -1,4 +1,5 @@
 /* The beginning and end of a mount's delegations, and the jobs that exist while it has any. */
+#include "client/dfs/core/upcalls.h"
 #include "client/dfs/delegation/table.h"
 
 enum {
@@ -161,7 +162,7 @@ delegs_end(dfs_t *dfs)
 	struct delegs *r = dfs->delegs;
 	uint64_t pause_ns = 0;
 
-	helpers_free(dfs);
+	dfs_upcalls.helpers_free(dfs);
 	if (r == NULL)
 		return;
 	while (is_busy(r)) {

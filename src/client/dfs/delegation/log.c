@@ -6,7 +6,8 @@
 #include "client/dfs/delegation/table.h"
 
 #include "base/hash.h"
-#include "client/dfs/older_pools/older_pools.h"
+#include "client/dfs/core/upcalls.h"
+#include "client/dfs/delegation/delegation.h"
 #include "client/object/caller.h"
 
 enum {
@@ -409,7 +410,7 @@ seq_of(struct delegs *r, const daos_obj_id_t *oid)
 int
 delegs_settle_all(dfs_t *dfs)
 {
-	int rc = buffers_pass(dfs);
+	int rc = dfs_upcalls.buffers_pass(dfs);
 
 	return rc == 0 && delegs_delays(dfs) ? log_wait(dfs->delegs, seq_of(dfs->delegs, NULL))
 					     : rc;
@@ -658,7 +659,7 @@ log_store(struct delegs *r)
 		first = log_cut(r, last, false);
 		delegs_unlock(r);
 		changes_free(r->dfs, first);
-		older_room_check(r);
+		dfs_upcalls.older_room_check(r);
 	} else if (dc_session_ended(r->dfs->coh, session, false)) {
 		log_lose(r, session, ESTALE);
 	} else if (is_refusal(rc) && first->seq != last->seq) {

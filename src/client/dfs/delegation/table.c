@@ -1,20 +1,10 @@
 /* The cached objects and their items, within a bound. */
 #include "client/dfs/delegation/table.h"
 
-#include "client/dfs/mount/mount.h"
+#include "client/dfs/core/superblock.h"
+#include "client/dfs/core/upcalls.h"
 
 enum { CACHE_BYTES = 96 << 20, TRIMMED_BYTES = 84 << 20, ITEMS_MAX = 1 << 18, TRIM_STEPS = 64 };
-
-uint64_t
-slot_hash(daos_obj_id_t oid, const char *name)
-{
-	uint64_t hash = (oid.lo * 0xff51afd7ed558ccdULL ^ oid.hi) * 0x9e3779b97f4a7c15ULL;
-
-	for (; *name != '\0'; name++)
-		hash = (hash ^ (uint8_t)*name) * 0x100000001b3ULL;
-	hash = (hash ^ hash >> 32) * 0x9e3779b97f4a7c15ULL;
-	return hash ^ hash >> 32;
-}
 
 bool
 slot_is_coverable(daos_obj_id_t oid, const char *name)
@@ -98,7 +88,7 @@ item_set(struct delegs *r, struct item *item, const struct dfs_entry *e, struct 
 {
 	bool same = e != NULL && item->state == ITEM_PRESENT && same_oid(e->oid, item->e.oid);
 
-	item_withdraw(r, item);
+	dfs_upcalls.item_withdraw(r, item);
 	if (body != NULL || !same || e->body_len != item->e.body_len)
 		blob_assign(r, &item->body, body);
 	if (!same || (e->flags & E_XATTRS) == 0)
@@ -108,13 +98,13 @@ item_set(struct delegs *r, struct item *item, const struct dfs_entry *e, struct 
 	if (e != NULL)
 		item->e = *e;
 	state_set(item, e != NULL ? ITEM_PRESENT : ITEM_ABSENT);
-	item_publish(r, item, item->of->oid);
+	dfs_upcalls.item_publish(r, item, item->of->oid);
 }
 
 void
 item_forget(struct delegs *r, struct item *item)
 {
-	item_withdraw(r, item);
+	dfs_upcalls.item_withdraw(r, item);
 	blob_assign(r, &item->body, NULL);
 	xattrs_reset(r, item, false);
 	state_set(item, ITEM_UNKNOWN);

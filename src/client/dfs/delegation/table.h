@@ -15,9 +15,9 @@
 #include "base/hash.h"
 #include "base/htable.h"
 #include "base/list.h"
-#include "client/dfs/behind/state.h"
-#include "client/dfs/dfs_internal.h"
-#include "client/dfs/helper/hooks.h"
+#include "client/dfs/core/helper_memory.h"
+#include "client/dfs/delayed/state.h"
+#include "client/dfs/delegation/delegation.h"
 #include "client/lib/delegation.h"
 
 enum { DELEGS_TICK_MS = 100 };
@@ -309,7 +309,6 @@ deleg_lacks_groups(const struct cached *c)
 
 /* --- table.c; all but the first four with the lock --- */
 
-uint64_t slot_hash(daos_obj_id_t oid, const char *name);
 /* Can a delegation cover the slot? */
 bool slot_is_coverable(daos_obj_id_t oid, const char *name);
 /* bytes NULL: the caller fills it. */

@@ -6,9 +6,10 @@
  * long as no other client can have changed the file. The inode keeps it with what was read under
  * it.
  */
+#include "client/dfs/core/upcalls.h"
+#include "client/dfs/delegation/delegation.h"
 #include "client/dfs/delegation/table.h"
-#include "client/dfs/mount/mount.h"
-#include "client/dfs/share/opens.h"
+#include "client/dfs/core/superblock.h"
 
 /* With the lock: until when the delegation of the home covers the file; 0: it does not. */
 static uint64_t
@@ -96,8 +97,8 @@ entry_trust(struct delegs *r, daos_obj_id_t dir, const char *name, struct dfs_tr
 	    !trust_add(t, c, deleg_until(r, c)))
 		return NULL;
 	cached_use(r, c);
-	item_publish(r, item, dir);
-	lease_publish(r, c, t->until_ns);
+	dfs_upcalls.item_publish(r, item, dir);
+	dfs_upcalls.lease_publish(r, c, t->until_ns);
 	return &item->e;
 }
 

@@ -22,8 +22,8 @@
 #include "client/dfs/attr/ctime.h"
 #include "client/dfs/attr/permit.h"
 #include "client/dfs/diff/graph.h"
-#include "client/dfs/migrate/guard.h"
-#include "client/dfs/mount/mount.h"
+#include "client/dfs/inode/guard.h"
+#include "client/dfs/core/superblock.h"
 #include "client/dfs/find/filtered.h"
 #include "client/object/whole/diff.h"
 

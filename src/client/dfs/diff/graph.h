@@ -6,8 +6,8 @@
 #define CLIENT_DFS_DIFF_GRAPH_H
 
 #include "base/htable.h"
-#include "client/dfs/dfs_internal.h"
 #include "client/dfs/diff/diff.h"
+#include "client/dfs/names/names.h"
 
 enum age { OLD, NEW, AGES };
 

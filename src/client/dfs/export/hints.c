@@ -10,7 +10,6 @@
 #include <daos/common.h>
 
 #include "base/hash.h"
-#include "client/dfs/share/opens.h"
 
 enum {
 	KNOWN_MAX = 1 << 18,

@@ -3,8 +3,8 @@
 #define CLIENT_DFS_EXPORT_HINTS_H
 
 #include "base/htable.h"
-#include "client/dfs/dfs_internal.h"
 #include "client/dfs/export/export.h"
+#include "client/dfs/names/names.h"
 
 struct hint {
 	daos_obj_id_t oid, dir;

@@ -6,7 +6,7 @@
 #include "base/hash.h"
 #include "base/oid_range.h"
 #include "client/dfs/export/hints.h"
-#include "client/dfs/share/rollback.h"
+#include "client/dfs/inode/rollback.h"
 #include "client/lib/cont_private.h"
 
 enum {

@@ -2,8 +2,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/dfs/dfs_internal.h"
 #include "client/dfs/export/export.h"
+#include "client/dfs/names/names.h"
 
 uint64_t
 dfs_name_position(const dfs_obj_t *dir, const char *name)

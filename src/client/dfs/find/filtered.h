@@ -2,8 +2,8 @@
 #ifndef CLIENT_DFS_FILTERED_H
 #define CLIENT_DFS_FILTERED_H
 
-#include "client/dfs/dfs_internal.h"
 #include "client/dfs/find/find.h"
+#include "client/dfs/names/names.h"
 
 /* A condition in the form of a pipeline. Threads may share it. */
 struct entry_filter;

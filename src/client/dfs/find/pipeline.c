@@ -16,6 +16,7 @@
 #include "client/array/listed.h"
 #include "client/dfs/attr/permit.h"
 #include "client/dfs/find/filtered.h"
+#include "client/dfs/stream/buffered.h"
 
 enum { KEPT_PAGES = 64 };
 

@@ -13,7 +13,7 @@
 #include <daos/common.h>
 
 #include "client/dfs/atime/atime.h"
-#include "client/dfs/attr/idmap.h"
+#include "client/dfs/core/idmap.h"
 #include "client/dfs/attr/permit.h"
 #include "client/dfs/find/filtered.h"
 

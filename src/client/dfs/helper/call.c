@@ -1,5 +1,7 @@
 /* A helper's side of a change: announcing it, and recording what its requests have stored. */
 #include "client/dfs/delegation/table.h"
+#include "client/dfs/helper/helper.h"
+#include "client/dfs/helper/hooks.h"
 #include "client/object/caller.h"
 
 enum { CLAIM_TRIES = 16 };

@@ -2,7 +2,7 @@
 #ifndef CLIENT_DFS_HELPER_HELPER_H
 #define CLIENT_DFS_HELPER_HELPER_H
 
-#include "client/dfs/helper/shared.h"
+#include "client/dfs/core/helper_memory.h"
 
 /* A name that a helper has taken away. */
 struct dfs_gone_name {

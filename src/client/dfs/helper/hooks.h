@@ -3,7 +3,7 @@
 #define CLIENT_DFS_HELPER_HOOKS_H
 
 #include "client/dfs/helper/helper.h"
-#include "client/dfs/names/entry.h"
+#include "client/dfs/entry/entry.h"
 
 struct cached;
 struct delegs;

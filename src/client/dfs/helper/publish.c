@@ -1,7 +1,10 @@
 /* Copying the mount's cache and its leases into the memory that it shares with its helpers. */
 #include "client/dfs/atime/atime.h"
+#include "client/dfs/attr/attr.h"
 #include "client/dfs/delegation/table.h"
-#include "client/dfs/mount/mount.h"
+#include "client/dfs/core/superblock.h"
+#include "client/dfs/helper/helper.h"
+#include "client/dfs/helper/hooks.h"
 
 enum {
 	CLOCK_LAG_MS = 20,   /* helpers read a coarse clock */

@@ -6,7 +6,7 @@
 
 #include "client/array/listed.h"
 #include "client/dfs/migrate/transfer.h"
-#include "client/dfs/mount/layout.h"
+#include "client/dfs/core/layout.h"
 
 enum { WINDOW_BYTES = 4 << 20, LANES = 4, KEY_PAGE = 256, EXTENT_PAGE = 128 };
 

@@ -11,7 +11,6 @@
 #include <daos/common.h>
 
 #include "client/dfs/migrate/transfer.h"
-#include "client/dfs/share/opens.h"
 #include "client/lib/placement.h"
 #include "client/object/class_fit.h"
 

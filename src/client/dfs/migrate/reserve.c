@@ -8,8 +8,8 @@
 
 #include <daos/common.h>
 
-#include "client/dfs/dfs_internal.h"
-#include "client/dfs/mount/snapshots.h"
+#include "client/dfs/core/snapshots.h"
+#include "client/dfs/names/names.h"
 
 enum {
 	RESERVE_PARTS = 10,

@@ -3,7 +3,7 @@
 #define CLIENT_DFS_MIGRATE_RESERVE_H
 
 #include "client/dfs/migrate/migrate.h"
-#include "client/dfs/mount/space.h"
+#include "client/dfs/core/space.h"
 
 /* Zeros at first. Sizes are raw. */
 struct reserve {

@@ -8,9 +8,9 @@
 #include <daos/common.h>
 
 #include "client/dfs/attr/permit.h"
-#include "client/dfs/mount/layout.h"
-#include "client/dfs/share/opens.h"
-#include "client/dfs/share/orphan.h"
+#include "client/dfs/core/layout.h"
+#include "client/dfs/inode/opens.h"
+#include "client/dfs/inode/orphan.h"
 #include "client/object/class_fit.h"
 
 enum { UNKNOWN_PAUSE_MS = 500, UNKNOWN_MAX_MS = 2 * DELEG_REOPEN_MS };

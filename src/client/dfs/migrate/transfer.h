@@ -2,7 +2,7 @@
 #ifndef CLIENT_DFS_MIGRATE_TRANSFER_H
 #define CLIENT_DFS_MIGRATE_TRANSFER_H
 
-#include "client/dfs/migrate/guard.h"
+#include "client/dfs/inode/guard.h"
 #include "client/dfs/migrate/reserve.h"
 
 /* The orphan that owns the new array at first, and the old one in the end. */

@@ -8,8 +8,10 @@
 
 #include <daos/common.h>
 
-#include "client/dfs/dfs_internal.h"
-#include "client/dfs/mount/snapshots.h"
+#include "client/dfs/core/snapshots.h"
+#include "client/dfs/mount/mount.h"
+#include "client/dfs/names/names.h"
+#include "client/dfs/stream/buffered.h"
 
 enum { CONNECT_ALONE = 1 << 30 }; /* beside the flags of open() */
 

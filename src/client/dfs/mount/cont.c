@@ -8,7 +8,8 @@
 
 #include <daos/common.h>
 
-#include "client/dfs/mount/layout.h"
+#include "client/dfs/core/layout.h"
+#include "client/dfs/core/superblock.h"
 #include "client/dfs/mount/mount.h"
 #include "client/lib/cont_private.h"
 

@@ -1,6 +1,6 @@
 /*
- * Mounts of POSIX containers and of their snapshots: what a mount holds and lends, the ids of its
- * new objects, passing it to other processes.
+ * Mounts of POSIX containers and of their snapshots: what a mount holds and lends, and
+ * passing it to other processes.
  */
 #include <errno.h>
 #include <stdlib.h>
@@ -12,14 +12,16 @@
 
 #include "base/oid_range.h"
 #include "client/dfs/atime/atime.h"
-#include "client/dfs/attr/idmap.h"
-#include "client/dfs/mount/exit.h"
-#include "client/dfs/stream/stat_ahead.h"
-#include "client/dfs/mount/layout.h"
+#include "client/dfs/behind/behind.h"
+#include "client/dfs/core/idmap.h"
+#include "client/dfs/core/exit.h"
 #include "client/dfs/mount/mount.h"
+#include "client/dfs/stream/buffered.h"
+#include "client/dfs/stream/stat_ahead.h"
+#include "client/dfs/core/layout.h"
+#include "client/dfs/core/superblock.h"
 #include "client/lib/cont_private.h"
-#include "client/dfs/mount/snapshots.h"
-#include "client/dfs/share/opens.h"
+#include "client/dfs/core/snapshots.h"
 
 enum { ROOTS_TURNS = 200, ROOTS_TURN_US = 10000 };
 
@@ -49,31 +51,6 @@ bool
 dfs_is_init(void)
 {
 	return atomic_load(&init_nr) > 0;
-}
-
-void
-now(struct timespec *ts)
-{
-	uint64_t ns = dc_clock_ns(true);
-
-	*ts = (struct timespec){.tv_sec = ns / 1000000000, .tv_nsec = ns % 1000000000};
-}
-
-struct timespec
-ctime_next(const struct dfs_entry *e)
-{
-	struct timespec t;
-
-	now(&t);
-	return time_after(t, e->ctime) ? t : time_of_ns(ns_of_time(e->ctime) + 1);
-}
-
-int
-writable(const dfs_t *dfs)
-{
-	if (dfs->amode != O_RDONLY)
-		return 0;
-	return dfs->epoch != 0 ? EROFS : EPERM;
 }
 
 /* --- mount --- */
@@ -154,15 +131,6 @@ dfs_alloc(daos_handle_t poh, daos_handle_t coh, int flags)
 	d_getenv_uint32_t("DFS_WIDEN_NAMES", &dfs->widen_names);
 	dfs->amode = (flags & O_ACCMODE) == O_RDONLY ? O_RDONLY : O_RDWR;
 	return dfs;
-}
-
-void
-mount_free(dfs_t *dfs)
-{
-	for (int i = 0; i < DFS_SHARD_NR; i++)
-		htable_fini(&dfs->shards[i].inodes);
-	free(dfs->prefix);
-	free(dfs);
 }
 
 /* Objects that the program has not released keep the mount's memory. */
@@ -434,87 +402,6 @@ dfs_sync(dfs_t *dfs)
 		return EINVAL;
 	stat_ahead_forget();
 	return dfs->buffered ? buffered_sync(dfs, false) : writable(dfs);
-}
-
-/* --- ids of new objects --- */
-
-static void
-range_offer_locked(dfs_t *dfs, uint64_t process, uint64_t lo)
-{
-	if (dfs->oid_process != process || dfs->next_oid.lo == 0)
-		dfs->next_oid = (daos_obj_id_t){.lo = lo};
-	dfs->oid_process = process;
-}
-
-/* The next id of the mount's range, which becomes lo if it has none. False: lo is 0, too. */
-static bool
-oid_take(dfs_t *dfs, uint64_t lo, daos_obj_id_t *ret_oid)
-{
-	uint64_t process = this_process();
-	bool found;
-
-	dfs_lock(DFS_LOCK_MOUNTS);
-	range_offer_locked(dfs, process, lo);
-	found = dfs->next_oid.lo != 0; /* ids with lo 0 belong to the superblock and the root */
-	if (found) {
-		*ret_oid = dfs->next_oid;
-		daos_obj_oid_cycle(&dfs->next_oid);
-		if (dfs->next_oid.hi == 0)
-			dfs->next_oid.lo = 0; /* once around: a new range next time */
-	}
-	dfs_unlock(DFS_LOCK_MOUNTS);
-	return found;
-}
-
-static int
-range_alloc(dfs_t *dfs, uint64_t chunk, uint64_t *ret_lo)
-{
-	int rc = dc_cont_alloc_file_ids(dfs->coh, &chunk, ret_lo);
-
-	if (rc == 0)
-		dfs->chunk_announced = chunk;
-	return rc;
-}
-
-/* The request is the one that a mount's first file needs anyway, for its id. */
-int
-chunk_announce(dfs_t *dfs, daos_size_t chunk)
-{
-	const uint64_t process = this_process();
-	uint64_t lo;
-	int rc;
-
-	if (chunk <= dfs->chunk_announced)
-		return 0;
-	rc = range_alloc(dfs, chunk, &lo);
-	if (rc != 0)
-		return daos_der2errno(rc);
-	dfs_lock(DFS_LOCK_MOUNTS);
-	range_offer_locked(dfs, process, lo);
-	dfs_unlock(DFS_LOCK_MOUNTS);
-	return 0;
-}
-
-int
-oid_new(dfs_t *dfs, uint32_t project, bool dir, daos_oclass_id_t cid, daos_obj_id_t *ret_oid)
-{
-	daos_obj_id_t oid = {0};
-	uint64_t lo = 0;
-	int rc = 0;
-
-	/* Without the lock. Of threads that reserve at the same time all but one do so in vain. */
-	while (rc == 0 && !oid_take(dfs, lo, &oid))
-		rc = range_alloc(dfs, dfs->attr.da_chunk_size, &lo);
-	if (rc == 0 && project != 0) {
-		rc = oid_fits_project(oid.lo) ? 0 : -DER_OVERFLOW;
-		oid.lo = project_lo(oid_serial(oid.lo), project);
-	}
-	if (rc == 0)
-		rc = daos_obj_generate_oid(
-		    dfs->coh, &oid, dir ? DAOS_OT_MULTI_HASHED : DAOS_OT_ARRAY_BYTE, cid, 0, 0);
-	if (rc == 0)
-		*ret_oid = oid;
-	return daos_der2errno(rc);
 }
 
 /* --- passing mounts to other processes --- */

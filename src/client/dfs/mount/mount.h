@@ -1,76 +1,19 @@
-/* What creating and mounting a container share: its superblock, its default classes. */
-#ifndef CLIENT_DFS_MOUNT_H
-#define CLIENT_DFS_MOUNT_H
+/* Creating and mounting a container. Results are errno values. */
+#ifndef CLIENT_DFS_MOUNT_MOUNT_H
+#define CLIENT_DFS_MOUNT_MOUNT_H
 
-#include "client/dfs/dfs_internal.h"
-
-#define SB_MAGIC      0xda05df50da05df50ull
-#define ROOT_NAME     "/"
-#define ORPHAN_PREFIX "orphan "
-enum { SB_VERSION = 2, LAYOUT_VERSION = 4, SB_NR = 13 };
-/* A flag in the version, so that earlier releases do not mount the container either. */
-enum { SB_UNDER_REPAIR = 1 << 15 };
-enum { ORPHAN_FIRST_HI = 2, ORPHAN_OBJECTS_MAX = 4096 };
-
-static inline bool
-is_orphan_object(daos_obj_id_t oid)
-{
-	return daos_obj_id2type(oid) == DAOS_OT_DKEY_LEXICAL && oid.lo == 0 &&
-	       (uint32_t)oid.hi >= ORPHAN_FIRST_HI;
-}
-
-struct sb {
-	uint64_t magic;
-	uint16_t sb_version, layout_version;
-	uint64_t chunk_size;
-	uint32_t oclass, dir_oclass, file_oclass, mode;
-	char hints[DAOS_CONT_HINT_MAX_LEN];
-	uint32_t orphan_object_nr;
-	uint64_t atimes_since_ns;
-	uint8_t dir_class_named;
-	uint8_t automatic; /* enum dfs_automatic */
-};
+#include "client/dfs/core/superblock.h"
+#include "client/dfs/names/names.h"
 
 /* --- cont.c --- */
 
 /* The superblock of a new container; attr may be NULL. */
 int dfs_sb_prepare(daos_handle_t coh, const dfs_attr_t *attr, struct sb *sb);
 
-/* --- superblock.c --- */
-
-int dfs_sb_read(daos_handle_t oh, struct sb *sb);
-/* Superblock and root entry. Somebody else may have written them since: theirs are as good. */
-int dfs_sb_write(daos_handle_t coh, const struct sb *sb, daos_obj_id_t super, daos_obj_id_t root);
-
-/* Say that the container has the present layout, and as many orphan objects as suit its pool. It
- * must have no orphans and no other mount. */
-int dfs_sb_upgrade(dfs_t *dfs);
-/* Set or clear SB_UNDER_REPAIR. While it is set, other mounts fail with EUCLEAN. */
-int dfs_sb_repair_mark(dfs_t *dfs, bool under_repair);
-
 /* --- mount.c --- */
 
 /* Mount a container for writing, in its own mode, and also if it has SB_UNDER_REPAIR. */
 int dfs_mount_for_repair(daos_handle_t poh, daos_handle_t coh, dfs_t **ret_dfs);
-
-/* --- layout.c --- */
-
-/* For dfs.automatic. */
-uint8_t automatic_of(daos_handle_t coh, const struct sb *sb);
-
-/* --- class.c --- */
-
-/* Is the automatic class of files as wide as the pool? */
-bool hints_want_widest(const char *hints);
-uint32_t class_data_cells(daos_oclass_id_t cid); /* 0: it has no parity */
-/* Which class automatic choice gives in this container: by asking for an object id. */
-int class_resolve(daos_handle_t coh, bool dir, daos_oclass_id_t cid, const char *hints,
-		  daos_oclass_id_t *ret);
-/* What the container's properties ask of classes. */
-int cont_redundancy(daos_handle_t coh, uint64_t *ret_rd_fac, uint64_t *ret_cell);
-/* A class that was asked for must survive what the container promises; RP_XSF is made to. */
-int class_check(daos_oclass_id_t cid, uint64_t rd_fac);
-/* Files of an erasure code: chunks of whole stripes, none smaller than 1 MiB. */
-uint64_t chunk_default(daos_oclass_id_t file_class, uint64_t cell);
+bool dfs_is_init(void);
 
 #endif

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "client/dfs/share/opens.h"
+#include "client/dfs/names/names.h"
 
 bool
 dfs_build_matches(const char *release, uint64_t sizes)

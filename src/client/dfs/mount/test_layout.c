@@ -1,5 +1,5 @@
 /* Containers of layout 3, their upgrade, and a sample of a migrated file. */
-#include "client/dfs/mount/mount.h"
+#include "client/dfs/core/superblock.h"
 #include "client/dfs/test_dfs.h"
 
 static void

@@ -9,7 +9,8 @@
 
 #include <daos/common.h>
 
-#include "client/dfs/mount/mount.h"
+#include "client/dfs/core/superblock.h"
+#include "client/dfs/names/names.h"
 
 static int
 stamped_fn(struct edit *ed, void *arg)

@@ -15,7 +15,7 @@
 #include <daos_uns.h>
 
 #include "base/hash.h"
-#include "client/dfs/dfs_internal.h"
+#include "client/dfs/names/names.h"
 
 static uint64_t
 version_tag(const struct dfs_entry *e)

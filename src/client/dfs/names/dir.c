@@ -7,7 +7,8 @@
 
 #include "client/dfs/attr/found.h"
 #include "client/dfs/attr/permit.h"
-#include "client/dfs/dfs_internal.h"
+#include "client/dfs/names/names.h"
+#include "client/dfs/stream/buffered.h"
 
 enum {
 	ENTRIES_PAGE = 128, /* names of one request that brings their entries along */
@@ -522,4 +523,61 @@ dfs_dir_anchor_set(dfs_obj_t *obj, const char name[], daos_anchor_t *anchor)
 		return ENOTDIR;
 	rc = name_check(name, NULL);
 	return rc != 0 ? rc : dir_anchor_of(obj->inode, name, anchor);
+}
+
+/* --- finding a file by its id --- */
+
+enum { FOUND = -1 };
+
+struct wanted {
+	daos_obj_id_t oid;
+	daos_size_t size;
+};
+
+static int
+wanted_fn(dfs_t *dfs, dfs_obj_t *obj, void *arg)
+{
+	struct wanted *w = arg;
+
+	if (!same_oid(inode_array(obj->inode), w->oid))
+		return 0;
+	w->size = inode_entry(obj->inode).body_len;
+	return FOUND;
+}
+
+/* The id of a small file does not say where its entry is. The last resort is a search. */
+static int
+small_size_by_oid(dfs_t *dfs, daos_obj_id_t oid, daos_size_t *ret_size)
+{
+	struct wanted w = {.oid = oid};
+	struct dfs_inode *inode;
+	struct dfs_entry e = {0};
+	int rc = inode_get(dfs, oid, S_IFREG, &inode);
+
+	if (rc != 0)
+		return rc;
+	rc = inode_read(dfs, inode, DAOS_TX_NONE, NULL, &e, NULL);
+	inode_put(dfs, inode);
+	w.size = e.body_len;
+	if (rc == ENOTSUP)
+		rc = tree_walk(dfs, dfs->root, wanted_fn, &w);
+	*ret_size = w.size;
+	return rc == FOUND || rc == ENOENT ? 0 : rc;
+}
+
+int
+dfs_get_size_by_oid(dfs_t *dfs, daos_obj_id_t oid, daos_size_t chunk_size, daos_size_t *size)
+{
+	const struct dfs_entry e = {.mode = S_IFREG, .oid = oid, .chunk_size = chunk_size};
+	struct measure m;
+	int rc;
+
+	if (dfs == NULL || size == NULL || daos_obj_id2type(oid) != DAOS_OT_ARRAY_BYTE)
+		return EINVAL;
+	buffered_flush_all(dfs);
+	rc = entry_measure(dfs, &e, &m);
+	if (rc != 0)
+		return rc;
+	*size = m.size;
+	return m.changed == 0 && dfs->layout >= 4 ? small_size_by_oid(dfs, oid, size) : 0;
 }

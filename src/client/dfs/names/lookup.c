@@ -9,10 +9,12 @@
 
 #include <daos/common.h>
 
+#include "client/dfs/atime/atime.h"
 #include "client/dfs/attr/found.h"
 #include "client/dfs/attr/permit.h"
-#include "client/dfs/dfs_internal.h"
 #include "client/dfs/names/cont_link.h"
+#include "client/dfs/names/names.h"
+#include "client/dfs/stream/buffered.h"
 
 /*
  * A walk: where it stands, and what is left of the path. It goes down by entries, and up by the
@@ -293,4 +295,19 @@ dfs_lookup_rel(dfs_t *dfs, dfs_obj_t *parent, const char *name, int flags, dfs_o
 	if (!S_ISDIR(parent->mode))
 		return ENOTDIR;
 	return lookup(dfs, parent, name, flags, obj, mode, stbuf);
+}
+
+int
+dfs_stat_exact(dfs_t *dfs, dfs_obj_t *parent, const char *name, struct stat *ret_st)
+{
+	uint64_t began_ns = mono_ns();
+	struct dfs_entry e;
+	dfs_obj_t *obj;
+	int rc = dfs_lookup_rel(dfs, parent, name, O_PATH | O_NOFOLLOW, &obj, NULL, ret_st);
+
+	if (rc != 0)
+		return rc;
+	e = inode_entry(obj->inode);
+	dfs_release(obj);
+	return atime_read(dfs, &e, began_ns, &ret_st->st_atim);
 }

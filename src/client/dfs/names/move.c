@@ -14,8 +14,10 @@
 #include <daos/common.h>
 
 #include "client/dfs/attr/permit.h"
+#include "client/dfs/names/names.h"
 #include "client/dfs/older_pools/older_pools.h"
-#include "client/dfs/share/opens.h"
+#include "client/dfs/inode/opens.h"
+#include "client/dfs/stream/buffered.h"
 #include "client/dfs/stream/stat_ahead.h"
 
 enum { TREE_DEPTH_MAX = 512, BATCH = 64, PATH_DEPTH_MAX = 1 << 16, BLOCK_BYTES = 4096 };

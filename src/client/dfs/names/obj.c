@@ -11,63 +11,13 @@
 #include "base/hash.h"
 #include "base/htable.h"
 #include "client/dfs/atime/atime.h"
-#include "client/dfs/migrate/guard.h"
-#include "client/dfs/mount/exit.h"
-#include "client/dfs/mount/layout.h"
-#include "client/dfs/share/opens.h"
+#include "client/dfs/inode/guard.h"
+#include "client/dfs/core/exit.h"
+#include "client/dfs/core/layout.h"
+#include "client/dfs/inode/opens.h"
+#include "client/dfs/names/names.h"
+#include "client/dfs/stream/buffered.h"
 #include "client/lib/placement.h"
-
-int
-name_check(const char *name, size_t *ret_len)
-{
-	size_t len;
-
-	if (name == NULL || name[0] == '\0' || strchr(name, '/') != NULL)
-		return EINVAL;
-	len = strlen(name);
-	if (len > DFS_MAX_NAME)
-		return ENAMETOOLONG;
-	if (strcmp(name, ".") == 0 || strcmp(name, "..") == 0)
-		return EINVAL;
-	if (ret_len != NULL)
-		*ret_len = len;
-	return 0;
-}
-
-uint32_t
-name_slot(const struct dfs_inode *dir, const char *name)
-{
-	uint64_t hash = dir == NULL ? 0 : dir->oid.lo << 32 ^ dir->oid.hi;
-
-	for (; *name != '\0'; name++)
-		hash = (hash ^ (uint8_t)*name) * 0x100000001b3ULL;
-	return (hash * 0x9e3779b97f4a7c15ULL >> 32) % DFS_NAME_SLOTS;
-}
-
-struct dfs_obj *
-dir_or_root(dfs_t *dfs, dfs_obj_t *parent)
-{
-	return parent != NULL ? parent : dfs->root;
-}
-
-int
-open_errno(int rc)
-{
-	return rc == -DER_NOSYS ? ENOTSUP : daos_der2errno(rc);
-}
-
-int
-object_open(dfs_t *dfs, daos_obj_id_t oid, daos_handle_t *ret_oh)
-{
-	return open_errno(daos_obj_open(
-	    dfs->coh, oid, dfs->amode == O_RDONLY ? DAOS_OO_RO : DAOS_OO_RW, ret_oh, NULL));
-}
-
-uint64_t
-mono_ns(void)
-{
-	return dc_clock_ns(false);
-}
 
 int
 open_flags_check(dfs_t *dfs, int flags)

@@ -6,10 +6,11 @@
 
 #include <daos/common.h>
 
-#include "client/dfs/data/series.h"
-#include "client/dfs/attr/idmap.h"
+#include "client/dfs/core/series.h"
+#include "client/dfs/core/idmap.h"
 #include "client/dfs/attr/permit.h"
-#include "client/dfs/mount/layout.h"
+#include "client/dfs/core/layout.h"
+#include "client/dfs/names/names.h"
 #include "client/dfs/older_pools/older_pools.h"
 #include "client/dfs/dfs_ext.h"
 

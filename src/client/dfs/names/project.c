@@ -6,8 +6,9 @@
 #include <errno.h>
 
 #include "client/dfs/attr/permit.h"
+#include "client/dfs/names/names.h"
 #include "client/dfs/older_pools/older_pools.h"
-#include "client/dfs/mount/space.h"
+#include "client/dfs/core/space.h"
 
 struct beginning {
 	struct dfs_inode *dir;

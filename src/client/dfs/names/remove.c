@@ -3,8 +3,8 @@
  *
  * A plain small file is all in its entry, so one conditional punch removes it. Everything else
  * takes a transaction: a directory must be empty when it goes, a hard link lowers its inode's
- * count, and a file with an array becomes an orphan (share/orphan.c), unless the array is short
- * (share/short.h).
+ * count, and a file with an array becomes an orphan (inode/orphan.c), unless the array is short
+ * (inode/short.h).
  */
 #include <errno.h>
 #include <stdlib.h>
@@ -15,35 +15,12 @@
 #include "client/dfs/atime/atime.h"
 #include "client/dfs/attr/permit.h"
 #include "client/dfs/helper/hooks.h"
+#include "client/dfs/names/names.h"
 #include "client/dfs/older_pools/older_pools.h"
-#include "client/dfs/share/short.h"
+#include "client/dfs/inode/short.h"
+#include "client/dfs/stream/buffered.h"
 
 enum { TREE_DEPTH_MAX = 512, BATCH = 64 };
-
-int
-dir_is_empty(daos_handle_t oh, daos_handle_t th, bool *ret_empty)
-{
-	daos_anchor_t anchor = {0};
-	daos_key_desc_t kd;
-	char buf[DFS_MAX_NAME + 1];
-	d_iov_t iov;
-	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
-	int rc;
-
-	*ret_empty = true;
-	while (*ret_empty && !daos_anchor_is_eof(&anchor)) {
-		uint32_t nr = 1;
-
-		d_iov_set(&iov, buf, sizeof(buf));
-		rc = daos_obj_list_dkey(oh, th, &nr, &kd, &sgl, &anchor, NULL);
-		if (rc == -DER_KEY2BIG)
-			nr = 1;
-		else if (rc != 0)
-			return daos_der2errno(rc);
-		*ret_empty = nr == 0;
-	}
-	return 0;
-}
 
 static int
 object_punch(dfs_t *dfs, daos_handle_t th, daos_obj_id_t oid)

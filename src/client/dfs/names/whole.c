@@ -10,7 +10,8 @@
 
 #include "client/dfs/atime/atime.h"
 #include "client/dfs/attr/permit.h"
-#include "client/dfs/migrate/guard.h"
+#include "client/dfs/inode/guard.h"
+#include "client/dfs/names/names.h"
 
 enum { AKEY_BYTES = DFS_MAX_XATTR_NAME + sizeof(XATTR_PREFIX), USUAL_ATTR_BYTES = 2048 };
 

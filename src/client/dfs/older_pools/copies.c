@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "client/dfs/older_pools/older_pools.h"
-#include "client/dfs/share/rollback.h"
+#include "client/dfs/inode/rollback.h"
 
 /*
  * Opening a small file does not register it, so another client's unlink frees it at once. A user

@@ -2,7 +2,7 @@
 #ifndef CLIENT_DFS_OLDER_POOLS_H
 #define CLIENT_DFS_OLDER_POOLS_H
 
-#include "client/dfs/share/opens.h"
+#include "client/dfs/inode/opens.h"
 #include "proto/watch.h"
 
 /* --- users.c --- */
@@ -16,13 +16,6 @@ void older_watch_renew(dfs_t *dfs, struct dfs_inode *inode);
 void older_announce(dfs_t *dfs, struct dfs_inode *inode);
 
 /* --- copies.c --- */
-
-/* For entry_more.watch. A mount of a snapshot has no use for one. */
-static inline uint64_t
-mount_watch(dfs_t *dfs, uint64_t kind)
-{
-	return dfs->epoch != 0 || dfs_delegates(dfs) ? 0 : watch_flags(kind, (uint32_t)dfs->id | 1);
-}
 
 /* Store a small file that is gone as an orphan, from the mount's copy. */
 int older_revive(dfs_t *dfs, struct dfs_inode *inode);

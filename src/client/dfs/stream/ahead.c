@@ -14,7 +14,8 @@
 #include <sys/param.h>
 
 #include "base/hash.h"
-#include "client/dfs/dfs_internal.h"
+#include "client/dfs/core/upcalls.h"
+#include "client/dfs/entry/inode_table.h"
 
 enum {
 	WINDOW_NR = 10,
@@ -217,7 +218,8 @@ window_fetch(struct window *w)
 		ranges[i] =
 		    (daos_range_t){.rg_idx = w->at.off + i * w->at.stride, .rg_len = w->at.len};
 	d_iov_set(&iov, w->data, w->at.len * w->at.nr);
-	rc = (host->fetch != NULL ? host->fetch : io_unbuffered)(w->obj, &iod, &sgl, &got);
+	rc = (host->fetch != NULL ? host->fetch : dfs_upcalls.io_unbuffered)(w->obj, &iod, &sgl,
+									     &got);
 	shard_lock(shard_of(w->ahead));
 	if (rc == 0) /* what lies beyond the end has cost nothing */
 		w->ahead->credit += w->unread - (int64_t)got;

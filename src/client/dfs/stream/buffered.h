@@ -40,4 +40,10 @@ int buffered_flush_name(const dfs_obj_t *dir, const char *name);
 /* The same, and forget what was fetched ahead. Returns any error of the mount's writes. */
 int buffered_sync(dfs_t *dfs, bool unmounting);
 
+/* --- file.c --- */
+
+/* Is this thread running exit handlers on top of an interrupted call, in a process that buffers?
+ * The buffers have then been stored. The thread must leave objects and mounts as they are. */
+bool exit_has_interrupted(void);
+
 #endif

@@ -12,7 +12,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/dfs/dfs_internal.h"
+#include "client/dfs/entry/inode_table.h"
+#include "client/dfs/stream/buffered.h"
 
 enum { FRAME_MAX = 16 };
 

@@ -12,9 +12,10 @@
 
 #include "base/hash.h"
 #include "client/dfs/stream/ahead.h"
+#include "client/dfs/stream/buffered.h"
 #include "client/dfs/stream/stat_ahead.h"
 #include "client/lib/closing.h"
-#include "client/dfs/mount/exit.h"
+#include "client/dfs/core/exit.h"
 
 enum { PAUSE_NS = 100000, RESCUE_MS = 20000, FILES_AT_ONCE = 32 };
 

@@ -3,8 +3,8 @@
 #define CLIENT_DFS_STREAM_FILE_H
 
 #include "base/htable.h"
-#include "client/dfs/behind/extents.h"
-#include "client/dfs/dfs_internal.h"
+#include "client/dfs/entry/inode_table.h"
+#include "client/dfs/stream/extents.h"
 
 /* Together they are the bound of a process. */
 enum { WRITE_MAX_BYTES = 32 << 20, AHEAD_MAX_BYTES = 16 << 20 };

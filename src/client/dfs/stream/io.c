@@ -5,8 +5,9 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "client/dfs/mount/exit.h"
+#include "client/dfs/core/exit.h"
 #include "client/dfs/stream/ahead.h"
+#include "client/dfs/stream/buffered.h"
 #include "client/dfs/stream/file.h"
 
 enum {

@@ -10,7 +10,7 @@
 #include <sys/param.h>
 
 #include "base/hash.h"
-#include "client/dfs/dfs_internal.h"
+#include "client/dfs/entry/inode_table.h"
 #include "client/lib/changes.h"
 
 enum {

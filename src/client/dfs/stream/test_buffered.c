@@ -1,4 +1,5 @@
 /* Buffered mounts. usage: test_dfs_buffered [SEEDS] */
+#include "client/dfs/stream/buffered.h"
 #include "client/dfs/stream/file.h"
 #include "client/dfs/test_dfs.h"
 #include "stream_model.h"

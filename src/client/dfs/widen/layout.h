@@ -4,7 +4,7 @@
 
 #include <assert.h>
 
-#include "client/dfs/dfs_internal.h"
+#include "client/dfs/widen/widen.h"
 
 enum { LAYOUT_RECORD_VERSION = 1 };
 

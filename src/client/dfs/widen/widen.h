@@ -2,7 +2,7 @@
 #ifndef CLIENT_DFS_WIDEN_H
 #define CLIENT_DFS_WIDEN_H
 
-#include "client/dfs/names/entry.h"
+#include "client/dfs/core/core.h"
 #include "client/lib/directory.h"
 
 /* --- layout.c --- */
@@ -61,7 +61,7 @@ daos_anchor_t dir_anchor_at(const struct dfs_inode *dir, uint64_t position);
 /* Was this position computed without knowing that the directory has widened? */
 bool dir_position_is_outdated(const struct dfs_inode *dir, uint64_t position);
 
-/* --- grow.c --- */
+/* --- budget.c --- */
 
 /* Remember what the replies on that handle of the directory have advised. */
 void dir_advice_take(struct dfs_inode *dir, daos_handle_t oh);
@@ -70,17 +70,5 @@ bool dir_is_over_budget(const struct dfs_inode *dir);
 /* A file has moved. More will follow, so for a while the budget of its new directory also applies
  * to the old one. */
 void dir_budget_extend(const struct dfs_inode *from, const struct dfs_inode *to);
-/* The mount has added a name. This widens the directory if that is due. */
-void dir_grown(struct dfs_inode *dir);
-
-/* --- repair.c: only while nobody else has the container open --- */
-
-/* If the directory has widened, store its generation in the groups of the extension that lack it.
- */
-int dir_extension_repair(dfs_t *dfs, daos_obj_id_t dir);
-/* Return 0 if the object is an extension, and ENOENT if it is a directory. */
-int dir_extension_test(dfs_t *dfs, daos_obj_id_t oid);
-/* If the object is an extension whose base has lost everything, give that base a layout. */
-int dir_base_repair(dfs_t *dfs, daos_obj_id_t extension);
 
 #endif

@@ -477,7 +477,7 @@ objects_restore(struct roll *r)
 
 /*
  * In a POSIX container, leave the time in the superblock, and wait until every mount has to look at
- * its open files again (client/dfs/share/rollback.c). The time is the middle of that wait, so that
+ * its open files again (client/dfs/inode/rollback.c). The time is the middle of that wait, so that
  * the clocks of the nodes may differ either way.
  */
 static int co_fn

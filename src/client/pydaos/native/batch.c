@@ -6,7 +6,7 @@
 
 #include <errno.h>
 
-/* client/dfs/data/batch.h */
+/* client/dfs/names/batch.h */
 struct dfs_sample {
 	dfs_obj_t *dir;
 	const char *name;

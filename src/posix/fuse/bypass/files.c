@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "client/dfs/share/set_id.h"
+#include "client/dfs/inode/set_id.h"
 #include "posix/fuse/kernel_cache.h"
 #include "posix/fuse/takeover/takeover.h"
 

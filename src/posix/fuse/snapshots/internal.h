@@ -2,7 +2,7 @@
 #ifndef POSIX_FUSE_SNAPSHOTS_INTERNAL_H
 #define POSIX_FUSE_SNAPSHOTS_INTERNAL_H
 
-#include "client/dfs/mount/snapshots.h"
+#include "client/dfs/core/snapshots.h"
 #include "posix/fuse/snapshots/snapshots.h"
 
 enum { SNAPDIR_BUCKET_NR = 256 };

@@ -2,7 +2,8 @@
 #ifndef SIM_DELEGATION_HOST_H
 #define SIM_DELEGATION_HOST_H
 
-#include "client/dfs/dfs_internal.h"
+#include "client/dfs/delayed/host.h"
+#include "client/dfs/names/names.h"
 #include "nodes.h"
 
 #define OK(call) SC_CHECK((call) == 0)

@@ -11,7 +11,7 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "client/dfs/data/batch.h"
+#include "client/dfs/names/batch.h"
 #include "client/dfs/delegation/host.h"
 #include "host.h"
 #include "proto/mgmt_defs.h"

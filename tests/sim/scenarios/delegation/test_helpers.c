@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/dfs/helper/helper.h"
 #include "client/dfs/delegation/table.h"
 #include "host.h"
 

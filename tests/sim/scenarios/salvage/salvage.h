@@ -2,7 +2,7 @@
 #ifndef SIM_SALVAGE_H
 #define SIM_SALVAGE_H
 
-#include "client/dfs/dfs_internal.h"
+#include "client/dfs/names/names.h"
 #include "nodes.h"
 #include "proto/object/obj_groups.h"
 

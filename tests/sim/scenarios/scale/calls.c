@@ -4,9 +4,9 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
-#include "client/dfs/data/batch.h"
-#include "client/dfs/dfs_internal.h"
-#include "client/dfs/mount/space.h"
+#include "client/dfs/names/batch.h"
+#include "client/dfs/names/names.h"
+#include "client/dfs/core/space.h"
 #include "job.h"
 
 enum {

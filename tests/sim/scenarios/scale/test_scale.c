@@ -18,7 +18,7 @@
 #include <daos_fs.h>
 
 #include "base/log.h"
-#include "client/dfs/dfs_internal.h"
+#include "client/dfs/names/names.h"
 #include "cluster/map/map.h"
 #include "job.h"
 #include "server/engine/engine_internal.h"

@@ -5,7 +5,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "client/dfs/dfs_internal.h"
+#include "client/dfs/names/names.h"
 #include "client/pool/pool.h"
 #include "nodes.h"
 #include "proto/mgmt.pb-c.h"

@@ -1,0 +1,94 @@
+/*
+ * The modification time of an erasure-coded file.
+ *
+ * EC aggregation writes to a file's array long after its users did. The last writer of such a file
+ * therefore stores the time at close and sets E_SETTLED, and the next writer clears it.
+ */
+#include "client/dfs/attr/attr.h"
+
+enum { SETTLE_CONFLICTS_MAX = 2 };
+
+struct settling {
+	struct timespec time;
+	bool own; /* this mount has written at that time; else it is the time of the array */
+};
+
+static int
+unsettle_fn(struct edit *ed, void *arg)
+{
+	if ((ed->e.flags & E_SETTLED) == 0)
+		return EDIT_NOTHING;
+	ed->e.flags &= ~E_SETTLED;
+	return 0;
+}
+
+int
+file_unsettle(dfs_t *dfs, struct dfs_inode *inode)
+{
+	int rc =
+	    atomic_load(&inode->open->settled) ? inode_edit(dfs, inode, 0, unsettle_fn, NULL) : 0;
+
+	return no_room(rc) ? 0 : rc; /* a full pool must not keep anybody from truncating */
+}
+
+static int
+settle_fn(struct edit *ed, void *arg)
+{
+	const struct settling *s = arg;
+	struct dfs_entry *e = &ed->e;
+
+	/* A migration may have made it a replicated file since the write. */
+	if ((e->flags & E_SMALL) != 0 || !file_settles(ed->dfs, entry_array(e)) ||
+	    ed->conflict_nr >= SETTLE_CONFLICTS_MAX ||
+	    ((e->flags & E_SETTLED) != 0 && (!s->own || time_after(e->ctime, s->time))))
+		return EDIT_NOTHING;
+	e->mtime = s->time;
+	if (time_after(s->time, e->ctime))
+		e->ctime = s->time;
+	e->obj_hlc = 0;
+	e->flags |= E_SETTLED;
+	return 0;
+}
+
+int
+file_settle(dfs_t *dfs, struct dfs_inode *inode)
+{
+	struct dfs_open *o = inode->open;
+	uint64_t wrote_ns = atomic_load(&o->wrote_ns);
+	struct settling s = {.time = time_of_ns(wrote_ns), .own = true};
+	struct stat st;
+	int rc = 0;
+
+	if (atomic_exchange(&o->exported, false)) {
+		rc = inode_refresh(dfs, inode, NULL);
+		inode_stat(dfs, inode, &st);
+		s.own = wrote_ns != 0;
+		if (!s.own || time_after(st.st_mtim, s.time))
+			s.time = st.st_mtim;
+	} else if (wrote_ns == 0) {
+		return 0;
+	}
+	if (rc == 0)
+		rc = inode_edit(dfs, inode, 0, settle_fn, &s);
+	atomic_compare_exchange_strong(&o->wrote_ns, &wrote_ns, 0);
+	return rc;
+}
+
+int
+dfs_obj_flush(dfs_obj_t *obj)
+{
+	int rc = obj->is_user ? file_settle(obj->dfs, obj->inode) : 0;
+
+	return no_room(rc) || rc == ESTALE ? 0 : rc;
+}
+
+void
+dfs_obj_written(dfs_obj_t *obj, uint64_t wall_ns)
+{
+	if (file_settles(obj->dfs, inode_array(obj->inode)) &&
+	    wall_ns > atomic_load(&obj->inode->open->wrote_ns))
+		atomic_store(&obj->inode->open->wrote_ns, wall_ns);
+	inode_lock(obj->inode);
+	obj->inode->open->copy_serial = 0;
+	inode_unlock(obj->inode);
+}

@@ -1,0 +1,256 @@
+/*
+ * Object classes and chunk sizes: from hints, from the parent and from the container's defaults,
+ * and whether they give the redundancy that the container promises.
+ */
+#include <errno.h>
+#include <string.h>
+#include <strings.h>
+
+#include <daos/common.h>
+
+#include "client/dfs/core/layout.h"
+#include "client/dfs/core/superblock.h"
+
+enum { EC_CHUNK_MIN = 1024 * 1024, EC_CELL_DEFAULT = 128 * 1024 };
+
+/* Why something is refused: where libdaos says such things, in the log if there is one. */
+#define tell(...)                                                                                  \
+	do {                                                                                       \
+		if (d_log_xst.tag != NULL)                                                         \
+			D_ERROR(__VA_ARGS__);                                                      \
+		else                                                                               \
+			D_PRINT_ERR(__VA_ARGS__);                                                  \
+	} while (0)
+
+/* "file:single,dir:max" and the like: the hint for one kind. */
+static int
+hint_of(const char *hints, bool dir, daos_oclass_hints_t *ret)
+{
+	const char *p = hints;
+
+	*ret = 0;
+	while (*p != '\0') {
+		size_t n = strcspn(p, ",");
+		size_t k = strcspn(p, ":");
+		bool for_dir, for_file;
+
+		if (k >= n)
+			return EINVAL;
+		for_dir = (k == 3 && strncasecmp(p, "dir", 3) == 0) ||
+			  (k == 9 && strncasecmp(p, "directory", 9) == 0);
+		for_file = k == 4 && strncasecmp(p, "file", 4) == 0;
+		if (!for_dir && !for_file)
+			return EINVAL;
+		if (n - k - 1 == 6 && strncasecmp(p + k + 1, "single", 6) == 0) {
+			if (for_dir == dir)
+				*ret = DAOS_OCH_SHD_TINY;
+		} else if (n - k - 1 == 3 && strncasecmp(p + k + 1, "max", 3) == 0) {
+			if (for_dir == dir)
+				*ret = DAOS_OCH_SHD_MAX;
+		} else {
+			return EINVAL;
+		}
+		p += n + (p[n] == ',');
+	}
+	return 0;
+}
+
+bool
+hints_want_widest(const char *hints)
+{
+	daos_oclass_hints_t hint;
+
+	return hint_of(hints, false, &hint) == 0 && hint != DAOS_OCH_SHD_TINY;
+}
+
+int
+class_resolve(daos_handle_t coh, bool dir, daos_oclass_id_t cid, const char *hints,
+	      daos_oclass_id_t *ret)
+{
+	daos_obj_id_t oid = {.lo = 1, .hi = 0};
+	daos_oclass_hints_t hint;
+	int rc = hint_of(hints, dir, &hint);
+
+	if (rc != 0) {
+		tell("hints \"%s\": expected are file: or dir: with single or max, separated by "
+		     "a comma\n",
+		     hints);
+		return rc;
+	}
+	/* small files have copies, as directories do, not parity */
+	dir |= cid == OC_UNKNOWN && hint == DAOS_OCH_SHD_TINY;
+	rc = daos_obj_generate_oid(coh, &oid, dir ? DAOS_OT_MULTI_HASHED : DAOS_OT_ARRAY_BYTE, cid,
+				   cid == OC_UNKNOWN ? hint : 0, 0);
+	if (rc != 0)
+		return daos_der2errno(rc);
+	*ret = cid != OC_UNKNOWN ? cid : daos_obj_id2class(oid);
+	return 0;
+}
+
+int
+dfs_suggest_oclass(dfs_t *dfs, const char *hint, daos_oclass_id_t *cid)
+{
+	bool dir;
+
+	if (dfs == NULL || hint == NULL || cid == NULL)
+		return EINVAL;
+	dir = strncasecmp(hint, "dir", 3) == 0;
+	return class_resolve(dfs->coh, dir, OC_UNKNOWN, hint, cid);
+}
+
+/* Data cells of an erasure code, and failures that a class survives. */
+static void
+class_strength(daos_oclass_id_t cid, uint32_t *ret_data, uint32_t *ret_failures)
+{
+	static const struct {
+		uint32_t redun;
+		uint8_t data, failures;
+	} known[] = {
+	    {OR_RP_2, 0, 1},     {OR_RP_3, 0, 2},   {OR_RP_4, 0, 3},   {OR_RP_5, 0, 4},
+	    {OR_RP_6, 0, 5},     {OR_RP_8, 0, 7},   {OR_RP_12, 0, 11}, {OR_RP_16, 0, 15},
+	    {OR_RP_24, 0, 23},   {OR_RP_32, 0, 31}, {OR_RP_48, 0, 47}, {OR_RP_64, 0, 63},
+	    {OR_RP_128, 0, 127}, {OR_RS_2P1, 2, 1}, {OR_RS_2P2, 2, 2}, {OR_RS_4P1, 4, 1},
+	    {OR_RS_4P2, 4, 2},   {OR_RS_8P1, 8, 1}, {OR_RS_8P2, 8, 2}, {OR_RS_16P1, 16, 1},
+	    {OR_RS_16P2, 16, 2}, {OR_RS_4P3, 4, 3}, {OR_RS_8P3, 8, 3}, {OR_RS_16P3, 16, 3},
+	};
+	size_t i;
+
+	*ret_data = *ret_failures = 0;
+	for (i = 0; i < sizeof(known) / sizeof(known[0]); i++) {
+		if (known[i].redun == cid >> OC_REDUN_SHIFT) {
+			*ret_data = known[i].data;
+			*ret_failures = known[i].failures;
+		}
+	}
+}
+
+uint32_t
+class_data_cells(daos_oclass_id_t cid)
+{
+	uint32_t data, failures;
+
+	class_strength(cid, &data, &failures);
+	return data;
+}
+
+bool
+class_is_ec(daos_oclass_id_t cid)
+{
+	return class_data_cells(cid) > 0;
+}
+
+uint32_t
+class_failures(daos_oclass_id_t cid)
+{
+	uint32_t data, failures;
+
+	class_strength(cid, &data, &failures);
+	return cid >> OC_REDUN_SHIFT == OC_RP_XSF >> OC_REDUN_SHIFT ? UINT32_MAX : failures;
+}
+
+int
+needs_layout_4(const dfs_t *dfs, const char *feature)
+{
+	if (dfs->layout >= 4)
+		return 0;
+	tell("%s need a newer layout than this container has: unmount it everywhere and run "
+	     "`daos fs upgrade POOL CONTAINER`\n",
+	     feature);
+	return ENOTSUP;
+}
+
+int
+cont_redundancy(daos_handle_t coh, uint64_t *ret_rd_fac, uint64_t *ret_cell)
+{
+	daos_prop_t *prop = daos_prop_alloc(2);
+	int rc;
+
+	if (prop == NULL)
+		return ENOMEM;
+	prop->dpp_entries[0].dpe_type = DAOS_PROP_CO_REDUN_FAC;
+	prop->dpp_entries[1].dpe_type = DAOS_PROP_CO_EC_CELL_SZ;
+	rc = daos_der2errno(daos_cont_query(coh, NULL, prop, NULL));
+	*ret_rd_fac = prop->dpp_entries[0].dpe_val;
+	*ret_cell = prop->dpp_entries[1].dpe_val;
+	if (*ret_cell == 0)
+		*ret_cell = EC_CELL_DEFAULT;
+	daos_prop_free(prop);
+	return rc;
+}
+
+int
+class_check(daos_oclass_id_t cid, uint64_t rd_fac)
+{
+	uint32_t data, failures;
+
+	class_strength(cid, &data, &failures);
+	if (cid == OC_UNKNOWN || cid == OC_RP_XSF || failures >= rd_fac)
+		return 0;
+	tell("the object class bears %u failures, the container's rd_fac asks for %u: choose "
+	     "another class, or none\n",
+	     failures, (unsigned)rd_fac);
+	return EINVAL;
+}
+
+int
+class_allowed(dfs_t *dfs, daos_oclass_id_t cid)
+{
+	uint64_t rd_fac = atomic_load(&dfs->rd_fac), cell;
+	int rc = 0;
+
+	if (rd_fac == 0) {
+		rc = cont_redundancy(dfs->coh, &rd_fac, &cell);
+		if (rc == 0)
+			atomic_store(&dfs->rd_fac, ++rd_fac);
+	}
+	return rc == 0 ? class_check(cid, rd_fac - 1) : rc;
+}
+
+int
+class_usable(daos_handle_t coh, daos_oclass_id_t cid)
+{
+	uint64_t rd_fac, cell;
+	int rc = cont_redundancy(coh, &rd_fac, &cell);
+
+	if (rc == 0)
+		rc = class_check(cid, rd_fac);
+	return rc == 0 ? class_resolve(coh, false, cid, "", &cid) : rc;
+}
+
+uint64_t
+chunk_default(daos_oclass_id_t file_class, uint64_t cell)
+{
+	uint32_t data, failures;
+	uint64_t stripe;
+
+	class_strength(file_class, &data, &failures);
+	if (data == 0)
+		return DFS_DEFAULT_CHUNK_SIZE;
+	stripe = data * cell;
+	if (stripe >= EC_CHUNK_MIN)
+		return 2 * stripe;
+	return (EC_CHUNK_MIN + stripe - 1) / stripe * stripe;
+}
+
+daos_oclass_id_t
+class_for_new(const dfs_t *dfs, const struct dfs_entry *parent, daos_oclass_id_t cid, bool dir)
+{
+	daos_oclass_id_t own;
+
+	/* an erasure code is not for directories; it may be asked for, or be the parent's default
+	 */
+	if (cid != OC_UNKNOWN && !(dir && class_is_ec(cid)))
+		return cid;
+	own = parent->oclass;
+	if (own != OC_UNKNOWN && !(dir && class_is_ec(own)))
+		return own;
+	return dir ? dfs->attr.da_dir_oclass_id : class_of_files(dfs);
+}
+
+daos_size_t
+chunk_for_new(const dfs_t *dfs, const struct dfs_entry *parent, daos_size_t chunk)
+{
+	if (chunk == 0 && parent != NULL)
+		chunk = parent->chunk_size;
+	return chunk != 0 ? chunk : dfs->attr.da_chunk_size;
+}

@@ -1,0 +1,183 @@
+/* What all layers of libdfs use. Results are errno values. */
+#ifndef CLIENT_DFS_CORE_CORE_H
+#define CLIENT_DFS_CORE_CORE_H
+
+#include "client/dfs/dfs_ext.h"
+
+/* A dkey that holds an entry. */
+struct slot {
+	daos_handle_t oh;
+	const char *key;
+	dfs_t *dfs; /* NULL: no cache knows of the slot, and the rest is not set */
+	daos_obj_id_t oid;
+	struct dfs_inode *dir; /* if the object is a directory */
+	struct dc_note *note;  /* for a request outside transactions, or NULL */
+};
+
+/* A single value of an entry. To read: len is the room, and becomes the size, 0 if there is none.
+ * To write: len 0 removes the value. */
+struct value {
+	const char *akey;
+	void *buf;
+	size_t len;
+};
+
+static inline struct slot
+slot_in(struct dfs_inode *dir, const char *name)
+{
+	return (struct slot){
+	    .oh = dir->oh, .key = name, .dfs = dir->dfs, .oid = dir->oid, .dir = dir};
+}
+
+/* --- basics.c --- */
+
+int name_check(const char *name, size_t *ret_len); /* EINVAL, ENAMETOOLONG */
+uint32_t name_slot(const struct dfs_inode *dir, const char *name);
+struct dfs_obj *dir_or_root(dfs_t *dfs, dfs_obj_t *parent);
+int writable(const dfs_t *dfs); /* EPERM on read-only mounts, EROFS on snapshots */
+/* ENOTSUP, and a line in the log that names the upgrade, in a container of layout 3. */
+int needs_layout_4(const dfs_t *dfs, const char *feature);
+void now(struct timespec *ts);
+uint64_t mono_ns(void);
+/* The present time, but later than the ctime of e. */
+struct timespec ctime_next(const struct dfs_entry *e);
+/* errno of opening an object: ENOTSUP for a class that is not available. */
+int open_errno(int rc);
+int object_open(dfs_t *dfs, daos_obj_id_t oid, daos_handle_t *ret_oh);
+bool entry_is_measured(const struct dfs_entry *e);
+/* Does the file's mtime have to be stored, because EC aggregation changes its epochs? */
+bool file_settles(const dfs_t *dfs, daos_obj_id_t array);
+int dir_is_empty(daos_handle_t oh, daos_handle_t th, bool *ret_empty);
+uint64_t slot_hash(daos_obj_id_t oid, const char *name);
+
+/* --- class.c --- */
+
+/* Can files of this class be made in the container? Else EINVAL. */
+int class_usable(daos_handle_t coh, daos_oclass_id_t cid);
+/* EINVAL: objects of this class survive less than the container promises. Servers rely on it that
+ * libdfs makes no such objects (server/mgmt/state/away.c). */
+int class_allowed(dfs_t *dfs, daos_oclass_id_t cid);
+bool class_is_ec(daos_oclass_id_t cid);
+uint32_t class_failures(daos_oclass_id_t cid); /* how many it tolerates */
+/* Class and chunk size of something new in the directory whose entry is parent. */
+daos_oclass_id_t class_for_new(const dfs_t *dfs, const struct dfs_entry *parent,
+			       daos_oclass_id_t cid, bool dir);
+daos_size_t chunk_for_new(const dfs_t *dfs, const struct dfs_entry *parent, daos_size_t chunk);
+
+/* --- acl.c: POSIX ACLs, in the kernel's format for extended attributes --- */
+
+bool acl_valid(const void *acl, size_t len);
+/* Does the ACL say more than a mode can? */
+bool acl_is_extended(const void *acl, size_t len);
+mode_t acl_to_mode(const void *acl, size_t len);
+/* Make the entries for owner, group class and others agree with mode. */
+void acl_from_mode(void *acl, size_t len, mode_t mode);
+
+/* --- fork.c --- */
+
+/* A number that none of the processes has from which this one was forked; never 0. */
+uint64_t this_process(void);
+/* Did this_process() return that before a fork? It makes no system call. */
+bool is_of_a_parent(uint64_t process);
+/* The locks of the library, in the order of taking. Not before daos_init(). */
+enum dfs_lock {
+	DFS_LOCK_CONNECTING, /* who makes or ends a connection; the only one held over requests */
+	DFS_LOCK_SYS,        /* the caches of the path layers */
+	DFS_LOCK_MOUNTS,     /* what changes in mounts; changes of the list of connections */
+	DFS_LOCK_BUFFERS,    /* the table of buffered files */
+	DFS_LOCK_TREE,       /* the parents and names of directories; shard_lock() comes next */
+	DFS_LOCK_ATIMES,     /* access times */
+	DFS_LOCK_AHEAD,      /* the memory of read-ahead */
+	DFS_LOCK_NR,
+};
+void dfs_lock(enum dfs_lock lock);
+void dfs_unlock(enum dfs_lock lock);
+/* Lock one of DFS_SHARD_NR parts of the inodes and objects of all mounts. The thread holds no
+ * other.
+ */
+void shard_lock(uint32_t idx);
+/* Take a second one if it is free. */
+bool shard_trylock(uint32_t idx);
+void shard_unlock(uint32_t idx);
+
+/* Choose a shard by the high bits of a hash. Its tables use the low ones. */
+static inline uint32_t
+shard_idx(uint64_t hash)
+{
+	return (hash >> 48) % DFS_SHARD_NR;
+}
+
+static inline void
+inode_lock(const struct dfs_inode *inode)
+{
+	shard_lock(shard_idx(inode->by_id.hash));
+}
+
+static inline void
+inode_unlock(const struct dfs_inode *inode)
+{
+	shard_unlock(shard_idx(inode->by_id.hash));
+}
+
+/* Lock the inode, and keep dir and name of all directories above it as they are. */
+static inline void
+inode_path_lock(const struct dfs_inode *inode)
+{
+	dfs_lock(DFS_LOCK_TREE);
+	inode_lock(inode);
+}
+
+static inline void
+inode_path_unlock(const struct dfs_inode *inode)
+{
+	inode_unlock(inode);
+	dfs_unlock(DFS_LOCK_TREE);
+}
+
+/* --- jobs.c --- */
+
+/* dc_job_later() that runs the job at once if that fails. The process waits for it briefly at exit.
+ */
+void later_run(dc_job_fn_t fn, void *arg);
+/* dc_together() for functions that return errno values. */
+int together(uint32_t nr, int (*fn)(void *arg, uint32_t i), void *arg);
+
+/* --- ids.c --- */
+
+enum { ORPHAN_KEY_BYTES = 48 };
+int oid_new(dfs_t *dfs, uint32_t project, bool dir, daos_oclass_id_t cid, daos_obj_id_t *ret_oid);
+daos_obj_id_t side_oid(daos_obj_id_t super, daos_obj_id_t oid);
+daos_obj_id_t orphan_object(const dfs_t *dfs, uint32_t idx);
+/* The object and the dkey that have the file's inode while it is an orphan. */
+daos_obj_id_t orphan_home(const dfs_t *dfs, daos_obj_id_t oid);
+const char *orphan_key(daos_obj_id_t oid, char key[ORPHAN_KEY_BYTES]);
+
+/* --- homes.c --- */
+
+/* Does the pool have the feature, and is this no snapshot? */
+bool dfs_delegates(dfs_t *dfs);
+/* For deleg_note.user. */
+uint64_t dfs_user(dfs_t *dfs);
+/* For deleg_note.tag; never 0. */
+uint32_t file_tag(daos_obj_id_t oid);
+/* How many ids of its range were used before this one. */
+uint32_t oid_ordinal(daos_obj_id_t oid);
+/* The home of a file, and its number there. ret_key may be NULL. */
+daos_obj_id_t file_home(const dfs_t *dfs, daos_obj_id_t oid, uint64_t *ret_key);
+/* A request to the file's home. */
+struct dc_deleg_call home_call(dfs_t *dfs, daos_obj_id_t oid, enum deleg_op op);
+/* DELEG_CHANGE. If no member is in service, it waits for the end of their leases. */
+int change_send(dfs_t *dfs, struct dc_deleg_call *call);
+
+/* --- snapshots.c --- */
+
+/* dfs_rollback_time() for a job that may outlive its mount. */
+int rollback_time_read(daos_handle_t super_oh, uint64_t *ret_ns);
+
+/* --- value.c --- */
+
+/* Read a value of any size into memory from malloc(). v->len is a guess at first. Returns a DER
+ * code. */
+int value_fetch(daos_handle_t oh, daos_handle_t th, daos_key_t *dkey, struct value *v);
+
+#endif

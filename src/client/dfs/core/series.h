@@ -1,0 +1,18 @@
+/*
+ * Series of large files. Moving a new file from its entry to its array costs an update of the
+ * entry. When the last files that a mount made in a directory all outgrew their entries, the next
+ * one therefore starts in its array. A wrong guess costs only speed, and ends the series.
+ */
+#ifndef CLIENT_DFS_CORE_SERIES_H
+#define CLIENT_DFS_CORE_SERIES_H
+
+#include "client/dfs/core/core.h"
+
+/* Should a new file in this directory start in its array? */
+bool series_take(struct dfs_inode *dir);
+/* These take a file that is entered. */
+void series_written(struct dfs_inode *inode, const daos_array_iod_t *iod);
+/* Its last user leaves. True: its write delegation may end with those of the next files. */
+bool series_closed_locked(struct dfs_inode *inode);
+
+#endif

@@ -1,0 +1,76 @@
+/*
+ * What df shows. A write needs room in both tiers, so the available space follows the fuller tier.
+ * The size is that of the bulk tier, if there is one. The used space is at most what both tiers
+ * hold. The number of files that still fit is an estimate.
+ */
+#include "client/dfs/core/space.h"
+
+#include <daos/common.h>
+
+#include "client/dfs/core/core.h"
+#include "client/quota/room.h"
+
+enum { ENTRY_BYTES = 512 }; /* about what an empty file takes of a metadata tier */
+
+static uint64_t
+scaled(uint64_t total, uint64_t part, uint64_t whole)
+{
+	return part >= whole ? total : (uint64_t)((unsigned __int128)total * part / whole);
+}
+
+/* The free bytes of a tier if every target had as few as the fullest. */
+static uint64_t
+free_at_worst(const struct daos_pool_space *ps, int tier)
+{
+	return scaled(ps->ps_space.s_free[tier], ps->ps_free_min[tier], ps->ps_free_mean[tier]);
+}
+
+static struct dfs_space
+pool_space(const dfs_t *dfs, const struct daos_pool_space *ps, const struct dc_room *room)
+{
+	const struct daos_space *s = &ps->ps_space;
+	uint64_t entry_bytes =
+	    ENTRY_BYTES * (dfs != NULL ? MAX(usage_replica_nr(dfs->root_oid), 1u) : 1);
+	uint64_t total =
+	    s->s_total[s->s_total[DAOS_MEDIA_NVME] > 0 ? DAOS_MEDIA_NVME : DAOS_MEDIA_SCM];
+	uint64_t scm_used = s->s_total[DAOS_MEDIA_SCM] - s->s_free[DAOS_MEDIA_SCM];
+	uint64_t used = scm_used + s->s_total[DAOS_MEDIA_NVME] - s->s_free[DAOS_MEDIA_NVME];
+	struct dfs_space space = {.bytes = total, .free_bytes = total, .available_bytes = total};
+
+	for (int tier = DAOS_MEDIA_SCM; tier <= DAOS_MEDIA_NVME; tier++) {
+		space.free_bytes =
+		    MIN(space.free_bytes, scaled(total, s->s_free[tier], s->s_total[tier]));
+		space.available_bytes =
+		    MIN(space.available_bytes,
+			scaled(total, free_at_worst(ps, tier), s->s_total[tier]));
+	}
+	space.free_bytes = MAX(space.free_bytes, total - MIN(total, used));
+	space.free_files = free_at_worst(ps, DAOS_MEDIA_SCM) / entry_bytes;
+	space.files =
+	    space.free_files + (room->has_file_nr ? room->file_nr : scm_used / entry_bytes);
+	return space;
+}
+
+int
+dfs_space_get(daos_handle_t poh, dfs_t *dfs, daos_obj_id_t oid, struct dfs_space *ret_space)
+{
+	struct daos_pool_space ps;
+	struct dc_room room = {0};
+	int rc = dc_pool_space(poh, &ps);
+
+	if (rc == 0 && dfs != NULL)
+		rc = dc_cont_room(dfs->coh, project_of(oid), &room);
+	if (rc != 0)
+		return daos_der2errno(rc);
+	*ret_space = pool_space(dfs, &ps, &room);
+	if (room.bytes.limit != 0 && room.bytes.left <= ret_space->available_bytes) {
+		ret_space->bytes = room.bytes.limit;
+		ret_space->free_bytes = ret_space->available_bytes = room.bytes.left;
+		ret_space->by_quota = true;
+	}
+	if (room.files.limit != 0 && room.files.left <= ret_space->free_files) {
+		ret_space->files = room.files.limit;
+		ret_space->free_files = room.files.left;
+	}
+	return 0;
+}

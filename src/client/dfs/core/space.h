@@ -1,0 +1,27 @@
+/* Free space and project directories: for dfuse, the interception libraries and `daos`. */
+#ifndef CLIENT_DFS_CORE_SPACE_H
+#define CLIENT_DFS_CORE_SPACE_H
+
+#include <daos.h>
+#include <daos_fs.h>
+
+#pragma GCC visibility push(default)
+
+/* What df shows: the pool or the quota that leaves least. Sizes are raw. */
+struct dfs_space {
+	uint64_t bytes, free_bytes;
+	uint64_t available_bytes; /* if all targets were as full as the fullest */
+	uint64_t files, free_files;
+	bool by_quota; /* available_bytes is what a quota leaves */
+};
+/* Where an object of this id is stored. It asks every engine of the pool. dfs NULL: no container is
+ * meant. */
+int dfs_space_get(daos_handle_t poh, dfs_t *dfs, daos_obj_id_t oid, struct dfs_space *ret_space);
+
+/* Replace an empty directory by one with the same attributes that belongs to a project. ENOTEMPTY;
+ * EEXIST: it is in a project already. */
+int dfs_project_begin(dfs_t *dfs, dfs_obj_t *parent, const char *name, uint32_t project);
+
+#pragma GCC visibility pop
+
+#endif

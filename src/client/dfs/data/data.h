@@ -1,0 +1,38 @@
+/* The data of files. Results are errno values. */
+#ifndef CLIENT_DFS_DATA_DATA_H
+#define CLIENT_DFS_DATA_DATA_H
+
+#include "client/dfs/attr/attr.h"
+
+/* --- small.c: files whose data is in their entry. These may return EDIT_ARRAY. --- */
+
+int small_read(dfs_t *dfs, struct dfs_inode *inode, daos_array_iod_t *iod, d_sg_list_t *sgl);
+int small_write(dfs_t *dfs, struct dfs_inode *inode, const daos_array_iod_t *iod,
+		const d_sg_list_t *sgl);
+/* For edit functions: apply these to ed. */
+int small_put(struct edit *ed, const daos_array_iod_t *iod, const d_sg_list_t *sgl);
+int small_resize(struct edit *ed, daos_size_t size);
+/* Move the data to the array, unless it is there already. */
+int small_promote(dfs_t *dfs, struct dfs_inode *inode);
+/* Change a small inode into one whose data is in its array. */
+void entry_promote(struct dfs_entry *e);
+
+/* --- io.c --- */
+
+int io_check(dfs_t *dfs, dfs_obj_t *obj, bool write);
+/* Make an entered file's array ready for I/O; with write, move a small file's data there, and call
+ * write_begin(). */
+int array_prepare(dfs_t *dfs, struct dfs_inode *inode, bool write, daos_handle_t *ret_oh);
+/* After that, a change of the array has ended with rc. ESTALE: the file has left it. */
+int array_changed(dfs_t *dfs, struct dfs_inode *inode, daos_handle_t oh, int rc);
+/* As dfs_read() and dfs_write() with one buffer; read_size is NULL for writes. */
+int io_buffer(dfs_t *dfs, dfs_obj_t *obj, void *buf, daos_size_t size, daos_off_t off,
+	      daos_size_t *read_size, bool write, daos_event_t *ev);
+/* dfs_readx(), or with read_size NULL dfs_writex(), for the buffers and windows themselves. */
+int io_unbuffered(dfs_obj_t *obj, dfs_iod_t *iod, d_sg_list_t *sgl, daos_size_t *read_size);
+
+/* --- size.c --- */
+
+int file_truncate(dfs_t *dfs, struct dfs_inode *inode, daos_size_t size);
+
+#endif

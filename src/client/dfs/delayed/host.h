@@ -1,0 +1,84 @@
+/*
+ * Write-behind (../behind/README.md), for dfuse. All calls have to be made in jobs. Results are
+ * errno values. On a mount without write-behind, and for a file that delays nothing, the calls do
+ * nothing.
+ */
+#ifndef CLIENT_DFS_DELAYED_HOST_H
+#define CLIENT_DFS_DELAYED_HOST_H
+
+#include "client/dfs/dfs_types.h"
+
+struct dfs_behind_host {
+	/* Run fn as a job. It ends soon after ending(), and may be cancelled if it does not. */
+	int (*start)(void *host, void (*fn)(void *arg), void *arg);
+	bool (*ending)(void *host);
+	/* Wait for at most ns, or with 0 for a job that will soon call wake(). Both may return
+	 * early. ECANCELED. */
+	int (*wait)(const void *key, uint64_t ns);
+	void (*wake)(const void *key);
+	/* The running job must be finished, whoever waits. */
+	void (*insist)(void);
+	/* Keep the caller's buffer, which has room bytes, until release(). NULL: it has to be
+	 * copied. */
+	void *(*hold)(const void *data, size_t size, size_t room);
+	void (*release)(void *held);
+
+	/* Count what is not stored. While the sum is 0, everything is. It may be called under
+	 * locks. */
+	void (*count)(void *host, int delta);
+	/* The file delays nothing more. stored: its last change is that of this mount. */
+	void (*ended)(void *host, daos_obj_id_t oid, bool stored);
+	/* The error for the running call, if its descriptor has lost changes. Also under locks. */
+	int (*refusal)(void *host);
+	/* Changes of an open file are lost. Returns whether any descriptor fails from now on. */
+	bool (*file_lost)(void *host, daos_obj_id_t oid, int err);
+	/* Once for each loss. with_locks: the mount must not go on under its locks. */
+	void (*lost)(void *host, bool with_locks);
+	void (*tell)(void *host, const char *line);
+};
+
+#pragma GCC visibility push(default)
+
+/* Call after dfs_rights_begin(), which decides whether names and closed files are delayed too. */
+int dfs_behind_begin(dfs_t *dfs, const struct dfs_behind_host *ops, void *host);
+/* If the mount has been fenced, return only when the host has been told of all that is lost. */
+void dfs_behind_check(dfs_t *dfs);
+
+/* The delayer for a file that is about to get this name, or 0 if it cannot be delayed. */
+uint64_t dfs_delay_session(dfs_obj_t *dir, const char *name);
+/* Follows the creation of a file with a delayer. False: the file delays nothing after all. */
+bool dfs_delay_begin(dfs_obj_t *obj);
+/* It takes no lock. */
+bool dfs_is_delaying(const dfs_obj_t *obj);
+
+/* These return false if the file delays nothing. Only one append may run at a time. */
+bool dfs_delay_write(dfs_obj_t *obj, const void *data, size_t size, off_t *off, bool append,
+		     int *ret_rc);
+bool dfs_delay_setattr(dfs_obj_t *obj, const struct stat *st, int flags);
+/* Put what is delayed into st. */
+bool dfs_delay_stat(dfs_obj_t *obj, struct stat *st);
+/* Call after another call has set the size of any file. */
+void dfs_delay_resized(dfs_obj_t *obj, off_t size, bool only_up);
+
+enum dfs_flush {
+	DFS_FLUSH_DATA,  /* so that the other calls of libdfs see the writes */
+	DFS_FLUSH_ATTRS, /* and the attributes */
+	DFS_FLUSH_CLOSE, /* a descriptor is closed */
+	DFS_FLUSH_END,   /* delay nothing more */
+};
+/* A loss is no result of this call: the host hears of it. */
+int dfs_delay_flush(dfs_obj_t *obj, enum dfs_flush what);
+
+/* Store the changes that are delayed so far. Returns, once, the error with which changes of obj or
+ * of something below it were lost. */
+int dfs_obj_sync(dfs_obj_t *obj);
+/* That error alone. It stays for dfs_obj_sync(). */
+int dfs_obj_loss(dfs_obj_t *obj);
+/* As dfs_obj_sync(), and every time if they were lost after opened_ns, by the monotonic clock. */
+int dfs_obj_sync_since(dfs_obj_t *obj, uint64_t opened_ns);
+/* Store what is delayed, so that another process can use the file's array. */
+int dfs_obj_settle(dfs_obj_t *obj);
+
+#pragma GCC visibility pop
+
+#endif

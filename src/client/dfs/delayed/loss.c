@@ -1,0 +1,250 @@
+/* Delayed changes that could not be stored: who fails, the lines for the log, and fsync's errors.
+ */
+#include <stdio.h>
+
+#include "client/dfs/core/upcalls.h"
+#include "client/dfs/delayed/state.h"
+
+enum { LOSSES_MAX = 1 << 16, LINES_MAX = 100 };
+
+/* Of a file, or of something below a directory. */
+struct loss {
+	struct hnode node;
+	struct list link;
+	daos_obj_id_t oid;
+	uint64_t ns;
+	int err;
+	bool told; /* a program has got the error, or a descriptor has it */
+};
+
+static uint64_t
+hash_of(daos_obj_id_t oid)
+{
+	return (oid.lo * 0xff51afd7ed558ccdULL ^ oid.hi) * 0x9e3779b97f4a7c15ULL >> 20;
+}
+
+static struct loss *
+loss_find(struct behind *b, daos_obj_id_t oid)
+{
+	for (struct hnode *n = htable_first(&b->losses, hash_of(oid)); n != NULL;
+	     n = htable_next(n))
+		if (same_oid(container_of(n, struct loss, node)->oid, oid))
+			return container_of(n, struct loss, node);
+	return NULL;
+}
+
+static void
+loss_free(struct behind *b, struct loss *l)
+{
+	htable_remove(&b->losses, &l->node);
+	list_del(&l->link);
+	free(l);
+}
+
+static int
+error_of(const struct losing *losing)
+{
+	return no_room(losing->err) ? losing->err : EIO;
+}
+
+static void
+loss_add(const struct losing *losing, daos_obj_id_t oid, bool told)
+{
+	struct behind *b = losing->behind;
+	struct loss *l;
+
+	behind_lock(b);
+	b->has_lost = true;
+	l = loss_find(b, oid);
+	if (l != NULL)
+		list_del(&l->link);
+	else if ((l = malloc(sizeof(*l))) != NULL)
+		htable_insert(&b->losses, &l->node, hash_of(oid));
+	if (l != NULL) {
+		l->oid = oid;
+		l->ns = mono_ns();
+		l->err = error_of(losing);
+		l->told = told;
+		list_push_back(&b->losses_by_age, &l->link);
+	}
+	if (htable_nr(&b->losses) > LOSSES_MAX)
+		loss_free(b, list_entry(b->losses_by_age.next, struct loss, link));
+	behind_unlock(b);
+}
+
+void
+losses_free(struct behind *b)
+{
+	struct list *pos, *next;
+
+	list_for_each_safe (pos, next, &b->losses_by_age)
+		loss_free(b, list_entry(pos, struct loss, link));
+	htable_fini(&b->losses);
+}
+
+/* --- losing --- */
+
+/* What the mount remembers of the inode must not let anybody use it as if it were stored. Returns
+ * whether the file is open. */
+static bool
+inode_doubt(struct behind *b, struct dfs_inode *inode, bool born)
+{
+	bool open;
+
+	behind_lock(b);
+	if (inode->delay != NULL)
+		dfs_upcalls.buffers_drop(inode->delay);
+	behind_unlock(b);
+	inode_lock(inode);
+	inode->sure_ns = 0;
+	open = S_ISREG(inode->type) && inode->open != NULL;
+	if (open)
+		inode->open->lost |= born;
+	inode_unlock(inode);
+	return open;
+}
+
+void
+loss_of_file(struct losing *l, daos_obj_id_t oid, bool born)
+{
+	struct behind *b = l->behind;
+	struct dfs_inode *inode = inode_find(b->dfs, oid);
+	bool open = inode != NULL && inode_doubt(b, inode, born);
+
+	b->has_lost = true;
+	inode_put(b->dfs, inode);
+	loss_add(l, oid, open && b->ops->file_lost(b->host, oid, error_of(l)));
+}
+
+/* Give the error to the directories above a name. Returns its path, which is in buf. */
+static const char *
+ancestors_note(const struct losing *l, struct dfs_inode *dir, const char *last, char buf[PATH_MAX])
+{
+	char name[DFS_MAX_NAME + 1], *path = buf + PATH_MAX - 1;
+
+	*path = '\0';
+	snprintf(name, sizeof(name), "%s", last);
+	for (dir = dir != NULL ? inode_ref(dir) : NULL; dir != NULL;) {
+		size_t len = strlen(name);
+		struct dfs_inode *up;
+
+		if (len < (size_t)(path - buf)) {
+			path -= len + 1;
+			path[0] = '/';
+			memcpy(path + 1, name,
+			       len); /* NOLINT(bugprone-not-null-terminated-result) */
+		}
+		if (l->behind->ordered)
+			loss_add(l, dir->oid, false);
+		up = inode_parent(dir, name);
+		inode_put(l->behind->dfs, dir);
+		dir = up;
+	}
+	return path;
+}
+
+static const char *
+cause_of(int err)
+{
+	return err == ESTALE ? "this node was silent and was fenced, the mount was evicted, or the "
+			       "container was rolled back"
+			     : strerror(err);
+}
+
+void
+loss_of_name(struct losing *l, struct dfs_inode *dir, const char *name)
+{
+	char buf[PATH_MAX], line[PATH_MAX + 256];
+
+	snprintf(line, sizeof(line), "a delayed change of '%s' is lost: %s",
+		 ancestors_note(l, dir, name, buf), cause_of(l->err));
+	if (l->name_nr++ < LINES_MAX)
+		l->behind->ops->tell(l->behind->host, line);
+}
+
+void
+loss_of_inode(struct losing *l, struct dfs_inode *inode)
+{
+	char name[DFS_MAX_NAME + 1];
+	struct dfs_inode *dir = inode_parent(inode, name);
+
+	loss_of_file(l, inode->oid, false);
+	loss_of_name(l, dir, name);
+	inode_put(l->behind->dfs, dir);
+}
+
+void
+loss_end(struct losing *l)
+{
+	struct behind *b = l->behind;
+	char line[256];
+
+	if (l->name_nr == 0) /* only the times of directories */
+		return;
+	b->ops->lost(b->host, b->ordered || l->err == ESTALE);
+	if (!b->ordered)
+		return;
+	loss_add(l, b->dfs->root_oid, false);
+	snprintf(line, sizeof(line),
+		 "delayed changes of %u names are lost; all earlier ones are stored. Remove the "
+		 "cause and run their programs again",
+		 l->name_nr);
+	b->ops->tell(b->host, line);
+}
+
+/* --- reporting --- */
+
+static int
+loss_take(struct behind *b, daos_obj_id_t oid, uint64_t opened_ns)
+{
+	struct loss *l;
+	int err;
+
+	if (!b->has_lost)
+		return 0;
+	behind_lock(b);
+	l = loss_find(b, oid);
+	err = l != NULL && (!l->told || l->ns >= opened_ns) ? l->err : 0;
+	if (l != NULL)
+		l->told = true;
+	behind_unlock(b);
+	return err;
+}
+
+void
+loss_forget(struct behind *b, daos_obj_id_t oid)
+{
+	loss_take(b, oid, UINT64_MAX);
+}
+
+int
+dfs_obj_loss(dfs_obj_t *obj)
+{
+	struct behind *b = obj->dfs->behind;
+	const struct loss *l;
+	int err;
+
+	if (b == NULL)
+		return 0;
+	behind_lock(b);
+	l = loss_find(b, obj->oid);
+	err = l != NULL && !l->told ? l->err : 0;
+	behind_unlock(b);
+	return err;
+}
+
+int
+dfs_obj_sync_since(dfs_obj_t *obj, uint64_t opened_ns)
+{
+	int rc = obj->dfs->behind != NULL ? dfs_upcalls.delegs_settle_all(obj->dfs) : 0;
+
+	return rc != 0 || obj->dfs->behind == NULL
+		   ? rc
+		   : loss_take(obj->dfs->behind, obj->oid, opened_ns);
+}
+
+int
+dfs_obj_sync(dfs_obj_t *obj)
+{
+	return dfs_obj_sync_since(obj, UINT64_MAX);
+}

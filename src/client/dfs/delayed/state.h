@@ -1,0 +1,181 @@
+/*
+ * The state of a mount's write-behind, for ../behind and the log. All of it is under behind.lock,
+ * which is never held across a call that waits, or one that takes another lock of libdfs.
+ */
+#ifndef CLIENT_DFS_DELAYED_STATE_H
+#define CLIENT_DFS_DELAYED_STATE_H
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <daos/common.h>
+
+#include "base/htable.h"
+#include "base/list.h"
+#include "client/dfs/delayed/host.h"
+#include "client/dfs/entry/inode_table.h"
+#include "client/dfs/stream/extents.h"
+#include "client/lib/delegation.h"
+
+/* Parts of grants, in a chain. NULL: none. */
+struct room;
+
+/* Writes of one file, and then changes of its attributes, that are stored together. */
+struct buffer {
+	struct list link; /* once it is sealed: of its file, or of the queue */
+	struct delay *delay;
+	uint64_t began_ns, seq;
+	struct room *room;
+	off_t reserved_to; /* writes that continue the last range have room up to here */
+
+	struct extents writes;
+	void *held; /* their data is in this; NULL: it is the buffer's own */
+
+	bool sets, ends; /* the attributes; the delay */
+	/* The file when the buffer was sealed: */
+	struct stat st;
+	int flags;
+};
+
+/* A new file whose changes are delayed. Its last job frees it, when it has ended. */
+struct delay {
+	struct behind *behind;
+	struct list link;
+	daos_obj_id_t oid;
+	struct dfs_inode *inode;
+	dfs_obj_t *obj;
+	uint64_t session;
+	const struct obj_caller *caller; /* who wrote last, and is charged; may be NULL */
+	size_t buffer_bytes;             /* the chunk size, if that is sensible */
+	struct room *room;               /* for the inode */
+	struct buffer *open;             /* it takes further changes */
+	struct list sealed;              /* unless the mount keeps the order */
+	uint32_t sealed_nr;
+	uint32_t user_nr; /* calls that have released the lock, and will go on */
+	bool counted;     /* by the host */
+	uint32_t job_nr;
+	struct cached *home; /* whose delegation others recall, or NULL; changed by its users */
+	bool recalled;       /* a job is to end it */
+	bool failed, ending, ended;
+	uint64_t ending_ns;
+	uint64_t watched_ns; /* when nobody wanted the file, for all the mount knew */
+	bool written;
+	uint64_t written_bytes, changed_ns;
+	uint64_t set_ns; /* since when attributes have been waiting for the end, or 0 */
+	struct stat st;  /* the size, the times, and the attributes that flags names */
+	int flags;       /* DFS_SET_ATTR_*: what has been set */
+};
+
+enum { VERDICT_NR = 64 };
+
+struct behind {
+	dfs_t *dfs;
+	const struct dfs_behind_host *ops;
+	void *host;
+	bool ordered; /* it has the log: changes are stored in the order of their calls */
+	pthread_mutex_t lock;
+	bool ending;
+	_Atomic uint32_t unstored_nr; /* as the host counts */
+
+	struct list delays;
+	uint32_t delay_nr, job_nr;
+	size_t bytes;
+	/* If it is ordered: */
+	struct delay *current; /* the only file that has an open buffer */
+	struct list queue;     /* the sealed buffers */
+	bool running;          /* somebody is passing them on */
+	uint64_t sealed_seq, passed_seq;
+
+	struct htable grants;
+	struct list all_grants;
+	uint64_t grant_seq;
+	bool tending;
+	/* What the targets last said about some of the mount's users. */
+	struct verdict {
+		const struct obj_caller *caller;
+		uint64_t until_ns;
+		bool limited; /* the user has a limit of rates, and so may delay nothing */
+	} verdicts[VERDICT_NR];
+
+	struct htable losses;
+	struct list losses_by_age;
+	_Atomic bool has_lost;
+};
+
+static inline void
+behind_lock(struct behind *b)
+{
+	pthread_mutex_lock(&b->lock);
+}
+
+static inline void
+behind_unlock(struct behind *b)
+{
+	pthread_mutex_unlock(&b->lock);
+}
+
+/* With the lock, which it releases meanwhile. */
+static inline int
+behind_wait(struct behind *b, const void *key, uint64_t ns)
+{
+	int rc;
+
+	behind_unlock(b);
+	rc = b->ops->wait(key, ns);
+	behind_lock(b);
+	return rc;
+}
+
+/* --- calls.c --- */
+
+void behind_count(struct behind *b, int delta);
+/* The session that the running job is bound to, or 0. */
+uint64_t job_session(void);
+/* Is the running job storing what a buffer has delayed? */
+bool job_stores(const struct behind *b);
+/* It asks the service if the node may have been silent. Without the lock. */
+bool session_is_fenced(const struct behind *b, uint64_t session);
+/* The error for the running call, if its descriptor has lost changes meanwhile. */
+int call_refusal(const struct behind *b);
+/* May the running call be delayed? It takes no lock of libdfs. */
+bool call_may_delay(const struct behind *b);
+
+/* --- grant.c; without the lock --- */
+
+/* Add room for one update to *room. False: the servers grant none. A pool that lacks the feature
+ * needs none. bytes are those of its values, and with inserts it adds a name. */
+bool room_take(struct behind *b, uint64_t session, daos_obj_id_t oid, const daos_key_t *dkey,
+	       size_t bytes, bool inserts, struct room **room);
+bool room_take_slot(struct behind *b, uint64_t session, daos_obj_id_t oid, const char *name,
+		    size_t bytes, bool inserts, struct room **room);
+/* With the lock: was room refused because the running call's user has a limit of rates? */
+bool caller_is_limited(struct behind *b);
+/* Move all of *from to *to. It needs no lock of its own. */
+void room_move(struct room **to, struct room **from);
+void room_put(struct behind *b, struct room *room);
+
+/* --- loss.c; without the lock --- */
+
+/* One loss, of any number of changes. */
+struct losing {
+	struct behind *behind;
+	int err;
+	uint32_t name_nr;
+};
+
+void loss_of_file(struct losing *l, daos_obj_id_t oid, bool born);
+/* dir may be NULL. */
+void loss_of_name(struct losing *l, struct dfs_inode *dir, const char *name);
+void loss_of_inode(struct losing *l, struct dfs_inode *inode);
+void loss_end(struct losing *l);
+/* The file has been emptied, so it lacks nothing any more. */
+void loss_forget(struct behind *b, daos_obj_id_t oid);
+void losses_free(struct behind *b);
+
+/* --- calls.c --- */
+
+/* Must a direct change call behind_settle() first? */
+bool behind_is_ahead(const dfs_t *dfs);
+
+#endif

@@ -1,0 +1,87 @@
+/* Directory entries as they are stored. FORMAT.md describes the bytes. Results are errno values. */
+#ifndef CLIENT_DFS_ENTRY_ENTRY_H
+#define CLIENT_DFS_ENTRY_ENTRY_H
+
+#include "client/dfs/core/core.h"
+
+#define INODE_AKEY   "DFS_INODE"
+#define LOCKS_AKEY   "DFS_LOCKS"
+#define XATTR_PREFIX "x:"
+
+/* A request that may get the open delegation of a file (inode/opens.h). */
+struct opening {
+	struct dc_note note;
+	bool found; /* the inode was in that slot */
+	uint64_t began_ns;
+	uint32_t left_nr;
+};
+
+/* Writes to a file's array. */
+struct array_data {
+	struct dfs_inode *inode;
+	const daos_array_iod_t *iod;
+	const void *bytes;
+	uint32_t len;
+};
+
+/* What is read or written in the same request as the inode. */
+struct entry_more {
+	/* To read: room for DFS_SMALL_MAX bytes. To write: bytes from .. to of it. May be NULL. */
+	uint8_t *body;
+	uint32_t from, to;
+	uint32_t room;           /* entry_fetch(): not 0 if body is shorter than that */
+	bool cut;                /* remove those bytes instead */
+	uint64_t watch;          /* flags of proto/watch.h; only outside transactions */
+	struct opening *opening; /* inode_read(): it asks for that where the inode was last seen */
+	bool fresh;              /* inode_read(): no generation may answer */
+	uint32_t value_nr;
+	struct value values[2];
+	bool born; /* an insert: nobody knows the id yet */
+	/* To write with the inode, if both can be delayed. Otherwise the call fails with ENOTSUP.
+	 */
+	const struct array_data *data;
+};
+
+void entry_encode(const struct dfs_entry *e, uint8_t buf[DFS_INODE_BYTES]);
+/* EIO: these bytes are no inode. */
+int entry_decode(const uint8_t buf[DFS_INODE_BYTES], struct dfs_entry *ret_e);
+/* Mark e as a new version of itself. */
+void entry_advance(struct dfs_entry *e);
+
+/* In all of these, th is a transaction or DAOS_TX_NONE, and more may be NULL. */
+
+/* Those four use the mount's rights (delegation/change.c). These are their requests to the servers.
+ */
+int entry_fetch(struct slot s, daos_handle_t th, struct entry_more *more, struct dfs_entry *ret_e);
+int entry_store_new(struct slot s, daos_handle_t th, const struct dfs_entry *e,
+		    const struct entry_more *more);
+int entry_store_over(struct slot s, daos_handle_t th, const struct dfs_entry *old,
+		     const struct dfs_entry *e, const struct entry_more *more);
+int entry_punch(struct slot s, daos_handle_t th, const struct dfs_entry *old);
+
+/* What a slot has to hold when a transaction commits. */
+struct expected_entry {
+	struct slot s;
+	uint32_t len; /* of inode; 0: nothing */
+	uint8_t inode[DFS_INODE_BYTES];
+};
+/* e may be NULL. */
+void expected_init(struct expected_entry *x, struct slot s, const struct dfs_entry *e);
+/* x must last until the commit. ERESTART: the transaction has not changed the slot. */
+int entry_expect(daos_handle_t th, const struct expected_entry *x);
+
+/* Call fn with the akey of each extended attribute, until it returns an error. */
+int entry_each_xattr(struct slot s, daos_handle_t th, int (*fn)(const char *akey, void *arg),
+		     void *arg);
+/* Read a value of any size into memory from malloc(). v->len is 0 if there is none. */
+int entry_value_read(struct slot s, daos_handle_t th, struct value *v);
+
+/* --- dir_writes.c --- */
+
+/* Before an entry changes in an object of the directory that has several groups. */
+int dir_write_begin(dfs_t *dfs, daos_obj_id_t dir, bool of_names);
+/* After changes that began at began_ns. One that has outlasted its lease is announced again. */
+int dir_writes_end(dfs_t *dfs, uint64_t began_ns);
+void dir_writes_free(dfs_t *dfs);
+
+#endif

@@ -1,0 +1,56 @@
+/* The inodes that a mount has in memory. Results are errno values. */
+#ifndef CLIENT_DFS_ENTRY_INODE_TABLE_H
+#define CLIENT_DFS_ENTRY_INODE_TABLE_H
+
+#include "client/dfs/entry/entry.h"
+#include "client/dfs/widen/widen.h"
+
+/* --- inode_table.c --- */
+
+/* An array's handle that other threads may still be using. */
+struct retired_array {
+	struct retired_array *next;
+	daos_handle_t oh;
+};
+
+/* Where an entry was found, and when the request for it began (monotonic). */
+struct sighting {
+	uint8_t at; /* enum place_kind */
+	struct dfs_inode *dir;
+	const char *name;    /* with dir; both may be NULL unless at is AT_NAME */
+	const uint8_t *body; /* NULL: it was not read */
+	uint64_t began_ns;
+	bool own; /* this mount has made the change */
+};
+
+/* The inode of an object, with a new reference. A new one knows only its id and type. */
+int inode_get(dfs_t *dfs, daos_obj_id_t oid, mode_t mode, struct dfs_inode **ret_inode);
+/* The same if the mount has it, else NULL. */
+struct dfs_inode *inode_find(dfs_t *dfs, daos_obj_id_t oid);
+struct dfs_inode *inode_ref(struct dfs_inode *inode);
+void inode_put(dfs_t *dfs, struct dfs_inode *inode); /* accepts NULL */
+/* Remember e, unless something newer is known. old: what e replaced, or NULL. */
+void inode_note(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e,
+		const struct dfs_entry *old, const struct sighting *seen);
+/* The same for an inode that the mount may not have. */
+void inode_note_by_id(dfs_t *dfs, const struct dfs_entry *e, const struct dfs_entry *old,
+		      const struct sighting *seen);
+void inode_note_body(struct dfs_inode *inode, const struct dfs_entry *e, const uint8_t *body);
+void inode_note_gone(struct dfs_inode *inode, bool own);
+struct dfs_entry inode_entry(const struct dfs_inode *inode);
+daos_obj_id_t inode_array(const struct dfs_inode *inode); /* entry_array() of that */
+/* The directory above, with a reference, or NULL; and the name there. */
+struct dfs_inode *inode_parent(const struct dfs_inode *inode, char name[DFS_MAX_NAME + 1]);
+void inode_rename(dfs_t *dfs, struct dfs_inode *inode, struct dfs_inode *dir, const char *name);
+/* Is it oid or, as far as known, below that? */
+bool inode_is_below(const struct dfs_inode *inode, daos_obj_id_t oid);
+/* The mount ends. It is freed now or with its last inode. */
+void inodes_abandon(dfs_t *dfs);
+/* With the inode's lock: the file is about to get an inode that names another array. */
+void array_retire_locked(struct dfs_inode *inode);
+/* Copy the remembered contents to body. False if there are none. */
+bool small_copy(struct dfs_inode *inode, uint8_t *body, uint32_t *ret_len, uint64_t *ret_serial);
+/* Free a mount that has no inodes left. */
+void mount_free(dfs_t *dfs);
+
+#endif

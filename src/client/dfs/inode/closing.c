@@ -1,0 +1,250 @@
+/*
+ * Ending the delegations of files. Closing a small file sends nothing by itself: one request ends
+ * many delegations at a target. Until then another client that removes the file only takes longer.
+ */
+#include <stdlib.h>
+
+#include "client/dfs/inode/opens.h"
+#include "client/dfs/inode/orphan.h"
+
+enum {
+	TARGETS_MAX = 32, /* for which delegations wait */
+	WAIT_MS = 1000,   /* then the next close sends them */
+	GATHER_MS = 25,   /* for those that keep other mounts from caching */
+};
+
+/* It may outlive its mount. */
+struct closing {
+	struct list link; /* of orphans.closings, oldest first */
+	struct orphans *owner;
+	daos_handle_t coh;
+	uint64_t user, since_ns;
+	bool frees; /* the mount may free orphans */
+	bool again; /* it has a timer, so it repeats a request that fails */
+	struct dc_deleg_target target;
+	struct deleg_list list;
+};
+
+static struct closing *
+closing_find_locked(struct orphans *t, const struct file_grant *g)
+{
+	struct list *pos;
+
+	list_for_each (pos, &t->closings) {
+		struct closing *c = list_entry(pos, struct closing, link);
+
+		if (c->user == g->user && c->target.rank == g->target.rank &&
+		    c->target.index == g->target.index && c->list.nr < DELEG_LIST_MAX)
+			return c;
+	}
+	return NULL;
+}
+
+static struct closing *
+closing_take_locked(struct closing *c)
+{
+	list_del(&c->link);
+	c->owner->closing_nr--;
+	c->owner->refs++;
+	return c;
+}
+
+static void
+closing_queue_locked(struct closing *c)
+{
+	c->since_ns = mono_ns();
+	list_push_back(&c->owner->closings, &c->link);
+	c->owner->closing_nr++;
+}
+
+/* Returns the request that is due, or NULL. With now, that is the one with this delegation. */
+static struct closing *
+closing_add(dfs_t *dfs, daos_obj_id_t oid, const struct file_grant *g, bool now)
+{
+	struct orphans *t = dfs->orphans;
+	struct closing *c, *oldest;
+
+	/* A child of fork() leaves its parent's delegations alone. */
+	if (g->grant == 0 || dfs->unmounted ||
+	    (g->user != dfs_user(dfs) &&
+	     !deleg_user_precedes(g->user, dfs_user(dfs), dfs->predecessor_nr)))
+		return NULL;
+	dfs_lock(DFS_LOCK_MOUNTS);
+	c = closing_find_locked(t, g);
+	if (c == NULL && (c = malloc(sizeof(*c))) != NULL) {
+		*c = (struct closing){.owner = t,
+				      .coh = dfs->coh,
+				      .user = g->user,
+				      .frees = dfs->amode != O_RDONLY,
+				      .again = dfs->serves,
+				      .target = g->target};
+		closing_queue_locked(c);
+	}
+	if (c != NULL)
+		c->list.v[c->list.nr++] = (struct deleg_ref){oid, g->grant};
+	oldest = list_first(&t->closings, struct closing, link);
+	if (c != NULL && (now || c->list.nr == DELEG_LIST_MAX))
+		closing_take_locked(c);
+	else if (oldest != NULL &&
+		 (t->closing_nr > TARGETS_MAX || mono_ns() - oldest->since_ns > WAIT_MS * MS_NS))
+		c = closing_take_locked(oldest);
+	else
+		c = NULL;
+	dfs_unlock(DFS_LOCK_MOUNTS);
+	return c;
+}
+
+/* Returns whether the file `asked` is wanted. The mount remembers the other ones that are. */
+static bool
+closing_send(struct closing *c, daos_obj_id_t asked)
+{
+	struct orphans *t = c->owner;
+	int rc = dc_deleg_close(c->coh, c->user, c->target, &c->list);
+	bool wanted = false;
+
+	for (uint32_t i = 0; rc == 0 && c->frees && i < c->list.nr; i++) {
+		if (same_oid(c->list.v[i].oid, asked))
+			wanted = true;
+		else if (daos_obj_id2type(c->list.v[i].oid) == DAOS_OT_ARRAY_BYTE)
+			orphans_add(t, c->list.v[i].oid, 0);
+	}
+	dfs_lock(DFS_LOCK_MOUNTS);
+	if (rc != 0 && rc != -DER_NONEXIST && rc != -DER_NO_HDL && c->again && !t->ending)
+		closing_queue_locked(c);
+	else
+		free(c);
+	dfs_unlock(DFS_LOCK_MOUNTS);
+	orphans_put(t);
+	return wanted;
+}
+
+static int
+closing_job(void *arg)
+{
+	closing_send(arg, (daos_obj_id_t){0});
+	return 0;
+}
+
+void
+grant_close_later(dfs_t *dfs, daos_obj_id_t oid, struct file_grant g)
+{
+	struct closing *c = closing_add(dfs, oid, &g, false);
+
+	if (c != NULL)
+		later_run(closing_job, c);
+}
+
+void
+grant_close_soon(dfs_t *dfs, daos_obj_id_t oid, struct file_grant g)
+{
+	struct closing *c = closing_add(dfs, oid, &g, true);
+
+	if (c != NULL)
+		later_run(closing_job, c);
+}
+
+bool
+grant_close(dfs_t *dfs, daos_obj_id_t oid, struct file_grant g)
+{
+	struct closing *c = closing_add(dfs, oid, &g, true);
+
+	return c != NULL && closing_send(c, oid);
+}
+
+struct flushing {
+	struct orphans *owner;
+	uint32_t left_nr;
+};
+
+static int
+flush_worker(void *arg, uint32_t worker)
+{
+	struct flushing *f = arg;
+
+	while (f->left_nr > 0) {
+		struct closing *c;
+
+		f->left_nr--;
+		dfs_lock(DFS_LOCK_MOUNTS);
+		c = list_first(&f->owner->closings, struct closing, link);
+		if (c != NULL)
+			closing_take_locked(c);
+		dfs_unlock(DFS_LOCK_MOUNTS);
+		if (c != NULL)
+			closing_job(c);
+	}
+	return 0;
+}
+
+static void
+closings_flush(struct orphans *t)
+{
+	struct flushing f = {.owner = t};
+
+	dfs_lock(DFS_LOCK_MOUNTS);
+	f.left_nr = f.owner->closing_nr;
+	dfs_unlock(DFS_LOCK_MOUNTS);
+	if (f.left_nr > 0)
+		together(f.left_nr < TARGETS_MAX ? f.left_nr : TARGETS_MAX, flush_worker, &f);
+}
+
+static int
+gathering_job(void *arg)
+{
+	struct orphans *t = arg;
+
+	(void)dc_sleep(GATHER_MS * MS_NS);
+	t->closings_gather = false;
+	closings_flush(t);
+	orphans_put(t);
+	return 0;
+}
+
+void
+grant_close_gathered(dfs_t *dfs, daos_obj_id_t oid, struct file_grant g)
+{
+	grant_close_later(dfs, oid, g);
+	if (g.grant == 0 || !dfs->serves || dfs->unmounted ||
+	    atomic_exchange(&dfs->orphans->closings_gather, true))
+		return;
+	dfs_lock(DFS_LOCK_MOUNTS);
+	dfs->orphans->refs++;
+	dfs_unlock(DFS_LOCK_MOUNTS);
+	later_run(gathering_job, dfs->orphans);
+}
+
+bool
+dfs_closings_send(dfs_t *dfs, bool *ret_orphans)
+{
+	struct orphans *t = dfs->orphans;
+	bool left;
+
+	closings_flush(t);
+	dfs_lock(DFS_LOCK_MOUNTS);
+	left = t->closing_nr > 0;
+	*ret_orphans = t->added;
+	t->added = false;
+	dfs_unlock(DFS_LOCK_MOUNTS);
+	return left;
+}
+
+/* A predecessor that has crashed leaves delegations that nobody has a record of, and orphans. */
+bool
+predecessors_close(dfs_t *dfs)
+{
+	if (dfs->predecessors_open && dfs->resumed_nr == 0 &&
+	    dc_deleg_close_former(dfs->coh, dfs_user(dfs), dfs->predecessor_nr) == 0) {
+		dfs->predecessors_open = false;
+		atomic_store(&dfs->orphans->swept_ns, 0);
+	}
+	return dfs->predecessors_open;
+}
+
+void
+closings_free(struct orphans *t)
+{
+	struct list *pos, *next;
+
+	list_for_each_safe (pos, next, &t->closings)
+		free(list_entry(pos, struct closing, link));
+}

@@ -1,0 +1,196 @@
+/* Finding, changing, opening and freeing an inode. Results are errno values. */
+#ifndef CLIENT_DFS_INODE_INODE_H
+#define CLIENT_DFS_INODE_INODE_H
+
+#include "client/dfs/core/superblock.h"
+#include "client/dfs/delegation/delegation.h"
+#include "proto/watch.h"
+
+/* --- tx.c: several changes as one --- */
+
+/* What is done in a transaction: again and again until nobody was in the way, so each time from the
+ * beginning. A result other than 0 ends it without a change. */
+typedef int (*tx_fn_t)(dfs_t *dfs, daos_handle_t th, void *arg);
+int tx_run(dfs_t *dfs, tx_fn_t fn, void *arg);
+
+/* A change of names, and what it has to do about delegations. */
+struct name_change {
+	uint64_t time_ns; /* from dir_time_next() */
+	uint32_t dir_tag; /* file_tag() of the only directory that gets the time; 0: all do */
+	bool may_delay;   /* its function only uses entries */
+	bool keeps;       /* others may have its files open, so they get E_OPENED */
+	bool removes;     /* NOTE_REMOVES */
+	bool renames;     /* NOTE_RENAMES */
+	bool conditional; /* the next attempt may replace name_read() by conditions */
+	/* Of one attempt: */
+	uint32_t expected_nr;
+	struct expected_entry expected[2];
+	bool checks;            /* NOTE_UNOPENED */
+	bool of_files, of_dirs; /* what name_read() has found */
+	uint32_t leaving_nr, leaving[2];
+	uint32_t side_nr;
+	daos_obj_id_t sides[2];
+	uint64_t announced_ns;
+};
+/* tx_run() for that. */
+int tx_run_names(dfs_t *dfs, tx_fn_t fn, void *arg, struct name_change *nc);
+/* entry_read() of a name that the transaction will change. */
+int name_read(struct name_change *nc, struct slot s, daos_handle_t th, struct entry_more *more,
+	      struct dfs_entry *ret_e);
+/* For a change that is one request: make the slot carry the note. flags: enum deleg_note_flags. */
+void slot_note(struct slot *s, struct dc_note *note, uint8_t flags, struct name_change *nc);
+
+/* --- place.c: finding an inode by its id --- */
+
+/* For entry_more.watch. A mount of a snapshot has no use for one. */
+static inline uint64_t
+mount_watch(dfs_t *dfs, uint64_t kind)
+{
+	return dfs->epoch != 0 || dfs_delegates(dfs) ? 0 : watch_flags(kind, (uint32_t)dfs->id | 1);
+}
+
+struct place {
+	uint8_t at; /* enum place_kind */
+	struct slot slot;
+	struct dfs_inode *dir; /* AT_NAME: counted; NULL for the root */
+	char key[DFS_MAX_NAME + 1];
+};
+
+int place_side(dfs_t *dfs, daos_obj_id_t oid, struct place *ret_p);
+int place_orphan(dfs_t *dfs, daos_obj_id_t oid, struct place *ret_p);
+void place_put(dfs_t *dfs, struct place *p);
+/* Where the inode was last seen. */
+int place_last(dfs_t *dfs, struct dfs_inode *inode, struct place *ret_p);
+/* Read the inode wherever it is now. ret_p may be NULL; else put it after a success. ENOENT: the
+ * inode no longer exists; ENOTSUP: this process has never known where it is. */
+int inode_read(dfs_t *dfs, struct dfs_inode *inode, daos_handle_t th, struct entry_more *more,
+	       struct dfs_entry *ret_e, struct place *ret_p);
+/* What the lookup of a file that is to be opened brings along. */
+struct for_open {
+	struct opening opening;
+	uint8_t *body; /* DFS_SMALL_MAX bytes, or NULL if the data is not wanted */
+};
+/* NULL: no memory. */
+struct for_open *for_open_create(bool with_body);
+/* It ends the opening, and accepts NULL. */
+void for_open_destroy(dfs_t *dfs, struct for_open *open);
+/* Read the inode of a name. open may be NULL. */
+int inode_lookup(dfs_t *dfs, struct dfs_inode *dir, const char *name, struct for_open *open,
+		 struct dfs_entry *ret_e, struct dfs_inode **ret_inode);
+/* The same for an entry that was read already. A hard link's *e becomes that of its inode. */
+int inode_of_entry(dfs_t *dfs, struct dfs_entry *e, const struct sighting *seen, uint8_t *body,
+		   struct dfs_inode **ret_inode);
+/* Has the inode hard links, and does the delegation of its home vouch for what the mount knows? */
+bool inode_is_covered(struct dfs_inode *inode, enum generation_kind kind);
+/* Before a request about a file: get its generation, if there is one to be had. */
+struct generation_probe {
+	uint64_t generation;
+	uint32_t change_nr;
+};
+struct generation_probe generation_probe(struct dfs_inode *inode);
+/* After it: the generation to keep with the answer. */
+uint64_t generation_of_locked(const struct dfs_inode *inode, struct generation_probe probe);
+/* Record in the side object that e is now name in dir. */
+int forward_write(dfs_t *dfs, daos_handle_t th, const struct dfs_entry *e,
+		  const struct dfs_inode *dir, const char *name);
+/* ENOENT if the directory was removed. */
+int dir_there(dfs_t *dfs, daos_handle_t th, struct dfs_inode *dir);
+
+/* --- edit.c: changing one inode atomically --- */
+
+struct edit {
+	dfs_t *dfs;
+	struct dfs_entry e; /* as stored; the function changes it */
+	/* With EDIT_BODY, more.body holds a small file's data. The function sets what to write. */
+	struct entry_more more;
+	struct slot slot;
+	bool fresh;           /* e has just been read */
+	uint32_t conflict_nr; /* so far */
+	struct timespec now;  /* later than e.ctime */
+};
+enum edit_flags {
+	EDIT_BODY = 1 << 0,
+	EDIT_FRESH = 1 << 1,   /* do not try with the remembered inode first */
+	EDIT_AT_ONCE = 1 << 2, /* do not wait for delayed writes */
+	EDIT_TRACKED = 1 << 3, /* store it under dc_receipt_track() */
+};
+/* Results of an edit function besides 0 and errno values. */
+enum {
+	EDIT_NOTHING = -1, /* nothing has to change; inode_edit() returns 0 */
+	EDIT_ARRAY = -2,   /* the data is in the array, or has to move there; returned as it is */
+};
+/* Apply fn to the inode and store the result, again and again until nothing came in between. */
+int inode_edit(dfs_t *dfs, struct dfs_inode *inode, uint32_t flags,
+	       int (*fn)(struct edit *ed, void *arg), void *arg);
+
+/* --- users.c: open files --- */
+
+/* Count an open object or a running call. user: it keeps the file from being freed. */
+int file_enter(dfs_t *dfs, struct dfs_inode *inode, bool user);
+void file_leave(dfs_t *dfs, struct dfs_inode *inode, bool user);
+/* Keep the file from being freed, if that is due. ESTALE: it was freed. force and ret_others, which
+ * may be NULL, are those of older_register(). */
+int file_register(dfs_t *dfs, struct dfs_inode *inode, bool force, bool *ret_others);
+/* After a lookup: register, and wait for the delayed writes of another mount. */
+int file_opened(dfs_t *dfs, struct dfs_inode *inode);
+/* Before a change: wait for the delayed writes of another mount, if it may have any. */
+int file_recall(dfs_t *dfs, struct dfs_inode *inode);
+/* The handle of an entered file's array. */
+int file_array(dfs_t *dfs, struct dfs_inode *inode, daos_handle_t *ret_oh);
+bool file_has_users(dfs_t *dfs, daos_obj_id_t oid);
+/* The mount is about to give up its delegations of the directories and homes that `among` accepts.
+ * Tell the servers which of their files it has open. */
+void files_announce(dfs_t *dfs, bool (*among)(daos_obj_id_t oid, void *arg), void *arg);
+
+/* --- orphan.c, sweep.c: files without a name --- */
+
+struct orphans *orphans_create(void);
+/* The mount ends. */
+void orphans_end(dfs_t *dfs);
+/* Can the file not become an orphan, because the targets that would store that are lost? */
+bool orphan_home_is_lost(dfs_t *dfs, daos_obj_id_t oid);
+/* Free an orphan unless somebody has it open. */
+void orphan_try(dfs_t *dfs, const struct dfs_entry *e);
+/* The same for a file that this mount has just closed, and that may be one. */
+void orphan_closed(dfs_t *dfs, daos_obj_id_t oid);
+/* 0 if no other mount has the delegation or registration that keeps the file in s from being freed,
+ * other than at that entry. ENOENT: it has left the entry. */
+int file_unused(dfs_t *dfs, struct slot s, const struct dfs_entry *e);
+/* May it have users that are yet to register? Then nobody frees it. */
+bool orphan_is_fresh(const struct dfs_entry *e, uint32_t margin_ms);
+/* Try that for all orphans. With force they are freed in any case. */
+int orphans_sweep(dfs_t *dfs, bool force);
+/* Free the objects of a file that could not become an orphan. */
+void objects_drop(dfs_t *dfs, const struct dfs_entry *e);
+
+/* --- entry_copy.c --- */
+
+/* An entry with its body and all its values, to be written elsewhere in the same transaction. */
+struct entry_copy;
+/* body: that of e if the caller has read it, else NULL. */
+int entry_copy_read(struct slot s, daos_handle_t th, const struct dfs_entry *e, const uint8_t *body,
+		    struct entry_copy **ret_c);
+int entry_copy_add(struct entry_copy *c, const char *akey, const void *value, size_t len);
+int entry_copy_write(struct entry_copy *c, const struct dfs_entry *e, struct slot s,
+		     daos_handle_t th);
+void entry_copy_free(struct entry_copy *c); /* accepts NULL */
+
+/* --- recall.c --- */
+
+/* Does the pool recall delayed files? */
+bool delays_are_recalled(dfs_t *dfs);
+/* A call to the home that stands for the delay of a file. */
+struct dc_deleg_call delay_call(dfs_t *dfs, daos_obj_id_t file, enum deleg_op op);
+
+/* --- superblock.c --- */
+
+int dfs_sb_read(daos_handle_t oh, struct sb *sb);
+/* Superblock and root entry. Somebody else may have written them since: theirs are as good. */
+int dfs_sb_write(daos_handle_t coh, const struct sb *sb, daos_obj_id_t super, daos_obj_id_t root);
+/* Say that the container has the present layout, and as many orphan objects as suit its pool. It
+ * must have no orphans and no other mount. */
+int dfs_sb_upgrade(dfs_t *dfs);
+/* Set or clear SB_UNDER_REPAIR. While it is set, other mounts fail with EUCLEAN. */
+int dfs_sb_repair_mark(dfs_t *dfs, bool under_repair);
+
+#endif

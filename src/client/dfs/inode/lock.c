@@ -1,0 +1,310 @@
+/*
+ * Locks between mounts.
+ *
+ * The locks of a file are a value in its inode's entry, which the entry's leader changes
+ * (server/object/locks). A lock names its holder's session. A client that meets the lock of a
+ * silent session has that fenced, and then removes all of its locks.
+ */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <daos/common.h>
+
+#include "client/dfs/inode/inode.h"
+#include "client/object/sharing/obj_lock.h"
+#include "proto/session.h"
+
+enum { FIRST_BYTES = 4096, CROWDED_MS = 1000, SWAP_REFUSED = -100 };
+
+static_assert((int)LOCK_INODE_FLAG == E_LOCKS && (int)LOCK_INODE_BYTES == DFS_INODE_BYTES,
+	      "format");
+
+static struct dfs_range_lock
+lock_of(const struct lock_record *r)
+{
+	return (struct dfs_range_lock){.first = le64toh(r->first),
+				       .last = le64toh(r->last),
+				       .pid = le32toh(r->pid),
+				       .exclusive = (le32toh(r->flags) & LOCK_F_EXCLUSIVE) != 0,
+				       .is_flock = (le32toh(r->flags) & LOCK_F_FLOCK) != 0,
+				       .closing = (le32toh(r->flags) & LOCK_F_CLOSING) != 0};
+}
+
+static struct lock_record
+record_of(const struct dfs_range_lock *l, uint64_t client, uint64_t mount)
+{
+	return (struct lock_record){.session = htole64(client),
+				    .mount = htole64(mount),
+				    .first = htole64(l->first),
+				    .last = htole64(l->last),
+				    .pid = htole32(l->pid),
+				    .flags = htole32((l->exclusive ? LOCK_F_EXCLUSIVE : 0) |
+						     (l->is_flock ? LOCK_F_FLOCK : 0) |
+						     (l->closing ? LOCK_F_CLOSING : 0))};
+}
+
+struct locking {
+	dfs_obj_t *obj;
+	struct dfs_locks own;
+	const struct dfs_range_lock *wanted;
+	bool takes;                  /* else it only asks, and fences nobody */
+	struct lock_record *records; /* those of other holders, then this one's */
+	uint32_t record_nr;
+	struct dfs_range_lock other; /* the lock that is in the way */
+};
+
+/* mount NULL: those of all mounts. */
+static void
+records_drop(struct locking *l, uint64_t client, const uint64_t *mount)
+{
+	uint32_t kept = 0;
+
+	for (const struct lock_record *r = l->records; r != NULL && r < l->records + l->record_nr;
+	     r++)
+		if (le64toh(r->session) != client || (mount != NULL && le64toh(r->mount) != *mount))
+			l->records[kept++] = *r;
+	l->record_nr = kept;
+}
+
+/* EAGAIN: the holder is alive. */
+static int
+holder_remove(dfs_t *dfs, struct locking *l, uint64_t client)
+{
+	uint32_t silent_ms = 0;
+	int rc = daos_der2errno(dc_cont_silence(dfs->coh, client, &silent_ms));
+
+	if (rc == 0 && silent_ms < SESSION_SILENT_MS)
+		return EAGAIN;
+	if (rc == 0 && l->takes)
+		rc = daos_der2errno(dc_session_fence(dfs->coh, client, false));
+	if (rc == 0)
+		records_drop(l, client, NULL);
+	return rc == EBUSY ? EAGAIN : rc;
+}
+
+/* Take over the stored value, and keep the locks of others, among whom are this mount's former
+ * sessions. EAGAIN: a live one holds a lock that conflicts with l->wanted. */
+static int
+others_check(dfs_t *dfs, struct locking *l, const struct value *v)
+{
+	int rc = 0;
+
+	free(l->records);
+	l->records = v->buf;
+	l->record_nr = v->len / sizeof(struct lock_record);
+	records_drop(l, l->own.session, &dfs->id);
+	for (uint32_t i = 0; rc == 0 && l->wanted != NULL && i < l->record_nr;) {
+		uint64_t client = le64toh(l->records[i].session);
+
+		l->other = lock_of(&l->records[i++]);
+		if (!dfs_locks_conflict(&l->other, l->wanted))
+			continue;
+		rc = holder_remove(dfs, l, client);
+		i = 0;
+	}
+	return rc;
+}
+
+/* Until a pool has FEAT_TARGET_LOCKS, its clients change the value by compare and swap. */
+static int
+swap_fn(struct edit *ed, void *arg)
+{
+	struct locking *l = arg;
+	struct lock_record *all;
+	struct value v = {.akey = LOCKS_AKEY};
+	int rc = dc_cont_has_target_locks(ed->dfs->coh) ? SWAP_REFUSED : 0;
+
+	if (rc == 0 && (ed->e.flags & E_LOCKS) != 0)
+		rc = entry_value_read(ed->slot, DAOS_TX_NONE, &v);
+	if (rc == 0)
+		rc = others_check(ed->dfs, l, &v);
+	if (rc != 0)
+		return rc;
+	if (l->wanted != NULL && l->record_nr + l->own.nr > LOCKS_MAX)
+		return ENOLCK;
+	if (l->own.nr == 0 && (ed->e.flags & E_LOCKS) == 0)
+		return EDIT_NOTHING;
+	all = reallocarray(l->records, l->record_nr + l->own.nr + 1, sizeof(*all));
+	if (all == NULL)
+		return ENOLCK;
+	l->records = all;
+	for (uint32_t i = 0; i < l->own.nr; i++)
+		all[l->record_nr++] = record_of(&l->own.v[i], l->own.session, ed->dfs->id);
+	ed->more.values[0] = (struct value){LOCKS_AKEY, all, l->record_nr * sizeof(*all)};
+	ed->more.value_nr = 1;
+	ed->e.flags = l->record_nr > 0 ? ed->e.flags | E_LOCKS : ed->e.flags & ~E_LOCKS;
+	return 0;
+}
+
+/* With a value, the change is never delayed. */
+static int
+flag_fn(struct edit *ed, void *arg)
+{
+	if ((ed->e.flags & E_LOCKS) != 0)
+		return EDIT_NOTHING;
+	ed->e.flags |= E_LOCKS;
+	ed->more.values[0] = (struct value){.akey = LOCKS_AKEY};
+	ed->more.value_nr = 1;
+	return 0;
+}
+
+struct asking {
+	const struct lock_req *req;
+	struct lock_rep *rep;
+};
+
+static int
+lock_send(struct slot s, void *arg)
+{
+	const struct asking *a = arg;
+
+	return dc_obj_lock(s.oh, s.key, a->req, a->rep);
+}
+
+/* Ask the leader of the file's entry, wherever that is now. */
+static int
+leader_ask(dfs_obj_t *obj, const struct lock_req *req, struct lock_rep *ret_rep)
+{
+	bool flagged = (inode_entry(obj->inode).flags & E_LOCKS) != 0;
+
+	for (;; flagged = false) {
+		int rc = flagged ? 0 : inode_edit(obj->dfs, obj->inode, 0, flag_fn, NULL);
+		struct place p;
+
+		if (rc == 0)
+			rc = place_last(obj->dfs, obj->inode, &p);
+		if (rc != 0)
+			return rc;
+		rc = slot_call(p.slot, DAOS_TX_NONE, lock_send, &(struct asking){req, ret_rep});
+		place_put(obj->dfs, &p);
+		if (rc != -DER_NONEXIST)
+			return daos_der2errno(rc);
+	}
+}
+
+static int
+merge_send(struct locking *l, struct lock_req *req)
+{
+	struct lock_rep rep = {0};
+	int rc;
+
+	while ((rc = leader_ask(l->obj, req, &rep)) == 0 && rep.result != LOCK_DONE) {
+		req->digest = rep.digest;
+		if (rep.result == LOCK_DIFFERENT)
+			continue;
+		if (rep.result == LOCK_TOO_MANY)
+			return ENOLCK;
+		l->other = lock_of(&rep.other);
+		req->fenced = le64toh(rep.other.session);
+		rc = rep.result == LOCK_HELD ? EAGAIN : holder_remove(l->obj->dfs, l, req->fenced);
+		if (rc != 0)
+			break;
+	}
+	return rc;
+}
+
+static int
+merge(struct locking *l)
+{
+	static const struct dfs_range_lock none;
+	const struct dfs_locks *own = &l->own;
+	uint64_t mount = l->obj->dfs->id;
+	struct lock_record *records =
+	    own->nr <= LOCK_RECORDS_MAX ? calloc(own->nr + 1, sizeof(*records)) : NULL;
+	struct lock_req req = {
+	    .op = l->wanted != NULL ? LOCK_OP_TAKE : LOCK_OP_RELEASE,
+	    .file = l->obj->oid,
+	    .wanted = record_of(l->wanted != NULL ? l->wanted : &none, own->session, mount),
+	    .record_nr = own->nr,
+	    .records = records};
+	int rc;
+
+	if (records == NULL)
+		return ENOLCK;
+	for (uint32_t i = 0; i < own->old_nr; i++) {
+		const struct lock_record old = record_of(&own->old[i], own->session, mount);
+
+		req.digest += lock_digest(&old);
+	}
+	for (uint32_t i = 0; i < own->nr; i++)
+		records[i] = record_of(&own->v[i], own->session, mount);
+	rc = merge_send(l, &req);
+	free(records);
+	return rc;
+}
+
+static int
+set_bound(void *arg)
+{
+	struct locking *l = arg;
+	dfs_t *dfs = l->obj->dfs;
+	int rc = dc_cont_has_target_locks(dfs->coh) ? SWAP_REFUSED
+						    : inode_edit(dfs, l->obj->inode, 0, swap_fn, l);
+
+	return rc == SWAP_REFUSED ? merge(l) : rc;
+}
+
+int
+dfs_lock_wait(dfs_obj_t *obj, uint64_t session, const struct dfs_range_lock *wanted,
+	      uint32_t waited_ms)
+{
+	const struct lock_req req = {.op = LOCK_OP_WAIT,
+				     .file = obj->oid,
+				     .wanted = record_of(wanted, session, obj->dfs->id),
+				     .waited_ms = waited_ms};
+	struct lock_rep rep = {0};
+	int rc = dc_cont_has_target_locks(obj->dfs->coh) ? leader_ask(obj, &req, &rep) : ENOTSUP;
+
+	if (rc == 0 && rep.result == LOCK_TOO_MANY)
+		rc = daos_der2errno(
+		    dc_sleep(CROWDED_MS * MS_NS / 2 + dc_random() % (CROWDED_MS * MS_NS)));
+	return rc;
+}
+
+int
+dfs_locks_set(dfs_obj_t *obj, const struct dfs_locks *locks, const struct dfs_range_lock *wanted,
+	      struct dfs_range_lock *ret_other)
+{
+	struct locking l = {.obj = obj, .own = *locks, .wanted = wanted, .takes = true};
+	/* A locked file must outlive its name, or a second locker would not meet the first. */
+	int rc = wanted != NULL ? file_register(obj->dfs, obj->inode, true, NULL) : 0;
+
+	if (rc == 0)
+		rc = dc_session_run(locks->session, set_bound, &l);
+	free(l.records);
+	if (ret_other != NULL)
+		*ret_other = l.other;
+	return no_room(rc) || rc < 0 ? ENOLCK : rc;
+}
+
+int
+dfs_lock_test(dfs_obj_t *obj, uint64_t session, const struct dfs_range_lock *wanted,
+	      struct dfs_range_lock *ret_other)
+{
+	struct locking l = {.own.session = session, .wanted = wanted};
+	/* Together with the inode, which a rename may move at any moment. */
+	struct entry_more more = {.value_nr = 1,
+				  .values = {{.akey = LOCKS_AKEY, .len = FIRST_BYTES}}};
+	struct value *v = &more.values[0];
+	struct dfs_entry e;
+	int rc = ERANGE;
+
+	if (obj->dfs->epoch != 0)
+		return 0; /* nobody holds what a snapshot has stored */
+	while (rc == ERANGE) {
+		free(v->buf);
+		v->buf = malloc(v->len);
+		rc = v->buf == NULL
+			 ? ENOMEM
+			 : inode_read(obj->dfs, obj->inode, DAOS_TX_NONE, &more, &e, NULL);
+	}
+	if (rc != 0) {
+		free(v->buf);
+		return rc == ENOENT ? 0 : rc;
+	}
+	rc = others_check(obj->dfs, &l, v);
+	free(l.records);
+	*ret_other = l.other;
+	return rc;
+}

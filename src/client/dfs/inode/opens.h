@@ -1,0 +1,63 @@
+/*
+ * The open and write delegations of files, in a pool with FEAT_DELEGATIONS. Every mount has them,
+ * with or without a cache. ../delegation/README.md explains them.
+ */
+#ifndef CLIENT_DFS_INODE_OPENS_H
+#define CLIENT_DFS_INODE_OPENS_H
+
+#include "client/dfs/inode/inode.h"
+
+#define OPENED_AKEY "DFS_OPENED"
+
+enum { OPENED_BYTES = sizeof(daos_obj_id_t) + DFS_MAX_NAME };
+
+/* --- closing.c --- */
+
+/* End a delegation with the next request of its kind to that target. oid is the file's. */
+void grant_close_later(dfs_t *dfs, daos_obj_id_t oid, struct file_grant g);
+/* The same, and send that request now. Nobody waits for it. */
+void grant_close_soon(dfs_t *dfs, daos_obj_id_t oid, struct file_grant g);
+/* The same, and wait. Returns whether somebody has wanted to free the file. */
+bool grant_close(dfs_t *dfs, daos_obj_id_t oid, struct file_grant g);
+
+/* --- opens.c --- */
+
+/* Prepare a request that opens a file by the slot; oid is nil if that is not known yet. */
+void opening_begin(dfs_t *dfs, struct opening *op, struct slot *s, daos_obj_id_t oid);
+/* Give the file, which is entered, what that request has got. With inode NULL, end that. */
+void opening_end(dfs_t *dfs, struct opening *op, struct dfs_inode *inode);
+/* Get or renew the open delegation of a file that has users, if that is due. With body it reads the
+ * inode in any case. ESTALE: the file is gone. */
+int open_keep(dfs_t *dfs, struct dfs_inode *inode, uint8_t *body);
+/* Get it where the inode was last seen, or will be, without looking for the inode. */
+int open_announce(dfs_t *dfs, struct dfs_inode *inode);
+/* With the inode's lock: does it need one at its home, and lack that? */
+bool open_lacks_home_locked(const struct dfs_inode *inode);
+/* The last user has left. Returns whether somebody has wanted to free the file. */
+bool open_end(dfs_t *dfs, struct dfs_inode *inode, bool in_series);
+
+/* This mount is about to remove or move an inode that its threads may be opening. They wait from
+ * now until leaving_end(). */
+void leaving_begin(dfs_t *dfs, uint32_t slot);
+void leaving_end(dfs_t *dfs, uint32_t slot);
+/* In a transaction: the inode e is about to leave the slot. *ret_opened: it may be open, so the
+ * caller has to use opened_record(). */
+int inode_leaves(dfs_t *dfs, daos_handle_t th, struct name_change *nc, struct slot s,
+		 const struct dfs_entry *e, bool *ret_opened);
+/* Store with the inode that it may have open delegations at that slot. */
+int opened_record(struct entry_copy *copy, struct dfs_entry *e, struct slot s);
+
+/* --- writes.c --- */
+
+/* Before and after a change of an entered file's array, or of its inode in the side object. */
+int write_begin(dfs_t *dfs, struct dfs_inode *inode);
+int write_end(dfs_t *dfs, struct dfs_inode *inode, int rc);
+/* Would write_begin() do nothing? */
+bool write_is_covered(dfs_t *dfs, const struct dfs_inode *inode);
+void write_close(dfs_t *dfs, struct dfs_inode *inode, bool later);
+/* The same two for an inode in its side object that a change of names alters. */
+int side_change_begin(dfs_t *dfs, daos_handle_t th, struct name_change *nc,
+		      const struct dfs_entry *e);
+void side_changes_end(dfs_t *dfs, struct name_change *nc);
+
+#endif

@@ -1,0 +1,52 @@
+/* What orphan.c, sweep.c and closing.c share. */
+#ifndef CLIENT_DFS_INODE_ORPHAN_H
+#define CLIENT_DFS_INODE_ORPHAN_H
+
+#include "base/htable.h"
+#include "client/dfs/inode/inode.h"
+
+enum { ORPHANS_AT_ONCE = 16 };
+
+/* The orphans that a mount has to free. Its jobs may outlive the mount. */
+struct orphans {
+	/* Under DFS_LOCK_MOUNTS: */
+	uint32_t refs;
+	struct htable all;
+	struct list waiting; /* those that nobody is working on */
+	bool added;          /* by orphans_add(), since dfs_closings_send() */
+	bool ending;
+	struct orphan *queued; /* for the next batch */
+	uint32_t queued_nr;
+	bool batching;        /* a job takes them */
+	struct list closings; /* closing.c: their answers may name orphans */
+	uint32_t closing_nr;
+
+	atomic_bool closings_gather; /* a job will send them */
+	_Atomic uint64_t retried_ns; /* monotonic */
+	_Atomic uint64_t swept_ns;   /* monotonic; 0: the mount needs a sweep */
+	uint64_t wanted_ns;          /* wall clock: a sweep has to begin after this; 0: none */
+	uint64_t turn_ns;            /* monotonic: until then no mount may begin one */
+};
+
+/* The targets do not count a mount's own users. Call this once the file is known to be an orphan.
+ * False: it has some. True: every open that this mount has begun will fail. */
+bool opens_exclude(struct dfs_inode *inode);
+/* Free an orphan that a sweep has found, now or later. With force its users lose it. */
+int orphan_found(dfs_t *dfs, const struct dfs_entry *e, bool force);
+/* Free an orphan that no program can have open. EBUSY: it is fresh. */
+int orphan_free(dfs_t *dfs, daos_obj_id_t oid);
+int array_free(dfs_t *dfs, daos_obj_id_t array);
+/* Free it after pause_ms, unless another mount has done so. */
+void orphans_add(struct orphans *t, daos_obj_id_t oid, uint32_t pause_ms);
+void orphans_put(struct orphans *t);
+/* grant_close_later(), but dfuse waits only a moment for further delegations. */
+void grant_close_gathered(dfs_t *dfs, daos_obj_id_t oid, struct file_grant g);
+void closings_free(struct orphans *t);
+/* End the open delegations of former processes, once no file needs them. True: try again later. */
+bool predecessors_close(dfs_t *dfs);
+/* Try the waiting ones again. Returns whether some are left. */
+bool orphans_retry(dfs_t *dfs);
+/* Sweep a few of the objects that hold orphans. */
+void orphans_sweep_some(dfs_t *dfs);
+
+#endif

@@ -1,0 +1,433 @@
+/*
+ * Finding an inode by its id.
+ *
+ * An inode is stored in the entry of its name, so that a lookup reads it in one request. Whatever
+ * moves it away leaves a trace under its id, in the same transaction: a rename writes a forward
+ * record into the inode's side object, a hard link moves the inode there, and an unlink moves an
+ * open file's inode to an orphan object. A client that misses the inode where it was looks in these
+ * places, in that order.
+ */
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <daos/common.h>
+
+#include "base/hash.h"
+#include "client/dfs/core/superblock.h"
+#include "client/dfs/core/upcalls.h"
+#include "client/dfs/inode/inode.h"
+#include "client/dfs/inode/opens.h"
+
+enum { STEPS_MAX = 1000, OID_BYTES = 16 };
+
+#define SIDE_DKEY "i"
+
+static void
+place_init(struct place *p, enum place_kind at, struct slot s)
+{
+	p->at = at;
+	p->slot = s;
+	p->slot.key = p->key;
+	p->dir = s.dir;
+}
+
+static struct slot
+slot_of_super(dfs_t *dfs)
+{
+	return (struct slot){.oh = dfs->super_oh, .dfs = dfs, .oid = dfs->super_oid};
+}
+
+static int
+place_open(dfs_t *dfs, enum place_kind at, daos_obj_id_t oid, struct place *ret_p)
+{
+	int rc;
+
+	place_init(ret_p, at, (struct slot){.dfs = dfs, .oid = oid});
+	rc = object_open(dfs, oid, &ret_p->slot.oh);
+	if (rc != 0)
+		ret_p->at = AT_UNKNOWN;
+	return rc;
+}
+
+int
+place_side(dfs_t *dfs, daos_obj_id_t oid, struct place *ret_p)
+{
+	memcpy(ret_p->key, SIDE_DKEY, sizeof(SIDE_DKEY));
+	return place_open(dfs, AT_SIDE, side_oid(dfs->super_oid, oid), ret_p);
+}
+
+int
+place_orphan(dfs_t *dfs, daos_obj_id_t oid, struct place *ret_p)
+{
+	orphan_key(oid, ret_p->key);
+	return place_open(dfs, AT_ORPHAN, orphan_home(dfs, oid), ret_p);
+}
+
+void
+place_put(dfs_t *dfs, struct place *p)
+{
+	if (p->at == AT_SIDE || p->at == AT_ORPHAN)
+		daos_obj_close(p->slot.oh, NULL);
+	inode_put(dfs, p->dir);
+	p->at = AT_UNKNOWN;
+	p->dir = NULL;
+}
+
+int
+place_last(dfs_t *dfs, struct dfs_inode *inode, struct place *ret_p)
+{
+	struct dfs_inode *dir = NULL;
+	daos_obj_id_t former;
+	enum place_kind at;
+	int rc;
+
+	if (same_oid(inode->oid, dfs->root_oid)) {
+		place_init(ret_p, AT_NAME, slot_of_super(dfs));
+		memcpy(ret_p->key, ROOT_NAME, sizeof(ROOT_NAME));
+		return 0;
+	}
+	inode_lock(inode);
+	at = inode->at;
+	former = inode->former_dir;
+	inode_unlock(inode);
+	if (at == AT_NAME || !daos_obj_id_is_nil(former))
+		dir = inode_parent(inode, ret_p->key);
+	if (dir == NULL && !daos_obj_id_is_nil(former) &&
+	    (rc = inode_get(dfs, former, S_IFDIR, &dir)) != 0)
+		return rc;
+	if (dir != NULL)
+		place_init(ret_p, AT_NAME, slot_in(dir, ""));
+	else if (at == AT_ORPHAN)
+		return place_orphan(dfs, inode->oid, ret_p);
+	else
+		return place_side(dfs, inode->oid, ret_p);
+	return 0;
+}
+
+/* --- forward records: the directory's id, and the name --- */
+
+int
+forward_write(dfs_t *dfs, daos_handle_t th, const struct dfs_entry *e, const struct dfs_inode *dir,
+	      const char *name)
+{
+	const uint64_t id[2] = {htole64(dir->oid.lo), htole64(dir->oid.hi)};
+	struct dfs_entry record = {.oid = e->oid,
+				   .mode = e->mode & S_IFMT,
+				   .flags = E_EXTENDED | E_FORWARD,
+				   .body_len = OID_BYTES + strlen(name),
+				   .serial = e->serial};
+	uint8_t body[OID_BYTES + DFS_MAX_NAME];
+	struct place side;
+	int rc = place_side(dfs, e->oid, &side);
+
+	if (rc != 0)
+		return rc;
+	memcpy(body, id, OID_BYTES);
+	memcpy(body + OID_BYTES, name, record.body_len - OID_BYTES);
+	rc = entry_insert(side.slot, th, &record,
+			  &(struct entry_more){.body = body, .to = record.body_len});
+	place_put(dfs, &side);
+	return rc;
+}
+
+static int
+forward_follow(dfs_t *dfs, const struct dfs_entry *record, const uint8_t *body, struct place *ret_p)
+{
+	struct dfs_inode *dir;
+	uint64_t id[2];
+	int rc;
+
+	if (record->body_len <= OID_BYTES || record->body_len > OID_BYTES + DFS_MAX_NAME)
+		return EIO;
+	memcpy(id, body, OID_BYTES);
+	rc = inode_get(dfs, (daos_obj_id_t){.lo = le64toh(id[0]), .hi = le64toh(id[1])}, S_IFDIR,
+		       &dir);
+	if (rc != 0)
+		return rc;
+	place_init(ret_p, AT_NAME, slot_in(dir, ""));
+	memcpy(ret_p->key, body + OID_BYTES, record->body_len - OID_BYTES);
+	ret_p->key[record->body_len - OID_BYTES] = '\0';
+	return 0;
+}
+
+/* --- reading --- */
+
+struct search {
+	dfs_t *dfs;
+	struct dfs_inode *inode;
+	daos_handle_t th;
+	struct entry_more *more; /* the caller's */
+	uint8_t *own_body;       /* for forward records, if the caller wants no body */
+	uint64_t followed;       /* serial of the last forward record */
+	struct dfs_entry e;
+	struct place *p;
+};
+
+enum { SEARCH_ON = -1 };
+
+/* Look at one place. SEARCH_ON: s->p is now the next one. */
+static int
+search_step(struct search *s, struct entry_more more)
+{
+	enum place_kind at = s->p->at;
+	struct slot slot = s->p->slot;
+	bool found;
+	int rc;
+
+	if (at == AT_SIDE && more.body == NULL) {
+		if (s->own_body == NULL)
+			s->own_body = malloc(DFS_SMALL_MAX);
+		if (s->own_body == NULL)
+			return ENOMEM;
+		more.body = s->own_body;
+	}
+	if (more.opening != NULL)
+		opening_begin(s->dfs, more.opening, &slot, s->inode->oid);
+	rc = entry_read(slot, s->th, &more, &s->e);
+	found = rc == 0 && same_oid(s->e.oid, s->inode->oid);
+	if (rc == ERANGE || (found && (s->e.flags & (E_LINK | E_FORWARD)) == 0)) {
+		if (more.opening != NULL)
+			more.opening->found = rc == 0;
+		if (s->more != NULL)
+			memcpy(s->more->values, more.values, sizeof(more.values));
+		return rc;
+	}
+	if (rc != 0 && rc != ENOENT)
+		return rc;
+	place_put(s->dfs, s->p);
+	if (at == AT_NAME) {
+		rc = place_side(s->dfs, s->inode->oid, s->p);
+	} else if (at == AT_SIDE && found && s->e.serial != s->followed) {
+		s->followed = s->e.serial;
+		rc = forward_follow(s->dfs, &s->e, more.body, s->p);
+	} else if (at == AT_SIDE && S_ISREG(s->inode->type)) {
+		rc = place_orphan(s->dfs, s->inode->oid, s->p);
+	} else {
+		rc = ENOENT;
+	}
+	return rc != 0 ? rc : SEARCH_ON;
+}
+
+static bool
+is_unplaced(const struct dfs_inode *inode)
+{
+	bool unknown;
+
+	inode_lock(inode);
+	unknown = inode->at == AT_UNKNOWN && daos_obj_id_is_nil(inode->former_dir);
+	inode_unlock(inode);
+	return unknown;
+}
+
+/* --- inodes with hard links, under the delegation of their home --- */
+
+bool
+inode_is_covered(struct dfs_inode *inode, enum generation_kind kind)
+{
+	uint64_t generation;
+
+	inode_lock(inode);
+	generation = inode->at == AT_SIDE && !inode->gone ? inode->generation : 0;
+	inode_unlock(inode);
+	return generation != 0 && generation == delegs_generation(inode->dfs, inode->oid, kind);
+}
+
+struct generation_probe
+generation_probe(struct dfs_inode *inode)
+{
+	struct generation_probe probe = {
+	    .generation = delegs_generation(inode->dfs, inode->oid, GENERATION_OBTAIN)};
+
+	inode_lock(inode);
+	probe.change_nr = inode->change_nr;
+	inode_unlock(inode);
+	return probe;
+}
+
+uint64_t
+generation_of_locked(const struct dfs_inode *inode, struct generation_probe probe)
+{
+	return inode->change_nr == probe.change_nr && (inode->e.flags & E_HANDED_OUT) == 0 &&
+		       (inode->open == NULL || !inode->open->lent)
+		   ? probe.generation
+		   : 0;
+}
+
+static void
+side_generation_note(struct dfs_inode *inode, const struct dfs_entry *e,
+		     struct generation_probe probe)
+{
+	inode_lock(inode);
+	if (probe.generation != 0 && inode->at == AT_SIDE && inode->e.serial == e->serial)
+		inode->generation = generation_of_locked(inode, probe);
+	inode_unlock(inode);
+}
+
+static bool
+wants_inode_only(const struct entry_more *more)
+{
+	return more == NULL || (more->body == NULL && more->value_nr == 0 && !more->fresh);
+}
+
+/* --- by id, and by name --- */
+
+int
+inode_read(dfs_t *dfs, struct dfs_inode *inode, daos_handle_t th, struct entry_more *more,
+	   struct dfs_entry *ret_e, struct place *ret_p)
+{
+	struct place own;
+	struct search s = {
+	    .dfs = dfs, .inode = inode, .th = th, .more = more, .p = ret_p != NULL ? ret_p : &own};
+	struct sighting seen = {.body = more != NULL ? more->body : NULL};
+	struct entry_more asked = more != NULL ? *more : (struct entry_more){0};
+	struct generation_probe probe = {0};
+	int rc;
+
+	if (daos_handle_is_inval(th) && ret_p == NULL && wants_inode_only(more) &&
+	    inode_is_covered(inode, asked.opening != NULL ? GENERATION_OPENS : GENERATION_OBTAIN)) {
+		if (asked.opening != NULL)
+			asked.opening->found = true;
+		*ret_e = inode_entry(inode);
+		return 0;
+	}
+	rc = place_last(dfs, inode, s.p);
+	if (rc != 0)
+		return rc;
+	if (daos_handle_is_inval(th) && s.p->at == AT_SIDE && S_ISREG(inode->type) && !asked.fresh)
+		probe = generation_probe(inode);
+	if (asked.body != NULL && file_has_users(dfs, inode->oid))
+		asked.watch = mount_watch(dfs, OBJ_WATCH);
+	rc = SEARCH_ON;
+	for (uint32_t step = 0; rc == SEARCH_ON && step < STEPS_MAX; step++) {
+		seen.began_ns = mono_ns();
+		rc = search_step(&s, asked);
+		asked.opening = NULL;
+	}
+	free(s.own_body);
+	if (rc == ENOENT && is_unplaced(inode))
+		rc = ENOTSUP;
+	if (rc == ENOENT && daos_handle_is_inval(th))
+		inode_note_gone(inode, false);
+	if (rc == 0 && daos_handle_is_inval(th)) {
+		seen.at = s.p->at;
+		seen.dir = s.p->dir;
+		seen.name = seen.at == AT_NAME ? s.p->key : NULL;
+		inode_note(dfs, inode, &s.e, NULL, &seen);
+		side_generation_note(inode, &s.e, probe);
+	}
+	if (rc == 0)
+		*ret_e = s.e;
+	if (rc != 0 || ret_p == NULL)
+		place_put(dfs, s.p);
+	return rc == SEARCH_ON ? EAGAIN : rc;
+}
+
+/* The inode of a hard link is in the side object, or the link has been removed since. */
+static int
+link_follow(struct dfs_inode *inode, struct dfs_entry *e, struct sighting seen, uint8_t *body)
+{
+	dfs_t *dfs = inode->dfs;
+	struct generation_probe probe = {0};
+	struct place side;
+	int rc;
+
+	if (body == NULL && inode_is_covered(inode, GENERATION_OBTAIN)) {
+		*e = inode_entry(inode);
+		return 0;
+	}
+	if (S_ISREG(inode->type))
+		probe = generation_probe(inode);
+	rc = place_side(dfs, e->oid, &side);
+	if (rc != 0)
+		return rc;
+	seen.at = AT_SIDE;
+	seen.body = body;
+	seen.began_ns = mono_ns();
+	rc = entry_read(side.slot, DAOS_TX_NONE, &(struct entry_more){.body = body}, e);
+	place_put(dfs, &side);
+	if (rc != 0 || (e->flags & (E_LINK | E_FORWARD)) != 0)
+		return rc != 0 ? rc : EIO;
+	inode_note(dfs, inode, e, NULL, &seen);
+	side_generation_note(inode, e, probe);
+	return 0;
+}
+
+int
+inode_of_entry(dfs_t *dfs, struct dfs_entry *e, const struct sighting *seen, uint8_t *body,
+	       struct dfs_inode **ret_inode)
+{
+	int rc = inode_get(dfs, e->oid, e->mode, ret_inode);
+
+	if (rc == 0 && (e->flags & E_LINK) == 0)
+		inode_note(dfs, *ret_inode, e, NULL, seen);
+	else if (rc == 0 && (rc = link_follow(*ret_inode, e, *seen, body)) != 0)
+		inode_put(dfs, *ret_inode);
+	return rc;
+}
+
+struct for_open *
+for_open_create(bool with_body)
+{
+	struct for_open *open = malloc(sizeof(*open) + (with_body ? DFS_SMALL_MAX : 0));
+
+	if (open != NULL)
+		*open = (struct for_open){.body = with_body ? (uint8_t *)(open + 1) : NULL};
+	return open;
+}
+
+void
+for_open_destroy(dfs_t *dfs, struct for_open *open)
+{
+	if (open != NULL)
+		opening_end(dfs, &open->opening, NULL);
+	free(open);
+}
+
+int
+inode_lookup(dfs_t *dfs, struct dfs_inode *dir, const char *name, struct for_open *open,
+	     struct dfs_entry *ret_e, struct dfs_inode **ret_inode)
+{
+	uint8_t *body = open != NULL ? open->body : NULL;
+	struct slot s = slot_in(dir, name);
+	struct sighting seen = {.at = AT_NAME, .dir = dir, .name = name, .body = body};
+	struct entry_more more = {.body = body,
+				  .watch = body != NULL ? mount_watch(dfs, OBJ_WATCH) : 0};
+	daos_obj_id_t missed = {0};
+	int rc = dfs_upcalls.may_access(dfs, dir, X_OK);
+
+	if (rc != 0)
+		return rc;
+	for (;;) {
+		seen.began_ns = mono_ns();
+		if (open != NULL && dfs_delegates(dfs)) {
+			opening_end(dfs, &open->opening, NULL);
+			opening_begin(dfs, &open->opening, &s, (daos_obj_id_t){0});
+		}
+		rc = entry_read(s, DAOS_TX_NONE, &more, ret_e);
+		if (rc != 0)
+			return rc;
+		if (open != NULL)
+			open->opening.found = (ret_e->flags & E_LINK) == 0;
+		if (same_oid(ret_e->oid, missed))
+			return EIO; /* a link without its inode */
+		missed = ret_e->oid;
+		rc = inode_of_entry(dfs, ret_e, &seen, body, ret_inode);
+		if (rc != ENOENT)
+			return rc;
+	}
+}
+
+int
+dir_there(dfs_t *dfs, daos_handle_t th, struct dfs_inode *dir)
+{
+	struct dfs_entry e;
+
+	/* The right that a delayed change needs keeps the directory there. */
+	return same_oid(dir->oid, dfs->root_oid) || delegs_tx_is_delayed(dfs, th)
+		   ? 0
+		   : inode_read(dfs, dir, th, NULL, &e, NULL);
+}

@@ -1,0 +1,13 @@
+/* Open files that a rollback of the container has removed. */
+#ifndef CLIENT_DFS_INODE_ROLLBACK_H
+#define CLIENT_DFS_INODE_ROLLBACK_H
+
+#include "client/dfs/inode/inode.h"
+
+/* For a file that was not found. ESTALE: the container was rolled back after the file last had a
+ * name. 0: it was not. */
+int file_rolled_back(dfs_t *dfs, struct dfs_inode *inode);
+/* Read the inode of a file with an array again. ESTALE: a rollback has removed the file. */
+int file_confirm(dfs_t *dfs, struct dfs_inode *inode);
+
+#endif

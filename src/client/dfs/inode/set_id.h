@@ -1,0 +1,15 @@
+/*
+ * A write clears the set-user-id and set-group-id bits, but a write to an array does not pass the
+ * inode. A writer therefore trusts the mode that it has read for a lease, and looks at it before
+ * and after each write. A client that sets one of the bits tells the file's home, which makes new
+ * writers read the inode. It then waits only for the write delegations that others have already.
+ */
+#ifndef CLIENT_DFS_INODE_SET_ID_H
+#define CLIENT_DFS_INODE_SET_ID_H
+
+#include "client/dfs/dfs_ext.h"
+
+/* Call after such a bit was set. */
+int set_id_outwait(dfs_t *dfs, struct dfs_inode *inode);
+
+#endif

@@ -1,0 +1,17 @@
+/*
+ * A file with a short array needs no orphan if nobody has it open. The transaction that removes its
+ * name also punches the array, and the servers free that when they commit.
+ */
+#ifndef CLIENT_DFS_INODE_SHORT_H
+#define CLIENT_DFS_INODE_SHORT_H
+
+#include "client/dfs/inode/inode.h"
+#include "client/lib/short_punch.h"
+
+/* The size that the mount last saw of an array, or DC_SIZE_UNKNOWN. */
+daos_size_t size_last_seen(dfs_t *dfs, daos_obj_id_t oid);
+/* For the file e, which is losing its last name at s. Returns whether the transaction frees it. */
+bool short_array_punch(dfs_t *dfs, daos_handle_t th, const struct name_change *nc, struct slot s,
+		       const struct dfs_entry *e);
+
+#endif

@@ -1,0 +1,314 @@
+/*
+ * Open files: counting their users, and keeping them from being freed. opens.c does that with a
+ * delegation, and ../older_pools in a pool that has none for files.
+ */
+#include <errno.h>
+#include <stdlib.h>
+
+#include <daos/common.h>
+
+#include "client/array/listed.h"
+#include "client/dfs/core/series.h"
+#include "client/dfs/core/upcalls.h"
+#include "client/dfs/inode/guard.h"
+#include "client/dfs/inode/inode.h"
+#include "client/dfs/inode/opens.h"
+#include "client/dfs/inode/rollback.h"
+
+enum { FIRST_WATCH_MS = 1000 };
+
+static struct inode_shard *
+inode_shard(const struct dfs_inode *inode)
+{
+	return &inode->dfs->shards[shard_idx(inode->by_id.hash)];
+}
+
+static struct dfs_open *
+open_new(dfs_t *dfs, struct dfs_inode *inode)
+{
+	struct dfs_open *o = calloc(1, sizeof(*o));
+
+	if (o == NULL)
+		return NULL;
+	o->inode = inode;
+	list_init(&o->link);
+	if (dfs->delegs != NULL) {
+		list_push_back(&inode_shard(inode)->opens, &o->link);
+		inode_shard(inode)->has_opens = true;
+	}
+	return o;
+}
+
+int
+file_enter(dfs_t *dfs, struct dfs_inode *inode, bool user)
+{
+	struct dfs_open *o;
+
+	inode_lock(inode);
+	if (inode->open == NULL) {
+		inode->open = open_new(dfs, inode);
+		if (inode->open != NULL && inode->e.body_len == 0 &&
+		    (inode->e.flags & E_SMALL) != 0)
+			inode->open->copy_serial = inode->e.serial;
+		/* A library may get the file long after dfuse has opened it. */
+		if (inode->open != NULL && (user || !dfs->helps))
+			inode->open->watch_ns = mono_ns() + FIRST_WATCH_MS * MS_NS;
+	}
+	o = inode->open;
+	if (o != NULL) {
+		inode->refs++;
+		o->open_nr++;
+		atomic_store(&o->settled, (inode->e.flags & E_SETTLED) != 0);
+	}
+	if (o != NULL && user && o->user_nr++ == 0) {
+		o->name_slot = inode->name != NULL ? name_slot(inode->dir, inode->name) : 0;
+		atomic_fetch_add(&dfs->open_names[o->name_slot], 1);
+		dfs_upcalls.helpers_open_count(inode, 1);
+	}
+	inode_unlock(inode);
+	if (user)
+		dfs_upcalls.dfs_helpers_follow(dfs);
+	return o != NULL ? 0 : ENOMEM;
+}
+
+/* A child of fork() leaves its parent's registration alone. */
+static void
+user_leave(dfs_t *dfs, struct dfs_inode *inode)
+{
+	struct dfs_open *o = inode->open;
+	bool wanted = false, orphan = false, later = false;
+	uint64_t user = 0;
+	struct dfs_entry e;
+
+	if (!dfs->unmounted)
+		dfs_upcalls.file_settle(dfs, inode);
+	inode_lock(inode);
+	if (--o->user_nr == 0) {
+		atomic_fetch_sub(&dfs->open_names[o->name_slot], 1);
+		dfs_upcalls.helpers_open_count(inode, -1);
+		user = o->user != 0 && o->user_process == this_process() ? o->user : 0;
+		orphan = inode->at == AT_ORPHAN && !inode->gone && (user != 0 || o->user == 0);
+		later = series_closed_locked(inode);
+		o->user = 0;
+		o->kept = false;
+		atomic_store(&o->renew_ns, 0);
+	}
+	e = inode->e;
+	inode_unlock(inode);
+	if (dfs->unmounted)
+		return;
+	if (user != 0)
+		dc_obj_use_end(dfs->coh, inode->oid, user, &wanted);
+	if (dfs->delegates) {
+		write_close(dfs, inode, later);
+		if (open_end(dfs, inode, later) || orphan || wanted)
+			orphan_closed(dfs, inode->oid);
+	} else if ((orphan || wanted) && dfs->amode != O_RDONLY) {
+		orphan_try(dfs, &e);
+	}
+}
+
+void
+file_leave(dfs_t *dfs, struct dfs_inode *inode, bool user)
+{
+	struct dfs_open *o;
+
+	if (user)
+		user_leave(dfs, inode);
+	else if (dfs->delegates)
+		write_close(dfs, inode, false);
+	inode_lock(inode);
+	o = --inode->open->open_nr == 0 ? inode->open : NULL;
+	if (o != NULL) {
+		inode->open = NULL;
+		list_del(&o->link);
+	}
+	inode_unlock(inode);
+	if (o != NULL) {
+		arrays_close(o);
+		free(o->copy);
+		free(o);
+	}
+	inode_put(dfs, inode);
+}
+
+bool
+file_has_users(dfs_t *dfs, daos_obj_id_t oid)
+{
+	struct dfs_inode *inode = inode_find(dfs, oid);
+	bool used;
+
+	if (inode == NULL)
+		return false;
+	inode_lock(inode);
+	used = S_ISREG(inode->type) && inode->open != NULL && inode->open->user_nr > 0;
+	inode_unlock(inode);
+	inode_put(dfs, inode);
+	return used;
+}
+
+/* Another thread may have been faster, or have learned of another array. */
+static int
+array_open(dfs_t *dfs, struct dfs_inode *inode)
+{
+	const struct dfs_entry e = inode_entry(inode);
+	daos_handle_t oh;
+	bool wanted;
+	int rc = daos_array_open_with_attr(dfs->coh, entry_array(&e), DAOS_TX_NONE,
+					   (dfs->amode == O_RDONLY ? DAOS_OO_RO : DAOS_OO_RW) |
+					       DC_OO_STORED_SIZE,
+					   1, chunk_for_new(dfs, NULL, e.chunk_size), &oh, NULL);
+
+	if (rc != 0)
+		return open_errno(rc);
+	inode_lock(inode);
+	wanted = inode->open->array == 0 && same_oid(entry_array(&e), entry_array(&inode->e));
+	if (wanted)
+		inode->open->array = oh.cookie;
+	inode_unlock(inode);
+	if (!wanted)
+		daos_array_close(oh, NULL);
+	return 0;
+}
+
+int
+file_array(dfs_t *dfs, struct dfs_inode *inode, daos_handle_t *ret_oh)
+{
+	int rc = 0;
+
+	while (rc == 0 && (ret_oh->cookie = atomic_load(&inode->open->array)) == 0)
+		if ((rc = delegs_settle_data(dfs, inode)) == 0)
+			rc = array_open(dfs, inode);
+	return rc;
+}
+
+/* Another process is the file's user, so no renewal would notice a rollback here. */
+static int
+unregistered_confirm(dfs_t *dfs, struct dfs_inode *inode, uint64_t now_ns)
+{
+	int rc = file_confirm(dfs, inode);
+
+	inode_lock(inode);
+	if (rc == 0)
+		inode->open->watch_ns = now_ns + DFS_USE_RENEW_MS * MS_NS;
+	inode_unlock(inode);
+	return rc;
+}
+
+int
+file_register(dfs_t *dfs, struct dfs_inode *inode, bool force, bool *ret_others)
+{
+	const struct dfs_open *o = inode->open;
+	uint64_t now_ns = mono_ns();
+	bool used, due;
+
+	if (dfs->epoch != 0)
+		return 0;
+	inode_lock(inode);
+	used = o->user_nr > 0 || o->lost;
+	due = (inode->e.flags & E_SMALL) == 0 && now_ns >= o->watch_ns;
+	inode_unlock(inode);
+	if (!used)
+		return due ? unregistered_confirm(dfs, inode, now_ns) : 0;
+	if (dfs_delegates(dfs) && ret_others == NULL)
+		return open_keep(dfs, inode, NULL);
+	return dfs_upcalls.older_register(dfs, inode, force, false, ret_others);
+}
+
+/* --- for dfuse --- */
+
+void
+dfs_obj_share(dfs_obj_t *obj)
+{
+	inode_lock(obj->inode);
+	obj->inode->open->shared = true;
+	inode_unlock(obj->inode);
+}
+
+int
+dfs_obj_renew(dfs_obj_t *obj, bool *ret_others)
+{
+	if (!dfs_delegates(obj->dfs))
+		dfs_upcalls.older_watch_renew(obj->dfs, obj->inode);
+	return file_register(obj->dfs, obj->inode, ret_others != NULL, ret_others);
+}
+
+/* --- files that were opened under a delegation --- */
+
+struct announcing {
+	dfs_t *dfs;
+	struct dfs_inode **inodes;
+	size_t nr, next, capacity;
+};
+
+static void
+announcing_add_locked(struct announcing *a, struct dfs_open *o)
+{
+	if (a->nr == a->capacity) {
+		size_t capacity = 2 * a->capacity + 16;
+		struct dfs_inode **more =
+		    reallocarray(a->inodes, capacity, sizeof(struct dfs_inode *));
+
+		if (more == NULL)
+			return;
+		a->inodes = more;
+		a->capacity = capacity;
+	}
+	o->open_nr++;
+	o->user_nr++;
+	a->inodes[a->nr++] = inode_ref(o->inode);
+}
+
+static int
+announce_worker(void *arg, uint32_t worker)
+{
+	struct announcing *a = arg;
+
+	while (a->next < a->nr) {
+		struct dfs_inode *inode = a->inodes[a->next++];
+
+		if (dfs_delegates(a->dfs))
+			open_announce(a->dfs, inode);
+		else
+			dfs_upcalls.older_announce(a->dfs, inode);
+		file_leave(a->dfs, inode, true);
+	}
+	return 0;
+}
+
+static bool
+is_among_locked(const struct dfs_inode *inode, bool (*among)(daos_obj_id_t oid, void *arg),
+		void *arg)
+{
+	if (inode->dfs->delegates && (inode->open->at_home_asked || open_lacks_home_locked(inode)))
+		return !inode->open->at_home_asked;
+	return (inode->dir != NULL && among(inode->dir->oid, arg)) ||
+	       (inode->at == AT_SIDE && among(file_home(inode->dfs, inode->oid, NULL), arg));
+}
+
+void
+files_announce(dfs_t *dfs, bool (*among)(daos_obj_id_t oid, void *arg), void *arg)
+{
+	enum { AT_ONCE = 16 };
+	struct announcing a = {.dfs = dfs};
+	struct list *pos;
+
+	for (uint32_t i = 0; i < DFS_SHARD_NR; i++) {
+		struct inode_shard *shard = &dfs->shards[i];
+
+		if (!shard->has_opens)
+			continue;
+		shard_lock(i);
+		shard->has_opens = !list_empty(&shard->opens);
+		list_for_each (pos, &shard->opens) {
+			struct dfs_open *o = list_entry(pos, struct dfs_open, link);
+
+			if (o->user_nr > 0 && is_among_locked(o->inode, among, arg))
+				announcing_add_locked(&a, o);
+		}
+		shard_unlock(i);
+	}
+	if (a.nr > 0 && together(min(a.nr, AT_ONCE), announce_worker, &a) != 0)
+		announce_worker(&a, 0);
+	free(a.inodes);
+}

@@ -1,0 +1,185 @@
+/*
+ * The write delegation of a file. A mount gets it at the file's home before it changes anything
+ * that no directory holds: the array, or an inode with hard links. The home first recalls the read
+ * delegations of others, and grants none while the lease lasts. Any number of mounts may have it.
+ */
+#include <daos/common.h>
+
+#include "base/hash.h"
+#include "client/dfs/inode/guard.h"
+#include "client/dfs/inode/opens.h"
+#include "client/dfs/inode/orphan.h"
+
+enum {
+	RENEW_NS = DELEG_WRITE_MS * 600000ULL,
+	SURE_NS = LEASE_VALID_NS(DELEG_WRITE_MS),
+};
+
+/* Nothing that the mount has read of the file so far may be used again. */
+static void
+own_change_note(struct dfs_inode *inode)
+{
+	inode_lock(inode);
+	inode->change_nr++;
+	inode->generation = inode->measure.generation = 0;
+	inode_unlock(inode);
+}
+
+/* --- files that are entered --- */
+
+static int
+write_renew(dfs_t *dfs, struct dfs_inode *inode)
+{
+	struct dc_deleg_call call = home_call(dfs, inode->oid, DELEG_CHANGE);
+	struct dfs_open *o = inode->open;
+	uint64_t sent_ns = mono_ns(), last_ns;
+	int rc;
+
+	inode_lock(inode);
+	last_ns = o->writing.user == call.user ? o->write_ns : 0;
+	if (o->writing.grant == 0 || o->writing.user != call.user)
+		o->writing = (struct file_grant){.user = call.user, .grant = dc_random() | 1};
+	call.grant = o->writing.grant;
+	inode_unlock(inode);
+	rc = change_send(dfs, &call);
+	/* A migration can have begun only while the mount had no delegation. */
+	if (rc == 0 && (last_ns == 0 || mono_ns() - last_ns >= SURE_NS))
+		array_doubt(inode, (call.flags & DELEG_SET_ID) != 0 ? 0 : ARRAY_TRUST_MS);
+	/* See set_id.h. Nobody else changes the mode of a delayed file. */
+	if (rc == 0 && (call.flags & DELEG_SET_ID) != 0 && !o->delaying)
+		(void)inode_read(dfs, inode, DAOS_TX_NONE, NULL, &(struct dfs_entry){0}, NULL);
+	inode_lock(inode);
+	if (rc == 0 && o->writing.grant == call.grant && sent_ns > o->write_ns) {
+		o->writing.target = call.target;
+		o->write_ns = sent_ns;
+	}
+	inode_unlock(inode);
+	return rc;
+}
+
+/* A library writes under the delegation of its dfuse, unless it has opened the file itself. */
+static bool
+is_younger(dfs_t *dfs, const struct dfs_inode *inode, uint64_t age_ns)
+{
+	const struct dfs_open *o = inode->open;
+	uint64_t write_ns = o->write_ns;
+
+	return (dfs->helps && o->user_nr == 0) || !dfs_delegates(dfs) ||
+	       (write_ns != 0 && mono_ns() - write_ns < age_ns && o->writing.user == dfs_user(dfs));
+}
+
+bool
+write_is_covered(dfs_t *dfs, const struct dfs_inode *inode)
+{
+	return is_younger(dfs, inode, RENEW_NS);
+}
+
+int
+write_begin(dfs_t *dfs, struct dfs_inode *inode)
+{
+	return write_is_covered(dfs, inode) ? 0 : write_renew(dfs, inode);
+}
+
+/* A change that has outlasted the lease may have come after another mount's grant. A failed one may
+ * have been made in part. */
+int
+write_end(dfs_t *dfs, struct dfs_inode *inode, int rc)
+{
+	int rc2 = is_younger(dfs, inode, SURE_NS) || (rc != 0 && !no_room(rc))
+		      ? 0
+		      : write_renew(dfs, inode);
+
+	if (dfs->delegs != NULL)
+		own_change_note(inode);
+	return rc != 0 ? rc : rc2;
+}
+
+void
+write_close(dfs_t *dfs, struct dfs_inode *inode, bool later)
+{
+	struct dfs_open *o = inode->open;
+	struct file_grant g = {0};
+
+	inode_lock(inode);
+	if (o->open_nr == 1 && o->write_ns != 0) {
+		g = o->writing;
+		o->writing.grant = 0;
+		o->write_ns = 0;
+	}
+	inode_unlock(inode);
+	if (later)
+		grant_close_gathered(dfs, inode->oid, g);
+	else
+		grant_close_soon(dfs, inode->oid, g);
+}
+
+int
+dfs_obj_lend(dfs_obj_t *obj, uint64_t *ret_until_ns)
+{
+	struct dfs_open *o = obj->inode->open;
+	int rc;
+
+	o->lent = true;
+	own_change_note(obj->inode);
+	rc = write_begin(obj->dfs, obj->inode);
+	if (rc == 0)
+		rc = write_guard(obj->dfs, obj->inode);
+	/* The pool may get the feature at any time. */
+	*ret_until_ns = (o->write_ns != 0 ? o->write_ns : mono_ns()) + SURE_NS;
+	return rc;
+}
+
+void
+dfs_obj_lend_end(dfs_obj_t *obj)
+{
+	own_change_note(obj->inode);
+	obj->inode->open->lent = false;
+}
+
+/* --- inodes with hard links, in changes of names --- */
+
+/* Nobody ends this delegation, so its grant follows from the file. */
+static int
+side_announce(dfs_t *dfs, daos_obj_id_t oid, bool *ret_opened)
+{
+	struct dc_deleg_call call = home_call(dfs, oid, DELEG_CHANGE);
+	int rc;
+
+	call.grant = hash_combine(oid.lo, oid.hi) & ~1ULL;
+	rc = change_send(dfs, &call);
+	*ret_opened |= (call.flags & DELEG_OPENED) != 0;
+	return rc;
+}
+
+/* Others reach the inode of a delayed change only through a directory that this mount holds. */
+int
+side_change_begin(dfs_t *dfs, daos_handle_t th, struct name_change *nc, const struct dfs_entry *e)
+{
+	if (!S_ISREG(e->mode) || !dfs_delegates(dfs))
+		return 0;
+	nc->sides[nc->side_nr++] = e->oid;
+	if (delegs_tx_is_delayed(dfs, th))
+		return 0;
+	if (nc->announced_ns == 0)
+		nc->announced_ns = mono_ns();
+	return side_announce(dfs, e->oid, &nc->keeps);
+}
+
+void
+side_changes_end(dfs_t *dfs, struct name_change *nc)
+{
+	bool late = nc->announced_ns != 0 && mono_ns() - nc->announced_ns >= SURE_NS,
+	     opened = false;
+
+	for (uint32_t i = 0; i < nc->side_nr; i++) {
+		struct dfs_inode *inode = inode_find(dfs, nc->sides[i]);
+
+		if (late)
+			side_announce(dfs, nc->sides[i], &opened);
+		if (inode != NULL)
+			own_change_note(inode);
+		inode_put(dfs, inode);
+	}
+	nc->side_nr = 0;
+	nc->announced_ns = 0;
+}

@@ -1,0 +1,65 @@
+/* Open objects, and the operations on names. Results are errno values. */
+#ifndef CLIENT_DFS_NAMES_NAMES_H
+#define CLIENT_DFS_NAMES_NAMES_H
+
+#include "client/dfs/data/data.h"
+
+/* --- setattr.c --- */
+
+/* For edit functions. changed: as in struct measure, for a new mtime. */
+int attrs_apply(struct edit *ed, const struct stat *st, int flags, uint64_t changed);
+
+/* --- obj.c --- */
+
+int open_flags_check(dfs_t *dfs, int flags);
+/* An object that only names the inode, whose reference it takes, also after an error. */
+int obj_new(dfs_t *dfs, struct dfs_inode *inode, int flags, dfs_obj_t **ret_obj);
+/* Is this the address of an object that is not released? It may be any address. */
+bool obj_is_live(const dfs_obj_t *obj);
+/* Count a regular file as open. body: its data as just read with e, or NULL. */
+int obj_enter(dfs_obj_t *obj, bool user, const struct dfs_entry *e, const uint8_t *body);
+/* obj_new() for an inode that was just read with e and open, and all that opening it means. With
+ * O_PATH a file does not count as open. ESTALE: the file has been freed since. */
+int obj_opened(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e,
+	       struct for_open *open, int flags, dfs_obj_t **ret_obj);
+int link_target(dfs_t *dfs, struct dfs_inode *inode, const char **ret_target);
+
+/* --- move.c --- */
+
+/* In a transaction that has read the name's entry e. ESTALE unless that has the inode number of
+ * was, and but for a directory its size and mtime. */
+int name_expect(dfs_obj_t *dir, daos_handle_t th, const char *name, const struct dfs_entry *e,
+		const struct stat *was, struct stat *ret_st);
+
+/* --- remove.c --- */
+
+/* What has lost a name. */
+struct dropped {
+	struct dfs_entry old, e; /* its inode before and after; e.mode 0: nothing was dropped */
+	uint8_t at;              /* where e is; AT_UNKNOWN: nowhere */
+};
+/* In a transaction: remove the entry e. nc may be NULL for a directory. */
+int name_drop(dfs_t *dfs, daos_handle_t th, struct name_change *nc, struct slot s,
+	      const struct dfs_entry *e, struct dropped *ret_d);
+/* After that transaction. */
+void dropped_finish(dfs_t *dfs, const struct dropped *d);
+/* A name of this type has gone, so paths may lead elsewhere now. */
+void paths_changed(dfs_t *dfs, mode_t mode);
+/* May a name be changed there? *parent NULL: becomes the root. */
+int name_prepare(dfs_t *dfs, dfs_obj_t **parent, const char *name);
+
+/* --- dir.c --- */
+
+/* Up to *nr names with their entries, from the servers. */
+int dir_entries_read(struct dfs_inode *dir, daos_anchor_t *anchor, uint32_t *nr,
+		     struct dirent *dirs, struct dfs_entry *entries);
+/* Call fn for every entry below a directory, parents first, until it returns something but 0. */
+typedef int (*tree_fn_t)(dfs_t *dfs, dfs_obj_t *obj, void *arg);
+int tree_walk(dfs_t *dfs, dfs_obj_t *dir, tree_fn_t fn, void *arg);
+
+/* --- dir_grow.c --- */
+
+/* The mount has added a name. This widens the directory if that is due. */
+void dir_grown(struct dfs_inode *dir);
+
+#endif

@@ -1,0 +1,112 @@
+/* Opening a file that an object only names, for dfuse. */
+#include <stdlib.h>
+
+#include "client/dfs/inode/guard.h"
+#include "client/dfs/names/names.h"
+#include "client/dfs/older_pools/older_pools.h"
+
+struct reopening {
+	dfs_t *dfs;
+	struct dfs_inode *inode;
+	uint8_t *body;
+};
+
+static int
+reopen_part(void *arg, uint32_t i)
+{
+	struct reopening *r = arg;
+
+	return i == 0 ? inode_refresh(r->dfs, r->inode, r->body)
+		      : file_register(r->dfs, r->inode, false, NULL);
+}
+
+/* The kernel mostly has the pages of a file that a generation vouches for. */
+static int
+delegated_part(void *arg, uint32_t i)
+{
+	struct reopening *r = arg;
+
+	if (i == 1)
+		return inode_measure(r->dfs, r->inode);
+	r->inode->open->renew_ns = 0;
+	return open_keep(r->dfs, r->inode, r->body);
+}
+
+static int
+reopen_delegated(struct reopening *r, bool known)
+{
+	struct dfs_entry e = inode_entry(r->inode);
+	int rc;
+
+	if ((e.flags & E_SMALL) == 0) {
+		rc = together(known ? 1 : 2, delegated_part, r);
+		return array_has_changed(r->inode, &e) ? reopen_delegated(r, false) : rc;
+	}
+	if (!inode_is_covered(r->inode, GENERATION_OPENS) &&
+	    (r->body = malloc(DFS_SMALL_MAX)) == NULL)
+		return ENOMEM;
+	rc = delegated_part(r, 0);
+	free(r->body);
+	return rc == 0 ? inode_measure(r->dfs, r->inode) : rc;
+}
+
+static int
+reopen(dfs_obj_t *obj, bool known)
+{
+	struct reopening r = {.dfs = obj->dfs, .inode = obj->inode};
+	struct dfs_entry e = inode_entry(r.inode);
+	bool small = (e.flags & E_SMALL) != 0;
+	int rc = 0;
+
+	if (dfs_delegates(r.dfs)) {
+		rc = reopen_delegated(&r, known);
+	} else if (small && (!known || e.body_len > 0)) {
+		r.body = malloc(DFS_SMALL_MAX);
+		rc = r.body == NULL ? ENOMEM : reopen_part(&r, 0);
+		free(r.body);
+	} else if (!known) {
+		rc = together(2, reopen_part, &r);
+	}
+	e = inode_entry(r.inode);
+	if (rc == 0)
+		rc = file_opened(r.dfs, r.inode);
+	if (rc == 0 && (e.flags & E_DELAYED) != 0)
+		rc = inode_measure(r.dfs, r.inode);
+	return rc;
+}
+
+static int
+reopen_new(dfs_t *dfs, struct dfs_inode *inode)
+{
+	int rc;
+
+	if (!dfs_delegates(dfs))
+		return older_register(dfs, inode, false, true, NULL);
+	rc = inode->open->kept ? 0 : open_announce(dfs, inode);
+	if (rc == 0)
+		inode->open->kept = true;
+	return rc;
+}
+
+int
+dfs_reopen(dfs_obj_t *obj, enum dfs_reopen how, dfs_obj_t **ret_obj)
+{
+	bool was_open = file_has_users(obj->dfs, obj->oid);
+	int rc = obj_new(obj->dfs, inode_ref(obj->inode), obj->dfs->amode, ret_obj);
+
+	if (rc != 0)
+		return rc;
+	rc = obj_enter(*ret_obj, true, NULL, NULL);
+	if (rc == 0 && how != DFS_REOPEN_NEW && how != DFS_REOPEN_LOCAL)
+		rc = reopen(*ret_obj, how == DFS_REOPEN_KNOWN);
+	else if (rc == 0 && how == DFS_REOPEN_NEW)
+		rc = reopen_new(obj->dfs, obj->inode);
+	if (rc == ENOENT && was_open)
+		rc = 0;
+	/* A file whose size cannot be had may still be readable in part. */
+	if (rc == EIO && (inode_entry(obj->inode).flags & E_SMALL) == 0)
+		rc = 0;
+	if (rc != 0)
+		dfs_release(*ret_obj);
+	return rc == ESTALE ? ENOENT : rc;
+}

@@ -1,0 +1,32 @@
+/* The writes that a buffer has gathered, for dfuse and for buffered mounts (../stream). */
+#ifndef CLIENT_DFS_STREAM_EXTENTS_H
+#define CLIENT_DFS_STREAM_EXTENTS_H
+
+#include "client/dfs/dfs_types.h"
+
+/* No two ranges overlap. It begins as zeros. */
+struct extents {
+	char *data;        /* the ranges, one after the other */
+	size_t bytes, cap; /* of data */
+	off_t low, high;   /* around all ranges */
+	uint32_t nr, range_cap;
+	daos_range_t *ranges;
+};
+
+/* Does it have a byte of the range? */
+bool extents_meet(const struct extents *x, off_t off, size_t size);
+/* Does the last range end there? */
+bool extents_end_at(const struct extents *x, off_t off);
+/* False unless one range has all of the write already. */
+bool extents_overwrite(struct extents *x, const char *data, size_t size, off_t off);
+/* Give data room for cap bytes. False: there is no memory. */
+bool extents_resize(struct extents *x, size_t cap);
+/* Add a write that meets no range, and has room. It may be in its place already. ENOMEM. */
+int extents_add(struct extents *x, const char *data, size_t size, off_t off);
+/* Write the ranges to the file, all at once. */
+int extents_write(const struct extents *x, dfs_obj_t *obj);
+/* Forget the ranges, and keep the memory. */
+void extents_clear(struct extents *x);
+void extents_fini(struct extents *x);
+
+#endif
