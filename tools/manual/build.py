@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Build the manual as a site in build/manual, and check its links. The tables of README.md are its table of contents."""
+"""Build the manual as a site in build/manual, and check its links. The tables of docs/README.md are its table of contents."""
 import argparse
 import json
 import os
@@ -17,6 +17,7 @@ HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
 WORK, SITE = ROOT / "build/manual-work", ROOT / "build/manual"
 PAGES = WORK / "pages"
+INDEX = "docs/README.md"
 PICTURES = {".png", ".svg"}
 Contents = list[dict[str, Any]]
 
@@ -68,11 +69,12 @@ def copy_pages() -> None:
 
 
 def contents() -> Contents:
-    tables = re.findall(r"^\| (.*) \| Read it to \|\n((?:\|.*\n)+)", (ROOT / "README.md").read_text(), re.M)
-    for page in (path.relative_to(ROOT) for path in ROOT.glob("docs/**/*.md")):
+    tables = re.findall(r"^\| (.*) \| Read it to \|\n((?:\|.*\n)+)", (ROOT / INDEX).read_text(), re.M)
+    for page in (path.relative_to(ROOT / "docs") for path in ROOT.glob("docs/**/*.md") if path != ROOT / INDEX):
         if not any(f"({page})" in rows for _, rows in tables):
-            sys.exit(f"README.md: add {page} to a table of the manual")
-    return [{title: [{name: path} for name, path in re.findall(r"^\| \[(.*?)\]\((.*?)\)", rows, re.M)]} for title, rows in tables]
+            sys.exit(f"{INDEX}: add {page} to a table of the manual")
+    return [{title: [{name: os.path.normpath(f"docs/{path}")} for name, path in re.findall(r"^\| \[(.*?)\]\((.*?)\)", rows, re.M)]}
+            for title, rows in tables]
 
 
 def man_pages() -> Contents:
@@ -98,7 +100,7 @@ def main() -> int:
     shutil.copy(HERE / "manual.css", PAGES)
     apis = [api_reference("c", "C API", "INPUT = include\nSTRIP_FROM_PATH = include\nOPTIMIZE_OUTPUT_FOR_C = YES\n"),
             api_reference("python", "Python API", "INPUT = src/client/pydaos/pydaos\nOPTIMIZE_OUTPUT_JAVA = YES\nSHOW_FILES = NO\n")]
-    nav = [{"Overview": "README.md"}, *contents(), {"APIs": apis}, {"Man pages": man_pages()}]
+    nav = [{"Overview": "README.md"}, {"Contents": INDEX}, *contents(), {"APIs": apis}, {"Man pages": man_pages()}]
     (WORK / "mkdocs.yml").write_text((HERE / "mkdocs.yml").read_text() + f"nav: {json.dumps(nav)}\n")
     subprocess.run(["mkdocs", "build", "--quiet", "--config-file", WORK / "mkdocs.yml", "--site-dir", SITE], check=True)
     faults = links.faults(SITE)
