@@ -2,7 +2,7 @@
 # The smaller commands of `daos`: the system, links, attributes of paths, repairs and questions to a mount.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-full_tests daos_first_look
+full_tests daos_first_look daos_redundancy_notice
 full_tests daos_system daos_names_from_env daos_link daos_reset_and_chmod daos_mount_usage daos_fix_sb daos_fix_entry daos_net_test
 full_tests daos_fix_sb_lost
 
@@ -22,6 +22,30 @@ daos_first_look() {
 	done
 	dmg -j system query | jq -e '.response.members | all(.fault_domain == "/local/rank\(.rank)")'
 	[ "$(daos container get-prop tank home | wc -L)" -le 100 ]
+}
+
+notices() { # notices COMMAND: how often it speaks of missing redundancy on a terminal
+	as_user script -qec "$1" /dev/null >said && awk '/NOTICE: .* no redundancy.*rd_fac:1/ { nr++ } END { print nr + 0 }' said
+}
+
+daos_redundancy_notice() {
+	local create="daos container create --type=POSIX" pool
+	need_users
+	for pool in bare second; do dmg pool create --size 256MiB --user "$user1@" $pool; done
+	dmg pool create --size 256MiB --user "$user1@" --properties rd_fac:1 safe
+	[ -z "$(as_user sh -c "$create bare" 2>&1 >/dev/null)" ]
+	[ "$(notices "$create -j bare")" = 0 ]
+	[ "$(notices "$create safe")" = 0 ]
+	[ "$(notices "$create --properties=rd_fac:1 bare")" = 0 ]
+	[ "$(notices "$create --properties=rd_fac:0 bare")" = 0 ]
+	[ "$(notices "$create --oclass=RP_2G1 bare")" = 0 ]
+	[ "$(notices "$create bare")" = 1 ]
+	[ "$(notices "$create bare")" = 0 ]
+	[ "$(notices "$create --file-oclass=RP_2G1 second")" = 1 ]
+	grep 'the directories of' said
+	[ "$(notices "export XDG_STATE_HOME=$home1/state; daos container create bare && $create bare")" = 1 ]
+	[ "$(notices "export HOME=$home2; $create bare && $create bare")" = 2 ] # which this user cannot write
+	for pool in bare second safe; do dmg pool destroy --recursive $pool; done
 }
 
 daos_system() {

@@ -12,6 +12,7 @@
 #include "client/lib/cont_private.h"
 #include "cli/daos/daos_cmd.h"
 #include "cli/daos/quota.h"
+#include "cli/daos/redundancy_notice.h"
 #include "client/dfs/dfs_ext.h"
 #include "proto/ms_limits.h"
 #include "proto/snap_schedule.h"
@@ -473,6 +474,8 @@ run_create(struct cli *cli)
 		fprintf(cli_out(cli), "Successfully created container %s type %s\n",
 			str_of(o, "container_uuid"), str_of(o, "container_type"));
 		query_print(cli, &t, o, false, NULL);
+		if (!cli_json(cli))
+			redundancy_notice(prop, o);
 		cli_respond(cli, o);
 	}
 	daos_prop_free(prop);
