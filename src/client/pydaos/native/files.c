@@ -31,21 +31,18 @@ void dfs_ahead_destroy(struct dfs_ahead *ahead);
 enum { LIST_BATCH_MAX = 4096 };
 
 static void
-mount_free(PyObject *capsule)
+mount_close(void *dfs)
 {
-	dfs_t *dfs = PyCapsule_GetPointer(capsule, MOUNT);
-
-	WITHOUT_GIL(dfs_disconnect(dfs));
+	dfs_disconnect(dfs);
 }
 
 static void
-file_free(PyObject *capsule)
+file_close(void *object)
 {
-	struct file *file = PyCapsule_GetPointer(capsule, FILE_OR_DIR);
+	struct file *file = object;
 
 	dfs_ahead_destroy(file->ahead);
 	dfs_release(file->obj);
-	Py_DECREF(file->mount);
 	free(file);
 }
 
@@ -53,17 +50,14 @@ PyObject *
 file_wrap(PyObject *mount, dfs_obj_t *obj)
 {
 	struct file *file = malloc(sizeof(*file));
-	PyObject *capsule =
-	    file == NULL ? PyErr_NoMemory() : PyCapsule_New(file, FILE_OR_DIR, file_free);
 
-	if (file == NULL || capsule == NULL) {
+	if (file == NULL) {
 		dfs_release(obj);
-		free(file);
-		return NULL;
+		return PyErr_NoMemory();
 	}
-	*file = (struct file){
-	    .mount = Py_NewRef(mount), .dfs = PyCapsule_GetPointer(mount, MOUNT), .obj = obj};
-	return capsule;
+	*file =
+	    (struct file){.mount = mount, .dfs = PyCapsule_GetPointer(mount, MOUNT), .obj = obj};
+	return handle_create(file, FILE_OR_DIR, file_close, mount);
 }
 
 int
@@ -83,7 +77,6 @@ static PyObject *
 mount_connect(PyObject *module, PyObject *args)
 {
 	const char *pool, *cont;
-	PyObject *capsule;
 	int writable, rc;
 	dfs_t *dfs;
 
@@ -93,10 +86,7 @@ mount_connect(PyObject *module, PyObject *args)
 	if (rc != 0)
 		return raise_errno(rc);
 	dfs_stop_at_links(dfs);
-	capsule = PyCapsule_New(dfs, MOUNT, mount_free);
-	if (capsule == NULL)
-		dfs_disconnect(dfs);
-	return capsule;
+	return handle_create(dfs, MOUNT, mount_close, NULL);
 }
 
 /* The management service knows whether the container's handle is still open. */

@@ -18,7 +18,6 @@ struct cont {
 
 /* An open key-value object. It keeps its container open. */
 struct kv {
-	PyObject *cont;
 	daos_handle_t oh;
 };
 
@@ -46,19 +45,15 @@ oid_tuple(daos_obj_id_t oid)
 /* --- containers --- */
 
 static void
-cont_destroy(struct cont *cont)
+cont_close(void *object)
 {
-	if (daos_handle_is_valid(cont->coh))
-		WITHOUT_GIL(daos_cont_close(cont->coh, NULL));
-	if (daos_handle_is_valid(cont->poh))
-		WITHOUT_GIL(daos_pool_disconnect(cont->poh, NULL));
-	free(cont);
-}
+	struct cont *cont = object;
 
-static void
-cont_free(PyObject *capsule)
-{
-	cont_destroy(PyCapsule_GetPointer(capsule, CONT));
+	if (daos_handle_is_valid(cont->coh))
+		daos_cont_close(cont->coh, NULL);
+	if (daos_handle_is_valid(cont->poh))
+		daos_pool_disconnect(cont->poh, NULL);
+	free(cont);
 }
 
 static PyObject *
@@ -66,7 +61,6 @@ cont_open(PyObject *module, PyObject *args)
 {
 	const char *pool, *label;
 	struct cont *cont;
-	PyObject *capsule;
 	unsigned int flags;
 	int rc;
 
@@ -78,10 +72,10 @@ cont_open(PyObject *module, PyObject *args)
 	WITHOUT_GIL(rc = daos_pool_connect(pool, NULL, DAOS_PC_RO, &cont->poh, NULL, NULL));
 	if (rc == 0)
 		WITHOUT_GIL(rc = daos_cont_open(cont->poh, label, flags, &cont->coh, NULL, NULL));
-	capsule = rc != 0 ? raise_der(rc) : PyCapsule_New(cont, CONT, cont_free);
-	if (capsule == NULL)
-		cont_destroy(cont);
-	return capsule;
+	if (rc == 0)
+		return handle_create(cont, CONT, cont_close, NULL);
+	WITHOUT_GIL(cont_close(cont));
+	return raise_der(rc);
 }
 
 /* The id of the object that maps names to objects; None if the container's type is not PYTHON. */
@@ -190,19 +184,18 @@ cont_list_kvs(PyObject *module, PyObject *args)
 /* --- objects --- */
 
 static void
-kv_free(PyObject *capsule)
+kv_close(void *object)
 {
-	struct kv *kv = PyCapsule_GetPointer(capsule, KV);
+	struct kv *kv = object;
 
 	daos_kv_close(kv->oh, NULL);
-	Py_DECREF(kv->cont);
 	free(kv);
 }
 
 static PyObject *
 kv_open(PyObject *module, PyObject *args)
 {
-	PyObject *owner, *capsule;
+	PyObject *owner;
 	struct cont *cont;
 	daos_obj_id_t oid;
 	int writable, rc;
@@ -216,15 +209,10 @@ kv_open(PyObject *module, PyObject *args)
 		return PyErr_NoMemory();
 	WITHOUT_GIL(
 	    rc = daos_kv_open(cont->coh, oid, writable ? DAOS_OO_RW : DAOS_OO_RO, &kv->oh, NULL));
-	capsule = rc != 0 ? raise_der(rc) : PyCapsule_New(kv, KV, kv_free);
-	if (capsule != NULL) {
-		kv->cont = Py_NewRef(owner);
-		return capsule;
-	}
 	if (rc == 0)
-		daos_kv_close(kv->oh, NULL);
+		return handle_create(kv, KV, kv_close, owner);
 	free(kv);
-	return NULL;
+	return raise_der(rc);
 }
 
 static PyObject *

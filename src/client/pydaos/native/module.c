@@ -161,6 +161,7 @@ PyInit__native(void)
 	if (rc != 0)
 		return PyErr_Format(PyExc_ImportError, "pydaos: cannot initialize libdaos: %s",
 				    strerror(rc));
+	(void)Py_AtExit(handles_close_all); /* without room for it, the agent closes them */
 	module = PyModule_Create(&module_def);
 	if (module == NULL)
 		return NULL;

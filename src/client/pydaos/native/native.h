@@ -26,13 +26,27 @@ Py_NewRef(PyObject *object)
 }
 #endif
 
+extern unsigned int running_call_nr; /* the threads that are within WITHOUT_GIL() */
+
 /* Runs the statement while other Python threads run. It must not touch a Python object. */
 #define WITHOUT_GIL(statement)                                                                     \
 	do {                                                                                       \
-		PyThreadState *saved_state = PyEval_SaveThread();                                  \
+		PyThreadState *saved_state;                                                        \
+                                                                                                   \
+		running_call_nr++;                                                                 \
+		saved_state = PyEval_SaveThread();                                                 \
 		statement;                                                                         \
 		PyEval_RestoreThread(saved_state);                                                 \
+		running_call_nr--;                                                                 \
 	} while (0)
+
+/* Wraps the object in a capsule that closes it, and that keeps the parent open until then. A
+ * connection has no parent, and is closed without the GIL. On failure the object is closed too. */
+PyObject *handle_create(void *object, const char *name, void (*close)(void *object),
+			PyObject *parent);
+/* Closes the handles that the interpreter has left at its end, unless a thread may still use one.
+ */
+void handles_close_all(void);
 
 enum { IN_FLIGHT_MAX = 256 };
 
