@@ -103,7 +103,7 @@ build_packaged() {
 }
 prepare() { # build, and put what the tests need where ordinary users can read it
 	local packages=--test out=${DAOS_TEST_PREFIX:-$root/out}
-	! grep -qE '^(python|status_page|s3_clients) (full|long) ' <<<"$selected" || packages=--full # only these need the large packages
+	! grep -qE '^(applications|python|status_page|s3_clients) (full|long) ' <<<"$selected" || packages=--full # only these need the large packages
 	"$root/tools/install-packages.sh" $packages &&
 		{ [ "$out" = "$root/out" ] || build_packaged; } &&
 		"$root/quickstart.sh" --dir "$shared/build" --mount "$shared/build.mnt" --port "$first_port" --ranks 1 --size 1GiB --no-copy &&
