@@ -9,7 +9,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include <hdf5/mpich/hdf5.h> /* Debian's HDF5 for MPICH; elsewhere <hdf5.h> */
+#if __has_include(<hdf5.h>)
+#include <hdf5.h>
+#else
+#include <hdf5/mpich/hdf5.h> /* Debian's HDF5 for MPICH */
+#endif
 #include <mpi.h>
 
 enum { BAND_ROWS = 256, COLUMNS = 1024 };
