@@ -35,6 +35,13 @@ def loop_device(mib: int) -> Iterator[str]:
         call(["losetup", "--detach", device])
 
 
+def favoured_child() -> None:
+    """With an equal share of the core, one client could not keep several servers busy. They would then handle each
+    request alone, and their CPU time would follow the client's."""
+    os.setpriority(os.PRIO_PROCESS, 0, -20)
+    own_child()
+
+
 class Servers(Cluster):
     def __init__(self, prefix: str, directory: str, shape: Shape, devices: list[str]) -> None:
         super().__init__(prefix, directory, shape.server_nr)
@@ -72,7 +79,7 @@ class Servers(Cluster):
     @contextlib.contextmanager
     def client(self, *argv: str) -> Iterator[subprocess.Popen[str]]:
         with subprocess.Popen([*self.inside(CLIENT), *argv], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, env=self.env,
-                              preexec_fn=own_child) as proc:
+                              preexec_fn=favoured_child) as proc:
             try:
                 yield proc
                 proc.communicate(timeout=600)
