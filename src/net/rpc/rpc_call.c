@@ -27,6 +27,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "net/rpc/rpc_internal.h"
+#include "net/rpc/rpc_start.h"
 
 enum { SLOT_NR_FIRST = 64 };
 
@@ -163,7 +164,8 @@ rpc_call_end(struct rpc_call_state *st, int rc)
 		rpc_peer_doubted(st->peer);
 	st->rc = rc;
 	st->done = true;
-	co_wake(st->waiter);
+	if (st->waiter != NULL)
+		co_wake(st->waiter);
 }
 
 /* Results as rpc_parts_add(). */
@@ -229,7 +231,7 @@ rpc_call_cancel(struct rpc_call *call)
 {
 	struct rpc_call_state *st = call->priv;
 
-	if (st != NULL && st->waiter != NULL)
+	if (st != NULL)
 		rpc_call_end(st, -DER_CANCELED);
 }
 
@@ -371,7 +373,7 @@ call_queue(struct rpc_call_state *st, const struct rpc_call *call, uint32_t body
 }
 
 static int co_fn
-call_run(struct rpc_call_state *st, uint32_t body_len)
+call_begin(struct rpc_call_state *st, uint32_t body_len)
 {
 	struct rpc_ep *ep = st->ep;
 	uint64_t check_ns;
@@ -384,7 +386,6 @@ call_run(struct rpc_call_state *st, uint32_t body_len)
 	st->waiter = co_self();
 	st->peer->admitted = true;
 	rpc_stranger_forget(st->peer);
-	st->sent_ns = xs_now_ns(ep->xs);
 	/* On the list from the start: a peer found dead meanwhile ends this call too. */
 	list_push_back(&st->peer->calls, &st->peer_link);
 	rpc_peer_activate(st->peer);
@@ -394,19 +395,39 @@ call_run(struct rpc_call_state *st, uint32_t body_len)
 				      : RPC_PROBE_FIRST_NS);
 	rpc_ep_tick_by(ep, st->deadline_ns < check_ns ? st->deadline_ns : check_ns);
 	rc = call_queue(st, st->call, body_len);
-	if (rc != 0) {
+	st->waiter = NULL;
+	if (rc != 0)
 		rpc_call_end(st, rc);
-		return rc;
-	}
-	while (!st->done)
-		co_park();
-	if (st->rc == -DER_TIMEDOUT || st->rc == -DER_CANCELED)
-		call_settle(ep, st->peer, st->id, st->seq);
-	return st->rc;
+	return rc;
+}
+
+static int
+call_finish(struct rpc_call_state *st, int rc)
+{
+	struct rpc_call *call = st->call;
+	struct rpc_ep *ep = st->ep;
+
+	log_debug("request 0x%x #%lx to %s: %s " ERR_F " after %.1f ms", call->opc, st->id,
+		  st->peer->uri, rc != 0 ? "no reply," : "reply",
+		  ERR_P(rc != 0 ? rc : call->status),
+		  (double)(xs_now_ns(ep->xs) - st->sent_ns) / MSEC);
+	rpc_peer_put(st->peer);
+	ep->call_nr--;
+	if (rc != 0)
+		rpc_call_fini(call);
+	if (ep->closing)
+		rpc_ep_idle_check(ep);
+	return rc;
+}
+
+bool
+rpc_peer_is_ready(const struct rpc_peer *peer)
+{
+	return rpc_trust_may_call(peer) && rpc_peer_has_room(peer, RPC_INLINE_MAX);
 }
 
 int co_fn
-rpc_call_send(struct rpc_ep *ep, struct rpc_peer *peer, struct rpc_call *call)
+rpc_call_start(struct rpc_ep *ep, struct rpc_peer *peer, struct rpc_call *call)
 {
 	uint64_t body_len = iov_total(call->body, (int)call->body_nr);
 	struct rpc_call_state *st;
@@ -427,23 +448,35 @@ rpc_call_send(struct rpc_ep *ep, struct rpc_peer *peer, struct rpc_call *call)
 		return -DER_NOMEM;
 	st->peer = peer;
 	st->call = call;
+	st->sent_ns = now;
 	st->deadline_ns =
 	    call->deadline_ns != 0 ? call->deadline_ns : now + RPC_DEADLINE_DEFAULT_MS * MSEC;
 	call->priv = st;
 	ep->call_nr++;
 	rpc_peer_hold(peer);
-	rc = call_run(st, (uint32_t)body_len);
-	st->waiter = NULL;
-	log_debug("request 0x%x #%lx to %s: %s " ERR_F " after %.1f ms", call->opc, st->id,
-		  peer->uri, rc != 0 ? "no reply," : "reply", ERR_P(rc != 0 ? rc : call->status),
-		  (double)(xs_now_ns(ep->xs) - now) / MSEC);
-	rpc_peer_put(peer);
-	ep->call_nr--;
-	if (rc != 0)
-		rpc_call_fini(call);
-	if (ep->closing)
-		rpc_ep_idle_check(ep);
-	return rc;
+	rc = call_begin(st, (uint32_t)body_len);
+	return rc != 0 ? call_finish(st, rc) : 0;
+}
+
+int co_fn
+rpc_call_wait(struct rpc_call *call)
+{
+	struct rpc_call_state *st = call->priv;
+
+	st->waiter = co_self();
+	while (!st->done)
+		co_park();
+	if (st->rc == -DER_TIMEDOUT || st->rc == -DER_CANCELED)
+		call_settle(st->ep, st->peer, st->id, st->seq);
+	return call_finish(st, st->rc);
+}
+
+int co_fn
+rpc_call_send(struct rpc_ep *ep, struct rpc_peer *peer, struct rpc_call *call)
+{
+	int rc = rpc_call_start(ep, peer, call);
+
+	return rc != 0 ? rc : rpc_call_wait(call);
 }
 
 /* --- closing ---------------------------------------------------------------------------------- */

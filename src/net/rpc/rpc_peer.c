@@ -332,6 +332,26 @@ tx_proof(const struct rpc_ep *ep, const struct fab_tx *tx)
 	return first[0] == WIRE_PROOF ? first : NULL;
 }
 
+/* Moves the gathered frames into a large buffer, which costs less than a second message. */
+static struct fab_tx *
+tx_enlarge(struct rpc_peer *peer, struct fab_tx *small)
+{
+	struct fab_tx *tx = fab_tx_alloc(peer->ep->fab, FAB_MSG_MAX);
+
+	if (tx == NULL)
+		return NULL;
+	memcpy(tx->buf, small->buf, small->len);
+	tx->len = small->len;
+	tx->frame_nr = small->frame_nr;
+	tx->since_ns = small->since_ns;
+	tx->done = small->done;
+	tx->arg = peer;
+	list_del(&small->link);
+	fab_tx_free(peer->ep->fab, small);
+	list_push_back(&peer->txq, &tx->link);
+	return tx;
+}
+
 /* A message with room for a frame of that size: the one being gathered, or a new one. */
 static struct fab_tx *
 peer_tx(struct rpc_peer *peer, uint32_t size)
@@ -343,9 +363,9 @@ peer_tx(struct rpc_peer *peer, uint32_t size)
 
 	if (!list_empty(&peer->txq)) {
 		tx = list_entry(peer->txq.prev, struct fab_tx, link);
-		if (size <= tx->cap - tx->len && tx->frame_nr < UINT16_MAX &&
+		if (tx->len + size <= FAB_MSG_MAX && tx->frame_nr < UINT16_MAX &&
 		    (proof == 0 || tx_proof(ep, tx) != NULL))
-			return tx;
+			return tx->len + size <= tx->cap ? tx : tx_enlarge(peer, tx);
 	}
 	need = wire_pkt_size(ep->addr_len) + proof + size;
 	if (need <= RPC_TX_SMALL && list_empty(&peer->txq))

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "net/fabric/sim.h"
 #include "net/rpc/rpc_internal.h"
+#include "net/rpc/rpc_start.h"
 #include "runtime/sim.h"
 
 enum {
@@ -681,6 +682,44 @@ test_registrations(void **state)
 	(void)run(1, body_registrations);
 }
 
+/* One coroutine starts many calls, which leave in one message and end while it does not wait. */
+static void
+body_started(struct world *w)
+{
+	enum { NR = 20, CANCELED = 7 };
+	struct rpc_call calls[NR];
+	struct rpc_ep_stats a, b;
+	uint8_t buf[1000];
+	struct iovec body = {buf, sizeof(buf)};
+
+	assert_int_equal(t_check_echo(&w->c, 10, 1), 0);
+	rpc_ep_stats(w->c.ep, &a);
+	for (int i = 0; i < NR; i++) {
+		memset(buf, i, sizeof(buf));
+		calls[i] = (struct rpc_call){.opc = T_ECHO, .body = &body, .body_nr = 1};
+		assert_true(rpc_peer_is_ready(w->c.peer));
+		assert_int_equal(rpc_call_start(w->c.ep, w->c.peer, &calls[i]), 0);
+	}
+	rpc_call_cancel(&calls[CANCELED]);
+	co_sleep_ns(T_SEC);
+	rpc_ep_stats(w->c.ep, &b);
+	assert_int_equal(b.packet_out_nr - a.packet_out_nr, 1);
+	for (int i = NR; i-- > 0;) {
+		memset(buf, i, sizeof(buf));
+		assert_int_equal(rpc_call_wait(&calls[i]), i == CANCELED ? -DER_CANCELED : 0);
+		assert_int_equal(calls[i].reply_len, i == CANCELED ? 0 : sizeof(buf));
+		if (i != CANCELED)
+			assert_memory_equal(calls[i].reply, buf, sizeof(buf));
+		rpc_call_fini(&calls[i]);
+	}
+}
+
+static void
+test_started(void **state)
+{
+	(void)run(1, body_started);
+}
+
 int
 main(void)
 {
@@ -693,7 +732,7 @@ main(void)
 	    cmocka_unit_test(test_partition),     cmocka_unit_test(test_bulk_cut),
 	    cmocka_unit_test(test_no_memory),     cmocka_unit_test(test_close),
 	    cmocka_unit_test(test_twice),         cmocka_unit_test(test_new_caller),
-	    cmocka_unit_test(test_registrations),
+	    cmocka_unit_test(test_registrations), cmocka_unit_test(test_started),
 	};
 
 	log_set_level(LOG_LVL_CRIT);

@@ -102,10 +102,17 @@ void dtx_tell_later(struct dtx_svc *svc, const struct cont_shard *cont, uint32_t
 		    const struct dtx_ref *ref);
 /* Is that commit still waiting for a prepare request? */
 bool dtx_is_untold(const struct dtx_svc *svc, const struct dtx_ref *ref);
-/* rpc_call_send() for such a request, with the waiting commits in front. first is the free piece
- * before the call's body. */
-int co_fn dtx_prepare_send(struct dtx_svc *svc, const struct cont_shard *cont, uint32_t target_id,
-			   struct rpc_peer *peer, struct rpc_call *call, struct iovec *first);
+/* A prepare request, which carries the waiting commits. */
+struct dtx_prepare {
+	struct rpc_call call;
+	uint8_t *commits;
+	size_t commits_len;
+};
+/* rpc_call_start() and rpc_call_wait() for it. first is the free piece before the call's body. */
+int co_fn dtx_prepare_start(struct dtx_svc *svc, const struct cont_shard *cont, uint32_t target_id,
+			    struct rpc_peer *peer, struct dtx_prepare *p, struct iovec *first);
+int co_fn dtx_prepare_wait(struct dtx_svc *svc, const struct cont_shard *cont, uint32_t target_id,
+			   struct dtx_prepare *p);
 /* Has the pool FEAT_LEAN_WRITES? */
 bool dtx_is_lean(const struct cont_shard *cont);
 void dtx_tell_now(struct dtx_svc *svc);

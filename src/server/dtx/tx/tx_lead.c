@@ -124,14 +124,14 @@ msg_send(struct member *m, struct rpc_peer *peer, struct tx_msg *msg, const stru
 	struct attempt *at = m->at;
 	struct iovec data = {.iov_base = list->base, .iov_len = list->len};
 	struct iovec pieces[3], *body = pieces + 1;
-	struct rpc_call call = {
-	    .opc = OPC_TX_PREPARE,
-	    .map_ver = at->tx->plan->map_ver,
-	    .hlc = at->tx->c.epoch,
-	    .body = body,
-	    .body_nr = 1,
-	    .deadline_ns = at->until_ns,
-	};
+	struct dtx_prepare p = {.call = {
+				    .opc = OPC_TX_PREPARE,
+				    .map_ver = at->tx->plan->map_ver,
+				    .hlc = at->tx->c.epoch,
+				    .body = body,
+				    .body_nr = 1,
+				    .deadline_ns = at->until_ns,
+				}};
 	struct rpc_bulk *bulk = NULL;
 	struct codec_wr w;
 	int rc = 0;
@@ -146,23 +146,25 @@ msg_send(struct member *m, struct rpc_peer *peer, struct tx_msg *msg, const stru
 		msg->bulk = desc.bytes;
 		msg->bulk_len = desc.len;
 	} else if (list->len > 0) {
-		body[call.body_nr++] = data;
+		body[p.call.body_nr++] = data;
 	}
 	codec_wr_init(&w, RPC_INLINE_MAX);
 	tx_msg_encode(&w, msg);
 	rc = codec_wr_err(&w);
 	body[0] = (struct iovec){.iov_base = w.base, .iov_len = w.len};
 	if (rc == 0)
-		rc = dtx_prepare_send(at->svc, at->tx->c.cont, m->part->target_id, peer, &call,
-				      pieces);
+		rc = dtx_prepare_start(at->svc, at->tx->c.cont, m->part->target_id, peer, &p,
+				       pieces);
 	codec_wr_fini(&w);
+	if (rc == 0)
+		rc = dtx_prepare_wait(at->svc, at->tx->c.cont, m->part->target_id, &p);
 	rpc_bulk_destroy(bulk);
 	if (rc != 0)
 		return rc;
-	rc = call.status;
-	if (rc == -DER_TX_RESTART && call.reply_hlc > at->clock)
-		at->clock = call.reply_hlc;
-	rpc_call_fini(&call);
+	rc = p.call.status;
+	if (rc == -DER_TX_RESTART && p.call.reply_hlc > at->clock)
+		at->clock = p.call.reply_hlc;
+	rpc_call_fini(&p.call);
 	return rc;
 }
 

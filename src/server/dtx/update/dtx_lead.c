@@ -13,6 +13,7 @@
 
 #include "base/hlc.h"
 #include "net/rpc/rpc_alive.h"
+#include "net/rpc/rpc_start.h"
 #include "server/cont/cont_change.h"
 #include "server/dtx/dtx_absence.h"
 #include "server/dtx/dtx_internal.h"
@@ -158,6 +159,8 @@ struct member {
 	struct attempt *at;
 	uint32_t target_id;
 	uint32_t shard;
+	bool started; /* the attempt's own coroutine has started the request */
+	struct dtx_prepare request;
 };
 
 struct attempt {
@@ -173,7 +176,7 @@ struct attempt {
 	struct list votes;
 	struct member own;
 	uint32_t nr;
-	struct member members[PLACE_SHARD_MAX]; /* the last field; only nr are set */
+	struct member *members;
 };
 
 static enum dtx_answer
@@ -203,25 +206,19 @@ answer_of(int rc)
 }
 
 static int co_fn
-member_send(struct member *m, struct rpc_peer *peer)
+member_start(struct member *m, struct rpc_peer *peer)
 {
 	struct attempt *at = m->at;
 	struct dtx_change *c = at->c;
 	struct obj_head head = *c->head;
 	struct iovec pieces[2 + 64], *body = pieces + 1;
-	struct rpc_call call = {
-	    .opc = c->opc,
-	    .map_ver = at->map_ver,
-	    .hlc = c->epoch,
-	    .body = body,
-	    .body_nr = 1,
-	    .deadline_ns = at->until_ns,
-	};
+	struct rpc_call *call = &m->request.call;
 	const struct iovec *tail = NULL;
 	struct codec_wr w;
 	uint32_t tail_nr = 64;
 	int rc;
 
+	at->svc->stats.forward_nr++;
 	head.shard = m->shard;
 	head.epoch = c->epoch;
 	codec_wr_init(&w, RPC_INLINE_MAX);
@@ -229,18 +226,36 @@ member_send(struct member *m, struct rpc_peer *peer)
 	if (rc == 0)
 		rc = codec_wr_err(&w);
 	if (rc == 0) {
+		*call = (struct rpc_call){
+		    .opc = c->opc,
+		    .map_ver = at->map_ver,
+		    .hlc = c->epoch,
+		    .body = body,
+		    .body_nr = 1,
+		    .deadline_ns = at->until_ns,
+		};
 		body[0] = (struct iovec){.iov_base = w.base, .iov_len = w.len};
 		for (uint32_t i = 0; tail != NULL && i < tail_nr; i++)
-			body[call.body_nr++] = tail[i];
-		rc = dtx_prepare_send(at->svc, c->cont, m->target_id, peer, &call, pieces);
+			body[call->body_nr++] = tail[i];
+		rc = dtx_prepare_start(at->svc, c->cont, m->target_id, peer, &m->request, pieces);
 	}
 	codec_wr_fini(&w);
+	return rc;
+}
+
+static int co_fn
+member_wait(struct member *m)
+{
+	struct attempt *at = m->at;
+	struct rpc_call *call = &m->request.call;
+	int rc = dtx_prepare_wait(at->svc, at->c->cont, m->target_id, &m->request);
+
 	if (rc != 0)
 		return rc;
-	rc = call.status;
-	if (rc == -DER_TX_RESTART && call.reply_hlc > at->clock)
-		at->clock = call.reply_hlc;
-	rpc_call_fini(&call);
+	rc = call->status;
+	if (rc == -DER_TX_RESTART && call->reply_hlc > at->clock)
+		at->clock = call->reply_hlc;
+	rpc_call_fini(call);
 	return rc;
 }
 
@@ -276,31 +291,79 @@ own_keep(struct attempt *at)
 	return rc;
 }
 
-static int co_fn
-member_keep(struct member *m)
+static void
+vote_set(struct member *m, int rc)
 {
-	struct rpc_peer *peer;
-	int rc = dtx_peer(m->at->svc, m->at->c->cont, m->target_id, &peer);
-
-	if (rc != 0)
-		return rc;
-	m->at->svc->stats.forward_nr++;
-	rc = member_send(m, peer);
-	rpc_peer_put(peer);
-	return rc;
+	m->vote.rc = rc;
+	m->vote.answer = answer_of(rc);
 }
 
 static int co_fn
 member_run(void *arg)
 {
-	struct member *m = container_of(arg, struct member, vote);
+	struct member *m = arg;
+	struct rpc_peer *peer;
+	int rc = dtx_peer(m->at->svc, m->at->c->cont, m->target_id, &peer);
 
-	/* The others' messages leave at the end of this turn: they are to work while we do. */
-	if (m == &m->at->own && m->at->nr > 0)
-		co_yield();
-	m->vote.rc = m == &m->at->own ? own_keep(m->at) : member_keep(m);
-	m->vote.answer = answer_of(m->vote.rc);
+	if (rc == 0) {
+		rc = member_start(m, peer);
+		rpc_peer_put(peer);
+	}
+	vote_set(m, rc != 0 ? rc : member_wait(m));
 	return 0;
+}
+
+/* A request that has to wait before it is sent gets a coroutine, so that it delays no other. */
+static int co_fn
+member_ask(struct member *m, struct co_group *waiting)
+{
+	struct rpc_peer *peer;
+	int rc = dtx_peer(m->at->svc, m->at->c->cont, m->target_id, &peer);
+
+	m->started = false;
+	if (rc != 0)
+		return rc;
+	if (rpc_peer_is_ready(peer)) {
+		rc = member_start(m, peer);
+		m->started = rc == 0;
+	} else {
+		rc = co_group_spawn(waiting, member_run, m);
+	}
+	rpc_peer_put(peer);
+	return rc;
+}
+
+/* Does our own part become an intent first? */
+static bool
+keeps_own(const struct attempt *at)
+{
+	return at->c->keep != NULL && !at->outsider;
+}
+
+static void co_fn
+votes_collect(struct attempt *at)
+{
+	enum { BUSY_NR = 3 }; /* changes under way */
+	struct co_group waiting;
+
+	co_group_init(&waiting);
+	for (struct member *m = at->members; m < at->members + at->nr; m++) {
+		int rc = member_ask(m, &waiting);
+
+		if (rc != 0)
+			vote_set(m, rc);
+	}
+	if (keeps_own(at)) {
+		/* The requests leave at the end of the turn, and the members are to work while the
+		 * leader does. A busy leader rather shares the log write of this turn. */
+		if (at->nr > 0 && htable_nr(&at->svc->active) < BUSY_NR && !co_others_ready())
+			co_yield();
+		vote_set(&at->own, own_keep(at));
+	}
+	for (struct member *m = at->members; m < at->members + at->nr; m++)
+		if (m->started)
+			vote_set(m, member_wait(m));
+	co_group_join(&waiting);
 }
 
 /* --- the end of a change --- */
@@ -386,13 +449,6 @@ own_commit(struct attempt *at)
 	return rc != 0 ? refuse(at, rc) : 0;
 }
 
-/* Does our own part become an intent first? */
-static bool
-keeps_own(const struct attempt *at)
-{
-	return at->c->keep != NULL && !at->outsider;
-}
-
 static int co_fn
 decide(struct attempt *at)
 {
@@ -472,7 +528,7 @@ attempts_run(struct attempt *at)
 		if (rc != 0)
 			return rc;
 		svc->stats.retry_nr += n > 0;
-		dtx_ask_all(&at->votes, member_run);
+		votes_collect(at);
 		rc = dtx_verdict(&at->votes, &answer);
 		if (rc != 0)
 			log_debug(CHANGE_F ": attempt %d failed: %s",
@@ -520,6 +576,9 @@ members_find(struct attempt *at)
 	if (c->whole ? move_concerns(c->cont, c->head->oid, c->head->shard)
 		     : move_blocks(c->cont, c->head->oid, c->head->shard))
 		return -DER_AGAIN;
+	at->members = mem_alloc(group.shape.group_size * sizeof(*at->members));
+	if (at->members == NULL)
+		return -DER_NOMEM;
 	at->map_ver = c->cont->pool->map_ver;
 	c->map_ver = at->map_ver;
 	at->absence = dtx_absence_of(&group);
@@ -538,7 +597,6 @@ members_find(struct attempt *at)
 		};
 		list_push_back(&at->votes, &at->members[at->nr++].vote.link);
 	}
-	at->own.at = at;
 	if (keeps_own(at))
 		list_push_back(&at->votes, &at->own.vote.link);
 	return 0;
@@ -624,20 +682,14 @@ leave_undecided(struct attempt *at)
 int co_fn
 dtx_lead(struct dtx_svc *svc, struct dtx_change *c, uint64_t *ret_epoch)
 {
-	struct attempt *at;
-	bool done;
+	struct attempt attempt = {.svc = svc, .c = c}, *at = &attempt;
+	bool done = false;
 	int rc;
 
 	if (c->head->seq == 0)
 		return -DER_INVAL; /* without an identity there is no second try */
 	if (svc->stopping || dtx_active_find(svc, c->cont, c->head->client, c->head->seq) != NULL)
 		return -DER_AGAIN;
-	at = mem_alloc(sizeof(*at));
-	if (at == NULL)
-		return -DER_NOMEM;
-	memset(at, 0, offsetof(struct attempt, members));
-	at->svc = svc;
-	at->c = c;
 	list_init(&at->votes);
 	active_enter(svc, c);
 	rc = members_find(at);
@@ -670,6 +722,6 @@ dtx_lead(struct dtx_svc *svc, struct dtx_change *c, uint64_t *ret_epoch)
 	}
 	leave_undecided(at);
 	active_leave(svc, c);
-	free(at);
+	free(at->members);
 	return rc;
 }

@@ -12,6 +12,7 @@
 #include <sys/param.h>
 
 #include "base/iov.h"
+#include "net/rpc/rpc_start.h"
 #include "proto/feature.h"
 #include "server/dtx/dtx_internal.h"
 
@@ -269,31 +270,45 @@ commits_take(struct dtx_svc *svc, const struct cont_shard *cont, uint32_t target
 }
 
 int co_fn
-dtx_prepare_send(struct dtx_svc *svc, const struct cont_shard *cont, uint32_t target_id,
-		 struct rpc_peer *peer, struct rpc_call *call, struct iovec *first)
+dtx_prepare_start(struct dtx_svc *svc, const struct cont_shard *cont, uint32_t target_id,
+		  struct rpc_peer *peer, struct dtx_prepare *p, struct iovec *first)
 {
-	size_t len = iov_total(call->body, (int)call->body_nr);
+	size_t len = iov_total(p->call.body, (int)p->call.body_nr);
 	uint8_t buf[DTX_COMMITS_BYTES];
-	struct dtx_commits commits;
 	int rc;
 
 	len = len < RPC_INLINE_MAX
 		  ? commits_take(svc, cont, target_id, buf, MIN(RPC_INLINE_MAX - len, sizeof(buf)))
 		  : 0;
-	if (len == 0)
-		return rpc_call_send(svc->ep, peer, call);
-	*first = (struct iovec){.iov_base = buf, .iov_len = len};
-	call->body = first;
-	call->body_nr++;
-	rc = rpc_call_send(svc->ep, peer, call);
+	if (len > 0) {
+		*first = (struct iovec){.iov_base = buf, .iov_len = len};
+		p->call.body = first;
+		p->call.body_nr++;
+	}
+	rc = rpc_call_start(svc->ep, peer, &p->call);
 	*first = (struct iovec){0};
-	if (rc != 0 || call->status == 0)
-		return rc;
-	/* The member may have refused the request before it looked at them. */
-	dtx_commits_decode(buf, len, &commits);
-	for (uint32_t i = 0; i < commits.nr; i++)
-		dtx_tell(svc, cont, target_id, &commits.refs[i]);
-	return 0;
+	p->call.body = NULL;
+	p->commits = rc == 0 && len > 0 ? mem_dup(buf, len) : NULL;
+	p->commits_len = len;
+	return rc;
+}
+
+int co_fn
+dtx_prepare_wait(struct dtx_svc *svc, const struct cont_shard *cont, uint32_t target_id,
+		 struct dtx_prepare *p)
+{
+	int rc = rpc_call_wait(&p->call);
+
+	/* The member may have refused the request before it looked at the commits. */
+	if (rc == 0 && p->call.status != 0 && p->commits != NULL) {
+		struct dtx_commits commits;
+
+		dtx_commits_decode(p->commits, p->commits_len, &commits);
+		for (uint32_t i = 0; i < commits.nr; i++)
+			dtx_tell(svc, cont, target_id, &commits.refs[i]);
+	}
+	free(p->commits);
+	return rc;
 }
 
 void
