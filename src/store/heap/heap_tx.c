@@ -473,7 +473,7 @@ commit_record(struct heap_tx *tx)
 	rec = wal_rec_begin(heap->wal);
 	len = fill_record(tx, rec);
 	check_shadow(heap, tx->ranges, tx->range_nr, rec);
-	lsn = wal_rec_end(heap->wal, len);
+	lsn = tx->certain ? wal_rec_end_lazy(heap->wal, len) : wal_rec_end(heap->wal, len);
 	mark_dirty(heap, tx->ranges, tx->range_nr, rec_lsn, lsn);
 	heap->last_lsn = lsn;
 	if (!tx->certain)

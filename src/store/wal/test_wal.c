@@ -668,6 +668,13 @@ do_linger(void *arg)
 	assert_true(wal_durable_lsn(f->wal) >= lsn);
 	append(f);
 	reopen(f, 0, 5);
+	/* Lazy records start a write only when they are very many. */
+	for (uint32_t kib = 1; kib <= WAL_CROWD_BYTES >> 10; kib++) {
+		assert_int_equal(wal_ensure(f->wal, 1024), 0);
+		memset(wal_rec_begin(f->wal), 0, 1024);
+		lsn = wal_rec_end_lazy(f->wal, 1024);
+		assert_int_equal(f->wal->wanted_lsn >= lsn, kib == WAL_CROWD_BYTES >> 10);
+	}
 	return 0;
 }
 

@@ -268,8 +268,9 @@ want(struct wal *wal, uint64_t lsn)
 static bool
 worth_a_write(const struct wal *wal, const struct wal_batch *batch)
 {
-	return batch->len_bytes >=
-	       (2 * batch->rec_nr >= wal->sleeper_nr ? WAL_EAGER_BYTES : WAL_CROWD_BYTES);
+	return batch->len_bytes >= WAL_CROWD_BYTES ||
+	       (batch->len_bytes - batch->lazy_bytes >= WAL_EAGER_BYTES &&
+		2 * (batch->rec_nr - batch->lazy_nr) >= wal->sleeper_nr);
 }
 
 static void
@@ -344,6 +345,14 @@ wal_rec_end(struct wal *wal, uint32_t bytes)
 	}
 	press_if_filled(wal);
 	return batch->lsn + batch->len_bytes;
+}
+
+uint64_t
+wal_rec_end_lazy(struct wal *wal, uint32_t bytes)
+{
+	wal->open->lazy_nr++;
+	wal->open->lazy_bytes += bytes;
+	return wal_rec_end(wal, bytes);
 }
 
 uint64_t

@@ -99,6 +99,8 @@ uint8_t *wal_rec_begin(struct wal *wal);
 /* bytes were filled in. Returns the lsn just behind the record: durable when durable_lsn reached
  * it. */
 uint64_t wal_rec_end(struct wal *wal, uint32_t bytes);
+/* The same for a record that nobody will wait for. It does not make an additional write start. */
+uint64_t wal_rec_end_lazy(struct wal *wal, uint32_t bytes);
 
 /* Start of the batch that the next record goes to, if it is not closed before: what is appended
  * from now on is at or after it. */

@@ -39,6 +39,7 @@ struct wal_batch {
 	uint32_t len_bytes; /* header and records so far */
 	uint32_t cap_bytes;
 	uint32_t rec_nr;
+	uint32_t lazy_nr, lazy_bytes; /* of wal_rec_end_lazy() */
 	uint32_t hold_nr;
 	uint64_t knew_lsn; /* durable_lsn in its header */
 	enum wal_batch_state {
