@@ -32,6 +32,45 @@ dtx_place(const struct pool_map *map, daos_obj_id_t oid, const struct oclass_sha
 	return rc;
 }
 
+enum { PLACED_NR = 64, PLACED_MEMBERS_MAX = 19 };
+
+/* A group that was placed recently. Every member needs it for every update. */
+struct dtx_placed {
+	const struct pool_map *map;
+	daos_obj_id_t oid;
+	uint32_t first;
+	uint8_t place_flags;
+	struct place_shard members[PLACED_MEMBERS_MAX];
+};
+
+static int
+members_place(const struct cont_shard *cont, daos_obj_id_t oid, struct dtx_group *g)
+{
+	const struct pool_map *map = cont->pool->map;
+	const uint32_t size = g->shape.group_size;
+	struct pool_tab *tab = cont->pool->tab;
+	struct dtx_placed *p;
+
+	if (tab->placed == NULL)
+		tab->placed = mem_calloc(PLACED_NR, sizeof(*p));
+	if (tab->placed == NULL || size > PLACED_MEMBERS_MAX)
+		return dtx_place(map, oid, &g->shape, g->first / size, g->members);
+	p = &tab->placed[hash_combine(oid.lo + g->first, oid.hi) % PLACED_NR];
+	if (p->map != map || p->oid.lo != oid.lo || p->oid.hi != oid.hi || p->first != g->first ||
+	    p->place_flags != cont->place_flags) {
+		int rc = dtx_place(map, oid, &g->shape, g->first / size, p->members);
+
+		p->map = rc == 0 ? map : NULL;
+		if (rc != 0)
+			return rc;
+		p->oid = oid;
+		p->first = g->first;
+		p->place_flags = cont->place_flags;
+	}
+	memcpy(g->members, p->members, size * sizeof(*g->members));
+	return 0;
+}
+
 int
 dtx_group_of(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard,
 	     struct dtx_group *ret_group)
@@ -46,7 +85,7 @@ dtx_group_of(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard,
 	if (rc != 0)
 		return rc;
 	g->first = shard / g->shape.group_size * g->shape.group_size;
-	rc = dtx_place(map, oid, &g->shape, shard / g->shape.group_size, g->members);
+	rc = members_place(cont, oid, g);
 	if (rc == 0 && cont->losses.nr > 0)
 		move_recall(cont, oid, g);
 	return rc;

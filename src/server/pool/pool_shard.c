@@ -51,6 +51,7 @@ pool_tab_init(struct pool_tab *tab, struct xs *xs, struct dev_dir *dir, uint32_t
 	tab->dir = dir;
 	tab->target_idx = target_idx;
 	htable_init(&tab->shards);
+	tab->placed = NULL;
 	pool_room_init(tab);
 	budget_init(&tab->budget, 0);
 }
@@ -61,6 +62,7 @@ pool_tab_fini(struct pool_tab *tab)
 	assert(htable_nr(&tab->shards) == 0);
 	xs_timer_cancel(&tab->room.timer);
 	htable_fini(&tab->shards);
+	free(tab->placed);
 }
 
 struct pool_shard *
@@ -461,6 +463,8 @@ pool_tab_set_map(struct pool_tab *tab, struct pool_map *map, uint64_t clock)
 	shard->plain_old_nr += shard->plain_nr;
 	shard->plain_nr = 0;
 	pool_map_put(shard->map);
+	free(tab->placed);
+	tab->placed = NULL;
 	shard->map = pool_map_get(map);
 	shard->map_ver = pool_map_version(map);
 	pool_tab_look_soon(tab);

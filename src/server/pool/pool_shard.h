@@ -101,6 +101,8 @@ struct pool_tab {
 	uint32_t target_idx;        /* part of the device names */
 	enum vos_log_room log_room; /* of its shards */
 	struct htable shards;
+	/* Of server/dtx/dtx.c: one allocation, which is dropped when any shard gets a map. */
+	struct dtx_placed *placed;
 	struct pool_room room;
 	struct budget budget; /* of their caches; without a bound at first */
 	/* Called, when set, for each damaged value found; must not yield. */
