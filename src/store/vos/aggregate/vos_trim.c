@@ -41,30 +41,38 @@ vos_keybuf_set(struct vos_keybuf *kb, const void *buf, uint32_t len)
 	return 0;
 }
 
+/* Moves to the child that `how` names relative to `from`, and past the unchanged ones. on_from: the
+ * iterator is on that key, and its tree has not changed since. */
+static int
+child_seek(struct vos_iter *it, bool on_from, enum btree_seek how, const struct vos_keybuf *from,
+	   uint64_t after, struct vos_keybuf *ret_key, uint64_t *ret_off)
+{
+	struct vos_key last = {.buf = from->buf, .len = from->len}, key;
+	int rc = on_from && how == BTREE_GT ? vos_iter_next(it) : vos_iter_seek(it, how, &last);
+
+	if (rc == 0)
+		rc = vos_iter_skip_unchanged(it, after);
+	if (rc == 0)
+		rc = vos_iter_get(it, &key, NULL, ret_off);
+	/* the tree compares hashes and prefixes, with which a damaged key does not agree */
+	if (rc == 0 && how != BTREE_FIRST &&
+	    vos_key_cmp(it->kind, &key, &last) < (how == BTREE_GT ? 1 : 0)) {
+		log_err("key at %#llx: out of order", (unsigned long long)*ret_off);
+		rc = -DER_CSUM;
+	}
+	return rc != 0 ? rc : vos_keybuf_set(ret_key, key.buf, key.len);
+}
+
 int
 vos_child_from(struct heap *heap, uint64_t parent, enum vos_key_kind parent_kind,
 	       enum btree_kind kind, enum btree_seek how, const struct vos_keybuf *from,
 	       uint64_t after, struct vos_keybuf *ret_key, uint64_t *ret_off)
 {
-	struct vos_key last = {.buf = from->buf, .len = from->len}, key;
 	struct vos_iter it;
-	int rc;
+	int rc = vos_iter_init(&it, heap, parent, parent_kind, kind);
 
-	rc = vos_iter_init(&it, heap, parent, parent_kind, kind);
 	if (rc == 0)
-		rc = vos_iter_seek(&it, how, &last);
-	if (rc == 0)
-		rc = vos_iter_skip_unchanged(&it, after);
-	if (rc == 0)
-		rc = vos_iter_get(&it, &key, NULL, ret_off);
-	/* the tree compares hashes and prefixes, with which a damaged key does not agree */
-	if (rc == 0 && how != BTREE_FIRST &&
-	    vos_key_cmp(kind, &key, &last) < (how == BTREE_GT ? 1 : 0)) {
-		log_err("key at %#llx: out of order", (unsigned long long)*ret_off);
-		rc = -DER_CSUM;
-	}
-	if (rc == 0)
-		rc = vos_keybuf_set(ret_key, key.buf, key.len);
+		rc = child_seek(&it, false, how, from, after, ret_key, ret_off);
 	vos_iter_fini(&it);
 	return rc;
 }
@@ -271,17 +279,41 @@ clean_below(const struct walk *w, const struct vos_punches *p)
 	return p->level[0] == NULL && p->level[1] == NULL ? w->trim->clean : 0;
 }
 
+/* The children of one key, during one step. */
+struct children {
+	struct vos_iter it;
+	bool begun;
+	uint32_t removed_nr; /* that of the walk when the iterator last moved */
+};
+
+static void
+children_fini(struct children *c)
+{
+	if (c->begun)
+		vos_iter_fini(&c->it);
+}
+
 /* The child where the walk is: the one it stopped inside, or the next one that may need a look. */
 static int
-child_at(struct walk *w, int level, uint64_t parent, enum vos_key_kind parent_kind,
-	 enum btree_kind kind, const struct vos_punches *p, struct vos_keybuf *ret_key,
-	 uint64_t *ret_off)
+child_at(struct walk *w, struct children *c, int level, uint64_t parent,
+	 enum vos_key_kind parent_kind, enum btree_kind kind, const struct vos_punches *p,
+	 struct vos_keybuf *ret_key, uint64_t *ret_off)
 {
 	struct vos_trim_level *lv = &w->pos->level[level];
 	enum btree_seek how = !lv->set ? BTREE_FIRST : lv->inside ? BTREE_GE : BTREE_GT;
+	bool stays = c->begun && c->removed_nr == w->removed_nr && w->mover == NULL;
+	int rc = 0;
 
-	return vos_child_from(w->t->heap, parent, parent_kind, kind, how, &lv->key,
-			      vos_changed_after(w->t->pool, clean_below(w, p)), ret_key, ret_off);
+	if (!stays) {
+		children_fini(c);
+		c->begun = true;
+		c->removed_nr = w->removed_nr;
+		rc = vos_iter_init(&c->it, w->t->heap, parent, parent_kind, kind);
+	}
+	return rc != 0
+		   ? rc
+		   : child_seek(&c->it, stays, how, &lv->key,
+				vos_changed_after(w->t->pool, clean_below(w, p)), ret_key, ret_off);
 }
 
 static void
@@ -302,6 +334,7 @@ trim_named_akey(struct walk *w, uint64_t dkey, enum btree_kind kind, const struc
 		rc = vos_move_child(w, dkey, VOS_KEY_DKEY, kind, key, &akey);
 	if (rc == 0)
 		rc = trim_akey(w, akey, *p, &gone);
+	w->removed_nr += gone;
 	if (rc == 0 && gone)
 		rc = vos_child_del(w->t, dkey, VOS_KEY_DKEY, kind, key);
 	if (rc == 0)
@@ -316,6 +349,8 @@ trim_akeys(struct walk *w, const struct vos_oid *oid, uint64_t dkey, const struc
 	enum btree_kind kind = vos_akey_kind(oid->id);
 	CLEANUP(keybuf_fini)
 	struct vos_keybuf name = {0};
+	CLEANUP(children_fini)
+	struct children children = {0};
 	struct vos_key key;
 	uint64_t akey;
 	int rc;
@@ -326,7 +361,8 @@ trim_akeys(struct walk *w, const struct vos_oid *oid, uint64_t dkey, const struc
 		return rc != 0 || akey == 0 ? rc : trim_named_akey(w, dkey, kind, &key, akey, p);
 	}
 	for (;;) {
-		rc = child_at(w, VOS_TRIM_AKEY, dkey, VOS_KEY_DKEY, kind, p, &name, &akey);
+		rc = child_at(w, &children, VOS_TRIM_AKEY, dkey, VOS_KEY_DKEY, kind, p, &name,
+			      &akey);
 		if (rc != 0)
 			return rc == -DER_NONEXIST ? 0 : rc;
 		if (!spend(w, COST_RECORD))
@@ -361,6 +397,7 @@ trim_under_dkey(struct walk *w, const struct vos_oid *oid, uint64_t obj, const s
 			rc = finish_key(w, VOS_TRIM_DKEY, dkey, VOS_KEY_DKEY, &gone);
 	}
 	if (rc == 0 && gone) {
+		w->removed_nr++;
 		vos_cache_del(w->t->pool, w->t->cont->id, oid, name);
 		rc = vos_child_del(w->t, obj, VOS_KEY_OBJ, vos_dkey_kind(oid->id), name);
 	}
@@ -374,7 +411,8 @@ trim_dkey(struct walk *w, const struct vos_oid *oid, uint64_t obj, const struct 
 	  uint64_t dkey, struct vos_punches p)
 {
 	struct vos_tx *t = w->t;
-	int was, rc, rc2;
+	const uint32_t removed_nr = w->removed_nr;
+	int was, rc, rc2 = 0;
 
 	if (!vos_has_entries(t->cont->df, oid) || w->mover != NULL)
 		return trim_under_dkey(w, oid, obj, name, dkey, p);
@@ -383,7 +421,8 @@ trim_dkey(struct walk *w, const struct vos_oid *oid, uint64_t obj, const struct 
 	rc = was < 0 ? was : trim_under_dkey(w, oid, obj, name, dkey, p);
 	if (rc < 0)
 		return rc;
-	rc2 = vos_child_find(t->heap, obj, VOS_KEY_OBJ, BTREE_HASH, name, &dkey);
+	if (w->removed_nr != removed_nr)
+		rc2 = vos_child_find(t->heap, obj, VOS_KEY_OBJ, BTREE_HASH, name, &dkey);
 	if (rc2 == 0)
 		rc2 = vos_entry_changed(t, oid, name, was, vos_entry_counts(t->heap, dkey));
 	return rc2 != 0 ? rc2 : rc;
@@ -406,6 +445,8 @@ trim_dkeys(struct walk *w, const struct vos_oid *oid, uint64_t obj, const struct
 	enum btree_kind kind = vos_dkey_kind(oid->id);
 	CLEANUP(keybuf_fini)
 	struct vos_keybuf name = {0};
+	CLEANUP(children_fini)
+	struct children children = {0};
 	struct vos_key key;
 	uint64_t dkey;
 	int rc;
@@ -418,7 +459,7 @@ trim_dkeys(struct walk *w, const struct vos_oid *oid, uint64_t obj, const struct
 	for (;;) {
 		bool clean = false;
 
-		rc = child_at(w, VOS_TRIM_DKEY, obj, VOS_KEY_OBJ, kind, p, &name, &dkey);
+		rc = child_at(w, &children, VOS_TRIM_DKEY, obj, VOS_KEY_OBJ, kind, p, &name, &dkey);
 		if (rc != 0)
 			return rc == -DER_NONEXIST ? 0 : rc;
 		key = (struct vos_key){.buf = name.buf, .len = name.len};

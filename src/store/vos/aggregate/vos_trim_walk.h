@@ -18,6 +18,7 @@ enum {
 };
 
 struct walk {
+	uint32_t removed_nr; /* dkeys and akeys */
 	struct vos_tx *t;
 	struct vos_trim *trim;
 	struct vos_trim_pos *pos;
