@@ -657,8 +657,8 @@ struct vos_op {
 	enum vos_op_kind kind;
 	uint16_t op_nr;
 	/* UPDATE: from vos_update_begin, filled. Its epoch, op_nr, opid and order are not looked
-	 * at. Freed, and NULL, when the call returns 0; otherwise still the caller's, to try again
-	 * or to cancel. */
+	 * at. Freed, and NULL, when the call returns 0, and perhaps when the log has failed;
+	 * otherwise still the caller's, to try again or to cancel. */
 	struct vos_update *up;
 	/* An intent of the one who decides (vos_dtx_prepare). Reads of the latest state pass over
 	 * it until vos_dtx_unled(). `up` stays the caller's, to be canceled when nobody needs its

@@ -30,6 +30,7 @@ enum {
 	/* Smaller values, like the attributes of a file, stay in the heap however scarce it is. */
 	VOS_SCARCE_THRESH_MIN = 512,
 	VOS_KEY_LEN_MAX = 65535,
+	VOS_OPID_PLACES = 512,
 	VOS_CACHE_SLOTS = 4096,
 	VOS_CACHE_KEY = 40,
 	VOS_CACHE_TX = 16,
@@ -135,9 +136,11 @@ struct vos_pool {
 	struct list conts; /* open containers */
 	struct htable conts_by_uuid;
 	struct co_waitq cont_loaded;
-	struct fair_mutex big; /* held while an operation gathers more than one view */
+	struct fair_mutex big;              /* held while an operation gathers more than one view */
+	struct vos_opid_place *opid_places; /* VOS_OPID_PLACES, by client */
+	uint64_t opid_moves; /* how often records of request ids may have changed places */
 	struct vos_cache_ent *cache;
-	uint8_t cache_asked[VOS_CACHE_SLOTS]; /* a hash of what each slot was last asked for */
+	uint8_t cache_asked[VOS_CACHE_SLOTS]; /* a hash of what was last found for each slot */
 	struct vos_cache_ent *cache_tx[VOS_CACHE_TX]; /* filled by the transaction under way */
 	uint32_t cache_tx_nr;                         /* may be more than there is room for */
 	struct list update_free;                      /* contexts for reuse */
@@ -159,7 +162,7 @@ struct vos_pool {
 	struct list refusals_by_age;
 	/* background reclamation (vos_reclaim.c) */
 	struct list reclaim;
-	uint32_t reclaim_nr;
+	uint32_t reclaim_nr, reclaim_begun_nr;
 	uint64_t reclaim_bytes; /* the memory of those jobs */
 	bool reclaim_running, reclaim_urgent;
 	struct vos_left left;
@@ -210,7 +213,6 @@ struct vos_cont {
 	uint32_t keep_nr;
 	struct vos_intents *intents; /* NULL = none (vos_intent.c) */
 	struct vos_intents *intents_spare;
-	uint64_t opid_moves;  /* how often records of request ids may have changed places */
 	uint32_t aborting_nr; /* aborts of intents that may not be durable yet */
 	uint64_t closed;      /* changes at or below are refused (vos_cont_read_floor); volatile */
 	struct vos_trim *agg; /* aggregation under way */
@@ -745,20 +747,18 @@ void vos_refusal_fini(struct vos_pool *pool);
 
 /* --- identities of operations (vos_opid.c) --------------------------------------------------- */
 
+/* Where the records of a client were last found. */
+struct vos_opid_place {
+	_Alignas(64) uint64_t moves; /* valid while this is the pool's opid_moves */
+	uint64_t cont_id, client[2], window;
+	uint64_t client_off, window_off; /* 0: not known */
+};
+
 /* Record id; -DER_ALREADY when it is there, -DER_STALE when the client has already been answered.
  */
 int vos_opid_record(struct vos_tx *t, const struct vos_opid *id);
 /* 0: not recorded; -DER_ALREADY, -DER_STALE as above. */
 int vos_opid_known(const struct vos_cont *cont, const uint64_t client[2], uint64_t seq);
-/* The same two, of which the second spares the searches that the first has made. */
-struct vos_opid_place {
-	uint64_t moves;                  /* valid while this is the container's opid_moves */
-	uint64_t client_off, window_off; /* 0: not known */
-};
-int vos_opid_find(const struct vos_cont *cont, const uint64_t client[2], uint64_t seq,
-		  struct vos_opid_place *ret_place);
-int vos_opid_record_at(struct vos_tx *t, const struct vos_opid *id,
-		       const struct vos_opid_place *place);
 
 /* --- reclamation (vos_trim.c, vos_reclaim.c) -------------------------------------------------- */
 

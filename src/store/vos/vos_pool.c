@@ -616,6 +616,7 @@ close_all(struct vos_pool *pool, bool checkpoint)
 	vos_strays_forget(pool);
 	htable_fini(&pool->conts_by_uuid);
 	free(pool->notes.v);
+	vmem_unmap(pool->opid_places, VOS_OPID_PLACES * sizeof(*pool->opid_places));
 	vmem_unmap(pool->cache, VOS_CACHE_SLOTS * sizeof(*pool->cache));
 	free(pool);
 }
@@ -665,7 +666,8 @@ vos_pool_open(struct dev_dir *dir, struct xs *xs, const struct vos_pool_conf *co
 	co_waitq_init(&pool->reclaim_done);
 	co_waitq_init(&pool->cont_loaded);
 	pool->cache = vmem_map(VOS_CACHE_SLOTS * sizeof(*pool->cache));
-	rc = pool->cache == NULL ? -DER_NOMEM : open_all(pool, conf);
+	pool->opid_places = vmem_map(VOS_OPID_PLACES * sizeof(*pool->opid_places));
+	rc = pool->cache == NULL || pool->opid_places == NULL ? -DER_NOMEM : open_all(pool, conf);
 	if (rc != 0) {
 		close_all(pool, false);
 		return rc;

@@ -145,6 +145,65 @@ moved_ids(struct with_pool *w)
 	return 0;
 }
 
+static int
+ids_refused(struct vos_tx *t, void *id)
+{
+	check_rc(vos_opid_record(t, id), 0);
+	check_rc(vos_opid_record(t, id), -DER_ALREADY);
+	return -DER_EXIST;
+}
+
+/* An abort takes a new client's records away, and another client's then get their places. */
+static int
+aborted_ids(struct with_pool *w)
+{
+	struct vos_opid id = {.client = {1}, .seq = 1}, other = {.client = {2}, .seq = 1};
+	struct vos_tx_args args = {.pool = w->t.pool,
+				   .cont = w->cont,
+				   .ord = {.epoch = 50},
+				   .fn = ids_refused,
+				   .arg = &id};
+
+	check_rc(vos_ids_note(w->cont, &other, 50), 0);
+	check_rc(vos_tx_run(&args), -DER_EXIST);
+	check_rc(vos_opid_known(w->cont, id.client, id.seq), 0);
+	return 0;
+}
+
+static bool
+touch_note(const struct vos_touch *touch, void *seqs)
+{
+	*(uint64_t *)seqs += 1ull << touch->intent->ref.id.seq;
+	return true;
+}
+
+/* Intents of one key are all found, by key and by object, whichever of them have been decided. */
+static int
+same_key(struct with_pool *w)
+{
+	enum { NR = 11 };
+	const struct vos_oid oid = toid(DAOS_OT_MULTI_HASHED, 1);
+	const struct vos_scope scopes[] = {{.oid = &oid},
+					   {.oid = &oid, .dkey = &(struct vos_key){"d", 1}}};
+	uint64_t left = 0;
+
+	for (uint64_t seq = 1; seq <= NR; left |= 1ull << seq++)
+		check_rc(prepare(w->cont, ref_of(seq), 1, 1), 0);
+	for (uint64_t i = 0; i < NR; i++) {
+		struct vos_dtx_ref ref = ref_of(1 + i * 5 % NR);
+
+		check_rc(vos_dtx_commit(w->cont, &ref), 0);
+		left -= 1ull << ref.id.seq;
+		for (int k = 0; k < 2; k++) {
+			uint64_t found = 0;
+
+			vos_intents_overlap(w->cont, &scopes[k], touch_note, &found);
+			check(found == left);
+		}
+	}
+	return 0;
+}
+
 /* A damaged page of slots hinders only the container that has an intent there. */
 static int
 damaged(void *arg)
@@ -198,6 +257,18 @@ test_moved_ids(void **state)
 }
 
 static void
+test_aborted_ids(void **state)
+{
+	run_with_pool(aborted_ids, 16 << 20, 0);
+}
+
+static void
+test_same_key(void **state)
+{
+	run_with_pool(same_key, 16 << 20, 0);
+}
+
+static void
 test_damaged(void **state)
 {
 	struct tpool t;
@@ -212,10 +283,9 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(test_once),
-	    cmocka_unit_test(test_mixed),
-	    cmocka_unit_test(test_moved_ids),
-	    cmocka_unit_test(test_damaged),
+	    cmocka_unit_test(test_once),      cmocka_unit_test(test_mixed),
+	    cmocka_unit_test(test_moved_ids), cmocka_unit_test(test_aborted_ids),
+	    cmocka_unit_test(test_same_key),  cmocka_unit_test(test_damaged),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -106,7 +106,7 @@ committed_set(struct vos_tx *t, const struct vos_intent *in)
 	    .low_seq = in->low_seq,
 	};
 
-	return vos_opid_record_at(t, &opid, &in->opid);
+	return vos_opid_record(t, &opid);
 }
 
 /* --- prepare --- */
@@ -274,7 +274,7 @@ prepare_once(struct prepare *p)
 	if (rc == 0)
 		rc = record_allows(p, &df);
 	if (rc == 0)
-		rc = vos_opid_find(cont, p->in->ref.id.client, p->in->ref.id.seq, &p->in->opid);
+		rc = vos_opid_known(cont, p->in->ref.id.client, p->in->ref.id.seq);
 	if (rc == 0)
 		rc = vos_order_ops(&t, &p->ops, &p->order);
 	if (rc == 0)
@@ -495,6 +495,7 @@ prepare_new(struct prepare p, const struct vos_dtx_ref *ref, uint64_t low_seq, c
 {
 	struct vos_cont *cont = p.cont;
 	struct vos_flight flight;
+	bool waits_last = false;
 	int rc, rc2;
 
 	rc = vos_cont_check(cont);
@@ -517,17 +518,23 @@ prepare_new(struct prepare p, const struct vos_dtx_ref *ref, uint64_t low_seq, c
 		p.in->led = ops[0].led;
 		/* punches alone may empty a full pool */
 		p.resv_flags = vos_ops_unreserve(&p.ops) ? 0 : HEAP_RESV_RECLAIM;
+		/* Small updates are released before the wait for the log, so that the next ones
+		 * find their memory in the processor's cache. */
+		waits_last = !p.unsynced && p.in->ext_nr == 0;
+		p.unsynced |= waits_last;
 		rc = prepare_run(&p);
 	}
 	if (p.beside != NULL) {
 		rc2 = vos_update_write_end(p.beside);
 		rc = rc != 0 ? rc : rc2;
 	}
-	vos_flight_end(&flight);
 	if (rc == 0)
 		vos_ops_consume(ops, op_nr);
 	vos_ops_fini(&p.ops);
 	vos_intent_put(cont, p.in);
+	if (rc == 0 && waits_last)
+		rc = heap_wait_durable(cont->pool->heap, p.lsn);
+	vos_flight_end(&flight);
 	vos_cont_close(cont);
 	return rc;
 }

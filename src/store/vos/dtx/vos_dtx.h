@@ -68,10 +68,18 @@ int vos_ops_check(struct vos_tx *t, const struct vos_ops *ops, uint64_t *ret_byt
 
 struct vos_intent;
 
+/* Touches with the same hash form a ring, and only the oldest is in the hash table. A busy
+ * directory has hundreds, and a removal must not search them. */
+struct vos_touch_link {
+	struct hnode node;
+	struct list ring;
+	bool in_table;
+};
+
 /* Something an intent changes. Its keys are copies in the intent. */
 struct vos_touch {
-	struct hnode by_place; /* (object, dkey), or (object) for punches of it */
-	struct hnode by_obj;
+	struct vos_touch_link by_place; /* (object, dkey), or (object) for punches of it */
+	struct vos_touch_link by_obj;
 	struct vos_intent *intent;
 	struct vos_oid oid;
 	struct vos_key dkey, akey; /* buf NULL: all of it */
@@ -94,7 +102,6 @@ struct vos_intent {
 	uint64_t
 	    arrival; /* ascending, of the first attempt kept here; 0: before the pool was opened */
 	uint64_t low_seq;
-	struct vos_opid_place opid;
 	uint64_t slot_off;                          /* of its record; 0: that is in the tree */
 	uint64_t body_off;                          /* in the heap */
 	struct vos_stored stored[VOS_SMALL_PIECES]; /* by the pieces of its first operation */

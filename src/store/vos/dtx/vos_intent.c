@@ -254,6 +254,50 @@ vos_intent_hold(struct vos_cont *cont, struct vos_intent *in)
 
 /* --- the table --- */
 
+static struct vos_touch_link *
+link_first(const struct htable *table, uint64_t hash)
+{
+	struct hnode *n = htable_first(table, hash);
+
+	return n != NULL ? container_of(n, struct vos_touch_link, node) : NULL;
+}
+
+static struct vos_touch_link *
+link_next(const struct vos_touch_link *link)
+{
+	struct vos_touch_link *next = list_entry(link->ring.next, struct vos_touch_link, ring);
+
+	return next->in_table ? NULL : next;
+}
+
+static void
+link_insert(struct htable *table, struct vos_touch_link *link, uint64_t hash)
+{
+	struct vos_touch_link *first = link_first(table, hash);
+
+	list_init(&link->ring);
+	link->in_table = first == NULL;
+	if (link->in_table)
+		htable_insert(table, &link->node, hash);
+	else
+		list_push_back(&first->ring, &link->ring);
+}
+
+static void
+link_remove(struct htable *table, struct vos_touch_link *link)
+{
+	struct vos_touch_link *next = link_next(link);
+
+	list_del(&link->ring);
+	if (!link->in_table)
+		return;
+	htable_remove(table, &link->node);
+	if (next != NULL) {
+		next->in_table = true;
+		htable_insert(table, &next->node, link->node.hash);
+	}
+}
+
 int
 vos_intents_ready(struct vos_cont *cont)
 {
@@ -288,8 +332,8 @@ vos_intent_insert(struct vos_cont *cont, struct vos_intent *in)
 	for (i = 0; i < in->touch_nr; i++) {
 		struct vos_touch *t = &in->touch[i];
 
-		htable_insert(&all->by_place, &t->by_place, place_hash(&t->oid, &t->dkey));
-		htable_insert(&all->by_obj, &t->by_obj, obj_hash(&t->oid));
+		link_insert(&all->by_place, &t->by_place, place_hash(&t->oid, &t->dkey));
+		link_insert(&all->by_obj, &t->by_obj, obj_hash(&t->oid));
 	}
 }
 
@@ -299,9 +343,9 @@ vos_intent_remove(struct vos_cont *cont, struct vos_intent *in)
 	struct vos_intents *all = cont->intents;
 	uint32_t i;
 
-	for (i = in->touch_nr; i-- > 0;) { /* the last one is the first in its chain */
-		htable_remove(&all->by_place, &in->touch[i].by_place);
-		htable_remove(&all->by_obj, &in->touch[i].by_obj);
+	for (i = in->touch_nr; i-- > 0;) {
+		link_remove(&all->by_place, &in->touch[i].by_place);
+		link_remove(&all->by_obj, &in->touch[i].by_obj);
 	}
 	htable_remove(&all->by_id, &in->by_id);
 	list_del(&in->link);
@@ -452,9 +496,9 @@ static bool
 each_placed(const struct vos_intents *all, const struct vos_scope *s, const struct vos_key *dkey,
 	    touch_fn fn, void *arg)
 {
-	struct hnode *n = htable_first(&all->by_place, place_hash(s->oid, dkey));
+	const struct vos_touch_link *n = link_first(&all->by_place, place_hash(s->oid, dkey));
 
-	for (; n != NULL; n = htable_next(n)) {
+	for (; n != NULL; n = link_next(n)) {
 		const struct vos_touch *t = container_of(n, struct vos_touch, by_place);
 
 		if (overlaps(s, t) && !fn(t, arg))
@@ -468,8 +512,8 @@ vos_intents_overlap(const struct vos_cont *cont, const struct vos_scope *scope, 
 		    void *arg)
 {
 	const struct vos_intents *all = cont->intents;
+	const struct vos_touch_link *n;
 	const struct list *l;
-	struct hnode *n;
 
 	if (all == NULL)
 		return;
@@ -484,7 +528,7 @@ vos_intents_overlap(const struct vos_cont *cont, const struct vos_scope *scope, 
 			each_placed(all, scope, NULL, fn, arg);
 		return;
 	}
-	for (n = htable_first(&all->by_obj, obj_hash(scope->oid)); n != NULL; n = htable_next(n)) {
+	for (n = link_first(&all->by_obj, obj_hash(scope->oid)); n != NULL; n = link_next(n)) {
 		const struct vos_touch *t = container_of(n, struct vos_touch, by_obj);
 
 		if (overlaps(scope, t) && !fn(t, arg))

@@ -9,6 +9,7 @@
 #include "store/vos/dtx/vos_dtx.h"
 #include "store/vos/aggregate/vos_trim.h"
 
+#include "base/hash.h"
 #include "base/hlc.h"
 
 enum { FORGET_PER_OP = 4 };
@@ -42,27 +43,53 @@ opid_key(const uint64_t client[2], uint64_t window, uint8_t key[VOS_OPID_KEY])
 static struct btree
 opid_tree_changing(const struct vos_tx *t)
 {
-	t->cont->opid_moves++;
+	t->pool->opid_moves++;
 	return opid_tree(t);
 }
 
-/* The record of a window, made if it is missing. */
+/* Finds the record of a window, without a search if the client's last request has used it. */
 static int
-window_get(struct vos_tx *t, const uint64_t client[2], uint64_t window,
-	   const struct vos_opid_place *place, uint64_t *ret_off)
+window_find(const struct vos_cont *cont, const uint64_t client[2], uint64_t window,
+	    uint64_t *ret_off)
 {
+	struct vos_pool *pool = cont->pool;
+	struct vos_opid_place *p =
+	    &pool->opid_places[hash_combine(client[0], client[1]) % VOS_OPID_PLACES];
+	uint64_t *off = window == CLIENT_WINDOW ? &p->client_off : &p->window_off;
 	uint8_t buf[VOS_OPID_KEY];
 	struct btree_key key = btree_key_buf(buf, sizeof(buf));
 	int rc;
 
-	*ret_off = window == CLIENT_WINDOW ? place->client_off : place->window_off;
-	if (*ret_off != 0 && place->moves == t->cont->opid_moves)
-		return heap_try(t->heap, *ret_off, sizeof(union vos_opid_df)) != NULL ? 0
-										      : HEAP_MISS;
-	opid_key(client, window, buf);
-	rc = btree_lookup(opid_tree(t), &key, ret_off);
+	if (p->moves != pool->opid_moves || p->cont_id != cont->id || p->client[0] != client[0] ||
+	    p->client[1] != client[1])
+		*p = (struct vos_opid_place){.moves = pool->opid_moves,
+					     .cont_id = cont->id,
+					     .client = {client[0], client[1]}};
+	if (window != CLIENT_WINDOW && window != p->window) {
+		p->window = window;
+		p->window_off = 0;
+	}
+	if (*off != 0) {
+		rc = heap_try(pool->heap, *off, sizeof(union vos_opid_df)) != NULL ? 0 : HEAP_MISS;
+	} else {
+		opid_key(client, window, buf);
+		rc = btree_lookup(opids_of(cont), &key, off);
+	}
+	*ret_off = *off;
+	return rc;
+}
+
+/* The record of a window, made if it is missing. */
+static int
+window_get(struct vos_tx *t, const uint64_t client[2], uint64_t window, uint64_t *ret_off)
+{
+	uint8_t buf[VOS_OPID_KEY];
+	struct btree_key key = btree_key_buf(buf, sizeof(buf));
+	int rc = window_find(t->cont, client, window, ret_off);
+
 	if (rc != -DER_NONEXIST)
 		return rc;
+	opid_key(client, window, buf);
 	return btree_insert(t->tx, opid_tree_changing(t), &key, NULL, ret_off);
 }
 
@@ -99,15 +126,14 @@ forget(struct vos_tx *t, const uint64_t client[2], uint64_t low, uint32_t max)
 
 /* Take note of the client's mark. */
 static int
-client_update(struct vos_tx *t, const struct vos_opid *id, uint64_t window,
-	      const struct vos_opid_place *place)
+client_update(struct vos_tx *t, const struct vos_opid *id, uint64_t window)
 {
 	uint64_t low = id->low_seq / VOS_OPID_WINDOW, off;
 	union vos_opid_df *df;
 	bool advance;
 	int rc;
 
-	rc = window_get(t, id->client, CLIENT_WINDOW, place, &off);
+	rc = window_get(t, id->client, CLIENT_WINDOW, &off);
 	if (rc != 0)
 		return rc;
 	df = heap_ptr(t->heap, off);
@@ -130,7 +156,7 @@ client_update(struct vos_tx *t, const struct vos_opid *id, uint64_t window,
 }
 
 int
-vos_opid_record_at(struct vos_tx *t, const struct vos_opid *id, const struct vos_opid_place *place)
+vos_opid_record(struct vos_tx *t, const struct vos_opid *id)
 {
 	uint64_t window = id->seq / VOS_OPID_WINDOW, bit = id->seq % VOS_OPID_WINDOW, off, word_off;
 	uint64_t mask = 1ull << (bit % 64), *word;
@@ -138,9 +164,9 @@ vos_opid_record_at(struct vos_tx *t, const struct vos_opid *id, const struct vos
 
 	if (id->seq == 0 || window == CLIENT_WINDOW)
 		return -DER_INVAL;
-	rc = client_update(t, id, window, place);
+	rc = client_update(t, id, window);
 	if (rc == 0)
-		rc = window_get(t, id->client, window, place, &off);
+		rc = window_get(t, id->client, window, &off);
 	if (rc != 0)
 		return rc;
 	word_off = off + bit / 64 * sizeof(uint64_t);
@@ -154,45 +180,23 @@ vos_opid_record_at(struct vos_tx *t, const struct vos_opid *id, const struct vos
 }
 
 int
-vos_opid_record(struct vos_tx *t, const struct vos_opid *id)
-{
-	return vos_opid_record_at(t, id, &(struct vos_opid_place){0});
-}
-
-int
-vos_opid_find(const struct vos_cont *cont, const uint64_t client[2], uint64_t seq,
-	      struct vos_opid_place *ret_place)
-{
-	uint64_t bit = seq % VOS_OPID_WINDOW, off;
-	uint8_t buf[VOS_OPID_KEY];
-	struct btree_key key = btree_key_buf(buf, sizeof(buf));
-	union vos_opid_df df;
-	int rc;
-
-	*ret_place = (struct vos_opid_place){.moves = cont->opid_moves};
-	opid_key(client, CLIENT_WINDOW, buf);
-	rc = btree_lookup(opids_of(cont), &key, &off);
-	if (rc != 0)
-		return rc == -DER_NONEXIST ? 0 : rc;
-	memcpy(&df, heap_ptr(cont->pool->heap, off), sizeof(df));
-	ret_place->client_off = off;
-	if (seq / VOS_OPID_WINDOW < df.client.low_window)
-		return -DER_STALE;
-	opid_key(client, seq / VOS_OPID_WINDOW, buf);
-	rc = btree_lookup(opids_of(cont), &key, &off);
-	if (rc != 0)
-		return rc == -DER_NONEXIST ? 0 : rc;
-	memcpy(&df, heap_ptr(cont->pool->heap, off), sizeof(df));
-	ret_place->window_off = off;
-	return (df.bits[bit / 64] >> (bit % 64) & 1) != 0 ? -DER_ALREADY : 0;
-}
-
-int
 vos_opid_known(const struct vos_cont *cont, const uint64_t client[2], uint64_t seq)
 {
-	struct vos_opid_place place;
+	uint64_t bit = seq % VOS_OPID_WINDOW, off;
+	const union vos_opid_df *df;
+	int rc;
 
-	return vos_opid_find(cont, client, seq, &place);
+	rc = window_find(cont, client, CLIENT_WINDOW, &off);
+	if (rc != 0)
+		return rc == -DER_NONEXIST ? 0 : rc;
+	df = heap_ptr(cont->pool->heap, off);
+	if (seq / VOS_OPID_WINDOW < df->client.low_window)
+		return -DER_STALE;
+	rc = window_find(cont, client, seq / VOS_OPID_WINDOW, &off);
+	if (rc != 0)
+		return rc == -DER_NONEXIST ? 0 : rc;
+	df = heap_ptr(cont->pool->heap, off);
+	return (df->bits[bit / 64] >> (bit % 64) & 1) != 0 ? -DER_ALREADY : 0;
 }
 
 int

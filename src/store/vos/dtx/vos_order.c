@@ -20,6 +20,7 @@ struct check {
 	bool blocked; /* by an intent */
 	const struct vos_key *akey;
 	const daos_iod_t *iod;
+	const struct vos_intent *single; /* the first that writes the same single value */
 };
 
 static uint32_t
@@ -396,7 +397,13 @@ kind_meets(const struct vos_touch *touch, void *arg)
 	    (iod->iod_type == DAOS_IOD_ARRAY && touch->rec_size != 0 && iod->iod_size != 0 &&
 	     touch->rec_size != iod->iod_size))
 		blocked_by(c, &touch->intent->ref);
-	return true;
+	if (touch->iod_type != DAOS_IOD_SINGLE || iod->iod_type != DAOS_IOD_SINGLE)
+		return true;
+	/* Each intent has passed this check, so none has an array where two have a single value.
+	 * All changes of a busy directory write its time. */
+	if (c->single == NULL)
+		c->single = touch->intent;
+	return c->single == touch->intent;
 }
 
 static void
@@ -408,6 +415,7 @@ update_kinds(struct check *c, const struct vos_update *up)
 		struct vos_scope scope = iod_scope(up, i, false);
 
 		c->iod = &up->io.iods[i];
+		c->single = NULL;
 		vos_intents_overlap(c->cont, &scope, kind_meets, c);
 	}
 }

@@ -6,9 +6,9 @@
  * entries made since it began go with an abort. Container ids are never used again, so a destroyed
  * container's entries can stay.
  *
- * A slot is looked at only when it is asked for the same twice in a row. Keys that come once, as in
- * a scan or in random access to many, so cost no miss of the processor's cache and displace
- * nothing.
+ * A slot is looked at only when it is asked for what was last found for it. Keys that are absent or
+ * come once, as in a scan or in random access to many, so cost no miss of the processor's cache and
+ * displace nothing.
  */
 #include "store/vos/index/vos_cache.h"
 
@@ -17,8 +17,12 @@ vos_cache_fill(struct vos_pool *pool, struct vos_cache_ent *ent, uint64_t cont_i
 	       const struct vos_oid *oid, const struct vos_key *dkey, uint64_t obj,
 	       uint64_t dkey_off)
 {
-	if (ent == NULL)
+	if (ent == NULL) {
+		uint64_t h = vos_cache_hash(cont_id, oid, dkey);
+
+		pool->cache_asked[h % VOS_CACHE_SLOTS] = h >> 56;
 		return;
+	}
 	if (heap_tx_current(pool->heap) != NULL) {
 		if (pool->cache_tx_nr < VOS_CACHE_TX)
 			pool->cache_tx[pool->cache_tx_nr] = ent;
@@ -63,6 +67,7 @@ vos_cache_abort(struct vos_pool *pool)
 {
 	uint32_t i;
 
+	pool->opid_moves++;
 	if (pool->cache_tx_nr > VOS_CACHE_TX)
 		vos_cache_clear(pool);
 	for (i = 0; i < pool->cache_tx_nr && i < VOS_CACHE_TX; i++)

@@ -19,17 +19,13 @@ static inline struct vos_cache_ent *
 vos_cache_slot(struct vos_pool *pool, uint64_t cont_id, const struct vos_oid *oid,
 	       const struct vos_key *dkey)
 {
-	uint8_t *asked;
 	uint64_t h;
 
 	if (dkey != NULL && dkey->len > VOS_CACHE_KEY)
 		return NULL;
 	h = vos_cache_hash(cont_id, oid, dkey);
-	asked = &pool->cache_asked[h % VOS_CACHE_SLOTS];
-	if (*asked == h >> 56)
-		return &pool->cache[h % VOS_CACHE_SLOTS];
-	*asked = h >> 56;
-	return NULL;
+	return pool->cache_asked[h % VOS_CACHE_SLOTS] == h >> 56 ? &pool->cache[h % VOS_CACHE_SLOTS]
+								 : NULL;
 }
 
 /* Whether the slot holds it. */

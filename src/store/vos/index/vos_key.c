@@ -534,7 +534,7 @@ vos_path_find(struct vos_cont *cont, const struct vos_oid *oid, const struct vos
 	if (rc != 0 || *ret_obj == 0)
 		return rc;
 	rc = vos_child_find(cont->pool->heap, *ret_obj, VOS_KEY_OBJ, kind, dkey, ret_dkey);
-	if (rc == 0 && *ret_dkey != 0 && ent != NULL)
+	if (rc == 0 && *ret_dkey != 0 && kind != BTREE_UINT && dkey->len <= VOS_CACHE_KEY)
 		vos_cache_fill(cont->pool, ent, cont->id, oid, dkey, *ret_obj, *ret_dkey);
 	return rc;
 }
