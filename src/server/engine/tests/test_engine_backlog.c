@@ -13,6 +13,7 @@ struct removal {
 	bool of_akeys;
 	int key_len;
 	uint32_t next;
+	uint32_t commit_nr; /* until the blocks were free */
 };
 
 static uint64_t
@@ -113,6 +114,48 @@ full_queue(void *arg)
 }
 
 static void
+commit_count(void *arg)
+{
+	struct removal *r = arg;
+
+	r->commit_nr++;
+	if (r->cont->df->nvme_used > 0)
+		heap_on_change(r->pool->heap, commit_count, r);
+}
+
+/* Small removals do not wait behind the punch of a large object. */
+static int co_fn
+large_punch(void *arg)
+{
+	const struct vos_oid large = toid(DAOS_OT_MULTI_HASHED, 2);
+	struct removal r = {.pool = shard0(arg)->vos, .key_len = 8};
+	const uuid_t uuid = {2};
+	uint64_t tx_nr;
+
+	assert_int_equal(vos_cont_create(r.pool, uuid), 0);
+	assert_int_equal(vos_cont_open(r.pool, uuid, &r.cont), 0);
+	for (uint32_t i = 0; i < KEY_NR; i++) {
+		const daos_key_t key = {.iov_buf = &i, .iov_len = sizeof(i)};
+
+		assert_int_equal(tput(r.cont, large, 1, 0, key, "a", NULL, 1, "x", 1, NULL), 0);
+	}
+	assert_int_equal(key_change(&r, 0, false), 0);
+	r.pool->reclaim_running = true; /* until both jobs are queued */
+	assert_int_equal(vos_punch(r.cont, &large, 2, 0, NULL, NULL, 0, NULL), 0);
+	r.pool->reclaim_running = false;
+	assert_int_equal(key_change(&r, 0, true), 0);
+	heap_on_change(r.pool->heap, commit_count, &r);
+	tx_nr = transactions(r.pool);
+	vos_pool_settle(r.pool);
+	assert_int_equal(r.cont->df->nvme_used, 0);
+	assert_in_range(r.commit_nr, 2, 4);
+	assert_true(transactions(r.pool) > tx_nr + 20);
+	assert_int_equal(r.pool->reclaim_begun_nr, 0);
+	vos_cont_close(r.cont);
+	return 0;
+}
+
+static void
 on_target(int co_fn (*fn)(void *arg))
 {
 	struct world w;
@@ -127,6 +170,12 @@ static void
 test_constant_cost(void **state)
 {
 	on_target(constant_cost);
+}
+
+static void
+test_large_punch(void **state)
+{
+	on_target(large_punch);
 }
 
 static void
@@ -224,6 +273,7 @@ backlog_tests(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(test_constant_cost),
 	    cmocka_unit_test(test_full_queue),
+	    cmocka_unit_test(test_large_punch),
 	    cmocka_unit_test(test_aggregation),
 	};
 

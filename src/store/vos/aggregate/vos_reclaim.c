@@ -27,6 +27,10 @@ enum { TURN_SHARE = 4, TURN_MAX_NS = 1000000, TURN_MAX_STEPS = 256 };
 /* So many steps of jobs cost about as much as one for a destroyed container. */
 enum { JOB_STEPS = 32 };
 
+/* Jobs of many steps take turns with all others. Each holds its position in memory meanwhile, so
+ * beyond this number a new one runs to its end. */
+enum { BEGUN_MAX = 256 };
+
 /* Who finds the pool full waits this long, and often, for space that is on its way. */
 enum { SPACE_WAIT_NS = 1000000, SPACE_TRIES = 2000 };
 
@@ -72,6 +76,7 @@ job_destroy(struct vos_pool *pool, struct vos_reclaim_job *job)
 {
 	list_del(&job->link);
 	pool->reclaim_nr--;
+	pool->reclaim_begun_nr -= job->trim != NULL;
 	pool->reclaim_bytes -= sizeof(*job) + job->dkey_len + job->akey_len;
 	vos_trim_destroy(job->trim);
 	vos_cont_close(job->cont);
@@ -85,6 +90,7 @@ job_begin(struct vos_reclaim_job *job)
 	struct vos_key akey = {.buf = job->keys + dkey.len, .len = job->akey_len};
 	int rc = vos_trim_create(job->cont, VOS_TRIM_FLOOR, 0, &job->trim);
 
+	job->cont->pool->reclaim_begun_nr += rc == 0;
 	if (job->sweep) {
 		job->cont->sweep_queued = false;
 		if (rc == 0)
@@ -96,7 +102,7 @@ job_begin(struct vos_reclaim_job *job)
 	return rc == 0 && akey.len > 0 ? vos_trim_scope_akey(job->trim, &akey) : rc;
 }
 
-/* One step of the oldest job, if there is one. */
+/* One step of the first job, if there is one. */
 static int co_fn
 job_step(struct vos_pool *pool, struct turn *turn)
 {
@@ -110,8 +116,12 @@ job_step(struct vos_pool *pool, struct turn *turn)
 		rc = job_begin(job);
 	if (!job->cont->dead && rc == 0)
 		rc = vos_trim_step(job->trim, &more);
-	if (rc != 0 || !more)
+	if (rc != 0 || !more) {
 		job_destroy(pool, job);
+	} else if (pool->reclaim_begun_nr <= BEGUN_MAX) {
+		list_del(&job->link);
+		list_push_back(&pool->reclaim, &job->link);
+	}
 	turn_step(pool, turn);
 	return rc;
 }
