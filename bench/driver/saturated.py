@@ -71,7 +71,7 @@ class Side:
         work()
         return self.busy_s() - before
 
-    def load(self, verb: str, count: int, size: int | None = None) -> None:
+    def operate(self, verb: str, count: int, size: int | None = None) -> None:
         size = size or self.setting.transfer_bytes
         span = FILE_MIB * MIB // size if size else max(1, self.done["create"])
         before = self.busy_s()
@@ -80,6 +80,12 @@ class Side:
             self.start_s += self.busy_s() - before  # connecting does not count
             next_line(client)
         self.done[verb] += count
+
+    def load(self, verb: str, count: int, size: int | None = None) -> None:
+        self.operate(verb, count, size)
+        self.await_idle()
+
+    def await_idle(self) -> None:
         while self.cost_of(lambda: time.sleep(0.5)) > 0.005 + self.idle_rate:
             pass
 
@@ -88,7 +94,8 @@ class Side:
             size = max(self.setting.transfer_bytes, 128 * KIB)
             self.load("write", FILE_MIB * MIB // size, size)
         while self.system.space(0)[0] < self.setting.filled_mib * MIB:
-            self.load("create", 40000)
+            self.operate("create", 40000)  # after each pause, aggregation would walk the whole directory
+        self.await_idle()
 
 
 class Saturated:
