@@ -152,6 +152,15 @@ def moved():
         assert plain(f"[{call} for a, b in [('{HERE}/a{i}', '{HERE}/b{i}')]]") == result, call
 
 
+def recalled():
+    """The library asks the servers itself as soon as another node has begun to change the directory."""
+    for i in range(10):
+        assert not os.path.lexists(f"{HERE}/absent{i}")
+    for i in range(150):
+        plain(f"os.mknod('{THERE}/{i}')")
+        assert os.stat(f"{HERE}/{i}").st_size == 0
+
+
 def delayed():
     """A node that delays the writes of a new file sees at once that the library has removed it."""
     for i in range(12):

@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 default_tests library_agrees_with_kernel library_paths_end library_creates_once lazy_descriptors
-full_tests rename_as_mutex calls_after_a_move library_removes_delayed library_suspended one_rename_wins library_stopped_or_killed library_keeps_the_cache
+full_tests library_follows_a_recall rename_as_mutex calls_after_a_move library_removes_delayed library_suspended one_rename_wins library_stopped_or_killed library_keeps_the_cache
 
 setup() {
 	local side
@@ -35,6 +35,10 @@ one_rename_wins() { run_case claimed; }
 rename_as_mutex() { run_case token; }
 calls_after_a_move() { run_case moved; }
 library_suspended() { run_case suspended; }
+library_follows_a_recall() {
+	run_case recalled
+	grep -Eq '^\[stat *\] +1[0-9][0-9]$' report
+}
 library_removes_delayed() {
 	need_users
 	as_user mkdir -p "$home1/one_delaying"

@@ -117,6 +117,8 @@ dfs_name_trust(dfs_obj_t *dir, const char *name, daos_obj_id_t oid, struct dfs_t
 		const struct cached *c = cached_find(r, dir->oid, false);
 
 		sure = trust_add(ret_trust, c, deleg_until(r, c));
+		if (sure)
+			dfs_upcalls.lease_publish(r, c, ret_trust->until_ns);
 	} else {
 		e = entry_trust(r, dir->oid, name, ret_trust);
 		sure = e != NULL && same_oid(e->oid, oid);

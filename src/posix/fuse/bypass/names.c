@@ -237,7 +237,8 @@ reply_directory(fuse_req_t req, struct node *n, size_t size)
 	reply.uid = st.st_uid;
 	reply.gid = st.st_gid;
 	dfs_dir_time_cover(n->obj);
-	reply.shared = !dfs_name_trust(n->obj, NULL, reply.oid, &(struct dfs_trust){0});
+	/* This publishes the lease of the directory, if the mount has one. */
+	(void)dfs_name_trust(n->obj, NULL, reply.oid, &(struct dfs_trust){0});
 	reply.may_change = dfs->delegates && dfs->amode != O_RDONLY && !d->conf.read_only;
 	reply.stores_time = dc_dirs_enabled(dfs->coh) && dfs_dir_time_is_noted(n->obj);
 	d->bypass.described_ns = dfuse_now_ns();

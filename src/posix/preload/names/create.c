@@ -66,7 +66,7 @@ directory_check(struct name *n, void *arg)
 	c->may_look_up = (c->mode & ~process_umask & needed) == needed && (c->mode & 07000) == 0 &&
 			 !umasks_differ && !n->mount->info.gathers &&
 			 !n->mount->state->holds_locks && !il_kernel_keeps(n->dir->names, n->key);
-	c->shared = n->dir->info.shared && n->dir->info.step_nr > 0;
+	c->shared = dir_is_shared(n->dir) && n->dir->info.step_nr > 0;
 	return 0;
 }
 

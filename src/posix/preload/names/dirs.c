@@ -23,7 +23,7 @@ static struct place {
 	_Atomic int32_t left_nr;  /* calls until it counts as frequent */
 	_Atomic int32_t pause_nr; /* left_nr after the last refusal; it doubles */
 	struct dir *dir;          /* under the lock; may be NULL, or that of another key */
-	/* Copies for guesses. The first is NULL unless the mount caches it. */
+	/* Copies for guesses. The first is NULL unless the mount caches names. */
 	const struct dfs_shared *_Atomic cache;
 	struct mount *_Atomic mount;
 	_Atomic uint64_t oid_lo, oid_hi;
@@ -126,13 +126,28 @@ name_locate(int dir_fd, const char *path, struct name *n)
 	return true;
 }
 
+static bool
+is_delegated(const struct dfs_shared *cache, daos_obj_id_t dir)
+{
+	return cache != NULL &&
+	       shared_lease_holds(cache, shared_key_of(dir, "").index, il_now_ms());
+}
+
+bool
+dir_is_shared(const struct dir *d)
+{
+	return !is_delegated(&d->names->dfs, d->info.oid);
+}
+
 struct mount *
 name_guess_cached(const struct name *n, uint64_t *ret_ino)
 {
 	const struct place *p = place_of(n);
+	const daos_obj_id_t dir = {.lo = p->oid_lo, .hi = p->oid_hi};
 
-	*ret_ino = il_ino((daos_obj_id_t){.lo = p->oid_lo, .hi = p->oid_hi});
-	return p->cache != NULL && il_before(p->valid_ms, IL_DIRECTORY_MS) ? p->mount : NULL;
+	*ret_ino = il_ino(dir);
+	return is_delegated(p->cache, dir) && il_before(p->valid_ms, IL_DIRECTORY_MS) ? p->mount
+										      : NULL;
 }
 
 bool
@@ -144,7 +159,7 @@ name_is_unpublished(const struct name *n)
 	struct shared_proof proof;
 	struct shared_attrs attrs;
 
-	return cache != NULL && il_before(p->valid_ms, IL_DIRECTORY_MS) &&
+	return is_delegated(cache, dir) && il_before(p->valid_ms, IL_DIRECTORY_MS) &&
 	       !(shared_name_read(cache, shared_key_of(dir, n->last), il_now_ms(), &attrs,
 				  &proof) &&
 		 S_ISREG(attrs.mode));
@@ -304,7 +319,7 @@ dir_get(struct name *n)
 	old = p->dir;
 	p->dir = d;
 	p->mount = d->mount;
-	p->cache = !d->info.shared && mount_caches(d->mount) ? &d->names->dfs : NULL;
+	p->cache = mount_caches(d->mount) ? &d->names->dfs : NULL;
 	p->oid_lo = d->info.oid.lo;
 	p->oid_hi = d->info.oid.hi;
 	p->valid_ms = d->valid_ms;

@@ -48,6 +48,8 @@ struct name {
 void dirs_init(void);
 /* Split a path. False: it is not a plain name in a directory of a mount that may be bypassed. */
 bool name_locate(int dir_fd, const char *path, struct name *ret_name);
+/* Tell whether the mount lacks a delegation for the names of the directory now. */
+bool dir_is_shared(const struct dir *d);
 /* Guess the mount and the inode number of a frequent directory. NULL unless the mount caches it. */
 struct mount *name_guess_cached(const struct name *n, uint64_t *ret_ino);
 /* Guess without a system call whether the mount caches the directory, but has published no file

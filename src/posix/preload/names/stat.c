@@ -78,7 +78,7 @@ stat_work(struct name *n, void *stx)
 	struct shared_attrs a;
 
 	if (!shared_name_read(&n->dir->names->dfs, n->key, il_now_ms(), &a, &proof))
-		return (n->dir->info.shared || !mount_caches(n->mount)) &&
+		return (dir_is_shared(n->dir) || !mount_caches(n->mount)) &&
 			       !il_kernel_keeps(n->dir->names, n->key) && name_connect(n)
 			   ? stat_fetch(n, stx)
 			   : PASS;

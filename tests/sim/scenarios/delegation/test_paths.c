@@ -342,13 +342,26 @@ subdirs_change(void *arg)
 	return dfs_release(name_create(u, S_IFDIR, name));
 }
 
+static int
+owner_change(void *arg)
+{
+	entry_change(arg, 0, false);
+	return 0;
+}
+
+static void
+walks_are_cheap_at_once(struct site *s)
+{
+	s->request_nr = 0;
+	OK(host_run(&s->users->host, walk_often, s->users));
+	SC_CHECK(s->request_nr < 200);
+}
+
 static void
 walks_are_cheap(struct site *s)
 {
 	OK(host_run(&s->users->host, walk_often, s->users));
-	s->request_nr = 0;
-	OK(host_run(&s->users->host, walk_often, s->users));
-	SC_CHECK(s->request_nr < 200);
+	walks_are_cheap_at_once(s);
 }
 
 static void
@@ -365,6 +378,8 @@ cheap(uint64_t seed)
 	s->names = true;
 	OK(host_run(&s->users->host, time_follows_changes, s->users));
 	walks_are_cheap(s);
+	OK(host_run(&other->host, owner_change, other));
+	walks_are_cheap_at_once(s);
 	OK(host_run(&other->host, subdirs_change, other));
 	OK(host_run(&s->users->host, walk_often, s->users));
 	walks_are_cheap(s);
