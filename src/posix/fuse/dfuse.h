@@ -216,6 +216,7 @@ struct node {
 	_Atomic bool stamping;      /* directories: a job will store the time */
 	_Atomic bool unread;        /* this successor has yet to read the inode */
 	_Atomic uint16_t name_slot; /* of the name that the kernel was last given */
+	_Atomic bool name_kept;     /* the kernel may have used that name without a lookup */
 	_Atomic bool paged;         /* the kernel may hold pages */
 	_Atomic bool unrecorded;    /* some of them are unknown to pages/originals.c */
 	uint64_t
@@ -334,18 +335,10 @@ struct dfuse {
 	struct list due_times;                 /* see tend.c */
 	struct list holders[HOLDER_BUCKET_NR]; /* by the values of their keys */
 	_Atomic uint32_t holder_nr;
-	_Atomic uint32_t inherited_nr;             /* holders with the key BY_DESCRIPTOR */
-	_Atomic uint32_t lost_nr;                  /* handles that have lost something */
-	uint32_t volume_nr;                        /* ever opened */
-	_Atomic uint64_t requests[THREAD_SLOT_NR]; /* a thread, and when it last asked */
-	struct last_lookup {                       /* of a thread; see rename_race.c */
-		_Atomic uint64_t file, name; /* hashes of the last one that has found something */
-		_Atomic uint64_t missing,
-		    failed;               /* its name, if it has found nothing or got the error */
-		_Atomic uint64_t pair[2]; /* the repeated call begins with one of these names */
-		_Atomic int error;
-		_Atomic bool was_source; /* the lookup was that beginning */
-	} last_lookups[THREAD_SLOT_NR];
+	_Atomic uint32_t inherited_nr;               /* holders with the key BY_DESCRIPTOR */
+	_Atomic uint32_t lost_nr;                    /* handles that have lost something */
+	uint32_t volume_nr;                          /* ever opened */
+	_Atomic uint64_t requests[THREAD_SLOT_NR];   /* a thread, and when it last asked */
 	_Atomic uint64_t contested_ns[NAME_SLOT_NR]; /* until when; see gone.c */
 	_Atomic uint64_t mapping_ns; /* when a writable mapping last loaded or stored a page */
 	_Atomic uint64_t plain_readers[THREAD_SLOT_NR]; /* see mapped_read.c */
@@ -460,6 +453,8 @@ int node_of_frame(struct volume *vol, struct node **ret_node);
 struct node *node_by_id(struct dfuse *d, fuse_ino_t id);
 struct node *node_by_oid(struct volume *vol, daos_obj_id_t oid);
 struct node *node_by_name(const struct node *dir, const char *name);
+/* Return the value of node.name_hash for this name. */
+uint64_t name_hash(const struct node *dir, const char *name);
 void node_ref(struct node *n);
 void node_forget(struct node *n, uint64_t nr);
 /* The kernel now knows n by this name; with dir NULL, by none. */
@@ -675,7 +670,7 @@ bool name_is_contested(const struct dfuse *d, const char *name);
  * in a rename whose last lookup has found n under another name, and otherwise 0. */
 int lookup_check_move(struct node *dir, const char *name, struct node *n, bool linked);
 /* The thread's lookups so far have served their call. */
-void lookups_end(struct dfuse *d);
+void lookups_end(bool by_rename);
 /* After such a lookup: wait until no call can need the file. */
 void contested_hold(struct node *n);
 

@@ -233,7 +233,7 @@ node_by_oid(struct volume *vol, daos_obj_id_t oid)
 	return n;
 }
 
-static uint64_t
+uint64_t
 name_hash(const struct node *dir, const char *name)
 {
 	return il_name_hash(node_ino(dir), name) | 1;

@@ -6,12 +6,30 @@
  * calls. ESTALE makes the kernel begin again, once, and dfuse then knows which lookup is which. If
  * the file moves again, ENOENT for the second name makes the kernel send its request. A file with
  * hard links may really have both names, so it does not get that.
+ *
+ * The kernel may take the first name from its cache. dfuse then sees only that a file has moved.
  */
 #include <sys/syscall.h>
 
 #include "posix/fuse/dfuse.h"
 
 enum { I386_RENAME = 38, I386_RENAMEAT = 302, I386_RENAMEAT2 = 353 };
+
+enum { SET_NR = 512, WAY_NR = 8 };
+
+/* The last lookup of a thread. A new thread replaces the one of its set that has been idle longest.
+ */
+static struct last_lookup {
+	_Atomic pid_t tid;
+	_Atomic uint64_t used_ns;
+	_Atomic uint64_t file, name; /* hashes of the last one that has found something */
+	_Atomic uint64_t missing;    /* its name, if it has found nothing */
+	_Atomic uint64_t failed;     /* its name, if it has got the error */
+	_Atomic uint64_t pair[2];    /* the repeated call begins with one of these names */
+	_Atomic int error;
+	_Atomic bool was_source; /* the lookup was that beginning */
+	_Atomic bool repeats;    /* the call that has got ESTALE may still be under way */
+} last_lookups[SET_NR][WAY_NR];
 
 static const long rename_calls[] = {
 #if defined(__x86_64__)
@@ -37,18 +55,50 @@ caller_renames(struct dfuse *d, bool if_unknown)
 }
 
 static struct last_lookup *
-last_lookup_of(struct dfuse *d)
+last_lookup_find(pid_t tid)
 {
-	return &d->last_lookups[(uint32_t)request_tid() % THREAD_SLOT_NR];
+	struct last_lookup *set = last_lookups[(uint32_t)tid % SET_NR];
+
+	for (int i = 0; i < WAY_NR; i++)
+		if (set[i].tid == tid)
+			return &set[i];
+	return NULL;
+}
+
+static struct last_lookup *
+last_lookup_add(pid_t tid)
+{
+	struct last_lookup *set = last_lookups[(uint32_t)tid % SET_NR], *last = set;
+	uint64_t oldest_ns;
+
+	do {
+		oldest_ns = UINT64_MAX;
+		for (int i = 0; i < WAY_NR; i++) {
+			const uint64_t ns = set[i].used_ns;
+
+			if (ns < oldest_ns) {
+				oldest_ns = ns;
+				last = &set[i];
+			}
+		}
+	} while (!atomic_compare_exchange_strong(&last->used_ns, &oldest_ns, dfuse_now_ns()));
+	last->tid = tid;
+	last->file = last->name = last->missing = last->failed = last->pair[0] = last->pair[1] = 0;
+	last->was_source = last->repeats = false;
+	return last;
 }
 
 void
-lookups_end(struct dfuse *d)
+lookups_end(bool by_rename)
 {
-	struct last_lookup *last = last_lookup_of(d);
+	struct last_lookup *last = last_lookup_find(request_tid());
 
+	if (last == NULL)
+		return;
 	last->file = last->failed = 0;
 	last->was_source = false;
+	if (by_rename)
+		last->repeats = false;
 }
 
 /*
@@ -56,11 +106,9 @@ lookups_end(struct dfuse *d)
  * When it repeats the whole call, it first asks for the attributes that this function drops.
  */
 static int
-refuse(struct node *dir, const char *name, uint64_t hash, int error)
+refuse(struct last_lookup *last, struct node *dir, const char *name, int error)
 {
-	struct last_lookup *last = last_lookup_of(dir->vol->d);
-
-	last->failed = hash;
+	last->failed = name_hash(dir, name);
 	last->error = error;
 	node_attrs_drop(dir);
 	name_contest(dir->vol->d, name_slot(name));
@@ -68,15 +116,17 @@ refuse(struct node *dir, const char *name, uint64_t hash, int error)
 }
 
 static int
-found_check(struct node *dir, const char *name, uint64_t hash, struct node *n, bool linked)
+found_check(struct last_lookup *last, struct node *dir, const char *name, struct node *n,
+	    bool linked)
 {
 	struct dfuse *d = dir->vol->d;
-	struct last_lookup *last = last_lookup_of(d);
-	const uint64_t file = node_id(n) * 0x9e3779b97f4a7c15ULL + request_tid();
+	const uint64_t hash = name_hash(dir, name), known_name = n->name_hash;
 	const uint64_t last_name = atomic_exchange(&last->name, hash);
-	const bool same_file = atomic_exchange(&last->file, file) == file && request_tid() > 0;
+	const bool same_file = atomic_exchange(&last->file, node_id(n)) == node_id(n);
 	const bool is_anew = atomic_exchange(&last->failed, 0) == hash;
 	const bool follows_source = last->was_source;
+	const bool is_second = same_file && last_name != hash;
+	const bool has_moved = n->name_kept && known_name != hash && !linked;
 
 	if (is_anew && same_file)
 		return last->error;
@@ -85,27 +135,40 @@ found_check(struct node *dir, const char *name, uint64_t hash, struct node *n, b
 		last->was_source = !is_anew && caller_renames(d, false);
 		return 0;
 	}
-	if (last_name == hash)
-		return 0;
-	last->was_source = false;
-	if (!same_file || (linked && follows_source) || !caller_renames(d, !linked))
-		return 0;
+	if (last_name != hash)
+		last->was_source = false;
 	if (follows_source)
-		return refuse(dir, name, hash, ENOENT);
-	last->pair[0] = last_name;
+		return is_second && !linked && caller_renames(d, true)
+			   ? refuse(last, dir, name, ENOENT)
+			   : 0;
+	/* A call that the kernel is repeating would fail with a second ESTALE. */
+	if (!(is_second || (has_moved && !last->repeats)) ||
+	    !caller_renames(d, is_second && !linked))
+		return 0;
+	last->pair[0] = is_second ? last_name : known_name;
 	last->pair[1] = hash;
-	return refuse(dir, name, hash, ESTALE);
+	last->repeats = true;
+	return refuse(last, dir, name, ESTALE);
 }
 
 /* A lookup that finds nothing may only have checked an entry, so it counts with the next one. */
 int
 lookup_check_move(struct node *dir, const char *name, struct node *n, bool linked)
 {
-	struct last_lookup *last = last_lookup_of(dir->vol->d);
-	const uint64_t hash = il_name_hash(node_ino(dir), name) + request_tid();
-	const uint64_t missing = atomic_exchange(&last->missing, n == NULL ? hash : 0);
+	const uint64_t hash = name_hash(dir, name);
+	const pid_t tid = request_tid();
+	struct last_lookup *last = last_lookup_find(tid);
+	uint64_t missing;
 
-	if (missing != 0 && (missing != hash || n == NULL))
+	if (tid <= 0) /* the threads of other PID namespaces all look the same */
+		return 0;
+	if (last == NULL)
+		last = last_lookup_add(tid);
+	last->used_ns = request_began_ns();
+	missing = atomic_exchange(&last->missing, n == NULL ? hash : 0);
+	if (missing != 0 && (missing != hash || n == NULL)) {
 		last->file = last->failed = last->pair[0] = last->pair[1] = 0;
-	return n != NULL ? found_check(dir, name, hash, n, linked) : 0;
+		last->repeats = false;
+	}
+	return n != NULL ? found_check(last, dir, name, n, linked) : 0;
 }

@@ -447,7 +447,7 @@ request_admit(struct dfuse *d, struct job *job)
 		return 0;
 	dfs_helpers_follow(d->home->dfs);
 	if (in->opcode != FUSE_LOOKUP)
-		lookups_end(d);
+		lookups_end(in->opcode == FUSE_RENAME || in->opcode == FUSE_RENAME2);
 	job->node = node_of(d, in->nodeid);
 	if (job->saved == NULL)
 		return ENOMEM;

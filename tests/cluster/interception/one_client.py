@@ -107,13 +107,13 @@ def exclusive():
     assert {(s.st_size, s.st_mode) for s in (os.stat(f"{HERE}/{i}") for i in range(100))} == {(1, 0o100640)}
 
 
-def claimed():
+def claimed(flags=0):
     """Of the processes that make the same rename, with and without the library, exactly one succeeds."""
     def work(rank):
         libc, top = ctypes.CDLL("libc.so.6" if rank % 2 else None), (HERE, THERE)[rank // 2]
         for i in range(len(wins)):
             step.wait(60)
-            if libc.rename(f"{top}/todo{i}".encode(), f"{top}/doing{i}".encode()) == 0:
+            if libc.renameat2(-1, f"{top}/todo{i}".encode(), -1, f"{top}/doing{i}".encode(), flags) == 0:
                 with wins.get_lock():
                     wins[i] += 1
 
@@ -124,6 +124,33 @@ def claimed():
             os.link(f"{HERE}/todo{i}", f"{HERE}/link{i}")
     together(work, 4)
     assert set(wins) == {1}, list(wins)
+
+
+def stalled():
+    """A rename loses also if the kernel has taken the old name from its cache before dfuse stalled."""
+    def serves_here(pid):
+        with contextlib.suppress(OSError):
+            return f"\0-m\0{os.path.dirname(HERE)}\0" in Path(f"/proc/{pid}/cmdline").read_text()
+
+    daemons = [int(pid) for pid in os.listdir("/proc") if pid.isdigit() and serves_here(pid)]
+    assert daemons
+    for i in range(4):
+        plain(f"os.mkdir('{HERE}/{i}'), os.chdir('{HERE}/{i}'), os.mknod('a'), os.listdir()")
+        time.sleep(2 * KERNEL_KEEPS_S)
+        print(f"[os.stat('.'), os.stat('a'), os.stat('a'), [os.kill(p, {signal.SIGSTOP:d}) for p in {daemons}], print(flush=True)] and os.rename('a', 'b')",
+              file=server.stdin, flush=True)
+        try:
+            server.stdout.readline()
+            result = own(f"os.rename('{THERE}/{i}/a', '{THERE}/{i}/b')")
+        finally:
+            for pid in daemons:
+                os.kill(pid, signal.SIGCONT)
+        assert {result, eval(server.stdout.readline())} == {None, -errno.ENOENT}
+
+
+def hidden():
+    """RENAME_NOREPLACE has one winner without any help from dfuse."""
+    claimed(flags=1)
 
 
 def token():
@@ -150,6 +177,10 @@ def moved():
         plain(f"os.lstat('{HERE}/a{i}').st_ino")
         os.rename(f"{THERE}/a{i}", f"{THERE}/b{i}")
         assert plain(f"[{call} for a, b in [('{HERE}/a{i}', '{HERE}/b{i}')]]") == result, call
+    plain(f"os.makedirs('{HERE}/x/x/x'), os.mknod('{HERE}/x/x/x/x'), [os.lstat('{HERE}/x/x/x/x').st_ino for _ in range(9)]")
+    for depth in range(4):
+        os.rename(f"{THERE}{'/y' * depth}/x", f"{THERE}{'/y' * depth}/y")
+    assert plain(f"os.rename('{HERE}/y/y/y/y', '{HERE}/y/y/y/z')") is None
 
 
 def recalled():

@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 default_tests library_agrees_with_kernel library_paths_end library_creates_once lazy_descriptors
-full_tests library_follows_a_recall rename_as_mutex calls_after_a_move library_removes_delayed library_suspended one_rename_wins library_stopped_or_killed library_keeps_the_cache
+full_tests stalled_rename_loses hidden_renames_without_replacing library_in_user_namespace library_follows_a_recall rename_as_mutex calls_after_a_move library_removes_delayed library_suspended one_rename_wins library_stopped_or_killed library_keeps_the_cache
 
 setup() {
 	local side
@@ -32,6 +32,29 @@ library_paths_end() { run_case paths; }
 library_creates_once() { run_case exclusive; }
 library_stopped_or_killed() { run_case signalled; }
 one_rename_wins() { run_case claimed; }
+stalled_rename_loses() { run_case stalled; }
+hidden_renames_without_replacing() { # dfuse has a PID namespace of its own
+	local side
+	need_users
+	for side in a b; do
+		mkdir "$home1/hidden_$side"
+		unshare --pid --fork dfuse -f -m "$home1/hidden_$side" --pool tank --cont home >"$side.log" 2>&1 &
+		eventually mountpoint -q "$home1/hidden_$side"
+	done
+	/usr/bin/python3 "$helpers/interception/one_client.py" hidden "$home1"/hidden_{a,b}
+	umount "$home1"/hidden_{a,b}
+}
+library_in_user_namespace() { # an owner without a mapping appears as the kernel shows it
+	need_users
+	unshare --map-root-user true || skip "no user namespaces"
+	mkdir "$home1/owners"
+	dfuse -m "$home1/owners" --pool tank --cont home --multi-user
+	touch "$home1/owners/theirs"
+	chown 2:2 "$home1/owners/theirs"
+	unshare --map-root-user env LD_PRELOAD="$prefix/lib64/libpil4dfs.so" /usr/bin/python3 -c \
+		'import os, sys; assert {os.stat(sys.argv[1]).st_uid for _ in range(200)} == {65534}' "$home1/owners/theirs"
+	umount "$home1/owners"
+}
 rename_as_mutex() { run_case token; }
 calls_after_a_move() { run_case moved; }
 library_suspended() { run_case suspended; }

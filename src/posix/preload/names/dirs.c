@@ -259,6 +259,23 @@ steps_choose(struct dir *d, const struct name *n)
 	}
 }
 
+static bool
+in_first_user_namespace(void)
+{
+	const uint64_t first_ino = 0xeffffffd; /* PROC_USER_INIT_INO in Linux */
+	struct statx stx;
+
+	return identify(AT_FDCWD, "/proc/self/ns/user", &stx) && stx.stx_ino == first_ino;
+}
+
+/* The directory is an example of how the kernel maps ids. */
+bool
+dir_shows_ids(const struct dir *d, uid_t uid, gid_t gid)
+{
+	return !d->ids_mapped || (uid == d->info.uid && uid == d->stx.stx_uid &&
+				  gid == d->info.gid && gid == d->stx.stx_gid);
+}
+
 static struct dir *
 dir_new(struct name *n)
 {
@@ -273,6 +290,7 @@ dir_new(struct name *n)
 	d->refs = 1;
 	d->mount = n->mount;
 	d->names = names;
+	d->ids_mapped = !in_first_user_namespace();
 	d->stx = n->stx;
 	d->valid_ms = il_now_ms() + IL_DIRECTORY_MS;
 	memcpy(d->path, n->path, strlen(n->path));

@@ -343,6 +343,7 @@ existing_open(struct name *n, struct lazy *l)
 	}
 	libdfs.dfs_obj_known(l->obj, &known);
 	if (!S_ISREG(known.e.mode) || needs_mount(l) ||
+	    !dir_shows_ids(n->dir, known.e.uid, known.e.gid) ||
 	    (known.e.uid == n->mount->info.uid
 		 ? (known.e.mode & S_IRUSR) == 0
 		 : (known.e.mode & others) != others || (known.e.flags & E_XATTRS) != 0 ||

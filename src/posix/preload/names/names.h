@@ -19,6 +19,7 @@ struct dir {
 	struct il_directory info; /* with only the steps that the path takes */
 	uint32_t start_len;       /* of the part of the path that leads to the last of them */
 	uint32_t table_version, valid_ms;
+	bool ids_mapped;        /* the process may be in a user namespace */
 	dfs_obj_t *_Atomic obj; /* NULL until it is needed */
 	/* By whether W_OK was asked: the rights_digest() to which the kernel has consented, or 0.
 	 */
@@ -50,6 +51,8 @@ void dirs_init(void);
 bool name_locate(int dir_fd, const char *path, struct name *ret_name);
 /* Tell whether the mount lacks a delegation for the names of the directory now. */
 bool dir_is_shared(const struct dir *d);
+/* Tell whether the kernel would show this process the owner and group of a file unchanged. */
+bool dir_shows_ids(const struct dir *d, uid_t uid, gid_t gid);
 /* Guess the mount and the inode number of a frequent directory. NULL unless the mount caches it. */
 struct mount *name_guess_cached(const struct name *n, uint64_t *ret_ino);
 /* Guess without a system call whether the mount caches the directory, but has published no file

@@ -61,7 +61,8 @@ stat_fetch(const struct name *n, struct statx *stx)
 	if (err != 0)
 		return err;
 	libdfs.dfs_obj_known(obj, &known);
-	if (S_ISLNK(obj->mode) || S_ISDIR(obj->mode) || (known.e.flags & E_DELAYED) != 0)
+	if (S_ISLNK(obj->mode) || S_ISDIR(obj->mode) || (known.e.flags & E_DELAYED) != 0 ||
+	    !dir_shows_ids(n->dir, known.e.uid, known.e.gid))
 		err = PASS;
 	else if (libdfs.dfs_stat_found(obj, &st) != 0)
 		err = EIO;
@@ -82,7 +83,8 @@ stat_work(struct name *n, void *stx)
 			       !il_kernel_keeps(n->dir->names, n->key) && name_connect(n)
 			   ? stat_fetch(n, stx)
 			   : PASS;
-	if (!S_ISREG(a.mode) || il_clock_ms() / 1000 >= a.atime_until_s)
+	if (!S_ISREG(a.mode) || il_clock_ms() / 1000 >= a.atime_until_s ||
+	    !dir_shows_ids(n->dir, a.uid, a.gid))
 		return PASS;
 	statx_fill(n,
 		   &(struct stat){.st_mode = a.mode,
