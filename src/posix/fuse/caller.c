@@ -244,7 +244,7 @@ caller_inodes(pid_t pid, const uint64_t **ret_inos)
 
 /* Only those who may trace a thread see its system call. */
 long
-caller_syscall(pid_t tid, unsigned long ret_args[4])
+caller_syscall(pid_t tid, unsigned long ret_args[SYSCALL_ARG_NR])
 {
 	char text[TEXT_BYTES];
 	long number;
@@ -252,14 +252,14 @@ caller_syscall(pid_t tid, unsigned long ret_args[4])
 	/* A worker of io_uring has no stack or program counter, and shows its creator's call. */
 	if (!proc_read(tid, "syscall", text) || strstr(text, " 0x0 0x0\n") != NULL)
 		return SYSCALL_UNKNOWN;
-	if (sscanf(text, "%ld %lx %lx %lx %lx", &number, &ret_args[0], &ret_args[1], &ret_args[2],
-		   &ret_args[3]) == 5)
+	if (sscanf(text, "%ld %lx %lx %lx %lx %lx", &number, &ret_args[0], &ret_args[1],
+		   &ret_args[2], &ret_args[3], &ret_args[4]) == 1 + SYSCALL_ARG_NR)
 		return number;
 	return text[0] == 'r' ? SYSCALL_RUNNING : SYSCALL_UNKNOWN;
 }
 
 long
-caller_syscall_await(pid_t tid, unsigned long ret_args[4])
+caller_syscall_await(pid_t tid, unsigned long ret_args[SYSCALL_ARG_NR])
 {
 	long number = caller_syscall(tid, ret_args);
 
@@ -274,7 +274,7 @@ caller_syscall_await(pid_t tid, unsigned long ret_args[4])
 enum lock_call
 caller_lock_call(pid_t tid)
 {
-	unsigned long args[4];
+	unsigned long args[SYSCALL_ARG_NR];
 	long number = caller_syscall(tid, args);
 
 	if (number == SYS_fcntl)

@@ -38,6 +38,7 @@ enum {
 	DFUSE_WRITE_MAX = 2 << 20,  /* a stripe of the widest classes, with cells of 128 KiB */
 	DFUSE_BACKGROUND_NR = 64,   /* asynchronous requests that the kernel sends at a time */
 	THREAD_SLOT_NR = 1024,
+	SYSCALL_ARG_NR = 5,
 	NAME_SLOT_NR = 4096,
 	HOLDER_BUCKET_NR = 64,
 	LINEAGE_MAX = 64,
@@ -608,9 +609,9 @@ uint32_t caller_inodes(pid_t pid, const uint64_t **ret_inos);
 bool caller_descriptor(pid_t tid, int fd, uint64_t *ret_ino, off_t *ret_position);
 /* The system call in which a thread sleeps: its number, or one of these. */
 enum { SYSCALL_UNKNOWN = -1, SYSCALL_RUNNING = -2 };
-long caller_syscall(pid_t tid, unsigned long ret_args[4]);
+long caller_syscall(pid_t tid, unsigned long ret_args[SYSCALL_ARG_NR]);
 /* Outside of jobs: the same, once the thread has begun to wait for its answer. */
-long caller_syscall_await(pid_t tid, unsigned long ret_args[4]);
+long caller_syscall_await(pid_t tid, unsigned long ret_args[SYSCALL_ARG_NR]);
 /* What a thread waits for that has sent a request for a lock. */
 enum lock_call { CALL_UNKNOWN, CALL_RUNNING, CALL_OF_PROCESS, CALL_OF_DESCRIPTION };
 enum lock_call caller_lock_call(pid_t tid);

@@ -30,7 +30,7 @@ static bool
 caller_needs_no_times(fuse_req_t req)
 {
 	const pid_t tid = caller_id(dfuse_of(req), fuse_req_ctx(req)->pid);
-	unsigned long args[4];
+	unsigned long args[SYSCALL_ARG_NR];
 	long call = caller_syscall(tid, args);
 
 	if (call == SYSCALL_RUNNING) { /* this thread may have preempted it before its sleep */

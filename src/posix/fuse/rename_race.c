@@ -5,10 +5,12 @@
  * dfuse sees only that two lookups of a thread have found one file, and they may belong to two
  * calls. ESTALE makes the kernel begin again, once, and dfuse then knows which lookup is which. If
  * the file moves again, ENOENT for the second name makes the kernel send its request. A file with
- * hard links may really have both names, so it does not get that.
+ * hard links may really have both names, so it does not get that. An exchange needs both names, and
+ * fails with ESTALE.
  *
  * The kernel may take the first name from its cache. dfuse then sees only that a file has moved.
  */
+#include <stdio.h>
 #include <sys/syscall.h>
 
 #include "posix/fuse/dfuse.h"
@@ -23,12 +25,14 @@ static struct last_lookup {
 	_Atomic pid_t tid;
 	_Atomic uint64_t used_ns;
 	_Atomic uint64_t file, name; /* hashes of the last one that has found something */
-	_Atomic uint64_t missing;    /* its name, if it has found nothing */
-	_Atomic uint64_t failed;     /* its name, if it has got the error */
-	_Atomic uint64_t pair[2];    /* the repeated call begins with one of these names */
+	_Atomic uint64_t file_before, name_before; /* the same for the name before it */
+	_Atomic uint64_t missing;                  /* its name, if it has found nothing */
+	_Atomic uint64_t failed;                   /* its name, if it has got the error */
+	_Atomic uint64_t pair[2]; /* the repeated call begins with one of these names */
 	_Atomic int error;
-	_Atomic bool was_source; /* the lookup was that beginning */
-	_Atomic bool repeats;    /* the call that has got ESTALE may still be under way */
+	_Atomic bool was_source;     /* the lookup was that beginning */
+	_Atomic bool follows_source; /* the name before it was */
+	_Atomic bool repeats;        /* the call that has got ESTALE may still be under way */
 } last_lookups[SET_NR][WAY_NR];
 
 static const long rename_calls[] = {
@@ -45,13 +49,38 @@ static const long rename_calls[] = {
 static bool
 caller_renames(struct dfuse *d, bool if_unknown)
 {
-	unsigned long args[4];
+	unsigned long args[SYSCALL_ARG_NR];
 	const long call = caller_syscall_await(caller_id(d, request_tid()), args);
 
 	for (size_t i = 0; i < sizeof(rename_calls) / sizeof(long); i++)
 		if (rename_calls[i] == call)
 			return true;
 	return call < 0 && if_unknown;
+}
+
+static bool
+caller_exchanges(struct dfuse *d)
+{
+	unsigned long args[SYSCALL_ARG_NR];
+	const long call = caller_syscall_await(caller_id(d, request_tid()), args);
+
+	return (call == SYS_renameat2 || call == I386_RENAMEAT2) &&
+	       (args[4] & RENAME_EXCHANGE) != 0;
+}
+
+static void
+files_forget(struct last_lookup *last)
+{
+	last->file = last->file_before = last->failed = 0;
+	last->was_source = last->follows_source = false;
+}
+
+static void
+call_forget(struct last_lookup *last)
+{
+	files_forget(last);
+	last->pair[0] = last->pair[1] = 0;
+	last->repeats = false;
 }
 
 static struct last_lookup *
@@ -83,8 +112,7 @@ last_lookup_add(pid_t tid)
 		}
 	} while (!atomic_compare_exchange_strong(&last->used_ns, &oldest_ns, dfuse_now_ns()));
 	last->tid = tid;
-	last->file = last->name = last->missing = last->failed = last->pair[0] = last->pair[1] = 0;
-	last->was_source = last->repeats = false;
+	call_forget(last);
 	return last;
 }
 
@@ -93,12 +121,10 @@ lookups_end(bool by_rename)
 {
 	struct last_lookup *last = last_lookup_find(request_tid());
 
-	if (last == NULL)
-		return;
-	last->file = last->failed = 0;
-	last->was_source = false;
-	if (by_rename)
-		last->repeats = false;
+	if (last != NULL && by_rename)
+		call_forget(last);
+	else if (last != NULL)
+		files_forget(last);
 }
 
 /*
@@ -122,30 +148,35 @@ found_check(struct last_lookup *last, struct node *dir, const char *name, struct
 	struct dfuse *d = dir->vol->d;
 	const uint64_t hash = name_hash(dir, name), known_name = n->name_hash;
 	const uint64_t last_name = atomic_exchange(&last->name, hash);
-	const bool same_file = atomic_exchange(&last->file, node_id(n)) == node_id(n);
+	const uint64_t last_file = atomic_exchange(&last->file, node_id(n));
 	const bool is_anew = atomic_exchange(&last->failed, 0) == hash;
-	const bool follows_source = last->was_source;
-	const bool is_second = same_file && last_name != hash;
 	const bool has_moved = n->name_kept && known_name != hash && !linked;
+	bool is_second;
 
-	if (is_anew && same_file)
+	/* The kernel asks twice for a name whose entry is outdated, and only the last answer
+	 * counts. */
+	if (last_name != hash) {
+		last->name_before = last_name;
+		last->file_before = last_file;
+		last->follows_source = atomic_exchange(&last->was_source, false);
+	}
+	if (is_anew && last_file == node_id(n))
 		return last->error;
 	if (last->pair[0] == hash || last->pair[1] == hash) {
-		last->pair[0] = last->pair[1] = 0;
+		last->pair[0] = last->pair[1] = last->file_before = 0;
 		last->was_source = !is_anew && caller_renames(d, false);
 		return 0;
 	}
-	if (last_name != hash)
-		last->was_source = false;
-	if (follows_source)
+	is_second = last->file_before == node_id(n);
+	if (last->follows_source)
 		return is_second && !linked && caller_renames(d, true)
-			   ? refuse(last, dir, name, ENOENT)
+			   ? refuse(last, dir, name, caller_exchanges(d) ? ESTALE : ENOENT)
 			   : 0;
 	/* A call that the kernel is repeating would fail with a second ESTALE. */
 	if (!(is_second || (has_moved && !last->repeats)) ||
 	    !caller_renames(d, is_second && !linked))
 		return 0;
-	last->pair[0] = is_second ? last_name : known_name;
+	last->pair[0] = is_second ? last->name_before : known_name;
 	last->pair[1] = hash;
 	last->repeats = true;
 	return refuse(last, dir, name, ESTALE);
@@ -166,9 +197,7 @@ lookup_check_move(struct node *dir, const char *name, struct node *n, bool linke
 		last = last_lookup_add(tid);
 	last->used_ns = request_began_ns();
 	missing = atomic_exchange(&last->missing, n == NULL ? hash : 0);
-	if (missing != 0 && (missing != hash || n == NULL)) {
-		last->file = last->failed = last->pair[0] = last->pair[1] = 0;
-		last->repeats = false;
-	}
+	if (missing != 0 && (missing != hash || n == NULL))
+		call_forget(last);
 	return n != NULL ? found_check(last, dir, name, n, linked) : 0;
 }

@@ -137,8 +137,8 @@ def stalled():
     for i in range(4):
         plain(f"os.mkdir('{HERE}/{i}'), os.chdir('{HERE}/{i}'), os.mknod('a'), os.listdir()")
         time.sleep(2 * KERNEL_KEEPS_S)
-        print(f"[os.stat('.'), os.stat('a'), os.stat('a'), [os.kill(p, {signal.SIGSTOP:d}) for p in {daemons}], print(flush=True)] and os.rename('a', 'b')",
-              file=server.stdin, flush=True)
+        print(f"[os.stat('.'), os.stat('a'), os.stat('a'), [os.kill(p, {signal.SIGSTOP:d}) for p in {daemons}],"
+              "print(flush=True)] and os.rename('a', 'b')", file=server.stdin, flush=True)
         try:
             server.stdout.readline()
             result = own(f"os.rename('{THERE}/{i}/a', '{THERE}/{i}/b')")
@@ -146,6 +146,25 @@ def stalled():
             for pid in daemons:
                 os.kill(pid, signal.SIGCONT)
         assert {result, eval(server.stdout.readline())} == {None, -errno.ENOENT}
+
+
+def exchanged():
+    """An exchange that succeeds has happened, also while another node exchanges the same names."""
+    def work(rank):
+        libc, top = ctypes.CDLL("libc.so.6", use_errno=True), (HERE, THERE)[rank].encode()
+        for _ in range(20):
+            if libc.renameat2(-1, top + b"/0", -1, top + b"/1", 2) == 0:
+                done[rank] += 1
+            else:
+                assert ctypes.get_errno() == errno.ESTALE
+
+    done = fork.RawArray("i", 2)
+    for name in "01":
+        Path(f"{HERE}/{name}").write_text(name)
+    for _ in range(20):
+        together(work, 2)
+        assert int(Path(f"{HERE}/0").read_text()) == sum(done) % 2
+    assert min(done) > 0
 
 
 def hidden():

@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 default_tests library_agrees_with_kernel library_paths_end library_creates_once lazy_descriptors
-full_tests stalled_rename_loses hidden_renames_without_replacing library_in_user_namespace library_follows_a_recall rename_as_mutex calls_after_a_move library_removes_delayed library_suspended one_rename_wins library_stopped_or_killed library_keeps_the_cache
+full_tests exchanges_happen stalled_rename_loses hidden_renames_without_replacing library_in_user_namespace library_follows_a_recall rename_as_mutex calls_after_a_move library_removes_delayed library_suspended one_rename_wins library_stopped_or_killed library_keeps_the_cache
 
 setup() {
 	local side
@@ -55,6 +55,7 @@ library_in_user_namespace() { # an owner without a mapping appears as the kernel
 		'import os, sys; assert {os.stat(sys.argv[1]).st_uid for _ in range(200)} == {65534}' "$home1/owners/theirs"
 	umount "$home1/owners"
 }
+exchanges_happen() { run_case exchanged; }
 rename_as_mutex() { run_case token; }
 calls_after_a_move() { run_case moved; }
 library_suspended() { run_case suspended; }

@@ -39,7 +39,7 @@ has_gap_locked(const struct node *n)
 static int
 descriptor_of_read(pid_t tid)
 {
-	unsigned long args[4];
+	unsigned long args[SYSCALL_ARG_NR];
 
 	switch (caller_syscall_await(tid, args)) {
 	case SYS_read:

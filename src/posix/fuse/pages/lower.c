@@ -60,7 +60,7 @@ descriptor_stat(const struct dfuse *d, struct probe *p, int fd, int flags)
 static bool
 likely_descriptor_stat(const struct dfuse *d, struct probe *p)
 {
-	unsigned long args[4];
+	unsigned long args[SYSCALL_ARG_NR];
 
 	if (p->fd >= 0 && descriptor_stat(d, p, p->fd, AT_STATX_DONT_SYNC))
 		return true;

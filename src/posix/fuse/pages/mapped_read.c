@@ -47,7 +47,7 @@ struct mapping {
 static void
 call_get(const struct search *s, struct read_call *c)
 {
-	unsigned long args[4];
+	unsigned long args[SYSCALL_ARG_NR];
 	long number =
 	    s->may_be_async ? caller_syscall(s->tid, args) : caller_syscall_await(s->tid, args);
 	uint64_t ino;
