@@ -13,13 +13,13 @@
 #include <daos.h>
 
 #include "support/scenes.h"
-#include "support/cluster.h"
+#include "cluster.h"
 
 #define MIB (1ull << 20)
 
 enum { KEY_NR = 1000, DEPTH = 16, VALUE_MAX = 1 << 20 };
 
-static struct cluster cluster;
+static struct sc cluster;
 static uint8_t *value;
 static daos_handle_t oh;
 static double run_s = 1;
@@ -127,17 +127,22 @@ bench_events(const char *name, size_t size, bool write)
 int
 main(int argc, char **argv)
 {
-	struct cluster_conf conf = {.engine_nr = argc > 1 ? (uint32_t)atoi(argv[1]) : 1,
-				    .target_nr = argc > 2 ? (uint32_t)atoi(argv[2]) : 1};
+	struct sc_conf conf = {.engine_nr = argc > 1 ? (uint32_t)atoi(argv[1]) : 1,
+			       .target_nr = argc > 2 ? (uint32_t)atoi(argv[2]) : 1,
+			       .client_nr = 1,
+			       .reserve = true,
+			       .real_port = 27416,
+			       .scm_bytes = SC_GIB,
+			       .nvme_bytes = 2 * SC_GIB};
 	daos_handle_t poh, coh;
 
 	if (argc > 3)
 		run_s = atof(argv[3]);
 	value = malloc(VALUE_MAX);
 	scene_fill(value, VALUE_MAX, 1);
-	check(cluster_start(&cluster, &conf), "start");
-	client_set_default(cluster.client);
-	check(cluster_pool_create(&cluster, "tank", 256 * MIB, 1024 * MIB), "pool");
+	sc_open(&cluster, &conf);
+	sc_use(&cluster, 0);
+	check(sc_pool_create(&cluster, "tank", 256 * MIB, 1024 * MIB), "pool");
 	check(daos_pool_connect("tank", NULL, DAOS_PC_RW, &poh, NULL, NULL), "connect");
 	check(daos_cont_create_with_label(poh, "home", NULL, NULL, NULL), "create");
 	check(daos_cont_open(poh, "home", DAOS_COO_RW, &coh, NULL, NULL), "open");
@@ -155,8 +160,7 @@ main(int argc, char **argv)
 	check(daos_obj_close(oh, NULL), "close");
 	check(daos_cont_close(coh, NULL), "close");
 	check(daos_pool_disconnect(poh, NULL), "disconnect");
-	client_set_default(NULL);
-	cluster_stop(&cluster);
+	sc_close(&cluster);
 	free(value);
 	return 0;
 }

@@ -19,24 +19,29 @@
 #include "client/object/obj.h"
 #include "idioms.h"
 #include "net/fabric/sim.h"
-#include "support/cluster.h"
+#include "cluster.h"
 
 #define MIB (1ull << 20)
 
 enum { ENGINE_NR = 3, TARGET_NR = 2 };
 
-static struct cluster cluster;
+static struct sc cluster;
 static uint64_t seed = 1;
 
 static int
 start(void **state)
 {
-	struct cluster_conf conf = {.seed = seed, .engine_nr = ENGINE_NR, .target_nr = TARGET_NR};
+	struct sc_conf conf = {.seed = seed,
+			       .engine_nr = ENGINE_NR,
+			       .target_nr = TARGET_NR,
+			       .client_nr = 1,
+			       .reserve = true,
+			       .real_port = seed == 0 ? 27416 : 0};
 	daos_handle_t poh, coh;
 
-	assert_int_equal(cluster_start(&cluster, &conf), 0);
-	client_set_default(cluster.client);
-	assert_int_equal(cluster_pool_create(&cluster, "tank", 192 * MIB, 256 * MIB), 0);
+	sc_open(&cluster, &conf);
+	sc_use(&cluster, 0);
+	assert_int_equal(sc_pool_create(&cluster, "tank", 192 * MIB, 256 * MIB), 0);
 	assert_int_equal(daos_pool_connect("tank", NULL, DAOS_PC_RW, &poh, NULL, NULL), 0);
 	assert_int_equal(daos_cont_create_with_label(poh, "home", NULL, NULL, NULL), 0);
 	assert_int_equal(daos_cont_open(poh, "home", DAOS_COO_RW, &coh, NULL, NULL), 0);
@@ -49,9 +54,8 @@ stop(void **state)
 {
 	assert_int_equal(daos_cont_close(scene.coh, NULL), 0);
 	assert_int_equal(daos_pool_disconnect(scene.poh, NULL), 0);
-	assert_int_equal(handle_nr(client_handles(cluster.client)), 0);
-	client_set_default(NULL);
-	cluster_stop(&cluster);
+	assert_int_equal(handle_nr(client_handles(cluster.clients[0].client)), 0);
+	sc_close(&cluster);
 	return 0;
 }
 
@@ -103,8 +107,8 @@ test_kill_each(void **state)
 			scene_one_single(&o, key, "a", val, strlen(val));
 			assert_int_equal(scene_put(oh, &o, 0), 0);
 		}
-		cluster_kill(&cluster, e);
-		assert_int_equal(cluster_restart(&cluster, e), 0);
+		sc_power_off(&cluster, e, false);
+		sc_start(&cluster, e);
 		for (i = 0; i < n; i++) {
 			snprintf(key, sizeof(key), "k%d", i);
 			snprintf(val, sizeof(val), "value %d", i);
@@ -289,8 +293,8 @@ test_kill_under_load(void **state)
 		}
 		n = daos_eq_poll(eqh, 0, (int64_t)sim_rand_below(cluster.sim, 400), NR, done);
 		assert_true(n >= 0);
-		cluster_kill(&cluster, e);
-		assert_int_equal(cluster_restart(&cluster, e), 0);
+		sc_power_off(&cluster, e, false);
+		sc_start(&cluster, e);
 		while (n < NR) {
 			int k = daos_eq_poll(eqh, 1, DAOS_EQ_WAIT, NR, done);
 
@@ -317,9 +321,9 @@ lose_rank(void)
 	daos_pool_info_t before = {0}, now = {0};
 
 	assert_int_equal(daos_pool_query(scene.poh, NULL, &before, NULL, NULL), 0);
-	cluster_kill(&cluster, ENGINE_NR - 1);
+	sc_power_off(&cluster, ENGINE_NR - 1, false);
 	for (int s = 0; s < 60 && now.pi_ndisabled == 0; s++) {
-		cluster_sleep_ms(&cluster, 1000);
+		sim_run_for(cluster.sim, SC_SEC);
 		assert_int_equal(daos_pool_query(scene.poh, NULL, &now, NULL, NULL), 0);
 	}
 	assert_int_equal(now.pi_ndisabled, TARGET_NR);

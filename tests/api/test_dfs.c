@@ -18,7 +18,7 @@
 #include <daos_fs.h>
 
 #include "net/fabric/sim.h"
-#include "support/cluster.h"
+#include "cluster.h"
 #include "support/dfs_model.h"
 #include "support/stream_model.h"
 
@@ -26,18 +26,22 @@
 
 enum { ENGINE_NR = 3, TARGET_NR = 2, STEPS = 300, KILL_EVERY = 60 };
 
-static struct cluster cluster;
+static struct sc cluster;
 static uint64_t seed = 1;
 static daos_handle_t poh;
 
 static int
 start(void **state)
 {
-	struct cluster_conf conf = {.seed = seed, .engine_nr = ENGINE_NR, .target_nr = TARGET_NR};
+	struct sc_conf conf = {.seed = seed,
+			       .engine_nr = ENGINE_NR,
+			       .target_nr = TARGET_NR,
+			       .client_nr = 1,
+			       .reserve = true};
 
-	assert_int_equal(cluster_start(&cluster, &conf), 0);
-	client_set_default(cluster.client);
-	assert_int_equal(cluster_pool_create(&cluster, "tank", 64 * MIB, 256 * MIB), 0);
+	sc_open(&cluster, &conf);
+	sc_use(&cluster, 0);
+	assert_int_equal(sc_pool_create(&cluster, "tank", 64 * MIB, 256 * MIB), 0);
 	return daos_pool_connect("tank", NULL, DAOS_PC_RW, &poh, NULL, NULL);
 }
 
@@ -45,9 +49,8 @@ static int
 stop(void **state)
 {
 	assert_int_equal(daos_pool_disconnect(poh, NULL), 0);
-	assert_int_equal(handle_nr(client_handles(cluster.client)), 0);
-	client_set_default(NULL);
-	cluster_stop(&cluster);
+	assert_int_equal(handle_nr(client_handles(cluster.clients[0].client)), 0);
+	sc_close(&cluster);
 	return 0;
 }
 
@@ -72,8 +75,8 @@ kill_some(void *arg, uint32_t step)
 
 	if (step % KILL_EVERY != KILL_EVERY - 1)
 		return;
-	cluster_kill(&cluster, e);
-	assert_int_equal(cluster_restart(&cluster, e), 0);
+	sc_power_off(&cluster, e, false);
+	sc_start(&cluster, e);
 }
 
 static void
@@ -188,7 +191,7 @@ test_destroy_event(void **state)
 
 	assert_int_equal(dfs_init(), 0);
 	real = client_default();
-	client_set_default(cluster.client);
+	sc_use(&cluster, 0);
 	assert_int_equal(dfs_cont_create_with_label(poh, "brief", NULL, NULL, NULL, NULL), 0);
 	assert_int_equal(daos_eq_create(&eq), 0);
 	assert_int_equal(daos_event_init(&ev, eq, NULL), 0);
@@ -200,7 +203,7 @@ test_destroy_event(void **state)
 	assert_int_equal(daos_eq_destroy(eq, 0), 0);
 	client_set_default(real);
 	assert_int_equal(dfs_fini(), 0);
-	client_set_default(cluster.client);
+	sc_use(&cluster, 0);
 }
 
 /* --- snapshots --- */
@@ -325,10 +328,10 @@ test_snapshot(void **state)
 			assert_int_equal(dfs_umount(snap), 0);
 		}
 		if (turn == 0)
-			cluster_sleep_ms(&cluster, 120000); /* aggregation */
+			sim_run_for(cluster.sim, 120 * SC_SEC); /* aggregation */
 		for (uint32_t e = 0; turn == 1 && e < ENGINE_NR; e++) {
-			cluster_kill(&cluster, e);
-			assert_int_equal(cluster_restart(&cluster, e), 0);
+			sc_power_off(&cluster, e, false);
+			sc_start(&cluster, e);
 		}
 	}
 	/* nothing can be changed */

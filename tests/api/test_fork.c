@@ -18,28 +18,29 @@
 #include <daos_fs_sys.h>
 
 #include "base/sanitize.h"
-#include "support/cluster.h"
+#include "cluster.h"
 
 #define MIB      (1ull << 20)
 #define ok(call) assert_int_equal(call, 0)
 
 enum { PORT = 27316, CHILD_S = 120, FORK_NR = 100 };
 
-static struct cluster cluster;
+static struct sc cluster;
 static dfs_t *dfs;
 
-/* The cluster's own client was lent its network; a child needs one that opens it itself. */
+/* The cluster would lend a client its network, but a child needs one that opens its own. */
 static int
 start(void **state)
 {
-	struct cluster_conf conf = {.engine_nr = 1, .target_nr = 1, .port = PORT};
-	const char *uri = cluster.nodes[0].uri;
+	struct sc_conf conf = {.engine_nr = 1, .target_nr = 1, .real_port = PORT, .reserve = true};
+	const char *uri;
 	struct client_conf own = {.ms_uris = &uri, .ms_uri_nr = 1, .user = "me@", .group = "us@"};
 	struct client *client;
 
 	setenv("D_INTERFACE", "lo", 1);
-	ok(cluster_start(&cluster, &conf));
-	ok(cluster_pool_create(&cluster, "tank", 64 * MIB, 256 * MIB));
+	sc_open(&cluster, &conf);
+	uri = cluster.nodes[0].uri;
+	ok(sc_pool_create(&cluster, "tank", 64 * MIB, 256 * MIB));
 	ok(dfs_init());
 	ok(client_create(&own, &client));
 	client_destroy(client_set_default(client));
@@ -52,7 +53,7 @@ stop(void **state)
 {
 	ok(dfs_disconnect(dfs));
 	ok(dfs_fini());
-	cluster_stop(&cluster);
+	sc_close(&cluster);
 	return 0;
 }
 

@@ -18,23 +18,24 @@
 #include "client/array/listed.h"
 #include "client/dfs/dfs_ext.h"
 #include "net/fabric/sim.h"
-#include "support/cluster.h"
+#include "cluster.h"
 #include "support/scenes.h"
 
 #define ok(call) assert_int_equal(call, 0)
 
 enum { ROW_NR = 200, PAGE = 70, PART_MAX = 1100, MIB = 1 << 20 };
 
-static struct cluster cluster;
+static struct sc cluster;
 
 static int
 start(void **state)
 {
-	const struct cluster_conf conf = {.seed = 1, .engine_nr = 3, .target_nr = 2};
+	const struct sc_conf conf = {
+	    .seed = 1, .engine_nr = 3, .target_nr = 2, .client_nr = 1, .reserve = true};
 
-	ok(cluster_start(&cluster, &conf));
-	client_set_default(cluster.client);
-	ok(cluster_pool_create(&cluster, "tank", 64 * MIB, 256 * MIB));
+	sc_open(&cluster, &conf);
+	sc_use(&cluster, 0);
+	ok(sc_pool_create(&cluster, "tank", 64 * MIB, 256 * MIB));
 	ok(daos_pool_connect("tank", NULL, DAOS_PC_RW, &scene.poh, NULL, NULL));
 	ok(daos_cont_create_with_label(scene.poh, "home", NULL, NULL, NULL));
 	return daos_cont_open(scene.poh, "home", DAOS_COO_RW, &scene.coh, NULL, NULL);
@@ -45,9 +46,8 @@ stop(void **state)
 {
 	ok(daos_cont_close(scene.coh, NULL));
 	ok(daos_pool_disconnect(scene.poh, NULL));
-	assert_int_equal(handle_nr(client_handles(cluster.client)), 0);
-	client_set_default(NULL);
-	cluster_stop(&cluster);
+	assert_int_equal(handle_nr(client_handles(cluster.clients[0].client)), 0);
+	sc_close(&cluster);
 	listed_forget_all();
 	return 0;
 }
@@ -470,7 +470,7 @@ test_listing(void **state)
 	ok(dfs_link(dfs, linked, root, "other"));
 	small = file_make("small.x", 10);
 	ok(dfs_ostat(dfs, small, &st));
-	cluster_sleep_ms(&cluster, 2000);
+	sim_run_for(cluster.sim, 2 * SC_SEC);
 	ok(dfs_release(file_make("late", 3000)));
 
 	assert_int_equal(listed_sum(0, "", 0), 103411);

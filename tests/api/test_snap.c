@@ -15,24 +15,28 @@
 #include <string.h>
 
 #include "support/scenes.h"
-#include "support/cluster.h"
+#include "cluster.h"
 
 #define MIB (1ull << 20)
 
 enum { ENGINE_NR = 3, TARGET_NR = 2, KEY_NR = 12, VAL_MAX = 9000 };
 
-static struct cluster cluster;
+static struct sc cluster;
 static uint64_t seed = 1;
 
 static int
 start(void **state)
 {
-	struct cluster_conf conf = {.seed = seed, .engine_nr = ENGINE_NR, .target_nr = TARGET_NR};
+	struct sc_conf conf = {.seed = seed,
+			       .engine_nr = ENGINE_NR,
+			       .target_nr = TARGET_NR,
+			       .client_nr = 1,
+			       .reserve = true};
 	daos_handle_t poh, coh;
 
-	assert_int_equal(cluster_start(&cluster, &conf), 0);
-	client_set_default(cluster.client);
-	assert_int_equal(cluster_pool_create(&cluster, "tank", 64 * MIB, 256 * MIB), 0);
+	sc_open(&cluster, &conf);
+	sc_use(&cluster, 0);
+	assert_int_equal(sc_pool_create(&cluster, "tank", 64 * MIB, 256 * MIB), 0);
 	assert_int_equal(daos_pool_connect("tank", NULL, DAOS_PC_RW, &poh, NULL, NULL), 0);
 	assert_int_equal(daos_cont_create_with_label(poh, "home", NULL, NULL, NULL), 0);
 	assert_int_equal(daos_cont_open(poh, "home", DAOS_COO_RW, &coh, NULL, NULL), 0);
@@ -45,9 +49,8 @@ stop(void **state)
 {
 	assert_int_equal(daos_cont_close(scene.coh, NULL), 0);
 	assert_int_equal(daos_pool_disconnect(scene.poh, NULL), 0);
-	assert_int_equal(handle_nr(client_handles(cluster.client)), 0);
-	client_set_default(NULL);
-	cluster_stop(&cluster);
+	assert_int_equal(handle_nr(client_handles(cluster.clients[0].client)), 0);
+	sc_close(&cluster);
 	return 0;
 }
 
@@ -159,9 +162,9 @@ static void
 restart_all(void)
 {
 	for (uint32_t e = 0; e < ENGINE_NR; e++)
-		cluster_kill(&cluster, e);
+		sc_power_off(&cluster, e, false);
 	for (uint32_t e = 0; e < ENGINE_NR; e++)
-		assert_int_equal(cluster_restart(&cluster, e), 0);
+		sc_start(&cluster, e);
 }
 
 /* --- tests --- */
@@ -319,13 +322,13 @@ history(daos_oclass_id_t cid)
 	restart_all();
 	for (uint32_t v = 0; v < NR; v++)
 		check_version(oh, th[v], v);
-	cluster_sleep_ms(&cluster, 120000); /* long enough to aggregate everything */
+	sim_run_for(cluster.sim, 120 * SC_SEC); /* long enough to aggregate everything */
 	for (uint32_t v = 0; v < NR; v++)
 		check_version(oh, th[v], v);
 	/* the whole object: gone now, not then */
 	assert_int_equal(daos_obj_punch(oh, DAOS_TX_NONE, 0, NULL), 0);
 	assert_int_equal(key_nr_at(oh, DAOS_TX_NONE), 0);
-	cluster_sleep_ms(&cluster, 120000);
+	sim_run_for(cluster.sim, 120 * SC_SEC);
 	restart_all();
 	for (uint32_t v = 0; v < NR; v++) {
 		check_version(oh, th[v], v);
@@ -372,7 +375,7 @@ test_hundred(void **state)
 	assert_int_equal(daos_array_open_with_attr(scene.coh, oid, DAOS_TX_NONE, DAOS_OO_RW, 1,
 						   1048576, &ah, NULL),
 			 0);
-	cluster_sleep_ms(&cluster, 300000); /* what was left of others is gone */
+	sim_run_for(cluster.sim, 300 * SC_SEC); /* what was left of others is gone */
 	before = space_free();
 	for (int i = 0; i < NR; i++) {
 		scene_fill(val, sizeof(val), i);
@@ -382,7 +385,7 @@ test_hundred(void **state)
 	assert_int_equal(daos_cont_list_snap(scene.coh, &nr, got, NULL, &anchor, NULL), 0);
 	assert_int_equal(nr, NR);
 	assert_memory_equal(got, epoch, sizeof(epoch));
-	cluster_sleep_ms(&cluster, 120000);
+	sim_run_for(cluster.sim, 120 * SC_SEC);
 	full = space_free();
 	assert_true(before - full >= (uint64_t)NR * BYTES);
 	for (int i = 0; i < NR; i += 7) {
@@ -406,7 +409,7 @@ test_hundred(void **state)
 	    daos_cont_destroy_snap(
 		scene.coh, (daos_epoch_range_t){.epr_lo = 0, .epr_hi = epoch[NR - 2]}, NULL),
 	    0);
-	cluster_sleep_ms(&cluster, 180000);
+	sim_run_for(cluster.sim, 180 * SC_SEC);
 	after = space_free();
 	over = before - after;
 	print_message("NVMe bytes: 100 snapshots %lu, one %lu\n", (unsigned long)(before - full),
@@ -431,16 +434,16 @@ test_absent(void **state)
 
 	for (uint32_t e = 0; e < ENGINE_NR; e++) {
 		write_version(oh, e);
-		cluster_kill(&cluster, e);
+		sc_power_off(&cluster, e, false);
 		if (e == 0) /* it may be the management service */
-			assert_int_equal(cluster_restart(&cluster, e), 0);
+			sc_start(&cluster, e);
 		assert_int_equal(daos_cont_create_snap(scene.coh, &epoch, NULL, NULL), 0);
 		if (e != 0)
-			assert_int_equal(cluster_restart(&cluster, e), 0);
+			sc_start(&cluster, e);
 		th = snap_open(epoch);
 		write_version(oh, e + 10);
 		check_version(oh, th, e);
-		cluster_sleep_ms(&cluster, 90000);
+		sim_run_for(cluster.sim, 90 * SC_SEC);
 		check_version(oh, th, e);
 		check_version(oh, DAOS_TX_NONE, e + 10);
 		assert_int_equal(daos_tx_close(th, NULL), 0);
@@ -502,8 +505,8 @@ load(daos_oclass_id_t cid)
 			assert_true(!busy[i] || seen[r][i] <= val[i]);
 		}
 		if (r == ROUNDS / 2) {
-			cluster_kill(&cluster, r % ENGINE_NR);
-			assert_int_equal(cluster_restart(&cluster, r % ENGINE_NR), 0);
+			sc_power_off(&cluster, r % ENGINE_NR, false);
+			sc_start(&cluster, r % ENGINE_NR);
 		}
 		for (int p = 0; p <= r; p++)
 			for (int i = 0; i < WRITERS; i++) {

@@ -193,7 +193,7 @@ TESTS = {
     "full": ("tests/sim/test_sim_full", []),
     "kept": ("tests/sim/test_sim_full", ["kept"]),
     "mgmt_state": ("src/server/mgmt/test_mgmt_state", []),
-    "creation": ("src/server/mgmt/test_mgmt", ["test_creation"]),
+    "creation": ("tests/sim/test_mgmt", ["test_creation"]),
     "overload": ("tests/sim/test_sim_fair", ["overload"]),
     "crowd": ("tests/sim/test_sim_full", ["crowd"]),
     "viewed": ("tests/sim/test_sim_full", ["viewed"]),

@@ -1,5 +1,6 @@
 # The whole system in one process on virtual time, network and disks.
-sim_cluster_lib = static_library('sim_cluster', 'harness/cluster.c', 'harness/drives.c', 'harness/findings.c', 'harness/service.c', 'harness/storage.c', 'harness/stores.c', c_args: searching_args,
+sim_cluster_lib = static_library('sim_cluster', 'harness/admin.c', 'harness/cluster.c', 'harness/drives.c', 'harness/findings.c', 'harness/seeds.c',
+  'harness/service.c', 'harness/storage.c', 'harness/stores.c', 'harness/stub.c', c_args: searching_args,
   include_directories: inc,
   dependencies: [engine_dep, client_dep, cmocka_dep])
 # The names of opcodes for traces: rows made of the one list that there is.
@@ -8,17 +9,20 @@ opc_names = custom_target('opc_names',
   command: [find_program('sed'), '-n', '-f', files('harness/opc_names.sed'), '@INPUT@'])
 # What many scenarios share. The linker takes only the files that a program uses.
 sim_shared_lib = static_library('sim_shared',
-  'harness/large.c', 'harness/large_light.c', 'harness/nodes.c', 'scenarios/delegation/host.c', 'workloads/workload.c',
+  'harness/nodes.c', 'harness/traffic.c', 'scenarios/delegation/host.c', 'workloads/workload.c',
   'harness/trace.c', 'harness/trace_filter.c', 'harness/trace_msg.c', opc_names,
   include_directories: [inc, include_directories('harness', 'workloads')],
   dependencies: [engine_dep, client_dep, cmocka_dep])
 sim_cluster_dep = declare_dependency(
   link_with: [sim_cluster_lib, sim_shared_lib],
-  include_directories: [inc, include_directories('harness', 'workloads')],
+  include_directories: [inc, include_directories('..', 'harness', 'workloads')],
   dependencies: [engine_dep, client_dep, cmocka_dep])
 
 sim_plain = get_option('b_sanitize') == 'none'
 long_run = {'MALLOC_PERTURB_': '0'} # the same as unperturbed, for a dictionary
+foreach name, file : {'mgmt': 'test_mgmt.c', 'mgmt_limits': 'test_limits.c', 'mgmt_upgrade': 'test_upgrade.c'}
+  test(name, executable('test_' + name, 'scenarios/mgmt' / file, dependencies: sim_cluster_dep), suite: 'mgmt')
+endforeach
 test('sim_cluster',
   executable('test_sim_cluster', 'scenarios/test_cluster.c', dependencies: sim_cluster_dep),
   suite: ['sim', 'sanitized'], timeout: sim_plain ? 600 : 1200, priority: 10)
@@ -405,8 +409,8 @@ test('sim_scale_maps_1024', test_sim_scale, args: ['maps', '1024', '32'], env: u
 test_sim_counts = executable('test_sim_counts', 'scenarios/scale/test_counts.c', 'scenarios/scale/calls.c', 'scenarios/scale/job.c',
   opc_names, objects: dfs_cold.extract_objects('core/space.c'),
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, daos_common_dep, gurt_dep])
-executable('real_job', 'scenarios/scale/real_job.c', 'scenarios/scale/calls.c', 'scenarios/scale/job.c',
-  dependencies: [sim_cluster_dep.partial_dependency(compile_args: true, includes: true, sources: true), libdfs_dep, libdaos_dep, threads_dep])
+executable('real_job', 'scenarios/scale/real_job.c', 'scenarios/scale/calls.c', 'scenarios/scale/job.c', 'harness/seeds.c',
+  dependencies: [sim_cluster_dep.partial_dependency(compile_args: true, includes: true, sources: true), base_dep, libdfs_dep, libdaos_dep, threads_dep])
 test('sim_counts', files('../../bench/driver/counts.py')[0], args: test_sim_counts, suite: 'sim', timeout: 600)
 
 test_sim_quota = executable('test_sim_quota', 'scenarios/quota/test_quota.c',

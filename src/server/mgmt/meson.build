@@ -137,14 +137,8 @@ mgmt_dep = declare_dependency(
   sources: ms_cmd_gen[1],
   dependencies: [rdb_dep, proto_dep, map_dep, dependency('uuid')])
 
-test('mgmt', executable('test_mgmt', 'test_mgmt.c',
-  dependencies: [mgmt_dep, client_core_dep, cmocka_dep]), suite: 'mgmt')
 test('mgmt_periods', executable('test_mgmt_periods', 'schedule/test_periods.c',
   dependencies: [mgmt_dep, cmocka_dep]), suite: 'mgmt')
-test('mgmt_limits', executable('test_mgmt_limits', 'test_limits.c',
-  dependencies: [mgmt_dep, client_core_dep, cmocka_dep]), suite: 'mgmt')
-test('mgmt_upgrade', executable('test_mgmt_upgrade', 'test_upgrade.c',
-  dependencies: [mgmt_dep, client_core_dep, cmocka_dep]), suite: 'mgmt')
 test('mgmt_state', executable('test_mgmt_state', 'state/test_state.c', 'state/test_state_pools.c', 'state/test_state_ranks.c',
   'state/test_state_log.c', 'state/test_state_access.c', 'state/test_state_nodes.c', 'state/test_state_news.c',
   'history/test_store.c', 'undelete/test_kept.c',

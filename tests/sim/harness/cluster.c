@@ -5,15 +5,14 @@
  */
 #include "cluster.h"
 
-#include <errno.h>
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
+#include <sys/param.h>
+#include <unistd.h>
 
-#include "base/err.h"
-#include "base/log.h"
+#include "base/cleanup.h"
+#include "base/hash.h"
 #include "base/mem.h"
 #include "client/core/client_internal.h"
 #include "client/pool/pool.h"
@@ -26,34 +25,57 @@
 #include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
 #include "storage.h"
-
-static char fail_hint[1024];
-
-void
-sc_fail_hint(const char *text)
-{
-	snprintf(fail_hint, sizeof(fail_hint), "%s", text);
-}
-
-void
-sc_fail(const char *file, int line, const char *what)
-{
-	fprintf(stderr, "%s:%d: %s\n%s\n", file, line, what, fail_hint);
-	fflush(NULL);
-	abort();
-}
-
-void
-sc_fail_rc(const char *file, int line, const char *what, int rc)
-{
-	fprintf(stderr, "%s:%d: %s: " ERR_F "\n%s\n", file, line, what, ERR_P(rc), fail_hint);
-	fflush(NULL);
-	abort();
-}
+#include "stub.h"
 
 /* --- nodes --- */
 
-#define DISK_BYTES (4ull << 30)
+enum {
+	PORT_STEP = 32, /* between engines on real threads */
+	RACK_NODES = 16,
+	ACCESS_POINT_NR = 4,        /* of a large system */
+	LARGE_ADMIN_NODE = 1 << 16, /* in its network; the clients follow */
+};
+
+static struct env *
+env_make(struct sc *sc, int64_t skew_ns)
+{
+	struct env *env = sc->sim != NULL ? sim_env_create(sc->sim, skew_ns) : &sc->real_env;
+
+	SC_CHECK(env != NULL);
+	return env;
+}
+
+static struct net *
+net_make(struct sc *sc, uint32_t node)
+{
+	struct net *net;
+
+	SC_RC(sc->sim != NULL ? net_open_sim(sc->sn, node, &net)
+			      : net_open_fabric(&(struct net_conf){.interface = "lo"}, &net));
+	return net;
+}
+
+static void
+disk_make(struct sc_node *n)
+{
+	const struct sc_conf *conf = &n->sc->conf;
+
+	SC_RC(mem_disk_create(n->sc->sim,
+			      MAX(4 * SC_GIB, 2 * (conf->scm_bytes + conf->nvme_bytes) + SC_GIB),
+			      &n->disk));
+}
+
+uint32_t
+sc_uris(const struct sc *sc, const struct sc_node *except, const char *uris[SC_ENGINES_MAX])
+{
+	uint32_t nr = 0;
+
+	for (uint32_t i = 0; i < sc->conf.engine_nr && (!sc->conf.large || i < ACCESS_POINT_NR);
+	     i++)
+		if (&sc->nodes[i] != except && sc->nodes[i].uri[0] != '\0')
+			uris[nr++] = sc->nodes[i].uri;
+	return nr;
+}
 
 static void
 on_state(uint32_t state, uint32_t rank, void *arg)
@@ -73,26 +95,28 @@ on_error(const char *text, void *arg)
 	snprintf(n->error, sizeof(n->error), "%s", text);
 }
 
-void
-sc_start(struct sc *sc, uint32_t node)
+static void
+real_start(struct sc_node *n)
 {
-	struct sc_node *n = &sc->nodes[node];
+	const struct sc *sc = n->sc;
 	const char *uris[SC_ENGINES_MAX];
 	struct engine_conf conf = {
 	    .env = n->env,
 	    .net = n->net,
 	    .system_name = "daos_server",
-	    .port = SC_PORT,
+	    .port = sc->sim != NULL ? SC_PORT : sc->conf.real_port + n->idx * PORT_STEP,
 	    .target_nr = sc->conf.target_nr,
-	    .rank = MGMT_RANK_NONE,
+	    .rank = sc->conf.large ? n->idx : MGMT_RANK_NONE,
+	    .fault_domain = n->domain,
 	    .ms_uris = uris,
-	    .bootstrap = node == 0 && !n->replace,
+	    .ms_uri_nr = sc_uris(sc, n, uris),
+	    .bootstrap = n->idx == 0 && !n->replace,
 	    .replace = n->replace,
 	    .rebuild_delay_s = sc->conf.rebuild_delay_s,
 	    .node_lease_s = sc->conf.node_lease_s,
 	    .features_held_back = sc->conf.features_held_back,
-	    .scm_bytes = 256ull << 20,
-	    .nvme_bytes = 1ull << 30,
+	    .scm_bytes = sc->conf.scm_bytes,
+	    .nvme_bytes = sc->conf.nvme_bytes,
 	    .memory_bytes = sc->conf.memory_bytes,
 	    .open_pool_max = sc->conf.open_pool_max,
 	    .first_core = -1,
@@ -100,21 +124,34 @@ sc_start(struct sc *sc, uint32_t node)
 	    .on_error = on_error,
 	    .cb_arg = n,
 	};
-	char domain[16];
 
 	SC_CHECK(n->engine == NULL);
-	for (uint32_t i = 0; i < sc->conf.engine_nr; i++) {
-		if (i != node && sc->nodes[i].uri[0] != '\0')
-			uris[conf.ms_uri_nr++] = sc->nodes[i].uri;
-	}
-	snprintf(domain, sizeof(domain), "/node%u", node);
-	conf.fault_domain = domain;
-	n->state = 0;
-	n->error[0] = '\0';
-	n->start_nr++;
 	storage_open(n, &conf);
 	SC_RC(engine_start(&conf, &n->engine));
 	snprintf(n->uri, sizeof(n->uri), "%s", engine_uri(n->engine));
+}
+
+static void
+network_up(struct sc_node *n)
+{
+	if (n->off)
+		sim_net_node_up(n->sc->sn, n->idx);
+	n->off = false;
+}
+
+void
+sc_start(struct sc *sc, uint32_t node)
+{
+	struct sc_node *n = &sc->nodes[node];
+
+	network_up(n);
+	n->state = 0;
+	n->error[0] = '\0';
+	n->start_nr++;
+	if (n->stub != NULL)
+		stub_start(n->stub);
+	else
+		real_start(n);
 }
 
 void
@@ -122,6 +159,10 @@ sc_stop(struct sc *sc, uint32_t node)
 {
 	struct sc_node *n = &sc->nodes[node];
 
+	if (n->stub != NULL) {
+		stub_stop(n->stub);
+		return;
+	}
 	engine_stop(n->engine);
 	n->engine = NULL;
 	storage_close(n);
@@ -134,15 +175,22 @@ disk_rnd(void *arg)
 }
 
 void
-sc_crash(struct sc *sc, uint32_t node)
+sc_power_off(struct sc *sc, uint32_t node, bool silent)
 {
 	struct sc_node *n = &sc->nodes[node];
 
 	mem_disk_stop(n->disk);
-	sim_net_node_down(sc->sn, node, sim_rand_below(sc->sim, 4) == 0);
+	sim_net_node_down(sc->sn, node, silent);
+	n->off = true;
 	sc_stop(sc, node);
 	mem_disk_restart(n->disk, disk_rnd, sc->sim);
-	sim_net_node_up(sc->sn, node);
+}
+
+void
+sc_crash(struct sc *sc, uint32_t node)
+{
+	sc_power_off(sc, node, sim_rand_below(sc->sim, 4) == 0);
+	network_up(&sc->nodes[node]);
 }
 
 void
@@ -152,7 +200,7 @@ sc_wipe(struct sc *sc, uint32_t node)
 
 	SC_CHECK(n->engine == NULL);
 	mem_disk_destroy(n->disk);
-	SC_RC(mem_disk_create(sc->sim, DISK_BYTES, &n->disk));
+	disk_make(n);
 	n->replace = true;
 }
 
@@ -192,6 +240,8 @@ all_joined(void *arg)
 	for (uint32_t i = 0; i < sc->conf.engine_nr; i++) {
 		struct sc_node *n = &sc->nodes[i];
 
+		if (n->stub != NULL && n->stub->up && n->state != SYS_ST_JOINED)
+			return false;
 		if (n->engine == NULL)
 			continue;
 		if (n->error[0] != '\0')
@@ -207,6 +257,23 @@ bool
 sc_wait_joined(struct sc *sc, uint64_t limit_ns)
 {
 	return sim_run_until(sc->sim, all_joined, sc, sim_now_ns(sc->sim) + limit_ns) == 0;
+}
+
+static void
+threads_await_joined(const struct sc *sc)
+{
+	for (uint64_t i = 0, waited_ns = 0; i < sc->conf.engine_nr; i++) {
+		for (; sc->nodes[i].state != SYS_ST_JOINED; waited_ns += 10 * SC_MS) {
+			SC_CHECK(waited_ns < SC_PATIENCE_NS);
+			usleep(10000);
+		}
+	}
+}
+
+void
+sc_await(struct sc *sc, bool (*done)(void *arg), void *arg)
+{
+	SC_RC(sim_run_until(sc->sim, done, arg, sim_now_ns(sc->sim) + SC_PATIENCE_NS));
 }
 
 /* --- administrator --- */
@@ -232,10 +299,8 @@ admin_open(struct sc *sc, void *arg)
 {
 	struct rpc_ep_conf conf = {.xs = sc->admin_xs, .net = sc->admin_net};
 	const char *uris[SC_ENGINES_MAX];
-	uint32_t nr = 0;
+	const uint32_t nr = sc_uris(sc, NULL, uris);
 
-	for (uint32_t i = 0; i < sc->conf.engine_nr; i++)
-		uris[nr++] = sc->nodes[i].uri;
 	SC_RC(rpc_ep_open(&conf, &sc->admin_ep));
 	return ms_conn_create(sc->admin_ep, uris, nr, &sc->admin_ms);
 }
@@ -246,313 +311,6 @@ admin_close(struct sc *sc, void *arg)
 	ms_conn_destroy(sc->admin_ms);
 	rpc_ep_close(sc->admin_ep);
 	return 0;
-}
-
-static int co_fn
-count_replicas(struct sc *sc, void *arg)
-{
-	Mgmt__SystemQueryReq req = MGMT__SYSTEM_QUERY_REQ__INIT;
-	ProtobufCMessage *msg = NULL;
-	int rc;
-
-	rc = ms_call(sc->admin_ms, OPC_MS_SYSTEM_QUERY, &req.base,
-		     &mgmt__system_query_rep__descriptor, &msg,
-		     xs_now_ns(sc->admin_xs) + 5 * SC_SEC);
-	if (rc != 0)
-		return 0;
-	rc = (int)((Mgmt__SystemQueryRep *)msg)->n_replica_ranks;
-	protobuf_c_message_free_unpacked(msg, NULL);
-	return rc;
-}
-
-bool
-sc_wait_replicas(struct sc *sc, uint32_t nr, uint64_t limit_ns)
-{
-	uint64_t until = sim_now_ns(sc->sim) + limit_ns;
-
-	while (sim_now_ns(sc->sim) < until) {
-		if (sc_admin(sc, count_replicas, NULL) >= (int)nr)
-			return true;
-		sim_run_for(sc->sim, 200 * SC_MS);
-	}
-	return false;
-}
-
-int co_fn
-sc_pool_create_co(struct sc *sc, const char *label, uint64_t scm_bytes, uint64_t nvme_bytes)
-{
-	Mgmt__PoolCreateReq req = MGMT__POOL_CREATE_REQ__INIT;
-	Mgmt__Prop reserve = MGMT__PROP__INIT, *props = &reserve;
-	ProtobufCMessage *msg = NULL;
-	uint32_t ranks[SC_ENGINES_MAX];
-	uint8_t uuid[16];
-	struct ms_cmd cmd;
-	int rc;
-
-	for (uint32_t i = 0; sc->conf.spare_nr > 0 && i < sc->conf.engine_nr - sc->conf.spare_nr;
-	     i++)
-		ranks[req.n_ranks++] = sc->nodes[i].rank;
-	req.ranks = ranks;
-	env_rand_fill(xs_env(sc->admin_xs), uuid, sizeof(uuid));
-	ms_cmd_begin(sc->admin_ms, &cmd);
-	req.id = &cmd.id;
-	req.uuid = (ProtobufCBinaryData){.data = uuid, .len = sizeof(uuid)};
-	/* Scenes that fill a pool mean its last block. */
-	reserve.type = DAOS_PROP_PO_SPACE_RB;
-	reserve.kind = PROP_KIND_NUM;
-	req.props = &props;
-	req.n_props = 1;
-	req.label = (char *)label;
-	req.scm_bytes = scm_bytes;
-	req.nvme_bytes = nvme_bytes;
-	req.user = "me@";
-	req.group = "us@";
-	rc =
-	    ms_call(sc->admin_ms, OPC_MS_POOL_CREATE, &req.base, &mgmt__pool_create_rep__descriptor,
-		    &msg, xs_now_ns(sc->admin_xs) + 60 * SC_SEC);
-	ms_cmd_end(&cmd);
-	if (rc == 0)
-		protobuf_c_message_free_unpacked(msg, NULL);
-	return rc;
-}
-
-struct create {
-	const char *label;
-	uint64_t scm_bytes, nvme_bytes;
-};
-
-static int co_fn
-pool_create(struct sc *sc, void *arg)
-{
-	const struct create *c = arg;
-
-	return sc_pool_create_co(sc, c->label, c->scm_bytes, c->nvme_bytes);
-}
-
-int
-sc_pool_create(struct sc *sc, const char *label, uint64_t scm_bytes, uint64_t nvme_bytes)
-{
-	struct create c = {.label = label, .scm_bytes = scm_bytes, .nvme_bytes = nvme_bytes};
-
-	return sc_admin(sc, pool_create, &c);
-}
-
-int co_fn
-sc_pool_destroy_co(struct sc *sc, void *label)
-{
-	Mgmt__PoolDestroyReq req = MGMT__POOL_DESTROY_REQ__INIT;
-	struct ms_cmd cmd;
-	int rc;
-
-	ms_cmd_begin(sc->admin_ms, &cmd);
-	req.id = &cmd.id;
-	req.pool = label;
-	req.force = true;
-	req.recursive = true;
-	rc = ms_call(sc->admin_ms, OPC_MS_POOL_DESTROY, &req.base, NULL, NULL,
-		     xs_now_ns(sc->admin_xs) + 60 * SC_SEC);
-	ms_cmd_end(&cmd);
-	return rc;
-}
-
-struct pool_prop {
-	char *pool;
-	uint32_t type;
-	uint64_t value;
-};
-
-static int co_fn
-pool_prop_set(struct sc *sc, void *arg)
-{
-	const struct pool_prop *h = arg;
-	Mgmt__PropSetReq req = MGMT__PROP_SET_REQ__INIT;
-	Mgmt__Prop prop = MGMT__PROP__INIT, *ptr = &prop;
-	struct ms_cmd cmd;
-	int rc;
-
-	prop.type = h->type;
-	prop.kind = PROP_KIND_NUM;
-	prop.num = h->value;
-	ms_cmd_begin(sc->admin_ms, &cmd);
-	req.id = &cmd.id;
-	req.pool = h->pool;
-	req.props = &ptr;
-	req.n_props = 1;
-	rc = ms_call(sc->admin_ms, OPC_MS_POOL_SET_PROP, &req.base, NULL, NULL,
-		     xs_now_ns(sc->admin_xs) + 60 * SC_SEC);
-	ms_cmd_end(&cmd);
-	return rc;
-}
-
-void
-sc_pool_set(struct sc *sc, const char *pool, uint32_t type, uint64_t value)
-{
-	SC_RC(sc_admin(sc, pool_prop_set, &(struct pool_prop){(char *)pool, type, value}));
-}
-
-void
-sc_let_go(struct sc *sc, const char *pool, bool yes)
-{
-	sc_pool_set(sc, pool, DAOS_PROP_PO_SELF_HEAL,
-		    yes ? DAOS_SELF_HEAL_AUTO_EXCLUDE : DAOS_SELF_HEAL_AUTO_REBUILD);
-}
-
-struct whole_ask {
-	const char *pool;
-	struct sc_whole *whole;
-};
-
-static int co_fn
-whole_ask(struct sc *sc, void *arg)
-{
-	Mgmt__PoolQueryReq req = MGMT__POOL_QUERY_REQ__INIT;
-	ProtobufCMessage *msg = NULL;
-	const struct whole_ask *ask = arg;
-	int rc;
-
-	req.pool = (char *)ask->pool;
-	rc = ms_call(sc->admin_ms, OPC_MS_POOL_QUERY, &req.base, &mgmt__pool_query_rep__descriptor,
-		     &msg, xs_now_ns(sc->admin_xs) + 10 * SC_SEC);
-	if (rc == 0) {
-		const Mgmt__PoolQueryRep *rep = (const Mgmt__PoolQueryRep *)msg;
-
-		ask->whole->yes = rep->active_target_nr == rep->target_nr;
-		ask->whole->rebuilds = rep->rebuild_state == DRS_IN_PROGRESS;
-		ask->whole->degraded = rep->degraded;
-		ask->whole->rebuild_rc = rep->rebuild_status;
-		ask->whole->disabled_nr = rep->disabled_nr;
-		ask->whole->lacking_nr = rep->target_nr - rep->active_target_nr;
-		protobuf_c_message_free_unpacked(msg, NULL);
-	}
-	return rc;
-}
-
-int
-sc_ask_whole(struct sc *sc, const char *pool, struct sc_whole *ret_whole)
-{
-	struct whole_ask ask = {.pool = pool, .whole = ret_whole};
-
-	return sc_admin(sc, whole_ask, &ask);
-}
-
-bool
-sc_wait_whole(struct sc *sc, const char *pool, uint64_t limit_ns)
-{
-	uint64_t until = sim_now_ns(sc->sim) + limit_ns;
-	struct sc_whole w = {0};
-
-	if (!sc_wait_joined(sc, limit_ns))
-		return false;
-	while (sim_now_ns(sc->sim) < until) {
-		if (sc_ask_whole(sc, pool, &w) == 0 && w.yes)
-			return true;
-		sim_run_for(sc->sim, 100 * SC_MS);
-	}
-	return false;
-}
-
-bool
-sc_wait_rebuilt(struct sc *sc, const char *pool, uint64_t limit_ns)
-{
-	uint64_t until = sim_now_ns(sc->sim) + limit_ns;
-	struct sc_whole w = {0};
-
-	while (sim_now_ns(sc->sim) < until) {
-		if (sc_ask_whole(sc, pool, &w) == 0 && !w.rebuilds && !w.degraded)
-			return true;
-		sim_run_for(sc->sim, 100 * SC_MS);
-	}
-	return false;
-}
-
-struct targets_ask {
-	Mgmt__PoolTargetsReq req;
-	uint64_t limit_ns;
-};
-
-static int co_fn
-targets_ask(struct sc *sc, void *arg)
-{
-	struct targets_ask *ask = arg;
-	ProtobufCMessage *msg = NULL;
-	struct ms_cmd cmd;
-	int rc;
-
-	ms_cmd_begin(sc->admin_ms, &cmd);
-	ask->req.id = &cmd.id;
-	rc = ms_call(sc->admin_ms, OPC_MS_POOL_TARGETS, &ask->req.base,
-		     &mgmt__pool_targets_rep__descriptor, &msg,
-		     xs_now_ns(sc->admin_xs) + ask->limit_ns);
-	ms_cmd_end(&cmd);
-	if (rc != 0)
-		return rc;
-	rc = ((Mgmt__PoolTargetsRep *)msg)->status;
-	protobuf_c_message_free_unpacked(msg, NULL);
-	return rc;
-}
-
-int
-sc_targets(struct sc *sc, const char *pool, uint32_t op, uint32_t nodes, bool force,
-	   uint64_t limit_ns)
-{
-	struct targets_ask ask = {MGMT__POOL_TARGETS_REQ__INIT, limit_ns};
-	uint32_t ranks[SC_ENGINES_MAX];
-
-	for (uint32_t i = 0; i < sc->conf.engine_nr; i++)
-		if (nodes >> i & 1)
-			ranks[ask.req.n_ranks++] = sc->nodes[i].rank;
-	ask.req.ranks = ranks;
-	ask.req.pool = (char *)pool;
-	ask.req.op = op;
-	ask.req.force = force;
-	return sc_admin(sc, targets_ask, &ask);
-}
-
-struct resize_ask {
-	Mgmt__PoolResizeReq req;
-	uint64_t limit_ns;
-};
-
-static int co_fn
-resize_ask(struct sc *sc, void *arg)
-{
-	struct resize_ask *ask = arg;
-	ProtobufCMessage *msg = NULL;
-	int rc = ms_call(sc->admin_ms, OPC_MS_POOL_RESIZE, &ask->req.base,
-			 &mgmt__pool_resize_rep__descriptor, &msg,
-			 xs_now_ns(sc->admin_xs) + ask->limit_ns);
-
-	if (rc != 0)
-		return rc;
-	rc = ((Mgmt__PoolResizeRep *)msg)->status;
-	protobuf_c_message_free_unpacked(msg, NULL);
-	return rc;
-}
-
-int
-sc_resize(struct sc *sc, const char *pool, uint64_t scm_bytes, uint64_t nvme_bytes,
-	  uint64_t limit_ns)
-{
-	struct resize_ask ask = {MGMT__POOL_RESIZE_REQ__INIT, limit_ns};
-
-	ask.req.pool = (char *)pool;
-	ask.req.scm_bytes = scm_bytes;
-	ask.req.nvme_bytes = nvme_bytes;
-	return sc_admin(sc, resize_ask, &ask);
-}
-
-bool
-sc_wait_one_lacks(struct sc *sc, const char *pool, uint64_t limit_ns)
-{
-	uint64_t until = sim_now_ns(sc->sim) + limit_ns;
-	struct sc_whole w = {0};
-
-	while (sc_ask_whole(sc, pool, &w) != 0 || w.lacking_nr != 1) {
-		if (sim_now_ns(sc->sim) >= until)
-			return false;
-		sim_run_for(sc->sim, 200 * SC_MS);
-	}
-	return true;
 }
 
 /* --- messages --- */
@@ -688,6 +446,12 @@ sc_value_init(struct sc_value *v, void *buf, size_t bytes)
 	d_iov_set(&v->iov, buf, bytes);
 }
 
+static uint32_t
+client_node(const struct sc *sc, uint32_t idx)
+{
+	return (sc->conf.large ? LARGE_ADMIN_NODE + 1 : SC_CLIENT_NODE) + idx;
+}
+
 static void
 client_open(struct sc *sc, uint32_t idx)
 {
@@ -695,13 +459,14 @@ client_open(struct sc *sc, uint32_t idx)
 	const char *uris[SC_ENGINES_MAX];
 	struct client_conf conf = {.ms_uris = uris, .user = "me@", .group = "us@"};
 
-	for (uint32_t i = 0; i < sc->conf.engine_nr; i++)
-		uris[conf.ms_uri_nr++] = sc->nodes[i].uri;
+	conf.ms_uri_nr = sc_uris(sc, NULL, uris);
+	conf.hold_ops = sc->conf.hold_ops;
+	conf.hold_arg = c;
 	if (sc->conf.users != NULL)
 		conf.user = sc->conf.users[idx];
 	c->sc = sc;
-	SC_RC(net_open_sim(sc->sn, SC_CLIENT_NODE + idx, &c->net));
-	conf.env = sim_env_create(sc->sim, 0);
+	c->net = net_make(sc, client_node(sc, idx));
+	conf.env = sc->sim != NULL ? env_make(sc, 0) : NULL;
 	conf.net = c->net;
 	conf.agent_key = sc->conf.secure ? &sc->agent_key : NULL;
 	SC_RC(client_create(&conf, &c->client));
@@ -736,9 +501,22 @@ sc_spawn(struct sc *sc, uint32_t client, void co_fn (*fn)(void *arg), void *arg)
 	if (c->ctx == NULL) {
 		SC_RC(client_thread_ctx(c->client, &c->ctx));
 		SC_RC(xs_thread_start(c->ctx->xs));
+		htable_insert(&sc->clients_by_xs, &c->link, hash_u64((uintptr_t)c->ctx->xs));
 	}
 	sc->program_nr++;
 	SC_RC(co_spawn(c->ctx->xs, program_run, p));
+}
+
+void
+sc_programs_end(struct sc *sc, uint32_t client)
+{
+	struct sc_client *c = &sc->clients[client];
+
+	if (c->ctx == NULL)
+		return;
+	xs_thread_join(c->ctx->xs);
+	htable_remove(&sc->clients_by_xs, &c->link);
+	c->ctx = NULL; /* it is destroyed with the client */
 }
 
 void
@@ -748,7 +526,7 @@ sc_kill(struct sc *sc, uint32_t client)
 	struct list *pos;
 
 	c->dead = true;
-	sim_net_node_down(sc->sn, SC_CLIENT_NODE + client, sim_rand_below(sc->sim, 2) == 0);
+	sim_net_node_down(sc->sn, client_node(sc, client), sim_rand_below(sc->sim, 2) == 0);
 	list_for_each (pos, &c->ctx->ops)
 		op_abort(list_entry(pos, struct op, link));
 }
@@ -778,52 +556,105 @@ around_turn(struct xs *xs, void *arg)
 		client_set_default(sc->in_use);
 		return;
 	}
-	for (uint32_t i = 0; i < SC_CLIENTS_MAX; i++) { /* also those of process_spawn() */
-		const struct sc_client *c = &sc->clients[i];
+	for (struct hnode *n = htable_first(&sc->clients_by_xs, hash_u64((uintptr_t)xs)); n != NULL;
+	     n = htable_next(n)) {
+		const struct sc_client *c = container_of(n, struct sc_client, link);
 
-		if (c->ctx != NULL && c->ctx->xs == xs)
+		if (c->ctx->xs == xs)
 			client_set_default(c->client);
 	}
 }
 
 /* --- the whole --- */
 
+static void
+simulator_open(struct sc *sc)
+{
+	SC_RC(sim_create(sc->conf.seed, &sc->sim));
+	if (sc->conf.large)
+		sim_many_xstreams(sc->sim);
+	SC_RC(sim_net_create(sc->sim, &sc->sn));
+	if (sc->conf.ordered)
+		sim_net_set_kind(sc->sn, SIM_NET_REVOKES);
+	sim_net_on_message(sc->sn, sc->conf.on_message, sc);
+	sim_on_turn(sc->sim, around_turn, sc);
+}
+
+static void
+server_open(struct sc *sc, uint32_t idx)
+{
+	const struct sc_conf *conf = &sc->conf;
+	struct sc_node *n = &sc->nodes[idx];
+	int64_t skew = 0;
+
+	if (conf->skew_ns > 0)
+		skew =
+		    (int64_t)sim_rand_below(sc->sim, (uint64_t)conf->skew_ns * 2) - conf->skew_ns;
+	n->sc = sc;
+	n->idx = idx;
+	if (conf->large)
+		snprintf(n->domain, sizeof(n->domain), "/rack%02u/server%04u", idx / RACK_NODES,
+			 idx);
+	else
+		snprintf(n->domain, sizeof(n->domain), "/node%u", idx);
+	n->env = env_make(sc, skew);
+	n->net = net_make(sc, idx);
+	net_set_key(n->net, conf->secure ? &sc->system_key : NULL);
+	disk_make(n);
+	if (conf->stubs)
+		n->stub = stub_create(n);
+	sc_start(sc, idx);
+}
+
+struct sc_conf
+sc_conf_large(uint32_t engine_nr, uint32_t target_nr, uint32_t client_nr)
+{
+	return (struct sc_conf){
+	    .seed = 1,
+	    .engine_nr = engine_nr,
+	    .target_nr = target_nr,
+	    .client_nr = client_nr,
+	    .scm_bytes = (uint64_t)target_nr * SC_LARGE_TIER_BYTES,
+	    .nvme_bytes = (uint64_t)target_nr * SC_LARGE_TIER_BYTES,
+	    .large = true,
+	    .ordered = true,
+	    .reserve = true,
+	};
+}
+
 void
 sc_open(struct sc *sc, const struct sc_conf *conf)
 {
 	struct xs_conf xc = {.name = "admin", .cpu = -1};
 
-	memset(sc, 0, sizeof(*sc));
-	sc->conf = *conf;
-	SC_RC(sim_create(conf->seed, &sc->sim));
-	SC_RC(sim_net_create(sc->sim, &sc->sn));
-	if (conf->ordered)
-		sim_net_set_kind(sc->sn, SIM_NET_REVOKES);
-	sim_on_turn(sc->sim, around_turn, sc);
+	SC_CHECK(conf->large ||
+		 (conf->engine_nr <= SC_ENGINES_MAX && conf->client_nr <= SC_CLIENTS_MAX));
+	*sc = (struct sc){
+	    .conf = *conf,
+	    .nodes = calloc(MAX(conf->engine_nr, SC_ENGINES_MAX), sizeof(*sc->nodes)),
+	    .clients = calloc(MAX(conf->client_nr, SC_CLIENTS_MAX), sizeof(*sc->clients)),
+	};
+	SC_CHECK(sc->nodes != NULL && sc->clients != NULL);
+	sc->conf.scm_bytes = conf->scm_bytes ?: SC_GIB / 4;
+	sc->conf.nvme_bytes = conf->nvme_bytes ?: SC_GIB;
+	htable_init(&sc->clients_by_xs);
+	if (conf->real_port == 0)
+		simulator_open(sc);
+	else
+		env_init_real(&sc->real_env);
 	memcpy(sc->system_key.bytes, &conf->seed, sizeof(conf->seed));
 	if (conf->secure)
 		SC_RC(key_of_agent(&sc->system_key, UINT32_MAX, &sc->agent_key));
-	for (uint32_t i = 0; i < conf->engine_nr; i++) {
-		struct sc_node *n = &sc->nodes[i];
-		int64_t skew = 0;
+	for (uint32_t i = 0; i < conf->engine_nr; i++)
+		server_open(sc, i);
+	if (sc->sim != NULL)
+		SC_CHECK(sc_wait_joined(sc, 60 * SC_SEC));
+	else
+		threads_await_joined(sc);
 
-		if (conf->skew_ns > 0)
-			skew = (int64_t)sim_rand_below(sc->sim, (uint64_t)conf->skew_ns * 2) -
-			       conf->skew_ns;
-		n->sc = sc;
-		n->idx = i;
-		n->env = sim_env_create(sc->sim, skew);
-		SC_CHECK(n->env != NULL);
-		SC_RC(net_open_sim(sc->sn, i, &n->net));
-		net_set_key(n->net, conf->secure ? &sc->system_key : NULL);
-		SC_RC(mem_disk_create(sc->sim, DISK_BYTES, &n->disk));
-		sc_start(sc, i);
-	}
-	SC_CHECK(sc_wait_joined(sc, 60 * SC_SEC));
-
-	SC_RC(net_open_sim(sc->sn, SC_ADMIN_NODE, &sc->admin_net));
+	sc->admin_net = net_make(sc, conf->large ? LARGE_ADMIN_NODE : SC_ADMIN_NODE);
 	net_set_key(sc->admin_net, conf->secure ? &sc->system_key : NULL);
-	xc.env = sim_env_create(sc->sim, 0);
+	xc.env = env_make(sc, 0);
 	SC_RC(xs_create(&xc, &sc->admin_xs));
 	SC_RC(xs_thread_start(sc->admin_xs));
 	SC_RC(sc_admin(sc, admin_open, NULL));
@@ -849,17 +680,16 @@ sc_close(struct sc *sc)
 	sc->in_use = NULL;
 	SC_CHECK(sc->program_nr == 0);
 	for (uint32_t i = 0; i < sc->conf.client_nr; i++) {
-		if (sc->clients[i].ctx != NULL)
-			xs_thread_join(sc->clients[i].ctx->xs);
-		sc->clients[i].ctx = NULL; /* goes with the client */
+		sc_programs_end(sc, i);
 		client_destroy(sc->clients[i].client);
 	}
 	sc_admin(sc, admin_close, NULL);
 	for (uint32_t i = 0; i < sc->conf.engine_nr; i++) {
 		if (sc->nodes[i].engine != NULL)
 			sc_stop(sc, i);
+		stub_destroy(sc->nodes[i].stub);
 	}
-	hash = sim_hash(sc->sim);
+	hash = sc->sim != NULL ? sim_hash(sc->sim) : 0;
 	xs_stop(sc->admin_xs);
 	xs_thread_join(sc->admin_xs);
 	xs_destroy(sc->admin_xs);
@@ -870,88 +700,14 @@ sc_close(struct sc *sc)
 		net_close(sc->nodes[i].net);
 		mem_disk_destroy(sc->nodes[i].disk);
 	}
-	sim_net_destroy(sc->sn);
-	sim_destroy(sc->sim);
+	if (sc->sim != NULL) {
+		sim_net_destroy(sc->sn);
+		sim_destroy(sc->sim);
+	}
+	htable_fini(&sc->clients_by_xs);
+	free(steal_ptr(sc->nodes));
+	free(steal_ptr(sc->clients));
 	return hash;
-}
-
-uint64_t
-sc_number(const char *name, const char *text)
-{
-	uint64_t value;
-	char *end;
-
-	errno = 0;
-	value = strtoull(text, &end, 0);
-	if (text[0] >= '0' && text[0] <= '9' && *end == '\0' && errno == 0)
-		return value;
-	fprintf(stderr, "%s must be a number of up to 64 bits, such as 17 or 0x2a, not \"%s\"\n",
-		name, text);
-	exit(2);
-}
-
-void
-sc_run_seeds(const char *program, uint64_t nr, void (*run)(uint64_t seed))
-{
-	const char *one = getenv("SIM_SEED"), *runs = getenv("SIM_RUNS"),
-		   *from = getenv("SIM_FIRST");
-	uint64_t first = 1;
-	char text[200];
-
-	setvbuf(stdout, NULL, _IOLBF, 0);
-	log_set_level(LOG_LVL_NONE);
-	if (getenv("D_LOG_MASK") != NULL)
-		log_set_mask(getenv("D_LOG_MASK"));
-	if (runs != NULL)
-		nr = sc_number("SIM_RUNS", runs);
-	else if (getenv("DAOS_TEST_BRIEF") != NULL)
-		nr = (nr + 3) / 4;
-	if (from != NULL && strcmp(from, "random") == 0) {
-		first = (uint64_t)time(NULL) << 16;
-		printf("sim: %s: seeds from %#" PRIx64 "\n", program, first);
-	} else if (from != NULL) {
-		first = sc_number("SIM_FIRST, unless it is \"random\",", from);
-	}
-	if (one != NULL) {
-		first = sc_number("SIM_SEED", one);
-		nr = 1;
-	}
-	for (uint64_t seed = first; seed < first + nr; seed++) {
-		snprintf(text, sizeof(text), "replay: SIM_SEED=%#" PRIx64 " %s", seed, program);
-		sc_fail_hint(text);
-		run(seed);
-	}
-}
-
-static void
-run_scene(const char *program, uint64_t nr, const struct sc_scene *scene)
-{
-	char command[160];
-
-	snprintf(command, sizeof(command), "%s %s", program, scene->name);
-	sc_run_seeds(command, nr, scene->run);
-	printf("sim: scene %s\n", scene->name);
-}
-
-void
-sc_run_scenes(int argc, char **argv, uint64_t nr, const struct sc_scene *scenes)
-{
-	const struct sc_scene *scene;
-
-	for (scene = scenes; argc == 1 && scene->name != NULL; scene++)
-		run_scene(argv[0], nr, scene);
-	for (int i = 1; i < argc; i++) {
-		for (scene = scenes; scene->name != NULL && strcmp(scene->name, argv[i]) != 0;)
-			scene++;
-		if (scene->name == NULL) {
-			fprintf(stderr, "%s: no scene \"%s\"; the scenes are:", argv[0], argv[i]);
-			for (scene = scenes; scene->name != NULL; scene++)
-				fprintf(stderr, " %s", scene->name);
-			fprintf(stderr, "\n");
-			exit(2);
-		}
-		run_scene(argv[0], nr, scene);
-	}
 }
 
 uint64_t

@@ -3,6 +3,9 @@
  * simulated disks; clients of the real client library. Everything follows from one seed. Control
  * flow is that of the test: it starts, crashes and restarts nodes between its own calls, and
  * virtual time passes only inside those calls.
+ *
+ * All tests build their clusters here. struct sc_conf also offers hundreds of servers, stubs in
+ * place of the engines, and real threads in place of the simulator.
  */
 #ifndef SIM_CLUSTER_H
 #define SIM_CLUSTER_H
@@ -12,12 +15,14 @@
 
 #include <daos.h>
 
+#include "base/htable.h"
 #include "client/core/client.h"
 #include "client/core/ms.h"
 #include "net/fabric/sim.h"
 #include "runtime/sim.h"
 #include "server/engine/engine.h"
 
+/* A large system has no such bounds, and other nodes for its clients and its administrator. */
 enum {
 	SC_ENGINES_MAX = 19,
 	SC_CLIENTS_MAX = 8,
@@ -25,8 +30,10 @@ enum {
 	SC_ADMIN_NODE = 200,
 	SC_PORT = 1000,
 };
-#define SC_MS  1000000ull
-#define SC_SEC 1000000000ull
+#define SC_MS          1000000ull
+#define SC_SEC         1000000000ull
+#define SC_GIB         (1ull << 30)
+#define SC_PATIENCE_NS (600 * SC_SEC)
 
 struct sc;
 
@@ -39,11 +46,14 @@ struct sc_node {
 	struct dev_dir *dir;
 	struct dev_dir *own_dir, *devices; /* with roles: the parts of dir */
 	struct engine *engine;             /* NULL while down */
-	uint32_t state;                    /* last one told: enum sys_rank_state */
+	struct stub *stub;                 /* in its place, with sc_conf.stubs */
+	_Atomic uint32_t state;            /* last one told: enum sys_rank_state */
 	uint32_t rank;
 	char uri[RPC_URI_MAX];
+	char domain[32];
 	char error[200]; /* told by the engine */
 	uint32_t start_nr;
+	bool off;     /* since sc_power_off() */
 	bool replace; /* it starts as after `dmg storage format --replace` */
 };
 
@@ -53,7 +63,8 @@ struct sc_client {
 	struct client *client;
 	daos_handle_t poh;
 	daos_handle_t coh;
-	struct ctx *ctx; /* of its programs; NULL before the first */
+	struct ctx *ctx;   /* of its programs; NULL before the first */
+	struct hnode link; /* in clients_by_xs, while it has ctx */
 	bool dead;
 };
 
@@ -75,15 +86,33 @@ struct sc_conf {
 	const char *roles;        /* of up to three devices, as in roles.h; may be NULL */
 
 	uint64_t features_held_back; /* until an upgrade, as if an older release had formatted it */
+	uint64_t scm_bytes, nvme_bytes; /* of each engine; 0 = 256 MiB and 1 GiB */
+	bool reserve; /* new pools keep the default space_rb; else they fill to the last block */
+
+	bool large;                 /* see sc_conf_large() */
+	bool stubs;                 /* the engines have no targets: see stub.h */
+	uint64_t records_max_bytes; /* of the management service on stubs; 0 = the default */
+	/* If not 0, real threads use the loopback interface from this port on. There is then no
+	 * simulator, and so no faults, programs or sc_wait_*(). */
+	uint16_t real_port;
+	const struct hold_ops *hold_ops; /* the agent of each struct sc_client; may be NULL */
+	void (*on_message)(const struct sim_net_msg *msg, void *sc); /* may be NULL */
 };
+
+enum { SC_LARGE_TIER_BYTES = 64 << 20 /* of each target */ };
+/* Return the configuration of a system of any size. Node i has rank i, and 16 nodes share a rack.
+ */
+struct sc_conf sc_conf_large(uint32_t engine_nr, uint32_t target_nr, uint32_t client_nr);
 
 struct sc {
 	struct sc_conf conf;
 	struct sim *sim;
 	struct sim_net *sn;
 	struct mac_key system_key, agent_key; /* if secure */
-	struct sc_node nodes[SC_ENGINES_MAX];
-	struct sc_client clients[SC_CLIENTS_MAX];
+	struct env real_env;
+	struct sc_node *nodes;
+	struct sc_client *clients; /* at least SC_CLIENTS_MAX, for process_spawn() */
+	struct htable clients_by_xs;
 	/* administrator */
 	struct net *admin_net;
 	struct xs *admin_xs;
@@ -109,6 +138,9 @@ void sc_stop(struct sc *sc, uint32_t node);
 /* Power failure: the disk stops where it is (unless it has already), the network is gone, then what
  * is left is cleared away, and unsynced writes are kept, lost or torn as the seed says. */
 void sc_crash(struct sc *sc, uint32_t node);
+/* The same, but the node stays off the network until sc_start(). Its peers get refusals, or no
+ * answer at all if it is silent. */
+void sc_power_off(struct sc *sc, uint32_t node, bool silent);
 /* An engine that is down gets an empty disk. */
 void sc_wipe(struct sc *sc, uint32_t node);
 /* It gets this disk instead of its own, as from mem_disk_copy(). */
@@ -116,6 +148,12 @@ void sc_restore(struct sc *sc, uint32_t node, struct mem_disk *copy);
 /* From now on the targets of that engine do not get one in so many pieces of memory. One engine at
  * a time; 0: all have enough. */
 void sc_starve(struct sc *sc, uint32_t node, uint32_t one_in);
+/* List the addresses at which to look for the service, and return their number. except may be NULL.
+ */
+uint32_t sc_uris(const struct sc *sc, const struct sc_node *except,
+		 const char *uris[SC_ENGINES_MAX]);
+/* Run until done(arg). The test fails after SC_PATIENCE_NS. */
+void sc_await(struct sc *sc, bool (*done)(void *arg), void *arg);
 /* Run until every engine that is up has joined and holds a lease. False after limit_ns. */
 bool sc_wait_joined(struct sc *sc, uint64_t limit_ns);
 /* Until the management service has that many replicas. */
@@ -138,6 +176,10 @@ bool sc_wait_rebuilt(struct sc *sc, const char *pool, uint64_t limit_ns);
 /* Ask for an enum targets_op on the engines of a mask; the service gets limit_ns to answer. */
 int sc_targets(struct sc *sc, const char *pool, uint32_t op, uint32_t nodes, bool force,
 	       uint64_t limit_ns);
+/* Ask to extend the pool to the spare engines. */
+int sc_extend(struct sc *sc, const char *pool);
+/* Return the pool's state of rebuild and its map. The caller frees the reply. */
+Mgmt__PoolQueryRep *sc_pool_query(struct sc *sc, const char *pool);
 /* Ask for these sizes of each rank's tiers. */
 int sc_resize(struct sc *sc, const char *pool, uint64_t scm_bytes, uint64_t nvme_bytes,
 	      uint64_t limit_ns);
@@ -152,7 +194,11 @@ bool sc_msg_has(const struct sim_net_msg *msg, uint32_t opc, uint8_t verb);
 
 /* Run fn as a coroutine of the administrator, who has a connection to the management service. */
 int sc_admin(struct sc *sc, int co_fn (*fn)(struct sc *sc, void *arg), void *arg);
-/* The same in a coroutine of the administrator. */
+/* Send a request to the service as the administrator, from the test or from such a coroutine. id is
+ * the request's field of that name, or NULL. rep_type and ret_rep are as for ms_call(). */
+int sc_call(struct sc *sc, uint32_t opc, const ProtobufCMessage *req, Mgmt__CmdId **id,
+	    const ProtobufCMessageDescriptor *rep_type, void *ret_rep, uint64_t limit_ns);
+/* Create a pool with these sizes on each rank, from such a coroutine or from the test. */
 int co_fn sc_pool_create_co(struct sc *sc, const char *label, uint64_t scm_bytes,
 			    uint64_t nvme_bytes);
 int sc_pool_create(struct sc *sc, const char *label, uint64_t scm_bytes, uint64_t nvme_bytes);
@@ -179,6 +225,8 @@ void sc_spawn(struct sc *sc, uint32_t client, void co_fn (*fn)(void *arg), void 
 void sc_kill(struct sc *sc, uint32_t client);
 /* Until all have ended; false after limit_ns. */
 bool sc_join(struct sc *sc, uint64_t limit_ns);
+/* Stop the xstream of a client's programs, before the client is destroyed. */
+void sc_programs_end(struct sc *sc, uint32_t client);
 /* Connect every client to the pool; the first makes the container, all open it. prop may be NULL.
  */
 void sc_connect(struct sc *sc, const char *pool, const char *cont, daos_prop_t *prop);

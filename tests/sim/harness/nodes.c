@@ -5,14 +5,6 @@
 #include "client/core/client_internal.h"
 #include "nodes.h"
 
-static uint32_t
-engine_uris(const struct sc *sc, const char *uris[SC_ENGINES_MAX])
-{
-	for (uint32_t i = 0; i < sc->conf.engine_nr; i++)
-		uris[i] = sc->nodes[i].uri;
-	return sc->conf.engine_nr;
-}
-
 static struct node_held *
 held_find(struct node *node, const uuid_t handle)
 {
@@ -91,7 +83,7 @@ agent_begin(void *arg)
 	struct node *node = arg;
 	struct lease_conf conf = {.xs = node->xs, .machine = "simulated", .ops = &ops, .arg = node};
 	const char *uris[SC_ENGINES_MAX];
-	uint32_t uri_nr = engine_uris(node->sc, uris);
+	uint32_t uri_nr = sc_uris(node->sc, NULL, uris);
 
 	uuid_copy(conf.node, node->uuid);
 	net_set_key(node->net, node->sc->conf.secure ? &node->sc->agent_key : NULL);
@@ -216,7 +208,7 @@ process_start(struct process *p, struct node *node, bool leased)
 	    .env = node->env,
 	    .net = node->net,
 	    .ms_uris = uris,
-	    .ms_uri_nr = engine_uris(node->sc, uris),
+	    .ms_uri_nr = sc_uris(node->sc, NULL, uris),
 	    .user = "me@",
 	    .group = "us@",
 	    .agent_key = node->sc->conf.secure ? &node->sc->agent_key : NULL,
@@ -256,7 +248,7 @@ process_kill(struct process *p)
 	struct client *client = p->client;
 
 	if (programs->client == client) {
-		xs_thread_join(programs->ctx->xs);
+		sc_programs_end(p->sc, p->node_idx);
 		*programs = (struct sc_client){0};
 	}
 	p->client = NULL;

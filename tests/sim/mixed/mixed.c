@@ -233,9 +233,7 @@ work_under_faults(struct mixed *mx)
 static void
 pool_extend(struct mixed *mx)
 {
-	struct sc *sc = &mx->st.sc;
-	const int rc = sc_targets(sc, "tank", TARGETS_EXTEND, 1u << (sc->conf.engine_nr - 1), false,
-				  60 * SC_SEC);
+	const int rc = sc_extend(&mx->st.sc, "tank");
 
 	SC_RC(rc == -DER_ALREADY ? 0 : rc);
 	operator_restore(mx);

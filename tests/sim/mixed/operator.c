@@ -54,23 +54,6 @@ fullness_of(struct mixed *mx)
 	return f;
 }
 
-struct request {
-	uint32_t opc;
-	const ProtobufCMessage *req;
-	const ProtobufCMessageDescriptor *rep_type;
-	void *ret_rep;
-	uint64_t limit_ns;
-};
-
-static int co_fn
-request_send(struct sc *sc, void *arg)
-{
-	const struct request *r = arg;
-
-	return ms_call(sc->admin_ms, r->opc, r->req, r->rep_type, r->ret_rep,
-		       xs_now_ns(sc->admin_xs) + r->limit_ns);
-}
-
 static void
 upgrade_try(struct mixed *mx, uint64_t limit_ns)
 {
@@ -78,9 +61,8 @@ upgrade_try(struct mixed *mx, uint64_t limit_ns)
 	Mgmt__UpgradeRep *rep = NULL;
 
 	req.pool = "tank";
-	if (sc_admin(&mx->st.sc, request_send,
-		     &(struct request){OPC_MS_UPGRADE, &req.base, &mgmt__upgrade_rep__descriptor,
-				       &rep, limit_ns}) != 0)
+	if (sc_call(&mx->st.sc, OPC_MS_UPGRADE, &req.base, NULL, &mgmt__upgrade_rep__descriptor,
+		    &rep, limit_ns) != 0)
 		return;
 	trace_note(&mx->st, "upgrade: %d %s", rep->status, rep->reason);
 	SC_CHECK(rep->status == 0 || rep->status == -DER_BUSY);
@@ -102,8 +84,7 @@ limit_try(struct mixed *mx, uint64_t limit_ns)
 	limit.requests = 100 + roll(mx, 400);
 	req.limit = &limit;
 	mx->has_limit =
-	    sc_admin(&mx->st.sc, request_send,
-		     &(struct request){OPC_MS_LIMITS, &req.base, NULL, NULL, limit_ns}) == 0;
+	    sc_call(&mx->st.sc, OPC_MS_LIMITS, &req.base, NULL, NULL, NULL, limit_ns) == 0;
 	trace_note(&mx->st, "limit of rates: %s", mx->has_limit ? "set" : "no answer");
 	if (mx->has_limit)
 		took_effect(mx, WITH_LIMITS);
@@ -209,9 +190,8 @@ health_follow(struct mixed *mx, bool print)
 	Health__Reply *rep = NULL;
 	bool clean = true;
 
-	if (sc_admin(&mx->st.sc, request_send,
-		     &(struct request){OPC_MS_HEALTH, &req.base, &health__reply__descriptor, &rep,
-				       CALL_S * SC_SEC}) != 0)
+	if (sc_call(&mx->st.sc, OPC_MS_HEALTH, &req.base, NULL, &health__reply__descriptor, &rep,
+		    CALL_S * SC_SEC) != 0)
 		return false;
 	(void)fullness_of(mx);
 	for (size_t i = 0; i < rep->n_findings; i++) {

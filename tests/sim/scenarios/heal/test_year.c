@@ -10,7 +10,6 @@
 #include <stdlib.h>
 
 #include "cluster.h"
-#include "large.h"
 #include "server/engine/engine_internal.h"
 
 enum {
@@ -36,7 +35,7 @@ struct file {
 };
 
 struct year {
-	struct large w;
+	struct sc w;
 	uuid_t pool;
 	daos_handle_t coh;
 	struct file files[FILE_NR];
@@ -137,7 +136,7 @@ newest_map(struct year *y)
 	const struct pool_shard *newest = NULL;
 
 	for (uint32_t n = 0; n < server_nr; n++) {
-		struct engine *e = y->w.servers[n].engine;
+		struct engine *e = y->w.nodes[n].engine;
 		const struct pool_shard *shard =
 		    e != NULL ? pool_shard_find(&e->targets[0].pools, y->pool) : NULL;
 
@@ -158,7 +157,7 @@ is_short(struct file *f, const struct pool_map *map)
 	SC_RC(place_group(map, f->oid, &shape, 0, members));
 	f->absent = 0;
 	for (uint32_t m = 0; m < shape.group_size; m++) {
-		bool dead = f->year->w.servers[place_record(map, &members[m]).rank].dead;
+		bool dead = f->year->w.nodes[place_record(map, &members[m]).rank].off;
 
 		f->absent |= (uint32_t)(dead || members[m].absent) << m;
 		off_nr += dead || ((f->stale & f->absent) >> m & 1) != 0;
@@ -177,9 +176,9 @@ second_pass(struct year *y)
 	sim_run_for(y->w.sim, SC_SEC);
 	y->now_sec++;
 	for (uint32_t n = 0; n < server_nr + SPARE_NR; n++) {
-		if (y->w.servers[n].dead && y->boot_sec[n] <= y->now_sec)
-			large_return(&y->w, n);
-		off_nr += y->w.servers[n].dead;
+		if (y->w.nodes[n].off && y->boot_sec[n] <= y->now_sec)
+			sc_start(&y->w, n);
+		off_nr += y->w.nodes[n].off;
 	}
 	map = newest_map(y);
 	for (struct file *f = y->files; f < y->files + FILE_NR; f++)
@@ -204,8 +203,8 @@ second_pass(struct year *y)
 static void
 switch_off(struct year *y, uint32_t server, uint32_t sec)
 {
-	if (!y->w.servers[server].dead)
-		large_lose(&y->w, server);
+	if (!y->w.nodes[server].off)
+		sc_power_off(&y->w, server, true);
 	if (y->boot_sec[server] < y->now_sec + sec)
 		y->boot_sec[server] = y->now_sec + sec;
 }
@@ -233,12 +232,12 @@ drive_lose(struct year *y)
 		if (t.role == TGT_ROLE_PARTIAL || t.goal == TGT_ROLE_PARTIAL)
 			return false; /* some groups have no member to spare */
 		absent_nr += map_role_has_shards(t.role) &&
-			     (t.state != TGT_ST_UPIN || y->w.servers[t.rank].dead);
+			     (t.state != TGT_ST_UPIN || y->w.nodes[t.rank].off);
 	}
-	if (map == NULL || absent_nr >= RD_FAC || y->w.servers[server].dead)
+	if (map == NULL || absent_nr >= RD_FAC || y->w.nodes[server].off)
 		return false;
 	switch_off(y, server, 10 + roll(y, 45));
-	y->w.servers[server].replace = true;
+	sc_wipe(&y->w, server);
 	for (uint32_t sec = 0; sec < MARKED_SEC; sec++)
 		second_pass(y);
 	return true;
@@ -260,7 +259,7 @@ faults_run(struct year *y)
 		if (i == server_nr / 4 || i == server_nr * 3 / 4)
 			power_cut(y);
 		if (i >= server_nr / 2 && !extended)
-			extended = large_pool_extend(&y->w, "tank") == 0;
+			extended = sc_extend(&y->w, "tank") == 0;
 	}
 	SC_CHECK(extended);
 	for (uint32_t sec = 0; lost_nr < drive_nr; sec++) {
@@ -293,34 +292,33 @@ files_open(struct year *y)
 		SC_RC(daos_obj_generate_oid(y->coh, &f->oid, DAOS_OT_MULTI_HASHED,
 					    i % 2 == 0 ? OC_RP_3G1 : OC_EC_4P2G1, 0, 0));
 		SC_RC(daos_obj_open(y->coh, f->oid, DAOS_OO_RW, &f->oh, NULL));
-		large_spawn(&y->w, 0, writer, f);
+		sc_spawn(&y->w, 0, writer, f);
 	}
 }
 
 static void
 run(uint64_t seed)
 {
+	struct sc_conf conf = sc_conf_large(server_nr + SPARE_NR, 1, 1);
 	struct year *y = calloc(1, sizeof(*y));
 
 	SC_CHECK(y != NULL);
-	large_start(&y->w, &(struct large_conf){.seed = seed,
-						.server_nr = server_nr + SPARE_NR,
-						.real_nr = server_nr + SPARE_NR,
-						.spare_nr = SPARE_NR,
-						.target_nr = 1,
-						.client_nr = 1,
-						.rebuild_delay_s = REBUILD_DELAY_SEC});
-	large_settle(&y->w);
-	large_pool_create(&y->w, "tank");
+	conf.seed = seed;
+	conf.spare_nr = SPARE_NR;
+	conf.rebuild_delay_s = REBUILD_DELAY_SEC;
+	sc_open(&y->w, &conf);
+	sc_use(&y->w, 0);
+	sim_run_for(y->w.sim, 5 * SC_SEC);
+	SC_RC(sc_pool_create(&y->w, "tank", y->w.conf.scm_bytes, y->w.conf.nvme_bytes));
 	files_open(y);
-	large_settle(&y->w);
+	sim_run_for(y->w.sim, 5 * SC_SEC);
 	faults_run(y);
 	for (uint32_t sec = 0; !second_pass(y); sec++)
 		SC_CHECK(sec < 400);
 	y->over = true;
-	large_join(&y->w);
-	large_settle(&y->w);
-	large_use(&y->w, 0);
+	SC_CHECK(sc_join(&y->w, SC_PATIENCE_NS));
+	sim_run_for(y->w.sim, 5 * SC_SEC);
+	sc_use(&y->w, 0);
 	for (struct file *f = y->files; f < y->files + FILE_NR; f++)
 		SC_RC(daos_obj_verify(y->coh, f->oid, DAOS_EPOCH_MAX));
 	printf("%u servers, %u s, %u of them with gaps: %u of %u calls failed, the longest took "

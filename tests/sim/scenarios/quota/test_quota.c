@@ -15,7 +15,7 @@
 
 #include "base/log.h"
 #include "client/quota/quota.h"
-#include "large.h"
+#include "cluster.h"
 
 enum { WRITERS_PER_CLIENT = 4, WRITE_BYTES = 96 << 10, COPIES_MAX = 3, FILE_LIMIT = 400 };
 #define SECOND_NS 1000000000ull
@@ -34,7 +34,7 @@ struct writer {
 	uint64_t id;
 };
 
-static struct large world;
+static struct sc world;
 static const struct scene *scene;
 static daos_handle_t *pools;
 static uint64_t limit, write_nr, least_refused_at;
@@ -48,7 +48,7 @@ usage_of(daos_handle_t cont, enum quota_unit unit, bool fresh)
 	uint64_t used;
 
 	req.fresh = fresh;
-	LARGE_RC(dc_cont_usage(cont, &req, &rep));
+	SC_RC(dc_cont_usage(cont, &req, &rep));
 	used = unit == QUOTA_BYTES ? rep->rows[0]->bytes : rep->rows[0]->files;
 	quota__usage_rep__free_unpacked(rep, NULL);
 	return used;
@@ -64,7 +64,7 @@ limit_set(daos_handle_t cont, uint64_t bytes, uint64_t files)
 	msg.bytes = bytes;
 	msg.files = files;
 	req.limit = &msg;
-	LARGE_RC(dc_cont_quota_set(cont, &req, &(uint32_t){0}));
+	SC_RC(dc_cont_quota_set(cont, &req, &(uint32_t){0}));
 }
 
 static int
@@ -84,16 +84,16 @@ write_one(const struct writer *w, uint64_t n)
 	d_iov_set(&dkey, &key, sizeof(key));
 	d_iov_set(&iod.iod_name, "a", 1);
 	d_iov_set(&iov, data, sizeof(data));
-	LARGE_RC(daos_obj_generate_oid(w->cont, &oid, DAOS_OT_DKEY_UINT64, scene->class, 0, 0));
-	LARGE_RC(daos_obj_open(w->cont, oid, DAOS_OO_RW, &obj, NULL));
+	SC_RC(daos_obj_generate_oid(w->cont, &oid, DAOS_OT_DKEY_UINT64, scene->class, 0, 0));
+	SC_RC(daos_obj_open(w->cont, oid, DAOS_OO_RW, &obj, NULL));
 	if (scene->in_tx)
-		LARGE_RC(daos_tx_open(w->cont, &tx, 0, NULL));
+		SC_RC(daos_tx_open(w->cont, &tx, 0, NULL));
 	rc = daos_obj_update(obj, tx, 0, &dkey, 1, &iod, &sgl, NULL);
 	if (scene->in_tx && rc == 0)
 		rc = daos_tx_commit(tx, NULL);
 	if (scene->in_tx)
-		LARGE_RC(daos_tx_close(tx, NULL));
-	LARGE_RC(daos_obj_close(obj, NULL));
+		SC_RC(daos_tx_close(tx, NULL));
+	SC_RC(daos_obj_close(obj, NULL));
 	return rc;
 }
 
@@ -112,8 +112,8 @@ bytes_write(void *arg)
 	int rc;
 
 	for (uint64_t n = 0; (rc = write_one(arg, n)) == 0; n++)
-		LARGE_CHECK(++write_nr * WRITE_BYTES < 2 * limit);
-	LARGE_CHECK(rc == -DER_QUOTA_LIMIT);
+		SC_CHECK(++write_nr * WRITE_BYTES < 2 * limit);
+	SC_CHECK(rc == -DER_QUOTA_LIMIT);
 	refusal_note(arg, QUOTA_BYTES);
 }
 
@@ -128,9 +128,9 @@ files_create(void *arg)
 		snprintf(name, sizeof(name), "%lu.%lu", w->id, n);
 		rc = dfs_mkdir(w->dfs, NULL, name, 0755, 0);
 		write_nr += rc == 0;
-		LARGE_CHECK(write_nr < 2 * limit);
+		SC_CHECK(write_nr < 2 * limit);
 	}
-	LARGE_CHECK(rc == EDQUOT);
+	SC_CHECK(rc == EDQUOT);
 	refusal_note(w, QUOTA_FILES);
 }
 
@@ -149,38 +149,37 @@ writers_run(const char *label, enum quota_unit unit)
 	dfs_attr_t attr = {.da_dir_oclass_id = OC_RP_3GX};
 
 	attr.da_props = daos_prop_alloc(1);
-	LARGE_CHECK(writers != NULL && attr.da_props != NULL);
+	SC_CHECK(writers != NULL && attr.da_props != NULL);
 	attr.da_props->dpp_entries[0].dpe_type = DAOS_PROP_CO_REDUN_FAC;
 	attr.da_props->dpp_entries[0].dpe_val = scene != NULL && scene->leader_dies;
-	large_use(&world, 0);
-	LARGE_RC(dfs_cont_create_with_label(pools[0], label, &attr, NULL, NULL, NULL));
+	sc_use(&world, 0);
+	SC_RC(dfs_cont_create_with_label(pools[0], label, &attr, NULL, NULL, NULL));
 	for (uint32_t i = 0; i < nr; i++) {
 		struct writer *w = &writers[i];
 
-		large_use(&world, i / WRITERS_PER_CLIENT);
+		sc_use(&world, i / WRITERS_PER_CLIENT);
 		*w = (struct writer){.id = i + 1};
-		LARGE_RC(daos_cont_open(pools[i / WRITERS_PER_CLIENT], label, DAOS_COO_RW, &w->cont,
-					NULL, NULL));
+		SC_RC(daos_cont_open(pools[i / WRITERS_PER_CLIENT], label, DAOS_COO_RW, &w->cont,
+				     NULL, NULL));
 		if (unit == QUOTA_FILES)
-			LARGE_RC(
-			    dfs_mount(pools[i / WRITERS_PER_CLIENT], w->cont, O_RDWR, &w->dfs));
+			SC_RC(dfs_mount(pools[i / WRITERS_PER_CLIENT], w->cont, O_RDWR, &w->dfs));
 	}
-	large_use(&world, 0);
+	sc_use(&world, 0);
 	limit_set(writers[0].cont, unit == QUOTA_BYTES ? limit : 0,
 		  unit == QUOTA_FILES ? limit : 0);
 	write_nr = 0;
 	least_refused_at = UINT64_MAX;
 	for (uint32_t i = 0; i < nr; i++)
-		large_spawn(&world, i / WRITERS_PER_CLIENT,
-			    unit == QUOTA_BYTES ? bytes_write : files_create, &writers[i]);
+		sc_spawn(&world, i / WRITERS_PER_CLIENT,
+			 unit == QUOTA_BYTES ? bytes_write : files_create, &writers[i]);
 	if (scene != NULL && scene->leader_dies) {
-		uint32_t leader = large_pool_query(&world, "tank")->info->svc_leader;
+		uint32_t leader = sc_pool_query(&world, "tank")->info->svc_leader;
 
-		large_wait(&world, half_is_written, NULL);
-		LARGE_CHECK(least_refused_at == UINT64_MAX);
-		large_lose(&world, leader);
+		sc_await(&world, half_is_written, NULL);
+		SC_CHECK(least_refused_at == UINT64_MAX);
+		sc_power_off(&world, leader, true);
 	}
-	large_join(&world);
+	SC_CHECK(sc_join(&world, SC_PATIENCE_NS));
 	return writers[0].cont;
 }
 
@@ -201,12 +200,12 @@ bounds_check(const char *label, enum quota_unit unit, uint64_t one_update)
 	       100.0 * (double)least_refused_at / (double)limit,
 	       100.0 * (double)used / (double)limit, write_nr, seconds);
 	fflush(stdout);
-	LARGE_CHECK(used == usage_of(cont, unit, true));
-	LARGE_CHECK(least_refused_at >= limit / 100 * 98);
-	LARGE_CHECK(used <= limit + limit / 100 + one_update);
-	LARGE_CHECK(unit == QUOTA_FILES ? used == write_nr
-					: used / COPIES_MAX / 100 * 95 <= write_nr * WRITE_BYTES);
-	LARGE_RC(daos_cont_destroy(pools[0], label, 1, NULL));
+	SC_CHECK(used == usage_of(cont, unit, true));
+	SC_CHECK(least_refused_at >= limit / 100 * 98);
+	SC_CHECK(used <= limit + limit / 100 + one_update);
+	SC_CHECK(unit == QUOTA_FILES ? used == write_nr
+				     : used / COPIES_MAX / 100 * 95 <= write_nr * WRITE_BYTES);
+	SC_RC(daos_cont_destroy(pools[0], label, 1, NULL));
 }
 
 int
@@ -220,31 +219,31 @@ main(int argc, char **argv)
 	    {"transactions", OC_RP_2G1, .in_tx = true},
 	    {"new-leader", OC_RP_2G1, .leader_dies = true},
 	};
-	struct large_conf conf = {0};
+	struct sc_conf conf;
 
-	LARGE_CHECK(argc == 5 || argc == 6);
-	conf.server_nr = conf.real_nr = strtoul(argv[1], NULL, 10);
-	conf.target_nr = strtoul(argv[2], NULL, 10);
-	conf.client_nr = strtoul(argv[3], NULL, 10);
+	SC_CHECK(argc == 5 || argc == 6);
+	conf = sc_conf_large(strtoul(argv[1], NULL, 10), strtoul(argv[2], NULL, 10),
+			     strtoul(argv[3], NULL, 10));
 	log_set_level(LOG_LVL_CRIT);
-	large_start(&world, &conf);
-	large_pool_create(&world, "tank");
-	large_settle(&world);
+	sc_open(&world, &conf);
+	sc_use(&world, 0);
+	SC_RC(sc_pool_create(&world, "tank", world.conf.scm_bytes, world.conf.nvme_bytes));
+	sim_run_for(world.sim, 5 * SC_SEC);
 	pools = calloc(conf.client_nr, sizeof(*pools));
 	for (uint32_t i = 0; pools != NULL && i < conf.client_nr; i++) {
-		large_use(&world, i);
-		LARGE_RC(daos_pool_connect("tank", NULL, DAOS_PC_RW, &pools[i], NULL, NULL));
+		sc_use(&world, i);
+		SC_RC(daos_pool_connect("tank", NULL, DAOS_PC_RW, &pools[i], NULL, NULL));
 	}
-	LARGE_CHECK(pools != NULL);
+	SC_CHECK(pools != NULL);
 	limit = FILE_LIMIT;
 	if (argc == 5 || strcmp(argv[5], "files") == 0)
 		bounds_check("files", QUOTA_FILES, 0);
 	for (scene = scenes; scene < scenes + sizeof(scenes) / sizeof(scenes[0]); scene++) {
 		limit =
-		    scene->one_object ? LARGE_NVME_BYTES / 4 : strtoull(argv[4], NULL, 10) << 20;
+		    scene->one_object ? SC_LARGE_TIER_BYTES / 4 : strtoull(argv[4], NULL, 10) << 20;
 		if (argc == 5 || strcmp(argv[5], scene->label) == 0)
 			bounds_check(scene->label, QUOTA_BYTES, COPIES_MAX * (WRITE_BYTES + 4096));
 	}
-	LARGE_CHECK(write_nr > 0);
+	SC_CHECK(write_nr > 0);
 	_exit(0);
 }

@@ -41,7 +41,7 @@ opened(struct job_rank *r, dfs_obj_t *dir, const char *name, int flags)
 {
 	dfs_obj_t *file;
 
-	LARGE_RC(dfs_open(r->dfs, dir, name, S_IFREG | 0644, flags, 0, 0, NULL, &file));
+	SC_RC(dfs_open(r->dfs, dir, name, S_IFREG | 0644, flags, 0, 0, NULL, &file));
 	return file;
 }
 
@@ -53,9 +53,9 @@ transfer(dfs_obj_t *file, bool write, uint64_t off, size_t len)
 	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
 	daos_size_t got = 0;
 
-	LARGE_CHECK(iov.iov_buf != NULL);
-	LARGE_RC(write ? dfs_write(file->dfs, file, &sgl, off, NULL)
-		       : dfs_read(file->dfs, file, &sgl, off, &got, NULL));
+	SC_CHECK(iov.iov_buf != NULL);
+	SC_RC(write ? dfs_write(file->dfs, file, &sgl, off, NULL)
+		    : dfs_read(file->dfs, file, &sgl, off, &got, NULL));
 	free(iov.iov_buf);
 	return got;
 }
@@ -66,7 +66,7 @@ file_write(struct job_rank *r, dfs_obj_t *dir, const char *name, int flags, size
 	dfs_obj_t *file = opened(r, dir, name, O_RDWR | O_CREAT | flags);
 
 	transfer(file, true, 0, len);
-	LARGE_RC(dfs_release(file));
+	SC_RC(dfs_release(file));
 }
 
 /* --- start --- */
@@ -82,13 +82,13 @@ job_rank_init(struct job_rank *ranks, uint32_t idx, uint32_t node_nr, uint32_t n
 static void co_fn
 mount_run(struct job_rank *r)
 {
-	LARGE_RC(daos_pool_connect("tank", NULL, DAOS_PC_RW, &r->pool, NULL, NULL));
+	SC_RC(daos_pool_connect("tank", NULL, DAOS_PC_RW, &r->pool, NULL, NULL));
 	r->dfs = mounted(r->pool, "job");
 	for (int i = 0; i < 3; i++)
 		d_iov_set(&r->shared[i], r->shared_bytes[i], HANDLE_BYTES);
-	LARGE_RC(daos_pool_local2global(r->pool, &r->shared[0]));
-	LARGE_RC(daos_cont_local2global(r->dfs->coh, &r->shared[1]));
-	LARGE_RC(dfs_local2global(r->dfs, &r->shared[2]));
+	SC_RC(daos_pool_local2global(r->pool, &r->shared[0]));
+	SC_RC(daos_cont_local2global(r->dfs->coh, &r->shared[1]));
+	SC_RC(dfs_local2global(r->dfs, &r->shared[2]));
 }
 
 static void co_fn
@@ -96,8 +96,8 @@ statfs_run(struct job_rank *r)
 {
 	struct dfs_space space;
 
-	LARGE_RC(dfs_space_get(r->pool, r->dfs, r->dfs->root->oid, &space));
-	LARGE_CHECK(space.bytes > 0);
+	SC_RC(dfs_space_get(r->pool, r->dfs, r->dfs->root->oid, &space));
+	SC_CHECK(space.bytes > 0);
 }
 
 /* As under libpil4dfs or MPI-IO. The new file needs an object id. */
@@ -107,10 +107,10 @@ start_run(struct job_rank *r)
 	const d_iov_t *shared = r->node->shared;
 	daos_handle_t cont;
 
-	LARGE_RC(daos_pool_global2local(shared[0], &r->pool));
-	LARGE_RC(daos_cont_global2local(r->pool, shared[1], &cont));
-	LARGE_RC(dfs_global2local(r->pool, cont, O_RDWR, shared[2], &r->dfs));
-	LARGE_RC(dfs_release(opened(r, NULL, numbered("started", r->idx).text, O_RDWR | O_CREAT)));
+	SC_RC(daos_pool_global2local(shared[0], &r->pool));
+	SC_RC(daos_cont_global2local(r->pool, shared[1], &cont));
+	SC_RC(dfs_global2local(r->pool, cont, O_RDWR, shared[2], &r->dfs));
+	SC_RC(dfs_release(opened(r, NULL, numbered("started", r->idx).text, O_RDWR | O_CREAT)));
 }
 
 /* --- one file for each rank --- */
@@ -153,14 +153,14 @@ own_stat(struct job_rank *r)
 {
 	struct stat st;
 
-	LARGE_RC(dfs_stat(r->dfs, NULL, numbered("own", (r->idx + 1) % r->nr).text, &st));
-	LARGE_CHECK(st.st_size == OWN_BYTES);
+	SC_RC(dfs_stat(r->dfs, NULL, numbered("own", (r->idx + 1) % r->nr).text, &st));
+	SC_CHECK(st.st_size == OWN_BYTES);
 }
 
 static void co_fn
 own_read_end(struct job_rank *r)
 {
-	LARGE_CHECK(transfer(r->file, false, OWN_BYTES, 4096) == 0);
+	SC_CHECK(transfer(r->file, false, OWN_BYTES, 4096) == 0);
 }
 
 static void co_fn
@@ -172,21 +172,21 @@ own_rewrite(struct job_rank *r)
 static void co_fn
 own_grow(struct job_rank *r)
 {
-	LARGE_RC(dfs_grow(r->dfs, r->file, CHUNK_BYTES / 2));
+	SC_RC(dfs_grow(r->dfs, r->file, CHUNK_BYTES / 2));
 }
 
 static void co_fn
 own_unlink(struct job_rank *r)
 {
-	LARGE_RC(dfs_remove(r->dfs, NULL, numbered("own", r->idx).text, false, NULL));
+	SC_RC(dfs_remove(r->dfs, NULL, numbered("own", r->idx).text, false, NULL));
 }
 
 static void co_fn
 dirs_create(struct job_rank *r)
 {
 	for (uint32_t i = 0; i < DIR_NR; i++)
-		LARGE_RC(dfs_open(r->dfs, NULL, numbered("dir", r->idx * DIR_NR + i).text,
-				  S_IFDIR | 0755, O_RDWR | O_CREAT, 0, 0, NULL, &r->dirs[i]));
+		SC_RC(dfs_open(r->dfs, NULL, numbered("dir", r->idx * DIR_NR + i).text,
+			       S_IFDIR | 0755, O_RDWR | O_CREAT, 0, 0, NULL, &r->dirs[i]));
 }
 
 static void co_fn
@@ -194,7 +194,7 @@ dirs_fill(struct job_rank *r)
 {
 	for (uint32_t i = 0; i < DIR_NR; i++) {
 		file_write(r, r->dirs[i], "file", 0, MODULE_BYTES);
-		LARGE_RC(dfs_release(r->dirs[i]));
+		SC_RC(dfs_release(r->dirs[i]));
 	}
 }
 
@@ -220,7 +220,7 @@ lines_append(struct job_rank *r)
 	daos_off_t off;
 
 	for (int i = 0; i < REPEAT_NR; i++)
-		LARGE_RC(
+		SC_RC(
 		    dfs_append(r->dfs, r->file, &(d_sg_list_t){.sg_nr = 1, .sg_iovs = &iov}, &off));
 }
 
@@ -228,7 +228,7 @@ static void co_fn
 lock_prepare(struct job_rank *r)
 {
 	log_open(r);
-	LARGE_RC(dc_session_get(r->dfs->coh, &r->session));
+	SC_RC(dc_session_get(r->dfs->coh, &r->session));
 }
 
 static void co_fn
@@ -238,9 +238,9 @@ lock_run(struct job_rank *r)
 	    .first = r->idx * 4096ull, .last = r->idx * 4096ull + 99, .exclusive = true};
 	struct dfs_locks locks = {.session = r->session, .v = &range, .nr = 1};
 
-	LARGE_RC(dfs_locks_set(r->file, &locks, &range, NULL));
+	SC_RC(dfs_locks_set(r->file, &locks, &range, NULL));
 	locks = (struct dfs_locks){.session = r->session, .old = &range, .old_nr = 1};
-	LARGE_RC(dfs_locks_set(r->file, &locks, NULL, NULL));
+	SC_RC(dfs_locks_set(r->file, &locks, NULL, NULL));
 }
 
 static void co_fn
@@ -257,7 +257,7 @@ wide_create(struct job_rank *r)
 
 	for (uint64_t i = 0; i <= daos_obj_id2grp_nr(file->oid); i++)
 		transfer(file, true, i * CHUNK_BYTES, LINE_BYTES);
-	LARGE_RC(dfs_release(file));
+	SC_RC(dfs_release(file));
 }
 
 /* The first append after other writes has to find the end. */
@@ -274,8 +274,8 @@ wide_stat(struct job_rank *r)
 {
 	struct stat st;
 
-	LARGE_RC(dfs_stat(r->dfs, NULL, "wide", &st));
-	LARGE_CHECK(st.st_size > CHUNK_BYTES);
+	SC_RC(dfs_stat(r->dfs, NULL, "wide", &st));
+	SC_CHECK(st.st_size > CHUNK_BYTES);
 }
 
 static void co_fn
@@ -318,9 +318,9 @@ file_read(struct job_rank *r, dfs_obj_t *dir, const char *name, size_t len)
 	dfs_obj_t *file;
 	struct stat st;
 
-	LARGE_RC(dfs_lookup_rel(r->dfs, dir, name, O_RDONLY, &file, NULL, &st));
-	LARGE_CHECK((size_t)st.st_size == len && transfer(file, false, 0, len) == len);
-	LARGE_RC(dfs_release(file));
+	SC_RC(dfs_lookup_rel(r->dfs, dir, name, O_RDONLY, &file, NULL, &st));
+	SC_CHECK((size_t)st.st_size == len && transfer(file, false, 0, len) == len);
+	SC_RC(dfs_release(file));
 }
 
 static void co_fn
@@ -349,8 +349,8 @@ modules_import(struct job_rank *r)
 	struct stat st;
 
 	for (uint32_t i = 0; i < MODULE_NR; i++) {
-		LARGE_CHECK(dfs_stat(r->dfs, NULL, numbered("package", i).text, &st) == ENOENT);
-		LARGE_RC(dfs_stat(r->dfs, NULL, numbered("module", i).text, &st));
+		SC_CHECK(dfs_stat(r->dfs, NULL, numbered("package", i).text, &st) == ENOENT);
+		SC_RC(dfs_stat(r->dfs, NULL, numbered("module", i).text, &st));
 		file_read(r, NULL, numbered("module", i).text, MODULE_BYTES);
 	}
 }
@@ -358,7 +358,7 @@ modules_import(struct job_rank *r)
 static void co_fn
 samples_open(struct job_rank *r)
 {
-	LARGE_RC(dfs_lookup_rel(r->dfs, NULL, "samples", O_RDWR, &r->file, NULL, NULL));
+	SC_RC(dfs_lookup_rel(r->dfs, NULL, "samples", O_RDWR, &r->file, NULL, NULL));
 }
 
 static void co_fn
@@ -369,7 +369,7 @@ samples_create(struct job_rank *r)
 	samples_open(r);
 	for (uint32_t i = 0; i < SAMPLE_NR; i++)
 		file_write(r, r->file, numbered("sample", i).text, 0, OWN_BYTES);
-	LARGE_RC(dfs_release(r->file));
+	SC_RC(dfs_release(r->file));
 }
 
 static void co_fn
@@ -380,8 +380,8 @@ samples_list(struct job_rank *r)
 	daos_anchor_t anchor = {0};
 	uint32_t nr = SAMPLE_NR;
 
-	LARGE_RC(dfs_readdirplus(r->dfs, r->file, &anchor, &nr, names, st));
-	LARGE_CHECK(nr == SAMPLE_NR && st[0].st_size == OWN_BYTES);
+	SC_RC(dfs_readdirplus(r->dfs, r->file, &anchor, &nr, names, st));
+	SC_CHECK(nr == SAMPLE_NR && st[0].st_size == OWN_BYTES);
 }
 
 static void co_fn
@@ -409,9 +409,9 @@ batch_read(struct job_rank *r, const char *stem, size_t len)
 	for (uint32_t i = 0; i < BATCH_NR; i++)
 		samples[i] = (struct dfs_sample){
 		    .name = strdup(numbered(stem, i).text), .buf = malloc(len), .size = len};
-	LARGE_RC(dfs_batch_read(r->dfs, samples, BATCH_NR));
+	SC_RC(dfs_batch_read(r->dfs, samples, BATCH_NR));
 	for (uint32_t i = 0; i < BATCH_NR; i++) {
-		LARGE_RC(samples[i].rc);
+		SC_RC(samples[i].rc);
 		free((char *)samples[i].name);
 		free(samples[i].buf);
 	}

@@ -21,12 +21,12 @@ guide_container(daos_handle_t pool, const char *label, daos_oclass_id_t file_cla
 			   .da_dir_oclass_id = OC_RP_4G1,
 			   .da_props = daos_prop_alloc(4)};
 
-	LARGE_CHECK(attr.da_props != NULL);
+	SC_CHECK(attr.da_props != NULL);
 	for (int i = 0; i < 4; i++) {
 		attr.da_props->dpp_entries[i].dpe_type = (uint32_t)values[i][0];
 		attr.da_props->dpp_entries[i].dpe_val = values[i][1];
 	}
-	LARGE_RC(dfs_cont_create_with_label(pool, label, &attr, NULL, NULL, NULL));
+	SC_RC(dfs_cont_create_with_label(pool, label, &attr, NULL, NULL, NULL));
 	daos_prop_free(attr.da_props);
 }
 
@@ -36,8 +36,8 @@ mounted(daos_handle_t pool, const char *label)
 	daos_handle_t cont;
 	dfs_t *dfs;
 
-	LARGE_RC(daos_cont_open(pool, label, DAOS_COO_RW, &cont, NULL, NULL));
-	LARGE_RC(dfs_mount(pool, cont, O_RDWR, &dfs));
+	SC_RC(daos_cont_open(pool, label, DAOS_COO_RW, &cont, NULL, NULL));
+	SC_RC(dfs_mount(pool, cont, O_RDWR, &dfs));
 	return dfs;
 }
 
@@ -57,14 +57,14 @@ file_io(dfs_t *dfs, const char *name, bool write, uint64_t seed, uint64_t off, s
 	daos_size_t read = 0;
 	dfs_obj_t *file;
 
-	LARGE_CHECK(want != NULL && got != NULL);
+	SC_CHECK(want != NULL && got != NULL);
 	bytes_of(seed, want, len);
-	LARGE_RC(dfs_open(dfs, NULL, name, S_IFREG | 0644, write ? O_RDWR | O_CREAT : O_RDONLY, 0,
-			  0, NULL, &file));
-	LARGE_RC(write ? dfs_write(dfs, file, &sgl, off, NULL)
-		       : dfs_read(dfs, file, &sgl, off, &read, NULL));
-	LARGE_CHECK(write || (read == len && memcmp(want, got, len) == 0));
-	LARGE_RC(dfs_release(file));
+	SC_RC(dfs_open(dfs, NULL, name, S_IFREG | 0644, write ? O_RDWR | O_CREAT : O_RDONLY, 0, 0,
+		       NULL, &file));
+	SC_RC(write ? dfs_write(dfs, file, &sgl, off, NULL)
+		    : dfs_read(dfs, file, &sgl, off, &read, NULL));
+	SC_CHECK(write || (read == len && memcmp(want, got, len) == 0));
+	SC_RC(dfs_release(file));
 	free(want);
 	free(got);
 }

@@ -2,10 +2,13 @@
 #ifndef TESTS_SIM_SCALE_JOB_H
 #define TESTS_SIM_SCALE_JOB_H
 
+#include <stdio.h>
+#include <stdlib.h>
+
 #include <daos.h>
 #include <daos_fs.h>
 
-#include "large.h"
+#include "cluster.h"
 
 enum { CHUNK_BYTES = 2 << 20 /* one stripe of EC_16P3 */ };
 

@@ -58,10 +58,10 @@ rank_run(struct job_rank *r, const char *agent_prefix)
 	daos_handle_t pool;
 
 	snprintf(dir, sizeof(dir), "%s%u", agent_prefix, r->idx % node_nr);
-	LARGE_RC(setenv("DAOS_AGENT_DRPC_DIR", dir, 1));
-	LARGE_RC(daos_init());
+	SC_RC(setenv("DAOS_AGENT_DRPC_DIR", dir, 1));
+	SC_RC(daos_init());
 	if (r->idx == 0) {
-		LARGE_RC(daos_pool_connect("tank", NULL, DAOS_PC_RW, &pool, NULL, NULL));
+		SC_RC(daos_pool_connect("tank", NULL, DAOS_PC_RW, &pool, NULL, NULL));
 		guide_container(pool, "job", OC_EC_16P3GX);
 	}
 	for (const struct job_call *call = job_calls; call != NULL; call = call_after(call)) {
@@ -70,16 +70,16 @@ rank_run(struct job_rank *r, const char *agent_prefix)
 		meet();
 		if (takes_part(call, r->idx) && call->prepare != NULL)
 			call->prepare(r);
-		LARGE_RC(dc_later_wait(0));
+		SC_RC(dc_later_wait(0));
 		meet();
 		meet();
 		if (takes_part(call, r->idx))
 			call->run(r);
-		LARGE_RC(dc_later_wait(0)); /* or the next call would count these requests */
+		SC_RC(dc_later_wait(0)); /* or the next call would count these requests */
 		meet();
 		meet();
 		if (r->file != NULL)
-			LARGE_RC(dfs_release(r->file));
+			SC_RC(dfs_release(r->file));
 		r->file = NULL;
 	}
 }
@@ -90,7 +90,7 @@ requests_so_far(const char *command)
 	FILE *out = popen(command, "r");
 	char line[64];
 
-	LARGE_CHECK(out != NULL && fgets(line, sizeof(line), out) != NULL && pclose(out) == 0);
+	SC_CHECK(out != NULL && fgets(line, sizeof(line), out) != NULL && pclose(out) == 0);
 	return strtod(line, NULL);
 }
 
@@ -122,20 +122,20 @@ main(int argc, char **argv)
 	pthread_barrierattr_t attr;
 	int status;
 
-	LARGE_CHECK(argc > 5);
+	SC_CHECK(argc > 5);
 	wanted = argv + 5;
 	node_nr = strtoul(argv[1], NULL, 10);
 	rank_nr = node_nr * strtoul(argv[2], NULL, 10);
 	shared = mmap(NULL, sizeof(*shared) + rank_nr * sizeof(shared->ranks[0]),
 		      PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-	LARGE_CHECK(shared != MAP_FAILED);
+	SC_CHECK(shared != MAP_FAILED);
 	pthread_barrierattr_init(&attr);
 	pthread_barrierattr_setpshared(&attr, PTHREAD_PROCESS_SHARED);
-	LARGE_RC(pthread_barrier_init(&shared->barrier, &attr, rank_nr + 1));
+	SC_RC(pthread_barrier_init(&shared->barrier, &attr, rank_nr + 1));
 	for (uint32_t i = 0; i <= rank_nr; i++) {
 		pid_t pid = fork();
 
-		LARGE_CHECK(pid >= 0);
+		SC_CHECK(pid >= 0);
 		if (pid > 0)
 			continue;
 		prctl(PR_SET_PDEATHSIG, SIGKILL);
@@ -148,6 +148,6 @@ main(int argc, char **argv)
 		_exit(0);
 	}
 	while (wait(&status) > 0)
-		LARGE_CHECK(status == 0);
+		SC_CHECK(status == 0);
 	return 0;
 }

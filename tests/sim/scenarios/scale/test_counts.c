@@ -14,12 +14,21 @@
 #include "base/log.h"
 #include "job.h"
 #include "proto/opcodes.h"
+#include "traffic.h"
 
 enum { OPC_END = 0x1000 };
 /* Commits and the freeing of files follow a call within this time. */
 #define FOLLOW_NS 700000000ull
 
-static struct large world;
+static struct sc world;
+static struct traffic traffic;
+
+static void
+on_message(const struct sim_net_msg *msg, void *sc)
+{
+	traffic_add(&traffic, sc, msg);
+}
+
 static bool verbose;
 static uint32_t node_nr;
 
@@ -47,11 +56,11 @@ mark_count(void)
 	uint64_t pause_nr = 1 + (sim_now_ns(world.sim) - counts.began_ns) / pause_ns;
 
 	counts.mark_nr++;
-	LARGE_CHECK(counts.mark_nr <= world.conf.server_nr * pause_nr);
+	SC_CHECK(counts.mark_nr <= world.conf.engine_nr * pause_nr);
 }
 
 static void
-on_request(const struct large_request *req)
+on_request(const struct traffic_request *req)
 {
 	if (req->opc >= OPC_END || is_periodic(req->opc))
 		return;
@@ -91,7 +100,7 @@ row_print(const struct job_call *call, uint32_t rank_nr)
 	double call_nr = (double)rank_nr * (call->repeat_nr > 0 ? call->repeat_nr : 1);
 	uint64_t most = 0, sum = 0;
 
-	for (uint32_t i = 0; i < world.conf.server_nr * world.conf.target_nr; i++) {
+	for (uint32_t i = 0; i < world.conf.engine_nr * world.conf.target_nr; i++) {
 		sum += counts.by_target[i];
 		most = counts.by_target[i] > most ? counts.by_target[i] : most;
 	}
@@ -117,8 +126,8 @@ step_run(struct job_rank *ranks, uint32_t nr, void co_fn (*fn)(struct job_rank *
 {
 	step_fn = fn;
 	for (uint32_t i = 0; fn != NULL && i < nr; i++)
-		large_spawn(&world, ranks[i].idx, step_enter, &ranks[i]);
-	large_join(&world);
+		sc_spawn(&world, ranks[i].idx, step_enter, &ranks[i]);
+	SC_CHECK(sc_join(&world, SC_PATIENCE_NS));
 	sim_run_for(world.sim, FOLLOW_NS);
 }
 
@@ -126,7 +135,7 @@ static void co_fn
 file_close(struct job_rank *r)
 {
 	if (r->file != NULL)
-		LARGE_RC(dfs_release(r->file));
+		SC_RC(dfs_release(r->file));
 	r->file = NULL;
 }
 
@@ -136,15 +145,15 @@ call_count(const struct job_call *call, struct job_rank *ranks, uint32_t nr)
 	if (call->rank_max != 0 && nr > call->rank_max)
 		nr = call->rank_max;
 	step_run(ranks, 1, call->setup);
-	large_settle(&world);
+	sim_run_for(world.sim, 5 * SC_SEC);
 	step_run(ranks, nr, call->prepare);
 	counts = (struct counts){
 	    .began_ns = sim_now_ns(world.sim),
-	    .by_target = calloc(world.conf.server_nr, world.conf.target_nr * sizeof(uint64_t))};
-	LARGE_CHECK(counts.by_target != NULL);
-	world.on_request = on_request;
+	    .by_target = calloc(world.conf.engine_nr, world.conf.target_nr * sizeof(uint64_t))};
+	SC_CHECK(counts.by_target != NULL);
+	traffic.on_request = on_request;
 	step_run(ranks, nr, call->run);
-	world.on_request = NULL;
+	traffic.on_request = NULL;
 	row_print(call, nr);
 	free(counts.by_target);
 	step_run(ranks, nr, file_close);
@@ -163,7 +172,7 @@ call_find(const char *name)
 int
 main(int argc, char **argv)
 {
-	struct large_conf conf = {0};
+	struct sc_conf conf;
 	struct job_rank *ranks;
 	daos_handle_t pool;
 	char *end;
@@ -176,21 +185,22 @@ main(int argc, char **argv)
 			"usage: test_sim_counts [-v] SERVERS TARGETS NODES[xRANKS] [CALL...]\n");
 		return 2;
 	}
-	conf.server_nr = conf.real_nr = strtoul(argv[1], NULL, 10);
-	conf.target_nr = strtoul(argv[2], NULL, 10);
-	conf.client_nr = node_nr = strtoul(argv[3], &end, 10);
+	node_nr = strtoul(argv[3], &end, 10);
+	conf = sc_conf_large(strtoul(argv[1], NULL, 10), strtoul(argv[2], NULL, 10), node_nr);
+	conf.on_message = on_message;
 	if (*end == 'x')
 		conf.client_nr *= strtoul(end + 1, NULL, 10);
 	log_set_level(LOG_LVL_CRIT);
 	ranks = calloc(conf.client_nr, sizeof(*ranks));
-	LARGE_CHECK(ranks != NULL);
+	SC_CHECK(ranks != NULL);
 	for (uint32_t i = 0; i < conf.client_nr; i++)
 		job_rank_init(ranks, i, node_nr, conf.client_nr);
-	large_start(&world, &conf);
-	large_pool_create(&world, "tank");
-	LARGE_RC(daos_pool_connect("tank", NULL, DAOS_PC_RW, &pool, NULL, NULL));
+	sc_open(&world, &conf);
+	sc_use(&world, 0);
+	SC_RC(sc_pool_create(&world, "tank", world.conf.scm_bytes, world.conf.nvme_bytes));
+	SC_RC(daos_pool_connect("tank", NULL, DAOS_PC_RW, &pool, NULL, NULL));
 	guide_container(pool, "job", OC_EC_16P3GX);
-	large_settle(&world); /* a new pool frees no files at first */
+	sim_run_for(world.sim, 5 * SC_SEC); /* a new pool frees no files at first */
 
 	printf("call\tclients\trequests\tfrom client\tbetween engines\tto service\tbusiest\n");
 	call_count(&job_calls[0], ranks, node_nr);

@@ -1,0 +1,114 @@
+/* Running the seeds and scenes of a test program, and reporting a failure: see cluster.h. */
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "base/err.h"
+#include "base/log.h"
+#include "cluster.h"
+
+static char fail_hint[1024];
+
+void
+sc_fail_hint(const char *text)
+{
+	snprintf(fail_hint, sizeof(fail_hint), "%s", text);
+}
+
+void
+sc_fail(const char *file, int line, const char *what)
+{
+	fprintf(stderr, "%s:%d: %s\n%s\n", file, line, what, fail_hint);
+	fflush(NULL);
+	abort();
+}
+
+void
+sc_fail_rc(const char *file, int line, const char *what, int rc)
+{
+	fprintf(stderr, "%s:%d: %s: " ERR_F "\n%s\n", file, line, what, ERR_P(rc), fail_hint);
+	fflush(NULL);
+	abort();
+}
+
+uint64_t
+sc_number(const char *name, const char *text)
+{
+	uint64_t value;
+	char *end;
+
+	errno = 0;
+	value = strtoull(text, &end, 0);
+	if (text[0] >= '0' && text[0] <= '9' && *end == '\0' && errno == 0)
+		return value;
+	fprintf(stderr, "%s must be a number of up to 64 bits, such as 17 or 0x2a, not \"%s\"\n",
+		name, text);
+	exit(2);
+}
+
+void
+sc_run_seeds(const char *program, uint64_t nr, void (*run)(uint64_t seed))
+{
+	const char *one = getenv("SIM_SEED"), *runs = getenv("SIM_RUNS"),
+		   *from = getenv("SIM_FIRST");
+	uint64_t first = 1;
+	char text[200];
+
+	setvbuf(stdout, NULL, _IOLBF, 0);
+	log_set_level(LOG_LVL_NONE);
+	if (getenv("D_LOG_MASK") != NULL)
+		log_set_mask(getenv("D_LOG_MASK"));
+	if (runs != NULL)
+		nr = sc_number("SIM_RUNS", runs);
+	else if (getenv("DAOS_TEST_BRIEF") != NULL)
+		nr = (nr + 3) / 4;
+	if (from != NULL && strcmp(from, "random") == 0) {
+		first = (uint64_t)time(NULL) << 16;
+		printf("sim: %s: seeds from %#" PRIx64 "\n", program, first);
+	} else if (from != NULL) {
+		first = sc_number("SIM_FIRST, unless it is \"random\",", from);
+	}
+	if (one != NULL) {
+		first = sc_number("SIM_SEED", one);
+		nr = 1;
+	}
+	for (uint64_t seed = first; seed < first + nr; seed++) {
+		snprintf(text, sizeof(text), "replay: SIM_SEED=%#" PRIx64 " %s", seed, program);
+		sc_fail_hint(text);
+		run(seed);
+	}
+}
+
+static void
+run_scene(const char *program, uint64_t nr, const struct sc_scene *scene)
+{
+	char command[160];
+
+	snprintf(command, sizeof(command), "%s %s", program, scene->name);
+	sc_run_seeds(command, nr, scene->run);
+	printf("sim: scene %s\n", scene->name);
+}
+
+void
+sc_run_scenes(int argc, char **argv, uint64_t nr, const struct sc_scene *scenes)
+{
+	const struct sc_scene *scene;
+
+	for (scene = scenes; argc == 1 && scene->name != NULL; scene++)
+		run_scene(argv[0], nr, scene);
+	for (int i = 1; i < argc; i++) {
+		for (scene = scenes; scene->name != NULL && strcmp(scene->name, argv[i]) != 0;)
+			scene++;
+		if (scene->name == NULL) {
+			fprintf(stderr, "%s: no scene \"%s\"; the scenes are:", argv[0], argv[i]);
+			for (scene = scenes; scene->name != NULL; scene++)
+				fprintf(stderr, " %s", scene->name);
+			fprintf(stderr, "\n");
+			exit(2);
+		}
+		run_scene(argv[0], nr, scene);
+	}
+}
