@@ -46,6 +46,7 @@ draw_more(struct quota_target *qt, struct quota_slot *slot, struct quota_draw *d
 		}
 		slot->unlimited[u] = draw->got[u] == QUOTA_UNLIMITED;
 		slot->left[u] += slot->unlimited[u] ? 0 : draw->got[u];
+		slot->owed[u] += slot->unlimited[u] ? 0 : draw->got[u];
 	}
 	slot->version = draw->version;
 	slot->blocked = draw->blocked;
@@ -122,7 +123,10 @@ quota_take_spare(struct quota_target *qt, const struct cont_shard *cont, uint32_
 	for (int u = 0; u < QUOTA_UNIT_NR; u++) {
 		if (rc == 0 && draw.got[u] == QUOTA_UNLIMITED)
 			continue;
-		ticket->taken[u] += rc == 0 ? draw.got[u] : 0;
+		if (rc == 0) {
+			ticket->taken[u] += draw.got[u];
+			ticket->slot->owed[u] += draw.got[u];
+		}
 		amount[u] = MIN(amount[u], ticket->taken[u]);
 	}
 	return rc;

@@ -9,6 +9,8 @@
 
 #include "server/quota/quota_slot.h"
 
+#include <sys/param.h>
+
 #include <daos_errno.h>
 
 #include "base/err.h"
@@ -216,6 +218,29 @@ pool_note(struct pool_shard *shard, void *arg)
 	list_push_back(&qt->pools, &pool->link);
 }
 
+/* Return the part of an amount that the engine has yet to hear of. */
+static uint64_t
+debt_repay(struct quota_slot *slot, int unit, uint64_t amount)
+{
+	const uint64_t reported = MIN(amount, slot->written_off[unit]);
+
+	slot->written_off[unit] -= reported;
+	slot->owed[unit] -= amount - reported;
+	return amount - reported;
+}
+
+/* An update on a drive that hangs never puts its ticket back. Near the limit, the other writers
+ * would wait for that room until they time out. So it counts as spent, and a round measures it. */
+static uint64_t
+debt_write_off(struct quota_slot *slot, int unit)
+{
+	const uint64_t amount = slot->owed[unit];
+
+	slot->written_off[unit] += amount;
+	slot->owed[unit] = 0;
+	return amount;
+}
+
 static int
 allowance_return(struct quota_target *qt, struct quota_slot *slot, struct quota_changes *changes)
 {
@@ -224,8 +249,10 @@ allowance_return(struct quota_target *qt, struct quota_slot *slot, struct quota_
 	if (change == NULL)
 		return -DER_NOMEM;
 	for (int u = 0; u < QUOTA_UNIT_NR; u++) {
-		change->returned[u] = slot->left[u] + slot->stale[u];
-		change->spent[u] = slot->settled[u];
+		change->returned[u] = debt_repay(slot, u, slot->left[u] + slot->stale[u]);
+		change->spent[u] = debt_repay(slot, u, slot->settled[u]);
+		if (qt->shards->stuck_nr > 0)
+			change->spent[u] += debt_write_off(slot, u);
 		slot->left[u] = slot->stale[u] = slot->settled[u] = 0;
 	}
 	slot->version = 0;

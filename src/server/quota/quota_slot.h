@@ -10,7 +10,9 @@ struct quota_slot {
 	uint64_t listing_nr;   /* of its pool, when it was last read */
 	struct list uncounted; /* in its pool's list, or empty */
 	struct list active;
-	uint32_t refs; /* of tickets and of draws under way */
+	uint32_t refs;                       /* of tickets and of draws under way */
+	uint64_t owed[QUOTA_UNIT_NR];        /* drawn, and not yet reported as returned or spent */
+	uint64_t written_off[QUOTA_UNIT_NR]; /* reported as spent while tickets still held it */
 	/* Each collection resets these. */
 	uint64_t version; /* of the limits for which the next three hold; 0: they do not */
 	bool unlimited[QUOTA_UNIT_NR], blocked;

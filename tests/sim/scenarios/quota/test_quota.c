@@ -16,6 +16,7 @@
 #include "base/log.h"
 #include "client/quota/quota.h"
 #include "cluster.h"
+#include "drives.h"
 
 enum { WRITERS_PER_CLIENT = 4, WRITE_BYTES = 96 << 10, COPIES_MAX = 3, FILE_LIMIT = 400 };
 #define SECOND_NS 1000000000ull
@@ -26,6 +27,7 @@ struct scene {
 	bool one_object; /* so one engine takes all */
 	bool in_tx;
 	bool leader_dies; /* when half is written */
+	bool drive_hangs; /* likewise, under updates that hold a part of the quota */
 };
 
 struct writer {
@@ -135,6 +137,12 @@ files_create(void *arg)
 }
 
 static bool
+has_fault(void)
+{
+	return scene != NULL && (scene->leader_dies || scene->drive_hangs);
+}
+
+static bool
 half_is_written(void *arg)
 {
 	return write_nr * WRITE_BYTES * 2 > limit / 2;
@@ -151,7 +159,7 @@ writers_run(const char *label, enum quota_unit unit)
 	attr.da_props = daos_prop_alloc(1);
 	SC_CHECK(writers != NULL && attr.da_props != NULL);
 	attr.da_props->dpp_entries[0].dpe_type = DAOS_PROP_CO_REDUN_FAC;
-	attr.da_props->dpp_entries[0].dpe_val = scene != NULL && scene->leader_dies;
+	attr.da_props->dpp_entries[0].dpe_val = has_fault();
 	sc_use(&world, 0);
 	SC_RC(dfs_cont_create_with_label(pools[0], label, &attr, NULL, NULL, NULL));
 	for (uint32_t i = 0; i < nr; i++) {
@@ -179,6 +187,10 @@ writers_run(const char *label, enum quota_unit unit)
 		SC_CHECK(least_refused_at == UINT64_MAX);
 		sc_power_off(&world, leader, true);
 	}
+	if (scene != NULL && scene->drive_hangs) {
+		sc_await(&world, half_is_written, NULL);
+		drive_set(&world, (struct drive){.node = 1}, DRIVE_HANGS);
+	}
 	SC_CHECK(sc_join(&world, SC_PATIENCE_NS));
 	return writers[0].cont;
 }
@@ -191,7 +203,7 @@ bounds_check(const char *label, enum quota_unit unit, uint64_t one_update)
 	double seconds = (double)(sim_now_ns(world.sim) - began_ns) / SECOND_NS;
 
 	/* What the lost rank has left undecided still changes the usage. */
-	if (scene != NULL && scene->leader_dies)
+	if (has_fault())
 		sim_run_for(world.sim, 10 * SECOND_NS);
 	/* The figures are at most 2 s old without asking. */
 	sim_run_for(world.sim, 2 * SECOND_NS);
@@ -218,6 +230,7 @@ main(int argc, char **argv)
 	    {"coded", OC_EC_2P1G1},
 	    {"transactions", OC_RP_2G1, .in_tx = true},
 	    {"new-leader", OC_RP_2G1, .leader_dies = true},
+	    {"hung-drive", OC_RP_2G1, .drive_hangs = true}, /* only by name: a second failure */
 	};
 	struct sc_conf conf;
 
@@ -241,7 +254,7 @@ main(int argc, char **argv)
 	for (scene = scenes; scene < scenes + sizeof(scenes) / sizeof(scenes[0]); scene++) {
 		limit =
 		    scene->one_object ? SC_LARGE_TIER_BYTES / 4 : strtoull(argv[4], NULL, 10) << 20;
-		if (argc == 5 || strcmp(argv[5], scene->label) == 0)
+		if (argc == 5 ? !scene->drive_hangs : strcmp(argv[5], scene->label) == 0)
 			bounds_check(scene->label, QUOTA_BYTES, COPIES_MAX * (WRITE_BYTES + 4096));
 	}
 	SC_CHECK(write_nr > 0);
