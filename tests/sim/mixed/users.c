@@ -9,11 +9,19 @@
 
 enum { HELD_NR = 3, STEPS_MAX = 6, THINK_MS = 700, PIECES_MAX = 4 };
 
+/* Nobody else looks at the targets while the last calls of a round end. */
+static bool
+has_been_tight(struct mixed *mx)
+{
+	(void)fullness_of(mx);
+	return mx->tight;
+}
+
 bool
 is_refusal(struct mixed *mx, int rc)
 {
 	const bool quota = (rc == EDQUOT || rc == -DER_QUOTA_LIMIT) && mx->has_quota;
-	const bool space = (rc == ENOSPC || rc == -DER_NOSPACE) && mx->tight;
+	const bool space = (rc == ENOSPC || rc == -DER_NOSPACE) && has_been_tight(mx);
 
 	mx->refusal_nr += quota || space;
 	return quota || space;
