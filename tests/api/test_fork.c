@@ -219,10 +219,6 @@ test_busy(void **state)
 	int status = 0;
 	dfs_t *base;
 
-#if defined(WITH_ASAN) || defined(WITH_TSAN)
-	print_message("the sanitizer's own allocator may be left locked by fork()\n");
-	skip();
-#endif
 	ok(dfs_sys_connect("tank", NULL, "home", O_RDWR, 0, NULL, &sys));
 	ok(dfs_sys2base(sys, &base));
 	ok(pthread_create(&connecting, NULL, busy_connecting, NULL));
@@ -246,5 +242,9 @@ main(void)
 	    cmocka_unit_test(test_busy),
 	};
 
+#if defined(WITH_ASAN) || defined(WITH_TSAN)
+	/* fork() may leave the sanitizer's own allocator locked. */
+	cmocka_set_skip_filter("test_busy");
+#endif
 	return cmocka_run_group_tests(tests, start, stop);
 }

@@ -519,10 +519,6 @@ test_fork_busy(void **state)
 	daos_event_t ev;
 	int status = 0;
 
-#if defined(WITH_ASAN) || defined(WITH_TSAN)
-	print_message("the sanitizer's own allocator may be left locked by fork()\n");
-	skip();
-#endif
 	assert_int_equal(daos_eq_create(&shared_eqh), 0);
 	assert_int_equal(daos_event_init(&ev, shared_eqh, NULL), 0);
 	assert_int_equal(pthread_create(&io, NULL, busy_io, NULL), 0);
@@ -697,5 +693,9 @@ main(void)
 	    T(test_barrier_once),
 	};
 
+#if defined(WITH_ASAN) || defined(WITH_TSAN)
+	/* fork() may leave the sanitizer's own allocator locked. */
+	cmocka_set_skip_filter("test_fork_busy");
+#endif
 	return cmocka_run_group_tests(tests, setup, teardown);
 }

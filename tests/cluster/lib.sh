@@ -26,7 +26,19 @@ setup() { start_system; }
 
 # --- assertions ---
 
-not() { ! "$@"; } # `! command` alone does not fail a test
+not() { # not COMMAND...: it exists, and fails without a crash. `! command` alone does not fail a test
+	local not_status=0
+	"$@" || not_status=$?
+	case $not_status in
+	0) return 1 ;;
+	127 | 132 | 134 | 136 | 139) echo "status $not_status is a crash or an unknown command: $*" >&2 && return 1 ;;
+	esac
+}
+fails_with() { # fails_with TEXT COMMAND...: its status is 1, or 2 as for wrong usage, and its output contains the text
+	local said status=0
+	said=$("${@:2}" 2>&1) || status=$?
+	[[ $status = [12] && $said = *"$1"* ]] || { echo "expected a failure with '$1', but got status $status: $said"; return 1; }
+}
 # With -q or -m, grep leaves a pipe early. On a busy machine the writer then gets SIGPIPE, and pipefail fails the test.
 grep() {
 	local status=0 word operand_nr=0 previous=""

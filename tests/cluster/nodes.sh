@@ -104,9 +104,9 @@ says() { # says TEXT COMMAND...: it succeeds, and its output contains the text
 	local said
 	{ said=$("${@:2}" 2>&1) && [[ $said = *"$1"* ]]; } || { echo "expected '$1' in: $said"; return 1; }
 }
-fails_with() { # fails_with TEXT COMMAND...
+omits() { # omits TEXT COMMAND...: it succeeds, and its output lacks the text
 	local said
-	{ ! said=$("${@:2}" 2>&1) && [[ $said = *"$1"* ]]; } || { echo "expected a failure with '$1' in: $said"; return 1; }
+	{ said=$("${@:2}" 2>&1) && [[ $said != *"$1"* ]]; } || { echo "expected success without '$1' in: $said"; return 1; }
 }
 
 # The files of "Set up several servers" in the manual, for two servers.

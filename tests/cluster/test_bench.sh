@@ -22,7 +22,7 @@ bench_of_container() {
 	as_user env TMPDIR="$home1" daos -j container bench tank measured --time=0.01 --processes=1 >report.json
 	report_has '(.results | keys) == ["libdfs", "library", "mount"] and .node.processors > 0 and .targets > 0 and (.advice | length) > 0'
 	report_has '[.results[] | keys[] | select(endswith("_per_second"))] | length == 21'
-	not says daos-bench as_user daos filesystem find daos://tank/measured
+	omits daos-bench as_user daos filesystem find daos://tank/measured
 	not compgen -G "$home1/daos-bench*"
 }
 

@@ -84,7 +84,7 @@ site_certificates() {
 	issue server "$names" 'extendedKeyUsage = serverAuth'
 	issue agent "$names" 'extendedKeyUsage = clientAuth'
 	issue admin 'subjectAltName = email:admin@site.invalid'
-	not dmg system query
+	fails_with certificate dmg system query
 	kill -HUP "$(pid_of server)" "$(pid_of agent)"
 	eventually shows_file
 	dmg system query

@@ -52,7 +52,7 @@ daos_system() {
 	daos system query | grep 'name: daos_server'
 	[ "$(daos -j sys query | field '[u["rank"] for u in r["rank_uris"]]')" = '[0, 1]' ]
 	[ "$(daos -j server-version | field 'r["version"]')" = "$(daos -j version | field 'r["version"]')" ]
-	not daos system query --sys-name other
+	fails_with DER_NONEXIST daos system query --sys-name other
 	daos health check -v | grep HEALTHY
 }
 
@@ -67,8 +67,8 @@ daos_names_from_env() {
 daos_link() {
 	daos container link tank home --path "$work/link"
 	daos container stat --path "$work/link" | grep -w home
-	not daos container link tank home --path "$work/link"
-	not daos container link tank missing --path "$work/other"
+	fails_with 'File exists' daos container link tank home --path "$work/link"
+	fails_with DER_NONEXIST daos container link tank missing --path "$work/other"
 	not test -e "$work/other"
 	daos container create --type=POSIX tank inner
 	daos container link tank inner --path "$mnt/inner"
@@ -95,7 +95,7 @@ daos_reset_and_chmod() {
 
 	daos filesystem chmod --path "$mnt/dir" --mode 1750
 	[ "$(stat -c %a "$mnt/dir")" = 1750 ]
-	not daos filesystem chmod "${at[@]}" --mode 789
+	fails_with 'not an octal mode' daos filesystem chmod "${at[@]}" --mode 789
 	daos filesystem scan tank home --dir-name /dir
 }
 
@@ -146,8 +146,8 @@ daos_fix_entry() {
 		daos filesystem fix-entry tank entries --dfs-path /$name --type
 		reads_whole entries
 	done
-	not daos filesystem fix-entry tank entries --dfs-path /dir2 --chunk-size 1MiB
-	not daos filesystem fix-entry tank entries --dfs-path /missing --type
+	fails_with 'only a file has a chunk size' daos filesystem fix-entry tank entries --dfs-path /dir2 --chunk-size 1MiB
+	fails_with 'No such file' daos filesystem fix-entry tank entries --dfs-path /missing --type
 
 	head -c 3M /dev/urandom >large
 	daos filesystem copy -s large -d daos://tank/entries
@@ -162,8 +162,8 @@ daos_fix_entry() {
 daos_net_test() {
 	[ "$(daos -j health net-test -c 50 -t 0-1 -s 48KiB | field '[e["status"] for e in r["results"]]')" = '[0, 0, 0, 0]' ]
 	daos health net-test -c 50 -r 1 -m 1 -s 0 -yv | grep '^1  *0 .*MB/s.* us.* us.* us'
-	not daos health net-test -r 9
-	not daos health net-test -s 1MiB
+	fails_with 'no rank 9' daos health net-test -r 9
+	fails_with 'not a size of up to' daos health net-test -s 1MiB
 	dmg system stop --ranks 1
 	not daos health net-test -c 5 >said
 	grep '^1  *0  *DER_UNREACH' said
@@ -187,7 +187,7 @@ daos_fix_sb_lost() { # the last one: the pool loses a rank
 	dmg pool exclude tank --ranks "${ranks[0]}" --force --wait
 	daos container set-prop tank "$cont" status:HEALTHY
 	eventually rebuilt
-	not daos filesystem get-attr tank "$cont" --dfs-path /name
+	fails_with 'Input/output error' daos filesystem get-attr tank "$cont" --dfs-path /name
 	daos filesystem fix-sb tank "$cont"
 	daos filesystem get-attr tank "$cont" --dfs-path /name
 }

@@ -21,12 +21,12 @@ site_playbook() {
 	cp -aT "$nodes/daosCA/certs" "$work/certs"
 	configure_site 's/^control_iface:.*/fault_path: ""\ntelemetry_port: 9191\ntelemetry_daos_names: true/; /^mgmt_svc/s/srv\[1-2\]/srv1/' srv1 srv2 client
 	start_server srv1 --insecure
-	not says 10.0.0.1: on srv1 ss -Hltn
+	omits 10.0.0.1: on srv1 ss -Hltn
 	stop_server srv1
 
 	start_server srv1
 	start_server srv2
-	not says 10.0.0.1:9191 on srv1 ss -Hltn
+	omits 10.0.0.1:9191 on srv1 ss -Hltn
 	fails_with '"error": "system is uninitialized (storage format required?)"' on client dmg -j system query
 	on client dmg storage format
 	eventually joined client 2
@@ -77,7 +77,7 @@ older_files() { # `start --check` says what to change in them
 	configure srv1 server <<<"{mgmt_svc_replicas: [srv1], provider: ofi+tcp, engines: [{targets: 1, first_core: 0, pinned_numa_node: 0, fabric_iface: eth0,
   fabric_iface_port: 31416, storage: [$ram, {class: file, bdev_list: [/srv/bdev], bdev_size: 1}]}]}"
 	says "is valid" on srv1 daos_server start --check --insecure
-	not says "no effect beside" on srv1 daos_server start --check --insecure
+	omits "no effect beside" on srv1 daos_server start --check --insecure
 	on srv1 touch /srv/bdev
 	fails_with "perhaps with pools of DAOS" on srv1 daos_server start --check --insecure
 }

@@ -61,7 +61,7 @@ pool_of_caller() {
 	grep -qx "# Owner: $user1@" acl
 	grep -qx "# Owner Group: $user1@" acl
 	as_user daos container create mine c
-	not as_other_user daos pool query mine
+	fails_with DER_NO_PERM as_other_user daos pool query mine
 	dmg pool destroy --recursive mine
 	as_user "${own[@]}" pool create --size=512MiB --user="$user2" theirs
 	dmg pool get-acl theirs | tee acl
@@ -149,7 +149,7 @@ evictions() {
 	dmg pool create --size=512MiB --user="$user1" spare
 	as_user daos container create spare c
 	hold spare open spare c
-	not dmg pool destroy --recursive spare
+	fails_with DER_BUSY dmg pool destroy --recursive spare
 	[ "$(dmg pool evict spare)" = "Pool-evict command succeeded" ]
 	dmg -j pool evict spare | grep '"status": 0'
 	eventually stores spare DER_NO_HDL

@@ -33,7 +33,7 @@ upgrade() {
 	not daos filesystem copy -s "$work/special" -d daos://tank/layout3/strict 2>"$work/said"
 	grep 'fifo.*--ignore-unsupported' "$work/said"
 	daos -j filesystem copy -s "$work/special" -d daos://tank/layout3/lax --ignore-unsupported | grep '"num_unsupported": 1'
-	not daos fs upgrade tank layout3
+	fails_with DER_BUSY daos fs upgrade tank layout3
 	unmount "$work/m"
 	daos fs upgrade tank layout3 | grep 'it had layout 3'
 	daos fs upgrade tank layout3 | grep 'it had layout 4'

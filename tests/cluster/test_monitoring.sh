@@ -189,9 +189,9 @@ collect_log_options() {
 	dmg support collect-log -t "$work/old" -e server -D 01-02 -F 01-02 -S 03:04:05 -E 03:04:05
 	[ "$(cat "$work"/old/*/*)" = "$(printf '01/02-03:04:05.00 old \\xff\n  continued')" ]
 	# a host that is down does not keep the others from being collected
-	not dmg support collect-log -l "localhost:$((port + 1)),localhost" -t "$work/some"
+	fails_with 'is incomplete' dmg support collect-log -l "localhost:$((port + 1)),localhost" -t "$work/some"
 	[ -s "$work/some/localhost/daos_server.log" ]
-	not dmg support collect-log -l "localhost:$((port + 1)),localhost" -t "$work/none" -s
+	fails_with 'is incomplete' dmg support collect-log -l "localhost:$((port + 1)),localhost" -t "$work/none" -s
 	[ ! -e "$work/none/localhost" ]
 }
 
@@ -263,7 +263,7 @@ for name in sys.argv[1:]:
 assert changed
 PY
 	dmg system start
-	not daos filesystem copy --src daos://tank/summed/rots --dst "$work/back"
+	fails_with 'Input/output error' daos filesystem copy --src daos://tank/summed/rots --dst "$work/back"
 	[ "$(sum daos_checksum_errors_total)" -gt 0 ]
 	[ "$(sum daos_target_request_errors_total op=fetch)" -gt 0 ]
 }

@@ -102,7 +102,7 @@ copy_refused() {
 	refused 'into itself' copy -s daos://tank/refused -d daos://tank/refused/top/new
 	refused 'into itself' copy -s daos://tank/refused/top -d daos://tank/refused/top/dir2
 	refused 'No such file' copy -s "$home1/missing" -d daos://tank/unmade
-	not as_user daos container query tank unmade
+	fails_with DER_NONEXIST as_user daos container query tank unmade
 	refused 'Not a directory' copy -s "$src" -d daos://tank/refused/top/file0
 	refused 'No such file' copy -s "$src/file1" -d "$home1/missing/"
 	refused 'container "nothing".*DER_NONEXIST' copy -s daos://tank/nothing -d "$home1/new"
@@ -127,8 +127,8 @@ copy_shared() { # the modes hold for another user, who needs only to read the po
 	[ "$(grep -c 'Permission denied' said)" = 2 ]
 	[ "$(cd "$home3/seed" && find . -type f | sort | xargs)" = "./by_acl ./drop/f ./public" ]
 	as_third_user sh -c "echo other >$home3/f"
-	not as_third_user daos filesystem copy -s "$home3/f" -d daos://tank/shared/seed/public
-	not as_third_user daos filesystem copy -s "$home3/f" -d daos://tank/shared/seed/drop/f
+	fails_with 'Permission denied' as_third_user daos filesystem copy -s "$home3/f" -d daos://tank/shared/seed/public
+	fails_with 'not permitted' as_third_user daos filesystem copy -s "$home3/f" -d daos://tank/shared/seed/drop/f
 	as_third_user daos filesystem copy -s "$home3/f" -d daos://tank/shared/seed/drop/own
 	refused 'not permitted' as_third_user daos filesystem chmod "${inside[@]}" /seed/private --mode 644
 	refused 'denied' as_third_user daos filesystem set-attr "${inside[@]}" /seed --chunk-size 2MiB
@@ -362,7 +362,7 @@ clone_killed() {
 	interrupt TERM "$begun" "${command[@]}"
 	no_leftovers many
 	interrupt KILL "$begun" "${command[@]}"
-	not as_user daos container query tank many2
+	fails_with DER_NONEXIST as_user daos container query tank many2
 	eventually as_user "${command[@]}" # once the agent has closed the handles of the killed process
 	no_leftovers many
 	copy -s daos://tank/many2/tree -d "$home1/many"

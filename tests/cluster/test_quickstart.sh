@@ -60,7 +60,7 @@ ordinary_user() { # the installed command needs no root, and keeps its files in 
 	as_user daos-local status | grep "mounted at $home1/mnt"
 	# shellcheck disable=SC2016
 	as_user bash -c 'eval "$(daos-local env)" && daos pool query tank' | grep 'ntarget=2,'
-	not as_other_user daos-local stop --dir "$dir"
+	fails_with 'belongs to user' as_other_user daos-local stop --dir "$dir"
 	as_user daos-local stop
 	as_user daos-local status || status=$?
 	[ $status = 3 ]

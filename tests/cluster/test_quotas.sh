@@ -199,7 +199,7 @@ quota_input() {
 	says "the root's quota is the container's" daos filesystem set-quota --path "$mnt" --size 1GiB
 	says 'has no quota' daos filesystem remove-quota --path "$mnt/none"
 	says 'only a POSIX container' daos container create --properties=quota_files:5 tank raw
-	not daos container query tank raw
+	fails_with DER_NONEXIST daos container query tank raw
 }
 
 df_of_full_metadata() {

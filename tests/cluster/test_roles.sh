@@ -78,7 +78,7 @@ roles_on_drives() {
 	head -c 40M /dev/urandom | dd of="$a" bs=1M seek=260 conv=fsync status=none # the metadata will lie there
 	fill --size=100%
 	on srv1 dmg storage query list-devices | grep -A 1 -F "TrAddr:$log1]" | grep -F 'Roles:wal Targets:[1 3]'
-	not says bdev_roles on srv1 dmg system query
+	omits bdev_roles on srv1 dmg system query
 	on srv1 dmg system stop --force
 	stop_server srv1
 	[ "$(files_on "$log0") / $(files_on "$log1")" = ".0.wal .2.wal / .1.wal .3.wal" ]

@@ -17,7 +17,7 @@ setup() {
 
 fails() { # fails TEXT COMMAND...: with one line on stderr that has this text
 	local err
-	err=$("${@:2}" 2>&1 >/dev/null) && { echo "no failure: ${*:2}"; return 1; }
+	err=$(not "${@:2}" 2>&1 >/dev/null) || { echo "no clean failure: ${*:2}: $err"; return 1; }
 	{ [ "$(grep -c . <<<"$err")" -eq 1 ] && grep -qF -- "$1" <<<"$err"; } || { echo "${*:2}: $err"; return 1; }
 }
 methods() { python3 "$helpers/programs/methods.py" "$port" "$certs/daosCA.crt" "$@"; }
@@ -184,10 +184,10 @@ many_groups() { # the last of 1,000 groups, which has 5,000 members; and a group
 	need_users
 	seq 40000 40998 | sed "s/.*/g&:x:&:$user3/" >>/etc/group
 	echo "crowd:x:40999:$(seq -f 'member_with_a_long_name%g' 5000 | paste -sd ,),$user3" >>/etc/group
-	not as_third_user daos pool query tank
+	fails_with DER_NO_PERM as_third_user daos pool query tank
 	dmg pool update-acl tank -e A:G:crowd@:r
 	setpriv --reuid="$user3" --regid="$user3" --clear-groups daos pool query tank
-	not as_user daos pool query tank
+	fails_with DER_NO_PERM as_user daos pool query tank
 	setpriv --reuid="$user1" --regid="$user1" --groups=40999 daos pool query tank
 	dmg pool delete-acl tank -p g:crowd@
 }
@@ -197,8 +197,8 @@ domains() {
 	printf '%s:x:%d:65534::/:/bin/sh\n' alice@a 41001 alice@b 41002 alice 41003 >>/etc/passwd
 	dmg pool update-acl tank -e A::alice@a:r
 	setpriv --reuid=41001 --regid=65534 --clear-groups daos pool query tank
-	not setpriv --reuid=41002 --regid=65534 --clear-groups daos pool query tank
-	not setpriv --reuid=41003 --regid=65534 --clear-groups daos pool query tank
+	fails_with DER_NO_PERM setpriv --reuid=41002 --regid=65534 --clear-groups daos pool query tank
+	fails_with DER_NO_PERM setpriv --reuid=41003 --regid=65534 --clear-groups daos pool query tank
 	dmg pool delete-acl tank -p u:alice@a
 }
 

@@ -173,7 +173,7 @@ upgrade_while_running() {
 	wait $!
 	on c2 flock /srv/rp/lock true
 	says "needs no upgrade" dmg pool upgrade tank
-	not says UpgradeNeeded dmg pool list
+	omits UpgradeNeeded dmg pool list
 	not has_finding pool_not_upgraded
 	dmg system restart --rolling
 	stop_writers

@@ -108,6 +108,7 @@ fabric_changes_over() {
 	start_writers
 	dmg system restart --rolling
 	stop_writers
+	on c2 daos pool query tank
 	sleep 10 # until the agent's cache has expired, a new program still encrypts
 	markers_are_seen plainagain
 }

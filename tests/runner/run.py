@@ -119,6 +119,8 @@ def end_group(run: Running) -> None:
 def report(run: Running, build: Path, cpu_s: float) -> bool:
     """Print the result of a test that has ended. Return false if it failed."""
     result = {0: "ok", SKIPPED: "skip"}.get(run.process.returncode, "fail")
+    if result == "ok" and b"[  SKIPPED ]" in run.log.read_bytes():  # cmocka exits with 0 after skip()
+        result = "skip"
     with run.log.open("a") as log:
         print(f"exit status {run.process.returncode}, {cpu_s:.1f} s of CPU time", file=log)
     if result == "fail":

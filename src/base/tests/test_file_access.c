@@ -34,8 +34,10 @@ others_with(uint32_t user, uint16_t group_perms)
 	assert_non_null(file);
 	snprintf(path, sizeof(path), "/proc/self/fd/%d", fileno(file));
 	assert_int_equal(file_access_of_others(path, &(struct stat){.st_mode = 0644}), 044);
-	if (setxattr(path, "system.posix_acl_access", &acl, sizeof(acl), 0) != 0)
+	if (setxattr(path, "system.posix_acl_access", &acl, sizeof(acl), 0) != 0) {
+		print_message("skipped: the temporary directory has no ACLs\n");
 		skip();
+	}
 	assert_int_equal(stat(path, &st), 0);
 	others = file_access_of_others(path, &st);
 	fclose(file);

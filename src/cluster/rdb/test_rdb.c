@@ -894,10 +894,7 @@ test_unaware_voter(void **state)
 static void
 test_slow_snapshot(void **state)
 {
-	if (getenv("DAOS_TEST_BRIEF") == NULL)
-		run(1, body_slow_snapshot);
-	else
-		skip();
+	run(1, body_slow_snapshot);
 }
 
 int
@@ -911,6 +908,8 @@ main(int argc, char **argv)
 
 	if (argc > 1)
 		cmocka_set_test_filter(argv[1]);
+	else if (getenv("DAOS_TEST_BRIEF") != NULL)
+		cmocka_set_skip_filter("test_slow_snapshot");
 	if (getenv("D_LOG_MASK") != NULL)
 		log_set_mask(getenv("D_LOG_MASK"));
 	else

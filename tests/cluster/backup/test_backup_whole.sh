@@ -60,7 +60,7 @@ backup_damaged() {
 	cmp rot/e/sound rot.back/e/sound
 	cmp rotten/e/flipped rot.back/e/flipped
 	echo precious >kept
-	not copy rotten/e/flipped kept
+	fails_with 'damaged in the backup' copy rotten/e/flipped kept
 	[ "$(cat kept)" = precious ]
 
 	backup rot rotten --full
@@ -173,7 +173,7 @@ backup_dry_run() {
 		copy dry/stays $to --dry-run | grep -x 'copy *stays'
 	done
 	not test -e wet
-	not daos container query tank wet
+	fails_with DER_NONEXIST daos container query tank wet
 	refused 'is not a backup' backup dry wet --check
 	backup dry wet
 	untouched wet backup -j dry wet --dry-run --exclude gone >said

@@ -21,9 +21,9 @@ changes_are_recorded() {
 	daos container set-prop lab thesis quota:1GB
 	daos container set-attr lab thesis token:hunter2
 	daos container evict --all lab thesis
-	not as_user env SLURM_JOB_ID="$odd_job" daos container destroy lab thesis
-	not as_user daos container set-owner lab thesis --user "$user1@"
-	not dmg pool destroy lab
+	fails_with DER_NO_PERM as_user env SLURM_JOB_ID="$odd_job" daos container destroy lab thesis
+	fails_with DER_NO_PERM as_user daos container set-owner lab thesis --user "$user1@"
+	fails_with DER_BUSY dmg pool destroy lab
 	dmg pool query lab
 	dmg pool destroy --recursive "$uuid"
 	dmg system history

@@ -75,7 +75,7 @@ protected_ones_stay() {
 	allow_users vault
 	refusal 'the pool is protected' dmg pool destroy --force --recursive vault
 	dmg pool set-prop vault protect:off
-	not daos container create --type=POSIX --properties=protect:on --path=/nonexistent/link vault gold
+	fails_with 'No such file' daos container create --type=POSIX --properties=protect:on --path=/nonexistent/link vault gold
 	kept_are vault 'length == 0'
 	daos container create --type=POSIX --properties=protect:on --group="$user1@" --path="$work/gold" vault gold
 	daos container get-prop vault gold | grep '(protect) *on'
@@ -175,7 +175,7 @@ kept_after_upgrade() {
 
 leftovers_are_not_kept() {
 	dmg pool create --scm-size=16MiB --nvme-size=16MiB --properties=keep_destroyed:1d tidy
-	not daos container create --type=POSIX --properties=rd_fac:1 --dir-oclass=S1 tidy half
+	fails_with DER_INVAL daos container create --type=POSIX --properties=rd_fac:1 --dir-oclass=S1 tidy half
 	history_is 'length == 1' --container half --operation destroy
 	daos container create --type=POSIX tidy whole
 	daos container clone --src daos://tidy/whole --dst daos://tidy/twin

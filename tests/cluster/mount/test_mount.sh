@@ -31,7 +31,7 @@ caching() { # as the container's attributes say: before Linux 6.6, shared mappin
 	daos container create --type=POSIX tank cache
 	while read -r cache direct want; do
 		daos container set-attr tank cache "dfuse-data-cache:$cache,dfuse-direct-io-disable:$direct"
-		not daos container get-attr tank cache dfuse-data-cache,nosuch 2>/dev/null
+		fails_with DER_NONEXIST daos container get-attr tank cache dfuse-data-cache,nosuch
 		dfuse -m "$work/cache" --pool tank --cont cache
 		echo "$cache" >"$work/cache/f"
 		[ "$(cat "$work/cache/f")" = "$cache" ]
@@ -66,7 +66,7 @@ created_beside() { # a file that daos makes is there at once; a class that the p
 	mkdir "$mnt/beside"
 	daos filesystem set-attr --path="$mnt/beside/new" --oclass=S1
 	cat "$mnt/beside/new"
-	not daos filesystem set-attr --path="$mnt/beside" --oclass=EC_16P2GX
+	fails_with 'needs 18 fault domains' daos filesystem set-attr --path="$mnt/beside" --oclass=EC_16P2GX
 	echo x >"$mnt/beside/f"
 }
 
@@ -189,7 +189,7 @@ saved_handles() {
 	[ "$(cat "$work/m1/by-handles")" = second ]
 	unmount "$work/m1"
 	head -c 100 "$work/handles" >"$work/cut"
-	not dfuse -m "$work/m2" --read-handles="$work/cut"
+	fails_with 'holds no open handles' dfuse -m "$work/m2" --read-handles="$work/cut"
 }
 
 renamed_elsewhere() { # a directory that another mount renamed is where a listing finds it

@@ -256,8 +256,8 @@ purge_by_atime() {
 	[ "$(sort deleted | xargs)" = "large link small" ]
 	not daos filesystem find scratch -name kept -delete 2>said
 	grep 'not empty' said
-	not daos filesystem find scratch -name kept -prune -o -delete
-	not daos filesystem find scratch -regex '\(' -delete
+	fails_with 'cannot be combined' daos filesystem find scratch -name kept -prune -o -delete
+	fails_with 'expected a regular expression' daos filesystem find scratch -regex '\(' -delete
 	daos filesystem find scratch -type d -empty -delete -o -regextype posix-extended -iregex '.*/X\.(log|txt)' -delete
 	[ "$(find scratch -printf '%P\n' | sort | xargs)" = "kept kept/late kept/used" ]
 	daos filesystem find daos://tank/scratch/kept -delete

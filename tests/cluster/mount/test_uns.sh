@@ -14,16 +14,16 @@ uns_paths() {
 	(cd "$mnt" && daos filesystem set-attr --path=relative --oclass=S1)
 	daos filesystem get-attr --path="$mnt/dir/new" | grep -x 'Object Class = S1'
 	test -f "$mnt/relative"
-	not daos filesystem set-attr --path="$mnt/missing/new" --oclass=S1
+	fails_with 'No such file' daos filesystem set-attr --path="$mnt/missing/new" --oclass=S1
 
 	daos container create --type=POSIX tank direct
 	daos container destroy --path=daos://tank/direct
-	not daos container query tank direct
+	fails_with DER_NONEXIST daos container query tank direct
 }
 
 uns_destroy_refused() { # either the path and the container both go, or both stay
 	echo kept >"$mnt/kept"
-	not daos container destroy --path="$mnt"
+	fails_with 'resource busy' daos container destroy --path="$mnt"
 	daos container query tank home
 	[ "$(cat "$mnt/kept")" = kept ]
 
@@ -31,7 +31,7 @@ uns_destroy_refused() { # either the path and the container both go, or both sta
 	allow_users tank
 	as_user daos container create --type=POSIX --path="$home1/link" tank linked
 	chmod 555 "$home1"
-	not as_user daos container destroy --path="$home1/link"
+	fails_with 'Permission denied' as_user daos container destroy --path="$home1/link"
 	as_user daos container query tank linked
 	# The other user may remove the path, but not destroy the container.
 	chmod 777 "$home1"
@@ -41,5 +41,5 @@ uns_destroy_refused() { # either the path and the container both go, or both sta
 	as_user daos container query --path="$home1/link" | grep -w linked
 	as_user daos container destroy --path="$home1/link"
 	not test -e "$home1/link"
-	not as_user daos container query tank linked
+	fails_with DER_NONEXIST as_user daos container query tank linked
 }

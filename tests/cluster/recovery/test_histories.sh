@@ -91,7 +91,7 @@ history_chosen() {
 	on s3 daos_server ms recover --keep-rank=2
 	go_on s3
 	holds third
-	not on c1 daos container query tank later
+	fails_with DER_NONEXIST on c1 daos container query tank later
 }
 
 # The first recovery cannot see the other history.

@@ -63,7 +63,7 @@ older_directory() {
 	eventually dmg pool exclude old --ranks="${ranks[1]}" --force
 	daos container set-prop old c status:HEALTHY
 	eventually is_rebuilt
-	not daos filesystem check --flags=evict old c
+	fails_with 'Number of damaged files' daos filesystem check --flags=evict old c
 	daos filesystem check --flags=evict,unlink,relink old c
 	daos filesystem check --flags=remove old c
 	daos filesystem check old c | grep 'leaked OIDs in namespace = 0'

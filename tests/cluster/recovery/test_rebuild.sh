@@ -212,7 +212,7 @@ refusals() { # what would lose data or cannot fit is refused with a reason
 	refused 'the pool holds .* in its NVMe tier' pool drain small --ranks=1
 	daos pool list | grep '^small .*Ready'
 	daos pool query-targets small --rank=1 | grep 'state up_in'
-	not daos pool query-targets small --rank=5
+	fails_with DER_NONEXIST daos pool query-targets small --rank=5
 	dmg pool destroy --recursive --force small
 }
 
@@ -327,7 +327,7 @@ unclean() { # more is lost than rd_fac covers: the container must be opened on p
 	dmg pool exclude lossy --ranks="$ranks" --force --wait
 	daos health check | grep 'Container c: UNCLEAN'
 	daos cont get-prop lossy c | grep '^Health (status) *UNCLEAN'
-	not dfuse -m "$work/m" --pool lossy --cont c
+	fails_with DER_RF dfuse -m "$work/m" --pool lossy --cont c
 	not daos filesystem check lossy c 2>"$work/said"
 	grep 'is UNCLEAN' "$work/said"
 	daos cont set-prop lossy c status:HEALTHY
@@ -369,8 +369,8 @@ leaked() { # the checker finds an object without a name, and relinks or removes 
 	daos container create --type=POSIX checked c
 	mounted checked c cp -r "$work/files" "$work/m/"
 	daos filesystem scan checked c | grep -x 'DFS scanner: 60 files'
-	not daos filesystem check --flags=remove,relink checked c
-	not daos filesystem unlink --dfs-path=/files/9 checked c
+	fails_with 'cannot be combined' daos filesystem check --flags=remove,relink checked c
+	fails_with 'is not damaged' daos filesystem unlink --dfs-path=/files/9 checked c
 	leaks 0 --flags=verify
 	orphan
 	leaks 0 --flags=evict
@@ -393,14 +393,14 @@ excluded_rank() { # a rank that an administrator excludes is rebuilt elsewhere, 
 	fill kept RP_2GX 1
 	fill kept S1 0
 	health_is() { daos container get-prop kept S1 | grep -q "Health.*$1"; }
-	not dmg system exclude
-	not dmg system exclude --ranks=19
+	fails_with 'name the ranks' dmg system exclude
+	fails_with 'not a member' dmg system exclude --ranks=19
 	dmg system exclude --ranks=2
 	eventually state_is down_out
 	health_is UNCLEAN
 	intact kept RP_2GX
 	[ "$(members adminexcluded)" = 1 ]
-	not dmg pool reintegrate kept --ranks=2
+	fails_with 'rank 2' dmg pool reintegrate kept --ranks=2
 	dmg system clear-exclude --ranks=2-3
 	eventually all_joined
 	dmg pool reintegrate kept --ranks=2 --wait
@@ -424,7 +424,7 @@ foreign_storage() { # storage of another system is neither served nor changed
 	not dmg system start --ranks="$rank" >"$work/said"
 	grep 'another system' "$work/said"
 	dmg system query -v | grep "^$rank .*Errored.*another system"
-	not dmg storage format --replace
+	fails_with 'is empty or damaged' dmg storage format --replace
 	[ "$(members '.*')" = "$(rank_nr)" ]
 	diff -r "$other/storage/engine1/nvme" "$storage/engine5/nvme"
 	rm -r "$storage/engine5"

@@ -50,7 +50,7 @@ checker_keeps_data() {
 	grep "is not relinked: its chunk size is unknown, and at least 1048576" said
 	grep -- "--chunk-size=SIZE tank c" said
 	mounted c -- found first usual small large linked tiny
-	not daos filesystem check --flags=relink --chunk-size=64KiB tank c
+	fails_with 'give their chunk size' daos filesystem check --flags=relink --chunk-size=64KiB tank c
 	daos filesystem check --flags=relink --chunk-size=4MiB --dir-name=second tank c
 	mounted c -- found second holes
 

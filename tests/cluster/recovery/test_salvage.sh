@@ -131,8 +131,8 @@ names_store() {
 listings_fail() {
 	not ls -f m/d >/dev/null
 	not env LD_PRELOAD="$prefix/lib64/libpil4dfs.so" ls -f "$work/m/d" >/dev/null
-	not daos filesystem find "$work/m/d" >/dev/null
-	not daos filesystem copy --src "daos://$pool/c/d" --dst copy
+	fails_with 'Input/output error' daos filesystem find "$work/m/d"
+	fails_with 'Input/output error' daos filesystem copy --src "daos://$pool/c/d" --dst copy
 	{ cat m/d/{1..200} 2>/dev/null || true; } | sort >readable
 }
 names_are_left() {

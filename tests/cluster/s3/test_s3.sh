@@ -92,13 +92,13 @@ s3_keys() {
 	as_user daos s3 key list tank --secrets | grep "^$AWS_ACCESS_KEY_ID  *read-only .* $AWS_SECRET_ACCESS_KEY"
 	as_user daos -j s3 key list tank | not grep "$AWS_SECRET_ACCESS_KEY"
 	as_other_user daos s3 key list tank | grep -x 'No keys.'
-	not as_other_user daos s3 key delete tank "$AWS_ACCESS_KEY_ID"
-	not as_other_user daos container list-attr tank "s3_keys:$(id -u "$user1")" --verbose
-	not daos container list-attr tank "s3_keys:$(id -u "$user1")" --verbose
+	fails_with 'you have no key' as_other_user daos s3 key delete tank "$AWS_ACCESS_KEY_ID"
+	fails_with DER_NO_PERM as_other_user daos container list-attr tank "s3_keys:$(id -u "$user1")" --verbose
+	fails_with DER_NO_PERM daos container list-attr tank "s3_keys:$(id -u "$user1")" --verbose
 	daos container create tank "s3_keys:$(id -u "$user2")"
 	daos container update-acl tank "s3_keys:$(id -u "$user2")" -e "A::$user2@:rwtTa"
-	not as_other_user daos s3 key create tank --buckets '*'
-	not as_user daos s3 key create tank --buckets 'a b'
+	fails_with DER_NO_PERM as_other_user daos s3 key create tank --buckets '*'
+	fails_with 'takes labels' as_user daos s3 key create tank --buckets 'a b'
 	as_user daos s3 key delete tank "$AWS_ACCESS_KEY_ID"
 	sleep 9 # the promise is 10 s
 	check answers GET /home 403 InvalidAccessKeyId
@@ -138,7 +138,7 @@ s3_buckets() {
 	unmount made
 	GATEWAYS=${GATEWAYS#* } check answers GET /made 200 # the other gateway has it open
 	eventually check answers DELETE /made 204
-	not daos container query tank made
+	fails_with DER_NONEXIST daos container query tank made
 }
 
 s3_new_label() {

@@ -79,8 +79,10 @@ acl_set(const char *path, const char *name, const struct acl *acl)
 static void
 start(void)
 {
-	if (geteuid() != 0)
+	if (geteuid() != 0) {
+		print_message("skipped: only root can act as other users\n");
 		skip();
+	}
 	become(ANN);
 }
 

@@ -165,8 +165,6 @@ rig_run(struct rig *r)
 {
 	struct env env;
 
-	if (getenv("TEST_INTERFACE") == NULL)
-		skip();
 	env_init_real(&env);
 	assert_int_equal(
 	    xs_create(&(struct xs_conf){.name = "t", .env = &env, .cpu = -1}, &r->c.xs), 0);
@@ -520,13 +518,19 @@ body_traffic_class(struct rig *r)
 }
 
 static void
-test_traffic_class(void **state)
+test_bad_traffic_class(void **state)
 {
 	struct net *net;
 
 	setenv("DAOS_VERBS_TOS", "256", 1);
 	assert_int_equal(net_open_verbs(&(struct net_conf){.interface = "lo"}, "verbs", &net),
 			 -DER_INVAL);
+	unsetenv("DAOS_VERBS_TOS");
+}
+
+static void
+test_traffic_class(void **state)
+{
 	setenv("DAOS_VERBS_TOS", "106", 1);
 	rig_run(&(struct rig){.body = body_traffic_class});
 	unsetenv("DAOS_VERBS_TOS");
@@ -599,7 +603,11 @@ int
 main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(test_private_data),  cmocka_unit_test(test_segments),
+	    cmocka_unit_test(test_private_data),
+	    cmocka_unit_test(test_segments),
+	    cmocka_unit_test(test_bad_traffic_class),
+	};
+	const struct CMUnitTest on_adapter[] = {
 	    cmocka_unit_test(test_counts),        cmocka_unit_test(test_late),
 	    cmocka_unit_test(test_little_memory), cmocka_unit_test(test_bound),
 	    cmocka_unit_test(test_crossing),      cmocka_unit_test(test_libfabric),
@@ -610,5 +618,8 @@ main(int argc, char **argv)
 
 	if (argc == 2)
 		cmocka_set_test_filter(argv[1]);
-	return cmocka_run_group_tests(tests, NULL, NULL);
+	if (cmocka_run_group_tests(tests, NULL, NULL) != 0)
+		return 1;
+	return getenv("TEST_INTERFACE") != NULL ? cmocka_run_group_tests(on_adapter, NULL, NULL)
+						: 0;
 }
