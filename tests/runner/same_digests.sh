@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # same_digests.sh BUILD BUILD: one seed of the simulator must give the same run in both builds.
 set -euo pipefail
-tests=(sim_cluster sim_storm_adopted_while_led sim_storm_parity sim_storm_joint sim_storm_hung_drive)
+tests=(sim_cluster sim_storm_digest sim_storm_digest_ec)
 
 digests() { # digests BUILD
 	local name

@@ -49,9 +49,6 @@ test('sim_rebuild_share', test_sim_rebuild_share, args: 'usual', env: unperturbe
 test('sim_rebuild_share_all', test_sim_rebuild_share, env: unperturbed, suite: ['sim', 'full'], timeout: 600)
 test_sim_limits = executable('test_sim_limits', 'scenarios/fair/test_limits.c', 'scenarios/fair/jobs.c', dependencies: sim_cluster_dep)
 test('sim_limits', test_sim_limits, env: unperturbed, suite: ['sim', 'full'], timeout: 600)
-# This seed found a limited job that paid for its attempts at a failed target.
-test('sim_limits_failed_target', test_sim_limits, args: 'storm', env: long_run + {'SIM_SEED': '1271'},
-  suite: ['sim', 'full'], timeout: 300)
 test('sim_limits_storms', test_sim_limits, args: 'storm', env: long_run + {'SIM_RUNS': sim_plain ? '300' : '4'},
   suite: ['sim', 'full'], timeout: 1200)
 test('sim_survival', executable('test_sim_survival', 'scenarios/test_survival.c', dependencies: sim_cluster_dep),
@@ -61,8 +58,6 @@ test_sim_heal = executable('test_sim_heal', 'scenarios/heal/test_heal.c', 'scena
   dependencies: sim_cluster_dep)
 test('sim_heal', test_sim_heal, env: [unperturbed, 'SIM_FIRST=34', 'SIM_RUNS=1'], suite: ['sim', 'full'], timeout: sim_plain ? 300 : 1200)
 test('sim_heal_variants', test_sim_heal, env: long_run + {'SIM_RUNS': sim_plain ? '16' : '4'}, suite: ['sim', 'long'], timeout: 3600)
-test('sim_heal_full_resync', test_sim_heal, args: 'full-extended', env: {'SIM_SEED': '700221'}, suite: ['sim', 'full'], timeout: 600)
-test('sim_heal_held_group', test_sim_heal, args: 'one-stays-off', env: {'SIM_SEED': '0x6b37c240000b'}, suite: ['sim', 'full'], timeout: 600)
 test('sim_heal_new_seeds', test_sim_heal, env: long_run + {'SIM_FIRST': 'random', 'SIM_RUNS': sim_plain ? '40' : '1'}, suite: ['sim', 'long'], timeout: 3600)
 if sim_plain
   test('sim_year', executable('test_sim_year', 'scenarios/heal/test_year.c', dependencies: sim_cluster_dep),
@@ -84,14 +79,6 @@ endforeach
 test('sim_pairs_waiting_copy', test_sim_pairs, args: ['third-lost', 'cut-off', 'disk-lost'], env: {'SIM_RUNS': sim_plain ? '100' : '4'}, suite: ['sim', 'full'], timeout: 600)
 test('sim_pairs_abandoned_fold', test_sim_pairs, args: ['third-lost', 'severed', 'file-lost'], env: {'SIM_RUNS': sim_plain ? '200' : '4'}, suite: ['sim', 'full'], timeout: 900)
 test('sim_pairs_down_twice', test_sim_pairs, args: ['third-stopped', 'severed', 'reverted'], env: long_run + {'SIM_RUNS': sim_plain ? '432' : '4'}, suite: ['sim', 'long'], timeout: 3600)
-foreach name, seed : {'idle_source': '0x7dc', 'renumbered': '0x885'}
-  test('sim_pairs_' + name, test_sim_pairs, args: ['third-lost', 'severed', 'reverted'], env: {'SIM_SEED': seed}, suite: ['sim', 'full'], timeout: 600)
-endforeach
-foreach name, run : {'no_witness': ['0x509c', ['reverted', 'disk-lost']], 'remains': ['0x13e4', ['third-lost']],
-                     'given_up_first': ['0x1ab', ['third-stopped']], 'hole_without_parity': ['0x284', ['third-stopped']],
-                     'no_turn': ['0x76', ['third-lost', 'severed', 'reverted']], 'empty_first': ['0xa1', ['third-lost', 'severed', 'reverted']]}
-  test('sim_pairs_' + name, test_sim_pairs, args: run[1], env: {'SIM_SEED': run[0]}, suite: ['sim', 'full'], timeout: 600)
-endforeach
 test('sim_pairs_new_seeds', test_sim_pairs, env: long_run + {'SIM_FIRST': 'random', 'SIM_RUNS': sim_plain ? '144' : '2'}, suite: ['sim', 'long'], timeout: 3600)
 test('sim_pairs_third_many', test_sim_pairs, args: ['third-stopped'], env: long_run + {'SIM_RUNS': sim_plain ? '1008' : '8'}, suite: ['sim', 'long'], timeout: 3600)
 test('sim_corrupt', executable('test_sim_corrupt', 'scenarios/pairs/test_corrupt.c', dependencies: sim_cluster_dep),
@@ -311,7 +298,7 @@ if sim_plain
   test('sim_mixed', test_sim_storm, args: ['--load', 'mixed', '--runs', '100', '--all-pairs'], env: unperturbed,
     suite: ['sim', 'full'], timeout: 900, priority: 30)
 endif
-# Disks that cannot be written beside engines that are away; seed 100 found a transaction that lost a part.
+# Disks that cannot be written beside engines that are away.
 test('sim_storm_disks', test_sim_storm,
   args: ['--faults', 'power,absence,cut,bad-disk', '--load', 'bank', '--first', '100',
     '--runs', sim_plain ? '8' : '1'],
@@ -379,21 +366,35 @@ foreach name, args : storm_samples
   endif
 endforeach
 # Single seeds print their digests, which all builds must share.
-# This seed found a member that never caught up: it wanted parity of cells that were written over.
-test('sim_storm_parity', test_sim_storm,
-  args: ['--faults', 'power,absence', '--load', 'ec', '--shape', 'two', '--seed', '0x235b'],
+test('sim_storm_digest', test_sim_storm, args: ['--load', 'slots', '--seed', '0x2'], suite: 'sim', timeout: sim_plain ? 300 : 900)
+test('sim_storm_digest_ec', test_sim_storm, args: ['--faults', 'power,absence', '--load', 'ec', '--shape', 'two', '--seed', '0x235b'],
   suite: ['sim', 'full'], timeout: sim_plain ? 900 : 1800, priority: 10)
-# This one an update that its leader committed while an adoption aborted it on the other members.
-test('sim_storm_adopted_while_led', test_sim_storm, args: ['--load', 'slots', '--seed', '0x2'],
-  suite: 'sim', timeout: sim_plain ? 300 : 900)
-# This one an engine whose heartbeats ended, because it destroyed a container on a drive that hung.
-test('sim_storm_hung_drive', test_sim_storm,
-  args: ['--faults', 'power,absence,cut,dead-drive,slow-drive', '--load', 'slots', '--seed', '0x450'],
-  suite: ['sim', 'full'], timeout: sim_plain ? 900 : 1800, priority: 10)
-# This one a conditional change that failed for good, for the devices of a member that was only asked.
-test('sim_storm_joint', test_sim_storm,
-  args: ['--load', 'registers', '--shape', 'two', '--seed', '0x139c3'],
-  suite: ['sim', 'full'], timeout: sim_plain ? 900 : 1800, priority: 10)
+
+# Code probe: program, arguments, pinned seed. The test runs seeds from that one on until one reaches the probe (README.md).
+three_faults = ['third-lost', 'severed', 'reverted']
+pinned_seeds = {
+  'adopted-while-led': [test_sim_moments, ['adopted-while-led'], '1'],
+  'empty-target-goes-first': [test_sim_moments, ['partial-returning'], '1'],
+  'intent-known-by-later-value': [test_sim_moments, ['half-overwritten'], '4'],
+  'joint-listing-meets-failed-device': [test_sim_moments, ['asked-member-fails'], '1'],
+  'parity-under-newer-replicas': [test_sim_moments, ['parity-outdated'], '1'],
+  'repair-under-older-map': [test_sim_moments, ['needed'], '1'],
+  'limit-refunds-failed-attempt': [test_sim_limits, ['storm'], '1271'],
+  'full-resync-purges': [test_sim_heal, ['full-extended'], '700221'],
+  'held-group-released': [test_sim_heal, ['undecided'], '6'],
+  'copy-had-no-turn': [test_sim_pairs, three_faults, '47'],
+  'diverged-source-without-records': [test_sim_pairs, three_faults, '11'],
+  'member-goes-during-failed-write': [test_sim_pairs, three_faults, '5'],
+  'mixed-after-renumbering': [test_sim_pairs, three_faults, '4'],
+  'severed-victim-aggregates': [test_sim_pairs, three_faults, '0x76'],
+  'parity-before-hole': [test_sim_pairs, ['third-stopped'], '0x284'],
+  'hung-log-given-up': [test_sim_storm, ['--faults', 'power,absence,cut,dead-drive,slow-drive', '--load', 'slots'], '0x450'],
+}
+foreach probe, pin : pinned_seeds
+  test('sim_reaches_' + probe.underscorify(), pin[0],
+    args: pin[1] + (pin[0].name() == 'test_sim_storm' ? ['--first', pin[2], '--runs', '300', '--jobs', '1'] : []),
+    env: long_run + {'SIM_REACH': probe, 'SIM_FIRST': pin[2], 'SIM_RUNS': '300'}, suite: ['sim', 'full', 'bulk'], timeout: 1800)
+endforeach
 
 test_sim_scale = executable('test_sim_scale', 'scenarios/scale/test_scale.c', 'scenarios/scale/job.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, daos_common_dep, gurt_dep])
@@ -416,6 +417,7 @@ test('sim_counts', files('../../bench/driver/counts.py')[0], args: test_sim_coun
 test_sim_quota = executable('test_sim_quota', 'scenarios/quota/test_quota.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, daos_common_dep, gurt_dep])
 test('sim_quota', test_sim_quota, args: ['5', '2', '2', '24'], suite: ['sim', 'sanitized'], timeout: 600)
+test('sim_quota_hung_drive', test_sim_quota, args: ['5', '2', '2', '24', 'hung-drive'], suite: ['sim', 'full'], timeout: 600)
 # A scene needs up to 11 GB at this size, so each has a process, and they run alone.
 foreach scene : ['files', 'replicas', 'new-leader']
   test('sim_quota_4096_' + scene, test_sim_quota, args: ['128', '32', '8', '256', scene], env: unperturbed, suite: ['sim', 'long'],

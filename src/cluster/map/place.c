@@ -49,6 +49,7 @@
 #include <daos_errno.h>
 #include <sys/param.h>
 
+#include "base/code_probe.h"
 #include "base/dir_header.h"
 #include "base/hash.h"
 #include "cluster/map/bypass.h"
@@ -574,6 +575,7 @@ departure_replay(struct placer *pl, struct members *g)
 	 * group. */
 	if (held && ((bypass && lasts) || pl->seq >= pl->order_seq))
 		g->held_seq = MIN(g->held_seq, pl->seq);
+	CODE_PROBE("held-group-released", held && g->held_seq > pl->seq);
 	if (pl->part) {
 		if (!held && !final && !pl->no_object)
 			part_replay(pl, g);

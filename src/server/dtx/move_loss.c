@@ -5,6 +5,7 @@
  */
 #include "server/dtx/move.h"
 
+#include "base/code_probe.h"
 #include "base/oid_range.h"
 #include "server/dtx/dtx_internal.h"
 
@@ -104,8 +105,10 @@ has_waited(const struct then *g, const struct pool_map *earlier, uint32_t member
 
 	/* A record names the loss before it, and the targets that have waited since. */
 	if ((target_of(g, member).copy & TGT_COPY_WAITS) != 0 &&
-	    pool_map_move(g->loss->map)->loss_ver == pool_map_version(earlier))
+	    pool_map_move(g->loss->map)->loss_ver == pool_map_version(earlier)) {
+		CODE_PROBE("copy-had-no-turn", true);
 		return true;
+	}
 
 	for (uint32_t m = 0; m < g->shape.group_size; m++) {
 		struct map_target then = place_record(earlier, &g->members[m]);

@@ -31,6 +31,7 @@
 
 #include <string.h>
 
+#include "base/code_probe.h"
 #include "server/cont/cont_snaps.h"
 #include "server/ec/ec_internal.h"
 #include "server/dtx/move.h"
@@ -88,7 +89,9 @@ overwritten(const struct cell *c, bool *ret_yes)
 	if (rc != 0 || *ret_yes || !ec_is_parity(&c->b->g.l, c->b->g.me))
 		return rc;
 	stripe.recx = ec_stripe_recx(&c->b->g.l, c->stripe);
-	return all_newer(c, &stripe, ret_yes);
+	rc = all_newer(c, &stripe, ret_yes);
+	CODE_PROBE("parity-under-newer-replicas", rc == 0 && *ret_yes);
+	return rc;
 }
 
 /* It could not be computed: can this member do without it? released: somebody has said that it does

@@ -17,6 +17,7 @@
 
 #include <daos_errno.h>
 
+#include "base/code_probe.h"
 #include "base/mem.h"
 #include "cluster/map/ec_layout.h"
 #include "server/dtx/dtx_internal.h"
@@ -115,6 +116,7 @@ source_run(void *arg)
 		return rc;
 	rc = source_send(s, peer);
 	rpc_peer_put(peer);
+	CODE_PROBE("joint-listing-meets-failed-device", rc == -DER_IO);
 	/* The devices of that member have failed: nothing final for our client. */
 	if (rc == -DER_IO)
 		return -DER_AGAIN;

@@ -17,6 +17,7 @@
 
 #include <daos_errno.h>
 
+#include "base/code_probe.h"
 #include "base/log.h"
 #include "runtime/xs.h"
 
@@ -54,6 +55,7 @@ become_stuck(struct pool_shard *shard)
 	struct pool_tab *tab = shard->tab;
 
 	shard->out.stuck = true;
+	CODE_PROBE("hung-log-given-up", shard->vos != NULL);
 	/* A write that hangs holds back the log, and with it whoever only changes metadata. That
 	 * may be the engine's heartbeat, which destroys containers and stores fences. */
 	if (shard->vos != NULL)

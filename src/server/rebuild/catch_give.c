@@ -15,6 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/code_probe.h"
 #include "base/crc.h"
 #include "cluster/map/bypass.h"
 #include "server/dtx/tx/tx.h"
@@ -494,9 +495,12 @@ give_was(struct give *g, struct vos_cont *vos)
 static bool
 gives_diverged(const struct give *g, const struct cont_shard *cont)
 {
-	return g->map_ver == cont->pool->map_ver &&
-	       dtx_self_of(g->svc, cont->pool, NULL) == DTX_SELF_BEHIND &&
-	       pool_map_move(cont->pool->map)->loss_ver != 0;
+	const bool gives = g->map_ver == cont->pool->map_ver &&
+			   dtx_self_of(g->svc, cont->pool, NULL) == DTX_SELF_BEHIND &&
+			   pool_map_move(cont->pool->map)->loss_ver != 0;
+
+	CODE_PROBE("diverged-source-without-records", gives && cont->losses.nr == 0);
+	return gives;
 }
 
 static int co_fn

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/code_probe.h"
 #include "server/dtx/tx/tx.h"
 #include "server/rebuild/catch_pass.h"
 
@@ -246,6 +247,7 @@ was_this_one(const struct stale *s, uint32_t i, bool *ret_yes)
 			m++;
 		if (!*ret_yes && m < g.shape.group_size)
 			rc = has_value(s, s->v[i].ref.epoch, value, &g, m, ret_yes);
+		CODE_PROBE("intent-known-by-later-value", k > 0 && *ret_yes);
 	}
 	return rc;
 }

@@ -14,6 +14,7 @@
 #include <daos_prop.h>
 
 #include "base/cleanup.h"
+#include "base/code_probe.h"
 #include "base/csum.h"
 #include "server/cont/cont_snaps.h"
 #include "server/ec/ec_extents.h"
@@ -400,6 +401,7 @@ hole_give(struct catch_walk *k, const struct vos_change *ch, const daos_key_t *d
 
 		if (p->hole || p->epoch != ch->at.epoch)
 			continue;
+		CODE_PROBE("parity-before-hole", true);
 		if (vos_op_is_encoding(p->op))
 			rc = vos_modified_get(k->vos, &k->oid, &k->modified);
 		if (rc == 0)

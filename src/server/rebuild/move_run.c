@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "base/code_probe.h"
 #include "proto/feature.h"
 #include "proto/object/obj_groups.h"
 #include "server/rebuild/catch_pass.h"
@@ -263,8 +264,10 @@ catch_make_room(struct pass *p)
 
 	if (!outdated(p) && pool_map_move(pool->map)->phase == MOVE_WAIT &&
 	    (pool_map_features(pool->map) & FEAT_GROUP_RECOVERY) != 0 &&
-	    pool->move.done_ver != p->map_ver && step_run(p, STEP_PURGE) == 0)
+	    pool->move.done_ver != p->map_ver && step_run(p, STEP_PURGE) == 0) {
+		CODE_PROBE("full-resync-purges", true);
 		pool->move.done_ver = p->map_ver;
+	}
 }
 
 struct mover {

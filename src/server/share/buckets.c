@@ -15,6 +15,7 @@
 
 #include <daos_errno.h>
 
+#include "base/code_probe.h"
 #include "base/mem.h"
 #include "proto/security/capability.h"
 #include "proto/grant_defs.h"
@@ -345,6 +346,8 @@ share_limits_settle(struct share_limits *l, const struct share_request *req, uin
 
 		if (limit == NULL)
 			continue;
+		CODE_PROBE("limit-refunds-failed-attempt",
+			   !served && req->status != -DER_OVERLOAD_RETRY);
 		limit->buckets[RATE_BYTES].used += (double)bytes;
 		limit->buckets[RATE_BYTES].granted += (double)(req->bytes - bytes);
 		limit->buckets[RATE_REQUESTS].used += served;

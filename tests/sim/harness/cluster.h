@@ -277,6 +277,12 @@ void sc_value_init(struct sc_value *v, void *buf, size_t bytes);
 void sc_fail_hint(const char *text);
 /* Parse the value of an option or a variable. Exit with status 2 if it is no number. */
 uint64_t sc_number(const char *name, const char *text);
+/* Log what D_LOG_MASK says, or watch for the code probe that SIM_REACH names. */
+void sc_logs_begin(void);
+/* Return whether this process has reached that probe, and print the seed if so. */
+bool sc_has_reached(uint64_t seed);
+/* Exit with status 1 if SIM_REACH is set, unless any seed has reached the probe. */
+void sc_check_reached(bool any);
 /* The seeds 1 to nr, one after the other, or what SIM_SEED, SIM_FIRST and SIM_RUNS say. A quarter
  * of them with DAOS_TEST_BRIEF: a sanitizer wants the paths, not every schedule. */
 void sc_run_seeds(const char *program, uint64_t nr, void (*run)(uint64_t seed));

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/code_probe.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "cluster.h"
@@ -49,6 +50,48 @@ sc_number(const char *name, const char *text)
 	exit(2);
 }
 
+static bool reached;
+
+static void
+probe_heard(void *wanted, const struct log_rec *rec)
+{
+	reached |= strcmp(rec->text, wanted) == 0;
+}
+
+void
+sc_logs_begin(void)
+{
+	setvbuf(stdout, NULL, _IOLBF, 0);
+	log_set_level(LOG_LVL_NONE);
+	reached = false;
+	if (getenv("SIM_REACH") != NULL) {
+		SC_RC(log_set_mask(CODE_PROBE_FACILITY "=DEBUG"));
+		log_set_sink(probe_heard, getenv("SIM_REACH"));
+	} else if (getenv("D_LOG_MASK") != NULL) {
+		log_set_mask(getenv("D_LOG_MASK"));
+	}
+}
+
+bool
+sc_has_reached(uint64_t seed)
+{
+	if (reached)
+		printf("sim: seed %#" PRIx64 " reaches %s\n", seed, getenv("SIM_REACH"));
+	return reached;
+}
+
+void
+sc_check_reached(bool any)
+{
+	if (any || getenv("SIM_REACH") == NULL)
+		return;
+	fprintf(
+	    stderr,
+	    "no seed reached the code probe \"%s\"; run more seeds, and pin the one that does\n",
+	    getenv("SIM_REACH"));
+	exit(1);
+}
+
 void
 sc_run_seeds(const char *program, uint64_t nr, void (*run)(uint64_t seed))
 {
@@ -57,10 +100,7 @@ sc_run_seeds(const char *program, uint64_t nr, void (*run)(uint64_t seed))
 	uint64_t first = 1;
 	char text[200];
 
-	setvbuf(stdout, NULL, _IOLBF, 0);
-	log_set_level(LOG_LVL_NONE);
-	if (getenv("D_LOG_MASK") != NULL)
-		log_set_mask(getenv("D_LOG_MASK"));
+	sc_logs_begin();
 	if (runs != NULL)
 		nr = sc_number("SIM_RUNS", runs);
 	else if (getenv("DAOS_TEST_BRIEF") != NULL)
@@ -79,7 +119,10 @@ sc_run_seeds(const char *program, uint64_t nr, void (*run)(uint64_t seed))
 		snprintf(text, sizeof(text), "replay: SIM_SEED=%#" PRIx64 " %s", seed, program);
 		sc_fail_hint(text);
 		run(seed);
+		if (sc_has_reached(seed))
+			break;
 	}
+	sc_check_reached(reached);
 }
 
 static void

@@ -26,7 +26,6 @@
 #include <unistd.h>
 
 #include "../mixed/plan.h"
-#include "base/log.h"
 #include "storm.h"
 
 enum {
@@ -150,6 +149,7 @@ run_one(const char *program, const struct storm_conf *conf, struct storm_result 
 			sc_fail(__FILE__, __LINE__, "the same seed gave another run");
 		ret_result->sim_ns += again.sim_ns;
 	}
+	ret_result->reached = sc_has_reached(conf->seed);
 }
 
 static void
@@ -268,13 +268,14 @@ run_many(const char *program, const struct options *o)
 	double cpu_before = cpu_sec();
 	struct meetings meetings = {0};
 	uint32_t running = 0;
+	bool reached = false;
 
 	SC_CHECK(sh != MAP_FAILED);
 	for (;;) {
 		uint32_t i;
 		int status;
 
-		while (running < o->jobs && next - o->first < o->run_nr &&
+		while (!reached && running < o->jobs && next - o->first < o->run_nr &&
 		       (o->seconds == 0 || real_ns() - begin < o->seconds * SC_SEC)) {
 			for (i = 0; jobs[i].pid != 0; i++)
 				;
@@ -300,6 +301,7 @@ run_many(const char *program, const struct options *o)
 			if (o->traces && bad_nr <= TRACES_MAX)
 				trace_failure(&jobs[i], &sh->results[i], program);
 		} else {
+			reached |= sh->results[i].reached;
 			meetings_add(&meetings, sh->results[i].features);
 			sim_ns += sh->results[i].sim_ns;
 			if (o->verbose)
@@ -322,6 +324,7 @@ run_many(const char *program, const struct options *o)
 	if (o->one.load == &load_mixed && meetings_print(&meetings) > 0 && o->all_pairs)
 		bad_nr++;
 	munmap(sh, sizeof(*sh));
+	sc_check_reached(reached);
 	return bad_nr == 0 ? 0 : 1;
 }
 
@@ -511,10 +514,7 @@ main(int argc, char **argv)
 	/* Large buffers come and go all the time: they stay in the process. */
 	mallopt(M_MMAP_THRESHOLD, 1 << 25);
 	mallopt(M_TRIM_THRESHOLD, 1 << 30);
-	setvbuf(stdout, NULL, _IOLBF, 0);
-	log_set_level(LOG_LVL_NONE);
-	if (getenv("D_LOG_MASK") != NULL)
-		log_set_mask(getenv("D_LOG_MASK"));
+	sc_logs_begin();
 	options_parse(argc, argv, &o);
 	if (!o.seed_given)
 		return run_many(argv[0], &o);
@@ -523,5 +523,6 @@ main(int argc, char **argv)
 	run_one(argv[0], &o.one, &result);
 	printf("sim: seed %#" PRIx64 " %s: %s\nsim: digest %#" PRIx64 "\n", o.one.seed,
 	       o.one.load->name, result.text, result.digest);
+	sc_check_reached(result.reached);
 	return 0;
 }

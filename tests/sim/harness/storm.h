@@ -133,6 +133,7 @@ struct storm_conf {
 	uint64_t trace_oid_lo, trace_oid_hi; /* not zero: only what concerns it, and faults */
 };
 struct storm_result {
+	bool reached; /* the code probe of SIM_REACH */
 	uint64_t digest;
 	uint64_t sim_ns;
 	uint32_t features; /* of the mixed workload, that have taken effect */

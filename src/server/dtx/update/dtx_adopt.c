@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/code_probe.h"
 #include "server/dtx/dtx_absence.h"
 #include "server/dtx/dtx_internal.h"
 #include "server/dtx/tx/tx.h"
@@ -331,6 +332,7 @@ is_being_led(struct dtx_svc *svc, const struct orphan *o)
 {
 	const struct dtx_change *c = dtx_active_find(svc, o->cont, o->id.client, o->id.seq);
 
+	CODE_PROBE("adopted-while-led", c != NULL && c->settled);
 	return c != NULL && c->settled;
 }
 

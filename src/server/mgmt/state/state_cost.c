@@ -15,6 +15,7 @@
 
 #include <daos_prop.h>
 
+#include "base/code_probe.h"
 #include "base/hlc.h"
 #include "server/mgmt/apply/apply.h"
 #include "server/mgmt/arena.h"
@@ -392,6 +393,7 @@ vacant_fseq(const struct st_pool *pool, const struct loss *loss, const struct st
 			fseq = o->fseq > 0 ? o->fseq - 1 : 0;
 	if (fseq == t->fseq || (pool->features & FEAT_GROUP_RECOVERY) == 0)
 		return fseq;
+	CODE_PROBE("empty-target-goes-first", loss->reverted_to == 0 && fseq > 0);
 	/* An empty one must not share its place with storage from the past that follows it there.
 	 */
 	return MAX(loss->reverted_to != 0 ? fseq : 0, earliest_fseq(pool, t));
@@ -450,6 +452,8 @@ is_mixed(const struct st_target *t)
 	/* After renumber() its fseq no longer shows that. */
 	bool went_twice = t->first_down_ms != 0 && t->down_ms > t->first_down_ms;
 
+	CODE_PROBE("mixed-after-renumbering",
+		   went_twice && is_ordered(t) && t->state != TGT_ST_UP && t->up_ver <= t->fseq);
 	return is_ordered(t) && (t->state == TGT_ST_UP || t->up_ver > t->fseq || went_twice);
 }
 

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "moments.h"
+#include "proto/feature.h"
 #include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
 #include "stores.h"
@@ -441,5 +442,44 @@ scene_repeated_over_parts(uint64_t seed)
 				     NULL, NULL));
 		SC_CHECK(v.iod.iod_size == sizeof(large) && memcmp(got, large, sizeof(large)) == 0);
 	}
+	stage_close(s);
+}
+
+/* A stripe is overwritten while both parity members are away. The second one to return has missed
+ * the parity before that, whose cells are gone. */
+void
+scene_parity_outdated(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_EC_2P2G1};
+	const struct sc_conf conf = {.seed = seed,
+				     .engine_nr = 5,
+				     .target_nr = 1,
+				     .client_nr = CLIENT_NR,
+				     .features_held_back = seed % 2 == 1 ? FEAT_LEAN_RESYNC : 0};
+	struct stage *s = stage_open_conf(&conf, 2, classes, 1, 1, 16 << 20);
+	uint32_t nodes[SC_ENGINES_MAX];
+	daos_key_t dkey;
+
+	d_iov_set(&dkey, "cells", 5);
+	sc_members(&s->sc, s->objs[0].oid, &dkey, nodes);
+	SC_CHECK(sc_wait_replicas(&s->sc, 5, 60 * SC_SEC));
+	for (uint32_t i = 0; i < 2; i++) {
+		sc_crash(&s->sc, nodes[i]);
+		write_cells(s, 2 * CELL_REC, 1 + i);
+		sim_run_for(s->sc.sim, 40 * SC_SEC);
+	}
+	sim_net_lose_if(s->sc.sn, no_folds, NULL);
+	sc_start(&s->sc, nodes[1]);
+	SC_CHECK(sc_wait_one_lacks(&s->sc, "tank", 60 * SC_SEC));
+	sim_run_for(s->sc.sim, 60 * SC_SEC);
+	sc_start(&s->sc, nodes[0]);
+	SC_CHECK(sc_wait_whole(&s->sc, "tank", 60 * SC_SEC));
+	sc_crash(&s->sc, nodes[1]);
+	sc_crash(&s->sc, nodes[2]);
+	sim_net_lose_if(s->sc.sn, NULL, NULL);
+	memset(any_cells, 0, sizeof(any_cells));
+	SC_RC(cells_io(&s->objs[0], 1, DAOS_TX_NONE, false, 0, 2 * CELL_REC, any_cells));
+	for (uint32_t i = 0; i < 2 * CELL_REC; i++)
+		SC_CHECK(any_cells[i] == 2);
 	stage_close(s);
 }

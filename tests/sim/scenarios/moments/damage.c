@@ -288,3 +288,35 @@ scene_log_fails(uint64_t seed)
 	expect_all(s, DAOS_TX_NONE, 2, "after the failure");
 	stage_close(s);
 }
+
+static void co_fn
+inserter(void *obj)
+{
+	SC_RC(put(obj, 0, DAOS_TX_NONE, DAOS_COND_DKEY_INSERT, 1));
+}
+
+/* Without a parity member, the leader asks the other data member about a condition. That member's
+ * log fails for a moment, which must not fail the change. */
+void
+scene_asked_member_fails(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_EC_2P1G1};
+	struct stage *s = stage_open(seed, 3, 1, classes, 1, 48);
+	struct mem_disk *disk = s->sc.nodes[1].disk;
+
+	for (uint32_t i = 0; i < s->obj_nr; i++)
+		SC_RC(cells_io(&s->objs[i], 0, DAOS_TX_NONE, true, 0, 1, &(uint8_t){1}));
+	sc_crash(&s->sc, 2);
+	SC_CHECK(sc_wait_one_lacks(&s->sc, "tank", 60 * SC_SEC));
+	sim_run_for(s->sc.sim, 10 * SC_SEC);
+	mem_disk_break(disk, ".wal", -DER_IO);
+	for (uint32_t i = 0; i < s->obj_nr; i++) {
+		sc_spawn(&s->sc, 0, inserter, &s->objs[i]);
+		sim_run_for(s->sc.sim, SC_MS / 100);
+	}
+	sim_run_for(s->sc.sim, SC_SEC);
+	mem_disk_break(disk, NULL, 0);
+	SC_CHECK(sc_join(&s->sc, 60 * SC_SEC));
+	expect_all(s, DAOS_TX_NONE, 1, "after the failure");
+	stage_close(s);
+}

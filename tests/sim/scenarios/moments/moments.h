@@ -82,6 +82,7 @@ void scene_abandoned(uint64_t seed);
 void scene_back(uint64_t seed);
 void scene_untold(uint64_t seed);
 void scene_unheard(uint64_t seed);
+void scene_half_overwritten(uint64_t seed);
 void scene_stopped_alone(uint64_t seed);
 void scene_briefly_back(uint64_t seed);
 void scene_asking(uint64_t seed);
@@ -148,6 +149,7 @@ void scene_view_missed(uint64_t seed);
 void scene_snapshot_missed(uint64_t seed);
 void scene_covered_missed(uint64_t seed);
 void scene_parity_void(uint64_t seed);
+void scene_parity_outdated(uint64_t seed);
 void scene_repeated_over_parts(uint64_t seed);
 
 /* parity.c */
@@ -162,6 +164,7 @@ void scene_parity_overtaken(uint64_t seed);
 
 /* damage.c */
 void scene_log_fails(uint64_t seed);
+void scene_asked_member_fails(uint64_t seed);
 void scene_damaged(uint64_t seed);
 void scene_mutual(uint64_t seed);
 void scene_needed(uint64_t seed);

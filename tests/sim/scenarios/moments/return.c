@@ -552,3 +552,38 @@ scene_garbled(uint64_t seed)
 		SC_RC(sim_net_set_link(s->sc.sn, giver, TAKER, &sim_link_default));
 	expect_taken(s);
 }
+
+static void co_fn
+pair_writer(void *first)
+{
+	const struct obj *o = first;
+	daos_handle_t th;
+
+	SC_RC(daos_tx_open(o->s->sc.clients[0].coh, &th, 0, NULL));
+	SC_RC(put(o, 0, th, 0, 2));
+	SC_RC(put(o + 1, 0, th, 0, 2));
+	SC_RC(daos_tx_commit(th, NULL));
+	SC_RC(daos_tx_close(th, NULL));
+}
+
+/* A member misses the outcome of a transaction with two values. The first value is overwritten
+ * before the member returns, so only the second shows that its intent was committed. */
+void
+scene_half_overwritten(uint64_t seed)
+{
+	struct stage *s = stage_deaf(seed);
+	struct obj *first = &s->objs[seed % (s->obj_nr - 1)];
+
+	sc_spawn(&s->sc, 0, pair_writer, first);
+	sim_run_for(s->sc.sim, 40 * SC_SEC);
+	sc_crash(&s->sc, DEAF);
+	SC_CHECK(sc_join(&s->sc, 60 * SC_SEC));
+	SC_RC(put(first, 1, DAOS_TX_NONE, 0, 3));
+	sim_net_lose_if(s->sc.sn, NULL, NULL);
+	sc_start(&s->sc, DEAF);
+	SC_CHECK(sc_wait_whole(&s->sc, "tank", 60 * SC_SEC));
+	sc_crash(&s->sc, 0);
+	expect(first, DAOS_TX_NONE, 3, "after the return");
+	expect(first + 1, DAOS_TX_NONE, 2, "after the return");
+	stage_close(s);
+}

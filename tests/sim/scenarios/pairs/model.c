@@ -3,6 +3,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "base/code_probe.h"
 #include "cluster/map/ec_layout.h"
 #include "cluster/map/map.h"
 #include "net/rpc/wire.h"
@@ -177,6 +178,8 @@ write_one(struct obj *o, uint32_t kind)
 	rc = transfer(o, kind, true, words);
 	note(o->run, "object %u, slot %u: version %u written: %d", (uint32_t)(o - o->run->objs),
 	     kind, version, rc);
+	CODE_PROBE("member-goes-during-failed-write",
+		   rc != 0 && (far_ends_away(o->run) & ~away) != 0);
 	/* Survivors cannot tell it from one that was acknowledged. */
 	for (uint32_t k = first; rc != 0 && k <= last; k++)
 		o->slots[k].skipped |= away | far_ends_away(o->run);
@@ -380,6 +383,8 @@ has_replica(const struct obj *o, uint32_t kind)
 	const struct slot *s = &o->slots[kind];
 	uint32_t parity = o->ever_at[o->data_nr];
 
+	CODE_PROBE("severed-victim-aggregates",
+		   (parity & o->run->severed) != 0 && s->encoded_at != UINT32_MAX);
 	/* A victim with broken links leads aggregations until it is taken out. */
 	if ((parity & o->run->severed) != 0 && s->encoded_at != UINT32_MAX)
 		return false;
