@@ -29,6 +29,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/code_probe.h"
 #include "base/hlc.h"
 #include "server/rebuild/catch.h"
 
@@ -277,11 +278,18 @@ static int co_fn
 mend(struct dtx_svc *svc, const struct dtx_mend *it)
 {
 	struct cont_shard *cont;
+	uint32_t map_ver;
 	int rc = cont_enter_known(svc->conts, it->pool, it->cont, &cont);
 
 	if (rc != 0)
 		return rc;
+	map_ver = cont->pool->map_ver;
 	rc = mend_object(svc, cont, &it->oid);
+	/* A member that the repair lacked may have returned meanwhile. */
+	if (rc == -DER_CSUM && cont->pool->map_ver != map_ver) {
+		CODE_PROBE("repair-under-older-map", true);
+		rc = -DER_AGAIN;
+	}
 	cont_leave(cont);
 	return rc;
 }
@@ -317,6 +325,11 @@ dtx_mend_queue(struct dtx_svc *svc, const uuid_t pool, const uuid_t cont, daos_o
 {
 	struct dtx_mend *it = mend_find(svc, cont, id, shard);
 
+	/* Its rest may have ended while the coroutine repairs other objects. */
+	if (it != NULL && it->resting && it->due_ns <= xs_now_ns(svc->xs)) {
+		it->resting = false;
+		it->try_nr = 0;
+	}
 	if (it != NULL || svc->stopping || !dtx_redundant(id) || svc->mend_nr == MEND_MAX)
 		return it != NULL && !it->resting;
 	it = mem_new(struct dtx_mend);
