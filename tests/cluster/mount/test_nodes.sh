@@ -95,7 +95,7 @@ lock_is_lost() { # only the descriptor with the lock fails, the node says so onc
 	wait $holder
 	[ "$(on c1 cat /srv/home/f /srv/home/other | xargs)" = "newer fine" ]
 	[ "$(grep -c "session of this node has ended" "$(log_of c1 dfuse)")" = 1 ]
-	fails_with "No locks available" on c1 flock -n /srv/home/f true
+	says "No locks available" not on c1 flock -n /srv/home/f true
 	start_agent c1
 	on c1 flock /srv/home/f true
 }
