@@ -167,6 +167,10 @@ aborted_ids(struct with_pool *w)
 	check_rc(vos_ids_note(w->cont, &other, 50), 0);
 	check_rc(vos_tx_run(&args), -DER_EXIST);
 	check_rc(vos_opid_known(w->cont, id.client, id.seq), 0);
+	check_rc(vos_ids_note(w->cont, &id, 50), 0);
+	other.client[0]++; /* after an insertion, the tree is searched again */
+	check_rc(vos_ids_note(w->cont, &other, 50), 0);
+	check_rc(vos_opid_known(w->cont, id.client, id.seq), -DER_ALREADY);
 	return 0;
 }
 
