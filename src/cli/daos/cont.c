@@ -349,6 +349,15 @@ fail_unencrypted(struct cli *cli)
 }
 
 static int
+fail_excluded(struct cli *cli)
+{
+	return cli_fail(cli, -DER_BUSY,
+			"failed to create container: its rd_fac does not cover the pool's excluded "
+			"ranks, which hold other users' data; ask the administrator to reintegrate "
+			"them or to accept the loss");
+}
+
+static int
 create_in_pool(struct cli *cli, struct target *t, uint64_t layout, dfs_attr_t *attr,
 	       daos_prop_t *prop)
 {
@@ -361,6 +370,8 @@ create_in_pool(struct cli *cli, struct target *t, uint64_t layout, dfs_attr_t *a
 		rc = dfs_cont_create(t->poh, &uuid, attr, NULL, NULL);
 		if (rc == ENOTSUP && asks_encryption(prop))
 			return fail_unencrypted(cli);
+		if (rc == EBUSY)
+			return fail_excluded(cli);
 		if (rc == EDQUOT)
 			return cli_fail_errno(cli, rc,
 					      "failed to create container (its owner is over a "
@@ -376,6 +387,8 @@ create_in_pool(struct cli *cli, struct target *t, uint64_t layout, dfs_attr_t *a
 		rc = daos_cont_create(t->poh, &uuid, prop, NULL);
 		if (rc == -DER_NOTSUPPORTED && asks_encryption(prop))
 			return fail_unencrypted(cli);
+		if (rc == -DER_BUSY)
+			return fail_excluded(cli);
 		if (rc != 0)
 			return cli_fail_der(cli, rc, "failed to create container%s%s",
 					    ms_records_advice(rc == -DER_QUOTA_LIMIT),

@@ -24,6 +24,7 @@ changes_are_recorded() {
 	fails_with DER_NO_PERM as_user env SLURM_JOB_ID="$odd_job" daos container destroy lab thesis
 	fails_with DER_NO_PERM as_user daos container set-owner lab thesis --user "$user1@"
 	fails_with DER_BUSY dmg pool destroy lab
+	refusal 'container "missing"' dmg container set-owner tank missing --user root@
 	dmg pool query lab
 	dmg pool destroy --recursive "$uuid"
 	dmg system history

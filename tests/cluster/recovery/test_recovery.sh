@@ -52,6 +52,7 @@ restored_locally() {
 	says "container tank/late: created" local_ms restore --path backup
 	local_ms -j restore --path backup | jq -e .response.complete # it may be run again
 	qs --no-copy
+	local_dmg system history | grep "$(id -un)@.*ms restore"
 	cp -r b "$mnt"
 	for dir in a b; do diff -r $dir "$mnt/$dir"; done
 	in_container tank late -- same a

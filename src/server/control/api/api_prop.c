@@ -373,6 +373,15 @@ do_pool_change_acl(struct call *call)
 
 /* --- containers --- */
 
+static int
+fail_cont_prop(struct call *call, int rc, const char *pool, const char *cont)
+{
+	if (rc == -DER_NONEXIST)
+		return fail(call, rc, "there is no pool \"%s\" with a container \"%s\"", pool,
+			    cont);
+	return fail_prop(call, rc, pool);
+}
+
 int
 do_cont_set_owner(struct call *call)
 {
@@ -403,7 +412,7 @@ do_cont_set_owner(struct call *call)
 		return rc;
 	rc = set_props(s, OPC_MS_CONT_SET_PROP, pool, cont, ptrs, nr);
 	call_session_end(call, s);
-	return fail_prop(call, rc, pool);
+	return fail_cont_prop(call, rc, pool, cont);
 }
 
 int
@@ -420,8 +429,5 @@ do_cont_unprotect(struct call *call)
 	off.kind = PROP_KIND_NUM;
 	rc = set_props(s, OPC_MS_CONT_SET_PROP, pool, cont, &one, 1);
 	call_session_end(call, s);
-	if (rc == -DER_NONEXIST)
-		return fail(call, rc, "there is no pool \"%s\" with a container \"%s\"", pool,
-			    cont);
-	return fail_prop(call, rc, pool);
+	return fail_cont_prop(call, rc, pool, cont);
 }

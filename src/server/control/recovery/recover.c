@@ -10,6 +10,7 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <pwd.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -25,6 +26,8 @@
 #include "client/cmdline/cli.h"
 #include "runtime/xs.h"
 #include "server/control/recovery/histories.h"
+#include "server/mgmt/history/record.h"
+#include "server/mgmt/history/store.h"
 #include "server/mgmt/recovery/reconcile.h"
 #include "server/mgmt/undelete/kept.h"
 
@@ -34,6 +37,7 @@ enum { GENERATION_FROM_S = 1767225600, GENERATION_S = 16, GENERATION_TIME_MAX = 
 struct recovery {
 	struct survey *s;
 	bool force;
+	bool resumed;       /* by the server, from PENDING_FILE */
 	uint32_t keep_rank; /* as in recover_run() */
 	struct histories histories;
 	const struct history *given_up;          /* of those, or NULL */
@@ -441,6 +445,32 @@ absent_put_down(struct recovery *r, uint64_t now_ns)
 	}
 }
 
+/* No service runs that could record this change. */
+static int
+change_record_add(const struct recovery *r)
+{
+	const struct passwd *user = getpwuid(getuid());
+	struct change_record change;
+
+	if ((r->st->features & FEAT_CHANGE_HISTORY) == 0)
+		return 0;
+	record_init(&change);
+	change.msg.id = r->rebirth.raft_id;
+	change.msg.time_ms = (uint64_t)time(NULL) * 1000;
+	change.msg.destructive = true;
+	if (user != NULL)
+		snprintf(change.user, sizeof(change.user), "%s@", user->pw_name);
+	(void)gethostname(change.node, sizeof(change.node) - 1);
+	record_name(change.operation,
+		    r->s->given != NULL && !r->resumed ? "ms restore" : "ms recover");
+	record_detail(&change, "rank=%u", r->rebirth.rank);
+	if (r->keep_rank != MGMT_RANK_NONE)
+		record_detail(&change, "keep-rank=%u", r->keep_rank);
+	if (r->force)
+		record_detail(&change, r->resumed ? "resumed" : "force");
+	return state_history_add(r->st, &change.msg);
+}
+
 static int co_fn
 service_write(void *arg)
 {
@@ -456,8 +486,10 @@ service_write(void *arg)
 	absent_put_down(r, (uint64_t)time(NULL) * 1000000000);
 	reconcile_begin(r->st, &r->rebirth);
 	state_kept_postpone(r->st, (uint64_t)time(NULL) * 1000);
-	rc = image_make(&r->s->arena, r->st, r->rebirth.generation << GENERATION_SHIFT,
-			r->chosen.image->index + 1, &image);
+	rc = change_record_add(r);
+	if (rc == 0)
+		rc = image_make(&r->s->arena, r->st, r->rebirth.generation << GENERATION_SHIFT,
+				r->chosen.image->index + 1, &image);
 	if (rc == 0)
 		rc = replica_write(co_xs(), dir, image, state_rank(r->st, r->rebirth.rank));
 	/* Old replicas beside the new one would start with it. */
@@ -608,8 +640,11 @@ static int
 resume_once(struct survey *s, bool last)
 {
 	CLEANUP(recovery_fini)
-	struct recovery r = {
-	    .s = s, .force = true, .newer = json_array(), .warnings = json_array()};
+	struct recovery r = {.s = s,
+			     .force = true,
+			     .resumed = true,
+			     .newer = json_array(),
+			     .warnings = json_array()};
 	int rc = dirs_lock(&r);
 
 	if (rc == 0)

@@ -20,6 +20,16 @@
 
 /* --- containers ------------------------------------------------------------------------------ */
 
+static const char *
+creator_of(const struct state *st, const Mgmt__ContCreateReq *req)
+{
+	uuid_t uuid;
+	const struct st_handle *h =
+	    uuid_of(&req->pool_handle, uuid) ? state_handle(st, uuid) : NULL;
+
+	return h != NULL && h->user != NULL ? h->user : "";
+}
+
 static int
 cont_create(struct ap *a, struct st_pool *pool, const Mgmt__ContCreateReq *req)
 {
@@ -39,8 +49,13 @@ cont_create(struct ap *a, struct st_pool *pool, const Mgmt__ContCreateReq *req)
 	cont->oid_next = prop_num(&cont->props, DAOS_PROP_CO_ALLOCED_OID, 0) + 1;
 	cont->modify_hlc = a->cmd->now_hlc;
 	/* Placement would put some of its objects on the excluded targets. */
-	if (state_exclusions_hit(a->st, cont))
+	if (state_exclusions_hit(a->st, cont)) {
+		if (state_exclusions_hit_others(a->st, pool, creator_of(a->st, req))) {
+			state_cont_free(a->st, cont);
+			return -DER_BUSY;
+		}
 		state_exclusions_complete(a->st, pool);
+	}
 	must0(state_cont_link(cont));
 	state_cont_set_label(cont, a->cmd->name);
 	return 0;

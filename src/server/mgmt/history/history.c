@@ -50,6 +50,15 @@ entry_commit(struct mgmt *mgmt, const History__Entry *entry, uint8_t packed[RECO
 }
 
 void
+ms_history_warn(struct ms_req *req, const char *word)
+{
+	if (req->change == NULL)
+		return;
+	record_detail(&req->change->record, "%s", word);
+	req->change->record.msg.destructive = true;
+}
+
+void
 ms_history_attach(struct ms_req *req, Ms__Cmd *cmd)
 {
 	struct ms_change *c = req->change;

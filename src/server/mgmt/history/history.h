@@ -9,6 +9,8 @@
 
 /* Runs the handler of a request, and records it if a user asks for an administrative change. */
 int co_fn ms_history_handle(struct mgmt *mgmt, struct ms_req *req);
+/* Appends a word to the details of the request's entry, and marks that entry as destructive. */
+void ms_history_warn(struct ms_req *req, const char *word);
 /* Makes the command carry the entry of the request, so that both are committed together. */
 void ms_history_attach(struct ms_req *req, Ms__Cmd *cmd);
 /* Records a change that the service makes by itself with this command, and commits the command. */

@@ -28,6 +28,7 @@
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/schedule/schedule.h"
 #include "server/mgmt/quota/svc.h"
+#include "server/mgmt/state/state_exclusion.h"
 #include "server/mgmt/undelete/undelete.h"
 
 /* --- helpers --------------------------------------------------------------------------------- */
@@ -267,6 +268,9 @@ svc_cont_create(struct mgmt *mgmt, struct ms_req *req)
 	if (!prop_all_enabled(mgmt->st, msg->props, msg->n_props, true))
 		return -DER_NOTSUPPORTED;
 	rc = create_props(&req->arena, msg, ph, &label, &props);
+	if (rc == 0 &&
+	    state_exclusions_hit(mgmt->st, &(struct st_cont){.pool = ph->pool, .props = props}))
+		ms_history_warn(req, "accept-exclusion");
 	encrypted = rc == 0 && prop_num(&props, DAOS_PROP_CO_ENCRYPT, 0) == PROP_ENCRYPT_KEPT;
 	if (encrypted)
 		rc = ms_encryption_check_ranks(mgmt);

@@ -123,6 +123,22 @@ state_exclusions_hit(const struct state *st, const struct st_cont *cont)
 	       state_loss_hits_cont(st, cont, &state_pending_exclusions);
 }
 
+bool
+state_exclusions_hit_others(const struct state *st, const struct st_pool *pool, const char *user)
+{
+	const struct loss_question q = {.set = &state_pending_exclusions};
+	uint32_t costs[PROTECTION_NR] = {0};
+
+	state_loss_cost(st, pool, &q, costs, NULL);
+	for (uint32_t i = 0; i < pool->conts.nr; i++) {
+		const struct st_cont *cont = pool->conts.v[i];
+
+		if (costs[state_protection_idx(cont)] != 0 && !access_is_owner(&cont->props, user))
+			return true;
+	}
+	return false;
+}
+
 void
 state_exclusions_complete(struct state *st, struct st_pool *pool)
 {
