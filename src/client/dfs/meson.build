@@ -26,7 +26,7 @@ dfs_sources = files(
 
 dfs_check_sources = files('check/array.c', 'check/check.c', 'check/fix.c', 'check/found.c', 'check/leak.c', 'check/hard_links.c',
   'check/links.c', 'check/name_counts.c', 'check/objects.c', 'check/older.c',
-  'check/reset.c', 'check/tree.c', 'check/unnamed.c', 'check/extension.c')
+  'check/reset.c', 'check/torn.c', 'check/tree.c', 'check/unnamed.c', 'check/extension.c')
 dfs_cold = static_library('dfs_cold', dfs_check_sources,
   'diff/diff.c', 'diff/graph.c', 'export/number.c', 'mount/resume.c',
   'migrate/copy.c', 'migrate/migrate.c', 'migrate/reserve.c', 'migrate/transfer.c', 'core/space.c',

@@ -8,6 +8,7 @@ struct dc_losses {
 	uint32_t loss_ver;    /* the map version of the container's last loss; 0: it has had none */
 	uint32_t pending;     /* one bit for each enum reset_scope that may have lost groups */
 	uint64_t reset_epoch; /* of the last reset, or 0 */
+	uint64_t older_to;    /* older copies may lack writes up to this epoch; 0: none is in use */
 	uint64_t chunk_max;   /* no file has larger chunks; 0: unknown */
 	uint32_t absence_ver; /* the last map version in which a target went down or returned */
 	uint64_t gave_up_ns;  /* when a request last failed because a rank was silent */
@@ -31,7 +32,7 @@ dc_errors_were_final(const struct dc_losses *before, const struct dc_losses *aft
 
 /* Ask the management service about the container's losses. */
 int dc_losses_query(daos_handle_t coh, struct dc_losses *ret_losses);
-/* Empty the lost groups of these scopes, and have them serve again. The handle is exclusive.
+/* Reset the lost groups of these scopes, so that they serve again. The handle is exclusive.
  * -DER_RF: loss_ver is no longer that of the last loss. Other errors are those of reset_rc. */
 int dc_losses_reset(daos_handle_t coh, uint32_t scopes, uint32_t loss_ver);
 /* Exempt up to LOSS_HASHES_PAGE objects from the pending resets. The list has their loss_hash(). */

@@ -1,11 +1,16 @@
 /*
- * The reset of lost groups in a POSIX container, with FEAT_LOSS_RESET. A group that is reset is
- * empty, and serves again. client/dfs/check/README.md has the protocol.
+ * The reset of lost groups in a POSIX container, with FEAT_LOSS_RESET. A group that is reset
+ * serves again. client/dfs/check/README.md has the protocol.
  *
  * OPC_OBJ_RESET has a target delete its shards of lost groups. The request is a struct obj_query:
  * query_flags has one bit for each scope, and dkey is the position (OBJ_ANCHOR_BYTES, zeros at
  * first). The reply has the next position, the target's clock (8 bytes), and one byte that is 1 at
  * the end. Without a scope the target only confirms that it knows the losses of the request's map.
+ *
+ * The shards of reset_keeps_remains() stay. For each, the reply begins with a step: an object id
+ * (hi, lo), a shard and the id of a target. Once all targets have reached the end, the client sends
+ * each step to its target, with RESET_MERGE and the shard in the head. That reply may have a
+ * further step.
  */
 #ifndef PROTO_RESET_DEFS_H
 #define PROTO_RESET_DEFS_H
@@ -21,7 +26,8 @@ enum reset_scope {
 	RESET_DATA,     /* the arrays of files */
 	RESET_SCOPE_NR,
 };
-enum { RESET_ALL = (1 << RESET_SCOPE_NR) - 1 };
+enum { RESET_ALL = (1 << RESET_SCOPE_NR) - 1, RESET_MERGE = 1 << 8 };
+enum { RESET_STEP_BYTES = 24 };
 
 /* Return the scope of an object, or RESET_SCOPE_NR if libdfs makes no objects of its kind. */
 static inline enum reset_scope
@@ -45,6 +51,16 @@ reset_scope_of(daos_obj_id_t oid)
 	default:
 		return RESET_SCOPE_NR;
 	}
+}
+
+/* Tell whether a reset keeps what is left of an object. It does for the replicated ones with
+ * entries, which are the superblock, directories and side objects. */
+static inline bool
+reset_keeps_remains(daos_obj_id_t oid)
+{
+	return !oid_is_dir_header(oid) && usage_replica_nr(oid) > 1 &&
+	       (daos_obj_id2type(oid) == DAOS_OT_MULTI_HASHED ||
+		(daos_obj_id2type(oid) == DAOS_OT_DKEY_LEXICAL && oid.lo != 0));
 }
 
 /* The limits of the lists in Mgmt.Loss, and of one request that adds to them. */

@@ -116,7 +116,13 @@ struct cont_shard {
 	struct vos_cont_conf conf; /* for when it is created */
 	struct vos_cont *vos;      /* NULL: not opened yet, or nothing was ever written here */
 	struct cont_losses losses;
-	struct move_takers *takers; /* of server/rebuild/move_offer.c; one allocation */
+	struct cont_merge { /* the last step of server/object/loss/merge.c */
+		struct vos_oid oid;
+		uint32_t map_ver; /* 0: it has failed */
+		bool runs;
+	} merge;
+	const struct vos_oid *replaced; /* the shard that is being copied anew, or NULL */
+	struct move_takers *takers;     /* of server/rebuild/move_offer.c; one allocation */
 	/* server/object/obj_atime.c: readers' updates since the blocks were counted, and until when
 	 * they are refused. */
 	uint64_t atime_update_nr, atimes_full_ns;

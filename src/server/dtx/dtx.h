@@ -42,12 +42,16 @@ struct dtx_svc_ops {
 	int co_fn (*learn)(void *arg, struct cont_shard *cont);
 };
 /* The calls from this module up into server/rebuild. */
+struct dtx_group;
 struct dtx_svc;
 struct dtx_rebuild_ops {
 	void (*map_changed)(struct dtx_svc *svc);
 	/* See dtx_mend(). */
 	bool (*repair)(struct dtx_svc *svc, const uuid_t pool, const uuid_t cont, daos_obj_id_t id,
 		       uint32_t shard);
+	/* See catch_merge(). */
+	int co_fn (*merge)(struct dtx_svc *svc, struct cont_shard *cont, const struct dtx_group *g,
+			   uint32_t first, const struct vos_oid *oid);
 };
 struct dtx_stats {
 	uint64_t led_nr;     /* changes committed as leader */

@@ -141,6 +141,43 @@ has_goal(const struct cont_shard *cont)
 	return cont->pool->map != NULL && pool_map_goal(cont->pool->map) != NULL;
 }
 
+uint32_t
+move_encoder(const struct cont_shard *cont, const struct dtx_group *now,
+	     const struct place_shard *goal)
+{
+	const uint64_t needed = FEAT_LEAN_RESYNC | FEAT_LEAN_REBUILD;
+	const uint32_t moving = move_decoded_members(now, goal);
+
+	if (moving == 0 || (pool_map_features(cont->pool->map) & needed) != needed)
+		return PLACE_NONE;
+	for (uint32_t m = 0; m < now->shape.group_size; m++)
+		if (now->members[m].absent != (m >= now->shape.data_nr) ||
+		    (now->members[m].absent && !goal[m].vacant && (moving >> m & 1) == 0))
+			return PLACE_NONE;
+	return (uint32_t)__builtin_ctz(moving); /* it gets each offer before the others */
+}
+
+bool
+move_follows_encoder(const struct cont_shard *cont, const struct vos_oid *oid,
+		     struct place_shard *ret_source)
+{
+	struct place_shard goal[PLACE_SHARD_MAX];
+	struct dtx_group now;
+	uint32_t encoder, member;
+
+	if (!oclass_is_ec(daos_obj_id2class(oid->id)) || !has_goal(cont) ||
+	    move_group_now(cont, oid, &now, &member) != 0 || member <= now.shape.data_nr ||
+	    move_group_goal(cont, oid->id, &now, goal) != 0)
+		return false;
+	encoder = move_encoder(cont, &now, goal);
+	if (encoder == PLACE_NONE || encoder == member ||
+	    goal[member].target_id != cont->pool->self_id)
+		return false;
+	*ret_source = (struct place_shard){.target_id = goal[encoder].target_id,
+					   .shard = now.first + encoder};
+	return true;
+}
+
 bool
 move_concerns(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard)
 {
@@ -227,6 +264,10 @@ form_is_kept(const struct pool_map *map, const struct dtx_group *now, uint32_t m
 	uint32_t kept_ver = pool_map_move(map)->kept_ver;
 	bool has_parity = catch_giver_after(now, member, member) != PLACE_NONE;
 
+	/* Another target may encode now, with other epochs. */
+	if (!has_parity && now->shape.parity_nr > 1 &&
+	    (pool_map_features(map) & FEAT_LEAN_RESYNC) != 0)
+		return false;
 	for (uint32_t m = 0; m < now->shape.group_size; m++) {
 		struct map_target t = place_record(map, &now->members[m]);
 		bool absent = now->members[m].absent, from_start = absent && t.fseq < kept_ver;

@@ -173,6 +173,15 @@ fold_let_go(struct fold *x, uint64_t epoch)
 	return 0;
 }
 
+/* The new copy of a sole parity member has parity of its own, whose cells must stay pinned. */
+static bool
+is_being_replaced(const struct ec_bound *b)
+{
+	const struct vos_oid *oid = b->cont->replaced;
+
+	return b->g.l.p == 1 && oid != NULL && oid->id.hi == b->oid.hi && oid->id.lo == b->oid.lo;
+}
+
 /* Alone on the key, at an epoch above everything decided: what is to be written? */
 static int co_fn
 fold_would(struct dtx_change *c, uint64_t epoch)
@@ -183,6 +192,8 @@ fold_would(struct dtx_change *c, uint64_t epoch)
 	fold_drop(x);
 	if (x->b->copied != 0 && x->b->map_ver != x->b->cont->pool->map_ver)
 		return -DER_STALE;
+	if (is_being_replaced(x->b))
+		return -DER_AGAIN;
 	x->b->unpinned = 0;
 	if (cont_snaps_unsure(x->b->cont, x->b->g.vos))
 		return -DER_AGAIN; /* a snapshot is being taken */
@@ -358,6 +369,8 @@ ec_release_again(struct ec_svc *svc, struct cont_shard *cont, const struct ec_ms
 	uint64_t stripe, epoch;
 	int rc = b == NULL ? -DER_NOMEM : ec_bind(svc, cont, m->oid, m->shard, deadline_ns, b);
 
+	if (rc == 0 && is_being_replaced(b))
+		rc = -DER_AGAIN;
 	/* as for a fold: nobody is away, and no snapshot is being taken */
 	if (rc == 0 && b->away == 0 && !b->moves && ec_leads(b, key.dkey) &&
 	    !cont_snaps_unsure(cont, b->g.vos)) {

@@ -130,6 +130,7 @@ struct catch_into {
 	uint64_t folded_to;  /* move_last_copy() */
 	uint64_t stamped_to; /* with was_there: its storage may have lost what came later */
 	bool encodes;        /* catch_may_encode() */
+	bool follows;        /* move_follows_encoder() */
 	/* Not 0: under this map, the leader may aggregate each dkey that has been copied. */
 	uint32_t folds_ver;
 	bool more;        /* the stream's last dkey may continue in the next one */
@@ -235,5 +236,12 @@ int co_fn move_count_cont(struct pass *p, struct cont_shard *cont, struct vos_co
 /* --- move_take.c: the future owner --- */
 
 void move_offer_handle(struct rpc_in *in, void *arg);
+
+/* --- catch_merge.c --- */
+
+/* Copy all other replicas into the shard if it is that of the member `first`. Otherwise replace it
+ * with a copy of the merged one. */
+int co_fn catch_merge(struct dtx_svc *svc, struct cont_shard *cont, const struct dtx_group *g,
+		      uint32_t first, const struct vos_oid *oid);
 
 #endif

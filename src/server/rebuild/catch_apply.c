@@ -424,6 +424,9 @@ apply_computed(struct apply *a, const struct change *c, const struct vos_io *io,
 	rc = svc->compute(svc->compute_arg, a->into->cont, io, &extents, had);
 	share_copy_end(svc->steps, copy);
 	co_sem_put(&a->into->budget->stripes);
+	/* The whole stripe has been replaced. The encoder learns of that only in the next round. */
+	if (rc == -DER_FETCH_AGAIN && a->into->follows)
+		rc = 0;
 	a->into->from_others |= !had || rc != DTX_THERE;
 	if (rc >= 0 && rc != DTX_THERE && io->iods->iod_recxs != NULL)
 		a->into->computed_bytes += io->iods->iod_recxs->rx_nr * io->iods->iod_size;
@@ -617,12 +620,12 @@ apply_leaving_room(struct apply *a, struct change *c)
 }
 
 /* Sources that gave their cells at the same time would each find the stripe empty, and so none
- * would have it encoded. */
+ * would have it encoded. Likewise, each of their offers would have the same parity computed. */
 static int co_fn
 apply_in_turn(struct apply *a, struct change *c)
 {
 	const struct catch_into *into = a->into;
-	struct co_mutex *lock = into->encodes ? into->budget->dkey_locks : NULL;
+	struct co_mutex *lock = into->encodes || into->follows ? into->budget->dkey_locks : NULL;
 	int rc;
 
 	if (lock != NULL) {

@@ -18,6 +18,7 @@
 #define LOG_FACILITY "dtx"
 
 #include "proto/feature.h"
+#include "server/dtx/move.h"
 #include "server/ec/ec_extents.h"
 #include "server/rebuild/catch.h"
 
@@ -40,19 +41,24 @@ catch_coded_init(struct catch_coded *c, const struct cont_shard *cont, daos_obj_
 					   : -DER_INVAL;
 }
 
-/* All parity members must end with the same parity. So one of several encodes only in a resync that
- * the others follow, because they then copy from it. */
+/* All parity members must end with the same parity. So one of several encodes only if the others
+ * then copy from it. */
 bool
 catch_may_encode(const struct catch_coded *c, const struct cont_shard *cont,
 		 const struct vos_oid *to)
 {
 	const struct pool_map *map = cont->pool->map;
+	struct place_shard goal[PLACE_SHARD_MAX];
 	struct dtx_group g;
 
 	if (c->l.p == 0 || !ec_is_parity(&c->l, c->to) || ec_is_parity(&c->l, c->from) ||
-	    (pool_map_features(map) & FEAT_LEAN_RESYNC) == 0 || vos_anew_is(to) ||
-	    dtx_group_of(cont, to->id, to->shard, &g) != 0)
+	    (pool_map_features(map) & FEAT_LEAN_RESYNC) == 0 ||
+	    dtx_group_of(cont, to->id, vos_anew_shard(to), &g) != 0)
 		return false;
+	if (vos_anew_is(to))
+		return c->l.p == 1 && !move_concerns(cont, to->id, g.first) &&
+		       !move_is_lost(cont, to->id, g.first) &&
+		       !move_went_back(cont, to->id, g.first, 0);
 	for (uint32_t m = 0; m < g.shape.group_size; m++) {
 		if (g.members[m].absent != ec_is_parity(&c->l, m))
 			return false;
@@ -63,7 +69,11 @@ catch_may_encode(const struct catch_coded *c, const struct cont_shard *cont,
 	}
 	if (g.members[c->to].target_id == cont->pool->self_id && c->resyncs)
 		return true;
-	return c->l.p == 1 && pool_map_move(map)->phase != MOVE_SWITCH; /* requests wait for that */
+	if (pool_map_move(map)->phase == MOVE_SWITCH) /* requests wait for that */
+		return false;
+	return c->l.p == 1 ||
+	       (pool_map_goal(map) != NULL && move_group_goal(cont, to->id, &g, goal) == 0 &&
+		move_encoder(cont, &g, goal) == c->to);
 }
 
 static enum catch_share

@@ -41,6 +41,7 @@ struct fetch {
 	struct vos_oid from, to;
 	uint32_t member;     /* of the group: this target */
 	bool computed;       /* as in struct catch_into */
+	bool follows;        /* likewise */
 	uint32_t heads_left; /* it asks for heads first until so many more answers had gaps */
 };
 
@@ -190,6 +191,7 @@ fetch_obj(struct fetch *f)
 				  .budget = f->p->budget,
 				  .cont = f->cont,
 				  .oid = f->to,
+				  .follows = f->follows,
 				  .leaves_room = f->p->leaves_room,
 				  .was_there =
 				      f->p->lo > 0 && !vos_anew_is(&f->to) && f->p->wants == NULL};
@@ -373,6 +375,7 @@ obj_begin_fetch(struct pass *p, uint32_t target_id, struct cont_shard *cont, str
 	struct vos_oid from = {{0}}, to;
 	struct vos_epoch_op *punch;
 	struct vos_cont *vos;
+	struct place_shard encoder;
 	struct fetch *f;
 	uint32_t nr, member;
 	int rc, want;
@@ -407,6 +410,11 @@ obj_begin_fetch(struct pass *p, uint32_t target_id, struct cont_shard *cont, str
 		return rc != 0 ? rc : -DER_NOMEM;
 	*f = (struct fetch){
 	    .p = p, .cont = cont, .target_id = target_id, .from = from, .to = to, .member = member};
+	if (p->wants != NULL && move_follows_encoder(cont, &to, &encoder)) {
+		f->target_id = encoder.target_id;
+		f->from.shard = encoder.shard;
+		f->follows = true;
+	}
 	co_sem_get(&p->budget->objects);
 	list_init(&f->link);
 	if (p->listing != NULL)
@@ -708,5 +716,7 @@ catch_object(struct dtx_svc *svc, struct cont_shard *cont, const struct dtx_grou
 		rc = fetch_punches(&f, vos);
 	if (rc == 0)
 		rc = fetch_obj(&f);
+	if (rc == 0 && p.full)
+		return -DER_NOSPACE;
 	return rc == 0 && f.computed ? DTX_COMPUTED : rc;
 }

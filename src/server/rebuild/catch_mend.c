@@ -16,9 +16,9 @@
  *
  * Of coded data (catch_coded.c) a member with parity gives, and what this one keeps is computed
  * from what all others have. When this is the only member with parity, all with data give: it then
- * has copies of everything, which are folded like any others.
+ * encodes their stripes, and does not aggregate the old shard meanwhile.
  *
- * Meanwhile stripes go on being folded. A cell was computed from the right ones only if its parity
+ * Otherwise stripes go on being folded. A cell was computed from the right ones only if its parity
  * was in force afterwards; so the copy is good when one more look at the giver leaves nothing to be
  * computed. And a data member holds cells for parity that is not decided yet, of which the copy
  * does not know: so it holds no more from vos_anew_begin() on, and has those folds decided that it
@@ -169,6 +169,7 @@ copy_make(struct copy *c)
 
 	if (rc != 0)
 		return rc;
+	c->cont->replaced = &c->oid;
 	c->lo = 0;
 	c->closed = false;
 	rc = folds_end(c);
@@ -181,6 +182,7 @@ copy_make(struct copy *c)
 			 ? -DER_AGAIN
 			 : copy_round(c);
 	}
+	c->cont->replaced = NULL;
 	vos_anew_end(c->vos);
 	return rc;
 }

@@ -27,8 +27,8 @@ map_changed(struct dtx_svc *svc)
 int
 rebuild_start(struct dtx_svc *svc)
 {
-	static const struct dtx_rebuild_ops ops = {.map_changed = map_changed,
-						   .repair = dtx_mend_queue};
+	static const struct dtx_rebuild_ops ops = {
+	    .map_changed = map_changed, .repair = dtx_mend_queue, .merge = catch_merge};
 	int rc = rpc_register_once(svc->ep, OPC_CATCH, catch_handle, svc);
 
 	svc->rebuild = &ops;

@@ -21,14 +21,14 @@ before() { # only d has two replicas
 	daos filesystem set-attr --path m --oclass=RP_2G1
 	mkdir m/d
 	daos filesystem set-attr --path m/d --oclass=RP_3G1
-	for name in renamed linked migrated; do cp data m/d/$name; done
+	for name in renamed linked migrated deleted; do cp data m/d/$name; done
 	ln m/d/linked m/other/linked
 	daos filesystem set-attr --path m/d --oclass=RP_2G1
 	for i in {1..8}; do head -c 100 data >"m/d/grown$i"; done
 }
 meanwhile() {
 	mv m/d/renamed m/other
-	rm m/d/linked
+	rm m/d/linked m/d/deleted
 	daos filesystem migrate --chunk-size=2MiB m/d/migrated
 	for i in {1..8}; do tail -c +101 data >>"m/d/grown$i"; done
 	touch m/d/later{1..80}
@@ -64,7 +64,8 @@ older_directory() {
 	daos container set-prop old c status:HEALTHY
 	eventually is_rebuilt
 	fails_with 'Number of damaged files' daos filesystem check --flags=evict old c
-	daos filesystem check --flags=evict,unlink,relink old c
+	daos filesystem check --flags=evict,unlink,relink old c | tee said
+	[ "$(sed -n 's/.*empty file that may have been deleted or replaced: //p' said | sort -u)" = /d/deleted ]
 	daos filesystem check --flags=remove old c
 	daos filesystem check old c | grep 'leaked OIDs in namespace = 0'
 	mounted afterwards

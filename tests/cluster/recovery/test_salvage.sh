@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 default_tests lost_root
-full_tests relink_over_quota lost_root_entry chunk_sizes_are_proven lost_superblock widened_directory small_files_grow rank_only_stopped salvage_refusals
+full_tests create_while_excluded found_project_file relink_over_quota lost_root_entry chunk_sizes_are_proven lost_superblock widened_directory small_files_grow rank_only_stopped salvage_refusals
 
 setup() {
 	qs --ranks 4 --size 1GiB --no-copy
@@ -87,6 +87,44 @@ relink_over_quota() {
 	daos container set-prop quota c quota_files:100
 	repair
 	mounted copies_found 8
+}
+
+create_while_excluded() { # a user can give up only their own data
+	local rank
+	need_users
+	fresh shared
+	allow_users shared
+	mounted copies_store
+	rank=$(rank_of /)
+	dmg system stop --ranks="$rank"
+	dmg pool exclude shared --ranks="$rank" --force --wait
+	fails_with "other users' data" as_user daos container create --type=POSIX shared scratch
+	not as_user daos container create --user=root@ shared gift
+	as_user daos container create --type=POSIX --properties=rd_fac:1 shared covered
+	dmg system start --ranks="$rank"
+	dmg pool reintegrate shared --ranks="$rank" --wait
+	mounted copies_found 8
+
+	dmg system stop --ranks="$rank"
+	dmg pool exclude shared --ranks="$rank" --force --wait
+	daos container create --type=POSIX shared own
+	dmg system history --container own | grep accept-exclusion
+	dmg system start --ranks="$rank"
+}
+
+project_store() {
+	mkdir m/p
+	daos filesystem set-quota --path m/p --size 1GiB
+	cp data m/p/f
+}
+found_link() { for dir in m/lost+found/*/; do find "$dir" -maxdepth 1 -type f -exec ln {} "$dir/link" \;; done; }
+found_project_file() {
+	fresh project --file-oclass=RP_2G1
+	mounted project_store
+	lose "$(rank_of /p)"
+	repair
+	mounted found_link
+	mounted copies_found 2
 }
 
 lost_root_entry() { # each rank has another part of a wide superblock

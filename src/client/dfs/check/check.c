@@ -218,6 +218,7 @@ check(struct walk *w)
 	count_report(w, "Objects of programs, which are left alone", w->n.foreign_nr);
 	count_report(w, "Number of unlinked files", w->n.unlinked_nr);
 	count_report(w, "Number of files with an uncertain end", w->n.uncertain_nr);
+	count_report(w, "Number of empty files that may have been deleted", w->n.emptied_nr);
 	/* Otherwise the walk may have missed files. Records that stay do no harm. */
 	if (w->n.leaked_nr + w->n.damaged_nr == 0)
 		(void)atime_prune_run(&w->atimes, w->dfs);
@@ -259,7 +260,7 @@ dfs_check_run(daos_handle_t poh, const char *cont, struct dfs_check *asked)
 	    (is_pending(&w, RESET_METADATA) && is_asked(&w, DFS_CHECK_RELINK | DFS_CHECK_UNLINK)))
 		rc = directories_repair(&w);
 	else if (w.losses.loss_ver != 0 && is_asked(&w, DFS_CHECK_RELINK))
-		rc = objects_repair(&w); /* groups may have gone on with older copies */
+		rc = objects_repair(&w, false); /* groups may have gone on with older copies */
 	return walk_end(&w, rc == 0 ? check(&w) : rc);
 }
 

@@ -107,6 +107,32 @@ sb_prepare(daos_handle_t coh, const dfs_attr_t *attr, daos_obj_id_t root, struct
 	return rc;
 }
 
+/* A part that a reset has kept would be in the way of a new key. Writing that reports any error. */
+static void
+torn_keys_remove(daos_handle_t coh, daos_obj_id_t super)
+{
+	struct slot root = {.key = ROOT_NAME};
+	daos_key_t keys[2];
+	uint32_t nr = 0;
+
+	if (daos_obj_open(coh, super, DAOS_OO_RW, &root.oh, NULL) != 0)
+		return;
+	if (dfs_sb_read(root.oh, &(struct sb){0}) == ENOENT)
+		d_iov_set(&keys[nr++], SB_DKEY, strlen(SB_DKEY));
+	if (entry_read(root, DAOS_TX_NONE, NULL, &(struct dfs_entry){0}) == ENOENT)
+		d_iov_set(&keys[nr++], ROOT_NAME, strlen(ROOT_NAME));
+	for (uint32_t i = 0; i < nr; i++)
+		(void)daos_obj_punch_dkeys(root.oh, DAOS_TX_NONE, 0, 1, &keys[i], NULL);
+	daos_obj_close(root.oh, NULL);
+}
+
+static int
+sb_complete(daos_handle_t coh, const struct sb *sb, const struct daos_prop_co_roots *roots)
+{
+	torn_keys_remove(coh, roots->cr_oids[0]);
+	return dfs_sb_write(coh, sb, roots->cr_oids[0], roots->cr_oids[1]);
+}
+
 /* A wide superblock can lose that entry alone. */
 static bool
 root_entry_is_lost(daos_handle_t coh, daos_obj_id_t super)
@@ -141,7 +167,7 @@ dfs_fix_sb(daos_handle_t coh, const dfs_attr_t *attr)
 	if (rc == 0 || (rc == EINVAL && sb.magic == SB_MAGIC))
 		return EEXIST; /* perhaps of a later layout */
 	if (rc == ENOENT)
-		return dfs_sb_write(coh, &fresh, roots.cr_oids[0], roots.cr_oids[1]);
+		return sb_complete(coh, &fresh, &roots);
 	return rc == EINVAL || rc == EIO ? sb_move(coh, &fresh, &roots) : rc;
 }
 
@@ -157,10 +183,10 @@ dfs_fix_root(daos_handle_t coh)
 		rc = daos_der2errno(dc_losses_query(coh, &losses));
 	if (rc != 0 || (rc = sb_read_at(coh, roots.cr_oids[0], &sb)) != 0)
 		return rc;
-	rc = dfs_sb_write(coh, &sb, roots.cr_oids[0], roots.cr_oids[1]);
+	rc = sb_complete(coh, &sb, &roots);
 	if (rc == EIO &&
 	    (rc = sb_groups_reset(coh, &losses)) == 0) /* a wide one has lost another group */
-		rc = dfs_sb_write(coh, &sb, roots.cr_oids[0], roots.cr_oids[1]);
+		rc = sb_complete(coh, &sb, &roots);
 	return rc;
 }
 

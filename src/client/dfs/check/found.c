@@ -6,8 +6,8 @@
 #include <daos/common.h>
 
 #include "client/dfs/check/checker.h"
+#include "client/dfs/core/superblock.h"
 
-#define MARK_DKEY "DFS_SB_METADATA"
 #define MARK_AKEY "DFS_RELINKING"
 
 struct dfs_entry
@@ -190,7 +190,7 @@ relink_mark_io(const struct walk *w, uint8_t *mark, bool writes)
 
 	if (w->losses.loss_ver == 0)
 		return 0;
-	d_iov_set(&dkey, MARK_DKEY, strlen(MARK_DKEY));
+	d_iov_set(&dkey, SB_DKEY, strlen(SB_DKEY));
 	d_iov_set(&iod.iod_name, MARK_AKEY, strlen(MARK_AKEY));
 	rc = writes ? daos_obj_update(oh, DAOS_TX_NONE, 0, &dkey, 1, &iod, &sgl, NULL)
 		    : daos_obj_fetch(oh, DAOS_TX_NONE, 0, &dkey, 1, &iod, &sgl, NULL, NULL);

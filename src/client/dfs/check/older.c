@@ -1,16 +1,17 @@
 /*
  * Entries and directories that have gone on with an older copy, while the objects around them are
- * newer. A file may since have outgrown its entry or been migrated, and a directory may have
- * widened.
+ * newer. A file may since have outgrown its entry, or been migrated or deleted, and a directory may
+ * have widened.
  */
 #include <stdlib.h>
 
 #include <daos/common.h>
 
+#include "base/hlc.h"
 #include "client/dfs/check/checker.h"
 #include "client/dfs/inode/guard.h"
 
-/* --- migrated files --- */
+/* --- migrated and deleted files --- */
 
 struct migrated {
 	daos_obj_id_t file; /* the first member */
@@ -55,16 +56,34 @@ migrations_list(struct walk *w)
 	return rc;
 }
 
-/* The entry's own array was freed, so the file would read as empty. */
+/* Nothing tells a deleted file from one that was truncated to nothing, so the name stays. */
+static void
+deletion_report(struct walk *w, const struct dfs_found *f, const struct dfs_entry *e)
+{
+	struct measure m;
+
+	if (w->losses.older_to == 0 ||
+	    time_after(e->ctime, time_of_ns(hlc_to_ns(w->losses.older_to))) ||
+	    entry_measure(w->dfs, e, &m) != 0 || m.size != 0)
+		return;
+	walk_print(w, "empty file that may have been deleted or replaced: %s", f->path);
+	w->n.emptied_nr++;
+}
+
+/* If the entry's own array was freed, the file would read as empty. */
 static int
-migration_check(const struct walk *w, const struct dfs_found *f, const struct dfs_entry *e)
+array_check(struct walk *w, const struct dfs_found *f, const struct dfs_entry *e)
 {
 	const struct migrated *m =
 	    bsearch(&e->oid, w->migrated, w->migrated_nr, sizeof(*m), object_cmp);
 	char text[OID_TEXT];
 
-	if (m == NULL || object_find(w, entry_array(e)) != NULL)
+	if (object_find(w, entry_array(e)) != NULL)
 		return 0;
+	if (m == NULL) {
+		deletion_report(w, f, e);
+		return 0;
+	}
 	walk_print(w, "A migration has moved the data of %s to %s", f->path,
 		   oid_text(m->array, text));
 	return EIO;
@@ -117,7 +136,7 @@ older_entry_check(struct walk *w, const struct dfs_found *f, struct dfs_entry *e
 {
 	if (w->losses.loss_ver == 0 || !S_ISREG(e->mode))
 		return 0;
-	return (e->flags & E_SMALL) != 0 ? small_check(w, f, e) : migration_check(w, f, e);
+	return (e->flags & E_SMALL) != 0 ? small_check(w, f, e) : array_check(w, f, e);
 }
 
 /* --- extensions --- */

@@ -87,14 +87,17 @@ object_repair(dfs_t *dfs, daos_obj_id_t oid)
 
 /* A corrupt object is left to the walk, which reports it. */
 int
-objects_repair(struct walk *w)
+objects_repair(struct walk *w, bool after_reset)
 {
 	int rc = objects_list(w);
 
 	for (size_t i = 0; rc == 0 && i < w->object_nr; i++) {
 		step_tell(w, "repairing", i, w->object_nr);
-		if (!program_ranges_have(w->program_ranges, w->objects[i].oid))
-			rc = object_repair(w->dfs, w->objects[i].oid);
+		if (program_ranges_have(w->program_ranges, w->objects[i].oid))
+			continue;
+		rc = object_repair(w->dfs, w->objects[i].oid);
+		if (rc == 0 && after_reset)
+			rc = torn_entries_remove(w, w->objects[i].oid);
 		if (rc == EIO)
 			rc = damage_confirm(w);
 	}
@@ -141,7 +144,7 @@ groups_reset(struct walk *w, uint32_t scopes)
 	if (rc != 0)
 		return rc;
 	w->losses.pending &= ~scopes;
-	if (repairs && (rc = objects_repair(w)) == 0)
+	if (repairs && (rc = objects_repair(w, true)) == 0)
 		rc = dfs_sb_repair_mark(w->dfs, false);
 	return rc;
 }

@@ -4,6 +4,7 @@
 
 #include "client/dfs/core/core.h"
 
+#define SB_DKEY       "DFS_SB_METADATA"
 #define SB_MAGIC      0xda05df50da05df50ull
 #define ROOT_NAME     "/"
 #define ORPHAN_PREFIX "orphan "

@@ -18,9 +18,6 @@
 
 enum { AKEY_PAGE = 64, AKEY_PAGE_BYTES = 8192, FLAGS_OFF = 88, IOD_MAX = 4 };
 
-/* Layout 3 had only the targets of links there, hence the name. */
-#define BODY_AKEY "DFS_SLINK"
-
 /* --- the inode --- */
 
 static uint8_t *

@@ -4,6 +4,7 @@
 
 #include "client/dfs/core/core.h"
 
+#define BODY_AKEY    "DFS_SLINK" /* layout 3 had only the targets of links there */
 #define INODE_AKEY   "DFS_INODE"
 #define LOCKS_AKEY   "DFS_LOCKS"
 #define XATTR_PREFIX "x:"

@@ -14,7 +14,7 @@
 #include "client/dfs/core/superblock.h"
 #include "client/dfs/inode/inode.h"
 
-#define SB_DKEY "DFS_SB_METADATA"
+enum { SB_REQUIRED_NR = 4 }; /* the first values, which have no default */
 
 struct sb_io {
 	daos_key_t dkey;
@@ -78,6 +78,9 @@ dfs_sb_read(daos_handle_t oh, struct sb *sb)
 	if ((sb->sb_version & ~SB_UNDER_REPAIR) > SB_VERSION ||
 	    sb->layout_version > LAYOUT_VERSION || sb->orphan_object_nr > ORPHAN_OBJECTS_MAX)
 		return EINVAL; /* made by something newer */
+	for (uint32_t i = 0; i < SB_REQUIRED_NR; i++)
+		if (io.iods[i].iod_size == 0)
+			return ENOENT; /* a loss has left only a part of it */
 	sb->hints[sizeof(sb->hints) - 1] = '\0';
 	return 0;
 }

@@ -608,6 +608,20 @@ link_tx(dfs_t *dfs, daos_handle_t th, void *arg)
 	return rc;
 }
 
+/* A file that the checker has named lies outside the project that it is charged to. */
+static bool
+is_in_project(const struct dfs_inode *inode, daos_obj_id_t dir)
+{
+	bool yes;
+
+	if (project_of(inode->oid) == project_of(dir))
+		return true;
+	inode_lock(inode);
+	yes = inode->dir != NULL && project_of(inode->dir->oid) == project_of(dir);
+	inode_unlock(inode);
+	return yes;
+}
+
 int
 dfs_link(dfs_t *dfs, dfs_obj_t *obj, dfs_obj_t *parent, const char *name)
 {
@@ -619,7 +633,7 @@ dfs_link(dfs_t *dfs, dfs_obj_t *obj, dfs_obj_t *parent, const char *name)
 		rc = buffered_flush(obj);
 	if (rc == 0)
 		rc = S_ISDIR(obj->mode) ? EPERM : needs_layout_4(dfs, "hard links");
-	if (rc == 0 && project_of(obj->oid) != project_of(parent->oid))
+	if (rc == 0 && !is_in_project(obj->inode, parent->oid))
 		rc = EXDEV;
 	if (rc == 0)
 		rc = may_link(dfs, obj->inode, parent->inode, name);

@@ -21,7 +21,8 @@ struct reset {
 	struct obj *any;
 	struct obj_target *targets;
 	uint32_t scopes;
-	uint64_t epoch; /* the highest of their clocks */
+	uint64_t epoch;        /* the highest of their clocks */
+	struct codec_wr steps; /* that their replies have named */
 };
 
 /* --- the management service --- */
@@ -92,6 +93,7 @@ losses_read(struct reset *r)
 	r->losses = (struct dc_losses){.loss_ver = rep.loss_ver,
 				       .pending = rep.pending,
 				       .reset_epoch = rep.epoch,
+				       .older_to = rep.older_to,
 				       .chunk_max = chunk_max};
 	map_judge(r->map, r->cont, &r->losses);
 	if (!rep.enabled)
@@ -116,6 +118,8 @@ cont_losses_query(struct op *op, struct cont *cont, struct dc_losses *ret_losses
 struct page {
 	struct obj_rpc rpc;
 	struct reset *reset;
+	daos_obj_id_t oid; /* of a step, or nil */
+	uint32_t shard;
 	uint8_t position[OBJ_ANCHOR_BYTES];
 	bool end;
 };
@@ -128,6 +132,11 @@ page_build(struct obj_rpc *r, const struct obj_head *head, struct codec_wr *w)
 
 	/* The epoch advances the target's clock, so no transaction reads from before the reset. */
 	m.head.epoch = p->reset->losses.reset_epoch;
+	if (!daos_obj_id_is_nil(p->oid)) {
+		m.query_flags = RESET_MERGE;
+		m.head.oid = p->oid;
+		m.head.shard = p->shard;
+	}
 	d_iov_set(&m.dkey, p->position, sizeof(p->position));
 	obj_query_encode(w, &m);
 	return 0;
@@ -137,30 +146,32 @@ static int
 page_reply(struct obj_rpc *r, int status, const uint8_t *buf, size_t len)
 {
 	struct page *p = container_of(r, struct page, rpc);
+	const size_t tail_len = sizeof(p->position) + sizeof(uint64_t) + 1;
 	struct codec_rd rd;
 	uint64_t epoch;
 
-	if (status != 0 || len < sizeof(p->position))
+	if (status != 0 || len < tail_len || (len - tail_len) % RESET_STEP_BYTES != 0)
 		return status != 0 ? status : -DER_PROTO;
-	memcpy(p->position, buf, sizeof(p->position));
-	codec_rd_init(&rd, buf + sizeof(p->position), len - sizeof(p->position));
+	if (len > tail_len)
+		codec_wr_bytes(&p->reset->steps, buf, len - tail_len);
+	codec_rd_init(&rd, buf + len - tail_len, tail_len);
+	codec_rd_bytes(&rd, p->position, sizeof(p->position));
 	epoch = codec_rd_u64(&rd);
 	p->reset->epoch = MAX(p->reset->epoch, epoch);
 	p->end = codec_rd_bool(&rd);
-	return codec_rd_end(&rd);
+	return codec_rd_end(&rd) ?: codec_wr_err(&p->reset->steps);
 }
 
 static int co_fn
-target_call(void *arg, uint32_t i)
+pages_call(struct page p, const struct obj_target *target)
 {
-	struct reset *r = arg;
-	struct page p = {.reset = r};
+	const struct reset *r = p.reset;
 	int rc = 0;
 
 	while (rc == 0 && !p.end) {
 		p.rpc = (struct obj_rpc){.op = r->op,
 					 .obj = r->any,
-					 .fixed = &r->targets[i],
+					 .fixed = target,
 					 .fixed_ver = pool_map_version(r->map),
 					 .opc = OPC_OBJ_RESET,
 					 .build = page_build,
@@ -171,15 +182,46 @@ target_call(void *arg, uint32_t i)
 }
 
 static int co_fn
+target_call(void *arg, uint32_t i)
+{
+	struct reset *r = arg;
+
+	return pages_call((struct page){.reset = r}, &r->targets[i]);
+}
+
+/* The steps are a stack, so those of one group follow each other. */
+static int co_fn
+step_call(struct reset *r)
+{
+	struct page p = {.reset = r};
+	struct map_target t;
+	struct codec_rd rd;
+
+	r->steps.len -= RESET_STEP_BYTES;
+	codec_rd_init(&rd, r->steps.base + r->steps.len, RESET_STEP_BYTES);
+	p.oid.hi = codec_rd_u64(&rd);
+	p.oid.lo = codec_rd_u64(&rd);
+	p.shard = codec_rd_u32(&rd);
+	t = pool_map_target_find(r->map, codec_rd_u32(&rd));
+	if (t.id == MAP_NO_TARGET)
+		return -DER_PROTO;
+	return pages_call(p, &(struct obj_target){.rank = t.rank, .index = t.index});
+}
+
+static int co_fn
 targets_call(struct reset *r)
 {
 	bool degraded;
 	int rc = -DER_NOMEM;
 
+	codec_wr_init(&r->steps, INT32_MAX);
 	r->targets = mem_calloc(pool_map_target_nr(r->map) + 1, sizeof(*r->targets));
 	if (r->targets != NULL)
 		rc = op_for_each(oit_targets(r->map, r->cont, r->targets, &degraded), OBJ_PAR_MAX,
 				 target_call, r);
+	while (rc == 0 && r->steps.len > 0)
+		rc = step_call(r);
+	codec_wr_fini(&r->steps);
 	free(r->targets);
 	return rc;
 }

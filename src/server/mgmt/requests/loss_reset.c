@@ -229,6 +229,7 @@ svc_loss_reset(struct mgmt *mgmt, struct ms_req *req)
 	    (rep->id_use = id_use_unpack(&req->arena, h->cont)) == NULL)
 		return -DER_NOMEM;
 	for (size_t i = 0; i < all->n_losses; i++) {
+		rep->older_to = MAX(rep->older_to, all->losses[i]->to);
 		for (uint32_t scope = 0; scope < RESET_SCOPE_NR; scope++) {
 			rep->pending |= (uint32_t)awaits_reset(all->losses[i], scope) << scope;
 			rep->epoch = MAX(rep->epoch, all->losses[i]->reset_epochs[scope]);

@@ -1,7 +1,7 @@
 /*
  * Deleting what is left of lost groups. Their members disagree, and a punch would leave the old
  * versions to the snapshots, where no rebuild could compute them. So the shards go with all their
- * history.
+ * history. Only those with entries stay, and merge.c makes them agree.
  */
 #include "server/object/loss/reset.h"
 
@@ -10,8 +10,10 @@
 
 #include <daos_errno.h>
 
+#include "proto/object/obj_groups.h"
 #include "proto/object/reset_defs.h"
 #include "server/dtx/dtx_internal.h"
+#include "server/object/loss/merge.h"
 #include "server/object/obj_internal.h"
 #include "server/dtx/move.h"
 
@@ -19,6 +21,7 @@ enum { PAGE_NR = 256 }; /* shards that one request looks at */
 
 struct page {
 	struct cont_shard *cont;
+	struct codec_wr *reply;
 	uint32_t scopes, map_ver;
 	uint32_t seen_nr, nr;
 	struct vos_oid lost[PAGE_NR];
@@ -69,8 +72,29 @@ shard_add(const struct vos_change *ch, void *arg)
 	return 0;
 }
 
+static bool
+may_stay(const struct vos_oid *oid)
+{
+	return oid->shard != OBJ_SHARD_GROUPS && reset_keeps_remains(oid->id);
+}
+
 static int co_fn
-page_delete(struct obj_svc *svc, struct page *p, struct vos_cont *vos, struct vos_anchor *anchor)
+shard_reset(const struct page *p, struct vos_cont *vos, const struct vos_oid *oid)
+{
+	int rc;
+
+	if (may_stay(oid) && (rc = vos_obj_check(vos, oid)) != -DER_CSUM)
+		return rc ?: map_check(p) ?: merge_announce(p->cont, oid, p->reply);
+	co_mutex_lock(&p->cont->opening); /* it keeps aggregation out */
+	rc = map_check(p);
+	if (rc == 0)
+		rc = vos_obj_drop(vos, oid);
+	co_mutex_unlock(&p->cont->opening);
+	return rc;
+}
+
+static int co_fn
+page_reset(struct obj_svc *svc, struct page *p, struct vos_cont *vos, struct vos_anchor *anchor)
 {
 	static const struct vos_order blind = {.flags = VOS_ORDER_IGNORE};
 	struct vos_changes all = {.kind = VOS_LIST_OBJ, .hi = UINT64_MAX, .order = &blind};
@@ -83,58 +107,60 @@ page_delete(struct obj_svc *svc, struct page *p, struct vos_cont *vos, struct vo
 	}
 	if (rc == 0)
 		rc = vos_changes(vos, &all, anchor, shard_add, p);
-	for (uint32_t i = 0; rc == 0 && i < p->nr; i++) {
-		co_mutex_lock(&p->cont->opening); /* it keeps aggregation out */
-		rc = map_check(p);
-		if (rc == 0)
-			rc = vos_obj_drop(vos, &p->lost[i]);
-		co_mutex_unlock(&p->cont->opening);
-	}
+	for (uint32_t i = 0; rc == 0 && i < p->nr; i++)
+		rc = shard_reset(p, vos, &p->lost[i]);
 	return rc;
 }
 
 static int co_fn
 serve(struct obj_svc *svc, const struct obj_query *m, struct page *p, struct codec_wr *reply)
 {
+	const struct vos_oid step = {.id = m->head.oid, .shard = m->head.shard};
+	const bool merges = m->query_flags == RESET_MERGE;
 	struct vos_cont *vos = NULL;
 	struct vos_anchor anchor;
 	uint64_t epoch = 0;
 	int rc = map_check(p);
 
 	static_assert(sizeof(anchor) == OBJ_ANCHOR_BYTES, "the position is an anchor");
-	if (m->query_flags > RESET_ALL || m->dkey.iov_len != sizeof(anchor))
+	if ((m->query_flags > RESET_ALL && !merges) || m->dkey.iov_len != sizeof(anchor))
 		return -DER_INVAL;
 	memcpy(&anchor, m->dkey.iov_buf, sizeof(anchor));
-	p->scopes = m->query_flags;
-	if (rc == 0 && p->scopes != 0)
+	p->scopes = merges ? RESET_ALL : m->query_flags;
+	p->reply = reply;
+	if (rc == 0 && merges)
+		rc = may_stay(&step) && is_lost(p, &step)
+			 ? merge_step(svc->dtx, p->cont, &step, reply)
+			 : -DER_INVAL;
+	else if (rc == 0 && p->scopes != 0)
 		rc = cont_vos(p->cont, false, &vos);
 	if (rc == 0 && vos != NULL)
-		rc = page_delete(svc, p, vos, &anchor);
+		rc = page_reset(svc, p, vos, &anchor);
 	if (rc == 0)
 		rc = obj_epoch_next(svc, &epoch);
 	codec_wr_bytes(reply, &anchor, sizeof(anchor));
 	codec_wr_u64(reply, epoch);
 	codec_wr_bool(reply, vos == NULL || anchor.state == 2);
-	return rc;
+	return rc != 0 ? rc : codec_wr_err(reply);
 }
 
 void co_fn
 obj_reset_handle(struct rpc_in *in, void *arg)
 {
-	uint8_t buf[OBJ_ANCHOR_BYTES + sizeof(uint64_t) + 1];
 	struct page p = {.map_ver = in->map_ver};
 	struct obj_svc *svc = arg;
 	struct codec_wr reply;
 	struct obj_query m;
 	int rc = obj_query_decode(in->body, in->body_len, NULL, &m);
 
-	codec_wr_init_fixed(&reply, buf, sizeof(buf));
+	codec_wr_init(&reply, RPC_INLINE_MAX);
 	if (rc == 0)
 		rc = obj_begin_cont(svc, in, &m.head, CAP_WRITE, &p.cont);
 	if (rc == 0)
 		rc = serve(svc, &m, &p, &reply);
-	obj_reply(svc, in, p.cont, rc, &(struct iovec){.iov_base = buf, .iov_len = reply.len},
-		  rc == 0 ? 1 : 0);
+	obj_reply(svc, in, p.cont, rc,
+		  &(struct iovec){.iov_base = reply.base, .iov_len = reply.len}, rc == 0 ? 1 : 0);
+	codec_wr_fini(&reply);
 	if (p.cont != NULL)
 		cont_leave(p.cont);
 }

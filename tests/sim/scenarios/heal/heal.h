@@ -112,6 +112,8 @@ void scene_refill(uint64_t seed);
 void scene_refill_missed(uint64_t seed);
 void scene_refill_interrupted(uint64_t seed);
 void scene_refill_elsewhere(uint64_t seed);
+void scene_refill_all_parity(uint64_t seed);
+void scene_refill_index(uint64_t seed);
 void scene_refill_overtaken(uint64_t seed);
 void scene_refill_unpins(uint64_t seed);
 

@@ -2,12 +2,14 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "client/object/obj_shards.h"
 #include "findings.h"
 #include "heal.h"
 #include "proto/object/catch_proto.h"
 #include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
 #include "server/rebuild/catch.h"
+#include "stores.h"
 
 enum { ARRAY_NR = 90, ARRAY_CELL_NR = 24, FREED_MS = 110000 };
 
@@ -15,9 +17,21 @@ enum { ARRAY_NR = 90, ARRAY_CELL_NR = 24, FREED_MS = 110000 };
 struct arrays {
 	struct site *s;
 	uint8_t now[ARRAY_NR][ARRAY_CELL_NR], snapped[ARRAY_NR][ARRAY_CELL_NR];
+	uint64_t one_object;   /* not 0: the arrays are dkeys of the object with this number */
 	daos_epoch_t snapshot; /* or 0 */
 	uint64_t peak_bytes[SC_ENGINES_MAX];
 };
+
+static daos_obj_id_t
+array_id(struct arrays *a, uint32_t idx)
+{
+	daos_obj_id_t oid = {.lo = a->one_object ?: 5000 + idx};
+
+	sc_use(&a->s->sc, 0);
+	SC_RC(daos_obj_generate_oid(a->s->sc.clients[0].coh, &oid, DAOS_OT_MULTI_HASHED,
+				    a->s->rd_fac == 1 ? OC_EC_4P1G1 : OC_EC_4P2G1, 0, 0));
+	return oid;
+}
 
 static int
 array_io(struct arrays *a, uint32_t idx, daos_handle_t th, daos_recx_t cells, uint8_t *buf,
@@ -25,15 +39,14 @@ array_io(struct arrays *a, uint32_t idx, daos_handle_t th, daos_recx_t cells, ui
 {
 	daos_recx_t recx = {cells.rx_idx * CELL_BYTES, cells.rx_nr * CELL_BYTES};
 	daos_handle_t coh = a->s->sc.clients[0].coh, oh;
-	daos_obj_id_t oid = {.lo = 5000 + idx};
+	daos_obj_id_t oid = array_id(a, idx);
 	struct sc_value v;
 	int rc;
 
-	sc_use(&a->s->sc, 0);
-	SC_RC(daos_obj_generate_oid(coh, &oid, DAOS_OT_MULTI_HASHED,
-				    a->s->rd_fac == 1 ? OC_EC_4P1G1 : OC_EC_4P2G1, 0, 0));
 	SC_RC(daos_obj_open(coh, oid, DAOS_OO_RW, &oh, NULL));
 	sc_value_init(&v, buf, recx.rx_nr);
+	if (a->one_object != 0)
+		d_iov_set(&v.dkey, &idx, sizeof(idx));
 	v.iod.iod_type = DAOS_IOD_ARRAY;
 	v.iod.iod_size = 1;
 	v.iod.iod_recxs = &recx;
@@ -275,6 +288,120 @@ scene_refill_elsewhere(uint64_t seed)
 	for (uint32_t n = 0; n < s->sc.conf.engine_nr; n++)
 		peak += a.peak_bytes[n];
 	check_fits(peak - before, share);
+	arrays_check(&a);
+	site_destroy(s);
+}
+
+/* Put the nodes of the object's parity first in the order, and those of its data last. */
+static void
+order_by_role(struct arrays *a)
+{
+	struct site *s = a->s;
+	struct obj_shards *all;
+	daos_handle_t oh;
+
+	SC_RC(daos_obj_open(s->sc.clients[0].coh, array_id(a, 0), DAOS_OO_RO, &oh, NULL));
+	SC_RC(dc_obj_shards(oh, &all));
+	for (uint32_t m = 0; m < 4 + s->rd_fac; m++) {
+		uint32_t *to =
+		    &s->order[m < 4 ? s->sc.conf.engine_nr - 1 - (m + s->sc.conf.seed / 8) % 4
+				    : m - 4];
+		uint32_t *from = s->order, other = *to;
+
+		while (s->sc.nodes[*from].rank != all->shard[m].rank)
+			from++;
+		*to = *from;
+		*from = other;
+	}
+	free(all);
+	SC_RC(daos_obj_close(oh, NULL));
+}
+
+/* Write parts and whole stripes, so many times. */
+static void
+arrays_stir(struct arrays *a, uint32_t nr)
+{
+	while (nr-- > 0) {
+		array_write(a, roll(a->s, ARRAY_NR), roll(a->s, ARRAY_CELL_NR - 8),
+			    1 + roll(a->s, 8));
+		sim_run_for(a->s->sc.sim, roll(a->s, 2) * SC_MS);
+	}
+}
+
+/* Both parity members are rebuilt elsewhere. With an odd seed / 2 programs write meanwhile, and
+ * with an odd seed / 4 a future owner then also restarts. */
+void
+scene_refill_all_parity(uint64_t seed)
+{
+	struct site *s = site_create(seed, 9, 2, 0);
+	struct arrays a = {.s = s, .one_object = 5000 + seed};
+	uint64_t share, idle;
+	uint32_t taker = 2, spare = 0;
+
+	site_spare_service(s); /* the service has to outlive two more nodes */
+	for (uint32_t i = 0; i < 4; i++)
+		spare |= 1u << s->order[i];
+	do {
+		a.one_object++;
+		order_by_role(&a);
+	} while ((spare >> s->order[0] & spare >> s->order[1] & 1) == 0);
+	arrays_fill(&a);
+	share = used_bytes(s, s->order[0]);
+	idle = share / 8; /* the site's files take less */
+	for (uint32_t i = 0; i < 2; i++)
+		sc_stop(&s->sc, s->order[i]);
+	site_pass_ms(s, 5000);
+	SC_RC(sc_targets(&s->sc, "tank", TARGETS_REBUILD_START, 0, false, 10 * SC_SEC));
+	if (seed / 2 % 2 == 1) {
+		for (; used_bytes(s, s->order[taker]) < idle; taker = 2 + roll(s, 3))
+			sim_run_for(s->sc.sim, SC_MS);
+		arrays_stir(&a, roll(s, 200));
+	}
+	if (seed / 2 % 4 == 3) {
+		sc_crash(&s->sc, s->order[taker]);
+		sc_start(&s->sc, s->order[taker]);
+	}
+	copies_await(&a);
+	arrays_compare(&a, DAOS_TX_NONE, a.now); /* the client learns the new layout */
+	order_by_role(&a);
+	for (uint32_t i = 0; seed / 2 % 2 == 0 && i < 2; i++)
+		check_fits(a.peak_bytes[s->order[i]], share);
+	arrays_check(&a);
+	site_destroy(s);
+}
+
+/* The only parity member has a corrupt index. With an odd seed / 2 programs write meanwhile. */
+void
+scene_refill_index(uint64_t seed)
+{
+	struct site *s = site_create(seed, 6, 1, 0);
+	struct arrays a = {.s = s, .one_object = 5000 + seed};
+	const daos_obj_id_t oid = array_id(&a, 0);
+	const struct dtx_svc *dtx;
+	uint64_t share;
+	char pool[37];
+
+	arrays_fill(&a);
+	order_by_role(&a);
+	share = used_bytes(s, s->order[0]);
+	uuid_unparse_lower(s->pool, pool);
+	sc_stop(&s->sc, s->order[0]);
+	SC_CHECK(stores_rot_index(&s->sc, s->order[0], 0, pool, &oid, 1));
+	sc_start(&s->sc, s->order[0]);
+	copies_await(&a);
+	dtx = &s->sc.nodes[s->order[0]].engine->targets[0].dtx;
+	sim_net_lose_if(s->sc.sn, peaks_note, &a);
+	stores_scrub(&s->sc, 5);
+	for (uint32_t ms = 0; ms < 11000 || dtx->stats.anew_nr == 0; ms++) {
+		SC_CHECK(ms < 60000);
+		site_pass_ms(s, 1);
+		arrays_stir(&a, seed / 2 % 2 == 1 && dtx->mend_nr > 0);
+	}
+	stores_scrub(&s->sc, 0);
+	sim_net_lose_if(s->sc.sn, NULL, NULL);
+	if (seed / 2 % 2 == 0) /* the corrupt shard stays until its copy is complete */
+		check_fits(a.peak_bytes[s->order[0]] - share, share);
+	site_pass_ms(s, roll(s, 2) * 60000);
 	arrays_check(&a);
 	site_destroy(s);
 }

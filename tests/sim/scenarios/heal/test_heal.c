@@ -317,6 +317,8 @@ main(int argc, char **argv)
 	    {"refill-missed", scene_refill_missed},
 	    {"refill-interrupted", scene_refill_interrupted},
 	    {"refill-elsewhere", scene_refill_elsewhere},
+	    {"refill-all-parity", scene_refill_all_parity},
+	    {"refill-index", scene_refill_index},
 	    {"refill-overtaken", scene_refill_overtaken},
 	    {"refill-unpins", scene_refill_unpins},
 	    {"taken-back", scene_taken_back},

@@ -270,6 +270,8 @@ dkey_survives(struct site *s, daos_obj_id_t oid, const void *dkey, size_t len)
 	uint32_t group, lost_nr = 0;
 	daos_handle_t oh;
 
+	if (s->has_remains && daos_obj_id2type(oid) != DAOS_OT_ARRAY_BYTE)
+		return true;
 	OK(object_open(s->dfs, oid, &oh));
 	OK(dc_obj_shards(oh, &all));
 	group = place_dkey_group(oid, &(struct oclass_shape){.group_nr = all->group_nr}, dkey, len);

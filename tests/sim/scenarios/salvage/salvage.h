@@ -55,6 +55,7 @@ struct site {
 	dfs_t *dfs;
 	uint32_t rd_fac;
 	uint32_t lost_ranks; /* a mask */
+	bool has_remains;    /* one of them had been refilled but for the last step */
 	struct dir dirs[DIR_NR];
 	struct file files[FILES_MAX];
 	uint32_t file_nr;

@@ -8,7 +8,10 @@
 #include <string.h>
 
 #include "client/dfs/check/check.h"
+#include "client/dfs/mount/mount.h"
 #include "proto/mgmt_defs.h"
+#include "proto/object/catch_proto.h"
+#include "proto/opcodes.h"
 #include "salvage.h"
 
 enum { FULL_PERCENT = 85, WAIT_S = 300, KILLS_MAX = 3 };
@@ -443,6 +446,85 @@ former_names(uint64_t seed)
 	site_close(s);
 }
 
+#define KEY(text) (&(daos_key_t){text, strlen(text), strlen(text)})
+
+static bool
+is_last_step(const struct sim_net_msg *msg, void *arg)
+{
+	return sc_msg_has(msg, OPC_CATCH, CATCH_IDS);
+}
+
+/* Give each directory that will be lost a file without its body, and one without its inode. */
+static uint32_t
+torn_entries_create(struct site *s)
+{
+	uint32_t nr = 0;
+
+	for (uint32_t i = 0; i < 2 * DIR_NR; i++) {
+		char *name = i % 2 == 0 ? BODY_AKEY : INODE_AKEY;
+		struct dfs_entry e = {
+		    .mode = S_IFREG, .flags = E_PLAIN_SMALL, .nlink = 1, .body_len = 4};
+		struct slot slot = {.key = name};
+
+		if (dkey_survives(s, s->dirs[i / 2].oid, name, strlen(name)))
+			continue;
+		OK(oid_new(s->dfs, 0, false, OC_UNKNOWN, &e.oid));
+		OK(object_open(s->dfs, s->dirs[i / 2].oid, &slot.oh));
+		if (entry_store_new(slot, DAOS_TX_NONE, &e,
+				    &(struct entry_more){.body = (uint8_t *)name, .to = 4}) == 0) {
+			OK(daos_obj_punch_akeys(slot.oh, DAOS_TX_NONE, 0, KEY(name), 1, KEY(name),
+						NULL));
+			nr++;
+		}
+		OK(daos_obj_close(slot.oh, NULL));
+	}
+	return nr;
+}
+
+/* A rank is lost just before another one has been refilled. That one's entries keep their names. */
+static void
+remains(uint64_t seed)
+{
+	struct site *s = site_open(2 * seed + 1);
+	uint32_t nodes, first;
+	bool tears; /* the superblock */
+
+	OK(mount_try(s));
+	tree_create(s, 1);
+	do
+		nodes = victims_choose(s, 2);
+	while (torn_entries_create(s) == 0);
+	tears = seed % 4 < 2 && !dkey_survives(s, s->dfs->super_oid, SB_DKEY, strlen(SB_DKEY));
+	s->has_remains = true;
+	oracle_judge(s);
+	if (tears)
+		OK(daos_obj_punch_akeys(s->dfs->super_oh, DAOS_TX_NONE, 0, KEY(SB_DKEY), 1,
+					KEY("DFS_LAYOUT_VERSION"), NULL));
+	unmount(s);
+	first = roll(s, 2) == 0 ? nodes & -nodes : nodes & (nodes - 1);
+	sim_net_lose_if(s->sc.sn, is_last_step, NULL);
+	nodes_each(s, first, sc_crash);
+	nodes_each(s, first, sc_wipe);
+	nodes_each(s, first, sc_start);
+	sim_run_for(s->sc.sim, 20 * SC_SEC);
+	nodes_each(s, nodes & ~first, sc_crash);
+	sim_net_lose_if(s->sc.sn, NULL, NULL);
+	nodes_each(s, nodes & ~first, sc_wipe);
+	nodes_each(s, nodes & ~first, sc_start);
+	SC_CHECK(sc_wait_whole(&s->sc, "tank", WAIT_S * SC_SEC));
+	loss_accept(s);
+	repair(s, seed % 2 == 0);
+	clean_check(s, DFS_CHECK_VERIFY);
+	storage_replace(s, first);
+	OK(mount_try(s));
+	survivors_check(s);
+	survivors_grow(s);
+	tree_remove(s);
+	unmount(s);
+	clean_check(s, DFS_CHECK_VERIFY);
+	site_close(s);
+}
+
 struct outage {
 	struct dfs_check check; /* the first member */
 	struct site *site;
@@ -490,11 +572,9 @@ rank_down(uint64_t seed)
 int
 main(int argc, char **argv)
 {
-	static const struct sc_scene scenes[] = {{"loss", loss},
-						 {"former_names", former_names},
-						 {"programs", programs},
-						 {"rank_down", rank_down},
-						 {NULL, NULL}};
+	static const struct sc_scene scenes[] = {
+	    {"loss", loss},       {"former_names", former_names}, {"programs", programs},
+	    {"remains", remains}, {"rank_down", rank_down},       {NULL, NULL}};
 
 	sc_run_scenes(argc, argv, 2, scenes);
 	return 0;

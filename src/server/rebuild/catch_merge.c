@@ -1,0 +1,28 @@
+/* One member's step in merging the replicas of a lost group: see server/object/loss/merge.c. */
+#include <daos_errno.h>
+
+#include "server/rebuild/catch.h"
+
+int co_fn
+catch_merge(struct dtx_svc *svc, struct cont_shard *cont, const struct dtx_group *g, uint32_t first,
+	    const struct vos_oid *oid)
+{
+	const uint32_t self = oid->shard - g->first;
+	struct vos_cont *vos;
+	int rc = cont_vos(cont, true, &vos);
+
+	for (uint32_t m = 0; rc == 0 && m < g->shape.group_size; m++)
+		if (m != self && !g->members[m].absent && (self == first || m == first))
+			rc = catch_object(svc, cont, g, m, self, oid->id, oid, 0, 0);
+	if (rc != 0)
+		return rc;
+	/* The first member may have aggregated a punch away. Only the copy above takes corrupt
+	 * values along, and creates a shard that is missing. */
+	if (self != first && (rc = catch_replace(svc, cont, vos, oid)) != 0 && rc != -DER_CSUM)
+		return rc;
+	co_mutex_lock(&cont->opening);
+	rc = vos_aggregate_again(vos);
+	co_mutex_unlock(&cont->opening);
+	svc->ops->wrote(svc->ops_arg, cont);
+	return rc != 0 ? rc : vos_dtx_sync(vos);
+}
