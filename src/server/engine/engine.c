@@ -445,7 +445,8 @@ learn_there(void *arg)
 	mgmt_greet(e->mgmt, l->uri);
 	known = ms_conn_uri_nr(e->ms);
 	ms_conn_set_uris(e->ms, &l->uri, 1);
-	if (ms_conn_uri_nr(e->ms) > known)
+	/* A pool map for the former engine at this address may have brought the URI first. */
+	if (ms_conn_uri_nr(e->ms) > known || e->awaits_uri)
 		co_waitq_wake_all(&e->wake);
 	return 0;
 }

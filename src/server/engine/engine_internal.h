@@ -154,6 +154,8 @@ struct engine {
 	struct tier_seen seen;
 	struct engine_checks *checks;
 	struct engine_bench *bench;
+	/* life_join() sleeps until the service has an address. */
+	bool awaits_uri;
 	struct ms_conn *ms;
 	struct mgmt *mgmt;       /* NULL: no replica here */
 	uint64_t ms_revive_ns;   /* one that failed may be started again; 0: none did */

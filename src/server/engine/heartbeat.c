@@ -465,8 +465,10 @@ life_join(struct engine *e)
 {
 	if (ms_conn_uri_nr(e->ms) == 0)
 		log_note("waiting until daos_server has found the management service");
+	e->awaits_uri = true;
 	while (!e->stopping && ms_conn_uri_nr(e->ms) == 0)
 		co_waitq_wait(&e->wake, 0);
+	e->awaits_uri = false;
 	while (in_service(e)) {
 		int rc = join_once(e);
 
