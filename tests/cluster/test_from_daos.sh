@@ -118,8 +118,14 @@ manual_commands() { # manual_commands HEADING
 	awk -v heading="## $1" '/^## / { here = $0 == heading } /^```/ { inside = /sh/; next } here && inside' "$root/docs/setup/from-daos.md" |
 		sed "s|/mnt/|$work/mnt-|g; s|/opt/daos/daos_|$work/sys/etc/daos_|; s|/opt/daos|$prefix|g; s|/run/daos_agent_new|$DAOS_AGENT_DRPC_DIR|"
 }
+copy_commands() { manual_commands "Move a POSIX container" | sed -n '/^attrs_of()/,$p'; }
+move_is_refused() { # move_is_refused CONTAINER REASON
+	eval "$(manual_commands "Move a POSIX container" | sed "s/results/$1/g")" &>moved.log || true
+	grep "$2" moved.log
+	not grep -x identical moved.log
+}
 container_moved() { # by the commands of the manual; a second system stands in for the original
-	local dir=$work/old
+	local dir=$work/old link
 	trap 'umount -l "$work"/mnt-{old,new} || true; daos-local remove --dir "$work/old"' EXIT
 	rm -rf "$work/sys" # the logs of other tests
 	qs --ranks 2 --size 1GiB --no-copy
@@ -146,6 +152,7 @@ container_moved() { # by the commands of the manual; a second system stands in f
 	old daos container create --type=POSIX --properties=rd_fac:1,cksum:crc32 tank results
 	old daos container update-acl tank results --entry=A::bin@:rt
 	old daos container set-attr tank results --attr="my note" --value="a, b: c"
+	old daos container set-attr tank results --attr=bytes --value=$'\xff\xfe'
 	mkdir "$work/mnt-old"
 	old dfuse -m "$work/mnt-old" --pool tank --cont results
 	cp -a "$small_tree" "$work/mnt-old/tree"
@@ -161,14 +168,34 @@ container_moved() { # by the commands of the manual; a second system stands in f
 	says "a, b: c" daos container get-attr tank results "my note"
 	says A::bin@:rt daos container get-acl tank results
 	says crc32 daos container get-prop tank results
+	says //4= daos -j container get-attr tank results bytes
+
+	touch -d @1000.25 "$work/mnt-old/tree"
+	touch -d @1000.5 "$work/mnt-new/tree"
+	not eval "$(copy_commands | tail -n 3)"
+	grep tree/ differences
+
+	# The mounts of the previous container are left: both, and then only the new one.
+	link=$(getfattr --only-values -n user.daos "$work/mnt-old")
+	old daos container create --type=POSIX tank next
+	move_is_refused next "not mounted on $work/mnt-old"
+	unmount "$work/mnt-old"
+	move_is_refused next "not mounted on $work/mnt-new"
+	diff -r --no-dereference "$small_tree" "$work/mnt-new/tree"
+	unmount "$work/mnt-old"
 
 	# A mount of DAOS lists user.daos on its root and on linked directories.
-	unmount "$work/mnt-old"
 	mkdir "$work/mnt-old/linked"
 	echo data >"$work/mnt-old/linked/file"
-	setfattr -n user.daos -v "$(getfattr --only-values -n user.daos "$dir.mnt")" "$work"/mnt-old{,/linked}
+	setfattr -n user.daos -v "$link" "$work"/mnt-old{,/linked}
 	mount --bind "$work"/mnt-old{,}
-	eval "$(manual_commands "Move a POSIX container" | sed -n '/^mountpoint/,$p')" >moved.log
+	eval "$(copy_commands)" >moved.log
 	grep -x identical moved.log
 	says linked/file daos filesystem find "$work/mnt-new"
+
+	# Both systems have a container of this name.
+	umount "$work"/mnt-{old,new}
+	echo data >"$mnt/kept"
+	move_is_refused home "lacks the attribute moving"
+	[ -s "$work/mnt-new/kept" ]
 }
