@@ -4,6 +4,7 @@
 
 default_tests bench_of_container
 full_tests bench_of_container_refused bench_of_container_ended bench_of_local_system bench_killed bench_of_roles bench_names_slow_parts
+full_tests bench_of_site_mount
 long_tests bench_of_container_frozen bench_of_even_system
 
 setup() { qs --ranks 2 --size 1GiB --no-copy; }
@@ -44,6 +45,25 @@ bench_of_container_refused() {
 
 	TMPDIR=/absent not daos -j container bench --path="$mnt" -t 0.05 -n 1 >report.json
 	report_has '.results | .libdfs.stats_per_second > 0 and (.mount.error | contains("set TMPDIR"))'
+}
+
+bench_of_site_mount() { # the container admits neither user, and the pool only the first
+	local site=$work/site as
+	need_users
+	allow_users tank
+	daos container create --type=POSIX tank site
+	mkdir "$site"
+	dfuse -m "$site" --pool tank --cont site --multi-user
+	fails_with "name a directory of yours with --path" as_user daos container bench --path="$site" -n 1
+	chmod 1777 "$site"
+	as_user mkdir -p "$site/.daos-bench.$(id -u "$user1").$(uname -n)/0/left"
+	for as in as_user as_third_user; do
+		fails_with "measure an existing mount with --path" $as daos container bench tank site
+		$as daos -j container bench --path="$site" -t 0.05 -n 2 >report.json
+		report_has '(.results | keys) == ["mount"] and .results.mount.removes_per_second > 0 and .advice[0].kind == "ask_for_access"'
+	done
+	not has_bench_files site
+	unmount "$site"
 }
 
 bench_of_container_ended() {

@@ -5,6 +5,8 @@
 #include <libgen.h>
 #include <string.h>
 #include <sys/param.h>
+#include <sys/statvfs.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
@@ -16,6 +18,7 @@
 #include "client/cmdline/exit.h"
 #include "client/cmdline/json_fields.h"
 #include "client/dfs/core/space.h"
+#include "client/duns/usage.h"
 #include "client/hardware/node.h"
 
 enum {
@@ -100,12 +103,43 @@ options_take(struct run *r)
 	return 0;
 }
 
+/* Chooses the mount of --path if the ACLs refuse the user. A site's mount serves such users too. */
+static int
+mount_choose(struct run *r, const char *path)
+{
+	struct target *t = &r->f.t;
+	struct dfuse_usage usage;
+	int rc;
+
+	if (getxattr(path, USAGE_XATTR "0", &usage, sizeof(usage)) < 0)
+		return 0;
+	rc = target_cont_or_snapshot(r->cli, t);
+	if (rc != 0)
+		return rc;
+	rc = daos_pool_connect(t->pool, cli_value(r->cli, "sys-name"), DAOS_PC_RO, &t->poh, NULL,
+			       NULL);
+	t->connected = rc == 0;
+	if (rc == 0)
+		rc = daos_cont_open(t->poh, t->cont, DAOS_COO_RW, &t->coh, NULL, NULL);
+	t->opened = rc == 0;
+	if (rc == -DER_NO_PERM) {
+		r->job.mounted = path;
+		snprintf(r->f.path, sizeof(r->f.path), "%s", path);
+		return 0;
+	}
+	target_close(t);
+	return rc != 0 ? cli_fail_der(r->cli, rc, "failed to open the container of %s", path) : 0;
+}
+
 static int
 container_open(struct run *r)
 {
-	int rc;
+	const char *path = cli_value(r->cli, "path"), *dfs_path = cli_value(r->cli, "dfs-path");
+	int rc = path != NULL && dfs_path == NULL ? mount_choose(r, path) : 0;
 
-	if (cli_value(r->cli, "path") != NULL || cli_value(r->cli, "dfs-path") != NULL)
+	if (rc != 0 || r->job.mounted != NULL)
+		return rc;
+	if (path != NULL || dfs_path != NULL)
 		return fs_target_open(r->cli, &r->f, DAOS_COO_RW);
 	strcpy(r->f.path, "/");
 	rc = target_cont(r->cli, &r->f.t);
@@ -120,26 +154,43 @@ scratch_fail(struct run *r, int err)
 				"you are already measuring %s from this node; wait for that run",
 				r->f.t.cont);
 	if (err == EACCES)
-		return cli_fail(
-		    r->cli, -DER_NO_PERM,
-		    "you may not write in %s of %s; name a directory of yours with --dfs-path",
-		    r->f.path, r->f.t.cont);
+		return cli_fail(r->cli, -DER_NO_PERM,
+				"you may not write in %s of %s; name a directory of yours with %s",
+				r->f.path, r->f.t.cont,
+				cli_value(r->cli, "path") != NULL ? "--path" : "--dfs-path");
 	return cli_fail_errno(r->cli, err, "cannot use %s in directory %s of %s", r->scratch.name,
 			      r->f.path, r->f.t.cont);
+}
+
+/* Asks for the space that the directory and the pool have left. Returns an errno value. */
+static int
+space_ask(struct run *r, struct dfs_space *ret_space, struct dfs_space *ret_pool)
+{
+	struct statvfs st;
+	daos_obj_id_t oid;
+	int rc;
+
+	if (r->job.mounted != NULL) {
+		if (statvfs(r->job.mounted, &st) != 0)
+			return errno;
+		*ret_space = (struct dfs_space){.available_bytes = st.f_bavail * st.f_frsize,
+						.free_files = st.f_ffree};
+		*ret_pool = *ret_space;
+		return 0;
+	}
+	rc = dfs_obj2id(r->scratch.parent, &oid);
+	if (rc == 0)
+		rc = dfs_space_get(r->f.t.poh, r->f.dfs, oid, ret_space);
+	return rc != 0 ? rc : dfs_space_get(r->f.t.poh, NULL, oid, ret_pool);
 }
 
 static int
 room_plan(struct run *r)
 {
 	const uint64_t share = (uint64_t)SPACE_DIVISOR * MAX(r->job.process_nr, 1);
-	struct dfs_space space, pool;
-	daos_obj_id_t oid;
-	int rc = dfs_obj2id(r->scratch.parent, &oid);
+	struct dfs_space space = {0}, pool = {0};
+	int rc = space_ask(r, &space, &pool);
 
-	if (rc == 0)
-		rc = dfs_space_get(r->f.t.poh, r->f.dfs, oid, &space);
-	if (rc == 0)
-		rc = dfs_space_get(r->f.t.poh, NULL, oid, &pool);
 	if (rc != 0)
 		return cli_fail_errno(r->cli, rc, "cannot ask for the free space");
 	r->room[WRITE] = space.available_bytes / LARGE_BYTES / share;
@@ -167,7 +218,7 @@ setting_describe(struct run *r)
 	json_auto_t *setting = NULL;
 	dfs_obj_info_t info = {0};
 
-	if (dfs_obj_get_info(r->f.dfs, r->scratch.parent, &info) == 0) {
+	if (r->f.dfs != NULL && dfs_obj_get_info(r->f.dfs, r->scratch.parent, &info) == 0) {
 		daos_oclass_id2name(info.doi_file_oclass_id, file_class);
 		daos_oclass_id2name(info.doi_dir_oclass_id, dir_class);
 	}
@@ -181,6 +232,12 @@ setting_describe(struct run *r)
 			    "library", cli_json_text(library), "processes", (int)r->job.process_nr,
 			    "seconds", r->seconds, "results");
 	json_object_update(r->report, setting);
+	if (r->job.mounted != NULL)
+		json_object_update_new(r->report,
+				       json_pack("{s:o,s:n,s:n,s:n,s:n,s:n,s:n}", "mount_only",
+						 cli_json_text(r->job.mounted), "engines",
+						 "targets", "disabled_targets", "file_oclass",
+						 "dir_oclass", "chunk_bytes"));
 	if (system != NULL)
 		daos_mgmt_put_sys_info(system);
 }
@@ -204,6 +261,9 @@ phase_measure(struct run *r, enum phase_idx idx, json_t *result)
 	for (uint32_t i = 0; i < job->process_nr; i++)
 		job->counts[i] =
 		    p->per_input > 0 ? r->done[p->input][i] * p->per_input : r->room[idx];
+	watchdog_arm();
+	scratch_evict(&r->scratch);
+	watchdog_disarm();
 	bench_job_run(job);
 	if (job->error[0] != '\0') {
 		json_object_set_new(result, "error", cli_json_text(job->error));
@@ -230,10 +290,12 @@ phase_measure(struct run *r, enum phase_idx idx, json_t *result)
 static int
 ways_measure(struct run *r)
 {
+	const enum bench_way first = r->job.mounted != NULL ? BENCH_MOUNT : BENCH_LIBDFS;
 	int rc = 0;
 
 	r->progress = progress_begin(r->cli, "measuring", "rates");
-	for (enum bench_way way = 0; rc == 0 && way < BENCH_WAY_NR && !end_is_deferred(); way++) {
+	for (enum bench_way way = first; rc == 0 && way < BENCH_WAY_NR && !end_is_deferred();
+	     way++) {
 		json_t *result = json_object();
 		int removal_rc;
 
@@ -333,8 +395,14 @@ run_cont_bench(struct cli *cli)
 
 	if (rc == 0)
 		rc = container_open(&r);
+	if (rc == -DER_NO_PERM)
+		cli_fail(cli, rc,
+			 "the ACLs of the pool and the container do not let you write; ask their "
+			 "owners for entries, or measure an existing mount with --path=DIRECTORY");
 	if (rc == 0) {
-		rc = scratch_open(&r.f, &r.scratch);
+		rc = r.job.mounted != NULL
+			 ? scratch_open_mounted(r.job.mounted, r.f.t.cont, &r.scratch)
+			 : scratch_open(&r.f, &r.scratch);
 		rc = rc != 0 ? scratch_fail(&r, rc) : measure(&r);
 		scratch_close(&r.scratch);
 	}

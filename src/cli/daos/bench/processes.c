@@ -255,8 +255,8 @@ void
 bench_job_run(struct bench_job *job)
 {
 	job->error[0] = '\0';
-	if (job->way == BENCH_LIBDFS)
-		workers_run(job, NULL);
+	if (job->way == BENCH_LIBDFS || job->mounted != NULL)
+		workers_run(job, job->mounted);
 	else
 		mounted_run(job);
 }

@@ -13,7 +13,8 @@ enum bench_way { BENCH_LIBDFS, BENCH_LIBRARY, BENCH_MOUNT, BENCH_WAY_NR };
 struct bench_job {
 	const char *prefix; /* of the installation */
 	const char *pool, *cont;
-	const char *dir; /* in the container; process N works in its subdirectory N */
+	const char *mounted; /* a directory of an existing mount; NULL: the job makes its own */
+	const char *dir;     /* in that or the container; process N works in its subdirectory N */
 	enum bench_way way;
 	const char *phase;
 	double seconds;

@@ -95,6 +95,11 @@ cont_bench_advice(const json_t *report)
 	uint64_t cpu_nr = json_u64(json_object_get(report, "node"), "processors");
 	json_t *advice = json_array();
 
+	if (json_object_get(report, "mount_only") != NULL)
+		advise(advice, "ask_for_access",
+		       json_string("Only the existing mount was measured, and its caches may have "
+				   "helped. libdfs and the library need entries for you in the "
+				   "ACLs of the pool and the container."));
 	ways_advise(report, advice);
 	if (small > 0 && large >= small * SMALL_LOSS)
 		advise(advice, "write_large",
@@ -137,10 +142,13 @@ cont_bench_print(FILE *out, const json_t *report)
 	struct cli_table *table = cli_table_create(cells, 1 + WAY_NR);
 	char texts[WAY_NR][BYTES_STR_LEN];
 
-	fprintf(out, "Processes: %u; targets: %u; class of files: %s; chunk size: %s\n\n",
-		(unsigned)json_u64(report, "processes"), (unsigned)json_u64(report, "targets"),
-		json_cell(report, "file_oclass"),
-		bytes_fmt_bin(json_u64(report, "chunk_bytes"), texts[0]));
+	if (json_object_get(report, "mount_only") != NULL)
+		fprintf(out, "Processes: %u\n\n", (unsigned)json_u64(report, "processes"));
+	else
+		fprintf(out, "Processes: %u; targets: %u; class of files: %s; chunk size: %s\n\n",
+			(unsigned)json_u64(report, "processes"),
+			(unsigned)json_u64(report, "targets"), json_cell(report, "file_oclass"),
+			bytes_fmt_bin(json_u64(report, "chunk_bytes"), texts[0]));
 	for (const struct row *r = rows; r->key != NULL; r++) {
 		cells[0] = r->title;
 		for (int w = 0; w < WAY_NR; w++)

@@ -5,24 +5,27 @@
 #include "cli/daos/bench/scratch.h"
 
 #include <errno.h>
+#include <ftw.h>
 #include <string.h>
 #include <sys/param.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <sys/utsname.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "client/duns/usage.h"
+
+enum { WALK_FD_NR = 4 };
 
 /* The name of an abstract socket is a lock that needs no file and ends with its process. */
 static int
-lock_take(const struct fs_target *f, struct scratch *s)
+lock_take(const char *cont, struct scratch *s)
 {
 	struct sockaddr_un address = {.sun_family = AF_UNIX};
-	char cont[37];
 
-	uuid_unparse_lower(f->t.cont_info.ci_uuid, cont);
 	snprintf(address.sun_path + 1, sizeof(address.sun_path) - 1, "daos-bench.%u.%s", geteuid(),
 		 cont);
 	s->lock_fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -80,17 +83,26 @@ path_resolve(dfs_t *dfs, const char *path, uint32_t depth, char real[PATH_MAX])
 	return rc;
 }
 
+static int
+scratch_init(dfs_t *dfs, const char *cont, struct scratch *s)
+{
+	struct utsname node = {0};
+
+	*s = (struct scratch){.dfs = dfs};
+	uname(&node);
+	snprintf(s->name, sizeof(s->name), ".daos-bench.%u.%s", geteuid(), node.nodename);
+	return lock_take(cont, s);
+}
+
 int
 scratch_open(const struct fs_target *f, struct scratch *s)
 {
-	struct utsname node = {0};
+	char cont[37];
 	mode_t mode = 0;
 	int rc;
 
-	*s = (struct scratch){.dfs = f->dfs};
-	uname(&node);
-	snprintf(s->name, sizeof(s->name), ".daos-bench.%u.%s", geteuid(), node.nodename);
-	rc = lock_take(f, s);
+	uuid_unparse_lower(f->t.cont_info.ci_uuid, cont);
+	rc = scratch_init(f->dfs, cont, s);
 	if (rc == 0)
 		rc = dfs_lookup(f->dfs, f->path, O_RDWR | O_PATH, &s->parent, &mode, NULL);
 	if (rc == 0 && !S_ISDIR(mode))
@@ -101,12 +113,47 @@ scratch_open(const struct fs_target *f, struct scratch *s)
 }
 
 int
+scratch_open_mounted(const char *dir, const char *cont, struct scratch *s)
+{
+	int rc = scratch_init(NULL, cont, s);
+
+	if (rc == 0 && snprintf(s->mounted_path, PATH_MAX, "%s/%s", dir, s->name) >= PATH_MAX)
+		rc = ENAMETOOLONG;
+	return rc != 0 ? rc : scratch_remove(s);
+}
+
+void
+scratch_evict(const struct scratch *s)
+{
+	struct dfuse_usage usage;
+
+	if (s->dfs == NULL)
+		(void)getxattr(s->mounted_path, USAGE_XATTR_EVICT, &usage, sizeof(usage));
+}
+
+static int
+mounted_create(const char *dir, uint32_t nr)
+{
+	char path[PATH_MAX + 16];
+	int rc = mkdir(dir, S_IRWXU);
+
+	for (uint32_t i = 0; rc == 0 && i < nr; i++) {
+		snprintf(path, sizeof(path), "%s/%u", dir, i);
+		rc = mkdir(path, S_IRWXU);
+	}
+	return rc != 0 ? errno : 0;
+}
+
+int
 scratch_create(const struct scratch *s, uint32_t nr)
 {
 	dfs_obj_t *dir = NULL;
-	int rc = dfs_open(s->dfs, s->parent, s->name, S_IFDIR | S_IRWXU, O_RDWR | O_CREAT | O_EXCL,
-			  0, 0, NULL, &dir);
+	int rc;
 
+	if (s->dfs == NULL)
+		return mounted_create(s->mounted_path, nr);
+	rc = dfs_open(s->dfs, s->parent, s->name, S_IFDIR | S_IRWXU, O_RDWR | O_CREAT | O_EXCL, 0,
+		      0, NULL, &dir);
 	for (uint32_t i = 0; rc == 0 && i < nr; i++) {
 		char name[16];
 
@@ -118,17 +165,30 @@ scratch_create(const struct scratch *s, uint32_t nr)
 	return rc;
 }
 
+static int
+entry_remove(const char *path, const struct stat *st, int type, struct FTW *walk)
+{
+	return remove(path);
+}
+
 int
 scratch_remove(const struct scratch *s)
 {
-	struct stat st;
-	int rc = dfs_stat(s->dfs, s->parent, s->name, &st);
+	struct stat st = {0};
+	int rc = 0;
 
+	if (s->dfs != NULL)
+		rc = dfs_stat(s->dfs, s->parent, s->name, &st);
+	else if (lstat(s->mounted_path, &st) != 0)
+		rc = errno;
 	if (rc != 0)
 		return rc == ENOENT ? 0 : rc;
 	if (!S_ISDIR(st.st_mode) || st.st_uid != geteuid())
 		return EEXIST;
-	return dfs_remove(s->dfs, s->parent, s->name, true, NULL);
+	if (s->dfs != NULL)
+		return dfs_remove(s->dfs, s->parent, s->name, true, NULL);
+	rc = nftw(s->mounted_path, entry_remove, WALK_FD_NR, FTW_DEPTH | FTW_PHYS | FTW_MOUNT);
+	return rc != 0 ? errno : 0;
 }
 
 void
