@@ -17,7 +17,7 @@ STOPPED = {"kind": "rank_stopped", "severity": "warning", "text": "Rank 1 is sto
 
 def drive(i, **more):
     return {"name": f"0000:0{i}:00.0", "path": f"/dev/nvme{i}n1", "device": f"/dev/nvme{i}n1", "size": 10**12, "holds": "", "in_use": False,
-            "node": 0, "partitions": [], "set": "", "wwid": "", "partition": "", **more}
+            "node": 0, "partitions": [], "set": "", "wwid": "", "partition": "", "unknown_data": False, **more}
 
 
 def bare(host):
@@ -31,7 +31,7 @@ def bare(host):
             "fabric": {"Interfaces": [{"Provider": "ofi+tcp", "Device": f"eth{i}", "NumaNode": i} for i in (0, 1)],
                        "Providers": ["ofi+tcp"], "NumaCount": 2, "CoresPerNuma": 8},
             "sets": [], "wwids": [], "generated": "provider: ofi+tcp\nengines: [{fabric_iface: eth0}]",
-            "mount": {"type": "", "unfit": False, "fuse": True, "in_fstab": False}}
+            "mount": {"type": "", "unfit": False, "fuse": True, "in_fstab": False, "dead": False}}
 
 
 class Plans(unittest.TestCase):
@@ -179,6 +179,40 @@ class Plans(unittest.TestCase):
         self.deploy()
         self.hosts["s1"] = {**bare("s1"), "drives": [drive(1, holds="data of pools"), drive(2)]}
         self.refused("^s1: .*may be a member", hardware={})
+
+    def test_the_ranks_of_one_server_are_not_taken_for_all(self):
+        self.deploy()
+        system = self.hosts["s1"]["system"]
+        system.update(members=system["members"][:1], findings=[{**STOPPED, "kind": "service_down"}])
+        self.assertNotIn("add to pool", str(self.plan()["steps"]))
+        self.assertIn("the system does not answer", str(self.plan()["notes"]))
+        self.hosts["s2"] = {**bare("s2"), "drives": [drive(i, holds="data of pools") for i in (1, 2)]}
+        self.refused("^s2: .*may be a member", force=True)
+
+    def test_a_pool_that_does_not_answer(self):
+        self.deploy()
+        del self.hosts["s1"]["system"]["pool"]["enabled_ranks"]
+        self.refused("pool tank does not answer")
+
+    def test_a_plan_shows_bad_health(self):
+        self.deploy()
+        self.hosts["s1"]["system"]["findings"] = [STOPPED]
+        self.assertIn("Rank 1 is stopped", str(self.plan(engine_options={"log_mask": "INFO"})["notes"]))
+
+    def test_a_dead_mount(self):
+        self.deploy()
+        self.hosts["c1"]["mount"].update(type="fuse.daos", dead=True)
+        self.refused("^c1: .*umount -l /scratch")
+
+    def test_data_without_a_signature(self):
+        zeros = bytes(2 << 20)
+        for content, empty in [(zeros, True), (b"\xff" * 4096, True), (b"x" + zeros, False), (zeros + b"x", False),
+                               (zeros + b"x" + zeros, False)]:
+            (self.base / "drive").write_bytes(content)
+            self.assertEqual(drives.looks_empty(self.base / "drive"), empty)
+        self.hosts["s2"]["drives"][0]["unknown_data"] = True
+        self.assertIn("s2: ERASE 0000:01:00.0, which has no signature but is not empty", self.plan()["steps"])
+        self.assertFalse(any(one["force"] for one in self.plan()["system"]["format"]["servers"]))
 
     def test_the_pool_must_fit(self):
         self.assertIn("pool", self.plan(pool_size="5.5TB")["system"])

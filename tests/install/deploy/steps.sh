@@ -1,7 +1,7 @@
 # shellcheck shell=bash disable=SC2154,SC2016,SC2034
 # The steps of run.sh, which follow one system through its life. The administrator works on the machine "admin".
-steps=(machines ansible_lint unfit_hosts used_drives dry_run first_run second_run added_server reboot_all unhealthy_upgrade upgrade
-	own_playbook lost_member unrecorded_member)
+steps=(machines ansible_lint unfit_hosts used_drives dry_run first_run second_run dead_mount added_server reboot_all
+	unhealthy_upgrade upgrade own_playbook lost_member unrecorded_member)
 first=(--servers 'srv[1-3]' --clients cn1 --packages '/srv/shared/old {{ 1 + 1 }} $(x)')
 
 deploy() { on admin daos-deploy "$@" 2>&1 | tee "$work/said"; }
@@ -99,7 +99,9 @@ used_drives() {
 
 dry_run() { # srv4 lacks the libraries that the check of its drives needs
 	state srv{1..4} cn1 admin >"$work/before"
+	tar -cf "$(head -n 1 "$work/srv3/drives")" -C "$top" README.md
 	deploy "${first[@]}" --servers srv4 --dry-run
+	said ' srv3: ERASE 0000:80:00.0, which has no signature'
 	said 'srv\[1-4\]: format 0000:80:00.0, 0000:81:00.0 for'
 	said 'srv2: 0000:82:00.0 is read-only'
 	state srv{1..4} cn1 admin | diff "$work/before" -
@@ -114,6 +116,7 @@ first_run() {
 	not grep -qE 'PRIVATE KEY|server_options' "$work/journals"
 	as_alice cp /usr/bin/python3 /scratch/first
 	data_is_intact
+	as_alice daos container bench --path /scratch --time 0.05 --processes 1
 	[ "$(drive_sum srv1 /dev/nvme2n1)" = "$foreign" ]
 	[ "$(on srv1 dmg -j pool get-prop tank keep_destroyed,rd_fac | jq -r '.response[].value' | sort | xargs)" = "1 7d" ]
 	for name in srv1 srv2 cn1; do on $name find /etc /run /root /tmp /var/tmp -name '*.key' -printf "$name %f %u %m\n" | sort; done |
@@ -126,6 +129,15 @@ second_run() {
 	deploy "${first[@]}" --force --yes
 	said '^Nothing to do'
 	state srv{1..3} cn1 admin | diff "$work/before" -
+}
+
+dead_mount() {
+	on cn1 systemctl kill --signal=KILL scratch.mount
+	refused --yes
+	said 'cn1: the mount on /scratch has lost its dfuse.*umount -l /scratch'
+	on cn1 umount -l /scratch
+	deploy --yes
+	data_is_intact
 }
 
 interrupt() { # interrupt CONDITION OPTION...: sends SIGINT to a deployment when the function succeeds

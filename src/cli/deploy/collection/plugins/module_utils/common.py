@@ -49,6 +49,11 @@ def address_of(member: Json) -> str:
     return member["addr"].rpartition(":")[0].strip("[]")
 
 
+def outage(system: Json) -> list[str]:
+    """Returns the finding that the management service does not answer. "members" then has only the ranks of one server."""
+    return [finding["text"] for finding in system["findings"] if finding["kind"] == "service_down"]
+
+
 def faults(system: Json) -> list[str]:
     """Returns the findings of "dmg system query" that stop a deployment, each with its remedy."""
     harmless = {"old_leader", "system_not_upgraded", "pool_not_upgraded", "certificate_ends"}

@@ -1,12 +1,15 @@
 """What the drives of a host hold."""
 import contextlib
 import json
+import os
 import uuid
 from pathlib import Path
 from typing import Any
 
 from .common import STATE, Json, Refusal
 from .host import attempt, failure
+
+SAMPLE_NR, SAMPLE_BYTES = 16, 1 << 20
 
 
 def is_formatted() -> bool:
@@ -33,6 +36,17 @@ def identity(entry: Path) -> Json:
     # Virtual machines repeat the other kinds of name, and some repeat an EUI under different serial numbers.
     unique = wwid.startswith(("eui.", "naa.", "uuid."))
     return {"wwid": f"{wwid} {attribute(disk / 'device/serial')}".strip() if unique else "", "partition": partition}
+
+
+def looks_empty(path: str) -> bool:
+    """Reads samples from the start to the end of a drive. An erased drive returns all zeros or all ones."""
+    try:
+        with open(path, "rb") as drive:
+            last = max(0, drive.seek(0, os.SEEK_END) - SAMPLE_BYTES)
+            samples = (os.pread(drive.fileno(), SAMPLE_BYTES, last * i // (SAMPLE_NR - 1)) for i in range(SAMPLE_NR))
+            return not any(sample.translate(None, b"\x00\xff") for sample in samples)
+    except OSError:
+        return False
 
 
 def inspect(tool: Any, names: list[str], **options: Any) -> list[Json]:

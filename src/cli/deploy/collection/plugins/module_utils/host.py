@@ -1,5 +1,6 @@
 """Running commands on a host, and the state of its services."""
 import contextlib
+import errno
 import fcntl
 import json
 import os
@@ -12,7 +13,7 @@ from .common import Json, Refusal
 
 # UNIT.restart and UNIT.reload here say that a file has changed under a running service. They outlive an interrupted run, unlike a handler.
 RUN = Path("/run/daos-deploy")
-LOCK_S = 600
+LOCK_S, PROBE_S = 600, 5
 
 
 def lock(directory: Path, seconds: float) -> None:
@@ -70,6 +71,15 @@ def ends_within(seconds: float, *command: str) -> bool:
     if process.returncode != 0:
         raise failure(subprocess.CompletedProcess(command, process.returncode, *output))
     return True
+
+
+def mount_is_dead(directory: str) -> bool:
+    """Tells whether a mount has lost its dfuse or its container. One that waits for its servers is not dead."""
+    try:
+        ends_within(PROBE_S, "stat", "--cached=never", directory)
+    except Refusal as error:
+        return any(os.strerror(number) in str(error) for number in (errno.ENOTCONN, errno.ESHUTDOWN))
+    return False
 
 
 def ask(tool: Any, *words: Any, **options: Any) -> Any:

@@ -4,7 +4,7 @@ import time
 from typing import Callable
 
 from ansible_collections.daos.deploy.plugins.module_utils import drives
-from ansible_collections.daos.deploy.plugins.module_utils.common import Json, Refusal, address_of, faults
+from ansible_collections.daos.deploy.plugins.module_utils.common import Json, Refusal, address_of, faults, outage
 from ansible_collections.daos.deploy.plugins.module_utils.host import ask, run, serve
 from ansible_collections.daos.deploy.plugins.module_utils.module import UnloggedModule
 
@@ -45,7 +45,7 @@ def restart(allow_pause: bool) -> Json:
 def known_ranks(members: list[str], joining: bool) -> list[Json]:
     """Asks the management service for its ranks. Until the first server is formatted, there may be no service."""
     if joining:
-        return await_system(lambda system: [one["text"] for one in system["findings"] if one["kind"] == "service_down"])["members"]
+        return await_system(outage)["members"]
     with contextlib.suppress(Refusal):
         if members:
             return ask("dmg", "-l", ",".join(members), "system", "query", "-v")["members"]
@@ -66,6 +66,8 @@ def format_servers(servers: list[Json], members: list[str], joining: bool) -> Js
 
 def pool(label: str, size: str, rd_fac: int, keep_destroyed: str, engine_nr: int) -> Json:
     def missing(system: Json) -> list[str]:
+        if outage(system):
+            return faults(system)
         nr = sum(member["state"] not in ("starting", "ready") for member in system["members"])
         return [f"only {nr} of {engine_nr} engines have joined; see 'journalctl -u daos_server' on the servers"] if nr < engine_nr else []
 
@@ -77,7 +79,8 @@ def pool(label: str, size: str, rd_fac: int, keep_destroyed: str, engine_nr: int
         run("dmg", "pool", "create", f"--size={size}", f"--properties=rd_fac:{rd_fac},keep_destroyed:{keep_destroyed}", label)
         return {"changed": True}
     run("dmg", "pool", "set-prop", label, f"keep_destroyed:{keep_destroyed}")
-    new = joined.difference(found["enabled_ranks"], found["disabled_ranks"])
+    found = ask("dmg", "pool", "query", "--show-enabled", label)  # the list lacks the ranks of a pool that is slow to answer
+    new = joined.difference(found["enabled_ranks"], found["disabled_ranks"] or [])
     if new:
         run("dmg", "pool", "extend", label, "--ranks=" + ",".join(map(str, sorted(new))))
     return {"changed": True}

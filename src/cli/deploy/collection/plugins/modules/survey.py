@@ -12,7 +12,7 @@ from typing import Optional
 from ansible_collections.daos.deploy.plugins.module_utils import drives, network, packaging
 from ansible_collections.daos.deploy.plugins.module_utils.common import (
     AGENT_YML, CERTS, CONTROL_YML, MARK, SERVER_DROP_IN, SERVER_YML, STATE, Json, Refusal, mount_unit)
-from ansible_collections.daos.deploy.plugins.module_utils.host import ask, attempt, failure, run, serve, unit_state
+from ansible_collections.daos.deploy.plugins.module_utils.host import ask, attempt, failure, mount_is_dead, run, serve, unit_state
 from ansible_collections.daos.deploy.plugins.module_utils.module import UnloggedModule
 
 
@@ -76,6 +76,7 @@ def hardware(wanted: Json, work: Path, member: bool) -> Json:
             device = os.path.realpath(drive["path"])
             drive.update(path=stable_name(drive["path"]), device=device, node=node_of.get(device),
                          partitions=[f"/dev/{file.parent.name}" for file in Path("/sys/block", Path(device).name).glob("*/partition")])
+            drive["unknown_data"] = not drive["holds"] and not drive["set"] and not drives.looks_empty(device)
             drive.update(drives.identity(Path("/sys/class/block", Path(device).name)))
     return found
 
@@ -95,8 +96,9 @@ def server_state() -> Json:
 
 def system_state(label: str) -> Json:
     try:
-        system = ask("dmg", "system", "query", "-v")
+        # The list comes first, because it waits for the election of a leader.
         pool = next((one for one in ask("dmg", "pool", "list")["pools"] or [] if one["label"] == label), None)
+        system = ask("dmg", "system", "query", "-v")
         if pool:
             pool["properties"] = {one["name"]: str(one["value"]) for one in ask("dmg", "pool", "get-prop", label)}
             pool["size"] = (ask("dmg", "system", "get-attr")["attributes"] or {}).get(f"deploy.size.{label.replace(':', '_')}")
@@ -106,11 +108,12 @@ def system_state(label: str) -> Json:
 
 
 def mount_state(directory: str) -> Json:
-    """Does not touch a mounted directory, because a hard mount waits for its servers."""
+    """Does not list a mounted directory, because a hard mount waits for its servers."""
     types = [row[2] for row in map(str.split, read("/proc/mounts").splitlines()) if row[1] == directory]
     unfit = not types and (os.path.realpath(directory) != directory or os.path.exists(directory) and
                            (not os.path.isdir(directory) or bool(os.listdir(directory))))
     return {"type": types[-1] if types else "", "unfit": unfit, "fuse": os.path.exists("/dev/fuse"),
+            "dead": types[-1:] == ["fuse.daos"] and mount_is_dead(directory),
             "in_fstab": any(line.split("#")[0].split()[1:2] == [directory] for line in read("/etc/fstab").splitlines())}
 
 

@@ -48,6 +48,9 @@ def membership(site: Site) -> None:
     for one in site.system.get("members", []):
         if one["rank"] not in listed and one["state"] == "joined":
             site.problems.add(address_of(one), "this member is not in 'servers'; add it, or first retire its ranks with dmg")
+    if site.members and not site.system:
+        site.notes.add("", "the system does not answer, so the plan knows neither its pool nor whether new servers fit; "
+                       f"run on {site.choices['admins'][0]}: dmg system query")
     if site.choices["formatted"] and not site.members:
         site.problems.add("", "no server of 'formatted' is in 'servers'; for another system, name another --file and --certificates")
     for host in site.servers:
@@ -106,6 +109,8 @@ def mount_point(site: Site, host: str, unit_changes: bool) -> None:
         site.problems.add(host, "there is no /dev/fuse; run: modprobe fuse")
     if state["type"] and (unit_changes or state["type"] != "fuse.daos"):
         site.problems.add(host, f"something else is mounted on {directory}; unmount it, or choose another --mount")
+    elif state["dead"]:
+        site.problems.add(host, f"the mount on {directory} has lost its dfuse or its container; run there: umount -l {directory}")
     elif state["in_fstab"]:
         site.problems.add(host, f"/etc/fstab has a line for {directory}; remove it, or choose another --mount")
     elif state["unfit"]:

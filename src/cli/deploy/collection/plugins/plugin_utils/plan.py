@@ -98,6 +98,9 @@ class Planner:
             erased = [drive for drive in self.drives[host] if drive["holds"]]
             for drive in erased:
                 self.steps.add(host, f"ERASE {drive['name']}, which holds {drive['holds']}")
+            for drive in self.drives[host]:
+                if drive["unknown_data"]:
+                    self.steps.add(host, f"ERASE {drive['name']}, which has no signature but is not empty")
             if site.members and not site.system and any(drive.get("holds") == "data of pools" for drive in site.surveys[host]["drives"]):
                 site.problems.add(host, "it holds data of pools and may be a member, but the system does not answer; start that first, "
                                   "or add a member to 'formatted'")
@@ -120,7 +123,9 @@ class Planner:
     def make_pool(self) -> None:
         site, label, size, keep = self.site, self.choices["pool"], self.choices["pool_size"], self.choices["keep_destroyed"]
         step_nr = len(self.steps)
-        if self.pool:
+        if self.pool and "enabled_ranks" not in self.pool:
+            site.problems.add("", f"pool {label} does not answer; run on {self.system['dmg_host']}: dmg pool query {label}")
+        elif self.pool:
             if int(self.pool["properties"]["rd_fac"]) != self.rd_fac:
                 site.problems.add("", f"pool {label} has 'rd_fac: {self.pool['properties']['rd_fac']}' for good; restore that choice")
             if self.pool["size"] not in (None, size):
@@ -191,5 +196,8 @@ def make_plan(choices: Json, surveys: Json, force: bool = False, allow_pause: bo
     planner.make_pool()
     planner.clients()
     site.stop_on_problems()
+    if planner.steps and site.system:
+        for text in planner.faults():
+            site.notes.add("", f"the run will fail unless the system becomes healthy: {text}")
     return {"steps": planner.steps.lines(), "notes": site.notes.lines(), "faults": planner.faults(), "choices": planner.final_choices(),
             "hosts": planner.hosts, "system": planner.system}

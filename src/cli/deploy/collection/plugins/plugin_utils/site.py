@@ -1,7 +1,7 @@
 """The input of a plan, and the problems and notes that come up while it is made."""
 import ipaddress
 
-from ..module_utils.common import SERVER_YML, Json, Refusal, address_of
+from ..module_utils.common import SERVER_YML, Json, Refusal, address_of, outage
 from . import hostlist
 from .choices import from_yaml
 
@@ -26,7 +26,7 @@ class Site:
         self.problems, self.notes = Remarks(), Remarks()
         self.servers: list[str] = choices["servers"]
         answers = [surveys[host]["system"] for host in choices["admins"] if "system" in surveys[host]]
-        self.system: Json = next((answer for answer in answers if "error" not in answer), {})
+        self.system: Json = next((answer for answer in answers if "error" not in answer and not outage(answer)), {})
         self.ranks = {host: [one for one in self.system.get("members", []) if address_of(one) in [host, *self.addresses(host)]]
                       for host in self.servers}
         # Any of three records makes a member, because a host that has lost its system disk looks new.
