@@ -1,18 +1,15 @@
 /* Finding a file by its number: by a hint, or else by searching the tree. */
-#include <stdlib.h>
-
 #include <daos/common.h>
 
 #include "base/hash.h"
 #include "base/oid_range.h"
 #include "client/dfs/export/hints.h"
+#include "client/dfs/find/find.h"
 #include "client/dfs/inode/rollback.h"
 #include "client/lib/cont_private.h"
 
 enum {
 	NEAR_NR = 2, /* names that may share a position */
-	PAGE_NR = 128,
-	AT_ONCE = 16,
 	SEARCHES_MAX = 4,
 	TURN_MS = 10,
 	MISSING_S = 60, /* a failed search is not repeated for this long */
@@ -95,73 +92,41 @@ hint_try(struct dfs_hints *hints, uint64_t number, dfs_obj_t **ret_obj)
 /* --- searching --- */
 
 struct search {
+	struct dfs_walk walk;
 	struct dfs_hints *hints;
 	uint64_t number;
-	struct hint found;   /* its type is 0 until then */
-	daos_obj_id_t *dirs; /* a stack of those that are left */
-	size_t dir_nr, dir_room;
-	uint64_t renamed; /* a digest of the entries that have moved */
-	int error;        /* of a directory that could not be read */
+	struct hint found; /* its type is 0 until then */
+	uint64_t renamed;  /* a digest of the entries that have moved */
+	int error;         /* of a directory that could not be read */
 };
 
-static int
-dir_push(struct search *s, daos_obj_id_t oid)
+static enum dfs_walk_next
+search_visit(struct dfs_walk *walk, struct dfs_found *f)
 {
-	if (s->dir_nr == s->dir_room) {
-		daos_obj_id_t *more = reallocarray(s->dirs, 2 * s->dir_room + 1, sizeof(*more));
+	struct search *s = container_of(walk, struct search, walk);
+	struct hint hint;
 
-		if (more == NULL)
-			return ENOMEM;
-		s->dirs = more;
-		s->dir_room = 2 * s->dir_room + 1;
-	}
-	s->dirs[s->dir_nr++] = oid;
-	return 0;
-}
-
-static int
-entry_pass(struct search *s, const struct dfs_inode *dir, const char *name,
-	   const struct dfs_entry *e)
-{
-	const struct hint hint = hint_make(e, dir, name);
-
+	if (f->entry == NULL)
+		return DFS_WALK_ON;
+	hint = hint_make(f->entry, f->parent->inode, f->name);
 	hint_remember(s->hints, &hint);
-	if (number_of(e->oid) == s->number)
+	if (number_of(f->oid) == s->number) {
 		s->found = hint;
-	if ((e->flags & (E_SIDE | E_LINK)) != 0)
-		s->renamed += hash_combine(hash_combine(number_of(e->oid), hint.position),
-					   number_of(dir->oid));
-	return S_ISDIR(e->mode) ? dir_push(s, e->oid) : 0;
+		walk->reads_no_more = true; /* the entries beside it still become hints */
+	}
+	if ((f->entry->flags & (E_SIDE | E_LINK)) != 0)
+		s->renamed += hash_combine(hash_combine(number_of(f->oid), hint.position),
+					   number_of(f->parent->oid));
+	return DFS_WALK_ON;
 }
 
-static int
-next_dir_search(void *arg, uint32_t worker)
+/* The search goes on past a damaged directory. */
+static void
+search_fail(struct dfs_walk *walk, const char *path, int rc)
 {
-	struct search *s = arg;
-	dfs_t *dfs = s->hints->dfs;
-	daos_obj_id_t oid = s->dirs[--s->dir_nr];
-	struct {
-		struct dirent names[PAGE_NR];
-		struct dfs_entry entries[PAGE_NR];
-	} *page = malloc(sizeof(*page));
-	struct dfs_inode *dir = NULL;
-	daos_anchor_t anchor = {0};
-	int rc = page == NULL ? ENOMEM : delegs_settle(dfs, oid);
-
-	if (rc == 0)
-		rc = inode_get(dfs, oid, S_IFDIR, &dir);
-	while (rc == 0 && s->found.type == 0 && !daos_anchor_is_eof(&anchor)) {
-		uint32_t nr = PAGE_NR;
-
-		rc = dir_entries_read(dir, &anchor, &nr, page->names, page->entries);
-		for (uint32_t i = 0; rc == 0 && i < nr; i++)
-			rc = entry_pass(s, dir, page->names[i].d_name, &page->entries[i]);
-	}
-	inode_put(dfs, dir);
-	free(page);
-	if (rc != 0)
-		s->error = rc;
-	return rc == EIO ? 0 : rc;
+	if (!walk->reads_no_more)
+		container_of(walk, struct search, walk)->error = rc;
+	walk->reads_no_more |= rc != EIO;
 }
 
 /* A file that was renamed has a record in its side object. The number gives that object's id,
@@ -185,12 +150,14 @@ side_guess(struct search *s)
 static int
 tree_search(struct search *s)
 {
-	int rc = dir_push(s, s->hints->dfs->root_oid);
+	dfs_t *dfs = s->hints->dfs;
+	int rc = 0;
 
+	s->walk = (struct dfs_walk){.raw = true, .visit = search_visit, .fail = search_fail};
 	s->renamed = 0;
 	side_guess(s);
-	while (rc == 0 && s->dir_nr > 0 && s->found.type == 0)
-		rc = together(min(s->dir_nr, AT_ONCE), next_dir_search, s);
+	if (s->found.type == 0)
+		rc = dfs_walk(dfs, dfs->root, "", &s->walk);
 	return s->found.type != 0 ? 0 : rc != 0 ? rc : s->error;
 }
 
@@ -208,7 +175,6 @@ search(struct dfs_hints *hints, uint64_t number, dfs_obj_t **ret_obj)
 		if (s.renamed == before)
 			break;
 	}
-	free(s.dirs);
 	if (rc != 0)
 		return rc;
 	if (s.found.type == 0)

@@ -68,10 +68,12 @@ struct dfs_walk {
 	/* These cost a request for each large file or directory. Without them, the size and the
 	 * times in the stat of such an entry are wrong. */
 	bool measure_files, measure_dirs;
-	/* For the checker: the client reads every entry, and so verifies its checksum. The walk
+	/* The client reads every entry, and so verifies its checksum. The walk
 	 * reads nothing else, neither of the top nor of a hard link, and has no limit of depth. */
 	bool raw;
 	bool read_atimes; /* without it, access times may be too early */
+	/* A callback sets it to end the walk after the entries that have been read already. */
+	bool reads_no_more;
 	/* A directory comes before its entries. There is no other order. */
 	enum dfs_walk_next (*visit)(struct dfs_walk *w, struct dfs_found *f);
 	/* After all below a directory: as for visit(), but for failed and own_sum. May be NULL. */

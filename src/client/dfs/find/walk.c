@@ -442,7 +442,7 @@ dfs_walk(dfs_t *dfs, dfs_obj_t *top, const char *path, struct dfs_walk *w)
 		rc = entry_filter_create(NULL, true, &k.filter);
 	if (rc == 0)
 		rc = top_visit(&k, top, path);
-	while (rc == 0 && !k.stopped && k.stack != NULL)
+	while (rc == 0 && !k.stopped && !w->reads_no_more && k.stack != NULL)
 		rc = round_run(&k);
 	k.stopped = true;
 	while (k.stack != NULL) {
