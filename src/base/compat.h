@@ -43,7 +43,8 @@ int close_range(unsigned int first, unsigned int last, int flags); /* only for i
 #define STX_MNT_ID(stx) (((uint64_t *)(stx))[18])
 #endif
 
-/* For pthread_cond_timedwait() on CLOCK_MONOTONIC, in place of pthread_cond_clockwait(). */
+/* Initialise cond for pthread_cond_timedwait() on CLOCK_MONOTONIC. This replaces
+ * pthread_cond_clockwait(). */
 static inline void
 cond_init_monotonic(pthread_cond_t *cond)
 {

@@ -40,7 +40,7 @@ oid_is_dir_header(daos_obj_id_t oid)
 	       daos_obj_id2type(dir_of_header(oid)) == DAOS_OT_MULTI_HASHED;
 }
 
-/* The result points to *key. */
+/* Make a dkey of a directory's header. The result points to *key. */
 static inline daos_key_t
 dir_key_make(struct dir_key *key, enum dir_key_kind kind, uint32_t group)
 {

@@ -5,8 +5,8 @@
 #include <sys/stat.h>
 
 /*
- * The group and other bits of the file's mode that give access to somebody besides its owner and
- * this process's user. With an ACL the group bits are only a mask, which may admit nobody else.
+ * Return the group and other bits of the file's mode that give access to somebody besides its owner
+ * and this process's user. With an ACL the group bits are only a mask, which may admit nobody else.
  */
 mode_t file_access_of_others(const char *path, const struct stat *st);
 

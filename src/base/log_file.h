@@ -7,8 +7,8 @@ int log_file_open(const char *path);
 /* Open that path again, if there is one. After a failure the lines go on to the old file, and one
  * of them says why. */
 void log_file_reopen(void);
-/* From now on a thread writes the lines, to that file or else to standard error, so that a file
- * system that hangs holds up nobody. */
+/* Start a thread that writes the log to its file or to standard error, so that a hung file system
+ * blocks no caller. */
 void log_file_write_behind(void);
 
 #endif

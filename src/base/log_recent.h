@@ -14,10 +14,10 @@ struct log_recent {
 
 /* Start keeping the messages that wanted() accepts. Call it once, while nobody sets the mask. */
 void log_recent_keep(bool (*wanted)(const struct log_rec *rec));
-/* The oldest first; returns how many there are. */
+/* Copy the recent messages, oldest first, and return how many there are. */
 uint32_t log_recent_get(struct log_recent ret[LOG_RECENT_NR]);
 
-/* For log_recent.c: fn sees every message of level NOTE and above. */
+/* Pass every message of level NOTE and above to fn too. Only log_recent.c calls this. */
 void log_set_tap(void (*fn)(const struct log_rec *rec));
 
 #endif

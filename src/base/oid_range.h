@@ -23,7 +23,7 @@ oid_serial(uint64_t lo)
 	return lo & ((1ull << OID_RECOVERY_SHIFT) - 1);
 }
 
-/* Not if programs have allocated so many ids that the serial is too long, or has wrapped. */
+/* Has the id room for a project? It has none if its serial number is too long or has wrapped. */
 static inline bool
 oid_fits_project(uint64_t lo)
 {

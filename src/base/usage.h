@@ -25,7 +25,7 @@ enum {
 	ENTRY_UNIT = 1920,
 };
 
-/* 0: the object is in no project. */
+/* Return the object's project, or 0 if it has none. */
 static inline uint32_t
 project_of(daos_obj_id_t oid)
 {
@@ -33,14 +33,15 @@ project_of(daos_obj_id_t oid)
 							    : 0;
 }
 
-/* The `lo` half as daos_cont_alloc_oids() gave it. */
+/* Return the `lo` half as daos_cont_alloc_oids() gave it. */
 static inline uint64_t
 project_plain_lo(daos_obj_id_t oid)
 {
 	return project_of(oid) != 0 ? oid.lo & ((1ull << PROJECT_SHIFT) - 1) : oid.lo;
 }
 
-/* plain_lo is below 2^PROJECT_SHIFT, and project is not 0. */
+/* Return the low word of an id in the project. plain_lo must be below 2^PROJECT_SHIFT, and project
+ * must not be 0. */
 static inline uint64_t
 project_lo(uint64_t plain_lo, uint32_t project)
 {
@@ -48,7 +49,7 @@ project_lo(uint64_t plain_lo, uint32_t project)
 	       plain_lo;
 }
 
-/* 0: the object is erasure-coded, or of no known class. */
+/* Return the number of replicas, or 0 for an erasure-coded or unknown class. */
 static inline uint32_t
 usage_replica_nr(daos_obj_id_t oid)
 {

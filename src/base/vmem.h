@@ -20,7 +20,7 @@ size_t vmem_page_bytes(void);
 void *vmem_map(size_t bytes);
 /* The same, at a multiple of VMEM_HUGE_PAGE. */
 void *vmem_map_aligned(size_t bytes);
-/* A shared mapping of a whole file, at a multiple of VMEM_HUGE_PAGE. NULL: it failed. */
+/* Map a whole file shared, at a multiple of VMEM_HUGE_PAGE. NULL: it failed. */
 void *vmem_map_file(int fd, size_t bytes);
 /* Accepts NULL. */
 void vmem_unmap(void *mem, size_t bytes);

@@ -211,7 +211,7 @@ il_claim_holds(uint64_t claim)
 	return claim != 0 && il_before((uint32_t)claim, IL_CLAIM_S * 1000);
 }
 
-/* The inode number that the mount shows for an object. */
+/* Return the inode number that the mount shows for an object. */
 static inline uint64_t
 il_ino(daos_obj_id_t oid)
 {

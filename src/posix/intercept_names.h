@@ -64,7 +64,7 @@ struct il_names {
 	struct dfs_shared dfs;
 };
 
-/* The clock of il_now_ms(), without wrapping around. */
+/* Return the clock of il_now_ms(), without wrapping around. */
 static inline uint64_t
 il_clock_ms(void)
 {
@@ -74,7 +74,8 @@ il_clock_ms(void)
 	return ns_of_time(ts) / MS_NS;
 }
 
-/* Directories have words of their own, which the many names would otherwise come to share. */
+/* Return the index of the word for a key. Directories have words of their own, which the many names
+ * would otherwise come to share. */
 static inline uint32_t
 il_kept_idx(struct shared_key key)
 {

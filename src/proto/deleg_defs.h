@@ -91,7 +91,8 @@ struct deleg_rep {
 	uint64_t time_ns; /* GET, LOOK: of a recent change of names in the directory, or 0 */
 };
 
-/* A home is an object without contents. Its group keeps the delegations of some files. */
+/* Is the object a home? That is an object without contents, whose group keeps the delegations of
+ * some files. */
 static inline bool
 deleg_is_home(daos_obj_id_t oid)
 {
@@ -99,9 +100,9 @@ deleg_is_home(daos_obj_id_t oid)
 }
 
 /*
- * A part of a directory is one entry, with the name "" its time, or with "." the number of its
- * subdirectories (FEAT_DIRECTORIES). It has an id, whose lo is its key. The base and the extension
- * of a directory give the same ids.
+ * Return the id of a part. A part of a directory is one entry, with the name "" its time, or with
+ * "." the number of its subdirectories (FEAT_DIRECTORIES). It has an id, whose lo is its key. The
+ * base and the extension of a directory give the same ids.
  */
 static inline daos_obj_id_t
 deleg_part_id(daos_obj_id_t dir, const char *name, size_t len)
@@ -121,28 +122,29 @@ deleg_is_part(daos_obj_id_t oid)
 	return daos_obj_id2type(oid) == DAOS_OT_AKEY_LEXICAL;
 }
 
-/* The grant of the open delegation that a read delegation becomes if it is not released. */
+/* Return the grant of the open delegation that a read delegation becomes if it is not released. */
 static inline uint64_t
 deleg_lapsed_grant(daos_obj_id_t oid)
 {
 	return oid.lo * 0x9e3779b97f4a7c15ULL ^ oid.hi;
 }
 
-/* A dfuse that takes a mount over is the next odd user. Is other one of the nr users before it? */
+/* Is other one of the nr users before this one? A dfuse that takes a mount over is the next odd
+ * user. */
 static inline bool
 deleg_user_precedes(uint64_t other, uint64_t user, uint32_t nr)
 {
 	return other != user && user - other <= 2ULL * (nr < UINT16_MAX ? nr : UINT16_MAX);
 }
 
-/* Directories and the superblock are of this type. */
+/* Can the object be delegated? Directories and the superblock can. */
 static inline bool
 deleg_possible(daos_obj_id_t oid)
 {
 	return daos_obj_id2type(oid) == DAOS_OT_MULTI_HASHED;
 }
 
-/* Delayed changes add orphans to the superblock, without a delegation of it. */
+/* Is the object the superblock? Delayed changes add orphans to it without a delegation. */
 static inline bool
 deleg_is_super(daos_obj_id_t oid)
 {

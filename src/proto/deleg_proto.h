@@ -35,7 +35,7 @@ struct deleg_req {
 uint64_t deleg_key(const daos_key_t *dkey);
 void deleg_req_encode(struct codec_wr *w, const struct deleg_req *m);
 int deleg_req_decode(const uint8_t *buf, size_t len, struct deleg_req *ret_m);
-/* flags are those of the request. */
+/* Encode and decode a reply. flags are those of the request. */
 void deleg_rep_encode(struct codec_wr *w, uint8_t flags, const struct deleg_rep *m);
 int deleg_rep_decode(const uint8_t *buf, size_t len, uint8_t flags, struct deleg_rep *ret_m);
 

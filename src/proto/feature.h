@@ -135,18 +135,20 @@ enum {
 	FEATURES_TEXT_LEN = 256,
 };
 
-/* All features of this release. */
+/* Return all features of this release. */
 uint64_t features_supported(void);
-/* Those that have one of the flags of enum feature_scope. */
+/* Return the features that have one of the flags of enum feature_scope. */
 uint64_t features_of(uint32_t scope);
-/* The layout version that users see for a pool with these features. It is 1 without any. */
+/* Return the layout version that users see for a pool with these features. It is 1 without any. */
 uint32_t features_layout(uint64_t features);
-/* Their names, separated by commas. A feature of a later release appears as its bit number. */
+/* Format the names of features, separated by commas. A feature of a later release appears as its
+ * bit number. */
 const char *features_text(uint64_t features, char text[FEATURES_TEXT_LEN]);
 
-/* What this program states. The result must not be changed or freed. */
+/* Return what this program states. The result must not be changed or freed. */
 Mgmt__Release *release_own(void);
-/* What a peer has stated; NULL if it has stated nothing. The name is printable and bounded. */
+/* Return what a peer has stated; NULL if it has stated nothing. The name is printable and
+ * bounded. */
 uint64_t release_features(const Mgmt__Release *release);
 const char *release_name(const Mgmt__Release *release);
 

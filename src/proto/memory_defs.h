@@ -11,7 +11,7 @@ enum {
 	MEMORY_POOL_BYTES = 4 << 20,    /* the least of a target's share that a busy pool takes */
 };
 
-/* The budget that leaves each target cache_bytes for its caches. */
+/* Return the budget that leaves each target cache_bytes for its caches. */
 static inline uint64_t
 memory_budget_for(uint32_t target_nr, uint64_t cache_bytes)
 {

@@ -13,7 +13,7 @@ enum {
 	"the owner, the pool or the system has used its share of the 256 MiB for records of "      \
 	"containers, snapshots and attributes; destroy some, or shorten a snap_schedule"
 
-/* For the message of a command that adds a record. */
+/* Return the advice for the error message of a command that adds a record, or "". */
 static inline const char *
 ms_records_advice(bool full)
 {

@@ -47,7 +47,7 @@ quota_target_counts(uint32_t role, uint32_t state)
 	       ((role == TGT_ROLE_EXCLUDED || role == TGT_ROLE_PARTIAL) && state != TGT_ST_DOWN);
 }
 
-/* amount may be NULL. */
+/* Return the bytes or files of an amount, or 0 if it is NULL. */
 static inline uint64_t
 quota_amount_get(const Quota__Amount *amount, enum quota_unit unit)
 {

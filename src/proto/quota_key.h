@@ -40,7 +40,7 @@ quota_key_hash(const struct quota_key *key)
 	return hash_combine(pool + key->project, cont);
 }
 
-/* The record, or NULL. */
+/* Return the record, or NULL. */
 static inline void *
 quota_node_find(const struct htable *table, const struct quota_key *key)
 {

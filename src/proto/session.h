@@ -33,7 +33,7 @@ session_of_random(uint64_t random)
 	return (random & ~SESSION_CLEAR_BIT) | 1;
 }
 
-/* The service and the agent know a session by a uuid, as they know a handle. */
+/* Compute the uuid by which the service and the agent know a session, as they know a handle. */
 static inline void
 session_uuid(const uuid_t cont, uint64_t session, uuid_t ret_uuid)
 {

@@ -9,7 +9,8 @@
 
 enum { SILENT_POOLS_MAX = 256 }; /* with more, all pools keep their history */
 
-/* Two pools with the same tag only keep history for each other. */
+/* Return a hash of the pool's uuid. A collision only makes two pools keep history for each
+ * other. */
 static inline uint64_t
 pool_tag(const uuid_t pool)
 {

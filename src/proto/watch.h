@@ -24,7 +24,7 @@ watch_flags(uint64_t kind, uint32_t caller)
 	return kind | (uint64_t)caller << 32;
 }
 
-/* The flags that belong to watches. */
+/* Return the flags that belong to watches. */
 static inline uint64_t
 watch_part(uint64_t flags)
 {

@@ -35,11 +35,12 @@ struct question {
 	void *arg;
 };
 
-/* *table is NULL at first. The answer is borrowed until the next yield or call. */
+/* Get a cached answer, or wait for a new one. *table is NULL at first. The answer is borrowed until
+ * the next yield or call. */
 int co_fn answers_get(struct answers **table, const struct question *q, struct answer **ret_answer);
-/* Nobody gets this one again. */
+/* Invalidate a cached answer. */
 void answer_withdraw(struct answer *answer);
-/* No call may be under way. */
+/* Free the table. No call may be under way. */
 void answers_destroy(struct answers *table);
 
 #endif

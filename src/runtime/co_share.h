@@ -23,8 +23,11 @@ struct co_question {
 	uint64_t patience_ns; /* after so long a caller makes a run of its own */
 };
 
-/* runs: an initialized list, one for each xstream. A failure is never shared: each caller then
- * makes its own run, and gets that result. */
+/*
+ * Run q, or share the result of an equal run that begins after this call. runs: an initialized
+ * list, one for each xstream. A failure is never shared: each caller then makes its own run, and
+ * gets that result.
+ */
 int co_fn co_share(struct list *runs, const struct co_question *q);
 
 #endif

@@ -49,7 +49,8 @@ fair_client(uint64_t pool, uint64_t user, uint64_t job)
 	       job % (1ull << FAIR_USER_SHIFT);
 }
 
-/* The owner carries its share, 1 to 99, so that every queue knows it. */
+/* Return the owner for a rebuild's work. The owner carries its share, 1 to 99, so that every queue
+ * knows it. */
 static inline uint64_t
 fair_rebuild(uint32_t pct)
 {
@@ -68,16 +69,17 @@ fair_is_background(uint64_t owner)
 	return fair_class_of(owner) >= FAIR_REBUILD;
 }
 
-/* The part of the owner's class in what it and the clients get together. */
+/* Return the part of the owner's class in what it and the clients get together. */
 uint32_t fair_pct(uint64_t owner);
-/* How long the coroutines of a background class have run. */
+/* Return how long the coroutines of a background class have run. */
 uint64_t fair_run_ns(const struct xs *xs, enum fair_class class);
 
-/* What the owners below one node of that level have in common. It is unique among all levels. */
+/* Return what the owners below one node of that level have in common. It is unique among all
+ * levels. */
 uint64_t fair_prefix(uint64_t owner, enum fair_level level);
 
-/* On a server, co_local() is the owner for which a coroutine works. It is a number and no pointer,
- * because a member of a group inherits it and may outlive the request. */
+/* Return the owner for which the coroutine works; on a server that is co_local(). It is a number
+ * and no pointer, because a member of a group inherits it and may outlive the request. */
 static inline uint64_t
 fair_self(void)
 {
@@ -120,11 +122,13 @@ fair_empty(const struct fair_queue *q)
 
 /* Does this job, or this fair_prefix(), have a waiter? */
 bool fair_has(const struct fair_queue *q, uint64_t owner);
-/* Without memory for its owner, the waiter joins the job that is next. False: there is none. */
+/* Queue a waiter. Without memory for its owner, the waiter joins the job that is next. False: there
+ * is none. */
 bool fair_push(struct fair_queue *q, struct fair_waiter *w);
-/* Until it is served. -DER_TIMEDOUT: the deadline (0 = none) came first, and it has left. */
+/* Wait until w is served. -DER_TIMEDOUT: the deadline (0 = none) came first, and w has left the
+ * queue. */
 int co_fn fair_wait(struct fair_queue *q, struct fair_waiter *w, uint64_t deadline_ns);
-/* Whose turn it is, or NULL. */
+/* Return the waiter to serve next, or NULL. */
 struct fair_waiter *fair_next(struct fair_queue *q);
 /* Charges the waiter, removes it and wakes it. */
 void fair_serve(struct fair_queue *q, struct fair_waiter *w);
@@ -135,7 +139,7 @@ struct fair_mutex {
 	bool held;
 };
 void fair_mutex_init(struct fair_mutex *m);
-/* bytes: what the holder will transfer. */
+/* Lock the mutex in fair order. bytes is what the holder will transfer. */
 void co_fn fair_mutex_lock(struct fair_mutex *m, uint64_t bytes);
 void fair_mutex_unlock(struct fair_mutex *m);
 

@@ -52,13 +52,13 @@ struct system_clock {
 	} steps[SYSTEM_CLOCK_STEPS]; /* oldest first */
 };
 
-/* It starts UNSET, at the earliest time. machine must outlive it. */
+/* Initialise the clock. It starts UNSET, at the earliest time. machine must outlive it. */
 void system_clock_init(struct system_clock *clock, const struct env *machine);
 void system_clock_fini(struct system_clock *clock);
-/* NULL: env is a machine's own. */
+/* Return the system clock behind env, or NULL if env is a machine's own. */
 struct system_clock *system_clock_of(const struct env *env);
 
-/* The system time without the help of the machine's clock, in ns since 1970. */
+/* Return the system time without the help of the machine's clock, in ns since 1970. */
 uint64_t system_clock_ns(const struct system_clock *clock);
 void system_clock_set(struct system_clock *clock, uint64_t time_ns);
 void system_clock_set_mode(struct system_clock *clock, enum system_clock_mode mode);
@@ -72,7 +72,7 @@ void system_clock_set_steps(struct system_clock *clock, const struct clock_step 
 
 /* These take any env. */
 
-/* The machine's own wall clock. */
+/* Return the machine's own wall clock. */
 uint64_t env_machine_ns(const struct env *env);
 /*
  * env_real_ns() without the steps of the last within_ms. Whoever needs the epoch of a moment some

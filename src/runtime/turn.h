@@ -4,10 +4,10 @@
 
 #include <stdbool.h>
 
-/* The turn ends when the calling coroutine next waits. Its messages then leave, and the loop looks
- * for events, before the other ready coroutines run. */
+/* End this turn of the event loop when the calling coroutine next waits. Its messages then leave,
+ * and the loop looks for events, before the other ready coroutines run. */
 void turn_end_soon(void);
-/* On this thread. */
+/* Is an event loop running on this thread? */
 bool turn_is_running(void);
 
 #endif

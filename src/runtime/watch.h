@@ -15,11 +15,11 @@ struct xs_watch {
 
 int xs_watch_add(struct xs *xs, int fd, uint32_t epoll_events, struct xs_watch *watch);
 void xs_watch_change(struct xs *xs, int fd, uint32_t epoll_events, struct xs_watch *watch);
-/* Before fd is closed. The watch may be freed at once. */
+/* Stop watching fd. Call it before fd is closed. The watch may be freed at once. */
 void xs_watch_del(struct xs *xs, int fd, struct xs_watch *watch);
 /* Has the last sleep found some ready? xs_watches_poll() then makes no system call. */
 bool xs_watches_woke(const struct xs *xs);
-/* For a source's poll(): calls those that are ready, of all sources, and returns their number. */
+/* Call the ready watches of all sources, and return their number. A source's poll() uses this. */
 uint32_t xs_watches_poll(struct xs *xs);
 
 #endif

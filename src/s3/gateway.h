@@ -48,7 +48,7 @@ monotonic_ns(void)
 	return ns_of_time(now);
 }
 
-/* By the system time, which the files have too. */
+/* Return the system time, which the files have too. */
 static inline struct timespec
 wall_time(void)
 {

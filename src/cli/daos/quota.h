@@ -13,15 +13,16 @@ struct quota_setting {
 };
 
 /*
- * The properties `quota` and `quota_files` are not among those of <daos_prop.h>. These take them
- * out of a list "name:value,..." or "name,...". *list becomes the rest, or NULL if only they were
- * in it.
+ * Parse the quota properties. The properties `quota` and `quota_files` are not among those of
+ * <daos_prop.h>. These take them out of a list "name:value,..." or "name,...". *list becomes the
+ * rest, or NULL if only they were in it.
  */
 int quota_props_take(struct cli *cli, const char **list, struct quota_setting *s);
 int quota_names_take(struct cli *cli, const char **list, struct quota_setting *s);
-/* t is open. Nothing happens if no limit is given. */
+/* Set the limits that s gives, if any, on the open container t. */
 int quota_props_set(struct cli *cli, struct target *t, const struct quota_setting *s);
-/* Those that are named, and with `all` those that are set: [{name, description, value, text}]. */
+/* Return the named quota properties, and with `all` those that are set, as [{name, description,
+ * value, text}]. */
 json_t *quota_props_get(struct target *t, const struct quota_setting *s, bool all);
 
 /* Reports (client/quota/show.h) of the open container, and of the connected pool's containers. NULL
@@ -33,7 +34,7 @@ void usage_merge(json_t *cont, json_t *row);
 
 int run_fs_set_quota(struct cli *cli);
 int run_fs_remove_quota(struct cli *cli);
-/* What follows "failed to ..." when the service has refused an owner or a group; else "". */
+/* Return what follows "failed to ..." when the service has refused an owner or a group; else "". */
 const char *quota_owner_advice(bool applies);
 
 int run_list_quotas(struct cli *cli);

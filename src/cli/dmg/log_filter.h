@@ -15,9 +15,9 @@ struct log_filter {
 	bool in_key;
 };
 
-/* From --start-date, --end-date, --log-start-time and --log-end-time. */
+/* Make a filter from --start-date, --end-date, --log-start-time and --log-end-time. */
 int log_filter_init(struct cli *cli, struct log_filter *ret_filter);
-/* text: the next whole lines. */
+/* Write the lines that pass the filter, without private keys. text holds the next whole lines. */
 void log_filter_write(struct log_filter *filter, const char *text, FILE *out);
 
 #endif

@@ -13,14 +13,15 @@
 /* A mode of libdfs's own arrays: their size is always what they store. */
 #define DC_OO_STORED_SIZE (1u << 30)
 
-/* For libdfs: these are the sizes of the files as long as their arrays have never been written. */
+/* Record the sizes of files that libdfs has listed. They apply as long as the arrays have never
+ * been written. */
 __attribute__((visibility("default"))) int
 dc_array_listed(daos_handle_t coh, uint32_t nr, const daos_obj_id_t *oids, const uint32_t *sizes);
 
-/* The size of an array that was never written: 0 unless it was listed. -DER_NONEXIST: it may have
- * been listed, and forgotten since. */
+/* Get the size of an array that was never written: 0 unless it was listed. -DER_NONEXIST: it may
+ * have been listed, and forgotten since. */
 int listed_size(const uuid_t cont, daos_obj_id_t oid, uint64_t *ret_size);
-/* At the last daos_fini(). */
+/* Forget those sizes. The last daos_fini() calls this. */
 void listed_forget_all(void);
 
 #endif

@@ -10,7 +10,7 @@
 	"write off, or up to 2000 snapshots to keep as in 24h+7d+4w; the units are min, h, d, w "  \
 	"and m (months)"
 
-/* 0 or -DER_INVAL. */
+/* Parse a schedule. Returns 0 or -DER_INVAL. */
 int schedule_parse(const char *text, size_t len, uint64_t *ret_schedule);
 /* Returns what snprintf() returns. */
 int schedule_print(uint64_t schedule, char *buf, size_t size);

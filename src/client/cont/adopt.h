@@ -9,7 +9,8 @@
  * code. */
 __attribute__((visibility("default"))) int dc_cont_adopt(daos_handle_t coh, bool handles,
 							 uint64_t session);
-/* No older program uses these handles any more, so they need not keep the pool from an upgrade. */
+/* Tell the service that no older program uses these handles any more, so that they do not block an
+ * upgrade of the pool. */
 __attribute__((visibility("default"))) int dc_cont_release_tell(daos_handle_t coh);
 
 #endif

@@ -4,7 +4,7 @@
 
 #include "client/cont/cont.h"
 
-/* The epoch of the newest snapshot; 0: there is none, or the service has not said. */
+/* Return the epoch of the newest snapshot; 0: there is none, or the service has not said. */
 uint64_t co_fn cont_snap_newest(struct op *op, struct cont *cont);
 
 #endif

@@ -18,16 +18,16 @@ enum { CERTS_FILE_MAX = 256 << 10 };
 
 /* "server", "agent" or "admin". */
 const char *cert_role_name(enum cert_role role);
-/* 0: its common name is none of those. */
+/* Return the role that the certificate's common name gives, or 0. */
 enum cert_role cert_role_of(const X509 *cert);
 uint64_t cert_expires_s(const X509 *cert);
 
 /* These functions fail with -DER_NONEXIST, -DER_NO_PERM or -DER_BAD_CERT. err then has one line
  * with the file, the cause and the remedy. */
 
-/* The text of a file; to be freed. */
+/* Read the text of a file; to be freed. */
 int certs_read_text(const char *path, char **ret_text, char err[CONF_ERR_LEN]);
-/* All certificates of a file, at least one; for certs_free(). */
+/* Read all certificates of a file, which must have at least one. Release them with certs_free(). */
 int certs_read(const char *path, STACK_OF(X509) * *ret_certs, char err[CONF_ERR_LEN]);
 void certs_free(STACK_OF(X509) * certs);
 int certs_read_key(const char *path, EVP_PKEY **ret_key, char err[CONF_ERR_LEN]);

@@ -17,11 +17,12 @@ void hosts_free(char **hosts, uint32_t nr);
 bool host_split(const char *text, char name[HOST_NAME_LEN], uint16_t *port);
 void host_join(const char *name, uint16_t port, char text[HOST_TEXT_LEN]);
 
-/* These take names or addresses without a port, and may wait for the resolver. */
+/* Is it this host, and are two hosts the same? Both take names or addresses without a port, and may
+ * wait for the resolver. */
 bool host_is_local(const char *name);
 bool hosts_same(const char *name, const char *other);
-/* The interface whose address this machine uses to reach the host. It sends nothing. False: the
- * host is unknown, has no route, or is loopback. iface: IF_NAMESIZE bytes. */
+/* Find the interface whose address this machine uses to reach the host. It sends nothing. False:
+ * the host is unknown, has no route, or is loopback. iface: IF_NAMESIZE bytes. */
 bool host_interface_toward(const char *name, char *iface);
 
 bool host_addr_is_loopback(const struct sockaddr *addr);

@@ -23,11 +23,12 @@ struct listeners_conf {
 	uint16_t port;
 };
 
-/* Only a failure of the first address is an error; the others give warnings. */
+/* Listen on the configured addresses. Only a failure of the first address is an error; the others
+ * give warnings. */
 int listeners_open(const struct listeners_conf *conf, struct listeners *ret,
 		   char err[CONF_ERR_LEN]);
 
-/* An error unless the interface (NULL: loopback) is up with an IP address. */
+/* Return an error unless the interface (NULL: loopback) is up with an IP address. */
 int listeners_check_interface(const struct conf_file *file, const char *key, const char *name,
 			      char err[CONF_ERR_LEN]);
 

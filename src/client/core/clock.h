@@ -19,10 +19,10 @@ struct client_time {
 struct client;
 struct client_time *client_time(struct client *client);
 
-/* The management service has answered a request that left at sent_ns (monotonic). time may be
- * NULL. */
+/* Adjust the client's time to the management service's reply to a request that left at sent_ns
+ * (monotonic). time may be NULL. */
 void client_time_heard(struct client *client, const Mgmt__SystemTime *time, uint64_t sent_ns);
-/* In ns since 1970. */
+/* Return the system's time in ns since 1970. */
 uint64_t client_time_ns(struct client *client);
 
 #endif

@@ -32,7 +32,7 @@ hold_doubts(const struct hold *hold)
 	return hold->doubts != NULL ? atomic_load_explicit(hold->doubts, memory_order_relaxed) : 0;
 }
 
-/* For the request that opens the handle. */
+/* Return the node's id for the request that opens the handle. */
 static inline ProtobufCBinaryData
 hold_node(struct hold *hold)
 {

@@ -5,7 +5,7 @@
 struct ms_conn;
 struct rpc_ep;
 
-/* Each attempt uses the endpoint that fn returns for its address. fn may yield. */
+/* Make each attempt use the endpoint that fn returns for its address. fn may yield. */
 void ms_conn_endpoint_from(struct ms_conn *conn, struct rpc_ep *(*fn)(void *arg, const char *uri),
 			   void *arg);
 

@@ -16,10 +16,11 @@
 
 /* dfs_mount() in the mode that the container was made for. */
 int dfs_mount_as_made(daos_handle_t poh, daos_handle_t coh, int flags, dfs_t **dfs);
-/* The caller's contexts never stop running, so calls need not wait for files to be freed. The
- * caller stores the times of the directories that it changes (dfs_dir_store_time()). */
+/* Declare that the caller's contexts never stop running, so calls need not wait for files to be
+ * freed. The caller stores the times of the directories that it changes (dfs_dir_store_time()). */
 void dfs_serve(dfs_t *dfs);
-/* The caller helps a dfuse, which writes the time stamps of directories and frees files. */
+/* Declare that the caller helps a dfuse, which writes the time stamps of directories and frees
+ * files. */
 void dfs_help(dfs_t *dfs);
 /* Free the files that have no name and that nobody has open. *ret_waiting: some are left. */
 int dfs_sweep(dfs_t *dfs, bool *ret_waiting);
@@ -40,15 +41,17 @@ int dfs_cont_upgrade(daos_handle_t poh, daos_handle_t coh, struct dfs_upgrade *u
 /* --- permissions --- */
 
 /*
- * From now on the calls on this mount check the permissions of the calling thread, as the kernel
- * would, and what they create gets the owner, group and mode that the kernel would give it. A
- * lookup checks the access that its flags ask for, so O_PATH is the way to name a file.
+ * Turn permission checks on. From now on the calls on this mount check the permissions of the
+ * calling thread, as the kernel would, and what they create gets the owner, group and mode that the
+ * kernel would give it. A lookup checks the access that its flags ask for, so O_PATH is the way to
+ * name a file.
  */
 void dfs_check_permissions(dfs_t *dfs);
 /* dfs_connect() for such a mount. It needs only read access to the pool, and shares no handles.
  * CONTAINER@SNAPSHOT as cont mounts that snapshot, whatever the access. */
 int dfs_connect_checked(const char *pool, const char *cont, int access, dfs_t **dfs);
-/* EACCES unless the thread has this access (R_OK, W_OK, X_OK). real: with the ids of access(). */
+/* Check that the thread has this access (R_OK, W_OK, X_OK), or return EACCES. real: use the ids of
+ * access(). */
 int dfs_permits(dfs_obj_t *obj, int access, bool real);
 /* A further flag of dfs_osetattr(): both times are the present one, which any writer may set. */
 #define DFS_SET_ATTR_NOW (1 << 20)
@@ -82,7 +85,7 @@ int dfs_link(dfs_t *dfs, dfs_obj_t *obj, dfs_obj_t *parent, const char *name);
 
 /* --- names --- */
 
-/* The inode of a name. */
+/* Get the inode of a name. */
 int dfs_entry_get(dfs_t *dfs, dfs_obj_t *parent, const char *name, struct dfs_entry *ret_e);
 /* Remove anything but a directory (EISDIR). *ret_e is what the name was, if that had to be read;
  * else its mode is 0. read_first: the name is probably no plain small file. */
@@ -93,15 +96,15 @@ int dfs_rmdir(dfs_t *dfs, dfs_obj_t *parent, const char *name, daos_obj_id_t *re
  * changed since. */
 int dfs_remove_unchanged(dfs_t *dfs, dfs_obj_t *parent, const char *name,
 			 const struct stat *expected);
-/* flags: those of renameat2(). ret_e: what had the old name, and what had the new
- * one, with mode 0 for nothing. */
+/* Rename with the flags of renameat2(). ret_e gets the entries that had the old and the new name,
+ * with mode 0 for none. */
 int dfs_rename(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *new_parent,
 	       const char *new_name, unsigned int flags, struct dfs_entry ret_e[2]);
 /* The same with RENAME_NOREPLACE, for callers that have only the public headers. */
 int dfs_move_exclusive(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *new_parent,
 		       const char *new_name);
-/* A rename within a directory that gives ESTALE unless new_name has the inode number, size and
- * mtime of expected. */
+/* Rename within a directory, or return ESTALE unless new_name has the inode number, size and mtime
+ * of expected. */
 int dfs_replace(dfs_t *dfs, dfs_obj_t *parent, const char *name, const char *new_name,
 		const struct stat *expected);
 /* dfs_readdirplus() that gives objects, which only name their files, or just entries. Either array
@@ -109,14 +112,15 @@ int dfs_replace(dfs_t *dfs, dfs_obj_t *parent, const char *name, const char *new
  * inode or size could not be read. */
 int dfs_readdir_entries(dfs_t *dfs, dfs_obj_t *obj, daos_anchor_t *anchor, uint32_t *nr,
 			struct dirent *dirs, struct dfs_entry *entries, dfs_obj_t **objs);
-/* A helper (dfs_help()) has changed a name in the directory, with this dfs_known.changed_ns. */
+/* Record that a helper (dfs_help()) has changed a name in the directory, with this
+ * dfs_known.changed_ns. */
 void dfs_dir_changed(dfs_obj_t *dir, uint64_t ns);
 void dfs_dir_store_time(dfs_obj_t *dir);
 /* Do other mounts see the directory's time before it is stored? */
 bool dfs_dir_time_is_noted(dfs_obj_t *dir);
-/* Such a helper has removed a directory of this name. */
+/* Record that a helper has removed a directory of this name. */
 void dfs_name_vacated(dfs_obj_t *dir, const char *name);
-/* The number of subdirectories, or -1 if one request cannot list the directory. */
+/* Get the number of subdirectories, or -1 if one request cannot list the directory. */
 int dfs_subdirs_count(dfs_t *dfs, dfs_obj_t *obj, int *ret_nr);
 
 /* --- what the mount remembers; these make no request --- */
@@ -134,7 +138,7 @@ struct dfs_known {
 };
 void dfs_obj_known(dfs_obj_t *obj, struct dfs_known *ret_known);
 void dfs_stat_known(dfs_obj_t *obj, struct stat *stbuf);
-/* An object for the directory that obj was last seen in, and the name there. */
+/* Get an object for the directory that obj was last seen in, and the name there. */
 int dfs_obj_parent(dfs_obj_t *obj, dfs_obj_t **ret_parent, char name[DFS_MAX_NAME + 1]);
 /* dfs_obj_local2global() for a process on this node that tells the caller of its writes. */
 int dfs_obj_describe(dfs_t *dfs, dfs_obj_t *obj, d_iov_t *glob);
@@ -144,7 +148,7 @@ int dfs_obj_lend(dfs_obj_t *obj, uint64_t *ret_until_ns);
 void dfs_obj_lend_end(dfs_obj_t *obj);
 /* Make the changes of the inode that the first write of the array needs. */
 int dfs_obj_prepare_array(dfs_obj_t *obj);
-/* Such a process uses an open file, and has written it. */
+/* Record that a helper uses an open file, and that it has written the file. */
 void dfs_obj_share(dfs_obj_t *obj);
 void dfs_obj_written(dfs_obj_t *obj, uint64_t wall_ns);
 /* Is an access ACL no more than these permission bits? */
@@ -179,7 +183,7 @@ int dfs_obj_renew(dfs_obj_t *obj, bool *ret_others);
 /* Tell the servers of the files that were closed. Returns whether that has to be repeated.
  * *ret_orphans: dfs_orphans_tend() has new work. */
 bool dfs_closings_send(dfs_t *dfs, bool *ret_orphans);
-/* What is left to do for the writes so far when a descriptor is closed. */
+/* Do what is left to do for the writes so far when a descriptor is closed. */
 int dfs_obj_flush(dfs_obj_t *obj);
 /* Read a small file from the copy that was made at most max_age_ns ago. False if there is none. */
 bool dfs_read_known(dfs_obj_t *obj, void *buf, size_t size, daos_off_t off, uint64_t max_age_ns,
@@ -232,7 +236,7 @@ int dfs_locks_set(dfs_obj_t *obj, const struct dfs_locks *locks,
  * waited_ms. ENOTSUP: the pool has no queues, so the caller has to poll. */
 int dfs_lock_wait(dfs_obj_t *obj, uint64_t session, const struct dfs_range_lock *wanted,
 		  uint32_t waited_ms);
-/* EAGAIN and *ret_other if wanted conflicts with a lock of another mount. */
+/* Test a lock. Returns EAGAIN and sets *ret_other if it conflicts with a lock of another mount. */
 int dfs_lock_test(dfs_obj_t *obj, uint64_t session, const struct dfs_range_lock *wanted,
 		  struct dfs_range_lock *ret_other);
 

@@ -295,7 +295,7 @@ same_oid(daos_obj_id_t a, daos_obj_id_t b)
 	return a.lo == b.lo && a.hi == b.hi;
 }
 
-/* The object that has the data of a regular file. For other inodes it is their own id. */
+/* Return the object that has the data of a regular file. For other inodes it is their own id. */
 static inline daos_obj_id_t
 entry_array(const struct dfs_entry *e)
 {
@@ -358,7 +358,7 @@ ns_of_time(struct timespec t)
 void daos_event_errno_rc(daos_event_t *ev);
 int dc_event_register_first_cb(daos_event_t *ev, daos_event_comp_cb_t fn, void *arg);
 int dc_together(uint32_t nr, int (*fn)(void *arg, uint32_t i), void *arg);
-void dc_together_yield(void);
+void dc_together_yield(void); /* only the libpil4dfs of earlier releases calls it */
 void dc_give_up_when(bool (*asked)(void));
 bool dc_given_up(void);
 uint64_t dc_clock_ns(bool wall);

@@ -21,7 +21,7 @@ struct hardware_scans {
 	uint32_t nr;
 	bool secure;
 };
-/* The command "config generate". */
+/* Run the command "config generate". */
 int hardware_generate(struct cli *cli, const struct hardware_scans *scans);
 extern const struct cli_opt hardware_generate_opts[];
 

@@ -11,7 +11,8 @@
 /* What an asker says if the leader answers -DER_NOTSUPPORTED. */
 extern const Health__Finding health_old_leader;
 
-/* {kind, severity, ranks, pool, container, text, command}; a string that is absent is null. */
+/* Convert a finding to {kind, severity, ranks, pool, container, text, command, loses}. An absent
+ * string is null. */
 json_t *finding_json(const Health__Finding *finding);
 json_t *findings_json(Health__Finding *const *findings, size_t nr);
 /* Are they all notices? */

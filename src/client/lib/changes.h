@@ -4,7 +4,7 @@
 
 #include <stdint.h>
 
-/* Two results differ if an update, a punch or a commit of this process has ended between them. */
+/* Return a counter that changes when an update, a punch or a commit of this process ends. */
 __attribute__((visibility("default"))) uint64_t dc_change_count(void);
 
 #endif

@@ -9,7 +9,7 @@ __attribute__((visibility("default"))) bool dc_call_is_interrupted(void);
 /* daos_cont_close(), daos_pool_disconnect() and daos_fini() call fn first, unless it is NULL.
  * If it returns false, they fail with -DER_BUSY. */
 __attribute__((visibility("default"))) void dc_before_closing(bool (*fn)(void));
-/* For those three. */
+/* Call the registered function, if any, for one of those three calls, and return its result. */
 bool closing_announce(void);
 
 #endif

@@ -37,15 +37,17 @@ struct dc_deleg {
 	uint64_t eras[DELEG_MEMBERS_MAX];
 };
 
-/* The handle's future sessions in this process may have delegations of these SESSION_KINDS.
- * -DER_NOSYS: the pool lacks the feature. */
+/* Declare that the handle's future sessions in this process may have delegations of these
+ * SESSION_KINDS. -DER_NOSYS: the pool lacks the feature. */
 int dc_rights_intend(daos_handle_t coh, uint64_t kinds);
 /* Can an object with this id have such a delegation? */
 bool dc_right_possible(daos_handle_t coh, daos_obj_id_t oid, bool write);
-/* -DER_BUSY: it is refused. */
+/* Ask for a delegation. -DER_BUSY: it is refused. */
 int dc_right_get(daos_handle_t coh, daos_obj_id_t oid, struct dc_deleg *deleg);
-/* -DER_NONEXIST from these two: the target is down, and has no delegations any more. *map_ver is
- * the pool map of the last WAIT, and becomes that of this one. With a newer map it returns at once.
+/*
+ * Wait for a target's recalls. *map_ver is the pool map of the last WAIT, and becomes that of this
+ * one; with a newer map it returns at once. -DER_NONEXIST, also from the next function: the target
+ * is down, and has no delegations any more.
  */
 int dc_rights_wait(daos_handle_t coh, uint64_t session, struct dc_deleg_target target, bool at_once,
 		   uint32_t *map_ver, struct deleg_rep *ret_rep);
@@ -53,7 +55,7 @@ int dc_rights_wait(daos_handle_t coh, uint64_t session, struct dc_deleg_target t
 int dc_rights_release(daos_handle_t coh, uint64_t session, uint64_t user,
 		      struct dc_deleg_target target, const struct deleg_list *list, uint64_t up_to);
 
-/* The version of the pool map that this process has; 0: the handle is closed. */
+/* Return the version of the pool map that this process has; 0: the handle is closed. */
 uint32_t dc_map_version(daos_handle_t coh);
 bool dc_rank_is_down(daos_handle_t coh, uint32_t rank);
 
@@ -62,7 +64,7 @@ struct dc_report {
 	uint32_t map_ver;
 	uint64_t ticket;
 };
-/* -DER_EVICTED: the session has ended. */
+/* Send a holder's report to the management service. -DER_EVICTED: the session has ended. */
 int dc_holder_report(daos_handle_t coh, uint64_t session, struct dc_report *report);
 
 /* A flag of daos_tx_open(): the changes were delayed under write delegations. The commit fails with
@@ -104,11 +106,11 @@ struct dc_deleg_call {
 	bool sent;
 	struct dc_deleg_target target;
 };
-/* It waits for servers as a write does, but for OPEN. -DER_NONEXIST: the map has no member of the
- * group in service. */
+/* Send a request about an object's delegations. Except for OPEN, it waits for servers as a write
+ * does. -DER_NONEXIST: the map has no member of the group in service. */
 int dc_deleg_call(daos_handle_t coh, struct dc_deleg_call *call);
-/* CLOSE. The list becomes that of the delegations that a FREE was waiting for. -DER_NONEXIST: the
- * target is down. */
+/* Send CLOSE for a list of delegations. The list becomes that of the delegations that a FREE was
+ * waiting for. -DER_NONEXIST: the target is down. */
 int dc_deleg_close(daos_handle_t coh, uint64_t user, struct dc_deleg_target target,
 		   struct deleg_list *list);
 /* End the open delegations of the user's nr predecessors, at all targets of the pool. */

@@ -10,9 +10,10 @@
 /* Has the pool FEAT_DIRECTORIES? */
 bool dc_dirs_enabled(daos_handle_t coh);
 /*
- * Call it before the handle is used. If the directory has another layout, a listing and a fetch
- * that finds nothing fail with -DER_MISMATCH, an insert with -DER_NONEXIST, and a commit with
- * -DER_TX_RESTART. The requests of a widener also recall the delegations of its own process.
+ * Set the layout that the handle expects its directory to have. Call it before the handle is used.
+ * If the directory has another layout, a listing and a fetch that finds nothing fail with
+ * -DER_MISMATCH, an insert with -DER_NONEXIST, and a commit with -DER_TX_RESTART. The requests of a
+ * widener also recall the delegations of its own process.
  */
 void dc_dir_view_set(daos_handle_t oh, struct dir_view view);
 /* Take the enum dir_advice that replies have brought since the last call. */

@@ -28,10 +28,10 @@ int dc_later_wait(uint32_t ms);
 /* Inside a job: start another on the same context. The caller must see to it that the new job ends
  * before the context does. */
 int dc_job_spawn(dc_job_fn_t fn, void *arg, struct dc_job **ret_job);
-/* On the job's thread, while it runs: its blocking calls fail with -DER_OP_CANCELED, or work again.
- */
+/* Make a running job's blocking calls fail with -DER_OP_CANCELED, or work again. Call it on the
+ * job's thread. */
 void dc_job_cancel(struct dc_job *job, bool canceled);
-/* Inside a job: the outermost one, and its argument. */
+/* Inside a job: return the outermost job, or its argument. */
 struct dc_job *dc_job_self(void);
 void *dc_job_arg(void);
 /* On the job's thread: end its dc_sleep() early. */
@@ -42,9 +42,9 @@ int dc_sleep(uint64_t ns);
  * readable, until poll() returns a negative value. It returns how much work it found. */
 int dc_job_watch(int fd, int (*poll)(void *arg), void *arg);
 uint64_t dc_random(void);
-/* From now on the process waits for absent servers until they are back. */
+/* Make the process wait for absent servers until they are back. */
 void dc_wait_without_limit(void);
-/* The thread is ending. Finish its work now, instead of in a destructor of libdaos. */
+/* Finish the work of a thread that is ending, instead of leaving it to a destructor of libdaos. */
 void dc_thread_end(void);
 
 /* A flag of daos_tx_open(): nobody will read at the epoch of the commit. */
@@ -59,22 +59,24 @@ struct dc_use {
 /* Register or renew a user. sure_ns: a monotonic time at which the object existed. */
 int dc_obj_use_begin(daos_handle_t coh, daos_obj_id_t oid, uint64_t user, uint64_t sure_ns,
 		     struct dc_use *ret_use);
-/* *ret_wanted: the caller was the last user of an object that waits to be freed. */
+/* End this user's use of an object. *ret_wanted: the caller was the last user of an object that
+ * waits to be freed. */
 int dc_obj_use_end(daos_handle_t coh, daos_obj_id_t oid, uint64_t user, bool *ret_wanted);
-/* -DER_BUSY if a live client uses the object. */
+/* Ask whether an object may be freed. -DER_BUSY: a live client uses it. */
 int dc_obj_may_free(daos_handle_t coh, daos_obj_id_t oid);
 
-/* Over how many targets a new container spreads its orphans; 0 without FEAT_ORPHAN_OBJECTS. */
+/* Return over how many targets a new container spreads its orphans, or 0 without
+ * FEAT_ORPHAN_OBJECTS. */
 uint32_t dc_cont_orphan_targets(daos_handle_t coh);
 /* Has the pool FEAT_ATIMES? */
 bool dc_cont_has_atimes(daos_handle_t coh);
-/* The effective ids of this process, as its agent sees them. */
+/* Get the effective ids of this process, as its agent sees them. */
 int dc_agent_ids(uint32_t *ret_uid, uint32_t *ret_gid);
 /* Does the pool map show no member of the object's first group in service? */
 bool dc_obj_is_down(daos_handle_t oh);
 
 void dc_cont_uuids(daos_handle_t coh, uuid_t ret_pool, uuid_t ret_cont);
-/* A number that names the container handle on this node. It is never 0 and gives no access. */
+/* Get a number that names the container handle on this node. It is never 0 and gives no access. */
 int dc_cont_token(daos_handle_t coh, uint64_t *ret_token);
 /* For how long the node behind a token has not renewed its lease. */
 #define DC_CLIENT_ENDED UINT32_MAX
@@ -83,11 +85,12 @@ int dc_cont_silence(daos_handle_t coh, uint64_t token, uint32_t *ret_ms);
 bool dc_cont_evicted(daos_handle_t coh);
 
 /*
- * Sessions (proto/session.h). A session's id is a token too. In a pool without FEAT_FENCING these
- * functions use dc_cont_token() instead, which never ends and cannot be fenced.
+ * Has the pool sessions (proto/session.h)? A session's id is a token too. In a pool without
+ * FEAT_FENCING the next functions use dc_cont_token() instead, which never ends and cannot be
+ * fenced.
  */
 bool dc_cont_has_sessions(daos_handle_t coh);
-/* A session that nobody can fence for its silence at this moment; opened if there is none.
+/* Get a session that nobody can fence for its silence at this moment; opened if there is none.
  * -DER_AGAIN: the node's agent does not renew its lease. */
 int dc_session_get(daos_handle_t coh, uint64_t *ret_token);
 /* The same for the holder's session, which is another one after dc_rights_intend(). The engines
@@ -102,8 +105,8 @@ int dc_session_join(daos_handle_t coh, uint64_t token);
 /* Is this no longer the session of this process? With ask, the service is asked if the node may
  * have been silent. That takes a second at most. */
 bool dc_session_ended(daos_handle_t coh, uint64_t token, bool ask);
-/* Inside a job: from now on it reads and writes objects under this session, or with 0 under none.
- * Those calls fail with -DER_EVICTED once the session is fenced. Returns the former session. */
+/* Make the running job read and write objects under this session, or with 0 under none. Those calls
+ * fail with -DER_EVICTED once the session is fenced. Returns the former session. */
 uint64_t dc_session_bind(uint64_t token);
 /* Run fn as a job that is bound to the session. */
 int dc_session_run(uint64_t token, dc_job_fn_t fn, void *arg);

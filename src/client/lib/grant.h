@@ -23,10 +23,10 @@ struct dc_members {
 
 /* Does the pool have FEAT_RESERVATIONS? */
 bool dc_grant_possible(daos_handle_t coh);
-/* The targets in service that store a dkey. It makes no request. */
+/* Get the targets in service that store a dkey. It makes no request. */
 int dc_members_get(daos_handle_t coh, daos_obj_id_t oid, const daos_key_t *dkey,
 		   struct dc_members *ret_members);
-/* For the project of oid. It waits for a few seconds at most. */
+/* Ask a target for a grant of space in the project of oid. It waits for a few seconds at most. */
 int dc_grant_get(daos_handle_t coh, uint64_t session, daos_obj_id_t oid, struct dc_member target,
 		 const struct grant_ask *ask, struct grant_amount *ret_granted);
 

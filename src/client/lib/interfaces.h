@@ -9,8 +9,8 @@ struct dc_network {
 	uint32_t thread_max; /* that fit into the limit on locked memory */
 };
 
-/* From now on, new threads take the node's interfaces in turn, unless the environment names one.
- * Call it once, outside a coroutine. The process must not use libdaos in a child afterwards. */
+/* Make new threads take the node's interfaces in turn, unless the environment names one. Call it
+ * once, outside a coroutine. The process must not use libdaos in a child afterwards. */
 __attribute__((visibility("default"))) struct dc_network dc_use_all_interfaces(void);
 
 #endif

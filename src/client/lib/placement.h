@@ -14,10 +14,10 @@ struct dc_placement {
 };
 
 #pragma GCC visibility push(default)
-/* Neither call makes a request. */
+/* Return how the container places objects. Neither this nor the next function makes a request. */
 struct dc_placement dc_cont_placement(daos_handle_t coh);
-/* 0 if the array's first chunks avoid all targets that are known to be much fuller than the rest.
- * Otherwise a greater number is worse. */
+/* Rate an array's placement: 0 if its first chunks avoid all targets that are known to be much
+ * fuller than the rest. A greater number is worse. */
 uint32_t dc_array_crowding(daos_handle_t coh, daos_obj_id_t oid);
 #pragma GCC visibility pop
 

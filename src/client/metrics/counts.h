@@ -28,7 +28,7 @@ struct counts_request {
 	uint64_t bytes;
 	uint64_t begin_ns, end_ns; /* monotonic */
 };
-/* Any thread; only if counts_enabled(). */
+/* Count a finished request. Any thread may call it, but only if counts_enabled(). */
 void counts_add(const uint8_t pool[16], const struct counts_request *req);
 
 #endif

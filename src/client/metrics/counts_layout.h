@@ -56,7 +56,8 @@ struct counts *counts_create(const struct counts *head, char path[COUNTS_PATH_LE
 
 /* --- counts_csv.c --- */
 
-/* path: "" at first, and then the file that was chosen. Returns 0 or an errno. */
+/* Write the counts to a CSV file in dir. path is "" at first, and then names the file that was
+ * chosen. Returns 0 or an errno value. */
 int counts_write_csv(const struct counts *counts, const char *dir, char *path, size_t path_len);
 
 #endif

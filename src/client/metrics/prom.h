@@ -20,7 +20,7 @@ struct prom_labels {
 	size_t len;
 	char text[2048];
 };
-/* value: any bytes. If it is not UTF-8, its bytes above ASCII become "\xNN". */
+/* Append a label. If the value is not UTF-8, its bytes above ASCII become "\xNN". */
 void prom_label(struct prom_labels *labels, const char *name, const char *value);
 void prom_label_number(struct prom_labels *labels, const char *name, uint64_t value);
 
@@ -62,7 +62,7 @@ int prom_clients_write(FILE *out, const struct prom_clients *which);
  * bound is the string "+Inf".
  */
 json_t *prom_parse(const char *text);
-/* GET /metrics, parsed. NULL with one line in err. */
+/* Fetch and parse /metrics. After an error it returns NULL, with one line in err. */
 json_t *prom_fetch(const char *host, uint16_t port, char err[HTTP_ERR_LEN]);
 /* A value of such a metric; returns text. */
 enum { PROM_NUMBER_LEN = 32 };

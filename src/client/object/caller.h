@@ -8,13 +8,13 @@
 
 #pragma GCC visibility push(default)
 
-/* principal: "name@". */
+/* Initialise a caller from a principal of the form "name@". */
 void dc_caller_init(struct obj_caller *caller, const char *principal);
 /* Sets the batch job of a caller. */
 void dc_caller_job_set(struct obj_caller *caller, const char *job);
 /* Makes this process name its batch job on handles that have none. Only the first call counts. */
 void dc_caller_job_default(const char *job);
-/* Inside a job: its requests are this caller's from now on, or with NULL its own. The caller must
+/* Attribute the running job's requests to this caller, or with NULL to the process. The caller must
  * outlive the job. Returns the former one. */
 const struct obj_caller *dc_caller_bind(const struct obj_caller *caller);
 
@@ -36,10 +36,11 @@ int dc_deputy_run(struct dc_deputy *deputy, int (*fn)(void *arg), void *arg);
 /* Returns that of the running job, or NULL. */
 struct dc_deputy *dc_deputy(void);
 
-/* It grows while calls of this process wait for absent servers, and not while they are put off. */
+/* Return a counter that grows while calls of this process wait for absent servers, but not while
+ * they are throttled. */
 uint32_t dc_absence_nr(void);
 
-/* Whose requests the running job makes, or NULL. */
+/* Return the caller for whom the running job works, or NULL. */
 static inline const struct obj_caller *
 dc_caller(void)
 {

@@ -25,10 +25,10 @@ void aliases_fini(struct aliases *a);
 int co_fn alias_dkeys(struct aliases *a, daos_key_t **keys, uint32_t nr);
 int co_fn alias_akeys(struct aliases *a, daos_key_t **keys, uint32_t nr);
 int co_fn alias_iods(struct aliases *a, daos_iod_t **iods, uint32_t nr);
-/* One dkey and one akey. akey, *dkey and *akey may be NULL. */
+/* Replace one dkey and one akey by their aliases. akey, *dkey and *akey may be NULL. */
 int co_fn alias_pair(struct aliases *a, daos_key_t **dkey, daos_key_t **akey);
 
-/* Bytes that every alias contains. */
+/* Return bytes that every alias contains. */
 d_iov_t alias_mark(void);
 
 /* obj_list_keys() with the program's keys in place of their aliases. */

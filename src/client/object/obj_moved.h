@@ -14,12 +14,13 @@ struct obj_sent {
 };
 
 /*
- * Before each attempt, which goes to `to` by *layout. On 0 that target will not execute the change
- * a second time, and sent has taken over the layout. -DER_UNREACH, -DER_STALE: try again.
+ * Make sure that the target `to` of *layout will not execute the change a second time. Call it
+ * before each attempt. On 0, sent has taken over the layout. -DER_UNREACH, -DER_STALE: try again.
  */
 int co_fn obj_moved_check(struct obj_rpc *r, const struct op_ident *ident, struct obj_sent *sent,
 			  struct obj_layout **layout, const struct obj_target *to);
-/* 0: this member of r's group has committed the request. -DER_NONEXIST: it has not. */
+/* Ask a member of r's group whether it has committed the request. Returns 0 if it has, and
+ * -DER_NONEXIST if not. */
 int co_fn obj_executed_ask(const struct obj_rpc *r, const struct op_ident *ident,
 			   const struct pool_map *map, const struct obj_target *target);
 

@@ -12,9 +12,9 @@ enum { OBJ_POSITION_BITS = 62 };
 
 #pragma GCC visibility push(default)
 
-/* 0 if the handle is not open. */
+/* Return the position of a dkey in a listing, or 0 if the handle is not open. */
 uint64_t dc_obj_position(daos_handle_t oh, const void *dkey, size_t len);
-/* An anchor before the first key that has this position or a later one. */
+/* Return an anchor before the first key that has this position or a later one. */
 daos_anchor_t dc_obj_anchor_at(daos_handle_t oh, uint64_t position);
 
 #pragma GCC visibility pop

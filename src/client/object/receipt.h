@@ -30,22 +30,25 @@ struct dc_receipt {
 
 #pragma GCC visibility push(default)
 
-/* Inside a job: from now on it keeps this receipt, or with NULL none. */
+/* Make the running job keep this receipt, or with NULL none. */
 void dc_receipt_bind(struct dc_receipt *receipt);
-/* Call around the updates that make a call take effect. Without a receipt it does nothing. */
+/* Turn tracking on and off around the updates that make a call take effect. Without a receipt it
+ * does nothing. */
 void dc_receipt_track(bool on);
 /* Forget the tracked updates. */
 void dc_receipt_clear(struct dc_receipt *receipt);
 /*
- * 0: a tracked update was executed. -DER_NONEXIST: none was, or ever will be. Any other result
- * leaves that unknown. The caller has fenced the session, and has then read what the updates would
- * change, which makes the servers decide those that are only prepared.
+ * Find out whether a call took effect. 0: a tracked update was executed. -DER_NONEXIST: none was,
+ * or ever will be. Any other result leaves that unknown. The caller has fenced the session, and has
+ * then read what the updates would change, which makes the servers decide those that are only
+ * prepared.
  */
 int dc_receipt_outcome(daos_handle_t coh, const struct dc_receipt *receipt);
 
 #pragma GCC visibility pop
 
-/* The running call takes effect in several steps, so no single update tells its outcome. */
+/* Record that the running call takes effect in several steps, so that no single update tells its
+ * outcome. */
 void receipt_mark_partial(void);
 
 #endif

@@ -4,10 +4,11 @@
 
 #include "client/object/obj_internal.h"
 
-/* Before each attempt: the session to send it under, or 0 for the job's own. */
+/* Return the session for the next attempt, or 0 for the job's own. */
 uint64_t co_fn receipt_session(const struct obj_rpc *r);
 void receipt_sending(const struct obj_rpc *r, const struct op_ident *ident, uint32_t map_ver);
-/* Call before the client's low-water mark can pass the request. */
+/* Record a request's result in the receipt. Call before the client's low-water mark can pass the
+ * request. */
 void receipt_answered(const struct obj_rpc *r, const struct op_ident *ident, int status);
 
 #endif

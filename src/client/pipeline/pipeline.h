@@ -12,8 +12,8 @@ struct compiled {
 	struct codec_wr bytes;
 	struct filters filters;
 };
-/* An akey of a filter is found by its name among the iods. The result is that of
- * daos_pipeline_check(). Call compiled_fini() in every case. */
+/* Compile a pipeline. An akey of a filter is found by its name among the iods. The result is that
+ * of daos_pipeline_check(). Call compiled_fini() in every case. */
 int pipeline_compile(const daos_pipeline_t *pipeline, const daos_iod_t *iods, uint32_t iod_nr,
 		     struct compiled *ret_c);
 void compiled_fini(struct compiled *c);

@@ -16,7 +16,7 @@ void pool_fill_note(struct pool *pool, uint32_t target_id, uint32_t fill);
 void pool_fills_take(struct pool *pool, const Mgmt__Fills *msg);
 /* Has any target a fill_excess()? */
 bool pool_fills_differ(struct pool *pool);
-/* The sum of the squares of fill_excess(). */
+/* Return the sum of the squares of fill_excess(). */
 uint32_t pool_fills_excess(struct pool *pool, const struct place_shard *members, uint32_t nr);
 
 #endif

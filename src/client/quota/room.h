@@ -20,7 +20,8 @@ struct dc_room {
 /* As daos_pool_query(), but the figures are up to a second old, and the size lacks space_rb. */
 __attribute__((visibility("default"))) int dc_pool_space(daos_handle_t poh,
 							 struct daos_pool_space *ret_space);
-/* project may be 0. The figures are up to 2.5 s old. */
+/* Get the room that is left for a container, or for a project unless that is 0. The figures are up
+ * to 2.5 s old. */
 __attribute__((visibility("default"))) int dc_cont_room(daos_handle_t coh, uint32_t project,
 							struct dc_room *ret_room);
 

@@ -5,10 +5,10 @@
 #include "client/cmdline/cli.h"
 #include "proto/quota_defs.h"
 
-/* A *report* is {"usage": [row, ...], "missing_ranks": [...]}; docs/quotas.md has a row's members.
- * This adds a page to one, or to a new one if report is NULL, and returns it. */
+/* Build a report. A *report* is {"usage": [row, ...], "missing_ranks": [...]}; docs/quotas.md has a
+ * row's members. This adds a page to one, or to a new one if report is NULL, and returns it. */
 json_t *usage_report_add(json_t *report, const Quota__UsageRep *rep);
-/* The first row of that kind, or NULL. name NULL: any. */
+/* Return the first row of that kind, or NULL. name NULL: any. */
 json_t *usage_row_find(const json_t *report, enum quota_kind kind, const char *name);
 
 enum { USAGE_TEXT_LEN = 96 };
@@ -17,12 +17,13 @@ const char *usage_value_text(const json_t *row, const char *member, char text[US
 /* "1.5 GiB", or "1.5 GiB of 10 GiB (15%)". */
 const char *usage_text(const json_t *row, enum quota_unit unit, char text[USAGE_TEXT_LEN]);
 void usage_table_print(FILE *out, const json_t *report);
-/* What the figures mean, and which ranks they lack. */
+/* Print what the figures mean, and which ranks they lack. */
 void usage_notes_print(FILE *out, const json_t *report);
 /* Warn if the row's usage has reached a limit. row may be NULL. */
 void usage_warn_if_over(const json_t *row);
 
-/* A limit as users write it; "none" and 0 give 0. what: the option or property, for the error. */
+/* Parse a limit as users write it; "none" and 0 give 0. what: the option or property, for the
+ * error. */
 int quota_value_parse(struct cli *cli, const char *what, const char *text, enum quota_unit unit,
 		      uint64_t *ret_value);
 

@@ -29,7 +29,8 @@ char *s3_keys_label(char label[S3_KEYS_LABEL_MAX]);
 bool s3_key_buckets_valid(const char *buckets);
 bool s3_key_has_limits(const struct s3_key *key);
 bool s3_key_covers(const struct s3_key *key, const char *bucket);
-/* The caller sets buckets, read_only and the limits, and gets the other fields. */
+/* Create an access key. The caller sets buckets, read_only and the limits, and gets the other
+ * fields. */
 int s3_key_create(daos_handle_t poh, struct s3_key *key);
 int s3_key_delete(daos_handle_t poh, const char *id);
 
@@ -40,7 +41,8 @@ struct s3_keys {
 };
 
 const struct s3_key *s3_keys_find(const struct s3_keys *keys, const char *id);
-/* A key never changes, so the known ones cost no request. known may be NULL. */
+/* Load the access keys. A key never changes, so the known ones cost no request. known may be
+ * NULL. */
 int s3_keys_load(daos_handle_t poh, const struct s3_keys *known, struct s3_keys *ret_keys);
 void s3_keys_fini(struct s3_keys *keys);
 

@@ -36,7 +36,8 @@ struct chunked {
 void chunked_init(struct chunked *c, struct sigv4 *signer);
 /* Take some of the bytes, and return how many. With *ret_data they are data, and at most room. */
 size_t chunked_take(struct chunked *c, const char *bytes, size_t len, size_t room, bool *ret_data);
-/* After the last byte: CHUNK_TRAILER if the body was whole and all its signatures were right. */
+/* Finish after the last byte. Returns CHUNK_TRAILER if the body was complete and all its signatures
+ * were right. */
 enum chunked_state chunked_end(const struct chunked *c);
 void chunked_fini(struct chunked *c);
 

@@ -17,7 +17,7 @@ struct algorithm_info {
 };
 extern const struct algorithm_info algorithms[];
 
-/* ALG_NONE if name is NULL or unknown. */
+/* Return the algorithm of this name, or ALG_NONE if name is NULL or unknown. */
 enum algorithm algorithm_named(const char *name);
 
 /* Zero computes nothing. */

@@ -23,15 +23,15 @@ struct sigv4 {
 
 enum sigv4_result { SIGV4_OK, SIGV4_ABSENT, SIGV4_OTHER_VERSION, SIGV4_MALFORMED, SIGV4_NO_DATE };
 
-/* The names of headers are in lower case. */
+/* Parse a request's signature. The names of headers are in lower case. */
 enum sigv4_result sigv4_parse(struct sigv4 *s, const struct pairs *headers,
 			      const struct pairs *query);
-/* The name of a header that must be signed and is not, or NULL. */
+/* Return the name of a header that must be signed and is not, or NULL. */
 const char *sigv4_unsigned_header(const struct sigv4 *s, const struct pairs *headers);
-/* path and query are decoded. */
+/* Verify a request's signature. path and query must be decoded. */
 bool sigv4_verify(struct sigv4 *s, const char *secret, const char *method, const char *path,
 		  const struct pairs *headers, const struct pairs *query);
-/* The next chunk of the body, or its trailer, by its SHA-256 in hexadecimal. */
+/* Verify the next chunk of the body, or its trailer, by its SHA-256 in hexadecimal. */
 bool sigv4_verify_next(struct sigv4 *s, bool trailer, const char *hash, const char *signature);
 
 struct sigv4_signer {

@@ -13,7 +13,7 @@
 
 #include "base/cleanup.h"
 
-/* The pointer, which comes from an allocation. NULL ends the process. */
+/* Return the pointer, which comes from an allocation. NULL ends the process. */
 void *must(void *p) __attribute__((returns_nonnull));
 
 static inline bool
@@ -22,7 +22,7 @@ starts_with(const char *s, const char *prefix)
 	return strncmp(s, prefix, strlen(prefix)) == 0;
 }
 
-/* a may be NULL. */
+/* Are the strings equal? a may be NULL. */
 static inline bool
 equal(const char *a, const char *b)
 {
@@ -35,7 +35,7 @@ or_empty(const char *s)
 	return s != NULL ? s : "";
 }
 
-/* In place; returns s. */
+/* Convert s to lower case in place, and return it. */
 char *lower_case(char *s);
 /* Is it one of the words of a list that ends with NULL? */
 bool is_among(const char *s, const char *const *words);
@@ -53,34 +53,35 @@ void text_printf(struct text *t, const char *fmt, ...) __attribute__((format(pri
 void text_url(struct text *t, const char *s, bool keep_slash);
 /* Escape for XML. What XML cannot hold becomes U+FFFD, and the result is then false. */
 bool text_xml(struct text *t, const char *s);
-/* <name>value</name>, or nothing if value is NULL. */
+/* Append <name>value</name>, or nothing if value is NULL. */
 void text_element(struct text *t, const char *name, const char *value);
 void text_number(struct text *t, const char *name, uint64_t value);
 void text_time(struct text *t, const char *name, time_t value);
 void text_fini(struct text *t);
 
-/* The number of characters, or -1 if it is not UTF-8. */
+/* Return the number of characters, or -1 if it is not UTF-8. */
 long utf8_length(const char *s);
 /* text_url() into memory from malloc(). */
 char *url_encode(const char *s, bool keep_slash);
-/* From malloc(). NULL: a bad escape, or a zero byte. In a query, + is a space. */
+/* Decode percent escapes into a string that the caller frees. NULL: a bad escape, or a zero byte.
+ * In a query, + is a space. */
 char *url_decode(const char *s, size_t len, bool query);
-/* out has room for 2 * len + 1 bytes. */
+/* Write bytes as hexadecimal text to out, which needs 2 * len + 1 bytes. */
 char *hex_encode(const uint8_t *bytes, size_t len, char *out);
-/* These two want exactly len bytes, at most 48. */
+/* Decode text that must give exactly len bytes, at most 48. */
 bool hex_decode(const char *s, uint8_t *out, size_t len);
 bool base64_decode(const char *s, uint8_t *out, size_t len);
 char *base64_encode(const uint8_t *bytes, size_t len, char *out);
-/* Decimal digits only, below 2^63. s may be NULL. */
+/* Parse decimal digits only, below 2^63. s may be NULL. */
 bool decimal_parse(const char *s, uint64_t *ret_value);
 
 enum { HTTP_DATE_BYTES = 40 };
 char *http_date(time_t time, char out[HTTP_DATE_BYTES]);
-/* The dates of HTTP, and those of ISO 8601 in UTC. s may be NULL. */
+/* Parse the dates of HTTP, and those of ISO 8601 in UTC. s may be NULL. */
 bool date_parse(const char *s, time_t *ret_time);
 
 enum range_kind { RANGE_MALFORMED, RANGE_OUTSIDE, RANGE_OK };
-/* One range of a Range header, cut to the size. */
+/* Parse one range of a Range header, and cut it to the size. */
 enum range_kind range_parse(const char *s, uint64_t size, uint64_t *ret_off, uint64_t *ret_len);
 /* Does a list of entity tags, or *, name this one? etag has no quotes. */
 bool etag_matches(const char *list, const char *etag);
@@ -96,7 +97,7 @@ struct pairs {
 void pairs_add(struct pairs *p, const char *name, const char *value);
 void pairs_addf(struct pairs *p, const char *name, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
-/* The first value, or NULL. */
+/* Return the first value, or NULL. */
 const char *pairs_get(const struct pairs *p, const char *name);
 /* Add the pairs whose names begin with the prefix; remove them. */
 void pairs_copy(struct pairs *to, const struct pairs *from, const char *prefix);
@@ -104,7 +105,7 @@ void pairs_drop(struct pairs *p, const char *prefix);
 /* Add those of a query string. False: it is malformed. */
 bool pairs_parse(struct pairs *p, const char *query);
 void pairs_encode(const struct pairs *p, struct text *t);
-/* By name, and then by value. */
+/* Sort by name, and then by value. */
 void pairs_sort(struct pairs *p);
 void pairs_fini(struct pairs *p);
 

@@ -12,14 +12,15 @@ struct xml {
 	char name[];
 };
 
-/* NULL: it is malformed, has a document type, or exceeds a limit. */
+/* Parse a document. NULL: it is malformed, has a document type, or exceeds a limit. */
 struct xml *xml_parse(const char *bytes, size_t len);
 void xml_destroyp(struct xml **root);
-/* The first child of that name, and the next sibling of the same name. NULL if there is none. */
+/* Return the first child of that name, and the next sibling of the same name. NULL if there is
+ * none. */
 const struct xml *xml_child(const struct xml *parent, const char *name);
 const struct xml *xml_next(const struct xml *element);
 uint32_t xml_count(const struct xml *parent, const char *name);
-/* The text of that child, or NULL if there is no such child. */
+/* Return the text of that child, or NULL if there is no such child. */
 const char *xml_text(const struct xml *parent, const char *name);
 
 #endif

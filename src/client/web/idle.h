@@ -18,13 +18,15 @@ struct idle_conns {
 	uint32_t nr, max;
 };
 
-/* max must leave room below the daemon's limit, because closing takes a moment. */
+/* Initialise a set of at most max idle connections. max must leave room below the daemon's limit,
+ * because closing takes a moment. */
 void idle_conns_init(struct idle_conns *idle, uint32_t max);
-/* For MHD_OPTION_NOTIFY_CONNECTION, with the set as its argument. A new connection is idle. */
+/* Track a connection that opens or closes. It is the callback of MHD_OPTION_NOTIFY_CONNECTION, with
+ * the set as its argument. A new connection is idle. */
 void idle_conns_notify(void *arg, struct MHD_Connection *conn, void **context,
 		       enum MHD_ConnectionNotificationCode code);
 void idle_conn_busy(struct MHD_Connection *conn);
-/* It is idle again, as the newest. */
+/* Mark the connection as the newest idle one. */
 void idle_conn_done(struct MHD_Connection *conn);
 
 #endif

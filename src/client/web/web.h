@@ -31,7 +31,8 @@ struct web_conf {
 	void *arg;
 };
 
-/* If the port is taken, the file gets a warning and *ret_web is NULL: a daemon works without it. */
+/* Start the HTTP server. If the port is taken, the file gets a warning and *ret_web is NULL: a
+ * daemon works without it. */
 int web_start(const struct web_conf *conf, struct web **ret_web, char err[CONF_ERR_LEN]);
 /* The same on sockets that listen already; conf needs no file, interface or port. */
 int web_serve(const struct web_conf *conf, const struct listeners *listeners, struct web **ret_web);

@@ -34,7 +34,8 @@ absence_confirm(struct absence *a, uint32_t tolerated, uint32_t map_ver)
 			a->missed_ver[i] = map_ver;
 }
 
-/* No group that tolerates at most so many failures has gone on without the target. */
+/* Return the largest n such that no group that tolerates at most n failures has gone on without the
+ * target. */
 static inline uint32_t
 absence_unconfirmed(const struct absence *a)
 {
@@ -62,7 +63,8 @@ enum {
 	ABSENCE_NEED_RESYNC,
 };
 
-/* The target has been away since own_ver, and the other since other_ver. */
+/* Return the lowest tolerance of a group that has gone on without the target before another target
+ * left, or ABSENCE_NEED_NONE. They left at own_ver and other_ver. */
 static inline uint32_t
 absence_need(const struct absence *a, uint32_t own_ver, uint32_t other_ver)
 {
@@ -88,14 +90,16 @@ absence_group_add(struct absence_group *g, uint32_t need)
 	g->blocked |= need == ABSENCE_NEED_ALWAYS;
 }
 
-/* The group cannot have gone on without the member, which thus has nothing to copy. */
+/* Is it certain that the group has not gone on without the member? Then the member has nothing to
+ * copy. */
 static inline bool
 absence_group_current(const struct absence_group *g)
 {
 	return !g->blocked && g->early_nr >= g->tolerated;
 }
 
-/* The member waits if the group has too few sources now, and may have gone on without it. */
+/* Must the member wait? It must if the group has too few sources now, and may have gone on without
+ * it. */
 static inline bool
 absence_group_waits(const struct absence_group *g)
 {

@@ -29,7 +29,8 @@ held_rank_bit(uint32_t rank)
 struct pool_map;
 bool pool_map_may_skip(const struct pool_map *map);
 bool pool_map_has_held(const struct pool_map *map);
-/* At most so many ranks get no shard in the next part, because it bypasses them. */
+/* Return an upper bound on the ranks that get no shard in the next part, because it bypasses
+ * them. */
 uint32_t pool_map_bypassed_nr(const struct pool_map *map);
 
 #endif

@@ -20,7 +20,8 @@ bool map_targets_alike(const Mgmt__Target *a, const Mgmt__Target *b);
 /* Lengthen a run by another one, if that continues it. */
 bool map_run_extend(Mgmt__Target *run, const Mgmt__Target *next);
 
-/* The whole map of diff's version, packed and malloced. -DER_INVAL: they do not fit together. */
+/* Build the whole map of diff's version, packed and malloced. -DER_INVAL: they do not fit
+ * together. */
 int map_msg_merge(const Mgmt__PoolMap *base, const Mgmt__PoolMap *diff, uint8_t **ret_buf,
 		  size_t *ret_len);
 

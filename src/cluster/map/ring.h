@@ -50,13 +50,14 @@ struct ring_object {
 	uint64_t seed;
 };
 
-/* The group's targets before any departure. A member whose target is NEW gets MAP_NO_TARGET. */
+/* Compute the group's targets before any departure. A member whose target is NEW gets
+ * MAP_NO_TARGET. */
 void ring_group(struct ring_object obj, uint32_t group, uint32_t *ret_ids);
-/* A target that ring_group() gives to no group, for the shard that lost_id gives up in the
+/* Return a target that ring_group() gives to no group, for the shard that lost_id gives up in the
  * departure seq. Callers count the attempt from 0. MAP_NO_TARGET: there is no further one. */
 uint32_t ring_spare(struct ring_object obj, uint32_t lost_id, uint32_t seq, uint32_t attempt);
-/* Without a spare: a member in the rank of found_id, and another one for each target of a lost
- * rank. */
+/* Choose a target in the rank of found_id, for lack of a spare. Each target of a lost rank gets a
+ * different one. */
 uint32_t ring_neighbour(struct ring_object obj, uint32_t lost_id, uint32_t found_id);
 
 #endif

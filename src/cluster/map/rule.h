@@ -54,21 +54,23 @@ map_rule_names(const struct map_rule *rule, uint32_t id)
 	return id - rule->id < rule->nr;
 }
 
-/* In a RULE_ORDER, this `gap` names the record with which a target itself left at out_seq. */
+/* Return the `gap` by which a RULE_ORDER names the record with which a target itself left at
+ * out_seq. */
 static inline uint32_t
 map_rule_own(uint32_t out_seq)
 {
 	return UINT32_MAX - out_seq;
 }
 
-/* The last number in the sequence of departures and entries that it takes. */
+/* Return the last number in the sequence of departures and entries that it takes. */
 static inline uint32_t
 map_rule_seq(const struct map_rule *rule)
 {
 	return rule->out_seq + (rule->out_seq != 0 && rule->kind == RULE_STAYS);
 }
 
-/* Groups are rebuilt in this order. The margin is how many more members the group may lose. */
+/* Return the key that orders groups for a rebuild. The margin is how many more members the group
+ * may lose. */
 static inline uint32_t
 map_part_key(uint32_t margin, uint32_t hash)
 {

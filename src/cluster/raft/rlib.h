@@ -34,18 +34,19 @@ enum rlib_pre_vote { RLIB_PRE_VOTE_UNKNOWN, RLIB_PRE_VOTE_YES, RLIB_PRE_VOTE_NO 
 enum rlib_pre_vote rlib_pre_vote_get(const struct raft_request_vote_result *result);
 void rlib_pre_vote_set(struct raft_request_vote_result *result, enum rlib_pre_vote value);
 
-/* Call after raft_init(): turns off the limits that only some releases have. */
+/* Turn off the limits that only some releases of libraft have. Call it after raft_init(). */
 void rlib_configure(struct raft *raft);
 /* Run the callbacks of the requests that have ended. */
 void rlib_complete_requests(struct raft *raft);
-/* For a state machine that cannot give a snapshot now: returns the value that says so. */
+/* Return the value by which a state machine says that it cannot give a snapshot now. */
 int rlib_snapshot_refuse(struct raft *raft);
 
-/* The log index of the configuration that libraft takes for the last committed one. */
+/* Return the log index of the configuration that libraft takes for the last committed one. */
 raft_index *rlib_committed_index(struct raft *raft);
-/* libraft's copy of that configuration, or NULL if it keeps none. */
+/* Return libraft's copy of the committed configuration, or NULL if it keeps none. */
 struct raft_configuration *rlib_committed_conf(struct raft *raft);
-/* The index up to which the leader knows that server's log to match; 0 if libraft does not tell. */
+/* Return the index up to which the leader knows that server's log to match; 0 if libraft does not
+ * tell. */
 raft_index rlib_match_index(struct raft *raft, raft_id id);
 
 #endif

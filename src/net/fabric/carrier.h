@@ -4,7 +4,7 @@
 
 #include <stdbool.h>
 
-/* False if it is down, unplugged or gone, or has no address. It asks the kernel. */
+/* Ask the kernel whether the interface is up, plugged in and has an address. */
 bool net_link_is_up(const char *interface);
 
 #endif

@@ -10,8 +10,8 @@ struct cxi_key {
 	uint16_t vni;
 };
 
-/* The key for that adapter; text may be NULL. Returns -DER_NONEXIST if the provider is to choose
- * one, and logs the reason for -DER_INVAL. */
+/* Choose the key for that adapter; text may be NULL. Returns -DER_NONEXIST if the provider is to
+ * choose one, and logs the reason for -DER_INVAL. */
 int cxi_key_choose(const char *text, const char *adapter, struct cxi_key *key);
 
 #endif

@@ -40,7 +40,7 @@ struct ofi_publisher {
 	struct rare_poll pace;
 	struct ofi_address address;
 };
-/* -DER_BUSY: the port is in use. */
+/* Listen on a TCP port that tells peers the fabric address. -DER_BUSY: the port is in use. */
 int ofi_publisher_open(struct ofi_publisher *p, struct xs *xs, union ip_addr *at,
 		       const struct ofi_address *address);
 void ofi_publisher_close(struct ofi_publisher *p);

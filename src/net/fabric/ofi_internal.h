@@ -40,11 +40,11 @@ int ofi_failed(const struct ofi_net *net, const char *what, ssize_t rc);
 
 /* --- ofi_cxi.c --- */
 
-/* text: as in net_conf.auth_key. */
+/* Set the authorisation key in info. text is as in net_conf.auth_key. */
 int ofi_cxi_key_set(struct fi_info *info, const char *text);
-/* To be called before the domain has an endpoint or a registration. */
+/* Configure a cxi domain. Call it before the domain has an endpoint or a registration. */
 int ofi_cxi_domain_set(const struct ofi_net *net, struct fid_domain *domain);
-/* How many receive buffers an endpoint posts. */
+/* Return how many receive buffers an endpoint posts. */
 uint32_t ofi_cxi_rx_nr(const struct fi_info *info, bool serves);
 
 /* --- fabric_ofi.c --- */

@@ -30,7 +30,7 @@ ssize_t tcp_stream_write(struct tcp_conn *conn, struct iovec *iov, uint32_t nr);
 
 void tcp_ring_switch_sent(struct tcp_conn *conn);
 void tcp_ring_switch_received(struct tcp_conn *conn);
-/* The socket of a connection with rx_shared is readable. */
+/* Handle a wake-up on the socket of a connection with rx_shared. */
 void tcp_ring_woken(struct tcp_conn *conn);
 void tcp_ring_free(struct tcp_conn *conn);
 

@@ -28,10 +28,11 @@ void tcp_keys_fini(struct tcp_keys *keys);
 int tcp_net_encrypt(struct net *net);
 void tcp_net_set_client_key(struct net *net, const struct fabric_key *key);
 
-/* This side has made a TCP connection, and sent nothing yet. After an error it is to be closed. */
+/* Begin TLS, if it is needed, on a connection that this side has made and not yet used. After an
+ * error the caller closes it. */
 int tcp_tls_connect(struct tcp_conn *conn, struct fab_peer *peer);
-/* The first bytes of a connection with conn->undecided have come. False: there is nothing to read.
- */
+/* Decide from its first bytes whether a connection with conn->undecided uses TLS. False: there is
+ * nothing to read. */
 bool tcp_tls_decide(struct tcp_conn *conn);
 void tcp_tls_lost(struct tcp_conn *conn);
 void tcp_tls_free(struct tcp_tls *tls);

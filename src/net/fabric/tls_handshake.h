@@ -20,10 +20,11 @@ struct tls_handshake_ops {
 	bool (*find_key)(void *arg, struct fabric_key *key);
 };
 
-/* Any thread may call this at any time. False, with a line in the log: GnuTLS cannot be used. */
+/* Load GnuTLS once; any thread may call this. If it cannot be used, log a line and return false. */
 bool tls_library_load(void);
 
-/* key: that of the connecting side; NULL on the accepting side. Returns NULL after a failure. */
+/* Create a handshake, or return NULL. key is that of the connecting side, and NULL on the accepting
+ * side. */
 struct tls_handshake *tls_handshake_create(const struct fabric_key *key,
 					   const struct tls_handshake_ops *ops, void *arg);
 void tls_handshake_destroy(struct tls_handshake *hs);

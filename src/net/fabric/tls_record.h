@@ -39,14 +39,15 @@ struct tls_cipher {
 	uint8_t iv[TLS_NONCE];
 };
 
-/* The bytes of the record that starts with these TLS_HEAD bytes. */
+/* Return the bytes of the record that starts with these TLS_HEAD bytes. */
 static inline size_t
 tls_record_len(const uint8_t *head)
 {
 	return TLS_HEAD + ((size_t)head[3] << 8 | head[4]);
 }
 
-/* Both return false when the library fails. */
+/* Set up a cipher from a traffic secret. This and the next function return false when the library
+ * fails. */
 bool tls_cipher_init(struct tls_cipher *c, const uint8_t secret[TLS_SECRET], bool seals);
 /* Move to the next key, after a KeyUpdate message. */
 bool tls_cipher_update(struct tls_cipher *c);
@@ -55,8 +56,8 @@ void tls_cipher_fini(struct tls_cipher *c);
 /* Make a record of the next len bytes, at most TLS_PLAIN_MAX. It has len + TLS_OVERHEAD bytes. */
 bool tls_seal(struct tls_cipher *c, enum tls_type type, struct iov_iter *plain, size_t len,
 	      uint8_t *record);
-/* plain has room for TLS_RECORD_MAX bytes. False: the peer did not send this record, or not at
- * this place in the stream. */
+/* Decrypt and verify a record. plain has room for TLS_RECORD_MAX bytes. False: the peer did not
+ * send this record, or not at this place in the stream. */
 bool tls_open(struct tls_cipher *c, const uint8_t *record, uint8_t *plain, size_t *ret_len,
 	      enum tls_type *ret_type);
 

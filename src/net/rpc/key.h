@@ -17,8 +17,8 @@ struct mac_key {
 	uint8_t bytes[MAC_KEY_BYTES];
 };
 
-/* Both return -DER_MISC when the cryptographic library fails. A code that was made for one purpose
- * is not valid for another. */
+/* Compute a message authentication code, or an agent's key. Both return -DER_MISC when the
+ * cryptographic library fails. A code that was made for one purpose is not valid for another. */
 int key_mac(const struct mac_key *key, const char *purpose, const void *data, size_t len,
 	    uint8_t ret_mac[MAC_BYTES]);
 int key_of_agent(const struct mac_key *system, uint64_t expires_s, struct mac_key *ret_key);
@@ -33,7 +33,7 @@ struct fabric_key {
 	uint8_t bytes[MAC_KEY_BYTES];
 };
 
-/* That of the holders of a key themselves. */
+/* Derive the fabric key that the holders of a key use themselves. */
 int fabric_key_own(const struct mac_key *key, struct fabric_key *ret_key);
 /* A new one with a random name, which an agent gives to one process. */
 struct env;

@@ -6,10 +6,10 @@
 
 struct net;
 
-/* A new network shares the first one's keys for TLS, its bound on TCP connections, and its account
- * of locked memory. Close the first one last. */
+/* Make a new network share the first one's keys for TLS, its bound on TCP connections, and its
+ * account of locked memory. Close the first one last. */
 void net_join(struct net *net, struct net *first);
-/* How many endpoints of clients leave enough locked memory for their transfers. */
+/* Return how many endpoints of clients leave enough locked memory for their transfers. */
 uint32_t net_endpoints_max(const struct net *net);
 
 #endif

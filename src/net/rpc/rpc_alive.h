@@ -4,7 +4,7 @@
 
 #include "net/rpc/rpc.h"
 
-/* The caller has cancelled the request, or a connection to it has broken since the request came. */
+/* Has the caller cancelled the request, or has a connection to it broken since the request came? */
 bool rpc_caller_has_left(const struct rpc_in *in);
 /* Pings the caller, which makes a broken connection show. False: it has left. Silence proves
  * nothing, because a client answers only while it waits or polls. */

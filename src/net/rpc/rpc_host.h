@@ -10,7 +10,7 @@ struct rpc_host {
 	uint32_t len;
 };
 
-/* It lives as long as the peer. */
+/* Return the host part of the peer's address. It lives as long as the peer. */
 const struct rpc_host *rpc_peer_host(struct rpc_peer *peer);
 
 #endif

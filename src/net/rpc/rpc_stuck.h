@@ -4,16 +4,16 @@
 
 #include "net/rpc/rpc.h"
 
-/* While this is set, the endpoint tells callers who ping that their requests are lost. Their calls
- * then fail with -DER_UNREACH, and the handlers go on. */
+/* Mark the endpoint as stuck, or clear the mark. A stuck endpoint tells callers who ping that their
+ * requests are lost. Their calls then fail with -DER_UNREACH, and the handlers go on. */
 void rpc_ep_set_stuck(struct rpc_ep *ep, bool stuck);
-/* The same while *flag is set, which any thread may do. */
+/* Treat the endpoint as stuck while *flag is set, which any thread may do. */
 void rpc_ep_stuck_while(struct rpc_ep *ep, const _Atomic bool *flag);
 
-/* The caller's side. fn is told of a peer when a call to it has ended without a reply, and each
- * second while one waits. fn must not call anything here. */
+/* Register fn, which is told of a peer when a call to it has ended without a reply, and each second
+ * while one waits. fn must not call anything here. */
 void rpc_ep_on_doubt(struct rpc_ep *ep, void (*fn)(const char *uri, void *arg), void *arg);
-/* When anything last came from the peer, even the answer to a ping; 0: never. */
+/* Return when anything last came from the peer, even the answer to a ping, or 0. */
 uint64_t rpc_peer_heard_ns(const struct rpc_peer *peer);
 
 #endif

@@ -4,9 +4,10 @@
 
 #include "posix/fuse/dfuse.h"
 
-/* A program has the file open with these flags, or reads the link. */
+/* Record that a program has opened the file with these flags, or reads the link. */
 void access_note(struct volume *vol, dfs_obj_t *obj, int flags);
-/* A name was removed. n: the node that the kernel knew by it, or NULL; e: from dfs_unlink(). */
+/* Update the access times after a name was removed. n is the node that the kernel knew by it, or
+ * NULL; e is from dfs_unlink(). */
 void access_unlinked(struct volume *vol, struct node *n, const struct dfs_entry *e);
 
 #endif

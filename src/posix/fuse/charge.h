@@ -11,15 +11,14 @@
  * slow user would hold up the readahead of all others. */
 enum { SITE_BACKGROUND_NR = 4096 };
 
-/* This job works for that user. */
+/* Charge the running job's requests to this user. */
 void charge_to(uid_t uid);
-/* The same while the kernel keeps pages of the file locked. A limit delays the job only briefly if
- * another user has visited the file, or does so later. */
+/* Call charge_to() for a job during which the kernel keeps pages of the file locked. A limit delays
+ * the job only briefly if another user has visited the file, or does so later. */
 void charge_pages_to(uid_t uid, uint64_t id, bool stores);
 void charge_visit(uid_t uid, uint64_t id, bool opens);
-/* The kernel holds a lock of the whole mount during a rename between directories, and during its
- * lookups. So a limit delays neither while several users make such renames. moves: this job is one.
- */
+/* Exempt a rename between directories (moves), or its lookups, from limits while several users make
+ * such renames. The kernel holds a lock of the whole mount during both. */
 void charge_name_call(bool moves);
 /* job_start() for work on behalf of the same user. */
 int job_start_charged(void (*fn)(void *arg), void *arg);

@@ -15,25 +15,28 @@ enum {
 	TICKS_MS = 20,  /* the kernel rounds the time up to its ticks */
 };
 
-/* That name in dir leads to oid. */
+/* Return for how many seconds the kernel may cache that name in dir leads to oid. */
 double keep_name(struct node *dir, const char *name, daos_obj_id_t oid);
-/* The attributes of n, as the mount knows them after this call. With the node's lock. */
+/* Return for how many seconds the kernel may cache the attributes of n, as the mount knows them
+ * after this call. With the node's lock. */
 double keep_attrs_locked(struct node *n);
-/* The data of an open file, in the libraries. With the node's lock. */
+/* Let the libraries cache the data of an open file, if a delegation covers it. The caller holds the
+ * node's lock. */
 void keep_data_locked(struct node *n, struct il_file *file);
-/* Call both around a rename, with which the kernel moves a name that it keeps. The first waits
- * until the name has expired, unless a delegation vouches for the new one. */
+/* Begin and end a rename, with which the kernel moves a name that it keeps. The first waits until
+ * the name has expired, unless a delegation covers the new one. */
 void keep_move_begin(struct node *from, const char *name, struct node *to, const char *new_name);
 void keep_move_end(struct node *from);
 
-/* The running request has been answered. */
+/* Record that the running request has been answered. */
 void kernel_cache_sent(struct dfuse *d, struct cache_entry **first);
-/* A request of this thread has arrived. */
+/* Record that a request of this thread has arrived, so the kernel has applied its earlier
+ * answers. */
 void kernel_cache_applied(struct dfuse *d, pid_t tid, uint64_t now_ns);
 /* Wait until a thread has applied its answer. It does so when it next runs, which would undo an
  * earlier notification. */
 int answer_await(const struct dfuse *d, pid_t tid, uint64_t sent_ns);
-/* For dfs_host.recall. */
+/* Make the kernel drop what it caches under these delegations. This is dfs_host.recall. */
 void kernel_cache_recall(void *vol, const daos_obj_id_t *oids, uint32_t nr);
 /* Once d->leaving is set: wait until the kernel keeps nothing. */
 void kernel_cache_await(struct dfuse *d);

@@ -31,11 +31,13 @@ struct notifier {
 };
 
 int notifier_start(struct dfuse *d);
-/* Call after the unmount, which ends a notification that waits. */
+/* Stop the threads that send notifications. Call after the unmount, which ends a notification that
+ * waits. */
 void notifier_stop(struct dfuse *d);
 /* Takes a notice from malloc() and frees it. */
 void notify(struct dfuse *d, struct notice *notice);
-/* In a job: the same, and wait until it is sent. False: the time is over, and it is sent later. */
+/* In a job: queue a notification, and wait until it is sent. False: the time is over, and it is
+ * sent later. */
 bool notify_until(struct dfuse *d, struct notice *notice, uint64_t until_ns);
 /* In a job: run a function that may wait for this mount. It changes a copy of the data, which is
  * copied back. */
@@ -44,15 +46,16 @@ int call_in_thread(struct dfuse *d, void (*fn)(const struct dfuse *d, void *data
 /* The same, but it gives up with EIO after a second. */
 int call_briefly(struct dfuse *d, void (*fn)(const struct dfuse *d, void *data), void *data,
 		 size_t bytes);
-/* The same until a given time, for a function that takes the kernel's lock of an inode or a page.
- */
+/* Run a function that takes the kernel's lock of an inode or a page, as call_in_thread() does, but
+ * wait only until a given time. */
 void call_with_inode_lock(struct dfuse *d, void (*fn)(const struct dfuse *d, void *data),
 			  void *data, size_t bytes, uint64_t until_ns);
 /* For send(): make the kernel look the name up again before it uses it. */
 void name_expire(struct dfuse *d, fuse_ino_t dir, const char *name);
 /* Drop the kernel's pages and attributes of n, and then answer req, if any, with success. */
 void notify_pages(struct node *n, fuse_req_t req);
-/* In a job: the same for a range of an open file, and wait until the kernel has written the dirty
+/*
+ * In a job: invalidate a range of an open file, and wait until the kernel has written the dirty
  * pages in it. A len of 0 means all. The caller's request may hold the kernel's lock of the file.
  */
 int notify_range(struct node *n, off_t off, off_t len);

@@ -34,7 +34,8 @@ void guard_init(void);
 /* Call work(arg) in a guard; false if that is refused. Keeps errno. The handlers of the signals
  * that arrive meanwhile run afterwards. */
 bool guard_run(void (*work)(void *arg), void *arg);
-/* False in a child of vfork(), which has its parent's memory but descriptors of its own. */
+/* Is this the process that owns the library's state? A child of vfork() is not: it has its parent's
+ * memory but descriptors of its own. */
 bool guard_own_process(void);
 /* Refuse all further work, and wait until no other thread is in a guard. */
 void guard_shut(void);
@@ -55,22 +56,23 @@ void stack_run(void (*work)(void *arg), void *arg);
 enum { DESCRIPTORS_MIN = 128 }; /* with fewer free ones, the library takes none */
 
 void hidden_init(void);
-/* A copy of fd among them, which lasts across fork(); -1 if that fails. */
+/* Return a copy of fd among them, which lasts across fork(); -1 if that fails. */
 int hidden_copy(int fd);
 /* Open a file for reading as one of them; -1 if that fails. */
 int hidden_open(const char *path);
 int hidden_dup(int fd);
-/* How many more the hard limit allows. It stops counting at enough. */
+/* Return how many more the hard limit allows. It stops counting at enough. */
 int descriptors_free_nr(int enough);
-/* False once the program has closed them with a system call of its own. */
+/* Are the hidden descriptors still open? A program can close them with a system call of its own. */
 bool hidden_intact(void);
 /* In a child of fork(): close those of the parent's connections. */
 void hidden_close_inherited(void);
 /* May the code at caller close fd, which is one of them? */
 bool hidden_may_close(int fd, const void *caller);
-/* The program is about to replace fd, which is one of them. */
+/* Give up the hidden descriptors and stop using libdfs, because the program is about to replace one
+ * of them. */
 void hidden_surrender(void);
-/* The lowest of them in [first, last], or -1. */
+/* Return the lowest of them in [first, last], or -1. */
 int hidden_first(unsigned int first, unsigned int last);
 
 #endif

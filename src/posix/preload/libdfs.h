@@ -40,8 +40,8 @@ bool libdfs_load(const char *outcome);
 /* Would libdaos reach its agent? False after a message. known_dir: where one may be, or "". */
 bool libdfs_agent_check(const char *known_dir, const char *outcome);
 
-/* Held while the process connects. False if another thread has it and wait is false, and in the
- * child of a fork() that came in between. */
+/* Take the lock under which the process connects. Returns false if another thread has it and wait
+ * is false, and in the child of a fork() that came in between. */
 bool connect_lock(bool wait);
 void connect_unlock(void);
 void connect_forked(void);

@@ -77,9 +77,10 @@ void library_report(const char *value);
 /* Open by libdfs's work: a new file on a mount, or anything without a mount. */
 bool library_open(int dir_fd, const char *path, int flags, mode_t mode, int *ret);
 bool standalone_configured(void);
-/* The file that a descriptor stands for without a mount, with a reference; or NULL. */
+/* Return the file that a descriptor stands for without a mount, with a reference; or NULL. */
 struct file *standalone_file(int fd, const struct statx *stx);
-/* In a guard; *ret is the number of bytes or a negative errno value. */
+/* Read or write without a mount, in a guard. *ret is the number of bytes or a negative errno
+ * value. */
 bool standalone_io(struct file *f, int fd, const struct iovec *iov, int iov_nr, off_t off,
 		   bool write, ssize_t *ret);
 /* fopen(), or freopen() if *stream is not NULL. */
@@ -105,21 +106,23 @@ struct data_call {
 };
 
 void choice_init(void);
-/* The rules below apply only to such a mount. */
+/* Does the mount cache attributes, and may calls be left to it? The rules below apply only to such
+ * a mount. */
 bool mount_caches(const struct mount *m);
 /* Has the user asked that the library serves every call that it can, from the first one on? */
 bool library_is_eager(void);
 /* Do the rules for files apply? */
 bool mount_keeps_files(const struct mount *m);
-/* Such a call does not end the write-behind of its file. */
+/* Is the call a read or a small write? Those do not end the write-behind of their file. */
 bool call_is_small(const struct data_call *call);
-/* For a descriptor that the library has not adopted. */
+/* Should this call go through the mount? The descriptor is one that the library has not adopted. */
 bool file_uses_mount(int fd, const struct statx *stx, const struct data_call *call);
-/* dfuse delays the writes of the descriptor's file; with 0, that is not known. */
+/* Record that dfuse delays the writes of the descriptor's file, or with 0 that this is unknown. */
 void file_note_delayed(int fd, uint64_t ino);
 /* Has the node read all of a file that nobody changes? */
 bool read_uses_mount(const struct file *f, int fd, int flags, uint64_t size);
-/* Call for every read that would be direct. */
+/* Should a read go through the mount because it repeats earlier ones? Call for every read that
+ * would be direct. */
 bool repeat_uses_mount(struct file *f, int fd, int flags, int64_t off, int64_t len);
 /* May the node keep data of the file? With ask, dfuse gets the delegation. */
 bool file_may_keep(const struct file *f, int fd, bool ask);
@@ -148,11 +151,11 @@ struct report {
 };
 extern struct report report;
 
-/* One line on standard error, behind the library's name. */
+/* Print one line on standard error, after the library's name. */
 void say(const char *format, ...) __attribute__((format(printf, 1, 2)));
 void count(enum counter counter);
 void count_io(bool write, size_t bytes);
-/* The process has met a container. */
+/* Begin the report, when the process first meets a container. */
 void report_begin(void);
 void report_forked(void);
 void report_end(void);
@@ -168,9 +171,9 @@ void fd_table_init(void);
 struct file *fd_table_get(int fd);
 /* Takes the caller's reference to f. A file that is replaced waits for fd_table_release(). */
 void fd_table_set(int fd, struct file *f);
-/* The file in the table, with a reference, or NULL. Call in a guard. */
+/* Return the file in the table, with a reference, or NULL. Call in a guard. */
 struct file *fd_table_ref(int fd);
-/* The descriptors from first to last were closed or replaced. */
+/* Forget the descriptors from first to last, which were closed or replaced. */
 void fd_table_forget(unsigned int first, unsigned int last);
 /* Release the files that this thread has replaced. Every guard ends with this. */
 void fd_table_release(void);
@@ -188,13 +191,14 @@ bool file_run(int fd, void (*work)(struct file *f, void *arg), void *arg);
 /* The same for a read or a write, which may be left to the mount. */
 bool file_run_io(int fd, const struct data_call *call, void (*work)(struct file *f, void *arg),
 		 void *arg);
-/* NULL if that fails. */
+/* Open an object that dfuse has described, or return NULL. */
 dfs_obj_t *object_open(dfs_t *dfs, struct il_object *object);
 /* Connect and open the file's object if that is yet to be done. NULL: use the mount. */
 dfs_obj_t *file_object(struct file *f, int fd);
-/* The kernel is about to use fd in a way that the library cannot follow. */
+/* Leave a file to the mount, because the kernel is about to use fd in a way that the library cannot
+ * follow. */
 void file_disown(int fd);
-/* The kernel is about to read fd by the size that it has cached. */
+/* Refresh the kernel's cached size of fd, before the kernel reads by it. */
 void file_refresh(int fd);
 
 /* An open() or fopen() in progress, as the mounts know of it. */
@@ -205,11 +209,11 @@ struct opening {
 	uint32_t tid;
 	bool wanted;
 };
-/* flags: those of open(). */
+/* Announce an open() with these flags to the mounts. */
 void opening_begin(struct opening *o, int flags);
-/* fd: the result. Keeps errno. */
+/* Finish that open(), whose result is fd. Keeps errno. */
 void opening_end(struct opening *o, int fd);
-/* The library opens with the kernel's open(), as its own. */
+/* Open a file through the kernel, and adopt the descriptor. */
 int open_adopted(int dir_fd, const char *path, int flags, mode_t mode);
 
 /* --- job.c --- */
@@ -222,9 +226,9 @@ void job_announce(dev_t dev, struct spot spot);
 
 /* --- mounts.c --- */
 
-/* False if the device is known to be no dfuse mount. */
+/* May the device be a dfuse mount? */
 bool mount_possible(dev_t dev);
-/* The mount that may be bypassed on this device, or NULL; without asking. */
+/* Return the mount that may be bypassed on this device, or NULL; without asking. */
 struct mount *mount_known(dev_t dev);
 /* The same, but a new device is asked at spot. */
 struct mount *mount_find(dev_t dev, struct spot spot);
@@ -234,13 +238,13 @@ bool mount_met(dev_t dev);
 bool mount_same_user(const struct mount *m);
 struct mount *mount_first(void);
 bool mount_alive(const struct mount *m);
-/* The process's connection to the mount's container, or NULL. Call in a guard. */
+/* Return the process's connection to the mount's container, or NULL. Call in a guard. */
 dfs_t *mount_dfs(struct mount *m, struct spot spot);
 ssize_t mount_ask(struct spot spot, const char *request, void *reply, size_t len);
-/* The calling thread's mailbox; NULL if another thread is using it. */
+/* Claim the calling thread's mailbox; NULL if another thread is using it. */
 struct il_mailbox *mailbox_claim(struct mount *m, uint32_t tid, enum il_purpose purpose);
 void mailbox_release(struct il_mailbox *mailbox, uint32_t tid);
-/* The memory for calls by name, or NULL. Call in a guard. */
+/* Return the memory for calls by name, or NULL. Call in a guard. */
 struct il_names *mount_names(struct mount *m, struct spot spot);
 
 /* --- data.c --- */
@@ -248,14 +252,14 @@ struct il_names *mount_names(struct mount *m, struct spot spot);
 #define AT_POSITION ((off_t)-1) /* as an offset: the descriptor's, which advances */
 #define AT_END      ((off_t)-2) /* for vector_io(): append, and tell where */
 bool data_io(int fd, const struct iovec *iov, int iov_nr, off_t off, bool write, ssize_t *ret);
-/* The bytes of a vector that the kernel would take as it is, or -1. */
+/* Return the bytes of a vector that the kernel would take as it is, or -1. */
 ssize_t vector_check(const struct iovec *iov, int iov_nr, bool write);
 /* dfs_read() or dfs_write() of at most *bytes, which becomes the count. Returns an errno value. */
 int vector_io(dfs_obj_t *obj, const struct iovec *iov, int iov_nr, off_t *off, bool write,
 	      size_t *bytes);
-/* The process's RLIMIT_FSIZE, which it may change at any time. */
+/* Return the process's RLIMIT_FSIZE, which it may change at any time. */
 uint64_t size_limit(void);
-/* After a failure of libdfs: true if the mount should decide instead; else *err is the call's. */
+/* Should the mount repeat a call that failed in libdfs? Otherwise *err is the call's error. */
 bool mount_decides(int *err);
 
 /* --- position.c. Call these in a guard. --- */
@@ -273,7 +277,7 @@ bool position_advance_alone(int fd, off_t from, size_t len);
 
 /* --- streams.c --- */
 
-/* From now on the C library's streams do their I/O through data_io(). */
+/* Make the C library's streams do their I/O through data_io(). */
 void streams_hook(void);
 
 #endif

@@ -78,7 +78,7 @@ real_function(enum real_function function)
 	extern __typeof__(wrapper) exported_##symbol __asm__(#symbol)                              \
 	    __attribute__((alias(#wrapper), visibility("default")))
 
-/* The check of a fortified function: the length must fit the buffer. */
+/* Abort, as a fortified function does, unless the length fits the buffer. */
 static inline void
 room_check(size_t len, size_t room)
 {

@@ -57,7 +57,7 @@ call_fini(struct call *c)
 
 /* --- fs_type.c --- */
 
-/* The f_type of a container for the code at caller. */
+/* Return the f_type of a container for the code at caller. */
 long fs_type_for(void *caller);
 /* Set that type in the kernel's answer if path, or fd if path is NULL, is on a mount of dfuse. */
 void fs_type_of_mount(int fd, const char *path, struct statfs *buf, void *caller);
@@ -72,20 +72,22 @@ extern char standalone_root[PATH_MAX]; /* the mount point, without a last slash;
 
 void standalone_init(void);
 void standalone_exit(void);
-/* In a guard. Returns an errno value, after a message. */
+/* Connect to the container, in a guard. Returns an errno value, after a message. */
 int standalone_connect(dfs_t **ret_dfs);
-/* True: c->result is the call's result. False: pass it on, with c->fd and c->path. */
+/* Try to serve a call without a mount. True: c->result is the call's result. False: pass it on,
+ * with c->fd and c->path. */
 bool standalone_call(struct call *c);
 
 /* --- standalone_path.c --- */
 
 enum { TARGET_OUTSIDE = -1 };
-/* In a guard. 0, an errno value or TARGET_OUTSIDE; call target_close() in any case. */
+/* Resolve the call's path, in a guard. Returns 0, an errno value or TARGET_OUTSIDE. Call
+ * target_close() in any case. */
 int target_find(struct call *c, struct target *ret_t);
 /* Set t->obj, which only names a file, and t->entry from t->dir and t->name. */
 int target_lookup(struct target *t);
 void target_close(struct target *t);
-/* The working directory, from malloc(), if it is in the container. Else NULL. */
+/* Return the working directory, from malloc(), if it is in the container. Else NULL. */
 char *cwd_inside(void);
 int work_chdir(struct target *t, struct call *c);
 int work_realpath(struct target *t, struct call *c); /* out: PATH_MAX bytes, or NULL for malloc() */
@@ -95,7 +97,7 @@ int work_realpath(struct target *t, struct call *c); /* out: PATH_MAX bytes, or 
 int work_open(struct target *t, struct call *c);  /* numbers[0]: the flags; mode */
 int work_flags(struct target *t, struct call *c); /* F_GETFL */
 
-/* A file would grow beyond size_limit(). Sends the signal, and returns EFBIG. */
+/* Send the signal for a file that would grow beyond size_limit(), and return EFBIG. */
 int size_exceeded(void);
 
 /* --- standalone_names.c --- */

@@ -17,7 +17,7 @@ enum {
 /* Adds up the rows about the same thing, in the first of them, and moves the busiest to the front.
  * Returns how many to keep. */
 size_t load_merge(Share__Load **rows, size_t nr);
-/* A name that is safe on a terminal: all but printable ASCII becomes "\xNN". Returns text. */
+/* Make a name that is safe on a terminal: all but printable ASCII becomes "\xNN". Returns text. */
 const char *name_escape(const char *name, char text[NAME_TEXT_LEN]);
 
 #endif

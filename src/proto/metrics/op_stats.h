@@ -52,8 +52,8 @@ enum op_result op_result_of(int status);
 
 uint64_t op_stats_count(const struct op_stats *stats);
 void op_stats_add(struct op_stats *sum, const struct op_stats *more);
-/* The latency that this fraction of the requests does not exceed, interpolated within its bucket.
- * 0 without requests. */
+/* Return the latency that this fraction of the requests does not exceed, interpolated within its
+ * bucket. 0 without requests. */
 uint64_t op_stats_quantile_ns(const struct op_stats *stats, double fraction);
 
 #endif

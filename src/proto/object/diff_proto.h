@@ -34,10 +34,10 @@ struct obj_difference {
 
 void obj_diff_encode(struct codec_wr *w, const struct obj_diff *m);
 int obj_diff_decode(const void *buf, size_t len, struct obj_diff *ret_m);
-/* The most that obj_difference_encode() appends. */
+/* Return the most that obj_difference_encode() appends. */
 size_t obj_difference_bytes(const struct obj_difference *d);
 void obj_difference_encode(struct codec_wr *w, const struct obj_difference *d);
-/* The result points into the reader's buffer and into recxs. */
+/* Decode a difference. The result points into the reader's buffer and into recxs. */
 int obj_difference_decode(struct codec_rd *rd, daos_recx_t recxs[OBJ_DIFF_RECX_MAX],
 			  struct obj_difference *ret_d);
 

@@ -58,7 +58,7 @@ dir_groups_store_time(daos_obj_id_t oid)
 	return dir_group_nr(oid) <= DIR_GROUPS_MAX;
 }
 
-/* The most groups that the directory's extension gets in a pool of so many targets. */
+/* Return the most groups that the directory's extension gets in a pool of so many targets. */
 static inline uint32_t
 dir_widest(daos_obj_id_t oid, uint32_t target_nr)
 {

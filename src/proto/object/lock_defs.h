@@ -48,7 +48,7 @@ lock_conflict(const struct lock_record *a, const struct lock_record *b)
 	       le64toh(a->first) <= le64toh(b->last) && le64toh(b->first) <= le64toh(a->last);
 }
 
-/* The digest of a holder's locks is the sum of these. */
+/* Return the hash of a lock. The digest of a holder's locks is the sum of these. */
 static inline uint64_t
 lock_digest(const struct lock_record *r)
 {

@@ -46,7 +46,8 @@ struct obj_use_rep {
 	struct use_clients clients; /* USE_FREE: some of the clients that use the object */
 };
 
-/* The high bits name the handle and the low bits the node, which are 0 for node NULL. */
+/* Return a client's token. The high bits name the handle and the low bits the node, which are 0 for
+ * node NULL. */
 uint64_t client_token(const uuid_t handle, const uuid_t node);
 
 void obj_use_encode(struct codec_wr *w, const struct obj_use *m);

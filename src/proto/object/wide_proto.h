@@ -40,13 +40,14 @@ struct summary_req {
 };
 void summary_req_encode(struct codec_wr *w, const struct summary_req *m);
 int summary_req_decode(const uint8_t *buf, size_t len, struct summary_req *ret_m);
-/* The reply is the summary as it is afterwards. The client checks that it has what it asked for. */
+/* Encode and decode the reply, which is the summary as it is afterwards. The client checks that it
+ * has what it asked for. */
 void summary_rep_encode(struct codec_wr *w, const struct summary *s);
 int summary_rep_decode(const uint8_t *buf, size_t len, struct summary *ret_s);
 
-/* The stored value, which does not say whether it is closed. */
+/* Encode the stored form of a summary, which does not say whether it is closed. */
 void summary_store(const struct summary *s, uint8_t ret_bytes[SUMMARY_BYTES]);
-/* -DER_CSUM, -DER_DF_INCOMPT, -DER_DF_INVAL. */
+/* Decode a stored summary. Fails with -DER_CSUM, -DER_DF_INCOMPT or -DER_DF_INVAL. */
 int summary_load(const uint8_t bytes[SUMMARY_BYTES], struct summary *ret_s);
 
 /* --- OPC_OBJ_APPEND_LOCK, to the same leader. -DER_BUSY: others have it; ask again. --- */

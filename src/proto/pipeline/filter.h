@@ -72,7 +72,7 @@ enum filter_type {
 	FILTER_TYPE_NR,
 };
 
-/* How many operands an operation has; -1 for two or more. */
+/* Return how many operands an operation has; -1 for two or more. */
 int filter_operand_nr(enum filter_op op);
 
 /* Checked filters. They point into the bytes from which they were decoded. */
@@ -86,7 +86,8 @@ struct filters {
 	const char *why;     /* after -DER_INVAL: the reason, as a sentence for the log */
 };
 
-/* -DER_INVAL: malformed, ill-typed, or beyond a limit. Call filters_fini() in every case. */
+/* Decode and check a pipeline's filters. -DER_INVAL: malformed, ill-typed, or beyond a limit. Call
+ * filters_fini() in every case. */
 int filters_decode(const void *buf, size_t len, struct filters *ret_f);
 void filters_fini(struct filters *f);
 
@@ -105,7 +106,7 @@ struct filter_row {
 	uint64_t steps; /* evaluation adds the work that it has done */
 };
 
-/* 1: the row meets all conditions; 0: it does not; -DER_DIV_BY_ZERO. */
+/* Test a row. Returns 1 if it meets all conditions, 0 if not, or -DER_DIV_BY_ZERO. */
 int filters_test(const struct filters *f, struct filter_row *row);
 
 /* The state of the aggregations. That of FILTER_AVG is a sum until filter_totals_end(). */

@@ -51,17 +51,19 @@ struct pipeline_rep {
 	d_iov_t rows;
 };
 
-/* Bytes of all the iods; UINT64_MAX if a request cannot have them. */
+/* Return the bytes of all the iods; UINT64_MAX if a request cannot have them. */
 uint64_t pipeline_row_bytes(const daos_iod_t *iods, uint32_t iod_nr);
 
-/* Decoders return -DER_PROTO for anything malformed. They do not look into filters and rows. */
+/* Encode and decode the messages. Decoders return -DER_PROTO for anything malformed. They do not
+ * look into filters and rows. */
 void pipeline_req_encode(struct codec_wr *w, const struct pipeline_req *m);
 int pipeline_req_decode(const uint8_t *buf, size_t len, struct pipeline_iods *mem,
 			struct pipeline_req *ret_m);
 void pipeline_rep_encode(struct codec_wr *w, const struct pipeline_rep *m);
 int pipeline_rep_decode(const uint8_t *buf, size_t len, struct pipeline_rep *ret_m);
 
-/* One row: a blob with the dkey, and for each iod a varint with the record size and a blob. */
+/* Encode and decode a row: a blob with the dkey, and for each iod a varint with the record size and
+ * a blob. */
 void pipeline_row_encode(struct codec_wr *w, const struct filter_row *row);
 void pipeline_row_decode(struct codec_rd *rd, uint32_t iod_nr, daos_key_t *ret_dkey,
 			 struct filter_field *ret_fields);

@@ -10,9 +10,10 @@ enum {
 	CREDENTIAL_BYTES_MAX = 40 << 10, /* it must fit into a request */
 };
 
-/* cred->signature then points to sig. -DER_NOMEM, -DER_MISC. */
+/* Sign a credential; cred->signature then points to sig. Fails with -DER_NOMEM or -DER_MISC. */
 int credential_sign(Mgmt__Credential *cred, const struct mac_key *agent, uint8_t sig[MAC_BYTES]);
-/* cred may be NULL. -DER_NO_PERM: *ret_why says in a few words what is wrong with it. */
+/* Verify a credential, which may be NULL. -DER_NO_PERM: *ret_why says in a few words what is wrong
+ * with it. */
 int credential_verify(const Mgmt__Credential *cred, const struct mac_key *system, uint64_t now_s,
 		      const char **ret_why);
 

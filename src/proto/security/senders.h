@@ -21,9 +21,10 @@ struct sender_row {
 /* Ends with a row whose name is NULL. */
 extern const struct sender_row sender_rows[];
 
-/* NULL: the opcode has no row. */
+/* Return the row of an opcode, or NULL. */
 const struct sender_row *sender_row_of(uint32_t opc);
-/* For rpc_ep_conf.least_role. The RPC layer checks agents and members; handlers check users. */
+/* Return the least role that may send an opcode, for rpc_ep_conf.least_role. The RPC layer checks
+ * agents and members; handlers check users. */
 int sender_least_role(uint32_t opc);
 
 #endif

@@ -59,9 +59,9 @@ user_may(const struct user *u, uint64_t rights)
 }
 
 struct users *users_create(void);
-/* The empty name gives NULL. EPERM: the user may not connect to the pool. */
+/* Find a user. The empty name gives NULL. EPERM: the user may not connect to the pool. */
 int user_get(struct gateway *gw, const char *name, const struct user **ret_user);
-/* What a container's ACL grants. The result is a DER code. */
+/* Get what a container's ACL grants. The result is a DER code. */
 int user_rights_in(const struct user *u, daos_handle_t coh, uint64_t *ret_rights);
 
 /* --- buckets.c: open containers --- */
@@ -84,26 +84,26 @@ struct bucket {
 	bool listed;       /* new requests find it */
 };
 
-/* The result is a DER code. */
+/* Connect to the pool, and start the thread that closes idle buckets. The result is a DER code. */
 int buckets_start(struct gateway *gw);
 void buckets_stop(struct gateway *gw);
 /* Call fn with the pool's handle, and again with a new one if that was evicted. DER codes. */
 int pool_call(struct gateway *gw, int (*fn)(daos_handle_t poh, void *arg), void *arg);
-/* ENOENT also for a container that is not POSIX. */
+/* Get a reference to a user's open bucket. ENOENT also for a container that is not POSIX. */
 int bucket_get(struct gateway *gw, const struct user *user, const char *name,
 	       struct bucket **ret_bucket);
 void bucket_putp(struct bucket **bucket);
-/* An attribute of the container. The empty value removes it. */
+/* Set an attribute of the container. The empty value removes it. */
 int bucket_attr_set(struct bucket *b, const char *name, const char *value);
-/* The labels of the pool's containers, as sorted names. */
+/* List the labels of the pool's containers, as sorted names. */
 int buckets_list(struct gateway *gw, struct pairs *labels);
 int bucket_create(struct gateway *gw, const struct user *user, const char *name);
-/* ENOTEMPTY; EMLINK: it has snapshots; EBUSY: somebody has it open. */
+/* Destroy a bucket. ENOTEMPTY; EMLINK: it has snapshots; EBUSY: somebody has it open. */
 int bucket_destroy(struct gateway *gw, const struct user *user, const char *name);
 
 /* --- paths.c: from keys to directories --- */
 
-/* NULL if a file can have this key, else why not. *ret_too_long may be NULL. */
+/* Return why no file can have this key, or NULL if one can. ret_too_long may be NULL. */
 const char *key_refusal(const char *key, bool *ret_too_long);
 
 /* The last name of a key, and its directory. */
@@ -114,11 +114,12 @@ struct path {
 	char names[KEY_MAX + 1];
 };
 
-/* ENOTDIR: it is something else, also a symbolic link. */
+/* Open a subdirectory. ENOTDIR: it is something else, also a symbolic link. */
 int dir_open(struct bucket *b, dfs_obj_t *parent, const char *name, dfs_obj_t **ret_dir);
 /* The same, but it is created if it is missing. path_prune() may remove it again. */
 int dir_make(struct bucket *b, dfs_obj_t *parent, const char *name, dfs_obj_t **ret_dir);
-/* Call path_fini() in any case. */
+/* Open the directory that holds a key, and with create make it if necessary. Call path_fini() in
+ * any case. */
 int path_open(struct bucket *b, const char *key, bool create, struct path *p);
 void path_fini(struct path *p);
 /* Remove the empty directories above the key for which dir_is_disposable() holds. */
@@ -144,22 +145,22 @@ struct object {
 	char etag[ETAG_BYTES];
 };
 
-/* ENOENT for all that is no object. */
+/* Read the object at a path. Returns ENOENT for anything that is no object. */
 int object_get(struct bucket *b, const struct path *p, bool with_data, struct object *o);
 int object_find(struct bucket *b, const char *key, bool with_data, struct object *o);
-/* A file of a staging area, with all its fields. */
+/* Read a file of a staging area, with all its fields. */
 int record_get(struct bucket *b, dfs_obj_t *dir, const char *name, bool with_data,
 	       struct object *o);
-/* All of these bytes, or ESTALE. */
+/* Read exactly these bytes, or return ESTALE. */
 int object_read(struct bucket *b, const struct object *o, void *buf, uint64_t off, size_t len);
-/* ESTALE if a program has written the file since object_get(). */
+/* Return ESTALE if a program has written the file since object_get(). */
 int object_check(struct bucket *b, const struct object *o);
 void object_fini(struct object *o);
 
 /* Record that a gateway has created this directory, which got that ctime. */
 void dir_mark_made(struct bucket *b, dfs_obj_t *parent, const char *name, struct timespec ctime);
-/* A gateway has created it, it is no object, and no program has changed it, except for its names.
- */
+/* May the directory be removed once it is empty? It may if a gateway has created it, it is no
+ * object, and no program has changed more than its names. */
 bool dir_is_disposable(const struct object *o);
 
 /* What a write or delete expects of the present object. NULL: anything. */
@@ -172,7 +173,7 @@ struct sink;
  * ENODATA: `match` finds no object. */
 int object_put(struct bucket *b, const char *key, struct sink *sink, struct pairs *meta,
 	       const struct conditions *c);
-/* A missing object is no error. */
+/* Delete an object. A missing object is no error. */
 int object_delete(struct bucket *b, const char *key, const struct conditions *c);
 /* Replace the fields that begin with one of the prefixes by those of `with`. */
 int object_amend(struct bucket *b, const char *key, const char *const *prefixes,
@@ -192,13 +193,14 @@ int symlink_refusal(struct bucket *b, const char *key);
 
 /* --- staging.c: data on its way to a name --- */
 
-/* The staging area for a key. *ret_info, if not NULL, gets the defaults of the key's directory. */
+/* Open the staging area for a key. *ret_info, if not NULL, gets the defaults of the key's
+ * directory. */
 int area_open(struct bucket *b, const char *key, bool create, dfs_obj_t **ret_area,
 	      dfs_obj_info_t *ret_info);
-/* False: that user surely has no area in the container. */
+/* May that user have a staging area in the container? */
 bool area_may_exist(struct bucket *b, uid_t uid);
 int areas_each(struct bucket *b, int (*fn)(dfs_obj_t *area, void *arg), void *arg);
-/* A new name that sorts by time. */
+/* Return a new name that sorts by time. */
 char *unique_name(char name[UPLOAD_ID_LEN + 1]);
 int staged_create(struct bucket *b, dfs_obj_t *dir, const char *name, const dfs_obj_info_t *info,
 		  dfs_obj_t **ret_file);
@@ -216,13 +218,13 @@ struct sink {
 	char name[UPLOAD_ID_LEN + 3];
 };
 
-/* last: nothing follows. */
+/* Append data. last: nothing follows. */
 int sink_write(struct sink *s, const void *data, size_t len, bool last);
 /* As dfs_whole_put(). */
 int sink_publish(struct sink *s, dfs_obj_t *dir, const char *name, const struct pairs *meta,
 		 struct timespec time, const daos_obj_id_t *replaces);
 void sink_fini(struct sink *s);
-/* An empty file with these fields. With exclusive, ESTALE if the name exists. */
+/* Create an empty file with these fields. With exclusive, ESTALE if the name exists. */
 int record_put(struct bucket *b, dfs_obj_t *dir, const char *name, const struct pairs *fields,
 	       bool exclusive);
 
@@ -248,28 +250,29 @@ struct part {
 	char etag[ETAG_BYTES], checksum[ETAG_BYTES];
 };
 
-/* meta: the fields that the object will have. */
+/* Begin a multipart upload. meta: the fields that the object will have. */
 int upload_create(struct bucket *b, const char *key, struct pairs *meta,
 		  char id[UPLOAD_ID_LEN + 1]);
 int upload_open(struct bucket *b, const char *key, const char *id, struct upload *u);
 int upload_remove(struct upload *u);
-/* It also finds an upload whose key has come into another project directory since it began. */
+/* Abort a multipart upload. It also finds an upload whose key has come into another project
+ * directory since it began. */
 int upload_abort(struct bucket *b, const char *key, const char *id);
 void upload_fini(struct upload *u);
-/* The keys of all uploads as names, with their ids as values, sorted. */
+/* List the keys of all uploads as names, with their ids as values, sorted. */
 int uploads_list(struct bucket *b, struct pairs *uploads);
 time_t upload_began(const char *id);
 /* Direct the sink to the part's place in the shared file, if that is safe. size may be UINT64_MAX.
  */
 int part_begin(struct upload *u, uint32_t number, uint64_t size, struct sink *sink);
 int part_commit(struct upload *u, uint32_t number, struct sink *sink, struct pairs *meta);
-/* present has PART_NUMBER_MAX + 1 elements. */
+/* Mark the upload's parts in present, which has PART_NUMBER_MAX + 1 elements. */
 int parts_list(struct upload *u, bool *present);
-/* The caller sets their numbers. */
+/* Read the records of parts. The caller sets their numbers. */
 int parts_get(struct upload *u, struct part *parts, uint32_t nr);
 /* End all writing to the shared file. If that holds exactly these parts, it becomes the sink's. */
 int upload_seal(struct upload *u, const struct part *parts, uint32_t nr, struct sink *sink);
-/* After upload_seal(): the file that holds the part. ESTALE: the part was sent again. */
+/* Open the file that holds a part, after upload_seal(). ESTALE: the part was sent again. */
 int part_open(struct upload *u, const struct part *part, struct object *o);
 /* Remove the uploads and temporary files that nobody has written for too long. */
 int uploads_expire(struct bucket *b);

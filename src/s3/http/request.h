@@ -105,7 +105,7 @@ parameter(const struct request *r, const char *name)
 
 void fault_set(struct fault *f, const char *code, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
-/* From a result of files.h. `missing` is the code for ENOENT. */
+/* Set the S3 error for a result of files.h. `missing` is the code for ENOENT. */
 void fault_of_errno(struct fault *f, int rc, const char *missing);
 /* Set the fault for the result LINKED. It names the link that the key reaches. */
 void fault_of_link(struct fault *f, struct bucket *b, const char *key);
@@ -122,16 +122,17 @@ int server_run(struct gateway *gw, int listener, const sigset_t *signals);
 /* In a job: let the connection go on. The second then sleeps until that has done something. */
 void request_resume(struct request *r);
 void request_wait(struct request *r);
-/* The size of the two blocks for a transfer, which is at most that of the transfer. */
+/* Return the size of the two blocks for a transfer, which is at most that of the transfer. */
 size_t request_block_bytes(struct request *r, uint64_t transfer_bytes);
 
 /* --- body.c --- */
 
 /* Prepare to read. The checksum is that of the request, or else of the given algorithm. */
 int body_begin(struct request *r, uint64_t limit, enum algorithm algorithm, bool sum_is_of_body);
-/* The next block, which is valid until the next call. The last comes only from a verified body. */
+/* Get the next block, which is valid until the next call. The last comes only from a verified
+ * body. */
 int body_next(struct request *r, const char **ret_data, size_t *ret_len, bool *ret_last);
-/* The whole body as a document with this root. With optional, an empty body gives NULL. */
+/* Parse the whole body as a document with this root. With optional, an empty body gives NULL. */
 int body_xml(struct request *r, const char *root, bool optional, struct xml **ret_doc);
 /* For server.c: take bytes from the connection, and return how many. */
 size_t body_feed(struct body *b, const char *bytes, size_t len);
@@ -148,8 +149,11 @@ int reply_xml_end(struct request *r, const char *root);
 void reply_stream(struct request *r, uint64_t size);
 /* Wait until the block before is sent, and queue this one. False: the client has gone. */
 bool reply_send(struct request *r, const char *block, size_t len);
-/* Call it now and then during long work that ends with an XML reply. After some seconds the reply
- * begins, with status 200 and spaces, so that the client keeps waiting. */
+/*
+ * Keep the client from timing out. Call it now and then during long work that ends with an XML
+ * reply. After some seconds the reply begins, with status 200 and spaces, so that the client keeps
+ * waiting.
+ */
 void reply_keep_alive(struct request *r);
 void reply_finish(struct request *r);
 

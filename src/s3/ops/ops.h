@@ -17,7 +17,7 @@ void request_handle(struct request *r);
 const char *operation_name(uint32_t operation);
 /* Can a file have this key, and may the request use it? */
 int key_verify(struct request *r, const char *key);
-/* A parameter or header that limits a page, cut to PAGE_MAX. */
+/* Parse a parameter or header that limits a page, cut to PAGE_MAX. */
 int page_size_parse(struct request *r, const char *name, const char *value, uint32_t *ret_max);
 int part_number_parse(struct request *r, uint32_t *ret_number);
 const char *owner_name(const struct request *r);
@@ -37,7 +37,7 @@ const char *checksum_type(const struct pairs *meta);
 /* As headers of the reply, with this value; as elements. */
 void checksum_give(struct request *r, const struct pairs *meta, const char *checksum);
 void checksum_write(struct text *t, const struct pairs *meta);
-/* The algorithm that x-amz-checksum-algorithm names, if any. */
+/* Get the algorithm that x-amz-checksum-algorithm names, if any. */
 int algorithm_take(struct request *r, enum algorithm *algorithm);
 int op_get_tags(struct request *r);
 int op_put_tags(struct request *r);
@@ -75,7 +75,7 @@ int op_delete_cors(struct request *r);
 /* --- get.c --- */
 
 enum verdict { CONDITIONS_HOLD, CONDITIONS_FAIL, NOT_MODIFIED };
-/* If-Match and its three relatives, with this prefix before their names. */
+/* Evaluate If-Match and its three relatives, with this prefix before their names. */
 enum verdict conditions_judge(const struct request *r, const char *prefix, const struct object *o);
 int op_get_object(struct request *r);
 int op_get_attributes(struct request *r);

@@ -21,23 +21,23 @@ agent_now_ms(void)
 /* --- attach.c: where the ranks are; for any thread --- */
 
 struct attach;
-/* system must outlive it. */
+/* Create the cache of the system's addresses. system must outlive it. */
 int attach_create(const struct agent_conf *conf, const char *system, struct attach **ret_attach);
 void attach_destroy(struct attach *attach);
-/* The cached addresses do not answer: let them expire early. */
+/* Let the cached addresses expire early, because they do not answer. */
 void attach_doubt(struct attach *attach);
 /* As agent_reload(). */
 void attach_reload(struct attach *attach);
-/* A packed Mgmt__AttachInfoRep, malloced. Blocks while it asks daos_server. err: one line. In a
+/* Get a packed Mgmt__AttachInfoRep, malloced. Blocks while it asks daos_server. err: one line. In a
  * secure system it has a new key for the fabric. */
 int attach_get(struct attach *attach, uint8_t **ret_buf, size_t *ret_len, char err[HTTP_ERR_LEN]);
-/* The key that came with it, asked for in the same way. Its expires_s is 0 in an insecure system.
- */
+/* Get the key that came with it, asked for in the same way. Its expires_s is 0 in an insecure
+ * system. */
 int attach_key(struct attach *attach, struct mac_key *ret_key, char err[HTTP_ERR_LEN]);
 
 /* --- credential.c --- */
 
-/* The packed Mgmt__Credential of the socket's peer, malloced. key NULL: it is not signed. */
+/* Make the packed Mgmt__Credential of the socket's peer, malloced. key NULL: it is not signed. */
 int credential_make(int fd, const struct mac_key *key, uint8_t **ret_buf, size_t *ret_len,
 		    char err[HTTP_ERR_LEN]);
 
@@ -50,12 +50,12 @@ struct nic {
 	char interface[IF_NAMESIZE];
 	const char *domain; /* NULL: that of the interface */
 };
-/* conf must outlive it. NULL: no memory. */
+/* Create the state for choosing interfaces. conf must outlive it. NULL: no memory. */
 struct nics *nics_create(const struct agent_conf *conf);
 void nics_destroy(struct nics *nics);
-/* False: the client should go by its routes. */
+/* Choose an interface for a process. False: the client should go by its routes. */
 bool nics_choose(struct nics *nics, const char *server_uri, pid_t pid, struct nic *ret_nic);
-/* All among which nics_choose() chooses. Returns their number. */
+/* List the interfaces among which nics_choose() chooses, and return their number. */
 uint32_t nics_list(struct nics *nics, const char *server_uri, pid_t pid, struct nic list[NICS_MAX]);
 
 /* --- holds.c: which handles the processes of this node have; for any thread --- */
@@ -63,11 +63,12 @@ uint32_t nics_list(struct nics *nics, const char *server_uri, pid_t pid, struct 
 struct holds;
 /* Takes over what the last agent with the same key left in parent. 0 or -errno. */
 int holds_open(const char *parent, const char *key, struct holds **ret_holds);
-/* The directory stays if a process still has a handle. */
+/* Free the table and remove its directory. The directory stays if a process still has a handle. */
 void holds_close(struct holds *holds);
 const char *holds_dir(const struct holds *holds);
 const uint8_t *holds_node(const struct holds *holds); /* the uuid of this node */
-/* A descriptor for a client, or -errno. The node holds the handle while that file is open. */
+/* Return a descriptor for a client, or -errno. The node holds the handle while that file is
+ * open. */
 int holds_take(struct holds *holds, const uuid_t handle);
 /* Forget the handles that no process has. Has the set changed since holds_list()? */
 bool holds_changed(struct holds *holds);

@@ -32,7 +32,7 @@ struct lease_conf {
 /* All of these are called on the xstream. */
 struct lease;
 int lease_start(const struct lease_conf *conf, struct lease **ret_lease);
-/* What list() would say has changed. */
+/* Tell the lease that the result of list() has changed. */
 void lease_kick(struct lease *lease);
 /* Waits up to wait_ms until the service has heard of the last kick, then ends. */
 void co_fn lease_stop(struct lease *lease, uint32_t wait_ms);

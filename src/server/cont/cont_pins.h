@@ -20,7 +20,8 @@ struct cont_pins {
 	struct pin_search search;
 };
 
-/* NULL if the container never had a snapshot. The pointer is valid until the next yield. */
+/* Return the container's pins, or NULL if it never had a snapshot. The pointer is valid until the
+ * next yield. */
 struct cont_pins *cont_pins_of(const struct cont_shard *cont);
 /* Have the whole container searched, because pins may have lost their parity. -DER_NOMEM. */
 int cont_pins_search_all(struct cont_shard *cont);

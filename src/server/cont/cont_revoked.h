@@ -17,10 +17,11 @@ struct cont_revoked {
 
 void cont_revoked_init(struct cont_revoked *all);
 void cont_revoked_fini(struct cont_revoked *all);
-/* cont NULL: for all containers of the pool. session not 0: a fence. now_ms: wall clock. */
+/* Record a revocation. cont NULL: for all containers of the pool. session not 0: a fence. now_ms:
+ * wall clock. */
 int cont_revoked_add(struct cont_revoked *all, const uuid_t pool, const uint8_t *cont,
 		     uint64_t session, uint64_t version, uint64_t now_ms);
-/* Capabilities of the container with a lower generation are revoked. */
+/* Return the generation below which the container's capabilities are revoked. */
 uint64_t cont_revoked_below(const struct cont_revoked *all, const uuid_t pool, const uuid_t cont);
 bool cont_revoked_session(const struct cont_revoked *all, const uuid_t pool, const uuid_t cont,
 			  uint64_t session);

@@ -13,9 +13,10 @@
 
 enum { MET_MAX = 8 };
 
-/* An array of addresses, which is empty if there is no such file. */
+/* Return an array of addresses, which is empty if there is no such file. */
 json_t *met_read(const struct server_conf *conf);
-/* An empty array removes the file. A failure is logged. */
+/* Store the addresses of the other servers. An empty array removes the file. A failure is
+ * logged. */
 void met_write(const struct server_conf *conf, const json_t *addrs);
 
 #endif

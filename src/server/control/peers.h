@@ -44,13 +44,13 @@ bool peers_first(const struct peers *peers);
 void peers_ask(struct peers *peers);
 void peers_view(struct peers *peers, struct peers_view *ret_view);
 
-/* For how long others may still call before their silence means that there are none. */
+/* Return how much longer other servers may call before their silence means that there are none. */
 uint32_t peers_listen_ms(const struct peers *peers);
 
-/* What this server is, for both its questions and its answers: addr, member, uris and replicas.
- * The function returns a new reference. */
+/* Register a function that says what this server is, for both its questions and its answers: addr,
+ * member, uris and replicas. The function returns a new reference. */
 void peers_on_describe(struct peers *peers, json_t *(*describe)(void *arg), void *arg);
-/* The answer to a question of another server. */
+/* Return the answer to a question of another server. */
 json_t *peers_answer(struct peers *peers, const json_t *question);
 
 /* Keep asking, on a thread of its own, and call found() there whenever engines are known. With
@@ -60,13 +60,13 @@ void peers_search(struct peers *peers, void (*found)(const struct peers_view *vi
 
 /* Keep calling the first server, which may have lost its storage. */
 void peers_call_first(struct peers *peers, bool on);
-/* This server forms a new system, so those that it has met no longer count. */
+/* Forget the servers that this one has met, because it forms a new system. */
 void peers_forget(struct peers *peers);
 
-/* The control addresses of all ranks' servers, as a JSON array. Both copy it. */
+/* Set and get the control addresses of all ranks' servers, as a JSON array. Both copy it. */
 void peers_set_servers(struct peers *peers, const json_t *servers);
 json_t *peers_servers(struct peers *peers);
-/* Likewise, those of the servers that have called this one. They are current after a move. */
+/* Return the addresses of the servers that have called this one. They are current after a move. */
 json_t *peers_callers(struct peers *peers);
 
 #endif

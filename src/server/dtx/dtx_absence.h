@@ -10,15 +10,18 @@
 
 #define DTX_NOBODY_ABSENT UINT32_MAX
 
-/* How many absent members the group tolerates besides the vacant ones, if it has any and goes on.
- */
+/* Return how many absent members the group tolerates besides the vacant ones, if it has any and
+ * goes on. */
 uint32_t dtx_absence_of(const struct dtx_group *g);
-/* Call this before such a group writes, decides an attempt or records a read timestamp by that map.
- * It yields only for the first of those after a target has gone down. -DER_AGAIN. */
+/*
+ * Have the service confirm the absences of that map, or return -DER_AGAIN. Call it before such a
+ * group writes, decides an attempt or records a read timestamp. It yields only for the first of
+ * those after a target has gone down.
+ */
 int co_fn dtx_absence_confirm(struct dtx_svc *svc, struct pool_shard *pool, uint32_t map_ver,
 			      uint32_t tolerated);
-/* An attempt of this epoch waits for a target whose resync would not cover it. Ask for a map in
- * which it does. The request has `how` in place of `tolerated`. */
+/* Ask for a map in which the target's resync covers this epoch, because an attempt waits for that.
+ * The request has `how` in place of `tolerated`. */
 void co_fn dtx_absence_cover(struct dtx_svc *svc, struct pool_shard *pool,
 			     const struct map_target *t, uint64_t epoch, enum absence_cover how);
 

@@ -35,11 +35,12 @@ move_since(const struct cont_shard *cont, uint32_t map_ver)
 struct dtx_group;
 int move_group_now(const struct cont_shard *cont, const struct vos_oid *oid,
 		   struct dtx_group *ret_group, uint32_t *ret_member);
-/* -DER_DOMAIN: the goal has no fault domain for a member that the group has now. */
+/* Compute the group's members after the rebuild. -DER_DOMAIN: the goal has no fault domain for a
+ * member that the group has now. */
 int move_group_goal(const struct cont_shard *cont, daos_obj_id_t oid, const struct dtx_group *now,
 		    struct place_shard *ret_members);
 
-/* The member that gives to `self`, after `from` in the circle; PLACE_NONE. */
+/* Return the member that gives to `self`, after `from` in the circle; PLACE_NONE. */
 uint32_t catch_giver_after(const struct dtx_group *g, uint32_t self, uint32_t from);
 /* Has a target to copy a shard of the group? */
 bool move_adds_member(const struct cont_shard *cont, daos_obj_id_t oid,
@@ -48,7 +49,7 @@ bool move_adds_member(const struct cont_shard *cont, daos_obj_id_t oid,
  * can. */
 int move_gives(const struct cont_shard *cont, const struct dtx_group *now, uint32_t from,
 	       uint32_t to);
-/* The mask of the members of a coded group that move, and whose cells must be decoded. */
+/* Return the mask of the members of a coded group that move, and whose cells must be decoded. */
 uint32_t move_decoded_members(const struct dtx_group *now, const struct place_shard *goal);
 /* Return the member whose future owner encodes the group's stripes, because no parity member is
  * left. The future owners of the other parity copy from it. PLACE_NONE: nobody encodes. */
@@ -64,8 +65,8 @@ bool move_follows_encoder(const struct cont_shard *cont, const struct vos_oid *o
 bool move_losses_known(const struct cont_shard *cont);
 /* Is there one that nobody has accepted yet? */
 bool move_loss_is_open(const struct cont_shard *cont);
-/* -DER_DATA_LOSS: the group once lost more members than its class tolerates. -DER_AGAIN: the losses
- * are not known yet. */
+/* Check that the group still has its data. -DER_DATA_LOSS: the group once lost more members than
+ * its class tolerates. -DER_AGAIN: the losses are not known yet. */
 int move_check_copies(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard);
 bool move_is_lost(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard);
 /* Has a reset emptied the group at this epoch or later? It then cannot be read at that epoch. */
@@ -86,7 +87,7 @@ enum move_copy move_copy_then(const struct cont_shard *cont, const struct vos_oi
 /* Was the group lost after this map version, and this shard with it? Its owner is then empty. */
 bool move_lost_since(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard,
 		     uint32_t map_ver);
-/* The target that had all writes of the shard when its group was lost, or MAP_NO_TARGET. */
+/* Return the target that had all writes of the shard when its group was lost, or MAP_NO_TARGET. */
 uint32_t move_survivor(const struct cont_shard *cont, const struct vos_oid *oid);
 /* move_check_copies() for a client, who also may not use older copies that nobody has accepted. */
 int move_check_loss(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard);
@@ -96,8 +97,8 @@ bool move_recall(const struct cont_shard *cont, daos_obj_id_t oid, struct dtx_gr
  * was written at that epoch. */
 bool move_went_back(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard,
 		    uint64_t epoch);
-/* This target has found no good copy of a value. Must the rebuild fail over that? It must if the
- * shard is on its way here, and a member that is down may have the only good copy. */
+/* Must the rebuild fail because this target has found no good copy of a value? It must if the shard
+ * is on its way here, and a member that is down may have the only good copy. */
 bool move_misses_good_copy(const struct dtx_svc *svc, const struct cont_shard *cont,
 			   const struct vos_io *io);
 /* Is this target's shard, which lacks the changes after lo, such a copy? 0: no. Otherwise it has

@@ -47,7 +47,7 @@ int ec_extents_add(struct ec_extents *e, const struct ec_layout *l, daos_recx_t 
 bool ec_extents_next(const struct ec_extents *e, daos_recx_t *left, daos_recx_t *ret_recx);
 /* The same for the records that are not stored. */
 bool ec_extents_next_gap(const struct ec_extents *e, daos_recx_t *left, daos_recx_t *ret_recx);
-/* How many of these records are stored. */
+/* Return how many of these records are stored. */
 uint64_t ec_extents_count(const struct ec_extents *e, daos_recx_t recx);
 
 /* On a parity member, read the list of a stripe's parity of that epoch. array->recx is ignored. VOS
@@ -57,7 +57,7 @@ int co_fn ec_extents_load(struct vos_cont *vos, const struct vos_range *array,
 			  struct ec_extents *ret_e);
 
 void ec_extents_encode(struct codec_wr *w, const struct ec_layout *l, const struct ec_extents *e);
-/* -DER_PROTO: it is no list of that stripe. */
+/* Decode a list of extents. -DER_PROTO: it is no list of that stripe. */
 int ec_extents_decode(struct codec_rd *rd, const struct ec_layout *l, uint64_t stripe,
 		      struct ec_extents *ret_e);
 

@@ -4,7 +4,7 @@
 
 #include "server/engine/engine_internal.h"
 
-/* The argument of both is the struct target. */
+/* May the target serve requests? The argument of both is the struct target. */
 bool target_may_serve(void *arg);
 /* Runs until the target stops, and completes agg_done. */
 void co_fn target_agg_run(void *arg);

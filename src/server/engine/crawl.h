@@ -48,8 +48,8 @@ crawl_note(struct crawl *c, uint64_t due_ns, uint64_t now_ns)
 	c->late_ns = 0;
 }
 
-/* When the next timer should fire. An engine may run in step with its heartbeats, so one in doubt
- * looks at other moments. A healthy one does not wake for that. */
+/* Return when the next timer should fire. An engine may run in step with its heartbeats, so one in
+ * doubt checks at other moments. A healthy one does not wake for that. */
 static inline uint64_t
 crawl_next_ns(struct crawl *c, uint64_t now_ns, uint64_t beat_ns)
 {

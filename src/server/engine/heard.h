@@ -18,9 +18,10 @@ struct heard {
 	_Atomic uint32_t pool_nr;
 };
 
-/* The answer to a heartbeat that was sent at this time. */
+/* Record the answer to a heartbeat that was sent at this time. */
 void heard_take(struct heard *h, const Mgmt__HeartbeatRep *rep, uint64_t sent_ns);
-/* Monotonic; 0: never. It may be too early, but never too late. */
+/* Return when all ranks of the pool were last heard, by the monotonic clock, or 0. It may be too
+ * early, but never too late. */
 uint64_t heard_all_ns(struct heard *h, const uuid_t pool);
 
 #endif

@@ -4,12 +4,12 @@
 
 #include <stdint.h>
 
-/* The machine's memory, or the lowest limit of this process's control groups if that is less.
- * root: "" but in tests. */
+/* Return the machine's memory, or the lowest limit of this process's control groups if that is
+ * less. root: "" but in tests. */
 uint64_t machine_memory(const char *root);
-/* The default of `memory_budget`, for one of engine_nr engines. */
+/* Return the default of `memory_budget`, for one of engine_nr engines. */
 uint64_t machine_memory_budget(uint32_t engine_nr, uint32_t target_nr);
-/* The open pools that fit the limits of open files and memory mappings, and a budget unless
+/* Return the open pools that fit the limits of open files and memory mappings, and a budget unless
  * that is 0. The default budget leaves the machine room for more. */
 uint32_t machine_pool_max(uint32_t target_nr, uint64_t budget);
 

@@ -4,16 +4,16 @@
 
 #include "server/engine/engine_internal.h"
 
-/* Before the first heartbeat. */
+/* Start reporting usage. Call it before the first heartbeat. */
 int engine_usage_start(struct engine *e);
-/* The engine is stopping. */
+/* Wake the reporter, because the engine is stopping. */
 void engine_usage_stop(struct engine *e);
-/* After its targets have closed. */
+/* Free the accounts, after the engine's targets have closed. */
 void engine_usage_fini(struct engine *e);
-/* A heartbeat was answered: report if that is due. */
+/* Send a report if one is due. Call it with the answer to each heartbeat. */
 void engine_usage_beat(struct engine *e, const Mgmt__HeartbeatRep *rep);
 
-/* On the target's xstream. */
+/* Set up a target's quotas, on its xstream. */
 void target_usage_open(struct target *t);
 
 #endif

@@ -5,7 +5,8 @@
 #include "proto/metrics.pb-c.h"
 
 struct mgmt;
-/* mgmt may be NULL. The caller frees the result, and must not yield before it has packed rep. */
+/* Add the service's counters to rep. mgmt may be NULL. The caller frees the result, and must not
+ * yield before it has packed rep. */
 void *mgmt_counts_describe(const struct mgmt *mgmt, Met__Reply *rep);
 
 #endif

@@ -5,9 +5,11 @@
 #include "proto/object/atime_defs.h"
 #include "server/object/obj_internal.h"
 
-/* The rights that a request about an object of access times needs, if it usually needs these. */
+/* Return the rights that a request about an object of access times needs, if it usually needs
+ * these. */
 uint64_t obj_atime_rights(const struct rpc_in *in, uint64_t rights, uint64_t now_ns);
-/* Before a reader's update. -DER_NOSPACE: the container has too many blocks on this target. */
+/* Admit a reader's update of access times. -DER_NOSPACE: the container has too many blocks on this
+ * target. */
 int co_fn obj_atime_admit(struct cont_shard *cont);
 
 #endif

@@ -32,7 +32,8 @@ int co_fn obj_charge_update(struct obj_svc *svc, struct cont_shard *cont, const 
 			    struct obj_charge *charge);
 int co_fn obj_charge_punch(struct obj_svc *svc, struct cont_shard *cont, const struct obj_punch *m,
 			   struct obj_charge *charge);
-/* -DER_QUOTA_LIMIT, or -DER_AGAIN if there was no decision in time. */
+/* Take a charge from the quotas. Fails with -DER_QUOTA_LIMIT, or -DER_AGAIN if there was no
+ * decision in time. */
 int co_fn obj_charge_take(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 			  struct obj_charge *charge);
 /* Follows in any case. */

@@ -28,7 +28,7 @@ struct pool_owners {
 	struct former_layout former[FORMER_LAYOUTS]; /* the newest first */
 };
 
-/* Call before the shard gets its next map. */
+/* Record how the next map changes the owners of groups. Call before the shard gets its next map. */
 void pool_owners_note(struct pool_shard *shard, const struct pool_map *next, uint64_t now_ns);
 void pool_owners_fini(struct pool_owners *o);
 /* Are all targets that have shards in service? */

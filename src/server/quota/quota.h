@@ -70,7 +70,8 @@ struct quota_ticket {
 int co_fn quota_take(struct quota_target *qt, const struct cont_shard *cont, uint32_t project,
 		     const uint64_t need[QUOTA_UNIT_NR], uint64_t deadline_ns,
 		     struct quota_ticket *ret_ticket);
-/* The update has ended. begun: it may have stored something. */
+/* Return the ticket of an update that has ended. begun: it may have stored something, so the amount
+ * counts as spent. */
 void quota_put(struct quota_ticket *ticket, bool begun);
 
 /* --- space and quota that a client has set aside (quota_reserve.c) --- */
@@ -79,7 +80,8 @@ void quota_put(struct quota_ticket *ticket, bool begun);
 int co_fn quota_reserve(struct quota_target *qt, struct cont_shard *cont,
 			const struct obj_reserve *m, uint64_t deadline_ns,
 			struct reserve_space *ret_space);
-/* Instead of quota_take(). False: the client has not reserved that much. */
+/* Take a ticket from the client's reservation, in place of quota_take(). False: it has not reserved
+ * that much. */
 bool quota_take_reserved(struct quota_target *qt, const struct cont_shard *cont,
 			 const uint64_t client[2], uint32_t project,
 			 const uint64_t need[QUOTA_UNIT_NR], struct quota_ticket *ret_ticket);
@@ -100,7 +102,7 @@ enum quota_change_kind {
 /* Serve RESERVE_GRANT. */
 int co_fn quota_grant(struct quota_target *qt, const struct cont_shard *cont,
 		      const struct obj_reserve *m, struct grant_amount *ret_granted);
-/* head is that of the request. */
+/* Classify the change whose request has this head. */
 enum quota_change_kind quota_change_kind(const struct quota_target *qt,
 					 const struct cont_shard *cont,
 					 const struct obj_head *head);

@@ -26,7 +26,7 @@ struct quota_slot *quota_slot_get(struct quota_target *qt, const struct quota_ke
 
 /* End the reservations whose lease has run out by then. */
 void quota_reservations_expire(struct quota_target *qt, uint64_t now_ns);
-/* Of all kinds. */
+/* Return the space that grants and reservations hold in the pool. */
 struct reserve_space quota_space_reserved(struct quota_target *qt, const struct pool_shard *pool);
 
 /* For a grant: let the ticket hold up to amount, and lower amount to what is covered.
@@ -42,7 +42,8 @@ void quota_grants_init(struct quota_target *qt);
 void quota_grants_fini(struct quota_target *qt);
 struct reserve_space quota_space_granted(const struct quota_target *qt,
 					 const struct pool_shard *pool);
-/* After a restart: the part of each tier that may have been granted, as a divisor. Else 0. */
+/* Return the part of each tier that may have been granted before a recent restart, as a divisor, or
+ * 0. */
 uint32_t quota_grants_unknown(struct quota_target *qt, const struct pool_shard *pool);
 
 #endif

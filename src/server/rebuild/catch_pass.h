@@ -4,8 +4,8 @@
 
 #include "server/rebuild/catch.h"
 
-/* Without a lease this target does not know which snapshots there are: newer versions would push
- * out what they need. */
+/* Must the pass end? Without a lease this target does not know which snapshots there are: newer
+ * versions would push out what they need. */
 static inline bool
 over(const struct pass *p)
 {
@@ -45,11 +45,11 @@ void ask_fini(struct ask *a);
 /* Get the memory for the next answer, if that needs more; it may wait for others to give theirs
  * back. ask_next() does it too. */
 int co_fn ask_grow(struct ask *a);
-/* The next answer is in a->buf; a->more: there is another one. */
+/* Fetch the next answer into a->buf. a->more: there is another one. */
 int co_fn ask_next(struct ask *a);
 typedef int co_fn catch_cont_fn(struct pass *p, uint32_t target_id, struct cont_shard *cont);
-/* fn for every container of every source, from the position of the resync on, which follows. A
- * container that is gone is nothing to do. */
+/* Call fn for every container of every source, from the position of the resync on, and advance that
+ * position. It skips containers that are gone. */
 int co_fn each_cont(struct pass *p, catch_cont_fn *fn);
 
 /* --- catch_stale.c --- */
@@ -78,15 +78,16 @@ int co_fn catch_diverged(struct pass *p, uint32_t target_id, struct cont_shard *
 
 /* --- catch_run.c --- */
 
-/* fn for every container that this target stores. */
+/* Call fn for every container that this target stores. */
 int co_fn each_own_cont(struct pass *p, int co_fn (*fn)(struct pass *p, struct cont_shard *cont,
 							struct vos_cont *vos));
-/* How long to wait after a pass that ended with rc, when so many failed before it. */
+/* Return how long to wait after a pass that ended with rc, when so many failed before it. */
 uint64_t catch_pause_ns(uint32_t failed_nr, int rc);
 
 /* --- move_run.c --- */
 
-/* A rebuild may wait for the resync of this target, which is full. Do its purge ahead of time. */
+/* Run the rebuild's purge early, because the rebuild may wait for the resync of this target, which
+ * is full. */
 void co_fn catch_make_room(struct pass *p);
 
 /* --- catch_give.c --- */

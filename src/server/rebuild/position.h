@@ -9,17 +9,17 @@
 #include "server/rebuild/catch.h"
 #include "store/vos/vos_copied.h"
 
-/* An epoch that is too old for any new write. */
+/* Return an epoch that is too old for any new write. */
 uint64_t position_horizon(const struct dtx_svc *svc);
-/* An epoch at or below which this container gets no further version. vos may be NULL. */
+/* Return an epoch at or below which this container gets no further version. vos may be NULL. */
 uint64_t position_settle(const struct dtx_svc *svc, struct vos_cont *vos);
 
-/* The stored position if it holds under the pass's map, else zeros. */
+/* Return the stored position if it holds under the pass's map, else zeros. */
 struct vos_copied_df position_load(const struct pass *p, enum vos_copy_kind kind);
 /* Does this object of the source with that index lie before the position? */
 bool position_covers(const struct vos_copied_df *at, uint32_t source_idx, const uuid_t cont,
 		     daos_obj_id_t id);
-/* The pass has copied everything before this object. */
+/* Store that the pass has copied everything before this object. */
 void co_fn position_store(const struct pass *p, enum vos_copy_kind kind, const uuid_t cont,
 			  daos_obj_id_t id);
 

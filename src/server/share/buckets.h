@@ -20,7 +20,7 @@ void share_limits_init(struct share_limits *l);
 void share_limits_fini(struct share_limits *l);
 /* Replaces all limits. -DER_NOMEM. */
 int share_limits_set(struct share_limits *l, Mgmt__Rate *const *rates, size_t nr, uint64_t now_ns);
-/* What was used since the last call, in one allocation; or NULL. */
+/* Return what was used since the last call, in one allocation; or NULL. */
 Mgmt__Rate **share_limits_report(struct share_limits *l, size_t *ret_nr);
 
 bool share_limits_cover(struct share_limits *l, uint64_t who);

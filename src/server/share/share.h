@@ -70,7 +70,8 @@ int co_fn share_enter(struct share_target *t, struct share_request *req, const s
 		      enum share_urgency urgency);
 void share_leave(struct share_target *t, const struct share_request *req);
 
-/* After a wait, before a change gets its epoch. False: it must be put off (invariant 9). */
+/* Does the caller still want a change that has waited? Ask before it gets its epoch. If not, it
+ * must be put off (invariant 9). */
 bool co_fn share_change_is_wanted(const struct share_target *t, struct share_request *req,
 				  const struct rpc_in *in);
 

@@ -62,10 +62,10 @@ source_hash(const uuid_t pool, const uuid_t cont, uint64_t who, uint64_t host)
 }
 
 uint64_t source_owner(const uuid_t pool, uint64_t who);
-/* For a source_hash() that the table lacks. NULL: no memory. */
+/* Add a source whose source_hash() the table lacks. NULL: no memory. */
 struct share_source *source_add(struct share_target *t, const uuid_t pool, const uuid_t cont,
 				uint64_t who, const struct rpc_host *host);
-/* A later period has begun. */
+/* Advance the source's counts to a later period. */
 void source_renew(struct share_target *t, struct share_source *s, uint32_t period);
 
 #endif

@@ -29,16 +29,17 @@ struct share_copy {
 };
 
 void share_steps_init(struct share_steps *s, struct xs *xs);
-/* From now on this coroutine works for a rebuild, with the share that is set. */
+/* Charge this coroutine's work to the rebuild, with the share that is set. */
 void share_work_as_rebuild(const struct share_steps *s);
 
 /* The following do nothing unless this coroutine works for a background class. */
 
 /* Waits for the class's turn at the processor. The caller holds nothing that clients need. */
 void co_fn share_step(struct share_steps *s);
-/* The class has sent or received so much. */
+/* Charge the running class for bytes that it has sent or received. */
 void share_step_moved(struct share_steps *s, uint64_t bytes);
-/* Around a step that copies up to `bytes` from other targets, and so waits in their queues. */
+/* Begin and end a step that copies up to `bytes` from other targets, and so waits in their
+ * queues. */
 struct share_copy co_fn share_copy_begin(struct share_steps *s, struct share_window *w,
 					 uint64_t bytes);
 void share_copy_end(struct share_steps *s, struct share_copy copy);

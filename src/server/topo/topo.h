@@ -16,21 +16,22 @@ void topo_destroy(struct topo *topo); /* NULL is fine */
 
 uint32_t topo_node_nr(const struct topo *topo);
 uint32_t topo_node_at(const struct topo *topo, uint32_t idx);
-/* The first CPU of each core of a node, at most max; returns how many. 0: there is no such node. */
+/* List the first CPU of each core of a node, at most max; returns how many. 0: there is no such
+ * node. */
 uint32_t topo_cores(const struct topo *topo, uint32_t node, int *cpus, uint32_t max);
 uint32_t topo_node_of_interface(const struct topo *topo, const char *interface);
-/* False if the process may run on several nodes, or has ended. */
+/* Find the NUMA node of a process. False if the process may run on several nodes, or has ended. */
 bool topo_node_of_process(const struct topo *topo, pid_t pid, uint32_t *ret_node);
 
 /* --- topo_report.c --- */
 
 enum { TOPO_CORES_MAX = 1024 };
 
-/* Which providers work on which interfaces, as cli_fabric_print() takes it. provider NULL or "all":
- * those that sites use. NULL: the topology cannot be read. */
+/* Return which providers work on which interfaces, as cli_fabric_print() takes it. provider NULL or
+ * "all": those that sites use. NULL: the topology cannot be read. */
 json_t *topo_scan_network(const char *provider);
 
-/* Commands, with their options. */
+/* Run the commands that scan the network and dump the topology. */
 int topo_run_scan(struct cli *cli);
 int topo_run_dump(struct cli *cli);
 extern const struct cli_opt topo_dump_opts[];

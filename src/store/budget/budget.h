@@ -50,7 +50,7 @@ budget_heap_holds(struct budget *b, struct budget_heap *heap, uint64_t bytes)
 	heap->bytes = bytes;
 }
 
-/* Both give every cache its new share. */
+/* Add or remove a cache. Both give every cache its new share. */
 void budget_cache_add(struct budget *b, struct budget_cache *cache);
 void budget_cache_del(struct budget *b, struct budget_cache *cache);
 

@@ -45,11 +45,11 @@ struct master_keys {
 	uint32_t nr;
 };
 
-/* There are no keys if the source is not set. Otherwise the process gives up core dumps. Blocks for
- * up to 30 s while a command runs. */
+/* Load the master keys. There are no keys if the source is not set. Otherwise the process gives up
+ * core dumps. Blocks for up to 30 s while a command runs. */
 int master_keys_load(struct key_source source, struct master_keys *ret_keys,
 		     char err[CRYPT_ERR_LEN]);
-/* One key on each line, in hexadecimal or base64. origin names the text in err. */
+/* Parse one key from each line, in hexadecimal or base64. origin names the text in err. */
 int master_keys_parse(const char *text, size_t len, const char *origin,
 		      struct master_keys *ret_keys, char err[CRYPT_ERR_LEN]);
 void master_keys_fini(struct master_keys *keys);
@@ -58,11 +58,13 @@ void master_keys_fini(struct master_keys *keys);
 
 size_t envelope_bytes(size_t content_len);
 bool is_envelope(const void *buf, size_t len);
-/* out has envelope_bytes(len). */
+/* Encrypt and authenticate content into out, which needs envelope_bytes(len) bytes. */
 int envelope_seal(const struct master_key *key, const struct env *env, const void *content,
 		  size_t len, void *out);
-/* Padding may follow the envelope. out has len bytes. *key_id is set unless the result is -DER_CSUM
- * (it is damaged) or -DER_DF_INCOMPT (a later release wrote it). */
+/*
+ * Verify and decrypt an envelope. Padding may follow the envelope. out has len bytes. *key_id is
+ * set unless the result is -DER_CSUM (it is damaged) or -DER_DF_INCOMPT (a later release wrote it).
+ */
 int envelope_open(const struct master_keys *keys, const void *buf, size_t len, void *out,
 		  size_t *ret_len, uint32_t *key_id);
 
@@ -71,7 +73,7 @@ int envelope_open(const struct master_keys *keys, const void *buf, size_t len, v
 /* One xstream loads and changes it, one call at a time. Any thread may use its keys. */
 struct keyring;
 
-/* An empty ring, which has no key at all. The master keys are copied. */
+/* Create an empty ring, which has no key at all. The master keys are copied. */
 int keyring_create(const struct master_keys *keys, struct keyring **ret_ring);
 void keyring_destroy(struct keyring *ring); /* NULL is fine */
 /* For tests: give it an engine's key that is stored nowhere. */
@@ -84,11 +86,11 @@ void keyring_generate(struct keyring *ring, const struct env *env);
  */
 int co_fn keyring_open(struct keyring *ring, struct xs *xs, struct dev_dir *dir,
 		       char err[CRYPT_ERR_LEN]);
-/* The master key under which it is stored. */
+/* Return the master key under which it is stored. */
 uint32_t keyring_key_id(const struct keyring *ring);
 
 bool keyring_has(struct keyring *ring, const uuid_t pool);
-/* Both are durable on return, and may be repeated. */
+/* Add or remove a pool's key. Both are durable on return, and may be repeated. */
 int co_fn keyring_add(struct keyring *ring, const uuid_t pool);
 int co_fn keyring_remove(struct keyring *ring, const uuid_t pool);
 /* Destroy the keys of pools that have no file in dir, unless keep() says true. */
@@ -103,13 +105,16 @@ int keyring_check(const char *path, const struct master_keys *keys, char err[CRY
 
 /* --- encrypted devices (crypt_dev.c) --- */
 
-/* lower and ring stay the caller's, and must outlive the result. Thread-safe if lower is. Opening
- * or creating a file whose key is not in the ring gives -DER_BAD_CERT. */
+/*
+ * Create a directory that encrypts the files of another one. lower and ring stay the caller's, and
+ * must outlive the result. Thread-safe if lower is. Opening or creating a file whose key is not in
+ * the ring gives -DER_BAD_CERT.
+ */
 int dev_dir_crypt(struct dev_dir *lower, struct keyring *ring, struct dev_dir **ret_dir);
 /*
- * For tools. If *dir has a key ring, load the master keys and replace *dir by a directory that
- * decrypts it, and that closes it in the end. The ring is only read. Plain storage stays as it is.
- * Not from inside a coroutine.
+ * Unlock a directory for a tool. If *dir has a key ring, load the master keys and replace *dir by a
+ * directory that decrypts it, and that closes it in the end. The ring is only read. Plain storage
+ * stays as it is. Do not call it in a coroutine.
  */
 int dev_dir_unlock(struct dev_dir **dir, struct key_source source, char err[CRYPT_ERR_LEN]);
 

@@ -30,14 +30,15 @@ struct dev_block_info {
 	char any[DEV_SIGNATURE_LEN];
 	bool probed; /* false: a read failed, so these two may lack something */
 };
-/* Changes nothing, and works while an engine has the device open. */
+/* Probe a device's label and foreign signatures. It changes nothing, and works while an engine has
+ * the device open. */
 void dev_block_look(const char *path, struct dev_block_info *ret_info);
 
 /*
- * A dev_dir on a formatted block device, or on a regular file in its place. Thread-safe. A new file
- * holds whatever the device held, unless it is zeroed. read_only: for looking, also while an engine
- * has it open. -DER_UNINIT: it has no label; -DER_EXIST: it has a foreign signature; -DER_CSUM;
- * -DER_DF_INCOMPT; -DER_BUSY.
+ * Open a dev_dir on a formatted block device, or on a regular file in its place. Thread-safe. A new
+ * file holds whatever the device held, unless it is zeroed. read_only: for looking, also while an
+ * engine has it open. -DER_UNINIT: it has no label; -DER_EXIST: it has a foreign signature;
+ * -DER_CSUM; -DER_DF_INCOMPT; -DER_BUSY.
  */
 int dev_dir_open_block(const char *path, bool read_only, struct dev_dir **ret_dir);
 

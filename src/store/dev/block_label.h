@@ -28,22 +28,22 @@ struct block_label {
 	uint32_t copy_bytes[2]; /* when it was read: the length of each copy; 0 = not valid */
 };
 
-/* The newest valid copy; *ret_both: the other is equal to it. -DER_UNINIT: the device has no label;
- * -DER_CSUM: both copies are damaged; -DER_DF_INCOMPT: a later version wrote it. */
+/* Read the newest valid copy; *ret_both: the other is equal to it. -DER_UNINIT: the device has no
+ * label; -DER_CSUM: both copies are damaged; -DER_DF_INCOMPT: a later version wrote it. */
 int block_label_read(int fd, struct block_label *ret_label, bool *ret_both);
-/* Durable in both copies on return. After an error this state or the one before is stored. */
+/* Write both copies of the label durably. After an error this state or the one before is stored. */
 int block_label_write(int fd, struct block_label *label);
 void block_label_fini(struct block_label *label);
 
-/* The rest changes only memory. */
+/* Find a file of the label. This and the following functions touch only memory. */
 struct block_file *block_label_find(const struct block_label *label, const char *name);
 uint64_t block_label_free_units(const struct block_label *label);
 /* Give a file of this size its extents, which the caller frees. -DER_NOSPACE. */
 int block_label_allocate(const struct block_label *label, struct block_file *file);
 /* Did we, or a user of our files, write the byte at this offset? files false: we alone. */
 bool block_label_covers(const struct block_label *label, uint64_t off, bool files);
-/* The file of the label as it would be with this size; the caller frees its extents. After an error
- * *ret_file is unchanged. -DER_NOSPACE. */
+/* Get the file of the label as it would be with this size; the caller frees its extents. After an
+ * error *ret_file is unchanged. -DER_NOSPACE. */
 int block_label_resized(struct block_label *label, const struct block_file *file, uint64_t size,
 			struct block_file *ret_file);
 /* Takes the file's extents over. */

@@ -18,7 +18,7 @@ void inventory_init(struct inventory *inv, int dir_fd);
 void inventory_fini(struct inventory *inv);
 /* Expect the file as it is now, if it exists. */
 void inventory_add(struct inventory *inv, const char *name);
-/* Call this before the file is removed, replaced or cut. */
+/* Remove a file from the inventory. Call this before the file is removed, replaced or cut. */
 void inventory_remove(struct inventory *inv, const char *name);
 /* As dev_dir_verify(). */
 int inventory_verify(struct inventory *inv, dev_lost_fn *lost, void *arg);

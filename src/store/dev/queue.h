@@ -62,7 +62,7 @@ void dev_queue_init(struct dev_queue *q, struct xs *xs, struct dev_gauge *gauge,
 void co_fn dev_queue_enter(struct dev_queue *q, bool write, uint64_t bytes,
 			   struct dev_ticket *ret_ticket);
 void dev_queue_leave(struct dev_queue *q, const struct dev_ticket *ticket);
-/* Instead of dev_queue_leave(), if no request was made. */
+/* Leave the queue without having made a request, in place of dev_queue_leave(). */
 void dev_queue_cancel(struct dev_queue *q);
 /* fair_self() uses the drive without a ticket. Have others used it lately? */
 bool dev_queue_use(struct dev_queue *q);

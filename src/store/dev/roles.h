@@ -21,7 +21,7 @@ struct dev_roles {
 	uint8_t of[DEV_ROLES_DEVICE_MAX]; /* each device */
 };
 
-/* Of a file, by its name. 0: it is no file of a pool. */
+/* Return the role of a file by its name, or 0 if it is no file of a pool. */
 uint32_t dev_role_of(const char *name);
 /* As in "data,meta,wal". */
 const char *dev_role_names(uint32_t mask);
@@ -30,18 +30,19 @@ const char *dev_role_names(uint32_t mask);
 struct dev_roles dev_roles_parse(const char *digits, uint32_t nr);
 char *dev_roles_text(const struct dev_roles *roles, char digits[DEV_ROLES_DEVICE_MAX + 1]);
 
-/* Those that any device has. */
+/* Return the roles that any device has. */
 uint32_t dev_roles_any(const struct dev_roles *roles);
-/* The device that has this role for the target; roles->nr if there is none. */
+/* Return the device that has this role for the target; roles->nr if there is none. */
 uint32_t dev_roles_device(const struct dev_roles *roles, uint32_t role, uint32_t target);
-/* The roles that the device has for this target. 0: the target does not use it. */
+/* Return the roles that the device has for this target. 0: the target does not use it. */
 uint32_t dev_roles_for(const struct dev_roles *roles, uint32_t device, uint32_t target);
-/* For how many of the targets the device has this role. */
+/* Return for how many of the targets the device has this role. */
 uint32_t dev_roles_load(const struct dev_roles *roles, uint32_t device, uint32_t role,
 			uint32_t target_nr);
 
 struct dev_dir;
-/* Before the first use of dev_dir_tiers(): files of these roles are in its second directory. */
+/* Put the files of these roles into the second directory of dev_dir_tiers(). Call it before the
+ * first use. */
 void dev_tiers_set_roles(struct dev_dir *dir, uint32_t mask);
 
 #endif

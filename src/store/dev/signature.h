@@ -14,7 +14,7 @@ struct dev_signature {
 	uint64_t off; /* of its magic number */
 };
 
-/* The first signature that passes the test. Returns 1, 0 if there is none, or an error. */
+/* Find the first signature that passes the test. Returns 1, 0 if there is none, or an error. */
 int dev_signature_find(const char *path, bool (*test)(const struct dev_signature *sig, void *arg),
 		       void *arg, struct dev_signature *ret_sig);
 /* Erase them all. -DER_BUSY: the device is mounted or open exclusively. */

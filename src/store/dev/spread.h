@@ -12,12 +12,12 @@
 #include "store/dev/dev.h"
 #include "store/dev/roles.h"
 
-/* All parts are absent. Closing it closes those that are attached. */
+/* Create a directory whose parts are all absent. Closing it closes those that are attached. */
 int dev_spread_create(uint32_t nr, uint32_t target_nr, struct dev_dir **ret_dir);
-/* Before its first use. Until then every part has the role "data". */
+/* Set the roles of the parts, before the first use. Until then every part has the role "data". */
 void dev_spread_set_roles(struct dev_dir *dir, const char *digits);
 const struct dev_roles *dev_spread_roles(struct dev_dir *dir);
-/* The space for one role. Roles that share a part each count all of it. */
+/* Get the space for one role. Roles that share a part each count all of it. */
 void co_fn dev_spread_space(struct dev_dir *dir, uint32_t role, uint64_t *ret_free,
 			    uint64_t *ret_total);
 /* Gives the space of one part. -DER_NONEXIST: it is absent. */
@@ -29,9 +29,10 @@ void dev_spread_attach(struct dev_dir *dir, uint32_t idx, struct dev_dir *part);
 void co_fn dev_spread_detach(struct dev_dir *dir, uint32_t idx);
 bool dev_spread_has(struct dev_dir *dir, uint32_t idx);
 
-/* A directory or a block device. read_only: for looking, also while an engine has it open. */
+/* Open a directory or a block device. read_only: for looking, also while an engine has it open. */
 int dev_dir_open_part(const char *path, bool read_only, struct dev_dir **ret_dir);
-/* With all of its parts. After a failure *ret_failed is the path that could not be opened. */
+/* Open such a directory with all of its parts. After a failure *ret_failed is the path that could
+ * not be opened. */
 int dev_dir_open_spread(const char *const *paths, uint32_t nr, uint32_t target_nr, bool read_only,
 			struct dev_dir **ret_dir, const char **ret_failed);
 

@@ -75,11 +75,12 @@ struct dev_watch {
 	uint32_t blamed; /* the role (roles.h) of the last file that had an error, or 0 */
 };
 
-/* lower stays the caller's, and must outlive all devices that are opened through the watch. */
+/* Initialise a watch over a directory. lower stays the caller's, and must outlive all devices that
+ * are opened through the watch. */
 void dev_watch_init(struct dev_watch *watch, struct dev_dir *lower, struct xs *xs,
 		    struct dev_drive *meta, struct dev_drive *bulk);
 bool dev_watch_keeps_stalling(const struct dev_watch *watch, enum dev_tier tier);
-/* The tier is in trouble: set blamed to the role of the file that has shown it. */
+/* Set `blamed` to the role of the file that has shown the tier's trouble. */
 void dev_watch_blame(struct dev_watch *watch, enum dev_tier tier);
 
 #endif

@@ -20,7 +20,7 @@ struct heap_mover {
 	bool always; /* for tests: an object also moves within its slab, if that has room */
 };
 
-/* Bytes of the holes in sparse slabs, beyond one slab per class. */
+/* Return the bytes of the holes in sparse slabs, beyond one slab per class. */
 uint64_t heap_sparse_bytes(const struct heap *heap);
 /* Offer an object, and update *off if it moves. The low four bits of *off are kept; 0 is fine. */
 int heap_move(struct heap_tx *tx, struct heap_mover *mover, uint64_t *off);

@@ -7,11 +7,12 @@
 
 #include "store/tree/btree.h"
 
-/* The cursor's record and those that follow in its leaf. Returns how many, at most max. */
+/* Get the cursor's record and those that follow in its leaf. Returns how many, at most max. */
 uint32_t btree_records_ahead(const struct btree_cursor *cur, uint64_t *ret_recs, uint32_t max);
-/* The only node of a tree, or 0. */
+/* Return the only node of a tree, or 0. */
 uint64_t btree_only_node(struct heap *heap, uint64_t root_off);
-/* The record of that node whose key may have this hash, or 0. The caller compares the keys. */
+/* Return the record of that node whose key may have this hash, or 0. The caller compares the
+ * keys. */
 uint64_t btree_record_guess(struct heap *heap, uint64_t node_off, const uint64_t hash[2]);
 
 #endif

@@ -11,7 +11,8 @@
 enum vos_copy_kind { VOS_COPY_RESYNC, VOS_COPY_REBUILD };
 
 struct vos_copied_df vos_copied_get(const struct vos_pool *pool, enum vos_copy_kind kind);
-/* It does not wait for the log. A pool that an earlier release may open stores nothing. */
+/* Store how far a copy has come. It does not wait for the log. A pool that an earlier release may
+ * open stores nothing. */
 int co_fn vos_copied_set(struct vos_pool *pool, enum vos_copy_kind kind, struct vos_copied_df df);
 
 #endif

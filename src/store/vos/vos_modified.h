@@ -19,7 +19,8 @@ vos_op_is_encoding(uint32_t op)
 	return op >= VOS_OP_ENCODING && op < VOS_OP_ENCODING_END;
 }
 
-/* It is 0 if the shard does not exist. The call does not wait until that epoch is durable. */
+/* Get the epoch of a shard's last modification, or 0 if it does not exist. The call does not wait
+ * until that epoch is durable. */
 int co_fn vos_modified_get(struct vos_cont *cont, const struct vos_oid *oid, uint64_t *ret_epoch);
 /* Pass on the modification epoch of the shard from which an encoding was just copied. */
 int co_fn vos_modified_raise(struct vos_cont *cont, const struct vos_oid *oid, uint64_t epoch);

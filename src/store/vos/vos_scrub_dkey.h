@@ -8,13 +8,13 @@
 
 #include "store/vos/vos.h"
 
-/* Never 0. It is stored. */
+/* Return a hash of the dkey, never 0. It is stored, so it must not change. */
 uint32_t vos_dkey_tag(const void *dkey, size_t len);
-/* The tag of the dkey that the scrub has come to; 0: the beginning of its object. */
+/* Return the tag of the dkey that the scrub has come to; 0: the beginning of its object. */
 uint32_t vos_scrub_dkey_at(const struct vos_scrub *scrub);
-/* How much of that dkey it has compared. */
+/* Return how much of that dkey it has compared. */
 uint64_t vos_scrub_dkey_bytes(const struct vos_scrub *scrub);
-/* After vos_scrub_seek(): begin that object there. */
+/* Make the scrub begin its object at the dkey with this tag. Call it after vos_scrub_seek(). */
 void vos_scrub_dkey_seek(struct vos_scrub *scrub, uint32_t tag);
 
 #endif

@@ -8,11 +8,14 @@
 typedef int co_fn vos_receive_fn(void *arg, uint64_t off, const struct iovec *iov, uint32_t iov_nr);
 
 bool vos_update_streams(const struct vos_update *up);
-/* For such an update, in place of filling its buffers and vos_update_check(). The checksums that
- * came with it must be there. The caller still ends or cancels it. */
+/*
+ * Receive and write such an update in slices, in place of filling its buffers and
+ * vos_update_check(). The checksums that came with it must be there. The caller still ends or
+ * cancels it.
+ */
 int co_fn vos_update_stream(struct vos_update *up, vos_receive_fn *receive, void *arg);
 
-/* Nobody is likely to read its data, so that leaves the cache when the update ends. */
+/* Drop the update's data from the cache when it ends, because nobody is likely to read it. */
 void vos_update_evict(struct vos_update *up);
 
 #endif

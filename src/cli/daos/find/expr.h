@@ -64,17 +64,18 @@ struct conds {
 	struct dfs_cond v[EXPR_NODES_MAX];
 	char text[4096];
 };
-/* A condition that every entry meets on which the program may act; NULL if there is none. It lies
- * in mem, which is zeroed. */
+/* Return a condition that every entry meets on which the program may act; NULL if there is none. It
+ * lies in mem, which is zeroed. */
 const struct dfs_cond *expr_cond(const struct program *p, struct conds *mem);
 
-/* -printf (format.c). Returns the first directive that is not known, or NULL. */
+/* Check a format of -printf, and record in p what it uses. Returns the first unknown directive, or
+ * NULL. */
 const char *format_check(const char *format, struct program *p);
-/* top_len: of the path at which the walk began. */
+/* Print an entry in that format. top_len is the length of the path at which the walk began. */
 void format_print(FILE *out, const char *format, const struct dfs_found *f, size_t top_len);
-/* The letter of -type. */
+/* Return the letter of -type. */
 char type_letter(mode_t mode);
-/* The last name of a path, without the slashes after it. */
+/* Return the last name of a path, without the slashes after it. */
 const char *last_name(const char *path, char name[PATH_MAX]);
 
 #endif

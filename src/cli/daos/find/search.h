@@ -29,9 +29,9 @@ int search_run(struct search *s, uint32_t arg_nr);
 void search_fail(struct search *s, const char *path, int rc);
 /* Is it a link to another container? The user is told that the walk does not follow it. */
 bool search_leads_away(struct search *s, const struct dfs_found *f);
-/* Where the results go. */
+/* Return where the results go. */
 FILE *search_out(struct search *s);
-/* The name of a user or group, or its number. It lasts until the next call. */
+/* Return the name of a user or group, or its number. It lasts until the next call. */
 const char *owner_name(uint32_t id, bool group);
 
 extern const struct cli_opt find_opts[], du_opts[], migrate_opts[];

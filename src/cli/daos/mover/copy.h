@@ -124,7 +124,8 @@ item_is_doubted(const struct copy_item *item)
 	return item->copy->compare || (item->copy->backs_up && item->record == NULL);
 }
 
-/* From this size on, a file gets all lanes of a thread. A bucket takes a file from one buffer. */
+/* Is the file large enough to get all lanes of a thread? A bucket takes a smaller file from one
+ * buffer. */
 static inline bool
 file_is_large(const struct fs *dst, const struct stat *st)
 {
@@ -136,26 +137,27 @@ file_is_large(const struct fs *dst, const struct stat *st)
 /* Name an entry that was not copied, or not wholly; step says what failed. name may be "". */
 void copy_fail(struct copy *c, const struct copy_dir *dir, const char *name, const char *step,
 	       int err);
-/* The same for something that the destination cannot hold, unless the user allows that. */
+/* Report an entry that the destination cannot hold. It is an error unless the user allows it. */
 void copy_unsupported(struct copy *c, const struct copy_dir *dir, const char *name,
 		      const char *step, int err);
-/* Something that the user should know of an entry, and that is no error. */
+/* Print a notice about an entry. It does not count as an error. */
 void copy_notice(struct copy *c, const struct copy_dir *dir, const char *name, const char *text);
 void copy_left_out(struct copy *c, const struct copy_dir *dir, const char *name,
 		   enum note_kind why);
 /* Name all that a backup has left out, and add it to the response. */
 void left_out_print(struct cli *cli, const struct notes *notes, json_t *response);
-/* A line of the result of a dry run or a check. */
+/* Add a line to the result of a dry run or a check. */
 void copy_finding(struct copy *c, const char *what, const char *dir_path, const char *name);
 void copy_record(struct copy *c, const struct record *r);
-/* Text with \xNN for its control characters, to be freed; NULL without memory. */
+/* Return a copy of text with \xNN for its control characters, or NULL without memory. The caller
+ * frees it. */
 char *text_shown(const char *text);
-/* total_nr 0: the totals are not known yet. */
+/* Show the progress. total_nr is 0 while the totals are unknown. */
 void copy_progress(struct copy *c, uint64_t total_nr, uint64_t total_bytes);
 
 /* --- item.c --- */
 
-/* The name under which an entry is made, until it is whole. */
+/* Return the name under which an entry is made, until it is whole. */
 const char *temp_name(const char *name, char temp[TEMP_NAME_SIZE]);
 bool is_temp_name(const char *name);
 /* Do the two have the same type, size and time? */
@@ -163,7 +165,7 @@ bool looks_copied(const struct stat *src, const struct stat *dst);
 /* Counts it and reports its errors. False: the destination does not have it. */
 bool item_copy(const struct copy_item *item);
 struct file_pair;
-/* EUCLEAN: the source is not what its record says. It is read unless its sum is known. */
+/* Compare the source with its record, and read it unless its sum is known. EUCLEAN: they differ. */
 int item_verify(struct file_pair *pair);
 
 /* --- links.c --- */
@@ -197,10 +199,12 @@ void dir_name_missing(struct copy *c, const struct copy_dir *dir, uint64_t found
 
 /* --- layout.c --- */
 
-/* False for a node that is not in a container. */
+/* Find out whether the node has this extended attribute. The answer is false outside a
+ * container. */
 int container_has_xattr(const struct fs_node *node, const char *name, bool *ret_has);
 int layout_read(const struct fs_node *node, const struct stat *st, struct fs_layout *ret);
-/* What the destination takes of a layout, for the calls below. name "": it is that of dir. */
+/* Return what the destination takes of a layout, for the calls below. name "": it is that of
+ * dir. */
 struct fs_layout layout_fit(struct copy *c, const struct copy_dir *dir, const char *name,
 			    struct fs_layout l);
 int layout_create(const struct fs_node *dir, const char *name, mode_t type, struct fs_layout l,
@@ -220,19 +224,20 @@ struct file_pair {
 	struct fs_layout src_layout, layout; /* once src is open */
 	struct fs_sum read;
 };
-/* The offset up to which an earlier run has written dst from this source; 0: it has not. */
+/* Return the offset up to which an earlier run has written dst from this source; 0: it has not. */
 uint64_t data_resume_off(const struct file_pair *pair);
 /* Make dst equal to src. Beyond off it holds only holes, or data of src. */
 int data_copy(struct file_pair *pair, uint64_t off);
 /* Make dst, which holds the item's older version, equal to src. */
 int data_patch(struct file_pair *pair);
-/* EBADMSG: they differ. */
+/* Compare the data of the two files. EBADMSG: they differ. */
 int data_compare(struct file_pair *pair);
-/* Around reads of src. whole: they have covered each byte but for holes once, and give the sum. */
+/* Begin and end a checksum over the reads of src. whole: they have covered each byte outside holes
+ * once, so the sum is valid. */
 void data_sum_begin(struct file_pair *pair);
 void data_sum_end(struct file_pair *pair, bool whole);
-/* With the item's buffers, the sum of a file of this size, or of the ranges of `only`, which are
- * whole blocks. */
+/* Compute the checksum of a file of this size, or of the ranges of `only`, which are whole blocks.
+ * It uses the item's buffers. */
 int data_sum(const struct copy_item *item, const struct fs_node *file, uint64_t size,
 	     const struct copy_patch *only, uint64_t *ret);
 
@@ -256,9 +261,9 @@ bool attrs_differ(const struct stat *src, const struct stat *now);
 
 /* --- compare.c --- */
 
-/* EBADMSG: they differ. */
+/* Compare the attributes and extended attributes of two nodes. EBADMSG: they differ. */
 int attrs_compare(const struct stat *src_st, const struct fs_node *src, const struct fs_node *dst);
-/* These stand in for dir_make(), attrs_copy() and the copy of an item. */
+/* Report differences in place of dir_make(), attrs_copy() and the copy of an item. */
 int dir_compare(struct copy *c, const struct fs_node *parent, const char *name,
 		struct copy_dir *dir);
 int attrs_check(const struct attr_pair *pair);
@@ -266,7 +271,7 @@ int item_compare(struct file_pair *pair, const char *target);
 
 /* --- copy.c --- */
 
-/* Zero-initialised: take the options that all copying commands have. */
+/* Parse the options that all copying commands have into c, which must be zeroed. */
 int copy_init(struct cli *cli, struct copy *c);
 void copy_fini(struct copy *c);
 /* Print the counts, and add them to the response. */

@@ -16,10 +16,10 @@ struct excludes {
 	uint32_t nr;
 };
 
-/* EINVAL: it is empty, or has a bracket or a backslash without an end. */
+/* Add a pattern. EINVAL: it is empty, or has a bracket or a backslash without an end. */
 int excludes_add(struct excludes *x, const char *text);
 void excludes_fini(struct excludes *x);
-/* The directories above the path are not tested. */
+/* Does a pattern exclude the path? The directories above the path are not tested. */
 bool excludes_match(const struct excludes *x, const char *path, bool is_dir);
 /* Can the result for something below a directory depend on this path of the directory? */
 bool excludes_depend_on(const struct excludes *x, const char *dir);

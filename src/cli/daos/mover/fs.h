@@ -129,7 +129,7 @@ int fs_close(struct fs_node *node);
 /* ops->read() that also adds to the file's sum. */
 int fs_read(const struct fs_node *file, struct fs_range range);
 
-/* The directory at the first len bytes of a path below top. It follows no link. */
+/* Open the directory at the first len bytes of a path below top. It follows no link. */
 int fs_open_below(const struct fs_node *top, const char *path, size_t len, struct fs_node *ret);
 int fs_stat_below(const struct fs_node *top, const char *path, struct stat *ret);
 /* Give the owner these permissions (S_IRWXU) on a node, or on a name in it, if any is missing. */
@@ -139,7 +139,7 @@ int fs_open_permitted(const struct fs_node *parent, const char *name, struct fs_
 /* Remove an entry with all that is below it, unless count_only. *nr counts all but directories. */
 int fs_remove(const struct fs_node *dir, const char *name, bool count_only, uint64_t *nr);
 
-/* Where the last component of a relative path begins. */
+/* Return where the last component of a relative path begins. */
 static inline const char *
 path_name(const char *path)
 {

@@ -29,7 +29,7 @@ int side_resolve(struct cli *cli, const char *opt, struct side *s);
 int side_parse(struct cli *cli, const char *what, const char *text, bool entry, struct side *s);
 /* Open the container of a path whose snapshots are needed, with DAOS_COO_RO or _RW. */
 int side_open_container(struct cli *cli, struct side *s, unsigned flags);
-/* The snapshot of that container with this name or epoch. */
+/* Find the snapshot of that container with this name or epoch. */
 int side_snapshot(struct cli *cli, const struct side *s, const char *name, daos_epoch_t *ret_epoch);
 /*
  * Refuse a path that leads through a symbolic link where the snapshot has something else, because
@@ -45,16 +45,16 @@ int side_create(struct cli *cli, struct side *s, const json_t *settings);
 /* Add the mounted container's default classes and chunk size. Of such settings side_create() leaves
  * out, with a notice, what does not fit the pool. */
 void side_defaults_add(const struct side *s, json_t *settings);
-/* The open container as a file system that checks no permissions; epoch 0: not a snapshot. */
+/* Mount the open container as a file system that checks no permissions; epoch 0: not a snapshot. */
 int side_mount(struct cli *cli, struct side *s, int access, daos_epoch_t epoch);
-/* A further such file system of a snapshot: dfs_umount(). */
+/* Mount a snapshot as a further such file system. Release it with dfs_umount(). */
 int side_mount_snapshot(struct cli *cli, const struct side *s, daos_epoch_t epoch, struct fs *ret);
 void side_unmount(struct side *s);
 void side_close(struct side *s);
-/* The names of both sides, for -j. */
+/* Return the names of both sides, for -j. */
 json_t *sides_json(const struct side *src, const struct side *dst);
 
-/* All snapshots of the open container, oldest first; to be freed. */
+/* List the snapshots of the open container, oldest first. The caller frees the list. */
 int side_snapshots(struct cli *cli, const struct side *s, struct dfs_snapshot **ret,
 		   uint32_t *ret_nr);
 int side_snapshot_destroy(struct cli *cli, const struct side *s, daos_epoch_t epoch);
@@ -72,7 +72,7 @@ int times_roll_back(struct cli *cli, const struct target *t, daos_epoch_t epoch)
 int settings_get(daos_handle_t coh, json_t **ret_settings);
 /* The same without the attributes. */
 int settings_get_props(daos_handle_t coh, json_t **ret_settings);
-/* Properties for creating a container; *ret is NULL if there are none. */
+/* Convert the settings to properties for a new container. *ret is NULL if there are none. */
 int settings_props(const json_t *settings, daos_prop_t **ret);
 int settings_set_attrs(const json_t *settings, daos_handle_t coh);
 

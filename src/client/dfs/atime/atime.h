@@ -8,17 +8,19 @@
 
 #pragma GCC visibility push(default)
 
-/* A file is opened with these flags, or a link is read. libdfs notes that itself in the calls of
- * <daos_fs.h>, unless the caller serves or helps. */
+/* Record an access: an open with these flags, or the read of a link. The calls of <daos_fs.h> do so
+ * themselves, except after dfs_serve() or dfs_help(). */
 void dfs_accessed(dfs_obj_t *obj, int flags);
-/* The file has lost its last name, by a request that did not read its entry. */
+/* Remove the access time of a file that has lost its last name by a request that did not read its
+ * entry. */
 void dfs_atime_remove(dfs_obj_t *obj);
-/* For a caller that serves. After true, it calls dfs_atimes_tend() until that returns false. */
+/* Are there access times to store? If so, the caller of dfs_serve() must call dfs_atimes_tend()
+ * until that returns false. */
 bool dfs_atimes_want_tending(dfs_t *dfs);
 bool dfs_atimes_tend(dfs_t *dfs);
 /* Store all now, because the process ends without unmounting. */
 void dfs_atimes_store(dfs_t *dfs);
-/* Since when no access is missing, by the wall clock; UINT64_MAX if none are recorded. */
+/* Get the wall-clock time since which every access is recorded, or UINT64_MAX if none is. */
 int dfs_atimes_since(dfs_t *dfs, uint64_t *ret_ns);
 /* dfs_stat() with the access time that is stored at this moment. */
 int dfs_stat_exact(dfs_t *dfs, dfs_obj_t *parent, const char *name, struct stat *ret_st);
@@ -28,15 +30,15 @@ int dfs_stat_exact(dfs_t *dfs, dfs_obj_t *parent, const char *name, struct stat 
 void atime_note(dfs_t *dfs, const struct dfs_entry *e, int flags);
 void atime_remove(dfs_t *dfs, daos_obj_id_t oid);
 void atime_set(const dfs_t *dfs, struct dfs_entry *e, struct timespec time);
-/* The time as far as the mount knows it. It makes no request. */
+/* Return the time as far as the mount knows it. It makes no request. */
 struct timespec atime_known(const dfs_t *dfs, const struct dfs_entry *e);
 /* Make that right to within a day. */
 void atime_refresh(dfs_t *dfs, const struct dfs_entry *e);
 /* Returns how long atime_known() may be shown without atime_refresh(). */
 uint64_t atime_lasts_ms(const dfs_t *dfs, const struct dfs_entry *e);
-/* The time by a copy of the record that was read after since_ns (monotonic). */
+/* Get the time by a copy of the record that was read after since_ns (monotonic). */
 int atime_read(dfs_t *dfs, const struct dfs_entry *e, uint64_t since_ns, struct timespec *ret_time);
-/* The mount ends. */
+/* Store and free the access times at unmount. */
 void atimes_end(dfs_t *dfs);
 
 #endif

@@ -30,7 +30,8 @@ struct record_copy {
 
 struct record_copy record_known(const dfs_t *dfs, daos_obj_id_t file);
 int record_read(dfs_t *dfs, daos_obj_id_t file, uint64_t *ret_record);
-/* urgent: a purge could select the file as long as the record is not stored. */
+/* Change a file's record in memory. urgent: a purge could select the file as long as the record is
+ * not stored. */
 void record_change(dfs_t *dfs, daos_obj_id_t file, uint64_t record, bool urgent);
 daos_obj_id_t atime_object(const dfs_t *dfs, uint32_t idx);
 /* Remove the stored records of a block, but for those that have a bit in kept. */

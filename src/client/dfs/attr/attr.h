@@ -7,7 +7,7 @@
 /* --- stat.c --- */
 
 int entry_measure(dfs_t *dfs, const struct dfs_entry *e, struct measure *ret_m);
-/* m NULL: nothing was measured. */
+/* Fill a struct stat from an entry. m is NULL if nothing was measured. */
 void entry_to_stat(const dfs_t *dfs, const struct dfs_entry *e, const struct measure *m,
 		   struct stat *ret_st);
 /* Ask the objects behind the inode, and remember the answer. */

@@ -7,7 +7,7 @@
 
 #define DFS_S3_XATTR "user.daos.s3" /* src/s3/README.md; it can change without a new ctime */
 
-/* It needs the permission to set the mtime. Returns an errno value. */
+/* Set the ctime. It needs the permission to set the mtime. Returns an errno value. */
 __attribute__((visibility("default"))) int dfs_ctime_set(dfs_t *dfs, dfs_obj_t *obj, uint64_t ns);
 
 #endif

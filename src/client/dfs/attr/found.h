@@ -10,8 +10,8 @@ __attribute__((visibility("default"))) int dfs_stat_found(dfs_obj_t *obj, struct
 struct dfs_entry;
 
 ino_t entry_ino(const struct dfs_entry *e);
-/* Of an entry that has just been read, without making an inode. False: the entry does not say all,
- * or the mount may know more. */
+/* Fill a struct stat from an entry that has just been read, without making an inode. Returns false
+ * if the entry lacks something, or the mount may know more. */
 bool entry_stat_alone(dfs_t *dfs, const struct dfs_entry *e, struct stat *ret_st);
 
 #endif

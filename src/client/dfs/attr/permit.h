@@ -9,32 +9,34 @@
 
 /* --- caller.c: the calling thread, as the kernel's file systems see it --- */
 
-/* real: the ids that access() uses, not the file system ids. */
+/* Return the calling thread's file system id, or with real the id that access() uses. */
 uid_t caller_uid(bool real);
 gid_t caller_gid(bool real);
 bool caller_in_group(gid_t gid, bool real);
-/* capability: CAP_FOWNER, for example. */
+/* Has the calling thread this capability, such as CAP_FOWNER? */
 bool caller_capable(int capability, bool real);
 mode_t caller_umask(void);
 
 /* --- permit.c --- */
 
 int may_access(dfs_t *dfs, struct dfs_inode *inode, int access);
-/* flags: those of open(). */
+/* Check the permission for an open() with these flags. */
 int may_open(dfs_t *dfs, struct dfs_inode *inode, int flags);
-/* A directory that was opened with O_PATH is checked when it is listed. */
+/* Check the permission to list a directory. A directory that was opened with O_PATH is checked when
+ * it is listed. */
 int may_list(dfs_t *dfs, dfs_obj_t *dir, bool with_attrs);
-/* This also gives the new entry its owner, its group and its set-group-id bit. */
+/* Check the permission to create a name, and give the new entry its owner, group and set-group-id
+ * bit. */
 int may_create(dfs_t *dfs, struct dfs_inode *dir, const char *name, struct dfs_new *what);
 int may_link(dfs_t *dfs, struct dfs_inode *inode, struct dfs_inode *dir, const char *name);
 int may_remove(dfs_t *dfs, struct dfs_inode *dir, const char *name);
 int may_rename(dfs_t *dfs, struct dfs_inode *dir, const char *name, struct dfs_inode *new_dir,
 	       const char *new_name, unsigned int flags);
-/* flags: those of dfs_osetattr(). The caller's rights may add to them, and take bits from the mode.
- */
+/* Check the permission for dfs_osetattr() with these flags. Depending on the caller's rights, it
+ * adds flags and clears bits of the mode. */
 int may_set_attrs(dfs_t *dfs, dfs_obj_t *obj, struct stat *st, int *flags);
 int may_set_defaults(dfs_t *dfs, struct dfs_inode *dir);
-/* access: R_OK or W_OK. */
+/* Check the permission to read (R_OK) or write (W_OK) an extended attribute. */
 int may_use_xattr(dfs_t *dfs, struct dfs_inode *inode, const char *name, int access);
 /* Does a file of this group keep its set-group-id bit when the caller sets its permissions? */
 bool may_keep_setgid(const dfs_t *dfs, gid_t gid);

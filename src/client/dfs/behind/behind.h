@@ -4,23 +4,24 @@
 
 #include "client/dfs/delayed/state.h"
 
-/* Before delegs_end(): end the delays of all files. */
+/* End the delays of all files. Call it before delegs_end(). */
 void behind_stop(dfs_t *dfs);
-/* After it. */
+/* Free the state of write-behind. Call it after delegs_end(). */
 void behind_end(dfs_t *dfs);
 
-/* Before a direct change: store the delayed ones that have to be durable before it. */
+/* Store the delayed changes that must be durable before a direct change. */
 int behind_settle(dfs_t *dfs);
 
 /* --- buffer.c; all but the first with the lock --- */
 
-/* Before a change of another kind: pass on what open files have delayed. */
+/* Pass on what open files have delayed. Call it before a change of another kind. */
 int buffers_pass(dfs_t *dfs);
-/* The file's open buffer, which is new if it had none. NULL: there is no memory. */
+/* Return the file's open buffer, which is new if it had none. NULL: there is no memory. */
 struct buffer *buffer_open(struct delay *dl);
 /* Can the open buffer take the range without being sealed? */
 bool buffer_takes(const struct delay *dl, off_t off, size_t size);
-/* False unless the open buffer has all of the range already. */
+/* Overwrite data in the open buffer. Returns false unless the buffer has all of the range
+ * already. */
 bool buffer_overwrite(struct delay *dl, const char *data, size_t size, off_t off);
 int buffer_add(struct buffer *buf, const char *data, size_t size, off_t off);
 /* Does a write have to wait for a sealed buffer? */
@@ -35,19 +36,21 @@ void delay_count(struct delay *dl);
 
 /* --- file.c --- */
 
-/* With the lock, which it releases meanwhile. */
+/* Store the file's changes and end its delay. The caller holds the lock, which is released
+ * meanwhile. */
 void delay_end(struct delay *dl);
-/* With the lock, likewise: the file can store nothing more. */
+/* Drop the file's changes and report their loss. The lock is as for delay_end(). */
 void delay_fail(struct delay *dl, int err);
 
 /* --- watch.c --- */
 
 /* With the lock: start the job of a delay. */
 bool delay_watch_start(struct delay *dl);
-/* With the lock of the delegations, but not this one: that of the delay's home is to be given up.
- */
+/* Make the delay end soon, because the delegation of its home is recalled. The caller holds the
+ * lock of the delegations, but not that of write-behind. */
 void delay_recalled(struct delay *dl);
-/* Without the lock, when the changes are stored. */
+/* Return the delegation of the delay's home once the changes are stored. The caller must not hold
+ * the lock. */
 void delay_release(struct delay *dl);
 
 /* --- store.c --- */

@@ -101,7 +101,7 @@ struct object *object_find(const struct walk *w, daos_obj_id_t oid);
 daos_obj_id_t extension_of(const struct walk *w, daos_obj_id_t dir);
 /* Note that an object has a name. */
 void object_mark(const struct walk *w, daos_obj_id_t oid);
-/* The same for all objects of an inode. */
+/* Call object_mark() for all objects of an inode. */
 void inode_mark(const struct walk *w, const struct dfs_entry *e);
 
 /* --- tree.c --- */

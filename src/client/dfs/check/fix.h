@@ -17,7 +17,8 @@ struct dfs_entry_fix {
 	bool type;              /* make it agree with the entry's object */
 	daos_size_t chunk_size; /* of a file; 0: as it is */
 };
-/* *ret_mode: the entry's mode afterwards. EINVAL: a chunk size for something other than a file. */
+/* Repair an entry as `fix` says. *ret_mode: the entry's mode afterwards. EINVAL: a chunk size for
+ * something other than a file. */
 int dfs_fix_entry(daos_handle_t coh, dfs_obj_t *parent, const char *name,
 		  const struct dfs_entry_fix *fix, mode_t *ret_mode);
 #pragma GCC visibility pop

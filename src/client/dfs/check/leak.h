@@ -14,7 +14,8 @@ enum leak_kind {
 /* Judge an object by its keys. EIO: it has lost a part, and is judged by its type. */
 int leak_kind_of(dfs_t *dfs, daos_obj_id_t oid, enum leak_kind *ret_kind);
 
-/* Under a punch of the whole directory, names that a snapshot keeps would count as files. */
+/* Punch the names of a directory one by one. After a punch of the whole directory, names that a
+ * snapshot keeps would count as files. */
 int leak_names_remove(dfs_t *dfs, daos_obj_id_t dir);
 
 #define CELL_AKEY "0"

@@ -35,13 +35,15 @@ int name_check(const char *name, size_t *ret_len); /* EINVAL, ENAMETOOLONG */
 uint32_t name_slot(const struct dfs_inode *dir, const char *name);
 struct dfs_obj *dir_or_root(dfs_t *dfs, dfs_obj_t *parent);
 int writable(const dfs_t *dfs); /* EPERM on read-only mounts, EROFS on snapshots */
-/* ENOTSUP, and a line in the log that names the upgrade, in a container of layout 3. */
+/* Check that the container has layout 4 or later. Otherwise log how to upgrade it, and return
+ * ENOTSUP. */
 int needs_layout_4(const dfs_t *dfs, const char *feature);
 void now(struct timespec *ts);
 uint64_t mono_ns(void);
-/* The present time, but later than the ctime of e. */
+/* Return the present time, but later than the ctime of e. */
 struct timespec ctime_next(const struct dfs_entry *e);
-/* errno of opening an object: ENOTSUP for a class that is not available. */
+/* Convert the result of opening an object to an errno value: ENOTSUP for a class that is not
+ * available. */
 int open_errno(int rc);
 int object_open(dfs_t *dfs, daos_obj_id_t oid, daos_handle_t *ret_oh);
 bool entry_is_measured(const struct dfs_entry *e);
@@ -54,12 +56,12 @@ uint64_t slot_hash(daos_obj_id_t oid, const char *name);
 
 /* Can files of this class be made in the container? Else EINVAL. */
 int class_usable(daos_handle_t coh, daos_oclass_id_t cid);
-/* EINVAL: objects of this class survive less than the container promises. Servers rely on it that
- * libdfs makes no such objects (server/mgmt/state/away.c). */
+/* Check that the class tolerates as many failures as the container promises, or return EINVAL.
+ * Servers rely on this check (server/mgmt/state/away.c). */
 int class_allowed(dfs_t *dfs, daos_oclass_id_t cid);
 bool class_is_ec(daos_oclass_id_t cid);
 uint32_t class_failures(daos_oclass_id_t cid); /* how many it tolerates */
-/* Class and chunk size of something new in the directory whose entry is parent. */
+/* Return the class and chunk size of something new in the directory whose entry is parent. */
 daos_oclass_id_t class_for_new(const dfs_t *dfs, const struct dfs_entry *parent,
 			       daos_oclass_id_t cid, bool dir);
 daos_size_t chunk_for_new(const dfs_t *dfs, const struct dfs_entry *parent, daos_size_t chunk);
@@ -75,7 +77,7 @@ void acl_from_mode(void *acl, size_t len, mode_t mode);
 
 /* --- fork.c --- */
 
-/* A number that none of the processes has from which this one was forked; never 0. */
+/* Return a number that none of the processes has from which this one was forked; never 0. */
 uint64_t this_process(void);
 /* Did this_process() return that before a fork? It makes no system call. */
 bool is_of_a_parent(uint64_t process);
@@ -148,7 +150,7 @@ enum { ORPHAN_KEY_BYTES = 48 };
 int oid_new(dfs_t *dfs, uint32_t project, bool dir, daos_oclass_id_t cid, daos_obj_id_t *ret_oid);
 daos_obj_id_t side_oid(daos_obj_id_t super, daos_obj_id_t oid);
 daos_obj_id_t orphan_object(const dfs_t *dfs, uint32_t idx);
-/* The object and the dkey that have the file's inode while it is an orphan. */
+/* Return the object and the dkey that have the file's inode while it is an orphan. */
 daos_obj_id_t orphan_home(const dfs_t *dfs, daos_obj_id_t oid);
 const char *orphan_key(daos_obj_id_t oid, char key[ORPHAN_KEY_BYTES]);
 
@@ -156,17 +158,17 @@ const char *orphan_key(daos_obj_id_t oid, char key[ORPHAN_KEY_BYTES]);
 
 /* Does the pool have the feature, and is this no snapshot? */
 bool dfs_delegates(dfs_t *dfs);
-/* For deleg_note.user. */
+/* Return the id of this mount and process, for deleg_note.user. */
 uint64_t dfs_user(dfs_t *dfs);
-/* For deleg_note.tag; never 0. */
+/* Return a hash of the file's id, for deleg_note.tag. It is never 0. */
 uint32_t file_tag(daos_obj_id_t oid);
-/* How many ids of its range were used before this one. */
+/* Return how many ids of its range were used before this one. */
 uint32_t oid_ordinal(daos_obj_id_t oid);
-/* The home of a file, and its number there. ret_key may be NULL. */
+/* Return the home of a file, and its number there. ret_key may be NULL. */
 daos_obj_id_t file_home(const dfs_t *dfs, daos_obj_id_t oid, uint64_t *ret_key);
-/* A request to the file's home. */
+/* Return a request to the file's home. */
 struct dc_deleg_call home_call(dfs_t *dfs, daos_obj_id_t oid, enum deleg_op op);
-/* DELEG_CHANGE. If no member is in service, it waits for the end of their leases. */
+/* Send DELEG_CHANGE. If no member is in service, wait for the end of their leases. */
 int change_send(dfs_t *dfs, struct dc_deleg_call *call);
 
 /* --- snapshots.c --- */

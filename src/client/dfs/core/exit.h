@@ -10,8 +10,8 @@
 /* Is this thread between dfs_lock() and the end of dfs_unlock()? */
 bool thread_has_lock(void);
 
-/* TLS needs OpenSSL. If the program has used it before libdaos, it ends in a handler
- * of atexit(): after this one, but before all destructors. */
+/* Register fn with atexit(), once. A destructor would be too late for TLS: if the program has used
+ * OpenSSL before libdaos, OpenSSL ends after fn but before all destructors. */
 static inline void
 exit_register(atomic_bool *registered, void (*fn)(void))
 {
@@ -19,7 +19,8 @@ exit_register(atomic_bool *registered, void (*fn)(void))
 		*registered = atexit(fn) == 0;
 }
 
-/* A signal handler may have called exit(). */
+/* May an exit handler call libdfs? Not if a signal handler has called exit() in the middle of a
+ * call. */
 static inline bool
 exit_may_call(void)
 {

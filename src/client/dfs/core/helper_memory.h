@@ -117,7 +117,8 @@ shared_lease_holds(const struct dfs_shared *s, uint64_t lease, uint32_t now_ms)
 	       (uint32_t)word - now_ms - 1 < SHARED_LEASE_MS;
 }
 
-/* The entry is checked last, because the mount withdraws it before it advances the other two. */
+/* Is the proof still valid? The entry is checked last, because the mount withdraws it before it
+ * advances the other two. */
 static inline bool
 shared_proof_holds(const struct dfs_shared *s, const struct shared_proof *p, uint32_t now_ms)
 {

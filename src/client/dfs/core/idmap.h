@@ -12,7 +12,8 @@
 
 enum id_kind { ID_USER, ID_GROUP, ID_KIND_NR };
 
-/* Call before the process reads or writes inodes. Returns an errno value. */
+/* Read the id maps of the user namespace. Call before the process reads or writes inodes. Returns
+ * an errno value. */
 int idmap_init(void);
 bool idmap_is_identity(void);
 uint32_t id_from_stored(enum id_kind kind, uint32_t id);

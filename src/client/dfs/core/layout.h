@@ -11,7 +11,7 @@ enum dfs_automatic {
 	AUTO_CHUNK = 1 << 2, /* the chunk size fits the class of each file */
 };
 
-/* The container's class of new files; perhaps with the X marker. */
+/* Return the container's class of new files; perhaps with the X marker. */
 static inline daos_oclass_id_t
 class_of_files(const dfs_t *dfs)
 {
@@ -19,13 +19,15 @@ class_of_files(const dfs_t *dfs)
 	       ((dfs->automatic & AUTO_WIDTH) != 0 ? MAX_NUM_GROUPS : 0);
 }
 
-/* The class as users see it: the container's automatic one has today's number of groups. */
+/* Return the class as users see it: the container's automatic one has today's number of groups. */
 daos_oclass_id_t class_shown(const dfs_t *dfs, daos_oclass_id_t cid);
 /* Would an object have the present placement only if its id had the mark? */
 bool oid_lacks_mark(const dfs_t *dfs, daos_obj_id_t oid);
-/* The chunk size itself if it holds whole stripes of the class, or else the class's default. */
+/* Return the chunk size itself if it holds whole stripes of the class, or else the class's
+ * default. */
 daos_size_t chunk_fit(const dfs_t *dfs, daos_oclass_id_t cid, daos_size_t chunk);
-/* That of a new file of the class in the directory. chunk 0: nobody has asked for one. */
+/* Return the chunk size for a new file of the class in the directory. chunk is the requested size,
+ * or 0. */
 daos_size_t chunk_for_file(const dfs_t *dfs, const struct dfs_entry *parent, daos_oclass_id_t cid,
 			   daos_size_t chunk);
 /* Tell the service of a chunk size before a file gets it, unless it knows of a larger one. */
@@ -35,9 +37,9 @@ int array_oid_new(dfs_t *dfs, uint32_t project, daos_oclass_id_t cid, bool marke
 		  daos_obj_id_t *ret_oid);
 
 #pragma GCC visibility push(default)
-/* What so many bytes of an array take at rest, with their replicas or parity. */
+/* Return what so many bytes of an array take at rest, with their replicas or parity. */
 uint64_t dfs_raw_bytes(daos_handle_t coh, daos_oclass_id_t cid, daos_size_t chunk, uint64_t bytes);
-/* 0 for a class without parity. */
+/* Return the data bytes of a stripe, or 0 for a class without parity. */
 uint64_t dfs_stripe_bytes(daos_handle_t coh, daos_oclass_id_t cid);
 #pragma GCC visibility pop
 

@@ -10,9 +10,10 @@
 
 /* Should a new file in this directory start in its array? */
 bool series_take(struct dfs_inode *dir);
-/* These take a file that is entered. */
+/* Record how far a file has been written. This and the next function need file_enter() first. */
 void series_written(struct dfs_inode *inode, const daos_array_iod_t *iod);
-/* Its last user leaves. True: its write delegation may end with those of the next files. */
+/* Record that the file's last user leaves. Returns true if its write delegation may end with those
+ * of the next files. */
 bool series_closed_locked(struct dfs_inode *inode);
 
 #endif

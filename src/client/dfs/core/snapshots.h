@@ -13,17 +13,18 @@ struct dfs_snapshot {
 	char name[DAOS_SNAPSHOT_MAX_LEN]; /* "": it has none */
 };
 
-/* The epoch of the snapshot with this name, or else of the one whose epoch is written as 0xHEX.
- * ENOENT. */
+/* Find the epoch of the snapshot with this name, or else of the one whose epoch is written as
+ * 0xHEX. ENOENT. */
 int snapshot_find(daos_handle_t coh, const char *name, daos_epoch_t *ret_epoch);
 
 #pragma GCC visibility push(default)
 
-/* All of them, oldest first. The caller frees *ret_snaps. */
+/* List the container's snapshots, oldest first. The caller frees *ret_snaps. */
 int dfs_snapshots_list(daos_handle_t coh, struct dfs_snapshot **ret_snaps, uint32_t *ret_nr);
-/* The time in ns of the last rollback of the container, or 0. */
+/* Get the time in ns of the last rollback of the container, or 0. */
 int dfs_rollback_time(dfs_t *dfs, uint64_t *ret_ns);
-/* After one: the next read or write of an open file first checks that the file still exists. */
+/* Make the next read or write of an open file check that the file still exists, as is needed after
+ * a rollback. */
 void dfs_obj_doubt(dfs_obj_t *obj);
 
 #pragma GCC visibility pop

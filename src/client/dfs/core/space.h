@@ -14,8 +14,8 @@ struct dfs_space {
 	uint64_t files, free_files;
 	bool by_quota; /* available_bytes is what a quota leaves */
 };
-/* Where an object of this id is stored. It asks every engine of the pool. dfs NULL: no container is
- * meant. */
+/* Get the space where an object of this id is stored. It asks every engine of the pool. dfs NULL:
+ * no container is meant. */
 int dfs_space_get(daos_handle_t poh, dfs_t *dfs, daos_obj_id_t oid, struct dfs_space *ret_space);
 
 /* Replace an empty directory by one with the same attributes that belongs to a project. ENOTEMPTY;

@@ -34,7 +34,7 @@ struct sb {
 
 /* --- layout.c --- */
 
-/* For dfs.automatic. */
+/* Return the value of dfs.automatic for this superblock. */
 uint8_t automatic_of(daos_handle_t coh, const struct sb *sb);
 
 /* --- class.c --- */
@@ -42,14 +42,16 @@ uint8_t automatic_of(daos_handle_t coh, const struct sb *sb);
 /* Is the automatic class of files as wide as the pool? */
 bool hints_want_widest(const char *hints);
 uint32_t class_data_cells(daos_oclass_id_t cid); /* 0: it has no parity */
-/* Which class automatic choice gives in this container: by asking for an object id. */
+/* Find the class that the automatic choice gives in this container, by asking for an object id. */
 int class_resolve(daos_handle_t coh, bool dir, daos_oclass_id_t cid, const char *hints,
 		  daos_oclass_id_t *ret);
-/* What the container's properties ask of classes. */
+/* Get what the container's properties ask of classes. */
 int cont_redundancy(daos_handle_t coh, uint64_t *ret_rd_fac, uint64_t *ret_cell);
-/* A class that was asked for must survive what the container promises; RP_XSF is made to. */
+/* Check that a requested class tolerates the failures that the container promises. RP_XSF always
+ * does. */
 int class_check(daos_oclass_id_t cid, uint64_t rd_fac);
-/* Files of an erasure code: chunks of whole stripes, none smaller than 1 MiB. */
+/* Return the default chunk size of a class. With an erasure code it is whole stripes, and at least
+ * 1 MiB. */
 uint64_t chunk_default(daos_oclass_id_t file_class, uint64_t cell);
 
 #endif

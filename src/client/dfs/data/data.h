@@ -9,7 +9,7 @@
 int small_read(dfs_t *dfs, struct dfs_inode *inode, daos_array_iod_t *iod, d_sg_list_t *sgl);
 int small_write(dfs_t *dfs, struct dfs_inode *inode, const daos_array_iod_t *iod,
 		const d_sg_list_t *sgl);
-/* For edit functions: apply these to ed. */
+/* Apply a write, or a new size, to the small file in ed. Only edit functions call these. */
 int small_put(struct edit *ed, const daos_array_iod_t *iod, const d_sg_list_t *sgl);
 int small_resize(struct edit *ed, daos_size_t size);
 /* Move the data to the array, unless it is there already. */
@@ -23,7 +23,7 @@ int io_check(dfs_t *dfs, dfs_obj_t *obj, bool write);
 /* Make an entered file's array ready for I/O; with write, move a small file's data there, and call
  * write_begin(). */
 int array_prepare(dfs_t *dfs, struct dfs_inode *inode, bool write, daos_handle_t *ret_oh);
-/* After that, a change of the array has ended with rc. ESTALE: the file has left it. */
+/* Finish a change of the array whose result is rc. ESTALE: the file has moved to another array. */
 int array_changed(dfs_t *dfs, struct dfs_inode *inode, daos_handle_t oh, int rc);
 /* As dfs_read() and dfs_write() with one buffer; read_size is NULL for writes. */
 int io_buffer(dfs_t *dfs, dfs_obj_t *obj, void *buf, daos_size_t size, daos_off_t off,

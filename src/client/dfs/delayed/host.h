@@ -39,25 +39,27 @@ struct dfs_behind_host {
 
 #pragma GCC visibility push(default)
 
-/* Call after dfs_rights_begin(), which decides whether names and closed files are delayed too. */
+/* Turn write-behind on. Call after dfs_rights_begin(), which decides whether names and closed files
+ * are delayed too. */
 int dfs_behind_begin(dfs_t *dfs, const struct dfs_behind_host *ops, void *host);
 /* If the mount has been fenced, return only when the host has been told of all that is lost. */
 void dfs_behind_check(dfs_t *dfs);
 
-/* The delayer for a file that is about to get this name, or 0 if it cannot be delayed. */
+/* Return the delayer for a file that is about to get this name, or 0 if it cannot be delayed. */
 uint64_t dfs_delay_session(dfs_obj_t *dir, const char *name);
 /* Follows the creation of a file with a delayer. False: the file delays nothing after all. */
 bool dfs_delay_begin(dfs_obj_t *obj);
-/* It takes no lock. */
+/* Does the file delay its changes? It takes no lock. */
 bool dfs_is_delaying(const dfs_obj_t *obj);
 
-/* These return false if the file delays nothing. Only one append may run at a time. */
+/* Delay a write, or a change of attributes. Both return false if the file delays nothing. Only one
+ * append may run at a time. */
 bool dfs_delay_write(dfs_obj_t *obj, const void *data, size_t size, off_t *off, bool append,
 		     int *ret_rc);
 bool dfs_delay_setattr(dfs_obj_t *obj, const struct stat *st, int flags);
 /* Put what is delayed into st. */
 bool dfs_delay_stat(dfs_obj_t *obj, struct stat *st);
-/* Call after another call has set the size of any file. */
+/* Update the size of a delayed file. Call after another call has set the size of any file. */
 void dfs_delay_resized(dfs_obj_t *obj, off_t size, bool only_up);
 
 enum dfs_flush {
@@ -66,13 +68,13 @@ enum dfs_flush {
 	DFS_FLUSH_CLOSE, /* a descriptor is closed */
 	DFS_FLUSH_END,   /* delay nothing more */
 };
-/* A loss is no result of this call: the host hears of it. */
+/* Store the file's delayed changes as `what` asks. A loss is reported to the host, not returned. */
 int dfs_delay_flush(dfs_obj_t *obj, enum dfs_flush what);
 
 /* Store the changes that are delayed so far. Returns, once, the error with which changes of obj or
  * of something below it were lost. */
 int dfs_obj_sync(dfs_obj_t *obj);
-/* That error alone. It stays for dfs_obj_sync(). */
+/* Return the error of the file's lost changes, or 0. dfs_obj_sync() will still report it. */
 int dfs_obj_loss(dfs_obj_t *obj);
 /* As dfs_obj_sync(), and every time if they were lost after opened_ns, by the monotonic clock. */
 int dfs_obj_sync_since(dfs_obj_t *obj, uint64_t opened_ns);

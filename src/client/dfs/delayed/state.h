@@ -115,7 +115,8 @@ behind_unlock(struct behind *b)
 	pthread_mutex_unlock(&b->lock);
 }
 
-/* With the lock, which it releases meanwhile. */
+/* Wait until key is woken or the time has passed. The caller holds the lock, which is released
+ * meanwhile. */
 static inline int
 behind_wait(struct behind *b, const void *key, uint64_t ns)
 {
@@ -130,13 +131,14 @@ behind_wait(struct behind *b, const void *key, uint64_t ns)
 /* --- calls.c --- */
 
 void behind_count(struct behind *b, int delta);
-/* The session that the running job is bound to, or 0. */
+/* Return the session that the running job is bound to, or 0. */
 uint64_t job_session(void);
 /* Is the running job storing what a buffer has delayed? */
 bool job_stores(const struct behind *b);
-/* It asks the service if the node may have been silent. Without the lock. */
+/* Has the session been fenced? It asks the service if the node may have been silent. The caller
+ * must not hold the lock. */
 bool session_is_fenced(const struct behind *b, uint64_t session);
-/* The error for the running call, if its descriptor has lost changes meanwhile. */
+/* Return the error for the running call, if its descriptor has lost changes meanwhile. */
 int call_refusal(const struct behind *b);
 /* May the running call be delayed? It takes no lock of libdfs. */
 bool call_may_delay(const struct behind *b);
@@ -165,11 +167,11 @@ struct losing {
 };
 
 void loss_of_file(struct losing *l, daos_obj_id_t oid, bool born);
-/* dir may be NULL. */
+/* Report that a delayed change of a name is lost. dir may be NULL. */
 void loss_of_name(struct losing *l, struct dfs_inode *dir, const char *name);
 void loss_of_inode(struct losing *l, struct dfs_inode *inode);
 void loss_end(struct losing *l);
-/* The file has been emptied, so it lacks nothing any more. */
+/* Forget the loss of a file that has been emptied. */
 void loss_forget(struct behind *b, daos_obj_id_t oid);
 void losses_free(struct behind *b);
 

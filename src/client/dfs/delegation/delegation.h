@@ -33,9 +33,10 @@ struct txn;
 /* Run fn on the cache and delay its changes. DELEGS_MISS: nothing was done. */
 int delegs_tx_delay(dfs_t *dfs, int (*fn)(dfs_t *dfs, daos_handle_t th, void *arg), void *arg);
 bool delegs_tx_is_delayed(dfs_t *dfs, daos_handle_t th);
-/* Such a transaction cannot be delayed after all. Returns DELEGS_MISS. */
+/* Mark such a transaction as one that cannot be delayed after all. Returns DELEGS_MISS. */
 int delegs_tx_miss(dfs_t *dfs, daos_handle_t th);
-/* Around one attempt at a transaction of the servers. The cache follows its changes. */
+/* Begin and end one attempt at a transaction on the servers, so that the cache follows its
+ * changes. */
 int delegs_tx_begin(dfs_t *dfs, daos_handle_t th, struct txn **ret_txn);
 void delegs_tx_end(dfs_t *dfs, struct txn *txn, int rc);
 /* Punch an object, which has to be empty if it is a directory. DELEGS_MISS: the transaction is one
@@ -57,8 +58,8 @@ enum generation_kind {
 	GENERATION_OBTAIN, /* ask for the delegation if that is worth a request */
 	GENERATION_OPENS,  /* only one that includes the open delegation */
 };
-/* A number that stays the same while no other client can have changed the file's array, or its
- * inode in the side object. 0: the mount has no read delegation of the file. */
+/* Return a number that stays the same while no other client can have changed the file's array, or
+ * its inode in the side object. 0: the mount has no read delegation of the file. */
 uint64_t delegs_generation(dfs_t *dfs, daos_obj_id_t oid, enum generation_kind kind);
 /* May other mounts have files of the slot's directory open? */
 bool delegs_others_open(struct slot s);
@@ -76,17 +77,20 @@ struct dfs_listing {
 	struct listed_name v[];
 };
 
-/* Around a listing by the servers: cache its entries, if a delegation has covered it all along. */
+/* Begin and end a listing by the servers. Its entries are cached if a delegation has covered it all
+ * along. */
 uint64_t delegs_listing_begin(struct dfs_inode *dir);
 void delegs_listing_end(struct dfs_inode *dir, uint64_t begun, const struct dirent *dirs,
 			const struct dfs_entry *entries, uint32_t nr);
-/* False if the cache does not know. A directory with more than `most` names has -1. */
+/* Count the subdirectories from the cache, or return false. The count is -1 for a directory with
+ * more than `most` names. */
 bool delegs_subdirs(struct dfs_inode *dir, uint32_t most, int *ret_nr, uint64_t *ret_begun);
-/* The servers have counted them since then. */
+/* Cache the count that the servers have given since delegs_subdirs() returned `begun`. */
 void delegs_subdirs_note(struct dfs_inode *dir, uint64_t begun, int nr);
 /* Get the time of the directory's last change, if a delegation covers it. DELEGS_MISS. */
 int delegs_stamp(struct dfs_inode *dir, uint64_t *ret_ns);
-/* This mount has changed the directory at ns; or with asked_ns, has read that from the servers. */
+/* Cache ns as the directory's time. This mount has changed it then, or has asked the servers at
+ * asked_ns. */
 void delegs_stamp_note(struct dfs_inode *dir, uint64_t ns, uint64_t asked_ns);
 /* May this mount, which delays changes, have delayed one in the directory? */
 bool delegs_has_delayed(struct dfs_inode *dir);
@@ -95,20 +99,22 @@ bool delegs_stamp_delay(struct dfs_inode *dir, uint64_t ns);
 
 /* --- dir_times.c --- */
 
-/* The time for the next change of a name in the directory; 0: that of the last one will do. */
+/* Return the time for the next change of a name in the directory; 0: that of the last one will
+ * do. */
 uint64_t dir_time_next(dfs_t *dfs, struct dfs_inode *dir);
-/* A name in the directory has changed, with that time. */
+/* Advance the directory's time to ns, the time that a change of a name has carried. */
 void dir_stamp_at(dfs_t *dfs, struct dfs_inode *dir, uint64_t ns);
-/* The same for a change that has carried none. */
+/* Advance the directory's time after a change that has carried no time. */
 void dir_stamp(dfs_t *dfs, struct dfs_inode *dir);
 /* Store the time of delayed changes, before the mount gives up their delegation. */
 void dir_time_store(struct dfs_inode *dir);
-/* The time of the last change of a name, also if that is not stored yet. */
+/* Get the time of the last change of a name, also if that is not stored yet. */
 int dir_time_read(dfs_t *dfs, daos_obj_id_t oid, uint64_t *ret_ns);
 int dir_stamps_read(dfs_t *dfs, daos_obj_id_t oid, uint64_t *ret_ns);
-/* The object that gets the time: the header, or else the side object. */
+/* Return the object that gets the time: the header, or else the side object. */
 daos_obj_id_t dir_stamp_object(const dfs_t *dfs, daos_obj_id_t dir);
-/* In a transaction. oh is that of object, a result of dir_stamp_object(). */
+/* Write a directory's time stamp in a transaction. oh is the handle of object, a result of
+ * dir_stamp_object(). */
 int dir_stamp_write(dfs_t *dfs, daos_handle_t th, daos_handle_t oh, daos_obj_id_t object,
 		    uint64_t ns);
 
@@ -122,21 +128,23 @@ int log_add_data(dfs_t *dfs, const struct array_data *data);
 void log_keep_room(dfs_t *dfs, struct room **room);
 /* Return when all of it is stored or lost. Fails also if it was lost. */
 int log_settle_all(dfs_t *dfs);
-/* The same, but only if the log has changes and its session has ended. */
+/* Wait for the log, but only if it has changes and its session has ended. */
 void log_check(dfs_t *dfs);
 
 /* --- change.c --- */
 
-/* ENOENT; ERANGE if a value is larger than its room, and then only its len is set. */
+/* Read an entry, from the cache if possible. ENOENT: there is none. ERANGE: a value is larger than
+ * its buffer, and only its len is set. */
 int entry_read(struct slot s, daos_handle_t th, struct entry_more *more, struct dfs_entry *ret_e);
-/* Outside a transaction: EEXIST, and ENOENT if the directory was removed. */
+/* Create an entry. Outside a transaction: EEXIST, and ENOENT if the directory was removed. */
 int entry_insert(struct slot s, daos_handle_t th, const struct dfs_entry *e,
 		 const struct entry_more *more);
-/* Outside a transaction: ENOENT unless the stored inode is still old; EEXIST for OBJ_UNWATCHED. */
+/* Replace an entry. Outside a transaction: ENOENT unless the stored inode is still old; EEXIST for
+ * OBJ_UNWATCHED. */
 int entry_replace(struct slot s, daos_handle_t th, const struct dfs_entry *old,
 		  const struct dfs_entry *e, const struct entry_more *more);
-/* Outside a transaction: ENOENT unless the stored inode is old or, with old NULL, E_PLAIN_SMALL.
- * EEXIST for NOTE_UNOPENED. */
+/* Remove an entry. Outside a transaction: ENOENT unless the stored inode is old or, with old NULL,
+ * E_PLAIN_SMALL. EEXIST for NOTE_UNOPENED. */
 int entry_remove(struct slot s, daos_handle_t th, const struct dfs_entry *old);
 
 #endif

@@ -33,25 +33,30 @@ struct dfs_listing;
 
 #pragma GCC visibility push(default)
 
-/* Call before the handle has a session, and let no other mount use the handle. With delays and
- * dfs_behind_begin(), a change is durable only after dfs_obj_sync(). ENOTSUP: the pool or the
- * container is too old. */
+/*
+ * Turn delegations on for the mount. Call before the handle has a session, and let no other mount
+ * use the handle. With delays and dfs_behind_begin(), a change is durable only after
+ * dfs_obj_sync(). ENOTSUP: the pool or the container is too old.
+ */
 int dfs_rights_begin(dfs_t *dfs, const struct dfs_host *ops, void *host, bool delays);
 
-/* These make no request, and return false if no delegation vouches for it: that name in dir leads
- * to oid, or with name NULL whatever is true of dir's names; that the mount knows obj's present
- * inode, and with measured its size and times too; that no other client changes its data. */
+/*
+ * Does a delegation guarantee a cached fact? The facts are: that name in dir leads to oid, or with
+ * name NULL all of dir's names; that the mount knows obj's present inode, and with measured its
+ * size and times too; that no other client changes its data. None makes a request.
+ */
 bool dfs_name_trust(dfs_obj_t *dir, const char *name, daos_obj_id_t oid,
 		    struct dfs_trust *ret_trust);
 bool dfs_obj_trust(dfs_obj_t *obj, bool measured, struct dfs_trust *ret_trust);
 bool dfs_data_trust(dfs_obj_t *obj, struct dfs_trust *ret_trust);
-/* A number that stays the same while no other client can have changed the file's array. 0: the
- * mount has no read delegation of the file. obtain: ask for one. */
+/* Return a number that stays the same while no other client can have changed the file's array. 0:
+ * the mount has no read delegation of the file. obtain: ask for one. */
 uint64_t dfs_obj_cover(dfs_obj_t *obj, bool obtain);
 /* Ask for a delegation that covers a directory's time. False: each look at it costs requests. */
 bool dfs_dir_time_cover(dfs_obj_t *dir);
 
-/* NULL: the directory has to be listed by the servers. The caller frees the result. */
+/* List a directory from the cache. NULL: the directory has to be listed by the servers. The caller
+ * frees the result. */
 struct dfs_listing *dfs_listing_get(dfs_obj_t *dir);
 /* As dfs_readdir_entries(). */
 int dfs_listing_read(struct dfs_listing *listing, dfs_obj_t *dir, daos_anchor_t *anchor,

@@ -269,7 +269,8 @@ void delegs_lock(struct delegs *r);
  */
 void object_lock(struct delegs *r, daos_obj_id_t oid);
 
-/* The id of a part has these bits from its directory. */
+/* Return the shard of the table that holds an object. The id of a part has these bits from its
+ * directory. */
 static inline struct deleg_shard *
 object_shard(struct delegs *r, daos_obj_id_t oid)
 {
@@ -311,18 +312,18 @@ deleg_lacks_groups(const struct cached *c)
 
 /* Can a delegation cover the slot? */
 bool slot_is_coverable(daos_obj_id_t oid, const char *name);
-/* bytes NULL: the caller fills it. */
+/* Allocate a counted copy of bytes. If bytes is NULL, the caller fills it. */
 struct blob *blob_new(const void *bytes, uint32_t len);
 void blob_put(struct blob *b);
 /* Replace a blob of an item. Both may be NULL. */
 void blob_assign(struct delegs *r, struct blob **place, struct blob *b);
 
-/* It is valid until the lock is released, unless it is pinned, busy, delayed or has a delegation.
- */
+/* Find or create the cache's record of an object. It is valid until the lock is released, unless it
+ * is pinned, busy, delayed or has a delegation. */
 struct cached *cached_find(struct delegs *r, daos_obj_id_t oid, bool create);
-/* The name is as for deleg_part_id(). */
+/* Find the record of a part of a directory. The name is as for deleg_part_id(). */
 struct cached *part_find(struct delegs *r, daos_obj_id_t dir, const char *name);
-/* This mount changes the entry, which does not recall its own delegations of parts. */
+/* Clear the cached parts that this mount's own change affects, since no recall does so. */
 void parts_clear(struct delegs *r, const struct change *ch);
 void cached_use(struct delegs *r, struct cached *c);
 /* Drop the items that are neither busy nor delayed. */
@@ -330,15 +331,16 @@ void cached_clear(struct delegs *r, struct cached *c);
 /* Free it if it is of no use. */
 void cached_tidy(struct delegs *r, struct cached *c);
 struct item *item_find(struct delegs *r, struct cached *c, const char *name, bool create);
-/* e NULL: it is absent. body NULL: the known one stays, if it can still be right. */
+/* Cache an entry, or its absence if e is NULL. If body is NULL, the known body stays as long as it
+ * can be right. */
 void item_set(struct delegs *r, struct item *item, const struct dfs_entry *e, struct blob *body);
 void item_forget(struct delegs *r, struct item *item);
 void item_tidy(struct delegs *r, struct item *item);
-/* Nothing that was cached so far may be confirmed by its version. */
+/* Clear the cache and its versions, so that no reply can confirm what it held. */
 void table_outdate(struct delegs *r);
 /* Keep the cache within its bound. */
 void table_trim(struct delegs *r);
-/* The same for a caller without a lock. */
+/* Call table_trim() if the cache is full. The caller must not hold a lock. */
 void table_trim_if_full(struct delegs *r);
 void table_free(struct delegs *r);
 
@@ -360,20 +362,21 @@ enum want {
 
 /* With the lock: use this session from now on. The mount must hold nothing of another one. */
 void delegs_session_set(struct delegs *r, uint64_t session);
-/* For dc_deleg.user. */
+/* Return the mount's value for dc_deleg.user. */
 uint64_t delegs_user(const struct delegs *r);
 /* Get a delegation of the slot's object if that is worth a request. True: there is a new one. */
 bool deleg_obtain(struct slot s, enum want want);
 /* The same for a file of a home. */
 bool deleg_obtain_file(struct delegs *r, daos_obj_id_t home, uint64_t key);
-/* With the lock: when its lease ends; 0: the mount does not hold it. */
+/* With the lock: return when the delegation's lease ends, or 0 if the mount does not hold it. */
 uint64_t deleg_until(const struct delegs *r, const struct cached *c);
-/* With the lock: nobody else can have changed it; nor can anybody see it. */
+/* With the lock: does the delegation keep others from changing the object, and also from seeing
+ * it? */
 bool deleg_holds(const struct delegs *r, const struct cached *c);
 bool deleg_lets_delay(const struct delegs *r, const struct cached *c);
-/* With the lock: the delegation of a directory that the delayed change seq creates. */
+/* With the lock: assume the delegation of a directory that the delayed change seq creates. */
 void deleg_of_new(struct delegs *r, struct cached *c, uint64_t seq);
-/* With the lock: give it up. lost: a target may no longer know of it. */
+/* With the lock: give up the delegation. lost: a target may no longer know of it. */
 void deleg_leave(struct delegs *r, struct cached *c, bool lost);
 void claims_make(struct delegs *r);
 /* Stop relying on some delegations; then tell their targets. The first step never waits for the
@@ -402,23 +405,24 @@ int extension_note(struct delegs *r, struct cached *c, struct extension_get *g,
 
 /* Add the objects whose delegations the GET for c asks for too, and mark them as getting. */
 void regain_choose(struct delegs *r, const struct cached *c, struct deleg_list *list);
-/* A GET has confirmed a copy. */
+/* Count a GET that has confirmed a cached copy. */
 void regain_count(struct delegs *r);
 
 /* --- report.c --- */
 
-/* With the lock, which it may release: be a holder, before a new delegation is used. False: the
- * service does not answer. */
+/* Register with the service as a holder, before a new delegation is used. Returns false if the
+ * service does not answer. The caller holds the lock, which may be released meanwhile. */
 bool report_holding(struct delegs *r);
-/* With the lock: how much of a lease may be used, which a target has granted by this map. */
+/* With the lock: return until when the mount may use a lease that a target has granted under this
+ * map. */
 uint64_t report_limit(struct delegs *r, uint32_t map_ver, uint64_t until_ns);
-/* With the lock. */
+/* With the lock: is a report to the service due? */
 bool report_is_due(const struct delegs *r);
 void report_job(struct delegs *r);
 
 /* --- link.c --- */
 
-/* With the lock. False: no memory. */
+/* With the lock: record which targets have granted the delegation. Returns false without memory. */
 bool stakes_add(struct delegs *r, struct cached *c, daos_obj_id_t oid,
 		const struct dc_deleg *deleg);
 /* With the lock: give up what the targets have granted that are down in a new pool map. */
@@ -430,7 +434,7 @@ void stakes_release(struct delegs *r, struct cached **v, uint32_t nr);
 
 /* Start the jobs that have work. Call it, without the lock, after anything that makes some. */
 void jobs_start(struct delegs *r);
-/* A step of waiting for another job. *ns begins as 0. */
+/* Sleep for one step of waiting for another job. *ns begins as 0. */
 int jobs_pause(uint64_t *ns);
 
 /* --- read.c --- */
@@ -445,7 +449,7 @@ struct probe {
 	bool wants_body;
 };
 
-/* With the lock. DELEGS_MISS. */
+/* With the lock: read an entry from the cache, or return DELEGS_MISS. */
 int item_read(struct delegs *r, struct slot s, struct entry_more *more, struct dfs_entry *ret_e,
 	      struct probe *ret_probe);
 /* entry_read() outside a transaction. */
@@ -466,16 +470,16 @@ void helper_change_end(struct delegs *r, struct change *ch, const struct shared_
 
 /* Note a change of this node at that time. */
 void time_advance(struct delegs *r, daos_obj_id_t dir, uint64_t ns);
-/* The directory or its part, if the mount holds either. */
+/* Return the directory or its part, if the mount holds either. */
 struct cached *time_find(struct delegs *r, daos_obj_id_t dir);
 
 /* --- xattrs.c; those on items with the lock --- */
 
 void xattrs_reset(struct delegs *r, struct item *item, bool has_none);
-/* False: the cache does not know the value. */
+/* Copy an extended attribute from the cache. Returns false if the cache does not know it. */
 bool xattrs_give(const struct item *item, struct entry_more *more);
 void xattrs_fill(struct delegs *r, struct item *item, const struct value *v);
-/* False: no memory. */
+/* Copy the ACLs of `more` into the change. Returns false without memory. */
 bool change_add_xattrs(struct change *c, const struct entry_more *more);
 /* Apply CHANGE_PUT or CHANGE_REMOVE. */
 void item_change(struct delegs *r, struct item *item, const struct change *ch);
@@ -483,7 +487,7 @@ void acls_to_values(struct blob *const acls[ACL_NR], struct entry_more *more);
 
 /* --- log.c --- */
 
-/* e and more as for entry_insert(); both may be NULL. */
+/* Allocate a delayed change. e and more are as for entry_insert(), and both may be NULL. */
 struct change *change_new(struct slot s, enum change_kind kind, const struct dfs_entry *e,
 			  const struct entry_more *more);
 /* Without the lock: free a chain. */
@@ -494,11 +498,12 @@ bool changes_reserve(struct delegs *r, struct change *first);
 /* With the lock: apply the changes of one call to the items, and append them. False: they cannot be
  * delayed. */
 bool log_append(struct delegs *r, struct change *first);
-/* Without the lock, after that. */
+/* Start the jobs after log_append(), and wait if the log is too long. The caller must not hold the
+ * lock. */
 void log_throttle(struct delegs *r);
 bool log_may_grow(const struct delegs *r);
 bool log_is_due(const struct delegs *r);
-/* Until the change is stored or lost. EIO: the servers do not answer. */
+/* Wait until the change seq is stored or lost. EIO: the servers do not answer. */
 int log_wait(struct delegs *r, uint64_t seq);
 /* The same, with an error also if changes were lost meanwhile. */
 int log_settle(struct delegs *r, uint64_t seq);

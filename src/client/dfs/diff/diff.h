@@ -42,11 +42,11 @@ struct dfs_diff {
 };
 
 #pragma GCC visibility push(default)
-/* EXDEV: the tops are different directories. ENOTSUP and ESTALE: the servers cannot tell, and a
- * snapshot is gone. dfs_diff_free() in every case. */
+/* Find the changes between two trees. EXDEV: the tops are different directories. ENOTSUP: the
+ * servers cannot tell. ESTALE: a snapshot is gone. Call dfs_diff_free() in every case. */
 int dfs_diff(struct dfs_diff *diff);
 void dfs_diff_free(struct dfs_diff *diff);
-/* The bytes below size in which a file can differ from its older self: ascending, to be freed.
+/* Get the bytes below size in which a file can differ from its older self: ascending, to be freed.
  * ENOTSUP: all of them. */
 int dfs_diff_ranges(dfs_obj_t *old_file, dfs_obj_t *new_file, daos_size_t size,
 		    daos_range_t **ret_ranges, uint64_t *ret_nr);

@@ -44,15 +44,15 @@ struct entry_more {
 };
 
 void entry_encode(const struct dfs_entry *e, uint8_t buf[DFS_INODE_BYTES]);
-/* EIO: these bytes are no inode. */
+/* Decode a stored inode. EIO: these bytes are no inode. */
 int entry_decode(const uint8_t buf[DFS_INODE_BYTES], struct dfs_entry *ret_e);
 /* Mark e as a new version of itself. */
 void entry_advance(struct dfs_entry *e);
 
 /* In all of these, th is a transaction or DAOS_TX_NONE, and more may be NULL. */
 
-/* Those four use the mount's rights (delegation/change.c). These are their requests to the servers.
- */
+/* Read, create, replace or remove an entry on the servers. Unlike entry_read() and the others of
+ * delegation/change.c, these ignore the mount's delegations. */
 int entry_fetch(struct slot s, daos_handle_t th, struct entry_more *more, struct dfs_entry *ret_e);
 int entry_store_new(struct slot s, daos_handle_t th, const struct dfs_entry *e,
 		    const struct entry_more *more);
@@ -66,9 +66,10 @@ struct expected_entry {
 	uint32_t len; /* of inode; 0: nothing */
 	uint8_t inode[DFS_INODE_BYTES];
 };
-/* e may be NULL. */
+/* Prepare the condition that the slot holds e, or nothing if e is NULL. */
 void expected_init(struct expected_entry *x, struct slot s, const struct dfs_entry *e);
-/* x must last until the commit. ERESTART: the transaction has not changed the slot. */
+/* Make the transaction depend on that condition. x must last until the commit. ERESTART: the
+ * transaction has not changed the slot. */
 int entry_expect(daos_handle_t th, const struct expected_entry *x);
 
 /* Call fn with the akey of each extended attribute, until it returns an error. */
@@ -79,9 +80,10 @@ int entry_value_read(struct slot s, daos_handle_t th, struct value *v);
 
 /* --- dir_writes.c --- */
 
-/* Before an entry changes in an object of the directory that has several groups. */
+/* Take or renew the write delegation of a directory's object that has several groups. Call it
+ * before an entry changes there. */
 int dir_write_begin(dfs_t *dfs, daos_obj_id_t dir, bool of_names);
-/* After changes that began at began_ns. One that has outlasted its lease is announced again. */
+/* End the changes that began at began_ns. One that has outlasted its lease is announced again. */
 int dir_writes_end(dfs_t *dfs, uint64_t began_ns);
 void dir_writes_free(dfs_t *dfs);
 

@@ -23,7 +23,7 @@ struct sighting {
 	bool own; /* this mount has made the change */
 };
 
-/* The inode of an object, with a new reference. A new one knows only its id and type. */
+/* Get the inode of an object, with a new reference. A new one knows only its id and type. */
 int inode_get(dfs_t *dfs, daos_obj_id_t oid, mode_t mode, struct dfs_inode **ret_inode);
 /* The same if the mount has it, else NULL. */
 struct dfs_inode *inode_find(dfs_t *dfs, daos_obj_id_t oid);
@@ -32,21 +32,22 @@ void inode_put(dfs_t *dfs, struct dfs_inode *inode); /* accepts NULL */
 /* Remember e, unless something newer is known. old: what e replaced, or NULL. */
 void inode_note(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e,
 		const struct dfs_entry *old, const struct sighting *seen);
-/* The same for an inode that the mount may not have. */
+/* Call inode_note() if the mount has the inode. */
 void inode_note_by_id(dfs_t *dfs, const struct dfs_entry *e, const struct dfs_entry *old,
 		      const struct sighting *seen);
 void inode_note_body(struct dfs_inode *inode, const struct dfs_entry *e, const uint8_t *body);
 void inode_note_gone(struct dfs_inode *inode, bool own);
 struct dfs_entry inode_entry(const struct dfs_inode *inode);
 daos_obj_id_t inode_array(const struct dfs_inode *inode); /* entry_array() of that */
-/* The directory above, with a reference, or NULL; and the name there. */
+/* Return the directory above, with a reference, or NULL; and the name there. */
 struct dfs_inode *inode_parent(const struct dfs_inode *inode, char name[DFS_MAX_NAME + 1]);
 void inode_rename(dfs_t *dfs, struct dfs_inode *inode, struct dfs_inode *dir, const char *name);
 /* Is it oid or, as far as known, below that? */
 bool inode_is_below(const struct dfs_inode *inode, daos_obj_id_t oid);
-/* The mount ends. It is freed now or with its last inode. */
+/* Drop the mount's own reference at unmount. The mount is freed now or with its last inode. */
 void inodes_abandon(dfs_t *dfs);
-/* With the inode's lock: the file is about to get an inode that names another array. */
+/* Retire the handle of the file's array, before the inode names another array. The caller holds the
+ * inode's lock. */
 void array_retire_locked(struct dfs_inode *inode);
 /* Copy the remembered contents to body. False if there are none. */
 bool small_copy(struct dfs_inode *inode, uint8_t *body, uint32_t *ret_len, uint64_t *ret_serial);

@@ -9,17 +9,17 @@ struct dfs_hints;
 
 #pragma GCC visibility push(default)
 
-/* NULL: no memory. */
+/* Create an empty table of hints, or return NULL without memory. */
 struct dfs_hints *dfs_hints_create(dfs_t *dfs);
 void dfs_hints_destroy(struct dfs_hints *hints);
 /* Remember where the mount has seen obj. Returns whether dfs_hints_store() has new work. */
 bool dfs_hint_note(struct dfs_hints *hints, dfs_obj_t *obj);
 void dfs_hints_store(struct dfs_hints *hints);
-/* An object that only names the file, with its present attributes. ESTALE: no file with a name has
- * this number. */
+/* Get an object that only names the file, with its present attributes. ESTALE: no file with a name
+ * has this number. */
 int dfs_lookup_number(struct dfs_hints *hints, uint64_t number, dfs_obj_t **ret_obj);
 
-/* It is below 2^62. */
+/* Return the position of a name in a listing. It is below 2^62. */
 uint64_t dfs_name_position(const dfs_obj_t *dir, const char *name);
 daos_anchor_t dfs_anchor_at(const dfs_obj_t *dir, uint64_t position);
 /* dfs_listing_get() in the order of positions. */

@@ -35,7 +35,7 @@ number_of(daos_obj_id_t oid)
 
 struct hint hint_make(const struct dfs_entry *e, const struct dfs_inode *dir, const char *name);
 void hint_remember(struct dfs_hints *hints, const struct hint *hint);
-/* From memory, or else from the container. ENOENT: there is none to be had. */
+/* Look up a hint in memory, and then in the container. ENOENT: none is available. */
 int hint_get(struct dfs_hints *hints, uint64_t number, struct hint *ret_hint);
 
 #endif

@@ -7,8 +7,8 @@
 
 /* A condition in the form of a pipeline. Threads may share it. */
 struct entry_filter;
-/* cond NULL: all entries pass. with_dirs: directories pass in any case. E2BIG: the condition is
- * beyond the limits of a pipeline. */
+/* Compile a condition for the servers. cond NULL: all entries pass. with_dirs: directories pass in
+ * any case. E2BIG: the condition is beyond the limits of a pipeline. */
 int entry_filter_create(const struct dfs_cond *cond, bool with_dirs, struct entry_filter **ret_f);
 /* Directories pass, and the entries of these ids, and possibly a few others. */
 enum { FILTER_IDS_MAX = 256 };
@@ -32,7 +32,7 @@ struct filtered {
 /* Read up to max entries that pass. There may be none before the end. */
 int filtered_read(dfs_t *dfs, struct dfs_inode *dir, struct entry_filter *f, daos_anchor_t *anchor,
 		  uint32_t max, struct filtered *ret_page);
-/* The inode of the ith entry. The entry of a hard link becomes that of its inode. */
+/* Get the inode of the ith entry. The entry of a hard link becomes that of its inode. */
 int filtered_inode(dfs_t *dfs, struct dfs_inode *dir, struct filtered *page, uint32_t i,
 		   struct dfs_inode **ret_inode);
 

@@ -21,7 +21,8 @@ bool array_is_doubtful(const struct dfs_inode *inode);
 /* After a read of the array: learn whether an unopened file has left it since its migration began.
  */
 int read_guard(dfs_t *dfs, struct dfs_inode *inode);
-/* The next write of an entered file needs an inode that was read in the last ms. */
+/* Make the next write of an entered file read the inode again, unless it was read in the last
+ * ms. */
 void array_doubt(struct dfs_inode *inode, uint32_t ms);
 /* With the inode's lock: would write_guard() make a request? */
 bool write_needs_guard_locked(const struct dfs_inode *inode);

@@ -37,12 +37,12 @@ int tx_run_names(dfs_t *dfs, tx_fn_t fn, void *arg, struct name_change *nc);
 /* entry_read() of a name that the transaction will change. */
 int name_read(struct name_change *nc, struct slot s, daos_handle_t th, struct entry_more *more,
 	      struct dfs_entry *ret_e);
-/* For a change that is one request: make the slot carry the note. flags: enum deleg_note_flags. */
+/* Attach the note to the slot, for a change that is one request. flags: enum deleg_note_flags. */
 void slot_note(struct slot *s, struct dc_note *note, uint8_t flags, struct name_change *nc);
 
 /* --- place.c: finding an inode by its id --- */
 
-/* For entry_more.watch. A mount of a snapshot has no use for one. */
+/* Return the flags for entry_more.watch, or 0 if the mount needs no watch. */
 static inline uint64_t
 mount_watch(dfs_t *dfs, uint64_t kind)
 {
@@ -59,7 +59,7 @@ struct place {
 int place_side(dfs_t *dfs, daos_obj_id_t oid, struct place *ret_p);
 int place_orphan(dfs_t *dfs, daos_obj_id_t oid, struct place *ret_p);
 void place_put(dfs_t *dfs, struct place *p);
-/* Where the inode was last seen. */
+/* Get where the inode was last seen. */
 int place_last(dfs_t *dfs, struct dfs_inode *inode, struct place *ret_p);
 /* Read the inode wherever it is now. ret_p may be NULL; else put it after a success. ENOENT: the
  * inode no longer exists; ENOTSUP: this process has never known where it is. */
@@ -70,9 +70,9 @@ struct for_open {
 	struct opening opening;
 	uint8_t *body; /* DFS_SMALL_MAX bytes, or NULL if the data is not wanted */
 };
-/* NULL: no memory. */
+/* Allocate the state of a lookup that opens, or return NULL without memory. */
 struct for_open *for_open_create(bool with_body);
-/* It ends the opening, and accepts NULL. */
+/* End the opening and free its state. It accepts NULL. */
 void for_open_destroy(dfs_t *dfs, struct for_open *open);
 /* Read the inode of a name. open may be NULL. */
 int inode_lookup(dfs_t *dfs, struct dfs_inode *dir, const char *name, struct for_open *open,
@@ -88,12 +88,12 @@ struct generation_probe {
 	uint32_t change_nr;
 };
 struct generation_probe generation_probe(struct dfs_inode *inode);
-/* After it: the generation to keep with the answer. */
+/* Return the generation to keep with the reply to the probed request, or 0. */
 uint64_t generation_of_locked(const struct dfs_inode *inode, struct generation_probe probe);
 /* Record in the side object that e is now name in dir. */
 int forward_write(dfs_t *dfs, daos_handle_t th, const struct dfs_entry *e,
 		  const struct dfs_inode *dir, const char *name);
-/* ENOENT if the directory was removed. */
+/* Check that the directory still exists, or return ENOENT. */
 int dir_there(dfs_t *dfs, daos_handle_t th, struct dfs_inode *dir);
 
 /* --- edit.c: changing one inode atomically --- */
@@ -135,26 +135,26 @@ int file_register(dfs_t *dfs, struct dfs_inode *inode, bool force, bool *ret_oth
 int file_opened(dfs_t *dfs, struct dfs_inode *inode);
 /* Before a change: wait for the delayed writes of another mount, if it may have any. */
 int file_recall(dfs_t *dfs, struct dfs_inode *inode);
-/* The handle of an entered file's array. */
+/* Get the handle of an entered file's array. */
 int file_array(dfs_t *dfs, struct dfs_inode *inode, daos_handle_t *ret_oh);
 bool file_has_users(dfs_t *dfs, daos_obj_id_t oid);
-/* The mount is about to give up its delegations of the directories and homes that `among` accepts.
- * Tell the servers which of their files it has open. */
+/* Tell the servers which files the mount has open in the directories and homes that `among`
+ * accepts. Call it before the mount gives up their delegations. */
 void files_announce(dfs_t *dfs, bool (*among)(daos_obj_id_t oid, void *arg), void *arg);
 
 /* --- orphan.c, sweep.c: files without a name --- */
 
 struct orphans *orphans_create(void);
-/* The mount ends. */
+/* Try once more to free the mount's orphans, at unmount. */
 void orphans_end(dfs_t *dfs);
 /* Can the file not become an orphan, because the targets that would store that are lost? */
 bool orphan_home_is_lost(dfs_t *dfs, daos_obj_id_t oid);
 /* Free an orphan unless somebody has it open. */
 void orphan_try(dfs_t *dfs, const struct dfs_entry *e);
-/* The same for a file that this mount has just closed, and that may be one. */
+/* Try to free a file that this mount has just closed, if it is an orphan. */
 void orphan_closed(dfs_t *dfs, daos_obj_id_t oid);
-/* 0 if no other mount has the delegation or registration that keeps the file in s from being freed,
- * other than at that entry. ENOENT: it has left the entry. */
+/* Return 0 if no other mount has a delegation or registration that keeps the file in s from being
+ * freed, other than at that entry. ENOENT: the file has left the entry. */
 int file_unused(dfs_t *dfs, struct slot s, const struct dfs_entry *e);
 /* May it have users that are yet to register? Then nobody frees it. */
 bool orphan_is_fresh(const struct dfs_entry *e, uint32_t margin_ms);
@@ -167,7 +167,8 @@ void objects_drop(dfs_t *dfs, const struct dfs_entry *e);
 
 /* An entry with its body and all its values, to be written elsewhere in the same transaction. */
 struct entry_copy;
-/* body: that of e if the caller has read it, else NULL. */
+/* Read all values of an entry, in order to write them elsewhere. body is that of e if the caller
+ * has read it, else NULL. */
 int entry_copy_read(struct slot s, daos_handle_t th, const struct dfs_entry *e, const uint8_t *body,
 		    struct entry_copy **ret_c);
 int entry_copy_add(struct entry_copy *c, const char *akey, const void *value, size_t len);
@@ -179,13 +180,14 @@ void entry_copy_free(struct entry_copy *c); /* accepts NULL */
 
 /* Does the pool recall delayed files? */
 bool delays_are_recalled(dfs_t *dfs);
-/* A call to the home that stands for the delay of a file. */
+/* Return a call to the home that stands for the delay of a file. */
 struct dc_deleg_call delay_call(dfs_t *dfs, daos_obj_id_t file, enum deleg_op op);
 
 /* --- superblock.c --- */
 
 int dfs_sb_read(daos_handle_t oh, struct sb *sb);
-/* Superblock and root entry. Somebody else may have written them since: theirs are as good. */
+/* Write the superblock and root entry. Somebody else may have written them since: theirs are as
+ * good. */
 int dfs_sb_write(daos_handle_t coh, const struct sb *sb, daos_obj_id_t super, daos_obj_id_t root);
 /* Say that the container has the present layout, and as many orphan objects as suit its pool. It
  * must have no orphans and no other mount. */

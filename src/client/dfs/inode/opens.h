@@ -15,7 +15,7 @@ enum { OPENED_BYTES = sizeof(daos_obj_id_t) + DFS_MAX_NAME };
 
 /* End a delegation with the next request of its kind to that target. oid is the file's. */
 void grant_close_later(dfs_t *dfs, daos_obj_id_t oid, struct file_grant g);
-/* The same, and send that request now. Nobody waits for it. */
+/* Queue the return of an open delegation, and send the request now without waiting for it. */
 void grant_close_soon(dfs_t *dfs, daos_obj_id_t oid, struct file_grant g);
 /* The same, and wait. Returns whether somebody has wanted to free the file. */
 bool grant_close(dfs_t *dfs, daos_obj_id_t oid, struct file_grant g);
@@ -33,14 +33,15 @@ int open_keep(dfs_t *dfs, struct dfs_inode *inode, uint8_t *body);
 int open_announce(dfs_t *dfs, struct dfs_inode *inode);
 /* With the inode's lock: does it need one at its home, and lack that? */
 bool open_lacks_home_locked(const struct dfs_inode *inode);
-/* The last user has left. Returns whether somebody has wanted to free the file. */
+/* Return the file's open delegations after its last user has left. The result is whether somebody
+ * has wanted to free the file. */
 bool open_end(dfs_t *dfs, struct dfs_inode *inode, bool in_series);
 
-/* This mount is about to remove or move an inode that its threads may be opening. They wait from
- * now until leaving_end(). */
+/* Block this mount's opens of an inode until leaving_end(), because it is about to be removed or
+ * moved. */
 void leaving_begin(dfs_t *dfs, uint32_t slot);
 void leaving_end(dfs_t *dfs, uint32_t slot);
-/* In a transaction: the inode e is about to leave the slot. *ret_opened: it may be open, so the
+/* Prepare a transaction in which the inode e leaves the slot. *ret_opened: it may be open, so the
  * caller has to use opened_record(). */
 int inode_leaves(dfs_t *dfs, daos_handle_t th, struct name_change *nc, struct slot s,
 		 const struct dfs_entry *e, bool *ret_opened);
@@ -49,7 +50,8 @@ int opened_record(struct entry_copy *copy, struct dfs_entry *e, struct slot s);
 
 /* --- writes.c --- */
 
-/* Before and after a change of an entered file's array, or of its inode in the side object. */
+/* Take or renew the write delegation of an entered file. Call these before and after a change of
+ * its array, or of its inode in the side object. */
 int write_begin(dfs_t *dfs, struct dfs_inode *inode);
 int write_end(dfs_t *dfs, struct dfs_inode *inode, int rc);
 /* Would write_begin() do nothing? */

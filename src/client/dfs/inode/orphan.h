@@ -28,8 +28,11 @@ struct orphans {
 	uint64_t turn_ns;            /* monotonic: until then no mount may begin one */
 };
 
-/* The targets do not count a mount's own users. Call this once the file is known to be an orphan.
- * False: it has some. True: every open that this mount has begun will fail. */
+/*
+ * Keep this mount's own opens away from an orphan. The targets do not count a mount's own users.
+ * Call this once the file is known to be an orphan. False: it has some. True: every open that this
+ * mount has begun will fail.
+ */
 bool opens_exclude(struct dfs_inode *inode);
 /* Free an orphan that a sweep has found, now or later. With force its users lose it. */
 int orphan_found(dfs_t *dfs, const struct dfs_entry *e, bool force);

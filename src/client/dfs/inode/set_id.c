@@ -5,7 +5,8 @@
 
 #include "client/dfs/inode/inode.h"
 
-/* At an entry FREE only asks. At a home it would keep others from opening the file as an orphan. */
+/* May another mount have the file open? It asks with FREE, which has no side effect at an entry.
+ * At a home, FREE would keep others from opening the file as an orphan. */
 static bool
 others_may_have_open(dfs_t *dfs, struct dfs_inode *inode)
 {

@@ -9,7 +9,7 @@
 
 #include "client/dfs/dfs_ext.h"
 
-/* Call after such a bit was set. */
+/* Wait until no other writer can be unaware of a set-id bit that was just set. */
 int set_id_outwait(dfs_t *dfs, struct dfs_inode *inode);
 
 #endif

@@ -8,9 +8,10 @@
 #include "client/dfs/inode/inode.h"
 #include "client/lib/short_punch.h"
 
-/* The size that the mount last saw of an array, or DC_SIZE_UNKNOWN. */
+/* Return the size that the mount last saw of an array, or DC_SIZE_UNKNOWN. */
 daos_size_t size_last_seen(dfs_t *dfs, daos_obj_id_t oid);
-/* For the file e, which is losing its last name at s. Returns whether the transaction frees it. */
+/* Add a punch of the array of e, which is losing its last name at s, to the transaction if
+ * possible. Returns whether it did. */
 bool short_array_punch(dfs_t *dfs, daos_handle_t th, const struct name_change *nc, struct slot s,
 		       const struct dfs_entry *e);
 

@@ -50,12 +50,14 @@ int transfer_plan(dfs_t *dfs, const struct dfs_migration *m, const struct dfs_en
 /* Mark the file, and copy its data. One of the next two calls follows a success. In the end the
  * caller frees t->stage: with t->may_have_won only when ARRAY_GRACE_MS are over. */
 int transfer_prepare(struct transfer *t);
-/* Not before t->commit_ns. */
+/* Switch the file to its new array, or abandon the transfer on an error. Do not call it before
+ * t->commit_ns. */
 int transfer_commit(struct transfer *t);
 void transfer_abandon(struct transfer *t);
-/* Between the parts of the copy. An error ends it. */
+/* Report progress and keep the new array open, between the parts of the copy. An error ends the
+ * copy. */
 int transfer_tick(struct transfer *t);
-/* EBUSY: it cannot be freed yet. */
+/* Close and free the staged array. EBUSY: it cannot be freed yet. */
 int stage_free(dfs_t *dfs, struct stage *s);
 
 /* --- copy.c --- */

@@ -23,18 +23,19 @@ struct dfs_open_grants {
 	(sizeof(struct dfs) << 32 | sizeof(struct dfs_inode) << 16 | sizeof(struct dfs_open))
 bool dfs_build_matches(const char *release, uint64_t sizes);
 
-/* Call first: this is the mount with that dfs->id, which at most so many processes have had. */
+/* Take over the mount with this dfs->id, which at most predecessor_nr processes have had. Call it
+ * first. */
 void dfs_resume(dfs_t *dfs, uint64_t id, uint32_t predecessor_nr);
-/* The host is about to end, but its files stay open. */
+/* Keep the mount's files open on the servers when this process ends. */
 void dfs_hand_over(dfs_t *dfs);
 
-/* The directory and the name that obj last had; zero and "" if they are unknown. */
+/* Return the directory and the name that obj last had; zero and "" if they are unknown. */
 daos_obj_id_t dfs_obj_place(const dfs_obj_t *obj, char name[DFS_MAX_NAME + 1]);
-/* An object that only names a file which once had that place. Its attributes are unknown until
+/* Make an object that only names a file which once had that place. Its attributes are unknown until
  * dfs_obj_load(). */
 int dfs_obj_at(dfs_t *dfs, daos_obj_id_t oid, mode_t mode, daos_obj_id_t dir, const char *name,
 	       dfs_obj_t **ret_obj);
-/* ENOENT: the file is gone. */
+/* Read the object's inode and size. ENOENT: the file is gone. */
 int dfs_obj_load(dfs_obj_t *obj);
 struct dfs_open_grants dfs_obj_grants(const dfs_obj_t *obj);
 /* Open a file that the other process had open, even if it has no name. dfs_obj_renew() is due. */

@@ -6,13 +6,14 @@
 
 /* --- setattr.c --- */
 
-/* For edit functions. changed: as in struct measure, for a new mtime. */
+/* Apply new attributes to ed, in an edit function. changed is as in struct measure, for a new
+ * mtime. */
 int attrs_apply(struct edit *ed, const struct stat *st, int flags, uint64_t changed);
 
 /* --- obj.c --- */
 
 int open_flags_check(dfs_t *dfs, int flags);
-/* An object that only names the inode, whose reference it takes, also after an error. */
+/* Make an object that only names the inode, whose reference it takes, also after an error. */
 int obj_new(dfs_t *dfs, struct dfs_inode *inode, int flags, dfs_obj_t **ret_obj);
 /* Is this the address of an object that is not released? It may be any address. */
 bool obj_is_live(const dfs_obj_t *obj);
@@ -26,8 +27,8 @@ int link_target(dfs_t *dfs, struct dfs_inode *inode, const char **ret_target);
 
 /* --- move.c --- */
 
-/* In a transaction that has read the name's entry e. ESTALE unless that has the inode number of
- * was, and but for a directory its size and mtime. */
+/* Check, in a transaction that has read the name's entry e, that it still matches `was`. ESTALE:
+ * the inode number differs, or the size or mtime of something other than a directory. */
 int name_expect(dfs_obj_t *dir, daos_handle_t th, const char *name, const struct dfs_entry *e,
 		const struct stat *was, struct stat *ret_st);
 
@@ -41,16 +42,16 @@ struct dropped {
 /* In a transaction: remove the entry e. nc may be NULL for a directory. */
 int name_drop(dfs_t *dfs, daos_handle_t th, struct name_change *nc, struct slot s,
 	      const struct dfs_entry *e, struct dropped *ret_d);
-/* After that transaction. */
+/* Update the mount after that transaction, and free the file if it has become an unused orphan. */
 void dropped_finish(dfs_t *dfs, const struct dropped *d);
-/* A name of this type has gone, so paths may lead elsewhere now. */
+/* Invalidate cached paths after a name of this type has gone. */
 void paths_changed(dfs_t *dfs, mode_t mode);
 /* May a name be changed there? *parent NULL: becomes the root. */
 int name_prepare(dfs_t *dfs, dfs_obj_t **parent, const char *name);
 
 /* --- dir.c --- */
 
-/* Up to *nr names with their entries, from the servers. */
+/* Read up to *nr names with their entries from the servers. */
 int dir_entries_read(struct dfs_inode *dir, daos_anchor_t *anchor, uint32_t *nr,
 		     struct dirent *dirs, struct dfs_entry *entries);
 /* Call fn for every entry below a directory, parents first, until it returns something but 0. */
@@ -59,7 +60,7 @@ int tree_walk(dfs_t *dfs, dfs_obj_t *dir, tree_fn_t fn, void *arg);
 
 /* --- dir_grow.c --- */
 
-/* The mount has added a name. This widens the directory if that is due. */
+/* Count a name that the mount has added, and widen the directory if that is due. */
 void dir_grown(struct dfs_inode *dir);
 
 #endif

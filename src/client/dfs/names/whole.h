@@ -33,14 +33,15 @@ struct dfs_whole_new {
 
 #pragma GCC visibility push(default)
 
-/* It takes one request for a small file. Call dfs_whole_fini() in any case. */
+/* Read a file's inode, one extended attribute and, if asked, its data. It takes one request for a
+ * small file. Call dfs_whole_fini() in any case. */
 int dfs_whole_get(dfs_t *dfs, dfs_obj_t *dir, const char *name, const char *attr_name,
 		  bool with_data, struct dfs_whole *ret_whole);
 void dfs_whole_fini(struct dfs_whole *whole);
 /*
- * The name appears atomically, with the owner, mode and ACL of a file that is created there.
- * ESTALE: `replaces` does not hold. EISDIR, ELOOP: the name is a directory, or something else that
- * is no regular file. ENOTSUP: this directory takes only a staged file.
+ * Store a whole file. The name appears atomically, with the owner, mode and ACL of a file that is
+ * created there. ESTALE: `replaces` does not hold. EISDIR, ELOOP: the name is a directory, or
+ * something else that is no regular file. ENOTSUP: this directory takes only a staged file.
  */
 int dfs_whole_put(dfs_t *dfs, dfs_obj_t *dir, const char *name, const struct dfs_whole_new *file);
 /* Change the attribute, but not the ctime. ESTALE: the inode is no longer as seen. */

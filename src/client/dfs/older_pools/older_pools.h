@@ -27,8 +27,8 @@ int older_promoted(dfs_t *dfs, struct dfs_inode *inode);
 
 /* --- delays.c --- */
 
-/* A client that wants a delayed file registers as its user. *ret_busy: so has the mount that
- * delays it, which keeps looking for other users. */
+/* Ask for a file that another mount delays. A client that wants a delayed file registers as its
+ * user. *ret_busy: so has the mount that delays it, which keeps looking for other users. */
 int older_delay_ask(dfs_t *dfs, struct dfs_inode *inode, bool *ret_busy);
 bool older_delay_is_wanted(dfs_obj_t *obj);
 /* Without FEAT_RESERVATIONS, let the log take nothing while the pool is nearly full. */
@@ -36,7 +36,8 @@ void older_room_check(struct delegs *r);
 
 /* --- names.c --- */
 
-/* A directory has lost this name. Wait until no client can still believe that it has it. */
+/* Record that a directory has lost this name; and wait until no client can still believe that it
+ * has it. */
 void name_vacated(dfs_t *dfs, const struct dfs_inode *dir, const char *name);
 void name_vacated_wait(dfs_t *dfs, const struct dfs_inode *dir, const char *name);
 

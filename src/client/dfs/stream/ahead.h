@@ -58,18 +58,21 @@ struct dfs_ahead_read {
 
 #pragma GCC visibility push(default)
 
-/* Call for every read; the first creates *ahead. False: the caller reads the file itself. */
+/* Record a read. Call it for every read; the first creates *ahead. False: the caller reads the file
+ * itself. */
 bool dfs_ahead_note(struct dfs_ahead_host *host, struct dfs_ahead **ahead,
 		    struct dfs_ahead_read *rd);
-/* Then, if cached data may be served. It may wait. False: as above; else put the parts back. */
+/* Get the read's data from the read-ahead, if cached data may be served. It may wait. After true,
+ * call dfs_ahead_put(); after false, read the file. */
 bool dfs_ahead_get(struct dfs_ahead_read *rd);
 void dfs_ahead_put(struct dfs_ahead_read *rd);
-/* Both, with a copy to buf in between. */
+/* Call dfs_ahead_get(), copy the data to buf, and call dfs_ahead_put(). */
 bool dfs_ahead_copy(struct dfs_ahead_read *rd, void *buf);
-/* It waits for the reader's fetches, and accepts NULL. */
+/* Free the read-ahead. It waits for the reader's fetches, and accepts NULL. */
 void dfs_ahead_destroy(struct dfs_ahead *ahead);
 
-/* For pydaos, whose streams take a file for unchanged: note and copy. False: as above. */
+/* Call dfs_ahead_note() and dfs_ahead_copy() for a stream of pydaos, which assumes that its file
+ * does not change. */
 bool dfs_ahead_stream(struct dfs_ahead **ahead, dfs_obj_t *obj, int64_t file_bytes, void *buf,
 		      int64_t len, int64_t off);
 

@@ -12,16 +12,16 @@ enum { BUFFERING_FLAGS = DFS_BUFFERED | DFS_UNBUFFERED };
 /* Set dfs->buffered, by the flags of the mount call and the environment. EINVAL. */
 int buffering_choose(dfs_t *dfs, int flags);
 
-/* An object begins to count as open. just_read: its entry has come from the servers. ENOMEM. */
+/* Count an object as open. just_read: its entry has come from the servers. ENOMEM. */
 int buffered_open(dfs_obj_t *obj, bool just_read);
-/* It ends that, whatever it returns. */
+/* Store the object's writes and end its buffering. The buffering ends even after an error. */
 int buffered_release(dfs_obj_t *obj);
 
-/* Before a read, or with read_size NULL a write. False: the caller does it. With may_buffer
- * false it does so unless an earlier write has failed. */
+/* Serve a read, or with read_size NULL a write, from the buffers. Returns false if the caller must
+ * do it, which without may_buffer is always so unless an earlier write has failed. */
 bool buffered_io(dfs_obj_t *obj, const daos_array_iod_t *iod, const d_sg_list_t *sgl,
 		 daos_size_t *read_size, bool may_buffer, int *ret_rc);
-/* After any change of a file: what was fetched ahead is out of date. */
+/* Drop the file's read-ahead. Call it after any change of the file. */
 void buffered_changed(const struct dfs_inode *inode);
 /* Drop what was fetched ahead if the program sees another size of the file than before. */
 void buffered_size_seen(const struct dfs_inode *inode, daos_size_t size);
@@ -32,7 +32,8 @@ int buffered_flush(const dfs_obj_t *obj);
 int buffered_stop(const dfs_obj_t *obj);
 /* Store those of a container, before a call that finds files by their names. */
 void buffered_flush_all(const dfs_t *dfs);
-/* The same before a removal. Writes for which there is no room yet stay buffered. */
+/* Store the mount's buffered writes before a removal. Writes for which there is no room yet stay
+ * buffered. */
 void buffered_flush_fitting(const dfs_t *dfs);
 /* Store those of a container. Returns the error of an open file that has this name, or lies below
  * it. */

@@ -17,7 +17,7 @@ struct extents {
 bool extents_meet(const struct extents *x, off_t off, size_t size);
 /* Does the last range end there? */
 bool extents_end_at(const struct extents *x, off_t off);
-/* False unless one range has all of the write already. */
+/* Overwrite buffered data in place. Returns false unless one range has all of the write already. */
 bool extents_overwrite(struct extents *x, const char *data, size_t size, off_t off);
 /* Give data room for cap bytes. False: there is no memory. */
 bool extents_resize(struct extents *x, size_t cap);

@@ -34,11 +34,11 @@ struct buffered_file {
 	dfs_obj_t *writer; /* while there are writes; its release stores them */
 };
 
-/* The file of an open object, or NULL. The writes of other mounts to it are stored first. */
+/* Return the file of an open object, or NULL. The writes of other mounts to it are stored first. */
 struct buffered_file *buffered_find(const dfs_obj_t *obj);
 void buffered_lock(struct buffered_file *f);
 void buffered_unlock(struct buffered_file *f);
-/* With the lock, after the first write was added. */
+/* With the lock: put the file on the dirty list, after its first write was added. */
 void buffered_note_dirty(struct buffered_file *f, dfs_obj_t *writer);
 /* With the lock: store the writes. Returns f->err. */
 int buffered_store(struct buffered_file *f);

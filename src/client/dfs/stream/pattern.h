@@ -28,7 +28,7 @@ struct read_pattern {
 	uint64_t tick;
 };
 
-/* The run that the read continues, or NULL. paged: see struct dfs_ahead_read. */
+/* Return the run that the read continues, or NULL. paged: see struct dfs_ahead_read. */
 const struct read_run *pattern_note(struct read_pattern *p, int64_t off, int64_t len, bool paged);
 
 #endif

@@ -7,9 +7,10 @@
 
 typedef int stat_fn(dfs_t *dfs, dfs_obj_t *dir, const char *name, struct stat *ret_st);
 
-/* The result of ask() for a valid name, which an earlier call may have fetched. */
+/* Return the result of ask() for a valid name, which an earlier call may have fetched. */
 int stat_ahead(stat_fn *ask, dfs_t *dfs, dfs_obj_t *dir, const char *name, struct stat *ret_st);
-/* At an open or a sync, and before a stat that must be current. */
+/* Drop the attributes that were fetched ahead. Call it at an open or a sync, and before a stat that
+ * must be current. */
 void stat_ahead_forget(void);
 
 #endif

@@ -5,11 +5,12 @@
 #include <daos.h>
 #include <daos_fs.h>
 
-/* The class of a directory's extension, or OC_UNKNOWN if it has none. Returns an errno value. */
+/* Get the class of a directory's extension, or OC_UNKNOWN if it has none. Returns an errno
+ * value. */
 __attribute__((visibility("default"))) int dfs_extension_class(dfs_obj_t *dir,
 							       daos_oclass_id_t *ret_class);
 
-/* Whether nobody has named the container's class for directories, so that they may widen. */
+/* Tell whether nobody has named the container's class for directories, so that they may widen. */
 __attribute__((visibility("default"))) bool dfs_dir_class_is_usual(dfs_t *dfs);
 
 #endif

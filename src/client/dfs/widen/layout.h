@@ -28,7 +28,7 @@ struct dir_layout {
 
 /* --- record.c --- */
 
-/* A record whose filter accepts these positions of names, from malloc(); or NULL. */
+/* Return a record whose filter accepts these positions of names, from malloc(); or NULL. */
 struct layout_df *record_create(uint32_t generation, uint32_t group_nr, const uint64_t *positions,
 				uint64_t nr);
 size_t record_bytes(const struct layout_df *record);

@@ -10,10 +10,10 @@
 /* Open a directory's object or header for requests that assume this generation. Returns a DER code.
  */
 int dir_object_open(dfs_t *dfs, daos_obj_id_t oid, uint32_t generation, daos_handle_t *ret_oh);
-/* Of a directory's inode that nobody else uses. */
+/* Open and close the objects of a directory's inode that nobody else uses. */
 int dir_init(struct dfs_inode *dir);
 void dir_fini(struct dfs_inode *dir);
-/* The mount ends. */
+/* Drop the cached layouts at unmount. */
 void layouts_forget(dfs_t *dfs);
 /* As far as the mount knows. */
 static inline bool
@@ -33,17 +33,15 @@ struct dir_objects {
 	daos_handle_t ohs[2];
 };
 
-/*
- * These four call fn, and again if it returns -DER_MISMATCH because the layout is another one.
- * Their results are DER codes, as are those of fn.
- */
+/* Call fn with the directory's objects. This and the next three functions call fn again if it
+ * returns -DER_MISMATCH because the layout has changed. All results are DER codes. */
 int dir_call(struct dfs_inode *dir, daos_handle_t th,
 	     int (*fn)(const struct dir_objects *objects, void *arg), void *arg);
-/* fn gets the slot with the id and the handle of the object that holds its name. */
+/* Call fn with a slot that has the id and the handle of the object that holds the name. */
 int slot_call(struct slot s, daos_handle_t th, int (*fn)(struct slot s, void *arg), void *arg);
 /* The same for an insert outside transactions, which is refused with -DER_NONEXIST. */
 int slot_insert(struct slot s, int (*fn)(struct slot s, void *arg), void *arg);
-/* fn lists a part of one object. It is not called if nothing follows the anchor. */
+/* Call fn to list a part of one object, unless nothing follows the anchor. */
 int dir_list(struct dfs_inode *dir, daos_handle_t th, daos_anchor_t *anchor,
 	     int (*fn)(daos_handle_t oh, daos_anchor_t *anchor, void *arg), void *arg);
 
@@ -51,10 +49,11 @@ int dir_list(struct dfs_inode *dir, daos_handle_t th, daos_anchor_t *anchor,
 int dir_names_read(struct dfs_inode *dir, daos_handle_t th, daos_anchor_t *anchor, uint32_t *nr,
 		   daos_key_desc_t *kds, char *buf, size_t size);
 int dir_has_names(struct dfs_inode *dir, daos_handle_t th, bool *ret_has);
-/* An anchor before the name. */
+/* Get an anchor before the name. */
 int dir_anchor_of(struct dfs_inode *dir, const char *name, daos_anchor_t *ret_anchor);
 
-/* These make no request. They are right for a name that the mount has read or written. */
+/* Return the object or position of a name, or the anchor at a position, without a request. The
+ * results are right for a name that the mount has read or written. */
 daos_obj_id_t slot_object(struct slot s);
 uint64_t dir_position(const struct dfs_inode *dir, const char *name);
 daos_anchor_t dir_anchor_at(const struct dfs_inode *dir, uint64_t position);
@@ -67,8 +66,8 @@ bool dir_position_is_outdated(const struct dfs_inode *dir, uint64_t position);
 void dir_advice_take(struct dfs_inode *dir, daos_handle_t oh);
 /* Should the directory's new files store their data in their arrays? dir may be NULL. */
 bool dir_is_over_budget(const struct dfs_inode *dir);
-/* A file has moved. More will follow, so for a while the budget of its new directory also applies
- * to the old one. */
+/* Apply the budget of a moved file's new directory to the old one for a while, since more files
+ * will follow. */
 void dir_budget_extend(const struct dfs_inode *from, const struct dfs_inode *to);
 
 #endif

@@ -11,19 +11,20 @@ struct demand;
 int co_fn demand_create(struct op *op, struct cont *cont, struct demand **ret_demand);
 void demand_destroy(struct demand *demand);
 
-/* A write of these records; with rec_size 0 a punch of them. before: where the last write to this
- * array has ended, or 0. */
+/* Count a write of these records; with rec_size 0 a punch of them. before: where the last write to
+ * this array has ended, or 0. */
 int demand_records(struct demand *demand, const struct obj_place *at, daos_recx_t recx,
 		   uint64_t rec_size, uint64_t before);
-/* A write of a single value; with bytes 0 a punch of the akey, or without one of the dkey. */
+/* Count a write of a single value; with bytes 0 a punch of the akey, or without one of the dkey. */
 int demand_value(struct demand *demand, const struct obj_place *at, uint64_t bytes);
 int demand_object_punch(struct demand *demand, struct obj *obj);
-/* A directory gets a name that it does not have now. */
+/* Count a name that the directory does not have now. */
 int demand_name(struct demand *demand, struct obj *dir, const daos_key_t *name);
 
-/* -DER_NOSPACE and the largest lack, if some target has not that much free. */
+/* Check that every target has enough free space. Otherwise return -DER_NOSPACE and the largest
+ * shortfall. */
 int co_fn demand_check(struct op *op, const struct demand *demand, struct rollback_lack *ret_lack);
-/* -DER_QUOTA_LIMIT and the first quota that leaves too little. */
+/* Check the quotas. Returns -DER_QUOTA_LIMIT and the first one that leaves too little. */
 int co_fn demand_check_quotas(struct op *op, const struct demand *demand,
 			      struct rollback_excess *ret_excess);
 /* Run fn while the targets keep that much for it. Errors as for reservation_run(). */

@@ -60,7 +60,7 @@ struct file {
 
 /* Takes obj over, also on failure. */
 PyObject *file_wrap(PyObject *mount, dfs_obj_t *obj);
-/* A converter for "O&". */
+/* Convert a Python object to a file, for the format "O&". */
 int as_file(PyObject *capsule, struct file **ret_file);
 
 extern PyMethodDef batch_methods[];
@@ -71,7 +71,8 @@ extern PyMethodDef system_methods[];
 /* These set an exception and return NULL: OSError for an errno value, DerError for a DER code. */
 PyObject *raise_errno(int err);
 PyObject *raise_der(int rc);
-/* libdfs returns errno values, and run_each() a DER code if it cannot begin. */
+/* Raise OSError for an errno value from libdfs, or for the DER code of a run_each() that cannot
+ * begin. */
 PyObject *raise_either(int rc);
 
 /*

@@ -229,7 +229,7 @@ verbs_ep(struct fab_ep *base)
 	return container_of(base, struct verbs_ep, base);
 }
 
-/* The network that counts the locked memory of the process. */
+/* Return the network that counts the locked memory of the process. */
 static inline struct verbs_net *
 verbs_account(const struct verbs_ep *ep)
 {
@@ -238,7 +238,8 @@ verbs_account(const struct verbs_ep *ep)
 	return first != NULL ? container_of(first, struct verbs_net, net) : ep->net;
 }
 
-/* In the child of a fork, the adapter's objects are the parent's and must be left alone. */
+/* Is this the child of a fork? Then the adapter's objects are the parent's and must be left
+ * alone. */
 static inline bool
 verbs_inherited(const struct verbs_net *net)
 {
@@ -304,9 +305,9 @@ void verbs_peer_close(struct fab_ep *base, struct fab_peer *peer);
 int verbs_peer_probe(struct fab_ep *base, struct fab_peer *peer);
 int verbs_peer_reset(struct fab_ep *base, struct fab_peer *peer);
 void verbs_peer_renew(struct fab_ep *base, struct fab_peer *peer);
-/* The connection that is ready for the peer. Results as fab_send(). */
+/* Get the connection that is ready for the peer. Results as fab_send(). */
 int verbs_peer_conn(struct verbs_ep *ep, struct fab_peer *peer, struct verbs_conn **ret_conn);
-/* A server closes its idle connections, and those beyond its share, and sets its timer. */
+/* Close a server's idle connections and those beyond its share, and set its timer. */
 void verbs_sweep(struct verbs_ep *ep);
 void verbs_peers_refused(const struct verbs_conn *conn);
 void verbs_peers_tell_lost(const struct verbs_conn *conn);

@@ -46,7 +46,8 @@ struct verbs_hello {
 	uint32_t instance; /* the same for all connections of an endpoint, and not 0 */
 };
 
-/* The encoders return the length. The decoders return 0 or -DER_PROTO. */
+/* Encode and decode the messages. The encoders return the length. The decoders return 0 or
+ * -DER_PROTO. */
 uint8_t verbs_request_encode(uint8_t buf[VERBS_PRIVATE_MAX], const struct verbs_hello *hello);
 int verbs_request_decode(const void *buf, size_t len, struct verbs_hello *ret_hello);
 uint8_t verbs_acceptance_encode(uint8_t buf[VERBS_PRIVATE_MAX], const struct verbs_hello *hello);
@@ -63,7 +64,8 @@ struct verbs_seg {
 };
 
 void verbs_seg_encode(uint8_t buf[VERBS_SEG_HEAD], uint32_t index, const struct verbs_seg *seg);
-/* len includes the header. On success the data lies within a message of at most FAB_MSG_MAX. */
+/* Decode a segment's header. len includes the header. On success the data lies within a message of
+ * at most FAB_MSG_MAX. */
 int verbs_seg_decode(const void *buf, size_t len, struct verbs_seg *ret_seg);
 
 #endif

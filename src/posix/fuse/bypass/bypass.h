@@ -44,17 +44,19 @@ struct bypass_file {
 
 /* --- memory.c: the shared memory --- */
 
-/* Call both in the thread that lives as long as the mount. */
+/* Create and destroy the memory that is shared with the libraries. Call both in the thread that
+ * lives as long as the mount. */
 void bypass_init(struct dfuse *d);
 void bypass_fini(struct dfuse *d);
 /* Create the memory for calls by name. Call before the mount has an open file. */
 void bypass_names_init(struct dfuse *d);
-/* A successor has resumed all open files, so the libraries may go on. */
+/* Let the libraries go on, once a successor has resumed all open files. */
 void bypass_resumed(struct dfuse *d);
 int bypass_segment_id(const struct dfuse *d, const struct il_shared *segment);
-/* NULL: the mount has no such segment. */
+/* Return the mount's shared segment with this id, or NULL. */
 struct il_shared *bypass_segment_by_id(const struct dfuse *d, int id);
-/* The segment of the requesting user, or NULL. With ret_id, a guest who has none gets one. */
+/* Return the segment of the requesting user, or NULL. With ret_id, a guest who has none gets
+ * one. */
 struct il_shared *bypass_segment(fuse_req_t req, int *ret_id);
 
 /* --- bypass.c: the requests that name no open file --- */
@@ -64,9 +66,10 @@ bool bypass_allowed(fuse_req_t req);
 void bypass_getxattr(fuse_req_t req, struct node *n, const char *name, size_t size);
 /* Answer such a request with a value. size: the room that it has. */
 void bypass_reply(fuse_req_t req, const void *value, size_t len, size_t size);
-/* The mailbox of the requesting thread if a library is opening a file in it, or NULL. */
+/* Return the mailbox of the requesting thread if a library is opening a file in it, or NULL. */
 struct il_mailbox *bypass_opener(fuse_req_t req);
-/* It fails for a node of another container than the mount's own. */
+/* Describe a node so that a library can open it. It fails for a node of another container than the
+ * mount's own. */
 int bypass_describe(struct node *n, struct il_object *ret_object);
 /* Count a directory node or an open handle: delta is 1 or -1. */
 void bypass_busy(const struct node *n, int delta);
@@ -83,7 +86,8 @@ bool bypass_names_getxattr(fuse_req_t req, struct node *dir, const char *name, s
 /* Tell the libraries that the kernel keeps a name, or with "" the attributes of dir. Returns the
  * seconds, or 0 if a library may have changed that since asked_ns. */
 double bypass_keep(const struct node *dir, const char *name, double seconds, uint64_t asked_ns);
-/* The same before a rename, with which the kernel moves a name that it keeps. It may wait. */
+/* Call bypass_keep() before a rename, with which the kernel moves a name that it keeps. It may
+ * wait. */
 void bypass_keep_moved(struct node *dir, const char *name);
 /* Shorten the mark of the name in the last answer to a thread, which has asked again. */
 void bypass_applied(struct dfuse *d, pid_t tid);
@@ -103,7 +107,7 @@ void bypass_reply_opened(fuse_req_t req, struct node *dir, const char *name, str
 			 dfs_obj_t *obj);
 /* Has the lookup of this system call read all there is to know of n? */
 bool bypass_is_fresh(fuse_req_t req, const struct node *n);
-/* For an open request: take the object of its lookup, or NULL. *ret_asked_ns is 0 unless
+/* Take the object that the lookup of an open request has opened, or NULL. *ret_asked_ns is 0 unless
  * bypass_is_fresh(). Returns an errno value. */
 int bypass_open_take(fuse_req_t req, struct node *n, dfs_obj_t **ret_obj, uint64_t *ret_asked_ns);
 /* Close the files whose open request has not come, or all. Returns whether some are left. */
@@ -113,22 +117,24 @@ bool bypass_early_opens_end(struct dfuse *d, bool all);
 
 /* Decide who does the I/O of a new handle, and save it. opener: from bypass_opener(). */
 void bypass_open(struct handle *h, struct il_mailbox *opener);
-/* file_idx: the record that the predecessor has given the file, or IL_FILE_NR. */
+/* Resume a handle that a library uses. file_idx is the record that the predecessor has given the
+ * file, or IL_FILE_NR. */
 void bypass_resume_locked(struct handle *h, int shm_id, uint32_t file_idx);
 void bypass_release(struct handle *h);
-/* Call before a read or write of the kernel goes to the servers. */
+/* Announce the kernel's I/O to the libraries, and wait for their writes. Call before a read or
+ * write of the kernel goes to the servers. */
 void bypass_page_io(struct node *n, bool cached);
-/* Call after the data or the mode of a node has changed. */
+/* Tell the libraries that the data or the mode of a node has changed. */
 void bypass_node_changed_locked(struct node *n);
-/* Call after the mount's holders have changed, or its handles that have lost something. Both need
- * the mount's lock, and the second takes those of the nodes. */
+/* Tell the libraries of a change in the mount's lock holders, or in its handles that have lost
+ * something. Both need the mount's lock, and the second takes those of the nodes. */
 void bypass_holders_changed_locked(struct dfuse *d);
 void bypass_losses_changed_locked(struct dfuse *d);
-/* Call after the session of the node's locks has changed. */
+/* Tell the libraries that the session of the node's locks has changed. */
 void bypass_locks_changed_locked(const struct node *n);
 /* Tell libdfs if libraries have written the file since the last call. */
 void bypass_writes_note(struct node *n);
-/* How long the kernel may keep attributes that the servers were asked for at asked_ns. */
+/* Return how long the kernel may keep attributes that the servers were asked for at asked_ns. */
 double bypass_attr_timeout_locked(const struct node *n, uint64_t asked_ns);
 void op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned int cmd, void *arg,
 	      struct fuse_file_info *fi, unsigned flags, const void *in_buf, size_t in_bytes,

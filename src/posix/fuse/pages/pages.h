@@ -19,19 +19,20 @@ enum refresh_for {
 	FOR_MAPPING, /* both matter, and the answer has no size */
 };
 
-/* What the mount knows, if it has asked the servers at asked_ns. */
+/* Return what the mount knows, if it has asked the servers at asked_ns. */
 struct file_state file_state_known(struct node *n, uint64_t asked_ns);
 /* Are the pages of the data that the mount knows? */
 bool pages_are_good_locked(struct node *n);
-/* With cache times: the same, within the time for data. The caller drops them otherwise. */
+/* With cache times: is the file unchanged, and are its pages within the time for data? The caller
+ * drops them otherwise. */
 bool pages_still_good(struct node *n);
-/* The pages of an open file may differ from it, so the next refresh drops them. */
+/* Make the next refresh drop the pages of an open file, because they may differ from it. */
 void pages_distrust(struct node *n);
 /* notify_range(), without keeping the kernel from taking a smaller size. */
 int pages_evict(struct node *n, off_t off, off_t len);
 /* Bring the kernel up to that state, or to a newer one that replaces *state. */
 int pages_refresh(struct node *n, struct file_state *state, enum refresh_for purpose);
-/* The running request has made an open file at least this long. */
+/* Raise the kernel's size after the running request has made an open file at least this long. */
 int pages_extend(struct node *n, uint64_t size);
 /* Before a successor serves: learn the sizes of the open files in the background. Until then a file
  * that has shrunk looks as if it had grown. */
@@ -50,7 +51,7 @@ struct raise {
 void size_expect_locked(struct node *n, uint64_t size, uint64_t asked_ns);
 /* Has dfuse learned since asked_ns that the file is longer than `end`? */
 bool has_grown_locked(const struct node *n, uint64_t end, uint64_t asked_ns);
-/* The file had this size at asked_ns or later. */
+/* Record that the file had this size at asked_ns or later. */
 void size_found_locked(struct node *n, uint64_t size, uint64_t asked_ns);
 /* Is a write() under way, or may the kernel still have to apply the answer to one? */
 bool is_being_written_locked(const struct opened *o);
@@ -62,10 +63,10 @@ void size_fall_await(struct node *n);
 /* Raise the size of an open file. The caller has dropped the last page since it learned the size.
  * EAGAIN: the file was truncated after asked_ns. */
 int size_raise(struct node *n, uint64_t size, uint64_t asked_ns);
-/* Call before an answer with *size, which may change unless it is shown to a program. Returns
- * whether the kernel may keep the attributes. */
+/* Prepare an answer with *size, which may change unless it is shown to a program. Returns whether
+ * the kernel may keep the attributes. */
 bool size_answer(struct node *n, off_t *size, uint64_t asked_ns, bool shown);
-/* Call both around a request whose answer sets the size whatever has happened meanwhile. The first
+/* Begin and end a request whose answer sets the size whatever has happened meanwhile. The first
  * returns the argument of the second. */
 struct node *size_set_begin(struct node *n);
 void size_set_end(struct node *n);
@@ -77,22 +78,27 @@ int setters_await_locked(struct node *n);
 int size_await_locked(struct node *n);
 /* Wait, with the lock released, until *nr is 0 or a second has passed. */
 void none_await_locked(pthread_mutex_t *lock, const uint32_t *nr);
-/* The answer to such a request has this size. */
+/* Record the size in the answer to such a request. */
 void size_set(struct node *n, uint64_t size);
-/* The kernel believes that it has written len bytes at off. They went to `at`. */
+/* Record a write of len bytes that the kernel believes to be at off, and that went to `at`. */
 void size_written_locked(struct node *n, uint64_t off, uint64_t at, uint64_t len);
-/* A read of pages that began at asked_ns has ended early. EAGAIN: repeat it. EINTR: fail it. */
+/* Check a read of pages that began at asked_ns and has ended early. EAGAIN: repeat it. EINTR: fail
+ * it. */
 int size_check_read(struct handle *h, struct write_turn *load, uint64_t end, uint64_t asked_ns);
-/* Call before the answer to any other read of pages. */
+/* Lower the kernel's size if a read ends beyond the file. Call before the answer to any other read
+ * of pages. */
 void size_check_full_read(struct node *n, uint64_t end);
 
 /* --- zeroing.c --- */
 
-/* The running request is answered with this size, which may be less than the kernel's. */
+/* Watch for the kernel zeroing part of a page, because the running request is answered with a size
+ * that may be less than the kernel's. */
 void zeroing_begin_locked(struct node *n, uint64_t size);
-/* The caller asks for the file's capabilities, as the first write after new attributes does. */
+/* Record that the caller asks for the file's capabilities, as the first write after new attributes
+ * does. */
 void zeroing_note_writer(struct node *n);
-/* EINTR if the kernel may have replaced the data of this write through its cache by zeros. */
+/* Return EINTR if the kernel may have replaced the data of this write through its cache by
+ * zeros. */
 int zeroing_check_write(struct node *n, const char *data, uint64_t off, size_t len);
 void zeroings_free(struct opened *o);
 
@@ -111,10 +117,12 @@ int descriptor_find(const struct dfuse *d, pid_t tid, uint64_t ino);
 
 /* --- gap.c --- */
 
-/* A raise adds these bytes, which a write through the cache may be about to clear. */
+/* Record the bytes that a raise of the size adds, which a write through the cache may be about to
+ * clear. */
 void gap_note_locked(struct node *n, uint64_t off, uint64_t end);
 bool has_gap_locked(const struct node *n);
-/* Call after pages_refresh(), in a request whose caller is about to read the pages. */
+/* Drop the pages of those bytes. Call after pages_refresh(), in a request whose caller is about to
+ * read the pages. */
 int gap_drop(struct node *n, bool for_lock);
 
 /* --- direct.c --- */
@@ -157,7 +165,7 @@ void mappings_tend(struct dfuse *d, bool waits);
 
 /* May the buffer of the running direct read be a shared mapping of a file on this mount? */
 bool read_may_be_mapped(const struct handle *h);
-/* If it is, write the data to that file. */
+/* If the request's buffer is such a mapping, write the data to the mapped file. */
 int mapped_read_store(struct handle *h, char *data, size_t len, off_t off);
 
 #endif

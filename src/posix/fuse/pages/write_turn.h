@@ -36,11 +36,12 @@ struct write_turn {
 
 /* Wait for the earlier requests that must come first. They may change the data of a writeback. */
 int write_turn_begin(struct node *n, struct write_turn *turn);
-/* The request went to the offset `at`, with the result rc. Returns the result for the program. */
+/* End a write that went to the offset `at`, with the result rc. Returns the result for the
+ * program. */
 int write_turn_end(struct node *n, struct write_turn *turn, off_t at, int rc);
 /* The same for a direct turn without data, which has cleared its range and left the size alone. */
 int zero_turn_end(struct node *n, struct write_turn *turn, int rc);
-/* Call when the request has its answer. */
+/* Record that the write request has its answer. */
 void write_turn_answered(struct node *n, struct write_turn *turn);
 /* Wait, with the lock released, for the loads that are under way. */
 void loads_await_locked(struct node *n);

@@ -37,27 +37,28 @@ struct snapdir {
 
 /* --- catalog.c --- */
 
-/* A copy of the present list, for the caller to free. */
+/* Get a copy of the present list, for the caller to free. */
 int catalog_list(struct catalog *c, struct dfs_snapshot **ret_snaps, uint32_t *ret_nr);
-/* The epoch of a name, or with NULL of any snapshot. It may have been destroyed a second ago. */
+/* Get the epoch of a name, or with NULL of any snapshot. It may have been destroyed a second
+ * ago. */
 int catalog_find(struct catalog *c, const char *name, daos_epoch_t *ret_epoch);
 int snap_mount_get(struct catalog *c, daos_epoch_t epoch, struct snap_mount **ret_mount);
 void snap_mount_put(struct catalog *c, struct snap_mount *mount);
-/* What sets the inode numbers of a snapshot apart. */
+/* Return what sets the inode numbers of a snapshot apart. */
 ino_t snap_ino_bits(const struct catalog *c, daos_epoch_t epoch);
 
 /* --- dirs.c --- */
 
 struct snapdir *snapdir_of(const struct node *n);
-/* The path in the container of the directory that a .snapshots is in; "" for the root. */
+/* Get the path in the container of the directory that a .snapshots is in; "" for the root. */
 int snapdir_path(const struct snapdir *s, char path[PATH_MAX]);
-/* The directory that was at this path, if the caller of req could reach it then. */
+/* Get the directory that was at this path, if the caller of req could reach it then. */
 int snapdir_get(fuse_req_t req, const struct snapdir *s, const char *path, daos_epoch_t epoch,
 		struct snapdir **ret_view);
 
 /* --- permit.c --- */
 
-/* EACCES unless the caller of req may search every directory above dir. */
+/* Check that the caller of req may search every directory above dir, or return EACCES. */
 int ancestors_permit(fuse_req_t req, dfs_obj_t *dir);
 
 #endif

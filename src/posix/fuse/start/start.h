@@ -18,7 +18,7 @@ int mountpoint_descriptor(const char *path);
 int mountpoint_check(struct dfuse_conf *c);
 /* fuse_session_mount(), also on a directory whose owner has write-protected it. */
 int mountpoint_mount(struct fuse_session *session, const char *path);
-/* For a mount that libfuse knows only by its descriptor. */
+/* Unmount a mount that libfuse knows only by its descriptor. */
 void mountpoint_unmount(int device_fd, const char *path);
 
 /* Wait up to c->wait_s for the agent and the servers. Returns 0, or 1 after printing the error. */

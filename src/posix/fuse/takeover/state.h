@@ -147,22 +147,26 @@ struct state {
 
 static_assert(sizeof(struct dfs_range_lock) == 24, "the state needs a new version");
 
-/* A process has one state. */
+/* Return the state of this process. */
 struct state *state_get(void);
-/* -1: the state is private, because the process's limits allow no such file. */
+/* Return the descriptor of the state, or -1 if the state is private because the process's limits
+ * allow no such file. */
 int state_fd(void);
 /* Return the most that the state can hold. */
 size_t state_bytes(void);
 int state_create(void);
-/* EPROTO: it has another version, so only its first fields may be used. */
+/* Map a predecessor's state. EPROTO: it has another version, so only its first fields may be
+ * used. */
 int state_attach(int fd);
-/* The predecessor has ended: forget its pointers, and use its free records. */
+/* Take over the state of a predecessor that has ended: forget its pointers, and use its free
+ * records. */
 void state_adopt(void);
 
-/* Zeroed, and free until the caller sets its kind. NULL: the state is full. */
+/* Allocate a zeroed record, which counts as free until the caller sets its kind. NULL: the state is
+ * full. */
 void *record_alloc(size_t bytes);
 void record_free(void *record); /* accepts NULL */
-/* The next one of a kind, or with after NULL the first. after may have been freed. */
+/* Return the next one of a kind, or with after NULL the first. after may have been freed. */
 void *record_next(const void *after, enum record_kind kind);
 void *record_at(uint32_t off);
 uint32_t record_off(const void *record);

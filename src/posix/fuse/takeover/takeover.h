@@ -8,22 +8,25 @@
 
 /* --- save.c --- */
 
-/* A record with a copy of data. The caller fills in the rest, and sets its kind. May be NULL. */
+/* Allocate a record with a copy of data. The caller fills in the rest, and sets its kind. May be
+ * NULL. */
 struct saved_volume *volume_record(struct volume *vol, const void *data, size_t bytes);
-/* Call when a node is new, or has another name. */
+/* Save a node in the state. Call when a node is new, or has another name. */
 void node_save_locked(struct node *n);
 /* Count the kernel's references. */
 void node_lookups_add(struct node *n, int64_t nr);
-/* The kernel's fh for an open file or directory; 0 if the state is full. */
+/* Create the kernel's fh for an open file or directory; 0 if the state is full. */
 uint64_t fh_create(void *object, const struct node *n);
-/* NULL: it is not open. */
+/* Return the record of a file handle, or NULL if it is not open. */
 struct saved_handle *fh_record(uint64_t fh);
 void handle_save_locked(const struct handle *h);
 /* Count what the mount has delayed. */
 void unstored_count(int delta);
-/* Call after a change of n, before it is acknowledged. */
+/* Record whether the node has changes that are not stored yet. Call after a change of n, before it
+ * is acknowledged. */
 void node_mark_unstored_locked(struct node *n);
-/* The changes of n up to that time are stored. EIO, once: a predecessor has lost some. */
+/* Record that the changes of n up to that time are stored. EIO, once: a predecessor has lost
+ * some. */
 int node_synced(struct node *n, uint64_t began_ns);
 
 /* --- resume.c --- */
@@ -37,10 +40,10 @@ int resumed_admit(struct dfuse *d, const struct fuse_in_header *in);
 
 /* read() for the thread with this index. */
 ssize_t journal_read(uint32_t thread_idx, void *buf, size_t bytes);
-/* NULL: the request needs no answer, or the state is full. */
+/* Record a request in the journal. NULL: the request needs no answer, or the state is full. */
 struct saved_request *journal_begin(const struct fuse_in_header *in);
 void journal_end(uint64_t unique);
-/* The requests that this process has begun and not answered. */
+/* Return the requests that this process has begun and not answered. */
 uint32_t journal_nr(void);
 /* Write an answer or a notification without libfuse. */
 bool device_send(uint64_t unique, int code, const void *body, size_t bytes);
@@ -51,7 +54,8 @@ void journal_resume(void);
 
 enum { REPEAT_DONE = -1 };
 
-/* Before it is served: 0, its error, or REPEAT_DONE if it only lacks its empty answer. */
+/* Check whether a predecessor has served the request. Returns 0 to serve it, its error, or
+ * REPEAT_DONE if it only lacks its empty answer. */
 int repeat_admit(struct dfuse *d, const struct fuse_in_header *in);
 /* Let a successor fence the changes of a request whose opcode does not show that it makes any. */
 int repeat_admit_change(struct dfuse *d);
@@ -62,7 +66,7 @@ int append_once(struct handle *h, d_sg_list_t *sgl, daos_off_t *ret_off);
 
 /* --- keeper.c --- */
 
-/* Call first in main(): create the state, or attach it and set conf->role. Returns 0, or 1 after
+/* Create the state, or attach it and set conf->role. Call it first in main(). Returns 0, or 1 after
  * printing the error. */
 int takeover_init(int argc, char **argv, struct dfuse_conf *conf);
 /* Fork a keeper, which acts once it is appointed. Only the main thread may. 0: that has failed. */
@@ -79,12 +83,13 @@ void successor_fail(const struct dfuse *d, const char *reason) __attribute__((no
 /* It sends the path of the new program, and gets back the reason of a failure or "". */
 #define REPLACE_IOC _IOWR(0xA3, 0x80, char[PATH_MAX])
 
-/* The command. Returns its exit status. */
+/* Run the command. Returns its exit status. */
 int replace_ask(const char *mountpoint);
 void replace_serve(fuse_req_t req, const char *program);
 /* Call fn for all open files, several at a time. No request may run. */
 void handles_each(struct dfuse *d, void (*fn)(struct handle *h));
-/* Call after serve() if d->leaving is LEAVING_NOW. */
+/* Save the rest of the state, and execute the successor. Call after serve() if d->leaving is
+ * LEAVING_NOW. */
 void replace_finish(struct dfuse *d) __attribute__((noreturn));
 /* In the successor: answer the command, if there is one. */
 void replace_answer(void);

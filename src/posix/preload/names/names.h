@@ -70,8 +70,8 @@ bool name_run(struct name *n, int access, int (*work)(struct name *n, void *arg)
 /* --- covered.c --- */
 
 void covered_init(void);
-/* In a guard. May something be mounted on this name, below the mount of dir? *ret_version changes
- * with the mount table. */
+/* May something be mounted on this name, below the mount of dir? Call it in a guard. *ret_version
+ * changes with the mount table. */
 bool name_covered(const struct statx *dir, const char *name, uint32_t *ret_version);
 
 /* --- create.c --- */
@@ -93,9 +93,9 @@ void lazy_end_all(void);
 /* --- stat.c --- */
 
 bool names_stat(int dir_fd, const char *path, int flags, struct statx *ret_stx, int *ret);
-/* What the mount shows for an object of which libdfs said st. */
+/* Fill in what the mount shows for an object of which libdfs said st. */
 void statx_from_dfs(const struct stat *st, daos_obj_id_t oid, dev_t dev, struct statx *ret_stx);
-/* The same with the fields of the mount that n is on. */
+/* Fill a struct statx, with the fields of the mount that n is on. */
 void statx_fill(const struct name *n, const struct stat *st, daos_obj_id_t oid, struct statx *stx);
 
 /* --- change.c --- */

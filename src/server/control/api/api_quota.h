@@ -4,11 +4,12 @@
 
 #include "server/control/api/api_internal.h"
 
-/* Both answer with a report (client/quota/show.h). */
+/* List or set a pool's quotas. Both answer with a report (client/quota/show.h). */
 int do_pool_list_quotas(struct call *call);
 int do_pool_set_quota(struct call *call);
 
-/* pool "": all pools. fresh: the service asks the engines first. */
+/* Fetch the usage report of a pool, or with "" of all pools. fresh: the service asks the engines
+ * first. */
 int usage_report_get(struct call *call, const char *pool, bool fresh, uint32_t timeout_ms,
 		     json_t **ret_report);
 

@@ -19,9 +19,9 @@ struct caller {
 	char certificate[24]; /* ROLE:FINGERPRINT, with the first 4 bytes of its SHA-256; or "" */
 };
 
-/* A new connection gets the certificates that were loaded last. */
+/* Give a new connection the certificates that were loaded last. */
 void caller_connects(const struct server_conf *conf, struct MHD_Connection *conn);
-/* NULL, or why the caller has no role. */
+/* Find the caller's roles and address. Returns NULL, or why the caller has no role. */
 const char *caller_identify(const struct server_conf *conf, struct MHD_Connection *conn,
 			    struct caller *ret_caller);
 

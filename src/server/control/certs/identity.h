@@ -25,7 +25,7 @@ struct identity {
 	char key_check[17]; /* the same text on servers with the same system key; no secret */
 };
 
-/* files has passed certs_check(). */
+/* Load the server's certificates and keys. files must have passed certs_check(). */
 int identity_load(const struct conf_transport *files, const char *system, struct identity **ret_id,
 		  char err[CONF_ERR_LEN]);
 /* Read and check the files again. 1: they have changed, and are current now; 0: they have not.

@@ -25,18 +25,18 @@ int reporter_start(struct api *api);
 void reporter_stop(struct reporter *reporter);
 /* Makes the thread look for something to send. For any thread. */
 void reporter_wake(struct reporter *reporter);
-/* A caller has shown its certificate. For any thread. */
+/* Record the expiry of a certificate that a caller has shown. Any thread may call it. */
 void reporter_saw(struct reporter *reporter, const struct caller *caller);
 
 /* --- verdict.c: what it shows --- */
 
-/* enum sys_rank_state in JSON, as in "joined". */
+/* Return the name of an enum sys_rank_state in JSON, such as "joined". */
 const char *rank_state_name(uint32_t state);
 /* Adds "findings" and "healthy" to an answer of system-query, and brings the states and reasons of
  * its members into line. s: the session in which the service answered, or NULL. */
 void verdict_add(struct api *api, struct session *s, json_t *system);
-/* The findings without a judgement. rc: why there is none. no_system: all other servers have said
- * that they have none. pools: as in ask_pools(), or NULL. */
+/* Return the findings without a judgement. rc: why there is none. no_system: all other servers have
+ * said that they have none. pools: as in ask_pools(), or NULL. */
 json_t *verdict_of_own(const json_t *system, int rc, bool no_system,
 		       Mgmt__PoolQueryRep *const *pools);
 

@@ -8,12 +8,13 @@
 
 struct monitor;
 
-/* *ret_monitor stays as it is if the configuration has no telemetry_port. api must outlive it. */
+/* Start serving the metrics and the status page. *ret_monitor stays as it is if the configuration
+ * has no telemetry_port. api must outlive it. */
 int monitor_start(struct api *api, struct monitor **ret_monitor, char err[CONF_ERR_LEN]);
 /* Accepts NULL. */
 void monitor_stop(struct monitor *monitor);
 
-/* What a scrape would get, also without a telemetry_port. */
+/* Write what a scrape would get, also without a telemetry_port. */
 int monitor_write_metrics(struct api *api, FILE *out);
 
 #endif

@@ -36,12 +36,12 @@ void round_wait(struct engine_round *round);
 void round_fini(struct engine_round *round);
 void ops_of_msg(Met__Ops *const *msgs, size_t nr, struct op_stats ret[OP_KIND_NR]);
 
-/* NULL if the management service does not answer soon. */
+/* Fetch the list of pools, or return NULL if the management service does not answer soon. */
 Mgmt__PoolListRep *ask_pool_list(struct api *api);
-/* The pools of the list that are ready and answer soon. The array ends with NULL. */
+/* Return the pools of the list that are ready and answer soon. The array ends with NULL. */
 Mgmt__PoolQueryRep **ask_pools(struct api *api, const Mgmt__PoolListRep *list, bool space);
 void pools_free(Mgmt__PoolQueryRep **pools);
-/* The answer of the method system-query, with the findings. */
+/* Return the answer of the method system-query, with the findings. */
 json_t *ask_system(struct api *api);
 
 uint64_t clock_ms(clockid_t clock);
@@ -91,7 +91,7 @@ void events_update(json_t **events, const json_t *ranks, const struct engine_ans
 /* --- usage.c --- */
 
 void usage_write(FILE *out, struct api *api);
-/* The rows that the page shows, or JSON's null. */
+/* Return the rows that the page shows, or JSON's null. */
 json_t *usage_json(struct api *api);
 
 /* --- jobs.c --- */

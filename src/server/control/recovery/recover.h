@@ -7,10 +7,11 @@
 enum { RECOVER_WAIT_S = 20 };
 
 /*
- * The source is s->given, or else the newest image of this server. *ret_report has "source",
- * "source_time", "rank", "complete", and the arrays of lines "newer" and "warnings". If some
- * servers were silent, the recovery is not complete until recover_resume(). Of two histories it
- * keeps that of keep_rank, or with MGMT_RANK_NONE the one in which users have changed data.
+ * Recover the management service. The source is s->given, or else the newest image of this server.
+ * *ret_report has "source", "source_time", "rank", "complete", and the arrays of lines "newer" and
+ * "warnings". If some servers were silent, the recovery is not complete until recover_resume(). Of
+ * two histories it keeps that of keep_rank, or with MGMT_RANK_NONE the one in which users have
+ * changed data.
  */
 int recover_run(struct survey *s, bool force, uint32_t keep_rank, json_t **ret_report);
 

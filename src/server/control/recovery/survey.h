@@ -45,7 +45,7 @@ void survey_fini(struct survey *s);
 
 /* Make c the best one if it is newer, and of at most this generation. */
 void survey_consider(struct candidate *best, struct candidate c, uint64_t generation_max);
-/* The newest image up to this generation. */
+/* Return the newest image up to this generation. */
 struct candidate survey_newest(const struct survey *s, uint64_t generation_max);
 /* Fetches the image if it is on another server. *ret_st is a new state. */
 int survey_state(struct survey *s, struct candidate *c, struct state **ret_st);

@@ -26,15 +26,15 @@ enum bulk_kind {
 	BULK_OTHER,   /* blank, or somebody else's */
 	BULK_MISSING, /* or unreadable */
 };
-/* What is at the name. why: set unless it is BULK_OWN. */
+/* Return what is at the name. why: set unless it is BULK_OWN. */
 enum bulk_kind bulk_look(const struct conf_engine *e, unsigned idx, const char *name,
 			 char why[CONF_ERR_LEN]);
 /* May the engine open the device at its start? */
 bool bulk_usable(const struct conf_engine *e, unsigned idx, char why[CONF_ERR_LEN]);
 
-/* Where the target has its files of this role; "" if it has none. */
+/* Return where the target has its files of this role; "" if it has none. */
 const char *bulk_name_for(const struct conf_engine *e, uint32_t role, uint32_t target);
-/* The name that the configuration file has for this place now. */
+/* Get the name that the configuration file has for this device now. */
 void bulk_name_in_file(const struct server_conf *conf, unsigned engine_idx, unsigned idx,
 		       char name[PATH_MAX]);
 /* Use it from now on. */

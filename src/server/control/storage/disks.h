@@ -8,8 +8,8 @@
 
 /* As in 0000:81:00.0, where the domain may be missing. */
 bool disks_is_pci_address(const char *text);
-/* The path of a device that is named by its path, or by the PCI address of its NVMe controller:
- * then that of the first namespace. False: the kernel's driver has none there. */
+/* Find the path of a device that is named by its path, or by the PCI address of its NVMe
+ * controller: then that of the first namespace. False: the kernel's driver has none there. */
 bool disks_path(const char *sysfs, const char *name, char path[PATH_MAX]);
 
 /* Returns the names of the NVMe controllers behind an Intel VMD, in order; none for any other
@@ -22,8 +22,8 @@ bool disks_is_behind_vmd(const char *name, const char *address);
  * array or null. It opens no device. */
 json_t *disks_scan(const char *sysfs);
 
-/* The NVMe controllers and VMDs that SPDK has taken from the kernel's driver: their PCI addresses.
- */
+/* Return the NVMe controllers and VMDs that SPDK has taken from the kernel's driver: their PCI
+ * addresses. */
 json_t *disks_taken(const char *sysfs);
 bool disks_same_address(const char *a, const char *b);
 /* Give one back to the kernel, which changes none of its data. Returns 0 or -errno; -EBUSY: a

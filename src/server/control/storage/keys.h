@@ -14,8 +14,8 @@ int keys_check(const struct server_conf *conf, char err[CONF_ERR_LEN]);
  * Refuses a list of keys that does not open the storage of the engines that use it. */
 int keys_encrypt_backup(const struct server_conf *conf, struct blob *backup, uint32_t *ret_key_id,
 			char err[CONF_ERR_LEN]);
-/* The reverse; a plain backup stays as it is. err is set only with -DER_BAD_CERT. Other results are
- * those of envelope_open(). */
+/* Decrypt a backup; a plain one stays as it is. err is set only with -DER_BAD_CERT. Other results
+ * are those of envelope_open(). */
 int keys_decrypt_backup(const struct server_conf *conf, struct blob *backup,
 			char err[CONF_ERR_LEN]);
 

@@ -28,7 +28,7 @@ bool layout_is_in_memory(const struct conf_engine *e);
 /* Tells whether its logs are on block devices that hold nothing else. */
 bool layout_has_log_drives(const struct conf_engine *e);
 
-/* For an engine that is being formatted. The first changes nothing. */
+/* Check, and store, the layout of an engine that is being formatted. The check changes nothing. */
 int layout_check(const struct server_conf *conf, const struct conf_engine *e,
 		 char err[CONF_ERR_LEN]);
 int layout_store(const struct conf_engine *e, char err[CONF_ERR_LEN]);

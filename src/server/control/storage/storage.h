@@ -16,7 +16,7 @@
 bool storage_mount_early(const struct server_conf *conf);
 /* When the server starts: check the devices of all engines, and mount formatted metadata tiers. */
 int storage_attach(struct server_conf *conf, char err[CONF_ERR_LEN]);
-/* What that would find wrong with bdev_list. It changes nothing. */
+/* Report what that would find wrong with bdev_list. It changes nothing. */
 int storage_attach_check(const struct server_conf *conf, char err[CONF_ERR_LEN]);
 
 /* Has an engine stored anything in this directory? */
@@ -29,7 +29,7 @@ enum storage_state {
 	STORAGE_EMPTY,      /* the metadata tier is */
 	STORAGE_INCOMPLETE, /* all devices of the bulk tier are missing, blank, or other ones */
 };
-/* why: set for STORAGE_INCOMPLETE. */
+/* Return the state of an engine's storage. why is set for STORAGE_INCOMPLETE. */
 enum storage_state storage_state(const struct conf_engine *e, char why[CONF_ERR_LEN]);
 
 struct format_opts {
@@ -47,7 +47,7 @@ int storage_format(const struct server_conf *conf, const struct conf_engine *e,
 
 /* --- storage_space.c --- */
 
-/* One part of the bulk tier, for looking. NULL if it cannot be opened. */
+/* Open one part of the bulk tier read-only, or return NULL. */
 struct dev_dir *storage_bulk_open(const char *name);
 
 struct tier_space {

@@ -53,7 +53,7 @@ bool bulk_is_own(const struct conf_engine *e, unsigned idx, const struct device 
 		 char why[CONF_ERR_LEN]);
 /* Put the devices at the places that they had, whatever their names are now. */
 void bulk_sort(struct conf_engine *e);
-/* The engine begins anew. */
+/* Remove the marks of the engine's devices, because it starts with empty storage. */
 void bulk_marks_forget(const struct conf_engine *e);
 
 #endif

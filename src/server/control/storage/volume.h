@@ -9,12 +9,12 @@
 bool volume_is_ours(const char *device);
 /* Tells whether it has a file system that volume_mount() can try. */
 bool volume_has_file_system(const char *device);
-/* 0, or -EBUSY if it is mounted or open exclusively. */
+/* Check that the device is unused. -EBUSY: it is mounted or open exclusively. */
 int volume_idle(const char *device);
 /* Overwrite the device with an empty ext4. */
 int volume_create(const char *device);
 int volume_mount(const char *device, const char *dir);
-/* bytes 0: the kernel's default, half of the memory. */
+/* Mount a tmpfs. With bytes 0 it has the kernel's default size, half of the memory. */
 int volume_mount_ram(const char *dir, uint64_t bytes);
 bool volume_is_mounted_at(const char *dir);
 

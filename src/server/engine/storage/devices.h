@@ -12,18 +12,19 @@ const struct dev_roles *engine_roles(const struct engine *e);
 int engine_devices_register(struct engine *e);
 /* Is a device detached, or a shard out of service for one? */
 bool engine_device_failed(const struct engine *e);
-/* The drive of its bulk tier. */
+/* Return the drive of its bulk tier. */
 struct dev_drive *target_drive(const struct target *t);
 /* May this rank take targets out of service because their device is slow? */
 bool co_fn engine_may_drop_slow(struct engine *e);
 
-/* The rest runs on the target's xstream. */
+/* Describe the target's devices in msg. This and the following functions run on the target's
+ * xstream. */
 void target_devices_describe(struct target *t, Met__Target *msg);
 /* Tell the management service that the shard's device has failed, or that it works again. 0: the
  * shard has the resulting map. */
 int co_fn target_tell_out(struct target *t, struct pool_shard *shard, bool back);
-/* health.c: the faults that the last bulk device had are not held against the present one. On the
- * system xstream. */
+/* Forget the faults of a bulk device that was replaced. It runs on the system xstream
+ * (health.c). */
 void target_device_changed(struct target *t);
 
 /* Tells whether logs can take their extensions from the metadata tier. */

@@ -4,25 +4,27 @@
 
 #include "server/engine/engine_internal.h"
 
-/* From here on e->conf.dir and e->dir encrypt. */
+/* Set up the key ring, if there are master keys. Afterwards e->conf.dir and e->dir encrypt. */
 int engine_keys_init(struct engine *e);
 void engine_keys_fini(struct engine *e);
 /* Returns both tiers without encryption, for files that hold nothing of users. */
 struct dev_dir *engine_plain_dir(const struct engine *e);
 
-/* The steps of the start, before and after the superblock is opened. A failure has been told. */
+/* Run the steps of the start, before and after the superblock is opened. A failure has been
+ * told. */
 int co_fn engine_keys_open(struct engine *e);
 int co_fn engine_keys_check(struct engine *e);
-/* After the files of pools that the superblock does not name are gone. */
+/* Remove the keys of pools that the superblock does not name. Call it after their files are
+ * gone. */
 int co_fn engine_keys_prune(struct engine *e);
-/* The superblock of empty storage was removed. */
+/* Erase an unused key ring, after the superblock of empty storage was removed. */
 void co_fn engine_keys_erase(struct engine *e);
 
-/* The caller holds pool_ops. */
+/* Create or destroy a pool's key. The caller holds pool_ops. */
 int co_fn engine_pool_key_create(struct engine *e, const uuid_t pool);
 int co_fn engine_pool_key_destroy(struct engine *e, const uuid_t pool);
 
-/* For a join or a heartbeat: msg, or NULL if the engine encrypts nothing. */
+/* Fill and return msg for a join or a heartbeat, or return NULL if the engine encrypts nothing. */
 Mgmt__Encryption *engine_encryption(const struct engine *e, Mgmt__Encryption *msg);
 
 #endif

@@ -4,7 +4,7 @@
 
 #include "server/engine/engine_internal.h"
 
-/* The caller frees the data of *ret_list. */
+/* List the pool shards that the engine could not open. The caller frees the data of *ret_list. */
 int co_fn engine_unopened(struct engine *e, ProtobufCBinaryData *ret_list);
 
 #endif

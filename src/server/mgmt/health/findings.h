@@ -20,10 +20,11 @@ struct findings {
 	bool failed; /* memory has run out, so the list is incomplete */
 };
 
-/* The strings are copied; they may be NULL. */
+/* Insert a finding in the order of severity. The strings are copied; they may be NULL. */
 void findings_add(struct findings *f, const Health__Finding *finding);
 
-/* These texts live in the arena. Without memory they are "", and the list has failed. */
+/* Format a text. These texts live in the arena. Without memory they are "", and the list has
+ * failed. */
 char *findings_text(struct findings *f, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 /* "0-2,5" of ascending ranks. */
 char *findings_ranks(struct findings *f, const uint32_t *ranks, size_t nr);
@@ -31,7 +32,7 @@ char *findings_ranks(struct findings *f, const uint32_t *ranks, size_t nr);
 char *findings_of_ranks(struct findings *f, const uint32_t *ranks, size_t nr, const char *one,
 			const char *many);
 
-/* The findings for ranks in these states. */
+/* Add the findings for ranks in these states. */
 void findings_add_states(struct findings *f, Health__RankState *const *states, size_t nr);
 
 #endif

@@ -56,9 +56,9 @@ void health_add(struct health *h, const struct finding *finding);
  * "Ranks 1-2 MANY". The ranks are appended to a command that ends with '='. */
 void health_add_ranks(struct health *h, bool (*test)(const struct health_rank *r),
 		      struct finding finding, const char *one, const char *many);
-/* NULL: there is no such rank. */
+/* Find a rank, or return NULL. */
 struct health_rank *health_rank(const struct health *h, uint32_t rank);
-/* What a command takes for it: the label, or else the uuid. */
+/* Return what a command takes for it: the label, or else the uuid. */
 const char *health_pool_name(struct health *h, const struct st_pool *pool);
 const char *health_cont_name(struct health *h, const struct st_cont *cont);
 
@@ -69,11 +69,11 @@ int co_fn health_survey(struct mgmt *mgmt);
 bool health_device_doubted(struct mgmt *mgmt, uint32_t rank, uint32_t target);
 /* Fills in h->ranks from the state, the heartbeats, the survey and the servers' reports. */
 void health_ranks_fill(struct health *h);
-/* What its engine has answered about a target of a pool, or NULL. */
+/* Return what its engine has answered about a target of a pool, or NULL. */
 const Met__Shard *health_shard(const struct health *h, const struct st_pool *pool,
 			       const struct st_target *t);
 int health_report_take(struct mgmt *mgmt, const Health__ServerReport *report);
-/* The current report with this index; NULL after the last one. */
+/* Return the current report with this index; NULL after the last one. */
 const Health__ServerReport *health_report(const struct health *h, uint32_t idx);
 
 /* --- the kinds of findings, in the order of the table in judge.c --- */
@@ -98,7 +98,7 @@ void health_pool_after_failure(struct health *h, const struct st_pool *pool);
 /* ranks.c */
 void health_unsteady_ranks(struct health *h);
 void health_rank_states(struct health *h);
-/* The command that starts those of the ranks that it can help. NULL: there are none, and the
+/* Return the command that starts those of the ranks that it can help. NULL: there are none, and the
  * findings about the ranks or their devices have the remedies. */
 const char *health_start_command(struct health *h, const uint32_t *ranks, uint32_t nr);
 
@@ -109,8 +109,8 @@ void health_reach(struct health *h);
 void health_rebuild(struct health *h, const struct st_pool *pool);
 
 /* losses.c */
-/* For every remedy that gives up the storage of a set: what that costs in the finding's pool, or in
- * all. Sets f->loses. */
+/* Compute what giving up the storage of a set costs in the finding's pool, or in all, and set
+ * f->loses. Every such remedy calls it. */
 struct ms_cost health_cost(struct health *h, const struct target_set *set, struct finding *f);
 void health_empty_ranks(struct health *h);
 void health_unclean(struct health *h, const struct st_pool *pool);

@@ -50,7 +50,8 @@ struct ms_limits {
 	uint32_t nr;
 	struct rate_limit all[];
 };
-/* Valid until the next yield. NULL: no memory. */
+/* Return the limits that the system's attributes set, or NULL without memory. They are valid until
+ * the next yield. */
 struct ms_limits *ms_limits(struct mgmt *mgmt);
 struct rate_limit *ms_limit_find(struct ms_limits *limits, uint64_t who);
 int co_fn svc_limits(struct mgmt *mgmt, struct ms_req *req);

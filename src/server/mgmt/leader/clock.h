@@ -42,22 +42,24 @@ struct ms_clock {
 
 struct mgmt;
 
-/* A rank has joined or sent a heartbeat. report is NULL if its release has none. */
+/* Record the clock of a rank that has joined or sent a heartbeat. report is NULL if its release has
+ * none. */
 void ms_clock_heard(struct mgmt *mgmt, uint32_t rank, const Mgmt__ClockReport *report,
 		    bool joining);
 /* May an engine get a lease? Not in the first moments of a system whose time is not set yet. */
 bool ms_clock_serves(struct mgmt *mgmt);
-/* For a reply. NULL: there is no memory, or the replica runs without a system clock. */
+/* Make the system time for a reply. NULL: there is no memory, or the replica runs without a system
+ * clock. */
 Mgmt__SystemTime *ms_time_msg(struct mgmt *mgmt, struct arena *a);
 /* Fill in the times of a command. */
 void ms_clock_stamp(struct mgmt *mgmt, Ms__Cmd *cmd);
-/* The wall clock of most servers, in ns since 1970. */
+/* Return the wall clock of most servers, in ns since 1970. */
 uint64_t ms_agreed_ns(struct mgmt *mgmt);
 /* Note whether the clock of the credential's node is right. */
 void ms_client_clock_heard(struct mgmt *mgmt, const Mgmt__Credential *cred);
 
-/* By how much a clock is ahead of that of most servers; negative: behind. 0: it agrees, or has
- * differed only for a moment, or nothing is known. */
+/* Return by how much a clock is ahead of that of most servers; negative: behind. 0: it agrees, or
+ * has differed only for a moment, or nothing is known. */
 int64_t ms_rank_clock_error_ms(struct mgmt *mgmt, uint32_t rank);
 int64_t ms_client_clock_error_ms(struct mgmt *mgmt, const struct client_clock *client);
 int64_t ms_system_time_error_ms(struct mgmt *mgmt);

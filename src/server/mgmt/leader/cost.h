@@ -29,7 +29,7 @@ struct mgmt;
  * being in doubt. */
 void ms_cost_add(struct mgmt *mgmt, const struct st_pool *pool, const struct target_set *set,
 		 struct ms_cost *cost);
-/* A clause with the figures, as in "container c has rd_fac 1 and would lose data". */
+/* Return a clause with the figures, as in "container c has rd_fac 1 and would lose data". */
 const char *ms_cost_text(const struct ms_cost *cost, char text[COST_TEXT_LEN]);
 /* "2026-01-02 03:04:05 UTC" */
 const char *ms_epoch_text(uint64_t epoch, char text[COST_TIME_LEN]);

@@ -39,22 +39,25 @@ struct ms_marks {
 struct mgmt;
 struct ms_req;
 
-/* Before a rank joins with the storage that it has had. 1: it does not, and req has the answer.
- * Yields only if the result is not 0. */
+/* Check the age of the storage with which a rank joins again. 1: it may not join, and req has the
+ * answer. Yields only if the result is not 0. */
 int co_fn ms_marks_join(struct mgmt *mgmt, struct ms_req *req, uint32_t rank);
-/* The rank has joined with other storage than before, or for the first time. */
+/* Forget the marks of a rank that has joined with other storage than before, or for the first
+ * time. */
 void ms_marks_forget(struct mgmt *mgmt, uint32_t rank);
-/* Before a heartbeat is handled. -DER_STALE: the rank must join again. */
+/* Check and record a heartbeat's storage report, before the rest is handled. -DER_STALE: the rank
+ * must join again. */
 int co_fn ms_marks_beat(struct mgmt *mgmt, const Mgmt__HeartbeatReq *msg);
 /* May an engine get a lease? Not while the state of the service seems to be from the past. */
 bool ms_marks_serve(struct mgmt *mgmt);
-/* For the answer to a heartbeat; it may be NULL. */
+/* Return the marks for the answer to a heartbeat, or NULL. */
 Mgmt__StorageMarks *ms_marks_msg(struct mgmt *mgmt, struct arena *a, uint32_t rank);
 /* Put the marks that ranks have reported into the log now. */
 int co_fn ms_marks_record(struct mgmt *mgmt);
-/* STORAGE_NEWER only as long as that keeps the system from serving. */
+/* Return the age of a rank's storage. It is STORAGE_NEWER only as long as that keeps the system
+ * from serving. */
 enum storage_age ms_storage_age(struct mgmt *mgmt, uint32_t rank);
-/* What it would cost if this outdated rank discarded its redundant data: enum loss_cost. */
+/* Return what it would cost if this outdated rank discarded its redundant data: enum loss_cost. */
 uint32_t ms_storage_cost(struct mgmt *mgmt, uint32_t rank);
 int co_fn svc_storage_mark(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_storage_accept(struct mgmt *mgmt, struct ms_req *req);

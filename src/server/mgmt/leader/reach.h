@@ -52,18 +52,19 @@ struct reach {
 
 /* --- reach.c --- */
 
-/* NULL: there is nothing to know. */
+/* Return this leader's reports of unreachable ranks, or NULL if there are none. */
 struct reach *ms_reach(struct mgmt *mgmt);
 bool ms_reach_in_service(struct mgmt *mgmt, uint32_t rank);
 /* Is it barred, and does it still try to join? r may be NULL. */
 bool ms_reach_wants_in(struct mgmt *mgmt, const struct reach_rank *r);
-/* A heartbeat has come. True: the rank is barred, and rep says so. */
+/* Record a heartbeat's report. Returns true if the rank is barred; rep then says so. */
 bool ms_reach_heartbeat(struct mgmt *mgmt, const Mgmt__HeartbeatReq *msg, Mgmt__HeartbeatRep *rep);
-/* The answer grants a lease. */
+/* Record that the answer grants a lease. */
 int ms_reach_grant(struct mgmt *mgmt, struct ms_req *req, Mgmt__HeartbeatRep *rep);
-/* -DER_OOG: the rank is barred. */
+/* Record the report of a joining rank. -DER_OOG: the rank is barred. */
 int ms_reach_join(struct mgmt *mgmt, uint32_t rank, const Mgmt__JoinReq *msg);
-/* Leader's background. False: there is nothing to watch until a report wakes it. */
+/* Review the reports and bar ranks, in the leader's background. False: there is nothing to watch
+ * until a report wakes it. */
 bool co_fn ms_reach_look(struct mgmt *mgmt);
 void ms_reach_forget(struct mgmt *mgmt);
 
@@ -75,7 +76,8 @@ struct reach_choice {
 	bool ripe;    /* one of the faults is */
 	bool allowed; /* all pools can do without all of these ranks */
 };
-/* all: also for the faults that hold up no request. After an error the choice is empty. */
+/* Choose the ranks to bar. all: also for the faults that hold up no request. After an error the
+ * choice is empty. */
 int ms_reach_choose(struct mgmt *mgmt, bool all, struct reach_choice *ret_choice);
 
 #endif

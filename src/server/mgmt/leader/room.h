@@ -15,23 +15,27 @@ struct ms_room {
 	struct htable holders; /* the same for each pool and owner */
 };
 
-/* -DER_QUOTA_LIMIT. The repetition of a command that was applied always passes. pool NULL: an
- * administrator asks. cont_props: of the container whose owner pays, or NULL. */
+/*
+ * Reserve room for a record, or return -DER_QUOTA_LIMIT. The repetition of a command that was
+ * applied always passes. pool NULL: an administrator asks. cont_props: of the container whose owner
+ * pays, or NULL.
+ */
 int ms_room_take(struct mgmt *mgmt, const Mgmt__CmdId *id, const struct st_pool *pool,
 		 const struct blob *cont_props, uint64_t bytes);
-/* Also -DER_OVERFLOW: the system has MS_POOL_MAX pools. */
+/* Call ms_room_take() for a new pool. -DER_OVERFLOW: the system has MS_POOL_MAX pools. */
 int ms_room_take_pool(struct mgmt *mgmt, const uint32_t *ranks, size_t rank_nr, size_t props_bytes);
-/* A command of this kind was committed. */
+/* Invalidate the count if a committed command of this kind may have freed room. */
 void ms_room_note(struct mgmt *mgmt, uint32_t kind);
-/* What the schedule among these properties will keep. */
+/* Return what the schedule among these properties will keep. */
 uint64_t room_of_schedule(const struct blob *props);
-/* What setting properties adds to those that are stored. Small changes count as none. */
+/* Return what setting properties adds to those that are stored. Small changes count as none. */
 uint64_t room_of_props(const struct blob *stored, Mgmt__Prop *const *props, size_t nr);
 /* Would setting them add a name, or lengthen a value? */
 bool room_attrs_grow(const struct blob *stored, Mgmt__Attr *const *attrs, size_t nr);
-/* How much of the bound is used. */
+/* Return how much of the bound is used. */
 uint32_t ms_room_used_pct(struct mgmt *mgmt);
-/* After that: how much of its share the pool uses, or with cont, the owner of that container. */
+/* Return, after a count, how much of its share the pool uses, or with cont the owner of that
+ * container. */
 uint32_t ms_room_share_pct(struct mgmt *mgmt, const struct st_pool *pool,
 			   const struct st_cont *cont);
 void ms_room_forget(struct mgmt *mgmt);

@@ -18,7 +18,7 @@ struct rank_steady {
 enum steadiness { RANK_STEADY, RANK_FLAPS, RANK_CRAWLS };
 
 struct mgmt;
-/* A heartbeat or an attempt to join has come. False: the rank is to get no lease. */
+/* Record a heartbeat or an attempt to join. False: the rank is to get no lease. */
 bool ms_steady_admit(struct mgmt *mgmt, uint32_t rank, uint64_t incarnation, bool crawls);
 enum steadiness ms_steadiness(struct mgmt *mgmt, uint32_t rank);
 

@@ -12,9 +12,10 @@ bool older_can_do_without(const struct state *st, const struct st_pool *pool, co
  * absence. */
 struct target_set;
 bool older_writes_off(const struct st_pool *pool, const struct target_set *set);
-/* Without FEAT_PARTIAL_REBUILD: state_may_leave(), when so many ranks are not down. */
+/* Decide state_may_leave() for a pool without FEAT_PARTIAL_REBUILD, in which so many ranks are not
+ * down. */
 bool older_may_leave(const struct state *st, const struct st_pool *pool, uint32_t rank_nr);
-/* Without FEAT_GROUP_RECOVERY: the percentage that this space_rb reserves. */
+/* Return the percentage that this space_rb reserves without FEAT_GROUP_RECOVERY. */
 uint32_t older_space_pct(uint32_t space_rb);
 
 #endif

@@ -111,8 +111,8 @@ struct ledger {
 
 /* --- ledger.c --- */
 
-/* The ledger of this leadership, in step with the state. NULL: there is no memory. It is valid
- * until the next yield. */
+/* Return the ledger of this leadership, in step with the state. NULL: there is no memory. It is
+ * valid until the next yield. */
 struct ledger *ledger_of(struct mgmt *mgmt);
 struct ledger_rank *ledger_rank(struct ledger *l, uint32_t rank, bool make);
 struct account *ledger_find(const struct ledger *l, const struct st_cont *cont, uint32_t project);
@@ -128,7 +128,7 @@ void ledger_sweep(struct ledger *l, struct ledger_rank *rank);
  */
 bool ledger_holds_back(const struct account *a, struct ledger_rank *rank);
 void ledger_spend(struct ledger *l, struct account *a, const Quota__Amount *spent);
-/* A round begins, or ends. */
+/* Set aside what the accounts have spent when a round begins, and settle it when the round ends. */
 void ledger_settle_begin(struct ledger *l);
 void ledger_settle_end(struct ledger *l);
 /* Does the rank store anything of the pool that counts? ret has room for the pool's ranks. */
@@ -148,7 +148,7 @@ void ledger_fills_take(struct ledger *l, const struct state *st, const Quota__Re
 
 /* End the round if nobody is left to wait for. */
 void round_check(struct mgmt *mgmt, struct ledger *l);
-/* Somebody waits for figures: ask the ranks at once, in this round or else in a new one. */
+/* Ask the ranks for their figures at once, in this round or else in a new one. */
 void round_hurry(struct mgmt *mgmt, struct ledger *l);
 /* Do the figures show what was deleted a moment ago? */
 bool round_is_recent(struct mgmt *mgmt, const struct ledger *l);

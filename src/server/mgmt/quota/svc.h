@@ -10,12 +10,12 @@ int co_fn svc_usage_query(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_quota_set(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_cont_handles(struct mgmt *mgmt, struct ms_req *req);
 
-/* For a heartbeat's answer: the round in which the rank has yet to report, or 0. */
+/* Return the round in which the rank has yet to report, or 0, for a heartbeat's answer. */
 uint64_t ms_usage_round(struct mgmt *mgmt, const struct st_rank *rank);
 void ms_usage_forget(struct mgmt *mgmt);
 /* Returns the raw bytes of a container, as far as the ranks have reported them. */
 uint64_t ms_cont_bytes(struct mgmt *mgmt, const struct st_cont *cont);
-/* NULL if nothing is known. */
+/* Describe how full a pool's targets are, or return NULL if nothing is known. */
 Mgmt__Fills *ms_fills_msg(struct mgmt *mgmt, struct arena *a, const uuid_t pool_uuid);
 
 /* May the user of this pool handle (NULL: not known) give a container these properties? Where

@@ -23,8 +23,8 @@ enum {
 	GENERATION_SHIFT = 36,
 };
 
-/* Each recovery begins a higher generation, which is in the top bits of sys_version and of Raft's
- * term. A service that was never recovered has generation 0. */
+/* Return the generation in the top bits of sys_version or of Raft's term. Each recovery begins a
+ * higher one; a service that was never recovered has 0. */
 static inline uint64_t
 generation_of(uint64_t version_or_term)
 {
@@ -38,25 +38,27 @@ image_is_newer(const Rec__Image *a, const Rec__Image *b)
 	return b == NULL || a->term > b->term || (a->term == b->term && a->index > b->index);
 }
 
-/* Results with an arena parameter live in that arena. */
+/* Make an image of the state. Results with an arena parameter live in that arena. */
 int image_make(struct arena *a, const struct state *st, uint64_t term, uint64_t index,
 	       Rec__Image **ret_image);
 /* The same, sealed. It has read the state before it yields. */
 int co_fn image_seal(const struct state *st, uint64_t term, uint64_t index,
 		     struct blob *ret_sealed);
-/* *ret_st is a new state. */
+/* Restore a new state from an image. */
 int image_state(const Rec__Image *image, struct state **ret_st);
 
 int seal(const ProtobufCMessage *msg, struct blob *ret_sealed);
-/* -DER_DF_INVAL: it is something else; -DER_DF_INCOMPT: of a later release; -DER_CSUM: it is
- * damaged or cut short. ret_msg points to a pointer to a message. */
+/*
+ * Verify and unpack a sealed message. -DER_DF_INVAL: it is something else; -DER_DF_INCOMPT: of a
+ * later release; -DER_CSUM: it is damaged or cut short. ret_msg points to a pointer to a message.
+ */
 int unseal(struct arena *a, const void *buf, size_t len, const ProtobufCMessageDescriptor *desc,
 	   void *ret_msg);
 
 /* Replace a file atomically and durably. */
 int co_fn sealed_write(struct xs *xs, struct dev_dir *dir, const char *name,
 		       const struct blob *sealed);
-/* -DER_NONEXIST, or as unseal(). */
+/* Read a sealed message from a file. Fails with -DER_NONEXIST, or as unseal(). */
 int co_fn sealed_read(struct arena *a, struct xs *xs, struct dev_dir *dir, const char *name,
 		      const ProtobufCMessageDescriptor *desc, void *ret_msg);
 
@@ -69,7 +71,8 @@ int co_fn image_fetch(bool fresh,
 
 /* --- the replica in an engine's directory; it must not be running --- */
 
-/* All that it has stored. -DER_NONEXIST: there is none, or it is still empty. */
+/* Make an image of all that a replica has stored. -DER_NONEXIST: there is none, or it is still
+ * empty. */
 int co_fn replica_read(struct arena *a, struct xs *xs, struct dev_dir *dir, Rec__Image **ret_image,
 		       uint64_t *ret_raft_id);
 /* Replace it by the only replica of a new service, for this rank of the image. */

@@ -21,8 +21,8 @@ void reconcile_counters(struct state *st, const struct state *other);
 void reconcile_compare(const struct state *source, const struct state *st,
 		       const struct notes *notes);
 
-/* The rank cannot be counted on. It goes down before any that only starts late, which would
- * otherwise need it for a resync. now_ns: the wall clock. */
+/* Mark a rank that cannot be counted on as down. It goes down before any that only starts late,
+ * which would otherwise need it for a resync. now_ns: the wall clock. */
 void reconcile_away(struct state *st, const struct st_rank *rank, uint64_t now_ns);
 
 /* Tell whether a rank's storage shows a state of the service that this state cannot account for.
@@ -38,7 +38,7 @@ struct rebirth {
 	uint8_t cap_key[CAP_KEY_BYTES];
 	bool maps_doubtful; /* no engine could confirm them, so no rebuild may delete by them */
 };
-/* The state comes from an image, and so has no handles. */
+/* Begin a new generation in a state that comes from an image, and so has no handles. */
 void reconcile_begin(struct state *st, const struct rebirth *r);
 
 #endif

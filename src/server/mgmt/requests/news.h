@@ -20,7 +20,8 @@ struct news {
 	bool more;           /* there is another page, or something has changed since the first */
 };
 
-/* The page at `from`. An engine that cannot ask for pages (from NULL) gets everything at once. */
+/* Get the page at `from`. An engine that cannot ask for pages (from NULL) gets everything at
+ * once. */
 int ms_news(struct mgmt *mgmt, struct arena *a, uint32_t rank, uint64_t since,
 	    const Mgmt__NewsPos *from, struct news *ret_news);
 

@@ -4,10 +4,11 @@
 
 #include "server/mgmt/mgmt_internal.h"
 
-/* The session may have ended when this returns. */
+/* Handle a holder's report. The session may have ended when this returns. */
 int co_fn ms_holder_report(struct mgmt *mgmt, struct st_handle *session,
 			   const Mgmt__SessionReq *req, Mgmt__SessionRep *rep);
-/* Their SESSION_KINDS. The arguments are those of delegs.SessionsReq. */
+/* Return the SESSION_KINDS of the holders that a target may not know. The arguments are those of
+ * delegs.SessionsReq. */
 uint64_t ms_holders_unknown(struct mgmt *mgmt, const struct st_cont *cont, uint32_t age_ms,
 			    uint32_t map_ver);
 

@@ -6,17 +6,18 @@
 #include "proto/snap_schedule.h"
 #include "server/mgmt/state/state.h"
 
-/* The shortest unit of a schedule, which must not be 0. One snapshot is due in each such period. */
+/* Return the shortest unit of a schedule, which must not be 0. One snapshot is due in each such
+ * period. */
 uint32_t schedule_unit(uint64_t schedule);
-/* When the period that contains time_s has begun, and when the next one begins. */
+/* Return when the period that contains time_s has begun, and when the next one begins. */
 uint64_t period_begin_s(uint32_t unit, uint64_t time_s);
 uint64_t period_end_s(uint32_t unit, uint64_t time_s);
 uint64_t epoch_time_s(uint64_t epoch);
 
-/* The epoch of the newest snapshot that a schedule has taken, or 0. */
+/* Return the epoch of the newest snapshot that a schedule has taken, or 0. */
 uint64_t schedule_newest(const struct st_cont *cont);
-/* The snapshots that expire when the schedule adds one at epoch, ascending. ret_epochs has room for
- * all of the container's. Returns how many they are. */
+/* List the snapshots that expire when the schedule adds one at epoch, ascending. ret_epochs has
+ * room for all of the container's. Returns how many they are. */
 uint32_t schedule_expired(const struct st_cont *cont, uint64_t schedule, uint64_t epoch,
 			  uint64_t *ret_epochs);
 

@@ -7,21 +7,21 @@
 
 /* --- schedule.c --- */
 
-/* The leader's background: begin what is due. It does not yield. */
+/* Start the scheduled work that is due, in the leader's background. It does not yield. */
 void ms_schedules_look_after(struct mgmt *mgmt);
 /* Makes the leader look at the schedule of the container now. */
 void ms_schedule_resume(struct mgmt *mgmt, const uuid_t pool, const uuid_t cont);
-/* A command may have given the container these properties. */
+/* Plan the container's schedule again if it is among the properties that a command may have set. */
 void ms_schedule_changed(struct mgmt *mgmt, const uuid_t pool, const uuid_t cont,
 			 Mgmt__Prop *const *props, size_t nr);
-/* Why the container has not got its snapshot, or 0. -DER_OVERFLOW: it has too many. */
+/* Return why the container has not got its snapshot, or 0. -DER_OVERFLOW: it has too many. */
 int ms_schedule_failure(const struct mgmt *mgmt, const struct st_cont *cont);
 void ms_schedules_forget(struct mgmt *mgmt);
 
 /* --- requests/svc_snap.c; these give -DER_NONEXIST if the container is gone --- */
 
-/* The epoch of the newest change on the ranks that serve, or 0. Access times after `since` do not
- * count. */
+/* Get the epoch of the newest change on the ranks that serve, or 0. Access times after `since` do
+ * not count. */
 int co_fn ms_snap_newest_change(struct mgmt *mgmt, const uuid_t pool, const uuid_t cont,
 				uint64_t since, uint64_t *ret_epoch);
 /* Take a snapshot that record() commits. */

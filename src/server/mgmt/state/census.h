@@ -8,7 +8,7 @@
 struct target_span {
 	struct st_target *first, *end;
 };
-/* It is empty if the rank is not in the pool. */
+/* Return a rank's targets. The span is empty if the rank is not in the pool. */
 struct target_span state_rank_targets(const struct st_pool *pool, uint32_t rank);
 
 enum census_unit {

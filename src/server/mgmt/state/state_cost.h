@@ -27,8 +27,10 @@ struct loss_span {
 	uint64_t from, to;
 };
 
-/* The one judgement of what a loss costs: enum loss_cost. ret_costs, unless NULL, gets it for each
- * container by state_protection_idx(). It widens *span, which may be NULL and is all zero at first.
+/*
+ * Judge what a loss costs, as an enum loss_cost; nothing else does. ret_costs, unless NULL, gets it
+ * for each container by state_protection_idx(). It widens *span, which may be NULL and is all zero
+ * at first.
  */
 uint32_t state_loss_cost(const struct state *st, const struct st_pool *pool,
 			 const struct loss_question *q, uint32_t *ret_costs,
@@ -43,17 +45,20 @@ bool state_loss_hits_cont(const struct state *st, const struct st_cont *cont,
 /* Record the loss of the set in the containers that it hits, and keep the pool waiting for the
  * older copies. Returns whether there are any. */
 bool state_loss_record(const struct state *st, struct st_pool *pool, const struct target_set *set);
-/* The same for a set whose storage is from this epoch, and which an administrator has accepted. It
- * becomes an older copy itself. */
+/* Record the loss for a set whose storage is from this epoch, and which an administrator has
+ * accepted. It becomes an older copy itself. */
 void state_loss_record_reverted(const struct state *st, struct st_pool *pool,
 				const struct loss_question *q, uint64_t epoch);
-/* An administrator has set the container's status to HEALTHY. */
+/* Accept a container's losses, because an administrator has set its status to HEALTHY. */
 void state_loss_accept(struct state *st, struct st_cont *cont);
 
 /* --- state_loss.c --- */
 
-/* The targets of the set are DOWN and lack everything. They keep what has no redundancy. spared_to:
- * not 0 if they also keep what the others may not have; their storage is from that epoch. */
+/*
+ * Mark the targets of the set as DOWN and lacking everything. They keep what has no redundancy.
+ * spared_to: not 0 if they also keep what the others may not have; their storage is from that
+ * epoch.
+ */
 void state_targets_outdated(struct state *st, struct st_pool *pool, const struct loss_question *q,
 			    uint64_t spared_to);
 /* Do its classes tolerate the failure of the targets that pass the test? */

@@ -33,16 +33,16 @@ struct st_lapsed {
 	uint64_t closed_ms;
 };
 
-/* The open session of this container, or NULL. */
+/* Return the open session of this container, or NULL. */
 struct st_handle *state_cont_session(const struct state *st, const struct st_cont *cont,
 				     uint64_t session);
 struct st_fence *state_fence(const struct state *st, const uuid_t uuid);
 struct st_lapsed *state_lapsed(const struct state *st, const uuid_t uuid);
 
-/* The caller holds that the uuid is new. -DER_NOMEM. */
+/* Add a copy of a record whose uuid must be new. Fails with -DER_NOMEM. */
 int state_fence_add(struct state *st, const struct st_fence *fence);
 int state_lapsed_add(struct state *st, const struct st_lapsed *lapsed);
-/* For state_handle_free(). */
+/* Record the end of a fenced session. state_handle_free() calls it. */
 void state_fence_note_end(struct state *st, const struct st_handle *session);
 void state_lapsed_drop(struct state *st, bool (*match)(const struct st_lapsed *l, const void *arg),
 		       const void *arg);

@@ -31,7 +31,7 @@ struct protection {
 };
 enum { PROTECTION_NR = 2 * (DAOS_PROP_CO_REDUN_RF4 + 1) };
 struct protection state_protection(const struct st_cont *cont);
-/* Below PROTECTION_NR. */
+/* Return the container's protection as an index below PROTECTION_NR. */
 uint32_t state_protection_idx(const struct st_cont *cont);
 /* Has a loop met that protection before? *seen is 0 at first. */
 bool state_protection_seen(const struct st_cont *cont, uint32_t *seen);
@@ -46,13 +46,14 @@ struct group_search {
 	bool advisory; /* nothing is given up by the answer: see state_bypasses_fit() */
 };
 
-/* False: there may be further groups. */
+/* Visit the groups of a search. False: there may be further groups. */
 bool state_groups_visit(const struct state *st, const struct st_pool *pool, struct protection of,
 			const struct group_search *search);
 /* Can each of the container's groups do without the targets that pass the test? */
 bool state_groups_bear(const struct state *st, const struct st_cont *cont,
 		       bool (*test)(const void *arg, const struct st_target *t), const void *arg);
-/* The least rd_fac with which no group has a vacant member, or UINT32_MAX if that is not known. */
+/* Return the least rd_fac with which no group has a vacant member, or UINT32_MAX if that is not
+ * known. */
 uint32_t state_groups_whole_fac(const struct state *st, const struct st_pool *pool,
 				bool rank_level);
 

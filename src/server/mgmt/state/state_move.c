@@ -419,7 +419,8 @@ state_move_phase(const struct st_pool *pool)
 									: pool->move.phase;
 }
 
-/* No source has seen a group whose members all are away. It is at most as wide as they are many. */
+/* Return an upper bound on the width of a group whose members are all absent. No source can
+ * report such a group. */
 static uint32_t
 unseen_width(const struct st_pool *pool)
 {

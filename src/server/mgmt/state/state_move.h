@@ -34,7 +34,7 @@ st_target_away(const struct st_target *t)
 	return (t->role == TGT_ROLE_IN || t->lacks_from != 0) && t->state != TGT_ST_UPIN;
 }
 
-/* What the target stored while it was away is gone, or it is up to date again. */
+/* Record that what the target stored while it was away is gone, or it is up to date again. */
 static inline void
 st_target_forget_copy(struct st_target *t)
 {
@@ -47,14 +47,14 @@ st_target_forget_copy(struct st_target *t)
 		t->lacks_from = 0;
 }
 
-/* Its role in the map. */
+/* Return the target's role in the map. */
 static inline uint32_t
 st_target_map_role(const struct st_target *t)
 {
 	return t->recalled != 0 ? t->recalled : t->role;
 }
 
-/* enum tgt_copy. */
+/* Return the target's flags of enum tgt_copy. */
 static inline uint32_t
 st_target_copy(const struct st_target *t)
 {
@@ -70,7 +70,7 @@ st_target_waited_for(const struct st_target *t)
 	return t->state == TGT_ST_DOWN && map_role_has_shards(t->role) && t->leave == 0;
 }
 
-/* It cannot answer, and has not been given up for good yet. */
+/* Is the target unable to answer, but not yet given up for good? */
 static inline bool
 st_target_dead(const struct st_target *t)
 {
@@ -78,14 +78,14 @@ st_target_dead(const struct st_target *t)
 	       (t->leave != TGT_ROLE_OUT || t->copy_to != 0);
 }
 
-/* It has left the layout with shards of which there is no other copy, and cannot give them. */
+/* Is the target down, after it has left the layout with shards of which there is no other copy? */
 static inline bool
 st_target_stranded(const struct st_target *t)
 {
 	return map_role_keeps(t->role) && t->state == TGT_ST_DOWN;
 }
 
-/* Older copies resync strictly in their order (state_cost.c). */
+/* Is the target involved in a loss? Older copies resync strictly in their order (state_cost.c). */
 static inline bool
 st_target_in_loss(const struct st_target *t)
 {
@@ -112,7 +112,7 @@ st_target_awaited(const struct st_target *t)
 /* The `state` of MS_CMD_CAUGHT_UP. */
 enum resync_report { RESYNC_DONE, RESYNC_BLOCKED, RESYNC_SLOW };
 
-/* The rank's resync is slow. It serves the groups in which it has missed nothing, and resyncs the
+/* Let a rank whose resync is slow serve the groups in which it has missed nothing, and resync the
  * others as a gap. -DER_STALE: there are none. */
 int state_rank_serve_current(struct state *st, struct st_pool *pool, uint32_t rank);
 
@@ -120,27 +120,27 @@ int state_rank_serve_current(struct state *st, struct st_pool *pool, uint32_t ra
 void state_targets_down(struct state *st, struct st_pool *pool, const struct target_set *set,
 			uint64_t lacks_from);
 
-/* The rank's targets begin their resync again, all of them, because it reports them at once. */
+/* Restart the resync of all of the rank's targets, because it reports them at once. */
 void state_resync_again(struct st_pool *pool, uint32_t rank);
 
 /* --- state_move.c --- */
 
 /* Begin a new version of the pool's map. */
 void state_map_changed(struct state *st, struct st_pool *pool);
-/* Call this before the change that takes these targets out. The version then rises by one for each
- * of them, which programs written for DAOS wait for. */
+/* Make the map's version rise by one for each of these targets, which programs written for DAOS
+ * wait for. Call it before the change that takes them out. */
 void state_map_count(const struct state *st, struct st_pool *pool, const struct target_set *set);
 /* Choose the goals after a target has changed, within the same map version. restart: what was
  * copied so far does not count. */
 void state_move_plan(const struct state *st, struct st_pool *pool, bool restart);
-/* The same if no target has changed. */
+/* Plan the rebuild when no target has changed. */
 void state_goals_plan(const struct state *st, struct st_pool *pool, bool restart);
 bool state_move_has_goal(const struct st_pool *pool);
-/* How much of the tier for large values writers leave free for a rebuild now. */
+/* Return how much of the tier for large values writers leave free for a rebuild now. */
 uint32_t state_rebuild_space_pct(const struct st_pool *pool);
-/* The phase as the map shows it: MOVE_WAIT while the rebuild cannot go on. */
+/* Return the phase as the map shows it: MOVE_WAIT while the rebuild cannot go on. */
 uint32_t state_move_phase(const struct st_pool *pool);
-/* A target that the rebuild waits for, or NULL. */
+/* Return a target that the rebuild waits for, or NULL. */
 const struct st_target *state_move_waits_for(const struct st_pool *pool);
 /* The same for users, who also learn what the resyncs wait for. */
 const struct st_target *state_move_awaited(const struct st_pool *pool);
@@ -150,33 +150,37 @@ bool state_move_may_rejoin(const struct st_pool *pool);
 bool state_move_may_shrink(const struct st_pool *pool);
 /* Can the round that is about to begin be limited to a part? */
 bool state_move_divisible(const struct st_pool *pool);
-/* The groups whose map_part_key() is below `end` get their new members first. */
+/* Give new members first to the groups whose map_part_key() is below `end`. */
 int state_move_narrow(struct state *st, struct st_pool *pool, uint32_t end);
-/* These groups stay as they are. The words are pairs as in Eng.TargetSpace.move_held. */
+/* May the rebuild leave groups as they are? The second function does so; its words are pairs as in
+ * Eng.TargetSpace.move_held. */
 bool state_move_may_hold(const struct st_pool *pool);
 int state_move_hold(struct state *st, struct st_pool *pool, const uint32_t *words, uint32_t nr);
 /* Has the present layout rules that the goal does without? */
 bool state_move_drops_rules(const struct st_pool *pool);
-/* All targets have ended the present phase; next follows. After MOVE_SWITCH, MOVE_PURGE gives the
- * shards to their new owners. */
+/* Advance the rebuild to the phase next, once all targets have ended the present one. After
+ * MOVE_SWITCH, MOVE_PURGE gives the shards to their new owners. */
 void state_move_step(struct state *st, struct st_pool *pool, uint32_t next, uint64_t copied_to);
 void state_move_stop(const struct state *st, struct st_move *move, bool stop);
-/* From the beginning of the last rebuild until its end, its stop, or now. */
+/* Return the time from the beginning of the last rebuild until its end, its stop, or now. */
 uint64_t state_move_ran_ms(const struct st_move *move, uint64_t now_ms);
-/* A target cannot do its part, for this reason: the rebuild ends. */
+/* Handle a target's failure with rc: plan a smaller rebuild if that can help, and otherwise end
+ * it. */
 void state_move_fail(struct state *st, struct st_pool *pool, int rc);
 
 /* --- state_turn.c --- */
 
 /* Decide which returned targets need not wait for those that went down after them. */
 void state_turns_plan(const struct state *st, struct st_pool *pool);
-/* Targets with this place in the order of failures have resynced. */
+/* Wake the resyncs that wait for the targets with this place in the order of failures, which have
+ * resynced. */
 void state_turns_wake(struct st_pool *pool, uint32_t fseq);
 /* Let the gaps of an empty target go ahead, because it is about to be marked up to date. */
 void state_turns_refilled(struct st_pool *pool, const struct st_target *own);
-/* The order of failures has changed, so every resync is judged again. */
+/* Have every resync judged again, because the order of failures has changed. */
 void state_turns_reset(struct st_pool *pool);
-/* The rank cannot finish its resync without those that it overtakes. -DER_STALE: it does not. */
+/* Record that the rank cannot finish its resync without those that it overtakes. -DER_STALE: it
+ * does not. */
 int state_rank_blocked(struct state *st, struct st_pool *pool, uint32_t rank, uint32_t up_ver);
 /* May some group wait for the rank's resync, although the rank has missed nothing of it? */
 bool state_rank_has_current(const struct state *st, const struct st_pool *pool, uint32_t rank);
@@ -184,18 +188,19 @@ bool state_rank_has_current(const struct state *st, const struct st_pool *pool, 
 void state_current_split(struct st_pool *pool, uint32_t rank);
 /* As in struct map_move. */
 uint32_t state_unconfirmed(const struct st_pool *pool);
-/* From this map version on, groups that tolerate so many failures go on without members. */
+/* Record that, from this map version on, groups that tolerate so many failures go on without
+ * members. */
 void state_absences_confirm(struct st_pool *pool, uint32_t tolerated);
 /* Lower the lacks_from of the targets that are down below this epoch. */
 void state_absences_cover(struct state *st, struct st_pool *pool, uint64_t epoch,
 			  enum absence_cover how);
-/* From now on the targets that are away may have missed anything. */
+/* Assume from now on that the targets that are down may have missed anything. */
 void state_absences_forget(struct st_pool *pool);
 
 /* --- state_loss.c --- */
 
-/* How many fault domains the container can lose, besides those that have left the layout. A class
- * with redundancy tolerates one failure, also where rd_fac is 0. */
+/* Return how many fault domains the container can lose, besides those that have left the layout. A
+ * class with redundancy tolerates one failure, also where rd_fac is 0. */
 uint32_t state_cont_margin(const struct state *st, const struct st_cont *cont);
 /* May the container have shards on this target, which has left the layout? */
 bool state_target_keeps(const struct state *st, const struct st_cont *cont,
@@ -219,9 +224,10 @@ bool state_partials_release(const struct state *st, struct st_pool *pool);
  * for good, the pool falls back on them if it loses a newer copy before it has rebuilt them. */
 void state_targets_abandon(struct state *st, struct st_pool *pool, const struct target_set *set,
 			   bool for_good);
-/* The targets of the set begin again with empty storage. */
+/* Record that the targets of the set begin again with empty storage. */
 void state_targets_wiped(struct state *st, struct st_pool *pool, const struct target_set *set);
-/* Containers that are UNCLEAN only because targets were excluded are HEALTHY when all are back. */
+/* Mark containers HEALTHY that are UNCLEAN only because targets were excluded, once all those are
+ * back. */
 void state_unclean_clear(struct st_pool *pool);
 
 #endif

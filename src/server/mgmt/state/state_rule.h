@@ -18,12 +18,12 @@ st_target_rejoins(const struct st_target *t)
 bool state_rules_have(const struct st_pool *pool, uint32_t kind, enum rules_age age);
 /* Has a RULE_HELD left members vacant? In a part it leaves them where they are. */
 bool state_rules_vacate(const struct st_pool *pool);
-/* For the next departure. It becomes one with the last rule if that is for the preceding targets.
- */
+/* Add a rule for the next departure. It merges with the last rule if that is for the preceding
+ * targets. */
 void state_rule_add(struct st_pool *pool, struct map_rule rule);
 /* Remove those of the next departure that have this kind. */
 void state_rules_cancel(struct st_pool *pool, uint32_t kind);
-/* The next departure takes place. Returns its out_seq. */
+/* Carry out the next departure. Returns its out_seq. */
 uint32_t state_rules_depart(struct st_pool *pool);
 /* State which targets stay away while others enter again, or that none enter. Returns whether that
  * has changed the rules. */
@@ -31,9 +31,10 @@ bool state_rules_rejoin(struct st_pool *pool, bool any);
 /* Replace all by the words of a message. */
 int state_rules_load(struct st_pool *pool, const uint32_t *words, size_t nr);
 
-/* A number that no gap of the pool has. */
+/* Return a number that no gap of the pool has. */
 uint32_t state_gap_number(const struct st_pool *pool);
-/* A gap of the same absence that waits, and can take further groups of the record; or NULL. */
+/* Return a gap of the same absence that waits, and can take further groups of the record; or
+ * NULL. */
 struct st_target *state_gap_like(const struct st_pool *pool, const struct st_target *t);
 /* Split the record with this index into that gap, or into a new one with this number. */
 void state_gap_open(struct st_pool *pool, uint32_t idx, uint32_t gap);

@@ -54,7 +54,8 @@ struct delegs_question {
 	uint64_t kinds;
 };
 
-/* The engine provides this, for obj_svc_ops.sessions (server/engine/ask.c). */
+/* Ask the service about sessions. The engine provides this, for obj_svc_ops.sessions
+ * (server/engine/ask.c). */
 int co_fn target_ask_sessions(void *target, const struct cont_shard *cont,
 			      struct delegs_question *q);
 
@@ -65,7 +66,7 @@ void obj_delegs_map_changed(struct obj_delegs *t, const struct pool_map *map);
 /* Grant nothing more, and recall all read and write delegations. -DER_BUSY: a holder that may have
  * delayed changes has not answered within a lease. */
 int co_fn obj_delegs_hand_over(struct obj_svc *svc);
-/* For dtx_svc.hand_over. */
+/* Recall a pool's delegations before its shards move. This is dtx_svc.hand_over. */
 int co_fn obj_delegs_before_move(void *arg, struct pool_shard *pool);
 void obj_deleg_handle(struct rpc_in *in, void *arg);
 
@@ -76,10 +77,10 @@ void obj_deleg_handle(struct rpc_in *in, void *arg);
  */
 int co_fn obj_delegs_admit(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont,
 			   const struct obj_head *head, daos_obj_id_t oid, bool change);
-/* The request is answered with success. */
+/* Record the time of a request's changes, when it is answered with success. */
 void obj_delegs_done(struct obj_svc *svc, const struct rpc_in *in, const struct cont_shard *cont);
-/* For NOTE_OPENS, after obj_delegs_admit(). A fetch waits for removals that the grant is too late
- * for. */
+/* Grant the open delegation of NOTE_OPENS, after obj_delegs_admit(). A fetch waits for removals
+ * that the grant is too late for. */
 int co_fn obj_delegs_open(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont,
 			  const struct obj_head *head, const daos_key_t *dkey);
 /* Does the request have NOTE_UNOPENED, and may another user have the dkey open? NULL: any dkey. */

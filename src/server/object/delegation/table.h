@@ -140,22 +140,23 @@ struct call {
 	struct deleg_rep rep;
 };
 
-/* The domain as of the target's present map. NULL: there is none, or no memory. */
+/* Return the domain as of the target's present map. NULL: there is none, or no memory. */
 struct domain *domain_find(struct obj_svc *svc, const struct cont_shard *cont, bool create);
 struct record *record_find(struct obj_delegs *t, struct domain *d, daos_obj_id_t oid, bool create);
 struct record *record_of(struct obj_svc *svc, const struct cont_shard *cont, daos_obj_id_t oid,
 			 bool create);
-/* Call after a delegation of the record has begun or ended. One without any may be freed. */
+/* Update the record's lists after one of its delegations has begun or ended. A record without any
+ * may be freed. */
 void record_update(struct obj_delegs *t, struct record *r);
-/* The session, or with 0 a client without one, is changing it. */
+/* Advance the record's version for a change by the session, or with 0 by a client without one. */
 void record_changed(struct obj_delegs *t, struct record *r, uint64_t session);
-/* A new holder must get a delegation or be put. */
+/* Find or create a session's holder. A new holder must get a delegation or be put. */
 struct holder *holder_find(struct obj_delegs *t, struct domain *d, uint64_t session, bool create);
 /* Free it if it has neither delegations nor waiters. */
 void holder_put(struct obj_delegs *t, struct holder *h);
 void holder_renew(struct obj_delegs *t, struct holder *h, uint64_t now_ns);
 struct deleg *deleg_find(const struct record *r, uint64_t session);
-/* The session's delegation, which is new if it had none. NULL: the table is full. */
+/* Return the session's delegation, which is new if it had none. NULL: the table is full. */
 struct deleg *deleg_add(struct obj_delegs *t, struct record *r, uint64_t session, uint64_t now_ns);
 void deleg_release(struct obj_delegs *t, struct deleg *deleg);
 /* End a delegation behind the back of its holder, who keeps the open delegation of all its files.
@@ -180,7 +181,7 @@ int co_fn delegs_recall(struct call *c, uint64_t files);
 int co_fn changes_await(struct obj_svc *svc, struct cont_shard *cont, const struct obj_head *head,
 			const daos_key_t *dkey, uint64_t session);
 
-/* The request is changing the object, until its handler ends. */
+/* Record that the request is changing the object, until its handler ends. */
 struct delegs_pass *pass_begin(struct obj_svc *svc, struct rpc_in *in, const struct obj_head *head,
 			       daos_obj_id_t oid);
 
@@ -202,11 +203,11 @@ bool file_deleg_end(struct obj_delegs *t, const struct domain *d, uint64_t user,
 void file_delegs_clear(struct obj_delegs *t, const struct domain *d);
 /* May there be open delegations that the table lacks? */
 bool opens_unknown(struct obj_svc *svc, const struct cont_shard *cont);
-/* Those of the files at a home that no other user is writing. */
+/* Return those of the files at a home that no other user is writing. */
 uint64_t files_unwritten(struct call *c, struct record *r, uint64_t files);
 /* May the table lack write delegations of wide directories? */
 bool dir_writes_unknown(struct call *c);
-/* OPEN, CHANGE, RECALL, CLOSE and FREE. */
+/* Serve OPEN, CHANGE, RECALL, CLOSE and FREE. */
 int co_fn files_serve(struct call *c);
 
 #endif

@@ -26,13 +26,13 @@ obj_dir_group(daos_obj_id_t oid, uint32_t shard)
 
 /* --- layout.c --- */
 
-/* After a read. -DER_MISMATCH: the directory has another layout than the request assumes. */
+/* Check the directory's layout after a read. -DER_MISMATCH: the request assumes another one. */
 int co_fn obj_dir_read_check(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 			     const struct obj_head *head);
 /* The same after a fetch, if that needs it. It also adds the advice to the reply. */
 int co_fn obj_dir_fetched(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 			  const struct obj_rw *m, struct obj_rw_rep *rep);
-/* The layout does not change at or below the epoch any more. */
+/* Record a read timestamp, so that the layout cannot change at or below the epoch. */
 int co_fn obj_dir_fence(struct obj_svc *svc, struct cont_shard *cont, const struct obj_head *head,
 			uint64_t epoch);
 /* obj_dir_fence(), and then -DER_MISMATCH as above. */
@@ -41,23 +41,24 @@ int co_fn obj_dir_change_check(struct obj_svc *svc, struct cont_shard *cont,
 /* The same for an update outside transactions, if it inserts a name, with -DER_NONEXIST. */
 int co_fn obj_dir_insert_check(struct obj_svc *svc, struct cont_shard *cont,
 			       const struct obj_head *head, uint64_t epoch);
-/* For any request: -DER_MISMATCH if its directory has widened. It waits for a prepared widening. */
+/* Return -DER_MISMATCH if the request's directory has widened. It waits for a prepared widening. */
 int co_fn obj_dir_is_narrow(struct obj_svc *svc, struct cont_shard *cont,
 			    const struct obj_head *head);
-/* For any update: a change of the layout recalls the delegations of the directory. */
+/* Recall the delegations of a directory if the update changes its layout. Call it for any
+ * update. */
 int co_fn obj_dir_layout_admit(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont,
 			       const struct obj_head *request, const struct obj_rw *m);
 
-/* A request of a widening pauses the changes of others. -DER_BUSY: another widening does. */
+/* Pause the changes of others for a request of a widening. -DER_BUSY: another widening does. */
 int obj_dir_pause(struct obj_svc *svc, const struct cont_shard *cont, const struct obj_head *head);
-/* Before a change. -DER_AGAIN: it is paused. */
+/* Admit a change of a directory. -DER_AGAIN: changes are paused while it widens. */
 int co_fn obj_dir_admit(struct obj_svc *svc, struct cont_shard *cont, const struct obj_head *head);
 /* Has a client tried lately to widen the directory? */
 bool obj_dir_was_paused(struct obj_svc *svc, uint64_t key);
 
 /* --- size.c --- */
 
-/* enum dir_advice for the reply to an update, or to a fetch that has found nothing. */
+/* Return the enum dir_advice for the reply to an update, or to a fetch that has found nothing. */
 uint8_t co_fn obj_dir_advice(struct obj_svc *svc, struct cont_shard *cont, const struct obj_rw *m,
 			     bool update);
 
@@ -73,7 +74,7 @@ struct dir_time {
 
 /* Does a change with this head store the time of the note? */
 bool obj_dir_stores_time(const struct obj_head *change, const struct deleg_note *note);
-/* The operation that stores the time in the header beside a shard of a directory. */
+/* Make the operation that stores the time in the header beside a shard of a directory. */
 int co_fn obj_dir_time_op(struct vos_cont *vos, const struct vos_oid *dir, uint64_t ns,
 			  struct dir_time *t, struct vos_op *ret_op);
 /* dtx_keep() of any operation, with the time if its request stores one. */

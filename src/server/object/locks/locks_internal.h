@@ -32,12 +32,12 @@ struct lock_call {
 /* --- stored.c; the caller holds file->merging --- */
 
 int co_fn lock_records_read(struct lock_call *c);
-/* It takes the records. */
+/* Store a file's lock records, and take ownership of the array. */
 int co_fn lock_records_write(struct lock_call *c, struct lock_record *records, uint32_t nr);
 
 /* --- queue.c --- */
 
-/* A stored lock that is in the way, apart from those of the session `fenced`; or NULL. */
+/* Return a stored lock that is in the way, apart from those of the session `fenced`; or NULL. */
 const struct lock_record *lock_blocker(const struct lock_file *f, const struct lock_record *wanted,
 				       uint64_t fenced);
 void lock_session_heard(struct obj_svc *svc, uint64_t session);

@@ -5,7 +5,8 @@
 #include "server/object/obj_internal.h"
 
 bool obj_short_punch_valid(const struct cont_shard *cont, const struct obj_punch *m);
-/* Before this shard prepares it. -DER_MISMATCH: it may leave a part of the array. */
+/* Check such a punch before this shard prepares it. -DER_MISMATCH: it may leave a part of the
+ * array. */
 int co_fn obj_short_punch_check(struct obj_svc *svc, const struct rpc_in *in,
 				struct cont_shard *cont, const struct obj_head *tx,
 				const struct obj_punch *m, uint32_t shard);

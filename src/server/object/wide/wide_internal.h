@@ -5,7 +5,7 @@
 #include "proto/object/wide_proto.h"
 #include "server/object/obj_internal.h"
 
-/* The summary of the array that the head names, at the head's epoch, as this member has it. */
+/* Read the summary of the array that the head names, at the head's epoch, as this member has it. */
 int co_fn obj_summary_read(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 			   const struct obj_head *head, struct summary *ret_summary);
 
@@ -13,7 +13,7 @@ int co_fn obj_summary_read(struct obj_svc *svc, const struct rpc_in *in, struct 
  * asks while no other change of the dkey is under way. -DER_NONEXIST: no. */
 int co_fn obj_end_holds(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 			const struct obj_rw *m, uint64_t epoch);
-/* Where the array of an update ends now. UINT64_MAX: that is not known. */
+/* Return where the array of an update ends now. UINT64_MAX: that is not known. */
 uint64_t co_fn obj_end_before(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 			      const struct obj_rw *m);
 

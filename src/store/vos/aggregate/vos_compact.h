@@ -6,12 +6,12 @@
 
 /* Is a pass under way, or worth its cost? It is quick. */
 bool vos_compact_wanted(const struct vos_pool *pool);
-/* Punched data or destroyed containers are being freed, after which it may be. */
+/* Are punched data or destroyed containers being freed? A pass may be worth its cost afterwards. */
 bool vos_pool_is_freeing(const struct vos_pool *pool);
 /* Begin a pass or continue it, for about budget_ns and at least one step. One caller at a time.
  * always is for tests: every record moves that can. */
 int co_fn vos_compact(struct vos_pool *pool, uint64_t budget_ns, bool always, bool *ret_more);
-/* Before the pool closes. */
+/* Free the state of compaction, before the pool closes. */
 void vos_compact_fini(struct vos_pool *pool);
 
 #endif

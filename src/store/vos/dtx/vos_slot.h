@@ -4,7 +4,8 @@
 
 #include "store/vos/vos.h"
 
-/* Includes vos_pool_index_changes(). -DER_NOSPACE: the pool goes on working without slots. */
+/* Raise the pool's format to VOS_FORMAT_SLOTS, which includes vos_pool_index_changes().
+ * -DER_NOSPACE: the pool goes on working without slots. */
 int co_fn vos_pool_add_slots(struct vos_pool *pool);
 
 #endif

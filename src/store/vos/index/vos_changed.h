@@ -10,7 +10,7 @@
 
 #include "store/vos/vos_internal.h"
 
-/* An epoch of the clock goes up to the end of its period of 1.07 s. Further changes of a key in
+/* Round an epoch of the clock up to the end of its period of 1.07 s. Further changes of a key in
  * that period cost nothing. */
 static inline uint64_t
 vos_changed_round(uint64_t epoch)
@@ -26,28 +26,29 @@ vos_is_indexed(const struct vos_pool *pool)
 	return pool->df->version >= VOS_FORMAT_INDEXED;
 }
 
-/* What the trees are to record for a change at this epoch; 0: nothing. */
+/* Return what the trees are to record for a change at this epoch; 0: nothing. */
 static inline uint64_t
 vos_changed_epoch(const struct vos_pool *pool, uint64_t epoch)
 {
 	return vos_is_indexed(pool) ? vos_changed_round(epoch) : 0;
 }
 
-/* For btree_skip_unchanged(), in a walk that needs only what has changed after the epoch. */
+/* Return the bound for btree_skip_unchanged() in a walk that needs only what has changed after the
+ * epoch. */
 static inline uint64_t
 vos_changed_after(const struct vos_pool *pool, uint64_t epoch)
 {
 	return vos_is_indexed(pool) && epoch >= pool->df->indexed_from ? epoch : 0;
 }
 
-/* The object and the dkey of the path, as far as they exist, are about to change at t->ord. New
- * keys are recorded as they are inserted. */
+/* Record that the object and the dkey of the path, as far as they exist, are about to change at
+ * t->ord. New keys are recorded as they are inserted. */
 int vos_changed_path(struct vos_tx *t, const struct vos_path *path);
 /* The same for its akey, beneath a dkey with a record of its own. */
 int vos_changed_akey(struct vos_tx *t, const struct vos_path *path);
-/* The record of an object has been replaced by one with any changes. */
+/* Note that the record of an object has been replaced by one with any changes. */
 int vos_changed_obj(struct vos_tx *t, const struct vos_oid *oid, uint64_t epoch);
-/* df: a struct vos_folded_df. */
+/* Write a struct vos_folded_df into the pool's root record. */
 int vos_folded_write(struct vos_tx *t, void *df);
 
 #endif

@@ -9,7 +9,7 @@ struct vos_pair {
 	bool reversed;    /* akey[1] has the lower key */
 };
 
-/* All take a dkey whose record was just read. */
+/* Return the two akeys of a dkey. Here and below, the dkey's record must just have been read. */
 struct vos_pair vos_pair_get(struct heap *heap, uint64_t dkey);
 /* Give its only akey a second one. */
 int vos_pair_make(struct vos_tx *t, const struct vos_krec *dkey, const struct vos_key *key,

@@ -10,19 +10,19 @@
 
 #include "store/vos/vos.h"
 
-/* 0: it has none. */
+/* Return the pool's last stamp, or 0 if it has none. */
 uint64_t vos_pool_last_stamp(const struct vos_pool *pool);
 /* Stores a higher stamp, which is at least `least`, durably. One call runs at a time.
  * *ret_behind: something else has changed meanwhile, which this stamp may not cover. */
 int co_fn vos_pool_stamp(struct vos_pool *pool, uint64_t least, uint64_t *ret_stamp,
 			 bool *ret_behind);
-/* fn is called once, at the next change. It must not yield or use the pool. */
+/* Have fn called once, at the next change. It must not yield or use the pool. */
 void vos_pool_on_change(struct vos_pool *pool, void (*fn)(void *arg), void *arg);
 
 /* --- for the other files of VOS --- */
 
 struct heap_tx;
-/* In the transaction that makes the root record. */
+/* Store the first stamp, in the transaction that makes the root record. */
 int vos_stamp_init(struct heap_tx *tx, uint64_t stamp);
 int co_fn vos_stamp_check(struct vos_pool *pool, uint64_t least);
 /* Returns the number of blocks that the stamp takes. */

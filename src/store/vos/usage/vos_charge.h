@@ -18,7 +18,8 @@ struct vos_charge {
 
 int vos_project_add(struct vos_tx *t, uint32_t project, int64_t scm, int64_t nvme, int64_t entries);
 
-/* vos_strays.c. The first three are for pools with strays. */
+/* Is this shard a stray? This and the next two functions of vos_strays.c are only for pools with
+ * strays. */
 bool vos_strays_has(const struct vos_cont *cont, const struct vos_oid *oid);
 void vos_strays_add(struct vos_cont *cont, uint32_t project, int64_t scm, int64_t nvme,
 		    int64_t entries);
@@ -52,7 +53,8 @@ vos_charge_begin(const struct vos_tx *t, const struct vos_oid *oid)
 	return project != 0 || stray ? vos_charge_now(t, project, stray) : (struct vos_charge){0};
 }
 
-/* rc is the result of the change, and is returned unless charging fails. */
+/* Charge the space that a change has used since `begin`. rc is the result of the change, and is
+ * returned unless charging fails. */
 static inline int
 vos_charge_end(struct vos_tx *t, const struct vos_charge *begin, int rc)
 {
@@ -71,7 +73,8 @@ vos_charge_end(struct vos_tx *t, const struct vos_charge *begin, int rc)
 	return rc2 != 0 ? rc2 : rc;
 }
 
-/* The highest shard number holds the set of used groups. */
+/* Do the shard's dkeys count as directory entries? Not in the highest shard number, which holds the
+ * set of used groups. */
 static inline bool
 vos_has_entries(const struct vos_cont_df *df, const struct vos_oid *oid)
 {
@@ -99,13 +102,14 @@ enum {
 };
 int vos_entry_counts(struct heap *heap, uint64_t dkey);
 int vos_entry_find(struct vos_cont *cont, const struct vos_oid *oid, const struct vos_key *name);
-/* was and is: results of those two. An error among them is returned. */
+/* Update the count of entries. was and is are the results of those two functions; an error among
+ * them is returned. */
 int vos_entry_changed(struct vos_tx *t, const struct vos_oid *oid, const struct vos_key *name,
 		      int was, int is);
-/* The count cannot be trusted any more, and starts over. */
+/* Start the count over, because it cannot be trusted any more. */
 int vos_entries_forget(struct vos_tx *t, const struct vos_oid *oid);
 
-/* The record of a container, and its end; *ret_done false: call again. */
+/* Create and destroy the record of a container. While *ret_done is false, call again. */
 int vos_usage_create(struct vos_tx *t, uint64_t cont_off, bool empty);
 int vos_usage_destroy(struct vos_tx *t, bool *ret_done);
 
@@ -115,7 +119,7 @@ vos_project_tree(struct heap *heap, uint64_t usage_off)
 	return btree_at(heap, usage_off + offsetof(struct vos_usage_df, projects));
 }
 
-/* For vos_usage_changes(). A note of a transaction that aborts is harmless. */
+/* Note an account for vos_usage_changes(). A note of a transaction that aborts is harmless. */
 void vos_usage_note(struct vos_cont *cont, uint32_t project);
 void vos_usage_note_all(struct vos_pool *pool);
 

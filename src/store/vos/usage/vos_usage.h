@@ -18,9 +18,10 @@ struct vos_usage {
 	bool uncounted;   /* entries is too low until vos_usage_count() has ended */
 };
 
-/* Earlier releases cannot open the pool afterwards. Repeating it costs nothing. */
+/* Raise the pool's format so that it counts usage. Earlier releases cannot open the pool
+ * afterwards. Repeating it costs nothing. */
 int co_fn vos_pool_count_usage(struct vos_pool *pool);
-/* One bounded step of counting the entries that a container had before. */
+/* Do one bounded step of counting the entries that a container had before. */
 int co_fn vos_usage_count(struct vos_pool *pool, const uuid_t cont, bool *ret_more);
 
 /* project 0 is the whole container, with its projects. Must not yield. */

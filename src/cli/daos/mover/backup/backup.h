@@ -86,7 +86,7 @@ void target_drop(struct backup *b);
 /* Is a snapshot gone that the state names? If not, `trims` destroys this backup's other ones. */
 int source_snapshots_find(struct backup *b, bool trims, bool *ret_missing);
 int refuse_without_base(struct backup *b);
-/* A container keeps its last complete backups as snapshots. */
+/* Take a snapshot of the destination. A container keeps its last complete backups as snapshots. */
 int destination_snapshot(struct backup *b);
 
 /* --- plan.c. These report their errors. --- */
@@ -143,7 +143,7 @@ int tree_send(struct backup *b);
 
 /* --- tidy.c: walks over the whole destination, for a run that cannot rely on the diff --- */
 
-/* The files of the destination, and those of them that the snapshot lacks. */
+/* Count the files of the destination, and those of them that the snapshot lacks. */
 int tidy_count(struct backup *b, uint64_t *ret_file_nr, uint64_t *ret_extra_nr);
 /* Make findings of what the snapshot lacks. */
 int tidy_list(struct backup *b);

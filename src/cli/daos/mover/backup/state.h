@@ -51,19 +51,21 @@ state_is_complete(const struct backup_state *s)
 	return s->base != 0 && s->target == 0 && s->doubt == DOUBT_NONE;
 }
 
-/* top is the destination. ENOENT: it has no state. EBADMSG: that is damaged, or of a later release.
- */
+/* Read the state of the backup in top. ENOENT: it has none. EBADMSG: the state is damaged, or from
+ * a later release. */
 int state_load(const struct fs_node *top, struct backup_state *ret);
-/* The nearest backup at or above an absolute path, which is cut to its top. Close *ret_top in every
- * case. ENOENT: there is none. EACCES: none that the user may read. EBADMSG: path itself has a
- * damaged state. */
+/*
+ * Find the nearest backup at or above an absolute path, which is cut to its top. Close *ret_top in
+ * every case. ENOENT: there is none. EACCES: none that the user may read. EBADMSG: path itself has
+ * a damaged state.
+ */
 int state_find(const struct fs *fs, char *path, struct fs_node *ret_top, struct backup_state *ret);
-/* Atomic and durable. */
+/* Replace the backup's state atomically and durably. */
 int state_save(const struct fs_node *top, const struct backup_state *s);
-/* A whole file. Free ret->buf in every case. EBADMSG: it is empty, too long, or no file. */
+/* Read a whole file. Free ret->buf in every case. EBADMSG: it is empty, too long, or no file. */
 int state_file_read(const struct fs_node *dir, const char *name, uint64_t max_bytes,
 		    struct fs_range *ret);
-/* Atomic. */
+/* Replace a file of dir atomically. */
 int state_file_write(const struct fs_node *dir, const char *name, struct fs_range bytes,
 		     bool durable);
 /* Open a directory in BACKUP_DIR, or with name NULL that itself. Both are created if necessary. */

@@ -25,7 +25,7 @@ struct batch {
 	struct codec_wr bytes;
 	uint64_t nr;
 };
-/* An error shows in manifest_add(). */
+/* Append a record to the batch. manifest_add() reports any error. */
 void batch_add(struct batch *b, const struct record *r);
 void batch_fini(struct batch *b);
 
@@ -48,33 +48,34 @@ struct notes {
 	} * v;
 	uint32_t nr;
 };
-/* It does nothing if the note is there. */
+/* Add a note, unless it is there already. */
 int notes_add(struct notes *n, enum note_kind kind, const char *text);
 bool notes_have(const struct notes *n, enum note_kind kind);
 void notes_fini(struct notes *n);
 
 struct manifest;
 
-/* top is that of the backup. id 0: an empty one. manifest_close() in every case. */
+/* Open a manifest of the backup in top, or an empty one if id is 0. Call manifest_close() even
+ * after an error. */
 int manifest_open(const struct fs_node *top, uint64_t id, struct manifest **ret);
 void manifest_close(struct manifest *m);
 struct notes *manifest_notes(struct manifest *m);
 
 /* Any threads and lanes may make these calls together. */
 
-/* False also after an error. */
+/* Look up the record of a name. Returns false if there is none, and after an error. */
 bool manifest_find(struct manifest *m, uint64_t dir, const char *name, struct record *ret);
 int manifest_each(struct manifest *m, uint64_t dir, int (*fn)(void *arg, const struct record *r),
 		  void *arg);
 /* Read all pages, or if there are over page_nr, that many from a random place on. */
 int manifest_verify(struct manifest *m, uint64_t page_nr);
-/* The first error of reading. m may be NULL. */
+/* Return the first error of reading. m may be NULL. */
 int manifest_error(const struct manifest *m);
 
 /* These need the manifest for themselves. What an earlier id names stays whole until a sweep. */
 
 int manifest_add(struct manifest *m, const struct batch *b);
-/* The manifest is durable afterwards. */
+/* Store the manifest durably, and return its id. */
 int manifest_save(struct manifest *m, uint64_t *ret_id);
 /* Remove the files that this one does not need. */
 int manifest_sweep(const struct manifest *m);

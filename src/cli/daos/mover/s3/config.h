@@ -23,7 +23,8 @@ struct s3_credentials {
 	const char *origin; /* for messages */
 };
 
-/* These two return what is wrong, to be freed, or NULL. They send nothing. */
+/* Read the endpoint, or the credentials, from the configuration, without a request. Returns NULL,
+ * or an error text that the caller frees. */
 char *endpoint_read(const char *bucket, struct s3_endpoint *ret);
 char *credentials_read(struct s3_credentials *ret);
 
@@ -42,12 +43,12 @@ void profile_read(struct profile *p);
 char *profile_fini(struct profile *p);
 void profile_refuse(struct profile *p, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
-/* [KIND NAME] of the configuration file, or NULL. */
+/* Return the section [KIND NAME] of the configuration file, or NULL. */
 json_t *profile_section(const struct profile *p, const char *kind, const char *name);
-/* The variable, or else the setting; NULL if they are missing or empty. Any argument may be NULL.
- */
+/* Return the variable, or else the setting; NULL if they are missing or empty. Any argument may be
+ * NULL. */
 const char *setting_get(const char *variable, const json_t *section, const char *name);
-/* value may be NULL. `what` names it if it does not fit. */
+/* Copy a value, which may be NULL. If it does not fit, record an error that calls it `what`. */
 void setting_copy(struct profile *p, const char *what, const char *value, char *to, size_t size);
 /* Add the words of a text as names, by a shell's rules for quotes. False: a quote is open. */
 bool words_split(const char *text, struct pairs *words);

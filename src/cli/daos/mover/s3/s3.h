@@ -13,11 +13,11 @@ enum { S3_BUCKET_SIZE = 256 };
 const char *s3_url_parse(const char *url, char *bucket, char path[PATH_MAX]);
 /* Find the endpoint and the keys, and check that the bucket answers. It reports its errors. */
 int s3_open(struct cli *cli, const char *url, struct fs *ret);
-/* These three accept any file system. */
+/* Free the state of a bucket. This and the next two functions accept any file system. */
 void s3_close(struct fs *fs);
-/* What the server or libcurl has said about the first request that failed; NULL: nothing. */
+/* Return what the server or libcurl has said about the first request that failed; NULL: nothing. */
 const char *s3_trouble(const struct fs *fs);
-/* After a refusal that was no error, while no other thread makes requests. */
+/* Forget a refusal that was no error. No other thread may be making requests. */
 void s3_trouble_forget(const struct fs *fs);
 
 /* Results are 0 or an errno value. ETIMEDOUT: every attempt has failed, or the keys have expired.

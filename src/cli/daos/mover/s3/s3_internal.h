@@ -89,7 +89,7 @@ bool name_is_reserved(const char *name);
 /* Append the part that stands for a name. EILSEQ: no entry can have that name. */
 int key_append(char key[KEY_SIZE], const char *name);
 int key_append_text(char key[KEY_SIZE], const char *text);
-/* The key of the object that holds the long extended attributes of another. */
+/* Get the key of the object that holds the long extended attributes of another. */
 int key_of_xattrs(const char *key, char ret[KEY_SIZE]);
 void head_begin(struct s3_head *head);
 void head_take(struct s3_head *head, const char *name, char *value);
@@ -100,10 +100,10 @@ int meta_add(struct s3 *s3, struct s3_request *r, const char *name, const struct
 /* --- read.c, write.c --- */
 
 extern const struct fs_ops s3_ops;
-/* The key of a name in a directory. */
+/* Get the key of a name in a directory. */
 int key_find(const struct fs_node *dir, const char *name, char key[KEY_SIZE]);
 int object_head(struct s3 *s3, const char *key, struct s3_head *ret);
-/* 0: there is a key with this prefix. */
+/* Return 0 if a key has this prefix, and ENOENT if none has. */
 int prefix_probe(struct s3 *s3, const char *prefix, bool is_first);
 /* Call fn with the rest of each key and common prefix of a directory's next page. */
 int page_list(struct s3 *s3, struct s3_node *dir, int (*fn)(void *arg, const char *rest),
