@@ -30,12 +30,12 @@ enum deleg_op {
 	DELEG_WAIT, /* renew the session's delegations on this target, and wait for a recall */
 	DELEG_RELEASE,
 	/* Of any user, with DELEG_EXTENDED: */
-	DELEG_LOOK,   /* only learn the time of a directory */
-	DELEG_OPEN,   /* get the open delegation of a file at its home */
-	DELEG_CHANGE, /* get or renew its write delegation there, or that of a wide directory */
-	DELEG_RECALL, /* only recall its read delegations; with a tag, it has got a set-id bit */
-	DELEG_CLOSE,  /* end open and write delegations of files */
-	DELEG_FREE,   /* may a file be freed? */
+	DELEG_GET_TIME, /* only learn the time of a directory */
+	DELEG_OPEN,     /* get the open delegation of a file at its home */
+	DELEG_CHANGE,   /* get or renew its write delegation there, or that of a wide directory */
+	DELEG_RECALL,   /* only recall its read delegations; with a tag, it has got a set-id bit */
+	DELEG_CLOSE,    /* end open and write delegations of files */
+	DELEG_FREE,     /* may a file be freed? */
 	DELEG_OP_NR,
 };
 

@@ -78,7 +78,8 @@
 #define FEAT_RELAY        (1ull << 42) /* OPC_ENG_RELAY, OPC_MS_RELAYED */
 #define FEAT_LEAN_REBUILD (1ull << 43) /* OPC_OBJ_EXECUTED, OPC_EC_GIVE */
 
-/* Commits travel with prepare requests, and coded groups spare the members that store nothing. */
+/* Commits travel with prepare requests, and erasure-coded groups spare the members that store
+ * nothing. */
 #define FEAT_LEAN_WRITES (1ull << 37)
 #define FEAT_DTX_SLOTS   (1ull << 38) /* VOS 12, with slots for prepared transactions */
 

@@ -31,7 +31,7 @@ MO = "../server/rebuild/move_offer.c"
 MT = "../server/rebuild/move_take.c"
 MG = "../server/dtx/move_gate.c"
 SC = "../server/mgmt/state/state_cost.c"
-ST = "../server/mgmt/state/state_turn.c"
+ST = "../server/mgmt/state/state_resync_order.c"
 PL = "../cluster/map/place.c"
 OJ = "../server/object/obj_joint.c"
 FC = "../server/object/obj_fence.c"
@@ -454,7 +454,7 @@ MUTANTS = [
     ("an answer to catching up is believed, damaged or not", CR,
      "a->garbled = rep->crc != crc32c(0, a->buf, rep->len);", "", "garbled"),
     ("identities are not fetched", CR,
-     '{"identities of operations", catch_all_ids},', "", "back"),
+     '{"identities of operations", resync_all_ids},', "", "back"),
     ("objects are not fetched", CR,
      '{"list of objects", copy_objects},', "", "back"),
     ("records of another size are refused in a replay", "vos/io/vos_update_commit.c",
@@ -836,13 +836,13 @@ MUTANTS = [
     ("rebuild: the last owner of a vacant member keeps its old shard", "../server/dtx/dtx.c",
      "ret_members[m].target_id = MAP_NO_TARGET;", "(void)0;", "partial"),
     ("rebuild: vacant members do not count against rd_fac", "../cluster/map/oclass.c", "margin = left;", "(void)0;", "narrow"),
-    ("rebuild: a value that is missing counts as copied", CA, "return rc == 0 ? 0 : CATCH_MISSING;", "return 0 * rc;", "resumed"),
+    ("rebuild: a value that is missing counts as copied", CA, "return rc == 0 ? 0 : RESYNC_MISSING;", "return 0 * rc;", "resumed"),
     ("devices: a late report takes out a target that serves", "../server/mgmt/apply/apply_device.c",
      "if (a->cmd->known_map_version >= t->up_ver) {", "if (true) {", "drive-late"),
     ("devices: a target serves again without telling the service", "../server/pool/pool_out.c",
      "while (works && (out->reported || out->named) &&", "while (works && !(out->reported || out->named) &&", "drive-late"),
     ("devices: a drive that is slow stays in service", "../server/engine/health.c",
-     "if (now.sluggish_nr >= HANG_LOOK_NR)", "if (false)", "drive-slow"),
+     "if (now.sluggish_nr >= HANG_POLL_NR)", "if (false)", "drive-slow"),
     ("devices: a drive returns while it is slow", "../server/pool/pool_return.c",
      "if (rc == 0 && shard->written_off &&", "if (rc == 0 && false &&", "drive-slow"),
     ("write-behind: a direct change of a name overtakes those of other directories", "../client/dfs/delegation/change.c",
@@ -866,7 +866,7 @@ MUTANTS = [
     ("paths: the delegation of a wide directory stands for its open files", "../client/dfs/delegation/read.c",
      "holds && !ret_probe->lacks_groups;", "holds;", "paths"),
     ("widened: the holder ignores the recalls of the extension", "../client/dfs/delegation/link.c",
-     "(c->getting || stake_find(c, l, oid) != NULL)", "false", "widened"),
+     "(c->getting || target_lease_find(c, l, oid) != NULL)", "false", "widened"),
     ("widened: a rename gets no precedence", "../server/object/directory/precedence.c",
      "r->key != key || now_ns >= r->until_ns", "true", "contended-rename"),
     ("widened: delayed changes leave the version of the base", "../server/object/delegation/serve.c",
@@ -941,7 +941,7 @@ MUTANTS = [
      "w->n.damaged_nr + w->n.unsafe_nr == 0", "w->n.damaged_nr == 0", "salvage"),
     ("salvage: files on a rank that is down are unlinked", "../client/dfs/check/reset.c",
      "&now) ? 0 : EHOSTDOWN", "&now) ? 0 : rc", "salvage-rank-down"),
-    ("losses: old cells are combined with new parity", "../server/rebuild/catch_fetch.c",
+    ("losses: old cells are combined with new parity", "../server/rebuild/resync_fetch.c",
      "g->first + self, p->lo) != 0;", "g->first + self, p->lo) == 1;", "last-copy"),
     ("losses: a rank that was rebuilt elsewhere is not recalled", SC, "costs) & COST_GONE) != 0)", "costs) & COST_GONE) != 0 && map != NULL)", "recalled"),
     ("losses: a corrupt value replaces the good copy while another rank is away", "../server/dtx/move_loss.c",
@@ -1000,7 +1000,7 @@ MUTANTS = [
     ("alarms: the service ignores gaps", "../server/mgmt/state/state_groups.c", "m->record = g;", "(void)g;", "gap-wiped"),
     ("alarms: every earlier failure has missed writes", "../server/mgmt/state/state_cost.c", "t->fseq == until ||", "t->fseq <= until ||", "missed-nothing"),
     ("alarms: no earlier failure has missed writes", "../server/mgmt/state/state_cost.c", "t->fseq > until)", "t->fseq != until)", "older-copy-off"),
-    ("a returning member asks only for an intent's first value", "../server/rebuild/catch_stale.c",
+    ("a returning member asks only for an intent's first value", "../server/rebuild/resync_stale.c",
      'CODE_PROBE("intent-known-by-later-value", k > 0 && *ret_yes);', "break;", "half-overwritten"),
     ("a joint listing passes on a member's failed device", OJ, "if (rc == -DER_IO) return -DER_AGAIN;", "", "asked-member-fails"),
     ("a resync wants the parity beneath newer replicas", "../server/ec/ec_catch.c", "rc = all_newer(c, &stripe, ret_yes);", "(void)stripe;", "parity-outdated"),

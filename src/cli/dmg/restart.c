@@ -344,7 +344,7 @@ members_get(struct restart *r, json_t **ret_system)
 
 /* 1: not yet. Only the rank's own server knows why an engine has given up. */
 static int
-rank_look(struct restart *r, const json_t *before, double waited_s)
+rank_poll(struct restart *r, const json_t *before, double waited_s)
 {
 	unsigned rank = (unsigned)json_u64(before, "rank");
 	const char *host = json_str(before, "addr");
@@ -385,7 +385,7 @@ wait_for_ranks(struct restart *r, const json_t *members, const json_t *ranks)
 	for (size_t i = 0; rc == 0 && i < json_array_size(members); i++) {
 		const json_t *m = json_array_get(members, i);
 
-		while (in_ranks(ranks, m) && (rc = rank_look(r, m, now_s() - begin_s)) == 1)
+		while (in_ranks(ranks, m) && (rc = rank_poll(r, m, now_s() - begin_s)) == 1)
 			if (poll_pause(r, &said_s))
 				fprintf(cli_out(r->cli), "  waiting for rank %u to join\n",
 					(unsigned)json_u64(m, "rank"));

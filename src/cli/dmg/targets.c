@@ -29,7 +29,7 @@ indexes_opt(struct cli *cli, json_t *req)
 
 /* 1: the rebuild goes on. */
 static int
-rebuild_look(struct cli *cli, const char *pool, bool print)
+rebuild_poll(struct cli *cli, const char *pool, bool print)
 {
 	json_t *rep = NULL;
 	const json_t *rebuild;
@@ -64,7 +64,7 @@ rebuild_await(struct cli *cli, const char *pool)
 	int rc = 1;
 
 	for (uint32_t ms = 0; rc == 1; ms += WAIT_POLL_MS) {
-		rc = rebuild_look(cli, pool, ms % WAIT_PRINT_MS == 0);
+		rc = rebuild_poll(cli, pool, ms % WAIT_PRINT_MS == 0);
 		if (rc == 1)
 			usleep(WAIT_POLL_MS * 1000);
 	}

@@ -1,6 +1,6 @@
 /* See merge.h. Each chunk gets one update, on the condition that its range is unchanged. Older
- * pools and coded groups without parity members refuse that condition, so a merge can also use a
- * transaction. */
+ * pools and erasure-coded groups without parity members refuse that condition, so a merge can also
+ * use a transaction. */
 #define LOG_FACILITY "array"
 
 #include "client/array/merge.h"

@@ -50,7 +50,7 @@ cert_expires_s(const X509 *cert)
 
 /* --- files --- */
 
-/* For a fault that new certificates mend. */
+/* For a fault that new certificates fix. */
 static int
 fail_generate(char err[CONF_ERR_LEN], int rc, const char *path, const char *cause)
 {

@@ -117,7 +117,7 @@ serving_find(const struct pool_map *map, const struct obj_target *who, struct ma
 
 /*
  * More members record a change than the class may lose, so "no" from as many as it needs for its
- * data is the answer. A member that was down and has left the layout has never caught up, and its
+ * data is the answer. A member that was down and has left the layout has never resynced, and its
  * "no" counts only if all members say so, and none can have got new storage after the move.
  */
 static int co_fn

@@ -1,7 +1,7 @@
 /*
  * Opening a pool handle again after the node's lease has expired.
  *
- * The client connects anew, with the user's own credential and under the handle's old uuid, so
+ * The client connects again, with the user's own credential and under the handle's old uuid, so
  * that the other processes that share the handle go on too. The service refuses that unless the
  * expiry closed the handle and no eviction has followed.
  */

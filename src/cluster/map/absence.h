@@ -1,5 +1,5 @@
 /*
- * What a target may have missed while it was away, and whom it therefore needs for its resync.
+ * What a target may have missed while it was absent, and whom it therefore needs for its resync.
  * server/rebuild/README.md, "Who resyncs when", has the argument. tests/model runs these very
  * functions, so they depend on nothing.
  */
@@ -53,12 +53,13 @@ enum absence_cover {
 	ABSENCE_COVER_ESTIMATE = 3,   /* the attempt is not worth comparing everything */
 };
 
-/* What a resyncing target needs of another one that is away. From 1 to ABSENCE_TOLERATED_MAX, the
+/* What a resyncing target needs of another one that is absent. From 1 to ABSENCE_TOLERATED_MAX, the
  * other may have had a write that the target lacks in groups that tolerate at least so much. */
 enum {
 	ABSENCE_NEED_ALWAYS = 0, /* the target waits for it in all common groups */
 	ABSENCE_NEED_NONE = ABSENCE_TOLERATED_MAX + 1,
-	/* In a RULE_AWAY of the target itself: its gap gets all groups in which it is not current.
+	/* In a RULE_ABSENT of the target itself: its gap gets all groups in which it is not
+	 * current.
 	 */
 	ABSENCE_NEED_RESYNC,
 };

@@ -4,7 +4,7 @@
 
 #include "cluster/map/rule.h"
 
-enum { RULE_BYPASS = 8 }; /* a map_rule_kind: these were away; value: enum map_bypass */
+enum { RULE_BYPASS = 8 }; /* a map_rule_kind: these were absent; value: enum map_bypass */
 enum map_bypass { BYPASS_NONE, BYPASS_AWAITED, BYPASS_REPLACED };
 
 /* With so many rules, corrupt data gets no further RULE_HELD, because each one slows placement. */

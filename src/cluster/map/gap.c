@@ -30,9 +30,9 @@ map_gaps_at(const struct pool_map *map, uint32_t out_seq, const uint32_t *ids, u
 		for (uint32_t m = 0; m < nr; m++) {
 			if (!map_rule_names(rule, ids[m]) || rule->gap != ret_gaps[m])
 				continue;
-			if (rule->kind == RULE_AWAY && rule->value == ABSENCE_NEED_RESYNC)
+			if (rule->kind == RULE_ABSENT && rule->value == ABSENCE_NEED_RESYNC)
 				resyncs = true;
-			else if (rule->kind == RULE_AWAY)
+			else if (rule->kind == RULE_ABSENT)
 				absence_group_add(&group, rule->value);
 			else if (rule->kind == RULE_SPLIT &&
 				 (resyncs ? !absence_group_current(&group)

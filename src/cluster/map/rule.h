@@ -16,7 +16,7 @@
 #include <stdint.h>
 
 enum map_rule_kind { /* stored and sent */
-		     RULE_AWAY =
+		     RULE_ABSENT =
 			 1, /* these were absent at the next RULE_SPLIT; value: absence_need() */
 		     RULE_SPLIT = 2, /* where these had to wait, the gap `value` stands for them */
 		     RULE_MERGE =

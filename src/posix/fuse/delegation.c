@@ -47,7 +47,7 @@ static void
 host_recall(void *host, const daos_obj_id_t *oids, uint32_t nr)
 {
 	if (!host_ending(host))
-		mappings_tend(((struct volume *)host)->d, true);
+		mappings_maintain(((struct volume *)host)->d, true);
 	kernel_cache_recall(host, oids, nr);
 }
 

@@ -134,9 +134,9 @@ struct opened {
 	int page_error;                /* of the last mapped page that could not be written */
 	_Atomic uint64_t lock_session; /* in which this mount holds locks on it; 0: it holds none */
 	_Atomic uint32_t lost_nr, lost_writer_nr; /* handles that have lost something */
-	struct list turns;          /* what is under way (write_turn.h), oldest first */
-	uint32_t reader_nr;         /* handles that can be read or mapped */
-	_Atomic uint32_t mapper_nr; /* of them, those that allow a writable mapping */
+	struct list page_ios;                     /* what is under way (page_io.h), oldest first */
+	uint32_t reader_nr;                       /* handles that can be read or mapped */
+	_Atomic uint32_t mapper_nr;               /* of them, those that allow a writable mapping */
 	_Atomic uint32_t cached_writer_nr, cached_nr; /* handles that are not direct */
 	uint32_t distrust_nr;                         /* calls of pages_distrust() */
 	_Atomic uint32_t drop_nr; /* notifications about its pages that are under way */
@@ -171,8 +171,8 @@ struct opened {
 		bool in_doubt;                  /* not all of it was under that delegation */
 		off_t written_off, written_end; /* these stay until their pages are dropped */
 	} mapped;
-	struct list zeroings;      /* see pages/zeroing.c */
-	uint64_t gap_off, gap_end; /* see pages/gap.c */
+	struct list zeroings;                /* see pages/zeroing.c */
+	uint64_t eof_hole_off, eof_hole_end; /* see pages/eof_hole.c */
 	uint64_t looked_ns; /* of the last lookup that keeps it open (gone.c); 0: none does */
 	struct bypass_file bypass;
 };
@@ -638,7 +638,7 @@ void locks_abandon(struct volume *vol);
 /* One line for the log, and in the background also for syslog, because there may be no log. */
 void user_tell(const struct dfuse *d, const char *text);
 /* Notice that without a request. */
-void sessions_tend(struct dfuse *d);
+void sessions_maintain(struct dfuse *d);
 /* The open file that a request names, or NULL. */
 struct handle *request_handle(const struct fuse_in_header *in);
 /* Before a request is served: returns its error, or binds its job to the session. */

@@ -20,7 +20,7 @@
 
 enum {
 	KEEP_MS = 1000,
-	LOOK_NS = 200000,
+	POLL_NS = 200000,
 	LOG_NR = DFUSE_THREADS_DEFAULT, /* further threads share them */
 };
 
@@ -449,7 +449,7 @@ answer_await(const struct dfuse *d, pid_t tid, uint64_t sent_ns)
 	       asked_again_ns(d, tid, sent_ns) == 0 && caller_may_run(caller_id(d, tid), &ticks) &&
 	       ticks <= first_ticks) {
 		first_ticks = ticks;
-		rc = job_wait(&rc, LOOK_NS);
+		rc = job_wait(&rc, POLL_NS);
 	}
 	return rc;
 }
@@ -521,7 +521,7 @@ kernel_cache_recall(void *vol, const daos_obj_id_t *oids, uint32_t nr)
 		r.by[i] = by_of(oids[i]);
 	qsort(r.by, nr, sizeof(*r.by), by_compare);
 	list_init(&r.cache_entries);
-	while (!recall_collect(&r) && job_wait(&r, LOOK_NS) == 0)
+	while (!recall_collect(&r) && job_wait(&r, POLL_NS) == 0)
 		;
 	for (struct list *pos = r.cache_entries.prev; pos != &r.cache_entries; pos = pos->prev) {
 		const struct cache_entry *k = list_entry(pos, struct cache_entry, link);

@@ -829,7 +829,7 @@ reply_taken(fuse_req_t req, struct handle *h)
 	state = file_state_known(n, good ? asked_ns : 0);
 	size_lower(n, &state, true);
 	pages_refresh(n, &state, FOR_MAPPING);
-	gap_drop(n, true);
+	eof_hole_drop(n, true);
 	if (others_may_write(n->vol)) {
 		fuse_reply_err(req, 0);
 		return;

@@ -459,7 +459,7 @@ node_open(struct node *n)
 	node_lock(n);
 	if (n->opened == NULL && (o = calloc(1, sizeof(*o))) != NULL) {
 		list_init(&o->handles);
-		list_init(&o->turns);
+		list_init(&o->page_ios);
 		list_init(&o->zeroings);
 		list_init(&o->raises);
 		n->opened = o;

@@ -42,7 +42,7 @@ attr_timeout_locked(struct node *n, uint64_t asked_ns)
 	if (timeout == 0 || n->obj == NULL || !others_may_write(n->vol))
 		return timeout;
 	if (S_ISREG(n->mode) && n->opened != NULL &&
-	    (!pages_are_good_locked(n) || has_gap_locked(n)))
+	    (!pages_are_good_locked(n) || has_eof_hole_locked(n)))
 		return 0;
 	return keep_attrs_locked(n);
 }
@@ -312,7 +312,7 @@ file_getattr(fuse_req_t req, struct node *n, struct handle *h)
 	if (rc == 0)
 		rc = pages_refresh(n, &state, h != NULL && !h->direct ? FOR_READ : FOR_STAT);
 	if (rc == 0 && h != NULL && !h->direct && state.setting == NULL)
-		rc = gap_drop(n, false);
+		rc = eof_hole_drop(n, false);
 	if (rc != 0)
 		reply_rc(req, rc);
 	else

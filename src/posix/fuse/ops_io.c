@@ -8,7 +8,7 @@
 #include "client/dfs/stream/ahead.h"
 #include "posix/fuse/atime.h"
 #include "posix/fuse/pages/pages.h"
-#include "posix/fuse/pages/write_turn.h"
+#include "posix/fuse/pages/page_io.h"
 #include "posix/fuse/takeover/takeover.h"
 #include "posix/fuse/charge.h"
 
@@ -391,9 +391,9 @@ read_now(struct handle *h, char *buf, size_t size, off_t off, daos_size_t *ret_s
 static bool
 read_answer(fuse_req_t req, struct handle *h, size_t size, off_t off, bool loads)
 {
-	struct write_turn turn = {.kind = TURN_LOAD, .size = size, .off = off};
+	struct page_io pio = {.kind = PAGE_IO_LOAD, .size = size, .off = off};
 	struct node *n = h->node;
-	int rc = loads ? write_turn_begin(n, &turn) : 0;
+	int rc = loads ? page_io_begin(n, &pio) : 0;
 	uint64_t asked_ns = dfuse_now_ns();
 	bool answered, again = false;
 	daos_size_t got = 0;
@@ -403,30 +403,30 @@ read_answer(fuse_req_t req, struct handle *h, size_t size, off_t off, bool loads
 		rc = delay_drain(n);
 	if (h->holder.loss != LOST_NOTHING)
 		rc = EIO;
-	load_begin(n, &turn);
-	answered = rc == 0 && ahead_read(req, h, &turn);
+	load_begin(n, &pio);
+	answered = rc == 0 && ahead_read(req, h, &pio);
 	if (rc == 0 && !answered) {
 		buf = malloc(size + 1);
 		rc = buf != NULL ? read_now(h, buf, size, off, &got) : ENOMEM;
 		if (rc == 0 && loads && got < size) {
-			rc = size_check_read(h, &turn, off + got, asked_ns);
+			rc = size_check_read(h, &pio, off + got, asked_ns);
 			again = rc == EAGAIN;
 		} else if (rc == 0 && loads) {
 			size_check_full_read(n, off + got);
 		}
-		if (rc == 0 && !turn.stale)
-			rc = load_record(n, &turn, buf, got);
+		if (rc == 0 && !pio.stale)
+			rc = load_record(n, &pio, buf, got);
 		if (rc == 0 && got > 0 && read_may_be_mapped(h))
 			rc = mapped_read_store(h, buf, got, off);
 	}
 	if (loads)
-		write_turn_end(n, &turn, off, rc);
-	again = !answered && (again || (rc == 0 && turn.stale));
+		page_io_end(n, &pio, off, rc);
+	again = !answered && (again || (rc == 0 && pio.stale));
 	if (!again && rc != 0)
 		reply_rc(req, rc);
 	else if (!again && !answered)
 		fuse_reply_buf(req, buf, got);
-	write_turn_answered(n, &turn);
+	page_io_answered(n, &pio);
 	free(buf);
 	return !again;
 }
@@ -501,22 +501,22 @@ writeback_cut(struct handle *h, off_t off, size_t *len)
 int
 mapping_write(struct handle *h, char *data, size_t len, off_t off)
 {
-	struct write_turn turn = {.kind = TURN_DIRECT, .data = data, .off = off};
+	struct page_io pio = {.kind = PAGE_IO_DIRECT, .data = data, .off = off};
 	struct node *n = h->node;
 	int rc = n->opened->lost_writer_nr > 0 ? EIO : writeback_cut(h, off, &len);
 
 	if (rc != 0 || len == 0)
 		return rc;
-	turn.size = len;
-	rc = write_turn_begin(n, &turn);
+	pio.size = len;
+	rc = page_io_begin(n, &pio);
 	bypass_page_io(n, false);
 	dc_session_bind(n->opened->lock_session);
 	if (rc == 0 && !dfs_delay_write(n->obj, data, len, &off, false, &rc))
 		rc = write_now(h, data, len, &off, false);
 	dc_session_bind(request_admission()->session);
 	node_changed(n);
-	rc = write_turn_end(n, &turn, off, rc);
-	write_turn_answered(n, &turn);
+	rc = page_io_end(n, &pio, off, rc);
+	page_io_answered(n, &pio);
 	return rc;
 }
 
@@ -560,10 +560,10 @@ op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t of
 	bool append = (fi->flags & O_APPEND) != 0 && !fi->writepage;
 	bool kill = !n->vol->d->kills_suid || (in->write_flags & FUSE_WRITE_KILL_SUIDGID) != 0;
 	int rc = kill && !fi->writepage ? node_kill_suid(n) : 0;
-	struct write_turn turn = {.kind = fi->writepage ? TURN_WRITEBACK : TURN_CACHED,
-				  .data = (char *)data,
-				  .size = size,
-				  .off = off};
+	struct page_io pio = {.kind = fi->writepage ? PAGE_IO_WRITEBACK : PAGE_IO_CACHED,
+			      .data = (char *)data,
+			      .size = size,
+			      .off = off};
 	size_t len = size;
 	off_t at = off;
 
@@ -571,15 +571,15 @@ op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t of
 		charge_pages_to(h->uid != (uid_t)-1 ? h->uid : n->told_uid, ino, true);
 	/* As for reads. O_DIRECT also bypasses the cache. */
 	if ((in->write_flags & FUSE_WRITE_LOCKOWNER) != 0)
-		turn.kind = TURN_DIRECT;
-	if (write_turn_begin(n, &turn) != 0)
+		pio.kind = PAGE_IO_DIRECT;
+	if (page_io_begin(n, &pio) != 0)
 		rc = ECANCELED;
-	bypass_page_io(n, turn.kind != TURN_DIRECT);
-	if (rc == 0 && turn.kind == TURN_CACHED)
+	bypass_page_io(n, pio.kind != PAGE_IO_DIRECT);
+	if (rc == 0 && pio.kind == PAGE_IO_CACHED)
 		rc = cached_write_begin(h, data, size, off);
-	if (rc == 0 && turn.kind == TURN_WRITEBACK)
+	if (rc == 0 && pio.kind == PAGE_IO_WRITEBACK)
 		rc = writeback_cut(h, off, &len);
-	if (rc == 0 && len > 0 && turn.kind == TURN_WRITEBACK)
+	if (rc == 0 && len > 0 && pio.kind == PAGE_IO_WRITEBACK)
 		rc = writeback_store(h, data, size, len, off);
 	else if (rc == 0 && len > 0 && !dfs_delay_write(n->obj, data, len, &at, append, &rc) &&
 		 h->holder.loss == LOST_NOTHING)
@@ -595,8 +595,8 @@ op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t of
 	if (rc != 0 && fi->writepage)
 		pages_failed(n, rc);
 	node_changed(n);
-	rc = write_turn_end(n, &turn, at, rc);
-	if (rc == 0 && turn.kind == TURN_CACHED && at > off)
+	rc = page_io_end(n, &pio, at, rc);
+	if (rc == 0 && pio.kind == PAGE_IO_CACHED && at > off)
 		appends_tell(n);
 	if (rc == ENOSPC || rc == EDQUOT)
 		tend_soon(n->vol->d, true);
@@ -604,7 +604,7 @@ op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t of
 		reply_rc(req, delay_error(h) != 0 ? delay_error(h) : rc);
 	else
 		fuse_reply_write(req, size);
-	write_turn_answered(n, &turn);
+	page_io_answered(n, &pio);
 }
 
 static int
@@ -628,13 +628,13 @@ static int
 zero(struct handle *h, off_t offset, off_t length, bool keep_size)
 {
 	struct node *n = h->node;
-	struct write_turn turn = {.kind = TURN_DIRECT, .size = length, .off = offset};
-	int rc = write_turn_begin(n, &turn);
+	struct page_io pio = {.kind = PAGE_IO_DIRECT, .size = length, .off = offset};
+	int rc = page_io_begin(n, &pio);
 
 	if (rc == 0)
 		rc = dfs_zero(n->vol->dfs, h->obj, offset, length, !keep_size);
 	node_changed(n);
-	return zero_turn_end(n, &turn, rc);
+	return page_io_zero_end(n, &pio, rc);
 }
 
 /* Space is not reserved ahead (there is nothing to reserve it in); sizes and holes are what

@@ -128,7 +128,7 @@ lookups_end(bool by_rename)
 }
 
 /*
- * The kernel ignores an error while it only checks an entry, and at once looks the name up anew.
+ * The kernel ignores an error while it only checks an entry, and at once looks the name up again.
  * When it repeats the whole call, it first asks for the attributes that this function drops.
  */
 static int

@@ -329,7 +329,7 @@ writes_lost(struct node *n, int err)
 
 /* A volume has one live session, so one of its holders stands for all. */
 void
-sessions_tend(struct dfuse *d)
+sessions_maintain(struct dfuse *d)
 {
 	struct volume *vols[TENDED_MAX];
 	uint64_t sessions[TENDED_MAX];

@@ -158,12 +158,12 @@ tend(void *arg)
 
 	while (more && job_wait(&d->tending, TICK_MS * MS_NS) == 0 && !serve_ending(d)) {
 		d->tend_due = false;
-		sessions_tend(d);
-		rollbacks_tend(d);
-		mappings_tend(d, false);
+		sessions_maintain(d);
+		rollbacks_poll(d);
+		mappings_maintain(d, false);
 		more = renew_all(d);
 		more |= bypass_early_opens_end(d, false);
-		more |= bypass_names_tend(d);
+		more |= bypass_names_maintain(d);
 		more |= closings_send(d);
 		dfuse_lock(d);
 		d->tending = more = more || d->tend_due;

@@ -180,7 +180,7 @@ enlist_locked(struct volume *vol)
 
 /* --- takeovers --- */
 
-/* A successor that has opened the container anew replaces the handles, if the new ones fit. */
+/* A successor that has opened the container again replaces the handles, if the new ones fit. */
 static int
 volume_save(struct volume *vol)
 {

@@ -2,7 +2,7 @@
  * Which handles the processes of this node have. The kernel keeps that account.
  *
  * Each handle has a file of one byte, named by its uuid. For each client the agent opens the file
- * anew, takes a read lock on that open file description (F_OFD_SETLK), and passes the descriptor.
+ * again, takes a read lock on that open file description (F_OFD_SETLK), and passes the descriptor.
  * The client maps the file and closes the descriptor. The lock lasts until the last mapping is
  * gone, so fork() passes it on, and exec and death end it. A handle is held while its file is
  * locked. No process id is involved, and the next agent finds the same locks.

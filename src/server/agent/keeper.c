@@ -24,8 +24,8 @@
 #include "server/agent/lease.h"
 
 enum {
-	LOOK_AFTER_MS = 200,   /* from an event; the processes of a job share one look */
-	LOOK_EVERY_MS = 500,   /* without inotify */
+	POLL_AFTER_MS = 200,   /* from an event; the processes of a job share one poll */
+	POLL_EVERY_MS = 500,   /* without inotify */
 	STOP_MS = 1500,        /* to tell the service of processes that have just ended */
 	STACK_BYTES = 1 << 20, /* libcurl runs in a coroutine */
 };
@@ -224,7 +224,7 @@ static const struct lease_ops keeper_ops = {
 /* --- noticing changes --- */
 
 static void
-look_in(struct keeper *k, uint32_t ms)
+poll_after(struct keeper *k, uint32_t ms)
 {
 	if (k->look.heap_idx == 0)
 		xs_timer_arm(k->xs, &k->look, xs_now_ns(k->xs) + ms * 1000000ull);
@@ -238,7 +238,7 @@ look(struct xs_timer *timer)
 	if (holds_changed(k->holds))
 		lease_kick(k->lease);
 	if (k->events.fd < 0)
-		look_in(k, LOOK_EVERY_MS);
+		poll_after(k, POLL_EVERY_MS);
 }
 
 static uint32_t
@@ -248,7 +248,7 @@ events_poll(struct xs_source *src)
 
 	if (read(src->fd, buf, sizeof(buf)) <= 0)
 		return 0;
-	look_in(src->arg, LOOK_AFTER_MS);
+	poll_after(src->arg, POLL_AFTER_MS);
 	return 1;
 }
 
@@ -262,7 +262,7 @@ events_open(struct keeper *k)
 		0 ||
 	    xs_source_add(k->xs, &k->events) != 0) {
 		log_note("cannot use inotify (%s): looking at the handles every %d ms",
-			 strerror(errno), LOOK_EVERY_MS);
+			 strerror(errno), POLL_EVERY_MS);
 		close_fdp(&k->events.fd);
 	}
 }
@@ -282,7 +282,7 @@ begin(void *arg)
 		return rc;
 	events_open(k);
 	xs_timer_init(&k->look, look, k);
-	look_in(k, 0); /* at what the last agent left */
+	poll_after(k, 0); /* at what the last agent left */
 	return 0;
 }
 

@@ -324,7 +324,7 @@ snaps_tell(struct cont_tab *tab, const uuid_t pool, const uuid_t uuid, bool chan
 
 	if (shard != NULL && shard->state == POOL_SHARD_ASLEEP) {
 		shard->sleep.unfinished = true;
-		pool_tab_look_soon(tab->pools);
+		pool_tab_poll_soon(tab->pools);
 	}
 	if (!tab->snaps_known || is_shut(tab, pool))
 		return 0;

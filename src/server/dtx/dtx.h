@@ -49,7 +49,7 @@ struct dtx_rebuild_ops {
 	/* See dtx_mend(). */
 	bool (*repair)(struct dtx_svc *svc, const uuid_t pool, const uuid_t cont, daos_obj_id_t id,
 		       uint32_t shard);
-	/* See catch_merge(). */
+	/* See resync_merge(). */
 	int co_fn (*merge)(struct dtx_svc *svc, struct cont_shard *cont, const struct dtx_group *g,
 			   uint32_t first, const struct vos_oid *oid);
 };
@@ -138,7 +138,8 @@ void dtx_map_changed(struct dtx_svc *svc);
 int co_fn dtx_catch_write(struct vos_cont *vos, const struct vos_io *io, const uint8_t *data);
 /* Must a version be copied although the index has it? Neither a stamp nor a checksum would show
  * that its bytes are missing from the data file. */
-bool dtx_catch_doubts(const struct cont_shard *cont, struct vos_cont *vos, const struct vos_io *io);
+bool dtx_resync_doubts(const struct cont_shard *cont, struct vos_cont *vos,
+		       const struct vos_io *io);
 
 /* The index of an object shard seems to be damaged here: have it made anew from another member.
  * True: that is under way, and may help. */

@@ -1,6 +1,6 @@
 /*
  * Nothing is decided without a member before the management service knows that this may happen. A
- * target that was away can then tell what it cannot have missed (cluster/map/absence.h).
+ * target that was absent can then tell what it cannot have missed (cluster/map/absence.h).
  */
 #ifndef SERVER_DTX_ABSENCE_H
 #define SERVER_DTX_ABSENCE_H

@@ -48,7 +48,7 @@ dtx_catch_write(struct vos_cont *vos, const struct vos_io *io, const uint8_t *da
 }
 
 bool
-dtx_catch_doubts(const struct cont_shard *cont, struct vos_cont *vos, const struct vos_io *io)
+dtx_resync_doubts(const struct cont_shard *cont, struct vos_cont *vos, const struct vos_io *io)
 {
 	struct vos_cont_conf conf;
 

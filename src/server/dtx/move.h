@@ -49,7 +49,8 @@ bool move_adds_member(const struct cont_shard *cont, daos_obj_id_t oid,
  * can. */
 int move_gives(const struct cont_shard *cont, const struct dtx_group *now, uint32_t from,
 	       uint32_t to);
-/* Return the mask of the members of a coded group that move, and whose cells must be decoded. */
+/* Return the mask of the members of an erasure-coded group that move, and whose cells must be
+ * decoded. */
 uint32_t move_decoded_members(const struct dtx_group *now, const struct place_shard *goal);
 /* Return the member whose future owner encodes the group's stripes, because no parity member is
  * left. The future owners of the other parity copy from it. PLACE_NONE: nobody encodes. */

@@ -65,8 +65,8 @@ move_group_goal(const struct cont_shard *cont, daos_obj_id_t oid, const struct d
 	return rc == 0 && vacant_nr > absent_nr ? -DER_DOMAIN : rc;
 }
 
-/* Who gives to a member: the first after `from` in the circle that lacks nothing; of coded data the
- * first that has parity, or if there is none (PLACE_NONE) every one that has data. */
+/* Who gives to a member: the first after `from` in the circle that lacks nothing; of erasure-coded
+ * data the first that has parity, or if there is none (PLACE_NONE) every one that has data. */
 uint32_t
 catch_giver_after(const struct dtx_group *g, uint32_t self, uint32_t from)
 {
@@ -80,10 +80,10 @@ catch_giver_after(const struct dtx_group *g, uint32_t self, uint32_t from)
 	return PLACE_NONE;
 }
 
-/* The present owner gives if it can. Of coded data only members with parity know every change, so
- * they give if there are any. */
+/* The present owner gives if it can. Of erasure-coded data only members with parity know every
+ * change, so they give if there are any. */
 static uint32_t
-giver_of(const struct dtx_group *g, uint32_t member)
+source_member_of(const struct dtx_group *g, uint32_t member)
 {
 	bool knows_all = g->shape.parity_nr == 0 || member >= g->shape.data_nr;
 	uint32_t giver;
@@ -104,7 +104,7 @@ stands_in(const struct cont_shard *cont, const struct place_shard *member)
 int
 move_gives(const struct cont_shard *cont, const struct dtx_group *now, uint32_t from, uint32_t to)
 {
-	uint32_t giver = giver_of(now, to);
+	uint32_t giver = source_member_of(now, to);
 
 	/* A replica that has resynced from a former owner may have been half filled with more. */
 	for (uint32_t m = 0; now->shape.parity_nr == 0 && m < now->shape.group_size; m++)
@@ -256,8 +256,9 @@ move_is_stray(const struct dtx_svc *svc, const struct cont_shard *cont, const st
 	return !dtx_is_self(svc, cont, now.members[member].target_id);
 }
 
-/* Will the rest of a coded shard come in the same form? The group has not been aggregated if the
- * member was down all the time. The form also depends on the kind of source, and on its resyncs. */
+/* Will the rest of an erasure-coded shard come in the same form? The group has not been aggregated
+ * if the member was down all the time. The form also depends on the kind of source, and on its
+ * resyncs. */
 static bool
 form_is_kept(const struct pool_map *map, const struct dtx_group *now, uint32_t member)
 {

@@ -10,9 +10,9 @@
 #include "server/dtx/dtx_internal.h"
 
 enum fate {
-	FATE_WHOLE,
-	FATE_OLDER, /* it goes on with copies that may lack writes */
-	FATE_LOST,
+	OUTCOME_INTACT,
+	OUTCOME_OLDER, /* it goes on with copies that may lack writes */
+	OUTCOME_LOST,
 };
 
 /* A group as it was at one loss after another. Begin with then_first(), and pass every loss in
@@ -280,14 +280,14 @@ has_parted(const struct then *g)
 
 /* *g then has as absent only the members without any copy. */
 static enum fate
-fate_then(struct then *g, uint32_t idx)
+outcome_then(struct then *g, uint32_t idx)
 {
 	struct cont_loss *loss = &g->cont->losses.v[idx];
 	bool hit = false;
 
 	loss->group.spared = loss->group.older = false;
 	if (!then_place(g, idx) || place_goes_on(&g->shape, g->members) || outlives_gaps(g))
-		return FATE_WHOLE;
+		return OUTCOME_INTACT;
 	loss->group.spared = !newer_copies_suffice(g);
 	for (uint32_t m = 0; m < g->shape.group_size; m++) {
 		struct place_shard *member = &g->members[m];
@@ -301,14 +301,14 @@ fate_then(struct then *g, uint32_t idx)
 					  !was_spared(g, t.id));
 	}
 	if (!hit)
-		return FATE_WHOLE;
+		return OUTCOME_INTACT;
 	if (has_parted(g) || !drop_diverged(g))
-		return FATE_LOST;
+		return OUTCOME_LOST;
 	loss->group.older = place_goes_on(&g->shape, g->members) ||
 			    (g->shape.group_size > 1 && loss->to != 0 && recall(g));
 	for (uint32_t m = 0; m < g->shape.group_size; m++)
 		loss->group.absent[m] = g->members[m].absent;
-	return loss->group.older ? FATE_OLDER : FATE_LOST;
+	return loss->group.older ? OUTCOME_OLDER : OUTCOME_LOST;
 }
 
 static bool
@@ -329,13 +329,13 @@ move_is_of_program(const struct cont_shard *cont, daos_obj_id_t oid)
 
 /* The same, but a lost group that was reset since is whole. */
 static enum fate
-fate_next(struct then *g, uint32_t idx)
+outcome_next(struct then *g, uint32_t idx)
 {
-	enum fate fate = fate_then(g, idx);
+	enum fate fate = outcome_then(g, idx);
 
-	return fate == FATE_LOST && g->loss->reset_epochs[reset_scope_of(g->oid)] != 0 &&
+	return fate == OUTCOME_LOST && g->loss->reset_epochs[reset_scope_of(g->oid)] != 0 &&
 		       !is_of_program(g->loss, g->oid)
-		   ? FATE_WHOLE
+		   ? OUTCOME_INTACT
 		   : fate;
 }
 
@@ -346,7 +346,7 @@ move_was_lost(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard, 
 
 	then_first(&g, cont, oid, shard);
 	for (uint32_t i = 0; epoch < OBJ_EPOCH_NOW && i < cont->losses.nr; i++)
-		if (fate_then(&g, i) == FATE_LOST &&
+		if (outcome_then(&g, i) == OUTCOME_LOST &&
 		    epoch <= g.loss->reset_epochs[reset_scope_of(oid)])
 			return true;
 	return false;
@@ -357,7 +357,7 @@ static void
 then_skip_to(struct then *g, uint32_t idx)
 {
 	for (uint32_t i = 0; i < idx; i++)
-		fate_next(g, i);
+		outcome_next(g, i);
 }
 
 bool
@@ -401,10 +401,10 @@ check(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard, uint32_t
 		return -DER_AGAIN;
 	then_first(&g, cont, oid, shard);
 	for (uint32_t i = 0; i < cont->losses.nr; i++) {
-		enum fate fate = fate_next(&g, i);
+		enum fate fate = outcome_next(&g, i);
 
-		if (fate == FATE_LOST ||
-		    (fate == FATE_OLDER && pool_map_version(g.loss->map) > accepted_ver))
+		if (fate == OUTCOME_LOST ||
+		    (fate == OUTCOME_OLDER && pool_map_version(g.loss->map) > accepted_ver))
 			return -DER_DATA_LOSS;
 	}
 	return 0;
@@ -435,7 +435,8 @@ move_lost_since(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard
 
 	then_first(&g, cont, oid, shard);
 	for (uint32_t i = 0; i < cont->losses.nr; i++)
-		if (fate_next(&g, i) == FATE_LOST && pool_map_version(g.loss->map) > map_ver &&
+		if (outcome_next(&g, i) == OUTCOME_LOST &&
+		    pool_map_version(g.loss->map) > map_ver &&
 		    g.members[shard % g.shape.group_size].absent)
 			return true;
 	return false;
@@ -450,7 +451,7 @@ move_survivor(const struct cont_shard *cont, const struct vos_oid *oid)
 	for (uint32_t i = 0; i < cont->losses.nr; i++) {
 		uint32_t m;
 
-		if (fate_next(&g, i) != FATE_LOST)
+		if (outcome_next(&g, i) != OUTCOME_LOST)
 			continue;
 		m = oid->shard % g.shape.group_size;
 		return !g.members[m].vacant && target_of(&g, m).state == TGT_ST_UPIN
@@ -467,7 +468,7 @@ move_went_back(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard,
 
 	then_first(&g, cont, oid, shard);
 	for (uint32_t i = 0; i < cont->losses.nr; i++)
-		if (fate_next(&g, i) == FATE_OLDER && epoch <= g.loss->to)
+		if (outcome_next(&g, i) == OUTCOME_OLDER && epoch <= g.loss->to)
 			return true;
 	return false;
 }
@@ -480,13 +481,13 @@ move_copy_then(const struct cont_shard *cont, const struct vos_oid *oid, uint32_
 
 	then_first(&g, cont, oid->id, oid->shard);
 	for (uint32_t i = 0; i < cont->losses.nr; i++) {
-		enum fate fate = fate_next(&g, i);
+		enum fate fate = outcome_next(&g, i);
 		struct map_target t;
 		uint32_t m;
 
-		if (fate == FATE_LOST)
+		if (fate == OUTCOME_LOST)
 			return MOVE_COPY_PLAIN;
-		if (fate == FATE_WHOLE)
+		if (fate == OUTCOME_INTACT)
 			continue;
 		m = oid->shard % g.shape.group_size;
 		t = target_of(&g, m);
@@ -556,7 +557,7 @@ move_last_copy(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard,
 
 		if (pool_map_target_find(cont->losses.v[i].map, self_id).state == TGT_ST_DOWN)
 			folded_to = 0;
-		if (fate_next(&g, i) != FATE_OLDER || lo >= g.loss->to)
+		if (outcome_next(&g, i) != OUTCOME_OLDER || lo >= g.loss->to)
 			continue;
 		m = shard % g.shape.group_size;
 		t = target_of(&g, m);

@@ -161,7 +161,7 @@ went_back(const struct ec_bound *b, const struct vos_io *io)
 static bool
 is_doubted(const struct ec_bound *b, const struct vos_io *io)
 {
-	return !b->coming && dtx_catch_doubts(b->cont, b->g.vos, io) &&
+	return !b->coming && dtx_resync_doubts(b->cont, b->g.vos, io) &&
 	       !move_went_back(b->cont, b->oid, b->first, io->epoch);
 }
 

@@ -165,7 +165,7 @@ joined_add(struct stripe *s, daos_recx_t recx, uint64_t counted_rec)
 }
 
 static int co_fn
-stripe_look(struct stripe *s)
+stripe_examine(struct stripe *s)
 {
 	const daos_recx_t version = *s->io->iods->iod_recxs;
 	CLEANUP(freep)
@@ -354,7 +354,7 @@ version_take(struct stripe *s)
 	s->idx = ec_stripe_of(&s->b.g.l, recx->rx_idx);
 	s->interval = ec_interval_of(s->b.g.vos, s->io->epoch);
 	if (s->idx != ec_stripe_of(&s->b.g.l, recx->rx_idx + recx->rx_nr - 1) ||
-	    stripe_look(s) != 0)
+	    stripe_examine(s) != 0)
 		return 0;
 	if (s->parity.epoch >= s->io->epoch)
 		return ec_op_is_alone(s->parity.op) ? DTX_THERE : 0;

@@ -188,7 +188,7 @@ search_begin(struct cont_pins *pins, const struct pool_shard *pool, uint64_t set
 					   .skip_to = MIN(clean_to, pins->destroyed),
 					   .clean_to = settled,
 					   .layout_ver = layout_ver};
-	/* That epoch does not advance while a member is away, or while a search is due. */
+	/* That epoch does not advance while a member is absent, or while a search is due. */
 	if (pins->destroyed == 0) {
 		pins->search.skip_to = vos_pool_folded(pool->vos, ec_folded_key(pool));
 		pins->search.clean_to = 1;

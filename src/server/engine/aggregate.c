@@ -11,7 +11,7 @@
  * works whatever the property says.
  *
  * When space is scarce, what snapshots and transactions have kept goes as soon as they do, however
- * young it is and whoever is away: it would never have been kept without them.
+ * young it is and whoever is absent: it would never have been kept without them.
  *
  * After each round, pools whose metadata tier has many holes are compacted.
  */
@@ -89,7 +89,7 @@ is_rebuilt(const struct pool_shard *pool)
 }
 
 /* History that somebody may still ask for stays: what is young, what a rebuild has not copied yet,
- * and what a target lacks that is away or catching up. If that is this one, its own history stays
+ * and what a target lacks that is absent or resyncing. If that is this one, its own history stays
  * open to what it gets. */
 static uint64_t
 agg_below(const struct target *t, const struct pool_shard *pool)
@@ -125,7 +125,7 @@ needs_sweep(const struct pool_shard *pool)
 }
 
 /* If that is needed, drop what is kept for nobody any more; the container is entered. Returns
- * whether to come back for that: with every new snapshot it begins anew, and others need their
+ * whether to come back for that: with every new snapshot it begins again, and others need their
  * turn. */
 static bool co_fn
 agg_sweep(struct target *t, struct cont_shard *cont)
@@ -165,7 +165,7 @@ agg_container(struct target *t, struct cont_shard *cont, bool *ret_later)
 	rc = cont_vos(cont, false, &vos);
 	if (rc != -DER_NOMEM && (rc != 0 || vos == NULL))
 		return true;
-	/* A long pass that began anew after every interruption would never end. */
+	/* A long pass that began again after every interruption would never end. */
 	resumed = rc == 0 && vos_aggregate_unfinished(vos) - 1 < below;
 	if (resumed)
 		below = vos_aggregate_unfinished(vos);

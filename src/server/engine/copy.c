@@ -25,7 +25,7 @@
 #include "runtime/io_thread.h"
 #include "server/mgmt/recovery/image.h"
 
-enum { FETCH_MS = 5000, RETRY_MS = 2000, LOOK_MS = 50, NEWS_NS_PER_BYTE = 60 };
+enum { FETCH_MS = 5000, RETRY_MS = 2000, POLL_MS = 50, NEWS_NS_PER_BYTE = 60 };
 
 struct news_item {
 	struct list link;
@@ -176,7 +176,7 @@ news_pause(struct engine *e)
 	struct engine_copy *c = &e->copy;
 
 	while (!e->stopping && !c->map_due && xs_now_ns(e->sys) < c->news_after_ns)
-		life_sleep(e, MIN(c->news_after_ns, xs_now_ns(e->sys) + LOOK_MS * 1000000ull));
+		life_sleep(e, MIN(c->news_after_ns, xs_now_ns(e->sys) + POLL_MS * 1000000ull));
 	c->map_due = false;
 }
 
@@ -210,15 +210,15 @@ copy_work(void *arg)
 		*due = true;
 		/* News does not wait for a copy that cannot be written. */
 		for (int ms = 0; ms < RETRY_MS && (due == &c->news_due || !c->news_due);
-		     ms += LOOK_MS)
-			life_sleep(e, xs_now_ns(e->sys) + LOOK_MS * 1000000ull);
+		     ms += POLL_MS)
+			life_sleep(e, xs_now_ns(e->sys) + POLL_MS * 1000000ull);
 	}
 	c->working = false;
 	engine_helper_end(e);
 }
 
 void
-engine_copy_look(struct engine *e)
+engine_copy_poll(struct engine *e)
 {
 	struct engine_copy *c = &e->copy;
 
@@ -261,7 +261,7 @@ news_add(struct engine *e, const uuid_t pool, const uuid_t cont, uint64_t versio
 	}
 	e->copy.news_due = true;
 	e->copy.map_due |= uuid_is_null(cont);
-	engine_copy_look(e);
+	engine_copy_poll(e);
 }
 
 static bool
@@ -336,7 +336,7 @@ due_take(struct engine *e, const Rec__CopyDueReq *req)
 	if (req->term != 0) {
 		c->copy_due |=
 		    e->conf.keep_copies && (req->term != c->term || req->index != c->index);
-		engine_copy_look(e);
+		engine_copy_poll(e);
 		return 0;
 	}
 	rc = engine_helper_begin(e);

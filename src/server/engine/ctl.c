@@ -443,8 +443,8 @@ space_there(struct target *t, void *arg)
 		shard->move.start_clock = w->query->move_start_clock;
 	}
 	if (shard->map != NULL && pool_map_move(shard->map)->phase != MOVE_NONE) {
-		move_look(&t->dtx);
-		pool_tab_look_soon(&t->pools);
+		move_poll(&t->dtx);
+		pool_tab_poll_soon(&t->pools);
 	}
 	space->map_version = shard->map_ver;
 	space->map_clock = shard->map_clock;

@@ -322,7 +322,7 @@ int engine_copy_register(struct engine *e);
 void co_fn engine_copy_load(struct engine *e);
 void engine_copy_fini(struct engine *e);
 /* Store what is due, in the background. */
-void engine_copy_look(struct engine *e);
+void engine_copy_poll(struct engine *e);
 /* The engine acts on this from now on. map is the whole of msg. */
 void engine_copy_note_map(struct engine *e, const Mgmt__PoolMap *msg, const struct pool_map *map);
 void engine_copy_note_snaps(struct engine *e, const Mgmt__ContSnaps *list);

@@ -19,11 +19,11 @@
 #include "server/engine/storage/devices.h"
 
 enum {
-	LOOK_MS = 2000,
+	POLL_MS = 2000,
 	/* Counted in looks, so that a process that was suspended blames no device. It must stay
 	 * well below MS_LACKS_MS (server/mgmt): the others cannot decide an update without this
 	 * rank if it is older than that when the heartbeats end. */
-	HANG_LOOK_NR = 12000 / LOOK_MS,
+	HANG_POLL_NR = 12000 / POLL_MS,
 	/* The time away doubles with each relapse, so that it soon exceeds rebuild_delay. */
 	AWAY_MIN_MS = 10000,
 	AWAY_MAX_MS = 3600000,
@@ -43,7 +43,7 @@ works_off_backlog(struct dev_watch_tier *tier, const struct tier_seen *before,
 
 /* What is wrong with the tier's device, or NULL. */
 static const char *
-tier_look(struct dev_watch_tier *tier, struct tier_seen *seen)
+tier_poll(struct dev_watch_tier *tier, struct tier_seen *seen)
 {
 	struct tier_seen now = {
 	    .oldest = atomic_load(&tier->oldest),
@@ -62,11 +62,11 @@ tier_look(struct dev_watch_tier *tier, struct tier_seen *seen)
 	else if (now.quick_nr == seen->quick_nr && seen->sluggish_nr > 0)
 		now.sluggish_nr = seen->sluggish_nr - (now.oldest == 0);
 	*seen = now;
-	if (now.same_nr >= HANG_LOOK_NR)
+	if (now.same_nr >= HANG_POLL_NR)
 		return "hangs";
 	if (unreadable)
 		return "keeps failing";
-	if (now.sluggish_nr >= HANG_LOOK_NR)
+	if (now.sluggish_nr >= HANG_POLL_NR)
 		return too_slow;
 	return NULL;
 }
@@ -98,9 +98,9 @@ has_to_go(struct engine *e, const char *trouble, enum consent *consent)
 
 /* No target can issue epochs while the superblock cannot be written. */
 static const char *
-superblock_look(struct engine *e)
+superblock_poll(struct engine *e)
 {
-	return tier_look(&e->watch.tiers[DEV_TIER_META], &e->seen);
+	return tier_poll(&e->watch.tiers[DEV_TIER_META], &e->seen);
 }
 
 /* --- one target --- */
@@ -109,7 +109,7 @@ void
 target_device_changed(struct target *t)
 {
 	for (enum dev_tier tier = 0; tier < DEV_TIER_NR; tier++) {
-		(void)tier_look(&t->watch.tiers[tier], &t->seen[tier]);
+		(void)tier_poll(&t->watch.tiers[tier], &t->seen[tier]);
 		t->seen[tier].same_nr = t->seen[tier].sluggish_nr = 0;
 	}
 }
@@ -135,7 +135,7 @@ take_out_troubled(struct target *t, const char *of_superblock, enum consent *con
 	bool out = false; /* the metadata tier comes first, and keeps the blame */
 
 	for (enum dev_tier tier = 0; tier < DEV_TIER_NR; tier++) {
-		const char *trouble = tier_look(&t->watch.tiers[tier], &t->seen[tier]);
+		const char *trouble = tier_poll(&t->watch.tiers[tier], &t->seen[tier]);
 
 		if (tier == DEV_TIER_META)
 			trouble = worse_of(trouble, of_superblock);
@@ -154,12 +154,12 @@ take_out_troubled(struct target *t, const char *of_superblock, enum consent *con
 /* --- the whole engine --- */
 
 static const char *
-target_look(struct target *t)
+target_poll(struct target *t)
 {
 	const char *trouble = atomic_load(&t->pools.failing_nr) > 0 ? "keeps failing" : NULL;
 
 	for (int tier = 0; tier < DEV_TIER_NR; tier++) {
-		const char *found = tier_look(&t->watch.tiers[tier], &t->seen[tier]);
+		const char *found = tier_poll(&t->watch.tiers[tier], &t->seen[tier]);
 
 		trouble = worse_of(found, trouble);
 	}
@@ -169,10 +169,10 @@ target_look(struct target *t)
 static const char *
 look(struct engine *e, uint32_t *ret_idx)
 {
-	const char *trouble = superblock_look(e);
+	const char *trouble = superblock_poll(e);
 
 	for (uint32_t i = 0; i < e->target_nr; i++) {
-		const char *found = target_look(&e->targets[i]);
+		const char *found = target_poll(&e->targets[i]);
 
 		if (worse_of(trouble, found) != trouble) {
 			trouble = found;
@@ -208,9 +208,9 @@ set_withdrawn(struct engine *e, bool yes)
 }
 
 static void co_fn
-await_look(struct engine *e)
+await_poll(struct engine *e)
 {
-	life_sleep(e, life_next_period_ns(e, xs_now_ns(e->sys), LOOK_MS));
+	life_sleep(e, life_next_period_ns(e, xs_now_ns(e->sys), POLL_MS));
 }
 
 static void co_fn
@@ -222,7 +222,7 @@ stay_away(struct engine *e, uint32_t least_ms)
 
 	set_withdrawn(e, true);
 	while (!e->stopping && (!well || xs_now_ns(e->sys) < until)) {
-		await_look(e);
+		await_poll(e);
 		well = look(e, &idx) == NULL && !any_request_waits(e);
 	}
 	if (e->stopping)
@@ -238,9 +238,9 @@ life_watch_devices(void *arg)
 	uint64_t back_ns = 0;
 	uint32_t away_ms = 0, idx = 0;
 
-	for (await_look(e); !e->stopping; await_look(e)) {
+	for (await_poll(e); !e->stopping; await_poll(e)) {
 		bool alone = (engine_features(e) & FEAT_TARGET_OUT) != 0;
-		const char *trouble = alone ? superblock_look(e) : look(e, &idx);
+		const char *trouble = alone ? superblock_poll(e) : look(e, &idx);
 		enum consent consent = UNASKED;
 
 		for (uint32_t i = 0; alone && i < e->target_nr; i++)

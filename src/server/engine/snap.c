@@ -87,7 +87,7 @@ engine_take_snaps(struct engine *e, Mgmt__ContSnaps *const *lists, size_t nr)
 static int co_fn
 complete_there(struct target *t, void *arg)
 {
-	pool_tab_look_soon(&t->pools); /* the first lease follows */
+	pool_tab_poll_soon(&t->pools); /* the first lease follows */
 	return cont_snaps_complete(&t->conts);
 }
 

@@ -552,7 +552,7 @@ lead(void *arg)
 				else
 					ms_pools_resume(mgmt);
 			} else if (mgmt->st->inited) {
-				ms_schedules_look_after(mgmt);
+				ms_schedules_poll(mgmt);
 				ms_members_look_after(mgmt);
 				ms_kept_expire(mgmt);
 				ms_reap(mgmt);

@@ -295,8 +295,8 @@ bool ms_address_taken(const struct mgmt *mgmt, const struct st_rank *rank);
  * the whole pool. */
 int co_fn ms_revoke(struct mgmt *mgmt, const uuid_t pool, const uint8_t *cont);
 /* Wait until these ranks hold no lease from before since_ns. ranks may point into the state. */
-int co_fn ms_leases_outwait(struct mgmt *mgmt, const uint32_t *ranks, uint32_t nr,
-			    uint64_t since_ns);
+int co_fn ms_leases_await_expiry(struct mgmt *mgmt, const uint32_t *ranks, uint32_t nr,
+				 uint64_t since_ns);
 Mgmt__Revocation *ms_revocation_msg(struct arena *a, const struct st_pool *pool,
 				    const struct st_cont *cont, uint64_t version);
 
@@ -396,7 +396,7 @@ struct ms_progress {
 	bool full;             /* it waits for room on a target */
 };
 /* Leader's background: rebuilds begin when they are due, and each has a driver. */
-void co_fn ms_rebuilds_look(struct mgmt *mgmt);
+void co_fn ms_rebuilds_poll(struct mgmt *mgmt);
 /* Is dmg restarting the ranks one after the other? That lengthens rebuild_delay. */
 bool ms_rolling_restart(const struct mgmt *mgmt);
 /* For how many seconds a rank of the pool may stay down before it is rebuilt. */

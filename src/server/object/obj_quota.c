@@ -138,8 +138,8 @@ stored_bytes(const struct cont_shard *cont, uint64_t bytes)
 
 /* Every parity member stores a replica of what is no whole stripe. */
 static uint64_t
-coded_bytes(const struct cont_shard *cont, const struct obj_rw *m, const struct ec_layout *ec,
-	    const daos_recx_t *recx, uint64_t rec_bytes)
+ec_member_bytes(const struct cont_shard *cont, const struct obj_rw *m, const struct ec_layout *ec,
+		const daos_recx_t *recx, uint64_t rec_bytes)
 {
 	uint64_t first,
 	    stripe_nr = m->rw_flags & OBJ_RW_PARITY ? ec_whole_stripes(ec, recx, &first) : 0;
@@ -167,7 +167,7 @@ iod_cost(const struct cont_shard *cont, const struct obj_rw *m, const daos_iod_t
 
 		data += recx->rx_nr * iod->iod_size;
 		cost->bytes += ec != NULL && iod->iod_size != 0
-				   ? coded_bytes(cont, m, ec, recx, iod->iod_size)
+				   ? ec_member_bytes(cont, m, ec, recx, iod->iod_size)
 				   : copies * stored_bytes(cont, recx->rx_nr * iod->iod_size);
 	}
 	cost->data += data;

@@ -25,7 +25,7 @@ enum {
 	GRACE_MS = 1000, /* three attempts to open it again */
 	STUCK_MS = 5000, /* requests may wait for a silent peer for some seconds */
 	URGENT_STUCK_MS = 1000,
-	LOOK_MS = 50,
+	POLL_MS = 50,
 	ASK_MAX_MS = 2000,
 	/* The time away doubles with each relapse, so that it soon exceeds rebuild_delay. */
 	AWAY_MIN_MS = 10000,
@@ -121,7 +121,7 @@ look(struct pool_shard *shard, uint32_t *ask_ms)
 		return now + ASK_MAX_MS * NS_PER_MS;
 	if (shard->user_nr > 0 && !out->stuck) {
 		if (now < since + (out->urgent ? URGENT_STUCK_MS : STUCK_MS) * NS_PER_MS)
-			return now + LOOK_MS * NS_PER_MS;
+			return now + POLL_MS * NS_PER_MS;
 		become_stuck(shard);
 	}
 	if (shard->map != NULL)
@@ -134,7 +134,7 @@ static void co_fn
 report_run(void *arg)
 {
 	struct pool_shard *shard = arg;
-	uint32_t ask_ms = LOOK_MS;
+	uint32_t ask_ms = POLL_MS;
 
 	atomic_fetch_add(&shard->tab->lost_nr, 1);
 	while (is_lost(shard) && !shard->out.ended) {

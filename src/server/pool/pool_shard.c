@@ -165,7 +165,7 @@ pool_tab_set_settings(struct pool_tab *tab, const uuid_t uuid, const struct pool
 	    settings->scrub_freq != shard->settings.scrub_freq)
 		shard->scrub.due_ns = 0;
 	shard->settings = *settings;
-	pool_tab_look_soon(tab);
+	pool_tab_poll_soon(tab);
 	settings_apply(shard);
 	co_waitq_wake_all(&shard->changed);
 }
@@ -251,7 +251,7 @@ pool_shard_opened(struct pool_shard *shard)
 	free(shard->sleep.conts);
 	shard->sleep = (struct shard_sleep){.used_ns = shard->sleep.used_ns,
 					    .since_ns = xs_now_ns(shard->tab->xs)};
-	pool_tab_look_soon(shard->tab);
+	pool_tab_poll_soon(shard->tab);
 	shard->doubted = false;
 	shard->written_off = false;
 	shard->out.reported = shard->out.named = false;
@@ -467,7 +467,7 @@ pool_tab_set_map(struct pool_tab *tab, struct pool_map *map, uint64_t clock)
 	tab->placed = NULL;
 	shard->map = pool_map_get(map);
 	shard->map_ver = pool_map_version(map);
-	pool_tab_look_soon(tab);
+	pool_tab_poll_soon(tab);
 	/* Or the other targets of the rank would end its resync for it. */
 	if (shard->written_off || shard->out.reported)
 		shard->written_off = tab->return_ops->is_down(shard, tab->return_arg);

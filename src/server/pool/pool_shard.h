@@ -326,7 +326,7 @@ void pool_shard_use(struct pool_shard *shard);
 /* The same, and wait some seconds at most while it is asleep. The pool need not be here. */
 void co_fn pool_shard_await(struct pool_tab *tab, const uuid_t uuid);
 /* A shard that is asleep may have got work. */
-void pool_tab_look_soon(struct pool_tab *tab);
+void pool_tab_poll_soon(struct pool_tab *tab);
 /* Of a shard that is OPEN or ASLEEP; else false. ret_undersized may be NULL. */
 bool pool_shard_space(const struct pool_shard *shard, struct vos_space *ret_space,
 		      bool *ret_undersized);

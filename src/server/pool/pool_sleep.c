@@ -21,9 +21,9 @@
 enum {
 	KEPT_NR = 64,    /* shards that stay open although they are idle */
 	WORKING_NR = 16, /* further ones may wake for background work */
-	LOOK_MIN_MS = 20,
-	LOOK_URGENT_MS = 100,
-	LOOK_MAX_MS = 10000,
+	POLL_MIN_MS = 20,
+	POLL_URGENT_MS = 100,
+	POLL_MAX_MS = 10000,
 };
 #define NS_PER_MS 1000000ull
 #define STAY_NS   (1000 * NS_PER_MS)   /* whoever has woken a shard tries again within this */
@@ -134,7 +134,7 @@ fall_asleep(struct pool_shard *shard)
 	vos_pool_space(shard->vos, &shard->sleep.space);
 	pool_shard_vos_close(shard);
 	shard->sleep.since_ns = xs_now_ns(tab->xs);
-	pool_tab_look_soon(shard->tab);
+	pool_tab_poll_soon(shard->tab);
 }
 
 /* Closes an open shard, and opens one that is wanted. */
@@ -332,11 +332,11 @@ look(struct xs_timer *timer)
 	if (shard != NULL && change(shard))
 		room->look_ms = 1;
 	else if (room->waiting_nr > 0)
-		room->look_ms = LOOK_MIN_MS;
+		room->look_ms = POLL_MIN_MS;
 	else if (c.due[SHARD_URGENT_WORK] != NULL)
-		room->look_ms = LOOK_URGENT_MS;
+		room->look_ms = POLL_URGENT_MS;
 	else if (c.asleep_nr > 0 || c.open_nr > kept_max(room))
-		room->look_ms = MIN(2 * room->look_ms + LOOK_MIN_MS, LOOK_MAX_MS);
+		room->look_ms = MIN(2 * room->look_ms + POLL_MIN_MS, POLL_MAX_MS);
 	else
 		room->look_ms = 0;
 	if (room->look_ms != 0)
@@ -344,15 +344,15 @@ look(struct xs_timer *timer)
 }
 
 void
-pool_tab_look_soon(struct pool_tab *tab)
+pool_tab_poll_soon(struct pool_tab *tab)
 {
 	struct pool_room *room = &tab->room;
 
 	if (room->open_max == 0 || (room->look_ms == 0 ? htable_nr(&tab->shards) <= kept_max(room)
-						       : room->look_ms <= 2 * LOOK_MIN_MS))
+						       : room->look_ms <= 2 * POLL_MIN_MS))
 		return;
-	room->look_ms = LOOK_MIN_MS;
-	xs_timer_arm(tab->xs, &room->timer, xs_now_ns(tab->xs) + LOOK_MIN_MS * NS_PER_MS);
+	room->look_ms = POLL_MIN_MS;
+	xs_timer_arm(tab->xs, &room->timer, xs_now_ns(tab->xs) + POLL_MIN_MS * NS_PER_MS);
 }
 
 /* --- the bound --- */
@@ -373,7 +373,7 @@ pool_room_take(struct pool_shard *shard)
 		if (shard->state == POOL_SHARD_CLOSING)
 			return -DER_SHUTDOWN;
 		room->waiting_nr++;
-		pool_tab_look_soon(shard->tab);
+		pool_tab_poll_soon(shard->tab);
 		co_waitq_wait(&room->freed, 0);
 		room->waiting_nr--;
 	}

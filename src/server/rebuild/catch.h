@@ -117,7 +117,7 @@ struct catch_budget {
 	struct co_waitq run_ended;
 	struct co_mutex *dkey_locks; /* NULL, unless a dkey can come from several sources at once */
 };
-void catch_budget_init(struct catch_budget *b, uint32_t object_nr);
+void resync_budget_init(struct catch_budget *b, uint32_t object_nr);
 
 struct catch_into {
 	struct dtx_svc *svc;
@@ -143,8 +143,8 @@ struct catch_into {
 	uint64_t rec_nr;         /* out: values that were entered */
 	uint64_t work;           /* out: move_work() of all values, also of those that were here */
 };
-/* CATCH_MISSING: the stream has the head of a value that is not here. */
-enum { CATCH_MISSING = 1 };
+/* RESYNC_MISSING: the stream has the head of a value that is not here. */
+enum { RESYNC_MISSING = 1 };
 int co_fn catch_apply(struct catch_into *into, const uint8_t *buf, uint64_t len);
 /* Punches of an object itself. */
 int co_fn catch_punch(struct vos_cont *vos, const struct vos_oid *oid, const daos_key_t *dkey,
@@ -153,7 +153,7 @@ int co_fn catch_punch(struct vos_cont *vos, const struct vos_oid *oid, const dao
 void catch_punches_put(struct codec_wr *w, const struct vos_epoch_op *punch, uint32_t nr);
 int catch_punches_get(struct codec_rd *rd, struct vos_epoch_op **ret_punch, uint32_t *ret_nr);
 
-/* --- catch_run.c, catch_ask.c, catch_fetch.c --- */
+/* --- catch_run.c, resync_ask.c, resync_fetch.c --- */
 /* One pass over one pool: of a target that catches up, or one step of a target in a rebuild. */
 struct pass {
 	struct dtx_svc *svc;
@@ -171,32 +171,32 @@ struct pass {
 	struct catch_budget *budget;  /* while it copies objects */
 	struct move_stats *stats;     /* what it has copied is added here */
 	uint64_t work[MAP_MARGIN_NR]; /* move_count_cont() */
-	struct listing *listing;      /* of a resync: the objects under way (catch_fetch.c) */
+	struct listing *listing;      /* of a resync: the objects under way (resync_fetch.c) */
 	struct {
 		uuid_t cont;
 		daos_obj_id_t id;
 		uint64_t ns;            /* 0: none */
 	} reached;                      /* by a source of a rebuild, and not stored yet */
 	char at[80];                    /* for the log: the step, or the object that failed */
-	uint64_t diverged_from;         /* during catch_diverged() */
+	uint64_t diverged_from;         /* during resync_diverged() */
 	bool before_copy, keeps_recent; /* during drop_old_stale() */
 	bool asks_recent;               /* during settle_uncopied() */
 };
 /* Copy those of a source's listed objects that the pass wants. The pass has a budget. */
-int co_fn catch_listed(struct pass *p, uint32_t target_id, struct cont_shard *cont,
-		       const uint8_t *list, size_t len);
+int co_fn resync_listed(struct pass *p, uint32_t target_id, struct cont_shard *cont,
+			const uint8_t *list, size_t len);
 /* Copy a source's request ids, if anything of the container is stored here. */
-int co_fn catch_ids(struct pass *p, uint32_t target_id, struct cont_shard *cont);
+int co_fn resync_ids(struct pass *p, uint32_t target_id, struct cont_shard *cont);
 /* The steps of a resync, each with all targets that can give. */
-int co_fn catch_all_clean(struct pass *p);
-int co_fn catch_all_objects(struct pass *p);
-int co_fn catch_all_ids(struct pass *p);
+int co_fn resync_all_clean(struct pass *p);
+int co_fn resync_all_objects(struct pass *p);
+int co_fn resync_all_ids(struct pass *p);
 
 void co_fn dtx_catch_run(struct dtx_svc *svc);
 /* Does member `self` copy from the others although the group does not go on? It does if it has one
  * of the last cells, because the others' newer parity does not fit its old ones. */
-bool catch_salvages(const struct pass *p, const struct cont_shard *cont, daos_obj_id_t oid,
-		    const struct dtx_group *g, uint32_t self);
+bool resync_salvages(const struct pass *p, const struct cont_shard *cont, daos_obj_id_t oid,
+		     const struct dtx_group *g, uint32_t self);
 /* Have what changed after lo of the shard of member `from` of its group entered into `to` here,
  * with everything up to `settled` decided there. self: this target's member. DTX_COMPUTED: all of
  * it, some of it so. */
@@ -223,7 +223,7 @@ void co_fn dtx_mend_run(struct dtx_svc *svc);
 void dtx_mend_again(struct dtx_svc *svc); /* the map has changed: try all of them at once */
 
 /* Sets the class of this coroutine, which copies for the pool. */
-void catch_work_for(const struct dtx_svc *svc, const struct pool_shard *pool);
+void resync_work_for(const struct dtx_svc *svc, const struct pool_shard *pool);
 
 /* --- move_offer.c: the source of a round --- */
 
@@ -241,7 +241,7 @@ void move_offer_handle(struct rpc_in *in, void *arg);
 
 /* Copy all other replicas into the shard if it is that of the member `first`. Otherwise replace it
  * with a copy of the merged one. */
-int co_fn catch_merge(struct dtx_svc *svc, struct cont_shard *cont, const struct dtx_group *g,
-		      uint32_t first, const struct vos_oid *oid);
+int co_fn resync_merge(struct dtx_svc *svc, struct cont_shard *cont, const struct dtx_group *g,
+		       uint32_t first, const struct vos_oid *oid);
 
 #endif

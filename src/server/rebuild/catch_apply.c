@@ -323,7 +323,7 @@ parity_renew(const struct apply *a, const struct vos_range *parity, const struct
 	int rc;
 
 	if (into->coded.from != 0 || into->svc->compute == NULL ||
-	    !dtx_catch_doubts(into->cont, into->vos, copy))
+	    !dtx_resync_doubts(into->cont, into->vos, copy))
 		return 0;
 	iod.iod_recxs = &recx;
 	io.iods = &iod;
@@ -479,7 +479,7 @@ apply_head(const struct apply *a, const struct change *c, const struct vos_io *i
 	int rc =
 	    is_single(c->rec) ? single_is_here(a->into->vos, io) : extent_is_here(a->into->vos, io);
 
-	return rc == 0 ? 0 : CATCH_MISSING;
+	return rc == 0 ? 0 : RESYNC_MISSING;
 }
 
 static uint64_t
@@ -577,8 +577,8 @@ apply_value(struct apply *a, struct change *c)
 	if (c->rec == CATCH_PARITY && ec_op_is_alone(io.op_nr))
 		io.op_nr = VOS_OP_ENCODING;
 	if (is_head(c->rec))
-		return dtx_catch_doubts(a->into->cont, a->into->vos, &io) ? CATCH_MISSING
-									  : apply_head(a, c, &io);
+		return dtx_resync_doubts(a->into->cont, a->into->vos, &io) ? RESYNC_MISSING
+									   : apply_head(a, c, &io);
 	if (c->rec == CATCH_PARITY && io.op_nr > CATCH_OP_VOID)
 		io.op_nr = CATCH_OP_VOID; /* the store would take a computed cell for lost too */
 	if (is_computed(c->rec))

@@ -20,7 +20,7 @@
 #include "cluster/map/bypass.h"
 #include "server/dtx/tx/tx.h"
 #include "server/rebuild/catch.h"
-#include "server/rebuild/catch_pass.h"
+#include "server/rebuild/resync_pass.h"
 #include "server/dtx/move.h"
 #include "server/rebuild/position.h"
 #include "server/share/steps.h"
@@ -491,7 +491,7 @@ give_was(struct give *g, struct vos_cont *vos)
 
 /* --- frame --- */
 
-/* A target with the same map knows that this one is behind, and asks only in catch_diverged(). */
+/* A target with the same map knows that this one is behind, and asks only in resync_diverged(). */
 static bool
 gives_diverged(const struct give *g, const struct cont_shard *cont)
 {
@@ -597,7 +597,7 @@ catch_handle(struct rpc_in *in, void *arg)
 		g->map_ver = in->map_ver;
 		codec_wr_init(&g->w, (size_t)CATCH_BUF_MAX + (1 << 20));
 		if (m.verb == CATCH_PULL || m.verb == CATCH_HEADS || m.verb == CATCH_OBJS)
-			catch_work_for(g->svc, pool_shard_find(g->svc->conts->pools, m.pool));
+			resync_work_for(g->svc, pool_shard_find(g->svc->conts->pools, m.pool));
 		share_step(g->svc->steps);
 		rc = give_serve(g, in, &map_ver);
 		share_step_moved(g->svc->steps, g->w.len);

@@ -4,8 +4,8 @@
 #include "server/rebuild/catch.h"
 
 int co_fn
-catch_merge(struct dtx_svc *svc, struct cont_shard *cont, const struct dtx_group *g, uint32_t first,
-	    const struct vos_oid *oid)
+resync_merge(struct dtx_svc *svc, struct cont_shard *cont, const struct dtx_group *g,
+	     uint32_t first, const struct vos_oid *oid)
 {
 	const uint32_t self = oid->shard - g->first;
 	struct vos_cont *vos;

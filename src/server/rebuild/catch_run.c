@@ -14,7 +14,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "server/rebuild/catch_pass.h"
+#include "server/rebuild/resync_pass.h"
 #include "server/rebuild/position.h"
 #include "proto/feature.h"
 
@@ -68,11 +68,11 @@ each_own_cont(struct pass *p,
 static int co_fn
 copy_objects(struct pass *p)
 {
-	int rc = catch_all_objects(p);
+	int rc = resync_all_objects(p);
 
 	if (rc == -DER_NOSPACE) {
 		(void)settle_uncopied(p);
-		catch_make_room(p);
+		resync_make_room(p);
 	}
 	return rc;
 }
@@ -84,13 +84,13 @@ steps_run(struct pass *p)
 		const char *name;
 		int co_fn (*run)(struct pass *p);
 	} steps[] = {
-	    {"undecided changes of others", catch_all_clean},
+	    {"undecided changes of others", resync_all_clean},
 	    {"undecided changes here", drop_old_stale},
 	    {"half-filled shards", undo_half_filled},
 	    {"list of objects", copy_objects},
 	    {"later writes of older copies", copy_diverged},
 	    {"undecided changes here", drop_all_stale},
-	    {"identities of operations", catch_all_ids},
+	    {"identities of operations", resync_all_ids},
 	};
 	struct resync_pos *pos = &p->pool->resync;
 	int rc = 0;

@@ -12,7 +12,7 @@
 #include "base/hash.h"
 #include "cluster/map/bypass.h"
 #include "proto/feature.h"
-#include "server/rebuild/catch_pass.h"
+#include "server/rebuild/resync_pass.h"
 #include "server/dtx/move.h"
 #include "server/rebuild/position.h"
 #include "server/share/steps.h"
@@ -337,7 +337,7 @@ object_see(const struct vos_change *ch, void *arg)
 			return rc;
 		/* What is left of a lost group moves as it is. */
 		rc = rc == 0 ? move_gives(s->cont, &now, member, m) : m == member;
-		/* A giver has taken part in every change of the group. */
+		/* A source has taken part in every change of the group. */
 		s->cont->takers->by_id[goal[m].target_id] |= rc > 0 || !is_lean(s);
 		if (s->goal == SCAN_TAKERS || is_copied(s, ch))
 			rc = 0;
@@ -377,7 +377,7 @@ scan(struct source *s, uint64_t lo, enum scan_goal goal)
 	int rc = 0;
 
 	s->goal = goal;
-	catch_work_for(s->p->svc, s->p->pool);
+	resync_work_for(s->p->svc, s->p->pool);
 	s->copied = position_load(s->p, VOS_COPY_REBUILD);
 	while (rc == 0 && anchor.state != 2) {
 		s->seen_nr = 0;

@@ -14,7 +14,7 @@
 #include "base/code_probe.h"
 #include "proto/feature.h"
 #include "proto/object/obj_groups.h"
-#include "server/rebuild/catch_pass.h"
+#include "server/rebuild/resync_pass.h"
 #include "server/dtx/move.h"
 #include "server/rebuild/position.h"
 #include "server/rebuild/rebuild.h"
@@ -258,7 +258,7 @@ step_run(struct pass *p, enum step step)
 }
 
 void co_fn
-catch_make_room(struct pass *p)
+resync_make_room(struct pass *p)
 {
 	struct pool_shard *pool = p->pool;
 
@@ -380,7 +380,7 @@ look_at(struct pool_shard *pool, void *arg)
 }
 
 void
-move_look(struct dtx_svc *svc)
+move_poll(struct dtx_svc *svc)
 {
 	pool_tab_walk(svc->conts->pools, look_at, svc);
 }

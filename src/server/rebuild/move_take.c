@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "proto/object/obj_groups.h"
-#include "server/rebuild/catch_pass.h"
+#include "server/rebuild/resync_pass.h"
 #include "server/dtx/move.h"
 #include "store/vos/usage/vos_usage.h"
 
@@ -74,7 +74,7 @@ static int co_fn
 take_over(struct job *job, struct vos_cont *vos)
 {
 	struct dtx_svc *svc = job->p.svc;
-	int rc = catch_ids(&job->p, job->source_id, job->cont);
+	int rc = resync_ids(&job->p, job->source_id, job->cont);
 
 	if (rc != 0)
 		return rc;
@@ -112,7 +112,7 @@ take(struct job *job)
 	if (rc == 0 && job->objs_len == 0)
 		rc = take_over(job, vos);
 	else if (rc == 0)
-		rc = catch_listed(&job->p, job->source_id, job->cont, job->objs, job->objs_len);
+		rc = resync_listed(&job->p, job->source_id, job->cont, job->objs, job->objs_len);
 	return rc != 0 ? rc : vos_dtx_sync(vos);
 }
 
@@ -133,7 +133,7 @@ intake_add(struct pool_shard *pool, struct job *job)
 		if (pool->intake == NULL)
 			return -DER_NOMEM;
 		list_init(&pool->intake->jobs);
-		catch_budget_init(&pool->intake->budget, CATCH_MOVE_WIDTH);
+		resync_budget_init(&pool->intake->budget, CATCH_MOVE_WIDTH);
 		pool->intake->budget.dkey_locks = pool->intake->dkey_locks;
 		for (uint32_t i = 0; i < CATCH_LOCK_NR; i++)
 			co_mutex_init(&pool->intake->dkey_locks[i]);

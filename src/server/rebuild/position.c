@@ -7,12 +7,12 @@
 #include "base/hash.h"
 #include "base/hlc.h"
 #include "runtime/system_clock.h"
-#include "server/rebuild/catch_pass.h"
+#include "server/rebuild/resync_pass.h"
 
 enum {
 	/* It is also well before the lacks_from of a source that fails from now on. */
 	HORIZON_MS = 6 * DTX_AGE_MS,
-	POSITION_CODED = 1, /* the flag for resync_pos.coded */
+	POSITION_EC = 1, /* the flag for resync_pos.coded */
 };
 
 uint64_t
@@ -35,8 +35,8 @@ position_settle(const struct dtx_svc *svc, struct vos_cont *vos)
 
 /*
  * Everything in the map that decides what is copied, from where and to where. A rank that has left
- * and returned changes none of that. But its own resync may have given it coded data in another
- * form, which a resyncing member then needs too.
+ * and returned changes none of that. But its own resync may have given it erasure-coded data in
+ * another form, which a resyncing member then needs too.
  */
 static uint64_t
 context_of(const struct pass *p, enum vos_copy_kind kind, uint32_t flags)
@@ -56,7 +56,7 @@ context_of(const struct pass *p, enum vos_copy_kind kind, uint32_t flags)
 		hash = hash_combine(hash, t.role << 16 | t.goal << 8 | t.copy);
 		if (kind == VOS_COPY_RESYNC && t.id == p->pool->self_id)
 			hash = hash_combine(hash, (uint64_t)t.gap << 32 | t.fseq);
-		if ((flags & POSITION_CODED) != 0 && t.state == TGT_ST_UPIN)
+		if ((flags & POSITION_EC) != 0 && t.state == TGT_ST_UPIN)
 			hash = hash_combine(hash, t.up_ver);
 	}
 	return hash;
@@ -98,7 +98,7 @@ position_store(const struct pass *p, enum vos_copy_kind kind, const uuid_t cont,
 	if (kind == VOS_COPY_RESYNC) {
 		at.epoch = pos->settled;
 		at.source = pos->source_idx;
-		at.flags = was.flags | (pos->coded ? POSITION_CODED : 0);
+		at.flags = was.flags | (pos->coded ? POSITION_EC : 0);
 		at.work = p->stats->work_done;
 	}
 	if (at.epoch <= p->lo || position_covers(&was, at.source, cont, id))

@@ -20,7 +20,7 @@ mend_entry(void *arg)
 static void
 map_changed(struct dtx_svc *svc)
 {
-	move_look(svc);
+	move_poll(svc);
 	dtx_mend_again(svc); /* a source that was down may be back */
 }
 
@@ -28,7 +28,7 @@ int
 rebuild_start(struct dtx_svc *svc)
 {
 	static const struct dtx_rebuild_ops ops = {
-	    .map_changed = map_changed, .repair = dtx_mend_queue, .merge = catch_merge};
+	    .map_changed = map_changed, .repair = dtx_mend_queue, .merge = resync_merge};
 	int rc = rpc_register_once(svc->ep, OPC_CATCH, catch_handle, svc);
 
 	svc->rebuild = &ops;

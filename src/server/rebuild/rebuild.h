@@ -8,6 +8,6 @@
  * ends with that service. */
 int rebuild_start(struct dtx_svc *svc);
 /* Begin or continue this target's part in each pool that is being rebuilt. */
-void move_look(struct dtx_svc *svc);
+void move_poll(struct dtx_svc *svc);
 
 #endif

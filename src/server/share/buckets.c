@@ -29,7 +29,7 @@ enum {
 	NEW_MS = 2 * GRANT_USE_MS + 1000, /* until mounts have stored what they had delayed */
 	SMALL_TIMES = 4,
 	PRESSING_MS = 1000,
-	LOOK_MS = 250, /* for a new rate, and for what others have given back */
+	POLL_MS = 250, /* for a new rate, and for what others have given back */
 };
 #define NS_PER_MS 1000000ull
 
@@ -267,7 +267,7 @@ place_await(struct share_limits *l, const struct place *place, uint64_t until_ns
 			return true;
 		if (now_ns >= until_ns || l->closed)
 			return false;
-		co_sleep_ns((uint64_t)MIN(ns, LOOK_MS * NS_PER_MS));
+		co_sleep_ns((uint64_t)MIN(ns, POLL_MS * NS_PER_MS));
 	}
 }
 

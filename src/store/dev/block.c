@@ -570,7 +570,7 @@ find_unusable(int fd, char *why, size_t size)
 }
 
 void
-dev_block_look(const char *path, struct dev_block_info *ret_info)
+dev_block_probe(const char *path, struct dev_block_info *ret_info)
 {
 	CLEANUP(close_fdp)
 	int fd = -1;

@@ -32,7 +32,7 @@ struct dev_block_info {
 };
 /* Probe a device's label and foreign signatures. It changes nothing, and works while an engine has
  * the device open. */
-void dev_block_look(const char *path, struct dev_block_info *ret_info);
+void dev_block_probe(const char *path, struct dev_block_info *ret_info);
 
 /*
  * Open a dev_dir on a formatted block device, or on a regular file in its place. Thread-safe. A new

@@ -22,7 +22,7 @@ enum {
 	SHARED_MS = 2,
 	SHARED_FOR_MS = 2000,
 	MEASURE_ROUNDS = 64,
-	LOOK_MIN_NS = 100000,
+	POLL_MIN_NS = 100000,
 	DOUBT_ROUNDS = 8,
 };
 #define NS_PER_MS 1000000ull
@@ -81,11 +81,11 @@ dispatch(struct dev_queue *q)
 		xs_timer_cancel(&q->look);
 	else if (q->look.heap_idx == 0)
 		xs_timer_arm(q->xs, &q->look,
-			     xs_now_ns(q->xs) + MAX(q->took_ns / (sampling ? 8 : 2), LOOK_MIN_NS));
+			     xs_now_ns(q->xs) + MAX(q->took_ns / (sampling ? 8 : 2), POLL_MIN_NS));
 }
 
 static void
-look_due(struct xs_timer *timer)
+poll_due(struct xs_timer *timer)
 {
 	struct dev_queue *q = timer->arg;
 
@@ -103,7 +103,7 @@ dev_queue_init(struct dev_queue *q, struct xs *xs, struct dev_gauge *gauge, uint
 	co_waitq_init(&q->logs.written);
 	list_init(&q->logs.writing);
 	q->logs.window = FAIR_REQUEST_COST;
-	xs_timer_init(&q->look, look_due, q);
+	xs_timer_init(&q->look, poll_due, q);
 }
 
 static uint32_t

@@ -51,7 +51,7 @@ opened(void)
 	struct dev_dir *dir;
 	struct dev_block_info info;
 
-	dev_block_look(paths[0], &info);
+	dev_block_probe(paths[0], &info);
 	assert_memory_equal(&info.id, &id, sizeof(id));
 	assert_string_equal(info.foreign, "");
 	assert_int_equal(dev_dir_open_block(paths[0], false, &dir), 0);
@@ -266,7 +266,7 @@ expect_foreign(const char *type)
 	struct dev_dir *dir;
 
 	assert_int_equal(pread(fd, before, 2 * MIB, 0), 2 * MIB);
-	dev_block_look(paths[0], &info);
+	dev_block_probe(paths[0], &info);
 	assert_int_equal(info.label_rc, 0);
 	assert_string_equal(info.foreign, type);
 	assert_int_equal(dev_dir_open_block(paths[0], false, &dir), -DER_EXIST);
@@ -276,7 +276,7 @@ expect_foreign(const char *type)
 	free(before);
 	free(after);
 	assert_int_equal(dev_block_format(paths[0], &id), 0);
-	dev_block_look(paths[0], &info);
+	dev_block_probe(paths[0], &info);
 	assert_string_equal(info.any, "");
 }
 
@@ -315,7 +315,7 @@ disk_image(void *arg)
 	assert_int_equal(dir->ops->unlink(dir, "a"), 0);
 	dev_dir_close(dir);
 	dev_dir_close(opened());
-	dev_block_look(paths[0], &info);
+	dev_block_probe(paths[0], &info);
 	assert_string_equal(info.any, "linux_raid_member");
 
 	/* A label of release 750b0af9 does not say what files have used. */

@@ -2,7 +2,7 @@
  * Heap: growing into a device that has become larger.
  *
  * Objects cannot move, so the slabs stay where they are and new ones follow them. The three tables
- * whose length depends on the size (descriptors, maps, checksums) are written anew behind all that
+ * whose length depends on the size (descriptors, maps, checksums) are written again behind all that
  * the old heap uses. Then the super block names them. Until then no block of the old heap has
  * changed, and a crash leaves it as it was.
  */

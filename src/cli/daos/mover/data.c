@@ -112,7 +112,7 @@ data_resume_off(const struct file_pair *pair)
 	return off < size_of(pair) ? off : 0;
 }
 
-/* Without extended attributes, a later run begins the file anew. */
+/* Without extended attributes, a later run begins the file again. */
 static void
 resume_record(struct pass *p, uint64_t off)
 {

@@ -141,7 +141,7 @@ struct page {
 };
 
 static int
-page_look(void *arg, uint32_t lane, uint64_t idx)
+page_examine(void *arg, uint32_t lane, uint64_t idx)
 {
 	struct page *p = arg;
 	int rc = p->level.visitor->look(&p->level, &p->entries[idx]);
@@ -162,7 +162,7 @@ pages_walk(struct page *p)
 		memset(p->entries, 0, nr * sizeof(*p->entries));
 		rc = l->dir.fs->ops->list(&l->dir, p->entries, &nr);
 		if (rc == 0)
-			rc = lanes_run(nr, lane_nr, page_look, p);
+			rc = lanes_run(nr, lane_nr, page_examine, p);
 		for (uint32_t i = 0; rc == 0 && i < nr; i++)
 			if (p->later[i])
 				rc = l->visitor->later(l, &p->entries[i]);

@@ -30,7 +30,7 @@ entry_times_copy(const struct fs_node *src, const struct fs_node *dst, const cha
 /* --- a clone --- */
 
 static int
-clone_look(const struct fs_level *l, struct fs_entry *e)
+clone_examine(const struct fs_level *l, struct fs_entry *e)
 {
 	int rc = end_is_deferred() ? ECANCELED : l->dir.fs->ops->stat(&l->dir, e->name, &e->st);
 
@@ -61,7 +61,7 @@ times_clone(const struct fs *from, const struct fs *to)
 		rc = ops->open_path(to, "/", &dst);
 	if (rc == 0)
 		rc = fs_walk(&src, &dst,
-			     &(struct fs_visitor){.look = clone_look, .later = clone_enter});
+			     &(struct fs_visitor){.look = clone_examine, .later = clone_enter});
 	if (rc == 0)
 		rc = ops->stat(&src, NULL, &st);
 	if (rc == 0)

@@ -92,7 +92,7 @@ const char *oid_text(daos_obj_id_t oid, char text[OID_TEXT]);
 
 /* Compare two ids, for qsort(). */
 int object_cmp(const void *a, const void *b);
-/* List the objects anew, from a snapshot that stays until objects_release(). */
+/* List the objects again, from a snapshot that stays until objects_release(). */
 int objects_list(struct walk *w);
 int objects_release(struct walk *w);
 /* Find an object in the list. NULL: nothing is stored in it. */

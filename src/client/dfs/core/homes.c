@@ -65,7 +65,7 @@ home_call(dfs_t *dfs, daos_obj_id_t oid, enum deleg_op op)
 /* A home that is out of service grants nothing, but what it has granted may still hold. One wait
  * serves all homes that are down in the same pool map. */
 static int
-home_outlast(dfs_t *dfs)
+home_await_expiry(dfs_t *dfs)
 {
 	uint32_t map_ver = dc_map_version(dfs->coh);
 	uint64_t now_ns = mono_ns(), until_ns;
@@ -91,5 +91,5 @@ change_send(dfs_t *dfs, struct dc_deleg_call *call)
 	if (rc != -DER_NONEXIST)
 		return daos_der2errno(rc);
 	call->flags = DELEG_OPENED | DELEG_SET_ID;
-	return home_outlast(dfs);
+	return home_await_expiry(dfs);
 }

@@ -120,7 +120,7 @@ struct tending {
 };
 
 static int
-grant_tend(void *arg, uint32_t i)
+grant_maintain(void *arg, uint32_t i)
 {
 	const struct tending *t = arg;
 	struct behind *b = t->behind;
@@ -149,7 +149,7 @@ is_due(const struct grant *g, uint64_t now_ns, bool ending)
 }
 
 static void
-grants_tend(void *arg)
+grants_maintain(void *arg)
 {
 	struct behind *b = arg;
 
@@ -166,7 +166,7 @@ grants_tend(void *arg)
 				t.v[t.nr++] = list_entry(pos, struct grant, link);
 		behind_unlock(b);
 		if (t.nr == 0 ? b->ops->wait(&b->tending, (ending ? 1 : TICK_MS) * MS_NS) != 0
-			      : together(t.nr, grant_tend, &t) != 0)
+			      : together(t.nr, grant_maintain, &t) != 0)
 			b->ops->insist();
 		behind_lock(b);
 	}
@@ -192,7 +192,7 @@ grant_get(struct behind *b, uint64_t session, daos_obj_id_t oid, struct dc_membe
 		    g->target.rank == target.rank && g->target.index == target.index)
 			return g;
 	}
-	b->tending = b->tending || b->ops->start(b->host, grants_tend, b) == 0;
+	b->tending = b->tending || b->ops->start(b->host, grants_maintain, b) == 0;
 	g = b->tending ? malloc(sizeof(*g)) : NULL;
 	if (g == NULL)
 		return NULL;

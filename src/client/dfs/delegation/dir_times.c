@@ -326,7 +326,7 @@ dir_stamps_read(dfs_t *dfs, daos_obj_id_t oid, uint64_t *ret_ns)
 int
 dir_time_read(dfs_t *dfs, daos_obj_id_t oid, uint64_t *ret_ns)
 {
-	struct dc_deleg_call call = {.op = DELEG_LOOK, .oid = oid};
+	struct dc_deleg_call call = {.op = DELEG_GET_TIME, .oid = oid};
 	int rc = 0;
 
 	if (dfs->serves && time_is_noted(dfs, oid)) {

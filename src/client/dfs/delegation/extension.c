@@ -113,7 +113,7 @@ extension_note(struct delegs *r, struct cached *c, struct extension_get *g, stru
 	for (uint32_t i = 0; i < dir_group_nr(g->oid); i++) {
 		const struct dc_deleg *group = &g->groups[i];
 
-		if (!stakes_add(r, c, g->oid, group))
+		if (!target_leases_add(r, c, g->oid, group))
 			rc = -DER_NOMEM;
 		r->map_ver = max(r->map_ver, group->map_ver);
 		base->unchanged &= group->unchanged;

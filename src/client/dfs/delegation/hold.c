@@ -31,12 +31,13 @@ deleg_until(const struct delegs *r, const struct cached *c)
 	now_ns = mono_ns();
 	if (r->dfs->epoch != 0 || c->claim == DELEG_NEW)
 		return now_ns + NEW_NS;
-	list_for_each (pos, &c->stakes) {
-		const struct stake *s = list_entry(pos, const struct stake, of_cached);
+	list_for_each (pos, &c->target_leases) {
+		const struct target_lease *s =
+		    list_entry(pos, const struct target_lease, of_cached);
 
 		until_ns = s->era != s->link->era ? 0 : min(until_ns, s->link->until_ns);
 	}
-	until_ns = list_empty(&c->stakes) ? c->until_ns : max(until_ns, c->until_ns);
+	until_ns = list_empty(&c->target_leases) ? c->until_ns : max(until_ns, c->until_ns);
 	return now_ns < until_ns ? until_ns : 0;
 }
 
@@ -259,7 +260,7 @@ answer_note(struct delegs *r, struct cached *c, const struct dc_deleg *deleg, ui
 		c->write |= write;
 		c->grant = deleg->grant;
 	}
-	if (!stakes_add(r, c, c->oid, deleg))
+	if (!target_leases_add(r, c, c->oid, deleg))
 		rc = -DER_NOMEM;
 	if (rc == 0)
 		granted(r, c, deleg, until_ns);
@@ -513,7 +514,7 @@ claim_make(void *arg, uint32_t i)
 	c->grant = deleg.grant;
 	if (extends)
 		rc = extension_note(r, c, groups, &deleg, rc);
-	if (!stakes_add(r, c, c->oid, &deleg))
+	if (!target_leases_add(r, c, c->oid, &deleg))
 		rc = -DER_NOMEM;
 	if (c->claim == DELEG_NEW && rc == 0) {
 		c->version = deleg.version;
@@ -654,7 +655,7 @@ delegs_release(struct delegs *r, bool write)
 	leaving_choose(r, &r->releasing[write], &l);
 	if (!r->ops->ending(r->host) || r->dfs->hands_over)
 		dfs_upcalls.files_announce(r->dfs, is_leaving, &l);
-	stakes_release(r, l.v, l.nr);
+	target_leases_release(r, l.v, l.nr);
 
 	delegs_lock(r);
 	for (uint32_t i = 0; i < l.nr; i++) {

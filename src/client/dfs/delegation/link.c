@@ -6,7 +6,7 @@
 
 enum {
 	LEASE_NS = LEASE_VALID_NS(DELEG_LEASE_MS),
-	LATE_MS = DELEG_WAIT_MS * 5 / 4, /* after such an answer the lease cannot bear a wait */
+	LATE_MS = DELEG_WAIT_MS * 5 / 4, /* after such an answer the lease cannot tolerate a wait */
 	GONE_MS = 10, /* the target has no delegations, and some are being given up */
 	POLL_MS = 250,
 	FAILED_MS = 250,
@@ -29,7 +29,7 @@ link_find(struct delegs *r, uint64_t session, struct dc_deleg_target target)
 }
 
 static void
-stake_free(struct stake *s)
+target_lease_free(struct target_lease *s)
 {
 	list_del(&s->of_cached);
 	list_del(&s->of_link);
@@ -45,15 +45,15 @@ losses_leave(struct link *l, uint64_t sent_ns, uint32_t map_ver, int rc)
 {
 	struct list *pos, *next;
 
-	list_for_each_safe (pos, next, &l->stakes) {
-		struct stake *s = list_entry(pos, struct stake, of_link);
+	list_for_each_safe (pos, next, &l->target_leases) {
+		struct target_lease *s = list_entry(pos, struct target_lease, of_link);
 
 		if ((s->since_ns >= sent_ns && map_ver <= l->map_ver) ||
 		    (rc == 0 && s->era == l->era))
 			continue;
 		deleg_leave(l->delegs, s->cached, true);
 		if (rc == -DER_NONEXIST)
-			stake_free(s);
+			target_lease_free(s);
 	}
 	l->map_ver = max(l->map_ver, map_ver);
 }
@@ -77,13 +77,13 @@ links_follow_map(struct delegs *r)
 	}
 }
 
-static struct stake *
-stake_find(const struct cached *c, const struct link *l, daos_obj_id_t oid)
+static struct target_lease *
+target_lease_find(const struct cached *c, const struct link *l, daos_obj_id_t oid)
 {
 	struct list *pos;
 
-	list_for_each (pos, &c->stakes) {
-		struct stake *s = list_entry(pos, struct stake, of_cached);
+	list_for_each (pos, &c->target_leases) {
+		struct target_lease *s = list_entry(pos, struct target_lease, of_cached);
 
 		if (s->link == l && same_oid(s->oid, oid))
 			return s;
@@ -100,7 +100,7 @@ recalled_find(const struct link *l, daos_obj_id_t oid)
 	if (c != NULL && (c->getting || c->state != DELEG_NONE))
 		return c;
 	c = oid_is_dir(oid) ? cached_find(l->delegs, dir_with_groups(oid, 1), false) : NULL;
-	return c != NULL && (c->getting || stake_find(c, l, oid) != NULL) ? c : NULL;
+	return c != NULL && (c->getting || target_lease_find(c, l, oid) != NULL) ? c : NULL;
 }
 
 /* What is left in the list are delegations that the mount does not know of. */
@@ -177,11 +177,11 @@ link_run(void *arg)
 	bool waits = true;
 
 	delegs_lock(r);
-	while (!list_empty(&l->stakes) || l->pin_nr > 0 ||
+	while (!list_empty(&l->target_leases) || l->pin_nr > 0 ||
 	       (l->doubt && !r->ending && !r->ops->ending(r->host))) {
 		uint64_t up_to = r->getting_nr == 0 ? r->grant : 0;
 		uint32_t map_ver = l->map_ver;
-		bool renews = !list_empty(&l->stakes), releasing = l->pin_nr > 0;
+		bool renews = !list_empty(&l->target_leases), releasing = l->pin_nr > 0;
 
 		delegs_unlock(r);
 		if (renews)
@@ -198,7 +198,7 @@ link_run(void *arg)
 	free(l);
 }
 
-/* --- stakes --- */
+/* --- leases --- */
 
 static struct link *
 link_get(struct delegs *r, uint64_t session, struct dc_deleg_target target)
@@ -209,7 +209,7 @@ link_get(struct delegs *r, uint64_t session, struct dc_deleg_target target)
 		return l;
 	*l =
 	    (struct link){.delegs = r, .session = session, .target = target, .map_ver = UINT32_MAX};
-	list_init(&l->stakes);
+	list_init(&l->target_leases);
 	if (r->ops->start(r->host, link_run, l) != 0) {
 		free(l);
 		return NULL;
@@ -219,28 +219,29 @@ link_get(struct delegs *r, uint64_t session, struct dc_deleg_target target)
 	return l;
 }
 
-static struct stake *
-stake_get(struct cached *c, struct link *l, daos_obj_id_t oid)
+static struct target_lease *
+target_lease_get(struct cached *c, struct link *l, daos_obj_id_t oid)
 {
-	struct stake *s = stake_find(c, l, oid);
+	struct target_lease *s = target_lease_find(c, l, oid);
 
 	if (s != NULL)
 		return s;
 	s = malloc(sizeof(*s));
 	if (s == NULL)
 		return NULL;
-	*s = (struct stake){.cached = c, .link = l, .oid = oid};
-	list_push_back(&c->stakes, &s->of_cached);
-	list_push_back(&l->stakes, &s->of_link);
+	*s = (struct target_lease){.cached = c, .link = l, .oid = oid};
+	list_push_back(&c->target_leases, &s->of_cached);
+	list_push_back(&l->target_leases, &s->of_link);
 	return s;
 }
 
 bool
-stakes_add(struct delegs *r, struct cached *c, daos_obj_id_t oid, const struct dc_deleg *deleg)
+target_leases_add(struct delegs *r, struct cached *c, daos_obj_id_t oid,
+		  const struct dc_deleg *deleg)
 {
 	for (uint32_t i = 0; i < deleg->target_nr; i++) {
 		struct link *l = link_get(r, deleg->session, deleg->targets[i]);
-		struct stake *s = l != NULL ? stake_get(c, l, oid) : NULL;
+		struct target_lease *s = l != NULL ? target_lease_get(c, l, oid) : NULL;
 
 		if (s == NULL)
 			return false;
@@ -257,9 +258,9 @@ struct releasing {
 	uint32_t nr;
 };
 
-/* With the lock: take the stakes that the objects have at one target. NULL: none are left. */
+/* With the lock: take the leases that the objects have at one target. NULL: none are left. */
 static struct link *
-stakes_take(const struct releasing *rel, struct deleg_list *list, bool *ret_write)
+target_leases_take(const struct releasing *rel, struct deleg_list *list, bool *ret_write)
 {
 	struct link *l = NULL;
 	struct list *pos, *next;
@@ -267,15 +268,15 @@ stakes_take(const struct releasing *rel, struct deleg_list *list, bool *ret_writ
 	list->nr = 0;
 	*ret_write = false;
 	for (uint32_t i = 0; i < rel->nr; i++) {
-		list_for_each_safe (pos, next, &rel->v[i]->stakes) {
-			struct stake *s = list_entry(pos, struct stake, of_cached);
+		list_for_each_safe (pos, next, &rel->v[i]->target_leases) {
+			struct target_lease *s = list_entry(pos, struct target_lease, of_cached);
 
 			l = l != NULL ? l : s->link;
 			if (s->link != l || list->nr == DELEG_LIST_MAX)
 				continue;
 			list->v[list->nr++] = (struct deleg_ref){s->oid, rel->v[i]->grant};
 			*ret_write |= rel->v[i]->write;
-			stake_free(s);
+			target_lease_free(s);
 		}
 	}
 	return l;
@@ -291,7 +292,7 @@ release_worker(void *arg, uint32_t worker)
 	bool write;
 
 	delegs_lock(r);
-	while ((l = stakes_take(rel, &list, &write)) != NULL) {
+	while ((l = target_leases_take(rel, &list, &write)) != NULL) {
 		int rc;
 
 		l->pin_nr++;
@@ -307,7 +308,7 @@ release_worker(void *arg, uint32_t worker)
 }
 
 void
-stakes_release(struct delegs *r, struct cached **v, uint32_t nr)
+target_leases_release(struct delegs *r, struct cached **v, uint32_t nr)
 {
 	enum { AT_ONCE = 8 };
 	struct releasing rel = {.delegs = r, .v = v, .nr = nr};

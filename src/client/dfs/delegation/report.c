@@ -1,6 +1,7 @@
 /*
  * The mount's reports to the management service. After a failure, they tell the targets that the
- * mount no longer uses the delegations of the failed one, so no change has to outwait their leases.
+ * mount no longer uses the delegations of the failed one, so no change has to wait for their leases
+ * to expire.
  *
  * The mount uses a delegation only within DELEG_REPORT_MS of a report that it holds some. It
  * accepts no lease by an older pool map than it has confirmed, or than the service had at that
@@ -30,8 +31,9 @@ link_is_used(const struct link *l)
 {
 	const struct list *pos;
 
-	list_for_each (pos, &l->stakes)
-		if (list_entry(pos, const struct stake, of_link)->cached->state == DELEG_HELD)
+	list_for_each (pos, &l->target_leases)
+		if (list_entry(pos, const struct target_lease, of_link)->cached->state ==
+		    DELEG_HELD)
 			return true;
 	return false;
 }

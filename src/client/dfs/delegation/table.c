@@ -152,7 +152,7 @@ cached_find(struct delegs *r, daos_obj_id_t oid, bool create)
 	c->oid = oid;
 	c->change_nr = c->content_nr = ++r->counter;
 	list_init(&c->items);
-	list_init(&c->stakes);
+	list_init(&c->target_leases);
 	list_init(&c->of_state);
 	list_init(&c->of_claims);
 	htable_insert(&r->objects, &c->node, hash);

@@ -112,12 +112,12 @@ struct cached {
 	uint64_t sorted_ns; /* when a use last moved it in the lists */
 	uint64_t until_ns;  /* of the last GET; without a tenure, that of a brief delegation */
 	uint64_t retry_ns[GET_KIND_NR];
-	struct list stakes;
+	struct list target_leases;
 	struct delay *delay; /* a home that stands for this; it is held until that has ended */
 };
 
 /* A delegation at one target. */
-struct stake {
+struct target_lease {
 	struct list of_cached, of_link;
 	struct cached *cached;
 	struct link *link;
@@ -131,7 +131,7 @@ struct link {
 	struct delegs *delegs;
 	uint64_t session;
 	struct dc_deleg_target target;
-	struct list stakes;
+	struct list target_leases;
 	uint64_t era, until_ns;
 	uint32_t
 	    map_ver; /* by this pool map the target knew all delegations that are not leaving */
@@ -423,12 +423,12 @@ void report_job(struct delegs *r);
 /* --- link.c --- */
 
 /* With the lock: record which targets have granted the delegation. Returns false without memory. */
-bool stakes_add(struct delegs *r, struct cached *c, daos_obj_id_t oid,
-		const struct dc_deleg *deleg);
+bool target_leases_add(struct delegs *r, struct cached *c, daos_obj_id_t oid,
+		       const struct dc_deleg *deleg);
 /* With the lock: give up what the targets have granted that are down in a new pool map. */
 void links_follow_map(struct delegs *r);
-/* Tell the targets of these objects, and remove their stakes. */
-void stakes_release(struct delegs *r, struct cached **v, uint32_t nr);
+/* Tell the targets of these objects, and remove their leases. */
+void target_leases_release(struct delegs *r, struct cached **v, uint32_t nr);
 
 /* --- jobs.c --- */
 

@@ -51,7 +51,7 @@ groups_count(const struct dir_objects *objects, void *arg)
 }
 
 static bool
-time_cover(struct dfs_inode *dir)
+time_generation(struct dfs_inode *dir)
 {
 	struct delegs *r = dir->dfs->delegs;
 	uint32_t group_nr = 1;
@@ -72,13 +72,13 @@ time_cover(struct dfs_inode *dir)
 bool
 dfs_dir_time_cover(dfs_obj_t *dir)
 {
-	return (inode_entry(dir->inode).flags & E_STAMPED) != 0 && time_cover(dir->inode);
+	return (inode_entry(dir->inode).flags & E_STAMPED) != 0 && time_generation(dir->inode);
 }
 
 int
 delegs_stamp(struct dfs_inode *dir, uint64_t *ret_ns)
 {
-	return time_cover(dir) ? covered_get(dir->dfs->delegs, dir, ret_ns) : DELEGS_MISS;
+	return time_generation(dir) ? covered_get(dir->dfs->delegs, dir, ret_ns) : DELEGS_MISS;
 }
 
 static void

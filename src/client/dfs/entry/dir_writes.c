@@ -12,7 +12,7 @@
 enum {
 	UNUSED_S = 600,
 	RENEW_NS = DELEG_DIR_WRITE_MS * 700000,
-	SURE_NS = LEASE_VALID_NS(DELEG_DIR_WRITE_MS),
+	VALID_NS = LEASE_VALID_NS(DELEG_DIR_WRITE_MS),
 };
 
 struct dir_write {
@@ -88,7 +88,7 @@ find_locked(dfs_t *dfs, daos_obj_id_t oid, bool of_names)
 static bool
 is_sure(const struct dir_write *w, uint64_t at_ns)
 {
-	return w->granted_ns != 0 && at_ns < w->granted_ns + SURE_NS;
+	return w->granted_ns != 0 && at_ns < w->granted_ns + VALID_NS;
 }
 
 /* Nobody ends this delegation, so its grant follows from the directory. */

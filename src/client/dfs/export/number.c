@@ -19,7 +19,7 @@ enum {
 
 /* ENOENT: the entry no longer has the file. ESPIPE: the hint may not name the entry. */
 static int
-entry_look(dfs_t *dfs, const struct hint *hint, struct dfs_inode **ret_inode)
+entry_inspect(dfs_t *dfs, const struct hint *hint, struct dfs_inode **ret_inode)
 {
 	struct sighting seen = {.at = AT_NAME, .began_ns = mono_ns()};
 	struct dfs_entry entries[NEAR_NR];
@@ -51,7 +51,7 @@ hint_follow(dfs_t *dfs, const struct hint *hint, dfs_obj_t **ret_obj)
 {
 	struct dfs_inode *inode;
 	struct dfs_entry e;
-	int rc = entry_look(dfs, hint, &inode);
+	int rc = entry_inspect(dfs, hint, &inode);
 	bool vague = rc == ESPIPE, moved = vague || rc == ENOENT;
 
 	if (moved)

@@ -184,7 +184,7 @@ entry_ask(dfs_t *dfs, struct dfs_inode *inode)
 
 /* --- at the home --- */
 
-/* A home that is away cannot allow anybody to free the file either. */
+/* A home that is absent cannot allow anybody to free the file either. */
 static int
 home_ask(dfs_t *dfs, struct dfs_inode *inode, bool *ret_freed)
 {

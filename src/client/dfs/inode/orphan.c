@@ -91,7 +91,7 @@ place_unused(const struct freeing *f, struct dc_deleg_call call)
 {
 	int rc = dc_deleg_call(f->coh, &call);
 
-	/* A group that is away may come back with its delegations, unless it is lost. */
+	/* A group that is absent may come back with its delegations, unless it is lost. */
 	if (rc == -DER_NONEXIST)
 		return 0;
 	return rc == 0 && (call.flags & DELEG_OPENED) != 0 ? EBUSY : daos_der2errno(rc);

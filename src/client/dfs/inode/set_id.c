@@ -35,7 +35,7 @@ others_may_write(dfs_t *dfs, const struct dfs_inode *inode)
 }
 
 int
-set_id_outwait(dfs_t *dfs, struct dfs_inode *inode)
+set_id_await_expiry(dfs_t *dfs, struct dfs_inode *inode)
 {
 	const uint64_t lease_ns = LEASE_EXPIRED_MS(DELEG_WRITE_MS) * MS_NS;
 	uint64_t began_ns, waited_ns = 0;

@@ -10,6 +10,6 @@
 #include "client/dfs/dfs_ext.h"
 
 /* Wait until no other writer can be unaware of a set-id bit that was just set. */
-int set_id_outwait(dfs_t *dfs, struct dfs_inode *inode);
+int set_id_await_expiry(dfs_t *dfs, struct dfs_inode *inode);
 
 #endif

@@ -12,7 +12,7 @@
 
 enum {
 	RENEW_NS = DELEG_WRITE_MS * 600000ULL,
-	SURE_NS = LEASE_VALID_NS(DELEG_WRITE_MS),
+	VALID_NS = LEASE_VALID_NS(DELEG_WRITE_MS),
 };
 
 /* Nothing that the mount has read of the file so far may be used again. */
@@ -43,7 +43,7 @@ write_renew(dfs_t *dfs, struct dfs_inode *inode)
 	inode_unlock(inode);
 	rc = change_send(dfs, &call);
 	/* A migration can have begun only while the mount had no delegation. */
-	if (rc == 0 && (last_ns == 0 || mono_ns() - last_ns >= SURE_NS))
+	if (rc == 0 && (last_ns == 0 || mono_ns() - last_ns >= VALID_NS))
 		array_doubt(inode, (call.flags & DELEG_SET_ID) != 0 ? 0 : ARRAY_TRUST_MS);
 	/* See set_id.h. Nobody else changes the mode of a delayed file. */
 	if (rc == 0 && (call.flags & DELEG_SET_ID) != 0 && !o->delaying)
@@ -85,7 +85,7 @@ write_begin(dfs_t *dfs, struct dfs_inode *inode)
 int
 write_end(dfs_t *dfs, struct dfs_inode *inode, int rc)
 {
-	int rc2 = is_younger(dfs, inode, SURE_NS) || (rc != 0 && !no_room(rc))
+	int rc2 = is_younger(dfs, inode, VALID_NS) || (rc != 0 && !no_room(rc))
 		      ? 0
 		      : write_renew(dfs, inode);
 
@@ -125,7 +125,7 @@ dfs_obj_lend(dfs_obj_t *obj, uint64_t *ret_until_ns)
 	if (rc == 0)
 		rc = write_guard(obj->dfs, obj->inode);
 	/* The pool may get the feature at any time. */
-	*ret_until_ns = (o->write_ns != 0 ? o->write_ns : mono_ns()) + SURE_NS;
+	*ret_until_ns = (o->write_ns != 0 ? o->write_ns : mono_ns()) + VALID_NS;
 	return rc;
 }
 
@@ -168,7 +168,7 @@ side_change_begin(dfs_t *dfs, daos_handle_t th, struct name_change *nc, const st
 void
 side_changes_end(dfs_t *dfs, struct name_change *nc)
 {
-	bool late = nc->announced_ns != 0 && mono_ns() - nc->announced_ns >= SURE_NS,
+	bool late = nc->announced_ns != 0 && mono_ns() - nc->announced_ns >= VALID_NS,
 	     opened = false;
 
 	for (uint32_t i = 0; i < nc->side_nr; i++) {

@@ -134,7 +134,7 @@ change_part(void *arg, uint32_t i)
 	if (i != 0)
 		return inode_measure(c->dfs, c->inode);
 	rc = inode_edit(c->dfs, c->inode, 0, change_fn, c);
-	return rc == 0 && c->sets_id ? set_id_outwait(c->dfs, c->inode) : rc;
+	return rc == 0 && c->sets_id ? set_id_await_expiry(c->dfs, c->inode) : rc;
 }
 
 /* Only a new mtime depends on the objects behind the inode, which may be away while it is there. */

@@ -62,7 +62,7 @@ older_register(dfs_t *dfs, struct dfs_inode *inode, bool force, bool is_new, boo
 	if (lost || !due)
 		return lost ? ESTALE : 0;
 	rc = dc_obj_use_begin(dfs->coh, inode->oid, user, sure_ns, &use);
-	/* A target that is away cannot allow anybody to free the file either. */
+	/* A target that is absent cannot allow anybody to free the file either. */
 	use.others |= rc == -DER_UNREACH;
 	rc = rc == -DER_UNREACH ? 0 : daos_der2errno(rc);
 	if (rc == 0 && !small && !is_new && (use.freed || use.new_map))

@@ -218,13 +218,13 @@ struct charge {
 	const daos_key_t *dkey; /* NULL: it is a punch of the object */
 	uint64_t index_bytes;
 	uint64_t bytes;   /* of a value that every member may get, or ... */
-	daos_recx_t recx; /* ... these records of a coded array */
+	daos_recx_t recx; /* ... these records of an erasure-coded array */
 	uint64_t rec_size, before;
 	bool grows; /* a quota can refuse it */
 };
 
-/* Of a coded array, a member keeps one cell of each whole stripe. A partial stripe goes to the
- * parity members as it is, and EC aggregation may then add a cell of parity. */
+/* Of an erasure-coded array, a member keeps one cell of each whole stripe. A partial stripe goes to
+ * the parity members as it is, and EC aggregation may then add a cell of parity. */
 static void
 stripes_add(const struct demand *d, struct reserved_target *t, const struct ec_layout *l,
 	    uint32_t member, const struct charge *c)
@@ -336,7 +336,7 @@ demand_value(struct demand *d, const struct obj_place *at, uint64_t bytes)
 			   .bytes = bytes,
 			   .grows = value_grows(at, bytes, EXEMPT_SINGLE_BYTES)};
 
-	/* A part of a coded value may be small enough for the heap. */
+	/* A part of an erasure-coded value may be small enough for the heap. */
 	if (obj_is_ec(at->obj) && bytes / at->obj->ec.k < d->thresh)
 		c.index_bytes += in_heap(bytes / at->obj->ec.k);
 	return group_add(d, at->obj, obj_group_of(at->obj, at->dkey), &c);

@@ -20,7 +20,7 @@ enum {
 	RETRIES = 7,        /* the most; for a receiver that is not ready, it means no limit */
 	RNR_PAUSE = 12,     /* 0.64 ms before such a retry; the default is 655 ms */
 	CROSSING_MS = 1000, /* how late the request that has lost may arrive */
-	LOOK_MS = 10,       /* between looks at closed connections */
+	POLL_MS = 10,       /* between polls of closed connections */
 	SETTLE_MAX_MS =
 	    1000, /* for an adapter that has failed, or does not report its last request */
 	EVENT_BATCH = 64,
@@ -80,7 +80,7 @@ conn_create(struct verbs_ep *ep, const union ip_addr *addr, enum verbs_state sta
 	conn->used_ns = conn->since_ns;
 	ep->conn_nr++;
 	if (!ep->bounded)
-		verbs_ep_wake_in(ep, LOOK_MS * VERBS_MS); /* for verbs_sweep() */
+		verbs_ep_wake_in(ep, POLL_MS * VERBS_MS); /* for verbs_sweep() */
 	ep->net->conn_nr += ep->bounded;
 	return conn;
 }
@@ -127,7 +127,7 @@ verbs_conn_close(struct verbs_conn *conn, bool lost)
 	ep->conn_nr--;
 	ep->net->conn_nr -= ep->bounded;
 	ep->news = true;
-	verbs_ep_wake_in(ep, LOOK_MS * VERBS_MS);
+	verbs_ep_wake_in(ep, POLL_MS * VERBS_MS);
 }
 
 static void
@@ -161,7 +161,7 @@ verbs_conns_reap(struct verbs_ep *ep, bool all)
 		struct verbs_conn *conn = list_entry(pos, struct verbs_conn, link);
 
 		if (!all && !conn->settled) {
-			verbs_ep_wake_in(ep, LOOK_MS * VERBS_MS);
+			verbs_ep_wake_in(ep, POLL_MS * VERBS_MS);
 			continue;
 		}
 		list_del(&conn->link);

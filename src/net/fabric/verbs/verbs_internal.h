@@ -218,7 +218,7 @@ struct verbs_ep {
 	uint32_t lookup_nr;
 
 	struct list waiting; /* transfers that have no buffer yet */
-	uint64_t stall_look_ns;
+	uint64_t stall_poll_ns;
 	bool news;    /* a connection was closed or a buffer freed since the last poll */
 	bool refused; /* the owner waits for ready() */
 };

@@ -18,7 +18,7 @@
 
 enum {
 	STALL_MS = 3000,
-	STALL_LOOK_MS = 500,
+	STALL_POLL_MS = 500,
 	IN_PLACE_RX_NR = 16, /* with fewer receive buffers, the owner may keep none */
 };
 
@@ -103,9 +103,9 @@ stalled_close(struct verbs_ep *ep)
 	uint64_t now = xs_now_ns(ep->base.xs);
 	struct list *pos, *tmp;
 
-	if (now < ep->stall_look_ns)
+	if (now < ep->stall_poll_ns)
 		return;
-	ep->stall_look_ns = now + STALL_LOOK_MS * VERBS_MS;
+	ep->stall_poll_ns = now + STALL_POLL_MS * VERBS_MS;
 	list_for_each_safe (pos, tmp, &ep->conns) {
 		struct verbs_conn *conn = list_entry(pos, struct verbs_conn, link);
 
@@ -360,7 +360,7 @@ verbs_rmas_resume(struct verbs_ep *ep)
 		return;
 	if (ep->stage.free_nr == 0)
 		stalled_close(ep);
-	verbs_ep_wake_in(ep, STALL_LOOK_MS * VERBS_MS);
+	verbs_ep_wake_in(ep, STALL_POLL_MS * VERBS_MS);
 }
 
 /* --- completions --- */

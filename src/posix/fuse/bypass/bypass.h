@@ -28,7 +28,7 @@ struct bypass {
 	int names_shm_id;
 	_Atomic uint64_t last_marks[IL_MAILBOX_NR]; /* by thread; see names.c */
 	_Atomic uint64_t described_ns;              /* when a library last asked for a directory */
-	struct dfs_gone_name *gone;                 /* for the next bypass_names_tend() */
+	struct dfs_gone_name *gone;                 /* for the next bypass_names_maintain() */
 	struct early_open *_Atomic early_opens[IL_MAILBOX_NR]; /* by mailbox; may be NULL */
 };
 
@@ -94,7 +94,7 @@ void bypass_applied(struct dfuse *d, pid_t tid);
 /* Make the kernel drop the attributes of a directory, if it may have any. */
 void bypass_uncache(struct node *dir);
 /* Clean up after the libraries. Returns whether that has to be repeated. */
-bool bypass_names_tend(struct dfuse *d);
+bool bypass_names_maintain(struct dfuse *d);
 
 /* --- open.c: the requests of a library's open() --- */
 

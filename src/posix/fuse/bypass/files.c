@@ -157,7 +157,7 @@ bypass_open(struct handle *h, struct il_mailbox *opener)
 		opener->object = object;
 	else
 		handle_save_locked(h);
-	/* Whoever opens the file reads it anew. */
+	/* Whoever opens the file reads it again. */
 	bypass_node_changed_locked(n);
 	node_unlock(n);
 }

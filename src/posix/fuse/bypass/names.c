@@ -365,7 +365,7 @@ pruning_send(struct dfuse *d, struct notice *notice)
 
 /* A program often creates a name again at once, so the names wait for the next round. */
 bool
-bypass_names_tend(struct dfuse *d)
+bypass_names_maintain(struct dfuse *d)
 {
 	struct bypass *b = &d->bypass;
 	struct pruning *p;

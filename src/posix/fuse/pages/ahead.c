@@ -24,7 +24,7 @@ static struct dfs_ahead_host host = {.window_bytes = DFUSE_MAX_IO,
 /* Nobody drops what a direct descriptor has fetched, and no page that a mapping may store can be
  * older than its delegation. A delegation has to vouch for their windows. */
 static bool
-needs_delegation(const struct handle *h, const struct write_turn *read)
+needs_delegation(const struct handle *h, const struct page_io *read)
 {
 	return h->direct || read->recorded;
 }
@@ -66,9 +66,9 @@ others_allow(struct handle *h, struct dfs_ahead_read *rd, bool delegated)
 }
 
 static bool
-parts_record(struct node *n, const struct write_turn *load, const struct dfs_ahead_read *rd)
+parts_record(struct node *n, const struct page_io *load, const struct dfs_ahead_read *rd)
 {
-	struct write_turn part = {
+	struct page_io part = {
 	    .off = load->off, .recorded = load->recorded, .generation = load->generation};
 
 	for (int i = 0; i < rd->part_nr; part.off += (off_t)part.size, i++) {
@@ -82,7 +82,7 @@ parts_record(struct node *n, const struct write_turn *load, const struct dfs_ahe
 
 /* A short read tells the kernel the file's size, so it is left to the caller. */
 bool
-ahead_read(fuse_req_t req, struct handle *h, struct write_turn *read)
+ahead_read(fuse_req_t req, struct handle *h, struct page_io *read)
 {
 	const struct fuse_read_in *in = request_body();
 	const bool loads = (in->read_flags & FUSE_READ_LOCKOWNER) == 0;

@@ -21,8 +21,8 @@ enum {
 	ATTEMPT_NR = 16, /* the kernel ignores answers while a cached write extends the file */
 	SEARCH_NR = 256, /* descriptors in one call of a thread */
 	OPENER_NR = 64,
-	LOOK_NS = 100000,
-	LOOK_NR = 400, /* with growing pauses, 8 s */
+	POLL_NS = 100000,
+	POLL_NR = 400, /* with growing pauses, 8 s */
 };
 
 struct probe {
@@ -194,7 +194,7 @@ lower_once(struct node *n, const struct probe *p)
 	lowering_begin_locked(n);
 	node_unlock(n);
 	for (uint64_t i = 1; rc == 0 && !done && o->lowered_ns < began_ns; i++)
-		rc = i < LOOK_NR ? job_wait(&o->lowered_ns, i * LOOK_NS) : EBUSY;
+		rc = i < POLL_NR ? job_wait(&o->lowered_ns, i * POLL_NS) : EBUSY;
 	if (rc == 0 && !done)
 		rc = answer_await(n->vol->d, o->lowerer, o->lowered_ns);
 	if (!done)
@@ -331,7 +331,7 @@ is_rising_locked(const struct opened *o)
 		if (sender == 0 || caller_may_run(sender, &(unsigned long){0}))
 			return true;
 	}
-	return o->unanswered_nr > 0 || has_turn_locked(o, TURN_CACHED);
+	return o->unanswered_nr > 0 || has_page_io_locked(o, PAGE_IO_CACHED);
 }
 
 /* Wait, with the lock released, until the kernel has applied what may raise its size. */
@@ -346,7 +346,7 @@ rises_await_locked(struct node *n)
 
 	for (uint64_t i = 1; rc == 0 && is_rising_locked(o); i++) {
 		node_unlock(n);
-		rc = i < LOOK_NR ? job_wait(&rc, i * LOOK_NS) : EBUSY;
+		rc = i < POLL_NR ? job_wait(&rc, i * POLL_NS) : EBUSY;
 		node_lock(n);
 	}
 	writer = o->writer;

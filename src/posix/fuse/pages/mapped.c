@@ -166,7 +166,7 @@ mapping_check(void *arg)
 }
 
 static void
-mapping_tend(struct handle *h, void *any)
+mapping_maintain(struct handle *h, void *any)
 {
 	struct node *n = h->node;
 	struct opened *o = n->opened;
@@ -183,14 +183,14 @@ mapping_tend(struct handle *h, void *any)
 }
 
 void
-mappings_tend(struct dfuse *d, bool waits)
+mappings_maintain(struct dfuse *d, bool waits)
 {
 	bool any = false;
 
 	if (!d->has_mappings || d->leaving != LEAVING_NOT)
 		return;
 	dfuse_lock(d);
-	handles_visit(d, mapping_tend, &any);
+	handles_visit(d, mapping_maintain, &any);
 	d->has_mappings = any || d->mapping_check_nr > 0;
 	if (waits)
 		none_await_locked(&d->lock, &d->mapping_check_nr);

@@ -103,7 +103,7 @@ is_left_to_answer_locked(const struct node *n, uint64_t size)
 {
 	return n->size.too_large && size >= n->size.newest && size < n->size.most &&
 	       n->changed_ns < request_began_ns() && n->opened->drop_nr == 0 &&
-	       list_empty(&n->opened->turns);
+	       list_empty(&n->opened->page_ios);
 }
 
 /* The version counts only once the pages are gone, because other requests rely on it at once. */

@@ -2,7 +2,7 @@
 #ifndef POSIX_FUSE_PAGES_H
 #define POSIX_FUSE_PAGES_H
 
-#include "posix/fuse/pages/write_turn.h"
+#include "posix/fuse/pages/page_io.h"
 
 /* --- pages.c --- */
 
@@ -84,7 +84,7 @@ void size_set(struct node *n, uint64_t size);
 void size_written_locked(struct node *n, uint64_t off, uint64_t at, uint64_t len);
 /* Check a read of pages that began at asked_ns and has ended early. EAGAIN: repeat it. EINTR: fail
  * it. */
-int size_check_read(struct handle *h, struct write_turn *load, uint64_t end, uint64_t asked_ns);
+int size_check_read(struct handle *h, struct page_io *load, uint64_t end, uint64_t asked_ns);
 /* Lower the kernel's size if a read ends beyond the file. Call before the answer to any other read
  * of pages. */
 void size_check_full_read(struct node *n, uint64_t end);
@@ -115,15 +115,15 @@ bool size_lower_answer(fuse_req_t req, struct node *n);
 /* Return a descriptor that the thread has of this file, or -1. Do not call it in a job. */
 int descriptor_find(const struct dfuse *d, pid_t tid, uint64_t ino);
 
-/* --- gap.c --- */
+/* --- eof_hole.c --- */
 
 /* Record the bytes that a raise of the size adds, which a write through the cache may be about to
  * clear. */
-void gap_note_locked(struct node *n, uint64_t off, uint64_t end);
-bool has_gap_locked(const struct node *n);
+void eof_hole_note_locked(struct node *n, uint64_t off, uint64_t end);
+bool has_eof_hole_locked(const struct node *n);
 /* Drop the pages of those bytes. Call after pages_refresh(), in a request whose caller is about to
  * read the pages. */
-int gap_drop(struct node *n, bool for_lock);
+int eof_hole_drop(struct node *n, bool for_lock);
 
 /* --- direct.c --- */
 
@@ -133,15 +133,15 @@ bool opens_direct(struct node *n, int flags);
 /* --- ahead.c --- */
 
 /* Answer a read from the read-ahead. Returns false if the caller has to. */
-bool ahead_read(fuse_req_t req, struct handle *h, struct write_turn *read);
+bool ahead_read(fuse_req_t req, struct handle *h, struct page_io *read);
 
 /* --- writeback.c --- */
 
 /* Drop the pages without a known original if this new handle can map them for writing. */
 int mapper_open(struct handle *h);
 /* Note the delegation before a load fetches its data, and record that data before the answer. */
-void load_begin(struct node *n, struct write_turn *load);
-int load_record(struct node *n, const struct write_turn *load, const char *data, size_t len);
+void load_begin(struct node *n, struct page_io *load);
+int load_record(struct node *n, const struct page_io *load, const char *data, size_t len);
 /* Record that the kernel has put these bytes into its pages, before they are stored. */
 int cache_change_record(struct handle *h, off_t off, const char *data, size_t len);
 /* Store the changes in the first len bytes of a writeback. EIO: it cannot tell them for a page. */
@@ -159,7 +159,7 @@ void mapping_note(struct node *n, uint64_t generation, off_t written_off, size_t
 int mapping_synced(struct node *n);
 /* Keep those delegations in use, and drop the pages of the ones that have ended. A recall waits for
  * that, for a second at most. */
-void mappings_tend(struct dfuse *d, bool waits);
+void mappings_maintain(struct dfuse *d, bool waits);
 
 /* --- mapped_read.c --- */
 

@@ -62,7 +62,7 @@ has_grown_locked(const struct node *n, uint64_t end, uint64_t asked_ns)
 bool
 is_being_written_locked(const struct opened *o)
 {
-	return has_turn_locked(o, TURN_DIRECT) || has_turn_locked(o, TURN_CACHED) ||
+	return has_page_io_locked(o, PAGE_IO_DIRECT) || has_page_io_locked(o, PAGE_IO_CACHED) ||
 	       request_began_ns() < o->wrote_ns + APPLY_MS * MS_NS;
 }
 
@@ -153,7 +153,7 @@ raise_locked(struct node *n, uint64_t size)
 	int rc;
 
 	if (is_unknown)
-		gap_note_locked(n, from, size);
+		eof_hole_note_locked(n, from, size);
 	grown_locked(s, size);
 	o->lower_to = MAX(o->lower_to, size);
 	o->raise_nr++;
@@ -164,7 +164,7 @@ raise_locked(struct node *n, uint64_t size)
 	o->raise_nr--;
 	list_del(&raise.link);
 	if (is_unknown) /* a writer may have opened the file meanwhile */
-		gap_note_locked(n, from, size);
+		eof_hole_note_locked(n, from, size);
 	s->most = MAX(s->most, size);
 	job_wake(&o->raise_nr);
 	if (rc == 0 && o->cached_nr > 0) {
@@ -336,7 +336,7 @@ size_written_locked(struct node *n, uint64_t off, uint64_t at, uint64_t len)
 
 /* The lowest pages count, because the reader waits for those. */
 static void
-refusal_note_locked(struct opened *o, const struct write_turn *load)
+refusal_note_locked(struct opened *o, const struct page_io *load)
 {
 	if (o->overtaken || (uint64_t)load->off < o->refused_off || o->refused_end == 0) {
 		o->refused_off = load->off;
@@ -349,9 +349,9 @@ refusal_note_locked(struct opened *o, const struct write_turn *load)
 }
 
 static bool
-is_undisturbed_locked(const struct opened *o, const struct write_turn *load)
+is_undisturbed_locked(const struct opened *o, const struct page_io *load)
 {
-	return !o->overtaken && o->drop_nr == 0 && !has_turn_locked(o, TURN_CACHED) &&
+	return !o->overtaken && o->drop_nr == 0 && !has_page_io_locked(o, PAGE_IO_CACHED) &&
 	       (uint64_t)load->off >= o->refused_off && (uint64_t)load->off < o->refused_end;
 }
 
@@ -359,7 +359,7 @@ is_undisturbed_locked(const struct opened *o, const struct write_turn *load)
  * dfuse knows only for a second attempt what has happened since the kernel asked. A page fault must
  * not fail, and may have zeros beyond the end. */
 static int
-short_read_check_locked(struct handle *h, const struct write_turn *load, uint64_t end, bool *unsure)
+short_read_check_locked(struct handle *h, const struct page_io *load, uint64_t end, bool *unsure)
 {
 	bool must_succeed = (!h->in_read || h->holder.keeps) && load->size <= (size_t)getpagesize();
 	struct opened *o = h->node->opened;
@@ -386,7 +386,7 @@ size_check_full_read(struct node *n, uint64_t end)
 }
 
 int
-size_check_read(struct handle *h, struct write_turn *load, uint64_t end, uint64_t asked_ns)
+size_check_read(struct handle *h, struct page_io *load, uint64_t end, uint64_t asked_ns)
 {
 	bool found = false, unsure = false, too_large;
 	struct node *n = h->node;

@@ -62,7 +62,7 @@ mapper_open(struct handle *h)
 }
 
 void
-load_begin(struct node *n, struct write_turn *load)
+load_begin(struct node *n, struct page_io *load)
 {
 	uint64_t generation = load->recorded ? pages_generation(n, true) : 0;
 
@@ -72,7 +72,7 @@ load_begin(struct node *n, struct write_turn *load)
 }
 
 int
-load_record(struct node *n, const struct write_turn *load, const char *data, size_t len)
+load_record(struct node *n, const struct page_io *load, const char *data, size_t len)
 {
 	return load->recorded ? originals_put(n, load->off, load->size, data, len, load->generation)
 			      : 0;

@@ -49,7 +49,7 @@ pages_drop(struct handle *h, void *vol)
 }
 
 void
-rollbacks_tend(struct dfuse *d)
+rollbacks_poll(struct dfuse *d)
 {
 	uint64_t now_ns = dfuse_now_ns(), time_ns;
 	struct volume *vol;

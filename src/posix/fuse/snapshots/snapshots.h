@@ -41,6 +41,6 @@ void any_releasedir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
 
 /* Drop the pages of open files if their container was rolled back. Call once a second while files
  * are open. */
-void rollbacks_tend(struct dfuse *d);
+void rollbacks_poll(struct dfuse *d);
 
 #endif

@@ -92,7 +92,7 @@ line_take(struct line *l, char c)
 	}
 }
 
-/* The table is opened anew, because the thread may be in another mount namespace by now. */
+/* The table is opened again, because the thread may be in another mount namespace by now. */
 static void
 table_read_locked(void)
 {

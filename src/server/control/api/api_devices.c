@@ -31,7 +31,7 @@ enum {
 	UUID_LEN = 37,
 	CHANGE_MS = 30000, /* for the engine to detach or attach a device */
 	RETURN_MS = 60000, /* for its targets to open their shards */
-	DAMAGED_MS = 5000, /* for a shard that cannot be opened to begin anew by itself */
+	DAMAGED_MS = 5000, /* for a shard that cannot be opened to begin again by itself */
 	RETURN_POLL_MS = 100,
 };
 
@@ -190,7 +190,7 @@ is_held(const struct rank *r, const struct place *p)
 }
 
 static void
-place_look(struct call *call, const struct rank *r, unsigned idx, struct place *p)
+place_probe(struct call *call, const struct rank *r, unsigned idx, struct place *p)
 {
 	*p = (struct place){.idx = idx, .mark = bulk_mark(r->conf, idx), .kind = BULK_OWN};
 	place_sum(r, p);
@@ -202,7 +202,7 @@ place_look(struct call *call, const struct rank *r, unsigned idx, struct place *
 		return;
 	bulk_name_in_file(call->api->c.conf, r->idx, idx, p->name);
 	if (!is_held(r, p))
-		p->kind = bulk_look(r->conf, idx, p->name, p->why);
+		p->kind = bulk_identify(r->conf, idx, p->name, p->why);
 }
 
 /* --- listing --- */
@@ -258,7 +258,7 @@ do_storage_smd(struct call *call)
 
 		rank_init(call, system, i, &r);
 		for (unsigned k = 0; k < r.conf->bulk_nr; k++) {
-			place_look(call, &r, k, &p);
+			place_probe(call, &r, k, &p);
 			place_list(&r, &p, devices, pools);
 		}
 	}
@@ -285,7 +285,7 @@ place_find(struct call *call, const char *uuid, struct rank *r, struct place *p)
 			device_uuid(r, k, bulk_mark(r->conf, k).generation, p->uuid);
 			found = p->uuid[0] != '\0' && strcasecmp(p->uuid, uuid) == 0;
 			if (found)
-				place_look(call, r, k, p);
+				place_probe(call, r, k, p);
 		}
 	}
 	mgmt__system_query_rep__free_unpacked(system, NULL);
@@ -568,7 +568,7 @@ rank_format(struct call *call, unsigned idx, struct format_opts opts, struct for
 
 	rank_init(call, NULL, idx, &r);
 	for (unsigned k = 0; rc == 0 && r.reply != NULL && k < r.conf->bulk_nr; k++) {
-		place_look(call, &r, k, &p);
+		place_probe(call, &r, k, &p);
 		/* An empty directory may be a mount point. */
 		if (p.kind != BULK_OTHER || (!r.conf->bulk[k].device && !opts.replace))
 			continue;

@@ -110,7 +110,7 @@ test_bad_files(void **state)
 	refused(server, NOW_S, -DER_NO_PERM, "a/server.key: other users", "chmod 400 a/server.key");
 	assert_int_equal(chmod(server.key, 0600), 0);
 
-	/* The command that the message names does mend a foreign certificate, given the CA's key.
+	/* The command that the message names does fix a foreign certificate, given the CA's key.
 	 */
 	assert_int_equal(rename("b/server.crt", server.cert), 0);
 	refused(server, NOW_S, -DER_BAD_CERT, "a/server.crt: the certificate is not from the CA",

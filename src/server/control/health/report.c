@@ -24,7 +24,7 @@
 
 enum {
 	DAY_S = 86400,
-	LOOK_MS = 3600 * 1000, /* at the certificates, while none ends soon */
+	POLL_MS = 3600 * 1000, /* at the certificates, while none ends soon */
 	SEEN_S = 3600, /* a caller's certificate is reported for so long after it was shown */
 };
 
@@ -183,7 +183,7 @@ reporter_run(void *arg)
 		struct call call = {.api = r->api};
 		bool any;
 
-		await_news(r, sent || resend ? HEALTH_REPORT_MS : LOOK_MS);
+		await_news(r, sent || resend ? HEALTH_REPORT_MS : POLL_MS);
 		if (atomic_load(&r->stopping))
 			break;
 		report_make(r->api, report);

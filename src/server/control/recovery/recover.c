@@ -440,7 +440,7 @@ absent_put_down(struct recovery *r, uint64_t now_ns)
 
 			if (rank->state != SYS_ST_REMOVED && survey_rank(r->s, rank) == NULL &&
 			    survey_is_silent(r->s, rank) == silent)
-				reconcile_away(r->st, rank, now_ns);
+				reconcile_down(r->st, rank, now_ns);
 		}
 	}
 }

@@ -164,12 +164,12 @@ bulk_is_own(const struct conf_engine *e, unsigned idx, const struct device *d,
 }
 
 enum bulk_kind
-bulk_look(const struct conf_engine *e, unsigned idx, const char *name, char why[CONF_ERR_LEN])
+bulk_identify(const struct conf_engine *e, unsigned idx, const char *name, char why[CONF_ERR_LEN])
 {
 	struct device d;
 	int rc;
 
-	if (e->bulk[idx].device && device_look(name, &d, why) != 0)
+	if (e->bulk[idx].device && device_probe(name, &d, why) != 0)
 		return BULK_MISSING;
 	if (e->bulk[idx].device && d.info.label_rc == -DER_IO)
 		return refuse(why, BULK_MISSING, "%.200s cannot be read", name);
@@ -191,7 +191,7 @@ bulk_usable(const struct conf_engine *e, unsigned idx, char why[CONF_ERR_LEN])
 
 	if (bulk_mark(e, idx).faulty)
 		return refuse(why, false, "%.200s is marked as faulty", name);
-	return !e->bulk[idx].device || bulk_look(e, idx, name, why) == BULK_OWN;
+	return !e->bulk[idx].device || bulk_identify(e, idx, name, why) == BULK_OWN;
 }
 
 /* --- places --- */
@@ -214,7 +214,7 @@ place_of(const struct conf_engine *e, const struct conf_bulk *b)
 	struct device d;
 	int first;
 
-	if (b->device && (device_look(b->name, &d, why) != 0 || !device_is_of(&d, e)))
+	if (b->device && (device_probe(b->name, &d, why) != 0 || !device_is_of(&d, e)))
 		return e->bulk_nr;
 	if (b->device && d.info.id.generation != 0)
 		return (d.info.id.generation - 1) % SERVER_BULK_MAX;
@@ -313,7 +313,7 @@ bulk_format(const struct server_conf *conf, const struct conf_engine *e, unsigne
 
 	if (!e->bulk[idx].device)
 		return 0;
-	rc = device_look(name, &d, err);
+	rc = device_probe(name, &d, err);
 	if (rc == 0)
 		rc = device_may_overwrite(conf, e, &d, opts, err);
 	if (rc == 0)

@@ -27,8 +27,8 @@ enum bulk_kind {
 	BULK_MISSING, /* or unreadable */
 };
 /* Return what is at the name. why: set unless it is BULK_OWN. */
-enum bulk_kind bulk_look(const struct conf_engine *e, unsigned idx, const char *name,
-			 char why[CONF_ERR_LEN]);
+enum bulk_kind bulk_identify(const struct conf_engine *e, unsigned idx, const char *name,
+			     char why[CONF_ERR_LEN]);
 /* May the engine open the device at its start? */
 bool bulk_usable(const struct conf_engine *e, unsigned idx, char why[CONF_ERR_LEN]);
 

@@ -63,7 +63,7 @@ device_inspect(FILE *out, const char *name)
 	const char *holds;
 	struct device d;
 	bool busy;
-	int rc = device_look(name, &d, why);
+	int rc = device_probe(name, &d, why);
 
 	if (rc == 0 && d.info.unusable[0] != '\0')
 		rc = refuse(why, -DER_INVAL, "%.200s %s", name, d.info.unusable);

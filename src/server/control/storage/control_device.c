@@ -131,7 +131,7 @@ state_of(const struct server_conf *conf, struct device *d, char why[CONF_ERR_LEN
 		return refuse(why, UNUSABLE, "it needs an absolute 'path' to be mounted on");
 	if (disks_path("/sys", name, source) && volume_holds(source, dir))
 		return MOUNTED;
-	if (device_look(name, d, why) != 0)
+	if (device_probe(name, d, why) != 0)
 		return UNUSABLE;
 	if (is_in_a_tier(conf, d->number))
 		return refuse(why, UNUSABLE, "%.200s is also in a storage tier; use another device",

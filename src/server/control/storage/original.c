@@ -60,7 +60,7 @@ is_on_own_device(const struct conf_engine *e)
 	struct stat st;
 
 	return e->scm_device != NULL && volume_is_mounted_at(e->scm_mount) &&
-	       device_look(e->scm_device, &d, why) == 0 && stat(e->scm_mount, &st) == 0 &&
+	       device_probe(e->scm_device, &d, why) == 0 && stat(e->scm_mount, &st) == 0 &&
 	       st.st_dev == d.number;
 }
 

@@ -121,7 +121,7 @@ set_get_or_make(const struct conf_engine *e, uuid_t set, char err[CONF_ERR_LEN])
 /* --- devices --- */
 
 int
-device_look(const char *name, struct device *d, char err[CONF_ERR_LEN])
+device_probe(const char *name, struct device *d, char err[CONF_ERR_LEN])
 {
 	struct stat st;
 
@@ -139,7 +139,7 @@ device_look(const char *name, struct device *d, char err[CONF_ERR_LEN])
 			      "%.200s is not a block device; a directory needs 'class: file'",
 			      d->path);
 	d->number = st.st_rdev;
-	dev_block_look(d->path, &d->info);
+	dev_block_probe(d->path, &d->info);
 	return 0;
 }
 
@@ -223,7 +223,7 @@ static int
 bulk_check(const struct server_conf *conf, const struct conf_engine *e, const struct conf_bulk *b,
 	   struct format_opts opts, struct device *d, bool *ret_needed, char err[CONF_ERR_LEN])
 {
-	int rc = b->device ? device_look(b->name, d, err) : 0;
+	int rc = b->device ? device_probe(b->name, d, err) : 0;
 
 	*ret_needed = rc == 0 && b->device &&
 		      !(storage_formatted(e->scm_dir) && bulk_is_own(e, b - e->bulk, d, err));
@@ -249,7 +249,7 @@ storage_format_check(const struct server_conf *conf, const struct conf_engine *e
 		rc = layout_check(conf, e, err);
 	}
 	if (rc == 0 && e->scm_device != NULL && scm_needs_mount(e)) {
-		rc = device_look(e->scm_device, &d, err);
+		rc = device_probe(e->scm_device, &d, err);
 		if (rc == 0)
 			rc = device_may_overwrite(conf, e, &d, opts, err);
 	}
@@ -405,7 +405,7 @@ scm_attach(struct server_conf *conf, struct conf_engine *e, struct seen *seen,
 	}
 	if (e->scm_device == NULL)
 		return 0;
-	if (device_look(e->scm_device, &d, why) != 0) {
+	if (device_probe(e->scm_device, &d, why) != 0) {
 		if (e->scm_device_required)
 			return conf_bad(err, conf->file, e->scm_key, "%s", why);
 		conf_warn(conf->file, e->scm_key, "%s; %.200s is used as it is", why, e->scm_dir);
@@ -439,7 +439,7 @@ bulk_attach(const struct server_conf *conf, const struct conf_engine *e, const s
 				b->name);
 	if (!b->device)
 		return 0;
-	if (device_look(b->name, &d, why) == 0)
+	if (device_probe(b->name, &d, why) == 0)
 		return seen_add(conf, seen, &d, b->key, err);
 	return storage_formatted(e->scm_dir) ? 0 : conf_bad(err, conf->file, b->key, "%s", why);
 }

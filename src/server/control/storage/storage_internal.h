@@ -19,7 +19,7 @@ struct device {
 };
 
 /* --- storage.c --- */
-int device_look(const char *name, struct device *d, char err[CONF_ERR_LEN]);
+int device_probe(const char *name, struct device *d, char err[CONF_ERR_LEN]);
 /* Does it have the label of this engine? */
 bool device_is_of(const struct device *d, const struct conf_engine *e);
 int device_may_overwrite(const struct server_conf *conf, const struct conf_engine *e,

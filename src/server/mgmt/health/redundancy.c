@@ -1,4 +1,4 @@
-/* What a rebuild cannot mend: why it does not begin, and the data that stays out of reach. */
+/* What a rebuild cannot repair: why it does not begin, and the data that stays out of reach. */
 #include "server/mgmt/health/health.h"
 #include "server/mgmt/state/state_exclusion.h"
 #include "server/mgmt/state/state_groups.h"
@@ -216,7 +216,7 @@ cont_judge(struct health *h, const struct st_cont *cont, const struct awaited *a
 	if (awaited->known) {
 		f.ranks = awaited->ranks;
 		f.rank_nr = awaited->nr;
-	} else if (rd_fac(cont) == 0 || !state_cont_bears(h->st, cont, is_missing, h)) {
+	} else if (rd_fac(cont) == 0 || !state_cont_tolerates_without(h->st, cont, is_missing, h)) {
 		f.rank_nr = ranks_with(h, cont->pool, cont, is_out_of_reach);
 	} else {
 		f.rank_nr = ranks_with(h, cont->pool, cont, keeps_out_of_reach);

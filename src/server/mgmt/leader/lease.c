@@ -4,7 +4,8 @@
  * The replicated state says which nodes hold which handles. How long a node has been silent is
  * known to the leader alone, so a renewal writes nothing. The leader counts silence in ticks, and
  * counts a tick only when a majority has confirmed that it still leads. Time in which the service
- * had no leader, or its leader stood still, is therefore not counted, and a new leader begins anew.
+ * had no leader, or its leader stood still, is therefore not counted, and a new leader begins
+ * again.
  *
  * A handle that no node holds any more is an orphan. It is closed ORPHAN_MS later, not at once,
  * because another node may have imported it a moment ago and its agent may be about to say so.

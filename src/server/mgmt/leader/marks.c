@@ -111,7 +111,7 @@ ms_marks_serve(struct mgmt *mgmt)
 
 /* A rank that is newer than the service is not silent, and must not be marked down. */
 static int
-turn_away_newer(struct mgmt *mgmt, uint32_t rank)
+refuse_newer(struct mgmt *mgmt, uint32_t rank)
 {
 	ms_heard(mgmt, ms_beat(mgmt, rank, false));
 	return -DER_AGAIN;
@@ -222,7 +222,7 @@ ms_marks_beat(struct mgmt *mgmt, const Mgmt__HeartbeatReq *msg)
 	s->age = age;
 	s->judged_ns = xs_now_fresh_ns(mgmt->xs);
 	if (age == STORAGE_NEWER)
-		return turn_away_newer(mgmt, rank->rank);
+		return refuse_newer(mgmt, rank->rank);
 	if (report->mark > s->mark) {
 		s->mark = report->mark;
 		mgmt->marks.unrecorded = true;
@@ -508,7 +508,7 @@ ms_marks_join(struct mgmt *mgmt, struct ms_req *req, uint32_t rank_nr)
 	age = judge(mgmt, rank, msg->storage);
 	if (age != STORAGE_OUTDATED) {
 		s->age = age;
-		return age == STORAGE_NEWER ? turn_away_newer(mgmt, rank_nr) : 0;
+		return age == STORAGE_NEWER ? refuse_newer(mgmt, rank_nr) : 0;
 	}
 	rc = answer_outdated(mgmt, req, rank);
 	return rc != 0 ? rc : 1;

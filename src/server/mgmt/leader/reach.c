@@ -378,7 +378,7 @@ leave_leadership(struct mgmt *mgmt)
 }
 
 bool co_fn
-ms_reach_look(struct mgmt *mgmt)
+ms_reach_poll(struct mgmt *mgmt)
 {
 	struct reach *reach = ms_reach(mgmt);
 	bool any = reach != NULL && review(mgmt, reach), silent = suspect_silent(mgmt);

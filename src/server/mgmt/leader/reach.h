@@ -65,7 +65,7 @@ int ms_reach_grant(struct mgmt *mgmt, struct ms_req *req, Mgmt__HeartbeatRep *re
 int ms_reach_join(struct mgmt *mgmt, uint32_t rank, const Mgmt__JoinReq *msg);
 /* Review the reports and bar ranks, in the leader's background. False: there is nothing to watch
  * until a report wakes it. */
-bool co_fn ms_reach_look(struct mgmt *mgmt);
+bool co_fn ms_reach_poll(struct mgmt *mgmt);
 void ms_reach_forget(struct mgmt *mgmt);
 
 /* --- reach_choose.c --- */

@@ -538,7 +538,7 @@ driver_start(struct mgmt *mgmt, const struct st_pool *pool)
 	}
 }
 
-/* --- targets that stay away --- */
+/* --- targets that stay absent --- */
 
 static bool
 has_overdue(const struct st_pool *pool, uint64_t down_by_ms)
@@ -744,7 +744,7 @@ slow_rank(struct mgmt *mgmt, const struct st_pool *pool)
 }
 
 void co_fn
-ms_rebuilds_look(struct mgmt *mgmt)
+ms_rebuilds_poll(struct mgmt *mgmt)
 {
 	/* The array may change under a commit: a pool that is passed over gets its turn next time.
 	 */

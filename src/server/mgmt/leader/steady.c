@@ -106,7 +106,7 @@ pool_spares(const struct candidate *c, const struct st_pool *pool)
 		if (state_protection_seen(cont, &seen))
 			continue;
 		if (state_protection(cont).rd_fac == 0 ||
-		    !state_groups_bear(c->mgmt->st, cont, would_be_absent, c))
+		    !state_groups_tolerate(c->mgmt->st, cont, would_be_absent, c))
 			return false;
 	}
 	return !member || (pool->move.status != -DER_RF && pool->move.status != -DER_CSUM);

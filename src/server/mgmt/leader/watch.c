@@ -246,9 +246,9 @@ look(struct mgmt *mgmt, uint64_t *ret_next)
 			return rc != 0 ? rc : 1;
 		}
 	}
-	if (ms_reach_look(mgmt) && *ret_next > now + HEARTBEAT_MS * 1000000ull)
+	if (ms_reach_poll(mgmt) && *ret_next > now + HEARTBEAT_MS * 1000000ull)
 		*ret_next = now + HEARTBEAT_MS * 1000000ull;
-	ms_rebuilds_look(mgmt);
+	ms_rebuilds_poll(mgmt);
 	return 0;
 }
 

@@ -15,7 +15,7 @@ is_member(const void *arg, const struct st_target *t)
 static bool
 is_away_or_in_set(const void *set, const struct st_target *t)
 {
-	return st_target_away(t) || (set != NULL && target_set_has(set, t));
+	return st_target_absent(t) || (set != NULL && target_set_has(set, t));
 }
 
 /* Nothing records what a rank has missed, so further ones stay unmarked and hold up writes. */
@@ -42,7 +42,7 @@ bool
 older_writes_off(const struct st_pool *pool, const struct target_set *set)
 {
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
-		if (st_target_away(t) && !target_set_has(set, t))
+		if (st_target_absent(t) && !target_set_has(set, t))
 			return true;
 	return false;
 }
@@ -51,7 +51,7 @@ older_writes_off(const struct st_pool *pool, const struct target_set *set)
 bool
 older_may_leave(const struct state *st, const struct st_pool *pool, uint32_t rank_nr)
 {
-	return rank_nr > state_pool_tolerated(pool) && state_all_bear_away(st, pool);
+	return rank_nr > state_pool_tolerated(pool) && state_all_tolerate_absent(st, pool);
 }
 
 /* Earlier releases stored the default and ignored it, so their pools may be fuller than it allows.

@@ -4,7 +4,7 @@
 
 #include "server/mgmt/state/state.h"
 
-/* Without FEAT_ABSENCES: may these ranks be marked down? The fault domains that are away must not
+/* Without FEAT_ABSENCES: may these ranks be marked down? The fault domains that are absent must not
  * outnumber the largest rd_fac. */
 bool older_can_do_without(const struct state *st, const struct st_pool *pool, const uint32_t *ranks,
 			  uint32_t nr);

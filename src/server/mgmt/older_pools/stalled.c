@@ -12,7 +12,7 @@ is_unmarked(struct mgmt *mgmt, const struct st_target *t)
 	return t->role == TGT_ROLE_IN && t->state != TGT_ST_DOWN && ms_rank_gone(mgmt, t->rank);
 }
 
-/* A target of a dead rank that the pool has to count on, because too many others are away. */
+/* A target of a dead rank that the pool has to count on, because too many others are absent. */
 static const struct st_target *
 stalled_by(struct mgmt *mgmt, const struct st_pool *pool)
 {
@@ -22,7 +22,7 @@ stalled_by(struct mgmt *mgmt, const struct st_pool *pool)
 	if ((mgmt->st->features & FEAT_ABSENCES) != 0 || pool->state != POOL_ST_READY)
 		return NULL;
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
-		away |= st_target_away(t);
+		away |= st_target_absent(t);
 		if (is_unmarked(mgmt, t))
 			unmarked = t;
 	}
@@ -80,7 +80,7 @@ resync_awaits(const struct st_pool *pool)
 		if (t->state == TGT_ST_UP && !t->overtakes && !t->needed && t->fseq < fseq)
 			fseq = t->fseq;
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
-		if (st_target_away(t) && st_target_waited_for(t) && !t->needed && t->fseq > fseq)
+		if (st_target_absent(t) && st_target_waited_for(t) && !t->needed && t->fseq > fseq)
 			return t;
 	return NULL;
 }

@@ -74,7 +74,8 @@ struct ledger_pool {
 	/* Not 0: shards have changed owners, and until then some engines may not have heard of it.
 	 * The figures are ignored, and nobody is refused. */
 	uint64_t unsure_until_ns;
-	/* Ranks that are away or resyncing. Their shares do not shrink: what they lack will return.
+	/* Ranks that are absent or resyncing. Their shares do not shrink: what they lack will
+	 * return.
 	 */
 	uint32_t *behind, behind_nr;
 	uint8_t *fills; /* by target id (proto/fill_defs.h) */

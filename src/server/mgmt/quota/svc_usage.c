@@ -11,8 +11,8 @@
 enum {
 	FRESH_WAIT_MS = 1000,
 	RESTART_MS = 10000, /* a new leader expects the former one back within this time */
-	RESTART_LOOK_MS = 200,
-	FRESH_LOOK_US = 500,
+	RESTART_POLL_MS = 200,
+	FRESH_POLL_US = 500,
 	PAGE_BYTES = RPC_REPLY_MAX / 2,
 };
 
@@ -272,7 +272,7 @@ figures_await(struct mgmt *mgmt, bool fresh, struct ledger **ret_ledger)
 {
 	uint64_t until_ns = xs_now_fresh_ns(mgmt->xs) + FRESH_WAIT_MS * 1000000ull, round = 0;
 
-	for (uint64_t pause_us = FRESH_LOOK_US;; pause_us += pause_us / 2) {
+	for (uint64_t pause_us = FRESH_POLL_US;; pause_us += pause_us / 2) {
 		struct ledger *l;
 
 		if (!mgmt->leading || mgmt->stopping)
@@ -330,7 +330,7 @@ svc_usage_query(struct mgmt *mgmt, struct ms_req *req)
 	struct listing s = {.arena = &req->arena, .msg = req->msg};
 	int rc;
 
-	for (;; co_sleep_ns(RESTART_LOOK_MS * 1000000ull)) {
+	for (;; co_sleep_ns(RESTART_POLL_MS * 1000000ull)) {
 		s.nr = s.missing_nr = 0;
 		rc = figures_await(mgmt, s.msg->fresh, &s.ledger);
 		if (rc == 0)

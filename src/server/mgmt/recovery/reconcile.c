@@ -401,7 +401,7 @@ reconcile_compare(const struct state *source, const struct state *st, const stru
 /* --- the new generation --- */
 
 void
-reconcile_away(struct state *st, const struct st_rank *rank, uint64_t now_ns)
+reconcile_down(struct state *st, const struct st_rank *rank, uint64_t now_ns)
 {
 	/* The epoch is an estimate, which the rank lowers if it returns with its storage. */
 	state_rank_down(st, rank, hlc_from_ns(now_ns - MS_LACKS_MS * 1000000ull), true);
@@ -422,7 +422,7 @@ reconcile_is_newer(const struct state *st, const struct st_rank *rank, uint64_t 
 }
 
 static void
-pool_begin_anew(const struct state *st, struct st_pool *pool, const struct rebirth *r)
+pool_reinit(const struct state *st, struct st_pool *pool, const struct rebirth *r)
 {
 	/* It may have become ready and been written. A creation that fails would delete it. */
 	if (pool->state == POOL_ST_CREATING)
@@ -430,7 +430,7 @@ pool_begin_anew(const struct state *st, struct st_pool *pool, const struct rebir
 	pool->map_version += MAP_VERSION_LEAP;
 	/* The copy of the state may lack the last confirmations. */
 	state_absences_forget(pool);
-	state_turns_plan(st, pool);
+	state_resync_order_plan(st, pool);
 	pool->move.kept_ver = 0;
 	pool->changed_at = st->sys_version;
 	pool->move.stopped |= r->maps_doubtful;
@@ -471,5 +471,5 @@ reconcile_begin(struct state *st, const struct rebirth *r)
 			rank->state = SYS_ST_STOPPED;
 	}
 	for (uint32_t i = 0; i < st->pools.nr; i++)
-		pool_begin_anew(st, st->pools.v[i], r);
+		pool_reinit(st, st->pools.v[i], r);
 }

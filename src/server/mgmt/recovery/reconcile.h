@@ -23,7 +23,7 @@ void reconcile_compare(const struct state *source, const struct state *st,
 
 /* Mark a rank that cannot be counted on as down. It goes down before any that only starts late,
  * which would otherwise need it for a resync. now_ns: the wall clock. */
-void reconcile_away(struct state *st, const struct st_rank *rank, uint64_t now_ns);
+void reconcile_down(struct state *st, const struct st_rank *rank, uint64_t now_ns);
 
 /* Tell whether a rank's storage shows a state of the service that this state cannot account for.
  * The storage has that recorded mark, and knows those marks of others, which may be NULL. */

@@ -20,7 +20,7 @@
 #include "proto/opcodes.h"
 #include "server/mgmt/mgmt_internal.h"
 
-enum { LOOK_MS = 50 };
+enum { POLL_MS = 50 };
 
 Mgmt__Revocation *
 ms_revocation_msg(struct arena *a, const struct st_pool *pool, const struct st_cont *cont,
@@ -39,19 +39,20 @@ ms_revocation_msg(struct arena *a, const struct st_pool *pool, const struct st_c
 }
 
 static int co_fn
-rank_outwait(struct mgmt *mgmt, uint32_t rank, uint64_t since_ns)
+rank_await_expiry(struct mgmt *mgmt, uint32_t rank, uint64_t since_ns)
 {
 	while (!ms_rank_gone(mgmt, rank) &&
 	       xs_now_fresh_ns(mgmt->xs) < since_ns + MS_GONE_MS * 1000000ull) {
 		if (mgmt->stopping)
 			return -DER_NOTLEADER;
-		co_sleep_ns(LOOK_MS * 1000000ull);
+		co_sleep_ns(POLL_MS * 1000000ull);
 	}
 	return 0;
 }
 
 int co_fn
-ms_leases_outwait(struct mgmt *mgmt, const uint32_t *ranks_in, uint32_t nr_in, uint64_t since_ns)
+ms_leases_await_expiry(struct mgmt *mgmt, const uint32_t *ranks_in, uint32_t nr_in,
+		       uint64_t since_ns)
 {
 	CLEANUP(freep)
 	uint32_t *ranks = NULL;
@@ -59,7 +60,7 @@ ms_leases_outwait(struct mgmt *mgmt, const uint32_t *ranks_in, uint32_t nr_in, u
 	int rc = u32s_copy(&ranks, &nr, ranks_in, nr_in) == 0 ? 0 : -DER_AGAIN;
 
 	for (uint32_t i = 0; rc == 0 && i < nr; i++)
-		rc = rank_outwait(mgmt, ranks[i], since_ns);
+		rc = rank_await_expiry(mgmt, ranks[i], since_ns);
 	return rc;
 }
 
@@ -88,7 +89,7 @@ ms_revoke(struct mgmt *mgmt, const uuid_t pool_uuid, const uint8_t *cont_uuid)
 	(void)ms_fanout(mgmt, OPC_ENG_REVOKE, &msg.base, NULL, answers, nr, MS_GONE_MS);
 	for (uint32_t i = 0; rc == 0 && i < nr; i++)
 		if (answers[i].rc != 0)
-			rc = rank_outwait(mgmt, answers[i].rank, since_ns);
+			rc = rank_await_expiry(mgmt, answers[i].rank, since_ns);
 	ms_answers_free(answers, nr);
 	return rc;
 }

@@ -313,7 +313,8 @@ destroyed_tell(struct mgmt *mgmt, const uuid_t pool, const uuid_t cont)
 		const struct st_tomb *tomb = list_entry(pos, struct st_tomb, link);
 
 		if (uuid_compare(tomb->cont, cont) == 0 && uuid_compare(tomb->pool, pool) == 0)
-			return ms_leases_outwait(mgmt, tomb->pending, tomb->pending_nr, since_ns);
+			return ms_leases_await_expiry(mgmt, tomb->pending, tomb->pending_nr,
+						      since_ns);
 	}
 	return 0;
 }

@@ -56,7 +56,7 @@ static bool
 is_covered(const struct st_cont *cont, const struct slow_rank *slow)
 {
 	return prop_num(&cont->props, DAOS_PROP_CO_REDUN_FAC, 0) != 0 &&
-	       state_groups_bear(slow->mgmt->st, cont, may_be_missing, slow);
+	       state_groups_tolerate(slow->mgmt->st, cont, may_be_missing, slow);
 }
 
 /* Slowness alone never makes data unreadable. Consents are not stored, so a new leader first waits

@@ -393,8 +393,9 @@ svc_pool_destroy(struct mgmt *mgmt, struct ms_req *req)
 	since_ns = xs_now_fresh_ns(mgmt->xs);
 	ms_pool_finish(mgmt, uuid, NULL);
 	pool = state_pool(mgmt->st, uuid);
-	return pool != NULL ? ms_leases_outwait(mgmt, pool->pending, pool->pending_nr, since_ns)
-			    : 0;
+	return pool != NULL
+		   ? ms_leases_await_expiry(mgmt, pool->pending, pool->pending_nr, since_ns)
+		   : 0;
 }
 
 static uint64_t

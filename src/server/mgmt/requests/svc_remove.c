@@ -16,7 +16,7 @@
 #include "proto/opcodes.h"
 #include "server/mgmt/mgmt_internal.h"
 
-enum { REASON_BYTES = 320, REPLICAS_WAIT_MS = 20000, LOOK_MS = 100 };
+enum { REASON_BYTES = 320, REPLICAS_WAIT_MS = 20000, POLL_MS = 100 };
 
 struct removal {
 	struct mgmt *mgmt;
@@ -178,13 +178,13 @@ remove_members(struct removal *r)
 	struct mgmt *mgmt = r->mgmt;
 	Ms__Cmd cmd;
 
-	for (uint32_t ms = 0; with_replica(r) != NULL; ms += LOOK_MS) {
+	for (uint32_t ms = 0; with_replica(r) != NULL; ms += POLL_MS) {
 		if (!mgmt->leading || mgmt->stopping)
 			return -DER_NOTLEADER;
 		if (ms >= REPLICAS_WAIT_MS)
 			return refuse_replica(r, with_replica(r)->rank);
 		ms_kick(mgmt);
-		co_sleep_ns(LOOK_MS * 1000000ull);
+		co_sleep_ns(POLL_MS * 1000000ull);
 	}
 	ms_cmd_start(mgmt, &cmd, MS_CMD_RANK_REMOVE);
 	cmd.ranks = r->ranks;

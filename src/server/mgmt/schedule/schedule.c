@@ -279,7 +279,7 @@ plans_make(struct mgmt *mgmt)
 }
 
 void
-ms_schedules_look_after(struct mgmt *mgmt)
+ms_schedules_poll(struct mgmt *mgmt)
 {
 	if (mgmt->schedules == NULL) {
 		mgmt->schedules = mem_new(struct schedules);

@@ -8,7 +8,7 @@
 /* --- schedule.c --- */
 
 /* Start the scheduled work that is due, in the leader's background. It does not yield. */
-void ms_schedules_look_after(struct mgmt *mgmt);
+void ms_schedules_poll(struct mgmt *mgmt);
 /* Makes the leader look at the schedule of the container now. */
 void ms_schedule_resume(struct mgmt *mgmt, const uuid_t pool, const uuid_t cont);
 /* Plan the container's schedule again if it is among the properties that a command may have set. */

@@ -9,7 +9,7 @@
  * Who went first catches up last, and from those who went later. So it never lacks less than they
  * do: what they take from a third in another form, it must fetch in that form too.
  *
- * state_turn.c has the exceptions to that order.
+ * state_resync_order.c has the exceptions to that order.
  *
  * Every rank without a lease is marked, except the last one, and except in pools whose property
  * self_heal does not say "exclude". older_pools/ has a further bound.
@@ -45,7 +45,7 @@ target_behind(const struct st_target *t)
 static bool
 target_away(const struct st_target *t)
 {
-	return st_target_away(t);
+	return st_target_absent(t);
 }
 
 static bool
@@ -105,13 +105,13 @@ state_pool_tolerated(const struct st_pool *pool)
 static bool
 is_away_or_in_set(const void *set, const struct st_target *t)
 {
-	return st_target_away(t) || (map_role_has_shards(t->role) && target_set_has(set, t));
+	return st_target_absent(t) || (map_role_has_shards(t->role) && target_set_has(set, t));
 }
 
 static bool
 is_away_or_of_rank(const void *rank, const struct st_target *t)
 {
-	return st_target_away(t) || t->rank == *(const uint32_t *)rank;
+	return st_target_absent(t) || t->rank == *(const uint32_t *)rank;
 }
 
 static bool
@@ -164,7 +164,7 @@ groups_go_on(const struct state *st, const struct st_pool *pool, const uint32_t 
 		const struct st_cont *cont = pool->conts.v[i];
 
 		if (state_protection(cont).rd_fac == best && !state_protection_seen(cont, &seen) &&
-		    !state_groups_bear(st, cont, is_away_or_in_set, &set))
+		    !state_groups_tolerate(st, cont, is_away_or_in_set, &set))
 			return false;
 	}
 	return others_serve;
@@ -595,10 +595,10 @@ state_rank_caught_up(struct state *st, struct st_pool *pool, uint32_t rank, uint
 			t->up_ver = pool->map_version; /* a repetition does not speak for it */
 			continue;
 		}
-		state_turns_refilled(pool, t);
+		state_resync_order_refilled(pool, t);
 		unpurged |= mark_up_to_date(pool, t);
 	}
-	state_turns_wake(pool, last_fseq);
+	state_resync_order_wake(pool, last_fseq);
 	plan_with_returned(st, pool, unpurged);
 	return 0;
 }

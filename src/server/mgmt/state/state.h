@@ -186,7 +186,7 @@ struct st_target {
 	bool former;       /* it was rebuilt elsewhere, and its copy is from before that */
 	uint32_t recalled; /* not 0: its role in the map, while the service counts it as IN */
 	bool marked;       /* only while one command is applied */
-	/* With FEAT_ABSENCES (state_turn.c): */
+	/* With FEAT_ABSENCES (state_resync_order.c): */
 	bool overtakes; /* TGT_COPY_OVERTAKES */
 	bool entering;  /* TGT_COPY_ENTERING, with FEAT_EXTEND_IN_PARTS */
 	struct absence absence;

@@ -46,7 +46,7 @@ resyncs_as_gap(const struct st_pool *pool, const struct st_target *t)
 	for (uint32_t i = 0; resyncs && i < pool->rule_nr; i++) {
 		const struct map_rule *rule = &pool->rules[i];
 
-		if (rule->kind == RULE_AWAY && rule->value == ABSENCE_NEED_RESYNC &&
+		if (rule->kind == RULE_ABSENT && rule->value == ABSENCE_NEED_RESYNC &&
 		    rule->out_seq == 0 && map_rule_names(rule, t->id))
 			return true;
 	}
@@ -84,22 +84,22 @@ static struct survey
 survey_of(const struct st_pool *pool, uint64_t down_by_ms)
 {
 	struct survey s = {.down_by_ms = down_by_ms};
-	bool overtakes = false, recalls = false, former_away = false;
+	bool overtakes = false, recalls = false, former_absent = false;
 
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		s.awaited |= st_target_awaited(t);
 		s.impossible |= t->failed && t->state == TGT_ST_UPIN &&
 				is_absent(pool, t); /* the map cannot show it */
 		recalls |= t->recalled != 0;
-		former_away |=
+		former_absent |=
 		    t->recalled != 0 && t->state != TGT_ST_UPIN && t->leave == 0 && t->copy_to != 0;
 		s.needed |= t->needed && t->role == TGT_ROLE_IN;
 		overtakes |= t->overtakes;
-		if (st_target_away(t) && t->state == TGT_ST_DOWN && t->down_ms <= down_by_ms)
+		if (st_target_absent(t) && t->state == TGT_ST_DOWN && t->down_ms <= down_by_ms)
 			s.stuck_fseq = MAX(s.stuck_fseq, t->fseq);
 	}
 	/* Only then do the engines leave the groups of former owners alone. */
-	s.impossible |= recalls && !former_away;
+	s.impossible |= recalls && !former_absent;
 	s.stuck_fseq = overtakes ? 0 : s.stuck_fseq;
 	return s;
 }

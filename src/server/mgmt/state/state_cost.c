@@ -1,10 +1,10 @@
 /*
  * What the loss of some targets costs, and its record.
  *
- * Of the members of a group that are away, the last one to go has every change (away.c). So the
+ * Of the members of a group that are absent, the last one to go has every change (away.c). So the
  * loss of a target takes with it what those that went before it cannot supply. If a container's
  * rd_fac covers them all, the loss costs nothing. If not, the container is UNCLEAN, and keeps the
- * pool map of that moment. From that map engines tell the fate of each group (dtx/move_loss.c):
+ * pool map of that moment. From that map engines tell the outcome for each group (dtx/move_loss.c):
  * it goes on with the older copies of the targets that went before, or it is lost.
  */
 #define LOG_FACILITY "mgmt"
@@ -46,7 +46,7 @@ epoch_of_ms(uint64_t ms)
 static uint32_t
 written_until(const struct st_target *t)
 {
-	return t->role == TGT_ROLE_IN && !st_target_away(t) ? UINT32_MAX : t->fseq;
+	return t->role == TGT_ROLE_IN && !st_target_absent(t) ? UINT32_MAX : t->fseq;
 }
 
 static struct loss
@@ -74,7 +74,7 @@ in_set(const struct loss *loss, const struct st_target *t)
 	return target_set_has(loss->q->set, t);
 }
 
-/* Up to which epoch a target that is away has all writes. 0: its storage is of no use. */
+/* Up to which epoch a target that is absent has all writes. 0: its storage is of no use. */
 static uint64_t
 copy_of(const struct state *st, const struct st_target *t)
 {
@@ -93,7 +93,7 @@ is_behind(const struct loss *loss, const struct st_target *t)
 	if (t->role == TGT_ROLE_PARTIAL)
 		return (loss->st->features & FEAT_LAST_COPIES) != 0 && loss->kept != NULL &&
 		       t->out_seq == loss->kept->out_seq && t->fseq <= loss->kept->fseq;
-	return t->role == TGT_ROLE_IN && st_target_away(t) && t->fseq <= loss->last_fseq;
+	return t->role == TGT_ROLE_IN && st_target_absent(t) && t->fseq <= loss->last_fseq;
 }
 
 /* Its copy, if it is behind. A vacant member deletes its shard once the kept one has returned. */
@@ -189,16 +189,16 @@ counted_cost(const struct st_cont *cont, const struct loss *loss)
 	}
 	cost = plain && (member || keeps) ? COST_UNPROTECTED : 0;
 	partial = keeps && loss->kept != NULL && state_cont_is_partial(cont);
-	exceeds = member && !state_cont_bears(st, cont, lacks_newest, loss);
+	exceeds = member && !state_cont_tolerates_without(st, cont, lacks_newest, loss);
 	if ((partial || exceeds) && oldest_copy(pool, loss) != 0)
 		cost |= COST_RECENT;
-	if (exceeds && !state_cont_bears(st, cont, lacks_all, loss))
+	if (exceeds && !state_cont_tolerates_without(st, cont, lacks_all, loss))
 		cost |= COST_GONE;
 	if (partial && ((cost & COST_RECENT) == 0 ||
 			!state_cont_tolerates(st, cont, is_in_set_or_useless, loss)))
 		cost |= COST_GONE;
 	/* A vacant member has the only copy if the kept one does not return. */
-	if (((member && !state_cont_bears(st, cont, may_lack_newest, loss)) ||
+	if (((member && !state_cont_tolerates_without(st, cont, may_lack_newest, loss)) ||
 	     (loss->kept != NULL && state_cont_is_partial(cont))) &&
 	    any_target(pool, is_member_in_doubt, loss))
 		cost |= COST_AT_RISK;
@@ -355,7 +355,7 @@ state_loss_hits_cont(const struct state *st, const struct st_cont *cont,
 
 /* --- the order of the failures --- */
 
-/* Is the copy of this target, which is away, at least as new as that epoch? */
+/* Is the copy of this target, which is absent, at least as new as that epoch? */
 static bool
 reaches(const struct state *st, const struct st_target *t, uint64_t epoch)
 {
@@ -430,7 +430,7 @@ move_first(struct st_pool *pool, struct loss loss)
 static bool
 is_ordered(const struct st_target *t)
 {
-	return t->role == TGT_ROLE_IN && st_target_away(t);
+	return t->role == TGT_ROLE_IN && st_target_absent(t);
 }
 
 /* The place of storage from the past, which it shares with the first newer copy. */
@@ -458,7 +458,7 @@ is_mixed(const struct st_target *t)
 }
 
 static bool
-is_other_away(const void *loss, const struct st_target *t)
+is_other_absent(const void *loss, const struct st_target *t)
 {
 	return is_ordered(t) && !in_set(loss, t);
 }
@@ -494,7 +494,8 @@ restart_diverged(struct st_pool *pool, const struct loss *loss)
 	bool useless = loss->reverted_to != 0;
 
 	for (uint32_t i = 0; useless && i < pool->conts.nr; i++)
-		useless = state_cont_bears(loss->st, pool->conts.v[i], is_other_away, loss);
+		useless =
+		    state_cont_tolerates_without(loss->st, pool->conts.v[i], is_other_absent, loss);
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		if (!diverges(pool, loss, t))
 			continue;
@@ -516,7 +517,7 @@ precedes(const struct loss *loss, const struct st_target *a, const struct st_tar
 	return a->copy_to < b->copy_to;
 }
 
-/* Number the targets that are away anew: first all without a copy, then the others by age. Each one
+/* Renumber the absent targets: first all without a copy, then the others by age. Each one
  * resyncs after all that have a newer copy, and never before one that it needs. */
 static void
 renumber(struct st_pool *pool, const struct loss *loss)
@@ -618,7 +619,7 @@ target_describe(const struct st_pool *pool, const void *arg, const struct st_tar
 		m->fseq = fseq_after(pool, loss, t);
 	/* A member that is not away has taken part in all attempts so far (move_took_part()). */
 	if ((loss->st->features & FEAT_LAST_COPIES) != 0 && t->role == TGT_ROLE_IN &&
-	    !st_target_away(t))
+	    !st_target_absent(t))
 		m->fseq = pool->map_version;
 	m->state = TGT_ST_UPIN;
 	if (in_set(loss, t)) {

@@ -269,13 +269,13 @@ burden_visit(void *arg, const struct st_group *g)
 }
 
 bool
-state_groups_bear(const struct state *st, const struct st_cont *cont,
-		  bool (*test)(const void *arg, const struct st_target *t), const void *arg)
+state_groups_tolerate(const struct state *st, const struct st_cont *cont,
+		      bool (*test)(const void *arg, const struct st_target *t), const void *arg)
 {
 	struct burden b = {.test = test, .arg = arg, .borne = true};
 	struct group_search search = {.flags = burden_flags, .visit = burden_visit, .arg = &b};
 
-	return state_cont_bears(st, cont, test, arg) ||
+	return state_cont_tolerates_without(st, cont, test, arg) ||
 	       (state_groups_visit(st, cont->pool, state_protection(cont), &search) && b.borne);
 }
 

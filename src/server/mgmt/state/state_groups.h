@@ -50,8 +50,9 @@ struct group_search {
 bool state_groups_visit(const struct state *st, const struct st_pool *pool, struct protection of,
 			const struct group_search *search);
 /* Can each of the container's groups do without the targets that pass the test? */
-bool state_groups_bear(const struct state *st, const struct st_cont *cont,
-		       bool (*test)(const void *arg, const struct st_target *t), const void *arg);
+bool state_groups_tolerate(const struct state *st, const struct st_cont *cont,
+			   bool (*test)(const void *arg, const struct st_target *t),
+			   const void *arg);
 /* Return the least rd_fac with which no group has a vacant member, or UINT32_MAX if that is not
  * known. */
 uint32_t state_groups_whole_fac(const struct state *st, const struct st_pool *pool,

@@ -16,7 +16,7 @@ state_group_hold(struct st_pool *pool, uint32_t hash, uint32_t ranks)
 	uint32_t down = 0, nr = 0;
 
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
-		if (st_target_away(t))
+		if (st_target_absent(t))
 			down |= held_rank_bit(t->rank);
 	for (uint32_t i = 0; i < pool->rule_nr; i++) {
 		struct map_rule *rule = &pool->rules[i];

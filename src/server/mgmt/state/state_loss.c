@@ -141,8 +141,9 @@ state_pool_incomplete(const struct state *st, const struct st_pool *pool)
 }
 
 bool
-state_cont_bears(const struct state *st, const struct st_cont *cont,
-		 bool (*test)(const void *arg, const struct st_target *t), const void *arg)
+state_cont_tolerates_without(const struct state *st, const struct st_cont *cont,
+			     bool (*test)(const void *arg, const struct st_target *t),
+			     const void *arg)
 {
 	uint32_t margin = state_cont_margin(st, cont);
 
@@ -161,14 +162,14 @@ state_cont_tolerates(const struct state *st, const struct st_cont *cont,
 static bool
 is_away(const void *arg, const struct st_target *t)
 {
-	return st_target_away(t);
+	return st_target_absent(t);
 }
 
 bool
-state_all_bear_away(const struct state *st, const struct st_pool *pool)
+state_all_tolerate_absent(const struct state *st, const struct st_pool *pool)
 {
 	for (uint32_t i = 0; i < pool->conts.nr; i++)
-		if (!state_cont_bears(st, pool->conts.v[i], is_away, NULL))
+		if (!state_cont_tolerates_without(st, pool->conts.v[i], is_away, NULL))
 			return false;
 	return true;
 }
@@ -268,20 +269,20 @@ go_first(struct st_pool *pool, const struct target_set *set)
 	for (uint32_t i = 0; i < st_record_nr(pool); i++) {
 		const struct st_target *t = &pool->targets[i];
 
-		if (st_target_away(t) && !goes_first(set, t) && t->fseq <= fseq)
+		if (st_target_absent(t) && !goes_first(set, t) && t->fseq <= fseq)
 			fseq = t->fseq > 0 ? t->fseq - 1 : 0;
 	}
 	for (uint32_t i = 0; i < st_record_nr(pool); i++) {
 		struct st_target *t = &pool->targets[i];
 
-		if (!st_target_away(t) || !goes_first(set, t))
+		if (!st_target_absent(t) || !goes_first(set, t))
 			continue;
 		t->fseq = fseq;
 		t->absence = (struct absence){{0}};
 		t->lacks_from = 1;
 		t->lacks_unsure = false;
 	}
-	state_turns_reset(pool);
+	state_resync_order_reset(pool);
 }
 
 /* A resync may need any later failure, for an empty disk or a corrupt cell. It would then wait for
@@ -295,14 +296,15 @@ may_hold_up_resync(const struct st_pool *pool, const struct target_set *set)
 		return older_writes_off(pool, set);
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		if (target_set_has(set, t))
-			last_fseq = MAX(last_fseq, st_target_away(t) ? t->fseq : pool->map_version);
-		else if (st_target_away(t))
+			last_fseq =
+			    MAX(last_fseq, st_target_absent(t) ? t->fseq : pool->map_version);
+		else if (st_target_absent(t))
 			first_other = MIN(first_other, t->fseq);
 	}
 	return first_other <= last_fseq;
 }
 
-/* Note the least rd_fac with which all groups can do without the targets that are away. */
+/* Note the least rd_fac with which all groups can do without the targets that are absent. */
 static void
 partial_note(const struct state *st, struct st_pool *pool, bool rank_level)
 {
@@ -336,7 +338,7 @@ state_targets_leave(struct state *st, struct st_pool *pool, const struct target_
 		if (status_of(cont).dcs_status == DAOS_PROP_CO_HEALTHY)
 			state_cont_status_set(cont, DAOS_PROP_CO_UNCLEAN);
 	}
-	if (!state_all_bear_away(st, pool)) {
+	if (!state_all_tolerate_absent(st, pool)) {
 		role = TGT_ROLE_PARTIAL;
 		partial_note(st, pool, false);
 		partial_note(st, pool, true);

@@ -3,7 +3,7 @@
  *
  * No command sets a goal. Commands record what is wanted of a target (leave, retire), and
  * state_move_plan() derives the goals from that. Targets that are DOWN and no longer waited for
- * come first: each shard that moves then has a giver. Drain and reintegration may move any shard,
+ * come first: each shard that moves then has a source. Drain and reintegration may move any shard,
  * so they need every target that has shards. An extension does not, because placement leaves the
  * groups alone that cannot move. Nor does a reintegration beside PARTIAL targets, which restores
  * redundancy.
@@ -147,14 +147,14 @@ leave_along(struct st_pool *pool)
 	uint32_t last_fseq = 0;
 
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
-		if (st_target_away(t) && t->state == TGT_ST_DOWN && t->leave == TGT_ROLE_PARTIAL)
+		if (st_target_absent(t) && t->state == TGT_ST_DOWN && t->leave == TGT_ROLE_PARTIAL)
 			last_fseq = MAX(last_fseq, t->fseq);
 	if (any_target(pool, overtakes)) /* the resyncs go on */
 		last_fseq = 0;
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if (t->state != TGT_ST_DOWN && !t->given_up)
 			t->leave =
-			    st_target_away(t) && (t->fseq < last_fseq || waits_for_stranded(t))
+			    st_target_absent(t) && (t->fseq < last_fseq || waits_for_stranded(t))
 				? TGT_ROLE_PARTIAL
 				: 0;
 }
@@ -268,7 +268,7 @@ state_move_plan(const struct state *st, struct st_pool *pool, bool restart)
 {
 	uint32_t rule_nr = pool->rule_nr, gap_nr = pool->gap_nr;
 
-	state_turns_plan(st, pool);
+	state_resync_order_plan(st, pool);
 	leave_along(pool);
 	state_exclusions_judge(st, pool);
 	if (state_bypasses(pool) && (restart || rule_nr != pool->rule_nr ||
@@ -284,7 +284,7 @@ state_goals_plan(const struct state *st, struct st_pool *pool, bool restart)
 {
 	bool bypasses = state_bypasses(pool);
 	bool always_extends = (pool->features & FEAT_PARTIAL_REBUILD) != 0, all_there, rejoins;
-	/* Such a move may place any group anew, so it also drains the excluded targets that are
+	/* Such a move may relocate any group, so it also drains the excluded targets that are
 	 * back. */
 	bool reshuffles = any_target(pool, st_target_wants_move);
 	struct st_move *move = &pool->move;
@@ -405,7 +405,7 @@ state_move_awaited(const struct st_pool *pool)
 	    !(awaited->waits || (awaited->state == TGT_ST_UP && !any_target(pool, overtakes))))
 		return awaited;
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
-		if (st_target_away(t) && t->fseq > awaited->fseq)
+		if (st_target_absent(t) && t->fseq > awaited->fseq)
 			awaited = t;
 	return awaited;
 }
@@ -422,7 +422,7 @@ state_move_phase(const struct st_pool *pool)
 /* Return an upper bound on the width of a group whose members are all absent. No source can
  * report such a group. */
 static uint32_t
-unseen_width(const struct st_pool *pool)
+absent_group_width(const struct st_pool *pool)
 {
 	uint32_t nr = 0, last_rank = MGMT_RANK_NONE;
 
@@ -477,7 +477,7 @@ note_formers(struct st_pool *pool)
 static bool
 release_formers(struct st_pool *pool)
 {
-	bool whole = !any_target(pool, st_target_away), any = false;
+	bool whole = !any_target(pool, st_target_absent), any = false;
 
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		if (t->former && t->state == TGT_ST_UPIN && (whole || has_goal(t))) {
@@ -501,7 +501,7 @@ reach_goals(const struct state *st, struct st_pool *pool)
 		kept |= ends_keeping(t);
 		partial |= ends_partial(t);
 	}
-	pool->move.width = MAX(pool->move.goal_width, partial ? unseen_width(pool) : 0);
+	pool->move.width = MAX(pool->move.goal_width, partial ? absent_group_width(pool) : 0);
 	note_formers(pool);
 	if (rejoins)
 		state_gaps_rejoin(pool, out_seq + 1);

@@ -29,12 +29,12 @@ target_set_has(const struct target_set *set, const struct st_target *t)
 
 /* Do the redundancy groups of this target have to do without it? */
 static inline bool
-st_target_away(const struct st_target *t)
+st_target_absent(const struct st_target *t)
 {
 	return (t->role == TGT_ROLE_IN || t->lacks_from != 0) && t->state != TGT_ST_UPIN;
 }
 
-/* Record that what the target stored while it was away is gone, or it is up to date again. */
+/* Record that what the target stored while it was absent is gone, or it is up to date again. */
 static inline void
 st_target_forget_copy(struct st_target *t)
 {
@@ -116,7 +116,7 @@ enum resync_report { RESYNC_DONE, RESYNC_BLOCKED, RESYNC_SLOW };
  * others as a gap. -DER_STALE: there are none. */
 int state_rank_serve_current(struct state *st, struct st_pool *pool, uint32_t rank);
 
-/* Mark the set down, whatever self_heal says. The epoch is an estimate. The caller plans anew. */
+/* Mark the set down, whatever self_heal says. The epoch is an estimate. The caller plans again. */
 void state_targets_down(struct state *st, struct st_pool *pool, const struct target_set *set,
 			uint64_t lacks_from);
 
@@ -168,17 +168,17 @@ uint64_t state_move_ran_ms(const struct st_move *move, uint64_t now_ms);
  * it. */
 void state_move_fail(struct state *st, struct st_pool *pool, int rc);
 
-/* --- state_turn.c --- */
+/* --- state_resync_order.c --- */
 
 /* Decide which returned targets need not wait for those that went down after them. */
-void state_turns_plan(const struct state *st, struct st_pool *pool);
+void state_resync_order_plan(const struct state *st, struct st_pool *pool);
 /* Wake the resyncs that wait for the targets with this place in the order of failures, which have
  * resynced. */
-void state_turns_wake(struct st_pool *pool, uint32_t fseq);
+void state_resync_order_wake(struct st_pool *pool, uint32_t fseq);
 /* Let the gaps of an empty target go ahead, because it is about to be marked up to date. */
-void state_turns_refilled(struct st_pool *pool, const struct st_target *own);
+void state_resync_order_refilled(struct st_pool *pool, const struct st_target *own);
 /* Have every resync judged again, because the order of failures has changed. */
-void state_turns_reset(struct st_pool *pool);
+void state_resync_order_reset(struct st_pool *pool);
 /* Record that the rank cannot finish its resync without those that it overtakes. -DER_STALE: it
  * does not. */
 int state_rank_blocked(struct state *st, struct st_pool *pool, uint32_t rank, uint32_t up_ver);
@@ -205,11 +205,13 @@ uint32_t state_cont_margin(const struct state *st, const struct st_cont *cont);
 /* May the container have shards on this target, which has left the layout? */
 bool state_target_keeps(const struct state *st, const struct st_cont *cont,
 			const struct st_target *t);
-/* Does that margin cover the targets that pass the test? If not, state_groups_bear() may still. */
-bool state_cont_bears(const struct state *st, const struct st_cont *cont,
-		      bool (*test)(const void *arg, const struct st_target *t), const void *arg);
-/* Can every container do without the targets that are away? */
-bool state_all_bear_away(const struct state *st, const struct st_pool *pool);
+/* Does that margin cover the targets that pass the test? If not, state_groups_tolerate() may still.
+ */
+bool state_cont_tolerates_without(const struct state *st, const struct st_cont *cont,
+				  bool (*test)(const void *arg, const struct st_target *t),
+				  const void *arg);
+/* Can every container do without the targets that are absent? */
+bool state_all_tolerate_absent(const struct state *st, const struct st_pool *pool);
 /* Does the pool have objects that are wider than the fault domains that are left? */
 bool state_pool_narrow(const struct state *st, const struct st_pool *pool);
 /* Has a rebuild left groups of containers with redundancy as they were, or without a member? */

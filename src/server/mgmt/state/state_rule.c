@@ -223,6 +223,6 @@ state_gaps_close(struct st_pool *pool)
 		pool->targets[pool->target_nr + nr++] = *t;
 	}
 	pool->gap_nr = nr;
-	for (uint32_t kind = RULE_AWAY; !open && kind <= RULE_MERGE; kind++)
+	for (uint32_t kind = RULE_ABSENT; !open && kind <= RULE_MERGE; kind++)
 		state_rules_cancel(pool, kind);
 }

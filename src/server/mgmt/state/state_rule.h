@@ -25,8 +25,8 @@ void state_rule_add(struct st_pool *pool, struct map_rule rule);
 void state_rules_cancel(struct st_pool *pool, uint32_t kind);
 /* Carry out the next departure. Returns its out_seq. */
 uint32_t state_rules_depart(struct st_pool *pool);
-/* State which targets stay away while others enter again, or that none enter. Returns whether that
- * has changed the rules. */
+/* State which targets stay absent while others enter again, or that none enter. Returns whether
+ * that has changed the rules. */
 bool state_rules_rejoin(struct st_pool *pool, bool any);
 /* Replace all by the words of a message. */
 int state_rules_load(struct st_pool *pool, const uint32_t *words, size_t nr);

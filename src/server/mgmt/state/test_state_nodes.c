@@ -96,7 +96,7 @@ test_last_holder(void **state)
 	assert_int_equal(cont_destroy(t, P1, C1, false), 0);
 }
 
-/* An orphan that was held again in between waits anew. */
+/* An orphan that was held again in between waits again. */
 static void
 test_held_again(void **state)
 {

@@ -11,11 +11,11 @@
 
 enum {
 	PATIENCE_MS = 500, /* then the client has to repeat its request */
-	LOOK_MS = 20,
+	POLL_MS = 20,
 	ASK_MS = 250, /* between two requests to fence one holder */
 	ASK_GAP_MS = 2000,
 	CHANGES_MS = 100, /* how long a grant waits for the changes under way */
-	CHANGES_LOOK_NS = 200000,
+	CHANGES_POLL_NS = 200000,
 };
 
 static uint64_t
@@ -38,7 +38,7 @@ service_ask(struct obj_svc *svc, struct cont_shard *cont, struct domain *d)
 	d->asking = true;
 	rc = svc->ops->sessions(svc->ops_arg, cont, &q);
 	d->asking = false;
-	d->ask_ns = xs_now_ns(svc->xs) + LOOK_MS * MS / 2 + age_ns / 4;
+	d->ask_ns = xs_now_ns(svc->xs) + POLL_MS * MS / 2 + age_ns / 4;
 	co_waitq_wake_all(&svc->delegs.released);
 	if (rc != 0 || domain_find(svc, cont, false)->since_ns != since_ns)
 		return -DER_AGAIN;
@@ -308,7 +308,7 @@ changes_await(struct obj_svc *svc, struct cont_shard *cont, const struct obj_hea
 	while (change_under_way(&svc->delegs, head->oid, dkey != NULL, session, number)) {
 		if (xs_now_ns(svc->xs) >= until_ns)
 			return -DER_BUSY;
-		co_sleep_ns(CHANGES_LOOK_NS);
+		co_sleep_ns(CHANGES_POLL_NS);
 	}
 	rc = cont_vos(cont, false, &vos);
 	if (rc != 0 || vos == NULL)
@@ -355,7 +355,7 @@ obj_delegs_admit(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont
 	while ((rc = attempt(&a)) == -DER_BUSY) {
 		if (!may_wait(in->opc) || xs_now_ns(svc->xs) >= until_ns)
 			return -DER_AGAIN;
-		co_waitq_wait(&svc->delegs.released, xs_now_ns(svc->xs) + LOOK_MS * MS);
+		co_waitq_wait(&svc->delegs.released, xs_now_ns(svc->xs) + POLL_MS * MS);
 		waited = true;
 	}
 	if (rc == 0 && in->map_ver < cont->pool->map_ver && may_wait(in->opc))
@@ -419,7 +419,7 @@ delegs_recall(struct call *c, uint64_t files)
 			return c->in->map_ver < c->cont->pool->map_ver ? -DER_STALE : 0;
 		if (xs_now_ns(svc->xs) >= until_ns)
 			return -DER_AGAIN;
-		co_waitq_wait(&svc->delegs.released, xs_now_ns(svc->xs) + LOOK_MS * MS);
+		co_waitq_wait(&svc->delegs.released, xs_now_ns(svc->xs) + POLL_MS * MS);
 	}
 	return rc;
 }
@@ -430,5 +430,5 @@ obj_delegs_watched(struct obj_svc *svc, const struct cont_shard *cont, daos_obj_
 	const struct record *r = record_of(svc, cont, oid, false);
 
 	return r != NULL && r->lapsed_ns != 0 &&
-	       xs_now_ns(svc->xs) - r->lapsed_ns <= WATCH_SURE_MS * MS;
+	       xs_now_ns(svc->xs) - r->lapsed_ns <= WATCH_LEASE_MS * MS;
 }

@@ -1,5 +1,5 @@
 /* Before a planned stop and before shards move, a target ends its delegations, so that no other
- * target has to outwait them. */
+ * target has to wait for them to expire. */
 #include <daos_errno.h>
 
 #include "proto/feature.h"
@@ -7,7 +7,7 @@
 #include "server/object/delegation/table.h"
 
 enum {
-	LOOK_MS = 20,
+	POLL_MS = 20,
 	PATIENCE_MS = DELEG_LEASE_MS + 500,
 	FIRST_ROUND_MS =
 	    2000, /* SWITCH follows a first round of copying only if that was shorter */
@@ -48,7 +48,7 @@ obj_delegs_hand_over(struct obj_svc *svc)
 			return 0;
 		if (now_ns >= until_ns)
 			return -DER_BUSY;
-		co_sleep_ns(LOOK_MS * MS);
+		co_sleep_ns(POLL_MS * MS);
 	}
 }
 
@@ -70,7 +70,7 @@ move_is_near(const struct pool_shard *pool, uint64_t now_ns)
 }
 
 /* Returns a delegation that the move has to wait for, of the holder that was heard longest ago.
- * While a target is away, a holder may need the move before it can store its delayed changes. */
+ * While a target is absent, a holder may need the move before it can store its delayed changes. */
 static struct deleg *
 pool_recall(struct obj_delegs *t, const struct pool_shard *pool, uint64_t now_ns)
 {
@@ -137,7 +137,7 @@ obj_delegs_before_move(void *arg, struct pool_shard *pool)
 			return -DER_AGAIN;
 		if (left != NULL && left->write)
 			writer_end(svc, left);
-		co_sleep_ns(LOOK_MS * MS);
+		co_sleep_ns(POLL_MS * MS);
 	}
 	return 0;
 }

@@ -407,7 +407,7 @@ call_serve(struct call *c)
 
 	if (rc != 0)
 		return rc;
-	if (m->op == DELEG_LOOK)
+	if (m->op == DELEG_GET_TIME)
 		return look(c);
 	if (m->op == DELEG_CLOSE && m->grant != 0) {
 		const struct holder *h;

@@ -10,7 +10,7 @@ enum {
 	WAITERS_MAX = 1024, /* each occupies a handler */
 	HOLD_MS = 30000,    /* then a waiter asks again, and keeps its place */
 	TURN_MS = 100,      /* for a waiter that was called to take its lock */
-	LOOK_MS = 250,
+	POLL_MS = 250,
 	ALIVE_MS = 1000,
 };
 
@@ -138,7 +138,7 @@ waiter_insert(struct lock_file *f, struct waiter *w)
 
 /* A rename or a rollback changes the stored locks without a request here. */
 static int co_fn
-file_look(struct lock_call *c)
+file_inspect(struct lock_call *c)
 {
 	struct lock_file *f = c->file;
 	int rc = 0;
@@ -149,7 +149,7 @@ file_look(struct lock_call *c)
 	if (c->in->map_ver != c->cont->pool->map_ver)
 		return -DER_STALE;
 	co_mutex_lock(&f->merging);
-	if (f->read_ns == 0 || xs_now_ns(c->svc->xs) - f->read_ns >= LOOK_MS * MS) {
+	if (f->read_ns == 0 || xs_now_ns(c->svc->xs) - f->read_ns >= POLL_MS * MS) {
 		rc = lock_records_read(c);
 		waiters_call(f);
 	}
@@ -176,7 +176,7 @@ static int co_fn
 turn_await(struct lock_call *c, struct waiter *w)
 {
 	uint64_t now_ns = xs_now_ns(c->svc->xs), until_ns = now_ns + HOLD_MS * MS;
-	int rc = file_look(c);
+	int rc = file_inspect(c);
 
 	if (c->in->deadline_ns < until_ns + HOLD_MS * MS)
 		until_ns = now_ns / 2 + c->in->deadline_ns / 2;
@@ -189,8 +189,8 @@ turn_await(struct lock_call *c, struct waiter *w)
 			c->rep.result = LOCK_HELD;
 			break;
 		}
-		co_waitq_wait(&w->news, xs_now_ns(c->svc->xs) + LOOK_MS * MS);
-		if (!w->called && (rc = file_look(c)) == 0 && holder_is_gone(c))
+		co_waitq_wait(&w->news, xs_now_ns(c->svc->xs) + POLL_MS * MS);
+		if (!w->called && (rc = file_inspect(c)) == 0 && holder_is_gone(c))
 			break;
 	}
 	return rc;

@@ -2,7 +2,7 @@
  * The watches of one target (proto/watch.h).
  *
  * The table is in memory and has a fixed size. It may name a watcher in vain, which costs the
- * writer some time, but must not miss a reader of the last WATCH_SURE_MS. So everything counts as
+ * writer some time, but must not miss a reader of the last WATCH_LEASE_MS. So everything counts as
  * watched in a bucket that has overflowed, and after a start or a new map. The watch of a dkey's
  * creator gives way instead, because nearly all of those are never needed.
  */
@@ -63,7 +63,7 @@ look_up(struct obj_svc *svc, const struct cont_shard *cont, const struct obj_hea
 static bool
 is_promised(const struct watch *w, uint32_t now_ms)
 {
-	return w->tag != 0 && !w->of_creator && now_ms - w->at_ms <= WATCH_SURE_MS;
+	return w->tag != 0 && !w->of_creator && now_ms - w->at_ms <= WATCH_LEASE_MS;
 }
 
 /* A free way, or else the oldest that may go. NULL: there is none. */
@@ -99,13 +99,13 @@ obj_watch_refuses(struct obj_svc *svc, const struct cont_shard *cont, const stru
 
 	if ((head->flags & OBJ_UNWATCHED) == 0)
 		return false;
-	if (map_ns != 0 && xs_now_ns(svc->xs) - map_ns <= WATCH_SURE_MS * 1000000ull)
+	if (map_ns != 0 && xs_now_ns(svc->xs) - map_ns <= WATCH_LEASE_MS * 1000000ull)
 		return true;
 	if (obj_delegs_watched(svc, cont, head->oid))
 		return true;
 	l = look_up(svc, cont, head, dkey);
 	if (l.bucket != NULL && l.bucket->overflow_ms != 0 &&
-	    l.now_ms - l.bucket->overflow_ms <= WATCH_SURE_MS)
+	    l.now_ms - l.bucket->overflow_ms <= WATCH_LEASE_MS)
 		return true;
 	return l.found != NULL && l.found->watcher != l.caller;
 }

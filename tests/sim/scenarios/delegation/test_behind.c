@@ -311,7 +311,7 @@ step(void *arg)
 }
 
 static int
-file_look(struct site *s, uint32_t name, struct file *f)
+file_inspect(struct site *s, uint32_t name, struct file *f)
 {
 	dfs_obj_t *dir = dir_of(&s->other, name), *obj;
 	daos_size_t got = 0;
@@ -338,7 +338,7 @@ look(void *arg)
 	s->seen = 0;
 	for (uint32_t i = 0; i < NAME_NR; i++) {
 		struct file f;
-		int rc = file_look(s, i, &f);
+		int rc = file_inspect(s, i, &f);
 
 		SC_CHECK(rc == 0 || rc == ENOENT);
 		if (rc != 0)

@@ -304,11 +304,11 @@ fate_of(struct site *s, const struct file *f)
 	bool has_data = true, has_groups = true, has_gap = false;
 
 	if (f->small || (f->size == 0 && !f->inode_survives))
-		return f->inode_survives ? FATE_WHOLE : FATE_LOST;
+		return f->inode_survives ? OUTCOME_INTACT : OUTCOME_LOST;
 	for (uint32_t i = 0; i < obj_groups_nr(&f->used); i++)
 		has_groups &= chunk_survives(s, f, obj_groups_at(&f->used, i));
 	if (has_groups)
-		return FATE_WHOLE;
+		return OUTCOME_INTACT;
 	if (f->hole_to != 0)
 		return FATE_UNDECIDABLE;
 	for (uint32_t i = 0; i == 0 || i * f->chunk < f->size; i++) {
@@ -316,7 +316,7 @@ fate_of(struct site *s, const struct file *f)
 		has_data &= chunk_survives(s, f, i);
 	}
 	if (!has_data)
-		return has_gap || !chunk_survives(s, f, 0) ? FATE_LOST : FATE_UNDECIDABLE;
+		return has_gap || !chunk_survives(s, f, 0) ? OUTCOME_LOST : FATE_UNDECIDABLE;
 	return FATE_UNCERTAIN_END;
 }
 
@@ -403,14 +403,14 @@ path_is_right(const struct site *s, const struct file *f, const struct dfs_found
 	const struct name *names[] = {&f->names[0], &f->names[1], &lost};
 	char path[PATH_BYTES];
 
-	if ((strncmp(at->path, UNCERTAIN, strlen(UNCERTAIN)) != 0) != (f->fate == FATE_WHOLE))
+	if ((strncmp(at->path, UNCERTAIN, strlen(UNCERTAIN)) != 0) != (f->fate == OUTCOME_INTACT))
 		return false;
 	for (uint32_t i = 0; i < 3; i++) {
 		if (names[i] == &lost ? !may_lack_name : !names[i]->survives)
 			continue;
 		path_of(s, names[i], f->inode_survives ? f->oid : f->array, true, path);
-		if (f->fate == FATE_WHOLE ? strcmp(path, at->path) == 0
-					  : strcmp(basename(path), at->name) == 0)
+		if (f->fate == OUTCOME_INTACT ? strcmp(path, at->path) == 0
+					      : strcmp(basename(path), at->name) == 0)
 			return true;
 	}
 	return false;
@@ -430,7 +430,7 @@ survivor_visit(struct dfs_walk *w, struct dfs_found *at)
 	if (S_ISDIR(at->st.st_mode))
 		return DFS_WALK_ON;
 	f = file_of(s, at->oid);
-	if (f->fate == FATE_LOST || !path_is_right(s, f, at))
+	if (f->fate == OUTCOME_LOST || !path_is_right(s, f, at))
 		sc_fail(__FILE__, __LINE__, at->path);
 	SC_CHECK(at->st.st_mode == (S_IFREG | (f->inode_survives ? 0640 : 0600)));
 	OK(file_compare(s->dfs, at->path, f, f->fate == FATE_UNDECIDABLE));
@@ -453,7 +453,8 @@ survivors_check(struct site *s)
 	for (struct file *f = s->files; f < end; f++) {
 		const uint32_t name_nr = f->names[0].survives + f->names[1].survives;
 
-		if (f->found_nr == 0 && (f->fate == FATE_WHOLE || f->fate == FATE_UNCERTAIN_END))
+		if (f->found_nr == 0 &&
+		    (f->fate == OUTCOME_INTACT || f->fate == FATE_UNCERTAIN_END))
 			sc_fail(__FILE__, __LINE__, f->names[0].text);
 		SC_CHECK(f->found_nr == f->nlink);
 		SC_CHECK(f->found_nr == 0 || !f->inode_survives || f->found_nr == MAX(name_nr, 1));

@@ -24,8 +24,8 @@ struct dir {
 };
 
 enum fate {
-	FATE_LOST,
-	FATE_WHOLE,
+	OUTCOME_LOST,
+	OUTCOME_INTACT,
 	FATE_UNCERTAIN_END, /* all its data survives, but a lost group may have had more */
 	/* It has holes, or has lost only its last chunks, so nothing tells it from a shorter file.
 	 * A beginning of it may appear as a file with an uncertain end. */

@@ -39,7 +39,7 @@ entry_judge(struct backup *b, const struct fs_level *l, const struct fs_entry *e
 }
 
 static int
-entry_look(const struct fs_level *l, struct fs_entry *e)
+entry_inspect(const struct fs_level *l, struct fs_entry *e)
 {
 	struct tidy *t = l->visitor->arg;
 	int rc = t->b->copy.stopped;
@@ -106,7 +106,7 @@ static int
 tidy_run(struct tidy *t)
 {
 	const struct fs_visitor visitor = {
-	    .look = entry_look, .later = entry_later, .leave = dir_leave, .arg = t};
+	    .look = entry_inspect, .later = entry_later, .leave = dir_leave, .arg = t};
 	struct backup *b = t->b;
 	int rc;
 

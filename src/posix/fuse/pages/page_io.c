@@ -1,5 +1,5 @@
-/* See write_turn.h. */
-#include "posix/fuse/pages/write_turn.h"
+/* See page_io.h. */
+#include "posix/fuse/pages/page_io.h"
 
 #include <errno.h>
 #include <string.h>
@@ -8,7 +8,7 @@
 #include "posix/fuse/pages/pages.h"
 
 static void
-copy_overlap(const struct write_turn *from, struct write_turn *to)
+copy_overlap(const struct page_io *from, struct page_io *to)
 {
 	off_t start = MAX(from->off, to->off);
 	off_t end = MIN(from->off + (off_t)from->size, to->off + (off_t)to->size);
@@ -20,29 +20,30 @@ copy_overlap(const struct write_turn *from, struct write_turn *to)
 }
 
 static bool
-load_needs(const struct write_turn *load, const struct write_turn *write)
+load_needs(const struct page_io *load, const struct page_io *write)
 {
-	return load->kind == TURN_LOAD && write->kind == TURN_CACHED &&
+	return load->kind == PAGE_IO_LOAD && write->kind == PAGE_IO_CACHED &&
 	       load->off - write->off < (off_t)write->size &&
 	       write->off - load->off < (off_t)load->size;
 }
 
 static bool
-must_wait_locked(const struct opened *o, const struct write_turn *turn)
+must_wait_locked(const struct opened *o, const struct page_io *pio)
 {
-	for (struct list *pos = o->turns.next; pos != &turn->link; pos = pos->next) {
-		const struct write_turn *t = list_entry(pos, struct write_turn, link);
+	for (struct list *pos = o->page_ios.next; pos != &pio->link; pos = pos->next) {
+		const struct page_io *t = list_entry(pos, struct page_io, link);
 
-		if ((turn->kind == TURN_DIRECT && t->kind == TURN_WRITEBACK) ||
-		    (turn->kind == TURN_WRITEBACK && t->kind == TURN_DIRECT && !t->stored) ||
-		    (turn->kind == TURN_WRITEBACK && t->kind == TURN_CACHED) || load_needs(turn, t))
+		if ((pio->kind == PAGE_IO_DIRECT && t->kind == PAGE_IO_WRITEBACK) ||
+		    (pio->kind == PAGE_IO_WRITEBACK && t->kind == PAGE_IO_DIRECT && !t->stored) ||
+		    (pio->kind == PAGE_IO_WRITEBACK && t->kind == PAGE_IO_CACHED) ||
+		    load_needs(pio, t))
 			return true;
 	}
 	return false;
 }
 
 int
-write_turn_begin(struct node *n, struct write_turn *turn)
+page_io_begin(struct node *n, struct page_io *pio)
 {
 	struct dfuse *d = n->vol->d;
 	struct opened *o = n->opened;
@@ -50,29 +51,29 @@ write_turn_begin(struct node *n, struct write_turn *turn)
 	int rc = 0;
 
 	node_lock(n);
-	list_for_each (pos, &o->turns) {
-		struct write_turn *earlier = list_entry(pos, struct write_turn, link);
+	list_for_each (pos, &o->page_ios) {
+		struct page_io *earlier = list_entry(pos, struct page_io, link);
 
-		if (turn->kind == TURN_WRITEBACK && earlier->stored)
-			copy_overlap(earlier, turn);
-		if (load_needs(earlier, turn))
+		if (pio->kind == PAGE_IO_WRITEBACK && earlier->stored)
+			copy_overlap(earlier, pio);
+		if (load_needs(earlier, pio))
 			earlier->stale = true;
 	}
-	list_push_back(&o->turns, &turn->link);
+	list_push_back(&o->page_ios, &pio->link);
 	writeback_arrived();
-	turn->recorded = turn->kind == TURN_LOAD && o->mapper_nr > 0;
-	if (turn->kind == TURN_LOAD && !turn->recorded)
+	pio->recorded = pio->kind == PAGE_IO_LOAD && o->mapper_nr > 0;
+	if (pio->kind == PAGE_IO_LOAD && !pio->recorded)
 		n->unrecorded = true;
-	if (turn->kind == TURN_WRITEBACK) {
+	if (pio->kind == PAGE_IO_WRITEBACK) {
 		o->written_back_ns = dfuse_now_ns();
 		d->mapping_ns = o->written_back_ns;
 	}
 	if ((!o->shrunk || o->set_by_write) &&
-	    (turn->kind == TURN_DIRECT || turn->kind == TURN_CACHED))
+	    (pio->kind == PAGE_IO_DIRECT || pio->kind == PAGE_IO_CACHED))
 		o->set_ns = 0; /* it has the file's lock, which the last setter has released */
-	while (rc == 0 && must_wait_locked(o, turn)) {
+	while (rc == 0 && must_wait_locked(o, pio)) {
 		node_unlock(n);
-		rc = job_await(&o->turns);
+		rc = job_await(&o->page_ios);
 		node_lock(n);
 	}
 	node_unlock(n);
@@ -80,29 +81,29 @@ write_turn_begin(struct node *n, struct write_turn *turn)
 }
 
 static void
-mark_stored_locked(struct opened *o, struct write_turn *turn, off_t at)
+mark_stored_locked(struct opened *o, struct page_io *pio, off_t at)
 {
-	turn->off = at;
-	turn->stored = true;
-	for (struct list *pos = turn->link.next; pos != &o->turns; pos = pos->next) {
-		struct write_turn *later = list_entry(pos, struct write_turn, link);
+	pio->off = at;
+	pio->stored = true;
+	for (struct list *pos = pio->link.next; pos != &o->page_ios; pos = pos->next) {
+		struct page_io *later = list_entry(pos, struct page_io, link);
 
-		if (later->kind == TURN_WRITEBACK)
-			copy_overlap(turn, later);
+		if (later->kind == PAGE_IO_WRITEBACK)
+			copy_overlap(pio, later);
 	}
 }
 
 /* A write beyond the kernel's size also outdates the zeros at the end of the last page. */
 static int
-direct_finish(struct node *n, struct write_turn *turn, off_t at)
+direct_finish(struct node *n, struct page_io *pio, off_t at)
 {
-	off_t end = at + (off_t)turn->size, least;
+	off_t end = at + (off_t)pio->size, least;
 	struct opened *o = n->opened;
 	bool paged, mapped, cached, leftover;
 	int rc = 0;
 
 	node_lock(n);
-	mark_stored_locked(o, turn, at);
+	mark_stored_locked(o, pio, at);
 	least = (off_t)n->size.least;
 	paged = n->paged;
 	mapped = paged && o->mapper_nr > 0;
@@ -112,13 +113,13 @@ direct_finish(struct node *n, struct write_turn *turn, off_t at)
 		size_expect_locked(n, end, request_began_ns());
 	node_unlock(n);
 	if (paged && leftover) { /* else each further write would have to drop some */
-		job_wake(&o->turns);
+		job_wake(&o->page_ios);
 		rc = pages_evict(n, 0, 0);
 		node_lock(n);
 		n->paged = rc != 0 || o->bypass.page_io_nr > 1;
 		node_unlock(n);
 	} else if (paged) {
-		job_wake(&o->turns);
+		job_wake(&o->page_ios);
 		rc = pages_evict(n, MIN(at, least), end - MIN(at, least));
 	}
 	if (mapped)
@@ -132,35 +133,35 @@ direct_finish(struct node *n, struct write_turn *turn, off_t at)
 }
 
 int
-zero_turn_end(struct node *n, struct write_turn *turn, int rc)
+page_io_zero_end(struct node *n, struct page_io *pio, int rc)
 {
 	struct dfuse *d = n->vol->d;
 	bool drops;
 
 	node_lock(n);
 	if (rc == 0)
-		mark_stored_locked(n->opened, turn, turn->off);
+		mark_stored_locked(n->opened, pio, pio->off);
 	drops = rc == 0 && n->paged;
 	node_unlock(n);
 	if (drops) {
-		job_wake(&n->opened->turns);
-		rc = pages_evict(n, turn->off, (off_t)turn->size);
+		job_wake(&n->opened->page_ios);
+		rc = pages_evict(n, pio->off, (off_t)pio->size);
 		writebacks_await(d);
 	}
 	node_lock(n);
-	list_del(&turn->link);
+	list_del(&pio->link);
 	node_unlock(n);
-	job_wake(&n->opened->turns);
+	job_wake(&n->opened->page_ios);
 	return rc;
 }
 
 bool
-has_turn_locked(const struct opened *o, enum turn_kind kind)
+has_page_io_locked(const struct opened *o, enum page_io_kind kind)
 {
 	const struct list *pos;
 
-	list_for_each (pos, &o->turns)
-		if (list_entry(pos, struct write_turn, link)->kind == kind)
+	list_for_each (pos, &o->page_ios)
+		if (list_entry(pos, struct page_io, link)->kind == kind)
 			return true;
 	return false;
 }
@@ -174,13 +175,13 @@ loads_await_locked(struct node *n)
 
 	for (bool first = true; any; first = false) {
 		any = false;
-		list_for_each (pos, &o->turns) {
-			struct write_turn *t = list_entry(pos, struct write_turn, link);
+		list_for_each (pos, &o->page_ios) {
+			struct page_io *t = list_entry(pos, struct page_io, link);
 
-			any |= t->awaited |= first && t->kind == TURN_LOAD;
+			any |= t->awaited |= first && t->kind == PAGE_IO_LOAD;
 		}
 		node_unlock(n);
-		any = any && job_await(&o->turns) == 0;
+		any = any && job_await(&o->page_ios) == 0;
 		node_lock(n);
 	}
 }
@@ -188,16 +189,16 @@ loads_await_locked(struct node *n)
 /* The answer to a write keeps the kernel from taking a smaller size, and that to an append brings
  * the old size back. No page may then end in zeros. */
 static void
-shrunk_finish_locked(struct node *n, struct write_turn *turn, uint64_t end)
+shrunk_finish_locked(struct node *n, struct page_io *pio, uint64_t end)
 {
 	struct opened *o = n->opened;
 	bool drops;
 
-	if (turn->kind == TURN_DIRECT)
+	if (pio->kind == PAGE_IO_DIRECT)
 		size_await_locked(n);
 	else
 		setters_await_locked(n);
-	drops = n->paged && turn->kind == TURN_DIRECT;
+	drops = n->paged && pio->kind == PAGE_IO_DIRECT;
 	while (drops) {
 		uint32_t short_nr = o->short_nr;
 		off_t least = (off_t)n->size.least;
@@ -210,53 +211,53 @@ shrunk_finish_locked(struct node *n, struct write_turn *turn, uint64_t end)
 	n->size.most = MAX(n->size.most, end);
 	o->lower_to = MAX(o->lower_to, end);
 	o->shrunk = n->size.most > n->size.newest || o->lowering_nr > 0;
-	turn->setting = size_set_begin_locked(n);
+	pio->setting = size_set_begin_locked(n);
 }
 
 /* A write through the cache may hold the lock of a page, so it cannot wait for pages to go. */
 int
-write_turn_end(struct node *n, struct write_turn *turn, off_t at, int rc)
+page_io_end(struct node *n, struct page_io *pio, off_t at, int rc)
 {
-	bool is_call = turn->kind == TURN_DIRECT || turn->kind == TURN_CACHED, others;
+	bool is_call = pio->kind == PAGE_IO_DIRECT || pio->kind == PAGE_IO_CACHED, others;
 	struct opened *o = n->opened;
-	off_t off = turn->off;
+	off_t off = pio->off;
 
-	if (rc == 0 && turn->kind == TURN_DIRECT)
-		rc = direct_finish(n, turn, at);
+	if (rc == 0 && pio->kind == PAGE_IO_DIRECT)
+		rc = direct_finish(n, pio, at);
 	else if (is_call)
 		pages_distrust(n);
-	if (is_call && (rc != 0 || (turn->kind == TURN_CACHED && at != off))) {
+	if (is_call && (rc != 0 || (pio->kind == PAGE_IO_CACHED && at != off))) {
 		node_attrs_drop(n);
 		notify_pages(n, NULL);
 	}
 	node_lock(n);
 	if (is_call && rc == 0)
-		size_written_locked(n, off, at, turn->size);
+		size_written_locked(n, off, at, pio->size);
 	if (is_call && rc == 0 && o->shrunk)
-		shrunk_finish_locked(n, turn, off + turn->size);
+		shrunk_finish_locked(n, pio, off + pio->size);
 	if (is_call) {
 		o->overtaken = true;
 		o->wrote_ns = dfuse_now_ns();
 	}
-	turn->counted = is_call && o->cached_nr > 0;
-	if (turn->counted) {
+	pio->counted = is_call && o->cached_nr > 0;
+	if (pio->counted) {
 		o->unanswered_nr++;
 		o->handle_nr++;
 		n->refs++;
 	}
-	list_del(&turn->link);
-	others = !list_empty(&o->turns);
+	list_del(&pio->link);
+	others = !list_empty(&o->page_ios);
 	node_unlock(n);
-	if (turn->awaited || (others && turn->kind != TURN_LOAD))
-		job_wake(&o->turns);
+	if (pio->awaited || (others && pio->kind != PAGE_IO_LOAD))
+		job_wake(&o->page_ios);
 	return rc;
 }
 
 void
-write_turn_answered(struct node *n, struct write_turn *turn)
+page_io_answered(struct node *n, struct page_io *pio)
 {
-	size_set_end(turn->setting);
-	if (!turn->counted)
+	size_set_end(pio->setting);
+	if (!pio->counted)
 		return;
 	node_lock(n);
 	n->opened->unanswered_nr--;

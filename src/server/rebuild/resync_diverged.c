@@ -1,8 +1,9 @@
 /*
- * A coded group can need both storage from the past and an older copy that took later writes during
- * its resync. Each lacks writes of the other, so the storage from the past copies those first.
+ * An erasure-coded group can need both storage from the past and an older copy that took later
+ * writes during its resync. Each lacks writes of the other, so the storage from the past copies
+ * those first.
  */
-#include "server/rebuild/catch_pass.h"
+#include "server/rebuild/resync_pass.h"
 
 /* The map of the loss in which this target's storage was accepted, or NULL. */
 static const struct pool_map *
@@ -52,8 +53,8 @@ copy_cont(struct pass *p, struct cont_shard *cont, struct vos_cont *vos)
 
 		if ((t.copy & TGT_COPY_DIVERGED) == 0 || !starts_over_with_copy(p, t.id))
 			continue;
-		rc = catch_diverged(p, t.id, cont,
-				    pool_map_target_find(map, p->pool->self_id).lacks_from);
+		rc = resync_diverged(p, t.id, cont,
+				     pool_map_target_find(map, p->pool->self_id).lacks_from);
 		map = reverted_map(cont); /* the records may have been loaded again */
 	}
 	return rc;

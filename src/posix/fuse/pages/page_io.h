@@ -1,27 +1,27 @@
 /* The order of the reads and writes of a file that meet in the page cache. */
-#ifndef POSIX_FUSE_WRITE_TURN_H
-#define POSIX_FUSE_WRITE_TURN_H
+#ifndef POSIX_FUSE_PAGE_IO_H
+#define POSIX_FUSE_PAGE_IO_H
 
 #include "posix/fuse/dfuse.h"
 
-enum turn_kind {
+enum page_io_kind {
 	/*
 	 * A write that bypasses the cache. Until dfuse has stored it, pages can have the old
 	 * contents, and a mapping can make them dirty. dfuse therefore drops them before it
 	 * answers, and copies the data into every page that the kernel writes back until then.
 	 */
-	TURN_DIRECT,
-	TURN_WRITEBACK,
+	PAGE_IO_DIRECT,
+	PAGE_IO_WRITEBACK,
 	/* A write through the cache. The kernel unlocks its pages before it sends it, so they can
 	 * be dropped and loaded again. Such a load must get the data of the write. */
-	TURN_CACHED,
-	TURN_LOAD,
+	PAGE_IO_CACHED,
+	PAGE_IO_LOAD,
 };
 
 /* Under the node's lock. */
-struct write_turn {
+struct page_io {
 	struct list link;
-	enum turn_kind kind;
+	enum page_io_kind kind;
 	char *data;
 	size_t size;
 	off_t off;
@@ -35,16 +35,16 @@ struct write_turn {
 };
 
 /* Wait for the earlier requests that must come first. They may change the data of a writeback. */
-int write_turn_begin(struct node *n, struct write_turn *turn);
+int page_io_begin(struct node *n, struct page_io *pio);
 /* End a write that went to the offset `at`, with the result rc. Returns the result for the
  * program. */
-int write_turn_end(struct node *n, struct write_turn *turn, off_t at, int rc);
-/* The same for a direct turn without data, which has cleared its range and left the size alone. */
-int zero_turn_end(struct node *n, struct write_turn *turn, int rc);
+int page_io_end(struct node *n, struct page_io *pio, off_t at, int rc);
+/* The same for a direct write without data, which has cleared its range and left the size alone. */
+int page_io_zero_end(struct node *n, struct page_io *pio, int rc);
 /* Record that the write request has its answer. */
-void write_turn_answered(struct node *n, struct write_turn *turn);
+void page_io_answered(struct node *n, struct page_io *pio);
 /* Wait, with the lock released, for the loads that are under way. */
 void loads_await_locked(struct node *n);
-bool has_turn_locked(const struct opened *o, enum turn_kind kind);
+bool has_page_io_locked(const struct opened *o, enum page_io_kind kind);
 
 #endif

@@ -19,20 +19,20 @@ struct reader {
 };
 
 void
-gap_note_locked(struct node *n, uint64_t off, uint64_t end)
+eof_hole_note_locked(struct node *n, uint64_t off, uint64_t end)
 {
 	struct opened *o = n->opened;
 
 	if (o->cached_writer_nr == 0)
 		return;
-	o->gap_off = o->gap_off < o->gap_end ? MIN(o->gap_off, off) : off;
-	o->gap_end = MAX(o->gap_end, end);
+	o->eof_hole_off = o->eof_hole_off < o->eof_hole_end ? MIN(o->eof_hole_off, off) : off;
+	o->eof_hole_end = MAX(o->eof_hole_end, end);
 }
 
 bool
-has_gap_locked(const struct node *n)
+has_eof_hole_locked(const struct node *n)
 {
-	return n->opened->gap_off < MIN(n->opened->gap_end, n->size.least);
+	return n->opened->eof_hole_off < MIN(n->opened->eof_hole_end, n->size.least);
 }
 
 /* Returns -1 for any other call. A seek holds the lock of the inode itself. */
@@ -69,7 +69,7 @@ inode_lock_await(const struct dfuse *d, void *data)
 }
 
 int
-gap_drop(struct node *n, bool for_lock)
+eof_hole_drop(struct node *n, bool for_lock)
 {
 	struct dfuse *d = n->vol->d;
 	struct reader r = {
@@ -80,10 +80,10 @@ gap_drop(struct node *n, bool for_lock)
 	int rc;
 
 	node_lock(n);
-	off = o->gap_off;
-	end = MIN(o->gap_end, n->size.least);
+	off = o->eof_hole_off;
+	end = MIN(o->eof_hole_end, n->size.least);
 	shrunk_ns = n->size.shrunk_ns;
-	has_cleared = o->cached_writer_nr == 0 || has_turn_locked(o, TURN_CACHED);
+	has_cleared = o->cached_writer_nr == 0 || has_page_io_locked(o, PAGE_IO_CACHED);
 	node_unlock(n);
 	if (off >= end)
 		return 0;
@@ -94,7 +94,7 @@ gap_drop(struct node *n, bool for_lock)
 	rc = pages_evict(n, (off_t)off, (off_t)(end - off));
 	node_lock(n);
 	if (rc == 0 && shrunk_ns == n->size.shrunk_ns)
-		o->gap_off = MAX(o->gap_off, end);
+		o->eof_hole_off = MAX(o->eof_hole_off, end);
 	node_unlock(n);
 	return rc;
 }

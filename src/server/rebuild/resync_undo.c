@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "proto/object/obj_groups.h"
-#include "server/rebuild/catch_pass.h"
+#include "server/rebuild/resync_pass.h"
 #include "server/dtx/move.h"
 #include "server/rebuild/position.h"
 #include "store/vos/vos_modified.h"

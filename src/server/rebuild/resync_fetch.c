@@ -9,7 +9,7 @@
 #include "base/hlc.h"
 #include "cluster/map/bypass.h"
 #include "proto/feature.h"
-#include "server/rebuild/catch_pass.h"
+#include "server/rebuild/resync_pass.h"
 #include "server/dtx/move.h"
 #include "server/rebuild/position.h"
 #include "server/share/steps.h"
@@ -69,9 +69,9 @@ fetch_answer(struct fetch *f, struct ask *a, struct catch_into *into)
 		if (rc == -DER_CSUM && !vos_anew_is(&f->to))
 			(void)dtx_mend(f->p->svc, f->p->pool->uuid, f->cont->uuid, f->to.id,
 				       f->to.shard);
-		if (rc == CATCH_MISSING && a->m.verb != CATCH_HEADS)
+		if (rc == RESYNC_MISSING && a->m.verb != CATCH_HEADS)
 			return -DER_PROTO;
-		if (rc == CATCH_MISSING) {
+		if (rc == RESYNC_MISSING) {
 			f->heads_left--;
 			a->m.verb = CATCH_PULL;
 		} else if (rc != -DER_FETCH_AGAIN || f->p->wants == NULL || n >= CATCH_REASKS) {
@@ -124,7 +124,7 @@ holds_some(const struct fetch *f, const struct catch_into *into)
 
 /* The later rounds of a rebuild must outrun the writers, who wait for the last one. */
 void
-catch_work_for(const struct dtx_svc *svc, const struct pool_shard *pool)
+resync_work_for(const struct dtx_svc *svc, const struct pool_shard *pool)
 {
 	if (pool != NULL && pool->map != NULL && pool_map_goal(pool->map) != NULL &&
 	    (pool_map_move(pool->map)->copied_to != 0 ||
@@ -227,7 +227,7 @@ fetch_obj(struct fetch *f)
 	do {
 		if (rc == 0)
 			rc = fetch_in_turn(f, &a, &into);
-		/* What the giver remembers beside snapshots, the others may have let go of. */
+		/* What the source remembers beside snapshots, the others may have let go of. */
 		if (rc == 0 && into.from_others &&
 		    a.exact_from < vos_pool_max_epoch(f->cont->pool->vos))
 			a.exact_from = vos_pool_max_epoch(f->cont->pool->vos);
@@ -263,15 +263,15 @@ fetch_obj(struct fetch *f)
 }
 
 bool
-catch_salvages(const struct pass *p, const struct cont_shard *cont, daos_obj_id_t oid,
-	       const struct dtx_group *g, uint32_t self)
+resync_salvages(const struct pass *p, const struct cont_shard *cont, daos_obj_id_t oid,
+		const struct dtx_group *g, uint32_t self)
 {
 	return g->shape.parity_nr > 0 &&
 	       (self >= g->shape.data_nr || catch_giver_after(g, self, self) != PLACE_NONE) &&
 	       move_last_copy(cont, oid, g->first + self, p->lo) != 0;
 }
 
-/* The giver's copy is damaged: is there another one? */
+/* The source's copy is damaged: is there another one? */
 static bool
 other_giver(struct fetch *f)
 {
@@ -323,7 +323,7 @@ fetch_run(void *arg)
 	struct fetch *f = arg;
 	int rc;
 
-	catch_work_for(f->p->svc, f->p->pool);
+	resync_work_for(f->p->svc, f->p->pool);
 	do
 		rc = fetch_obj(f);
 	while ((rc == -DER_CSUM || rc == -DER_RF) && other_giver(f));
@@ -359,7 +359,7 @@ wanted(const struct pass *p, const struct cont_shard *cont, uint32_t target_id,
 		       move_last_copy(cont, from->id, *ret_shard, p->lo) != 0;
 	/* a group that does not go on did not without us (known_elsewhere()) */
 	if (self == PLACE_NONE ||
-	    (!place_goes_on(&g.shape, g.members) && !catch_salvages(p, cont, from->id, &g, self)))
+	    (!place_goes_on(&g.shape, g.members) && !resync_salvages(p, cont, from->id, &g, self)))
 		return false;
 	if (move_is_lost(cont, from->id, from->shard))
 		return false;
@@ -442,8 +442,8 @@ list_begin_fetch(struct pass *p, uint32_t target_id, struct cont_shard *cont, co
 }
 
 int co_fn
-catch_listed(struct pass *p, uint32_t target_id, struct cont_shard *cont, const uint8_t *list,
-	     size_t len)
+resync_listed(struct pass *p, uint32_t target_id, struct cont_shard *cont, const uint8_t *list,
+	      size_t len)
 {
 	struct co_group group;
 	int rc, rc2;
@@ -546,7 +546,7 @@ fetch_one(struct pass *p, uint32_t target_id, struct cont_shard *cont)
 }
 
 void
-catch_budget_init(struct catch_budget *b, uint32_t object_nr)
+resync_budget_init(struct catch_budget *b, uint32_t object_nr)
 {
 	co_sem_init(&b->objects, object_nr);
 	co_sem_init(&b->stripes, CATCH_PASS_STRIPES);
@@ -559,12 +559,12 @@ catch_budget_init(struct catch_budget *b, uint32_t object_nr)
 }
 
 int co_fn
-catch_all_objects(struct pass *p)
+resync_all_objects(struct pass *p)
 {
 	struct catch_budget budget;
 	int rc;
 
-	catch_budget_init(&budget, p->lo == 0 ? CATCH_MOVE_WIDTH : CATCH_WIDTH);
+	resync_budget_init(&budget, p->lo == 0 ? CATCH_MOVE_WIDTH : CATCH_WIDTH);
 	p->budget = &budget;
 	rc = each_cont(p, fetch_one);
 	p->budget = NULL;
@@ -572,13 +572,13 @@ catch_all_objects(struct pass *p)
 }
 
 int co_fn
-catch_diverged(struct pass *p, uint32_t target_id, struct cont_shard *cont, uint64_t from)
+resync_diverged(struct pass *p, uint32_t target_id, struct cont_shard *cont, uint64_t from)
 {
 	struct vos_anchor anchor = {0};
 	struct catch_budget budget;
 	int rc;
 
-	catch_budget_init(&budget, CATCH_WIDTH);
+	resync_budget_init(&budget, CATCH_WIDTH);
 	p->budget = &budget;
 	p->diverged_from = from;
 	rc = fetch_from(p, target_id, cont, &anchor, NULL);
@@ -588,7 +588,7 @@ catch_diverged(struct pass *p, uint32_t target_id, struct cont_shard *cont, uint
 }
 
 int co_fn
-catch_ids(struct pass *p, uint32_t target_id, struct cont_shard *cont)
+resync_ids(struct pass *p, uint32_t target_id, struct cont_shard *cont)
 {
 	uint64_t now = hlc_from_ns(env_real_ns(xs_env(p->svc->xs)));
 	struct vos_cont *vos;
@@ -621,9 +621,9 @@ catch_ids(struct pass *p, uint32_t target_id, struct cont_shard *cont)
 }
 
 int co_fn
-catch_all_ids(struct pass *p)
+resync_all_ids(struct pass *p)
 {
-	return each_cont(p, catch_ids);
+	return each_cont(p, resync_ids);
 }
 
 /* --- one object --- */
@@ -708,7 +708,7 @@ catch_object(struct dtx_svc *svc, struct cont_shard *cont, const struct dtx_grou
 	struct vos_cont *vos;
 	int rc = catch_settle(svc, cont, g, from, id, settled);
 
-	catch_budget_init(&budget, 1);
+	resync_budget_init(&budget, 1);
 	p.budget = &budget;
 	if (rc == 0)
 		rc = cont_vos(cont, true, &vos);

@@ -9,7 +9,7 @@
 
 #include "base/code_probe.h"
 #include "server/dtx/tx/tx.h"
-#include "server/rebuild/catch_pass.h"
+#include "server/rebuild/resync_pass.h"
 
 enum { STALE_NR = 64 };
 
@@ -142,7 +142,7 @@ is_salvaged(const struct stale *s, const struct vos_dtx_key *key)
 	struct dtx_group g;
 
 	return dtx_group_of(s->cont, key->oid.id, key->oid.shard, &g) == 0 &&
-	       catch_salvages(s->p, s->cont, key->oid.id, &g, key->oid.shard - g.first);
+	       resync_salvages(s->p, s->cont, key->oid.id, &g, key->oid.shard - g.first);
 }
 
 static int
@@ -390,7 +390,7 @@ settle_stale(const struct stale *s, struct vos_cont *vos, uint32_t i)
 	    s->v[i].kind == STALE_PARITY)
 		return 0; /* what has overwritten it is not here yet */
 	if (rc == -DER_CSUM && s->v[i].kind == STALE_FOLD_KNOWN)
-		rc = 0; /* fetching has that giver mended, and finds another */
+		rc = 0; /* fetching has that source repaired, and finds another */
 	if (rc == 0)
 		rc = committed ? vos_dtx_commit(vos, ref) : vos_dtx_abort(vos, ref);
 	dtx_log_state(ref, committed ? "committed on return" : "aborted on return", rc);

@@ -1,6 +1,6 @@
 /* Between the files that run a pass on the target that copies. */
-#ifndef SERVER_CATCH_PASS_H
-#define SERVER_CATCH_PASS_H
+#ifndef SERVER_RESYNC_PASS_H
+#define SERVER_RESYNC_PASS_H
 
 #include "server/rebuild/catch.h"
 
@@ -20,7 +20,7 @@ pass_covers(const struct pass *p, struct map_target t)
 	return t.id == p->own.id && map_target_resyncs(&t) && t.fseq == p->own.fseq;
 }
 
-/* --- catch_ask.c --- */
+/* --- resync_ask.c --- */
 
 /* A question to a source, and its latest answer. */
 struct ask {
@@ -47,12 +47,12 @@ void ask_fini(struct ask *a);
 int co_fn ask_grow(struct ask *a);
 /* Fetch the next answer into a->buf. a->more: there is another one. */
 int co_fn ask_next(struct ask *a);
-typedef int co_fn catch_cont_fn(struct pass *p, uint32_t target_id, struct cont_shard *cont);
+typedef int co_fn resync_cont_fn(struct pass *p, uint32_t target_id, struct cont_shard *cont);
 /* Call fn for every container of every source, from the position of the resync on, and advance that
  * position. It skips containers that are gone. */
-int co_fn each_cont(struct pass *p, catch_cont_fn *fn);
+int co_fn each_cont(struct pass *p, resync_cont_fn *fn);
 
-/* --- catch_stale.c --- */
+/* --- resync_stale.c --- */
 
 /* Commit or abort the transactions that this target prepared before it went down. */
 int co_fn drop_all_stale(struct pass *p);
@@ -61,20 +61,21 @@ int co_fn drop_old_stale(struct pass *p);
 /* The same after a copy that found no room: what another member has is committed. */
 int co_fn settle_uncopied(struct pass *p);
 
-/* --- catch_undo.c --- */
+/* --- resync_undo.c --- */
 
 int co_fn undo_half_filled(struct pass *p);
 
-/* --- catch_diverged.c --- */
+/* --- resync_diverged.c --- */
 
 int co_fn copy_diverged(struct pass *p);
 
-/* --- catch_fetch.c --- */
+/* --- resync_fetch.c --- */
 
-/* Copy what a target that is behind has from after that epoch, in the coded groups that need both.
+/* Copy what a target that is behind has from after that epoch, in the erasure-coded groups that
+ * need both.
  */
-int co_fn catch_diverged(struct pass *p, uint32_t target_id, struct cont_shard *cont,
-			 uint64_t from);
+int co_fn resync_diverged(struct pass *p, uint32_t target_id, struct cont_shard *cont,
+			  uint64_t from);
 
 /* --- catch_run.c --- */
 
@@ -88,7 +89,7 @@ uint64_t catch_pause_ns(uint32_t failed_nr, int rc);
 
 /* Run the rebuild's purge early, because the rebuild may wait for the resync of this target, which
  * is full. */
-void co_fn catch_make_room(struct pass *p);
+void co_fn resync_make_room(struct pass *p);
 
 /* --- catch_give.c --- */
 

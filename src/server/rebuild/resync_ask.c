@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/crc.h"
-#include "server/rebuild/catch_pass.h"
+#include "server/rebuild/resync_pass.h"
 
 /* --- one request --- */
 
@@ -171,7 +171,7 @@ is_source(const struct pass *p, const struct map_target *t)
 }
 
 static int co_fn
-source_conts(struct pass *p, uint32_t target_id, catch_cont_fn *fn)
+source_conts(struct pass *p, uint32_t target_id, resync_cont_fn *fn)
 {
 	struct resync_pos *pos = &p->pool->resync;
 	struct ask a;
@@ -205,7 +205,7 @@ source_conts(struct pass *p, uint32_t target_id, catch_cont_fn *fn)
 }
 
 int co_fn
-each_cont(struct pass *p, catch_cont_fn *fn)
+each_cont(struct pass *p, resync_cont_fn *fn)
 {
 	struct resync_pos *pos = &p->pool->resync;
 
@@ -237,7 +237,7 @@ clean_one(struct pass *p, uint32_t target_id, struct cont_shard *cont)
 }
 
 int co_fn
-catch_all_clean(struct pass *p)
+resync_all_clean(struct pass *p)
 {
 	return each_cont(p, clean_one);
 }

@@ -20,7 +20,7 @@ state_unconfirmed(const struct st_pool *pool)
 	uint32_t most = 0;
 
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
-		if (st_target_away(t))
+		if (st_target_absent(t))
 			most = MAX(most, absence_unconfirmed(&t->absence));
 	return most;
 }
@@ -37,7 +37,7 @@ state_absences_forget(struct st_pool *pool)
 {
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		t->absence = (struct absence){{0}};
-	state_turns_reset(pool);
+	state_resync_order_reset(pool);
 }
 
 static void
@@ -90,10 +90,10 @@ state_absences_cover(struct state *st, struct st_pool *pool, uint64_t epoch, enu
 static bool
 is_away(const void *arg, const struct st_target *t)
 {
-	return st_target_away(t);
+	return st_target_absent(t);
 }
 
-/* No group has more members that are away. */
+/* No group has more members that are absent. */
 static uint32_t
 away_nr(const struct state *st, const struct st_pool *pool)
 {
@@ -118,7 +118,7 @@ wake(struct st_pool *pool, struct st_target *t)
 }
 
 void
-state_turns_wake(struct st_pool *pool, uint32_t fseq)
+state_resync_order_wake(struct st_pool *pool, uint32_t fseq)
 {
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if (t->waits && t->fseq < fseq && fseq <= t->judged_fseq)
@@ -126,25 +126,25 @@ state_turns_wake(struct st_pool *pool, uint32_t fseq)
 }
 
 void
-state_turns_reset(struct st_pool *pool)
+state_resync_order_reset(struct st_pool *pool)
 {
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		wake(pool, t);
 }
 
-/* The last failure of the other ranks that are away. */
+/* The last failure of the other ranks that are absent. */
 static uint32_t
 last_failure(const struct st_pool *pool, uint32_t rank)
 {
 	uint32_t fseq = 0;
 
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
-		if (st_target_away(t) && t->rank != rank)
+		if (st_target_absent(t) && t->rank != rank)
 			fseq = MAX(fseq, t->fseq);
 	return fseq;
 }
 
-/* If no other member is away, the transaction needs targets that have left. The rank then leaves
+/* If no other member is absent, the transaction needs targets that have left. The rank then leaves
  * too, and enters again without the groups of that transaction. */
 int
 state_rank_blocked(struct state *st, struct st_pool *pool, uint32_t rank, uint32_t up_ver)
@@ -202,7 +202,7 @@ may_fill_gaps(const struct st_pool *pool)
 }
 
 void
-state_turns_refilled(struct st_pool *pool, const struct st_target *own)
+state_resync_order_refilled(struct st_pool *pool, const struct st_target *own)
 {
 	if (own->gap != 0 || !counts_as_empty(own) || !may_fill_gaps(pool))
 		return;
@@ -253,7 +253,7 @@ turn_find(const struct state *st, const struct st_pool *pool, struct turn *turn)
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		if (t->state == TGT_ST_UP && !t->waits && (next == NULL || t->fseq > next->fseq))
 			next = t;
-		turn->after_loss |= st_target_away(t) && st_target_in_loss(t);
+		turn->after_loss |= st_target_absent(t) && st_target_in_loss(t);
 		turn->may_split &= t->recalled == 0; /* placement does not know its groups */
 	}
 	if (next == NULL)
@@ -264,7 +264,7 @@ turn_find(const struct state *st, const struct st_pool *pool, struct turn *turn)
 	turn->last_fseq = last_failure(pool, next->rank);
 	turn->away_nr = away_nr(st, pool);
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
-		if (!st_target_away(t) || t->fseq < next->fseq)
+		if (!st_target_absent(t) || t->fseq < next->fseq)
 			continue;
 		if (!turn->may_split && (!st_target_intact(t) || needs_gap(turn, t) ||
 					 (t->fseq == next->fseq && t->rank != next->rank)))
@@ -283,12 +283,12 @@ shares_rules(const struct st_target *prev, const struct st_target *t)
 }
 
 static void
-away_rules_add(struct st_pool *pool, const struct turn *turn, const struct st_target *own)
+absent_rules_add(struct st_pool *pool, const struct turn *turn, const struct st_target *own)
 {
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
-		if (st_target_away(t) && t->rank != own->rank)
+		if (st_target_absent(t) && t->rank != own->rank)
 			state_rule_add(pool,
-				       (struct map_rule){.kind = RULE_AWAY,
+				       (struct map_rule){.kind = RULE_ABSENT,
 							 .id = t->id,
 							 .nr = 1,
 							 .gap = t->gap,
@@ -315,15 +315,15 @@ gaps_open(struct st_pool *pool, const struct turn *turn)
 		like = state_gap_like(pool, t);
 		gap = like != NULL ? like->gap : unused;
 		if (gap != last)
-			away_rules_add(pool, turn, t);
+			absent_rules_add(pool, turn, t);
 		t->judged_fseq = turn->last_fseq;
 		state_gap_open(pool, i, gap);
 		last = gap;
 	}
 }
 
-/* Those that are overtaken will resync from the overtaker. It may get coded data in another form
- * than they have, so they copy all that it has copied. */
+/* Those that are overtaken will resync from the overtaker. It may get erasure-coded data in another
+ * form than they have, so they copy all that it has copied. */
 static void
 members_plan(const struct state *st, struct st_pool *pool)
 {
@@ -341,7 +341,7 @@ members_plan(const struct state *st, struct st_pool *pool)
 		if (t->overtakes && !overtakes && t->state == TGT_ST_UP)
 			state_resync_again(pool, t->rank);
 		t->overtakes = overtakes;
-		t->waits &= st_target_away(t);
+		t->waits &= st_target_absent(t);
 		if (overtakes && !leaves_common(&turn, t))
 			lacks_from = MIN(lacks_from, t->lacks_from);
 	}
@@ -370,8 +370,8 @@ was_absent_too(const void *arg, const struct st_target *t)
 {
 	const struct returned *r = arg;
 
-	return t == r->own || (st_target_away(t) && absence_need(&r->own->absence, r->own->fseq,
-								 t->fseq) > r->tolerated);
+	return t == r->own || (st_target_absent(t) && absence_need(&r->own->absence, r->own->fseq,
+								   t->fseq) > r->tolerated);
 }
 
 bool
@@ -393,7 +393,7 @@ state_rank_has_current(const struct state *st, const struct st_pool *pool, uint3
 
 		r.tolerated = MAX(state_protection(cont).rd_fac, 1);
 		if (!state_protection_seen(cont, &seen) &&
-		    !state_cont_bears(st, cont, was_absent_too, &r))
+		    !state_cont_tolerates_without(st, cont, was_absent_too, &r))
 			return true;
 	}
 	return false;
@@ -414,11 +414,11 @@ state_current_split(struct st_pool *pool, uint32_t rank)
 		}
 		if (gap == 0 || !shares_rules(t - 1, t) || t[-1].fseq != t->fseq) {
 			gap = state_gap_number(pool);
-			state_rule_add(pool, (struct map_rule){.kind = RULE_AWAY,
+			state_rule_add(pool, (struct map_rule){.kind = RULE_ABSENT,
 							       .id = t->id,
 							       .nr = end - i,
 							       .value = ABSENCE_NEED_RESYNC});
-			away_rules_add(pool, &(struct turn){0}, t);
+			absent_rules_add(pool, &(struct turn){0}, t);
 		}
 		state_gap_resyncing(pool, i, gap);
 	}
@@ -478,7 +478,7 @@ partial_advance(struct st_pool *pool, const struct st_target *back)
 }
 
 void
-state_turns_plan(const struct state *st, struct st_pool *pool)
+state_resync_order_plan(const struct state *st, struct st_pool *pool)
 {
 	uint32_t last_fseq = 0;
 
