@@ -14,6 +14,8 @@ enum {
 	IL_CREATOR_NR = 1 << 12,
 	IL_DEPTH_MAX = 24,
 	IL_DIRECTORY_MS = 1000, /* a library asks again for a directory after this time */
+	IL_LATE_MS =
+	    5000, /* the kernel starts the time of an answer only when its thread next runs */
 	IL_TAG_BITS = 24,
 };
 
@@ -103,6 +105,16 @@ il_kernel_keeps(const struct il_names *names, struct shared_key key)
 	return now_ms < names->inherited_ms ||
 	       (now_ms < word >> IL_TAG_BITS &&
 		(il_kept_tag(word) == 0 || il_kept_tag(word) == il_tag(key)));
+}
+
+/* Guess whether the kernel does answer for this key, as it does just after a listing. */
+static inline bool
+il_kernel_answers(const struct il_names *names, struct shared_key key)
+{
+	const uint64_t word = names->kept[il_kept_idx(key)];
+
+	return (il_kept_tag(word) == 0 || il_kept_tag(word) == il_tag(key)) &&
+	       il_clock_ms() + IL_LATE_MS < word >> IL_TAG_BITS;
 }
 
 #endif

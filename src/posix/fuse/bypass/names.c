@@ -16,7 +16,6 @@
 #include "posix/fuse/kernel_cache.h"
 
 enum {
-	LATE_MS = 5000, /* the kernel starts the time of an answer only when its thread next runs */
 	BRIEF_MS = NAME_MS + TICKS_MS,
 	YEAR_S = 365 * 86400,
 };
@@ -52,7 +51,7 @@ mark(struct bypass *b, struct shared_key key, double seconds, bool of_dir)
 	do {
 		old_ms = old >> IL_TAG_BITS;
 		tag = old_ms <= now_ms || il_kept_tag(old) == il_tag(key) ? il_tag(key) : 0;
-		until_ms = now_ms + ms + LATE_MS;
+		until_ms = now_ms + ms + IL_LATE_MS;
 		/* A word that is far ahead has no last_mark. Only that of a directory is cleared.
 		 */
 		if (until_ms <= old_ms)

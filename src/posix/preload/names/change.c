@@ -210,8 +210,12 @@ static int
 remove_work(struct name *n, void *is_dir)
 {
 	struct change c = {.names = {n}, .of_dir = *(bool *)is_dir, .run = remove_run};
+	const int err = may_remove(n) ? change_make(&c) : PASS;
 
-	return may_remove(n) ? change_make(&c) : PASS;
+	/* The mount learns the size of an array in its lookup, and then needs half the requests. */
+	if (err == 0 && S_ISREG(c.lost.mode) && (c.lost.flags & E_SMALL) == 0)
+		name_pause(n);
+	return err;
 }
 
 bool
@@ -221,6 +225,7 @@ names_unlink(int dir_fd, const char *path, int flags, int *ret)
 	struct name n;
 
 	if ((flags != 0 && !is_dir) || !name_locate(dir_fd, path, &n) || !n.frequent ||
+	    name_suits_mount(&n, NAME_REMOVAL) ||
 	    !name_run(&n, W_OK | X_OK, remove_work, &is_dir, ENOENT, ret))
 		return false;
 	count(is_dir ? COUNT_RMDIR : COUNT_UNLINK);

@@ -14,6 +14,7 @@ enum {
 	/* The mount serves as many calls as it could in the time that these steps take: */
 	DESCRIBE_CALL_NR = 3,
 	CONNECT_CALL_NR = 64,
+	PAUSE_CALL_NR = 64,
 	REFUSED_CALL_NR = 32, /* at most, before a directory without a proof is tried again */
 };
 
@@ -24,7 +25,7 @@ static struct place {
 	_Atomic int32_t pause_nr; /* left_nr after the last refusal; it doubles */
 	struct dir *dir;          /* under the lock; may be NULL, or that of another key */
 	/* Copies for guesses. The first is NULL unless the mount caches names. */
-	const struct dfs_shared *_Atomic cache;
+	const struct il_names *_Atomic cache;
 	struct mount *_Atomic mount;
 	_Atomic uint64_t oid_lo, oid_hi;
 	_Atomic uint32_t valid_ms;
@@ -127,16 +128,16 @@ name_locate(int dir_fd, const char *path, struct name *n)
 }
 
 static bool
-is_delegated(const struct dfs_shared *cache, daos_obj_id_t dir)
+is_delegated(const struct il_names *cache, daos_obj_id_t dir)
 {
 	return cache != NULL &&
-	       shared_lease_holds(cache, shared_key_of(dir, "").index, il_now_ms());
+	       shared_lease_holds(&cache->dfs, shared_key_of(dir, "").index, il_now_ms());
 }
 
 bool
 dir_is_shared(const struct dir *d)
 {
-	return !is_delegated(&d->names->dfs, d->info.oid);
+	return !is_delegated(d->names, d->info.oid);
 }
 
 struct mount *
@@ -151,18 +152,29 @@ name_guess_cached(const struct name *n, uint64_t *ret_ino)
 }
 
 bool
-name_is_unpublished(const struct name *n)
+name_suits_mount(const struct name *n, enum name_use use)
 {
 	const struct place *p = place_of(n);
-	const struct dfs_shared *cache = p->cache;
+	const struct il_names *cache = p->cache;
 	const daos_obj_id_t dir = {.lo = p->oid_lo, .hi = p->oid_hi};
+	const struct shared_key key = shared_key_of(dir, n->last);
 	struct shared_proof proof;
 	struct shared_attrs attrs;
 
-	return is_delegated(cache, dir) && il_before(p->valid_ms, IL_DIRECTORY_MS) &&
-	       !(shared_name_read(cache, shared_key_of(dir, n->last), il_now_ms(), &attrs,
-				  &proof) &&
+	if (!is_delegated(cache, dir) || !il_before(p->valid_ms, IL_DIRECTORY_MS))
+		return false;
+	if (!library_is_eager() &&
+	    (use == NAME_STAT ? il_kernel_answers : il_kernel_keeps)(cache, key))
+		return true;
+	return use == NAME_STAT &&
+	       !(shared_name_read(&cache->dfs, key, il_now_ms(), &attrs, &proof) &&
 		 S_ISREG(attrs.mode));
+}
+
+void
+name_pause(const struct name *n)
+{
+	place_of(n)->left_nr = PAUSE_CALL_NR;
 }
 
 /* --- directories --- */
@@ -337,7 +349,7 @@ dir_get(struct name *n)
 	old = p->dir;
 	p->dir = d;
 	p->mount = d->mount;
-	p->cache = mount_caches(d->mount) ? &d->names->dfs : NULL;
+	p->cache = mount_caches(d->mount) ? d->names : NULL;
 	p->oid_lo = d->info.oid.lo;
 	p->oid_hi = d->info.oid.hi;
 	p->valid_ms = d->valid_ms;

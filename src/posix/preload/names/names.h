@@ -55,9 +55,12 @@ bool dir_is_shared(const struct dir *d);
 bool dir_shows_ids(const struct dir *d, uid_t uid, gid_t gid);
 /* Guess the mount and the inode number of a frequent directory. NULL unless the mount caches it. */
 struct mount *name_guess_cached(const struct name *n, uint64_t *ret_ino);
-/* Guess without a system call whether the mount caches the directory, but has published no file
- * under this name. */
-bool name_is_unpublished(const struct name *n);
+enum name_use { NAME_STAT, NAME_REMOVAL };
+/* Guess without a system call whether the mount caches the directory, and serves this call better.
+ */
+bool name_suits_mount(const struct name *n, enum name_use use);
+/* Leave the next calls in the directory to the mount. */
+void name_pause(const struct name *n);
 /* In a guard: find the directory. False unless the kernel grants this access (X_OK, W_OK) to it. */
 bool name_open(struct name *n, int access);
 /* After that: get ready for libdfs. False while a connection would not pay, and if it fails. */

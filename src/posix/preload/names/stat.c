@@ -107,7 +107,7 @@ names_stat(int dir_fd, const char *path, int flags, struct statx *ret_stx, int *
 	struct name n;
 
 	if ((flags & ~(AT_SYMLINK_NOFOLLOW | AT_NO_AUTOMOUNT | AT_EMPTY_PATH)) != 0 ||
-	    !name_locate(dir_fd, path, &n) || !n.frequent || name_is_unpublished(&n) ||
+	    !name_locate(dir_fd, path, &n) || !n.frequent || name_suits_mount(&n, NAME_STAT) ||
 	    !name_run(&n, X_OK, stat_work, ret_stx, ENOENT, ret))
 		return false;
 	count(COUNT_STAT);
