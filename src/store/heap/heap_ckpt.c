@@ -186,8 +186,13 @@ write_group(struct ckpt *c, uint64_t goal)
 	rc = wal_wait(heap->wal, c->lsn);
 	if (rc == 0)
 		rc = heap_dw_write(heap, c->buf, c->blks, c->nr);
+	/* It cannot be repeated. The owner must hear the true cause, or it blames the device. */
+	if (rc == -DER_NOMEM) {
+		wal_fail(heap->wal, rc);
+		return -DER_IO;
+	}
 	if (rc != 0)
-		return rc == -DER_NOMEM ? -DER_IO : rc; /* cannot be repeated */
+		return rc;
 	for (i = 0; i < c->page_nr; i++)
 		heap_page(heap, c->pages[i])->writing = false;
 	if (c->from_log)

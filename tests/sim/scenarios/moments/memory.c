@@ -135,3 +135,25 @@ scene_punch_forgotten(uint64_t seed)
 	SC_CHECK(nvme_used(s, node) == 0);
 	stage_close(s);
 }
+
+/* A checkpoint's write finds no memory, as that of an encrypted device can. The drive is sound, so
+ * the writers of unprotected objects only wait. */
+void
+scene_checkpoint_starved(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_S1};
+	struct stage *s = stage_open(seed, 3, 0, classes, 1, 12);
+	struct mem_disk *disk = s->sc.nodes[seed % 3].disk;
+
+	put_all(s, 0, 1);
+	mem_disk_break(disk, ".heap", -DER_NOMEM);
+	sim_run_for(s->sc.sim, 6 * SC_SEC);
+	spawn_writers(s, 2, false);
+	sim_run_for(s->sc.sim, SC_SEC);
+	mem_disk_break(disk, NULL, 0);
+	SC_CHECK(sc_join(&s->sc, 60 * SC_SEC));
+	for (uint32_t i = 0; i < s->obj_nr; i++)
+		SC_RC(s->objs[i].rc);
+	expect_all(s, DAOS_TX_NONE, 2, "after the shortage");
+	stage_close(s);
+}

@@ -199,6 +199,7 @@ void scene_large_cells(uint64_t seed);
 
 /* memory.c */
 void scene_starved(uint64_t seed);
+void scene_checkpoint_starved(uint64_t seed);
 void scene_starved_full(uint64_t seed);
 void scene_starved_space(uint64_t seed);
 void scene_punch_forgotten(uint64_t seed);

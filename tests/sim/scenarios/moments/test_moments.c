@@ -39,6 +39,7 @@ static const struct sc_scene scenes[] = {
     {"unreadable", scene_unreadable},
     {"uncomputable", scene_uncomputable},
     {"starved", scene_starved},
+    {"checkpoint-starved", scene_checkpoint_starved},
     {"seen", scene_seen},
     {"fold", scene_fold},
     {"parity-behind", scene_parity_behind},
