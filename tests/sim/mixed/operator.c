@@ -115,12 +115,21 @@ targets_ask(struct mixed *mx, uint32_t op, const Health__Finding *f)
 		   sc_targets(sc, "tank", op, nodes, false, CALL_S * SC_SEC));
 }
 
+static void
+size_apply(struct storm *st)
+{
+	const uint32_t target_nr = st->sc.conf.target_nr;
+
+	SC_RC(sc_resize(&st->sc, "tank", st->scm_bytes * target_nr, st->nvme_bytes * target_nr,
+			CALL_S * SC_SEC));
+	sim_run_for(st->sc.sim, 10 * SC_SEC);
+}
+
 /* What a target held before fits on it again, so a resync needs no more room than its peers use. */
 static void
 pool_grow(struct mixed *mx)
 {
 	struct storm *st = &mx->st;
-	const uint32_t target_nr = st->sc.conf.target_nr;
 
 	if (!plan_has(&mx->plan, WITH_REBUILD) && !st->hoard.open &&
 	    fullness_of(mx).median_pct < ROOMLESS_PCT)
@@ -131,9 +140,7 @@ pool_grow(struct mixed *mx)
 		return;
 	}
 	st->nvme_bytes += GROWTH_BYTES;
-	SC_RC(sc_resize(&st->sc, "tank", st->scm_bytes * target_nr, st->nvme_bytes * target_nr,
-			CALL_S * SC_SEC));
-	sim_run_for(st->sc.sim, 10 * SC_SEC);
+	size_apply(st);
 }
 
 static void
@@ -157,6 +164,8 @@ remedy_apply(struct mixed *mx, const Health__Finding *f)
 		rebuild_resume(mx, f);
 	else if (strstr(f->text, "dmg pool upgrade") != NULL)
 		upgrade_try(mx, CALL_S * SC_SEC);
+	else if (strstr(f->text, "has not grown to its size") != NULL)
+		size_apply(&mx->st);
 	else if (strstr(f->command, "pool resize") != NULL)
 		pool_grow(mx);
 	else
