@@ -164,6 +164,8 @@ remedy_apply(struct mixed *mx, const Health__Finding *f)
 		rebuild_resume(mx, f);
 	else if (strstr(f->text, "dmg pool upgrade") != NULL)
 		upgrade_try(mx, CALL_S * SC_SEC);
+	else if (strcmp(f->kind, "target_failed") == 0 && (mx->held_back & FEAT_LAST_COPIES) != 0)
+		targets_ask(mx, TARGETS_REPLACE, f); /* a later release does that by itself */
 	else if (strstr(f->text, "has not grown to its size") != NULL)
 		size_apply(&mx->st);
 	else if (strstr(f->command, "pool resize") != NULL)
