@@ -244,6 +244,55 @@ test_strays(void **state)
 	}
 }
 
+/* --- finding the service --- */
+
+static int
+body_early_map(struct world *w)
+{
+	Mgmt__PoolMap *map = make_map(w, 1);
+
+	free(map->ranks[0]->uri);
+	map->ranks[0]->uri = strdup(rpc_ep_uri(w->ms_ep));
+	(void)map_push(w, map);
+	mgmt__pool_map__free_unpacked(map, NULL);
+	return 0;
+}
+
+static bool
+awaits_uri(void *arg)
+{
+	return ((struct world *)arg)->engine->awaits_uri;
+}
+
+static bool
+is_joined(void *arg)
+{
+	return ((struct world *)arg)->state == SYS_ST_JOINED;
+}
+
+/* A map for the former engine at this address names the service before daos_server does. */
+static void
+test_map_before_uri(void **state)
+{
+	struct engine_conf conf;
+	const char *uri;
+	struct world w;
+
+	world_open(&w, 12);
+	engine_down(&w);
+	assert_int_equal(mem_disk_open(w.disk, &w.dir), 0);
+	engine_conf_of(&w, &conf, &uri);
+	conf.ms_uri_nr = 0;
+	w.state = 0;
+	assert_int_equal(engine_start(&conf, &w.engine), 0);
+	assert_int_equal(sim_run_until(w.sim, awaits_uri, &w, sim_now_ns(w.sim) + 10 * SEC), 0);
+	client_do(&w, body_early_map);
+	assert_int_equal(ms_conn_uri_nr(w.engine->ms), 1);
+	engine_learn_uri(w.engine, uri);
+	assert_int_equal(sim_run_until(w.sim, is_joined, &w, sim_now_ns(w.sim) + 10 * SEC), 0);
+	world_close(&w);
+}
+
 /* --- start-up errors --- */
 
 static bool
@@ -288,9 +337,8 @@ int
 start_tests(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(test_restart),
-	    cmocka_unit_test(test_pool_crash_points),
-	    cmocka_unit_test(test_strays),
+	    cmocka_unit_test(test_restart),       cmocka_unit_test(test_pool_crash_points),
+	    cmocka_unit_test(test_strays),        cmocka_unit_test(test_map_before_uri),
 	    cmocka_unit_test(test_wrong_storage),
 	};
 
