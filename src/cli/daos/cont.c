@@ -353,8 +353,8 @@ fail_excluded(struct cli *cli)
 {
 	return cli_fail(cli, -DER_BUSY,
 			"failed to create container: its rd_fac does not cover the pool's excluded "
-			"ranks, which hold other users' data; ask the administrator to reintegrate "
-			"them or to accept the loss");
+			"ranks, which hold other users' protected data; ask the administrator to "
+			"reintegrate them or to accept the loss");
 }
 
 static int

@@ -89,7 +89,7 @@ relink_over_quota() {
 	mounted copies_found 8
 }
 
-create_while_excluded() { # a user can give up only their own data
+create_while_excluded() { # a user cannot give up the protected data of others
 	local rank
 	need_users
 	fresh shared
@@ -98,16 +98,21 @@ create_while_excluded() { # a user can give up only their own data
 	rank=$(rank_of /)
 	dmg system stop --ranks="$rank"
 	dmg pool exclude shared --ranks="$rank" --force --wait
-	fails_with "other users' data" as_user daos container create --type=POSIX shared scratch
+	dmg pool set-prop shared protect:on
+	fails_with "other users' protected data" as_user daos container create --type=POSIX shared scratch
 	not as_user daos container create --user=root@ shared gift
 	as_user daos container create --type=POSIX --properties=rd_fac:1 shared covered
 	dmg system start --ranks="$rank"
 	dmg pool reintegrate shared --ranks="$rank" --wait
 	mounted copies_found 8
 
+	dmg pool set-prop shared protect:off
+	daos container set-prop shared c protect:on
 	dmg system stop --ranks="$rank"
 	dmg pool exclude shared --ranks="$rank" --force --wait
-	daos container create --type=POSIX shared own
+	fails_with "other users' protected data" as_user daos container create shared scratch
+	dmg container unprotect shared c
+	as_user daos container create --type=POSIX shared own
 	dmg system history --container own | grep accept-exclusion
 	dmg system start --ranks="$rank"
 }

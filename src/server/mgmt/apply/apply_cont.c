@@ -50,7 +50,7 @@ cont_create(struct ap *a, struct st_pool *pool, const Mgmt__ContCreateReq *req)
 	cont->modify_hlc = a->cmd->now_hlc;
 	/* Placement would put some of its objects on the excluded targets. */
 	if (state_exclusions_hit(a->st, cont)) {
-		if (state_exclusions_hit_others(a->st, pool, creator_of(a->st, req))) {
+		if (state_exclusions_hit_protected(a->st, pool, creator_of(a->st, req))) {
 			state_cont_free(a->st, cont);
 			return -DER_BUSY;
 		}

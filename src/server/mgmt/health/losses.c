@@ -116,12 +116,13 @@ exclusion_judge(struct health *h, const struct st_cont *cont, struct finding *f)
 
 	health_cost(h, &state_pending_exclusions, &in_pool);
 	start = start_keepers(h, cont);
-	f->text =
-	    health_text(h,
-			"%s The forced exclusion can still be taken back. '%s' accepts the "
-			"loss, and makes it final for the whole pool. Until then, its owner should "
-			"create no container whose rd_fac does not cover the excluded ranks.",
-			f->text, f->command);
+	f->text = health_text(
+	    h,
+	    "%s The forced exclusion can still be taken back. '%s' accepts the "
+	    "loss, and makes it final for the whole pool. So does a new container "
+	    "whose rd_fac does not cover the excluded ranks; after 'dmg pool set-prop %s "
+	    "protect:on', other users cannot create one.",
+	    f->text, f->command, health_pool_name(h, cont->pool));
 	f->loses = in_pool.loses;
 	f->command = start != NULL ? start : f->command;
 }

@@ -7,6 +7,7 @@
 #include <daos_errno.h>
 #include <daos_prop.h>
 
+#include "proto/undelete.h"
 #include "server/mgmt/state/prop.h"
 #include "server/mgmt/state/state_cost.h"
 #include "server/mgmt/state/state_groups.h"
@@ -124,7 +125,7 @@ state_exclusions_hit(const struct state *st, const struct st_cont *cont)
 }
 
 bool
-state_exclusions_hit_others(const struct state *st, const struct st_pool *pool, const char *user)
+state_exclusions_hit_protected(const struct state *st, const struct st_pool *pool, const char *user)
 {
 	const struct loss_question q = {.set = &state_pending_exclusions};
 	uint32_t costs[PROTECTION_NR] = {0};
@@ -133,7 +134,10 @@ state_exclusions_hit_others(const struct state *st, const struct st_pool *pool, 
 	for (uint32_t i = 0; i < pool->conts.nr; i++) {
 		const struct st_cont *cont = pool->conts.v[i];
 
-		if (costs[state_protection_idx(cont)] != 0 && !access_is_owner(&cont->props, user))
+		if (costs[state_protection_idx(cont)] != 0 &&
+		    !access_is_owner(&cont->props, user) &&
+		    (prop_num(&pool->props, PROP_PO_PROTECT, 0) != 0 ||
+		     prop_num(&cont->props, PROP_CO_PROTECT, 0) != 0))
 			return true;
 	}
 	return false;

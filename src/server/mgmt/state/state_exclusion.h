@@ -26,9 +26,10 @@ bool state_exclusion_defer(struct state *st, struct st_pool *pool, const struct 
 void state_exclusions_judge(const struct state *st, struct st_pool *pool);
 /* Tell whether the pending exclusions would take data from the container. */
 bool state_exclusions_hit(const struct state *st, const struct st_cont *cont);
-/* Tell whether they would take data from a container that this user does not own. */
-bool state_exclusions_hit_others(const struct state *st, const struct st_pool *pool,
-				 const char *user);
+/* Tell whether they would take data from another user's container that is protected, or whose pool
+ * is. */
+bool state_exclusions_hit_protected(const struct state *st, const struct st_pool *pool,
+				    const char *user);
 /* Give up the data of the pending exclusions, if there are any. */
 void state_exclusions_complete(struct state *st, struct st_pool *pool);
 
