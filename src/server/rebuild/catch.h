@@ -56,6 +56,8 @@ int catch_coded_init(struct catch_coded *c, const struct cont_shard *cont, daos_
 /* Tell whether the receiver may store parity of its own in place of the source's data. */
 bool catch_may_encode(const struct catch_coded *c, const struct cont_shard *cont,
 		      const struct vos_oid *to);
+/* Tell whether a copy in a coded group goes from one data member to another. */
+bool catch_between_data(const struct catch_coded *c);
 /* Find out whether a shard has such parity from after lo. */
 int co_fn catch_has_encoded(struct vos_cont *vos, const struct vos_oid *oid, uint64_t lo,
 			    bool *ret_yes);

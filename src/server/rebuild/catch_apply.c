@@ -375,7 +375,7 @@ hold_of(const struct apply *a, enum catch_rec rec)
 	if (l->p == 0 || is_single(rec))
 		return 0;
 	if (!ec_is_parity(l, a->into->coded.to))
-		return VOS_HOLD_HIDDEN;
+		return VOS_HOLD_HIDDEN | (catch_between_data(&a->into->coded) ? VOS_HOLD_THERE : 0);
 	if (rec != CATCH_HELD)
 		return 0;
 	/* The holes of a data member reach over the cells of others, which the same update may have

@@ -10,6 +10,8 @@
  *			members together have everything, and the receiver encodes it
  *			(server/ec/ec_encode.c), or the group folds it later
  *	data to the same	in a rebuild of a group without parity: what the present owner keeps
+ *	data to data	punches and holes, to an older copy in a group that has lost its parity. The
+ *			next parity member applies them to the cells of all members
  *	single values	from those who know of all: members with parity, and one with data. Whole
  *			ones as they are, to those who keep them; of large ones each member's part
  *			is computed. That a value was removed everybody is told, for who was away
@@ -76,6 +78,12 @@ catch_may_encode(const struct catch_coded *c, const struct cont_shard *cont,
 		move_encoder(cont, &g, goal) == c->to);
 }
 
+bool
+catch_between_data(const struct catch_coded *c)
+{
+	return c->from != c->to && !ec_is_parity(&c->l, c->from) && !ec_is_parity(&c->l, c->to);
+}
+
 static enum catch_share
 single_share(const struct catch_walk *walk, const struct vos_change *ch, const daos_key_t *dkey)
 {
@@ -99,6 +107,8 @@ catch_share_of(const struct catch_walk *walk, const struct vos_change *ch, const
 
 	if (c->l.p == 0)
 		return SHARE_ALL;
+	if (catch_between_data(c) && !ch->punched)
+		return SHARE_NONE;
 	if (ch->single)
 		return single_share(walk, ch, dkey);
 	if (ch->recx.rx_idx >= EC_EXTENTS_IDX)

@@ -357,9 +357,12 @@ wanted(const struct pass *p, const struct cont_shard *cont, uint32_t target_id,
 		return g.shape.parity_nr > 0 && MAX(self, m) >= g.shape.data_nr &&
 		       move_copy_then(cont, from, target_id) == MOVE_COPY_MIXED &&
 		       move_last_copy(cont, from->id, *ret_shard, p->lo) != 0;
-	/* a group that does not go on did not without us (known_elsewhere()) */
-	if (self == PLACE_NONE ||
-	    (!place_goes_on(&g.shape, g.members) && !resync_salvages(p, cont, from->id, &g, self)))
+	if (self == PLACE_NONE)
+		return false;
+	/* A group that is unavailable has had no writes without this member, except before a loss.
+	 */
+	if (!place_goes_on(&g.shape, g.members) &&
+	    (g.shape.parity_nr == 0 || move_last_copy(cont, from->id, *ret_shard, p->lo) == 0))
 		return false;
 	if (move_is_lost(cont, from->id, from->shard))
 		return false;

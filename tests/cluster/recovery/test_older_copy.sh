@@ -1,8 +1,8 @@
 # shellcheck shell=bash
-# A directory goes on with an older copy, while the objects of its files are newer. The checker makes them agree.
+# Some objects or cells go on with an older copy, while the others are newer. After the repair they agree.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
-full_tests older_directory
+full_tests older_directory older_cells older_orphans
 
 setup() {
 	qs --ranks 4 --size 1GiB --no-copy
@@ -12,22 +12,40 @@ setup() {
 }
 
 mounted() {
-	DFS_WIDEN_NAMES=16 dfuse -m "$work/m" --pool old --cont c --disable-caching
+	DFS_WIDEN_NAMES=16 dfuse -m "$work/m" --pool "$pool" --cont c --disable-caching
 	"$@"
 	unmount "$work/m"
 }
+fresh() { # fresh POOL OPTION-OF-CREATE...
+	pool=$1
+	dmg system start
+	eventually dmg pool create --ranks=0-3 --scm-size=16MiB --nvme-size=48MiB --properties=self_heal:exclude "$pool"
+	daos container create --type=POSIX --properties=rd_fac:1,ec_cell_sz:32768 "${@:2}" "$pool" c
+}
+oid_of() { daos filesystem get-attr "$pool" c --dfs-path "$1" | awk '/^OID/ { print $3 }'; }
+ranks_find() { mapfile -t ranks < <(daos object query "$pool" c --oid "$1" | awk -F'[ :]' '/^replica/ { print $3 }'); }
+is_rebuilt() { dmg pool query "$pool" | grep 'Rebuild done'; }
+go_back() { # go_back STOPPED-RANK LOST-RANK
+	dmg system stop --force --ranks="$2"
+	dmg system start --ranks="$1"
+	eventually dmg pool exclude "$pool" --ranks="$2" --force
+	daos container set-prop "$pool" c status:HEALTHY
+	eventually is_rebuilt
+}
+
 before() { # only d has two replicas
 	mkdir m/other
 	daos filesystem set-attr --path m --oclass=RP_2G1
 	mkdir m/d
 	daos filesystem set-attr --path m/d --oclass=RP_3G1
-	for name in renamed linked migrated deleted; do cp data m/d/$name; done
+	for name in renamed linked linked_later migrated deleted; do cp data m/d/$name; done
 	ln m/d/linked m/other/linked
 	daos filesystem set-attr --path m/d --oclass=RP_2G1
 	for i in {1..8}; do head -c 100 data >"m/d/grown$i"; done
 }
 meanwhile() {
 	mv m/d/renamed m/other
+	ln m/d/linked_later m/other
 	rm m/d/linked m/d/deleted
 	daos filesystem migrate --chunk-size=2MiB m/d/migrated
 	for i in {1..8}; do tail -c +101 data >>"m/d/grown$i"; done
@@ -36,6 +54,9 @@ meanwhile() {
 afterwards() {
 	[ ! -e m/d/renamed ]
 	[ ! -e m/d/migrated ]
+	[ "$(stat -c %h m/d/linked_later)" = 2 ]
+	rm m/other/linked_later
+	cmp data m/d/linked_later
 	cmp data m/lost+found/*/*
 	rm -r m/d/linked m/lost+found
 	cmp data m/other/linked
@@ -48,25 +69,63 @@ afterwards() {
 	touch m/d/new{1..80}
 	[ "$(find m/d -name 'new*' | wc -l)" = 80 ]
 }
-is_rebuilt() { dmg pool query old | grep 'Rebuild done'; }
 older_directory() {
-	local ranks
-	dmg pool create --scm-size=16MiB --nvme-size=64MiB --properties=self_heal:exclude old
-	daos container create --type=POSIX --properties=rd_fac:1 --dir-oclass=RP_3G1 old c
+	fresh old --dir-oclass=RP_3G1
 	mounted before
-	mapfile -t ranks < <(daos object query old c --oid "$(daos filesystem get-attr old c --dfs-path /d | awk '/^OID/ { print $3 }')" |
-		awk -F'[ :]' '/^replica/ { print $3 }')
+	ranks_find "$(oid_of /d)"
 	dmg system stop --ranks="${ranks[0]}"
 	mounted meanwhile
-	dmg system stop --force --ranks="${ranks[1]}"
-	dmg system start --ranks="${ranks[0]}"
-	eventually dmg pool exclude old --ranks="${ranks[1]}" --force
-	daos container set-prop old c status:HEALTHY
-	eventually is_rebuilt
+	go_back "${ranks[0]}" "${ranks[1]}"
 	fails_with 'Number of damaged files' daos filesystem check --flags=evict old c
 	daos filesystem check --flags=evict,unlink,relink old c | tee said
 	[ "$(sed -n 's/.*empty file that may have been deleted or replaced: //p' said | sort -u)" = /d/deleted ]
 	daos filesystem check --flags=remove old c
 	daos filesystem check old c | grep 'leaked OIDs in namespace = 0'
 	mounted afterwards
+}
+
+cells_store() { for i in {1..24}; do cp data "m/$i"; done; }
+cells_cut() { for i in {1..24}; do truncate -s $((i % 2 * 1000)) "m/$i"; done; }
+cells_are_gone() {
+	truncate -s 300000 m/{1..24}
+	for i in {1..24}; do cmp -i 1000 -n 299000 /dev/zero "m/$i"; done
+	cmp -n 1000 data m/1
+}
+older_cells() { # the parity is lost, and only one data member has seen a truncation
+	fresh cells --dir-oclass=RP_3G1 --file-oclass=EC_2P1G1 --chunk-size=128KiB
+	mounted cells_store
+	ranks_find "$(oid_of /1)"
+	dmg system stop --ranks="${ranks[0]}"
+	mounted cells_cut
+	go_back "${ranks[0]}" "${ranks[2]}"
+	daos container check cells c
+	mounted cells_are_gone
+}
+
+replicas_store() {
+	daos filesystem set-attr --path m --oclass=RP_3G1
+	mkdir m/d
+	daos filesystem set-attr --path m/d --oclass=RP_3G1
+	for i in {1..20}; do cp data "m/d/$i"; done
+}
+object_nr() { daos container list-objects "$pool" c | wc -l; }
+has_more_objects() { [ "$(object_nr)" -gt "$1" ]; }
+stop_while_migrating() {
+	local nr
+	nr=$(object_nr)
+	daos filesystem migrate --oclass=RP_3G1 --chunk-size=2MiB m/d/* &
+	eventually has_more_objects $((nr + 10))
+	dmg system stop --ranks="${ranks[0]}"
+	wait $!
+}
+replicas_are_intact() { for i in {1..20}; do cmp data "m/d/$i"; done; }
+older_orphans() { # an orphan object has missed the end of migrations
+	local first_orphan_object=$((0x0508000100000002)).0
+	fresh orphans
+	mounted replicas_store
+	ranks_find $first_orphan_object
+	mounted stop_while_migrating
+	go_back "${ranks[0]}" "${ranks[1]}"
+	daos filesystem check --flags=evict,unlink,relink orphans c
+	mounted replicas_are_intact
 }

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "client/lib/cont_private.h"
+#include "client/lib/losses.h"
 #include "client/lib/closing.h"
 #include "client/lib/for_dfs.h"
 #include "client/lib/placement.h"
@@ -516,6 +517,14 @@ dc_cont_alloc_file_ids(daos_handle_t coh, uint64_t *chunk_bytes, uint64_t *ret_l
 {
 	*chunk_bytes = UINT64_MAX;
 	return daos_cont_alloc_oids(coh, 1, ret_lo, NULL);
+}
+
+/* The double never loses data. */
+int
+dc_losses_query(daos_handle_t coh, struct dc_losses *ret_losses)
+{
+	*ret_losses = (struct dc_losses){.whole = true};
+	return 0;
 }
 
 int

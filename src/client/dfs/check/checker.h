@@ -28,7 +28,7 @@ struct tally {
 	uint64_t file_nr, link_nr, dir_nr, depth_max, bytes, bytes_max, entries_max;
 	uint64_t damaged_nr, damaged_dir_nr, damaged_link_nr; /* that are still there */
 	uint64_t unlinked_nr, uncertain_nr, emptied_nr;
-	uint64_t former_nr; /* names that were removed because their inodes have newer ones */
+	uint64_t former_nr; /* outdated entries that were removed or replaced */
 	uint64_t leaked_nr, foreign_nr;
 	uint64_t unsized_nr; /* leaked files that wait for their chunk size */
 	uint64_t unsafe_nr;  /* leaked objects whose lost parts a reset would turn into holes */
@@ -122,6 +122,8 @@ void link_report(const struct walk *w, const struct dfs_found *f);
 int link_inode_read(dfs_t *dfs, daos_obj_id_t oid, struct dfs_entry *ret_e);
 /* Give a new inode to a file that has lost it. ENOENT: its array does not suffice for that. */
 int link_inode_restore(struct walk *w, daos_obj_id_t oid, struct dfs_entry *ret_e);
+/* Report a plain entry of a file that has hard links, and make it one if the run relinks. */
+int link_name_restore(struct walk *w, const struct dfs_found *f);
 /* Compare the link count with the number of names, and correct it if the run repairs. */
 int link_count_check(struct walk *w, daos_obj_id_t oid, uint32_t name_nr);
 

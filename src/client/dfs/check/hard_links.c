@@ -56,6 +56,37 @@ link_inode_restore(struct walk *w, daos_obj_id_t oid, struct dfs_entry *ret_e)
 	return rc == EEXIST ? ENOENT : rc;
 }
 
+static int
+link_tx(dfs_t *dfs, daos_handle_t th, void *arg)
+{
+	const struct slot *s = arg;
+	struct dfs_entry e;
+	int rc = entry_read(*s, th, NULL, &e);
+
+	if (rc != 0 || (rc = entry_remove(*s, th, &e)) != 0)
+		return rc;
+	e = (struct dfs_entry){.oid = e.oid, .mode = e.mode & S_IFMT, .flags = E_EXTENDED | E_LINK};
+	return entry_insert(*s, th, &e, NULL);
+}
+
+/* Nothing shows whether the name was removed later, so it stays. The next pass counts it. */
+int
+link_name_restore(struct walk *w, const struct dfs_found *f)
+{
+	struct slot s = slot_in(f->parent->inode, f->name);
+	int rc = link_inode_read(w->dfs, f->oid, &(struct dfs_entry){0});
+
+	if (rc != 0) /* the walk has reported the links, and this entry is the only inode */
+		return rc == ENOENT || rc == EIO ? 0 : rc;
+	walk_print(w, "file whose entry is older than its hard links: %s", f->path);
+	if (!is_asked(w, DFS_CHECK_RELINK)) {
+		w->n.damaged_nr++;
+		return 0;
+	}
+	w->n.former_nr++;
+	return tx_run(w->dfs, link_tx, &s);
+}
+
 /* Only a run that has seen all names may lower a count. */
 int
 link_count_check(struct walk *w, daos_obj_id_t oid, uint32_t name_nr)

@@ -90,16 +90,23 @@ note_visit(struct dfs_walk *tree, struct dfs_found *f)
 	return walk_next(w, f);
 }
 
-static bool
-is_former(const struct walk *w, const struct dfs_entry *e)
+/* Return the first note of a plain entry's inode. NULL: it is no such entry, or the only one. */
+static struct name_note *
+newest_find(const struct walk *w, const struct dfs_entry *e)
 {
 	struct name_note *newest =
 	    bsearch(&e->oid, w->names, w->name_nr, sizeof(*newest), object_cmp);
 
 	if (newest == NULL || (e->flags & E_LINK) != 0)
-		return false;
+		return NULL;
 	while (newest > w->names && same_oid(newest[-1].oid, e->oid))
 		newest--;
+	return newest;
+}
+
+static bool
+is_former(struct name_note *newest, const struct dfs_entry *e)
+{
 	if (newest->is_kept || serial_of(e) < newest->serial)
 		return true;
 	newest->is_kept = true;
@@ -111,9 +118,14 @@ former_visit(struct dfs_walk *tree, struct dfs_found *f)
 {
 	struct walk *w = (struct walk *)tree;
 	const bool removes = is_asked(w, DFS_CHECK_RELINK);
+	struct name_note *newest = w->rc == 0 && f->entry != NULL ? newest_find(w, f->entry) : NULL;
 
-	if (w->rc != 0 || f->entry == NULL || !is_former(w, f->entry))
+	if (newest == NULL || !is_former(newest, f->entry))
 		return walk_next(w, f);
+	if (newest->serial == SERIAL_OF_LINK) {
+		w->rc = link_name_restore(w, f);
+		return walk_next(w, f);
+	}
 	walk_print(w, "%sformer name of a %s that has another: %s", removes ? "unlinking " : "",
 		   S_ISDIR(f->st.st_mode) ? "directory" : "file", f->path);
 	if (removes) {

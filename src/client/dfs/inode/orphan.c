@@ -18,10 +18,12 @@
 #include <daos/common.h>
 
 #include "base/hash.h"
+#include "base/hlc.h"
 #include "client/dfs/inode/guard.h"
 #include "client/dfs/core/superblock.h"
 #include "client/dfs/inode/opens.h"
 #include "client/dfs/inode/short.h"
+#include "client/lib/losses.h"
 
 enum { REMEMBERED_MAX = 65536 }; /* further orphans are left to a sweep */
 
@@ -157,10 +159,24 @@ may_free(struct freeing *f)
 	return rc == 0 || rc == ENOENT ? inode_check(f, NULL) : rc;
 }
 
+/* An older copy of the orphan may have missed the exchange that gave its array to the file. If the
+ * file does not have it, the checker finds it. */
+static int
+staged_punch(const struct freeing *f)
+{
+	struct dc_losses losses;
+	int rc = dc_losses_query(f->coh, &losses);
+
+	if (rc != 0 ||
+	    (losses.older_to != 0 && ns_of_time(f->e.ctime) <= hlc_to_ns(losses.older_to)))
+		return rc;
+	return punch(f->coh, f->oid, NULL);
+}
+
 static int
 array_punch(const struct freeing *f)
 {
-	const bool other = (f->e.flags & (E_MIGRATED | E_STAGED)) == E_MIGRATED;
+	const bool other = (f->e.flags & E_MIGRATED) != 0;
 	const daos_obj_id_t array = other ? entry_array(&f->e) : f->oid;
 	int rc = punch(f->coh, array, NULL);
 
@@ -176,7 +192,7 @@ data_free(struct freeing *f, bool *ret_left)
 	*ret_left = false;
 	if (rc != 0)
 		return rc == ENOENT && !f->delayed ? 0 : rc;
-	rc = array_punch(f);
+	rc = (f->e.flags & E_STAGED) != 0 ? staged_punch(f) : array_punch(f);
 	if (rc == 0 && !daos_obj_id_is_nil(f->side))
 		rc = punch(f->coh, f->side, NULL);
 	*ret_left = rc == 0 && !daos_obj_id_is_nil(f->home);
