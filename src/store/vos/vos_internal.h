@@ -161,8 +161,9 @@ struct vos_pool {
 	struct htable refusals;
 	struct list refusals_by_age;
 	/* background reclamation (vos_reclaim.c) */
-	struct list reclaim;
-	uint32_t reclaim_nr, reclaim_begun_nr;
+	struct list reclaim, reclaim_long;
+	uint32_t reclaim_credit; /* the work for the first queue since a step for the second */
+	uint32_t reclaim_nr;
 	uint64_t reclaim_bytes; /* the memory of those jobs */
 	bool reclaim_running, reclaim_urgent;
 	struct vos_left left;

@@ -661,6 +661,7 @@ vos_pool_open(struct dev_dir *dir, struct xs *xs, const struct vos_pool_conf *co
 	list_init(&pool->update_free);
 	list_init(&pool->fetch_free);
 	list_init(&pool->reclaim);
+	list_init(&pool->reclaim_long);
 	fair_mutex_init(&pool->big);
 	co_waitq_init(&pool->reclaim_gathering);
 	co_waitq_init(&pool->reclaim_done);

@@ -123,6 +123,16 @@ commit_count(void *arg)
 		heap_on_change(r->pool->heap, commit_count, r);
 }
 
+static void co_fn
+fill_inline(struct vos_cont *cont, struct vos_oid obj, uint32_t dkey_nr)
+{
+	for (uint32_t i = 0; i < dkey_nr; i++) {
+		const daos_key_t key = {.iov_buf = &i, .iov_len = sizeof(i)};
+
+		assert_int_equal(tput(cont, obj, 1, 0, key, "a", NULL, 1, "x", 1, NULL), 0);
+	}
+}
+
 /* Small removals do not wait behind the punch of a large object. */
 static int co_fn
 large_punch(void *arg)
@@ -134,11 +144,7 @@ large_punch(void *arg)
 
 	assert_int_equal(vos_cont_create(r.pool, uuid), 0);
 	assert_int_equal(vos_cont_open(r.pool, uuid, &r.cont), 0);
-	for (uint32_t i = 0; i < KEY_NR; i++) {
-		const daos_key_t key = {.iov_buf = &i, .iov_len = sizeof(i)};
-
-		assert_int_equal(tput(r.cont, large, 1, 0, key, "a", NULL, 1, "x", 1, NULL), 0);
-	}
+	fill_inline(r.cont, large, KEY_NR);
 	assert_int_equal(key_change(&r, 0, false), 0);
 	r.pool->reclaim_running = true; /* until both jobs are queued */
 	assert_int_equal(vos_punch(r.cont, &large, 2, 0, NULL, NULL, 0, NULL), 0);
@@ -150,8 +156,85 @@ large_punch(void *arg)
 	assert_int_equal(r.cont->df->nvme_used, 0);
 	assert_in_range(r.commit_nr, 2, 4);
 	assert_true(transactions(r.pool) > tx_nr + 20);
-	assert_int_equal(r.pool->reclaim_begun_nr, 0);
+	assert_int_equal(r.pool->reclaim_nr, 0);
 	vos_cont_close(r.cont);
+	return 0;
+}
+
+/* Other removals, of one step or of a few, do not starve the punch of a large object. */
+static void co_fn
+punch_before_others(struct vos_pool *pool, uint32_t other_nr, uint32_t dkey_nr)
+{
+	const struct vos_oid large = toid(DAOS_OT_MULTI_HASHED, 1);
+	struct removal r = {.pool = pool, .key_len = 8};
+	const uuid_t uuid = {3, dkey_nr};
+	uint64_t tx_nr;
+
+	assert_int_equal(vos_cont_create(pool, uuid), 0);
+	assert_int_equal(vos_cont_open(pool, uuid, &r.cont), 0);
+	for (uint32_t i = 0; i < KEY_NR / 5; i++)
+		assert_int_equal(key_change(&r, i, false), 0);
+	pool->reclaim_running = true; /* until all jobs are queued */
+	assert_int_equal(vos_punch(r.cont, &large, 2, 0, NULL, NULL, 0, NULL), 0);
+	for (uint32_t i = 1; i <= other_nr; i++) {
+		const struct vos_oid other = toid(DAOS_OT_MULTI_HASHED, 1 + i);
+
+		fill_inline(r.cont, other, dkey_nr);
+		pool->reclaim_running = i < other_nr;
+		assert_int_equal(vos_punch(r.cont, &other, 2, 0, NULL, NULL, 0, NULL), 0);
+	}
+	heap_on_change(pool->heap, commit_count, &r);
+	tx_nr = transactions(pool);
+	vos_pool_settle(pool);
+	assert_int_equal(r.cont->df->nvme_used, 0);
+	assert_in_range(r.commit_nr, 5, (transactions(pool) - tx_nr) / 2);
+	vos_cont_close(r.cont);
+}
+
+static int co_fn
+large_punch_first(void *arg)
+{
+	punch_before_others(shard0(arg)->vos, KEY_NR, 1);
+	punch_before_others(shard0(arg)->vos, 40, 150);
+	return 0;
+}
+
+/* Punches of one object share their walks over a snapshot's keys, and still free all the rest. */
+static int co_fn
+repeated_punch(void *arg)
+{
+	enum { PUNCH_NR = 20 };
+	static const uint8_t value[SPACE_BLOCK];
+	const struct vos_oid obj = toid(DAOS_OT_MULTI_HASHED, 1);
+	struct vos_pool *pool = shard0(arg)->vos;
+	const uint64_t snapshot = 1;
+	const uuid_t uuid = {4};
+	struct vos_cont *cont;
+	uint64_t epoch = snapshot, tx_nr, walk_nr;
+
+	assert_int_equal(vos_cont_create(pool, uuid), 0);
+	assert_int_equal(vos_cont_open(pool, uuid, &cont), 0);
+	assert_int_equal(vos_cont_set_keep(cont, UINT64_MAX, &snapshot, 1), 0);
+	fill_inline(cont, obj, KEY_NR);
+	assert_int_equal(vos_punch(cont, &obj, ++epoch, 0, NULL, NULL, 0, NULL), 0);
+	tx_nr = transactions(pool);
+	vos_pool_settle(pool);
+	walk_nr = transactions(pool) - tx_nr;
+	for (uint32_t i = 1; i <= PUNCH_NR; i++) {
+		const daos_key_t key = {.iov_buf = &i, .iov_len = sizeof(i)};
+
+		assert_int_equal(tput(cont, obj, ++epoch, 0, key, "b", NULL, sizeof(value), value,
+				      sizeof(value), NULL),
+				 0);
+		pool->reclaim_running = i < PUNCH_NR; /* until all jobs are queued */
+		assert_int_equal(vos_punch(cont, &obj, ++epoch, 0, NULL, NULL, 0, NULL), 0);
+	}
+	tx_nr = transactions(pool) + PUNCH_NR - 1;
+	vos_pool_settle(pool);
+	/* The second walk is for what was punched behind the first. */
+	assert_in_range(transactions(pool) - tx_nr, 2 * walk_nr, 3 * walk_nr);
+	assert_int_equal(cont->df->nvme_used, 0);
+	vos_cont_close(cont);
 	return 0;
 }
 
@@ -176,6 +259,18 @@ static void
 test_large_punch(void **state)
 {
 	on_target(large_punch);
+}
+
+static void
+test_large_punch_first(void **state)
+{
+	on_target(large_punch_first);
+}
+
+static void
+test_repeated_punch(void **state)
+{
+	on_target(repeated_punch);
 }
 
 static void
@@ -271,10 +366,9 @@ int
 backlog_tests(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(test_constant_cost),
-	    cmocka_unit_test(test_full_queue),
-	    cmocka_unit_test(test_large_punch),
-	    cmocka_unit_test(test_aggregation),
+	    cmocka_unit_test(test_constant_cost),  cmocka_unit_test(test_full_queue),
+	    cmocka_unit_test(test_large_punch),    cmocka_unit_test(test_large_punch_first),
+	    cmocka_unit_test(test_repeated_punch), cmocka_unit_test(test_aggregation),
 	};
 
 	return cmocka_run_group_tests_name("backlog", tests, NULL, NULL);

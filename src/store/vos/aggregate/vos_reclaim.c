@@ -8,6 +8,9 @@
  *
  * A job visits only what its punch has named. A turn of a saturated event loop brings many punches,
  * so the coroutine's turns grow with its queue, and with the turns of the others.
+ *
+ * Jobs of more than one step move to a second queue. Each queue gets about half of the work, so
+ * that neither large nor small removals wait until the others are done.
  */
 #define LOG_FACILITY "vos"
 #include "store/vos/aggregate/vos_reclaim.h"
@@ -24,12 +27,11 @@
 /* A turn takes one part in TURN_SHARE of the queue, or of the others' time, within these bounds. */
 enum { TURN_SHARE = 4, TURN_MAX_NS = 1000000, TURN_MAX_STEPS = 256 };
 
-/* So many steps of jobs cost about as much as one for a destroyed container. */
+/* So many short jobs cost about as much as a step of a long one or of a destroyed container. */
 enum { JOB_STEPS = 32 };
 
-/* Jobs of many steps take turns with all others. Each holds its position in memory meanwhile, so
- * beyond this number a new one runs to its end. */
-enum { BEGUN_MAX = 256 };
+/* A long job holds its position in memory. Beyond this number it stays in the first queue. */
+enum { LONG_JOBS_MAX = 256 };
 
 /* Who finds the pool full waits this long, and often, for space that is on its way. */
 enum { SPACE_WAIT_NS = 1000000, SPACE_TRIES = 2000 };
@@ -46,6 +48,7 @@ struct vos_reclaim_job {
 	struct vos_trim *trim; /* NULL: it has not begun */
 	struct vos_cont *cont; /* referenced */
 	bool sweep;            /* it stands for all punches that found the queue full */
+	bool again;            /* a later punch has named the same scope */
 	struct vos_oid oid;
 	uint32_t dkey_len, akey_len; /* 0: all keys of that level */
 	uint8_t keys[];
@@ -76,7 +79,6 @@ job_destroy(struct vos_pool *pool, struct vos_reclaim_job *job)
 {
 	list_del(&job->link);
 	pool->reclaim_nr--;
-	pool->reclaim_begun_nr -= job->trim != NULL;
 	pool->reclaim_bytes -= sizeof(*job) + job->dkey_len + job->akey_len;
 	vos_trim_destroy(job->trim);
 	vos_cont_close(job->cont);
@@ -90,7 +92,7 @@ job_begin(struct vos_reclaim_job *job)
 	struct vos_key akey = {.buf = job->keys + dkey.len, .len = job->akey_len};
 	int rc = vos_trim_create(job->cont, VOS_TRIM_FLOOR, 0, &job->trim);
 
-	job->cont->pool->reclaim_begun_nr += rc == 0;
+	job->again = false;
 	if (job->sweep) {
 		job->cont->sweep_queued = false;
 		if (rc == 0)
@@ -102,11 +104,58 @@ job_begin(struct vos_reclaim_job *job)
 	return rc == 0 && akey.len > 0 ? vos_trim_scope_akey(job->trim, &akey) : rc;
 }
 
-/* One step of the first job, if there is one. */
+static bool
+same_scope(const struct vos_reclaim_job *a, const struct vos_reclaim_job *b)
+{
+	if (a->cont != b->cont || a->sweep != b->sweep)
+		return false;
+	return a->sweep || (a->oid.id.lo == b->oid.id.lo && a->oid.id.hi == b->oid.id.hi &&
+			    a->oid.shard == b->oid.shard && a->dkey_len == b->dkey_len &&
+			    a->akey_len == b->akey_len &&
+			    memcmp(a->keys, b->keys, a->dkey_len + a->akey_len) == 0);
+}
+
+/* Moves a job to the queue of long ones. Jobs with the same scope merge there: otherwise each punch
+ * would walk over all that a snapshot keeps. */
+static void
+job_defer(struct vos_pool *pool, struct vos_reclaim_job *job)
+{
+	struct list *pos;
+	uint32_t nr = 0;
+
+	list_for_each (pos, &pool->reclaim_long) {
+		struct vos_reclaim_job *other = list_entry(pos, struct vos_reclaim_job, link);
+
+		if (same_scope(job, other)) {
+			other->again = true;
+			job_destroy(pool, job);
+			return;
+		}
+		nr++;
+	}
+	if (nr < LONG_JOBS_MAX) {
+		list_del(&job->link);
+		list_push_back(&pool->reclaim_long, &job->link);
+	}
+}
+
+static void
+job_restart(struct vos_pool *pool, struct vos_reclaim_job *job)
+{
+	vos_trim_destroy(job->trim);
+	job->trim = NULL;
+	list_del(&job->link);
+	list_push_back(&pool->reclaim_long, &job->link);
+}
+
+/* One step of the first job in one of the queues, if there is any. */
 static int co_fn
 job_step(struct vos_pool *pool, struct turn *turn)
 {
-	struct vos_reclaim_job *job = list_first(&pool->reclaim, struct vos_reclaim_job, link);
+	bool is_long = !list_empty(&pool->reclaim_long) &&
+		       (list_empty(&pool->reclaim) || pool->reclaim_credit >= JOB_STEPS);
+	struct list *queue = is_long ? &pool->reclaim_long : &pool->reclaim;
+	struct vos_reclaim_job *job = list_first(queue, struct vos_reclaim_job, link);
 	bool more = false;
 	int rc = 0;
 
@@ -116,12 +165,16 @@ job_step(struct vos_pool *pool, struct turn *turn)
 		rc = job_begin(job);
 	if (!job->cont->dead && rc == 0)
 		rc = vos_trim_step(job->trim, &more);
-	if (rc != 0 || !more) {
+	if (is_long)
+		pool->reclaim_credit = 0;
+	else
+		pool->reclaim_credit += more ? JOB_STEPS : 1;
+	if (rc != 0 || job->cont->dead || (!more && !job->again))
 		job_destroy(pool, job);
-	} else if (pool->reclaim_begun_nr <= BEGUN_MAX) {
-		list_del(&job->link);
-		list_push_back(&pool->reclaim, &job->link);
-	}
+	else if (!more)
+		job_restart(pool, job);
+	else if (!is_long)
+		job_defer(pool, job);
 	turn_step(pool, turn);
 	return rc;
 }
@@ -402,6 +455,8 @@ vos_reclaim_stop(struct vos_pool *pool)
 	reclaim_hurry(pool);
 	while (pool->reclaim_running)
 		co_waitq_wait(&pool->reclaim_done, 0);
+	while (!list_empty(&pool->reclaim_long))
+		job_destroy(pool, list_first(&pool->reclaim_long, struct vos_reclaim_job, link));
 	while (!list_empty(&pool->reclaim))
 		job_destroy(pool, list_first(&pool->reclaim, struct vos_reclaim_job, link));
 }
