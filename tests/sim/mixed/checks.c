@@ -33,6 +33,20 @@ file_read(struct actor *a, dfs_obj_t *dir, const char *name, size_t max_bytes, s
 	return rc;
 }
 
+/* Only a user's change may alter the time. The other mounts may show one that is not stored yet. */
+static void
+mtime_check(struct actor *a, uint32_t name, const struct stat *st)
+{
+	const uint64_t ns = st->st_mtim.tv_sec * SC_SEC + st->st_mtim.tv_nsec;
+	struct file *f = &a->mx->files[name];
+
+	if (f->mtime_ns != 0 && f->mtime_ns != ns)
+		mixed_fail(a->mx, "node %d reads the mtime of %s as %lu instead of %lu", a->role,
+			   FILE_NAME(name), ns, f->mtime_ns);
+	if (a->role == PLAIN_USER || !a->mx->taken[name])
+		f->mtime_ns = ns;
+}
+
 int
 file_check(struct actor *a, dfs_obj_t *dir, uint32_t name, const struct file *f)
 {
@@ -51,6 +65,8 @@ file_check(struct actor *a, dfs_obj_t *dir, uint32_t name, const struct file *f)
 			   "%zu and %o",
 			   a->role, got, FILE_NAME(name), where, st.st_size, st.st_mode, f->size,
 			   f->mode);
+	if (dir->dfs == a->host.dfs)
+		mtime_check(a, name, &st);
 	if (memcmp(a->buf, f->data, got) == 0)
 		return 0;
 	while (a->buf[same] == f->data[same])

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "leaks.h"
+#include "proto/feature.h"
 #include "stores.h"
 #include "trace.h"
 
@@ -304,6 +305,8 @@ check_space_returns(struct mixed *mx)
 		SC_RC(orphans_sweep(owner->host.dfs, false));
 	}
 	check_usage(mx, 0);
+	if (can_use(mx, WITH_QUOTAS, FEAT_QUOTAS))
+		actor_run(owner, owner_reach_quota);
 	actor_close(owner);
 }
 

@@ -19,6 +19,7 @@ struct file {
 	bool exists;
 	mode_t mode;
 	size_t size;
+	uint64_t mtime_ns;        /* as first read after the last change; 0 = not yet */
 	uint8_t data[FILE_BYTES]; /* zeros beyond the size */
 };
 
@@ -53,7 +54,8 @@ struct mixed {
 	uint32_t round;
 	bool stop, pause; /* the actors are to end; the users are to take no name */
 	bool tight;       /* a target has been short of space */
-	bool has_quota, has_limit;
+	bool has_quota;   /* one that the users may reach */
+	bool has_limit;
 	uint32_t met; /* the features that have taken effect */
 	uint32_t call_nr, refusal_nr, loss_nr, remedy_nr;
 };
@@ -106,6 +108,8 @@ int owner_roll_back(void *actor);
 int owner_fill(void *actor);
 /* Remove all snapshots and files. */
 int owner_remove_all(void *actor);
+/* Check that a quota of files refuses neither early nor late. The container must be empty. */
+int owner_reach_quota(void *actor);
 struct usage {
 	uint64_t bytes, bulk_bytes, files;
 };

@@ -9,6 +9,8 @@
 #include "proto/quota_defs.h"
 
 enum { QUOTA_ROOM_BYTES = 6 << 20, AFTER_ROLLBACK_S = 4, LOOK_MS = 50 };
+enum { FAR_FILES = 1000000, LAST_QUOTA_FILES = 5 };
+#define FAR_BYTES (1ull << 40)
 
 static void
 think(struct mixed *mx, uint32_t max_s)
@@ -113,24 +115,59 @@ owner_usage(struct actor *a)
 	return usage;
 }
 
-/* The users reach some of these limits, and not others. */
 static void
-quota_set(struct actor *a)
+quota_set(struct actor *a, uint64_t bytes, uint64_t file_nr)
 {
 	Quota__SetReq req = QUOTA__SET_REQ__INIT;
 	Quota__Limit limit = QUOTA__LIMIT__INIT;
-	struct mixed *mx = a->mx;
 
 	limit.kind = QUOTA_CONTAINER;
-	limit.bytes = owner_usage(a).bytes + 1;
-	limit.bytes +=
-	    roll(mx, QUOTA_ROOM_BYTES) * (uint64_t[]){1, 1, 100}[mx->plan.cluster.seed % 3];
-	limit.files = mx->filler_nr + NAME_NR / 2 + roll(mx, NAME_NR);
+	limit.bytes = bytes;
+	limit.files = file_nr;
 	req.limit = &limit;
-	mx->has_quota = true;
-	trace_note(&mx->st, "quota: %lu bytes, %lu files", limit.bytes, limit.files);
+	trace_note(&a->mx->st, "quota: %lu bytes, %lu files", limit.bytes, limit.files);
 	SC_RC(dc_cont_quota_set(a->host.process.coh, &req, &(uint32_t){0}));
+}
+
+/* A quarter of the seeds has limits that nobody reaches, so there EDQUOT is a fault. */
+static void
+quota_draw(struct actor *a)
+{
+	struct mixed *mx = a->mx;
+	const uint64_t seed = mx->plan.cluster.seed, used_bytes = owner_usage(a).bytes;
+	const uint64_t room_bytes = 1 + roll(mx, QUOTA_ROOM_BYTES) * (seed % 3 == 2 ? 100 : 1);
+
+	mx->has_quota = seed % 4 != 3;
+	if (mx->has_quota)
+		quota_set(a, used_bytes + room_bytes,
+			  mx->filler_nr + NAME_NR / 2 + roll(mx, NAME_NR));
+	else
+		quota_set(a, FAR_BYTES, FAR_FILES);
 	took_effect(mx, WITH_QUOTAS);
+}
+
+int
+owner_reach_quota(void *actor)
+{
+	struct actor *a = actor;
+	dfs_obj_t *file;
+	uint32_t nr;
+	int rc = 0;
+
+	quota_set(a, FAR_BYTES, LAST_QUOTA_FILES);
+	for (nr = 0; nr <= LAST_QUOTA_FILES; nr++) {
+		rc = dfs_open(a->host.dfs, NULL, FILE_NAME(nr), S_IFREG | 0644, O_RDWR | O_CREAT, 0,
+			      0, NULL, &file);
+		if (rc != 0)
+			break;
+		SC_RC(dfs_release(file));
+	}
+	if (rc != EDQUOT || nr != LAST_QUOTA_FILES)
+		mixed_fail(a->mx, "a quota of %d files admits %u: %s", LAST_QUOTA_FILES, nr,
+			   strerror(rc));
+	for (uint32_t i = 0; i < nr; i++)
+		SC_RC(dfs_remove(a->host.dfs, NULL, FILE_NAME(i), false, NULL));
+	return dc_later_wait(0);
 }
 
 /* --- snapshots --- */
@@ -176,7 +213,7 @@ owner_run(void *actor)
 	struct actor *a = actor;
 
 	if (can_use(a->mx, WITH_QUOTAS, FEAT_QUOTAS))
-		quota_set(a);
+		quota_draw(a);
 	for (think(a->mx, 9); !a->mx->stop; think(a->mx, 9))
 		if (plan_has(&a->mx->plan, WITH_SNAPSHOTS))
 			snapshot_take(a);
@@ -199,6 +236,8 @@ owner_roll_back(void *actor)
 	if (rc != 0)
 		return is_refusal(mx, rc) ? 0 : rc;
 	memcpy(mx->files, s->files, sizeof(s->files));
+	for (uint32_t i = 0; i < NAME_NR; i++)
+		mx->files[i].mtime_ns = 0;
 	took_effect(mx, WITH_ROLLBACK);
 	return dc_sleep(AFTER_ROLLBACK_S * SC_SEC);
 }

@@ -187,6 +187,7 @@ step_change(struct actor *a, uint32_t name, uint32_t other)
 
 	if (rc != 0)
 		return !a->mx->files[name].exists && is_refusal(a->mx, rc) ? 0 : rc;
+	a->mx->files[name].mtime_ns = 0;
 	a->next = a->mx->files[name];
 	rc = file_close(obj, (kind == 0   ? change_size
 			      : kind == 1 ? change_mode
