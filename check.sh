@@ -48,7 +48,8 @@ esac
 [ $restart -le $full ] || refuse "--restart needs --full or --long"
 
 export DAOS_TEST_LONG=$long
-unset DAOS_TEST_BRIEF DAOS_TEST_SEED SIM_SEED SIM_FIRST SIM_RUNS
+# These narrow a test to one seed or case, and may be left from debugging.
+unset DAOS_TEST_{BRIEF,SEED} TEST_{FILTER,SEED} EC_{OPS,SEED} MGMT_SEED STORE_CRASH_STATES "${!SIM_@}" "${!VOS_@}" "${!RDB_@}" "${!CMOCKA_@}"
 # Clones share one cache, and a miss does not run the preprocessor twice.
 export PATH=/usr/lib/ccache:$PATH CCACHE_NOHASHDIR=1 CCACHE_DEPEND=1
 # Page faults would take a third of the time: huge pages, and what is freed stays in the process.
@@ -75,7 +76,9 @@ configure() { # configure BUILD
 	[ -f "$dir/build.ninja" ] || journal="" step "$1: configure" env CC="$compiler" meson setup "$dir" --prefix="$PWD/out" $options
 }
 build_product() { configure gcc && journal="" results "gcc: product" "${idly[@]}" tests/runner/run.py --product; }
-install_product() { build_product && meson install -C build/quick --no-rebuild --quiet && ln -sfn lib64 out/lib; }
+install_product() {
+	build_product && journal="" step "gcc: install" sh -c 'meson install -C build/quick --no-rebuild --quiet && ln -sfn lib64 out/lib'
+}
 build_tests() { # build_tests BUILD OPTION-OF-RUNNER...
 	configure "$1" && results "$1: test programs" "${idly[@]}" tests/runner/run.py --build "${builds[$1]%% *}" --build-only "${@:2}"
 }
@@ -121,7 +124,6 @@ part_clang() { run_tests clang tests --tier={default,full} && compare_digests cl
 part_asan() {
 	# Freed memory that is held back costs page faults.
 	local -x ASAN_OPTIONS=detect_stack_use_after_return=0:abort_on_error=1:allocator_release_to_os_interval_ms=-1
-	local -x UBSAN_OPTIONS=print_stacktrace=1:halt_on_error=1
 	if [ $long = 1 ]; then
 		run_tests asan tests "${in_tier[@]}"
 		return
@@ -132,7 +134,6 @@ part_asan() {
 	run_tests asan simulator --suite sanitized "${in_tier[@]}" && compare_digests asan
 }
 part_tsan() {
-	local -x TSAN_OPTIONS=halt_on_error=1:suppressions=$PWD/tools/tsan.supp
 	# What has threads: the rest is one thread by construction, and takes minutes under this one.
 	run_tests tsan tests --tier={default,full} --suite={base,runtime,net,client,gurt,common,dfs,api}
 }
@@ -215,9 +216,8 @@ source_state() { # prints a name for the commit with the changes and new files o
 
 mkdir -p build
 if [ $full = 1 ]; then
-	journal=build/passed/$tier-$(source_state)
+	open_journal "build/passed/$tier"
 	[ $restart = 0 ] || rm -f "$journal/$only"*
-	mkdir -p "$journal"
 fi
 [ $long = 0 ] || deadline=$budget_s
 say "installing"

@@ -5,3 +5,8 @@ foreach m : ['doubles/store/vos/model', 'support', 'client', 'sim', 'model', 'cr
 endforeach
 subdir('arm')
 test('check_results', find_program('runner/test_results.sh'), suite: 'runner')
+test('check_interrupt', find_program('runner/test_interrupt.sh'), suite: 'runner')
+test('check_verdict', find_program('runner/test_verdict.py'), suite: 'runner',
+  args: executable('cmocka_endings', 'runner/endings.c', dependencies: cmocka_dep))
+test('check_refusals', find_program('runner/test_refusals.sh'), suite: 'runner',
+  args: [test_sim_storm, test_sim_heal, crash_points])

@@ -5,8 +5,9 @@ tool=$1 name=$(basename "$2") rc=0
 page=$(sed 's/\\-/-/g; s/\\f[BIRP]//g' "$2")
 has() { grep -qE -- "(^|[^[:alnum:]_-])$1($|[^[:alnum:]_-])" <<<"$page" || { echo "$name lacks $1"; rc=1; }; }
 walk() { # walk COMMAND...: what stands below it
-	local c
-	for c in $("$tool" "$@" --help | sed -n '/^Available commands:/,$ s/^  \([a-z][a-z-]*\) .*/\1/p'); do
+	local c help
+	help=$("$tool" "$@" --help) && [ -n "$help" ] || { echo "$tool $* --help fails or prints nothing"; rc=1; }
+	for c in $(sed -n '/^Available commands:/,$ s/^  \([a-z][a-z-]*\) .*/\1/p' <<<"$help"); do
 		has "$c"
 		walk "$@" "$c"
 	done

@@ -1,4 +1,4 @@
-executable('daos_s3', 'main.c',
+daos_s3 = executable('daos_s3', 'main.c',
   'files/buckets.c', 'files/empty.c', 'files/listing.c', 'files/objects.c', 'files/paths.c', 'files/staging.c', 'files/symlinks.c', 'files/uploads.c', 'files/users.c',
   'http/auth.c', 'http/body.c', 'http/certificate.c', 'http/faults.c', 'http/metrics.c', 'http/reply.c', 'http/server.c',
   'ops/bucket.c', 'ops/cors.c', 'ops/delete.c', 'ops/get.c', 'ops/list.c', 'ops/metadata.c', 'ops/multipart.c', 'ops/put.c', 'ops/route.c',

@@ -43,6 +43,8 @@ if [ "${1:-}" != --inside ]; then
 	exec "${isolate[@]}" "$here/run.sh" --inside
 fi
 
+trap 'exit 1' INT TERM HUP # the first process of a namespace would ignore them
+
 # The architecture's own algorithm of pointer authentication is slow to emulate.
 export QEMU_CPU=max,pauth-impdef=on,sve=off,sme=off QEMU_LD_PREFIX=$root/build/arm-sysroot
 export QEMU_SET_ENV=LD_PRELOAD=$build/tests/arm/libpwritev2.so

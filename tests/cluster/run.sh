@@ -63,7 +63,9 @@ for name in "${names[@]}"; do
 done
 selected=$(awk -v tiers=" $tiers " -v names=" ${names[*]} " '
 	index(names, " " $3 " ") || (index(tiers, " " $2 " ") && (names == "  " || index(names, " " $1 " ")))' <<<"$all")
-[ -n "$selected" ] || die "these files have no test in this tier; add --full or --long"
+for name in "${names[@]}"; do
+	grep -qwF -- "$name" < <(cut -d ' ' -f 1,3 <<<"$selected") || die "the file '$name' has no test in this tier; add --full or --long"
+done
 selected=$(awk -v except=" $(xargs <"$except") " '!index(except, " " $3 " ")' <<<"$selected")
 [ -n "$selected" ] || exec echo "plan 0"
 if [ $list = 1 ]; then

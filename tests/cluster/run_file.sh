@@ -30,11 +30,13 @@ add_users() {
 }
 
 failed=0 isolated=0
+exit_trap_s=30 # after that, the EXIT trap of a test counts as hung
 group="" # the process group of the test that is running
 [ "$(readlink /proc/self/ns/mnt)" = "$(readlink "/proc/$PPID/ns/mnt")" ] || isolated=1
 cleanup() {
 	local m
 	trap '' INT TERM HUP # an interrupt may come from both the terminal and run.sh
+	interrupt_test
 	end_group
 	for m in $(fuse_mounts); do # what a failed test left mounted
 		[[ $m = "$mnt" || $root/ = "$m"/* ]] || [[ $isolated = 0 && $m != "$work"/* ]] || fusermount3 -uz "$m"
@@ -42,6 +44,14 @@ cleanup() {
 	resume_engines
 	qs --clean >/dev/null 2>&1 || { fusermount3 -uz "$mnt" && qs --clean; } >/dev/null 2>&1
 	rm -rf --one-file-system "$work"
+}
+interrupt_test() { # lets its EXIT trap run, which may have to thaw a file system or remove a control group
+	local give_up_at=$((SECONDS + exit_trap_s))
+	[ -n "$group" ] || return 0
+	resume_engines
+	# timeout would repeat the signal, and so end the commands of the trap.
+	pgrep -g "$group" | sed "/^$group\$/d" | xargs -r kill 2>/dev/null
+	while kill -0 "$group" 2>/dev/null && ((SECONDS < give_up_at)); do sleep 0.1; done
 }
 end_group() { # what a test left in the background; daemons have sessions of their own
 	[ -z "$group" ] || kill -KILL -- "-$group" 2>/dev/null
@@ -53,7 +63,7 @@ trap 'trap "" INT TERM HUP; exit 1' INT TERM HUP
 
 call() { # call LOG FUNCTION ARGUMENT...: in a shell of its own, where any failing command ends it
 	# shellcheck disable=SC2016
-	timeout "$limit_s" bash -c "$(declare -p root shared work port)"'
+	timeout --kill-after=$exit_trap_s "$limit_s" bash -c "$(declare -p root shared work port)"'
 		set -Eeuo pipefail
 		trap '\''[ $BASH_SUBSHELL -gt 0 ] || echo "failed at ${BASH_SOURCE[0]##*/}:$LINENO: $BASH_COMMAND" >&2'\'' ERR
 		. "$1"

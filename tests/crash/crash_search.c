@@ -329,6 +329,19 @@ usage(void)
 		printf("  %-10s %s\n", sc->name, sc->what);
 }
 
+static void
+scenario_require(const char *name)
+{
+	for (const struct crash_scenario *sc = crash_scenarios; sc->name != NULL; sc++)
+		if (strcmp(sc->name, name) == 0)
+			return;
+	fprintf(stderr, "no scenario \"%s\"; the scenarios are:", name);
+	for (const struct crash_scenario *sc = crash_scenarios; sc->name != NULL; sc++)
+		fprintf(stderr, " %s", sc->name);
+	fprintf(stderr, "\n");
+	exit(2);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -351,6 +364,7 @@ main(int argc, char **argv)
 		const char *next = i + 1 < argc ? argv[i + 1] : NULL;
 
 		if (argv[i][0] != '-') {
+			scenario_require(argv[i]);
 			named = true;
 			continue;
 		}

@@ -2,11 +2,12 @@
 # How check.sh runs a command, counts its results, shows progress, resumes and stops.
 #
 # A runner is a command that prints "ok|fail|skip NAME (N s)" for each test. It may print "plan N" before N tests, and
-# "repeat COMMAND" for a failure. Other lines are shown as they are.
+# "repeat COMMAND" for a failure. Other lines are shown as they are. The caller defines command_for and source_state.
 
 passed=0 failed=0 skipped=0
 durations=()  # "SECONDS NAME" of every test
 repeats=()    # a command for each failure
+retried=()    # the tests that failed in an earlier run with this journal
 unfinished=() # the parts that the time budget ended, or did not reach
 journal=""    # if set, a folder with a file for each part, which names the tests that have passed
 deadline=""   # if set, the value of $SECONDS at which commands are ended
@@ -17,6 +18,13 @@ log_of() { echo "build/${1//[^a-z0-9]/-}.log"; }
 passed_in() { # passed_in PART: prints the name of its file in the journal
 	if [ -n "$journal" ]; then echo "$journal/${1//[^a-z0-9]/-}"; else echo /dev/null; fi
 }
+open_journal() { # open_journal PREFIX: continues the journal of the source as it is now
+	journal=$1-$(source_state)
+	mkdir -p "$journal"
+	# After an edit during the run, nobody knows which source a test has passed with.
+	# shellcheck disable=SC2064
+	trap "[ '$1'-\$(source_state) = '$journal' ] || rm -rf '$journal'" EXIT
+}
 count() { # count ok|fail|skip NAME
 	case $1 in
 	ok) passed=$((passed + 1)) ;;
@@ -25,10 +33,11 @@ count() { # count ok|fail|skip NAME
 	esac
 }
 
-record() { # record FILE: copies a runner's output, and adds each test that passes to the file
+record() { # record FILE: copies a runner's output, and adds each test to FILE or FILE.failed
 	local line
 	while IFS= read -r line; do
 		[[ ! $line =~ ^ok\ (.*)\ \([0-9]+\ s\)$ ]] || echo "${BASH_REMATCH[1]}" >>"$1"
+		[[ -z $journal || $line != "fail "* ]] || echo "${line#fail }" >>"$1.failed"
 		printf '%s\n' "$line"
 	done
 }
@@ -51,6 +60,7 @@ begin() { # begin PART RUNNER...: starts it in the background, unless it has pas
 	file=$(passed_in "$1")
 	: >>"$file"
 	earlier_nr=$(sort -u "$file" | wc -l)
+	[ ! -e "$file.failed" ] || mapfile -t -O ${#retried[@]} retried < <(sed "s/^/$1: /" "$file.failed")
 	if [ -e "$file.complete" ]; then
 		passed=$((passed + earlier_nr))
 		say "$1: passed earlier on this commit"
@@ -106,7 +116,7 @@ results() { # results PART RUNNER...
 }
 step() { # step PART COMMAND...: one check that passes or fails as a whole
 	# shellcheck disable=SC2016
-	results "$1" bash -c 'trap : TERM
+	results "$1" bash -c 'trap "exit 1" TERM
 		"$@" >"$0" 2>&1
 		case $? in
 		0) echo "ok all ($SECONDS s)" ;;
@@ -125,12 +135,16 @@ summary() { # prints the last lines, and fails if a test has failed
 		echo "The time was too short for these parts. The same command continues with them:"
 		printf '  %s\n' "${unfinished[@]}"
 	fi
+	if [ ${#retried[@]} -gt 0 ]; then
+		echo "These tests failed in an earlier run on this commit:"
+		printf '  %s\n' "${retried[@]}"
+	fi
 	if [ ${#repeats[@]} -gt 0 ]; then
 		echo "These commands repeat the failures:"
 		printf '  %s\n' "${repeats[@]}"
 	fi
 	say "done"
-	echo "$passed passed, $failed failed, $skipped skipped"
+	echo "$passed passed, $failed failed, $((skipped + ${#unfinished[@]})) skipped"
 	[ "$failed" -eq 0 ]
 }
 

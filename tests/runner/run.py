@@ -6,6 +6,7 @@ Each test prints "ok NAME (N s)", "fail NAME (N s)" or "skip NAME (N s)", and lo
 import argparse
 import json
 import os
+import random
 import re
 import secrets
 import shlex
@@ -25,6 +26,8 @@ MARKS = {"", "full", "long", "bulk", "sanitized"}  # suites that are no area
 TIMEOUT_FACTOR = 10  # a timeout only ends a test that hangs
 PROGRESS_S = 15
 SKIPPED = 77
+SANITIZER_OPTIONS = {"UBSAN_OPTIONS": "print_stacktrace=1:halt_on_error=1",
+                     "TSAN_OPTIONS": f"halt_on_error=1:suppressions={ROOT}/tools/tsan.supp"}
 
 
 def refuse(text: str) -> NoReturn:
@@ -100,7 +103,7 @@ def build_targets(build: Path, ids: set[str], bundled: bool) -> dict[str, Path]:
 def start(test: Test, build: Path, links: dict[str, Path]) -> Running:
     command = [str(links.get(os.path.relpath(build / word, build), word)) for word in test.command]
     # With MALLOC_PERTURB_, malloc() fills the memory that it hands out and takes back.
-    env = {**os.environ, "MALLOC_PERTURB_": "165", **test.env}
+    env = {**os.environ, **SANITIZER_OPTIONS, "MALLOC_PERTURB_": "165", **test.env}
     log = build / "test-logs" / f"{test.name}.log"
     log.parent.mkdir(exist_ok=True)
     with log.open("wb") as output:
@@ -116,11 +119,21 @@ def end_group(run: Running) -> None:
         pass
 
 
+def verdict(status: int, output: bytes) -> str:
+    """Return "ok", "skip" or "fail" for a test that has ended."""
+    if status != 0:
+        return "skip" if status == SKIPPED else "fail"
+    # cmocka's status is also 0 after a failed group teardown, an exit(0) inside a test, and skip().
+    begun = re.findall(rb"\[=+\] .*Running \d+ test", output)
+    ended = re.findall(rb"\[=+\] .*\d+ test\(s\) run", output)
+    if b"[  FAILED  ]" in output or len(ended) < len(begun) or (begun and b"[ RUN      ]" not in output):
+        return "fail"
+    return "skip" if b"[  SKIPPED ]" in output else "ok"
+
+
 def report(run: Running, build: Path, cpu_s: float) -> bool:
     """Print the result of a test that has ended. Return false if it failed."""
-    result = {0: "ok", SKIPPED: "skip"}.get(run.process.returncode, "fail")
-    if result == "ok" and b"[  SKIPPED ]" in run.log.read_bytes():  # cmocka exits with 0 after skip()
-        result = "skip"
+    result = verdict(run.process.returncode, run.log.read_bytes())
     with run.log.open("a") as log:
         print(f"exit status {run.process.returncode}, {cpu_s:.1f} s of CPU time", file=log)
     if result == "fail":
@@ -223,6 +236,8 @@ def main() -> int:
     for test in tests:
         if test.tier == "new-seeds":
             test.env["SIM_FIRST"] = str(options.first)
+    if options.tier == ["new-seeds"]:  # a time budget must not always leave out the same tests
+        random.shuffle(tests)
     return 0 if run_all([test for test in tests if test.name not in passed], build, links, options.jobs) else 1
 
 

@@ -4,7 +4,7 @@ dfuse_cold = static_library('dfuse_cold',
   'takeover/save.c', 'snapshots/catalog.c', 'snapshots/dirs.c', 'snapshots/listing.c', 'snapshots/permit.c',
   'snapshots/rollback.c', 'start/mountpoint.c', 'start/options.c', 'start/servers.c',
   c_args: cold_args, include_directories: inc, dependencies: [fuse3_dep, libdfs_dep])
-executable('dfuse', 'bypass/bypass.c', 'bypass/files.c', 'bypass/names.c', 'bypass/open.c', 'cache.c', 'caller.c', 'delay.c',
+dfuse = executable('dfuse', 'bypass/bypass.c', 'bypass/files.c', 'bypass/names.c', 'bypass/open.c', 'cache.c', 'caller.c', 'delay.c',
   'handles.c', 'locks.c', 'node.c', 'notify.c', 'ops_attr.c', 'ops_dir.c', 'ops_io.c',
   'ops_name.c', 'ops_xattr.c', 'kernel_cache.c', 'gone.c', 'rename_race.c', 'delegation.c', 'serve.c', 'session.c', 'setgid.c', 'tend.c', 'visit.c', 'volume.c',
   'export.c', 'pages/ahead.c', 'pages/eof_hole.c', 'pages/lower.c', 'pages/mapped_read.c', 'pages/pages.c', 'pages/size.c', 'pages/page_io.c',

@@ -9,7 +9,7 @@ agent_lib = static_library('agent', 'agent.c', 'agent_conf.c', 'attach.c', 'cred
   c_args: cold_args,
   include_directories: inc,
   dependencies: [base_dep, proto_dep, client_control_dep, agent_lease_dep, topo_dep, dependency('threads')])
-executable('daos_agent', 'main.c', 'exporter.c',
+daos_agent = executable('daos_agent', 'main.c', 'exporter.c',
   c_args: cold_args,
   include_directories: inc, link_with: agent_lib,
   dependencies: [base_dep, proto_dep, client_control_dep, topo_dep, web_dep, client_metrics_dep],

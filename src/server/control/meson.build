@@ -56,7 +56,7 @@ control_server_lib = static_library('control_server',
   monitor_sources,
   c_args: cold_args,
   include_directories: inc, dependencies: control_server_deps)
-executable('daos_server', 'main.c',
+daos_server = executable('daos_server', 'main.c',
   c_args: cold_args,
   include_directories: inc, link_with: control_server_lib,
   dependencies: control_server_deps,

@@ -115,7 +115,11 @@ sc_run_seeds(const char *program, uint64_t nr, void (*run)(uint64_t seed))
 		first = sc_number("SIM_SEED", one);
 		nr = 1;
 	}
-	for (uint64_t seed = first; seed < first + nr; seed++) {
+	if (nr == 0) {
+		fprintf(stderr, "SIM_RUNS must be 1 or more\n");
+		exit(2);
+	}
+	for (uint64_t seed = first; seed - first < nr; seed++) {
 		snprintf(text, sizeof(text), "replay: SIM_SEED=%#" PRIx64 " %s", seed, program);
 		sc_fail_hint(text);
 		run(seed);

@@ -493,6 +493,16 @@ options_parse(int argc, char **argv, struct options *o)
 			exit(2);
 		}
 	}
+	if (optind < argc) {
+		fprintf(stderr, "\"%s\" is no option; use --seed N or --load NAME\n", argv[optind]);
+		exit(2);
+	}
+	if (o->seed_given ? o->first != 1 || o->run_nr != RUNS || o->seconds != 0 || o->all_pairs
+			  : o->one.trace != NULL) {
+		fprintf(stderr, "only --seed takes --trace; only a series takes --first, --runs, "
+				"--long, --seconds and --all-pairs\n");
+		exit(2);
+	}
 	if (o->one.load == &load_mixed ? o->one.shape != NULL || o->one.brief || o->one.secure
 				       : o->one.without != 0 || o->all_pairs) {
 		fprintf(stderr, "only --load mixed takes --without and --all-pairs; "

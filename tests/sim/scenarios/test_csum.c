@@ -918,7 +918,7 @@ int
 main(void)
 {
 	const char *seed_text = getenv("SIM_SEED");
-	uint64_t seed = seed_text != NULL ? strtoull(seed_text, NULL, 0) : 0x5eed;
+	uint64_t seed = seed_text != NULL ? sc_number("SIM_SEED", seed_text) : 0x5eed;
 	static char hint[100];
 	static struct world w;
 

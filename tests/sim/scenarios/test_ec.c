@@ -1029,7 +1029,7 @@ env_num(const char *name, uint64_t dflt)
 {
 	const char *s = getenv(name);
 
-	return s == NULL ? dflt : strtoull(s, NULL, 0);
+	return s == NULL ? dflt : sc_number(name, s);
 }
 
 int
