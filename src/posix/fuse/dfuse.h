@@ -454,6 +454,10 @@ int node_of_frame(struct volume *vol, struct node **ret_node);
 struct node *node_by_id(struct dfuse *d, fuse_ino_t id);
 struct node *node_by_oid(struct volume *vol, daos_obj_id_t oid);
 struct node *node_by_name(const struct node *dir, const char *name);
+/* Record that a node gives up a name for which the kernel may still have an entry. */
+void name_note_former(uint64_t hash);
+/* Tell whether that may have happened to this name. */
+bool name_may_be_former(const struct node *dir, const char *name);
 /* Return the value of node.name_hash for this name. */
 uint64_t name_hash(const struct node *dir, const char *name);
 void node_ref(struct node *n);

@@ -266,6 +266,26 @@ node_by_name(const struct node *dir, const char *name)
 	return e != NULL ? container_of(e, struct node, by_name) : NULL;
 }
 
+/* A node has one name, but the kernel keeps those of all its hard links. No bit is ever cleared. */
+enum { FORMER_NAME_NR = 1 << 20 };
+static _Atomic uint64_t former_names[FORMER_NAME_NR / 64];
+
+void
+name_note_former(uint64_t hash)
+{
+	const uint64_t bit = hash_u64(hash) % FORMER_NAME_NR;
+
+	former_names[bit / 64] |= 1ULL << bit % 64;
+}
+
+bool
+name_may_be_former(const struct node *dir, const char *name)
+{
+	const uint64_t bit = hash_u64(name_hash(dir, name)) % FORMER_NAME_NR;
+
+	return (former_names[bit / 64] >> bit % 64 & 1) != 0;
+}
+
 bool
 node_name_drop(const struct node *dir, const char *name)
 {

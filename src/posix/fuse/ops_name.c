@@ -26,6 +26,8 @@ entry_fill_via(struct node *dir, const char *name, daos_obj_id_t oid, struct nod
 	else
 		e->entry_timeout = S_ISDIR(n->mode) ? cache->dentry_dir : cache->dentry;
 	e->attr_timeout = node_stat(n, asked_ns, &e->attr);
+	if (n->name_hash != 0 && n->name_hash != name_hash(dir, name))
+		name_note_former(n->name_hash);
 	if (e->entry_timeout > 0 || n->name_hash != name_hash(dir, name))
 		n->name_kept = e->entry_timeout > 0;
 	node_named(n, dir, name);

@@ -185,7 +185,8 @@ bypass_lookup(fuse_req_t req, struct node *dir, const char *name)
 	if (known != NULL)
 		node_forget(known, 1);
 	if (mailbox->purpose == IL_INSERTS) {
-		if (known != NULL || !is_shared(dir))
+		/* ENOENT would make the kernel drop its entry, and unmount what is on it. */
+		if (known != NULL || !is_shared(dir) || name_may_be_former(dir, name))
 			return false;
 		fuse_reply_err(req, ENOENT);
 		return true;
