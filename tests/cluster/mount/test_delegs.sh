@@ -8,7 +8,7 @@ full_tests delegs_open_file_is_stored delegs_slow_rival delegs_library_keeps_ord
 full_tests delegs_changed_while_replaced delegs_dead_remover delegs_descriptor_calls
 full_tests delegs_set_id_bit delegs_read_only_lock delegs_delayed_holes delegs_starved_reader delegs_refused_write
 full_tests delegs_removed_directory delegs_time_set_after_write delegs_regained delegs_renames_when_full delegs_removals_when_full
-full_tests delegs_time_of_delayed_names
+full_tests delegs_time_of_delayed_names delegs_size_at_close
 
 mount_as() { # mount_as NAME POOL CONTAINER [OPTION...]: at $work/NAME; sets $pid, and logs to NAME.log
 	mkdir -p "$work/$1"
@@ -595,4 +595,11 @@ os.write(writer, b"data")
 os.utime(reader, (3542, 3542))
 assert os.lstat("dater/file").st_mtime == 3542'
 	} >creator/file
+}
+
+delegs_size_at_close() {
+	daos container create --type=POSIX --file-oclass=SX tank closing
+	mount_as closing tank closing --write-behind=all
+	engines | xargs python3 "$helpers/programs/watched_close.py" "$work/closing"
+	unmount "$work/closing"
 }

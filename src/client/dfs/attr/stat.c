@@ -275,6 +275,7 @@ file_measure(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e)
 	known = probe.generation != 0 && inode->measure.generation == probe.generation;
 	inode_unlock(inode);
 	asked_ns = mono_ns();
+	known |= measure_is_final(dfs, inode); /* the log may have got data during the probe */
 	rc = known ? 0 : entry_measure(dfs, e, &m);
 	doubted = !known && rc == 0 && may_be_freed(inode, e, m.size);
 	if (doubted)

@@ -92,7 +92,8 @@ promote_fn(struct edit *ed, void *arg)
 	return 0;
 }
 
-/* The servers cannot tell the size while the log has the data. */
+/* The servers cannot tell the size while the log has the data. Their answers to earlier questions
+ * may lack this buffer, and no longer count. */
 static void
 size_note(const struct storing *s)
 {
@@ -101,7 +102,8 @@ size_note(const struct storing *s)
 	const uint32_t chunk_nr = min((uint64_t)s->st->st_blocks * 512 / chunk + 1, UINT32_MAX);
 
 	inode_lock(inode);
-	inode->measure = (struct measure){.size = s->st->st_size, .chunk_nr = chunk_nr};
+	inode->measure =
+	    (struct measure){.size = s->st->st_size, .chunk_nr = chunk_nr, .asked_ns = mono_ns()};
 	inode_unlock(inode);
 }
 
@@ -152,6 +154,8 @@ store(struct storing *s, bool logs)
 	if (rc == EDIT_ARRAY || no_room(rc)) {
 		rc = logs ? array_log(s) : array_write(s);
 		s->in_array = true;
+		if (rc == 0 && s->writes != NULL)
+			size_note(s);
 		if ((s->flags & DFS_SET_ATTR_MTIME) != 0)
 			atomic_store(&inode->open->wrote_ns, 0);
 		/* Other clients stop waiting even if the data could not be written. */
