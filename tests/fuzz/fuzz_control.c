@@ -142,10 +142,11 @@ open_system(struct sc *sc)
 	static const char *const names[] = {"a", "b"};
 	const void *const values[] = {"1", "22"};
 	const size_t sizes[] = {1, 2};
-	const struct sc_client *cl = &sc->clients[0];
+	const struct sc_client *cl;
 	daos_epoch_t epoch;
 
 	sc_open(sc, &conf);
+	cl = &sc->clients[0];
 	if (seen_nr == 0)
 		sim_net_on_message(sc->sn, on_message, NULL);
 	SC_RC(sc_pool_create(sc, "tank", (24 << 20) * TARGET_NR, (64 << 20) * TARGET_NR));
