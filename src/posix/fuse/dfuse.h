@@ -224,7 +224,8 @@ struct node {
 	    changed_ns; /* of the last change through this mount, or when caches were dropped */
 	uint64_t
 	    own_ns; /* of the last change that a holder of locks may take for its own; 0: none */
-	uint64_t direct_ns; /* when a library last stopped writing it */
+	_Atomic uint64_t named_ns; /* when the kernel was last given a name for it */
+	uint64_t direct_ns;        /* when a library last stopped writing it */
 	union {
 		struct { /* files: the data that the kernel's pages are of, and since when */
 			uint64_t version, data_ns;

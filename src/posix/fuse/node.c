@@ -361,6 +361,7 @@ node_named(struct node *n, const struct node *dir, const char *name)
 
 	node_lock(n);
 	n->unlinked |= dir == NULL;
+	n->named_ns = dfuse_now_ns();
 	if (dir != NULL)
 		n->name_slot = name_slot(name);
 	if (n->obj != NULL && n->name_hash != hash) {

@@ -3,6 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 default_tests library_agrees_with_kernel library_paths_end library_creates_once lazy_descriptors
+full_tests library_keeps_bind_mounts
 full_tests exchanges_happen stalled_rename_loses hidden_renames_without_replacing library_in_user_namespace library_follows_a_recall rename_as_mutex calls_after_a_move library_removes_delayed library_suspended one_rename_wins library_stopped_or_killed library_keeps_the_cache
 
 setup() {
@@ -56,6 +57,13 @@ library_in_user_namespace() { # an owner without a mapping appears as the kernel
 	umount "$home1/owners"
 }
 exchanges_happen() { run_case exchanged; }
+library_keeps_bind_mounts() { # on a name that the library has removed, and that has come back
+	echo above >above
+	echo first >"$mnt/bound"
+	LD_PRELOAD=$prefix/lib64/libpil4dfs.so D_IL_NO_BYPASS=1 unlink "$mnt/bound"
+	echo beneath >"$mnt/bound"
+	[ "$(unshare --mount sh -c "mount --bind above $mnt/bound && sleep 4 && cat $mnt/bound")" = above ]
+}
 rename_as_mutex() { run_case token; }
 calls_after_a_move() { run_case moved; }
 library_suspended() { run_case suspended; }

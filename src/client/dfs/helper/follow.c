@@ -134,7 +134,7 @@ gone_add(struct helpers *h, const struct change *ch)
 
 	if (g == NULL)
 		return;
-	*g = (struct dfs_gone_name){.next = h->gone, .dir = ch->oid};
+	*g = (struct dfs_gone_name){.next = h->gone, .dir = ch->oid, .gone_ns = mono_ns()};
 	memcpy(g->name, ch->name, len);
 	h->gone = g;
 	h->gone_nr++;

@@ -7,6 +7,7 @@
 /* A name that a helper has taken away. */
 struct dfs_gone_name {
 	struct dfs_gone_name *next;
+	uint64_t gone_ns; /* monotonic: when the mount learned that */
 	daos_obj_id_t dir;
 	char name[];
 };

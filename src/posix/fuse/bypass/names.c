@@ -336,14 +336,18 @@ struct pruning {
 };
 
 /* The kernel would ask again before it used the name. Dropping it only frees memory, so a name that
- * has come into use again stays. */
+ * has come into use again stays. Something may be mounted on it. */
 static void
 name_prune(struct dfuse *d, const struct dfs_gone_name *g)
 {
 	struct node *dir = node_by_oid(d->home, g->dir);
+	struct node *n = dir != NULL ? node_by_name(dir, g->name) : NULL;
+	const bool is_old = n != NULL && n->named_ns < g->gone_ns;
 	bool in_use;
 
-	if (dir != NULL && name_is_known(dir, g->name, &in_use) && !in_use &&
+	if (n != NULL)
+		node_forget(n, 1);
+	if (is_old && name_is_known(dir, g->name, &in_use) && !in_use &&
 	    !il_kernel_keeps(d->bypass.names, shared_key_of(g->dir, g->name)))
 		fuse_lowlevel_notify_inval_entry(d->session, node_id(dir), g->name,
 						 strlen(g->name));
