@@ -87,6 +87,7 @@ _Static_assert(DELEG_LEASE_MS < SESSION_SILENT_MS,
 /* Without delegations: a target keeps a watch this long, and then until it needs the room. */
 #define WATCH_LEASE_MS (5 * LEASE_MS)
 
+/* NOLINTBEGIN(misc-redundant-expression): some of these times are equal */
 _Static_assert(DELEG_REOPEN_MS > 2 * DFS_USE_RENEW_MS && DFS_WATCHED_MS > 2 * DFS_USE_RENEW_MS &&
 		   WATCH_LEASE_MS > 2 * DFS_USE_RENEW_MS,
 	       "an open file survives one lost renewal");
@@ -95,6 +96,7 @@ _Static_assert(SET_ID_LEASE_MS > DFS_USE_RENEW_MS, "a renewal comes before the m
 _Static_assert(MIGRATION_MIN_MS > ARRAY_TRUST_MS,
 	       "every writer notices a migration before it ends");
 _Static_assert(SET_ID_LEASE_MS <= DELEG_WRITE_MS, "a target remembers a new bit for long enough");
+/* NOLINTEND(misc-redundant-expression) */
 
 /* --- Grants of space --- */
 
