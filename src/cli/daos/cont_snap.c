@@ -9,9 +9,10 @@
 #include "cli/daos/daos_cmd.h"
 #include "cli/daos/mover/side.h"
 #include "cli/daos/snap_advice.h"
+#include "cli/daos/snap_check.h"
 #include "client/cmdline/progress.h"
 #include "client/dfs/dfs_ext.h"
-#include "client/dfs/find/find.h"
+#include "client/lib/losses.h"
 #include "client/object/whole/rollback.h"
 #include "proto/ms_limits.h"
 
@@ -408,42 +409,23 @@ rollback_fail(struct cli *cli, int rc, const char *cont, const struct rollback_c
 			    needed, there);
 }
 
-struct damage_search {
-	struct dfs_walk walk; /* the first member */
-	bool found;
-};
-
-static enum dfs_walk_next
-damage_visit(struct dfs_walk *w, struct dfs_found *f)
+/* Older copies give no errors, so only a walk can show that the snapshot is damaged. */
+static int
+rollback_checked(const struct target *t, daos_epoch_t epoch, struct rollback_watch *w,
+		 bool *ret_has_older)
 {
-	return ((struct damage_search *)w)->found ? DFS_WALK_STOP : DFS_WALK_ON;
-}
+	struct dc_losses losses;
+	int rc = dc_losses_query(t->coh, &losses);
 
-static void
-damage_note(struct dfs_walk *w, const char *path, int rc)
-{
-	((struct damage_search *)w)->found = true;
-}
-
-/* The sizes suffice, because the rollback itself fails on an array that has lost only a part. */
-static bool
-snapshot_is_intact(const struct target *t, daos_epoch_t epoch)
-{
-	struct damage_search s = {
-	    .walk = {.measure_files = true, .visit = damage_visit, .fail = damage_note}};
-	dfs_obj_t *root;
-	dfs_t *dfs;
-	int rc = dfs_mount_snap(t->poh, t->coh, O_RDONLY, epoch, NULL, &dfs);
-
+	*ret_has_older = rc == 0 && losses.older_to != 0 && cont_is_posix(t->coh);
 	if (rc != 0)
-		return false;
-	rc = dfs_lookup(dfs, "/", O_RDONLY, &root, NULL, NULL);
-	if (rc == 0) {
-		rc = dfs_walk(dfs, root, "/", &s.walk);
-		dfs_release(root);
+		return rc;
+	if (!*ret_has_older) {
+		rc = dc_cont_rollback(t->coh, epoch, rollback_tell, w);
+		if (rc != -DER_DATA_LOSS || w->last.counted)
+			return rc;
 	}
-	dfs_umount(dfs);
-	return rc == 0 && !s.found;
+	return snapshot_check(t, epoch) ?: dc_cont_rollback_intact(t->coh, epoch, rollback_tell, w);
 }
 
 int
@@ -466,12 +448,20 @@ run_rollback(struct cli *cli)
 		rc = snap_by_name(cli, &t, name, &epoch);
 	if (rc == 0) {
 		struct rollback_watch w = {.progress = progress_begin(cli, counting, "objects")};
+		bool has_older;
 
-		rc = dc_cont_rollback(t.coh, epoch, rollback_tell, &w);
-		if (rc == -DER_DATA_LOSS && !w.last.counted && snapshot_is_intact(&t, epoch))
-			rc = dc_cont_rollback_intact(t.coh, epoch, rollback_tell, &w);
+		rc = rollback_checked(&t, epoch, &w, &has_older);
 		progress_clear(&w.progress);
-		if (rc != 0)
+		if (rc == 0 && has_older)
+			fprintf(
+			    stderr,
+			    "WARNING: container %s has lost writes, and a rollback can undo the "
+			    "repair; before you use it, run `daos filesystem check "
+			    "--flags=evict,unlink,relink %s %s`\n",
+			    t.cont, t.pool, t.cont);
+		if (rc == -DER_DATA_LOSS && !w.last.counted)
+			rc = snap_exists(cli, &t, epoch) ?: rollback_fail(cli, rc, t.cont, &w.last);
+		else if (rc != 0)
 			rc = rollback_fail(cli, rc, t.cont, &w.last);
 		else
 			rc = times_roll_back(cli, &t, epoch);

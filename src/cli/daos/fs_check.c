@@ -159,10 +159,12 @@ run_walk(struct cli *cli, struct walk_args a)
 		rc = target_connect(cli, &t, DAOS_PC_RO, 0);
 	/* An errno would not say that the container is UNCLEAN. */
 	if (rc == 0 && daos_cont_open(t.poh, t.cont, DAOS_COO_RO, &t.coh, NULL, NULL) == -DER_RF)
-		rc = cli_fail(cli, -DER_RF,
-			      "container %s is UNCLEAN; first run 'daos container set-prop %s %s "
-			      "status:HEALTHY'",
-			      t.cont, t.pool, t.cont);
+		rc = cli_fail(
+		    cli, -DER_RF,
+		    "container %s is UNCLEAN; ask the administrator whether its ranks can return, "
+		    "because 'daos container set-prop %s %s status:HEALTHY' makes the loss final "
+		    "for the whole pool",
+		    t.cont, t.pool, t.cont);
 	if (daos_handle_is_valid(t.coh))
 		daos_cont_close(t.coh, NULL);
 	if (rc == 0 && (rc = walk_call(cli, &t, &a)) != 0)

@@ -1,5 +1,5 @@
 s3_config_files = files('mover/s3/credentials.c', 'mover/s3/endpoint.c', 'mover/s3/profile.c')
-daos = executable('daos', 'main.c', 'attr.c', 'autotest.c', 'cont.c', 'cont_acl.c', 'cont_props.c', 'cont_snap.c', 'fs.c',
+daos = executable('daos', 'main.c', 'attr.c', 'autotest.c', 'cont.c', 'cont_acl.c', 'cont_props.c', 'cont_snap.c', 'snap_check.c', 'fs.c',
   'fs_check.c', 'fs_fix.c', 'fs_mount.c', 'health.c', 'long_work.c', 'object.c', 'pool.c', 'system.c',
   'find/cond.c', 'find/du.c', 'find/expr.c', 'find/find.c', 'find/format.c', 'find/migrate.c', 'find/search.c',
   'cell_fit.c', 'chunk_advice.c', 'cont_destroy.c', 'handles.c', 'links.c', 'quota.c', 'redundancy_notice.c', 's3_key.c',

@@ -39,7 +39,8 @@ int dc_losses_reset(daos_handle_t coh, uint32_t scopes, uint32_t loss_ver);
 int dc_losses_exempt(daos_handle_t coh, struct loss_list objects);
 /* Get the ids that programs have allocated for themselves. The caller frees ret_ranges->v. */
 int dc_program_ranges(daos_handle_t coh, struct loss_list *ret_ranges);
-/* Record all groups of an object with hashed or lexical dkeys as used. */
+/* Record all groups of an object with hashed or lexical dkeys as used. For the array of a file,
+ * record those up to the last chunk that any group stores. */
 int dc_obj_groups_use_all(daos_handle_t oh);
 /* Punch an object in all its groups, also in those that are not recorded as used. */
 int dc_obj_punch_everywhere(daos_handle_t oh);

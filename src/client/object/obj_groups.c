@@ -217,9 +217,22 @@ obj_groups_enter(struct op *op, struct obj *obj, const daos_key_t *dkey, uint64_
 	return obj_summary_enter(op, obj, SUMMARY_ENTER, le64toh(key), le64toh(key), ret_proof);
 }
 
+/* Naming all groups would expose a short array to the loss of any target. */
+static int co_fn
+chunks_cover(struct op *op, struct obj *obj)
+{
+	const struct obj_groups all = obj_groups_first(obj->shape.group_nr);
+	uint64_t last;
+	int rc = obj_query_revoking(op, obj, &all, 0, &last);
+
+	return rc == 0 && last > 1 ? obj_will_extend(op, obj, 1, last) : rc;
+}
+
 int co_fn
 obj_groups_use_all(struct op *op, struct obj *obj)
 {
+	if (summary_possible(obj->oid))
+		return chunks_cover(op, obj);
 	return set_enter(op, obj, 0, obj->shape.group_nr - 1, &(uint64_t){0});
 }
 

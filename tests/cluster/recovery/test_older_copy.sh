@@ -2,7 +2,7 @@
 # Some objects or cells go on with an older copy, while the others are newer. After the repair they agree.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
-full_tests older_directory older_cells older_orphans
+full_tests older_directory older_cells older_orphans older_arrays older_stripes
 
 setup() {
 	qs --ranks 4 --size 1GiB --no-copy
@@ -12,7 +12,7 @@ setup() {
 }
 
 mounted() {
-	DFS_WIDEN_NAMES=16 dfuse -m "$work/m" --pool "$pool" --cont c --disable-caching
+	DFS_WIDEN_NAMES=16 dfuse -m "$work/m" --pool "$pool" --cont "${cont:-c}" --disable-caching
 	"$@"
 	unmount "$work/m"
 }
@@ -29,6 +29,7 @@ go_back() { # go_back STOPPED-RANK LOST-RANK
 	dmg system stop --force --ranks="$2"
 	dmg system start --ranks="$1"
 	eventually dmg pool exclude "$pool" --ranks="$2" --force
+	fails_with 'final for the whole pool' daos filesystem scan "$pool" c
 	daos container set-prop "$pool" c status:HEALTHY
 	eventually is_rebuilt
 }
@@ -72,16 +73,23 @@ afterwards() {
 older_directory() {
 	fresh old --dir-oclass=RP_3G1
 	mounted before
+	daos container create-snap old c --snap=before
 	ranks_find "$(oid_of /d)"
 	dmg system stop --ranks="${ranks[0]}"
 	mounted meanwhile
+	daos container create-snap old c --snap=meanwhile
 	go_back "${ranks[0]}" "${ranks[1]}"
 	fails_with 'Number of damaged files' daos filesystem check --flags=evict old c
 	daos filesystem check --flags=evict,unlink,relink old c | tee said
 	[ "$(sed -n 's/.*empty file that may have been deleted or replaced: //p' said | sort -u)" = /d/deleted ]
 	daos filesystem check --flags=remove old c
 	daos filesystem check old c | grep 'leaked OIDs in namespace = 0'
+	fails_with 'which is unchanged' daos container rollback old c --snap=meanwhile
+	fails_with DER_NONEXIST daos container rollback old c --epc=12345
 	mounted afterwards
+	daos container rollback old c --snap=before 2>said
+	grep 'a rollback can undo the repair' said
+	mounted cmp data m/d/deleted
 }
 
 cells_store() { for i in {1..24}; do cp data "m/$i"; done; }
@@ -126,6 +134,59 @@ older_orphans() { # an orphan object has missed the end of migrations
 	ranks_find $first_orphan_object
 	mounted stop_while_migrating
 	go_back "${ranks[0]}" "${ranks[1]}"
-	daos filesystem check --flags=evict,unlink,relink orphans c
-	mounted replicas_are_intact
+	daos container clone --src daos://orphans/c --dst daos://orphans/clone
+	local cont
+	for cont in c clone; do
+		daos filesystem check --flags=evict,unlink,relink orphans $cont
+		mounted replicas_are_intact
+	done
+}
+
+arrays_store() {
+	for i in {1..40}; do head -c 100000 data >"m/$i"; done
+	cp data m/migrated
+}
+arrays_change() {
+	for i in {1..40}; do tail -c 100000 data >>"m/$i"; done
+	daos filesystem migrate --oclass=RP_3G1 m/migrated
+}
+arrays_hide_nothing() {
+	truncate -s 0 m/{1..40}
+	truncate -s 250000 m/{1..40}
+	for i in {1..40}; do cmp -n 250000 /dev/zero "m/$i"; done
+	touch m/migrated
+}
+older_arrays() { # home groups have missed their summaries, and a migration has kept a file's times
+	local began written
+	fresh arrays --dir-oclass=RP_3G1 --file-oclass=RP_2G2 --chunk-size=128KiB
+	mounted arrays_store
+	ranks_find "$(oid_of /1)"
+	dmg system stop --ranks="${ranks[0]}"
+	began=$(date +%s)
+	mounted arrays_change
+	go_back "${ranks[0]}" "${ranks[1]}"
+	daos filesystem check --flags=evict,unlink,relink arrays c | tee said
+	mounted arrays_hide_nothing
+	grep 'migrated before the loss = 1$' said
+	written=$(grep -oP -m1 'data was written at \K.*(?=: /migrated$)' said)
+	[ "$(date -d "$written" +%s)" -ge $((began - 1)) ]
+	daos filesystem check --flags=evict arrays c >said
+	[ "$(grep -c migrated said)" = 0 ]
+}
+
+stripes_overwrite() { for i in {1..24}; do dd if=/dev/urandom of="m/$i" bs=128k count=1 conv=notrunc; done; }
+stripes_are_intact() { for i in {1..24}; do cmp data "m/$i"; done; }
+older_stripes() { # a snapshot has lost stripes, which no size shows
+	fresh stripes --dir-oclass=RP_3G1 --file-oclass=EC_2P1G1 --chunk-size=128KiB
+	mounted cells_store
+	ranks_find "$(oid_of /1)"
+	dmg system stop --ranks="${ranks[0]}"
+	mounted stripes_overwrite
+	daos container create-snap stripes c --snap=meanwhile
+	go_back "${ranks[0]}" "${ranks[1]}"
+	daos filesystem check --flags=evict,unlink,relink stripes c
+	daos filesystem check --flags=evict,remove stripes c
+	mounted cells_store
+	fails_with 'which is unchanged' daos container rollback stripes c --snap=meanwhile
+	mounted stripes_are_intact
 }

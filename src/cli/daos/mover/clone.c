@@ -14,7 +14,9 @@
 #include <daos_security.h>
 
 #include "base/hash.h"
+#include "client/dfs/core/superblock.h"
 #include "client/lib/cont_private.h"
+#include "client/lib/losses.h"
 #include "cli/daos/mover/objects.h"
 #include "cli/daos/mover/side.h"
 #include "cli/daos/snap_advice.h"
@@ -186,6 +188,14 @@ tell(const struct objects_copy *copy)
 	return end_is_deferred() ? -DER_CANCELED : 0;
 }
 
+/* An older copy of an orphan may name the array of a live file. The clone has no record of the
+ * loss, so its first sweep would free that array. */
+static bool
+holds_orphans(daos_obj_id_t oid)
+{
+	return is_orphan_object(oid) && (uint32_t)oid.hi < ORPHAN_FIRST_HI + ORPHAN_OBJECTS_MAX;
+}
+
 static int
 contents_copy(struct clone *c)
 {
@@ -197,8 +207,18 @@ contents_copy(struct clone *c)
 	    .arg = c,
 	};
 	char oid[OID_TEXT_LEN];
-	int rc;
+	struct dc_losses losses;
+	int rc = dc_losses_query(c->src.t.coh, &losses);
 
+	if (rc != 0)
+		return cli_fail_der(c->cli, rc, "failed to query %s", c->src.text);
+	if (losses.older_to != 0 && c->layout == DAOS_PROP_CO_LAYOUT_POSIX) {
+		copy.skips = holds_orphans;
+		fprintf(stderr,
+			"WARNING: %s has lost writes, and a clone cannot be fully repaired; for a "
+			"state from before its repair, use `daos filesystem copy`\n",
+			c->src.text);
+	}
 	c->progress = progress_begin(c->cli, "cloning", "objects");
 	rc = objects_copy(&copy);
 	progress_clear(&c->progress);

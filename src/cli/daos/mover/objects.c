@@ -276,8 +276,9 @@ object_copy(void *arg, uint32_t lane, uint64_t idx)
 	int rc;
 
 	/* Besides a layout, a header has only the time, which the clone sets later. */
-	if (oid_is_dir_header(oid) &&
-	    (!header_fits(copy, oid) || is_merged(all, dir_of_header(oid)))) {
+	if ((oid_is_dir_header(oid) &&
+	     (!header_fits(copy, oid) || is_merged(all, dir_of_header(oid)))) ||
+	    (copy->skips != NULL && copy->skips(oid))) {
 		copy->done_nr++;
 		return 0;
 	}

@@ -152,8 +152,8 @@ rollback_walk(const struct fs *then, const struct fs *now)
 	return rc != 0 ? rc : r.rc;
 }
 
-static bool
-is_posix(daos_handle_t coh)
+bool
+cont_is_posix(daos_handle_t coh)
 {
 	struct daos_prop_entry type = {.dpe_type = DAOS_PROP_CO_LAYOUT_TYPE};
 
@@ -169,7 +169,7 @@ times_roll_back(struct cli *cli, const struct target *t, daos_epoch_t epoch)
 	struct fs then = {0};
 	int rc;
 
-	if (!is_posix(t->coh))
+	if (!cont_is_posix(t->coh))
 		return 0;
 	rc = side_mount(cli, &s, O_RDWR, 0);
 	if (rc == 0)

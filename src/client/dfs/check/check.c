@@ -163,6 +163,8 @@ repair_finish(struct walk *w)
 		return 0;
 	}
 	rc = groups_reset(w, RESET_ALL);
+	if (rc == 0 && w->losses.older_to != 0)
+		rc = objects_repair(w, false); /* arrays with a lost group could not be searched */
 	if (rc == 0)
 		walk_print(w, "The repair is complete");
 	return rc;
@@ -219,6 +221,7 @@ check(struct walk *w)
 	count_report(w, "Number of unlinked files", w->n.unlinked_nr);
 	count_report(w, "Number of files with an uncertain end", w->n.uncertain_nr);
 	count_report(w, "Number of empty files that may have been deleted", w->n.emptied_nr);
+	count_report(w, "Number of files that were migrated before the loss", w->n.migrated_nr);
 	/* Otherwise the walk may have missed files. Records that stay do no harm. */
 	if (w->n.leaked_nr + w->n.damaged_nr == 0)
 		(void)atime_prune_run(&w->atimes, w->dfs);

@@ -27,7 +27,7 @@ struct object {
 struct tally {
 	uint64_t file_nr, link_nr, dir_nr, depth_max, bytes, bytes_max, entries_max;
 	uint64_t damaged_nr, damaged_dir_nr, damaged_link_nr; /* that are still there */
-	uint64_t unlinked_nr, uncertain_nr, emptied_nr;
+	uint64_t unlinked_nr, uncertain_nr, emptied_nr, migrated_nr;
 	uint64_t former_nr; /* outdated entries that were removed or replaced */
 	uint64_t leaked_nr, foreign_nr;
 	uint64_t unsized_nr; /* leaked files that wait for their chunk size */
@@ -182,8 +182,8 @@ int losses_renew(struct walk *w);
 int damage_confirm(const struct walk *w);
 /* Wait until the pool allows a reset. ENOTSUP, EHOSTDOWN: waiting does not help. */
 int reset_await(const struct walk *w);
-/* Restore the sets of used groups of all directories, and the layouts of widened ones. After a
- * reset, also remove incomplete entries. */
+/* Restore the sets of used groups of directories and arrays, and the layouts of widened
+ * directories. After a reset, also remove incomplete entries. */
 int objects_repair(struct walk *w, bool after_reset);
 /* Reset the lost groups of these scopes, and repair the directories that had some. */
 int groups_reset(struct walk *w, uint32_t scopes);

@@ -56,15 +56,36 @@ migrations_list(struct walk *w)
 	return rc;
 }
 
+static bool
+may_predate_loss(const struct walk *w, const struct dfs_entry *e)
+{
+	return w->losses.older_to != 0 &&
+	       !time_after(e->ctime, time_of_ns(hlc_to_ns(w->losses.older_to)));
+}
+
+/* A migration writes all data again and keeps the file's times, so only obj_hlc shows when. */
+static void
+migration_report(struct walk *w, const struct dfs_found *f, const struct dfs_entry *e)
+{
+	const time_t written = time_of_ns(hlc_to_ns(e->obj_hlc)).tv_sec;
+	char text[TIME_TEXT];
+	struct tm tm;
+
+	if ((e->flags & E_MIGRATED) == 0 || !may_predate_loss(w, e) ||
+	    e->obj_hlc > w->losses.older_to)
+		return;
+	strftime(text, sizeof(text), "%F %T UTC", gmtime_r(&written, &tm));
+	walk_print(w, "migrated file whose data was written at %s: %s", text, f->path);
+	w->n.migrated_nr++;
+}
+
 /* Nothing tells a deleted file from one that was truncated to nothing, so the name stays. */
 static void
 deletion_report(struct walk *w, const struct dfs_found *f, const struct dfs_entry *e)
 {
 	struct measure m;
 
-	if (w->losses.older_to == 0 ||
-	    time_after(e->ctime, time_of_ns(hlc_to_ns(w->losses.older_to))) ||
-	    entry_measure(w->dfs, e, &m) != 0 || m.size != 0)
+	if (!may_predate_loss(w, e) || entry_measure(w->dfs, e, &m) != 0 || m.size != 0)
 		return;
 	walk_print(w, "empty file that may have been deleted or replaced: %s", f->path);
 	w->n.emptied_nr++;
@@ -78,8 +99,10 @@ array_check(struct walk *w, const struct dfs_found *f, const struct dfs_entry *e
 	    bsearch(&e->oid, w->migrated, w->migrated_nr, sizeof(*m), object_cmp);
 	char text[OID_TEXT];
 
-	if (object_find(w, entry_array(e)) != NULL)
+	if (object_find(w, entry_array(e)) != NULL) {
+		migration_report(w, f, e);
 		return 0;
+	}
 	if (m == NULL) {
 		deletion_report(w, f, e);
 		return 0;

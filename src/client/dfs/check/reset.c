@@ -68,14 +68,17 @@ reset_call(const struct walk *w, uint32_t scopes)
 
 /* The first group of a wide object has the set of the groups that a listing visits. */
 static int
-object_repair(dfs_t *dfs, daos_obj_id_t oid)
+object_repair(const struct walk *w, daos_obj_id_t oid)
 {
+	const bool may_hide_chunks =
+	    w->losses.older_to != 0 && daos_obj_id2type(oid) == DAOS_OT_ARRAY_BYTE;
+	dfs_t *dfs = w->dfs;
 	daos_handle_t oh;
 	int rc;
 
 	if (oid_is_dir_header(oid))
 		return dir_group_nr(oid) == 1 ? dir_extension_repair(dfs, dir_of_header(oid)) : 0;
-	if (reset_scope_of(oid) >= RESET_DATA || dir_group_nr(oid) == 1)
+	if ((reset_scope_of(oid) >= RESET_DATA && !may_hide_chunks) || dir_group_nr(oid) == 1)
 		return 0;
 	rc = object_open(dfs, oid, &oh);
 	if (rc != 0)
@@ -95,7 +98,7 @@ objects_repair(struct walk *w, bool after_reset)
 		step_tell(w, "repairing", i, w->object_nr);
 		if (program_ranges_have(w->program_ranges, w->objects[i].oid))
 			continue;
-		rc = object_repair(w->dfs, w->objects[i].oid);
+		rc = object_repair(w, w->objects[i].oid);
 		if (rc == 0 && after_reset)
 			rc = torn_entries_remove(w, w->objects[i].oid);
 		if (rc == EIO)

@@ -15,6 +15,7 @@
  * writing, to add up what each target and quota needs (rollback_space.c). That walk reads no data,
  * and takes all values of a changed object for different. Only if they would not fit does another
  * one compare. The targets then reserve those amounts, so that other writers cannot take them.
+ * If groups have gone on with older copies, the first walk reads all that the rollback will read.
  */
 #define LOG_FACILITY "object"
 #include "client/object/whole/losses.h"
@@ -62,6 +63,7 @@ struct roll {
 	struct tally *tally;
 	struct demand *demand; /* not NULL: changes are only added to this */
 	bool guesses;          /* with demand: values are not compared */
+	bool reads_all;        /* with demand: values may be lost, which only reading them shows */
 	uint64_t added_to;     /* with demand: the end of the last write to the present array */
 };
 
@@ -151,7 +153,7 @@ single_write(struct roll *r, const struct obj_place *at, void *buf, uint64_t siz
 static bool
 only_adds_up(const struct roll *r, bool differs)
 {
-	return r->demand != NULL && (r->guesses || differs);
+	return r->demand != NULL && !r->reads_all && (r->guesses || differs);
 }
 
 /* --- single values --- */
@@ -558,12 +560,13 @@ struct rollback_args {
 };
 
 static int co_fn
-reset_check(const struct roll *r)
+losses_check(struct roll *r, bool intact)
 {
 	struct dc_losses losses;
 	int rc = cont_losses_query(r->op, r->cont, &losses);
 
-	return rc == 0 && r->then <= losses.reset_epoch ? -DER_DATA_LOSS : rc;
+	r->reads_all = rc == 0 && losses.older_to != 0;
+	return rc == 0 && !intact && r->then <= losses.reset_epoch ? -DER_DATA_LOSS : rc;
 }
 
 static int co_fn
@@ -579,14 +582,15 @@ rollback_op(struct op *op, void *arg)
 	rc = (r.cont->flags & (DAOS_COO_RW | DAOS_COO_EX)) != 0 ? 0 : -DER_NO_PERM;
 	if (rc == 0)
 		rc = cont_snap_find(op, r.cont, args->epoch);
-	if (rc == 0 && !args->intact)
-		rc = reset_check(&r);
+	if (rc == 0)
+		rc = losses_check(&r, args->intact);
 	/* Whoever sees the progress needs no deadline. A silent server still ends the wait. */
 	if (r.tally->tell != NULL)
 		op->deadline_ns = 0;
 	if (rc == 0)
 		rc = restore_if_room(&r, true);
-	if ((rc == -DER_NOSPACE || rc == -DER_QUOTA_LIMIT) && !r.tally->count.counted)
+	if ((rc == -DER_NOSPACE || rc == -DER_QUOTA_LIMIT) && !r.tally->count.counted &&
+	    !r.reads_all)
 		rc = restore_if_room(&r, false);
 	cont_hdl_put(op->ctx->client, args->coh);
 	return rc;
