@@ -2,7 +2,9 @@
 # Some objects or cells go on with an older copy, while the others are newer. After the repair they agree.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
-full_tests older_directory older_cells older_orphans older_arrays older_stripes
+full_tests older_directory older_cells older_orphans older_arrays older_stripes older_rollback
+
+first_orphan_object=$((0x0508000100000002)).0
 
 setup() {
 	qs --ranks 4 --size 1GiB --no-copy
@@ -128,7 +130,6 @@ stop_while_migrating() {
 }
 replicas_are_intact() { for i in {1..20}; do cmp data "m/d/$i"; done; }
 older_orphans() { # an orphan object has missed the end of migrations
-	local first_orphan_object=$((0x0508000100000002)).0
 	fresh orphans
 	mounted replicas_store
 	ranks_find $first_orphan_object
@@ -189,4 +190,22 @@ older_stripes() { # a snapshot has lost stripes, which no size shows
 	mounted cells_store
 	fails_with 'which is unchanged' daos container rollback stripes c --snap=meanwhile
 	mounted stripes_are_intact
+}
+
+stop_with_orphans() (
+	# shellcheck disable=SC2034 # the files stay open until the subshell ends
+	for name in m/d/*; do exec {fd}<"$name"; done
+	rm m/d/*
+	dmg system stop --ranks="${ranks[0]}"
+)
+older_rollback() { # an orphan object has missed the rollback that brought its files back
+	fresh rolled
+	mounted replicas_store
+	daos container create-snap rolled c --snap=before
+	ranks_find $first_orphan_object
+	mounted stop_with_orphans
+	daos container rollback rolled c --snap=before
+	go_back "${ranks[0]}" "${ranks[1]}"
+	daos filesystem check --flags=evict,unlink,relink rolled c
+	mounted replicas_are_intact
 }

@@ -290,6 +290,14 @@ orphan_free(dfs_t *dfs, daos_obj_id_t oid)
 }
 
 int
+orphan_forget(dfs_t *dfs, daos_obj_id_t oid)
+{
+	const struct freeing f = freeing_of(dfs, oid);
+
+	return inode_remove(&f);
+}
+
+int
 array_free(dfs_t *dfs, daos_obj_id_t array)
 {
 	return daos_der2errno(punch(dfs->coh, array, NULL));

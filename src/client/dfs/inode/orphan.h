@@ -36,6 +36,8 @@ struct orphans {
 bool opens_exclude(struct dfs_inode *inode);
 /* Free an orphan that a sweep has found, now or later. With force its users lose it. */
 int orphan_found(dfs_t *dfs, const struct dfs_entry *e, bool force);
+/* Remove the inode of an orphan, and leave its objects. */
+int orphan_forget(dfs_t *dfs, daos_obj_id_t oid);
 /* Free an orphan that no program can have open. EBUSY: it is fresh. */
 int orphan_free(dfs_t *dfs, daos_obj_id_t oid);
 int array_free(dfs_t *dfs, daos_obj_id_t array);

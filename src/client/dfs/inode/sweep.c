@@ -10,8 +10,10 @@
 
 #include <daos/common.h>
 
+#include "base/hlc.h"
 #include "client/dfs/core/superblock.h"
 #include "client/dfs/inode/orphan.h"
+#include "client/lib/losses.h"
 
 enum {
 	PAGE = 64,
@@ -29,11 +31,13 @@ struct sweep {
 	dfs_t *dfs;
 	enum reach reach;
 	uint32_t next_idx, left_nr; /* of the objects */
+	bool has_losses;
+	struct dc_losses losses;
 	int rc;
 };
 
 struct page {
-	const struct sweep *s;
+	struct sweep *s;
 	uint32_t nr, next_idx;
 	daos_key_desc_t kds[PAGE];
 	bool there[PAGE];
@@ -53,6 +57,26 @@ age_ms(uint64_t wall_ns)
 	return (uint64_t)llabs((int64_t)(dc_clock_ns(true) - wall_ns)) / MS_NS;
 }
 
+/* An older copy may have missed the rollback that gave the file its name back. If the file has no
+ * name, the checker finds its array. A staged orphan also has a ticket, so orphan.c handles it. */
+static int
+orphan_sweep(struct sweep *s, const struct dfs_entry *e)
+{
+	if (!s->has_losses) {
+		struct dc_losses losses;
+		int rc = dc_losses_query(s->dfs->coh, &losses);
+
+		if (rc != 0)
+			return daos_der2errno(rc);
+		s->losses = losses;
+		s->has_losses = true;
+	}
+	if (s->losses.older_to != 0 && (e->flags & E_STAGED) == 0 &&
+	    ns_of_time(e->ctime) <= hlc_to_ns(s->losses.older_to))
+		return orphan_forget(s->dfs, e->oid);
+	return orphan_found(s->dfs, e, s->reach == ALL);
+}
+
 static int
 page_worker(void *arg, uint32_t worker)
 {
@@ -68,7 +92,7 @@ page_worker(void *arg, uint32_t worker)
 			continue;
 		if (p->s->reach == OLD_ONES && age_ms(ns_of_time(e.ctime)) < YOUNG_MS)
 			orphans_add(p->s->dfs->orphans, e.oid, YOUNG_MS);
-		else if (orphan_found(p->s->dfs, &e, p->s->reach == ALL) != 0)
+		else if (orphan_sweep(p->s, &e) != 0)
 			rc = EIO;
 	}
 	return rc;
@@ -96,7 +120,7 @@ pages_sweep(daos_handle_t oh, struct page *p)
 }
 
 static int
-object_sweep(const struct sweep *s, uint32_t idx)
+object_sweep(struct sweep *s, uint32_t idx)
 {
 	struct page *p = malloc(sizeof(*p));
 	daos_handle_t oh;
