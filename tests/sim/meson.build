@@ -83,6 +83,8 @@ test('sim_pairs_new_seeds', test_sim_pairs, env: long_run + {'SIM_FIRST': 'rando
 test('sim_pairs_third_many', test_sim_pairs, args: ['third-stopped'], env: long_run + {'SIM_RUNS': sim_plain ? '1008' : '8'}, suite: ['sim', 'long'], timeout: 3600)
 test('sim_corrupt', executable('test_sim_corrupt', 'scenarios/pairs/test_corrupt.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)
+test('sim_unrepaired', executable('test_sim_unrepaired', 'scenarios/pairs/test_unrepaired.c', dependencies: sim_cluster_dep),
+  env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 120 : 600)
 test('sim_pairs_many', test_sim_pairs, env: long_run + {'SIM_RUNS': sim_plain ? '1008' : '16'}, suite: ['sim', 'long'], timeout: 3600)
 test('sim_reach', executable('test_sim_reach', 'scenarios/test_reach.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 300 : 1200)

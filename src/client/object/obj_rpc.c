@@ -633,7 +633,7 @@ attempt_damaged(struct attempt *at)
 	r->distrust = false;
 	if ((uint32_t)__builtin_popcountll(at->damaged) < asked_nr(at))
 		return 0;
-	if (r->from == OBJ_FROM_ONE)
+	if (r->from == OBJ_FROM_ONE || r->fixed != NULL)
 		return -DER_CSUM;
 	log_err("object %016lx.%016lx, group %u: no undamaged copy, members %#lx are damaged",
 		r->obj->oid.hi, r->obj->oid.lo, r->group, at->damaged);

@@ -14,6 +14,7 @@
 
 #include "base/mem.h"
 #include "server/dtx/dtx_internal.h"
+#include "store/vos/vos_list_skip.h"
 
 enum { TURN_NR = 64 };
 #define BELOW_CLASS ((1ull << OID_FMT_META_SHIFT) - 1) /* bits in the high half of an id */
@@ -160,6 +161,10 @@ ec_each_led(struct ec_svc *svc, struct cont_shard *cont, daos_obj_id_t from, uin
 	while (rc == 0 && vos != NULL && anchor.state != 2) {
 		t->nr = 0;
 		rc = vos_list(vos, &list, &anchor, add_obj, t);
+		if (rc == -DER_CSUM) { /* its repair may need the space that the others free */
+			rc2 = rc;
+			rc = vos_list_skip(vos, &list, &anchor);
+		}
 		for (uint32_t i = 0; rc == 0 && i < t->nr; i++) {
 			int one = 0;
 

@@ -23,6 +23,8 @@
 #include "server/engine/checks.h"
 #include "server/engine/storage/devices.h"
 #include "server/mgmt/counts.h"
+#include "server/pool/pool_anew.h"
+#include "server/rebuild/rebuild.h"
 
 /* The counters of all kinds, with the messages that refer to them. */
 struct ops_copy {
@@ -37,6 +39,7 @@ struct shard_copy {
 };
 struct target_copy {
 	Met__Target msg;
+	struct dtx_svc *dtx;
 	struct shard_copy *shards;
 	struct ops_copy *ops;
 	size_t ops_nr;
@@ -121,6 +124,8 @@ shard_copy(struct pool_shard *shard, void *arg)
 	msg->scrub_bytes = shard->scrub.total_bytes;
 	msg->scrub_errors = shard->scrub.total_bad_nr;
 	msg->scrub_urgent = shard->scrub.urgent;
+	msg->stays_corrupt = pool_shard_stays_corrupt(shard);
+	msg->repair_full = rebuild_repair_is_full(target->dtx, shard->uuid);
 	msg->resync_full = shard->resync.full && shard->resync.map_ver == shard->map_ver;
 }
 
@@ -172,6 +177,7 @@ target_copy(struct target *t, void *arg)
 	size_t nr = htable_nr(&t->pools.shards), used_nr = 0;
 
 	met__target__init(&copy->msg);
+	copy->dtx = &t->dtx;
 	pool_tab_walk_all(&t->pools, shard_count, &used_nr);
 	copy->ops = mem_calloc(used_nr + 1, sizeof(*copy->ops));
 	copy->shards = mem_calloc(nr + 1, sizeof(*copy->shards));

@@ -19,6 +19,7 @@
  */
 #define LOG_FACILITY "pool"
 
+#include "server/pool/pool_anew.h"
 #include "server/pool/pool_internal.h"
 
 #include <daos_errno.h>
@@ -167,6 +168,13 @@ is_open(void *arg)
 	return shard->state == POOL_SHARD_OPEN;
 }
 
+bool
+pool_shard_stays_corrupt(const struct pool_shard *shard)
+{
+	return (shard->state == POOL_SHARD_OPEN || shard->state == POOL_SHARD_ASLEEP) &&
+	       shard->open_rc == -DER_CSUM;
+}
+
 /* 0: nothing more can be done, until damage is met again. */
 static int co_fn
 examine(struct pool_shard *shard)
@@ -178,6 +186,8 @@ examine(struct pool_shard *shard)
 	shard->doubted = true;
 	rc = vos_common_check(shard->vos, is_open, shard);
 	shard->damage_met = false;
+	if (rc == 0 && is_open(shard))
+		shard->open_rc = 0;
 	if (rc != -DER_CSUM) {
 		shard->doubted = false;
 		return rc;
@@ -186,6 +196,8 @@ examine(struct pool_shard *shard)
 	shard->doubted = rc != -DER_NO_PERM;
 	if (!is_open(shard))
 		return 0;
+	if (rc == -DER_BUSY || rc == -DER_NO_PERM)
+		shard->open_rc = -DER_CSUM;
 	uuid_unparse_lower(shard->uuid, text);
 	if (rc == 0 && pool_shard_take_out(shard, -DER_CSUM)) {
 		log_err(DAMAGED "it is resynced from the other ranks", text, tab->target_idx);

@@ -245,6 +245,7 @@ pool_shard_opened(struct pool_shard *shard)
 {
 	if (shard->state != POOL_SHARD_ASLEEP) {
 		shard->resync = (struct resync_pos){0};
+		shard->open_rc = 0;
 		pool_stamp_note_gap(shard);
 	}
 	shard->state = POOL_SHARD_OPEN;

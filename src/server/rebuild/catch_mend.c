@@ -10,6 +10,7 @@
  * The object stays in use, as far as its damage lets it. Changes that it refuses are told to come
  * again; so are all, for a moment, if it is written so often that the copy stays behind. If no
  * other member has all of it, it stays as it is, and is not looked at again for a while.
+ * A repair that lacks space or memory is repeated until it succeeds.
  *
  * A target that lacks changes makes it anew, too: what it lacks of the object comes with the copy,
  * and could not be entered otherwise.
@@ -28,10 +29,12 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/code_probe.h"
 #include "base/hlc.h"
 #include "server/rebuild/catch.h"
+#include "server/rebuild/rebuild.h"
 
 enum {
 	MEND_MAX = 64,        /* objects known at a time */
@@ -41,6 +44,8 @@ enum {
 	MEND_TRIES = 20,      /* when something else is in the way */
 	MEND_PAUSE_MS = 50,   /* ... after so long, and then twice that */
 	MEND_REST_MS = 60000,
+	MEND_LACK_MS = 2000,  /* the first pause after a lack of space or memory */
+	MEND_LACK_RATIO = 10, /* such a pause is at least so many times as long as the attempt */
 	/* What is committed later was begun at most this long ago. */
 	MEND_LATE_MS = 2 * DTX_AGE_MS,
 };
@@ -51,7 +56,9 @@ struct dtx_mend {
 	struct vos_oid oid;
 	uint32_t try_nr;
 	uint64_t due_ns;
-	bool resting; /* until then nothing is done about it */
+	bool resting;     /* until then nothing is done about it */
+	uint32_t lack_ms; /* not 0: the last pause after a lack of space or memory */
+	bool full;        /* it has found no space */
 };
 
 static uint64_t
@@ -321,6 +328,41 @@ mend_free(struct dtx_svc *svc, struct dtx_mend *it)
 	free(it);
 }
 
+/* Repairs that wait for space must not keep out those that could succeed. */
+static bool
+mend_make_room(struct dtx_svc *svc)
+{
+	struct list *l;
+
+	if (svc->mend_nr < MEND_MAX)
+		return true;
+	list_for_each (l, &svc->mends) {
+		struct dtx_mend *it = list_entry(l, struct dtx_mend, link);
+
+		if (it->resting && it->lack_ms != 0) {
+			mend_free(svc, it);
+			return true;
+		}
+	}
+	return false;
+}
+
+bool
+rebuild_repair_is_full(struct dtx_svc *svc, const uuid_t pool)
+{
+	struct list *l;
+
+	if (svc->mend_nr == 0)
+		return false;
+	list_for_each (l, &svc->mends) {
+		const struct dtx_mend *it = list_entry(l, struct dtx_mend, link);
+
+		if (it->full && uuid_compare(it->pool, pool) == 0)
+			return true;
+	}
+	return false;
+}
+
 bool
 dtx_mend_queue(struct dtx_svc *svc, const uuid_t pool, const uuid_t cont, daos_obj_id_t id,
 	       uint32_t shard)
@@ -328,11 +370,9 @@ dtx_mend_queue(struct dtx_svc *svc, const uuid_t pool, const uuid_t cont, daos_o
 	struct dtx_mend *it = mend_find(svc, cont, id, shard);
 
 	/* Its rest may have ended while the coroutine repairs other objects. */
-	if (it != NULL && it->resting && it->due_ns <= xs_now_ns(svc->xs)) {
+	if (it != NULL && it->resting && it->due_ns <= xs_now_ns(svc->xs))
 		it->resting = false;
-		it->try_nr = 0;
-	}
-	if (it != NULL || svc->stopping || !dtx_redundant(id) || svc->mend_nr == MEND_MAX)
+	if (it != NULL || svc->stopping || !dtx_redundant(id) || !mend_make_room(svc))
 		return it != NULL && !it->resting;
 	it = mem_new(struct dtx_mend);
 	if (it == NULL)
@@ -356,9 +396,11 @@ dtx_mend_again(struct dtx_svc *svc)
 	co_waitq_wake_all(&svc->mend_work);
 }
 
-static void
-settle(struct dtx_svc *svc, struct dtx_mend *it, int rc)
+static void co_fn
+mend_try(struct dtx_svc *svc, struct dtx_mend *it)
 {
+	uint64_t begin_ns = xs_now_ns(svc->xs), rest_ns = MEND_REST_MS * 1000000ull;
+	int rc = mend(svc, it);
 	bool again = rc == -DER_AGAIN || rc == -DER_BUSY || rc == -DER_STALE ||
 		     rc == -DER_UNREACH || rc == -DER_TIMEDOUT;
 
@@ -373,8 +415,17 @@ settle(struct dtx_svc *svc, struct dtx_mend *it, int rc)
 	if (rc != 0 && rc != -DER_NO_HDL)
 		log_err("object %016lx.%016lx shard %u: index damaged, and not rebuilt: " ERR_F,
 			it->oid.id.hi, it->oid.id.lo, it->oid.shard, ERR_P(rc));
+	it->full = rc == -DER_NOSPACE || (again && it->full);
+	if (it->full || rc == -DER_NOMEM) {
+		it->lack_ms = MIN(MAX(2 * it->lack_ms, MEND_LACK_MS), MEND_REST_MS);
+		rest_ns = MAX(it->lack_ms * 1000000ull,
+			      MEND_LACK_RATIO * (xs_now_ns(svc->xs) - begin_ns));
+	} else {
+		it->lack_ms = 0;
+	}
 	it->resting = true;
-	it->due_ns = xs_now_ns(svc->xs) + MEND_REST_MS * 1000000ull;
+	it->try_nr = 0;
+	it->due_ns = xs_now_ns(svc->xs) + rest_ns;
 }
 
 void co_fn
@@ -392,10 +443,12 @@ dtx_mend_run(struct dtx_svc *svc)
 		}
 		if (it == NULL || it->due_ns > xs_now_ns(svc->xs))
 			co_waitq_wait(&svc->mend_work, it == NULL ? 0 : it->due_ns);
-		else if (it->resting)
-			mend_free(svc, it);
+		else if (!it->resting)
+			mend_try(svc, it);
+		else if (it->lack_ms != 0)
+			it->resting = false;
 		else
-			settle(svc, it, mend(svc, it));
+			mend_free(svc, it);
 	}
 	while (!list_empty(&svc->mends))
 		mend_free(svc, list_first(&svc->mends, struct dtx_mend, link));

@@ -9,5 +9,7 @@
 int rebuild_start(struct dtx_svc *svc);
 /* Begin or continue this target's part in each pool that is being rebuilt. */
 void move_poll(struct dtx_svc *svc);
+/* Return whether the repair of a corrupt object of the pool waits for space. */
+bool rebuild_repair_is_full(struct dtx_svc *svc, const uuid_t pool);
 
 #endif

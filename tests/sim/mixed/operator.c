@@ -125,14 +125,16 @@ size_apply(struct storm *st)
 	sim_run_for(st->sc.sim, 10 * SC_SEC);
 }
 
-/* What a target held before fits on it again, so a resync needs no more room than its peers use. */
+/* What a target held before fits on it again, so a resync needs no more room than its peers use.
+ * The repair of an index does: it makes a second copy, and the blocks of the first stay allocated.
+ */
 static void
-pool_grow(struct mixed *mx)
+pool_grow(struct mixed *mx, const Health__Finding *f)
 {
 	struct storm *st = &mx->st;
 
 	if (!plan_has(&mx->plan, WITH_REBUILD) && !st->hoard.open &&
-	    fullness_of(mx).median_pct < ROOMLESS_PCT)
+	    strcmp(f->kind, "repair_waits") != 0 && fullness_of(mx).median_pct < ROOMLESS_PCT)
 		return;
 	/* The command would refuse, and name the upgrade. */
 	if ((mx->held_back & FEAT_POOL_RESIZE) != 0) {
@@ -147,7 +149,7 @@ static void
 rebuild_resume(struct mixed *mx, const Health__Finding *f)
 {
 	if (strstr(f->text, "DER_NOSPACE") != NULL)
-		pool_grow(mx);
+		pool_grow(mx, f);
 	targets_ask(mx, TARGETS_REBUILD_START, f);
 }
 
@@ -169,7 +171,7 @@ remedy_apply(struct mixed *mx, const Health__Finding *f)
 	else if (strstr(f->text, "has not grown to its size") != NULL)
 		size_apply(&mx->st);
 	else if (strstr(f->command, "pool resize") != NULL)
-		pool_grow(mx);
+		pool_grow(mx, f);
 	else
 		return;
 	mx->remedy_nr++;

@@ -11,7 +11,8 @@
  *	da_buf     0-7 hi, 8-15 lo of the last id, little-endian
  *
  * Targets that are away or catch up are left out when the container's redundancy covers them:
- * others have what they had. Otherwise the listing waits for them, like any read.
+ * others have what they had. Otherwise the listing waits for them, like any read. A target
+ * that meets a corrupt index is left out by the same rule; otherwise the listing fails.
  *
  * Markers are the values of an object of the container, one key per marked id, whose own id is made
  * of the epoch; ids of that kind are not listed, nor are those of long keys (obj_alias.c).
@@ -177,6 +178,7 @@ struct share {
 	uint32_t nr;
 	daos_obj_id_t last; /* of all that came, those left out too */
 	bool eof;
+	bool corrupt;
 };
 
 static int
@@ -262,9 +264,10 @@ has_shards(const struct pool_map *map, const struct map_target *t, const struct 
 	       (t->role == TGT_ROLE_PARTIAL && has_partial_groups(map, cont));
 }
 
-/* Are the targets that are lost within what the container survives? */
+/* Does the container survive without the targets that are lost, and those of the corrupt shares? */
 static bool
-loss_covered(const struct pool_map *map, const struct cont *cont)
+loss_covered(const struct pool_map *map, const struct cont *cont, const struct share *shares,
+	     uint32_t share_nr)
 {
 	uint32_t nr = 0;
 
@@ -278,6 +281,8 @@ loss_covered(const struct pool_map *map, const struct cont *cont)
 			lost = lost || (t.rank == rank->rank && target_lost(map, &t) &&
 					has_shards(map, &t, cont));
 		}
+		for (uint32_t k = 0; k < share_nr; k++)
+			lost |= shares[k].corrupt && shares[k].target.rank == rank->rank;
 		nr += lost;
 	}
 	return nr <= (has_partial_groups(map, cont) ? 0 : cont->redun_fac);
@@ -294,7 +299,7 @@ uint32_t
 oit_targets(const struct pool_map *map, const struct cont *cont, struct obj_target *ret_v,
 	    bool *ret_degraded)
 {
-	bool covered = loss_covered(map, cont);
+	bool covered = loss_covered(map, cont, NULL, 0);
 	uint32_t nr = 0;
 
 	*ret_degraded = false;
@@ -355,11 +360,28 @@ scan_init(struct scan *scan, struct op *op, struct oit *oit, daos_obj_id_t after
 	return rc;
 }
 
+/* Do without the share of a target that has met a corrupt index, if the others list all of it. */
+static int
+share_leave_out(struct scan *scan, struct share *s)
+{
+	const struct cont *cont = scan->oit->cont;
+	struct pool_map *map = pool_cur_map(cont->pool);
+	int rc = -DER_STALE;
+
+	s->corrupt = s->eof = true;
+	s->nr = 0;
+	if (pool_map_version(map) == scan->map_ver)
+		rc = loss_covered(map, cont, scan->shares, scan->share_nr) ? 0 : -DER_CSUM;
+	pool_map_put(map);
+	return rc;
+}
+
 static int co_fn
 share_run(void *arg, uint32_t i)
 {
 	struct scan *scan = arg;
 	struct share *s = &scan->shares[i];
+	int rc;
 
 	s->rpc = (struct obj_rpc){
 	    .op = scan->op,
@@ -370,7 +392,8 @@ share_run(void *arg, uint32_t i)
 	    .build = share_build,
 	    .reply = share_reply,
 	};
-	return obj_rpc_run(&s->rpc);
+	rc = obj_rpc_run(&s->rpc);
+	return rc == -DER_CSUM ? share_leave_out(scan, s) : rc;
 }
 
 /* What is certain of what came, at most max; sorted. *ret_eof: there is no more. */

@@ -135,9 +135,22 @@ roomless_judge(struct health *h, const struct st_pool *pool, const struct st_tar
 	health_add(h, &f);
 }
 
-/* Put the ranks whose resync has found no room into h->scratch, and return their number. */
+static bool
+resync_is_full(const Met__Shard *shard)
+{
+	return shard->resync_full;
+}
+
+static bool
+repair_is_full(const Met__Shard *shard)
+{
+	return shard->repair_full;
+}
+
+/* Put the ranks with such a shard of the pool into h->scratch, and return their number. */
 static uint32_t
-ranks_too_full(struct health *h, const struct st_pool *pool)
+ranks_too_full(struct health *h, const struct st_pool *pool,
+	       bool (*is_full)(const Met__Shard *shard))
 {
 	uint32_t nr = 0;
 
@@ -148,7 +161,7 @@ ranks_too_full(struct health *h, const struct st_pool *pool)
 		for (const struct st_target *t = span.first; t < span.end; t++) {
 			const Met__Shard *shard = health_shard(h, pool, t);
 
-			full |= shard != NULL && shard->resync_full;
+			full |= shard != NULL && is_full(shard);
 		}
 		if (full)
 			h->scratch[nr++] = pool->ranks[i];
@@ -156,22 +169,89 @@ ranks_too_full(struct health *h, const struct st_pool *pool)
 	return nr;
 }
 
+static const char *
+upgrade_hint(const struct st_pool *pool)
+{
+	return (pool->features & FEAT_LEAN_RESYNC) != 0
+		   ? ""
+		   : " After 'dmg pool upgrade', erasure-coded data needs less room for it.";
+}
+
 static void
 too_full_judge(struct health *h, const struct st_pool *pool, struct finding *f)
 {
 	const char *name = health_pool_name(h, pool);
-	bool lean = (pool->features & FEAT_LEAN_RESYNC) != 0;
 
 	f->kind = "rebuild_waits";
 	f->ranks = h->scratch;
-	f->rank_nr = ranks_too_full(h, pool);
+	f->rank_nr = ranks_too_full(h, pool, resync_is_full);
 	f->text = health_text(
 	    h,
 	    "%s no room for the resync of pool %s, which stays degraded. Delete data, or enlarge "
 	    "the pool. The resync then goes on by itself.%s",
 	    findings_of_ranks(h->findings, f->ranks, f->rank_nr, "has", "have"), name,
-	    lean ? "" : " After 'dmg pool upgrade', erasure-coded data needs less room for it.");
+	    upgrade_hint(pool));
 	f->command = health_text(h, "dmg pool resize %s --size=SIZE", name);
+}
+
+static void
+full_repairs_judge(struct health *h, const struct st_pool *pool)
+{
+	const char *name = health_pool_name(h, pool);
+	struct finding f = {.kind = "repair_waits",
+			    .severity = HEALTH_WARNING,
+			    .pool = pool,
+			    .ranks = h->scratch,
+			    .rank_nr = ranks_too_full(h, pool, repair_is_full)};
+
+	if (f.rank_nr == 0)
+		return;
+	f.text =
+	    health_text(h,
+			"%s no room to repair corrupt objects of pool %s, which lack redundancy. "
+			"Delete data, or enlarge the pool. The repair then goes on by itself.%s",
+			findings_of_ranks(h->findings, f.ranks, f.rank_nr, "has", "have"), name,
+			upgrade_hint(pool));
+	f.command = health_text(h, "dmg pool resize %s --size=SIZE", name);
+	health_add(h, &f);
+}
+
+/* Add a finding if the target keeps corrupt metadata, and return whether it does. */
+static bool
+corrupt_judge(struct health *h, const struct st_pool *pool, const struct st_target *t)
+{
+	const Met__Shard *shard = health_shard(h, pool, t);
+	struct finding f = {.kind = "metadata_corrupt",
+			    .severity = HEALTH_CRITICAL,
+			    .pool = pool,
+			    .ranks = &t->rank,
+			    .rank_nr = 1};
+	const struct target_set set = {
+	    .ranks = &t->rank, .rank_nr = 1, .indexes = &t->index, .index_nr = 1};
+	char uuid[UUID_STR_LEN];
+
+	if (shard == NULL || !shard->stays_corrupt ||
+	    state_target_may_anew(h->st, pool, t->rank, t->index) == 0)
+		return false;
+	f.text = health_text(
+	    h,
+	    "Target %u of rank %u has corrupt metadata in pool %s, which can block writes and "
+	    "resyncs. It is not rebuilt while it may have the only current copy of some data.",
+	    t->index, t->rank, health_pool_name(h, pool));
+	f.command = health_start_command(h, pool->ranks, pool->rank_nr);
+	if (f.command == NULL) {
+		uuid_unparse_lower(pool->uuid, uuid);
+		f.text =
+		    health_text(h,
+				"%s Unless a resync is making progress, copy what can be read to "
+				"another pool. Then stop the rank, move %s.%u.heap out of its "
+				"scm_mount, start it, and replace the target as after a lost disk.",
+				f.text, uuid, t->index);
+		f.command = health_text(h, "dmg system stop --ranks=%u", t->rank);
+		health_cost(h, &set, &f);
+	}
+	health_add(h, &f);
+	return true;
 }
 
 void
@@ -180,11 +260,14 @@ health_rebuild(struct health *h, const struct st_pool *pool)
 	const struct st_target *awaited = awaited_of(h, pool);
 	const char *name = health_pool_name(h, pool);
 	struct finding f = {.severity = HEALTH_WARNING, .pool = pool};
-	bool degraded = is_degraded(h, pool), busy = is_busy(pool);
+	bool degraded = is_degraded(h, pool), busy = is_busy(pool), corrupt = false;
 
-	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
+	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
 		if (t->blank && t->index == 0)
 			roomless_judge(h, pool, t);
+		corrupt |= corrupt_judge(h, pool, t);
+	}
+	full_repairs_judge(h, pool);
 	if (older_health(h, pool))
 		return;
 	if (pool->move.status != 0) {
@@ -201,7 +284,7 @@ health_rebuild(struct health *h, const struct st_pool *pool)
 		f.kind = "rebuild_stopped";
 		f.text = health_text(h, "The rebuild of pool %s is stopped.", name);
 		f.command = health_text(h, "dmg pool rebuild start %s", name);
-	} else if (busy && ranks_too_full(h, pool) > 0) {
+	} else if (busy && ranks_too_full(h, pool, resync_is_full) > 0) {
 		too_full_judge(h, pool, &f);
 	} else if (busy && awaited != NULL && awaited->state != TGT_ST_UP) {
 		f.kind = "rebuild_waits";
@@ -224,6 +307,10 @@ health_rebuild(struct health *h, const struct st_pool *pool)
 				"the pool. It then goes on by itself.",
 				name);
 		f.command = health_text(h, "dmg pool resize %s --size=SIZE", name);
+	} else if (busy && corrupt) {
+		f.kind = "rebuild_waits";
+		f.text = health_text(h, "The rebuild of pool %s may need metadata that is corrupt.",
+				     name);
 	} else if (busy) {
 		f.kind = degraded ? "pool_degraded" : "pool_rebuilding";
 		f.severity = degraded ? HEALTH_WARNING : HEALTH_NOTICE;

@@ -4,6 +4,7 @@
  */
 #define LOG_FACILITY "vos"
 #include "store/vos/io/vos_scan.h"
+#include "store/vos/vos_list_skip.h"
 
 typedef int (*list_fn)(const struct vos_entry *entry, void *arg);
 
@@ -225,6 +226,34 @@ vos_list(struct vos_cont *cont, const struct vos_list *list, struct vos_anchor *
 
 	rc = list->epoch == 0 ? -DER_INVAL : vos_anchor_check(anchor, list);
 	return rc != 0 ? rc : vos_scan_run(&l.scan);
+}
+
+struct skipper {
+	struct lister lister;
+	bool skipped;
+};
+
+static int
+skip_obj(struct vos_scan *s, const struct vos_oid *oid, uint64_t off)
+{
+	struct skipper *k = container_of(s, struct skipper, lister.scan);
+
+	vos_scan_shown(s, k->skipped);
+	k->skipped = true;
+	return 0;
+}
+
+int co_fn
+vos_list_skip(struct vos_cont *cont, const struct vos_list *list, struct vos_anchor *anchor)
+{
+	static const struct vos_scan_ops ops = {.begin = list_begin, .obj = skip_obj};
+	struct skipper k = {.lister.scan = {.ops = &ops,
+					    .cont = cont,
+					    .list = list,
+					    .anchor = anchor,
+					    .skip_to = list->skip_to}};
+
+	return vos_scan_run(&k.lister.scan);
 }
 
 void

@@ -1,0 +1,11 @@
+/* What others may know about a shard with corrupt metadata. */
+#ifndef SERVER_POOL_ANEW_H
+#define SERVER_POOL_ANEW_H
+
+#include "server/pool/pool_shard.h"
+
+/* Return whether the shard stays in service with corrupt metadata that all objects share, because
+ * the management service has refused its rebuild. Its open_rc is then -DER_CSUM. */
+bool pool_shard_stays_corrupt(const struct pool_shard *shard);
+
+#endif
