@@ -54,7 +54,7 @@ def inspect(tool: Any, names: list[str], **options: Any) -> list[Json]:
     done = attempt(tool, "-j", "nvme", "inspect", *names, **options)
     drives = json.loads(done.stdout or "{}").get("response")
     if not drives:
-        raise Refusal(f"these packages cannot inspect drives; use a release after 5.0.1 ({failure(done)})")
+        raise Refusal(f"these packages cannot inspect drives; use release 6.0.0 or later ({failure(done)})")
     for drive in drives:
         if drive.get("set") in own_sets() and drive["holds"] == "the label of an engine":
             drive["holds"] = ""
