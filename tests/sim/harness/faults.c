@@ -528,7 +528,7 @@ rot_common(struct storm *st)
 	if (st->shape.rd_fac == 0 || st->spoilt || !faults_all_whole(st))
 		return;
 	if (pick(st, &other) != &st->sc.nodes[idx] && storm_roll(st, 2) == 0 &&
-	    storm_service_bears(st, other))
+	    storm_service_bears(st, other) && (!st->bounded || st->shape.rd_fac > 1))
 		stay_away(st, other);
 	sc_stop(&st->sc, idx);
 	st->spoilt = stores_rot_common(&st->sc, idx, 0, st->pool);

@@ -147,6 +147,7 @@ system_open(struct mixed *mx, const struct storm_conf *conf)
 			     .ld = mx,
 			     .shape = mx->plan.shape,
 			     .copies = mx->plan.shape.rd_fac != 0,
+			     .bounded = true,
 			     .scm_bytes = SCM_BYTES,
 			     .nvme_bytes = NVME_BYTES,
 			     .more_client_nr = ACTOR_NR,
