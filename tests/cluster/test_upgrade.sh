@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/cluster.sh"
 
 default_tests rolling_restart
-full_tests restart_meets_trouble restart_is_careful upgrade_while_running upgrade_from_5e59c7e2 upgrade_from_4_0_0
+full_tests restart_meets_trouble restart_is_careful upgrade_while_running upgrade_from_5e59c7e2 upgrade_from_4_0_0 upgrade_from_5_0_0
 
 last_release=750b0af9
 
@@ -235,9 +235,9 @@ upgrade_from_5e59c7e2() { # the steps of docs/operation/upgrade.md, with mounts 
 	fails_with DER_NOTSUPPORTED on c1 "$old/bin/daos" pool query tank
 }
 
-upgrade_from_4_0_0() { # no writer stops, and no mount is made again
-	local old commit=55226260 node cont agent
-	need_release $commit "${DAOS_TEST_4_0_0:-}"
+upgrade_under_writers() { # upgrade_under_writers RELEASE COMMIT PREFIX: no writer stops, and no mount is made again
+	local old commit=$2 node cont agent
+	need_release "$commit" "$3"
 	ln -sfn "$old" "$work/installed"
 	PATH=$work/installed/bin:$PATH start_cluster 5
 	PATH=$old/bin:$PATH make_containers
@@ -250,7 +250,7 @@ upgrade_from_4_0_0() { # no writer stops, and no mount is made again
 	on c2 env LD_PRELOAD="$old/lib64/libpil4dfs.so" LD_LIBRARY_PATH="$old/lib64" \
 		python3 "$helpers/programs/rewriter.py" /srv/ec/intercepted "$work/enough" &
 	writers+=($!)
-	releases_are 4.0.0{,,,,}
+	releases_are "$1"{,,,,}
 
 	ln -sfn "$prefix" "$work/installed"
 	dmg system restart --rolling
@@ -266,7 +266,7 @@ upgrade_from_4_0_0() { # no writer stops, and no mount is made again
 	done
 	dmg -j pool upgrade tank >>gained
 	diff <(jq -r '.response | .system_features_enabled[]?, .pool_features_enabled[]?' gained | sort -u) \
-		<(comm -13 <(git -C "$root" show $commit:src/proto/feature.c | feature_names) <(feature_names <"$root/src/proto/feature.c"))
+		<(comm -13 <(git -C "$root" show "$commit:src/proto/feature.c" | feature_names) <(feature_names <"$root/src/proto/feature.c"))
 	not has_finding pool_not_upgraded
 
 	on c1 sh -c 'cd /srv/rp && mkdir many && seq -f many/%g 500 | xargs touch'
@@ -278,3 +278,5 @@ upgrade_from_4_0_0() { # no writer stops, and no mount is made again
 	on c1 diff -r --no-dereference "$shared/small_tree" /srv/ec/.snapshots/before/tree
 	fails_with DER_NOTSUPPORTED on c1 "$old/bin/daos" pool query tank
 }
+upgrade_from_4_0_0() { upgrade_under_writers 4.0.0 55226260 "${DAOS_TEST_4_0_0:-}"; }
+upgrade_from_5_0_0() { upgrade_under_writers 5.0.0 1cfd71b3 "${DAOS_TEST_5_0_0:-}"; }
