@@ -152,11 +152,7 @@ clone() {
 }
 install_dependencies() {
 	/home/user/daos/tools/install-packages.sh
-	if grep -q bookworm /etc/os-release; then
-		install environment-modules mpich libmpich-dev # for the example job
-	else
-		install g++ xz-utils # for the unit tests
-	fi
+	install environment-modules mpich libmpich-dev # for the example job
 }
 use_prefix() {
 	meson setup daos/build daos --prefix="$HOME/opt" -Dtests=false -Dwerror=false -Doptimization=0 >setup.log
@@ -165,11 +161,7 @@ use_prefix() {
 	run_example "$HOME/opt"
 	daos-local remove
 }
-unit_tests() {
-	cd daos
-	meson setup build/quick >setup.log
-	ninja -C build/quick
-	DAOS_TEST_BRIEF=1 meson test -C build/quick --no-suite sim --no-suite crash --no-suite full --timeout-multiplier 10 --print-errorlogs
-}
+install_for_tests() { /home/user/daos/tools/install-packages.sh --test; }
+run_tests() { /home/user/daos/check.sh; }
 
 "$1"

@@ -7,7 +7,7 @@
 #   rpm             the same with the RPM packages, which rpm installs there without their dependencies
 #   upgrade         replace the Debian packages of the last release while its services and a mount run
 #   prefix          in a bare Debian 12, clone a file:// URL and install it to a prefix, as an ordinary user
-#   debian13        build in Debian 13 and run the unit tests
+#   debian13        run ./check.sh in Debian 13
 #
 # The bare systems from debootstrap are kept in $DAOS_TEST_ROOTS (default: build/roots), and each check works on a copy.
 set -euo pipefail
@@ -109,8 +109,8 @@ check_debian13() {
 	new_root trixie
 	inside online root install_git
 	inside offline user clone
-	inside online root install_dependencies
-	inside offline user unit_tests
+	inside online root install_for_tests
+	inside offline root run_tests
 }
 
 [ $# -gt 0 ] || set -- --help
