@@ -2,7 +2,7 @@
 # Snapshots and rollback through the daos command and dfuse.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-full_tests snapshots
+full_tests snapshots empty_file_rolled_back
 
 snapshots() { # taken while files are written, mounted, kept over kill -9 and changes, destroyed
 	local e err oid
@@ -95,4 +95,21 @@ snapshots() { # taken while files are written, mounted, kept over kill -9 and ch
 	daos container destroy-snap tank home --epcrange=1-0xfffffffffffffffe
 	daos container list-snap tank home | grep -qx 'No snapshots.'
 	[ "$(cat "$mnt/snap/text")" = two ]
+}
+
+empty_file_rolled_back() { # it has its old time, and not that of a change that was undone
+	local dir=$work/emptied before
+	daos container create --type=POSIX tank emptied
+	mkdir "$dir"
+	dfuse -m "$dir" --pool tank --cont emptied
+	head -c 100000 /dev/urandom | tee "$dir/removed" >"$dir/written"
+	truncate -s 0 "$dir/removed" "$dir/written"
+	before=$(stat -c '%s %y' "$dir"/*)
+	daos container create-snap tank emptied --snap=empty
+	echo more | tee -a "$dir/removed" >>"$dir/written"
+	daos container create-snap tank emptied --snap=filled # aggregation must keep the arrays
+	rm "$dir/removed"
+	daos container rollback tank emptied --snap=empty
+	diff <(echo "$before") <(stat -c '%s %y' "$dir"/*)
+	unmount "$dir"
 }

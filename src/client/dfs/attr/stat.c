@@ -18,6 +18,31 @@
 enum { DIR_BYTES = 144, BLOCK_BYTES = 512, PAGE_BYTES = 4096 };
 enum { STAMP_UNDERWAY_NS = 2000000000 }; /* less than a rollback waits at its end */
 
+/* A change of the objects that the stored mtime does not account for. */
+static bool
+changed_since(const struct dfs_entry *e, const struct measure *m, struct timespec *ret_time)
+{
+	if (m->changed <= e->obj_hlc || (e->flags & E_SETTLED) != 0)
+		return false;
+	if ((e->flags & E_STAMPED) != 0)
+		*ret_time = time_of_ns(m->changed);
+	else if (daos_hlc2timespec(m->changed, ret_time) != 0)
+		return false;
+	return e->obj_hlc != 0 || time_after(*ret_time, e->mtime);
+}
+
+/* An empty array has the time of its punch only until aggregation. A truncation stores that time in
+ * the entry, but a rollback restores an earlier one. */
+static bool
+emptied_before_rollback(dfs_t *dfs, const struct dfs_entry *e, const struct measure *m)
+{
+	uint64_t rollback_ns;
+	struct timespec t;
+
+	return m->size == 0 && changed_since(e, m, &t) &&
+	       dfs_rollback_time(dfs, &rollback_ns) == 0 && ns_of_time(t) < rollback_ns;
+}
+
 static int
 array_measure(dfs_t *dfs, const struct dfs_entry *e, struct measure *m)
 {
@@ -32,6 +57,8 @@ array_measure(dfs_t *dfs, const struct dfs_entry *e, struct measure *m)
 	rc = dc_array_stat(oh, &m->size, &m->changed, &chunk_nr);
 	m->chunk_nr = chunk_nr < UINT32_MAX ? chunk_nr : UINT32_MAX;
 	daos_array_close(oh, NULL);
+	if (rc == 0 && emptied_before_rollback(dfs, e, m))
+		m->changed = 0;
 	return daos_der2errno(rc);
 }
 
@@ -72,19 +99,6 @@ stamp_recheck(dfs_t *dfs, struct dfs_inode *dir, uint64_t stored_ns)
 	if (dir->measure.changed == known_ns)
 		dir->measure.changed = stored_ns;
 	inode_unlock(dir);
-}
-
-/* A change of the objects that the stored mtime does not account for. */
-static bool
-changed_since(const struct dfs_entry *e, const struct measure *m, struct timespec *ret_time)
-{
-	if (m->changed <= e->obj_hlc || (e->flags & E_SETTLED) != 0)
-		return false;
-	if ((e->flags & E_STAMPED) != 0)
-		*ret_time = time_of_ns(m->changed);
-	else if (daos_hlc2timespec(m->changed, ret_time) != 0)
-		return false;
-	return e->obj_hlc != 0 || time_after(*ret_time, e->mtime);
 }
 
 static void
