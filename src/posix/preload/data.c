@@ -69,12 +69,15 @@ vector_io(dfs_obj_t *obj, const struct iovec *iov, int iov_nr, off_t *off, bool 
 }
 
 /* The mount may succeed where this process cannot, and it fails in its own way: with a short
- * write on a full pool, for one. */
+ * write on a full pool, for one. It must not repeat a wait that was in vain, but these errors are
+ * answers of the servers. */
 bool
 mount_decides(int *err)
 {
 	if (guard_give_up())
 		*err = EINTR;
+	if (*err == ESTALE || *err == ENOSPC || *err == EDQUOT)
+		return true;
 	return *err != EINTR && !guard_waited();
 }
 
