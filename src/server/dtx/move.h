@@ -98,6 +98,9 @@ bool move_recall(const struct cont_shard *cont, daos_obj_id_t oid, struct dtx_gr
  * was written at that epoch. */
 bool move_went_back(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard,
 		    uint64_t epoch);
+/* Did it go on without one of its first nr members then? */
+bool move_went_back_without(const struct cont_shard *cont, const struct vos_oid *oid,
+			    uint64_t epoch, uint32_t nr);
 /* Must the rebuild fail because this target has found no good copy of a value? It must if the shard
  * is on its way here, and a member that is down may have the only good copy. */
 bool move_misses_good_copy(const struct dtx_svc *svc, const struct cont_shard *cont,

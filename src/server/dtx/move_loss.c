@@ -473,6 +473,23 @@ move_went_back(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard,
 	return false;
 }
 
+bool
+move_went_back_without(const struct cont_shard *cont, const struct vos_oid *oid, uint64_t epoch,
+		       uint32_t nr)
+{
+	struct then g;
+
+	then_first(&g, cont, oid->id, oid->shard);
+	for (uint32_t i = 0; i < cont->losses.nr; i++) {
+		if (outcome_next(&g, i) != OUTCOME_OLDER || epoch > g.loss->to)
+			continue;
+		for (uint32_t m = 0; m < nr; m++)
+			if (g.members[m].absent)
+				return true;
+	}
+	return false;
+}
+
 enum move_copy
 move_copy_then(const struct cont_shard *cont, const struct vos_oid *oid, uint32_t target_id)
 {

@@ -264,6 +264,64 @@ parity_punch(struct vos_cont *vos, const struct vos_range *parity, const struct 
 	return dtx_catch_write(vos, &io, NULL);
 }
 
+/* Return the epoch of the last snapshot below this one, or 0. */
+static uint64_t
+snapshot_before(const struct vos_cont *vos, uint64_t epoch)
+{
+	uint32_t nr;
+	const uint64_t *kept = vos_cont_kept(vos, &nr);
+
+	while (nr > 0 && kept[nr - 1] >= epoch)
+		nr--;
+	return nr > 0 ? kept[nr - 1] : 0;
+}
+
+/* Did this parity come with a hole over its stripe? What parity_doubt() adds has none. */
+static bool co_fn
+parity_has_hole(const struct catch_into *into, const struct vos_range *parity, uint64_t epoch)
+{
+	const struct ec_layout *l = &into->coded.l;
+	struct vos_range stripe = *parity;
+	struct vos_part part;
+
+	stripe.recx = ec_stripe_recx(l, ec_parity_stripe(l, parity->recx.rx_idx));
+	return vos_first_at(into->vos, &stripe, epoch, &blind, &part) == 0 && part.hole;
+}
+
+/* Get the newest parity, but for the lost parity that was added for writes after this epoch. Those
+ * may come first. A stripe without parity gives a hole. */
+static int co_fn
+parity_find(const struct catch_into *into, const struct vos_range *parity, uint64_t epoch,
+	    bool has_replica, struct vos_part *ret_part)
+{
+	uint64_t hi = UINT64_MAX;
+	struct vos_part part;
+
+	do {
+		struct vos_part *found;
+		uint32_t nr;
+		int rc = vos_since(into->vos, parity, 0, hi, 1, &blind, &found, &nr);
+
+		if (rc != 0)
+			return rc == -DER_TX_RESTART ? -DER_AGAIN : rc;
+		part = nr > 0 ? *found : (struct vos_part){.hole = true};
+		free(found);
+		hi = snapshot_before(into->vos, part.epoch);
+	} while (!part.hole && part.op >= CATCH_OP_VOID && hi >= epoch &&
+		 !(has_replica && parity_has_hole(into, parity, part.epoch)));
+	*ret_part = part;
+	return 0;
+}
+
+/* Does a snapshot from before this write need the old parity for the cell of a lost member? */
+static bool
+snapshot_needs(const struct catch_into *into, const struct vos_part *old, uint64_t epoch)
+{
+	return old->op < CATCH_OP_VOID && !ec_is_parity(&into->coded.l, into->coded.from) &&
+	       snapshot_before(into->vos, epoch - 1) >= old->epoch &&
+	       move_went_back_without(into->cont, &into->oid, epoch, into->coded.l.k);
+}
+
 /*
  * This member has the last copy of some parity, and a data member has since written its cell
  * without it. That member may have dropped the cell that the parity encodes. It usually says so
@@ -272,6 +330,10 @@ parity_punch(struct vos_cont *vos, const struct vos_range *parity, const struct 
  * Only storage from the past can have missed the end of that fold. Any write also names the pinned
  * version beneath it, which is the cell itself if it has the parity's epoch. A newer one is judged
  * when it comes.
+ *
+ * The data members keep the cells for a snapshot between the parity and a write of the full stripe,
+ * but only until it is destroyed. So that parity stays for the snapshot alone, and lost parity
+ * hides it from just before the write.
  */
 static int co_fn
 parity_doubt(const struct apply *a, uint64_t pins_to, const struct vos_range *parity,
@@ -282,8 +344,8 @@ parity_doubt(const struct apply *a, uint64_t pins_to, const struct vos_range *pa
 	daos_iod_t iod = copy->iods[0];
 	struct vos_io io = *copy;
 	struct vos_range replica = *parity;
-	struct vos_part *old = NULL, part;
-	uint32_t nr = 0;
+	struct vos_part old, part;
+	bool has_replica;
 	int rc;
 
 	if (into->folded_to == 0 || pins_to >= copy->epoch || !cont_snaps_ever(into->cont) ||
@@ -291,22 +353,24 @@ parity_doubt(const struct apply *a, uint64_t pins_to, const struct vos_range *pa
 		return 0;
 	replica.recx = *iod.iod_recxs;
 	/* A replica shows a partial write, unless an interrupted resync may have brought it. */
-	if (into->folded_to == UINT64_MAX &&
-	    move_copy_then(into->cont, &io.oid, into->cont->pool->self_id) != MOVE_COPY_MIXED &&
-	    vos_first_at(into->vos, &replica, io.epoch, &blind, &part) == 0)
+	has_replica = vos_first_at(into->vos, &replica, io.epoch, &blind, &part) == 0;
+	if (into->folded_to == UINT64_MAX && has_replica &&
+	    move_copy_then(into->cont, &io.oid, into->cont->pool->self_id) != MOVE_COPY_MIXED)
 		return 0;
-	rc = vos_since(into->vos, parity, 0, UINT64_MAX, 1, &blind, &old, &nr);
-	if (rc == 0 && nr > 0 && !old->hole && old->epoch < copy->epoch && old->epoch > pins_to) {
-		iod.iod_size = old->rec_size;
+	rc = parity_find(into, parity, copy->epoch, has_replica, &old);
+	if (rc == 0 && !old.hole && old.epoch < copy->epoch && old.epoch > pins_to) {
+		const bool is_full = into->folded_to == UINT64_MAX && !has_replica;
+
+		iod.iod_size = old.rec_size;
 		iod.iod_recxs = &recx;
 		io.iods = &iod;
-		io.epoch = old->epoch;
+		io.epoch = is_full && snapshot_needs(into, &old, copy->epoch) ? copy->epoch - 1
+									      : old.epoch;
 		io.op_nr = CATCH_OP_VOID;
 		io.hold = 0;
 		io.lost = true;
 		rc = dtx_catch_write(into->vos, &io, NULL);
 	}
-	free(old);
 	return rc == -DER_INVAL ? 0 : rc;
 }
 
