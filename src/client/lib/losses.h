@@ -32,6 +32,9 @@ dc_errors_were_final(const struct dc_losses *before, const struct dc_losses *aft
 
 /* Ask the management service about the container's losses. */
 int dc_losses_query(daos_handle_t coh, struct dc_losses *ret_losses);
+/* Get older_to as it applies to what the caller has already read. Targets refuse older maps, so
+ * this asks the service only if the client's map shows that the pool has had a loss. */
+int dc_losses_older_to(daos_handle_t coh, uint64_t *ret_epoch);
 /* Reset the lost groups of these scopes, so that they serve again. The handle is exclusive.
  * -DER_RF: loss_ver is no longer that of the last loss. Other errors are those of reset_rc. */
 int dc_losses_reset(daos_handle_t coh, uint32_t scopes, uint32_t loss_ver);

@@ -528,6 +528,13 @@ dc_losses_query(daos_handle_t coh, struct dc_losses *ret_losses)
 }
 
 int
+dc_losses_older_to(daos_handle_t coh, uint64_t *ret_epoch)
+{
+	*ret_epoch = 0;
+	return 0;
+}
+
+int
 dc_cont_discard(daos_handle_t poh, const char *name, bool force)
 {
 	return daos_cont_destroy(poh, name, force, NULL);

@@ -164,11 +164,10 @@ may_free(struct freeing *f)
 static int
 staged_punch(const struct freeing *f)
 {
-	struct dc_losses losses;
-	int rc = dc_losses_query(f->coh, &losses);
+	uint64_t older_to;
+	int rc = dc_losses_older_to(f->coh, &older_to);
 
-	if (rc != 0 ||
-	    (losses.older_to != 0 && ns_of_time(f->e.ctime) <= hlc_to_ns(losses.older_to)))
+	if (rc != 0 || (older_to != 0 && ns_of_time(f->e.ctime) <= hlc_to_ns(older_to)))
 		return rc;
 	return punch(f->coh, f->oid, NULL);
 }

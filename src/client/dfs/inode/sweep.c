@@ -31,13 +31,12 @@ struct sweep {
 	dfs_t *dfs;
 	enum reach reach;
 	uint32_t next_idx, left_nr; /* of the objects */
-	bool has_losses;
-	struct dc_losses losses;
 	int rc;
 };
 
 struct page {
-	struct sweep *s;
+	const struct sweep *s;
+	uint64_t older_to; /* as in struct dc_losses */
 	uint32_t nr, next_idx;
 	daos_key_desc_t kds[PAGE];
 	bool there[PAGE];
@@ -60,21 +59,12 @@ age_ms(uint64_t wall_ns)
 /* An older copy may have missed the rollback that gave the file its name back. If the file has no
  * name, the checker finds its array. A staged orphan also has a ticket, so orphan.c handles it. */
 static int
-orphan_sweep(struct sweep *s, const struct dfs_entry *e)
+orphan_sweep(const struct page *p, const struct dfs_entry *e)
 {
-	if (!s->has_losses) {
-		struct dc_losses losses;
-		int rc = dc_losses_query(s->dfs->coh, &losses);
-
-		if (rc != 0)
-			return daos_der2errno(rc);
-		s->losses = losses;
-		s->has_losses = true;
-	}
-	if (s->losses.older_to != 0 && (e->flags & E_STAGED) == 0 &&
-	    ns_of_time(e->ctime) <= hlc_to_ns(s->losses.older_to))
-		return orphan_forget(s->dfs, e->oid);
-	return orphan_found(s->dfs, e, s->reach == ALL);
+	if (p->older_to != 0 && (e->flags & E_STAGED) == 0 &&
+	    ns_of_time(e->ctime) <= hlc_to_ns(p->older_to))
+		return orphan_forget(p->s->dfs, e->oid);
+	return orphan_found(p->s->dfs, e, p->s->reach == ALL);
 }
 
 static int
@@ -92,7 +82,7 @@ page_worker(void *arg, uint32_t worker)
 			continue;
 		if (p->s->reach == OLD_ONES && age_ms(ns_of_time(e.ctime)) < YOUNG_MS)
 			orphans_add(p->s->dfs->orphans, e.oid, YOUNG_MS);
-		else if (orphan_sweep(p->s, &e) != 0)
+		else if (orphan_sweep(p, &e) != 0)
 			rc = EIO;
 	}
 	return rc;
@@ -113,6 +103,9 @@ pages_sweep(daos_handle_t oh, struct page *p)
 		d_iov_set(&iov, p->keys, sizeof(p->keys));
 		rc = daos_der2errno(dc_obj_list_values(oh, &p->nr, p->kds, &sgl, &anchor, &akey,
 						       DFS_INODE_BYTES, p->inodes, p->there));
+		/* A loss may be accepted while the listing waits. */
+		if (rc == 0 && p->nr > 0)
+			rc = daos_der2errno(dc_losses_older_to(p->s->dfs->coh, &p->older_to));
 		if (rc == 0 && p->nr > 0)
 			rc = together(min(p->nr, ORPHANS_AT_ONCE), page_worker, p);
 	}
@@ -120,7 +113,7 @@ pages_sweep(daos_handle_t oh, struct page *p)
 }
 
 static int
-object_sweep(struct sweep *s, uint32_t idx)
+object_sweep(const struct sweep *s, uint32_t idx)
 {
 	struct page *p = malloc(sizeof(*p));
 	daos_handle_t oh;

@@ -320,6 +320,35 @@ dc_losses_query(daos_handle_t coh, struct dc_losses *ret_losses)
 	return op_run(NULL, cont_op, &c, sizeof(c));
 }
 
+static int co_fn
+older_to_op(struct op *op, void *arg)
+{
+	const struct call *c = arg;
+	struct cont *cont = cont_hdl_get(op->ctx->client, c->handle);
+	struct pool_map *map;
+	bool has_losses;
+
+	if (cont == NULL)
+		return -DER_NO_HDL;
+	map = pool_cur_map(cont->pool);
+	has_losses = pool_map_move(map)->loss_ver != 0;
+	pool_map_put(map);
+	cont_hdl_put(op->ctx->client, c->handle);
+	return has_losses ? cont_op(op, arg) : 0;
+}
+
+int
+dc_losses_older_to(daos_handle_t coh, uint64_t *ret_epoch)
+{
+	struct dc_losses losses = {0};
+	struct call c = {.handle = coh, .losses = &losses};
+	int rc = op_run(NULL, older_to_op, &c, sizeof(c));
+
+	if (rc == 0)
+		*ret_epoch = losses.older_to;
+	return rc;
+}
+
 int
 dc_losses_reset(daos_handle_t coh, uint32_t scopes, uint32_t loss_ver)
 {

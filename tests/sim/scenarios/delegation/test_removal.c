@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/lib/losses.h"
 #include "host.h"
 #include "proto/opcodes.h"
 
@@ -27,6 +28,7 @@ struct site {
 	uint32_t cell_nr;
 	dfs_obj_t *open, *measured;
 	uint32_t punch_nr; /* outside of transactions */
+	uint32_t loss_query_nr;
 };
 
 static uint64_t
@@ -199,6 +201,7 @@ requests_count(const struct sim_net_msg *msg, void *site)
 	struct site *s = site;
 
 	s->punch_nr += sc_msg_has(msg, OPC_DTX_PUNCH, 0);
+	s->loss_query_nr += sc_msg_has(msg, OPC_MS_LOSS_RESET, 0);
 	return false;
 }
 
@@ -411,6 +414,38 @@ opened_before_its_batch(uint64_t seed)
 	site_close(s);
 }
 
+static int
+sweep_once(void *site)
+{
+	return dfs_sweep(((struct site *)site)->remover.dfs, &(bool){false});
+}
+
+static int
+losses_query(void *site)
+{
+	return dc_losses_query(((struct site *)site)->remover.dfs->coh, &(struct dc_losses){0});
+}
+
+/* A sweep that finds an orphan does not ask the service, unless the pool has had a loss. */
+static void
+healthy_sweep(uint64_t seed)
+{
+	struct site *s = site_open(seed);
+
+	on(s, &s->user, file_write);
+	on(s, &s->user, file_open);
+	on(s, &s->remover, file_remove);
+	sim_run_for(s->sc.sim, SC_SEC);
+	sim_net_lose_if(s->sc.sn, requests_count, s);
+	on(s, &s->remover, sweep_once);
+	SC_CHECK(s->loss_query_nr == 0);
+	on(s, &s->remover, losses_query);
+	SC_CHECK(s->loss_query_nr > 0);
+	sim_net_lose_if(s->sc.sn, NULL, NULL);
+	on(s, &s->user, file_check_and_close);
+	site_close(s);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -420,6 +455,7 @@ main(int argc, char **argv)
 	    {"exporter_has_left", exporter_has_left},
 	    {"threads_of_the_remover", threads_of_the_remover},
 	    {"opened_before_its_batch", opened_before_its_batch},
+	    {"healthy_sweep", healthy_sweep},
 	    {NULL, NULL}};
 
 	sc_run_scenes(argc, argv, 2, scenes);
