@@ -93,8 +93,10 @@ walk_call(struct cli *cli, const struct target *t, struct walk_args *a)
 }
 
 static int
-walk_fail(struct cli *cli, const struct target *t, bool scans, int rc)
+walk_fail(struct cli *cli, const struct target *t, const struct walk_args *a, int rc)
 {
+	const bool scans = a->scans;
+
 	if (rc == EBUSY)
 		return cli_fail(cli, -DER_BUSY,
 				"container %s is in use; close it, or check it with --flags=evict",
@@ -135,6 +137,20 @@ walk_fail(struct cli *cli, const struct target *t, bool scans, int rc)
 		    "the check of container %s has stopped, because a rank of pool %s is or was "
 		    "down; repeat it when 'daos health check' finds the pool healthy",
 		    t->cont, t->pool);
+	if (rc == EHOSTUNREACH && (a->check.flags & DFS_CHECK_VERIFY) != 0)
+		return cli_fail_errno(cli, rc,
+				      "check of container %s failed, because verify needs all "
+				      "copies and pool %s lacks "
+				      "some; leave verify out, or repeat it when 'daos health "
+				      "check' finds the pool healthy",
+				      t->cont, t->pool);
+	if (rc == EIO && !scans)
+		return cli_fail_errno(cli, rc,
+				      "check of container %s failed, because it is damaged or a "
+				      "rank does not answer; "
+				      "if all ranks run, --flags=unlink,relink removes the damaged "
+				      "files and saves the others",
+				      t->cont);
 	return cli_fail_errno(cli, rc, "%s of container %s failed", scans ? "scan" : "check",
 			      t->cont);
 }
@@ -168,7 +184,7 @@ run_walk(struct cli *cli, struct walk_args a)
 	if (daos_handle_is_valid(t.coh))
 		daos_cont_close(t.coh, NULL);
 	if (rc == 0 && (rc = walk_call(cli, &t, &a)) != 0)
-		rc = walk_fail(cli, &t, a.scans, rc);
+		rc = walk_fail(cli, &t, &a, rc);
 	target_close(&t);
 	return rc;
 }

@@ -2,9 +2,10 @@
 # Some objects or cells go on with an older copy, while the others are newer. After the repair they agree.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
-full_tests older_directory older_cells older_orphans older_arrays older_stripes older_rollback
+full_tests older_directory older_cells older_orphans older_arrays older_stripes older_rollback older_superblock older_parity
 
 first_orphan_object=$((0x0508000100000002)).0
+superblock_hi=$((0x0008000100000000))
 
 setup() {
 	qs --ranks 4 --size 1GiB --no-copy
@@ -32,8 +33,25 @@ go_back() { # go_back STOPPED-RANK LOST-RANK
 	dmg system start --ranks="$1"
 	eventually dmg pool exclude "$pool" --ranks="$2" --force
 	fails_with 'final for the whole pool' daos filesystem scan "$pool" c
+	fails_with 'which is UNCLEAN' daos filesystem copy --src "daos://$pool/c" --dst copy
 	daos container set-prop "$pool" c status:HEALTHY
+	dmg system history --pool "$pool" | grep accept-exclusion
 	eventually is_rebuilt
+}
+with_library() { # with_library PYTHON: it finds the library in `daos`, and the container's handle in `cont`
+	python3 -c 'import ctypes as c, sys
+daos, pool, cont = c.CDLL(sys.argv[1]), c.c_uint64(), c.c_uint64()
+READ_WRITE = 2
+assert daos.daos_init() == 0
+assert daos.daos_pool_connect2(sys.argv[2].encode(), None, READ_WRITE, c.byref(pool), None, None) == 0
+assert daos.daos_cont_open2(pool, b"c", READ_WRITE, c.byref(cont), None, None) == 0
+'"$1"'
+assert daos.daos_cont_close(cont, None) == 0' "$(dirname "$(type -P daos)")/../lib64/libdaos.so" "$pool"
+}
+library_rollback() { # library_rollback SNAPSHOT: prints the result
+	local epoch
+	epoch=$(daos container list-snaps "$pool" c | grep -w "$1" | grep -o '0x[0-9a-f]*')
+	with_library "print(daos.daos_cont_rollback(cont, c.c_uint64($epoch), None))"
 }
 
 before() { # only d has two replicas
@@ -88,6 +106,9 @@ older_directory() {
 	daos filesystem check old c | grep 'leaked OIDs in namespace = 0'
 	fails_with 'which is unchanged' daos container rollback old c --snap=meanwhile
 	fails_with DER_NONEXIST daos container rollback old c --epc=12345
+	[ "$(library_rollback meanwhile)" = -2026 ] # DER_DATA_LOSS
+	daos container create-snap old c --snap=repaired
+	[ "$(library_rollback repaired)" = 0 ]
 	mounted afterwards
 	daos container rollback old c --snap=before 2>said
 	grep 'a rollback can undo the repair' said
@@ -129,18 +150,21 @@ stop_while_migrating() {
 	wait $!
 }
 replicas_are_intact() { for i in {1..20}; do cmp data "m/d/$i"; done; }
+original_and_clone_are_intact() {
+	daos container clone --src "daos://$pool/c" --dst "daos://$pool/clone"
+	local cont
+	for cont in c clone; do
+		daos filesystem check --flags=evict,unlink,relink "$pool" $cont
+		mounted replicas_are_intact
+	done
+}
 older_orphans() { # an orphan object has missed the end of migrations
 	fresh orphans
 	mounted replicas_store
 	ranks_find $first_orphan_object
 	mounted stop_while_migrating
 	go_back "${ranks[0]}" "${ranks[1]}"
-	daos container clone --src daos://orphans/c --dst daos://orphans/clone
-	local cont
-	for cont in c clone; do
-		daos filesystem check --flags=evict,unlink,relink orphans $cont
-		mounted replicas_are_intact
-	done
+	original_and_clone_are_intact
 }
 
 arrays_store() {
@@ -198,14 +222,62 @@ stop_with_orphans() (
 	rm m/d/*
 	dmg system stop --ranks="${ranks[0]}"
 )
+rollback_miss() { # rollback_miss OBJECT-WITH-ORPHANS
+	mounted replicas_store
+	daos container create-snap "$pool" c --snap=before
+	ranks_find "$1"
+	mounted stop_with_orphans
+	daos container rollback "$pool" c --snap=before
+	go_back "${ranks[0]}" "${ranks[1]}"
+	original_and_clone_are_intact
+}
 older_rollback() { # an orphan object has missed the rollback that brought its files back
 	fresh rolled
-	mounted replicas_store
-	daos container create-snap rolled c --snap=before
-	ranks_find $first_orphan_object
-	mounted stop_with_orphans
-	daos container rollback rolled c --snap=before
-	go_back "${ranks[0]}" "${ranks[1]}"
-	daos filesystem check --flags=evict,unlink,relink rolled c
-	mounted replicas_are_intact
+	rollback_miss $first_orphan_object
+}
+older_superblock() { # the same in a container without orphan objects, as earlier releases made it
+	fresh super
+	with_library "
+class Oid(c.Structure): _fields_ = [('lo', c.c_uint64), ('hi', c.c_uint64)]
+class Key(c.Structure): _fields_ = [('buf', c.c_char_p), ('room', c.c_size_t), ('len', c.c_size_t)]
+def key(name): return c.byref(Key(name, len(name), len(name)))
+obj, none = c.c_uint64(), c.c_uint64()
+assert daos.daos_obj_open(cont, Oid(0, $superblock_hi), 4, c.byref(obj), None) == 0
+assert daos.daos_obj_punch_akeys(obj, none, c.c_uint64(1), key(b'DFS_SB_METADATA'), 1, key(b'DFS_ORPHAN_OBJECTS'), None) == 0
+assert daos.daos_obj_close(obj, None) == 0"
+	rollback_miss $superblock_hi.0
+}
+
+stripes_patch() {
+	for i in {1..24}; do printf patch | dd of="m/$i" bs=5 seek=7000 conv=notrunc; done
+	cp m/1 patched
+}
+snapshots_are_intact() {
+	for i in {1..24}; do
+		cmp data "m/.snapshots/first/$i"
+		cmp patched "m/.snapshots/second/$i"
+	done
+	fails_with 'Input/output error' md5sum m/.snapshots/meanwhile/1
+	fails_with 'Input/output error' md5sum m/1
+}
+older_parity() { # the parity has missed writes of full stripes, and earlier snapshots need it for a lost member
+	fresh parity --dir-oclass=RP_4G1 --file-oclass=EC_2P1G1 --chunk-size=128KiB
+	mounted cells_store
+	daos container create-snap parity c --snap=first
+	mounted stripes_patch
+	daos container create-snap parity c --snap=second
+	ranks_find "$(oid_of /1)"
+	dmg system stop --ranks="${ranks[2]}"
+	mounted stripes_overwrite
+	daos container create-snap parity c --snap=meanwhile
+	mounted stripes_overwrite
+	go_back "${ranks[2]}" "${ranks[0]}"
+	mounted snapshots_are_intact
+	fails_with 'data is lost (see' daos filesystem copy --src daos://parity/c --dst copy
+	fails_with 'removes the damaged files' daos filesystem check --flags=evict parity c
+	fails_with 'leave verify out' daos filesystem check --flags=evict,verify parity c # three ranks are left for RP_4
+	daos filesystem check --flags=evict,unlink,relink parity c
+	daos filesystem check --flags=evict,remove parity c
+	daos container rollback parity c --snap=first
+	mounted stripes_are_intact
 }

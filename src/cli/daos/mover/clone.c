@@ -189,10 +189,14 @@ tell(const struct objects_copy *copy)
 }
 
 /* An older copy of an orphan may name the array of a live file. The clone has no record of the
- * loss, so its first sweep would free that array. */
+ * loss, so its first sweep would free that array. Older containers have their orphans in the
+ * superblock. */
 static bool
-holds_orphans(daos_obj_id_t oid)
+is_orphan(daos_obj_id_t oid, const daos_key_t *dkey)
 {
+	if (oid.lo == 0 && (uint32_t)oid.hi == 0)
+		return dkey->iov_len > strlen(ORPHAN_PREFIX) &&
+		       memcmp(dkey->iov_buf, ORPHAN_PREFIX, strlen(ORPHAN_PREFIX)) == 0;
 	return is_orphan_object(oid) && (uint32_t)oid.hi < ORPHAN_FIRST_HI + ORPHAN_OBJECTS_MAX;
 }
 
@@ -213,7 +217,7 @@ contents_copy(struct clone *c)
 	if (rc != 0)
 		return cli_fail_der(c->cli, rc, "failed to query %s", c->src.text);
 	if (losses.older_to != 0 && c->layout == DAOS_PROP_CO_LAYOUT_POSIX) {
-		copy.skips = holds_orphans;
+		copy.skips = is_orphan;
 		fprintf(stderr,
 			"WARNING: %s has lost writes, and a clone cannot be fully repaired; for a "
 			"state from before its repair, use `daos filesystem copy`\n",

@@ -203,14 +203,16 @@ source_open(struct run *r)
 		return cli_fail(r->cli, -DER_NONEXIST, "snapshot \"%s\" has no %s", r->snap,
 				r->src.text);
 	if (rc != 0)
-		return cli_fail_errno(r->cli, rc, "cannot read %s", r->src.text);
+		return cli_fail_errno(r->cli, rc, "cannot read %s%s", r->src.text,
+				      rc == EIO && fs->dfs != NULL ? ": " DAMAGE_ADVICE : "");
 	rc = r->restores ? 0 : backup_notice(r);
 	source_name(r);
 	if (rc == 0 && r->top.only == NULL && !r->src.is_root)
 		(void)link_notice(&r->copy, &r->top.dir, "", dir);
 	if (rc == 0 && (r->top.only == NULL || r->copy.from_backup) &&
 	    (rc = dir_describe(&r->copy, &r->top.dir, &r->record)) != 0)
-		return cli_fail_errno(r->cli, rc, "cannot read %s", r->src.text);
+		return cli_fail_errno(r->cli, rc, "cannot read %s%s", r->src.text,
+				      rc == EIO && fs->dfs != NULL ? ": " DAMAGE_ADVICE : "");
 	return rc;
 }
 
@@ -696,8 +698,11 @@ summary(struct run *r)
 		    c->failed_nr, c->failed_nr == 1 ? "error" : "errors");
 	if (c->failed_nr > 0)
 		return cli_fail(r->cli, 0,
-				"%" PRIu64 " %s; the same command copies what is missing",
-				c->failed_nr, c->failed_nr == 1 ? "error" : "errors");
+				"%" PRIu64 " %s; the same command copies what is missing%s",
+				c->failed_nr, c->failed_nr == 1 ? "error" : "errors",
+				c->has_io_errors && (r->src.fs.dfs != NULL || r->dst.fs.dfs != NULL)
+				    ? ", unless " DAMAGE_ADVICE
+				    : "");
 	if (r->incomplete)
 		return cli_fail(
 		    r->cli, -DER_INPROGRESS,

@@ -51,6 +51,7 @@ struct copy {
 
 	_Atomic uint64_t dir_nr, file_nr, link_nr, special_nr; /* done, with those unchanged */
 	_Atomic uint64_t unchanged_nr, unsupported_nr, failed_nr;
+	bool has_io_errors;           /* under report_lock */
 	_Atomic uint64_t seen_nr;     /* entries other than directories, also of other parts */
 	_Atomic uint64_t done_nr;     /* entries, whatever became of them */
 	_Atomic uint64_t moved_bytes; /* written */

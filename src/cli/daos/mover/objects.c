@@ -30,6 +30,7 @@ struct cloning {
 
 struct object {
 	struct cloning *all;
+	daos_obj_id_t oid;
 	daos_handle_t src, dst;
 };
 
@@ -140,7 +141,10 @@ static int
 key_copy(void *arg, uint32_t lane, uint64_t idx)
 {
 	struct keys *k = arg;
+	const struct objects_copy *copy = k->obj->all->copy;
 
+	if (k->dkey == NULL && copy->skips != NULL && copy->skips(k->obj->oid, &k->keys[idx]))
+		return 0;
 	return k->dkey == NULL ? keys_copy(k->obj, &k->keys[idx])
 			       : akey_copy(k->obj, k->dkey, &k->keys[idx]);
 }
@@ -270,15 +274,14 @@ object_copy(void *arg, uint32_t lane, uint64_t idx)
 {
 	struct cloning *all = arg;
 	struct objects_copy *copy = all->copy;
-	struct object obj = {.all = all};
-	bool refused = false;
 	const daos_obj_id_t oid = all->oids[idx];
+	struct object obj = {.all = all, .oid = oid};
+	bool refused = false;
 	int rc;
 
 	/* Besides a layout, a header has only the time, which the clone sets later. */
-	if ((oid_is_dir_header(oid) &&
-	     (!header_fits(copy, oid) || is_merged(all, dir_of_header(oid)))) ||
-	    (copy->skips != NULL && copy->skips(oid))) {
+	if (oid_is_dir_header(oid) &&
+	    (!header_fits(copy, oid) || is_merged(all, dir_of_header(oid)))) {
 		copy->done_nr++;
 		return 0;
 	}

@@ -10,7 +10,7 @@ struct objects_copy {
 	/* Called often. A result other than 0 ends the copy. */
 	int (*tell)(const struct objects_copy *copy);
 	void *arg;
-	bool (*skips)(daos_obj_id_t oid); /* NULL: no object is left out */
+	bool (*skips)(daos_obj_id_t oid, const daos_key_t *dkey); /* NULL: nothing is left out */
 
 	uint64_t total_nr, done_nr, bytes;
 	bool counted; /* total_nr is final */

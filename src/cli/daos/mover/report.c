@@ -84,6 +84,7 @@ report(struct copy *c, const struct copy_dir *dir, const char *name, const char 
 	progress_clear(&c->progress);
 	fprintf(stderr, "ERROR: daos: %s: cannot %s: %s%s\n", shown != NULL ? shown : name, step,
 		reason(err), advice);
+	c->has_io_errors |= err == EIO;
 	if (++c->failed_nr <= JSON_FAILURES_MAX && path != NULL)
 		json_array_append_new(c->failures,
 				      json_pack("{s:o,s:s,s:s}", "path", path_json(path), "step",

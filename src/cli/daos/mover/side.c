@@ -376,7 +376,9 @@ side_open(struct cli *cli, struct side *s, bool write)
 				    t->pool);
 	if (rc == -DER_NONEXIST && write && (t->cont[0] == '\0' || daos_label_is_valid(t->cont)))
 		return 0;
-	return cli_fail_der(cli, rc, "%s: failed to open container \"%s\"", s->text, t->cont);
+	return cli_fail_der(
+	    cli, rc, "%s: failed to open container \"%s\"%s", s->text, t->cont,
+	    rc == -DER_RF ? ", which is UNCLEAN; `daos health check` says what to do" : "");
 }
 
 static int
@@ -481,6 +483,9 @@ mount_into(struct cli *cli, const struct side *s, int access, daos_epoch_t epoch
 		return cli_fail(
 		    cli, -DER_INVAL,
 		    "%s is not a POSIX container; `daos container clone` copies any type", s->text);
+	if (rc == EIO || rc == EUCLEAN)
+		return cli_fail_errno(cli, rc, "%s: failed to mount the container: " DAMAGE_ADVICE,
+				      s->text);
 	return rc == 0 ? 0 : cli_fail_errno(cli, rc, "%s: failed to mount the container", s->text);
 }
 

@@ -6,6 +6,10 @@
 #include "cli/daos/mover/fs.h"
 #include "client/dfs/core/snapshots.h"
 
+/* What an I/O error in a container means. */
+#define DAMAGE_ADVICE                                                                              \
+	"a rank is down (see `daos health check`) or data is lost (see `daos filesystem check`)"
+
 /* Zero-initialise; side_close() in every case. */
 struct side {
 	const char *text;         /* as typed */

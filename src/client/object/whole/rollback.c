@@ -64,7 +64,8 @@ struct roll {
 	struct demand *demand; /* not NULL: changes are only added to this */
 	bool guesses;          /* with demand: values are not compared */
 	bool reads_all;        /* with demand: values may be lost, which only reading them shows */
-	uint64_t added_to;     /* with demand: the end of the last write to the present array */
+	bool unchecked; /* the snapshot may show older copies, and nobody has checked its names */
+	uint64_t added_to; /* with demand: the end of the last write to the present array */
 };
 
 static void
@@ -480,7 +481,8 @@ objects_restore(struct roll *r)
 /*
  * In a POSIX container, leave the time in the superblock, and wait until every mount has to look at
  * its open files again (client/dfs/inode/rollback.c). The time is the middle of that wait, so that
- * the clocks of the nodes may differ either way.
+ * the clocks of the nodes may differ either way. The first walk learns here that the container has
+ * files, and refuses an unchecked snapshot: removing a surplus name would empty its file.
  */
 static int co_fn
 mounts_tell(struct roll *r)
@@ -499,7 +501,9 @@ mounts_tell(struct roll *r)
 	free(magic.array.recx);
 	d_iov_set(&akey, ROLLBACK_AKEY, strlen(ROLLBACK_AKEY));
 	if (rc == 0 && magic.single > 0)
-		rc = single_write(r, &at, &time_ns, sizeof(time_ns));
+		rc = r->unchecked && r->demand != NULL
+			 ? -DER_DATA_LOSS
+			 : single_write(r, &at, &time_ns, sizeof(time_ns));
 	obj_unref(at.obj);
 	if (rc != 0 || magic.single == 0 || r->demand != NULL)
 		return rc;
@@ -566,6 +570,7 @@ losses_check(struct roll *r, bool intact)
 	int rc = cont_losses_query(r->op, r->cont, &losses);
 
 	r->reads_all = rc == 0 && losses.older_to != 0;
+	r->unchecked = rc == 0 && !intact && r->then <= losses.older_to;
 	return rc == 0 && !intact && r->then <= losses.reset_epoch ? -DER_DATA_LOSS : rc;
 }
 

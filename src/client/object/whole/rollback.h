@@ -36,7 +36,8 @@ __attribute__((visibility("default"))) int dc_cont_rollback(daos_handle_t coh, d
 /*
  * Roll back to a snapshot in which the caller has found no damaged file. dc_cont_rollback() refuses
  * one from before a reset of lost groups with -DER_DATA_LOSS, because it would bring back the
- * entries of lost files, which would then read as empty.
+ * entries of lost files, which would then read as empty. In a POSIX container it also refuses one
+ * from before the pool went on with older copies, in which a file may have a name too many.
  */
 __attribute__((visibility("default"))) int
 dc_cont_rollback_intact(daos_handle_t coh, daos_epoch_t epoch, rollback_tell_t tell, void *arg);

@@ -197,6 +197,8 @@ svc_set_prop(struct mgmt *mgmt, struct ms_req *req)
 				       state_exclusions_hit(mgmt->st, t.cont);
 		}
 	}
+	if (accepts_loss && state_exclusions_hit(mgmt->st, t.cont))
+		ms_history_warn(req, "accept-exclusion");
 	ms_cmd_start(mgmt, &cmd, t.cont != NULL ? MS_CMD_CONT_PROP_SET : MS_CMD_POOL_PROP_SET);
 	ms_cmd_ident(&cmd, msg->id);
 	ms_history_attach(req, &cmd);
