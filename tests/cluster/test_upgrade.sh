@@ -4,6 +4,7 @@
 
 default_tests rolling_restart
 full_tests restart_meets_trouble restart_is_careful upgrade_while_running upgrade_from_5e59c7e2 upgrade_from_4_0_0 upgrade_from_5_0_0
+full_tests shared_with_5_0_0
 
 last_release=750b0af9
 
@@ -280,3 +281,35 @@ upgrade_under_writers() { # upgrade_under_writers RELEASE COMMIT PREFIX: no writ
 }
 upgrade_from_4_0_0() { upgrade_under_writers 4.0.0 55226260 "${DAOS_TEST_4_0_0:-}"; }
 upgrade_from_5_0_0() { upgrade_under_writers 5.0.0 1cfd71b3 "${DAOS_TEST_5_0_0:-}"; }
+
+shared_with_5_0_0() { # a client that gets its handles from a mount does not connect, and still has to fit the pool
+	local old
+	need_release 1cfd71b3 "${DAOS_TEST_5_0_0:-}"
+	ln -sfn "$old" "$work/installed"
+	PATH=$work/installed/bin:$PATH start_cluster 3
+	PATH=$old/bin:$PATH make_containers
+	ln -sfn "$prefix" "$work/installed"
+	dmg system restart --rolling
+	replace_client c1 "$prefix" --enable-caching
+	replace_client c2 "$prefix" --enable-caching
+	uses_mount() { # uses_mount PREFIX: the library of that release
+		says "a dfuse of another version" on c1 env D_IL_REPORT=1 D_IL_NO_BYPASS=1 LD_PRELOAD="$1/lib64/libpil4dfs.so" \
+			dd if=/bin/bash of=/srv/rp/copy bs=1M
+		on c2 cmp /bin/bash /srv/rp/copy
+	}
+	uses_mount "$old"
+
+	on c1 "$old/bin/dfuse" --replace /srv/rp
+	uses_mount "$prefix"
+	fails_with root@c1 dmg pool upgrade tank
+	on c1 dfuse --replace /srv/rp
+	eventually dmg pool upgrade tank
+	fails_with "cannot use an upgraded pool" on c1 "$old/bin/dfuse" --replace /srv/rp
+	uses_mount "$old"
+
+	on c1 mkdir /srv/first /srv/second
+	on c1 dfuse -m /srv/first --pool tank --cont rp --dump-handles "$work/handles"
+	fails_with handles on c1 "$old/bin/dfuse" -m /srv/second --read-handles "$work/handles"
+	on c1 dfuse -m /srv/second --read-handles "$work/handles"
+	on c1 cmp /bin/bash /srv/second/copy
+}

@@ -33,25 +33,61 @@ dc_cont_adopt(daos_handle_t coh, bool handles, uint64_t session)
 	return rc;
 }
 
+struct telling {
+	struct pool *pool;
+	Mgmt__Release *release;
+};
+
 static int co_fn
-release_tell(struct op *op, void *pool)
+tell_op(struct op *op, void *arg)
 {
 	enum { WAIT_S = 5 };
+	const struct telling *t = arg;
 
-	return pool_release_tell(op, pool, xs_now_fresh_ns(op->ctx->xs) + WAIT_S * 1000000000ull);
+	return pool_release_tell(op, t->pool, t->release,
+				 xs_now_fresh_ns(op->ctx->xs) + WAIT_S * 1000000000ull);
 }
 
-int
-dc_cont_release_tell(daos_handle_t coh)
+static int
+release_tell(daos_handle_t coh, Mgmt__Release *release)
 {
+	const uint64_t of_clients = features_of(FEATURE_OF_CLIENTS);
 	struct client *client = client_default();
 	struct cont *cont = client == NULL ? NULL : cont_hdl_get(client, coh);
 	int rc = 0;
 
 	if (cont == NULL)
 		return -DER_NO_HDL;
-	if ((features_of(FEATURE_OF_CLIENTS) & ~pool_features(cont->pool)) != 0)
-		rc = op_call(client, release_tell, cont->pool);
+	if ((of_clients & pool_features(cont->pool) & ~release->features) != 0)
+		rc = -DER_NOTSUPPORTED;
+	else if ((of_clients & ~pool_features(cont->pool)) != 0)
+		rc = op_call(client, tell_op, &(struct telling){cont->pool, release});
 	cont_hdl_put(client, coh);
 	return rc;
+}
+
+int
+dc_cont_release_tell(daos_handle_t coh)
+{
+	return release_tell(coh, release_own());
+}
+
+uint32_t
+dc_layout_supported(void)
+{
+	return features_layout(features_supported());
+}
+
+int
+dc_cont_hand_over(daos_handle_t coh, uint32_t layout)
+{
+	Mgmt__Release earlier = *release_own();
+
+	if (layout >= dc_layout_supported())
+		return 0;
+	earlier.name = "unknown";
+	for (const struct feature *f = feature_rows; f->bit != 0; f++)
+		if (f->layout > layout)
+			earlier.features &= ~f->bit;
+	return release_tell(coh, &earlier);
 }

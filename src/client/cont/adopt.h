@@ -12,5 +12,10 @@ __attribute__((visibility("default"))) int dc_cont_adopt(daos_handle_t coh, bool
 /* Tell the service that no older program uses these handles any more, so that they do not block an
  * upgrade of the pool. */
 __attribute__((visibility("default"))) int dc_cont_release_tell(daos_handle_t coh);
+/* Return the latest layout version of pools that this release supports. */
+__attribute__((visibility("default"))) uint32_t dc_layout_supported(void);
+/* Tell the service that a program which supports this layout version will get these handles. They
+ * then block an upgrade beyond it. -DER_NOTSUPPORTED: that program cannot use the pool. */
+__attribute__((visibility("default"))) int dc_cont_hand_over(daos_handle_t coh, uint32_t layout);
 
 #endif

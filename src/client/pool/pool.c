@@ -26,6 +26,7 @@
 enum {
 	GLOB_MAGIC = 0x4c4f4f50, /* "POOL" */
 	GLOB_VERSION = 1,
+	GLOB_VERSION_REENTRY = 2, /* the same format, which releases without FEAT_REENTRY refuse */
 	REFRESH_WAIT_NS = 5 * 1000 * 1000,
 	REFRESH_DEADLINE_NS = 1000 * 1000 * 1000, /* the caller has better things to do … */
 	REFRESH_STALE_NS = 1500 * 1000 * 1000,    /* … so a longer one is not being driven */
@@ -381,7 +382,8 @@ pool_encode(struct pool *pool, struct codec_wr *w)
 	if (rc != 0)
 		return rc;
 	codec_wr_u32(w, GLOB_MAGIC);
-	codec_wr_u32(w, GLOB_VERSION);
+	codec_wr_u32(w, (pool_features(pool) & FEAT_REENTRY) != 0 ? GLOB_VERSION_REENTRY
+								  : GLOB_VERSION);
 	codec_wr_uuid(w, pool->uuid);
 	codec_wr_uuid(w, pool->handle);
 	codec_wr_u64(w, pool->flags);
@@ -438,11 +440,15 @@ pool_decode(struct client *client, const d_iov_t *glob, struct pool **ret_pool)
 	struct codec_rd rd;
 	const void *packed;
 	uuid_t uuid, map_uuid;
+	uint32_t version;
 	size_t len;
 	int rc;
 
 	codec_rd_init(&rd, glob->iov_buf, glob->iov_len);
-	if (codec_rd_u32(&rd) != GLOB_MAGIC || codec_rd_u32(&rd) != GLOB_VERSION)
+	if (codec_rd_u32(&rd) != GLOB_MAGIC)
+		return -DER_INVAL;
+	version = codec_rd_u32(&rd);
+	if (version != GLOB_VERSION && version != GLOB_VERSION_REENTRY)
 		return -DER_INVAL;
 	codec_rd_uuid(&rd, uuid);
 	rc = pool_new(client, uuid, &pool);

@@ -90,8 +90,9 @@ enum {
 };
 /* Open the handle again, if it is closed. -DER_NO_HDL: it is closed for good. */
 int co_fn pool_resume(struct op *op, struct pool *pool, uint64_t deadline_ns);
-/* Tell the service that only this release uses the handle, and those of its containers. */
-int co_fn pool_release_tell(struct op *op, struct pool *pool, uint64_t deadline_ns);
+/* Tell the service that only that release uses the handle, and those of its containers. */
+int co_fn pool_release_tell(struct op *op, struct pool *pool, Mgmt__Release *release,
+			    uint64_t deadline_ns);
 
 /* --- ranks that are gone for long enough that nobody waits for them (gone.c) --- */
 

@@ -54,7 +54,8 @@ credential_await(struct op *op, uint64_t deadline_ns, Mgmt__Credential **ret_cre
 }
 
 static int co_fn
-connect_again(struct op *op, struct pool *pool, bool resume, uint64_t deadline_ns)
+connect_again(struct op *op, struct pool *pool, Mgmt__Release *release, bool resume,
+	      uint64_t deadline_ns)
 {
 	Mgmt__PoolConnectReq req = MGMT__POOL_CONNECT_REQ__INIT;
 	int rc = credential_await(op, deadline_ns, &req.cred);
@@ -65,7 +66,7 @@ connect_again(struct op *op, struct pool *pool, bool resume, uint64_t deadline_n
 	req.handle = msg_uuid(pool->handle);
 	req.node = hold_node(&pool->hold);
 	req.flags = pool->flags;
-	req.release = release_own();
+	req.release = release;
 	req.job = job_id();
 	req.resume = resume;
 	rc = ms_request_send(op, &(struct ms_request){.opc = OPC_MS_POOL_CONNECT,
@@ -82,15 +83,15 @@ pool_resume(struct op *op, struct pool *pool, uint64_t deadline_ns)
 
 	if (!atomic_load(&pool->evicted) && hold_node(&pool->hold).len != 0 &&
 	    (pool->flags & DAOS_PC_EX) == 0 && (pool_features(pool) & FEAT_FENCING) != 0)
-		rc = connect_again(op, pool, true, deadline_ns);
+		rc = connect_again(op, pool, release_own(), true, deadline_ns);
 	return rc == -DER_NO_PERM || rc == -DER_NONEXIST ? -DER_NO_HDL : rc;
 }
 
 int co_fn
-pool_release_tell(struct op *op, struct pool *pool, uint64_t deadline_ns)
+pool_release_tell(struct op *op, struct pool *pool, Mgmt__Release *release, uint64_t deadline_ns)
 {
 	return atomic_load(&pool->evicted) ? -DER_NO_HDL
-					   : connect_again(op, pool, false, deadline_ns);
+					   : connect_again(op, pool, release, false, deadline_ns);
 }
 
 int co_fn

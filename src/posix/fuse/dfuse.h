@@ -495,6 +495,8 @@ void handles_visit(struct dfuse *d, void (*fn)(struct handle *h, void *arg), voi
 /* Connect to what the options name. err: one line when it fails. */
 int volume_home(struct dfuse *d, char *err, size_t err_len);
 void volume_put(struct volume *vol);
+/* Return the first container with at least these ino_bits, with a reference, or NULL. */
+struct volume *volume_from(struct dfuse *d, ino_t bits);
 /* A further volume of the predecessor, or NULL. */
 struct volume *volume_resume(struct dfuse *d, struct saved_volume *s);
 /* The node that a name in a volume without dfs leads to. */

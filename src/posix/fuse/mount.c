@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "client/dfs/stream/ahead.h"
+#include "client/cont/adopt.h"
 #include "posix/fuse/charge.h"
 #include "posix/fuse/kernel_cache.h"
 #include "posix/fuse/dfuse.h"
@@ -115,7 +116,7 @@ session_open(struct dfuse *d, char *err, size_t err_len)
 		return EIO;
 	}
 	if (d->conf.role == ROLE_TRIAL) {
-		state_get()->trial_passed = true;
+		state_get()->trial_layout = dc_layout_supported();
 		_exit(0);
 	}
 	if (d->conf.role == ROLE_SUCCESSOR) {

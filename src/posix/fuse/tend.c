@@ -75,26 +75,6 @@ renew_all(struct dfuse *d)
 	return all.handle_nr > 0;
 }
 
-/* The list is in the order of ino_bits. Returns the volume with a reference, or NULL. */
-static struct volume *
-volume_from(struct dfuse *d, ino_t bits)
-{
-	struct volume *found = NULL;
-	struct list *pos;
-
-	dfuse_lock(d);
-	list_for_each (pos, &d->volumes) {
-		struct volume *vol = list_entry(pos, struct volume, link);
-
-		if (found == NULL && vol->dfs != NULL && vol->ino_bits >= bits) {
-			found = vol;
-			vol->refs++;
-		}
-	}
-	dfuse_unlock(d);
-	return found;
-}
-
 /* Returns whether orphans are left. */
 static bool
 sweep_all(struct dfuse *d)

@@ -265,6 +265,26 @@ volume_resume(struct dfuse *d, struct saved_volume *s)
 	return vol;
 }
 
+/* The list is in the order of ino_bits. */
+struct volume *
+volume_from(struct dfuse *d, ino_t bits)
+{
+	struct volume *found = NULL;
+	struct list *pos;
+
+	dfuse_lock(d);
+	list_for_each (pos, &d->volumes) {
+		struct volume *vol = list_entry(pos, struct volume, link);
+
+		if (found == NULL && vol->dfs != NULL && vol->ino_bits >= bits) {
+			found = vol;
+			vol->refs++;
+		}
+	}
+	dfuse_unlock(d);
+	return found;
+}
+
 /* --- the mount's own container --- */
 
 static int

@@ -8,6 +8,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "client/cont/adopt.h"
 #include "posix/fuse/kernel_cache.h"
 #include "posix/fuse/start/start.h"
 #include "posix/fuse/takeover/takeover.h"
@@ -21,6 +22,7 @@ enum {
 	SERVE_MS = 10, /* between two pauses */
 	NOTIFIERS_MS = 1000,
 	AT_ONCE = 16,
+	UNSTATED_LAYOUT = 4, /* that of release 5.0 */
 };
 
 int
@@ -86,7 +88,7 @@ trial_run(struct dfuse *d, const char *program)
 	struct state *state = state_get();
 	pid_t pid;
 
-	state->trial_passed = false;
+	state->trial_layout = 0;
 	state->reason[0] = '\0';
 	pid = fork();
 	if (pid < 0)
@@ -100,7 +102,7 @@ trial_run(struct dfuse *d, const char *program)
 			kill(pid, SIGKILL);
 		job_wait(&pid, TRIAL_POLL_MS * MS_NS);
 	}
-	if (state->trial_passed)
+	if (state->trial_layout != 0)
 		return NULL;
 	if (state->reason[0] != '\0')
 		return state->reason;
@@ -139,6 +141,29 @@ requests_drain(struct dfuse *d)
 		job_wait(&ms, SERVE_MS * MS_NS);
 	}
 	return "calls are waiting for the servers";
+}
+
+/* A successor inherits the handles without connecting, so the service does not check its release.
+ */
+static const char *
+volumes_hand_over(struct dfuse *d)
+{
+	const uint32_t layout = MAX(state_get()->trial_layout, UNSTATED_LAYOUT);
+	struct volume *vol;
+
+	for (ino_t bits = 0; (vol = volume_from(d, bits)) != NULL;) {
+		const int rc = dc_cont_hand_over(vol->coh, layout);
+
+		bits = vol->ino_bits + 1;
+		volume_put(vol);
+		if (rc == -DER_NOTSUPPORTED)
+			return "the new dfuse is of an earlier release, which cannot use an "
+			       "upgraded pool";
+		if (rc != 0 && rc != -DER_NO_HDL && rc != -DER_NONEXIST)
+			return "the management service has not agreed to an earlier release; try "
+			       "again, or mount again";
+	}
+	return NULL;
 }
 
 /* --- making way --- */
@@ -189,6 +214,8 @@ way_make(struct dfuse *d, const char *program)
 		return reason;
 	kernel_cache_await(d);
 	reason = requests_drain(d);
+	if (reason == NULL)
+		reason = volumes_hand_over(d);
 	if (reason != NULL)
 		return reason;
 	bypass_unmounted(d);

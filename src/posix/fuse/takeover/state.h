@@ -122,7 +122,9 @@ struct saved_request {
 struct state {
 	/* These keep their place in all versions. */
 	uint32_t version;
-	uint32_t trial_passed;
+	/* 0: the trial has failed. Else the pool layout that it supports, or 1 before
+	 * release 6.0.0. */
+	uint32_t trial_layout;
 	char reason[REASON_BYTES]; /* why the last successor or trial has failed */
 
 	_Atomic uint32_t used_bytes, fh_serial;

@@ -252,14 +252,13 @@ ap_handle_take_cred(struct st_handle *h, const Mgmt__Credential *cred)
 		replace_str(&h->groups[h->group_nr++], cred->groups[i]);
 }
 
-/* A newer program has taken the handle over, as after `dfuse --replace`. */
+/* Another release has taken the handle over, as after `dfuse --replace`. A replica of release 5.0
+ * only adds features. Replicas may thus differ here, so no command may depend on them. */
 static void
-handle_features_raise(struct st_handle *h, uint64_t features)
+handle_features_set(struct st_handle *h, uint64_t features)
 {
 	struct list *pos;
 
-	if ((features & ~h->features) == 0)
-		return;
 	h->features = features;
 	list_for_each (pos, &h->children)
 		list_entry(pos, struct st_handle, child_link)->features = features;
@@ -280,7 +279,7 @@ pool_connect(struct ap *a, struct st_pool *pool, const Mgmt__PoolConnectReq *req
 	if (h != NULL) {
 		if (!req->resume && req->cred != NULL && h->user != NULL &&
 		    strcmp(h->user, req->cred->user) == 0)
-			handle_features_raise(h, a->cmd->features);
+			handle_features_set(h, a->cmd->features);
 		return 0;
 	}
 	if (req->resume && (req->cred == NULL ||
