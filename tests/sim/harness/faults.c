@@ -620,7 +620,7 @@ lost_disk(struct storm *st)
 		return;
 	if (st->wiped != 0)
 		ask_for(st, "reintegrate", TARGETS_REINTEGRATE, st->wiped - 1);
-	if (st->sc.nodes[idx].engine == NULL)
+	if (st->sc.nodes[idx].engine == NULL || (st->bounded && !storm_service_bears(st, idx)))
 		return;
 	lose(st, idx);
 	trace_note(st, "engine %u loses its disk", idx);

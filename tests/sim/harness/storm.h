@@ -99,7 +99,7 @@ struct storm {
 	bool anew;        /* targets must be allowed to begin anew */
 	bool spoilt;      /* its index was damaged, once */
 	bool copies;      /* of everything */
-	bool bounded;     /* a corrupt engine and those that are away number at most rd_fac */
+	bool bounded;     /* no loss exceeds the redundancy of the pool or of the service */
 	bool old; /* says the workload: history is kept for its transactions, and not repaired */
 	bool stripes;         /* says the workload: it has some with parity */
 	bool sums;            /* the workload's container has checksums */
