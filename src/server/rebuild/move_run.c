@@ -253,6 +253,12 @@ step_run(struct pass *p, enum step step)
 		return step == STEP_READY ? get_ready(p) : copy(p);
 	if ((pool_map_target_find(p->pool->map, p->pool->self_id).copy & TGT_COPY_FORMER) != 0)
 		return 0;
+	/* A copy for an earlier map that still waits for its source would store a shard afterwards.
+	 */
+	snprintf(p->at, sizeof(p->at), "copies under way");
+	CODE_PROBE("purge-awaits-copy", p->pool->intake != NULL);
+	if (p->pool->intake != NULL)
+		return -DER_AGAIN;
 	snprintf(p->at, sizeof(p->at), "deleting shards");
 	return each_own_cont(p, purge_cont);
 }
