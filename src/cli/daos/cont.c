@@ -629,7 +629,14 @@ run_set_prop(struct cli *cli)
 		rc = quota_props_set(cli, &t, &quota);
 	if (rc == 0 && prop != NULL) {
 		rc = daos_cont_set_prop(t.coh, prop, NULL);
-		if (rc != 0)
+		if (rc == -DER_BUSY && daos_prop_entry_get(prop, DAOS_PROP_CO_STATUS) != NULL)
+			rc = cli_fail(cli, rc,
+				      "failed to set container %s to HEALTHY: that would give up "
+				      "other users' protected data on the pool's excluded ranks; "
+				      "ask the administrator to reintegrate them, or to turn "
+				      "protect off",
+				      t.cont);
+		else if (rc != 0)
 			rc = cli_fail_der(
 			    cli, rc, "failed to set properties on container %s%s", t.cont,
 			    rc == -DER_NOTSUPPORTED

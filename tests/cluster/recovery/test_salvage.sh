@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 default_tests lost_root
-full_tests create_while_excluded found_project_file relink_over_quota lost_root_entry chunk_sizes_are_proven lost_superblock widened_directory small_files_grow rank_only_stopped salvage_refusals
+full_tests create_while_excluded accept_while_protected found_project_file relink_over_quota lost_root_entry chunk_sizes_are_proven lost_superblock widened_directory small_files_grow rank_only_stopped salvage_refusals
 
 setup() {
 	qs --ranks 4 --size 1GiB --no-copy
@@ -94,6 +94,7 @@ create_while_excluded() { # a user cannot give up the protected data of others
 	need_users
 	fresh shared
 	allow_users shared
+	as_user daos container create shared early
 	mounted copies_store
 	rank=$(rank_of /)
 	dmg system stop --ranks="$rank"
@@ -101,6 +102,7 @@ create_while_excluded() { # a user cannot give up the protected data of others
 	dmg pool set-prop shared protect:on
 	fails_with "other users' protected data" as_user daos container create --type=POSIX shared scratch
 	not as_user daos container create --user=root@ shared gift
+	fails_with "other users' protected data" as_user daos container set-prop shared early status:HEALTHY
 	as_user daos container create --type=POSIX --properties=rd_fac:1 shared covered
 	dmg system start --ranks="$rank"
 	dmg pool reintegrate shared --ranks="$rank" --wait
@@ -111,10 +113,26 @@ create_while_excluded() { # a user cannot give up the protected data of others
 	dmg system stop --ranks="$rank"
 	dmg pool exclude shared --ranks="$rank" --force --wait
 	fails_with "other users' protected data" as_user daos container create shared scratch
+	fails_with "other users' protected data" as_user daos container set-prop shared early status:HEALTHY
 	dmg container unprotect shared c
 	as_user daos container create --type=POSIX shared own
 	dmg system history --container own | grep accept-exclusion
 	dmg system start --ranks="$rank"
+}
+
+accept_while_protected() { # only the protection of other users' containers counts
+	need_users
+	fresh guarded --properties=protect:on
+	allow_users guarded
+	as_user daos container create --properties=protect:on guarded theirs
+	dmg system stop --ranks=3
+	dmg pool exclude guarded --ranks=3 --force --wait
+	fails_with 'turn protect off' daos container set-prop guarded c status:HEALTHY
+	daos container get-prop guarded c status | grep UNCLEAN
+	dmg container unprotect guarded theirs
+	daos container set-prop guarded c status:HEALTHY
+	as_user daos container set-prop guarded theirs status:HEALTHY
+	dmg system start --ranks=3
 }
 
 project_store() {

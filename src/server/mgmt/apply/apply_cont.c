@@ -21,12 +21,13 @@
 /* --- containers ------------------------------------------------------------------------------ */
 
 static const char *
-creator_of(const struct state *st, const Mgmt__ContCreateReq *req)
+user_of(const struct state *st, const ProtobufCBinaryData *handle)
 {
 	uuid_t uuid;
-	const struct st_handle *h =
-	    uuid_of(&req->pool_handle, uuid) ? state_handle(st, uuid) : NULL;
+	const struct st_handle *h = uuid_of(handle, uuid) ? state_handle(st, uuid) : NULL;
 
+	if (h != NULL && h->cont != NULL)
+		h = h->up;
 	return h != NULL && h->user != NULL ? h->user : "";
 }
 
@@ -50,7 +51,8 @@ cont_create(struct ap *a, struct st_pool *pool, const Mgmt__ContCreateReq *req)
 	cont->modify_hlc = a->cmd->now_hlc;
 	/* Placement would put some of its objects on the excluded targets. */
 	if (state_exclusions_hit(a->st, cont)) {
-		if (state_exclusions_hit_protected(a->st, pool, creator_of(a->st, req))) {
+		if (state_exclusions_hit_protected(a->st, pool,
+						   user_of(a->st, &req->pool_handle))) {
 			state_cont_free(a->st, cont);
 			return -DER_BUSY;
 		}
@@ -321,8 +323,12 @@ static int
 cont_prop_set(struct ap *a, struct st_cont *cont, const Mgmt__PropSetReq *req)
 {
 	const Mgmt__Prop *label = prop_find(req->props, req->n_props, DAOS_PROP_CO_LABEL);
+	const bool accepts_loss = prop_find(req->props, req->n_props, DAOS_PROP_CO_STATUS) != NULL;
 	int rc;
 
+	if (accepts_loss && state_exclusions_hit(a->st, cont) &&
+	    state_exclusions_hit_protected(a->st, cont->pool, user_of(a->st, &req->cont_handle)))
+		return -DER_BUSY;
 	if (label != NULL) {
 		const struct st_cont *other = state_cont_by_label(cont->pool, label->str);
 
@@ -334,7 +340,7 @@ cont_prop_set(struct ap *a, struct st_cont *cont, const Mgmt__PropSetReq *req)
 	    (prop_find(req->props, req->n_props, DAOS_PROP_CO_OWNER) != NULL ||
 	     prop_find(req->props, req->n_props, DAOS_PROP_CO_OWNER_GROUP) != NULL))
 		limits_changed(a->st, cont->pool);
-	if (rc == 0 && prop_find(req->props, req->n_props, DAOS_PROP_CO_STATUS) != NULL)
+	if (rc == 0 && accepts_loss)
 		state_loss_accept(a->st, cont);
 	if (rc == 0 && label != NULL)
 		state_cont_set_label(

@@ -121,7 +121,7 @@ exclusion_judge(struct health *h, const struct st_cont *cont, struct finding *f)
 	    "%s The forced exclusion can still be taken back. '%s' accepts the "
 	    "loss, and makes it final for the whole pool. So does a new container "
 	    "whose rd_fac does not cover the excluded ranks; after 'dmg pool set-prop %s "
-	    "protect:on', other users cannot create one.",
+	    "protect:on', both are refused if they would cost another user data.",
 	    f->text, f->command, health_pool_name(h, cont->pool));
 	f->loses = in_pool.loses;
 	f->command = start != NULL ? start : f->command;
