@@ -38,10 +38,23 @@ sigv2_is_used(const struct pairs *headers, const struct pairs *query)
 	       pairs_get(headers, "authorization") == NULL;
 }
 
+static char *
+trimmed(const char *value)
+{
+	const char *start = value + strspn(value, " \t");
+	size_t len = strlen(start);
+
+	while (len > 0 && strchr(" \t", start[len - 1]) != NULL)
+		len--;
+	return must(strndup(start, len));
+}
+
 /* A line break or a colon would let two different requests have the same signed text. */
 static bool
-header_take(struct pairs *headers, const char *name, const char *value)
+header_take(struct pairs *headers, const char *name, const char *given)
 {
+	CLEANUP(freep)
+	char *value = trimmed(given);
 	const char *sent = pairs_get(headers, name);
 
 	if (strpbrk(name, ":\r\n") != NULL || strpbrk(value, "\r\n") != NULL)
@@ -106,8 +119,16 @@ canonical_headers(struct text *t, const struct pairs *headers)
 		text_printf(t, "%s:%s\n", sorted.v[i].name, sorted.v[i].value);
 }
 
+static bool
+takes_value(const char *name)
+{
+	static const char *const ids[] = {"partNumber", "uploadId", "versionId", NULL};
+
+	return starts_with(name, "response-") || is_among(name, ids);
+}
+
 static void
-canonical_query(struct text *t, const struct pairs *query)
+canonical_query(struct text *t, const struct pairs *query, bool marks_empty)
 {
 	CLEANUP(pairs_fini)
 	struct pairs sorted = {0};
@@ -116,9 +137,27 @@ canonical_query(struct text *t, const struct pairs *query)
 		if (is_among(query->v[i].name, subresources))
 			pairs_add(&sorted, query->v[i].name, query->v[i].value);
 	pairs_sort(&sorted);
-	for (uint32_t i = 0; i < sorted.nr; i++)
-		text_printf(t, "%c%s%s%s", i == 0 ? '?' : '&', sorted.v[i].name,
-			    *sorted.v[i].value != '\0' ? "=" : "", sorted.v[i].value);
+	for (uint32_t i = 0; i < sorted.nr; i++) {
+		const struct pair *p = &sorted.v[i];
+
+		text_printf(t, "%c%s", i == 0 ? '?' : '&', p->name);
+		if (*p->value != '\0' || (marks_empty && takes_value(p->name)))
+			text_printf(t, "=%s", p->value);
+	}
+}
+
+static bool
+signs(const struct sigv2 *s, const char *secret, const struct text *t)
+{
+	char expected[sizeof(s->signature)];
+	uint8_t mac[EVP_MAX_MD_SIZE];
+	unsigned int len;
+
+	return strlen(s->signature) == sizeof(expected) - 1 &&
+	       HMAC(EVP_sha1(), secret, (int)strlen(secret), (const uint8_t *)t->s, t->len, mac,
+		    &len) != NULL &&
+	       CRYPTO_memcmp(base64_encode(mac, len, expected), s->signature, sizeof(expected)) ==
+		   0;
 }
 
 bool
@@ -127,19 +166,19 @@ sigv2_verify(const struct sigv2 *s, const char *secret, const char *method, cons
 {
 	CLEANUP(text_fini)
 	struct text t = {0};
-	char expected[sizeof(s->signature)];
-	uint8_t mac[EVP_MAX_MD_SIZE];
-	unsigned int len;
+	size_t query_off;
 
 	text_printf(&t, "%s\n%s\n%s\n%" PRIu64 "\n", method,
 		    or_empty(pairs_get(headers, "content-md5")),
 		    or_empty(pairs_get(headers, "content-type")), s->expires);
 	canonical_headers(&t, headers);
 	text_str(&t, path);
-	canonical_query(&t, query);
-	return strlen(s->signature) == sizeof(expected) - 1 &&
-	       HMAC(EVP_sha1(), secret, (int)strlen(secret), (const uint8_t *)t.s, t.len, mac,
-		    &len) != NULL &&
-	       CRYPTO_memcmp(base64_encode(mac, len, expected), s->signature, sizeof(expected)) ==
-		   0;
+	query_off = t.len;
+	/* Clients differ in whether they sign the "=" before an empty value. */
+	canonical_query(&t, query, true);
+	if (signs(s, secret, &t))
+		return true;
+	t.len = query_off;
+	canonical_query(&t, query, false);
+	return signs(s, secret, &t);
 }

@@ -12,6 +12,7 @@ enum {
 	CURSOR_IDLE_S = 60,
 	DEPTH_MAX = KEY_MAX / 2 + 1,
 	NESTED_LINKS_MAX = 2, /* to directories, below the prefix: each level multiplies the work */
+	LOG_LINES_PER_MINUTE = 10,
 };
 
 /* One directory. The empty name stands for the directory itself, if that is an object. */
@@ -33,9 +34,10 @@ struct cursor {
 	uint64_t id, kept_ns;
 	size_t bytes;
 	char *prefix, *delimiter, *reach;
-	uint32_t omitted_nr; /* symbolic links, since the last line in the log */
+	uint32_t omitted_nr; /* symbolic links */
 	struct text omitted; /* the first of them, URL-encoded */
-	struct text after;   /* the last key or common prefix that was given out */
+	bool logged;
+	struct text after; /* the last key or common prefix that was given out */
 	struct frame *top;
 	char
 	    path[KEY_MAX + DFS_MAX_NAME + 2]; /* of the top frame, and the name under examination */
@@ -43,7 +45,8 @@ struct cursor {
 
 struct cursors {
 	pthread_mutex_t lock;
-	struct cursor *first; /* newest first */
+	struct cursor *first;           /* newest first */
+	uint64_t log_minute, logged_nr; /* see may_log() */
 };
 
 static void
@@ -215,10 +218,27 @@ omission_note(struct cursor *c, const char *key)
 		text_url(&c->omitted, key, true);
 }
 
+static bool
+may_log(struct cursors *all)
+{
+	const uint64_t minute = monotonic_ns() / (60 * SECOND_NS);
+	bool may;
+
+	pthread_mutex_lock(&all->lock);
+	if (minute > all->log_minute) {
+		all->log_minute = minute;
+		all->logged_nr = 0;
+	}
+	may = all->logged_nr++ < LOG_LINES_PER_MINUTE;
+	pthread_mutex_unlock(&all->lock);
+	return may;
+}
+
+/* A listing logs only the first of its pages that leaves links out. */
 static void
 omissions_log(const struct bucket *b, struct cursor *c)
 {
-	if (c->omitted_nr == 0)
+	if (c->omitted_nr == 0 || c->logged || !may_log(b->gw->cursors))
 		return;
 	say("a listing of %s leaves out %u symbolic link%s, such as %s; %s", b->name, c->omitted_nr,
 	    c->omitted_nr == 1 ? "" : "s", c->omitted.s,
@@ -226,7 +246,7 @@ omissions_log(const struct bucket *b, struct cursor *c)
 		? "a link must be relative, must not loop, and must lead to something that the key "
 		  "may read"
 		: "--follow-symlinks serves those that stay within what the key may read");
-	c->omitted_nr = c->omitted.len = 0;
+	c->logged = true;
 }
 
 /* Would a link to this directory make the walk endless, or too long? */

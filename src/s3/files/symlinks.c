@@ -128,8 +128,10 @@ walk_run(struct walk *w, const char *key)
 		if (!w->is_dir)
 			rc = ENOENT;
 		else if (equal(name, ".."))
-			rc = step_up(w);
-		else if (len > 0 && !equal(name, "."))
+			rc = dfs_permits(w->obj, X_OK, false) ?: step_up(w);
+		else if (equal(name, "."))
+			rc = dfs_permits(w->obj, X_OK, false);
+		else if (len > 0)
 			rc = step_down(w, name);
 	}
 	return rc == ENOTDIR || (rc == 0 && !starts_with(w->key, w->reach)) ? ENOENT : rc;

@@ -171,6 +171,10 @@ signature_parse(struct request *r)
 	case SIGV4_OK:
 		return 0;
 	case SIGV4_ABSENT:
+		if (equal(r->method, "POST") &&
+		    starts_with(or_empty(header(r, "content-type")), "multipart/form-data"))
+			return fail(r, "AccessDenied",
+				    "This gateway takes no uploads from forms. Presign a PUT.");
 		return fail(r, "AccessDenied", "There is no anonymous access.");
 	case SIGV4_OTHER_VERSION:
 		return fail(r, "InvalidRequest",

@@ -29,6 +29,24 @@ class Presigned(unittest.TestCase):
         s3.raw("DELETE", url("delete_object", Key=key)).ok()
         s3("GET", f"/home/{key}").fails(404, "NoSuchKey")
 
+    def test_blank_values(self) -> None:
+        put = url("put_object", Key="url/blank", ContentType="a/b ", Metadata={"c": " d  e\t", "f": " "})
+        for headers in {}, {"Content-Type": "a/b ", "x-amz-meta-c": "d  e"}:
+            s3.raw("PUT", put, headers, b"data").ok()
+        get = url("get_object", Key="url/blank", ResponseCacheControl="", ResponseContentLanguage="en")
+        reply = s3.raw("GET", get).ok()
+        self.assertEqual((reply.body, reply.headers["Content-Type"], reply.headers["x-amz-meta-c"]), (b"data", "a/b", "d  e"))
+        s3.raw("GET", get.replace("control=", "control=x")).fails(403, "SignatureDoesNotMatch")
+
+    def test_removed_subresource(self) -> None:
+        for name in "acl", "tagging", "torrent":
+            s3.raw("GET", url(f"get_object_{name}", Key="url/k").replace(f"?{name}&", "?")).fails(403, "SignatureDoesNotMatch")
+
+    def test_form(self) -> None:
+        reply = s3.raw("POST", "/home", {"Content-Type": "multipart/form-data; boundary=x"}, b"--x--")
+        reply.fails(403, "AccessDenied")
+        self.assertIn(b"Presign a PUT", reply.body)
+
     def test_parts(self) -> None:
         upload = s3.raw("POST", url("create_multipart_upload", Key="url/parts")).ok().one("UploadId")
         s3.raw("PUT", url("upload_part", Key="url/parts", UploadId=upload, PartNumber=1), None, b"data").ok()

@@ -57,7 +57,13 @@ class Symlinks(unittest.TestCase):
         for key in "file", "latest/f":
             following.put(TOP + key, b"new").fails(400, "InvalidRequest")
             following("DELETE", TOP + key).fails(400, "InvalidRequest")
+            plain("DELETE", TOP + key).ok()
             self.assertEqual(following.get(TOP + key), b"data")
+
+    def test_repeated_listings(self) -> None:
+        """The caller counts the lines in the log."""
+        for _ in range(40):
+            self.assertEqual(keys(plain, "file"), [])
 
 
 if __name__ == "__main__":

@@ -5,7 +5,7 @@
 
 default_tests s3_objects s3_bad_input
 full_tests s3_gateway_killed s3_multipart s3_wide_listing s3_keys s3_buckets s3_new_label s3_options s3_slow_connections s3_quota s3_classes s3_evicted
-full_tests s3_undeleted s3_symlinks
+full_tests s3_undeleted s3_symlinks s3_symlink_search
 
 s3_objects() {
 	use_gateway
@@ -33,7 +33,7 @@ s3_bad_input() {
 }
 
 s3_symlinks() {
-	local plain_log
+	local plain_log began=$SECONDS
 	eval "$(daos s3 key create tank --buckets home --prefix sym/in/)"
 	start_gateway
 	plain_log=$gateway_log
@@ -43,7 +43,28 @@ s3_symlinks() {
 	grep 'leaves out 1 symbolic link, such as sym/in/latest/;' "$plain_log"
 	grep 'leaves out 11 symbolic links' "$gateway_log"
 	not grep -v '^daos_s3: ' "$plain_log" "$gateway_log"
+	(($(grep -c 'leaves out' "$plain_log") <= 10 * ((SECONDS - began) / 60 + 2)))
 	rm -r "$MNT/sym"
+}
+
+s3_symlink_search() { # a link needs the permission to search each directory on its way
+	local top=$MNT/search
+	install -d -m 755 "$top"
+	install -d -m 700 "$top/private"
+	install -m 644 /dev/null "$top/f"
+	ln -s private/../f "$top/link"
+	install -d -m 711 "$top/open"
+	ln -s open/./../f "$top/allowed"
+	dmg pool update-acl tank -e A::nobody@:r
+	daos container update-acl tank home -e A::nobody@:rt
+	eval "$(daos s3 key create tank --buckets home --user nobody)"
+	start_gateway --follow-symlinks
+	check answers GET /home/search/allowed 200
+	check answers GET /home/search/link 403
+	check answers GET /home 200
+	daos container delete-acl tank home --principal u:nobody@
+	dmg pool delete-acl tank --principal u:nobody@
+	rm -r "$top"
 }
 
 s3_undeleted() {
