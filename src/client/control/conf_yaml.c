@@ -49,9 +49,22 @@ static const struct odd_space {
 	const char *bytes, *name;
 } odd_spaces[] = {
     {"\xc2\xa0", "a no-break space (U+00A0)"},
+    {"\xe1\x9a\x80", "an Ogham space (U+1680)"},
+    {"\xe2\x80\x80", "an en quad (U+2000)"},
+    {"\xe2\x80\x81", "an em quad (U+2001)"},
+    {"\xe2\x80\x82", "an en space (U+2002)"},
+    {"\xe2\x80\x83", "an em space (U+2003)"},
+    {"\xe2\x80\x84", "a three-per-em space (U+2004)"},
+    {"\xe2\x80\x85", "a four-per-em space (U+2005)"},
+    {"\xe2\x80\x86", "a six-per-em space (U+2006)"},
     {"\xe2\x80\x87", "a no-break space (U+2007)"},
+    {"\xe2\x80\x88", "a punctuation space (U+2008)"},
+    {"\xe2\x80\x89", "a thin space (U+2009)"},
+    {"\xe2\x80\x8a", "a hair space (U+200A)"},
     {"\xe2\x80\xaf", "a no-break space (U+202F)"},
     {"\xe2\x80\x8b", "a zero-width space (U+200B)"},
+    {"\xe2\x81\x9f", "a mathematical space (U+205F)"},
+    {"\xe2\x81\xa0", "a word joiner (U+2060)"},
     {"\xe3\x80\x80", "an ideographic space (U+3000)"},
     {0},
 };
@@ -75,6 +88,14 @@ odd_space_at(const char *at, char before)
 	return NULL;
 }
 
+static const char *
+after_byte_order_mark(const struct text *text)
+{
+	const char *at = (const char *)text->bytes;
+
+	return strncmp(at, "\xef\xbb\xbf", 3) == 0 ? at + 3 : at;
+}
+
 /* Comments and quoted text may have any character. */
 static int
 spaces_check(const struct text *text, char err[CONF_ERR_LEN])
@@ -82,7 +103,7 @@ spaces_check(const struct text *text, char err[CONF_ERR_LEN])
 	char before = '\n', closer = 0;
 	size_t line = 1;
 
-	for (const char *at = (const char *)text->bytes; *at != '\0'; before = *at++) {
+	for (const char *at = after_byte_order_mark(text); *at != '\0'; before = *at++) {
 		const struct odd_space *s = closer == 0 ? odd_space_at(at, before) : NULL;
 
 		if (s != NULL) {
@@ -97,8 +118,8 @@ spaces_check(const struct text *text, char err[CONF_ERR_LEN])
 			at++;
 		else if (*at == '\n' || *at == closer)
 			closer = 0;
-		else if (closer == 0 && *at == '#' && strchr(" \t\n\xbf", before) != NULL)
-			closer = '\n'; /* 0xbf ends a byte order mark */
+		else if (closer == 0 && *at == '#' && strchr(" \t\n", before) != NULL)
+			closer = '\n';
 		else if (closer == 0 && strchr("'\"", *at) != NULL &&
 			 strchr(" \t\n,[{'", before) != NULL)
 			closer = *at;
@@ -109,7 +130,7 @@ spaces_check(const struct text *text, char err[CONF_ERR_LEN])
 static bool
 is_indented_by_tab(const struct text *text, size_t line)
 {
-	const char *at = (const char *)text->bytes;
+	const char *at = after_byte_order_mark(text);
 
 	for (; line > 1 && *at != '\0'; at++)
 		line -= *at == '\n';
