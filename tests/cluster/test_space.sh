@@ -178,6 +178,8 @@ migrate_warns() {
 	random 1M "$m/f"
 	migrates '.migrated == 1 and .unprotected == 0' --oclass=RP_2G1 "$m" 2>"$work/said"
 	not grep WARNING "$work/said"
+	migrates '.migrated == 1 and .unprotected == 1' --oclass=RP_3G1 "$m" 2>"$work/said"
+	grep 'only as many failures as their directories.*a higher rd_fac' "$work/said"
 }
 
 migrate_leaves_room() {

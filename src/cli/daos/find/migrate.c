@@ -65,8 +65,8 @@ file_done(struct dfs_migration *m, const struct dfs_migrated *f)
 		fprintf(
 		    stderr,
 		    "WARNING: the directories of '%s' tolerate fewer failures than its class, and "
-		    "are not migrated. Such files cannot be reached while a directory's server is "
-		    "down. To protect them, copy them into a container with rd_fac.\n",
+		    "are not migrated. Such files survive only as many failures as their "
+		    "directories. For more, copy them into a container with a higher rd_fac.\n",
 		    f->path);
 	}
 	if (f->rc == EALREADY) {
