@@ -173,8 +173,8 @@ clients_refuse(const struct st_pool *pool, Mgmt__UpgradeRep *rep)
 		old_clients_add(&old, &((const struct st_cont *)pool->conts.v[i])->handles);
 	return refuse(rep, &old, "these clients connected with an older release: ",
 		      "; install release " RELEASE_NAME
-		      " there, restart daos_agent, and mount again or run 'dfuse --replace'; "
-		      "or close their handles with 'dmg pool evict'");
+		      " there, restart daos_agent and then any daos_s3, and mount again or run "
+		      "'dfuse --replace'; or close their handles with 'dmg pool evict'");
 }
 
 /* --- upgrades --- */
