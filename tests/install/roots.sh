@@ -28,5 +28,9 @@ enter() {
 		cp -a /dev/{null,zero,full,random,urandom,tty,fd,stdin,stdout,stderr} dev
 		mkdir -m 1777 dev/shm
 		mknod -m 666 dev/fuse c 10 229
+		mkdir dev/pts
+		mount -t devpts -o ptmxmode=666 devpts dev/pts
+		ln -s pts/ptmx dev/ptmx
+		mount --move . / # nsenter --mount would leave a mere chroot
 		exec chroot . "${@:2}"' "$root" "$@"
 }
