@@ -55,10 +55,10 @@ skip() {          # skip REASON: ends the test
 	exit 77
 }
 eventually() { # eventually COMMAND...: repeats it until it succeeds, for at least two minutes
-	local give_up_at=$((SECONDS + 120))
+	local give_up_at=$((SECONDS + 120)) tried_nr=0
 	while [ $SECONDS -le $give_up_at ]; do
 		if "$@"; then return 0; fi
-		sleep 0.1
+		sleep "0.$((++tried_nr < 20 ? 1 : 4))" # a long wait must leave the CPU to the servers
 	done
 	echo "never succeeded: $*" >&2
 	return 1

@@ -10,7 +10,8 @@ last_release=750b0af9
 
 incarnations() { dmg -j system query | jq -r '.response.members[].incarnation' | sort; }
 never_rebuilt() { dmg -j pool query tank | jq -e '.response.rebuild | .state == "idle" or (.state == "done" and .objects == 0 and (.degraded | not))'; }
-releases_are() { [ "$(dmg -j system query -v | jq -r '[.response.members[].release] | join(" ")')" = "$*" ]; }
+releases_are() { eventually shows_releases "$@"; } # dmg waits only 3 s for a server of 750b0af9
+shows_releases() { [ "$(dmg -j system query -v | jq -r '[.response.members[].release] | join(" ")')" = "$*" ]; }
 has_finding() { dmg -j system query | jq -e --arg kind "$1" 'any(..; .kind? == $kind)' >/dev/null; }
 all_whole() { dmg -j pool list | jq -e 'all(.response.pools[].rebuild; .degraded == false and .state != "busy")' >/dev/null; }
 
