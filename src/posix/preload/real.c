@@ -29,15 +29,14 @@ kernel_mknodat(int dir_fd, const char *path, mode_t mode, dev_t dev)
 	return (int)syscall(SYS_mknodat, dir_fd, path, mode, (unsigned int)dev);
 }
 
-/* Before glibc 2.36, dlsym() finds the oldest version of a symbol. Of the wrapped functions only
- * realpath() has two, and the old one refuses to allocate the result. */
+/* Before glibc 2.36, dlsym() finds the oldest version of a symbol. The old realpath() refuses to
+ * allocate the result, and the old posix_spawn() gives unknown formats to a shell. */
 static void *
-realpath_newest(void *found)
+version_newest(void *found, const char *name, const char *version)
 {
-	void *newest = dlvsym(RTLD_NEXT, "realpath", "GLIBC_2.3");
+	void *newest = dlvsym(RTLD_NEXT, name, version);
 
-	return newest != NULL && found == dlvsym(RTLD_NEXT, "realpath", "GLIBC_2.2.5") ? newest
-										       : found;
+	return newest != NULL && found == dlvsym(RTLD_NEXT, name, "GLIBC_2.2.5") ? newest : found;
 }
 
 void *
@@ -46,7 +45,9 @@ real_resolve(enum real_function function)
 	void *next = dlsym(RTLD_NEXT, names[function]);
 
 	if (function == REAL_realpath)
-		next = realpath_newest(next);
+		next = version_newest(next, names[function], "GLIBC_2.3");
+	if (function == REAL_posix_spawn || function == REAL_posix_spawnp)
+		next = version_newest(next, names[function], "GLIBC_2.15");
 	if (next == NULL)
 		next = function == REAL_fstatat   ? (void *)kernel_fstatat
 		       : function == REAL_mknodat ? (void *)kernel_mknodat

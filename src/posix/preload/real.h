@@ -11,6 +11,7 @@
 #include <fcntl.h>
 #include <sched.h>
 #include <signal.h>
+#include <spawn.h>
 #include <stdarg.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -52,7 +53,7 @@ int __vdprintf_chk(int fd, int level, const char *format, va_list args);
 	X(fremovexattr) X(execve) X(mkostemps) X(mkdtemp) X(opendir) X(fdopendir) X(readdir) \
 	X(readdir_r) X(closedir) X(dirfd) X(rewinddir) X(telldir) X(seekdir) X(unshare) \
 	X(execvpe) X(fexecve) X(fsync) X(fdatasync) X(posix_fadvise) X(sync_file_range) X(syncfs) \
-	X(readahead) X(vdprintf) X(__vdprintf_chk)
+	X(readahead) X(vdprintf) X(__vdprintf_chk) X(posix_spawn) X(posix_spawnp)
 /* clang-format on */
 
 #define REAL_INDEX(name) REAL_##name,

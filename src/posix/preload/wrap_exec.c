@@ -49,16 +49,28 @@ variable_find(char *const env[], size_t nr, const char *setting)
 	return i;
 }
 
+struct spawn {
+	pid_t *pid;
+	const posix_spawn_file_actions_t *actions;
+	const posix_spawnattr_t *attr;
+};
+
 struct exec {
 	int fd; /* the program, if path is NULL */
 	const char *path;
 	bool search; /* in PATH */
 	char *const *argv;
+	const struct spawn *spawn; /* NULL: the program replaces this one */
 };
 
 static int
 exec_real(const struct exec *x, char *const env[])
 {
+	const struct spawn *s = x->spawn;
+
+	if (s != NULL)
+		return (x->search ? REAL(posix_spawnp) : REAL(posix_spawn))(
+		    s->pid, x->path, s->actions, s->attr, x->argv, env);
 	if (x->path == NULL)
 		return REAL(fexecve)(x->fd, x->argv, env);
 	return x->search ? REAL(execvpe)(x->path, x->argv, env)
@@ -164,3 +176,24 @@ wrap_fexecve(int fd, char *const argv[], char *const envp[])
 	return exec_run(&(struct exec){.fd = fd, .argv = argv}, envp);
 }
 WRAP(fexecve, wrap_fexecve);
+
+static int
+wrap_posix_spawn(pid_t *pid, const char *path, const posix_spawn_file_actions_t *actions,
+		 const posix_spawnattr_t *attr, char *const argv[], char *const envp[])
+{
+	const struct spawn s = {pid, actions, attr};
+
+	return exec_run(&(struct exec){.path = path, .argv = argv, .spawn = &s}, envp);
+}
+WRAP(posix_spawn, wrap_posix_spawn);
+
+static int
+wrap_posix_spawnp(pid_t *pid, const char *path, const posix_spawn_file_actions_t *actions,
+		  const posix_spawnattr_t *attr, char *const argv[], char *const envp[])
+{
+	const struct spawn s = {pid, actions, attr};
+
+	return exec_run(&(struct exec){.path = path, .search = true, .argv = argv, .spawn = &s},
+			envp);
+}
+WRAP(posix_spawnp, wrap_posix_spawnp);

@@ -192,12 +192,17 @@ wrap_fstatfs(int fd, struct statfs *buf)
 WRAP(fstatfs, wrap_fstatfs);
 WRAP(fstatfs64, wrap_fstatfs);
 
+/* From 2.39 on, glibc has f_type in the first spare field. It may be newer than this build. */
 static int
-statvfs_from(const struct call *c, struct statvfs *buf)
+statvfs_any(struct call *c, struct statvfs *buf, void *caller)
 {
-	const struct statfs *fs = c->out;
+	const size_t type_at = offsetof(struct statvfs, f_namemax) + sizeof(buf->f_namemax);
+	struct statfs *fs = c->out;
+	unsigned int type;
 
-	if (c->result == 0)
+	if (standalone_call(c)) {
+		if (c->result != 0)
+			return (int)c->result;
 		*buf = (struct statvfs){.f_bsize = fs->f_bsize,
 					.f_frsize = fs->f_frsize,
 					.f_blocks = fs->f_blocks,
@@ -208,7 +213,18 @@ statvfs_from(const struct call *c, struct statvfs *buf)
 					.f_favail = fs->f_ffree,
 					.f_flag = fs->f_flags,
 					.f_namemax = fs->f_namelen};
-	return (int)c->result;
+		fs->f_type = fs_type_for(caller);
+	} else {
+		if ((c->path != NULL ? REAL(statvfs)(c->path, buf) : REAL(fstatvfs)(c->fd, buf)) !=
+		    0)
+			return -1;
+		memcpy(&type, (char *)buf + type_at, sizeof(type));
+		fs->f_type = type;
+		fs_type_of_mount(c->fd, c->path, fs, caller);
+	}
+	type = fs->f_type;
+	memcpy((char *)buf + type_at, &type, sizeof(type));
+	return 0;
 }
 
 static int
@@ -217,7 +233,7 @@ wrap_statvfs(const char *path, struct statvfs *buf)
 	struct statfs fs = {0};
 	CALL c = {.fd = AT_FDCWD, .path = path, .work = work_statfs, .out = &fs};
 
-	return standalone_call(&c) ? statvfs_from(&c, buf) : REAL(statvfs)(c.path, buf);
+	return path == NULL ? result_of(EFAULT) : statvfs_any(&c, buf, __builtin_return_address(0));
 }
 WRAP(statvfs, wrap_statvfs);
 WRAP(statvfs64, wrap_statvfs);
@@ -228,7 +244,7 @@ wrap_fstatvfs(int fd, struct statvfs *buf)
 	struct statfs fs = {0};
 	struct call c = {.fd = fd, .work = work_statfs, .out = &fs};
 
-	return standalone_call(&c) ? statvfs_from(&c, buf) : REAL(fstatvfs)(fd, buf);
+	return statvfs_any(&c, buf, __builtin_return_address(0));
 }
 WRAP(fstatvfs, wrap_fstatvfs);
 WRAP(fstatvfs64, wrap_fstatvfs);

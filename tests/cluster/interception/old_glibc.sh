@@ -9,7 +9,7 @@ need_glibc() { # need_glibc VERSION: sets conda, sysroot and for_old
 		-idirafter "/usr/include/$(gcc -print-multiarch)")
 }
 
-# Before glibc 2.36, dlsym(RTLD_NEXT) finds the oldest version of a function. real.c knows of one function for which that matters.
+# Before glibc 2.36, dlsym(RTLD_NEXT) finds the oldest version of a function. real.c knows the functions for which that matters.
 versions_known() { # versions_known LIBRARY...: of the C library
 	local library several
 	several=$(for library; do
@@ -20,7 +20,7 @@ versions_known() { # versions_known LIBRARY...: of the C library
 		nm -D --defined-only "$pil4dfs" "$ioil" | awk 'NF == 3 { print $3 }'
 		grep -oP '\bX\(\K\w+' "$root/src/posix/preload/real.h"
 		grep -oP '"\K_IO_\w+' "$root/src/posix/preload/streams.c"
-	} | sort -u | comm -12 - <(echo "$several") | diff <(echo realpath) -
+	} | sort -u | comm -12 - <(echo "$several") | diff <(printf '%s\n' posix_spawn posix_spawnp realpath) -
 }
 
 libraries_build() { # libraries_build DIR: the client's libraries, for the sysroot

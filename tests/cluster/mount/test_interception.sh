@@ -257,10 +257,12 @@ il_exec() { # without a mount, a program with an environment of its own still fi
 	need_users
 	local run='import os, subprocess, sys
 subprocess.run(["/bin/cat", sys.argv[1]], env={}, check=True)
+os.waitpid(os.posix_spawn("/bin/cat", ["cat", sys.argv[1]], {}), 0)
+os.waitpid(os.posix_spawnp("cat", ["cat", sys.argv[1]], {}), 0)
 os.execve(os.open("/bin/cat", os.O_RDONLY), ["cat", sys.argv[1]], {"LD_PRELOAD": "libm.so.6"})'
 	as_user tee "$place/for-child" <<<found
 	[ "$(unmounted il env -i cat "$home1/none/for-child")" = found ]
-	[ "$(unmounted il /usr/bin/python3 -c "$run" "$home1/none/for-child" | xargs)" = "found found" ]
+	[ "$(unmounted il /usr/bin/python3 -c "$run" "$home1/none/for-child" | xargs)" = "found found found found" ]
 	[ -z "$(under "$pil4dfs" env -i /usr/bin/env)" ]
 }
 free_mib() { daos -j pool query tank | python3 -c 'import json, sys
