@@ -92,16 +92,20 @@ find_agrees() {
 	daos filesystem scan --path "$t/wide" | grep -x "DFS scanner: $(find "$t/wide" -type d -printf . | wc -c) directories"
 }
 
+# From coreutils 9.2 on, GNU's apparent sizes leave directories out.
+gnu_counts_directories() { [ "$(du -sb --exclude="$work/*" "$work" | cut -f 1)" != 0 ]; }
+
 # Without -l, the directory that is charged with a hard link depends on the order of the walk.
 du_agrees() {
 	local t=$mnt/t options
 	make_random_tree
 	for options in -s -sb -sh '-s --inodes' -al -alh '-alh --apparent-size' '-l -d 1 -BM' '-lc0 -m' '-al --exclude=*.c --exclude=wide'; do
+		[[ $options != @(-sb|*--apparent-size) ]] || gnu_counts_directories || continue
 		read -ra options <<<"$options"
 		same du "${options[@]}" "$t"
 	done
 	same du -sc "$t/wide" "$t" "$t/reference" "$mnt/tlink"
-	daos filesystem du --by-owner -b "$t" | grep -Ex "54321 +$(find "$t" -uid 54321 -print0 | du -cb --files0-from=- | tail -n 1 | cut -f 1) +[0-9]+ *"
+	daos filesystem du --by-owner -b "$t" | grep -Ex "54321 +$(find "$t" -uid 54321 -printf '%i %s\n' | sort -u | cut -d ' ' -f 2 | jq -s add) +[0-9]+ *"
 	[ "$(daos -j filesystem du --by-owner "$t" | jq '[.response[].bytes] | add')" = "$(du -s -B1 "$t" | cut -f 1)" ]
 	[ "$(daos -j filesystem du -s "$t" | jq '.response[0].bytes')" = "$(du -s -B1 "$t" | cut -f 1)" ]
 }
@@ -126,7 +130,8 @@ find_in_snapshots() {
 	dfuse -m "$old" --pool tank --cont home --snap=one
 	same find "$old/past" "$d"/.snapshots/* "$mnt/.snapshots/one/past/"{sub,symlink} -printf '%p %y %s\n'
 	same find "$old" -name gone
-	same du -sb "$d"/.snapshots/* "$d"
+	same du -s "$d"/.snapshots/* "$d"
+	! gnu_counts_directories || same du -sb "$d"/.snapshots/* "$d"
 	[ "$(daos filesystem find daos://tank/home@one/past -name gone)" = daos://tank/home@one/past/sub/gone ]
 	refused 'has no snapshot "three"' du daos://tank/home@three
 	refused 'as in .snapshots/*' find "$d/.snapshots"

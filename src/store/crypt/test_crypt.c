@@ -131,7 +131,7 @@ test_envelope(void **state)
 	assert_int_equal(envelope_seal(&a.keys[0], &env, text, sizeof(text), sealed), 0);
 	assert_int_equal(envelope_open(&both, sealed, len, out, &got, &id), 0);
 	assert_int_equal(got, sizeof(text));
-	assert_string_equal(out, text);
+	assert_string_equal((char *)out, text);
 	assert_int_equal(envelope_open(&b, sealed, len, out, &got, &id), -DER_BAD_CERT);
 	assert_int_equal(id, a.keys[0].id);
 	for (size_t cut = 0; cut < len; cut++)
