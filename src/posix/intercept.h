@@ -4,7 +4,7 @@
  * The two sides share the System V memory segments il_state and il_shared, and for calls by name
  * that of intercept_names.h. A library sends requests as extended attribute reads, which need no
  * open descriptor on the mount, and as ioctls on open files. A library that finds another
- * IL_VERSION uses the mount.
+ * IL_VERSION uses the mount. Unused fields keep the layout that earlier releases expect.
  */
 #ifndef POSIX_INTERCEPT_H
 #define POSIX_INTERCEPT_H
@@ -24,6 +24,8 @@ enum {
 	/* It also changes with every feature that clients need, since libraries share the handles.
 	 */
 	IL_VERSION = 13,
+	/* Of the segments. A successor keeps them if it can, for the calls that are under way. */
+	IL_MEMORY_VERSION = 12,
 	IL_OBJECT_BYTES = 448, /* room for the result of dfs_obj_local2global() */
 	IL_HANDLE_BYTES = 65536,
 	IL_FILE_NR = 1 << 20,
@@ -127,8 +129,8 @@ enum {
 enum il_purpose {
 	IL_IDLE,
 	IL_OPENS,
-	IL_INSERTS, /* it has O_CREAT and O_EXCL, so its lookup need not ask the servers */
-	IL_CREATES, /* it has neither, and its lookup creates the file */
+	IL_INSERTS = 4, /* it has O_CREAT and O_EXCL, so its lookup need not ask the servers */
+	IL_CREATES,     /* it has neither, and its lookup creates the file */
 };
 
 /* The name that IL_INSERTS and IL_CREATES refer to. */
@@ -138,26 +140,34 @@ struct il_creation {
 	uint64_t ino;
 	uint32_t mode, umask;
 	int32_t err; /* EBUSY: the kernel has to create it */
+	uint8_t unused[30];
 	char name[NAME_MAX + 1];
+	uint8_t unused_end[326];
 };
+
+#define IL_CALL_NUMBERED (1U << 31)
 
 /* What one thread tells dfuse beside a system call. Thread tid uses mailbox tid % IL_MAILBOX_NR. */
 struct il_mailbox {
 	_Atomic uint64_t claim; /* il_claim(); 0: free */
 	_Atomic uint32_t purpose;
-	/* It differs from that of the thread's earlier calls. */
+	/* With IL_CALL_NUMBERED: it differs from that of the thread's earlier calls. */
 	_Atomic uint32_t call_nr;
 	struct il_creation creation;
 	struct il_object object;
+	uint8_t unused[40];
 };
 
 /* What every user may read, and only dfuse writes. */
 struct il_state {
 	uint64_t cookie;
 	pthread_mutex_t alive; /* robust; dfuse holds it until it ends */
-	_Atomic uint32_t unmounted;
+	/* Always set, so that a running library of IL_VERSION 12 uses the mount from its next call
+	 * on. */
+	_Atomic uint32_t unmounted_for_12;
 	/* While the mount holds locks, dfuse has to check who removes or replaces a file. */
 	_Atomic bool holds_locks;
+	_Atomic bool unmounted; /* a successor of IL_VERSION 12 leaves it set */
 	/* Of the locks in the home container, or 0. A lock may protect any file, so every direct
 	 * write runs in it. */
 	_Atomic uint64_t lock_session;
@@ -169,10 +179,12 @@ struct il_state {
 struct il_shared {
 	uint64_t cookie;
 	_Atomic uint32_t generation; /* a dfuse that takes the mount over increments it */
+	uint8_t unused[4 + (24 << 16)];
 	/* By il_busy_idx(): how many directories the kernel knows and how many handles are open. */
 	_Atomic uint32_t busy_nr[IL_BUSY_NR];
 	struct il_mailbox mailboxes[IL_MAILBOX_NR];
 	struct il_file files[IL_FILE_NR];
+	uint8_t unused_end[8 << 14];
 };
 
 /* Wraps around after 49 days: compare with il_before(). */

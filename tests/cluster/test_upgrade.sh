@@ -283,6 +283,11 @@ upgrade_under_writers() { # upgrade_under_writers RELEASE COMMIT PREFIX: no writ
 upgrade_from_4_0_0() { upgrade_under_writers 4.0.0 55226260 "${DAOS_TEST_4_0_0:-}"; }
 upgrade_from_5_0_0() { upgrade_under_writers 5.0.0 1cfd71b3 "${DAOS_TEST_5_0_0:-}"; }
 
+write_across_replacement() { # write_across_replacement FROM TO: the library is suspended for longer than its lease, mostly in a write
+	on c1 env LD_PRELOAD="$1/lib64/libpil4dfs.so" python3 "$helpers/programs/suspended_writer.py" /srv/rp/suspended \
+		"env -u LD_PRELOAD $2/bin/dfuse --replace /srv/rp && sleep 6"
+}
+
 shared_with_5_0_0() { # a client that gets its handles from a mount does not connect, and still has to fit the pool
 	local old
 	need_release 1cfd71b3 "${DAOS_TEST_5_0_0:-}"
@@ -299,11 +304,14 @@ shared_with_5_0_0() { # a client that gets its handles from a mount does not con
 		on c2 cmp /bin/bash /srv/rp/copy
 	}
 	uses_mount "$old"
+	# Without a mount, a child inherits descriptors from another release.
+	[ "$(on c1 env D_IL_MOUNT_POINT=/none D_IL_POOL=tank D_IL_CONTAINER=rp LD_PRELOAD="$old/lib64/libpil4dfs.so" \
+		bash -c "LD_PRELOAD=$prefix/lib64/libpil4dfs.so md5sum </none/copy")" = "$(md5sum </bin/bash)" ]
 
-	on c1 "$old/bin/dfuse" --replace /srv/rp
+	says "a dfuse of another version" write_across_replacement "$prefix" "$old"
 	uses_mount "$prefix"
 	fails_with root@c1 dmg pool upgrade tank
-	on c1 dfuse --replace /srv/rp
+	says "a dfuse of another version" write_across_replacement "$old" "$prefix"
 	eventually dmg pool upgrade tank
 	fails_with "cannot use an upgraded pool" on c1 "$old/bin/dfuse" --replace /srv/rp
 	uses_mount "$old"

@@ -389,7 +389,7 @@ mailbox_claim(struct mount *m, uint32_t tid, enum il_purpose purpose)
 	if (m->other_tids || !mailbox_take(mailbox, tid))
 		return NULL;
 	mailbox->object.ino = 0;
-	mailbox->call_nr = ++call_nr;
+	mailbox->call_nr = ++call_nr | IL_CALL_NUMBERED;
 	atomic_store(&mailbox->purpose, purpose);
 	return mailbox;
 }

@@ -9,7 +9,8 @@
 #include "client/dfs/inode/set_id.h"
 #include "posix/preload/standalone.h"
 
-#define DESCRIPTION_MAGIC (0xda05f11e00000000ULL | IL_VERSION)
+/* The last byte is the version of struct description. A child may run another release. */
+#define DESCRIPTION_MAGIC 0xda05f11e0000000cULL
 enum { SEALS = F_SEAL_SEAL | F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_WRITE };
 
 /* The contents of a descriptor's memory file, which ends with the path. */

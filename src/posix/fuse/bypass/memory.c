@@ -91,6 +91,7 @@ segments_inherit(struct bypass *b)
 		b->shared = segment_attach(b->shm_id, sizeof(*b->shared), &b->state->cookie);
 	if (b->state == NULL || b->shared == NULL)
 		return false;
+	b->state->unmounted_for_12 = true;
 	b->state->unmounted = true;
 	if (pthread_mutex_lock(&b->state->alive) == EOWNERDEAD)
 		pthread_mutex_consistent(&b->state->alive);
@@ -150,11 +151,12 @@ bypass_init(struct dfuse *d)
 	b->free_files = calloc(IL_FILE_NR, sizeof(*b->free_files));
 	if (b->free_files == NULL || getrandom(&cookie, sizeof(cookie), 0) != sizeof(cookie))
 		return;
-	if (state_get()->il_version == IL_VERSION && segments_inherit(b))
+	if (state_get()->il_version == IL_MEMORY_VERSION && segments_inherit(b))
 		return;
 	b->state = segment_create(sizeof(*b->state), d->uid, 0644, cookie, &b->state_shm_id);
 	if (b->state == NULL)
 		return;
+	b->state->unmounted_for_12 = true;
 	pthread_mutexattr_init(&attr);
 	pthread_mutexattr_setpshared(&attr, PTHREAD_PROCESS_SHARED);
 	pthread_mutexattr_setrobust(&attr, PTHREAD_MUTEX_ROBUST);
@@ -164,7 +166,7 @@ bypass_init(struct dfuse *d)
 	b->shared = segment_create(sizeof(*b->shared), d->uid, 0600, cookie, &b->shm_id);
 	state_get()->shm_id = b->shm_id;
 	state_get()->state_shm_id = b->state_shm_id;
-	state_get()->il_version = b->shared != NULL ? IL_VERSION : 0;
+	state_get()->il_version = b->shared != NULL ? IL_MEMORY_VERSION : 0;
 }
 
 /* libdfs uses the segment until the process ends. */

@@ -208,8 +208,11 @@ handle_hand_over(struct handle *h)
 static const char *
 way_make(struct dfuse *d, const char *program)
 {
-	const char *reason = trial_run(d, program);
+	const char *reason;
 
+	state_get()->version = STATE_VERSION_REPLACING;
+	reason = trial_run(d, program);
+	state_get()->version = STATE_VERSION;
 	if (reason != NULL)
 		return reason;
 	kernel_cache_await(d);
@@ -221,6 +224,7 @@ way_make(struct dfuse *d, const char *program)
 	bypass_unmounted(d);
 	handles_each(d, handle_hand_over);
 	closings_send(d);
+	state_get()->version = STATE_VERSION_REPLACING;
 	return NULL;
 }
 

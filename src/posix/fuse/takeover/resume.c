@@ -250,6 +250,7 @@ mount_resume(struct dfuse *d)
 	d->resuming = false;
 	bypass_resumed(d);
 	keeper_appoint(d->keeper);
+	state_get()->version = STATE_VERSION;
 	replace_answer();
 	state_get()->failure_nr = 0;
 	originals_resume();

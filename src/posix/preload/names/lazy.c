@@ -177,7 +177,7 @@ needs_mount(const struct lazy *l)
 	libdfs.dfs_obj_known(l->obj, &known);
 	return (known.e.flags & (E_SMALL | E_DELAYED)) != E_SMALL || known.linked ||
 	       (known.e.mode & (S_ISUID | S_ISGID)) != 0 || m->state->holds_locks ||
-	       names->generation != m->shared->generation ||
+	       !mount_alive(m) || names->generation != m->shared->generation ||
 	       shared_is_open(&names->dfs, shared_key_of(l->obj->oid, ""));
 }
 
