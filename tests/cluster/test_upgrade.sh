@@ -289,15 +289,23 @@ write_across_replacement() { # write_across_replacement FROM TO: the library is 
 }
 
 shared_with_5_0_0() { # a client that gets its handles from a mount does not connect, and still has to fit the pool
-	local old
+	local old older
+	need_release 55226260 "${DAOS_TEST_4_0_0:-}"
+	older=$old
 	need_release 1cfd71b3 "${DAOS_TEST_5_0_0:-}"
-	ln -sfn "$old" "$work/installed"
+	ln -sfn "$older" "$work/installed"
 	PATH=$work/installed/bin:$PATH start_cluster 3
-	PATH=$old/bin:$PATH make_containers
+	PATH=$older/bin:$PATH make_containers
+	ln -sfn "$old" "$work/installed"
+	dmg system restart --rolling
+	replace_client c1 "$old"
+	replace_client c2 "$old"
+	eventually dmg pool upgrade tank
 	ln -sfn "$prefix" "$work/installed"
 	dmg system restart --rolling
 	replace_client c1 "$prefix" --enable-caching
 	replace_client c2 "$prefix" --enable-caching
+	fails_with "cannot use an upgraded pool" on c1 "$older/bin/dfuse" --replace /srv/rp
 	uses_mount() { # uses_mount PREFIX: the library of that release
 		says "a dfuse of another version" on c1 env D_IL_REPORT=1 D_IL_NO_BYPASS=1 LD_PRELOAD="$1/lib64/libpil4dfs.so" \
 			dd if=/bin/bash of=/srv/rp/copy bs=1M

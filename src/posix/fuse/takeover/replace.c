@@ -22,7 +22,9 @@ enum {
 	SERVE_MS = 10, /* between two pauses */
 	NOTIFIERS_MS = 1000,
 	AT_ONCE = 16,
-	UNSTATED_LAYOUT = 4, /* that of release 5.0 */
+	LAYOUT_UNSTATED = 1,
+	LAYOUT_OF_4_0 = 3,
+	LAYOUT_OF_5_0 = 4,
 };
 
 int
@@ -81,6 +83,33 @@ request_check(const struct dfuse *d, const struct fuse_ctx *caller, const char *
 	return state_fd() < 0 ? "it was mounted with `ulimit -f` below 64 MiB" : NULL;
 }
 
+/* The trial of a release before 6.0.0 does not say which pools it supports, but --version does. */
+static uint32_t
+layout_by_version(const char *program)
+{
+	char text[REASON_BYTES] = "";
+	int fds[2];
+	pid_t pid;
+
+	if (pipe2(fds, O_CLOEXEC | O_NONBLOCK) != 0)
+		return LAYOUT_OF_4_0;
+	pid = fork();
+	if (pid == 0) {
+		dup2(fds[1], STDOUT_FILENO);
+		dup2(fds[1], STDERR_FILENO);
+		unsetenv("LD_PRELOAD");
+		execl(program, program, "--version", NULL);
+		_exit(1);
+	}
+	while (pid > 0 && waitpid(pid, NULL, WNOHANG) == 0)
+		job_wait(&pid, TRIAL_POLL_MS * MS_NS);
+	if (read(fds[0], text, sizeof(text) - 1) < 0)
+		text[0] = '\0';
+	close(fds[0]);
+	close(fds[1]);
+	return strstr(text, "DAOS in C 5.") != NULL ? LAYOUT_OF_5_0 : LAYOUT_OF_4_0;
+}
+
 static const char *
 trial_run(struct dfuse *d, const char *program)
 {
@@ -102,6 +131,8 @@ trial_run(struct dfuse *d, const char *program)
 			kill(pid, SIGKILL);
 		job_wait(&pid, TRIAL_POLL_MS * MS_NS);
 	}
+	if (state->trial_layout == LAYOUT_UNSTATED)
+		state->trial_layout = layout_by_version(program);
 	if (state->trial_layout != 0)
 		return NULL;
 	if (state->reason[0] != '\0')
@@ -148,7 +179,7 @@ requests_drain(struct dfuse *d)
 static const char *
 volumes_hand_over(struct dfuse *d)
 {
-	const uint32_t layout = MAX(state_get()->trial_layout, UNSTATED_LAYOUT);
+	const uint32_t layout = state_get()->trial_layout;
 	struct volume *vol;
 
 	for (ino_t bits = 0; (vol = volume_from(d, bits)) != NULL;) {
