@@ -4,7 +4,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 full_tests backup_damaged backup_excludes backup_dry_run backup_lost_parts backup_full_disk backup_manifest_cost
-full_tests restore_verifies backup_nested
+full_tests restore_verifies backup_nested backup_parts_beside_encoding
 full_tests restore_layout restore_s3_objects backup_of_last_release backup_after_truncate backup_troubles
 
 copy() { daos filesystem copy --src "$1" --dst "${@:2}"; }
@@ -514,4 +514,14 @@ backup_troubles() {
 	done
 	umount "$home1/disk"
 	unmount "$m"
+}
+
+backup_parts_beside_encoding() { # the servers encode the files meanwhile, which must not leave the backup incomplete
+	user_mounted encoded --properties=rd_fac:1 --file-oclass=EC_2P1G1
+	as_user python3 "$helpers/backup/churn.py" "$home1/encoded" 1.1 60
+	user_fs backup "$home1/encoded" "$home1/encoded.backup"
+	for _ in 1 2 3 4; do
+		sleep 4
+		user_fs backup "$home1/encoded" "$home1/encoded.backup" --part 3/3 | grep "Successfully backed up"
+	done
 }

@@ -97,6 +97,8 @@ int plan_make(struct backup *b);
 int plan_make_live(struct backup *b);
 void plan_free(struct backup *b);
 bool plan_is_empty(const struct backup *b);
+/* Have all its files kept their names, sizes and times? EC aggregation makes such changes. */
+bool plan_looks_empty(const struct backup *b);
 uint64_t plan_count_files(const struct backup *b, enum dfs_change_kind kind);
 /* Refuse to remove most of the destination, unless the user forces that. */
 int removals_allow(struct backup *b, bool by_walk);

@@ -172,6 +172,25 @@ plan_is_empty(const struct backup *b)
 	       b->new_fs.ops->stat(&b->new_top, NULL, &is) == 0 && looks_copied(&is, &was);
 }
 
+bool
+plan_looks_empty(const struct backup *b)
+{
+	if (walks_all(&b->state) || b->omitted_nr > 0)
+		return false;
+	for (uint64_t i = 0; i < b->diff.nr; i++) {
+		const struct dfs_change *c = &b->diff.changes[i];
+		struct stat was, is;
+
+		if (c->kind != DFS_STAYED || c->attrs)
+			return false;
+		if (c->data &&
+		    (fs_stat_below(&b->old_top, c->old_path, &was) != 0 ||
+		     fs_stat_below(&b->new_top, c->path, &is) != 0 || !looks_copied(&is, &was)))
+			return false;
+	}
+	return true;
+}
+
 uint64_t
 plan_count_files(const struct backup *b, enum dfs_change_kind kind)
 {

@@ -399,6 +399,9 @@ turn_take(struct backup *b, daos_epoch_t old, daos_epoch_t after, bool completes
 		t->overdue = s->overdue;
 	}
 	lock_release(b, &lock);
+	/* The other parts may have found nothing to do, and ended. */
+	if (t->target != 0 && b->copy.part_nr > 1 && !b->resumes && plan_looks_empty(b))
+		completes = true;
 	if (t->target != 0)
 		rc = shares_send(b, t, false);
 	if (rc == 0 && t->target != 0 && !t->ended &&
