@@ -316,7 +316,8 @@ class Files(unittest.TestCase):
                 with self.assertRaises(OSError) as caught:
                     read()
                 self.assertNotIsInstance(caught.exception, FileNotFoundError)
-            for read in lambda: store["0"], lambda: "0" in store:
+            is_cache = hasattr(fs, "fs")  # its isfile() may be unable to raise, and must then lead Zarr on to the read
+            for read in lambda: store["0"], lambda: "0" in store and is_cache and store["0"]:
                 self.assertRaisesRegex(RuntimeError, "cannot access a chunk", as_zarr2, read)
 
         module = {"__name__": "zarr.core"}

@@ -99,7 +99,8 @@ class Datasets(Case):
             os.symlink(target, self.mounted / name)
         for name in ".daos-backup/state.json", ".daos-s3.7/t.1", ".daos-copy.0123456789abcdef":
             self.put(name, b"no sample")
-        subprocess.run(["daos", "container", "create", "--type=POSIX", f"--path={self.mounted}/other", "tank"], check=True)
+        subprocess.run(["daos", "container", "create", "--type=POSIX", f"--path={self.mounted}/other", "tank", "linked"], check=True)
+        self.addCleanup(subprocess.run, ["daos", "container", "destroy", "--force", f"--path={self.mounted}/other"], check=True)
         self.assertRaisesRegex(OSError, "other links to another container", Dataset, "tank", "files", f"{self.top}/other")
         self.assertRaisesRegex(OSError, "other links to another container", self.files.writer, "other/f")
         with self.files.writer("unfinished"), self.assertWarnsRegex(RuntimeWarning, "leaves out 3 .*/dangling .*/loop .*/other "):

@@ -4,6 +4,7 @@ from __future__ import annotations
 import errno
 import functools
 import sys
+import traceback
 from collections.abc import Callable
 from typing import Any, TypeVar, cast
 
@@ -33,4 +34,22 @@ def escalating(method: _Method) -> _Method:
             if error.errno not in (errno.ENOENT, errno.ENOTDIR, errno.EISDIR):
                 escalate(error)
             raise
+    return cast(_Method, wrapper)
+
+
+def present_in_doubt(method: _Method) -> _Method:
+    """Make `info` or `ls` tell fsspec's own `isfile` that an inaccessible chunk exists, so that Zarr reads it and gets the error.
+
+    The caches of newer releases of fsspec use that method, which takes every exception for a missing file.
+    """
+    @functools.wraps(method)
+    def wrapper(self: Any, path: str, *args: Any, **kwargs: Any) -> Any:
+        try:
+            return method(self, path, *args, **kwargs)
+        except ChunkError:
+            callers = {(frame.f_globals.get("__name__"), frame.f_code.co_name) for frame, _ in traceback.walk_stack(sys._getframe())}
+            if callers.isdisjoint({("fsspec.spec", "isfile"), ("fsspec.spec", "exists")}):
+                raise
+            info = {"name": path, "type": "file", "size": None}
+            return [info] if method.__name__ == "ls" else info
     return cast(_Method, wrapper)

@@ -20,7 +20,7 @@ from ._mount import BACKUP_STATE, Mount, Stat, absolute, list_names, reserved
 from ._paths import O_PATH
 from ._streams import GATHER_BYTES, Options, Reader
 from ._url_files import AppendFile, CachedFile, ReadFile, UpdateFile, WriteFile
-from ._zarr2 import ChunkError, escalate, escalating
+from ._zarr2 import ChunkError, escalate, escalating, present_in_doubt
 
 __all__ = ["DaosFileSystem"]
 
@@ -99,6 +99,7 @@ class DaosFileSystem(AbstractFileSystem):
             self._locate_file(path)
         return str(super().ukey(path))
 
+    @present_in_doubt
     @escalating
     def info(self, path: str, **kwargs: Any) -> dict[str, Any]:
         pool, cont, rest = self._split(path)
@@ -188,6 +189,8 @@ class DaosFileSystem(AbstractFileSystem):
         except NotADirectoryError:
             return [self.info(path)]
 
+    @present_in_doubt
+    @escalating
     def ls(self, path: str, detail: bool = True, **kwargs: Any) -> list[Any]:
         entries = self._entries(path)
         return entries if detail else [entry["name"] for entry in entries]
