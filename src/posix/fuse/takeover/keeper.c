@@ -239,6 +239,8 @@ keep(pid_t parent, bool hard)
 		next = fork();
 	}
 	state_get()->keeper = next > 0 ? next : 0;
+	if (state_get()->replace_unique == 0) /* dfuse may have died during a trial */
+		state_get()->version = STATE_VERSION;
 	successor_exec(program_choose(), ROLE_SUCCESSOR);
 }
 

@@ -51,13 +51,27 @@ sessions_resume(struct dfuse *d)
 		if (vol->inherited)
 			dc_cont_adopt(vol->coh, vol != d->home || d->conf.read_handles == NULL,
 				      keeps ? session : 0);
-		/* After a failure, `dmg pool upgrade` names this mount. */
-		if (keeps && d->conf.read_handles == NULL && d->conf.dump_handles == NULL)
-			(void)dc_cont_release_tell(vol->coh);
 		if (!keeps && session != 0)
 			dc_session_fence(vol->coh, session, true);
 		vol->saved->lock_session = keeps ? session : 0;
 		vol->lock_session = vol->saved->lock_session;
+	}
+}
+
+/* No keeper may be left that would return to the earlier release. After a failure, `dmg pool
+ * upgrade` names this mount. */
+static void
+release_tell(struct dfuse *d)
+{
+	struct volume *vol;
+
+	if (d->conf.read_handles != NULL || d->conf.dump_handles != NULL)
+		return;
+	for (ino_t bits = 0; (vol = volume_from(d, bits)) != NULL;) {
+		if (vol->inherited)
+			(void)dc_cont_release_tell(vol->coh);
+		bits = vol->ino_bits + 1;
+		volume_put(vol);
 	}
 }
 
@@ -251,6 +265,8 @@ mount_resume(struct dfuse *d)
 	bypass_resumed(d);
 	keeper_appoint(d->keeper);
 	state_get()->version = STATE_VERSION;
+	if (clean)
+		release_tell(d);
 	replace_answer();
 	state_get()->failure_nr = 0;
 	originals_resume();
