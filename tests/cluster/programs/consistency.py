@@ -35,6 +35,7 @@ def as_user(uid, directory, work):
     pid = os.fork()
     if pid == 0:
         os.chdir(directory)
+        os.setgroups([])
         os.setgid(uid)
         os.setuid(uid)
         try:
