@@ -379,6 +379,7 @@ decode(const struct wire_frame *f, struct body *b, struct call *c)
 	case OPC_EC_RELEASE:
 	case OPC_EC_FOLD:
 	case OPC_EC_HOLD:
+	case OPC_EC_PIN:
 	case OPC_EC_AGREE:
 		return decode_ec(&rd, b, c);
 	default:
@@ -474,6 +475,7 @@ add_details(const struct call *c, struct body *b)
 	case OPC_EC_RELEASE:
 	case OPC_EC_FOLD:
 	case OPC_EC_HOLD:
+	case OPC_EC_PIN:
 	case OPC_EC_AGREE:
 		add_key("dkey", &b->ec.dkey);
 		add_key("akey", &b->ec.akey);
