@@ -83,9 +83,19 @@ request_check(const struct dfuse *d, const struct fuse_ctx *caller, const char *
 	return state_fd() < 0 ? "it was mounted with `ulimit -f` below 64 MiB" : NULL;
 }
 
+static void
+child_await(struct dfuse *d, pid_t pid, uint64_t until_ns)
+{
+	while (waitpid(pid, NULL, WNOHANG) == 0) {
+		if (dfuse_now_ns() > until_ns || serve_ending(d))
+			kill(pid, SIGKILL);
+		job_wait(&pid, TRIAL_POLL_MS * MS_NS);
+	}
+}
+
 /* The trial of a release before 6.0.0 does not say which pools it supports, but --version does. */
 static uint32_t
-layout_by_version(const char *program)
+layout_by_version(struct dfuse *d, const char *program)
 {
 	char text[REASON_BYTES] = "";
 	int fds[2];
@@ -101,8 +111,8 @@ layout_by_version(const char *program)
 		execl(program, program, "--version", NULL);
 		_exit(1);
 	}
-	while (pid > 0 && waitpid(pid, NULL, WNOHANG) == 0)
-		job_wait(&pid, TRIAL_POLL_MS * MS_NS);
+	if (pid > 0)
+		child_await(d, pid, dfuse_now_ns() + TRIAL_S * SECOND_NS);
 	if (read(fds[0], text, sizeof(text) - 1) < 0)
 		text[0] = '\0';
 	close(fds[0]);
@@ -126,13 +136,9 @@ trial_run(struct dfuse *d, const char *program)
 		successor_exec(program, ROLE_TRIAL);
 		_exit(1);
 	}
-	while (waitpid(pid, NULL, WNOHANG) == 0) {
-		if (dfuse_now_ns() > until_ns || serve_ending(d))
-			kill(pid, SIGKILL);
-		job_wait(&pid, TRIAL_POLL_MS * MS_NS);
-	}
+	child_await(d, pid, until_ns);
 	if (state->trial_layout == LAYOUT_UNSTATED)
-		state->trial_layout = layout_by_version(program);
+		state->trial_layout = layout_by_version(d, program);
 	if (state->trial_layout != 0)
 		return NULL;
 	if (state->reason[0] != '\0')
