@@ -118,11 +118,11 @@ exclusion_judge(struct health *h, const struct st_cont *cont, struct finding *f)
 	start = start_keepers(h, cont);
 	f->text = health_text(
 	    h,
-	    "%s The forced exclusion can still be taken back. '%s' accepts the "
-	    "loss, and makes it final for the whole pool. So does a new container "
-	    "whose rd_fac does not cover the excluded ranks; after 'dmg pool set-prop %s "
-	    "protect:on', both are refused if they would cost another user data.",
-	    f->text, f->command, health_pool_name(h, cont->pool));
+	    "%s The forced exclusion can still be taken back. Two steps make it final for the "
+	    "whole pool; after 'dmg pool set-prop %s protect:on', both are refused if they would "
+	    "cost another user data. One is a new container whose rd_fac does not cover the "
+	    "excluded ranks. The other is '%s', which accepts the loss.",
+	    f->text, health_pool_name(h, cont->pool), f->command);
 	f->loses = in_pool.loses;
 	f->command = start != NULL ? start : f->command;
 }
