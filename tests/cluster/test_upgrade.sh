@@ -4,7 +4,7 @@
 
 default_tests rolling_restart
 full_tests restart_meets_trouble restart_is_careful upgrade_while_running upgrade_from_5e59c7e2 upgrade_from_4_0_0 upgrade_from_5_0_0
-full_tests shared_with_5_0_0
+full_tests shared_with_5_0_0 back_to_5_0_0
 
 last_release=750b0af9
 
@@ -329,4 +329,66 @@ shared_with_5_0_0() { # a client that gets its handles from a mount does not con
 	fails_with handles on c1 "$old/bin/dfuse" -m /srv/second --read-handles "$work/handles"
 	on c1 dfuse -m /srv/second --read-handles "$work/handles"
 	on c1 cmp /bin/bash /srv/second/copy
+}
+
+fill_service_log() { # fill_service_log PREFIX: the service takes a snapshot every 4,096 entries
+	on c1 python3 - "$1/lib64/libdaos.so" <<-'END'
+		import ctypes, sys, time
+		daos, pool = ctypes.CDLL(sys.argv[1]), ctypes.c_uint64()
+		assert daos.daos_init() == 0
+		for _ in range(2100):
+		    assert daos.daos_pool_connect2(b"tank", None, 2, ctypes.byref(pool), None, None) == 0
+		    assert daos.daos_pool_disconnect(pool, None) == 0
+		    time.sleep(0.004)
+	END
+}
+
+back_to_5_0_0() { # a dfuse of 5.0.0 never serves an upgraded pool
+	local old mount=$work/going_back package=$work/package agent pid replacing
+	need_release 1cfd71b3 "${DAOS_TEST_5_0_0:-}"
+	install_client() {
+		cp --remove-destination "$1/bin/dfuse" "$package/bin"
+		cp -a --remove-destination "$1/lib64" "$package"
+	}
+	serving_pid() { pgrep --oldest -f -- "^([^ ]*/)?dfuse -m $mount "; }
+	has_keeper_and_trial() { [ "$(pgrep --count --parent "$pid")" = 2 ]; }
+	ln -sfn "$old" "$work/installed"
+	PATH=$work/installed/bin:$PATH start_cluster 3
+	PATH=$old/bin:$PATH dmg pool create --size=1GiB --tier-ratio=20,80 tank
+	on c1 "$old/bin/daos" container create --type=POSIX --properties=rd_fac:1 tank home
+	mkdir -p "$mount" "$package/bin"
+	agent=$(cat "$nodes/c1.daos_agent.pid")
+	kill "$agent"
+	wait "$agent"
+	start_agent c1
+
+	# The servers of 5.0.0 note the later release of a mount, but not its return.
+	on c1 "$old/bin/dfuse" -m "$mount" --pool tank --cont home
+	on c1 dfuse --replace "$mount"
+	on c1 "$old/bin/dfuse" --replace "$mount"
+	fill_service_log "$old"
+	ln -sfn "$prefix" "$work/installed"
+	dmg system restart --rolling
+	fails_with root@c1 dmg pool upgrade tank
+	install_client "$prefix"
+	on c1 "$package/bin/dfuse" --replace "$mount"
+	dmg pool upgrade tank
+
+	# dfuse dies during the trial of 5.0.0, which waits for the agent.
+	on c1 cp /bin/bash "$mount/copy"
+	pid=$(serving_pid) agent=$(cat "$nodes/c1.daos_agent.pid")
+	install_client "$old"
+	kill -STOP "$agent"
+	fails_with "cannot use an upgraded pool" on c1 "$old/bin/dfuse" --replace "$mount" &
+	replacing=$!
+	eventually has_keeper_and_trial
+	kill -KILL "$pid"
+	kill -CONT "$agent"
+	sleep 5 # the keeper tries the installed program several times
+	install_client "$prefix"
+	wait "$replacing" # the successor repeats the request
+	on c1 touch "$mount/new"
+	on c1 cmp /bin/bash "$mount/copy"
+	cmp "/proc/$(serving_pid)/exe" "$prefix/bin/dfuse"
+	on c1 fusermount3 -u "$mount"
 }
