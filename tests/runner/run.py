@@ -100,11 +100,20 @@ def build_targets(build: Path, ids: set[str], bundled: bool) -> dict[str, Path]:
     return links
 
 
+def log_of(test: Test, build: Path) -> Path:
+    return build / "test-logs" / f"{test.name}.log"
+
+
+def ended_well(log: Path) -> bool:
+    """Return whether the log is of a run that exited with status 0."""
+    return log.exists() and re.search(rb"exit status 0, .*\n\Z", log.read_bytes()) is not None
+
+
 def start(test: Test, build: Path, links: dict[str, Path]) -> Running:
     command = [str(links.get(os.path.relpath(build / word, build), word)) for word in test.command]
     # With MALLOC_PERTURB_, malloc() fills the memory that it hands out and takes back.
     env = {**os.environ, **SANITIZER_OPTIONS, "MALLOC_PERTURB_": "165", **test.env}
-    log = build / "test-logs" / f"{test.name}.log"
+    log = log_of(test, build)
     log.parent.mkdir(exist_ok=True)
     with log.open("wb") as output:
         process = subprocess.Popen(["timeout", "--verbose", "--kill-after=10", str(test.timeout_s), *command], env=env,
@@ -149,8 +158,8 @@ def report(run: Running, build: Path, cpu_s: float) -> bool:
 
 
 def run_all(tests: list[Test], build: Path, links: dict[str, Path], jobs: int) -> bool:
-    """Run the tests, and return whether none failed. Those that must run alone come last."""
-    waiting = sorted(tests, key=lambda test: (not test.parallel, -test.priority))
+    """Run the tests, and return whether none failed. Those that have not passed yet come first, and those that must run alone last."""
+    waiting = sorted(tests, key=lambda test: (not test.parallel, ended_well(log_of(test, build)), -test.priority))
     running: dict[int, Running] = {}
     passed = True
     print(f"plan {len(tests)}", flush=True)
