@@ -138,6 +138,22 @@ probe_any_pool(struct storm *st)
 	sim_event_cancel(st->sc.sim, &mend);
 }
 
+/* Only the leader can tell an engine that its storage is outdated. While a cut prevents that, the
+ * pool must work without the engine. */
+static void
+told_await(struct storm *st, uint32_t idx)
+{
+	struct sim *sim = st->sc.sim;
+	struct engine *e = st->sc.nodes[idx].engine;
+
+	if (sim_run_until(sim, is_told, e, sim_now_ns(sim) + PROBE_SEC * SC_SEC) == 0)
+		return;
+	SC_CHECK(storm_cut_from_leader(st, idx));
+	probe(st);
+	links_mend(&(struct sim_event){.arg = st});
+	SC_RC(sim_run_until(sim, is_told, e, sim_now_ns(sim) + PROBE_SEC * SC_SEC));
+}
+
 /* The first strike makes the copy, and a later one brings it back. */
 void
 storage_past(struct storm *st)
@@ -164,8 +180,7 @@ storage_past(struct storm *st)
 	sc_restore(sc, t->copied, t->copy);
 	t->copy = NULL;
 	sc_start(sc, t->copied);
-	SC_RC(sim_run_until(sc->sim, is_told, sc->nodes[t->copied].engine,
-			    sim_now_ns(sc->sim) + PROBE_SEC * SC_SEC));
+	told_await(st, t->copied);
 	sim_run_for(sc->sim, 20 * SC_MS); /* it confirms that */
 	if (sc_finding_nr(sc, NULL, SC_ANY_NODE) == 0)
 		SC_CHECK(sc_ask_whole(sc, "tank", &whole) == 0 && whole.yes &&

@@ -75,6 +75,19 @@ storm_service_bears(const struct storm *st, uint32_t idx)
 	return true;
 }
 
+bool
+storm_cut_from_leader(const struct storm *st, uint32_t idx)
+{
+	for (uint32_t i = 0; i < st->sc.conf.engine_nr; i++) {
+		const struct rnode *replica = replica_of(&st->sc.nodes[i]);
+
+		if (replica != NULL && rnode_is_leader(replica) &&
+		    sim_net_is_cut(st->sc.sn, idx, i))
+			return true;
+	}
+	return false;
+}
+
 daos_oclass_id_t
 storm_class(const struct storm *st, daos_oclass_id_t class)
 {

@@ -161,6 +161,8 @@ storm_roll(struct storm *st, uint64_t below)
 uint32_t storm_replica_nr(const struct storm *st);
 /* Has it a majority without that engine and those that do not run? */
 bool storm_service_bears(const struct storm *st, uint32_t idx);
+/* Is the link between its leader and that engine cut? */
+bool storm_cut_from_leader(const struct storm *st, uint32_t idx);
 
 /* For workloads: what takes the place of a redundant class in the shape of this storm. */
 daos_oclass_id_t storm_class(const struct storm *st, daos_oclass_id_t class);

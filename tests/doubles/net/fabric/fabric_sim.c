@@ -232,6 +232,12 @@ sim_net_cut(struct sim_net *sn, uint32_t from, uint32_t to, bool cut)
 	return sim_net_set_link(sn, from, to, &link);
 }
 
+bool
+sim_net_is_cut(const struct sim_net *sn, uint32_t node, uint32_t other)
+{
+	return link_of(sn, node, other)->cut || link_of(sn, other, node)->cut;
+}
+
 int
 sim_net_narrow(struct sim_net *sn, uint32_t from, uint32_t to, uint32_t max_bytes)
 {

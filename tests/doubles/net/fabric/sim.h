@@ -40,6 +40,8 @@ int sim_net_set_link(struct sim_net *sn, uint32_t from, uint32_t to, const struc
 int sim_net_cut(struct sim_net *sn, uint32_t from, uint32_t to, bool cut);
 /* The same for its max_bytes. */
 int sim_net_narrow(struct sim_net *sn, uint32_t from, uint32_t to, uint32_t max_bytes);
+/* Is either direction between these nodes cut? */
+bool sim_net_is_cut(const struct sim_net *sn, uint32_t node, uint32_t other);
 /* Mend every link that is cut or narrow. Loss, delays and so on stay. */
 void sim_net_heal(struct sim_net *sn);
 
