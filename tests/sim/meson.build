@@ -49,8 +49,10 @@ test('sim_rebuild_share', test_sim_rebuild_share, args: 'usual', env: unperturbe
 test('sim_rebuild_share_all', test_sim_rebuild_share, env: unperturbed, suite: ['sim', 'full'], timeout: 600)
 test_sim_limits = executable('test_sim_limits', 'scenarios/fair/test_limits.c', 'scenarios/fair/jobs.c', dependencies: sim_cluster_dep)
 test('sim_limits', test_sim_limits, env: unperturbed, suite: ['sim', 'full'], timeout: 600)
-test('sim_limits_storms', test_sim_limits, args: 'storm', env: long_run + {'SIM_RUNS': sim_plain ? '300' : '4'},
+test('sim_limits_storms', test_sim_limits, args: 'storm', env: long_run + {'SIM_RUNS': sim_plain ? '50' : '4'},
   suite: ['sim', 'full'], timeout: 1200)
+test('sim_limits_storms_many', test_sim_limits, args: 'storm', env: long_run + {'SIM_FIRST': '51', 'SIM_RUNS': sim_plain ? '250' : '4'},
+  suite: ['sim', 'long'], timeout: 1200)
 test('sim_survival', executable('test_sim_survival', 'scenarios/test_survival.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: ['sim', 'sanitized'], timeout: sim_plain ? 300 : 1200)
 test_sim_heal = executable('test_sim_heal', 'scenarios/heal/test_heal.c', 'scenarios/heal/site.c', 'scenarios/heal/space.c', 'scenarios/heal/groups.c',
@@ -289,10 +291,29 @@ test_sim_storm = executable('test_sim_storm',
   'mixed/checks.c', 'mixed/mixed.c', 'mixed/operator.c', 'mixed/owner.c', 'mixed/plan.c', 'mixed/users.c',
   c_args: searching_args, link_with: sim_dfs_lib,
   dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
-test('sim_storm', test_sim_storm, env: unperturbed, args: ['--runs', sim_plain ? '96' : '8'],
-  suite: ['sim', 'full'], timeout: sim_plain ? 900 : 1800, priority: 30)
-test('sim_storm_many', test_sim_storm, env: unperturbed, args: ['--first', '97', '--runs', sim_plain ? '204' : '8'],
-  suite: ['sim', 'long'], timeout: 1800)
+# Name: arguments, first seed, seeds of the full tier, and seeds in all. The long tier runs the rest.
+storm_series = {
+  'sim_storm': [[], 1, 32, 300],
+  # The index of coded objects is damaged; the other faults take nobody away meanwhile.
+  'sim_storm_index': [['--faults', 'index,flip,rough,garble,clock,slow-disk', '--load', 'ec', '--shape', 'plain'], 1, 4, 12],
+  # Rebuilds: beside other faults, and after the loss of a disk.
+  'sim_storm_moves': [['--faults', 'drain,extend,power,absence,cut'], 1, 8, 32],
+  'sim_storm_lost': [['--faults', 'lost-disk,drain,rough,slow-disk', '--shape', 'one'], 2, 8, 14],
+  # Clocks that step, and disks from the past, beside faults that leave I/O and health something to prove.
+  'sim_storm_clocks': [['--faults', 'clock-step,rough,slow-disk'], 1, 8, 16],
+  'sim_storm_past': [['--faults', 'past,clock-step,rough,slow-disk', '--shape', 'one'], 1, 8, 16],
+  # One drive is dead or slow, beside other faults.
+  'sim_storm_drives': [['--faults', 'dead-drive,slow-drive,power,absence,cut,rough,bad-disk'], 1, 16, 64],
+  # Every request between engines waits for, and carries, a proof of the system key.
+  'sim_storm_secure': [['--secure', '--brief'], 400, 16, 48],
+}
+foreach name, series : storm_series
+  sanitized_nr = name == 'sim_storm' ? 8 : 2
+  foreach suffix, part : {'': ['full', series[1], series[2]], '_many': ['long', series[1] + series[2], series[3] - series[2]]}
+    test(name + suffix, test_sim_storm, args: [series[0], '--first', part[1].to_string(), '--runs', (sim_plain ? part[2] : sanitized_nr).to_string()],
+      env: unperturbed, suite: ['sim', part[0]], timeout: 1800, priority: 10)
+  endforeach
+endforeach
 # Files with all features together (mixed/README.md).
 test('sim_mixed_sample', test_sim_storm, args: ['--load', 'mixed', '--runs', '2', '--jobs', '1'], env: unperturbed,
   suite: ['sim', 'sanitized'], timeout: 300, priority: 20)
@@ -309,11 +330,6 @@ foreach load : sim_plain ? ['deaths', 'ec'] : ['deaths']
   test('sim_trace_' + load, find_program('harness/test_trace.py'), env: unperturbed, args: [test_sim_storm, load],
     suite: ['sim', 'full'], timeout: sim_plain ? 120 : 600, priority: 10)
 endforeach
-# The index of coded objects is damaged; the other faults take nobody away meanwhile.
-test('sim_storm_index', test_sim_storm,
-  args: ['--faults', 'index,flip,rough,garble,clock,slow-disk', '--load', 'ec', '--shape', 'plain',
-    '--runs', sim_plain ? '12' : '2'],
-  env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 900 : 1800, priority: 10)
 # What the objects of a container have in common is damaged, and the target fetched anew.
 test('sim_storm_common', test_sim_storm,
   args: ['--faults', 'common,rough,garble,clock,slow-disk', '--shape', 'two', '--runs', sim_plain ? '8' : '2'],
@@ -326,30 +342,9 @@ test('sim_storm_shape', test_sim_storm,
 test('sim_storm_rot', test_sim_storm,
   args: ['--faults', 'flip,rough,garble', '--shape', 'wide', '--load', 'ec', '--runs', sim_plain ? '2' : '1'],
   env: unperturbed, suite: ['sim', 'bulk', 'full'], timeout: sim_plain ? 900 : 1800, priority: 10)
-# Rebuilds: beside other faults, and after the loss of a disk.
-test('sim_storm_moves', test_sim_storm,
-  args: ['--faults', 'drain,extend,power,absence,cut', '--runs', sim_plain ? '32' : '2'],
-  env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 900 : 1800, priority: 10)
-test('sim_storm_lost', test_sim_storm,
-  args: ['--faults', 'lost-disk,drain,rough,slow-disk', '--shape', 'one', '--first', '2', '--runs', sim_plain ? '14' : '2'],
-  env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 900 : 1800, priority: 10)
-# Clocks that step, and disks from the past, beside faults that leave I/O and health something to prove.
-test('sim_storm_clocks', test_sim_storm,
-  args: ['--faults', 'clock-step,rough,slow-disk', '--runs', sim_plain ? '16' : '2'],
-  env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 900 : 1800, priority: 10)
-test('sim_storm_past', test_sim_storm,
-  args: ['--faults', 'past,clock-step,rough,slow-disk', '--shape', 'one', '--runs', sim_plain ? '16' : '2'],
-  env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 900 : 1800, priority: 10)
 # A broken link takes a second rank out, which needs rd_fac 2. sim_pairs has the same with rd_fac 1.
 test('sim_storm_past_links', test_sim_storm,
   args: ['--faults', 'past,severed,rough', '--shape', 'two', '--runs', sim_plain ? '16' : '2'],
-  env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 900 : 1800, priority: 10)
-# One drive is dead or slow, beside other faults.
-drive_faults = 'dead-drive,slow-drive,power,absence,cut,rough,bad-disk'
-test('sim_storm_drives', test_sim_storm, args: ['--faults', drive_faults, '--runs', sim_plain ? '64' : '2'],
-  env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 900 : 1800, priority: 10)
-# Every request between engines waits for, and carries, a proof of the system key.
-test('sim_storm_secure', test_sim_storm, args: ['--secure', '--brief', '--first', '400', '--runs', sim_plain ? '48' : '2'],
   env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 900 : 1800, priority: 10)
 # Short samples of the storms above; the default tier runs three. Seeds 33 to 64 have each workload with and without copies, and the shape "two".
 storm_samples = {

@@ -12,7 +12,7 @@ test('vos_model', test_vos_model, suite: 'store', timeout: 300)
 # Many more steps, other seeds; in pieces, so that they run beside each other. A step costs more the longer its run has been:
 # most are in short runs, some in very long ones. Steps of one run, and in all:
 foreach i, steps : {'1': [200, 850000], '2': [200, 850000], '3': [400, 260000], '4': [1000, 40000]}
-  test('vos_model_' + i, test_vos_model, suite: ['crash', 'full'], timeout: 900, priority: 20,
+  test('vos_model_' + i, test_vos_model, suite: ['crash', i in ['1', '2'] ? 'long' : 'full'], timeout: 900, priority: 20,
     env: ['VOS_SEED=@0@000000'.format(i), 'VOS_STEPS=@0@'.format(steps[0]), 'VOS_MODEL_STEPS=@0@'.format(steps[1]), unperturbed])
 endforeach
 
