@@ -63,8 +63,9 @@ struct engine_usage {
 	struct list due, active;
 	uint64_t round; /* the newest that the service has named */
 	uint64_t seq;
-	bool wanted; /* a report is */
-	bool whole;  /* the next one begins a list of all accounts */
+	bool wanted;   /* a report is */
+	bool whole;    /* the next one begins a list of all accounts */
+	bool has_maps; /* a target leaves out a pool until it has its map */
 	uint32_t waiter_nr;
 	struct co_waitq wake;
 	struct quota_changes *changes; /* of each target, until they are added up */
@@ -570,6 +571,7 @@ engine_usage_beat(struct engine *e, const Mgmt__HeartbeatRep *rep)
 	bool due = atomic_load(&e->usage_changed);
 	struct list *pos;
 
+	u->has_maps = true;
 	if ((engine_features(e) & FEAT_USAGE) == 0)
 		return;
 	list_for_each (pos, &u->active) {
@@ -589,7 +591,7 @@ due_handle(struct rpc_in *in, void *arg)
 	Quota__ReportDue *msg = quota__report_due__unpack(NULL, in->body_len, in->body);
 	struct engine *e = arg;
 
-	if (msg != NULL && atomic_load(&e->rank) != MGMT_RANK_NONE)
+	if (msg != NULL && e->usage->has_maps)
 		round_heard(e->usage, msg->round);
 	rpc_reply(in, msg != NULL ? 0 : -DER_PROTO, NULL, 0);
 	if (msg != NULL)

@@ -19,6 +19,7 @@
 #include "drives.h"
 
 enum { WRITERS_PER_CLIENT = 4, WRITE_BYTES = 96 << 10, COPIES_MAX = 3, FILE_LIMIT = 400 };
+enum { JOIN_ANSWER_MIN_BYTES = 300 };
 #define SECOND_NS 1000000000ull
 
 struct scene {
@@ -220,6 +221,40 @@ bounds_check(const char *label, enum quota_unit unit, uint64_t one_update)
 	SC_RC(daos_cont_destroy(pools[0], label, 1, NULL));
 }
 
+static bool
+join_answer_lose(const struct sim_net_msg *msg, void *until_ns)
+{
+	return sim_now_ns(world.sim) < *(const uint64_t *)until_ns &&
+	       msg->to_node == world.conf.engine_nr - 1 && msg->len > JOIN_ANSWER_MIN_BYTES;
+}
+
+/* A new leader asks an engine for its usage before the answer to its join has brought the maps. */
+static void
+rejoin_check(void)
+{
+	static const struct scene spread = {"rejoin", OC_S1};
+	uint64_t used, until_ns;
+	daos_handle_t cont;
+
+	scene = &spread;
+	limit = 8 << 20;
+	cont = writers_run(scene->label, QUOTA_BYTES);
+	sim_run_for(world.sim, 5 * SECOND_NS);
+	used = usage_of(cont, QUOTA_BYTES, true);
+	for (uint64_t ms = 500; ms < 4000; ms += 500) {
+		for (uint32_t i = 0; i < world.conf.engine_nr; i++)
+			sc_crash(&world, i);
+		until_ns = sim_now_ns(world.sim) + (ms + 1500) * SC_MS;
+		sim_net_lose_if(world.sn, join_answer_lose, &until_ns);
+		for (uint32_t i = 0; i < world.conf.engine_nr; i++)
+			sc_start(&world, i);
+		sim_run_for(world.sim, ms * SC_MS);
+		SC_CHECK(usage_of(cont, QUOTA_BYTES, true) == used);
+		sim_run_for(world.sim, 10 * SECOND_NS);
+	}
+	sim_net_lose_if(world.sn, NULL, NULL);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -257,6 +292,8 @@ main(int argc, char **argv)
 		if (argc == 5 ? !scene->drive_hangs : strcmp(argv[5], scene->label) == 0)
 			bounds_check(scene->label, QUOTA_BYTES, COPIES_MAX * (WRITE_BYTES + 4096));
 	}
+	if (argc == 6 && strcmp(argv[5], "rejoin") == 0)
+		rejoin_check();
 	SC_CHECK(write_nr > 0);
 	_exit(0);
 }
