@@ -35,6 +35,7 @@ enum {
 	/* For as long as it may take to mark a rank down, the pause stays shorter. */
 	FAILOVER_MS = 6000,
 	BACKOFF_FAILOVER_MS = 320,
+	TARGET_OUT_MS = 30000, /* to notice a drive that hangs, and to take its target out */
 	WAIT_LOG_FIRST_MS = 2000,
 	WAIT_LOG_NEXT_MS = 60000,
 	WITNESS_WAIT_MS = 10000,
@@ -241,6 +242,17 @@ own_clock_refused(const struct attempt *at, const struct rpc_call *call)
 	       (at->latest || !reads_past(r) || tx_read_epoch(r->op, r->obj->cont) <= call->hlc);
 }
 
+/* A call that asks every target can do without one whose device has failed, but only with the map
+ * that says so. If no such map comes, the error stands. */
+static bool
+awaits_target_out(const struct attempt *at)
+{
+	const struct obj_rpc *r = at->r;
+
+	return r->fixed != NULL && r->from != OBJ_FROM_ONE && r->obj->cont->redun_fac > 0 &&
+	       xs_now_ns(r->op->ctx->xs) - at->begin_ns < TARGET_OUT_MS * 1000000ull;
+}
+
 struct hail {
 	struct xs_timer timer;
 	struct rpc_peer *peer;
@@ -323,6 +335,8 @@ attempt_send(struct attempt *at, struct rpc_peer *peer, void **buf, enum verdict
 	/* What its device cannot read the others may have. */
 	if (rc == -DER_IO && !r->change && r->from != OBJ_FROM_ONE && r->obj->shape.group_size > 1)
 		*ret_verdict = V_DAMAGE;
+	if (rc == -DER_IO && awaits_target_out(at))
+		*ret_verdict = V_REFRESH;
 	r->met_damage |= rc == -DER_FETCH_AGAIN;
 	if (rc == -DER_AGAIN)
 		obj_note_put_off(r);

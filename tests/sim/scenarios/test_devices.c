@@ -6,6 +6,7 @@
  */
 #include <stdlib.h>
 
+#include "client/object/whole/diff.h"
 #include "drives.h"
 #include "proto/feature.h"
 #include "proto/msg.h"
@@ -30,6 +31,7 @@ struct run {
 	struct mem_disk *disk; /* the bad one */
 	struct drive drive;    /* the last target of its engine */
 	char pool[37];
+	uint64_t unreported_until_ns;
 };
 
 static void
@@ -273,6 +275,81 @@ one_reported_late(uint64_t seed)
 	one_is_back(r);
 }
 
+static bool
+report_lose(const struct sim_net_msg *msg, void *arg)
+{
+	const struct run *r = arg;
+
+	return sim_now_ns(r->sc.sim) < r->unreported_until_ns &&
+	       sc_msg_has(msg, OPC_MS_TARGET_OUT, 0);
+}
+
+/* The writes that find the dead drive go to a container without redundancy, so they do not wait. */
+static void
+shard_fail(struct run *r)
+{
+	static uint8_t bytes[64 << 10];
+	const daos_handle_t poh = r->sc.clients[0].poh;
+	daos_obj_id_t oid = {.lo = 1};
+	daos_handle_t coh, oh;
+	struct sc_value v;
+	int rc = 0;
+
+	SC_RC(daos_cont_create_with_label(poh, "plain", NULL, NULL, NULL));
+	SC_RC(daos_cont_open(poh, "plain", DAOS_COO_RW, &coh, NULL, NULL));
+	SC_RC(daos_obj_generate_oid(coh, &oid, DAOS_OT_DKEY_UINT64, OC_SX, 0, 0));
+	SC_RC(daos_obj_open(coh, oid, DAOS_OO_RW, &oh, NULL));
+	for (uint64_t key = 0; rc == 0 && key < 100; key++) {
+		sc_value_init(&v, bytes, sizeof(bytes));
+		d_iov_set(&v.dkey, &key, sizeof(key));
+		rc = daos_obj_update(oh, DAOS_TX_NONE, 0, &v.dkey, 1, &v.iod, &v.sgl, NULL);
+	}
+	SC_CHECK(rc == -DER_IO);
+	SC_RC(daos_obj_close(oh, NULL));
+	SC_RC(daos_cont_close(coh, NULL));
+}
+
+static int
+difference_count(const struct dc_difference *d, void *nr)
+{
+	++*(uint32_t *)nr;
+	return 0;
+}
+
+/* Calls that ask every target meet one that has failed, but is still in the map. */
+static void
+one_unreported(uint64_t seed)
+{
+	enum { ROLLBACK, DIFF, AGGREGATE, CALL_NR };
+
+	for (uint32_t call = 0; call < CALL_NR; call++) {
+		struct run *r = begin_with(2 * seed, 2, 0);
+		const daos_handle_t coh = r->sc.clients[0].coh;
+		uint32_t difference_nr = 0;
+		struct dc_diff diff = {.fn = difference_count, .arg = &difference_nr};
+
+		sc_use(&r->sc, 0);
+		SC_RC(daos_cont_create_snap(coh, &diff.lo, NULL, NULL));
+		work(r, 1);
+		SC_CHECK(wl_drain(&r->wl, 30 * SC_SEC));
+		sc_use(&r->sc, 0);
+		SC_RC(daos_cont_create_snap(coh, &diff.hi, NULL, NULL));
+
+		r->unreported_until_ns = UINT64_MAX;
+		sim_net_lose_if(r->sc.sn, report_lose, r);
+		drive_set(&r->sc, r->drive, DRIVE_DEAD);
+		shard_fail(r);
+		r->unreported_until_ns = sim_now_ns(r->sc.sim) + SC_SEC / 2;
+		SC_CHECK(!is_out(r));
+		SC_RC(call == ROLLBACK ? daos_cont_rollback(coh, diff.hi, NULL)
+		      : call == DIFF   ? dc_cont_diff(coh, &diff)
+				       : daos_cont_aggregate(coh, 0, NULL));
+		SC_CHECK(is_out(r) && (call != DIFF || difference_nr > 0));
+		drive_set(&r->sc, r->drive, DRIVE_WORKS);
+		end(r);
+	}
+}
+
 /* Before the system is upgraded, the whole engine withdraws. */
 static void
 not_upgraded(uint64_t seed)
@@ -322,6 +399,7 @@ main(int argc, char **argv)
 						 {"rebuilt", one_rebuilt},
 						 {"slow", one_slow},
 						 {"late", one_reported_late},
+						 {"unreported", one_unreported},
 						 {"not-upgraded", not_upgraded},
 						 {"garbled", one_garbled},
 						 {0}};
