@@ -12,7 +12,8 @@
 #include <unistd.h>
 
 #if !__GLIBC_PREREQ(2, 30)
-#define gettid() ((pid_t)syscall(SYS_gettid))
+#define gettid()                 ((pid_t)syscall(SYS_gettid))
+#define tgkill(pid, tid, signal) ((int)syscall(SYS_tgkill, pid, tid, signal))
 #endif
 #if !__GLIBC_PREREQ(2, 33)
 #define mallinfo2 mallinfo /* its counts wrap at 2 GiB */

@@ -12,6 +12,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+#include "base/compat.h"
 #include "posix/fuse/dfuse.h"
 
 enum { LOCKED_WAIT_MS = 100 }; /* for a notification that may be waiting for its own request */

@@ -14,6 +14,7 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
+#include "base/compat.h"
 #include "posix/fuse/kernel_cache.h"
 #include "posix/fuse/pages/pages.h"
 
