@@ -181,7 +181,9 @@ master_key_changed() {
 		signal_engines KILL
 		eventually key_is_not "$id"
 	done
-	[ "$({ cmp -l "$data" data.before || true; } | wc -l)" -le 8192 ] # each start writes two blocks with a stamp
+	# Each of the six starts rewrites two stamps of 32 bytes, and may try the drive with one free block.
+	{ cmp -l "$data" data.before || true; } |
+		awk '{ stored += $3 != 0 } END { print NR " bytes differ, " stored " of them stored"; exit stored > 64 || NR > 64 + 6 * 4096 }'
 	qs --stop
 	sed -i 2d "$key"
 	fails_with "wrong key" vos_dump --key-file first.key verify "$scm"
