@@ -139,6 +139,8 @@ if get_option('optimization') == '3'
     add_project_arguments(cc.get_supported_arguments('-fno-schedule-insns2'), language: 'c')
   endif
   if quick
+    # For this warning gcc reads the source files a second time. The other builds give it, and clang-format checks the indentation.
+    add_project_arguments(cc.get_supported_arguments('-Wno-misleading-indentation', '-gno-column-info'), language: 'c')
     warm_args = ['-O1']
     # At this level gcc does not follow conditions far enough for that warning. The build with sanitizers in --full gives it.
     cold_args = ['-Og'] + cc.get_supported_arguments('-Wno-maybe-uninitialized')

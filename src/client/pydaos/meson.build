@@ -10,6 +10,7 @@ site_packages = get_option('libdir') / 'python' + python_dep.version() / 'site-p
 shared_module(python_dep.version().version_compare('>= 3.11') ? '_native.abi3' : '_native',
   'native/module.c', 'native/handle.c', 'native/files.c', 'native/batch.c', 'native/kv.c', 'native/system.c',
   name_prefix: '',
+  c_args: warm_args,
   dependencies: [python_dep.partial_dependency(compile_args: true), libdfs_dep, libduns_dep],
   override_options: ['b_lundef=false'],
   install: true, install_dir: site_packages / 'pydaos', install_rpath: '$ORIGIN/../../..')
