@@ -24,7 +24,7 @@ fi
 cd "$(dirname "$0")/.."
 out=$PWD/build/packages
 work=$out/$format
-sources=(debian docs examples include rpm src tests tools meson.build meson_options.txt CHANGELOG.md LICENSE)
+sources=(bench debian docs examples include rpm src tests tools meson.build meson_options.txt CHANGELOG.md LICENSE)
 
 build_deb() {
 	has dpkg || die "this system has no dpkg; try --rpm"
