@@ -23,7 +23,8 @@ install_packages() {
 	apt-get update -qq
 	install /srv/daos-{client,server}_*.deb # these two must bring all that they need
 	daos_server version
-	install /srv/{daos-s3,daos-deploy,daos-dev,python3-daos,daos-examples}_*.deb systemd
+	rm -f /srv/*-dbgsym_*
+	install /srv/*.deb systemd
 	systemd-analyze verify --man=no /lib/systemd/system/daos_{server,agent}.service
 }
 use_packages() {
@@ -94,13 +95,12 @@ upgrade_services() { # as docs/operation/upgrade.md describes it
 
 	install -o Dpkg::Options::=--force-confold /srv/new/*.deb
 	grep -x '# edited' /etc/daos/daos_server.yml
-	dmg system query -v | grep -F 2.8.0-3
+	dmg system query -v | grep -F 5.0.0
 	dmg system restart --rolling --force
 	dmg system query -v | grep -F "$(dpkg-query -Wf '${Version}' daos-server)"
 	systemctl restart daos_agent
 	as_user cp /bin/bash $mount/between
-	as_user fusermount3 -u $mount
-	as_user dfuse -m $mount --pool tank --cont mine --disable-caching
+	as_user dfuse --replace $mount
 	dmg system upgrade
 	dmg pool upgrade tank
 	as_user cmp /bin/bash $mount/before
