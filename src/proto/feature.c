@@ -6,7 +6,11 @@
 #include <stdio.h>
 #include <string.h>
 
+enum { LEVEL_SCOPE = FEATURE_OF_SYSTEM | FEATURE_OF_POOL | FEATURE_OF_CLIENTS };
+
 const struct feature feature_rows[] = {
+    {FEAT_LEVEL_7, "release 7", LEVEL_SCOPE, 6},
+
     {FEAT_NEGOTIATION, "negotiation", FEATURE_OF_SYSTEM},
 
     {FEAT_FENCING, "fencing", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 2},

@@ -26,7 +26,17 @@
 #include "base/release.h"
 #include "proto/mgmt.pb-c.h"
 
-/* These bits are stored and sent, and are never reused. Each needs a row in feature.c. */
+/*
+ * All features of one release share its level. The system and each pool reach a level separately,
+ * so test it in the features of the one that the change concerns. A pool's level binds clients too.
+ *
+ * A level is stored and sent as one further bit, which earlier releases refuse like any feature
+ * that they do not know. The next levels take the bits 61, 62, 63, 48, 20, 19, 15, 11, 10, 9, 8, 3,
+ * 2 and 1, each with a row in feature.c.
+ */
+#define FEAT_LEVEL_7 (1ull << 60)
+
+/* Up to release 6.0.0, each feature had a bit of its own. These bits are never reused. */
 #define FEAT_NEGOTIATION (1ull << 0) /* the service and the superblock record features */
 
 #define FEAT_FENCING     (1ull << 4) /* engines refuse the updates of a fenced client */
