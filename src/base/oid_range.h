@@ -23,6 +23,14 @@ oid_serial(uint64_t lo)
 	return lo & ((1ull << OID_RECOVERY_SHIFT) - 1);
 }
 
+/* Return the inode number of an object. The upper half of `hi` has the class and the number of
+ * groups, so it must stay out: it would cancel against the serial. */
+static inline uint64_t
+oid_ino(daos_obj_id_t oid)
+{
+	return oid.lo << 32 | (uint32_t)oid.hi;
+}
+
 /* Has the id room for a project? It has none if its serial number is too long or has wrapped. */
 static inline bool
 oid_fits_project(uint64_t lo)

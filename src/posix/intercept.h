@@ -20,6 +20,8 @@
 
 #include <daos_types.h>
 
+#include "base/oid_range.h"
+
 enum {
 	/* It also changes with every feature that clients need, since libraries share the handles.
 	 */
@@ -220,7 +222,7 @@ il_claim_holds(uint64_t claim)
 static inline uint64_t
 il_ino(daos_obj_id_t oid)
 {
-	return (oid.hi & UINT32_MAX) ^ oid.lo << 32;
+	return oid_ino(oid);
 }
 
 static inline uint64_t

@@ -139,6 +139,10 @@ backup_notice(struct run *r)
 
 	snprintf(path, sizeof(path), "%s", r->src.path);
 	rc = state_find(&r->src.fs, path, &top, &state);
+	if (rc == 0 && state.is_suspect)
+		copy_notice(&r->copy, &r->top.dir, r->src.text,
+			    SUSPECT_TEXT ", so this copy may be wrong; check the files that were "
+					 "renamed or have hard links");
 	if (rc == 0)
 		manifest_take(r, &top, &state, r->src.path + strlen(path));
 	fs_close(&top);

@@ -31,6 +31,7 @@ struct copy {
 	bool backs_up;     /* the source is a snapshot, and what is copied gets a record */
 	bool from_backup;  /* the source is verified with its manifest */
 	bool all_recorded; /* that backup is complete */
+	bool corrects;     /* an earlier release may have confused the files of the destination */
 	bool keeps_layout; /* struct fs_layout */
 	bool
 	    dry; /* nothing is written; a node of the destination that is not open does not exist */
@@ -83,6 +84,7 @@ struct copy_dir {
 struct copy_patch {
 	const struct fs_node *dir; /* only in a bucket can it be another than the copy's */
 	const char *name;
+	ino_t ino; /* that the destination shows for it */
 	uint64_t size;
 	const daos_range_t *ranges; /* ascending */
 	uint64_t range_nr;
@@ -113,9 +115,9 @@ struct copy_item {
 };
 
 static inline bool
-copy_has_part(const struct copy *c, const struct stat *st)
+copy_has_part(const struct copy *c, ino_t ino)
 {
-	return c->parts == NULL || c->parts[hash_u64(st->st_ino) % c->part_nr];
+	return c->parts == NULL || c->parts[hash_u64(ino) % c->part_nr];
 }
 
 /* Can it differ although it looks copied? */
@@ -224,6 +226,7 @@ struct file_pair {
 	const char *step;                    /* that failed */
 	struct fs_layout src_layout, layout; /* once src is open */
 	struct fs_sum read;
+	bool was_wrong; /* the data of an earlier copy differs */
 };
 /* Return the offset up to which an earlier run has written dst from this source; 0: it has not. */
 uint64_t data_resume_off(const struct file_pair *pair);

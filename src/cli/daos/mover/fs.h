@@ -16,6 +16,8 @@
 #include <daos.h>
 #include <daos_fs.h>
 
+#include "base/oid_range.h"
+
 enum {
 	FS_PAGE_NR = 128,    /* entries of a directory that are listed and handled together */
 	FS_LANE_NR = 32,     /* of these, how many one thread has in flight */
@@ -30,7 +32,7 @@ struct fs {
 	const struct fs_ops *ops;
 	dfs_t *dfs;         /* of a container */
 	int access;         /* of its mount: O_RDONLY or O_RDWR */
-	dev_t dev;          /* what a container reports as st_dev */
+	dev_t dev;          /* of a container, for fs_identify() */
 	daos_epoch_t epoch; /* of a container's snapshot; 0: none */
 	struct s3 *s3;      /* of a bucket, whose files are written by s3_put() alone */
 };
@@ -154,6 +156,15 @@ name_is_safe(const char *name)
 {
 	return name[0] != '\0' && strcmp(name, ".") != 0 && strcmp(name, "..") != 0 &&
 	       strchr(name, '/') == NULL && strlen(name) <= NAME_MAX;
+}
+
+/* An inode number has only half of an object id. The device number gets the other half, so that
+ * fs_same_inode() compares whole ids. */
+static inline void
+fs_identify(const struct fs *fs, daos_obj_id_t oid, struct stat *st)
+{
+	st->st_ino = oid_ino(oid);
+	st->st_dev = fs->dev ^ (oid.lo >> 32 << 32 | oid.hi >> 32);
 }
 
 static inline bool

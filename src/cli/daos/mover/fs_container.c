@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "cli/daos/mover/fs.h"
+#include "client/dfs/attr/found.h"
 #include "client/dfs/dfs_ext.h"
 
 /* Take obj if it has the type; 0 is any. */
@@ -103,10 +104,11 @@ container_list(struct fs_node *dir, struct fs_entry *entries, uint32_t *ret_nr)
 static int
 container_stat(const struct fs_node *node, const char *name, struct stat *ret)
 {
+	daos_obj_id_t oid = node->obj->oid;
 	int rc = name == NULL ? dfs_ostat(node->fs->dfs, node->obj, ret)
-			      : dfs_stat(node->fs->dfs, node->obj, name, ret);
+			      : dfs_stat_with_id(node->obj, name, ret, &oid);
 
-	ret->st_dev = node->fs->dev;
+	fs_identify(node->fs, oid, ret);
 	ret->st_blocks = 0; /* any file may have holes */
 	return rc;
 }

@@ -114,6 +114,13 @@ damaged_keep(struct file_pair *pair, const char *temp)
 		dir->fs->ops->rename(dir, temp, dir, pair->item->dst_name);
 }
 
+static bool
+has_other_links(const struct copy_item *item, const struct stat *there)
+{
+	return item->copy->exact && item->dir->dst.fs->s3 != NULL &&
+	       !s3_links_match(&item->entry->st, there);
+}
+
 /* Can the file that looks copied stay? Its mode and owner are then brought up to date. */
 static bool
 file_stays(struct file_pair *pair, const struct stat *there)
@@ -138,11 +145,12 @@ file_stays(struct file_pair *pair, const struct stat *there)
 	if (rc == 0 && !item->copy->backs_up && layout_differs(&pair->dst, pair->layout))
 		rc = EBADMSG;
 	if (rc == 0 && compare)
-		rc = data_compare(pair);
+		pair->was_wrong = (rc = data_compare(pair)) == EBADMSG;
 	if (rc == 0 && compare && item->copy->from_backup)
 		rc = item_verify(pair);
 	if (rc == 0 && differ && dir->s3 != NULL) /* new attributes are a new object there */
-		differ = attrs_compare(&item->entry->st, &pair->src, &pair->dst) != 0;
+		differ = has_other_links(item, there) ||
+			 attrs_compare(&item->entry->st, &pair->src, &pair->dst) != 0;
 	if (rc == 0 && item->copy->compare && !item->copy->exact) /* for the extended attributes */
 		fs_permit(dir, item->dst_name, S_IWUSR);
 	if (rc == 0 && differ)
@@ -164,11 +172,9 @@ stays(struct file_pair *pair, const struct stat *there, const char *target)
 		       fs_same_inode(&first, there);
 	if (item->differs || !looks_copied(&item->entry->st, there))
 		return false;
-	if (item->copy->exact && there->st_nlink > item->entry->st.st_nlink)
+	if (item->copy->exact && dir->fs->s3 == NULL && there->st_nlink > item->entry->st.st_nlink)
 		return false;
-	if (item->copy->exact && dir->fs->s3 != NULL &&
-	    (there->st_ino != item->entry->st.st_ino ||
-	     there->st_nlink != item->entry->st.st_nlink))
+	if (has_other_links(item, there) && !(S_ISREG(there->st_mode) && item_is_doubted(item)))
 		return false;
 	if (item_is_doubted(item) && S_ISLNK(there->st_mode) && geteuid() == 0 &&
 	    (there->st_uid != item->entry->st.st_uid || there->st_gid != item->entry->st.st_gid))
@@ -379,6 +385,24 @@ patch_in_place(struct file_pair *pair)
 	return rc != 0 ? rc : close_rc;
 }
 
+/* The names of different files may be linked to one copy, which can even equal them all. */
+static int
+correct(struct file_pair *pair, const struct stat *there, const char *target)
+{
+	const struct copy_item *item = pair->item;
+	const bool may_be_joined =
+	    item->dir->dst.fs->s3 == NULL && there->st_nlink > 1 && item->same_path == NULL;
+	const bool is_right = stays(pair, there, target);
+
+	if (pair->was_wrong || !looks_copied(&item->entry->st, there))
+		copy_notice(item->copy, item->dir, item->entry->name,
+			    "its copy differs from the source, and is replaced");
+	if (!is_right || may_be_joined)
+		return replace(pair, target);
+	item->copy->unchanged_nr++;
+	return 0;
+}
+
 static int
 item_run(struct file_pair *pair)
 {
@@ -409,6 +433,8 @@ item_run(struct file_pair *pair)
 	pair->step = "replace what has its name";
 	if (S_ISDIR(there.st_mode))
 		return EISDIR;
+	if (item->copy->corrects && item_is_doubted(item) && !item->unrecorded)
+		return correct(pair, &there, target);
 	if (!stays(pair, &there, target))
 		return replace(pair, target);
 	item->copy->unchanged_nr++;

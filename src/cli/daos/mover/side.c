@@ -465,6 +465,28 @@ mount_as(const struct side *s, int flags, struct fs *fs)
 		   : dfs_mount_snap(s->t.poh, s->t.coh, flags, fs->epoch, NULL, &fs->dfs);
 }
 
+static dev_t
+container_dev(const uuid_t uuid)
+{
+	return hash_bytes(uuid, sizeof(uuid_t), 0);
+}
+
+bool
+side_is_mounted_at(const struct fs *container, const struct fs_node *dir, const char *name)
+{
+	char path[PATH_MAX], real[PATH_MAX];
+	struct duns_attr_t attr = {0};
+	uuid_t uuid;
+	bool is;
+
+	snprintf(path, sizeof(path), "/proc/self/fd/%d/%s", dir->fd, name);
+	if (realpath(path, real) == NULL || path_to_container(real, &attr) != 0)
+		return false;
+	is = uuid_parse(attr.da_cont, uuid) == 0 && container_dev(uuid) == container->dev;
+	duns_destroy_attr(&attr);
+	return is;
+}
+
 static int
 mount_into(struct cli *cli, const struct side *s, int access, daos_epoch_t epoch, struct fs *fs)
 {
@@ -474,7 +496,7 @@ mount_into(struct cli *cli, const struct side *s, int access, daos_epoch_t epoch
 	    .epoch = epoch,
 	    .ops = &fs_container_ops,
 	    .access = access,
-	    .dev = hash_bytes(s->t.cont_info.ci_uuid, sizeof(uuid_t), 0),
+	    .dev = container_dev(s->t.cont_info.ci_uuid),
 	};
 	rc = mount_as(s, access, fs);
 	if (rc == EPERM)

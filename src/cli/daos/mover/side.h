@@ -55,6 +55,8 @@ int side_mount(struct cli *cli, struct side *s, int access, daos_epoch_t epoch);
 int side_mount_snapshot(struct cli *cli, const struct side *s, daos_epoch_t epoch, struct fs *ret);
 void side_unmount(struct side *s);
 void side_close(struct side *s);
+/* Does a name in a directory of the kernel lie in a mount of this container? */
+bool side_is_mounted_at(const struct fs *container, const struct fs_node *dir, const char *name);
 /* Return the names of both sides, for -j. */
 json_t *sides_json(const struct side *src, const struct side *dst);
 

@@ -19,6 +19,7 @@
 #include "base/htable.h"
 #include "base/list.h"
 #include "cli/daos/mover/copy.h"
+#include "cli/daos/mover/side.h"
 
 enum {
 	TICK_MS = 250,
@@ -182,14 +183,14 @@ dir_put(struct tree *t, struct dir *dir)
 
 /* The source can contain the destination in a way that no path shows: through a mount of it. */
 static bool
-is_destination(const struct tree *t, const struct stat *st)
+is_destination(const struct tree *t, const struct fs_node *parent, const struct fs_entry *e)
 {
-	const struct fs *src = t->top->dir.src.fs;
-	bool through_mount = t->copy->dst_fs->dfs != NULL && src->ops == fs_kernel.ops;
-
-	if (src->epoch != 0 || t->top->dir.dst.fs == NULL)
+	if (parent->fs->epoch != 0 || t->top->dir.dst.fs == NULL ||
+	    e->st.st_ino != t->dst_st.st_ino)
 		return false;
-	return st->st_ino == t->dst_st.st_ino && (through_mount || st->st_dev == t->dst_st.st_dev);
+	if (t->copy->dst_fs->dfs != NULL && parent->fs->ops == fs_kernel.ops)
+		return side_is_mounted_at(t->copy->dst_fs, parent, e->name);
+	return e->st.st_dev == t->dst_st.st_dev;
 }
 
 static const struct record *
@@ -229,7 +230,7 @@ subdir_begin(struct tree *t, struct dir *parent, const struct fs_entry *e)
 	}
 	*dir = (struct dir){
 	    .pair.path = path, .parent = parent, .depth = parent->depth + 1, .st = e->st};
-	if (is_destination(t, &e->st)) {
+	if (is_destination(t, src, e)) {
 		step = "copy it into itself";
 		rc = EINVAL;
 	}
@@ -248,7 +249,7 @@ subdir_begin(struct tree *t, struct dir *parent, const struct fs_entry *e)
 		dir_destroy(dir);
 		return;
 	}
-	if (t->copy->backs_up && !t->copy->dry && copy_has_part(t->copy, &e->st))
+	if (t->copy->backs_up && !t->copy->dry && copy_has_part(t->copy, e->st.st_ino))
 		dir_record(t->copy, &dir->pair);
 	parent->ref_nr++;
 	page_push(t, dir);
@@ -414,7 +415,7 @@ page_entry(void *arg, uint32_t lane, uint64_t idx)
 		copy_left_out(c, &w->dir->pair, e->name, NOTE_LINK);
 	else if (rc != 0)
 		copy_fail(c, &w->dir->pair, e->name, "read its attributes", rc);
-	else if (!S_ISDIR(e->st.st_mode) && !copy_has_part(c, &e->st))
+	else if (!S_ISDIR(e->st.st_mode) && !copy_has_part(c, e->st.st_ino))
 		return 0;
 	else if (S_ISDIR(e->st.st_mode) || file_is_large(c->dst_fs, &e->st))
 		entry_push(w->tree, w->dir, e);
@@ -499,7 +500,7 @@ count_entry(const struct fs_level *l, struct fs_entry *e)
 		return ECANCELED;
 	if (l->dir.fs->ops->stat(&l->dir, e->name, &e->st) != 0 ||
 	    copy_omits(c, l->path, e->name, S_ISDIR(e->st.st_mode)) != OMIT_NOT ||
-	    (!S_ISDIR(e->st.st_mode) && !copy_has_part(c, &e->st)))
+	    (!S_ISDIR(e->st.st_mode) && !copy_has_part(c, e->st.st_ino)))
 		return 0;
 	totals->bytes += S_ISREG(e->st.st_mode) ? (uint64_t)e->st.st_size : 0;
 	return ++totals->nr % FS_PAGE_NR == 0 || S_ISDIR(e->st.st_mode) ? FS_LATER : 0;

@@ -6,10 +6,12 @@
 #include "client/dfs/dfs_types.h"
 
 __attribute__((visibility("default"))) int dfs_stat_found(dfs_obj_t *obj, struct stat *ret_st);
+/* dfs_stat() of a name in a directory, which also gives the file's object id. */
+__attribute__((visibility("default"))) int
+dfs_stat_with_id(dfs_obj_t *dir, const char *name, struct stat *ret_st, daos_obj_id_t *ret_oid);
 
 struct dfs_entry;
 
-ino_t entry_ino(const struct dfs_entry *e);
 /* Fill a struct stat from an entry that has just been read, without making an inode. Returns false
  * if the entry lacks something, or the mount may know more. */
 bool entry_stat_alone(dfs_t *dfs, const struct dfs_entry *e, struct stat *ret_st);

@@ -4,6 +4,7 @@
 
 #include <daos/common.h>
 
+#include "base/oid_range.h"
 #include "client/array/listed.h"
 #include "client/dfs/atime/atime.h"
 #include "client/dfs/attr/attr.h"
@@ -109,12 +110,6 @@ stat_changed(struct stat *st, struct timespec time)
 		st->st_ctim = time;
 }
 
-ino_t
-entry_ino(const struct dfs_entry *e)
-{
-	return e->oid.hi ^ (e->oid.lo << 32);
-}
-
 void
 entry_to_stat(const dfs_t *dfs, const struct dfs_entry *e, const struct measure *m, struct stat *st)
 {
@@ -128,7 +123,7 @@ entry_to_stat(const dfs_t *dfs, const struct dfs_entry *e, const struct measure 
 			    .st_atim = atime_known(dfs, e),
 			    .st_mtim = e->mtime,
 			    .st_ctim = e->ctime,
-			    .st_ino = entry_ino(e),
+			    .st_ino = oid_ino(e->oid),
 			    .st_size = (off_t)(S_ISDIR(e->mode) ? DIR_BYTES : e->body_len),
 			    .st_blksize = PAGE_BYTES};
 	if (is_special(e->mode))
@@ -423,7 +418,8 @@ dfs_stat_found(dfs_obj_t *obj, struct stat *ret_st)
 }
 
 static int
-name_stat(dfs_t *dfs, dfs_obj_t *parent, const char *name, struct stat *stbuf)
+name_identify(dfs_t *dfs, dfs_obj_t *parent, const char *name, struct stat *stbuf,
+	      daos_obj_id_t *ret_oid)
 {
 	struct dfs_inode *inode;
 	struct dfs_entry e;
@@ -435,9 +431,27 @@ name_stat(dfs_t *dfs, dfs_obj_t *parent, const char *name, struct stat *stbuf)
 			return rc;
 		rc = stat_found(dfs, inode, stbuf);
 		inode_put(dfs, inode);
+		*ret_oid = e.oid;
 		if (rc != ESTALE || same_oid(e.oid, missed))
 			return rc;
 	}
+}
+
+static int
+name_stat(dfs_t *dfs, dfs_obj_t *parent, const char *name, struct stat *stbuf)
+{
+	return name_identify(dfs, parent, name, stbuf, &(daos_obj_id_t){0});
+}
+
+int
+dfs_stat_with_id(dfs_obj_t *dir, const char *name, struct stat *ret_st, daos_obj_id_t *ret_oid)
+{
+	int rc = S_ISDIR(dir->mode) ? name_check(name, NULL) : ENOTDIR;
+
+	if (rc != 0)
+		return rc;
+	buffered_flush_all(dir->dfs);
+	return name_identify(dir->dfs, dir, name, ret_st, ret_oid);
 }
 
 int

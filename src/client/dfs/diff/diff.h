@@ -18,7 +18,6 @@ struct dfs_change {
 	char *old_path; /* NULL with DFS_ADDED */
 	daos_obj_id_t oid;
 	daos_obj_id_t old_dir; /* that had the name; zeros: none */
-	ino_t ino;
 	mode_t type;
 	uint8_t kind;
 	bool data;   /* its contents were written */

@@ -185,7 +185,6 @@ change_add(struct result *r, const struct node *node, enum dfs_change_kind kind,
 {
 	struct dfs_diff *diff = r->g->diff;
 	struct dfs_change *c;
-	struct stat st;
 
 	if (diff->nr == r->room) {
 		c = reallocarray(diff->changes, r->room * 2 + 64, sizeof(*c));
@@ -195,10 +194,7 @@ change_add(struct result *r, const struct node *node, enum dfs_change_kind kind,
 		r->room = r->room * 2 + 64;
 	}
 	c = &diff->changes[diff->nr++];
-	entry_to_stat(r->g->dfs[NEW], &(struct dfs_entry){.oid = node->oid, .mode = S_IFLNK}, NULL,
-		      &st);
 	*c = change_of(node, kind);
-	c->ino = st.st_ino;
 	c->oid = node->oid;
 	if (kind != DFS_ADDED && names[OLD] != NULL)
 		c->old_dir = names[OLD]->dir->oid;

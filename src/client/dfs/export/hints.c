@@ -75,7 +75,7 @@ find_locked(const struct dfs_hints *hints, uint64_t number)
 static struct known *
 remember_locked(struct dfs_hints *hints, const struct hint *hint)
 {
-	struct known *k = find_locked(hints, number_of(hint->oid));
+	struct known *k = find_locked(hints, oid_ino(hint->oid));
 	uint32_t stored_s = k != NULL ? k->stored_s : 0;
 
 	if (k == NULL && htable_nr(&hints->table) >= KNOWN_MAX)
@@ -87,7 +87,7 @@ remember_locked(struct dfs_hints *hints, const struct hint *hint)
 		return NULL;
 	}
 	*k = (struct known){.hint = *hint, .stored_s = stored_s};
-	htable_insert(&hints->table, &k->node, hash_u64(number_of(hint->oid)));
+	htable_insert(&hints->table, &k->node, hash_u64(oid_ino(hint->oid)));
 	list_push_back(&hints->by_age, &k->link);
 	return k;
 }
@@ -218,7 +218,7 @@ hint_get(struct dfs_hints *hints, uint64_t number, struct hint *ret_hint)
 	if (block_io(hints->dfs, index_of(number) / BLOCK_NR, &recx, 1, words, false) != 0)
 		return ENOENT;
 	*ret_hint = hint_decode(words);
-	if (number_of(ret_hint->oid) != number || ret_hint->type == 0)
+	if (oid_ino(ret_hint->oid) != number || ret_hint->type == 0)
 		return ENOENT;
 	pthread_mutex_lock(&hints->lock);
 	k = remember_locked(hints, ret_hint);
@@ -231,7 +231,7 @@ hint_get(struct dfs_hints *hints, uint64_t number, struct hint *ret_hint)
 static uint64_t
 hint_index(const struct hint *hint)
 {
-	return index_of(number_of(hint->oid));
+	return index_of(oid_ino(hint->oid));
 }
 
 static int

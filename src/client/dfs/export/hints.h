@@ -3,6 +3,7 @@
 #define CLIENT_DFS_EXPORT_HINTS_H
 
 #include "base/htable.h"
+#include "base/oid_range.h"
 #include "client/dfs/export/export.h"
 #include "client/dfs/names/names.h"
 
@@ -26,12 +27,6 @@ struct dfs_hints {
 	struct hint *unstored;
 	uint32_t unstored_nr;
 };
-
-static inline uint64_t
-number_of(daos_obj_id_t oid)
-{
-	return oid.lo << 32 | (uint32_t)oid.hi;
-}
 
 struct hint hint_make(const struct dfs_entry *e, const struct dfs_inode *dir, const char *name);
 void hint_remember(struct dfs_hints *hints, const struct hint *hint);

@@ -110,13 +110,13 @@ search_visit(struct dfs_walk *walk, struct dfs_found *f)
 		return DFS_WALK_ON;
 	hint = hint_make(f->entry, f->parent->inode, f->name);
 	hint_remember(s->hints, &hint);
-	if (number_of(f->oid) == s->number) {
+	if (oid_ino(f->oid) == s->number) {
 		s->found = hint;
 		walk->reads_no_more = true; /* the entries beside it still become hints */
 	}
 	if ((f->entry->flags & (E_SIDE | E_LINK)) != 0)
-		s->renamed += hash_combine(hash_combine(number_of(f->oid), hint.position),
-					   number_of(f->parent->oid));
+		s->renamed += hash_combine(hash_combine(oid_ino(f->oid), hint.position),
+					   oid_ino(f->parent->oid));
 	return DFS_WALK_ON;
 }
 
@@ -142,7 +142,7 @@ side_guess(struct search *s)
 
 	if (place_side(s->hints->dfs, oid, &side) != 0)
 		return;
-	if (entry_read(side.slot, DAOS_TX_NONE, NULL, &e) == 0 && number_of(e.oid) == s->number)
+	if (entry_read(side.slot, DAOS_TX_NONE, NULL, &e) == 0 && oid_ino(e.oid) == s->number)
 		s->found = hint_make(&e, NULL, NULL);
 	place_put(s->hints->dfs, &side);
 }
@@ -202,7 +202,7 @@ dfs_lookup_number(struct dfs_hints *hints, uint64_t number, dfs_obj_t **ret_obj)
 	dfs_t *dfs = hints->dfs;
 	int rc;
 
-	if (number == number_of(dfs->root_oid))
+	if (number == oid_ino(dfs->root_oid))
 		return dfs_lookup(dfs, "/", dfs->amode | O_PATH, ret_obj, NULL, &(struct stat){0});
 	rc = number >> 32 != 0 ? hint_try(hints, number, ret_obj) : ESTALE;
 	if (rc != ENOENT)

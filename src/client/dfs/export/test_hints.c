@@ -80,7 +80,7 @@ test_expiry(void **state)
 	}
 	dfs_hints_destroy(hints);
 	rc_is(stored_get(SAMPLE_NUMBER, &got), ENOENT);
-	ok(stored_get(number_of(t_oid(NULL, "f0")), &got));
+	ok(stored_get(oid_ino(t_oid(NULL, "f0")), &got));
 }
 
 int

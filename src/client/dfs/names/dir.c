@@ -5,6 +5,7 @@
 
 #include <daos/common.h>
 
+#include "base/oid_range.h"
 #include "client/dfs/attr/found.h"
 #include "client/dfs/attr/permit.h"
 #include "client/dfs/names/names.h"
@@ -153,7 +154,7 @@ dirent_fill(struct dirent *d, const char *name, size_t len, const struct dfs_ent
 	memcpy(d->d_name, name, len);
 	d->d_name[len] = '\0';
 	d->d_type = IFTODT(e->mode);
-	d->d_ino = entry_ino(e);
+	d->d_ino = oid_ino(e->oid);
 }
 
 static int

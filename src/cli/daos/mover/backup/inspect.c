@@ -74,7 +74,7 @@ diff_preview(struct backup *b)
 	}
 	end_if_deferred();
 	for (uint64_t i = 0; rc == 0 && !walks_all(&b->state) && i < b->diff.nr; i++)
-		if (copy_has_part(&b->copy, &(struct stat){.st_ino = b->diff.changes[i].ino}))
+		if (copy_has_part(&b->copy, oid_ino(b->diff.changes[i].oid)))
 			rc = dst_fail(b, change_list(&b->copy, &b->diff.changes[i]));
 	return rc;
 }
@@ -103,6 +103,10 @@ backup_preview(struct backup *b)
 
 	if (rc == 0 && missing && !b->full)
 		return refuse_without_base(b);
+	if (s->is_suspect)
+		copy_notice(&b->copy, &(struct copy_dir){.path = ""}, b->dst.text,
+			    SUSPECT_TEXT
+			    "; the next run compares all data, and corrects what differs");
 	if (b->full)
 		base_drop(s);
 	if (rc == 0)

@@ -136,6 +136,17 @@ names_prepare(struct backup *b)
 	return rc == 0 ? state_record(b, renames) : dst_fail(b, rc);
 }
 
+/* The manifest can be as wrong as the files. The base stays, so that renames remain renames. */
+static void
+correction_begin(struct backup_state *s)
+{
+	if (s->target != 0)
+		run_close(s, DOUBT_NAMES);
+	s->manifest = 0;
+	s->is_legacy = false;
+	s->is_suspect = s->base != 0 || s->doubt != DOUBT_NONE;
+}
+
 /* Give up what the state promises and these options cannot use. */
 static int
 state_adapt(struct backup *b, bool lacks_snapshot)
@@ -144,6 +155,12 @@ state_adapt(struct backup *b, bool lacks_snapshot)
 	struct manifest **m = &b->copy.manifest;
 	int rc;
 
+	if (s->is_legacy)
+		correction_begin(s);
+	if (s->is_suspect && !b->copy.corrects)
+		copy_notice(&b->copy, &(struct copy_dir){.path = ""}, b->dst.text,
+			    SUSPECT_TEXT "; this run compares all data, and corrects what differs");
+	b->copy.corrects = s->is_suspect;
 	if (s->base == 0 && s->target == 0)
 		return 0;
 	rc = manifest_reopen(b, s->target != 0 ? s->draft : s->manifest, m);
@@ -159,7 +176,7 @@ state_adapt(struct backup *b, bool lacks_snapshot)
 		base_drop(s);
 		return 0;
 	}
-	if (*m == NULL)
+	if (*m == NULL && !s->is_suspect)
 		fprintf(stderr,
 			"NOTICE: daos: %s has no manifest yet, so all data is compared once\n",
 			b->dst.text);
@@ -316,6 +333,7 @@ run_end(struct backup *b, bool is_last)
 	s->file_nr =
 	    walks_all(s) ? b->copy.seen_nr : had_nr - MIN(had_nr, plan_count_files(b, DFS_REMOVED));
 	run_close(s, s->target_doubt);
+	s->is_suspect &= !state_is_complete(s);
 	rc = state_record(b, false);
 	if (rc == 0)
 		rc = dst_fail(b, manifest_reopen(b, s->manifest, &b->copy.manifest));
@@ -383,15 +401,36 @@ shares_send(struct backup *b, struct turn *t, bool all)
 	return rc;
 }
 
+/* A part of an earlier release may still be sending. Only the first of our parts waits for that,
+ * because the others would also wait for each other. */
+static int
+legacy_parts_await(struct backup *b, struct lock *first, struct lock *shares)
+{
+	char key[BACKUP_ID_SIZE + sizeof(".legacy")];
+	struct lock lock = {0};
+	int rc;
+
+	if (!b->state.is_legacy || b->copy.part_nr == 1)
+		return 0;
+	snprintf(key, sizeof(key), "%s.legacy", b->state.id);
+	rc = lock_wait(b, key, first);
+	if (rc == 0)
+		rc = state_lock(b, &lock);
+	lock_release(b, &lock);
+	return rc == 0 && b->state.is_legacy ? lock_shares(b, true, shares) : rc;
+}
+
 /* Take part in a run, unless one has ended whose snapshot is newer than `after`. With completes,
  * also send the shares that no other part is sending. */
 static int
 turn_take(struct backup *b, daos_epoch_t old, daos_epoch_t after, bool completes, struct turn *t)
 {
 	const struct backup_state *s = &b->state;
-	struct lock lock = {0};
-	int rc = state_lock(b, &lock);
+	struct lock lock = {0}, first = {0}, shares = {0};
+	int rc = legacy_parts_await(b, &first, &shares);
 
+	if (rc == 0)
+		rc = state_lock(b, &lock);
 	*t = (struct turn){0};
 	if (rc == 0 && s->base <= after && (rc = run_join(b)) == 0) {
 		t->target = s->target;
@@ -399,6 +438,8 @@ turn_take(struct backup *b, daos_epoch_t old, daos_epoch_t after, bool completes
 		t->overdue = s->overdue;
 	}
 	lock_release(b, &lock);
+	lock_release(b, &shares);
+	lock_release(b, &first);
 	/* The other parts may have found nothing to do, and ended. */
 	if (t->target != 0 && b->copy.part_nr > 1 && !b->resumes && plan_looks_empty(b))
 		completes = true;

@@ -100,6 +100,18 @@ ranges_get(struct older *o, const struct copy_item *item, const char *old_name)
 	return rc;
 }
 
+/* A bucket has no renames, so this run may already have stored another file under the old key. An
+ * object that it has not stored can have any inode number, such as one of a lost container. */
+static bool
+key_is_reused(const struct backup *b, const struct dfs_change *c, const struct stat *was,
+	      const struct stat *there)
+{
+	struct stat is;
+	int rc = c->kind == DFS_STAYED ? ENOENT : fs_stat_below(&b->new_top, c->old_path, &is);
+
+	return rc != 0 ? !is_absence(rc) : is.st_ino == there->st_ino && !fs_same_inode(&is, was);
+}
+
 /* After any error the file is copied whole, which meets the error again if it matters. */
 static int
 older_find(const struct backup *b, const struct dfs_change *c, const struct copy_item *item,
@@ -121,8 +133,9 @@ older_find(const struct backup *b, const struct dfs_change *c, const struct copy
 		rc = b->dst_top.fs->ops->stat(o->patch.dir, o->patch.name, &there);
 	if (rc != 0)
 		return rc;
-	if (!looks_copied(&was, &there) || (b->dst.is_bucket && there.st_ino != was.st_ino))
+	if (!looks_copied(&was, &there) || (b->dst.is_bucket && key_is_reused(b, c, &was, &there)))
 		return ESTALE;
+	o->patch.ino = there.st_ino;
 	o->patch.size = (uint64_t)was.st_size;
 	if (c->data)
 		return ranges_get(o, item, old_name);
@@ -241,6 +254,12 @@ worker_run(void *arg)
 	return NULL;
 }
 
+static int
+file_cmp(const struct dfs_change *a, const struct dfs_change *b)
+{
+	return memcmp(&a->oid, &b->oid, sizeof(a->oid));
+}
+
 /* Files with one name stay in the order of their paths. Of several names, one that the destination
  * already has comes first. */
 static int
@@ -251,8 +270,8 @@ name_cmp(const void *a, const void *b)
 
 	if (x->linked != y->linked)
 		return x->linked - y->linked;
-	if (x->linked && x->ino != y->ino)
-		return x->ino < y->ino ? -1 : 1;
+	if (x->linked && file_cmp(x, y) != 0)
+		return file_cmp(x, y);
 	if (x->linked && x->kind != y->kind)
 		return y->kind - x->kind;
 	return (x > y) - (x < y);
@@ -268,12 +287,12 @@ groups_make(struct sender *s)
 		const struct dfs_change *c = &b->diff.changes[i];
 
 		if (c->kind != DFS_REMOVED && !S_ISDIR(c->type) &&
-		    copy_has_part(&b->copy, &(struct stat){.st_ino = c->ino}))
+		    copy_has_part(&b->copy, oid_ino(c->oid)))
 			s->names[s->name_nr++] = c;
 	}
 	qsort(s->names, s->name_nr, sizeof(struct dfs_change *), name_cmp);
 	for (uint64_t i = 0; i < s->name_nr; i++) {
-		if (i > 0 && s->names[i]->ino == s->names[i - 1]->ino && !b->dst.is_bucket)
+		if (i > 0 && file_cmp(s->names[i], s->names[i - 1]) == 0 && !b->dst.is_bucket)
 			s->groups[s->group_nr - 1].nr++;
 		else
 			s->groups[s->group_nr++] = (struct group){.names = &s->names[i], .nr = 1};

@@ -2,7 +2,7 @@
  * The names and directories of the destination follow the diff.
  *
  * Renames can depend on each other in any way, so they take two steps. First every renamed entry
- * goes to MOVED_DIR under its inode number, children before parents. Then it gets its new name,
+ * goes to MOVED_DIR under its object id, children before parents. Then it gets its new name,
  * parents first. Whether an entry is in MOVED_DIR tells a later run how far either step has got.
  * A bucket has no renames: there send.c copies from the old key, and that is removed with the rest.
  *
@@ -17,7 +17,7 @@
 #include "cli/daos/mover/backup/backup.h"
 #include "client/lib/for_dfs.h"
 
-enum { NUMBER_NAME_SIZE = 17 };
+enum { NUMBER_NAME_SIZE = 33 };
 
 static size_t
 dir_len(const char *path)
@@ -95,9 +95,9 @@ change_replaces(const struct dfs_diff *diff, uint64_t idx)
 }
 
 static const char *
-number_name(uint64_t number, char name[NUMBER_NAME_SIZE])
+number_name(daos_obj_id_t number, char name[NUMBER_NAME_SIZE])
 {
-	snprintf(name, NUMBER_NAME_SIZE, "%016" PRIx64, number);
+	snprintf(name, NUMBER_NAME_SIZE, "%016" PRIx64 "%016" PRIx64, number.hi, number.lo);
 	return name;
 }
 
@@ -124,7 +124,7 @@ name_vacate(struct backup *b, const struct fs_node *dir, const char *name)
 	if (dir->fs->ops->stat(dir, name, &st) == 0 && S_ISDIR(st.st_mode))
 		fs_permit(dir, name, S_IRWXU);
 	rc = state_dir_open(&b->dst_top, REMOVED_DIR, &removed);
-	number_name(dc_random(), new_name);
+	number_name((daos_obj_id_t){.lo = dc_random()}, new_name);
 	if (rc == 0)
 		rc = dir->fs->ops->rename(dir, name, &removed, new_name);
 	if (rc == EXDEV && (rc = doubt_raise(b)) == 0)
@@ -156,7 +156,7 @@ detach(struct backup *b, const struct fs_node *moved, const struct dfs_change *c
 	char name[NUMBER_NAME_SIZE];
 	struct fs_node dir = {0};
 	struct stat st;
-	int rc = ops->stat(moved, number_name(c->ino, name), &st);
+	int rc = ops->stat(moved, number_name(c->oid, name), &st);
 
 	if (rc != ENOENT)
 		return rc;
@@ -249,7 +249,7 @@ attach(struct backup *b, const struct fs_node *dir, const struct dfs_change *c)
 	int rc = state_dir_open(&b->dst_top, MOVED_DIR, &moved);
 
 	if (rc == 0)
-		rc = ops->stat(&moved, number_name(c->ino, name), &st);
+		rc = ops->stat(&moved, number_name(c->oid, name), &st);
 	if (rc == 0 && (rc = room_make(b, dir, c)) == 0) {
 		rc = ops->rename(&moved, name, dir, path_name(c->path));
 		b->renamed_nr += rc == 0;

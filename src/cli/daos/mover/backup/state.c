@@ -12,7 +12,7 @@
 #define STATE_FILE "state.json"
 #define STATE_TEMP "state.new"
 
-enum { STATE_VERSION = 2, STATE_BYTES_MAX = 16 << 10, READ_TRIES = 20 };
+enum { STATE_VERSION = 3, STATE_BYTES_MAX = 16 << 10, READ_TRIES = 20 };
 
 static json_t *
 hex_json(uint64_t number)
@@ -28,15 +28,16 @@ state_encode(const struct backup_state *s)
 
 	uuid_unparse_lower(s->container, uuid);
 	o = json_pack("{s:i,s:b,s:s,s:o,s:s,s:o,s:s,s:o,s:i,s:I,s:o,s:i,s:i,s:s,s:i}", "version",
-		      STATE_VERSION, "complete", state_is_complete(s), "id", s->id, "source",
-		      cli_json_text(s->source), "container", uuid, "path_hash",
+		      s->is_legacy ? 2 : STATE_VERSION, "complete", state_is_complete(s), "id",
+		      s->id, "source", cli_json_text(s->source), "container", uuid, "path_hash",
 		      hex_json(s->path_hash), "snapshot", s->name, "base", hex_json(s->base),
 		      "doubt", (int)s->doubt, "files", (json_int_t)s->file_nr, "target",
 		      hex_json(s->target), "step", (int)s->step, "target_doubt",
 		      (int)s->target_doubt, "parts", s->parts, "keep", (int)s->keep_nr);
-	json_object_update_new(o, json_pack("{s:o,s:o,s:I,s:b}", "manifest", hex_json(s->manifest),
-					    "draft", hex_json(s->draft), "saved",
-					    (json_int_t)time(NULL), "overdue", s->overdue));
+	json_object_update_new(o, json_pack("{s:o,s:o,s:I,s:b,s:b}", "manifest",
+					    hex_json(s->manifest), "draft", hex_json(s->draft),
+					    "saved", (json_int_t)time(NULL), "overdue", s->overdue,
+					    "suspect", s->is_suspect));
 	text = json_dumps(o, JSON_INDENT(2));
 	json_decref(o);
 	return text;
@@ -64,7 +65,7 @@ state_decode(json_t *o, struct backup_state *s)
 	int version, doubt, step, target_doubt, keep_nr;
 	const char *manifest = "0", *draft = "0";
 	json_int_t file_nr, saved_s = 0;
-	int overdue = 0;
+	int overdue = 0, suspect = 1;
 
 	if (json_unpack(o, "{s:i,s:s,s:s,s:s,s:s,s:s,s:s,s:i,s:I,s:s,s:i,s:i,s:s,s:i}", "version",
 			&version, "id", &id, "source", &source, "container", &uuid, "path_hash",
@@ -72,9 +73,10 @@ state_decode(json_t *o, struct backup_state *s)
 			&file_nr, "target", &target, "step", &step, "target_doubt", &target_doubt,
 			"parts", &parts, "keep", &keep_nr) != 0)
 		return false;
-	if (version != 1 && (version != STATE_VERSION ||
-			     json_unpack(o, "{s:s,s:s,s:I,s:b}", "manifest", &manifest, "draft",
-					 &draft, "saved", &saved_s, "overdue", &overdue) != 0))
+	if (version < 1 || version > STATE_VERSION ||
+	    (version >= 2 && json_unpack(o, "{s:s,s:s,s:I,s:b}", "manifest", &manifest, "draft",
+					 &draft, "saved", &saved_s, "overdue", &overdue) != 0) ||
+	    (version >= 3 && json_unpack(o, "{s:b}", "suspect", &suspect) != 0))
 		return false;
 	if (file_nr < 0 || keep_nr < 1 || keep_nr > BACKUP_KEEP_MAX || (unsigned)step > STEP_SEND ||
 	    (unsigned)doubt > DOUBT_CONTENTS || (unsigned)target_doubt > DOUBT_CONTENTS)
@@ -84,6 +86,8 @@ state_decode(json_t *o, struct backup_state *s)
 				   .file_nr = (uint64_t)file_nr,
 				   .saved_s = saved_s,
 				   .overdue = overdue,
+				   .is_legacy = version < 3,
+				   .is_suspect = suspect,
 				   .step = step,
 				   .target_doubt = target_doubt};
 	snprintf(s->source, sizeof(s->source), "%s", source);

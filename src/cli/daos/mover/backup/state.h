@@ -43,7 +43,16 @@ struct backup_state {
 	uint64_t draft;                   /* the manifest of what the destination has of target */
 	int64_t saved_s;                  /* wall-clock time */
 	bool overdue; /* its parts have stayed away, and those of the next backup have come */
+
+	/* Releases up to 6.0.0 could take two files for one, and divide the files among the parts
+	 * in another way. They refuse a state of any later version. */
+	bool is_legacy;  /* the state has one of their versions */
+	bool is_suspect; /* no run has yet compared all that they wrote */
 };
+
+#define SUSPECT_TEXT                                                                               \
+	"a release before 6.0.1 wrote this backup, and may have given a file the contents of "     \
+	"another"
 
 static inline bool
 state_is_complete(const struct backup_state *s)

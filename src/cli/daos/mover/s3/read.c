@@ -14,6 +14,22 @@
 /* --- objects and listings --- */
 
 /* Two versions of a file with hard links must not pass for one inode. */
+static dev_t
+version_dev(dev_t stored, const struct stat *st)
+{
+	return hash_combine(hash_combine(stored, (uint64_t)st->st_size),
+			    hash_bytes(&st->st_mtim, sizeof(st->st_mtim), 0));
+}
+
+bool
+s3_links_match(const struct stat *src, const struct stat *object)
+{
+	return object->st_nlink == src->st_nlink &&
+	       (src->st_nlink == 1 ||
+		(object->st_ino == src->st_ino &&
+		 object->st_dev == version_dev(hash_u64(src->st_dev) | 1, src)));
+}
+
 int
 object_head(struct s3 *s3, const char *key, struct s3_head *ret)
 {
@@ -26,8 +42,7 @@ object_head(struct s3 *s3, const char *key, struct s3_head *ret)
 	if (st->st_dev == 0)
 		st->st_ino =
 		    hash_bytes(key, strlen(key), hash_bytes(s3->bucket, strlen(s3->bucket), 0));
-	st->st_dev = hash_combine(hash_combine(st->st_dev, (uint64_t)st->st_size),
-				  hash_bytes(&st->st_mtim, sizeof(st->st_mtim), 0));
+	st->st_dev = version_dev(st->st_dev, st);
 	return rc == 0 && ret->damaged ? EPROTO : rc;
 }
 

@@ -27,6 +27,8 @@ void s3_trouble_forget(const struct fs *fs);
 int s3_open_prefix(const struct fs *fs, const char *path, struct fs_node *ret);
 /* Has a copy or a backup written this directory? */
 bool s3_dir_is_copy(const struct fs_node *dir);
+/* Would a copy of the object get the hard links that the source has? */
+bool s3_links_match(const struct stat *src, const struct stat *object);
 /* Is the path in fs the other path, or below it? */
 bool s3_is_below(const struct fs *fs, const char *path, const struct fs *other,
 		 const char *other_path);

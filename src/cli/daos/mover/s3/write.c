@@ -72,8 +72,8 @@ older_open(struct upload *u, const struct copy_patch *patch)
 	struct fs_node older = {0};
 	int rc = s3_ops.open(patch->dir, patch->name, O_RDONLY, &older);
 
-	if (rc == 0 && older.s3->head.st.st_ino == u->st->st_ino &&
-	    older.s3->head.etag[0] != '\0' && (uint64_t)older.s3->head.st.st_size == patch->size) {
+	if (rc == 0 && older.s3->head.st.st_ino == patch->ino && older.s3->head.etag[0] != '\0' &&
+	    (uint64_t)older.s3->head.st.st_size == patch->size) {
 		u->patch = patch;
 		rc = older_name(u, older.s3->key, older.s3->head.etag);
 	}
