@@ -44,3 +44,20 @@ user_mounted() { # a new container of the first user, at $home1/CONTAINER
 }
 in_dir() { as_user bash -euc "cd '$1'; $2"; }
 snapshot_nr() { daos -j container list-snaps tank "$1" | jq '.response | length'; }
+
+use_s3() {
+	export AWS_ENDPOINT_URL=http://127.0.0.1:$((port + 1)) AWS_ACCESS_KEY_ID=tester AWS_SECRET_ACCESS_KEY=only-for-tests
+	export AWS_EC2_METADATA_DISABLED=true AWS_CONFIG_FILE=/nonexistent AWS_SHARED_CREDENTIALS_FILE=/nonexistent no_proxy=127.0.0.1
+	unset AWS_ENDPOINT_URL_S3 AWS_SESSION_TOKEN AWS_PROFILE
+}
+http() { python3 -c 'import sys, urllib.request as u; u.urlopen(u.Request(sys.argv[2], method=sys.argv[1]))' "$1" "$AWS_ENDPOINT_URL$2"; }
+moody_s3() { # moody_s3 [DUMP]
+	use_s3
+	python3 "$helpers/backup/moody_s3.py" $((port + 1)) "$@" 2>moody.log &
+	eventually http DELETE /outage 2>/dev/null
+}
+comes_back() { # comes_back DIRECTORY URL
+	rm -rf back
+	daos filesystem copy --src "$2" --dst back
+	equal "$1" back
+}

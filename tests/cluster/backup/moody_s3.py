@@ -3,7 +3,7 @@
 It throttles, fails after status 200, cuts connections and sends short pages. Like a gateway to a file system, it refuses a key
 that is also the prefix of another, and a part of a key above 255 bytes. It checks no signatures.
 The bucket "hostile" has keys that are no safe paths. PUT /outage/N makes every request after the next N fail, until DELETE /outage.
-GET /dump/BUCKET returns a bucket as JSON. The bucket "stored" is loaded from the file DUMP.
+Listings leave out the keys that end with "unlisted". GET /dump/BUCKET returns a bucket as JSON. The bucket "stored" is loaded from the file DUMP.
 """
 import hashlib
 import json
@@ -33,7 +33,8 @@ def error(status, code):
 
 def listing(objects, query):
     prefix = query["prefix"]
-    names = sorted({prefix + "".join(key[len(prefix):].partition("/")[:2]) for key in objects if key.startswith(prefix)})
+    names = sorted({prefix + "".join(key[len(prefix):].partition("/")[:2]) for key in objects
+                    if key.startswith(prefix) and not key.endswith("unlisted")})
     names = [name for name in names if name > bytes.fromhex(query.get("continuation-token", "")).decode()]
     page = names[:min(int(query["max-keys"]), 5)]
     text = "".join(f"<CommonPrefixes><Prefix>{quote_plus(name)}</Prefix></CommonPrefixes>" if name.endswith("/") and name != prefix

@@ -289,22 +289,6 @@ backup_killed() {
 	unmount "$work/killed"
 }
 
-use_s3() {
-	export AWS_ENDPOINT_URL=http://127.0.0.1:$((port + 1)) AWS_ACCESS_KEY_ID=tester AWS_SECRET_ACCESS_KEY=only-for-tests
-	export AWS_EC2_METADATA_DISABLED=true AWS_CONFIG_FILE=/nonexistent AWS_SHARED_CREDENTIALS_FILE=/nonexistent no_proxy=127.0.0.1
-	unset AWS_ENDPOINT_URL_S3 AWS_SESSION_TOKEN AWS_PROFILE
-}
-http() { python3 -c 'import sys, urllib.request as u; u.urlopen(u.Request(sys.argv[2], method=sys.argv[1]))' "$1" "$AWS_ENDPOINT_URL$2"; }
-moody_s3() { # moody_s3 [DUMP]
-	use_s3
-	python3 "$helpers/backup/moody_s3.py" $((port + 1)) "$@" 2>moody.log &
-	eventually http DELETE /outage 2>/dev/null
-}
-comes_back() { # comes_back DIRECTORY URL
-	rm -rf back
-	daos filesystem copy --src "$2" --dst back
-	equal "$1" back
-}
 s3_rounds() { # s3_rounds CONTAINER: it is mounted, and goes to s3://bucket/CONTAINER
 	local round url=s3://bucket/$1
 	mkdir "$1/large" "$1/empty"
@@ -379,6 +363,9 @@ stored_manifest() {
 	tar -C listed -xpf "$root/tests/formats/backup/manifest.tar.xz"
 	daos filesystem copy --src listed --dst daos://tank/listed | grep -F 'Left out:    *.o'
 	daos filesystem get-attr tank listed --dfs-path /safe/sparse | grep 'Class = RP_2G1'
+	cp "$root/tests/formats/backup/state3.json" listed/.daos-backup/state.json
+	daos filesystem copy --src listed --dst listed.back --dry-run --verify -j >said
+	said '.notices == []'
 	printf X | dd of=listed/safe/sparse bs=1 seek=5000 conv=notrunc
 	not daos filesystem copy --src listed --dst listed.back 2>said
 	grep 'safe/sparse: .* damaged' said

@@ -76,7 +76,6 @@ struct copy_dir {
 	char *path;              /* below the top, with a slash at its end; "" for the top */
 	bool is_new;             /* this run has created dst, so it holds nothing yet */
 	uint64_t id;             /* in the manifest; 0: none */
-	uint64_t recorded_nr;    /* from a backup: its entries there */
 	struct fs_layout layout; /* of the source */
 };
 
@@ -197,8 +196,6 @@ void dir_record(struct copy *c, const struct copy_dir *dir);
 /* Create dir->dst, or open the directory that has the name. */
 int dir_make(struct copy *c, const struct fs_node *parent, const char *name, struct copy_dir *dir);
 int dir_attrs_copy(struct copy *c, const struct copy_dir *dir, const struct stat *st);
-/* Report what a backup has lost, if its listing had only found_nr of the recorded entries. */
-void dir_name_missing(struct copy *c, const struct copy_dir *dir, uint64_t found_nr);
 
 /* --- layout.c --- */
 

@@ -34,20 +34,12 @@ dir_id_of(daos_obj_id_t oid)
 	return hash_combine(hash_u64(oid.lo), oid.hi);
 }
 
-static int
-record_count(void *arg, const struct record *r)
-{
-	++*(uint64_t *)arg;
-	return 0;
-}
-
 int
 dir_describe(struct copy *c, struct copy_dir *dir, const struct record *recorded)
 {
 	if (c->from_backup && recorded != NULL && S_ISDIR(recorded->type)) {
 		dir->id = recorded->sum;
 		dir->layout = recorded->layout;
-		manifest_each(c->manifest, dir->id, record_count, &dir->recorded_nr);
 		return 0;
 	}
 	if (c->backs_up)
@@ -109,32 +101,4 @@ dir_attrs_copy(struct copy *c, const struct copy_dir *dir, const struct stat *st
 	if (rc == 0)
 		rc = attrs_copy(&pair);
 	return rc != 0 ? rc : layout_set_ctime(&dir->dst, ".", layout);
-}
-
-struct search {
-	struct copy *copy;
-	const struct copy_dir *dir;
-};
-
-static int
-missing_name(void *arg, const struct record *r)
-{
-	const struct search *s = arg;
-	struct stat st;
-
-	if (copy_omits(s->copy, s->dir->path, r->name, S_ISDIR(r->type)) == OMIT_NOT) {
-		int rc = s->dir->src.fs->ops->stat(&s->dir->src, r->name, &st);
-
-		if (rc != 0)
-			copy_fail(s->copy, s->dir, r->name, "restore it",
-				  rc == ENOENT ? ENOLINK : rc);
-	}
-	return s->copy->stopped ? ECANCELED : 0;
-}
-
-void
-dir_name_missing(struct copy *c, const struct copy_dir *dir, uint64_t found_nr)
-{
-	if (found_nr < dir->recorded_nr && !c->stopped)
-		manifest_each(c->manifest, dir->id, missing_name, &(struct search){c, dir});
 }

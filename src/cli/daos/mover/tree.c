@@ -6,6 +6,9 @@
  * subdirectories and large files. The newest job is taken first, so the stack holds only a few
  * pages for each level of the tree, however many entries there are.
  *
+ * The entries of a backup come from its manifest, because a listing can be incomplete. The listing
+ * follows, and adds only what the manifest lacks.
+ *
  * Every job holds a reference to its directory, and a directory holds one to its parent. A
  * directory gets its attributes when the last reference goes, because nothing changes it then.
  */
@@ -36,7 +39,9 @@ struct dir {
 	struct copy_dir pair;
 	struct dir *parent; /* NULL: the top */
 	_Atomic uint64_t ref_nr;
-	_Atomic uint64_t found_nr; /* from a backup: entries that have a record */
+	/* From a backup: its manifest has given the names up to this one, and perhaps all. */
+	char last_recorded[NAME_MAX + 1];
+	bool records_ended;
 	uint32_t depth;
 	struct stat st;
 	struct job page_job;
@@ -74,7 +79,8 @@ struct worker {
 	struct tree *tree;
 	pthread_t thread;
 	uint8_t *buf;
-	struct dir *dir; /* of the page */
+	struct dir *dir;  /* of the page */
+	bool is_recorded; /* the page comes from the manifest */
 	struct fs_entry page[FS_PAGE_NR];
 };
 
@@ -166,8 +172,6 @@ dir_put(struct tree *t, struct dir *dir)
 	while (--dir->ref_nr == 0) {
 		struct dir *parent = dir->parent;
 
-		if (t->top->only == NULL)
-			dir_name_missing(t->copy, &dir->pair, dir->found_nr);
 		if (parent == NULL) {
 			pthread_mutex_lock(&t->lock);
 			t->ended = true;
@@ -392,16 +396,18 @@ page_entry(void *arg, uint32_t lane, uint64_t idx)
 	const struct fs_node *src = &w->dir->pair.src;
 	struct fs_entry *e = &w->page[idx];
 	enum omission why;
+	const bool recorded = w->is_recorded;
+	const bool is_dir = recorded && S_ISDIR(e->st.st_mode);
 	struct record buf;
-	bool recorded;
 	int rc;
 
-	if (c->stopped)
+	if (c->stopped || (!recorded && strcmp(e->name, w->dir->last_recorded) <= 0 &&
+			   record_find(c, w->dir, e->name, &buf) != NULL))
 		return 0;
-	recorded = c->from_backup && record_find(c, w->dir, e->name, &buf) != NULL;
-	w->dir->found_nr += recorded;
-	rc = src->fs->ops->stat(src, e->name, &e->st);
-	why = copy_omits(c, w->dir->pair.path, e->name, rc == 0 && S_ISDIR(e->st.st_mode));
+	rc = recorded && !name_is_safe(e->name) ? EILSEQ : src->fs->ops->stat(src, e->name, &e->st);
+	if (rc == ENOENT && recorded)
+		rc = ENOLINK;
+	why = copy_omits(c, w->dir->pair.path, e->name, rc == 0 ? S_ISDIR(e->st.st_mode) : is_dir);
 	if (why == OMIT_RESERVED)
 		copy_left_out(c, &w->dir->pair, e->name, NOTE_RESERVED);
 	if (why != OMIT_NOT)
@@ -414,7 +420,8 @@ page_entry(void *arg, uint32_t lane, uint64_t idx)
 	if (rc == EREMOTE && src->fs->s3 != NULL && !recorded)
 		copy_left_out(c, &w->dir->pair, e->name, NOTE_LINK);
 	else if (rc != 0)
-		copy_fail(c, &w->dir->pair, e->name, "read its attributes", rc);
+		copy_fail(c, &w->dir->pair, e->name,
+			  rc == ENOLINK ? "restore it" : "read its attributes", rc);
 	else if (!S_ISDIR(e->st.st_mode) && !copy_has_part(c, e->st.st_ino))
 		return 0;
 	else if (S_ISDIR(e->st.st_mode) || file_is_large(c->dst_fs, &e->st))
@@ -424,12 +431,29 @@ page_entry(void *arg, uint32_t lane, uint64_t idx)
 	return 0;
 }
 
+/* Only one thread has the next page of a directory. */
+static int
+page_list(struct worker *w, struct dir *dir, uint32_t *ret_nr)
+{
+	const struct copy *c = w->tree->copy;
+
+	if (c->from_backup && dir->pair.id != 0 && !dir->records_ended)
+		*ret_nr = manifest_list(c->manifest, dir->pair.id, dir->last_recorded, w->page);
+	w->is_recorded = *ret_nr > 0;
+	if (w->is_recorded) {
+		memcpy(dir->last_recorded, w->page[*ret_nr - 1].name, sizeof(dir->last_recorded));
+		return 0;
+	}
+	dir->records_ended = true;
+	return dir->pair.src.fs->ops->list(&dir->pair.src, w->page, ret_nr);
+}
+
 static void
 page_copy(struct worker *w, struct dir *dir)
 {
 	struct copy *c = w->tree->copy;
 	uint32_t nr = 0;
-	int rc = dir->pair.src.fs->ops->list(&dir->pair.src, w->page, &nr);
+	int rc = page_list(w, dir, &nr);
 
 	if (rc != 0)
 		copy_fail(c, &dir->pair, "", "list it", rc);

@@ -67,6 +67,10 @@ struct notes *manifest_notes(struct manifest *m);
 bool manifest_find(struct manifest *m, uint64_t dir, const char *name, struct record *ret);
 int manifest_each(struct manifest *m, uint64_t dir, int (*fn)(void *arg, const struct record *r),
 		  void *arg);
+/* Get the names and types of at most FS_PAGE_NR records of a directory that follow a name, in the
+ * order of strcmp(). Returns their number, which is 0 at the end and at a damaged page. */
+uint32_t manifest_list(struct manifest *m, uint64_t dir, const char *after,
+		       struct fs_entry *entries);
 /* Read all pages, or if there are over page_nr, that many from a random place on. */
 int manifest_verify(struct manifest *m, uint64_t page_nr);
 /* Return the first error of reading. m may be NULL. */

@@ -245,7 +245,7 @@ readers_next(struct reader *v, uint32_t nr, struct record *ret)
 }
 
 int
-tables_each(struct manifest *m, uint32_t first, const uint64_t *dir,
+tables_each(struct manifest *m, uint32_t first, const uint64_t *dir, const char *name,
 	    int (*fn)(void *arg, const struct record *r), void *arg)
 {
 	const uint32_t nr = m->table_nr - first;
@@ -258,7 +258,7 @@ tables_each(struct manifest *m, uint32_t first, const uint64_t *dir,
 	for (uint32_t i = 0; rc == 0 && i < nr; i++) {
 		v[i] =
 		    (struct reader){.m = m, .table = &m->tables[first + i], .caches = dir != NULL};
-		rc = reader_seek(&v[i], dir != NULL ? *dir : 0, "");
+		rc = reader_seek(&v[i], dir != NULL ? *dir : 0, name);
 	}
 	while (rc == 0) {
 		const int next_rc = readers_next(v, nr, &r);
@@ -290,7 +290,34 @@ int
 manifest_each(struct manifest *m, uint64_t dir, int (*fn)(void *arg, const struct record *r),
 	      void *arg)
 {
-	return tables_each(m, 0, &dir, present_visit, &(struct visitor){fn, arg});
+	return tables_each(m, 0, &dir, "", present_visit, &(struct visitor){fn, arg});
+}
+
+struct names {
+	const char *after;
+	struct fs_entry *entries;
+	uint32_t nr;
+};
+
+static int
+name_take(void *arg, const struct record *r)
+{
+	struct names *n = arg;
+
+	if (r->type == 0 || strcmp(r->name, n->after) == 0)
+		return 0;
+	n->entries[n->nr] = (struct fs_entry){.st.st_mode = r->type};
+	memcpy(n->entries[n->nr].name, r->name, strlen(r->name));
+	return ++n->nr == FS_PAGE_NR ? EAGAIN : 0;
+}
+
+uint32_t
+manifest_list(struct manifest *m, uint64_t dir, const char *after, struct fs_entry *entries)
+{
+	struct names n = {.after = after, .entries = entries};
+
+	tables_each(m, 0, &dir, after, name_take, &n);
+	return n.nr;
 }
 
 int

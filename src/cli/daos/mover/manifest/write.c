@@ -147,7 +147,7 @@ manifest_add(struct manifest *m, const struct batch *b)
 	if (w.table_idx == m->table_nr - 1)
 		return 0;
 	codec_wr_init(&w.page, 0);
-	return writer_end(&w, tables_each(m, w.table_idx, NULL, writer_add, &w));
+	return writer_end(&w, tables_each(m, w.table_idx, NULL, "", writer_add, &w));
 }
 
 static void

@@ -1,0 +1,105 @@
+# shellcheck shell=bash disable=SC2016
+# Different files stay different in copies and backups, and a restore brings all that the manifest names.
+. "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
+. "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+
+default_tests files_stay_apart
+full_tests backup_corrected restore_unlisted mount_of_destination
+
+copy() { daos filesystem copy --src "$1" --dst "${@:2}"; }
+
+files_stay_apart() { # each process counts its files from zero, and the classes differ in their numbers of groups
+	mounted tank apart
+	local class job file nr=0
+	for class in S1 S2 S4; do
+		mkdir apart/$class
+		daos filesystem set-attr --path apart/$class --oclass $class
+	done
+	for job in S{1,2,4,4,1,2,2,4,1,1,4,2}; do
+		file=$job/f$((++nr))
+		printf '%40000s' $file >one
+		touch -d 2020-01-01 one
+		copy one "apart/$file"
+	done
+	(cd apart && find . -mindepth 1 -printf '%i %P\n' | sort) >mounted.numbers
+	python3 - "$prefix/lib64" <<-'END' | sort | diff mounted.numbers -
+		import ctypes, os, sys
+		dfs, mount = ctypes.CDLL(sys.argv[1] + "/libdfs.so"), ctypes.c_void_p()
+		assert dfs.dfs_init() == 0 and dfs.dfs_connect(b"tank", None, b"apart", os.O_RDONLY, None, ctypes.byref(mount)) == 0
+		for line in open("mounted.numbers"):
+		    path, found, stat = line.split()[1], ctypes.c_void_p(), (ctypes.c_uint64 * 32)()
+		    assert dfs.dfs_lookup(mount, b"/" + path.encode(), os.O_RDONLY, ctypes.byref(found), None, stat) == 0
+		    print(stat[1], path)
+	END
+	backup apart apart.dir
+	for file in apart/*/*; do mv "$file" "$file.done"; done
+	backup apart apart.dir
+	equal apart apart.dir
+	for file in apart/*/*; do ln "$file" "$file.kept"; done
+	backup apart apart.dir
+	equal apart apart.dir
+	copy apart/. apart.copy
+	equal apart apart.copy
+	unmount "$work/apart"
+}
+
+state_of_6_0_0() { # state_of_6_0_0 DIRECTORY
+	jq '.version = 2 | del(.suspect)' "$1/.daos-backup/state.json" >state.json
+	mv state.json "$1/.daos-backup"
+}
+backup_corrected() {
+	mounted tank mixed
+	local parts part
+	mkdir mixed/d
+	for part in {1..12} a b; do printf '%9s' $part >mixed/d/$part; done
+	echo same | tee mixed/twin1 >mixed/twin2
+	touch -d 2020-01-01 mixed/d/* mixed/twin?
+	ln mixed/twin1 mixed/twin1.link
+	ln mixed/twin2 mixed/twin2.link
+	for parts in 1 3; do
+		backup mixed mixed.dir
+		cp -p mixed.dir/d/{a,b}
+		touch mixed.dir/d/stale
+		ln -f mixed.dir/twin1 mixed.dir/twin2
+		ln -f mixed.dir/twin1.link mixed.dir/twin2.link
+		[ $parts = 1 ] || { echo more >>mixed/d/1 && backup mixed mixed.dir --part 1/3; }
+		state_of_6_0_0 mixed.dir
+		copy mixed.dir/d/2 two 2>said || [ $parts = 3 ]
+		grep 'before 6.0.1 .* may be wrong' said
+
+		# The rename would count as the removal of most files if the run compared the trees alone.
+		mv mixed/{d,e}
+		for part in $(seq $parts); do backup mixed mixed.dir --part "$part/$parts"; done 2>said
+		[ "$(grep -c 'this run compares all data' said)" = $parts ]
+		grep 'e/b: its copy differs' said
+		equal mixed mixed.dir
+		[ "$(stat -c %h mixed.dir/twin* | xargs)" = "2 2 2 2" ]
+		mv mixed/{e,d}
+		backup -j mixed mixed.dir >said
+		said '.complete and .notices == [] and .copy_stats.bytes_written == 0'
+		copy mixed.dir "back$parts" -j >said
+		said '.notices == []'
+	done
+	unmount "$work/mixed"
+}
+
+restore_unlisted() {
+	moody_s3
+	mounted tank shy
+	mkdir shy/d
+	(cd shy/d && touch {1..300} && echo text >200.unlisted && echo more >../unlisted)
+	backup shy s3://bucket/shy
+	comes_back shy s3://bucket/shy
+	unmount "$work/shy"
+}
+
+mount_of_destination() { # the roots of both mounts have the inode number of the destination
+	mkdir outer outer/other outer/own
+	daos container create --type=POSIX tank inner
+	dfuse -m "$work/outer/other" --pool tank --cont home
+	copy outer/. daos://tank/inner
+	dfuse -m "$work/outer/own" --pool tank --cont inner
+	fails_with "own: cannot copy it into itself" copy outer/. daos://tank/inner
+	unmount "$work/outer/own"
+	unmount "$work/outer/other"
+}
