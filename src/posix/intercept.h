@@ -9,6 +9,7 @@
 #ifndef POSIX_INTERCEPT_H
 #define POSIX_INTERCEPT_H
 
+#include <inttypes.h>
 #include <limits.h>
 #include <pthread.h>
 #include <stdatomic.h>
@@ -43,6 +44,9 @@ enum {
 #define IL_XATTR_CONT   IL_XATTR "cont"   /* the container's, */
 #define IL_XATTR_DFS    IL_XATTR "dfs"    /* and that of the DFS mount */
 #define IL_XATTR_CALLER IL_XATTR "caller" /* the pid_t by which dfuse knows the thread */
+/* A request for a handle ends with il_shared.secret in this form. A dfuse before 6.0.1 answers that
+ * with ENODATA, and gives the handle without. */
+#define IL_SECRET_FORMAT " %016" PRIx64
 
 /* Requests by ioctl() on an open file. */
 #define IL_IOC_ADOPT  _IOR(0xA3, 1, struct il_object) /* the library does this handle's I/O */
@@ -181,7 +185,10 @@ struct il_state {
 struct il_shared {
 	uint64_t cookie;
 	_Atomic uint32_t generation; /* a dfuse that takes the mount over increments it */
-	uint8_t unused[4 + (24 << 16)];
+	/* Of the owner's segment: whoever knows it has access to the segment. Each dfuse draws its
+	 * own. */
+	_Atomic uint64_t secret;
+	uint8_t unused[(24 << 16) - 8];
 	/* By il_busy_idx(): how many directories the kernel knows and how many handles are open. */
 	_Atomic uint32_t busy_nr[IL_BUSY_NR];
 	struct il_mailbox mailboxes[IL_MAILBOX_NR];

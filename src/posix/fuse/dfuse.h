@@ -88,6 +88,7 @@ struct dfuse_conf {
 	bool hard;          /* calls wait for absent servers without limit */
 	bool of_job;        /* no signal ends it but SIGKILL */
 	bool no_atime;
+	bool keeps_handles;   /* the libraries of all users open the container themselves */
 	uint32_t wait_s;      /* for the agent and the servers, before mounting */
 	const char *source;   /* as the table of mounts shows it; NULL: dfuse */
 	char *kernel_options; /* further words of -o, escaped for libfuse; may be NULL */

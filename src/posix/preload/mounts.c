@@ -228,15 +228,26 @@ mount_find(dev_t dev, struct spot spot)
 	return mount_known(dev);
 }
 
+static ssize_t
+handle_ask(const struct mount *m, struct spot spot, const char *request, void *buf)
+{
+	char proven[64];
+	ssize_t len;
+
+	snprintf(proven, sizeof(proven), "%s" IL_SECRET_FORMAT, request, m->shared->secret);
+	len = mount_ask(spot, proven, buf, IL_HANDLE_BYTES);
+	return len < 0 && errno == ENODATA ? mount_ask(spot, request, buf, IL_HANDLE_BYTES) : len;
+}
+
 /* The process uses dfuse's handles, so it needs none of its own, and leaves none when it dies. */
 static const char *
-handles_import(struct spot spot, void *buf, dfs_t **ret_dfs)
+handles_import(const struct mount *m, struct spot spot, void *buf, dfs_t **ret_dfs)
 {
 	static const char *const requests[] = {IL_XATTR_POOL, IL_XATTR_CONT, IL_XATTR_DFS};
 	daos_handle_t poh = DAOS_HDL_INVAL, coh = DAOS_HDL_INVAL;
 
 	for (int i = 0; i < 3; i++) {
-		ssize_t len = mount_ask(spot, requests[i], buf, IL_HANDLE_BYTES);
+		ssize_t len = handle_ask(m, spot, requests[i], buf);
 		d_iov_t global = {.iov_buf = buf, .iov_buf_len = len, .iov_len = len};
 		int rc;
 
@@ -265,8 +276,10 @@ guest_connect(const struct mount *m)
 	if (err == EPERM || err == EACCES)
 		err = libdfs.dfs_connect_checked(m->info.pool, m->info.cont, O_RDONLY, &dfs);
 	if (err != 0) {
-		say("cannot bypass %s: another user has mounted it, and you cannot open its "
-		    "container (%s); direct access needs an entry in the ACLs of pool and "
+		say("cannot bypass %s: another user has mounted it or it shares no handles, and "
+		    "you "
+		    "cannot open its container (%s); direct access needs an entry in the ACLs of "
+		    "pool and "
 		    "container; " USING_MOUNT,
 		    m->info.path, strerror(err));
 		return NULL;
@@ -304,7 +317,7 @@ mount_connect(const struct mount *m, struct spot spot)
 		return guest_connect(m);
 	libdfs.dc_caller_job_default(job_name());
 	buf = malloc(IL_HANDLE_BYTES);
-	problem = buf == NULL ? strerror(ENOMEM) : handles_import(spot, buf, &dfs);
+	problem = buf == NULL ? strerror(ENOMEM) : handles_import(m, spot, buf, &dfs);
 	free(buf);
 	if (problem != NULL)
 		say("cannot reach the container of %s: %s; check that `daos pool query` works "

@@ -7,7 +7,7 @@ full_tests il_system_calls
 default_tests il_random_calls il_same_calls il_reports il_untouched il_fs_type il_no_mount il_exec il_space_freed il_two_mounts il_replaced
 default_tests il_bad_input il_few_descriptors il_read_only il_mount_dies
 full_tests il_programs il_rollback il_random_calls_long il_same_calls_long il_same_calls_no_mount il_programs_ioil il_uncached il_servers_silent
-default_tests il_symbol_versions
+default_tests il_symbol_versions il_handles
 full_tests il_removed_at_birth
 full_tests il_glibc_2_34 il_glibc_2_28
 
@@ -344,6 +344,20 @@ il_bad_input() {
 	not as_user env LD_PRELOAD="$pil4dfs" rm -f "$work/multi/public/secret"
 	not as_user getfattr -n system.daos.cont "$work/multi"
 	unmount "$work/multi"
+}
+il_handles() { # the uid alone gets no handle
+	need_users
+	local name
+	for name in pool cont dfs 'pool 0000000000000000'; do
+		fails_with 'not permitted' as_user getfattr -n "system.daos.$name" "$place"
+	done
+	user_mount "$home1/guarded" il --disable-handle-sharing
+	as_user env D_IL_REPORT=1 LD_PRELOAD="$pil4dfs" strace -o "$home1/calls" -e trace=getxattr,fgetxattr,write \
+		dd if=/dev/zero of="$home1/guarded/direct" bs=1M count=3 status=none
+	not grep -E 'system.daos.pool|^write\(1,' "$home1/calls"
+	as_user cmp -n 3M /dev/zero "$place/direct"
+	as_user rm "$place/direct"
+	unmount "$home1/guarded"
 }
 il_read_only() { # a user whose ACL is r
 	need_users

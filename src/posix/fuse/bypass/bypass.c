@@ -26,7 +26,8 @@ bypass_allowed(fuse_req_t req)
 	const struct dfuse *d = fuse_req_userdata(req);
 	uid_t uid = fuse_req_ctx(req)->uid;
 
-	return d->bypass.shared != NULL && d->home->dfs != NULL && (uid == d->uid || uid == 0);
+	return d->bypass.shared != NULL && d->home->dfs != NULL && !d->conf.keeps_handles &&
+	       (uid == d->uid || uid == 0);
 }
 
 struct il_mailbox *
@@ -128,6 +129,23 @@ reply_mount(fuse_req_t req, size_t size)
 	bypass_reply(req, &mount, sizeof(mount), size);
 }
 
+static bool
+begins_with(const char *name, const char *request)
+{
+	return strncmp(name, request, strlen(request)) == 0;
+}
+
+/* The uid proves too little: a container often runs as root, with a bind of one directory. */
+static bool
+has_secret(const struct dfuse *d, const char *name)
+{
+	const char *given = strchr(name, ' ');
+	char secret[32];
+
+	snprintf(secret, sizeof(secret), IL_SECRET_FORMAT, d->bypass.secret);
+	return given != NULL && strcmp(given, secret) == 0;
+}
+
 static void
 reply_handle(fuse_req_t req, const char *name, size_t size)
 {
@@ -137,11 +155,13 @@ reply_handle(fuse_req_t req, const char *name, size_t size)
 
 	if (global.iov_buf == NULL)
 		rc = ENOMEM;
-	else if (strcmp(name, IL_XATTR_POOL) == 0)
+	else if (!has_secret(d, name))
+		rc = EPERM;
+	else if (begins_with(name, IL_XATTR_POOL " "))
 		rc = daos_pool_local2global(d->home->poh, &global) == 0 ? 0 : E2BIG;
-	else if (strcmp(name, IL_XATTR_CONT) == 0)
+	else if (begins_with(name, IL_XATTR_CONT " "))
 		rc = daos_cont_local2global(d->home->coh, &global) == 0 ? 0 : E2BIG;
-	else if (strcmp(name, IL_XATTR_DFS) == 0)
+	else if (begins_with(name, IL_XATTR_DFS " "))
 		rc = dfs_local2global(d->home->dfs, &global);
 	if (rc == 0)
 		bypass_reply(req, global.iov_buf, global.iov_len, size);

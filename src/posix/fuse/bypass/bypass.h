@@ -17,6 +17,7 @@ struct node;
 struct bypass {
 	uint64_t memory_bytes;    /* of the node */
 	struct il_shared *shared; /* NULL: the libraries are refused */
+	uint64_t secret;          /* as in shared, which the libraries can write */
 	struct il_state *state;
 	int shm_id, state_shm_id;
 	struct guest *_Atomic guests; /* only grows, under the mount's lock */

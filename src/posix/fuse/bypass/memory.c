@@ -96,6 +96,7 @@ segments_inherit(struct bypass *b)
 	if (pthread_mutex_lock(&b->state->alive) == EOWNERDEAD)
 		pthread_mutex_consistent(&b->state->alive);
 	b->state->unstored_nr = 0;
+	b->shared->secret = b->secret;
 	b->shared->generation++;
 	for (uint32_t i = 0; i < IL_BUSY_NR; i++)
 		b->shared->busy_nr[i] = 0;
@@ -149,7 +150,8 @@ bypass_init(struct dfuse *d)
 	b->files_lock = BRIEF_LOCK;
 	b->memory_bytes = (uint64_t)sysconf(_SC_PHYS_PAGES) * getpagesize();
 	b->free_files = calloc(IL_FILE_NR, sizeof(*b->free_files));
-	if (b->free_files == NULL || getrandom(&cookie, sizeof(cookie), 0) != sizeof(cookie))
+	if (b->free_files == NULL || getrandom(&cookie, sizeof(cookie), 0) != sizeof(cookie) ||
+	    getrandom(&b->secret, sizeof(b->secret), 0) != sizeof(b->secret))
 		return;
 	if (state_get()->il_version == IL_MEMORY_VERSION && segments_inherit(b))
 		return;
@@ -164,6 +166,8 @@ bypass_init(struct dfuse *d)
 	pthread_mutexattr_destroy(&attr);
 	pthread_mutex_lock(&b->state->alive);
 	b->shared = segment_create(sizeof(*b->shared), d->uid, 0600, cookie, &b->shm_id);
+	if (b->shared != NULL)
+		b->shared->secret = b->secret;
 	state_get()->shm_id = b->shm_id;
 	state_get()->state_shm_id = b->state_shm_id;
 	state_get()->il_version = b->shared != NULL ? IL_MEMORY_VERSION : 0;

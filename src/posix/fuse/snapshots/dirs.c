@@ -229,7 +229,7 @@ xattr_refusal(const char *name)
 					       IL_XATTR_DFS};
 
 	for (size_t i = 0; i < sizeof(of_mount) / sizeof(of_mount[0]); i++)
-		if (strcmp(name, of_mount[i]) == 0)
+		if (strncmp(name, of_mount[i], strlen(of_mount[i])) == 0)
 			return 0;
 	return strcmp(name, DUNS_XATTR_NAME) == 0 ? EXDEV : ENODATA;
 }

@@ -30,6 +30,7 @@ enum opt {
 	OPT_SNAP_EPOCH,
 	OPT_DUMP_HANDLES,
 	OPT_READ_HANDLES,
+	OPT_KEEP_HANDLES,
 	OPT_HARD,
 	OPT_SOFT,
 	OPT_WAIT,
@@ -65,6 +66,7 @@ static const struct option options[] = {
     {"enable-local-flock", no_argument, NULL, OPT_FLOCK},
     {"atomic-append", no_argument, NULL, OPT_ATOMIC_APPEND},
     {"parallel-writes", no_argument, NULL, OPT_PARALLEL_WRITES},
+    {"disable-handle-sharing", no_argument, NULL, OPT_KEEP_HANDLES},
     {"multi-user", no_argument, NULL, OPT_MULTI_USER},
     {"read-only", no_argument, NULL, OPT_READ_ONLY},
     {"hard", no_argument, NULL, OPT_HARD},
@@ -163,6 +165,8 @@ usage(FILE *out)
 	    "     --parallel-writes    processes write one file at the same time; one that maps a\n"
 	    "                          file while its threads write it can hang\n"
 	    "     --multi-user         let other users in (needs user_allow_other in fuse.conf)\n"
+	    "     --disable-handle-sharing\n"
+	    "                          give the mount's handles to no interception library\n"
 	    "     --export             for NFS servers: find files by their handles quickly\n"
 	    "     --read-only          mount read-only\n"
 	    "     --hard               wait for absent servers without limit; signals interrupt\n"
@@ -273,6 +277,9 @@ flag_set(struct parser *p, int opt)
 		break;
 	case OPT_PARALLEL_WRITES:
 		c->parallel_writes = true;
+		break;
+	case OPT_KEEP_HANDLES:
+		c->keeps_handles = true;
 		break;
 	case OPT_MULTI_USER:
 		c->multi_user = true;
