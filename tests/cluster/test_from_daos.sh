@@ -193,6 +193,14 @@ container_moved() { # by the commands of the manual; a second system stands in f
 	grep -x identical moved.log
 	says linked/file daos filesystem find "$work/mnt-new"
 
+	# It shows a container of another type as an empty file.
+	touch "$work/mnt-old/results.h5"
+	setfattr -n user.daos -v "${link/POSIX/HDF5}" "$work/mnt-old/results.h5"
+	eval "$(copy_commands)" >moved.log || true
+	not grep -x identical moved.log
+	grep -F mnt-old/results.h5 moved.log >exported
+	eval "$(copy_commands)" | grep -x identical
+
 	# Both systems have a container of this name.
 	umount "$work"/mnt-{old,new}
 	echo data >"$mnt/kept"
