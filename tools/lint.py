@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import NoReturn
 
 FIRST_RELEASE = "384feaa"
-LATEST_RELEASE = "1cfd71b3"  # its files had no findings
+LATEST_RELEASE = "d372f110"  # its files had no findings
 SETTINGS = {".clang-tidy": "c", ".flake8": "python", ".shellcheckrc": "shell"}
 ROOT = Path(__file__).resolve().parent.parent
 # A sixth of the analyzer's default budget for one function, so that a file takes about a second.

@@ -3,7 +3,8 @@
 It throttles, fails after status 200, cuts connections and sends short pages. Like a gateway to a file system, it refuses a key
 that is also the prefix of another, and a part of a key above 255 bytes. It checks no signatures.
 The bucket "hostile" has keys that are no safe paths. PUT /outage/N makes every request after the next N fail, until DELETE /outage.
-Listings leave out the keys that end with "unlisted". GET /dump/BUCKET returns a bucket as JSON. The bucket "stored" is loaded from the file DUMP.
+Listings leave out the keys that end with "unlisted".
+GET /dump/BUCKET returns a bucket as JSON. The bucket "stored" is loaded from the file DUMP.
 """
 import hashlib
 import json

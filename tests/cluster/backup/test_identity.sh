@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2016
+# shellcheck shell=bash disable=SC2016,SC2119
 # Different files stay different in copies and backups, and a restore brings all that the manifest names.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -17,7 +17,7 @@ files_stay_apart() { # each process counts its files from zero, and the classes 
 	done
 	for job in S{1,2,4,4,1,2,2,4,1,1,4,2}; do
 		file=$job/f$((++nr))
-		printf '%40000s' $file >one
+		printf '%40000s' "$file" >one
 		touch -d 2020-01-01 one
 		copy one "apart/$file"
 	done
@@ -51,7 +51,7 @@ backup_corrected() {
 	mounted tank mixed
 	local parts part
 	mkdir mixed/d
-	for part in {1..12} a b; do printf '%9s' $part >mixed/d/$part; done
+	for part in {1..12} a b; do printf '%9s' "$part" >"mixed/d/$part"; done
 	echo same | tee mixed/twin1 >mixed/twin2
 	touch -d 2020-01-01 mixed/d/* mixed/twin?
 	ln mixed/twin1 mixed/twin1.link
