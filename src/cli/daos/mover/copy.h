@@ -31,6 +31,7 @@ struct copy {
 	bool backs_up;     /* the source is a snapshot, and what is copied gets a record */
 	bool from_backup;  /* the source is verified with its manifest */
 	bool all_recorded; /* that backup is complete */
+	bool corrects;     /* an earlier release may have confused the files of the destination */
 	bool keeps_layout; /* struct fs_layout */
 	bool
 	    dry; /* nothing is written; a node of the destination that is not open does not exist */
@@ -75,7 +76,6 @@ struct copy_dir {
 	char *path;              /* below the top, with a slash at its end; "" for the top */
 	bool is_new;             /* this run has created dst, so it holds nothing yet */
 	uint64_t id;             /* in the manifest; 0: none */
-	uint64_t recorded_nr;    /* from a backup: its entries there */
 	struct fs_layout layout; /* of the source */
 };
 
@@ -83,6 +83,7 @@ struct copy_dir {
 struct copy_patch {
 	const struct fs_node *dir; /* only in a bucket can it be another than the copy's */
 	const char *name;
+	ino_t ino; /* that the destination shows for it */
 	uint64_t size;
 	const daos_range_t *ranges; /* ascending */
 	uint64_t range_nr;
@@ -113,9 +114,9 @@ struct copy_item {
 };
 
 static inline bool
-copy_has_part(const struct copy *c, const struct stat *st)
+copy_has_part(const struct copy *c, ino_t ino)
 {
-	return c->parts == NULL || c->parts[hash_u64(st->st_ino) % c->part_nr];
+	return c->parts == NULL || c->parts[hash_u64(ino) % c->part_nr];
 }
 
 /* Can it differ although it looks copied? */
@@ -195,8 +196,6 @@ void dir_record(struct copy *c, const struct copy_dir *dir);
 /* Create dir->dst, or open the directory that has the name. */
 int dir_make(struct copy *c, const struct fs_node *parent, const char *name, struct copy_dir *dir);
 int dir_attrs_copy(struct copy *c, const struct copy_dir *dir, const struct stat *st);
-/* Report what a backup has lost, if its listing had only found_nr of the recorded entries. */
-void dir_name_missing(struct copy *c, const struct copy_dir *dir, uint64_t found_nr);
 
 /* --- layout.c --- */
 
@@ -224,6 +223,7 @@ struct file_pair {
 	const char *step;                    /* that failed */
 	struct fs_layout src_layout, layout; /* once src is open */
 	struct fs_sum read;
+	bool was_wrong; /* the data of an earlier copy differs */
 };
 /* Return the offset up to which an earlier run has written dst from this source; 0: it has not. */
 uint64_t data_resume_off(const struct file_pair *pair);

@@ -6,6 +6,9 @@
  * subdirectories and large files. The newest job is taken first, so the stack holds only a few
  * pages for each level of the tree, however many entries there are.
  *
+ * The entries of a backup come from its manifest, because a listing can be incomplete. The listing
+ * follows, and adds only what the manifest lacks.
+ *
  * Every job holds a reference to its directory, and a directory holds one to its parent. A
  * directory gets its attributes when the last reference goes, because nothing changes it then.
  */
@@ -19,6 +22,7 @@
 #include "base/htable.h"
 #include "base/list.h"
 #include "cli/daos/mover/copy.h"
+#include "cli/daos/mover/side.h"
 
 enum {
 	TICK_MS = 250,
@@ -35,7 +39,9 @@ struct dir {
 	struct copy_dir pair;
 	struct dir *parent; /* NULL: the top */
 	_Atomic uint64_t ref_nr;
-	_Atomic uint64_t found_nr; /* from a backup: entries that have a record */
+	/* From a backup: its manifest has given the names up to this one, and perhaps all. */
+	char last_recorded[NAME_MAX + 1];
+	bool records_ended;
 	uint32_t depth;
 	struct stat st;
 	struct job page_job;
@@ -73,7 +79,8 @@ struct worker {
 	struct tree *tree;
 	pthread_t thread;
 	uint8_t *buf;
-	struct dir *dir; /* of the page */
+	struct dir *dir;  /* of the page */
+	bool is_recorded; /* the page comes from the manifest */
 	struct fs_entry page[FS_PAGE_NR];
 };
 
@@ -165,8 +172,6 @@ dir_put(struct tree *t, struct dir *dir)
 	while (--dir->ref_nr == 0) {
 		struct dir *parent = dir->parent;
 
-		if (t->top->only == NULL)
-			dir_name_missing(t->copy, &dir->pair, dir->found_nr);
 		if (parent == NULL) {
 			pthread_mutex_lock(&t->lock);
 			t->ended = true;
@@ -182,14 +187,14 @@ dir_put(struct tree *t, struct dir *dir)
 
 /* The source can contain the destination in a way that no path shows: through a mount of it. */
 static bool
-is_destination(const struct tree *t, const struct stat *st)
+is_destination(const struct tree *t, const struct fs_node *parent, const struct fs_entry *e)
 {
-	const struct fs *src = t->top->dir.src.fs;
-	bool through_mount = t->copy->dst_fs->dfs != NULL && src->ops == fs_kernel.ops;
-
-	if (src->epoch != 0 || t->top->dir.dst.fs == NULL)
+	if (parent->fs->epoch != 0 || t->top->dir.dst.fs == NULL ||
+	    e->st.st_ino != t->dst_st.st_ino)
 		return false;
-	return st->st_ino == t->dst_st.st_ino && (through_mount || st->st_dev == t->dst_st.st_dev);
+	if (t->copy->dst_fs->dfs != NULL && parent->fs->ops == fs_kernel.ops)
+		return side_is_mounted_at(t->copy->dst_fs, parent, e->name);
+	return e->st.st_dev == t->dst_st.st_dev;
 }
 
 static const struct record *
@@ -229,7 +234,7 @@ subdir_begin(struct tree *t, struct dir *parent, const struct fs_entry *e)
 	}
 	*dir = (struct dir){
 	    .pair.path = path, .parent = parent, .depth = parent->depth + 1, .st = e->st};
-	if (is_destination(t, &e->st)) {
+	if (is_destination(t, src, e)) {
 		step = "copy it into itself";
 		rc = EINVAL;
 	}
@@ -248,7 +253,7 @@ subdir_begin(struct tree *t, struct dir *parent, const struct fs_entry *e)
 		dir_destroy(dir);
 		return;
 	}
-	if (t->copy->backs_up && !t->copy->dry && copy_has_part(t->copy, &e->st))
+	if (t->copy->backs_up && !t->copy->dry && copy_has_part(t->copy, e->st.st_ino))
 		dir_record(t->copy, &dir->pair);
 	parent->ref_nr++;
 	page_push(t, dir);
@@ -391,16 +396,18 @@ page_entry(void *arg, uint32_t lane, uint64_t idx)
 	const struct fs_node *src = &w->dir->pair.src;
 	struct fs_entry *e = &w->page[idx];
 	enum omission why;
+	const bool recorded = w->is_recorded;
+	const bool is_dir = recorded && S_ISDIR(e->st.st_mode);
 	struct record buf;
-	bool recorded;
 	int rc;
 
-	if (c->stopped)
+	if (c->stopped || (!recorded && strcmp(e->name, w->dir->last_recorded) <= 0 &&
+			   record_find(c, w->dir, e->name, &buf) != NULL))
 		return 0;
-	recorded = c->from_backup && record_find(c, w->dir, e->name, &buf) != NULL;
-	w->dir->found_nr += recorded;
-	rc = src->fs->ops->stat(src, e->name, &e->st);
-	why = copy_omits(c, w->dir->pair.path, e->name, rc == 0 && S_ISDIR(e->st.st_mode));
+	rc = recorded && !name_is_safe(e->name) ? EILSEQ : src->fs->ops->stat(src, e->name, &e->st);
+	if (rc == ENOENT && recorded)
+		rc = ENOLINK;
+	why = copy_omits(c, w->dir->pair.path, e->name, rc == 0 ? S_ISDIR(e->st.st_mode) : is_dir);
 	if (why == OMIT_RESERVED)
 		copy_left_out(c, &w->dir->pair, e->name, NOTE_RESERVED);
 	if (why != OMIT_NOT)
@@ -413,8 +420,9 @@ page_entry(void *arg, uint32_t lane, uint64_t idx)
 	if (rc == EREMOTE && src->fs->s3 != NULL && !recorded)
 		copy_left_out(c, &w->dir->pair, e->name, NOTE_LINK);
 	else if (rc != 0)
-		copy_fail(c, &w->dir->pair, e->name, "read its attributes", rc);
-	else if (!S_ISDIR(e->st.st_mode) && !copy_has_part(c, &e->st))
+		copy_fail(c, &w->dir->pair, e->name,
+			  rc == ENOLINK ? "restore it" : "read its attributes", rc);
+	else if (!S_ISDIR(e->st.st_mode) && !copy_has_part(c, e->st.st_ino))
 		return 0;
 	else if (S_ISDIR(e->st.st_mode) || file_is_large(c->dst_fs, &e->st))
 		entry_push(w->tree, w->dir, e);
@@ -423,12 +431,29 @@ page_entry(void *arg, uint32_t lane, uint64_t idx)
 	return 0;
 }
 
+/* Only one thread has the next page of a directory. */
+static int
+page_list(struct worker *w, struct dir *dir, uint32_t *ret_nr)
+{
+	const struct copy *c = w->tree->copy;
+
+	if (c->from_backup && dir->pair.id != 0 && !dir->records_ended)
+		*ret_nr = manifest_list(c->manifest, dir->pair.id, dir->last_recorded, w->page);
+	w->is_recorded = *ret_nr > 0;
+	if (w->is_recorded) {
+		memcpy(dir->last_recorded, w->page[*ret_nr - 1].name, sizeof(dir->last_recorded));
+		return 0;
+	}
+	dir->records_ended = true;
+	return dir->pair.src.fs->ops->list(&dir->pair.src, w->page, ret_nr);
+}
+
 static void
 page_copy(struct worker *w, struct dir *dir)
 {
 	struct copy *c = w->tree->copy;
 	uint32_t nr = 0;
-	int rc = dir->pair.src.fs->ops->list(&dir->pair.src, w->page, &nr);
+	int rc = page_list(w, dir, &nr);
 
 	if (rc != 0)
 		copy_fail(c, &dir->pair, "", "list it", rc);
@@ -499,7 +524,7 @@ count_entry(const struct fs_level *l, struct fs_entry *e)
 		return ECANCELED;
 	if (l->dir.fs->ops->stat(&l->dir, e->name, &e->st) != 0 ||
 	    copy_omits(c, l->path, e->name, S_ISDIR(e->st.st_mode)) != OMIT_NOT ||
-	    (!S_ISDIR(e->st.st_mode) && !copy_has_part(c, &e->st)))
+	    (!S_ISDIR(e->st.st_mode) && !copy_has_part(c, e->st.st_ino)))
 		return 0;
 	totals->bytes += S_ISREG(e->st.st_mode) ? (uint64_t)e->st.st_size : 0;
 	return ++totals->nr % FS_PAGE_NR == 0 || S_ISDIR(e->st.st_mode) ? FS_LATER : 0;
