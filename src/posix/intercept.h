@@ -26,7 +26,7 @@
 enum {
 	/* It also changes with every feature that clients need, since libraries share the handles.
 	 */
-	IL_VERSION = 13,
+	IL_VERSION = 14,
 	/* Of the segments. A successor keeps them if it can, for the calls that are under way. */
 	IL_MEMORY_VERSION = 12,
 	IL_OBJECT_BYTES = 448, /* room for the result of dfs_obj_local2global() */
@@ -44,8 +44,7 @@ enum {
 #define IL_XATTR_CONT   IL_XATTR "cont"   /* the container's, */
 #define IL_XATTR_DFS    IL_XATTR "dfs"    /* and that of the DFS mount */
 #define IL_XATTR_CALLER IL_XATTR "caller" /* the pid_t by which dfuse knows the thread */
-/* A request for a handle ends with il_shared.secret in this form. A dfuse before 6.0.1 answers that
- * with ENODATA, and gives the handle without. */
+/* A request for a handle ends with il_shared.secret in this form. */
 #define IL_SECRET_FORMAT " %016" PRIx64
 
 /* Requests by ioctl() on an open file. */
@@ -173,7 +172,10 @@ struct il_state {
 	_Atomic uint32_t unmounted_for_12;
 	/* While the mount holds locks, dfuse has to check who removes or replaces a file. */
 	_Atomic bool holds_locks;
-	_Atomic bool unmounted; /* a successor of IL_VERSION 12 leaves it set */
+	_Atomic bool unmounted_for_13; /* likewise always set */
+	/* The IL_VERSION of the libraries that may bypass the mount; 0: none. A successor of an
+	 * earlier version leaves it at 0. */
+	_Atomic uint8_t serves;
 	/* Of the locks in the home container, or 0. A lock may protect any file, so every direct
 	 * write runs in it. */
 	_Atomic uint64_t lock_session;

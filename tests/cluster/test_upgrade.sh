@@ -4,7 +4,7 @@
 
 default_tests rolling_restart
 full_tests restart_meets_trouble restart_is_careful upgrade_while_running upgrade_from_5e59c7e2 upgrade_from_4_0_0 upgrade_from_5_0_0
-full_tests shared_with_5_0_0 back_to_5_0_0
+full_tests shared_with_5_0_0 back_to_5_0_0 shared_with_6_0_0
 
 last_release=750b0af9
 
@@ -329,6 +329,23 @@ shared_with_5_0_0() { # a client that gets its handles from a mount does not con
 	fails_with handles on c1 "$old/bin/dfuse" -m /srv/second --read-handles "$work/handles"
 	on c1 dfuse -m /srv/second --read-handles "$work/handles"
 	on c1 cmp /bin/bash /srv/second/copy
+}
+
+shared_with_6_0_0() { # the library of one release never uses the handles of the other
+	local old
+	need_release d372f110 "${DAOS_TEST_6_0_0:-}"
+	ln -sfn "$old" "$work/installed"
+	PATH=$work/installed/bin:$PATH start_cluster 3
+	PATH=$old/bin:$PATH make_containers
+	ln -sfn "$prefix" "$work/installed"
+	dmg system restart --rolling
+	says "a dfuse of another version" write_across_replacement "$old" "$prefix"
+	says "a dfuse of another version" write_across_replacement "$prefix" "$old"
+	fails_with root@c1 dmg pool upgrade tank
+	replace_client c1 "$prefix"
+	replace_client c2 "$prefix"
+	eventually dmg pool upgrade tank
+	fails_with "cannot use an upgraded pool" on c1 "$old/bin/dfuse" --replace /srv/rp
 }
 
 fill_service_log() { # fill_service_log PREFIX: the service takes a snapshot every 4,096 entries

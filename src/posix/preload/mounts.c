@@ -34,7 +34,7 @@ mount_possible(dev_t dev)
 bool
 mount_alive(const struct mount *m)
 {
-	return m->shared != NULL && !m->state->unmounted &&
+	return m->shared != NULL && m->state->serves == IL_VERSION &&
 	       (__atomic_load_n(&m->state->alive.__data.__lock, __ATOMIC_RELAXED) &
 		FUTEX_TID_MASK) != 0;
 }
@@ -232,11 +232,9 @@ static ssize_t
 handle_ask(const struct mount *m, struct spot spot, const char *request, void *buf)
 {
 	char proven[64];
-	ssize_t len;
 
 	snprintf(proven, sizeof(proven), "%s" IL_SECRET_FORMAT, request, m->shared->secret);
-	len = mount_ask(spot, proven, buf, IL_HANDLE_BYTES);
-	return len < 0 && errno == ENODATA ? mount_ask(spot, request, buf, IL_HANDLE_BYTES) : len;
+	return mount_ask(spot, proven, buf, IL_HANDLE_BYTES);
 }
 
 /* The process uses dfuse's handles, so it needs none of its own, and leaves none when it dies. */

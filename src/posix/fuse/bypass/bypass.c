@@ -71,7 +71,7 @@ void
 bypass_unmounted(struct dfuse *d)
 {
 	if (d->bypass.shared != NULL)
-		atomic_store(&d->bypass.state->unmounted, true);
+		atomic_store(&d->bypass.state->serves, 0);
 }
 
 void
