@@ -57,7 +57,7 @@ groups_check(struct dev_dir *dir, struct xs *xs)
 	check(pool != NULL && pool->gap_nr == 1 && pool->move.kept_ver != 0);
 	gap = &pool->targets[pool->target_nr];
 	last = state_target(pool, 9, 0);
-	check(gap->rank == 8 && gap->waits && gap->judged_fseq == last->fseq);
+	check(gap->rank == 8 && gap->turn == TURN_WAITS && gap->judged_fseq == last->fseq);
 	check(gap->absence.missed_ver[0] == gap->fseq);
 	check_rc(pool_map_from_msg(state_layout_msg(&a, st, pool, describe, NULL), &map), 0);
 	check_rc(placement_check(map), 0);

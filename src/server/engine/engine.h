@@ -75,6 +75,7 @@ struct engine_conf {
 	uint32_t rebuild_delay_s;    /* as in struct mgmt_conf */
 	uint32_t node_lease_s;       /* as in struct mgmt_conf */
 	uint64_t features_held_back; /* as in struct mgmt_conf */
+	bool check_state;            /* as in struct mgmt_conf */
 	/* Capacity of the tiers this rank offers; 0 = what the file systems have. */
 	uint64_t scm_bytes;
 	uint64_t nvme_bytes;

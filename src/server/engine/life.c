@@ -393,6 +393,7 @@ mgmt_conf_of(struct engine *e)
 	    .rebuild_delay_s = e->conf.rebuild_delay_s,
 	    .node_lease_s = e->conf.node_lease_s,
 	    .features_held_back = e->conf.features_held_back,
+	    .check_state = e->conf.check_state,
 	    .keep_copies = e->conf.keep_copies,
 	    .hints = &e->hints,
 	};

@@ -126,6 +126,7 @@ mgmt_lib = static_library('mgmt',
   'state/state_held.c',
   'state/state_rule.c',
   'state/state_resync_order.c',
+  'state/target.c',
   ms_cmd_gen[1],
   c_args: cold_args,
   include_directories: inc,
@@ -140,6 +141,6 @@ mgmt_dep = declare_dependency(
 test('mgmt_periods', executable('test_mgmt_periods', 'schedule/test_periods.c',
   dependencies: [mgmt_dep, cmocka_dep]), suite: 'mgmt')
 test('mgmt_state', executable('test_mgmt_state', 'state/test_state.c', 'state/test_state_pools.c', 'state/test_state_ranks.c',
-  'state/test_state_log.c', 'state/test_state_access.c', 'state/test_state_nodes.c', 'state/test_state_news.c',
+  'state/test_state_log.c', 'state/test_state_access.c', 'state/test_state_nodes.c', 'state/test_state_news.c', 'state/test_target.c',
   'history/test_store.c', 'undelete/test_kept.c',
   dependencies: [mgmt_dep, cmocka_dep]), suite: 'mgmt', env: unperturbed)

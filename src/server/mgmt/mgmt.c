@@ -260,11 +260,14 @@ static int
 sm_apply(void *arg, const void *cmd, size_t len, void **ret_reply, size_t *ret_len)
 {
 	struct mgmt *mgmt = arg;
+	uint64_t version = mgmt->st->sys_version;
 	int rc;
 
 	mgmt->applying = true;
 	rc = state_apply(mgmt->st, cmd, len, ret_reply, ret_len);
 	mgmt->applying = false;
+	if (mgmt->conf.check_state && !state_check(mgmt->st, version))
+		abort();
 	return rc;
 }
 
@@ -493,7 +496,7 @@ form_system(struct mgmt *mgmt)
 	cmd.name = mgmt->system_name;
 	cmd.features = features_supported() & ~mgmt->conf.features_held_back;
 	cmd.user = (char *)rpc_ep_uri(mgmt->conf.ep);
-	cmd.number = rnode_id(rdb_node(mgmt->rdb));
+	cmd_args_set(&cmd, (struct cmd_args){.raft_id = rnode_id(rdb_node(mgmt->rdb))});
 	rc = ms_commit(mgmt, &cmd, NULL);
 	if (rc == 0)
 		log_note("system %s formed", mgmt->system_name);

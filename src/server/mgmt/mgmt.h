@@ -49,6 +49,7 @@ struct mgmt_conf {
 	uint32_t heartbeat_ms;
 	uint64_t records_max_bytes;  /* for tests; 0 = MS_RECORDS_MAX_MIB */
 	uint64_t features_held_back; /* for tests: a new system starts without these */
+	bool check_state;            /* for tests: abort if a command breaks an invariant */
 };
 /*
  * Start the replica. -DER_NONEXIST: no state and bootstrap is false (the engine is not a replica

@@ -10,6 +10,7 @@
 #include "proto/mgmt.pb-c.h"
 #include "proto/silence.h"
 #include "runtime/xs.h"
+#include "server/mgmt/apply/args.h"
 #include "server/mgmt/arena.h"
 #include "server/mgmt/leader/clock.h"
 #include "server/mgmt/leader/marks.h"

@@ -115,6 +115,7 @@ real_start(struct sc_node *n)
 	    .rebuild_delay_s = sc->conf.rebuild_delay_s,
 	    .node_lease_s = sc->conf.node_lease_s,
 	    .features_held_back = sc->conf.features_held_back,
+	    .check_state = true,
 	    .scm_bytes = sc->conf.scm_bytes,
 	    .nvme_bytes = sc->conf.nvme_bytes,
 	    .memory_bytes = sc->conf.memory_bytes,

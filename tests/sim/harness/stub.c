@@ -33,6 +33,7 @@ replica_conf(struct stub *s)
 	    .hints = &s->hints,
 	    .records_max_bytes = s->node->sc->conf.records_max_bytes,
 	    .features_held_back = s->node->sc->conf.features_held_back,
+	    .check_state = true,
 	};
 }
 

@@ -11,13 +11,14 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "server/mgmt/mscmd.pb-c.h"
+#include "server/mgmt/apply/args.h"
 #include "server/mgmt/state/state.h"
 
 /* A command being applied. */
 struct ap {
 	struct state *st;
 	const Ms__Cmd *cmd;
+	struct cmd_args args;
 	uint8_t *reply; /* packed, malloced */
 	size_t reply_len;
 };
@@ -124,7 +125,6 @@ int apply_storage_accept(struct ap *a);
 
 /* --- quota/limits.c --- */
 
-/* number: a new project gets the first free number after it. */
 int apply_quota_set(struct ap *a);
 
 /* --- apply_attr.c --- */
@@ -156,7 +156,6 @@ void ap_handle_evict(struct state *st, struct st_handle *h);
 void ap_handle_lease(struct ap *a, struct st_handle *h);
 int apply_node_hold(struct ap *a);
 int apply_node_expire(struct ap *a);
-/* Those whose orphan_seq is at most number. */
 int apply_orphans_close(struct ap *a);
 /* May this user open the handle again? -DER_NO_HDL unless it was closed by the expiry of a lease.
  * cont is NULL for a pool handle. */
@@ -170,28 +169,26 @@ void ap_lapsed_evict_cont(struct state *st, const struct st_cont *cont, const ch
 
 /* --- apply_session.c --- */
 
-/* handle: that of the container; number: the session. */
+/* handle: that of the container. */
 int apply_session_open(struct ap *a);
 int apply_session_idle(struct ap *a);
 /* handle: the uuid of the session. */
 int apply_session_fence(struct ap *a);
 int apply_fence_confirmed(struct ap *a);
 int apply_sessions_end(struct ap *a);
-/* The sessions that ended before number, and the handles that lapsed before lapsed_before_ms. */
+/* Also forgets the handles that lapsed before lapsed_before_ms. */
 int apply_ended_forget(struct ap *a);
 
 /* --- apply_move.c --- */
 
 int apply_pool_targets(struct ap *a);
-/* Those that went DOWN at number (wall clock, ms) or before. */
 int apply_targets_leave(struct ap *a);
 int apply_move_step(struct ap *a);
-/* state: the target's index; number: the epoch from which it lacks changes. */
 int apply_target_failed(struct ap *a);
 
 /* --- apply_device.c --- */
 
-/* As apply_target_failed(). Both answer with the version of the pool's map. */
+/* Both answer with the version of the pool's map. */
 int apply_target_out(struct ap *a);
 int apply_target_back(struct ap *a);
 
@@ -199,11 +196,11 @@ int apply_target_back(struct ap *a);
 
 int apply_cont_create(struct ap *a);
 int apply_cont_destroy(struct ap *a);
-/* Both act on a destroyed container whose revoked_at is number. name: a new label, or "". */
+/* Both act on a destroyed container. name: a new label, or "". */
 int apply_cont_undelete(struct ap *a);
 int apply_cont_purge(struct ap *a);
 int apply_cont_reaped(struct ap *a);
-/* Graves that no rank needs and whose capabilities have expired: died before number. */
+/* Graves that no rank needs and whose capabilities have expired. */
 int apply_cont_forget(struct ap *a);
 int apply_cont_open(struct ap *a);
 int apply_cont_close(struct ap *a);

@@ -16,7 +16,7 @@ target_of(struct ap *a, struct st_pool **ret_pool, struct st_target **ret_target
 {
 	const struct st_rank *rank = state_rank(a->st, a->cmd->rank);
 	struct st_pool *pool = pool_of(a);
-	struct st_target *t = pool != NULL ? state_target(pool, a->cmd->rank, a->cmd->state) : NULL;
+	struct st_target *t = pool != NULL ? state_target(pool, a->cmd->rank, a->args.index) : NULL;
 
 	if (rank == NULL || t == NULL || pool->state != POOL_ST_READY)
 		return -DER_NONEXIST;
@@ -39,9 +39,11 @@ apply_target_out(struct ap *a)
 	if (rc != 0)
 		return rc;
 	if (a->cmd->known_map_version >= t->up_ver) {
-		if (!t->failed && a->cmd->rc == 0) /* rc: see leader/provide.c */
-			t->blank = false; /* from now on it means an administrator's consent */
-		state_target_failed(a->st, pool, t, a->cmd->number);
+		/* Only a part that could not be created (leader/provide.c) needs no consent to be
+		 * formatted. */
+		if (t->part == PART_BLANK && a->cmd->rc == 0)
+			st_target_on(t, EV_FILLED);
+		state_target_failed(a->st, pool, t, a->args.lacks_from);
 	}
 	ap_reply_rep(a, pool->map_version, NULL);
 	return 0;
@@ -56,9 +58,11 @@ apply_target_back(struct ap *a)
 
 	if (rc != 0)
 		return rc;
-	t->blank = t->blank && !t->failed;
-	for (struct st_target *record = t; record < st_records_end(pool); record++)
-		record->failed &= record->id != t->id;
+	st_target_on(t, EV_REPAIRED);
+	for (struct st_target *gap = pool->targets + pool->target_nr; gap < st_records_end(pool);
+	     gap++)
+		if (gap->id == t->id)
+			st_target_on(gap, EV_RETRIED);
 	if (t->state == TGT_ST_DOWN) {
 		state_rank_up(a->st, state_rank(a->st, t->rank), 0);
 	} else {

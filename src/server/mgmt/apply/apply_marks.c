@@ -68,32 +68,32 @@ is_listed(const void *arg, const struct st_target *t)
 {
 	const Ms__Cmd *cmd = arg;
 
-	return t->state == TGT_ST_DOWN || t->failed ||
+	return t->state == TGT_ST_DOWN || st_target_failed(t) ||
 	       u32s_has(cmd->ranks, (uint32_t)cmd->n_ranks, t->rank);
 }
 
-/* With MARK_SPARING in its state, the command lists the ranks that are in doubt. */
+/* With MARK_SPARING, the command lists the ranks that are in doubt. */
 int
 apply_storage_outdated(struct ap *a)
 {
 	struct st_rank *rank = rank_marked(a);
 	struct target_set set = {.ranks = &a->cmd->rank, .rank_nr = 1};
 	struct loss_question q = {.set = &set, .in_doubt = is_listed, .arg = a->cmd};
-	uint64_t epoch = a->cmd->number != 0 ? a->cmd->number : 1;
+	uint64_t epoch = a->args.epoch != 0 ? a->args.epoch : 1;
 
 	if (rank == NULL)
 		return -DER_NONEXIST;
 	rank->diverged_at = 0; /* its mark is now above its ceiling */
 	if ((rank->mark_flags & MARK_SPARING) != 0)
 		return 0; /* the engine goes on by the first record */
-	rank->mark_flags |= MARK_DISCARDING | a->cmd->state;
+	rank->mark_flags |= MARK_DISCARDING | a->args.mark_flags;
 	for (uint32_t i = 0; i < a->st->pools.nr; i++) {
 		struct st_pool *pool = a->st->pools.v[i];
 
 		if (pool->state == POOL_ST_DESTROYING ||
 		    !u32s_has(pool->ranks, pool->rank_nr, rank->rank))
 			continue;
-		state_targets_outdated(a->st, pool, &q, a->cmd->state != 0 ? epoch : 0);
+		state_targets_outdated(a->st, pool, &q, a->args.mark_flags != 0 ? epoch : 0);
 		conts_older(pool, rank->rank, epoch);
 	}
 	rank->parted_at = 0;
@@ -107,7 +107,7 @@ apply_storage_accept(struct ap *a)
 
 	if (rank == NULL)
 		return -DER_NONEXIST;
-	rank->mark_flags |= a->cmd->state;
+	rank->mark_flags |= a->args.mark_flags;
 	for (uint32_t i = 0; i < a->st->pools.nr; i++) {
 		struct st_pool *pool = a->st->pools.v[i];
 

@@ -42,9 +42,9 @@ needs_completion(const struct st_pool *pool, const struct target_set *set, uint3
 		blocks |= t->exclusion == EXCLUSION_PENDING && t->leave == TGT_ROLE_EXCLUDED;
 		if (op == TARGETS_REINTEGRATE)
 			moves |= st_target_wants_move(t) && target_set_has(set, t) &&
-				 (t->role == TGT_ROLE_OUT || t->blank);
+				 (t->role == TGT_ROLE_OUT || st_target_blank(t));
 		else
-			moves |= st_target_wants_move(t) && t->retire;
+			moves |= st_target_wants_move(t) && st_target_retires(t);
 	}
 	return op != TARGETS_EXTEND && moves && blocks;
 }
@@ -54,17 +54,12 @@ static int
 retire(struct state *st, struct st_pool *pool, const struct target_set *set, uint32_t op)
 {
 	bool yes = op == TARGETS_EXCLUDE || op == TARGETS_DRAIN;
-	/* The snapshots of releases without that feature have no such field. */
+	/* The snapshots of releases without that feature do not tell it from a drain. */
 	bool excluded = op == TARGETS_EXCLUDE && (st->features & FEAT_LAST_COPIES) != 0;
 
-	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
-		if (!target_set_has(set, t))
-			continue;
-		t->retire = yes;
-		t->excluded = excluded;
-		if (t->exclusion == EXCLUSION_RETURNED)
-			t->exclusion = EXCLUSION_NONE;
-	}
+	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
+		if (target_set_has(set, t))
+			st_target_on(t, excluded ? EV_EXCLUDE : yes ? EV_DRAIN : EV_ADMIT);
 	if (needs_completion(pool, set, op))
 		state_exclusions_complete(st, pool);
 	if (yes)
@@ -104,7 +99,7 @@ exclude(struct ap *a, struct st_pool *pool, const struct target_set *set,
 		state_targets_abandon(a->st, pool, &dead, force);
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		t->marked = false;
-		if (force && t->former && t->recalled == 0 && target_set_has(set, t))
+		if (force && st_target_former(t) && t->recalled == 0 && target_set_has(set, t))
 			st_target_forget_copy(t);
 	}
 	return rc != 0 ? rc : retire(a->st, pool, set, TARGETS_EXCLUDE);
@@ -132,7 +127,7 @@ rank_add(struct st_pool *pool, const struct st_rank *rank)
 		    .in_ver = pool->map_version + 1,
 		    .role = TGT_ROLE_NEW,
 		    .goal = TGT_ROLE_NEW,
-		    .blank = true,
+		    .part = PART_BLANK,
 		};
 }
 
@@ -157,8 +152,8 @@ replace(struct ap *a, struct st_pool *pool, const struct target_set *set)
 	for (uint32_t i = 0; i < pool->target_nr; i++) {
 		struct st_target *t = &pool->targets[i];
 
-		if (target_set_has(set, t) && t->failed) {
-			t->blank = true;
+		if (target_set_has(set, t) && st_target_failed(t)) {
+			st_target_on(t, EV_REPLACE);
 			nr++;
 		}
 	}
@@ -228,14 +223,14 @@ apply_targets_leave(struct ap *a)
 
 	if (pool == NULL)
 		return -DER_NONEXIST;
-	if (a->cmd->state != 0)
-		return state_bypass_begin(a->st, pool, a->cmd->number);
+	if (a->args.bypass)
+		return state_bypass_begin(a->st, pool, a->args.down_by_ms);
 	if (!state_may_leave(a->st, pool))
 		return -DER_RF;
 	for (uint32_t i = 0; i < st_record_nr(pool); i++) {
 		struct st_target *t = &pool->targets[i];
 
-		t->marked = st_target_waited_for(t) && t->down_ms <= a->cmd->number;
+		t->marked = st_target_waited_for(t) && t->down_ms <= a->args.down_by_ms;
 		any |= t->marked;
 	}
 	if (any)
@@ -254,10 +249,10 @@ apply_absence_confirm(struct ap *a)
 		return -DER_NONEXIST;
 	if (a->cmd->known_map_version != pool->map_version)
 		return -DER_STALE;
-	if (a->cmd->number != 0)
-		state_absences_cover(a->st, pool, a->cmd->number, a->cmd->state);
+	if (a->args.epoch != 0)
+		state_absences_cover(a->st, pool, a->args.epoch, a->args.cover);
 	else
-		state_absences_confirm(pool, a->cmd->state);
+		state_absences_confirm(pool, a->args.tolerated);
 	return 0;
 }
 
@@ -295,7 +290,7 @@ apply_target_failed(struct ap *a)
 {
 	const struct st_rank *rank = state_rank(a->st, a->cmd->rank);
 	struct st_pool *pool = ready_pool_of(a);
-	uint32_t index = a->cmd->state;
+	uint32_t index = a->args.index;
 	struct target_set set = {
 	    .ranks = &a->cmd->rank, .rank_nr = 1, .indexes = &index, .index_nr = 1};
 	struct st_target *t = pool != NULL ? state_target(pool, a->cmd->rank, index) : NULL;
@@ -304,8 +299,8 @@ apply_target_failed(struct ap *a)
 		return -DER_NONEXIST;
 	if (rank->incarnation != a->cmd->incarnation)
 		return -DER_STALE;
-	if (!t->blank) {
-		state_target_failed(a->st, pool, t, a->cmd->number);
+	if (!st_target_blank(t)) {
+		state_target_failed(a->st, pool, t, a->args.lacks_from);
 		return -DER_BUSY;
 	}
 	state_targets_wiped(a->st, pool, &set);

@@ -23,7 +23,7 @@ apply_init(struct ap *a)
 	memcpy(st->cap_key, a->cmd->blob.data, CAP_KEY_BYTES);
 	replace_str(&st->name, a->cmd->name);
 	replace_str(&st->boot_uri, a->cmd->user);
-	st->boot_raft_id = a->cmd->number;
+	st->boot_raft_id = a->args.raft_id;
 	st->sys_version = 1;
 	st->features = a->cmd->features;
 	st->inited = true;
@@ -104,7 +104,7 @@ unopened_keep_down(struct state *st, uint32_t rank, const ProtobufCBinaryData *l
 		struct st_target *t = pool != NULL ? state_target(pool, rank, index) : NULL;
 
 		if (t != NULL && (pool->features & FEAT_GROUP_RECOVERY) != 0 &&
-		    t->role == TGT_ROLE_PARTIAL && t->state == TGT_ST_DOWN && !t->blank)
+		    t->role == TGT_ROLE_PARTIAL && t->state == TGT_ST_DOWN && !st_target_blank(t))
 			state_target_failed(st, pool, t, 0);
 	}
 }
@@ -155,8 +155,8 @@ join(struct ap *a, const Mgmt__JoinReq *req)
 	rank->state = SYS_ST_JOINED;
 	if (moved)
 		rank_moved(st, rank);
-	if (a->cmd->number != 0) /* leader/restart.c */
-		state_rank_doubt(st, rank, a->cmd->number, a->cmd->state != 0, a->cmd->ranks,
+	if (a->args.lacks_from != 0) /* leader/restart.c */
+		state_rank_doubt(st, rank, a->args.lacks_from, a->args.unsure != 0, a->cmd->ranks,
 				 (uint32_t)a->cmd->n_ranks);
 	unopened_keep_down(st, rank->rank, &req->unopened);
 	state_rank_up(st, rank, req->whole_to);
@@ -187,8 +187,8 @@ apply_rank_state(struct ap *a)
 
 		/* Only SYS_ST_EXCLUDED ends an administrator's exclusion, and it changes nothing
 		 * else. */
-		if (rank != NULL && excluded == (a->cmd->state == SYS_ST_EXCLUDED))
-			rank->state = a->cmd->state;
+		if (rank != NULL && excluded == (a->args.rank_state == SYS_ST_EXCLUDED))
+			rank->state = a->args.rank_state;
 	}
 	return 0;
 }
@@ -253,7 +253,8 @@ apply_rank_down(struct ap *a)
 	if (rank == NULL || rank->incarnation != a->cmd->incarnation)
 		return -DER_STALE;
 	rank->handed_over = a->cmd->handed_over;
-	ap_reply_rep(a, state_rank_down(a->st, rank, a->cmd->number, a->cmd->state != 0), NULL);
+	ap_reply_rep(a, state_rank_down(a->st, rank, a->args.lacks_from, a->args.unsure != 0),
+		     NULL);
 	return 0;
 }
 
@@ -267,11 +268,11 @@ apply_caught_up(struct ap *a)
 		return -DER_NONEXIST;
 	if (rank->incarnation != a->cmd->incarnation)
 		return -DER_STALE;
-	if (a->cmd->state == RESYNC_SLOW)
+	if (a->args.report == RESYNC_SLOW)
 		return state_rank_serve_current(a->st, pool, rank->rank);
-	if (a->cmd->state == RESYNC_BLOCKED)
-		return state_rank_blocked(a->st, pool, rank->rank, (uint32_t)a->cmd->number);
-	return state_rank_caught_up(a->st, pool, rank->rank, (uint32_t)a->cmd->number);
+	if (a->args.report == RESYNC_BLOCKED)
+		return state_rank_blocked(a->st, pool, rank->rank, (uint32_t)a->args.up_ver);
+	return state_rank_caught_up(a->st, pool, rank->rank, (uint32_t)a->args.up_ver);
 }
 
 int
@@ -285,7 +286,7 @@ apply_target_anew(struct ap *a)
 		return -DER_NONEXIST;
 	if (rank->incarnation != a->cmd->incarnation)
 		return -DER_STALE;
-	rc = state_target_anew(a->st, pool, rank->rank, (uint32_t)a->cmd->number);
+	rc = state_target_anew(a->st, pool, rank->rank, (uint32_t)a->args.anew_index);
 	if (rc == 0)
 		ap_reply_rep(a, pool->map_version, NULL);
 	return rc;
@@ -299,7 +300,7 @@ apply_replica_add(struct ap *a)
 	if (rank == NULL)
 		return -DER_NONEXIST;
 	if (rank->raft_id == 0)
-		rank->raft_id = a->cmd->number;
+		rank->raft_id = a->args.raft_id;
 	a->st->sys_version++;
 	ap_reply_rep(a, rank->raft_id, NULL);
 	return 0;
@@ -308,7 +309,7 @@ apply_replica_add(struct ap *a)
 int
 apply_replica_del(struct ap *a)
 {
-	struct st_rank *rank = state_rank_by_raft_id(a->st, a->cmd->number);
+	struct st_rank *rank = state_rank_by_raft_id(a->st, a->args.raft_id);
 
 	if (rank == NULL)
 		return 0;

@@ -17,8 +17,7 @@ static bool
 is_degraded(const struct health *h, const struct st_pool *pool)
 {
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
-		if (t->role == TGT_ROLE_IN &&
-		    (t->state != TGT_ST_UPIN || t->failed || !serves(h, t->rank)))
+		if (t->role == TGT_ROLE_IN && (!st_target_works(t) || !serves(h, t->rank)))
 			return true;
 	return false;
 }
@@ -44,7 +43,7 @@ unused_targets(struct health *h, const struct st_pool *pool)
 		bool unused = false;
 
 		for (const struct st_target *t = span.first; t < span.end; t++)
-			unused |= t->role != TGT_ROLE_IN && !t->failed;
+			unused |= t->role != TGT_ROLE_IN && !st_target_failed(t);
 		if (unused && serves(h, pool->ranks[i]))
 			h->scratch[nr++] = pool->ranks[i];
 	}
@@ -69,7 +68,7 @@ static const struct st_target *
 awaited_of(const struct health *h, const struct st_pool *pool)
 {
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
-		if ((t->needed && t->state == TGT_ST_DOWN) ||
+		if ((st_target_needed(t) && t->state == TGT_ST_DOWN) ||
 		    (t->role == TGT_ROLE_IN && t->state == TGT_ST_UPIN && !serves(h, t->rank)))
 			return t;
 	return state_move_awaited(pool);
@@ -121,9 +120,10 @@ roomless_judge(struct health *h, const struct st_pool *pool, const struct st_tar
 	    health_shard(h, pool, t) != NULL)
 		return;
 	/* The target counts as failed only after an upgrade of the system. */
-	if (!t->failed && (h->st->features & FEAT_ABSENCES) != 0)
+	if (!st_target_failed(t) && (h->st->features & FEAT_ABSENCES) != 0)
 		return;
-	if (!t->failed && b->scm_free >= pool->scm_bytes && b->nvme_free >= pool->nvme_bytes)
+	if (!st_target_failed(t) && b->scm_free >= pool->scm_bytes &&
+	    b->nvme_free >= pool->nvme_bytes)
 		return;
 	f.text =
 	    health_text(h,
@@ -263,7 +263,7 @@ health_rebuild(struct health *h, const struct st_pool *pool)
 	bool degraded = is_degraded(h, pool), busy = is_busy(pool), corrupt = false;
 
 	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
-		if (t->blank && t->index == 0)
+		if (st_target_blank(t) && t->index == 0)
 			roomless_judge(h, pool, t);
 		corrupt |= corrupt_judge(h, pool, t);
 	}
@@ -292,8 +292,8 @@ health_rebuild(struct health *h, const struct st_pool *pool)
 		f.rank_nr = 1;
 		f.text = health_text(
 		    h, "The rebuild of pool %s waits for rank %u%s.", name, awaited->rank,
-		    awaited->needed ? ", which has the last copy of some data" : "");
-		if (awaited->needed)
+		    st_target_needed(awaited) ? ", which has the last copy of some data" : "");
+		if (st_target_needed(awaited))
 			f.text = health_text(h,
 					     "%s If it is gone for good, give that up with 'dmg "
 					     "pool exclude %s --ranks=%u --force'.",

@@ -100,7 +100,7 @@ wants_to_move(const struct st_pool *pool)
 static bool
 is_back_with_data(const struct health *h, const struct st_cont *cont, const struct st_target *t)
 {
-	return t->retire && t->state == TGT_ST_UPIN && !t->failed && map_role_keeps(t->role);
+	return st_target_retires(t) && st_target_works(t) && map_role_keeps(t->role);
 }
 
 bool
@@ -156,7 +156,8 @@ is_silent(const struct health *h, const struct st_target *t)
 {
 	const struct health_rank *r = health_rank(h, t->rank);
 
-	return t->state == TGT_ST_DOWN || t->failed || r == NULL || r->state != SYS_ST_JOINED;
+	return t->state == TGT_ST_DOWN || st_target_failed(t) || r == NULL ||
+	       r->state != SYS_ST_JOINED;
 }
 
 static bool

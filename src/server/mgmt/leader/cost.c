@@ -26,9 +26,9 @@ is_in_doubt(const void *arg, const struct st_target *t)
 	const struct st_rank *rank = state_rank(mgmt->st, t->rank);
 	const struct beat *b = ms_beat(mgmt, t->rank, false);
 
-	if (t->leave == TGT_ROLE_OUT && t->retire && t->copy_to == 0)
+	if (t->leave == TGT_ROLE_OUT && st_target_retires(t) && t->copy_to == 0)
 		return false; /* it was given up */
-	return t->state == TGT_ST_DOWN || t->failed || rank == NULL || b == NULL ||
+	return t->state == TGT_ST_DOWN || st_target_failed(t) || rank == NULL || b == NULL ||
 	       !ms_rank_runs(mgmt, rank) || ms_storage_age(mgmt, t->rank) == STORAGE_OUTDATED ||
 	       (w->surveyed && health_device_doubted(mgmt, t->rank, t->index));
 }

@@ -252,7 +252,7 @@ orphans_age(struct mgmt *mgmt, struct count *count, uint32_t ms)
 		return;
 	if (count->orphan_seq != 0 && !list_empty(&mgmt->st->orphans)) {
 		ms_cmd_start(mgmt, &cmd, MS_CMD_ORPHANS_CLOSE);
-		cmd.number = count->orphan_seq;
+		cmd_args_set(&cmd, (struct cmd_args){.orphan_seq = count->orphan_seq});
 		if (ms_commit_number(mgmt, &cmd, &nr) != 0)
 			return;
 		if (nr > 0)

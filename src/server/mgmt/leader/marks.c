@@ -294,9 +294,9 @@ is_suspect(const void *arg, const struct st_target *t)
 {
 	const struct suspicion *s = arg;
 
-	if (t->leave == TGT_ROLE_OUT && t->retire && t->copy_to == 0)
+	if (t->leave == TGT_ROLE_OUT && st_target_retires(t) && t->copy_to == 0)
 		return false; /* it was given up */
-	return t->state == TGT_ST_DOWN || t->failed ||
+	return t->state == TGT_ST_DOWN || st_target_failed(t) ||
 	       health_device_doubted(s->mgmt, t->rank, t->index) ||
 	       !is_trusted(s->mgmt, state_rank(s->mgmt->st, t->rank), s->since_ns);
 }
@@ -360,9 +360,10 @@ spare(struct mgmt *mgmt, struct arena *a, Ms__Cmd *cmd)
 {
 	uint64_t since_ns = storage_of(mgmt, cmd->rank, false)->judged_ns;
 	uint64_t ahead = CEILING_AHEAD_MS * 1000000ull * HLC_UNITS_PER_NS;
+	uint64_t epoch = cmd_args_get(cmd).epoch;
 
-	cmd->state = MARK_SPARING;
-	cmd->number = cmd->number > ahead ? cmd->number - ahead : 1;
+	cmd_args_set(cmd, (struct cmd_args){.epoch = epoch > ahead ? epoch - ahead : 1,
+					    .mark_flags = MARK_SPARING});
 	cmd->ranks = arena_alloc(a, mgmt->st->rank_nr * sizeof(*cmd->ranks));
 	for (uint32_t i = 0; cmd->ranks != NULL && i < mgmt->st->rank_nr; i++)
 		if (!is_trusted(mgmt, mgmt->st->ranks[i], since_ns) ||
@@ -420,7 +421,7 @@ decide(struct mgmt *mgmt, struct ms_req *req, const struct st_rank *rank, Mgmt__
 	b->lost_raft_id = rank->raft_id;
 	ms_cmd_start(mgmt, &cmd, MS_CMD_STORAGE_OUTDATED);
 	cmd.rank = rank_nr;
-	cmd.number = outdated_since(rank, msg->storage);
+	cmd_args_set(&cmd, (struct cmd_args){.epoch = outdated_since(rank, msg->storage)});
 	cmd.marks = &out->mark;
 	cmd.n_marks = 1;
 	rc = cost != 0 ? spare(mgmt, &req->arena, &cmd) : 0;
@@ -531,8 +532,9 @@ accept_one(struct mgmt *mgmt, uint32_t rank_nr)
 	cmd.rank = rank_nr;
 	cmd.marks = &mark;
 	cmd.n_marks = 1;
-	cmd.state = age == STORAGE_OUTDATED ? MARK_ACCEPTED : 0;
-	if (cmd.state != 0)
+	cmd_args_set(&cmd,
+		     (struct cmd_args){.mark_flags = age == STORAGE_OUTDATED ? MARK_ACCEPTED : 0});
+	if (age == STORAGE_OUTDATED)
 		log_warn("an administrator has accepted the storage of rank %u", rank_nr);
 	return ms_commit(mgmt, &cmd, NULL);
 }

@@ -184,7 +184,7 @@ drop(struct mgmt *mgmt, uint64_t id)
 	if (rc != 0 && rc != -DER_NONEXIST)
 		return rc;
 	ms_cmd_start(mgmt, &cmd, MS_CMD_REPLICA_DEL);
-	cmd.number = id;
+	cmd_args_set(&cmd, (struct cmd_args){.raft_id = id});
 	return ms_commit(mgmt, &cmd, NULL);
 }
 
@@ -248,7 +248,7 @@ grow(struct mgmt *mgmt)
 	rank_nr = rank->rank;
 	ms_cmd_start(mgmt, &cmd, MS_CMD_REPLICA_ADD);
 	cmd.rank = rank_nr;
-	cmd.number = env_rand_u64(xs_env(mgmt->xs)) >> 1 | 1;
+	cmd_args_set(&cmd, (struct cmd_args){.raft_id = env_rand_u64(xs_env(mgmt->xs)) >> 1 | 1});
 	rc = ms_commit_number(mgmt, &cmd, &id);
 	if (rc != 0)
 		return rc;

@@ -18,7 +18,8 @@
 static bool
 was_refused(const struct mgmt *mgmt, const struct st_target *t)
 {
-	return t != NULL && t->blank && t->failed && (mgmt->st->features & FEAT_ABSENCES) != 0;
+	return t != NULL && t->part == PART_REPLACEABLE &&
+	       (mgmt->st->features & FEAT_ABSENCES) != 0;
 }
 
 bool
@@ -51,7 +52,7 @@ target_commit(struct mgmt *mgmt, const uuid_t uuid, const struct st_target *t, i
 	cmd.pool = msg_uuid(uuid);
 	cmd.rank = t->rank;
 	cmd.incarnation = state_rank(mgmt->st, t->rank)->incarnation;
-	cmd.state = t->index;
+	cmd_args_set(&cmd, (struct cmd_args){.index = t->index});
 	cmd.known_map_version = map_ver;
 	cmd.rc = refusal;
 	return ms_commit(mgmt, &cmd, NULL) == 0;
@@ -81,7 +82,7 @@ create(struct mgmt *mgmt, const uuid_t uuid, uint32_t rank)
 	    (mgmt->st->features & FEAT_ABSENCES) == 0)
 		return false;
 	for (uint32_t i = 0; (t = target_find(mgmt, uuid, rank, i)) != NULL; i++)
-		if (t->blank && !t->failed)
+		if (t->part == PART_BLANK)
 			changed |= target_commit(mgmt, uuid, t, rc, map_ver);
 	return changed;
 }
@@ -97,7 +98,7 @@ ms_provide(struct mgmt *mgmt, const uuid_t pool, const struct ms_answer *answer,
 		t = target_find(mgmt, pool, answer->rank, 0);
 		if (was_refused(mgmt, t)
 			? retry
-			: t != NULL && t->blank && !t->failed && t->state != TGT_ST_DOWN)
+			: t != NULL && t->part == PART_BLANK && t->state != TGT_ST_DOWN)
 			changed = create(mgmt, pool, answer->rank);
 	}
 	/* The answer lists only the targets whose part is in service. */

@@ -116,7 +116,7 @@ ms_rebuild_progress(struct mgmt *mgmt, const struct st_pool *pool)
 static bool
 needs_storage(const struct st_target *t)
 {
-	return t->blank && !t->failed && t->state != TGT_ST_DOWN;
+	return t->part == PART_BLANK && t->state != TGT_ST_DOWN;
 }
 
 static bool
@@ -168,7 +168,7 @@ poll_add(struct poll *poll, const struct st_pool *pool, const struct st_target *
 {
 	bool done = says != NULL && says->move_done_ver == pool->map_version;
 
-	if (t->state == TGT_ST_UPIN && !t->failed) {
+	if (st_target_works(t)) {
 		poll->all_ready &= says != NULL && says->move_ready_ver == pool->map_version;
 		poll->all_done &= done;
 		poll->all_counted &=
@@ -272,7 +272,8 @@ work_expected(const struct driver *d, const struct st_pool *pool, const struct p
 	if (state_move_phase(pool) == MOVE_COPY)
 		return poll->all_counted ? poll->work + d->later_work : 0;
 	for (uint32_t i = 0; i < pool->target_nr; i++)
-		blank_nr += pool->targets[i].state == TGT_ST_UP && pool->targets[i].blank;
+		blank_nr +=
+		    pool->targets[i].state == TGT_ST_UP && st_target_blank(&pool->targets[i]);
 	return poll->stored_nr != 0 ? poll->stored_work / poll->stored_nr * blank_nr : 0;
 }
 
@@ -372,7 +373,7 @@ may_need_formers(struct driver *d, const struct st_pool *pool, uint64_t took_ms)
 	bool any = false;
 
 	for (uint32_t i = 0; i < pool->target_nr; i++)
-		any |= pool->targets[i].former && pool->targets[i].state == TGT_ST_UPIN;
+		any |= st_target_former(&pool->targets[i]) && pool->targets[i].state == TGT_ST_UPIN;
 	if (!any || took_ms > LEFT_MS)
 		return false;
 	pool = health_survey(d->mgmt) == 0 ? driven(d) : NULL;
@@ -564,7 +565,7 @@ ms_targets_leave(struct mgmt *mgmt, const struct st_pool *pool, uint64_t down_by
 	uuid_copy(uuid, pool->uuid);
 	ms_cmd_start(mgmt, &cmd, MS_CMD_TARGETS_LEAVE);
 	cmd.pool = msg_uuid(uuid);
-	cmd.number = down_by_ms;
+	cmd_args_set(&cmd, (struct cmd_args){.down_by_ms = down_by_ms});
 	rc = ms_commit(mgmt, &cmd, NULL);
 	if (rc == 0) {
 		log_note("pool " UUID_F ": targets that are down are rebuilt elsewhere",
@@ -633,7 +634,7 @@ is_down_with_rank(const void *arg, const struct st_target *t)
 
 	if (t->leave != 0 && pool->move.status != 0)
 		return false;
-	return t->role == TGT_ROLE_IN && t->state == TGT_ST_DOWN && !t->failed;
+	return t->role == TGT_ROLE_IN && t->state == TGT_ST_DOWN && !st_target_failed(t);
 }
 
 /* If a third of the ranks is down, the cause is mostly power or a switch, and they return. */
@@ -669,8 +670,7 @@ bypass(struct mgmt *mgmt, const struct st_pool *pool, uint64_t down_by_ms)
 	uuid_copy(uuid, pool->uuid);
 	ms_cmd_start(mgmt, &cmd, MS_CMD_TARGETS_LEAVE);
 	cmd.pool = msg_uuid(uuid);
-	cmd.number = down_by_ms;
-	cmd.state = true;
+	cmd_args_set(&cmd, (struct cmd_args){.down_by_ms = down_by_ms, .bypass = true});
 	rc = ms_commit(mgmt, &cmd, NULL);
 	if (rc == 0) {
 		log_note("pool " UUID_F ": the rebuild goes on without the targets that are away",
@@ -714,7 +714,7 @@ serve_current(struct mgmt *mgmt, const struct st_pool *pool, uint32_t rank)
 	cmd.pool = msg_uuid(uuid);
 	cmd.rank = rank;
 	cmd.incarnation = state_rank(mgmt->st, rank)->incarnation;
-	cmd.state = RESYNC_SLOW;
+	cmd_args_set(&cmd, (struct cmd_args){.report = RESYNC_SLOW});
 	if (ms_commit(mgmt, &cmd, NULL) != 0)
 		return false;
 	log_note("pool " UUID_F ": rank %u serves the objects of which it has missed nothing",

@@ -85,7 +85,7 @@ would_be_absent(const void *arg, const struct st_target *t)
 	const struct beat *b = ms_beat(c->mgmt, t->rank, false);
 
 	return t->role == TGT_ROLE_IN &&
-	       (t->rank == c->rank || t->state != TGT_ST_UPIN || t->failed ||
+	       (t->rank == c->rank || !st_target_works(t) ||
 		(b != NULL && (b->barred || b->steady.kept_out || ms_rank_gone(c->mgmt, t->rank))));
 }
 
@@ -96,7 +96,7 @@ pool_spares(const struct candidate *c, const struct st_pool *pool)
 	bool member = false;
 
 	for (const struct st_target *t = span.first; t < span.end; t++) {
-		if (t->needed || map_role_keeps(t->role))
+		if (st_target_needed(t) || map_role_keeps(t->role))
 			return false;
 		member |= t->role == TGT_ROLE_IN;
 	}

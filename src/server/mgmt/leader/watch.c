@@ -184,8 +184,8 @@ ms_lack_describe(struct mgmt *mgmt, const struct beat *b, Ms__Cmd *cmd)
 		since = hlc_from_ns(
 		    env_unstepped_ns(xs_env(mgmt->xs), led / 1000000 + MS_LACKS_MS) - led);
 	}
-	cmd->number = since > back ? since - back : 1;
-	cmd->state = b->seen_ns == 0;
+	cmd_args_set(cmd, (struct cmd_args){.lacks_from = since > back ? since - back : 1,
+					    .unsure = b->seen_ns == 0});
 }
 
 static int co_fn
@@ -279,6 +279,7 @@ ms_watch(void *arg)
 static int co_fn
 target_failed(struct mgmt *mgmt, const Mgmt__TargetAnewReq *msg, uint64_t *ret_version)
 {
+	struct cmd_args args = {.index = msg->index};
 	const struct st_pool *pool = state_pool(mgmt->st, msg->pool.data);
 	const struct st_target *t = pool != NULL ? state_target(pool, msg->rank, msg->index) : NULL;
 	Ms__Cmd cmd;
@@ -286,15 +287,15 @@ target_failed(struct mgmt *mgmt, const Mgmt__TargetAnewReq *msg, uint64_t *ret_v
 
 	if (t == NULL)
 		return -DER_NONEXIST;
-	if (!t->blank && !state_target_may_fail(mgmt->st, pool, t))
+	if (!st_target_blank(t) && !state_target_may_fail(mgmt->st, pool, t))
 		return -DER_BUSY;
 	ms_cmd_start(mgmt, &cmd, MS_CMD_TARGET_FAILED);
 	cmd.rank = msg->rank;
 	cmd.incarnation = msg->incarnation;
 	cmd.pool = msg->pool;
-	cmd.state = msg->index;
-	cmd.number =
+	args.lacks_from =
 	    hlc_from_ns(env_unstepped_ns(xs_env(mgmt->xs), MS_LACKS_MS) - MS_LACKS_MS * 1000000ull);
+	cmd_args_set(&cmd, args);
 	rc = ms_commit_number(mgmt, &cmd, ret_version);
 	if (rc == -DER_BUSY) {
 		log_warn("rank %u, target %u: its part of pool " UUID_F " cannot be opened",
@@ -343,7 +344,7 @@ svc_target_anew(struct mgmt *mgmt, struct ms_req *req)
 	cmd.rank = msg->rank;
 	cmd.incarnation = msg->incarnation;
 	cmd.pool = msg->pool;
-	cmd.number = msg->index;
+	cmd_args_set(&cmd, (struct cmd_args){.anew_index = msg->index});
 	rc = msg->failed ? target_failed(mgmt, msg, &version)
 			 : ms_commit_number(mgmt, &cmd, &version);
 	if (rc != 0)
@@ -370,8 +371,9 @@ svc_caught_up(struct mgmt *mgmt, struct ms_req *req)
 	cmd.rank = msg->rank;
 	cmd.incarnation = msg->incarnation;
 	cmd.pool = msg->pool;
-	cmd.number = msg->up_ver;
-	cmd.state = msg->blocked ? RESYNC_BLOCKED : RESYNC_DONE;
+	cmd_args_set(&cmd,
+		     (struct cmd_args){.up_ver = msg->up_ver,
+				       .report = msg->blocked ? RESYNC_BLOCKED : RESYNC_DONE});
 	rc = ms_commit(mgmt, &cmd, NULL);
 	if (rc == 0) {
 		log_note("rank %u %s", msg->rank,

@@ -77,10 +77,12 @@ resync_awaits(const struct st_pool *pool)
 	uint32_t fseq = UINT32_MAX;
 
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
-		if (t->state == TGT_ST_UP && !t->overtakes && !t->needed && t->fseq < fseq)
+		if (t->state == TGT_ST_UP && t->turn != TURN_OVERTAKES && !st_target_needed(t) &&
+		    t->fseq < fseq)
 			fseq = t->fseq;
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
-		if (st_target_absent(t) && st_target_waited_for(t) && !t->needed && t->fseq > fseq)
+		if (st_target_absent(t) && st_target_waited_for(t) && !st_target_needed(t) &&
+		    t->fseq > fseq)
 			return t;
 	return NULL;
 }

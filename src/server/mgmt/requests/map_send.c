@@ -63,10 +63,10 @@ target_msg(const struct st_target *t, Mgmt__Target *m)
 	m->out_seq = t->out_seq;
 	m->in_seq = t->in_seq;
 	m->goal = t->goal == t->role ? m->role : t->goal;
-	m->copy = st_target_copy(t) | (t->overtakes ? TGT_COPY_OVERTAKES : 0) |
-		  (t->waits ? TGT_COPY_WAITS : 0);
+	m->copy = st_target_copy(t) | (t->turn == TURN_OVERTAKES ? TGT_COPY_OVERTAKES : 0) |
+		  (t->turn == TURN_WAITS ? TGT_COPY_WAITS : 0);
 	m->gap = t->gap;
-	m->failed = t->failed;
+	m->failed = st_target_failed(t);
 }
 
 /* Only what placement and addressing need. A map stays equal while its version does, its settings

@@ -375,7 +375,9 @@ svc_cont_destroy(struct mgmt *mgmt, struct ms_req *req)
 	cmd.cont.len = sizeof(cont_uuid);
 	cmd.req.data = (uint8_t *)req->body;
 	cmd.req.len = req->body_len;
-	cmd.state = msg->discard && cont != NULL && access_is_owner(&cont->props, ph->user ?: "");
+	cmd_args_set(&cmd,
+		     (struct cmd_args){.discard = msg->discard && cont != NULL &&
+						  access_is_owner(&cont->props, ph->user ?: "")});
 	cmd.user = ph->user ?: "";
 	rc = ms_commit_for_cont(mgmt, &cmd, cont_uuid);
 	return rc != 0 ? rc : destroyed_tell(mgmt, msg->pool.data, cont_uuid);
@@ -515,7 +517,7 @@ svc_cont_open(struct mgmt *mgmt, struct ms_req *req)
 	cmd.pool = msg->pool;
 	cmd.cont.data = uuid;
 	cmd.cont.len = sizeof(uuid);
-	cmd.number = rights;
+	cmd_args_set(&cmd, (struct cmd_args){.rights = rights});
 	cmd.req.data = (uint8_t *)req->body;
 	cmd.req.len = req->body_len;
 	cmd.revoke = (msg->flags & (DAOS_COO_EX | DAOS_COO_EVICT)) != 0;
@@ -699,7 +701,7 @@ svc_cont_alloc_oids(struct mgmt *mgmt, struct ms_req *req)
 	cmd.pool.len = sizeof(pool);
 	cmd.cont.data = cont;
 	cmd.cont.len = sizeof(cont);
-	cmd.number = msg->nr;
+	cmd_args_set(&cmd, (struct cmd_args){.oid_nr = msg->nr});
 	if ((mgmt->st->features & FEAT_LOSS_RESET) != 0 &&
 	    prop_num(&h->cont->props, DAOS_PROP_CO_LAYOUT_TYPE, 0) == DAOS_PROP_CO_LAYOUT_POSIX)
 		cmd.req = (ProtobufCBinaryData){.data = (uint8_t *)req->body, .len = req->body_len};

@@ -47,7 +47,7 @@ may_be_missing(const void *arg, const struct st_target *t)
 
 	if (t->role != TGT_ROLE_IN && !map_role_keeps(t->role))
 		return false;
-	return t->rank == slow->rank || t->state != TGT_ST_UPIN || t->failed || b == NULL ||
+	return t->rank == slow->rank || !st_target_works(t) || b == NULL ||
 	       is_recent(slow->mgmt, b->slow_ns) ||
 	       !ms_rank_runs(slow->mgmt, state_rank(slow->mgmt->st, t->rank));
 }
@@ -95,6 +95,7 @@ svc_target_out(struct mgmt *mgmt, struct ms_req *req)
 	const struct st_target *t;
 	uint64_t version = 0;
 	uint32_t before;
+	struct cmd_args args;
 	Ms__Cmd cmd;
 	int rc;
 
@@ -117,12 +118,13 @@ svc_target_out(struct mgmt *mgmt, struct ms_req *req)
 	cmd.rank = msg->rank;
 	cmd.incarnation = msg->incarnation;
 	cmd.pool = msg->pool;
-	cmd.state = msg->index;
+	args.index = msg->index;
 	cmd.known_map_version = msg->map_version;
 	/* No update was decided without the target while it counted as working, but some have
 	 * waited for as long as it takes to notice a hang. */
-	cmd.number = hlc_from_ns(env_unstepped_ns(xs_env(mgmt->xs), 2ull * MS_LACKS_MS) -
-				 2ull * MS_LACKS_MS * 1000000);
+	args.lacks_from = hlc_from_ns(env_unstepped_ns(xs_env(mgmt->xs), 2ull * MS_LACKS_MS) -
+				      2ull * MS_LACKS_MS * 1000000);
+	cmd_args_set(&cmd, args);
 	rc = ms_commit_number(mgmt, &cmd, &version);
 	if (rc != 0)
 		return rc;

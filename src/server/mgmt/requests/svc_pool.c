@@ -440,7 +440,7 @@ svc_pool_list(struct mgmt *mgmt, struct ms_req *req)
 static bool
 is_excluded(const struct st_target *t)
 {
-	return t->retire && t->excluded;
+	return t->wish == WISH_EXCLUDED;
 }
 
 /* Sums and extremes of what the targets say. */
@@ -607,7 +607,7 @@ query_rebuild(struct mgmt *mgmt, struct arena *a, const struct st_pool *pool,
 
 		busy |= t->state == TGT_ST_UP;
 		rep->degraded |= t->role == TGT_ROLE_IN &&
-				 (t->state != TGT_ST_UPIN || t->failed ||
+				 (!st_target_works(t) ||
 				  u32s_has(rep->dead_ranks, (uint32_t)rep->n_dead_ranks, t->rank));
 	}
 	rep->degraded |= state_pool_incomplete(mgmt->st, pool);
@@ -851,7 +851,7 @@ svc_pool_connect(struct mgmt *mgmt, struct ms_req *req)
 	ms_cmd_ident(&cmd, msg->id);
 	cmd.pool.data = uuid;
 	cmd.pool.len = sizeof(uuid);
-	cmd.number = rights;
+	cmd_args_set(&cmd, (struct cmd_args){.rights = rights});
 	cmd.req.data = (uint8_t *)req->body;
 	cmd.req.len = req->body_len;
 	cmd.revoke = (msg->flags & DAOS_PC_EX) != 0;

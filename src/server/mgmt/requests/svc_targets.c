@@ -143,7 +143,8 @@ check_new_ranks(struct change *c, const struct st_pool *pool)
 static bool
 stays(const struct change *c, const struct st_target *t)
 {
-	return t->role == TGT_ROLE_IN && !t->retire && t->leave == 0 && !target_set_has(&c->set, t);
+	return t->role == TGT_ROLE_IN && !st_target_retires(t) && t->leave == 0 &&
+	       !target_set_has(&c->set, t);
 }
 
 static int
@@ -325,7 +326,7 @@ check_exclusion(struct change *c, const Ms__Cmd *cmd)
 static bool
 awaits_consent(const void *arg, const struct st_target *t)
 {
-	return t->failed && !t->blank;
+	return t->part == PART_FAILED;
 }
 
 /* The administrator has said that the missing files are lost. The others may still be the last copy

@@ -63,7 +63,7 @@ rank_has(const struct st_pool *pool, uint32_t rank, bool (*test)(const struct st
 static bool
 target_down(const struct st_target *t)
 {
-	return t->state == TGT_ST_DOWN && !t->failed;
+	return t->state == TGT_ST_DOWN && !st_target_failed(t);
 }
 
 static bool
@@ -260,7 +260,7 @@ go_down(const struct state *st, struct st_pool *pool, struct st_target *t, uint6
 			absence_begin(&t->absence);
 		share_lack(pool, t);
 	}
-	t->state = TGT_ST_DOWN;
+	st_target_on(t, EV_DOWN);
 	t->down_ms = st->now_ms;
 }
 
@@ -324,7 +324,7 @@ can_resync(const struct st_pool *pool, uint32_t rank, const uint32_t *absent, ui
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		if (t->rank == rank || t->state != TGT_ST_UPIN || !map_role_has_shards(t->role))
 			continue;
-		if (t->failed || u32s_has(absent, absent_nr, t->rank))
+		if (st_target_failed(t) || u32s_has(absent, absent_nr, t->rank))
 			return false;
 		any = true;
 	}
@@ -352,7 +352,7 @@ state_rank_doubt(struct state *st, const struct st_rank *rank, uint64_t lacks_fr
 bool
 state_target_may_fail(const struct state *st, const struct st_pool *pool, const struct st_target *t)
 {
-	return !t->failed || (target_may_go(t) && may_go(st, pool, t->rank));
+	return !st_target_failed(t) || (target_may_go(t) && may_go(st, pool, t->rank));
 }
 
 void
@@ -367,7 +367,7 @@ state_target_failed(struct state *st, struct st_pool *pool, struct st_target *t,
 	for (struct st_target *record = t; record < st_records_end(pool); record++) {
 		if (record->id != t->id)
 			continue;
-		record->failed = true;
+		st_target_on(record, EV_FAILED);
 		if (goes && target_may_go(record))
 			go_down(st, pool, record, lacks_from, false);
 	}
@@ -386,11 +386,12 @@ state_rank_restarted(struct state *st, const struct st_rank *rank)
 
 			if (t->rank == rank->rank)
 				unsettle(st, pool, rank);
-			if (t->rank != rank->rank || !t->failed)
+			if (t->rank != rank->rank || !st_target_failed(t))
 				continue;
-			t->failed = false;
 			/* A consent to format a copy ends here, but a part may be yet to create. */
-			t->blank &= t->copy_to == 0 && (st->features & FEAT_ABSENCES) != 0;
+			st_target_on(t, t->copy_to == 0 && (st->features & FEAT_ABSENCES) != 0
+					    ? EV_RETRIED
+					    : EV_REPAIRED);
 			any = true;
 		}
 		if (any) {
@@ -429,10 +430,11 @@ state_rank_up(struct state *st, const struct st_rank *rank, uint64_t whole_to)
 			}
 			t->lacks_unsure = false;
 			t->up_ver = pool->map_version;
-			t->state = target_member(t) || t->needed ? TGT_ST_UP : TGT_ST_UPIN;
-			if (t->needed && !target_member(t))
+			st_target_on(t, target_member(t) || st_target_needed(t) ? EV_RESYNC
+										: EV_UP_TO_DATE);
+			if (st_target_needed(t) && !target_member(t))
 				t->lacks_from = 1;
-			if (t->given_up)
+			if (st_target_given_up(t))
 				continue; /* it leaves, and deletes its shards */
 			was_left |= t->leave != 0;
 			t->leave = 0;
@@ -492,7 +494,7 @@ borne(const struct state *st, const struct st_pool *pool)
 static bool
 may_start_empty(const struct state *st, const struct st_target *t)
 {
-	bool waits = t->failed && t->leave == 0 && (st->features & FEAT_LAST_COPIES) != 0;
+	bool waits = st_target_failed(t) && t->leave == 0 && (st->features & FEAT_LAST_COPIES) != 0;
 
 	return target_member(t) && (target_may_go(t) || waits);
 }
@@ -544,9 +546,10 @@ awaits_kept(const struct st_pool *pool, const struct st_target *t)
 static bool
 mark_up_to_date(const struct st_pool *pool, struct st_target *t)
 {
-	t->state = TGT_ST_UPIN;
+	st_target_on(t, EV_UP_TO_DATE);
+	st_target_on(t, EV_FILLED);
+	st_target_on(t, EV_NOT_NEEDED);
 	t->lacks_from = 0;
-	t->blank = t->needed = false;
 	if (!awaits_kept(pool, t))
 		st_target_forget_copy(t);
 	return (pool->features & FEAT_GROUP_RECOVERY) != 0 && t->gap == 0 &&
@@ -573,12 +576,13 @@ state_rank_caught_up(struct state *st, struct st_pool *pool, uint32_t rank, uint
 	for (i = 0; i < st_record_nr(pool); i++) {
 		const struct st_target *t = &pool->targets[i];
 
-		if (t->rank != rank || (t->state == TGT_ST_DOWN && t->failed) || t->given_up)
+		if (t->rank != rank || (t->state == TGT_ST_DOWN && st_target_failed(t)) ||
+		    st_target_given_up(t))
 			continue;
 		if (target_down(t) || (target_away(t) && t->up_ver != up_ver))
 			return -DER_STALE;
-		nr += target_away(t) && !t->waits;
-		if (target_away(t) && !t->waits && t->fseq > last_fseq)
+		nr += target_away(t) && t->turn != TURN_WAITS;
+		if (target_away(t) && t->turn != TURN_WAITS && t->fseq > last_fseq)
 			last_fseq = t->fseq;
 	}
 	if (nr == 0)
@@ -589,9 +593,9 @@ state_rank_caught_up(struct state *st, struct st_pool *pool, uint32_t rank, uint
 	for (i = st_record_nr(pool); i-- > 0;) {
 		struct st_target *t = &pool->targets[i];
 
-		if (t->rank != rank || !target_behind(t) || t->given_up)
+		if (t->rank != rank || !target_behind(t) || st_target_given_up(t))
 			continue;
-		if (t->fseq < last_fseq || t->waits) {
+		if (t->fseq < last_fseq || t->turn == TURN_WAITS) {
 			t->up_ver = pool->map_version; /* a repetition does not speak for it */
 			continue;
 		}

@@ -166,41 +166,7 @@ put_pool(struct codec_wr *wr, const struct st_pool *pool)
 		goto out;
 	}
 	for (i = 0; i < st_record_nr(pool); i++) {
-		ms__snap_target__init(&t[i]);
-		t[i].id = pool->targets[i].id;
-		t[i].rank = pool->targets[i].rank;
-		t[i].index = pool->targets[i].index;
-		t[i].state = pool->targets[i].state;
-		t[i].fseq = pool->targets[i].fseq;
-		t[i].in_ver = pool->targets[i].in_ver;
-		t[i].lacks_from = pool->targets[i].lacks_from;
-		t[i].lacks_unsure = pool->targets[i].lacks_unsure;
-		t[i].up_ver = pool->targets[i].up_ver;
-		t[i].role = pool->targets[i].role;
-		t[i].out_seq = pool->targets[i].out_seq;
-		t[i].in_seq = pool->targets[i].in_seq;
-		t[i].goal = pool->targets[i].goal;
-		t[i].leave = pool->targets[i].leave;
-		t[i].retire = pool->targets[i].retire;
-		t[i].excluded = pool->targets[i].excluded;
-		t[i].failed = pool->targets[i].failed;
-		t[i].blank = pool->targets[i].blank;
-		t[i].entering = pool->targets[i].entering;
-		t[i].gap = pool->targets[i].gap;
-		t[i].judged_fseq = pool->targets[i].judged_fseq;
-		t[i].waits = pool->targets[i].waits;
-		t[i].overtakes = pool->targets[i].overtakes;
-		t[i].missed_ver = pool->targets[i].absence.missed_ver;
-		t[i].n_missed_ver = t[i].missed_ver[0] != 0 ? ABSENCE_TOLERATED_MAX : 0;
-		t[i].first_down_ms = pool->targets[i].first_down_ms;
-		t[i].down_ms = pool->targets[i].down_ms;
-		t[i].copy_to = pool->targets[i].copy_to;
-		t[i].reverted = pool->targets[i].reverted;
-		t[i].needed = pool->targets[i].needed;
-		t[i].given_up = pool->targets[i].given_up;
-		t[i].exclusion = pool->targets[i].exclusion;
-		t[i].former = pool->targets[i].former;
-		t[i].recalled = pool->targets[i].recalled;
+		st_target_store(&pool->targets[i], &t[i]);
 		tp[i] = &t[i];
 	}
 	set_bytes(&m.uuid, pool->uuid, sizeof(uuid_t));
@@ -578,16 +544,6 @@ move_of(const Ms__SnapMove *m)
 	};
 }
 
-static struct absence
-absence_of(const Ms__SnapTarget *m)
-{
-	struct absence a = {{0}};
-
-	if (m->n_missed_ver == ABSENCE_TOLERATED_MAX)
-		memcpy(a.missed_ver, m->missed_ver, sizeof(a.missed_ver));
-	return a;
-}
-
 static int
 get_pool(struct state *st, const Ms__SnapPool *m)
 {
@@ -625,41 +581,7 @@ get_pool(struct state *st, const Ms__SnapPool *m)
 	if (pool->targets == NULL)
 		return -DER_NOMEM;
 	for (i = 0; i < m->n_targets; i++)
-		pool->targets[pool->target_nr++] = (struct st_target){
-		    .id = m->targets[i]->id,
-		    .rank = m->targets[i]->rank,
-		    .index = m->targets[i]->index,
-		    .state = m->targets[i]->state,
-		    .fseq = m->targets[i]->fseq,
-		    .in_ver = m->targets[i]->in_ver,
-		    .lacks_from = m->targets[i]->lacks_from,
-		    .lacks_unsure = m->targets[i]->lacks_unsure,
-		    .up_ver = m->targets[i]->up_ver,
-		    .role = m->targets[i]->role,
-		    .out_seq = m->targets[i]->out_seq,
-		    .in_seq = m->targets[i]->in_seq,
-		    .goal = m->targets[i]->goal,
-		    .leave = m->targets[i]->leave,
-		    .retire = m->targets[i]->retire,
-		    .excluded = m->targets[i]->excluded,
-		    .failed = m->targets[i]->failed,
-		    .blank = m->targets[i]->blank,
-		    .entering = m->targets[i]->entering,
-		    .gap = m->targets[i]->gap,
-		    .judged_fseq = m->targets[i]->judged_fseq,
-		    .waits = m->targets[i]->waits,
-		    .overtakes = m->targets[i]->overtakes,
-		    .absence = absence_of(m->targets[i]),
-		    .first_down_ms = m->targets[i]->first_down_ms,
-		    .down_ms = m->targets[i]->down_ms,
-		    .copy_to = m->targets[i]->copy_to,
-		    .reverted = m->targets[i]->reverted,
-		    .needed = m->targets[i]->needed,
-		    .given_up = m->targets[i]->given_up,
-		    .exclusion = m->targets[i]->exclusion,
-		    .former = m->targets[i]->former,
-		    .recalled = m->targets[i]->recalled,
-		};
+		pool->targets[pool->target_nr++] = st_target_load(m->targets[i]);
 	for (; pool->target_nr > 0 && pool->targets[pool->target_nr - 1].gap != 0; pool->gap_nr++)
 		pool->target_nr--;
 	rc = state_rules_load(pool, m->rules, m->n_rules);

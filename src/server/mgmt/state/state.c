@@ -3,6 +3,8 @@
  * sorted by uuid (found by bisection, listed in order) and in tables of labels; handles and clients
  * in tables. Everything a record owns goes with it: a pool takes its containers and handles along.
  */
+#define LOG_FACILITY "mgmt"
+
 #include "server/mgmt/state/state.h"
 #include "server/mgmt/state/state_fence.h"
 
@@ -13,6 +15,7 @@
 #include <daos_errno.h>
 
 #include "base/hash.h"
+#include "base/log.h"
 #include "base/mem.h"
 #include "server/mgmt/history/store.h"
 #include "server/mgmt/state/census.h"
@@ -774,6 +777,38 @@ state_target(const struct st_pool *pool, uint32_t rank, uint32_t index)
 		if (t->index == index)
 			return t;
 	return NULL;
+}
+
+static const char *
+record_check(const struct st_pool *pool, const struct st_target *t)
+{
+	const struct st_target *own = t->gap != 0 ? state_target(pool, t->rank, t->index) : t;
+
+	if ((t->gap != 0) != (t >= pool->targets + pool->target_nr))
+		return "targets and gaps are out of order";
+	if (own == NULL || own->id != t->id)
+		return "it is a gap without a target";
+	return st_target_check(t, pool->map_version);
+}
+
+bool
+state_check(const struct state *st, uint64_t after_version)
+{
+	for (uint32_t i = 0; i < st->pools.nr; i++) {
+		const struct st_pool *pool = st->pools.v[i];
+
+		for (const struct st_target *t = pool->targets;
+		     pool->changed_at > after_version && t < st_records_end(pool); t++) {
+			const char *broken = record_check(pool, t);
+
+			if (broken == NULL)
+				continue;
+			log_crit("pool %s, map version %u, target %u of rank %u, gap %u: %s",
+				 pool->label, pool->map_version, t->index, t->rank, t->gap, broken);
+			return false;
+		}
+	}
+	return true;
 }
 
 bool

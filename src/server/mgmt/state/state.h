@@ -21,6 +21,7 @@
 #include "proto/mgmt.pb-c.h"
 #include "proto/mgmt_defs.h"
 #include "cluster/map/rule.h"
+#include "server/mgmt/state/target.h"
 
 enum ms_cmd_kind { /* part of the log's format: never reused */
 		   MS_CMD_INIT = 1,
@@ -154,47 +155,6 @@ struct st_rank {
 	uint64_t diverged_at; /* not 0: from this epoch on, its storage is of another history */
 	uint64_t parted_at;   /* not 0: users have written in that history, above this epoch */
 	bool handed_over;     /* it is down, and had no delegations when it stopped; not stored */
-};
-
-struct st_target {
-	uint32_t id;
-	uint32_t rank;
-	uint32_t index;
-	uint32_t state; /* enum target_state */
-	uint32_t fseq;  /* map version at which it went DOWN first since it was whole */
-	uint32_t in_ver;
-	uint64_t lacks_from; /* as in Mgmt.Target */
-	bool lacks_unsure;   /* an estimate: the rank knows better when it comes back */
-	uint32_t up_ver;
-	uint64_t down_ms; /* wall clock: when it went DOWN last */
-	uint32_t role;    /* enum target_role; with the next three as in Mgmt.Target */
-	uint32_t out_seq;
-	uint32_t in_seq;
-	uint32_t goal;
-	uint32_t
-	    leave;     /* away: not 0 when it is no longer waited for; the role that it is to get */
-	bool retire;   /* an administrator wants it out of the layout */
-	bool excluded; /* by an exclusion, not a drain; only queries tell them apart */
-	bool failed;   /* as in Mgmt.Target */
-	bool blank;    /* nothing that it stores counts, so its storage may be formatted */
-	/* The rest is for the loss of other targets (state_cost.c), with FEAT_LAST_COPIES. */
-	uint64_t copy_to; /* away or PARTIAL: its storage has all writes up to this epoch, or 0 */
-	uint64_t first_down_ms; /* when it went DOWN with that copy; 0: unknown */
-	bool reverted;          /* that storage is from the past */
-	bool needed;       /* it has the last copy of some groups, and has not resynced since */
-	bool given_up;     /* an older copy has taken its place, so it must not serve again */
-	bool former;       /* it was rebuilt elsewhere, and its copy is from before that */
-	uint32_t recalled; /* not 0: its role in the map, while the service counts it as IN */
-	bool marked;       /* only while one command is applied */
-	/* With FEAT_ABSENCES (state_resync_order.c): */
-	bool overtakes; /* TGT_COPY_OVERTAKES */
-	bool entering;  /* TGT_COPY_ENTERING, with FEAT_EXTEND_IN_PARTS */
-	struct absence absence;
-	/* With FEAT_GROUP_RECOVERY: */
-	uint32_t gap;         /* as in struct map_target */
-	uint32_t judged_fseq; /* the failures up to this one are settled for its resync */
-	bool waits;           /* TGT_COPY_WAITS: for one of those */
-	uint32_t exclusion;   /* enum exclusion (state_exclusion.h), with FEAT_REENTRY */
 };
 
 /* The rebuild of a pool that is under way, or the last one. */
@@ -440,6 +400,9 @@ void state_destroy(struct state *st); /* NULL is fine */
 
 /* One command (packed Ms.Cmd). Returns its result; *ret_reply as told in apply.c, from malloc. */
 int state_apply(struct state *st, const void *cmd, size_t len, void **ret_reply, size_t *ret_len);
+/* Check the targets of the pools that have changed after that sys_version. False: the log says
+ * which one breaks an invariant. */
+bool state_check(const struct state *st, uint64_t after_version);
 int state_snapshot(const struct state *st, void **ret_buf, size_t *ret_len);
 /* *ret_st is a new state. */
 int state_restore(const void *buf, size_t len, struct state **ret_st);

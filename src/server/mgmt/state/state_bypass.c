@@ -42,7 +42,7 @@ resyncs_as_gap(const struct st_pool *pool, const struct st_target *t)
 
 	for (const struct st_target *g = pool->targets + pool->target_nr; g < st_records_end(pool);
 	     g++)
-		resyncs |= g->id == t->id && g->state == TGT_ST_UP && !g->waits;
+		resyncs |= g->id == t->id && g->state == TGT_ST_UP && g->turn != TURN_WAITS;
 	for (uint32_t i = 0; resyncs && i < pool->rule_nr; i++) {
 		const struct map_rule *rule = &pool->rules[i];
 
@@ -57,7 +57,7 @@ static bool
 is_absent(const struct st_pool *pool, const struct st_target *t)
 {
 	return t->gap == 0 && map_role_has_shards(t->role) &&
-	       (t->state != TGT_ST_UPIN || t->failed || resyncs_as_gap(pool, t));
+	       (!st_target_works(t) || resyncs_as_gap(pool, t));
 }
 
 bool
@@ -88,13 +88,13 @@ survey_of(const struct st_pool *pool, uint64_t down_by_ms)
 
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		s.awaited |= st_target_awaited(t);
-		s.impossible |= t->failed && t->state == TGT_ST_UPIN &&
+		s.impossible |= st_target_failed(t) && t->state == TGT_ST_UPIN &&
 				is_absent(pool, t); /* the map cannot show it */
 		recalls |= t->recalled != 0;
 		former_absent |=
 		    t->recalled != 0 && t->state != TGT_ST_UPIN && t->leave == 0 && t->copy_to != 0;
-		s.needed |= t->needed && t->role == TGT_ROLE_IN;
-		overtakes |= t->overtakes;
+		s.needed |= st_target_needed(t) && t->role == TGT_ROLE_IN;
+		overtakes |= t->turn == TURN_OVERTAKES;
 		if (st_target_absent(t) && t->state == TGT_ST_DOWN && t->down_ms <= down_by_ms)
 			s.stuck_fseq = MAX(s.stuck_fseq, t->fseq);
 	}
@@ -107,8 +107,9 @@ survey_of(const struct st_pool *pool, uint64_t down_by_ms)
 static enum map_bypass
 treatment(const struct st_pool *pool, const struct survey *s, const struct st_target *t)
 {
-	bool stuck = t->state == TGT_ST_DOWN ? s->needed && t->down_ms <= s->down_by_ms
-					     : t->waits || (s->needed && t->fseq < s->stuck_fseq);
+	bool stuck = t->state == TGT_ST_DOWN
+			 ? s->needed && t->down_ms <= s->down_by_ms
+			 : t->turn == TURN_WAITS || (s->needed && t->fseq < s->stuck_fseq);
 
 	if (!is_absent(pool, t))
 		return BYPASS_NONE;

@@ -116,7 +116,8 @@ is_in_doubt(const struct loss *loss, const struct st_target *t)
 static bool
 lacks_newest(const void *loss, const struct st_target *t)
 {
-	return t->role == TGT_ROLE_IN && !t->former && (in_set(loss, t) || is_behind(loss, t));
+	return t->role == TGT_ROLE_IN && !st_target_former(t) &&
+	       (in_set(loss, t) || is_behind(loss, t));
 }
 
 static bool
@@ -361,7 +362,8 @@ reaches(const struct state *st, const struct st_target *t, uint64_t epoch)
 {
 	uint64_t down_ms = t->first_down_ms != 0 ? t->first_down_ms : t->down_ms;
 
-	return copy_of(st, t) != 0 && (t->reverted ? t->copy_to : epoch_of_ms(down_ms)) >= epoch;
+	return copy_of(st, t) != 0 &&
+	       (st_target_reverted(t) ? t->copy_to : epoch_of_ms(down_ms)) >= epoch;
 }
 
 /* No PARTIAL target may pass one that left with it and was given up. Placement would take their
@@ -476,10 +478,10 @@ was_being_filled(const void *arg, const struct st_target *t)
 static bool
 diverges(const struct st_pool *pool, const struct loss *loss, const struct st_target *t)
 {
-	if (!is_mixed(t) || t->former || older_copy(loss, t) == 0)
+	if (!is_mixed(t) || st_target_former(t) || older_copy(loss, t) == 0)
 		return false;
 	if (loss->reverted_to != 0 && !reaches(loss->st, t, loss->reverted_to))
-		return !t->needed || !any_target(pool, was_being_filled, loss);
+		return !st_target_needed(t) || !any_target(pool, was_being_filled, loss);
 	for (const struct st_target *o = pool->targets; o < st_records_end(pool); o++)
 		if (o->fseq > t->fseq && o->rank != t->rank && older_copy(loss, o) != 0)
 			return true;
@@ -501,7 +503,7 @@ restart_diverged(struct st_pool *pool, const struct loss *loss)
 			continue;
 		t->copy_to = copy_of(loss->st, t);
 		t->lacks_from = 1;
-		if (useless && !t->needed && !reaches(loss->st, t, loss->reverted_to))
+		if (useless && !st_target_needed(t) && !reaches(loss->st, t, loss->reverted_to))
 			st_target_forget_copy(t);
 	}
 }
@@ -551,7 +553,8 @@ need_copies(struct st_pool *pool, const struct loss *loss)
 	struct st_target *end = st_records_end(pool);
 
 	for (struct st_target *t = pool->targets; t < end; t++) {
-		t->needed |= older_copy(loss, t) != 0;
+		if (older_copy(loss, t) != 0)
+			st_target_on(t, EV_NEEDED);
 		if (!is_ordered(t) || in_set(loss, t))
 			continue;
 		t->copy_to = copy_of(loss->st, t);
@@ -563,7 +566,7 @@ need_copies(struct st_pool *pool, const struct loss *loss)
 static void
 resync_begin(struct st_pool *pool, struct st_target *t)
 {
-	t->state = TGT_ST_UP;
+	st_target_on(t, EV_RESYNC);
 	t->lacks_from = 1;
 	state_resync_again(pool, t->rank);
 }
@@ -573,7 +576,7 @@ static void
 resync_needed(struct st_pool *pool)
 {
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
-		if (t->needed && t->state == TGT_ST_UPIN)
+		if (st_target_needed(t) && t->state == TGT_ST_UPIN)
 			resync_begin(pool, t);
 }
 
@@ -583,12 +586,12 @@ static void
 recall_formers(struct st_pool *pool, const struct loss *loss)
 {
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
-		if (!t->former || t->copy_to == 0 || t->recalled != 0 || in_set(loss, t) ||
-		    state_rank_is_removed(loss->st, t->rank))
+		if (!st_target_former(t) || t->copy_to == 0 || t->recalled != 0 ||
+		    in_set(loss, t) || state_rank_is_removed(loss->st, t->rank))
 			continue;
 		t->recalled = t->role;
 		t->role = t->goal = TGT_ROLE_IN;
-		t->reverted = true;
+		st_target_on(t, EV_REVERT);
 		t->fseq = 0;
 		t->lacks_from = 1;
 		if (t->state == TGT_ST_UPIN)
@@ -602,8 +605,9 @@ recall_formers(struct st_pool *pool, const struct loss *loss)
 static bool
 has_had_no_turn(const struct st_pool *pool, const struct st_target *t)
 {
-	for (const struct st_target *o = pool->targets; t->needed && o < st_records_end(pool); o++)
-		if (o->needed && is_ordered(o) && o->fseq > t->fseq && o->rank != t->rank)
+	for (const struct st_target *o = pool->targets;
+	     st_target_needed(t) && o < st_records_end(pool); o++)
+		if (st_target_needed(o) && is_ordered(o) && o->fseq > t->fseq && o->rank != t->rank)
 			return (pool->features & FEAT_GROUP_RECOVERY) != 0;
 	return false;
 }
@@ -625,7 +629,7 @@ target_describe(const struct st_pool *pool, const void *arg, const struct st_tar
 	if (in_set(loss, t)) {
 		m->state = TGT_ST_DOWN;
 		m->lacks_from = loss->reverted_to != 0 ? loss->reverted_to
-				: t->needed            ? t->copy_to
+				: st_target_needed(t)  ? t->copy_to
 						       : 0;
 		m->lacks_unsure = loss->reverted_to != 0;
 		if (m->lacks_unsure && t->role == TGT_ROLE_IN)
@@ -633,7 +637,7 @@ target_describe(const struct st_pool *pool, const void *arg, const struct st_tar
 	} else if (is_behind(loss, t)) {
 		m->state = TGT_ST_UP;
 		m->lacks_from = older_copy(loss, t);
-		m->lacks_unsure = t->reverted;
+		m->lacks_unsure = st_target_reverted(t);
 		/* Nothing shows whether a PARTIAL target had begun a resync before it left. */
 		if (m->lacks_from != 0 && (is_mixed(t) || t->role == TGT_ROLE_PARTIAL))
 			m->copy |= TGT_COPY_MIXED;
@@ -730,7 +734,7 @@ state_loss_record(const struct state *st, struct st_pool *pool, const struct tar
 			continue;
 		/* A copy that nobody has needed may still be of use after the next loss. */
 		t->copy_to = map != NULL ? 0 : t->copy_to;
-		t->needed = false;
+		st_target_on(t, EV_NOT_NEEDED);
 	}
 	if (recent) {
 		renumber(pool, &loss);
@@ -771,9 +775,10 @@ state_loss_record_reverted(const struct state *st, struct st_pool *pool,
 			continue;
 		t->copy_to = epoch;
 		t->first_down_ms = st->now_ms;
-		t->reverted = t->needed = true;
+		st_target_on(t, EV_REVERT);
+		st_target_on(t, EV_NEEDED);
 		if (t->role == TGT_ROLE_IN) {
-			t->state = TGT_ST_DOWN;
+			st_target_on(t, EV_DOWN);
 			t->fseq = reverted_fseq(pool, &loss);
 			t->lacks_from = 1;
 			t->lacks_unsure = false;

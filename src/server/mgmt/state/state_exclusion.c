@@ -68,21 +68,24 @@ state_exclusion_defer(struct state *st, struct st_pool *pool, const struct targe
 		state_targets_leave(st, pool, &leaving);
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if (target_set_has(set, t))
-			t->exclusion = EXCLUSION_PENDING;
+			st_target_on(t, EV_DEFER);
 	return true;
 }
 
 /* --- meanwhile --- */
 
-static enum exclusion
-exclusion_next(const struct st_target *t)
+/* One that is back without its shards is drained, like a target that was excluded while it ran. */
+static void
+exclusion_update(struct st_target *t)
 {
-	if (t->exclusion == EXCLUSION_NONE || !t->retire || t->leave == TGT_ROLE_OUT)
-		return EXCLUSION_NONE;
-	if (t->state == TGT_ST_DOWN)
-		return t->exclusion;
-	/* Any other is drained, like a target that was excluded while it ran. */
-	return map_role_keeps(t->role) && !t->blank ? EXCLUSION_RETURNED : EXCLUSION_NONE;
+	bool keeps = map_role_keeps(t->role) && !st_target_blank(t);
+
+	if (t->exclusion == EXCLUSION_NONE)
+		return;
+	if (!st_target_retires(t) || t->leave == TGT_ROLE_OUT)
+		st_target_on(t, EV_DEFERRAL_END);
+	else if (t->state != TGT_ST_DOWN)
+		st_target_on(t, keeps ? EV_DEFERRED_BACK : EV_DEFERRAL_END);
 }
 
 /* state_unclean_clear() looks after the containers without redundancy. */
@@ -107,7 +110,7 @@ state_exclusions_judge(const struct state *st, struct st_pool *pool)
 	bool any = any_in(pool, q.set);
 
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
-		t->exclusion = exclusion_next(t);
+		exclusion_update(t);
 	if (!any)
 		return;
 	state_loss_cost(st, pool, &q, costs, NULL);

@@ -7,13 +7,6 @@
 
 #include "server/mgmt/state/state_move.h"
 
-enum exclusion { /* stored */
-		 EXCLUSION_NONE,
-		 EXCLUSION_PENDING,  /* it is down, and keeps the shards that would be lost */
-		 EXCLUSION_RETURNED, /* it serves those shards again, until it is reintegrated or
-					drained */
-};
-
 /* The targets with EXCLUSION_PENDING. */
 extern const struct target_set state_pending_exclusions;
 
@@ -37,9 +30,9 @@ void state_exclusions_complete(struct state *st, struct st_pool *pool);
 static inline bool
 st_target_wants_move(const struct st_target *t)
 {
-	return t->state == TGT_ST_UPIN && !t->failed && t->role != TGT_ROLE_NEW &&
+	return st_target_works(t) && t->role != TGT_ROLE_NEW &&
 	       t->exclusion != EXCLUSION_RETURNED &&
-	       t->role != (t->retire ? TGT_ROLE_OUT : TGT_ROLE_IN);
+	       t->role != (st_target_retires(t) ? TGT_ROLE_OUT : TGT_ROLE_IN);
 }
 
 #endif

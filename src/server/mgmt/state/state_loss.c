@@ -197,7 +197,7 @@ state_may_leave(const struct state *st, const struct st_pool *pool)
 		const struct st_target *t = &pool->targets[i];
 
 		/* Its groups would keep an empty member, or skip its resync. */
-		if ((t->needed && t->role == TGT_ROLE_IN) || t->recalled != 0)
+		if ((st_target_needed(t) && t->role == TGT_ROLE_IN) || t->recalled != 0)
 			return false;
 		grows |= t->role == TGT_ROLE_NEW && t->goal == TGT_ROLE_IN;
 		if (t->gap == 0 && is_in(NULL, t) && t->state != TGT_ST_DOWN &&
@@ -250,10 +250,10 @@ state_unclean_clear(struct st_pool *pool)
 static bool
 goes_first(const struct target_set *set, const struct st_target *t)
 {
-	if (t->needed)
+	if (st_target_needed(t))
 		return false;
 	return target_set_has(set, t) || (t->leave != 0 && t->leave != TGT_ROLE_PARTIAL) ||
-	       (t->blank && u32s_has(set->ranks, set->rank_nr, t->rank));
+	       (st_target_blank(t) && u32s_has(set->ranks, set->rank_nr, t->rank));
 }
 
 /*
@@ -320,7 +320,7 @@ partial_note(const struct state *st, struct st_pool *pool, bool rank_level)
 static bool
 is_half_rebuilt(const struct st_target *t)
 {
-	return t->role == TGT_ROLE_IN && t->leave != 0 && !t->retire && t->copy_to != 0;
+	return t->role == TGT_ROLE_IN && t->leave != 0 && !st_target_retires(t) && t->copy_to != 0;
 }
 
 void
@@ -395,11 +395,12 @@ state_targets_abandon(struct state *st, struct st_pool *pool, const struct targe
 
 		if (!target_set_has(set, t))
 			continue;
-		t->state = TGT_ST_DOWN;
+		st_target_on(t, EV_DOWN);
 		t->leave = TGT_ROLE_OUT;
-		t->retire = true;
+		st_target_on(t, EV_KEEP_OUT);
 		t->copy_to = for_good ? 0 : t->copy_to;
-		t->given_up |= recent && t->role == TGT_ROLE_IN;
+		if (recent && t->role == TGT_ROLE_IN)
+			st_target_on(t, EV_GIVE_UP);
 		written_off |= recent || t->copy_to == 0;
 	}
 	/* Otherwise a target that returns in time needs only what it missed. */
@@ -420,10 +421,9 @@ state_targets_wiped(struct state *st, struct st_pool *pool, const struct target_
 		if (!target_set_has(set, t))
 			continue;
 		st_target_forget_copy(t);
-		t->state = t->role == TGT_ROLE_IN ? TGT_ST_UP : TGT_ST_UPIN;
+		st_target_on(t, t->role == TGT_ROLE_IN ? EV_RESYNC : EV_UP_TO_DATE);
 		t->leave = 0;
-		t->failed = false;
-		t->blank = true;
+		st_target_on(t, EV_EMPTIED);
 	}
 	go_first(pool, set);
 	/* A rank reports all of its targets that resync at once. */
@@ -431,7 +431,7 @@ state_targets_wiped(struct state *st, struct st_pool *pool, const struct target_
 		struct st_target *t = &pool->targets[i];
 
 		if (u32s_has(set->ranks, set->rank_nr, t->rank) &&
-		    (t->state == TGT_ST_UP || t->blank))
+		    (t->state == TGT_ST_UP || st_target_blank(t)))
 			t->up_ver = pool->map_version;
 	}
 	pool->move.status = 0;
@@ -445,7 +445,7 @@ state_targets_outdated(struct state *st, struct st_pool *pool, const struct loss
 	state_map_changed(st, pool);
 	pool->move.kept_ver = 0;
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
-		if (t->former && target_set_has(q->set, t))
+		if (st_target_former(t) && target_set_has(q->set, t))
 			st_target_forget_copy(t);
 	if (spared_to != 0)
 		state_loss_record_reverted(st, pool, q, spared_to);
@@ -458,9 +458,8 @@ state_targets_outdated(struct state *st, struct st_pool *pool, const struct loss
 			t->down_ms = st->now_ms;
 		if (spared_to == 0)
 			st_target_forget_copy(t);
-		t->state = TGT_ST_DOWN;
-		t->failed = false;
-		t->blank = true;
+		st_target_on(t, EV_DOWN);
+		st_target_on(t, EV_EMPTIED);
 	}
 	if (spared_to == 0)
 		go_first(pool, q->set);

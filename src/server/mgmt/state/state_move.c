@@ -102,7 +102,7 @@ state_move_has_goal(const struct st_pool *pool)
 static bool
 is_replaced(const struct st_target *t)
 {
-	return t->leave != 0 && (!t->retire || has_goal(t));
+	return t->leave != 0 && (!st_target_retires(t) || has_goal(t));
 }
 
 /* While the space is in use for its purpose, writers get what is left of it. */
@@ -121,22 +121,22 @@ wished_role(const struct st_target *t)
 {
 	if (t->gap != 0) /* it ends with its rules */
 		return t->role;
-	if (t->retire)
+	if (st_target_retires(t))
 		return t->role == TGT_ROLE_NEW ? TGT_ROLE_NEW : TGT_ROLE_OUT;
-	return t->state == TGT_ST_UPIN && !t->failed ? TGT_ROLE_IN : t->role;
+	return st_target_works(t) ? TGT_ROLE_IN : t->role;
 }
 
 static bool
 overtakes(const struct st_target *t)
 {
-	return t->overtakes;
+	return t->turn == TURN_OVERTAKES;
 }
 
 /* See state_rank_blocked(). */
 static bool
 waits_for_stranded(const struct st_target *t)
 {
-	return t->waits && t->judged_fseq == UINT32_MAX;
+	return t->turn == TURN_WAITS && t->judged_fseq == UINT32_MAX;
 }
 
 /* A target cannot finish its resync before all that failed after it have returned. If one of those
@@ -152,7 +152,7 @@ leave_along(struct st_pool *pool)
 	if (any_target(pool, overtakes)) /* the resyncs go on */
 		last_fseq = 0;
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
-		if (t->state != TGT_ST_DOWN && !t->given_up)
+		if (t->state != TGT_ST_DOWN && !st_target_given_up(t))
 			t->leave =
 			    st_target_absent(t) && (t->fseq < last_fseq || waits_for_stranded(t))
 				? TGT_ROLE_PARTIAL
@@ -307,7 +307,7 @@ state_goals_plan(const struct state *st, struct st_pool *pool, bool restart)
 			goal = t->recalled;
 		else if (t->exclusion == EXCLUSION_RETURNED && !reshuffles)
 			goal = t->role;
-		else if (move->status == 0 && (all_there || (rejoins && !t->retire) ||
+		else if (move->status == 0 && (all_there || (rejoins && !st_target_retires(t)) ||
 					       (always_extends && t->role == TGT_ROLE_NEW)))
 			goal = wished_role(t);
 		restart |= goal != t->goal;
@@ -401,8 +401,8 @@ state_move_awaited(const struct st_pool *pool)
 {
 	const struct st_target *awaited = state_move_waits_for(pool);
 
-	if (awaited == NULL ||
-	    !(awaited->waits || (awaited->state == TGT_ST_UP && !any_target(pool, overtakes))))
+	if (awaited == NULL || !(awaited->turn == TURN_WAITS ||
+				 (awaited->state == TGT_ST_UP && !any_target(pool, overtakes))))
 		return awaited;
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if (st_target_absent(t) && t->fseq > awaited->fseq)
@@ -465,10 +465,12 @@ note_formers(struct st_pool *pool)
 			!any_target(pool, ends_partial) && pool->move.goal_rest == pool->move.rest;
 
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
-		if (has_goal(t))
-			t->former = t->state == TGT_ST_DOWN && !t->reverted && !t->given_up &&
-				    t->recalled == 0 && !has_purged_part(pool, t);
-		t->former &= undoable && t->copy_to != 0;
+		bool former = has_goal(t) ? t->state == TGT_ST_DOWN && !st_target_reverted(t) &&
+						!st_target_given_up(t) && t->recalled == 0 &&
+						!has_purged_part(pool, t)
+					  : st_target_former(t);
+
+		st_target_on(t, former && undoable && t->copy_to != 0 ? EV_REBUILT : EV_SUPERSEDED);
 	}
 }
 
@@ -480,7 +482,7 @@ release_formers(struct st_pool *pool)
 	bool whole = !any_target(pool, st_target_absent), any = false;
 
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
-		if (t->former && t->state == TGT_ST_UPIN && (whole || has_goal(t))) {
+		if (st_target_former(t) && t->state == TGT_ST_UPIN && (whole || has_goal(t))) {
 			st_target_forget_copy(t);
 			any = true;
 		}
@@ -514,13 +516,13 @@ reach_goals(const struct state *st, struct st_pool *pool)
 			t->lacks_from = 0; /* nobody keeps history for it any longer */
 			t->lacks_unsure = false;
 			if (t->state == TGT_ST_UP)
-				t->state = TGT_ST_UPIN;
+				st_target_on(t, EV_UP_TO_DATE);
 			/* Only a return from now on makes vacant members delete their shards. */
 			if (t->goal == TGT_ROLE_PARTIAL && t->state == TGT_ST_DOWN &&
 			    (st->features & FEAT_LAST_COPIES) != 0)
 				t->up_ver = MIN(t->up_ver, t->fseq);
 		}
-		if (t->goal != TGT_ROLE_PARTIAL && !t->former)
+		if (t->goal != TGT_ROLE_PARTIAL && !st_target_former(t))
 			st_target_forget_copy(t);
 		if (t->role == TGT_ROLE_NEW && t->goal == TGT_ROLE_IN && kept)
 			t->in_seq = out_seq + 1;
@@ -619,8 +621,8 @@ state_move_step(struct state *st, struct st_pool *pool, uint32_t next, uint64_t 
 	note_step(st, move);
 	/* Each of these has done a phase, so it has its storage. */
 	for (uint32_t i = 0; i < st_record_nr(pool); i++)
-		if (pool->targets[i].state == TGT_ST_UPIN && !pool->targets[i].failed)
-			pool->targets[i].blank = false;
+		if (st_target_works(&pool->targets[i]))
+			st_target_on(&pool->targets[i], EV_FILLED);
 	if (move->phase != MOVE_PURGE || !release_formers(pool))
 		move->phase = next;
 	if (move->phase == MOVE_COPY && move->kept_ver == 0 && (st->features & FEAT_ABSENCES) != 0)
@@ -659,7 +661,7 @@ state_move_fail(struct state *st, struct st_pool *pool, int rc)
 		struct st_target *t = &pool->targets[i];
 
 		if (has_goal(t) && !is_leaving(t) && t->recalled == 0)
-			t->retire = t->role != TGT_ROLE_IN;
+			st_target_on(t, t->role == TGT_ROLE_IN ? EV_KEEP_IN : EV_KEEP_OUT);
 	}
 	pool->move.status = rc;
 	if (state_bypass_begin(st, pool, 0) != 0)

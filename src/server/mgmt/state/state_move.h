@@ -41,8 +41,7 @@ st_target_forget_copy(struct st_target *t)
 	t->copy_to = t->first_down_ms = 0;
 	t->absence = (struct absence){{0}};
 	t->judged_fseq = 0;
-	t->waits = false;
-	t->reverted = t->needed = t->given_up = t->former = false;
+	st_target_on(t, EV_FORGET_COPY);
 	if (t->role != TGT_ROLE_IN)
 		t->lacks_from = 0;
 }
@@ -59,7 +58,7 @@ static inline uint32_t
 st_target_copy(const struct st_target *t)
 {
 	return (t->copy_to != 0 ? TGT_COPY_KEPT : 0) |
-	       (t->copy_to != 0 && t->former ? TGT_COPY_FORMER : 0) |
+	       (t->copy_to != 0 && st_target_former(t) ? TGT_COPY_FORMER : 0) |
 	       (t->recalled != 0 ? TGT_COPY_RECALLED : 0) | (t->entering ? TGT_COPY_ENTERING : 0);
 }
 
@@ -74,7 +73,7 @@ st_target_waited_for(const struct st_target *t)
 static inline bool
 st_target_dead(const struct st_target *t)
 {
-	return (t->state == TGT_ST_DOWN || t->failed) && map_role_has_shards(t->role) &&
+	return (t->state == TGT_ST_DOWN || st_target_failed(t)) && map_role_has_shards(t->role) &&
 	       (t->leave != TGT_ROLE_OUT || t->copy_to != 0);
 }
 
@@ -89,7 +88,7 @@ st_target_stranded(const struct st_target *t)
 static inline bool
 st_target_in_loss(const struct st_target *t)
 {
-	return t->needed || t->reverted || t->given_up || t->recalled != 0;
+	return t->need != NEED_NONE || st_target_reverted(t) || t->recalled != 0;
 }
 
 /* Does it have the storage with which it went? */
@@ -104,12 +103,12 @@ static inline bool
 st_target_awaited(const struct st_target *t)
 {
 	return (map_role_has_shards(t->role) || t->goal == TGT_ROLE_IN) && t->leave == 0 &&
-	       (t->state != TGT_ST_UPIN || t->failed);
+	       !st_target_works(t);
 }
 
 /* --- away.c --- */
 
-/* The `state` of MS_CMD_CAUGHT_UP. */
+/* What MS_CMD_CAUGHT_UP says. */
 enum resync_report { RESYNC_DONE, RESYNC_BLOCKED, RESYNC_SLOW };
 
 /* Let a rank whose resync is slow serve the groups in which it has missed nothing, and resync the

@@ -111,9 +111,9 @@ away_nr(const struct state *st, const struct st_pool *pool)
 static void
 wake(struct st_pool *pool, struct st_target *t)
 {
-	if (t->waits)
+	if (t->turn == TURN_WAITS)
 		state_resync_again(pool, t->rank);
-	t->waits = false;
+	st_target_on(t, EV_WAKE);
 	t->judged_fseq = 0;
 }
 
@@ -121,7 +121,7 @@ void
 state_resync_order_wake(struct st_pool *pool, uint32_t fseq)
 {
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
-		if (t->waits && t->fseq < fseq && fseq <= t->judged_fseq)
+		if (t->turn == TURN_WAITS && t->fseq < fseq && fseq <= t->judged_fseq)
 			wake(pool, t);
 }
 
@@ -150,7 +150,7 @@ int
 state_rank_blocked(struct state *st, struct st_pool *pool, uint32_t rank, uint32_t up_ver)
 {
 	uint32_t last_fseq = last_failure(pool, rank);
-	bool any = false;
+	bool any = false, overtook = false;
 
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if (last_fseq == 0 && st_target_stranded(t))
@@ -160,14 +160,18 @@ state_rank_blocked(struct state *st, struct st_pool *pool, uint32_t rank, uint32
 		if (t->rank != rank || t->up_ver != up_ver || t->fseq >= last_fseq)
 			continue;
 		if (last_fseq == UINT32_MAX ? t->state != TGT_ST_UP || st_target_in_loss(t)
-					    : !t->overtakes)
+					    : t->turn != TURN_OVERTAKES)
 			continue;
-		t->waits = any = true;
+		overtook |= t->turn == TURN_OVERTAKES;
+		any = true;
+		st_target_on(t, EV_WAIT);
 		t->judged_fseq = last_fseq;
 	}
 	if (!any)
 		return -DER_STALE;
 	state_map_changed(st, pool);
+	if (overtook)
+		state_resync_again(pool, rank);
 	state_move_plan(st, pool, false);
 	return 0;
 }
@@ -184,7 +188,8 @@ struct turn {
 static bool
 is_in_turn(const struct turn *turn, const struct st_target *t)
 {
-	return t->rank == turn->rank && t->fseq == turn->fseq && t->state == TGT_ST_UP && !t->waits;
+	return t->rank == turn->rank && t->fseq == turn->fseq && t->state == TGT_ST_UP &&
+	       t->turn != TURN_WAITS;
 }
 
 /* A target that only has to compare everything still has its copy and its facts. */
@@ -208,7 +213,7 @@ state_resync_order_refilled(struct st_pool *pool, const struct st_target *own)
 		return;
 	for (struct st_target *t = pool->targets + pool->target_nr; t < st_records_end(pool); t++) {
 		if (t->id == own->id && counts_as_empty(t)) {
-			t->waits = false;
+			st_target_on(t, EV_WAKE);
 			t->judged_fseq = 0;
 		}
 	}
@@ -251,7 +256,8 @@ turn_find(const struct state *st, const struct st_pool *pool, struct turn *turn)
 	turn->may_split = (pool->features & FEAT_GROUP_RECOVERY) != 0;
 	turn->fills_gaps = may_fill_gaps(pool);
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
-		if (t->state == TGT_ST_UP && !t->waits && (next == NULL || t->fseq > next->fseq))
+		if (t->state == TGT_ST_UP && t->turn != TURN_WAITS &&
+		    (next == NULL || t->fseq > next->fseq))
 			next = t;
 		turn->after_loss |= st_target_absent(t) && st_target_in_loss(t);
 		turn->may_split &= t->recalled == 0; /* placement does not know its groups */
@@ -338,10 +344,11 @@ members_plan(const struct state *st, struct st_pool *pool)
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		bool overtakes = any && is_in_turn(&turn, t);
 
-		if (t->overtakes && !overtakes && t->state == TGT_ST_UP)
+		if (t->turn == TURN_OVERTAKES && !overtakes && t->state == TGT_ST_UP)
 			state_resync_again(pool, t->rank);
-		t->overtakes = overtakes;
-		t->waits &= st_target_absent(t);
+		st_target_on(t, overtakes ? EV_OVERTAKE : EV_FALL_IN);
+		if (!st_target_absent(t))
+			st_target_on(t, EV_WAKE);
 		if (overtakes && !leaves_common(&turn, t))
 			lacks_from = MIN(lacks_from, t->lacks_from);
 	}
@@ -355,8 +362,9 @@ members_plan(const struct state *st, struct st_pool *pool)
 static bool
 may_be_current(const struct st_target *t)
 {
-	return t->state == TGT_ST_UP && t->role == TGT_ROLE_IN && t->leave == 0 && !t->waits &&
-	       !t->failed && t->copy_to != 0 && !counts_as_empty(t);
+	return t->state == TGT_ST_UP && t->role == TGT_ROLE_IN && t->leave == 0 &&
+	       t->turn != TURN_WAITS && !st_target_failed(t) && t->copy_to != 0 &&
+	       !counts_as_empty(t);
 }
 
 struct returned {

@@ -142,7 +142,7 @@ struct st_target *
 state_gap_like(const struct st_pool *pool, const struct st_target *t)
 {
 	for (struct st_target *g = pool->targets + pool->target_nr; g < st_records_end(pool); g++)
-		if (g->id == t->id && g->waits && g->fseq == t->fseq &&
+		if (g->id == t->id && g->turn == TURN_WAITS && g->fseq == t->fseq &&
 		    g->lacks_from == t->lacks_from && g->copy_to == t->copy_to &&
 		    memcmp(&g->absence, &t->absence, sizeof(t->absence)) == 0)
 			return g;
@@ -169,8 +169,7 @@ state_gap_open(struct st_pool *pool, uint32_t idx, uint32_t gap)
 		return;
 	}
 	t.gap = gap;
-	t.waits = true;
-	t.overtakes = false;
+	st_target_on(&t, EV_WAIT);
 	t.in_seq = 0;
 	gap_add(pool, t);
 }

@@ -49,6 +49,7 @@ apply(struct twin *t, const Ms__Cmd *cmd, uint64_t *ret_number)
 	ms__cmd__pack(cmd, buf);
 	rc = state_apply(t->a, buf, len, &ra, &la);
 	assert_int_equal(state_apply(t->b, buf, len, &rb, &lb), rc);
+	assert_true(state_check(t->a, 0));
 	assert_int_equal(la, lb);
 	if (la != 0)
 		assert_memory_equal(ra, rb, la);
@@ -348,5 +349,6 @@ main(void)
 	failed += news_tests();
 	failed += history_tests();
 	failed += kept_tests();
+	failed += target_tests();
 	return failed;
 }

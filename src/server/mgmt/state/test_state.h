@@ -87,5 +87,6 @@ int nodes_tests(void);
 int news_tests(void);
 int history_tests(void);
 int kept_tests(void);
+int target_tests(void);
 
 #endif

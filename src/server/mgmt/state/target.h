@@ -1,0 +1,191 @@
+/*
+ * The recovery state of one target of a pool. README.md in this folder draws the states.
+ *
+ * Only st_target_on() changes the fields from `state` to `exclusion`, by the table in target.c.
+ */
+#ifndef MGMT_STATE_TARGET_H
+#define MGMT_STATE_TARGET_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "cluster/map/absence.h"
+#include "proto/mgmt_defs.h"
+#include "server/mgmt/mscmd.pb-c.h"
+
+/* The target's part of the pool on its device. */
+enum target_part {
+	PART_FILLED,
+	PART_BLANK,       /* nothing that it stores counts, so its engine may create it anew */
+	PART_FAILED,      /* its engine runs, but cannot use it */
+	PART_REPLACEABLE, /* failed, and an administrator lets it be formatted or it never existed
+			   */
+};
+
+/* Where an administrator wants the target. Only queries tell a drain from an exclusion. */
+enum target_wish {
+	WISH_MEMBER,
+	WISH_DRAINED,
+	WISH_EXCLUDED,
+	WISH_WITHDRAWN, /* as WISH_MEMBER, after an exclusion whose rebuild has failed */
+};
+
+/* Its place in the order of resyncs (state_resync_order.c). */
+enum target_turn {
+	TURN_IN_ORDER,
+	TURN_OVERTAKES, /* it resyncs without the targets that went down after it */
+	TURN_WAITS,     /* it waits for one of the failures up to judged_fseq */
+};
+
+/* Where the copy of an absent target comes from (state_cost.c). */
+enum target_copy {
+	COPY_OWN,      /* it is what the target had when it went down */
+	COPY_REVERTED, /* it is storage from the past */
+	COPY_FORMER,   /* it is from before the target was rebuilt elsewhere */
+	COPY_RECALLED, /* a former copy that stands in for lost members, and counts as reverted */
+};
+
+/* What a loss has made of that copy. */
+enum target_need {
+	NEED_NONE,
+	NEED_LAST_COPY, /* it is the last copy of some groups, and has not resynced since */
+	NEED_GIVEN_UP,  /* an older copy has taken its place, so it must not serve again */
+	NEED_RECLAIMED, /* it was given up, and then accepted as storage from the past */
+};
+
+/* A forced exclusion that can be taken back (state_exclusion.h). Stored. */
+enum target_exclusion {
+	EXCLUSION_NONE,
+	EXCLUSION_PENDING,  /* it is down, and keeps the shards that would be lost */
+	EXCLUSION_RETURNED, /* it serves those again, until it is reintegrated or drained */
+};
+
+struct st_target {
+	uint32_t id;
+	uint32_t rank;
+	uint32_t index;
+	uint32_t gap; /* as in struct map_target */
+
+	enum target_state state; /* UPIN, DOWN or UP */
+	enum target_part part;
+	enum target_wish wish;
+	enum target_turn turn;
+	enum target_copy copy;
+	enum target_need need;
+	enum target_exclusion exclusion;
+
+	/* Its place in the layout. state_move.c derives the goal from the other fields. */
+	enum target_role role, goal;
+	enum target_role leave;    /* not 0: it is no longer waited for, and is to get this role */
+	enum target_role recalled; /* not 0: its role in the map, while the service counts it IN */
+	uint32_t in_ver, in_seq, out_seq; /* as in Mgmt.Target */
+	bool entering;                    /* TGT_COPY_ENTERING */
+
+	/* Its absence. */
+	uint32_t fseq;          /* map version at which it went DOWN first since it was whole */
+	uint32_t up_ver;        /* map version at which its resync began */
+	uint32_t judged_fseq;   /* the failures up to this one are settled for its resync */
+	uint64_t lacks_from;    /* as in Mgmt.Target */
+	bool lacks_unsure;      /* that is an estimate: the rank knows better when it comes back */
+	uint64_t copy_to;       /* its copy has all writes up to this epoch; 0: it has no copy */
+	uint64_t first_down_ms; /* wall clock: when it went DOWN with that copy; 0: unknown */
+	uint64_t down_ms;       /* when it went DOWN last */
+	struct absence absence;
+
+	bool marked; /* the command that is being applied has chosen it */
+};
+
+enum target_event {
+	EV_DOWN,          /* its rank has lost its lease, or its storage was given up */
+	EV_RESYNC,        /* it runs, and lacks writes */
+	EV_UP_TO_DATE,    /* it runs, and lacks nothing that its role needs */
+	EV_FILLED,        /* its part has begun to count */
+	EV_EMPTIED,       /* its part was formatted or discarded */
+	EV_FAILED,        /* its engine cannot use the part */
+	EV_REPAIRED,      /* its device works again, which ends a consent to format it */
+	EV_RETRIED,       /* the same, but a part that never existed is still to be created */
+	EV_REPLACE,       /* an administrator consents to formatting the part */
+	EV_ADMIT,         /* an administrator reintegrates it, or extends the pool by it */
+	EV_DRAIN,         /* ... drains it */
+	EV_EXCLUDE,       /* ... excludes it */
+	EV_KEEP_OUT,      /* its entry has failed, or its data was given up */
+	EV_KEEP_IN,       /* its departure has failed */
+	EV_OVERTAKE,      /* its resync goes ahead of later failures */
+	EV_FALL_IN,       /* ... no longer */
+	EV_WAIT,          /* its resync needs a later failure */
+	EV_WAKE,          /* ... no longer */
+	EV_REBUILT,       /* it was rebuilt elsewhere while it was down */
+	EV_SUPERSEDED,    /* the layout of its former copy cannot be restored any more */
+	EV_REVERT,        /* the pool falls back on its older storage */
+	EV_NEEDED,        /* a newer copy was lost */
+	EV_NOT_NEEDED,    /* it has resynced, or its copy was lost too */
+	EV_GIVE_UP,       /* the pool goes on with an older copy than this one */
+	EV_FORGET_COPY,   /* its copy is gone, or is up to date again */
+	EV_DEFER,         /* a forced exclusion leaves its data in place */
+	EV_DEFERRED_BACK, /* it has returned with that data */
+	EV_DEFERRAL_END,  /* the exclusion is complete, or was taken back */
+	EV_NR
+};
+
+/* Make the moves that the table has for the event. A field that has none keeps its value. */
+void st_target_on(struct st_target *t, enum target_event event);
+
+/* Convert to and from the stored form, which has flags for the enums. *m points into *t. */
+void st_target_store(const struct st_target *t, Ms__SnapTarget *m);
+struct st_target st_target_load(const Ms__SnapTarget *m);
+
+/* Return the invariant that the record breaks between two commands, or NULL. */
+const char *st_target_check(const struct st_target *t, uint32_t map_version);
+
+static inline bool
+st_target_failed(const struct st_target *t)
+{
+	return t->part == PART_FAILED || t->part == PART_REPLACEABLE;
+}
+
+/* Tell whether its part may be formatted. */
+static inline bool
+st_target_blank(const struct st_target *t)
+{
+	return t->part == PART_BLANK || t->part == PART_REPLACEABLE;
+}
+
+/* Tell whether it answers, and is up to date. */
+static inline bool
+st_target_works(const struct st_target *t)
+{
+	return t->state == TGT_ST_UPIN && !st_target_failed(t);
+}
+
+/* Tell whether it is wanted out of the layout. */
+static inline bool
+st_target_retires(const struct st_target *t)
+{
+	return t->wish == WISH_DRAINED || t->wish == WISH_EXCLUDED;
+}
+
+static inline bool
+st_target_reverted(const struct st_target *t)
+{
+	return t->copy == COPY_REVERTED || t->copy == COPY_RECALLED;
+}
+
+static inline bool
+st_target_former(const struct st_target *t)
+{
+	return t->copy == COPY_FORMER || t->copy == COPY_RECALLED;
+}
+
+static inline bool
+st_target_needed(const struct st_target *t)
+{
+	return t->need == NEED_LAST_COPY || t->need == NEED_RECLAIMED;
+}
+
+static inline bool
+st_target_given_up(const struct st_target *t)
+{
+	return t->need == NEED_GIVEN_UP || t->need == NEED_RECLAIMED;
+}
+
+#endif
