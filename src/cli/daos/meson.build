@@ -1,4 +1,5 @@
 s3_config_files = files('mover/s3/credentials.c', 'mover/s3/endpoint.c', 'mover/s3/profile.c')
+remote_link_files = files('mover/remote/container.c', 'mover/remote/fs_remote.c', 'mover/remote/link.c', 'mover/remote/wire.c')
 daos = executable('daos', 'main.c', 'attr.c', 'autotest.c', 'cont.c', 'cont_acl.c', 'cont_props.c', 'cont_snap.c', 'snap_check.c', 'fs.c',
   'fs_check.c', 'fs_fix.c', 'fs_mount.c', 'health.c', 'long_work.c', 'object.c', 'pool.c', 'system.c',
   'find/cond.c', 'find/du.c', 'find/expr.c', 'find/find.c', 'find/format.c', 'find/migrate.c', 'find/search.c',
@@ -11,11 +12,19 @@ daos = executable('daos', 'main.c', 'attr.c', 'autotest.c', 'cont.c', 'cont_acl.
   'mover/backup/draft.c', 'mover/backup/inspect.c', 'mover/backup/plan.c', 'mover/backup/run.c', 'mover/backup/snapshots.c',
   'mover/backup/backup.c', 'mover/backup/lock.c', 'mover/backup/send.c', 'mover/backup/shape.c', 'mover/backup/state.c',
   'mover/backup/tidy.c', 'mover/links.c',
+  remote_link_files, 'mover/remote/spawn.c',
   s3_config_files, 'mover/s3/meta.c', 'mover/s3/read.c', 'mover/s3/request.c', 'mover/s3/write.c',
   c_args: cold_args,
   include_directories: inc,
   dependencies: [client_cmdline_dep, client_health_dep, client_quota_dep, client_undelete_dep, cli_pool_dep, cli_props_dep, cli_acl_dep, base_dep, proto_dep, libdaos_dep, libdfs_dep, libduns_dep, gurt_dep,
     s3_keys_dep, hardware_dep, daos_common_dep, curl_dep, s3_wire_dep, dependency('uuid'), dependency('threads'), cc.find_library('m')],
+  install: true, install_rpath: '$ORIGIN/../lib64')
+
+# The mover's child in another system. It must also run on the libraries of DAOS.
+remote_child_files = files('mover/remote/child/containers.c', 'mover/remote/child/files.c', 'mover/remote/child/serve.c')
+daos_remote = executable('daos_remote', 'mover/remote/child/main.c', remote_child_files, 'mover/remote/wire.c', '../../base/codec.c',
+  c_args: cold_args, include_directories: inc,
+  dependencies: [libdaos_dep, libdfs_dep, libduns_dep, gurt_dep, dependency('threads'), cc.find_library('dl', required: false)],
   install: true, install_rpath: '$ORIGIN/../lib64')
 
 # The processes of `daos container bench`. One does not link libdfs, like the programs that use a mount.

@@ -30,11 +30,13 @@ enum { FS_OWNER = 1, FS_MODE = 2, FS_TIMES = 4, FS_SIZE = 8 };
 
 struct fs {
 	const struct fs_ops *ops;
-	dfs_t *dfs;         /* of a container */
-	int access;         /* of its mount: O_RDONLY or O_RDWR */
-	dev_t dev;          /* of a container, for fs_identify() */
-	daos_epoch_t epoch; /* of a container's snapshot; 0: none */
-	struct s3 *s3;      /* of a bucket, whose files are written by s3_put() alone */
+	dfs_t *dfs;            /* of a container */
+	int access;            /* of its mount: O_RDONLY or O_RDWR */
+	dev_t dev;             /* of a container, for fs_identify() */
+	daos_epoch_t epoch;    /* of a container's snapshot; 0: none */
+	struct s3 *s3;         /* of a bucket, whose files are written by s3_put() alone */
+	struct remote *remote; /* of a container in another system, */
+	uint64_t mount;        /* and the child's handle */
 };
 
 /* How a container stores a file or directory. A field that is 0 is left to the destination. */
@@ -60,6 +62,7 @@ struct fs_node {
 	dfs_obj_t *obj;
 	daos_anchor_t anchor;
 	struct s3_node *s3;
+	struct remote_node *remote;
 	struct fs_sum *sum; /* may be NULL */
 };
 
@@ -71,6 +74,14 @@ struct fs_entry {
 struct fs_range {
 	void *buf;
 	uint64_t off, len;
+};
+
+/* A regular file with all that it has. */
+struct fs_whole {
+	const char *temp, *name;
+	struct stat st; /* its size, owner, mode and times */
+	const void *data;
+	bool bare; /* it must not inherit an ACL */
 };
 
 struct fs_ops {
@@ -85,6 +96,9 @@ struct fs_ops {
 	/* A symbolic link to target, a FIFO, a socket or a device, as st describes it. */
 	int (*create_special)(const struct fs_node *dir, const char *name, const struct stat *st,
 			      const char *target);
+	/* Create, write and rename a file in one request, or leave nothing of it. It is NULL where
+	 * requests are cheap. */
+	int (*put)(const struct fs_node *dir, const struct fs_whole *file);
 	int (*close)(struct fs_node *node);
 
 	/* The next names, at most FS_PAGE_NR; none at the end. A bucket also sets the types. */
@@ -179,10 +193,17 @@ time_ns(struct timespec t)
 	return (uint64_t)t.tv_sec * 1000000000 + (uint64_t)t.tv_nsec;
 }
 
+/* In this system or in another. */
+static inline bool
+fs_is_container(const struct fs *fs)
+{
+	return fs->dfs != NULL || fs->remote != NULL;
+}
+
 static inline uint32_t
 fs_lane_nr(const struct fs *fs)
 {
-	return fs->dfs != NULL || fs->s3 != NULL ? FS_LANE_NR : 1;
+	return fs_is_container(fs) || fs->s3 != NULL ? FS_LANE_NR : 1;
 }
 
 /*

@@ -1,0 +1,85 @@
+/*
+ * daos_remote inside. It links only with the public API of DAOS 2.8, so that it also runs on the
+ * libraries of DAOS. What only this project's libraries have, it reaches through struct extras.
+ */
+#ifndef CLI_MOVER_REMOTE_CHILD_H
+#define CLI_MOVER_REMOTE_CHILD_H
+
+#include <errno.h>
+#include <stdatomic.h>
+#include <stdio.h>
+
+#include <daos.h>
+#include <daos_fs.h>
+
+#include "cli/daos/mover/remote/wire.h"
+
+struct dfs_new;
+
+/* Each is NULL if the libraries lack it. */
+struct extras {
+	void (*check_permissions)(dfs_t *dfs);
+	int (*link)(dfs_t *dfs, dfs_obj_t *obj, dfs_obj_t *parent, const char *name);
+	int (*create_as)(dfs_t *dfs, dfs_obj_t *parent, const char *name,
+			 const struct dfs_new *what, dfs_obj_t **obj, struct stat *stbuf);
+	int (*zero)(dfs_t *dfs, dfs_obj_t *obj, daos_off_t offset, daos_size_t len, bool extend);
+	int (*seek)(dfs_t *dfs, dfs_obj_t *obj, daos_off_t off, int whence, daos_off_t *ret_off);
+	int (*later_wait)(uint32_t ms);
+};
+
+enum handle_kind {
+	HANDLE_POOL = 1,
+	HANDLE_CONT = 2,
+	HANDLE_MOUNT = 4,
+	HANDLE_NODE = 8,
+	HANDLE_OBJECT = 16,
+};
+
+/* Something that the mover has opened. It keeps its parent open. */
+struct handle {
+	enum handle_kind kind;
+	struct handle *parent;
+	int (*release)(struct handle *h); /* after its last use; returns a status */
+	daos_handle_t poh, coh, oh;       /* poh, coh, dfs and access are those of the parent */
+	dfs_t *dfs;
+	int access; /* O_RDONLY or O_RDWR */
+	dfs_obj_t *obj;
+	daos_anchor_t anchor; /* of the listing of a node, for one request at a time */
+	atomic_bool listing;
+	atomic_uint ref_nr;
+};
+
+enum { REQUEST_HANDLES_MAX = 4 };
+
+struct child;
+
+struct request {
+	struct codec_rd args;
+	struct codec_wr reply; /* it is sent only with status 0 */
+	const struct extras *extras;
+	struct child *child;
+	struct handle *held[REQUEST_HANDLES_MAX];
+	uint32_t held_nr;
+};
+
+/* fn returns the status: 0, an errno value or -DER_*. Several threads call it at once. */
+struct child_op {
+	uint32_t op;
+	int (*fn)(struct request *q);
+};
+
+/* Tables end with {0}. */
+extern const struct child_op container_ops[], file_ops[];
+
+/* --- serve.c --- */
+
+/* Read a handle of one of these kinds, which is held until the reply. NULL fails request_end(). */
+struct handle *request_handle(struct request *q, unsigned kinds);
+/* Return EPROTO unless all arguments were read, and were valid. */
+int request_end(struct request *q);
+/* Register a copy of h, and add its number to the reply. After an error h has been released. */
+int handle_reply(struct request *q, struct handle *h);
+/* Answer requests until the input ends, and then release all handles. False: it was malformed. */
+bool child_serve(FILE *in, int out_fd, const struct extras *extras);
+
+#endif

@@ -1,0 +1,128 @@
+/* From an address and the options to a running child. */
+#include <errno.h>
+#include <spawn.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "cli/daos/mover/remote/remote.h"
+#include "client/cmdline/cli.h"
+
+#define LOCAL_HOST      "local"
+#define DEFAULT_RSH     "ssh -T -o ServerAliveInterval=30"
+#define DEFAULT_PROGRAM "daos_remote"
+#define HOST_CHARS      "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-@:%"
+
+enum { HOST_SIZE = 256 };
+
+const char *
+remote_url(const char *text)
+{
+	const char *mark = strstr(text, ":daos://");
+
+	return mark != NULL && memchr(text, '/', (size_t)(mark - text)) == NULL ? mark + 1 : NULL;
+}
+
+/* The remote shell must not take the host for an option. It wants IPv6 without brackets. */
+static bool
+host_parse(const char *address, char host[HOST_SIZE])
+{
+	const char *end = remote_url(address) - 1;
+	size_t len = 0;
+
+	for (const char *at = address; at < end && len < HOST_SIZE - 1; at++)
+		if (*at != '[' && *at != ']')
+			host[len++] = *at;
+	host[len] = '\0';
+	return len > 0 && len < HOST_SIZE - 1 && strspn(host, HOST_CHARS) == len &&
+	       host[0] != '-' && host[0] != '@' && host[len - 1] != '@' &&
+	       strstr(host, "@-") == NULL;
+}
+
+static const char *
+setting(const struct cli *cli, const char *opt, const char *variable, const char *otherwise)
+{
+	const char *value = cli_value(cli, opt) != NULL ? cli_value(cli, opt) : getenv(variable);
+
+	return value != NULL && value[strspn(value, " \t")] != '\0' ? value : otherwise;
+}
+
+/* Sockets, because a write to a pipe whose reader is gone would raise SIGPIPE. */
+static int
+shell_spawn(char *const argv[], struct remote_pipes *ret)
+{
+	int ends[3][2], nr = 0, rc = 0;
+	posix_spawn_file_actions_t actions;
+
+	posix_spawn_file_actions_init(&actions);
+	for (; rc == 0 && nr < 3; nr++) {
+		if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends[nr]) != 0) {
+			rc = errno;
+			break;
+		}
+		rc = posix_spawn_file_actions_adddup2(&actions, ends[nr][1], nr);
+	}
+	if (rc == 0)
+		rc = posix_spawn(&ret->pid, "/bin/sh", &actions, NULL, argv, environ);
+	posix_spawn_file_actions_destroy(&actions);
+	for (int i = 0; i < nr; i++) {
+		close(ends[i][1]);
+		if (rc != 0)
+			close(ends[i][0]);
+	}
+	if (rc == 0 && nr == 3)
+		*ret = (struct remote_pipes){ends[0][0], ends[1][0], ends[2][0], ret->pid};
+	return rc;
+}
+
+static int
+child_spawn(const struct cli *cli, char *host, struct remote_pipes *ret)
+{
+	const char *rsh = setting(cli, "rsh", "DAOS_RSH", DEFAULT_RSH);
+	char *program =
+	    (char *)setting(cli, "remote-program", "DAOS_REMOTE_PROGRAM", DEFAULT_PROGRAM);
+	char *script;
+	int rc;
+
+	if (strcmp(host, LOCAL_HOST) == 0)
+		return shell_spawn((char *[]){"sh", "-c", program, NULL}, ret);
+	if (asprintf(&script, "exec %s \"$@\"", rsh) < 0)
+		return ENOMEM;
+	rc = shell_spawn((char *[]){"sh", "-c", script, "sh", host, program, NULL}, ret);
+	free(script);
+	return rc;
+}
+
+int
+remote_open(struct cli *cli, const char *address, struct remote **ret)
+{
+	struct remote_pipes pipes = {0};
+	struct remote *r = NULL;
+	char host[HOST_SIZE];
+	int rc;
+
+	if (!host_parse(address, host))
+		return cli_fail(cli, -DER_INVAL,
+				"\"%s\" does not begin with [USER@]HOST:, or with " LOCAL_HOST
+				": for a child on this node",
+				address);
+	rc = child_spawn(cli, host, &pipes);
+	if (rc == 0)
+		rc = remote_attach(host, pipes, &r);
+	if (rc == 0) {
+		*ret = r;
+		return 0;
+	}
+	if (remote_trouble(r) != NULL)
+		rc = cli_fail(cli, -DER_UNREACH, "%s", remote_trouble(r));
+	else if (rc == EPROTONOSUPPORT)
+		rc =
+		    cli_fail(cli, -DER_PROTO,
+			     "daos_remote on %s does not speak version %d of the protocol; install "
+			     "the same release on both sides",
+			     host, WIRE_VERSION);
+	else
+		rc = cli_fail_errno(cli, rc, "cannot start daos_remote on %s", host);
+	remote_close(r);
+	return rc;
+}

@@ -1,0 +1,121 @@
+/* The protocol between the mover and its child. README.md describes it. */
+#ifndef CLI_MOVER_REMOTE_WIRE_H
+#define CLI_MOVER_REMOTE_WIRE_H
+
+#include <sys/stat.h>
+
+#include <daos.h>
+
+#include "base/codec.h"
+
+#define WIRE_MAGIC "\177DAOSRMT" /* the child's first bytes */
+
+enum {
+	WIRE_VERSION = 1,
+	WIRE_MAGIC_BYTES = sizeof(WIRE_MAGIC) - 1,
+	WIRE_HEADER_BYTES = 12,
+	WIRE_DATA_MAX = 8 << 20,
+	WIRE_BODY_MAX = WIRE_DATA_MAX + (64 << 10),
+	WIRE_HEAD_BYTES = 64 << 10, /* of a file, in the reply to WIRE_OPEN */
+	WIRE_NAMES_MAX = 128,       /* in one reply to WIRE_LIST */
+	WIRE_GROUPS_MAX = 1024,
+	WIRE_PROPS_MAX = 64,
+	WIRE_SNAPSHOTS_MAX = 50000,
+};
+
+/* Arguments -> results. Handles and numbers have 64 bits, and flags, modes and counts 32. */
+enum wire_op {
+	WIRE_HELLO = 1, /* version -> struct wire_hello */
+	WIRE_RELEASE,   /* handle of any kind */
+
+	/* These fail with -DER_*. */
+	WIRE_POOL_OPEN,        /* name, DAOS_PC_* -> pool */
+	WIRE_CONT_OPEN,        /* pool, name, DAOS_COO_* -> container, uuid */
+	WIRE_SNAPSHOTS,        /* container -> count, {epoch, name}, oldest first */
+	WIRE_SNAPSHOT_CREATE,  /* container, name -> epoch */
+	WIRE_SNAPSHOT_DESTROY, /* container, epoch */
+
+	/* These fail with errno values. */
+	WIRE_CONT_CREATE, /* pool, label, two classes, chunk size, {type, number} -> uuid */
+	WIRE_MOUNT,       /* container, writes, checks permissions, epoch -> mount */
+	WIRE_OPEN_PATH,   /* mount, path -> node */
+	WIRE_OPEN,        /* node, name, enum wire_open -> node */
+	WIRE_CREATE,      /* node, name, mode -> node */
+	WIRE_SPECIAL,     /* node, name, mode, device, target */
+	WIRE_PUT,         /* node, temporary name, name, stat, without xattrs, data */
+	WIRE_LIST,        /* node -> at its end, count, {name} */
+	WIRE_STAT,        /* node, name or "" -> stat */
+	WIRE_SET_ATTR,    /* node, name or "", stat, DFS_SET_ATTR_* */
+	WIRE_LAYOUT,      /* node -> class, class of new files, chunk size */
+	WIRE_READ_LINK,   /* node, name -> target */
+	WIRE_LINK,        /* file, directory, name */
+	WIRE_RENAME,      /* node, name, node, name */
+	WIRE_REMOVE,      /* node, name */
+	WIRE_READ,        /* node, offset, length -> data */
+	WIRE_WRITE,       /* node, offset, data */
+	WIRE_ZERO,        /* node, offset, length */
+	WIRE_NEXT_DATA,   /* node, offset -> offset */
+	WIRE_SYNC,        /* node */
+	WIRE_LIST_XATTR,  /* node -> names */
+	WIRE_GET_XATTR,   /* node, name -> value */
+	WIRE_SET_XATTR,   /* node, name, removes, value */
+
+	WIRE_OP_MOVE = 64, /* up to 127: ../move */
+};
+
+enum wire_open {
+	WIRE_OPEN_ANY,
+	WIRE_OPEN_DIR,
+	WIRE_OPEN_READ,
+	WIRE_OPEN_WRITE,
+	WIRE_OPEN_HEAD, /* for reading; the reply begins with "has xattrs" and the first bytes */
+};
+
+/* What the child's libraries have beyond the public API. */
+enum wire_cap {
+	WIRE_CAP_OURS = 1, /* they are this project's, and libdfs can check permissions */
+	WIRE_CAP_HARD_LINKS = 2,
+	WIRE_CAP_SPECIAL = 4, /* FIFOs, sockets and devices */
+	WIRE_CAP_HOLES = 8,   /* it can find and make them */
+};
+
+/* code: the operation of a request, or the status of a reply. */
+struct wire_header {
+	uint32_t body_bytes, id;
+	int32_t code;
+};
+
+struct wire_hello {
+	uint32_t version; /* that both sides use */
+	uint32_t caps;
+	uint32_t uid, gid, group_nr, groups[WIRE_GROUPS_MAX];
+};
+
+void wire_header_encode(struct wire_header h, uint8_t bytes[WIRE_HEADER_BYTES]);
+/* False: the body is too long. */
+bool wire_header_decode(const uint8_t bytes[WIRE_HEADER_BYTES], struct wire_header *ret);
+
+/* The readers fail the codec unless the value is one that a file system can have. */
+void wire_wr_hello(struct codec_wr *wr, const struct wire_hello *hello);
+void wire_rd_hello(struct codec_rd *rd, struct wire_hello *ret);
+void wire_wr_stat(struct codec_wr *wr, const struct stat *st, daos_obj_id_t oid);
+void wire_rd_stat(struct codec_rd *rd, struct stat *ret, daos_obj_id_t *ret_oid);
+
+/* The other properties of a container hold pointers. */
+static inline bool
+wire_prop_is_number(uint32_t type)
+{
+	return type != DAOS_PROP_CO_LABEL && type != DAOS_PROP_CO_OWNER &&
+	       type != DAOS_PROP_CO_OWNER_GROUP && type != DAOS_PROP_CO_ACL &&
+	       type != DAOS_PROP_CO_ROOTS && type > DAOS_PROP_CO_MIN && type < DAOS_PROP_CO_MAX;
+}
+
+/* Take all bytes that are left. */
+static inline const void *
+wire_rd_rest(struct codec_rd *rd, size_t *ret_len)
+{
+	*ret_len = codec_rd_left(rd);
+	return codec_rd_ref(rd, *ret_len);
+}
+
+#endif
