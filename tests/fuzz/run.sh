@@ -35,6 +35,7 @@ done <<-END
 	src/cluster/raft/fuzz_rcodec cluster/raft/corpus_rcodec
 	src/server/agent/fuzz_agent server/agent/corpus_agent
 	src/client/s3_wire/fuzz_s3_wire client/s3_wire/corpus
+	src/cli/daos/fuzz_remote
 	tests/fuzz/fuzz_store
 	tests/fuzz/fuzz_control
 END

@@ -11,6 +11,7 @@
 #include "cli/daos/find/search.h"
 #include "cli/daos/quota.h"
 #include "client/dfs/check/check.h"
+#include "cli/daos/mover/remote/remote.h"
 #include "client/dfs/dfs_ext.h"
 #include "client/dfs/widen/extension.h"
 
@@ -430,7 +431,8 @@ static const struct cli_opt scan_opts[] = {
     {0},
 };
 static const struct cli_opt copy_opts[] = {
-    {"src", 's', "PATH", "a path, daos://POOL/CONTAINER[/PATH] or s3://BUCKET[/PREFIX]", false},
+    {"src", 's', "PATH", "a path, [HOST:]daos://POOL/CONTAINER[/PATH] or s3://BUCKET[/PREFIX]",
+     false},
     {"dst", 'd', "PATH", "the same; a container that does not exist is created", false},
     {"snap", 0, "NAME", "copy from this snapshot of the source", false},
     {"verify", 0, NULL, "compare the data of every file with its copy", false},
@@ -439,7 +441,8 @@ static const struct cli_opt copy_opts[] = {
     {"preserve-props", 'm', "FILE", "save the container's properties there, or restore them",
      false},
     {"ignore-unsupported", 0, NULL, "leave out what the destination cannot hold", false},
-    {"threads", 0, "NUMBER", "threads that copy (default: 4)", false},
+    {"threads", 0, "NUMBER", "threads that copy (default: 4, or 16 with another system)", false},
+    REMOTE_OPTS,
     {0},
 };
 static const struct cli_opt restore_opts[] = {
@@ -447,7 +450,8 @@ static const struct cli_opt restore_opts[] = {
     {"path", 'p', "PATH", "a path in a mount, or daos://POOL/CONTAINER[/PATH]", false},
     {"dst", 'd', "PATH", "restore it under this name instead of its own", false},
     {"ignore-unsupported", 0, NULL, "leave out what the destination cannot hold", false},
-    {"threads", 0, "NUMBER", "threads that copy (default: 4)", false},
+    {"threads", 0, "NUMBER", "threads that copy (default: 4, or 16 with another system)", false},
+    REMOTE_OPTS,
     {0},
 };
 static const struct cli_opt diff_opts[] = {
@@ -468,7 +472,8 @@ static const struct cli_opt backup_opts[] = {
      false},
     {"verify", 0, NULL, "read every file back after it is written", false},
     {"ignore-unsupported", 0, NULL, "leave out what the destination cannot hold", false},
-    {"threads", 0, "NUMBER", "threads that copy (default: 4)", false},
+    {"threads", 0, "NUMBER", "threads that copy (default: 4, or 16 with another system)", false},
+    REMOTE_OPTS,
     {0},
 };
 static const struct cli_opt chmod_opts[] = {

@@ -12,7 +12,7 @@ daos = executable('daos', 'main.c', 'attr.c', 'autotest.c', 'cont.c', 'cont_acl.
   'mover/backup/draft.c', 'mover/backup/inspect.c', 'mover/backup/plan.c', 'mover/backup/run.c', 'mover/backup/snapshots.c',
   'mover/backup/backup.c', 'mover/backup/lock.c', 'mover/backup/send.c', 'mover/backup/shape.c', 'mover/backup/state.c',
   'mover/backup/tidy.c', 'mover/links.c',
-  remote_link_files, 'mover/remote/spawn.c',
+  remote_link_files, 'mover/remote/spawn.c', 'mover/side_remote.c', 'mover/whole.c',
   s3_config_files, 'mover/s3/meta.c', 'mover/s3/read.c', 'mover/s3/request.c', 'mover/s3/write.c',
   c_args: cold_args,
   include_directories: inc,
@@ -39,3 +39,10 @@ test('s3_config', find_program('python3'), suite: ['s3', 'full'], timeout: 120, 
   executable('test_s3_config', 'mover/s3/test_config.c', s3_config_files, dependencies: [s3_wire_dep, dependency('jansson'), tests_only])])
 test('bench_report', executable('test_bench_report', 'bench/test_report.c', 'bench/report.c',
   dependencies: [client_cmdline_dep, base_dep, cmocka_dep]), suite: 'cli')
+
+fuzz_remote_files = [files('mover/remote/fuzz_remote.c', 'mover/fs.c', 'mover/fs_kernel.c'), remote_link_files]
+test('fuzz_remote', executable('fuzz_remote_runs', fuzz_remote_files, '../../../tests/fuzz/fuzz_runs.c', c_args: '-DFUZZ_RUNS_MAIN',
+  include_directories: [inc, include_directories('../../../tests/fuzz')], dependencies: [client_dep, tests_only]), suite: 'cli')
+if get_option('fuzz')
+  fuzzers += executable('fuzz_remote', fuzz_remote_files, link_args: fuzz_args, dependencies: client_dep)
+endif

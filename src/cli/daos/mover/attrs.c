@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/daos/mover/remote/remote.h"
 #include "cli/daos/mover/s3/s3.h"
 #include "client/dfs/core/idmap.h"
 
@@ -30,13 +31,35 @@ in_group(gid_t gid)
 	return false;
 }
 
+/* In another system the child's user counts, and ids keep their numbers. */
+static void
+remote_owner_fit(const struct wire_hello *user, struct stat *st)
+{
+	bool is_member = user->uid == 0 || st->st_gid == user->gid;
+
+	for (uint32_t i = 0; i < user->group_nr; i++)
+		is_member |= user->groups[i] == st->st_gid;
+	if (user->uid != 0 && st->st_uid != user->uid) {
+		st->st_uid = user->uid;
+		st->st_mode &= ~S_ISUID;
+	}
+	if (!is_member) {
+		st->st_gid = user->gid;
+		st->st_mode &= ~S_ISGID;
+	}
+}
+
 /* As with cp -p: only root gives files away, to owners that its user namespace maps, and set-id
  * bits stay only with their id. */
-static struct stat
-attrs_wanted(const struct stat *src)
+struct stat
+attrs_wanted(const struct copy *c, const struct stat *src)
 {
 	struct stat st = *src;
 
+	if (c->dst_fs->remote != NULL) {
+		remote_owner_fit(remote_hello(c->dst_fs->remote), &st);
+		return st;
+	}
 	if (geteuid() == 0 ? !dfs_id_is_mapped(ID_USER, st.st_uid) : st.st_uid != geteuid()) {
 		st.st_uid = geteuid();
 		st.st_mode &= ~S_ISUID;
@@ -50,9 +73,9 @@ attrs_wanted(const struct stat *src)
 }
 
 bool
-attrs_differ(const struct stat *src, const struct stat *now)
+attrs_differ(const struct copy *c, const struct stat *src, const struct stat *now)
 {
-	struct stat st = attrs_wanted(src);
+	struct stat st = attrs_wanted(c, src);
 
 	return st.st_mode != now->st_mode || st.st_uid != now->st_uid || st.st_gid != now->st_gid;
 }
@@ -193,7 +216,7 @@ attrs_set(const struct attr_pair *p, struct stat *st, int what)
 int
 attrs_copy(const struct attr_pair *p)
 {
-	struct stat st = attrs_wanted(p->st);
+	struct stat st = attrs_wanted(p->copy, p->st);
 	int what = FS_OWNER | FS_TIMES | (S_ISLNK(st.st_mode) ? 0 : FS_MODE);
 	size_t names_len = 0;
 	int rc;

@@ -52,7 +52,8 @@ xattrs_compare(const struct fs_node *a, const struct fs_node *b)
 
 /* A bucket records the owner, whoever copies. */
 int
-attrs_compare(const struct stat *src_st, const struct fs_node *src, const struct fs_node *dst)
+attrs_compare(const struct copy *c, const struct stat *src_st, const struct fs_node *src,
+	      const struct fs_node *dst)
 {
 	struct stat st;
 	int rc = dst->fs->ops->stat(dst, NULL, &st);
@@ -61,7 +62,7 @@ attrs_compare(const struct stat *src_st, const struct fs_node *src, const struct
 		return rc;
 	st.st_size = src_st->st_size;
 	if (!looks_copied(src_st, &st) ||
-	    ((dst->s3 != NULL || attrs_differ(src_st, &st)) &&
+	    ((dst->s3 != NULL || attrs_differ(c, src_st, &st)) &&
 	     (st.st_mode != src_st->st_mode || st.st_uid != src_st->st_uid ||
 	      st.st_gid != src_st->st_gid)))
 		return EBADMSG;
@@ -72,7 +73,7 @@ attrs_compare(const struct stat *src_st, const struct fs_node *src, const struct
 int
 attrs_check(const struct attr_pair *p)
 {
-	int rc = p->copy->ignore_unsupported ? 0 : attrs_compare(p->st, p->src, p->dst);
+	int rc = p->copy->ignore_unsupported ? 0 : attrs_compare(p->copy, p->st, p->src, p->dst);
 
 	if (rc == EBADMSG)
 		copy_finding(p->copy, "altered", p->dir->path, p->name);

@@ -17,13 +17,13 @@
 
 #include "base/bytes.h"
 #include "cli/daos/mover/backup/state.h"
+#include "cli/daos/mover/remote/remote.h"
 #include "cli/daos/mover/s3/s3.h"
 #include "cli/daos/mover/side.h"
-#include "client/dfs/dfs_ext.h"
 
 #define UNVERIFIED "so this copy verifies no checksums and may lack object classes"
 
-enum { THREADS_DEFAULT = 4, THREADS_MAX = 256 };
+enum { THREADS_DEFAULT = 4, THREADS_FAR = 16, THREADS_MAX = 256 };
 
 struct run {
 	struct cli *cli;
@@ -167,9 +167,7 @@ snapshot_open(struct run *r, const char *name)
 	if (rc == 0)
 		rc = side_snapshot(r->cli, &r->src, name, &epoch);
 	if (rc == 0)
-		rc = side_mount(r->cli, &r->src, O_RDONLY, epoch);
-	if (rc == 0)
-		dfs_check_permissions(r->src.fs.dfs);
+		rc = side_mount_checked(r->cli, &r->src, O_RDONLY, epoch);
 	return rc != 0 ? rc : side_links_check(r->cli, &r->src, &r->src.fs, NULL, r->restores);
 }
 
@@ -450,7 +448,7 @@ restored_dir_place(struct run *r)
 static int
 place(struct run *r)
 {
-	int rc = r->copy.in_place && r->dst.fs.dfs != NULL ? parents_restore(r) : 0;
+	int rc = r->copy.in_place && fs_is_container(&r->dst.fs) ? parents_restore(r) : 0;
 
 	if (r->dst.fs.ops == NULL) /* a dry run has not created the container */
 		return 0;
@@ -539,10 +537,14 @@ static int
 containers_prepare(struct run *r)
 {
 	const char *file = cli_value(r->cli, "preserve-props");
-	bool from = r->src.t.opened, to = r->dst.t.connected;
+	bool from = r->src.t.opened, to = r->dst.t.connected || r->dst.is_remote;
 	json_t *settings = NULL;
 	int rc = 0;
 
+	if (file != NULL && (r->src.is_remote || r->dst.is_remote))
+		return cli_fail(
+		    r->cli, -DER_INVAL,
+		    "--preserve-props does not work with a container in another system");
 	if (file != NULL && from == to)
 		return cli_fail(
 		    r->cli, -DER_INVAL,
@@ -553,15 +555,17 @@ containers_prepare(struct run *r)
 		return file != NULL ? settings_save(r, file) : 0;
 	if (file != NULL)
 		rc = settings_load(r, file, &settings);
-	else if (from && !r->dst.t.opened && (rc = settings_get(r->src.t.coh, &settings)) != 0)
+	else if (from && !side_has_container(&r->dst) &&
+		 (rc = settings_get(r->src.t.coh, &settings)) != 0)
 		rc = cli_fail_der(r->cli, rc, "failed to read the properties of %s", r->src.text);
 	if (settings != NULL && from && r->copy.keeps_layout)
 		side_defaults_add(&r->src, settings);
 	if (file == NULL && r->copy.from_backup)
 		settings = settings_recorded(r->copy.manifest, settings);
-	if (rc == 0 && !r->dst.t.opened)
+	if (rc == 0 && !side_has_container(&r->dst))
 		rc = side_create(r->cli, &r->dst, settings);
-	if (rc == 0 && settings != NULL && (rc = settings_set_attrs(settings, r->dst.t.coh)) != 0)
+	if (rc == 0 && settings != NULL && !r->dst.is_remote &&
+	    (rc = settings_set_attrs(settings, r->dst.t.coh)) != 0)
 		rc = cli_fail_der(r->cli, rc, "failed to set the attributes of %s", r->dst.text);
 	json_decref(settings);
 	return rc;
@@ -616,6 +620,13 @@ copy_init(struct cli *cli, struct copy *c)
 }
 
 void
+copy_threads_far(const struct cli *cli, struct copy *c)
+{
+	if (cli_value(cli, "threads") == NULL)
+		c->thread_nr = THREADS_FAR;
+}
+
+void
 copy_fini(struct copy *c)
 {
 	manifest_close(c->manifest);
@@ -664,7 +675,7 @@ static int
 summary(struct run *r)
 {
 	const struct copy *c = &r->copy;
-	const char *kind = r->dst.is_bucket ? "S3" : r->dst.fs.dfs != NULL ? "DAOS" : "POSIX";
+	const char *kind = r->dst.is_bucket ? "S3" : fs_is_container(&r->dst.fs) ? "DAOS" : "POSIX";
 	const struct fs *bucket = r->dst.is_bucket ? &r->dst.fs : &r->src.fs;
 	json_t *response = sides_json(&r->src, &r->dst);
 
@@ -760,13 +771,17 @@ restore_resolve(struct run *r)
 static const char *
 url_without_snap(struct run *r, const char *url)
 {
-	int mark = 0, end = 0;
+	int host = 0, mark = 0, end = 0;
 
 	if (url == NULL || r->snap != NULL || strlen(url) >= sizeof(r->url))
 		return url;
-	(void)sscanf(url, "daos://%*[^/]/%*[^/@]%n@%*[^/]%n", &mark, &end);
+	if (remote_url(url) != NULL)
+		host = (int)(remote_url(url) - url);
+	(void)sscanf(url + host, "daos://%*[^/]/%*[^/@]%n@%*[^/]%n", &mark, &end);
 	if (end == 0 || end - mark > DAOS_SNAPSHOT_MAX_LEN)
 		return url;
+	mark += host;
+	end += host;
 	snprintf(r->src.t.snap.name, sizeof(r->src.t.snap.name), "%.*s", end - mark - 1,
 		 url + mark + 1);
 	snprintf(r->url, sizeof(r->url), "%.*s%s", mark, url, url + end);
@@ -807,6 +822,8 @@ copy_run(struct run *r)
 	if (rc != 0)
 		return rc;
 	r->copy.lane_nr = MAX(fs_lane_nr(&r->src.fs), fs_lane_nr(&r->dst.fs));
+	if (r->src.is_remote || r->dst.is_remote)
+		copy_threads_far(r->cli, &r->copy);
 	r->copy.progress = progress_begin(r->cli, "copying", "files");
 	if (r->top.only == NULL || !excludes_match(&r->copy.excludes, r->source.name, false))
 		rc = tree_copy(&r->copy, &r->top);
@@ -827,9 +844,12 @@ run(struct cli *cli, bool restores)
 	    .snap = cli_value(cli, "snap"),
 	    .restores = restores,
 	    .top.dir.path = top_path,
+	    .src.may_be_remote = true,
+	    .dst.may_be_remote = true,
 	};
 	int rc = copy_run(&r);
 
+	rc = side_remote_result(cli, &r.dst, side_remote_result(cli, &r.src, rc));
 	fs_close(&r.top.dir.src);
 	fs_close(&r.top.dir.dst);
 	copy_fini(&r.copy);

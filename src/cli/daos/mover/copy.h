@@ -170,6 +170,13 @@ struct file_pair;
 /* Compare the source with its record, and read it unless its sum is known. EUCLEAN: they differ. */
 int item_verify(struct file_pair *pair);
 
+/* --- whole.c --- */
+
+/* Could the destination take the item in one request? */
+bool whole_may_fit(const struct copy_item *item);
+/* Try that with the open source. After false the destination is as it was. */
+bool whole_send(struct file_pair *pair, const char *temp);
+
 /* --- links.c --- */
 
 #define LINK_IN_DESTINATION                                                                        \
@@ -255,15 +262,18 @@ struct attr_pair {
 };
 /* Give dst the owner, extended attributes, mode and times of the source. */
 int attrs_copy(const struct attr_pair *pair);
+/* Return the attributes that a copy can get. */
+struct stat attrs_wanted(const struct copy *c, const struct stat *src);
 /* Does a copy get the extended attribute? */
 bool xattr_travels(const char *name);
 /* Would attrs_copy() change the mode or owner of something that is now as `now` says? */
-bool attrs_differ(const struct stat *src, const struct stat *now);
+bool attrs_differ(const struct copy *c, const struct stat *src, const struct stat *now);
 
 /* --- compare.c --- */
 
 /* Compare the attributes and extended attributes of two nodes. EBADMSG: they differ. */
-int attrs_compare(const struct stat *src_st, const struct fs_node *src, const struct fs_node *dst);
+int attrs_compare(const struct copy *c, const struct stat *src_st, const struct fs_node *src,
+		  const struct fs_node *dst);
 /* Report differences in place of dir_make(), attrs_copy() and the copy of an item. */
 int dir_compare(struct copy *c, const struct fs_node *parent, const char *name,
 		struct copy_dir *dir);
@@ -274,6 +284,8 @@ int item_compare(struct file_pair *pair, const char *target);
 
 /* Parse the options that all copying commands have into c, which must be zeroed. */
 int copy_init(struct cli *cli, struct copy *c);
+/* Raise the default of --threads for another system, where a thread mostly waits. */
+void copy_threads_far(const struct cli *cli, struct copy *c);
 void copy_fini(struct copy *c);
 /* Print the counts, and add them to the response. */
 void copy_counts_print(struct cli *cli, const struct copy *c, json_t *response);

@@ -5,9 +5,17 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
+#include <unistd.h>
 
 #include "base/hash.h"
+#include "cli/daos/mover/remote/remote.h"
 #include "client/event/event.h"
+
+uid_t
+fs_uid(const struct fs *fs)
+{
+	return fs->remote != NULL ? remote_hello(fs->remote)->uid : geteuid();
+}
 
 int
 fs_close(struct fs_node *node)

@@ -79,7 +79,8 @@ struct fs_range {
 /* A regular file with all that it has. */
 struct fs_whole {
 	const char *temp, *name;
-	struct stat st; /* its size, owner, mode and times */
+	struct stat st;
+	int what; /* of st is set, besides the size */
 	const void *data;
 	bool bare; /* it must not inherit an ACL */
 };
@@ -140,6 +141,8 @@ struct fs_ops {
 extern const struct fs fs_kernel;
 extern const struct fs_ops fs_container_ops;
 
+/* Return the user who owns what this process creates there. */
+uid_t fs_uid(const struct fs *fs);
 /* Accepts a node that is not open. */
 int fs_close(struct fs_node *node);
 /* ops->read() that also adds to the file's sum. */

@@ -132,7 +132,7 @@ file_stays(struct file_pair *pair, const struct stat *there)
 				 item->record->layout.ctime_ns != 0 &&
 				 item->record->layout.ctime_ns != time_ns(there->st_ctim);
 	const bool compare = item->copy->verify || item_is_doubted(item) || lacks_ctime;
-	bool differ = attrs_differ(&item->entry->st, there) || item_is_doubted(item);
+	bool differ = attrs_differ(item->copy, &item->entry->st, there) || item_is_doubted(item);
 	int rc;
 
 	if (!differ && !compare)
@@ -150,7 +150,7 @@ file_stays(struct file_pair *pair, const struct stat *there)
 		rc = item_verify(pair);
 	if (rc == 0 && differ && dir->s3 != NULL) /* new attributes are a new object there */
 		differ = has_other_links(item, there) ||
-			 attrs_compare(&item->entry->st, &pair->src, &pair->dst) != 0;
+			 attrs_compare(item->copy, &item->entry->st, &pair->src, &pair->dst) != 0;
 	if (rc == 0 && item->copy->compare && !item->copy->exact) /* for the extended attributes */
 		fs_permit(dir, item->dst_name, S_IWUSR);
 	if (rc == 0 && differ)
@@ -176,13 +176,13 @@ stays(struct file_pair *pair, const struct stat *there, const char *target)
 		return false;
 	if (has_other_links(item, there) && !(S_ISREG(there->st_mode) && item_is_doubted(item)))
 		return false;
-	if (item_is_doubted(item) && S_ISLNK(there->st_mode) && geteuid() == 0 &&
+	if (item_is_doubted(item) && S_ISLNK(there->st_mode) && fs_uid(dir->fs) == 0 &&
 	    (there->st_uid != item->entry->st.st_uid || there->st_gid != item->entry->st.st_gid))
 		return false;
 	if (S_ISREG(there->st_mode))
 		return file_stays(pair, there);
 	if (!S_ISLNK(there->st_mode))
-		return !item_is_doubted(item) && !attrs_differ(&item->entry->st, there);
+		return !item_is_doubted(item) && !attrs_differ(item->copy, &item->entry->st, there);
 	return dir->fs->ops->read_link(dir, item->dst_name, old) == 0 && strcmp(old, target) == 0;
 }
 
@@ -196,7 +196,7 @@ temp_resume(struct file_pair *pair, const char *temp)
 
 	if (dir->fs->ops->open(dir, temp, O_RDWR, &pair->dst) == 0 &&
 	    dir->fs->ops->stat(&pair->dst, NULL, &st) == 0 && S_ISREG(st.st_mode) &&
-	    st.st_uid == geteuid() && st.st_nlink == 1)
+	    st.st_uid == fs_uid(dir->fs) && st.st_nlink == 1)
 		off = data_resume_off(pair);
 	if (off == 0)
 		fs_close(&pair->dst);
@@ -211,7 +211,7 @@ temp_is_ours(const struct file_pair *pair, const char *temp)
 	struct stat ours, named;
 	int rc;
 
-	if (dir->fs->dfs != NULL)
+	if (fs_is_container(dir->fs))
 		return 0; /* setting the attributes would have failed */
 	rc = dir->fs->ops->stat(&pair->dst, NULL, &ours);
 	if (rc == 0)
@@ -292,8 +292,13 @@ temp_replace(struct file_pair *pair, const char *target)
 {
 	const struct fs_node *dir = &pair->item->dir->dst;
 	char temp[TEMP_NAME_SIZE];
-	int rc = temp_make(pair, temp_name(pair->item->dst_name, temp), target);
+	const bool may_fit = whole_may_fit(pair->item);
+	int rc = may_fit ? source_open(pair) : 0;
 
+	temp_name(pair->item->dst_name, temp);
+	if (rc != 0 || (may_fit && whole_send(pair, temp)))
+		return rc;
+	rc = temp_make(pair, temp, target);
 	if (rc == EEXIST && dir->fs->ops->unlink(dir, temp) == 0)
 		rc = temp_make(pair, temp, target);
 	if (rc == 0) {
@@ -425,7 +430,7 @@ item_run(struct file_pair *pair)
 	if (item->copy->backs_up && item->record != NULL)
 		*item->sum = (struct file_sum){.known = true, .value = item->record->sum};
 	if (item->patch != NULL && dst->fs->s3 == NULL &&
-	    (dst->fs->dfs != NULL || data_stays(item)))
+	    (fs_is_container(dst->fs) || data_stays(item)))
 		return patch_in_place(pair);
 	if (item->dir->is_new || (item->differs && item->same_path == NULL) ||
 	    dst->fs->ops->stat(dst, item->dst_name, &there) != 0)

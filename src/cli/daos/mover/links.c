@@ -36,10 +36,11 @@ link_would_hide(const struct fs_node *node, const char *xattr)
 	return strcmp(xattr, DUNS_XATTR_NAME) == 0 && has_entries(node);
 }
 
+/* For a directory that libdfs has not opened in this process. */
 static bool
-kernel_dir_is_link(const struct fs_node *dir)
+foreign_dir_is_link(const struct fs_node *dir)
 {
-	return dir->fs->ops == fs_kernel.ops &&
+	return dir->fs != NULL && (dir->fs->ops == fs_kernel.ops || dir->remote != NULL) &&
 	       dir->fs->ops->get_xattr(dir, DUNS_XATTR_NAME, NULL, &(size_t){0}) == 0;
 }
 
@@ -50,7 +51,7 @@ link_notice(struct copy *c, const struct copy_dir *dir, const char *name,
 	bool is_link, is_filled;
 	int rc = container_has_xattr(node, DUNS_XATTR_NAME, &is_link);
 
-	if (c->from_backup || !(is_link || (name[0] == '\0' && kernel_dir_is_link(node))))
+	if (c->from_backup || !(is_link || (name[0] == '\0' && foreign_dir_is_link(node))))
 		return rc;
 	is_filled = has_entries(node);
 	if (!is_filled ||
@@ -70,6 +71,11 @@ link_guard(const struct copy *c, const struct copy_dir *dir)
 	bool was_link = false;
 	int rc;
 
+	if (!c->backs_up && dir->dst.remote != NULL)
+		return foreign_dir_is_link(&dir->dst) && has_entries(&dir->src) &&
+			       !has_entries(&dir->dst)
+			   ? EREMOTE
+			   : 0;
 	if (c->backs_up || dir->dst.obj == NULL)
 		return 0;
 	rc = dfs_cont_link_read(dir->dst.obj, &(struct dfs_cont_link){0});

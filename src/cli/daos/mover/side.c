@@ -12,7 +12,9 @@
 
 #include "base/hash.h"
 #include "cli/daos/links.h"
+#include "cli/daos/mover/remote/remote.h"
 #include "cli/daos/mover/s3/s3.h"
+#include "cli/daos/snap_advice.h"
 #include "client/dfs/dfs_ext.h"
 #include "client/dfs/widen/extension.h"
 
@@ -137,9 +139,14 @@ side_parse(struct cli *cli, const char *what, const char *text, bool entry, stru
 		return cli_fail(cli, -DER_INVAL, "%s is required", what);
 	if (has_scheme(text, S3_SCHEME))
 		return bucket_resolve(cli, what, s);
-	if (!has_scheme(text, DIRECT_PREFIX))
+	s->is_remote = remote_url(text) != NULL;
+	if (s->is_remote && !s->may_be_remote)
+		return cli_fail(cli, -DER_INVAL,
+				"%s cannot be in another system; run the command where %s is", what,
+				text);
+	if (!s->is_remote && !has_scheme(text, DIRECT_PREFIX))
 		rc = local_resolve(s, entry);
-	else if (duns_resolve_path(text, &attr) == 0)
+	else if (duns_resolve_path(s->is_remote ? remote_url(text) : text, &attr) == 0)
 		rc = container_take(s, &attr, "");
 	else
 		return cli_fail(cli, -DER_INVAL,
@@ -149,7 +156,8 @@ side_parse(struct cli *cli, const char *what, const char *text, bool entry, stru
 		return cli_fail(cli, -DER_INVAL, "%s: %s: %s", what, text, place_error_text(rc));
 	if (rc != 0)
 		return cli_fail_errno(cli, rc, "%s: %s", what, text);
-	if (s->in_mount || s->t.cont[0] == '\0' || s->layout != DAOS_PROP_CO_LAYOUT_POSIX)
+	if (s->in_mount || s->is_remote || s->t.cont[0] == '\0' ||
+	    s->layout != DAOS_PROP_CO_LAYOUT_POSIX)
 		return 0;
 	rc = links_follow(cli, &s->t, s->path, entry ? O_NOFOLLOW : 0);
 	s->is_root = strcmp(s->path, "/") == 0;
@@ -180,6 +188,8 @@ side_open_container(struct cli *cli, struct side *s, unsigned flags)
 		    "%s is not in a container, so it has no snapshots; give a path in a "
 		    "mount, or daos://POOL/CONTAINER[/PATH]",
 		    s->text);
+	if (s->is_remote)
+		return side_remote_connect(cli, s, false);
 	rc = target_connect(cli, &s->t, DAOS_PC_RO, 0);
 	return rc != 0 ? rc : target_open(cli, &s->t, flags);
 }
@@ -187,8 +197,11 @@ side_open_container(struct cli *cli, struct side *s, unsigned flags)
 int
 side_snapshots(struct cli *cli, const struct side *s, struct dfs_snapshot **ret, uint32_t *ret_nr)
 {
-	int rc = dfs_snapshots_list(s->t.coh, ret, ret_nr);
+	int rc = s->is_remote ? remote_snapshots(s->remote, s->remote_cont, ret, ret_nr)
+			      : dfs_snapshots_list(s->t.coh, ret, ret_nr);
 
+	if (rc < 0)
+		return cli_fail_der(cli, rc, "failed to list the snapshots of %s", s->text);
 	return rc == 0 ? 0 : cli_fail_errno(cli, rc, "failed to list the snapshots of %s", s->text);
 }
 
@@ -215,15 +228,28 @@ side_snapshot(struct cli *cli, const struct side *s, const char *name, daos_epoc
 		return rc;
 	return cli_fail(
 	    cli, -DER_NONEXIST,
-	    "container %s has no snapshot \"%s\"; `daos container list-snaps %s %s` lists them",
-	    s->t.cont, name, s->t.pool, s->t.cont);
+	    "container %s has no snapshot \"%s\"; `daos container list-snaps %s %s` lists them%s",
+	    s->t.cont, name, s->t.pool, s->t.cont, s->is_remote ? " in that system" : "");
+}
+
+int
+side_snapshot_create(struct cli *cli, const struct side *s, char *name, daos_epoch_t *ret_epoch)
+{
+	int rc = s->is_remote ? remote_snapshot_create(s->remote, s->remote_cont, name, ret_epoch)
+			      : daos_cont_create_snap(s->t.coh, ret_epoch, name, NULL);
+
+	return rc == 0 ? 0
+		       : cli_fail_der(cli, rc, "failed to create a snapshot of %s%s", s->text,
+				      snap_advice(rc));
 }
 
 int
 side_snapshot_destroy(struct cli *cli, const struct side *s, daos_epoch_t epoch)
 {
-	int rc = daos_cont_destroy_snap(
-	    s->t.coh, (daos_epoch_range_t){.epr_lo = epoch, .epr_hi = epoch}, NULL);
+	int rc = s->is_remote
+		     ? remote_snapshot_destroy(s->remote, s->remote_cont, epoch)
+		     : daos_cont_destroy_snap(
+			   s->t.coh, (daos_epoch_range_t){.epr_lo = epoch, .epr_hi = epoch}, NULL);
 
 	if (rc == 0 || rc == -DER_NONEXIST)
 		return 0;
@@ -331,11 +357,13 @@ use_kernel(struct side *s)
 	return 0;
 }
 
-static int
-mount_checked(struct cli *cli, struct side *s, int access)
+int
+side_mount_checked(struct cli *cli, struct side *s, int access, daos_epoch_t epoch)
 {
-	int rc = side_mount(cli, s, access, 0);
+	int rc = side_mount(cli, s, access, epoch);
 
+	if (rc == 0 && s->is_remote)
+		return side_remote_links_refuse(cli, s);
 	if (rc == 0)
 		dfs_check_permissions(s->fs.dfs);
 	return rc;
@@ -353,6 +381,12 @@ side_open(struct cli *cli, struct side *s, bool write)
 
 	if (s->is_bucket)
 		return s3_open(cli, s->text, &s->fs);
+	if (s->is_remote) {
+		rc = side_remote_connect(cli, s, write);
+		return rc != 0 || !side_has_container(s)
+			   ? rc
+			   : side_mount_checked(cli, s, write ? O_RDWR : O_RDONLY, 0);
+	}
 	if (t->pool[0] == '\0' || s->layout != DAOS_PROP_CO_LAYOUT_POSIX || s->read_only)
 		return use_kernel(s);
 	rc = daos_pool_connect(t->pool, cli_value(cli, "sys-name"), write ? DAOS_PC_RW : DAOS_PC_RO,
@@ -368,7 +402,7 @@ side_open(struct cli *cli, struct side *s, bool write)
 				    &t->cont_info, NULL);
 	t->opened = rc == 0;
 	if (rc == 0)
-		return mount_checked(cli, s, write ? O_RDWR : O_RDONLY);
+		return side_mount_checked(cli, s, write ? O_RDWR : O_RDONLY, 0);
 	if (s->in_mount)
 		return use_kernel(s);
 	if (!t->connected)
@@ -382,10 +416,13 @@ side_open(struct cli *cli, struct side *s, bool write)
 }
 
 static int
-container_create(struct target *t, dfs_attr_t *attr)
+container_create(struct side *s, dfs_attr_t *attr)
 {
+	struct target *t = &s->t;
 	uuid_t *uuid = &t->cont_info.ci_uuid;
 
+	if (s->is_remote)
+		return side_remote_create(s, attr);
 	return t->cont[0] == '\0'
 		   ? dfs_cont_create(t->poh, uuid, attr, &t->coh, NULL)
 		   : dfs_cont_create_with_label(t->poh, t->cont, attr, uuid, &t->coh, NULL);
@@ -399,13 +436,13 @@ container_create_fitting(struct side *s, dfs_attr_t attr)
 	static const char *const changes[] = {"default object classes with fewer groups",
 					      "the pool's default object classes",
 					      "the pool's default properties and object classes"};
-	int rc = container_create(&s->t, &attr);
+	int rc = container_create(s, &attr);
 
 	for (int i = 0; rc == EINVAL && i < 3; i++) {
 		attr.da_file_oclass_id = i == 0 ? attr.da_file_oclass_id | MAX_NUM_GROUPS : 0;
 		attr.da_dir_oclass_id = i == 0 ? attr.da_dir_oclass_id : 0;
 		attr.da_props = i < 2 ? attr.da_props : NULL;
-		rc = container_create(&s->t, &attr);
+		rc = container_create(s, &attr);
 		if (rc == 0)
 			fprintf(stderr,
 				"NOTICE: daos: the settings of the original container do not fit "
@@ -431,16 +468,17 @@ side_create(struct cli *cli, struct side *s, const json_t *settings)
 	if (rc != 0)
 		return cli_fail_der(cli, rc, "%s: the properties for the container are not valid",
 				    s->text);
-	rc = has_defaults ? container_create_fitting(s, attr) : container_create(t, &attr);
+	rc = has_defaults ? container_create_fitting(s, attr) : container_create(s, &attr);
 	daos_prop_free(attr.da_props);
 	if (rc != 0)
 		return cli_fail_errno(cli, rc, "%s: failed to create the container", s->text);
-	t->opened = s->created = true;
+	s->created = true;
+	t->opened = !s->is_remote;
 	uuid_unparse_lower(t->cont_info.ci_uuid, uuid_text);
 	if (t->cont[0] == '\0')
 		snprintf(t->cont, sizeof(t->cont), "%s", uuid_text);
 	fprintf(cli_out(cli), "Successfully created container %s\n", uuid_text);
-	return mount_checked(cli, s, O_RDWR);
+	return side_mount_checked(cli, s, O_RDWR, 0);
 }
 
 void
@@ -498,8 +536,10 @@ mount_into(struct cli *cli, const struct side *s, int access, daos_epoch_t epoch
 	    .access = access,
 	    .dev = container_dev(s->t.cont_info.ci_uuid),
 	};
-	rc = mount_as(s, access, fs);
-	if (rc == EPERM)
+	rc = s->is_remote ? remote_mount(s->remote, s->remote_cont, s->t.cont_info.ci_uuid, access,
+					 epoch, true, fs)
+			  : mount_as(s, access, fs);
+	if (rc == EPERM && !s->is_remote)
 		rc = mount_as(s, access | DFS_BALANCED, fs);
 	if (rc == EINVAL)
 		return cli_fail(
@@ -529,6 +569,7 @@ side_unmount(struct side *s)
 	if (s->fs.dfs != NULL)
 		dfs_umount(s->fs.dfs);
 	s->fs.dfs = NULL;
+	remote_unmount(&s->fs);
 }
 
 void
@@ -537,6 +578,8 @@ side_close(struct side *s)
 	side_unmount(s);
 	s3_close(&s->fs);
 	target_close(&s->t);
+	remote_close(s->remote);
+	s->remote = NULL;
 }
 
 json_t *

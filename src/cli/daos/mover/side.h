@@ -23,7 +23,18 @@ struct side {
 	struct fs fs;             /* after side_mount() */
 	bool is_bucket;           /* s3://BUCKET/PREFIX, and path is /PREFIX */
 	bool created;             /* the container, by this run */
+	bool may_be_remote;       /* set before side_parse(), if the command allows that */
+	bool is_remote; /* HOST:daos://...; t has the names and the uuid, but no handles */
+	struct remote *remote;
+	uint64_t remote_pool, remote_cont; /* the child's handles; 0: none */
 };
+
+/* Has side_open() found the container, or side_create() made it? */
+static inline bool
+side_has_container(const struct side *s)
+{
+	return s->t.opened || s->remote_cont != 0;
+}
 
 /* --- side.c. All report their errors. --- */
 
@@ -51,6 +62,8 @@ int side_create(struct cli *cli, struct side *s, const json_t *settings);
 void side_defaults_add(const struct side *s, json_t *settings);
 /* Mount the open container as a file system that checks no permissions; epoch 0: not a snapshot. */
 int side_mount(struct cli *cli, struct side *s, int access, daos_epoch_t epoch);
+/* The same with the checks. A container in another system always has them. */
+int side_mount_checked(struct cli *cli, struct side *s, int access, daos_epoch_t epoch);
 /* Mount a snapshot as a further such file system. Release it with dfs_umount(). */
 int side_mount_snapshot(struct cli *cli, const struct side *s, daos_epoch_t epoch, struct fs *ret);
 void side_unmount(struct side *s);
@@ -63,7 +76,19 @@ json_t *sides_json(const struct side *src, const struct side *dst);
 /* List the snapshots of the open container, oldest first. The caller frees the list. */
 int side_snapshots(struct cli *cli, const struct side *s, struct dfs_snapshot **ret,
 		   uint32_t *ret_nr);
+int side_snapshot_create(struct cli *cli, const struct side *s, char *name,
+			 daos_epoch_t *ret_epoch);
 int side_snapshot_destroy(struct cli *cli, const struct side *s, daos_epoch_t epoch);
+
+/* --- side_remote.c --- */
+
+/* Start the child, and open the container. For a writer it need not exist. */
+int side_remote_connect(struct cli *cli, struct side *s, bool write);
+/* Create and open the container. Returns an errno value, and reports nothing. */
+int side_remote_create(struct side *s, const dfs_attr_t *attr);
+int side_remote_links_refuse(struct cli *cli, const struct side *s);
+/* Return a command's result. If it has failed with a broken link, its error then says that. */
+int side_remote_result(struct cli *cli, const struct side *s, int rc);
 
 /* --- times.c --- */
 

@@ -135,17 +135,19 @@ destination_open(struct backup *b)
 	rc = side_open(b->cli, &b->dst, !b->copy.checks);
 	if (rc == 0 && b->copy.dry && b->dst.fs.ops == NULL)
 		return 0;
-	if (rc == 0 && b->dst.t.connected && !b->dst.t.opened)
+	if (rc == 0 && (b->dst.t.connected || b->dst.is_remote) && !side_has_container(&b->dst))
 		rc = container_create(b);
 	if (rc != 0)
 		return rc;
-	if (b->dst.t.opened &&
+	if (b->dst.is_remote)
+		copy_threads_far(b->cli, &b->copy);
+	if (side_has_container(&b->dst) &&
 	    uuid_compare(b->dst.t.cont_info.ci_uuid, b->src.t.cont_info.ci_uuid) == 0)
 		return cli_fail(
 		    b->cli, -DER_INVAL,
 		    "%s is in the container that it would back up; choose another place",
 		    b->dst.text);
-	if (b->dst.fs.dfs == NULL && cli_value(b->cli, "keep") != NULL)
+	if (!fs_is_container(&b->dst.fs) && cli_value(b->cli, "keep") != NULL)
 		return cli_fail(
 		    b->cli, -DER_INVAL,
 		    "--keep needs a container as destination, because only that has snapshots");
@@ -301,7 +303,7 @@ stop_report(struct backup *b, int err)
 		    b->cli, err == ENOSPC ? -DER_NOSPACE : -DER_QUOTA_LIMIT,
 		    "%s is full (%s), so the backup is incomplete; give it more room%s, or add %s",
 		    dst, strerror(err),
-		    b->dst.fs.dfs != NULL ? ", destroy its older snapshots" : "",
+		    fs_is_container(&b->dst.fs) ? ", destroy its older snapshots" : "",
 		    b->force ? "--exclude"
 			     : "--force, which first removes deleted files and older versions");
 	if (trouble != NULL)
@@ -389,11 +391,12 @@ backup_run(struct backup *b)
 int
 run_fs_backup(struct cli *cli)
 {
-	struct backup b = {.cli = cli};
+	struct backup b = {.cli = cli, .dst.may_be_remote = true};
 	int rc = backup_run(&b);
 
 	if (rc != 0 && b.dst_err != 0)
 		rc = stop_report(&b, b.dst_err);
+	rc = side_remote_result(cli, &b.dst, rc);
 	plan_free(&b);
 	manifest_close(b.old_manifest);
 	copy_fini(&b.copy);

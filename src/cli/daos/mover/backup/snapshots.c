@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include "cli/daos/mover/backup/backup.h"
-#include "cli/daos/snap_advice.h"
 #include "client/lib/for_dfs.h"
 
 enum { PREFIX_SIZE = 32 };
@@ -57,10 +56,7 @@ target_take(struct backup *b)
 	strftime(date, sizeof(date), "%Y%m%dT%H%M%S", gmtime_r(&now.tv_sec, &tm));
 	snprintf(b->state.name, sizeof(b->state.name), "%s%s.%03ldZ", name_prefix(b, prefix), date,
 		 now.tv_nsec / 1000000);
-	rc = daos_cont_create_snap(b->src.t.coh, &b->state.target, b->state.name, NULL);
-	return rc == 0 ? 0
-		       : cli_fail_der(b->cli, rc, "failed to create a snapshot of %s%s",
-				      b->src.text, snap_advice(rc));
+	return side_snapshot_create(b->cli, &b->src, b->state.name, &b->state.target);
 }
 
 void
@@ -105,23 +101,21 @@ int
 destination_snapshot(struct backup *b)
 {
 	struct dfs_snapshot *v = NULL;
-	uint64_t kept_nr = 0;
+	uint64_t kept_nr = 1;
 	daos_epoch_t epoch;
 	uint32_t nr = 0;
 	int rc;
 
-	if (b->dst.fs.dfs == NULL || !state_is_complete(&b->state))
+	if (!fs_is_container(&b->dst.fs) || !state_is_complete(&b->state))
 		return 0;
-	rc = snap_find(b->cli, &b->dst.t, b->state.name, &epoch);
-	if (rc == 0 && epoch == 0) {
+	rc = side_snapshots(b->cli, &b->dst, &v, &nr);
+	for (uint32_t i = 0; i < nr; i++)
+		if (strcmp(v[i].name, b->state.name) == 0)
+			kept_nr = 0; /* it is in the list */
+	if (rc == 0 && kept_nr > 0) {
 		dc_later_wait(0);
-		rc = daos_cont_create_snap(b->dst.t.coh, &epoch, b->state.name, NULL);
-		if (rc != 0)
-			return cli_fail_der(b->cli, rc, "failed to create a snapshot of %s%s",
-					    b->dst.text, snap_advice(rc));
+		rc = side_snapshot_create(b->cli, &b->dst, b->state.name, &epoch);
 	}
-	if (rc == 0)
-		rc = side_snapshots(b->cli, &b->dst, &v, &nr);
 	for (uint32_t i = nr; rc == 0 && i-- > 0;)
 		if (is_own(b, &v[i]) && ++kept_nr > b->state.keep_nr)
 			rc = side_snapshot_destroy(b->cli, &b->dst, v[i].epoch);

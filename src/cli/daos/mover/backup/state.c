@@ -236,11 +236,27 @@ file_replace(const struct fs_node *dir, const char *name, struct fs_range text, 
 	return rc;
 }
 
+/* A container makes the file durable at once. */
+static int
+file_put(const struct fs_node *dir, const char *name, struct fs_range bytes)
+{
+	struct fs_whole file = {
+	    .temp = STATE_TEMP,
+	    .name = name,
+	    .st = {.st_mode = S_IFREG | 0644, .st_size = (off_t)bytes.len},
+	    .data = bytes.buf,
+	    .what = FS_MODE,
+	};
+
+	return dir->fs->ops->put != NULL ? dir->fs->ops->put(dir, &file) : ENOTSUP;
+}
+
 int
 state_file_write(const struct fs_node *dir, const char *name, struct fs_range bytes, bool durable)
 {
-	return dir->fs->s3 != NULL ? s3_put_bytes(dir, name, bytes)
-				   : file_replace(dir, name, bytes, durable);
+	if (dir->fs->s3 != NULL)
+		return s3_put_bytes(dir, name, bytes);
+	return file_put(dir, name, bytes) == 0 ? 0 : file_replace(dir, name, bytes, durable);
 }
 
 int

@@ -134,6 +134,24 @@ remote_create_special(const struct fs_node *dir, const char *name, const struct 
 	return call_run(&c, WIRE_SPECIAL);
 }
 
+static void
+attrs_write(struct codec_wr *wr, const struct stat *st, int what)
+{
+	struct stat set = {.st_mode = st->st_mode, .st_uid = st->st_uid, .st_gid = st->st_gid};
+
+	if (what & FS_TIMES) {
+		set.st_atim = st->st_atim;
+		set.st_mtim = st->st_mtim;
+	}
+	if (what & FS_SIZE)
+		set.st_size = st->st_size;
+	wire_wr_stat(wr, &set, (daos_obj_id_t){0});
+	codec_wr_u32(wr, (what & FS_OWNER ? DFS_SET_ATTR_UID | DFS_SET_ATTR_GID : 0) |
+			     (what & FS_MODE ? DFS_SET_ATTR_MODE : 0) |
+			     (what & FS_TIMES ? DFS_SET_ATTR_ATIME | DFS_SET_ATTR_MTIME : 0) |
+			     (what & FS_SIZE ? DFS_SET_ATTR_SIZE : 0));
+}
+
 static int
 remote_put(const struct fs_node *dir, const struct fs_whole *file)
 {
@@ -141,7 +159,7 @@ remote_put(const struct fs_node *dir, const struct fs_whole *file)
 
 	call_begin(&c, dir, file->temp);
 	codec_wr_str(&c.args, file->name);
-	wire_wr_stat(&c.args, &file->st, (daos_obj_id_t){0});
+	attrs_write(&c.args, &file->st, file->what);
 	codec_wr_bool(&c.args, file->bare);
 	c.data = file->data;
 	c.data_len = (size_t)file->st.st_size;
@@ -225,11 +243,7 @@ remote_set_attr(const struct fs_node *node, const char *name, const struct stat 
 	struct remote_call c;
 
 	call_begin(&c, node, name != NULL ? name : "");
-	wire_wr_stat(&c.args, st, (daos_obj_id_t){0});
-	codec_wr_u32(&c.args, (what & FS_OWNER ? DFS_SET_ATTR_UID | DFS_SET_ATTR_GID : 0) |
-				  (what & FS_MODE ? DFS_SET_ATTR_MODE : 0) |
-				  (what & FS_TIMES ? DFS_SET_ATTR_ATIME | DFS_SET_ATTR_MTIME : 0) |
-				  (what & FS_SIZE ? DFS_SET_ATTR_SIZE : 0));
+	attrs_write(&c.args, st, what);
 	return call_run(&c, WIRE_SET_ATTR);
 }
 

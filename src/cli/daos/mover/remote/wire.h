@@ -42,7 +42,7 @@ enum wire_op {
 	WIRE_OPEN,        /* node, name, enum wire_open -> node */
 	WIRE_CREATE,      /* node, name, mode -> node */
 	WIRE_SPECIAL,     /* node, name, mode, device, target */
-	WIRE_PUT,         /* node, temporary name, name, stat, without xattrs, data */
+	WIRE_PUT,         /* node, temporary name, name, stat, DFS_SET_ATTR_*, bare, data */
 	WIRE_LIST,        /* node -> at its end, count, {name} */
 	WIRE_STAT,        /* node, name or "" -> stat */
 	WIRE_SET_ATTR,    /* node, name or "", stat, DFS_SET_ATTR_* */

@@ -285,13 +285,14 @@ op_put(struct request *q)
 	daos_obj_id_t oid;
 	const void *data;
 	struct stat st;
-	int rc, close_rc;
+	int what, rc, close_rc;
 	size_t len;
 	bool bare;
 
 	place_read(q, &temp);
 	codec_rd_str(&q->args, name, sizeof(name));
 	wire_rd_stat(&q->args, &st, &oid);
+	what = (int)(codec_rd_u32(&q->args) & SET_ATTR_BITS);
 	bare = codec_rd_bool(&q->args);
 	data = wire_rd_rest(&q->args, &len);
 	rc = request_end(q);
@@ -304,7 +305,7 @@ op_put(struct request *q)
 	if (rc == 0)
 		rc = data_write(temp.at->dfs, obj, 0, data, len);
 	if (rc == 0)
-		rc = dfs_osetattr(temp.at->dfs, obj, &st, SET_ATTR_BITS & ~DFS_SET_ATTR_SIZE);
+		rc = dfs_osetattr(temp.at->dfs, obj, &st, what);
 	close_rc = dfs_release(obj);
 	if (rc == 0 && (rc = close_rc) == 0)
 		rc = dfs_move(temp.at->dfs, temp.at->obj, temp.name, temp.at->obj, name, NULL);

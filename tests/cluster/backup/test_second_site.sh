@@ -1,0 +1,214 @@
+# shellcheck shell=bash disable=SC2016,SC2154
+# Copies and backups through daos_remote. The child works in the same system; test_second_system.sh has two, and ssh.
+. "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
+. "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+
+default_tests far_backup far_refusals
+full_tests far_ranges far_churn far_interruptions far_is_full far_parts far_other_user far_public_api
+
+far=site2.invalid:daos://tank
+relay="python3 $helpers/backup/relay.py"
+export DAOS_RSH=$relay
+
+snapshots() { daos -j container list-snaps tank "$1" | jq -r '.response[].name'; }
+restores() { # restores DIRECTORY CONTAINER [SNAPSHOT]
+	comes_back "$1" "$far/$2${3:+@$3}"
+}
+
+far_backup() {
+	local first
+	mounted tank near
+	cp -a "$small_tree/." near
+	churn near 1 40
+	backup near "$far/far" --keep 2
+	first=$(snapshots far)
+	cp -a near monday
+	churn near 2 40
+	backup near "$far/far"
+	backup near "$far/far" --check
+	restores near far
+	restores monday far "$first"
+
+	echo new >near/note
+	backup near local:daos://tank/far
+	[ "$(snapshot_nr far)" = 2 ]
+	daos filesystem restore --snap "$(snapshots far | tail -n 1)" --path "$far/far/note" --dst note
+	cmp note near/note
+	refused "has no snapshot" daos filesystem copy --src "$far/far" --snap "$first" --dst gone
+
+	daos filesystem copy --src monday/. --dst "$far/plain" --verify
+	daos filesystem copy --src "$far/plain" --dst daos://tank/near_again
+	comes_back monday daos://tank/near_again
+}
+
+far_refusals() {
+	local copy=(daos filesystem copy --dst out --src)
+	mkdir -p names/dir
+	echo inside >names/dir/AAAAAAAAAA
+	daos filesystem copy --src names/. --dst "$far/names"
+
+	refused 'login scripts.*"Welcome to site 2"' "${copy[@]}" "$far/names" --remote-program 'echo; echo Welcome to site 2; daos_remote'
+	refused 'install daos_remote there.*absent: not found' "${copy[@]}" "$far/names" --remote-program absent
+	refused 'check --rsh' "${copy[@]}" "$far/names" --rsh absent
+	refused 'status 255 ("no route")' "${copy[@]}" "$far/names" --rsh 'sh -c "echo no route >&2; exit 255"'
+	refused 'is malformed' "${copy[@]}" "$far/names" --remote-program 'printf "\177DAOSRMT"; yes'
+	refused 'does not begin with' "${copy[@]}" -oProxyCommand=x:daos://tank/names
+	refused 'does not begin with' "${copy[@]}" :daos://tank/names
+	refused 'failed to connect to pool' "${copy[@]}" site2.invalid:daos://absent/names
+	refused 'failed to open container' "${copy[@]}" "$far/absent"
+	refused 'cannot be in another system' backup "$far/names" out
+	refused 'cannot be in another system' daos filesystem diff "$far/names" --from x
+	refused 'cannot be in another system' daos container clone --src daos://tank/names --dst "$far/clone"
+	refused 'in the container that it would back up' backup daos://tank/names "$far/names/dir"
+	not test -e out
+
+	refused 'is malformed' "${copy[@]}" "$far/names" --rsh "$relay --replace AAAAAAAAAA ../../evil"
+	[ -z "$(find . -maxdepth 2 -name evil)" ]
+
+	daos container create --type=POSIX --path "$mnt/linked" tank linked
+	refused 'links to another container' daos filesystem copy --src names --dst "$far/home/linked/below"
+	mkdir -p outer/linked
+	touch outer/linked/file
+	fails_with 'links to another container' daos filesystem copy --src outer/. --dst "$far/home"
+}
+
+peak_kib() { python3 -c 'import os, subprocess, sys
+_, status, usage = os.wait4(subprocess.Popen(sys.argv[1:], stdout=2).pid, 0)
+print(usage.ru_maxrss)
+sys.exit(status != 0)' "$@"; }
+
+far_ranges() {
+	local sent received small large
+	daos container create --type=POSIX --file-oclass=S1 tank tenth
+	mounted tank big --file-oclass=SX
+	head -c 100M /dev/urandom >tenth
+	daos filesystem copy --src tenth --dst daos://tank/tenth
+	small=$(peak_kib daos filesystem backup daos://tank/tenth local:daos://tank/tenth_far)
+	daos container destroy tank tenth
+	daos container destroy tank tenth_far
+	for _ in $(seq 11); do cat tenth; done | dd of=big/file bs=1M count=1024 iflag=fullblock status=none || [ -s big/file ]
+	[ "$(stat -c %s big/file)" = $((1 << 30)) ]
+	large=$(peak_kib daos filesystem backup big local:daos://tank/big_far) # the peak of the child counts too
+	echo "peak memory: $small KiB for 100 MiB, $large KiB for 1 GiB"
+	[ "$large" -lt $((small + 32768)) ]
+
+	dd if=/dev/urandom of=big/file bs=4096 seek=100001 count=1 conv=notrunc status=none
+	backup big "$far/big_far" --rsh "$relay --count $work/count"
+	read -r sent received <count
+	echo "sent $sent, received $received"
+	[ $((sent + received)) -le $((64 << 10)) ]
+	backup big local:daos://tank/big_far --check
+	unmount "$work/big"
+	daos container destroy tank big
+	daos container destroy tank big_far
+}
+
+far_churn() {
+	local round name
+	mounted tank churned
+	cp -a "$small_tree/." churned
+	for round in 1 2 3 4 5; do
+		churn churned "${DAOS_TEST_SEED:-0}.$round" 60
+		backup churned "$far/churned_far/below" --keep 5
+		cp -a churned "state.$round"
+	done
+	round=0
+	for name in $(snapshots churned_far); do
+		equals_snapshot tank churned_far "$name" below "state.$((++round))"
+		comes_back "state.$round" "$far/churned_far@$name/below"
+	done
+	[ $round = 5 ]
+	mkdir damaged
+	dfuse -m "$work/damaged" --pool tank --cont churned_far
+	echo more | tee -a "$(find damaged/below -path '*/.daos-backup' -prune -o -type f -name '[a-e]' -print -quit)"
+	fails_with damaged backup churned "$far/churned_far/below" --check
+}
+
+# The connection ends, or the command is killed, ever later in a run.
+far_interruptions() {
+	local bytes how="kill" status complete
+	mounted tank shaky
+	cp -a "$small_tree/." shaky
+	backup shaky "$far/shaky_far"
+	for bytes in 10 300 1500 3000 4500 6000 9000 14000 25000 100000 1500000; do
+		complete=$(snapshots shaky_far | tail -n 1)
+		rm -rf before
+		cp -a shaky before
+		churn shaky $bytes 25
+		head -c 2M /dev/urandom >"shaky/new.$bytes"
+		if [ "$how" = kill ]; then how="cut"; else how="kill"; fi
+		status=0
+		backup shaky "$far/shaky_far" --rsh "$relay --$how $bytes" 2>said || status=$?
+		cat said
+		if [ "$how" = cut ]; then
+			[ $status = 1 ]
+			[ "$(wc -l <said)" = 1 ]
+			grep 'Connection reset by peer' said
+		else
+			[ $status = 137 ]
+		fi
+		restores before shaky_far "$complete"
+		backup shaky "$far/shaky_far"
+		restores shaky shaky_far
+	done
+	rm -rf back
+	refused 'lost the connection.*same command' daos filesystem copy --src "$far/shaky_far" --dst back --rsh "$relay --cut 3000000"
+	daos filesystem copy --src "$far/shaky_far" --dst back
+	equal shaky back
+}
+
+far_is_full() {
+	local complete
+	mounted tank growing
+	cp -a "$small_tree/." growing
+	backup growing "$far/tight"
+	complete=$(snapshots tight)
+	daos container set-prop tank tight quota:32MiB
+	for i in $(seq 120); do head -c 900K /dev/urandom >"growing/new.$i"; done
+	refused 'is full' backup growing "$far/tight"
+	restores "$small_tree" tight "$complete"
+	daos container set-prop tank tight quota:1GiB
+	eventually backup growing "$far/tight"
+	restores growing tight
+}
+
+far_parts() {
+	local round part pids
+	mounted tank shared
+	cp -a "$small_tree/." shared
+	for round in 1 2; do
+		churn shared "parts.$round" 60
+		pids=()
+		for part in 1 2 3; do
+			backup shared "$far/shared_far" --part $part/3 &
+			pids+=($!)
+		done
+		for part in "${pids[@]}"; do wait "$part"; done
+		restores shared shared_far "$(snapshots shared_far | tail -n 1)"
+	done
+}
+
+# The account at the second site has other ids.
+far_other_user() {
+	local there="setpriv --reuid=$user2 --regid=$user2 --init-groups daos_remote"
+	need_users
+	mounted tank owned
+	cp -a "$small_tree/." owned
+	install -m 6755 /dev/null owned/program
+	ln -s program owned/program.link
+	chown -R "$user1:$user1" owned/*
+	chmod 6755 owned/program
+	backup owned "$far/theirs" --remote-program "$there"
+	backup owned "$far/theirs" --remote-program "$there" --check
+	daos -j filesystem backup owned "$far/theirs" --remote-program "$there" --full >said
+	said '.copy_stats.bytes_written == 0'
+	daos filesystem copy --src "$far/theirs" --dst theirs --remote-program "$there"
+	diff -r owned theirs
+	[ "$(stat -c '%U %G %a' theirs/program)" = "$user2 $user2 755" ]
+}
+
+far_public_api() { # DAOS's libraries must have every symbol that the child needs
+	nm -D --undefined-only "$prefix/bin/daos_remote" | awk '$1 == "U" && $2 !~ /@GLIBC|^__/ { print $2 }' >needed
+	grep -x dfs_lookup needed
+	while read -r symbol; do grep -rqw -- "$symbol" "$root/include" || { echo "$symbol is not public"; false; }; done <needed
+}
