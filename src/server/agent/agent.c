@@ -42,6 +42,8 @@ struct agent {
 	struct holds *holds;   /* NULL: handles get no lease */
 	struct keeper *keeper; /* likewise */
 	char path[108];
+	char bound[108]; /* the socket's first name; empty until it has that */
+	bool published;  /* it also has the name in path */
 	int listen_fd;
 	struct client *clients[AGENT_CLIENT_MAX];
 	uint32_t client_nr;
@@ -342,6 +344,20 @@ agent_reload(struct agent *agent)
 
 /* --- life --- */
 
+static bool
+is_served(const char *path)
+{
+	struct sockaddr_un sa = {.sun_family = AF_UNIX};
+	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	bool served;
+
+	memcpy(sa.sun_path, path, strlen(path) + 1);
+	served = fd >= 0 && connect(fd, (struct sockaddr *)&sa, sizeof(sa)) == 0;
+	if (fd >= 0)
+		close(fd);
+	return served;
+}
+
 static int
 socket_open(struct agent *agent, const char *dir, char err[CONF_ERR_LEN])
 {
@@ -358,28 +374,39 @@ socket_open(struct agent *agent, const char *dir, char err[CONF_ERR_LEN])
 		snprintf(err, CONF_ERR_LEN,
 			 "runtime_dir %s: the path is too long for a socket (at most %zu bytes)",
 			 dir, sizeof(sa.sun_path) - sizeof("/daos_agent.sock"));
-		agent->path[0] = '\0';
 		return -DER_INVAL;
 	}
-	memcpy(sa.sun_path, agent->path, strlen(agent->path) + 1);
-	agent->listen_fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-	if (agent->listen_fd < 0)
-		return -DER_NOMEM;
-	if (connect(agent->listen_fd, (struct sockaddr *)&sa, sizeof(sa)) == 0) {
+	/* A path of the greatest length has no room for the suffix, and so appears at once. */
+	snprintf(sa.sun_path, sizeof(sa.sun_path), "%s0", agent->path);
+	if (is_served(agent->path) || is_served(sa.sun_path)) {
 		snprintf(err, CONF_ERR_LEN, "another agent is serving %s", agent->path);
-		agent->path[0] = '\0';
 		return -DER_BUSY;
 	}
-	close(agent->listen_fd);
 	agent->listen_fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 	unlink(agent->path);
-	if (agent->listen_fd < 0 ||
-	    bind(agent->listen_fd, (struct sockaddr *)&sa, sizeof(sa)) != 0 ||
-	    chmod(agent->path, 0666) != 0 || listen(agent->listen_fd, 1024) != 0) {
+	unlink(sa.sun_path);
+	if (agent->listen_fd >= 0 &&
+	    bind(agent->listen_fd, (struct sockaddr *)&sa, sizeof(sa)) == 0)
+		memcpy(agent->bound, sa.sun_path, sizeof(agent->bound));
+	if (agent->bound[0] == '\0' || chmod(agent->bound, 0666) != 0 ||
+	    listen(agent->listen_fd, 1024) != 0) {
 		snprintf(err, CONF_ERR_LEN, "cannot listen on %s: %s", agent->path,
 			 strerror(errno));
 		return -DER_NO_PERM;
 	}
+	return 0;
+}
+
+/* The first name stays if it can: /proc/net/unix shows only that, and prologues look there. */
+int
+agent_publish(struct agent *agent, char err[CONF_ERR_LEN])
+{
+	if (strcmp(agent->bound, agent->path) != 0 && link(agent->bound, agent->path) != 0 &&
+	    (errno == EEXIST || rename(agent->bound, agent->path) != 0)) {
+		snprintf(err, CONF_ERR_LEN, "cannot create %s: %s", agent->path, strerror(errno));
+		return -DER_NO_PERM;
+	}
+	agent->published = true;
 	return 0;
 }
 
@@ -451,11 +478,12 @@ agent_destroy(struct agent *agent)
 	/* before the socket goes, so that the next agent finds the directory of the holds free */
 	keeper_stop(agent->keeper);
 	holds_close(agent->holds);
-	if (agent->listen_fd >= 0) {
+	if (agent->bound[0] != '\0')
+		unlink(agent->bound);
+	if (agent->published)
+		unlink(agent->path);
+	if (agent->listen_fd >= 0)
 		close(agent->listen_fd);
-		if (agent->path[0] != '\0')
-			unlink(agent->path);
-	}
 	attach_destroy(agent->attach);
 	nics_destroy(agent->nics);
 	free(agent->system);

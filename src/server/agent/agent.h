@@ -66,6 +66,8 @@ struct agent; /* the running agent */
  * replaced, a live one gives -DER_BUSY. err: one line. */
 int agent_create(const struct agent_conf *conf, const char *runtime_dir, struct agent **ret_agent,
 		 char err[CONF_ERR_LEN]);
+/* Make daos_agent.sock appear. Call it when nothing else can make the start fail. */
+int agent_publish(struct agent *agent, char err[CONF_ERR_LEN]);
 /* Serve until stop_fd becomes readable. */
 int agent_serve(struct agent *agent, int stop_fd);
 /* Check the certificates, log what is wrong with them, and use them for the next client. */

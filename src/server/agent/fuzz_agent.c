@@ -55,6 +55,7 @@ begin(void)
 
 	log_set_level(LOG_LVL_NONE);
 	must(mkdtemp(dir) != NULL && agent_create(&conf, dir, &agent, err) == 0);
+	must(agent_publish(agent, err) == 0);
 	stop_fd = eventfd(0, 0);
 	must(pthread_create(&thread, NULL, serve, NULL) == 0);
 	atexit(end);

@@ -94,6 +94,8 @@ run_start(struct cli *cli)
 	rc = agent_create(conf, dir, &agent, err);
 	if (rc == 0) {
 		rc = exporter_start(&exporter, conf, err);
+		if (rc == 0 && (rc = agent_publish(agent, err)) != 0)
+			exporter_stop(&exporter);
 		if (rc != 0)
 			agent_destroy(agent);
 	}

@@ -46,6 +46,7 @@ setup(void **state)
 	assert_non_null(s);
 	assert_non_null(mkdtemp(dir));
 	assert_int_equal(agent_create(&conf, dir, &s->agent, err), 0);
+	assert_int_equal(agent_publish(s->agent, err), 0);
 	s->stop_fd = eventfd(0, 0);
 	assert_int_equal(pthread_create(&s->thread, NULL, serve, s), 0);
 	*state = s;
