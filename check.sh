@@ -61,6 +61,8 @@ command_for() { echo ./check.sh "${tier_option[@]}" --only "${1%%[ :]*}"; }
 
 # --- builds, and the tests that the meson files declare ---
 
+# Other releases of the compilers, of clang-format and of the linters find other things to warn of.
+on_debian_12() { grep -qsx VERSION_CODENAME=bookworm /etc/os-release; }
 # The builds by name: folder, compiler, options. -g1: lines for backtraces are enough, and it compiles in half the time.
 declare -A builds=(
 	[gcc]="build/quick gcc --buildtype=release" # as quickstart.sh has it: built once
@@ -72,8 +74,11 @@ declare -A builds=(
 configure() { # configure BUILD
 	local dir compiler options
 	read -r dir compiler options <<<"${builds[$1]}"
+	on_debian_12 || options+=" -Dwerror=false"
 	# shellcheck disable=SC2086
-	[ -f "$dir/build.ninja" ] || journal="" step "$1: configure" env CC="$compiler" meson setup "$dir" --prefix="$PWD/out" $options
+	[ -f "$dir/build.ninja" ] || journal="" step "$1: configure" env CC="$compiler" meson setup "$dir" --prefix="$PWD/out" $options || return
+	# quickstart.sh turns this off after a warning.
+	! on_debian_12 || ! grep -qsxi 'werror = false' "$dir/meson-private/cmd_line.txt" || meson configure "$dir" -Dwerror=true
 }
 build_product() { configure gcc && journal="" results "gcc: product" "${idly[@]}" tests/runner/run.py --product; }
 install_product() {
@@ -96,17 +101,15 @@ compare_digests() { # compare_digests BUILD: one seed gives one run, whatever co
 
 # --- parts ---
 
-# Other releases of clang-format and of the linters give other results.
-on_debian_12() { grep -qsx VERSION_CODENAME=bookworm /etc/os-release; }
 part_style() {
-	on_debian_12 || { count skip "style: runs on Debian 12 only"; return; }
+	on_debian_12 || { count skip "style (runs on Debian 12 only)"; return; }
 	step "style: layers" "${idly[@]}" python3 tools/check-layers.py
 	step "style: format" "${idly[@]}" tools/check-format.sh
 	step "style: the mutants fit the source" "${idly[@]}" tests/mutants/run.py --all --check
 	step "style: the manual and its links" "${idly[@]}" tools/manual/build.py
 }
 part_lint() {
-	on_debian_12 || { count skip "lint: runs on Debian 12 only"; return; }
+	on_debian_12 || { count skip "lint (runs on Debian 12 only)"; return; }
 	local depth=()
 	[ $long = 1 ] || depth+=(--no-analyzer)
 	[ $full = 1 ] || depth+=(--unreleased)
@@ -164,8 +167,15 @@ part_deploy() { install_product && step deploy tests/install/deploy/run.sh; }
 part_vm() { results vm tests/vm/run.sh; }
 part_arm() { install_product && results arm tests/arm/run.sh; }
 part_released() { # programs and stored data of every release still work
-	local check=../shared/released/check
-	if [ -e $check ]; then step released bash $check; else count skip "released: there is no $check"; fi
+	local check=../shared/released/check depth=()
+	[ $full = 1 ] || depth=(--ends) # the oldest and the latest
+	if [ ! -e $check ]; then
+		count skip "released (there is no $check)"
+	elif ! src/cli/local/daos-local.sh check --dir build/none --mount build/none >/dev/null 2>&1; then
+		count skip "released (this machine allows no mount)"
+	else
+		step released bash $check "${depth[@]}"
+	fi
 }
 
 # --- tiers ---

@@ -5,6 +5,7 @@
 #   ./quickstart.sh --ranks N   with N ranks (1 to 20)
 #   ./quickstart.sh --dir DIR   keep the system's files in DIR (default: local/ in this clone)
 #   ./quickstart.sh --mount DIR mount there (default: where it was last; at first /tmp/daos/tank/home)
+#   ./quickstart.sh --no-mount  mount nothing; the default where this machine allows no mount, as in plain Docker
 #   ./quickstart.sh --port N    management API on port N (default: 10001); each N has its own ports for engines
 #   ./quickstart.sh --size SIZE space to reserve, as in 8GiB (default: 4 GiB with the logs, or half of what is free)
 #   ./quickstart.sh --no-copy   without the first run's work through the mount and under libpil4dfs.so
@@ -20,7 +21,7 @@ source_command=$here/src/cli/local/daos-local.sh # all but "start" works without
 
 dir=$here/local action=start options=() copy=(--copy "$here/src" --copy "$here/include")
 
-usage() { sed -n '2,16p' "$0" | sed 's/^# \{0,1\}//'; }
+usage() { sed -n '2,17p' "$0" | sed 's/^# \{0,1\}//'; }
 die() { # die WHAT [LOG]: one clear line, and where to look
 	printf 'ERROR: quickstart: %s\n' "$1" >&2
 	if [ $# -ge 2 ] && [ -s "$2" ]; then
@@ -39,7 +40,7 @@ while [ $# -gt 0 ]; do
 	--ranks | --mount | --port | --size) options+=("$1" "${2:-}"); shift ;;
 	--dir) dir=${2:-}; shift ;;
 	--no-copy) copy=() ;;
-	--insecure | --encrypt) options+=("$1") ;;
+	--insecure | --encrypt | --no-mount) options+=("$1") ;;
 	--stop) [ $action = remove ] || action=stop ;;
 	--clean) action=remove ;;
 	-h | --help) usage; exit 0 ;;
@@ -78,10 +79,17 @@ for target in json.load(sys.stdin):
 	[ -t 1 ] && echo
 	return "$rc"
 }
-if [ ! -x out/bin/daos-local ] || [ "$(cat build/quick.stamp 2>/dev/null)" != "$(built_state)" ]; then
+build_despite_warnings() { # another compiler or other headers find other things to warn of
+	build_installed && return
+	grep -qF '[-Werror' build/quick.log || return
+	say "this compiler gives warnings, so building again without -Werror"
+	meson configure build/quick -Dwerror=false >>build/quick.log 2>&1 && build_installed
+}
+out=${DAOS_TEST_PREFIX:-$here/out} # the tests name an installation that they have built
+if [ -z "${DAOS_TEST_PREFIX:-}" ] && { [ ! -x out/bin/daos-local ] || [ "$(cat build/quick.stamp 2>/dev/null)" != "$(built_state)" ]; }; then
 	say "building (log: build/quick.log)"
 	{ [ -f build/quick/build.ninja ] || CC=gcc meson setup build/quick --prefix="$here/out" --buildtype=release; } \
-		>build/quick.log 2>&1 && build_installed && meson install -C build/quick --no-rebuild --quiet >>build/quick.log 2>&1 ||
+		>build/quick.log 2>&1 && build_despite_warnings && meson install -C build/quick --no-rebuild --quiet >>build/quick.log 2>&1 ||
 		die "the build failed" "$here/build/quick.log"
 	ln -sfn lib64 out/lib
 	built_state >build/quick.stamp
@@ -89,7 +97,6 @@ if [ ! -x out/bin/daos-local ] || [ "$(cat build/quick.stamp 2>/dev/null)" != "$
 fi
 
 # --- start ---------------------------------------------------------------------------------------------------------
-out=${DAOS_TEST_PREFIX:-$here/out} # the tests may choose another build
 cd "$caller" && "$out/bin/daos-local" start "${options[@]}" "${copy[@]}" || exit 1
 # "module load daos" finds the agent through this link. Another system of this clone keeps it while it is running.
 link=$out/etc/daos/daos_agent.yml

@@ -20,6 +20,8 @@ declared=() # "TIER NAME", in the order in which they run
 default_tests() { declared+=("${@/#/default }"); }
 full_tests() { declared+=("${@/#/full }"); }
 long_tests() { declared+=("${@/#/long }"); }
+mountless=() # these also run where the machine allows no mount; run.sh then sets DAOS_TEST_NO_MOUNT
+mountless_tests() { mountless+=("$@"); }
 
 # Runs before a file's first test, with the names of the selected tests. A file may define its own.
 setup() { start_system; }
@@ -91,7 +93,11 @@ allow_users() { # allow_users POOL: the first two users may connect and create c
 
 # --- the system ---
 
-qs() { "$root/quickstart.sh" --dir "$work/sys" --mount "$mnt" --port "$port" "$@"; }
+qs() {
+	local mount=(--mount "$mnt")
+	[ -z "${DAOS_TEST_NO_MOUNT:-}" ] || mount=(--no-mount)
+	"$root/quickstart.sh" --dir "$work/sys" "${mount[@]}" --port "$port" "$@"
+}
 start_system() {
 	qs --ranks 4 --size 4GiB --no-copy
 	eventually has_replicas 3 # or a test might stop the only one

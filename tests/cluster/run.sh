@@ -19,14 +19,14 @@ die() {
 	exit 2
 }
 
-unset DAOS_TEST_PREFIX # with it, quickstart.sh starts its systems from there
-tiers=default jobs="" list=0 except=/dev/null names=()
+unset DAOS_TEST_PREFIX DAOS_TEST_NO_MOUNT
+out=$root/out tiers=default jobs="" list=0 except=/dev/null names=()
 while [ $# -gt 0 ]; do
 	case $1 in
 	--full) tiers="default full" ;;
 	--long) export DAOS_TEST_LONG=1 ;;
 	--list) list=1 ;;
-	--packaged) export DAOS_TEST_PREFIX=$root/build/packaged/out ;;
+	--packaged) out=$root/build/packaged/out ;;
 	--jobs)
 		[[ ${2:-} =~ ^[1-9]$ ]] || die "--jobs needs a number from 1 to 9"
 		jobs=$2
@@ -46,12 +46,14 @@ done
 [ "${DAOS_TEST_LONG:-0}" = 0 ] || tiers="default full long"
 if [ "$tiers" = "default full" ]; then : "${jobs:=5}"; else : "${jobs:=3}"; fi # many tests of the full tier mostly wait
 
-declared_tests() { # prints "FILE TIER NAME" for every test
+declared_tests() { # prints "FILE TIER NAME" for every test, and "mountless" after those that need no mount
 	local file name
 	for file in "$here"/{,*/}test_*.sh; do
 		name=${file##*/test_}
-		root=$root shared=/nonexistent work=/nonexistent port=0 bash -euc '. "$1"; printf "$2 %s\n" "${declared[@]}"' - \
-			"$file" "${name%.sh}" || return
+		root=$root shared=/nonexistent work=/nonexistent port=0 bash -euc '. "$1"
+			for test in "${declared[@]}"; do
+				if [[ " ${mountless[*]} " = *" ${test#* } "* ]]; then echo "$2 $test mountless"; else echo "$2 $test"; fi
+			done' - "$file" "${name%.sh}" || return
 	done
 }
 all=$(declared_tests | sort -s -k 1,1) || die "a file of tests cannot be read"
@@ -69,12 +71,17 @@ done
 selected=$(awk -v except=" $(xargs <"$except") " '!index(except, " " $3 " ")' <<<"$selected")
 [ -n "$selected" ] || exec echo "plan 0"
 if [ $list = 1 ]; then
-	echo "$selected"
+	cut -d ' ' -f 1-3 <<<"$selected"
 	exit 0
 fi
-if [ ! -e /dev/fuse ]; then
-	awk '{ print "skip", $3, "(no /dev/fuse)" }' <<<"$selected"
-	exit 0
+skipped=""
+if ! obstacle=$("$root/src/cli/local/daos-local.sh" check --dir "/tmp/daos-cluster.$$" --mount "/tmp/daos-cluster.$$" 2>&1); then
+	export DAOS_TEST_NO_MOUNT=1
+	obstacle=${obstacle#ERROR: daos-local: } runnable=mountless
+	[ "$(id -u)" -eq 0 ] || obstacle="they need root" runnable=none
+	skipped=$(awk -v runnable=$runnable -v why="${obstacle%%: *}" '$4 != runnable { print "skip", $3, "(" why ")" }' <<<"$selected")
+	selected=$(awk -v runnable=$runnable '$4 == runnable' <<<"$selected")
+	[ -n "$selected" ] || exec echo "$skipped"
 fi
 [ "$(id -u)" -eq 0 ] || die "run it as root: the tests start systems and switch users"
 
@@ -92,23 +99,24 @@ cleanup() {
 	wait
 	"$root/quickstart.sh" --dir "$shared/build" --clean >/dev/null 2>&1
 	end_strays
-	rm -rf "$shared"/{out,helpers,tree,small_tree,build,build.mnt}
+	rm -rf "$shared"/{out,helpers,tree,small_tree,build}
 	rmdir --ignore-fail-on-non-empty "$shared" # a file with a failure leaves its logs
 }
 trap cleanup EXIT
 trap 'trap "" INT TERM HUP; exit 1' INT TERM HUP
 
 build_packaged() {
-	local build=${DAOS_TEST_PREFIX%/out}
+	local build=${out%/out}
 	{ [ -f "$build/build.ninja" ] || CC=gcc meson setup "$build" "$root" --prefix="$build/out" -Dtests=false -Dwerror=false; } &&
 		meson install -C "$build" --quiet && ln -sfn lib64 "$build/out/lib"
 }
 prepare() { # build, and put what the tests need where ordinary users can read it
-	local packages=--test out=${DAOS_TEST_PREFIX:-$root/out}
+	local packages=--test
 	! grep -qE '^(applications|python|status_page|s3_clients) (full|long) ' <<<"$selected" || packages=--full # only these need the large packages
 	"$root/tools/install-packages.sh" $packages &&
 		{ [ "$out" = "$root/out" ] || build_packaged; } &&
-		"$root/quickstart.sh" --dir "$shared/build" --mount "$shared/build.mnt" --port "$first_port" --ranks 1 --size 1GiB --no-copy &&
+		{ [ ! -f "$root/build/quick/build.ninja" ] || "$root/tests/runner/run.py" --product; } && # quickstart.sh would accept warnings
+		"$root/quickstart.sh" --dir "$shared/build" --no-mount --port "$first_port" --ranks 1 --size 1GiB --no-copy &&
 		"$root/quickstart.sh" --dir "$shared/build" --clean &&
 		cp -a "$out" "$shared/out" && cp -a "$here" "$shared/helpers" &&
 		ninja -C "$root/build/quick" tests/cluster/outsider && cp "$root/build/quick/tests/cluster/outsider" "$shared/helpers" &&
@@ -123,7 +131,10 @@ if ! prepare >"$root/build/system.prepare.log" 2>&1; then
 	exit 1
 fi
 
-echo "plan $(wc -l <<<"$selected")"
+export DAOS_TEST_PREFIX=$out # quickstart.sh starts its systems from there, and builds nothing
+
+echo "plan $(grep -c . <<<"$selected"$'\n'"$skipped")"
+[ -z "$skipped" ] || echo "$skipped"
 
 # A wrapper such as pyenv's takes ten times as long to start as Python itself.
 python=$(python3 -c 'import sys; print(sys.executable)')

@@ -4,6 +4,7 @@
 
 default_tests bad_input few_files long_attributes outputs storage_query versions
 full_tests limits_are_named
+mountless_tests few_files long_attributes outputs storage_query versions
 
 says() { # says EXPRESSION COMMAND...: python, about the response r of a command with -j
 	local r=$1; shift
@@ -66,6 +67,7 @@ long_attributes() { # the commands take the longest name and value that the API 
 
 bad_input() { # each fails with status 1 and one clear line on stderr
 	local line err
+	quickstart() { "$root/quickstart.sh" "$@"; } # the path may have spaces
 	printf 'name: x\nprot: 1\n' >"$work/bad.yml"
 	while read -r line; do
 		err=$($line 2>&1 >/dev/null) && { echo "no failure: $line"; return 1; }
@@ -128,14 +130,14 @@ daos_agent -o $work/bad.yml
 env DAOS_AGENT_DRPC_DIR=/nonexistent daos pool query tank
 env DAOS_AGENT_DRPC_DIR=/nonexistent dfuse -m $work --pool tank --cont home
 start-dfuse.sh -m $mnt --pool tank --cont home
-$root/quickstart.sh --frobnicate
-$root/quickstart.sh --ranks 21
-$root/quickstart.sh --port=x
-$root/quickstart.sh --dir= --clean
-$root/quickstart.sh --dir $root
-$root/quickstart.sh --dir $work/sys --ranks 3
-$root/quickstart.sh --dir $work/sys --port 1024
-$root/quickstart.sh --dir $work/second --port $port --mount $work/second.mnt
+quickstart --frobnicate
+quickstart --ranks 21
+quickstart --port=x
+quickstart --dir= --clean
+quickstart --dir $prefix
+quickstart --dir $work/sys --ranks 3
+quickstart --dir $work/sys --port 1024
+quickstart --dir $work/second --port $port --mount $work/second.mnt
 TXT
 	not env DAOS_AGENT_DRPC_DIR=/nonexistent daos pool query tank 2>"$work/bad.err"
 	grep -q 'DER_AGENT_COMM.* is daos_agent running' "$work/bad.err"

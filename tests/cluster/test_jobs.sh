@@ -6,6 +6,7 @@ default_tests modules job_nodes launch_on_nodes
 full_tests launch_options launch_two_users job_hooks
 default_tests example_job example_programs
 full_tests job_hooks_busy
+mountless_tests job_nodes
 
 pool=jobs-${shared##*[./]} # /tmp is the machine's, so /tmp/POOL needs a name of its own
 examples=$prefix/share/daos/examples

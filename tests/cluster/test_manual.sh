@@ -3,6 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests tutorial findings_are_explained
+mountless_tests findings_are_explained
 
 setup() { :; }
 

@@ -5,6 +5,7 @@
 default_tests server_metrics service_requests marked_handles idle_connections client_metrics collect_log
 full_tests collect_log_options system_commands log_masks
 full_tests agent_metrics telemetry_settings page_stays_on_loopback corruption_is_counted
+mountless_tests idle_connections collect_log
 
 conf=$work/sys/etc/daos_server.yml
 sum() { # sum METRIC [LABEL=VALUE]...: of the samples with these labels; PORT chooses another port

@@ -2,8 +2,8 @@
 # quickstart.sh and daos-local: the first run, stopping and starting, and two systems on one machine.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-default_tests first_run stop_start
-full_tests two_systems
+default_tests first_run stop_start socket_means_ready
+full_tests two_systems no_right_to_mount failed_start compiler_warns
 full_tests ordinary_user twenty_ranks
 
 setup() { # first_run starts the system itself
@@ -70,8 +70,7 @@ ordinary_user() { # the installed command needs no root, and keeps its files in 
 	not ls "$dir"
 	not as_user daos-local start --mount /proc/mnt 2>"$work/user.err"
 	grep 'cannot mount at /proc/mnt' "$work/user.err"
-	not unshare -m sh -c 'mount --bind /etc/hostname /dev/fuse && exec "$@"' - daos-local start --dir "$dir" 2>"$work/user.err"
-	grep 'there is no /dev/fuse' "$work/user.err"
+	fails_with 'there is no /dev/fuse' contained daos-local start --dir "$dir" --mount "$home1/mnt"
 	not ls "$dir"
 }
 
@@ -82,4 +81,63 @@ twenty_ranks() {
 	daos -j pool query tank | python3 -c 'import json, sys
 size = sum(t["total"] for t in json.load(sys.stdin)["response"]["tier_stats"]) / 2**30
 assert 18 < size <= 20, size'
+}
+
+contained() { "$root/tests/install/contained.py" "$@"; }
+own_processes() { grep -lszxF "DAOS_AGENT_DRPC_DIR=$1/run/agent" /proc/[0-9]*/environ; } # own_processes DIR
+
+no_right_to_mount() { # it says why and goes on; with --mount it fails, and leaves nothing running
+	local own=(--dir "$work/plain" --port $((port + 1)) --ranks 1 --size 256MiB) setting
+	local -A reasons=([--]='there is no /dev/fuse' [--fuse]=CAP_SYS_ADMIN ['--fuse --sys-admin']='this machine forbids it')
+	need_users
+	trap 'daos-local remove --dir "$work/plain"' EXIT
+	for setting in "${!reasons[@]}"; do
+		# shellcheck disable=SC2086
+		set -- ${setting%--}
+		fails_with "${reasons[$setting]}" contained "$@" "$root/quickstart.sh" "${own[@]}" --mount "$work/plain.mnt"
+		not own_processes "$work/plain"
+		[ ! -d "$work/plain" ] || echo "$work/plain.mnt" >"$work/plain/etc/mountpoint" # instead of /tmp/daos
+		contained "$@" "$root/quickstart.sh" "${own[@]}" --no-copy >said
+		grep "going on without a mount; .*${reasons[$setting]}" said
+		[ "$*" = '--fuse --sys-admin' ] || head -n 1 said | grep 'will run without a mount'
+		daos-local status "${own[@]}"
+		daos-local stop "${own[@]}"
+	done
+}
+
+failed_start() { # it ends what it began, and nothing else
+	local own=(--dir "$work/failed" --mount "$work/failed.mnt" --port $((port + 1)) --ranks 1)
+	trap 'daos-local remove --dir "$work/failed"' EXIT
+	fails_with 'cannot create pool' daos-local start "${own[@]}" --size 1MiB
+	not own_processes "$work/failed"
+	mkdir -p unfit
+	mkfifo unfit/pipe # diff takes no two pipes for equal
+	fails_with 'the trial copy failed' daos-local start "${own[@]}" --size 256MiB --copy unfit
+	not mountpoint "$work/failed.mnt"
+	eventually not own_processes "$work/failed"
+	daos-local start "${own[@]}"
+	fails_with 'the trial copy failed' daos-local start "${own[@]}" --copy unfit
+	daos-local status "${own[@]}"
+}
+
+compiler_warns() { # a project of one file with a warning stands for this one
+	mkdir -p "a clone"/{tools,src/cli/local}
+	cd "a clone" || return
+	cp "$root/quickstart.sh" .
+	ln -s /bin/true tools/install-packages.sh
+	ln -s /bin/true src/cli/local/daos-local.sh
+	echo 'int main(void) { int unused; return 0; }' >main.c
+	printf '%s\n' "project('warns', 'c', default_options: ['werror=true'])" "executable('daos-local', 'main.c', install: true)" >meson.build
+	env -u DAOS_TEST_PREFIX ./quickstart.sh | grep 'building again without -Werror'
+	echo broken >>main.c
+	fails_with 'the build failed' env -u DAOS_TEST_PREFIX ./quickstart.sh
+}
+
+socket_means_ready() { # the agent's socket appears only after listen()
+	strace -f -o /dev/null -e trace=listen -e inject=listen:delay_enter=500ms daos_agent -o "$work/sys/etc/daos_agent.yml" -s "$work/late" &
+	eventually test -S late/daos_agent.sock
+	DAOS_AGENT_DRPC_DIR=$work/late daos pool query tank
+	kill "$(pgrep -P $!)"
+	wait $!
+	not compgen -G 'late/*.sock*'
 }

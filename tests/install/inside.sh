@@ -163,5 +163,15 @@ use_prefix() {
 }
 install_for_tests() { /home/user/daos/tools/install-packages.sh --test; }
 run_tests() { /home/user/daos/check.sh; }
+contained() { /home/user/daos/tests/install/contained.py "/home/user/daos/$1" "${@:2}"; }
+start_contained() {
+	contained quickstart.sh | tee started
+	grep 'all copies equal their sources' started
+	contained quickstart.sh --clean
+}
+test_contained() {
+	contained check.sh
+	grep '^ok rebuilt_without_mount' /home/user/daos/build/system.log
+}
 
 "$1"

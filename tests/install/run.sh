@@ -8,6 +8,7 @@
 #   upgrade         replace the Debian packages of the last release while its services and a mount run
 #   prefix          in a bare Debian 12, clone a file:// URL and install it to a prefix, as an ordinary user
 #   debian13        run ./check.sh in Debian 13
+#   container       run ./quickstart.sh and ./check.sh in a bare Debian 12 with the restrictions of plain Docker
 #
 # The bare systems from debootstrap are kept in $DAOS_TEST_ROOTS (default: build/roots), and each check works on a copy.
 set -euo pipefail
@@ -113,11 +114,21 @@ check_debian13() {
 	inside offline root run_tests
 }
 
+check_container() {
+	new_root bookworm
+	inside online root install_git
+	inside offline user clone
+	inside online root install_dependencies
+	inside offline root start_contained
+	inside online root install_for_tests
+	inside offline root test_contained
+}
+
 [ $# -gt 0 ] || set -- --help
 for check in "$@"; do
 	case $check in
-	packages | rpm | upgrade | prefix | debian13) [ "$EUID" = 0 ] || die "run it as root: it mounts, and enters other systems" ;;
-	-h | --help) exec sed -n '2,12s/^# \{0,1\}//p' "$0" ;;
+	packages | rpm | upgrade | prefix | debian13 | container) [ "$EUID" = 0 ] || die "run it as root: it mounts, and enters other systems" ;;
+	-h | --help) exec sed -n '2,13s/^# \{0,1\}//p' "$0" ;;
 	*) die "no check is called '$check' (--help shows them)" ;;
 	esac
 done

@@ -1,11 +1,12 @@
 # shellcheck shell=bash
 # How check.sh runs a command, counts its results, shows progress, resumes and stops.
 #
-# A runner is a command that prints "ok|fail|skip NAME (N s)" for each test. It may print "plan N" before N tests, and
+# A runner is a command that prints "ok|fail NAME (N s)" or "skip NAME (REASON)" for each test. It may print "plan N" before N tests, and
 # "repeat COMMAND" for a failure. Other lines are shown as they are. The caller defines command_for and source_state.
 
 passed=0 failed=0 skipped=0
 durations=()  # "SECONDS NAME" of every test
+skips=()      # "PART: NAME (REASON)" of every skipped test
 repeats=()    # a command for each failure
 retried=()    # the tests that failed in an earlier run with this journal
 unfinished=() # the parts that the time budget ended, or did not reach
@@ -28,7 +29,7 @@ open_journal() { # open_journal PREFIX: continues the journal of the source as i
 count() { # count ok|fail|skip NAME
 	case $1 in
 	ok) passed=$((passed + 1)) ;;
-	skip) skipped=$((skipped + 1)); say "SKIPPED $2" ;;
+	skip) skipped=$((skipped + 1)); skips+=("$2") ;;
 	*) failed=$((failed + 1)); say "FAILED  $2" ;;
 	esac
 }
@@ -130,6 +131,15 @@ summary() { # prints the last lines, and fails if a test has failed
 	if [ ${#durations[@]} -gt 1 ]; then
 		echo "The slowest tests:"
 		printf '%s\n' "${durations[@]}" | sort -rn | awk 'NR <= 10 { seconds = $1; $1 = ""; printf "%6d s %s\n", seconds, $0 }'
+	fi
+	if [ ${#skips[@]} -gt 0 ]; then
+		echo "These tests were skipped:"
+		printf '%s\n' "${skips[@]}" | awk '{
+			at = index($0, " ("); reason = at ? substr($0, at + 2, length($0) - at - 2) : "no reason given"
+			name = at ? substr($0, 1, at - 1) : $0; sub(/: all$/, "", name); sub(/.*: /, "", name)
+			if (!(reason in nr)) order[++reason_nr] = reason
+			nr[reason]++; names[reason] = names[reason] " " name
+		} END { for (i = 1; i <= reason_nr; i++) printf "  %s (%d):\n   %s\n", order[i], nr[order[i]], names[order[i]] }' | fmt -s -w 140
 	fi
 	if [ ${#unfinished[@]} -gt 0 ]; then
 		echo "The time was too short for these parts. The same command continues with them:"

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Build and run the tests that the meson files declare, and build nothing else.
 
-Each test prints "ok NAME (N s)", "fail NAME (N s)" or "skip NAME (N s)", and logs to BUILD/test-logs/NAME.log.
+Each test prints "ok NAME (N s)", "fail NAME (N s)" or "skip NAME (REASON)", and logs to BUILD/test-logs/NAME.log.
 """
 import argparse
 import json
@@ -140,9 +140,17 @@ def verdict(status: int, output: bytes) -> str:
     return "skip" if b"[  SKIPPED ]" in output else "ok"
 
 
+def skip_reason(output: str) -> str:
+    """Return the last line of a skipped program, or what cmocka's skipped cases printed, or else their names."""
+    cases = re.findall(r"\[ RUN      \] (\S+)\n((?:(?!\[).*\n)*)\[  SKIPPED \]", output)
+    reasons = [said.strip().rpartition("\n")[2] or f"this machine cannot run the case {name}" for name, said in cases]
+    return "; ".join(dict.fromkeys(reasons)) or output.strip().rpartition("\n")[2] or "no reason given"
+
+
 def report(run: Running, build: Path, cpu_s: float) -> bool:
     """Print the result of a test that has ended. Return false if it failed."""
-    result = verdict(run.process.returncode, run.log.read_bytes())
+    output = run.log.read_bytes()
+    result = verdict(run.process.returncode, output)
     with run.log.open("a") as log:
         print(f"exit status {run.process.returncode}, {cpu_s:.1f} s of CPU time", file=log)
     if result == "fail":
@@ -153,7 +161,8 @@ def report(run: Running, build: Path, cpu_s: float) -> bool:
         print(f"--- {run.test.name} failed. Its log is {run.log}. The end of it:")
         print(*(f"| {line}" for line in run.log.read_text(errors="replace").splitlines()[-20:]), sep="\n")
         print("repeat", shlex.join(words))
-    print(f"{result} {run.test.name} ({time.monotonic() - run.begin:.0f} s)", flush=True)
+    detail = skip_reason(output.decode(errors="replace")) if result == "skip" else f"{time.monotonic() - run.begin:.0f} s"
+    print(f"{result} {run.test.name} ({detail})", flush=True)
     return result != "fail"
 
 

@@ -66,6 +66,14 @@ echo second >state
 check 0
 ended_with "3 passed, 0 failed, 0 skipped" "one two three"
 
+# The summary groups what was skipped by the reason.
+echo third >state
+# shellcheck disable=SC2016
+echo 'echo "skip $name (no such device (yet))"' | tee one.does >three.does
+rm two.does
+check 0
+grep -A 1 -xF '  no such device (yet) (2):' said | grep -qx '    one three'
+
 # The end of the time is no failure of a step, whatever status its command then has.
 echo 'trap "exit 2" TERM; for _ in {1..100}; do sleep 0.1; done' >builder
 # shellcheck disable=SC2016

@@ -6,11 +6,12 @@
 #   daos-local remove            stop, and delete everything stored
 #   daos-local status            say what is running; exit status 0 if all of it is, else 3
 #   daos-local env               print the settings for a shell: eval "$(daos-local env)"
-#   daos-local check [OPTIONS]   check the options, the directory and /dev/fuse, and change nothing
+#   daos-local check [OPTIONS]   check the options, the directory and the right to mount, and change nothing
 #
 #   --dir DIR     the system's files (default: $XDG_DATA_HOME/daos/local, or ~/.local/share/daos/local)
 #   --ranks N     1 to 20 ranks (default: 4)
 #   --mount DIR   mount there (default: where it was last; at first /tmp/daos/tank/home)
+#   --no-mount    mount nothing; the default where this machine allows no mount
 #   --port N      management API on port N (default: 10001); each N has its own ports for engines
 #   --size SIZE   space to reserve, as in 8GiB (default: 4 GiB with the logs, or half of what is free)
 #   --insecure    create the system without certificates; any user can then administer it
@@ -27,9 +28,10 @@ prefix=${bin%/*}
 default_dir=$(realpath -m -- "${XDG_DATA_HOME:-${HOME:-}/.local/share}/daos/local")
 ranks="" dir=$default_dir action=""
 pool=tank cont=home mnt="" port=""
+must_mount=false no_mount="" # if set, why nothing is mounted
 stride=4 size="" insecure=false encrypt=false s3=false sources=()
 
-usage() { sed -n '2,21s/^# \{0,1\}//p' "$0"; }
+usage() { sed -n '2,22s/^# \{0,1\}//p' "$0"; }
 die() { # die WHAT [LOG]: one clear line, and where to look
 	printf 'ERROR: daos-local: %s\n' "$1" >&2
 	if [ $# -ge 2 ] && [ -s "$2" ]; then
@@ -48,7 +50,8 @@ while [ $# -gt 0 ]; do
 	case $1 in
 	--ranks) needs "a number from 1 to 20" "$@"; ranks=$2; shift ;;
 	--dir) needs "a directory" "$@"; dir=$(realpath -m -- "$2"); shift ;;
-	--mount) needs "a directory" "$@"; mnt=$(realpath -m -- "$2"); shift ;;
+	--mount) needs "a directory" "$@"; mnt=$(realpath -m -- "$2") must_mount=true; shift ;;
+	--no-mount) no_mount="--no-mount was given" ;;
 	--port) needs "a port" "$@"; port=$2; shift ;;
 	--size) needs "a size, as in 8GiB" "$@"; size=$2; shift ;;
 	--copy)
@@ -71,6 +74,9 @@ while [ $# -gt 0 ]; do
 	shift
 done
 [ -n "$action" ] || die "give a command: start, stop, remove, status, env or check (--help describes them)"
+if $must_mount && [ -n "$no_mount" ]; then
+	die "--mount and --no-mount cannot be combined"
+fi
 if $encrypt && $insecure; then
 	die "--encrypt needs certificates, so leave out --insecure"
 fi
@@ -104,7 +110,9 @@ running() { # running PIDFILE PROGRAM: is the process of the pid file that progr
 	pid=$(cat "$1" 2>/dev/null) && [ -n "$pid" ] && [ "$(cat "/proc/$pid/comm" 2>/dev/null)" = "$2" ] &&
 		grep -qs '^State:[[:space:]]*[^ZX[:space:]]' "/proc/$pid/status"
 }
+launched=() # the latest first
 launch() { # launch PIDFILE LOG PROGRAM ARGS...: a daemon; for a moment after the fork it is not that program yet
+	launched=("$3" "${launched[@]}")
 	setsid "${@:3}" >"$2" 2>&1 </dev/null &
 	echo $! >"$1"
 	while [ -e "/proc/$!/exe" ] && ! running "$1" "$3"; do sleep 0.01; done
@@ -146,13 +154,20 @@ stop_all() {
 	stop_pid "$s3_pid_file" daos_s3 20
 	stop_pid "$agent_pid_file" daos_agent 10
 	stop_pid "$server_pid_file" daos_server 60
+	rm -f "$dir/run/no-mount"
 }
 
-check_fuse() {
-	local err
-	[ -c /dev/fuse ] || die "there is no /dev/fuse: as root run 'modprobe fuse', or give the container that device"
-	err=$({ : <>/dev/fuse; } 2>&1) ||
-		die "cannot open /dev/fuse (${err##*: }): it needs mode 0666, and a container needs permission to use it"
+mount_obstacle() { # prints why this process cannot mount, as far as that is known without trying
+	local err cap_sys_admin=21
+	if [ ! -c /dev/fuse ]; then
+		echo "there is no /dev/fuse: as root run 'modprobe fuse', or give the container that device"
+	elif ! err=$({ : <>/dev/fuse; } 2>&1); then
+		echo "cannot open /dev/fuse (${err##*: }): it needs mode 0666, and a container needs permission to use it"
+	elif (((0x$(sed -n 's/^CapBnd:\s*//p' /proc/self/status) >> cap_sys_admin & 1) == 0)); then
+		echo "mounting needs the capability CAP_SYS_ADMIN: start the container with --cap-add SYS_ADMIN"
+	elif [ "$EUID" != 0 ] && grep -q '^NoNewPrivs:\s*1' /proc/self/status; then
+		echo "fusermount3 cannot gain the right to mount, because this process has no_new_privs: run it as root, or without that setting"
+	fi
 }
 creatable() { # creatable DIR: is it, or the nearest directory above it that exists, writable?
 	local at=$1
@@ -166,13 +181,14 @@ check_start() { # what can be known before anything is started
 			die "$(printf %q "$path") has a control character or is not UTF-8; choose another directory"
 		fi
 	done
-	check_fuse
+	[ -n "$no_mount" ] || no_mount=$(mount_obstacle)
+	! $must_mount || [ -z "$no_mount" ] || die "$no_mount"
 	creatable "$dir" || die "cannot create $dir; choose another directory with --dir"
 	# "remove" deletes what is there
 	[ -e "$dir/etc/daos_server.yml" ] || [ ! -e "$dir" ] || [ -z "$(find "$dir" ! -type d -print -quit)" ] ||
 		die "$dir has files, but no system: choose a directory that is empty or does not exist"
 	# start-dfuse.sh write-protects the mount point, and its owner can still mount there
-	mounted "$mnt" || [[ -d $mnt && -O $mnt ]] || creatable "$mnt" ||
+	[ -n "$no_mount" ] || mounted "$mnt" || [[ -d $mnt && -O $mnt ]] || creatable "$mnt" ||
 		die "cannot mount at $mnt, which you cannot write; choose another place with --mount"
 }
 status() {
@@ -188,6 +204,8 @@ status() {
 	done
 	if [ -e "$dir/run/mountpoint" ] && mounted "$last_mnt" && ours "$last_mnt" && stat "$last_mnt" >/dev/null 2>&1; then
 		printf '%-12s mounted at %s\n' $pool/$cont "$last_mnt"
+	elif [ -e "$dir/run/no-mount" ]; then
+		printf '%-12s not mounted; %s\n' $pool/$cont "$(cat "$dir/run/no-mount")"
 	else
 		printf '%-12s not mounted\n' $pool/$cont
 		rc=3
@@ -230,11 +248,16 @@ env)
 	;;
 esac
 check_start
-[ "$action" = start ] || exit 0
-for program in daos_server:daos-server daos_agent:daos-client dfuse:daos-client fusermount3:fuse3; do
+if [ "$action" = check ]; then
+	[ -z "$no_mount" ] || echo "The system will run without a mount; $no_mount."
+	exit 0
+fi
+programs=(daos_server:daos-server daos_agent:daos-client)
+[ -n "$no_mount" ] || programs+=(dfuse:daos-client fusermount3:fuse3)
+for program in "${programs[@]}"; do
 	command -v "${program%:*}" >/dev/null || die "${program%:*} is not installed; it is in the package ${program#*:}"
 done
-[ "$EUID" = 0 ] || [ -e /etc/mtab ] ||
+[ "$EUID" = 0 ] || [ -n "$no_mount" ] || [ -e /etc/mtab ] ||
 	die "there is no /etc/mtab, so you could not unmount: as root run 'ln -s ../proc/self/mounts /etc/mtab'"
 
 # --- configuration: written once, then the user's to edit --------------------------------------------------------------
@@ -302,7 +325,7 @@ mkdir -p "$dir"/{etc,log,run,storage,run/agent} || die "cannot create directorie
 has_key() { grep -qsE '^[ -]*encryption_key_(file|command):' "$dir/etc/daos_server.yml"; }
 if [ ! -s "$dir/etc/daos_server.yml" ] || { [ -n "$port$ranks" ] && [ -z "$(ls -A "$dir/storage")" ]; }; then
 	! has_key || encrypt=true
-	stop_pid "$agent_pid_file" daos_agent 10 # a failed start leaves one with the former port
+	stop_pid "$agent_pid_file" daos_agent 10 # it may have outlived its server, and has the former port
 	write_config
 	if $encrypt && [ ! -s "$storage_key" ]; then
 		(umask 077 && od -An -N32 -tx1 -w32 /dev/urandom | tr -d ' ' >"$storage_key" && sync "$storage_key" "$dir/etc") ||
@@ -330,6 +353,21 @@ n=$(grep -c '^- targets' "$dir/etc/daos_server.yml")
 dmg() { command dmg -o "$dir/etc/daos_control.yml" "$@"; }
 
 # --- start -------------------------------------------------------------------------------------------------------------
+has_mounted=false
+undo_start() { # ends what this command has started, and leaves what was running before
+	local program
+	trap '' INT TERM HUP PIPE
+	! $has_mounted || (unmount -uz)
+	for program in "${launched[@]}"; do stop_pid "$dir/run/$program.pid" "$program" 60; done
+}
+trap undo_start EXIT
+ranks_fail() { # ranks_fail WHAT: nobody can ask the servers afterwards
+	{
+		dmg system query -v
+		echo "To mend the ranks with dmg, run: daos_server start -o $(printf %q "$dir")/etc/daos_server.yml"
+	} >&2
+	die "$1" "$log/daos_server.log"
+}
 if ! running "$server_pid_file" daos_server; then
 	unmount -uz # left behind by a system that died
 	if (: <>"/dev/tcp/localhost/$has_port") 2>/dev/null; then
@@ -338,7 +376,7 @@ if ! running "$server_pid_file" daos_server; then
 elif [ "$mnt" != "$last_mnt" ]; then
 	unmount -u
 fi
-if mounted "$mnt" && [ ! -e "$dir/run/mountpoint" ]; then
+if [ -z "$no_mount" ] && mounted "$mnt" && [ ! -e "$dir/run/mountpoint" ]; then
 	die "$mnt is mounted already, perhaps by another system: stop that one, or choose another place with --mount"
 fi
 if ! running "$server_pid_file" daos_server; then
@@ -362,8 +400,8 @@ while true; do
 	[ "${joined:-0}" -ge "$n" ] && break
 	running "$server_pid_file" daos_server || die "daos_server ended" "$log/daos_server.out"
 	[[ $states = *'"state": "errored"'* ]] || sound_at=$SECONDS
-	[ $((SECONDS - sound_at)) -lt 15 ] || die "a rank has failed; 'dmg system query -v' says why" "$log/daos_server.log"
-	[ $((SECONDS - began_at)) -lt 90 ] || die "only ${joined:-0} of $n ranks joined within 90 s" "$log/daos_server.log"
+	[ $((SECONDS - sound_at)) -lt 15 ] || ranks_fail "a rank has failed"
+	[ $((SECONDS - began_at)) -lt 90 ] || ranks_fail "only ${joined:-0} of $n ranks joined within 90 s"
 	sleep 0.05
 done
 for ((i = 0; ; i++)); do
@@ -400,14 +438,28 @@ if ! daos container query "$pool" "$cont" >"$step_log" 2>&1; then
 		die "cannot create container $cont" "$step_log"
 	say "created container $cont"
 fi
-if mounted "$mnt" && ! stat "$mnt" >/dev/null 2>&1; then
-	unmount -uz # its dfuse was killed
-fi
-if ! mounted "$mnt"; then
-	start-dfuse.sh -m "$mnt" --pool "$pool" --cont "$cont" >"$step_log" 2>&1 || die "cannot mount $mnt" "$step_log"
+mount_home() { # sets no_mount if the machine turns out to forbid it, as AppArmor and seccomp can
+	if mounted "$mnt" && ! stat "$mnt" >/dev/null 2>&1; then
+		unmount -uz # its dfuse was killed
+	fi
+	mounted "$mnt" && return
 	echo "$mnt" >"$dir/run/mountpoint"
+	has_mounted=true last_mnt=$mnt
+	LC_ALL=C start-dfuse.sh -m "$mnt" --pool "$pool" --cont "$cont" >"$step_log" 2>&1 && return
+	rm "$dir/run/mountpoint"
+	no_mount=$(grep -m 1 -oE 'mount failed: (Operation not permitted|Permission denied)' "$step_log") || die "cannot mount $mnt" "$step_log"
+	no_mount="this machine forbids it ($no_mount): in a container, check its AppArmor or seccomp profile"
+	! $must_mount || die "cannot mount $mnt; $no_mount"
+}
+[ -n "$no_mount" ] || mount_home
+if [ -z "$no_mount" ]; then
+	rm -f "$dir/run/no-mount"
+	say "mounted at $mnt"
+else
+	echo "$no_mount" >"$dir/run/no-mount"
+	say "going on without a mount; $no_mount"
+	mnt=""
 fi
-say "mounted at $mnt"
 
 start_s3() { # the key is made once; no engine takes the port
 	local s3_port=$((has_port == 10001 ? 9000 : 20016 + (has_port + 19) % 127 * 100 + 98)) key
@@ -429,30 +481,42 @@ start_s3() { # the key is made once; no engine takes the port
 }
 ! $s3 || start_s3
 
+stored() { daos filesystem find "daos://$pool/$cont" -mindepth 1 "$@"; }
 if [ ${#sources[@]} -eq 0 ]; then
 	say "ready"
-elif [ -z "$(ls -A "$mnt")" ] || [ -e "$mnt/.quickstart-copying" ]; then
-	: >"$mnt/.quickstart-copying" # an interrupted trial starts again
+elif [ -e "$dir/etc/copying" ] || [ -z "$(stored -print -quit 2>&1)" ]; then
+	: >"$dir/etc/copying" # an interrupted trial starts again
 	"$prefix/share/daos/local-trial.sh" "$pool" "$cont" "$mnt" "$dir/run/stream" "${sources[@]}" 2>"$step_log" |
 		while read -r line; do say "$line"; done || die "the trial copy failed" "$step_log"
-	rm "$mnt/.quickstart-copying"
+	rm "$dir/etc/copying"
 else
-	say "found $(find "$mnt" -type f | wc -l) files"
+	say "found $(stored -type f -printf . | wc -c) files"
 fi
 echo
 daos pool query "$pool" || die "cannot query pool $pool"
+trap - EXIT
 q() { printf %q "$1"; }
+preload="LD_PRELOAD=$(q "$prefix")/lib64/libpil4dfs.so"
+[[ $prefix != *' '* ]] || preload="LD_LIBRARY_PATH=$(q "$prefix")/lib64 LD_PRELOAD=libpil4dfs.so" # spaces separate its libraries
+if [ -n "$mnt" ]; then
+	store="cp -r SOMETHING $(q "$mnt")/                          use it as any file system"
+	intercept="$preload PROGRAM   run a program on the fast path"
+else
+	store="daos filesystem copy --src SOMETHING --dst daos://$pool/$cont   store files; the other way round fetches them
+  daos filesystem find daos://$pool/$cont   list them"
+	intercept="D_IL_MOUNT_POINT=/daos D_IL_POOL=$pool D_IL_CONTAINER=$cont $preload PROGRAM   run a program that finds them in /daos"
+fi
 cat <<TXT
 
 The system is up. What you can do next:
-  cp -r SOMETHING $(q "$mnt")/                          use it as any file system
   export PATH=$(q "$prefix")/bin:\$PATH
   export DAOS_AGENT_DRPC_DIR=$(q "$DAOS_AGENT_DRPC_DIR")
+  $store
   module use $(q "$prefix")/share/modulefiles; module load daos   after that: headers, libraries and pydaos
   dmg -o $(q "$dir")/etc/daos_control.yml pool update-acl $pool -e A::USER@:rc   let USER create containers
   daos container create --type=POSIX $pool mine   another container
   daos container list $pool
-  LD_PRELOAD=$(q "$prefix")/lib64/libpil4dfs.so PROGRAM   run a program on the fast path
+  $intercept
   dmg -o $(q "$dir")/etc/daos_control.yml system query   state of the ranks
 $(printf '  %-47s' "daos-local stop$where") stop it (files are kept); "remove" deletes everything
 Logs: $log

@@ -5,6 +5,7 @@
 default_tests sqlite fio_verify autotest dfs_sample
 full_tests git_clone tar_both_ways fio_dfs_engine idle
 long_tests build_in_mount
+mountless_tests autotest dfs_sample
 
 git_clone() {
 	git clone -q "$root" "$mnt/clone"

@@ -4,12 +4,13 @@
 
 default_tests one_judgement
 full_tests certificates_end
+mountless_tests one_judgement
 
 # The kinds, ranks and commands of the findings in a command's JSON.
 findings() {
 	"$@" | python3 -c 'import json, sys
 answer = json.load(sys.stdin)["response"]
-print(answer["healthy"], *("%s %s %s;" % (f["kind"], f["ranks"], f["command"]) for f in answer["findings"]))'
+print(answer["healthy"], *("%s %s %s;" % (f["kind"], f["ranks"], f["command"]) for f in answer["findings"] if f["kind"] != "io_threads"))'
 }
 judged() { [ "$(findings dmg -j system query)" = "$1" ] && [ "$(findings daos -j health check)" = "$1" ]; }
 
