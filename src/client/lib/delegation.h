@@ -77,7 +77,7 @@ bool dc_delegs_enabled(daos_handle_t coh);
 
 struct dc_note {
 	struct deleg_note m; /* libdaos fills in the client */
-	/* The requests that carry it are about this dkey; with NULL, they are commits. */
+	/* The requests that carry it are about this dkey; with NULL, they are fn's own commits. */
 	const char *name;
 	daos_obj_id_t oid;
 	/* If not NULL: a request that has had to wait gets a new m.time_ns, and it is put here. */
@@ -85,6 +85,7 @@ struct dc_note {
 	bool has_waited;
 	bool sent;
 	struct dc_deleg_target target; /* of the last of them */
+	uint64_t co_id;                /* of the coroutine that runs fn */
 	struct dc_note *next;
 };
 /* Call fn, whose requests carry the note. */

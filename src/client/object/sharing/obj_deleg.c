@@ -637,6 +637,7 @@ noted_run(void *arg)
 	struct dc_note **link;
 	int rc;
 
+	n->note->co_id = co_self_id();
 	n->note->next = outermost->notes;
 	outermost->notes = n->note;
 	rc = n->fn(n->arg);
@@ -656,7 +657,7 @@ static bool
 note_fits(const struct dc_note *note, const struct obj_rpc *r)
 {
 	if (note->name == NULL || r->opc == OPC_TX_COMMIT)
-		return note->name == NULL && r->opc == OPC_TX_COMMIT;
+		return note->name == NULL && r->opc == OPC_TX_COMMIT && note->co_id == co_self_id();
 	return r->dkey != NULL && r->obj->oid.lo == note->oid.lo &&
 	       r->obj->oid.hi == note->oid.hi && r->dkey->iov_len == strlen(note->name) &&
 	       memcmp(r->dkey->iov_buf, note->name, r->dkey->iov_len) == 0;
