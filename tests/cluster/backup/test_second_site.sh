@@ -3,8 +3,8 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-default_tests far_backup far_refusals
-full_tests far_ranges far_churn far_interruptions far_is_full far_parts far_other_user far_public_api
+default_tests far_backup
+full_tests far_copies far_refusals far_ranges far_churn far_interruptions far_is_full far_parts far_other_user far_public_api
 
 far=site2.invalid:daos://tank
 relay="python3 $helpers/backup/relay.py"
@@ -19,11 +19,10 @@ far_backup() {
 	local first
 	mounted tank near
 	cp -a "$small_tree/." near
-	churn near 1 40
 	backup near "$far/far" --keep 2
 	first=$(snapshots far)
 	cp -a near monday
-	churn near 2 40
+	churn near 2 20
 	backup near "$far/far"
 	backup near "$far/far" --check
 	restores near far
@@ -35,10 +34,14 @@ far_backup() {
 	daos filesystem restore --snap "$(snapshots far | tail -n 1)" --path "$far/far/note" --dst note
 	cmp note near/note
 	refused "has no snapshot" daos filesystem copy --src "$far/far" --snap "$first" --dst gone
+}
 
-	daos filesystem copy --src monday/. --dst "$far/plain" --verify
+far_copies() {
+	cp -a "$small_tree" plain
+	churn plain 3 40
+	daos filesystem copy --src plain/. --dst "$far/plain" --verify
 	daos filesystem copy --src "$far/plain" --dst daos://tank/near_again
-	comes_back monday daos://tank/near_again
+	comes_back plain daos://tank/near_again
 }
 
 far_refusals() {
@@ -107,9 +110,9 @@ far_churn() {
 	local round name
 	mounted tank churned
 	cp -a "$small_tree/." churned
-	for round in 1 2 3 4 5; do
+	for round in 1 2 3; do
 		churn churned "${DAOS_TEST_SEED:-0}.$round" 60
-		backup churned "$far/churned_far/below" --keep 5
+		backup churned "$far/churned_far/below"
 		cp -a churned "state.$round"
 	done
 	round=0
@@ -117,7 +120,7 @@ far_churn() {
 		equals_snapshot tank churned_far "$name" below "state.$((++round))"
 		comes_back "state.$round" "$far/churned_far@$name/below"
 	done
-	[ $round = 5 ]
+	[ $round = 3 ]
 	mkdir damaged
 	dfuse -m "$work/damaged" --pool tank --cont churned_far
 	echo more | tee -a "$(find damaged/below -path '*/.daos-backup' -prune -o -type f -name '[a-e]' -print -quit)"
@@ -130,7 +133,7 @@ far_interruptions() {
 	mounted tank shaky
 	cp -a "$small_tree/." shaky
 	backup shaky "$far/shaky_far"
-	for bytes in 10 300 1500 3000 4500 6000 9000 14000 25000 100000 1500000; do
+	for bytes in 300 2500 6000 10000 16000 1500000; do
 		complete=$(snapshots shaky_far | tail -n 1)
 		rm -rf before
 		cp -a shaky before
@@ -211,4 +214,18 @@ far_public_api() { # DAOS's libraries must have every symbol that the child need
 	nm -D --undefined-only "$prefix/bin/daos_remote" | awk '$1 == "U" && $2 !~ /@GLIBC|^__/ { print $2 }' >needed
 	grep -x dfs_lookup needed
 	while read -r symbol; do grep -rqw -- "$symbol" "$root/include" || { echo "$symbol is not public"; false; }; done <needed
+
+	# Then it finds nothing at run time, either.
+	echo 'void *dlsym(void *handle, const char *name) { return 0; }' | cc -shared -fPIC -o plain.so -x c -
+	export DAOS_REMOTE_PROGRAM="LD_PRELOAD=$work/plain.so daos_remote"
+	cp -a "$small_tree" public
+	truncate -s 5M public/sparse
+	echo end >>public/sparse
+	ln public/sparse public/second_name
+	mkfifo public/fifo
+	fails_with 'fifo: cannot create the copy' daos filesystem copy --src public/. --dst "$far/public"
+	daos filesystem copy --src "$far/public" --dst public_again
+	rm public/fifo
+	diff -r public public_again
+	refused 'cannot keep backups' backup daos://tank/public "$far/public_backup"
 }

@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "cli/daos/mover/remote/remote.h"
 #include "cli/daos/mover/s3/s3.h"
 #include "client/dfs/dfs_ext.h"
 
@@ -133,6 +134,11 @@ destination_open(struct backup *b)
 				"%s names no container; the next backup must find it again",
 				b->dst.text);
 	rc = side_open(b->cli, &b->dst, !b->copy.checks);
+	if (rc == 0 && b->dst.is_remote && (remote_hello(b->dst.remote)->caps & WIRE_CAP_OURS) == 0)
+		return cli_fail(b->cli, -DER_NOSYS,
+				"%s is in a system whose snapshots have no names, so it cannot "
+				"keep backups; use `daos filesystem copy`",
+				b->dst.text);
 	if (rc == 0 && b->copy.dry && b->dst.fs.ops == NULL)
 		return 0;
 	if (rc == 0 && (b->dst.t.connected || b->dst.is_remote) && !side_has_container(&b->dst))

@@ -292,30 +292,103 @@ name_prepare(struct backup *b, const struct dfs_change *c)
 	return rc;
 }
 
+static bool
+needs_preparing(const struct backup *b, uint64_t idx)
+{
+	const struct dfs_change *c = &b->diff.changes[idx];
+	const bool is_renamed = c->kind == DFS_RENAMED && !b->dst.is_bucket;
+
+	if (c->kind == DFS_REMOVED ||
+	    (c->kind == DFS_STAYED && (!S_ISDIR(c->type) || !c->attrs || idx == 0)))
+		return false;
+	return is_renamed || S_ISDIR(c->type) || change_replaces(&b->diff, idx);
+}
+
 /* A name that the destination cannot hold must not stop every later run. */
+static int
+name_settle(struct backup *b, const struct dfs_change *c)
+{
+	int rc = name_prepare(b, c);
+
+	if (rc == EACCES && (rc = doubt_raise(b)) == 0)
+		rc = name_prepare(b, c);
+	if (rc == ENAMETOOLONG || rc == EINVAL || rc == EILSEQ)
+		rc = doubt_raise(b);
+	if (rc != 0)
+		backup_fail(b, c->path, "name its copy", rc);
+	return rc;
+}
+
+/* Changes that do not depend on each other. In a container, lanes first do those that meet nothing
+ * unusual, because each costs round trips. The others then follow one at a time. */
+struct step {
+	const struct dfs_change *change;
+	uint32_t depth;
+	bool done;
+};
+
+struct steps {
+	struct backup *b;
+	struct step *v;
+	struct cursor cursors[FS_LANE_NR];
+};
+
+static int
+step_cmp(const void *a, const void *b)
+{
+	const struct step *x = a, *y = b;
+
+	if (x->depth != y->depth)
+		return x->depth < y->depth ? -1 : 1;
+	return (x->change > y->change) - (x->change < y->change);
+}
+
+static int
+dir_prepare_in_lane(void *arg, uint32_t lane, uint64_t idx)
+{
+	const struct steps *s = arg;
+	const struct dfs_change *c = s->v[idx].change;
+	struct fs_node dir = {0};
+
+	if (!S_ISDIR(c->type) || c->kind == DFS_RENAMED || dst_dir_open(s->b, c->path, &dir) != 0)
+		return 0;
+	if (c->kind == DFS_STAYED)
+		fs_permit(&dir, path_name(c->path), S_IRWXU);
+	s->v[idx].done = c->kind == DFS_STAYED || dir_add(s->b, &dir, c) == 0;
+	fs_close(&dir);
+	return 0;
+}
+
+/* A name depends only on the directories above it, so the changes go level by level. */
 int
 shape_attach(struct backup *b)
 {
-	for (uint64_t i = 0; i < b->diff.nr; i++) {
-		const struct dfs_change *c = &b->diff.changes[i];
-		const bool is_renamed = c->kind == DFS_RENAMED && !b->dst.is_bucket;
-		int rc;
+	struct step *v = calloc(b->diff.nr + 1, sizeof(*v));
+	int rc = v == NULL ? ENOMEM : 0;
+	uint64_t nr = 0;
 
-		if (c->kind == DFS_REMOVED ||
-		    (c->kind == DFS_STAYED && (!S_ISDIR(c->type) || !c->attrs || i == 0)) ||
-		    (!is_renamed && !S_ISDIR(c->type) && !change_replaces(&b->diff, i)))
+	for (uint64_t i = 0; rc == 0 && i < b->diff.nr; i++) {
+		if (!needs_preparing(b, i))
 			continue;
-		rc = name_prepare(b, c);
-		if (rc == EACCES && (rc = doubt_raise(b)) == 0)
-			rc = name_prepare(b, c);
-		if (rc == ENAMETOOLONG || rc == EINVAL || rc == EILSEQ)
-			rc = doubt_raise(b);
-		if (rc != 0) {
-			backup_fail(b, c->path, "name its copy", rc);
-			return rc;
-		}
+		v[nr].change = &b->diff.changes[i];
+		for (const char *at = v[nr].change->path; *at != '\0'; at++)
+			v[nr].depth += *at == '/';
+		nr++;
 	}
-	return 0;
+	if (nr > 0)
+		qsort(v, nr, sizeof(*v), step_cmp);
+	for (uint64_t i = 0, level_end = 0; rc == 0 && i < nr; i++) {
+		if (i == level_end && fs_is_container(&b->dst.fs)) {
+			while (level_end < nr && v[level_end].depth == v[i].depth)
+				level_end++;
+			lanes_run(level_end - i, FS_LANE_NR, dir_prepare_in_lane,
+				  &(struct steps){.b = b, .v = v + i});
+		}
+		if (!v[i].done)
+			rc = name_settle(b, v[i].change);
+	}
+	free(v);
+	return rc;
 }
 
 /* --- the end of a run --- */
@@ -336,20 +409,45 @@ path_remove(struct backup *b, struct cursor *at, const char *path)
 		backup_fail(b, path, "remove its copy", rc);
 }
 
+/* A directory would need more stack than a lane has. */
+static int
+file_remove_in_lane(void *arg, uint32_t lane, uint64_t idx)
+{
+	struct steps *s = arg;
+	const struct dfs_change *c = &s->b->diff.changes[idx];
+	const struct copy_dir *dir = &s->cursors[lane].dir;
+	const char *name = path_name(c->path);
+	struct stat st;
+
+	if (c->kind != DFS_REMOVED || S_ISDIR(c->type) || s->b->copy.stopped)
+		return 0;
+	s->v[idx].done = cursor_seek(s->b, &s->cursors[lane], c->path) == 0 &&
+			 dir->src.fs->ops->stat(&dir->src, name, &st) == ENOENT &&
+			 dir->dst.fs->ops->unlink(&dir->dst, name) == 0;
+	s->b->removed_nr += s->v[idx].done;
+	return 0;
+}
+
 void
 shape_remove(struct backup *b)
 {
+	struct steps s = {.b = b};
 	struct cursor at = {0};
 
+	if (fs_is_container(&b->dst.fs) && (s.v = calloc(b->diff.nr + 1, sizeof(*s.v))) != NULL)
+		lanes_run(b->diff.nr, FS_LANE_NR, file_remove_in_lane, &s);
+	for (uint32_t i = 0; i < FS_LANE_NR; i++)
+		cursor_close(&s.cursors[i]);
 	for (uint64_t i = 0; i < b->diff.nr && !b->copy.stopped; i++) {
 		const struct dfs_change *c = &b->diff.changes[i];
 
-		if (c->kind == DFS_REMOVED)
+		if (c->kind == DFS_REMOVED && (s.v == NULL || !s.v[i].done))
 			path_remove(b, &at, c->path);
 		else if (c->kind == DFS_RENAMED && b->dst.is_bucket)
 			path_remove(b, &at, c->old_path);
 	}
 	cursor_close(&at);
+	free(s.v);
 }
 
 void
