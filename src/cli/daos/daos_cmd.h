@@ -144,6 +144,7 @@ int run_fs_copy(struct cli *cli);
 int run_fs_restore(struct cli *cli);
 int run_fs_diff(struct cli *cli);
 int run_fs_backup(struct cli *cli);
+int run_fs_list_backups(struct cli *cli);
 int run_clone(struct cli *cli);
 
 /* --- fs.c --- */

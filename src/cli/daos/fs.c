@@ -435,6 +435,8 @@ static const struct cli_opt copy_opts[] = {
      false},
     {"dst", 'd', "PATH", "the same; a container that does not exist is created", false},
     {"snap", 0, "NAME", "copy from this snapshot of the source", false},
+    {"part", 0, "I/N", "do the Ith of N shares of the work, counted from 1", false},
+    {"no-sign-request", 0, NULL, "read a public bucket, without keys", false},
     {"verify", 0, NULL, "compare the data of every file with its copy", false},
     {"exclude", 0, "PATTERN", "leave out what matches, as in rsync; may be repeated", true},
     {"dry-run", 0, NULL, "list what would be done, and write nothing", false},
@@ -473,6 +475,10 @@ static const struct cli_opt backup_opts[] = {
     {"verify", 0, NULL, "read every file back after it is written", false},
     {"ignore-unsupported", 0, NULL, "leave out what the destination cannot hold", false},
     {"threads", 0, "NUMBER", "threads that copy (default: 4, or 16 with another system)", false},
+    REMOTE_OPTS,
+    {0},
+};
+static const struct cli_opt list_backups_opts[] = {
     REMOTE_OPTS,
     {0},
 };
@@ -529,6 +535,8 @@ const struct cli_cmd daos_fs_cmds[] = {
      2},
     {"get-attr", NULL, "object class and chunk size of a path", "[<pool> <container>]", get_opts,
      NULL, run_get_attr, 0, 2},
+    {"list-backups", NULL, "list the complete backups that a destination keeps", "<destination>",
+     list_backups_opts, NULL, run_fs_list_backups, 1, 1},
     {"migrate", NULL, "give files another object class, chunk size or placement", "<path>...",
      migrate_opts, NULL, run_fs_migrate, 0, UINT32_MAX},
     {"query", NULL, "count the inodes and open files of a mount", "<path>", query_opts, NULL,

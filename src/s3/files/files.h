@@ -286,7 +286,8 @@ struct listing {
 	/* Pages with the same id continue one listing, and may use what an earlier one has read.
 	 * With 0 only a page that begins exactly where one ended does so. */
 	uint64_t id;
-	bool fresh; /* this is a first page */
+	bool fresh;     /* this is a first page */
+	bool with_dirs; /* each directory is a common prefix, also without a delimiter */
 	/* The result: */
 	struct listed {
 		char *key;

@@ -34,6 +34,7 @@ struct cursor {
 	uint64_t id, kept_ns;
 	size_t bytes;
 	char *prefix, *delimiter, *reach;
+	bool with_dirs;
 	uint32_t omitted_nr; /* symbolic links */
 	struct text omitted; /* the first of them, URL-encoded */
 	bool logged;
@@ -141,7 +142,8 @@ cursor_fits(const struct cursor *c, const struct bucket *b, const struct listing
 
 	return c->user == b->user && c->id == l->id && (order == 0 || (order < 0 && l->id != 0)) &&
 	       uuid_compare(c->bucket, b->uuid) == 0 && equal(c->prefix, l->prefix) &&
-	       equal(c->delimiter, l->delimiter) && equal(c->reach, l->reach);
+	       equal(c->delimiter, l->delimiter) && equal(c->reach, l->reach) &&
+	       c->with_dirs == l->with_dirs;
 }
 
 static struct cursor *
@@ -404,9 +406,12 @@ frame_push(struct bucket *b, struct cursor *c)
 	way = c->prefix + min(f->path_len, strlen(c->prefix));
 	slash = strchr(way, '/');
 	rc = frame_open(b, c, f);
+	if (c->with_dirs && slash == NULL && f->up != NULL &&
+	    (rc == 0 || rc == LINKED || rc == EACCES))
+		rc = name_add(c, "", 0, false) ?: rc;
 	if (rc == 0 && slash != NULL)
 		rc = name_add(c, way, slash - way, true);
-	else if (rc == 0 && (f->up == NULL || (rc = marker_add(b, c)) == 0))
+	else if (rc == 0 && (f->up == NULL || c->with_dirs || (rc = marker_add(b, c)) == 0))
 		rc = dir_each(b, f->dir, entry_add, &(struct reading){b, c});
 	if (rc == LINKED && f->path_len <= strlen(c->prefix) + 1) /* the prefix names the link */
 		return rc;
@@ -448,7 +453,7 @@ cursor_seek(struct bucket *b, struct cursor *c, bool *ret_is_prefix)
 		len = strlen(name);
 		is_dir = len > 0 && name[len - 1] == '/';
 		common = common_len(c, path_with(c, name, len, false));
-		*ret_is_prefix = common > 0;
+		*ret_is_prefix = common > 0 || (c->with_dirs && len == 0);
 		if (common > 0) {
 			c->path[common] = '\0';
 			is_dir = false;
@@ -547,6 +552,7 @@ listing_read(struct bucket *b, struct listing *l)
 		c->prefix = must(strdup(l->prefix));
 		c->delimiter = must(strdup(l->delimiter));
 		c->reach = must(strdup(l->reach));
+		c->with_dirs = l->with_dirs;
 	}
 	c->after.len = 0;
 	text_str(&c->after, l->after);

@@ -136,6 +136,7 @@ op_list_objects(struct request *r)
 			    .delimiter = or_empty(parameter(r, "delimiter")),
 			    .after = or_empty(parameter(r, is_v2 ? "start-after" : "marker")),
 			    .id = is_v2 ? dc_random() | 1 : 0,
+			    .with_dirs = header(r, "x-daos-directories") != NULL,
 			    .fresh = is_v2};
 	char after[KEY_MAX + 1];
 	struct text *t;

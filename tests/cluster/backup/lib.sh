@@ -56,8 +56,22 @@ moody_s3() { # moody_s3 [DUMP]
 	python3 "$helpers/backup/moody_s3.py" $((port + 1)) "$@" 2>moody.log &
 	eventually http DELETE /outage 2>/dev/null
 }
+minio_s3() { # with the buckets "bucket" and "versioned"
+	command -v minio >/dev/null || skip "minio is not in PATH (conda-forge has it as minio-server)"
+	use_s3
+	rm -rf minio
+	mkdir -p minio/{bucket,versioned}
+	HOME=$work MINIO_ROOT_USER=$AWS_ACCESS_KEY_ID MINIO_ROOT_PASSWORD=$AWS_SECRET_ACCESS_KEY MINIO_UPDATE=off MINIO_BROWSER=off \
+		MINIO_CALLHOME_ENABLE=off minio server --quiet --address "127.0.0.1:$((port + 1))" minio &
+	eventually http GET /minio/health/cluster 2>/dev/null
+	eventually s3 'versioned?versioning=' -X PUT -H content-type:text/xml -d '<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>'
+}
 comes_back() { # comes_back DIRECTORY URL
 	rm -rf back
 	daos filesystem copy --src "$2" --dst back
 	equal "$1" back
+}
+s3() { # s3 PATH [OPTION of curl]...
+	curl -fsS --aws-sigv4 aws:amz:us-east-1:s3 -u "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" \
+		-H x-amz-content-sha256:UNSIGNED-PAYLOAD "${@:2}" "$AWS_ENDPOINT_URL/$1"
 }

@@ -5,7 +5,7 @@
 
 default_tests restore_and_diff backup_to_directory
 full_tests backup_refused backup_after_errors backup_to_container backup_in_parts backup_killed
-full_tests restore_through_links backup_across_projects stored_backup stored_manifest
+full_tests restore_through_links backup_across_projects stored_backup stored_manifest stored_versions
 full_tests backup_to_moody_s3 s3_hostile_keys backup_to_minio
 long_tests backup_rounds
 
@@ -358,6 +358,13 @@ stored_backup() {
 	refused 'another source, daos://tank/sample' backup "$mnt" s3://stored/sample
 }
 
+stored_versions() {
+	moody_s3 "$root/tests/formats/backup/bucket4.json"
+	daos filesystem copy --src s3://stored/sample --dst versions.back -j >said
+	said '.notices == []'
+	[ "$(cat versions.back/dir/file)" = text ]
+}
+
 stored_manifest() {
 	mkdir listed
 	tar -C listed -xpf "$root/tests/formats/backup/manifest.tar.xz"
@@ -383,12 +390,7 @@ s3_hostile_keys() {
 }
 
 backup_to_minio() {
-	command -v minio >/dev/null || skip "minio is not in PATH (conda-forge has it as minio-server)"
-	use_s3
-	mkdir -p minio/bucket
-	HOME=$work MINIO_ROOT_USER=$AWS_ACCESS_KEY_ID MINIO_ROOT_PASSWORD=$AWS_SECRET_ACCESS_KEY MINIO_UPDATE=off MINIO_BROWSER=off \
-		MINIO_CALLHOME_ENABLE=off minio server --quiet --address "127.0.0.1:$((port + 1))" minio &
-	eventually http GET /minio/health/cluster 2>/dev/null
+	minio_s3
 	mounted tank real
 	s3_rounds real
 	AWS_SECRET_ACCESS_KEY=wrong refused 'SignatureDoesNotMatch' backup real s3://bucket/real

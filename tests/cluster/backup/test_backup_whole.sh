@@ -22,10 +22,6 @@ gateway() { # gateway as_user|as_other_user
 	"$1" daos_s3 start --pool tank --listen "127.0.0.1:$((port + 1))" >gateway.log 2>&1 &
 	eventually s3 '' 2>/dev/null
 }
-s3() { # s3 PATH [OPTION of curl]...
-	curl -fsS --aws-sigv4 aws:amz:us-east-1:s3 -u "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" \
-		-H x-amz-content-sha256:UNSIGNED-PAYLOAD "${@:2}" "$AWS_ENDPOINT_URL/$1"
-}
 user_fs() { # daos filesystem as the first user, with the gateway's key, for at most $limit seconds
 	local settings
 	mapfile -t settings < <(env | grep '^AWS_')

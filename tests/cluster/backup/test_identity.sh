@@ -80,6 +80,15 @@ backup_corrected() {
 		copy mixed.dir "back$parts" -j >said
 		said '.notices == []'
 	done
+
+	# A run of 6.0.1 is given up, but what it has written stays trusted.
+	echo more | tee -a mixed/d/*
+	backup mixed mixed.dir --part 1/2
+	sed -i 's/"version": [0-9]*/"version": 3/' mixed.dir/.daos-backup/state.json
+	backup -j mixed mixed.dir --part 2/2 >said
+	said '.parts_left == 1 and .notices == []'
+	backup mixed mixed.dir --part 1/2
+	equal mixed mixed.dir
 	unmount "$work/mixed"
 }
 

@@ -41,6 +41,10 @@ struct run {
 	bool incomplete;      /* the source is a backup whose last run did not complete */
 	bool unverified;      /* it is a backup without a manifest for this user */
 	struct record record; /* of top.dir.src in that backup's manifest; type 0: none */
+	/* With --snap in a bucket: that backup, and the length of its top's path. */
+	struct backup_state earlier;
+	size_t earlier_len;
+	uint32_t part_idx, parts_left_nr;
 };
 
 /* Cut an absolute path in two. The name of the root is "". */
@@ -102,7 +106,8 @@ manifest_take(struct run *r, const struct fs_node *top, const struct backup_stat
 	bool found;
 
 	r->unverified =
-	    id == 0 || manifest_open(top, id, &c->manifest) == EACCES || c->manifest == NULL;
+	    c->manifest == NULL &&
+	    (id == 0 || manifest_open(top, id, &c->manifest) == EACCES || c->manifest == NULL);
 	if (r->unverified) {
 		copy_notice(
 		    c, &r->top.dir, r->src.text,
@@ -138,7 +143,13 @@ backup_notice(struct run *r)
 	int rc;
 
 	snprintf(path, sizeof(path), "%s", r->src.path);
-	rc = state_find(&r->src.fs, path, &top, &state);
+	if (r->earlier_len > 0) {
+		path[r->earlier_len] = '\0';
+		state = r->earlier;
+		rc = 0;
+	} else {
+		rc = state_find(&r->src.fs, path, &top, &state);
+	}
 	if (rc == 0 && state.is_suspect)
 		copy_notice(&r->copy, &r->top.dir, r->src.text,
 			    SUSPECT_TEXT ", so this copy may be wrong; check the files that were "
@@ -159,11 +170,30 @@ backup_notice(struct run *r)
 }
 
 static int
+earlier_open(struct run *r)
+{
+	char path[PATH_MAX];
+	int rc;
+
+	if (r->copy.in_place)
+		return cli_fail(r->cli, -DER_INVAL, "a restore from a bucket needs --dst");
+	snprintf(path, sizeof(path), "%s", r->src.path);
+	rc = side_open(r->cli, &r->src, false);
+	if (rc == 0)
+		rc = history_open(r->cli, &r->src, r->snap, path, &r->earlier, &r->copy.manifest);
+	r->earlier_len = strlen(path);
+	return rc;
+}
+
+static int
 snapshot_open(struct run *r, const char *name)
 {
 	daos_epoch_t epoch = 0;
-	int rc = side_open_container(r->cli, &r->src, DAOS_COO_RO);
+	int rc;
 
+	if (r->src.is_bucket)
+		return earlier_open(r);
+	rc = side_open_container(r->cli, &r->src, DAOS_COO_RO);
 	if (rc == 0)
 		rc = side_snapshot(r->cli, &r->src, name, &epoch);
 	if (rc == 0)
@@ -201,13 +231,19 @@ source_open(struct run *r)
 	}
 	if (rc == 0)
 		rc = fs->ops->stat(dir, name, &r->source.st);
-	if (rc == ENOENT && fs->epoch != 0)
+	if ((rc == ENOENT || rc == ENOTDIR) && r->snap != NULL)
 		return cli_fail(r->cli, -DER_NONEXIST, "snapshot \"%s\" has no %s", r->snap,
 				r->src.text);
+	if (rc != 0 && s3_trouble(fs) != NULL)
+		return cli_fail_errno(r->cli, rc, "cannot read %s: %s", r->src.text,
+				      s3_trouble(fs));
 	if (rc != 0)
 		return cli_fail_errno(r->cli, rc, "cannot read %s%s", r->src.text,
 				      rc == EIO && fs->dfs != NULL ? ": " DAMAGE_ADVICE : "");
-	rc = r->restores ? 0 : backup_notice(r);
+	if (r->top.only != NULL && r->copy.part_nr > 1)
+		return cli_fail(r->cli, -DER_INVAL, "--part divides a directory, but %s is none",
+				r->src.text);
+	rc = r->restores && !r->src.is_bucket ? 0 : backup_notice(r);
 	source_name(r);
 	if (rc == 0 && r->top.only == NULL && !r->src.is_root)
 		(void)link_notice(&r->copy, &r->top.dir, "", dir);
@@ -276,10 +312,14 @@ is_source(const struct run *r, const struct fs_node *dir, const char *name)
 static int
 dst_fail(struct run *r, int err)
 {
+	char words[1024] = "";
+
 	if (err == EREMOTE)
 		return cli_fail(r->cli, -DER_INVAL, "cannot copy %s to %s: " LINK_IN_DESTINATION,
 				r->src.text, r->dst.text);
-	return cli_fail_errno(r->cli, err, "cannot copy %s to %s", r->src.text, r->dst.text);
+	s3_refusal_append(&r->dst.fs, NULL, err, words, sizeof(words));
+	return cli_fail_errno(r->cli, err, "cannot copy %s to %s%s", r->src.text, r->dst.text,
+			      words);
 }
 
 /* Keys that are limited to an empty prefix cannot ask whether its name is that of an object. */
@@ -318,24 +358,28 @@ marker_name(const struct run *r, char marker[TEMP_NAME_SIZE])
 	return temp_name(impossible, marker);
 }
 
-/* The destination appears together with its marker. */
+/* The destination appears together with its marker. Another part may be faster. */
 static int
 marked_create(struct run *r, const struct fs_node *parent, const char *name)
 {
 	const struct fs_ops *ops = parent->fs->ops;
 	struct fs_node *dir = &r->top.dir.dst, file = {0};
-	char temp[TEMP_NAME_SIZE];
+	char temp[TEMP_NAME_SIZE], own[NAME_MAX + 16];
 	const bool renames = parent->fs->s3 == NULL;
-	int rc = dir_make(&r->copy, parent, renames ? temp_name(name, temp) : name, &r->top.dir);
+	int rc;
 
+	snprintf(own, sizeof(own), r->part_idx > 0 ? "%s/%u" : "%s", name, r->part_idx);
+	rc = dir_make(&r->copy, parent, renames ? temp_name(own, temp) : name, &r->top.dir);
 	if (rc == 0)
 		rc = ops->create(dir, marker_name(r, r->marker), S_IFREG, &file);
 	fs_close(&file);
 	if (!renames)
-		return rc;
+		return rc == EEXIST ? 0 : rc;
 	fs_close(dir);
 	if (rc == 0 || rc == EEXIST)
 		rc = ops->rename(parent, temp, parent, name);
+	if ((rc == ENOTEMPTY || rc == EEXIST) && r->copy.part_nr > 1)
+		rc = fs_remove(parent, temp, false, &(uint64_t){0});
 	return rc != 0 ? rc : ops->open(parent, name, O_DIRECTORY, dir);
 }
 
@@ -465,13 +509,15 @@ dir_finish(struct run *r)
 	int rc = 0;
 
 	r->copy.dir_nr++;
-	if (r->copy.stopped || r->copy.dry)
+	if (r->copy.stopped || r->copy.dry || r->parts_left_nr > 0)
 		return;
 	if (r->marker[0] != '\0' && r->copy.failed_nr == 0) {
 		struct stat open_mode = {.st_mode = S_IFDIR | S_IRWXU};
 
 		dir->dst.fs->ops->set_attr(&dir->dst, NULL, &open_mode, FS_MODE);
 		rc = dir->dst.fs->ops->unlink(&dir->dst, r->marker);
+		if (rc == ENOENT && r->copy.part_nr > 1) /* two parts can end together */
+			rc = 0;
 	}
 	if (rc == 0 && r->top_is_copy)
 		rc = dir_attrs_copy(&r->copy, dir, &r->source.st);
@@ -681,11 +727,18 @@ summary(struct run *r)
 
 	if (c->dry)
 		fprintf(cli_out(r->cli), "Dry run: nothing was copied to %s\n", r->dst.text);
+	else if (r->parts_left_nr > 0 && c->failed_nr == 0)
+		fprintf(cli_out(r->cli),
+			"Copied part %u of %u to %s; the copy is incomplete until %u more %s run\n",
+			r->part_idx + 1, c->part_nr, r->dst.text, r->parts_left_nr,
+			r->parts_left_nr == 1 ? "has" : "have");
 	else
 		fprintf(cli_out(r->cli), "%s %s to %s: %s\n",
 			c->failed_nr == 0 ? "Successfully" : "Partly",
 			r->restores ? "restored" : "copied", kind, r->dst.text);
 	copy_counts_print(r->cli, c, response);
+	if (c->part_nr > 1)
+		json_object_set_new(response, "parts_left", json_integer(r->parts_left_nr));
 	if (c->from_backup && c->skips_state)
 		left_out_print(r->cli, manifest_notes(c->manifest), response);
 	cli_respond(r->cli, response);
@@ -795,7 +848,15 @@ copy_resolve(struct run *r)
 	int rc = side_parse(r->cli, "--src", url_without_snap(r, cli_value(r->cli, "src")), false,
 			    &r->src);
 
-	return rc != 0 ? rc : side_resolve(r->cli, "dst", &r->dst);
+	if (rc == 0 && cli_flag(r->cli, "no-sign-request") && !r->src.is_bucket)
+		return cli_fail(r->cli, -DER_INVAL, "--no-sign-request needs a bucket as --src");
+	if (rc == 0)
+		rc = side_resolve(r->cli, "dst", &r->dst);
+	if (rc == 0 && r->copy.part_nr > 1 && r->dst.t.pool[0] != '\0' && r->dst.t.cont[0] == '\0')
+		return cli_fail(r->cli, -DER_INVAL,
+				"%s names no container; all parts must find the same one",
+				r->dst.text);
+	return rc;
 }
 
 static int
@@ -803,7 +864,10 @@ copy_run(struct run *r)
 {
 	int rc = copy_init(r->cli, &r->copy);
 
+	r->copy.src_fs = &r->src.fs;
 	r->copy.dst_fs = &r->dst.fs;
+	if (rc == 0)
+		rc = copy_part_parse(r->cli, &r->part_idx, &r->copy.part_nr);
 	if (rc == 0)
 		rc = r->restores ? restore_resolve(r) : copy_resolve(r);
 	if (rc == 0)
@@ -825,7 +889,9 @@ copy_run(struct run *r)
 	if (r->src.is_remote || r->dst.is_remote)
 		copy_threads_far(r->cli, &r->copy);
 	r->copy.progress = progress_begin(r->cli, "copying", "files");
-	if (r->top.only == NULL || !excludes_match(&r->copy.excludes, r->source.name, false))
+	if (r->copy.part_nr > 1)
+		rc = share_copy(&r->copy, &r->top, r->part_idx, &r->parts_left_nr);
+	else if (r->top.only == NULL || !excludes_match(&r->copy.excludes, r->source.name, false))
 		rc = tree_copy(&r->copy, &r->top);
 	if (rc != 0)
 		return dst_fail(r, rc);

@@ -15,6 +15,7 @@
 
 enum {
 	TEMP_NAME_SIZE = sizeof(TEMP_PREFIX) + 16,
+	COPY_PARTS_MAX = 1024,
 	LARGE_FILE_BYTES = 8 << 20,
 	LANE_BYTES = 1 << 20, /* each lane of a thread has a buffer of this size */
 };
@@ -41,12 +42,13 @@ struct copy {
 	bool makes_room; /* an older version goes first if both do not fit */
 	bool skips_state;  /* BACKUP_DIR in the top is left out */
 	bool skips_dirs;   /* directories do not get their attributes */
+	bool skips_files;  /* only directories are copied */
 	const bool *parts; /* for each of part_nr, whether its files are copied; NULL: all */
 	uint32_t part_nr;
 	struct excludes excludes;
-	struct manifest *manifest; /* may be NULL */
-	const struct fs *dst_fs;
-	void (*tick)(struct copy *c); /* called now and then in the first thread; may be NULL */
+	struct manifest *manifest;        /* may be NULL */
+	const struct fs *src_fs, *dst_fs; /* the first may be NULL */
+	void (*tick)(struct copy *c);     /* called now and then in the first thread; may be NULL */
 	uint32_t thread_nr;
 	uint32_t lane_nr; /* of each thread */
 
@@ -110,13 +112,25 @@ struct copy_item {
 	const struct copy_patch *patch; /* may be NULL */
 	const struct record *record;    /* in the copy's manifest; NULL: none */
 	struct file_sum *sum;
-	bool unrecorded; /* a backup will compare it afterwards */
+	struct fs_node *opened; /* not NULL: the source, if it is open, for the item to take over */
+	bool unrecorded;        /* a backup will compare it afterwards */
 };
 
 static inline bool
 copy_has_part(const struct copy *c, ino_t ino)
 {
 	return c->parts == NULL || c->parts[hash_u64(ino) % c->part_nr];
+}
+
+/* Some file systems give a file another inode number on each node, so a copy relies on that only
+ * for hard links. */
+static inline bool
+entry_has_part(const struct copy *c, const char *dir_path, const struct fs_entry *e)
+{
+	return copy_has_part(c, c->backs_up || e->st.st_nlink > 1
+				    ? e->st.st_ino
+				    : hash_bytes(e->name, strlen(e->name),
+						 hash_bytes(dir_path, strlen(dir_path), 0)));
 }
 
 /* Can it differ although it looks copied? */
@@ -230,7 +244,8 @@ struct file_pair {
 	const char *step;                    /* that failed */
 	struct fs_layout src_layout, layout; /* once src is open */
 	struct fs_sum read;
-	bool was_wrong; /* the data of an earlier copy differs */
+	char version[RECORD_VERSION_SIZE]; /* that a bucket has given the copy; "": none */
+	bool was_wrong;                    /* the data of an earlier copy differs */
 };
 /* Return the offset up to which an earlier run has written dst from this source; 0: it has not. */
 uint64_t data_resume_off(const struct file_pair *pair);
@@ -300,5 +315,12 @@ struct copy_top {
 };
 /* Returns when all is copied or reported. An error means that it could not begin. */
 int tree_copy(struct copy *c, struct copy_top *top);
+
+/* --- parts.c --- */
+
+/* Parse --part, and report its errors. *ret_idx counts from 0. */
+int copy_part_parse(struct cli *cli, uint32_t *ret_idx, uint32_t *ret_nr);
+/* tree_copy() of one share. The top lacks its attributes even when no part is left. */
+int share_copy(struct copy *c, struct copy_top *top, uint32_t idx, uint32_t *ret_left_nr);
 
 #endif

@@ -2,7 +2,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "cli/daos/mover/copy.h"
+#include "cli/daos/mover/s3/s3.h"
 #include "client/dfs/dfs_ext.h"
 
 static bool
@@ -64,6 +64,8 @@ dir_record(struct copy *c, const struct copy_dir *dir)
 		r.dir = dir_id_of(known.parent);
 		memcpy(r.name, name, strlen(name) - 1);
 	}
+	if (dir->dst.s3 != NULL)
+		s3_version_get(&dir->dst, NULL, r.version);
 	copy_record(c, &r);
 }
 

@@ -64,7 +64,13 @@ source_open(struct file_pair *pair)
 	pair->step = "open it";
 	if (pair->src.fs != NULL)
 		return 0;
-	rc = dir->fs->ops->open(dir, name, O_RDONLY, &pair->src);
+	if (item->opened != NULL && item->opened->fs != NULL) {
+		pair->src = *item->opened;
+		item->opened->fs = NULL;
+		rc = 0;
+	} else {
+		rc = dir->fs->ops->open(dir, name, O_RDONLY, &pair->src);
+	}
 	if (rc == 0 && item->record != NULL)
 		pair->src_layout = item->record->layout;
 	else if (rc == 0 && c->keeps_layout && pair->src.obj != NULL)
@@ -419,7 +425,9 @@ item_run(struct file_pair *pair)
 
 	pair->step = "read it";
 	if (S_ISLNK(item->entry->st.st_mode))
-		rc = src->fs->ops->read_link(src, item->entry->name, target);
+		rc = item->opened != NULL && item->opened->fs != NULL
+			 ? s3_link_read(item->opened, target)
+			 : src->fs->ops->read_link(src, item->entry->name, target);
 	if (rc != 0)
 		return rc;
 	if (!S_ISREG(item->entry->st.st_mode))
@@ -452,7 +460,8 @@ item_finish(struct file_pair *pair)
 {
 	const struct copy_item *item = pair->item;
 	const struct stat *st = &item->entry->st;
-	const bool records = item->copy->backs_up && item->record == NULL && !item->unrecorded;
+	const bool records = item->copy->backs_up && !item->unrecorded &&
+			     (item->record == NULL || pair->version[0] != '\0');
 	struct record r = {
 	    .dir = item->dir->id, .type = st->st_mode & S_IFMT, .size = (uint64_t)st->st_size};
 	int rc = records && S_ISREG(st->st_mode) ? source_open(pair) : 0;
@@ -466,8 +475,12 @@ item_finish(struct file_pair *pair)
 	memcpy(r.name, item->entry->name, strlen(item->entry->name));
 	r.sum = item->sum->value;
 	r.layout = pair->src_layout;
-	copy_record(item->copy, &r);
-	return 0;
+	memcpy(r.version, pair->version, sizeof(r.version));
+	if (item->dir->dst.s3 != NULL && r.version[0] == '\0')
+		rc = s3_version_get(&item->dir->dst, item->dst_name, r.version);
+	if (rc == 0)
+		copy_record(item->copy, &r);
+	return rc;
 }
 
 bool

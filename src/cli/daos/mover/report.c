@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "cli/daos/daos_cmd.h"
-#include "cli/daos/mover/copy.h"
+#include "cli/daos/mover/s3/s3.h"
 
-enum { JSON_FAILURES_MAX = 1000, UNSUPPORTED_NOTES_MAX = 1000 };
+enum { JSON_FAILURES_MAX = 1000, UNSUPPORTED_NOTES_MAX = 1000, REASON_SIZE = 1024 };
 
 static const char *const omissions[NOTE_KINDS] = {
     [NOTE_PATTERN] = "all that this pattern of --exclude matches",
@@ -70,12 +70,27 @@ reason(int err)
 	return err == EBADMSG ? "the copy differs from the source" : strerror(err);
 }
 
+/* If a bucket has refused the entry, its own words follow. */
+static void
+reason_write(const struct copy *c, const char *path, int err, char text[REASON_SIZE])
+{
+	const size_t len = strlen(path) - (path[0] != '\0' && path_name(path)[0] == '\0');
+	const char *slash = memrchr(path, '/', len), *start = slash != NULL ? slash + 1 : path;
+	char name[NAME_MAX + 1];
+
+	snprintf(name, sizeof(name), "%.*s", (int)(path + len - start), start);
+	snprintf(text, REASON_SIZE, "%s", reason(err));
+	s3_refusal_append(c->src_fs, name[0] != '\0' ? name : NULL, err, text, REASON_SIZE);
+	s3_refusal_append(c->dst_fs, name[0] != '\0' ? name : NULL, err, text, REASON_SIZE);
+}
+
 static void
 report(struct copy *c, const struct copy_dir *dir, const char *name, const char *step, int err,
        const char *advice)
 {
-	char *path = NULL, *shown = NULL;
+	char *path = NULL, *shown = NULL, why[REASON_SIZE];
 
+	reason_write(c, name[0] != '\0' ? name : dir->path, err, why);
 	if (asprintf(&path, "%s/%s%s", c->src_text, dir->path, name) < 0)
 		path = NULL;
 	else
@@ -83,12 +98,12 @@ report(struct copy *c, const struct copy_dir *dir, const char *name, const char 
 	pthread_mutex_lock(&c->report_lock);
 	progress_clear(&c->progress);
 	fprintf(stderr, "ERROR: daos: %s: cannot %s: %s%s\n", shown != NULL ? shown : name, step,
-		reason(err), advice);
+		why, advice);
 	c->has_io_errors |= err == EIO;
 	if (++c->failed_nr <= JSON_FAILURES_MAX && path != NULL)
 		json_array_append_new(c->failures,
-				      json_pack("{s:o,s:s,s:s}", "path", path_json(path), "step",
-						step, "error", reason(err)));
+				      json_pack("{s:o,s:s,s:o}", "path", path_json(path), "step",
+						step, "error", path_json(why)));
 	pthread_mutex_unlock(&c->report_lock);
 	free(shown);
 	free(path);

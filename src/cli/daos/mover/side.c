@@ -1,4 +1,6 @@
 /* From the text of --src or --dst to a file system and a path in it. */
+#include <daos/common.h>
+
 #include "cli/daos/mover/side.h"
 
 #include <errno.h>
@@ -380,7 +382,7 @@ side_open(struct cli *cli, struct side *s, bool write)
 	int rc;
 
 	if (s->is_bucket)
-		return s3_open(cli, s->text, &s->fs);
+		return s3_open(cli, s->text, write, &s->fs);
 	if (s->is_remote) {
 		rc = side_remote_connect(cli, s, write);
 		return rc != 0 || !side_has_container(s)
@@ -452,6 +454,28 @@ container_create_fitting(struct side *s, dfs_attr_t attr)
 	return rc;
 }
 
+/* Several parts may create the container at once. Each labels its own only when that can be
+ * mounted, and all but the first give theirs up. */
+static int
+label_claim(struct target *t, const char *label, bool *ret_is_own)
+{
+	struct daos_prop_entry entry = {.dpe_type = DAOS_PROP_CO_LABEL, .dpe_str = (char *)label};
+	int rc =
+	    daos_cont_set_prop(t->coh, &(daos_prop_t){.dpp_nr = 1, .dpp_entries = &entry}, NULL);
+	char uuid[37];
+
+	snprintf(t->cont, sizeof(t->cont), "%s", label);
+	*ret_is_own = rc == 0;
+	if (rc == 0)
+		return 0;
+	uuid_unparse_lower(t->cont_info.ci_uuid, uuid);
+	daos_cont_close(t->coh, NULL);
+	daos_cont_destroy(t->poh, uuid, 0, NULL);
+	return rc != -DER_EXIST
+		   ? rc
+		   : daos_cont_open(t->poh, label, DAOS_COO_RW, &t->coh, &t->cont_info, NULL);
+}
+
 int
 side_create(struct cli *cli, struct side *s, const json_t *settings)
 {
@@ -462,22 +486,30 @@ side_create(struct cli *cli, struct side *s, const json_t *settings)
 	dfs_attr_t attr = {.da_dir_oclass_id = (daos_oclass_id_t)dir,
 			   .da_file_oclass_id = (daos_oclass_id_t)file,
 			   .da_chunk_size = (daos_size_t)chunk};
-	char uuid_text[37];
+	char uuid_text[37], label[sizeof(t->cont)] = "";
+	bool is_own = true;
 	int rc = settings != NULL ? settings_props(settings, &attr.da_props) : 0;
 
 	if (rc != 0)
 		return cli_fail_der(cli, rc, "%s: the properties for the container are not valid",
 				    s->text);
+	if (!s->is_remote && cli_value(cli, "part") != NULL) {
+		memcpy(label, t->cont, sizeof(label));
+		t->cont[0] = '\0';
+	}
 	rc = has_defaults ? container_create_fitting(s, attr) : container_create(s, &attr);
 	daos_prop_free(attr.da_props);
+	if (rc == 0 && label[0] != '\0')
+		rc = daos_der2errno(label_claim(t, label, &is_own));
 	if (rc != 0)
 		return cli_fail_errno(cli, rc, "%s: failed to create the container", s->text);
-	s->created = true;
+	s->created = is_own;
 	t->opened = !s->is_remote;
 	uuid_unparse_lower(t->cont_info.ci_uuid, uuid_text);
 	if (t->cont[0] == '\0')
 		snprintf(t->cont, sizeof(t->cont), "%s", uuid_text);
-	fprintf(cli_out(cli), "Successfully created container %s\n", uuid_text);
+	if (is_own)
+		fprintf(cli_out(cli), "Successfully created container %s\n", uuid_text);
 	return side_mount_checked(cli, s, O_RDWR, 0);
 }
 

@@ -22,6 +22,7 @@
 #include "base/htable.h"
 #include "base/list.h"
 #include "cli/daos/mover/copy.h"
+#include "cli/daos/mover/s3/s3.h"
 #include "cli/daos/mover/side.h"
 
 enum {
@@ -50,6 +51,7 @@ struct dir {
 struct entry_job {
 	struct job job;
 	struct fs_entry entry;
+	struct fs_node opened; /* as in struct copy_item */
 };
 
 /* A file with several names. The first one is copied, and the others wait and become links. */
@@ -123,18 +125,22 @@ entry_job_create(struct tree *t, struct dir *dir, const struct fs_entry *entry)
 		return NULL;
 	}
 	j->entry = *entry;
+	j->opened = (struct fs_node){0};
 	j->job = (struct job){.dir = dir, .entry = &j->entry};
 	dir->ref_nr++;
 	return &j->job;
 }
 
 static void
-entry_push(struct tree *t, struct dir *dir, const struct fs_entry *entry)
+entry_push(struct tree *t, struct dir *dir, const struct fs_entry *entry, struct fs_node *opened)
 {
 	struct job *job = entry_job_create(t, dir, entry);
 
-	if (job != NULL)
-		job_push(t, job);
+	if (job == NULL)
+		return;
+	container_of(job, struct entry_job, job)->opened = *opened;
+	opened->fs = NULL;
+	job_push(t, job);
 }
 
 static void
@@ -161,6 +167,8 @@ dir_finish(struct copy *c, struct dir *dir)
 
 	if (rc != 0)
 		copy_fail(c, &dir->pair, "", "set the attributes of the copy", rc);
+	else if (c->backs_up && !c->dry && !c->stopped && dir->pair.dst.s3 != NULL)
+		dir_record(c, &dir->pair); /* again, with the version of its object */
 	c->dir_nr++;
 	c->done_nr++;
 	dir_destroy(dir);
@@ -218,8 +226,38 @@ subdir_describe(struct copy *c, struct dir *dir, const char *name)
 	return rc != 0 ? rc : link_notice(c, &dir->pair, "", &dir->pair.src);
 }
 
+/* A bucket gives the attributes only now. */
+static int
+subdir_open(struct copy *c, struct dir *dir, struct fs_entry *e)
+{
+	const struct copy_dir *parent = &dir->parent->pair;
+	struct record buf;
+	int rc;
+
+	if (parent->src.fs->s3 == NULL)
+		return parent->src.fs->ops->open(&parent->src, e->name, O_DIRECTORY,
+						 &dir->pair.src);
+	rc = s3_dir_open(c, parent, e, record_find(c, dir->parent, e->name, &buf) != NULL,
+			 &dir->pair.src);
+	dir->st = e->st;
+	if (rc == EREMOTE)
+		copy_left_out(c, parent, e->name, NOTE_LINK);
+	return rc == EREMOTE ? S3_PASSED : rc;
+}
+
 static void
-subdir_begin(struct tree *t, struct dir *parent, const struct fs_entry *e)
+unrecorded_notice(struct copy *c, const struct dir *dir, const char *name)
+{
+	struct record buf;
+
+	if (c->all_recorded && !c->skips_files && (dir->pair.id != 0 || dir->parent == NULL) &&
+	    record_find(c, dir, name, &buf) == NULL && manifest_error(c->manifest) == 0)
+		copy_notice(c, &dir->pair, name,
+			    "no backup has stored it, so it is copied without verification");
+}
+
+static void
+subdir_begin(struct tree *t, struct dir *parent, struct fs_entry *e)
 {
 	const struct fs_node *src = &parent->pair.src;
 	struct dir *dir = calloc(1, sizeof(*dir));
@@ -239,17 +277,18 @@ subdir_begin(struct tree *t, struct dir *parent, const struct fs_entry *e)
 		rc = EINVAL;
 	}
 	if (rc == 0)
-		rc = dir->depth > FS_DEPTH_MAX
-			 ? ENAMETOOLONG
-			 : src->fs->ops->open(src, e->name, O_DIRECTORY, &dir->pair.src);
-	if (rc == 0)
+		rc = dir->depth > FS_DEPTH_MAX ? ENAMETOOLONG : subdir_open(t->copy, dir, e);
+	if (rc == 0) {
+		unrecorded_notice(t->copy, parent, e->name);
 		rc = subdir_describe(t->copy, dir, e->name);
+	}
 	if (rc == 0) {
 		step = "create the copy";
 		rc = dir_make(t->copy, &parent->pair.dst, e->name, &dir->pair);
 	}
 	if (rc != 0) {
-		copy_fail(t->copy, &parent->pair, e->name, step, rc);
+		if (rc != S3_PASSED)
+			copy_fail(t->copy, &parent->pair, e->name, step, rc);
 		dir_destroy(dir);
 		return;
 	}
@@ -364,8 +403,8 @@ linked_copy(struct tree *t, struct dir *dir, struct copy_item *item)
 
 /* With lane_nr of the worker's buffers, from `lane` on. */
 static void
-entry_copy(struct worker *w, struct dir *dir, const struct fs_entry *e, uint32_t lane,
-	   uint32_t lane_nr)
+entry_copy(struct worker *w, struct dir *dir, const struct fs_entry *e, struct fs_node *opened,
+	   uint32_t lane, uint32_t lane_nr)
 {
 	struct tree *t = w->tree;
 	struct file_sum sum = {0};
@@ -380,12 +419,41 @@ entry_copy(struct worker *w, struct dir *dir, const struct fs_entry *e, uint32_t
 	    .same_top = &t->top_dir.pair.dst,
 	    .record = record_find(t->copy, dir, e->name, &buf),
 	    .sum = &sum,
+	    .opened = opened,
 	};
 
+	if (item.record == NULL)
+		unrecorded_notice(t->copy, dir, e->name);
 	if (e->st.st_nlink > 1)
 		linked_copy(t, dir, &item);
 	else
 		item_copy(&item);
+}
+
+/* Get the attributes of an entry. False: it is left out, or has been reported. */
+static bool
+entry_examine(struct worker *w, struct fs_entry *e, struct fs_node *ret_opened)
+{
+	struct copy *c = w->tree->copy;
+	const struct copy_dir *dir = &w->dir->pair;
+	const bool is_bucket = dir->src.fs->s3 != NULL; /* its listing has told the type */
+	const bool is_dir = (is_bucket || w->is_recorded) && S_ISDIR(e->st.st_mode);
+	int rc = is_bucket ? 0 : dir->src.fs->ops->stat(&dir->src, e->name, &e->st);
+	const enum omission why =
+	    copy_omits(c, dir->path, e->name, rc == 0 ? S_ISDIR(e->st.st_mode) : is_dir);
+
+	if (why == OMIT_RESERVED)
+		copy_left_out(c, dir, e->name, NOTE_RESERVED);
+	if (why != OMIT_NOT || (c->skips_files && (rc != 0 || !S_ISDIR(e->st.st_mode))))
+		return false;
+	if (is_bucket && !is_dir)
+		rc = s3_entry_open(c, dir, e, ret_opened);
+	c->seen_nr += rc == 0 && !S_ISDIR(e->st.st_mode);
+	if (rc == ENOENT && w->is_recorded)
+		copy_fail(c, dir, e->name, "restore it", ENOLINK);
+	else if (rc != 0 && rc != S3_PASSED)
+		copy_fail(c, dir, e->name, "read its attributes", rc);
+	return rc == 0;
 }
 
 static int
@@ -393,41 +461,21 @@ page_entry(void *arg, uint32_t lane, uint64_t idx)
 {
 	struct worker *w = arg;
 	struct copy *c = w->tree->copy;
-	const struct fs_node *src = &w->dir->pair.src;
 	struct fs_entry *e = &w->page[idx];
-	enum omission why;
-	const bool recorded = w->is_recorded;
-	const bool is_dir = recorded && S_ISDIR(e->st.st_mode);
+	struct fs_node opened = {0};
 	struct record buf;
-	int rc;
 
-	if (c->stopped || (!recorded && strcmp(e->name, w->dir->last_recorded) <= 0 &&
+	if (c->stopped || (!w->is_recorded && strcmp(e->name, w->dir->last_recorded) <= 0 &&
 			   record_find(c, w->dir, e->name, &buf) != NULL))
 		return 0;
-	rc = recorded && !name_is_safe(e->name) ? EILSEQ : src->fs->ops->stat(src, e->name, &e->st);
-	if (rc == ENOENT && recorded)
-		rc = ENOLINK;
-	why = copy_omits(c, w->dir->pair.path, e->name, rc == 0 ? S_ISDIR(e->st.st_mode) : is_dir);
-	if (why == OMIT_RESERVED)
-		copy_left_out(c, &w->dir->pair, e->name, NOTE_RESERVED);
-	if (why != OMIT_NOT)
-		return 0;
-	if (c->all_recorded && !recorded && (w->dir->pair.id != 0 || w->dir->parent == NULL) &&
-	    manifest_error(c->manifest) == 0)
-		copy_notice(c, &w->dir->pair, e->name,
-			    "no backup has stored it, so it is copied without verification");
-	c->seen_nr += rc == 0 && !S_ISDIR(e->st.st_mode);
-	if (rc == EREMOTE && src->fs->s3 != NULL && !recorded)
-		copy_left_out(c, &w->dir->pair, e->name, NOTE_LINK);
-	else if (rc != 0)
-		copy_fail(c, &w->dir->pair, e->name,
-			  rc == ENOLINK ? "restore it" : "read its attributes", rc);
-	else if (!S_ISDIR(e->st.st_mode) && !copy_has_part(c, e->st.st_ino))
-		return 0;
-	else if (S_ISDIR(e->st.st_mode) || file_is_large(c->dst_fs, &e->st))
-		entry_push(w->tree, w->dir, e);
-	else
-		entry_copy(w, w->dir, e, lane, 1);
+	if (entry_examine(w, e, &opened) &&
+	    (S_ISDIR(e->st.st_mode) || entry_has_part(c, w->dir->pair.path, e))) {
+		if (S_ISDIR(e->st.st_mode) || file_is_large(c->dst_fs, &e->st))
+			entry_push(w->tree, w->dir, e, &opened);
+		else
+			entry_copy(w, w->dir, e, &opened, lane, 1);
+	}
+	fs_close(&opened);
 	return 0;
 }
 
@@ -461,18 +509,18 @@ page_copy(struct worker *w, struct dir *dir)
 		return;
 	page_push(w->tree, dir);
 	w->dir = dir;
-	lanes_run(nr, c->lane_nr, page_entry, w);
+	lanes_run(nr, c->makes_room ? 1 : c->lane_nr, page_entry, w);
 }
 
 static void
-job_run(struct worker *w, struct dir *dir, const struct fs_entry *entry)
+entry_job_run(struct worker *w, struct entry_job *j)
 {
-	if (entry == NULL)
-		page_copy(w, dir);
-	else if (S_ISDIR(entry->st.st_mode))
-		subdir_begin(w->tree, dir, entry);
-	else
-		entry_copy(w, dir, entry, 0, w->tree->copy->lane_nr);
+	if (!w->tree->copy->stopped && S_ISDIR(j->entry.st.st_mode))
+		subdir_begin(w->tree, j->job.dir, &j->entry);
+	else if (!w->tree->copy->stopped)
+		entry_copy(w, j->job.dir, &j->entry, &j->opened, 0, w->tree->copy->lane_nr);
+	fs_close(&j->opened);
+	free(j);
 }
 
 static void *
@@ -482,13 +530,12 @@ worker_run(void *arg)
 	struct job *job;
 
 	while ((job = job_pop(w->tree)) != NULL) {
-		struct fs_entry *entry = job->entry;
 		struct dir *dir = job->dir;
 
-		if (!w->tree->copy->stopped)
-			job_run(w, dir, entry);
-		if (entry != NULL)
-			free(container_of(job, struct entry_job, job));
+		if (job->entry != NULL)
+			entry_job_run(w, container_of(job, struct entry_job, job));
+		else if (!w->tree->copy->stopped)
+			page_copy(w, dir);
 		dir_put(w->tree, dir);
 	}
 	return NULL;
@@ -524,7 +571,7 @@ count_entry(const struct fs_level *l, struct fs_entry *e)
 		return ECANCELED;
 	if (l->dir.fs->ops->stat(&l->dir, e->name, &e->st) != 0 ||
 	    copy_omits(c, l->path, e->name, S_ISDIR(e->st.st_mode)) != OMIT_NOT ||
-	    (!S_ISDIR(e->st.st_mode) && !copy_has_part(c, e->st.st_ino)))
+	    (!S_ISDIR(e->st.st_mode) && (c->skips_files || !entry_has_part(c, l->path, e))))
 		return 0;
 	totals->bytes += S_ISREG(e->st.st_mode) ? (uint64_t)e->st.st_size : 0;
 	return ++totals->nr % FS_PAGE_NR == 0 || S_ISDIR(e->st.st_mode) ? FS_LATER : 0;
@@ -593,6 +640,8 @@ tree_copy(struct copy *c, struct copy_top *top)
 
 	if (rc == 0 && top->dir.dst.fs != NULL)
 		rc = top->dir.dst.fs->ops->stat(&top->dir.dst, NULL, &t.dst_st);
+	if (top->only == NULL && top->dir.src.fs->s3 != NULL)
+		s3_top_prepare(&t.top_dir.pair.src);
 	cond_init_monotonic(&t.end);
 	htable_init(&t.inodes);
 	while (rc == 0 && started < (top->only != NULL ? 1 : c->thread_nr))
@@ -600,7 +649,7 @@ tree_copy(struct copy *c, struct copy_top *top)
 			started++;
 	if (started > 0) {
 		if (top->only != NULL)
-			entry_push(&t, &t.top_dir, top->only);
+			entry_push(&t, &t.top_dir, top->only, &(struct fs_node){0});
 		else
 			page_push(&t, &t.top_dir);
 		dir_put(&t, &t.top_dir);

@@ -17,24 +17,18 @@ enum { KEEP_DEFAULT = 7 };
 static int
 options_take(struct backup *b)
 {
-	const char *keep = cli_value(b->cli, "keep"), *part = cli_value(b->cli, "part"), *end;
-	uint64_t idx = 1, nr = 1;
+	const char *keep = cli_value(b->cli, "keep"), *end;
 	int rc;
 
 	if (keep != NULL && (!number_parse(keep, '\0', &b->keep_nr, &end) || b->keep_nr < 1 ||
 			     b->keep_nr > BACKUP_KEEP_MAX))
 		return cli_fail(b->cli, -DER_INVAL, "--keep: \"%s\" is not a number from 1 to %d",
 				keep, BACKUP_KEEP_MAX);
-	if (part != NULL &&
-	    (!number_parse(part, '/', &idx, &end) || !number_parse(end + 1, '\0', &nr, &end) ||
-	     idx < 1 || idx > nr || nr > BACKUP_PARTS_MAX))
-		return cli_fail(b->cli, -DER_INVAL,
-				"--part: \"%s\" is not I/N, with I from 1 to N and N at most %d",
-				part, BACKUP_PARTS_MAX);
+	rc = copy_part_parse(b->cli, &b->part_idx, &b->copy.part_nr);
+	if (rc != 0)
+		return rc;
 	b->full = cli_flag(b->cli, "full");
 	b->force = cli_flag(b->cli, "force");
-	b->part_idx = (uint32_t)idx - 1;
-	b->copy.part_nr = (uint32_t)nr;
 	b->copy.lane_nr = FS_LANE_NR;
 	b->copy.skips_state = b->copy.backs_up = b->copy.keeps_layout = true;
 	b->copy.dst_fs = &b->dst.fs;
@@ -156,7 +150,9 @@ destination_open(struct backup *b)
 	if (!fs_is_container(&b->dst.fs) && cli_value(b->cli, "keep") != NULL)
 		return cli_fail(
 		    b->cli, -DER_INVAL,
-		    "--keep needs a container as destination, because only that has snapshots");
+		    "--keep needs a container as destination, because only that has snapshots%s",
+		    b->dst.is_bucket ? "; a bucket's versions and lifecycle rules do the same"
+				     : "");
 	rc = nesting_refuse(b);
 	if (rc != 0)
 		return rc;
@@ -297,7 +293,10 @@ static int
 stop_report(struct backup *b, int err)
 {
 	const char *dst = b->dst.text, *trouble = s3_trouble(&b->dst.fs);
+	char why[1024];
 
+	snprintf(why, sizeof(why), "%s", strerror(err));
+	s3_refusal_append(&b->dst.fs, NULL, err, why, sizeof(why));
 	if (err == EUCLEAN)
 		return cli_fail(
 		    b->cli, -DER_CSUM,
@@ -308,8 +307,7 @@ stop_report(struct backup *b, int err)
 		return cli_fail(
 		    b->cli, err == ENOSPC ? -DER_NOSPACE : -DER_QUOTA_LIMIT,
 		    "%s is full (%s), so the backup is incomplete; give it more room%s, or add %s",
-		    dst, strerror(err),
-		    fs_is_container(&b->dst.fs) ? ", destroy its older snapshots" : "",
+		    dst, why, fs_is_container(&b->dst.fs) ? ", destroy its older snapshots" : "",
 		    b->force ? "--exclude"
 			     : "--force, which first removes deleted files and older versions");
 	if (trouble != NULL)

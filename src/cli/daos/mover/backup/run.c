@@ -11,6 +11,7 @@
 
 #include "base/list.h"
 #include "cli/daos/mover/backup/backup.h"
+#include "cli/daos/mover/s3/s3.h"
 
 enum {
 	CHECKPOINT_S = 60,
@@ -136,15 +137,17 @@ names_prepare(struct backup *b)
 	return rc == 0 ? state_record(b, renames) : dst_fail(b, rc);
 }
 
-/* The manifest can be as wrong as the files. The base stays, so that renames remain renames. */
+/* The manifest of a suspect state can be as wrong as its files. The base stays, so that renames
+ * remain renames. */
 static void
-correction_begin(struct backup_state *s)
+state_upgrade(struct backup_state *s)
 {
 	if (s->target != 0)
 		run_close(s, DOUBT_NAMES);
-	s->manifest = 0;
-	s->is_legacy = false;
-	s->is_suspect = s->base != 0 || s->doubt != DOUBT_NONE;
+	if (s->is_suspect)
+		s->manifest = 0;
+	s->version = 0;
+	s->is_suspect &= s->base != 0 || s->doubt != DOUBT_NONE;
 }
 
 /* Give up what the state promises and these options cannot use. */
@@ -155,8 +158,8 @@ state_adapt(struct backup *b, bool lacks_snapshot)
 	struct manifest **m = &b->copy.manifest;
 	int rc;
 
-	if (s->is_legacy)
-		correction_begin(s);
+	if (s->version != 0)
+		state_upgrade(s);
 	if (s->is_suspect && !b->copy.corrects)
 		copy_notice(&b->copy, &(struct copy_dir){.path = ""}, b->dst.text,
 			    SUSPECT_TEXT "; this run compares all data, and corrects what differs");
@@ -187,6 +190,19 @@ state_adapt(struct backup *b, bool lacks_snapshot)
 	return 0;
 }
 
+/* The state begins with the assumption that the bucket has versions, so that this is said once. */
+static void
+versions_note(struct backup *b)
+{
+	const bool has = s3_has_versions(&b->dst.fs);
+
+	if (!has && !b->state.lacks_versions)
+		copy_notice(&b->copy, &(struct copy_dir){.path = ""}, b->dst.text,
+			    "the bucket has no versions, so it keeps only the last state; turn its "
+			    "versioning on to be able to restore earlier ones");
+	b->state.lacks_versions = !has;
+}
+
 /* Afterwards the state has no target only if there is nothing to do. */
 static int
 run_join(struct backup *b)
@@ -211,6 +227,8 @@ run_join(struct backup *b)
 	rc = manifest_reopen(b, s->manifest, &b->old_manifest);
 	if (rc == 0 && s->draft == 0)
 		rc = draft_begin(b);
+	if (rc == 0 && b->dst.is_bucket)
+		versions_note(b);
 	rc = rc != 0 ? dst_fail(b, rc) : state_record(b, false);
 	return rc != 0 ? rc : names_prepare(b);
 }
@@ -410,14 +428,14 @@ legacy_parts_await(struct backup *b, struct lock *first, struct lock *shares)
 	struct lock lock = {0};
 	int rc;
 
-	if (!b->state.is_legacy || b->copy.part_nr == 1)
+	if (b->state.version == 0 || b->copy.part_nr == 1)
 		return 0;
 	snprintf(key, sizeof(key), "%s.legacy", b->state.id);
 	rc = lock_wait(b, key, first);
 	if (rc == 0)
 		rc = state_lock(b, &lock);
 	lock_release(b, &lock);
-	return rc == 0 && b->state.is_legacy ? lock_shares(b, true, shares) : rc;
+	return rc == 0 && b->state.version != 0 ? lock_shares(b, true, shares) : rc;
 }
 
 /* Take part in a run, unless one has ended whose snapshot is newer than `after`. With completes,
@@ -530,6 +548,9 @@ backup_send(struct backup *b)
 	int rc = turns_take(b, false);
 
 	for (int i = 0; i < attempt_nr && (b->dst_err == ENOSPC || b->dst_err == EDQUOT); i++) {
+		if (i > 0 && b->dst.is_bucket &&
+		    !b->state.lacks_versions) /* a removal frees nothing */
+			break;
 		b->copy.makes_room = i > 0;
 		if (b->copy.makes_room) /* or another file would take the room */
 			b->copy.thread_nr = 1;

@@ -244,7 +244,7 @@ worker_run(void *arg)
 		const uint64_t nr = MIN(s->batch_nr, s->group_nr - first);
 
 		w->batch = s->groups + first;
-		lanes_run(nr, FS_LANE_NR, batch_lane, w);
+		lanes_run(nr, s->b->copy.makes_room ? 1 : FS_LANE_NR, batch_lane, w);
 		for (uint64_t i = 0; i < nr; i++)
 			if (w->batch[i].is_large)
 				group_send(w, &w->batch[i], 0, FS_LANE_NR);

@@ -4,15 +4,15 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <time.h>
 
 #include "cli/daos/daos_cmd.h"
 #include "cli/daos/mover/s3/s3.h"
 
-#define STATE_FILE "state.json"
 #define STATE_TEMP "state.new"
 
-enum { STATE_VERSION = 3, STATE_BYTES_MAX = 16 << 10, READ_TRIES = 20 };
+enum { STATE_BYTES_MAX = 16 << 10, READ_TRIES = 20 };
 
 static json_t *
 hex_json(uint64_t number)
@@ -28,16 +28,17 @@ state_encode(const struct backup_state *s)
 
 	uuid_unparse_lower(s->container, uuid);
 	o = json_pack("{s:i,s:b,s:s,s:o,s:s,s:o,s:s,s:o,s:i,s:I,s:o,s:i,s:i,s:s,s:i}", "version",
-		      s->is_legacy ? 2 : STATE_VERSION, "complete", state_is_complete(s), "id",
-		      s->id, "source", cli_json_text(s->source), "container", uuid, "path_hash",
-		      hex_json(s->path_hash), "snapshot", s->name, "base", hex_json(s->base),
-		      "doubt", (int)s->doubt, "files", (json_int_t)s->file_nr, "target",
-		      hex_json(s->target), "step", (int)s->step, "target_doubt",
-		      (int)s->target_doubt, "parts", s->parts, "keep", (int)s->keep_nr);
-	json_object_update_new(o, json_pack("{s:o,s:o,s:I,s:b,s:b}", "manifest",
-					    hex_json(s->manifest), "draft", hex_json(s->draft),
-					    "saved", (json_int_t)time(NULL), "overdue", s->overdue,
-					    "suspect", s->is_suspect));
+		      s->version != 0 ? MAX(s->version, 2) : STATE_VERSION, "complete",
+		      state_is_complete(s), "id", s->id, "source", cli_json_text(s->source),
+		      "container", uuid, "path_hash", hex_json(s->path_hash), "snapshot", s->name,
+		      "base", hex_json(s->base), "doubt", (int)s->doubt, "files",
+		      (json_int_t)s->file_nr, "target", hex_json(s->target), "step", (int)s->step,
+		      "target_doubt", (int)s->target_doubt, "parts", s->parts, "keep",
+		      (int)s->keep_nr);
+	json_object_update_new(
+	    o, json_pack("{s:o,s:o,s:I,s:b,s:b,s:b}", "manifest", hex_json(s->manifest), "draft",
+			 hex_json(s->draft), "saved", (json_int_t)time(NULL), "overdue", s->overdue,
+			 "suspect", s->is_suspect, "unversioned", s->lacks_versions));
 	text = json_dumps(o, JSON_INDENT(2));
 	json_decref(o);
 	return text;
@@ -81,15 +82,17 @@ state_decode(json_t *o, struct backup_state *s)
 	if (file_nr < 0 || keep_nr < 1 || keep_nr > BACKUP_KEEP_MAX || (unsigned)step > STEP_SEND ||
 	    (unsigned)doubt > DOUBT_CONTENTS || (unsigned)target_doubt > DOUBT_CONTENTS)
 		return false;
-	*s = (struct backup_state){.keep_nr = (uint32_t)keep_nr,
-				   .doubt = doubt,
-				   .file_nr = (uint64_t)file_nr,
-				   .saved_s = saved_s,
-				   .overdue = overdue,
-				   .is_legacy = version < 3,
-				   .is_suspect = suspect,
-				   .step = step,
-				   .target_doubt = target_doubt};
+	*s =
+	    (struct backup_state){.keep_nr = (uint32_t)keep_nr,
+				  .doubt = doubt,
+				  .file_nr = (uint64_t)file_nr,
+				  .saved_s = saved_s,
+				  .overdue = overdue,
+				  .version = version < STATE_VERSION ? version : 0,
+				  .is_suspect = suspect,
+				  .lacks_versions = json_is_true(json_object_get(o, "unversioned")),
+				  .step = step,
+				  .target_doubt = target_doubt};
 	snprintf(s->source, sizeof(s->source), "%s", source);
 	return text_take(s->id, sizeof(s->id), id, "0123456789abcdef") &&
 	       strlen(id) == sizeof(s->id) - 1 &&
@@ -99,6 +102,16 @@ state_decode(json_t *o, struct backup_state *s)
 	       hex_parse(manifest, &s->manifest) && hex_parse(draft, &s->draft) &&
 	       hex_parse(base, &s->base) && hex_parse(target, &s->target) &&
 	       (s->target == 0 || s->target > s->base);
+}
+
+bool
+state_parse(struct fs_range text, struct backup_state *ret)
+{
+	json_t *o = text.len > 0 ? json_loadb(text.buf, text.len, 0, NULL) : NULL;
+	const bool valid = state_decode(o, ret);
+
+	json_decref(o);
+	return valid;
 }
 
 static int
@@ -145,16 +158,12 @@ state_load(const struct fs_node *top, struct backup_state *ret)
 {
 	struct fs_range text = {0};
 	struct fs_node dir = {0};
-	json_t *o = NULL;
 	int rc = top->fs->ops->open(top, BACKUP_DIR, O_DIRECTORY, &dir);
 
 	if (rc == 0)
 		rc = state_file_read(&dir, STATE_FILE, STATE_BYTES_MAX, &text);
-	if (rc == 0)
-		o = json_loadb(text.buf, text.len, 0, NULL);
-	if (rc == 0 && !state_decode(o, ret))
+	if (rc == 0 && !state_parse(text, ret))
 		rc = EBADMSG;
-	json_decref(o);
 	free(text.buf);
 	fs_close(&dir);
 	return rc;

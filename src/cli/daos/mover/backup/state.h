@@ -6,7 +6,10 @@
 
 #include "cli/daos/mover/copy.h"
 
-enum { BACKUP_ID_SIZE = 13, BACKUP_PARTS_MAX = 1024, BACKUP_KEEP_MAX = 1000 };
+#define STATE_FILE "state.json"
+
+enum { STATE_VERSION = 4 };
+enum { BACKUP_ID_SIZE = 13, BACKUP_PARTS_MAX = COPY_PARTS_MAX, BACKUP_KEEP_MAX = 1000 };
 
 /* The steps of a run. Each can be repeated until the next one is recorded. */
 enum backup_step {
@@ -43,11 +46,14 @@ struct backup_state {
 	uint64_t draft;                   /* the manifest of what the destination has of target */
 	int64_t saved_s;                  /* wall-clock time */
 	bool overdue; /* its parts have stayed away, and those of the next backup have come */
+	bool lacks_versions; /* it is in such a bucket, and the user has been told */
 
-	/* Releases up to 6.0.0 could take two files for one, and divide the files among the parts
-	 * in another way. They refuse a state of any later version. */
-	bool is_legacy;  /* the state has one of their versions */
-	bool is_suspect; /* no run has yet compared all that they wrote */
+	/* That of an earlier release, until a run of this one begins; else 0. A release refuses the
+	 * later versions, so its parts never share a run with ours. */
+	int version;
+	/* Releases up to 6.0.0 could take two files for one, and no run has yet compared all that
+	 * they wrote. */
+	bool is_suspect;
 };
 
 #define SUSPECT_TEXT                                                                               \
@@ -60,6 +66,7 @@ state_is_complete(const struct backup_state *s)
 	return s->base != 0 && s->target == 0 && s->doubt == DOUBT_NONE;
 }
 
+bool state_parse(struct fs_range text, struct backup_state *ret);
 /* Read the state of the backup in top. ENOENT: it has none. EBADMSG: the state is damaged, or from
  * a later release. */
 int state_load(const struct fs_node *top, struct backup_state *ret);
@@ -79,5 +86,13 @@ int state_file_write(const struct fs_node *dir, const char *name, struct fs_rang
 		     bool durable);
 /* Open a directory in BACKUP_DIR, or with name NULL that itself. Both are created if necessary. */
 int state_dir_open(const struct fs_node *top, const char *name, struct fs_node *ret);
+
+/* --- history.c. It reports its errors. --- */
+
+struct side;
+/* Make the side, which is in a bucket, show the complete backup of this name, until its manifest is
+ * closed. Get the top of that backup as state_find() does. */
+int history_open(struct cli *cli, const struct side *s, const char *name, char path[PATH_MAX],
+		 struct backup_state *ret, struct manifest **ret_manifest);
 
 #endif

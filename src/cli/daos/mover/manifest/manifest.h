@@ -10,6 +10,8 @@
 
 #define MANIFEST_DIR "manifest" /* in BACKUP_DIR */
 
+enum { RECORD_VERSION_SIZE = 128 };
+
 /* The key is dir and name. That of the top is 0 and "". */
 struct record {
 	uint64_t dir; /* an id that a rename does not change */
@@ -18,6 +20,7 @@ struct record {
 	uint64_t size;
 	uint64_t sum; /* of a file's data or a link's target; of a directory its id */
 	struct fs_layout layout;
+	char version[RECORD_VERSION_SIZE]; /* of its object in a bucket; "": not known */
 };
 
 /* Records in any order. Of two with one key, the later counts. Zero-initialise. */
@@ -67,8 +70,8 @@ struct notes *manifest_notes(struct manifest *m);
 bool manifest_find(struct manifest *m, uint64_t dir, const char *name, struct record *ret);
 int manifest_each(struct manifest *m, uint64_t dir, int (*fn)(void *arg, const struct record *r),
 		  void *arg);
-/* Get the names and types of at most FS_PAGE_NR records of a directory that follow a name, in the
- * order of strcmp(). Returns their number, which is 0 at the end and at a damaged page. */
+/* Get the names, types and sizes of at most FS_PAGE_NR records of a directory that follow a name,
+ * in the order of strcmp(). Returns their number, which is 0 at the end and at a damaged page. */
 uint32_t manifest_list(struct manifest *m, uint64_t dir, const char *after,
 		       struct fs_entry *entries);
 /* Read all pages, or if there are over page_nr, that many from a random place on. */

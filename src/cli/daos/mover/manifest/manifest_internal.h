@@ -7,7 +7,7 @@
 #include "cli/daos/mover/manifest/manifest.h"
 
 enum {
-	MANIFEST_VERSION = 1,
+	MANIFEST_VERSION = 2,           /* 1 has no versions of objects */
 	MANIFEST_PAGE_BYTES = 64 << 10, /* a page ends with the record that reaches this size */
 	MANIFEST_NAME_SIZE = 17,
 	TABLES_MAX = 64, /* each has less than half the records of the one before */

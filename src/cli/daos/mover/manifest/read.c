@@ -306,7 +306,8 @@ name_take(void *arg, const struct record *r)
 
 	if (r->type == 0 || strcmp(r->name, n->after) == 0)
 		return 0;
-	n->entries[n->nr] = (struct fs_entry){.st.st_mode = r->type};
+	n->entries[n->nr] =
+	    (struct fs_entry){.st = {.st_mode = r->type, .st_size = (off_t)r->size}};
 	memcpy(n->entries[n->nr].name, r->name, strlen(r->name));
 	return ++n->nr == FS_PAGE_NR ? EAGAIN : 0;
 }
@@ -379,7 +380,8 @@ index_decode(struct manifest *m, struct fs_range bytes)
 	int rc = 0;
 
 	codec_rd_init(&rd, bytes.buf, bytes.len);
-	if (codec_rd_varint(&rd) != MANIFEST_VERSION)
+	nr = codec_rd_varint(&rd);
+	if (nr < 1 || nr > MANIFEST_VERSION)
 		return EUCLEAN;
 	for (nr = codec_rd_varint_max(&rd, TABLES_MAX); rc == 0 && nr > 0; nr--)
 		rc = table_decode(&rd, &m->tables[m->table_nr++]);

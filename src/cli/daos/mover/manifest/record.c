@@ -4,32 +4,42 @@
 
 #include "cli/daos/mover/manifest/manifest_internal.h"
 
+enum { HAS_VERSION = 0x80 }; /* in the byte of the type */
+
 void
 record_encode(struct codec_wr *w, const struct record *r)
 {
 	codec_wr_u64(w, r->dir);
 	codec_wr_str(w, r->name);
-	codec_wr_u8(w, IFTODT(r->type));
+	codec_wr_u8(w, IFTODT(r->type) | (r->version[0] != '\0' ? HAS_VERSION : 0));
 	codec_wr_varint(w, r->size);
 	codec_wr_u64(w, r->sum);
 	codec_wr_varint(w, r->layout.oclass);
 	codec_wr_varint(w, r->layout.default_oclass);
 	codec_wr_varint(w, r->layout.chunk_bytes);
 	codec_wr_varint(w, r->layout.ctime_ns);
+	if (r->version[0] != '\0')
+		codec_wr_str(w, r->version);
 }
 
 void
 record_decode(struct codec_rd *rd, struct record *ret)
 {
+	uint8_t type;
+
 	ret->dir = codec_rd_u64(rd);
 	codec_rd_str(rd, ret->name, sizeof(ret->name));
-	ret->type = DTTOIF(codec_rd_u8(rd));
+	type = codec_rd_u8(rd);
+	ret->type = DTTOIF(type & ~HAS_VERSION);
 	ret->size = codec_rd_varint(rd);
 	ret->sum = codec_rd_u64(rd);
 	ret->layout.oclass = (uint32_t)codec_rd_varint_max(rd, UINT32_MAX);
 	ret->layout.default_oclass = (uint32_t)codec_rd_varint_max(rd, UINT32_MAX);
 	ret->layout.chunk_bytes = codec_rd_varint(rd);
 	ret->layout.ctime_ns = codec_rd_varint(rd);
+	ret->version[0] = '\0';
+	if ((type & HAS_VERSION) != 0)
+		codec_rd_str(rd, ret->version, sizeof(ret->version));
 }
 
 int

@@ -1,4 +1,5 @@
 /* How names become keys, and attributes become the metadata of an object. */
+#include <ctype.h>
 #include <curl/curl.h>
 #include <errno.h>
 #include <inttypes.h>
@@ -11,12 +12,13 @@
 #include "cli/daos/mover/s3/s3_internal.h"
 #include "client/cmdline/cli.h"
 
-#define STAT_HEADER   "x-amz-meta-daos-stat"
-#define NAME_HEADER   "x-amz-meta-daos-name"
-#define XATTRS_HEADER "x-amz-meta-daos-xattrs"
-#define OUTSIDE       "-" /* as the value of XATTRS_HEADER */
+#define STAT_HEADER           "x-amz-meta-daos-stat"
+#define NAME_HEADER           "x-amz-meta-daos-name"
+#define XATTRS_HEADER         "x-amz-meta-daos-xattrs"
+#define XATTRS_VERSION_HEADER "x-amz-meta-daos-xattrs-version"
+#define OUTSIDE               "-" /* as the value of XATTRS_HEADER */
 
-enum { HASH_DIGITS = 32, XATTRS_BYTES_MAX = 16 << 20 };
+enum { HASH_DIGITS = 32, XATTRS_BYTES_MAX = 16 << 20, SECONDS_DIGITS_MAX = 10 };
 
 /* The numbers of STAT_HEADER, in hexadecimal and separated by colons. */
 enum { MODE, UID, GID, MTIME, MTIME_NS, ATIME, ATIME_NS, RDEV, NLINK, DEV, INO, FIELDS };
@@ -84,9 +86,9 @@ key_of_xattrs(const char *key, char ret[KEY_SIZE])
 
 /* What an object gets that another program has written. */
 void
-head_begin(struct s3_head *head)
+head_begin(const struct s3 *s3, struct s3_head *head)
 {
-	*head = (struct s3_head){.st = {.st_mode = S_IFREG | 0644,
+	*head = (struct s3_head){.st = {.st_mode = S_IFREG | (0666 & ~s3->umask),
 					.st_uid = geteuid(),
 					.st_gid = getegid(),
 					.st_nlink = 1}};
@@ -147,15 +149,67 @@ name_take(struct s3_head *head, const char *text)
 	       (size_t)snprintf(head->name, sizeof(head->name), "%s", name) <= NAME_MAX;
 }
 
+/* rclone writes a whole mode in octal and s3fs in decimal. Set-id bits are not taken over. */
+static void
+foreign_mode_take(struct stat *st, const char *text)
+{
+	for (int base = 8; base <= 10; base += 2) {
+		char *end;
+		const unsigned long mode = strtoul(text, &end, base);
+
+		if (end != text && *end == '\0' &&
+		    ((mode & ~07777UL) == S_IFREG || (base == 8 && mode <= 07777))) {
+			st->st_mode = S_IFREG | (mode & 0777);
+			return;
+		}
+	}
+}
+
+/* Seconds since 1970, or a date of RFC 3339 in UTC. Both can have a fraction. */
+static bool
+foreign_mtime_take(struct stat *st, const char *text)
+{
+	const char *digit = strchr(text, '.');
+	const size_t len = strspn(text, "0123456789.");
+	struct timespec t = {0};
+
+	if (len > 0 && text[len] == '\0' && strcspn(text, ".") <= SECONDS_DIGITS_MAX)
+		t.tv_sec = strtol(text, NULL, 10);
+	else if (!date_parse(text, &t.tv_sec))
+		return false;
+	for (long unit = 100000000; digit != NULL && unit > 0 && isdigit((uint8_t) * ++digit);
+	     unit /= 10)
+		t.tv_nsec += (*digit - '0') * unit;
+	st->st_atim = st->st_mtim = t;
+	return true;
+}
+
+/* A version that is too long counts as unknown. */
+static void
+version_take(char to[VERSION_SIZE], const char *text)
+{
+	if (snprintf(to, VERSION_SIZE, "%s", text) >= VERSION_SIZE)
+		to[0] = '\0';
+}
+
 void
 head_take(struct s3_head *head, const char *name, char *value)
 {
+	const bool is_foreign = head->st.st_dev == 0;
 	bool valid = true;
 
 	if (strcasecmp(name, "content-length") == 0)
 		head->st.st_size = strtoll(value, NULL, 10);
-	else if (strcasecmp(name, "last-modified") == 0 && head->st.st_dev == 0)
-		head->st.st_atime = head->st.st_mtime = curl_getdate(value, NULL);
+	else if (strcasecmp(name, "last-modified") == 0)
+		head->stored = curl_getdate(value, NULL);
+	else if (strcasecmp(name, "x-amz-meta-mode") == 0 && is_foreign)
+		foreign_mode_take(&head->st, value);
+	else if (strcasecmp(name, "x-amz-meta-mtime") == 0 && is_foreign)
+		head->has_mtime = foreign_mtime_take(&head->st, value);
+	else if (strcasecmp(name, "x-amz-version-id") == 0)
+		version_take(head->version, value);
+	else if (strcasecmp(name, XATTRS_VERSION_HEADER) == 0)
+		version_take(head->xattrs_version, value);
 	else if (strcasecmp(name, "etag") == 0)
 		valid = (size_t)snprintf(head->etag, ETAG_SIZE, "%s", value) < ETAG_SIZE;
 	else if (strcasecmp(name, STAT_HEADER) == 0)
@@ -164,6 +218,8 @@ head_take(struct s3_head *head, const char *name, char *value)
 		valid = xattrs_take(head, value);
 	else if (strcasecmp(name, NAME_HEADER) == 0)
 		valid = name_take(head, value);
+	if (head->st.st_dev == 0 && !head->has_mtime)
+		head->st.st_atime = head->st.st_mtime = head->stored;
 	head->damaged |= !valid || head->st.st_size < 0;
 }
 
@@ -215,6 +271,8 @@ xattrs_add(struct s3 *s3, struct s3_request *r, const struct codec_wr *w)
 		rc = s3_request_run(s3, &put);
 	s3_request_fini(&put);
 	pairs_add(&r->headers, XATTRS_HEADER, OUTSIDE);
+	if (rc == 0 && put.head.version[0] != '\0')
+		pairs_add(&r->headers, XATTRS_VERSION_HEADER, put.head.version);
 	return rc;
 }
 

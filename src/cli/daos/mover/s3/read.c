@@ -1,7 +1,4 @@
-/*
- * A bucket as struct fs_ops. Anybody may have written it, so every name is checked: a key that is
- * no safe path is listed under a name with a slash, which every other call refuses.
- */
+/* A bucket as struct fs_ops. */
 #include <errno.h>
 #include <inttypes.h>
 #include <linux/limits.h>
@@ -11,7 +8,7 @@
 #include "cli/daos/mover/s3/s3_internal.h"
 #include "client/cmdline/cli.h"
 
-/* --- objects and listings --- */
+/* --- objects --- */
 
 /* Two versions of a file with hard links must not pass for one inode. */
 static dev_t
@@ -30,15 +27,13 @@ s3_links_match(const struct stat *src, const struct stat *object)
 		 object->st_dev == version_dev(hash_u64(src->st_dev) | 1, src)));
 }
 
-int
-object_head(struct s3 *s3, const char *key, struct s3_head *ret)
+static int
+object_read(struct s3 *s3, const char *key, const char *version, struct fs_range into,
+	    struct s3_head *ret)
 {
-	struct s3_request r = {.method = "HEAD", .key = key};
 	struct stat *st = &ret->st;
-	int rc = s3_request_run(s3, &r);
+	int rc = object_get(s3, key, version, into, ret);
 
-	*ret = r.head;
-	s3_request_fini(&r);
 	if (st->st_dev == 0)
 		st->st_ino =
 		    hash_bytes(key, strlen(key), hash_bytes(s3->bucket, strlen(s3->bucket), 0));
@@ -46,126 +41,10 @@ object_head(struct s3 *s3, const char *key, struct s3_head *ret)
 	return rc == 0 && ret->damaged ? EPROTO : rc;
 }
 
-struct page {
-	char *keys[FS_PAGE_NR]; /* NULL: it is badly encoded */
-	uint32_t nr;
-	char *token;
-	bool truncated;
-};
-
-static int
-page_take(struct page *p, const struct xml *doc)
-{
-	const bool encoded = xml_child(doc, "EncodingType") != NULL;
-
-	p->truncated = equal(xml_text(doc, "IsTruncated"), "true");
-	p->token = must(strdup(or_empty(xml_text(doc, "NextContinuationToken"))));
-	for (const struct xml *e = doc->first; e != NULL; e = e->next) {
-		const char *key = xml_text(e, equal(e->name, "CommonPrefixes") ? "Prefix" : "Key");
-
-		if (key == NULL)
-			continue;
-		if (p->nr == FS_PAGE_NR)
-			return EPROTO;
-		p->keys[p->nr++] = encoded ? url_decode(key, strlen(key), true) : must(strdup(key));
-	}
-	return 0;
-}
-
-static void
-page_fini(struct page *p)
-{
-	while (p->nr > 0)
-		free(p->keys[--p->nr]);
-	free(p->token);
-}
-
-static int
-page_read(struct s3 *s3, struct s3_request *r, const struct s3_node *dir, uint32_t max,
-	  struct page *p)
-{
-	int rc;
-
-	r->method = "GET";
-	r->key = "";
-	r->result = "IsTruncated";
-	pairs_parse(&r->query, "delimiter=/&encoding-type=url&list-type=2");
-	pairs_addf(&r->query, "max-keys", "%u", max);
-	pairs_add(&r->query, "prefix", dir->key);
-	if (dir->next_page != NULL)
-		pairs_add(&r->query, "continuation-token", dir->next_page);
-	rc = s3_request_run(s3, r);
-	if (rc == 0)
-		rc = page_take(p, r->doc);
-	if (rc == 0 && p->truncated && (p->token[0] == '\0' || equal(dir->next_page, p->token)))
-		rc = EPROTO;
-	s3_request_fini(r);
-	return rc == ENOENT ? ENXIO : rc;
-}
-
 int
-page_list(struct s3 *s3, struct s3_node *dir, int (*fn)(void *arg, const char *rest), void *arg)
+object_head(struct s3 *s3, const char *key, struct s3_head *ret)
 {
-	const size_t len = strlen(dir->key);
-	struct page p = {0};
-	int rc = page_read(s3, &(struct s3_request){0}, dir, FS_PAGE_NR, &p);
-
-	for (uint32_t i = 0; rc == 0 && i < p.nr; i++) {
-		if (p.keys[i] == NULL)
-			rc = fn(arg, "//");
-		else
-			rc = strncmp(p.keys[i], dir->key, len) == 0 ? fn(arg, p.keys[i] + len)
-								    : EPROTO;
-	}
-	if (rc == 0) {
-		free(dir->next_page);
-		dir->next_page = p.token;
-		dir->listed = !p.truncated;
-		p.token = NULL;
-	}
-	page_fini(&p);
-	return rc;
-}
-
-/* A page can be empty before the end. */
-int
-prefix_probe(struct s3 *s3, const char *prefix, bool is_first)
-{
-	struct s3_node dir = {0};
-	int rc = key_append_text(dir.key, prefix);
-	bool found = false;
-
-	while (rc == 0 && !found && !dir.listed) {
-		struct page p = {0};
-
-		rc = page_read(s3, &(struct s3_request){.is_probe = is_first}, &dir, 1, &p);
-		found = p.nr > 0;
-		free(dir.next_page);
-		dir.next_page = p.token;
-		dir.listed = !p.truncated;
-		p.token = NULL;
-		page_fini(&p);
-	}
-	free(dir.next_page);
-	return rc != 0 || found ? rc : ENOENT;
-}
-
-/* A server may refuse such a key, which means no. */
-static bool
-key_is_used(struct s3 *s3, const char *key)
-{
-	struct s3_request r = {.method = "HEAD", .key = key, .has_fallback = true};
-	struct s3_node dir = {0};
-	struct page p = {0};
-	bool used = s3_request_run(s3, &r) == 0;
-
-	s3_request_fini(&r);
-	if (!used && key_append_text(dir.key, key) == 0 && key_append_text(dir.key, "/") == 0)
-		used =
-		    page_read(s3, &(struct s3_request){.has_fallback = true}, &dir, 1, &p) == 0 &&
-		    p.nr > 0;
-	page_fini(&p);
-	return used;
+	return object_read(s3, key, "", (struct fs_range){0}, ret);
 }
 
 /* Another program may have stored as it is a name that we would hash. */
@@ -173,8 +52,9 @@ int
 key_find(const struct fs_node *dir, const char *name, char key[KEY_SIZE])
 {
 	memcpy(key, dir->s3->key, KEY_SIZE);
-	if (name_is_safe(name) && name_is_hashed(name) && !name_is_reserved(name) &&
-	    cli_is_utf8(name) && key_append_text(key, name) == 0 && key_is_used(dir->fs->s3, key))
+	if (dir->fs->s3->shown_ms == 0 && name_is_safe(name) && name_is_hashed(name) &&
+	    !name_is_reserved(name) && cli_is_utf8(name) && key_append_text(key, name) == 0 &&
+	    key_is_used(dir->fs->s3, key))
 		return 0;
 	memcpy(key, dir->s3->key, KEY_SIZE);
 	return key_append(key, name);
@@ -202,26 +82,31 @@ node_make(const struct fs *fs, const char *key, bool is_dir, struct fs_node *ret
 static int
 bucket_close(struct fs_node *node)
 {
+	if (node->s3->data != NULL)
+		node->fs->s3->fetched_bytes -= (uint64_t)node->s3->head.st.st_size;
+	index_put(node->s3->index);
+	free(node->s3->data);
 	free(node->s3->xattrs);
 	free(node->s3->next_page);
 	free(node->s3);
 	return 0;
 }
 
-/* ENOENT, and default attributes, if the directory has no object of its own. */
-static int
-dir_head(struct s3 *s3, const char *prefix, struct s3_head *ret)
+int
+dir_head(struct s3 *s3, const char *prefix, const char *version, struct s3_head *ret)
 {
 	char key[KEY_SIZE] = "";
 	int rc = key_append_text(key, prefix);
 
 	if (rc == 0)
-		rc = key_append_text(key, DIR_OBJECT) == 0 ? object_head(s3, key, ret) : ENOENT;
+		rc = version != NULL && key_append_text(key, DIR_OBJECT) == 0
+			 ? object_read(s3, key, version, (struct fs_range){0}, ret)
+			 : ENOENT;
 	if (rc == 0 && !S_ISDIR(ret->st.st_mode))
 		rc = ENOENT;
 	if (rc == ENOENT) {
-		head_begin(ret);
-		ret->st.st_mode = S_IFDIR | 0755;
+		head_begin(s3, ret);
+		ret->st.st_mode = S_IFDIR | (0777 & ~s3->umask);
 		clock_gettime(CLOCK_REALTIME, &ret->st.st_mtim);
 		ret->st.st_atim = ret->st.st_mtim;
 	}
@@ -235,7 +120,7 @@ s3_dir_is_copy(const struct fs_node *dir)
 {
 	struct s3_head head;
 
-	return dir_head(dir->fs->s3, dir->s3->key, &head) == 0;
+	return dir_head(dir->fs->s3, dir->s3->key, "", &head) == 0;
 }
 
 static int
@@ -245,8 +130,9 @@ node_head(const struct fs_node *node)
 	int rc = 0;
 
 	if (!n->has_head)
-		rc = n->is_dir ? dir_head(node->fs->s3, n->key, &n->head)
-			       : object_head(node->fs->s3, n->key, &n->head);
+		rc = n->is_dir ? dir_head(node->fs->s3, n->key, n->version, &n->head)
+			       : object_read(node->fs->s3, n->key, n->version, (struct fs_range){0},
+					     &n->head);
 	if (rc == ENOENT && n->is_dir)
 		rc = 0;
 	n->has_head = rc == 0;
@@ -270,9 +156,65 @@ bucket_open(const struct fs_node *dir, const char *name, int flags, struct fs_no
 	if (rc != 0)
 		return rc;
 	snprintf(ret->s3->name, sizeof(ret->s3->name), "%s", name);
-	rc = is_dir ? 0 : node_head(ret);
+	rc = node_place(dir->fs->s3, dir->s3, ret->s3);
+	if (rc == 0 && !is_dir)
+		rc = node_head(ret);
 	if (rc != 0)
 		fs_close(ret);
+	return rc;
+}
+
+/* The size may be out of date. After any refusal, the request for the head tells what matters. */
+static int
+data_fetch(struct s3 *s3, struct s3_node *n, uint64_t size)
+{
+	uint8_t *data = malloc(size);
+	int rc = data == NULL ? ENOMEM
+			      : object_read(s3, n->key, n->version,
+					    (struct fs_range){.buf = data, .len = size}, &n->head);
+
+	n->has_head = rc == 0 && (uint64_t)n->head.st.st_size == size;
+	if (n->has_head)
+		n->data = data;
+	else
+		free(data);
+	return rc == ETIMEDOUT || rc == ENOENT ? rc : 0;
+}
+
+int
+object_open(const struct fs_node *dir, const char *name, uint64_t size, bool fetches,
+	    struct fs_node *ret)
+{
+	struct s3 *s3 = dir->fs->s3;
+	char key[KEY_SIZE];
+	int rc = key_find(dir, name, key);
+
+	if (rc == 0 && (rc = node_make(dir->fs, key, false, ret)) == 0) {
+		snprintf(ret->s3->name, sizeof(ret->s3->name), "%s", name);
+		rc = node_place(s3, dir->s3, ret->s3);
+	}
+	if (rc == 0 && fetches)
+		rc = data_fetch(s3, ret->s3, size);
+	if (ret->fs != NULL && ret->s3->data != NULL)
+		s3->fetched_bytes += size;
+	if (rc == 0)
+		rc = node_head(ret);
+	if (rc != 0)
+		fs_close(ret);
+	return rc;
+}
+
+/* The manifest tells the type. */
+static int
+shown_stat(const struct fs_node *dir, const char *name, struct stat *ret)
+{
+	struct fs_node node = {0};
+	int rc = bucket_open(
+	    dir, name, is_shown_dir(dir->fs->s3, dir->s3, name) ? O_DIRECTORY : O_RDONLY, &node);
+
+	if (rc == 0 && (rc = node_head(&node)) == 0)
+		*ret = node.s3->head.st;
+	fs_close(&node);
 	return rc;
 }
 
@@ -288,12 +230,14 @@ bucket_stat(const struct fs_node *node, const char *name, struct stat *ret)
 		*ret = node->s3->head.st;
 	if (rc != 0 || name == NULL)
 		return rc;
+	if (s3->shown != NULL)
+		return shown_stat(node, name, ret);
 	rc = object_head(s3, key, &head);
 	if (rc == 0 && S_ISDIR(head.st.st_mode))
 		return EPROTO;
 	/* Keys that are limited to a prefix may not ask for its name without the slash. */
 	if ((rc == ENOENT || rc == EACCES) && key_append_text(key, "/") == 0) {
-		int dir_rc = dir_head(s3, key, &head);
+		int dir_rc = dir_head(s3, key, "", &head);
 
 		if (dir_rc == ENOENT)
 			dir_rc = prefix_probe(s3, key, false);
@@ -311,6 +255,8 @@ s3_open_prefix(const struct fs *fs, const char *path, struct fs_node *ret)
 	int rc = node_make(fs, "", true, &root);
 
 	if (rc == 0)
+		rc = node_place(fs->s3, NULL, root.s3);
+	if (rc == 0)
 		rc = fs_open_below(&root, path + 1, strlen(path + 1), ret);
 	fs_close(&root);
 	return rc;
@@ -321,7 +267,7 @@ bucket_open_path(const struct fs *fs, const char *path, struct fs_node *ret)
 {
 	struct stat st = {.st_mode = S_IFDIR};
 	struct fs_node root = {0};
-	int rc = node_make(fs, "", true, &root);
+	int rc = s3_open_prefix(fs, "/", &root);
 
 	if (rc == 0 && path[1] != '\0')
 		rc = fs_stat_below(&root, path + 1, &st);
@@ -329,90 +275,6 @@ bucket_open_path(const struct fs *fs, const char *path, struct fs_node *ret)
 	if (rc != 0)
 		return rc;
 	return S_ISDIR(st.st_mode) ? s3_open_prefix(fs, path, ret) : ENOTDIR;
-}
-
-/* --- directories --- */
-
-struct lister {
-	const struct fs_node *dir;
-	struct fs_entry *entries;
-	uint32_t nr;
-};
-
-static int
-entry_list(void *arg, const char *rest)
-{
-	struct lister *l = arg;
-	struct fs_entry *e = &l->entries[l->nr];
-	const size_t len = strlen(rest);
-	const bool is_dir = len > 0 && rest[len - 1] == '/';
-
-	if (len == 0 || (!is_dir && name_is_reserved(rest) &&
-			 strncmp(rest, NAME_PREFIX, strlen(NAME_PREFIX)) != 0))
-		return 0;
-	snprintf(e->name, sizeof(e->name), "%.*s", (int)(len - is_dir), rest);
-	if (len - is_dir > NAME_MAX || !name_is_safe(e->name))
-		snprintf(e->name, sizeof(e->name), "%.200s%s", rest,
-			 is_dir && len <= 200 ? "" : "/");
-	e->st.st_mode = is_dir ? S_IFDIR : S_IFREG;
-	l->nr++;
-	return 0;
-}
-
-static void
-entry_refuse(struct fs_entry *e)
-{
-	const size_t len = strnlen(e->name, NAME_MAX - 1);
-
-	e->name[len] = '/';
-	e->name[len + 1] = '\0';
-}
-
-/* Find the name behind a hash, and refuse a directory whose name is also that of an object. */
-static int
-entry_check(void *arg, uint32_t lane, uint64_t idx)
-{
-	const struct lister *l = arg;
-	struct fs_entry *e = &l->entries[idx];
-	struct s3 *s3 = l->dir->fs->s3;
-	const bool is_dir = S_ISDIR(e->st.st_mode);
-	char key[KEY_SIZE], real[KEY_SIZE] = "";
-	struct s3_head head = {0};
-	int rc;
-
-	if (!name_is_safe(e->name) || (!is_dir && !name_is_reserved(e->name)))
-		return 0;
-	memcpy(key, l->dir->s3->key, KEY_SIZE);
-	rc = key_append_text(key, e->name);
-	if (rc == 0)
-		rc = object_head(s3, key, &head);
-	if (is_dir && rc == 0)
-		rc = EEXIST;
-	if (is_dir && rc == ENOENT && (rc = key_append_text(key, "/")) == 0 &&
-	    name_is_reserved(e->name))
-		rc = dir_head(s3, key, &head);
-	if (rc == 0 && name_is_reserved(e->name)) {
-		rc = key_append(real, head.name) == 0 && strcmp(real, e->name) == 0 ? 0 : EILSEQ;
-		if (rc == 0)
-			memcpy(e->name, head.name, sizeof(e->name));
-	}
-	if (rc == EEXIST || rc == EILSEQ || rc == ENOENT || rc == EPROTO || rc == ENAMETOOLONG)
-		entry_refuse(e);
-	else if (rc != 0)
-		return rc;
-	return 0;
-}
-
-static int
-bucket_list(struct fs_node *dir, struct fs_entry *entries, uint32_t *ret_nr)
-{
-	struct lister l = {.dir = dir, .entries = entries};
-	int rc = 0;
-
-	while (rc == 0 && l.nr == 0 && !dir->s3->listed)
-		rc = page_list(dir->fs->s3, dir->s3, entry_list, &l);
-	*ret_nr = l.nr;
-	return rc != 0 ? rc : lanes_run(l.nr, FS_LANE_NR, entry_check, &l);
 }
 
 /* --- data and attributes --- */
@@ -427,6 +289,14 @@ bucket_read(const struct fs_node *file, struct fs_range range)
 
 	if (range.len == 0)
 		return 0;
+	if (n->data != NULL) {
+		if (range.off + range.len > (uint64_t)n->head.st.st_size)
+			return ENODATA;
+		memcpy(range.buf, n->data + range.off, range.len);
+		return 0;
+	}
+	if (file->fs->s3->shown_ms != 0)
+		s3_request_pin(&r, n->head.version);
 	pairs_addf(&r.headers, "range", "bytes=%" PRIu64 "-%" PRIu64, range.off,
 		   range.off + range.len - 1);
 	if (n->head.etag[0] != '\0')
@@ -438,20 +308,25 @@ bucket_read(const struct fs_node *file, struct fs_range range)
 	return rc == 0 && r.received_bytes < range.len ? ENODATA : rc;
 }
 
+int
+s3_link_read(const struct fs_node *link, char target[PATH_MAX])
+{
+	const off_t len = link->s3->head.st.st_size;
+
+	if (len >= PATH_MAX)
+		return ENAMETOOLONG;
+	target[len] = '\0';
+	return bucket_read(link, (struct fs_range){.buf = target, .len = (uint64_t)len});
+}
+
 static int
 bucket_read_link(const struct fs_node *dir, const char *name, char target[PATH_MAX])
 {
 	struct fs_node link = {0};
 	int rc = bucket_open(dir, name, O_RDONLY, &link);
-	const off_t len = rc == 0 ? link.s3->head.st.st_size : 0;
 
 	if (rc == 0)
-		rc =
-		    len < PATH_MAX
-			? bucket_read(&link, (struct fs_range){.buf = target, .len = (uint64_t)len})
-			: ENAMETOOLONG;
-	if (rc == 0)
-		target[len] = '\0';
+		rc = s3_link_read(&link, target);
 	fs_close(&link);
 	return rc;
 }
@@ -475,6 +350,10 @@ xattrs_load(const struct fs_node *node, struct codec_rd *rd)
 		rc = key_append_text(own, n->is_dir ? DIR_OBJECT : "");
 		if (rc == 0)
 			rc = key_of_xattrs(own, key);
+		if (rc == 0 && node->fs->s3->shown_ms != 0 &&
+		    (rc = object_get(node->fs->s3, key, n->head.xattrs_version,
+				     (struct fs_range){0}, &r.head)) == 0)
+			s3_request_pin(&r, r.head.version);
 		if (rc == 0 && (rc = s3_request_run(node->fs->s3, &r)) == 0) {
 			n->xattrs = (uint8_t *)steal_ptr(r.text.s);
 			n->xattrs_len = r.text.len;
@@ -606,7 +485,7 @@ s3_url_parse(const char *url, char *bucket, char path[PATH_MAX])
 }
 
 int
-s3_open(struct cli *cli, const char *url, struct fs *ret)
+s3_open(struct cli *cli, const char *url, bool write, struct fs *ret)
 {
 	char path[PATH_MAX], *why;
 	struct fs_node top = {0};
@@ -617,10 +496,18 @@ s3_open(struct cli *cli, const char *url, struct fs *ret)
 		return cli_fail_errno(cli, ENOMEM, "%s", url);
 	s3_url_parse(url, ret->s3->bucket, path);
 	pthread_mutex_init(&ret->s3->keys_lock, NULL);
+	pthread_mutex_init(&ret->s3->refusals_lock, NULL);
+	ret->s3->umask = umask(0);
+	umask(ret->s3->umask);
+	ret->s3->is_unsigned = !write && cli_flag(cli, "no-sign-request");
 	why = endpoint_read(ret->s3->bucket, &ret->s3->endpoint);
-	if (why == NULL)
+	if (why == NULL && !ret->s3->is_unsigned)
 		why = credentials_read(&ret->s3->keys);
-	rc = why != NULL ? cli_fail(cli, -DER_INVAL, "%s: %s", url, why) : 0;
+	rc = why != NULL ? cli_fail(cli, -DER_INVAL, "%s: %s%s", url, why,
+				    !write && strstr(why, "no keys") != NULL
+					? "; a copy from a public bucket needs --no-sign-request"
+					: "")
+			 : 0;
 	free(why);
 	if (rc != 0)
 		return rc;
@@ -628,6 +515,12 @@ s3_open(struct cli *cli, const char *url, struct fs *ret)
 	if (rc == 0)
 		rc = prefix_probe(ret->s3, top.s3->key, true);
 	fs_close(&top);
+	/* A bucket may give its objects to those who may not list it. */
+	if (rc == EACCES && !write && path[1] != '\0' &&
+	    object_head(ret->s3, path + 1, &(struct s3_head){0}) == 0) {
+		s3_trouble_forget(ret);
+		rc = 0;
+	}
 	if (rc == 0 || rc == ENOENT)
 		return 0;
 	if (s3_trouble(ret) == NULL)
@@ -642,8 +535,11 @@ s3_open(struct cli *cli, const char *url, struct fs *ret)
 void
 s3_close(struct fs *fs)
 {
-	if (fs->s3 != NULL)
-		free(fs->s3->keys_lost);
+	if (fs->s3 == NULL)
+		return;
+	for (int i = 0; i < REFUSAL_NR; i++)
+		free(fs->s3->refusals[i].text);
+	free(fs->s3->keys_lost);
 	free(fs->s3);
 	fs->s3 = NULL;
 }

@@ -59,6 +59,13 @@ s3_request_fini(struct s3_request *r)
 	xml_destroyp(&r->doc);
 }
 
+void
+s3_request_pin(struct s3_request *r, const char *version)
+{
+	if (version[0] != '\0')
+		pairs_add(&r->query, "versionId", version);
+}
+
 /* --- the body and the headers --- */
 
 static int
@@ -121,9 +128,10 @@ headers_make(struct s3 *s3, struct attempt *a, const char *path)
 	a->keys_version = s3->keys_version;
 	if (s3->keys.token[0] != '\0')
 		pairs_add(&headers, "x-amz-security-token", s3->keys.token);
-	sigv4_sign(
-	    &(struct sigv4_signer){s3->keys.id, s3->keys.secret, s3->endpoint.region, time(NULL)},
-	    a->r->method, path, &headers, &a->r->query);
+	if (!s3->is_unsigned)
+		sigv4_sign(&(struct sigv4_signer){s3->keys.id, s3->keys.secret, s3->endpoint.region,
+						  time(NULL)},
+			   a->r->method, path, &headers, &a->r->query);
 	pthread_mutex_unlock(&s3->keys_lock);
 	pairs_add(&headers, "Expect", "");
 	for (uint32_t i = 0; i < headers.nr; i++) {
@@ -343,7 +351,7 @@ attempt_run(struct s3 *s3, struct attempt *a)
 	xml_destroyp(&r->doc);
 	r->received_bytes = 0;
 	r->status = 0;
-	head_begin(&r->head);
+	head_begin(s3, &r->head);
 	a->curl = curl_easy_init();
 	rc = a->curl == NULL ? ENOMEM : headers_make(s3, a, path.s);
 	if (rc == 0) {
@@ -391,7 +399,6 @@ refusal_errno(long status, const char *code)
 	    {0, "InvalidToken", EKEYEXPIRED},
 	    {0, "InvalidTokenId", EKEYEXPIRED},
 	    {0, "InvalidAccessKeyId", EKEYEXPIRED},
-	    {0, "QuotaExceeded", EDQUOT},
 	    {0, "OperationAborted", EAGAIN},
 	    {0, "KeyTooLongError", ENAMETOOLONG},
 	    {0, "EntityTooLarge", EFBIG},
@@ -412,6 +419,8 @@ refusal_errno(long status, const char *code)
 	    {507, "", ENOSPC},
 	};
 
+	if (strstr(code, "QuotaExceeded") != NULL) /* servers put their own names before it */
+		return EDQUOT;
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
 		if (rows[i].status != 0 ? rows[i].status == status
 					: strcmp(rows[i].code, code) == 0)
@@ -453,6 +462,7 @@ head_explain(struct s3 *s3, struct attempt *head, int head_rc)
 	int rc;
 
 	pairs_add(&r.headers, "range", "bytes=0-0");
+	pairs_copy(&r.query, &head->r->query, "");
 	rc = attempt_run(s3, &a);
 	if (rc == 0)
 		rc = attempt_judge(&a);
@@ -478,11 +488,62 @@ attempt_describe(const struct s3 *s3, const struct attempt *a, char *text, size_
 		*text = (char)(iscntrl((uint8_t)*text) ? ' ' : *text);
 }
 
+/* A directory stands for its own object and for its listing. */
+static uint64_t
+subject_hash(const struct s3_request *r)
+{
+	const char *key = r->key[0] != '\0' ? r->key : or_empty(pairs_get(&r->query, "prefix"));
+	const char *name = path_name(key), *end = name + strlen(name);
+
+	if (name != key && (name[0] == '\0' || strcmp(name, DIR_OBJECT) == 0))
+		for (end = --name; name > key && name[-1] != '/';)
+			name--;
+	return hash_bytes(name, (size_t)(end - name), 0);
+}
+
 static void
-trouble_note(struct s3 *s3, const struct attempt *a)
+refusal_note(struct s3 *s3, const struct attempt *a, int err)
+{
+	char text[sizeof(s3->trouble)];
+	struct refusal *r;
+
+	attempt_describe(s3, a, text, sizeof(text));
+	pthread_mutex_lock(&s3->refusals_lock);
+	r = &s3->refusals[s3->refusal_nr++ % REFUSAL_NR];
+	free(r->text);
+	*r = (struct refusal){
+	    .name_hash = subject_hash(a->r), .err = err, .text = must(strdup(text))};
+	pthread_mutex_unlock(&s3->refusals_lock);
+}
+
+void
+s3_refusal_append(const struct fs *fs, const char *name, int err, char *text, size_t size)
+{
+	struct s3 *s3 = fs != NULL ? fs->s3 : NULL;
+	const size_t len = strlen(text);
+	char part[KEY_SIZE] = "";
+
+	if (s3 == NULL)
+		return;
+	if (name != NULL)
+		key_append(part, name);
+	pthread_mutex_lock(&s3->refusals_lock);
+	for (uint64_t i = 1; i <= MIN(s3->refusal_nr, REFUSAL_NR) && text[len] == '\0'; i++) {
+		const struct refusal *r = &s3->refusals[(s3->refusal_nr - i) % REFUSAL_NR];
+
+		if (r->err == err &&
+		    (name == NULL || r->name_hash == hash_bytes(part, strlen(part), 0)))
+			snprintf(text + len, size - len, "; %s", r->text);
+	}
+	pthread_mutex_unlock(&s3->refusals_lock);
+}
+
+static void
+trouble_note(struct s3 *s3, const struct attempt *a, int err)
 {
 	int none = 0;
 
+	refusal_note(s3, a, err);
 	if (!atomic_compare_exchange_strong(&s3->trouble_state, &none, 1))
 		return;
 	attempt_describe(s3, a, s3->trouble, sizeof(s3->trouble));
@@ -559,8 +620,8 @@ attempt_with_keys(struct s3 *s3, struct s3_request *r, struct attempt *a)
 		rc = attempt_judge(a);
 		if (equal(r->method, "HEAD") && (r->status == 400 || r->status == 403))
 			rc = head_explain(s3, a, rc);
-		if (rc != EKEYEXPIRED)
-			return rc;
+		if (rc != EKEYEXPIRED || s3->is_unsigned)
+			return rc == EKEYEXPIRED ? EACCES : rc;
 		keys_renew(s3, a, nr == RENEWALS_MAX);
 	}
 	return EKEYEXPIRED;
@@ -589,6 +650,8 @@ s3_request_run(struct s3 *s3, struct s3_request *r)
 	}
 	if (rc == EAGAIN || (rc != 0 && rc != ENOMEM && !r->has_fallback &&
 			     ((rc != ENOENT && rc != EREMOTE) || r->is_probe)))
-		trouble_note(s3, &a);
+		trouble_note(s3, &a, rc);
+	if (rc == 0 && r->head.version[0] != '\0' && strcmp(r->head.version, "null") != 0)
+		s3->has_versions = true;
 	return rc == EAGAIN ? ETIMEDOUT : rc;
 }

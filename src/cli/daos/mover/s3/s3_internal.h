@@ -14,6 +14,8 @@
 enum {
 	KEY_SIZE = 1025,
 	ETAG_SIZE = 128,
+	VERSION_SIZE = RECORD_VERSION_SIZE,
+	REFUSAL_NR = 256,          /* the last ones are kept */
 	INLINE_XATTRS_BYTES = 720, /* with the name and the rest, metadata stays below 2 KB */
 };
 
@@ -29,6 +31,23 @@ struct s3 {
 
 	_Atomic int trouble_state; /* 0: none, 1: being written, 2: there */
 	char trouble[1024];
+	pthread_mutex_t refusals_lock; /* guards these two */
+	struct refusal {
+		uint64_t name_hash;
+		int err;
+		char *text;
+	} refusals[REFUSAL_NR];
+	uint64_t refusal_nr;
+
+	bool is_unsigned;
+	mode_t umask;
+	_Atomic uint64_t fetched_bytes; /* in all nodes */
+	_Atomic bool has_versions;      /* an answer has named one */
+
+	/* The earlier state of a backup that is shown. */
+	uint64_t shown_ms; /* when the server stored it; 0: the present objects are shown */
+	struct manifest *shown;
+	char shown_top[KEY_SIZE];
 };
 
 /* What the headers of an object say. */
@@ -40,17 +59,34 @@ struct s3_head {
 	size_t xattrs_len;
 	uint8_t xattrs[INLINE_XATTRS_BYTES + 2];
 	bool damaged;
+	bool has_mtime;                                           /* in its metadata */
+	time_t stored;                                            /* by the server's clock */
+	char version[VERSION_SIZE], xattrs_version[VERSION_SIZE]; /* "": not known */
+};
+
+/* A key or common prefix of a listing. */
+struct listed {
+	char *rest; /* behind the listing's prefix */
+	uint64_t size;
+	time_t stored;
 };
 
 struct s3_node {
 	char key[KEY_SIZE]; /* of a directory with a slash at its end; "" for the bucket */
 	char name[NAME_MAX + 1];
 	bool is_dir, has_head;
+	uint64_t id;                /* of a directory in the shown manifest; 0: none */
+	char version[VERSION_SIZE]; /* as that manifest has it, or as it was stored */
+	bool is_source;             /* a directory of the walk in source.c */
+	bool is_foreign;            /* it has no object of its own */
 	struct s3_head head;
 	uint8_t *xattrs; /* NULL until they are read */
 	size_t xattrs_len;
+	uint8_t *data;   /* all of it; NULL: it is not fetched */
 	char *next_page; /* the token with which the listing goes on */
 	bool listed;
+	struct index *index;     /* NULL: the directory is listed page by page */
+	size_t first, next, end; /* of its keys there */
 };
 
 /* --- request.c --- */
@@ -80,6 +116,8 @@ struct s3_request {
 /* Repeats the request as long as that may help. Other lanes run meanwhile. */
 int s3_request_run(struct s3 *s3, struct s3_request *r);
 void s3_request_fini(struct s3_request *r);
+/* Name a version, unless it is "". */
+void s3_request_pin(struct s3_request *r, const char *version);
 
 /* --- meta.c --- */
 
@@ -91,11 +129,41 @@ int key_append(char key[KEY_SIZE], const char *name);
 int key_append_text(char key[KEY_SIZE], const char *text);
 /* Get the key of the object that holds the long extended attributes of another. */
 int key_of_xattrs(const char *key, char ret[KEY_SIZE]);
-void head_begin(struct s3_head *head);
+void head_begin(const struct s3 *s3, struct s3_head *head);
 void head_take(struct s3_head *head, const char *name, char *value);
 /* Add the headers that describe an entry; store long extended attributes. node may be NULL. */
 int meta_add(struct s3 *s3, struct s3_request *r, const char *name, const struct stat *st,
 	     const struct fs_node *node);
+
+/* --- list.c --- */
+
+/* Return 0 if a key has this prefix, and ENOENT if none has. */
+int prefix_probe(struct s3 *s3, const char *prefix, bool is_first);
+/* Call fn with each key and common prefix of a directory's next page. */
+int page_list(struct s3 *s3, struct s3_node *dir, int (*fn)(void *arg, const struct listed *l),
+	      void *arg);
+int bucket_list(struct fs_node *dir, struct fs_entry *entries, uint32_t *ret_nr);
+/* Give a directory the index of all keys below it, unless they are too many. parent may be NULL.
+ * ENOENT: there are none. */
+int index_take(struct s3 *s3, const struct s3_node *parent, struct s3_node *dir);
+void index_put(struct index *index);
+/* Is the directory known to have keys, and none for this name? */
+bool index_lacks(const struct s3_node *dir, const char *name);
+/* Is it the key of an object or the name of a directory? A refusal means no. */
+bool key_is_used(struct s3 *s3, const char *key);
+
+/* --- versions.c --- */
+
+/* Get an object's head, and with a buffer its data, as the shown state has them. version is what
+ * its manifest says, or "". */
+int object_get(struct s3 *s3, const char *key, const char *version, struct fs_range into,
+	       struct s3_head *ret);
+/* Tell a new node what the shown manifest says of it. dir NULL: the node is the bucket's root. */
+int node_place(struct s3 *s3, const struct s3_node *dir, struct s3_node *node);
+/* Is it a directory in the shown manifest? */
+bool is_shown_dir(struct s3 *s3, const struct s3_node *dir, const char *name);
+/* Keep the version that a write was given. Without versions, an object has the version "null". */
+void version_keep(char to[VERSION_SIZE], const struct s3_head *answer);
 
 /* --- read.c, write.c --- */
 
@@ -103,11 +171,12 @@ extern const struct fs_ops s3_ops;
 /* Get the key of a name in a directory. */
 int key_find(const struct fs_node *dir, const char *name, char key[KEY_SIZE]);
 int object_head(struct s3 *s3, const char *key, struct s3_head *ret);
-/* Return 0 if a key has this prefix, and ENOENT if none has. */
-int prefix_probe(struct s3 *s3, const char *prefix, bool is_first);
-/* Call fn with the rest of each key and common prefix of a directory's next page. */
-int page_list(struct s3 *s3, struct s3_node *dir, int (*fn)(void *arg, const char *rest),
-	      void *arg);
+/* ENOENT, and default attributes, if the directory has no object of its own. version is as for
+ * object_get(), or NULL if the caller knows that there is none. */
+int dir_head(struct s3 *s3, const char *prefix, const char *version, struct s3_head *ret);
+/* Open a file that is expected to have this size, with its data if fetches is set. */
+int object_open(const struct fs_node *dir, const char *name, uint64_t size, bool fetches,
+		struct fs_node *ret);
 int bucket_create(const struct fs_node *dir, const char *name, mode_t type, struct fs_node *ret);
 int bucket_unlink(const struct fs_node *dir, const char *name);
 int bucket_rmdir(const struct fs_node *dir, const char *name);

@@ -32,6 +32,7 @@ struct upload {
 	uint8_t *buf;
 	uint64_t buf_bytes;
 	const char *step;
+	char *version; /* gets that of the new object; may be NULL */
 
 	const struct copy_patch *patch; /* NULL: there is no older version */
 	char *older;                    /* as x-amz-copy-source names it */
@@ -49,6 +50,16 @@ request_once(struct s3 *s3, struct s3_request r)
 	int rc = s3_request_run(s3, &r);
 
 	s3_request_fini(&r);
+	return rc;
+}
+
+/* The request makes the object appear. */
+static int
+version_note(const struct upload *u, struct s3_request *r, int rc)
+{
+	if (rc == 0 && u->version != NULL)
+		version_keep(u->version, &r->head);
+	s3_request_fini(r);
 	return rc;
 }
 
@@ -130,8 +141,7 @@ whole_copy(struct upload *u)
 	pairs_add(&r.headers, "x-amz-metadata-directive", "REPLACE");
 	if (rc == 0)
 		rc = copy_run(u, &r);
-	s3_request_fini(&r);
-	return rc;
+	return version_note(u, &r, rc);
 }
 
 static int
@@ -142,8 +152,7 @@ whole_put(struct upload *u, struct fs_range body)
 
 	if (rc == 0)
 		rc = s3_request_run(u->s3, &r);
-	s3_request_fini(&r);
-	return rc;
+	return version_note(u, &r, rc);
 }
 
 /* --- in parts --- */
@@ -223,7 +232,8 @@ parts_end(const struct upload *u, const char *id, struct s3_request r)
 {
 	r.key = u->key;
 	pairs_add(&r.query, "uploadId", id);
-	return request_once(u->s3, r);
+	return r.result != NULL ? version_note(u, &r, s3_request_run(u->s3, &r))
+				: request_once(u->s3, r);
 }
 
 static void
@@ -366,6 +376,7 @@ s3_put(struct file_pair *pair, const char *target)
 	    .buf = item->buf,
 	    .buf_bytes = (uint64_t)item->lane_nr * LANE_BYTES,
 	    .step = "write the copy",
+	    .version = pair->version,
 	};
 	int rc = key_find(&item->dir->dst, item->dst_name, u.key);
 
@@ -383,12 +394,13 @@ s3_put(struct file_pair *pair, const char *target)
 int
 s3_attrs_set(const struct attr_pair *pair)
 {
-	const struct s3_node *node = pair->dst->s3;
+	struct s3_node *node = pair->dst->s3;
 	const struct copy_patch same = {.size = (uint64_t)node->head.st.st_size};
 	struct upload u = {.s3 = pair->dst->fs->s3,
 			   .copy = pair->copy,
 			   .src = pair->src,
 			   .st = pair->st,
+			   .version = node->version,
 			   .name = node->name};
 	int rc;
 
@@ -471,17 +483,21 @@ bucket_unlink(const struct fs_node *dir, const char *name)
 
 /* Only our own objects, and the marker of a folder that other programs make, may be left. */
 static int
-remnant_delete(void *arg, const char *rest)
+remnant_delete(void *arg, const struct listed *l)
 {
 	const struct fs_node *dir = arg;
 	char key[KEY_SIZE];
+	int rc;
 
-	if (strcmp(rest, DIR_OBJECT) == 0)
-		return 0;
-	if (rest[0] != '\0' && strncmp(rest, XATTRS_PREFIX, strlen(XATTRS_PREFIX)) != 0)
-		return ENOTEMPTY;
 	memcpy(key, dir->s3->key, KEY_SIZE);
-	return key_append_text(key, rest) != 0 ? EPROTO : key_delete(dir->fs->s3, key);
+	if (key_append_text(key, l->rest) != 0)
+		return EPROTO;
+	if (strcmp(l->rest, DIR_OBJECT) == 0)
+		return 0;
+	if (l->rest[0] == '\0' || starts_with(l->rest, XATTRS_PREFIX))
+		return key_delete(dir->fs->s3, key);
+	rc = path_name(key)[0] == '\0' ? prefix_probe(dir->fs->s3, key, false) : 0;
+	return rc == ENOENT ? 0 : rc != 0 ? rc : ENOTEMPTY;
 }
 
 int

@@ -1,0 +1,154 @@
+# shellcheck shell=bash disable=SC2016,SC2119
+# Earlier states of a bucket with versions, full buckets, and datasets of other programs.
+. "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
+. "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+
+default_tests dataset_comes_in
+full_tests earlier_states earlier_states_on_minio bucket_is_full backup_after_disaster copy_in_parts gateway_as_source
+
+copy() { daos filesystem copy --src "$1" --dst "${@:2}"; }
+request_nr() { curl -fsS "$AWS_ENDPOINT_URL/count"; }
+
+states_come_back() { # states_come_back CONTAINER
+	local url=s3://versioned/$1 round names=()
+	mounted tank "$1"
+	for round in 0 1 2 3 4 5; do
+		rm -rf "$1/kind"
+		if [ $((round % 2)) = 0 ]; then echo $round >"$1/kind"; else mkdir -p "$1/kind/a/b" && echo $round >"$1/kind/a/b/f"; fi
+		mkdir -p "$1/tree"
+		churn "$1/tree" "states$round" 12
+		backup -j "$1" "$url" --force >said
+		said '.notices == []'
+		names+=("$(jq -r .response.snapshot said)")
+		rsync -aHAX "$1/" "$1.$round"
+	done
+	backup "$1" "$url" --check
+	backup "$1" "$url" --full
+	echo later >"$1/kind/a/b/f"
+	backup "$1" "$url" --part 1/2
+	eventually s3 "versioned/$1/.daos-backup/state.json" -X DELETE
+	unmount "$work/$1"
+
+	local -x DAOS_AGENT_DRPC_DIR=/nonexistent
+	daos -j filesystem list-backups "$url" >said
+	[ "$(jq -r '.response[:6][].snapshot' said | xargs) $(jq '.response | length' said)" = "${names[*]} 7" ]
+	for round in 0 1 2 3 4 5; do
+		copy "$url" "$1.back$round" --snap "${names[round]}"
+		equal "$1.$round" "$1.back$round"
+	done
+	copy "$url/kind" "$1.file" --snap "${names[2]}"
+	daos filesystem restore --path "$url/kind/a/b/f" --dst "$1.deep" --snap "${names[3]}"
+	[ "$(cat "$1".{file,deep} | xargs)" = "2 3" ]
+	refused 'has no s3://' copy "$url/kind/a/b/f" nowhere --snap "${names[4]}"
+	refused 'list-backups' copy "$url" nowhere --snap yesterday
+	refused 'needs --dst' daos filesystem restore --path "$url" --snap "${names[0]}"
+}
+earlier_states() { moody_s3 && states_come_back moody; }
+earlier_states_on_minio() { minio_s3 && states_come_back real; }
+
+rewrite() { for file in $(seq 40); do head -c 70000 /dev/urandom >"crowded/$file"; done; }
+bucket_is_full() {
+	moody_s3
+	mounted tank crowded
+	rewrite
+	backup crowded s3://bucket/b 2>&1 | grep 'keeps only the last state'
+	refused 'lifecycle' backup crowded s3://bucket/b --keep 3
+	rewrite
+	eventually s3 bucket/full -X PUT
+	refused 'is full.*XMinioAdminBucketQuotaExceeded' backup crowded s3://bucket/b --force
+	not copy s3://bucket/b crowded.back 2>said
+	[ "$(find crowded.back -type f -name '[0-9]*' | wc -l)" = 39 ]
+	not copy crowded s3://bucket/plain 2>said
+	[ "$(grep -c 'cannot write the copy.*XMinioAdminBucketQuotaExceeded' said)" = 40 ]
+	unmount "$work/crowded"
+}
+
+backup_after_disaster() { # the restored files have other object ids
+	moody_s3
+	mounted tank lost
+	head -c 300000 /dev/urandom | tee lost/{a,b} >lost/c
+	ln lost/{c,d}
+	backup lost s3://bucket/lost
+	unmount "$work/lost"
+	copy s3://bucket/lost daos://tank/found
+	mkdir found
+	dfuse -m "$work/found" --pool tank --cont found
+	backup -j found s3://bucket/lost --full --force >said
+	said '.complete and .copy_stats.bytes_written == 0'
+	mv found/{a,e}
+	backup -j found s3://bucket/lost >said
+	said '.complete and .copy_stats.bytes_written == 0'
+	comes_back found s3://bucket/lost
+	unmount "$work/found"
+}
+
+dataset_comes_in() {
+	moody_s3
+	local part
+	python3 - "$AWS_ENDPOINT_URL/public" <<-'END'
+		import os, sys, urllib.request
+		objects = {f"set/{i // 10}/{i}/sample": ({}, os.urandom(3_000_000 if i == 7 else 1000 + i)) for i in range(100)}
+		objects["meta/rclone"] = {"x-amz-meta-mode": "104750", "x-amz-meta-mtime": "1500000000.25"}, b"a"
+		objects["meta/s3fs"] = {"x-amz-meta-mode": "33184", "x-amz-meta-mtime": "1400000000"}, b"b"
+		objects["shut/secret"] = {}, b"c"
+		for key, (headers, data) in objects.items():
+		    urllib.request.urlopen(urllib.request.Request(f"{sys.argv[1]}/{key}", data, headers, method="PUT"))
+		    os.makedirs("given/" + os.path.dirname(key), exist_ok=True)
+		    open("given/" + key, "wb").write(data)
+	END
+	unset AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY
+	refused 'needs --no-sign-request' copy s3://public/set nowhere
+	refused 'AccessDenied' copy s3://bucket nowhere --no-sign-request
+	request_nr
+	(umask 077 && copy s3://public/set dataset --no-sign-request)
+	[ "$(request_nr)" -le 115 ]
+	diff -r given/set dataset
+	[ "$(stat -c %a dataset/0/1{,/sample} | xargs)" = "700 600" ]
+	copy s3://public/set/. dataset --no-sign-request -j >said
+	said '.copy_stats.num_unchanged == 100'
+	[ "$(request_nr)" -le 15 ]
+
+	for part in 2 3 1; do copy s3://public/set "$mnt/parted" --no-sign-request --part $part/3; done
+	[ "$(request_nr)" -le 145 ]
+	diff -r given/set "$mnt/parted"
+
+	copy s3://public/meta meta --no-sign-request
+	[ "$(stat -c '%a %.2Y' meta/* | xargs)" = "750 1500000000.25 640 1400000000.00" ]
+	copy s3://public/meta/. meta --no-sign-request | grep 'Unchanged: *2'
+	fails_with '403 AccessDenied (on purpose)' copy s3://public/shut shut --no-sign-request
+}
+
+copy_in_parts() {
+	moody_s3
+	local from=whole to part pids
+	mkdir whole
+	churn whole parts 80
+	for to in parts.dir daos://tank/parts/copy s3://bucket/parts parts.back; do
+		pids=()
+		for part in 1 2 3 4; do
+			copy $from $to --part $part/4 &
+			pids+=($!)
+		done
+		for part in "${pids[@]}"; do wait "$part"; done
+		from=$to
+	done
+	equal whole parts.back
+	[ "$(daos -j container list tank | jq '[.response[] | select(.label | test("^parts$|not.set|^$"))] | length')" = 1 ]
+	refused 'divides a directory' copy /bin/bash nowhere --part 1/2
+	refused 'names no container' copy whole daos://tank --part 1/2
+}
+
+gateway_as_source() { # it has directories without objects
+	mounted tank served
+	mkdir -p served/{empty/below,full}
+	echo text >served/full/file
+	daos container create --type=POSIX --path served/linked tank
+	use_s3
+	eval "$(daos s3 key create tank --buckets served)"
+	daos_s3 start --pool tank --listen "127.0.0.1:$((port + 1))" >gateway.log 2>&1 &
+	eventually s3 served -I
+	copy s3://served served.back 2>said
+	grep 'linked: it links to another container' said
+	diff -r -x linked served served.back
+	unmount "$work/served"
+}
