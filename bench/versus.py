@@ -36,7 +36,8 @@ def text(x: float, y: float, words: str, style: str = "") -> str:
 
 def bar(x: float, y: float, ratio: float) -> str:
     end = x + math.log2(ratio) * DOUBLING
-    colour, label = ("blue", text(end + 4, y, f"{ratio:.1f}", "left")) if ratio >= 1 else ("orange", text(end - 4, y, f"{ratio:.2f}", "right"))
+    colour = "blue" if ratio >= 1 else "orange"
+    label = text(end + 4, y, f"{ratio:.1f}", "left") if ratio >= 1 else text(end - 4, y, f"{ratio:.2f}", "right")
     return f'<rect class="{colour}" x="{min(x, end):.0f}" y="{y - 10}" width="{max(abs(end - x), 1):.0f}" height="12"/>{label}'
 
 

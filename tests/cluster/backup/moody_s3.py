@@ -166,7 +166,8 @@ class Handler(BaseHTTPRequestHandler):
         body = self.rfile.read(int(self.headers.get("content-length", 0)))
         with lock:
             status, text, headers = self.decide(body)
-            spared = self.path.startswith(("/outage", "/dump", "/count", "/public")) or (outage and outage[0] < 0)  # a test expects its status
+            # A test expects the status of these, or counts them.
+            spared = self.path.startswith(("/outage", "/dump", "/count", "/public")) or (outage and outage[0] < 0)
             self.close_connection = not spared and rng.random() < 0.02
         self.send_response(status)
         for name, value in {**headers, "Content-Length": len(text)}.items():

@@ -59,7 +59,8 @@ open_fetched(struct copy *c, const struct copy_dir *dir, const struct fs_entry *
 	struct s3 *s3 = dir->src.fs->s3;
 	int rc;
 
-	while ((s3->fetched_bytes += size) > (uint64_t)c->thread_nr * FETCHED_BYTES_PER_THREAD) {
+	while (atomic_fetch_add(&s3->fetched_bytes, size) + size >
+	       (uint64_t)c->thread_nr * FETCHED_BYTES_PER_THREAD) {
 		s3->fetched_bytes -= size;
 		dc_sleep(ROOM_WAIT_NS);
 	}
