@@ -6,6 +6,11 @@
 
 #include "proto/leases.h"
 
+/* Of a pool on one target; the store addresses no more. */
+#define MS_SCM_MAX        (1ull << 40)
+#define MS_NVME_MAX       (512ull << 40)
+#define MS_NVME_SMALL_MAX (8ull << 40) /* without FEAT_LARGE_TARGETS */
+
 enum sys_rank_state { /* of a rank in the system, as shown by dmg */
 		      SYS_ST_UNKNOWN = 0,
 		      SYS_ST_AWAIT_FORMAT = 1,
@@ -58,6 +63,7 @@ enum targets_op { /* of a PoolTargetsReq. Stored. */
 		  TARGETS_REPLACE = 5, /* shards that cannot be opened may be formatted */
 		  TARGETS_REBUILD_START = 6,
 		  TARGETS_REBUILD_STOP = 7,
+		  TARGETS_RELEASE = 8, /* drained ranks give their space back; FEAT_LEVEL_7 */
 };
 /* What an engine is to do with storage that is older than what its rank has had. */
 enum outdated_verdict {

@@ -9,17 +9,19 @@
 
 #include "proto/feature.h"
 
-/* Returns the reserve of the bulk tier, or of the only tier. */
+/* Estimates the reserve of the bulk tier, or of the only tier, for releases that do not tell it. */
 static inline uint64_t
 rebuild_reserve_bytes(uint64_t total, uint64_t free_bytes, uint64_t pct)
 {
 	return pct < 100 && free_bytes < total ? MIN(total / 100 * pct, total - free_bytes) : 0;
 }
 
-/* Returns the reserve in one tier of the reply. A rebuild of failed ranks releases it. */
+/* Returns the reserve in one tier of the reply. */
 static inline uint64_t
 rebuild_reserve_of(const Mgmt__PoolQueryRep *rep, const Mgmt__TierSpace *tier)
 {
+	if (tier != NULL && tier->told_case == MGMT__TIER_SPACE__TOLD_RESERVE)
+		return tier->reserve;
 	if (tier == NULL ||
 	    tier != (rep->nvme != NULL && rep->nvme->total > 0 ? rep->nvme : rep->scm) ||
 	    rep->info == NULL || (rep->info->features & FEAT_GROUP_RECOVERY) == 0 ||

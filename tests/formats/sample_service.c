@@ -178,8 +178,7 @@ state_fill(struct state *st)
 		check_rc(state_rank_add(st, rank_new(i)), 0);
 	pool = state_pool_new(uuid);
 	pool->state = POOL_ST_READY;
-	pool->scm_bytes = 1 << 28;
-	pool->nvme_bytes = 1ull << 32;
+	pool->size = (struct tiers){1 << 28, 1ull << 32};
 	pool->map_version = 4;
 	pool->changed_at = 11;
 	pool->targets = mem_calloc(2, sizeof(*pool->targets));

@@ -10,27 +10,11 @@
 #include "cli/daos/daos_cmd.h"
 #include "cli/daos/quota.h"
 #include "cli/pool/pool_text.h"
+#include "client/quota/room.h"
 #include "proto/feature.h"
-#include "proto/rebuild_reserve.h"
-
-/* As rebuild_reserve_of(), from what the API tells. */
-static uint64_t
-reserve_bytes(const daos_pool_info_t *info, daos_prop_t *prop, int media)
-{
-	enum { RESERVE_LAYOUT = 4 }; /* that of FEAT_GROUP_RECOVERY */
-	const struct daos_rebuild_status *rs = &info->pi_rebuild_st;
-	const struct daos_space *s = &info->pi_space.ps_space;
-
-	if ((media == DAOS_MEDIA_SCM && s->s_total[DAOS_MEDIA_NVME] > 0) ||
-	    daos_prop_entry_get(prop, DAOS_PROP_PO_GLOBAL_VERSION)->dpe_val < RESERVE_LAYOUT ||
-	    ((rs->rs_flags & DAOS_RSF_DEGRADED) != 0 && rs->rs_state == DRS_IN_PROGRESS))
-		return 0;
-	return rebuild_reserve_bytes(s->s_total[media], s->s_free[media],
-				     daos_prop_entry_get(prop, DAOS_PROP_PO_SPACE_RB)->dpe_val);
-}
 
 static json_t *
-tier_json(const daos_pool_info_t *info, daos_prop_t *prop, int media, const char *name)
+tier_json(const daos_pool_info_t *info, const uint64_t *reserves, int media, const char *name)
 {
 	const struct daos_pool_space *s = &info->pi_space;
 
@@ -38,7 +22,7 @@ tier_json(const daos_pool_info_t *info, daos_prop_t *prop, int media, const char
 	    "{s:I,s:I,s:I,s:I,s:I,s:s,s:I}", "total", (json_int_t)s->ps_space.s_total[media],
 	    "free", (json_int_t)s->ps_space.s_free[media], "min", (json_int_t)s->ps_free_min[media],
 	    "max", (json_int_t)s->ps_free_max[media], "mean", (json_int_t)s->ps_free_mean[media],
-	    "media_type", name, "reserve", (json_int_t)reserve_bytes(info, prop, media));
+	    "media_type", name, "reserve", (json_int_t)reserves[media]);
 }
 
 static json_t *
@@ -78,8 +62,9 @@ rebuild_word(const struct daos_rebuild_status *rs)
 
 static json_t *
 info_json(const struct target *t, daos_prop_t *prop, const d_rank_list_t *enabled,
-	  const d_rank_list_t *disabled, const d_rank_list_t *dead, bool space)
+	  const d_rank_list_t *disabled, const d_rank_list_t *dead, const uint64_t *reserves)
 {
+	bool space = reserves != NULL;
 	const struct daos_prop_entry *label = daos_prop_entry_get(prop, DAOS_PROP_PO_LABEL);
 	const struct daos_prop_entry *svc = daos_prop_entry_get(prop, DAOS_PROP_PO_SVC_LIST);
 	const struct daos_prop_entry *layout =
@@ -111,8 +96,9 @@ info_json(const struct target *t, daos_prop_t *prop, const d_rank_list_t *enable
 		      (rs->rs_flags & DAOS_RSF_DEGRADED) != 0, "bytes", (json_int_t)rs->rs_size,
 		      "seconds", (json_int_t)rs->rs_seconds));
 	json_object_set_new(o, "tier_stats",
-			    space ? json_pack("[o,o]", tier_json(info, prop, DAOS_MEDIA_SCM, "scm"),
-					      tier_json(info, prop, DAOS_MEDIA_NVME, "nvme"))
+			    space ? json_pack("[o,o]",
+					      tier_json(info, reserves, DAOS_MEDIA_SCM, "scm"),
+					      tier_json(info, reserves, DAOS_MEDIA_NVME, "nvme"))
 				  : json_null());
 	if (enabled != NULL)
 		json_object_set_new(o, "enabled_ranks", rank_list_json(enabled));
@@ -146,7 +132,8 @@ int
 pool_query_json(struct cli *cli, struct target *t, bool space, bool show_enabled, json_t **ret_pool)
 {
 	d_rank_list_t *enabled = NULL, *disabled = NULL, *dead = NULL;
-	daos_prop_t *prop = daos_prop_alloc(4);
+	daos_prop_t *prop = daos_prop_alloc(3);
+	uint64_t reserves[DAOS_MEDIA_MAX];
 	int rc;
 
 	if (prop == NULL)
@@ -154,9 +141,8 @@ pool_query_json(struct cli *cli, struct target *t, bool space, bool show_enabled
 	prop->dpp_entries[0].dpe_type = DAOS_PROP_PO_SVC_LIST;
 	prop->dpp_entries[1].dpe_type = DAOS_PROP_PO_LABEL;
 	prop->dpp_entries[2].dpe_type = DAOS_PROP_PO_GLOBAL_VERSION;
-	prop->dpp_entries[3].dpe_type = DAOS_PROP_PO_SPACE_RB;
 	t->pool_info.pi_bits = DPI_REBUILD_STATUS | DPI_ENGINES_DISABLED | (space ? DPI_SPACE : 0);
-	rc = daos_pool_query(t->poh, &disabled, &t->pool_info, prop, NULL);
+	rc = dc_pool_query_reserves(t->poh, &disabled, &t->pool_info, prop, reserves);
 	if (rc != 0)
 		rc = cli_fail_der(cli, rc, "failed to query pool %s", t->pool);
 	if (rc == 0)
@@ -164,7 +150,7 @@ pool_query_json(struct cli *cli, struct target *t, bool space, bool show_enabled
 	if (rc == 0 && show_enabled)
 		rc = query_ranks(cli, t, DPI_ENGINES_ENABLED, &enabled);
 	if (rc == 0)
-		*ret_pool = info_json(t, prop, enabled, disabled, dead, space);
+		*ret_pool = info_json(t, prop, enabled, disabled, dead, space ? reserves : NULL);
 	daos_prop_free(prop);
 	d_rank_list_free(enabled);
 	d_rank_list_free(disabled);

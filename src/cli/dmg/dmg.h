@@ -104,6 +104,7 @@ int run_cont_unprotect(struct cli *cli);
 int run_pool_exclude(struct cli *cli);
 int run_pool_drain(struct cli *cli);
 int run_pool_reintegrate(struct cli *cli);
+int run_pool_release(struct cli *cli);
 int run_pool_extend(struct cli *cli);
 int run_pool_query_targets(struct cli *cli);
 /* For every pool that has the ranks. ranks: taken. */

@@ -5,6 +5,7 @@
 #include <pwd.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include <daos_errno.h>
@@ -79,31 +80,41 @@ has_value(const json_t *array, const json_t *value)
 	return false;
 }
 
-/* Lower *scm and *nvme to what the ranks in `left` have free on one server, and take them off it.
- */
+/* The least that the ranks have free in the two tiers. */
+struct least {
+	uint64_t of_rank[2];
+	uint64_t of_target[2]; /* 0: an older server does not tell its targets */
+};
+
+/* Lower *least to what the ranks in `left` have free on one server, and take them off it. */
 static void
-free_space_of(const json_t *usage, json_t *left, uint64_t *scm, uint64_t *nvme)
+free_space_of(const json_t *usage, json_t *left, struct least *least)
 {
+	static const char *const tiers[] = {"scm", "nvme"};
 	const json_t *engines = json_object_get(usage, "engines");
 
 	for (size_t i = 0; i < json_array_size(engines); i++) {
 		const json_t *e = json_array_get(engines, i);
-		uint64_t s = json_u64(json_object_get(e, "scm"), "avail_bytes");
-		uint64_t n = json_u64(json_object_get(e, "nvme"), "avail_bytes");
+		uint64_t target_nr = json_u64(e, "targets");
 		char rank[24];
 
 		snprintf(rank, sizeof(rank), "%" PRIu64,
 			 json_u64(json_object_get(e, "scm"), "rank"));
 		if (json_object_del(left, rank) != 0)
 			continue;
-		*scm = s < *scm ? s : *scm;
-		*nvme = n < *nvme ? n : *nvme;
+		for (int k = 0; k < 2; k++) {
+			uint64_t bytes = json_u64(json_object_get(e, tiers[k]), "avail_bytes");
+
+			least->of_rank[k] = MIN(least->of_rank[k], bytes);
+			least->of_target[k] =
+			    MIN(least->of_target[k], target_nr != 0 ? bytes / target_nr : 0);
+		}
 	}
 }
 
-/* Does the service give this rank to a new pool that names no ranks? */
-static bool
-takes_new_pools(const json_t *system, const json_t *member)
+/* What health says of a failed drive of the rank, or NULL. */
+static const char *
+failed_drive(const json_t *system, const json_t *member)
 {
 	const json_t *findings = json_object_get(system, "findings");
 
@@ -113,14 +124,22 @@ takes_new_pools(const json_t *system, const json_t *member)
 		if ((strcmp(json_str(f, "kind"), "device_failed") == 0 ||
 		     strcmp(json_str(f, "kind"), "metadata_device_failed") == 0) &&
 		    has_value(json_object_get(f, "ranks"), json_object_get(member, "rank")))
-			return false;
+			return json_str(f, "text");
 	}
-	return strcmp(json_str(member, "state"), "joined") == 0;
+	return NULL;
+}
+
+/* Does the service give this rank to a new pool that names no ranks? */
+static bool
+takes_new_pools(const json_t *system, const json_t *member)
+{
+	return failed_drive(system, member) == NULL &&
+	       strcmp(json_str(member, "state"), "joined") == 0;
 }
 
 /* The least that one of the pool's ranks has free in each tier: what a percentage is taken of. */
 static int
-free_space(struct cli *cli, const json_t *ranks, uint64_t *ret_scm, uint64_t *ret_nvme)
+free_space(struct cli *cli, const json_t *ranks, struct least *ret_least)
 {
 	json_t *system = NULL, *left = json_object(), *hosts = json_array(), *m, *usage;
 	struct dmg_answers answers = {0};
@@ -137,13 +156,19 @@ free_space(struct cli *cli, const json_t *ranks, uint64_t *ret_scm, uint64_t *re
 		if (ranks != NULL ? has_value(ranks, json_object_get(m, "rank"))
 				  : takes_new_pools(system, m))
 			json_object_set(left, rank, json_object_get(m, "addr"));
+		if (rc == 0 && json_object_get(left, rank) != NULL &&
+		    failed_drive(system, m) != NULL)
+			rc = cli_fail(cli, -DER_NOSPACE,
+				      "pool create failed: leave rank %s out, and add it later "
+				      "with 'dmg pool extend'. %s",
+				      rank, failed_drive(system, m));
 	}
 	if (rc == 0 && json_object_size(left) == 0)
 		rc =
 		    cli_fail(cli, -DER_UNREACH, "pool create failed: none of the ranks has joined");
-	*ret_scm = *ret_nvme = UINT64_MAX;
+	*ret_least = (struct least){{UINT64_MAX, UINT64_MAX}, {UINT64_MAX, UINT64_MAX}};
 	usage = rc == 0 ? dmg_ask("storage-usage", NULL) : NULL;
-	free_space_of(usage, left, ret_scm, ret_nvme);
+	free_space_of(usage, left, ret_least);
 	json_object_foreach(left, key, m)
 	{
 		if (!has_value(hosts, m))
@@ -155,7 +180,7 @@ free_space(struct cli *cli, const json_t *ranks, uint64_t *ret_scm, uint64_t *re
 		if (answers.all[i].rc != 0)
 			rc = cli_fail(cli, answers.all[i].rc, "pool create failed: %s",
 				      answers.all[i].err);
-		free_space_of(answers.all[i].response, left, ret_scm, ret_nvme);
+		free_space_of(answers.all[i].response, left, ret_least);
 	}
 	dmg_answers_free(&answers);
 	json_decref(usage);
@@ -173,6 +198,7 @@ create_sizes(struct cli *cli, json_t *req)
 	char text[BYTES_STR_LEN], text2[BYTES_STR_LEN];
 	double ratio = SCM_RATIO_DEFAULT, percent;
 	uint64_t total, scm, nvme, meta, data;
+	struct least least;
 	int rc;
 
 	if ((rc = size_opt(cli, "scm-size", &scm)) != 0 ||
@@ -206,11 +232,15 @@ create_sizes(struct cli *cli, json_t *req)
 					"Creating DAOS pool with invalid full size ratio %s: "
 					"allowed range 0 < ratio <= 100",
 					size);
-		rc = free_space(cli, json_object_get(req, "ranks"), &scm, &nvme);
+		rc = free_space(cli, json_object_get(req, "ranks"), &least);
 		if (rc != 0)
 			return rc;
-		scm = scm * (percent / 100);
-		nvme = nvme * (percent / 100);
+		scm = least.of_rank[0] * (percent / 100);
+		nvme = least.of_rank[1] * (percent / 100);
+		json_object_set_new(req, "target_scm_bytes",
+				    json_integer(least.of_target[0] * (percent / 100)));
+		json_object_set_new(req, "target_nvme_bytes",
+				    json_integer(least.of_target[1] * (percent / 100)));
 		if (scm == 0)
 			return cli_fail(cli, -DER_NOSPACE,
 					"pool create failed: a rank has no SCM free; see 'dmg "
@@ -256,21 +286,22 @@ create_ranks(struct cli *cli, json_t *req)
 		if (*end != '\0' || want == 0 || nranks[0] == '-')
 			return cli_fail(cli, -DER_INVAL, "--nranks: '%s' is not a number of ranks",
 					nranks);
-		rc = dmg_call(cli, "system-query", NULL, DMG_QUERY_MS, "pool create failed", &rep);
+		rc = dmg_call(cli, "system-query", json_pack("{s:b}", "health", true), DMG_QUERY_MS,
+			      "pool create failed", &rep);
 		if (rc != 0)
 			return rc;
 		ranks = json_array();
 		json_array_foreach(json_object_get(rep, "members"), i, m)
 		{
-			if (strcmp(json_str(m, "state"), "joined") == 0 &&
-			    json_array_size(ranks) < want)
+			if (takes_new_pools(rep, m) && json_array_size(ranks) < want)
 				json_array_append_new(ranks, json_integer(json_u64(m, "rank")));
 		}
 		json_decref(rep);
 		if (json_array_size(ranks) < want) {
-			rc =
-			    cli_fail(cli, -DER_INVAL, "--nranks: %lu ranks wanted, %zu have joined",
-				     want, json_array_size(ranks));
+			rc = cli_fail(
+			    cli, -DER_INVAL,
+			    "--nranks: %lu ranks wanted, %zu have joined and have no failed drive",
+			    want, json_array_size(ranks));
 			json_decref(ranks);
 			return rc;
 		}
@@ -278,6 +309,19 @@ create_ranks(struct cli *cli, json_t *req)
 	if (ranks != NULL)
 		json_object_set_new(req, "ranks", ranks);
 	return 0;
+}
+
+/* "63 MB (21 MB / rank)". bytes: of the first rank. */
+static void
+tier_text(const json_t *rep, uint64_t bytes, uint32_t rank_nr, char *text, size_t size)
+{
+	uint64_t first_nr = json_u64(rep, "first_rank_targets");
+	uint64_t each = first_nr != 0 ? bytes / first_nr : bytes;
+	uint64_t nr = first_nr != 0 ? json_u64(rep, "total_targets") : rank_nr;
+	char a[BYTES_STR_LEN], b[BYTES_STR_LEN];
+
+	snprintf(text, size, "%s (%s / %s)", bytes_fmt_dec(each * nr, a), bytes_fmt_dec(each, b),
+		 first_nr != 0 ? "target" : "rank");
 }
 
 static void
@@ -291,17 +335,15 @@ create_print(struct cli *cli, const json_t *rep)
 	uint32_t *tgt = json_ranks(json_object_get(rep, "tgt_ranks"), &tgt_nr);
 	char *svc_text = cli_ranks_text(svc, svc_nr, true);
 	char *tgt_text = cli_ranks_text(tgt, tgt_nr, true);
-	char leader[16], total[BYTES_STR_LEN], a[BYTES_STR_LEN], b[BYTES_STR_LEN];
+	char leader[16], total[BYTES_STR_LEN];
 	char tier0[96], tier1[96], title[128];
 	double all = (double)scm + nvme;
 	size_t i;
 
 	snprintf(leader, sizeof(leader), "%u", (unsigned)json_u64(rep, "svc_ldr"));
-	bytes_fmt_dec((scm + nvme) * tgt_nr, total);
-	snprintf(tier0, sizeof(tier0), "%s (%s / rank)", bytes_fmt_dec(scm * tgt_nr, a),
-		 bytes_fmt_dec(scm, b));
-	snprintf(tier1, sizeof(tier1), "%s (%s / rank)", bytes_fmt_dec(nvme * tgt_nr, a),
-		 bytes_fmt_dec(nvme, b));
+	bytes_fmt_dec(json_u64(rep, "total_bytes") ?: (scm + nvme) * tgt_nr, total);
+	tier_text(rep, scm, tgt_nr, tier0, sizeof(tier0));
+	tier_text(rep, nvme, tgt_nr, tier1, sizeof(tier1));
 	snprintf(title, sizeof(title), "Pool created with %.2f%%,%.2f%% storage tier ratio",
 		 all == 0 ? 0 : 100 * scm / all, all == 0 ? 0 : 100 * nvme / all);
 	fprintf(cli_out(cli), "%s\n", title);
@@ -382,20 +424,28 @@ create_props(struct cli *cli, json_t *req, const char *label)
 	return 0;
 }
 
-/* A pool without --ranks or --nranks takes only the ranks that have joined. */
+/* A pool without --ranks or --nranks takes only the ranks that have joined, and whose drives work.
+ */
 static void
-create_note_absent(struct cli *cli)
+create_note_absent(struct cli *cli, const json_t *rep)
 {
+	json_auto_t *req = json_pack("{s:b}", "health", true);
 	json_t *system = NULL, *absent = json_array(), *m;
 	uint32_t *ranks, nr;
 	size_t i;
 
 	if (cli_value(cli, "ranks") == NULL && cli_value(cli, "nranks") == NULL)
-		system = dmg_ask("system-query", NULL);
+		system = dmg_ask("system-query", req);
 	json_array_foreach(json_object_get(system, "members"), i, m)
 	{
 		if (strcmp(json_str(m, "state"), "joined") != 0)
 			json_array_append(absent, json_object_get(m, "rank"));
+		else if (failed_drive(system, m) != NULL &&
+			 !has_value(json_object_get(rep, "tgt_ranks"), json_object_get(m, "rank")))
+			fprintf(stderr,
+				"NOTE: the pool leaves out rank %" PRIu64
+				"; 'dmg pool extend' adds it later. %s\n",
+				json_u64(m, "rank"), failed_drive(system, m));
 	}
 	ranks = json_ranks(absent, &nr);
 	if (nr > 0) {
@@ -448,7 +498,7 @@ run_create(struct cli *cli)
 	if (rc != 0)
 		return rc;
 	create_print(cli, rep);
-	create_note_absent(cli);
+	create_note_absent(cli, rep);
 	cli_respond(cli, rep);
 	return 0;
 }
@@ -603,6 +653,7 @@ run_resize(struct cli *cli)
 	char text[3][BYTES_STR_LEN], *later_text;
 	uint32_t *later, later_nr = 0;
 	const json_t *tiers;
+	uint64_t first_nr;
 	json_t *rep = NULL;
 	int rc = resize_request(cli, req);
 
@@ -611,10 +662,13 @@ run_resize(struct cli *cli)
 	if (rc != 0)
 		return rc;
 	tiers = json_object_get(rep, "tier_bytes");
-	fprintf(cli_out(cli), "Pool %s has %s: %s of SCM and %s of NVMe on each rank\n",
-		cli_arg(cli, 0), bytes_fmt_dec(json_u64(rep, "total_bytes"), text[0]),
-		bytes_fmt_dec(json_integer_value(json_array_get(tiers, 0)), text[1]),
-		bytes_fmt_dec(json_integer_value(json_array_get(tiers, 1)), text[2]));
+	first_nr = json_u64(rep, "first_rank_targets");
+	fprintf(
+	    cli_out(cli), "Pool %s has %s: %s of SCM and %s of NVMe on each %s\n", cli_arg(cli, 0),
+	    bytes_fmt_dec(json_u64(rep, "total_bytes"), text[0]),
+	    bytes_fmt_dec(json_integer_value(json_array_get(tiers, 0)) / MAX(first_nr, 1), text[1]),
+	    bytes_fmt_dec(json_integer_value(json_array_get(tiers, 1)) / MAX(first_nr, 1), text[2]),
+	    first_nr != 0 ? "target" : "rank");
 	later = json_ranks(json_object_get(rep, "later_ranks"), &later_nr);
 	later_text = later_nr > 0 ? cli_ranks_text(later, later_nr, false) : NULL;
 	if (later_text != NULL)
@@ -709,6 +763,7 @@ static const struct cli_opt drain_opts[] = {
 };
 static const struct cli_opt reintegrate_opts[] = {RANKS_OPT, TARGETS_OPT, DMG_OPT_WAIT, {0}};
 static const struct cli_opt extend_opts[] = {RANKS_OPT, DMG_OPT_WAIT, {0}};
+static const struct cli_opt release_opts[] = {RANKS_OPT, {0}};
 static const struct cli_opt query_targets_opts[] = {
     {"rank", 0, "RANK", "whose targets", false},
     TARGETS_OPT,
@@ -746,6 +801,8 @@ const struct cli_cmd dmg_pool_cmds[] = {
      0},
     {"reintegrate", "reint", "take excluded or drained ranks back", POOL_ARG, reintegrate_opts,
      NULL, run_pool_reintegrate, 1, 1},
+    {"release", NULL, "give the space of drained ranks back", POOL_ARG, release_opts, NULL,
+     run_pool_release, 1, 1},
     {"resize", NULL, "make a pool larger on the ranks that it has", POOL_ARG, resize_opts, NULL,
      run_resize, 1, 1},
     {"set-prop", NULL, "change properties", POOL_ARG " <name:value[,name:value...]>", NULL, NULL,

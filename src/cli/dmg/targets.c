@@ -1,4 +1,5 @@
-/* dmg pool exclude, drain, reintegrate, extend, rebuild and query-targets; dmg system remove. */
+/* dmg pool exclude, drain, reintegrate, extend, release, rebuild and query-targets; dmg system
+ * remove. */
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -127,7 +128,7 @@ static int
 run_change(struct cli *cli, const char *op, bool has_force)
 {
 	const char *pool = cli_arg(cli, 0);
-	bool extends = strcmp(op, "extend") == 0;
+	bool extends = strcmp(op, "extend") == 0, releases = strcmp(op, "release") == 0;
 	json_t *req, *results, *ranks = NULL;
 	int rc = dmg_ranks_opt(cli, &ranks);
 
@@ -139,7 +140,7 @@ run_change(struct cli *cli, const char *op, bool has_force)
 			has_force && cli_flag(cli, "force"));
 	if (strcmp(op, "exclude") == 0)
 		json_object_set_new(req, "revocable", json_true());
-	rc = extends ? 0 : indexes_opt(cli, req);
+	rc = extends || releases ? 0 : indexes_opt(cli, req);
 	if (rc != 0) {
 		json_decref(req);
 		return rc;
@@ -150,7 +151,7 @@ run_change(struct cli *cli, const char *op, bool has_force)
 		fprintf(cli_out(cli), "Extend command succeeded\n");
 	else if (rc == 0)
 		results_print(cli, results);
-	if (rc == 0)
+	if (rc == 0 && !releases)
 		rc = wait_if_asked(cli, pool);
 	if (rc == 0)
 		cli_respond(cli, json_pack("{s:s,s:O}", "id", pool, "results", results));
@@ -180,6 +181,12 @@ int
 run_pool_extend(struct cli *cli)
 {
 	return run_change(cli, "extend", false);
+}
+
+int
+run_pool_release(struct cli *cli)
+{
+	return run_change(cli, "release", false);
 }
 
 static bool

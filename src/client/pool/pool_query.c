@@ -133,7 +133,7 @@ rebuild_space_deduct(const Mgmt__PoolQueryRep *rep, struct daos_space *s)
 
 static int co_fn
 query_run(struct op *op, struct pool *pool, bool for_df, d_rank_list_t **ranks,
-	  daos_pool_info_t *info, daos_prop_t *prop)
+	  daos_pool_info_t *info, daos_prop_t *prop, uint64_t *reserves)
 {
 	Mgmt__PoolQueryReq req = MGMT__POOL_QUERY_REQ__INIT;
 	Mgmt__PoolQueryRep *rep = NULL;
@@ -164,6 +164,10 @@ query_run(struct op *op, struct pool *pool, bool for_df, d_rank_list_t **ranks,
 		info_from_rep(pool, rep, info);
 	if (rc == 0 && info != NULL && for_df)
 		rebuild_space_deduct(rep, &info->pi_space.ps_space);
+	if (rc == 0 && reserves != NULL) {
+		reserves[DAOS_MEDIA_SCM] = rebuild_reserve_of(rep, rep->scm);
+		reserves[DAOS_MEDIA_NVME] = rebuild_reserve_of(rep, rep->nvme);
+	}
 	mgmt__pool_query_rep__free_unpacked(rep, NULL);
 	return rc;
 }
@@ -172,7 +176,7 @@ int co_fn
 pool_query(struct op *op, struct pool *pool, d_rank_list_t **ranks, daos_pool_info_t *info,
 	   daos_prop_t *prop)
 {
-	return query_run(op, pool, false, ranks, info, prop);
+	return query_run(op, pool, false, ranks, info, prop, NULL);
 }
 
 struct query_args {
@@ -181,6 +185,7 @@ struct query_args {
 	d_rank_list_t **ranks;
 	daos_pool_info_t *info;
 	daos_prop_t *prop;
+	uint64_t *reserves;
 };
 
 static int co_fn
@@ -192,7 +197,7 @@ pool_query_op(struct op *op, void *arg)
 
 	if (pool == NULL)
 		return -DER_NO_HDL;
-	rc = query_run(op, pool, args->for_df, args->ranks, args->info, args->prop);
+	rc = query_run(op, pool, args->for_df, args->ranks, args->info, args->prop, args->reserves);
 	pool_hdl_put(op->ctx->client, args->poh);
 	return rc;
 }
@@ -204,6 +209,16 @@ daos_pool_query(daos_handle_t poh, d_rank_list_t **ranks, daos_pool_info_t *info
 	struct query_args args = {.poh = poh, .ranks = ranks, .info = info, .prop = pool_prop};
 
 	return op_run(ev, pool_query_op, &args, sizeof(args));
+}
+
+int
+dc_pool_query_reserves(daos_handle_t poh, d_rank_list_t **ranks, daos_pool_info_t *info,
+		       daos_prop_t *prop, uint64_t ret_reserves[DAOS_MEDIA_MAX])
+{
+	struct query_args args = {.poh = poh, .ranks = ranks, .info = info, .prop = prop};
+
+	args.reserves = ret_reserves;
+	return op_run(NULL, pool_query_op, &args, sizeof(args));
 }
 
 int

@@ -20,6 +20,10 @@ struct dc_room {
 /* As daos_pool_query(), but the figures are up to a second old, and the size lacks space_rb. */
 __attribute__((visibility("default"))) int dc_pool_space(daos_handle_t poh,
 							 struct daos_pool_space *ret_space);
+/* As daos_pool_query(). It also gives the bytes of each tier that are kept for a rebuild. */
+__attribute__((visibility("default"))) int
+dc_pool_query_reserves(daos_handle_t poh, d_rank_list_t **ranks, daos_pool_info_t *info,
+		       daos_prop_t *prop, uint64_t ret_reserves[DAOS_MEDIA_MAX]);
 /* Get the room that is left for a container, or for a project unless that is 0. The figures are up
  * to 2.5 s old. */
 __attribute__((visibility("default"))) int dc_cont_room(daos_handle_t coh, uint32_t project,

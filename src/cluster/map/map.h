@@ -34,6 +34,7 @@ enum tgt_copy {
 	TGT_COPY_OVERTAKES = 32, /* it resyncs without the targets that went down after it */
 	TGT_COPY_ENTERING = 64,  /* it counts as NEW for the groups of map_move.rest */
 	TGT_COPY_WAITS = 128,    /* it is back, and does not resync before a later one has */
+	TGT_COPY_RELEASED = 256, /* it has left, and its engine deletes its part of the pool */
 };
 
 #define MAP_NO_TARGET UINT32_MAX

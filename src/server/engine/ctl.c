@@ -165,6 +165,21 @@ destroyed_lately(const struct engine *e, const uuid_t uuid)
 	return false;
 }
 
+/* Does the newest map say that this rank gives its space back? */
+static bool
+is_released(struct engine *e, const uuid_t pool)
+{
+	const struct pool_map *map = engine_map(e, pool);
+
+	for (uint32_t i = 0; map != NULL && i < pool_map_target_nr(map); i++) {
+		struct map_target t = pool_map_target(map, i);
+
+		if (t.rank == atomic_load(&e->rank))
+			return (t.copy & TGT_COPY_RELEASED) != 0;
+	}
+	return false;
+}
+
 static int co_fn
 pool_create_locked(struct engine *e, const struct sb_pool *pool)
 {
@@ -179,7 +194,7 @@ pool_create_locked(struct engine *e, const struct sb_pool *pool)
 	};
 	int rc;
 
-	if (destroyed_lately(e, pool->uuid))
+	if (destroyed_lately(e, pool->uuid) || is_released(e, pool->uuid))
 		return -DER_NONEXIST;
 	if (have != NULL)
 		return have->scm_bytes == pool->scm_bytes && have->nvme_bytes == pool->nvme_bytes
@@ -239,25 +254,34 @@ pool_create(struct rpc_in *in, void *arg)
 		eng__pool_create_req__free_unpacked(req, NULL);
 }
 
+static int co_fn
+sb_pool_remove(struct engine *e, const uuid_t uuid)
+{
+	const struct sb_pool *have = sb_pool_find(e->sb, uuid);
+	struct sb_pool was;
+	int rc;
+
+	if (have == NULL)
+		return 0;
+	was = *have;
+	sb_pool_del(e->sb, uuid);
+	rc = sb_write(e->sb);
+	if (rc != 0)
+		sb_pool_add(e->sb, &was);
+	return rc;
+}
+
 int co_fn
 engine_pool_destroy_locked(struct engine *e, const uuid_t uuid)
 {
-	const struct sb_pool *have = sb_pool_find(e->sb, uuid);
 	struct pool_work w = {0};
 	int rc;
 
 	if (!destroyed_lately(e, uuid))
 		uuid_copy(e->destroyed[e->destroyed_nr++ % ENGINE_DESTROYED_NR], uuid);
-	if (have != NULL) {
-		struct sb_pool was = *have;
-
-		sb_pool_del(e->sb, uuid);
-		rc = sb_write(e->sb);
-		if (rc != 0) {
-			sb_pool_add(e->sb, &was);
-			return rc;
-		}
-	}
+	rc = sb_pool_remove(e, uuid);
+	if (rc != 0)
+		return rc;
 	uuid_copy(w.uuid, uuid);
 	engine_map_forget(e, uuid);
 	return destroy_files_and_key(e, &w);
@@ -283,6 +307,76 @@ pool_destroy(struct rpc_in *in, void *arg)
 		eng__pool_destroy_req__free_unpacked(req, NULL);
 }
 
+/* --- giving space back --- */
+
+static int co_fn
+pool_release(struct engine *e, const uuid_t uuid)
+{
+	struct pool_work w = {0};
+	char text[37];
+	int rc;
+
+	uuid_copy(w.uuid, uuid);
+	uuid_unparse_lower(uuid, text);
+	co_mutex_lock(&e->pool_ops);
+	rc = pools_ready(e, 0);
+	if (rc == 0 && sb_pool_find(e->sb, uuid) != NULL && is_released(e, uuid)) {
+		uuid_copy(e->releasing, uuid);
+		rc = sb_pool_remove(e, uuid);
+		if (rc == 0)
+			rc = destroy_files_and_key(e, &w);
+		uuid_clear(e->releasing);
+		log_note("pool %s: this rank gives its space back: " ERR_F, text, ERR_P(rc));
+	}
+	co_mutex_unlock(&e->pool_ops);
+	return rc;
+}
+
+struct late_release {
+	struct engine *e;
+	uuid_t pool;
+};
+
+static void co_fn
+late_release_run(void *arg)
+{
+	struct late_release *r = arg;
+
+	(void)pool_release(r->e, r->pool); /* the next start of the engine tries again */
+	engine_helper_end(r->e);
+	free(r);
+}
+
+static bool
+says_released(const struct engine *e, const Mgmt__PoolMap *map)
+{
+	for (size_t i = 0; i < map->n_targets; i++)
+		if (map->targets[i]->rank == atomic_load(&e->rank) &&
+		    (map->targets[i]->copy & TGT_COPY_RELEASED) != 0)
+			return map->pool_uuid.len == sizeof(uuid_t);
+	return false;
+}
+
+int
+engine_take_release(struct engine *e, const Mgmt__PoolMap *map)
+{
+	struct late_release *r;
+	int rc;
+
+	if (!says_released(e, map) || e->sb == NULL ||
+	    sb_pool_find(e->sb, map->pool_uuid.data) == NULL)
+		return 0;
+	r = mem_new(struct late_release);
+	if (r == NULL)
+		return -DER_NOMEM;
+	r->e = e;
+	uuid_copy(r->pool, map->pool_uuid.data);
+	rc = engine_helper(e, late_release_run, r);
+	if (rc != 0)
+		free(r);
+	return rc;
+}
+
 /* --- growing --- */
 
 static int co_fn
@@ -297,8 +391,11 @@ static int co_fn
 grow_there(struct target *t, void *arg)
 {
 	const struct sb_pool *size = arg;
+	int rc = pool_shard_grow(&t->pools, size->uuid, size->scm_bytes, size->nvme_bytes);
+	const struct pool_shard *shard = pool_shard_find(&t->pools, size->uuid);
 
-	return pool_shard_grow(&t->pools, size->uuid, size->scm_bytes, size->nvme_bytes);
+	/* One that the pool does without grows when it is opened again. */
+	return rc == -DER_AGAIN && shard != NULL && shard->written_off ? 0 : rc;
 }
 
 /* What an earlier attempt has reserved is given back first, or it would count twice. */
@@ -311,7 +408,8 @@ pool_reserve(struct engine *e, struct sb_pool have, struct sb_pool want)
 
 	if (rc != 0 || more.scm_bytes + more.nvme_bytes == 0)
 		return rc;
-	rc = check_room(e, &more);
+	/* Beside a failed device nothing counts as free, so only the reservations can tell. */
+	rc = engine_device_failed(e) ? 0 : check_room(e, &more);
 	if (rc == 0)
 		rc = engine_each_target(e, reserve_there, &want);
 	if (rc != 0)
@@ -437,7 +535,10 @@ space_there(struct target *t, void *arg)
 	}
 	if (rc != 0)
 		return rc == -DER_NO_HDL ? -DER_NONEXIST : rc;
+	space->told_case = ENG__TARGET_SPACE__TOLD_RESERVE;
+	space->reserve = vs.scm_free + vs.nvme_free;
 	(void)pool_shard_spare(shard, &vs);
+	space->reserve -= vs.scm_free + vs.nvme_free;
 	if (w->query->move_start_ver == shard->map_ver) {
 		shard->move.start_ver = w->query->move_start_ver;
 		shard->move.start_clock = w->query->move_start_clock;
@@ -492,6 +593,9 @@ pool_query_run(struct engine *e, struct rpc_in *in, const Eng__PoolQueryReq *req
 			eng__target_space__init(&w.spaces[i]);
 		rc = engine_each_target(e, space_there, &w);
 	}
+	/* No rebuild may count on shards that are being deleted. */
+	if (rc == 0 && uuid_compare(e->releasing, w.uuid) == 0)
+		rc = -DER_NONEXIST;
 	if (rc == 0) {
 		for (uint32_t i = 0; i < e->target_nr; i++)
 			if (w.spaces[i].index != NOT_TOLD)
@@ -598,6 +702,8 @@ map_push(struct rpc_in *in, void *arg)
 		rc = engine_take_maps(e, &map, 1);
 	if (rc == -DER_STALE)
 		rc = map_fetch(e, map);
+	if (rc == 0 && says_released(e, map))
+		rc = pool_release(e, map->pool_uuid.data);
 	engine_reply_msg(in, rc, NULL);
 	if (map != NULL)
 		mgmt__pool_map__free_unpacked(map, NULL);

@@ -196,6 +196,7 @@ struct engine {
 	struct co_mutex pool_ops;              /* one creation or destruction of a pool at a time */
 	uuid_t destroyed[ENGINE_DESTROYED_NR]; /* a ring of the last pools that were */
 	uint64_t destroyed_nr;
+	uuid_t releasing;            /* the pool whose space it is giving back, or zeros */
 	struct co_mutex ceiling_ops; /* one renewal at a time */
 	struct co_mutex ms_start;
 	struct engine_copy copy;
@@ -302,6 +303,8 @@ int engine_ctl_register(struct engine *e);
 int co_fn engine_pool_destroy_locked(struct engine *e, const uuid_t uuid);
 /* The pool has these sizes on each target. If it is smaller here, it grows in the background. */
 int engine_take_sizes(struct engine *e, const uuid_t pool, uint64_t scm_bytes, uint64_t nvme_bytes);
+/* If the map says that this rank gives its space back, it does so in the background. */
+int engine_take_release(struct engine *e, const Mgmt__PoolMap *map);
 void engine_reply_msg(struct rpc_in *in, int status, const ProtobufCMessage *msg);
 
 /* --- top.c --- */
@@ -336,6 +339,8 @@ void co_fn engine_retire_replica(struct engine *e, uint64_t generation, bool for
 uint32_t engine_map_version(struct engine *e, const uuid_t pool);
 /* pool_map_update() of the engine's map, which is replaced if the result is newer. */
 int engine_map_update(struct engine *e, const Mgmt__PoolMap *msg, struct pool_map **ret_map);
+/* Return the newest map, or NULL. It lasts until the next yield. */
+const struct pool_map *engine_map(struct engine *e, const uuid_t pool);
 void engine_map_forget(struct engine *e, const uuid_t pool);
 void engine_maps_fini(struct engine *e);
 

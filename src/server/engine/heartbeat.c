@@ -157,6 +157,8 @@ engine_take_maps(struct engine *e, Mgmt__PoolMap *const *maps, size_t nr)
 			learn_ranks(e, maps[i]);
 		if (rc == 0)
 			rc = take_settings(e, maps[i]);
+		if (rc == 0)
+			rc = engine_take_release(e, maps[i]);
 	}
 	return rc;
 }

@@ -22,6 +22,14 @@ slot_find(struct engine *e, const uuid_t pool)
 	return NULL;
 }
 
+const struct pool_map *
+engine_map(struct engine *e, const uuid_t pool)
+{
+	struct pool_map **slot = slot_find(e, pool);
+
+	return slot != NULL ? *slot : NULL;
+}
+
 uint32_t
 engine_map_version(struct engine *e, const uuid_t pool)
 {

@@ -11,14 +11,10 @@
 #include <uuid/uuid.h>
 
 #include "net/rpc/rpc.h"
+#include "proto/mgmt_defs.h"
 #include "store/dev/dev.h"
 
 #define MS_PREFIX "ms" /* of the names of a replica's devices */
-
-/* Of a pool on one target; the store addresses no more. */
-#define MS_SCM_MAX        (1ull << 40)
-#define MS_NVME_MAX       (512ull << 40)
-#define MS_NVME_SMALL_MAX (8ull << 40) /* without FEAT_LARGE_TARGETS */
 
 struct mgmt;
 

@@ -446,6 +446,9 @@ void ms_map_logs_begin(struct mgmt *mgmt);
 void ms_map_logs_forget(struct mgmt *mgmt);
 
 /* --- messages made from the state ------------------------------------------------------------ */
+/* Describe so many of the pool's ranks and targets. *ret_counts NULL: the ranks are equal. */
+int ms_target_counts(struct arena *a, const struct st_pool *pool, uint32_t rank_nr,
+		     uint32_t target_nr, Mgmt__TargetCounts **ret_counts);
 Mgmt__PoolInfo *ms_pool_info_msg(struct mgmt *mgmt, struct arena *a, const struct st_pool *pool);
 Mgmt__Rank *ms_rank_msg(struct mgmt *mgmt, struct arena *a, const struct st_rank *rank);
 

@@ -104,6 +104,6 @@ acls() { # access control lists and owners, and that they decide who gets in
 	dmg pool get-prop secret | grep -Eq '^Checksum scrubbing frequency \(scrub_freq\) +604800 *$'
 	dmg pool set-prop secret scrub:timed,scrub_freq:77 | grep -qx 'pool set-prop succeeded'
 	[ "$(dmg -j pool get-prop secret scrub,scrub_freq | grep -cE '"value": ("timed"|77)')" -eq 2 ]
-	fails 'fixed' dmg pool set-prop secret rd_fac:2
+	fails 'fixed' dmg pool set-prop secret svc_rf:1
 	dmg pool destroy --recursive secret
 }

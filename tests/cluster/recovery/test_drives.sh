@@ -193,7 +193,7 @@ drive_with_only_copy() { # a replacement gives nothing up, and each finding name
 	dmg storage set nvme-faulty -f -u "$uuid"
 	eventually finding "Container plain .* rank 2"
 	not finding "dmg system start"
-	eventually fails_with "rank 2 cannot grow while one of its devices" dmg pool resize tank --nvme-size=320MiB
+	dmg pool resize tank --nvme-size=320MiB
 	[ "$(dmg -j pool create --size=1% other | jq -c '.response | [.tgt_ranks, .tier_bytes[1] > 0]')" = "[[0,1],true]" ]
 	dmg pool destroy other
 	on s3 sed -i "s|$a,|$new,|" /etc/daos/daos_server.yml

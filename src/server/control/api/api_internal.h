@@ -81,6 +81,9 @@ int do_pool_resize(struct call *call);
 int do_pool_evict(struct call *call);
 
 /* --- api_targets.c --- */
+/* Fail with the text, and with what health says of a failed drive of the rank. 0: it says nothing.
+ */
+int fail_for_drive(struct call *call, int rc, const char *text, uint32_t rank);
 /* Sets the request's id. Adds the targets that were replaced to *replaced_nr. */
 int targets_change(struct call *call, Mgmt__PoolTargetsReq *req, uint32_t *replaced_nr);
 int do_pool_targets(struct call *call);

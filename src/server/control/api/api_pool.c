@@ -299,62 +299,102 @@ fail_create_inval(struct call *call)
 		    SCM_MIN_MIB, NVME_MIN_MIB);
 }
 
+/* What each target of the new pool needs of the two tiers. Returns whether the ranks are equal. */
+static bool
+target_needs(struct call *call, const Mgmt__PoolCreateReq *pool, const Mgmt__SystemQueryRep *rep,
+	     uint64_t needs[2])
+{
+	uint32_t first_nr = 0, target_nr = 0;
+	bool has_nvme = true, equal = true;
+
+	for (size_t i = 0; i < rep->n_ranks; i++) {
+		if (!takes_part(call, rep->ranks[i]))
+			continue;
+		first_nr = first_nr != 0 ? first_nr : rep->ranks[i]->target_nr;
+		target_nr += rep->ranks[i]->target_nr;
+		equal &= rep->ranks[i]->target_nr == first_nr;
+		has_nvme &= rep->ranks[i]->nvme_total > 0;
+	}
+	needs[0] = pool->target_scm_bytes;
+	needs[1] = pool->target_nvme_bytes;
+	if (pool->total_bytes != 0 && target_nr > 0) {
+		uint64_t each = pool->total_bytes / target_nr;
+
+		needs[0] = has_nvme ? (uint64_t)((double)each * pool->scm_ratio) : each;
+		needs[1] = each - needs[0];
+	} else if (needs[0] == 0 && first_nr > 0) {
+		needs[0] = pool->scm_bytes / first_nr;
+		needs[1] = pool->nvme_bytes / first_nr;
+	}
+	return equal;
+}
+
+/* How much of its share the rank has free. */
+static double
+part_free(const Mgmt__Rank *r, const uint64_t needs[2])
+{
+	double scm = (double)r->scm_free / r->target_nr / (double)(needs[0] + 1);
+	double nvme = needs[1] > 0 ? (double)r->nvme_free / r->target_nr / (double)needs[1] : scm;
+
+	return MIN(scm, nvme);
+}
+
 /* Name what each rank has to give, and the rank that has the least of it. */
 static int
 fail_create_nospace(struct call *call, const Mgmt__PoolCreateReq *pool)
 {
 	Mgmt__SystemQueryReq req = MGMT__SYSTEM_QUERY_REQ__INIT;
 	Mgmt__SystemQueryRep *rep = NULL;
-	uint64_t scm = pool->scm_bytes, nvme = pool->nvme_bytes;
 	const Mgmt__Rank *worst = NULL;
 	char text[4][BYTES_STR_LEN];
-	double worst_part = 0;
-	bool has_nvme = true;
-	uint32_t nr = 0;
+	uint64_t needs[2];
+	bool equal;
 
 	req.ranks = "";
 	if (ms_ask(call, OPC_MS_SYSTEM_QUERY, &req.base, &mgmt__system_query_rep__descriptor,
 		   (ProtobufCMessage **)&rep, MS_SHORT_MS) != 0)
 		return fail_der(call, -DER_NOSPACE, "pool create failed");
-	for (size_t i = 0; i < rep->n_ranks; i++) {
-		nr += takes_part(call, rep->ranks[i]);
-		has_nvme &= !takes_part(call, rep->ranks[i]) || rep->ranks[i]->nvme_total > 0;
-	}
-	if (pool->total_bytes != 0 && nr > 0) {
-		uint64_t each = pool->total_bytes / nr;
-
-		scm = has_nvme ? (uint64_t)((double)each * pool->scm_ratio) : each;
-		nvme = each - scm;
-	}
-	for (size_t i = 0; i < rep->n_ranks; i++) {
-		const Mgmt__Rank *r = rep->ranks[i];
-		double part = (double)r->scm_free / (double)(scm + 1);
-
-		if (nvme > 0 && (double)r->nvme_free / (double)nvme < part)
-			part = (double)r->nvme_free / (double)nvme;
-		if (takes_part(call, r) && (worst == NULL || part < worst_part)) {
-			worst = r;
-			worst_part = part;
-		}
-	}
+	equal = target_needs(call, pool, rep, needs);
+	for (size_t i = 0; i < rep->n_ranks; i++)
+		if (takes_part(call, rep->ranks[i]) &&
+		    (worst == NULL || part_free(rep->ranks[i], needs) < part_free(worst, needs)))
+			worst = rep->ranks[i];
 	if (worst == NULL)
 		fail_der(call, -DER_NOSPACE, "pool create failed");
-	else
+	else if (pool->n_ranks == 0 ||
+		 fail_for_drive(call, -DER_NOSPACE,
+				"pool create failed: leave a rank with a failed drive out, and add "
+				"it later with 'dmg pool extend'",
+				worst->rank) == 0)
 		fail(
 		    call, -DER_NOSPACE,
-		    "pool create failed: %s(%d): each rank needs %s of SCM and %s of NVMe, and "
+		    "pool create failed: %s(%d): %s needs %s of SCM and %s of NVMe, and "
 		    "rank %u has "
 		    "%s and %s free%s. 'dmg storage query usage' shows what a pool can take",
-		    err_name(-DER_NOSPACE), -DER_NOSPACE, bytes_fmt_dec(scm, text[0]),
-		    bytes_fmt_dec(nvme, text[1]), worst->rank,
+		    err_name(-DER_NOSPACE), -DER_NOSPACE,
+		    equal ? "each rank" : "a rank with so many targets",
+		    bytes_fmt_dec(needs[0] * worst->target_nr, text[0]),
+		    bytes_fmt_dec(needs[1] * worst->target_nr, text[1]), worst->rank,
 		    bytes_fmt_dec(worst->scm_free, text[2]),
 		    bytes_fmt_dec(worst->nvme_free, text[3]),
-		    worst_part < 1
+		    part_free(worst, needs) < 1
 			? ""
 			: ", but logs take space too (up to 32 MiB for each target, on the devices "
 			  "with the role wal if there are any), and tiers may share a file system");
 	mgmt__system_query_rep__free_unpacked(rep, NULL);
 	return -DER_NOSPACE;
+}
+
+/* tier_bytes are those of the first rank. */
+static void
+counts_add(json_t *response, const Mgmt__TargetCounts *counts, uint64_t first_rank_bytes)
+{
+	if (counts != NULL && counts->first_rank != 0)
+		json_object_update_new(
+		    response,
+		    json_pack("{s:I,s:I,s:I}", "first_rank_targets", (json_int_t)counts->first_rank,
+			      "total_targets", (json_int_t)counts->all, "total_bytes",
+			      (json_int_t)(first_rank_bytes / counts->first_rank * counts->all)));
 }
 
 int
@@ -384,6 +424,8 @@ do_pool_create(struct call *call)
 	req.scm_ratio = json_number_value(json_object_get(call->req, "scm_ratio"));
 	req.scm_bytes = u64_of(call, "scm_bytes");
 	req.nvme_bytes = u64_of(call, "nvme_bytes");
+	req.target_scm_bytes = u64_of(call, "target_scm_bytes");
+	req.target_nvme_bytes = u64_of(call, "target_nvme_bytes");
 	req.svc_nr = u64_of(call, "nsvc");
 	req.user = (char *)str_of(call, "user");
 	req.group = (char *)str_of(call, "group");
@@ -413,6 +455,10 @@ do_pool_create(struct call *call)
 		return fail_create_inval(call);
 	if (rc == -DER_NOSPACE)
 		return fail_create_nospace(call, &req);
+	if (rc == -DER_MISMATCH)
+		return fail(call, -DER_INVAL,
+			    "pool create failed: the ranks differ in their numbers of targets; run "
+			    "'dmg system upgrade' first, or choose equal ones with --ranks");
 	if (rc == -DER_REC2BIG)
 		return fail(
 		    call, -DER_INVAL,
@@ -444,6 +490,7 @@ do_pool_create(struct call *call)
 	    "tgt_ranks", ranks_json(rep->tgt_ranks, rep->n_tgt_ranks), "tier_bytes",
 	    (json_int_t)rep->scm_bytes, (json_int_t)rep->nvme_bytes, "mem_file_bytes",
 	    (json_int_t)rep->scm_bytes, "md_on_ssd_active", 0);
+	counts_add(call->response, rep->unequal, rep->scm_bytes + rep->nvme_bytes);
 	mgmt__pool_create_rep__free_unpacked(rep, NULL);
 	return 0;
 }
@@ -474,6 +521,7 @@ do_pool_resize(struct call *call)
 			      (json_int_t)rep->nvme_bytes, "total_bytes",
 			      (json_int_t)((rep->scm_bytes + rep->nvme_bytes) * rep->rank_nr),
 			      "later_ranks", ranks_json(rep->later_ranks, rep->n_later_ranks));
+		counts_add(call->response, rep->unequal, rep->scm_bytes + rep->nvme_bytes);
 	}
 	mgmt__pool_resize_rep__free_unpacked(rep, NULL);
 	return rc;

@@ -125,6 +125,11 @@ do_pool_set_prop(struct call *call)
 	rc = set_props(s, OPC_MS_POOL_SET_PROP, pool, "", ptrs,
 		       props_of(call, props, ptrs, API_PROP_MAX));
 	call_session_end(call, s);
+	if (rc == -DER_DOMAIN)
+		return fail(call, rc,
+			    "rd_fac must be below the number of the pool's fault domains; add "
+			    "servers with 'dmg pool extend' first: %s(%d)",
+			    err_name(rc), rc);
 	if (rc == -DER_INVAL)
 		return fail(call, rc,
 			    "a value is out of range, or the property is fixed "

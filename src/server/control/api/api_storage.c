@@ -207,13 +207,13 @@ do_storage_usage(struct call *call)
 		struct sup_engine e;
 
 		sup_snapshot(call->api->c.sup, i, &e);
-		json_array_append_new(engines,
-				      json_pack("{s:o,s:o}", "scm",
-						tier_json(bulk_name_for(ce, DEV_ROLE_META, 0),
-							  storage_scm_space(conf, ce), e.rank),
-						"nvme",
-						tier_json(bulk_name_for(ce, DEV_ROLE_DATA, 0),
-							  storage_bulk_space(conf, ce), e.rank)));
+		json_array_append_new(
+		    engines, json_pack("{s:I,s:o,s:o}", "targets", (json_int_t)*ce->targets, "scm",
+				       tier_json(bulk_name_for(ce, DEV_ROLE_META, 0),
+						 storage_scm_space(conf, ce), e.rank),
+				       "nvme",
+				       tier_json(bulk_name_for(ce, DEV_ROLE_DATA, 0),
+						 storage_bulk_space(conf, ce), e.rank)));
 	}
 	call->response =
 	    json_pack("{s:s,s:o}", "host", call->api->c.control_addr, "engines", engines);

@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "cluster/map/map.h"
 #include "proto/engine.pb-c.h"
+#include "proto/health.pb-c.h"
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
 #include "server/control/api/api_internal.h"
@@ -19,8 +20,52 @@ static const char *const op_names[] = {
     [TARGETS_EXCLUDE] = "exclude",           [TARGETS_DRAIN] = "drain",
     [TARGETS_REINTEGRATE] = "reintegrate",   [TARGETS_EXTEND] = "extend",
     [TARGETS_REPLACE] = "replace",           [TARGETS_REBUILD_START] = "rebuild start",
-    [TARGETS_REBUILD_STOP] = "rebuild stop",
+    [TARGETS_REBUILD_STOP] = "rebuild stop", [TARGETS_RELEASE] = "release",
 };
+
+static bool
+is_about_drive(const Health__Finding *f, uint32_t rank)
+{
+	bool named = false;
+
+	for (size_t i = 0; i < f->n_ranks; i++)
+		named |= f->ranks[i] == rank;
+	return named && (strcmp(f->kind, "device_failed") == 0 ||
+			 strcmp(f->kind, "metadata_device_failed") == 0 ||
+			 strcmp(f->kind, "target_failed") == 0);
+}
+
+int
+fail_for_drive(struct call *call, int rc, const char *text, uint32_t rank)
+{
+	Health__Request req = HEALTH__REQUEST__INIT;
+	Health__Reply *rep = NULL;
+	int failed = 0;
+
+	if (ms_ask(call, OPC_MS_HEALTH, &req.base, &health__reply__descriptor,
+		   (ProtobufCMessage **)&rep, MS_QUERY_MS) != 0)
+		return 0;
+	for (size_t i = 0; failed == 0 && i < rep->n_findings; i++)
+		if (is_about_drive(rep->findings[i], rank))
+			failed = fail(call, rc, "%s: %s(%d). %s", text, err_name(rc), rc,
+				      rep->findings[i]->text);
+	health__reply__free_unpacked(rep, NULL);
+	return failed;
+}
+
+static int
+fail_refused(struct call *call, const char *op, const Mgmt__PoolTargetsRep *rep)
+{
+	char text[sizeof(call->error)];
+	int rc = 0;
+
+	snprintf(text, sizeof(text), "pool %s failed: %s", op, rep->reason);
+	if (rep->n_failed_ranks > 0)
+		rc = fail_for_drive(call, rep->status, text, rep->failed_ranks[0]);
+	return rc != 0 ? rc
+		       : fail(call, rep->status, "%s: %s(%d)", text, err_name(rep->status),
+			      rep->status);
+}
 
 int
 targets_change(struct call *call, Mgmt__PoolTargetsReq *req, uint32_t *replaced_nr)
@@ -39,8 +84,7 @@ targets_change(struct call *call, Mgmt__PoolTargetsReq *req, uint32_t *replaced_
 		return fail_pool(call, rc, op_names[req->op], req->pool);
 	*replaced_nr += rep->replaced_nr;
 	if (rep->status != 0)
-		rc = fail(call, rep->status, "pool %s failed: %s: %s(%d)", op_names[req->op],
-			  rep->reason, err_name(rep->status), rep->status);
+		rc = fail_refused(call, op_names[req->op], rep);
 	mgmt__pool_targets_rep__free_unpacked(rep, NULL);
 	return rc;
 }
@@ -52,7 +96,7 @@ do_pool_targets(struct call *call)
 	uint32_t replaced_nr = 0;
 	int rc;
 
-	for (uint32_t op = TARGETS_EXCLUDE; op <= TARGETS_REBUILD_STOP; op++)
+	for (uint32_t op = TARGETS_EXCLUDE; op <= TARGETS_RELEASE; op++)
 		if (strcmp(op_names[op], str_of(call, "op")) == 0)
 			req.op = op;
 	if (req.op == 0)

@@ -10,6 +10,7 @@
 
 #include <daos_errno.h>
 
+#include "proto/mgmt_defs.h"
 #include "server/control/storage/bulk.h"
 #include "server/control/storage/disks.h"
 #include "server/control/storage/storage_internal.h"
@@ -154,6 +155,7 @@ role_share(const struct conf_engine *e, unsigned idx, uint32_t role, uint64_t by
 	if (meta == 0 || load_of(e, idx, DEV_ROLE_DATA) == 0)
 		return room;
 	meta = meta > room / META_PART ? smaller(meta, room) : room / META_PART;
+	meta = smaller(meta, load_of(e, idx, DEV_ROLE_META) * MS_SCM_MAX);
 	return role == DEV_ROLE_META ? meta : room - meta;
 }
 

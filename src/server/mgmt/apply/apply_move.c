@@ -49,6 +49,20 @@ needs_completion(const struct st_pool *pool, const struct target_set *set, uint3
 	return op != TARGETS_EXTEND && moves && blocks;
 }
 
+/* As the targets of an extension, they count as running until the leader finds otherwise. */
+static void
+retake(struct st_pool *pool, const struct target_set *set)
+{
+	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
+		if (t->part != PART_RELEASED || !target_set_has(set, t))
+			continue;
+		st_target_on(t, EV_RETAKE);
+		st_target_on(t, EV_UP_TO_DATE);
+		t->leave = 0;
+		t->up_ver = pool->map_version + 1;
+	}
+}
+
 /* Record whether op, an enum targets_op, wants the set out of the layout. */
 static int
 retire(struct state *st, struct st_pool *pool, const struct target_set *set, uint32_t op)
@@ -57,6 +71,8 @@ retire(struct state *st, struct st_pool *pool, const struct target_set *set, uin
 	/* The snapshots of releases without that feature do not tell it from a drain. */
 	bool excluded = op == TARGETS_EXCLUDE && (st->features & FEAT_LAST_COPIES) != 0;
 
+	if (!yes)
+		retake(pool, &(struct target_set){.ranks = set->ranks, .rank_nr = set->rank_nr});
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if (target_set_has(set, t))
 			st_target_on(t, excluded ? EV_EXCLUDE : yes ? EV_DRAIN : EV_ADMIT);
@@ -152,7 +168,7 @@ replace(struct ap *a, struct st_pool *pool, const struct target_set *set)
 	for (uint32_t i = 0; i < pool->target_nr; i++) {
 		struct st_target *t = &pool->targets[i];
 
-		if (target_set_has(set, t) && st_target_failed(t)) {
+		if (target_set_has(set, t) && st_target_broken(t)) {
 			st_target_on(t, EV_REPLACE);
 			nr++;
 		}
@@ -160,6 +176,24 @@ replace(struct ap *a, struct st_pool *pool, const struct target_set *set)
 	if (nr > 0)
 		pool->changed_at = ++a->st->sys_version;
 	ap_reply_rep(a, nr, NULL);
+	return 0;
+}
+
+/* The engines delete their parts when they get the map. A rebuild that has failed stays so. */
+static int
+release(struct state *st, struct st_pool *pool, const struct target_set *set)
+{
+	for (uint32_t i = 0; i < set->rank_nr; i++)
+		if (!state_rank_may_release(pool, set->ranks[i]))
+			return -DER_BUSY;
+	state_map_changed(st, pool);
+	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
+		if (!u32s_has(set->ranks, set->rank_nr, t->rank))
+			continue;
+		st_target_forget_copy(t);
+		st_target_on(t, EV_RELEASE);
+	}
+	state_move_plan(st, pool, false);
 	return 0;
 }
 
@@ -189,6 +223,8 @@ pool_targets(struct ap *a, struct st_pool *pool, const Mgmt__PoolTargetsReq *req
 		return extend(a->st, pool, &set);
 	case TARGETS_REPLACE:
 		return replace(a, pool, &set);
+	case TARGETS_RELEASE:
+		return release(a->st, pool, &set);
 	case TARGETS_REBUILD_START:
 		return rebuild_stop(a->st, pool, false);
 	case TARGETS_REBUILD_STOP:

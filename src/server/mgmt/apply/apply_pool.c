@@ -5,6 +5,7 @@
 #define LOG_FACILITY "mgmt"
 
 #include <string.h>
+#include <sys/param.h>
 
 #include <daos_errno.h>
 #include <daos_pool.h>
@@ -14,6 +15,7 @@
 #include "proto/quota_defs.h"
 #include "server/mgmt/apply/apply.h"
 #include "server/mgmt/undelete/kept.h"
+#include "server/mgmt/state/pool_size.h"
 
 static bool
 same_command(const struct st_pool *pool, const Ms__Cmd *cmd)
@@ -22,21 +24,23 @@ same_command(const struct st_pool *pool, const Ms__Cmd *cmd)
 	       memcmp(pool->create_client, cmd->client.data, sizeof(uuid_t)) == 0;
 }
 
+/* Sets the size of each target. */
 static int
-pool_fits(struct state *st, const Ms__Cmd *cmd, const Mgmt__PoolCreateReq *req)
+pool_fits(struct state *st, const Ms__Cmd *cmd, const Mgmt__PoolCreateReq *req, struct tiers *size)
 {
-	size_t i;
-
-	for (i = 0; i < cmd->n_ranks; i++) {
+	for (size_t i = 0; i < cmd->n_ranks; i++) {
 		const struct st_rank *rank = state_member(st, cmd->ranks[i]);
-		uint64_t scm;
-		uint64_t nvme;
+		struct tiers used, room;
 
 		if (rank == NULL)
 			return -DER_NONEXIST;
-		state_rank_used(st, rank->rank, NULL, &scm, &nvme);
-		if (scm > rank->scm_total || req->scm_bytes > rank->scm_total - scm ||
-		    nvme > rank->nvme_total || req->nvme_bytes > rank->nvme_total - nvme)
+		if (i == 0)
+			*size = (struct tiers){howmany(req->scm_bytes, rank->target_nr),
+					       howmany(req->nvme_bytes, rank->target_nr)};
+		used = state_rank_used(st, rank, NULL);
+		room = tiers_each(state_rank_room(st, rank, NULL), rank->target_nr);
+		if (used.scm > rank->scm_total || size->scm > room.scm ||
+		    used.nvme > rank->nvme_total || size->nvme > room.nvme)
 			return -DER_NOSPACE;
 	}
 	return 0;
@@ -47,6 +51,7 @@ pool_begin(struct ap *a, const Mgmt__PoolCreateReq *req)
 {
 	const Ms__Cmd *cmd = a->cmd;
 	struct state *st = a->st;
+	struct tiers size = {0};
 	struct st_pool *pool;
 	uint32_t nr = 0;
 	uuid_t uuid;
@@ -66,7 +71,7 @@ pool_begin(struct ap *a, const Mgmt__PoolCreateReq *req)
 		return -DER_EXIST;
 	if (req->label[0] != '\0' && state_pool_by_label(st, req->label) != NULL)
 		return -DER_EXIST;
-	rc = pool_fits(st, cmd, req);
+	rc = pool_fits(st, cmd, req, &size);
 	if (rc != 0)
 		return rc;
 
@@ -91,8 +96,7 @@ pool_begin(struct ap *a, const Mgmt__PoolCreateReq *req)
 	pool->state = POOL_ST_CREATING;
 	pool->map_version = 1;
 	pool->features = cmd->features;
-	pool->scm_bytes = req->scm_bytes;
-	pool->nvme_bytes = req->nvme_bytes;
+	pool->size = size;
 	must0(blob_set(&pool->props, cmd->blob.data, cmd->blob.len));
 	if (cmd->client.len == sizeof(uuid_t)) {
 		memcpy(pool->create_client, cmd->client.data, sizeof(uuid_t));
@@ -212,14 +216,16 @@ apply_pool_reaped(struct ap *a)
 static int
 pool_resize(struct state *st, struct st_pool *pool, const Mgmt__PoolResizeReq *req)
 {
+	struct tiers size = {req->scm_bytes, req->nvme_bytes};
+
 	if (pool == NULL || pool->state != POOL_ST_READY)
 		return -DER_NONEXIST;
-	if (req->scm_bytes < pool->scm_bytes || req->nvme_bytes < pool->nvme_bytes)
+	size = tiers_each(size, state_pool_first_nr(pool));
+	if (size.scm < pool->size.scm || size.nvme < pool->size.nvme)
 		return -DER_BUSY; /* another request has come between */
-	if (state_pool_outgrows(st, pool, req->scm_bytes, req->nvme_bytes) != NULL)
+	if (state_pool_outgrows(st, pool, size) != NULL)
 		return -DER_NOSPACE;
-	pool->scm_bytes = req->scm_bytes;
-	pool->nvme_bytes = req->nvme_bytes;
+	pool->size = size;
 	pool->changed_at = ++st->sys_version;
 	return 0;
 }

@@ -169,7 +169,7 @@ has_failed_target(const struct health_rank *r)
 static bool
 has_failed(const void *arg, const struct st_target *t)
 {
-	return st_target_failed(t);
+	return st_target_broken(t);
 }
 
 /* The service records a failed target a moment after the engine has reported it. */
@@ -180,7 +180,7 @@ is_failure_recorded(const struct health *h, const struct st_rank *rank)
 		for (uint32_t i = 0; i < rank->target_nr; i++) {
 			const struct st_target *t = state_target(h->pools[p], rank->rank, i);
 
-			if (t != NULL && st_target_failed(t))
+			if (t != NULL && st_target_broken(t))
 				return true;
 		}
 	}

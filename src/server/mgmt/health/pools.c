@@ -4,6 +4,7 @@
 #include "server/mgmt/health/health.h"
 #include "server/mgmt/state/state_move.h"
 #include "server/mgmt/older_pools/stalled.h"
+#include "server/mgmt/state/pool_size.h"
 
 static bool
 serves(const struct health *h, uint32_t rank)
@@ -114,6 +115,7 @@ roomless_judge(struct health *h, const struct st_pool *pool, const struct st_tar
 			    .ranks = &t->rank,
 			    .rank_nr = 1};
 	const struct beat *b = ms_beat(h->mgmt, t->rank, false);
+	struct tiers share = tiers_times(pool->size, state_rank(h->st, t->rank)->target_nr);
 	char scm[BYTES_STR_LEN], nvme[BYTES_STR_LEN];
 
 	if (b == NULL || !serves(h, t->rank) || health_rank(h, t->rank)->engine == NULL ||
@@ -122,16 +124,15 @@ roomless_judge(struct health *h, const struct st_pool *pool, const struct st_tar
 	/* The target counts as failed only after an upgrade of the system. */
 	if (!st_target_failed(t) && (h->st->features & FEAT_ABSENCES) != 0)
 		return;
-	if (!st_target_failed(t) && b->scm_free >= pool->scm_bytes &&
-	    b->nvme_free >= pool->nvme_bytes)
+	if (!st_target_failed(t) && b->scm_free >= share.scm && b->nvme_free >= share.nvme)
 		return;
 	f.text =
 	    health_text(h,
 			"Rank %u cannot create its part of pool %s, which needs %s of SCM, %s of "
 			"NVMe and room for logs. Make room there, or give it larger devices. The "
 			"pool then takes it by itself.",
-			t->rank, health_pool_name(h, pool), bytes_fmt_dec(pool->scm_bytes, scm),
-			bytes_fmt_dec(pool->nvme_bytes, nvme));
+			t->rank, health_pool_name(h, pool), bytes_fmt_dec(share.scm, scm),
+			bytes_fmt_dec(share.nvme, nvme));
 	health_add(h, &f);
 }
 

@@ -82,7 +82,7 @@ health_space(struct health *h, const struct st_pool *pool)
 		scm_pct = scm > scm_pct ? scm : scm_pct;
 		nvme_pct = nvme > nvme_pct ? nvme : nvme_pct;
 	}
-	tier_judge(h, pool, "metadata", MIN(100, scm_pct + (pool->nvme_bytes == 0 ? kept_pct : 0)));
-	tier_judge(h, pool, "bulk", MIN(100, nvme_pct + (pool->nvme_bytes != 0 ? kept_pct : 0)));
+	tier_judge(h, pool, "metadata", MIN(100, scm_pct + (pool->size.nvme == 0 ? kept_pct : 0)));
+	tier_judge(h, pool, "bulk", MIN(100, nvme_pct + (pool->size.nvme != 0 ? kept_pct : 0)));
 	rebuild_judge(h, pool, MAX(scm_pct, nvme_pct));
 }

@@ -5,6 +5,7 @@
  */
 #include "cluster/map/map.h"
 #include "server/mgmt/health/health.h"
+#include "server/mgmt/state/pool_size.h"
 
 static const Met__Checks *
 checks_of(const struct health_rank *r)
@@ -269,9 +270,8 @@ static bool
 is_undersized(const struct st_pool *pool, const Met__Shard *shard)
 {
 	return shard != NULL && shard->open && shard->scm_bytes != 0 &&
-	       (shard->undersized ||
-		shard->scm_bytes < pool->scm_bytes * pool->rank_nr / pool->target_nr ||
-		shard->nvme_bytes < pool->nvme_bytes * pool->rank_nr / pool->target_nr);
+	       (shard->undersized || shard->scm_bytes < pool->size.scm ||
+		shard->nvme_bytes < pool->size.nvme);
 }
 
 static bool
@@ -316,8 +316,9 @@ health_pool_after_failure(struct health *h, const struct st_pool *pool)
 				     "there, and repeat the change.",
 				     name, f.rank_nr > 1 ? "s" : "",
 				     health_ranks_text(h, f.ranks, f.rank_nr));
-		f.command = health_text(h, "dmg pool resize %s --scm-size=%llu", name,
-					(unsigned long long)pool->scm_bytes);
+		f.command =
+		    health_text(h, "dmg pool resize %s --scm-size=%llu", name,
+				(unsigned long long)pool->size.scm * state_pool_first_nr(pool));
 		health_add(h, &f);
 	}
 	f.rank_nr = ranks_with_shard(h, pool, is_absent);

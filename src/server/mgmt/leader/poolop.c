@@ -89,11 +89,9 @@ worst(struct ms_answer *answers, uint32_t nr, uint32_t *ret_left)
 void
 ms_pool_create_msg(struct mgmt *mgmt, const struct st_pool *pool, Eng__PoolCreateReq *msg)
 {
-	uint32_t target_nr = state_rank(mgmt->st, pool->ranks[0])->target_nr;
-
 	msg->pool = msg_uuid(pool->uuid);
-	msg->scm_bytes = pool->scm_bytes / target_nr;
-	msg->nvme_bytes = pool->nvme_bytes / target_nr;
+	msg->scm_bytes = pool->size.scm;
+	msg->nvme_bytes = pool->size.nvme;
 	msg->data_thresh = (uint32_t)prop_num(&pool->props, DAOS_PROP_PO_DATA_THRESH,
 					      DAOS_PROP_PO_DATA_THRESH_DEFAULT);
 }

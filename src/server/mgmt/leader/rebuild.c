@@ -417,8 +417,7 @@ advance(struct driver *d, const struct st_pool *pool, const struct poll *poll)
 static uint32_t
 part_choose(struct driver *d, const struct st_pool *pool, const struct poll *poll)
 {
-	uint64_t least =
-	    (pool->scm_bytes + pool->nvme_bytes) * pool->rank_nr / pool->target_nr / PART_NR;
+	uint64_t least = (pool->size.scm + pool->size.nvme) / PART_NR;
 	uint32_t margin = pool->move.part_end / MAP_PART_NR, from, end;
 	uint64_t nr;
 

@@ -97,6 +97,7 @@ target_of(const Mgmt__Target *run, uint32_t n, const struct st_pool *pool, uint6
 	t.out_seq = run->out_seq;
 	t.in_seq = run->in_seq;
 	t.goal = run->goal;
+	st_target_on(&t, (run->copy & TGT_COPY_RELEASED) != 0 ? EV_RELEASE : EV_RETAKE);
 	st_target_on(&t, run->failed ? EV_FAILED : EV_RETRIED);
 	if (t.role == TGT_ROLE_IN && t.state == TGT_ST_UPIN)
 		st_target_on(&t, EV_FILLED);
@@ -340,8 +341,7 @@ pool_compare(const struct st_pool *old, const struct st_pool *pool, const struct
 		notes_add(notes, "pool %s: map version %u instead of %u%s", name, pool->map_version,
 			  old->map_version,
 			  pool->move.layout_ver != old->move.layout_ver ? "; data has moved" : "");
-	if (old != NULL &&
-	    (pool->scm_bytes != old->scm_bytes || pool->nvme_bytes != old->nvme_bytes))
+	if (old != NULL && (pool->size.scm != old->size.scm || pool->size.nvme != old->size.nvme))
 		notes_add(notes, "pool %s: resized", name);
 	if (old != NULL && pool->features != old->features)
 		notes_add(notes, "pool %s: upgraded", name);

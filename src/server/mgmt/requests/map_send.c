@@ -144,10 +144,8 @@ header_msg(struct arena *a, const struct st_pool *pool)
 	set->checkpoint_thresh = (uint32_t)prop_num(&pool->props, DAOS_PROP_PO_CHECKPOINT_THRESH,
 						    DAOS_PROP_PO_CHECKPOINT_THRESH_DEFAULT);
 	set->space_rb = state_rebuild_space_pct(pool);
-	if (pool->target_nr > 0) {
-		set->scm_bytes = pool->scm_bytes * pool->rank_nr / pool->target_nr;
-		set->nvme_bytes = pool->nvme_bytes * pool->rank_nr / pool->target_nr;
-	}
+	set->scm_bytes = pool->size.scm;
+	set->nvme_bytes = pool->size.nvme;
 	m->settings = set;
 	m->pool_uuid = msg_uuid(arena_dup(a, pool->uuid, sizeof(uuid_t)));
 	m->version = pool->map_version;

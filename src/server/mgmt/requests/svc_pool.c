@@ -1,11 +1,12 @@
 /*
- * Requests about pools. Sizes: either per rank and tier, or a total that is split evenly over the
- * ranks and by scm_ratio over the tiers; rounded down to whole MiB per target.
+ * Requests about pools. The size of a new one is divided evenly over its targets
+ * (state/pool_size.h).
  */
 #define LOG_FACILITY "mgmt"
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include <daos_errno.h>
 #include <daos_pool.h>
@@ -18,13 +19,15 @@
 #include "base/mem.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
+#include "proto/rebuild_reserve.h"
 #include "runtime/answers.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/state/state_move.h"
+#include "server/mgmt/state/pool_size.h"
 
 #define SCM_RATIO_DEFAULT 0.06
 
-enum { SIZE_UNIT = 1 << 20, SPACE_AGE_MAX_MS = 2000 };
+enum { SPACE_AGE_MAX_MS = 2000 };
 
 /* --- messages -------------------------------------------------------------------------------- */
 
@@ -155,59 +158,84 @@ choose_ranks(struct mgmt *mgmt, struct arena *a, const Mgmt__PoolCreateReq *msg,
 }
 
 static bool
-fits_ranks(struct mgmt *mgmt, const uint32_t *ranks, size_t nr, const Mgmt__PoolCreateReq *msg)
+fits_ranks(struct mgmt *mgmt, const uint32_t *ranks, size_t nr, struct tiers size)
 {
 	for (size_t i = 0; i < nr; i++) {
 		const struct st_rank *rank = state_rank(mgmt->st, ranks[i]);
 
-		if (msg->scm_bytes > rank->scm_total || msg->nvme_bytes > rank->nvme_total)
+		if (size.scm > rank->scm_total / rank->target_nr ||
+		    size.nvme > rank->nvme_total / rank->target_nr)
 			return false;
 	}
 	return true;
 }
 
-/* Per rank and tier. All ranks give the same; their targets too. */
+/* The size of each target. A request has a total, the most for a target, or the first rank's share.
+ */
+static int
+size_asked(const struct state *st, const uint32_t *ranks, size_t nr, const Mgmt__PoolCreateReq *msg,
+	   struct tiers *ret_size)
+{
+	uint32_t first_nr = state_rank(st, ranks[0])->target_nr, target_nr = 0;
+	double ratio = msg->scm_ratio != 0 ? msg->scm_ratio : SCM_RATIO_DEFAULT;
+	bool has_nvme = true;
+
+	for (size_t i = 0; i < nr; i++) {
+		const struct st_rank *rank = state_rank(st, ranks[i]);
+
+		if (rank->target_nr != first_nr && (st->features & FEAT_LEVEL_7) == 0)
+			return -DER_MISMATCH;
+		target_nr += rank->target_nr;
+		has_nvme &= rank->nvme_total != 0;
+	}
+	if (msg->total_bytes != 0 &&
+	    (msg->scm_bytes != 0 || msg->nvme_bytes != 0 || !(ratio >= 0) || ratio > 1))
+		return -DER_INVAL;
+	if (msg->total_bytes != 0)
+		*ret_size = tiers_split(msg->total_bytes / target_nr, has_nvme ? ratio : 1);
+	else if (msg->target_scm_bytes != 0)
+		*ret_size = (struct tiers){MIN(msg->target_scm_bytes, MS_SCM_MAX),
+					   MIN(msg->target_nvme_bytes, MS_NVME_MAX)};
+	else
+		*ret_size = tiers_each((struct tiers){msg->scm_bytes, msg->nvme_bytes}, first_nr);
+	return 0;
+}
+
+/* Leaves only the first rank's share in the request. */
 static int
 choose_sizes(struct mgmt *mgmt, const uint32_t *ranks, size_t nr, Mgmt__PoolCreateReq *msg)
 {
-	uint32_t targets = state_rank(mgmt->st, ranks[0])->target_nr;
-	bool has_nvme = true;
-	uint64_t unit;
-	size_t i;
+	struct tiers size, share;
+	int rc = size_asked(mgmt->st, ranks, nr, msg, &size);
 
-	for (i = 0; i < nr; i++) {
-		const struct st_rank *rank = state_rank(mgmt->st, ranks[i]);
+	if (rc != 0)
+		return rc;
+	size = tiers_round(size);
+	if (size.scm > MS_SCM_MAX || size.nvme > MS_NVME_MAX)
+		return fits_ranks(mgmt, ranks, nr, size) ? -DER_REC2BIG : -DER_NOSPACE;
+	if (size.nvme > MS_NVME_SMALL_MAX && (mgmt->st->features & FEAT_LARGE_TARGETS) == 0)
+		return fits_ranks(mgmt, ranks, nr, size) ? -DER_NOTSUPPORTED : -DER_NOSPACE;
+	share = tiers_times(size, state_rank(mgmt->st, ranks[0])->target_nr);
+	msg->scm_bytes = share.scm;
+	msg->nvme_bytes = share.nvme;
+	msg->total_bytes = msg->target_scm_bytes = msg->target_nvme_bytes = 0;
+	return size.scm != 0 ? 0 : -DER_INVAL;
+}
 
-		if (rank->target_nr != targets)
-			return -DER_INVAL;
-		if (rank->nvme_total == 0)
-			has_nvme = false;
-	}
-	if (msg->total_bytes != 0) {
-		double ratio = msg->scm_ratio;
-		uint64_t each = msg->total_bytes / nr;
+int
+ms_target_counts(struct arena *a, const struct st_pool *pool, uint32_t rank_nr, uint32_t target_nr,
+		 Mgmt__TargetCounts **ret_counts)
+{
+	Mgmt__TargetCounts counts = MGMT__TARGET_COUNTS__INIT;
+	bool equal;
 
-		if (msg->scm_bytes != 0 || msg->nvme_bytes != 0 || !(ratio >= 0) || ratio > 1)
-			return -DER_INVAL;
-		if (ratio == 0)
-			ratio = SCM_RATIO_DEFAULT;
-		if (!has_nvme)
-			ratio = 1;
-		msg->scm_bytes = (uint64_t)((double)each * ratio);
-		if (ratio < 1 && msg->scm_bytes > MS_SCM_MAX * targets)
-			msg->scm_bytes = MS_SCM_MAX * targets;
-		msg->nvme_bytes = each > msg->scm_bytes ? each - msg->scm_bytes : 0;
-	}
-	unit = (uint64_t)targets * SIZE_UNIT;
-	msg->scm_bytes -= msg->scm_bytes % unit;
-	msg->nvme_bytes -= msg->nvme_bytes % unit;
-	msg->total_bytes = 0;
-	if (msg->scm_bytes / targets > MS_SCM_MAX || msg->nvme_bytes / targets > MS_NVME_MAX)
-		return fits_ranks(mgmt, ranks, nr, msg) ? -DER_REC2BIG : -DER_NOSPACE;
-	if (msg->nvme_bytes / targets > MS_NVME_SMALL_MAX &&
-	    (mgmt->st->features & FEAT_LARGE_TARGETS) == 0)
-		return fits_ranks(mgmt, ranks, nr, msg) ? -DER_NOTSUPPORTED : -DER_NOSPACE;
-	return msg->scm_bytes != 0 ? 0 : -DER_INVAL;
+	counts.first_rank = state_pool_first_nr(pool);
+	counts.all = target_nr;
+	equal = target_nr == rank_nr * counts.first_rank;
+	for (uint32_t i = 0; i < pool->target_nr; i++)
+		equal &= pool->targets[i].index < counts.first_rank;
+	*ret_counts = equal ? NULL : arena_dup(a, &counts, sizeof(counts));
+	return equal || *ret_counts != NULL ? 0 : -DER_NOMEM;
 }
 
 static int
@@ -255,10 +283,11 @@ create_reply(struct mgmt *mgmt, struct ms_req *req, const uuid_t uuid)
 	rep->uuid = msg_uuid(arena_dup(a, pool->uuid, sizeof(uuid_t)));
 	rep->tgt_ranks = arena_dup(a, pool->ranks, pool->rank_nr * sizeof(*pool->ranks));
 	rep->n_tgt_ranks = pool->rank_nr;
-	rep->scm_bytes = pool->scm_bytes;
-	rep->nvme_bytes = pool->nvme_bytes;
+	rep->scm_bytes = pool->size.scm * state_pool_first_nr(pool);
+	rep->nvme_bytes = pool->size.nvme * state_pool_first_nr(pool);
 	req->reply = &rep->base;
-	if (rep->uuid.data == NULL || rep->tgt_ranks == NULL)
+	if (rep->uuid.data == NULL || rep->tgt_ranks == NULL ||
+	    ms_target_counts(a, pool, pool->rank_nr, pool->target_nr, &rep->unequal) != 0)
 		return -DER_NOMEM;
 	rep->svc_leader = ms_leader_rank(mgmt);
 	return ms_replica_ranks(mgmt, a, &rep->svc_ranks, &rep->n_svc_ranks);
@@ -459,6 +488,21 @@ struct space {
 	Mgmt__TierSpace scm, nvme;
 };
 
+/* The bulk tier has the reserve, or else the only tier. Older engines do not tell it. */
+static void
+reserve_add(struct space *sum, const Eng__TargetSpace *t, uint32_t pct)
+{
+	bool bulk = t->nvme_total != 0;
+	uint64_t *reserve = bulk ? &sum->nvme.reserve : &sum->scm.reserve;
+
+	if (t->told_case == ENG__TARGET_SPACE__TOLD_RESERVE)
+		*reserve += t->reserve;
+	else if (bulk)
+		*reserve += rebuild_reserve_bytes(t->nvme_total, t->nvme_free, pct);
+	else
+		*reserve += rebuild_reserve_bytes(t->scm_total, t->scm_free, pct);
+}
+
 struct space_query {
 	struct mgmt *mgmt;
 	const uint8_t *pool;
@@ -474,7 +518,7 @@ space_fetch(void *arg, struct answer *answer)
 	struct ms_answer *answers;
 	struct space *sum;
 	uint32_t asked = 0;
-	uint32_t targets = 0;
+	uint32_t targets = 0, pct;
 	uint32_t i;
 	size_t k;
 
@@ -488,16 +532,19 @@ space_fetch(void *arg, struct answer *answer)
 	}
 	answer->len = sizeof(*sum);
 	*sum = (struct space){MGMT__TIER_SPACE__INIT, MGMT__TIER_SPACE__INIT};
+	sum->scm.told_case = sum->nvme.told_case = MGMT__TIER_SPACE__TOLD_RESERVE;
 	for (i = 0; i < pool->rank_nr; i++) {
 		const struct st_rank *rank = state_rank(mgmt->st, pool->ranks[i]);
 
-		if (rank != NULL && ms_rank_alive(mgmt, rank))
+		if (rank != NULL && ms_rank_alive(mgmt, rank) &&
+		    !state_rank_released(pool, rank->rank))
 			answers[asked++].rank = rank->rank;
 	}
 	msg.pool = msg_uuid(uuid);
 	ms_fanout(mgmt, OPC_ENG_POOL_QUERY, &msg.base, &eng__pool_query_rep__descriptor, answers,
 		  asked, MS_POOL_QUERY_CALL_MS);
 	pool = state_pool(mgmt->st, uuid);
+	pct = pool != NULL ? state_rebuild_space_pct(pool) : 0;
 	for (i = 0; pool != NULL && i < asked; i++) {
 		const Eng__PoolQueryRep *r = (const Eng__PoolQueryRep *)answers[i].rep;
 
@@ -515,6 +562,7 @@ space_fetch(void *arg, struct answer *answer)
 				continue;
 			tier_add(&sum->scm, t->scm_total, t->scm_free, targets);
 			tier_add(&sum->nvme, t->nvme_total, t->nvme_free, targets);
+			reserve_add(sum, t, pct);
 			targets++;
 		}
 	}
@@ -659,7 +707,7 @@ query_ranks(struct mgmt *mgmt, struct arena *a, const struct st_pool *pool, Mgmt
 	for (k = 0; k < pool->target_nr; k++) {
 		const struct st_target *t = &pool->targets[k];
 
-		if (state_rank_is_removed(mgmt->st, t->rank))
+		if (state_rank_is_removed(mgmt->st, t->rank) || t->part == PART_RELEASED)
 			continue;
 		rep->target_nr++;
 		rep->active_target_nr += is_active(pool, t);
@@ -670,7 +718,8 @@ query_ranks(struct mgmt *mgmt, struct arena *a, const struct st_pool *pool, Mgmt
 		struct target_span span = state_rank_targets(pool, pool->ranks[i]);
 		bool disabled = false;
 
-		if (state_rank_is_removed(mgmt->st, pool->ranks[i]))
+		if (state_rank_is_removed(mgmt->st, pool->ranks[i]) ||
+		    state_rank_released(pool, pool->ranks[i]))
 			continue;
 		rep->rank_nr++;
 		for (const struct st_target *t = span.first; t < span.end; t++)

@@ -22,6 +22,7 @@
 #include "server/mgmt/state/state_exclusion.h"
 #include "server/mgmt/schedule/schedule.h"
 #include "server/mgmt/quota/svc.h"
+#include "server/mgmt/state/census.h"
 
 struct target {
 	struct st_pool *pool;
@@ -149,6 +150,22 @@ may_set(const struct target *t, const Mgmt__PropSetReq *msg)
 	return ms_may_charge(t->pool, t->handle->up, msg->props, msg->n_props);
 }
 
+static bool
+is_or_becomes_member(const void *arg, const struct st_target *t)
+{
+	return t->goal == TGT_ROLE_IN;
+}
+
+/* With too few fault domains, the pool's new containers could not hold an object. */
+static bool
+carries_rd_fac(const struct state *st, const struct st_pool *pool, const Mgmt__PropSetReq *msg)
+{
+	const Mgmt__Prop *p = prop_find(msg->props, msg->n_props, DAOS_PROP_PO_REDUN_FAC);
+
+	return p == NULL || p->num <= prop_num(&pool->props, DAOS_PROP_PO_REDUN_FAC, 0) ||
+	       p->num < state_census(st, pool, BY_DOMAIN, is_or_becomes_member, NULL);
+}
+
 int co_fn
 svc_set_prop(struct mgmt *mgmt, struct ms_req *req)
 {
@@ -174,6 +191,8 @@ svc_set_prop(struct mgmt *mgmt, struct ms_req *req)
 		return -DER_NO_PERM;
 	if (!prop_all_enabled(mgmt->st, msg->props, msg->n_props, t.cont != NULL))
 		return -DER_NOTSUPPORTED;
+	if (t.cont == NULL && !carries_rd_fac(mgmt->st, t.pool, msg))
+		return -DER_DOMAIN;
 	rc = room_take(mgmt, msg->id, &t,
 		       room_of_props(t.cont != NULL ? &t.cont->props : &t.pool->props, msg->props,
 				     msg->n_props));

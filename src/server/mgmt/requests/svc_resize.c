@@ -8,6 +8,7 @@
 
 #include <stdarg.h>
 #include <stdio.h>
+#include <sys/param.h>
 
 #include <daos_errno.h>
 
@@ -15,17 +16,20 @@
 #include "proto/msg.h"
 #include "proto/opcodes.h"
 #include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/state/pool_size.h"
+#include "server/mgmt/state/census.h"
 
 enum { REASON_BYTES = 320, SIZE_UNIT = 1 << 20 };
 
 struct resize {
 	struct mgmt *mgmt;
 	struct arena *arena;
-	Mgmt__PoolResizeRep *rep; /* has the new sizes */
+	Mgmt__PoolResizeRep *rep;
 	uuid_t uuid;
-	uint32_t target_nr;         /* of a rank */
-	uint64_t scm_was, nvme_was; /* likewise */
-	struct ms_answer *answers;  /* one for each rank of the pool */
+	uint32_t first_nr;         /* targets of the first rank */
+	uint32_t target_nr;        /* of all ranks that have a share */
+	struct tiers was, size;    /* of a target */
+	struct ms_answer *answers; /* one for each rank of the pool */
 	uint32_t answer_nr;
 };
 
@@ -42,42 +46,53 @@ refuse(struct resize *r, int rc, const char *fmt, ...)
 
 /* --- sizes --- */
 
-/* Those that hold the pool's data, or are about to. */
-static uint32_t
-ranks_in(const struct st_pool *pool)
+/* The ranks that hold the pool's data or are about to, also with targets that have failed. */
+static void
+shares_count(struct resize *r, const struct st_pool *pool)
 {
-	uint32_t nr = 0, last = MGMT_RANK_NONE;
+	for (uint32_t i = 0; i < pool->rank_nr; i++) {
+		struct target_span span = state_rank_targets(pool, pool->ranks[i]);
+		bool in = false;
 
-	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
-		if (t->goal == TGT_ROLE_IN && t->rank != last) {
-			last = t->rank;
-			nr++;
-		}
+		for (const struct st_target *t = span.first; t < span.end; t++)
+			in |= t->goal == TGT_ROLE_IN;
+		r->rep->rank_nr += in;
+		r->target_nr += in ? (uint32_t)(span.end - span.first) : 0;
 	}
-	return nr > 0 ? nr : pool->rank_nr;
+	if (r->target_nr == 0) {
+		r->rep->rank_nr = pool->rank_nr;
+		r->target_nr = pool->target_nr;
+	}
 }
 
 /* Without a ratio only the increase is split, so that rounding shrinks no tier. Less than a unit
  * for each tier is what rounding leaves, and no increase: the request can be repeated. */
 static int
-split_total(struct resize *r, uint64_t total, double ratio, uint64_t unit)
+split_total(struct resize *r, uint64_t total, double ratio)
 {
-	uint64_t each = total / r->rep->rank_nr, was = r->scm_was + r->nvme_was, more;
+	uint64_t each = total / r->target_nr, was = r->was.scm + r->was.nvme, more;
 	char text[2][BYTES_STR_LEN];
 
 	if (each < was)
 		return refuse(
 		    r, -DER_INVAL, "a pool cannot shrink: it has %s, and %s were asked for",
-		    bytes_fmt_dec(was * r->rep->rank_nr, text[0]), bytes_fmt_dec(total, text[1]));
+		    bytes_fmt_dec(was * r->target_nr, text[0]), bytes_fmt_dec(total, text[1]));
 	if (ratio != 0) {
-		r->rep->scm_bytes = (uint64_t)((double)each * ratio);
-		r->rep->nvme_bytes = each > r->rep->scm_bytes ? each - r->rep->scm_bytes : 0;
-	} else if (each - was >= 2 * unit) {
-		more = (uint64_t)((double)(each - was) * ((double)r->nvme_was / (double)was));
-		r->rep->nvme_bytes += more;
-		r->rep->scm_bytes += each - was - more;
+		r->size = tiers_split(each, ratio);
+	} else if (each - was >= 2ULL * SIZE_UNIT) {
+		more = (uint64_t)((double)(each - was) * ((double)r->was.nvme / (double)was));
+		r->size.scm = each - r->was.nvme - more;
+		if (r->was.nvme != 0)
+			r->size.scm = MIN(r->size.scm, MAX(r->was.scm, MS_SCM_MAX));
+		r->size.nvme = each - r->size.scm;
 	}
 	return 0;
+}
+
+static const char *
+share_holder(const struct resize *r)
+{
+	return r->rep->unequal != NULL ? "the first rank" : "each rank";
 }
 
 static int
@@ -87,86 +102,83 @@ check_tier(struct resize *r, const char *name, uint64_t was, uint64_t wanted, ui
 
 	if (wanted < was)
 		return refuse(r, -DER_INVAL,
-			      "a tier cannot shrink: each rank has %s of %s, and would get %s",
-			      bytes_fmt_dec(was, text[0]), name, bytes_fmt_dec(wanted, text[1]));
-	if (wanted > was && wanted / r->target_nr > max)
+			      "a tier cannot shrink: %s has %s of %s, and would get %s",
+			      share_holder(r), bytes_fmt_dec(was * r->first_nr, text[0]), name,
+			      bytes_fmt_dec(wanted * r->first_nr, text[1]));
+	if (wanted > was && wanted > max)
 		return refuse(r, -DER_INVAL, "a target can have %s of %s, and would get %s",
-			      bytes_fmt_dec(max, text[0]), name,
-			      bytes_fmt_dec(wanted / r->target_nr, text[1]));
+			      bytes_fmt_dec(max, text[0]), name, bytes_fmt_dec(wanted, text[1]));
 	return 0;
 }
 
 static int
 choose_sizes(struct resize *r, const Mgmt__PoolResizeReq *msg)
 {
-	uint64_t unit = (uint64_t)r->target_nr * SIZE_UNIT;
-	Mgmt__PoolResizeRep *rep = r->rep;
 	int rc = 0;
 
 	if ((msg->total_bytes != 0) == (msg->scm_bytes != 0 || msg->nvme_bytes != 0) ||
 	    !(msg->scm_ratio >= 0 && msg->scm_ratio <= 1))
 		return refuse(r, -DER_INVAL, "give either the total size or sizes of tiers");
-	rep->scm_bytes = msg->scm_bytes != 0 ? msg->scm_bytes : r->scm_was;
-	rep->nvme_bytes = msg->nvme_bytes != 0 ? msg->nvme_bytes : r->nvme_was;
+	r->size.scm = msg->scm_bytes != 0 ? msg->scm_bytes / r->first_nr : r->was.scm;
+	r->size.nvme = msg->nvme_bytes != 0 ? msg->nvme_bytes / r->first_nr : r->was.nvme;
 	if (msg->total_bytes != 0)
-		rc = split_total(r, msg->total_bytes, msg->scm_ratio, unit);
-	rep->scm_bytes -= rep->scm_bytes % unit;
-	rep->nvme_bytes -= rep->nvme_bytes % unit;
+		rc = split_total(r, msg->total_bytes, msg->scm_ratio);
+	r->size = tiers_round(r->size);
 	if (rc == 0)
-		rc = check_tier(r, "SCM", r->scm_was, rep->scm_bytes, MS_SCM_MAX);
-	if (rc == 0 && rep->nvme_bytes / r->target_nr > MS_NVME_SMALL_MAX &&
+		rc = check_tier(r, "SCM", r->was.scm, r->size.scm, MS_SCM_MAX);
+	if (rc == 0 && r->size.nvme > MS_NVME_SMALL_MAX &&
 	    (r->mgmt->st->features & FEAT_LARGE_TARGETS) == 0)
 		return refuse(r, -DER_NOTSUPPORTED,
 			      "a target can have 8 TiB of NVMe until you run 'dmg system upgrade'");
-	return rc != 0 ? rc : check_tier(r, "NVMe", r->nvme_was, rep->nvme_bytes, MS_NVME_MAX);
+	if (rc == 0)
+		rc = check_tier(r, "NVMe", r->was.nvme, r->size.nvme, MS_NVME_MAX);
+	if (rc == 0) {
+		r->rep->scm_bytes = r->size.scm * r->first_nr;
+		r->rep->nvme_bytes = r->size.nvme * r->first_nr;
+	}
+	return rc;
 }
 
-/* What the other pools leave, or less if the rank has said so. */
-static uint64_t
-tier_free(uint64_t total, uint64_t used, const uint64_t *told)
-{
-	uint64_t left = total > used ? total - used : 0;
-
-	return told != NULL && *told < left ? *told : left;
-}
-
+/* A rank with a failed device reports no free space. */
 static int
 refuse_room(struct resize *r, const struct st_rank *rank)
 {
+	const struct st_pool *pool = state_pool(r->mgmt->st, r->uuid);
 	const struct beat *b =
 	    ms_rank_alive(r->mgmt, rank) ? ms_beat(r->mgmt, rank->rank, false) : NULL;
-	uint64_t scm_more = r->rep->scm_bytes - r->scm_was;
-	uint64_t nvme_more = r->rep->nvme_bytes - r->nvme_was;
+	struct tiers more = tiers_times(
+	    (struct tiers){r->size.scm - r->was.scm, r->size.nvme - r->was.nvme}, rank->target_nr);
+	struct tiers room = state_rank_room(r->mgmt->st, rank, NULL);
+	const char *but = "";
 	char text[4][BYTES_STR_LEN];
-	uint64_t scm, nvme;
 
-	if (b != NULL && b->device_failed)
-		return refuse(r, -DER_NOSPACE,
-			      "rank %u cannot grow while one of its devices is out of service; "
-			      "'dmg system query' names it",
-			      rank->rank);
-	state_rank_used(r->mgmt->st, rank->rank, NULL, &scm, &nvme);
-	scm = tier_free(rank->scm_total, scm, b != NULL ? &b->scm_free : NULL);
-	nvme = tier_free(rank->nvme_total, nvme, b != NULL ? &b->nvme_free : NULL);
-	return refuse(
-	    r, -DER_NOSPACE,
-	    "each rank needs %s more of SCM and %s more of NVMe, and rank %u has %s and %s "
-	    "free%s",
-	    bytes_fmt_dec(scm_more, text[0]), bytes_fmt_dec(nvme_more, text[1]), rank->rank,
-	    bytes_fmt_dec(scm, text[2]), bytes_fmt_dec(nvme, text[3]),
-	    scm_more > scm || nvme_more > nvme ? "" : ", but its tiers share that space");
+	if (b != NULL && !b->device_failed)
+		room = (struct tiers){MIN(room.scm, b->scm_free), MIN(room.nvme, b->nvme_free)};
+	if (pool != NULL && !state_pool_needs(pool, rank->rank))
+		but = "; it holds no data, so run 'dmg pool release' for it";
+	else if (more.scm <= room.scm && more.nvme <= room.nvme)
+		but = b != NULL && b->device_failed
+			  ? ", but one of its drives is full or has failed; see 'dmg system query'"
+			  : ", but its tiers share that space";
+	return refuse(r, -DER_NOSPACE,
+		      "%s needs %s more of SCM and %s more of NVMe, and rank %u has %s and %s "
+		      "free%s",
+		      r->rep->unequal != NULL ? "a rank with so many targets" : "each rank",
+		      bytes_fmt_dec(more.scm, text[0]), bytes_fmt_dec(more.nvme, text[1]),
+		      rank->rank, bytes_fmt_dec(room.scm, text[2]),
+		      bytes_fmt_dec(room.nvme, text[3]), but);
 }
 
 /* --- the ranks --- */
 
 static void co_fn
-ranks_ask(struct resize *r, uint64_t scm_bytes, uint64_t nvme_bytes, bool only_reserve)
+ranks_ask(struct resize *r, struct tiers size, bool only_reserve)
 {
 	Eng__PoolResizeReq msg = ENG__POOL_RESIZE_REQ__INIT;
 
 	msg.pool = msg_uuid(r->uuid);
-	msg.scm_bytes = scm_bytes / r->target_nr;
-	msg.nvme_bytes = nvme_bytes / r->target_nr;
+	msg.scm_bytes = size.scm;
+	msg.nvme_bytes = size.nvme;
 	msg.only_reserve = only_reserve;
 	ms_fanout(r->mgmt, OPC_ENG_POOL_RESIZE, &msg.base, NULL, r->answers, r->answer_nr,
 		  MS_POOL_CREATE_CALL_MS);
@@ -205,7 +217,7 @@ reserve_and_commit(struct resize *r)
 	const struct ms_answer *failed;
 	int rc;
 
-	ranks_ask(r, r->rep->scm_bytes, r->rep->nvme_bytes, true);
+	ranks_ask(r, r->size, true);
 	failed = first_failure(r);
 	if (failed == NULL)
 		rc = commit(r);
@@ -214,7 +226,7 @@ reserve_and_commit(struct resize *r)
 	else
 		rc = refuse(r, failed->rc, "rank %u cannot reserve the space", failed->rank);
 	if (rc != 0 && rc != -DER_NOTLEADER)
-		ranks_ask(r, r->scm_was, r->nvme_was, true);
+		ranks_ask(r, r->was, true);
 	return rc;
 }
 
@@ -224,7 +236,7 @@ grow(struct resize *r)
 	Mgmt__PoolResizeRep *rep = r->rep;
 	const struct ms_answer *failed;
 
-	ranks_ask(r, rep->scm_bytes, rep->nvme_bytes, false);
+	ranks_ask(r, r->size, false);
 	failed = first_failure(r);
 	if (failed != NULL)
 		return refuse(r, failed->rc,
@@ -246,17 +258,19 @@ resize(struct resize *r, const struct st_pool *pool, const Mgmt__PoolResizeReq *
 
 	if (rc != 0)
 		return rc;
-	rank = state_pool_outgrows(r->mgmt->st, pool, rep->scm_bytes, rep->nvme_bytes);
+	rank = state_pool_outgrows(r->mgmt->st, pool, r->size);
 	if (rank != NULL)
 		return refuse_room(r, rank);
 	for (uint32_t i = 0; i < pool->rank_nr; i++) {
 		rank = state_rank(r->mgmt->st, pool->ranks[i]);
+		if (state_rank_released(pool, rank->rank))
+			continue;
 		if (ms_rank_alive(r->mgmt, rank))
 			r->answers[r->answer_nr++].rank = rank->rank;
 		else if (rank->state != SYS_ST_REMOVED)
 			rep->later_ranks[rep->n_later_ranks++] = rank->rank;
 	}
-	if (rep->scm_bytes > r->scm_was || rep->nvme_bytes > r->nvme_was)
+	if (r->size.scm > r->was.scm || r->size.nvme > r->was.nvme)
 		rc = reserve_and_commit(r);
 	return rc != 0 ? rc : grow(r);
 }
@@ -281,10 +295,11 @@ svc_pool_resize(struct mgmt *mgmt, struct ms_req *req)
 	if (rep->reason == NULL || rep->later_ranks == NULL || r.answers == NULL)
 		return -DER_NOMEM;
 	uuid_copy(r.uuid, pool->uuid);
-	r.target_nr = pool->target_nr / pool->rank_nr;
-	r.scm_was = pool->scm_bytes;
-	r.nvme_was = pool->nvme_bytes;
-	rep->rank_nr = ranks_in(pool);
+	r.first_nr = state_pool_first_nr(pool);
+	r.was = pool->size;
+	shares_count(&r, pool);
+	if (ms_target_counts(r.arena, pool, rep->rank_nr, r.target_nr, &rep->unequal) != 0)
+		return -DER_NOMEM;
 	rep->status = resize(&r, pool, msg);
 	if (rep->status != 0 && rep->reason[0] == '\0')
 		return rep->status;

@@ -1,6 +1,7 @@
 /*
  * An administrator's requests about the targets of a pool: exclude, drain, reintegrate, extend,
- * replace, and starting or stopping a rebuild. A refusal is an answer with a line for people.
+ * replace, release, and starting or stopping a rebuild. A refusal is an answer with a line for
+ * people.
  */
 #define LOG_FACILITY "mgmt"
 
@@ -14,6 +15,7 @@
 #include "server/mgmt/leader/cost.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/state/state_exclusion.h"
+#include "server/mgmt/state/pool_size.h"
 
 enum {
 	REASON_BYTES = COST_TEXT_LEN + 160,
@@ -28,6 +30,7 @@ struct change {
 	uuid_t uuid;
 	struct target_set set;
 	char *reason;
+	uint32_t failed_rank; /* whose drive is the reason, or MGMT_RANK_NONE */
 };
 
 static int __attribute__((format(printf, 3, 4)))
@@ -80,23 +83,72 @@ extends_anyway(const struct change *c, const struct st_pool *pool)
 	return c->msg->op == TARGETS_EXTEND && (pool->features & FEAT_PARTIAL_REBUILD) != 0;
 }
 
-/* A move needs the set, and may need any target that has shards. */
 static int
-check_running(struct change *c, const struct st_pool *pool)
+refuse_down(struct change *c, const struct st_target *t)
 {
-	for (uint32_t i = 0; i < pool->target_nr; i++) {
-		const struct st_target *t = &pool->targets[i];
-		bool stuck =
-		    !extends_anyway(c, pool) && t->exclusion != EXCLUSION_PENDING &&
-		    (map_role_keeps(t->role) || (t->role == TGT_ROLE_IN && pool->move.status != 0));
+	const struct st_rank *rank = state_rank(c->mgmt->st, t->rank);
+	const char *name = c->msg->pool;
 
-		if (t->state != TGT_ST_DOWN || !(stuck || target_set_has(&c->set, t)))
-			continue;
+	if (!st_target_broken(t) || !ms_rank_alive(c->mgmt, rank))
 		return refuse(
 		    c, -DER_UNREACH,
 		    "rank %u is down; start it, replace its storage with 'dmg storage format "
 		    "--replace', or give it up with 'dmg pool exclude'",
 		    t->rank);
+	c->failed_rank = t->rank;
+	if (map_role_keeps(t->role))
+		return refuse(
+		    c, -DER_UNREACH,
+		    "target %u of rank %u has failed, and may have the only copy of some data; "
+		    "bring its drive back, or give that data up with 'dmg pool exclude %s "
+		    "--ranks=%u --target-idx=%u --force'",
+		    t->index, t->rank, name, t->rank, t->index);
+	if (t->role == TGT_ROLE_IN && c->msg->op == TARGETS_DRAIN)
+		return refuse(c, -DER_UNREACH,
+			      "target %u of rank %u has failed, and is not rebuilt yet; run "
+			      "'dmg pool rebuild start %s --wait' first",
+			      t->index, t->rank, name);
+	return refuse(c, -DER_UNREACH, "target %u of rank %u has failed", t->index, t->rank);
+}
+
+/* Would a reintegration bring any target of the set back now? */
+static bool
+any_returns(const struct change *c, const struct st_pool *pool)
+{
+	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
+		if (target_set_has(&c->set, t) && !st_target_broken(t) &&
+		    (t->role != TGT_ROLE_IN || st_target_retires(t)))
+			return true;
+	return false;
+}
+
+/* A drain has nothing to move off a target that has left. One that has failed since does not keep
+ * the others from returning, and follows them when it works. */
+static bool
+is_needed(const struct change *c, const struct st_target *t, bool others_return)
+{
+	if (!target_set_has(&c->set, t) || map_role_has_shards(t->role))
+		return target_set_has(&c->set, t);
+	if (c->msg->op == TARGETS_DRAIN || t->part == PART_RELEASED)
+		return false;
+	return !st_target_broken(t) || !others_return ||
+	       !ms_rank_alive(c->mgmt, state_rank(c->mgmt->st, t->rank));
+}
+
+/* A move may also need any other target that has shards. */
+static int
+check_running(struct change *c, const struct st_pool *pool)
+{
+	bool others_return = any_returns(c, pool), anyway = extends_anyway(c, pool);
+
+	for (uint32_t i = 0; i < pool->target_nr; i++) {
+		const struct st_target *t = &pool->targets[i];
+		bool stuck =
+		    !anyway && t->exclusion != EXCLUSION_PENDING &&
+		    (map_role_keeps(t->role) || (t->role == TGT_ROLE_IN && pool->move.status != 0));
+
+		if (t->state == TGT_ST_DOWN && (stuck || is_needed(c, t, others_return)))
+			return refuse_down(c, t);
 	}
 	return 0;
 }
@@ -105,37 +157,77 @@ static int
 check_new_ranks(struct change *c, const struct st_pool *pool)
 {
 	const struct state *st = c->mgmt->st;
-	uint32_t target_nr = state_rank(st, pool->ranks[0])->target_nr;
-	char needs[BYTES_STR_LEN], has[BYTES_STR_LEN];
 
 	for (uint32_t i = 0; i < c->set.rank_nr; i++) {
 		const struct st_rank *rank = state_rank(st, c->set.ranks[i]);
 		const struct st_target *t = state_target(pool, c->set.ranks[i], 0);
-		uint64_t scm, nvme;
 
 		if (rank == NULL || !ms_rank_alive(c->mgmt, rank))
 			return refuse(c, -DER_UNREACH,
 				      "rank %u is not a running member of the system",
 				      c->set.ranks[i]);
-		if (t != NULL && t->role != TGT_ROLE_NEW)
+		if (t != NULL && t->role != TGT_ROLE_NEW && t->part != PART_RELEASED)
 			return refuse(c, -DER_ALREADY, "rank %u is in this pool already",
 				      rank->rank);
-		if (rank->target_nr != target_nr)
+		if (rank->target_nr != state_pool_first_nr(pool) &&
+		    (st->features & FEAT_LEVEL_7) == 0)
 			return refuse(c, -DER_INVAL,
-				      "rank %u has %u targets, the pool's ranks have %u",
-				      rank->rank, rank->target_nr, target_nr);
-		state_rank_used(st, rank->rank, pool, &scm, &nvme);
-		scm = rank->scm_total > scm ? rank->scm_total - scm : 0;
-		nvme = rank->nvme_total > nvme ? rank->nvme_total - nvme : 0;
-		if (scm < pool->scm_bytes || nvme < pool->nvme_bytes)
-			return refuse(c, -DER_NOSPACE,
-				      "the pool needs %s of the %s tier, rank %u has %s free",
-				      bytes_fmt_dec(scm < pool->scm_bytes ? pool->scm_bytes
-									  : pool->nvme_bytes,
-						    needs),
-				      scm < pool->scm_bytes ? "SCM" : "NVMe", rank->rank,
-				      bytes_fmt_dec(scm < pool->scm_bytes ? scm : nvme, has));
+				      "rank %u has %u targets, the pool's ranks have %u; run 'dmg "
+				      "system upgrade' first",
+				      rank->rank, rank->target_nr, state_pool_first_nr(pool));
 	}
+	return 0;
+}
+
+/* Can the rank create its part of the pool? */
+static int
+check_part(struct change *c, const struct st_pool *pool, const struct st_rank *rank)
+{
+	struct tiers room = state_rank_room(c->mgmt->st, rank, pool);
+	struct tiers share = tiers_times(pool->size, rank->target_nr);
+	char needs[BYTES_STR_LEN], has[BYTES_STR_LEN];
+	bool scm = room.scm < share.scm;
+
+	if (!ms_rank_alive(c->mgmt, rank))
+		return refuse(c, -DER_UNREACH, "rank %u is down; start it", rank->rank);
+	if (ms_device_failed(c->mgmt, rank->rank)) {
+		c->failed_rank = rank->rank;
+		return refuse(
+		    c, -DER_UNREACH,
+		    "rank %u cannot enter a pool while one of its drives is out of service",
+		    rank->rank);
+	}
+	if (!scm && room.nvme >= share.nvme)
+		return 0;
+	return refuse(c, -DER_NOSPACE, "the pool needs %s of the %s tier, rank %u has %s free",
+		      bytes_fmt_dec(scm ? share.scm : share.nvme, needs), scm ? "SCM" : "NVMe",
+		      rank->rank, bytes_fmt_dec(scm ? room.scm : room.nvme, has));
+}
+
+static int
+check_parts(struct change *c, const struct st_pool *pool)
+{
+	int rc = 0;
+
+	for (uint32_t i = 0; rc == 0 && i < c->set.rank_nr; i++)
+		if (c->msg->op == TARGETS_EXTEND || state_rank_released(pool, c->set.ranks[i]))
+			rc = check_part(c, pool, state_rank(c->mgmt->st, c->set.ranks[i]));
+	return rc;
+}
+
+static int
+check_release(struct change *c, const struct st_pool *pool)
+{
+	if ((c->mgmt->st->features & FEAT_LEVEL_7) == 0)
+		return refuse(c, -DER_NOTSUPPORTED, "run 'dmg system upgrade' first");
+	if (c->set.index_nr != 0)
+		return refuse(c, -DER_INVAL, "only a whole rank can give its space back");
+	for (uint32_t i = 0; i < c->set.rank_nr; i++)
+		if (!state_rank_may_release(pool, c->set.ranks[i]))
+			return refuse(c, -DER_BUSY,
+				      "rank %u holds data of this pool; run 'dmg pool drain %s "
+				      "--ranks=%u --wait' first",
+				      c->set.ranks[i], c->msg->pool, c->set.ranks[i]);
 	return 0;
 }
 
@@ -175,10 +267,9 @@ check_ranks_left(struct change *c, const struct st_pool *pool)
 
 /* Targets that do not answer are taken to hold as much as the others. */
 static int
-check_tier(struct change *c, const struct st_pool *pool, const Mgmt__TierSpace *tier,
-	   uint64_t rank_bytes, const char *name)
+check_tier(struct change *c, const struct st_pool *pool, const Mgmt__TierSpace *tier, uint64_t size,
+	   const char *name)
 {
-	uint64_t size = rank_bytes / state_rank(c->mgmt->st, pool->ranks[0])->target_nr;
 	char used_text[BYTES_STR_LEN], room_text[BYTES_STR_LEN];
 	uint64_t before = 0, after = 0, used;
 
@@ -210,9 +301,9 @@ check_room(struct change *c)
 		return rc != 0 ? rc : -DER_NONEXIST;
 	rc = check_ranks_left(c, pool);
 	if (rc == 0 && !c->msg->force)
-		rc = check_tier(c, pool, space.scm, pool->scm_bytes, "SCM");
+		rc = check_tier(c, pool, space.scm, pool->size.scm, "SCM");
 	if (rc == 0 && !c->msg->force)
-		rc = check_tier(c, pool, space.nvme, pool->nvme_bytes, "NVMe");
+		rc = check_tier(c, pool, space.nvme, pool->size.nvme, "NVMe");
 	return rc;
 }
 
@@ -229,6 +320,10 @@ check(struct change *c, const struct st_pool *pool)
 	if (op == TARGETS_REPLACE)
 		return 0;
 	rc = op == TARGETS_EXTEND ? check_new_ranks(c, pool) : check_members(c, pool);
+	if (rc == 0 && op == TARGETS_RELEASE)
+		return check_release(c, pool);
+	if (rc == 0 && (op == TARGETS_EXTEND || op == TARGETS_REINTEGRATE))
+		rc = check_parts(c, pool);
 	if (rc == 0 && op != TARGETS_EXCLUDE)
 		rc = check_running(c, pool);
 	if (rc == 0 && (op == TARGETS_EXCLUDE || op == TARGETS_DRAIN))
@@ -371,6 +466,8 @@ commit(struct change *c, Mgmt__PoolTargetsRep *rep)
 	blob_fini(&reply);
 	if (rc == 0)
 		ms_map_spread(c->mgmt, c->uuid);
+	if (rc == 0 && c->msg->op == TARGETS_RELEASE)
+		ms_map_push(c->mgmt, c->uuid); /* the engines answer when the space is free */
 	if (rc == -DER_RF)
 		return refuse(c, rc, "another rank has failed meanwhile, and data would be lost");
 	return rc;
@@ -438,6 +535,7 @@ svc_pool_targets(struct mgmt *mgmt, struct ms_req *req)
 		    .indexes = msg->indexes,
 		    .index_nr = (uint32_t)msg->n_indexes},
 	    .reason = arena_alloc(&req->arena, REASON_BYTES),
+	    .failed_rank = MGMT_RANK_NONE,
 	};
 	int rc;
 
@@ -457,6 +555,9 @@ svc_pool_targets(struct mgmt *mgmt, struct ms_req *req)
 		return rc;
 	rep->status = rc;
 	rep->reason = c.reason;
+	if (c.failed_rank != MGMT_RANK_NONE)
+		rep->failed_ranks = arena_dup(&req->arena, &c.failed_rank, sizeof(c.failed_rank));
+	rep->n_failed_ranks = rep->failed_ranks != NULL;
 	req->reply = &rep->base;
 	return 0;
 }

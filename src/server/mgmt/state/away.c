@@ -386,7 +386,7 @@ state_rank_restarted(struct state *st, const struct st_rank *rank)
 
 			if (t->rank == rank->rank)
 				unsettle(st, pool, rank);
-			if (t->rank != rank->rank || !st_target_failed(t))
+			if (t->rank != rank->rank || !st_target_broken(t))
 				continue;
 			/* A consent to format a copy ends here, but a part may be yet to create. */
 			st_target_on(t, t->copy_to == 0 && (st->features & FEAT_ABSENCES) != 0

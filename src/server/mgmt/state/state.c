@@ -579,45 +579,6 @@ state_rank_by_raft_id(const struct state *st, uint64_t raft_id)
 	return NULL;
 }
 
-void
-state_rank_used(const struct state *st, uint32_t rank, const struct st_pool *except,
-		uint64_t *ret_scm, uint64_t *ret_nvme)
-{
-	uint32_t i;
-
-	*ret_scm = 0;
-	*ret_nvme = 0;
-	for (i = 0; i < st->pools.nr; i++) {
-		const struct st_pool *pool = st->pools.v[i];
-
-		if (pool == except || !u32s_has(pool->ranks, pool->rank_nr, rank))
-			continue;
-		if (pool->state == POOL_ST_DESTROYING &&
-		    !u32s_has(pool->pending, pool->pending_nr, rank))
-			continue;
-		*ret_scm += pool->scm_bytes;
-		*ret_nvme += pool->nvme_bytes;
-	}
-}
-
-const struct st_rank *
-state_pool_outgrows(const struct state *st, const struct st_pool *pool, uint64_t scm_bytes,
-		    uint64_t nvme_bytes)
-{
-	for (uint32_t i = 0; i < pool->rank_nr; i++) {
-		const struct st_rank *rank = state_member(st, pool->ranks[i]);
-		uint64_t scm, nvme;
-
-		if (rank == NULL)
-			continue;
-		state_rank_used(st, rank->rank, pool, &scm, &nvme);
-		if ((scm_bytes > pool->scm_bytes && scm + scm_bytes > rank->scm_total) ||
-		    (nvme_bytes > pool->nvme_bytes && nvme + nvme_bytes > rank->nvme_total))
-			return rank;
-	}
-	return NULL;
-}
-
 /* --- destroyed containers -------------------------------------------------------------------- */
 
 void

@@ -186,14 +186,18 @@ struct st_limits {
 	uint64_t version; /* as in Quota.Limits */
 };
 
+/* Bytes of the metadata tier and of the bulk tier. */
+struct tiers {
+	uint64_t scm, nvme;
+};
+
 struct st_pool {
 	uuid_t uuid; /* first: uvec */
 	struct hnode label_node;
 	bool labeled; /* in the table of labels */
 	char label[DAOS_PROP_MAX_LABEL_BUF_LEN];
-	uint32_t state;     /* enum pool_state */
-	uint64_t scm_bytes; /* per rank */
-	uint64_t nvme_bytes;
+	uint32_t state;    /* enum pool_state */
+	struct tiers size; /* of each target */
 	uint32_t map_version;
 	uint64_t features;   /* that are enabled (proto/feature.h) */
 	uint64_t changed_at; /* sys_version of the last change of its map */
@@ -435,12 +439,6 @@ struct st_handle *state_handle_or_session(const struct state *st, const uuid_t u
 struct st_target *state_target(const struct st_pool *pool, uint32_t rank, uint32_t index);
 /* Was the command with this identity applied before? id may be NULL. */
 bool state_result_known(const struct state *st, const Mgmt__CmdId *id);
-/* Bytes of pools on a rank, besides except. */
-void state_rank_used(const struct state *st, uint32_t rank, const struct st_pool *except,
-		     uint64_t *ret_scm, uint64_t *ret_nvme);
-/* A rank that has no room for the pool at these sizes, or NULL. */
-const struct st_rank *state_pool_outgrows(const struct state *st, const struct st_pool *pool,
-					  uint64_t scm_bytes, uint64_t nvme_bytes);
 
 /* --- ranks that are away (away.c) ------------------------------------------------------------ */
 /* How many fault domains of the pool may be away: the largest rd_fac in it, and at least 1. */

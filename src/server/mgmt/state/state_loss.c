@@ -410,6 +410,15 @@ state_targets_abandon(struct state *st, struct st_pool *pool, const struct targe
 	state_move_plan(st, pool, true);
 }
 
+bool
+state_rank_may_release(const struct st_pool *pool, uint32_t rank)
+{
+	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
+		if (t->rank == rank && (map_role_has_shards(t->role) || t->goal != t->role))
+			return false;
+	return true;
+}
+
 void
 state_targets_wiped(struct state *st, struct st_pool *pool, const struct target_set *set)
 {
@@ -418,7 +427,7 @@ state_targets_wiped(struct state *st, struct st_pool *pool, const struct target_
 	for (uint32_t i = 0; i < st_record_nr(pool); i++) {
 		struct st_target *t = &pool->targets[i];
 
-		if (!target_set_has(set, t))
+		if (!target_set_has(set, t) || t->part == PART_RELEASED)
 			continue;
 		st_target_forget_copy(t);
 		st_target_on(t, t->role == TGT_ROLE_IN ? EV_RESYNC : EV_UP_TO_DATE);

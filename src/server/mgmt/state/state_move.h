@@ -59,7 +59,8 @@ st_target_copy(const struct st_target *t)
 {
 	return (t->copy_to != 0 ? TGT_COPY_KEPT : 0) |
 	       (t->copy_to != 0 && st_target_former(t) ? TGT_COPY_FORMER : 0) |
-	       (t->recalled != 0 ? TGT_COPY_RECALLED : 0) | (t->entering ? TGT_COPY_ENTERING : 0);
+	       (t->recalled != 0 ? TGT_COPY_RECALLED : 0) | (t->entering ? TGT_COPY_ENTERING : 0) |
+	       (t->part == PART_RELEASED ? TGT_COPY_RELEASED : 0);
 }
 
 /* Is it DOWN, with shards that wait for its return? */
@@ -225,6 +226,8 @@ bool state_partials_release(const struct state *st, struct st_pool *pool);
  * for good, the pool falls back on them if it loses a newer copy before it has rebuilt them. */
 void state_targets_abandon(struct state *st, struct st_pool *pool, const struct target_set *set,
 			   bool for_good);
+/* Tell whether the rank holds nothing of the pool, and is not about to. */
+bool state_rank_may_release(const struct st_pool *pool, uint32_t rank);
 /* Record that the targets of the set begin again with empty storage. */
 void state_targets_wiped(struct state *st, struct st_pool *pool, const struct target_set *set);
 /* Mark containers HEALTHY that are UNCLEAN only because targets were excluded, once all those are

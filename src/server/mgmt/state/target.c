@@ -18,11 +18,15 @@ static const struct move {
     [EV_UP_TO_DATE] = {{STATE, ANY, TGT_ST_UPIN}},
 
     [EV_FILLED] = {{PART, PART_BLANK, PART_FILLED}, {PART, PART_REPLACEABLE, PART_FAILED}},
-    [EV_EMPTIED] = {{PART, ANY, PART_BLANK}},
+    [EV_EMPTIED] = {{PART, PART_RELEASED, PART_RELEASED}, {PART, ANY, PART_BLANK}},
     [EV_FAILED] = {{PART, PART_FILLED, PART_FAILED}, {PART, PART_BLANK, PART_REPLACEABLE}},
     [EV_REPAIRED] = {{PART, PART_FAILED, PART_FILLED}, {PART, PART_REPLACEABLE, PART_FILLED}},
     [EV_RETRIED] = {{PART, PART_FAILED, PART_FILLED}, {PART, PART_REPLACEABLE, PART_BLANK}},
     [EV_REPLACE] = {{PART, PART_FAILED, PART_REPLACEABLE}},
+    [EV_RELEASE] = {{PART, ANY, PART_RELEASED},
+		    {STATE, ANY, TGT_ST_DOWN},
+		    {WISH, ANY, WISH_DRAINED}},
+    [EV_RETAKE] = {{PART, PART_RELEASED, PART_BLANK}},
 
     [EV_ADMIT] = {{WISH, ANY, WISH_MEMBER}, {EXCLUSION, EXCLUSION_RETURNED, EXCLUSION_NONE}},
     [EV_DRAIN] = {{WISH, ANY, WISH_DRAINED}, {EXCLUSION, EXCLUSION_RETURNED, EXCLUSION_NONE}},
@@ -97,6 +101,9 @@ layout_check(const struct st_target *t)
 		return "it is recalled, but is no member";
 	if (st_target_former(t) && t->role == TGT_ROLE_IN && t->recalled == 0)
 		return "it is a member, and has a former copy";
+	if (t->part == PART_RELEASED && (t->state != TGT_ST_DOWN || map_role_has_shards(t->role) ||
+					 t->goal != t->role || t->copy_to != 0))
+		return "it has given its space back, but the pool counts on it";
 	if (t->exclusion == EXCLUSION_PENDING && t->state != TGT_ST_DOWN)
 		return "it runs, and its exclusion is pending";
 	return NULL;
@@ -133,6 +140,7 @@ st_target_store(const struct st_target *t, Ms__SnapTarget *m)
 	m->state = t->state;
 	m->failed = st_target_failed(t);
 	m->blank = st_target_blank(t);
+	m->released = t->part == PART_RELEASED;
 	m->retire = st_target_retires(t);
 	m->excluded = t->wish == WISH_EXCLUDED || t->wish == WISH_WITHDRAWN;
 	m->overtakes = t->turn == TURN_OVERTAKES;
@@ -181,7 +189,7 @@ st_target_load(const Ms__SnapTarget *m)
 	    .index = m->index,
 	    .gap = m->gap,
 	    .state = m->state,
-	    .part = parts[m->failed != 0][m->blank != 0],
+	    .part = m->released ? PART_RELEASED : parts[m->failed != 0][m->blank != 0],
 	    .wish = wishes[m->retire != 0][m->excluded != 0],
 	    .turn = turns[m->waits != 0][m->overtakes != 0],
 	    .copy = copies[m->former != 0][m->reverted != 0],

@@ -20,6 +20,7 @@ enum target_part {
 	PART_FAILED,      /* its engine runs, but cannot use it */
 	PART_REPLACEABLE, /* failed, and an administrator lets it be formatted or it never existed
 			   */
+	PART_RELEASED,    /* it has left the layout, and has given its space back */
 };
 
 /* Where an administrator wants the target. Only queries tell a drain from an exclusion. */
@@ -105,7 +106,9 @@ enum target_event {
 	EV_REPAIRED,      /* its device works again, which ends a consent to format it */
 	EV_RETRIED,       /* the same, but a part that never existed is still to be created */
 	EV_REPLACE,       /* an administrator consents to formatting the part */
-	EV_ADMIT,         /* an administrator reintegrates it, or extends the pool by it */
+	EV_RELEASE,       /* ... gives its space back */
+	EV_RETAKE,        /* ... wants it to have a part again */
+	EV_ADMIT,         /* ... reintegrates it, or extends the pool by it */
 	EV_DRAIN,         /* ... drains it */
 	EV_EXCLUDE,       /* ... excludes it */
 	EV_KEEP_OUT,      /* its entry has failed, or its data was given up */
@@ -137,10 +140,18 @@ struct st_target st_target_load(const Ms__SnapTarget *m);
 /* Return the invariant that the record breaks between two commands, or NULL. */
 const char *st_target_check(const struct st_target *t, uint32_t map_version);
 
+/* Tell whether it should have a part, but cannot use one. */
+static inline bool
+st_target_broken(const struct st_target *t)
+{
+	return t->part == PART_FAILED || t->part == PART_REPLACEABLE;
+}
+
+/* Tell whether it answers nobody, even while its rank runs. */
 static inline bool
 st_target_failed(const struct st_target *t)
 {
-	return t->part == PART_FAILED || t->part == PART_REPLACEABLE;
+	return st_target_broken(t) || t->part == PART_RELEASED;
 }
 
 /* Tell whether its part may be formatted. */

@@ -48,6 +48,7 @@ test_events_are_idempotent(void **state)
 
 			m.state = (i >> FLAG_NR) % 2 == 0 ? TGT_ST_UPIN : TGT_ST_DOWN;
 			m.exclusion = (i >> FLAG_NR) / 2;
+			m.released = i == 0;
 			t = st_target_load(&m);
 			memcpy(&once, &t, sizeof(t));
 			st_target_on(&once, event);
@@ -78,6 +79,7 @@ test_invariants(void **state)
 	    {.state = TGT_ST_UP, .lacks_from = 1, .leave = TGT_ROLE_OUT},
 	    {.state = TGT_ST_UPIN, .role = TGT_ROLE_OUT, .recalled = TGT_ROLE_OUT},
 	    {.state = TGT_ST_UPIN, .copy = COPY_FORMER},
+	    {.state = TGT_ST_DOWN, .lacks_from = 1, .part = PART_RELEASED},
 	    {.state = TGT_ST_UPIN, .exclusion = EXCLUSION_PENDING},
 	};
 	struct twin *t = *state;
