@@ -4,7 +4,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests files_stay_apart
-full_tests backup_corrected restore_unlisted mount_of_destination
+full_tests backup_corrected restore_from_kept restore_unlisted mount_of_destination
 
 copy() { daos filesystem copy --src "$1" --dst "${@:2}"; }
 
@@ -90,6 +90,26 @@ backup_corrected() {
 	backup mixed mixed.dir --part 1/2
 	equal mixed mixed.dir
 	unmount "$work/mixed"
+}
+
+restore_from_kept() { # the restore command checks a backup's snapshot as a copy does
+	mounted tank origin
+	mounted tank keeper
+	local name
+	echo right >origin/file
+	name=$(backup -j origin daos://tank/keeper | jq -r .response.snapshot)
+	daos -j filesystem restore --snap "$name" --path keeper --dst kept.back >said
+	said '.notices == []'
+	equal keeper kept.back
+	daos container destroy-snap tank keeper --snap="$name"
+	echo wrong >keeper/file
+	state_of_6_0_0 keeper
+	daos container create-snap tank keeper --snap="$name"
+	daos container create-snap tank keeper --snap=edited
+	fails_with 'damaged in the backup' daos filesystem restore --snap "$name" --path keeper/file --dst kept.file
+	daos filesystem restore --snap edited --path keeper/file --dst kept.file 2>&1 | grep 'may be wrong'
+	unmount "$work/origin"
+	unmount "$work/keeper"
 }
 
 restore_unlisted() {

@@ -137,6 +137,7 @@ manifest_take(struct run *r, const struct fs_node *top, const struct backup_stat
 static int
 backup_notice(struct run *r)
 {
+	const bool is_literal = r->restores && !r->src.is_bucket; /* it brings the state too */
 	struct backup_state state;
 	struct fs_node top = {0};
 	char path[PATH_MAX];
@@ -154,11 +155,15 @@ backup_notice(struct run *r)
 		copy_notice(&r->copy, &r->top.dir, r->src.text,
 			    SUSPECT_TEXT ", so this copy may be wrong; check the files that were "
 					 "renamed or have hard links");
+	/* Somebody may have changed a backup in a container on purpose, and taken a snapshot of
+	 * that. */
+	if (is_literal && rc != ETIMEDOUT && (rc != 0 || strcmp(state.name, r->snap) != 0))
+		rc = ENOENT;
 	if (rc == 0)
 		manifest_take(r, &top, &state, r->src.path + strlen(path));
 	fs_close(&top);
 	if (rc == 0 || rc == EBADMSG) {
-		r->copy.skips_state = strcmp(path, r->src.path) == 0;
+		r->copy.skips_state = !is_literal && strcmp(path, r->src.path) == 0;
 		r->copy.compare = r->copy.keeps_layout = true;
 		r->incomplete = rc != 0 || !state_is_complete(&state);
 	}
@@ -243,7 +248,7 @@ source_open(struct run *r)
 	if (r->top.only != NULL && r->copy.part_nr > 1)
 		return cli_fail(r->cli, -DER_INVAL, "--part divides a directory, but %s is none",
 				r->src.text);
-	rc = r->restores && !r->src.is_bucket ? 0 : backup_notice(r);
+	rc = backup_notice(r);
 	source_name(r);
 	if (rc == 0 && r->top.only == NULL && !r->src.is_root)
 		(void)link_notice(&r->copy, &r->top.dir, "", dir);

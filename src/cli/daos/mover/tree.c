@@ -250,8 +250,9 @@ unrecorded_notice(struct copy *c, const struct dir *dir, const char *name)
 {
 	struct record buf;
 
-	if (c->all_recorded && !c->skips_files && (dir->pair.id != 0 || dir->parent == NULL) &&
-	    record_find(c, dir, name, &buf) == NULL && manifest_error(c->manifest) == 0)
+	if (c->all_recorded && !c->skips_files && strcmp(name, BACKUP_DIR) != 0 &&
+	    (dir->pair.id != 0 || dir->parent == NULL) && record_find(c, dir, name, &buf) == NULL &&
+	    manifest_error(c->manifest) == 0)
 		copy_notice(c, &dir->pair, name,
 			    "no backup has stored it, so it is copied without verification");
 }
