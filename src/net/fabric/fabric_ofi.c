@@ -170,6 +170,10 @@ mr_register(struct ofi_ep *ep, void *buf, size_t len, uint64_t access, struct fi
 	int rc;
 
 	rc = fi_mr_reg(ep->domain, buf, len, access, 0, key_next(ep), flags, ret_mr, NULL);
+	/* Providers have several answers to memory that cannot be pinned, such as a driver's. */
+	if ((access & FI_SEND) == 0 &&
+	    (rc == -FI_EFAULT || rc == -FI_EINVAL || rc == -FI_EOPNOTSUPP))
+		return -DER_OVERFLOW;
 	if (rc != 0)
 		return ofi_failed(ep->net, "fi_mr_reg", rc);
 	if ((ep->mr_mode & FI_MR_ENDPOINT) == 0)

@@ -37,6 +37,10 @@ endpoint_try(struct net *net, struct xs *xs, bool serves)
 	assert_true(provider.mr_enabled);
 	assert_int_equal(mr->addr, 0);
 	fab_mr_close(ep, mr);
+	provider.cannot_pin = true;
+	assert_int_equal(fab_mr_open(ep, memory, sizeof(memory), FAB_REMOTE_WRITE, &mr),
+			 -DER_OVERFLOW);
+	provider.cannot_pin = false;
 	fab_ep_close(ep);
 	return 0;
 }

@@ -34,7 +34,7 @@ static struct provider {
 	struct cxi_key key;
 	size_t cq_size;
 	uint32_t posted_nr, open_nr;
-	bool mr_bound, mr_enabled;
+	bool mr_bound, mr_enabled, cannot_pin;
 } provider;
 
 static bool
@@ -170,6 +170,8 @@ static int
 mr_open(struct fid *domain, const void *buf, size_t len, uint64_t access, uint64_t offset,
 	uint64_t key, uint64_t flags, struct fid_mr **mr, void *context)
 {
+	if (provider.cannot_pin)
+		return -FI_EFAULT;
 	provider.mr_bound = provider.mr_enabled = false;
 	*mr = object_new(sizeof(**mr), FI_CLASS_MR);
 	return 0;
