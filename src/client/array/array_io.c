@@ -16,6 +16,7 @@
 #include "client/array/array_io.h"
 #include "client/array/dense.h"
 #include "client/event/event.h"
+#include "client/lib/writes.h"
 #include "base/cleanup.h"
 #include "base/err.h"
 #include "base/iov.h"
@@ -149,7 +150,7 @@ io_cut(struct array_io *io, const daos_array_iod_t *iod, struct iov_iter *it)
 
 			if (n > left)
 				n = left;
-			if (it != NULL && n > most)
+			if (io->args->kind != IO_PUNCH && n > most)
 				n = most;
 			rc = io_add(io, cell / chunk_cells, idx, n, it);
 			cell += n;
@@ -238,11 +239,12 @@ chunk_send(struct array_io *io, struct chunk_req *req)
 {
 	struct chunk_fetch cf = {.req = req};
 	uint64_t dkey_val = req->chunk + 1;
+	const bool has_data = io->args->sgl != NULL;
 	daos_iod_t iod = {.iod_type = DAOS_IOD_ARRAY,
-			  .iod_size = io->args->kind == IO_PUNCH ? 0 : io->array->cell_bytes,
+			  .iod_size = has_data ? io->array->cell_bytes : 0,
 			  .iod_nr = req->recx_nr,
 			  .iod_recxs = req->recxs};
-	uint64_t bytes = io->args->kind == IO_PUNCH ? 0 : req->bytes;
+	uint64_t bytes = has_data ? req->bytes : 0;
 	daos_key_t dkey;
 	struct obj_io oio = {.dkey = &dkey,
 			     .iod_nr = 1,
@@ -251,6 +253,7 @@ chunk_send(struct array_io *io, struct chunk_req *req)
 			     .iov = req->vec.iov,
 			     .iov_nr = req->vec.nr,
 			     .span = req->span,
+			     .abandons = io->args->kind == IO_ABANDON,
 			     .on_reply = chunk_on_reply,
 			     .arg = &cf};
 	int rc;
@@ -259,9 +262,11 @@ chunk_send(struct array_io *io, struct chunk_req *req)
 	array_akey(&iod.iod_name);
 	if (io->undoable)
 		oio.ret_stored = &req->stored;
+	if (io->undoable && io->args->name != 0 && obj_has_names(io->array->obj))
+		oio.name = io->args->name;
 	if (io->args->kind != IO_READ) {
 		rc = obj_update(io->op, io->array->obj, &oio);
-		req->written = rc == 0;
+		req->written = rc == 0 && (!oio.abandons || req->stored.epoch != 0);
 		return rc;
 	}
 	rc = obj_fetch(io->op, io->array->obj, &oio);
@@ -408,14 +413,44 @@ chunk_undo(void *arg, uint32_t i)
 	return 0;
 }
 
-static void co_fn
-write_undo(struct array_io *io)
+static void
+gap_find(struct array_io *io)
 {
 	for (const struct chunk_req *req = io->reqs; req < io->reqs + io->req_nr; req++)
 		if (!req->written)
 			io->cells =
 			    MIN(io->cells, req->chunk * io->chunk_cells + req->recxs[0].rx_idx);
+}
+
+static void co_fn
+write_undo(struct array_io *io)
+{
+	gap_find(io);
 	(void)op_for_each(io->req_nr, CHUNK_PAR_MAX, chunk_undo, io);
+}
+
+/* The leaders repeat the replies that the writer has not lived to use. If the array goes on behind
+ * the write, an undo would only widen the gap. */
+static int co_fn
+write_abandon(struct array_io *io, uint64_t *ret_gap)
+{
+	const daos_range_t *range = io->args->iod->arr_rgs;
+	uint64_t size;
+	int rc = 0;
+
+	if (obj_has_names(io->array->obj))
+		rc = op_for_each(io->req_nr, CHUNK_PAR_MAX, array_io_send, io);
+	gap_find(io);
+	if (rc != 0 || io->cells == UINT64_MAX)
+		return rc;
+	rc = array_last(io->op, io->array, &size, &(struct obj_found){0});
+	if (rc == 0 && size > io->cells && size <= range->rg_idx + range->rg_len) {
+		write_undo(io);
+		rc = array_last(io->op, io->array, &size, &(struct obj_found){0});
+	}
+	if (rc == 0 && size > io->cells)
+		*ret_gap = io->cells;
+	return rc;
 }
 
 /* --- punch: the size stays --- */
@@ -584,7 +619,16 @@ array_io_start(struct array_io_args *args, daos_event_t *ev)
 	if (iod == NULL || (iod->arr_nr > 0 && iod->arr_rgs == NULL) ||
 	    (args->kind != IO_PUNCH && args->sgl == NULL))
 		return -DER_INVAL;
-	return op_run(ev, array_io_op, args, sizeof(*args));
+	return op_run_write(ev, array_io_op, args, sizeof(*args),
+			    args->kind == IO_WRITE ? OP_DATA_NEXT : OP_DATA_GONE);
+}
+
+static _Thread_local uint64_t write_name;
+
+void
+dc_array_write_name(uint64_t name)
+{
+	write_name = name;
 }
 
 int
@@ -600,7 +644,8 @@ int
 daos_array_write(daos_handle_t oh, daos_handle_t th, daos_array_iod_t *iod, d_sg_list_t *sgl,
 		 daos_event_t *ev)
 {
-	struct array_io_args args = {.oh = oh, .th = th, .iod = iod, .sgl = sgl, .kind = IO_WRITE};
+	struct array_io_args args = {
+	    .oh = oh, .th = th, .iod = iod, .sgl = sgl, .kind = IO_WRITE, .name = write_name};
 
 	return array_io_start(&args, ev);
 }
@@ -611,6 +656,50 @@ daos_array_punch(daos_handle_t oh, daos_handle_t th, daos_array_iod_t *iod, daos
 	struct array_io_args args = {.oh = oh, .th = th, .iod = iod, .kind = IO_PUNCH};
 
 	return array_io_start(&args, ev);
+}
+
+struct abandon_args {
+	struct array_io_args io;
+	uint32_t timeout_ms;
+	uint64_t *ret_gap;
+};
+
+static int co_fn
+abandon_op(struct op *op, void *arg)
+{
+	struct abandon_args *args = arg;
+	struct array_io io = {.op = op,
+			      .array = array_hdl_get(op->ctx->client, args->io.oh),
+			      .args = &args->io,
+			      .cells = UINT64_MAX,
+			      .undoable = true};
+	int rc;
+
+	if (io.array == NULL)
+		return -DER_NO_HDL;
+	if (args->timeout_ms != 0)
+		op->deadline_ns = xs_now_ns(op->ctx->xs) + args->timeout_ms * 1000000ull;
+	io.reqs = &io.first;
+	io.chunk_cells = atomic_load(&io.array->chunk_cells);
+	rc = io_cut(&io, args->io.iod, NULL);
+	if (rc == 0 && io.req_nr > 1)
+		rc = write_abandon(&io, args->ret_gap);
+	array_io_fini(&io);
+	array_hdl_put(op->ctx->client, args->io.oh);
+	return rc;
+}
+
+int
+dc_array_abandon(daos_handle_t oh, uint64_t name, daos_range_t range, uint32_t timeout_ms,
+		 uint64_t *ret_gap)
+{
+	daos_array_iod_t iod = {.arr_nr = 1, .arr_rgs = &range};
+	struct abandon_args args = {.io = {.oh = oh, .iod = &iod, .kind = IO_ABANDON, .name = name},
+				    .timeout_ms = timeout_ms,
+				    .ret_gap = ret_gap};
+
+	*ret_gap = UINT64_MAX;
+	return op_run(NULL, abandon_op, &args, sizeof(args));
 }
 
 int

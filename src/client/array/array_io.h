@@ -16,8 +16,9 @@ struct array_io_args {
 	daos_handle_t th;
 	daos_array_iod_t *iod;
 	d_sg_list_t *sgl; /* NULL: punch */
-	enum { IO_READ, IO_WRITE, IO_PUNCH } kind;
-	bool dense; /* dc_array_read_dense() */
+	enum { IO_READ, IO_WRITE, IO_PUNCH, IO_ABANDON } kind;
+	uint64_t name; /* dc_array_write_name() */
+	bool dense;    /* dc_array_read_dense() */
 };
 
 struct array_io;

@@ -159,6 +159,7 @@ struct ctx {
 	struct xs_msg kick_msg;
 	_Atomic bool kicking; /* likewise */
 	bool kicked;          /* it came: the driver's */
+	bool stalled;         /* a launch has waited in vain, and nothing has completed since */
 
 	struct {
 		uint32_t nr;       /* operations whose requests have not left */
@@ -202,6 +203,13 @@ struct op;
 struct tx;
 typedef int (*op_fn_t)(struct op *op, void *args); /* co_fn */
 
+/* Where the data of an asynchronous write is. */
+enum op_data {
+	OP_DATA_GONE,  /* on its way, or there is none */
+	OP_DATA_LATER, /* the operation has to make other updates first */
+	OP_DATA_NEXT,  /* its next update carries the data */
+};
+
 struct op {
 	struct ctx *ctx;
 	op_fn_t fn;
@@ -218,6 +226,7 @@ struct op {
 	daos_handle_t tx_pin;             /* pinned by this handle until the end */
 	int rc;
 	bool ended;
+	enum op_data data;      /* of an outermost operation */
 	bool left;              /* nobody waits for it: op_leave() */
 	_Atomic bool aborted;   /* the caller wants it to end: no more retries */
 	struct co_waitq sleepq; /* where retries sleep; woken by an abort */
@@ -245,6 +254,7 @@ int op_call(struct client *client, op_fn_t fn, void *args);
  * by whoever drives the context, never before op_start() returned… unless op_start() itself ran it
  * to the end: then it is called by the next driver.
  * The requests of up to batch_nr operations leave together, at the latest with the next driver.
+ * It runs the context until op->data is OP_DATA_GONE, unless the servers do not answer.
  */
 void op_start(struct op *op, uint32_t batch_nr);
 /*

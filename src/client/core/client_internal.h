@@ -32,6 +32,7 @@ uint64_t client_ask_ns(const struct client *client);
 struct op_rpc_call {
 	struct list link; /* op->calls */
 	struct rpc_call *call;
+	const struct rpc_peer *peer;
 };
 
 #endif

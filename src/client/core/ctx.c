@@ -22,6 +22,7 @@
 #include "client/lib/changes.h"
 #include "client/lib/closing.h"
 #include "net/rpc/rpc_silence.h"
+#include "net/rpc/rpc_start.h"
 #include "runtime/turn.h"
 #include "base/cleanup.h"
 #include "base/err.h"
@@ -50,6 +51,7 @@ struct ctx_peer {
 };
 enum { DOUBT_MS = 1000, DOUBT_MAX_MS = 32000, DOUBT_OVER_MS = 60000 };
 enum { BATCH_NS = 200000, BATCH_PAUSE = 8, BATCH_LATE_MAX = 10 };
+enum { LAUNCH_NS = 1000000000 };
 
 static void ctx_sweep(struct xs_msg *msg);
 
@@ -647,10 +649,47 @@ batch_takes(struct ctx *ctx, uint32_t batch_nr)
 	return true;
 }
 
+/* The parts of an operation follow it in the list. */
+static bool
+data_is_gone(void *arg)
+{
+	const struct op *op = arg;
+	const struct list *cpos;
+
+	if (op->ended || op->data != OP_DATA_GONE)
+		return op->ended;
+	for (const struct list *pos = &op->link; pos != &op->ctx->ops; pos = pos->next) {
+		const struct op *part = list_entry(pos, struct op, link);
+
+		if (part != op && part->whole != op)
+			continue;
+		list_for_each (cpos, &part->calls)
+			if (rpc_peer_is_connecting(
+				list_entry(cpos, struct op_rpc_call, link)->peer))
+				return false;
+	}
+	return true;
+}
+
+/* No thread runs the context until the program polls, so the launch makes the requests that have to
+ * precede the data. Silent servers must not turn it into a blocking call. */
+static void
+data_await(struct op *op)
+{
+	struct ctx *ctx = op->ctx;
+
+	if (data_is_gone(op) || ctx->stalled || co_self() != NULL)
+		return;
+	ctx->stalled =
+	    xs_run_until(ctx->xs, data_is_gone, op, xs_now_fresh_ns(ctx->xs) + LAUNCH_NS) != 0;
+	ctx_step(ctx);
+}
+
 void
 op_start(struct op *op, uint32_t batch_nr)
 {
 	struct ctx *ctx = op->ctx;
+	const bool writes = op->data != OP_DATA_GONE;
 
 	if (!ctx_try_enter(ctx)) {
 		op->msg.fn = op_start_msg;
@@ -662,6 +701,8 @@ op_start(struct op *op, uint32_t batch_nr)
 		xs_step_ready(ctx->xs);
 	else
 		ctx_step(ctx);
+	if (writes)
+		data_await(op);
 	ctx_leave(ctx);
 }
 
@@ -725,6 +766,7 @@ ctx_complete(struct ctx *ctx)
 
 		list_del(&op->link);
 		op->complete(op);
+		ctx->stalled = false;
 		any = true;
 	}
 	ctx->kicked = false;
@@ -821,7 +863,7 @@ ctx_drive(struct ctx *ctx, bool (*done)(void *arg), void *arg, uint64_t deadline
 int co_fn
 op_rpc(struct op *op, struct rpc_peer *peer, struct rpc_call *call)
 {
-	struct op_rpc_call oc = {.call = call};
+	struct op_rpc_call oc = {.call = call, .peer = peer};
 	int rc;
 
 	if (atomic_load_explicit(&op->aborted, memory_order_relaxed))

@@ -46,6 +46,7 @@ struct ev_cb {
 struct ev_op;
 
 struct ev {
+	uint64_t magic;
 	_Atomic int status; /* daos_ev_status_t */
 	bool barrier;       /* completes with its last child */
 	bool errno_rc;
@@ -95,17 +96,21 @@ event_of(struct ev *ev)
 }
 
 static bool
-event_is_init(const daos_event_t *event)
+event_is_init(daos_event_t *event)
 {
-	return event != NULL && event->ev_debug == EV_MAGIC;
+	return event != NULL && ev_of(event)->magic == EV_MAGIC;
 }
 
 /* Before a launch. Programs launch an event after daos_event_fini(), which works in DAOS. */
 static bool
 event_prepare(daos_event_t *event)
 {
-	if (event != NULL && event->ev_debug == EV_ENDED)
-		return daos_event_init(event, ev_of(event)->eqh, NULL) == 0;
+	if (event != NULL && ev_of(event)->magic == EV_ENDED) {
+		const uint64_t programs = event->ev_debug;
+
+		(void)daos_event_init(event, ev_of(event)->eqh, NULL);
+		event->ev_debug = programs;
+	}
 	return event_is_init(event);
 }
 
@@ -358,7 +363,7 @@ ev_begin(struct ev *ev, struct ev_op *eo, uint32_t *ret_batch_nr)
 }
 
 static int
-ev_launch(daos_event_t *event, op_fn_t fn, const void *args, size_t args_size)
+ev_launch(daos_event_t *event, op_fn_t fn, const void *args, size_t args_size, enum op_data data)
 {
 	struct ev *ev = ev_of(event);
 	uint32_t batch_nr = 1;
@@ -377,6 +382,7 @@ ev_launch(daos_event_t *event, op_fn_t fn, const void *args, size_t args_size)
 	eo->op.fn = fn;
 	eo->op.args = eo->args;
 	eo->op.complete = ev_op_complete;
+	eo->op.data = data;
 	rc = ev_begin(ev, eo, &batch_nr);
 	if (rc != 0) {
 		free(eo);
@@ -387,15 +393,21 @@ ev_launch(daos_event_t *event, op_fn_t fn, const void *args, size_t args_size)
 }
 
 int
-op_run(daos_event_t *ev, op_fn_t fn, void *args, size_t args_size)
+op_run_write(daos_event_t *ev, op_fn_t fn, void *args, size_t args_size, enum op_data data)
 {
 	struct client *client = client_default();
 
 	if (client == NULL)
 		return -DER_UNINIT;
 	if (ev != NULL)
-		return ev_launch(ev, fn, args, args_size);
+		return ev_launch(ev, fn, args, args_size, data);
 	return op_call(client, fn, args);
+}
+
+int
+op_run(daos_event_t *ev, op_fn_t fn, void *args, size_t args_size)
+{
+	return op_run_write(ev, fn, args, args_size, OP_DATA_GONE);
 }
 
 struct together {
@@ -516,7 +528,7 @@ daos_event_init(daos_event_t *event, daos_handle_t eqh, daos_event_t *parent)
 		if (rc != 0)
 			return rc;
 	}
-	event->ev_debug = EV_MAGIC;
+	ev->magic = EV_MAGIC;
 	return 0;
 }
 
@@ -558,7 +570,7 @@ daos_event_fini(daos_event_t *event)
 		struct ev *child = list_first(&ev->children, struct ev, link);
 
 		ev_leave_parent_locked(child);
-		event_of(child)->ev_debug = EV_ENDED;
+		child->magic = EV_ENDED;
 	}
 	if (ev->parent != NULL) {
 		ev_leave_parent_locked(ev);
@@ -577,7 +589,7 @@ daos_event_fini(daos_event_t *event)
 		ev->cbs = cb->next;
 		free(cb);
 	}
-	event->ev_debug = EV_ENDED;
+	ev->magic = EV_ENDED;
 out:
 	ev_unlock(&guard);
 	return rc;

@@ -15,6 +15,8 @@
  * then the return value says only whether it could be started. -DER_UNINIT before daos_init().
  */
 int op_run(daos_event_t *ev, op_fn_t fn, void *args, size_t args_size);
+/* The same for a write, whose launch waits until its data is on the way. */
+int op_run_write(daos_event_t *ev, op_fn_t fn, void *args, size_t args_size, enum op_data data);
 
 /*
  * Complete ev at once with rc (a call that had nothing to wait for), or return rc when ev is NULL.

@@ -9,7 +9,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "client/event/event.h"
-#include "client/lib/for_dfs.h"
+#include "client/lib/writes.h"
 
 struct call {
 	dc_job_fn_t fn;
@@ -35,6 +35,23 @@ dc_job_launch(daos_event_t *ev, dc_job_fn_t fn, void *arg)
 	struct call call = {.fn = fn, .arg = arg};
 
 	return op_run(ev, call_op, &call, sizeof(call));
+}
+
+int
+dc_job_launch_write(daos_event_t *ev, dc_job_fn_t fn, void *arg)
+{
+	struct call call = {.fn = fn, .arg = arg};
+
+	return op_run_write(ev, call_op, &call, sizeof(call), OP_DATA_LATER);
+}
+
+void
+dc_job_data_next(void)
+{
+	struct op *op = co_self() != NULL ? co_local() : NULL;
+
+	if (op != NULL && op->data == OP_DATA_LATER)
+		op->data = OP_DATA_NEXT;
 }
 
 static int co_fn

@@ -99,6 +99,8 @@ struct obj_io {
 	uint64_t unchanged_since; /* update: the epoch of OBJ_COND_UNCHANGED */
 	struct obj_stored *ret_stored; /* update of one array, with obj_has_append(); may be NULL */
 	struct obj_span span;          /* update, with obj_has_spans() */
+	uint64_t name;                 /* not 0: OBJ_RW_NAMED */
+	bool abandons;                 /* OBJ_RW_ABANDON */
 	/* Set on the way down, for erasure-coded objects (obj_ec.c). */
 	enum obj_from from;
 	uint32_t member;       /* OBJ_FROM_DATA, _COPY, _ONE */
@@ -154,6 +156,8 @@ int co_fn obj_query(struct op *op, struct obj *obj, uint64_t flags, const daos_k
 
 /* Do the targets keep the spans of this object? */
 bool obj_has_spans(const struct obj *obj);
+/* Do they remember its named writes? */
+bool obj_has_names(const struct obj *obj);
 /* Tell all used groups that cells will be punched, before the first request that does so. Only a
  * truncation has a span. It does nothing in a transaction, or without obj_has_spans(). */
 int co_fn obj_will_punch(struct op *op, struct obj *obj, struct obj_span span);

@@ -350,6 +350,12 @@ obj_has_spans(const struct obj *obj)
 	return daos_is_array(obj->oid) && (pool_features(obj->cont->pool) & FEAT_SPANS) != 0;
 }
 
+bool
+obj_has_names(const struct obj *obj)
+{
+	return obj_has_append(obj) && (pool_features(obj->cont->pool) & FEAT_LEVEL_7) != 0;
+}
+
 /* A handle that may only write cannot query, and a damaged array must still be removable. */
 int co_fn
 obj_will_punch(struct op *op, struct obj *obj, struct obj_span span)

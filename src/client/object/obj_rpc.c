@@ -278,8 +278,11 @@ attempt_call(const struct attempt *at, struct rpc_peer *peer, struct rpc_call *c
 	struct op *op = at->r->op;
 	uint64_t now_ns = xs_now_ns(op->ctx->xs), heard_ns = rpc_peer_heard_ns(peer);
 	struct hail h;
+	struct op *whole = op->whole != NULL ? op->whole : op;
 	int rc;
 
+	if (at->r->opc == OPC_OBJ_UPDATE && whole->data == OP_DATA_NEXT)
+		whole->data = OP_DATA_GONE;
 	if (heard_ns == 0 || now_ns < heard_ns + 2 * LEASE_MS * 1000000ull ||
 	    at->r->obj->shape.group_size == 1 ||
 	    now_ns > at->begin_ns + (LEASE_MS + HAIL_MS) * 1000000ull)

@@ -161,6 +161,7 @@ rw_build(struct obj_rpc *r, const struct obj_head *head, struct codec_wr *w)
 	    .iods = io->iods,
 	    .data_sizes = r->change ? NULL : io->sizes,
 	    .span = io->span,
+	    .name = io->name,
 	};
 	int rc;
 
@@ -186,6 +187,8 @@ rw_build(struct obj_rpc *r, const struct obj_head *head, struct codec_wr *w)
 		m.rw_flags |= OBJ_RW_PART;
 	if (io->ret_stored != NULL)
 		m.rw_flags |= OBJ_RW_FORMER_END;
+	if (io->name != 0)
+		m.rw_flags |= OBJ_RW_NAMED | (io->abandons ? OBJ_RW_ABANDON : 0);
 	if (io->unchanged_since != 0)
 		m.head.epoch = io->unchanged_since;
 	if (r->distrust)
@@ -539,7 +542,8 @@ obj_update(struct op *op, struct obj *obj, struct obj_io *io)
 {
 	if (tx_rw_of(op) != NULL)
 		return tx_update(op, obj, io);
-	return obj_is_ec(obj) ? obj_ec_update(op, obj, io) : obj_rw_send(op, obj, io, true);
+	return obj_is_ec(obj) && !io->abandons ? obj_ec_update(op, obj, io)
+					       : obj_rw_send(op, obj, io, true);
 }
 
 int co_fn

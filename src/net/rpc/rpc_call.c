@@ -426,6 +426,13 @@ rpc_peer_is_ready(const struct rpc_peer *peer)
 	return rpc_trust_may_call(peer) && rpc_peer_has_room(peer, RPC_INLINE_MAX);
 }
 
+bool
+rpc_peer_is_connecting(const struct rpc_peer *peer)
+{
+	return !rpc_trust_may_call(peer) ||
+	       (peer->heard_ns == 0 && (!list_empty(&peer->txq) || peer->tx_nr > 0));
+}
+
 int co_fn
 rpc_call_start(struct rpc_ep *ep, struct rpc_peer *peer, struct rpc_call *call)
 {

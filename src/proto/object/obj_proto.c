@@ -696,6 +696,8 @@ obj_rw_encode(struct codec_wr *w, const struct obj_rw *m)
 		codec_wr_u64(w, m->proof);
 	if (bits & RW_SPAN)
 		wr_span(w, m->span);
+	if (m->rw_flags & OBJ_RW_NAMED)
+		codec_wr_u64(w, m->name);
 	if (m->rw_flags & (OBJ_RW_RECONSTRUCT | OBJ_RW_PARTS))
 		wr_var(w, m->members);
 	wr_key(w, &m->dkey);
@@ -735,6 +737,7 @@ obj_rw_decode(const uint8_t *buf, size_t len, struct obj_scratch *s, struct obj_
 		codec_rd_fail(&rd);
 	m->proof = (bits & RW_PROOF) ? codec_rd_u64(&rd) : 0;
 	m->span = rd_span_if(&rd, bits & RW_SPAN, false);
+	m->name = (m->rw_flags & OBJ_RW_NAMED) ? codec_rd_u64(&rd) : 0;
 	m->members = 0;
 	if (m->rw_flags & (OBJ_RW_RECONSTRUCT | OBJ_RW_PARTS))
 		m->members = (uint32_t)rd_var_max(&rd, UINT32_MAX);

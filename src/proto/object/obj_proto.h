@@ -147,6 +147,11 @@ enum obj_rw_flags {
 	OBJ_RW_DIRECT = 1 << 14,
 	/* Update of one array, with FEAT_WIDE_FILES: sizes[0] of the reply is its former end. */
 	OBJ_RW_FORMER_END = 1 << 15,
+	/* With FORMER_END and FEAT_LEVEL_7: the leader remembers the reply under `name`. */
+	OBJ_RW_NAMED = 1 << 16,
+	/* With NAMED: it changes nothing. The leader refuses that update from now on, and repeats
+	 * its reply; the epoch is 0 if it knows of none. */
+	OBJ_RW_ABANDON = 1 << 17,
 };
 /* Whose memory a member pulls from, if not its leader's. */
 struct obj_origin {
@@ -209,6 +214,7 @@ struct obj_rw { /* OPC_OBJ_UPDATE, OPC_OBJ_FETCH request */
 	 * the leader included. */
 	uint32_t members;
 	struct obj_span span; /* update: what its call writes without a gap, up to this request */
+	uint64_t name;        /* OBJ_RW_NAMED: of that call */
 	struct obj_sums sums; /* update, OBJ_RW_SUMS */
 	uint64_t sums_room;   /* fetch, OBJ_RW_SUMS: bytes in the bulk for checksums; 0 = none */
 };

@@ -314,6 +314,25 @@ obj_rw_from_client(struct obj_rw *m)
 		m->iods[i].iod_flags &= DAOS_COND_MASK;
 }
 
+static int co_fn
+update_serve(struct obj_svc *svc, struct rpc_in *in, struct obj_rw *m, struct cont_shard *cont,
+	     uint64_t *ret_epoch, uint64_t *ret_former_end)
+{
+	const uint32_t asked = m->rw_flags;
+	struct named_update *named = NULL;
+	int rc = (asked & OBJ_RW_NAMED) != 0 ? obj_named_begin(svc, m, &named) : 0;
+
+	if (rc != 0)
+		return rc;
+	m->rw_flags &= ~(uint32_t)(OBJ_RW_FORMER_END | OBJ_RW_NAMED); /* they concern the leader */
+	if ((asked & OBJ_RW_FORMER_END) != 0)
+		*ret_former_end = obj_end_at(svc, in, cont, m, DAOS_EPOCH_MAX);
+	rc = obj_locks_bypassed(cont, m) ? -DER_NONEXIST
+					 : obj_update_entered(svc, in, m, cont, ret_epoch);
+	obj_named_end(named, rc == 0 ? *ret_epoch : 0, *ret_former_end);
+	return rc;
+}
+
 void
 obj_update_handle(struct rpc_in *in, void *arg)
 {
@@ -342,15 +361,12 @@ obj_update_handle(struct rpc_in *in, void *arg)
 		rc = obj_dir_layout_admit(svc, in, cont, &m.head, &m);
 	if (rc == 0)
 		rc = obj_span_update(svc, cont, &m);
-	if (rc == 0 && (m.rw_flags & OBJ_RW_FORMER_END) != 0) {
-		m.rw_flags &= ~(uint32_t)OBJ_RW_FORMER_END;
-		former_end = obj_end_before(svc, in, cont, &m);
-		rep.iod_nr = 1;
+	if (rc == 0) {
+		rep.iod_nr = (m.rw_flags & OBJ_RW_FORMER_END) != 0;
+		rc = (m.rw_flags & OBJ_RW_ABANDON) != 0
+			 ? obj_named_abandon(svc, in, cont, &m, &rep.epoch, &former_end)
+			 : update_serve(svc, in, &m, cont, &rep.epoch, &former_end);
 	}
-	if (rc == 0)
-		rc = obj_locks_bypassed(cont, &m)
-			 ? -DER_NONEXIST
-			 : obj_update_entered(svc, in, &m, cont, &rep.epoch);
 	if (rc == 0)
 		rep.dir_advice = obj_dir_advice(svc, cont, &m, true);
 	if (rc == 0 && daos_obj_id2type(m.head.oid) == DAOS_OT_ARRAY_BYTE &&

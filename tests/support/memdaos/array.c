@@ -2,6 +2,7 @@
 #include "client/array/dense.h"
 #include "client/lib/for_dfs.h"
 #include "memdaos_internal.h"
+#include "client/lib/writes.h"
 
 /* --- arrays: chunk c is dkey c + 1, akey "0" --- */
 
@@ -272,6 +273,15 @@ dc_array_append(daos_handle_t oh, d_sg_list_t *sgl, int (*check)(daos_handle_t t
 		void *arg, daos_off_t *ret_off)
 {
 	return end_change(oh, sgl, 0, check, arg, ret_off);
+}
+
+/* Every write is atomic here. */
+int
+dc_array_abandon(daos_handle_t oh, uint64_t name, daos_range_t range, uint32_t timeout_ms,
+		 uint64_t *ret_gap)
+{
+	*ret_gap = UINT64_MAX;
+	return 0;
 }
 
 int

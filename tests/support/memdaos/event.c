@@ -1,6 +1,7 @@
 /* Events and queues of the double: a call is made at once, or when its event is polled. */
 #include "client/lib/for_dfs.h"
 #include "memdaos_internal.h"
+#include "client/lib/writes.h"
 
 _Thread_local bool mem_later;
 
@@ -302,6 +303,17 @@ int
 dc_job_launch(daos_event_t *ev, dc_job_fn_t fn, void *arg)
 {
 	return mem_run(&(struct call){.job = fn, .job_arg = arg}, ev);
+}
+
+int
+dc_job_launch_write(daos_event_t *ev, dc_job_fn_t fn, void *arg)
+{
+	return dc_job_launch(ev, fn, arg);
+}
+
+void
+dc_job_data_next(void)
+{
 }
 
 int

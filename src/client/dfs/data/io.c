@@ -10,12 +10,14 @@
 
 #include "client/dfs/core/series.h"
 #include "client/dfs/core/upcalls.h"
+#include "client/dfs/data/abandon.h"
 #include "client/dfs/data/data.h"
 #include "client/dfs/delayed/state.h"
 #include "client/dfs/inode/guard.h"
 #include "client/dfs/inode/rollback.h"
 #include "client/dfs/inode/opens.h"
 #include "client/dfs/stream/buffered.h"
+#include "client/lib/writes.h"
 
 static daos_size_t
 sgl_bytes(const d_sg_list_t *sgl)
@@ -141,6 +143,7 @@ array_io(daos_handle_t oh, struct io *io)
 	if (!io->write)
 		return daos_array_read(oh, DAOS_TX_NONE, &io->iod, io->sgl, NULL);
 	series_written(io->inode, &io->iod);
+	dc_job_data_next();
 	der = daos_array_write(oh, DAOS_TX_NONE, &io->iod, io->sgl, NULL);
 	rc = array_changed(io->dfs, io->inode, oh, daos_der2errno(der));
 	return der != 0 ? der : daos_errno2der(rc);
@@ -296,7 +299,7 @@ io_async(dfs_obj_t *obj, const struct io *from, daos_event_t *ev)
 	if (array_ready(obj, io->write, &oh))
 		io->oh = oh;
 	file_enter(obj->dfs, obj->inode, false);
-	rc = dc_job_launch(ev, io_job, io);
+	rc = (io->write ? dc_job_launch_write : dc_job_launch)(ev, io_job, io);
 	if (rc != 0)
 		file_leave(obj->dfs, obj->inode, false);
 	if (rc != 0)
@@ -419,6 +422,25 @@ dfs_writex(dfs_t *dfs, dfs_obj_t *obj, dfs_iod_t *iod, d_sg_list_t *sgl, daos_ev
 	if (iod == NULL || sgl == NULL)
 		return EINVAL;
 	return io_many(obj, &(struct io){.sgl = sgl, .write = true}, iod, ev);
+}
+
+int
+dfs_write_abandon(dfs_obj_t *obj, uint64_t name, daos_range_t range, uint32_t timeout_ms,
+		  daos_off_t *ret_gap)
+{
+	daos_handle_t oh;
+	int rc = io_check(obj->dfs, obj, true);
+
+	*ret_gap = UINT64_MAX;
+	if (rc == 0 && (inode_entry(obj->inode).flags & E_SMALL) != 0)
+		rc = dfs_obj_check(obj); /* the writer may have moved the data */
+	if (rc != 0 || (inode_entry(obj->inode).flags & E_SMALL) != 0)
+		return rc;
+	rc = array_prepare(obj->dfs, obj->inode, true, &oh);
+	if (rc != 0)
+		return rc;
+	rc = daos_der2errno(dc_array_abandon(oh, name, range, timeout_ms, ret_gap));
+	return array_changed(obj->dfs, obj->inode, oh, rc);
 }
 
 /* --- appending --- */

@@ -6,12 +6,14 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include <daos/common.h>
 
 #include "client/dfs/data/data.h"
 #include "client/dfs/older_pools/older_pools.h"
 #include "client/dfs/inode/rollback.h"
+#include "client/lib/writes.h"
 
 /* Writers that meet this often in one write are better off with the array. */
 enum { CONFLICTS_MAX = 3 };
@@ -173,23 +175,39 @@ small_put(struct edit *ed, const daos_array_iod_t *iod, const d_sg_list_t *sgl)
 }
 
 struct writing {
+	struct dfs_inode *inode;
 	const daos_array_iod_t *iod;
 	const d_sg_list_t *sgl;
 };
+
+/* Is the running job the only call on the file? Beside another one, its update may conflict. */
+static bool
+job_is_alone(const struct dfs_inode *inode)
+{
+	bool alone;
+
+	inode_lock(inode);
+	alone = inode->open != NULL && inode->open->open_nr <= MAX(inode->open->user_nr, 1) + 1;
+	inode_unlock(inode);
+	return alone;
+}
 
 static int
 write_fn(struct edit *ed, void *arg)
 {
 	const struct writing *w = arg;
+	int rc = ed->conflict_nr >= CONFLICTS_MAX ? EDIT_ARRAY : small_put(ed, w->iod, w->sgl);
 
-	return ed->conflict_nr >= CONFLICTS_MAX ? EDIT_ARRAY : small_put(ed, w->iod, w->sgl);
+	if (rc == 0 && job_is_alone(w->inode))
+		dc_job_data_next();
+	return rc;
 }
 
 int
 small_write(dfs_t *dfs, struct dfs_inode *inode, const daos_array_iod_t *iod,
 	    const d_sg_list_t *sgl)
 {
-	struct writing w = {.iod = iod, .sgl = sgl};
+	struct writing w = {.inode = inode, .iod = iod, .sgl = sgl};
 	int rc = inode_edit(dfs, inode, EDIT_BODY, write_fn, &w);
 
 	/* Only the directory's target may be full. */

@@ -56,6 +56,7 @@ obj_wide_fini(struct obj_wide *wide)
 	struct list *pos, *next;
 
 	free(wide->spans);
+	free(wide->named);
 	if (wide->locks.next == NULL)
 		return;
 	list_for_each_safe (pos, next, &wide->locks)

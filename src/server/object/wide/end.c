@@ -84,14 +84,13 @@ end_at(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 }
 
 uint64_t co_fn
-obj_end_before(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
-	       const struct obj_rw *m)
+obj_end_at(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
+	   const struct obj_rw *m, uint64_t epoch)
 {
 	uint64_t end;
 
-	return m->iod_nr == 1 && end_at(svc, in, cont, m, DAOS_EPOCH_MAX, NULL, &end) == 0
-		   ? end
-		   : UINT64_MAX;
+	return m->iod_nr == 1 && end_at(svc, in, cont, m, epoch, NULL, &end) == 0 ? end
+										  : UINT64_MAX;
 }
 
 static int co_fn

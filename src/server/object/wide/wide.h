@@ -8,11 +8,12 @@
 #include "net/rpc/rpc.h"
 
 struct obj_wide {
-	struct list locks;        /* append locks that somebody holds or waits for */
-	uint32_t waiter_nr;       /* for them */
-	struct list shared;       /* spread queries, for co_share() */
-	uint32_t spread_nr;       /* under way, or waiting for a shared answer */
-	struct span_table *spans; /* NULL before the first span */
+	struct list locks;         /* append locks that somebody holds or waits for */
+	uint32_t waiter_nr;        /* for them */
+	struct list shared;        /* spread queries, for co_share() */
+	uint32_t spread_nr;        /* under way, or waiting for a shared answer */
+	struct span_table *spans;  /* NULL before the first span */
+	struct named_table *named; /* NULL before the first named update */
 };
 
 void obj_wide_init(struct obj_wide *wide);

@@ -5,6 +5,8 @@
 #include "proto/object/wide_proto.h"
 #include "server/object/obj_internal.h"
 
+struct named_update;
+
 /* Read the summary of the array that the head names, at the head's epoch, as this member has it. */
 int co_fn obj_summary_read(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 			   const struct obj_head *head, struct summary *ret_summary);
@@ -13,9 +15,18 @@ int co_fn obj_summary_read(struct obj_svc *svc, const struct rpc_in *in, struct 
  * asks while no other change of the dkey is under way. -DER_NONEXIST: no. */
 int co_fn obj_end_holds(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 			const struct obj_rw *m, uint64_t epoch);
-/* Return where the array of an update ends now. UINT64_MAX: that is not known. */
-uint64_t co_fn obj_end_before(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
-			      const struct obj_rw *m);
+/* Return where the array of an update ends at an epoch. UINT64_MAX: that is not known. */
+uint64_t co_fn obj_end_at(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
+			  const struct obj_rw *m, uint64_t epoch);
+
+/* Record that an update with OBJ_RW_NAMED is under way. *ret_update may become NULL. Returns
+ * -DER_NONEXIST if it was abandoned. */
+int obj_named_begin(struct obj_svc *svc, const struct obj_rw *m, struct named_update **ret_update);
+/* Record its result. epoch is 0 if it has failed. */
+void obj_named_end(struct named_update *update, uint64_t epoch, uint64_t former_end);
+/* Serve OBJ_RW_ABANDON. */
+int co_fn obj_named_abandon(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
+			    const struct obj_rw *m, uint64_t *ret_epoch, uint64_t *ret_former_end);
 
 /* Record the span of an update, or that it has none. Call before it is stored. */
 int obj_span_update(struct obj_svc *svc, const struct cont_shard *cont, const struct obj_rw *m);

@@ -2,11 +2,13 @@
  * Writes of many chunks fill a pool. After each one that fails:
  *	- the array has not shrunk, and has every cell that was acknowledged, also to another writer
  *	- with one writer, no cell below the size is a hole
+ * The same holds for a write that is abandoned after its writer has died.
  */
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 
+#include "client/lib/writes.h"
 #include "cluster.h"
 
 enum {
@@ -14,6 +16,8 @@ enum {
 	CHUNK_CELLS = 128 << 10,
 	LEN_MAX = 24 * CHUNK_CELLS,
 	FAILURE_NR = 12,
+	KILL_NR = 30,
+	KILL_NS = 1000000,
 	FILLER = 0x5a,
 };
 
@@ -21,6 +25,7 @@ struct writer {
 	daos_handle_t oh;
 	daos_range_t range;
 	int rc;
+	struct dc_job *job; /* while a doomed write runs */
 	uint8_t buf[2 * LEN_MAX];
 };
 
@@ -95,8 +100,60 @@ fill(struct sc *sc, struct writer *w, struct writer *rival)
 	}
 }
 
+static int
+doomed_job(void *arg)
+{
+	struct writer *w = arg;
+
+	w->job = dc_job_self();
+	w->rc = transfer(w, w->range, true);
+	w->job = NULL;
+	return 0;
+}
+
+static void co_fn
+doomed_run(void *arg)
+{
+	SC_RC(dc_session_run(0, doomed_job, arg));
+}
+
+/* A cancelled call sends nothing more, so it cannot undo its write. */
 static void
-run(uint64_t seed, daos_oclass_id_t class)
+kill_writers(struct sc *sc, struct writer *w, struct writer *reader)
+{
+	uint32_t cut_nr = 0;
+
+	for (uint64_t name = 1; name <= KILL_NR; name++) {
+		const uint64_t first = 1 + sim_rand_below(sc->sim, 2 * CHUNK_CELLS);
+		daos_size_t before, size, later;
+		uint64_t gap;
+
+		SC_RC(daos_array_set_size(w->oh, DAOS_TX_NONE, 0, NULL));
+		SC_RC(transfer(w, (daos_range_t){.rg_len = first}, true));
+		w->range = (daos_range_t){.rg_idx = first, .rg_len = 6 * CHUNK_CELLS};
+		dc_array_write_name(name);
+		sc_spawn(sc, 0, doomed_run, w);
+		SC_RC(dc_sleep(1 + sim_rand_below(sc->sim, KILL_NS)));
+		if (w->job != NULL)
+			dc_job_cancel(w->job, true);
+		dc_array_write_name(0);
+		SC_RC(daos_array_get_size(w->oh, DAOS_TX_NONE, &before, NULL));
+		SC_RC(dc_array_abandon(w->oh, name, w->range, 0, &gap));
+		SC_RC(daos_array_get_size(w->oh, DAOS_TX_NONE, &size, NULL));
+		SC_CHECK(sc_join(sc, 600 * SC_SEC));
+		SC_RC(dc_sleep(11 * SC_SEC)); /* for late updates */
+		SC_RC(daos_array_get_size(w->oh, DAOS_TX_NONE, &later, NULL));
+		SC_CHECK(gap == UINT64_MAX && later == size);
+		SC_CHECK(size >= first + (w->rc == 0 ? w->range.rg_len : 0));
+		is_filled(reader, 0, size);
+		cut_nr += size < before;
+	}
+	SC_CHECK(cut_nr > 0);
+}
+
+static void
+run(uint64_t seed, daos_oclass_id_t class,
+    void (*play)(struct sc *, struct writer *, struct writer *))
 {
 	static struct writer writer, rival;
 	static struct sc sc;
@@ -110,7 +167,7 @@ run(uint64_t seed, daos_oclass_id_t class)
 	SC_RC(daos_array_open_with_attr(sc.clients[0].coh, oid, DAOS_TX_NONE, DAOS_OO_RW, 1,
 					CHUNK_CELLS, &writer.oh, NULL));
 	rival.oh = writer.oh;
-	fill(&sc, &writer, &rival);
+	play(&sc, &writer, &rival);
 	SC_RC(daos_array_close(writer.oh, NULL));
 	sc_disconnect(&sc);
 	sc_close(&sc);
@@ -119,26 +176,37 @@ run(uint64_t seed, daos_oclass_id_t class)
 static void
 plain(uint64_t seed)
 {
-	run(seed, OC_SX);
+	run(seed, OC_SX, fill);
 }
 
 static void
 replicated(uint64_t seed)
 {
-	run(seed, OC_RP_2GX);
+	run(seed, OC_RP_2GX, fill);
 }
 
 static void
 coded(uint64_t seed)
 {
-	run(seed, OC_EC_2P1GX);
+	run(seed, OC_EC_2P1GX, fill);
+}
+
+static void
+killed(uint64_t seed)
+{
+	run(seed, OC_SX, kill_writers);
+	run(seed, OC_RP_2GX, kill_writers);
+	run(seed, OC_EC_2P1GX, kill_writers);
 }
 
 int
 main(int argc, char **argv)
 {
-	static const struct sc_scene scenes[] = {
-	    {"plain", plain}, {"replicated", replicated}, {"coded", coded}, {NULL, NULL}};
+	static const struct sc_scene scenes[] = {{"plain", plain},
+						 {"replicated", replicated},
+						 {"coded", coded},
+						 {"killed", killed},
+						 {NULL, NULL}};
 
 	sc_run_scenes(argc, argv, 2, scenes);
 	return 0;

@@ -1,0 +1,14 @@
+/* The writes of helpers that have died, for dfuse. */
+#ifndef CLIENT_DFS_DATA_ABANDON_H
+#define CLIENT_DFS_DATA_ABANDON_H
+
+#include <daos_array.h>
+#include <daos_fs.h>
+
+/* dc_array_abandon() for an open file. Returns an errno value. */
+__attribute__((visibility("default"))) int dfs_write_abandon(dfs_obj_t *obj, uint64_t name,
+							     daos_range_t range,
+							     uint32_t timeout_ms,
+							     daos_off_t *ret_gap);
+
+#endif

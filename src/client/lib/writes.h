@@ -1,0 +1,28 @@
+/* What libdaos exports for the writes of libdfs. Results are DER codes. */
+#ifndef CLIENT_LIB_WRITES_H
+#define CLIENT_LIB_WRITES_H
+
+#include <daos_array.h>
+
+#include "client/lib/for_dfs.h"
+
+#pragma GCC visibility push(default)
+
+/* dc_job_launch() for a write. It runs the job until that ends, or has sent an update after
+ * dc_job_data_next(). */
+int dc_job_launch_write(daos_event_t *ev, dc_job_fn_t fn, void *arg);
+void dc_job_data_next(void);
+
+/* Give the following array writes of this thread a random name, or with 0 none. */
+void dc_array_write_name(uint64_t name);
+/*
+ * Finish the write of that name and range, whose process has died, as if it had failed. Only what
+ * it has added to the array is removed. *ret_gap is the first cell that the write may have missed
+ * although the array goes on, or UINT64_MAX. timeout_ms may be 0.
+ */
+int dc_array_abandon(daos_handle_t oh, uint64_t name, daos_range_t range, uint32_t timeout_ms,
+		     uint64_t *ret_gap);
+
+#pragma GCC visibility pop
+
+#endif

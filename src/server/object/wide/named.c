@@ -1,0 +1,117 @@
+/*
+ * The replies to the updates of named writes, for whoever cleans up after a writer that has died.
+ * README.md has the protocol. The table is set-associative, and the oldest idle entry makes room.
+ */
+#include <sys/param.h>
+
+#include <daos_errno.h>
+
+#include "base/hash.h"
+#include "base/mem.h"
+#include "server/object/wide/wide_internal.h"
+
+enum { SET_NR = 2048, WAY_NR = 8 };
+
+struct named_update {
+	uint64_t key;
+	uint64_t serial; /* 0: the entry is free */
+	uint64_t epoch;  /* 0: it is not stored */
+	uint64_t former_end;
+	uint32_t running_nr;
+	bool abandoned;
+};
+
+struct named_table {
+	uint64_t serial;
+	struct named_update sets[SET_NR][WAY_NR];
+};
+
+static bool
+is_chunk_update(const struct obj_rw *m)
+{
+	return m->iod_nr == 1 && m->iods[0].iod_type == DAOS_IOD_ARRAY && m->iods[0].iod_nr > 0;
+}
+
+/* A large chunk gets several updates of one write. */
+static uint64_t
+key_of(const struct obj_rw *m)
+{
+	uint64_t key = hash_combine(hash_combine(m->name, m->head.oid.lo), m->head.oid.hi);
+
+	key = hash_combine(key, hash_bytes(m->dkey.iov_buf, m->dkey.iov_len, 0));
+	return hash_combine(key, m->iods[0].iod_recxs[0].rx_idx);
+}
+
+/* Find or make the entry of an update. NULL: there is no room. */
+static struct named_update *
+entry_get(struct obj_svc *svc, const struct obj_rw *m)
+{
+	struct named_table *t = svc->wide.named;
+	struct named_update *set, *oldest = NULL;
+	const uint64_t key = key_of(m);
+
+	if (t == NULL && (t = svc->wide.named = mem_new(struct named_table)) == NULL)
+		return NULL;
+	set = t->sets[key % SET_NR];
+	for (struct named_update *u = set; u < set + WAY_NR; u++) {
+		if (u->serial != 0 && u->key == key)
+			return u;
+		if (u->running_nr == 0 && (oldest == NULL || u->serial < oldest->serial))
+			oldest = u;
+	}
+	if (oldest != NULL)
+		*oldest = (struct named_update){.key = key, .serial = ++t->serial};
+	return oldest;
+}
+
+int
+obj_named_begin(struct obj_svc *svc, const struct obj_rw *m, struct named_update **ret_update)
+{
+	struct named_update *u;
+
+	if (!is_chunk_update(m))
+		return -DER_INVAL;
+	u = entry_get(svc, m);
+	if (u != NULL && u->abandoned)
+		return -DER_NONEXIST;
+	if (u != NULL)
+		u->running_nr++;
+	*ret_update = u;
+	return 0;
+}
+
+/* A repeated request finds its own data, so only the first success counts. */
+void
+obj_named_end(struct named_update *update, uint64_t epoch, uint64_t former_end)
+{
+	if (update == NULL)
+		return;
+	update->running_nr--;
+	if (update->epoch == 0) {
+		update->epoch = epoch;
+		update->former_end = former_end;
+	}
+}
+
+int co_fn
+obj_named_abandon(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
+		  const struct obj_rw *m, uint64_t *ret_epoch, uint64_t *ret_former_end)
+{
+	struct named_update *u, result;
+	uint64_t end = 0;
+
+	if (!is_chunk_update(m))
+		return -DER_INVAL;
+	u = entry_get(svc, m);
+	if (u != NULL)
+		u->abandoned = true;
+	if (u == NULL || u->running_nr > 0)
+		return -DER_AGAIN;
+	result = *u;
+	/* Another client's update may have come between the look at the end and the epoch. */
+	if (result.epoch != 0)
+		end = obj_end_at(svc, in, cont, m, result.epoch - 1);
+	*ret_epoch = result.epoch;
+	*ret_former_end = MAX(result.former_end, end);
+	return 0;
+}
