@@ -11,6 +11,7 @@
 
 #include <inttypes.h>
 #include <limits.h>
+#include <linux/futex.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -34,7 +35,12 @@ enum {
 	IL_FILE_NR = 1 << 20,
 	IL_BUSY_NR = 1 << 16,
 	IL_MAILBOX_NR = 1024,
-	IL_CLAIM_S = 10, /* dfuse ignores a mailbox that was claimed earlier */
+	IL_WRITE_NR = 1024,
+	/* Every kernel sends an append of this size and so many pages in one request. */
+	IL_APPEND_BYTES = 1 << 20,
+	IL_APPEND_PAGES = 256,
+	IL_CALL_BYTES_MAX = 0x7ffff000, /* the kernel shortens longer calls */
+	IL_CLAIM_S = 10,                /* dfuse ignores a mailbox that was claimed earlier */
 };
 
 /* Requests by getxattr() on any path of the mount. */
@@ -53,6 +59,9 @@ enum {
 #define IL_IOC_WRITE  _IO(0xA3, 3)                    /* clear IL_FILE_CACHED, and renew write_ms */
 #define IL_IOC_READ   _IO(0xA3, 4)                    /* renew read_ms */
 #define IL_IOC_KEEP   _IO(0xA3, 5)                    /* sent by release 4.0.0; it does nothing */
+
+/* For a write that the library makes as a client of its own. EBUSY: only the mount may make it. */
+#define IL_IOC_DESCRIBE _IOR(0xA3, 6, struct il_object)
 
 /* Flags in the number of IL_IOC_ADOPT. */
 enum {
@@ -163,6 +172,14 @@ struct il_mailbox {
 	uint8_t unused[40];
 };
 
+/* A direct write that is under way. Its thread holds the robust mutex while name is not 0, so a
+ * name without a holder is that of a killed write. */
+struct il_write {
+	pthread_mutex_t running;
+	_Atomic uint64_t name; /* dc_array_write_name(); it is set last */
+	_Atomic uint64_t ino, off, len;
+};
+
 /* What every user may read, and only dfuse writes. */
 struct il_state {
 	uint64_t cookie;
@@ -183,14 +200,17 @@ struct il_state {
 	_Atomic uint32_t unstored_nr;
 };
 
-/* The owner and root have one of these. Each guest has another, of which only files is used. */
+/* The owner and root have one of these. Each guest has another, of which only writes and files are
+ * used. */
 struct il_shared {
 	uint64_t cookie;
 	_Atomic uint32_t generation; /* a dfuse that takes the mount over increments it */
 	/* Of the owner's segment: whoever knows it has access to the segment. Each dfuse draws its
 	 * own. */
 	_Atomic uint64_t secret;
-	uint8_t unused[(24 << 16) - 8];
+	_Atomic uint64_t write_nr; /* of writes: 0 until dfuse has prepared them */
+	struct il_write writes[IL_WRITE_NR];
+	uint8_t unused[(24 << 16) - 16 - IL_WRITE_NR * sizeof(struct il_write)];
 	/* By il_busy_idx(): how many directories the kernel knows and how many handles are open. */
 	_Atomic uint32_t busy_nr[IL_BUSY_NR];
 	struct il_mailbox mailboxes[IL_MAILBOX_NR];
@@ -225,6 +245,13 @@ static inline bool
 il_claim_holds(uint64_t claim)
 {
 	return claim != 0 && il_before((uint32_t)claim, IL_CLAIM_S * 1000);
+}
+
+/* The kernel takes the owner out of a robust mutex when that dies. */
+static inline bool
+il_is_held(const pthread_mutex_t *mutex)
+{
+	return (__atomic_load_n(&mutex->__data.__lock, __ATOMIC_SEQ_CST) & FUTEX_TID_MASK) != 0;
 }
 
 /* Return the inode number that the mount shows for an object. */

@@ -155,6 +155,11 @@ cache_read(const struct dfuse_conf *conf, daos_handle_t coh, struct dfuse_cache 
 	int rc;
 
 	*ret_cache = (struct dfuse_cache){0};
+	if (conf->disable_caching && conf->driver_buffers) {
+		snprintf(err, err_len,
+			 "--driver-buffers needs the page cache; leave out --disable-caching");
+		return EINVAL;
+	}
 	if (conf->disable_caching)
 		return 0;
 	*ret_cache = (struct dfuse_cache){.attr = 1,
@@ -166,6 +171,7 @@ cache_read(const struct dfuse_conf *conf, daos_handle_t coh, struct dfuse_cache 
 	if (daos_handle_is_inval(coh))
 		return 0;
 	rc = times_read(coh, ret_cache, err, err_len);
+	ret_cache->pages |= conf->driver_buffers;
 	if (rc == 0 && conf->write_behind == WB_AS_CONTAINER)
 		rc = write_behind_read(coh, &write_behind, err, err_len);
 	ret_cache->write_behind = write_behind == WB_ON || write_behind == WB_ALL;

@@ -82,7 +82,7 @@ struct dfuse_conf {
 	const char *snap_name; /* what to mount instead of the latest state, or ... */
 	uint64_t snap_epoch;   /* ... its epoch; 0 = none */
 	bool foreground, read_only, multi_user;
-	bool disable_caching, local_locks, parallel_writes;
+	bool disable_caching, local_locks, parallel_writes, driver_buffers;
 	bool atomic_append; /* descriptors that append are direct, even if they cannot be mapped
 			       then */
 	bool hard;          /* calls wait for absent servers without limit */

@@ -37,9 +37,9 @@ init_amend(struct dfuse *d, const struct fuse_in_header *in, struct fuse_init_ou
 	d->async_direct = offer->minor >= 42; /* Linux 6.14 */
 	d->expires_names = (flags2 & HAS_EXPIRE_ONLY) != 0;
 	/* libfuse stops at 1 MiB. The kernel lowers this to fs.fuse.max_pages_limit. A buffer that
-	 * is not aligned has one page more. */
+	 * is not aligned has one page more, and each buffer of a writev() takes a page. */
 	out->max_write = DFUSE_WRITE_MAX;
-	out->max_pages = DFUSE_WRITE_MAX / getpagesize() + 1;
+	out->max_pages = MAX(DFUSE_WRITE_MAX / getpagesize() + 1, IL_APPEND_PAGES);
 	out->flags |= offer->flags & FUSE_PARALLEL_DIROPS; /* before 3.17, libfuse drops it */
 	if (d->kills_suid)
 		out->flags |= FUSE_HANDLE_KILLPRIV_V2;

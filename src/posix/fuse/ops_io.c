@@ -175,6 +175,7 @@ handle_release(struct handle *h)
 	node_unlock(n);
 	if (writes(h->flags) || h->delays)
 		delay_end(n);
+	bypass_killed_finish(h, true);
 	locks_drop(h, NULL);
 	dfs_ahead_destroy(h->ahead);
 	bypass_writes_note(n);
@@ -308,6 +309,7 @@ op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	struct handle *h = handle_of(fi);
 	int rc = 0;
 
+	bypass_killed_finish(h, false);
 	if (writes(h->flags) || h->delays)
 		rc = writes_finish(h, dfs_delay_flush(h->obj, DFS_FLUSH_CLOSE));
 	if (rc == 0)

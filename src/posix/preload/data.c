@@ -11,10 +11,7 @@
 
 #include "posix/preload/preload.h"
 
-enum {
-	CALL_BYTES_MAX = 0x7ffff000, /* the kernel shortens longer calls */
-	STACK_IOV_NR = 8,
-};
+enum { STACK_IOV_NR = 8 };
 
 ssize_t
 vector_check(const struct iovec *iov, int iov_nr, bool write)
@@ -31,7 +28,7 @@ vector_check(const struct iovec *iov, int iov_nr, bool write)
 			return -1;
 		bytes += iov[i].iov_len;
 	}
-	return bytes < CALL_BYTES_MAX ? (ssize_t)bytes : CALL_BYTES_MAX;
+	return bytes < IL_CALL_BYTES_MAX ? (ssize_t)bytes : IL_CALL_BYTES_MAX;
 }
 
 int
@@ -103,11 +100,16 @@ mount_is_ahead(const struct mount *m)
 }
 
 /* The kernel enforces a limit on the size of files, with a signal. */
+bool
+mount_lets_write(const struct mount *m)
+{
+	return m->dfs->amode != O_RDONLY && !mount_is_ahead(m) && size_limit() == RLIM_INFINITY;
+}
+
 static bool
 may_write(const struct file *f, int fd)
 {
-	if (f->mount->dfs->amode == O_RDONLY || mount_is_ahead(f->mount) ||
-	    size_limit() != RLIM_INFINITY)
+	if (!mount_lets_write(f->mount))
 		return false;
 	if ((f->shared->flags & IL_FILE_KERNEL_WRITES) == 0 &&
 	    (kernel_uses(f) || !il_before(f->shared->write_ms - IL_RENEW_MS, IL_LEASE_MS)))
@@ -172,6 +174,47 @@ is_fenced(const struct file *f, const struct io *io)
 	return libdfs.dc_session_ended(f->mount->dfs->coh, io->session, false);
 }
 
+/* Returns NULL if all records are in use. That of a killed write stays until dfuse has seen it. */
+static struct il_write *
+record_claim(struct il_shared *shared)
+{
+	static THREAD_LOCAL uint32_t idx;
+
+	for (uint32_t i = 0; i < shared->write_nr; i++, idx++) {
+		struct il_write *w = &shared->writes[idx % IL_WRITE_NR];
+		int err = w->name == 0 ? pthread_mutex_trylock(&w->running) : EBUSY;
+
+		if (err == EOWNERDEAD)
+			err = pthread_mutex_consistent(&w->running);
+		if (err == 0 && w->name == 0)
+			return w;
+		if (err == 0)
+			pthread_mutex_unlock(&w->running);
+	}
+	return NULL;
+}
+
+/* If the process is killed meanwhile, dfuse finds the record (fuse/bypass/killed.c). */
+static int
+recorded_write(struct file *f, struct io *io, off_t off)
+{
+	struct il_write *w = record_claim(f->mount->shared);
+	int err;
+
+	if (w == NULL)
+		return PASS;
+	w->ino = f->ino;
+	w->off = off;
+	w->len = io->bytes;
+	w->name = libdfs.dc_random() | 1;
+	libdfs.dc_array_write_name(w->name);
+	err = vector_io(f->obj, io->iov, io->iov_nr, &off, true, &io->bytes);
+	libdfs.dc_array_write_name(0);
+	w->name = 0;
+	pthread_mutex_unlock(&w->running);
+	return err;
+}
+
 static int
 direct_write(struct file *f, struct io *io)
 {
@@ -187,7 +230,7 @@ direct_write(struct file *f, struct io *io)
 		writer_leave(f->shared);
 		return PASS;
 	}
-	err = vector_io(f->obj, io->iov, io->iov_nr, &off, true, &io->bytes);
+	err = recorded_write(f, io, off);
 	f->shared->version++;
 	/* After ESTALE, dfuse's copy of a removed small file is still right. */
 	if (err == 0 || (err != ESTALE && err != ENOSPC && err != EDQUOT && !is_fenced(f, io)))
@@ -296,15 +339,21 @@ direct_run(void *arg)
 }
 
 /* The engines refuse the I/O once the mount's session is fenced. */
+void
+session_run(const struct mount *m, uint64_t session, int (*fn)(void *arg), void *arg)
+{
+	if (session == 0)
+		fn(arg);
+	else if (libdfs.dc_session_join(m->dfs->coh, session) == 0)
+		libdfs.dc_session_run(session, fn, arg);
+}
+
 static int
 direct_in(uint64_t session, struct file *f, struct io *io)
 {
 	struct direct d = {f, io, EIO};
 
-	if (session == 0)
-		direct_run(&d);
-	else if (libdfs.dc_session_join(f->mount->dfs->coh, session) == 0)
-		libdfs.dc_session_run(session, direct_run, &d);
+	session_run(f->mount, session, direct_run, &d);
 	return d.err;
 }
 
@@ -351,8 +400,10 @@ data_io(int fd, const struct iovec *iov, int iov_nr, off_t off, bool write, ssiz
 {
 	struct io io = {.fd = fd, .iov = iov, .iov_nr = iov_nr, .at = off, .write = write};
 	struct data_call call = {.write = write, .off = off};
+	const struct transfer t = {fd, iov, iov_nr, off, write, 0};
 
-	if (lazy_io(fd, iov, iov_nr, off, write, ret))
+	if ((!write && copy_if_mapped(&t, ret)) || lazy_io(fd, iov, iov_nr, off, write, ret) ||
+	    (write && append_io(&t, ret)))
 		return true;
 	for (int i = 0; i < iov_nr; i++)
 		call.bytes += iov[i].iov_len;

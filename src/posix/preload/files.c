@@ -25,6 +25,22 @@ dev_of(const struct statx *stx)
 	return makedev(stx->stx_dev_major, stx->stx_dev_minor);
 }
 
+enum { NOTED_FD_NR = 1 << 16 };
+static _Atomic bool is_elsewhere[NOTED_FD_NR]; /* valid for FD_OTHER */
+
+bool
+fd_may_be_mounted(int fd)
+{
+	return fd >= 0 && (fd >= NOTED_FD_NR || fd_table_get(fd) != FD_OTHER || !is_elsewhere[fd]);
+}
+
+static void
+other_note(int fd, const struct statx *stx)
+{
+	if (fd < NOTED_FD_NR)
+		is_elsewhere[fd] = !S_ISREG(stx->stx_mode) || !mount_possible(dev_of(stx));
+}
+
 struct file *
 file_new(const struct statx *stx)
 {
@@ -125,6 +141,7 @@ use_file(struct use *u)
 		f = adopt(u);
 	if (f != NULL)
 		f->refs++;
+	other_note(u->fd, &u->stx);
 	if (u->delayed)
 		file_note_delayed(u->fd, u->stx.stx_ino);
 	fd_table_set(u->fd, f != NULL ? f : u->delayed ? FD_UNKNOWN : FD_OTHER);
@@ -179,6 +196,7 @@ use_run(struct use *u)
 	if (S_ISREG(u->stx.stx_mode) &&
 	    (mount_possible(dev_of(&u->stx)) || standalone_configured()))
 		return !is_left_to_mount(u) && guard_run(use_guarded, u) && u->found;
+	other_note(u->fd, &u->stx);
 	if (fd_table_get(u->fd) != FD_HIDDEN)
 		fd_table_set(u->fd, FD_OTHER);
 	return false;
@@ -255,7 +273,7 @@ file_object(struct file *f, int fd)
 }
 
 /* Neither function consults the table: another process may have adopted the descriptor. */
-void
+bool
 file_disown(int fd)
 {
 	int saved_errno = errno;
@@ -263,11 +281,12 @@ file_disown(int fd)
 
 	if (fd < 0 || !identify(fd, "", &stx) || !S_ISREG(stx.stx_mode) ||
 	    !mount_possible(dev_of(&stx)))
-		return;
+		return false;
 	mount_find(dev_of(&stx), (struct spot){.fd = fd});
 	if (mount_met(dev_of(&stx)) && ioctl(fd, IL_IOC_DISOWN) == 0)
 		file_refresh(fd);
 	errno = saved_errno;
+	return mount_met(dev_of(&stx));
 }
 
 void

@@ -2,7 +2,6 @@
  * The dfuse mounts that the process meets, found by their device numbers, and the requests to
  * their daemons. The library keeps no descriptor on a mount.
  */
-#include <linux/futex.h>
 #include <string.h>
 #include <sys/fsuid.h>
 #include <sys/shm.h>
@@ -30,13 +29,10 @@ mount_possible(dev_t dev)
 	       (foreign[minor(dev) / 64] >> minor(dev) % 64 & 1) == 0;
 }
 
-/* The kernel takes the owner out of a robust mutex when that dies. */
 bool
 mount_alive(const struct mount *m)
 {
-	return m->shared != NULL && m->state->serves == IL_VERSION &&
-	       (__atomic_load_n(&m->state->alive.__data.__lock, __ATOMIC_RELAXED) &
-		FUTEX_TID_MASK) != 0;
+	return m->shared != NULL && m->state->serves == IL_VERSION && il_is_held(&m->state->alive);
 }
 
 /* A later mount may have the device number of one that has ended. */

@@ -184,6 +184,8 @@ int fd_table_highest(void);
 /* Device, inode and mode from the kernel's cache. Keeps errno. */
 bool identify(int dir_fd, const char *path, struct statx *ret_stx);
 dev_t dev_of(const struct statx *stx);
+/* False: the descriptor was no file on a mount when the library last looked at it. */
+bool fd_may_be_mounted(int fd);
 struct file *file_new(const struct statx *stx);
 void file_put(struct file *f);
 /* If the library does the I/O of fd, call work in a guard. work may be NULL. */
@@ -196,8 +198,8 @@ dfs_obj_t *object_open(dfs_t *dfs, struct il_object *object);
 /* Connect and open the file's object if that is yet to be done. NULL: use the mount. */
 dfs_obj_t *file_object(struct file *f, int fd);
 /* Leave a file to the mount, because the kernel is about to use fd in a way that the library cannot
- * follow. */
-void file_disown(int fd);
+ * follow. Returns whether fd is a file on a mount. */
+bool file_disown(int fd);
 /* Refresh the kernel's cached size of fd, before the kernel reads by it. */
 void file_refresh(int fd);
 
@@ -261,6 +263,53 @@ int vector_io(dfs_obj_t *obj, const struct iovec *iov, int iov_nr, off_t *off, b
 uint64_t size_limit(void);
 /* Should the mount repeat a call that failed in libdfs? Otherwise *err is the call's error. */
 bool mount_decides(int *err);
+/* May the process write to the mount's container by itself at this moment? It is connected. */
+bool mount_lets_write(const struct mount *m);
+/* Call fn(arg) under a session of the mount's locks, or with 0 under none. */
+void session_run(const struct mount *m, uint64_t session, int (*fn)(void *arg), void *arg);
+
+#ifndef RWF_NOAPPEND
+#define RWF_NOAPPEND 0x20 /* Linux 6.9 */
+#endif
+
+/* A read or a write as the program has made it. */
+struct transfer {
+	int fd;
+	const struct iovec *iov;
+	int iov_nr;
+	off_t off; /* or AT_POSITION */
+	bool write;
+	int flags; /* of preadv2() and pwritev2() */
+};
+
+/* Every write is durable when it returns, so the flags that ask for that change nothing. */
+static inline bool
+flags_ignorable(int flags)
+{
+	return (flags & ~(RWF_DSYNC | RWF_SYNC | RWF_HIPRI)) == 0;
+}
+
+/* --- append.c --- */
+
+/* Serve a write that the kernel would divide, or put in the wrong place. */
+bool append_io(const struct transfer *t, ssize_t *ret);
+
+/* --- copy.c: transfers through a buffer of the library --- */
+
+/* Serve a read whose buffer is a shared mapping of a file on a mount. */
+bool copy_if_mapped(const struct transfer *t, ssize_t *ret);
+/* Serve a transfer on a mount whose memory cannot be pinned. */
+bool copy_if_unpinned(const struct transfer *t, ssize_t *ret);
+/* Finish a transfer that has returned ret, if such memory has stopped it. Returns the result. */
+ssize_t copy_rest(const struct transfer *t, ssize_t ret);
+
+/* --- mappings.c: the shared mappings of files on mounts; it may name too many --- */
+
+void mapping_add(const void *address, size_t len);
+void mapping_remove(const void *address, size_t len);
+bool mapping_overlaps(const void *address, size_t len);
+/* Has the process ever had one? */
+bool mapping_exists(void);
 
 /* --- position.c. Call these in a guard. --- */
 

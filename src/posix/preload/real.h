@@ -29,6 +29,7 @@
 #include <sys/uio.h>
 #include <sys/xattr.h>
 #include <unistd.h>
+#include <wordexp.h>
 
 #include "base/compat.h"
 
@@ -53,7 +54,8 @@ int __vdprintf_chk(int fd, int level, const char *format, va_list args);
 	X(fremovexattr) X(execve) X(mkostemps) X(mkdtemp) X(opendir) X(fdopendir) X(readdir) \
 	X(readdir_r) X(closedir) X(dirfd) X(rewinddir) X(telldir) X(seekdir) X(unshare) \
 	X(execvpe) X(fexecve) X(fsync) X(fdatasync) X(posix_fadvise) X(sync_file_range) X(syncfs) \
-	X(readahead) X(vdprintf) X(__vdprintf_chk) X(posix_spawn) X(posix_spawnp)
+	X(readahead) X(vdprintf) X(__vdprintf_chk) X(posix_spawn) X(posix_spawnp) X(munmap) X(mremap) \
+	X(vfork) X(_Fork) X(clone) X(system) X(popen) X(wordexp)
 /* clang-format on */
 
 #define REAL_INDEX(name) REAL_##name,

@@ -25,16 +25,28 @@ cancel_point(const FILE *stream)
 		pthread_testcancel();
 }
 
+/* The C library passes a large buffer of the program on, and would mark the stream after EFAULT. */
+static bool
+stream_io(FILE *stream, const struct iovec *iov, bool write, ssize_t *ret)
+{
+	const struct transfer t = {stream->_fileno, iov, 1, AT_POSITION, write, 0};
+	const char *buf = iov->iov_base;
+
+	cancel_point(stream);
+	if (!data_io(t.fd, iov, 1, t.off, write, ret))
+		return (buf < stream->_IO_buf_base || buf >= stream->_IO_buf_end) &&
+		       copy_if_unpinned(&t, ret);
+	*ret = copy_rest(&t, *ret);
+	return true;
+}
+
 static ssize_t
 stream_read(FILE *stream, void *buf, ssize_t len)
 {
 	struct iovec iov = {.iov_base = buf, .iov_len = len};
 	ssize_t ret;
 
-	cancel_point(stream);
-	return data_io(stream->_fileno, &iov, 1, AT_POSITION, false, &ret)
-		   ? ret
-		   : next_read(stream, buf, len);
+	return stream_io(stream, &iov, false, &ret) ? ret : next_read(stream, buf, len);
 }
 
 /* Like the function that it replaces: write everything, or mark the stream. */
@@ -46,8 +58,7 @@ stream_write(FILE *stream, const void *buf, ssize_t len)
 	while (done < len) {
 		struct iovec iov = {.iov_base = (char *)buf + done, .iov_len = len - done};
 
-		cancel_point(stream);
-		if (!data_io(stream->_fileno, &iov, 1, AT_POSITION, true, &ret))
+		if (!stream_io(stream, &iov, true, &ret))
 			return done + next_write(stream, iov.iov_base, len - done);
 		if (ret < 0) {
 			stream->_flags |= _IO_ERR_SEEN;

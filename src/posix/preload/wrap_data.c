@@ -2,33 +2,40 @@
 #include "posix/preload/preload.h"
 
 static bool
-buffer_io(int fd, const void *buf, size_t len, off_t off, bool write, ssize_t *ret)
+buffer_io(const struct transfer *t, ssize_t *ret)
 {
-	struct iovec iov = {.iov_base = (void *)buf, .iov_len = len};
-
 	pthread_testcancel();
-	return data_io(fd, &iov, 1, off, write, ret);
+	return data_io(t->fd, t->iov, t->iov_nr, t->off, t->write, ret);
 }
 
 /* The vector is the program's, and may be a bad pointer. */
 static bool
-vector_call(int fd, const struct iovec *iov, int nr, off_t off, bool write, ssize_t *ret)
+vector_matters(const struct transfer *t)
 {
 	if (guard_current != NULL)
 		return false;
-	if (fd_table_get(fd) == FD_OTHER && !standalone_configured())
+	if (fd_table_get(t->fd) == FD_OTHER && !standalone_configured() &&
+	    !(t->write ? fd_may_be_mounted(t->fd) : mapping_exists()))
 		return false;
-	pthread_testcancel();
-	return nr >= 0 && nr <= IOV_MAX && memory_readable(iov, nr * sizeof(*iov)) &&
-	       data_io(fd, iov, nr, off, write, ret);
+	return t->iov_nr >= 0 && t->iov_nr <= IOV_MAX &&
+	       memory_readable(t->iov, t->iov_nr * sizeof(*t->iov));
+}
+
+static bool
+vector_call(const struct transfer *t, ssize_t *ret)
+{
+	return vector_matters(t) && buffer_io(t, ret);
 }
 
 static ssize_t
 wrap_read(int fd, void *buf, size_t len)
 {
+	const struct transfer t = {fd, &(struct iovec){(void *)buf, len}, 1, AT_POSITION, false, 0};
 	ssize_t ret;
 
-	return buffer_io(fd, buf, len, AT_POSITION, false, &ret) ? ret : REAL(read)(fd, buf, len);
+	if (!buffer_io(&t, &ret))
+		ret = REAL(read)(fd, buf, len);
+	return copy_rest(&t, ret);
 }
 WRAP(read, wrap_read);
 
@@ -43,20 +50,24 @@ WRAP(__read_chk, wrap_read_chk);
 static ssize_t
 wrap_write(int fd, const void *buf, size_t len)
 {
+	const struct transfer t = {fd, &(struct iovec){(void *)buf, len}, 1, AT_POSITION, true, 0};
 	ssize_t ret;
 
-	return buffer_io(fd, buf, len, AT_POSITION, true, &ret) ? ret : REAL(write)(fd, buf, len);
+	if (!buffer_io(&t, &ret))
+		ret = REAL(write)(fd, buf, len);
+	return copy_rest(&t, ret);
 }
 WRAP(write, wrap_write);
 
 static ssize_t
 wrap_pread(int fd, void *buf, size_t len, off_t off)
 {
+	const struct transfer t = {fd, &(struct iovec){(void *)buf, len}, 1, off, false, 0};
 	ssize_t ret;
 
-	if (off >= 0 && buffer_io(fd, buf, len, off, false, &ret))
-		return ret;
-	return REAL(pread)(fd, buf, len, off);
+	if (off < 0 || !buffer_io(&t, &ret))
+		ret = REAL(pread)(fd, buf, len, off);
+	return copy_rest(&t, ret);
 }
 WRAP(pread, wrap_pread);
 WRAP(pread64, wrap_pread);
@@ -73,11 +84,12 @@ WRAP(__pread64_chk, wrap_pread_chk);
 static ssize_t
 wrap_pwrite(int fd, const void *buf, size_t len, off_t off)
 {
+	const struct transfer t = {fd, &(struct iovec){(void *)buf, len}, 1, off, true, 0};
 	ssize_t ret;
 
-	if (off >= 0 && buffer_io(fd, buf, len, off, true, &ret))
-		return ret;
-	return REAL(pwrite)(fd, buf, len, off);
+	if (off < 0 || !buffer_io(&t, &ret))
+		ret = REAL(pwrite)(fd, buf, len, off);
+	return copy_rest(&t, ret);
 }
 WRAP(pwrite, wrap_pwrite);
 WRAP(pwrite64, wrap_pwrite);
@@ -85,29 +97,36 @@ WRAP(pwrite64, wrap_pwrite);
 static ssize_t
 wrap_readv(int fd, const struct iovec *iov, int nr)
 {
+	const struct transfer t = {fd, iov, nr, AT_POSITION, false, 0};
 	ssize_t ret;
 
-	return vector_call(fd, iov, nr, AT_POSITION, false, &ret) ? ret : REAL(readv)(fd, iov, nr);
+	if (!vector_call(&t, &ret))
+		ret = REAL(readv)(fd, iov, nr);
+	return copy_rest(&t, ret);
 }
 WRAP(readv, wrap_readv);
 
 static ssize_t
 wrap_writev(int fd, const struct iovec *iov, int nr)
 {
+	const struct transfer t = {fd, iov, nr, AT_POSITION, true, 0};
 	ssize_t ret;
 
-	return vector_call(fd, iov, nr, AT_POSITION, true, &ret) ? ret : REAL(writev)(fd, iov, nr);
+	if (!vector_call(&t, &ret))
+		ret = REAL(writev)(fd, iov, nr);
+	return copy_rest(&t, ret);
 }
 WRAP(writev, wrap_writev);
 
 static ssize_t
 wrap_preadv(int fd, const struct iovec *iov, int nr, off_t off)
 {
+	const struct transfer t = {fd, iov, nr, off, false, 0};
 	ssize_t ret;
 
-	if (off >= 0 && vector_call(fd, iov, nr, off, false, &ret))
-		return ret;
-	return REAL(preadv)(fd, iov, nr, off);
+	if (off < 0 || !vector_call(&t, &ret))
+		ret = REAL(preadv)(fd, iov, nr, off);
+	return copy_rest(&t, ret);
 }
 WRAP(preadv, wrap_preadv);
 WRAP(preadv64, wrap_preadv);
@@ -115,31 +134,25 @@ WRAP(preadv64, wrap_preadv);
 static ssize_t
 wrap_pwritev(int fd, const struct iovec *iov, int nr, off_t off)
 {
+	const struct transfer t = {fd, iov, nr, off, true, 0};
 	ssize_t ret;
 
-	if (off >= 0 && vector_call(fd, iov, nr, off, true, &ret))
-		return ret;
-	return REAL(pwritev)(fd, iov, nr, off);
+	if (off < 0 || !vector_call(&t, &ret))
+		ret = REAL(pwritev)(fd, iov, nr, off);
+	return copy_rest(&t, ret);
 }
 WRAP(pwritev, wrap_pwritev);
 WRAP(pwritev64, wrap_pwritev);
 
-/* Every write is durable when it returns, so the flags that ask for that change nothing. */
-static bool
-flags_ignorable(int flags)
-{
-	return (flags & ~(RWF_DSYNC | RWF_SYNC | RWF_HIPRI)) == 0;
-}
-
 static ssize_t
 wrap_preadv2(int fd, const struct iovec *iov, int nr, off_t off, int flags)
 {
+	const struct transfer t = {fd, iov, nr, off, false, flags};
 	ssize_t ret;
 
-	if (off >= AT_POSITION && flags_ignorable(flags) &&
-	    vector_call(fd, iov, nr, off, false, &ret))
-		return ret;
-	return standalone_refuses(fd) ? -1 : REAL(preadv2)(fd, iov, nr, off, flags);
+	if (off < AT_POSITION || !flags_ignorable(flags) || !vector_call(&t, &ret))
+		ret = standalone_refuses(fd) ? -1 : REAL(preadv2)(fd, iov, nr, off, flags);
+	return copy_rest(&t, ret);
 }
 WRAP(preadv2, wrap_preadv2);
 WRAP(preadv64v2, wrap_preadv2);
@@ -147,15 +160,20 @@ WRAP(preadv64v2, wrap_preadv2);
 static ssize_t
 wrap_pwritev2(int fd, const struct iovec *iov, int nr, off_t off, int flags)
 {
+	const struct transfer t = {fd, iov, nr, off, true, flags};
 	ssize_t ret;
 
-	if (off >= AT_POSITION && flags_ignorable(flags) &&
-	    vector_call(fd, iov, nr, off, true, &ret))
-		return ret;
+	if (off >= AT_POSITION && flags_ignorable(flags) && vector_call(&t, &ret))
+		return copy_rest(&t, ret);
 	lazy_end(fd);
+	if (standalone_refuses(fd))
+		return -1;
+	if (off >= AT_POSITION && !flags_ignorable(flags) && vector_matters(&t) &&
+	    append_io(&t, &ret))
+		return ret;
 	if ((flags & RWF_APPEND) != 0)
 		file_disown(fd);
-	return standalone_refuses(fd) ? -1 : REAL(pwritev2)(fd, iov, nr, off, flags);
+	return copy_rest(&t, REAL(pwritev2)(fd, iov, nr, off, flags));
 }
 WRAP(pwritev2, wrap_pwritev2);
 WRAP(pwritev64v2, wrap_pwritev2);
@@ -181,18 +199,48 @@ static void *
 wrap_mmap(void *address, size_t len, int protection, int flags, int fd, off_t off)
 {
 	const struct file *known = fd_table_get(fd);
+	bool mounted = false;
 
 	if ((flags & MAP_ANONYMOUS) == 0 && guard_current == NULL) {
 		if (standalone_refuses(fd))
 			return MAP_FAILED;
 		if (known != FD_UNKNOWN && known != FD_OTHER)
 			count(COUNT_MMAP);
-		file_disown(fd);
+		mounted = file_disown(fd);
 	}
-	return REAL(mmap)(address, len, protection, flags, fd, off);
+	address = REAL(mmap)(address, len, protection, flags, fd, off);
+	if (address != MAP_FAILED && mounted && (flags & MAP_SHARED) != 0 &&
+	    (REAL(fcntl)(fd, F_GETFL) & O_ACCMODE) == O_RDWR)
+		mapping_add(address, len);
+	return address;
 }
 WRAP(mmap, wrap_mmap);
 WRAP(mmap64, wrap_mmap);
+
+/* Once the range is free, another thread may map a file there. */
+static int
+wrap_munmap(void *address, size_t len)
+{
+	mapping_remove(address, len);
+	return REAL(munmap)(address, len);
+}
+WRAP(munmap, wrap_munmap);
+
+static void *
+wrap_mremap(void *address, size_t len, size_t new_len, int flags, void *new_address)
+{
+	const bool noted = mapping_overlaps(address, 1);
+
+	if (noted && (flags & MREMAP_DONTUNMAP) == 0)
+		mapping_remove(address, len);
+	new_address = REAL(mremap)(address, len, new_len, flags, new_address);
+	if (noted && new_address == MAP_FAILED)
+		mapping_add(address, len);
+	else if (noted)
+		mapping_add(new_address, new_len);
+	return new_address;
+}
+WRAP(mremap, wrap_mremap);
 
 static bool
 may_transfer(int in_fd, int out_fd)

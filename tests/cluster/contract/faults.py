@@ -12,6 +12,7 @@ import threading
 import time
 
 from client import Client
+from killed import killed_writers
 from races import Violation
 
 WAIT_MAX_S = 180
@@ -192,4 +193,4 @@ def full_pool(site, histories, random):
 
 
 FAULTS = {fault.__name__: fault
-          for fault in (killed_mount, snapshot, killed_engines, full_quota, paused_mount, restarted_engine, full_pool)}
+          for fault in (killed_mount, snapshot, killed_engines, full_quota, paused_mount, restarted_engine, full_pool, killed_writers)}

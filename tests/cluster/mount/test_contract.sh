@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 default_tests contract_holds
-full_tests contract_whole_round contract_with_write_behind contract_with_faults contract_of_streams
+full_tests contract_whole_round contract_with_write_behind contract_with_faults contract_of_streams contract_of_killed_writers
 long_tests contract_at_length
 
 setup() {
@@ -34,5 +34,7 @@ contract_with_faults() { check_contract faults --calls 35000 --faults; }
 contract_of_streams() {
 	check_contract streams --calls 2000 --histories 1 --races {killed,stopped}_{creator,writer,reader} --dfuse-option=--write-behind=on
 }
+
+contract_of_killed_writers() { check_contract killed --calls 300 --histories 1 --races --faults killed_writers; }
 
 contract_at_length() { check_contract length --calls 200000 --histories 48 --faults; }

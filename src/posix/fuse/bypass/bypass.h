@@ -114,6 +114,14 @@ int bypass_open_take(fuse_req_t req, struct node *n, dfs_obj_t **ret_obj, uint64
 /* Close the files whose open request has not come, or all. Returns whether some are left. */
 bool bypass_early_opens_end(struct dfuse *d, bool all);
 
+/* --- killed.c: the writes of processes that have died --- */
+
+/* Prepare a segment's records of writes, unless a predecessor has. segment may be NULL. */
+void bypass_writes_init(struct il_shared *segment);
+/* Remove the gaps that killed writes have left in the handle's file. last: there is no later
+ * attempt. */
+void bypass_killed_finish(struct handle *h, bool last);
+
 /* --- files.c: open files --- */
 
 /* Decide who does the I/O of a new handle, and save it. opener: from bypass_opener(). */

@@ -323,6 +323,21 @@ ioctl_adopt(fuse_req_t req, struct il_shared *segment, struct handle *h, uint32_
 		fuse_reply_err(req, EBUSY);
 }
 
+/* The mount treats such a write like that of another node. */
+static void
+ioctl_describe(fuse_req_t req, struct handle *h)
+{
+	struct il_object object = {0};
+	struct node *n = h->node;
+
+	if ((h->flags & O_ACCMODE) != O_RDONLY && n->vol->d->lost_nr == 0 &&
+	    (node_mode_within(n, SET_ID_LEASE_MS) & (S_ISUID | S_ISGID)) == 0 &&
+	    delay_end(n) == 0 && dfs_obj_sync(h->obj) == 0 && bypass_describe(n, &object) == 0)
+		fuse_reply_ioctl(req, 0, &object, sizeof(object));
+	else
+		fuse_reply_err(req, EBUSY);
+}
+
 static void
 ioctl_disown(fuse_req_t req, struct handle *h)
 {
@@ -456,6 +471,8 @@ op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned int cmd, void *arg, struct fus
 		ioctl_disown(req, handle_of(fi));
 	else if (ours && cmd == IL_IOC_WRITE)
 		ioctl_write(req, handle_of(fi));
+	else if (ours && cmd == IL_IOC_DESCRIBE)
+		ioctl_describe(req, handle_of(fi));
 	else if (ours && cmd == IL_IOC_READ)
 		ioctl_read(req, handle_of(fi));
 	else if (ours && cmd == IL_IOC_KEEP)

@@ -74,6 +74,7 @@ guests_inherit(struct bypass *b)
 			record_free(s);
 			continue;
 		}
+		bypass_writes_init(shared);
 		*g = (struct guest){
 		    .next = b->guests, .uid = s->uid, .shm_id = s->shm_id, .shared = shared};
 		b->guests = g;
@@ -98,6 +99,7 @@ segments_inherit(struct bypass *b)
 	b->state->unstored_nr = 0;
 	b->shared->secret = b->secret;
 	b->shared->generation++;
+	bypass_writes_init(b->shared);
 	for (uint32_t i = 0; i < IL_BUSY_NR; i++)
 		b->shared->busy_nr[i] = 0;
 	guests_inherit(b);
@@ -169,6 +171,7 @@ bypass_init(struct dfuse *d)
 	b->shared = segment_create(sizeof(*b->shared), d->uid, 0600, cookie, &b->shm_id);
 	if (b->shared != NULL)
 		b->shared->secret = b->secret;
+	bypass_writes_init(b->shared);
 	state_get()->shm_id = b->shm_id;
 	state_get()->state_shm_id = b->state_shm_id;
 	state_get()->il_version = b->shared != NULL ? IL_MEMORY_VERSION : 0;
@@ -248,6 +251,7 @@ guest_get_locked(struct bypass *b, uid_t uid, bool create)
 	*g = (struct guest){.next = b->guests, .uid = uid};
 	g->shared = segment_create(sizeof(*g->shared), uid, 0600, b->state->cookie, &g->shm_id);
 	if (g->shared != NULL) {
+		bypass_writes_init(g->shared);
 		guest_save(g);
 		b->guests = g;
 		return g;

@@ -42,6 +42,9 @@ opens_direct(struct node *n, int flags)
 	const bool writes = (flags & O_ACCMODE) != O_RDONLY;
 	const struct dfuse *d = n->vol->d;
 
+	/* Only a cached transfer does not pin its buffer. The cache would split an append. */
+	if (d->conf.driver_buffers && (flags & O_APPEND) == 0)
+		return false;
 	/* A descriptor that cannot be read cannot be mapped either. */
 	if (!n->vol->cache.pages || (flags & O_ACCMODE) == O_WRONLY)
 		return true;

@@ -23,6 +23,7 @@ enum opt {
 	OPT_WRITE_BEHIND,
 	OPT_FLOCK,
 	OPT_PARALLEL_WRITES,
+	OPT_DRIVER_BUFFERS,
 	OPT_ATOMIC_APPEND,
 	OPT_MULTI_USER,
 	OPT_READ_ONLY,
@@ -66,6 +67,7 @@ static const struct option options[] = {
     {"enable-local-flock", no_argument, NULL, OPT_FLOCK},
     {"atomic-append", no_argument, NULL, OPT_ATOMIC_APPEND},
     {"parallel-writes", no_argument, NULL, OPT_PARALLEL_WRITES},
+    {"driver-buffers", no_argument, NULL, OPT_DRIVER_BUFFERS},
     {"disable-handle-sharing", no_argument, NULL, OPT_KEEP_HANDLES},
     {"multi-user", no_argument, NULL, OPT_MULTI_USER},
     {"read-only", no_argument, NULL, OPT_READ_ONLY},
@@ -164,6 +166,9 @@ usage(FILE *out)
 	    "                          shared mappings of such descriptors\n"
 	    "     --parallel-writes    processes write one file at the same time; one that maps a\n"
 	    "                          file while its threads write it can hang\n"
+	    "     --driver-buffers     accept the host buffers of GPU drivers; all reads and "
+	    "writes\n"
+	    "                          then use the page cache, which is slower\n"
 	    "     --multi-user         let other users in (needs user_allow_other in fuse.conf)\n"
 	    "     --disable-handle-sharing\n"
 	    "                          give the mount's handles to no interception library\n"
@@ -274,6 +279,9 @@ flag_set(struct parser *p, int opt)
 		break;
 	case OPT_ATOMIC_APPEND:
 		c->atomic_append = true;
+		break;
+	case OPT_DRIVER_BUFFERS:
+		c->driver_buffers = true;
 		break;
 	case OPT_PARALLEL_WRITES:
 		c->parallel_writes = true;

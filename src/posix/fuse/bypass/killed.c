@@ -1,0 +1,87 @@
+/*
+ * The direct writes of processes that were killed. The chunks of a write travel side by side, so
+ * the last may have arrived without the first. A library publishes each write, and when the dying
+ * process closes the file, dfuse has the servers take back what lies beyond the first gap.
+ */
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "client/dfs/data/abandon.h"
+#include "posix/fuse/dfuse.h"
+
+/* The process cannot end before its close is answered. After this time, the release goes on. */
+enum { CLOSE_MS = 5000 };
+
+void
+bypass_writes_init(struct il_shared *segment)
+{
+	pthread_mutexattr_t attr;
+
+	if (segment == NULL || segment->write_nr == IL_WRITE_NR)
+		return;
+	pthread_mutexattr_init(&attr);
+	pthread_mutexattr_setpshared(&attr, PTHREAD_PROCESS_SHARED);
+	pthread_mutexattr_setrobust(&attr, PTHREAD_MUTEX_ROBUST);
+	for (struct il_write *w = segment->writes; w < segment->writes + IL_WRITE_NR; w++) {
+		pthread_mutex_init(&w->running, &attr);
+		w->name = 0;
+	}
+	pthread_mutexattr_destroy(&attr);
+	segment->write_nr = IL_WRITE_NR;
+}
+
+static void
+gap_tell(struct node *n, uint64_t gap, uint64_t end, int rc)
+{
+	char name[DFS_MAX_NAME + 1] = "", text[DFS_MAX_NAME + 320];
+
+	node_parent_id(n, name);
+	snprintf(
+	    text, sizeof(text),
+	    "a program was killed while it wrote '%s', and bytes %" PRIu64 " to %" PRIu64
+	    " may have zeros or old data. The file was not cut there (%s); write that part again",
+	    name, gap, end - 1, rc != 0 ? strerror(rc) : "other data may follow");
+	user_tell(n->vol->d, text);
+}
+
+/* The user of the segment can write anything into it, so the range is only what to ask about. */
+static void
+write_finish(struct handle *h, struct il_write *w, uint64_t name, bool last)
+{
+	const daos_range_t range = {.rg_idx = w->off, .rg_len = w->len};
+	struct node *n = h->node;
+	daos_off_t gap = UINT64_MAX;
+	int rc = 0;
+
+	if (range.rg_len <= IL_CALL_BYTES_MAX && range.rg_idx <= INT64_MAX - range.rg_len)
+		rc = dfs_write_abandon(h->obj, name, range, last ? 0 : CLOSE_MS, &gap);
+	node_changed(n);
+	node_attrs_drop(n);
+	if ((rc != 0 && !last) || !atomic_compare_exchange_strong(&w->name, &name, 0))
+		return;
+	if (rc != 0 || gap != UINT64_MAX)
+		gap_tell(n, rc != 0 ? range.rg_idx : gap, range.rg_idx + range.rg_len, rc);
+}
+
+void
+bypass_killed_finish(struct handle *h, bool last)
+{
+	struct node *n = h->node;
+	struct il_shared *segment = NULL;
+
+	if ((h->flags & O_ACCMODE) == O_RDONLY)
+		return;
+	node_lock(n);
+	if (h->user != HANDLE_KERNEL && n->opened->bypass.file != NULL && n->opened->bypass.written)
+		segment = n->opened->bypass.segment;
+	node_unlock(n);
+	for (uint32_t i = 0; segment != NULL && i < IL_WRITE_NR; i++) {
+		struct il_write *w = &segment->writes[i];
+		const uint64_t name = w->name;
+
+		if (name != 0 && w->ino == node_ino(n) && !il_is_held(&w->running) &&
+		    w->name == name)
+			write_finish(h, w, name, last);
+	}
+}

@@ -1,0 +1,81 @@
+"""Writers that are killed in a write of many chunks, while one engine may be behind the others.
+
+Every byte of a write that has returned must stay. A sole writer that extends a file leaves a beginning of its write, and nothing else.
+"""
+import itertools
+import os
+import signal
+import subprocess
+import sys
+import time
+
+from races import Violation
+
+MIB = 1 << 20
+WRITER = """
+import os, sys
+fd, first, length = os.open(sys.argv[1], os.O_WRONLY), int(sys.argv[2]), int(sys.argv[3])
+os.write(fd, b"a" * first)
+data = b"k" * length
+print(flush=True); input()
+os.write(fd, data)
+print(flush=True); input()
+"""
+COMPANY = ("none", "none", "none", "preallocated", "behind", "inside")
+
+
+def write_at(path, offset, data):
+    with open(path, "r+b", buffering=0) as file:
+        os.pwrite(file.fileno(), data, offset)
+
+
+def runs(data):
+    return " ".join(f"{sum(1 for _ in group)}*{chr(value)!r}" for value, group in itertools.groupby(data))
+
+
+def kill_one(site, random, name):
+    client = random.choice([client for client in site.clients if client.environment])
+    company, first, length = random.choice(COMPANY), random.randrange(MIB, 3 * MIB), random.randrange(6 * MIB, 14 * MIB)
+    engine, delay = random.choice([None, *site.engines()]), random.random()
+    path, other, reader = (f"{mount.path}/{name}" for mount in (client.mount, *random.choices(site.mounts, k=2)))
+    marks = {"behind": first + length + 5, "inside": first + length - random.randrange(1, 3 * MIB)}
+    with open(path, "xb") as file:
+        file.truncate(first + length if company == "preallocated" else 0)
+    job = subprocess.Popen([sys.executable, "-BS", "-c", WRITER, path, str(first), str(length)], env=os.environ | client.environment,
+                           stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
+    if not job.stdout.readline():
+        raise Violation(f"the first write of {client.name} has failed")
+    if company in marks:
+        write_at(other, marks[company], b"o")
+    if engine:
+        os.kill(engine, signal.SIGSTOP)
+    try:
+        job.stdin.write(b"\n")
+        time.sleep(0.2 + 0.3 * delay if engine else 0.03 * delay)
+        job.kill()
+    finally:
+        if engine:
+            time.sleep(0.05)
+            os.kill(engine, signal.SIGCONT)
+    returned = bool(job.communicate()[0])
+    size = os.stat(reader).st_size
+    with open(reader, "rb") as file:
+        data = file.read()
+    os.unlink(path)
+    site.call_nr += 4
+
+    least = marks[company] + 1 if company in marks else first + length if company == "preallocated" else first
+    holds = size == len(data) >= least and data.startswith(b"a" * first + b"k" * length * returned)
+    if company == "none":
+        holds = holds and data[first:] == b"k" * (size - first)
+    elif company in marks:
+        holds = holds and data[marks[company]] in (b"o" if company == "behind" else b"ok")
+    if not holds:
+        raise Violation(f"{client.name} was killed in a write of {length} bytes at {first}, with the company '{company}'; "
+                        f"the size is {size}, and the file has {runs(data)}")
+
+
+def killed_writers(site, histories, random):
+    yield
+    for n in range(12):
+        kill_one(site, random, f"killed{n}")

@@ -1,0 +1,46 @@
+# shellcheck shell=bash
+# Data that the libraries must handle themselves: appends, special memory, children, and writes that nobody polls for.
+. "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
+
+default_tests library_unpolled library_driver_buffers
+full_tests library_appends library_reads_into_mapping library_lazy_children
+
+sources=$helpers/interception
+pil4dfs=$prefix/lib64/libpil4dfs.so ioil=$prefix/lib64/libioil.so
+
+with_second_mount() { # with_second_mount CASE [NAME=VALUE...]: run that case of exact_writes.py
+	local dir
+	dir=$(mktemp -d "$mnt/XXXXXX")
+	mkdir -p second
+	dfuse -m "$work/second" --pool tank --cont home
+	env "${@:2}" python3 -B "$sources/exact_writes.py" "$1" "$dir" "$work/second/${dir##*/}"
+	unmount "$work/second"
+}
+
+library_unpolled() {
+	gcc -O1 -o unpolled "$helpers/programs/unpolled.c" -I"$prefix/include" -L"$prefix/lib64" -Wl,-rpath,"$prefix/lib64" -ldfs -ldaos
+	./unpolled tank home "$mnt"
+}
+
+library_driver_buffers() {
+	gcc -D_GNU_SOURCE -O1 -o driver_buffers "$sources/driver_buffers.c"
+	./driver_buffers || skip "memfd_secret() gives no memory here"
+	for library in "$ioil" "$pil4dfs"; do
+		env -C "$(mktemp -d "$mnt/XXXXXX")" LD_PRELOAD="$library" "$work/driver_buffers"
+	done
+	LD_PRELOAD=$pil4dfs D_IL_MOUNT_POINT=$work/none D_IL_POOL=tank D_IL_CONTAINER=home bash -c "cd '$work/none' && '$work/driver_buffers'"
+	mkdir cached
+	fails_with "--driver-buffers" dfuse -m "$work/cached" --pool tank --cont home --driver-buffers --disable-caching
+	dfuse -m "$work/cached" --pool tank --cont home --driver-buffers
+	env -C "$(mktemp -d cached/XXXXXX)" "$work/driver_buffers" mount
+	unmount "$work/cached"
+}
+
+library_appends() {
+	with_second_mount appends LD_PRELOAD="$ioil"
+	with_second_mount appends LD_PRELOAD="$pil4dfs"
+}
+
+library_reads_into_mapping() { with_second_mount mapping LD_PRELOAD="$ioil"; }
+
+library_lazy_children() { with_second_mount children LD_PRELOAD="$pil4dfs" D_IL_LAZY_OPEN=1; }
