@@ -269,6 +269,12 @@ hail_expired(struct xs_timer *t)
 		rpc_call_cancel(h->call);
 }
 
+static struct op *
+whole_of(struct op *op)
+{
+	return op->whole != NULL ? op->whole : op;
+}
+
 /* A client that was idle may have missed the map without this target. If the target does not even
  * answer a ping, the client asks for a new map after a second instead of three. */
 static int co_fn
@@ -278,11 +284,10 @@ attempt_call(const struct attempt *at, struct rpc_peer *peer, struct rpc_call *c
 	struct op *op = at->r->op;
 	uint64_t now_ns = xs_now_ns(op->ctx->xs), heard_ns = rpc_peer_heard_ns(peer);
 	struct hail h;
-	struct op *whole = op->whole != NULL ? op->whole : op;
 	int rc;
 
-	if (at->r->opc == OPC_OBJ_UPDATE && whole->data == OP_DATA_NEXT)
-		whole->data = OP_DATA_GONE;
+	if (at->r->opc == OPC_OBJ_UPDATE && whole_of(op)->data == OP_DATA_NEXT)
+		whole_of(op)->data = OP_DATA_GONE;
 	if (heard_ns == 0 || now_ns < heard_ns + 2 * LEASE_MS * 1000000ull ||
 	    at->r->obj->shape.group_size == 1 ||
 	    now_ns > at->begin_ns + (LEASE_MS + HAIL_MS) * 1000000ull)
@@ -310,6 +315,9 @@ attempt_send(struct attempt *at, struct rpc_peer *peer, void **buf, enum verdict
 
 	*ret_verdict = V_FINAL;
 	call.hlc = client_hlc(r->op->ctx->client);
+	/* A new target would ask for the capability, and nobody may poll to send it. */
+	if (whole_of(r->op)->data == OP_DATA_NEXT && rpc_peer_heard_ns(peer) == 0)
+		at->send_cap = true;
 	rc = body_build(at, *buf, iov, &call.body_nr);
 	if (rc == -DER_AGAIN)
 		*ret_verdict = V_LOCKED;

@@ -59,20 +59,22 @@ def kill_one(site, random, name):
             os.kill(engine, signal.SIGCONT)
     returned = bool(job.communicate()[0])
     size = os.stat(reader).st_size
-    with open(reader, "rb") as file:
-        data = file.read()
+    fd = os.open(reader, os.O_RDONLY | os.O_DIRECT)  # a read of a gap that stays would wait for 10 s
+    data = os.pread(fd, 32 * MIB if company == "none" or returned else first, 0)
+    mark = os.pread(fd, 1, marks[company]) if company in marks else b""
+    os.close(fd)
     os.unlink(path)
     site.call_nr += 4
 
     least = marks[company] + 1 if company in marks else first + length if company == "preallocated" else first
-    holds = size == len(data) >= least and data.startswith(b"a" * first + b"k" * length * returned)
+    holds = size >= least and data.startswith(b"a" * first + b"k" * length * returned)
     if company == "none":
         holds = holds and data[first:] == b"k" * (size - first)
     elif company in marks:
-        holds = holds and data[marks[company]] in (b"o" if company == "behind" else b"ok")
+        holds = holds and mark in (b"o", b"k" if company == "inside" else b"o")
     if not holds:
         raise Violation(f"{client.name} was killed in a write of {length} bytes at {first}, with the company '{company}'; "
-                        f"the size is {size}, and the file has {runs(data)}")
+                        f"the size is {size}, the mark is {mark}, and the file begins with {runs(data)}")
 
 
 def killed_writers(site, histories, random):
