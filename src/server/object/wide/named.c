@@ -108,10 +108,11 @@ obj_named_abandon(struct obj_svc *svc, const struct rpc_in *in, struct cont_shar
 	if (u == NULL || u->running_nr > 0)
 		return -DER_AGAIN;
 	result = *u;
-	/* Another client's update may have come between the look at the end and the epoch. */
+	/* Another client's update may have come between the look at the end and the epoch. That
+	 * shows while the target still has the older versions. */
 	if (result.epoch != 0)
 		end = obj_end_at(svc, in, cont, m, result.epoch - 1);
 	*ret_epoch = result.epoch;
-	*ret_former_end = MAX(result.former_end, end);
+	*ret_former_end = MAX(result.former_end, end == UINT64_MAX ? 0 : end);
 	return 0;
 }

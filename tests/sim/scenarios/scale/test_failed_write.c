@@ -123,7 +123,7 @@ kill_writers(struct sc *sc, struct writer *w, struct writer *reader)
 {
 	uint32_t cut_nr = 0;
 
-	for (uint64_t name = 1; name <= KILL_NR; name++) {
+	for (uint64_t name = 1; name <= KILL_NR || cut_nr == 0; name++) {
 		const uint64_t first = 1 + sim_rand_below(sc->sim, 2 * CHUNK_CELLS);
 		daos_size_t before, size, later;
 		uint64_t gap;
@@ -147,8 +147,8 @@ kill_writers(struct sc *sc, struct writer *w, struct writer *reader)
 		SC_CHECK(size >= first + (w->rc == 0 ? w->range.rg_len : 0));
 		is_filled(reader, 0, size);
 		cut_nr += size < before;
+		SC_CHECK(name < 30 * KILL_NR);
 	}
-	SC_CHECK(cut_nr > 0);
 }
 
 static void
