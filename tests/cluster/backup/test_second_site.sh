@@ -28,6 +28,8 @@ far_backup() {
 	restores near far
 	restores monday far "$first"
 
+	daos filesystem list-backups "$far/far" | grep -F "$first"
+
 	echo new >near/note
 	backup near local:daos://tank/far
 	[ "$(snapshot_nr far)" = 2 ]
@@ -50,7 +52,7 @@ far_refusals() {
 	echo inside >names/dir/AAAAAAAAAA
 	daos filesystem copy --src names/. --dst "$far/names"
 
-	refused 'login scripts.*"Welcome to site 2"' "${copy[@]}" "$far/names" --remote-program 'echo; echo Welcome to site 2; daos_remote'
+	refused 'login scripts.*"Welcome to site 2"' "${copy[@]}" "$far/names" --remote-program 'echo; sleep 0.2; echo Welcome to site 2; daos_remote'
 	refused 'install daos_remote there.*absent: not found' "${copy[@]}" "$far/names" --remote-program absent
 	refused 'check --rsh' "${copy[@]}" "$far/names" --rsh absent
 	refused 'status 255 ("no route")' "${copy[@]}" "$far/names" --rsh 'sh -c "echo no route >&2; exit 255"'
@@ -63,6 +65,7 @@ far_refusals() {
 	refused 'cannot be in another system' daos filesystem diff "$far/names" --from x
 	refused 'cannot be in another system' daos container clone --src daos://tank/names --dst "$far/clone"
 	refused 'in the container that it would back up' backup daos://tank/names "$far/names/dir"
+	refused 'create it there first' daos filesystem copy --src names --dst "$far/in_parts" --part 1/2
 	not test -e out
 
 	refused 'is malformed' "${copy[@]}" "$far/names" --rsh "$relay --replace AAAAAAAAAA ../../evil"

@@ -602,6 +602,11 @@ containers_prepare(struct run *r)
 		    "--preserve-props needs a container on exactly one side of the copy");
 	if (r->copy.dry)
 		return 0;
+	if (r->dst.is_remote && !side_has_container(&r->dst) && r->copy.part_nr > 1)
+		return cli_fail(r->cli, -DER_NONEXIST,
+				"%s does not exist, and parts cannot create it in another system; "
+				"create it there first",
+				r->dst.text);
 	if (!to)
 		return file != NULL ? settings_save(r, file) : 0;
 	if (file != NULL)

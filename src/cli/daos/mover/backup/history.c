@@ -216,6 +216,7 @@ run_fs_list_backups(struct cli *cli)
 	if (rc == 0)
 		history_print(cli, &h);
 	free(h.v);
+	rc = side_remote_result(cli, &s, rc);
 	side_close(&s);
 	return rc;
 }

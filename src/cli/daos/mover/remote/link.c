@@ -199,10 +199,8 @@ bytes_take(struct remote *r, const uint8_t *bytes, size_t nr)
 		const char *why = NULL;
 
 		if (!r->greeted && memcmp(bytes, &WIRE_MAGIC[r->got_bytes], len) != 0) {
-			const size_t skip = strspn((const char *)bytes, "\r\n");
-
 			r->words_ended = true;
-			words_add(r, bytes + skip, strcspn((const char *)bytes + skip, "\n\177"));
+			words_add(r, bytes, strcspn((const char *)bytes, "\n\177"));
 			return "something else than daos_remote has printed text; the login "
 			       "scripts "
 			       "there must print nothing when there is no terminal";
@@ -231,11 +229,14 @@ static const char *
 replies_read(struct remote *r)
 {
 	const ssize_t nr = read(r->pipes.out, r->buf, sizeof(r->buf) - 1);
+	size_t blank_nr = 0; /* an empty line would make a message that quotes nothing */
 
 	if (nr <= 0)
 		return nr < 0 && (errno == EAGAIN || errno == EINTR) ? NULL : "";
 	r->buf[nr] = '\0';
-	return bytes_take(r, r->buf, (size_t)nr);
+	if (!r->greeted && r->got_bytes == 0)
+		blank_nr = strspn((const char *)r->buf, "\r\n");
+	return bytes_take(r, r->buf + blank_nr, (size_t)nr - blank_nr);
 }
 
 /* --- the end --- */
