@@ -63,6 +63,10 @@ class Site:
                 raise Violation(f"{environment['LD_PRELOAD']} does not exist")
             self.clients.append(Client(f"m{n}+{library}", self.mounts[n], environment))
 
+    def mount(self, name, container):
+        """A further mount, which the caller stops."""
+        return Mount(f"{self.scratch}/{name}", ["dfuse", "--pool", self.options.pool, "--cont", container])
+
     def stop(self):
         """The exit status of each dfuse."""
         for client in self.clients:

@@ -15,12 +15,14 @@ MIB = 1 << 20
 WRITER = """
 import os, sys
 fd, first, length = os.open(sys.argv[1], os.O_WRONLY), int(sys.argv[2]), int(sys.argv[3])
-os.write(fd, b"a" * first)
+os.write(fd, b"a" * (first // 2))
+os.write(fd, b"a" * (first - first // 2))
 data = b"k" * length
 print(flush=True); input()
 os.write(fd, data)
 print(flush=True); input()
 """
+CLASSES = ("SX", "SX", "SX", "RP_2GX", "EC_2P1GX")  # with three targets, every redundant chunk waits for the slow engine
 COMPANY = ("none", "none", "none", "preallocated", "behind", "inside")
 
 
@@ -33,14 +35,16 @@ def runs(data):
     return " ".join(f"{sum(1 for _ in group)}*{chr(value)!r}" for value, group in itertools.groupby(data))
 
 
-def kill_one(site, random, name):
+def kill_one(site, mounts, random, name):
     client = random.choice([client for client in site.clients if client.environment])
-    company, first, length = random.choice(COMPANY), random.randrange(MIB, 3 * MIB), random.randrange(6 * MIB, 14 * MIB)
+    company, first, length = random.choice(COMPANY), random.randrange(6 * MIB, 9 * MIB), random.randrange(6 * MIB, 14 * MIB)
     engine, delay = random.choice([None, *site.engines()]), random.random()
-    path, other, reader = (f"{mount.path}/{name}" for mount in (client.mount, *random.choices(site.mounts, k=2)))
+    path, other, reader = (f"{mount.path}/{name}" for mount in random.choices(mounts, k=3))
     marks = {"behind": first + length + 5, "inside": first + length - random.randrange(1, 3 * MIB)}
-    with open(path, "xb") as file:
-        file.truncate(first + length if company == "preallocated" else 0)
+    object_class = random.choice(CLASSES)
+    subprocess.run(["daos", "filesystem", "set-attr", "--path", path, "--oclass", object_class], check=True, stdout=subprocess.DEVNULL)
+    if company == "preallocated":
+        os.truncate(path, first + length)
     job = subprocess.Popen([sys.executable, "-BS", "-c", WRITER, path, str(first), str(length)], env=os.environ | client.environment,
                            stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
     if not job.stdout.readline():
@@ -73,11 +77,20 @@ def kill_one(site, random, name):
     elif company in marks:
         holds = holds and mark in (b"o", b"k" if company == "inside" else b"o")
     if not holds:
-        raise Violation(f"{client.name} was killed in a write of {length} bytes at {first}, with the company '{company}'; "
+        raise Violation(f"{client.name} was killed in a write of {length} bytes at {first} of {object_class}, with the company '{company}'; "
                         f"the size is {size}, the mark is {mark}, and the file begins with {runs(data)}")
 
 
 def killed_writers(site, histories, random):
+    """They have a container of their own, which also allows files without redundancy."""
     yield
-    for n in range(12):
-        kill_one(site, random, f"killed{n}")
+    pool, container = site.options.pool, site.options.container + "-killed"
+    subprocess.run(["daos", "container", "create", "--type=POSIX", "--properties=rd_fac:0", pool, container], check=True, stdout=subprocess.DEVNULL)
+    mounts = [site.mount(f"killed{n}", container) for n in range(2)]
+    try:
+        for n in range(12):
+            kill_one(site, mounts, random, f"file{n}")
+    finally:
+        for mount in mounts:
+            mount.stop()
+        subprocess.run(["daos", "container", "destroy", "--force", pool, container], check=True, stdout=subprocess.DEVNULL)

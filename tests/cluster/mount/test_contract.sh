@@ -35,6 +35,6 @@ contract_of_streams() {
 	check_contract streams --calls 2000 --histories 1 --races {killed,stopped}_{creator,writer,reader} --dfuse-option=--write-behind=on
 }
 
-contract_of_killed_writers() { check_contract killed --calls 200 --histories 1 --races --faults killed_writers; }
+contract_of_killed_writers() { check_contract killed --histories 1 --races --faults killed_writers; }
 
 contract_at_length() { check_contract length --calls 200000 --histories 48 --faults; }
