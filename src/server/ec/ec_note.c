@@ -82,14 +82,22 @@ hurry(struct ec_svc *svc)
 	co_waitq_wake_all(&svc->work);
 }
 
-/* Those who lead other dkeys have replicas here too, and need not be refused before they hurry. */
-static bool
-space_is_short(const struct ec_svc *svc, const struct cont_shard *cont)
+uint64_t
+ec_room_bytes(const struct pool_shard *pool)
 {
 	struct vos_space space;
 
-	vos_pool_space(cont->pool->vos, &space);
-	return (space.nvme_total != 0 ? space.nvme_free : space.scm_free) < svc->noted_bytes;
+	vos_pool_space(pool->vos, &space);
+	(void)pool_shard_spare(pool, &space);
+	return space.nvme_total != 0 ? space.nvme_free : space.scm_free;
+}
+
+/* Those who lead other dkeys have replicas here too, and need not be refused before they hurry.
+ * From here on the writers slow down (server/engine/backlog.c). */
+static bool
+space_is_short(const struct ec_svc *svc, const struct cont_shard *cont)
+{
+	return ec_room_bytes(cont->pool) < 2 * svc->noted_bytes;
 }
 
 void

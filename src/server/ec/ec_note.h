@@ -30,6 +30,8 @@ void ec_noted_wait(struct ec_svc *svc, const struct cont_shard *cont, const stru
 		   uint64_t bytes);
 /* Returns how long the oldest dkey has waited beyond the longest time that is usual. */
 uint64_t ec_notes_overdue_ms(const struct ec_svc *svc);
+/* Returns what writers have left of the tier that takes the replicas. */
+uint64_t ec_room_bytes(const struct pool_shard *pool);
 /* May a dkey of the pool wait that was not written in the last half minute? */
 bool ec_notes_wait_long(const struct ec_svc *svc, const uuid_t pool);
 

@@ -94,14 +94,16 @@ aggregation_gap(const struct cont_shard *cont)
 	return gap_for(cont->backlog.late_nr, MAX(space.scm_free / CHANGE_BYTES, LATE_BOUND_MIN));
 }
 
-/* Replicas that wait for their parity cost only space, so a burst may use what is plentiful. */
+/* Replicas that wait for their parity cost only space, so a burst may use what is plentiful. The
+ * notes miss the replicas of other leaders and those beyond their bound, so their age counts too.
+ */
 static uint32_t
 parity_gap(const struct target *t, const struct pool_shard *pool, daos_obj_id_t oid)
 {
-	uint32_t gap_ns = gap_for(ec_notes_overdue_ms(&t->ec), AGG_LATE_MS);
-
-	return gap_ns > 0 && oclass_is_ec(daos_obj_id2class(oid)) && backlog_presses(pool) ? gap_ns
-											   : 0;
+	if (!oclass_is_ec(daos_obj_id2class(oid)) || !backlog_presses(pool))
+		return 0;
+	return MAX(gap_for(t->ec.noted_bytes, ec_room_bytes(pool) + 1),
+		   gap_for(ec_notes_overdue_ms(&t->ec), AGG_LATE_MS));
 }
 
 uint32_t

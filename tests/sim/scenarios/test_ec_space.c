@@ -10,6 +10,8 @@
  *		cells that were overwritten or punched around snapshots go with those snapshots
  *	hasty	halves of stripes are written faster than they are folded: the first one that is
  *		refused finds the pool full of parity, not of copies
+ *	paced	stripes of a nearly full pool are overwritten in part: the writers slow down before
+ *		their replicas fill a target
  *	many	more dkeys are written at once than a leader notes: all are folded
  *	restarted
  *		a scan leaves out what is known to be folded, and finds all the rest
@@ -50,6 +52,7 @@ struct world {
 	daos_obj_id_t oid;
 	daos_handle_t oh, th;
 	bool stop;
+	uint32_t overwrite_nr;
 	uint8_t buf[2 * CELL];
 	uint32_t len[DKEY_MAX]; /* what there is of a dkey, from its first record on */
 	uint32_t dkey_nr;
@@ -360,6 +363,50 @@ hasty(uint64_t seed)
 	world_close(w);
 }
 
+static void co_fn
+overwriter(void *arg)
+{
+	struct world *w = arg;
+
+	while (!w->stop)
+		SC_RC(io(w, true, w->overwrite_nr++ % w->dkey_nr, 0, CELL));
+}
+
+static void
+paced(uint64_t seed)
+{
+	enum { WRITER_NR = 16, LOOK_NR = 200, FREE_PCT = 17 };
+	struct world *w = calloc(1, sizeof(*w));
+	uint64_t least = UINT64_MAX, paced_nr = 0;
+
+	SC_CHECK(w != NULL);
+	world_open(w, seed, NVME_BYTES);
+	sc_pool_set(&w->sc, "ec", DAOS_PROP_PO_SPACE_RB, 5);
+	while (w->dkey_nr % 8 != 0 || free_min(w, DAOS_MEDIA_NVME) > NVME_BYTES / 100 * FREE_PCT)
+		SC_RC(io(w, true, w->dkey_nr++, 0, 2 * CELL));
+	for (uint32_t i = 0; i < WRITER_NR; i++)
+		sc_spawn(&w->sc, 0, overwriter, w);
+	for (uint32_t i = 0; i < LOOK_NR * ENGINE_NR; i++) {
+		struct pool_tab *tab = &w->sc.nodes[i % ENGINE_NR].engine->targets[0].pools;
+		struct pool_shard *pool =
+		    container_of(pool_tab_first(tab), struct pool_shard, node);
+		struct vos_space space;
+
+		sim_run_for(w->sc.sim, 2 * SC_MS);
+		vos_pool_space(pool->vos, &space);
+		(void)pool_shard_spare(pool, &space);
+		least = space.nvme_free < least ? space.nvme_free : least;
+	}
+	w->stop = true;
+	SC_CHECK(sc_join(&w->sc, 60 * SC_SEC));
+	for (uint32_t i = 0; i < ENGINE_NR; i++)
+		paced_nr += w->sc.nodes[i].engine->targets[0].objs.share.paced_nr;
+	printf("sim: %u overwrites, %" PRIu64 " slowed; at least %" PRIu64 " KiB were free\n",
+	       w->overwrite_nr, paced_nr, least >> 10);
+	SC_CHECK(paced_nr > 0 && least > NVME_BYTES / 100);
+	world_close(w);
+}
+
 static void
 many(uint64_t seed)
 {
@@ -576,10 +623,10 @@ int
 main(int argc, char **argv)
 {
 	static const struct sc_scene scenes[] = {
-	    {"full", full},           {"hasty", hasty},      {"many", many},
-	    {"hurried", hurried},     {"uneven", uneven},    {"over", over},
-	    {"restarted", restarted}, {"short", full_short}, {"kept", kept},
-	    {"unpinned", unpinned},   {NULL, NULL}};
+	    {"full", full}, {"hasty", hasty},         {"paced", paced},
+	    {"many", many}, {"hurried", hurried},     {"uneven", uneven},
+	    {"over", over}, {"restarted", restarted}, {"short", full_short},
+	    {"kept", kept}, {"unpinned", unpinned},   {NULL, NULL}};
 
 	sc_run_scenes(argc, argv, 1, scenes);
 	return 0;
