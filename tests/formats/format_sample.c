@@ -49,6 +49,7 @@ run(void *arg)
 	    {"target", target_make, target_check},
 	    {"backup and news", NULL, copies_check},
 	    {"gaps and rules", NULL, groups_check},
+	    {"unequal ranks", NULL, sizes_check},
 	};
 	size_t i;
 	int bad = 0;
