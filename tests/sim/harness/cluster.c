@@ -95,6 +95,23 @@ on_error(const char *text, void *arg)
 	snprintf(n->error, sizeof(n->error), "%s", text);
 }
 
+uint32_t
+sc_target_nr(const struct sc *sc, uint32_t node)
+{
+	return sc->conf.target_nr << (node < SC_ENGINES_MAX && (sc->conf.doubled >> node & 1) != 0);
+}
+
+uint32_t
+sc_first_target_nr(const struct sc *sc)
+{
+	uint32_t first = 0;
+
+	for (uint32_t i = 1; i < sc->conf.engine_nr - sc->conf.spare_nr; i++)
+		if (sc->nodes[i].rank < sc->nodes[first].rank)
+			first = i;
+	return sc_target_nr(sc, first);
+}
+
 static void
 real_start(struct sc_node *n)
 {
@@ -105,7 +122,7 @@ real_start(struct sc_node *n)
 	    .net = n->net,
 	    .system_name = "daos_server",
 	    .port = sc->sim != NULL ? SC_PORT : sc->conf.real_port + n->idx * PORT_STEP,
-	    .target_nr = sc->conf.target_nr,
+	    .target_nr = sc_target_nr(sc, n->idx),
 	    .rank = sc->conf.large ? n->idx : MGMT_RANK_NONE,
 	    .fault_domain = n->domain,
 	    .ms_uris = uris,
@@ -717,7 +734,7 @@ sc_folded_nr(const struct sc *sc)
 	uint64_t sum = 0;
 
 	for (uint32_t i = 0; i < sc->conf.engine_nr; i++)
-		for (uint32_t t = 0; sc->nodes[i].engine != NULL && t < sc->conf.target_nr; t++)
+		for (uint32_t t = 0; sc->nodes[i].engine != NULL && t < sc_target_nr(sc, i); t++)
 			sum += sc->nodes[i].engine->targets[t].ec.stats.folded_nr;
 	return sum;
 }

@@ -72,6 +72,7 @@ struct sc_conf {
 	uint64_t seed;
 	uint32_t engine_nr;
 	uint32_t target_nr;
+	uint32_t doubled; /* a bit for each node that has twice as many targets */
 	uint32_t client_nr;
 	int64_t skew_ns;          /* clocks of the nodes differ by up to this */
 	uint32_t node_lease_s;    /* of client nodes; 0 = they never expire */
@@ -169,6 +170,10 @@ struct sc_whole {
 	int rebuild_rc;
 };
 int sc_ask_whole(struct sc *sc, const char *pool, struct sc_whole *ret_whole);
+uint32_t sc_target_nr(const struct sc *sc, uint32_t node);
+/* Return the targets of the first rank of a new pool, whose share sc_pool_create() and sc_resize()
+ * take. */
+uint32_t sc_first_target_nr(const struct sc *sc);
 /* Until all engines have joined and all targets of the pool lack nothing. False after limit_ns. */
 bool sc_wait_whole(struct sc *sc, const char *pool, uint64_t limit_ns);
 /* Until no rebuild is under way, and no target that has shards is away. */

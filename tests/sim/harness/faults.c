@@ -380,6 +380,15 @@ flip(struct storm *st)
 	mem_disk_rest(st->sc.nodes[idx].disk);
 }
 
+enum { ENGINE_PARTS = 840 }; /* a multiple of every engine's targets */
+
+static uint32_t
+engine_part(const struct pool_map *map, uint32_t target_idx)
+{
+	return ENGINE_PARTS /
+	       pool_map_rank_find(map, pool_map_target(map, target_idx).rank)->target_nr;
+}
+
 bool
 faults_all_whole(const struct storm *st)
 {
@@ -389,7 +398,7 @@ faults_all_whole(const struct storm *st)
 	for (uint32_t n = 0; n < st->sc.conf.engine_nr; n++) {
 		struct engine *e = st->sc.nodes[n].engine;
 
-		for (uint32_t t = 0; t < st->sc.conf.target_nr; t++) {
+		for (uint32_t t = 0; t < sc_target_nr(&st->sc, n); t++) {
 			const struct pool_shard *shard =
 			    e != NULL ? pool_shard_find(&e->targets[t].pools, uuid) : NULL;
 
@@ -419,11 +428,12 @@ faults_down_nr(const struct storm *st)
 		if (shard == NULL || shard->state != POOL_SHARD_OPEN || shard->map == NULL)
 			continue;
 		for (uint32_t i = 0; i < pool_map_target_nr(shard->map); i++)
-			nr += pool_map_target(shard->map, i).state == TGT_ST_DOWN;
+			if (pool_map_target(shard->map, i).state == TGT_ST_DOWN)
+				nr += engine_part(shard->map, i);
 		if (nr > most)
 			most = nr;
 	}
-	return most / st->sc.conf.target_nr;
+	return most / ENGINE_PARTS;
 }
 
 uint32_t
@@ -446,9 +456,10 @@ faults_owner_nr(const struct storm *st, uint32_t besides)
 	for (uint32_t i = 0; i < pool_map_target_nr(newest->map); i++) {
 		struct map_target t = pool_map_target(newest->map, i);
 
-		nr += t.role == TGT_ROLE_IN && t.rank != st->sc.nodes[besides].rank;
+		if (t.role == TGT_ROLE_IN && t.rank != st->sc.nodes[besides].rank)
+			nr += engine_part(newest->map, i);
 	}
-	return nr / st->sc.conf.target_nr;
+	return nr / ENGINE_PARTS;
 }
 
 /* An event, so that the limit holds even while the storm waits for an engine to stop. */
@@ -484,7 +495,7 @@ rot(struct storm *st)
 	enum mem_rot how = hash_u64(sim_seed(st->sc.sim)) & 2 ? MEM_ROT_UNREADABLE : MEM_ROT_BIT;
 	uint32_t idx = st->rotten - 1, nr = 0;
 
-	for (uint32_t t = 0; t < st->sc.conf.target_nr; t++) {
+	for (uint32_t t = 0; t < sc_target_nr(&st->sc, idx); t++) {
 		char name[STORES_NAME];
 
 		stores_data_name(st->pool, t, name);
@@ -510,7 +521,7 @@ rot_index(struct storm *st)
 	st->rotten = idx + 1;
 	st->spoilt = true;
 	sc_stop(&st->sc, idx);
-	for (uint32_t t = 0; t < st->sc.conf.target_nr; t++)
+	for (uint32_t t = 0; t < sc_target_nr(&st->sc, idx); t++)
 		nr += stores_rot_index(&st->sc, idx, t, st->pool, NULL,
 				       1 + (uint32_t)storm_roll(st, 3));
 	trace_note(st, "engine %u is stopped, and the index of coded objects spoilt on %u targets",
@@ -575,7 +586,7 @@ extend(struct storm *st)
 static void
 resize(struct storm *st)
 {
-	uint32_t target_nr = st->sc.conf.target_nr;
+	uint32_t target_nr = sc_first_target_nr(&st->sc);
 	int rc;
 
 	if (st->small)

@@ -83,7 +83,7 @@ strike(struct storm *st, enum drive_fault fault)
 		if (sim_now_ns(st->sc.sim) >= until)
 			return;
 	d->node = (uint32_t)storm_roll(st, st->sc.conf.engine_nr);
-	d->target = (uint32_t)storm_roll(st, st->sc.conf.target_nr);
+	d->target = (uint32_t)storm_roll(st, sc_target_nr(&st->sc, d->node));
 	trace_note(st, "the drive of engine %u, target %u %s", d->node, d->target,
 		   fault == DRIVE_DEAD   ? "is dead"
 		   : fault == DRIVE_SLOW ? "is slow"

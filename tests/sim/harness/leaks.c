@@ -89,7 +89,7 @@ void
 leaks_check_idle(struct sc *sc)
 {
 	for (uint32_t n = 0; n < sc->conf.engine_nr; n++)
-		for (uint32_t t = 0; t < sc->conf.target_nr; t++)
+		for (uint32_t t = 0; t < sc_target_nr(sc, n); t++)
 			wait_for_target(sc, n, t, UINT64_MAX, UINT64_MAX);
 }
 
@@ -108,6 +108,6 @@ leaks_check_empty(struct sc *sc, uint64_t baseline, uint32_t spoilt)
 	SC_RC(daos_pool_disconnect(poh, NULL));
 	SC_CHECK(sc_wait_joined(sc, 60 * SC_SEC));
 	for (uint32_t n = 0; n < sc->conf.engine_nr; n++)
-		for (uint32_t t = 0; n != spoilt && t < sc->conf.target_nr; t++)
+		for (uint32_t t = 0; n != spoilt && t < sc_target_nr(sc, n); t++)
 			wait_for_target(sc, n, t, baseline, 0);
 }

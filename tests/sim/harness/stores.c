@@ -50,7 +50,7 @@ stores_repairs(const struct sc *sc)
 	struct obj_repair_stats sum = {0};
 
 	for (uint32_t n = 0; n < sc->conf.engine_nr; n++) {
-		for (uint32_t t = 0; t < sc->conf.target_nr; t++) {
+		for (uint32_t t = 0; t < sc_target_nr(sc, n); t++) {
 			const struct obj_repair_stats *s =
 			    &sc->nodes[n].engine->targets[t].objs.repair.stats;
 
@@ -71,7 +71,7 @@ stores_compared(const struct sc *sc, uint64_t *ret_bad)
 
 	*ret_bad = 0;
 	for (uint32_t n = 0; n < sc->conf.engine_nr; n++) {
-		for (uint32_t t = 0; t < sc->conf.target_nr; t++) {
+		for (uint32_t t = 0; t < sc_target_nr(sc, n); t++) {
 			const struct ec_stats *s = &sc->nodes[n].engine->targets[t].ec.stats;
 
 			nr += s->checked_nr;
@@ -103,7 +103,7 @@ static int co_fn
 scrub_set_all(struct sc *sc, void *arg)
 {
 	for (uint32_t n = 0; n < sc->conf.engine_nr; n++) {
-		for (uint32_t t = 0; sc->nodes[n].engine != NULL && t < sc->conf.target_nr; t++) {
+		for (uint32_t t = 0; sc->nodes[n].engine != NULL && t < sc_target_nr(sc, n); t++) {
 			struct scrub s = {.t = &sc->nodes[n].engine->targets[t],
 					  .every_sec = *(uint32_t *)arg};
 
@@ -523,7 +523,7 @@ look_at_all(struct sc *sc, void *arg)
 		struct stored stored;
 
 		stored_open(&sc->nodes[n], &stored);
-		for (uint32_t t = 0; t < sc->conf.target_nr; t++)
+		for (uint32_t t = 0; t < sc_target_nr(sc, n); t++)
 			look_at(sc, arg, stored.dir, n, t);
 		stored_close(&stored);
 	}

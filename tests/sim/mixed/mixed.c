@@ -153,17 +153,17 @@ system_open(struct mixed *mx, const struct storm_conf *conf)
 			     .more_client_nr = ACTOR_NR,
 			     .faults = mx->plan.faults[0]};
 	mx->held_back = mx->plan.cluster.features_held_back;
-	mx->met =
-	    mx->plan.features & (1u << WITH_RD_FAC_2 | 1u << WITH_CHECKSUMS |
-				 1u << WITH_ENCRYPTION | 1u << WITH_ROLES | 1u << WITH_OLD_RELEASE);
+	mx->met = mx->plan.features &
+		  (1u << WITH_RD_FAC_2 | 1u << WITH_CHECKSUMS | 1u << WITH_ENCRYPTION |
+		   1u << WITH_ROLES | 1u << WITH_UNEQUAL | 1u << WITH_OLD_RELEASE);
 	sc_open(&st->sc, &mx->plan.cluster);
 	trace_begin(&st->sc, conf->trace,
 		    (daos_obj_id_t){.lo = conf->trace_oid_lo, .hi = conf->trace_oid_hi});
 	faults_begin(st);
 	st->sums = plan_has(&mx->plan, WITH_CHECKSUMS);
 	SC_CHECK(sc_wait_replicas(&st->sc, 3, 60 * SC_SEC));
-	SC_RC(sc_pool_create(&st->sc, "tank", st->scm_bytes * st->sc.conf.target_nr,
-			     st->nvme_bytes * st->sc.conf.target_nr));
+	SC_RC(sc_pool_create(&st->sc, "tank", st->scm_bytes * sc_first_target_nr(&st->sc),
+			     st->nvme_bytes * sc_first_target_nr(&st->sc)));
 	sc_pool_set(&st->sc, "tank", DAOS_PROP_PO_SPACE_RB, 5); /* the default */
 	stores_pool(&st->sc, 0, st->pool);
 	baseline = leaks_baseline(&st->sc, true);
@@ -202,7 +202,7 @@ work_under_faults(struct mixed *mx)
 	struct storm *st = &mx->st;
 	const uint64_t until_ns = sim_now_ns(st->sc.sim) + ROUND_S * SC_SEC;
 
-	st->faults = mx->plan.faults[mx->round];
+	st->faults = mx->plan.faults[mx->round % ROUND_NR];
 	faults_begin(st);
 	if (st->small)
 		hoard_begin(&st->hoard, &st->sc, sc_class_with(OC_SX, replicas_of(&mx->plan)),
@@ -249,7 +249,8 @@ round_run(struct mixed *mx)
 	trace_note(st, "round %u begins", mx->round);
 	work_under_faults(mx);
 	hoard_remove(&st->hoard);
-	faults_drive_end(st);
+	if (mx->lacking_nr == 0)
+		faults_drive_end(st);
 	if (mx->round == LOSS_ROUND && st->rotten != 0) {
 		SC_CHECK(sc_wait_joined(&st->sc, PATIENCE_S * SC_SEC));
 		storm_make_good(st);
@@ -351,6 +352,10 @@ run(const struct storm_conf *conf, struct storm_result *ret_result)
 	baseline = system_open(mx, conf);
 	for (; mx->round < ROUND_NR; mx->round++)
 		round_run(mx);
+	if (plan_has(&mx->plan, WITH_DEAD_DRIVE) && dead_drive_begin(mx)) {
+		round_run(mx);
+		dead_drive_end(mx);
+	}
 	system_check(mx, baseline);
 	ret_result->features = mx->met;
 	ret_result->sim_ns = sim_now_ns(mx->st.sc.sim);

@@ -56,7 +56,8 @@ struct mixed {
 	bool tight;       /* a target has been short of space */
 	bool has_quota;   /* one that the users may reach */
 	bool has_limit;
-	uint32_t met; /* the features that have taken effect */
+	uint32_t met;        /* the features that have taken effect */
+	uint32_t lacking_nr; /* targets whose drive stays dead */
 	uint32_t call_nr, refusal_nr, loss_nr, remedy_nr;
 };
 
@@ -125,10 +126,19 @@ struct fullness {
 struct fullness fullness_of(struct mixed *mx);
 /* Try the upgrade and the limit of rates that are due. They may fail while faults strike. */
 void operator_configure(struct mixed *mx, uint64_t limit_ns);
+/* Enlarge the pool a little. */
+void operator_grow(struct mixed *mx);
 /* Wait until all programs have ended. If that takes long, follow the advice of health meanwhile. */
 void operator_await_programs(struct mixed *mx);
 /* Follow the advice of health until all engines are in the pool and health finds no fault. */
 void operator_restore(struct mixed *mx);
+
+/* --- dead_drive.c --- */
+/* Let a drive die, and wait until it is rebuilt. False: the pool has no other place for its shards.
+ */
+bool dead_drive_begin(struct mixed *mx);
+/* Replace it, or let its engine leave the pool and enter again. */
+void dead_drive_end(struct mixed *mx);
 
 /* --- checks.c --- */
 /* Put the contents of a filler into buf. */

@@ -27,14 +27,15 @@ struct fullness
 fullness_of(struct mixed *mx)
 {
 	struct sc *sc = &mx->st.sc;
+	const uint32_t most_nr = 2 * sc->conf.target_nr;
 	int pcts[2 * SC_ENGINES_MAX] = {0};
 	struct fullness f = {0};
 	uint32_t nr = 0;
 
-	for (uint32_t i = 0; i < sc->conf.engine_nr * sc->conf.target_nr; i++) {
+	for (uint32_t i = 0; i < sc->conf.engine_nr * most_nr; i++) {
+		const struct drive d = {i / most_nr, i % most_nr};
 		const struct pool_shard *shard =
-		    drive_shard(sc, (struct drive){i / sc->conf.target_nr, i % sc->conf.target_nr},
-				mx->st.pool);
+		    d.target < sc_target_nr(sc, d.node) ? drive_shard(sc, d, mx->st.pool) : NULL;
 		struct vos_space space;
 
 		if (shard == NULL || shard->state != POOL_SHARD_OPEN || shard->vos == NULL)
@@ -118,11 +119,18 @@ targets_ask(struct mixed *mx, uint32_t op, const Health__Finding *f)
 static void
 size_apply(struct storm *st)
 {
-	const uint32_t target_nr = st->sc.conf.target_nr;
+	const uint32_t target_nr = sc_first_target_nr(&st->sc);
 
 	SC_RC(sc_resize(&st->sc, "tank", st->scm_bytes * target_nr, st->nvme_bytes * target_nr,
 			CALL_S * SC_SEC));
 	sim_run_for(st->sc.sim, 10 * SC_SEC);
+}
+
+void
+operator_grow(struct mixed *mx)
+{
+	mx->st.nvme_bytes += GROWTH_BYTES;
+	size_apply(&mx->st);
 }
 
 /* What a target held before fits on it again, so a resync needs no more room than its peers use.
@@ -141,8 +149,7 @@ pool_grow(struct mixed *mx, const Health__Finding *f)
 		upgrade_try(mx, CALL_S * SC_SEC);
 		return;
 	}
-	st->nvme_bytes += GROWTH_BYTES;
-	size_apply(st);
+	operator_grow(mx);
 }
 
 static void
@@ -181,6 +188,8 @@ remedy_apply(struct mixed *mx, const Health__Finding *f)
 static bool
 is_expected(struct mixed *mx, const Health__Finding *f)
 {
+	if (strcmp(f->kind, "device_failed") == 0)
+		return mx->lacking_nr > 0;
 	if (strcmp(f->kind, "pool_full") == 0)
 		return mx->tight;
 	if (strcmp(f->kind, "rebuild_would_not_fit") == 0)
@@ -241,8 +250,8 @@ operator_restore(struct mixed *mx)
 
 	while (sim_now_ns(sc->sim) < until_ns) {
 		if (health_follow(mx, false) && sc_wait_joined(sc, SC_MS) &&
-		    sc_ask_whole(sc, "tank", &whole) == 0 && whole.yes && !whole.rebuilds &&
-		    !whole.degraded)
+		    sc_ask_whole(sc, "tank", &whole) == 0 && whole.lacking_nr == mx->lacking_nr &&
+		    !whole.rebuilds && !whole.degraded)
 			return;
 		sim_run_for(sc->sim, SC_SEC);
 	}

@@ -15,7 +15,8 @@ static const struct {
 	uint32_t pct; /* of the seeds */
 	uint32_t needs, excludes;
 } rows[WITH_NR] = {
-    [WITH_UNPROTECTED] = {"unprotected", 12, .excludes = 1u << WITH_RD_FAC_2},
+    [WITH_UNPROTECTED] = {"unprotected", 12,
+			  .excludes = 1u << WITH_RD_FAC_2 | 1u << WITH_DEAD_DRIVE},
     [WITH_REPLICAS] = {"replicas", 40},
     [WITH_PARITY] = {"parity", 70},
     [WITH_RD_FAC_2] = {"rd-fac-2", 25},
@@ -31,9 +32,13 @@ static const struct {
     [WITH_MIGRATION] = {"migration", 50},
     [WITH_LIMITS] = {"limits", 30},
     [WITH_FULL_POOL] = {"full-pool", 45},
-    [WITH_OLD_RELEASE] = {"old-release", 35},
-    [WITH_UPGRADE] = {"upgrade", 75, .needs = 1u << WITH_OLD_RELEASE},
+    [WITH_OLD_RELEASE] = {"old-release", 35,
+			  .excludes = 1u << WITH_UNEQUAL | 1u << WITH_DEAD_DRIVE},
+    [WITH_UPGRADE] = {"upgrade", 75, .needs = 1u << WITH_OLD_RELEASE,
+		      .excludes = 1u << WITH_UNEQUAL | 1u << WITH_DEAD_DRIVE},
     [WITH_REBUILD] = {"rebuild", 45},
+    [WITH_UNEQUAL] = {"unequal-engines", 50},
+    [WITH_DEAD_DRIVE] = {"dead-drive", 75, .needs = 1u << WITH_REBUILD},
 };
 
 static uint32_t
@@ -156,6 +161,10 @@ cluster_draw(struct plan *p, uint64_t seed)
 	c->engine_nr = p->shape.engine_nr +
 		       (draw(seed, "one more engine", 4) < (rebuilds ? 3 : 1)) + c->spare_nr;
 	c->target_nr = c->engine_nr <= 4 ? 1 + draw(seed, "targets", 2) : 1;
+	if (plan_has(p, WITH_UNEQUAL)) {
+		c->target_nr = 1;
+		c->doubled = 1 + draw(seed, "larger engines", (1u << c->engine_nr) - 2);
+	}
 }
 
 void
@@ -209,11 +218,12 @@ plan_print(const struct plan *plan, FILE *to)
 	char features[400];
 
 	plan_features_text(plan->features, features, sizeof(features));
-	fprintf(
-	    to,
-	    "system: %u engines of %u targets, %s, layout %u, %u %% full\nfeatures: %s\nfaults:",
-	    plan->cluster.engine_nr, plan->cluster.target_nr, plan->shape.name,
-	    features_layout(~plan->cluster.features_held_back), plan->fill_pct, features);
+	fprintf(to,
+		"system: %u engines of %u targets, doubled %#x, %s, layout %u, %u %% "
+		"full\nfeatures: %s\nfaults:",
+		plan->cluster.engine_nr, plan->cluster.target_nr, plan->cluster.doubled,
+		plan->shape.name, features_layout(~plan->cluster.features_held_back),
+		plan->fill_pct, features);
 	for (uint32_t i = 0, nr = 0; i < fault_nr; i++)
 		if ((faults >> i & 1) != 0)
 			fprintf(to, "%c%s", nr++ > 0 ? ',' : ' ', fault_atlas[i].name);
