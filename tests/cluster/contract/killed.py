@@ -77,7 +77,8 @@ def kill_one(site, mounts, random, name):
     elif company in marks:
         holds = holds and mark in (b"o", b"k" if company == "inside" else b"o")
     if not holds:
-        raise Violation(f"{client.name} was killed in a write of {length} bytes at {first} of {object_class}, with the company '{company}'; "
+        raise Violation(f"{client.name} was killed in a write of {length} bytes at {first} of {object_class}, "
+                        f"with the company '{company}'; "
                         f"the size is {size}, the mark is {mark}, and the file begins with {runs(data)}")
 
 
@@ -85,7 +86,8 @@ def killed_writers(site, histories, random):
     """They have a container of their own, which also allows files without redundancy."""
     yield
     pool, container = site.options.pool, site.options.container + "-killed"
-    subprocess.run(["daos", "container", "create", "--type=POSIX", "--properties=rd_fac:0", pool, container], check=True, stdout=subprocess.DEVNULL)
+    subprocess.run(["daos", "container", "create", "--type=POSIX", "--properties=rd_fac:0", pool, container],
+                   check=True, stdout=subprocess.DEVNULL)
     mounts = [site.mount(f"killed{n}", container) for n in range(2)]
     try:
         for n in range(12):
