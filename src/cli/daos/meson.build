@@ -13,7 +13,7 @@ daos = executable('daos', 'main.c', 'attr.c', 'autotest.c', 'cont.c', 'cont_acl.
   'mover/backup/backup.c', 'mover/backup/lock.c', 'mover/backup/send.c', 'mover/backup/shape.c', 'mover/backup/state.c',
   'mover/backup/tidy.c', 'mover/links.c',
   remote_link_files, 'mover/remote/spawn.c', 'mover/side_remote.c', 'mover/whole.c',
-  'mover/backup/history.c', 'mover/parts.c', 'mover/s3/list.c', 'mover/s3/source.c', 'mover/s3/versions.c',
+  'mover/backup/claim.c', 'mover/backup/history.c', 'mover/parts.c', 'mover/s3/list.c', 'mover/s3/source.c', 'mover/s3/versions.c',
   s3_config_files, 'mover/s3/meta.c', 'mover/s3/read.c', 'mover/s3/request.c', 'mover/s3/write.c',
   c_args: cold_args,
   include_directories: inc,
@@ -22,7 +22,8 @@ daos = executable('daos', 'main.c', 'attr.c', 'autotest.c', 'cont.c', 'cont_acl.
   install: true, install_rpath: '$ORIGIN/../lib64')
 
 # The mover's child in another system. It must also run on the libraries of DAOS.
-remote_child_files = files('mover/remote/child/containers.c', 'mover/remote/child/files.c', 'mover/remote/child/serve.c')
+remote_child_files = files('mover/backup/claim.c',
+  'mover/remote/child/containers.c', 'mover/remote/child/files.c', 'mover/remote/child/serve.c')
 daos_remote = executable('daos_remote', 'mover/remote/child/main.c', remote_child_files, 'mover/remote/wire.c', '../../base/codec.c',
   c_args: cold_args, include_directories: inc,
   dependencies: [libdaos_dep, libdfs_dep, libduns_dep, gurt_dep, dependency('threads'), cc.find_library('dl', required: false)],

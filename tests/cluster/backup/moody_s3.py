@@ -21,6 +21,7 @@ HOSTILE = ["p/good", "p/sub/good", "p/tab\there", "p/../escaped", "p/sub/../../.
            "p/" + "x" * 300, "p/both", "p/both/below", "p/.daos-name.0123", "p/folder/"]
 buckets = {"bucket": {}, "versioned": {}, "public": {},
            "hostile": {key: (b"data", {"x-amz-meta-daos-name": "..%2Fescaped"}) for key in HOSTILE}}
+buckets["hostile"]["p/folder/"] = b"", {}
 if len(sys.argv) > 2:
     with open(sys.argv[2], encoding="ascii") as dump:
         buckets["stored"] = {key: (data.encode("latin-1"), meta) for key, (data, meta) in json.load(dump).items()}

@@ -90,11 +90,11 @@ dataset_comes_in() {
 		objects = {f"set/{i // 10}/{i}/sample": ({}, os.urandom(3_000_000 if i == 7 else 1000 + i)) for i in range(100)}
 		objects["meta/rclone"] = {"x-amz-meta-mode": "104750", "x-amz-meta-mtime": "1500000000.25"}, b"a"
 		objects["meta/s3fs"] = {"x-amz-meta-mode": "33184", "x-amz-meta-mtime": "1400000000"}, b"b"
-		objects["shut/secret"] = {}, b"c"
+		objects["shut/secret"] = objects["odd/.daos-dir"] = objects["odd/.daos-xattrs.mine"] = objects["odd/folder/"] = {}, b"c"
 		for key, (headers, data) in objects.items():
 		    urllib.request.urlopen(urllib.request.Request(f"{sys.argv[1]}/{key}", data, headers, method="PUT"))
 		    os.makedirs("given/" + os.path.dirname(key), exist_ok=True)
-		    open("given/" + key, "wb").write(data)
+		    open("given/" + key + "x" * key.endswith("/"), "wb").write(data)
 	END
 	unset AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY
 	refused 'needs --no-sign-request' copy s3://public/set nowhere
@@ -115,6 +115,8 @@ dataset_comes_in() {
 	copy s3://public/meta meta --no-sign-request
 	[ "$(stat -c '%a %.2Y' meta/* | xargs)" = "750 1500000000.25 640 1400000000.00" ]
 	copy s3://public/meta/. meta --no-sign-request | grep 'Unchanged: *2'
+	not copy s3://public/odd odd --no-sign-request 2>said
+	[ "$(grep -c 'no safe path' said)" = 3 ]
 	fails_with '403 AccessDenied (on purpose)' copy s3://public/shut shut --no-sign-request
 }
 

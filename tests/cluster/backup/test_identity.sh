@@ -4,6 +4,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests files_stay_apart
+full_tests restore_below_other_states
 full_tests backup_corrected restore_from_kept restore_unlisted mount_of_destination
 
 copy() { daos filesystem copy --src "$1" --dst "${@:2}"; }
@@ -53,7 +54,9 @@ backup_corrected() {
 	mkdir mixed/d
 	for part in {1..12} a b; do printf '%9s' "$part" >"mixed/d/$part"; done
 	echo same | tee mixed/twin1 >mixed/twin2
-	touch -d 2020-01-01 mixed/d/* mixed/twin?
+	echo othr >mixed/third
+	touch -d 2020-01-01 mixed/d/* mixed/t*
+	ln mixed/third mixed/third.link
 	ln mixed/twin1 mixed/twin1.link
 	ln mixed/twin2 mixed/twin2.link
 	for parts in 1 3; do
@@ -61,6 +64,7 @@ backup_corrected() {
 		cp -p mixed.dir/d/{a,b}
 		touch mixed.dir/d/stale
 		ln -f mixed.dir/twin1 mixed.dir/twin2
+		ln -f mixed.dir/twin1 mixed.dir/third.link
 		ln -f mixed.dir/twin1.link mixed.dir/twin2.link
 		[ $parts = 1 ] || { echo more >>mixed/d/1 && backup mixed mixed.dir --part 1/3; }
 		state_of_6_0_0 mixed.dir
@@ -72,6 +76,7 @@ backup_corrected() {
 		for part in $(seq $parts); do backup mixed mixed.dir --part "$part/$parts"; done 2>said
 		[ "$(grep -c 'this run compares all data' said)" = $parts ]
 		grep 'e/b: its copy differs' said
+		grep 'third.link: its copy differs' said
 		equal mixed mixed.dir
 		[ "$(stat -c %h mixed.dir/twin* | xargs)" = "2 2 2 2" ]
 		mv mixed/{e,d}
@@ -110,6 +115,30 @@ restore_from_kept() { # the restore command checks a backup's snapshot as a copy
 	daos filesystem restore --snap edited --path keeper/file --dst kept.file 2>&1 | grep 'may be wrong'
 	unmount "$work/origin"
 	unmount "$work/keeper"
+}
+
+restore_below_other_states() {
+	moody_s3
+	mounted tank holder
+	mounted tank held
+	local name
+	echo inner >held/file
+	backup held holder/inner
+	echo outer >holder/inner/notes
+	name=$(backup -j holder s3://versioned/holder | jq -r .response.snapshot)
+	copy s3://versioned/holder/inner/file inner.file --snap "$name"
+	backup holder holder.dir
+	rm holder.dir/inner/notes
+	fails_with 'notes: cannot restore it: it is missing' copy holder.dir/inner inner.back
+
+	mkdir held/dir
+	backup held held.dir
+	echo damaged >held.dir/.daos-backup/state.json
+	copy held.dir/dir held.back 2>&1 | grep 'verifies no checksums'
+	rm held.dir/.daos-backup/state.json
+	copy held.dir/file held.back 2>&1 | grep 'verifies no checksums'
+	unmount "$work/held"
+	unmount "$work/holder"
 }
 
 restore_unlisted() {

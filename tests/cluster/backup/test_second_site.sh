@@ -4,6 +4,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests far_backup
+full_tests far_stale_child
 full_tests far_copies far_refusals far_ranges far_churn far_interruptions far_is_full far_parts far_other_user far_public_api
 
 far=site2.invalid:daos://tank
@@ -231,4 +232,31 @@ far_public_api() { # DAOS's libraries must have every symbol that the child need
 	rm public/fifo
 	diff -r public public_again
 	refused 'cannot keep backups' backup daos://tank/public "$far/public_backup"
+}
+
+far_stale_child() { # the link stalls, the mover is killed, and its requests arrive later
+	local mover
+	mounted tank stalled
+	echo first >stalled/file
+	backup stalled "$far/stalled_far"
+	echo OLDOLDOLD >stalled/file
+	cat >stall.py <<-'END'
+		import os, time
+		while data := os.read(0, 65536):
+		    while b"OLDOLDOLD" in data and not os.path.exists("flows"):
+		        open("stalls", "w").close()
+		        time.sleep(0.1)
+		    os.write(1, data)
+	END
+	daos filesystem backup stalled "$far/stalled_far" --remote-program 'python3 stall.py | daos_remote; touch ended' &
+	mover=$!
+	eventually test -e stalls
+	kill -KILL $mover
+	echo NEWNEWNEW >stalled/file
+	eventually fails_with 'daos_remote of an interrupted backup still runs' backup stalled "$far/stalled_far"
+	touch flows
+	eventually test -e ended
+	backup stalled "$far/stalled_far"
+	restores stalled stalled_far
+	unmount "$work/stalled"
 }

@@ -95,15 +95,37 @@ source_name(struct run *r)
 		name[-1] = '\0';
 }
 
+static uint64_t
+manifest_of(const struct backup_state *s)
+{
+	return s->target != 0 ? s->draft : s->manifest;
+}
+
+/* Find the record of the path that lies before end. */
+static bool
+record_at(struct manifest *m, const char *path, const char *end, struct record *ret)
+{
+	bool found = manifest_find(m, 0, "", ret);
+
+	while (found && (path += strspn(path, "/")) < end) {
+		const size_t len = strcspn(path, "/");
+		char name[NAME_MAX + 1];
+
+		snprintf(name, sizeof(name), "%.*s", (int)len, path);
+		found = strcmp(name, ".") == 0 || manifest_find(m, ret->sum, name, ret);
+		path += len;
+	}
+	return found;
+}
+
 /* path leads from the top of the backup to the source. */
 static void
 manifest_take(struct run *r, const struct fs_node *top, const struct backup_state *s,
 	      const char *path)
 {
-	const uint64_t id = s->target != 0 ? s->draft : s->manifest;
+	const uint64_t id = manifest_of(s);
 	const char *end = r->top.only != NULL ? path_name(path) : path + strlen(path);
 	struct copy *c = &r->copy;
-	bool found;
 
 	r->unverified =
 	    c->manifest == NULL &&
@@ -119,18 +141,39 @@ manifest_take(struct run *r, const struct fs_node *top, const struct backup_stat
 	}
 	c->from_backup = true;
 	c->all_recorded = state_is_complete(s);
-	found = manifest_find(c->manifest, 0, "", &r->record);
-	while (found && (path += strspn(path, "/")) < end) {
-		const size_t len = strcspn(path, "/");
-		char name[NAME_MAX + 1];
-
-		snprintf(name, sizeof(name), "%.*s", (int)len, path);
-		found = strcmp(name, ".") == 0 ||
-			manifest_find(c->manifest, r->record.sum, name, &r->record);
-		path += len;
-	}
-	if (!found)
+	if (!record_at(c->manifest, path, end, &r->record))
 		r->record.type = 0;
+}
+
+/* A source can hold another backup. Only the outer manifest then knows all that was stored. */
+static void
+outer_prefer(const struct run *r, char path[PATH_MAX], struct fs_node *top,
+	     struct backup_state *state)
+{
+	char above[PATH_MAX];
+
+	memcpy(above, path, PATH_MAX);
+	for (int rc = 0; rc == 0 && strcmp(above, "/") != 0;) {
+		char *slash = strrchr(above, '/');
+		struct manifest *m = NULL;
+		struct fs_node outer = {0};
+		struct backup_state s;
+
+		slash[slash == above] = '\0';
+		rc = state_find(&r->src.fs, above, &outer, &s);
+		if (rc == 0 && manifest_of(&s) != 0 &&
+		    manifest_open(&outer, manifest_of(&s), &m) == 0 &&
+		    record_at(m, path + strlen(above), path + strlen(path), &(struct record){0})) {
+			fs_close(top);
+			*top = outer;
+			*state = s;
+			memcpy(path, above, PATH_MAX);
+		} else {
+			fs_close(&outer);
+		}
+		manifest_close(m);
+	}
+	s3_trouble_forget(&r->src.fs);
 }
 
 /* Is the source a backup, or inside one? The top of a backup stands for its contents. */
@@ -141,6 +184,7 @@ backup_notice(struct run *r)
 	struct backup_state state;
 	struct fs_node top = {0};
 	char path[PATH_MAX];
+	bool is_top;
 	int rc;
 
 	snprintf(path, sizeof(path), "%s", r->src.path);
@@ -150,6 +194,15 @@ backup_notice(struct run *r)
 		rc = 0;
 	} else {
 		rc = state_find(&r->src.fs, path, &top, &state);
+	}
+	is_top = strcmp(path, r->src.path) == 0;
+	if (rc == 0 && r->earlier_len == 0)
+		outer_prefer(r, path, &top, &state);
+	if (rc == EBADMSG || rc == EUCLEAN) {
+		r->unverified = true;
+		copy_notice(&r->copy, &r->top.dir, r->src.text,
+			    "the state of the backup is missing, damaged or of a later "
+			    "release, " UNVERIFIED);
 	}
 	if (rc == 0 && state.is_suspect)
 		copy_notice(&r->copy, &r->top.dir, r->src.text,
@@ -163,7 +216,7 @@ backup_notice(struct run *r)
 		manifest_take(r, &top, &state, r->src.path + strlen(path));
 	fs_close(&top);
 	if (rc == 0 || rc == EBADMSG) {
-		r->copy.skips_state = !is_literal && strcmp(path, r->src.path) == 0;
+		r->copy.skips_state = !is_literal && is_top;
 		r->copy.compare = r->copy.keeps_layout = true;
 		r->incomplete = rc != 0 || !state_is_complete(&state);
 	}

@@ -401,10 +401,17 @@ static int
 correct(struct file_pair *pair, const struct stat *there, const char *target)
 {
 	const struct copy_item *item = pair->item;
+	const struct fs_node *dir = &item->dir->dst;
 	const bool may_be_joined =
-	    item->dir->dst.fs->s3 == NULL && there->st_nlink > 1 && item->same_path == NULL;
+	    dir->fs->s3 == NULL && there->st_nlink > 1 && item->same_path == NULL;
 	const bool is_right = stays(pair, there, target);
 
+	if (!is_right && !pair->was_wrong && there->st_nlink > 1 && S_ISREG(there->st_mode) &&
+	    looks_copied(&item->entry->st, there) && source_open(pair) == 0 &&
+	    dir->fs->ops->open(dir, item->dst_name, O_RDONLY, &pair->dst) == 0) {
+		pair->was_wrong = data_compare(pair) == EBADMSG;
+		fs_close(&pair->dst);
+	}
 	if (pair->was_wrong || !looks_copied(&item->entry->st, there))
 		copy_notice(item->copy, item->dir, item->entry->name,
 			    "its copy differs from the source, and is replaced");

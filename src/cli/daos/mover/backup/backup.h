@@ -2,14 +2,13 @@
 #ifndef CLI_MOVER_BACKUP_H
 #define CLI_MOVER_BACKUP_H
 
+#include "cli/daos/mover/backup/claim.h"
 #include "cli/daos/mover/backup/state.h"
 #include "cli/daos/mover/side.h"
 #include "client/dfs/diff/diff.h"
 
 #define MOVED_DIR   "moved"   /* in BACKUP_DIR: entries between their old and new names */
 #define REMOVED_DIR "removed" /* entries that had to make way, until the run completes */
-
-enum { LOCK_NAME_SIZE = 96 };
 
 struct backup {
 	struct cli *cli;
@@ -62,7 +61,8 @@ dst_fail(struct backup *b, int err)
 /* --- lock.c: locks are attributes of the source container. These report their errors. --- */
 
 struct lock {
-	char name[LOCK_NAME_SIZE]; /* "": not held */
+	char name[LOCK_NAME_SIZE];     /* "": not held */
+	char far_name[LOCK_NAME_SIZE]; /* at a second site */
 };
 /* Wait until no other process has the lock of this key. */
 int lock_wait(struct backup *b, const char *key, struct lock *lock);

@@ -74,9 +74,9 @@ bucket_search(const struct fs *fs, char *path, struct fs_node *ret_top, struct h
 		if (rc == 0)
 			rc = s3_versions_read(&dir, STATE_FILE, version_take, h);
 		fs_close(&dir);
-		if (h->nr > 0 || rc == ETIMEDOUT || strcmp(path, "/") == 0 ||
-		    (rc == EACCES && !is_first))
-			return rc;
+		if ((h->wanted != NULL ? kept_find(h, h->wanted) != NULL : h->nr > 0) ||
+		    rc == ETIMEDOUT || strcmp(path, "/") == 0 || (rc == EACCES && !is_first))
+			return rc == EACCES && h->nr > 0 ? 0 : rc;
 		s3_trouble_forget(fs);
 		fs_close(ret_top);
 		slash[slash == path] = '\0';

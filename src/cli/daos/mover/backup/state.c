@@ -172,7 +172,7 @@ state_load(const struct fs_node *top, struct backup_state *ret)
 int
 state_find(const struct fs *fs, char *path, struct fs_node *ret_top, struct backup_state *ret)
 {
-	bool denied = false;
+	int missing = ENOENT;
 
 	for (bool is_first = true;; is_first = false) {
 		char *slash = strrchr(path, '/');
@@ -181,16 +181,17 @@ state_find(const struct fs *fs, char *path, struct fs_node *ret_top, struct back
 
 		if (rc == 0)
 			rc = state_load(ret_top, ret);
-		if (rc == ENOENT && is_first && ret_top->fs != NULL &&
+		if (rc == ENOENT && ret_top->fs != NULL &&
 		    fs_stat_below(ret_top, BACKUP_DIR "/" MANIFEST_DIR, &(struct stat){0}) == 0)
 			rc = EBADMSG;
 		if (rc == 0 || rc == ETIMEDOUT || (rc == EBADMSG && is_first))
 			return rc;
-		denied |= rc == EACCES;
+		if (rc == EBADMSG || (rc == EACCES && missing == ENOENT))
+			missing = rc == EBADMSG ? EUCLEAN : rc;
 		s3_trouble_forget(fs);
 		fs_close(ret_top);
 		if (strcmp(path, "/") == 0)
-			return denied ? EACCES : ENOENT;
+			return missing;
 		slash[slash == path] = '\0';
 	}
 }

@@ -120,3 +120,31 @@ remote_snapshot_destroy(struct remote *r, uint64_t cont, daos_epoch_t epoch)
 	codec_wr_u64(&c.args, epoch);
 	return call_end(&c, remote_call(&c, WIRE_SNAPSHOT_DESTROY));
 }
+
+int
+remote_claim(struct remote *r, uint64_t cont, const struct claim *claim, char name[LOCK_NAME_SIZE])
+{
+	struct remote_call c;
+	int rc;
+
+	remote_call_init(&c, r);
+	codec_wr_u64(&c.args, cont);
+	codec_wr_str(&c.args, claim->family);
+	codec_wr_u32(&c.args, claim->part_idx);
+	codec_wr_u32(&c.args, claim->part_nr);
+	rc = remote_call(&c, WIRE_CLAIM);
+	if (rc == 0)
+		codec_rd_str(&c.reply, name, LOCK_NAME_SIZE);
+	return call_end(&c, rc);
+}
+
+int
+remote_claim_release(struct remote *r, uint64_t cont, const char *name)
+{
+	struct remote_call c;
+
+	remote_call_init(&c, r);
+	codec_wr_u64(&c.args, cont);
+	codec_wr_str(&c.args, name);
+	return call_end(&c, remote_call(&c, WIRE_CLAIM_RELEASE));
+}

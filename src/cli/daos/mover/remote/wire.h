@@ -60,6 +60,10 @@ enum wire_op {
 	WIRE_GET_XATTR,   /* node, name -> value */
 	WIRE_SET_XATTR,   /* node, name, removes, value */
 
+	/* These fail with -DER_* again. */
+	WIRE_CLAIM, /* container, family, part, parts -> name, or "" where locks are unknown */
+	WIRE_CLAIM_RELEASE, /* container, name */
+
 	WIRE_OP_MOVE = 64, /* up to 127: ../move */
 };
 

@@ -57,7 +57,7 @@ key_take(struct listing *l, const struct xml *e, const char *key, bool encoded)
 	*listed =
 	    (struct listed){.rest = must(strdup(plain != NULL ? plain + strlen(l->prefix) : "//"))};
 	decimal_parse(xml_text(e, "Size"), &listed->size);
-	date_parse(xml_text(e, "LastModified"), &listed->stored);
+	time_parse(xml_text(e, "LastModified"), &listed->stored);
 	l->nr++;
 	return 0;
 }
@@ -293,6 +293,17 @@ struct lister {
 	uint32_t nr;
 };
 
+/* The marker of a folder, or an object of ours that describes another. */
+static bool
+is_auxiliary(const struct listed *l)
+{
+	if (l->rest[0] == '\0' || strcmp(l->rest, DIR_OBJECT) == 0)
+		return l->size == 0;
+	return starts_with(l->rest, XATTRS_PREFIX) &&
+	       strlen(l->rest) == strlen(XATTRS_PREFIX) + HASH_DIGITS &&
+	       strchr(l->rest, '/') == NULL;
+}
+
 static int
 entry_list(void *arg, const struct listed *listed)
 {
@@ -302,7 +313,7 @@ entry_list(void *arg, const struct listed *listed)
 	const size_t len = strlen(rest);
 	const bool is_dir = len > 0 && rest[len - 1] == '/';
 
-	if (len == 0 || (!is_dir && name_is_reserved(rest) && !starts_with(rest, NAME_PREFIX)))
+	if (is_auxiliary(listed))
 		return 0;
 	snprintf(e->name, sizeof(e->name), "%.*s", (int)(len - is_dir), rest);
 	if (len - is_dir > NAME_MAX || !name_is_safe(e->name))
@@ -310,7 +321,7 @@ entry_list(void *arg, const struct listed *listed)
 			 is_dir && len <= 200 ? "" : "/");
 	e->st = (struct stat){.st_mode = is_dir ? S_IFDIR : S_IFREG,
 			      .st_size = (off_t)listed->size,
-			      .st_mtime = listed->stored};
+			      .st_mtim = listed->stored};
 	l->nr++;
 	return 0;
 }

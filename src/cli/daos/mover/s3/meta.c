@@ -18,7 +18,7 @@
 #define XATTRS_VERSION_HEADER "x-amz-meta-daos-xattrs-version"
 #define OUTSIDE               "-" /* as the value of XATTRS_HEADER */
 
-enum { HASH_DIGITS = 32, XATTRS_BYTES_MAX = 16 << 20, SECONDS_DIGITS_MAX = 10 };
+enum { XATTRS_BYTES_MAX = 16 << 20, SECONDS_DIGITS_MAX = 10 };
 
 /* The numbers of STAT_HEADER, in hexadecimal and separated by colons. */
 enum { MODE, UID, GID, MTIME, MTIME_NS, ATIME, ATIME_NS, RDEV, NLINK, DEV, INO, FIELDS };
@@ -165,21 +165,41 @@ foreign_mode_take(struct stat *st, const char *text)
 	}
 }
 
-/* Seconds since 1970, or a date of RFC 3339 in UTC. Both can have a fraction. */
+static long
+fraction_ns(const char *text)
+{
+	const char *digit = strchr(text, '.');
+	long ns = 0;
+
+	for (long unit = 100000000; digit != NULL && unit > 0 && isdigit((uint8_t)digit[1]);
+	     unit /= 10) {
+		digit++;
+		ns += (*digit - '0') * unit;
+	}
+	return ns;
+}
+
+bool
+time_parse(const char *text, struct timespec *ret)
+{
+	if (!date_parse(text, &ret->tv_sec))
+		return false;
+	ret->tv_nsec = fraction_ns(text);
+	return true;
+}
+
+/* A date, or seconds since 1970. */
 static bool
 foreign_mtime_take(struct stat *st, const char *text)
 {
-	const char *digit = strchr(text, '.');
 	const size_t len = strspn(text, "0123456789.");
-	struct timespec t = {0};
+	struct timespec t;
 
 	if (len > 0 && text[len] == '\0' && strcspn(text, ".") <= SECONDS_DIGITS_MAX)
-		t.tv_sec = strtol(text, NULL, 10);
-	else if (!date_parse(text, &t.tv_sec))
+		t = (struct timespec){.tv_sec = strtol(text, NULL, 10),
+				      .tv_nsec = fraction_ns(text)};
+	else if (!time_parse(text, &t))
 		return false;
-	for (long unit = 100000000; digit != NULL && unit > 0 && isdigit((uint8_t) * ++digit);
-	     unit /= 10)
-		t.tv_nsec += (*digit - '0') * unit;
 	st->st_atim = st->st_mtim = t;
 	return true;
 }
@@ -213,7 +233,7 @@ head_take(struct s3_head *head, const char *name, char *value)
 	else if (strcasecmp(name, "etag") == 0)
 		valid = (size_t)snprintf(head->etag, ETAG_SIZE, "%s", value) < ETAG_SIZE;
 	else if (strcasecmp(name, STAT_HEADER) == 0)
-		valid = stat_take(&head->st, value);
+		head->has_mtime = valid = stat_take(&head->st, value);
 	else if (strcasecmp(name, XATTRS_HEADER) == 0)
 		valid = xattrs_take(head, value);
 	else if (strcasecmp(name, NAME_HEADER) == 0)

@@ -14,6 +14,7 @@
 enum {
 	KEY_SIZE = 1025,
 	ETAG_SIZE = 128,
+	HASH_DIGITS = 32,
 	VERSION_SIZE = RECORD_VERSION_SIZE,
 	REFUSAL_NR = 256,          /* the last ones are kept */
 	INLINE_XATTRS_BYTES = 720, /* with the name and the rest, metadata stays below 2 KB */
@@ -68,7 +69,7 @@ struct s3_head {
 struct listed {
 	char *rest; /* behind the listing's prefix */
 	uint64_t size;
-	time_t stored;
+	struct timespec stored;
 };
 
 struct s3_node {
@@ -129,6 +130,8 @@ int key_append(char key[KEY_SIZE], const char *name);
 int key_append_text(char key[KEY_SIZE], const char *text);
 /* Get the key of the object that holds the long extended attributes of another. */
 int key_of_xattrs(const char *key, char ret[KEY_SIZE]);
+/* Parse a date of RFC 3339 in UTC, with its fraction. text may be NULL. */
+bool time_parse(const char *text, struct timespec *ret);
 void head_begin(const struct s3 *s3, struct s3_head *head);
 void head_take(struct s3_head *head, const char *name, char *value);
 /* Add the headers that describe an entry; store long extended attributes. node may be NULL. */

@@ -96,6 +96,9 @@ s3_entry_open(struct copy *c, const struct copy_dir *dir, struct fs_entry *e, st
 		rc = object_open(&dir->src, e->name, 0, false, ret);
 	if (rc != 0)
 		return rc;
+	/* Only a listing has the fraction of a second, which tells two quick versions apart. */
+	if (is_foreign && !ret->s3->head.has_mtime && ret->s3->head.stored == e->st.st_mtime)
+		ret->s3->head.st.st_mtim = e->st.st_mtim;
 	e->st = ret->s3->head.st;
 	if (c->part_nr > 1 && is_foreign)
 		e->st.st_nlink = 1;

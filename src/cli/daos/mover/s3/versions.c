@@ -52,15 +52,12 @@ static int
 version_take(struct versions *l, const struct xml *e)
 {
 	const char *id = or_empty(xml_text(e, "VersionId")), *date = xml_text(e, "LastModified");
-	unsigned ms = 0;
-	time_t seconds;
+	struct timespec stored;
 
-	if (id[0] == '\0' || strlen(id) >= VERSION_SIZE || !date_parse(date, &seconds))
+	if (id[0] == '\0' || strlen(id) >= VERSION_SIZE || !time_parse(date, &stored))
 		return EPROTO;
-	if (strchr(date, '.') != NULL)
-		ms = (unsigned)(strtod(strchr(date, '.'), NULL) * 1000);
 	l->v = must(reallocarray(l->v, l->nr + 1, sizeof(*l->v)));
-	l->v[l->nr].stored_ms = (uint64_t)seconds * 1000 + ms;
+	l->v[l->nr].stored_ms = time_ns(stored) / 1000000;
 	memcpy(l->v[l->nr++].id, id, strlen(id) + 1);
 	return 0;
 }

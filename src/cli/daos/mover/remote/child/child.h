@@ -25,6 +25,8 @@ struct extras {
 	int (*zero)(dfs_t *dfs, dfs_obj_t *obj, daos_off_t offset, daos_size_t len, bool extend);
 	int (*seek)(dfs_t *dfs, dfs_obj_t *obj, daos_off_t off, int whence, daos_off_t *ret_off);
 	int (*later_wait)(uint32_t ms);
+	int (*token)(daos_handle_t coh, uint64_t *ret_token);
+	int (*silence)(daos_handle_t coh, uint64_t token, uint32_t *ret_ms);
 };
 
 enum handle_kind {

@@ -2,6 +2,7 @@
 #include <fcntl.h>
 #include <stdlib.h>
 
+#include "cli/daos/mover/backup/claim.h"
 #include "cli/daos/mover/remote/child/child.h"
 
 enum { LABEL_SIZE = DAOS_PROP_LABEL_MAX_LEN + 1, SNAPSHOTS_SPARE = 64 };
@@ -175,6 +176,39 @@ op_snapshot_destroy(struct request *q)
 }
 
 static int
+op_claim(struct request *q)
+{
+	const struct handle *cont = request_handle(q, HANDLE_CONT);
+	char name[LOCK_NAME_SIZE] = "";
+	struct claim claim;
+	int rc;
+
+	codec_rd_str(&q->args, claim.family, sizeof(claim.family));
+	claim.part_idx = codec_rd_u32(&q->args);
+	claim.part_nr = codec_rd_u32(&q->args);
+	rc = request_end(q);
+	if (rc == 0 && q->extras->token != NULL && q->extras->silence != NULL)
+		rc = claim_try(&(struct claimer){cont->coh, q->extras->token, q->extras->silence},
+			       &claim, name);
+	codec_wr_str(&q->reply, name);
+	return rc;
+}
+
+static int
+op_claim_release(struct request *q)
+{
+	const struct handle *cont = request_handle(q, HANDLE_CONT);
+	char name[LOCK_NAME_SIZE];
+	int rc;
+
+	codec_rd_str(&q->args, name, sizeof(name));
+	rc = request_end(q);
+	if (rc == 0)
+		claim_release(cont->coh, name);
+	return rc;
+}
+
+static int
 mount_release(struct handle *h)
 {
 	return dfs_umount(h->dfs);
@@ -216,5 +250,7 @@ const struct child_op container_ops[] = {
     {WIRE_SNAPSHOT_CREATE, op_snapshot_create},
     {WIRE_SNAPSHOT_DESTROY, op_snapshot_destroy},
     {WIRE_MOUNT, op_mount},
+    {WIRE_CLAIM, op_claim},
+    {WIRE_CLAIM_RELEASE, op_claim_release},
     {0},
 };

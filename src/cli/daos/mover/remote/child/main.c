@@ -28,6 +28,8 @@ extras_find(void)
 	    {"dfs_zero", &x.zero},
 	    {"dfs_seek", &x.seek},
 	    {"dc_later_wait", &x.later_wait},
+	    {"dc_cont_token", &x.token},
+	    {"dc_cont_silence", &x.silence},
 	};
 
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
