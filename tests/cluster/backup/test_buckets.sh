@@ -4,6 +4,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests dataset_comes_in
+full_tests hidden_keys_on_minio resumed_from_other_state
 full_tests earlier_states earlier_states_on_minio bucket_is_full backup_after_disaster copy_in_parts gateway_as_source
 
 copy() { daos filesystem copy --src "$1" --dst "${@:2}"; }
@@ -45,6 +46,40 @@ states_come_back() { # states_come_back CONTAINER
 }
 earlier_states() { moody_s3 && states_come_back moody; }
 earlier_states_on_minio() { minio_s3 && states_come_back real; }
+
+hidden_keys_on_minio() { # it lists nothing below a key that was an object's
+	minio_s3
+	mounted tank hiding
+	local step
+	for step in 'touch x' 'rm x; mkdir -p x/d/e; touch x/d/{deleted,excluded}' 'rm x/d/deleted' 'rm -r x; touch x' 'rm x; mkdir -p x/d; touch x/d/excluded'; do
+		(cd hiding && eval "$step")
+		backup hiding s3://versioned/hiding --force
+		comes_back hiding s3://versioned/hiding
+	done
+	not s3 versioned/hiding/x/d/deleted -I
+	backup hiding s3://versioned/hiding --force --exclude excluded
+	rm -r back
+	copy s3://versioned/hiding back
+	not test -e back/x/d/excluded
+	unmount "$work/hiding"
+}
+
+resumed_from_other_state() { # both states have the same inode number, size and time
+	moody_s3
+	mounted tank twice
+	local names=() letter
+	for letter in a b; do
+		head -c 120M /dev/zero | tr '\0' $letter | dd of=twice/large bs=1M conv=notrunc iflag=fullblock
+		touch -d 2020-01-01 twice/large
+		names+=("$(backup -j twice s3://versioned/twice | jq -r .response.snapshot)")
+	done
+	mkdir resumed
+	(ulimit -f $((112 << 10)) && exec daos filesystem copy --src s3://versioned/twice/large --dst resumed --snap "${names[0]}") || true
+	getfattr -n user.daos-copy.resume resumed/.daos-copy.* || skip "the first copy has recorded no progress"
+	copy s3://versioned/twice/large resumed --snap "${names[1]}"
+	cmp twice/large resumed/large
+	unmount "$work/twice"
+}
 
 rewrite() { for file in $(seq 40); do head -c 70000 /dev/urandom >"crowded/$file"; done; }
 bucket_is_full() {
@@ -136,6 +171,7 @@ copy_in_parts() {
 	done
 	equal whole parts.back
 	[ "$(daos -j container list tank | jq '[.response[] | select(.label | test("^parts$|not.set|^$"))] | length')" = 1 ]
+	refused 'end --src with /\.' copy whole parts.dir --part 2/4
 	refused 'divides a directory' copy /bin/bash nowhere --part 1/2
 	refused 'names no container' copy whole daos://tank --part 1/2
 }

@@ -112,6 +112,8 @@ restore_from_kept() { # the restore command checks a backup's snapshot as a copy
 	daos container create-snap tank keeper --snap="$name"
 	daos container create-snap tank keeper --snap=edited
 	fails_with 'damaged in the backup' daos filesystem restore --snap "$name" --path keeper/file --dst kept.file
+	name=$(daos -j container list-snaps tank keeper | grep -om 1 '"epoch": [0-9]*' | cut -d ' ' -f 2)
+	fails_with 'damaged in the backup' daos filesystem restore --snap "$name" --path keeper/file --dst kept.file
 	daos filesystem restore --snap edited --path keeper/file --dst kept.file 2>&1 | grep 'may be wrong'
 	unmount "$work/origin"
 	unmount "$work/keeper"

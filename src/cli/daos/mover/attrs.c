@@ -57,7 +57,11 @@ attrs_wanted(const struct copy *c, const struct stat *src)
 	struct stat st = *src;
 
 	if (c->dst_fs->remote != NULL) {
-		remote_owner_fit(remote_hello(c->dst_fs->remote), &st);
+		const struct wire_hello *account = remote_hello(c->dst_fs->remote);
+
+		remote_owner_fit(account, &st);
+		if (c->backs_up && account->uid != 0) /* or it could not restore the file */
+			st.st_mode |= S_ISDIR(st.st_mode) ? S_IRUSR | S_IXUSR : S_IRUSR;
 		return st;
 	}
 	if (geteuid() == 0 ? !dfs_id_is_mapped(ID_USER, st.st_uid) : st.st_uid != geteuid()) {

@@ -21,6 +21,8 @@
 #include "cli/daos/mover/s3/s3.h"
 #include "cli/daos/mover/side.h"
 
+enum { FAR_THREAD_FILES = 4 * FS_LANE_NR }; /* a lane has a call, a file and its directory */
+
 #define UNVERIFIED "so this copy verifies no checksums and may lack object classes"
 
 enum { THREADS_DEFAULT = 4, THREADS_FAR = 16, THREADS_MAX = 256 };
@@ -176,6 +178,20 @@ outer_prefer(const struct run *r, char path[PATH_MAX], struct fs_node *top,
 	s3_trouble_forget(&r->src.fs);
 }
 
+static bool
+snapshot_is_named(const struct run *r, const char *name)
+{
+	struct dfs_snapshot *v = NULL;
+	bool is = strcmp(r->snap, name) == 0;
+	uint32_t nr = 0;
+
+	if (!is && side_snapshots(r->cli, &r->src, &v, &nr) == 0)
+		for (uint32_t i = 0; i < nr; i++)
+			is |= v[i].epoch == r->src.fs.epoch && strcmp(v[i].name, name) == 0;
+	free(v);
+	return is;
+}
+
 /* Is the source a backup, or inside one? The top of a backup stands for its contents. */
 static int
 backup_notice(struct run *r)
@@ -210,7 +226,7 @@ backup_notice(struct run *r)
 					 "renamed or have hard links");
 	/* Somebody may have changed a backup in a container on purpose, and taken a snapshot of
 	 * that. */
-	if (is_literal && rc != ETIMEDOUT && (rc != 0 || strcmp(state.name, r->snap) != 0))
+	if (is_literal && rc != ETIMEDOUT && (rc != 0 || !snapshot_is_named(r, state.name)))
 		rc = ENOENT;
 	if (rc == 0)
 		manifest_take(r, &top, &state, r->src.path + strlen(path));
@@ -220,7 +236,7 @@ backup_notice(struct run *r)
 		r->copy.compare = r->copy.keeps_layout = true;
 		r->incomplete = rc != 0 || !state_is_complete(&state);
 	}
-	if (rc == EACCES && r->src.is_bucket && s3_dir_is_copy(&r->top.dir.src))
+	if (rc == EACCES && r->src.is_bucket && s3_is_copy(&r->top.dir.src))
 		copy_notice(
 		    &r->copy, &r->top.dir, r->src.text,
 		    "if it is part of a backup, these keys cannot read the manifest, " UNVERIFIED);
@@ -482,6 +498,15 @@ dir_place(struct run *r)
 		r->top_is_copy = r->marker[0] != '\0' || r->dst.created;
 		return 0;
 	}
+	if (new_name == NULL && r->copy.part_nr > 1 && ops->stat(&there, r->name, &st) == ENOENT &&
+	    parts_have_copied(&r->top.dir.src, &there)) {
+		fs_close(&there);
+		return cli_fail(
+		    r->cli, -DER_EXIST,
+		    "%s has names of the source, as if the parts had completed their copy "
+		    "there; end --src with /. to update it, or create %s in it for a new copy",
+		    r->dst.text, r->name);
+	}
 	r->top_is_copy = true;
 	if (new_name != NULL && !r->copy.dry)
 		rc = marked_create(r, &there, new_name);
@@ -731,8 +756,12 @@ copy_init(struct cli *cli, struct copy *c)
 void
 copy_threads_far(const struct cli *cli, struct copy *c)
 {
+	struct rlimit files = {.rlim_cur = RLIM_INFINITY};
+
+	getrlimit(RLIMIT_NOFILE, &files);
 	if (cli_value(cli, "threads") == NULL)
-		c->thread_nr = THREADS_FAR;
+		c->thread_nr =
+		    (uint32_t)MAX(MIN(THREADS_FAR, files.rlim_cur / FAR_THREAD_FILES), 1);
 }
 
 void

@@ -320,6 +320,9 @@ int tree_copy(struct copy *c, struct copy_top *top);
 
 /* Parse --part, and report its errors. *ret_idx counts from 0. */
 int copy_part_parse(struct cli *cli, uint32_t *ret_idx, uint32_t *ret_nr);
+/* Does dst share a name with the first page of src? A part that is repeated after the copy is
+ * complete finds no marker, and would make a second copy inside the first. */
+bool parts_have_copied(const struct fs_node *src, const struct fs_node *dst);
 /* tree_copy() of one share. The top lacks its attributes even when no part is left. */
 int share_copy(struct copy *c, struct copy_top *top, uint32_t idx, uint32_t *ret_left_nr);
 

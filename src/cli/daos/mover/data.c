@@ -12,7 +12,7 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "cli/daos/mover/copy.h"
+#include "cli/daos/mover/s3/s3.h"
 
 #define RESUME_XATTR "user.daos-copy.resume" /* "INODE SIZE SECONDS.NANOSECONDS OFFSET" */
 
@@ -90,8 +90,10 @@ static size_t
 source_text(const struct file_pair *pair, char text[RESUME_TEXT_SIZE])
 {
 	const struct stat *st = &pair->item->entry->st;
-	/* Another snapshot can have other data with the same size and time. */
-	const uint64_t version = st->st_ino + pair->src.fs->epoch;
+	/* Another snapshot, backup or object can have other data with the same size and time. */
+	const uint64_t version = st->st_ino + pair->src.fs->epoch +
+				 (pair->item->record != NULL ? pair->item->record->sum : 0) +
+				 (pair->src.fs->s3 != NULL ? s3_contents_id(&pair->src) : 0);
 
 	return (size_t)snprintf(text, RESUME_TEXT_SIZE, "%ju %jd %jd.%09ld ", (uintmax_t)version,
 				(intmax_t)st->st_size, (intmax_t)st->st_mtim.tv_sec,

@@ -4,6 +4,7 @@
  * then other parts change their times, and need to write them.
  */
 #include <errno.h>
+#include <stdlib.h>
 
 #include "cli/daos/daos_cmd.h"
 #include "cli/daos/mover/copy.h"
@@ -23,6 +24,24 @@ copy_part_parse(struct cli *cli, uint32_t *ret_idx, uint32_t *ret_nr)
 	*ret_idx = (uint32_t)idx - 1;
 	*ret_nr = (uint32_t)nr;
 	return 0;
+}
+
+bool
+parts_have_copied(const struct fs_node *src, const struct fs_node *dst)
+{
+	struct fs_entry *page = calloc(FS_PAGE_NR, sizeof(*page));
+	struct fs_node dir = {0};
+	bool shares = false;
+	uint32_t nr = 0;
+
+	if (page != NULL && fs_open_below(src, "", 0, &dir) == 0 &&
+	    dir.fs->ops->list(&dir, page, &nr) == 0)
+		for (uint32_t i = 0; i < nr && !shares; i++)
+			shares = name_is_safe(page[i].name) &&
+				 dst->fs->ops->stat(dst, page[i].name, &page[i].st) == 0;
+	fs_close(&dir);
+	free(page);
+	return shares;
 }
 
 static const char *

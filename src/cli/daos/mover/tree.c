@@ -245,16 +245,29 @@ subdir_open(struct copy *c, struct dir *dir, struct fs_entry *e)
 	return rc == EREMOTE ? S3_PASSED : rc;
 }
 
-static void
-unrecorded_notice(struct copy *c, const struct dir *dir, const char *name)
+/* Name an entry of a complete backup that its manifest lacks. False: an earlier run has stored it,
+ * and a bucket has hidden it from the run that should have removed it. */
+static bool
+unrecorded_admit(struct copy *c, const struct dir *dir, const char *name,
+		 const struct fs_node *node)
 {
+	const bool is_left_over = node->fs != NULL && node->fs->s3 != NULL && s3_is_copy(node);
 	struct record buf;
 
-	if (c->all_recorded && !c->skips_files && strcmp(name, BACKUP_DIR) != 0 &&
-	    (dir->pair.id != 0 || dir->parent == NULL) && record_find(c, dir, name, &buf) == NULL &&
-	    manifest_error(c->manifest) == 0)
+	if (!c->all_recorded || strcmp(name, BACKUP_DIR) == 0 ||
+	    (dir->pair.id == 0 && dir->parent != NULL) || record_find(c, dir, name, &buf) != NULL ||
+	    manifest_error(c->manifest) != 0)
+		return true;
+	if (is_left_over && dir->pair.id != 0) {
+		if (!c->skips_files)
+			copy_notice(c, &dir->pair, name,
+				    "it is no part of the last backup, so it is not copied");
+		return false;
+	}
+	if (!c->skips_files)
 		copy_notice(c, &dir->pair, name,
 			    "no backup has stored it, so it is copied without verification");
+	return true;
 }
 
 static void
@@ -279,10 +292,10 @@ subdir_begin(struct tree *t, struct dir *parent, struct fs_entry *e)
 	}
 	if (rc == 0)
 		rc = dir->depth > FS_DEPTH_MAX ? ENAMETOOLONG : subdir_open(t->copy, dir, e);
-	if (rc == 0) {
-		unrecorded_notice(t->copy, parent, e->name);
-		rc = subdir_describe(t->copy, dir, e->name);
-	}
+	if (rc == 0)
+		rc = unrecorded_admit(t->copy, parent, e->name, &dir->pair.src)
+			 ? subdir_describe(t->copy, dir, e->name)
+			 : S3_PASSED;
 	if (rc == 0) {
 		step = "create the copy";
 		rc = dir_make(t->copy, &parent->pair.dst, e->name, &dir->pair);
@@ -423,8 +436,8 @@ entry_copy(struct worker *w, struct dir *dir, const struct fs_entry *e, struct f
 	    .opened = opened,
 	};
 
-	if (item.record == NULL)
-		unrecorded_notice(t->copy, dir, e->name);
+	if (item.record == NULL && !unrecorded_admit(t->copy, dir, e->name, opened))
+		return;
 	if (e->st.st_nlink > 1)
 		linked_copy(t, dir, &item);
 	else

@@ -57,7 +57,9 @@ version_take(void *arg, struct fs_range bytes, uint64_t stored_ms)
 	known = kept_find(h, s.name);
 	if (known != NULL && stored_ms < known->stored_ms)
 		known->stored_ms = stored_ms;
-	return known != NULL ? 0 : kept_add(h, s.name, stored_ms);
+	if (known == NULL && kept_add(h, s.name, stored_ms) != 0)
+		return ENOMEM;
+	return h->wanted != NULL && strcmp(s.name, h->wanted) == 0 ? ECANCELED : 0;
 }
 
 /* The present state may be deleted, so only its versions tell where the top is. */
@@ -74,8 +76,10 @@ bucket_search(const struct fs *fs, char *path, struct fs_node *ret_top, struct h
 		if (rc == 0)
 			rc = s3_versions_read(&dir, STATE_FILE, version_take, h);
 		fs_close(&dir);
-		if ((h->wanted != NULL ? kept_find(h, h->wanted) != NULL : h->nr > 0) ||
-		    rc == ETIMEDOUT || strcmp(path, "/") == 0 || (rc == EACCES && !is_first))
+		if (rc == ECANCELED) /* it is found */
+			return 0;
+		if ((h->wanted == NULL && h->nr > 0) || rc == ETIMEDOUT || strcmp(path, "/") == 0 ||
+		    (rc == EACCES && !is_first))
 			return rc == EACCES && h->nr > 0 ? 0 : rc;
 		s3_trouble_forget(fs);
 		fs_close(ret_top);

@@ -428,20 +428,47 @@ file_remove_in_lane(void *arg, uint32_t lane, uint64_t idx)
 	return 0;
 }
 
+/* Each key goes by its own name, because MinIO lists nothing below a key that was an object's. */
+static int
+key_remove_in_lane(void *arg, uint32_t lane, uint64_t idx)
+{
+	struct steps *s = arg;
+	const struct dfs_change *c = &s->b->diff.changes[idx];
+	const char *path = c->old_path;
+	struct fs_node dir = {0};
+	struct stat st;
+	int rc;
+
+	if ((c->kind != DFS_REMOVED && c->kind != DFS_RENAMED) || S_ISDIR(c->type) ||
+	    s->b->copy.stopped)
+		return 0;
+	rc = fs_stat_below(&s->b->new_top, path, &st);
+	if (!is_absence(rc) || fs_open_below(&s->b->dst_top, path, dir_len(path), &dir) != 0)
+		return 0;
+	rc = dir.fs->ops->unlink(&dir, path_name(path));
+	s->v[idx].done = rc == 0 || rc == ENOENT;
+	s->b->removed_nr += rc == 0;
+	fs_close(&dir);
+	return 0;
+}
+
 void
 shape_remove(struct backup *b)
 {
 	struct steps s = {.b = b};
 	struct cursor at = {0};
 
-	if (fs_is_container(&b->dst.fs) && (s.v = calloc(b->diff.nr + 1, sizeof(*s.v))) != NULL)
-		lanes_run(b->diff.nr, FS_LANE_NR, file_remove_in_lane, &s);
+	if (fs_lane_nr(&b->dst.fs) > 1 && (s.v = calloc(b->diff.nr + 1, sizeof(*s.v))) != NULL)
+		lanes_run(b->diff.nr, FS_LANE_NR,
+			  b->dst.is_bucket ? key_remove_in_lane : file_remove_in_lane, &s);
 	for (uint32_t i = 0; i < FS_LANE_NR; i++)
 		cursor_close(&s.cursors[i]);
 	for (uint64_t i = 0; i < b->diff.nr && !b->copy.stopped; i++) {
 		const struct dfs_change *c = &b->diff.changes[i];
 
-		if (c->kind == DFS_REMOVED && (s.v == NULL || !s.v[i].done))
+		if (s.v != NULL && s.v[i].done)
+			continue;
+		if (c->kind == DFS_REMOVED)
 			path_remove(b, &at, c->path);
 		else if (c->kind == DFS_RENAMED && b->dst.is_bucket)
 			path_remove(b, &at, c->old_path);

@@ -233,7 +233,7 @@ head_take(struct s3_head *head, const char *name, char *value)
 	else if (strcasecmp(name, "etag") == 0)
 		valid = (size_t)snprintf(head->etag, ETAG_SIZE, "%s", value) < ETAG_SIZE;
 	else if (strcasecmp(name, STAT_HEADER) == 0)
-		head->has_mtime = valid = stat_take(&head->st, value);
+		head->is_ours = head->has_mtime = valid = stat_take(&head->st, value);
 	else if (strcasecmp(name, XATTRS_HEADER) == 0)
 		valid = xattrs_take(head, value);
 	else if (strcasecmp(name, NAME_HEADER) == 0)

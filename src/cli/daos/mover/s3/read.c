@@ -115,14 +115,6 @@ dir_head(struct s3 *s3, const char *prefix, const char *version, struct s3_head 
 	return rc;
 }
 
-bool
-s3_dir_is_copy(const struct fs_node *dir)
-{
-	struct s3_head head;
-
-	return dir_head(dir->fs->s3, dir->s3->key, "", &head) == 0;
-}
-
 static int
 node_head(const struct fs_node *node)
 {
@@ -137,6 +129,18 @@ node_head(const struct fs_node *node)
 		rc = 0;
 	n->has_head = rc == 0;
 	return rc;
+}
+
+bool
+s3_is_copy(const struct fs_node *node)
+{
+	return node_head(node) == 0 && node->s3->head.is_ours;
+}
+
+uint64_t
+s3_contents_id(const struct fs_node *file)
+{
+	return hash_bytes(file->s3->head.etag, strlen(file->s3->head.etag), 0);
 }
 
 /* A directory is only a prefix, so opening it takes no request. */

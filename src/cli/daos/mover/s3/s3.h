@@ -28,8 +28,10 @@ void s3_refusal_append(const struct fs *fs, const char *name, int err, char *tex
 
 /* open_path() of a directory that need not exist. */
 int s3_open_prefix(const struct fs *fs, const char *path, struct fs_node *ret);
-/* Has a copy or a backup written this directory? */
-bool s3_dir_is_copy(const struct fs_node *dir);
+/* Has a copy or a backup written this file or directory? */
+bool s3_is_copy(const struct fs_node *node);
+/* Return a number that differs between the contents that an open file has had. */
+uint64_t s3_contents_id(const struct fs_node *file);
 /* Would a copy of the object get the hard links that the source has? */
 bool s3_links_match(const struct stat *src, const struct stat *object);
 /* Is the path in fs the other path, or below it? */
@@ -55,7 +57,8 @@ int s3_link_read(const struct fs_node *link, char target[PATH_MAX]);
 
 /* Does the bucket keep versions? Ask this after a write. */
 bool s3_has_versions(const struct fs *fs);
-/* Call fn in lanes with each version of a small file, and the time at which it was stored. */
+/* Call fn in lanes with each version of a small file, and the time at which it was stored. The
+ * newest come first, and a result other than 0 ends it. */
 int s3_versions_read(const struct fs_node *dir, const char *name,
 		     int (*fn)(void *arg, struct fs_range bytes, uint64_t stored_ms), void *arg);
 /* Open a manifest of the backup in top, and from now on show the entries that it names, in their

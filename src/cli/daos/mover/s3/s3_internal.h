@@ -60,6 +60,7 @@ struct s3_head {
 	size_t xattrs_len;
 	uint8_t xattrs[INLINE_XATTRS_BYTES + 2];
 	bool damaged;
+	bool is_ours;
 	bool has_mtime;                                           /* in its metadata */
 	time_t stored;                                            /* by the server's clock */
 	char version[VERSION_SIZE], xattrs_version[VERSION_SIZE]; /* "": not known */
