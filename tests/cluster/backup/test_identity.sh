@@ -4,7 +4,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests files_stay_apart
-full_tests restore_below_other_states
+full_tests restore_below_other_states restore_through_link restore_over_links
 full_tests backup_corrected restore_from_kept restore_unlisted mount_of_destination
 
 copy() { daos filesystem copy --src "$1" --dst "${@:2}"; }
@@ -141,6 +141,37 @@ restore_below_other_states() {
 	copy held.dir/file held.back 2>&1 | grep 'verifies no checksums'
 	unmount "$work/held"
 	unmount "$work/holder"
+}
+
+restore_through_link() {
+	mounted tank runs
+	mounted tank runs_kept
+	mkdir -p runs/all/run7
+	echo result >runs/all/run7/out
+	ln -s ../all/run7 runs/all/latest
+	backup runs daos://tank/runs_kept
+	echo broken >runs_kept/all/run7/out
+	fails_with 'damaged in the backup' copy daos://tank/runs_kept/all/latest/out out
+	rm runs_kept/all/run7/out
+	fails_with 'missing from the backup' copy daos://tank/runs_kept/all/latest latest
+	unmount "$work/runs"
+	unmount "$work/runs_kept"
+}
+
+restore_over_links() {
+	mounted tank linking
+	echo same | tee linking/{open,shut} >linking/one
+	ln linking/{one,two}
+	touch -d 2020-01-01 linking/*
+	chmod 600 linking/shut
+	backup linking linking.dir
+	cp -a --no-preserve=links linking linking.back
+	ln -f linking.back/{open,shut}
+	copy linking.dir linking.back
+	touch -r linking linking.back
+	equal linking linking.back
+	[ "$(stat -c %h linking.back/{open,one} | xargs)" = "1 2" ]
+	unmount "$work/linking"
 }
 
 restore_unlisted() {

@@ -199,11 +199,14 @@ backup_notice(struct run *r)
 	const bool is_literal = r->restores && !r->src.is_bucket; /* it brings the state too */
 	struct backup_state state;
 	struct fs_node top = {0};
-	char path[PATH_MAX];
+	char path[PATH_MAX], real[PATH_MAX];
 	bool is_top;
 	int rc;
 
-	snprintf(path, sizeof(path), "%s", r->src.path);
+	snprintf(path, sizeof(path), "%s%s", r->src.path, r->top.only == NULL ? "/" : "");
+	if (!fs_is_container(&r->src.fs) || fs_path_resolve(&r->src.fs, path, real) != 0)
+		memcpy(real, r->src.path, PATH_MAX);
+	memcpy(path, real, PATH_MAX);
 	if (r->earlier_len > 0) {
 		path[r->earlier_len] = '\0';
 		state = r->earlier;
@@ -211,7 +214,7 @@ backup_notice(struct run *r)
 	} else {
 		rc = state_find(&r->src.fs, path, &top, &state);
 	}
-	is_top = strcmp(path, r->src.path) == 0;
+	is_top = strcmp(path, real) == 0;
 	if (rc == 0 && r->earlier_len == 0)
 		outer_prefer(r, path, &top, &state);
 	if (rc == EBADMSG || rc == EUCLEAN) {
@@ -229,11 +232,11 @@ backup_notice(struct run *r)
 	if (is_literal && rc != ETIMEDOUT && (rc != 0 || !snapshot_is_named(r, state.name)))
 		rc = ENOENT;
 	if (rc == 0)
-		manifest_take(r, &top, &state, r->src.path + strlen(path));
+		manifest_take(r, &top, &state, real + strlen(path));
 	fs_close(&top);
 	if (rc == 0 || rc == EBADMSG) {
 		r->copy.skips_state = !is_literal && is_top;
-		r->copy.compare = r->copy.keeps_layout = true;
+		r->copy.compare = r->copy.exact = r->copy.keeps_layout = true;
 		r->incomplete = rc != 0 || !state_is_complete(&state);
 	}
 	if (rc == EACCES && r->src.is_bucket && s3_is_copy(&r->top.dir.src))

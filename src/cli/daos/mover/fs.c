@@ -84,6 +84,57 @@ fs_stat_below(const struct fs_node *top, const char *path, struct stat *ret)
 	return rc;
 }
 
+/* target is "" if the entry is no link. */
+static int
+link_target(const struct fs *fs, const char *dir_path, const char *name, char target[PATH_MAX])
+{
+	struct fs_node dir = {0};
+	struct stat st;
+	int rc = fs->ops->open_path(fs, dir_path[0] != '\0' ? dir_path : "/", &dir);
+
+	target[0] = '\0';
+	if (rc == 0 && (rc = fs->ops->stat(&dir, name, &st)) == 0 && S_ISLNK(st.st_mode))
+		rc = fs->ops->read_link(&dir, name, target);
+	fs_close(&dir);
+	return rc == 0 && target[0] == '/' ? EXDEV : rc;
+}
+
+int
+fs_path_resolve(const struct fs *fs, const char *path, char ret[PATH_MAX])
+{
+	char rest[PATH_MAX], target[PATH_MAX], name[NAME_MAX + 1];
+	const char *at = rest;
+	int rc = 0, link_nr = 0;
+
+	snprintf(rest, sizeof(rest), "%s", path);
+	ret[0] = '\0';
+	while (rc == 0 && *(at += strspn(at, "/")) != '\0') {
+		const size_t len = strcspn(at, "/"), ret_len = strlen(ret);
+
+		snprintf(name, sizeof(name), "%.*s", (int)len, at);
+		at += len;
+		target[0] = '\0';
+		if (strcmp(name, "..") == 0 && ret_len > 0)
+			*strrchr(ret, '/') = '\0';
+		if (!name_is_safe(name) ||
+		    (*at == '/' && (rc = link_target(fs, ret, name, target)) != 0))
+			continue;
+		if (ret_len + len + strlen(target) + strlen(at) + 2 > PATH_MAX ||
+		    link_nr > MAXSYMLINKS)
+			return ELOOP;
+		if (target[0] == '\0') {
+			snprintf(ret + ret_len, PATH_MAX - ret_len, "/%s", name);
+			continue;
+		}
+		memcpy(target + strlen(target), at, strlen(at) + 1);
+		at = memcpy(rest, target, strlen(target) + 1);
+		link_nr++;
+	}
+	if (ret[0] == '\0')
+		memcpy(ret, "/", 2);
+	return rc;
+}
+
 void
 fs_permit(const struct fs_node *node, const char *name, mode_t permissions)
 {

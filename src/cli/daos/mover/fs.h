@@ -151,6 +151,9 @@ int fs_read(const struct fs_node *file, struct fs_range range);
 /* Open the directory at the first len bytes of a path below top. It follows no link. */
 int fs_open_below(const struct fs_node *top, const char *path, size_t len, struct fs_node *ret);
 int fs_stat_below(const struct fs_node *top, const char *path, struct stat *ret);
+/* Take the relative symbolic links, "." and ".." out of an absolute path. A link at its end stays,
+ * unless the path ends with a slash. */
+int fs_path_resolve(const struct fs *fs, const char *path, char ret[PATH_MAX]);
 /* Give the owner these permissions (S_IRWXU) on a node, or on a name in it, if any is missing. */
 void fs_permit(const struct fs_node *node, const char *name, mode_t permissions);
 /* Open a directory, and give its owner all permissions on it. */

@@ -169,6 +169,24 @@ state_load(const struct fs_node *top, struct backup_state *ret)
 	return rc;
 }
 
+/* In a bucket, a listing takes fewer requests than a stat. */
+static bool
+has_manifest(const struct fs_node *top)
+{
+	static const char path[] = BACKUP_DIR "/" MANIFEST_DIR;
+	struct fs_entry *page = top->s3 != NULL ? calloc(FS_PAGE_NR, sizeof(*page)) : NULL;
+	struct fs_node dir = {0};
+	uint32_t nr = 0;
+
+	if (page == NULL)
+		return fs_stat_below(top, path, &(struct stat){0}) == 0;
+	if (fs_open_below(top, path, strlen(path), &dir) == 0)
+		dir.fs->ops->list(&dir, page, &nr);
+	fs_close(&dir);
+	free(page);
+	return nr > 0;
+}
+
 int
 state_find(const struct fs *fs, char *path, struct fs_node *ret_top, struct backup_state *ret)
 {
@@ -181,8 +199,7 @@ state_find(const struct fs *fs, char *path, struct fs_node *ret_top, struct back
 
 		if (rc == 0)
 			rc = state_load(ret_top, ret);
-		if (rc == ENOENT && ret_top->fs != NULL &&
-		    fs_stat_below(ret_top, BACKUP_DIR "/" MANIFEST_DIR, &(struct stat){0}) == 0)
+		if (rc == ENOENT && ret_top->fs != NULL && has_manifest(ret_top))
 			rc = EBADMSG;
 		if (rc == 0 || rc == ETIMEDOUT || (rc == EBADMSG && is_first))
 			return rc;
