@@ -13,7 +13,7 @@ daos = executable('daos', 'main.c', 'attr.c', 'autotest.c', 'cont.c', 'cont_acl.
   'mover/backup/backup.c', 'mover/backup/lock.c', 'mover/backup/send.c', 'mover/backup/shape.c', 'mover/backup/state.c',
   'mover/backup/tidy.c', 'mover/links.c',
   remote_link_files, 'mover/remote/spawn.c', 'mover/side_remote.c', 'mover/whole.c',
-  'mover/backup/claim.c', 'mover/backup/history.c', 'mover/parts.c', 'mover/s3/list.c', 'mover/s3/source.c', 'mover/s3/versions.c',
+  'mover/backup/claim.c', 'mover/backup/history.c', 'mover/inodes.c', 'mover/parts.c', 'mover/s3/list.c', 'mover/s3/source.c', 'mover/s3/versions.c',
   s3_config_files, 'mover/s3/meta.c', 'mover/s3/read.c', 'mover/s3/request.c', 'mover/s3/write.c',
   c_args: cold_args,
   include_directories: inc,

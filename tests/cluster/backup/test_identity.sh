@@ -171,6 +171,17 @@ restore_over_links() {
 	touch -r linking linking.back
 	equal linking linking.back
 	[ "$(stat -c %h linking.back/{open,one} | xargs)" = "1 2" ]
+
+	# Two pairs of equal files change partners.
+	cp -p linking/{one,three}
+	ln linking/{three,four}
+	backup linking linking.dir
+	ln -f linking.dir/{one,four}
+	ln -f linking.dir/{three,two}
+	fails_with 'entries differ' backup linking linking.dir --check
+	backup linking linking.dir --full
+	equal linking linking.dir
+	[ "$(stat -c %h linking.dir/{one,three} | xargs)" = "2 2" ]
 	unmount "$work/linking"
 }
 

@@ -120,6 +120,10 @@ item_check(struct file_pair *pair, const struct stat *there, const char *target)
 		copy_finding(c, "unlisted", item->dir->path, item->entry->name);
 		return 0;
 	}
+	if (rc == 0 && inode_is_shared(c, &item->entry->st, there)) {
+		copy_finding(c, "altered", item->dir->path, item->entry->name);
+		return 0;
+	}
 	if (rc != 0 || pair->dst.fs == NULL)
 		return rc;
 	return attrs_check(&(struct attr_pair){.copy = c,

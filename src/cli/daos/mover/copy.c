@@ -749,6 +749,7 @@ copy_init(struct cli *cli, struct copy *c)
 	c->findings = cli_json(cli) ? json_array() : NULL;
 	c->dry = cli_flag(cli, "dry-run");
 	pthread_mutex_init(&c->report_lock, NULL);
+	htable_init(&c->kept);
 	if (getrlimit(RLIMIT_NOFILE, &files) == 0) {
 		files.rlim_cur = files.rlim_max;
 		setrlimit(RLIMIT_NOFILE, &files);
@@ -771,6 +772,7 @@ void
 copy_fini(struct copy *c)
 {
 	manifest_close(c->manifest);
+	inodes_fini(c);
 	excludes_fini(&c->excludes);
 	batch_fini(&c->records);
 	notes_fini(&c->left_out);

@@ -7,6 +7,7 @@
 #include <stdatomic.h>
 
 #include "base/hash.h"
+#include "base/htable.h"
 #include "cli/daos/mover/exclude.h"
 #include "cli/daos/mover/fs.h"
 #include "cli/daos/mover/manifest/manifest.h"
@@ -67,6 +68,7 @@ struct copy {
 	json_t *notices;  /* likewise */
 	json_t *findings; /* with -j; else NULL, and they are printed */
 	uint64_t finding_nr;
+	struct htable kept;    /* inodes.c */
 	json_t *classes;       /* the set of object classes that the destination has refused */
 	struct batch records;  /* not yet in the manifest */
 	struct notes left_out; /* likewise */
@@ -190,6 +192,13 @@ int item_verify(struct file_pair *pair);
 bool whole_may_fit(const struct copy_item *item);
 /* Try that with the open source. After false the destination is as it was. */
 bool whole_send(struct file_pair *pair, const char *temp);
+
+/* --- inodes.c --- */
+
+/* Is the destination's file already the copy of another? If not, it counts as src's copy from now
+ * on. */
+bool inode_is_shared(struct copy *c, const struct stat *src, const struct stat *there);
+void inodes_fini(struct copy *c);
 
 /* --- links.c --- */
 

@@ -178,7 +178,13 @@ stays(struct file_pair *pair, const struct stat *there, const char *target)
 		       fs_same_inode(&first, there);
 	if (item->differs || !looks_copied(&item->entry->st, there))
 		return false;
-	if (item->copy->exact && dir->fs->s3 == NULL && there->st_nlink > item->entry->st.st_nlink)
+	if (item->copy->exact && dir->fs->s3 == NULL &&
+	    (there->st_nlink > item->entry->st.st_nlink ||
+	     inode_is_shared(item->copy, &item->entry->st, there)))
+		return false;
+	/* Another part may keep the same file for another source. */
+	if (item->copy->exact && item->copy->part_nr > 1 && item_is_doubted(item) &&
+	    dir->fs->s3 == NULL && there->st_nlink > 1)
 		return false;
 	if (has_other_links(item, there) && !(S_ISREG(there->st_mode) && item_is_doubted(item)))
 		return false;
@@ -396,14 +402,12 @@ patch_in_place(struct file_pair *pair)
 	return rc != 0 ? rc : close_rc;
 }
 
-/* The names of different files may be linked to one copy, which can even equal them all. */
+/* stays() does not read a file whose links are wrong, but the user must hear of its data. */
 static int
 correct(struct file_pair *pair, const struct stat *there, const char *target)
 {
 	const struct copy_item *item = pair->item;
 	const struct fs_node *dir = &item->dir->dst;
-	const bool may_be_joined =
-	    dir->fs->s3 == NULL && there->st_nlink > 1 && item->same_path == NULL;
 	const bool is_right = stays(pair, there, target);
 
 	if (!is_right && !pair->was_wrong && there->st_nlink > 1 && S_ISREG(there->st_mode) &&
@@ -415,7 +419,7 @@ correct(struct file_pair *pair, const struct stat *there, const char *target)
 	if (pair->was_wrong || !looks_copied(&item->entry->st, there))
 		copy_notice(item->copy, item->dir, item->entry->name,
 			    "its copy differs from the source, and is replaced");
-	if (!is_right || may_be_joined)
+	if (!is_right)
 		return replace(pair, target);
 	item->copy->unchanged_nr++;
 	return 0;
