@@ -20,7 +20,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "phase.h"
+#include "cli/daos/bench/load/phase.h"
 
 enum { DEPTH = 16, HUGE_PAGE = 2 << 20 };
 

@@ -16,7 +16,7 @@
 #include <sys/queue.h>
 #include <unistd.h>
 
-#include "phase.h"
+#include "cli/daos/bench/load/phase.h"
 
 enum { FRAME_MAX = 1 << 16, END_NR = 2 };
 

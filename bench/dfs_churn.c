@@ -18,7 +18,7 @@
 #include <daos.h>
 #include <daos_fs.h>
 
-#include "phase.h"
+#include "cli/daos/bench/load/phase.h"
 
 enum { THREAD_NR = 64, BLOCK = 4096, FILE_MAX = 1 << 20 };
 

@@ -18,7 +18,7 @@
 #include <daos.h>
 #include <daos_fs.h>
 
-#include "phase.h"
+#include "cli/daos/bench/load/phase.h"
 
 enum { THREAD_NR = 64, DIR_NR = 16, DEPTH_MAX = 64, DEPTH_LARGE = 16, STRIDE = 15485863 };
 

@@ -28,7 +28,7 @@
 #include <daos.h>
 #include <daos_fs.h>
 
-#include "phase.h"
+#include "cli/daos/bench/load/phase.h"
 
 /* Two files of the default size fit the block cache of one pool. */
 enum { DEFAULT_MIB = 24, TRANSFER_MAX = 1 << 20, PERIOD = 251, DEPTH = 16 };

@@ -13,7 +13,7 @@
 #include <daos.h>
 #include <daos_fs.h>
 
-#include "phase.h"
+#include "cli/daos/bench/load/phase.h"
 
 enum { MIB = 1 << 20 };
 

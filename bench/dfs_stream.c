@@ -14,7 +14,7 @@
 #include <daos.h>
 #include <daos_fs.h>
 
-#include "phase.h"
+#include "cli/daos/bench/load/phase.h"
 
 enum { DEPTH = 16, TRANSFER_BYTES = 1 << 20 };
 

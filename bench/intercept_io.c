@@ -20,8 +20,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "phase.h"
-#include "way.h"
+#include "cli/daos/bench/load/phase.h"
+#include "cli/daos/bench/load/way.h"
 
 enum { FILE_BYTES = 24 << 20, TRANSFER_MAX = 1 << 20, PERIOD = 251 };
 

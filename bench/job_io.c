@@ -14,8 +14,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "phase.h"
-#include "way.h"
+#include "cli/daos/bench/load/phase.h"
+#include "cli/daos/bench/load/way.h"
 
 enum { TRANSFER_MAX = 2 << 20, PERIOD = 251, SHUFFLE_PRIME = 1000003 };
 

@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "client/dfs/dfs_types.h"
-#include "phase.h"
+#include "cli/daos/bench/load/phase.h"
 
 enum { VALUE_BYTES = 4096, PAUSE_US = 1000, SAMPLE_MAX = 100000 };
 

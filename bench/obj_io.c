@@ -15,7 +15,7 @@
 
 #include <daos.h>
 
-#include "phase.h"
+#include "cli/daos/bench/load/phase.h"
 
 enum { KEY_NR = 10000, VALUE_BYTES = 64, DEPTH_MAX = 16 };
 

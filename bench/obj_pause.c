@@ -12,7 +12,7 @@
 
 #include <daos.h>
 
-#include "phase.h"
+#include "cli/daos/bench/load/phase.h"
 
 enum { OBJECT_NR = 32, KEY_NR = 7, VALUE_BYTES = 16 << 10, REST_US = 4000 };
 

@@ -12,7 +12,7 @@
 
 #include <daos.h>
 
-#include "phase.h"
+#include "cli/daos/bench/load/phase.h"
 
 enum { BYTES_MAX = 1 << 20 };
 

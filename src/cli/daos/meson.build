@@ -30,9 +30,10 @@ daos_remote = executable('daos_remote', 'mover/remote/child/main.c', remote_chil
   install: true, install_rpath: '$ORIGIN/../lib64')
 
 # The processes of `daos container bench`. One does not link libdfs, like the programs that use a mount.
-bench_dir = meson.project_source_root() / 'bench'
+load_phase = files('bench/load/phase.c')
+load_ways = {'dfs': files('bench/load/way_dfs.c'), 'posix': files('bench/load/way_posix.c')}
 foreach way, deps : {'dfs': [libdfs_dep, libdaos_dep], 'posix': []}
-  executable('bench_' + way, bench_dir / 'container_io.c', bench_dir / 'phase.c', bench_dir / 'way_' + way + '.c',
+  executable('bench_' + way, 'bench/load/container_io.c', load_phase, load_ways[way],
     include_directories: inc, dependencies: deps,
     install: true, install_dir: get_option('libdir') / 'daos', install_rpath: '$ORIGIN/..')
 endforeach

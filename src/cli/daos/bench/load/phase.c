@@ -1,4 +1,4 @@
-#include "phase.h"
+#include "cli/daos/bench/load/phase.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /*
- * The phases of a benchmark program, as bench/run drives them (md.c says how): "ready PHASE", a
+ * The phases of a benchmark program, as its driver sees them: "ready PHASE", a
  * line on standard input if that is asked for, and one JSON line with the result.
  */
 #ifndef BENCH_PHASE_H

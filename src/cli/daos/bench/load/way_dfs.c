@@ -6,8 +6,8 @@
 #include <daos.h>
 #include <daos_fs.h>
 
-#include "phase.h"
-#include "way.h"
+#include "cli/daos/bench/load/phase.h"
+#include "cli/daos/bench/load/way.h"
 
 enum { LIST_NR = 128 };
 

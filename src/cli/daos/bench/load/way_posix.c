@@ -7,8 +7,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "phase.h"
-#include "way.h"
+#include "cli/daos/bench/load/phase.h"
+#include "cli/daos/bench/load/way.h"
 
 const char way_usage[] = "MOUNT";
 

@@ -12,8 +12,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "phase.h"
-#include "way.h"
+#include "cli/daos/bench/load/phase.h"
+#include "cli/daos/bench/load/way.h"
 
 enum { LARGE_BYTES = 1 << 20, SMALL_BYTES = 4096 };
 
