@@ -636,10 +636,14 @@ static int co_fn
 cont_destroy_there(struct target *t, void *arg)
 {
 	const struct cont_work *w = arg;
+	int rc;
 
 	pool_shard_await(&t->pools, w->pool);
 	target_agg_wake(t);
-	return cont_tab_destroy(&t->conts, w->pool, w->cont, w->now_ms);
+	rc = cont_tab_destroy(&t->conts, w->pool, w->cont, w->now_ms);
+	if (rc == 0)
+		obj_delegs_forget(&t->objs, w->pool, w->cont);
+	return rc;
 }
 
 static void co_fn

@@ -32,6 +32,8 @@ test('superblock', executable('test_superblock', 'tests/test_superblock.c',
 test('engine', executable('test_engine', 'tests/test_engine.c', 'tests/test_engine_io.c', 'tests/test_engine_pools.c',
   'tests/test_engine_scrub.c', 'tests/test_engine_start.c', 'tests/test_engine_lost.c', 'tests/test_engine_backlog.c', 'tests/engine_testing.c',
   dependencies: [engine_dep, cmocka_dep]), suite: 'server', timeout: 120)
+test('deleg_table', executable('test_deleg_table', '../object/delegation/test_table.c',
+  dependencies: [engine_dep, cmocka_dep]), suite: 'server')
 test('catch_walk', executable('test_catch_walk', '../rebuild/test_catch_walk.c',
   dependencies: [engine_dep, cmocka_dep]), suite: 'server')
 test('move_loss', executable('test_move_loss', '../dtx/test_move_loss.c', map_testing_source,

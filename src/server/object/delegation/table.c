@@ -372,14 +372,20 @@ domain_update(struct obj_svc *svc, struct domain *d, struct pool_shard *pool)
 	d->own = own;
 }
 
+static bool
+domain_is_idle(const struct obj_svc *svc, const struct domain *d)
+{
+	return list_empty(&d->records) && list_empty(&d->holders) && !d->asking &&
+	       xs_now_ns(svc->xs) - d->since_ns > DOMAIN_IDLE_MS * MS;
+}
+
 static struct domain *
 domain_create(struct obj_svc *svc, const struct cont_shard *cont)
 {
 	struct obj_delegs *t = &svc->delegs;
 	struct domain *d = list_first(&t->all_domains, struct domain, link);
 
-	if (d != NULL && list_empty(&d->records) && list_empty(&d->holders) && !d->asking &&
-	    xs_now_ns(svc->xs) - d->since_ns > DOMAIN_IDLE_MS * MS) {
+	if (d != NULL && domain_is_idle(svc, d)) {
 		domain_free(t, d);
 	} else if (d != NULL) {
 		list_del(&d->link);
@@ -417,6 +423,22 @@ domain_find(struct obj_svc *svc, const struct cont_shard *cont, bool create)
 	if (d != NULL && d->map_ver != cont->pool->map_ver && cont->pool->map != NULL)
 		domain_update(svc, d, cont->pool);
 	return d;
+}
+
+void
+obj_delegs_forget(struct obj_svc *svc, const uuid_t pool, const uuid_t cont)
+{
+	struct list *pos, *next;
+
+	list_for_each_safe (pos, next, &svc->delegs.all_domains) {
+		struct domain *d = list_entry(pos, struct domain, link);
+
+		if (uuid_compare(d->cont, cont) != 0 || uuid_compare(d->pool, pool) != 0)
+			continue;
+		domain_clear(&svc->delegs, d, 0);
+		if (domain_is_idle(svc, d))
+			domain_free(&svc->delegs, d);
+	}
 }
 
 void
