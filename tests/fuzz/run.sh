@@ -38,6 +38,11 @@ done <<-END
 	src/cli/daos/fuzz_remote
 	tests/fuzz/fuzz_store
 	tests/fuzz/fuzz_control
+	tests/fuzz/parsers/fuzz_label
+	tests/fuzz/parsers/fuzz_superblock
+	tests/fuzz/parsers/fuzz_handles
+	tests/fuzz/parsers/fuzz_takeover
+	tests/fuzz/parsers/fuzz_backup
 END
 echo "fuzz runs: $all"
 exit $failed

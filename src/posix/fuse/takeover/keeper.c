@@ -111,7 +111,9 @@ takeover_init(int argc, char **argv, struct dfuse_conf *conf)
 	prctl(PR_SET_NAME, "dfuse");
 	if (conf->role == ROLE_SUCCESSOR) {
 		fcntl(state_get()->device_fd, F_SETFD, FD_CLOEXEC);
-		state_adopt();
+		if (!state_adopt())
+			return start_fail(
+			    "the state of the mount is damaged, so it has to be made again");
 	}
 	return 0;
 }

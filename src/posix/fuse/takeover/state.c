@@ -148,6 +148,7 @@ record_append_locked(size_t bytes)
 	if (memory.state->used_bytes + bytes > memory.bytes)
 		return NULL;
 	r->bytes = bytes;
+	r->kind = RECORD_FREE;
 	memory.state->used_bytes += r->bytes;
 	return r;
 }
@@ -242,13 +243,34 @@ record_next(const void *after, enum record_kind kind)
 	return r;
 }
 
-void
+/* A predecessor that has crashed may have overwritten the bounds of its records. */
+static bool
+bounds_are_sound(void)
+{
+	const size_t end = memory.state->used_bytes;
+	size_t off = sizeof(struct state);
+
+	while (end <= memory.bytes && off + sizeof(struct record) <= end) {
+		const struct record *r = record_at(off);
+
+		if (r->bytes == 0 || r->bytes > end - off ||
+		    class_bytes(class_of(r->bytes)) != r->bytes)
+			return false;
+		off += r->bytes;
+	}
+	return off == end;
+}
+
+bool
 state_adopt(void)
 {
+	if (!bounds_are_sound())
+		return false;
 	memory.state->start_nr++;
 	for (struct record *r = NULL; (r = record_after(r)) != NULL;) {
 		r->local = NULL;
 		if (r->kind == RECORD_FREE)
 			record_free(r);
 	}
+	return true;
 }

@@ -164,8 +164,8 @@ int state_create(void);
  * used. */
 int state_attach(int fd);
 /* Take over the state of a predecessor that has ended: forget its pointers, and use its free
- * records. */
-void state_adopt(void);
+ * records. Returns false if the bounds of the records are damaged. */
+bool state_adopt(void);
 
 /* Allocate a zeroed record, which counts as free until the caller sets its kind. NULL: the state is
  * full. */
