@@ -19,6 +19,7 @@
 
 #include <rdma/fi_errno.h>
 
+#include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "net/fabric/fabric_internal.h"
@@ -90,6 +91,8 @@ ofi_err(ssize_t rc)
 		return -DER_UNREACH;
 	case FI_EADDRINUSE:
 		return -DER_BUSY;
+	case FI_EMFILE:
+		return err_from_errno(EMFILE); /* which names the limit */
 	case FI_ENODATA:
 		return -DER_NONEXIST;
 	default:
