@@ -13,6 +13,7 @@ helpers=$shared/helpers                          # a copy of this directory
 tree=$shared/tree small_tree=$shared/small_tree # generated: 800 files with 6 MiB, and 40 files
 user1=user1 user2=user2 user3=user3 home1=$work/user1 home2=$work/user2 home3=$work/user3
 export PATH=$prefix/bin:$PATH DAOS_AGENT_DRPC_DIR=$work/sys/run/agent
+. "$(dirname "${BASH_SOURCE[0]}")/shape.sh"
 
 # --- how a file declares its tests ---
 
@@ -41,6 +42,14 @@ fails_with() { # fails_with TEXT COMMAND...: its status is 1, or 2 as for wrong 
 	said=$("${@:2}" 2>&1) || status=$?
 	[[ $status = [12] && $said = *"$1"* ]] || { echo "expected a failure with '$1', but got status $status: $said"; return 1; }
 }
+says() { # says TEXT COMMAND...: it succeeds, and its output contains the text
+	local said
+	{ said=$("${@:2}" 2>&1) && [[ $said = *"$1"* ]]; } || { echo "expected '$1' in: $said"; return 1; }
+}
+omits() { # omits TEXT COMMAND...: it succeeds, and its output lacks the text
+	local said
+	{ said=$("${@:2}" 2>&1) && [[ $said != *"$1"* ]]; } || { echo "expected success without '$1' in: $said"; return 1; }
+}
 # With -q or -m, grep leaves a pipe early. On a busy machine the writer then gets SIGPIPE, and pipefail fails the test.
 grep() {
 	local status=0 word operand_nr=0 previous=""
@@ -65,6 +74,7 @@ eventually() { # eventually COMMAND...: repeats it until it succeeds, for at lea
 	echo "never succeeded: $*" >&2
 	return 1
 }
+has_entries() { [ "$(find "$1" 2>/dev/null | wc -l)" -ge "$2" ]; } # has_entries TREE N: a copy has come that far
 
 # --- earlier releases ---
 
@@ -80,7 +90,8 @@ need_release() { # need_release COMMIT [PREFIX]: sets $old to the prefix of that
 
 need_users() { [ -d "$home1" ] || skip "this machine does not allow a private mount namespace"; }
 run_as() { # run_as USER COMMAND...: in a clean environment
-	setpriv --reuid="$1" --regid="$1" --init-groups env -i HOME="$work/$1" USER="$1" LOGNAME="$1" LANG=C.UTF-8 \
+	# shellcheck disable=SC2046
+	setpriv --reuid="$1" --regid="$1" --init-groups env -i $(shape) HOME="$work/$1" USER="$1" LOGNAME="$1" LANG=C.UTF-8 \
 		PATH="$prefix/bin:/usr/local/bin:/usr/bin:/bin" DAOS_AGENT_DRPC_DIR="$DAOS_AGENT_DRPC_DIR" "${@:2}"
 }
 as_user() { run_as "$user1" "$@"; }
@@ -96,10 +107,11 @@ allow_users() { # allow_users POOL: the first two users may connect and create c
 qs() {
 	local mount=(--mount "$mnt")
 	[ -z "${DAOS_TEST_NO_MOUNT:-}" ] || mount=(--no-mount)
+	[[ ${DAOS_TEST_TRANSPORT:-} != libfabric || " $* " = *" --encrypt "* ]] || local -x DAOS_LOCAL_PROVIDER=ofi+net
 	"$root/quickstart.sh" --dir "$work/sys" "${mount[@]}" --port "$port" "$@"
 }
 start_system() {
-	qs --ranks 4 --size 4GiB --no-copy
+	DAOS_LOCAL_TARGETS=${DAOS_TEST_TARGETS:-1} qs --ranks 4 --size 4GiB --no-copy
 	eventually has_replicas 3 # or a test might stop the only one
 }
 dmg() { command dmg -o "$work/sys/etc/daos_control.yml" "$@"; }

@@ -100,14 +100,6 @@ start_agent() { # start_agent NODE OPTION...
 joined() { # joined NODE NUMBER: so many ranks have joined, as dmg on that node sees it
 	[ "$(on "$1" dmg -j system query | grep -c '"state": "joined"')" = "$2" ]
 }
-says() { # says TEXT COMMAND...: it succeeds, and its output contains the text
-	local said
-	{ said=$("${@:2}" 2>&1) && [[ $said = *"$1"* ]]; } || { echo "expected '$1' in: $said"; return 1; }
-}
-omits() { # omits TEXT COMMAND...: it succeeds, and its output lacks the text
-	local said
-	{ said=$("${@:2}" 2>&1) && [[ $said != *"$1"* ]]; } || { echo "expected success without '$1' in: $said"; return 1; }
-}
 
 # The files of "Set up several servers" in the manual, for two servers.
 manual_file() { # manual_file server|agent|control

@@ -8,6 +8,8 @@ root=${here%/tests/cluster} shared=$1 port=$2 limit_s=$3 file=$4 work=$1/$4.work
 shift 4
 mkdir "$work" && cd "$work" || exit 1
 . "$here/lib.sh"
+seed=${DAOS_TEST_SHAPE:-0}
+draw_shape "$seed" "$file"
 
 fuse_mounts() { awk '$3 ~ /^fuse(blk)?(\.|$)/ { print $2 }' /proc/mounts; }
 
@@ -80,11 +82,13 @@ explain() { # explain NAME LOG
 	cp -r --one-file-system "$work/sys/log" "$kept" # the next test may remove them
 	echo "--- $1 failed. Its log is $2; the daemons' logs are in $kept. The end of its log:"
 	tail -n 15 "$2" | sed 's/^/| /'
+	echo "--- Seed $seed has drawn: $(shape | xargs)"
 	echo "--- The last warnings of each daemon:"
 	for log in "$work"/sys/log/*.log; do
 		grep -sE ' (WARN|ERR|CRIT) ' "$log" | tail -n 3 | cut -c 1-400 | sed "s/^/| ${log##*/}: /"
 	done
 } >&2
+repeat() { echo "repeat tests/cluster/run.sh --seed $seed $([ "${DAOS_TEST_LONG:-0}" = 0 ] || echo '--long ')$*"; }
 
 [ $isolated = 0 ] || add_users
 log=$root/build/system-$file.setup.log
@@ -92,6 +96,7 @@ if ! call "$log" setup "$@"; then
 	failed=1
 	printf 'fail %s (setup)\n' "$@"
 	explain "the setup of test_$file.sh" "$log"
+	repeat "$@"
 	exit 1
 fi
 for name in "$@"; do
@@ -104,7 +109,7 @@ for name in "$@"; do
 		failed=1
 		echo "fail $name ($((SECONDS - begin)) s)"
 		explain "$name" "$log"
-		echo "repeat tests/cluster/run.sh $([ "${DAOS_TEST_LONG:-0}" = 0 ] || echo '--long ')$name"
+		repeat "$name"
 		resume_engines # the next test needs those that this one suspended or stopped
 		dmg system start >/dev/null 2>&1
 		;;

@@ -1,12 +1,13 @@
 # shellcheck shell=bash
 # The daos and dmg commands: their output and their errors.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+unset DAOS_TEST_TRANSPORT # libfabric reports some lack of descriptors as EIO, and loading it would slow down hundreds of commands
 
 default_tests bad_input few_files long_attributes outputs storage_query versions
 full_tests limits_are_named
 mountless_tests few_files long_attributes outputs storage_query versions
 
-says() { # says EXPRESSION COMMAND...: python, about the response r of a command with -j
+answers() { # answers EXPRESSION COMMAND...: python, about the response r of a command with -j
 	local r=$1; shift
 	"$@" | python3 -c "import json, sys; r = json.load(sys.stdin)['response']; assert $r, r"
 }
@@ -55,10 +56,10 @@ long_attributes() { # the commands take the longest name and value that the API 
 	grep 'name .*at most 511 bytes' "$work/said"
 	not daos container set-attr tank long "new:1,last:x$value" 2>"$work/said"
 	grep 'value of attribute "last" .*at most 32768 bytes' "$work/said"
-	says 'len(r) == 4' daos -j container list-attrs tank long
+	answers 'len(r) == 4' daos -j container list-attrs tank long
 	names=$(seq -s , -f %0400g 200) # more than one request holds
 	daos container set-attr tank long "${names//,/:1,}:1"
-	says 'len(r) == 200' daos -j container get-attr tank long "$names"
+	answers 'len(r) == 200' daos -j container get-attr tank long "$names"
 	D_INTERFACE='' D_PROVIDER='' daos container destroy tank long
 	daos pool set-attr tank "$name:$value"
 	[ "$(daos pool get-attr tank "$name" | grep -cF "$value")" = 1 ]
@@ -159,7 +160,7 @@ TXT
 	dmg --debug --log-file="$work/dmg.log" --allow-proxy system query 2>"$work/bad.err"
 	grep -q 'v1/system-query: .*HTTP 200' "$work/dmg.log"
 	grep -q 'NOTE: dmg: --allow-proxy has no effect' "$work/bad.err"
-	daos --debug pool query tank 2>&1 >/dev/null | grep 'request .* to ofi+tcp://' >/dev/null
+	daos --debug pool query tank 2>&1 >/dev/null | grep 'request .* to ofi+[a-z]*://' >/dev/null
 	daos --verbose pool query tank 2>&1 >/dev/null | grep 'attached to system' >/dev/null
 	not daos container create --properties=compression:lz4 tank plain 2>"$work/bad.err"
 	grep -q 'compression:lz4 is not supported' "$work/bad.err"
@@ -169,23 +170,23 @@ TXT
 
 outputs() { # what scripts read, as they know it
 	local about="r['svc_reps'] and r['uuid']" uuid
-	says "$about and r['label'] == 'tank'" daos -j pool query tank
-	says "$about and r['self_heal_policy'] == 'exclude;rebuild'" dmg -j pool query tank
-	says "r['dead_ranks'] == []" dmg -j pool query --health-only tank
-	says "r['providers'] == ['ofi+tcp'] and all(m['incarnation'] > 0 for m in r['members'])" dmg -j system query
-	says "len(r['members']) == 4" dmg -j system query --rank-hosts=localhost
-	says "r['replicas'] == [r['current_leader']]" dmg -j system leader-query
+	answers "$about and r['label'] == 'tank'" daos -j pool query tank
+	answers "$about and r['self_heal_policy'] == 'exclude;rebuild'" dmg -j pool query tank
+	answers "r['dead_ranks'] == []" dmg -j pool query --health-only tank
+	answers "r['providers'] == ['$(sed -n 's/^provider: //p' "$work/sys/etc/daos_server.yml")'] and all(m['incarnation'] > 0 for m in r['members'])" dmg -j system query
+	answers "len(r['members']) == 4" dmg -j system query --rank-hosts=localhost
+	answers "r['replicas'] == [r['current_leader']]" dmg -j system leader-query
 	uuid=$(daos container create tank | sed -n 's/^  Container UUID : //p')
 	daos container destroy tank "$uuid"
 	daos container create --pool=tank outputs # as old scripts name things
 	daos container destroy --pool=tank outputs
 	daos container create --attrs=a:b,c:d tank outputs
-	says "r == {'a': 'Yg==', 'c': 'ZA=='}" daos -j container list-attr --verbose tank outputs
+	answers "r == {'a': 'Yg==', 'c': 'ZA=='}" daos -j container list-attr --verbose tank outputs
 	daos container destroy tank outputs
 	daos container create --type=POSIX --mode=balanced tank outputs
-	says "r['cons_mode'] == 4" daos -j container query tank outputs
+	answers "r['cons_mode'] == 4" daos -j container query tank outputs
 	daos container destroy tank outputs
-	says "'cons_mode' not in r" daos -j container query tank home
+	answers "'cons_mode' not in r" daos -j container query tank home
 	not daos container query tank nosuch 2>"$work/nosuch.err"
 	grep 'DER_NONEXIST(-1005): The specified entity does not exist' "$work/nosuch.err"
 }
@@ -214,7 +215,7 @@ versions() { # the standard output and the field "version" stay those of DAOS, b
 	for tool in daos dmg daos_server daos_agent daos_s3; do
 		[[ $($tool version 2>&1) = *" version 2.8.0"*$'\n'"DAOS in C $release" ]]
 	done
-	says "r['version'] == '2.8.0' and r['release'] == '$release'" dmg -j version
+	answers "r['version'] == '2.8.0' and r['release'] == '$release'" dmg -j version
 	[ "$(dmg version)" = "DAOS Admin Tool version 2.8.0" ]
 	dfuse --version 2>&1 | grep -Fx "DAOS in C $release"
 	dmg system query -v | grep " $release .* 2.8.0"

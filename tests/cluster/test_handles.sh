@@ -56,14 +56,14 @@ pool_of_caller() {
 	local own=(dmg -o "$work/own.yml")
 	install -m 400 -o "$user1" "$work/sys/etc/certs/admin.key" "$home1" # an administrator who is not root
 	sed "s|key: .*|key: $home1/admin.key|" "$work/sys/etc/daos_control.yml" >"$work/own.yml"
-	as_user "${own[@]}" pool create --size=512MiB mine
+	as_user "${own[@]}" pool create --size=$((${DAOS_TEST_TARGETS:-1} * 512))MiB mine
 	dmg pool get-acl mine | tee acl
 	grep -qx "# Owner: $user1@" acl
 	grep -qx "# Owner Group: $user1@" acl
 	as_user daos container create mine c
 	fails_with DER_NO_PERM as_other_user daos pool query mine
 	dmg pool destroy --recursive mine
-	as_user "${own[@]}" pool create --size=512MiB --user="$user2" theirs
+	as_user "${own[@]}" pool create --size=$((${DAOS_TEST_TARGETS:-1} * 512))MiB --user="$user2" theirs
 	dmg pool get-acl theirs | tee acl
 	grep -qx "# Owner: $user2@" acl
 	grep -qx "# Owner Group: $user1@" acl
@@ -146,7 +146,7 @@ evictions() {
 	as_user daos -j container evict -a tank both | grep '"status": 0'
 	has_handles both 0
 
-	dmg pool create --size=512MiB --user="$user1" spare
+	dmg pool create --size=$((${DAOS_TEST_TARGETS:-1} * 512))MiB --user="$user1" spare
 	as_user daos container create spare c
 	hold spare open spare c
 	fails_with DER_BUSY dmg pool destroy --recursive spare

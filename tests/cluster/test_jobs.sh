@@ -67,7 +67,7 @@ modules() {
 			[ \$DAOS_PREFIX = $prefix ]
 			daos pool query $pool
 			module unload $module
-			[ -z \"\$(env | grep DAOS_)\$(command -v daos)\" ]"
+			[ -z \"\$(env | grep DAOS_ | grep -v DAOS_TEST_)\$(command -v daos)\" ]"
 	done
 
 	with_modules "module load daos

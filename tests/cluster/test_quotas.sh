@@ -19,11 +19,7 @@ two_mounts() { # two_mounts CONTAINER
 unmount_both() { unmount "$work/a" && unmount "$work/b"; }
 used() { daos -j container query tank "$1" | jq ".response.usage.$2"; } # used CONTAINER bytes|files
 row() { dmg -j pool list-quotas tank | jq ".response.usage[] | select(.type == \"$1\" and .name == \"$2\").$3"; }
-says() { # says PATTERN COMMAND...: the command fails with that message
-	not "${@:2}" 2>"$work/said"
-	grep -- "$1" "$work/said" || { cat "$work/said" && return 1; }
-}
-over_quota() { says 'Disk quota exceeded' "$@"; }
+over_quota() { fails_with 'Disk quota exceeded' "$@"; }
 write() { dd if=/dev/zero of="$1" bs="${3:-1M}" count="$2" conv=fsync status=none; } # write FILE COUNT [SIZE]
 fill() { # fill PREFIX: write files of 2 MiB until that fails
 	local i
@@ -82,13 +78,13 @@ project_quota() {
 	mkdir -m 2750 "$work/a/p" "$work/a/q" "$work/a/old"
 	setfattr -n user.kept -v yes "$work/a/p"
 	echo text >"$work/a/old/file"
-	says 'is not empty; set the quota on a new directory' daos filesystem set-quota --path "$work/a/old" --size 1GiB
+	fails_with 'is not empty; set the quota on a new directory' daos filesystem set-quota --path "$work/a/old" --size 1GiB
 	daos filesystem set-quota --path "$work/a/p" --size 8MiB
 	daos filesystem set-quota --path "$work/a/q" --files 3
 	[ "$(stat -c %a "$work/a/p")" = 2750 ]
 	[ "$(getfattr --only-values -n user.kept "$work/a/p")" = yes ]
 	mkdir "$work/b/p/sub"
-	says 'do not nest' daos filesystem set-quota --path "$work/b/p/sub" --size 1MiB
+	fails_with 'do not nest' daos filesystem set-quota --path "$work/b/p/sub" --size 1MiB
 	over_quota fill "$work/b/p/sub/f"
 	write "$work/a/outside" 10
 	[ "$(row directory /p bytes)" -ge $((8 << 20)) ]
@@ -96,8 +92,8 @@ project_quota() {
 	eventually df_is "$work/a/p/sub" size $((8 << 20))
 	not df_is "$work/a" size $((8 << 20))
 
-	says 'Invalid cross-device link' ln "$work/a/old/file" "$work/a/q/link"
-	says 'Invalid cross-device link' python3 -c 'import os, sys; os.rename(*sys.argv[1:])' "$work/a/old/file" "$work/a/q/file"
+	fails_with 'Invalid cross-device link' ln "$work/a/old/file" "$work/a/q/link"
+	fails_with 'Invalid cross-device link' python3 -c 'import os, sys; os.rename(*sys.argv[1:])' "$work/a/old/file" "$work/a/q/file"
 	mv "$work/a/old/file" "$work/a/q/"
 	touch "$work/a/q/2" "$work/a/q/3"
 	over_quota touch "$work/a/q/4"
@@ -130,17 +126,19 @@ rollback_under_quota() {
 	before=$(used rolled bytes)
 
 	daos container set-prop tank rolled quota:$((before + (10 << 20)))
-	says 'is unchanged: it needs up to 20 MiB, and the quota of container rolled' "${rollback[@]}"
+	fails_with 'is unchanged: it needs up to 20 MiB, and the quota of container rolled' "${rollback[@]}"
 	daos container set-prop tank rolled quota:none,quota_files:20
-	says 'is unchanged: it needs up to 32 more files, and the quota of container rolled leaves 18' "${rollback[@]}"
+	fails_with 'is unchanged: it needs up to 32 more files, and the quota of container rolled leaves 18' "${rollback[@]}"
 	daos container set-prop tank rolled quota:$((before + (21 << 20))),quota_files:34
 	daos filesystem set-quota --path "$a/p" --size 12MiB
-	says 'is unchanged: .* quota of directory /p' "${rollback[@]}"
+	fails_with 'is unchanged: ' "${rollback[@]}"
+	fails_with 'quota of directory /p' "${rollback[@]}"
 	daos filesystem set-quota --path "$a/p" --size 17MiB --files 10
-	says 'is unchanged: it needs up to 11 more files, and the quota of directory /p' "${rollback[@]}"
+	fails_with 'is unchanged: it needs up to 11 more files, and the quota of directory /p' "${rollback[@]}"
 	daos filesystem set-quota --path "$a/p" --files 11
 	dmg pool set-quota tank --default --size 1MiB
-	says 'is unchanged: .* quota of user' "${rollback[@]}"
+	fails_with 'is unchanged: ' "${rollback[@]}"
+	fails_with 'quota of user' "${rollback[@]}"
 	dmg pool set-quota tank --default --size none
 	[ -z "$(daos filesystem diff "$a" --from new)" ]
 	"${rollback[@]}"
@@ -171,10 +169,10 @@ owner_quota() {
 	over_quota as_user dd if=/dev/zero of="$home1/two/f" bs=1M count=16 conv=fsync
 	[ "$(row user "$user1@" bytes)" = $(($(row container one bytes) + $(row container two bytes))) ]
 	[ "$(row user "$user2@" quota_bytes)" = null ]
-	says 'Operation not permitted' as_user daos container set-owner tank one --user "$user2@"
-	says DER_NO_PERM as_user daos container create --group "$user2@" tank three
+	fails_with 'Operation not permitted' as_user daos container set-owner tank one --user "$user2@"
+	fails_with DER_NO_PERM as_user daos container create --group "$user2@" tank three
 	as_user daos container update-acl tank one -e "A::$user2@:rwtT"
-	says "for the container's owner" as_other_user daos container set-prop tank one quota:none
+	fails_with "for the container's owner" as_other_user daos container set-prop tank one quota:none
 	dmg container set-owner tank one --user "$user2@"
 	eventually as_user dd if=/dev/zero of="$home1/two/g" bs=1M count=2 conv=fsync
 	dmg pool set-quota tank --group "$user1@" --files 1 2>&1 | grep 'WARNING: group .* already has'
@@ -190,15 +188,15 @@ owner_quota() {
 quota_input() {
 	local size
 	for size in 10XB -1 '' 0.1 1e3; do
-		says 'is not a size; write a number with a unit' daos container set-prop tank home "quota:$size"
+		fails_with 'is not a size; write a number with a unit' daos container set-prop tank home "quota:$size"
 	done
-	says 'is too large' daos container set-prop tank home quota:9EiB
-	says 'not a number of files' dmg pool set-quota tank --user a@ --files 1GiB
-	says 'give one of' dmg pool set-quota tank --user a@ --default --size 1GiB
-	says 'unable to find pool' dmg pool set-quota nowhere --user a@ --size 1GiB
-	says "the root's quota is the container's" daos filesystem set-quota --path "$mnt" --size 1GiB
-	says 'has no quota' daos filesystem remove-quota --path "$mnt/none"
-	says 'only a POSIX container' daos container create --properties=quota_files:5 tank raw
+	fails_with 'is too large' daos container set-prop tank home quota:9EiB
+	fails_with 'not a number of files' dmg pool set-quota tank --user a@ --files 1GiB
+	fails_with 'give one of' dmg pool set-quota tank --user a@ --default --size 1GiB
+	fails_with 'unable to find pool' dmg pool set-quota nowhere --user a@ --size 1GiB
+	fails_with "the root's quota is the container's" daos filesystem set-quota --path "$mnt" --size 1GiB
+	fails_with 'has no quota' daos filesystem remove-quota --path "$mnt/none"
+	fails_with 'only a POSIX container' daos container create --properties=quota_files:5 tank raw
 	fails_with DER_NONEXIST daos container query tank raw
 }
 
@@ -228,10 +226,10 @@ handles_listed() {
 	allow_users tank
 	daos container create --type=POSIX tank held
 	SLURM_JOB_ID=4711 dfuse -m "$work/a" --pool tank --cont held
-	says 'daos container list-handles tank held' daos container destroy tank held
+	fails_with 'daos container list-handles tank held' daos container destroy tank held
 	daos container list-handles tank held | grep -E "^root@ +$(hostname) +4711 +[0-9]+m[0-9]+s +read-write"
 	dmg pool update-acl tank -e "A::$user3@:r"
-	says DER_NO_PERM as_third_user daos container list-handles tank held
+	fails_with DER_NO_PERM as_third_user daos container list-handles tank held
 	unmount "$work/a"
 	daos container list-handles tank held | grep 'No handles'
 }
@@ -279,7 +277,7 @@ usage_survives() {
 	daos filesystem set-quota --path "$work/a/p" --size 1GiB
 	cp -r "$small_tree" "$work/a/p/tree"
 	cp -r "$tree" "$work/a/tree" &
-	sleep 0.3
+	eventually has_entries "$work/a/tree" 20
 	signal_engines KILL
 	wait $!
 	rm -r "$work/a/p/tree"

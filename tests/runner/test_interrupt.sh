@@ -4,7 +4,7 @@ set -euo pipefail
 top=$(mktemp -d)
 trap 'rm -rf "$top"' EXIT
 mkdir -p "$top"/{build,tests/cluster}
-cp "$(dirname "$0")"/../cluster/{run_file,lib}.sh "$top/tests/cluster"
+cp "$(dirname "$0")"/../cluster/{run_file,lib,shape}.sh "$top/tests/cluster"
 ln -s /bin/true "$top/quickstart.sh"
 cat >"$top/tests/cluster/test_fake.sh" <<'END'
 setup() { :; }

@@ -282,7 +282,7 @@ name: daos_server
 mgmt_svc_replicas: [localhost]
 port: $control_port
 telemetry_port: $telemetry_port
-provider: ofi+tcp
+provider: ${DAOS_LOCAL_PROVIDER:-ofi+tcp}
 socket_dir: $(yaml "$dir/run")
 control_log_file: $(yaml "$log/daos_server.log")
 $(transport_config server)
@@ -291,7 +291,7 @@ YAML
 		echo engines:
 		for ((i = 0; i < n; i++)); do
 			cat <<YAML
-- targets: 1
+- targets: ${DAOS_LOCAL_TARGETS:-1}
   rank: $i
   fault_path: /local/rank$i
   fabric_iface: lo

@@ -512,7 +512,7 @@ net_open_tcp(const struct net_conf *conf, struct net **ret_net)
 	}
 	net->net.ops = &tcp_net_ops;
 	tcp_keys_init(&net->keys);
-	net->no_local = conf->no_local;
+	net->no_local = conf->no_local || strcmp(getenv("DAOS_TEST_TRANSPORT") ?: "", "tcp") == 0;
 	tcp_budget_init(&net->budget, conf);
 	snprintf(net->net.provider, sizeof(net->net.provider), "tcp");
 	*ret_net = &net->net;

@@ -23,6 +23,19 @@ enum { OFFER_FLAGS2_IDX = 4, ANSWER_FLAGS2_IDX = 8 };
 /* In open_flags: direct writes within the size share the file's lock (Linux 6.2). */
 #define PARALLEL_DIRECT_WRITES (1U << 6)
 
+/* For tests, DAOS_TEST_KERNEL=6.5 hides what later kernels offer. */
+static uint32_t
+hidden_flags2(void)
+{
+	const char *version = getenv("DAOS_TEST_KERNEL");
+
+	if (version == NULL || version[0] == '\0')
+		return 0;
+	return (strverscmp(version, "6.2") < 0 ? HAS_EXPIRE_ONLY : 0) |
+	       (strverscmp(version, "6.6") < 0 ? DIRECT_IO_ALLOW_MMAP : 0) |
+	       (strverscmp(version, "6.9") < 0 ? HAS_RESEND : 0);
+}
+
 void
 init_amend(struct dfuse *d, const struct fuse_in_header *in, struct fuse_init_out *out)
 {
@@ -30,7 +43,8 @@ init_amend(struct dfuse *d, const struct fuse_in_header *in, struct fuse_init_ou
 	uint32_t flags2 =
 	    (offer->flags & INIT_EXT) != 0 ? ((const uint32_t *)offer)[OFFER_FLAGS2_IDX] : 0;
 
-	state_get()->resends = (flags2 & HAS_RESEND) != 0 && getenv("DAOS_TEST_NO_RESEND") == NULL;
+	flags2 &= ~hidden_flags2();
+	state_get()->resends = (flags2 & HAS_RESEND) != 0;
 	memmove(&state_get()->init, in, MIN(in->len, sizeof(struct short_request)));
 	d->kills_suid = (offer->flags & FUSE_HANDLE_KILLPRIV_V2) != 0;
 	d->direct_maps = (flags2 & DIRECT_IO_ALLOW_MMAP) != 0;

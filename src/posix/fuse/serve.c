@@ -987,9 +987,11 @@ worker_run(void *arg)
 static uint32_t
 threads_default(struct dc_network network)
 {
+	const char *tested = getenv("DAOS_TEST_THREADS"); /* stands for a larger machine */
 	cpu_set_t cpus;
-	int half =
-	    sched_getaffinity(0, sizeof(cpus), &cpus) == 0 ? CPU_COUNT(&cpus) / 2 : INT32_MAX;
+	long half = tested != NULL                                   ? strtol(tested, NULL, 10)
+		    : sched_getaffinity(0, sizeof(cpus), &cpus) == 0 ? CPU_COUNT(&cpus) / 2
+								     : INT32_MAX;
 	uint32_t nr = MAX(MIN((uint32_t)half, DFUSE_THREADS_DEFAULT), network.interface_nr);
 
 	return MAX(MIN(nr, network.thread_max), 1);

@@ -187,7 +187,7 @@ class Race:
         elif self.kind in CONTESTS:
             self.contest(*CONTESTS[self.kind])
         else:
-            flags = "RDWR|APPEND" if self.kind == "appends" else "RDWR"
+            flags = APPEND_FLAGS if self.kind == "appends" else "RDWR"
             self.succeed(self.at_once(lambda n: ("open", "#file", "/file", flags)))
             getattr(self, self.kind)()
         for client in self.clients:
@@ -272,6 +272,9 @@ class Race:
         """Every record is there once and whole, and after all that were appended before it began."""
         results = self.succeed(self.at_once(lambda n: ("append_records", "#file", n)))
         times = {record(client, n): call for client, calls in enumerate(results) for n, call in enumerate(calls)}
+        if "RDWR" not in APPEND_FLAGS:
+            self.succeed(self.at_once(lambda n: ("close", "#file")))
+            self.succeed(self.at_once(lambda n: ("open", "#file", "/file", "RDONLY")))
         data = self.first.make(self.top, "raw", "#file")
         records = [data[at:at + RECORD_BYTES] for at in range(self.size, len(data), RECORD_BYTES)]
         if sorted(records) != sorted(times):
@@ -306,4 +309,5 @@ CONTESTS = {  # the call of client n, the error of the losers, and the listing a
 STREAMS = {f"{fate}_{role}": (path, role != "reader", number)
            for fate, number in (("killed", signal.SIGKILL), ("stopped", signal.SIGSTOP))
            for role, path in (("creator", "/new"), ("writer", "/file"), ("reader", "/file"))}
+APPEND_FLAGS = "WRONLY|APPEND" if "CONTRACT_BEFORE_6_6" in os.environ else "RDWR|APPEND"  # docs/consistency.md, "Kernels"
 KINDS = [*REGISTER_KINDS, *CONTESTS, "appends", "counter", "neighbours", *STREAMS]

@@ -14,6 +14,7 @@ setup() {
 
 check_contract() { # check_contract CONTAINER OPTION...
 	daos container create --type=POSIX --properties=rd_fac:1 tank "$1"
+	kernel_is_at_least 6.6 || local -x CONTRACT_BEFORE_6_6=1
 	CONTRACT_CONTAINER=tank/$1 PYTHONPATH=$(echo "$prefix"/lib64/python3*/site-packages) \
 		python3 -B "$helpers/contract/main.py" tank "$1" --prefix "$prefix" --system "$work/sys" --scratch "$work/$1" \
 		--seed "${DAOS_TEST_SEED:-1}" "${@:2}"

@@ -174,7 +174,6 @@ delegs_dead_remover() { # another mount frees what a killed one had removed and 
 	kill -KILL "$pid"
 	fusermount3 -uz dying
 	exec 8<&- || true
-	sleep 30
 	is_freed() { [ "$(available)" -gt $((free_kib + 32768)) ]; }
 	eventually is_freed
 	unmount "$work/stays"

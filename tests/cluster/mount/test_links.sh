@@ -13,10 +13,6 @@ linked() { # linked NAME: $top/link leads to the container NAME, which has dir/f
 	mkdir "$top/link/dir"
 	echo inside >"$top/link/dir/file"
 }
-says() { # says TEXT COMMAND...: on standard error
-	"${@:2}" 2>said
-	grep -F -- "$1" said
-}
 copy() { daos filesystem copy --src "$1" --dst "${@:2}"; }
 is_link() { getfattr -n user.daos "$1"; }
 
@@ -35,19 +31,19 @@ links_in_commands() {
 	daos filesystem set-attr tank home --dfs-path /followed/link/new --oclass S1
 	daos filesystem chmod --path "$url/link/new" --mode 0604
 	[ "$(stat -c %a "$top/link/new")" = 604 ]
-	says "/followed/link links to" not daos filesystem du "$url/link/.."
-	says "is a link to container" not daos container destroy --path "$url/link"
-	says "/followed/link links to" not daos filesystem unlink --path "$url/link/dir/file"
-	says "/followed/link links to" not daos filesystem fix-link --path "$url/link/next"
+	fails_with "/followed/link links to" daos filesystem du "$url/link/.."
+	fails_with "is a link to container" daos container destroy --path "$url/link"
+	fails_with "/followed/link links to" daos filesystem unlink --path "$url/link/dir/file"
+	fails_with "/followed/link links to" daos filesystem fix-link --path "$url/link/next"
 	mkdir point
-	says "/followed/link links to" not dfuse -m point --path "$url/link"
+	fails_with "/followed/link links to" dfuse -m point --path "$url/link"
 
 	daos container create-snap tank home -s outer
-	says "not part of the snapshot" not copy daos://tank/home@outer/followed/link old
-	says "not part of the snapshot" not daos filesystem find daos://tank/home@outer/followed/link/dir
-	says "not part of the snapshot" not copy "$top/.snapshots/outer/link" old
-	says "not part of the snapshot" not daos filesystem du "$top/.snapshots/outer/link"
-	says "not part of the snapshot" not daos container destroy --force --path "$top/.snapshots/outer/link"
+	fails_with "not part of the snapshot" copy daos://tank/home@outer/followed/link old
+	fails_with "not part of the snapshot" daos filesystem find daos://tank/home@outer/followed/link/dir
+	fails_with "not part of the snapshot" copy "$top/.snapshots/outer/link" old
+	fails_with "not part of the snapshot" daos filesystem du "$top/.snapshots/outer/link"
+	fails_with "not part of the snapshot" daos container destroy --force --path "$top/.snapshots/outer/link"
 	says "link/: it links to another container" copy "$top/.snapshots/outer" old
 	says "link leads to another container" daos filesystem scan --path "$url"
 	daos container create-snap --path "$url/link" -s inner
@@ -69,9 +65,9 @@ links_in_copies() {
 
 	mkdir -p plain/link
 	touch plain/link/own plain/beside
-	says "links to another container" not copy plain/. "$url" --dry-run
-	says "plain/./link: cannot create the copy" not copy plain/. "$url"
-	says "links to another container" not copy plain/link "$url"
+	fails_with "links to another container" copy plain/. "$url" --dry-run
+	fails_with "plain/./link: cannot create the copy" copy plain/. "$url"
+	fails_with "links to another container" copy plain/link "$url"
 	test -e "$top/beside"
 	daos filesystem fix-link --path "$top/link" | grep "hides no files"
 	says "it would hide the files" copy "$url/." plain
@@ -94,13 +90,13 @@ links_hide_files() {
 		test -e $name/old/70
 		not is_link $name/old
 	done
-	says "/old links to" not daos filesystem fix-entry tank outer --dfs-path /old/dir --type
+	fails_with "/old links to" daos filesystem fix-entry tank outer --dfs-path /old/dir --type
 	daos -j filesystem fix-link tank outer --dfs-path /old | jq -e '.response.moved == 70'
 	daos filesystem check tank outer | not grep beneath
 	daos filesystem backup daos://tank/outer saved
 	test -e saved/old.hidden/70
 	is_link saved/old
-	says "is no link" not daos filesystem fix-link --path daos://tank/outer/old.hidden
+	fails_with "is no link" daos filesystem fix-link --path daos://tank/outer/old.hidden
 }
 
 links_of_a_user() {
@@ -116,7 +112,7 @@ links_of_a_user() {
 	as_user daos container create-snap tank mine -s both
 	as_user daos filesystem restore --path "$m" --snap both
 	as_user daos container clone --src daos://tank/mine/link --dst daos://tank/cloned
-	says fix-link not as_user daos container destroy --path "$m/link"
+	fails_with fix-link as_user daos container destroy --path "$m/link"
 	as_user daos filesystem fix-link --path "$m/link"
 	as_user test -d "$m/link.hidden/hidden"
 	as_user daos container destroy --path "$m/link"
@@ -132,7 +128,7 @@ links_to_nothing() { # as in a copy from another system
 		[ "$(daos filesystem find "$name" -type f)" = "$name/file" ]
 		daos container query --path "$name/file" | grep -w home
 	done
-	says "which does not exist" not copy foreign daos://tank/home/empty
+	fails_with "which does not exist" copy foreign daos://tank/home/empty
 	says "gets these files, and no link" copy foreign "$MNT"
 	test -e "$MNT/foreign/filled/file"
 	not is_link "$MNT/foreign/filled"
@@ -150,7 +146,7 @@ links_in_python_and_s3() {
 	says "link: it links to another container" copy s3://home/refused fetched
 	diff <(LC_ALL=C ls -A fetched) <(printf '%s\n' .daos-copy.notes own)
 	mkdir -p sent/link
-	says "links to another container" not copy sent/. s3://home/refused
+	fails_with "links to another container" copy sent/. s3://home/refused
 	rm -f "$top/.daos-dir"
 	daos filesystem fix-link --path "$url/link" | grep "hides no files"
 	copy "$url" finished

@@ -26,7 +26,7 @@ in_background() { # whoever reads what dfuse prints need not wait until it ends,
 
 caching() { # as the container's attributes say: before Linux 6.6, shared mappings need the page cache
 	local cache direct want uncached=""
-	printf '6.6\n%s\n' "$(uname -r)" | sort -CV || uncached=not
+	kernel_is_at_least 6.6 || uncached=not
 	mkdir -p "$work/cache"
 	daos container create --type=POSIX tank cache
 	while read -r cache direct want; do

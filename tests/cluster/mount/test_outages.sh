@@ -15,8 +15,8 @@ kill_all_engines() { # kill -9 of every engine during a copy: it finishes, and n
 	local pid i
 	cp -a "$tree" "$mnt/killed" &
 	pid=$!
-	for i in 1 2; do
-		sleep 0.7
+	for i in 20 300; do
+		eventually has_entries "$mnt/killed" $i
 		signal_engines KILL
 	done
 	wait $pid
@@ -29,7 +29,7 @@ kill_system() { # kill -9 of server and engines during a copy: the files are sou
 	cp -a "$small_tree" "$mnt/kept"
 	cp -a "$tree" "$mnt/cut" 2>/dev/null &
 	copy=$!
-	sleep 0.5
+	eventually has_entries "$mnt/cut" 20
 	server=$(cat "$work/sys/run/daos_server.pid")
 	pids=$(engines)
 	# shellcheck disable=SC2086

@@ -82,14 +82,14 @@ async_writes_beside_reader() { # the writes can take all places that the kernel 
 
 unaligned_write_is_one_update() {
 	local before
-	printf '6.6\n%s\n' "$(uname -r)" | sort -VC || skip "the kernel is older than 6.6"
+	need_kernel 6.6
 	before=$(metric daos_target_requests_total update)
 	dd if=/dev/zero bs=10001 count=100 1<>"$mnt/unaligned"
 	[ $(($(metric daos_target_requests_total update) - before)) -lt 130 ]
 }
 
 delegation_decides_caching() {
-	printf '6.6\n%s\n' "$(uname -r)" | sort -VC || skip "the kernel is older than 6.6"
+	need_kernel 6.6
 	fills_cache() { # its standard input
 		dd if="$mnt/input" iflag=nocache count=0
 		head -c 5000 >/dev/null
@@ -131,7 +131,7 @@ appends_on_older_kernel() { # dfuse names the option when it is needed
 }
 
 writes_run_in_parallel() { # while the engines stand still, dfuse has the writes of all eight threads
-	printf '6.6\n%s\n' "$(uname -r)" | sort -VC || skip "the kernel is older than 6.6"
+	need_kernel 6.6
 	start-dfuse.sh -m "$work/parallel" --pool tank --cont home --parallel-writes
 	ENGINES=$(engines) mnt=$work/parallel pages
 	unmount "$work/parallel"

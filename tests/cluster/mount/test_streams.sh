@@ -82,14 +82,14 @@ for run in random.Random(1).sample(range(500 // records // stride), runs):
 
 ahead_follows_runs() {
 	local way
-	printf '6.6\n%s\n' "$(uname -r)" | sort -VC || skip "the kernel is older than 6.6"
+	need_kernel 6.6
 	for way in mount library pydaos; do at_most 80 requests fetch runs "$way" 1 250 2; done
 	at_most 125 requests fetch runs pages 1 250 2
 }
 
 ahead_of_samples() {
 	local way records
-	printf '6.6\n%s\n' "$(uname -r)" | sort -VC || skip "the kernel is older than 6.6"
+	need_kernel 6.6
 	for way in mount library pydaos; do
 		for records in 1 8; do at_most $((15 * records * 47008 * 14 / 10)) request_bytes fetch runs "$way" 15 "$records" 1; done
 	done

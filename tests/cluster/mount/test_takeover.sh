@@ -273,7 +273,7 @@ takeover_volumes() { # files of further containers and of snapshots stay open
 
 takeover_old_kernel() { # without resending, a replacement fails no call, and a crash leaves none waiting
 	local i
-	DAOS_TEST_NO_RESEND=1 mount_at unsent --disable-caching
+	DAOS_TEST_KERNEL=6.8 mount_at unsent --disable-caching
 	locks_survive unsent
 	once_across replace 2
 	rm stop

@@ -1,6 +1,7 @@
 # shellcheck shell=bash
 # Bytes that change on the disks: checksums, scrubbing and repair.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
+unset DAOS_TEST_TARGETS # flips.py damages the one data file of an engine
 
 default_tests flipped
 full_tests scrubbed flipped_coded flipped_coded_twice flipped_metadata flipped_in_memory

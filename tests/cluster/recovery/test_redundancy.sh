@@ -90,7 +90,7 @@ engine_away() { # an engine that stands still: writing goes on without it; back 
 		echo "copied beside a silent engine in $((($(date +%s%N) - begin) / 1000000)) ms"
 		diff -r "$small_tree" "$m/before"
 		diff -r "$small_tree" "$m/during$i"
-		daos pool query away | grep -q 'disabled=1'
+		daos pool query away | grep -q "disabled=${DAOS_TEST_TARGETS:-1},"
 		if [ $i = 1 ]; then
 			until daos pool query away >"$work/query" && grep -q 'Dead ranks: [0-3]$' "$work/query"; do sleep 0.2; done
 			grep -q 'state=TargetsExcluded' "$work/query"
@@ -127,7 +127,7 @@ coded() { # files of an erasure-coded container are written while an engine stan
 		truncate -s $((5000000 + i)) "$work/coded$i"
 		truncate -s $((5000000 + i)) "$m/cut$i"
 		cmp "$work/coded$i" "$m/cut$i"
-		daos pool query coded | grep -q 'disabled=1'
+		daos pool query coded | grep -q "disabled=${DAOS_TEST_TARGETS:-1},"
 		kill -CONT "${pids[$i]}"
 	done
 	for i in 0 1 2 3; do # any one may be missing now

@@ -42,7 +42,8 @@ for word in "${@:6}"; do
 	esac
 done
 [[ ${#wrapper[@]} = 0 || -z ${MODEL_CRASH:-}${MODEL_REPLACE:-} ]] || usage
-kernel_is_at_least() { printf '%s\n' "$1" "${kernel:-$(uname -r)}" | sort --check=quiet --version-sort; }
+. "$(dirname "$0")/../../shape.sh"
+[ -z "$kernel" ] || export DAOS_TEST_KERNEL=$kernel
 if kernel_is_at_least 6.9; then export MODEL_RESENDS=1; fi
 kernel_is_at_least 6.6 || export MODEL_SPLITS=1
 [[ " ${dfuse_options[*]} " != *" --disable-caching "* ]] || export MODEL_DIRECT=1
