@@ -441,6 +441,7 @@ rights_to_see(uint32_t type)
 	case DAOS_PROP_CO_CSUM:
 	case DAOS_PROP_CO_CSUM_CHUNK_SIZE:
 	case DAOS_PROP_CO_EC_CELL_SZ:
+	case DAOS_PROP_CO_OBJ_VERSION:
 		return DAOS_ACL_PERM_CONT_ALL;
 	default:
 		return DAOS_ACL_PERM_GET_PROP;

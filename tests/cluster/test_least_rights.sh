@@ -1,0 +1,25 @@
+# shellcheck shell=bash
+# Users who may use a container's data, but may not read its properties.
+. "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+
+default_tests data_without_properties
+
+setup() { DAOS_LOCAL_TARGETS=3 qs --ranks 4 --size 1GiB --no-copy; } # with few targets, the versions of placement often agree
+
+data_without_properties() { # they find data where the owner has put it, and the owner finds theirs
+	local i
+	need_users
+	allow_users tank
+	mkdir -m 755 files
+	for i in 1 2 3 4 5 6; do head -c $((i * 700000)) /dev/urandom >"files/$i"; done
+	daos container create --type=POSIX --properties=rd_fac:1 tank lent
+	daos container update-acl tank lent -e "A::$user1@:r"
+	daos container update-acl tank lent -e "A::$user2@:rw"
+	daos filesystem copy --src files/. --dst daos://tank/lent
+	daos filesystem chmod --path daos://tank/lent --mode 0777
+	as_user daos filesystem copy --src daos://tank/lent --dst "$home1/read"
+	diff -r files "$home1/read"
+	as_other_user daos filesystem copy --src "$work/files" --dst daos://tank/lent/written
+	daos filesystem copy --src daos://tank/lent/written --dst written
+	diff -r files written
+}
