@@ -19,6 +19,8 @@ catch_req_encode(struct codec_wr *w, const struct catch_req *m)
 	codec_wr_blob(w, m->akey, m->akey_len);
 	codec_wr_blob(w, m->pos, m->pos_len);
 	codec_wr_blob(w, m->bulk, m->bulk_len);
+	if (m->hi != 0)
+		codec_wr_u64(w, m->hi);
 }
 
 static const uint8_t *
@@ -53,6 +55,7 @@ catch_req_decode(const uint8_t *buf, size_t len, struct catch_req *ret_m)
 	m->akey = rd_blob(&rd, CATCH_KEYS_MAX, &m->akey_len);
 	m->pos = rd_blob(&rd, CATCH_POS_MAX, &m->pos_len);
 	m->bulk = rd_blob(&rd, CATCH_BULK_DESC_MAX, &m->bulk_len);
+	m->hi = codec_rd_left(&rd) > 0 ? codec_rd_u64(&rd) : 0;
 	return codec_rd_end(&rd);
 }
 

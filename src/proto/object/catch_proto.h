@@ -6,7 +6,7 @@
  * names (bulk), as a stream; the reply says how long it is and where to go on. Streams, integers
  * little-endian:
  *
- *	CONTS	uuid 16 each
+ *	CONTS, CHANGED	uuid 16 each
  *	OBJS	object: hi 8, lo 8, shard 4, v nr of punches, (epoch 8, v op) each
  *	IDS	client 8 + 8, window 8, record 64 (struct vos_ids)
  *	PULL	records: u8 enum catch_rec, then
@@ -48,6 +48,9 @@ enum catch_verb {
 	CATCH_WAS,       /* was a value written at lo, of which something is left? (found) */
 	CATCH_SETTLE,    /* have everything up to lo decided, and folds of the object */
 	CATCH_HEADS,     /* as CATCH_PULL, but without the data; needs FEAT_PARTIAL_REBUILD */
+	/* These need FEAT_LEVEL_7. */
+	CATCH_CLEAN_ALL, /* CATCH_CLEAN for all containers; pos as for CATCH_CONTS */
+	CATCH_CHANGED,   /* as CATCH_CONTS, but only those that changed since lo */
 	CATCH_VERB_END,
 };
 enum catch_rec {
@@ -83,6 +86,9 @@ struct catch_req {
 	uint32_t pos_len;
 	const uint8_t *bulk;
 	uint32_t bulk_len;
+	/* OBJS, PULL, HEADS: the asker has the versions above it. For OBJS, `to` is then the
+	 * asker's id. 0 is no bound, and is not sent. It needs FEAT_LEVEL_7. */
+	uint64_t hi;
 };
 struct catch_rep {
 	bool more;
@@ -90,8 +96,8 @@ struct catch_rep {
 	uint32_t crc;  /* its CRC-32C: it does not come in this message */
 	uint64_t need; /* it does not fit into less memory than this; nothing was given */
 	bool found;    /* WAS */
-	/* PULL: reads there at epochs below it may miss versions. CLEAN: later versions are above
-	 * it. */
+	/* PULL, and OBJS with hi: reads there at epochs below it may miss versions. CLEAN: later
+	 * versions are above it. CHANGED: no version is above it yet. */
 	uint64_t exact_from;
 	const uint8_t *pos;
 	uint32_t pos_len;

@@ -516,6 +516,18 @@ engine_take_sizes(struct engine *e, const uuid_t pool, uint64_t scm_bytes, uint6
 
 #define NOT_TOLD UINT32_MAX
 
+static void
+resync_describe(const struct pool_shard *shard, Eng__TargetSpace *space)
+{
+	const struct move_stats *copied =
+	    shard->resync.from_empty ? &shard->move : &shard->resync.copied;
+
+	space->resync_up_ver = shard->resync.up_ver;
+	space->resync_objs = copied->obj_nr;
+	space->resync_recs = copied->rec_nr;
+	space->resync_bytes = copied->bytes;
+}
+
 static int co_fn
 space_there(struct target *t, void *arg)
 {
@@ -566,6 +578,7 @@ space_there(struct target *t, void *arg)
 	space->n_move_margin_work = shard->move.counted ? MAP_MARGIN_NR : 0;
 	space->move_held = w->moves[t->idx].held;
 	space->n_move_held = shard->move.held_nr;
+	resync_describe(shard, space);
 	space->index = t->idx;
 	space->scm_total = vs.scm_total;
 	space->scm_free = vs.scm_free;

@@ -15,6 +15,7 @@
 
 #include "cluster/map/ec_layout.h"
 #include "proto/feature.h"
+#include "server/dtx/dtx_internal.h"
 #include "server/ec/ec_extents.h"
 #include "server/object/obj_internal.h"
 #include "server/dtx/move.h"
@@ -99,6 +100,20 @@ storing_members(struct vos_cont *vos, const struct ec_layout *ec, struct vos_lis
 	return rc;
 }
 
+/* A member that resyncs may still store records of which the others have no trace. */
+static uint32_t
+resyncing_members(const struct cont_shard *cont, const struct obj_head *head)
+{
+	struct dtx_group g;
+	uint32_t members = 0;
+
+	if (dtx_group_of(cont, head->oid, head->shard, &g) != 0)
+		return 0;
+	for (uint32_t m = 0; m < g.shape.group_size; m++)
+		members |= (uint32_t)g.members[m].behind << m;
+	return members;
+}
+
 uint32_t co_fn
 obj_ec_punch_members(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 		     const struct obj_punch *m, uint64_t epoch)
@@ -120,7 +135,7 @@ obj_ec_punch_members(struct obj_svc *svc, const struct rpc_in *in, struct cont_s
 		return 0;
 	/* With the first data member, a participant survives any failure that the class tolerates.
 	 */
-	members = ((1u << ec.p) - 1) << ec.k | 1;
+	members = ((1u << ec.p) - 1) << ec.k | 1 | resyncing_members(cont, &m->head);
 	list.order = obj_read_order(&ro, in, &(struct obj_head){.epoch = epoch});
 	do
 		rc = storing_members(vos, &ec, list, &members);

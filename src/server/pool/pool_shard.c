@@ -86,6 +86,16 @@ pool_shard_ref(struct pool_shard *shard)
 }
 
 void
+resync_pos_free(struct resync_pos *pos)
+{
+	free(pos->sources);
+	free(pos->conts.v);
+	pos->sources = NULL;
+	pos->source_nr = 0;
+	pos->conts = (struct catch_conts){0};
+}
+
+void
 pool_shard_put(struct pool_shard *shard)
 {
 	if (shard == NULL || --shard->refs > 0)
@@ -93,6 +103,7 @@ pool_shard_put(struct pool_shard *shard)
 	assert(shard->user_nr == 0 && shard->vos == NULL);
 	pool_map_put(shard->map);
 	pool_owners_fini(&shard->owners);
+	resync_pos_free(&shard->resync);
 	free(shard->sleep.conts);
 	free(shard);
 }
@@ -244,6 +255,7 @@ void
 pool_shard_opened(struct pool_shard *shard)
 {
 	if (shard->state != POOL_SHARD_ASLEEP) {
+		resync_pos_free(&shard->resync);
 		shard->resync = (struct resync_pos){0};
 		shard->open_rc = 0;
 		pool_stamp_note_gap(shard);

@@ -14,6 +14,7 @@
 #include "cluster/map/map.h"
 #include "proto/metrics/op_stats.h"
 #include "runtime/co.h"
+#include "server/pool/cont_list.h"
 #include "server/pool/owners.h"
 #include "runtime/xs.h"
 #include "store/budget/budget.h"
@@ -172,19 +173,22 @@ struct move_stats {
 	uint32_t held[64], held_nr;          /* as Eng.TargetSpace.move_held */
 };
 
-/* Everything before this position is resynced; kept by server/rebuild/catch_run.c. */
+/* How far a resync has come; kept by server/rebuild/resync_sources.c. */
 struct resync_pos {
 	uint32_t map_ver; /* another map may choose other sources */
+	uint32_t up_ver;
 	uint32_t step;
-	uint32_t source_idx; /* in the map */
-	uuid_t cont;
-	struct vos_anchor objs;
+	uint64_t return_hash;          /* the bounds of the sources hold while it stays the same */
+	struct resync_source *sources; /* one for each target, in the order of the map */
+	uint32_t source_nr;
+	struct catch_conts conts; /* those that the sources have named */
 	uint64_t settled; /* every version that a source gets after step 1 is above this epoch */
-	bool beyond;      /* it is past the position that an earlier attempt has stored */
+	bool from_empty;  /* it copies everything, and counts that as a rebuild */
 	bool coded;       /* it has copied erasure-coded objects */
 	bool full;        /* the last attempt at this step has found no room */
 	struct move_stats copied;
 };
+void resync_pos_free(struct resync_pos *pos);
 
 /* A shard that is lost for its device; kept by pool_out.c. Times are monotonic. */
 struct shard_out {

@@ -19,8 +19,11 @@ enum {
 	CATCH_REASKS = 40, /* of one answer whose stripes were overwritten meanwhile */
 	CATCH_REASK_MS = 25,
 	/* What a pass has under way at once. This bounds its memory. */
-	CATCH_WIDTH = 8,                     /* objects, in a resync */
-	CATCH_MOVE_WIDTH = 256,              /* objects, when everything is copied */
+	CATCH_WAVE_NR = 16,     /* sources, in a resync; part of its stored position */
+	CATCH_WIDTH = 32,       /* objects, in a resync */
+	CATCH_CODED_WIDTH = 8,  /* coded ones of those, which take more room until they are whole */
+	CATCH_MOVE_WIDTH = 256, /* objects, in a rebuild */
+	CATCH_FILL_WIDTH = 192, /* objects, in the resync of an empty target */
 	CATCH_PASS_BYTES = 16 * 1024 * 1024, /* of answers */
 	CATCH_PASS_STRIPES = 32,             /* that are computed */
 	CATCH_PASS_RUNS = 256,               /* beside the first of each object (catch_apply.c) */
@@ -68,7 +71,7 @@ struct catch_walk {
 	struct vos_cont *vos;
 	struct vos_oid oid;
 	struct catch_coded coded;
-	uint64_t lo;
+	uint64_t lo, hi; /* hi 0: up to now */
 	struct codec_wr *w;
 	uint64_t room;     /* bytes of the stream */
 	uint64_t until_ns; /* as in struct vos_changes */
@@ -84,6 +87,9 @@ struct catch_walk {
 };
 /* The stream may be sent only after vos_dtx_sync(). */
 int co_fn catch_walk(struct catch_walk *walk);
+/* Tell whether the shard has a version or a punch between the walk's lo and hi. The answer is also
+ * yes if the time is up, or the index cannot be read. */
+bool co_fn catch_may_have_changes(struct catch_walk *walk);
 
 /* --- catch_give.c --- */
 void catch_handle(struct rpc_in *in, void *arg);
@@ -98,6 +104,8 @@ enum clean_for {
  * are durable. */
 int co_fn catch_clean(struct dtx_svc *svc, struct cont_shard *cont, struct vos_cont *vos,
 		      uint32_t map_ver, enum clean_for purpose);
+/* Find out whether the container has a prepared transaction. */
+int co_fn catch_has_prepared(struct vos_cont *vos, bool *ret_yes);
 /* An entry of a list of objects (CATCH_OBJS). */
 void catch_obj_put(struct codec_wr *w, const struct vos_oid *oid, const struct vos_epoch_op *punch,
 		   uint32_t punch_nr);
@@ -117,6 +125,7 @@ struct catch_budget {
 	uint64_t surplus_bytes;     /* of the copied values that EC aggregation would free */
 	uint64_t running_bytes;     /* of the runs under way that may add to that */
 	struct co_waitq run_ended;
+	struct resync_shared *shared; /* of a resync (resync_fetch.c) */
 	struct co_mutex *dkey_locks; /* NULL, unless a dkey can come from several sources at once */
 };
 void resync_budget_init(struct catch_budget *b, uint32_t object_nr);
@@ -155,14 +164,16 @@ int co_fn catch_punch(struct vos_cont *vos, const struct vos_oid *oid, const dao
 void catch_punches_put(struct codec_wr *w, const struct vos_epoch_op *punch, uint32_t nr);
 int catch_punches_get(struct codec_rd *rd, struct vos_epoch_op **ret_punch, uint32_t *ret_nr);
 
-/* --- catch_run.c, resync_ask.c, resync_fetch.c --- */
+/* --- catch_run.c, resync_sources.c, resync_fetch.c --- */
+struct pass;
+typedef int co_fn resync_cont_fn(struct pass *p, uint32_t target_id, struct cont_shard *cont);
 /* One pass over one pool: of a target that catches up, or one step of a target in a rebuild. */
 struct pass {
 	struct dtx_svc *svc;
 	struct pool_shard *pool;
 	uint32_t map_ver; /* a newer map ends it */
 	uint32_t up_ver;
-	uint64_t lo;
+	uint64_t lo, hi;       /* it copies the versions between them; hi 0: up to now */
 	struct map_target own; /* of a resync: the record that it is for */
 	bool full;             /* as in struct catch_into */
 	bool leaves_room; /* it takes no value into the last part of a tier, which is for writers */
@@ -173,6 +184,8 @@ struct pass {
 	struct catch_budget *budget;  /* while it copies objects */
 	struct move_stats *stats;     /* what it has copied is added here */
 	uint64_t work[MAP_MARGIN_NR]; /* move_count_cont() */
+	struct resync_source *source; /* of a resync: the one that this copy of the pass asks */
+	resync_cont_fn *cont_fn;      /* during each_cont() */
 	struct listing *listing;      /* of a resync: the objects under way (resync_fetch.c) */
 	struct {
 		uuid_t cont;
@@ -191,6 +204,7 @@ int co_fn resync_listed(struct pass *p, uint32_t target_id, struct cont_shard *c
 int co_fn resync_ids(struct pass *p, uint32_t target_id, struct cont_shard *cont);
 /* The steps of a resync, each with all targets that can give. */
 int co_fn resync_all_clean(struct pass *p);
+int co_fn resync_all_survey(struct pass *p);
 int co_fn resync_all_objects(struct pass *p);
 int co_fn resync_all_ids(struct pass *p);
 

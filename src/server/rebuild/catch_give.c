@@ -14,6 +14,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/code_probe.h"
 #include "base/crc.h"
@@ -26,12 +27,15 @@
 #include "server/share/steps.h"
 #include "server/dtx/tx/tx_who.h"
 
+enum { SEARCHES_PER_STEP = 64 }; /* objects that are searched between two turns of the clients */
+
 struct give {
 	struct dtx_svc *svc;
 	const struct catch_req *m;
 	struct codec_wr w; /* the stream */
 	uint64_t room;
 	uint32_t map_ver; /* of the target that asks */
+	bool undecided;   /* CATCH_CLEAN_ALL: some container is not clean yet */
 	struct catch_rep rep;
 	uint8_t pos[CATCH_POS_MAX];
 };
@@ -44,32 +48,68 @@ cmp_uuid(const void *a, const void *b)
 	return memcmp(a, b, sizeof(uuid_t));
 }
 
-static int co_fn
-give_conts(struct give *g)
+static uint64_t
+search_until(const struct give *g)
 {
-	struct catch_conts c = {0};
-	struct pool_shard *pool;
-	int rc = pool_shard_enter(g->svc->conts->pools, g->m->pool, &pool);
+	return xs_now_ns(g->svc->xs) + CATCH_SEARCH_MS * 1000000ull;
+}
 
-	if (rc != 0)
-		return rc;
-	rc = vos_cont_list(pool->vos, catch_conts_add, &c);
-	pool_shard_leave(pool);
+typedef int co_fn give_cont_fn(struct give *g, struct cont_shard *cont, struct vos_cont *vos);
+
+/* A container that is gone is no error. */
+static int co_fn
+cont_visit(struct give *g, const uuid_t uuid, give_cont_fn *fn)
+{
+	struct cont_shard *cont;
+	struct vos_cont *vos;
+	int rc = cont_enter_known(g->svc->conts, g->m->pool, uuid, &cont);
+
+	if (rc == 0) {
+		rc = cont_vos(cont, false, &vos);
+		if (rc == 0 && vos != NULL)
+			rc = fn(g, cont, vos);
+		cont_leave(cont);
+	}
+	return rc == -DER_NO_HDL ? 0 : rc;
+}
+
+/* Go through one page of the pool's containers. Without fn, the stream gets each of them. */
+static int co_fn
+conts_page(struct give *g, struct pool_shard *pool, give_cont_fn *fn)
+{
+	const uint64_t until_ns = search_until(g);
+	struct catch_conts c = {0};
+	int rc = vos_cont_list(pool->vos, catch_conts_add, &c);
+
 	if (rc == 0 && c.nr > 0)
 		qsort(c.v, c.nr, sizeof(uuid_t), cmp_uuid);
 	for (uint32_t i = 0; rc == 0 && i < c.nr; i++) {
 		if (g->m->pos_len == sizeof(uuid_t) && cmp_uuid(c.v[i], g->m->pos) <= 0)
 			continue;
-		if (g->w.len + sizeof(uuid_t) > g->room) {
-			g->rep.more = true;
+		g->rep.more = g->w.len + sizeof(uuid_t) > g->room ||
+			      (g->rep.pos_len > 0 && xs_now_ns(g->svc->xs) >= until_ns);
+		if (g->rep.more)
 			break;
-		}
-		codec_wr_uuid(&g->w, c.v[i]);
+		if (fn != NULL)
+			rc = cont_visit(g, c.v[i], fn);
+		else
+			codec_wr_uuid(&g->w, c.v[i]);
 		memcpy(g->pos, c.v[i], sizeof(uuid_t));
 		g->rep.pos_len = sizeof(uuid_t);
+		if (i % CONT_TURN_NR == CONT_TURN_NR - 1)
+			co_yield();
 	}
 	free(c.v);
 	return rc;
+}
+
+/* A prepared transaction and a request id count as changes too. */
+static int co_fn
+changed_add(struct give *g, struct cont_shard *cont, struct vos_cont *vos)
+{
+	if (g->m->lo == 0 || vos_cont_newest(vos) > g->m->lo)
+		codec_wr_uuid(&g->w, cont->uuid);
+	return 0;
 }
 
 /* --- clean --- */
@@ -254,9 +294,25 @@ decide_orphaned(struct dtx_svc *svc, struct cont_shard *cont, struct vos_cont *v
 	return rc;
 }
 
+static int
+prepared_see(const struct vos_dtx_info *info, void *found)
+{
+	*(bool *)found = true;
+	return 1;
+}
+
 int co_fn
-catch_clean(struct dtx_svc *svc, struct cont_shard *cont, struct vos_cont *vos, uint32_t map_ver,
-	    enum clean_for purpose)
+catch_has_prepared(struct vos_cont *vos, bool *ret_yes)
+{
+	*ret_yes = false;
+	return vos_dtx_list(vos, 1u << VOS_DTX_PREPARED, &(struct vos_dtx_id){{0}}, prepared_see,
+			    ret_yes);
+}
+
+/* catch_clean() without the wait for the log. */
+static int co_fn
+clean_unsynced(struct dtx_svc *svc, struct cont_shard *cont, struct vos_cont *vos, uint32_t map_ver,
+	       enum clean_for purpose)
 {
 	struct older o = {
 	    .cont = cont, .than = map_ver, .purpose = purpose, .map_ver = cont->pool->map_ver};
@@ -271,7 +327,49 @@ catch_clean(struct dtx_svc *svc, struct cont_shard *cont, struct vos_cont *vos, 
 		dtx_intents_there(svc, cont);
 		return o.rc != 0 ? o.rc : -DER_AGAIN;
 	}
-	return vos_dtx_sync(vos);
+	return 0;
+}
+
+int co_fn
+catch_clean(struct dtx_svc *svc, struct cont_shard *cont, struct vos_cont *vos, uint32_t map_ver,
+	    enum clean_for purpose)
+{
+	int rc = clean_unsynced(svc, cont, vos, map_ver, purpose);
+
+	return rc != 0 ? rc : vos_dtx_sync(vos);
+}
+
+static enum clean_for
+purpose_of(const struct give *g, const struct pool_shard *pool)
+{
+	return g->map_ver == pool->map_ver ? CLEAN_FOR_RESYNC : CLEAN_FOR_ANY;
+}
+
+/* A container without attempts needs no request for its settings. */
+static int co_fn
+clean_add(struct give *g, struct cont_shard *cont, struct vos_cont *vos)
+{
+	const uint64_t settled = position_settle(g->svc, vos);
+	bool prepared;
+	int rc = catch_has_prepared(vos, &prepared);
+
+	g->rep.exact_from = MIN(g->rep.exact_from, settled);
+	if (rc == 0 && (prepared || older_active(g->svc, cont, g->m->up_ver)))
+		rc = clean_unsynced(g->svc, cont, vos, g->m->up_ver, purpose_of(g, cont->pool));
+	g->undecided |= rc == -DER_AGAIN; /* the other containers decide theirs meanwhile */
+	return rc == -DER_AGAIN ? 0 : rc;
+}
+
+static int co_fn
+give_clean_all(struct give *g, struct pool_shard *pool)
+{
+	int rc;
+
+	g->rep.exact_from = position_horizon(g->svc);
+	rc = conts_page(g, pool, clean_add);
+	if (rc == 0 && g->undecided)
+		rc = -DER_AGAIN;
+	return rc != 0 ? rc : vos_pool_sync(pool->vos);
 }
 
 /* --- objects and identities --- */
@@ -286,44 +384,83 @@ catch_obj_put(struct codec_wr *w, const struct vos_oid *oid, const struct vos_ep
 	catch_punches_put(w, punch, punch_nr);
 }
 
+struct objs {
+	struct give *g;
+	const struct cont_shard *cont;
+	bool doubts;        /* the listing has stopped behind an object ... */
+	struct vos_oid oid; /* ... of which all changes may be above the bound */
+};
+
+/* By another map, or for a shard of no group, the asker judges that. */
+static bool
+concerns_asker(const struct objs *o, const struct vos_oid *oid)
+{
+	struct dtx_group group;
+
+	if (o->g->m->hi == 0 || o->g->map_ver != o->cont->pool->map_ver ||
+	    dtx_group_of(o->cont, oid->id, oid->shard, &group) != 0)
+		return true;
+	for (uint32_t m = 0; m < group.shape.group_size; m++)
+		if (group.members[m].target_id == o->g->m->to)
+			return true;
+	return false;
+}
+
 static int
 objs_add(const struct vos_change *ch, void *arg)
 {
-	struct give *g = arg;
+	struct objs *o = arg;
+	struct give *g = o->g;
 
-	if (!dtx_redundant(ch->oid.id))
+	if (!dtx_redundant(ch->oid.id) || !concerns_asker(o, &ch->oid))
 		return 0;
-	if (g->w.len + 32 + (uint64_t)ch->punch_nr * 24 > g->room)
+	if (o->doubts)
+		return 1;
+	g->rep.more = g->w.len + 32 + (uint64_t)ch->punch_nr * 24 > g->room;
+	if (g->rep.more)
 		return g->w.len == 0 ? -DER_OVERFLOW : 1;
-	catch_obj_put(&g->w, &ch->oid, ch->punch, ch->punch_nr);
+	o->oid = ch->oid;
+	o->doubts = g->m->hi != 0 && ch->chg_epoch > g->m->hi &&
+		    (ch->punch_nr == 0 || ch->punch[ch->punch_nr - 1].epoch > g->m->hi);
+	if (!o->doubts)
+		catch_obj_put(&g->w, &ch->oid, ch->punch, ch->punch_nr);
 	return 0;
 }
 
-static uint64_t
-search_until(const struct give *g)
-{
-	return xs_now_ns(g->svc->xs) + CATCH_SEARCH_MS * 1000000ull;
-}
-
 static int co_fn
-give_objs(struct give *g, struct vos_cont *vos)
+give_objs(struct give *g, struct cont_shard *cont, struct vos_cont *vos)
 {
-	static const struct vos_order blind = {.flags = VOS_ORDER_IGNORE};
+	static const struct vos_order blind = {.flags = VOS_ORDER_IGNORE | VOS_ORDER_UNSYNCED};
 	struct vos_changes q = {.kind = VOS_LIST_OBJ,
 				.lo = g->m->lo,
 				.hi = UINT64_MAX,
 				.order = &blind,
 				.until_ns = search_until(g)};
+	struct catch_walk walk = {
+	    .cont = cont, .vos = vos, .lo = q.lo, .hi = g->m->hi, .until_ns = q.until_ns};
 	struct vos_anchor anchor = {0};
-	int rc;
+	uint32_t nr = 0;
+	int rc = g->m->hi != 0 ? dtx_know(g->svc, cont) : 0;
 
 	if (g->m->pos_len == sizeof(anchor))
 		memcpy(&anchor, g->m->pos, sizeof(anchor));
-	rc = vos_changes(vos, &q, &anchor, objs_add, g);
+	while (rc == 0 && anchor.state != 2 && !g->rep.more) {
+		struct objs o = {.g = g, .cont = cont};
+
+		rc = vos_changes(vos, &q, &anchor, objs_add, &o);
+		walk.oid = o.oid;
+		if (rc == 0 && o.doubts && catch_may_have_changes(&walk))
+			catch_obj_put(&g->w, &o.oid, NULL, 0);
+		else if (o.doubts)
+			g->rep.exact_from = vos_cont_exact_from(vos);
+		g->rep.more |= xs_now_ns(g->svc->xs) >= q.until_ns;
+		if (++nr % SEARCHES_PER_STEP == 0)
+			share_step(g->svc->steps);
+	}
 	g->rep.more = anchor.state != 2;
 	memcpy(g->pos, &anchor, sizeof(anchor));
 	g->rep.pos_len = sizeof(anchor);
-	return rc;
+	return rc != 0 ? rc : vos_dtx_sync(vos);
 }
 
 static int co_fn
@@ -371,6 +508,7 @@ give_pull(struct give *g, struct cont_shard *cont, struct vos_cont *vos)
 	    .vos = vos,
 	    .oid = {.id = g->m->oid, .shard = g->m->shard},
 	    .lo = g->m->lo,
+	    .hi = g->m->hi,
 	    .w = &g->w,
 	    .room = g->room,
 	    .until_ns = search_until(g),
@@ -495,7 +633,7 @@ give_was(struct give *g, struct vos_cont *vos)
 static bool
 gives_diverged(const struct give *g, const struct cont_shard *cont)
 {
-	const bool gives = g->map_ver == cont->pool->map_ver &&
+	const bool gives = cont != NULL && g->map_ver == cont->pool->map_ver &&
 			   dtx_self_of(g->svc, cont->pool, NULL) == DTX_SELF_BEHIND &&
 			   pool_map_move(cont->pool->map)->loss_ver != 0;
 
@@ -503,24 +641,53 @@ gives_diverged(const struct give *g, const struct cont_shard *cont)
 	return gives;
 }
 
-static int co_fn
-give_of_cont(struct give *g, struct cont_shard *cont, uint32_t *ret_map_ver)
+/* cont is NULL for a request about the whole pool. */
+static int
+give_admit(const struct give *g, struct pool_shard *pool, const struct cont_shard *cont)
 {
 	/* By an older map, this target would pass over the attempts of groups that have since
 	 * become available, and from which the asker copies. */
-	uint32_t needed_ver =
-	    g->m->verb == CATCH_CLEAN && g->map_ver > g->m->up_ver ? g->map_ver : g->m->up_ver;
+	const bool cleans = g->m->verb == CATCH_CLEAN || g->m->verb == CATCH_CLEAN_ALL;
+	uint32_t needed_ver = cleans && g->map_ver > g->m->up_ver ? g->map_ver : g->m->up_ver;
 	struct dtx_svc *svc = g->svc;
-	struct vos_cont *vos;
-	int rc;
 
-	*ret_map_ver = cont->pool->map_ver;
-	if (cont->pool->map_ver < needed_ver) {
-		svc->ops->map_behind(svc->ops_arg, cont->pool, needed_ver);
+	if (pool->map_ver < needed_ver) {
+		svc->ops->map_behind(svc->ops_arg, pool, needed_ver);
 		return -DER_AGAIN;
 	}
-	if (dtx_self_of(svc, cont->pool, NULL) != DTX_SELF_LIVE && !gives_diverged(g, cont))
-		return -DER_AGAIN;
+	return dtx_self_of(svc, pool, NULL) == DTX_SELF_LIVE || gives_diverged(g, cont)
+		   ? 0
+		   : -DER_AGAIN;
+}
+
+static int co_fn
+give_of_pool(struct give *g)
+{
+	struct pool_shard *pool;
+	int rc = pool_shard_enter(g->svc->conts->pools, g->m->pool, &pool);
+
+	if (rc != 0)
+		return rc;
+	rc = g->m->verb == CATCH_CONTS ? conts_page(g, pool, NULL) : give_admit(g, pool, NULL);
+	if (rc == 0 && g->m->verb == CATCH_CLEAN_ALL) {
+		rc = give_clean_all(g, pool);
+	} else if (rc == 0 && g->m->verb == CATCH_CHANGED) {
+		g->rep.exact_from = MAX(vos_pool_max_epoch(pool->vos), position_horizon(g->svc));
+		rc = conts_page(g, pool, changed_add);
+	}
+	pool_shard_leave(pool);
+	return rc;
+}
+
+static int co_fn
+give_of_cont(struct give *g, struct cont_shard *cont)
+{
+	struct dtx_svc *svc = g->svc;
+	struct vos_cont *vos;
+	int rc = give_admit(g, cont->pool, cont);
+
+	if (rc != 0)
+		return rc;
 	if (g->m->verb == CATCH_SETTLE)
 		return give_settled(g, cont);
 	rc = cont_vos(cont, false, &vos);
@@ -530,11 +697,9 @@ give_of_cont(struct give *g, struct cont_shard *cont, uint32_t *ret_map_ver)
 		return rc; /* nothing was ever written here */
 	switch (g->m->verb) {
 	case CATCH_CLEAN:
-		return catch_clean(svc, cont, vos, g->m->up_ver,
-				   g->map_ver == cont->pool->map_ver ? CLEAN_FOR_RESYNC
-								     : CLEAN_FOR_ANY);
+		return catch_clean(svc, cont, vos, g->m->up_ver, purpose_of(g, cont->pool));
 	case CATCH_OBJS:
-		return give_objs(g, vos);
+		return give_objs(g, cont, vos);
 	case CATCH_IDS:
 		return give_ids(g, vos);
 	case CATCH_WAS:
@@ -545,7 +710,7 @@ give_of_cont(struct give *g, struct cont_shard *cont, uint32_t *ret_map_ver)
 }
 
 static int co_fn
-give_serve(struct give *g, struct rpc_in *in, uint32_t *ret_map_ver)
+give_serve(struct give *g, struct rpc_in *in)
 {
 	struct rpc_bulk_desc desc = {.bytes = g->m->bulk, .len = g->m->bulk_len};
 	struct cont_shard *cont;
@@ -557,13 +722,14 @@ give_serve(struct give *g, struct rpc_in *in, uint32_t *ret_map_ver)
 	g->room = g->m->bulk_len > 0 ? rpc_bulk_desc_size(&desc) : 0;
 	if (g->room > CATCH_BUF_MAX)
 		g->room = CATCH_BUF_MAX;
-	if (g->m->verb == CATCH_CONTS) {
-		rc = give_conts(g);
+	if (g->m->verb == CATCH_CONTS || g->m->verb == CATCH_CLEAN_ALL ||
+	    g->m->verb == CATCH_CHANGED) {
+		rc = give_of_pool(g);
 	} else {
 		rc = cont_enter_known(g->svc->conts, g->m->pool, g->m->cont, &cont);
 		if (rc != 0)
 			return rc;
-		rc = give_of_cont(g, cont, ret_map_ver);
+		rc = give_of_cont(g, cont);
 		cont_leave(cont);
 	}
 	if (rc == 0)
@@ -587,7 +753,6 @@ catch_handle(struct rpc_in *in, void *arg)
 	struct codec_wr w;
 	struct catch_req m;
 	struct iovec body;
-	uint32_t map_ver = 0;
 	int rc = g == NULL ? -DER_NOMEM : catch_req_decode(in->body, in->body_len, &m);
 
 	codec_wr_init(&w, RPC_INLINE_MAX);
@@ -599,7 +764,7 @@ catch_handle(struct rpc_in *in, void *arg)
 		if (m.verb == CATCH_PULL || m.verb == CATCH_HEADS || m.verb == CATCH_OBJS)
 			resync_work_for(g->svc, pool_shard_find(g->svc->conts->pools, m.pool));
 		share_step(g->svc->steps);
-		rc = give_serve(g, in, &map_ver);
+		rc = give_serve(g, in);
 		share_step_moved(g->svc->steps, g->w.len);
 		if (rc == 0)
 			catch_rep_encode(&w, &g->rep);

@@ -37,31 +37,59 @@ at(struct pass *p, const char *step)
 	return p;
 }
 
-int co_fn
-each_own_cont(struct pass *p,
-	      int co_fn (*fn)(struct pass *p, struct cont_shard *cont, struct vos_cont *vos))
+typedef int co_fn own_cont_fn(struct pass *p, struct cont_shard *cont, struct vos_cont *vos);
+
+/* Learning a container's settings may take a request to the service. */
+static int co_fn
+own_cont_visit(struct pass *p, struct cont_shard *cont, own_cont_fn *fn, bool only_prepared)
+{
+	struct vos_cont *vos = NULL;
+	bool wanted = true;
+	int rc = cont_vos(cont, false, &vos);
+
+	if (rc == 0 && vos != NULL && only_prepared)
+		rc = catch_has_prepared(vos, &wanted);
+	if (rc != 0 || vos == NULL || !wanted)
+		return rc;
+	rc = dtx_know(p->svc, cont);
+	if (rc == 0)
+		rc = cont_vos(cont, false, &vos);
+	return rc != 0 ? rc : fn(p, cont, vos);
+}
+
+static int co_fn
+own_conts_visit(struct pass *p, own_cont_fn *fn, bool only_prepared)
 {
 	struct catch_conts conts = {0};
 	int rc = vos_cont_list(p->pool->vos, catch_conts_add, &conts);
 
 	for (uint32_t i = 0; rc == 0 && i < conts.nr; i++) {
 		struct cont_shard *cont;
-		struct vos_cont *vos = NULL;
 
 		rc = cont_enter_known(p->svc->conts, p->pool->uuid, conts.v[i], &cont);
 		if (rc == 0) {
-			rc = dtx_know(p->svc, cont);
-			if (rc == 0)
-				rc = cont_vos(cont, false, &vos);
-			if (rc == 0 && vos != NULL)
-				rc = fn(p, cont, vos);
+			rc = own_cont_visit(p, cont, fn, only_prepared);
 			cont_leave(cont);
 		}
 		if (rc == -DER_NO_HDL) /* destroyed */
 			rc = 0;
+		if (i % CONT_TURN_NR == CONT_TURN_NR - 1)
+			co_yield();
 	}
 	free(conts.v);
 	return rc;
+}
+
+int co_fn
+each_own_cont(struct pass *p, own_cont_fn *fn)
+{
+	return own_conts_visit(p, fn, false);
+}
+
+int co_fn
+each_prepared_cont(struct pass *p, own_cont_fn *fn)
+{
+	return own_conts_visit(p, fn, true);
 }
 
 /* A full target has no room for both a prepared write and its copy, so it asks for the outcome. */
@@ -80,6 +108,7 @@ copy_objects(struct pass *p)
 static int co_fn
 steps_run(struct pass *p)
 {
+	enum { SURVEY_STEP = 3, COPY_STEP };
 	static const struct {
 		const char *name;
 		int co_fn (*run)(struct pass *p);
@@ -87,6 +116,7 @@ steps_run(struct pass *p)
 	    {"undecided changes of others", resync_all_clean},
 	    {"undecided changes here", drop_old_stale},
 	    {"half-filled shards", undo_half_filled},
+	    [SURVEY_STEP] = {"list of containers", resync_all_survey},
 	    {"list of objects", copy_objects},
 	    {"later writes of older copies", copy_diverged},
 	    {"undecided changes here", drop_all_stale},
@@ -98,20 +128,24 @@ steps_run(struct pass *p)
 	/* A copy of everything counts as a rebuild. */
 	p->stats = p->lo == 0 ? &p->pool->move : &pos->copied;
 	if (pos->map_ver != p->map_ver) {
-		*pos =
-		    (struct resync_pos){.map_ver = p->map_ver, .settled = position_horizon(p->svc)};
+		rc = resync_begin(p);
 		p->stats->work_done = position_load(p, VOS_COPY_RESYNC).work;
 	}
 	while (rc == 0 && pos->step < sizeof(steps) / sizeof(steps[0])) {
 		rc = steps[pos->step].run(at(p, steps[pos->step].name));
-		if (rc == 0 || p->full)
-			*pos = (struct resync_pos){.map_ver = pos->map_ver,
-						   .step = pos->step + (rc == 0),
-						   .settled = pos->settled,
-						   .coded = pos->coded,
-						   .copied = pos->copied};
+		if (rc == 0) {
+			pos->full &= pos->step == SURVEY_STEP;
+			pos->step++;
+			resync_rewind(p, false);
+		} else if (p->full && pos->step == COPY_STEP) {
+			/* A parity member makes room by encoding the writes since its return. */
+			pos->step = SURVEY_STEP;
+			resync_rewind(p, true);
+		}
 		pos->full |= p->full || rc == -DER_NOSPACE;
 	}
+	if (rc == 0)
+		resync_pos_free(pos);
 	return rc;
 }
 

@@ -25,6 +25,8 @@
 /* On a busy target each read would wait for a write of the log. The caller waits once instead. */
 static const struct vos_order blind = {.flags = VOS_ORDER_IGNORE | VOS_ORDER_UNSYNCED};
 
+enum { SEARCH_TURN_NR = 64 }; /* keys or versions between two yields */
+
 struct item {
 	bool found;
 	uint8_t *key;
@@ -92,17 +94,42 @@ room_left(const struct catch_walk *k)
 	return k->room > k->w->len ? k->room - k->w->len : 0;
 }
 
+static bool
+is_beyond(const struct catch_walk *k, uint64_t epoch)
+{
+	return k->hi != 0 && epoch > k->hi;
+}
+
+/* The key's punches come newest first, so these are its last ones. */
+static uint32_t
+punches_within(const struct catch_walk *k, const struct item *it)
+{
+	uint32_t nr = 0;
+
+	for (uint32_t i = 0; i < it->change.punch_nr; i++)
+		nr += !is_beyond(k, it->punch[i].epoch);
+	return nr;
+}
+
+/* Take a key out of the stream again if all its changes are beyond the bound. */
+static void
+key_unput(struct catch_walk *k, const struct item *it, size_t begin, size_t end)
+{
+	if (k->w->len == end && is_beyond(k, it->change.chg_epoch) && punches_within(k, it) == 0)
+		k->w->len = begin;
+}
+
 /* A key and its punches. False: no room. */
 static bool
 key_put(struct catch_walk *k, enum catch_rec rec, const struct item *it)
 {
-	uint32_t nr = it->change.punch_nr;
+	uint32_t nr = punches_within(k, it);
 
 	if (room_left(k) < 32 + it->key_len + (uint64_t)nr * 24)
 		return false;
 	codec_wr_u8(k->w, rec);
 	codec_wr_blob(k->w, it->key, it->key_len);
-	catch_punches_put(k->w, it->punch, nr);
+	catch_punches_put(k->w, nr > 0 ? it->punch + (it->change.punch_nr - nr) : NULL, nr);
 	return true;
 }
 
@@ -513,7 +540,7 @@ values_walk(struct catch_walk *k, const struct item *ak, const daos_key_t *dkey,
 		}
 		if (vos_op_is_encoding(it.change.at.op))
 			rc = vos_modified_get(k->vos, &k->oid, &k->modified);
-		if (rc == 0)
+		if (rc == 0 && !is_beyond(k, it.change.at.epoch))
 			rc = share_give(k, &it.change, dkey, akey, ret_full);
 		if (rc == 0 && !*ret_full)
 			k->pos.value = after;
@@ -546,6 +573,7 @@ akeys_walk(struct catch_walk *k, const daos_key_t *dkey, bool *ret_full)
 	*ret_full = false;
 	while (rc == 0 && !*ret_full) {
 		struct vos_anchor after;
+		size_t begin = k->w->len, end;
 		daos_key_t akey;
 		struct item it;
 
@@ -560,11 +588,12 @@ akeys_walk(struct catch_walk *k, const daos_key_t *dkey, bool *ret_full)
 			k->pos.epoch = 0; /* one update may have written the same records of both */
 		}
 		d_iov_set(&akey, it.key, it.key_len);
-		if (!key_put(k, CATCH_AKEY, &it))
-			*ret_full = true;
-		else
+		*ret_full = !key_put(k, CATCH_AKEY, &it);
+		end = k->w->len;
+		if (!*ret_full)
 			rc = values_walk(k, &it, dkey, &akey, ret_full);
 		if (rc == 0 && !*ret_full) {
+			key_unput(k, &it, begin, end);
 			k->pos.akey = after;
 			k->pos.akey_hash = 0;
 			*ret_full = time_is_up(k);
@@ -584,6 +613,7 @@ catch_walk(struct catch_walk *k)
 	k->need = 0;
 	while (rc == 0 && !full) {
 		struct vos_anchor after;
+		size_t begin = k->w->len, end;
 		daos_key_t dkey;
 		struct item it;
 
@@ -598,11 +628,12 @@ catch_walk(struct catch_walk *k)
 			k->pos.akey_hash = 0;
 		}
 		d_iov_set(&dkey, it.key, it.key_len);
-		if (!key_put(k, CATCH_DKEY, &it))
-			full = true;
-		else
+		full = !key_put(k, CATCH_DKEY, &it);
+		end = k->w->len;
+		if (!full)
 			rc = akeys_walk(k, &dkey, &full);
 		if (rc == 0 && !full) {
+			key_unput(k, &it, begin, end);
 			k->pos.dkey = after;
 			k->pos.dkey_hash = 0;
 			full = time_is_up(k);
@@ -611,6 +642,46 @@ catch_walk(struct catch_walk *k)
 	}
 	k->more = full;
 	return rc != 0 ? rc : codec_wr_err(k->w);
+}
+
+/* --- is there anything to give? --- */
+
+static bool co_fn
+has_changes_below(struct catch_walk *k, struct vos_changes q)
+{
+	struct vos_anchor anchor = {0}, after;
+	struct item it = {.found = true};
+	bool found = false;
+
+	for (uint32_t nr = 1; it.found && !found; nr++) {
+		struct vos_changes below = q;
+		bool late = false;
+		daos_key_t key;
+
+		found = item_next(k, &q, &anchor, &after, &it, &late) != 0 || late;
+		anchor = after;
+		d_iov_set(&key, it.key, it.key_len);
+		if (!found && it.found && q.akey != NULL) {
+			found = !is_beyond(k, it.change.at.epoch);
+		} else if (!found && it.found) {
+			*(q.dkey == NULL ? &below.dkey : &below.akey) = &key;
+			below.kind = q.dkey == NULL     ? VOS_LIST_AKEY
+				     : it.change.single ? VOS_LIST_SINGLE
+							: VOS_LIST_RECX;
+			found = !is_beyond(k, it.change.chg_epoch) || punches_within(k, &it) > 0 ||
+				time_is_up(k) || has_changes_below(k, below);
+		}
+		item_fini(&it);
+		if (nr % SEARCH_TURN_NR == 0)
+			co_yield();
+	}
+	return found;
+}
+
+bool co_fn
+catch_may_have_changes(struct catch_walk *k)
+{
+	return has_changes_below(k, (struct vos_changes){.kind = VOS_LIST_DKEY});
 }
 
 /* --- parity that this member has encoded alone --- */

@@ -12,7 +12,8 @@
 enum {
 	/* It is also well before the lacks_from of a source that fails from now on. */
 	HORIZON_MS = 6 * DTX_AGE_MS,
-	POSITION_EC = 1, /* the flag for resync_pos.coded */
+	POSITION_EC = 1,   /* the flag for resync_pos.coded */
+	POSITION_WAVE = 2, /* without it, a resync's position is that of a single source */
 };
 
 uint64_t
@@ -67,43 +68,73 @@ position_load(const struct pass *p, enum vos_copy_kind kind)
 {
 	struct vos_copied_df at = vos_copied_get(p->pool->vos, kind);
 
+	if (kind == VOS_COPY_RESYNC && (at.flags & POSITION_WAVE) == 0)
+		return (struct vos_copied_df){0};
 	return at.epoch > p->lo && at.context == context_of(p, kind, at.flags)
 		   ? at
 		   : (struct vos_copied_df){0};
 }
 
 bool
+position_is_before(const uuid_t cont, daos_obj_id_t id, const uuid_t other_cont,
+		   daos_obj_id_t other)
+{
+	int order = memcmp(cont, other_cont, sizeof(uuid_t));
+
+	if (order != 0)
+		return order < 0;
+	return id.hi != other.hi ? id.hi < other.hi : id.lo < other.lo;
+}
+
+bool
 position_covers(const struct vos_copied_df *at, uint32_t source_idx, const uuid_t cont,
 		daos_obj_id_t id)
 {
-	int order = memcmp(cont, at->cont, sizeof(at->cont));
-
-	if (source_idx != at->source)
+	if (source_idx / CATCH_WAVE_NR != at->source / CATCH_WAVE_NR)
 		return source_idx < at->source;
-	if (order != 0)
-		return order < 0;
-	return id.hi != at->obj_hi ? id.hi < at->obj_hi : id.lo < at->obj_lo;
+	return position_is_before(cont, id, at->cont,
+				  (daos_obj_id_t){.hi = at->obj_hi, .lo = at->obj_lo});
+}
+
+/* The source of the wave that has come least far. */
+static const struct resync_source *
+wave_last(const struct resync_pos *pos, uint32_t first, const struct resync_source *last)
+{
+	for (uint32_t i = first; i < MIN(first + CATCH_WAVE_NR, pos->source_nr); i++) {
+		const struct resync_source *s = &pos->sources[i];
+
+		if (s->id != MAP_NO_TARGET && !s->at.done &&
+		    position_is_before(s->at.cont, s->at.id, last->at.cont, last->at.id))
+			last = s;
+	}
+	return last;
 }
 
 void co_fn
 position_store(const struct pass *p, enum vos_copy_kind kind, const uuid_t cont, daos_obj_id_t id)
 {
 	const struct resync_pos *pos = &p->pool->resync;
-	struct vos_copied_df was,
-	    at = {.epoch = p->pool->move.settled, .obj_hi = id.hi, .obj_lo = id.lo};
+	struct vos_copied_df was, at = {.epoch = p->pool->move.settled};
 
 	if (over(p) || p->full)
 		return;
 	was = position_load(p, kind);
 	if (kind == VOS_COPY_RESYNC) {
+		const struct resync_source *last;
+
+		at.source = (uint32_t)(p->source - pos->sources) / CATCH_WAVE_NR * CATCH_WAVE_NR;
+		last = wave_last(pos, at.source, p->source);
+		cont = last->at.cont;
+		id = last->at.id;
 		at.epoch = pos->settled;
-		at.source = pos->source_idx;
-		at.flags = was.flags | (pos->coded ? POSITION_EC : 0);
+		at.flags = was.flags | POSITION_WAVE | (pos->coded ? POSITION_EC : 0);
 		at.work = p->stats->work_done;
 	}
 	if (at.epoch <= p->lo || position_covers(&was, at.source, cont, id))
 		return;
 	uuid_copy(at.cont, cont);
+	at.obj_hi = id.hi;
+	at.obj_lo = id.lo;
 	at.context = context_of(p, kind, at.flags);
 	(void)vos_copied_set(p->pool->vos, kind, at); /* else the earlier one still holds */
 }

@@ -1,4 +1,4 @@
-/* The requests of a pass to its sources, and the steps that only ask all of them. */
+/* The requests of a pass to its sources. */
 #define LOG_FACILITY "dtx"
 
 #include <stdlib.h>
@@ -6,8 +6,6 @@
 
 #include "base/crc.h"
 #include "server/rebuild/resync_pass.h"
-
-/* --- one request --- */
 
 void
 ask_fini(struct ask *a)
@@ -26,10 +24,12 @@ ask_init(struct ask *a, struct pass *p, uint32_t target_id, uint8_t verb, const 
 	a->m.verb = verb;
 	a->m.up_ver = p->up_ver;
 	a->m.lo = p->diverged_from != 0 ? p->diverged_from : p->lo;
+	a->m.hi = p->hi;
 	uuid_copy(a->m.pool, p->pool->uuid);
 	if (cont != NULL)
 		uuid_copy(a->m.cont, cont);
-	a->size = a->need = verb == CATCH_PULL ? CATCH_FIRST_BYTES : CATCH_BUF_BYTES;
+	a->size = a->need =
+	    verb == CATCH_OBJS || verb == CATCH_IDS ? CATCH_BUF_BYTES : CATCH_FIRST_BYTES;
 	a->buf = mem_alloc(a->size);
 	return a->buf == NULL ? -DER_NOMEM : 0;
 }
@@ -156,88 +156,4 @@ ask_next(struct ask *a)
 	if (rc == 0 && a->more && (a->m.verb == CATCH_PULL || a->m.verb == CATCH_HEADS))
 		a->need = need > CATCH_BUF_BYTES ? need : CATCH_BUF_BYTES;
 	return rc;
-}
-
-/* --- containers and sources --- */
-
-/* Another target that has all of its shards. */
-static bool
-is_source(const struct pass *p, const struct map_target *t)
-{
-	return (t->state == TGT_ST_UPIN || t->state == TGT_ST_DRAIN) &&
-	       (t->role == TGT_ROLE_IN || t->role == TGT_ROLE_PARTIAL ||
-		(t->copy & TGT_COPY_RECALLED) != 0) &&
-	       !p->svc->ops->is_self(p->svc->ops_arg, t);
-}
-
-static int co_fn
-source_conts(struct pass *p, uint32_t target_id, resync_cont_fn *fn)
-{
-	struct resync_pos *pos = &p->pool->resync;
-	struct ask a;
-	int rc = ask_init(&a, p, target_id, CATCH_CONTS, NULL);
-
-	do {
-		if (rc == 0)
-			rc = ask_next(&a);
-		for (uint64_t off = 0; rc == 0 && off + 16 <= a.len; off += 16) {
-			int order = memcmp(a.buf + off, pos->cont, sizeof(uuid_t));
-			struct cont_shard *cont;
-
-			if (order < 0)
-				continue;
-			if (order > 0)
-				pos->objs = (struct vos_anchor){0};
-			uuid_copy(pos->cont, a.buf + off);
-			rc = cont_enter_known(p->svc->conts, p->pool->uuid, a.buf + off, &cont);
-			if (rc == 0) {
-				rc = dtx_know(p->svc, cont);
-				if (rc == 0)
-					rc = fn(p, target_id, cont);
-				cont_leave(cont);
-			}
-			if (rc == -DER_NO_HDL)
-				rc = 0;
-		}
-	} while (rc == 0 && a.more);
-	ask_fini(&a);
-	return rc;
-}
-
-int co_fn
-each_cont(struct pass *p, resync_cont_fn *fn)
-{
-	struct resync_pos *pos = &p->pool->resync;
-
-	while (!over(p) && pos->source_idx < pool_map_target_nr(p->pool->map)) {
-		struct map_target t = pool_map_target(p->pool->map, pos->source_idx);
-		int rc = is_source(p, &t) ? source_conts(p, t.id, fn) : 0;
-
-		if (rc != 0)
-			return rc;
-		pos->source_idx++;
-		uuid_clear(pos->cont);
-		pos->objs = (struct vos_anchor){0};
-	}
-	return over(p) ? -DER_AGAIN : 0;
-}
-
-static int co_fn
-clean_one(struct pass *p, uint32_t target_id, struct cont_shard *cont)
-{
-	struct ask a;
-	int rc = ask_init(&a, p, target_id, CATCH_CLEAN, cont->uuid);
-
-	if (rc == 0)
-		rc = ask_next(&a);
-	if (rc == 0 && a.exact_from < p->pool->resync.settled)
-		p->pool->resync.settled = a.exact_from;
-	ask_fini(&a);
-	return rc;
-}
-
-int co_fn
-resync_all_clean(struct pass *p)
-{
-	return each_cont(p, clean_one);
 }

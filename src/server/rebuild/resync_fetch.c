@@ -6,6 +6,8 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "base/cleanup.h"
+#include "base/hash.h"
 #include "base/hlc.h"
 #include "cluster/map/bypass.h"
 #include "proto/feature.h"
@@ -16,25 +18,35 @@
 
 enum {
 	HEADS_TRIES = 4,
-	STORE_OBJ_NR = 64, /* a resync stores its position after so many objects, */
+	STORE_OBJ_NR = 32, /* a resync stores its position after so many objects, */
 	STORE_MS = 1000,   /* or after this time */
 	HEARD_MS = 20000,  /* a resync begins at least this long before the rank was last heard */
 };
 
 /* --- objects --- */
 
+/* What the sources of a resync share. */
+struct resync_shared {
+	uint32_t done_nr;
+	uint64_t stored_ns;
+	uint32_t free_nr;          /* objects that may begin */
+	struct list waiting;       /* struct fetch, by container and id */
+	struct co_mutex replacing; /* the store replaces one shard of a container at a time */
+	/* By the hash of an object. The data members of a group give it one after the other. */
+	struct co_mutex coded[CATCH_LOCK_NR];
+};
+
 /* A resync's way through one container of one source. */
 struct listing {
 	struct list fetches; /* under way, in the order of their ids */
 	bool failed;
-	uint32_t done_nr;
-	uint64_t stored_ns;
-	struct co_mutex replacing;       /* the store replaces one shard of a container at a time */
 	const struct vos_copied_df *end; /* not NULL: the objects from there on are left out */
 };
 
 struct fetch {
 	struct list link; /* of the pass's listing */
+	struct list turn; /* in resync_shared.waiting */
+	struct co_waitq admitted;
 	struct pass *p;
 	struct cont_shard *cont;
 	uint32_t target_id;
@@ -90,24 +102,19 @@ fetch_answer(struct fetch *f, struct ask *a, struct catch_into *into)
 	}
 }
 
-static int
-stop_at_first(const struct vos_change *ch, void *arg)
-{
-	*(bool *)arg = true;
-	return 1;
-}
-
 /* May some of the versions to copy be here already? An earlier attempt at the same copy leaves
  * some, and a resync starts at an epoch from before the target went down. */
 static bool co_fn
 holds_some(const struct fetch *f, const struct catch_into *into)
 {
-	static const struct vos_order blind = {.flags = VOS_ORDER_IGNORE};
-	struct vos_changes q = {
-	    .kind = VOS_LIST_DKEY, .oid = f->to, .lo = f->p->lo, .hi = UINT64_MAX, .order = &blind};
+	struct catch_walk walk = {.cont = f->cont,
+				  .vos = into->vos,
+				  .oid = f->to,
+				  .lo = f->p->lo,
+				  .hi = f->p->hi,
+				  .until_ns =
+				      xs_now_ns(f->p->svc->xs) + CATCH_SEARCH_MS * 1000000ull};
 	const struct pool_map *map = f->p->pool->map;
-	struct vos_anchor anchor = {0};
-	bool found = false;
 
 	if (f->p->stats == NULL || (pool_map_features(map) & FEAT_PARTIAL_REBUILD) == 0)
 		return false;
@@ -119,7 +126,7 @@ holds_some(const struct fetch *f, const struct catch_into *into)
 	if ((into->was_there || into->folded_to != 0) && into->coded.l.p > 0 &&
 	    ec_is_parity(&into->coded.l, into->coded.to))
 		return false;
-	return vos_changes(into->vos, &q, &anchor, stop_at_first, &found) == 0 && found;
+	return catch_may_have_changes(&walk);
 }
 
 /* The later rounds of a rebuild must outrun the writers, who wait for the last one. */
@@ -177,9 +184,9 @@ own_parity_drop(const struct fetch *f, const struct catch_into *into)
 		(void)dtx_mend(f->p->svc, f->p->pool->uuid, f->cont->uuid, f->to.id, f->to.shard);
 	if (rc != 0 || !encoded)
 		return rc;
-	co_mutex_lock(&f->p->listing->replacing);
+	co_mutex_lock(&f->p->budget->shared->replacing);
 	rc = over(f->p) ? -DER_AGAIN : catch_replace(f->p->svc, f->cont, into->vos, &f->to);
-	co_mutex_unlock(&f->p->listing->replacing);
+	co_mutex_unlock(&f->p->budget->shared->replacing);
 	/* Beside corrupt cells, its own parity may be what can repair them. */
 	return rc == -DER_CSUM ? 0 : rc;
 }
@@ -288,21 +295,81 @@ other_giver(struct fetch *f)
 	return true;
 }
 
-/* The position follows the first object that is still under way. */
+/* The lowest object of all sources begins first. They thus advance together, and a stored position
+ * covers nearly all that was copied. */
+static void co_fn
+turn_take(struct fetch *f)
+{
+	struct resync_shared *shared = f->p->budget->shared;
+	struct list *l = shared != NULL ? shared->waiting.next : NULL;
+
+	if (shared == NULL) {
+		co_sem_get(&f->p->budget->objects);
+		return;
+	}
+	if (shared->free_nr > 0) {
+		shared->free_nr--;
+		return;
+	}
+	for (; l != &shared->waiting; l = l->next) {
+		const struct fetch *other = list_entry(l, struct fetch, turn);
+
+		if (position_is_before(f->cont->uuid, f->from.id, other->cont->uuid,
+				       other->from.id))
+			break;
+	}
+	list_push_back(l, &f->turn);
+	co_waitq_init(&f->admitted);
+	while (!list_empty(&f->turn))
+		co_waitq_wait(&f->admitted, 0);
+}
+
+static void
+turn_give(struct catch_budget *budget)
+{
+	struct fetch *next = budget->shared != NULL
+				 ? list_first(&budget->shared->waiting, struct fetch, turn)
+				 : NULL;
+
+	if (budget->shared == NULL) {
+		co_sem_put(&budget->objects);
+	} else if (next == NULL) {
+		budget->shared->free_nr++;
+	} else {
+		list_del(&next->turn);
+		co_waitq_wake_all(&next->admitted);
+	}
+}
+
+/* The source's position follows its first object that is still under way, or else f. */
+static void
+source_advance(const struct pass *p, const struct fetch *f)
+{
+	const struct fetch *first = list_first(&p->listing->fetches, struct fetch, link);
+
+	if (p->listing->failed || p->full)
+		return;
+	uuid_copy(p->source->at.cont, f->cont->uuid);
+	p->source->at.id = (first != NULL ? first : f)->from.id;
+}
+
 static void co_fn
 listing_leave(struct listing *l, struct fetch *f, int rc)
 {
+	struct resync_shared *shared = f->p->budget->shared;
 	uint64_t now_ns = xs_now_ns(f->p->svc->xs);
-	const struct fetch *first;
+	struct resync_source *source = f->p->source;
 
 	list_del(&f->link);
-	l->failed |= rc != 0;
-	if (l->failed || f->p->diverged_from != 0 ||
-	    (++l->done_nr % STORE_OBJ_NR != 0 && now_ns - l->stored_ns < STORE_MS * 1000000ull))
+	l->failed |= rc != 0 || f->p->full;
+	if (l->failed || source == NULL)
 		return;
-	l->stored_ns = now_ns;
-	first = list_first(&l->fetches, struct fetch, link);
-	position_store(f->p, VOS_COPY_RESYNC, f->cont->uuid, (first != NULL ? first : f)->from.id);
+	source_advance(f->p, f);
+	if (++shared->done_nr % STORE_OBJ_NR != 0 &&
+	    now_ns - shared->stored_ns < STORE_MS * 1000000ull)
+		return;
+	shared->stored_ns = now_ns;
+	position_store(f->p, VOS_COPY_RESYNC, source->at.cont, source->at.id);
 }
 
 /* The only good copy of a value may be on a member that is down, so the group has to stay there. */
@@ -321,17 +388,29 @@ static int co_fn
 fetch_run(void *arg)
 {
 	struct fetch *f = arg;
+	struct co_mutex *lock = NULL;
 	int rc;
 
 	resync_work_for(f->p->svc, f->p->pool);
+	if (f->p->listing != NULL && oclass_is_ec(daos_obj_id2class(f->to.id))) {
+		lock = &f->p->budget->shared
+			    ->coded[hash_bytes(&f->to.id, sizeof(f->to.id), f->to.shard) %
+				    CATCH_LOCK_NR];
+		co_mutex_lock(lock);
+		co_sem_get(&f->p->budget->objects);
+	}
 	do
 		rc = fetch_obj(f);
 	while ((rc == -DER_CSUM || rc == -DER_RF) && other_giver(f));
+	if (lock != NULL) {
+		co_sem_put(&f->p->budget->objects);
+		co_mutex_unlock(lock);
+	}
 	if (rc == -DER_RF && f->p->wants != NULL)
 		group_skip(f);
 	if (f->p->listing != NULL)
 		listing_leave(f->p->listing, f, rc);
-	co_sem_put(&f->p->budget->objects);
+	turn_give(f->p->budget);
 	free(f);
 	return rc;
 }
@@ -371,6 +450,12 @@ wanted(const struct pass *p, const struct cont_shard *cont, uint32_t target_id,
 	       (giver == m || giver == PLACE_NONE);
 }
 
+static uint32_t
+source_idx(const struct pass *p)
+{
+	return (uint32_t)(p->source - p->pool->resync.sources);
+}
+
 static int co_fn
 obj_begin_fetch(struct pass *p, uint32_t target_id, struct cont_shard *cont, struct codec_rd *rd,
 		struct co_group *group)
@@ -395,7 +480,7 @@ obj_begin_fetch(struct pass *p, uint32_t target_id, struct cont_shard *cont, str
 	else if (p->wants != NULL)
 		want = p->wants(p, cont, target_id, &from, &to.shard, &member);
 	else if (p->listing->end != NULL &&
-		 !position_covers(p->listing->end, p->pool->resync.source_idx, cont->uuid, from.id))
+		 !position_covers(p->listing->end, source_idx(p), cont->uuid, from.id))
 		want = 0;
 	else
 		want = wanted(p, cont, target_id, &from, &to.shard, &member);
@@ -418,14 +503,18 @@ obj_begin_fetch(struct pass *p, uint32_t target_id, struct cont_shard *cont, str
 		f->from.shard = encoder.shard;
 		f->follows = true;
 	}
-	co_sem_get(&p->budget->objects);
 	list_init(&f->link);
 	if (p->listing != NULL)
 		list_push_back(&p->listing->fetches, &f->link);
+	if (p->source != NULL)
+		source_advance(p, f);
+	turn_take(f);
 	rc = co_group_spawn(group, fetch_run, f);
 	if (rc != 0) {
 		list_del(&f->link);
-		co_sem_put(&p->budget->objects);
+		if (p->listing != NULL)
+			p->listing->failed = true;
+		turn_give(p->budget);
 		free(f);
 	}
 	return rc;
@@ -459,6 +548,16 @@ resync_listed(struct pass *p, uint32_t target_id, struct cont_shard *cont, const
 	return rc == 0 && p->full ? -DER_NOSPACE : rc;
 }
 
+/* A write after the bound may have made the source drop a version that was missed here. */
+static int co_fn
+history_limit(struct cont_shard *cont, uint64_t exact_from)
+{
+	struct vos_cont *vos = NULL;
+	int rc = exact_from != 0 ? cont_vos(cont, false, &vos) : 0;
+
+	return rc != 0 || vos == NULL ? rc : vos_cont_set_exact_from(vos, exact_from);
+}
+
 /* Copy the objects of some lists. The position moves when all of them are here, so that they
  * overlap until then. */
 static int co_fn
@@ -477,7 +576,9 @@ fetch_lists(struct pass *p, struct cont_shard *cont, struct ask *a, struct vos_a
 			memcpy(a->pos, &before, sizeof(before));
 			break;
 		}
-		rc = list_begin_fetch(p, a->target_id, cont, a->buf, a->len, &group);
+		rc = history_limit(cont, a->exact_from);
+		if (rc == 0)
+			rc = list_begin_fetch(p, a->target_id, cont, a->buf, a->len, &group);
 	}
 	rc2 = co_group_join(&group);
 	if (rc != 0 || rc2 != 0)
@@ -497,10 +598,10 @@ fetch_from(struct pass *p, uint32_t target_id, struct cont_shard *cont, struct v
 	int rc = ask_init(&a, p, target_id, CATCH_OBJS, cont->uuid);
 
 	list_init(&listing.fetches);
-	co_mutex_init(&listing.replacing);
 	p->listing = &listing;
 	memcpy(a.pos, anchor, sizeof(*anchor));
 	a.m.lo = end != NULL ? end->epoch : a.m.lo;
+	a.m.to = p->own.id;
 	a.m.pos = a.pos;
 	a.m.pos_len = sizeof(*anchor);
 	a.more = true;
@@ -526,11 +627,11 @@ static int co_fn
 fetch_one(struct pass *p, uint32_t target_id, struct cont_shard *cont)
 {
 	const struct vos_copied_df at = position_load(p, VOS_COPY_RESYNC);
-	struct resync_pos *pos = &p->pool->resync;
+	struct resync_progress *pos = &p->source->at;
 
-	if (!pos->beyond && position_covers(&at, pos->source_idx, cont->uuid, DAOS_OBJ_NIL)) {
-		bool inside =
-		    at.source == pos->source_idx && uuid_compare(at.cont, cont->uuid) == 0;
+	if (!pos->beyond && position_covers(&at, source_idx(p), cont->uuid, DAOS_OBJ_NIL)) {
+		bool inside = at.source / CATCH_WAVE_NR == source_idx(p) / CATCH_WAVE_NR &&
+			      uuid_compare(at.cont, cont->uuid) == 0;
 		int rc = fetch_from(p, target_id, cont, &pos->objs, &at);
 
 		/* -DER_TX_RESTART: the source has aggregated beyond the position's epoch. */
@@ -556,18 +657,39 @@ resync_budget_init(struct catch_budget *b, uint32_t object_nr)
 	byte_sem_init(&b->bytes, CATCH_PASS_BYTES);
 	b->run_nr = CATCH_PASS_RUNS;
 	b->dkey_locks = NULL;
+	b->shared = NULL;
 	b->surplus_bytes = b->running_bytes = 0;
 	co_waitq_init(&b->run_ended);
 	b->entering_bytes[0] = b->entering_bytes[1] = 0;
+}
+
+/* The budget's own semaphore then counts the coded objects. The caller frees the result, which is
+ * NULL without memory. */
+static struct resync_shared *
+budget_share(struct catch_budget *b, bool from_empty)
+{
+	resync_budget_init(b, from_empty ? CATCH_FILL_WIDTH : CATCH_CODED_WIDTH);
+	b->shared = mem_new(struct resync_shared);
+	if (b->shared == NULL)
+		return NULL;
+	b->shared->free_nr = from_empty ? CATCH_FILL_WIDTH : CATCH_WIDTH;
+	list_init(&b->shared->waiting);
+	co_mutex_init(&b->shared->replacing);
+	for (uint32_t i = 0; i < CATCH_LOCK_NR; i++)
+		co_mutex_init(&b->shared->coded[i]);
+	return b->shared;
 }
 
 int co_fn
 resync_all_objects(struct pass *p)
 {
 	struct catch_budget budget;
+	CLEANUP(freep)
+	struct resync_shared *shared = budget_share(&budget, p->lo == 0);
 	int rc;
 
-	resync_budget_init(&budget, p->lo == 0 ? CATCH_MOVE_WIDTH : CATCH_WIDTH);
+	if (shared == NULL)
+		return -DER_NOMEM;
 	p->budget = &budget;
 	rc = each_cont(p, fetch_one);
 	p->budget = NULL;
@@ -579,9 +701,12 @@ resync_diverged(struct pass *p, uint32_t target_id, struct cont_shard *cont, uin
 {
 	struct vos_anchor anchor = {0};
 	struct catch_budget budget;
+	CLEANUP(freep)
+	struct resync_shared *shared = budget_share(&budget, false);
 	int rc;
 
-	resync_budget_init(&budget, CATCH_WIDTH);
+	if (shared == NULL)
+		return -DER_NOMEM;
 	p->budget = &budget;
 	p->diverged_from = from;
 	rc = fetch_from(p, target_id, cont, &anchor, NULL);

@@ -47,9 +47,30 @@ void ask_fini(struct ask *a);
 int co_fn ask_grow(struct ask *a);
 /* Fetch the next answer into a->buf. a->more: there is another one. */
 int co_fn ask_next(struct ask *a);
-typedef int co_fn resync_cont_fn(struct pass *p, uint32_t target_id, struct cont_shard *cont);
-/* Call fn for every container of every source, from the position of the resync on, and advance that
- * position. It skips containers that are gone. */
+
+/* --- resync_sources.c --- */
+
+struct resync_source {
+	uint32_t id;          /* MAP_NO_TARGET: this target is no source */
+	uint32_t whole_since; /* it changes with each of its returns; 0: it has a gap */
+	uint64_t hi;          /* it has nothing above this epoch that was missed here; 0: unknown */
+	uint32_t first_cont, cont_nr; /* in resync_pos.conts */
+	struct resync_progress {      /* in the present step */
+		bool done;
+		bool beyond; /* it is past the position that an earlier attempt has stored */
+		uint32_t cont_idx;
+		struct vos_anchor objs;
+		uuid_t cont; /* its objects before this one are here: */
+		daos_obj_id_t id;
+	} at;
+};
+
+/* Begin the resync under the pass's map, with the bounds that still hold. */
+int resync_begin(struct pass *p);
+/* Let the next step begin with the first container of each source. */
+void resync_rewind(struct pass *p, bool forgets_bounds);
+/* Call fn for every container that the sources have named, from where each has stopped. It skips
+ * containers that are gone. */
 int co_fn each_cont(struct pass *p, resync_cont_fn *fn);
 
 /* --- resync_stale.c --- */
@@ -82,6 +103,10 @@ int co_fn resync_diverged(struct pass *p, uint32_t target_id, struct cont_shard 
 /* Call fn for every container that this target stores. */
 int co_fn each_own_cont(struct pass *p, int co_fn (*fn)(struct pass *p, struct cont_shard *cont,
 							struct vos_cont *vos));
+/* The same for those with a prepared transaction. */
+int co_fn each_prepared_cont(struct pass *p,
+			     int co_fn (*fn)(struct pass *p, struct cont_shard *cont,
+					     struct vos_cont *vos));
 /* Return how long to wait after a pass that ended with rc, when so many failed before it. */
 uint64_t catch_pause_ns(uint32_t failed_nr, int rc);
 

@@ -424,7 +424,7 @@ drop_stale(struct pass *p, struct cont_shard *cont, struct vos_cont *vos)
 int co_fn
 drop_all_stale(struct pass *p)
 {
-	int rc = each_own_cont(p, drop_stale);
+	int rc = each_prepared_cont(p, drop_stale);
 
 	return rc == 0 && over(p) ? -DER_AGAIN : rc;
 }

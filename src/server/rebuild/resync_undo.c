@@ -89,5 +89,6 @@ undo_half_filled(struct pass *p)
 	if (p->lo != 0 || pool_map_move(p->pool->map)->loss_ver == 0 ||
 	    position_load(p, VOS_COPY_RESYNC).epoch != 0)
 		return 0;
+	resync_rewind(p, true); /* the writes since the return go too */
 	return each_own_cont(p, undo_cont);
 }

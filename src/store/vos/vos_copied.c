@@ -37,3 +37,9 @@ vos_copied_set(struct vos_pool *pool, enum vos_copy_kind kind, struct vos_copied
 		return 0;
 	return vos_tx_run(&args);
 }
+
+int co_fn
+vos_pool_sync(struct vos_pool *pool)
+{
+	return heap_wait_durable(pool->heap, heap_last_lsn(pool->heap));
+}

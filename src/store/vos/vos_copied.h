@@ -14,5 +14,7 @@ struct vos_copied_df vos_copied_get(const struct vos_pool *pool, enum vos_copy_k
 /* Store how far a copy has come. It does not wait for the log. A pool that an earlier release may
  * open stores nothing. */
 int co_fn vos_copied_set(struct vos_pool *pool, enum vos_copy_kind kind, struct vos_copied_df df);
+/* Wait until all changes of the pool so far are durable. */
+int co_fn vos_pool_sync(struct vos_pool *pool);
 
 #endif

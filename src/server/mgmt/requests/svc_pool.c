@@ -486,6 +486,7 @@ tier_add(Mgmt__TierSpace *tier, uint64_t total, uint64_t free_bytes, uint32_t nr
 
 struct space {
 	Mgmt__TierSpace scm, nvme;
+	struct ms_progress resynced;
 };
 
 /* The bulk tier has the reserve, or else the only tier. Older engines do not tell it. */
@@ -503,6 +504,18 @@ reserve_add(struct space *sum, const Eng__TargetSpace *t, uint32_t pct)
 		*reserve += rebuild_reserve_bytes(t->scm_total, t->scm_free, pct);
 }
 
+/* The first return of a target that still resyncs, or UINT32_MAX. */
+static uint32_t
+resync_begin_ver(const struct st_pool *pool)
+{
+	uint32_t ver = UINT32_MAX;
+
+	for (const struct st_target *t = pool->targets; t < pool->targets + st_record_nr(pool); t++)
+		if (t->state == TGT_ST_UP && t->up_ver < ver)
+			ver = t->up_ver;
+	return ver;
+}
+
 struct space_query {
 	struct mgmt *mgmt;
 	const uint8_t *pool;
@@ -517,7 +530,7 @@ space_fetch(void *arg, struct answer *answer)
 	Eng__PoolQueryReq msg = ENG__POOL_QUERY_REQ__INIT;
 	struct ms_answer *answers;
 	struct space *sum;
-	uint32_t asked = 0;
+	uint32_t asked = 0, resync_ver;
 	uint32_t targets = 0, pct;
 	uint32_t i;
 	size_t k;
@@ -531,7 +544,7 @@ space_fetch(void *arg, struct answer *answer)
 		return -DER_NOMEM;
 	}
 	answer->len = sizeof(*sum);
-	*sum = (struct space){MGMT__TIER_SPACE__INIT, MGMT__TIER_SPACE__INIT};
+	*sum = (struct space){.scm = MGMT__TIER_SPACE__INIT, .nvme = MGMT__TIER_SPACE__INIT};
 	sum->scm.told_case = sum->nvme.told_case = MGMT__TIER_SPACE__TOLD_RESERVE;
 	for (i = 0; i < pool->rank_nr; i++) {
 		const struct st_rank *rank = state_rank(mgmt->st, pool->ranks[i]);
@@ -545,6 +558,7 @@ space_fetch(void *arg, struct answer *answer)
 		  asked, MS_POOL_QUERY_CALL_MS);
 	pool = state_pool(mgmt->st, uuid);
 	pct = pool != NULL ? state_rebuild_space_pct(pool) : 0;
+	resync_ver = pool != NULL ? resync_begin_ver(pool) : 0;
 	for (i = 0; pool != NULL && i < asked; i++) {
 		const Eng__PoolQueryRep *r = (const Eng__PoolQueryRep *)answers[i].rep;
 
@@ -558,6 +572,11 @@ space_fetch(void *arg, struct answer *answer)
 			const struct st_target *known =
 			    state_target(pool, answers[i].rank, t->index);
 
+			if (t->resync_up_ver >= resync_ver) {
+				sum->resynced.obj_nr += t->resync_objs;
+				sum->resynced.rec_nr += t->resync_recs;
+				sum->resynced.bytes += t->resync_bytes;
+			}
 			if (known == NULL || known->role != TGT_ROLE_IN || is_excluded(known))
 				continue;
 			tier_add(&sum->scm, t->scm_total, t->scm_free, targets);
@@ -598,6 +617,9 @@ ms_pool_space(struct mgmt *mgmt, struct ms_req *req, const uuid_t uuid, Mgmt__Po
 		return -DER_NOMEM;
 	rep->scm = &space->scm;
 	rep->nvme = &space->nvme;
+	rep->rebuild_objs = space->resynced.obj_nr;
+	rep->rebuild_recs = space->resynced.rec_nr;
+	rep->rebuild_bytes = space->resynced.bytes;
 	return 0;
 }
 
@@ -640,6 +662,14 @@ is_disabled(const struct st_target *t)
 	       (t->role != TGT_ROLE_IN && t->goal != TGT_ROLE_IN);
 }
 
+static bool
+only_resyncs(const struct st_pool *pool)
+{
+	const uint32_t phase = state_move_phase(pool);
+
+	return (phase == MOVE_NONE || phase == MOVE_WAIT) && resync_begin_ver(pool) != UINT32_MAX;
+}
+
 static int
 query_rebuild(struct mgmt *mgmt, struct arena *a, const struct st_pool *pool,
 	      Mgmt__PoolQueryRep *rep)
@@ -664,9 +694,11 @@ query_rebuild(struct mgmt *mgmt, struct arena *a, const struct st_pool *pool,
 	rep->rebuild_state =
 	    pool->move.begin_ver != 0 || resynced ? DRS_COMPLETED : DRS_NOT_STARTED;
 	rep->rebuild_status = pool->move.status;
-	rep->rebuild_objs = done.obj_nr;
-	rep->rebuild_recs = done.rec_nr;
-	rep->rebuild_bytes = done.bytes;
+	if (!only_resyncs(pool)) { /* else ms_pool_space() has set them */
+		rep->rebuild_objs = done.obj_nr;
+		rep->rebuild_recs = done.rec_nr;
+		rep->rebuild_bytes = done.bytes;
+	}
 	rep->rebuild_stopped = pool->move.stopped;
 	if (pool->move.begin_ver != 0 && (!busy || pool->move.phase != MOVE_NONE))
 		rep->rebuild_seconds = (uint32_t)(state_move_ran_ms(&pool->move, now_ms) / 1000);
@@ -750,8 +782,12 @@ svc_pool_query(struct mgmt *mgmt, struct ms_req *req)
 	if (!ms_may_see_pool(mgmt, req, pool, &msg->pool_handle))
 		return -DER_NO_HDL;
 	uuid_copy(uuid, pool->uuid);
-	if ((msg->mask & DPI_SPACE) != 0 && pool->state == POOL_ST_READY) {
+	if (pool->state == POOL_ST_READY &&
+	    ((msg->mask & DPI_SPACE) != 0 ||
+	     ((msg->mask & DPI_REBUILD_STATUS) != 0 && only_resyncs(pool)))) {
 		rc = ms_pool_space(mgmt, req, uuid, rep);
+		if ((msg->mask & DPI_SPACE) == 0)
+			rep->scm = rep->nvme = NULL;
 		pool = state_pool(mgmt->st, uuid);
 		if (pool == NULL)
 			return -DER_NONEXIST;

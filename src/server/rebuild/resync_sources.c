@@ -1,0 +1,289 @@
+/*
+ * The steps of a resync that ask all its sources. README.md, "What a resync copies".
+ *
+ * The sources form waves of CATCH_WAVE_NR neighbours in the map. Those of one wave are asked side
+ * by side, each with its own copy of the pass. A failed step continues where each source stopped.
+ */
+#define LOG_FACILITY "dtx"
+
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "base/cleanup.h"
+#include "base/hash.h"
+#include "proto/feature.h"
+#include "server/rebuild/position.h"
+#include "server/rebuild/resync_pass.h"
+
+/* --- the table of sources --- */
+
+/* Another target that has all of its shards. */
+static bool
+is_source(const struct pass *p, const struct map_target *t)
+{
+	return (t->state == TGT_ST_UPIN || t->state == TGT_ST_DRAIN) &&
+	       (t->role == TGT_ROLE_IN || t->role == TGT_ROLE_PARTIAL ||
+		(t->copy & TGT_COPY_RECALLED) != 0) &&
+	       !p->svc->ops->is_self(p->svc->ops_arg, t);
+}
+
+/* While this stays the same, the target misses no write, and no source gets new shards. */
+static uint64_t
+return_of(const struct pass *p)
+{
+	const struct map_move *move = pool_map_move(p->pool->map);
+	const uint64_t facts[] = {p->lo,      p->up_ver,      p->own.fseq,
+				  p->own.gap, move->loss_ver, move->layout_ver};
+
+	return hash_bytes(facts, sizeof(facts), 0);
+}
+
+int
+resync_begin(struct pass *p)
+{
+	struct resync_pos *pos = &p->pool->resync;
+	const uint32_t nr = pool_map_target_nr(p->pool->map);
+	struct resync_pos next = {.map_ver = p->map_ver,
+				  .up_ver = p->up_ver,
+				  .from_empty = p->lo == 0,
+				  .return_hash = return_of(p),
+				  .settled = position_horizon(p->svc),
+				  .sources = mem_calloc(nr, sizeof(*next.sources)),
+				  .source_nr = nr};
+
+	if (next.sources == NULL)
+		return -DER_NOMEM;
+	for (uint32_t i = 0; i < nr; i++) {
+		const struct map_target t = pool_map_target(p->pool->map, i);
+		struct resync_source *s = &next.sources[i];
+
+		s->id = is_source(p, &t) ? t.id : MAP_NO_TARGET;
+		if (s->id != MAP_NO_TARGET && pool_map_lagging(p->pool->map, t.id).lacks_from == 0)
+			s->whole_since = t.up_ver + 1;
+		if (i < pos->source_nr && pos->return_hash == next.return_hash &&
+		    s->whole_since != 0 && s->whole_since == pos->sources[i].whole_since)
+			s->hi = pos->sources[i].hi;
+	}
+	if (pos->up_ver == p->up_ver)
+		next.copied = pos->copied;
+	resync_pos_free(pos);
+	*pos = next;
+	return 0;
+}
+
+void
+resync_rewind(struct pass *p, bool forgets_bounds)
+{
+	struct resync_pos *pos = &p->pool->resync;
+
+	for (struct resync_source *s = pos->sources; s < pos->sources + pos->source_nr; s++) {
+		s->at = (struct resync_progress){0};
+		if (forgets_bounds)
+			s->hi = 0;
+	}
+}
+
+/* --- side by side --- */
+
+struct visit {
+	struct pass p;
+	int co_fn (*fn)(struct pass *p);
+	int rc;
+};
+
+static int co_fn
+visit_run(void *arg)
+{
+	struct visit *v = arg;
+
+	v->rc = v->fn(&v->p);
+	v->p.source->at.done = v->rc == 0;
+	return 0;
+}
+
+/* Of several errors, -DER_AGAIN says the least. */
+static int co_fn
+wave_run(struct pass *p, struct resync_source *wave, uint32_t nr, int co_fn (*fn)(struct pass *p))
+{
+	CLEANUP(freep)
+	struct visit *visits = mem_calloc(nr, sizeof(*visits));
+	struct co_group group;
+	int rc = 0;
+
+	if (visits == NULL)
+		return -DER_NOMEM;
+	co_group_init(&group);
+	for (uint32_t i = 0; rc == 0 && i < nr; i++) {
+		if (wave[i].id == MAP_NO_TARGET || wave[i].at.done)
+			continue;
+		visits[i] = (struct visit){.p = *p, .fn = fn};
+		visits[i].p.source = &wave[i];
+		rc = co_group_spawn(&group, visit_run, &visits[i]);
+	}
+	co_group_join(&group);
+	for (const struct visit *v = visits; v < visits + nr; v++) {
+		p->full |= v->p.full;
+		if (v->rc != 0 && (rc == 0 || rc == -DER_AGAIN)) {
+			rc = v->rc;
+			memcpy(p->at, v->p.at, sizeof(p->at));
+		}
+	}
+	return rc;
+}
+
+static int co_fn
+each_source(struct pass *p, int co_fn (*fn)(struct pass *p))
+{
+	struct resync_pos *pos = &p->pool->resync;
+	int rc = 0;
+
+	for (uint32_t i = 0; rc == 0 && !over(p) && i < pos->source_nr; i += CATCH_WAVE_NR)
+		rc = wave_run(p, &pos->sources[i], MIN(CATCH_WAVE_NR, pos->source_nr - i), fn);
+	return rc == 0 && over(p) ? -DER_AGAIN : rc;
+}
+
+/* --- containers --- */
+
+static bool
+has_bounds(const struct pass *p)
+{
+	return (pool_map_features(p->pool->map) & FEAT_LEVEL_7) != 0;
+}
+
+/* Append the source's containers to the list. *ret_hi: the bound of CATCH_CHANGED. */
+static int co_fn
+conts_ask(struct pass *p, uint8_t verb, struct catch_conts *list, uint64_t *ret_hi)
+{
+	struct ask a;
+	int rc = ask_init(&a, p, p->source->id, verb, NULL);
+
+	*ret_hi = 0;
+	for (a.more = true; rc == 0 && a.more;) {
+		rc = ask_next(&a);
+		if (rc == 0 && *ret_hi == 0)
+			*ret_hi = a.exact_from;
+		for (uint64_t off = 0; rc == 0 && off + 16 <= a.len; off += 16)
+			rc = catch_conts_add(a.buf + off, list);
+	}
+	ask_fini(&a);
+	return rc;
+}
+
+/* A container that is gone is no error. */
+static int co_fn
+cont_visit(struct pass *p, const uuid_t uuid, resync_cont_fn *fn)
+{
+	struct cont_shard *cont;
+	int rc = cont_enter_known(p->svc->conts, p->pool->uuid, uuid, &cont);
+
+	if (rc == 0) {
+		rc = dtx_know(p->svc, cont);
+		if (rc == 0)
+			rc = fn(p, p->source->id, cont);
+		cont_leave(cont);
+	}
+	return rc == -DER_NO_HDL ? 0 : rc;
+}
+
+static int co_fn
+source_conts(struct pass *p)
+{
+	struct resync_source *s = p->source;
+
+	p->hi = s->hi;
+	for (; s->at.cont_idx < s->cont_nr; s->at.cont_idx++) {
+		int rc = cont_visit(p, p->pool->resync.conts.v[s->first_cont + s->at.cont_idx],
+				    p->cont_fn);
+
+		if (rc != 0)
+			return rc;
+		s->at.objs = (struct vos_anchor){0};
+	}
+	return 0;
+}
+
+int co_fn
+each_cont(struct pass *p, resync_cont_fn *fn)
+{
+	p->cont_fn = fn;
+	return each_source(p, source_conts);
+}
+
+/* --- undecided attempts --- */
+
+static int co_fn
+clean_ask(struct pass *p, uint8_t verb, const uuid_t cont)
+{
+	struct resync_pos *pos = &p->pool->resync;
+	struct ask a;
+	int rc = ask_init(&a, p, p->source->id, verb, cont);
+
+	for (a.more = true; rc == 0 && a.more;) {
+		rc = ask_next(&a);
+		if (rc == 0)
+			pos->settled = MIN(pos->settled, a.exact_from);
+	}
+	ask_fini(&a);
+	return rc;
+}
+
+static int co_fn
+source_clean(struct pass *p)
+{
+	struct catch_conts list = {0};
+	int rc;
+
+	if (has_bounds(p))
+		return clean_ask(p, CATCH_CLEAN_ALL, NULL);
+	rc = conts_ask(p, CATCH_CONTS, &list, &(uint64_t){0});
+	for (uint32_t i = 0; rc == 0 && i < list.nr; i++) {
+		rc = clean_ask(p, CATCH_CLEAN, list.v[i]);
+		rc = rc == -DER_NO_HDL ? 0 : rc;
+	}
+	free(list.v);
+	return rc;
+}
+
+int co_fn
+resync_all_clean(struct pass *p)
+{
+	return each_source(p, source_clean);
+}
+
+/* --- what has changed --- */
+
+static int co_fn
+source_survey(struct pass *p)
+{
+	struct resync_pos *pos = &p->pool->resync;
+	struct resync_source *s = p->source;
+	struct catch_conts list = {0};
+	uint64_t hi;
+	int rc = conts_ask(p, has_bounds(p) ? CATCH_CHANGED : CATCH_CONTS, &list, &hi);
+
+	s->first_cont = pos->conts.nr;
+	s->cont_nr = list.nr;
+	for (uint32_t i = 0; rc == 0 && i < list.nr; i++)
+		rc = catch_conts_add(list.v[i], &pos->conts);
+	free(list.v);
+	if (rc == 0 && s->hi == 0)
+		s->hi = hi;
+	/* Later writes may be only prepared here, and a position would pass over them. */
+	if (rc == 0 && s->hi != 0)
+		pos->settled = MIN(pos->settled, s->hi);
+	return rc;
+}
+
+int co_fn
+resync_all_survey(struct pass *p)
+{
+	struct resync_pos *pos = &p->pool->resync;
+	bool begun = false;
+
+	for (uint32_t i = 0; i < pos->source_nr; i++)
+		begun |= pos->sources[i].at.done;
+	if (!begun)
+		pos->conts.nr = 0;
+	return each_source(p, source_survey);
+}
