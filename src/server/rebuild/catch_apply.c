@@ -317,8 +317,7 @@ parity_find(const struct catch_into *into, const struct vos_range *parity, uint6
 static bool
 snapshot_needs(const struct catch_into *into, const struct vos_part *old, uint64_t epoch)
 {
-	return old->op < CATCH_OP_VOID && !ec_is_parity(&into->coded.l, into->coded.from) &&
-	       snapshot_before(into->vos, epoch - 1) >= old->epoch &&
+	return old->op < CATCH_OP_VOID && snapshot_before(into->vos, epoch - 1) >= old->epoch &&
 	       move_went_back_without(into->cont, &into->oid, epoch, into->coded.l.k);
 }
 

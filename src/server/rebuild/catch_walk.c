@@ -467,7 +467,7 @@ cells_give(struct catch_walk *k, const struct vos_change *ch, const daos_key_t *
 }
 
 /* Another parity member may have the same parity as this one. It can rely on that unless this
- * member has given it up (catch_apply.c). */
+ * member has given it up (catch_apply.c). A snapshot after the write may have kept it. */
 static int co_fn
 replica_give(struct catch_walk *k, const struct vos_change *ch, const daos_key_t *dkey,
 	     const daos_key_t *akey, bool *ret_full)
@@ -477,13 +477,19 @@ replica_give(struct catch_walk *k, const struct vos_change *ch, const daos_key_t
 				  .dkey = dkey,
 				  .akey = akey,
 				  .recx = ec_parity_recx(l, ec_stripe_of(l, ch->recx.rx_idx))};
+	const uint64_t snapshot = cont_snaps_next(k->cont, ch->at.epoch);
 	struct vos_change replica = *ch;
 	struct vos_part *parity = NULL;
 	uint32_t nr = 0;
 	int rc = vos_since(k->vos, &range, 0, UINT64_MAX, 1, &blind, &parity, &nr);
 
+	if (rc == 0 && nr > 0 && parity->op >= CATCH_OP_VOID && parity->epoch > snapshot) {
+		free(parity);
+		parity = NULL;
+		rc = vos_since(k->vos, &range, 0, snapshot, 1, &blind, &parity, &nr);
+	}
 	if (rc != 0)
-		return rc;
+		return rc == -DER_TX_RESTART ? -DER_AGAIN : rc;
 	replica.pins = false;
 	replica.kept_below =
 	    nr > 0 && !parity->hole && parity->op < CATCH_OP_VOID ? parity->epoch : 0;

@@ -483,3 +483,63 @@ scene_parity_outdated(uint64_t seed)
 		SC_CHECK(any_cells[i] == 2);
 	stage_close(s);
 }
+
+/* Both parity members miss a write of the full stripe, and a data member is lost. The second one
+ * resyncs from the first, and must also keep the parity of a snapshot from before that write. */
+void
+scene_snapshot_parity(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_EC_2P2G1};
+	struct stage *s = stage_open(seed, 5, 2, classes, 1, 1);
+	const uint32_t partial_nr = seed % 2 == 0 ? 100 : 0;
+	daos_handle_t coh = s->sc.clients[0].coh, th;
+	uint32_t nodes[SC_ENGINES_MAX];
+	daos_epoch_t epoch;
+	daos_key_t dkey;
+
+	d_iov_set(&dkey, "cells", 5);
+	sc_members(&s->sc, s->objs[0].oid, &dkey, nodes);
+	SC_CHECK(sc_wait_replicas(&s->sc, 5, 60 * SC_SEC));
+	write_cells(s, 2 * CELL_REC, 1);
+	sim_run_for(s->sc.sim, 60 * SC_SEC);
+	for (uint32_t i = 0; i < 2; i++) {
+		sc_crash(&s->sc, nodes[i]);
+		sim_run_for(s->sc.sim, 10 * SC_SEC);
+	}
+	if (partial_nr > 0) /* with the same bytes, because the lost member may get them */
+		write_cells(s, partial_nr, 1);
+	sc_use(&s->sc, 0);
+	SC_RC(daos_cont_create_snap(coh, &epoch, NULL, NULL));
+	write_cells(s, 2 * CELL_REC, 2);
+	sim_run_for(s->sc.sim, 10 * SC_SEC);
+	sim_net_lose_if(s->sc.sn, catches_up, NULL);
+	for (uint32_t i = 0; i < 2; i++)
+		sc_start(&s->sc, nodes[i]);
+	SC_CHECK(sc_wait_joined(&s->sc, 60 * SC_SEC));
+	sc_crash(&s->sc, nodes[2 + seed / 2 % 2]);
+	sc_wipe(&s->sc, nodes[2 + seed / 2 % 2]);
+	sim_run_for(s->sc.sim, 10 * SC_SEC);
+	s->sc.nodes[nodes[2 + seed / 2 % 2]].replace = true;
+	sc_start(&s->sc, nodes[2 + seed / 2 % 2]);
+	SC_CHECK(sc_wait_joined(&s->sc, 60 * SC_SEC));
+	sim_net_lose_if(s->sc.sn, NULL, NULL);
+	SC_CHECK(sc_wait_whole(&s->sc, "tank", 120 * SC_SEC));
+	sc_use(&s->sc, 0);
+	SC_RC(daos_cont_status_clear(coh, NULL));
+	SC_CHECK(sc_wait_replicas(&s->sc, 5, 120 * SC_SEC));
+	SC_RC(daos_tx_open_snap(coh, epoch, &th, NULL));
+	for (uint32_t i = 0; i < 2; i++) {
+		sc_crash(&s->sc, nodes[i]);
+		sc_crash(&s->sc, nodes[2]);
+		sim_run_for(s->sc.sim, 10 * SC_SEC);
+		memset(any_cells, 0, sizeof(any_cells));
+		SC_RC(cells_io(&s->objs[0], 0, th, false, 0, 2 * CELL_REC, any_cells));
+		for (uint32_t rec = 0; rec < 2 * CELL_REC; rec++)
+			SC_CHECK(any_cells[rec] == 1);
+		sc_start(&s->sc, nodes[i]);
+		sc_start(&s->sc, nodes[2]);
+		SC_CHECK(sc_wait_whole(&s->sc, "tank", 120 * SC_SEC));
+	}
+	SC_RC(daos_tx_close(th, NULL));
+	stage_close(s);
+}

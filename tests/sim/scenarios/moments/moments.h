@@ -150,6 +150,7 @@ void scene_snapshot_missed(uint64_t seed);
 void scene_covered_missed(uint64_t seed);
 void scene_parity_void(uint64_t seed);
 void scene_parity_outdated(uint64_t seed);
+void scene_snapshot_parity(uint64_t seed);
 void scene_repeated_over_parts(uint64_t seed);
 
 /* parity.c */

@@ -99,6 +99,7 @@ static const struct sc_scene scenes[] = {
     {"covered-missed", scene_covered_missed},
     {"parity-void", scene_parity_void},
     {"parity-outdated", scene_parity_outdated},
+    {"snapshot-parity", scene_snapshot_parity},
     {"repeated-over-parts", scene_repeated_over_parts},
     {"old-parity", scene_old_parity},
     {"drained-untold", scene_drained_untold},
