@@ -19,6 +19,7 @@ struct map_run {
 	uint32_t nr;
 	uint32_t first_idx; /* how many targets the earlier runs have */
 	uint32_t dom[MAP_LVL_NR];
+	uint32_t rack; /* in the order of their paths; 0 unless the map is by_racks */
 };
 
 /* The targets of one fault domain that are members, as indices into runs[]. */
@@ -26,6 +27,7 @@ struct map_domain {
 	const uint32_t *runs;
 	uint32_t run_nr;
 	uint32_t member_nr;
+	uint32_t rack;
 	uint64_t key; /* stable identity for hashing */
 };
 
@@ -79,6 +81,8 @@ struct pool_map {
 	uint32_t member_dom_nr[MAP_LVL_NR];
 	uint32_t usable_dom_nr[MAP_LVL_NR];
 	struct rings *rings[MAP_LVL_NR]; /* ring.h */
+	bool by_racks;                   /* version 3 of placement */
+	uint32_t *rack_member_nr;
 };
 
 /* pool_map_gaps_of() for the members that a group had just before this departure. */

@@ -1,5 +1,5 @@
 map_lib = static_library('map', 'pool_map.c', 'gap.c', 'map_msg.c', 'oclass.c', 'place.c', 'ec_layout.c',
-  'ring.c', 'ring_table.c',
+  'racks.c', 'ring.c', 'ring_table.c',
   c_args: hot_args,
   include_directories: inc,
   dependencies: [base_dep, proto_dep],
@@ -16,6 +16,7 @@ test('place', executable('test_place', 'test_place.c', map_testing_source,
   c_args: searching_args, dependencies: [map_dep, cmocka_dep]), suite: ['cluster', 'bulk'])
 test('ring', executable('test_ring', 'test_ring.c', map_testing_source, dependencies: [map_dep, cmocka_dep]),
   args: files('vectors.txt'), suite: 'cluster')
+test('racks', executable('test_racks', 'test_racks.c', map_testing_source, dependencies: [map_dep, cmocka_dep]), suite: 'cluster')
 test('ec_layout', executable('test_ec_layout', 'test_ec_layout.c', dependencies: [map_dep, cmocka_dep]), suite: 'cluster')
 test('place_random', executable('test_place_random', 'test_place_random.c', map_testing_source,
   dependencies: [map_dep, cmocka_dep]), suite: 'cluster')

@@ -2,6 +2,7 @@
  * Placement: which targets hold the shards of one redundancy group. A pure function of pool map and
  * object id. Slots, walks and domains are version 1. Version 2 (ring.c) makes the first choice of
  * targets instead, and offers spares before a walk. All else is the same for both.
+ * Version 3 also limits the members in one rack (racks.c).
  *
  * Slots. There are 2^n slots; the target with id t is in slot t; n is fixed when the pool is made,
  * with room for at least four times its targets. Each object has its own pseudo-random permutation
@@ -76,8 +77,10 @@ struct placer {
 	enum map_level lvl;
 	const struct map_domain *doms;
 	uint32_t dom_nr;
-	struct perm perm;
 	uint64_t seed;
+	struct perm perm;      /* its sbox is NULL until a walk needs it */
+	uint32_t rack_limit;   /* 0: none */
+	uint32_t avoided_rack; /* only with a limit */
 	bool by_ring;
 	uint32_t used[PLACE_SHARD_MAX]; /* domains of the other members */
 	uint32_t used_nr;
@@ -146,6 +149,16 @@ domain_used(const struct placer *pl, uint32_t dom)
 	return false;
 }
 
+static bool
+rack_is_full(const struct placer *pl, uint32_t rack)
+{
+	uint32_t nr = 0;
+
+	for (uint32_t i = 0; i < pl->used_nr; i++)
+		nr += pl->used[i] != UINT32_MAX && pl->doms[pl->used[i]].rack == rack;
+	return nr >= pl->rack_limit || rack == pl->avoided_rack;
+}
+
 /* Do the shards of this class leave the target, if their group can do without them? */
 static inline bool
 given_up(const struct placer *pl, const struct map_target *t)
@@ -180,7 +193,8 @@ usable(const struct placer *pl, const struct map_run *run)
 {
 	if (pl->replay && given_up(pl, &run->first) && run->first.out_seq <= pl->seq)
 		return false;
-	return !domain_used(pl, run->dom[pl->lvl]);
+	return !domain_used(pl, run->dom[pl->lvl]) &&
+	       (pl->rack_limit == 0 || !rack_is_full(pl, run->rack));
 }
 
 /* Target id, or MAP_NO_TARGET when the walk gave up. */
@@ -256,7 +270,8 @@ rendezvous(const struct placer *pl, uint32_t shard)
 		uint64_t score;
 		uint32_t id;
 
-		if (dom->member_nr == 0 || domain_used(pl, d))
+		if (dom->member_nr == 0 || domain_used(pl, d) ||
+		    (pl->rack_limit != 0 && rack_is_full(pl, dom->rack)))
 			continue;
 		/* the smallest score per weight wins */
 		score = neg_log2(hash_u64(key ^ dom->key));
@@ -274,10 +289,13 @@ rendezvous(const struct placer *pl, uint32_t shard)
 }
 
 static uint32_t
-find(const struct placer *pl, uint32_t slot, uint32_t shard)
+find(struct placer *pl, uint32_t slot, uint32_t shard)
 {
-	uint32_t id = walk(pl, slot);
+	uint32_t id;
 
+	if (pl->perm.sbox == NULL)
+		pl->perm = perm_make(pl->map, pl->seed);
+	id = walk(pl, slot);
 	return id != MAP_NO_TARGET ? id : rendezvous(pl, shard);
 }
 
@@ -288,16 +306,23 @@ members_choose(struct placer *pl, uint32_t group, uint32_t *ids)
 	const uint32_t size = pl->shape->group_size;
 
 	if (pl->by_ring) {
+		bool complete = true;
+
 		ring_group((struct ring_object){pl->map, pl->shape, pl->seed}, group, ids);
-		for (uint32_t i = 0; i < size; i++)
-			pl->used[pl->used_nr++] = ids[i] != MAP_NO_TARGET
-						      ? map_run_of(pl->map, ids[i])->dom[pl->lvl]
-						      : UINT32_MAX;
+		for (uint32_t i = 0; i < size; i++) {
+			complete &= ids[i] != MAP_NO_TARGET;
+			pl->used[i] = ids[i] != MAP_NO_TARGET
+					  ? map_run_of(pl->map, ids[i])->dom[pl->lvl]
+					  : UINT32_MAX;
+		}
+		pl->used_nr = size;
+		if (complete)
+			return true;
 	}
 	for (uint32_t i = 0, shard = group * size; i < size; i++, shard++) {
 		if (pl->by_ring && ids[i] != MAP_NO_TARGET)
 			continue;
-		ids[i] = find(pl, shard & pl->perm.mask, shard);
+		ids[i] = find(pl, shard & (uint32_t)((1ull << pl->map->slot_bits) - 1), shard);
 		if (ids[i] == MAP_NO_TARGET)
 			return false;
 		pl->used[i] = map_run_of(pl->map, ids[i])->dom[pl->lvl];
@@ -307,7 +332,7 @@ members_choose(struct placer *pl, uint32_t group, uint32_t *ids)
 }
 
 static uint32_t
-replacement_find(const struct placer *pl, uint32_t lost_id, uint32_t shard)
+replacement_try(struct placer *pl, uint32_t lost_id, uint32_t shard)
 {
 	const struct ring_object obj = {pl->map, pl->shape, pl->seed};
 	uint32_t id, found;
@@ -322,6 +347,24 @@ replacement_find(const struct placer *pl, uint32_t lost_id, uint32_t shard)
 		return found;
 	id = ring_neighbour(obj, lost_id, found);
 	return usable(pl, map_run_of(pl->map, id)) && !misses_part(pl, id) ? id : found;
+}
+
+/* The limit for one rack rises until there is a place. A rack that has lost most of its targets
+ * could not hold all that it had, so it comes last. */
+static uint32_t
+replacement_find(struct placer *pl, uint32_t lost_id, uint32_t shard)
+{
+	const uint32_t size = pl->shape->group_size, rack = map_run_of(pl->map, lost_id)->rack;
+	uint32_t id = MAP_NO_TARGET;
+
+	if (pl->map->by_racks && size > 1) {
+		pl->avoided_rack = rack_is_depleted(pl->map, rack, pl->seq) ? rack : UINT32_MAX;
+		pl->rack_limit = pool_map_rack_limit(pl->map, size, pl->shape->rank_level);
+		for (; id == MAP_NO_TARGET && pl->rack_limit < size; pl->rack_limit++)
+			id = replacement_try(pl, lost_id, shard);
+		pl->rack_limit = 0;
+	}
+	return id != MAP_NO_TARGET ? id : replacement_try(pl, lost_id, shard);
 }
 
 /* Back at its place, and not whole yet. */
@@ -692,8 +735,9 @@ place_in(const struct pool_map *map, daos_obj_id_t oid, const struct oclass_shap
 	pl.doms = map->doms[lvl];
 	pl.dom_nr = map->dom_nr[lvl];
 	pl.seed = oid_hash(oid);
-	pl.perm = perm_make(map, pl.seed);
-	pl.by_ring = ring_places(oid, shape);
+	pl.perm.sbox = NULL;
+	pl.rack_limit = 0;
+	pl.by_ring = map->by_racks ? shape->group_size > 1 : ring_places(oid, shape);
 	pl.used_nr = 0;
 	pl.replay = pl.part = pl.no_object = false;
 	pl.seq = pl.first_rule = pl.rule_end = 0;

@@ -18,6 +18,7 @@
 #include "base/cleanup.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "cluster/map/fault_path.h"
 #include "cluster/map/map_msg.h"
 #include "cluster/map/ring.h"
 
@@ -37,6 +38,7 @@ map_free(struct pool_map *map)
 	map_free(map->former);
 	map_free(map->before);
 	map_free(map->rest);
+	free(map->rack_member_nr);
 	free(map->strings);
 	free(map->ranks);
 	free(map->runs);
@@ -102,6 +104,13 @@ cmp_path(const void *a, const void *b)
 }
 
 static int
+cmp_rack(const void *a, const void *b)
+{
+	return fault_path_cmp_racks(rank_path(*(const struct rank_src *const *)a),
+				    rank_path(*(const struct rank_src *const *)b));
+}
+
+static int
 sort_ranks(const Mgmt__PoolMap *msg, struct rank_src **ret_srcs)
 {
 	CLEANUP(freep)
@@ -126,6 +135,20 @@ sort_ranks(const Mgmt__PoolMap *msg, struct rank_src **ret_srcs)
 	}
 	*ret_srcs = steal_ptr(srcs);
 	return 0;
+}
+
+/* It sorts the list. */
+static void
+number_racks(struct pool_map *map, const struct rank_src *srcs, struct rank_src **list)
+{
+	uint32_t rack = 0;
+
+	qsort(list, map->rank_nr, sizeof(struct rank_src *), cmp_rack);
+	for (uint32_t i = 0; i < map->rank_nr; i++) {
+		rack += i > 0 && cmp_rack(&list[i - 1], &list[i]) != 0;
+		map->doms[MAP_LVL_NODE][list[i]->domain].rack = rack;
+		map->doms[MAP_LVL_RANK][list[i] - srcs].rack = rack;
+	}
 }
 
 /* Give every rank the number of its node-level domain. */
@@ -155,7 +178,11 @@ number_domains(struct pool_map *map, struct rank_src *srcs)
 	map->dom_nr[MAP_LVL_RANK] = map->rank_nr;
 	for (uint32_t i = 0; i < map->rank_nr; i++)
 		map->doms[MAP_LVL_RANK][i].key = hash_u64(srcs[i].msg->rank);
-	return 0;
+	if (!map->by_racks)
+		return 0;
+	number_racks(map, srcs, by_path);
+	map->rack_member_nr = mem_calloc(nr, sizeof(*map->rack_member_nr));
+	return map->rack_member_nr != NULL ? 0 : -DER_NOMEM;
 }
 
 static int
@@ -250,6 +277,7 @@ take_targets(struct pool_map *map, const Mgmt__PoolMap *msg)
 		run->first_idx = map->target_nr;
 		run->dom[MAP_LVL_NODE] = rank->domain;
 		run->dom[MAP_LVL_RANK] = (uint32_t)(rank - map->ranks);
+		run->rack = map->doms[MAP_LVL_NODE][rank->domain].rack;
 		map->target_nr += run->nr;
 		map->id_nr = t->id + run->nr;
 	}
@@ -566,6 +594,8 @@ prepare(struct pool_map *map)
 			map->run_of_id[run->first.id + i] = r;
 		if (run->first.role != TGT_ROLE_NEW)
 			map->member_nr += run->nr;
+		if (run->first.role != TGT_ROLE_NEW && map->by_racks)
+			map->rack_member_nr[run->rack] += run->nr;
 		if (map_target_active(&run->first))
 			map->active_nr += run->nr;
 	}
@@ -601,6 +631,7 @@ layout_create(const Mgmt__PoolMap *msg, struct moment at, uint32_t below_seq,
 		return -DER_NOMEM;
 	atomic_init(&map->refs, 1);
 	map->version = msg->version;
+	map->by_racks = msg->by_racks;
 	memcpy(map->uuid, msg->pool_uuid.data, sizeof(uuid_t));
 	rc = take_ranks(map, msg);
 	if (rc == 0)

@@ -16,6 +16,9 @@
  *
  * Departures. The offsets that no group has give spare targets. Lost targets with neighbouring ids,
  * such as those of one server, try different spares.
+ *
+ * Version 3 samples a ring that lists the racks one after the other (racks.c), also for objects
+ * with one group.
  */
 #include "cluster/map/ring.h"
 
@@ -26,10 +29,13 @@
 
 enum { SHUFFLE_ROUNDS = 3, KEY_BITS = 21, SPARE_ATTEMPTS = 8, TOGETHER_NR = 2 };
 
+#define DRAW_FACTOR 0x5851f42d4c957f2dull /* of a linear congruential generator */
+
 /* One group on one ring. */
 struct sample {
 	const struct rings *rings;
 	const struct ring_arc *arcs;
+	const struct rack_plan *plan; /* or NULL */
 	uint64_t key;
 	uint32_t stride, length;
 	uint32_t start, lap;
@@ -66,6 +72,14 @@ shuffle(uint32_t x, uint32_t nr, uint64_t key)
 		}
 	} while (x >= nr);
 	return x;
+}
+
+/* This suffices within a rack, because most members of a group are in different ones. */
+static inline uint32_t
+rotate(uint32_t x, uint32_t nr, uint64_t key)
+{
+	x += scale((uint32_t)(key >> 32), nr);
+	return x < nr ? x : x - nr;
 }
 
 static inline enum map_level
@@ -124,8 +138,13 @@ sample_of(const struct ring_object *obj, uint32_t ring_idx, uint32_t group)
 			   .length = ring->target_nr};
 	const uint64_t rotation = hash_u64(s.key);
 
-	if (ring->largest_dom > s.stride)
+	s.plan = rack_plan_of(t, ring_idx, obj->shape->group_size);
+	if (s.plan != NULL) {
+		s.stride = s.plan->stride;
+		s.length = s.plan->length;
+	} else if (ring->largest_dom > s.stride) {
 		stride_shorten(&s, ring, obj->shape->group_size);
+	}
 	/* NOLINTNEXTLINE(clang-analyzer-core.DivideZero): a ring has enough domains */
 	s.lap = group / s.stride;
 	s.start = shuffle(group % s.stride, s.stride, ~s.key) + scale((uint32_t)rotation, s.length);
@@ -133,34 +152,93 @@ sample_of(const struct ring_object *obj, uint32_t ring_idx, uint32_t group)
 	return s;
 }
 
+/* Where the listed part of a longer rack begins. That is the start of a domain, so that none lies
+ * at both of its ends. */
+static uint32_t
+window_turn(const struct sample *s, const struct rack_window *w, uint32_t listed)
+{
+	const uint32_t drawn =
+	    (scale((uint32_t)hash_u64(s->key - w->first_arc - 1), w->length) + s->lap * listed) %
+	    w->length;
+	uint32_t rest = drawn;
+
+	for (const struct ring_arc *a = s->arcs + w->first_arc;; a++) {
+		const uint32_t size = MIN(a->size, s->stride);
+
+		if (rest < size * a->dom_nr)
+			return drawn - rest % size;
+		rest -= size * a->dom_nr;
+	}
+}
+
+/* Turn a position on the ring into one within its rack, and return that rack's window. */
+static inline const struct rack_window *
+window_enter(const struct sample *s, uint32_t *pos)
+{
+	const struct rack_window *w = &s->plan->windows[*pos * s->plan->racks_per_target >> 32];
+	uint32_t listed;
+
+	while (w->start > *pos)
+		w--;
+	while (w[1].start <= *pos)
+		w++;
+	*pos -= w->start;
+	listed = w[1].start - w->start;
+	if (listed < w->length)
+		*pos = (*pos + window_turn(s, w, listed)) % w->length;
+	return w;
+}
+
+/* Find the arc of the sample's target number i, and the position within that. NULL: it lies beyond
+ * the first arc_nr arcs. */
+static inline __attribute__((always_inline)) const struct ring_arc *
+arc_at(const struct sample *s, uint32_t i, uint32_t arc_nr, uint32_t *ret_pos)
+{
+	const struct ring_arc *a = s->arcs;
+	uint32_t pos = s->start + i * s->stride;
+
+	while (pos >= s->length)
+		pos -= s->length;
+	if (s->plan != NULL)
+		a += window_enter(s, &pos)->first_arc;
+	for (; a < s->arcs + arc_nr; a++) {
+		const uint32_t listed_nr = MIN(a->size, s->stride) * a->dom_nr;
+
+		*ret_pos = pos;
+		if (pos < listed_nr)
+			return a;
+		pos -= listed_nr;
+	}
+	return NULL;
+}
+
+static inline __attribute__((always_inline)) struct point
+point_in(const struct sample *s, const struct ring_arc *a, uint32_t pos)
+{
+	const uint32_t listed = MIN(a->size, s->stride);
+	const uint64_t key = s->key * a->key_factor;
+	/* NOLINTNEXTLINE(clang-analyzer-core.DivideZero): no domain is empty */
+	const uint32_t dom = s->plan != NULL ? rotate(pos / listed, a->dom_nr, key)
+					     : shuffle(pos / listed, a->dom_nr, key);
+	const uint32_t idx0 = scale((uint32_t)hash_u64(key + dom + 1), a->size);
+	uint32_t idx = (idx0 + pos % listed + s->lap * s->stride) % a->size;
+	struct point p = {.added = idx >= a->old_size, .has_old_domain = a->old_size > 0};
+	const struct ring_span *span = &s->rings->spans[s->rings->first_span[a->first_dom + dom]];
+
+	for (; idx >= span->nr; span++)
+		idx -= span->nr;
+	p.id = span->first_id + idx;
+	return p;
+}
+
 /* The sample's target number i. Its id is MAP_NO_TARGET if it lies beyond the first arc_nr arcs. */
-static inline struct point
+static inline __attribute__((always_inline)) struct point
 point_at(const struct sample *s, uint32_t i, uint32_t arc_nr)
 {
-	/* NOLINTNEXTLINE(clang-analyzer-core.DivideZero): no ring is empty */
-	uint32_t pos = (s->start + i * s->stride) % s->length;
+	uint32_t pos;
+	const struct ring_arc *a = arc_at(s, i, arc_nr, &pos);
 
-	for (const struct ring_arc *a = s->arcs; a < s->arcs + arc_nr; a++) {
-		const uint32_t listed = MIN(a->size, s->stride);
-		const struct ring_span *span;
-		struct point p;
-		uint32_t dom, idx;
-
-		if (pos >= listed * a->dom_nr) {
-			pos -= listed * a->dom_nr;
-			continue;
-		}
-		dom = shuffle(pos / listed, a->dom_nr, s->key);
-		idx = scale((uint32_t)hash_u64(s->key + dom + 1), a->size);
-		idx = (idx + pos % listed + s->lap * s->stride) % a->size;
-		p = (struct point){.added = idx >= a->old_size, .has_old_domain = a->old_size > 0};
-		span = &s->rings->spans[s->rings->first_span[a->first_dom + dom]];
-		for (; idx >= span->nr; span++)
-			idx -= span->nr;
-		p.id = span->first_id + idx;
-		return p;
-	}
-	return (struct point){.id = MAP_NO_TARGET};
+	return a != NULL ? point_in(s, a, pos) : (struct point){.id = MAP_NO_TARGET};
 }
 
 /* The group size if no member is in the target's domain. */
@@ -177,19 +255,113 @@ member_beside(const struct ring_object *obj, const uint32_t *ids, uint32_t id)
 	return m;
 }
 
-/* An added target replaces the member in its own domain, or else any that is not replaced yet. */
+static inline uint32_t
+rack_of(const struct ring_object *obj, uint32_t id)
+{
+	return id != MAP_NO_TARGET ? map_run_of(obj->map, id)->rack : UINT32_MAX;
+}
+
+static inline uint32_t
+count_of(const uint32_t *racks, uint32_t nr, uint32_t rack)
+{
+	uint32_t found = 0;
+
+	for (uint32_t i = 0; i < nr; i++)
+		found += racks[i] == rack;
+	return found;
+}
+
+/* The racks of a group's members, and then those of the targets that are to replace some. */
+struct crowd {
+	uint32_t racks[2 * RACK_GROUP_MAX];
+	/* How many of them are in the member's rack, above a random fraction that breaks ties. It
+	 * is negative if the member stays. */
+	int32_t scores[RACK_GROUP_MAX];
+};
+enum { SCORE_ONE = 1 << 20 };
+
+static inline uint32_t
+most_crowded(const struct crowd *c, uint32_t size)
+{
+	uint32_t worst = 0;
+
+	for (uint32_t m = 1; m < size; m++)
+		if (c->scores[m] > c->scores[worst])
+			worst = m;
+	return worst;
+}
+
+static inline void
+crowd_leave(struct crowd *c, uint32_t size, uint32_t member, uint32_t new_rack)
+{
+	const uint32_t rack = c->racks[member];
+
+	for (uint32_t m = 0; m < size; m++)
+		c->scores[m] -= c->racks[m] == rack ? SCORE_ONE : 0;
+	c->scores[member] = -1;
+	c->racks[member] = new_rack;
+}
+
+/*
+ * Version 3: the added targets replace members of the most crowded racks. If a rack is still above
+ * the limit, its members move to the old targets of the sample, which keeps to that limit.
+ */
 static void
-extension_apply(const struct ring_object *obj, uint32_t ring_idx, uint32_t group, uint32_t *ids)
+racks_level(const struct ring_object *obj, const struct sample *s, const struct ring *ring,
+	    uint32_t *ids, const bool *replaced, const uint32_t *added, uint32_t added_nr)
+{
+	const uint32_t size = obj->shape->group_size, limit = s->plan->limit;
+	uint64_t draw = s->key + s->start;
+	struct crowd c;
+	uint32_t m, count = 0;
+
+	for (uint32_t i = 0; i < size + added_nr; i++)
+		c.racks[i] = rack_of(obj, i < size ? ids[i] : added[i - size]);
+	for (m = 0; m < size; m++) {
+		if (m == 0 || c.racks[m] != c.racks[m - 1])
+			count = count_of(c.racks, size + added_nr, c.racks[m]);
+		draw = draw * DRAW_FACTOR + 1;
+		c.scores[m] = replaced[m] ? -1 : (int32_t)(count * SCORE_ONE + (draw >> 44));
+	}
+	for (uint32_t i = 0; i < added_nr; i++) {
+		m = most_crowded(&c, size);
+		ids[m] = added[i];
+		crowd_leave(&c, size, m, c.racks[size + i]);
+	}
+	m = most_crowded(&c, size);
+	for (uint32_t i = 0; c.scores[m] >= (int32_t)(limit + 1) * SCORE_ONE && i < size; i++) {
+		const uint32_t id = point_at(s, i, ring->arc_nr).id;
+
+		if (!is_member(obj, id) || count_of(c.racks, size, rack_of(obj, id)) >= limit ||
+		    member_beside(obj, ids, id) != size)
+			continue;
+		ids[m] = id;
+		crowd_leave(&c, size, m, rack_of(obj, id));
+		m = most_crowded(&c, size);
+	}
+}
+
+/* An added target replaces the member in its own domain, or else any that is not replaced yet.
+ * *limit is the one that the members keep to in each rack. */
+static void
+extension_apply(const struct ring_object *obj, uint32_t ring_idx, uint32_t group, uint32_t *ids,
+		uint32_t *limit)
 {
 	const struct sample s = sample_of(obj, ring_idx, group);
+	const struct ring *ring = &s.rings->v[ring_idx];
 	const uint32_t size = obj->shape->group_size;
 	uint32_t others[PLACE_SHARD_MAX], other_nr = 0;
-	bool replaced[PLACE_SHARD_MAX] = {false};
+	bool replaced[PLACE_SHARD_MAX];
 
+	memset(replaced, 0, size);
 	for (uint32_t i = 0; i < size; i++) {
-		const struct point p = point_at(&s, i, s.rings->v[ring_idx].grown_nr);
-		uint32_t m;
+		uint32_t pos, m;
+		const struct ring_arc *a = arc_at(&s, i, ring->grown_nr, &pos);
+		struct point p;
 
+		if (a == NULL || a->size == a->old_size)
+			continue;
+		p = point_in(&s, a, pos);
 		if (!p.added || !is_member(obj, p.id))
 			continue;
 		m = p.has_old_domain ? member_beside(obj, ids, p.id) : size;
@@ -199,6 +371,12 @@ extension_apply(const struct ring_object *obj, uint32_t ring_idx, uint32_t group
 			ids[m] = p.id;
 			replaced[m] = true;
 		}
+	}
+	if (s.plan != NULL) {
+		if (ring->has_entered && (other_nr > 0 || s.plan->limit < *limit))
+			racks_level(obj, &s, ring, ids, replaced, others, other_nr);
+		*limit = ring->has_entered ? s.plan->limit : *limit;
+		return;
 	}
 	for (uint32_t m = s.first_member; other_nr > 0; m = (m + 1) % size)
 		if (!replaced[m])
@@ -225,13 +403,13 @@ ring_group(struct ring_object obj, uint32_t group, uint32_t *ret_ids)
 		return;
 	}
 	s = sample_of(&obj, first, group);
-	for (uint32_t i = 0; i < size; i++) {
+	for (uint32_t i = 0, m = s.first_member; i < size; i++, m = m + 1 < size ? m + 1 : 0) {
 		const uint32_t id = point_at(&s, i, t->v[first].arc_nr).id;
 
-		ret_ids[(s.first_member + i) % size] = is_member(&obj, id) ? id : MAP_NO_TARGET;
+		ret_ids[m] = is_member(&obj, id) ? id : MAP_NO_TARGET;
 	}
-	for (uint32_t r = first + 1; r < t->nr; r++)
-		extension_apply(&obj, r, group, ret_ids);
+	for (uint32_t r = first + 1, limit = s.plan != NULL ? s.plan->limit : size; r < t->nr; r++)
+		extension_apply(&obj, r, group, ret_ids, &limit);
 }
 
 /* Would the shards of so many targets pile up on the spares? Two servers that leave together

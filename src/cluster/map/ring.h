@@ -1,8 +1,10 @@
-/* Version 2 of placement, which gives the shards of one object different targets (README.md). */
+/* Versions 2 and 3 of placement, which give the shards of one object different targets (README.md).
+ */
 #ifndef CLUSTER_MAP_RING_H
 #define CLUSTER_MAP_RING_H
 
 #include "cluster/map/map_internal.h"
+#include "cluster/map/racks.h"
 
 /* Targets of one fault domain with consecutive ids. */
 struct ring_span {
@@ -13,6 +15,8 @@ struct ring_span {
 struct ring_arc {
 	uint32_t first_dom, dom_nr;
 	uint32_t size, old_size; /* targets of each */
+	uint32_t rack;
+	uint64_t key_factor; /* so that equal racks do not always pair the same servers; else 1 */
 };
 
 /* All targets that the pool had after its creation or after one extension, whatever their role. */
@@ -20,6 +24,24 @@ struct ring {
 	uint32_t first_arc, arc_nr;
 	uint32_t grown_nr; /* the first so many arcs have new targets */
 	uint32_t target_nr, dom_nr, largest_dom;
+	uint32_t rack_nr; /* 0 in version 2 */
+	bool has_entered; /* its extension has ended */
+};
+
+/* The part of a ring that one rack takes, up to the start of the next window. */
+struct rack_window {
+	uint32_t start;
+	uint32_t length; /* that the rack would take without a limit */
+	uint32_t first_arc;
+};
+
+/* One ring of version 3, for one size of groups. */
+struct rack_plan {
+	uint32_t limit; /* members in one rack */
+	uint32_t stride, length;
+	uint32_t usable_pct;
+	uint64_t racks_per_target;   /* on average, in units of 2^-32 */
+	struct rack_window *windows; /* one for each rack, and one for the end */
 };
 
 /* The rings of a map at one level of fault domains, oldest first. */
@@ -31,7 +53,26 @@ struct rings {
 	struct ring_span *spans;
 	uint32_t *departed; /* the runs that have left the layout */
 	uint32_t departed_nr;
+	uint32_t entered;        /* the last ring that has */
+	struct rack_plan *plans; /* NULL in version 2 */
+	struct rack_window *windows;
 };
+
+/* --- racks.c --- */
+
+int rack_plans_create(struct rings *t);
+/* Has the rack lost more than half of its targets by this departure? */
+bool rack_is_depleted(const struct pool_map *map, uint32_t rack, uint32_t seq);
+
+/* NULL if racks set no limit for such groups. */
+static inline const struct rack_plan *
+rack_plan_of(const struct rings *t, uint32_t ring_idx, uint32_t group_size)
+{
+	if (t->plans == NULL || group_size < 2 || group_size > RACK_GROUP_MAX ||
+	    group_size > t->v[ring_idx].dom_nr)
+		return NULL;
+	return &t->plans[ring_idx * (RACK_GROUP_MAX + 1) + group_size];
+}
 
 /* --- ring_table.c --- */
 

@@ -3,18 +3,21 @@
  * up to its extension, so no later map changes it.
  *
  * All rings share one list of domains, sorted by the size with which each entered the pool and then
- * by its first id. A pool of equal servers therefore needs two arcs for each extension.
+ * by its first id. A pool of equal servers therefore needs two arcs for each extension. Version 3
+ * sorts them by their racks first, and no arc reaches over two racks.
  */
 #include <stdlib.h>
 #include <sys/param.h>
 
 #include <daos_errno.h>
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "cluster/map/ring.h"
 
 struct domain {
 	uint32_t number; /* in the map */
+	uint32_t rack;
 	uint32_t first_id, first_ring, first_size;
 	uint32_t span_nr, end_id;
 	uint32_t size, old_size; /* in the ring that is being made, and in the one before */
@@ -54,6 +57,8 @@ domain_cmp(const void *left, const void *right)
 {
 	const struct domain *a = left, *b = right;
 
+	if (a->rack != b->rack)
+		return a->rack < b->rack ? -1 : 1;
 	if (a->first_size != b->first_size)
 		return a->first_size < b->first_size ? -1 : 1;
 	return (a->first_id > b->first_id) - (a->first_id < b->first_id);
@@ -70,6 +75,7 @@ domains_sort(struct builder *b)
 		struct domain *d = &b->doms[run->dom[b->lvl]];
 
 		if (d->span_nr == 0) {
+			d->rack = run->rack;
 			d->first_id = run->first.id;
 			d->first_ring = b->rings->nr;
 		}
@@ -103,7 +109,7 @@ run_add(struct builder *b, const struct map_run *run)
 	d->size += run->nr;
 }
 
-/* Those of the domains that have grown, or of the others. */
+/* Those of the domains that have grown, or of the others. Version 3 counts all as grown. */
 static int
 arcs_add(struct builder *b, bool grown)
 {
@@ -111,11 +117,12 @@ arcs_add(struct builder *b, bool grown)
 
 	for (uint32_t i = 0; i < b->dom_nr; i++) {
 		const struct domain *d = &b->doms[i];
+		uint64_t factor;
 
-		if (d->size == 0 || (d->size > d->old_size) != grown)
+		if (d->size == 0 || (d->size > d->old_size || b->map->by_racks) != grown)
 			continue;
 		if (i > 0 && d->first_size == d[-1].first_size && d->size == d[-1].size &&
-		    d->old_size == d[-1].old_size) {
+		    d->old_size == d[-1].old_size && d->rack == d[-1].rack) {
 			t->arcs[t->arc_nr - 1].dom_nr++;
 			continue;
 		}
@@ -128,8 +135,13 @@ arcs_add(struct builder *b, bool grown)
 				return -DER_NOMEM;
 			t->arcs = more;
 		}
-		t->arcs[t->arc_nr++] = (struct ring_arc){
-		    .first_dom = i, .dom_nr = 1, .size = d->size, .old_size = d->old_size};
+		factor = b->map->by_racks ? hash_u64(d->first_id) | 1 : 1;
+		t->arcs[t->arc_nr++] = (struct ring_arc){.key_factor = factor,
+							 .first_dom = i,
+							 .dom_nr = 1,
+							 .size = d->size,
+							 .old_size = d->old_size,
+							 .rack = d->rack};
 	}
 	return 0;
 }
@@ -170,10 +182,14 @@ rings_fill(struct builder *b)
 		run_add(b, &b->map->runs[r]);
 		if (has_departed(&b->map->runs[r]))
 			t->departed[departed_nr++] = r;
+		if (b->map->runs[r].first.role != TGT_ROLE_NEW) {
+			t->v[ring_nr].has_entered = true;
+			t->entered = ring_nr;
+		}
 		if (ends_ring(b->map, r))
 			rc = ring_end(b, &t->v[ring_nr++]);
 	}
-	return rc;
+	return rc == 0 && b->map->by_racks ? rack_plans_create(t) : rc;
 }
 
 static int
@@ -219,6 +235,8 @@ level_destroy(struct rings *t)
 	free(t->first_span);
 	free(t->spans);
 	free(t->departed);
+	free(t->plans);
+	free(t->windows);
 	free(t);
 }
 

@@ -1,0 +1,214 @@
+/*
+ * Version 3 of placement: how many members of a group one rack may get (README.md).
+ *
+ * The ring lists the targets rack after rack. A rack that is longer than `limit` strides lists only
+ * so many targets, so no sample meets it more often. That shortens the ring, and with it the
+ * stride. A plan holds the result for one ring and one size of groups.
+ */
+#include "cluster/map/racks.h"
+
+#include <sys/param.h>
+
+#include <daos_errno.h>
+
+#include "base/mem.h"
+#include "cluster/map/bypass.h"
+#include "cluster/map/ring.h"
+
+/* --- plans --- */
+
+/* Set the windows for this stride and limit, and return the length of the ring. */
+static uint32_t
+windows_fill(const struct rings *t, const struct ring *ring, struct rack_plan *plan)
+{
+	const struct ring_arc *a = &t->arcs[ring->first_arc], *end = a + ring->arc_nr;
+	struct rack_window *w = plan->windows;
+
+	for (w->start = 0; a < end; w++) {
+		w->first_arc = (uint32_t)(a - &t->arcs[ring->first_arc]);
+		w->length = 0;
+		for (const uint32_t rack = a->rack; a < end && a->rack == rack; a++)
+			w->length += a->dom_nr * MIN(a->size, plan->stride);
+		w[1].start = w->start + MIN(w->length, plan->limit * plan->stride);
+	}
+	return w->start;
+}
+
+/* The longest stride that the limit allows, or 0. */
+static uint32_t
+stride_find(const struct rings *t, const struct ring *ring, struct rack_plan *plan,
+	    uint32_t group_size, uint32_t limit)
+{
+	uint32_t fits = 0, too_long = ring->target_nr / group_size + 1;
+
+	plan->limit = limit;
+	for (plan->stride = too_long - 1; plan->stride > fits;
+	     plan->stride = (fits + too_long) / 2) {
+		if (windows_fill(t, ring, plan) >= group_size * plan->stride)
+			fits = plan->stride;
+		else
+			too_long = plan->stride;
+	}
+	return fits;
+}
+
+/* The limit is the lowest one that costs at most half of the space. */
+static void
+plan_make(const struct rings *t, const struct ring *ring, struct rack_plan *plan,
+	  uint32_t group_size)
+{
+	const uint32_t free_stride = stride_find(t, ring, plan, group_size, group_size);
+	const uint32_t free_length = windows_fill(t, ring, plan);
+	uint32_t limit = (group_size + ring->rack_nr - 1) / ring->rack_nr;
+
+	while (2 * stride_find(t, ring, plan, group_size, limit) < free_stride)
+		limit++;
+	plan->length = windows_fill(t, ring, plan);
+	plan->racks_per_target = ((uint64_t)ring->rack_nr << 32) / plan->length;
+	plan->usable_pct = (uint32_t)MIN(100, 100ull * plan->length / free_length);
+}
+
+int
+rack_plans_create(struct rings *t)
+{
+	size_t window_nr = 0;
+
+	for (struct ring *ring = t->v; ring < t->v + t->nr; ring++) {
+		const struct ring_arc *arcs = &t->arcs[ring->first_arc];
+
+		for (uint32_t i = 0; i < ring->arc_nr; i++)
+			ring->rack_nr += i == 0 || arcs[i].rack != arcs[i - 1].rack;
+		window_nr += (size_t)(ring->rack_nr + 1) * RACK_GROUP_MAX;
+	}
+	t->plans = mem_calloc((size_t)t->nr * (RACK_GROUP_MAX + 1), sizeof(*t->plans));
+	t->windows = mem_calloc(window_nr, sizeof(*t->windows));
+	if (t->plans == NULL || t->windows == NULL)
+		return -DER_NOMEM;
+	window_nr = 0;
+	for (uint32_t r = 0; r < t->nr; r++) {
+		for (uint32_t size = 2; size <= MIN(RACK_GROUP_MAX, t->v[r].dom_nr); size++) {
+			struct rack_plan *plan = &t->plans[r * (RACK_GROUP_MAX + 1) + size];
+
+			plan->windows = &t->windows[window_nr];
+			window_nr += t->v[r].rack_nr + 1;
+			plan_make(t, &t->v[r], plan, size);
+		}
+	}
+	return 0;
+}
+
+/* --- questions --- */
+
+static const struct rings *
+rings_of(const struct pool_map *map, bool rank_level)
+{
+	return map->rings[rank_level ? MAP_LVL_RANK : MAP_LVL_NODE];
+}
+
+uint32_t
+pool_map_rack_nr(const struct pool_map *map)
+{
+	const struct rings *t = rings_of(map, false);
+
+	return t->v[t->entered].rack_nr;
+}
+
+uint32_t
+pool_map_rack_limit(const struct pool_map *map, uint32_t group_size, bool rank_level)
+{
+	const struct rings *t = rings_of(map, rank_level);
+	const struct rack_plan *plan = rack_plan_of(t, t->entered, group_size);
+
+	return plan != NULL ? plan->limit : group_size;
+}
+
+uint32_t
+pool_map_rack_usable_pct(const struct pool_map *map, uint32_t group_size, bool rank_level)
+{
+	const struct rings *t = rings_of(map, rank_level);
+	const struct rack_plan *plan = rack_plan_of(t, t->entered, group_size);
+
+	return plan != NULL ? plan->usable_pct : 100;
+}
+
+bool
+rack_is_depleted(const struct pool_map *map, uint32_t rack, uint32_t seq)
+{
+	const struct rings *t = rings_of(map, false);
+	uint32_t gone_nr = 0;
+
+	for (uint32_t i = 0; i < t->departed_nr; i++) {
+		const struct map_run *run = &map->runs[t->departed[i]];
+
+		gone_nr += run->rack == rack && run->first.out_seq <= seq ? run->nr : 0;
+	}
+	for (const struct map_rule *rule = map->rules; rule < map->rules + map->rule_nr; rule++)
+		if (rule->kind == RULE_PART && rule->out_seq == seq && rule->id < map->id_nr &&
+		    map->run_of_id[rule->id] != MAP_NO_RUN &&
+		    map_run_of(map, rule->id)->rack == rack)
+			gone_nr += rule->nr;
+	return 2 * gone_nr > map->rack_member_nr[rack];
+}
+
+/* Does a lost member always find a place in its own rack? */
+static bool
+rack_has_room(const struct pool_map *map, uint32_t rack, enum map_level lvl, uint32_t limit)
+{
+	uint32_t usable_nr = 0, dom_nr = 0;
+
+	for (const struct map_domain *d = map->doms[lvl]; d < map->doms[lvl] + map->dom_nr[lvl];
+	     d++) {
+		bool usable = false;
+
+		for (uint32_t i = 0; d->rack == rack && i < d->run_nr; i++)
+			usable |= map->runs[d->runs[i]].first.role == TGT_ROLE_IN;
+		dom_nr += d->rack == rack && d->run_nr > 0;
+		usable_nr += usable;
+	}
+	return usable_nr >= MIN(limit, dom_nr) && !rack_is_depleted(map, rack, UINT32_MAX);
+}
+
+bool
+pool_map_rack_limit_holds(const struct pool_map *map, uint32_t group_size, bool rank_level)
+{
+	const uint32_t limit = pool_map_rack_limit(map, group_size, rank_level);
+
+	if (!map->by_racks)
+		return false;
+	for (const struct map_rule *rule = map->rules; rule < map->rules + map->rule_nr; rule++)
+		if (rule->kind == RULE_PART || rule->kind == RULE_BYPASS)
+			return false; /* a rebuild is half done */
+	for (; map != NULL; map = map->rest) {
+		for (const struct pool_map *layout = map; layout != NULL; layout = layout->before) {
+			const struct rings *t = rings_of(layout, rank_level);
+
+			if (pool_map_rack_limit(layout, group_size, rank_level) > limit)
+				return false;
+			for (uint32_t i = 0; i < t->departed_nr; i++)
+				if (!rack_has_room(layout, layout->runs[t->departed[i]].rack,
+						   rank_level ? MAP_LVL_RANK : MAP_LVL_NODE, limit))
+					return false;
+		}
+	}
+	return true;
+}
+
+bool
+pool_map_rack_survives(const struct pool_map *map, uint32_t data_nr, uint32_t tolerated,
+		       bool rank_level)
+{
+	return pool_map_rack_limit(map, data_nr + tolerated, rank_level) <= tolerated &&
+	       pool_map_rack_limit_holds(map, data_nr + tolerated, rank_level);
+}
+
+uint32_t
+pool_map_rack_width(const struct pool_map *map, uint32_t tolerated, bool rank_level)
+{
+	uint32_t size = tolerated;
+
+	if (pool_map_rack_nr(map) < 3)
+		return 0;
+	while (size < RACK_GROUP_MAX && pool_map_rack_limit(map, size + 1, rank_level) <= tolerated)
+		size++;
+	return size > tolerated ? size : 0;
+}
