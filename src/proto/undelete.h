@@ -11,6 +11,7 @@
 #define PROP_PO_OWN_MIN        (DAOS_PROP_CO_MIN + 60)
 #define PROP_PO_KEEP_DESTROYED PROP_PO_OWN_MIN /* in seconds; 0: off */
 #define PROP_PO_PROTECT        (PROP_PO_OWN_MIN + 1)
+#define PROP_PO_BY_RACKS       (PROP_PO_OWN_MIN + 2) /* version 3 of placement */
 
 enum { KEEP_DESTROYED_MAX_S = 3650 * 86400 };
 

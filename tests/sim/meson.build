@@ -199,6 +199,10 @@ test('sim_clocks',
     dependencies: [sim_cluster_dep, daos_common_dep, gurt_dep]),
   suite: 'sim', timeout: sim_plain ? 120 : 600, priority: 10)
 
+test_sim_racks = executable('test_sim_racks', 'scenarios/scale/test_racks.c', link_with: sim_dfs_lib,
+  dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
+test('sim_racks', test_sim_racks, args: 'replicas', env: unperturbed, suite: 'sim', timeout: 600)
+test('sim_racks_lost', test_sim_racks, args: ['nine', 'rebuilt', 'large'], env: unperturbed, suite: ['sim', 'full', 'bulk'], timeout: 1200)
 test('sim_files',
   executable('test_sim_files', 'scenarios/test_files.c', link_with: sim_dfs_lib,
     dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep]),

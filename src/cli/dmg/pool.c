@@ -362,6 +362,7 @@ create_print(struct cli *cli, const json_t *rep)
 			},
 			7);
 	fprintf(cli_out(cli), "\n");
+	pool_racks_print(cli_out(cli), json_object_get(rep, "racks"));
 	free(svc);
 	free(tgt);
 	free(svc_text);

@@ -79,6 +79,76 @@ pool_rebuild_print(FILE *out, const json_t *rb)
 	fputc('\n', out);
 }
 
+static void
+survival_print(FILE *out, const json_t *racks)
+{
+	const json_t *classes = json_object_get(racks, "default_classes");
+	uint32_t nr = 0;
+
+	if (!json_is_object(racks))
+		return;
+	fprintf(out, "- Loss of one rack (the pool is in %llu): ",
+		(unsigned long long)u64(racks, "count"));
+	for (size_t i = 0; i < json_array_size(classes); i++)
+		if (json_is_true(json_object_get(json_array_get(classes, i), "survives_rack")))
+			fprintf(out, "%s%llu",
+				nr++ == 0 ? "the default classes survive it with rd_fac " : ", ",
+				(unsigned long long)u64(json_array_get(classes, i), "rd_fac"));
+	if (nr == 0)
+		fprintf(out, "containers survive only rd_fac servers%s",
+			json_is_true(json_object_get(racks, "by_racks")) ? ""
+									 : " (by_racks is off)");
+	fprintf(out, "; the management service %s\n",
+		json_is_true(json_object_get(racks, "service_survives_rack")) ? "survives it"
+									      : "may stop");
+}
+
+static void
+class_print(FILE *out, unsigned data_nr, unsigned rd_fac)
+{
+	char name[32];
+
+	if (data_nr > 1)
+		snprintf(name, sizeof(name), "EC_%uP%u", data_nr, rd_fac);
+	else
+		snprintf(name, sizeof(name), "RP_%u", rd_fac + 1);
+	fprintf(out, "%s (%.2f times the data)", name,
+		1 + (double)rd_fac / (data_nr > 1 ? data_nr : 1));
+}
+
+void
+pool_racks_print(FILE *out, const json_t *racks)
+{
+	const json_t *classes = json_object_get(racks, "default_classes");
+
+	if (!json_is_true(json_object_get(racks, "by_racks")))
+		return;
+	fprintf(out,
+		"The pool spreads each redundancy group over its %llu racks. Files get these "
+		"classes by default:\n",
+		(unsigned long long)u64(racks, "count"));
+	for (size_t i = 0; i < json_array_size(classes); i++) {
+		const json_t *c = json_array_get(classes, i);
+		const unsigned rd_fac = (unsigned)u64(c, "rd_fac");
+
+		fprintf(out, "  rd_fac %u: ", rd_fac);
+		class_print(out, (unsigned)u64(c, "data_members"), rd_fac);
+		if (u64(c, "data_members") != u64(c, "data_members_without_racks")) {
+			fprintf(out, " instead of ");
+			class_print(out, (unsigned)u64(c, "data_members_without_racks"), rd_fac);
+		}
+		fprintf(out, "; %s the loss of one rack",
+			json_is_true(json_object_get(c, "survives_rack")) ? "survives"
+									  : "does not survive");
+		if (u64(c, "usable_percent") < 100)
+			fprintf(out, "; can fill %llu%% of the pool",
+				(unsigned long long)u64(c, "usable_percent"));
+		fputc('\n', out);
+	}
+	fprintf(out, "To decline this, create the pool with --properties=by_racks:off, or give a "
+		     "container its own --file-oclass.\n\n");
+}
+
 void
 pool_targets_print(struct cli *cli, const json_t *infos)
 {
@@ -113,6 +183,7 @@ health_print(FILE *out, const json_t *pool, bool show_enabled)
 	pool_rebuild_print(out, rb);
 	fprintf(out, "- Data redundancy: %s\n",
 		json_is_true(json_object_get(rb, "degraded")) ? "degraded" : "normal");
+	survival_print(out, json_object_get(pool, "racks"));
 }
 
 static bool

@@ -15,5 +15,7 @@ void pool_list_print(struct cli *cli, const json_t *pools, bool brief, bool verb
 void pool_rebuild_print(FILE *out, const json_t *rebuild);
 /* infos: [{target_state, space: [{total, free, media_type}]}] */
 void pool_targets_print(struct cli *cli, const json_t *infos);
+/* Say what placement by racks costs a new pool, if it has that. */
+void pool_racks_print(FILE *out, const json_t *racks);
 
 #endif

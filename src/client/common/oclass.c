@@ -11,6 +11,8 @@
 
 #include "client/common/oclass.h"
 
+#include "cluster/map/default_class.h"
+
 struct redun_row {
 	enum daos_obj_redun code;
 	const char *prefix; /* the name up to the number of groups */
@@ -215,25 +217,15 @@ oclass_most_copies(uint32_t domain_nr, uint32_t rd_fac)
 	return cid_make(row, 1);
 }
 
-/* The widest erasure code for a factor: the first row that the domains suffice for. */
-static const struct ec_row {
-	uint32_t rd_fac;
-	uint32_t domain_nr;
-	enum daos_obj_redun code;
-} ec_rows[] = {
-    {1, 18, OR_RS_16P1}, {1, 10, OR_RS_8P1}, {1, 6, OR_RS_4P1},  {1, 3, OR_RS_2P1},
-    {2, 20, OR_RS_16P2}, {2, 12, OR_RS_8P2}, {2, 8, OR_RS_4P2},  {2, 4, OR_RS_2P2},
-    {3, 22, OR_RS_16P3}, {3, 14, OR_RS_8P3}, {3, 10, OR_RS_4P3},
-};
-
+/* OC_UNKNOWN if the pool is too narrow for any erasure code. */
 static enum daos_obj_redun
-ec_choose(uint32_t rd_fac, uint32_t domain_nr)
+ec_choose(const struct oclass_env *env, uint32_t parity_nr)
 {
-	size_t i;
+	const uint32_t data_nr = oclass_default_data_nr(parity_nr, env->domain_nr, env->rack_width);
 
-	for (i = 0; i < sizeof(ec_rows) / sizeof(ec_rows[0]); i++)
-		if (ec_rows[i].rd_fac == rd_fac && domain_nr >= ec_rows[i].domain_nr)
-			return ec_rows[i].code;
+	for (size_t i = 0; i < sizeof(redun_rows) / sizeof(redun_rows[0]); i++)
+		if (redun_rows[i].parity_nr == parity_nr && redun_rows[i].data_nr == data_nr)
+			return redun_rows[i].code;
 	return (enum daos_obj_redun)OC_UNKNOWN;
 }
 
@@ -249,8 +241,8 @@ redun_choose(const struct oclass_env *env, enum daos_otype_t type, uint32_t rdd,
 		return -DER_INVAL;
 	if (env->rd_fac == 0) {
 		/* Hints may ask for more than the container needs, in its weakest form. */
-		if (rdd == DAOS_OCH_RDD_EC && env->domain_nr >= 3)
-			code = ec_choose(1, env->domain_nr);
+		if (rdd == DAOS_OCH_RDD_EC && ec_choose(env, 1) != (enum daos_obj_redun)OC_UNKNOWN)
+			code = ec_choose(env, 1);
 		else if ((rdd == DAOS_OCH_RDD_EC || rdd == DAOS_OCH_RDD_RP) && env->domain_nr >= 2)
 			code = OR_RP_2;
 		else
@@ -261,7 +253,7 @@ redun_choose(const struct oclass_env *env, enum daos_otype_t type, uint32_t rdd,
 	want_ec = rdd == DAOS_OCH_RDD_EC ||
 		  ((rdd == 0 || rdd == DAOS_OCH_RDD_DEF) && daos_is_array_type(type));
 	if (want_ec)
-		code = ec_choose(env->rd_fac, env->domain_nr);
+		code = ec_choose(env, env->rd_fac);
 	*ret_code = code != (enum daos_obj_redun)OC_UNKNOWN ? code : copies[env->rd_fac];
 	return 0;
 }

@@ -35,9 +35,10 @@ daos_oclass_id_t oclass_most_copies(uint32_t domain_nr, uint32_t rd_fac);
 
 /* What the choice depends on. */
 struct oclass_env {
-	uint32_t rd_fac;    /* failures the container must survive */
-	uint32_t domain_nr; /* fault domains at the container's redundancy level */
-	uint32_t target_nr; /* targets of the pool */
+	uint32_t rd_fac;     /* failures the container must survive */
+	uint32_t domain_nr;  /* fault domains at the container's redundancy level */
+	uint32_t target_nr;  /* targets of the pool */
+	uint32_t rack_width; /* pool_map_rack_width() */
 };
 
 /*

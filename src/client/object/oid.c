@@ -13,6 +13,7 @@
 #include "client/event/event.h"
 #include "client/object/class_fit.h"
 #include "client/object/obj_internal.h"
+#include "cluster/map/racks.h"
 #include "base/err.h"
 #include "base/log.h"
 
@@ -59,6 +60,8 @@ env_of(const struct cont *cont, const struct pool_map *map)
 	    .rd_fac = cont->redun_fac,
 	    .domain_nr = pool_map_usable_domain_nr(map, rank_level),
 	    .target_nr = pool_map_member_nr(map),
+	    .rack_width =
+		pool_map_rack_width(map, cont->redun_fac > 0 ? cont->redun_fac : 1, rank_level),
 	};
 }
 

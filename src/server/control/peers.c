@@ -34,6 +34,7 @@ struct peers {
 	json_t *listed; /* mgmt_svc_replicas without this server */
 	_Atomic bool first;
 	bool first_unless_answered; /* the first entry is this host with another port */
+	bool has_entry;             /* some entry is this host with its port */
 	bool alone;                 /* nothing in the configuration suggests other servers */
 	uint64_t since_ms;
 	json_t *(*describe)(void *arg);
@@ -415,6 +416,12 @@ peers_first(const struct peers *peers)
 	return peers->first;
 }
 
+bool
+peers_is_listed(const struct peers *peers)
+{
+	return peers->has_entry || peers->first;
+}
+
 void
 peers_view(struct peers *peers, struct peers_view *ret_view)
 {
@@ -493,6 +500,7 @@ list_sort(struct peers *peers)
 		relations[i] = relation_to(conf, conf->mgmt_svc_replicas[i]);
 		has_entry |= relations[i] == THIS_HOST_AND_PORT;
 	}
+	peers->has_entry = has_entry;
 	peers->alone = conf->api_iface == NULL && nr <= 1 &&
 		       (nr == 0 || strchr(conf->mgmt_svc_replicas[0], ':') == NULL);
 	peers->first_unless_answered = nr > 0 && !has_entry && relations[0] == THIS_HOST;

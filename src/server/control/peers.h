@@ -40,6 +40,8 @@ void peers_destroy(struct peers *peers);
 
 /* Is this server the first of mgmt_svc_replicas, the only one that may form a system? */
 bool peers_first(const struct peers *peers);
+/* Does mgmt_svc_replicas name this server? */
+bool peers_is_listed(const struct peers *peers);
 /* Ask all of them now, for a second at most. */
 void peers_ask(struct peers *peers);
 void peers_view(struct peers *peers, struct peers_view *ret_view);

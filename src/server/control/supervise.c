@@ -208,6 +208,8 @@ args_fill(const struct sup *sup, uint32_t idx, int status_fd, int ms_fd, struct 
 	}
 	if (sup->children[idx].may_form)
 		arg_add(a, "--bootstrap");
+	if (peers_is_listed(sup->c.peers))
+		arg_add(a, "--listed");
 	if (sup->children[idx].opts.replace)
 		arg_add(a, "--replace");
 	arg_add(a, "--rebuild-delay=%u", *sc->rebuild_delay);

@@ -427,6 +427,8 @@ engine_checks_describe(struct engine *e, Met__Reply *rep, Met__Checks *msg)
 	msg->meta_full = meta_is_full(c);
 	msg->lost_file = c->lost[c->lost[DEV_TIER_META][0] != '\0' ? DEV_TIER_META : DEV_TIER_BULK];
 	msg->key_error = c->key_error;
+	if (e->conf.fault_domain != NULL)
+		msg->fault_path = (char *)e->conf.fault_domain;
 	msg->replica_damaged = e->mgmt != NULL && mgmt_raft_id(e->mgmt) == c->damaged_raft_id;
 	msg->n_unanswered = life_reach_unanswered(e, &msg->unanswered);
 	rep->checks = msg;
@@ -443,6 +445,7 @@ engine_checks_beat(struct engine *e, Mgmt__HeartbeatReq *req)
 	if (files->begin_ns == 0 || xs_now_ns(e->sys) - files->begin_ns >= UNASKED_MS * NS_PER_MS)
 		check_start(files);
 	req->unfit_for_replica = meta_is_full(c) || c->lost[DEV_TIER_META][0] != '\0';
+	req->listed = e->conf.listed;
 	req->lost_files = c->lost[DEV_TIER_META][0] != '\0' || c->lost[DEV_TIER_BULK][0] != '\0';
 	req->damaged_raft_id = c->damaged_raft_id;
 }

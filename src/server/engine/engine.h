@@ -70,6 +70,7 @@ struct engine_conf {
 	const char *const *ms_uris; /* where to find the management service the first time */
 	uint32_t ms_uri_nr;
 	bool bootstrap;   /* may form a new system */
+	bool listed;      /* mgmt_svc_replicas names its server */
 	bool keep_copies; /* of the management service's state, for its recovery */
 	bool replace;     /* empty storage takes the place of a rank that has lost its own */
 	uint32_t rebuild_delay_s;    /* as in struct mgmt_conf */

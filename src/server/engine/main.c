@@ -187,6 +187,7 @@ enum option_id {
 	OPT_CONTROL_ADDR,
 	OPT_MS,
 	OPT_BOOTSTRAP,
+	OPT_LISTED,
 	OPT_INSECURE,
 	OPT_ENCRYPT_FABRIC,
 	OPT_CLIENT_LEASE,
@@ -227,6 +228,7 @@ static const struct option long_options[] = {
     {"control-addr", required_argument, NULL, OPT_CONTROL_ADDR},
     {"ms", required_argument, NULL, OPT_MS},
     {"bootstrap", no_argument, NULL, OPT_BOOTSTRAP},
+    {"listed", no_argument, NULL, OPT_LISTED},
     {"insecure", no_argument, NULL, OPT_INSECURE},
     {"encrypt-fabric", no_argument, NULL, OPT_ENCRYPT_FABRIC},
     {"client-lease", required_argument, NULL, OPT_CLIENT_LEASE},
@@ -272,6 +274,7 @@ usage(FILE *f)
 		   "  --control-addr H:P     its daos_server\n"
 		   "  --ms URI               a replica of the management service (repeatable)\n"
 		   "  --bootstrap            may form a new system\n"
+		   "  --listed               is preferred for a replica of that service\n"
 		   "  --key-fd FD            where to read the system key\n"
 		   "  --insecure             instead: trust every sender\n"
 		   "  --encryption-key-file FILE  the master keys of the storage\n"
@@ -438,6 +441,9 @@ option_set(int id, const char *text, struct options *o)
 			return false;
 		}
 		o->uris[o->conf.ms_uri_nr++] = text;
+		return true;
+	case OPT_LISTED:
+		o->conf.listed = true;
 		return true;
 	case OPT_BOOTSTRAP:
 		o->conf.bootstrap = true;

@@ -48,7 +48,8 @@ struct beat {
 	uint64_t slow_ns; /* when it was last allowed to take slow targets out; 0 = never */
 	bool device_failed;
 	bool lost_files;
-	bool unfit_for_replica; /* with the next as in Mgmt.HeartbeatReq */
+	bool listed;
+	bool unfit_for_replica; /* with its neighbours as in Mgmt.HeartbeatReq */
 	uint64_t damaged_raft_id;
 	uint64_t replica_failed_ns; /* when its replica last failed, or did not start; 0 = never */
 	uint64_t features;          /* of its release */

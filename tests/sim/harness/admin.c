@@ -5,6 +5,7 @@
 #include "cluster.h"
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
+#include "proto/undelete.h"
 
 struct request {
 	uint32_t opc;
@@ -90,7 +91,7 @@ int co_fn
 sc_pool_create_co(struct sc *sc, const char *label, uint64_t scm_bytes, uint64_t nvme_bytes)
 {
 	Mgmt__PoolCreateReq req = MGMT__POOL_CREATE_REQ__INIT;
-	Mgmt__Prop reserve = MGMT__PROP__INIT, *props = &reserve;
+	Mgmt__Prop reserve = MGMT__PROP__INIT, by_racks = MGMT__PROP__INIT, *props[2];
 	uint8_t uuid[16];
 	int rc;
 
@@ -100,8 +101,14 @@ sc_pool_create_co(struct sc *sc, const char *label, uint64_t scm_bytes, uint64_t
 	req.uuid = (ProtobufCBinaryData){.data = uuid, .len = sizeof(uuid)};
 	reserve.type = DAOS_PROP_PO_SPACE_RB;
 	reserve.kind = PROP_KIND_NUM;
-	req.props = &props;
-	req.n_props = sc->conf.reserve ? 0 : 1;
+	by_racks.type = PROP_PO_BY_RACKS;
+	by_racks.kind = PROP_KIND_NUM;
+	req.props = props;
+	if (!sc->conf.reserve)
+		props[req.n_props++] = &reserve;
+	if (sc->conf.large && sc->conf.rack_nr == 0 && sc->conf.features_held_back == 0)
+		props[req.n_props++] =
+		    &by_racks; /* off: their budgets are for the widest classes */
 	req.label = (char *)label;
 	req.scm_bytes = scm_bytes;
 	req.nvme_bytes = nvme_bytes;

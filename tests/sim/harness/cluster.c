@@ -125,6 +125,7 @@ real_start(struct sc_node *n)
 	    .target_nr = sc_target_nr(sc, n->idx),
 	    .rank = sc->conf.large ? n->idx : MGMT_RANK_NONE,
 	    .fault_domain = n->domain,
+	    .listed = n->listed,
 	    .ms_uris = uris,
 	    .ms_uri_nr = sc_uris(sc, n, uris),
 	    .bootstrap = n->idx == 0 && !n->replace,
@@ -610,7 +611,9 @@ server_open(struct sc *sc, uint32_t idx)
 		    (int64_t)sim_rand_below(sc->sim, (uint64_t)conf->skew_ns * 2) - conf->skew_ns;
 	n->sc = sc;
 	n->idx = idx;
-	if (conf->large)
+	if (conf->rack_nr != 0)
+		snprintf(n->domain, sizeof(n->domain), "/rack%u/node%u", idx % conf->rack_nr, idx);
+	else if (conf->large)
 		snprintf(n->domain, sizeof(n->domain), "/rack%02u/server%04u", idx / RACK_NODES,
 			 idx);
 	else

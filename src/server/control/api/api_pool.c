@@ -113,6 +113,30 @@ rebuild_json(const Mgmt__PoolQueryRep *rep)
 	    "waits_for_ranks", ranks_json(rep->rebuild_waits_for, rep->n_rebuild_waits_for));
 }
 
+static void
+racks_add(json_t *pool, const Mgmt__Racks *racks)
+{
+	json_t *classes;
+
+	if (racks == NULL)
+		return;
+	classes = json_array();
+	for (size_t i = 0; i < racks->n_classes; i++) {
+		const Mgmt__RackClass *c = racks->classes[i];
+
+		json_array_append_new(classes,
+				      json_pack("{s:i,s:b,s:i,s:i,s:i}", "rd_fac", (int)c->rd_fac,
+						"survives_rack", c->survives, "data_members",
+						(int)c->data_nr, "data_members_without_racks",
+						(int)c->plain_data_nr, "usable_percent",
+						(int)c->usable_pct));
+	}
+	json_object_set_new(pool, "racks",
+			    json_pack("{s:i,s:b,s:b,s:o}", "count", (int)racks->nr, "by_racks",
+				      racks->by_racks, "service_survives_rack",
+				      racks->service_survives, "default_classes", classes));
+}
+
 static json_t *
 layout_add(json_t *pool, const Mgmt__PoolInfo *info)
 {
@@ -154,6 +178,7 @@ pool_json(const Mgmt__PoolQueryRep *rep, const char *mask, bool space)
 			    ranks_json(rep->disabled_ranks, rep->n_disabled_ranks));
 	json_object_set_new(o, "dead_ranks", ranks_json(rep->dead_ranks, rep->n_dead_ranks));
 	layout_add(o, rep->info);
+	racks_add(o, rep->racks);
 	json_object_set_new(o, "mem_file_bytes",
 			    json_integer(rep->scm == NULL ? 0 : rep->scm->total));
 	json_object_set_new(o, "md_on_ssd_active", json_false());
@@ -491,6 +516,7 @@ do_pool_create(struct call *call)
 	    (json_int_t)rep->scm_bytes, (json_int_t)rep->nvme_bytes, "mem_file_bytes",
 	    (json_int_t)rep->scm_bytes, "md_on_ssd_active", 0);
 	counts_add(call->response, rep->unequal, rep->scm_bytes + rep->nvme_bytes);
+	racks_add(call->response, rep->racks);
 	mgmt__pool_create_rep__free_unpacked(rep, NULL);
 	return 0;
 }

@@ -128,6 +128,9 @@ void health_destroyed(struct health *h, const struct st_pool *pool);
 /* Turns a finding about a destroyed container into a notice, because nobody can use that. */
 void health_add_destroyed(struct health *h, const struct finding *finding);
 
+/* fault_paths.c */
+void health_fault_paths(struct health *h);
+
 /* records.c */
 void health_records(struct health *h);
 

@@ -1,5 +1,7 @@
 /* What a rebuild cannot repair: why it does not begin, and the data that stays out of reach. */
+#include "cluster/map/fault_path.h"
 #include "server/mgmt/health/health.h"
+#include "server/mgmt/requests/racks.h"
 #include "server/mgmt/state/state_exclusion.h"
 #include "server/mgmt/state/state_groups.h"
 
@@ -184,6 +186,7 @@ is_missing(const void *h, const struct st_target *t)
 struct awaited {
 	struct health *h;
 	bool known;
+	bool rack_told; /* one finding stands for all containers with this protection */
 	uint32_t ranks[GROUP_SUSPECT_MAX], nr;
 };
 
@@ -208,8 +211,51 @@ awaited_visit(void *arg, const struct st_group *g)
 			a->nr = rank_insert(a->ranks, a->nr, m->record->rank);
 }
 
+/* The path of a missing rank if all of them are in one rack, or else NULL. */
+static const char *
+only_rack_missing(const struct health *h, const struct st_pool *pool)
+{
+	const char *found = NULL;
+
+	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
+		const char *path =
+		    is_missing(h, t) ? state_rank(h->st, t->rank)->fault_domain : NULL;
+
+		if (path != NULL && found != NULL && fault_path_cmp_racks(path, found) != 0)
+			return NULL;
+		found = path != NULL ? path : found;
+	}
+	return found;
+}
+
+/* The service knows no objects, so it can vouch only for the default classes. */
+static bool
+rack_judge(struct health *h, const struct st_cont *cont, struct awaited *awaited, struct finding f)
+{
+	const char *path = only_rack_missing(h, cont->pool);
+
+	if (path == NULL || (!awaited->rack_told && !racks_protect(h->st, cont)))
+		return false;
+	if (awaited->rack_told)
+		return true;
+	awaited->rack_told = true;
+	f.kind = "rack_down";
+	f.severity = HEALTH_WARNING;
+	f.pool = cont->pool;
+	f.cont = NULL;
+	f.text = health_text(h,
+			     "Pool %s lacks ranks %s, all in rack %.*s. In containers with rd_fac "
+			     "%u, objects of the default classes "
+			     "stay usable. Wider classes may wait until the ranks are back.",
+			     health_pool_name(h, f.pool), health_ranks_text(h, f.ranks, f.rank_nr),
+			     (int)fault_path_rack(path), path, (unsigned)rd_fac(cont));
+	f.command = health_start_command(h, f.ranks, f.rank_nr);
+	health_add(h, &f);
+	return true;
+}
+
 static void
-cont_judge(struct health *h, const struct st_cont *cont, const struct awaited *awaited)
+cont_judge(struct health *h, const struct st_cont *cont, struct awaited *awaited)
 {
 	struct finding f = {.severity = HEALTH_CRITICAL, .cont = cont, .ranks = h->scratch};
 	const char *list, *names;
@@ -222,7 +268,7 @@ cont_judge(struct health *h, const struct st_cont *cont, const struct awaited *a
 	} else {
 		f.rank_nr = ranks_with(h, cont->pool, cont, keeps_out_of_reach);
 	}
-	if (f.rank_nr == 0)
+	if (f.rank_nr == 0 || rack_judge(h, cont, awaited, f))
 		return;
 	list = health_ranks_text(h, f.ranks, f.rank_nr);
 	names = health_text(h, "Container %s of pool %s", health_cont_name(h, cont),

@@ -3,6 +3,7 @@
  * This one takes each fault that the system promises to survive, and demands evidence of what it
  * would then rely on. README.md has the table.
  */
+#include "cluster/map/fault_path.h"
 #include "cluster/map/map.h"
 #include "server/mgmt/health/health.h"
 #include "server/mgmt/state/pool_size.h"
@@ -184,24 +185,9 @@ replicas_count(struct health *h)
 	return all;
 }
 
-/* One without which no majority is left, or NULL. */
-static const char *
-vital_domain(const struct replicas *all)
-{
-	for (uint32_t i = 0; i < all->reliable_nr; i++) {
-		const char *domain = all->reliable[i]->rank->fault_domain;
-		uint32_t left = 0;
-
-		for (uint32_t k = 0; k < all->reliable_nr; k++)
-			left += strcmp(all->reliable[k]->rank->fault_domain, domain) != 0;
-		if (2 * left <= all->voter_nr)
-			return domain;
-	}
-	return NULL;
-}
-
+/* Are the joined ranks in at least three domains at this level? */
 static bool
-has_three_domains(const struct health *h)
+has_three_domains(const struct health *h, uint32_t depth)
 {
 	const char *seen[2];
 	uint32_t nr = 0;
@@ -209,14 +195,36 @@ has_three_domains(const struct health *h)
 	for (const struct health_rank *r = h->ranks; r < h->ranks + h->st->rank_nr; r++) {
 		const char *domain = r->rank->fault_domain;
 
-		if (r->state != SYS_ST_JOINED || (nr > 0 && strcmp(domain, seen[0]) == 0) ||
-		    (nr > 1 && strcmp(domain, seen[1]) == 0))
+		if (r->state != SYS_ST_JOINED ||
+		    (nr > 0 && fault_path_cmp_at(domain, seen[0], depth) == 0) ||
+		    (nr > 1 && fault_path_cmp_at(domain, seen[1], depth) == 0))
 			continue;
 		if (nr == 2)
 			return true;
 		seen[nr++] = domain;
 	}
 	return false;
+}
+
+/* A domain without which no majority is left, at a level where that need not be. NULL: none. */
+static const char *
+vital_domain(struct health *h, const struct replicas *all)
+{
+	for (uint32_t i = 0; i < all->reliable_nr; i++) {
+		const char *path = all->reliable[i]->rank->fault_domain;
+
+		for (uint32_t depth = 1; depth <= fault_path_depth(path); depth++) {
+			uint32_t left = 0;
+
+			for (uint32_t k = 0; k < all->reliable_nr; k++)
+				left += fault_path_cmp_at(all->reliable[k]->rank->fault_domain,
+							  path, depth) != 0;
+			if (2 * left <= all->voter_nr && has_three_domains(h, depth))
+				return health_text(h, "%.*s", (int)fault_path_prefix(path, depth),
+						   path);
+		}
+	}
+	return NULL;
 }
 
 void
@@ -240,8 +248,9 @@ health_service_after_failure(struct health *h)
 				"have replicas that do not work, or would not start again")
 			  : health_text(h, "It has %u of %u replicas", all.voter_nr,
 					2 * promised + 1);
-	else if (promised > 0 && vital_domain(&all) != NULL && has_three_domains(h))
-		why = health_text(h, "Its majority depends on fault domain %s", vital_domain(&all));
+	else if (promised > 0 && vital_domain(h, &all) != NULL)
+		why = health_text(h, "Its majority depends on fault domain %s",
+				  vital_domain(h, &all));
 	else
 		return;
 	f.text =

@@ -10,7 +10,7 @@
  * A replica whose rank has been gone for rebuild_delay is removed once another rank has taken its
  * place. So is that of a rank which leaves the system, after another has been added if one is
  * wanted. A replica moves in the same way if its storage is full or has lost files, or if another
- * fault domain has two replicas fewer than its own.
+ * rank has a better place in the tree of fault domains (place_cost()).
  */
 #define LOG_FACILITY "mgmt"
 
@@ -21,6 +21,8 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/log.h"
+#include "cluster/map/fault_path.h"
+#include "proto/feature.h"
 #include "proto/opcodes.h"
 #include "server/mgmt/mgmt_internal.h"
 
@@ -117,15 +119,47 @@ ms_replicas_wanted(struct mgmt *mgmt)
 	return want;
 }
 
-static uint32_t
-replicas_in(const struct mgmt *mgmt, const char *domain)
-{
-	uint32_t nr = 0;
+/* The ranks that have a replica. */
+struct holders {
+	const struct st_rank *v[RNODE_SERVERS_MAX + 1];
+	uint32_t nr;
+};
 
-	for (uint32_t i = 0; i < mgmt->st->rank_nr; i++)
-		nr += mgmt->st->ranks[i]->raft_id != 0 &&
-		      strcmp(mgmt->st->ranks[i]->fault_domain, domain) == 0;
-	return nr;
+static struct holders
+holders_of(const struct state *st)
+{
+	struct holders all = {.nr = 0};
+
+	for (uint32_t i = 0; i < st->rank_nr && all.nr <= RNODE_SERVERS_MAX; i++)
+		if (st->ranks[i]->raft_id != 0)
+			all.v[all.nr++] = st->ranks[i];
+	return all;
+}
+
+/*
+ * How bad a place this rank is, beside the replicas of all ranks but `without`. The digits count
+ * the replicas that share its domain at each level, from the top down. The last one says that
+ * mgmt_svc_replicas does not name its server. Each move lowers the sum of all costs, so moves end.
+ */
+static uint64_t
+place_cost(struct mgmt *mgmt, const struct holders *all, const struct st_rank *rank,
+	   const struct st_rank *without)
+{
+	enum { LEVEL_NR = 8, DIGIT_BITS = 6 };
+	const struct beat *b = ms_beat(mgmt, rank->rank, false);
+	uint64_t cost = (mgmt->st->features & FEAT_LEVEL_7) != 0 && !b->listed;
+
+	for (uint32_t i = 0; i < all->nr; i++) {
+		const char *other = all->v[i]->fault_domain;
+
+		for (uint32_t level = 1; all->v[i] != without && level <= LEVEL_NR; level++) {
+			if (fault_path_cmp_at(rank->fault_domain, other,
+					      level < LEVEL_NR ? level : UINT32_MAX) != 0)
+				break;
+			cost += 1ull << DIGIT_BITS * (LEVEL_NR + 1 - level);
+		}
+	}
+	return cost;
 }
 
 static void
@@ -146,31 +180,40 @@ failed_ns(struct mgmt *mgmt, const struct st_rank *rank)
 	return xs_now_fresh_ns(mgmt->xs) - ns < FAILED_LATELY_MS * 1000000ull ? ns : 0;
 }
 
-/* The rank for the next replica: in the fault domain with the fewest. Ranks on which one has failed
- * lately come last, and take turns. */
+/* The best rank for a replica that comes in addition, or in place of that on `without`. Ranks on
+ * which one has failed lately come last, and take turns. */
 static const struct st_rank *
-candidate(struct mgmt *mgmt)
+candidate_for(struct mgmt *mgmt, const struct st_rank *without)
 {
+	const struct holders all = holders_of(mgmt->st);
+	uint64_t best_cost = UINT64_MAX, best_ns = UINT64_MAX;
 	const struct st_rank *best = NULL;
-	uint64_t best_cost = UINT64_MAX;
 
-	for (uint32_t i = 0; best_cost > 0 && i < mgmt->st->rank_nr; i++) {
+	for (uint32_t i = 0; (best_cost > 0 || best_ns > 0) && i < mgmt->st->rank_nr; i++) {
 		const struct st_rank *rank = mgmt->st->ranks[i];
 		const struct beat *b = ms_beat(mgmt, rank->rank, false);
-		uint64_t cost;
+		uint64_t cost, ns;
 
 		/* Until a rank has been heard, another engine may be at its address. */
 		if (rank->raft_id != 0 || !ms_rank_alive(mgmt, rank) ||
 		    ms_rank_gone(mgmt, rank->rank) || ms_rank_leaves(mgmt, rank) ||
 		    b->seen_ns == 0 || b->unfit_for_replica)
 			continue;
-		cost = failed_ns(mgmt, rank) + replicas_in(mgmt, rank->fault_domain);
-		if (cost < best_cost) {
+		ns = failed_ns(mgmt, rank);
+		cost = place_cost(mgmt, &all, rank, without);
+		if (ns < best_ns || (ns == best_ns && cost < best_cost)) {
 			best = rank;
 			best_cost = cost;
+			best_ns = ns;
 		}
 	}
 	return best;
+}
+
+static const struct st_rank *
+candidate(struct mgmt *mgmt)
+{
+	return candidate_for(mgmt, NULL);
 }
 
 static int co_fn
@@ -235,9 +278,8 @@ bring_in(struct mgmt *mgmt, uint32_t rank_nr, uint64_t id)
 }
 
 static int co_fn
-grow(struct mgmt *mgmt)
+grow(struct mgmt *mgmt, const struct st_rank *rank)
 {
-	const struct st_rank *rank = candidate(mgmt);
 	uint32_t rank_nr;
 	uint64_t id;
 	Ms__Cmd cmd;
@@ -331,7 +373,7 @@ step_leavers(struct mgmt *mgmt)
 	if (next == NULL)
 		return -DER_NONEXIST;
 	if (next_runs && staying < ms_replicas_wanted(mgmt) && candidate(mgmt) != NULL)
-		return grow(mgmt);
+		return grow(mgmt, candidate_for(mgmt, next));
 	if (2 * (running - next_runs) <= all - 1)
 		return -DER_NONEXIST;
 	if (next->rank == self)
@@ -348,56 +390,84 @@ ms_replica_answers(struct mgmt *mgmt, const struct rnode_server *s)
 	       xs_now_fresh_ns(mgmt->xs) - since < ANSWER_MS * 1000000ull;
 }
 
-/* A step that takes a replica from this rank, which runs. An even number of voters has one to
- * spare, so a move adds one and then finds that. */
 static int co_fn
-move_from(struct mgmt *mgmt, const struct st_rank *rank, uint32_t voters, bool unsound)
+take_from(struct mgmt *mgmt, const struct st_rank *rank)
 {
-	const struct st_rank *to = candidate(mgmt);
-	bool spare =
-	    voters % 2 == 0 && voters > ms_replicas_wanted(mgmt) && (unsound || voters > 2);
-	bool in_place =
-	    unsound && voters >= 3 && !ms_beat(mgmt, rank->rank, false)->unfit_for_replica;
-
-	if (!spare && to != NULL && voters % 2 == 1 && failed_ns(mgmt, to) == 0 &&
-	    (unsound ||
-	     replicas_in(mgmt, to->fault_domain) + 2 <= replicas_in(mgmt, rank->fault_domain))) {
-		log_note("the replica of rank %u moves to rank %u", rank->rank, to->rank);
-		return grow(mgmt);
-	}
-	if (!spare && !in_place)
-		return -DER_NONEXIST;
 	if (rank->rank == ms_leader_rank(mgmt))
 		return mgmt_hand_over(mgmt) ? 0 : -DER_AGAIN;
 	return drop(mgmt, rank->raft_id);
 }
 
-/* A step for the replica that is placed worst, but only while all of them work. */
+/* The rank for this one's replica, if any costs less than that. */
+static const struct st_rank *
+better_place(struct mgmt *mgmt, const struct holders *all, const struct st_rank *rank,
+	     uint64_t cost)
+{
+	const struct st_rank *to = cost > 0 ? candidate_for(mgmt, rank) : NULL;
+
+	return to != NULL && failed_ns(mgmt, to) == 0 && place_cost(mgmt, all, to, rank) < cost
+		   ? to
+		   : NULL;
+}
+
+static int co_fn
+move_from(struct mgmt *mgmt, const struct holders *all, const struct st_rank *rank, uint64_t cost)
+{
+	const struct st_rank *to = better_place(mgmt, all, rank, cost);
+
+	if (to == NULL)
+		return -DER_NONEXIST;
+	log_note("the replica of rank %u moves to rank %u", rank->rank, to->rank);
+	return grow(mgmt, to) == 0 ? 0 : -DER_AGAIN;
+}
+
+/* A step towards better places, but only while all replicas work. An even number of voters has one
+ * to spare, so a move adds one and then finds the worst. */
 static int co_fn
 step_moves(struct mgmt *mgmt, const struct rnode_server *servers, uint32_t nr)
 {
-	enum { UNSOUND = RNODE_SERVERS_MAX + 1 };
+	const uint64_t unsound = UINT64_MAX;
+	const struct holders all = holders_of(mgmt->st);
 	const struct st_rank *worst = NULL;
-	uint32_t worst_cost = 1;
+	uint64_t worst_cost = 0, least_cost = unsound;
+	int rc = -DER_NONEXIST;
 
 	for (const struct rnode_server *s = servers; s < servers + nr; s++) {
 		const struct st_rank *rank = state_rank_by_raft_id(mgmt->st, s->id);
 		const struct beat *b = rank != NULL ? ms_beat(mgmt, rank->rank, false) : NULL;
-		uint32_t cost;
+		uint64_t cost;
 
 		if (b == NULL || b->seen_ns == 0 || !ms_rank_runs(mgmt, rank) ||
 		    !ms_replica_answers(mgmt, s))
 			return -DER_NONEXIST;
 		cost = b->unfit_for_replica || b->damaged_raft_id == s->id
-			   ? UNSOUND
-			   : replicas_in(mgmt, rank->fault_domain);
+			   ? unsound
+			   : place_cost(mgmt, &all, rank, rank);
+		least_cost = cost < least_cost ? cost : least_cost;
 		if (cost > worst_cost ||
 		    (cost == worst_cost && worst != NULL && rank->rank != ms_leader_rank(mgmt))) {
 			worst = rank;
 			worst_cost = cost;
 		}
 	}
-	return worst != NULL ? move_from(mgmt, worst, nr, worst_cost == UNSOUND) : -DER_NONEXIST;
+	if (worst == NULL)
+		return -DER_NONEXIST;
+	if (nr % 2 == 0 && nr > ms_replicas_wanted(mgmt) &&
+	    (worst_cost == unsound ||
+	     (nr > 2 &&
+	      (worst_cost > least_cost || better_place(mgmt, &all, worst, worst_cost) != NULL))))
+		return take_from(mgmt, worst);
+	if (nr % 2 == 1 && worst_cost == unsound)
+		rc = move_from(mgmt, &all, worst, unsound);
+	for (uint32_t i = 0;
+	     nr % 2 == 1 && nr > 1 && worst_cost != unsound && rc == -DER_NONEXIST && i < all.nr;
+	     i++)
+		rc = move_from(mgmt, &all, all.v[i], place_cost(mgmt, &all, all.v[i], all.v[i]));
+	/* A damaged replica is made again in its place. */
+	if (rc == -DER_NONEXIST && worst_cost == unsound && nr >= 3 &&
+	    !ms_beat(mgmt, worst->rank, false)->unfit_for_replica)
+		return take_from(mgmt, worst);
+	return rc;
 }
 
 /* The pause after a failure does not hold up a rank on which no replica has failed. */
@@ -460,7 +530,10 @@ step(struct mgmt *mgmt)
 	if (lost_id != 0 && voters % 2 == 0 && voters > ms_replicas_wanted(mgmt))
 		return drop(mgmt, lost_id);
 	if ((lost_id != 0 || voters < ms_replicas_wanted(mgmt)) && may_grow(mgmt)) {
-		rc = grow(mgmt);
+		const struct st_rank *lost =
+		    lost_id != 0 ? state_rank_by_raft_id(mgmt->st, lost_id) : NULL;
+
+		rc = grow(mgmt, candidate_for(mgmt, lost));
 		/* A rank that becomes available gets its replica at once. */
 		if (rc != 0 && rc != -DER_NONEXIST)
 			mgmt->grow_after_ns =

@@ -15,6 +15,7 @@
 #include "base/mem.h"
 #include "cluster/map/map_msg.h"
 #include "proto/msg.h"
+#include "proto/undelete.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/state/state_move.h"
 
@@ -150,6 +151,7 @@ header_msg(struct arena *a, const struct st_pool *pool)
 	m->pool_uuid = msg_uuid(arena_dup(a, pool->uuid, sizeof(uuid_t)));
 	m->version = pool->map_version;
 	m->features = pool->features;
+	m->by_racks = prop_num(&pool->props, PROP_PO_BY_RACKS, 0) != 0;
 	m->move_phase = state_move_phase(pool);
 	m->copied_to = pool->move.copied_to;
 	m->move_begin_ver = pool->move.begin_ver;

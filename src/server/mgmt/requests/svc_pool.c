@@ -22,6 +22,7 @@
 #include "proto/rebuild_reserve.h"
 #include "runtime/answers.h"
 #include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/requests/racks.h"
 #include "server/mgmt/state/state_move.h"
 #include "server/mgmt/state/pool_size.h"
 
@@ -290,6 +291,7 @@ create_reply(struct mgmt *mgmt, struct ms_req *req, const uuid_t uuid)
 	    ms_target_counts(a, pool, pool->rank_nr, pool->target_nr, &rep->unequal) != 0)
 		return -DER_NOMEM;
 	rep->svc_leader = ms_leader_rank(mgmt);
+	rep->racks = racks_describe(mgmt->st, a, pool);
 	return ms_replica_ranks(mgmt, a, &rep->svc_ranks, &rep->n_svc_ranks);
 }
 
@@ -359,6 +361,8 @@ svc_pool_create(struct mgmt *mgmt, struct ms_req *req)
 		rc = choose_ranks(mgmt, &req->arena, &msg, &cmd.ranks, &cmd.n_ranks);
 		if (rc == 0)
 			rc = choose_sizes(mgmt, cmd.ranks, cmd.n_ranks, &msg);
+		if (rc == 0)
+			rc = racks_default(mgmt->st, &req->arena, cmd.ranks, cmd.n_ranks, &msg);
 		if (rc == 0)
 			rc = create_props(&req->arena, &msg, &props);
 		if (rc == 0)
@@ -802,6 +806,8 @@ svc_pool_query(struct mgmt *mgmt, struct ms_req *req)
 	if (rep->info == NULL)
 		return -DER_NOMEM;
 	req->reply = &rep->base;
+	if (msg->pool_handle.len == 0) /* the API of programs has no place for it */
+		rep->racks = racks_describe(mgmt->st, &req->arena, pool);
 	return query_rebuild(mgmt, &req->arena, pool, rep);
 }
 

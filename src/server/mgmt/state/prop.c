@@ -103,6 +103,11 @@ static const struct prop_def pool_defs[] = {
 	DAOS_PROP_PO_SVC_OPS_ENTRY_AGE_MIN, DAOS_PROP_PO_SVC_OPS_ENTRY_AGE_MAX),
     OWN(PROP_PO_KEEP_DESTROYED, KEEP_DESTROYED_MAX_S, FEAT_UNDELETE),
     OWN(PROP_PO_PROTECT, 1, FEAT_UNDELETE),
+    {.type = PROP_PO_BY_RACKS,
+     .kind = PROP_KIND_NUM,
+     .flags = PF_CREATE | PF_RARE,
+     .max = 1,
+     .feature = FEAT_LEVEL_7},
 };
 
 static const struct prop_def cont_defs[] = {

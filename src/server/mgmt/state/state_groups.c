@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "cluster/map/possible.h"
 #include "proto/msg.h"
+#include "proto/undelete.h"
 #include "server/mgmt/apply/apply.h"
 #include "server/mgmt/arena.h"
 #include "server/mgmt/state/prop.h"
@@ -71,6 +72,7 @@ state_layout_msg(struct arena *a, const struct state *st, const struct st_pool *
 	map->version = pool->map_version;
 	map->layout_ver = pool->move.layout_ver;
 	map->width = pool->move.width;
+	map->by_racks = prop_num(&pool->props, PROP_PO_BY_RACKS, 0) != 0;
 	map->rest = map->goal_rest = pool->move.rest;
 	map->targets = must(arena_alloc(a, st_record_nr(pool) * sizeof(Mgmt__Target *)));
 	map->ranks = must(arena_alloc(a, pool->rank_nr * sizeof(Mgmt__Rank *)));

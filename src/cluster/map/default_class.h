@@ -1,0 +1,26 @@
+/* The erasure code that arrays get by default. Clients choose by it, and the service describes it.
+ */
+#ifndef CLUSTER_MAP_DEFAULT_CLASS_H
+#define CLUSTER_MAP_DEFAULT_CLASS_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+/* Return the data members of the widest code that fits, or 1 for replicas. rack_width is the result
+ * of pool_map_rack_width(). */
+static inline uint32_t
+oclass_default_data_nr(uint32_t rd_fac, uint32_t domain_nr, uint32_t rack_width)
+{
+	static const struct {
+		uint8_t rd_fac, domain_nr, data_nr;
+	} rows[] = {{1, 18, 16}, {1, 10, 8}, {1, 6, 4},   {1, 3, 2},  {2, 20, 16}, {2, 12, 8},
+		    {2, 8, 4},   {2, 4, 2},  {3, 22, 16}, {3, 14, 8}, {3, 10, 4}};
+
+	for (size_t i = 0; i < sizeof(rows) / sizeof(*rows); i++)
+		if (rows[i].rd_fac == rd_fac && domain_nr >= rows[i].domain_nr &&
+		    (rack_width == 0 || rows[i].data_nr + rd_fac <= rack_width))
+			return rows[i].data_nr;
+	return 1;
+}
+
+#endif
