@@ -470,7 +470,7 @@ struct look {
 };
 
 struct conts {
-	uuid_t uuid[8];
+	uuid_t uuid[256];
 	uint32_t nr;
 };
 

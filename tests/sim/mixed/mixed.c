@@ -168,6 +168,9 @@ system_open(struct mixed *mx, const struct storm_conf *conf)
 	stores_pool(&st->sc, 0, st->pool);
 	baseline = leaks_baseline(&st->sc, true);
 	containers_create(mx);
+	small_conts_create(mx);
+	if (st->sc.conf.rack_nr > 0)
+		took_effect(mx, WITH_RACKS);
 	if (st->copies)
 		storm_store_widest(st);
 	SC_CHECK(sc_wait_replicas(&st->sc, storm_replica_nr(st), 60 * SC_SEC));
@@ -213,6 +216,7 @@ work_under_faults(struct mixed *mx)
 		actor_start(a, a->role == OWNER      ? owner_run
 			       : a->role == MIGRATOR ? migrator_run
 						     : user_run);
+	small_conts_change(mx);
 	while (sim_now_ns(st->sc.sim) < until_ns || st->rot_ns != 0) {
 		turn(mx, TURN_MS * SC_MS);
 		faults_look_after(st);
@@ -224,6 +228,12 @@ work_under_faults(struct mixed *mx)
 	}
 	faults_end(st);
 	engines_start(&st->sc);
+	/* The other faults end only in round_run(). */
+	if (plan_has(&mx->plan, WITH_BUSY_RECOVERY) && !st->small && st->rotten == 0 &&
+	    st->drive_fault == DRIVE_WORKS) {
+		operator_restore(mx);
+		took_effect(mx, WITH_BUSY_RECOVERY);
+	}
 	mx->stop = true;
 	hoard_calm(&st->hoard);
 	operator_await_programs(mx);
@@ -261,6 +271,7 @@ round_run(struct mixed *mx)
 		pool_extend(mx);
 	operator_configure(mx, 60 * SC_SEC);
 	check_files(mx);
+	small_conts_check(mx);
 	if (plan_has(&mx->plan, WITH_ROLLBACK)) {
 		actor_run(&mx->actors[OWNER], owner_roll_back);
 		check_files(mx);
@@ -288,6 +299,7 @@ check_redundancy(struct mixed *mx)
 	}
 	check_files(mx);
 	check_fillers(mx);
+	small_conts_check(mx);
 	engines_start(sc);
 	operator_restore(mx);
 }
@@ -324,6 +336,7 @@ system_check(struct mixed *mx, uint64_t baseline)
 	SC_RC(daos_cont_close(client->coh, NULL));
 	SC_RC(daos_cont_destroy(client->poh, "probes", 0, NULL));
 	check_redundancy(mx);
+	small_conts_destroy(mx);
 	for (uint32_t i = 0; i < NAME_NR; i++)
 		name_nr += mx->files[i].exists;
 	check_usage(mx, name_nr);

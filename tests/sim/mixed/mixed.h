@@ -11,6 +11,7 @@ enum {
 	FILE_BYTES = 150000, /* at most */
 	FILLER_BYTES = 512 << 10,
 	SNAPSHOT_NR = 2,
+	SMALL_CONT_NR = 200,
 	PATIENCE_S = 300, /* for anything to end once the faults have */
 };
 
@@ -42,7 +43,14 @@ struct actor {
 	struct file next; /* what a file becomes if the call under way succeeds */
 };
 
+/* A container with one value. */
+struct small_cont {
+	daos_handle_t coh, oh;
+	uint64_t value;
+};
+
 struct mixed {
+	struct small_cont small_conts[SMALL_CONT_NR];
 	struct storm st;
 	struct plan plan;
 	struct actor actors[ACTOR_NR];
@@ -139,6 +147,13 @@ void operator_restore(struct mixed *mx);
 bool dead_drive_begin(struct mixed *mx);
 /* Replace it, or let its engine leave the pool and enter again. */
 void dead_drive_end(struct mixed *mx);
+
+/* --- containers.c: these do nothing without WITH_CONTAINERS --- */
+void small_conts_create(struct mixed *mx);
+/* Start a program that changes a few of them until mx->stop. */
+void small_conts_change(struct mixed *mx);
+void small_conts_check(struct mixed *mx);
+void small_conts_destroy(struct mixed *mx);
 
 /* --- checks.c --- */
 /* Put the contents of a filler into buf. */

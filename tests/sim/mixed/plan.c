@@ -39,6 +39,9 @@ static const struct {
     [WITH_REBUILD] = {"rebuild", 45},
     [WITH_UNEQUAL] = {"unequal-engines", 50},
     [WITH_DEAD_DRIVE] = {"dead-drive", 75, .needs = 1u << WITH_REBUILD},
+    [WITH_RACKS] = {"racks", 40},
+    [WITH_CONTAINERS] = {"containers", 15},
+    [WITH_BUSY_RECOVERY] = {"busy-recovery", 35},
 };
 
 static uint32_t
@@ -153,6 +156,7 @@ cluster_draw(struct plan *p, uint64_t seed)
 	    .node_lease_s = 300,
 	    .rebuild_delay_s = rebuilds ? SOON_S : NEVER_S,
 	    .spare_nr = rebuilds ? draw(seed, "spare engine", 2) : 0,
+	    .rack_nr = plan_has(p, WITH_RACKS) ? 2 + draw(seed, "number of racks", 2) : 0,
 	    .secure = plan_has(p, WITH_ENCRYPTION),
 	    .encrypted = plan_has(p, WITH_ENCRYPTION),
 	    .roles = plan_has(p, WITH_ROLES) ? roles[draw(seed, "devices", 4)] : NULL,
