@@ -62,6 +62,7 @@ cont_unref(struct cont *cont)
 	client_hold_drop(cont->client, &cont->hold);
 	client_hold_drop(cont->client, &cont->sessions[0].hold);
 	client_hold_drop(cont->client, &cont->sessions[1].hold);
+	client_hold_drop(cont->client, &cont->sessions[2].hold);
 	pool_unref(cont->pool);
 	free(cont);
 }

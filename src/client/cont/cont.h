@@ -68,7 +68,7 @@ struct cont {
 	uint32_t renewing_gen;   /* fork_gen() of the process that is renewing it; 0 = none is */
 	uint8_t doubts_seen;     /* hold_doubts() at the last renewal */
 	bool evicted;            /* the handle is closed, and cannot be opened again */
-	struct cont_session sessions[2]; /* that of locks, and that of delegations */
+	struct cont_session sessions[3]; /* of locks, of delegations, and of open files */
 };
 
 /*

@@ -1,8 +1,9 @@
 /*
  * The client's side of sessions (proto/session.h, client/lib/for_dfs.h).
  *
- * A container handle has at most two sessions in a process: one for locks and receipts, and the
- * holder's for delegations and delayed changes. A fence of the second therefore costs no lock. Each
+ * A container handle has at most three sessions in a process: one for locks and receipts, the
+ * holder's for delegations and delayed changes, and one for open files. A fence of the second
+ * therefore costs no lock, and nobody fences the third. Each
  * is opened when the process first wants to hold something, and stays open. It has a hold of its
  * own, so it ends with the process even if others share the handle. The agent's lease keeps it
  * alive, and the client asks the service only before it grants something new or when an engine
@@ -16,6 +17,7 @@
 #include "client/cont/cont_internal.h"
 #include "client/event/event.h"
 #include "client/lib/delegation.h"
+#include "client/lib/opens.h"
 #include "proto/feature.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
@@ -37,7 +39,7 @@ enum {
 static struct cont_session *
 session_at(struct cont *cont, uint64_t id)
 {
-	return &cont->sessions[(id & SESSION_KINDS) != 0];
+	return &cont->sessions[session_is_of_opens(id) ? 2 : (id & SESSION_KINDS) != 0];
 }
 
 static int
@@ -275,6 +277,60 @@ session_check(struct op *op, struct cont *cont, uint64_t id)
 	if (ask)
 		open = session_renew(op, cont, id, 0, now_ns + BRIEF_MS * MS, NULL) != -DER_EVICTED;
 	return open ? 0 : -DER_EVICTED;
+}
+
+struct opens_call {
+	daos_handle_t coh;
+	struct dc_report report;
+};
+
+/* A rollback or an expired lease may have ended the session. */
+static int co_fn
+opens_report_op(struct op *op, void *arg)
+{
+	struct opens_call *c = arg;
+	struct cont *cont = cont_hdl_get(op->ctx->client, c->coh);
+	int rc = -DER_EVICTED;
+
+	if (cont == NULL)
+		return -DER_NO_HDL;
+	if ((pool_features(cont->pool) & FEAT_LEVEL_7) == 0)
+		rc = -DER_NOSYS;
+	op->deadline_ns = xs_now_fresh_ns(op->ctx->xs) + 2 * BRIEF_MS * MS;
+	for (int try = 0; rc == -DER_EVICTED && try < 2; try++) {
+		const struct cont_session *s = session_at(cont, SESSION_OF_OPENS);
+		const bool needless = s->id == 0 && c->report.map_ver == OPENS_NONE;
+
+		rc = s->id == 0 && !needless
+			 ? session_open(op, cont, SESSION_OF_OPENS, op->deadline_ns)
+			 : 0;
+		if (needless)
+			c->report = (struct dc_report){0};
+		else if (rc == 0)
+			rc = session_renew(op, cont, s->id, 0, op->deadline_ns, &c->report);
+	}
+	if (rc == 0 && atomic_load(&cont->pool->map_ver) < c->report.map_ver)
+		rc = pool_refresh(op, cont->pool, c->report.map_ver - 1);
+	if (rc == 0 && atomic_load(&cont->pool->map_ver) < c->report.map_ver)
+		rc = -DER_STALE;
+	cont_hdl_put(op->ctx->client, c->coh);
+	return rc;
+}
+
+int
+dc_opens_report(daos_handle_t coh, enum opens_report report, uint64_t *ticket)
+{
+	struct opens_call c = {.coh = coh, .report = {report, *ticket}};
+	int rc = op_run(NULL, opens_report_op, &c, sizeof(c));
+
+	*ticket = rc == 0 ? c.report.ticket : 0;
+	return rc;
+}
+
+void
+dc_impatient(bool on)
+{
+	((struct op *)co_local())->impatient = on;
 }
 
 /* --- fences --- */

@@ -222,6 +222,7 @@ struct op {
 	struct dc_deputy *deputy;         /* the same: dc_deputy_run() */
 	struct dc_note *notes;            /* the same: dc_noted() */
 	struct dc_receipt *receipt;       /* the same: dc_receipt_bind() */
+	bool impatient;                   /* the same: dc_impatient() */
 	struct tx *tx;                    /* client/tx: what it is part of, or NULL; */
 	daos_handle_t tx_pin;             /* pinned by this handle until the end */
 	int rc;

@@ -223,6 +223,8 @@ struct dfs_open {
 	_Atomic uint64_t wrote_ns; /* wall clock of the last write that is not settled; 0: none */
 	uint64_t user;             /* the registration's id, 0 if none, */
 	_Atomic uint64_t user_process; /* and whose it is */
+	_Atomic uint64_t asked_ns;     /* of the last request that got the open delegation */
+	_Atomic uint64_t unheard_ns;   /* when its home last did not answer */
 	uint64_t watch_ns;             /* when to renew the watch of a small file */
 	struct file_grant at_entry, at_home, writing;
 	_Atomic uint64_t write_ns; /* when it last asked for the write delegation; 0: it has none */

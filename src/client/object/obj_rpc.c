@@ -39,6 +39,7 @@ enum {
 	WAIT_LOG_FIRST_MS = 2000,
 	WAIT_LOG_NEXT_MS = 60000,
 	WITNESS_WAIT_MS = 10000,
+	IMPATIENT_MS = 1000,
 	LOCKED_PAUSE_NS = 1000000,
 	SHORT_BYTES = 384,
 	TAIL_MAX = 64,  /* pieces of inline data sent without a copy */
@@ -506,6 +507,14 @@ attempt_cap_get(struct attempt *at)
 	return rc;
 }
 
+static bool
+is_impatient(const struct obj_rpc *r)
+{
+	const struct op *outermost = co_local();
+
+	return !r->change && outermost != NULL && outermost->impatient;
+}
+
 /* Find the target, send. */
 static int co_fn
 attempt_run(struct attempt *at, enum verdict *ret_verdict)
@@ -533,6 +542,10 @@ attempt_run(struct attempt *at, enum verdict *ret_verdict)
 		rc = attempt_member(at, layout, &target);
 	if (rc != 0)
 		return rc;
+	if (is_impatient(r) && target.absent)
+		return -DER_DATA_LOSS;
+	if (is_impatient(r) && ctx_peer_doubted(ctx, target.rank, target.index + 1))
+		return -DER_UNREACH;
 	/* Its silence would take seconds. */
 	if (!target.absent)
 		target.absent = pool_rank_gone(r->op, r->obj->cont->pool, target.rank);
@@ -686,6 +699,9 @@ attempt_recover(struct attempt *at, enum verdict verdict, int rc)
 	if (r->no_wait && verdict == V_REFRESH &&
 	    (rc == -DER_UNREACH || (r->from == OBJ_FROM_ONE && rc != -DER_STALE)))
 		return rc;
+	if (is_impatient(r) && verdict != V_CAP && rc != -DER_STALE &&
+	    xs_now_ns(r->op->ctx->xs) - at->begin_ns > IMPATIENT_MS * 1000000ull)
+		return -DER_UNREACH;
 	if (rc == -DER_OVERLOAD_RETRY)
 		return attempt_overloaded(at);
 	if (r->obj->one_witness &&

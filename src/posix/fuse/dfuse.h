@@ -96,6 +96,19 @@ struct dfuse_conf {
 	enum { WB_AS_CONTAINER, WB_ON, WB_OFF, WB_ALL } write_behind;
 };
 
+/* What a volume has told the management service of its open files (renew.c). */
+struct opens {
+	_Atomic bool counted; /* the service knows that it may have some */
+	_Atomic bool reports; /* its pool takes reports */
+	_Atomic uint64_t used_ns, retry_ns;
+	_Atomic bool sending; /* whoever has set it may use the next three */
+	bool idle;            /* no report is needed until a file is opened */
+	uint64_t ticket, reported_ns;
+	/* Of the last round: */
+	_Atomic bool has_files;
+	uint64_t renewed_ns; /* all were renewed after this time */
+};
+
 /* A container within the mount. One without dfs is a directory above containers: the root, or a
  * pool. */
 struct volume {
@@ -120,6 +133,7 @@ struct volume {
 	uint64_t space_ns;
 	uint32_t holder_nr;            /* under the lock */
 	_Atomic uint64_t lock_session; /* in which the last of them took its lock */
+	struct opens opens;
 
 	struct catalog *catalog;          /* of its snapshots; NULL: it shows none */
 	void (*free)(struct volume *vol); /* of one that borrows its handles, or NULL */

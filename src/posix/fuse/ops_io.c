@@ -9,6 +9,7 @@
 #include "posix/fuse/atime.h"
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/pages/page_io.h"
+#include "posix/fuse/renew.h"
 #include "posix/fuse/takeover/takeover.h"
 #include "posix/fuse/charge.h"
 
@@ -148,6 +149,7 @@ handle_open(fuse_req_t req, struct node *n, dfs_obj_t *obj, struct fuse_file_inf
 		handle_release(h);
 		return EIO;
 	}
+	renewals_begin(n->vol);
 	tend_soon(d, false);
 	fi->direct_io = h->direct;
 	fi->keep_cache = 0;

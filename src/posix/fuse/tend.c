@@ -5,75 +5,11 @@
  */
 #include <stdlib.h>
 
-#include "posix/fuse/atime.h"
 #include "posix/fuse/pages/pages.h"
+#include "posix/fuse/renew.h"
 #include "posix/fuse/snapshots/snapshots.h"
-#include "posix/fuse/takeover/takeover.h"
 
-enum { STAMP_MS = 50, WIDE_TICK_MS = 4, TICK_MS = 1000, SWEEP_TICKS_MAX = 30, AT_ONCE = 16 };
-enum { LONG_OPEN_S = 3600 };
-
-struct renewal {
-	struct renewal *next;
-	dfs_obj_t *obj;
-	struct volume *vol;
-};
-
-struct renewals {
-	struct renewal *first;
-	size_t handle_nr;
-};
-
-static int
-renew_worker(void *arg, uint32_t worker)
-{
-	struct renewals *all = arg;
-	struct renewal *r;
-
-	while ((r = all->first) != NULL) {
-		all->first = r->next;
-		if (r->vol->d->leaving < LEAVING_PAUSED)
-			dfs_obj_renew(r->obj, NULL);
-		access_note(r->vol, r->obj, r->obj->flags);
-		dfs_release(r->obj);
-		volume_put(r->vol);
-		free(r);
-	}
-	return 0;
-}
-
-static void
-renewal_add(struct handle *h, void *arg)
-{
-	struct renewal *r = malloc(sizeof(*r));
-	struct renewals *all = arg;
-	/* A file that stays open for days is still in use. */
-	int flags = dfuse_now_ns() - h->opened_ns > LONG_OPEN_S * SECOND_NS
-			? h->flags & (O_ACCMODE | O_NOATIME)
-			: O_NOATIME;
-
-	all->handle_nr++;
-	if (r == NULL || dfs_dup(h->node->vol->dfs, h->obj, flags, &r->obj) != 0) {
-		free(r);
-		return;
-	}
-	r->vol = h->node->vol;
-	r->vol->refs++;
-	r->next = all->first;
-	all->first = r;
-	handle_save_locked(h); /* the last renewal has changed its grants */
-}
-
-/* Returns whether any file is open. */
-static bool
-renew_all(struct dfuse *d)
-{
-	struct renewals all = {0};
-
-	handles_visit(d, renewal_add, &all);
-	dc_together(all.handle_nr < AT_ONCE ? 1 : AT_ONCE, renew_worker, &all);
-	return all.handle_nr > 0;
-}
+enum { STAMP_MS = 50, WIDE_TICK_MS = 4, TICK_MS = 1000, SWEEP_TICKS_MAX = 30 };
 
 /* Returns whether orphans are left. */
 static bool

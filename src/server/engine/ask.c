@@ -291,11 +291,14 @@ sessions_ask_run(void *arg)
 	req.force = ask->q->force;
 	req.age_ms = ask->q->age_ms;
 	req.map_version = ask->q->map_ver;
+	req.opens = ask->q->opens;
+	req.only_ended = ask->q->only_ended;
 	rc = ask_service(ask->engine, OPC_MS_CONT_SESSIONS, &req.base,
 			 &delegs__sessions_rep__descriptor, &msg);
 	if (rc != 0)
 		return rc;
 	ask->q->kinds = ((const Delegs__SessionsRep *)msg)->kinds;
+	ask->q->opens_age_ms = ((const Delegs__SessionsRep *)msg)->opens_age_ms;
 	protobuf_c_message_free_unpacked(msg, NULL);
 	return 0;
 }

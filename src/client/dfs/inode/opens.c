@@ -15,6 +15,7 @@
 #include <daos/common.h>
 
 #include "client/dfs/delegation/table.h"
+#include "client/dfs/inode/keep.h"
 #include "client/dfs/inode/orphan.h"
 
 enum { MOVES_MAX = 100, LEAVING_PAUSE_NS = 100000 };
@@ -148,8 +149,10 @@ opening_end(dfs_t *dfs, struct opening *op, struct dfs_inode *inode)
 	op->note.sent = false;
 	if (inode != NULL && op->found) {
 		g = entry_grant_swap(inode, g);
-		if (!needs_home(inode) && !may_have_left(dfs, inode, &op->left_nr))
+		if (!needs_home(inode) && !may_have_left(dfs, inode, &op->left_nr)) {
 			kept_note(inode, op->began_ns);
+			inode->open->asked_ns = op->began_ns;
+		}
 	}
 	grant_close_later(dfs, inode != NULL ? inode->oid : (daos_obj_id_t){0}, g);
 }
@@ -210,6 +213,8 @@ home_ask(dfs_t *dfs, struct dfs_inode *inode, bool *ret_freed)
 	inode_unlock(inode);
 	grant_close_later(dfs, inode->oid, old);
 	*ret_freed = (call.flags & DELEG_FREED) != 0;
+	if (rc == -DER_UNREACH)
+		inode->open->unheard_ns = mono_ns();
 	return rc == -DER_NONEXIST || (rc == -DER_UNREACH && !inode->open->resumed)
 		   ? 0
 		   : daos_der2errno(rc);
@@ -273,8 +278,9 @@ keep_now(dfs_t *dfs, struct dfs_inode *inode, uint8_t *body)
 	return rc == 0 ? home_keep(dfs, inode, body) : rc;
 }
 
-int
-open_keep(dfs_t *dfs, struct dfs_inode *inode, uint8_t *body)
+/* for_use: a call on the file follows, which may succeed even if the renewal fails. */
+static int
+keep_if_due(dfs_t *dfs, struct dfs_inode *inode, uint8_t *body, bool for_use)
 {
 	struct dfs_open *o = inode->open;
 	uint64_t now_ns = mono_ns();
@@ -294,12 +300,32 @@ open_keep(dfs_t *dfs, struct dfs_inode *inode, uint8_t *body)
 		resumed_end(dfs, o);
 	if (rc == ENOENT)
 		return ESTALE;
+	if ((rc == 0 || rc == ENOTSUP) && o->unheard_ns < now_ns)
+		o->asked_ns = now_ns;
 	/* The data may be within reach while the directory is not. */
-	if (rc == 0 || (body == NULL && rc != ECANCELED && (o->kept || rc == ENOTSUP))) {
+	if (rc == 0 ||
+	    (body == NULL && rc != ECANCELED && ((for_use && o->kept) || rc == ENOTSUP))) {
 		kept_note(inode, now_ns);
 		return 0;
 	}
 	return rc;
+}
+
+int
+open_keep(dfs_t *dfs, struct dfs_inode *inode, uint8_t *body)
+{
+	return keep_if_due(dfs, inode, body, true);
+}
+
+uint64_t
+dfs_obj_keep(dfs_obj_t *obj)
+{
+	const struct dfs_open *o = obj->inode->open;
+	int rc = keep_if_due(obj->dfs, obj->inode, NULL, false);
+
+	/* EIO: its group is lost or down. One that returns waits for a later renewal. */
+	return rc == ESTALE || (rc == EIO && o->unheard_ns <= o->asked_ns) ? mono_ns()
+									   : o->asked_ns;
 }
 
 int

@@ -568,6 +568,22 @@ member_call(struct asking *g, const struct obj_target *target, uint32_t shard)
 	return rc;
 }
 
+/* Is a member of the group only down, so that it returns with its users? */
+static bool
+group_may_return(const struct call *c, uint32_t group)
+{
+	const struct pool_map *map = obj_layout_map(c->layout);
+	struct place_shard members[PLACE_SHARD_MAX];
+
+	if (place_group(map, c->obj->oid, &c->obj->shape, group, members) != 0)
+		return true;
+	for (uint32_t i = 0; i < c->obj->shape.group_size; i++)
+		if (!members[i].vacant &&
+		    pool_map_target_find(map, members[i].target_id).role == TGT_ROLE_IN)
+			return true;
+	return false;
+}
+
 /* The first member in service answers. Any member may have the open delegation of an entry, or
  * the read delegation of a directory. */
 static int co_fn
@@ -598,7 +614,11 @@ ask_fn(struct call *c)
 		if (rc != 0 || !asks_all || (g->q->flags & DELEG_OPENED) != 0)
 			break;
 	}
-	return rc;
+	if (rc != -DER_NONEXIST || g->q->op != DELEG_FREE || !group_may_return(c, group))
+		return rc;
+	g->q->flags = DELEG_OPENED | DELEG_UNSURE;
+	g->q->files = 0;
+	return 0;
 }
 
 int

@@ -1,5 +1,6 @@
 /*
- * The reports of the mounts that hold delegations (server/object/delegation/README.md).
+ * The reports of the mounts that hold delegations, and of those that have open files
+ * (server/object/delegation/README.md).
  *
  * They stay in the leader's memory. A report is a lease, so a new leader knows all holders after
  * DELEG_REPORT_MS. It would have to wait that long for an idle mount, which sends nothing, so the
@@ -7,11 +8,14 @@
  */
 #include "server/mgmt/requests/svc_holders.h"
 
+#include <sys/param.h>
+
 #include <daos_errno.h>
 
 #include "proto/deleg_defs.h"
 #include "proto/feature.h"
 #include "proto/msg.h"
+#include "proto/opens_defs.h"
 #include "proto/session.h"
 #include "server/mgmt/state/state_fence.h"
 
@@ -52,6 +56,48 @@ idle_store(struct mgmt *mgmt, struct st_handle *session, bool idle)
 	return rc;
 }
 
+/* Such a report is no lease, so only stored idleness counts. */
+static int co_fn
+opens_report(struct mgmt *mgmt, struct st_handle *session, const Mgmt__SessionReq *req,
+	     Mgmt__SessionRep *rep)
+{
+	struct st_report *report = &session->report;
+	const uint64_t now_ns = xs_now_fresh_ns(mgmt->xs);
+	const bool follows = has_reported(mgmt, session) && req->idle_ticket != 0 &&
+			     req->idle_ticket == report->ticket;
+	const bool idle = req->confirmed_version == OPENS_NONE &&
+			  (session->idle || (follows && may_store_idle(mgmt)));
+
+	if (req->confirmed_version == OPENS_FIRST)
+		report->renewed_ns = now_ns;
+	else if (follows && req->confirmed_version != OPENS_SOME)
+		report->renewed_ns = report->heard_ns;
+	report->heard_ns = now_ns;
+	rep->ticket = report->ticket = idle ? 0 : env_rand_u64(xs_env(mgmt->xs)) | 1;
+	rep->map_version = session->pool->map_version;
+	return idle != session->idle ? idle_store(mgmt, session, idle) : 0;
+}
+
+uint32_t
+ms_opens_age_ms(struct mgmt *mgmt, const struct st_cont *cont)
+{
+	const uint64_t now_ns = xs_now_fresh_ns(mgmt->xs);
+	const struct list *pos;
+	uint64_t age_ms = 0;
+
+	list_for_each (pos, &cont->sessions) {
+		const struct st_handle *h = list_entry(pos, const struct st_handle, link);
+
+		if (!session_is_of_opens(session_of_uuid(h->uuid)) ||
+		    (h->idle && !h->report.storing))
+			continue;
+		if (h->report.renewed_ns == 0)
+			return UINT32_MAX;
+		age_ms = MAX(age_ms, (now_ns - h->report.renewed_ns) / 1000000 + 1);
+	}
+	return MIN(age_ms, UINT32_MAX);
+}
+
 /* The ticket keeps a report of idleness that arrives late from undoing a newer report. */
 int co_fn
 ms_holder_report(struct mgmt *mgmt, struct st_handle *session, const Mgmt__SessionReq *req,
@@ -63,6 +109,8 @@ ms_holder_report(struct mgmt *mgmt, struct st_handle *session, const Mgmt__Sessi
 
 	if (report->storing)
 		return -DER_AGAIN;
+	if (session_is_of_opens(session_of_uuid(session->uuid)))
+		return opens_report(mgmt, session, req, rep);
 	report->heard_ns = xs_now_fresh_ns(mgmt->xs);
 	report->ticket = idle ? 0 : env_rand_u64(xs_env(mgmt->xs)) | 1;
 	if (req->confirmed_version > report->confirmed_ver)

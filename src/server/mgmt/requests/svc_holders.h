@@ -11,5 +11,7 @@ int co_fn ms_holder_report(struct mgmt *mgmt, struct st_handle *session,
  * delegs.SessionsReq. */
 uint64_t ms_holders_unknown(struct mgmt *mgmt, const struct st_cont *cont, uint32_t age_ms,
 			    uint32_t map_ver);
+/* Return delegs.SessionsRep.opens_age_ms. */
+uint32_t ms_opens_age_ms(struct mgmt *mgmt, const struct st_cont *cont);
 
 #endif

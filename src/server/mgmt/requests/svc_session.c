@@ -278,7 +278,9 @@ svc_cont_sessions(struct mgmt *mgmt, struct ms_req *req)
 		return -DER_INVAL;
 	pool = state_pool(mgmt->st, msg->pool.data);
 	cont = pool != NULL ? state_cont(pool, msg->cont.data) : NULL;
-	if (cont != NULL)
+	if (cont != NULL && msg->opens)
+		rep->opens_age_ms = ms_opens_age_ms(mgmt, cont);
+	else if (cont != NULL)
 		rep->kinds = ms_holders_unknown(mgmt, cont, msg->age_ms, msg->map_version);
 	req->reply = &rep->base;
 	return cont != NULL && msg->fence != 0 ? silent_fence(mgmt, cont, msg->fence, msg->force)

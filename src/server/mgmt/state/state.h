@@ -315,6 +315,7 @@ struct st_handle {   /* of a pool, or of a container (cont != NULL) */
 	/* A session's last report. Only the leader has it (requests/svc_holders.c). */
 	struct st_report {
 		uint64_t heard_ns, ticket;
+		uint64_t renewed_ns; /* its mount has renewed all open files since then */
 		uint32_t confirmed_ver;
 		bool storing; /* a command is under way that sets or clears idle */
 	} report;

@@ -349,6 +349,8 @@ obj_delegs_admit(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont
 	struct record *r;
 	int rc;
 
+	if ((head->note.flags & NOTE_UNOPENED) != 0)
+		opens_inquire(svc, cont, NULL);
 	/* A member that is resyncing has granted nothing, and the others enforce. */
 	if (!deleg_possible(oid) || (dtx_redundant(oid) && !dtx_may_answer(svc->dtx, cont->pool)))
 		return 0;

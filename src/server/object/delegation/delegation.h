@@ -52,6 +52,9 @@ struct delegs_question {
 	uint32_t age_ms; /* else: which SESSION_KINDS have the sessions that are at least so old? */
 	uint32_t map_ver; /* and have not confirmed this map, unless it is 0 */
 	uint64_t kinds;
+	bool only_ended; /* fence no session that is merely silent */
+	bool opens;      /* only ask for opens_age_ms, as in delegs.SessionsRep */
+	uint32_t opens_age_ms;
 };
 
 /* Ask the service about sessions. The engine provides this, for obj_svc_ops.sessions

@@ -107,6 +107,8 @@ room_make(struct obj_delegs *t, uint64_t now_ns)
 		return;
 	if (is_within(now_ns, f->renewed_ns, DELEG_REOPEN_MS))
 		f->record->domain->crowded_ns = now_ns;
+	else if (f->renewed_ns > f->record->domain->crowded_ns) /* its mount may be paused */
+		f->record->domain->crowded_ns = f->renewed_ns;
 	file_deleg_free(t, f);
 }
 
@@ -191,50 +193,6 @@ was_incomplete(struct obj_svc *svc, const struct cont_shard *cont, uint64_t unti
 	       (d != NULL && is_within(now_ns, d->crowded_ns, ms));
 }
 
-bool
-opens_unknown(struct obj_svc *svc, const struct cont_shard *cont)
-{
-	return was_incomplete(svc, cont, cont->pool->map_ns, DELEG_REOPEN_MS);
-}
-
-static bool
-group_was_same(const struct cont_shard *cont, const struct obj_head *head,
-	       const struct pool_map *former)
-{
-	struct place_shard then[PLACE_SHARD_MAX];
-	struct oclass_shape shape;
-	struct dtx_group g;
-
-	if (dtx_group_of(cont, head->oid, head->shard, &g) != 0 ||
-	    oclass_shape(former, daos_obj_id2class(head->oid), cont->place_flags, &shape) != 0 ||
-	    shape.group_size != g.shape.group_size ||
-	    dtx_place(former, head->oid, &shape, head->shard / shape.group_size, then) != 0)
-		return false;
-	for (uint32_t m = 0; m < shape.group_size; m++)
-		if (then[m].target_id != g.members[m].target_id ||
-		    then[m].absent != g.members[m].absent)
-			return false;
-	return true;
-}
-
-/* opens_unknown() for one group. The many maps of a rebuild must not keep orphans from being freed.
- */
-static bool
-group_opens_unknown(struct obj_svc *svc, const struct cont_shard *cont, const struct obj_head *head)
-{
-	const struct pool_owners *o = &cont->pool->owners;
-
-	if (!opens_unknown(svc, cont))
-		return false;
-	if (cont->losses.nr > 0 || was_incomplete(svc, cont, o->opens_ns, DELEG_REOPEN_MS))
-		return true;
-	for (const struct former_layout *f = o->former; f < o->former + FORMER_LAYOUTS; f++)
-		if (f->map != NULL && is_within(xs_now_ns(svc->xs), f->until_ns, DELEG_REOPEN_MS) &&
-		    !group_was_same(cont, head, f->map))
-			return true;
-	return false;
-}
-
 static uint64_t *
 removal_slot(struct obj_delegs *t, daos_obj_id_t oid, uint64_t key)
 {
@@ -293,7 +251,7 @@ obj_delegs_refuse(struct obj_svc *svc, struct rpc_in *in, const struct cont_shar
 		return false;
 	key = dkey != NULL ? deleg_key(dkey) : DELEG_KEY_ALL;
 	r = record_of(svc, cont, oid, false);
-	if (opens_unknown(svc, cont))
+	if (opens_unknown(svc, cont, NULL))
 		return true;
 	if (r != NULL && r->file_nr[FILE_OPEN] > 0 && r->opener != user &&
 	    (dkey == NULL || others_open(t, r, key, user) ||
@@ -473,11 +431,11 @@ may_free(struct call *c)
 	users_tell(c, r, c->m.key);
 	users_tell(c, r, DELEG_KEY_ALL);
 	if (c->m.grant == DELEG_ONLY_ASK) {
-		if (opens_unknown(c->svc, c->cont))
+		if (opens_unknown(c->svc, c->cont, NULL))
 			c->rep.flags |= DELEG_OPENED | DELEG_UNSURE;
 		return;
 	}
-	if (group_opens_unknown(c->svc, c->cont, &c->m.head))
+	if (opens_unknown(c->svc, c->cont, &c->m.head))
 		c->rep.flags |= DELEG_OPENED;
 	if ((c->rep.flags & DELEG_OPENED) == 0)
 		c->svc->delegs.freed[file_hash(c) % DELEG_REMOVAL_SLOTS] = file_hash(c);
@@ -535,6 +493,8 @@ files_serve(struct call *c)
 		close_all(c);
 		return 0;
 	}
+	if (m->op == DELEG_FREE)
+		opens_inquire(c->svc, c->cont, m->grant == DELEG_ONLY_ASK ? NULL : &m->head);
 	/* The client has chosen this member by its map. */
 	if (c->in->map_ver != c->cont->pool->map_ver)
 		return -DER_AGAIN;

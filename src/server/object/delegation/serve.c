@@ -168,7 +168,8 @@ dir_get(struct call *c, struct record *r, uint64_t unknown, uint64_t now_ns)
 		record_changed(&c->svc->delegs, r, c->session);
 	r->asked = true;
 	visit_note(&r->uses, c->session, now_ns);
-	if ((r->file_nr[FILE_OPEN] > 0 && r->opener != c->m.user) || opens_unknown(c->svc, c->cont))
+	if ((r->file_nr[FILE_OPEN] > 0 && r->opener != c->m.user) ||
+	    opens_unknown(c->svc, c->cont, NULL))
 		c->rep.flags |= DELEG_OPENED;
 	if ((c->rep.flags & (DELEG_GRANTED | DELEG_UNCHANGED)) == DELEG_GRANTED &&
 	    (c->m.flags & (DELEG_NEW | DELEG_RECLAIM)) == 0)
@@ -272,6 +273,8 @@ get(struct call *c)
 		return -DER_INVAL;
 	if ((m->flags & DELEG_PART) != 0 && m->flags != (DELEG_PART | DELEG_EXTENDED))
 		return -DER_INVAL;
+	if ((m->flags & DELEG_WRITE) != 0)
+		opens_inquire(c->svc, c->cont, NULL);
 	/* The caller's next read would recall a holder of delayed changes anyway. */
 	r = home ? NULL : record_of(c->svc, c->cont, m->head.oid, false);
 	if (r != NULL && m->flags == DELEG_EXTENDED && others_hold(c, r, xs_now_ns(c->svc->xs)))

@@ -28,7 +28,10 @@ struct domain {
 	    since_ns; /* delegations from before then are not in the table; 0: there are none */
 	bool asking, asked;
 	uint64_t ask_ns; /* when the service may be asked again */
-	uint64_t kinds;  /* SESSION_KINDS of the sessions that may have such delegations */
+	/* Every mount has renewed all its open files since the first; the service may be asked
+	 * about that again at the second. */
+	uint64_t opens_renewed_ns, opens_ask_ns;
+	uint64_t kinds; /* SESSION_KINDS of the sessions that may have such delegations */
 };
 
 /* When it was last used, and when by somebody else than that user. */
@@ -193,6 +196,13 @@ void co_fn writer_fence(struct obj_svc *svc, struct cont_shard *cont, struct del
 /* May the pool's shards change their owners at any moment? The target then grants nothing. */
 bool move_is_near(const struct pool_shard *pool, uint64_t now_ns);
 
+/* --- reopen.c --- */
+
+/* May there be open delegations that the table lacks? With head, only its group counts. */
+bool opens_unknown(struct obj_svc *svc, const struct cont_shard *cont, const struct obj_head *head);
+/* Ask the service if only its answer is missing for opens_unknown() to end. */
+void co_fn opens_inquire(struct obj_svc *svc, struct cont_shard *cont, const struct obj_head *head);
+
 /* --- files.c --- */
 
 /* Grant or renew a delegation like this one. NULL: no memory. */
@@ -201,8 +211,6 @@ struct file_deleg *file_deleg_add(struct obj_delegs *t, const struct file_deleg 
 /* End it if it exists. Returns whether a FREE was waiting for it. */
 bool file_deleg_end(struct obj_delegs *t, const struct domain *d, uint64_t user, uint64_t grant);
 void file_delegs_clear(struct obj_delegs *t, const struct domain *d);
-/* May there be open delegations that the table lacks? */
-bool opens_unknown(struct obj_svc *svc, const struct cont_shard *cont);
 /* Return those of the files at a home that no other user is writing. */
 uint64_t files_unwritten(struct call *c, struct record *r, uint64_t files);
 /* May the table lack write delegations of wide directories? */
