@@ -17,6 +17,7 @@
 
 #include <daos/common.h>
 
+#include "client/object/sharing/obj_lock.h"
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/takeover/takeover.h"
 
@@ -234,7 +235,7 @@ store(dfs_obj_t *obj, struct locks *locks, const struct locks *next,
 
 	for (uint32_t i = 0; same && i < nr; i++)
 		same = range_cmp(&old[i], &v[i]) == 0;
-	if (rc == 0 && !same && obj->dfs->amode != O_RDONLY) {
+	if (rc == 0 && !same && locks->session != 0) {
 		rc = dfs_locks_set(obj, &(struct dfs_locks){locks->session, v, nr, old, old_nr},
 				   wanted, ret_other);
 		locks->unstored = rc == EAGAIN ? locks->unstored : rc != 0;
@@ -517,13 +518,20 @@ struct refusal {
 	struct dfs_range_lock other;
 };
 
-/* A mount that cannot write keeps its locks to itself, and needs no session. */
+/* Nobody changes a snapshot, and a pool of an earlier release stores no locks of readers. */
+static bool
+locks_are_local(const struct volume *vol)
+{
+	return vol->dfs->amode == O_RDONLY &&
+	       (vol->dfs->epoch != 0 || !dc_cont_has_reader_locks(vol->coh));
+}
+
+/* Local locks have no session. */
 static int
 session_of(struct volume *vol, uint64_t *ret_session)
 {
 	*ret_session = 0;
-	return vol->dfs->amode == O_RDONLY ? 0
-					   : daos_der2errno(dc_session_get(vol->coh, ret_session));
+	return locks_are_local(vol) ? 0 : daos_der2errno(dc_session_get(vol->coh, ret_session));
 }
 
 static int
@@ -918,7 +926,7 @@ test_once(struct handle *h, const struct lock *wanted, struct refusal *r)
 	locks_leave(h->node, locks);
 	if (blocker != NULL)
 		return EAGAIN;
-	if (h->node->vol->d->conf.read_only) /* no other node's lock would refuse this one */
+	if (locks_are_local(h->node->vol)) /* no other node's lock would refuse this one */
 		return 0;
 	rc = dfs_lock_test(h->obj, session, &wanted->range, &r->other);
 	r->other.pid = 0; /* another node's means nothing here */

@@ -35,8 +35,7 @@ name_remember(struct node *n)
 	struct dir_name *name;
 	dfs_obj_t *dir;
 
-	if (conf->local_locks || conf->read_only || n->vol->cache.coherent ||
-	    dfs_obj_parent(n->obj, &dir, text) != 0)
+	if (conf->local_locks || n->vol->cache.coherent || dfs_obj_parent(n->obj, &dir, text) != 0)
 		return NULL;
 	name = malloc(sizeof(*name) + strlen(text) + 1);
 	if (name != NULL) {

@@ -351,9 +351,7 @@ volume_home(struct dfuse *d, char *err, size_t err_len)
 	}
 	if (rc == 0 && vol->dfs != NULL)
 		conf->read_only = vol->dfs->amode == O_RDONLY;
-	/* A read-only mount cannot store its locks. It sees them only to bring mappings up to date.
-	 */
-	if (rc == 0 && vol->dfs != NULL && conf->read_only && !others_may_write(vol))
+	if (rc == 0 && vol->dfs != NULL && vol->dfs->epoch != 0)
 		conf->local_locks = true;
 	volume_put(vol);
 	return rc;

@@ -18,10 +18,15 @@ enum {
 	LOCK_INODE_BYTES = 128,
 	LOCK_INODE_OID_OFF = 4,
 	LOCK_INODE_FLAGS_OFF = 88,
-	LOCK_INODE_FLAG = 1 << 4, /* the entry may have locks */
+	LOCK_INODE_FLAG = 1 << 4,      /* the entry may have locks */
+	LOCK_INODE_ELSEWHERE = 3 << 6, /* it only leads to the inode */
 
 	LOCKS_MAX = 16384,
 	LOCK_RECORDS_MAX = 4 * LOCKS_MAX, /* a release can split a lock */
+	/* The bounds of a holder that may not write, or has no room: */
+	READER_LOCKS_MAX = 1024,                          /* on one file */
+	READERS_LOCKS_MAX = LOCKS_MAX - READER_LOCKS_MAX, /* with those of the others */
+	READER_TARGET_LOCKS_MAX = 65536,                  /* on one target */
 };
 
 enum lock_flags { LOCK_F_EXCLUSIVE = 1, LOCK_F_FLOCK = 2, LOCK_F_CLOSING = 4 };

@@ -1,6 +1,7 @@
 /*
  * OPC_OBJ_LOCK, which goes to the leader of a file's entry. server/object/locks/README.md explains
- * the protocol. -DER_NONEXIST: the entry is not that file's, lacks LOCK_INODE_FLAG, or has changed.
+ * the protocol. -DER_NONEXIST: the entry is not that file's, or has changed. Without FEAT_LEVEL_7
+ * it also needs LOCK_INODE_FLAG.
  */
 #ifndef PROTO_LOCK_PROTO_H
 #define PROTO_LOCK_PROTO_H

@@ -232,6 +232,7 @@ obj_update_lead(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
 	    .dkey = &m->dkey,
 	    .iods = m->iods,
 	    .iod_nr = m->iod_nr,
+	    .gives_back = obj_locks_have_room(in, cont, m),
 	};
 	struct vos_cont *vos;
 	int rc;
@@ -412,6 +413,7 @@ keep_update(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m, stru
 	    .dkey = &m->dkey,
 	    .iods = m->iods,
 	    .iod_nr = m->iod_nr,
+	    .gives_back = obj_locks_have_room(in, cont, m),
 	};
 	struct vos_op op = {.kind = VOS_OP_UPDATE, .oid = io.oid, .dkey = &m->dkey};
 	struct obj_sums_in sums;
@@ -481,6 +483,8 @@ obj_keep_update_handle(struct rpc_in *in, void *arg)
 	dtx_commits_decode(in->body, in->body_len, &commits);
 	rc = obj_rw_decode(commits.rest, commits.rest_len, &scratch, &m);
 	obj_changes_only(in, &m.dkey);
+	/* The leader has checked what a reader may store. */
+	((struct obj_frame *)in->priv)->of_locks = rc == 0 && obj_locks_are_all(&m);
 	if (rc == 0)
 		rc = keep_check(&m.head);
 	if (rc == 0)

@@ -16,6 +16,8 @@ struct obj_frame {
 	struct share_request share;
 	struct iovec late_reply; /* a copy, which is sent when share.debt is repaid */
 	bool remains;            /* a fetch from a lost group */
+	bool of_locks;           /* it changes only locks, which a reader may */
+	bool exempt;             /* see obj_locks_exempt() */
 	struct cont_update update;
 	struct delegs_pass pass;
 	const daos_key_t *dkey;

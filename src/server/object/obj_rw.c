@@ -168,6 +168,7 @@ update_run(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m, struc
 	    .iod_nr = m->iod_nr,
 	    .opid = obj_opid(&m->head, &opid_buf),
 	    .order = &order,
+	    .gives_back = obj_locks_have_room(in, cont, m),
 	};
 	struct obj_flight flight = {.cont = cont, .head = &m->head, .dkey = &m->dkey};
 	struct vos_update *up;
@@ -294,8 +295,9 @@ obj_update_entered(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *
 		return rc;
 	if (!redundant)
 		map_ver = pool_plain_begin(cont->pool);
-	rc = quota_applies(cont) ? update_charged(svc, in, m, cont, bytes, ret_epoch)
-				 : update_admitted(svc, in, m, cont, bytes, 0, ret_epoch);
+	rc = quota_applies(cont) && !obj_locks_exempt(in, m)
+		 ? update_charged(svc, in, m, cont, bytes, ret_epoch)
+		 : update_admitted(svc, in, m, cont, bytes, 0, ret_epoch);
 	if (!redundant)
 		pool_plain_end(cont->pool, map_ver);
 	if (refused_for_room(rc))

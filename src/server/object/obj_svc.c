@@ -195,8 +195,9 @@ begin(struct obj_svc *svc, struct rpc_in *in, const struct obj_head *head, uint6
 		return rc;
 	if (oid_holds_atimes(head->oid))
 		rights = obj_atime_rights(in, rights, now_ns);
-	rc = cont_enter(svc->conts, head->cap_id, head->cap, head->cap_len, rights,
-			now_ns / 1000000, (rights & CAP_WRITE) != 0 ? &frame->update : NULL, &cont);
+	rc = cont_enter(svc->conts, head->cap_id, head->cap, head->cap_len,
+			frame->of_locks ? CAP_READ : rights, now_ns / 1000000,
+			(rights & CAP_WRITE) != 0 ? &frame->update : NULL, &cont);
 	/* What has copies goes on with the others, or waits until our devices work again. */
 	if (rc == -DER_IO && dtx_redundant(head->oid))
 		rc = -DER_SHUTDOWN;

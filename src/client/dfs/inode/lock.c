@@ -3,7 +3,8 @@
  *
  * The locks of a file are a value in its inode's entry, which the entry's leader changes
  * (server/object/locks). A lock names its holder's session. A client that meets the lock of a
- * silent session has that fenced, and then removes all of its locks.
+ * silent session has that fenced, and then removes all of its locks. A read-only mount has only
+ * shared locks, and waits until such a session has ended.
  */
 #include <errno.h>
 #include <stdlib.h>
@@ -17,7 +18,8 @@
 
 enum { FIRST_BYTES = 4096, CROWDED_MS = 1000, SWAP_REFUSED = -100 };
 
-static_assert((int)LOCK_INODE_FLAG == E_LOCKS && (int)LOCK_INODE_BYTES == DFS_INODE_BYTES,
+static_assert((int)LOCK_INODE_FLAG == E_LOCKS && LOCK_INODE_ELSEWHERE == (E_LINK | E_FORWARD) &&
+		  (int)LOCK_INODE_BYTES == DFS_INODE_BYTES,
 	      "format");
 
 static struct dfs_range_lock
@@ -32,14 +34,16 @@ lock_of(const struct lock_record *r)
 }
 
 static struct lock_record
-record_of(const struct dfs_range_lock *l, uint64_t client, uint64_t mount)
+record_of(const struct dfs_range_lock *l, uint64_t client, const dfs_t *dfs)
 {
+	const bool exclusive = l->exclusive && dfs->amode != O_RDONLY;
+
 	return (struct lock_record){.session = htole64(client),
-				    .mount = htole64(mount),
+				    .mount = htole64(dfs->id),
 				    .first = htole64(l->first),
 				    .last = htole64(l->last),
 				    .pid = htole32(l->pid),
-				    .flags = htole32((l->exclusive ? LOCK_F_EXCLUSIVE : 0) |
+				    .flags = htole32((exclusive ? LOCK_F_EXCLUSIVE : 0) |
 						     (l->is_flock ? LOCK_F_FLOCK : 0) |
 						     (l->closing ? LOCK_F_CLOSING : 0))};
 }
@@ -71,12 +75,13 @@ records_drop(struct locking *l, uint64_t client, const uint64_t *mount)
 static int
 holder_remove(dfs_t *dfs, struct locking *l, uint64_t client)
 {
+	const bool writes = dfs->amode != O_RDONLY;
 	uint32_t silent_ms = 0;
 	int rc = daos_der2errno(dc_cont_silence(dfs->coh, client, &silent_ms));
 
-	if (rc == 0 && silent_ms < SESSION_SILENT_MS)
+	if (rc == 0 && silent_ms < (writes ? SESSION_SILENT_MS : DC_CLIENT_ENDED))
 		return EAGAIN;
-	if (rc == 0 && l->takes)
+	if (rc == 0 && l->takes && writes)
 		rc = daos_der2errno(dc_session_fence(dfs->coh, client, false));
 	if (rc == 0)
 		records_drop(l, client, NULL);
@@ -130,7 +135,7 @@ swap_fn(struct edit *ed, void *arg)
 		return ENOLCK;
 	l->records = all;
 	for (uint32_t i = 0; i < l->own.nr; i++)
-		all[l->record_nr++] = record_of(&l->own.v[i], l->own.session, ed->dfs->id);
+		all[l->record_nr++] = record_of(&l->own.v[i], l->own.session, ed->dfs);
 	ed->more.values[0] = (struct value){LOCKS_AKEY, all, l->record_nr * sizeof(*all)};
 	ed->more.value_nr = 1;
 	ed->e.flags = l->record_nr > 0 ? ed->e.flags | E_LOCKS : ed->e.flags & ~E_LOCKS;
@@ -162,14 +167,28 @@ lock_send(struct slot s, void *arg)
 	return dc_obj_lock(s.oh, s.key, a->req, a->rep);
 }
 
+/* Find the file's entry and flag it. For a reader the target sets the flag. */
+static int
+entry_prepare(dfs_obj_t *obj)
+{
+	struct dfs_entry e;
+	int rc;
+
+	if (obj->dfs->amode != O_RDONLY)
+		return inode_edit(obj->dfs, obj->inode, 0, flag_fn, NULL);
+	rc = inode_read(obj->dfs, obj->inode, DAOS_TX_NONE, &(struct entry_more){.fresh = true}, &e,
+			NULL);
+	return rc == ENOENT ? ESTALE : rc;
+}
+
 /* Ask the leader of the file's entry, wherever that is now. */
 static int
 leader_ask(dfs_obj_t *obj, const struct lock_req *req, struct lock_rep *ret_rep)
 {
-	bool flagged = (inode_entry(obj->inode).flags & E_LOCKS) != 0;
+	bool ready = obj->dfs->amode == O_RDONLY || (inode_entry(obj->inode).flags & E_LOCKS) != 0;
 
-	for (;; flagged = false) {
-		int rc = flagged ? 0 : inode_edit(obj->dfs, obj->inode, 0, flag_fn, NULL);
+	for (;; ready = false) {
+		int rc = ready ? 0 : entry_prepare(obj);
 		struct place p;
 
 		if (rc == 0)
@@ -209,13 +228,13 @@ merge(struct locking *l)
 {
 	static const struct dfs_range_lock none;
 	const struct dfs_locks *own = &l->own;
-	uint64_t mount = l->obj->dfs->id;
+	const dfs_t *dfs = l->obj->dfs;
 	struct lock_record *records =
 	    own->nr <= LOCK_RECORDS_MAX ? calloc(own->nr + 1, sizeof(*records)) : NULL;
 	struct lock_req req = {
 	    .op = l->wanted != NULL ? LOCK_OP_TAKE : LOCK_OP_RELEASE,
 	    .file = l->obj->oid,
-	    .wanted = record_of(l->wanted != NULL ? l->wanted : &none, own->session, mount),
+	    .wanted = record_of(l->wanted != NULL ? l->wanted : &none, own->session, dfs),
 	    .record_nr = own->nr,
 	    .records = records};
 	int rc;
@@ -223,12 +242,12 @@ merge(struct locking *l)
 	if (records == NULL)
 		return ENOLCK;
 	for (uint32_t i = 0; i < own->old_nr; i++) {
-		const struct lock_record old = record_of(&own->old[i], own->session, mount);
+		const struct lock_record old = record_of(&own->old[i], own->session, dfs);
 
 		req.digest += lock_digest(&old);
 	}
 	for (uint32_t i = 0; i < own->nr; i++)
-		records[i] = record_of(&own->v[i], own->session, mount);
+		records[i] = record_of(&own->v[i], own->session, dfs);
 	rc = merge_send(l, &req);
 	free(records);
 	return rc;
@@ -251,7 +270,7 @@ dfs_lock_wait(dfs_obj_t *obj, uint64_t session, const struct dfs_range_lock *wan
 {
 	const struct lock_req req = {.op = LOCK_OP_WAIT,
 				     .file = obj->oid,
-				     .wanted = record_of(wanted, session, obj->dfs->id),
+				     .wanted = record_of(wanted, session, obj->dfs),
 				     .waited_ms = waited_ms};
 	struct lock_rep rep = {0};
 	int rc = dc_cont_has_target_locks(obj->dfs->coh) ? leader_ask(obj, &req, &rep) : ENOTSUP;

@@ -87,14 +87,26 @@ dc_obj_lock(daos_handle_t oh, const char *key, const struct lock_req *req, struc
 	return op_run(NULL, lock_op, &l, sizeof(l));
 }
 
-bool
-dc_cont_has_target_locks(daos_handle_t coh)
+static bool
+has_feature(daos_handle_t coh, uint64_t feature)
 {
 	struct client *client = client_default();
 	struct cont *cont = client == NULL ? NULL : cont_hdl_get(client, coh);
-	bool has = cont != NULL && (pool_features(cont->pool) & FEAT_TARGET_LOCKS) != 0;
+	bool has = cont != NULL && (pool_features(cont->pool) & feature) != 0;
 
 	if (cont != NULL)
 		cont_hdl_put(client, coh);
 	return has;
+}
+
+bool
+dc_cont_has_target_locks(daos_handle_t coh)
+{
+	return has_feature(coh, FEAT_TARGET_LOCKS);
+}
+
+bool
+dc_cont_has_reader_locks(daos_handle_t coh)
+{
+	return has_feature(coh, FEAT_LEVEL_7);
 }

@@ -283,6 +283,9 @@ svc_cont_sessions(struct mgmt *mgmt, struct ms_req *req)
 	else if (cont != NULL)
 		rep->kinds = ms_holders_unknown(mgmt, cont, msg->age_ms, msg->map_version);
 	req->reply = &rep->base;
+	if (cont != NULL && msg->only_ended &&
+	    state_cont_session(mgmt->st, cont, msg->fence) != NULL)
+		return -DER_BUSY;
 	return cont != NULL && msg->fence != 0 ? silent_fence(mgmt, cont, msg->fence, msg->force)
 					       : 0;
 }

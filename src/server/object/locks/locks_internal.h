@@ -26,6 +26,8 @@ struct lock_call {
 	struct lock_file *file;
 	struct obj_lock m;
 	uint8_t inode[LOCK_INODE_BYTES]; /* as read with the records */
+	uint32_t inode_len;              /* the first release has stored shorter ones */
+	bool of_reader;                  /* the caller may not write */
 	struct lock_rep rep;
 };
 
@@ -40,6 +42,8 @@ int co_fn lock_records_write(struct lock_call *c, struct lock_record *records, u
 /* Return a stored lock that is in the way, apart from those of the session `fenced`; or NULL. */
 const struct lock_record *lock_blocker(const struct lock_file *f, const struct lock_record *wanted,
 				       uint64_t fenced);
+/* Return the count of a session's locks on this target. The target may forget it. */
+uint32_t *lock_session_count(struct obj_svc *svc, uint64_t session);
 void lock_session_heard(struct obj_svc *svc, uint64_t session);
 bool lock_session_alive(struct obj_svc *svc, uint64_t session);
 /* Before a LOCK_OP_TAKE: let the waiters that were called for this range go first. */

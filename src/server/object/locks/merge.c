@@ -59,6 +59,41 @@ digest_of(const struct lock_record *records, uint32_t nr, const struct lock_reco
 	return digest;
 }
 
+/* nr: the locks of the file after the change. */
+static bool
+is_within_reader_bounds(struct lock_call *c, uint32_t nr)
+{
+	const struct lock_req *req = &c->m.req;
+
+	return nr <= c->file->record_nr ||
+	       (req->record_nr <= (req->op == LOCK_OP_TAKE ? 1 : 2) * READER_LOCKS_MAX &&
+		nr <= READERS_LOCKS_MAX &&
+		*lock_session_count(c->svc, le64toh(req->wanted.session)) <
+		    READER_TARGET_LOCKS_MAX);
+}
+
+static uint32_t
+holder_lock_nr(const struct lock_call *c)
+{
+	uint32_t nr = 0;
+
+	for (uint32_t i = 0; i < c->file->record_nr; i++)
+		nr += lock_same_holder(&c->file->records[i], &c->m.req.wanted);
+	return nr;
+}
+
+static int co_fn
+records_store(struct lock_call *c, struct lock_record *all, uint32_t nr)
+{
+	const uint32_t before = holder_lock_nr(c);
+	int rc = lock_records_write(c, all, nr);
+	uint32_t *count = lock_session_count(c->svc, le64toh(c->m.req.wanted.session));
+
+	*count += holder_lock_nr(c);
+	*count -= before < *count ? before : *count;
+	return rc;
+}
+
 /* own NULL: the holder's locks stay as they are. */
 static int co_fn
 records_replace(struct lock_call *c, const struct lock_record *own)
@@ -66,6 +101,7 @@ records_replace(struct lock_call *c, const struct lock_record *own)
 	const struct lock_req *req = &c->m.req;
 	const struct lock_file *f = c->file;
 	struct lock_record *all = mem_calloc(f->record_nr + req->record_nr + 1, sizeof(*all));
+	struct obj_frame *frame = c->in->priv;
 	uint32_t nr = 0;
 
 	if (all == NULL)
@@ -76,8 +112,10 @@ records_replace(struct lock_call *c, const struct lock_record *own)
 			all[nr++] = *r;
 	for (uint32_t i = 0; own != NULL && i < req->record_nr; i++)
 		all[nr++] = own[i];
-	if (nr <= f->record_nr || nr <= (req->op == LOCK_OP_TAKE ? LOCKS_MAX : LOCK_RECORDS_MAX))
-		return lock_records_write(c, all, nr);
+	frame->exempt = is_within_reader_bounds(c, nr);
+	if (frame->exempt ||
+	    (!c->of_reader && nr <= (req->op == LOCK_OP_TAKE ? LOCKS_MAX : LOCK_RECORDS_MAX)))
+		return records_store(c, all, nr);
 	free(all);
 	c->rep.result = LOCK_TOO_MANY;
 	return 0;
@@ -129,6 +167,12 @@ merge_locked(struct lock_call *c, const struct lock_record *own)
 	return 0;
 }
 
+static bool
+is_exclusive(const struct lock_record *r)
+{
+	return (le32toh(r->flags) & LOCK_F_EXCLUSIVE) != 0;
+}
+
 static int co_fn
 own_receive(struct lock_call *c, struct lock_record *own)
 {
@@ -143,6 +187,8 @@ own_receive(struct lock_call *c, struct lock_record *own)
 	for (uint32_t i = 0; rc == 0 && i < c->m.req.record_nr; i++)
 		if (!lock_same_holder(&own[i], &c->m.req.wanted))
 			rc = -DER_INVAL;
+		else if (c->of_reader && is_exclusive(&own[i]))
+			rc = -DER_NO_PERM;
 	return rc;
 }
 
@@ -170,6 +216,28 @@ merge(struct lock_call *c)
 	return rc;
 }
 
+/* A reader changes only its own locks, which are shared, and removes those of ended sessions. */
+static int co_fn
+reader_check(struct lock_call *c)
+{
+	struct lock_req *req = &c->m.req;
+	struct delegs_question q = {.fence = req->fenced, .only_ended = true};
+	const uint64_t session = cont_cap_session(c->svc->conts, c->m.head.cap_id);
+	int rc;
+
+	if ((pool_map_features(c->cont->pool->map) & FEAT_LEVEL_7) == 0 ||
+	    is_exclusive(&req->wanted))
+		return -DER_NO_PERM;
+	if (req->op == LOCK_OP_WAIT)
+		return 0;
+	if (session == 0 || session != le64toh(req->wanted.session))
+		return -DER_NO_PERM;
+	rc = req->fenced != 0 ? c->svc->ops->sessions(c->svc->ops_arg, c->cont, &q) : 0;
+	if (rc == -DER_BUSY)
+		req->fenced = 0;
+	return rc == 0 || rc == -DER_BUSY ? 0 : -DER_AGAIN;
+}
+
 static int co_fn
 call_begin(struct lock_call *c)
 {
@@ -178,9 +246,13 @@ call_begin(struct lock_call *c)
 	if (rc != 0)
 		return rc;
 	obj_changes_only(c->in, &c->m.dkey);
+	((struct obj_frame *)c->in->priv)->of_locks = true;
 	rc = (c->m.req.op == LOCK_OP_WAIT ? obj_begin_cont : obj_begin)(c->svc, c->in, &c->m.head,
 									CAP_WRITE, &c->cont);
 	if (rc != 0)
+		return rc;
+	c->of_reader = !cont_cap_may_write(c->svc->conts, c->m.head.cap_id);
+	if (c->of_reader && (rc = reader_check(c)) != 0)
 		return rc;
 	if (c->in->map_ver > c->cont->pool->map_ver) /* this target may not know that it leads */
 		return -DER_AGAIN;

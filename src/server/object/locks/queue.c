@@ -38,6 +38,12 @@ is_recent(const struct obj_svc *svc, uint64_t then_ns)
 	return then_ns != 0 && xs_now_ns(svc->xs) - then_ns < ALIVE_MS * MS;
 }
 
+uint32_t *
+lock_session_count(struct obj_svc *svc, uint64_t session)
+{
+	return &session_slot(svc, session)->lock_nr;
+}
+
 void
 lock_session_heard(struct obj_svc *svc, uint64_t session)
 {
@@ -162,12 +168,14 @@ static bool co_fn
 holder_is_gone(struct lock_call *c)
 {
 	const struct lock_record *other = lock_blocker(c->file, &c->m.req.wanted, 0);
-	struct delegs_question q = {.fence = other != NULL ? le64toh(other->session) : 0};
+	struct delegs_question q = {.fence = other != NULL ? le64toh(other->session) : 0,
+				    .only_ended = c->of_reader};
 	struct lock_session *s = other != NULL ? session_slot(c->svc, q.fence) : NULL;
 
-	if (s == NULL || is_recent(c->svc, s->alive_ns) || is_recent(c->svc, s->asked_ns))
+	if (s == NULL || is_recent(c->svc, s->alive_ns) || is_recent(c->svc, s->asked_ns) ||
+	    (c->of_reader && is_recent(c->svc, s->reader_asked_ns)))
 		return false;
-	s->asked_ns = xs_now_ns(c->svc->xs);
+	*(c->of_reader ? &s->reader_asked_ns : &s->asked_ns) = xs_now_ns(c->svc->xs);
 	return !token_is_session(q.fence) ||
 	       c->svc->ops->sessions(c->svc->ops_arg, c->cont, &q) == 0;
 }
