@@ -31,8 +31,8 @@ servers() {
 }
 # Unmount $1 and wait until dfuse has closed the container, so that the caller can destroy it at once.
 unmount() {
-	local procs proc err deadline=$((SECONDS + 30))
-	procs=$(servers "$1")
+	local procs proc err device deadline=$((SECONDS + 30))
+	procs=$(servers "$1") device=$(mount_device "$(realpath -m "${1%/*}")/${1##*/}")
 	# The exit of dfuse stores delayed changes too, but nobody would hear of an error.
 	if ! err=$(LC_ALL=C sync -- "$1" 2>&1) && [[ $err = *"error syncing"* && $err != *"not connected"* ]]; then
 		complain "delayed changes in $1 are lost (${err##*: }); the log of dfuse, or syslog, names the files"
@@ -41,6 +41,11 @@ unmount() {
 	fi
 	err=$(fusermount3 -u "$1" 2>&1) || { complain "cannot unmount $1: $err"; return; }
 	for proc in $procs; do
+		for _ in {1..100}; do [ ! -e "$proc/exe" ] || sleep 0.02; done
+		if [ -e "$proc/exe" ] && err=$(mount_survivor "$1" "$device"); then
+			echo "clean-dfuse.sh: $err; end one of the two" >&2
+			return
+		fi
 		while [ -e "$proc/exe" ] && [ $SECONDS -lt $deadline ]; do sleep 0.02; done
 		[ ! -e "$proc/exe" ] || echo "clean-dfuse.sh: $1 is unmounted; dfuse (process ${proc#/proc/}) is still ending" >&2
 	done

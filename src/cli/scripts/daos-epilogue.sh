@@ -61,13 +61,13 @@ job_daemons() {
 }
 
 remove_mounts() {
-	local escaped dir err
-	local -a daemons dirs=()
+	local escaped dir err i
+	local -a daemons dirs=() devices=()
 	mapfile -t daemons < <(job_daemons)
 	# The last mount goes first, as it may be inside an earlier one. A lazy unmount also works while a program uses the mount.
 	while read -r _ escaped; do
 		printf -v dir %b "${escaped//\\/\\0}"
-		dirs+=("$dir")
+		dirs+=("$dir") devices+=("$(mount_device "$dir")")
 		# A dfuse whose mount is still in use ends only by SIGKILL, so its delayed changes are stored first.
 		as_user timeout -s KILL 10 sync -- "$dir" 2>/dev/null </dev/null
 		err=$(as_user timeout -s KILL 10 fusermount3 -uz -- "$dir" 2>&1 </dev/null) && continue
@@ -75,6 +75,9 @@ remove_mounts() {
 		rc=1
 	done < <(user_mounts | grep -vxFf "$record/mounts" | tac)
 	if ! wait_for 20 "${daemons[@]}"; then
+		for i in "${!dirs[@]}"; do
+			err=$(mount_survivor "${dirs[i]}" "${devices[i]}") && echo "$name: $err; ending it" >&2
+		done
 		stop "${daemons[@]}"
 		mapfile -t daemons < <(job_daemons) # a keeper may have started another dfuse just before its own end
 		stop "${daemons[@]}"

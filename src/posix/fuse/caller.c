@@ -281,3 +281,27 @@ caller_lock_call(pid_t tid)
 		return args[1] == F_OFD_SETLKW ? CALL_OF_DESCRIPTION : CALL_OF_PROCESS;
 	return number == SYSCALL_RUNNING ? CALL_RUNNING : CALL_UNKNOWN;
 }
+
+/* An entry has the thread, the second of the check, and the result. */
+enum caller_access
+caller_access(pid_t tid)
+{
+	static _Atomic uint64_t known[THREAD_SLOT_NR];
+	const uint64_t key = (uint64_t)tid << 32 | (uint32_t)(dfuse_now_ns() / SECOND_NS << 2);
+	const uint64_t entry = known[(uint32_t)tid % THREAD_SLOT_NR];
+	enum caller_access access = CALLER_HIDDEN;
+	unsigned long args[SYSCALL_ARG_NR];
+	char path[32], target;
+
+	if (tid == 0)
+		return CALLER_HIDDEN;
+	if ((entry & ~3ULL) == key)
+		return entry & 3;
+	snprintf(path, sizeof(path), "/proc/%d/exe", tid); /* it is guarded like the descriptors */
+	if (caller_syscall(tid, args) != SYSCALL_UNKNOWN)
+		access = CALLER_TRACED;
+	else if (readlink(path, &target, 1) >= 0)
+		access = CALLER_SEEN;
+	known[(uint32_t)tid % THREAD_SLOT_NR] = key | access;
+	return access;
+}

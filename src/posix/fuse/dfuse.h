@@ -157,6 +157,7 @@ struct opened {
 	_Atomic uint32_t drop_nr; /* notifications about its pages that are under way */
 	uint32_t refresh_nr;      /* requests that may be about to send one */
 	_Atomic bool overtaken; /* the kernel has heard of it since size_check_read() last failed */
+	_Atomic uint64_t notified_ns; /* when a notification last did so */
 	uint64_t refused_off,
 	    refused_end; /* of that read; a read within it is its second attempt */
 	bool shrunk;     /* its size has been too large, and no write has shown it right since */
@@ -179,7 +180,9 @@ struct opened {
 	_Atomic pid_t lowerer; /* the thread of dfuse that last got a size for that, and when */
 	_Atomic uint64_t lowered_ns;
 	uint32_t conflict_nr;       /* writebacks that have failed for a write of another node */
-	uint64_t mapped_generation; /* see pages/mapped.c */
+	uint64_t mapped_generation; /* see pages/mapped.c, also for the next two */
+	uint64_t ended_generation;
+	uint64_t polled_ns;      /* UINT64_MAX: a job is at it */
 	uint32_t mapped_drop_nr; /* requests for a drop of all pages that its job has yet to meet */
 	struct mapped_pages {    /* what was loaded or written back since the last fsync() */
 		uint64_t generation;
@@ -316,6 +319,7 @@ struct handle {
 	pid_t opener;         /* the thread */
 	uid_t uid;            /* who is charged for its writebacks; -1 after a takeover */
 	uint64_t opened_ns;
+	uint64_t ready_ns;    /* when its open had sent all notifications */
 	uint64_t checked_ns;  /* the strayed_ns of its file that its last lock has dealt with */
 	uint64_t flushed_ns;  /* when a descriptor of it was last closed */
 	uint32_t pin_nr;      /* requests that were answered early and still use it */
@@ -359,8 +363,7 @@ struct dfuse {
 	_Atomic uint64_t contested_ns[NAME_SLOT_NR]; /* until when; see gone.c */
 	_Atomic uint64_t mapping_ns; /* when a writable mapping last loaded or stored a page */
 	_Atomic uint64_t plain_readers[THREAD_SLOT_NR]; /* see mapped_read.c */
-	_Atomic bool has_mappings;                      /* some file may have a mapped_generation */
-	uint32_t mapping_check_nr;             /* jobs that may drop the pages of such a file */
+	uint32_t mapping_check_nr;             /* jobs that may drop the pages of a mapping */
 	_Atomic int found_fds[THREAD_SLOT_NR]; /* see pages/lower.c */
 	_Atomic uint32_t loss_nr;              /* how often delayed changes were lost */
 	_Atomic bool tending, tend_due, sweeping, sweep_due;
@@ -598,6 +601,14 @@ void request_insist(void);
 void request_interruptible(bool on);
 bool request_is_interrupted(void);
 
+/* --- ending.c --- */
+
+/* The mount is gone. End the process if it still waits for servers after a while, unless it has
+ * delayed changes to store. */
+void ending_watch(const struct dfuse *d);
+/* Call before d is freed. */
+void ending_unwatch(void);
+
 /* --- kernel_features.c --- */
 
 void init_amend(struct dfuse *d, const struct fuse_in_header *in, struct fuse_init_out *out);
@@ -634,6 +645,10 @@ enum { SYSCALL_UNKNOWN = -1, SYSCALL_RUNNING = -2 };
 long caller_syscall(pid_t tid, unsigned long ret_args[SYSCALL_ARG_NR]);
 /* Outside of jobs: the same, once the thread has begun to wait for its answer. */
 long caller_syscall_await(pid_t tid, unsigned long ret_args[SYSCALL_ARG_NR]);
+/* May dfuse read the descriptors of a thread, and its system call too? The answer may be a second
+ * old. */
+enum caller_access { CALLER_HIDDEN, CALLER_SEEN, CALLER_TRACED };
+enum caller_access caller_access(pid_t tid);
 /* What a thread waits for that has sent a request for a lock. */
 enum lock_call { CALL_UNKNOWN, CALL_RUNNING, CALL_OF_PROCESS, CALL_OF_DESCRIPTION };
 enum lock_call caller_lock_call(pid_t tid);

@@ -14,6 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/cleanup.h"
 #include "posix/fuse/start/start.h"
 #include "posix/fuse/takeover/takeover.h"
 
@@ -39,7 +40,7 @@ signals_mask(bool of_job)
 /* In the background: the child serves, the parent waits for one byte that says the mount works, or
  * for a reason. */
 static int
-run_background(const struct dfuse_conf *c)
+run_background(const struct dfuse_conf *c, const int *inherited)
 {
 	char err[512] = "";
 	char first;
@@ -54,6 +55,7 @@ run_background(const struct dfuse_conf *c)
 		int null = open("/dev/null", O_RDWR);
 
 		close(ready[0]);
+		inherited_close(inherited);
 		signals_mask(c->of_job);
 		dup2(null, STDIN_FILENO);
 		dup2(null, STDOUT_FILENO);
@@ -80,6 +82,8 @@ run_background(const struct dfuse_conf *c)
 int
 main(int argc, char **argv)
 {
+	CLEANUP(freep)
+	int *inherited = inherited_find(argv);
 	struct dfuse_conf conf = {0};
 	char err[512] = "";
 	int rc;
@@ -100,7 +104,7 @@ main(int argc, char **argv)
 	if (mountpoint_check(&conf) != 0 || servers_await(&conf) != 0)
 		return 1;
 	if (!conf.foreground)
-		return run_background(&conf);
+		return run_background(&conf, inherited);
 	signals_mask(conf.of_job);
 	rc = dfuse_run(&conf, -1, err, sizeof(err));
 	if (rc != 0)

@@ -161,6 +161,7 @@ session_serve(struct dfuse *d, char *err, size_t err_len)
 		fuse_session_unmount(d->session);
 	else
 		mountpoint_unmount(state_get()->device_fd, d->conf.mountpoint);
+	ending_watch(d);
 	if (notifies)
 		notifier_stop(d);
 	if (rc != 0)
@@ -232,6 +233,7 @@ dfuse_run(const struct dfuse_conf *conf, int ready_fd, char *err, size_t err_len
 	kernel_cache_free(d);
 	node_table_fini(d);
 	daos_fini();
+	ending_unwatch();
 	free(d);
 	return rc;
 }

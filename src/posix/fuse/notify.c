@@ -353,6 +353,7 @@ range_send(struct node *n, struct flush like)
 	n->opened->drop_nr++;
 	sent = enqueue_until(&d->range_notifier, &flush->notice, until_ns, NULL);
 	n->opened->overtaken = true;
+	n->opened->notified_ns = dfuse_now_ns();
 	n->opened->drop_nr--;
 	d->range_waiter_nr -= async;
 	return sent ? 0 : EIO;

@@ -128,8 +128,10 @@ node_attrs_drop(struct node *n)
 {
 	node_lock(n);
 	n->echo = false;
-	if (n->opened != NULL)
+	if (n->opened != NULL) {
 		n->opened->overtaken = true;
+		n->opened->notified_ns = dfuse_now_ns();
+	}
 	node_unlock(n);
 	fuse_lowlevel_notify_inval_inode(n->vol->d->session, node_id(n), -1, 0);
 }
@@ -310,9 +312,14 @@ file_getattr(fuse_req_t req, struct node *n, struct handle *h)
 	if (rc == 0)
 		size_lower(n, &state, h != NULL);
 	if (rc == 0)
-		rc = pages_refresh(n, &state, h != NULL && !h->direct ? FOR_READ : FOR_STAT);
+		rc = pages_refresh(n, &state,
+				   h == NULL   ? FOR_STAT
+				   : h->direct ? FOR_SEEK
+					       : FOR_READ);
 	if (rc == 0 && h != NULL && !h->direct && state.setting == NULL)
 		rc = eof_hole_drop(n, false);
+	if (rc == 0 && state.setting == NULL && (h == NULL || h->direct))
+		size_fall_await(n); /* a load may have begun to lower the size meanwhile */
 	if (rc != 0)
 		reply_rc(req, rc);
 	else

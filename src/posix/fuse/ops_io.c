@@ -253,8 +253,10 @@ open_now(fuse_req_t req, struct node *n, int flags, dfs_obj_t **ret_obj,
 	if (rc != 0)
 		return rc == ENOENT ? gone_error(n, ESTALE) : rc;
 	*ret_state = file_state_known(n, asks ? asked_ns : 0);
-	if (!cache->coherent)
+	if (!cache->coherent) {
+		size_fall_await(n);
 		node_attrs_check(n);
+	}
 	return 0;
 }
 
@@ -287,6 +289,7 @@ op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 		handle_release(handle_of(fi));
 	if (rc == 0) {
 		access_note(n->vol, n->obj, fi->flags);
+		handle_of(fi)->ready_ns = dfuse_now_ns();
 		if (fuse_reply_open(req, fi) == -ENOENT)
 			handle_release(handle_of(fi));
 	} else {

@@ -767,6 +767,8 @@ device_poll(void *arg)
 		return 0;
 	if (len >= 0 || errno != ENODEV)
 		atomic_store(&s->error, len < 0 ? errno : EIO);
+	else
+		ending_watch(w->d);
 	/* The next mount may get this one's device number before this process has ended. */
 	bypass_unmounted(w->d);
 	server_end(s);

@@ -1,7 +1,8 @@
 /*
  * The set-group-id bit and ACLs. Setting an ACL is a change of the mode, so it clears the bit of a
  * file in whose group the caller is not. The kernel says when, but only in a form of the request
- * that libfuse 3.14 cannot parse.
+ * that libfuse 3.14 cannot parse. If the caller's groups are unknown, a directory keeps the bit,
+ * which there gives its owner no rights.
  */
 #include <linux/capability.h>
 #include <stdio.h>
@@ -35,12 +36,12 @@ int
 setgid_before_acl(fuse_req_t req, struct node *n)
 {
 	struct stat st;
-	int rc;
+	int member, rc;
 
 	dfs_stat_known(n->obj, &st);
 	dfs_delay_stat(n->obj, &st);
-	if ((st.st_mode & S_ISGID) == 0 || caller_in_group(req, st.st_gid) == 1 ||
-	    is_privileged(req))
+	member = (st.st_mode & S_ISGID) != 0 ? caller_in_group(req, st.st_gid) : 1;
+	if (member == 1 || (member < 0 && S_ISDIR(st.st_mode)) || is_privileged(req))
 		return 0;
 	rc = delay_end(n);
 	st.st_mode &= ~(mode_t)S_ISGID;

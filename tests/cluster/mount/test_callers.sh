@@ -1,8 +1,8 @@
 # shellcheck shell=bash
-# Mounts whose dfuse cannot see its callers, because it has a PID namespace of its own.
+# Mounts whose dfuse cannot see its callers, because it has a PID namespace of its own, or may not trace them.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
-full_tests hidden_callers_succeed
+full_tests hidden_callers_succeed untraced_callers_are_safe hidden_callers_are_safe
 full_tests hidden_caller_is_interrupted hidden_caller_is_fenced
 
 setup() { qs --ranks 1 --size 1GiB --no-copy; }
@@ -22,6 +22,34 @@ hidden_callers_succeed() {
 	LD_PRELOAD=$prefix/lib64/libpil4dfs.so cp -r "$helpers/programs" plain/copy
 	diff -r "$helpers/programs" "$mnt/copy"
 	fusermount3 -u plain
+	wait "$pid"
+}
+
+uninspected() { # uninspected MOUNT CASE...
+	local case
+	for case in "${@:2}" mapping_remedies shrunk_mapping claim_remedies; do
+		python3 "$helpers/programs/uninspected.py" "$case" "$work/$1" "$mnt"
+	done
+}
+maps_direct_files() { printf '6.6\n%s\n' "$(uname -r)" | sort -CV; }
+
+untraced_callers_are_safe() {
+	maps_direct_files || skip "before Linux 6.6, all descriptors that can read are cached"
+	gcc -shared -fPIC -o untraced.so "$helpers/programs/untraced.c"
+	LD_PRELOAD=$work/untraced.so start-dfuse.sh -m "$work/untraced" --pool tank --cont home
+	uninspected untraced untraced
+	unmount "$work/untraced"
+}
+
+hidden_callers_are_safe() {
+	maps_direct_files || skip "before Linux 6.6, all descriptors that can read are cached"
+	need_users
+	mount_hidden pod --multi-user
+	uninspected pod hidden
+	install -d -m 2770 -o "$user1" -g 4242 pod/shared
+	setpriv --reuid "$user1" --regid "$user1" --groups 4242 setfacl -m u:4243:r pod/shared
+	test -g "$mnt/shared"
+	fusermount3 -u pod
 	wait "$pid"
 }
 

@@ -21,7 +21,7 @@ check_contract() { # check_contract CONTAINER OPTION...
 	daos container destroy --force tank "$1"
 }
 
-contract_holds() { check_contract brief --histories 8 --races data replaced create rename appends counter; }
+contract_holds() { check_contract brief --histories 8 --races data replaced create rename appends counter pairs; }
 
 contract_whole_round() { check_contract plain; }
 
@@ -30,7 +30,7 @@ contract_with_write_behind() {
 	check_contract behind_all --calls 8000 --dfuse-option=--write-behind=all
 }
 
-contract_with_faults() { check_contract faults --calls 35000 --faults; }
+contract_with_faults() { check_contract faults --calls 40000 --faults; }
 
 contract_of_streams() {
 	check_contract streams --calls 2000 --histories 1 --races {killed,stopped}_{creator,writer,reader} --dfuse-option=--write-behind=on

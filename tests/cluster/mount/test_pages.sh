@@ -7,7 +7,7 @@ default_tests dirty_last_byte lock_gives_size shared_last_page unaligned_write_i
 default_tests shrunk_beside_writers async_writes_beside_reader appends_on_older_kernel
 default_tests neighbours_share_a_page mappings_take_turns
 default_tests mapping_restores_old_bytes mapping_without_copies copy_into_mapping fstat_refreshes_the_size
-full_tests turns_beside_dirty_pages rewritten_file_is_not_sparse
+full_tests reader_mapping_follows turns_beside_dirty_pages rewritten_file_is_not_sparse
 full_tests scattered_changes_beside_writer successor_keeps_dirty_pages punch_beside_mapping mapping_without_descriptor
 full_tests mapping_beyond_the_hashes writes_run_in_parallel delegation_decides_caching stalled_write lockers_after_truncation
 
@@ -18,6 +18,7 @@ setup() {
 pages() { python3 "$helpers/programs/pages.py" "${FUNCNAME[1]}" "$mnt" "$work/other"; }
 
 dirty_last_byte() { pages; }
+reader_mapping_follows() { pages; }
 lock_gives_size() { pages; }
 shared_last_page() { pages; }
 rewritten_under_dirty_page() { pages; }

@@ -47,6 +47,29 @@ def lock_gives_size():
         fcntl.lockf(own, fcntl.LOCK_UN)
 
 
+def reader_mapping_follows():
+    """A read-only mapping sees the first change of a quiet file at once, and all others by itself."""
+    def shows(mapping, byte):
+        give_up_at = time.monotonic() + 60
+        while mapping[:1] != byte and time.monotonic() < give_up_at:
+            time.sleep(0.1)
+        return mapping[:1] == byte
+
+    for size in 300_000, 5000:
+        path = Path(f"{there}.{size}")
+        path.write_bytes(b"a" * size)
+        time.sleep(9)  # a target that has started lately grants no delegation
+        with open(f"{here}.{size}", "rb") as file:
+            mapping = mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ)
+        assert mapping[:1] == b"a"
+        time.sleep(5)  # an unused delegation would end
+        other = opened(path, os.O_WRONLY)
+        os.pwrite(other, b"b", 0)
+        assert mapping[:1] == b"b" or (size == 5000 and shows(mapping, b"b"))
+        os.pwrite(other, b"c", 0)
+        assert shows(mapping, b"c")
+
+
 def write_records(rank):
     fd, reader = (opened((here, there)[rank % 2], flags) for flags in (os.O_RDWR, os.O_RDONLY))
     for _ in range(150):

@@ -21,7 +21,7 @@ is_quiet(const struct node *n, bool writes)
 	dfs_obj_known(n->obj, &known);
 	if ((known.e.flags & E_SMALL) == 0)
 		dfs_obj_cover(n->obj, true);
-	else if (!writes && caller_id(n->vol->d, request_tid()) != 0)
+	else if (!writes)
 		return true; /* a small file has only the delegation of its whole directory */
 	return dfs_data_trust(n->obj, &(struct dfs_trust){0});
 }
@@ -34,6 +34,15 @@ is_output(struct node *n, int flags)
 
 	return (flags & (O_APPEND | O_TRUNC)) != 0 || conf->atomic_append ||
 	       conf->parallel_writes || file_state_known(n, 0).size == 0;
+}
+
+/* Only a caller's descriptor lowers the kernel's size for sure (lower.c), and only its system call
+ * shows a read beside a cached write (eof_hole.c). */
+static bool
+caller_may_cache(const struct node *n, bool writes)
+{
+	return !others_may_write(n->vol) || caller_access(caller_id(n->vol->d, request_tid())) >=
+						(writes ? CALLER_TRACED : CALLER_SEEN);
 }
 
 bool
@@ -53,5 +62,6 @@ opens_direct(struct node *n, int flags)
 		return false;
 	if (!d->direct_maps)
 		return writes && (flags & O_APPEND) != 0 && d->conf.atomic_append;
-	return (writes && is_output(n, flags)) || !is_quiet(n, writes);
+	return (writes && is_output(n, flags)) || !is_quiet(n, writes) ||
+	       !caller_may_cache(n, writes);
 }

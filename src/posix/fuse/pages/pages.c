@@ -106,11 +106,21 @@ is_left_to_answer_locked(const struct node *n, uint64_t size)
 	       list_empty(&n->opened->page_ios);
 }
 
+/* With the smaller size the kernel would clear the rest of the last page, which sendfile() may have
+ * in its pipe. lower.c drops that page only for cached handles. */
+static bool
+must_cut_locked(const struct node *n)
+{
+	return n->size.too_large && n->paged && n->opened->reader_nr > 0 &&
+	       n->opened->cached_nr == 0;
+}
+
 /* The version counts only once the pages are gone, because other requests rely on it at once. */
 static int
 refresh_once(struct node *n, struct file_state *state, enum refresh_for purpose)
 {
-	bool checks = purpose != FOR_STAT && others_may_write(n->vol), stale, paged, left, alone;
+	const bool checks = purpose != FOR_STAT && purpose != FOR_SEEK && others_may_write(n->vol);
+	bool stale, paged, left, alone, cuts;
 	struct opened *o = n->opened;
 	uint32_t io_nr, distrust_nr;
 	uint64_t least;
@@ -122,7 +132,9 @@ refresh_once(struct node *n, struct file_state *state, enum refresh_for purpose)
 	if (state->asked_ns == 0)
 		state->size = n->size.newest;
 	size_found_locked(n, state->size, state->asked_ns);
-	left = rc == 0 && purpose != FOR_MAPPING && is_left_to_answer_locked(n, state->size);
+	cuts = purpose != FOR_SEEK && must_cut_locked(n);
+	left =
+	    rc == 0 && purpose != FOR_MAPPING && !cuts && is_left_to_answer_locked(n, state->size);
 	alone = left && !is_being_written_locked(o) && !has_other_askers_locked(o);
 	if (checks && n->paged && o->lock_session == 0 && has_other_askers_locked(o))
 		left = false; /* if the answer were overtaken, the old pages would be read */
@@ -144,7 +156,7 @@ refresh_once(struct node *n, struct file_state *state, enum refresh_for purpose)
 		node_outdated(n);
 	if (left || rc != 0)
 		return rc;
-	if (paged && (stale || state->size > least))
+	if (paged && (stale || cuts || state->size > least))
 		rc = pages_evict(n, stale ? 0 : (off_t)least, 0);
 	if (rc == 0 && state->size > least)
 		rc = size_raise(n, state->size, state->asked_ns);

@@ -15,6 +15,7 @@ struct file_state {
 
 enum refresh_for {
 	FOR_STAT,    /* only the size matters, and the answer has it */
+	FOR_SEEK,    /* the same, and the kernel has to take that answer */
 	FOR_READ,    /* the pages matter too */
 	FOR_MAPPING, /* both matter, and the answer has no size */
 };
@@ -157,9 +158,9 @@ uint64_t pages_generation(struct node *n, bool obtain);
 void mapping_note(struct node *n, uint64_t generation, off_t written_off, size_t written_len);
 /* At fsync(), drop the pages unless one delegation covers them all. */
 int mapping_synced(struct node *n);
-/* Keep those delegations in use, and drop the pages of the ones that have ended. A recall waits for
- * that, for a second at most. */
-void mappings_maintain(struct dfuse *d, bool waits);
+/* Keep those delegations in use, and those of files that are open only for reading. Drop the pages
+ * of the ones that have ended. A recall waits for that, for a second at most. */
+void mappings_maintain(struct dfuse *d, bool of_recall);
 
 /* --- mapped_read.c --- */
 

@@ -167,7 +167,7 @@ raise_locked(struct node *n, uint64_t size)
 		eof_hole_note_locked(n, from, size);
 	s->most = MAX(s->most, size);
 	job_wake(&o->raise_nr);
-	if (rc == 0 && o->cached_nr > 0) {
+	if (rc == 0 && (o->cached_nr > 0 || n->paged)) {
 		node_unlock(n);
 		rc = pages_evict(n, (off_t)from, (off_t)(size - from));
 		node_lock(n);
@@ -334,15 +334,19 @@ size_written_locked(struct node *n, uint64_t off, uint64_t at, uint64_t len)
 	n->opened->shrunk |= at < off;
 }
 
-/* The lowest pages count, because the reader waits for those. */
+/* The lowest pages count, because the reader waits for those. Their second attempt may be on its
+ * way, and a notification for higher pages then overtakes it. */
 static void
-refusal_note_locked(struct opened *o, const struct page_io *load)
+refusal_note_locked(struct opened *o, const struct page_io *load, bool notifies)
 {
-	if (o->overtaken || (uint64_t)load->off < o->refused_off || o->refused_end == 0) {
+	const bool counts =
+	    o->overtaken || (uint64_t)load->off <= o->refused_off || o->refused_end == 0;
+
+	if (counts) {
 		o->refused_off = load->off;
 		o->refused_end = load->off + load->size;
 	}
-	o->overtaken = false;
+	o->overtaken = notifies && !counts;
 	o->setter = request_tid();
 	o->set_by_write = false;
 	o->set_ns = dfuse_now_ns();
@@ -355,18 +359,46 @@ is_undisturbed_locked(const struct opened *o, const struct page_io *load)
 	       (uint64_t)load->off >= o->refused_off && (uint64_t)load->off < o->refused_end;
 }
 
-/* Without the caller's descriptor, the short read itself has to lower the size. Beside writes,
- * dfuse knows only for a second attempt what has happened since the kernel asked. A page fault must
- * not fail, and may have zeros beyond the end. */
-static int
-short_read_check_locked(struct handle *h, const struct page_io *load, uint64_t end, bool *unsure)
+/* May a notification, or an answer with the old size, have come since the kernel sent this load? */
+static bool
+may_be_overtaken_locked(const struct handle *h)
 {
-	bool must_succeed = (!h->in_read || h->holder.keeps) && load->size <= (size_t)getpagesize();
-	struct opened *o = h->node->opened;
+	const struct node *n = h->node;
+	const uint64_t last_ns = MAX(n->size.shrunk_ns, n->opened->notified_ns);
 
-	*unsure |= is_being_written_locked(o) && !is_undisturbed_locked(o, load);
-	if (*unsure && !must_succeed) {
-		refusal_note_locked(o, load);
+	return n->opened->drop_nr > 0 ||
+	       (last_ns > h->ready_ns && request_began_ns() < last_ns + APPLY_MS * MS_NS);
+}
+
+/* The reader of a single page lowers the size itself, whenever it runs. A mapping has no right to a
+ * page beyond the end, so that load can fail for as long as the file is likely to grow again. */
+static bool
+is_cut_off_locked(const struct handle *h, const struct page_io *load, uint64_t end)
+{
+	const uint64_t shrunk_ns = h->node->size.shrunk_ns;
+
+	return h->direct && load->size <= (size_t)getpagesize() && end == (uint64_t)load->off &&
+	       shrunk_ns > h->ready_ns && dfuse_now_ns() < shrunk_ns + SECOND_NS;
+}
+
+/*
+ * Without the caller's descriptor, the short read itself has to lower the size. Beside writes,
+ * dfuse knows only for a second attempt what has happened since the kernel asked. A page fault must
+ * not fail, and may have zeros beyond the end. Through a direct handle it looks like sendfile(),
+ * which must get none, so it fails if both its attempts meet a truncation.
+ */
+static int
+short_read_check_locked(struct handle *h, const struct page_io *load, uint64_t end, bool found,
+			bool *unsure)
+{
+	struct opened *o = h->node->opened;
+	const bool overtaken = h->direct && may_be_overtaken_locked(h);
+	const bool must_succeed =
+	    (!h->in_read || h->holder.keeps) && load->size <= (size_t)getpagesize() && !overtaken;
+
+	*unsure |= (overtaken || is_being_written_locked(o)) && !is_undisturbed_locked(o, load);
+	if ((*unsure && !must_succeed) || is_cut_off_locked(h, load, end)) {
+		refusal_note_locked(o, load, found);
 		return EINTR;
 	}
 	if (!*unsure && o->drop_nr == 0)
@@ -408,7 +440,7 @@ size_check_read(struct handle *h, struct page_io *load, uint64_t end, uint64_t a
 		too_large = s->most != SIZE_UNKNOWN ? end < s->most : found;
 		unsure = rc == EBUSY || (rc == ENOENT && found);
 		if (rc == EBUSY || (rc == ENOENT && too_large))
-			rc = short_read_check_locked(h, load, end, &unsure);
+			rc = short_read_check_locked(h, load, end, found, &unsure);
 		else if (rc == ENOENT)
 			rc = 0;
 		if (rc == 0 && too_large) {

@@ -24,4 +24,9 @@ void mountpoint_unmount(int device_fd, const char *path);
 /* Wait up to c->wait_s for the agent and the servers. Returns 0, or 1 after printing the error. */
 int servers_await(const struct dfuse_conf *c);
 
+/* Return the inherited descriptors beyond the standard ones that no argument or variable names. The
+ * list ends with -1, and is NULL if it is empty. Call this before anything is opened. */
+int *inherited_find(char *const *argv);
+void inherited_close(const int *fds);
+
 #endif
