@@ -16,6 +16,7 @@ from killed import killed_writers
 from races import Violation
 
 WAIT_MAX_S = 180
+REOPEN_S = 15  # DELEG_REOPEN_MS
 
 
 def wait_until(condition, what):
@@ -49,7 +50,7 @@ class Mount:
 
 
 class Site:
-    """Three mounts of one container. Each has a client without a library, and one with."""
+    """Three mounts of one container. Each has a client without a library, and one with. Guests have mounts of their own."""
 
     def __init__(self, options):
         self.options, self.scratch, self.container = options, options.scratch, (options.pool, options.container)
@@ -62,6 +63,15 @@ class Site:
             if not os.path.exists(environment["LD_PRELOAD"]):
                 raise Violation(f"{environment['LD_PRELOAD']} does not exist")
             self.clients.append(Client(f"m{n}+{library}", self.mounts[n], environment))
+        self.reader = Client("read-only", Mount(f"{self.scratch}/read-only", [*command, "--read-only"]), {})
+        apart = ["unshare", "--pid", "--fork"]
+        if subprocess.run([*apart, "true"]).returncode != 0:
+            print("this machine allows no PID namespace, so dfuse can see the hidden client")
+            apart = []
+        if "CONTRACT_BEFORE_6_6" in os.environ:  # the manual's remedy
+            command = [*(word for word in command if not word.startswith("--write-behind")), "--disable-caching"]
+        self.hidden = Client("hidden", Mount(f"{self.scratch}/hidden", [*apart, *command]), {})
+        self.guests = [self.reader, self.hidden]
 
     def mount(self, name, container):
         """A further mount, which the caller stops."""
@@ -69,9 +79,9 @@ class Site:
 
     def stop(self):
         """The exit status of each dfuse."""
-        for client in self.clients:
+        for client in self.clients + self.guests:
             client.kill()
-        return [mount.stop() for mount in self.mounts]
+        return [mount.stop() for mount in self.mounts + [guest.mount for guest in self.guests]]
 
     def dmg(self, *words):
         return run("dmg", "-o", f"{self.options.system}/etc/daos_control.yml", *words)
@@ -141,6 +151,42 @@ def killed_engines(site, histories, random):
     site.wait_until_whole()
 
 
+def missed_restart(site, histories, random):
+    """All engines restart while a mount is paused for longer than they wait for a program without one. Its open files stay."""
+    user, remover = random.sample(site.clients[:len(site.mounts)], 2)
+    if random.random() < 0.5:
+        user = site.reader
+    sizes = {f"/kept{n}": random.choice([256, 65536]) for n in range(6)}
+    early = random.sample([*sizes], len(sizes) // 2)
+
+    def expect(wanted, client, *call):
+        site.call_nr += 1
+        if (got := client.make("", *call)) != wanted:
+            raise Violation(f"{client.name} {call}: expected {wanted!r:.50}, got {got!r:.50}")
+
+    for path, size in sizes.items():
+        expect(None, remover, "zeros", path, size)
+        expect(None, user, "open", "#" + path[1:], path, "RDONLY")
+    for path in early:
+        expect(None, remover, "unlink", path)
+    user.mount.process.send_signal(signal.SIGSTOP)
+    try:
+        for pid in site.engines():
+            os.kill(pid, signal.SIGKILL)
+        for path in sorted(sizes.keys() - early):
+            expect(None, remover, "unlink", path)
+        site.wait_until_whole()
+        for _ in range(REOPEN_S + 4):
+            os.statvfs(remover.mount.path)  # it makes the mount try its orphans again
+            time.sleep(1)
+    finally:
+        user.mount.process.send_signal(signal.SIGCONT)
+    yield
+    for path, size in sizes.items():
+        expect(bytes(size), user, "raw", "#" + path[1:])
+    expect([], user, "close_all")
+
+
 def restarted_engine(site, histories, random):
     ranks, restarted = f"--ranks={random.randrange(len(site.engines()))}", []
     thread = threading.Thread(target=lambda: restarted.extend(site.dmg("system", verb, ranks) for verb in ("stop", "start")))
@@ -197,4 +243,5 @@ def full_pool(site, histories, random):
 
 
 FAULTS = {fault.__name__: fault
-          for fault in (killed_mount, snapshot, killed_engines, full_quota, paused_mount, restarted_engine, full_pool, killed_writers)}
+          for fault in (killed_mount, snapshot, killed_engines, full_quota, paused_mount, restarted_engine, full_pool,
+                        killed_writers, missed_restart)}

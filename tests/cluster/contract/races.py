@@ -1,15 +1,18 @@
 """Calls that all clients make at once. The clients share one monotonic clock, so their calls can be ordered by it."""
 import bisect
+import contextlib
 import fcntl
 import os
 import random
 import signal
+import threading
 import time
 
 from calls import contents, pattern, with_file
 
 VERSION_NR, RECORD_NR, RECORD_BYTES = 6, 8, 700
 READ_PAUSE_S = 0.002
+REWRITE_NR = 100
 STREAM_NR, STREAM_BYTES = 72, 47008
 
 
@@ -22,7 +25,7 @@ class Register:
 
     def __init__(self, top, kind):
         self.top, self.path, self.kind = top, top + "/file", kind
-        self.fd = os.open(self.path, os.O_RDWR)
+        self.fd = os.open(self.path, os.O_RDONLY if os.statvfs(top).f_flag & os.ST_RDONLY else os.O_RDWR)
         self.write, self.read = getattr(self, "write_" + kind), getattr(self, "read_" + kind)
 
     def write_data(self, version):
@@ -120,6 +123,48 @@ class Parts:
             os.pwrite(fd, bytes([os.pread(fd, 1, 0)[0] + 1]), 0)
             getattr(fcntl, lock)(fd, fcntl.LOCK_UN)
 
+    def pair_write(self, fd, lock, last):
+        """The first byte and the last are equal whenever the lock is free."""
+        for version in range(1, RECORD_NR + 1):
+            getattr(fcntl, lock)(fd, fcntl.LOCK_EX)
+            os.pwrite(fd, bytes([version]), 0)
+            time.sleep(READ_PAUSE_S)
+            os.pwrite(fd, bytes([version]), last)
+            getattr(fcntl, lock)(fd, fcntl.LOCK_UN)
+
+    def pair_read(self, fd, lock, last):
+        pairs = []
+        for _ in range(RECORD_NR):
+            getattr(fcntl, lock)(fd, fcntl.LOCK_SH)
+            first = os.pread(fd, 1, 0)
+            time.sleep(2 * READ_PAUSE_S)
+            pairs.append((first, os.pread(fd, 1, last)))
+            getattr(fcntl, lock)(fd, fcntl.LOCK_UN)
+        return pairs
+
+    def rewrite(self, path, sizes):
+        for size in sizes:
+            with open(path, "wb") as file:
+                file.write(b"x" * size)
+            time.sleep(4 * READ_PAUSE_S)
+
+    def copies_with_zeros(self, path, done_path):
+        """Three threads copy the file with sendfile(). A copy may be short or fail."""
+        def copy(wrong):
+            while not os.path.exists(done_path):
+                with contextlib.suppress(OSError), open(path, "rb") as source, open(os.memfd_create("copy"), "rb") as target:
+                    while os.sendfile(target.fileno(), source.fileno(), None, 1 << 20):
+                        pass
+                    wrong += [True] * (0 in os.pread(target.fileno(), 1 << 20, 0))
+                time.sleep(READ_PAUSE_S)
+        wrong = []
+        threads = [threading.Thread(target=copy, args=[wrong]) for _ in range(3)]
+        for thread in threads:
+            thread.start()
+        for thread in threads:
+            thread.join()
+        return len(wrong)
+
     def write_own_bytes(self, fd, client, client_nr):
         for n in range(RECORD_NR):
             os.pwrite(fd, bytes([client + 1]), n * client_nr + client)
@@ -153,6 +198,10 @@ class Race:
         if kind in STREAMS:
             self.size = STREAM_NR * STREAM_BYTES
         self.first = self.random.choice(self.clients)
+        self.writers = self.clients + [site.hidden] * (kind != "rename")  # a hidden rename is an exception of the contract
+        self.clients = self.writers + [site.reader] * (kind in REGISTER_KINDS or kind in READINGS)
+        if kind in STREAMS:
+            self.clients = self.writers = site.clients
 
     def expect(self, wanted, client, *call):
         self.site.call_nr += 1
@@ -184,6 +233,8 @@ class Race:
             self.register()
         elif self.kind in STREAMS:
             self.stream(*STREAMS[self.kind])
+        elif self.kind in READINGS:
+            getattr(self, self.kind)()
         elif self.kind in CONTESTS:
             self.contest(*CONTESTS[self.kind])
         else:
@@ -206,7 +257,7 @@ class Race:
     def register(self):
         """A read returns no version before the last that was written when it began, and none that was begun after it."""
         self.succeed(self.at_once(lambda n: ("register_open", self.kind)))
-        writer, done_path = self.random.choice(self.clients), self.site.scratch + self.top
+        writer, done_path = self.random.choice(self.writers), self.site.scratch + self.top
         readers = [client for client in self.clients if client is not writer]
         for reader in readers:
             reader.begin(self.top, "register_read", done_path.encode())
@@ -289,6 +340,32 @@ class Race:
         self.succeed(self.at_once(lambda n: ("count_under_lock", "#file", lock)))
         self.all_read(bytes([RECORD_NR * len(self.clients)]).ljust(self.size, b"\0"))
 
+    def pairs(self):
+        """A reader with a shared lock sees no half of a change, even if it may not write."""
+        lock, writers = self.random.choice(["flock", "lockf"]), self.random.sample(self.writers, 2)
+        self.succeed(self.at_once(lambda n: ("open", "#file", "/file", "RDWR" if self.clients[n] in writers else "RDONLY")))
+        results = self.at_once(lambda n: ("pair_write" if self.clients[n] in writers else "pair_read", "#file", lock, self.size - 1))
+        for client, pairs in zip(self.clients, self.succeed(results)):
+            if any(first != last for first, last in pairs or []):
+                raise Violation(f"{client.name} read {pairs} under a shared {lock}")
+
+    def copies(self):
+        """A file that is being rewritten shows no zeros."""
+        writer, done_path = self.random.choice(self.site.clients), self.site.scratch + self.top
+        readers = [self.site.hidden, self.random.choice([client for client in self.clients[:3] if client.mount is not writer.mount])]
+        sizes = [self.random.randrange(50000, 100000) for _ in range(REWRITE_NR)]
+        self.expect(None, writer, "rewrite", "/file", sizes[:1])
+        for reader in readers:
+            reader.begin(self.top, "copies_with_zeros", "/file", done_path.encode())
+        try:
+            self.expect(None, writer, "rewrite", "/file", sizes)
+        finally:
+            open(done_path, "w").close()
+            results = [reader.end() for reader in readers]
+            os.unlink(done_path)
+        if any(results):
+            raise Violation(f"copies with zeros: {dict(zip((reader.name for reader in readers), results))}")
+
     def neighbours(self):
         """The clients write alternate bytes of one page."""
         self.succeed(self.at_once(lambda n: ("write_own_bytes", "#file", n, len(self.clients))))
@@ -310,4 +387,5 @@ STREAMS = {f"{fate}_{role}": (path, role != "reader", number)
            for fate, number in (("killed", signal.SIGKILL), ("stopped", signal.SIGSTOP))
            for role, path in (("creator", "/new"), ("writer", "/file"), ("reader", "/file"))}
 APPEND_FLAGS = "WRONLY|APPEND" if "CONTRACT_BEFORE_6_6" in os.environ else "RDWR|APPEND"  # docs/consistency.md, "Kernels"
-KINDS = [*REGISTER_KINDS, *CONTESTS, "appends", "counter", "neighbours", *STREAMS]
+READINGS = ["pairs", "copies"]
+KINDS = [*REGISTER_KINDS, *CONTESTS, *READINGS, "appends", "counter", "neighbours", *STREAMS]
