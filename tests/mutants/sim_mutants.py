@@ -784,7 +784,7 @@ MUTANTS = [
     ("an evicted handle goes on writing", "../client/cont/cont.c",
      "cont->evicted = true;", "", "leases"),
     ("fencing: a lock is taken without a fence", "../client/dfs/inode/lock.c",
-     "if (rc == 0 && l->takes)", "if (0)", "sessions-random"),
+     "if (rc == 0 && l->takes && writes)", "if (0)", "sessions-random"),
     ("fencing: delayed writes are broken without a fence", "../client/dfs/inode/recall.c",
      "if (dc_session_ended(dfs->coh, delayer, false))", "if (0)", "sessions-random"),
     ("fencing: a target serves a fenced session", "../server/cont/cont_revoked.c",

@@ -130,9 +130,19 @@ ours() { # is the dfuse there this system's? One that has ended is nobody's
 	done < <(grep -lsx dfuse /proc/[0-9]*/comm)
 }
 unmount() { # where this system is mounted, if it is; another one may be there when it is not
+	local device said shared=$prefix/share/daos/mount-points.sh
 	[ -e "$dir/run/mountpoint" ] || return 0
 	if mounted "$last_mnt" && ours "$last_mnt"; then
+		[ -e "$shared" ] || shared=$prefix/scripts/mount-points.sh
+		# shellcheck source=../scripts/mount-points.sh
+		. "$shared"
+		device=$(mount_device "$last_mnt")
 		fusermount3 "$@" "$last_mnt" || die "cannot unmount $last_mnt (is a program still using it?)"
+		for _ in {1..20}; do
+			said=$(mount_survivor "$last_mnt" "$device") || break
+			sleep 0.1
+		done
+		[ -z "$said" ] || echo "daos-local: $said; end one of the two" >&2
 	fi
 	mv "$dir/run/mountpoint" "$dir/etc/mountpoint"
 }

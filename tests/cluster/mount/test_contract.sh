@@ -30,7 +30,7 @@ contract_with_write_behind() {
 	check_contract behind_all --calls 8000 --dfuse-option=--write-behind=all
 }
 
-contract_with_faults() { check_contract faults --calls 40000 --faults; }
+contract_with_faults() { check_contract faults --calls 45000 --faults; }
 
 contract_of_streams() {
 	check_contract streams --calls 2000 --histories 1 --races {killed,stopped}_{creator,writer,reader} --dfuse-option=--write-behind=on

@@ -6,7 +6,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/dfs/inode/keep.h"
 #include "client/dfs/names/names.h"
+#include "client/lib/opens.h"
+#include "client/object/sharing/obj_lock.h"
 #include "nodes.h"
 
 enum {
@@ -433,6 +436,183 @@ removed_while_open(uint64_t seed)
 	site_close(s);
 }
 
+/* A mount that reports keeps its file through a restart of all engines, however long it pauses. */
+static void
+user_pauses(uint64_t seed)
+{
+	struct site *s = site_open(seed);
+	daos_obj_id_t oid = large_make(s);
+	uint64_t ticket = 0;
+	struct victim v;
+
+	victim_start(s, &v);
+	SC_RC(dc_opens_report(v.dfs->coh, OPENS_FIRST, &ticket));
+	OK(dfs_lookup(v.dfs, "/large", O_RDWR, &v.file, NULL, NULL));
+	if (seed % 2 == 0)
+		OK(dfs_remove(observer(s)->dfs, NULL, "large", false, NULL));
+	for (uint32_t node = 0; node < ENGINE_NR; node++)
+		sc_crash(&s->sc, node);
+	sim_run_for(s->sc.sim, roll(s, 10 * SC_SEC));
+	for (uint32_t node = 0; node < ENGINE_NR; node++)
+		sc_start(&s->sc, node);
+	SC_CHECK(sc_wait_whole(&s->sc, "tank", 120 * SC_SEC));
+	sim_run_for(s->sc.sim, roll(s, 30 * SC_SEC));
+	if (seed % 2 != 0)
+		OK(dfs_remove(observer(s)->dfs, NULL, "large", false, NULL));
+	for (int round = 0; round < 20; round++) {
+		SC_CHECK(sweep_leaves_some(s));
+		sim_run_for(s->sc.sim, 5 * SC_SEC);
+		process_use(&v.process);
+		if (round == 10) /* its ticket is from before the restart */
+			SC_RC(dc_opens_report(v.dfs->coh, OPENS_RENEWED, &ticket));
+	}
+	for (int round = 0; round < 5; round++) {
+		const uint64_t began_ns = dc_clock_ns(false);
+
+		SC_CHECK(dfs_obj_keep(v.file) >= began_ns);
+		SC_RC(dc_opens_report(v.dfs->coh, OPENS_RENEWED, &ticket));
+		sim_run_for(s->sc.sim, 5 * SC_SEC);
+		SC_CHECK(sweep_leaves_some(s));
+		process_use(&v.process);
+		large_check(v.file);
+		sim_run_for(s->sc.sim, 5 * SC_SEC);
+	}
+	if (seed / 2 % 2 == 0) {
+		OK(dfs_release(v.file));
+		freed_soon(s, oid);
+		process_use(&v.process);
+		OK(dfs_lookup(v.dfs, "/f", O_RDWR, &v.file, NULL, NULL));
+	}
+	victim_dies(s, &v);
+	freed_soon(s, oid);
+	node_close(v.node);
+	site_close(s);
+}
+
+/* --- the locks of a handle that may not write --- */
+
+/* Give "f" a second entry, with an inode as the first release has stored them. */
+static void
+short_inode_make(struct actor *a)
+{
+	struct dfs_entry e = inode_entry(a->file->inode);
+	daos_recx_t recx = {.rx_nr = LOCK_INODE_FLAGS_OFF};
+	daos_iod_t iod = {
+	    .iod_type = DAOS_IOD_ARRAY, .iod_size = 1, .iod_nr = 1, .iod_recxs = &recx};
+	uint8_t inode[DFS_INODE_BYTES];
+	daos_handle_t oh;
+	daos_key_t dkey;
+	d_iov_t iov;
+
+	e.oid.hi++;
+	entry_encode(&e, inode);
+	d_iov_set(&iov, inode, recx.rx_nr);
+	d_iov_set(&dkey, "short", strlen("short"));
+	d_iov_set(&iod.iod_name, LOCK_INODE_AKEY, strlen(LOCK_INODE_AKEY));
+	SC_RC(daos_obj_open(a->dfs->coh, a->dfs->root_oid, DAOS_OO_RW, &oh, NULL));
+	SC_RC(daos_obj_update(oh, DAOS_TX_NONE, 0, &dkey, 1, &iod,
+			      &(d_sg_list_t){.sg_nr = 1, .sg_iovs = &iov}, NULL));
+	SC_RC(daos_obj_close(oh, NULL));
+}
+
+static int
+lock_set(dfs_obj_t *file, bool exclusive, bool takes)
+{
+	const struct dfs_range_lock l = {.last = 9, .exclusive = exclusive};
+	struct dfs_locks locks = {.v = &l, .nr = takes, .old = &l, .old_nr = !takes};
+	struct dfs_range_lock other;
+
+	SC_RC(dc_session_get(file->dfs->coh, &locks.session));
+	return dfs_locks_set(file, &locks, takes ? &l : NULL, &other);
+}
+
+struct bad_request {
+	daos_handle_t oh;
+	struct lock_req req;
+	struct lock_rep rep;
+};
+
+static int
+bad_request_send(void *arg)
+{
+	struct bad_request *b = arg;
+
+	return dc_obj_lock(b->oh, "f", &b->req, &b->rep);
+}
+
+/* A client library that breaks the rules cannot displace the writer's lock. */
+static void
+reader_oversteps(dfs_obj_t *file, const struct lock_record *writers)
+{
+	struct bad_request b = {.req = {.op = LOCK_OP_RELEASE,
+					.file = file->oid,
+					.wanted = {writers->session, writers->mount},
+					.digest = lock_digest(writers)}};
+	uint64_t own;
+
+	SC_RC(dc_session_get(file->dfs->coh, &own));
+	SC_RC(daos_obj_open(file->dfs->coh, file->dfs->root_oid, DAOS_OO_RO, &b.oh, NULL));
+	SC_CHECK(dc_session_run(own, bad_request_send, &b) == -DER_NO_PERM);
+	b.req = (struct lock_req){.file = file->oid,
+				  .wanted = {own, 1, 20, 29, 0, LOCK_F_EXCLUSIVE},
+				  .record_nr = 1,
+				  .records = &b.req.wanted};
+	SC_CHECK(dc_session_run(own, bad_request_send, &b) == -DER_NO_PERM);
+	b.req.wanted = (struct lock_record){own, 1, 0, 9};
+	b.req.fenced = writers->session;
+	SC_RC(dc_session_run(own, bad_request_send, &b));
+	SC_CHECK(b.rep.result != LOCK_DONE && b.rep.other.session == writers->session);
+	SC_RC(daos_obj_close(b.oh, NULL));
+}
+
+static void
+reader_locks(uint64_t seed)
+{
+	struct site *s = site_open(seed);
+	struct actor *a = observer(s);
+	struct lock_record writers = {0, a->dfs->id, 0, 9, 0, LOCK_F_EXCLUSIVE};
+	daos_handle_t coh;
+	dfs_t *dfs;
+
+	short_inode_make(a);
+	sc_use(&s->sc, 1);
+	SC_RC(daos_cont_open(s->sc.clients[1].poh, "home", DAOS_COO_RO, &coh, NULL, NULL));
+	OK(dfs_mount(s->sc.clients[1].poh, coh, O_RDONLY, &dfs));
+	for (int is_short = 0; is_short < 2; is_short++) {
+		const char *path = is_short ? "/short" : "/f";
+		dfs_obj_t *read, *written;
+		struct stat before, after;
+
+		OK(dfs_lookup(observer(s)->dfs, path, O_RDWR, &written, NULL, &before));
+		sc_use(&s->sc, 1);
+		OK(dfs_lookup(dfs, path, O_RDONLY, &read, NULL, NULL));
+		OK(lock_set(read, false, true));
+		engine_fails(s);
+		OK(dfs_ostat(observer(s)->dfs, written, &after));
+		SC_CHECK(after.st_nlink == 1 && after.st_mode == before.st_mode &&
+			 ns_of_time(after.st_atim) == ns_of_time(before.st_atim) &&
+			 ns_of_time(after.st_mtim) == ns_of_time(before.st_mtim));
+		SC_CHECK(lock_set(written, true, true) == EAGAIN);
+		sc_use(&s->sc, 1);
+		OK(lock_set(read, false, false));
+		SC_RC(dc_session_get(observer(s)->dfs->coh, &writers.session));
+		OK(lock_set(written, true, true));
+		sc_use(&s->sc, 1);
+		if (!is_short)
+			reader_oversteps(read, &writers);
+		SC_CHECK(lock_set(read, false, true) == EAGAIN);
+		OK(dfs_release(read));
+		observer(s);
+		OK(dfs_release(written));
+	}
+	sc_use(&s->sc, 1);
+	OK(dfs_umount(dfs));
+	SC_RC(daos_cont_close(coh, NULL));
+	site_close(s);
+}
+
+/* --- a client that dies while it removes a file --- */
+
 static void co_fn
 remover(void *arg)
 {
@@ -475,6 +655,8 @@ main(int argc, char **argv)
 						 {"holder_dies", holder_dies},
 						 {"delayer_dies", delayer_dies},
 						 {"removed_while_open", removed_while_open},
+						 {"user_pauses", user_pauses},
+						 {"reader_locks", reader_locks},
 						 {"remover_dies", remover_dies},
 						 {NULL, NULL}};
 
