@@ -201,8 +201,16 @@ range_cmp(const void *p, const void *q)
 		return a->first < b->first ? -1 : 1;
 	if (a->last != b->last)
 		return a->last < b->last ? -1 : 1;
-	return (4 * a->closing + 2 * a->exclusive + a->is_flock) -
-	       (4 * b->closing + 2 * b->exclusive + b->is_flock);
+	return (4 * a->exclusive + 2 * a->is_flock + a->closing) -
+	       (4 * b->exclusive + 2 * b->is_flock + b->closing);
+}
+
+/* A closing lock changes nothing for other mounts while the same one stays. */
+static bool
+repeats(const struct dfs_range_lock *last, struct dfs_range_lock next)
+{
+	next.closing = last->closing;
+	return range_cmp(last, &next) == 0;
 }
 
 /* Sorted, and each only once. NULL without memory. */
@@ -218,7 +226,7 @@ distinct(const struct locks *locks, uint32_t *ret_nr)
 		v[i] = locks->v[i].range;
 	qsort(v, locks->nr, sizeof(*v), range_cmp);
 	for (uint32_t i = 0; i < locks->nr; i++)
-		if (*ret_nr == 0 || range_cmp(&v[*ret_nr - 1], &v[i]) != 0)
+		if (*ret_nr == 0 || !repeats(&v[*ret_nr - 1], v[i]))
 			v[(*ret_nr)++] = v[i];
 	return v;
 }
