@@ -366,7 +366,7 @@ struct dfuse {
 	uint32_t mapping_check_nr;             /* jobs that may drop the pages of a mapping */
 	_Atomic int found_fds[THREAD_SLOT_NR]; /* see pages/lower.c */
 	_Atomic uint32_t loss_nr;              /* how often delayed changes were lost */
-	_Atomic bool tending, tend_due, sweeping, sweep_due;
+	_Atomic bool tending, tend_due, sweeping, sweep_due, renewing, renew_due;
 	struct notifier notifier, range_notifier, call_threads, inode_lock_threads;
 	_Atomic uint32_t range_waiter_nr;
 	struct bypass bypass;

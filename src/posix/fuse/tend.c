@@ -76,8 +76,7 @@ tend(void *arg)
 		d->tend_due = false;
 		sessions_maintain(d);
 		rollbacks_poll(d);
-		mappings_maintain(d, false);
-		more = renew_all(d);
+		more = d->renewing;
 		more |= bypass_early_opens_end(d, false);
 		more |= bypass_names_maintain(d);
 		more |= closings_send(d);
@@ -87,16 +86,36 @@ tend(void *arg)
 	}
 }
 
+/* It waits for no target, which tend() may do. */
+static void
+renewer(void *arg)
+{
+	struct dfuse *d = arg;
+	bool more = true;
+
+	while (more && job_wait(&d->renewing, TICK_MS * MS_NS) == 0 && !serve_ending(d)) {
+		d->renew_due = false;
+		mappings_maintain(d, false);
+		more = renew_all(d);
+		dfuse_lock(d);
+		d->renewing = more = more || d->renew_due;
+		dfuse_unlock(d);
+	}
+}
+
 void
 tend_soon(struct dfuse *d, bool sweep)
 {
 	/* A job clears its flag before a round, and does not end while it is set. */
-	if (d->tend_due && d->tending && (!sweep || (d->sweep_due && d->sweeping)))
+	if (d->tend_due && d->tending && d->renew_due && d->renewing &&
+	    (!sweep || (d->sweep_due && d->sweeping)))
 		return;
 	dfuse_lock(d);
 	if (sweep)
 		d->sweep_due = true;
-	d->tend_due = true;
+	d->tend_due = d->renew_due = true;
+	if (!d->renewing)
+		d->renewing = job_start(renewer, d) == 0;
 	if (sweep && !d->sweeping)
 		d->sweeping = job_start(sweeper, d) == 0;
 	if (!d->tending)

@@ -139,7 +139,7 @@ assert all(file.read() == open("data", "rb").read() for file in files)' "$1" &
 sweep_for() { # sweep_for SECONDS DIR
 	local end=$((SECONDS + $1))
 	while [ $SECONDS -lt $end ]; do
-		df "$2" >/dev/null
+		timeout -s KILL 2 df "$2" >/dev/null || true # the root may be down
 		sleep 2
 	done
 }
