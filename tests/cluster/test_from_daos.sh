@@ -116,17 +116,11 @@ while True:
 
 manual_commands() { # manual_commands HEADING
 	awk -v heading="## $1" '/^## / { here = $0 == heading } /^```/ { inside = /sh/; next } here && inside' "$root/docs/setup/from-daos.md" |
-		sed "s|/mnt/|$work/mnt-|g; s|/opt/daos/daos_|$work/sys/etc/daos_|; s|/opt/daos|$prefix|g; s|/run/daos_agent_new|$DAOS_AGENT_DRPC_DIR|"
-}
-copy_commands() { manual_commands "Move a POSIX container" | sed -n '/^attrs_of()/,$p'; }
-move_is_refused() { # move_is_refused CONTAINER REASON
-	eval "$(manual_commands "Move a POSIX container" | sed "s/results/$1/g")" &>moved.log || true
-	grep "$2" moved.log
-	not grep -x identical moved.log
+		sed "s|/opt/daos/daos_|$work/sys/etc/daos_|; s|/opt/daos|$prefix|g; s|/run/daos_agent_new|$DAOS_AGENT_DRPC_DIR|"
 }
 container_moved() { # by the commands of the manual; a second system stands in for the original
-	local dir=$work/old link
-	trap 'umount -l "$work"/mnt-{old,new} || true; daos-local remove --dir "$work/old"' EXIT
+	local dir=$work/old
+	trap 'daos-local remove --dir "$work/old"' EXIT
 	rm -rf "$work/sys" # the logs of other tests
 	qs --ranks 2 --size 1GiB --no-copy
 	daos-local start --dir "$dir" --mount "$dir.mnt" --port $((port + 1)) --ranks 2 --size 1GiB
@@ -145,65 +139,13 @@ container_moved() { # by the commands of the manual; a second system stands in f
 	DAOS_JSON_COMPAT=maybe fails_with "must be 0 or 1" daos pool query-targets tank --rank=0
 
 	old dmg pool create --scm-size=64MiB --user=bin@ --group=daemon@ lake
-	old dmg pool update-acl lake --entry=A::sys@:r
+	old dmg pool update-acl lake --entry=A::root@:rw
 	eval "$(manual_commands "Create a pool" | sed 's/tank/lake/g; s/--size=10TB/--scm-size=64MiB/')"
 	new dmg pool get-acl lake | diff lake.acl -
 
-	old daos container create --type=POSIX --properties=rd_fac:1,cksum:crc32 tank results
-	old daos container update-acl tank results --entry=A::bin@:rt
-	old daos container set-attr tank results --attr="my note" --value="a, b: c"
-	old daos container set-attr tank results --attr=bytes --value=$'\xff\xfe'
-	mkdir "$work/mnt-old"
-	old dfuse -m "$work/mnt-old" --pool tank --cont results
-	cp -a "$small_tree" "$work/mnt-old/tree"
-	setfattr -n user.colour -v blue "$work/mnt-old/tree"
-	setfacl -m u:bin:rw "$work/mnt-old/tree"
-	unmount "$work/mnt-old"
-
-	eval "$(manual_commands "Move a POSIX container")" >moved.log
-	grep -x identical moved.log
-	says user:bin:rw- getfacl "$work/mnt-new/tree"
-	diff -r --no-dereference "$small_tree" "$work/mnt-new/tree"
-	[ "$(getfattr --only-values -n user.colour "$work/mnt-new/tree")" = blue ]
-	says "a, b: c" daos container get-attr tank results "my note"
-	says A::bin@:rt daos container get-acl tank results
-	says crc32 daos container get-prop tank results
-	says //4= daos -j container get-attr tank results bytes
-
-	touch -d @1000.25 "$work/mnt-old/tree"
-	touch -d @1000.5 "$work/mnt-new/tree"
-	not eval "$(copy_commands | tail -n 3)"
-	grep tree/ differences
-
-	# The mounts of the previous container are left: both, and then only the new one.
-	link=$(getfattr --only-values -n user.daos "$work/mnt-old")
-	old daos container create --type=POSIX tank next
-	move_is_refused next "not mounted on $work/mnt-old"
-	unmount "$work/mnt-old"
-	move_is_refused next "not mounted on $work/mnt-new"
-	diff -r --no-dereference "$small_tree" "$work/mnt-new/tree"
-	unmount "$work/mnt-old"
-
-	# A mount of DAOS lists user.daos on its root and on linked directories.
-	mkdir "$work/mnt-old/linked"
-	echo data >"$work/mnt-old/linked/file"
-	setfattr -n user.daos -v "$link" "$work"/mnt-old{,/linked}
-	mount --bind "$work"/mnt-old{,}
-	eval "$(copy_commands)" >moved.log
-	grep -x identical moved.log
-	says linked/file daos filesystem find "$work/mnt-new"
-
-	# It shows a container of another type as an empty file.
-	touch "$work/mnt-old/results.h5"
-	setfattr -n user.daos -v "${link/POSIX/HDF5}" "$work/mnt-old/results.h5"
-	eval "$(copy_commands)" >moved.log || true
-	not grep -x identical moved.log
-	grep -F mnt-old/results.h5 moved.log >exported
-	eval "$(copy_commands)" | grep -x identical
-
-	# Both systems have a container of this name.
-	umount "$work"/mnt-{old,new}
-	echo data >"$mnt/kept"
-	move_is_refused home "lacks the attribute moving"
-	[ -s "$work/mnt-new/kept" ]
+	old daos filesystem copy --src "$small_tree" --dst daos://lake/results
+	eval "$(manual_commands "Move the containers" | sed "s/tank/lake/g; s|/usr/lib64|$prefix/lib64|; s|/run/daos_agent |$dir/run/agent |")" >moved.log
+	grep -x "The move of pool lake is complete." moved.log
+	daos filesystem copy --src daos://lake/results/small_tree --dst moved
+	diff -r --no-dereference "$small_tree" moved
 }

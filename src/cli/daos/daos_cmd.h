@@ -146,6 +146,7 @@ int run_fs_diff(struct cli *cli);
 int run_fs_backup(struct cli *cli);
 int run_fs_list_backups(struct cli *cli);
 int run_clone(struct cli *cli);
+int run_pool_move(struct cli *cli);
 
 /* --- fs.c --- */
 /* A path in a mounted container. Zero-initialise, fs_target_close() in every case. */
@@ -197,6 +198,9 @@ int run_fs_check(struct cli *cli);
 int run_fs_scan(struct cli *cli);
 
 /* --- all pools, targets, health (health.c) --- */
+/* List the pools of the system. *ret_pools must be NULL; call pools_free() in every case. */
+int pools_fetch(struct cli *cli, daos_mgmt_pool_info_t **ret_pools, daos_size_t *ret_nr);
+void pools_free(daos_mgmt_pool_info_t *pools, daos_size_t nr);
 int run_pool_list(struct cli *cli);
 int run_query_targets(struct cli *cli);
 /* Say on standard error if some data of the open container is out of reach, and return that. */

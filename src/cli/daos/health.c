@@ -15,7 +15,7 @@ enum { MORE_POOLS = 16 }; /* room for pools that are created between two calls *
 
 /* --- all pools --- */
 
-static int
+int
 pools_fetch(struct cli *cli, daos_mgmt_pool_info_t **ret_pools, daos_size_t *ret_nr)
 {
 	const char *sys = cli_value(cli, "sys-name");
@@ -36,6 +36,16 @@ pools_fetch(struct cli *cli, daos_mgmt_pool_info_t **ret_pools, daos_size_t *ret
 		return 0;
 	*ret_nr = 0;
 	return cli_fail_der(cli, rc, "failed to list pools");
+}
+
+void
+pools_free(daos_mgmt_pool_info_t *pools, daos_size_t nr)
+{
+	for (daos_size_t i = 0; i < nr; i++) {
+		free(pools[i].mgpi_label);
+		d_rank_list_free(pools[i].mgpi_svc);
+	}
+	free(pools);
 }
 
 /* Adds what a query says about each pool that the caller may connect to, and what `more` adds. */
@@ -67,11 +77,7 @@ pools_query(struct cli *cli, bool space,
 			rc = more(cli, &t, pool);
 		target_close(&t);
 	}
-	for (daos_size_t i = 0; i < nr; i++) {
-		free(pools[i].mgpi_label);
-		d_rank_list_free(pools[i].mgpi_svc);
-	}
-	free(pools);
+	pools_free(pools, nr);
 	return rc;
 }
 

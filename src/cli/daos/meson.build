@@ -8,7 +8,7 @@ daos = executable('daos', 'main.c', 'attr.c', 'autotest.c', 'cont.c', 'cont_acl.
   'cell_fit.c', 'chunk_advice.c', 'cont_destroy.c', 'handles.c', 'links.c', 'quota.c', 'redundancy_notice.c', 's3_key.c',
   'bench/command.c', 'bench/processes.c', 'bench/report.c', 'bench/scratch.c', 'bench/watchdog.c',
   'mover/attrs.c', 'mover/clone.c', 'mover/copy.c', 'mover/data.c', 'mover/fs.c', 'mover/fs_container.c',
-  'mover/fs_kernel.c', 'mover/item.c', 'mover/objects.c', 'mover/report.c', 'mover/settings.c', 'mover/side.c',
+  'mover/fs_kernel.c', 'mover/item.c', 'mover/objects.c', 'mover/objects_source.c', 'mover/report.c', 'mover/settings.c', 'mover/side.c',
   'mover/tree.c', 'mover/diff.c', 'mover/compare.c', 'mover/dir.c', 'mover/exclude.c', 'mover/layout.c', 'mover/times.c',
   'mover/manifest/read.c', 'mover/manifest/record.c', 'mover/manifest/write.c',
   'mover/backup/draft.c', 'mover/backup/inspect.c', 'mover/backup/plan.c', 'mover/backup/run.c', 'mover/backup/snapshots.c',
@@ -16,6 +16,8 @@ daos = executable('daos', 'main.c', 'attr.c', 'autotest.c', 'cont.c', 'cont_acl.
   'mover/backup/tidy.c', 'mover/links.c',
   remote_link_files, 'mover/remote/spawn.c', 'mover/side_remote.c', 'mover/whole.c',
   'mover/backup/claim.c', 'mover/backup/history.c', 'mover/inodes.c', 'mover/parts.c', 'mover/s3/list.c', 'mover/s3/source.c', 'mover/s3/versions.c',
+  'mover/move/attributes.c', 'mover/move/container.c', 'mover/move/destination.c', 'mover/move/files.c', 'mover/move/ledger.c',
+  'mover/move/move.c', 'mover/move/report.c', 'mover/move/source.c',
   s3_config_files, 'mover/s3/meta.c', 'mover/s3/read.c', 'mover/s3/request.c', 'mover/s3/write.c',
   c_args: cold_args,
   include_directories: inc,
@@ -24,7 +26,8 @@ daos = executable('daos', 'main.c', 'attr.c', 'autotest.c', 'cont.c', 'cont_acl.
 
 # The mover's child in another system. It must also run on the libraries of DAOS.
 remote_child_files = files('mover/backup/claim.c',
-  'mover/remote/child/containers.c', 'mover/remote/child/files.c', 'mover/remote/child/serve.c')
+  'mover/remote/child/containers.c', 'mover/remote/child/files.c', 'mover/remote/child/serve.c',
+  'mover/move/child.c', 'mover/objects_source.c')
 daos_remote = executable('daos_remote', 'mover/remote/child/main.c', remote_child_files, 'mover/remote/wire.c', '../../base/codec.c',
   c_args: cold_args, include_directories: inc,
   dependencies: [libdaos_dep, libdfs_dep, libduns_dep, gurt_dep, dependency('threads'), cc.find_library('dl', required: false)],

@@ -8,6 +8,7 @@
 
 #include "cli/daos/cont_destroy.h"
 #include "cli/daos/daos_cmd.h"
+#include "cli/daos/mover/remote/remote.h"
 #include "cli/daos/quota.h"
 #include "cli/pool/pool_text.h"
 #include "client/quota/room.h"
@@ -383,6 +384,19 @@ static const struct cli_opt targets_opts[] = {
     {"target-idx", 0, "TARGETS", "only these, as in 0-3,7", false},
     {0},
 };
+static const struct cli_opt move_opts[] = {
+    {"src", 's', "POOL", "[USER@]HOST:daos://POOL[/CONTAINER] on the old system", false},
+    {"dst", 'd', "POOL", "daos://POOL on this system", false},
+    {"final", 0, NULL, "the old containers are unused: hand the copies over", false},
+    {"dry-run", 'n', NULL, "change nothing, and show what would be moved", false},
+    {"part", 0, "I/N", "only this share of the containers", false},
+    {"ignore-links", 0, NULL, "copy links to containers that were not moved as they are", false},
+    {"ignore-snapshots", 0, NULL, "leave out the snapshots that have not been moved yet", false},
+    {"exclude", 0, "PATTERN", "leave out the files that match", true},
+    {"threads", 0, "N", "for the files of a container (default: 4)", false},
+    REMOTE_OPTS,
+    {0},
+};
 #define POOL_ARG "<pool label or UUID>"
 const struct cli_cmd daos_pool_cmds[] = {
     {"autotest", NULL, "try everything a user does, in a pool", POOL_ARG, autotest_opts, NULL,
@@ -397,6 +411,8 @@ const struct cli_cmd daos_pool_cmds[] = {
      run_list_attr, 1, 1},
     {"list-containers", "list-cont", "containers of the pool", POOL_ARG, list_opts, NULL,
      run_list_containers, 0, 1},
+    {"move", NULL, "move the containers of a pool of another system here", NULL, move_opts, NULL,
+     run_pool_move, 0, 0},
     {"query", NULL, "health and space of the pool", POOL_ARG, query_opts, NULL, run_query, 0, 1},
     {"query-targets", NULL, "state and space of the targets of a rank", POOL_ARG, targets_opts,
      NULL, run_query_targets, 0, 1},

@@ -56,6 +56,8 @@ attrs_wanted(const struct copy *c, const struct stat *src)
 {
 	struct stat st = *src;
 
+	if (c->moves)
+		return st;
 	if (c->dst_fs->remote != NULL) {
 		const struct wire_hello *account = remote_hello(c->dst_fs->remote);
 
@@ -125,7 +127,7 @@ xattrs_copy(const struct attr_pair *p, size_t names_len)
 	for (char *name = names; rc == 0 && name < names + names_len; name += strlen(name) + 1) {
 		size_t size = XATTR_SIZE_MAX;
 
-		if (!xattr_travels(name) || source_drops(p, name))
+		if (!(p->copy->moves || xattr_travels(name)) || source_drops(p, name))
 			continue;
 		if (link_would_hide(p->dst, name) && !link_would_hide(p->src, name)) {
 			copy_notice(p->copy, p->dir, p->name,
@@ -167,7 +169,7 @@ xattrs_prune(const struct attr_pair *p)
 	for (char *name = names; rc == 0 && name < names + len; name += strlen(name) + 1) {
 		size_t size = 0;
 
-		if (xattr_travels(name) &&
+		if ((p->copy->moves || xattr_travels(name)) &&
 		    (p->src->fs->ops->get_xattr(p->src, name, NULL, &size) == ENODATA ||
 		     source_drops(p, name)))
 			rc = ops->set_xattr(p->dst, name, NULL, 0);
@@ -230,7 +232,7 @@ attrs_copy(const struct attr_pair *p)
 	rc = p->special != NULL ? 0 : p->src->fs->ops->list_xattr(p->src, NULL, &names_len);
 	if (rc == ENOTSUP || rc == EBADF) /* EBADF: an unreadable directory, already reported */
 		rc = 0;
-	if (p->special != NULL && !S_ISLNK(st.st_mode))
+	if (p->special != NULL && (!S_ISLNK(st.st_mode) || p->copy->moves))
 		rc = special_xattrs_copy(p);
 	if (rc == 0 && p->copy->exact && p->special == NULL)
 		rc = xattrs_prune(p);

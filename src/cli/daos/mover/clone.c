@@ -203,10 +203,10 @@ is_orphan(daos_obj_id_t oid, const daos_key_t *dkey)
 static int
 contents_copy(struct clone *c)
 {
+	struct objects_source src;
 	struct objects_copy copy = {
-	    .src_coh = c->src.t.coh,
+	    .src = &src,
 	    .dst_coh = c->dst.t.coh,
-	    .epoch = c->epoch,
 	    .tell = tell,
 	    .arg = c,
 	};
@@ -224,7 +224,10 @@ contents_copy(struct clone *c)
 			c->src.text);
 	}
 	c->progress = progress_begin(c->cli, "cloning", "objects");
-	rc = objects_copy(&copy);
+	rc = objects_source_init(&src, c->src.t.coh, c->epoch);
+	if (rc == 0)
+		rc = objects_copy(&copy);
+	objects_source_fini(&src);
 	progress_clear(&c->progress);
 	oid_text(copy.failed_oid, oid);
 	if (copy.class_refused)

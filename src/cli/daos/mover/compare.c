@@ -23,7 +23,7 @@ dir_compare(struct copy *c, const struct fs_node *parent, const char *name, stru
 
 /* EBADMSG: the second node lacks an extended attribute of the first, or has another value. */
 static int
-xattrs_compare(const struct fs_node *a, const struct fs_node *b)
+xattrs_compare(const struct copy *c, const struct fs_node *a, const struct fs_node *b)
 {
 	size_t len = 0;
 	char *names;
@@ -37,7 +37,7 @@ xattrs_compare(const struct fs_node *a, const struct fs_node *b)
 		char *ours = names + len, *theirs = ours + XATTR_SIZE_MAX;
 		size_t size = XATTR_SIZE_MAX, their_size = XATTR_SIZE_MAX;
 
-		if (!xattr_travels(name) || link_would_hide(a, name))
+		if (!c->moves && (!xattr_travels(name) || link_would_hide(a, name)))
 			continue;
 		rc = a->fs->ops->get_xattr(a, name, ours, &size);
 		if (rc == 0)
@@ -61,13 +61,15 @@ attrs_compare(const struct copy *c, const struct stat *src_st, const struct fs_n
 	if (rc != 0)
 		return rc;
 	st.st_size = src_st->st_size;
+	if (S_ISLNK(st.st_mode) && S_ISLNK(src_st->st_mode))
+		st.st_mode = src_st->st_mode;
 	if (!looks_copied(src_st, &st) ||
 	    ((dst->s3 != NULL || attrs_differ(c, src_st, &st)) &&
 	     (st.st_mode != src_st->st_mode || st.st_uid != src_st->st_uid ||
 	      st.st_gid != src_st->st_gid)))
 		return EBADMSG;
-	rc = xattrs_compare(src, dst);
-	return rc != 0 ? rc : xattrs_compare(dst, src);
+	rc = xattrs_compare(c, src, dst);
+	return rc != 0 ? rc : xattrs_compare(c, dst, src);
 }
 
 int
@@ -80,7 +82,7 @@ attrs_check(const struct attr_pair *p)
 	return rc == EBADMSG ? 0 : rc;
 }
 
-/* EBADMSG: they differ. It leaves both open, except for links. */
+/* EBADMSG: they differ. It leaves both open, but links only for a move. */
 static int
 contents_compare(struct file_pair *pair, const struct stat *there, const char *target)
 {
@@ -95,7 +97,10 @@ contents_compare(struct file_pair *pair, const struct stat *there, const char *t
 		return EBADMSG;
 	if (S_ISLNK(st->st_mode)) {
 		rc = dst->fs->ops->read_link(dst, item->dst_name, old);
-		return rc == 0 && strcmp(old, target) != 0 ? EBADMSG : rc;
+		if (rc == 0 && strcmp(old, target) != 0)
+			return EBADMSG;
+		if (rc != 0 || !item->copy->moves)
+			return rc;
 	}
 	rc = pair->src.fs != NULL ? 0
 				  : src->fs->ops->open(src, item->entry->name, flags, &pair->src);

@@ -34,6 +34,7 @@ struct copy {
 	bool from_backup;  /* the source is verified with its manifest */
 	bool all_recorded; /* that backup is complete */
 	bool corrects;     /* an earlier release may have confused the files of the destination */
+	bool moves;        /* every owner, attribute and name arrives, or that is an error */
 	bool keeps_layout; /* struct fs_layout */
 	bool
 	    dry; /* nothing is written; a node of the destination that is not open does not exist */
@@ -46,6 +47,7 @@ struct copy {
 	bool skips_files;  /* only directories are copied */
 	const bool *parts; /* for each of part_nr, whether its files are copied; NULL: all */
 	uint32_t part_nr;
+	struct fs_layout usual; /* of a move: the defaults of the source's container */
 	struct excludes excludes;
 	struct manifest *manifest;        /* may be NULL */
 	const struct fs *src_fs, *dst_fs; /* the first may be NULL */

@@ -44,7 +44,7 @@ dir_describe(struct copy *c, struct copy_dir *dir, const struct record *recorded
 	}
 	if (c->backs_up)
 		dir->id = dir_id_of(dir->src.obj->oid);
-	if (!c->keeps_layout || dir->src.obj == NULL)
+	if (!c->keeps_layout || (dir->src.obj == NULL && !c->moves))
 		return 0;
 	return layout_read(&dir->src, &(struct stat){.st_mode = S_IFDIR}, &dir->layout);
 }

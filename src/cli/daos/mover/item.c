@@ -73,7 +73,7 @@ source_open(struct file_pair *pair)
 	}
 	if (rc == 0 && item->record != NULL)
 		pair->src_layout = item->record->layout;
-	else if (rc == 0 && c->keeps_layout && pair->src.obj != NULL)
+	else if (rc == 0 && c->keeps_layout && (pair->src.obj != NULL || c->moves))
 		rc = layout_read(&pair->src, &item->entry->st, &pair->src_layout);
 	pair->layout = layout_fit(c, item->dir, name, pair->src_layout);
 	return rc != 0 ? rc : link_notice(c, item->dir, name, &pair->src);
@@ -187,6 +187,8 @@ stays(struct file_pair *pair, const struct stat *there, const char *target)
 	    dir->fs->s3 == NULL && there->st_nlink > 1)
 		return false;
 	if (has_other_links(item, there) && !(S_ISREG(there->st_mode) && item_is_doubted(item)))
+		return false;
+	if (item_is_doubted(item) && S_ISLNK(there->st_mode) && item->copy->moves)
 		return false;
 	if (item_is_doubted(item) && S_ISLNK(there->st_mode) && fs_uid(dir->fs) == 0 &&
 	    (there->st_uid != item->entry->st.st_uid || there->st_gid != item->entry->st.st_gid))

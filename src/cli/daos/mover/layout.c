@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "cli/daos/mover/copy.h"
+#include "cli/daos/mover/remote/remote.h"
 #include "client/dfs/attr/ctime.h"
 #include "client/dfs/dfs_ext.h"
 #include "client/dfs/core/layout.h"
@@ -32,6 +33,8 @@ layout_read(const struct fs_node *node, const struct stat *st, struct fs_layout 
 	bool is_object;
 	int rc = container_has_xattr(node, DFS_S3_XATTR, &is_object);
 
+	if (node->remote != NULL)
+		return remote_layout(node, ret);
 	dfs_obj_known(node->obj, &known);
 	*ret = (struct fs_layout){
 	    .oclass =
@@ -96,6 +99,21 @@ defaults_drop(const struct fs *src, bool is_dir, struct fs_layout *l)
 		l->chunk_bytes = 0;
 }
 
+/* The public API does not tell a class that somebody chose from an automatic one, whose groups fit
+ * only the old pool. So a class stays only if it has another redundancy than the container's. */
+static void
+usual_drop(struct fs_layout usual, bool is_dir, struct fs_layout *l)
+{
+	if (l->oclass >> OC_REDUN_SHIFT ==
+	    (is_dir ? usual.oclass : usual.default_oclass) >> OC_REDUN_SHIFT)
+		l->oclass = 0;
+	if (!is_dir ||
+	    l->default_oclass >> OC_REDUN_SHIFT == usual.default_oclass >> OC_REDUN_SHIFT)
+		l->default_oclass = 0;
+	if (l->chunk_bytes == usual.chunk_bytes)
+		l->chunk_bytes = 0;
+}
+
 struct fs_layout
 layout_fit(struct copy *c, const struct copy_dir *dir, const char *name, struct fs_layout l)
 {
@@ -103,6 +121,8 @@ layout_fit(struct copy *c, const struct copy_dir *dir, const char *name, struct 
 		return (struct fs_layout){0};
 	if (c->backs_up)
 		defaults_drop(dir->src.fs, name[0] == '\0', &l);
+	if (c->moves)
+		usual_drop(c->usual, name[0] == '\0', &l);
 	l.oclass = class_choose(c, dir, name, l.oclass);
 	l.default_oclass = class_choose(c, dir, name, l.default_oclass);
 	return l;

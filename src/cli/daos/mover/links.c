@@ -51,7 +51,8 @@ link_notice(struct copy *c, const struct copy_dir *dir, const char *name,
 	bool is_link, is_filled;
 	int rc = container_has_xattr(node, DUNS_XATTR_NAME, &is_link);
 
-	if (c->from_backup || !(is_link || (name[0] == '\0' && foreign_dir_is_link(node))))
+	if (c->from_backup || c->moves ||
+	    !(is_link || (name[0] == '\0' && foreign_dir_is_link(node))))
 		return rc;
 	is_filled = has_entries(node);
 	if (!is_filled ||
@@ -64,7 +65,7 @@ link_notice(struct copy *c, const struct copy_dir *dir, const char *name,
 	return rc;
 }
 
-/* A backup owns its destination, and removes the link if the source has none. */
+/* A backup or a move owns its destination, and removes the link if the source has none. */
 int
 link_guard(const struct copy *c, const struct copy_dir *dir)
 {
@@ -76,7 +77,7 @@ link_guard(const struct copy *c, const struct copy_dir *dir)
 			       !has_entries(&dir->dst)
 			   ? EREMOTE
 			   : 0;
-	if (c->backs_up || dir->dst.obj == NULL)
+	if (c->backs_up || c->moves || dir->dst.obj == NULL)
 		return 0;
 	rc = dfs_cont_link_read(dir->dst.obj, &(struct dfs_cont_link){0});
 	if (rc == 0 && c->in_place)

@@ -1,42 +1,49 @@
 /*
  * Copying objects key by key. Objects are in flight together, and so are the dkeys of each, as far
  * as the others leave lanes free. The akeys of a dkey go in turn.
+ *
+ * The same walk compares an object with its copy. That finds no data that only the copy has, so
+ * both are also measured: their *shape* is a sum over the places that hold data.
  */
 #include "cli/daos/mover/objects.h"
 
 #include <stdlib.h>
+#include <string.h>
 #include <sys/param.h>
 
+#include "base/hash.h"
 #include "cli/daos/mover/fs.h"
 #include "client/lib/directory.h"
 
 enum {
-	OID_PAGE = 256,
-	KEY_PAGE = 128,
-	KEY_PAGE_BYTES = 32 << 10, /* unless one key needs more */
-	RECX_PAGE = 256,
-	PIECE_BYTES = 2 << 20, /* of an array, copied at once */
+	KEY_PAGE_BYTES = 32 << 10,     /* unless one key needs more */
+	PIECE_BYTES = 2 << 20,         /* of an array, copied at once */
+	SMALL_PIECE_BYTES = 512 << 10, /* for a pool without a bulk tier */
 	LANE_NR = 24,
 };
 
 struct cloning {
 	struct objects_copy *copy;
-	daos_handle_t th; /* reads at the snapshot */
+	struct objects_source dst;
 	uint32_t busy_nr; /* objects in flight */
 	daos_obj_id_t oids[OID_PAGE];
 	daos_obj_id_t *merged; /* widened directories whose clones have no extension */
 	uint32_t merged_nr;
 };
 
+enum action { WRITE, COMPARE, MEASURE };
+
+/* One walk over an object. */
 struct object {
 	struct cloning *all;
-	daos_obj_id_t oid;
-	daos_handle_t src, dst;
+	enum action action;
+	const struct source_object *src, *dst;
+	uint64_t shape;
 };
 
 /* The dkeys of an object, or the akeys of a dkey, page by page. */
 struct keys {
-	const struct object *obj;
+	struct object *obj;
 	daos_key_t *dkey; /* NULL: the keys are dkeys */
 	daos_key_t keys[KEY_PAGE];
 	daos_key_desc_t kds[KEY_PAGE];
@@ -45,43 +52,69 @@ struct keys {
 
 /* --- values --- */
 
+/* Neighbouring extents add up to the same as one that covers both. */
+static uint64_t
+shape_of(const daos_key_t *dkey, const daos_iod_t *iod)
+{
+	const uint64_t key = hash_bytes(iod->iod_name.iov_buf, iod->iod_name.iov_len,
+					hash_bytes(dkey->iov_buf, dkey->iov_len, iod->iod_size));
+	uint64_t shape = iod->iod_type == DAOS_IOD_SINGLE ? key : 0;
+
+	for (uint32_t i = 0; iod->iod_type == DAOS_IOD_ARRAY && i < iod->iod_nr; i++) {
+		const daos_recx_t recx = iod->iod_recxs[i];
+
+		shape += hash_u64(key + recx.rx_idx + recx.rx_nr) - hash_u64(key + recx.rx_idx);
+	}
+	return shape;
+}
+
+static int
+piece_compare(const struct source_object *dst, daos_key_t *dkey, daos_iod_t iod, d_iov_t wanted)
+{
+	void *buf = malloc(wanted.iov_len);
+	int rc = buf == NULL ? -DER_NOMEM
+			     : dst->source->ops->fetch(dst, dkey, &iod, buf, wanted.iov_len);
+
+	if (rc == 0 && memcmp(buf, wanted.iov_buf, wanted.iov_len) != 0)
+		rc = -DER_MISMATCH;
+	free(buf);
+	return rc;
+}
+
 /* Copy what iod describes, which is `bytes` long. */
 static int
-piece_copy(const struct object *obj, daos_key_t *dkey, daos_iod_t *iod, uint64_t bytes)
+piece_copy(struct object *obj, daos_key_t *dkey, daos_iod_t *iod, uint64_t bytes)
 {
 	struct objects_copy *copy = obj->all->copy;
 	d_iov_t iov;
 	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
-	void *buf = malloc(bytes);
+	void *buf;
 	int rc;
 
+	obj->shape += shape_of(dkey, iod);
+	if (obj->action == MEASURE)
+		return 0;
+	buf = malloc(bytes);
 	if (buf == NULL)
 		return -DER_NOMEM;
 	d_iov_set(&iov, buf, bytes);
-	rc = daos_obj_fetch(obj->src, obj->all->th, 0, dkey, 1, iod, &sgl, NULL, NULL);
-	if (rc == 0 && iov.iov_len != bytes)
+	rc = obj->src->source->ops->fetch(obj->src, dkey, iod, buf, bytes);
+	if (rc == -DER_MISMATCH)
 		rc = -DER_IO; /* a snapshot does not change */
-	if (rc == 0)
-		rc = daos_obj_update(obj->dst, DAOS_TX_NONE, 0, dkey, 1, iod, &sgl, NULL);
+	if (rc == 0 && obj->action == COMPARE)
+		rc = piece_compare(obj->dst, dkey, *iod, iov);
+	else if (rc == 0)
+		rc = daos_obj_update(obj->dst->oh, DAOS_TX_NONE, 0, dkey, 1, iod, &sgl, NULL);
 	free(buf);
-	copy->bytes += bytes;
+	copy->bytes += rc == 0 && obj->action == WRITE ? bytes : 0;
 	return rc != 0 ? rc : copy->tell(copy);
-}
-
-static int
-single_copy(const struct object *obj, daos_key_t *dkey, const daos_key_t *akey)
-{
-	daos_iod_t iod = {.iod_name = *akey, .iod_type = DAOS_IOD_SINGLE, .iod_nr = 1};
-	int rc = daos_obj_fetch(obj->src, obj->all->th, 0, dkey, 1, &iod, NULL, NULL, NULL);
-
-	return rc != 0 || iod.iod_size == 0 ? rc : piece_copy(obj, dkey, &iod, iod.iod_size);
 }
 
 /* Copy listed extents in pieces. Neighbours are joined, so that whole stripes stay whole. */
 static int
-extents_copy(const struct object *obj, daos_key_t *dkey, const daos_iod_t *listed)
+extents_copy(struct object *obj, daos_key_t *dkey, const daos_iod_t *listed, uint64_t piece_bytes)
 {
-	const uint64_t most = MAX(PIECE_BYTES / listed->iod_size, 1);
+	const uint64_t most = MAX(piece_bytes / listed->iod_size, 1);
 	daos_recx_t recxs[RECX_PAGE];
 	daos_iod_t piece = *listed;
 	uint64_t rec_nr = 0;
@@ -109,33 +142,36 @@ extents_copy(const struct object *obj, daos_key_t *dkey, const daos_iod_t *liste
 	return rc != 0 || rec_nr == 0 ? rc : piece_copy(obj, dkey, &piece, rec_nr * piece.iod_size);
 }
 
+/* DAOS fails to list the extents of a single value, so that kind is tried first. */
 static int
-akey_copy(const struct object *obj, daos_key_t *dkey, daos_key_t *akey)
+akey_copy(struct object *obj, daos_key_t *dkey, daos_key_t *akey)
 {
+	const struct objects_ops *ops = obj->src->source->ops;
+	daos_iod_t iod = {.iod_name = *akey, .iod_type = DAOS_IOD_SINGLE, .iod_nr = 1};
 	daos_recx_t recxs[RECX_PAGE];
 	daos_anchor_t anchor = {0};
-	bool is_array = false;
-	int rc = 0;
+	int rc = ops->fetch(obj->src, dkey, &iod, NULL, 0);
 
+	if (rc == 0 && iod.iod_size > 0)
+		return piece_copy(obj, dkey, &iod, iod.iod_size);
 	while (rc == 0 && !daos_anchor_is_eof(&anchor)) {
-		daos_iod_t iod = {.iod_name = *akey,
-				  .iod_type = DAOS_IOD_ARRAY,
-				  .iod_nr = RECX_PAGE,
-				  .iod_recxs = recxs};
-
-		rc = daos_obj_list_recx(obj->src, obj->all->th, dkey, akey, &iod.iod_size,
-					&iod.iod_nr, recxs, NULL, &anchor, true, NULL);
-		if (rc == 0 && iod.iod_nr > 0 && iod.iod_size > 0) {
-			is_array = true;
-			rc = extents_copy(obj, dkey, &iod);
-		}
+		iod = (daos_iod_t){.iod_name = *akey,
+				   .iod_type = DAOS_IOD_ARRAY,
+				   .iod_nr = RECX_PAGE,
+				   .iod_recxs = recxs};
+		rc = ops->list_extents(obj->src, dkey, &iod, &anchor);
+		if (rc != 0 || iod.iod_nr == 0 || iod.iod_size == 0)
+			continue;
+		rc = extents_copy(obj, dkey, &iod, PIECE_BYTES);
+		if (rc == -DER_REC2BIG && obj->action == WRITE)
+			rc = extents_copy(obj, dkey, &iod, SMALL_PIECE_BYTES);
 	}
-	return rc != 0 || is_array ? rc : single_copy(obj, dkey, akey);
+	return rc;
 }
 
 /* --- keys --- */
 
-static int keys_copy(const struct object *obj, daos_key_t *dkey);
+static int keys_copy(struct object *obj, daos_key_t *dkey);
 
 static int
 key_copy(void *arg, uint32_t lane, uint64_t idx)
@@ -143,7 +179,7 @@ key_copy(void *arg, uint32_t lane, uint64_t idx)
 	struct keys *k = arg;
 	const struct objects_copy *copy = k->obj->all->copy;
 
-	if (k->dkey == NULL && copy->skips != NULL && copy->skips(k->obj->oid, &k->keys[idx]))
+	if (k->dkey == NULL && copy->skips != NULL && copy->skips(k->obj->src->oid, &k->keys[idx]))
 		return 0;
 	return k->dkey == NULL ? keys_copy(k->obj, &k->keys[idx])
 			       : akey_copy(k->obj, k->dkey, &k->keys[idx]);
@@ -152,8 +188,8 @@ key_copy(void *arg, uint32_t lane, uint64_t idx)
 static int
 keys_list(struct keys *k, daos_anchor_t *anchor, uint32_t *nr)
 {
-	const struct object *obj = k->obj;
-	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &k->buf};
+	const struct source_object *src = k->obj->src;
+	const uint32_t room = *nr;
 	size_t need = KEY_PAGE_BYTES;
 	char *at;
 	int rc;
@@ -165,10 +201,8 @@ keys_list(struct keys *k, daos_anchor_t *anchor, uint32_t *nr)
 		}
 		if (k->buf.iov_buf == NULL)
 			return -DER_NOMEM;
-		rc = k->dkey == NULL ? daos_obj_list_dkey(obj->src, obj->all->th, nr, k->kds, &sgl,
-							  anchor, NULL)
-				     : daos_obj_list_akey(obj->src, obj->all->th, k->dkey, nr,
-							  k->kds, &sgl, anchor, NULL);
+		*nr = room;
+		rc = src->source->ops->list_keys(src, k->dkey, nr, k->kds, &k->buf, anchor);
 		need = rc == -DER_KEY2BIG ? k->kds[0].kd_key_len : 0;
 	} while (need > k->buf.iov_buf_len);
 	at = k->buf.iov_buf;
@@ -178,7 +212,7 @@ keys_list(struct keys *k, daos_anchor_t *anchor, uint32_t *nr)
 }
 
 static int
-keys_copy(const struct object *obj, daos_key_t *dkey)
+keys_copy(struct object *obj, daos_key_t *dkey)
 {
 	struct keys *k = malloc(sizeof(*k));
 	daos_anchor_t anchor = {0};
@@ -210,13 +244,13 @@ layout_exists(const struct cloning *all, daos_obj_id_t header, bool *ret_exists)
 	daos_iod_t iod = dir_value_iod(DIR_LAYOUT_AKEY, strlen(DIR_LAYOUT_AKEY), DAOS_REC_ANY);
 	struct dir_key key;
 	daos_key_t dkey = dir_key_make(&key, DIR_KEY_LAYOUT, 0);
-	daos_handle_t oh;
-	int rc = daos_obj_open(all->copy->src_coh, header, DAOS_OO_RO, &oh, NULL);
+	struct source_object obj;
+	int rc = source_object_open(all->copy->src, header, &obj);
 
 	if (rc != 0)
 		return rc;
-	rc = daos_obj_fetch(oh, all->th, 0, &dkey, 1, &iod, NULL, NULL, NULL);
-	daos_obj_close(oh, NULL);
+	rc = obj.source->ops->fetch(&obj, &dkey, &iod, NULL, 0);
+	source_object_close(&obj);
 	*ret_exists = iod.iod_size != 0;
 	return rc;
 }
@@ -270,34 +304,84 @@ is_merged(const struct cloning *all, daos_obj_id_t oid)
 /* --- objects --- */
 
 static int
-object_copy(void *arg, uint32_t lane, uint64_t idx)
+object_walk(struct object *obj)
 {
-	struct cloning *all = arg;
-	struct objects_copy *copy = all->copy;
-	const daos_obj_id_t oid = all->oids[idx];
-	struct object obj = {.all = all, .oid = oid};
-	bool refused = false;
 	int rc;
 
-	/* Besides a layout, a header has only the time, which the clone sets later. */
-	if (oid_is_dir_header(oid) &&
-	    (!header_fits(copy, oid) || is_merged(all, dir_of_header(oid)))) {
-		copy->done_nr++;
-		return 0;
+	obj->all->busy_nr++;
+	rc = keys_copy(obj, NULL);
+	obj->all->busy_nr--;
+	return rc;
+}
+
+static int
+object_exists(const struct source_object *obj, bool *ret_exists)
+{
+	daos_anchor_t anchor = {0};
+	daos_key_desc_t kd;
+	char key[64];
+	d_iov_t buf = {.iov_buf = key, .iov_buf_len = sizeof(key)};
+	uint32_t nr = 0;
+	int rc = 0;
+
+	while (rc == 0 && nr == 0 && !daos_anchor_is_eof(&anchor)) {
+		nr = 1;
+		rc = obj->source->ops->list_keys(obj, NULL, &nr, &kd, &buf, &anchor);
 	}
-	rc = daos_obj_open(copy->src_coh, oid, DAOS_OO_RO, &obj.src, NULL);
+	*ret_exists = nr > 0 || rc == -DER_KEY2BIG;
+	return rc == -DER_KEY2BIG ? 0 : rc;
+}
+
+static int
+pair_copy(struct object obj)
+{
+	const bool completes = obj.all->copy->completes;
+	bool exists = false;
+	int rc = completes ? object_exists(obj.dst, &exists) : 0;
+
+	if (rc != 0 || exists)
+		return rc;
+	obj.action = WRITE;
+	rc = object_walk(&obj);
+	obj.action = COMPARE;
+	return rc == 0 && completes ? object_walk(&obj) : rc;
+}
+
+/* Whatever has kept the two from being compared, the copy that follows meets it too. */
+static int
+pair_prune(struct object obj)
+{
+	struct object copied = {.all = obj.all, .action = MEASURE, .src = obj.dst};
+	int rc;
+
+	obj.action = COMPARE;
+	rc = object_walk(&obj);
+	if (rc == -DER_CANCELED || rc == -DER_UNREACH)
+		return rc;
+	if (rc == 0 && object_walk(&copied) == 0 && copied.shape == obj.shape)
+		return 0;
+	return daos_obj_punch(obj.dst->oh, DAOS_TX_NONE, 0, NULL);
+}
+
+static int
+pair_run(struct cloning *all, daos_obj_id_t oid, int (*fn)(struct object obj))
+{
+	struct objects_copy *copy = all->copy;
+	struct source_object src, dst = {
+				      .source = &all->dst,
+				      .oid = is_merged(all, oid) ? dir_with_groups(oid, 1) : oid,
+				  };
+	bool refused = false;
+	int rc = source_object_open(copy->src, oid, &src);
+
 	if (rc == 0) {
-		rc = daos_obj_open(copy->dst_coh,
-				   is_merged(all, oid) ? dir_with_groups(oid, 1) : oid, DAOS_OO_RW,
-				   &obj.dst, NULL);
+		rc = daos_obj_open(copy->dst_coh, dst.oid, DAOS_OO_RW, &dst.oh, NULL);
 		refused = rc == -DER_INVAL;
 		if (rc == 0) {
-			all->busy_nr++;
-			rc = keys_copy(&obj, NULL);
-			all->busy_nr--;
-			daos_obj_close(obj.dst, NULL);
+			rc = fn((struct object){.all = all, .src = &src, .dst = &dst});
+			daos_obj_close(dst.oh, NULL);
 		}
-		daos_obj_close(obj.src, NULL);
+		source_object_close(&src);
 	}
 	if (rc != 0 && !copy->failed) {
 		copy->failed = true;
@@ -308,31 +392,54 @@ object_copy(void *arg, uint32_t lane, uint64_t idx)
 	return rc;
 }
 
-/* Count the objects, or copy them if they are counted. */
 static int
-objects_pass(struct cloning *all)
+object_count(void *arg, uint32_t lane, uint64_t idx)
 {
-	struct objects_copy *copy = all->copy;
-	daos_anchor_t anchor = {0};
-	daos_handle_t oit;
-	int rc = daos_oit_open(copy->src_coh, copy->epoch, &oit, NULL);
+	struct cloning *all = arg;
 
-	if (rc != 0)
-		return rc;
+	all->copy->total_nr++;
+	return merge_decide(all, all->oids[idx]);
+}
+
+static int
+object_copy(void *arg, uint32_t lane, uint64_t idx)
+{
+	struct cloning *all = arg;
+	const daos_obj_id_t oid = all->oids[idx];
+
+	/* Besides a layout, a header has only the time, which the clone sets later. */
+	if (oid_is_dir_header(oid) &&
+	    (!header_fits(all->copy, oid) || is_merged(all, dir_of_header(oid)))) {
+		all->copy->done_nr++;
+		return 0;
+	}
+	return pair_run(all, oid, pair_copy);
+}
+
+static int
+object_prune(void *arg, uint32_t lane, uint64_t idx)
+{
+	struct cloning *all = arg;
+
+	return pair_run(all, all->oids[idx], pair_prune);
+}
+
+static int
+objects_pass(struct cloning *all, const struct objects_source *listed, uint32_t lane_nr,
+	     lane_fn *fn)
+{
+	daos_anchor_t anchor = {0};
+	int rc = 0;
+
 	while (rc == 0 && !daos_anchor_is_eof(&anchor)) {
 		uint32_t nr = OID_PAGE;
 
-		rc = daos_oit_list(oit, all->oids, &nr, &anchor, NULL);
-		if (rc == 0 && copy->counted)
-			rc = lanes_run(nr, LANE_NR, object_copy, all);
-		else if (rc == 0)
-			copy->total_nr += nr;
-		for (uint32_t i = 0; rc == 0 && !copy->counted && i < nr; i++)
-			rc = merge_decide(all, all->oids[i]);
+		rc = listed->ops->list(listed, all->oids, &nr, &anchor);
 		if (rc == 0)
-			rc = copy->tell(copy);
+			rc = lanes_run(nr, lane_nr, fn, all);
+		if (rc == 0)
+			rc = all->copy->tell(all->copy);
 	}
-	daos_oit_close(oit, NULL);
 	return rc;
 }
 
@@ -340,15 +447,27 @@ int
 objects_copy(struct objects_copy *copy)
 {
 	struct cloning all = {.copy = copy};
-	int rc = daos_tx_open_snap(copy->src_coh, copy->epoch, &all.th, NULL);
+	int rc = objects_source_init(&all.dst, copy->dst_coh, 0);
 
-	if (rc != 0)
-		return rc;
-	rc = objects_pass(&all);
+	copy->done_nr = 0;
+	if (rc == 0)
+		rc = objects_pass(&all, copy->src, 1, object_count);
 	copy->counted = true;
 	if (rc == 0)
-		rc = objects_pass(&all);
-	daos_tx_close(all.th, NULL);
+		rc = objects_pass(&all, copy->src, LANE_NR, object_copy);
+	objects_source_fini(&all.dst);
 	free(all.merged);
+	return rc;
+}
+
+int
+objects_prune(struct objects_copy *copy, daos_epoch_t dst_epoch)
+{
+	struct cloning all = {.copy = copy};
+	int rc = objects_source_init(&all.dst, copy->dst_coh, dst_epoch);
+
+	if (rc == 0)
+		rc = objects_pass(&all, &all.dst, LANE_NR, object_prune);
+	objects_source_fini(&all.dst);
 	return rc;
 }

@@ -1,16 +1,19 @@
-/* Copying objects between containers, whatever they hold. */
+/* Copying objects between containers, whatever they hold. Results are 0 or -DER_*. */
 #ifndef CLI_MOVER_OBJECTS_H
 #define CLI_MOVER_OBJECTS_H
 
-#include <daos.h>
+#include "cli/daos/mover/objects_source.h"
 
 struct objects_copy {
-	daos_handle_t src_coh, dst_coh;
-	daos_epoch_t epoch; /* of a snapshot of the source */
+	const struct objects_source *src; /* a snapshot */
+	daos_handle_t dst_coh;
 	/* Called often. A result other than 0 ends the copy. */
 	int (*tell)(const struct objects_copy *copy);
 	void *arg;
 	bool (*skips)(daos_obj_id_t oid, const daos_key_t *dkey); /* NULL: nothing is left out */
+	/* Leave alone the objects that the destination has, and compare each new one with its
+	 * source. -DER_MISMATCH: it differs. */
+	bool completes;
 
 	uint64_t total_nr, done_nr, bytes;
 	bool counted; /* total_nr is final */
@@ -20,7 +23,10 @@ struct objects_copy {
 	bool failed, class_refused;
 };
 
-/* Copy every object of the snapshot under its own id. Returns 0 or -DER_*. */
+/* Copy every object of the snapshot under its own id. */
 int objects_copy(struct objects_copy *copy);
+/* Remove each object of the destination that differs from the source's. dst_epoch: a snapshot of
+ * the destination's present state. */
+int objects_prune(struct objects_copy *copy, daos_epoch_t dst_epoch);
 
 #endif

@@ -62,6 +62,12 @@ reason(int err)
 		return "its key is no safe path";
 	if (err == EREMOTE)
 		return LINK_IN_DESTINATION;
+	if (err == ENOTCONN)
+		return "it links to a container that has not been moved; move that first, or give "
+		       "--ignore-links";
+	if (err == ENOTNAM)
+		return "its name is reserved for unfinished copies and uploads; rename it, or give "
+		       "--exclude";
 	if (err == ENOLINK)
 		return "it is missing from the backup";
 	if (err == EUCLEAN)
@@ -113,7 +119,7 @@ void
 copy_fail(struct copy *c, const struct copy_dir *dir, const char *name, const char *step, int err)
 {
 	/* The command says once why it has stopped. */
-	if (err == ETIMEDOUT || (c->backs_up && (err == ENOSPC || err == EDQUOT))) {
+	if (err == ETIMEDOUT || ((c->backs_up || c->moves) && (err == ENOSPC || err == EDQUOT))) {
 		c->stopped = err;
 		c->failed_nr++;
 	} else {
@@ -127,7 +133,8 @@ copy_unsupported(struct copy *c, const struct copy_dir *dir, const char *name, c
 {
 	c->unsupported_nr++;
 	if (!c->ignore_unsupported)
-		report(c, dir, name, step, err, "; --ignore-unsupported leaves it out");
+		report(c, dir, name, step, err,
+		       c->moves ? "" : "; --ignore-unsupported leaves it out");
 	else if (c->backs_up)
 		copy_left_out(c, dir, name, NOTE_UNSUPPORTED);
 }
@@ -179,6 +186,8 @@ copy_left_out(struct copy *c, const struct copy_dir *dir, const char *name, enum
 
 	if (!c->backs_up && why == NOTE_LINK)
 		copy_notice(c, dir, name, omissions[why]);
+	if (c->moves && why == NOTE_RESERVED)
+		copy_fail(c, dir, name, "move it", ENOTNAM);
 	if (path == NULL)
 		return;
 	if (name[0] == '\0' && path[0] != '\0')

@@ -22,6 +22,15 @@ static const uint32_t numbers[] = {
 };
 enum { NUMBER_NR = sizeof(numbers) / sizeof(numbers[0]), GROUP_IDX = NUMBER_NR, ACL_IDX, PROP_NR };
 
+bool
+settings_keep_number(uint32_t type)
+{
+	for (size_t i = 0; i < NUMBER_NR; i++)
+		if (numbers[i] == type)
+			return true;
+	return false;
+}
+
 /* --- from a container --- */
 
 static int
@@ -84,17 +93,17 @@ value_json(const char *value, size_t size)
 }
 
 static int
-attr_get_one(daos_handle_t coh, const char *name, json_t *attrs)
+attr_get_one(const struct attr_target *t, const char *name, json_t *attrs)
 {
 	size_t size = 0, room;
 	void *value;
-	int rc = daos_cont_get_attr(coh, 1, &name, NULL, &size, NULL);
+	int rc = t->get(t->h, 1, &name, NULL, &size, NULL);
 
 	if (rc != 0)
 		return rc;
 	room = size;
 	value = malloc(room + 1);
-	rc = value == NULL ? -DER_NOMEM : daos_cont_get_attr(coh, 1, &name, &value, &size, NULL);
+	rc = value == NULL ? -DER_NOMEM : t->get(t->h, 1, &name, &value, &size, NULL);
 	if (rc == 0 && size > room)
 		rc = -DER_TRUNC;
 	if (rc == 0 && json_object_set_new_nocheck(attrs, name, value_json(value, size)) != 0)
@@ -103,22 +112,22 @@ attr_get_one(daos_handle_t coh, const char *name, json_t *attrs)
 	return rc;
 }
 
-static int
-attrs_get(daos_handle_t coh, json_t *attrs)
+int
+settings_attrs_read(const struct attr_target *t, json_t *attrs)
 {
 	size_t size = 0, room;
 	char *names;
-	int rc = daos_cont_list_attr(coh, NULL, &size, NULL);
+	int rc = t->list(t->h, NULL, &size, NULL);
 
 	if (rc != 0 || size == 0)
 		return rc;
 	room = size;
 	names = malloc(room);
-	rc = names == NULL ? -DER_NOMEM : daos_cont_list_attr(coh, names, &size, NULL);
+	rc = names == NULL ? -DER_NOMEM : t->list(t->h, names, &size, NULL);
 	if (rc == 0 && size > room)
 		rc = -DER_TRUNC;
 	for (size_t at = 0; rc == 0 && at < size; at += strlen(names + at) + 1)
-		rc = attr_get_one(coh, names + at, attrs);
+		rc = attr_get_one(t, names + at, attrs);
 	free(names);
 	return rc;
 }
@@ -126,11 +135,13 @@ attrs_get(daos_handle_t coh, json_t *attrs)
 static int
 settings_read(daos_handle_t coh, bool with_attrs, json_t **ret_settings)
 {
+	const struct attr_target t = {
+	    .h = coh, .list = daos_cont_list_attr, .get = daos_cont_get_attr};
 	json_t *settings = json_pack("{s:{},s:{}}", "properties", "attributes");
 	int rc = settings == NULL ? -DER_NOMEM : props_get(coh, settings);
 
 	if (rc == 0 && with_attrs)
-		rc = attrs_get(coh, json_object_get(settings, "attributes"));
+		rc = settings_attrs_read(&t, json_object_get(settings, "attributes"));
 	if (rc == 0)
 		*ret_settings = settings;
 	else
@@ -216,8 +227,8 @@ settings_props(const json_t *settings, daos_prop_t **ret)
 	return rc;
 }
 
-static int
-attr_set_one(daos_handle_t coh, const char *name, const json_t *value)
+int
+settings_attr_write(const struct attr_target *t, const char *name, const json_t *value)
 {
 	size_t size = json_is_string(value) ? json_string_length(value) : json_array_size(value);
 	const void *bytes = json_string_value(value);
@@ -231,7 +242,7 @@ attr_set_one(daos_handle_t coh, const char *name, const json_t *value)
 		for (size_t i = 0; i < size; i++)
 			decoded[i] = (uint8_t)json_integer_value(json_array_get(value, i));
 	}
-	rc = bytes == NULL ? -DER_INVAL : daos_cont_set_attr(coh, 1, &name, &bytes, &size, NULL);
+	rc = bytes == NULL ? -DER_INVAL : t->set(t->h, 1, &name, &bytes, &size, NULL);
 	free(decoded);
 	return rc;
 }
@@ -239,11 +250,12 @@ attr_set_one(daos_handle_t coh, const char *name, const json_t *value)
 int
 settings_set_attrs(const json_t *settings, daos_handle_t coh)
 {
+	const struct attr_target t = {.h = coh, .set = daos_cont_set_attr};
 	json_t *attrs = json_object_get(settings, "attributes");
 	int rc = 0;
 
 	for (void *at = json_object_iter(attrs); rc == 0 && at != NULL;
 	     at = json_object_iter_next(attrs, at))
-		rc = attr_set_one(coh, json_object_iter_key(at), json_object_iter_value(at));
+		rc = settings_attr_write(&t, json_object_iter_key(at), json_object_iter_value(at));
 	return rc;
 }

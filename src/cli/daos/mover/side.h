@@ -108,5 +108,10 @@ int settings_get_props(daos_handle_t coh, json_t **ret_settings);
 /* Convert the settings to properties for a new container. *ret is NULL if there are none. */
 int settings_props(const json_t *settings, daos_prop_t **ret);
 int settings_set_attrs(const json_t *settings, daos_handle_t coh);
+/* Is it among the "properties"? */
+bool settings_keep_number(uint32_t type);
+/* Add the attributes of any pool or container to attrs, or set one of them. */
+int settings_attrs_read(const struct attr_target *t, json_t *attrs);
+int settings_attr_write(const struct attr_target *t, const char *name, const json_t *value);
 
 #endif

@@ -34,7 +34,7 @@ enum handle_kind {
 	HANDLE_CONT = 2,
 	HANDLE_MOUNT = 4,
 	HANDLE_NODE = 8,
-	HANDLE_OBJECT = 16,
+	HANDLE_VALUE = 16,
 };
 
 /* Something that the mover has opened. It keeps its parent open. */
@@ -42,10 +42,11 @@ struct handle {
 	enum handle_kind kind;
 	struct handle *parent;
 	int (*release)(struct handle *h); /* after its last use; returns a status */
-	daos_handle_t poh, coh, oh;       /* poh, coh, dfs and access are those of the parent */
+	daos_handle_t poh, coh;           /* poh, coh, dfs and access are those of the parent */
 	dfs_t *dfs;
 	int access; /* O_RDONLY or O_RDWR */
 	dfs_obj_t *obj;
+	d_iov_t value;
 	daos_anchor_t anchor; /* of the listing of a node, for one request at a time */
 	atomic_bool listing;
 	atomic_uint ref_nr;
@@ -71,7 +72,7 @@ struct child_op {
 };
 
 /* Tables end with {0}. */
-extern const struct child_op container_ops[], file_ops[];
+extern const struct child_op container_ops[], file_ops[], move_ops[];
 
 /* --- serve.c --- */
 

@@ -198,7 +198,7 @@ op_release(struct request *q)
 }
 
 static const struct child_op link_ops[] = {{WIRE_HELLO, op_hello}, {WIRE_RELEASE, op_release}, {0}};
-static const struct child_op *const op_tables[] = {link_ops, container_ops, file_ops};
+static const struct child_op *const op_tables[] = {link_ops, container_ops, file_ops, move_ops};
 
 /* The handles are put before the reply, so that a release which follows it is their last use. */
 static int
