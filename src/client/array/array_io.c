@@ -660,7 +660,6 @@ daos_array_punch(daos_handle_t oh, daos_handle_t th, daos_array_iod_t *iod, daos
 
 struct abandon_args {
 	struct array_io_args io;
-	uint32_t timeout_ms;
 	uint64_t *ret_gap;
 };
 
@@ -677,8 +676,6 @@ abandon_op(struct op *op, void *arg)
 
 	if (io.array == NULL)
 		return -DER_NO_HDL;
-	if (args->timeout_ms != 0)
-		op->deadline_ns = xs_now_ns(op->ctx->xs) + args->timeout_ms * 1000000ull;
 	io.reqs = &io.first;
 	io.chunk_cells = atomic_load(&io.array->chunk_cells);
 	rc = io_cut(&io, args->io.iod, NULL);
@@ -690,12 +687,10 @@ abandon_op(struct op *op, void *arg)
 }
 
 int
-dc_array_abandon(daos_handle_t oh, uint64_t name, daos_range_t range, uint32_t timeout_ms,
-		 uint64_t *ret_gap)
+dc_array_abandon(daos_handle_t oh, uint64_t name, daos_range_t range, uint64_t *ret_gap)
 {
 	daos_array_iod_t iod = {.arr_nr = 1, .arr_rgs = &range};
 	struct abandon_args args = {.io = {.oh = oh, .iod = &iod, .kind = IO_ABANDON, .name = name},
-				    .timeout_ms = timeout_ms,
 				    .ret_gap = ret_gap};
 
 	*ret_gap = UINT64_MAX;

@@ -18,10 +18,9 @@ void dc_array_write_name(uint64_t name);
 /*
  * Finish the write of that name and range, whose process has died, as if it had failed. Only what
  * it has added to the array is removed. *ret_gap is the first cell that the write may have missed
- * although the array goes on, or UINT64_MAX. timeout_ms may be 0.
+ * although the array goes on, or UINT64_MAX.
  */
-int dc_array_abandon(daos_handle_t oh, uint64_t name, daos_range_t range, uint32_t timeout_ms,
-		     uint64_t *ret_gap);
+int dc_array_abandon(daos_handle_t oh, uint64_t name, daos_range_t range, uint64_t *ret_gap);
 
 #pragma GCC visibility pop
 

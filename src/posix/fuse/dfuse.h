@@ -597,6 +597,8 @@ struct cache_entry **request_cache_entries(void);
 const struct admission *request_admission(void);
 /* From here on the request must be finished, whoever waits. */
 void request_insist(void);
+/* Give the request so long from its start, even if its program has been killed. */
+void request_grace(uint64_t ns);
 /* While this is on, any signal to the program cancels the request's calls at once. */
 void request_interruptible(bool on);
 bool request_is_interrupted(void);

@@ -82,6 +82,7 @@ struct job {
 	struct admission admission;
 	struct cache_entry *cache_entries;
 	struct saved_request *saved; /* until the answer */
+	uint64_t grace_ns;           /* until then it goes on although its program has left */
 };
 
 struct worker {
@@ -289,6 +290,16 @@ void
 request_insist(void)
 {
 	job_insist(job_self());
+}
+
+void
+request_grace(uint64_t ns)
+{
+	struct job *job = job_self();
+
+	job->grace_ns = job->began_ns + ns;
+	job->given_up = false;
+	dc_job_cancel(job->dc, false);
 }
 
 /* Several coroutines of one job may wait at the same time. */
@@ -624,7 +635,7 @@ callers_watch(void *arg)
 			struct job *job = list_entry(pos, struct job, link);
 
 			any |= job->optional || insisting_watch(job, now_ns);
-			if (!job->optional || job->given_up ||
+			if (!job->optional || job->given_up || now_ns < job->grace_ns ||
 			    now_ns - job->began_ns < WATCH_MS * MS_NS / 2)
 				continue;
 			job->given_up = is_abandoned(job);

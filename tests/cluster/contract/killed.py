@@ -59,7 +59,7 @@ def kill_one(site, mounts, random, name):
         job.kill()
     finally:
         if engine:
-            time.sleep(0.05)
+            time.sleep(2 * delay)  # the close of the dying process has to wait for the engine
             os.kill(engine, signal.SIGCONT)
     returned = bool(job.communicate()[0])
     size = os.stat(reader).st_size

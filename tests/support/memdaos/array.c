@@ -277,8 +277,7 @@ dc_array_append(daos_handle_t oh, d_sg_list_t *sgl, int (*check)(daos_handle_t t
 
 /* Every write is atomic here. */
 int
-dc_array_abandon(daos_handle_t oh, uint64_t name, daos_range_t range, uint32_t timeout_ms,
-		 uint64_t *ret_gap)
+dc_array_abandon(daos_handle_t oh, uint64_t name, daos_range_t range, uint64_t *ret_gap)
 {
 	*ret_gap = UINT64_MAX;
 	return 0;

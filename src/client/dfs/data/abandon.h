@@ -6,9 +6,7 @@
 #include <daos_fs.h>
 
 /* dc_array_abandon() for an open file. Returns an errno value. */
-__attribute__((visibility("default"))) int dfs_write_abandon(dfs_obj_t *obj, uint64_t name,
-							     daos_range_t range,
-							     uint32_t timeout_ms,
-							     daos_off_t *ret_gap);
+__attribute__((visibility("default"))) int
+dfs_write_abandon(dfs_obj_t *obj, uint64_t name, daos_range_t range, daos_off_t *ret_gap);
 
 #endif

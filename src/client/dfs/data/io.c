@@ -425,8 +425,7 @@ dfs_writex(dfs_t *dfs, dfs_obj_t *obj, dfs_iod_t *iod, d_sg_list_t *sgl, daos_ev
 }
 
 int
-dfs_write_abandon(dfs_obj_t *obj, uint64_t name, daos_range_t range, uint32_t timeout_ms,
-		  daos_off_t *ret_gap)
+dfs_write_abandon(dfs_obj_t *obj, uint64_t name, daos_range_t range, daos_off_t *ret_gap)
 {
 	daos_handle_t oh;
 	int rc = io_check(obj->dfs, obj, true);
@@ -439,7 +438,7 @@ dfs_write_abandon(dfs_obj_t *obj, uint64_t name, daos_range_t range, uint32_t ti
 	rc = array_prepare(obj->dfs, obj->inode, true, &oh);
 	if (rc != 0)
 		return rc;
-	rc = daos_der2errno(dc_array_abandon(oh, name, range, timeout_ms, ret_gap));
+	rc = daos_der2errno(dc_array_abandon(oh, name, range, ret_gap));
 	return array_changed(obj->dfs, obj->inode, oh, rc);
 }
 

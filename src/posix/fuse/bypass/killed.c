@@ -11,7 +11,7 @@
 #include "posix/fuse/dfuse.h"
 
 /* The process cannot end before its close is answered. After this time, the release goes on. */
-enum { CLOSE_MS = 5000 };
+enum { CLOSE_S = 5 };
 
 void
 bypass_writes_init(struct il_shared *segment)
@@ -54,8 +54,10 @@ write_finish(struct handle *h, struct il_write *w, uint64_t name, bool last)
 	daos_off_t gap = UINT64_MAX;
 	int rc = 0;
 
+	if (!last)
+		request_grace(CLOSE_S * SECOND_NS);
 	if (range.rg_len <= IL_CALL_BYTES_MAX && range.rg_idx <= INT64_MAX - range.rg_len)
-		rc = dfs_write_abandon(h->obj, name, range, last ? 0 : CLOSE_MS, &gap);
+		rc = dfs_write_abandon(h->obj, name, range, &gap);
 	node_changed(n);
 	node_attrs_drop(n);
 	if ((rc != 0 && !last) || !atomic_compare_exchange_strong(&w->name, &name, 0))

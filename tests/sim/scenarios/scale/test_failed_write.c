@@ -138,7 +138,7 @@ kill_writers(struct sc *sc, struct writer *w, struct writer *reader)
 			dc_job_cancel(w->job, true);
 		dc_array_write_name(0);
 		SC_RC(daos_array_get_size(w->oh, DAOS_TX_NONE, &before, NULL));
-		SC_RC(dc_array_abandon(w->oh, name, w->range, 0, &gap));
+		SC_RC(dc_array_abandon(w->oh, name, w->range, &gap));
 		SC_RC(daos_array_get_size(w->oh, DAOS_TX_NONE, &size, NULL));
 		SC_CHECK(sc_join(sc, 600 * SC_SEC));
 		SC_RC(dc_sleep(11 * SC_SEC)); /* for late updates */
