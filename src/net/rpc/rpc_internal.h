@@ -16,6 +16,7 @@
 #include "base/list.h"
 #include "net/fabric/fabric.h"
 #include "net/rpc/rpc.h"
+#include "net/rpc/rpc_drop.h"
 #include "net/rpc/rpc_host.h"
 #include "net/rpc/wire.h"
 #include "runtime/co.h"
@@ -267,9 +268,6 @@ void rpc_peer_suspect(struct rpc_peer *peer);
 void rpc_peer_activate(struct rpc_peer *peer);
 /* A call has its reply. When none is left, the endpoint's tick needs not wake anyone. */
 void rpc_peer_answered(struct rpc_peer *peer);
-/* The peer is gone: all that waits for it ends with -DER_UNREACH, what is queued is dropped, its
- * connection is broken. */
-void rpc_peer_fail(struct rpc_peer *peer);
 /* fab_peer_reset() and what follows from it. */
 int rpc_peer_break(struct rpc_peer *peer);
 /* Liveness of one active peer; returns when to look again. */

@@ -322,7 +322,7 @@ update_serve(struct obj_svc *svc, struct rpc_in *in, struct obj_rw *m, struct co
 {
 	const uint32_t asked = m->rw_flags;
 	struct named_update *named = NULL;
-	int rc = (asked & OBJ_RW_NAMED) != 0 ? obj_named_begin(svc, m, &named) : 0;
+	int rc = (asked & OBJ_RW_NAMED) != 0 ? obj_named_begin(svc, in, m, &named) : 0;
 
 	if (rc != 0)
 		return rc;

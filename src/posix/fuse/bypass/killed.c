@@ -11,7 +11,7 @@
 #include "posix/fuse/dfuse.h"
 
 /* The process cannot end before its close is answered. After this time, the release goes on. */
-enum { CLOSE_S = 5 };
+enum { CLOSE_S = 15 };
 
 void
 bypass_writes_init(struct il_shared *segment)

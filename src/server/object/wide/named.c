@@ -8,6 +8,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "net/rpc/rpc_drop.h"
 #include "server/object/wide/wide_internal.h"
 
 enum { SET_NR = 2048, WAY_NR = 8 };
@@ -17,6 +18,7 @@ struct named_update {
 	uint64_t serial; /* 0: the entry is free */
 	uint64_t epoch;  /* 0: it is not stored */
 	uint64_t former_end;
+	struct rpc_peer *writer; /* of a running request, or NULL */
 	uint32_t running_nr;
 	bool abandoned;
 };
@@ -65,7 +67,8 @@ entry_get(struct obj_svc *svc, const struct obj_rw *m)
 }
 
 int
-obj_named_begin(struct obj_svc *svc, const struct obj_rw *m, struct named_update **ret_update)
+obj_named_begin(struct obj_svc *svc, const struct rpc_in *in, const struct obj_rw *m,
+		struct named_update **ret_update)
 {
 	struct named_update *u;
 
@@ -74,8 +77,10 @@ obj_named_begin(struct obj_svc *svc, const struct obj_rw *m, struct named_update
 	u = entry_get(svc, m);
 	if (u != NULL && u->abandoned)
 		return -DER_NONEXIST;
-	if (u != NULL)
+	if (u != NULL) {
 		u->running_nr++;
+		u->writer = in->peer;
+	}
 	*ret_update = u;
 	return 0;
 }
@@ -87,6 +92,7 @@ obj_named_end(struct named_update *update, uint64_t epoch, uint64_t former_end)
 	if (update == NULL)
 		return;
 	update->running_nr--;
+	update->writer = NULL;
 	if (update->epoch == 0) {
 		update->epoch = epoch;
 		update->former_end = former_end;
@@ -103,9 +109,13 @@ obj_named_abandon(struct obj_svc *svc, const struct rpc_in *in, struct cont_shar
 	if (!is_chunk_update(m))
 		return -DER_INVAL;
 	u = entry_get(svc, m);
-	if (u != NULL)
-		u->abandoned = true;
-	if (u == NULL || u->running_nr > 0)
+	if (u == NULL)
+		return -DER_AGAIN;
+	/* A dying process closes its sockets after its files, so a transfer would wait in vain. */
+	if (u->writer != NULL && !u->abandoned)
+		rpc_peer_fail(u->writer);
+	u->abandoned = true;
+	if (u->running_nr > 0)
 		return -DER_AGAIN;
 	result = *u;
 	/* Another client's update may have come between the look at the end and the epoch. That

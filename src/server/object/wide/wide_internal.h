@@ -21,7 +21,8 @@ uint64_t co_fn obj_end_at(struct obj_svc *svc, const struct rpc_in *in, struct c
 
 /* Record that an update with OBJ_RW_NAMED is under way. *ret_update may become NULL. Returns
  * -DER_NONEXIST if it was abandoned. */
-int obj_named_begin(struct obj_svc *svc, const struct obj_rw *m, struct named_update **ret_update);
+int obj_named_begin(struct obj_svc *svc, const struct rpc_in *in, const struct obj_rw *m,
+		    struct named_update **ret_update);
 /* Record its result. epoch is 0 if it has failed. */
 void obj_named_end(struct named_update *update, uint64_t epoch, uint64_t former_end);
 /* Serve OBJ_RW_ABANDON. */

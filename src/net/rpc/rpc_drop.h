@@ -1,0 +1,11 @@
+/* Giving up a caller that is known to have died. */
+#ifndef NET_RPC_DROP_H
+#define NET_RPC_DROP_H
+
+#include "net/rpc/rpc.h"
+
+/* The peer is gone: all that waits for it ends with -DER_UNREACH, what is queued is dropped, its
+ * connection is broken. */
+void rpc_peer_fail(struct rpc_peer *peer);
+
+#endif
