@@ -71,6 +71,7 @@ test_closed_pools_take_no_memory(void **state)
 #if defined(WITH_ASAN) || defined(WITH_TSAN)
 	skip(); /* the sanitizers keep freed memory */
 #endif
+	need_shm((OPEN_NR + 1) * 8ull * MIB);
 	tpool_init(&s.t, 4 * MIB, 0);
 	s.t.conf.wal_bytes = 4 * MIB;
 	s.t.conf.debug_shadow = false;

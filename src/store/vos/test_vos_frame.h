@@ -2,6 +2,7 @@
 #ifndef STORE_TEST_VOS_FRAME_H
 #define STORE_TEST_VOS_FRAME_H
 
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "store/vos/test_vos_util.h"
@@ -66,6 +67,18 @@ destroy_pool(void *arg)
 	return vos_pool_destroy(t->dir, t->xs, t->conf.name);
 }
 
+/* A container has only 64 MiB there, unless it is given more. */
+static inline void
+need_shm(uint64_t bytes)
+{
+	struct statvfs fs;
+
+	if (statvfs("/dev/shm", &fs) == 0 && (uint64_t)fs.f_bavail * fs.f_frsize >= bytes)
+		return;
+	print_message("/dev/shm is too small\n");
+	skip();
+}
+
 /* The same on tmpfs, where the data device is mapped. */
 static inline void
 run_with_mapped_pool(int (*fn)(struct with_pool *w), uint64_t scm_bytes, uint64_t nvme_bytes)
@@ -73,6 +86,7 @@ run_with_mapped_pool(int (*fn)(struct with_pool *w), uint64_t scm_bytes, uint64_
 	char path[] = "/dev/shm/daos-test-vos.XXXXXX";
 	struct with_pool w = {.fn = fn};
 
+	need_shm(2 * scm_bytes + nvme_bytes);
 	tpool_init(&w.t, scm_bytes, nvme_bytes);
 	dev_dir_close(w.t.dir);
 	assert_non_null(mkdtemp(path));
