@@ -31,7 +31,7 @@ uninspected() { # uninspected MOUNT CASE...
 		python3 "$helpers/programs/uninspected.py" "$case" "$work/$1" "$mnt"
 	done
 }
-maps_direct_files() { printf '6.6\n%s\n' "$(uname -r)" | sort -CV; }
+maps_direct_files() { kernel_is_at_least 6.6; }
 
 untraced_callers_are_safe() {
 	maps_direct_files || skip "before Linux 6.6, all descriptors that can read are cached"
