@@ -21,7 +21,7 @@ states_come_back() { # states_come_back CONTAINER
 		backup -j "$1" "$url" --force >said
 		said '.notices == []'
 		names+=("$(jq -r .response.snapshot said)")
-		rsync -aHAX "$1/" "$1.$round"
+		rsync -aHAX --modify-window=-1 "$1/" "$1.$round"
 	done
 	backup "$1" "$url" --check
 	backup "$1" "$url" --full

@@ -42,7 +42,7 @@ every_state_comes_back() {
 		job "b$round"
 		[ $round != 4 ] || daos filesystem migrate --oclass RP_2G1 daos://lake/changing
 		dfuse -m "$work/job" --pool lake --cont changing --read-only
-		rsync -aHAX job/ "was$round"
+		rsync -aHAX --modify-window=-1 job/ "was$round"
 		unmount "$work/job"
 		for to in "${places[@]}"; do
 			backup -j daos://lake/changing "$to" --force >said
