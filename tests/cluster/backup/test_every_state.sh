@@ -8,7 +8,7 @@ full_tests every_state_comes_back
 job() { # job NAME: a new mount, whose first files have the numbers that those of all others have
 	local classes=(S1 S2 SX RP_2GX) class file
 	dfuse -m "$work/job" --pool lake --cont changing
-	for _ in 1 2 3; do
+	for _ in {1..12}; do
 		class=${classes[RANDOM % 4]}
 		[ -d "job/$class" ] || { mkdir "job/$class" && daos filesystem set-attr --path "job/$class" --oclass "$class"; }
 		file=job/$class/$1.$RANDOM
