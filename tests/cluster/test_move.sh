@@ -119,8 +119,7 @@ assert cont["old"].dump() == {str(i): b"x" * (i + 1) for i in range(300)}' "$wor
 
 	# What has been handed over stays as its users leave it.
 	echo mine >"$work/at-new/mine"
-	noted move -j --final | jq -e .response.complete
-	grep "raw: somebody has opened it on the old system since" notices
+	fails_with "raw: somebody has opened it on the old system since" move --final
 	[ "$(cat "$work/at-new/mine")" = mine ]
 }
 

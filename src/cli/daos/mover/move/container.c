@@ -378,9 +378,11 @@ late_use_tell(struct moving *g)
 	    source_query(&g->src, &g->info) == 0 &&
 	    (json_int_t)g->info.opened_hlc !=
 		json_integer_value(json_object_get(g->record, "handed_over")))
-		move_notice(g->move, g->cont,
-			    "somebody has opened it on the old system since it was handed over; "
-			    "whatever they have written there is not moved");
+		move_fail(g->move, g->cont, -DER_BUSY,
+			  "somebody has opened it on the old system since it was handed over, and "
+			  "whatever they have written there is not moved; compare the two before "
+			  "you erase the old one");
+	g->cont->outcome = MOVE_HANDED_OVER;
 }
 
 void
