@@ -3,6 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests data_without_properties
+full_tests misplaced_data_is_read
 
 setup() { DAOS_LOCAL_TARGETS=3 qs --ranks 4 --size 1GiB --no-copy; } # with few targets, the versions of placement often agree
 
@@ -22,4 +23,24 @@ data_without_properties() { # they find data where the owner has put it, and the
 	as_other_user daos filesystem copy --src "$work/files" --dst daos://tank/lent/written
 	daos filesystem copy --src daos://tank/lent/written --dst written
 	diff -r files written
+}
+
+misplaced_data_is_read() { # what such a user has written with the servers of 6.0.0
+	local old dir=$work/older i
+	need_users
+	need_release d372f110 "${DAOS_TEST_6_0_0:-}"
+	trap 'daos-local remove --dir "$work/older"' EXIT
+	mkdir -m 755 given
+	for i in 1 2 3 4 5 6; do head -c $((i * 900000)) /dev/urandom >"given/$i"; done
+	"$old/bin/daos-local" start --dir "$dir" --mount "$dir.mnt" --port $((port + 1)) --ranks 7 --size 1GiB
+	local -x DAOS_AGENT_DRPC_DIR=$dir/run/agent
+	command dmg -o "$dir/etc/daos_control.yml" pool update-acl tank -e "A::$user2@:r"
+	daos container update-acl tank home -e "A::$user2@:rw"
+	chmod 777 "$dir.mnt"
+	as_other_user daos filesystem copy --src "$work/given" --dst daos://tank/home
+	"$old/bin/daos-local" stop --dir "$dir"
+	daos-local start --dir "$dir"
+	not diff -r given "$dir.mnt/given"
+	DAOS_READ_OBJ_VERSION_1=1 daos filesystem copy --src daos://tank/home/given --dst rescued
+	diff -r given rescued
 }

@@ -551,9 +551,22 @@ struct open_args {
 	daos_cont_info_t *info;
 };
 
+/* Servers before 7.0.0 hid the version from some users, who then stored their data by version 1. */
+static uint64_t
+obj_version_of(const struct cont *cont, Mgmt__Prop *const *props, size_t nr)
+{
+	const char *first = getenv("DAOS_READ_OBJ_VERSION_1");
+
+	return first != NULL && strcmp(first, "1") == 0 && (cont->open_flags & DAOS_COO_RO) != 0
+		   ? 1
+		   : prop_msg_num(props, nr, DAOS_PROP_CO_OBJ_VERSION, 1);
+}
+
 static void
 cont_take_props(struct cont *cont, Mgmt__Prop *const *props, size_t nr)
 {
+	const uint64_t version = obj_version_of(cont, props, nr);
+
 	cont->redun_fac = (uint32_t)prop_msg_num(props, nr, DAOS_PROP_CO_REDUN_FAC, 0);
 	cont->redun_lvl =
 	    (uint32_t)prop_msg_num(props, nr, DAOS_PROP_CO_REDUN_LVL, DAOS_PROP_CO_REDUN_DEFAULT);
@@ -561,11 +574,9 @@ cont_take_props(struct cont *cont, Mgmt__Prop *const *props, size_t nr)
 	cont->csum_chunk =
 	    csum_chunk_bytes(prop_msg_num(props, nr, DAOS_PROP_CO_CSUM_CHUNK_SIZE, 0));
 	cont->ec_cell_bytes = prop_msg_num(props, nr, DAOS_PROP_CO_EC_CELL_SZ, EC_CELL_DEFAULT);
-	cont->summaries =
-	    prop_msg_num(props, nr, DAOS_PROP_CO_OBJ_VERSION, 1) >= SUMMARY_OBJ_VERSION;
+	cont->summaries = version >= SUMMARY_OBJ_VERSION;
 	cont->place_flags = place_flags_of(cont->redun_lvl == DAOS_PROP_CO_REDUN_RANK,
-					   prop_msg_num(props, nr, DAOS_PROP_CO_OBJ_VERSION, 1) >=
-					       PLACE_2_OBJ_VERSION);
+					   version >= PLACE_2_OBJ_VERSION);
 }
 
 static int co_fn
