@@ -1,0 +1,287 @@
+/* The source of a copy or restore: its snapshot, and the backup that it may be part of. */
+#include <errno.h>
+#include <stdlib.h>
+
+#include "cli/daos/mover/copy_run.h"
+#include "client/dfs/dfs_ext.h"
+
+#define UNVERIFIED "so this copy verifies no checksums and may lack object classes"
+
+const char *
+absolute_split(const char *path, char parent[PATH_MAX])
+{
+	const char *slash = strrchr(path, '/');
+
+	snprintf(parent, PATH_MAX, "%.*s", slash == path ? 1 : (int)(slash - path), path);
+	return slash + 1;
+}
+
+int
+side_parent_open(const struct side *s, struct fs_node *ret_dir, const char **ret_name)
+{
+	char parent[PATH_MAX];
+
+	*ret_name = absolute_split(s->path, parent);
+	if (strlen(*ret_name) > NAME_MAX)
+		return ENAMETOOLONG;
+	return s->is_bucket ? s3_open_prefix(&s->fs, parent, ret_dir)
+			    : s->fs.ops->open_path(&s->fs, parent, ret_dir);
+}
+
+/* The root of a container has no name, and neither has "dir/.". */
+static void
+source_name(struct run *r)
+{
+	char *name;
+	size_t len = (size_t)snprintf(r->src_text, sizeof(r->src_text), "%s", r->src.text);
+
+	len = len < sizeof(r->src_text) ? len : sizeof(r->src_text) - 1;
+	while (len > 0 && r->src_text[len - 1] == '/')
+		r->src_text[--len] = '\0';
+	name = strrchr(r->src_text, '/');
+	name = name != NULL ? name + 1 : r->src_text;
+	if (strcmp(name, ".") != 0 && strcmp(name, "..") != 0 &&
+	    ((!r->src.is_root && !r->copy.skips_state) || r->top.only != NULL))
+		snprintf(r->name, sizeof(r->name), "%s", name);
+	r->copy.src_text = r->src_text;
+	if (r->top.only == NULL)
+		return;
+	if (name == r->src_text)
+		r->copy.src_text = ".";
+	else
+		name[-1] = '\0';
+}
+
+static uint64_t
+manifest_of(const struct backup_state *s)
+{
+	return s->target != 0 ? s->draft : s->manifest;
+}
+
+/* Find the record of the path that lies before end. */
+static bool
+record_at(struct manifest *m, const char *path, const char *end, struct record *ret)
+{
+	bool found = manifest_find(m, 0, "", ret);
+
+	while (found && (path += strspn(path, "/")) < end) {
+		const size_t len = strcspn(path, "/");
+		char name[NAME_MAX + 1];
+
+		snprintf(name, sizeof(name), "%.*s", (int)len, path);
+		found = strcmp(name, ".") == 0 || manifest_find(m, ret->sum, name, ret);
+		path += len;
+	}
+	return found;
+}
+
+/* path leads from the top of the backup to the source. */
+static void
+manifest_take(struct run *r, const struct fs_node *top, const struct backup_state *s,
+	      const char *path)
+{
+	const uint64_t id = manifest_of(s);
+	const char *end = r->top.only != NULL ? path_name(path) : path + strlen(path);
+	struct copy *c = &r->copy;
+
+	r->unverified =
+	    c->manifest == NULL &&
+	    (id == 0 || manifest_open(top, id, &c->manifest) == EACCES || c->manifest == NULL);
+	if (r->unverified) {
+		copy_notice(
+		    c, &r->top.dir, r->src.text,
+		    id == 0 ? "the backup has no manifest yet, " UNVERIFIED
+			    : "only the owner of the backup can read its manifest, " UNVERIFIED);
+		manifest_close(c->manifest);
+		c->manifest = NULL;
+		return;
+	}
+	c->from_backup = true;
+	c->all_recorded = state_is_complete(s);
+	if (!record_at(c->manifest, path, end, &r->record))
+		r->record.type = 0;
+}
+
+/* A source can hold another backup. Only the outer manifest then knows all that was stored. */
+static void
+outer_prefer(const struct run *r, char path[PATH_MAX], struct fs_node *top,
+	     struct backup_state *state)
+{
+	char above[PATH_MAX];
+
+	memcpy(above, path, PATH_MAX);
+	for (int rc = 0; rc == 0 && strcmp(above, "/") != 0;) {
+		char *slash = strrchr(above, '/');
+		struct manifest *m = NULL;
+		struct fs_node outer = {0};
+		struct backup_state s;
+
+		slash[slash == above] = '\0';
+		rc = state_find(&r->src.fs, above, &outer, &s);
+		if (rc == 0 && manifest_of(&s) != 0 &&
+		    manifest_open(&outer, manifest_of(&s), &m) == 0 &&
+		    record_at(m, path + strlen(above), path + strlen(path), &(struct record){0})) {
+			fs_close(top);
+			*top = outer;
+			*state = s;
+			memcpy(path, above, PATH_MAX);
+		} else {
+			fs_close(&outer);
+		}
+		manifest_close(m);
+	}
+	s3_trouble_forget(&r->src.fs);
+}
+
+static bool
+snapshot_is_named(const struct run *r, const char *name)
+{
+	struct dfs_snapshot *v = NULL;
+	bool is = strcmp(r->snap, name) == 0;
+	uint32_t nr = 0;
+
+	if (!is && side_snapshots(r->cli, &r->src, &v, &nr) == 0)
+		for (uint32_t i = 0; i < nr; i++)
+			is |= v[i].epoch == r->src.fs.epoch && strcmp(v[i].name, name) == 0;
+	free(v);
+	return is;
+}
+
+/* Is the source a backup, or inside one? The top of a backup stands for its contents. */
+static int
+backup_notice(struct run *r)
+{
+	const bool is_literal = r->restores && !r->src.is_bucket; /* it brings the state too */
+	struct backup_state state;
+	struct fs_node top = {0};
+	char path[PATH_MAX], real[PATH_MAX];
+	bool is_top;
+	int rc;
+
+	snprintf(path, sizeof(path), "%s%s", r->src.path, r->top.only == NULL ? "/" : "");
+	if (!fs_is_container(&r->src.fs) || fs_path_resolve(&r->src.fs, path, real) != 0)
+		memcpy(real, r->src.path, PATH_MAX);
+	memcpy(path, real, PATH_MAX);
+	if (r->earlier_len > 0) {
+		path[r->earlier_len] = '\0';
+		state = r->earlier;
+		rc = 0;
+	} else {
+		rc = state_find(&r->src.fs, path, &top, &state);
+	}
+	is_top = strcmp(path, real) == 0;
+	if (rc == 0 && r->earlier_len == 0)
+		outer_prefer(r, path, &top, &state);
+	if (rc == EBADMSG || rc == EUCLEAN) {
+		r->unverified = true;
+		copy_notice(&r->copy, &r->top.dir, r->src.text,
+			    "the state of the backup is missing, damaged or of a later "
+			    "release, " UNVERIFIED);
+	}
+	if (rc == 0 && state.is_suspect)
+		copy_notice(&r->copy, &r->top.dir, r->src.text,
+			    SUSPECT_TEXT ", so this copy may be wrong; check the files that were "
+					 "renamed or have hard links");
+	/* Somebody may have changed a backup in a container on purpose, and taken a snapshot of
+	 * that. */
+	if (is_literal && rc != ETIMEDOUT && (rc != 0 || !snapshot_is_named(r, state.name)))
+		rc = ENOENT;
+	if (rc == 0)
+		manifest_take(r, &top, &state, real + strlen(path));
+	fs_close(&top);
+	if (rc == 0 || rc == EBADMSG) {
+		r->copy.skips_state = !is_literal && is_top;
+		r->copy.compare = r->copy.exact = r->copy.keeps_layout = true;
+		r->incomplete = rc != 0 || !state_is_complete(&state);
+	}
+	if (rc == EACCES && r->src.is_bucket && s3_is_copy(&r->top.dir.src))
+		copy_notice(
+		    &r->copy, &r->top.dir, r->src.text,
+		    "if it is part of a backup, these keys cannot read the manifest, " UNVERIFIED);
+	return rc == ETIMEDOUT ? cli_fail_errno(r->cli, rc, "cannot read %s", r->src.text) : 0;
+}
+
+static int
+earlier_open(struct run *r)
+{
+	char path[PATH_MAX];
+	int rc;
+
+	if (r->copy.in_place)
+		return cli_fail(r->cli, -DER_INVAL, "a restore from a bucket needs --dst");
+	snprintf(path, sizeof(path), "%s", r->src.path);
+	rc = side_open(r->cli, &r->src, false);
+	if (rc == 0)
+		rc = history_open(r->cli, &r->src, r->snap, path, &r->earlier, &r->copy.manifest);
+	r->earlier_len = strlen(path);
+	return rc;
+}
+
+int
+run_snapshot_open(struct run *r, const char *name)
+{
+	daos_epoch_t epoch = 0;
+	int rc;
+
+	if (r->src.is_bucket)
+		return earlier_open(r);
+	rc = side_open_container(r->cli, &r->src, DAOS_COO_RO);
+	if (rc == 0)
+		rc = side_snapshot(r->cli, &r->src, name, &epoch);
+	if (rc == 0)
+		rc = side_mount_checked(r->cli, &r->src, O_RDONLY, epoch);
+	return rc != 0 ? rc : side_links_check(r->cli, &r->src, &r->src.fs, NULL, r->restores);
+}
+
+/* A restore takes a symbolic link itself, and not what it leads to. */
+static bool
+restores_link(struct run *r)
+{
+	struct fs_node dir = {0};
+	const char *name = NULL;
+	struct stat st;
+	bool is_link = r->restores && side_parent_open(&r->src, &dir, &name) == 0 &&
+		       dir.fs->ops->stat(&dir, name, &st) == 0 && S_ISLNK(st.st_mode);
+
+	fs_close(&dir);
+	return is_link;
+}
+
+int
+run_source_open(struct run *r)
+{
+	const struct fs *fs = &r->src.fs;
+	struct fs_node *dir = &r->top.dir.src;
+	const char *name = NULL;
+	int rc = restores_link(r) ? ENOTDIR : fs->ops->open_path(fs, r->src.path, dir);
+
+	if (rc == ENOTDIR || rc == ENOENT) { /* ENOENT: perhaps a dangling link */
+		r->top.only = &r->source;
+		rc = side_parent_open(&r->src, dir, &name);
+		if (rc == 0)
+			snprintf(r->source.name, sizeof(r->source.name), "%s", name);
+	}
+	if (rc == 0)
+		rc = fs->ops->stat(dir, name, &r->source.st);
+	if ((rc == ENOENT || rc == ENOTDIR) && r->snap != NULL)
+		return cli_fail(r->cli, -DER_NONEXIST, "snapshot \"%s\" has no %s", r->snap,
+				r->src.text);
+	if (rc != 0 && s3_trouble(fs) != NULL)
+		return cli_fail_errno(r->cli, rc, "cannot read %s: %s", r->src.text,
+				      s3_trouble(fs));
+	if (rc != 0)
+		return cli_fail_errno(r->cli, rc, "cannot read %s%s", r->src.text,
+				      rc == EIO && fs->dfs != NULL ? ": " DAMAGE_ADVICE : "");
+	if (r->top.only != NULL && r->copy.part_nr > 1)
+		return cli_fail(r->cli, -DER_INVAL, "--part divides a directory, but %s is none",
+				r->src.text);
+	rc = backup_notice(r);
+	source_name(r);
+	if (rc == 0 && r->top.only == NULL && !r->src.is_root)
+		(void)link_notice(&r->copy, &r->top.dir, "", dir);
+	if (rc == 0 && (r->top.only == NULL || r->copy.from_backup) &&
+	    (rc = dir_describe(&r->copy, &r->top.dir, &r->record)) != 0)
+		return cli_fail_errno(r->cli, rc, "cannot read %s%s", r->src.text,
+				      rc == EIO && fs->dfs != NULL ? ": " DAMAGE_ADVICE : "");
+	return rc;
+}
