@@ -120,6 +120,7 @@ assert cont["old"].dump() == {str(i): b"x" * (i + 1) for i in range(300)}' "$wor
 	# What has been handed over stays as its users leave it.
 	echo mine >"$work/at-new/mine"
 	fails_with "raw: somebody has opened it on the old system since" move --final
+	fails_with "raw: somebody has opened it on the old system since" move --final --part 1/1000
 	[ "$(cat "$work/at-new/mine")" = mine ]
 }
 

@@ -365,24 +365,33 @@ contents_move(struct moving *g)
 }
 
 /* The handle that asks does not count as an opening. */
-static void
-late_use_tell(struct moving *g)
+void
+container_late_use_tell(struct move *m, struct move_cont *cont)
 {
-	const struct source_handle *pool = &g->move->src_pool;
+	const char *name = cont->label[0] != '\0' ? cont->label : cont->uuid;
+	struct moving g = {.move = m, .cont = cont, .src.remote = m->src_pool.remote};
 	uuid_t uuid;
+	int rc = ledger_get(&m->ledger, cont->uuid, &g.record);
 
-	g->src.remote = pool->remote;
-	if (ledger_get(&g->move->ledger, g->cont->uuid, &g->record) == 0 &&
-	    remote_cont_open(pool->remote, pool->id, g->cont->uuid,
-			     DAOS_COO_RO | DAOS_COO_RO_MDSTATS, &g->src.id, uuid) == 0 &&
-	    source_query(&g->src, &g->info) == 0 &&
-	    (json_int_t)g->info.opened_hlc !=
-		json_integer_value(json_object_get(g->record, "handed_over")))
-		move_fail(g->move, g->cont, -DER_BUSY,
-			  "somebody has opened it on the old system since it was handed over, and "
-			  "whatever they have written there is not moved; compare the two before "
-			  "you erase the old one");
-	g->cont->outcome = MOVE_HANDED_OVER;
+	if (rc == 0)
+		rc = remote_cont_open(m->src_pool.remote, m->src_pool.id, cont->uuid,
+				      DAOS_COO_RO | DAOS_COO_RO_MDSTATS, &g.src.id, uuid);
+	if (rc == 0)
+		rc = source_query(&g.src, &g.info);
+	if (rc != 0 && rc != -DER_NONEXIST)
+		move_fail(m, NULL, rc,
+			  "%s: cannot tell whether it was used on the old system since it was "
+			  "handed over: %s",
+			  name, d_errdesc(rc));
+	else if (rc == 0 && (json_int_t)g.info.opened_hlc !=
+				json_integer_value(json_object_get(g.record, "handed_over")))
+		move_fail(
+		    m, NULL, -DER_BUSY,
+		    "%s: somebody has opened it on the old system since it was handed over, and "
+		    "whatever they have written there is not moved; compare the two before "
+		    "you erase the old one",
+		    name);
+	moving_end(&g);
 }
 
 void
@@ -402,11 +411,6 @@ container_move(struct move *m, struct move_cont *cont)
 	struct moving g = {.move = m, .cont = cont};
 	int rc;
 
-	if (cont->outcome == MOVE_HANDED_OVER) {
-		late_use_tell(&g);
-		moving_end(&g);
-		return;
-	}
 	rc = m->dry && cont->copy[0] == '\0' ? 0 : copy_open(&g);
 	if (rc == 0)
 		rc = record_load(&g);

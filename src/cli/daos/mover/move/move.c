@@ -152,9 +152,22 @@ static void
 containers_move(struct move *m, bool posix)
 {
 	for (struct move_cont *c = m->conts; c < m->conts + m->cont_nr && !move_is_stopped(m); c++)
-		if (c->is_selected && c->outcome != MOVE_FAILED &&
+		if (c->is_selected && c->outcome != MOVE_FAILED && c->outcome != MOVE_HANDED_OVER &&
 		    (c->layout == DAOS_PROP_CO_LAYOUT_POSIX) == posix)
 			container_move(m, c);
+}
+
+/* The run that would call the move complete answers for the containers of all runs. */
+static void
+late_uses_tell(struct move *m)
+{
+	bool is_last = m->final;
+
+	for (uint64_t i = 0; i < m->cont_nr; i++)
+		is_last &= m->conts[i].outcome == MOVE_HANDED_OVER;
+	for (struct move_cont *c = m->conts; c < m->conts + m->cont_nr && !move_is_stopped(m); c++)
+		if (c->outcome == MOVE_HANDED_OVER && (c->is_selected || is_last))
+			container_late_use_tell(m, c);
 }
 
 /* A container may have been created during the run, or destroyed since its copy was begun. */
@@ -221,6 +234,7 @@ move_run(struct move *m)
 		return rc;
 	pool_attrs_move(m);
 	strays_tell(m);
+	late_uses_tell(m);
 	return move_summary(m);
 }
 

@@ -112,6 +112,8 @@ bool handles_await(uint32_t *waited_ms);
 /* Learn the type of the container, and create its copy, so that links can name it. */
 void container_prepare(struct move *m, struct move_cont *cont);
 void container_move(struct move *m, struct move_cont *cont);
+/* Give an error if a container was opened on the old system after its hand-over. */
+void container_late_use_tell(struct move *m, struct move_cont *cont);
 
 /* --- attributes.c --- */
 
