@@ -105,10 +105,10 @@ allow_users() { # allow_users POOL: the first two users may connect and create c
 # --- the system ---
 
 qs() {
-	local mount=(--mount "$mnt")
-	[ -z "${DAOS_TEST_NO_MOUNT:-}" ] || mount=(--no-mount)
+	local where=(--mount "$mnt")
+	[ -z "${DAOS_TEST_NO_MOUNT:-}" ] || where=(--no-mount)
 	[[ ${DAOS_TEST_TRANSPORT:-} != libfabric || " $* " = *" --encrypt "* ]] || local -x DAOS_LOCAL_PROVIDER=ofi+net
-	"$root/quickstart.sh" --dir "$work/sys" "${mount[@]}" --port "$port" "$@"
+	"$root/quickstart.sh" --dir "$work/sys" "${where[@]}" --port "$port" "$@"
 }
 start_system() {
 	DAOS_LOCAL_TARGETS=${DAOS_TEST_TARGETS:-1} qs --ranks 4 --size 4GiB --no-copy
