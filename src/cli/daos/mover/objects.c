@@ -216,6 +216,7 @@ keys_copy(struct object *obj, daos_key_t *dkey)
 {
 	struct keys *k = malloc(sizeof(*k));
 	daos_anchor_t anchor = {0};
+	uint64_t key_nr = 0;
 	int rc = 0;
 
 	if (k == NULL)
@@ -227,12 +228,18 @@ keys_copy(struct object *obj, daos_key_t *dkey)
 		uint32_t nr = KEY_PAGE;
 
 		rc = keys_list(k, &anchor, &nr);
+		key_nr += nr;
 		if (rc == 0)
 			rc = lanes_run(nr, dkey == NULL ? LANE_NR / obj->all->busy_nr : 1, key_copy,
 				       k);
 	}
 	free(k->buf.iov_buf);
 	free(k);
+	/* DAOS does not list the akey of a single value in an array object, such as its
+	 * description. */
+	if (rc == 0 && dkey != NULL && key_nr == 0 && daos_is_array(obj->src->oid))
+		rc = akey_copy(obj, dkey,
+			       &(daos_key_t){.iov_buf = "0", .iov_buf_len = 1, .iov_len = 1});
 	return rc;
 }
 

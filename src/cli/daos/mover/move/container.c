@@ -401,6 +401,8 @@ container_prepare(struct move *m, struct move_cont *cont)
 
 	if (source_open(&g, DAOS_COO_RO | DAOS_COO_RO_MDSTATS) == 0 && cont->copy[0] == '\0')
 		copy_create(&g);
+	else if (m->final && cont->is_selected && cont->outcome != MOVE_FAILED)
+		copy_open(&g); /* no link to a copy that is refused may be handed over */
 	moving_end(&g);
 }
 
