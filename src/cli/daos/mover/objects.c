@@ -235,9 +235,10 @@ keys_copy(struct object *obj, daos_key_t *dkey)
 	}
 	free(k->buf.iov_buf);
 	free(k);
-	/* DAOS does not list the akey of a single value in an array object, such as its
-	 * description. */
-	if (rc == 0 && dkey != NULL && key_nr == 0 && daos_is_array(obj->src->oid))
+	/* In these objects DAOS lists no akey for the less usual kind of value, such as the
+	 * description of an array. */
+	if (rc == 0 && dkey != NULL && key_nr == 0 &&
+	    (daos_is_array(obj->src->oid) || daos_is_kv(obj->src->oid)))
 		rc = akey_copy(obj, dkey,
 			       &(daos_key_t){.iov_buf = "0", .iov_buf_len = 1, .iov_len = 1});
 	return rc;
