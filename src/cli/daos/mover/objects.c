@@ -39,6 +39,7 @@ struct object {
 	enum action action;
 	const struct source_object *src, *dst;
 	uint64_t shape;
+	bool differs; /* the copy does, or cannot be read */
 };
 
 /* The dkeys of an object, or the akeys of a dkey, page by page. */
@@ -101,10 +102,12 @@ piece_copy(struct object *obj, daos_key_t *dkey, daos_iod_t *iod, uint64_t bytes
 	rc = obj->src->source->ops->fetch(obj->src, dkey, iod, buf, bytes);
 	if (rc == -DER_MISMATCH)
 		rc = -DER_IO; /* a snapshot does not change */
-	if (rc == 0 && obj->action == COMPARE)
+	if (rc == 0 && obj->action == COMPARE) {
 		rc = piece_compare(obj->dst, dkey, *iod, iov);
-	else if (rc == 0)
+		obj->differs |= rc != 0;
+	} else if (rc == 0) {
 		rc = daos_obj_update(obj->dst->oh, DAOS_TX_NONE, 0, dkey, 1, iod, &sgl, NULL);
+	}
 	free(buf);
 	copy->bytes += rc == 0 && obj->action == WRITE ? bytes : 0;
 	return rc != 0 ? rc : copy->tell(copy);
@@ -355,7 +358,7 @@ pair_copy(struct object obj)
 	return rc == 0 && completes ? object_walk(&obj) : rc;
 }
 
-/* Whatever has kept the two from being compared, the copy that follows meets it too. */
+/* If the source cannot be read, its copy may be the only whole one. */
 static int
 pair_prune(struct object obj)
 {
@@ -364,7 +367,7 @@ pair_prune(struct object obj)
 
 	obj.action = COMPARE;
 	rc = object_walk(&obj);
-	if (rc == -DER_CANCELED || rc == -DER_UNREACH)
+	if (rc == -DER_CANCELED || rc == -DER_UNREACH || (rc != 0 && !obj.differs))
 		return rc;
 	if (rc == 0 && object_walk(&copied) == 0 && copied.shape == obj.shape)
 		return 0;
