@@ -3,6 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests move_whole_pool
+full_tests move_into_tight_pool
 full_tests move_refusals move_interrupted move_in_parts move_by_user move_between_pools clone_into_small_pool
 
 setup() {
@@ -200,6 +201,23 @@ move_interrupted() {
 	daos container list-snaps river files | grep epoch-0x
 }
 has_two_snapshots() { [ "$(snapshot_nr old daos -j container list-snaps river files)" -ge 2 ]; }
+
+move_into_tight_pool() { # two versions of a file do not fit
+	local i
+	old_system puddle
+	dmg pool destroy puddle
+	dmg pool create --scm-size=16MiB --nvme-size=72MiB --properties=rd_fac:0 puddle
+	old daos container create --type=POSIX --properties=rd_fac:0 puddle full
+	mount_old full
+	for i in 1 2 3; do head -c 38M /dev/urandom >"$work/at-old/$i"; done
+	move
+	for i in 1 2 3; do echo more >>"$work/at-old/$i"; done
+	(cd "$work/at-old" && md5sum ./?) >sums
+	unmount "$work/at-old"
+	move --final
+	mount_new full
+	(cd "$work/at-new" && md5sum ./?) | diff sums -
+}
 
 move_in_parts() {
 	local i pid

@@ -175,7 +175,8 @@ trees_walk(struct copy *c, const struct fs *src, const struct fs *dst)
 
 /* *ret_findings: where VERIFY has found differences. The caller releases it. */
 static int
-pass_run(struct moving *g, const struct fs *src, enum pass pass, json_t **ret_findings)
+pass_run(struct moving *g, const struct fs *src, enum pass pass, bool makes_room,
+	 json_t **ret_findings)
 {
 	struct move *m = g->move;
 	char name[DAOS_PROP_MAX_LABEL_BUF_LEN + 16];
@@ -195,6 +196,9 @@ pass_run(struct moving *g, const struct fs *src, enum pass pass, json_t **ret_fi
 	c.usual = g->usual;
 	c.dst_fs = &g->dst.fs;
 	c.lane_nr = FS_LANE_NR;
+	c.makes_room = makes_room;
+	if (makes_room) /* or another file would take the room */
+		c.thread_nr = 1;
 	c.tick = tick;
 	snprintf(name, sizeof(name), "%s %s", c.dry ? "comparing" : "copying", c.src_text);
 	c.progress = progress_begin(m->cli, name, "files");
@@ -206,6 +210,11 @@ pass_run(struct moving *g, const struct fs *src, enum pass pass, json_t **ret_fi
 	{
 		json_object_set_new(failure, "container", cli_json_text(c.src_text));
 		json_array_append(m->errors, failure);
+	}
+	if ((c.stopped == ENOSPC || c.stopped == EDQUOT) && !makes_room &&
+	    json_array_size(c.failures) == 0) {
+		copy_fini(&c); /* perhaps only two versions of a file do not fit */
+		return pass_run(g, src, pass, true, ret_findings);
 	}
 	if (c.stopped != 0) {
 		rc = move_step(m, g->cont, daos_errno2der(c.stopped), "copy its files");
@@ -229,9 +238,9 @@ passes_run(struct moving *g, const struct fs *src)
 	for (enum pass pass = COPY; rc == 0 && pass <= COPY_THOROUGHLY; pass++) {
 		json_decref(findings);
 		findings = NULL;
-		rc = pass_run(g, src, pass, NULL);
+		rc = pass_run(g, src, pass, false, NULL);
 		if (rc == 0)
-			rc = pass_run(g, src, VERIFY, &findings);
+			rc = pass_run(g, src, VERIFY, false, &findings);
 		if (json_array_size(findings) == 0)
 			break;
 	}
@@ -271,7 +280,7 @@ files_move(struct moving *g, daos_epoch_t epoch)
 	src.ops = *src.plain;
 	src.ops.get_xattr = relinked_get_xattr;
 	src.fs.ops = &src.ops;
-	rc = m->dry ? pass_run(g, &src.fs, PLAN, NULL) : passes_run(g, &src.fs);
+	rc = m->dry ? pass_run(g, &src.fs, PLAN, false, NULL) : passes_run(g, &src.fs);
 	remote_unmount(&src.fs);
 	side_unmount(&g->dst);
 	if (src.has_dangling)
