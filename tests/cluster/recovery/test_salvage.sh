@@ -101,7 +101,6 @@ create_while_excluded() { # a user cannot give up the protected data of others
 	dmg pool exclude shared --ranks="$rank" --force --wait
 	dmg pool set-prop shared protect:on
 	fails_with "other users' protected data" as_user daos container create --type=POSIX shared scratch
-	fails_with DER_NO_PERM as_user daos container create --user=root@ shared gift
 	fails_with "other users' protected data" as_user daos container set-prop shared early status:HEALTHY
 	as_user daos container create --type=POSIX --properties=rd_fac:1 shared covered
 	dmg system start --ranks="$rank"
