@@ -14,6 +14,7 @@ base_src = files(
   'file_access.c',
   'hash.c',
   'htable.c',
+  'invariant.c',
   'iov.c',
   'log.c',
   'log_file.c',

@@ -112,7 +112,7 @@ def ended_well(log: Path) -> bool:
 def start(test: Test, build: Path, links: dict[str, Path]) -> Running:
     command = [str(links.get(os.path.relpath(build / word, build), word)) for word in test.command]
     # With MALLOC_PERTURB_, malloc() fills the memory that it hands out and takes back.
-    env = {**os.environ, **SANITIZER_OPTIONS, "MALLOC_PERTURB_": "165", **test.env}
+    env = {**os.environ, **SANITIZER_OPTIONS, "MALLOC_PERTURB_": "165", "DAOS_CHECK_INVARIANTS": "1", **test.env}
     log = log_of(test, build)
     log.parent.mkdir(exist_ok=True)
     with log.open("wb") as output:

@@ -23,6 +23,7 @@
 #include <daos_errno.h>
 
 #include "base/hash.h"
+#include "base/invariant.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "runtime/sim.h"
@@ -98,6 +99,7 @@ sim_create(uint64_t seed, struct sim **ret_sim)
 
 	if (sim == NULL)
 		return -DER_NOMEM;
+	invariants_enabled = true;
 	sim->ops = ops;
 	sim->seed = seed;
 	sim->rng.state = hash_u64(seed);
