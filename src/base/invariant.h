@@ -1,10 +1,11 @@
 /*
  * INVARIANT() checks a rule that a README states. A release skips it, at the cost of one load and
  * one branch, so the condition may be slow and may depend on messages or stored bytes. It is
- * evaluated in the simulator, under the sanitizers, and with DAOS_CHECK_INVARIANTS=1, which the
+ * evaluated in the simulator, under the sanitizers, and with DAOS_CHECK_INVARIANTS, which the
  * test runners set.
  *
- * assert() runs everywhere. It is for cheap facts that no request, stored byte or caller can change.
+ * assert() runs everywhere. It is for cheap facts that no request, stored byte or caller can
+ * change.
  */
 #ifndef BASE_INVARIANT_H
 #define BASE_INVARIANT_H

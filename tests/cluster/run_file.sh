@@ -64,6 +64,7 @@ trap cleanup EXIT
 trap 'trap "" INT TERM HUP; exit 1' INT TERM HUP
 
 call() { # call LOG FUNCTION ARGUMENT...: in a shell of its own, where any failing command ends it
+	install -m 666 /dev/null "$DAOS_CHECK_INVARIANTS"
 	# shellcheck disable=SC2016
 	timeout --kill-after=$exit_trap_s "$limit_s" bash -c "$(declare -p root shared work port)"'
 		set -Eeuo pipefail
@@ -74,6 +75,8 @@ call() { # call LOG FUNCTION ARGUMENT...: in a shell of its own, where any faili
 	wait "$group"
 	local status=$?
 	end_group
+	# A test may not notice that a daemon has aborted and was started again.
+	! grep . "$DAOS_CHECK_INVARIANTS" >>"$1" || status=1
 	return $status
 }
 
