@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests move_whole_pool
-full_tests move_into_tight_pool
+full_tests move_into_tight_pool move_names_other_objects move_unlisted_akeys move_unreadable_source move_refused_link_target move_keeps_etags
 full_tests move_refusals move_interrupted move_in_parts move_by_user move_between_pools clone_into_small_pool
 
 setup() {
@@ -217,6 +217,98 @@ move_into_tight_pool() { # two versions of a file do not fit
 	move --final
 	mount_new full
 	(cd "$work/at-new" && md5sum ./?) | diff sums -
+}
+
+move_names_other_objects() { # and none of those that libdfs keeps for itself
+	local at=$work/at-old
+	old_system marsh
+	old daos container create --type=POSIX marsh mixed
+	mount_old mixed
+	mkdir "$at/dir" "$at/excluded"
+	head -c 2M /dev/urandom | tee "$at"/{migrated,open,linked,excluded/file} >"$at/renamed"
+	ln "$at/linked" "$at/dir/linked"
+	mv "$at/renamed" "$at/dir"
+	old daos filesystem migrate --path "$at/migrated" --chunk-size 64KiB
+	exec 3<"$at/open"
+	rm "$at/open"
+	move --exclude excluded
+	exec 3<&-
+	unmount "$at"
+	old "$work/sample_objects" write marsh mixed
+	old "$work/sample_objects" arrays marsh mixed
+	fails_with "mixed: 296 of its objects (" move --final
+	fails_with DER_NONEXIST daos container query marsh mixed
+	noted move --final --ignore-objects | grep complete
+	grep "objects beside the files of POSIX containers are left out" notices
+	[ "$(snapshot_nr old daos -j container list-snaps marsh mixed)" = 0 ]
+}
+
+move_unlisted_akeys() {
+	old_system fen
+	gcc -shared -fPIC -o flat_keys.so "$helpers/programs/flat_keys.c" -I"$prefix/include"
+	old daos container create fen arrays
+	old "$work/sample_objects" arrays fen arrays >written
+	old daos container create-snap fen arrays --snap unfinished-move
+	daos pool move --src local:daos://fen --dst daos://fen --final --remote-program "env LD_PRELOAD=$work/flat_keys.so ${remote[1]}"
+	"$work/sample_objects" print-arrays fen arrays | diff written -
+	daos container list-snaps fen arrays | grep unfinished-move
+}
+
+move_unreadable_source() { # its copy may be the only whole one
+	old_system bog 3
+	old daos container create --type=PYTHON --properties=rd_fac:0 bog dicts
+	old_dicts 'cont = pydaos.DCont("bog", "dicts")
+for name in "abcdefgh": cont.dict(name, {str(i): b"v" for i in range(50)}, cid="S2")'
+	move
+	local copy
+	copy=$(unfinished dicts)
+	old dmg system stop --ranks=2 --force
+	old dmg pool exclude bog --ranks=2 --force
+	eventually old daos container set-prop bog dicts status:healthy
+	fails_with "dicts: cannot" move
+	dicts 'cont = pydaos.DCont("bog", sys.argv[1], open_mode="RO")
+assert [len(cont[name]) for name in "abcdefgh"] == [50] * 8' "$copy"
+}
+
+move_refused_link_target() { # a link is not handed over while it names a copy that will be replaced
+	local first last copy
+	old_system creek
+	old daos container create --type=POSIX creek x
+	old daos container create --type=POSIX creek y
+	read -r first last < <(old daos -j container list creek | jq -r '.response | sort_by(.uuid) | map(.label) | join(" ")')
+	mount_old "$first"
+	old daos container link creek "$last" --path="$work/at-old/in"
+	echo earlier >"$work/at-old/in/file"
+	move
+	echo later >"$work/at-old/in/file"
+	unmount "$work/at-old"
+	copy=$(unfinished "$last")
+	daos container update-acl creek "$copy" --entry=A::nobody@:rt
+	fails_with "links to a container that has not been moved" move --final
+	daos container set-prop creek "$copy" label:aside
+	move --final | grep complete
+	mount_new "$first"
+	[ "$(cat "$work/at-new/in/file")" = later ]
+}
+
+etag() { # etag old|env [OPTION of curl]...: the ETag of the object "o" in that system's gateway
+	local at=127.0.0.2:$((port + 1)) agent pid
+	eval "$("$1" daos s3 key create "$pool" --buckets bucket)"
+	[ "$1" = old ] && agent=$work/old/run/agent || agent=$DAOS_AGENT_DRPC_DIR
+	DAOS_AGENT_DRPC_DIR=$agent daos_s3 start --pool "$pool" --listen "$at" >gateway.log 2>&1 &
+	pid=$!
+	eventually curl -fsS --noproxy '*' --aws-sigv4 aws:amz:us-east-1:s3 -u "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" \
+		-H x-amz-content-sha256:UNSIGNED-PAYLOAD -D headers -o /dev/null "${@:2}" "http://$at/bucket/o"
+	kill $pid
+	wait $pid || true
+	grep -i ^etag headers
+}
+move_keeps_etags() {
+	old_system spring
+	old daos container create --type=POSIX spring bucket
+	etag old -X PUT -d hello >before
+	move --final
+	etag env | diff before -
 }
 
 move_in_parts() {

@@ -17,7 +17,7 @@ daos = executable('daos', 'main.c', 'attr.c', 'autotest.c', 'cont.c', 'cont_acl.
   remote_link_files, 'mover/remote/spawn.c', 'mover/side_remote.c', 'mover/whole.c',
   'mover/backup/claim.c', 'mover/backup/history.c', 'mover/copy_place.c', 'mover/copy_source.c', 'mover/inodes.c', 'mover/parts.c', 'mover/s3/list.c', 'mover/s3/source.c', 'mover/s3/versions.c',
   'mover/move/attributes.c', 'mover/move/container.c', 'mover/move/destination.c', 'mover/move/files.c', 'mover/move/ledger.c',
-  'mover/move/move.c', 'mover/move/report.c', 'mover/move/source.c',
+  'mover/move/move.c', 'mover/move/report.c', 'mover/move/source.c', 'mover/move/strays.c',
   s3_config_files, 'mover/s3/meta.c', 'mover/s3/read.c', 'mover/s3/request.c', 'mover/s3/write.c',
   c_args: cold_args,
   include_directories: inc,

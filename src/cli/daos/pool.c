@@ -391,6 +391,7 @@ static const struct cli_opt move_opts[] = {
     {"dry-run", 'n', NULL, "change nothing, and show what would be moved", false},
     {"part", 0, "I/N", "only this share of the containers", false},
     {"ignore-links", 0, NULL, "copy links to containers that were not moved as they are", false},
+    {"ignore-objects", 0, NULL, "leave out objects beside the files of POSIX containers", false},
     {"ignore-snapshots", 0, NULL, "leave out the snapshots that have not been moved yet", false},
     {"exclude", 0, "PATTERN", "leave out the files that match", true},
     {"threads", 0, "N", "for the files of a container (default: 4)", false},

@@ -1,6 +1,7 @@
 /*
  * sample_objects write|change|print POOL CONTAINER: objects of many shapes, with the public API.
  * `print` shows what they hold. It reads known keys, and so depends on no listing.
+ * `arrays` and `print-arrays` do the same with the array interface.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -94,10 +95,42 @@ change(void)
 	MUST(daos_cont_alloc_oids(coh, 5000, &first, NULL));
 }
 
+/* The first array stores its description, and the second does not. */
+static void
+array_use(int nr, int reads)
+{
+	daos_obj_id_t oid = {.lo = 1, .hi = 1u << 31 | nr};
+	daos_size_t cell_bytes = 1, chunk_nr = 4096, size;
+	char text[] = "some cells";
+	daos_array_iod_t iod = {
+	    .arr_nr = 1, .arr_rgs = &(daos_range_t){.rg_idx = 10000, .rg_len = sizeof(text)}};
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &(d_iov_t){text, sizeof(text), sizeof(text)}};
+	daos_handle_t oh;
+
+	MUST(daos_obj_generate_oid(coh, &oid, nr == 0 ? DAOS_OT_ARRAY : DAOS_OT_ARRAY_BYTE, OC_S1,
+				   0, 0));
+	if (nr != 0)
+		MUST(daos_array_open_with_attr(coh, oid, DAOS_TX_NONE,
+					       reads ? DAOS_OO_RO : DAOS_OO_RW, cell_bytes,
+					       chunk_nr, &oh, NULL));
+	else if (reads)
+		MUST(daos_array_open(coh, oid, DAOS_TX_NONE, DAOS_OO_RO, &cell_bytes, &chunk_nr,
+				     &oh, NULL));
+	else
+		MUST(daos_array_create(coh, oid, DAOS_TX_NONE, cell_bytes, chunk_nr, &oh, NULL));
+	if (!reads)
+		MUST(daos_array_write(oh, DAOS_TX_NONE, &iod, &sgl, NULL));
+	memset(text, 0, sizeof(text));
+	MUST(daos_array_read(oh, DAOS_TX_NONE, &iod, &sgl, NULL));
+	MUST(daos_array_get_size(oh, DAOS_TX_NONE, &size, NULL));
+	printf("%" PRIu64 " %" PRIu64 " %s\n", chunk_nr, size, text);
+	MUST(daos_array_close(oh, NULL));
+}
+
 int
 main(int argc, char **argv)
 {
-	const int reads = argc == 4 && strcmp(argv[1], "print") == 0;
+	const int reads = argc == 4 && strstr(argv[1], "print") != NULL;
 	daos_handle_t poh;
 
 	MUST(argc != 4);
@@ -106,6 +139,9 @@ main(int argc, char **argv)
 	MUST(daos_cont_open(poh, argv[3], reads ? DAOS_COO_RO : DAOS_COO_RW, &coh, NULL, NULL));
 	if (strcmp(argv[1], "change") == 0) {
 		change();
+	} else if (strstr(argv[1], "arrays") != NULL) {
+		array_use(0, reads);
+		array_use(1, reads);
 	} else {
 		for (unsigned i = 0; i < sizeof(values) / sizeof(values[0]); i++)
 			value_use(values[i], reads ? 'r' : 'w', i);

@@ -187,6 +187,16 @@ fs_identify(const struct fs *fs, daos_obj_id_t oid, struct stat *st)
 	st->st_dev = fs->dev ^ (oid.lo >> 32 << 32 | oid.hi >> 32);
 }
 
+/* The reverse of fs_identify(). */
+static inline daos_obj_id_t
+fs_object_id(const struct fs *fs, const struct stat *st)
+{
+	const uint64_t upper = st->st_dev ^ fs->dev;
+
+	return (daos_obj_id_t){.lo = upper >> 32 << 32 | st->st_ino >> 32,
+			       .hi = upper << 32 | (uint32_t)st->st_ino};
+}
+
 static inline bool
 fs_same_inode(const struct stat *a, const struct stat *b)
 {

@@ -9,19 +9,24 @@
 #include "client/dfs/core/layout.h"
 #include "client/object/class_fit.h"
 
+static int
+xattr_exists(const struct fs_node *node, const char *name, bool *ret_exists)
+{
+	int rc = node->fs->ops->get_xattr(node, name, NULL, &(size_t){0});
+
+	*ret_exists = rc == 0;
+	return rc == ENODATA ? 0 : rc;
+}
+
 int
 container_has_xattr(const struct fs_node *node, const char *name, bool *ret_has)
 {
 	struct dfs_known known = {0};
-	size_t size = 0;
-	int rc = ENODATA;
 
+	*ret_has = false;
 	if (node->obj != NULL)
 		dfs_obj_known(node->obj, &known);
-	if ((known.e.flags & E_XATTRS) != 0)
-		rc = node->fs->ops->get_xattr(node, name, NULL, &size);
-	*ret_has = rc == 0;
-	return rc == ENODATA ? 0 : rc;
+	return (known.e.flags & E_XATTRS) != 0 ? xattr_exists(node, name, ret_has) : 0;
 }
 
 /* A file's entry has the class as it was asked for, so one that spans any pool still says so. */
@@ -31,10 +36,15 @@ layout_read(const struct fs_node *node, const struct stat *st, struct fs_layout 
 	const bool is_dir = S_ISDIR(st->st_mode);
 	struct dfs_known known;
 	bool is_object;
-	int rc = container_has_xattr(node, DFS_S3_XATTR, &is_object);
+	int rc = node->remote != NULL && !is_dir
+		     ? xattr_exists(node, DFS_S3_XATTR, &is_object)
+		     : container_has_xattr(node, DFS_S3_XATTR, &is_object);
 
-	if (node->remote != NULL)
-		return remote_layout(node, ret);
+	if (node->remote != NULL) {
+		rc = rc != 0 ? rc : remote_layout(node, ret);
+		ret->ctime_ns = rc == 0 && is_object ? time_ns(st->st_ctim) : 0;
+		return rc;
+	}
 	dfs_obj_known(node->obj, &known);
 	*ret = (struct fs_layout){
 	    .oclass =

@@ -34,6 +34,9 @@ int dfs_cont_check_with(daos_handle_t poh, const char *cont, uint64_t flags, con
 /* Remove the entry of a file or directory that has lost a part. A mount cannot, because the kernel
  * asks for its size first. What is left of it becomes leaked objects. EEXIST: it is not damaged. */
 int dfs_unlink_damaged(dfs_t *dfs, dfs_obj_t *parent, const char *name);
+/* Does the file system use this object, whose id no entry has? It does if that is a side object, a
+ * header, an orphan or the array of a migrated file. */
+int dfs_object_is_internal(dfs_t *dfs, daos_obj_id_t oid, bool *ret_is);
 #pragma GCC visibility pop
 
 #endif

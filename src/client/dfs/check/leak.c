@@ -7,6 +7,7 @@
 
 #include <daos/common.h>
 
+#include "client/dfs/check/check.h"
 #include "client/dfs/inode/guard.h"
 #include "client/dfs/core/superblock.h"
 
@@ -143,6 +144,34 @@ leak_kind_of(dfs_t *dfs, daos_obj_id_t oid, enum leak_kind *ret_kind)
 		return rc == ENOUGH ? 0 : rc;
 	*ret_kind = LEAK_FOREIGN;
 	return 0;
+}
+
+/* It releases the place. */
+static int
+entry_exists(dfs_t *dfs, struct place *p)
+{
+	int rc = entry_fetch(p->slot, DAOS_TX_NONE, NULL, &(struct dfs_entry){0});
+
+	place_put(dfs, p);
+	return rc;
+}
+
+int
+dfs_object_is_internal(dfs_t *dfs, daos_obj_id_t oid, bool *ret_is)
+{
+	enum leak_kind kind;
+	struct place p;
+	int rc = leak_kind_of(dfs, oid, &kind);
+
+	*ret_is = rc == 0 && kind == LEAK_SIDE;
+	if (rc != 0 || kind != LEAK_FILE)
+		return rc;
+	rc = place_side_key(dfs, oid, OWNER_DKEY, &p);
+	if (rc == 0 && (rc = entry_exists(dfs, &p)) == ENOENT &&
+	    (rc = place_orphan(dfs, oid, &p)) == 0)
+		rc = entry_exists(dfs, &p);
+	*ret_is = rc == 0;
+	return rc == ENOENT ? 0 : rc;
 }
 
 static int

@@ -437,6 +437,22 @@ op_fetch(struct request *q)
 	return value_reply(q, rc, buf, bytes);
 }
 
+static int
+op_is_internal(struct request *q)
+{
+	const struct handle *mount = request_handle(q, HANDLE_MOUNT);
+	daos_obj_id_t oid = {.lo = codec_rd_u64(&q->args)};
+	bool is = false;
+	int rc;
+
+	oid.hi = codec_rd_u64(&q->args);
+	rc = request_end(q);
+	if (rc == 0 && q->extras->is_internal != NULL)
+		rc = q->extras->is_internal(mount->dfs, oid, &is);
+	codec_wr_bool(&q->reply, is);
+	return rc;
+}
+
 const struct child_op move_ops[] = {
     {MOVE_CONTAINERS, op_containers},
     {MOVE_QUERY, op_query},
@@ -451,5 +467,6 @@ const struct child_op move_ops[] = {
     {MOVE_SIZE, op_size},
     {MOVE_FETCH, op_fetch},
     {MOVE_READ, op_read},
+    {MOVE_IS_INTERNAL, op_is_internal},
     {0},
 };

@@ -8,8 +8,6 @@
 #include "cli/daos/mover/objects.h"
 #include "client/lib/for_dfs.h"
 
-#define SCRATCH_SNAPSHOT "unfinished-move"
-
 enum { HANDLES_WAIT_MS = 3000, HANDLES_PAUSE_MS = 100 };
 
 bool
@@ -29,6 +27,13 @@ static bool
 is_posix(const struct moving *g)
 {
 	return g->cont->layout == DAOS_PROP_CO_LAYOUT_POSIX;
+}
+
+/* A present state can be compared with the objects of a snapshot only if nobody writes. */
+static bool
+seeks_strays(const struct moving *g)
+{
+	return is_posix(g) && !g->move->ignores_objects && (!g->is_live || g->move->final);
 }
 
 static int
@@ -102,7 +107,7 @@ static int
 own_snapshot_destroy(struct moving *g)
 {
 	const daos_epoch_t epoch = json_integer_value(json_object_get(g->record, "own_snapshot"));
-	int rc = epoch != 0 ? source_snapshot_destroy(&g->src, !is_posix(g), epoch) : 0;
+	int rc = epoch != 0 ? source_snapshot_destroy(&g->src, epoch) : 0;
 
 	if (epoch == 0 || (rc != 0 && rc != -DER_NONEXIST))
 		return step(g, rc, "destroy the move's snapshot of it");
@@ -113,7 +118,7 @@ own_snapshot_destroy(struct moving *g)
 static int
 own_snapshot_create(struct moving *g, daos_epoch_t *ret_epoch)
 {
-	int rc = source_snapshot_create(&g->src, !is_posix(g), ret_epoch);
+	int rc = source_snapshot_create(&g->src, !is_posix(g) || seeks_strays(g), ret_epoch);
 
 	if (rc == -DER_NO_PERM)
 		return move_fail(g->move, g->cont, rc,
@@ -168,7 +173,7 @@ objects_move(struct moving *g, daos_epoch_t epoch)
 				    .completes = true};
 	char oid[OID_TEXT_LEN], what[OID_TEXT_LEN + 32];
 	daos_epoch_t scratch;
-	int rc = copy_snapshot_create(g, SCRATCH_SNAPSHOT, &scratch), end_rc;
+	int rc = copy_snapshot_create(g, g->dst.t.cont, &scratch), end_rc; /* the copy's label */
 
 	if (rc != 0)
 		return step(g, rc, "take a snapshot of the copy");
@@ -346,7 +351,7 @@ contents_move(struct moving *g)
 	if (rc != 0)
 		return step(g, rc, "read its superblock");
 	g->is_live = attr.da_mode == DFS_BALANCED && !source_is_ours(g->src.remote);
-	if (g->move->dry || g->is_live) {
+	if (g->move->dry || (g->is_live && !seeks_strays(g))) {
 		rc = snapshots_move(g, epoch);
 		return rc == 0 && is_posix(g) ? files_move(g, 0) : rc;
 	}
@@ -359,7 +364,9 @@ contents_move(struct moving *g)
 	if (rc == 0)
 		rc = snapshots_move(g, epoch);
 	if (rc == 0)
-		rc = state_move(g, epoch);
+		rc = state_move(g, g->is_live ? 0 : epoch);
+	if (rc == 0 && seeks_strays(g))
+		rc = strays_find(g, epoch);
 	end_rc = own_snapshot_destroy(g);
 	return rc != 0 ? rc : end_rc;
 }

@@ -18,6 +18,7 @@ options_take(struct move *m)
 	m->final = cli_flag(m->cli, "final");
 	m->ignores_links = cli_flag(m->cli, "ignore-links");
 	m->ignores_snapshots = cli_flag(m->cli, "ignore-snapshots");
+	m->ignores_objects = cli_flag(m->cli, "ignore-objects");
 	return rc;
 }
 
@@ -172,7 +173,7 @@ late_uses_tell(struct move *m)
 
 /* A container may have been created during the run, or destroyed since its copy was begun. */
 static void
-strays_tell(struct move *m)
+changes_tell(struct move *m)
 {
 	struct daos_pool_cont_info *v = NULL;
 	struct move_cont key = {0};
@@ -222,6 +223,11 @@ move_run(struct move *m)
 	for (uint32_t i = 0; cli_value_nth(m->cli, "exclude", i) != NULL; i++)
 		move_notice(m, NULL, "the files that match \"%s\" are left out",
 			    cli_value_nth(m->cli, "exclude", i));
+	if (m->ignores_objects)
+		move_notice(m, NULL, "objects beside the files of POSIX containers are left out");
+	if (source_is_ours(m->src_pool.remote))
+		move_notice(m, NULL,
+			    "quotas are left out; `daos container list-quotas` shows the old ones");
 	ends_defer();
 	containers_prepare(m);
 	rc = copies_find(m); /* other parts may have been first */
@@ -233,7 +239,7 @@ move_run(struct move *m)
 	if (rc != 0)
 		return rc;
 	pool_attrs_move(m);
-	strays_tell(m);
+	changes_tell(m);
 	late_uses_tell(m);
 	return move_summary(m);
 }

@@ -32,7 +32,7 @@ struct move {
 	struct side src, dst; /* only their names, and the connection to dst's pool */
 	struct source_handle src_pool;
 	char src_uuid[DAOS_UUID_STR_SIZE], dst_uuid[DAOS_UUID_STR_SIZE]; /* of the pools */
-	bool dry, final, ignores_links, ignores_snapshots;
+	bool dry, final, ignores_links, ignores_snapshots, ignores_objects;
 	uint32_t part_idx, part_nr;
 	struct ledger ledger;
 	struct move_cont *conts; /* sorted by uuid */
@@ -125,5 +125,10 @@ void pool_attrs_move(struct move *m);
 /* Make the copy of a POSIX container equal to a snapshot of the source, or with epoch 0 to its
  * present state, and verify it. A dry run counts the differences from the present state. */
 int files_move(struct moving *g, daos_epoch_t epoch);
+
+/* --- strays.c --- */
+
+/* Fail if this indexed snapshot of a POSIX container has objects beside its files. */
+int strays_find(struct moving *g, daos_epoch_t epoch);
 
 #endif

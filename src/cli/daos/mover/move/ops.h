@@ -27,6 +27,8 @@ enum move_op {
 	MOVE_SIZE,    /* object, dkey, akey -> the size of a single value */
 	MOVE_FETCH,   /* object, dkey, akey, extents -> a value */
 	MOVE_READ,    /* handle of a value, offset -> its next WIRE_DATA_MAX bytes */
+
+	MOVE_IS_INTERNAL, /* mount, id -> libdfs uses the object, although it has no name */
 };
 
 /* A *value* is its length, and then its bytes, or a handle if they exceed WIRE_DATA_MAX. */

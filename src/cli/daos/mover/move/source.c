@@ -285,22 +285,35 @@ source_snapshot_create(const struct source_handle *cont, bool indexed, daos_epoc
 }
 
 int
-source_snapshot_destroy(const struct source_handle *cont, bool indexed, daos_epoch_t epoch)
+source_snapshot_destroy(const struct source_handle *cont, daos_epoch_t epoch)
 {
 	struct remote_call c;
-	int rc = 0;
+	int rc;
 
-	if (indexed) {
-		call_begin(&c, cont);
-		codec_wr_u64(&c.args, epoch);
-		rc = call_end(&c, remote_call(&c, MOVE_INDEX_DESTROY));
-	}
+	call_begin(&c, cont);
+	codec_wr_u64(&c.args, epoch);
+	rc = call_end(&c, remote_call(&c, MOVE_INDEX_DESTROY));
 	return rc != 0 && rc != -DER_NONEXIST
 		   ? rc
 		   : remote_snapshot_destroy(cont->remote, cont->id, epoch);
 }
 
 /* --- objects --- */
+
+int
+source_object_is_internal(const struct fs *mount, daos_obj_id_t oid, bool *ret_is)
+{
+	struct remote_call c;
+	int rc;
+
+	call_begin(&c, &(struct source_handle){mount->remote, mount->mount});
+	codec_wr_u64(&c.args, oid.lo);
+	codec_wr_u64(&c.args, oid.hi);
+	rc = remote_call(&c, MOVE_IS_INTERNAL);
+	if (rc == 0)
+		*ret_is = codec_rd_bool(&c.reply);
+	return call_end(&c, rc);
+}
 
 static void
 object_begin(struct remote_call *c, const struct source_object *obj, const daos_key_t *dkey,

@@ -42,7 +42,9 @@ int source_defaults(const struct source_handle *cont, dfs_attr_t *ret, struct fs
 struct attr_target source_attrs(const struct source_handle *h);
 /* indexed: its objects can be listed. */
 int source_snapshot_create(const struct source_handle *cont, bool indexed, daos_epoch_t *ret_epoch);
-int source_snapshot_destroy(const struct source_handle *cont, bool indexed, daos_epoch_t epoch);
+int source_snapshot_destroy(const struct source_handle *cont, daos_epoch_t epoch);
+/* Does the mount of one of our systems use this object, although no entry has its id? */
+int source_object_is_internal(const struct fs *mount, daos_obj_id_t oid, bool *ret_is);
 /* cont must stay. */
 struct objects_source source_objects(const struct source_handle *cont, daos_epoch_t epoch);
 

@@ -27,6 +27,7 @@ extras_find(void)
 	    {"dfs_create_as", &x.create_as},
 	    {"dfs_zero", &x.zero},
 	    {"dfs_seek", &x.seek},
+	    {"dfs_object_is_internal", &x.is_internal},
 	    {"dc_later_wait", &x.later_wait},
 	    {"dc_cont_token", &x.token},
 	    {"dc_cont_silence", &x.silence},
