@@ -189,6 +189,22 @@ co_spawn(struct xs *xs, co_entry_t entry, void *arg)
 	return 0;
 }
 
+bool
+co_reserve(struct xs *xs)
+{
+	enum { RESERVE_NR = XS_STACK_KEEP / 2 };
+
+	while (xs->live_nr >= RESERVE_NR && xs->free_nr <= RESERVE_NR) {
+		struct co *co = co_create(xs);
+
+		if (co == NULL)
+			return false;
+		list_push_back(&xs->free_cos, &co->link);
+		xs->free_nr++;
+	}
+	return true;
+}
+
 void *
 co_local(void)
 {
@@ -212,6 +228,8 @@ co_resume(struct xs *xs, struct co *co)
 	co_ctx_switch(&xs->loop_ctx, &co->ctx, 0);
 	co_tls.co = NULL;
 	if (co->state == CO_DONE) {
+		if (co->stack.guard == CO_GUARD_CHECKED)
+			co_stack_check(&co->stack);
 		co->state = CO_FREE;
 		xs->live_nr--;
 		list_push_front(&xs->free_cos, &co->link);

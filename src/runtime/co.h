@@ -25,6 +25,14 @@ typedef void (*co_entry_t)(void *arg);
 /* Start a coroutine on xs; it is queued and first runs from the loop. 0 or -DER_NOMEM. */
 int co_spawn(struct xs *xs, co_entry_t entry, void *arg);
 
+/* Make sure that a busy xstream has stacks left after one more coroutine. Without them, it should
+ * admit no new work, because the work that it has may need further coroutines to end. */
+bool co_reserve(struct xs *xs);
+
+/* Bound the memory mappings that the stacks of the process take. This does not bound their number.
+ * A process that calls it must not fork and go on. */
+void co_stacks_limit(uint64_t mapping_nr);
+
 /* The running coroutine, or NULL when called from outside any coroutine. */
 struct co *co_self(void);
 

@@ -1,5 +1,5 @@
 /*
- * Stacks and the switch between them: see co_switch.h for what a switch does and does not save.
+ * The switch between stacks: see co_switch.h for what a switch does and does not save.
  *
  * x86-64: the six callee-saved registers of the System V ABI are pushed, the stack pointer is
  * exchanged, the six are popped and the return address is jumped to (not returned to: the
@@ -11,7 +11,6 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <unistd.h>
 
 #include <daos_errno.h>
@@ -28,11 +27,6 @@ void *__tsan_get_current_fiber(void);
 void *__tsan_create_fiber(unsigned int flags);
 void __tsan_destroy_fiber(void *fiber);
 void __tsan_switch_to_fiber(void *fiber, unsigned int flags);
-#endif
-#if defined(__has_include)
-#if __has_include(<valgrind/valgrind.h>)
-#include <valgrind/valgrind.h>
-#endif
 #endif
 
 #ifdef CO_ASM
@@ -130,53 +124,6 @@ __asm__(
 	"	.size	co_stub_asm, . - co_stub_asm\n");
 #endif
 /* clang-format on */
-
-#ifndef MADV_GUARD_INSTALL
-#define MADV_GUARD_INSTALL 102 /* since Linux 6.13 */
-#endif
-
-int
-co_stack_map(struct co_stack *stack, size_t size)
-{
-	size_t page = (size_t)sysconf(_SC_PAGESIZE);
-	uint8_t *map;
-
-	size = (size + page - 1) & ~(page - 1);
-	map = mmap(NULL, size + page, PROT_READ | PROT_WRITE,
-		   MAP_PRIVATE | MAP_ANONYMOUS | MAP_STACK | MAP_NORESERVE, -1, 0);
-	if (map == MAP_FAILED)
-		return -DER_NOMEM;
-	/* With mprotect(), vm.max_map_count limits a process to about 32,000 stacks. */
-	if (madvise(map, page, MADV_GUARD_INSTALL) != 0 && mprotect(map, page, PROT_NONE) != 0) {
-		munmap(map, size + page);
-		return -DER_NOMEM;
-	}
-	stack->map = map;
-	stack->map_size = size + page;
-	stack->valgrind_id = 0;
-#ifdef VALGRIND_STACK_REGISTER
-	stack->valgrind_id = VALGRIND_STACK_REGISTER(map + page, map + page + size);
-#endif
-#ifdef WITH_ASAN
-	__lsan_register_root_region(map + page, size);
-#endif
-	return 0;
-}
-
-void
-co_stack_unmap(struct co_stack *stack)
-{
-#ifdef VALGRIND_STACK_DEREGISTER
-	VALGRIND_STACK_DEREGISTER(stack->valgrind_id);
-#endif
-#ifdef WITH_ASAN
-	size_t page = (size_t)sysconf(_SC_PAGESIZE);
-
-	__lsan_unregister_root_region(stack->map + page, stack->map_size - page);
-	__asan_unpoison_memory_region(stack->map + page, stack->map_size - page);
-#endif
-	munmap(stack->map, stack->map_size);
-}
 
 #ifndef CO_ASM
 /* makecontext passes ints only. */

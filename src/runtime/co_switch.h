@@ -56,11 +56,18 @@ struct co_stack {
 	uint8_t *map;
 	size_t map_size;
 	unsigned int valgrind_id;
+	enum {
+		CO_GUARD_MARKER,  /* it faults, and costs no mapping */
+		CO_GUARD_SPLIT,   /* it faults, and is a mapping of its own */
+		CO_GUARD_CHECKED, /* it needs co_stack_check() */
+	} guard;
 };
 
 /* Map a stack of size usable bytes (whole pages); 0 or -DER_NOMEM. */
 int co_stack_map(struct co_stack *stack, size_t size);
 void co_stack_unmap(struct co_stack *stack);
+/* Abort if something has written to a guard page of CO_GUARD_CHECKED. */
+void co_stack_check(const struct co_stack *stack);
 
 /*
  * Prepare ctx so that the first switch to it calls fn(arg) on the stack below top (16-byte

@@ -4,6 +4,7 @@ runtime_src = files(
   'answers.c',
   'co.c',
   'co_share.c',
+  'co_stack.c',
   'co_switch.c',
   'env.c',
   'fair.c',

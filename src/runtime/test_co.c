@@ -2,6 +2,7 @@
 #include "runtime/test_support.h"
 
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
@@ -725,6 +726,106 @@ test_stacks_held(void **state)
 	test_xs_close(&t);
 }
 
+/* --- limits of the kernel --- */
+
+static uint32_t
+mapping_nr(void)
+{
+	FILE *f = fopen("/proc/self/maps", "re");
+	uint32_t nr = 0;
+
+	for (int c; (c = getc(f)) != EOF;)
+		nr += c == '\n';
+	fclose(f);
+	return nr;
+}
+
+/* Return the status of a process that runs fn in a coroutine. */
+static int
+status_of(int (*fn)(void *arg))
+{
+	struct test_xs t;
+	int status;
+	pid_t pid = fork();
+
+	if (pid == 0) {
+		close(STDERR_FILENO);
+		setrlimit(RLIMIT_CORE, &(struct rlimit){0});
+		signal(SIGABRT, SIG_DFL);
+		test_xs_open(&t);
+		_exit(xs_call(t.xs, fn, NULL));
+	}
+	assert_int_equal(waitpid(pid, &status, 0), pid);
+	return status;
+}
+
+static int co_fn
+spawn_within_limit(void *arg)
+{
+	uint32_t before = mapping_nr(), most;
+	struct co_group g;
+	int rc = 0;
+
+	co_stacks_limit(0);
+	co_group_init(&g);
+	for (int i = 0; rc == 0 && i < 1000; i++)
+		rc = co_group_spawn(&g, deep, NULL);
+	most = mapping_nr();
+	co_group_join(&g);
+#ifdef WITH_TSAN
+	most = before; /* it maps memory for each coroutine */
+#endif
+	return rc != 0 || most > before + 50;
+}
+
+static int
+touch_guard(void *arg)
+{
+	co_self()->stack.map[100] = 1;
+	return 0;
+}
+
+static int co_fn
+overrun_within_limit(void *arg)
+{
+	struct co_group g;
+
+	co_stacks_limit(0);
+	co_group_init(&g);
+	return co_group_spawn(&g, touch_guard, NULL) ?: co_group_join(&g);
+}
+
+static void
+test_stacks_limit(void **state)
+{
+	assert_int_equal(status_of(spawn_within_limit), 0);
+	assert_int_equal(WTERMSIG(status_of(overrun_within_limit)), SIGABRT);
+}
+
+/* Work is admitted until no stack can be mapped. What it then needs to end is still there. */
+static int co_fn
+admit_until_refused(void *arg)
+{
+	struct co_group g;
+	int rc = 0;
+
+	co_group_init(&g);
+	for (int i = 0; rc == 0 && co_reserve(co_xs()); i++) {
+		if (i == 100)
+			setrlimit(RLIMIT_AS, &(struct rlimit){0});
+		rc = co_group_spawn(&g, do_nothing, NULL);
+	}
+	for (int i = 0; rc == 0 && i < 16; i++)
+		rc = co_group_spawn(&g, do_nothing, NULL);
+	_exit(rc != 0);
+}
+
+static void
+test_reserve(void **state)
+{
+	assert_int_equal(status_of(admit_until_refused), 0);
+}
+
 int
 main(void)
 {
@@ -738,7 +839,8 @@ main(void)
 	    cmocka_unit_test(test_sleep),         cmocka_unit_test(test_locks),
 	    cmocka_unit_test(test_group),         cmocka_unit_test(test_cancel),
 	    cmocka_unit_test(test_registers),     cmocka_unit_test(test_run_until),
-	    cmocka_unit_test(test_call_nested),
+	    cmocka_unit_test(test_call_nested),   cmocka_unit_test(test_stacks_limit),
+	    cmocka_unit_test(test_reserve),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -272,7 +272,8 @@ serve_start(struct rpc_peer *peer, const struct rpc_op *op, const struct wire_fr
 	rc = op->least_role == RPC_ANYONE ? rpc_ep_admit(ep, ep->stream_nr, ep->stream_nr_max) : 0;
 	if (rc != 0)
 		return rc;
-	if (ep->stream_nr >= ep->stream_nr_max + ep->stream_nr_max / 4)
+	if (ep->stream_nr >= ep->stream_nr_max + ep->stream_nr_max / 4 ||
+	    (op->least_role == RPC_ANYONE && !co_reserve(ep->xs)))
 		return -DER_AGAIN;
 	is = in_get(ep);
 	if (is == NULL)
