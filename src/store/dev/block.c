@@ -31,17 +31,13 @@
 #include "runtime/xs.h"
 #include "store/dev/block_label.h"
 #include "store/dev/dev_internal.h"
-
-enum {
-	DISCARD_STEP_UNITS = 1024, /* other requests get their turn between two steps */
-};
+#include "store/dev/discard.h"
 
 struct block_dir {
 	struct dev_dir dir;
 	int fd;
 	bool read_only;
-	/* Shared while freed units are discarded, exclusive to allocate. Taken before the next. */
-	pthread_rwlock_t free_units;
+	struct discards *discards;
 	pthread_mutex_t lock; /* of the label */
 	struct block_label label;
 	char path[];
@@ -50,6 +46,7 @@ struct block_dir {
 struct block_dev {
 	struct dev dev;
 	struct dev *whole;
+	struct discards *discards;
 	bool read_only;
 	struct block_extent extents[];
 };
@@ -97,6 +94,8 @@ transfer(struct block_dev *b, bool write, uint64_t off, const struct iovec *iov,
 			nr = iov_slice(iov, iov_nr, done, len, slice, iov_nr);
 			part = slice;
 		}
+		if (write)
+			discards_cancel(b->discards, at, len);
 		rc = write ? b->whole->ops->writev(b->whole, at, part, nr, flags)
 			   : b->whole->ops->readv(b->whole, at, part, nr);
 	}
@@ -145,6 +144,7 @@ static void
 block_close(struct dev *dev)
 {
 	dev_close(to_block(dev)->whole);
+	discards_put(to_block(dev)->discards);
 	free(to_block(dev));
 }
 
@@ -181,6 +181,7 @@ open_locked(struct block_dir *d, struct xs *xs, const struct block_file *f, bool
 	b->dev = (struct dev){.ops = &block_dev_ops, .size_bytes = f->size_bytes};
 	strcpy(b->dev.name, f->name);
 	b->read_only = read_only;
+	b->discards = discards_get(d->discards);
 	memcpy(b->extents, f->extents, bytes);
 	*ret_dev = &b->dev;
 	return 0;
@@ -222,60 +223,6 @@ extents_zero(int fd, const struct block_file *f)
 	return rc == 0 && fdatasync(fd) != 0 ? -DER_IO : rc;
 }
 
-static uint64_t
-deadline_ns(uint32_t seconds)
-{
-	struct env env;
-
-	env_init_real(&env);
-	return env_mono_ns(&env) + seconds * 1000000000ull;
-}
-
-/* Tells the drive that nobody needs these blocks. Not every drive can use that. */
-static void
-extents_discard(int fd, const char *path, const struct block_extent *extents, uint32_t nr,
-		uint64_t end_ns)
-{
-	for (uint32_t i = 0; i < nr; i++) {
-		for (uint64_t u = 0; u < extents[i].nr; u += DISCARD_STEP_UNITS) {
-			uint64_t range[] = {(extents[i].start + u) * BLOCK_UNIT_BYTES,
-					    MIN(extents[i].nr - u, DISCARD_STEP_UNITS) *
-						BLOCK_UNIT_BYTES};
-
-			if (deadline_ns(0) > end_ns) {
-				log_note("%s discards slowly, so some free space is left as it is",
-					 path);
-				return;
-			}
-			if (ioctl(fd, BLKDISCARD, range) != 0)
-				return;
-		}
-	}
-}
-
-/* A command waits for all drives and files of the process, so their discards share their time. */
-struct discard_budget {
-	uint32_t seconds, period_s;
-	_Atomic uint64_t period_end_ns, spent_ns;
-};
-
-static struct discard_budget for_formats = {.seconds = 20, .period_s = 60};
-static struct discard_budget for_removals = {.seconds = 4, .period_s = 10};
-
-static void
-discard_within(struct discard_budget *b, int fd, const char *path,
-	       const struct block_extent *extents, uint32_t nr)
-{
-	const uint64_t began_ns = deadline_ns(0);
-
-	if (began_ns > b->period_end_ns) {
-		b->period_end_ns = deadline_ns(b->period_s);
-		b->spent_ns = 0;
-	}
-	extents_discard(fd, path, extents, nr, deadline_ns(b->seconds) - b->spent_ns);
-	b->spent_ns += deadline_ns(0) - began_ns;
-}
-
 static int
 create_locked(struct block_dir *d, struct xs *xs, struct block_file *f, bool zeroed,
 	      struct dev **ret_dev)
@@ -284,6 +231,9 @@ create_locked(struct block_dir *d, struct xs *xs, struct block_file *f, bool zer
 	int rc = block_label_find(&d->label, f->name) != NULL ? -DER_EXIST
 							      : block_label_allocate(&d->label, f);
 
+	for (uint32_t i = 0; rc == 0 && zeroed && i < f->extent_nr; i++)
+		discards_cancel(d->discards, f->extents[i].start * BLOCK_UNIT_BYTES,
+				f->extents[i].nr * BLOCK_UNIT_BYTES);
 	if (rc == 0 && zeroed)
 		rc = extents_zero(d->fd, f);
 	if (rc == 0)
@@ -314,11 +264,9 @@ dir_create(struct dev_dir *dir, struct xs *xs, const char *name, uint64_t size, 
 	if (d->read_only)
 		return -DER_NO_PERM;
 	strcpy(f.name, name);
-	pthread_rwlock_wrlock(&d->free_units);
 	pthread_mutex_lock(&d->lock);
 	rc = create_locked(d, xs, &f, zeroed, ret_dev);
 	pthread_mutex_unlock(&d->lock);
-	pthread_rwlock_unlock(&d->free_units);
 	return rc;
 }
 
@@ -367,12 +315,10 @@ dir_rename(struct dev_dir *dir, const char *from, const char *to)
 		return -DER_INVAL;
 	if (d->read_only)
 		return -DER_NO_PERM;
-	pthread_rwlock_rdlock(&d->free_units);
 	pthread_mutex_lock(&d->lock);
 	rc = rename_locked(d, from, to, &gone);
+	discards_add(d->discards, gone.extents, gone.extent_nr);
 	pthread_mutex_unlock(&d->lock);
-	discard_within(&for_removals, d->fd, d->path, gone.extents, gone.extent_nr);
-	pthread_rwlock_unlock(&d->free_units);
 	free(gone.extents);
 	return rc;
 }
@@ -408,7 +354,6 @@ dir_resize(struct dev_dir *dir, const char *name, uint64_t size)
 
 	if (d->read_only)
 		return -DER_NO_PERM;
-	pthread_rwlock_wrlock(&d->free_units);
 	pthread_mutex_lock(&d->lock);
 	f = block_label_find(&d->label, name);
 	if (f == NULL)
@@ -416,7 +361,6 @@ dir_resize(struct dev_dir *dir, const char *name, uint64_t size)
 	else if (f->size_bytes != size)
 		rc = resize_locked(d, f, size);
 	pthread_mutex_unlock(&d->lock);
-	pthread_rwlock_unlock(&d->free_units);
 	return rc;
 }
 
@@ -475,6 +419,9 @@ dir_close(struct dev_dir *dir)
 {
 	struct block_dir *d = to_dir(dir);
 
+	if (d->discards != NULL)
+		discards_stop(d->discards);
+	discards_put(d->discards);
 	close_fdp(&d->fd);
 	block_label_fini(&d->label);
 	free(d);
@@ -531,12 +478,7 @@ dev_block_format(const char *path, const struct dev_block_id *id)
 	if (rc == 0) /* so that no copy of an old label, with its higher sequence, is left */
 		rc = extents_zero(fd, &(struct block_file){.extents = &labels, .extent_nr = 1});
 	memcpy(label.set, id->set, sizeof(label.set));
-	if (rc == 0)
-		rc = block_label_write(fd, &label);
-	if (rc == 0)
-		discard_within(&for_formats, fd, path,
-			       &(struct block_extent){labels.nr, label.unit_nr - labels.nr}, 1);
-	return rc;
+	return rc != 0 ? rc : block_label_write(fd, &label);
 }
 
 static bool
@@ -619,6 +561,18 @@ claim(const char *path, struct block_label *label, int fd, bool both)
 	return block_label_write(fd, label);
 }
 
+/* Nothing records how far the last process came, so all free space is discarded again. */
+static void
+free_space_discard(struct block_dir *d)
+{
+	CLEANUP(freep)
+	struct block_extent *gaps = NULL;
+	size_t nr;
+
+	if (block_label_gaps(&d->label, &gaps, &nr) == 0)
+		discards_add(d->discards, gaps, nr);
+}
+
 int
 dev_dir_open_block(const char *path, bool read_only, struct dev_dir **ret_dir)
 {
@@ -632,7 +586,6 @@ dev_dir_open_block(const char *path, bool read_only, struct dev_dir **ret_dir)
 	*d = (struct block_dir){.dir.ops = &block_dir_ops, .fd = -1, .read_only = read_only};
 	strcpy(d->path, path);
 	pthread_mutex_init(&d->lock, NULL);
-	pthread_rwlock_init(&d->free_units, NULL);
 	rc = device_open(path, read_only, &d->fd, &unit_nr);
 	if (rc == 0)
 		rc = block_label_read(d->fd, &d->label, &both);
@@ -642,9 +595,13 @@ dev_dir_open_block(const char *path, bool read_only, struct dev_dir **ret_dir)
 	}
 	if (rc == 0 && !read_only)
 		rc = claim(path, &d->label, d->fd, both);
+	if (rc == 0 && (d->discards = discards_create(d->fd)) == NULL)
+		rc = -DER_NOMEM;
 	if (rc != 0) {
 		dir_close(&d->dir);
 		return rc;
 	}
+	if (!read_only)
+		free_space_discard(d);
 	return dev_dir_threaded(&d->dir, ret_dir);
 }

@@ -14,8 +14,8 @@ struct dev_block_id {
 	uint32_t generation; /* higher than that of the device that this one replaces */
 };
 
-/* Write a label without files, erase every signature, and discard the rest. -DER_BUSY: it is
- * mounted or open; -DER_NOSPACE: it is too small. */
+/* Write a label without files, and erase every signature. -DER_BUSY: it is mounted or open;
+ * -DER_NOSPACE: it is too small. */
 int dev_block_format(const char *path, const struct dev_block_id *id);
 
 struct dev_block_info {
@@ -36,7 +36,8 @@ void dev_block_probe(const char *path, struct dev_block_info *ret_info);
 
 /*
  * Open a dev_dir on a formatted block device, or on a regular file in its place. Thread-safe. A new
- * file holds whatever the device held, unless it is zeroed. read_only: for looking, also while an
+ * file's blocks are undefined until they are written, unless it is zeroed. Free space is
+ * discarded in the background. read_only: for looking, also while an
  * engine has it open. -DER_UNINIT: it has no label; -DER_EXIST: it has a foreign signature;
  * -DER_CSUM; -DER_DF_INCOMPT; -DER_BUSY.
  */

@@ -101,10 +101,8 @@ by_start(const void *a, const void *b)
 	return x->start < y->start ? -1 : x->start > y->start;
 }
 
-/* The free space before each extent and behind the last, in order; some may be empty. -DER_CSUM:
- * the invariant does not hold. */
-static int
-gaps_find(const struct block_label *label, struct block_extent **ret_gaps, size_t *ret_nr)
+int
+block_label_gaps(const struct block_label *label, struct block_extent **ret_gaps, size_t *ret_nr)
 {
 	struct block_extent *all;
 	uint64_t end = BLOCK_LABEL_UNITS;
@@ -141,7 +139,8 @@ block_label_allocate(const struct block_label *label, struct block_file *file)
 	uint64_t left = units_for(file->size_bytes);
 	struct block_extent *gaps;
 	size_t nr, first = 0;
-	int rc = left > block_label_free_units(label) ? -DER_NOSPACE : gaps_find(label, &gaps, &nr);
+	int rc = left > block_label_free_units(label) ? -DER_NOSPACE
+						      : block_label_gaps(label, &gaps, &nr);
 
 	if (rc != 0)
 		return rc;
@@ -262,7 +261,7 @@ body_decode(struct block_label *label, struct codec_rd *rd)
 		rc = file_decode(label, rd);
 	if (rc == 0 && codec_rd_end(rd) != 0)
 		rc = -DER_CSUM;
-	return rc != 0 ? rc : gaps_find(label, &gaps, &nr);
+	return rc != 0 ? rc : block_label_gaps(label, &gaps, &nr);
 }
 
 /* --- the two copies --- */

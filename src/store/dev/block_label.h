@@ -38,6 +38,10 @@ void block_label_fini(struct block_label *label);
 /* Find a file of the label. This and the following functions touch only memory. */
 struct block_file *block_label_find(const struct block_label *label, const char *name);
 uint64_t block_label_free_units(const struct block_label *label);
+/* List the free space before each extent and behind the last, in order; some gaps may be empty. The
+ * caller frees the list. -DER_CSUM: the invariant does not hold. */
+int block_label_gaps(const struct block_label *label, struct block_extent **ret_gaps,
+		     size_t *ret_nr);
 /* Give a file of this size its extents, which the caller frees. -DER_NOSPACE. */
 int block_label_allocate(const struct block_label *label, struct block_file *file);
 /* Did we, or a user of our files, write the byte at this offset? files false: we alone. */

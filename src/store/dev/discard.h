@@ -1,0 +1,27 @@
+/*
+ * Discarding a block device's unused units in the background. Each device has a thread of its own
+ * while there is work. Thread-safe.
+ *
+ * A unit stays on the list when a file gets it, so that a pool which is created right after the
+ * format still has its space discarded. Every write first takes its units off the list.
+ */
+#ifndef STORE_DEV_DISCARD_H
+#define STORE_DEV_DISCARD_H
+
+#include "store/dev/block_label.h"
+
+struct discards;
+
+/* Create an empty list with one reference. fd stays the caller's. NULL: there is no memory. */
+struct discards *discards_create(int fd);
+struct discards *discards_get(struct discards *d);
+void discards_put(struct discards *d);
+/* End the work. On return no discard runs, and fd is no longer used. */
+void discards_stop(struct discards *d);
+
+/* Queue these units for a discard. Nothing in them may be needed, and no write may be running. */
+void discards_add(struct discards *d, const struct block_extent *extents, size_t nr);
+/* Take the units of these bytes off the list. On return no discard can reach them. */
+void co_fn discards_cancel(struct discards *d, uint64_t off, uint64_t len);
+
+#endif
