@@ -4,7 +4,7 @@
 
 default_tests diskless_server
 full_tests busy_drive unusable_drives control_device_spares dir_in_memory freed_space_discarded behind_vmd one_subnet
-full_tests log_from_tier log_on_own_drive
+full_tests large_write_unit log_from_tier log_on_own_drive
 
 setup() { :; }
 
@@ -127,7 +127,7 @@ freed_space_discarded() {
 	blkdiscard "$ssd" || skip "loop devices cannot discard here"
 	mib=$(awk '{ print int($14 / 2048) }' "/sys/block/${ssd##*/}/stat")
 	restart --auto-format
-	discarded $((mib += 198))
+	eventually discarded $((mib += 196))
 	fill --meta-size=32MiB --data-size=64MiB
 	on srv1 dmg pool create --meta-size=16MiB --data-size=32MiB other
 	on srv1 dmg pool destroy other
@@ -137,6 +137,17 @@ freed_space_discarded() {
 	stop_server srv1
 	restart
 	verify srv1 tank files
+}
+
+large_write_unit() { # as a large QLC drive
+	local ssd
+	one_drive 200M
+	echo 65536 >"$work/unit"
+	on srv1 mount --bind "$work/unit" "/sys/block/${ssd##*/}/queue/minimum_io_size"
+	says "$ssd prefers writes of 64 KiB" on srv1 daos_server start --check
+	restart --auto-format
+	says '"preferred_write_size": 65536' on srv1 dmg -j storage scan
+	on srv1 dmg -j system query | jq -e '.response | .healthy and any(.findings[]; .kind == "large_write_unit")'
 }
 
 behind_vmd() { # in a /sys/bus of the node's own

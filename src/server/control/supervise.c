@@ -186,6 +186,8 @@ args_fill(const struct sup *sup, uint32_t idx, int status_fd, int ms_fd, struct 
 		arg_add(a, "--roles-differ");
 	if (layout_has_log_drives(e))
 		arg_add(a, "--log-drives");
+	if (layout_log_write_bytes(e) > DEV_BLOCK)
+		arg_add(a, "--log-write-bytes=%u", layout_log_write_bytes(e));
 	if (layout_is_in_memory(e))
 		arg_add(a, "--dir-in-memory");
 	if (e->nvme_bytes != 0)

@@ -429,6 +429,9 @@ engine_checks_describe(struct engine *e, Met__Reply *rep, Met__Checks *msg)
 	msg->key_error = c->key_error;
 	if (e->conf.fault_domain != NULL)
 		msg->fault_path = (char *)e->conf.fault_domain;
+	msg->neighbours_crowded =
+	    e->conf.neighbours_crowded != NULL && e->conf.neighbours_crowded();
+	msg->log_write_bytes = e->conf.log_write_bytes;
 	msg->replica_damaged = e->mgmt != NULL && mgmt_raft_id(e->mgmt) == c->damaged_raft_id;
 	msg->n_unanswered = life_reach_unanswered(e, &msg->unanswered);
 	rep->checks = msg;

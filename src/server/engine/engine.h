@@ -57,6 +57,7 @@ struct engine_conf {
 	const char *const *device_paths; /* read only by engine_start() */
 	bool log_drives;                 /* the logs are on block devices that hold nothing else */
 	bool dir_in_memory;              /* a reboot loses its directory, which its drives need */
+	uint32_t log_write_bytes;        /* the largest preferred write size of its logs' drives */
 	bool roles_differ; /* bdev_roles asks for another layout than the storage has */
 	/* NULL or empty: the storage is plain. Read only by engine_start(). */
 	const struct master_keys *master_keys;
@@ -103,6 +104,7 @@ struct engine_conf {
 	/* Would the next start get its master keys? May block, and runs on an I/O thread. error has
 	 * CRYPT_ERR_LEN bytes. -DER_ALREADY: the last answer stands. May be NULL. */
 	int (*check_keys)(char *error, void *arg);
+	bool (*neighbours_crowded)(void); /* as in machine.h; may be NULL */
 	void *cb_arg;
 };
 /*

@@ -91,10 +91,23 @@ machine_memory_budget(uint32_t engine_nr, uint32_t target_nr)
 	return MAX(share, memory_budget_for(target_nr, DEFAULT_CACHES_LEAST));
 }
 
+uint64_t
+machine_mappings_left(void)
+{
+	uint64_t left = file_number("/proc/sys/vm/max_map_count");
+	FILE *f = fopen("/proc/self/maps", "re");
+
+	for (int c; f != NULL && left > 0 && (c = getc(f)) != EOF;)
+		left -= c == '\n';
+	if (f != NULL)
+		(void)fclose(f);
+	return left;
+}
+
 uint32_t
 machine_pool_max(uint32_t target_nr, uint64_t budget)
 {
-	uint64_t shard_nr = file_number("/proc/sys/vm/max_map_count") / SHARD_MAPPINGS;
+	uint64_t shard_nr = machine_mappings_left() / SHARD_MAPPINGS;
 	struct rlimit files;
 
 	if (getrlimit(RLIMIT_NOFILE, &files) == 0)
@@ -104,4 +117,30 @@ machine_pool_max(uint32_t target_nr, uint64_t budget)
 		shard_nr =
 		    MIN(shard_nr, (budget - MEMORY_ENGINE_BYTES) / target_nr / MEMORY_POOL_BYTES);
 	return (uint32_t)MAX(1, MIN(shard_nr, UINT32_MAX));
+}
+
+/* The first column of the statistics is the number of entries, in hexadecimal. */
+static bool
+table_is_crowded(const char *root, const char *statistics, const char *protocol)
+{
+	char path[PATH_MAX], line[512];
+	uint64_t entry_nr = 0;
+	FILE *f;
+
+	snprintf(path, sizeof(path), "%s/proc/net/stat/%s", root, statistics);
+	f = fopen(path, "re");
+	if (f == NULL)
+		return false;
+	for (int i = 0; i < 2 && fgets(line, sizeof(line), f) != NULL; i++)
+		entry_nr = i == 1 ? strtoull(line, NULL, 16) : 0;
+	(void)fclose(f);
+	snprintf(path, sizeof(path), "%s/proc/sys/net/%s/neigh/default/gc_thresh3", root, protocol);
+	return entry_nr >= file_number(path) / 2;
+}
+
+bool
+machine_neighbours_crowded(const char *root)
+{
+	return table_is_crowded(root, "arp_cache", "ipv4") ||
+	       table_is_crowded(root, "ndisc_cache", "ipv6");
 }

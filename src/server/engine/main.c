@@ -39,6 +39,7 @@
 #include "store/dev/spread.h"
 
 enum { URI_MAX = 64, BULK_MAX = 128, TARGETS_MAX = 1024 };
+enum { STACKS_SHARE = 8 }; /* of the mappings; pools get three quarters */
 
 struct options {
 	struct engine_conf conf;
@@ -162,6 +163,12 @@ check_keys(char *error, void *arg)
 	return rc;
 }
 
+static bool
+neighbours_crowded(void)
+{
+	return machine_neighbours_crowded("");
+}
+
 /* --- options --- */
 
 enum option_id {
@@ -178,6 +185,7 @@ enum option_id {
 	OPT_NVME_ROLES,
 	OPT_ROLES_DIFFER,
 	OPT_LOG_DRIVES,
+	OPT_LOG_WRITE_BYTES,
 	OPT_DIR_IN_MEMORY,
 	OPT_NVME_BYTES,
 	OPT_NVME_DISCARD,
@@ -219,6 +227,7 @@ static const struct option long_options[] = {
     {"nvme-roles", required_argument, NULL, OPT_NVME_ROLES},
     {"roles-differ", no_argument, NULL, OPT_ROLES_DIFFER},
     {"log-drives", no_argument, NULL, OPT_LOG_DRIVES},
+    {"log-write-bytes", required_argument, NULL, OPT_LOG_WRITE_BYTES},
     {"dir-in-memory", no_argument, NULL, OPT_DIR_IN_MEMORY},
     {"nvme-bytes", required_argument, NULL, OPT_NVME_BYTES},
     {"nvme-discard", no_argument, NULL, OPT_NVME_DISCARD},
@@ -265,6 +274,7 @@ usage(FILE *f)
 		   "  --nvme-roles DIGITS    for each, the sum of 1 (data), 2 (meta) and 4 (wal)\n"
 		   "  --roles-differ         report that the configuration asks for others\n"
 		   "  --log-drives           the logs have block devices of their own\n"
+		   "  --log-write-bytes N    report that their devices prefer such writes\n"
 		   "  --dir-in-memory        report that a reboot would lose --scm\n"
 		   "  --nvme-bytes N\n"
 		   "  --nvme-discard         give freed space back to its file system\n"
@@ -329,6 +339,10 @@ option_number(int id, const char *text, struct options *o)
 		break;
 	case OPT_NVME_BYTES:
 		ok = number(text, UINT64_MAX, &o->conf.nvme_bytes);
+		break;
+	case OPT_LOG_WRITE_BYTES:
+		ok = number(text, UINT32_MAX, &v);
+		o->conf.log_write_bytes = (uint32_t)v;
 		break;
 	case OPT_MEMORY_BYTES:
 		ok = number(text, UINT64_MAX, &o->memory_budget);
@@ -696,6 +710,7 @@ run(struct process *p, struct options *o, const sigset_t *signals)
 	    failed(p, dev_dir_open_files(o->scm_path, &scm), "cannot open storage", o->scm_path) ||
 	    bulk_failed(p, o, &nvme);
 	if (!bad) {
+		co_stacks_limit(machine_mappings_left() / STACKS_SHARE);
 		o->conf.open_pool_max = machine_pool_max(o->conf.target_nr, o->memory_budget);
 		if (o->memory_budget == 0)
 			o->memory_budget = machine_memory_budget(o->engine_nr, o->conf.target_nr);
@@ -713,6 +728,7 @@ run(struct process *p, struct options *o, const sigset_t *signals)
 		o->conf.on_stop = on_stop;
 		o->conf.on_error = on_error;
 		o->conf.check_keys = key_source_is_set(o->key_source) ? check_keys : NULL;
+		o->conf.neighbours_crowded = neighbours_crowded;
 		o->conf.cb_arg = p;
 		bad = failed(p, engine_start(&o->conf, &engine), "cannot start the engine at port",
 			     where);

@@ -6,6 +6,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include "server/control/storage/disks.h"
@@ -209,6 +211,28 @@ disks_path(const char *sysfs, const char *name, char path[PATH_MAX])
 
 /* --- scanning --- */
 
+/* A partition has the queue of the directory above it. */
+static json_int_t
+write_bytes_of(const char *dir)
+{
+	json_int_t own = number_of(dir, "queue/minimum_io_size");
+
+	return own != 0 ? own : number_of(dir, "../queue/minimum_io_size");
+}
+
+uint32_t
+disks_write_bytes(const char *sysfs, const char *name)
+{
+	char path[PATH_MAX];
+	struct stat st;
+
+	if (!disks_path(sysfs, name, path) || stat(path, &st) != 0 || !S_ISBLK(st.st_mode))
+		return 0;
+	snprintf(path, sizeof(path), "%s/dev/block/%u:%u", sysfs, major(st.st_rdev),
+		 minor(st.st_rdev));
+	return (uint32_t)write_bytes_of(path);
+}
+
 static bool
 is_mounted(const char *name)
 {
@@ -243,8 +267,9 @@ controller_json(const char *sysfs, const char *dir)
 		used |= in_use(sysfs, namespace_name(g.gl_pathv[i], name));
 		json_array_append_new(
 		    namespaces,
-		    json_pack("{s:I,s:I,s:s}", "id", number_of(g.gl_pathv[i], "nsid"), "size",
-			      number_of(g.gl_pathv[i], "size") * SECTOR_BYTES, "blockdev", name));
+		    json_pack("{s:I,s:I,s:s,s:I}", "id", number_of(g.gl_pathv[i], "nsid"), "size",
+			      number_of(g.gl_pathv[i], "size") * SECTOR_BYTES, "blockdev", name,
+			      "preferred_write_size", write_bytes_of(g.gl_pathv[i])));
 	}
 	globfree(&g);
 	return json_pack(
@@ -281,11 +306,12 @@ disks_scan(const char *sysfs)
 		json_int_t bytes = number_of(dir, "size") * SECTOR_BYTES;
 
 		if (bytes > 0 && strncmp(name, "nvme", 4) != 0)
-			json_array_append_new(strncmp(name, "pmem", 4) == 0 ? pmem : others,
-					      json_pack("{s:s,s:I,s:I,s:b}", "blockdev", name,
-							"numa_node",
-							number_of(dir, "device/numa_node"), "size",
-							bytes, "in_use", in_use(sysfs, name)));
+			json_array_append_new(
+			    strncmp(name, "pmem", 4) == 0 ? pmem : others,
+			    json_pack("{s:s,s:I,s:I,s:b,s:I}", "blockdev", name, "numa_node",
+				      number_of(dir, "device/numa_node"), "size", bytes, "in_use",
+				      in_use(sysfs, name), "preferred_write_size",
+				      write_bytes_of(dir)));
 	}
 	globfree(&g);
 	return json_pack("{s:o,s:o,s:o}", "nvme_devices", or_null(nvme), "scm_namespaces",

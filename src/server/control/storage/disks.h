@@ -5,12 +5,16 @@
 #include <jansson.h>
 #include <limits.h>
 #include <stdbool.h>
+#include <stdint.h>
 
 /* As in 0000:81:00.0, where the domain may be missing. */
 bool disks_is_pci_address(const char *text);
 /* Find the path of a device that is named by its path, or by the PCI address of its NVMe
  * controller: then that of the first namespace. False: the kernel's driver has none there. */
 bool disks_path(const char *sysfs, const char *name, char path[PATH_MAX]);
+
+/* Return the smallest write that such a device takes without reading first, or 0 if unknown. */
+uint32_t disks_write_bytes(const char *sysfs, const char *name);
 
 /* Returns the names of the NVMe controllers behind an Intel VMD, in order; none for any other
  * address. As in DAOS, 5d0505:01:00.0 is the controller 01:00.0 behind the VMD 0000:5d:05.5. */

@@ -108,6 +108,20 @@ layout_has_log_drives(const struct conf_engine *e)
 	return (dev_roles_any(&e->roles) & DEV_ROLE_WAL) != 0;
 }
 
+uint32_t
+layout_log_write_bytes(const struct conf_engine *e)
+{
+	uint32_t most = 0;
+
+	for (unsigned i = 0; i < e->bulk_nr; i++) {
+		uint32_t bytes = disks_write_bytes("/sys", e->bulk[i].name);
+
+		if ((e->roles.of[i] & DEV_ROLE_WAL) != 0 && bytes > most)
+			most = bytes;
+	}
+	return most;
+}
+
 int
 layout_check(const struct server_conf *conf, const struct conf_engine *e, char err[CONF_ERR_LEN])
 {

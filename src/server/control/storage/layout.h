@@ -27,6 +27,8 @@ int layout_restore(const struct server_conf *conf, struct conf_engine *e, const 
 bool layout_is_in_memory(const struct conf_engine *e);
 /* Tells whether its logs are on block devices that hold nothing else. */
 bool layout_has_log_drives(const struct conf_engine *e);
+/* Return the largest preferred write size among the block devices with its logs, or 0. */
+uint32_t layout_log_write_bytes(const struct conf_engine *e);
 
 /* Check, and store, the layout of an engine that is being formatted. The check changes nothing. */
 int layout_check(const struct server_conf *conf, const struct conf_engine *e,

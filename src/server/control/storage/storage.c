@@ -439,6 +439,12 @@ bulk_attach(const struct server_conf *conf, const struct conf_engine *e, const s
 				b->name);
 	if (!b->device)
 		return 0;
+	if ((e->roles.of[b - e->bulk] & DEV_ROLE_WAL) != 0 && !storage_formatted(e->scm_dir) &&
+	    disks_write_bytes("/sys", b->name) > DEV_BLOCK)
+		conf_warn(conf->file, b->key,
+			  "%.200s prefers writes of %u KiB, so the logs' writes of 4 KiB wear it "
+			  "faster; give the role 'wal' to other drives, if there are any",
+			  b->name, disks_write_bytes("/sys", b->name) >> 10);
 	if (device_probe(b->name, &d, why) == 0)
 		return seen_add(conf, seen, &d, b->key, err);
 	return storage_formatted(e->scm_dir) ? 0 : conf_bad(err, conf->file, b->key, "%s", why);

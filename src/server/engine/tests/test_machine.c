@@ -58,10 +58,29 @@ test_control_groups(void **state)
 	assert_int_equal(nftw(root, remove_one, 8, FTW_DEPTH | FTW_PHYS), 0);
 }
 
+static void
+test_neighbours(void **state)
+{
+	char root[] = "/tmp/daos-test-machine.XXXXXX";
+
+	assert_non_null(mkdtemp(root));
+	put(root, "proc/net/stat/arp_cache", "entries  allocs\n00000200 00000001\n");
+	assert_false(machine_neighbours_crowded(root)); /* a network namespace hides the limit */
+	put(root, "proc/sys/net/ipv4/neigh/default/gc_thresh3", "1024\n");
+	assert_true(machine_neighbours_crowded(root));
+	put(root, "proc/sys/net/ipv4/neigh/default/gc_thresh3", "65536\n");
+	assert_false(machine_neighbours_crowded(root));
+	put(root, "proc/net/stat/ndisc_cache", "entries  allocs\n000003ff 00000001\n");
+	put(root, "proc/sys/net/ipv6/neigh/default/gc_thresh3", "1024\n");
+	assert_true(machine_neighbours_crowded(root));
+	assert_int_equal(nftw(root, remove_one, 8, FTW_DEPTH | FTW_PHYS), 0);
+}
+
 int
 main(void)
 {
-	const struct CMUnitTest tests[] = {cmocka_unit_test(test_control_groups)};
+	const struct CMUnitTest tests[] = {cmocka_unit_test(test_control_groups),
+					   cmocka_unit_test(test_neighbours)};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
