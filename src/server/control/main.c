@@ -24,7 +24,7 @@
 #include "client/control/http.h"
 #include "net/rpc/rpc.h"
 #include "server/control/api/api.h"
-#include "server/control/certs/certgen.h"
+#include "client/control/certgen.h"
 #include "server/control/certs/identity.h"
 #include "server/control/listen.h"
 #include "server/control/monitor/monitor.h"

@@ -14,7 +14,7 @@
 #include <daos_errno.h>
 
 #include "client/control/certs.h"
-#include "server/control/certs/certgen.h"
+#include "client/control/certgen.h"
 #include "server/control/certs/identity.h"
 
 enum { NOW_S = 1800000000, DAY_S = 86400 }; /* 2027-01-15 */

@@ -20,7 +20,7 @@
 #include "base/cleanup.h"
 #include "client/control/certs.h"
 #include "client/control/host.h"
-#include "server/control/certs/certgen.h"
+#include "client/control/certgen.h"
 
 enum {
 	DAY_S = 86400,

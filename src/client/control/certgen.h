@@ -1,6 +1,6 @@
 /* Generating the certificates of a system (client/control/certs.h). */
-#ifndef SERVER_CONTROL_CERTGEN_H
-#define SERVER_CONTROL_CERTGEN_H
+#ifndef CLIENT_CONTROL_CERTGEN_H
+#define CLIENT_CONTROL_CERTGEN_H
 
 #include <jansson.h>
 
