@@ -21,20 +21,27 @@ struct hosts {
 	uint32_t nr;
 };
 
+static int hosts_add_range(struct hosts *h, const char *item, size_t len, const char *open);
+
+/* The suffix may have further ranges. */
 static int
 hosts_add(struct hosts *h, const char *prefix, size_t prefix_len, const char *number,
 	  const char *suffix, size_t suffix_len)
 {
-	char **more;
+	char name[HOST_TEXT_LEN], **more;
+	int len = snprintf(name, sizeof(name), "%.*s%s%.*s", (int)prefix_len, prefix, number,
+			   (int)suffix_len, suffix);
 
-	if (h->nr == HOSTS_MAX || prefix_len + suffix_len + strlen(number) == 0)
+	if (h->nr == HOSTS_MAX || len == 0 || len >= (int)sizeof(name))
 		return -DER_INVAL;
+	if (memchr(suffix, '[', suffix_len) != NULL)
+		return hosts_add_range(h, name, len, strchr(name, '['));
 	more = realloc(h->v, (h->nr + 1) * sizeof(*more));
 	if (more == NULL)
 		return -DER_NOMEM;
 	h->v = more;
-	if (asprintf(&h->v[h->nr], "%.*s%s%.*s", (int)prefix_len, prefix, number, (int)suffix_len,
-		     suffix) < 0)
+	h->v[h->nr] = strdup(name);
+	if (h->v[h->nr] == NULL)
 		return -DER_NOMEM;
 	h->nr++;
 	return 0;
@@ -48,7 +55,7 @@ hosts_add_range(struct hosts *h, const char *item, size_t len, const char *open)
 	const char *p = open + 1;
 	int rc = 0;
 
-	if (close == NULL || memchr(close + 1, '[', item + len - close - 1) != NULL)
+	if (close == NULL)
 		return -DER_INVAL;
 	while (rc == 0 && p <= close) {
 		char *end;

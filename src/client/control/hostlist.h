@@ -1,4 +1,5 @@
-/* Names of servers as people write them: "node1", "10.0.0.1:10002", "[fd00::1]", "srv[001-128]". */
+/* Names of servers as people write them: "node1", "10.0.0.1:10002", "[fd00::1]", "r[1-4]n[01-32]".
+ */
 #ifndef CLIENT_CONTROL_HOSTLIST_H
 #define CLIENT_CONTROL_HOSTLIST_H
 
@@ -6,7 +7,7 @@
 #include <stdint.h>
 #include <sys/socket.h>
 
-enum { HOSTS_MAX = 4096, HOST_NAME_LEN = 256, HOST_TEXT_LEN = HOST_NAME_LEN + 8 };
+enum { HOSTS_MAX = 16384, HOST_NAME_LEN = 256, HOST_TEXT_LEN = HOST_NAME_LEN + 8 };
 
 /* "node[1-3,7],other:10002" -> one host per entry, in a malloced array of malloced strings.
  * -DER_INVAL for a malformed list, or one of more than HOSTS_MAX hosts. */

@@ -158,15 +158,17 @@ test_bad(void **state)
 static void
 test_hosts(void **state)
 {
-	static const char *const want[] = {"node01", "node02", "node07",
-					   "x:10",   "y1z",    "[fd00::1]:7"};
-	static const char *const bad[] = {"", "a,,b", "a[1", "a[]", "a[2-1]", "a[1-99999]", "a[x]"};
+	static const char *const want[] = {"node01",      "node02", "node07", "x:10", "y1z",
+					   "[fd00::1]:7", "r1n8",   "r1n9",   "r2n8", "r2n9"};
+	static const char *const bad[] = {"",       "a,,b",       "a[1",  "a[]",
+					  "a[2-1]", "a[1-99999]", "a[x]", "a[1-999]b[1-999]"};
 	char **hosts = NULL;
 	uint32_t nr = 0;
 	size_t i;
 
-	assert_int_equal(hosts_expand("node[01-02,07],x:10,y[1]z,[fd00::1]:7", &hosts, &nr), 0);
-	assert_int_equal(nr, 6);
+	assert_int_equal(
+	    hosts_expand("node[01-02,07],x:10,y[1]z,[fd00::1]:7,r[1-2]n[8-9]", &hosts, &nr), 0);
+	assert_int_equal(nr, 10);
 	for (i = 0; i < nr; i++)
 		assert_string_equal(hosts[i], want[i]);
 	hosts_free(hosts, nr);
