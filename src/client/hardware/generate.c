@@ -1,8 +1,6 @@
 /*
- * "config generate" of dmg and of daos_server: a daos_server.yml for the hardware of the servers.
- *
- * Each NUMA node with a suitable interface gets one engine, with the unused NVMe devices and the
- * persistent memory of that node. The file is written for each server, and all must be the same.
+ * "config generate" of dmg and of daos_server: a daos_server.yml from the planner's choice. The
+ * file is written for each server, and all must be the same.
  */
 #include <net/if_arp.h>
 #include <stdlib.h>
@@ -13,134 +11,105 @@
 #include "client/control/http.h"
 #include "client/control/hostlist.h"
 #include "client/hardware/hardware.h"
+#include "client/hardware/plan.h"
 
-enum { ENGINES_MAX = 64, TARGETS_MAX = 128, FIRST_PORT = 31416, PORT_STEP = 200 };
+enum { FIRST_PORT = 31416, PORT_STEP = 200 };
 
 struct plan {
 	struct cli *cli;
 	bool secure;
-	const char *host;
-	const json_t *fabric, *storage;
-	const json_t *interfaces[ENGINES_MAX]; /* one for each engine */
-	uint32_t engine_nr;
-	uint32_t wanted_nr;   /* 0: as many as there can be */
+	uint32_t wanted_nr;   /* 0: the planner chooses */
 	json_int_t net_class; /* 0: any */
 	uint32_t *ports;
 	uint32_t port_nr;
+	const char *provider;
+	json_t *notes; /* the hosts to which each text applies */
 };
 
-/* --- choosing --- */
+/* --- describing --- */
 
-static bool
-node_is_taken(const struct plan *p, const json_t *interface)
+static void
+note_add(struct plan *p, const char *host, const char *text)
 {
-	for (uint32_t i = 0; i < p->engine_nr; i++)
-		if (json_u64(p->interfaces[i], "NumaNode") == json_u64(interface, "NumaNode"))
-			return true;
-	return false;
+	if (json_object_get(p->notes, text) == NULL)
+		json_object_set_new(p->notes, text, json_array());
+	json_array_append_new(json_object_get(p->notes, text), cli_json_text(host));
 }
 
-/* The scan lists the fastest provider first. All engines get the same provider and class. */
+/* Returns the unused devices of a scan as the planner takes them. */
+static json_t *
+devices_describe(struct plan *p, const struct http_answer *scan, bool nvme)
+{
+	const json_t *all = json_object_get(json_object_get(scan->response, "storage"),
+					    nvme ? "nvme_devices" : "scm_namespaces");
+	json_t *unused = json_array(), *d;
+	size_t i;
+
+	json_array_foreach(all, i, d)
+	{
+		const json_t *first =
+		    nvme ? json_array_get(json_object_get(d, "namespaces"), 0) : d;
+		const char *name = json_str(d, nvme ? "pci_addr" : "blockdev");
+		json_auto_t *note = json_sprintf("drive %s is left out: it %s", name,
+						 first == NULL ? "has no namespace" : "is in use");
+
+		if (first == NULL || json_is_true(json_object_get(d, "in_use")))
+			note_add(p, scan->host, json_string_value(note));
+		else
+			json_array_append_new(
+			    unused,
+			    json_pack("{s:s,s:I,s:I}", "name", name, "NumaNode",
+				      (json_int_t)json_u64(d, nvme ? "socket_id" : "numa_node"),
+				      "size", (json_int_t)json_u64(first, "size")));
+	}
+	return unused;
+}
+
 static int
-interfaces_choose(struct plan *p)
+server_describe(struct plan *p, const struct http_answer *network,
+		const struct http_answer *storage, json_t *servers)
 {
-	const json_t *all = json_object_get(p->fabric, "Interfaces");
-	uint32_t max = p->wanted_nr != 0 ? p->wanted_nr : ENGINES_MAX;
+	const struct http_answer *failed = network->rc != 0 ? network : storage;
+	json_t *drives;
+	bool needs_pmem;
 
-	p->engine_nr = 0;
-	for (size_t i = 0; i < json_array_size(all) && p->engine_nr < max; i++) {
-		const json_t *one = json_array_get(all, i),
-			     *first = p->engine_nr > 0 ? p->interfaces[0] : one;
-
-		if ((p->net_class == 0 ||
-		     (json_int_t)json_u64(one, "NetDevClass") == p->net_class) &&
-		    json_u64(one, "NetDevClass") == json_u64(first, "NetDevClass") &&
-		    json_u64(one, "Priority") == json_u64(first, "Priority") &&
-		    !node_is_taken(p, one))
-			p->interfaces[p->engine_nr++] = one;
-	}
-	if (p->engine_nr == 0 || p->engine_nr < p->wanted_nr)
-		return cli_fail(
-		    p->cli, -DER_NONEXIST,
-		    "%s: %u NUMA nodes have a suitable interface, and %u are needed; see 'dmg "
-		    "network scan'",
-		    p->host, p->engine_nr, p->wanted_nr != 0 ? p->wanted_nr : 1);
-	if (p->port_nr != 0 && p->port_nr < p->engine_nr)
-		return cli_fail(p->cli, -DER_INVAL, "--fabric-ports: %u engines need a port each",
-				p->engine_nr);
+	if (failed->rc != 0)
+		return cli_fail(p->cli, failed->rc, "%s: %s", failed->host, failed->err);
+	drives = cli_flag(p->cli, "scm-only") ? json_array() : devices_describe(p, storage, true);
+	needs_pmem =
+	    !cli_flag(p->cli, "use-tmpfs-scm") &&
+	    (cli_value(p->cli, "control-metadata-path") == NULL || json_array_size(drives) == 0);
+	json_array_append_new(
+	    servers,
+	    json_pack("{s:o,s:O?,s:o,s:o}", "host", cli_json_text(network->host), "fabric",
+		      json_object_get(network->response, "HostFabric"), "drives", drives, "pmem",
+		      needs_pmem ? devices_describe(p, storage, false) : json_array()));
 	return 0;
-}
-
-/* The unused devices of a list that belong to an engine: all of them if it is the only one. */
-static json_t *
-devices_of(const struct plan *p, uint32_t idx, const char *list, const char *node_key)
-{
-	const json_t *all = json_object_get(p->storage, list);
-	json_t *some = json_array();
-
-	for (size_t i = 0; i < json_array_size(all); i++) {
-		json_t *d = json_array_get(all, i), *namespaces = json_object_get(d, "namespaces");
-
-		if (!json_is_true(json_object_get(d, "in_use")) &&
-		    (namespaces == NULL || json_array_size(namespaces) > 0) &&
-		    json_array_size(some) < TARGETS_MAX &&
-		    (p->engine_nr == 1 ||
-		     json_u64(d, node_key) == json_u64(p->interfaces[idx], "NumaNode")))
-			json_array_append(some, d);
-	}
-	return some;
-}
-
-static json_t *
-controllers_of(const struct plan *p, uint32_t idx)
-{
-	return cli_flag(p->cli, "scm-only") ? json_array()
-					    : devices_of(p, idx, "nvme_devices", "socket_id");
-}
-
-/* One core stays free. A pool needs the same number on all engines, and each device a target. */
-static uint32_t
-targets_choose(const struct plan *p)
-{
-	uint64_t cores = json_u64(p->fabric, "CoresPerNuma");
-	uint32_t nr = cores > TARGETS_MAX ? TARGETS_MAX : cores > 1 ? cores - 1 : 1, devices = 1;
-
-	for (uint32_t i = 0; i < p->engine_nr; i++) {
-		json_t *some = controllers_of(p, i);
-
-		if (json_array_size(some) > devices)
-			devices = json_array_size(some);
-		json_decref(some);
-	}
-	return nr > devices ? nr - nr % devices : devices;
 }
 
 /* --- writing --- */
 
 static void
-storage_write(FILE *out, const struct plan *p, uint32_t idx)
+storage_write(FILE *out, const struct plan *p, uint32_t idx, const json_t *engine)
 {
-	json_t *pmem = devices_of(p, idx, "scm_namespaces", "numa_node"),
-	       *nvme = controllers_of(p, idx);
+	const json_t *nvme = json_object_get(engine, "drives");
 	bool on_ssds =
 	    cli_value(p->cli, "control-metadata-path") != NULL && json_array_size(nvme) > 0;
 
 	if (on_ssds || cli_flag(p->cli, "use-tmpfs-scm"))
 		fprintf(out, "  - class: ram\n    scm_mount: /mnt/daos%u\n", idx);
-	else if (json_array_size(pmem) > 0)
+	else if (json_str(engine, "pmem")[0] != '\0')
 		fprintf(out,
 			"  - class: dcpm\n    scm_mount: /mnt/daos%u\n    scm_list: [/dev/%s]\n",
-			idx, json_str(json_array_get(pmem, 0), "blockdev"));
+			idx, json_str(engine, "pmem"));
 	else
 		fprintf(out, "  - class: file\n    scm_mount: /var/lib/daos/engine%u\n", idx);
 	if (json_array_size(nvme) > 0)
 		fprintf(out, "  - class: nvme\n    bdev_list:\n");
 	for (size_t i = 0; i < json_array_size(nvme); i++)
-		fprintf(out, "    - \"%s\"\n", json_str(json_array_get(nvme, i), "pci_addr"));
+		fprintf(out, "    - \"%s\"\n", json_string_value(json_array_get(nvme, i)));
 	if (on_ssds)
 		fprintf(out, "    bdev_roles: [wal, meta, data]\n");
-	json_decref(pmem);
-	json_decref(nvme);
 }
 
 static void
@@ -155,28 +124,42 @@ control_metadata_write(FILE *out, const char *path)
 	fputc('\n', out);
 }
 
-static void
-file_write(FILE *out, const struct plan *p, const json_t *replicas, const json_t *server)
+/* The servers' names are seldom in the fastest network, so the management API stays in the first.
+ */
+static const char *
+control_iface_of(const json_t *server)
 {
-	const char *control = json_str(server, "control_iface");
+	const json_t *all = json_object_get(json_object_get(server, "HostFabric"), "Interfaces");
+
+	if (json_str(server, "control_iface")[0] != '\0')
+		return json_str(server, "control_iface");
+	return json_str(json_array_get(all, 0), "Device");
+}
+
+static void
+file_write(FILE *out, const struct plan *p, const json_t *replicas, const json_t *server,
+	   const json_t *engines)
+{
 	char *list = json_dumps(replicas, 0);
+	json_t *engine;
+	size_t i;
 
 	fprintf(out, "name: %s\nmgmt_svc_replicas: %s\nport: %u\ncontrol_iface: %s\nprovider: %s\n",
 		json_str(server, "name"), list, (unsigned)json_u64(server, "port"),
-		control[0] != '\0' ? control : json_str(p->interfaces[0], "Device"),
-		json_str(p->interfaces[0], "Provider"));
+		control_iface_of(server), p->provider);
 	free(list);
 	control_metadata_write(out, cli_value(p->cli, "control-metadata-path"));
 	fprintf(out, "transport_config:\n  allow_insecure: %s\nengines:\n",
 		p->secure ? "false" : "true");
-	for (uint32_t i = 0; i < p->engine_nr; i++) {
+	json_array_foreach(engines, i, engine)
+	{
 		fprintf(out,
 			"- targets: %u\n  pinned_numa_node: %u\n  fabric_iface: %s\n"
 			"  fabric_iface_port: %u\n  storage:\n",
-			targets_choose(p), (unsigned)json_u64(p->interfaces[i], "NumaNode"),
-			json_str(p->interfaces[i], "Device"),
-			p->port_nr != 0 ? p->ports[i] : FIRST_PORT + i * PORT_STEP);
-		storage_write(out, p, i);
+			(unsigned)json_u64(engine, "targets"), (unsigned)json_u64(engine, "node"),
+			json_str(engine, "interface"),
+			p->port_nr != 0 ? p->ports[i] : FIRST_PORT + (unsigned)i * PORT_STEP);
+		storage_write(out, p, i, engine);
 	}
 }
 
@@ -192,10 +175,10 @@ options_read(struct cli *cli, struct plan *p)
 	if (nr != NULL) {
 		unsigned long value = strtoul(nr, &end, 10);
 
-		if (end == nr || *end != '\0' || value > ENGINES_MAX)
+		if (end == nr || *end != '\0' || value > PLAN_ENGINES_MAX)
 			return cli_fail(cli, -DER_INVAL,
 					"--num-engines: '%s' is not a number up to %d", nr,
-					ENGINES_MAX);
+					PLAN_ENGINES_MAX);
 		p->wanted_nr = value;
 	}
 	if (class != NULL && strcmp(class, "ethernet") != 0 && strcmp(class, "infiniband") != 0)
@@ -239,41 +222,82 @@ replicas_read(struct cli *cli, const struct hardware_scans *scans, json_t **ret)
 
 static int
 host_generate(struct plan *p, const json_t *replicas, const struct http_answer *network,
-	      const struct http_answer *storage, char **ret_text)
+	      const json_t *planned, char **ret_text)
 {
-	const struct http_answer *failed = network->rc != 0 ? network : storage;
-	size_t len;
+	const json_t *engines = json_object_get(planned, "engines");
+	json_t *note;
+	size_t len, i;
 	FILE *out;
-	int rc;
 
-	if (failed->rc != 0)
-		return cli_fail(p->cli, failed->rc, "%s: %s", failed->host, failed->err);
-	p->host = network->host;
-	p->fabric = json_object_get(network->response, "HostFabric");
-	p->storage = json_object_get(storage->response, "storage");
-	rc = interfaces_choose(p);
-	if (rc != 0)
-		return rc;
+	if (p->port_nr != 0 && p->port_nr < json_array_size(engines))
+		return cli_fail(p->cli, -DER_INVAL, "--fabric-ports: %zu engines need a port each",
+				json_array_size(engines));
+	json_array_foreach(json_object_get(planned, "notes"), i, note)
+	{
+		note_add(p, network->host, json_string_value(note));
+	}
 	out = open_memstream(ret_text, &len);
 	if (out != NULL)
-		file_write(out, p, replicas, network->response);
+		file_write(out, p, replicas, network->response, engines);
 	return out != NULL && fclose(out) == 0 ? 0 : cli_fail(p->cli, -DER_NOMEM, "out of memory");
+}
+
+static int
+plan_ask(struct plan *p, const struct hardware_scans *scans, json_t **ret_plan)
+{
+	json_auto_t *site = json_pack("{s:[],s:i,s:I}", "servers", "engines", (int)p->wanted_nr,
+				      "net_class", p->net_class);
+	int rc = 0;
+
+	for (uint32_t i = 0; rc == 0 && i < scans->nr; i++)
+		rc = server_describe(p, &scans->network[i], &scans->storage[i],
+				     json_object_get(site, "servers"));
+	if (rc != 0)
+		return rc;
+	*ret_plan = hardware_plan(site);
+	p->provider = json_str(*ret_plan, "provider");
+	if (p->provider[0] == '\0')
+		return cli_fail(p->cli, -DER_NONEXIST,
+				"%s; see 'dmg network scan' and 'dmg storage scan'",
+				json_str(*ret_plan, "error"));
+	return 0;
+}
+
+static void
+notes_print(const struct plan *p, uint32_t server_nr)
+{
+	const char *text;
+	json_t *hosts;
+
+	json_object_foreach(p->notes, text, hosts)
+	{
+		size_t nr = json_array_size(hosts);
+
+		fputs("NOTE: ", stderr);
+		for (size_t i = 0; nr < server_nr && i < nr; i++)
+			fprintf(stderr, "%s%s", json_string_value(json_array_get(hosts, i)),
+				i + 1 < nr ? "," : ": ");
+		fprintf(stderr, "%s\n", text);
+	}
 }
 
 int
 hardware_generate(struct cli *cli, const struct hardware_scans *scans)
 {
-	struct plan p = {.cli = cli, .secure = scans->secure};
-	json_t *replicas = NULL;
+	json_auto_t *replicas = NULL, *planned = NULL, *notes = json_object();
+	struct plan p = {.cli = cli, .secure = scans->secure, .notes = notes};
 	char *first = NULL;
 	int rc = options_read(cli, &p);
 
 	if (rc == 0)
 		rc = replicas_read(cli, scans, &replicas);
+	if (rc == 0)
+		rc = plan_ask(&p, scans, &planned);
 	for (uint32_t i = 0; rc == 0 && i < scans->nr; i++) {
 		char *text = NULL;
 
-		rc = host_generate(&p, replicas, &scans->network[i], &scans->storage[i],
+		rc = host_generate(&p, replicas, &scans->network[i],
+				   json_array_get(json_object_get(planned, "servers"), i),
 				   i == 0 ? &first : &text);
 		if (rc == 0 && text != NULL && first != NULL && strcmp(text, first) != 0)
 			rc = cli_fail(cli, -DER_MISMATCH,
@@ -284,20 +308,21 @@ hardware_generate(struct cli *cli, const struct hardware_scans *scans)
 	}
 	if (rc == 0 && first != NULL) {
 		fputs(first, cli_out(cli));
-		cli_respond(cli, json_pack("{s:s}", "yaml", first));
+		if (!cli_json(cli))
+			notes_print(&p, scans->nr);
+		cli_respond(cli, json_pack("{s:s,s:O}", "yaml", first, "notes", notes));
 	}
 	free(first);
 	free(p.ports);
-	json_decref(replicas);
 	return rc;
 }
 
 const struct cli_opt hardware_generate_opts[] = {
     {"ms-replicas", 'r', "HOSTS", "mgmt_svc_replicas (default: the first three servers)", false},
     {"access-points", 'a', "HOSTS", "the old name of --ms-replicas", false},
-    {"num-engines", 'e', "N", "engines of a server (default: one for each NUMA node)", false},
+    {"num-engines", 'e', "N", "engines of a server (default: by its sockets and ports)", false},
     {"scm-only", 's', NULL, "use no NVMe devices", false},
-    {"net-class", 'c', "CLASS", "ethernet or infiniband (default: that of the fastest provider)",
+    {"net-class", 'c', "CLASS", "ethernet or infiniband (default: that of the fastest network)",
      false},
     {"net-provider", 'p', "NAME", "the provider (default: the fastest)", false},
     {"use-tmpfs-scm", 't', NULL, "keep metadata in memory, where a reboot loses it", false},

@@ -140,21 +140,47 @@ leaves_elsewhere(const struct ifaddrs *ifa, const union ip_addr *own)
 
 /* --- advice --- */
 
-static void
-rule_describe(const struct ifaddrs *ifa, const union ip_addr *own, char *text, size_t size)
+static const char *
+subnet_text(const struct ifaddrs *ifa, const union ip_addr *own, char text[SUBNET_TEXT_LEN])
 {
-	enum { FIRST_TABLE = 1000 };
 	const uint8_t *mask = host_bytes(ifa->ifa_netmask, own->sa.sa_family);
-	unsigned table = FIRST_TABLE + if_nametoindex(ifa->ifa_name), bit_nr = 0;
-	char host[INET6_ADDRSTRLEN], net[INET6_ADDRSTRLEN];
+	char net[INET6_ADDRSTRLEN];
 	union ip_addr subnet = *own;
+	unsigned bit_nr = 0;
 
 	for (size_t i = 0; i < host_len(own); i++) {
 		host_bytes(&subnet, own->sa.sa_family)[i] &= mask[i];
 		bit_nr += __builtin_popcount(mask[i]);
 	}
-	snprintf(text, size, "; ip route add %s/%u dev %s table %u; ip%s rule add from %s table %u",
-		 ip_host_text(&subnet, net), bit_nr, ifa->ifa_name, table,
+	snprintf(text, SUBNET_TEXT_LEN, "%s/%u", ip_host_text(&subnet, net), bit_nr);
+	return text;
+}
+
+void
+subnet_of(const char *interface, char address[INET6_ADDRSTRLEN], char subnet[SUBNET_TEXT_LEN])
+{
+	struct ifaddrs *all;
+	union ip_addr own;
+
+	address[0] = subnet[0] = '\0';
+	if (ip_choose(interface, NULL, &own, NULL) != 0 || getifaddrs(&all) != 0)
+		return;
+	ip_host_text(&own, address);
+	for (const struct ifaddrs *ifa = all; ifa != NULL && subnet[0] == '\0'; ifa = ifa->ifa_next)
+		if (strcmp(ifa->ifa_name, interface) == 0 && subnet_contains(ifa, &own))
+			subnet_text(ifa, &own, subnet);
+	freeifaddrs(all);
+}
+
+static void
+rule_describe(const struct ifaddrs *ifa, const union ip_addr *own, char *text, size_t size)
+{
+	enum { FIRST_TABLE = 1000 };
+	unsigned table = FIRST_TABLE + if_nametoindex(ifa->ifa_name);
+	char host[INET6_ADDRSTRLEN], net[SUBNET_TEXT_LEN];
+
+	snprintf(text, size, "; ip route add %s dev %s table %u; ip%s rule add from %s table %u",
+		 subnet_text(ifa, own, net), ifa->ifa_name, table,
 		 own->sa.sa_family == AF_INET6 ? " -6" : "", ip_host_text(own, host), table);
 }
 

@@ -6,8 +6,10 @@
 
 #include "net/fabric/ip.h"
 
-enum { SUBNET_ADVICE_LEN = 400 };
+enum { SUBNET_ADVICE_LEN = 400, SUBNET_TEXT_LEN = INET6_ADDRSTRLEN + 4 };
 
+/* Gives the address that an engine would use, and its subnet as in "10.0.0.0/24"; or "". */
+void subnet_of(const char *interface, char address[INET6_ADDRSTRLEN], char subnet[SUBNET_TEXT_LEN]);
 bool subnet_contains(const struct ifaddrs *ifa, const union ip_addr *addr);
 /* Tells whether traffic for the interface's address may take another interface of this machine.
  * advice then has a sentence with the commands that correct it. Sends nothing. */

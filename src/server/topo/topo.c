@@ -1,7 +1,9 @@
 /* The machine's topology, from hwloc: see topo.h. */
+#include <glob.h>
 #include <hwloc.h>
 #include <hwloc/glibc-sched.h>
 #include <sched.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -92,11 +94,51 @@ topo_cores(const struct topo *topo, uint32_t node, int *cpus, uint32_t max)
 	return nr;
 }
 
+/* A node that spans packages, or a machine without any, counts as one socket. */
+static hwloc_obj_t
+socket_of(const struct topo *topo, uint32_t node)
+{
+	hwloc_obj_t numa = hwloc_get_numanode_obj_by_os_index(topo->hw, node);
+
+	return numa == NULL
+		   ? NULL
+		   : hwloc_get_ancestor_obj_by_type(topo->hw, HWLOC_OBJ_PACKAGE, numa) ?: numa;
+}
+
+bool
+topo_same_socket(const struct topo *topo, uint32_t node, uint32_t other)
+{
+	return socket_of(topo, node) == socket_of(topo, other);
+}
+
+const char *
+topo_lowest_interface(const char *interface, char name[IF_NAMESIZE])
+{
+	enum { DEPTH_MAX = 8 };
+	bool found = true;
+
+	snprintf(name, IF_NAMESIZE, "%s", interface);
+	for (int depth = 0; found && depth < DEPTH_MAX; depth++) {
+		char pattern[64];
+		glob_t g;
+
+		snprintf(pattern, sizeof(pattern), "/sys/class/net/%s/lower_*", name);
+		found = glob(pattern, 0, NULL, &g) == 0;
+		if (found)
+			snprintf(name, IF_NAMESIZE, "%s",
+				 strrchr(g.gl_pathv[0], '/') + strlen("/lower_"));
+		globfree(&g);
+	}
+	return name;
+}
+
 uint32_t
 topo_node_of_interface(const struct topo *topo, const char *interface)
 {
 	hwloc_obj_t dev = NULL;
+	char lowest[IF_NAMESIZE];
 
+	interface = topo_lowest_interface(interface, lowest);
 	while ((dev = hwloc_get_next_osdev(topo->hw, dev)) != NULL) {
 		hwloc_const_cpuset_t near = hwloc_get_non_io_ancestor_obj(topo->hw, dev)->cpuset;
 

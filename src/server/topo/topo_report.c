@@ -5,9 +5,11 @@
 #include <net/if.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include <daos_errno.h>
 
+#include "net/fabric/carrier.h"
 #include "net/rpc/rpc.h"
 #include "server/topo/subnet.h"
 #include "server/topo/topo.h"
@@ -15,20 +17,48 @@
 /* Fastest first. */
 static const char *const providers[] = {"ofi+cxi", "ofi+verbs;ofi_rxm", "ofi+tcp"};
 
-/* The kernel's ARPHRD_ number. */
 static int
-interface_class(const char *name)
+interface_number(const char *name, const char *attribute, int otherwise)
 {
 	char path[64 + IF_NAMESIZE], text[16] = "";
 	FILE *f;
 
-	snprintf(path, sizeof(path), "/sys/class/net/%s/type", name);
+	snprintf(path, sizeof(path), "/sys/class/net/%s/%s", name, attribute);
 	f = fopen(path, "re");
 	if (f != NULL && fgets(text, sizeof(text), f) == NULL)
 		text[0] = '\0';
 	if (f != NULL)
 		fclose(f);
-	return text[0] != '\0' ? (int)strtol(text, NULL, 10) : ARPHRD_ETHER;
+	return text[0] != '\0' ? (int)strtol(text, NULL, 10) : otherwise;
+}
+
+/* The kernel's ARPHRD_ number. */
+static int
+interface_class(const char *name)
+{
+	return interface_number(name, "type", ARPHRD_ETHER);
+}
+
+static bool
+interface_has(const char *name, const char *entry)
+{
+	char path[64 + IF_NAMESIZE];
+
+	snprintf(path, sizeof(path), "/sys/class/net/%s/%s", name, entry);
+	return access(path, F_OK) == 0;
+}
+
+/* In Mb/s, or 0. A bridge of containers claims 10 Gb/s, and leads to no other host. */
+static int
+interface_speed(const char *name)
+{
+	int speed = interface_number(name, "speed", 0);
+	char lowest[IF_NAMESIZE];
+
+	if (interface_has(name, "bridge") &&
+	    !interface_has(topo_lowest_interface(name, lowest), "device"))
+		return 0;
+	return speed > 0 ? speed : 0;
 }
 
 /* Those that are up, with an IP address, without loopback. */
@@ -58,6 +88,45 @@ provider_works(const char *provider, const char *interface)
 	return rc == 0;
 }
 
+static json_t *
+interface_json(const struct topo *topo, const char *provider, int priority, const char *name)
+{
+	char address[INET6_ADDRSTRLEN], subnet[SUBNET_TEXT_LEN];
+
+	subnet_of(name, address, subnet);
+	return json_pack("{s:s,s:s,s:i,s:i,s:i,s:s,s:s,s:i,s:b}", "Provider", provider, "Device",
+			 name, "NumaNode", (int)topo_node_of_interface(topo, name), "Priority",
+			 priority, "NetDevClass", interface_class(name), "Address", address,
+			 "Subnet", subnet, "SpeedMbps", interface_speed(name), "Carrier",
+			 net_link_is_up(name));
+}
+
+static json_t *
+sockets_json(const struct topo *topo)
+{
+	uint32_t node_nr = topo_node_nr(topo);
+	json_t *sockets = json_array();
+	int cpus[TOPO_CORES_MAX];
+
+	for (uint32_t i = 0; i < node_nr; i++) {
+		json_auto_t *nodes = json_array();
+		uint32_t core_nr = 0, first = topo_node_at(topo, i);
+
+		for (uint32_t k = 0; k < node_nr; k++) {
+			uint32_t node = topo_node_at(topo, k);
+
+			if (topo_same_socket(topo, first, node)) {
+				json_array_append_new(nodes, json_integer(node));
+				core_nr += topo_cores(topo, node, cpus, TOPO_CORES_MAX);
+			}
+		}
+		if (json_integer_value(json_array_get(nodes, 0)) == first)
+			json_array_append_new(
+			    sockets, json_pack("{s:O,s:i}", "Nodes", nodes, "Cores", (int)core_nr));
+	}
+	return sockets;
+}
+
 /* Adds the interfaces on which it works. adapter: try only those with an RDMA adapter. */
 static bool
 provider_scan(const struct topo *topo, const char *provider, int priority, bool adapter,
@@ -72,11 +141,8 @@ provider_scan(const struct topo *topo, const char *provider, int priority, bool 
 
 		if ((!adapter || net_adapter_of("/sys", name, unused, sizeof(unused))) &&
 		    provider_works(provider, name))
-			json_array_append_new(
-			    found,
-			    json_pack("{s:s,s:s,s:i,s:i,s:i}", "Provider", provider, "Device", name,
-				      "NumaNode", (int)topo_node_of_interface(topo, name),
-				      "Priority", priority, "NetDevClass", interface_class(name)));
+			json_array_append_new(found,
+					      interface_json(topo, provider, priority, name));
 	}
 	json_decref(names);
 	return json_array_size(found) > before;
@@ -100,9 +166,10 @@ topo_scan_network(const char *provider)
 		if (provider_scan(topo, name, (int)json_array_size(working), i < nr - 1, found))
 			json_array_append_new(working, json_string(name));
 	}
-	scan = json_pack("{s:o,s:o,s:i,s:i}", "Interfaces", found, "Providers", working,
-			 "NumaCount", (int)topo_node_nr(topo), "CoresPerNuma",
-			 (int)topo_cores(topo, topo_node_at(topo, 0), cpus, TOPO_CORES_MAX));
+	scan =
+	    json_pack("{s:o,s:o,s:o,s:i,s:i}", "Interfaces", found, "Providers", working, "Sockets",
+		      sockets_json(topo), "NumaCount", (int)topo_node_nr(topo), "CoresPerNuma",
+		      (int)topo_cores(topo, topo_node_at(topo, 0), cpus, TOPO_CORES_MAX));
 	topo_destroy(topo);
 	return scan;
 }

@@ -232,7 +232,7 @@ generated_file() {
 	says "0 B (0 modules) 419 MB (2 controllers)" on srv1 dmg -l localhost storage scan
 	on srv1 dmg -l localhost storage scan -v | grep -E '^0000:81:00.0 +Test SSD +1.0 +1 +210 MB +no'
 	on srv1 dmg -l localhost network scan | grep -A 5 "NUMA Socket 1" | grep -E 'ofi\+tcp +eth4'
-	fails_with "2 NUMA nodes have a suitable interface, and 3 are needed" on srv1 dmg -l localhost config generate -e 3
+	fails_with "3 engines need a drive each, and there are 2" on srv1 dmg -l localhost config generate -e 3
 	on srv1 dmg -l localhost config generate --ms-replicas=srv1 --use-tmpfs-scm | sed 's|/mnt/|/srv/|' >"$work/generated.yml"
 	stop_server srv1
 

@@ -219,7 +219,7 @@ run_scm_reset(struct cli *cli)
 static int
 run_generate(struct cli *cli)
 {
-	char host[HOST_NAME_LEN] = "localhost";
+	char host[HOST_NAME_LEN] = "localhost", iface[IF_NAMESIZE];
 	json_auto_t *storage = json_pack("{s:o}", "storage", disks_scan("/sys"));
 	json_auto_t *network = json_pack("{s:o,s:s,s:i}", "HostFabric",
 					 topo_scan_network(cli_value(cli, "net-provider")), "name",
@@ -237,6 +237,8 @@ run_generate(struct cli *cli)
 		return cli_fail(cli, -DER_MISC, "hwloc cannot read the topology of this machine");
 	gethostname(host, sizeof(host) - 1);
 	json_array_append_new(hosts, cli_json_text(host));
+	if (host_interface_toward(host, iface))
+		json_object_set_new(network, "control_iface", json_string(iface));
 	note_taken();
 	return hardware_generate(cli, &scans);
 }

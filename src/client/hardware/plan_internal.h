@@ -1,0 +1,47 @@
+/* What the files of the planner share. */
+#ifndef CLIENT_HARDWARE_PLAN_INTERNAL_H
+#define CLIENT_HARDWARE_PLAN_INTERNAL_H
+
+#include <stdbool.h>
+
+#include "client/cmdline/json_fields.h"
+#include "client/hardware/plan.h"
+
+struct plan_engine {
+	struct plan_server *server;
+	const json_t *port;
+	uint32_t socket; /* index into the server's sockets */
+	json_t *drives, *pmem;
+	uint32_t target_nr;
+};
+
+struct plan_server {
+	const json_t *in;
+	json_t *sockets, *notes;
+	json_t *ports; /* those that its engines may use; the named ones in their order */
+	struct plan_engine engines[PLAN_ENGINES_MAX];
+	uint32_t engine_nr;
+};
+
+struct plan {
+	const json_t *in;
+	struct plan_server *servers;
+	size_t server_nr;
+	const char *provider;
+	json_t *error;
+};
+
+static inline bool
+plan_flag(const json_t *o, const char *key)
+{
+	return json_is_true(json_object_get(o, key));
+}
+
+/* --- plan_network.c --- */
+
+/* Sets the provider and the ports of each server, or the error. */
+bool plan_network_choose(struct plan *p);
+/* Adds a note for each port and provider that the server's engines do not use. */
+void plan_network_explain(const struct plan *p, struct plan_server *s);
+
+#endif
