@@ -23,6 +23,7 @@ bench_of_container() {
 	as_user env TMPDIR="$home1" daos -j container bench tank measured --time=0.01 --processes=1 >report.json
 	report_has '(.results | keys) == ["libdfs", "library", "mount"] and .node.processors > 0 and .targets > 0 and (.advice | length) > 0'
 	report_has '[.results[] | keys[] | select(endswith("_per_second"))] | length == 21'
+	report_has '[.results[] | .samples.creates_per_second[1] == .creates_per_second and all(.samples[]; length == 3)] == [true, true, true]'
 	omits daos-bench as_user daos filesystem find daos://tank/measured
 	not compgen -G "$home1/daos-bench*"
 }
@@ -114,6 +115,7 @@ bench_of_local_system() {
 	kill $!
 	report_has '([.drives[] | select(.write_bytes_per_second > 0 and .read_latency_ns > 0) | .rank] | sort) == [0, 1]'
 	report_has '.whole.read.bytes_per_second > 0 and .whole.read.network_bytes_per_second == null and .servers[0].kernel != ""'
+	report_has '.whole.write.samples | length == 3'
 	not has_scratch
 }
 

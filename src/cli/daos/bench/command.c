@@ -25,6 +25,7 @@ enum {
 	TIME_S = 2,
 	TIME_MAX_S = 60,
 	PROCESS_NR = 16,
+	ROUND_NR = 3, /* they divide the time and the space of each rate */
 	/* The time limit is the larger one of these: */
 	TOTAL_S = 105,
 	TOTAL_PER_PHASE = 50,
@@ -73,6 +74,7 @@ struct run {
 	struct scratch scratch;
 	struct bench_job job;
 	double seconds;
+	uint32_t round;
 	uint64_t room[PHASE_NR]; /* operations of each process, in the phases that take space */
 	uint64_t done[PHASE_NR][BENCH_PROCESS_MAX];
 	struct progress progress;
@@ -251,16 +253,16 @@ phase_measure(struct run *r, enum phase_idx idx, json_t *result)
 	struct bench_job *job = &r->job;
 	uint64_t total = 0;
 
-	progress_tell(
-	    &r->progress,
-	    (struct progress_count){job->way * PHASE_NR + idx, (uint64_t)BENCH_WAY_NR * PHASE_NR},
-	    clock_now_ns());
+	progress_tell(&r->progress,
+		      (struct progress_count){(r->round * BENCH_WAY_NR + job->way) * PHASE_NR + idx,
+					      (uint64_t)ROUND_NR * BENCH_WAY_NR * PHASE_NR},
+		      clock_now_ns());
 	job->phase = p->name;
 	/* One process would need much longer for the files that these leave. */
-	job->seconds = idx == REMOVE ? TOTAL_PER_PHASE * r->seconds : r->seconds;
+	job->seconds = idx == REMOVE ? TOTAL_PER_PHASE * r->seconds : r->seconds / ROUND_NR;
 	for (uint32_t i = 0; i < job->process_nr; i++)
-		job->counts[i] =
-		    p->per_input > 0 ? r->done[p->input][i] * p->per_input : r->room[idx];
+		job->counts[i] = p->per_input > 0 ? r->done[p->input][i] * p->per_input
+						  : howmany(r->room[idx], ROUND_NR);
 	watchdog_arm();
 	scratch_evict(&r->scratch);
 	watchdog_disarm();
@@ -273,45 +275,55 @@ phase_measure(struct run *r, enum phase_idx idx, json_t *result)
 		r->done[idx][i] = job->counts[i];
 		total += job->counts[i];
 	}
-	json_object_set_new(result, p->key,
-			    json_integer((json_int_t)((double)(total * p->unit) / job->wall_s)));
+	cont_bench_sample_add(result, p->key,
+			      (json_int_t)((double)(total * p->unit) / job->wall_s));
 	if (idx == READ) {
 		uint64_t cpu_nr = MIN(json_u64(json_object_get(r->report, "node"), "processors"),
 				      job->process_nr);
 
-		json_object_set_new(
+		cont_bench_sample_add(
 		    result, "busy_percent",
-		    json_integer((json_int_t)(100 * job->cpu_s / job->wall_s / (double)cpu_nr)));
+		    (json_int_t)(100 * job->cpu_s / job->wall_s / (double)cpu_nr));
 	}
 	return true;
 }
 
 /* A way that fails, such as the mount on a node without FUSE, does not stop the others. */
 static int
+way_measure(struct run *r, enum bench_way way)
+{
+	json_t *results = json_object_get(r->report, "results"), *result;
+	int rc, removal_rc;
+
+	if (r->round == 0)
+		json_object_set_new(results, ways[way].key, json_object());
+	result = json_object_get(results, ways[way].key);
+	if (json_object_get(result, "error") != NULL)
+		return 0;
+	r->job.way = way;
+	watchdog_arm();
+	rc = scratch_create(&r->scratch, r->job.process_nr);
+	watchdog_disarm();
+	for (enum phase_idx p = 0; rc == 0 && p < PHASE_NR && phase_measure(r, p, result); p++)
+		;
+	watchdog_arm();
+	removal_rc = scratch_remove(&r->scratch);
+	watchdog_disarm();
+	return rc != 0 ? rc : removal_rc;
+}
+
+/* The ways take turns, so that a passing load does not fall on one of them alone. */
+static int
 ways_measure(struct run *r)
 {
 	const enum bench_way first = r->job.mounted != NULL ? BENCH_MOUNT : BENCH_LIBDFS;
 	int rc = 0;
 
-	r->progress = progress_begin(r->cli, "measuring", "rates");
-	for (enum bench_way way = first; rc == 0 && way < BENCH_WAY_NR && !end_is_deferred();
-	     way++) {
-		json_t *result = json_object();
-		int removal_rc;
-
-		json_object_set_new(json_object_get(r->report, "results"), ways[way].key, result);
-		r->job.way = way;
-		watchdog_arm();
-		rc = scratch_create(&r->scratch, r->job.process_nr);
-		watchdog_disarm();
-		for (enum phase_idx p = 0; rc == 0 && p < PHASE_NR && phase_measure(r, p, result);
-		     p++)
-			;
-		watchdog_arm();
-		removal_rc = scratch_remove(&r->scratch);
-		watchdog_disarm();
-		rc = rc != 0 ? rc : removal_rc;
-	}
+	r->progress = progress_begin(r->cli, "measuring", "samples");
+	for (r->round = 0; r->round < ROUND_NR; r->round++)
+		for (enum bench_way way = first;
+		     rc == 0 && way < BENCH_WAY_NR && !end_is_deferred(); way++)
+			rc = way_measure(r, way);
 	progress_clear(&r->progress);
 	return rc != 0 ? scratch_fail(r, rc) : 0;
 }

@@ -1,6 +1,7 @@
 /* The advice and the table of `daos container bench`. */
 #include "cli/daos/bench/report.h"
 
+#include <math.h>
 #include <string.h>
 
 #include "base/bytes.h"
@@ -34,6 +35,43 @@ rate_of(const json_t *report, const char *way, const char *key)
 	return json_number_value(json_object_get(way_of(report, way), key));
 }
 
+void
+cont_bench_sample_add(json_t *result, const char *key, json_int_t value)
+{
+	json_auto_t *first = json_pack("{s:{s:[]}}", "samples", key);
+	json_t *samples;
+	size_t at = 0;
+
+	json_object_update_missing(result, first);
+	json_object_update_missing(json_object_get(result, "samples"),
+				   json_object_get(first, "samples"));
+	samples = json_object_get(json_object_get(result, "samples"), key);
+	while (at < json_array_size(samples) &&
+	       json_integer_value(json_array_get(samples, at)) < value)
+		at++;
+	json_array_insert_new(samples, at, json_integer(value));
+	json_object_set(result, key, json_array_get(samples, (json_array_size(samples) - 1) / 2));
+}
+
+/* Returns the slowest or the fastest sample. A single sample bounds nothing. */
+static double
+bound_of(const json_t *report, const char *way, const char *key, bool fastest)
+{
+	const json_t *samples =
+	    json_object_get(json_object_get(way_of(report, way), "samples"), key);
+	size_t nr = json_array_size(samples);
+
+	if (nr == 1)
+		return fastest ? HUGE_VAL : 0;
+	return json_number_value(json_array_get(samples, fastest ? nr - 1 : 0));
+}
+
+static bool
+gains_clearly(const json_t *report, const char *way, const char *other, const char *key)
+{
+	return bound_of(report, way, key, false) >= bound_of(report, other, key, true) * GAIN_MIN;
+}
+
 static void
 advise(json_t *advice, const char *kind, json_t *text)
 {
@@ -50,11 +88,40 @@ gains_text(const json_t *report, const char *way, const char *other, const char 
 		double a = rate_of(report, other, r->key), b = rate_of(report, third, r->key);
 		double rate = rate_of(report, way, r->key), best = a > b ? a : b;
 
-		if (best > 0 && rate >= best * GAIN_MIN) {
+		if (best > 0 && gains_clearly(report, way, other, r->key) &&
+		    gains_clearly(report, way, third, r->key)) {
 			json_auto_t *before = text;
 
 			text = json_sprintf("%s%s%s (%.1f times)", json_string_value(before) ?: "",
 					    before != NULL ? ", " : "", r->title, rate / best);
+		}
+	}
+	return text;
+}
+
+/* Lists the operations in which only some samples show a gain of the library or of the mount. */
+static json_t *
+doubts_text(const json_t *report)
+{
+	json_t *text = NULL;
+
+	for (const struct row *r = rows; r->key != NULL; r++) {
+		bool doubtful = false;
+
+		for (int w = 1; w < WAY_NR; w++) {
+			const char *way = ways[w], *other = ways[WAY_NR - w];
+
+			doubtful |= rate_of(report, way, r->key) > 0 &&
+				    rate_of(report, other, r->key) > 0 &&
+				    !gains_clearly(report, way, other, r->key) &&
+				    bound_of(report, way, r->key, true) >=
+					bound_of(report, other, r->key, false) * GAIN_MIN;
+		}
+		if (doubtful) {
+			json_auto_t *before = text;
+
+			text = json_sprintf("%s%s%s", json_string_value(before) ?: "",
+					    before != NULL ? ", " : "", r->title);
 		}
 	}
 	return text;
@@ -66,6 +133,7 @@ ways_advise(const json_t *report, json_t *advice)
 	json_auto_t *library = gains_text(report, "library", "mount", "mount");
 	json_auto_t *mount = gains_text(report, "mount", "library", "library");
 	json_auto_t *libdfs = gains_text(report, "libdfs", "library", "mount");
+	json_auto_t *doubts = doubts_text(report);
 
 	if (library != NULL)
 		advise(
@@ -84,6 +152,13 @@ ways_advise(const json_t *report, json_t *advice)
 		       json_sprintf(
 			   "libdfs is the fastest in %s. MPI-IO and pydaos can use it directly.",
 			   json_string_value(libdfs)));
+	if (doubts != NULL)
+		advise(
+		    advice, "unclear",
+		    json_sprintf("Between the library and the mount it is unclear for %s, because "
+				 "the samples vary. Measure with a longer --time, or on an idle "
+				 "node.",
+				 json_string_value(doubts)));
 }
 
 json_t *

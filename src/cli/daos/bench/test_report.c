@@ -23,22 +23,33 @@ check(json_t *results, int process_nr, const char *expected)
 	assert_string_equal(found, expected);
 }
 
+/* Each way has the samples rate - spread, rate + spread and rate. */
 static json_t *
-creates(int libdfs, int library, int mount)
+creates(int libdfs, int library, int mount, int spread)
 {
-	const char *key = "creates_per_second";
+	json_t *results = json_pack("{s:{},s:{},s:{}}", "libdfs", "library", "mount"), *result;
+	const int rates[] = {libdfs, library, mount}, *rate = rates;
+	const int offsets[] = {-spread, spread, 0};
+	const char *way;
 
-	return json_pack("{s:{s:i},s:{s:i},s:{s:i}}", "libdfs", key, libdfs, "library", key,
-			 library, "mount", key, mount);
+	json_object_foreach(results, way, result)
+	{
+		for (int i = 0; i < 3; i++)
+			cont_bench_sample_add(result, "creates_per_second", *rate + offsets[i]);
+		assert_int_equal(json_u64(result, "creates_per_second"), *rate++);
+	}
+	return results;
 }
 
 static void
 test_only_a_clearly_faster_way_is_advised(void **state)
 {
-	check(creates(140, 120, 100), 8, "");
-	check(creates(210, 200, 100), 8, "use_library;");
-	check(creates(11252, 2690, 5215), 8, "use_mount;use_libdfs;");
-	check(creates(100, 0, 0), 8, "");
+	check(creates(140, 120, 100, 5), 8, "");
+	check(creates(210, 200, 100, 10), 8, "use_library;");
+	check(creates(210, 200, 100, 40), 8, "unclear;");
+	check(creates(100, 100, 100, 40), 8, "unclear;");
+	check(creates(11252, 2690, 5215, 100), 8, "use_mount;use_libdfs;");
+	check(creates(100, 0, 0, 0), 8, "");
 }
 
 static json_t *

@@ -26,10 +26,9 @@ int bench_step(struct bench *b, Bench__Step step, json_t *work, json_t *results)
 json_t *by_rank(const json_t *object, const json_t *rank);
 void by_rank_set(json_t *object, const json_t *rank, json_t *value);
 
-/* --- measure.c: each adds its part to the report --- */
-int bench_drives(struct bench *b);
-int bench_links(struct bench *b);
-int bench_whole(struct bench *b);
+/* --- measure.c --- */
+/* Adds the drives, the rates of the links and the whole to the report. */
+int bench_measure(struct bench *b);
 
 /* --- print.c --- */
 void bench_print(FILE *out, const json_t *report);

@@ -7,10 +7,10 @@
 #include "base/release.h"
 #include "cli/dmg/bench/bench.h"
 
-enum { TIME_S = 3, TIME_MAX_S = 60 };
+enum { TIME_S = 2, TIME_MAX_S = 60 };
 
 const struct cli_opt dmg_bench_opts[] = {
-    {"time", 't', "SECONDS", "measure each rate for so long (default 3)", false},
+    {"time", 't', "SECONDS", "take each sample for so long (default 2)", false},
     {"force", 'f', NULL, "do not ask if the system is in use", false},
     {0},
 };
@@ -59,13 +59,9 @@ consent_get(struct cli *cli)
 static int
 measure(struct bench *b, const json_t *members)
 {
-	static int (*const parts[])(struct bench * b) = {bench_drives, bench_links, bench_whole,
-							 NULL};
 	int rc = bench_survey(b, members);
 
-	for (size_t i = 0; rc == 0 && parts[i] != NULL && json_object_size(b->engines) > 0; i++)
-		rc = parts[i](b);
-	return rc;
+	return rc != 0 ? rc : bench_measure(b);
 }
 
 static bool

@@ -271,7 +271,37 @@ bench_limit(const struct bench_totals *t)
 		return t->in_memory ? "processors" : "drives";
 	if (t->busy_pct >= BUSY_PCT && !reaches(t->whole, t->network_nominal))
 		return "processors";
-	return t->network > 0 ? "network" : "drives";
+	return reaches(t->whole, t->network) ? "network" : "unclear";
+}
+
+json_t *
+bench_agree(const json_t *samples)
+{
+	size_t nr = json_array_size(samples), i;
+	json_auto_t *rates = json_array();
+	json_t *median = NULL, *sample;
+	bool agree = nr > 1;
+
+	json_array_foreach(samples, i, sample)
+	{
+		uint64_t rate = json_u64(sample, "bytes_per_second");
+		size_t slower_nr = 0;
+
+		for (size_t k = 0; k < nr; k++) {
+			uint64_t other = json_u64(json_array_get(samples, k), "bytes_per_second");
+
+			slower_nr += other < rate || (other == rate && k < i);
+		}
+		if (slower_nr == nr / 2)
+			median = json_copy(sample);
+		agree &= strcmp(json_str(sample, "limit"),
+				json_str(json_array_get(samples, 0), "limit")) == 0;
+		json_array_append_new(rates, json_integer((json_int_t)rate));
+	}
+	json_object_set(median, "samples", rates);
+	if (!agree)
+		json_object_set_new(median, "limit", json_string("unclear"));
+	return median != NULL ? median : json_null();
 }
 
 /* --- who sends to whom --- */

@@ -33,8 +33,11 @@ struct bench_totals {
 	uint32_t busy_pct; /* of the targets' threads, while the whole was measured */
 	bool in_memory;    /* the drives are memory */
 };
-/* Returns what limits the whole: "drives", "network" or "processors". */
+/* Returns what limits the whole: "drives", "network", "processors" or "unclear". */
 const char *bench_limit(const struct bench_totals *t);
+/* Returns the sample of the whole with the median rate, and adds all rates as "samples". Its
+ * "limit" is "unclear" unless there are several, and all have the same. */
+json_t *bench_agree(const json_t *samples);
 
 /* Pairs links of different servers for one round, and returns [[index, index], ...]. A link gets a
  * new partner if it can. met: an array that is empty before the first round. */

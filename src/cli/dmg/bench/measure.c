@@ -1,7 +1,7 @@
 /*
- * The three parts of the benchmark. The number of steps does not depend on the number of servers.
- * A drive or link that seems slow is measured again while the others rest, and its best value
- * counts.
+ * The three parts of the benchmark. They take turns, so that a passing load spoils one sample of
+ * each instead of all of one. The number of steps does not depend on the number of servers. A drive
+ * or link that seems slow is measured again while the others rest, and its best value counts.
  */
 #include <string.h>
 #include <sys/param.h>
@@ -11,19 +11,15 @@
 
 enum {
 	REPEAT_NR = 2,
-	LINK_ROUND_NR = 3, /* gives each of three servers both partners */
+	ROUND_NR = 3, /* gives each of three servers both partners */
 	WHOLE_PEER_NR = 4,
 };
 
 static void
 tell(const struct bench *b, const char *what, int round, int round_nr)
 {
-	if (cli_json(b->cli))
-		return;
-	if (round_nr > 1)
+	if (!cli_json(b->cli))
 		fprintf(stderr, "Measuring %s (%d of %d)...\n", what, round + 1, round_nr);
-	else
-		fprintf(stderr, "Measuring %s...\n", what);
 }
 
 static int
@@ -89,8 +85,8 @@ drives_repeat(struct bench *b, json_t *drives, int round)
 	return rc;
 }
 
-int
-bench_drives(struct bench *b)
+static int
+drives_measure(struct bench *b, int round)
 {
 	json_auto_t *work = json_object(), *results = json_object();
 	json_t *drives = json_object_get(b->report, "drives"), *engine, *drive;
@@ -102,9 +98,15 @@ bench_drives(struct bench *b)
 	{
 		json_object_set_new(work, rank, json_array());
 	}
-	tell(b, "the drives", 0, 1);
+	tell(b, "the drives", round, ROUND_NR);
 	rc = bench_step(b, BENCH__STEP__DRIVES, work, results);
 	failures_note(b, results, "its drives");
+	json_array_foreach(drives, i, drive)
+	{
+		bench_improve(drive, drive_in(results, drive));
+	}
+	if (round > 0)
+		return rc;
 	json_object_foreach(b->engines, rank, engine)
 	{
 		json_array_foreach(json_object_get(json_object_get(results, rank), "drives"), i,
@@ -116,9 +118,6 @@ bench_drives(struct bench *b)
 			json_array_append(drives, drive);
 		}
 	}
-	bench_compare(drives);
-	for (int round = 0; rc == 0 && round < REPEAT_NR; round++)
-		rc = drives_repeat(b, drives, round);
 	return rc;
 }
 
@@ -214,30 +213,15 @@ pairs_measure(struct bench *b, const json_t *pairs)
 }
 
 static int
-rounds_run(struct bench *b, json_t *met, bool only_slow)
+links_measure(struct bench *b, json_t *met, bool only_slow, int round)
 {
-	int round_nr = only_slow ? REPEAT_NR : LINK_ROUND_NR, rc = 0;
+	json_auto_t *pairs = bench_pairs(json_object_get(b->report, "links"), met, only_slow);
 
-	for (int round = 0; rc == 0 && round < round_nr; round++) {
-		json_auto_t *pairs =
-		    bench_pairs(json_object_get(b->report, "links"), met, only_slow);
-
-		if (json_array_size(pairs) == 0)
-			break;
-		tell(b, only_slow ? "the slow links again" : "the links", round, round_nr);
-		rc = pairs_measure(b, pairs);
-	}
-	return rc;
-}
-
-int
-bench_links(struct bench *b)
-{
-	json_auto_t *met = json_array();
-	int rc = rounds_run(b, met, false);
-
-	bench_compare(json_object_get(b->report, "links"));
-	return rc != 0 ? rc : rounds_run(b, met, true);
+	if (json_array_size(pairs) == 0)
+		return 0;
+	tell(b, only_slow ? "the slow links again" : "the links", round,
+	     only_slow ? REPEAT_NR : ROUND_NR);
+	return pairs_measure(b, pairs);
 }
 
 /* --- the whole --- */
@@ -300,8 +284,8 @@ direction_json(struct bench *b, const json_t *results, bool write)
 			 "busy_percent", (int)t.busy_pct, "limit", bench_limit(&t));
 }
 
-int
-bench_whole(struct bench *b)
+static int
+whole_measure(struct bench *b, json_t *samples, int round)
 {
 	json_auto_t *engines = json_array(), *work = json_object(), *results = json_object();
 	const char *rank;
@@ -317,11 +301,53 @@ bench_whole(struct bench *b)
 	{
 		by_rank_set(work, json_object_get(engine, "rank"), peers_of(engines, i));
 	}
-	tell(b, "the whole system", 0, 1);
+	tell(b, "the whole system", round, ROUND_NR);
 	rc = bench_step(b, BENCH__STEP__WHOLE, work, results);
 	failures_note(b, results, "its drives and links together");
-	json_object_set_new(b->report, "whole",
-			    json_pack("{s:o,s:o}", "write", direction_json(b, results, true),
-				      "read", direction_json(b, results, false)));
+	json_array_append(samples, results);
+	return rc;
+}
+
+static json_t *
+direction_judge(struct bench *b, const json_t *samples, bool write)
+{
+	json_auto_t *judged = json_array();
+
+	for (size_t i = 0; i < json_array_size(samples); i++) {
+		json_auto_t *one = direction_json(b, json_array_get(samples, i), write);
+
+		if (!json_is_null(one))
+			json_array_append(judged, one);
+	}
+	return bench_agree(judged);
+}
+
+int
+bench_measure(struct bench *b)
+{
+	json_auto_t *met = json_array(), *samples = json_array();
+	json_t *drives = json_object_get(b->report, "drives");
+	int rc = 0;
+
+	for (int round = 0; rc == 0 && round < ROUND_NR && json_object_size(b->engines) > 0;
+	     round++) {
+		rc = drives_measure(b, round);
+		if (rc == 0)
+			rc = links_measure(b, met, false, round);
+		if (rc == 0)
+			rc = whole_measure(b, samples, round);
+	}
+	bench_compare(drives);
+	bench_compare(json_object_get(b->report, "links"));
+	for (int round = 0; rc == 0 && round < REPEAT_NR; round++) {
+		rc = drives_repeat(b, drives, round);
+		if (rc == 0)
+			rc = links_measure(b, met, true, round);
+	}
+	if (json_array_size(samples) > 0)
+		json_object_set_new(b->report, "whole",
+				    json_pack("{s:o,s:o}", "write",
+					      direction_judge(b, samples, true), "read",
+					      direction_judge(b, samples, false)));
 	return rc;
 }

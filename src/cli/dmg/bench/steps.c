@@ -16,7 +16,7 @@ enum {
 	ANSWER_MS = 3000, /* for a server, after it has waited for its engines */
 	/* The time limit is the larger one of these: */
 	TOTAL_MS = 110000,
-	TOTAL_PER_RATE = 36,
+	TOTAL_PER_RATE = 48,
 };
 
 static uint64_t

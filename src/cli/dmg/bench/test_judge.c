@@ -124,12 +124,33 @@ test_the_limit(void **state)
 	    {{58, 60, 114, 3750, 5}, "drives"},      {{58, 60, 114, 125, 99}, "drives"},
 	    {{58, 60, 0, 0, 20}, "drives"},          {{58, 60, 0, 0, 20, true}, "processors"},
 	    {{21, 60, 23, 3750, 5}, "network"},      {{110, 600, 114, 125, 99}, "network"},
-	    {{40, 100, 114, 125, 30}, "network"}, /* the switches */
+	    {{279, 447, 1300, 0, 30}, "unclear"},    {{30, 60, 0, 0, 20}, "unclear"},
 	    {{40, 100, 114, 125, 95}, "processors"}, {{40, 100, 45, 125, 95}, "processors"},
 	};
 
 	for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++)
 		assert_string_equal(bench_limit(&cases[i].totals), cases[i].limit);
+}
+
+static void
+test_samples_must_agree(void **state)
+{
+	static const int rates[] = {30, 10, 20};
+	json_auto_t *samples = json_array(), *none = bench_agree(samples), *mixed = NULL;
+
+	assert_true(json_is_null(none));
+	for (size_t i = 0; i < 3; i++) {
+		json_auto_t *agreed = NULL;
+
+		json_array_append_new(samples, json_pack("{s:i,s:s}", "bytes_per_second", rates[i],
+							 "limit", "drives"));
+		agreed = bench_agree(samples);
+		assert_string_equal(json_str(agreed, "limit"), i == 0 ? "unclear" : "drives");
+	}
+	json_object_set_new(json_array_get(samples, 1), "limit", json_string("network"));
+	mixed = bench_agree(samples);
+	assert_string_equal(json_str(mixed, "limit"), "unclear");
+	assert_int_equal(json_u64(mixed, "bytes_per_second"), 20);
 }
 
 static void
@@ -190,6 +211,7 @@ main(void)
 	    cmocka_unit_test(test_a_drive_without_a_result_is_named),
 	    cmocka_unit_test(test_a_repetition_clears_a_drive_and_accuses_no_other),
 	    cmocka_unit_test(test_the_limit),
+	    cmocka_unit_test(test_samples_must_agree),
 	    cmocka_unit_test(test_pairs_tell_a_slow_link_from_its_partners),
 	};
 
