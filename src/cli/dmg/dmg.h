@@ -96,6 +96,7 @@ int run_system_evict(struct cli *cli);
 extern const struct cli_opt dmg_history_opts[], dmg_undelete_opts[];
 int run_system_history(struct cli *cli);
 int run_cont_list_destroyed(struct cli *cli);
+int run_cont_list_protected(struct cli *cli);
 int run_cont_undelete(struct cli *cli);
 int run_cont_purge(struct cli *cli);
 int run_cont_unprotect(struct cli *cli);

@@ -182,6 +182,8 @@ static const struct cli_opt owner_opts[] = {
 const struct cli_cmd dmg_cont_cmds[] = {
     {"list-destroyed", NULL, "destroyed containers that a pool still keeps", "<pool label or UUID>",
      NULL, NULL, run_cont_list_destroyed, 1, 1},
+    {"list-protected", NULL, "containers that have the property protect", "<pool label or UUID>",
+     NULL, NULL, run_cont_list_protected, 1, 1},
     {"purge", NULL, "free the space of a destroyed container; there is no way back", CONT_ARGS,
      NULL, NULL, run_cont_purge, 2, 2},
     {"set-owner", NULL, "change the owner of a container", CONT_ARGS, owner_opts, NULL,

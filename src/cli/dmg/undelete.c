@@ -1,4 +1,4 @@
-/* dmg container list-destroyed, undelete, purge and unprotect. */
+/* dmg container list-destroyed, list-protected, undelete, purge and unprotect. */
 #include <daos_errno.h>
 
 #include "cli/dmg/dmg.h"
@@ -20,6 +20,34 @@ run_cont_list_destroyed(struct cli *cli)
 	if (rc == 0)
 		kept_show(cli, cli_arg(cli, 0), list);
 	return rc;
+}
+
+int
+run_cont_list_protected(struct cli *cli)
+{
+	static const char *const titles[] = {"Label", "UUID", "Owner"};
+	struct cli_table *table;
+	json_t *list = NULL, *c;
+	size_t i;
+	int rc = dmg_call(cli, "cont-list-protected",
+			  json_pack("{s:o}", "pool", cli_json_text(cli_arg(cli, 0))), DMG_QUERY_MS,
+			  NULL, &list);
+
+	if (rc != 0)
+		return rc;
+	table = cli_table_create(titles, sizeof(titles) / sizeof(titles[0]));
+	json_array_foreach(list, i, c)
+	{
+		cli_table_row(table, (const char *[]){json_cell(c, "label"), json_cell(c, "uuid"),
+						      json_cell(c, "owner")});
+	}
+	if (json_array_size(list) == 0)
+		fprintf(cli_out(cli), "No protected containers.\n");
+	else
+		cli_table_print(table, cli_out(cli), "");
+	cli_table_destroy(table);
+	cli_respond(cli, list);
+	return 0;
 }
 
 static int

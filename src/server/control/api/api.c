@@ -81,6 +81,7 @@ static const struct method {
     {"pool-change-acl", do_pool_change_acl, CERT_ADMIN},
     {"cont-set-owner", do_cont_set_owner, CERT_ADMIN},
     {"cont-list-destroyed", do_cont_list_destroyed, CERT_ADMIN},
+    {"cont-list-protected", do_cont_list_protected, CERT_ADMIN},
     {"cont-undelete", do_cont_undelete, CERT_ADMIN},
     {"cont-purge", do_cont_purge, CERT_ADMIN},
     {"cont-unprotect", do_cont_unprotect, CERT_ADMIN},

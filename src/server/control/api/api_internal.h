@@ -104,6 +104,7 @@ int do_cont_unprotect(struct call *call);
 
 /* --- api_undelete.c --- */
 int do_cont_list_destroyed(struct call *call);
+int do_cont_list_protected(struct call *call);
 int do_cont_undelete(struct call *call);
 int do_cont_purge(struct call *call);
 /* Says what protects the request's pool from being destroyed. */

@@ -37,6 +37,16 @@ do_cont_list_destroyed(struct call *call)
 	return rc;
 }
 
+int
+do_cont_list_protected(struct call *call)
+{
+	int rc = kept_fetch(page_fetch, call, "", true, &call->response);
+
+	if (rc == -DER_NOTSUPPORTED) /* the system does not have the property yet */
+		call->response = json_array();
+	return call->response != NULL ? 0 : fail_pool(call, rc, "query", str_of(call, "pool"));
+}
+
 static int
 change(struct call *call, uint32_t opc)
 {
