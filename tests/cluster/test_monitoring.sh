@@ -57,6 +57,8 @@ server_metrics() {
 	one_error "not found" dmg telemetry metrics query -p "$(telemetry_port)" -m nosuch
 	[ "$(http_status GET /) $(http_status POST /) $(http_status GET /../etc/passwd)" = "200 405 404" ]
 	[ "$(http_status GET /status.json site.invalid) $(http_status GET /metrics site.invalid)" = "403 200" ]
+	python3 -c 'import sys, urllib.request as r; print(r.build_opener(r.ProxyHandler({})).open(sys.argv[1]).read().decode())' \
+		"http://127.0.0.1:$(telemetry_port)/status.json" | jq -e '.client_nodes == 1 and [.ranks[].drives[].state] == [range(4) | "normal"]'
 }
 
 service_requests() { # intercepted processes ask an engine, which asks the service once for all

@@ -21,12 +21,12 @@ text_or_null(const char *text)
 json_t *
 finding_json(const Health__Finding *f)
 {
-	return json_pack("{s:o,s:s,s:o,s:o,s:o,s:o,s:o,s:o}", "kind", cli_json_text(f->kind),
+	return json_pack("{s:o,s:s,s:o,s:o,s:o,s:o,s:o,s:o,s:o}", "kind", cli_json_text(f->kind),
 			 "severity", health_severity_name(f->severity), "ranks",
 			 cli_json_ranks(f->ranks, (uint32_t)f->n_ranks), "pool",
 			 text_or_null(f->pool), "container", text_or_null(f->container), "text",
 			 cli_json_text(f->text), "command", text_or_null(f->command), "loses",
-			 text_or_null(f->loses));
+			 text_or_null(f->loses), "hosts", text_or_null(f->hosts));
 }
 
 json_t *
@@ -66,5 +66,7 @@ findings_print(FILE *out, const json_t *findings)
 			member(findings, i, "text"));
 		if (command[0] != '\0')
 			fprintf(out, "  Run: %s\n", command);
+		if (member(findings, i, "hosts")[0] != '\0')
+			fprintf(out, "  Where: %s\n", member(findings, i, "hosts"));
 	}
 }

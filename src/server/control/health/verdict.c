@@ -222,6 +222,9 @@ verdict_add(struct api *api, struct session *s, json_t *system)
 	if (rc == 0) {
 		members_update(json_object_get(system, "members"), rep);
 		findings = findings_json(rep->findings, rep->n_findings);
+		if (rep->clients_case == HEALTH__REPLY__CLIENTS_CLIENT_NODE_NR)
+			json_object_set_new(system, "client_nodes",
+					    json_integer(rep->client_node_nr));
 		health__reply__free_unpacked(rep, NULL);
 	} else {
 		findings = judge_here(api, system, rc);

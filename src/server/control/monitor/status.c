@@ -12,6 +12,7 @@
 #include "client/cmdline/cli.h"
 #include "proto/rebuild_reserve.h"
 #include "server/control/monitor/monitor_internal.h"
+#include "store/dev/roles.h"
 
 enum { FRESH_MS = 1000 };
 
@@ -38,6 +39,44 @@ may_run(const json_t *member)
 	return false;
 }
 
+/* A target that uses several drives tells in which roles they have failed. */
+static const char *
+drive_state(const Met__Reply *reply, const struct dev_roles *roles, uint32_t drive)
+{
+	const char *state = "normal";
+
+	for (uint32_t t = 0; t < reply->n_targets; t++) {
+		const Met__Target *target = reply->targets[t];
+		uint32_t used = dev_roles_for(roles, drive, t), data = used & DEV_ROLE_DATA;
+		uint32_t failed = target->failed_roles | target->detached_roles;
+
+		if ((failed & used) != 0 || (failed == 0 && data && target->bulk_failed))
+			return "failed";
+		if (data && target->bulk_trouble != MET__TROUBLE__NONE)
+			state = target->bulk_trouble == MET__TROUBLE__STALLS ? "slow" : "errors";
+	}
+	return state;
+}
+
+/* JSON's null if the engine has not answered. */
+static json_t *
+drives_json(const Met__Reply *reply)
+{
+	struct dev_roles roles;
+	json_t *drives;
+
+	if (reply == NULL)
+		return json_null();
+	roles = dev_roles_parse(reply->device_roles, reply->n_devices);
+	drives = json_array();
+	for (uint32_t i = 0; i < roles.nr; i++)
+		json_array_append_new(drives, json_pack("{s:o,s:s,s:s}", "path",
+							cli_json_text(reply->devices[i]), "roles",
+							dev_role_names(roles.of[i]), "state",
+							drive_state(reply, &roles, i)));
+	return drives;
+}
+
 static json_t *
 rank_json(const json_t *system, const json_t *member, const struct engine_answer *answer)
 {
@@ -56,13 +95,13 @@ rank_json(const json_t *system, const json_t *member, const struct engine_answer
 		target_nr = (json_int_t)reply->n_targets;
 	}
 	return json_pack(
-	    "{s:I,s:s,s:s,s:s,s:s,s:I,s:b,s:b,s:b,s:b,s:I,s:I,s:O?}", "rank", rank, "state",
+	    "{s:I,s:s,s:s,s:s,s:s,s:I,s:b,s:b,s:b,s:b,s:I,s:I,s:O?,s:o}", "rank", rank, "state",
 	    text_at(member, "state"), "reason", text_at(member, "info"), "server",
 	    text_at(member, "addr"), "fault_domain", text_at(member, "fault_domain"), "targets",
 	    target_nr, "replica", is_listed(json_object_get(system, "replicas"), rank), "leader",
 	    number_at(system, "leader") == rank, "silent", answer->silent, "device_fault",
 	    reply != NULL && reply->withdrawn, "failed_targets", failed_nr, "lost_values", lost_nr,
-	    "encryption", json_object_get(member, "encryption"));
+	    "encryption", json_object_get(member, "encryption"), "drives", drives_json(reply));
 }
 
 /* --- pools --- */
@@ -173,6 +212,8 @@ document_make(struct status *status, struct api *api)
 			ranks, "pools", pools, "history", status->rates.history, "events",
 			status->events);
 	json_object_set_new(doc, "release", json_string(RELEASE_NAME));
+	json_object_set(doc, "client_nodes",
+			json_object_get(system, "client_nodes") ?: json_null());
 	if (json_object_set(doc, "problems", json_object_get(system, "findings")) != 0)
 		return NULL;
 	json_object_set_new(doc, "jobs", service_up ? jobs_json(api) : json_null());

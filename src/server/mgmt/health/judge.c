@@ -77,6 +77,24 @@ concerns(const struct finding *finding, const struct st_pool *pool)
 	return false;
 }
 
+/* The fault domain has the server's name unless the site has chosen another. */
+static char *
+hosts_text(struct health *h, const uint32_t *ranks, uint32_t nr)
+{
+	enum { NAMED_MAX = 8 };
+	char *text = (char *)"";
+
+	for (uint32_t i = 0; i < nr && i < NAMED_MAX; i++) {
+		const struct st_rank *r = state_rank(h->st, ranks[i]);
+
+		if (r != NULL)
+			text = health_text(
+			    h, "%s%srank %u on %s (%s)", text, text[0] != '\0' ? ", " : "", r->rank,
+			    r->fault_domain + (r->fault_domain[0] == '/'), r->control_addr);
+	}
+	return nr > NAMED_MAX ? health_text(h, "%s, and %u more", text, nr - NAMED_MAX) : text;
+}
+
 void
 health_add(struct health *h, const struct finding *finding)
 {
@@ -116,6 +134,7 @@ health_add(struct health *h, const struct finding *finding)
 					  ? (char *)health_cont_name(h, finding->cont)
 					  : NULL,
 			 .text = (char *)text,
+			 .hosts = hosts_text(h, finding->ranks, finding->rank_nr),
 			 .loses = (char *)finding->loses,
 			 .command = (char *)finding->command,
 		     });
@@ -184,6 +203,8 @@ reply_make(struct health *h, struct ms_req *req)
 	rep->findings = h->findings->list;
 	rep->n_findings = h->findings->nr;
 	rep->tells_losses = true;
+	rep->clients_case = HEALTH__REPLY__CLIENTS_CLIENT_NODE_NR;
+	rep->client_node_nr = h->st->nodes.nr;
 	rep->ranks = arena_alloc(&req->arena, h->st->rank_nr * sizeof(Health__RankState *));
 	rep->troubled_pools = arena_alloc(&req->arena, h->pool_nr * sizeof(char *));
 	if (rep->ranks == NULL || rep->troubled_pools == NULL)

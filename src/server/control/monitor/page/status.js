@@ -7,6 +7,7 @@ const TIMEOUT_MS = 7000;
 const GAP_MS = 15000; // points further apart are not connected
 const MANY_RANKS = 24; // beyond it, each rank is a small square
 const WORST_RANKS = 8; // and only so many also get a tile
+const MANY_DRIVES = 256;
 const TONES = ["critical", "warning", "notice", "good"];
 
 // --- elements and numbers ---
@@ -64,6 +65,7 @@ function drawHealth(problems, summary) {
   show("problems", ...problems.map((problem) => el("li", problem.severity,
     el("span", "badge", problem.severity),
     el("p", "", problem.text),
+    problem.hosts ? el("p", "dim", problem.hosts) : null,
     problem.command ? el("code", "", problem.command) : null)));
 }
 
@@ -71,7 +73,8 @@ function summaryOf(status) {
   if (!status.service_up) return "Only the engines of this server are known";
   const serving = status.ranks.filter((rank) => toneOfRank(rank) === "good").length;
   const pools = status.pools ? ` · ${plural(status.pools.length, "pool")}` : "";
-  return `${serving} of ${plural(status.ranks.length, "rank")} in service${pools}`;
+  const clients = status.client_nodes === null ? "" : ` · ${plural(status.client_nodes, "client node")}`;
+  return `${serving} of ${plural(status.ranks.length, "rank")} in service${pools}${clients}`;
 }
 
 // --- plots ---
@@ -302,6 +305,20 @@ function drawEncryption(ranks) {
   show("encryption", known.length > 0 ? `Storage: ${extent("storage")} · Fabric: ${extent("fabric")}` : "");
 }
 
+// --- drives ---
+
+// Those with trouble come first. A large system lists only some of the others.
+function drawDrives(ranks) {
+  const tones = { normal: "good", failed: "critical" };
+  const drives = ranks.flatMap((rank) => (rank.drives ?? []).map((drive) => ({ ...drive, rank, tone: tones[drive.state] ?? "warning" })))
+    .sort((a, b) => TONES.indexOf(a.tone) - TONES.indexOf(b.tone));
+  const bad = drives.filter((drive) => drive.tone !== "good").length;
+  const unknown = ranks.filter((rank) => rank.drives === null).length;
+  show("drive-count", `${plural(drives.length, "drive")} · ${bad} with trouble`, unknown > 0 ? ` · those of ${plural(unknown, "rank")} are not known` : "");
+  show("drives", ...drives.slice(0, Math.max(bad, MANY_DRIVES)).map((drive) => el("tr", drive.tone,
+    ...[drive.rank.fault_domain, `rank ${drive.rank.rank}`, drive.path, drive.roles, drive.state].map((text) => el("td", "", text)))));
+}
+
 // --- events ---
 
 // The logs name a pool by its uuid, or by the first part of that.
@@ -332,6 +349,7 @@ function draw(status) {
   drawUsage(status.usage);
   drawRanks(status);
   drawEncryption(status.ranks);
+  drawDrives(status.ranks);
   drawEvents(status);
 }
 
