@@ -23,11 +23,14 @@ FORBIDDEN = [
 ]
 # Folders from the lowest to the highest; "" is the parent itself. A subfolder belongs to its parent. Unit tests may use any of them.
 STACKS = {
-    "client/dfs/": ["", "core", "widen", "entry", "stream", "delayed", "delegation", "atime", "inode", "older_pools", "attr", "helper",
-                    "data", "names", "behind", "mount", "sys", "find", "export", "diff", "migrate", "check"],
+    "client/dfs/": ["", "core", "atime", "widen", "entry", "stream", "delayed", "delegation", "inode", "attr", "data", "names", "behind",
+                    "mount", "sys", "find", "export", "diff", "migrate", "check"],
     "server/": ["topo", "mgmt", "pool", "cont", "quota", "share", "dtx", "ec", "object", "rebuild", "engine", "control", "agent", "vos_dump"],
 }
 TEST = re.compile(r"/(test_|fuzz_|tests/)")
+VARIABLE = re.compile(r"^(?!static|extern|typedef|#)\w[\w *]*[ *](\w+)(?:\[\w*\])? =", re.M)
+# A call, or any use of a name with an underscore: other words are mostly local variables.
+USE = re.compile(r"(?<![\w.>])(?<!struct )(?<!enum )(\w+(?=\()|\w+_\w+)")
 # posix and cli live on the public API; what they may take besides
 INCLUDE = re.compile(r'^\s*#\s*include\s*"([^"]+)"')
 OUTSIDE = re.compile(r"(?<![\w.>])(clock_gettime|gettimeofday|time|getrandom|rand|random|uuid_generate\w*)\(")
@@ -59,21 +62,21 @@ def points_up(user: str, used: str) -> bool:
 
 
 def check_calls(sources: dict[str, str]) -> list[str]:
-    """Return the upward calls among these files. Includes alone miss those that a low or a public header declares."""
+    """Return the upward uses of functions and variables. Includes alone miss those that a low or a public header declares."""
     code = {path: re.sub(r'/\*.*?\*/|"[^"\n]*"', "", text, flags=re.S) for path, text in sources.items()}
     homes: dict[tuple[str, str], list[str]] = {}
     found = []
     for path, text in code.items():
-        for name in re.findall(r"^(?!static).+\n(\w+)\(", text, re.M):
+        for name in re.findall(r"^(?!static).+\n(\w+)\(", text, re.M) + re.findall(VARIABLE, text):
             homes.setdefault((place_of(path)[0], name), []).append(path)
     for path, text in code.items():
         stack, folder = place_of(path)
         if folder not in STACKS[stack]:
             found.append(f"{path}: its folder has no place in STACKS of tools/check-layers.py")
-        for name in sorted(set(re.findall(r"(?<![\w.>])(\w+)\(", text)) - set(re.findall(r"^(\w+)\(", text, re.M))):
+        for name in sorted(set(re.findall(USE, text)) - set(re.findall(r"^(\w+)\(", text, re.M))):
             used = homes.get((stack, name), [])
             if used and all(points_up(path, home) for home in used):
-                found.append(f"{path}: calls {name}() of {used[0]}, which is in a higher folder")
+                found.append(f"{path}: uses {name} of {used[0]}, which is in a higher folder")
     return found
 
 
@@ -131,7 +134,8 @@ def self_test():
     caller, callee = "int\nf(void) { return g(); }", "int\ng(void) { return 0; }"
     up = check_calls({"server/dtx/a.c": caller, "server/ec/b.c": callee})
     down = check_calls({"server/ec/a.c": caller, "server/dtx/b.c": callee})
-    return up and not down and edges and all(check_line(*b) for b in bad) and not any(check_line(*g) for g in good)
+    table = check_calls({"server/dtx/a.c": "int\nf(void) { return all_calls.g(); }", "server/ec/b.c": "const struct t all_calls = {g};"})
+    return up and table and not down and edges and all(check_line(*b) for b in bad) and not any(check_line(*g) for g in good)
 
 
 if __name__ == "__main__":

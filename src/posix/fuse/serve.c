@@ -20,7 +20,7 @@
 #include <unistd.h>
 
 #include "base/sanitize.h"
-#include "client/dfs/helper/helper.h"
+#include "client/dfs/delegation/helper/helper.h"
 #include "client/object/caller.h"
 #include "client/lib/interfaces.h"
 #include "posix/fuse/charge.h"

@@ -8,7 +8,7 @@
 #include "client/dfs/atime/atime.h"
 #include "client/dfs/attr/found.h"
 #include "client/dfs/dfs_ext.h"
-#include "client/dfs/helper/helper.h"
+#include "client/dfs/delegation/helper/helper.h"
 #include "client/dfs/core/space.h"
 #include "client/dfs/stream/ahead.h"
 #include "client/lib/writes.h"

@@ -8,8 +8,6 @@
 #include "client/dfs/atime/blocks.h"
 #include "client/dfs/core/helper_memory.h"
 #include "client/dfs/core/snapshots.h"
-#include "client/dfs/core/upcalls.h"
-#include "client/dfs/delegation/delegation.h"
 
 static bool
 has_record(const dfs_t *dfs, const struct dfs_entry *e)
@@ -119,19 +117,6 @@ atime_note(dfs_t *dfs, const struct dfs_entry *e, int flags)
 		access_record(dfs, e);
 	if (!dfs->serves)
 		records_store_if_due(dfs);
-}
-
-void
-dfs_accessed(dfs_obj_t *obj, int flags)
-{
-	struct dfs_known known;
-
-	dfs_obj_known(obj, &known);
-	if (known.gone)
-		return;
-	atime_note(obj->dfs, &known.e, flags);
-	if ((flags & O_ACCMODE) != O_WRONLY)
-		dfs_upcalls.attrs_republish(obj);
 }
 
 void

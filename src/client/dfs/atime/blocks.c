@@ -9,7 +9,6 @@
 
 #include "base/hash.h"
 #include "base/htable.h"
-#include "client/dfs/delegation/delegation.h"
 #include "client/dfs/core/exit.h"
 
 enum {

@@ -3,7 +3,7 @@
 #define CLIENT_DFS_ATIME_BLOCKS_H
 
 #include "client/dfs/atime/atime.h"
-#include "client/dfs/delegation/delegation.h"
+#include "client/dfs/core/core.h"
 #include "proto/object/atime_defs.h"
 
 #define ATIME_SECOND_NS (1000 * MS_NS)

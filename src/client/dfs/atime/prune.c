@@ -8,7 +8,6 @@
 #include <daos/common.h>
 
 #include "client/dfs/atime/blocks.h"
-#include "client/dfs/delegation/delegation.h"
 
 enum { PAGE_NR = 256 };
 

@@ -7,9 +7,6 @@
 /* --- stat.c --- */
 
 int entry_measure(dfs_t *dfs, const struct dfs_entry *e, struct measure *ret_m);
-/* Fill a struct stat from an entry. m is NULL if nothing was measured. */
-void entry_to_stat(const dfs_t *dfs, const struct dfs_entry *e, const struct measure *m,
-		   struct stat *ret_st);
 /* Ask the objects behind the inode, and remember the answer. */
 int inode_measure(dfs_t *dfs, struct dfs_inode *inode);
 /* The same for a directory. */
@@ -18,9 +15,17 @@ int dir_measure(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e);
 int inode_refresh(dfs_t *dfs, struct dfs_inode *inode, uint8_t *body);
 void inode_stat(dfs_t *dfs, struct dfs_inode *inode, struct stat *ret_st);
 
+/* --- permit.c --- */
+
+/* inode_of_name() for a caller who may search the directory. */
+int inode_lookup(dfs_t *dfs, struct dfs_inode *dir, const char *name, struct for_open *open,
+		 struct dfs_entry *ret_e, struct dfs_inode **ret_inode);
+
 /* --- file_times.c --- */
 
 int file_unsettle(dfs_t *dfs, struct dfs_inode *inode);
 int file_settle(dfs_t *dfs, struct dfs_inode *inode);
+/* file_leave() for a caller that may have written. A user first stores the time of the writes. */
+void file_settle_leave(dfs_t *dfs, struct dfs_inode *inode, bool user);
 
 #endif

@@ -74,6 +74,14 @@ file_settle(dfs_t *dfs, struct dfs_inode *inode)
 	return rc;
 }
 
+void
+file_settle_leave(dfs_t *dfs, struct dfs_inode *inode, bool user)
+{
+	if (user && !dfs->unmounted)
+		(void)file_settle(dfs, inode);
+	file_leave(dfs, inode, user);
+}
+
 int
 dfs_obj_flush(dfs_obj_t *obj)
 {

@@ -259,6 +259,15 @@ may_list(dfs_t *dfs, dfs_obj_t *dir, bool with_attrs)
 
 /* --- names --- */
 
+int
+inode_lookup(dfs_t *dfs, struct dfs_inode *dir, const char *name, struct for_open *open,
+	     struct dfs_entry *ret_e, struct dfs_inode **ret_inode)
+{
+	int rc = may_access(dfs, dir, X_OK);
+
+	return rc != 0 ? rc : inode_of_name(dfs, dir, name, open, ret_e, ret_inode);
+}
+
 static int
 entry_of(dfs_t *dfs, struct dfs_inode *dir, const char *name, struct dfs_entry *ret_e)
 {

@@ -9,13 +9,11 @@ void behind_stop(dfs_t *dfs);
 /* Free the state of write-behind. Call it after delegs_end(). */
 void behind_end(dfs_t *dfs);
 
-/* Store the delayed changes that must be durable before a direct change. */
-int behind_settle(dfs_t *dfs);
-
 /* --- buffer.c; all but the first with the lock --- */
 
-/* Pass on what open files have delayed. Call it before a change of another kind. */
-int buffers_pass(dfs_t *dfs);
+/* These two are for struct buffer_ops. */
+int buffers_pass(struct behind *b);
+bool buffers_drop(struct delay *dl);
 /* Return the file's open buffer, which is new if it had none. NULL: there is no memory. */
 struct buffer *buffer_open(struct delay *dl);
 /* Can the open buffer take the range without being sealed? */
@@ -29,8 +27,6 @@ bool buffers_block(const struct delay *dl, off_t off, size_t size);
 void buffer_seal(struct delay *dl);
 /* Store the last buffer and the attributes. It releases the lock meanwhile. */
 void buffers_end(struct delay *dl);
-/* Drop all that the file delays. Returns whether there was anything. */
-bool buffers_drop(struct delay *dl);
 /* Tell the host whether the file has something to store. */
 void delay_count(struct delay *dl);
 
@@ -46,8 +42,7 @@ void delay_fail(struct delay *dl, int err);
 
 /* With the lock: start the job of a delay. */
 bool delay_watch_start(struct delay *dl);
-/* Make the delay end soon, because the delegation of its home is recalled. The caller holds the
- * lock of the delegations, but not that of write-behind. */
+/* For struct buffer_ops. */
 void delay_recalled(struct delay *dl);
 /* Return the delegation of the delay's home once the changes are stored. The caller must not hold
  * the lock. */

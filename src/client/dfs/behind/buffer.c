@@ -153,14 +153,11 @@ buffer_seal(struct delay *dl)
 }
 
 int
-buffers_pass(dfs_t *dfs)
+buffers_pass(struct behind *b)
 {
-	struct behind *b = dfs->behind;
 	uint64_t seq, pause_ns = PAUSE_MIN_NS;
 	int rc = 0;
 
-	if (b == NULL || !b->ordered || b->unstored_nr == 0 || job_stores(b))
-		return 0;
 	behind_lock(b);
 	if (b->current != NULL)
 		buffer_seal(b->current);

@@ -12,6 +12,8 @@ enum { PAUSE_NS = 1000000 };
 int
 dfs_behind_begin(dfs_t *dfs, const struct dfs_behind_host *ops, void *host)
 {
+	static const struct buffer_ops buffers = {
+	    .pass = buffers_pass, .drop = buffers_drop, .recalled = delay_recalled};
 	struct behind *b = malloc(sizeof(*b));
 
 	if (b == NULL)
@@ -19,7 +21,11 @@ dfs_behind_begin(dfs_t *dfs, const struct dfs_behind_host *ops, void *host)
 	/* Grants need a holder's session, also in a container that is too old for delegations. */
 	if (dfs->delegs == NULL && dc_grant_possible(dfs->coh))
 		dc_rights_intend(dfs->coh, SESSION_MAY_CACHE);
-	*b = (struct behind){.dfs = dfs, .ops = ops, .host = host, .ordered = delegs_delays(dfs)};
+	*b = (struct behind){.dfs = dfs,
+			     .buffers = &buffers,
+			     .ops = ops,
+			     .host = host,
+			     .ordered = delegs_delays(dfs)};
 	pthread_mutex_init(&b->lock, NULL);
 	list_init(&b->delays);
 	list_init(&b->queue);
@@ -74,23 +80,25 @@ behind_end(dfs_t *dfs)
 }
 
 int
-behind_settle(dfs_t *dfs)
-{
-	struct behind *b = dfs->behind;
-	int rc;
-
-	if (!behind_is_ahead(dfs))
-		return 0;
-	rc = buffers_pass(dfs);
-	if (rc == 0)
-		rc = log_settle_all(dfs);
-	return rc != 0 ? rc : call_refusal(b);
-}
-
-int
 dfs_obj_settle(dfs_obj_t *obj)
 {
 	return behind_settle(obj->dfs);
+}
+
+int
+dfs_obj_sync_since(dfs_obj_t *obj, uint64_t opened_ns)
+{
+	int rc = obj->dfs->behind != NULL ? delegs_settle_all(obj->dfs) : 0;
+
+	return rc != 0 || obj->dfs->behind == NULL
+		   ? rc
+		   : loss_take(obj->dfs->behind, obj->oid, opened_ns);
+}
+
+int
+dfs_obj_sync(dfs_obj_t *obj)
+{
+	return dfs_obj_sync_since(obj, UINT64_MAX);
 }
 
 /* With the lock. */

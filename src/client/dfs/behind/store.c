@@ -54,7 +54,7 @@ array_write(struct storing *s)
 	int rc = 0;
 
 	if (iod.iod_nr > 0)
-		rc = s->writes != NULL ? extents_write(s->writes, s->obj)
+		rc = s->writes != NULL ? extents_write(s->writes, s->obj, io_unbuffered)
 				       : dfs_writex(dfs, s->obj, &iod, s->sgl, NULL);
 	e = inode_entry(s->obj->inode);
 	if (rc == 0 && (s->flags & DFS_SET_ATTR_MTIME) != 0)

@@ -2,7 +2,7 @@
  */
 #include "client/dfs/behind/behind.h"
 #include "client/dfs/delegation/table.h"
-#include "client/dfs/older_pools/older_pools.h"
+#include "client/dfs/inode/older_pools/older_pools.h"
 
 enum {
 	CLAIM_MS = 10, /* most files are closed by then */

@@ -1,6 +1,6 @@
 /*
- * The memory that a mount shares with its helpers (../helper/README.md). The functions here need no
- * libdfs, so a process can read cached names without connecting to anything.
+ * The memory that a mount shares with its helpers (../delegation/helper/README.md). The functions
+ * here need no libdfs, so a process can read cached names without connecting to anything.
  */
 #ifndef CLIENT_DFS_CORE_HELPER_MEMORY_H
 #define CLIENT_DFS_CORE_HELPER_MEMORY_H

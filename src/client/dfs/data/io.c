@@ -9,7 +9,6 @@
 #include <daos/common.h>
 
 #include "client/dfs/core/series.h"
-#include "client/dfs/core/upcalls.h"
 #include "client/dfs/data/abandon.h"
 #include "client/dfs/data/data.h"
 #include "client/dfs/delayed/state.h"
@@ -111,7 +110,7 @@ array_prepare(dfs_t *dfs, struct dfs_inode *inode, bool write, daos_handle_t *re
 	if (rc == 0 && write)
 		rc = file_unsettle(dfs, inode);
 	if (rc == 0)
-		rc = write ? dfs_upcalls.behind_settle(dfs) : delegs_settle_data(dfs, inode);
+		rc = write ? behind_settle(dfs) : delegs_settle_data(dfs, inode);
 	if (rc == 0)
 		rc = file_array(dfs, inode, ret_oh);
 	return rc;

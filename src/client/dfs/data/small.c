@@ -11,7 +11,7 @@
 #include <daos/common.h>
 
 #include "client/dfs/data/data.h"
-#include "client/dfs/older_pools/older_pools.h"
+#include "client/dfs/inode/older_pools/older_pools.h"
 #include "client/dfs/inode/rollback.h"
 #include "client/lib/writes.h"
 

@@ -56,3 +56,12 @@ behind_is_ahead(const dfs_t *dfs)
 	return dfs->behind != NULL && dfs->behind->ordered &&
 	       (dfs->behind->unstored_nr > 0 || call_refusal(dfs->behind) != 0);
 }
+
+int
+behind_pass(dfs_t *dfs)
+{
+	struct behind *b = dfs->behind;
+
+	return b != NULL && b->ordered && b->unstored_nr > 0 && !job_stores(b) ? b->buffers->pass(b)
+									       : 0;
+}

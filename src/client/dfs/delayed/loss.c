@@ -2,7 +2,6 @@
  */
 #include <stdio.h>
 
-#include "client/dfs/core/upcalls.h"
 #include "client/dfs/delayed/state.h"
 
 enum { LOSSES_MAX = 1 << 16, LINES_MAX = 100 };
@@ -93,7 +92,7 @@ inode_doubt(struct behind *b, struct dfs_inode *inode, bool born)
 
 	behind_lock(b);
 	if (inode->delay != NULL)
-		dfs_upcalls.buffers_drop(inode->delay);
+		b->buffers->drop(inode->delay);
 	behind_unlock(b);
 	inode_lock(inode);
 	inode->sure_ns = 0;
@@ -194,7 +193,7 @@ loss_end(struct losing *l)
 
 /* --- reporting --- */
 
-static int
+int
 loss_take(struct behind *b, daos_obj_id_t oid, uint64_t opened_ns)
 {
 	struct loss *l;
@@ -231,20 +230,4 @@ dfs_obj_loss(dfs_obj_t *obj)
 	err = l != NULL && !l->told ? l->err : 0;
 	behind_unlock(b);
 	return err;
-}
-
-int
-dfs_obj_sync_since(dfs_obj_t *obj, uint64_t opened_ns)
-{
-	int rc = obj->dfs->behind != NULL ? dfs_upcalls.delegs_settle_all(obj->dfs) : 0;
-
-	return rc != 0 || obj->dfs->behind == NULL
-		   ? rc
-		   : loss_take(obj->dfs->behind, obj->oid, opened_ns);
-}
-
-int
-dfs_obj_sync(dfs_obj_t *obj)
-{
-	return dfs_obj_sync_since(obj, UINT64_MAX);
 }

@@ -67,10 +67,22 @@ struct delay {
 	int flags;       /* DFS_SET_ATTR_*: what has been set */
 };
 
+/* What the log and the reports of losses need of the buffers in ../behind. */
+struct buffer_ops {
+	/* Without the lock: pass on what open files have delayed. */
+	int (*pass)(struct behind *b);
+	/* With the lock: drop all that the file delays. Returns whether there was anything. */
+	bool (*drop)(struct delay *dl);
+	/* Make the delay end soon, because the delegation of its home is recalled. The caller holds
+	 * the lock of the delegations, but not that of write-behind. */
+	void (*recalled)(struct delay *dl);
+};
+
 enum { VERDICT_NR = 64 };
 
 struct behind {
 	dfs_t *dfs;
+	const struct buffer_ops *buffers;
 	const struct dfs_behind_host *ops;
 	void *host;
 	bool ordered; /* it has the log: changes are stored in the order of their calls */
@@ -142,6 +154,10 @@ bool session_is_fenced(const struct behind *b, uint64_t session);
 int call_refusal(const struct behind *b);
 /* May the running call be delayed? It takes no lock of libdfs. */
 bool call_may_delay(const struct behind *b);
+/* Must a direct change call behind_settle() first? */
+bool behind_is_ahead(const dfs_t *dfs);
+/* Pass on what open files have delayed. Call it before a change of another kind. */
+int behind_pass(dfs_t *dfs);
 
 /* --- grant.c; without the lock --- */
 
@@ -171,13 +187,11 @@ void loss_of_file(struct losing *l, daos_obj_id_t oid, bool born);
 void loss_of_name(struct losing *l, struct dfs_inode *dir, const char *name);
 void loss_of_inode(struct losing *l, struct dfs_inode *inode);
 void loss_end(struct losing *l);
+/* Return the error of an inode's lost changes: once, and every time if they were lost after
+ * opened_ns. */
+int loss_take(struct behind *b, daos_obj_id_t oid, uint64_t opened_ns);
 /* Forget the loss of a file that has been emptied. */
 void loss_forget(struct behind *b, daos_obj_id_t oid);
 void losses_free(struct behind *b);
-
-/* --- calls.c --- */
-
-/* Must a direct change call behind_settle() first? */
-bool behind_is_ahead(const dfs_t *dfs);
 
 #endif

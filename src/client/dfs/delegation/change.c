@@ -3,7 +3,7 @@
  * allows that. Otherwise it goes to the servers after all delayed changes, and the
  * cache follows it.
  */
-#include "client/dfs/core/upcalls.h"
+#include "client/dfs/delegation/helper/hooks.h"
 #include "client/dfs/delegation/table.h"
 #include "proto/watch.h"
 
@@ -114,7 +114,7 @@ direct_mark(struct delegs *r, struct change *ch)
 		return;
 	if (item != NULL) {
 		item->torn |= item->busy_nr++ > 0;
-		dfs_upcalls.item_withdraw(r, item);
+		item_withdraw(r, item);
 	}
 	c->punch_nr += item == NULL;
 	c->busy_nr++;
@@ -202,7 +202,7 @@ direct_unmark(struct delegs *r, const struct change *ch)
 	if (item != NULL && --item->busy_nr == 0) {
 		item->torn = false;
 		if (c->state == DELEG_HELD)
-			dfs_upcalls.item_publish(r, item, c->oid);
+			item_publish(r, item, c->oid);
 		item_tidy(r, item);
 	}
 	cached_tidy(r, c);
@@ -215,7 +215,7 @@ direct_end(struct delegs *r, struct change *first, int rc)
 
 	if (first == NULL)
 		return;
-	dfs_upcalls.dfs_helpers_follow(r->dfs); /* one of their changes may have come first */
+	dfs_helpers_follow(r->dfs); /* one of their changes may have come first */
 	only_dir = change_lock(r, first, first->marks && (rc == 0 || change_was_refused(rc)));
 	for (const struct change *ch = first; ch != NULL && !change_was_refused(rc); ch = ch->next)
 		direct_apply(r, ch, rc);
@@ -306,12 +306,12 @@ request_send(const struct request *q)
 static int
 request_send_plain(const struct request *q)
 {
-	int rc = dfs_upcalls.helper_request_begin(q->s, q->e, q->more != NULL && q->more->born);
+	int rc = helper_request_begin(q->s, q->e, q->more != NULL && q->more->born);
 
 	if (rc == 0)
 		rc = request_send(q);
 	if (daos_handle_is_inval(q->th))
-		dfs_upcalls.helper_request_end(q->s.dfs, rc);
+		helper_request_end(q->s.dfs, rc);
 	return rc;
 }
 
@@ -430,7 +430,7 @@ request_run(const struct request *q)
 		return with_data ? ENOTSUP : request_send_plain(q);
 	if (t != NULL && t->delayed && !request_is_plain(q))
 		return txn_miss(t);
-	if (t == NULL && (rc = dfs_upcalls.buffers_pass(r->dfs)) != 0)
+	if (t == NULL && (rc = behind_pass(r->dfs)) != 0)
 		return rc;
 	ch = change_new(q->s, q->e != NULL ? CHANGE_PUT : CHANGE_REMOVE, q->e, q->more);
 	if (ch == NULL)
@@ -624,7 +624,7 @@ int
 delegs_tx_delay(dfs_t *dfs, int (*fn)(dfs_t *dfs, daos_handle_t th, void *arg), void *arg)
 {
 	struct delegs *r = dfs->delegs;
-	int rc = dfs_upcalls.buffers_pass(dfs);
+	int rc = behind_pass(dfs);
 
 	rc = rc != 0 ? rc : ERESTART;
 	for (uint32_t i = 0; delegs_delays(dfs) && rc == ERESTART && i < ATTEMPTS_MAX; i++) {
@@ -663,7 +663,7 @@ delegs_tx_begin(dfs_t *dfs, daos_handle_t th, struct txn **ret_txn)
 void
 delegs_tx_end(dfs_t *dfs, struct txn *txn, int rc)
 {
-	dfs_upcalls.helper_request_end(dfs, rc);
+	helper_request_end(dfs, rc);
 	if (txn == NULL)
 		return;
 	object_lock(dfs->delegs, txn_id(txn->cookie));

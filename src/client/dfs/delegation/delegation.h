@@ -11,6 +11,18 @@
 /* A result beside the errno values: only the servers can do this. */
 enum { DELEGS_MISS = 1000 };
 
+/* What the delegations need of the inodes above them. */
+struct delegs_inodes {
+	/* Check that the directory still exists, or return ENOENT. */
+	int (*dir_there)(dfs_t *dfs, daos_handle_t th, struct dfs_inode *dir);
+	/* Tell the servers which files the mount has open in the directories and homes that `among`
+	 * accepts. The mount is about to give up their delegations. */
+	void (*announce)(dfs_t *dfs, bool (*among)(daos_obj_id_t oid, void *arg), void *arg);
+};
+
+/* Do the work of dfs_rights_begin(). */
+int delegs_start(dfs_t *dfs, const struct delegs_inodes *inodes, const struct dfs_host *ops,
+		 void *host, bool delays);
 /* Store what is delayed, release all delegations, and free them. */
 void delegs_end(dfs_t *dfs);
 
@@ -126,8 +138,8 @@ bool log_adopt_session(dfs_t *dfs, uint64_t session);
 int log_add_data(dfs_t *dfs, const struct array_data *data);
 /* Keep the room until the log has stored what it has now. */
 void log_keep_room(dfs_t *dfs, struct room **room);
-/* Return when all of it is stored or lost. Fails also if it was lost. */
-int log_settle_all(dfs_t *dfs);
+/* Store the delayed changes that must be durable before a direct change. */
+int behind_settle(dfs_t *dfs);
 /* Wait for the log, but only if it has changes and its session has ended. */
 void log_check(dfs_t *dfs);
 

@@ -1,6 +1,6 @@
 /* Getting a delegation, claiming one for delayed changes, and giving it up. */
-#include "client/dfs/core/upcalls.h"
 #include "client/dfs/delegation/delegation.h"
+#include "client/dfs/delegation/helper/hooks.h"
 #include "client/dfs/delegation/table.h"
 #include "client/dfs/core/superblock.h"
 
@@ -89,7 +89,7 @@ deleg_leave(struct delegs *r, struct cached *c, bool lost)
 {
 	if (r->dfs->epoch != 0)
 		return;
-	dfs_upcalls.lease_publish(r, c, 0);
+	lease_publish(r, c, 0);
 	if (lost && c->write && c->claim == 0 && c->seq > r->stored_seq)
 		claim_add(r, c, DELEG_RECLAIM, 0);
 	if (lost)
@@ -100,7 +100,7 @@ deleg_leave(struct delegs *r, struct cached *c, bool lost)
 	}
 	if (c->delay != NULL) {
 		c->recalled = true;
-		dfs_upcalls.delay_recalled(c->delay);
+		c->delay->behind->buffers->recalled(c->delay);
 	} else if (c->getting && c->claim == 0) {
 		c->recalled = true; /* the getter gives it up */
 	} else if (c->state == DELEG_HELD) {
@@ -392,7 +392,7 @@ obtain(struct slot s, enum want want, uint64_t key)
 		a.s.oid = a.deleg.name != NULL ? slot_object(s) : s.oid;
 	}
 	if (want == WANT_WRITE)
-		dfs_upcalls.older_room_check(r);
+		log_room_check(r);
 	if (want == WANT_WRITE || want == WANT_EXTENSION)
 		a.extension = extension_known(s.dir);
 	if (!may_be_worth_asking(r, id, &a))
@@ -433,7 +433,7 @@ obtain(struct slot s, enum want want, uint64_t key)
 	jobs_start(r);
 
 	/* From now on nobody can remove the directory, but somebody may have before. */
-	rc = has && want == WANT_WRITE ? dfs_upcalls.dir_there(s.dfs, DAOS_TX_NONE, s.dir) : ENOENT;
+	rc = has && want == WANT_WRITE ? r->inodes->dir_there(s.dfs, DAOS_TX_NONE, s.dir) : ENOENT;
 	delegs_lock(r);
 	c->pin_nr--;
 	c->writable |= rc == 0 && c->state == DELEG_HELD && c->tenure == tenure;
@@ -654,7 +654,7 @@ delegs_release(struct delegs *r, bool write)
 
 	leaving_choose(r, &r->releasing[write], &l);
 	if (!r->ops->ending(r->host) || r->dfs->hands_over)
-		dfs_upcalls.files_announce(r->dfs, is_leaving, &l);
+		r->inodes->announce(r->dfs, is_leaving, &l);
 	target_leases_release(r, l.v, l.nr);
 
 	delegs_lock(r);

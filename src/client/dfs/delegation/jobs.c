@@ -1,5 +1,5 @@
 /* The beginning and end of a mount's delegations, and the jobs that exist while it has any. */
-#include "client/dfs/core/upcalls.h"
+#include "client/dfs/delegation/helper/hooks.h"
 #include "client/dfs/delegation/table.h"
 
 enum {
@@ -113,7 +113,8 @@ jobs_pause(uint64_t *ns)
 }
 
 int
-dfs_rights_begin(dfs_t *dfs, const struct dfs_host *ops, void *host, bool delays)
+delegs_start(dfs_t *dfs, const struct delegs_inodes *inodes, const struct dfs_host *ops, void *host,
+	     bool delays)
 {
 	uint64_t kinds = delays && dfs->amode != O_RDONLY ? SESSION_KINDS : SESSION_MAY_CACHE;
 	struct delegs *r;
@@ -124,6 +125,7 @@ dfs_rights_begin(dfs_t *dfs, const struct dfs_host *ops, void *host, bool delays
 	if (r == NULL)
 		return ENOMEM;
 	r->dfs = dfs;
+	r->inodes = inodes;
 	r->ops = ops;
 	r->host = host;
 	r->delays = kinds == SESSION_KINDS;
@@ -162,7 +164,7 @@ delegs_end(dfs_t *dfs)
 	struct delegs *r = dfs->delegs;
 	uint64_t pause_ns = 0;
 
-	dfs_upcalls.helpers_free(dfs);
+	helpers_free(dfs);
 	if (r == NULL)
 		return;
 	while (is_busy(r)) {

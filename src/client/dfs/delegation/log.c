@@ -6,8 +6,8 @@
 #include "client/dfs/delegation/table.h"
 
 #include "base/hash.h"
-#include "client/dfs/core/upcalls.h"
 #include "client/dfs/delegation/delegation.h"
+#include "client/lib/grant.h"
 #include "client/object/caller.h"
 
 enum {
@@ -15,6 +15,8 @@ enum {
 	BATCH_BYTES = 4 << 20,
 	LOG_NR = 4 * BATCH_NR, /* beyond these, callers wait */
 	LOG_BYTES = 12 << 20,
+	ROOM_MS = 10000,
+	ROOM_BYTES = 64 << 20,
 	ACL_INDEX_BYTES = 512, /* for its key and its trees on a target */
 	CLAIMS_MS = 60000,
 	AGAIN_MS = 1000,
@@ -115,6 +117,28 @@ log_may_grow(const struct delegs *r)
 	       r->failing_ns == 0 && r->change_nr < 2 * LOG_NR &&
 	       r->change_bytes < 2 * (size_t)LOG_BYTES &&
 	       (r->direct_ns == 0 || mono_ns() > r->direct_ns);
+}
+
+void
+log_room_check(struct delegs *r)
+{
+	uint64_t now_ns = mono_ns();
+	bool due, room;
+
+	delegs_lock(r);
+	due = r->delays && (r->room_ns == 0 || now_ns > r->room_ns + ROOM_MS * MS_NS ||
+			    r->room_bytes > ROOM_BYTES);
+	if (due) {
+		r->room_ns = now_ns;
+		r->room_bytes = 0;
+	}
+	delegs_unlock(r);
+	if (!due)
+		return;
+	room = dc_grant_possible(r->dfs->coh) || r->ops->has_room(r->host);
+	delegs_lock(r);
+	r->full = !room;
+	delegs_unlock(r);
 }
 
 static bool
@@ -410,16 +434,24 @@ seq_of(struct delegs *r, const daos_obj_id_t *oid)
 int
 delegs_settle_all(dfs_t *dfs)
 {
-	int rc = dfs_upcalls.buffers_pass(dfs);
+	int rc = behind_pass(dfs);
 
 	return rc == 0 && delegs_delays(dfs) ? log_wait(dfs->delegs, seq_of(dfs->delegs, NULL))
 					     : rc;
 }
 
 int
-log_settle_all(dfs_t *dfs)
+behind_settle(dfs_t *dfs)
 {
-	return delegs_delays(dfs) ? log_settle(dfs->delegs, seq_of(dfs->delegs, NULL)) : 0;
+	struct behind *b = dfs->behind;
+	int rc;
+
+	if (!behind_is_ahead(dfs))
+		return 0;
+	rc = behind_pass(dfs);
+	if (rc == 0 && delegs_delays(dfs))
+		rc = log_settle(dfs->delegs, seq_of(dfs->delegs, NULL));
+	return rc != 0 ? rc : call_refusal(b);
 }
 
 void
@@ -659,7 +691,7 @@ log_store(struct delegs *r)
 		first = log_cut(r, last, false);
 		delegs_unlock(r);
 		changes_free(r->dfs, first);
-		dfs_upcalls.older_room_check(r);
+		log_room_check(r);
 	} else if (dc_session_ended(r->dfs->coh, session, false)) {
 		log_lose(r, session, ESTALE);
 	} else if (is_refusal(rc) && first->seq != last->seq) {

@@ -1,5 +1,4 @@
 /* Answering reads from the cache, and filling it. */
-#include "client/dfs/core/upcalls.h"
 #include "client/dfs/delegation/table.h"
 
 enum {
@@ -146,7 +145,7 @@ page_load(struct delegs *r, struct slot s)
 	c->pin_nr++;
 	object_unlock(r, s.oid);
 
-	rc = dfs_upcalls.dir_entries_read(s.dir, &p->anchor, &p->nr, p->dirs, p->entries);
+	rc = dir_entries_read(s.dir, &p->anchor, &p->nr, p->dirs, p->entries);
 	object_lock(r, s.oid);
 	added = rc == 0 && c->content_nr == content_nr && page_add(r, c, p);
 	c->loading = false;

@@ -2,7 +2,7 @@
 #include "client/dfs/delegation/table.h"
 
 #include "client/dfs/core/superblock.h"
-#include "client/dfs/core/upcalls.h"
+#include "client/dfs/delegation/helper/hooks.h"
 
 enum { CACHE_BYTES = 96 << 20, TRIMMED_BYTES = 84 << 20, ITEMS_MAX = 1 << 18, TRIM_STEPS = 64 };
 
@@ -88,7 +88,7 @@ item_set(struct delegs *r, struct item *item, const struct dfs_entry *e, struct 
 {
 	bool same = e != NULL && item->state == ITEM_PRESENT && same_oid(e->oid, item->e.oid);
 
-	dfs_upcalls.item_withdraw(r, item);
+	item_withdraw(r, item);
 	if (body != NULL || !same || e->body_len != item->e.body_len)
 		blob_assign(r, &item->body, body);
 	if (!same || (e->flags & E_XATTRS) == 0)
@@ -98,13 +98,13 @@ item_set(struct delegs *r, struct item *item, const struct dfs_entry *e, struct 
 	if (e != NULL)
 		item->e = *e;
 	state_set(item, e != NULL ? ITEM_PRESENT : ITEM_ABSENT);
-	dfs_upcalls.item_publish(r, item, item->of->oid);
+	item_publish(r, item, item->of->oid);
 }
 
 void
 item_forget(struct delegs *r, struct item *item)
 {
-	dfs_upcalls.item_withdraw(r, item);
+	item_withdraw(r, item);
 	blob_assign(r, &item->body, NULL);
 	xattrs_reset(r, item, false);
 	state_set(item, ITEM_UNKNOWN);

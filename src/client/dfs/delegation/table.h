@@ -211,6 +211,7 @@ struct deleg_shard {
 
 struct delegs {
 	dfs_t *dfs;
+	const struct delegs_inodes *inodes;
 	const struct dfs_host *ops;
 	void *host;
 	bool delays;
@@ -501,6 +502,8 @@ bool log_append(struct delegs *r, struct change *first);
 /* Start the jobs after log_append(), and wait if the log is too long. The caller must not hold the
  * lock. */
 void log_throttle(struct delegs *r);
+/* Without FEAT_RESERVATIONS, let the log take nothing while the pool is nearly full. */
+void log_room_check(struct delegs *r);
 bool log_may_grow(const struct delegs *r);
 bool log_is_due(const struct delegs *r);
 /* Wait until the change seq is stored or lost. EIO: the servers do not answer. */

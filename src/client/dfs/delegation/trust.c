@@ -6,8 +6,8 @@
  * long as no other client can have changed the file. The inode keeps it with what was read under
  * it.
  */
-#include "client/dfs/core/upcalls.h"
 #include "client/dfs/delegation/delegation.h"
+#include "client/dfs/delegation/helper/hooks.h"
 #include "client/dfs/delegation/table.h"
 #include "client/dfs/core/superblock.h"
 
@@ -97,8 +97,8 @@ entry_trust(struct delegs *r, daos_obj_id_t dir, const char *name, struct dfs_tr
 	    !trust_add(t, c, deleg_until(r, c)))
 		return NULL;
 	cached_use(r, c);
-	dfs_upcalls.item_publish(r, item, dir);
-	dfs_upcalls.lease_publish(r, c, t->until_ns);
+	item_publish(r, item, dir);
+	lease_publish(r, c, t->until_ns);
 	return &item->e;
 }
 
@@ -118,7 +118,7 @@ dfs_name_trust(dfs_obj_t *dir, const char *name, daos_obj_id_t oid, struct dfs_t
 
 		sure = trust_add(ret_trust, c, deleg_until(r, c));
 		if (sure)
-			dfs_upcalls.lease_publish(r, c, ret_trust->until_ns);
+			lease_publish(r, c, ret_trust->until_ns);
 	} else {
 		e = entry_trust(r, dir->oid, name, ret_trust);
 		sure = e != NULL && same_oid(e->oid, oid);

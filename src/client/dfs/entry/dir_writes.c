@@ -5,7 +5,6 @@
  */
 #include <daos/common.h>
 
-#include "client/dfs/core/upcalls.h"
 #include "client/dfs/entry/inode_table.h"
 #include "client/object/caller.h"
 
@@ -50,7 +49,9 @@ unused_free(struct dir_writes *all, uint64_t now_ns)
 static uint64_t
 spared_session(const dfs_t *dfs)
 {
-	return dfs_upcalls.helper_is_calling(dfs) ? dc_deputy()->holder : 0;
+	const struct dc_deputy *deputy = dfs->helps ? dc_deputy() : NULL;
+
+	return deputy != NULL ? deputy->holder : 0;
 }
 
 /* NULL: no memory. */

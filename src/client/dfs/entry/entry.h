@@ -78,6 +78,27 @@ int entry_each_xattr(struct slot s, daos_handle_t th, int (*fn)(const char *akey
 /* Read a value of any size into memory from malloc(). v->len is 0 if there is none. */
 int entry_value_read(struct slot s, daos_handle_t th, struct value *v);
 
+/* --- listing.c --- */
+
+enum { ENTRIES_PAGE = 128 }; /* names of one request that brings their entries along */
+
+/* Read up to *nr names with their entries from the servers. */
+int dir_entries_read(struct dfs_inode *dir, daos_anchor_t *anchor, uint32_t *nr,
+		     struct dirent *dirs, struct dfs_entry *entries);
+/* Count the subdirectories with one request. The count is -1 if that does not list all names. */
+int dir_subdirs_read(struct dfs_inode *dir, int *ret_nr);
+void dirent_fill(struct dirent *d, const char *name, size_t len, const struct dfs_entry *e);
+
+/* --- to_stat.c --- */
+
+/* Fill a struct stat from an entry. m is NULL if nothing was measured. */
+void entry_to_stat(const dfs_t *dfs, const struct dfs_entry *e, const struct measure *m,
+		   struct stat *ret_st);
+/* Find a change of the objects that the stored mtime does not account for. */
+bool changed_since(const struct dfs_entry *e, const struct measure *m, struct timespec *ret_time);
+/* Set the mtime, and advance the ctime to it. */
+void stat_changed(struct stat *st, struct timespec time);
+
 /* --- dir_writes.c --- */
 
 /* Take or renew the write delegation of a directory's object that has several groups. Call it

@@ -9,8 +9,8 @@
 
 #include <daos/common.h>
 
-#include "client/dfs/core/upcalls.h"
 #include "client/dfs/inode/inode.h"
+#include "client/dfs/inode/older_pools/older_pools.h"
 #include "client/dfs/inode/opens.h"
 #include "client/dfs/stream/buffered.h"
 #include "client/object/receipt.h"
@@ -61,7 +61,7 @@ load_stored(struct editor *r)
 		return rc;
 	if (dfs_delegates(dfs))
 		return dfs->helps || file_has_users(dfs, r->inode->oid) ? ESTALE : ENOENT;
-	rc = dfs_upcalls.older_revive(dfs, r->inode);
+	rc = older_revive(dfs, r->inode);
 	return rc == 0 ? EDIT_AGAIN : rc;
 }
 
@@ -96,7 +96,7 @@ store(struct editor *r, const struct dfs_entry *old)
 	if (dfs_delegates(ed->dfs))
 		rc = entry_replace(ed->slot, DAOS_TX_NONE, old, &ed->e, &ed->more);
 	else
-		rc = dfs_upcalls.older_replace(r->inode, ed, old, r->place.at);
+		rc = older_replace(r->inode, ed, old, r->place.at);
 	if (r->tracked)
 		dc_receipt_track(false);
 	if (rc == 0)

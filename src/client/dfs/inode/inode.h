@@ -75,8 +75,8 @@ struct for_open *for_open_create(bool with_body);
 /* End the opening and free its state. It accepts NULL. */
 void for_open_destroy(dfs_t *dfs, struct for_open *open);
 /* Read the inode of a name. open may be NULL. */
-int inode_lookup(dfs_t *dfs, struct dfs_inode *dir, const char *name, struct for_open *open,
-		 struct dfs_entry *ret_e, struct dfs_inode **ret_inode);
+int inode_of_name(dfs_t *dfs, struct dfs_inode *dir, const char *name, struct for_open *open,
+		  struct dfs_entry *ret_e, struct dfs_inode **ret_inode);
 /* The same for an entry that was read already. A hard link's *e becomes that of its inode. */
 int inode_of_entry(dfs_t *dfs, struct dfs_entry *e, const struct sighting *seen, uint8_t *body,
 		   struct dfs_inode **ret_inode);
@@ -138,9 +138,6 @@ int file_recall(dfs_t *dfs, struct dfs_inode *inode);
 /* Get the handle of an entered file's array. */
 int file_array(dfs_t *dfs, struct dfs_inode *inode, daos_handle_t *ret_oh);
 bool file_has_users(dfs_t *dfs, daos_obj_id_t oid);
-/* Tell the servers which files the mount has open in the directories and homes that `among`
- * accepts. Call it before the mount gives up their delegations. */
-void files_announce(dfs_t *dfs, bool (*among)(daos_obj_id_t oid, void *arg), void *arg);
 
 /* --- orphan.c, sweep.c: files without a name --- */
 

@@ -18,7 +18,6 @@
 
 #include "base/hash.h"
 #include "client/dfs/core/superblock.h"
-#include "client/dfs/core/upcalls.h"
 #include "client/dfs/inode/inode.h"
 #include "client/dfs/inode/opens.h"
 
@@ -388,8 +387,8 @@ for_open_destroy(dfs_t *dfs, struct for_open *open)
 }
 
 int
-inode_lookup(dfs_t *dfs, struct dfs_inode *dir, const char *name, struct for_open *open,
-	     struct dfs_entry *ret_e, struct dfs_inode **ret_inode)
+inode_of_name(dfs_t *dfs, struct dfs_inode *dir, const char *name, struct for_open *open,
+	      struct dfs_entry *ret_e, struct dfs_inode **ret_inode)
 {
 	uint8_t *body = open != NULL ? open->body : NULL;
 	struct slot s = slot_in(dir, name);
@@ -397,10 +396,8 @@ inode_lookup(dfs_t *dfs, struct dfs_inode *dir, const char *name, struct for_ope
 	struct entry_more more = {.body = body,
 				  .watch = body != NULL ? mount_watch(dfs, OBJ_WATCH) : 0};
 	daos_obj_id_t missed = {0};
-	int rc = dfs_upcalls.may_access(dfs, dir, X_OK);
+	int rc;
 
-	if (rc != 0)
-		return rc;
 	for (;;) {
 		seen.began_ns = mono_ns();
 		if (open != NULL && dfs_delegates(dfs)) {

@@ -2,8 +2,8 @@
  * protocol. */
 #include "client/dfs/delayed/state.h"
 
-#include "client/dfs/core/upcalls.h"
 #include "client/dfs/inode/inode.h"
+#include "client/dfs/inode/older_pools/older_pools.h"
 #include "proto/session.h"
 
 enum {
@@ -39,7 +39,7 @@ delay_ask(dfs_t *dfs, struct dfs_inode *inode, bool *ret_busy)
 	int rc;
 
 	if (!delays_are_recalled(dfs))
-		return dfs_upcalls.older_delay_ask(dfs, inode, ret_busy);
+		return older_delay_ask(dfs, inode, ret_busy);
 	rc = dc_deleg_call(dfs->coh, &call);
 	*ret_busy = rc == -DER_NONEXIST || (call.flags & DELEG_OPENED) != 0;
 	return rc == -DER_NONEXIST ? 0 : daos_der2errno(rc);

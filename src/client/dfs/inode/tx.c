@@ -11,7 +11,7 @@
 
 #include <daos/common.h>
 
-#include "client/dfs/core/upcalls.h"
+#include "client/dfs/delegation/helper/hooks.h"
 #include "client/dfs/inode/inode.h"
 #include "client/dfs/inode/opens.h"
 #include "client/lib/for_dfs.h"
@@ -117,7 +117,7 @@ run(dfs_t *dfs, tx_fn_t fn, void *arg, struct name_change *nc)
 		rc = run_once(dfs, fn, arg, nc, &again);
 		/* Another mount has one of the files open. */
 		if (rc == EEXIST && !again && nc != NULL && nc->checks) {
-			if (dfs_upcalls.helper_yields(dfs))
+			if (helper_yields(dfs))
 				return ETXTBSY;
 			nc->keeps = again = true;
 			before = 0;
@@ -175,7 +175,7 @@ name_read(struct name_change *nc, struct slot s, daos_handle_t th, struct entry_
 		expected_init(&nc->expected[nc->expected_nr++], s, rc == 0 ? ret_e : NULL);
 	nc->of_dirs |= rc == 0 && S_ISDIR(ret_e->mode);
 	nc->of_files |= rc == 0 && !S_ISDIR(ret_e->mode);
-	return rc == 0 ? dfs_upcalls.helper_entry_check(s.dfs, ret_e) : rc;
+	return rc == 0 ? helper_entry_check(s.dfs, ret_e) : rc;
 }
 
 int

@@ -1,6 +1,6 @@
 /*
  * Open files: counting their users, and keeping them from being freed. opens.c does that with a
- * delegation, and ../older_pools in a pool that has none for files.
+ * delegation, and older_pools/ in a pool that has none for files.
  */
 #include <errno.h>
 #include <stdlib.h>
@@ -9,9 +9,10 @@
 
 #include "client/array/listed.h"
 #include "client/dfs/core/series.h"
-#include "client/dfs/core/upcalls.h"
+#include "client/dfs/delegation/helper/hooks.h"
 #include "client/dfs/inode/guard.h"
 #include "client/dfs/inode/inode.h"
+#include "client/dfs/inode/older_pools/older_pools.h"
 #include "client/dfs/inode/opens.h"
 #include "client/dfs/inode/rollback.h"
 
@@ -63,11 +64,11 @@ file_enter(dfs_t *dfs, struct dfs_inode *inode, bool user)
 	if (o != NULL && user && o->user_nr++ == 0) {
 		o->name_slot = inode->name != NULL ? name_slot(inode->dir, inode->name) : 0;
 		atomic_fetch_add(&dfs->open_names[o->name_slot], 1);
-		dfs_upcalls.helpers_open_count(inode, 1);
+		helpers_open_count(inode, 1);
 	}
 	inode_unlock(inode);
 	if (user)
-		dfs_upcalls.dfs_helpers_follow(dfs);
+		dfs_helpers_follow(dfs);
 	return o != NULL ? 0 : ENOMEM;
 }
 
@@ -80,12 +81,10 @@ user_leave(dfs_t *dfs, struct dfs_inode *inode)
 	uint64_t user = 0;
 	struct dfs_entry e;
 
-	if (!dfs->unmounted)
-		dfs_upcalls.file_settle(dfs, inode);
 	inode_lock(inode);
 	if (--o->user_nr == 0) {
 		atomic_fetch_sub(&dfs->open_names[o->name_slot], 1);
-		dfs_upcalls.helpers_open_count(inode, -1);
+		helpers_open_count(inode, -1);
 		user = o->user != 0 && o->user_process == this_process() ? o->user : 0;
 		orphan = inode->at == AT_ORPHAN && !inode->gone && (user != 0 || o->user == 0);
 		later = series_closed_locked(inode);
@@ -212,7 +211,7 @@ file_register(dfs_t *dfs, struct dfs_inode *inode, bool force, bool *ret_others)
 		return due ? unregistered_confirm(dfs, inode, now_ns) : 0;
 	if (dfs_delegates(dfs) && ret_others == NULL)
 		return open_keep(dfs, inode, NULL);
-	return dfs_upcalls.older_register(dfs, inode, force, false, ret_others);
+	return older_register(dfs, inode, force, false, ret_others);
 }
 
 /* --- for dfuse --- */
@@ -229,7 +228,7 @@ int
 dfs_obj_renew(dfs_obj_t *obj, bool *ret_others)
 {
 	if (!dfs_delegates(obj->dfs))
-		dfs_upcalls.older_watch_renew(obj->dfs, obj->inode);
+		older_watch_renew(obj->dfs, obj->inode);
 	return file_register(obj->dfs, obj->inode, ret_others != NULL, ret_others);
 }
 
@@ -270,7 +269,7 @@ announce_worker(void *arg, uint32_t worker)
 		if (dfs_delegates(a->dfs))
 			open_announce(a->dfs, inode);
 		else
-			dfs_upcalls.older_announce(a->dfs, inode);
+			older_announce(a->dfs, inode);
 		file_leave(a->dfs, inode, true);
 	}
 	return 0;
@@ -286,7 +285,7 @@ is_among_locked(const struct dfs_inode *inode, bool (*among)(daos_obj_id_t oid, 
 	       (inode->at == AT_SIDE && among(file_home(inode->dfs, inode->oid, NULL), arg));
 }
 
-void
+static void
 files_announce(dfs_t *dfs, bool (*among)(daos_obj_id_t oid, void *arg), void *arg)
 {
 	enum { AT_ONCE = 16 };
@@ -311,4 +310,13 @@ files_announce(dfs_t *dfs, bool (*among)(daos_obj_id_t oid, void *arg), void *ar
 	if (a.nr > 0 && together(min(a.nr, AT_ONCE), announce_worker, &a) != 0)
 		announce_worker(&a, 0);
 	free(a.inodes);
+}
+
+int
+dfs_rights_begin(dfs_t *dfs, const struct dfs_host *ops, void *host, bool delays)
+{
+	static const struct delegs_inodes inodes = {.dir_there = dir_there,
+						    .announce = files_announce};
+
+	return delegs_start(dfs, &inodes, ops, host, delays);
 }

@@ -15,7 +15,7 @@
 
 #include "client/dfs/attr/permit.h"
 #include "client/dfs/names/names.h"
-#include "client/dfs/older_pools/older_pools.h"
+#include "client/dfs/inode/older_pools/older_pools.h"
 #include "client/dfs/inode/opens.h"
 #include "client/dfs/stream/buffered.h"
 #include "client/dfs/stream/stat_ahead.h"

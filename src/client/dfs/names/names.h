@@ -51,9 +51,6 @@ int name_prepare(dfs_t *dfs, dfs_obj_t **parent, const char *name);
 
 /* --- dir.c --- */
 
-/* Read up to *nr names with their entries from the servers. */
-int dir_entries_read(struct dfs_inode *dir, daos_anchor_t *anchor, uint32_t *nr,
-		     struct dirent *dirs, struct dfs_entry *entries);
 /* Call fn for every entry below a directory, parents first, until it returns something but 0. */
 typedef int (*tree_fn_t)(dfs_t *dfs, dfs_obj_t *obj, void *arg);
 int tree_walk(dfs_t *dfs, dfs_obj_t *dir, tree_fn_t fn, void *arg);

@@ -107,7 +107,7 @@ obj_enter(dfs_obj_t *obj, bool user, const struct dfs_entry *e, const uint8_t *b
 	if (!S_ISREG(obj->mode))
 		return 0;
 	rc = file_enter(obj->dfs, obj->inode, user);
-	if (rc == 0 && (rc = buffered_open(obj, e != NULL)) != 0)
+	if (rc == 0 && (rc = buffered_open(obj, io_unbuffered, e != NULL)) != 0)
 		file_leave(obj->dfs, obj->inode, user);
 	if (rc != 0)
 		return rc;
@@ -137,7 +137,7 @@ dfs_release(dfs_obj_t *obj)
 		return EINVAL;
 	rc = obj->is_open ? buffered_release(obj) : 0;
 	if (obj->is_open)
-		file_leave(obj->dfs, obj->inode, obj->is_user);
+		file_settle_leave(obj->dfs, obj->inode, obj->is_user);
 	inode_put(obj->dfs, obj->inode);
 	free(live);
 	return rc;

@@ -11,7 +11,7 @@
 #include "client/dfs/attr/permit.h"
 #include "client/dfs/core/layout.h"
 #include "client/dfs/names/names.h"
-#include "client/dfs/older_pools/older_pools.h"
+#include "client/dfs/inode/older_pools/older_pools.h"
 #include "client/dfs/dfs_ext.h"
 
 /* Something new, with all that its entry will hold. */

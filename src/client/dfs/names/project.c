@@ -7,7 +7,7 @@
 
 #include "client/dfs/attr/permit.h"
 #include "client/dfs/names/names.h"
-#include "client/dfs/older_pools/older_pools.h"
+#include "client/dfs/inode/older_pools/older_pools.h"
 #include "client/dfs/core/space.h"
 
 struct beginning {

@@ -14,9 +14,9 @@
 
 #include "client/dfs/atime/atime.h"
 #include "client/dfs/attr/permit.h"
-#include "client/dfs/helper/hooks.h"
+#include "client/dfs/delegation/helper/hooks.h"
 #include "client/dfs/names/names.h"
-#include "client/dfs/older_pools/older_pools.h"
+#include "client/dfs/inode/older_pools/older_pools.h"
 #include "client/dfs/inode/short.h"
 #include "client/dfs/stream/buffered.h"
 

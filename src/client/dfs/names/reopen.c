@@ -3,7 +3,7 @@
 
 #include "client/dfs/inode/guard.h"
 #include "client/dfs/names/names.h"
-#include "client/dfs/older_pools/older_pools.h"
+#include "client/dfs/inode/older_pools/older_pools.h"
 
 struct reopening {
 	dfs_t *dfs;

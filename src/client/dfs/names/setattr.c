@@ -199,7 +199,7 @@ size_change(dfs_t *dfs, dfs_obj_t *obj, daos_size_t size)
 	if (rc != 0)
 		return rc;
 	rc = file_truncate(dfs, obj->inode, size);
-	file_leave(dfs, obj->inode, true);
+	file_settle_leave(dfs, obj->inode, true);
 	return rc == ESTALE && !file_has_users(dfs, obj->oid) ? ENOENT : rc;
 }
 

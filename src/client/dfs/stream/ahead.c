@@ -14,7 +14,6 @@
 #include <sys/param.h>
 
 #include "base/hash.h"
-#include "client/dfs/core/upcalls.h"
 #include "client/dfs/entry/inode_table.h"
 
 enum {
@@ -47,6 +46,7 @@ struct window {
 
 struct dfs_ahead {
 	struct dfs_ahead_host *host;
+	file_io_fn fetch;
 	uint64_t process;
 	struct read_pattern pattern;
 	int64_t credit;
@@ -218,8 +218,7 @@ window_fetch(struct window *w)
 		ranges[i] =
 		    (daos_range_t){.rg_idx = w->at.off + i * w->at.stride, .rg_len = w->at.len};
 	d_iov_set(&iov, w->data, w->at.len * w->at.nr);
-	rc = (host->fetch != NULL ? host->fetch : dfs_upcalls.io_unbuffered)(w->obj, &iod, &sgl,
-									     &got);
+	rc = w->ahead->fetch(w->obj, &iod, &sgl, &got);
 	shard_lock(shard_of(w->ahead));
 	if (rc == 0) /* what lies beyond the end has cost nothing */
 		w->ahead->credit += w->unread - (int64_t)got;
@@ -376,13 +375,14 @@ fork_check(struct dfs_ahead *a)
 }
 
 static struct dfs_ahead *
-ahead_create(struct dfs_ahead_host *host)
+ahead_create(struct dfs_ahead_host *host, file_io_fn fetch)
 {
 	struct dfs_ahead *a = calloc(1, sizeof(*a));
 
 	if (a == NULL)
 		return NULL;
 	a->host = host;
+	a->fetch = fetch;
 	a->process = this_process();
 	a->credit = host->credit_bytes;
 	return a;
@@ -390,11 +390,11 @@ ahead_create(struct dfs_ahead_host *host)
 
 /* Return the reader at that place, and create it if no other thread has. NULL: no memory. */
 static struct dfs_ahead *
-ahead_at(struct dfs_ahead_host *host, struct dfs_ahead **place)
+ahead_at(struct dfs_ahead_host *host, file_io_fn fetch, struct dfs_ahead **place)
 {
 	struct dfs_ahead *a = __atomic_load_n(place, __ATOMIC_ACQUIRE), *fresh;
 
-	if (a != NULL || (fresh = ahead_create(host)) == NULL)
+	if (a != NULL || (fresh = ahead_create(host, fetch)) == NULL)
 		return a;
 	if (__atomic_compare_exchange_n(place, &a, fresh, false, __ATOMIC_ACQ_REL,
 					__ATOMIC_ACQUIRE))
@@ -421,14 +421,15 @@ read_note(struct dfs_ahead *a, struct dfs_ahead_read *rd)
 
 /* A read of more than a quarter of the depth gains less than its copy costs. */
 bool
-dfs_ahead_note(struct dfs_ahead_host *host, struct dfs_ahead **ahead, struct dfs_ahead_read *rd)
+ahead_note(struct dfs_ahead_host *host, file_io_fn fetch, struct dfs_ahead **ahead,
+	   struct dfs_ahead_read *rd)
 {
 	struct dfs_ahead *a;
 	bool wanted;
 
 	if (rd->len <= 0 || rd->len > host->depth_bytes / 4 || rd->off < 0 || rd->off >= OFFSET_MAX)
 		return false;
-	a = ahead_at(host, ahead);
+	a = ahead_at(host, fetch, ahead);
 	if (a == NULL)
 		return false;
 	shard_lock(shard_of(a));
@@ -537,15 +538,4 @@ dfs_ahead_destroy(struct dfs_ahead *ahead)
 	}
 	shard_unlock(shard_of(ahead));
 	free(ahead);
-}
-
-bool
-dfs_ahead_stream(struct dfs_ahead **ahead, dfs_obj_t *obj, int64_t file_bytes, void *buf,
-		 int64_t len, int64_t off)
-{
-	static struct dfs_ahead_host host = {
-	    .window_bytes = 2 << 20, .depth_bytes = 2 << 20, .max_bytes = 32 << 20};
-	struct dfs_ahead_read rd = {.obj = obj, .off = off, .len = len, .file_bytes = file_bytes};
-
-	return dfs_ahead_note(&host, ahead, &rd) && dfs_ahead_copy(&rd, buf) && rd.bytes == len;
 }

@@ -8,6 +8,7 @@
 #include <daos_fs.h>
 
 #include "base/list.h"
+#include "client/dfs/stream/extents.h"
 #include "client/dfs/stream/pattern.h"
 
 /* What a front end provides, once for its process. */
@@ -18,7 +19,7 @@ struct dfs_ahead_host {
 	int64_t credit_bytes; /* of a new reader */
 	int64_t max_bytes;    /* of the windows of all readers */
 	/* NULL: libdfs reads the file itself. */
-	int (*fetch)(dfs_obj_t *obj, dfs_iod_t *iod, d_sg_list_t *sgl, daos_size_t *ret_bytes);
+	file_io_fn fetch;
 	/* As in struct dfs_behind_host. Without these, only a read that has to wait fetches. */
 	int (*start)(void (*fn)(void *arg), void *arg);
 	int (*await)(const void *key);
@@ -77,5 +78,9 @@ bool dfs_ahead_stream(struct dfs_ahead **ahead, dfs_obj_t *obj, int64_t file_byt
 		      int64_t len, int64_t off);
 
 #pragma GCC visibility pop
+
+/* dfs_ahead_note() with the function that fetches the windows. */
+bool ahead_note(struct dfs_ahead_host *host, file_io_fn fetch, struct dfs_ahead **ahead,
+		struct dfs_ahead_read *rd);
 
 #endif

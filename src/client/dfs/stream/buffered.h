@@ -5,15 +5,16 @@
 #ifndef CLIENT_DFS_STREAM_BUFFERED_H
 #define CLIENT_DFS_STREAM_BUFFERED_H
 
-#include "client/dfs/dfs_types.h"
+#include "client/dfs/stream/extents.h"
 
 enum { BUFFERING_FLAGS = DFS_BUFFERED | DFS_UNBUFFERED };
 
 /* Set dfs->buffered, by the flags of the mount call and the environment. EINVAL. */
 int buffering_choose(dfs_t *dfs, int flags);
 
-/* Count an object as open. just_read: its entry has come from the servers. ENOMEM. */
-int buffered_open(dfs_obj_t *obj, bool just_read);
+/* Count an object as open. Its buffers and windows use io. just_read: its entry has come from the
+ * servers. ENOMEM. */
+int buffered_open(dfs_obj_t *obj, file_io_fn io, bool just_read);
 /* Store the object's writes and end its buffering. The buffering ends even after an error. */
 int buffered_release(dfs_obj_t *obj);
 

@@ -6,7 +6,6 @@
 
 #include <daos/common.h>
 
-#include "client/dfs/core/upcalls.h"
 #include "client/dfs/entry/inode_table.h"
 
 enum { PART_BYTES = 512 << 10 };
@@ -114,8 +113,8 @@ piece_compare(const void *a, const void *b)
 
 /* In the order of the file, the ranges of a chunk share a request, and may make whole stripes. */
 static int
-sorted_write(const struct extents *x, dfs_obj_t *obj, struct piece *pieces, d_iov_t *iovs,
-	     daos_range_t *ranges)
+sorted_write(const struct extents *x, dfs_obj_t *obj, file_io_fn io, struct piece *pieces,
+	     d_iov_t *iovs, daos_range_t *ranges)
 {
 	struct extents sorted = {.ranges = ranges};
 	char *data = x->data;
@@ -131,8 +130,8 @@ sorted_write(const struct extents *x, dfs_obj_t *obj, struct piece *pieces, d_io
 			ranges[sorted.nr++] = (daos_range_t){.rg_idx = pieces[i].off};
 		ranges[sorted.nr - 1].rg_len += iovs[i].iov_len;
 	}
-	return dfs_upcalls.io_unbuffered(obj, &(dfs_iod_t){.iod_nr = sorted.nr, .iod_rgs = ranges},
-					 &(d_sg_list_t){.sg_nr = x->nr, .sg_iovs = iovs}, NULL);
+	return io(obj, &(dfs_iod_t){.iod_nr = sorted.nr, .iod_rgs = ranges},
+		  &(d_sg_list_t){.sg_nr = x->nr, .sg_iovs = iovs}, NULL);
 }
 
 static bool
@@ -145,7 +144,7 @@ is_sorted(const struct extents *x)
 }
 
 static int
-whole_write(const struct extents *x, dfs_obj_t *obj)
+whole_write(const struct extents *x, dfs_obj_t *obj, file_io_fn io)
 {
 	const size_t each = sizeof(struct piece) + sizeof(d_iov_t) + sizeof(daos_range_t);
 	struct piece *pieces = is_sorted(x) ? NULL : calloc(x->nr, each);
@@ -154,19 +153,18 @@ whole_write(const struct extents *x, dfs_obj_t *obj)
 
 	if (pieces == NULL) {
 		d_iov_set(&iov, x->data, x->bytes);
-		return dfs_upcalls.io_unbuffered(
-		    obj, &(dfs_iod_t){.iod_nr = x->nr, .iod_rgs = x->ranges},
-		    &(d_sg_list_t){.sg_nr = 1, .sg_iovs = &iov}, NULL);
+		return io(obj, &(dfs_iod_t){.iod_nr = x->nr, .iod_rgs = x->ranges},
+			  &(d_sg_list_t){.sg_nr = 1, .sg_iovs = &iov}, NULL);
 	}
 	iovs = (d_iov_t *)(pieces + x->nr);
-	rc = sorted_write(x, obj, pieces, iovs, (daos_range_t *)(iovs + x->nr));
+	rc = sorted_write(x, obj, io, pieces, iovs, (daos_range_t *)(iovs + x->nr));
 	free(pieces);
 	return rc;
 }
 
 /* The same in calls of at most PART_BYTES. A range that does not fit into one is cut. */
 static int
-parts_write(const struct extents *x, dfs_obj_t *obj)
+parts_write(const struct extents *x, dfs_obj_t *obj, file_io_fn io)
 {
 	struct extents part = {.data = x->data};
 	int rc = 0;
@@ -179,7 +177,7 @@ parts_write(const struct extents *x, dfs_obj_t *obj)
 			if (rc != 0 || (part.bytes < PART_BYTES &&
 					part.data + part.bytes < x->data + x->bytes))
 				continue;
-			rc = whole_write(&part, obj);
+			rc = whole_write(&part, obj, io);
 			part.data += part.bytes;
 			extents_clear(&part);
 		}
@@ -191,11 +189,11 @@ parts_write(const struct extents *x, dfs_obj_t *obj)
 /* A target logs small extents, and without a bulk tier all. Those of one chunk may exceed a log
  * record, although each of the program's writes would have fitted. */
 int
-extents_write(const struct extents *x, dfs_obj_t *obj)
+extents_write(const struct extents *x, dfs_obj_t *obj, file_io_fn io)
 {
-	int rc = whole_write(x, obj);
+	int rc = whole_write(x, obj, io);
 
-	return rc == E2BIG ? parts_write(x, obj) : rc;
+	return rc == E2BIG ? parts_write(x, obj, io) : rc;
 }
 
 void

@@ -209,7 +209,7 @@ store(struct buffered_file *f, enum flush how)
 
 	if (f->writes.nr == 0)
 		return f->err;
-	rc = extents_write(&f->writes, f->writer);
+	rc = extents_write(&f->writes, f->writer, f->io);
 	if (how == FLUSH_FITTING && no_room(rc))
 		return 0;
 	if (rc != 0)
@@ -566,14 +566,14 @@ exit_has_interrupted(void)
 /* --- opening and releasing --- */
 
 static struct buffered_file *
-create_locked(struct dfs_inode *inode)
+create_locked(struct dfs_inode *inode, file_io_fn io)
 {
 	struct buffered_file *f = malloc(sizeof(*f));
 
 	if (f == NULL)
 		return NULL;
 	*f = (struct buffered_file){
-	    .oid = inode->oid, .inode = inode, .refs = 1, .stopped = files.exiting};
+	    .oid = inode->oid, .io = io, .inode = inode, .refs = 1, .stopped = files.exiting};
 	uuid_copy(f->cont, inode->dfs->cont);
 	pthread_mutex_init(&f->lock, NULL);
 	list_init(&f->dirty_link);
@@ -585,7 +585,7 @@ create_locked(struct dfs_inode *inode)
 }
 
 int
-buffered_open(dfs_obj_t *obj, bool just_read)
+buffered_open(dfs_obj_t *obj, file_io_fn io, bool just_read)
 {
 	struct buffered_file *f;
 	struct dfs_entry e;
@@ -598,7 +598,7 @@ buffered_open(dfs_obj_t *obj, bool just_read)
 	files_lock();
 	f = own_locked(obj->inode);
 	if (f == NULL)
-		f = create_locked(obj->inode);
+		f = create_locked(obj->inode, io);
 	if (f != NULL)
 		f->seen_bytes = (e.flags & E_SMALL) != 0 ? e.body_len : DFS_MAX_FSIZE;
 	if (f != NULL && (f->obj_nr++ > 0 || !just_read))

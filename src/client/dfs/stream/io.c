@@ -124,7 +124,8 @@ read_serve(struct buffered_file *f, dfs_obj_t *obj, const d_iov_t *iov, daos_off
 		return dfs_read_known(obj, iov->iov_buf, iov->iov_len, off, mono_ns() - stale_ns,
 				      read_size);
 	/* The first read may be of the whole file, and a fetch beyond its end asks many targets. */
-	if (dfs_ahead_note(&host, &f->ahead, &rd) && off > 0 && dfs_ahead_copy(&rd, iov->iov_buf)) {
+	if (ahead_note(&host, f->io, &f->ahead, &rd) && off > 0 &&
+	    dfs_ahead_copy(&rd, iov->iov_buf)) {
 		*read_size = rd.bytes;
 		return true;
 	}

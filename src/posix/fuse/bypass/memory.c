@@ -11,7 +11,7 @@
 #include <sys/shm.h>
 #include <unistd.h>
 
-#include "client/dfs/helper/helper.h"
+#include "client/dfs/delegation/helper/helper.h"
 #include "posix/fuse/takeover/takeover.h"
 
 enum { GUEST_MAX = 1024 };

@@ -1,6 +1,6 @@
 /*
  * The names that libraries read and change without the kernel. libdfs keeps its own cache right
- * (client/dfs/helper), and this file the kernel's.
+ * (client/dfs/delegation/helper), and this file the kernel's.
  *
  * dfuse marks what it lets the kernel keep, and then looks for changes. A library announces its
  * change, and then looks for marks. One of the two therefore sees the other.
@@ -11,7 +11,7 @@
 #include <sys/param.h>
 
 #include "base/compat.h"
-#include "client/dfs/helper/helper.h"
+#include "client/dfs/delegation/helper/helper.h"
 #include "client/lib/directory.h"
 #include "posix/fuse/kernel_cache.h"
 

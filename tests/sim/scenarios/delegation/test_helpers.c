@@ -1,12 +1,12 @@
 /*
- * Helpers change names under their mount's delegations (client/dfs/helper). The mount, two helpers
- * and another node make random calls on a few names at the same time. After each round, the mount's
- * cache and what it has published must agree with the servers.
+ * Helpers change names under their mount's delegations (client/dfs/delegation/helper). The mount,
+ * two helpers and another node make random calls on a few names at the same time. After each round,
+ * the mount's cache and what it has published must agree with the servers.
  */
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/dfs/helper/helper.h"
+#include "client/dfs/delegation/helper/helper.h"
 #include "client/dfs/delegation/table.h"
 #include "host.h"
 

@@ -1,7 +1,7 @@
 /* A helper's side of a change: announcing it, and recording what its requests have stored. */
 #include "client/dfs/delegation/table.h"
-#include "client/dfs/helper/helper.h"
-#include "client/dfs/helper/hooks.h"
+#include "client/dfs/delegation/helper/helper.h"
+#include "client/dfs/delegation/helper/hooks.h"
 #include "client/object/caller.h"
 
 enum { CLAIM_TRIES = 16 };
@@ -25,12 +25,6 @@ calling_of(const dfs_t *dfs)
 	struct dc_deputy *deputy = dfs != NULL && dfs->helps ? dc_deputy() : NULL;
 
 	return deputy != NULL ? container_of(deputy, struct calling, deputy) : NULL;
-}
-
-bool
-helper_is_calling(const dfs_t *dfs)
-{
-	return calling_of(dfs) != NULL;
 }
 
 bool

@@ -1,10 +1,9 @@
 /* Copying the mount's cache and its leases into the memory that it shares with its helpers. */
 #include "client/dfs/atime/atime.h"
-#include "client/dfs/attr/attr.h"
 #include "client/dfs/delegation/table.h"
 #include "client/dfs/core/superblock.h"
-#include "client/dfs/helper/helper.h"
-#include "client/dfs/helper/hooks.h"
+#include "client/dfs/delegation/helper/helper.h"
+#include "client/dfs/delegation/helper/hooks.h"
 
 enum {
 	CLOCK_LAG_MS = 20,   /* helpers read a coarse clock */
@@ -106,13 +105,6 @@ item_withdraw(struct delegs *r, struct item *item)
 	item->shared_seq = 0;
 }
 
-void
-attrs_republish(dfs_obj_t *obj)
-{
-	if (obj->dfs->delegs != NULL && obj->dfs->delegs->shared != NULL)
-		(void)dfs_obj_trust(obj, false, &(struct dfs_trust){0});
-}
-
 bool
 dfs_dir_prove(dfs_obj_t *dir, dfs_obj_t *parent, const char *name, struct shared_proof *ret_proof)
 {
@@ -124,4 +116,19 @@ dfs_dir_prove(dfs_obj_t *dir, dfs_obj_t *parent, const char *name, struct shared
 	return dfs_obj_trust(dir, false, &(struct dfs_trust){0}) && dfs->delegs->shared != NULL &&
 	       shared_name_read(dfs->delegs->shared, key, mono_ns() / MS_NS, &attrs, ret_proof) &&
 	       same_oid(attrs.oid, dir->oid) && attrs.serial == inode_entry(dir->inode).serial;
+}
+
+void
+dfs_accessed(dfs_obj_t *obj, int flags)
+{
+	const struct delegs *r = obj->dfs->delegs;
+	struct dfs_known known;
+
+	dfs_obj_known(obj, &known);
+	if (known.gone)
+		return;
+	atime_note(obj->dfs, &known.e, flags);
+	/* This publishes the file again, with its new access time. */
+	if ((flags & O_ACCMODE) != O_WRONLY && r != NULL && r->shared != NULL)
+		(void)dfs_obj_trust(obj, false, &(struct dfs_trust){0});
 }

@@ -31,8 +31,6 @@ int older_promoted(dfs_t *dfs, struct dfs_inode *inode);
  * user. *ret_busy: so has the mount that delays it, which keeps looking for other users. */
 int older_delay_ask(dfs_t *dfs, struct dfs_inode *inode, bool *ret_busy);
 bool older_delay_is_wanted(dfs_obj_t *obj);
-/* Without FEAT_RESERVATIONS, let the log take nothing while the pool is nearly full. */
-void older_room_check(struct delegs *r);
 
 /* --- names.c --- */
 

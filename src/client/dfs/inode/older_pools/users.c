@@ -8,7 +8,7 @@
 
 #include <daos/common.h>
 
-#include "client/dfs/older_pools/older_pools.h"
+#include "client/dfs/inode/older_pools/older_pools.h"
 #include "client/dfs/inode/rollback.h"
 
 enum { FRESH_MARGIN_MS = 1000 };

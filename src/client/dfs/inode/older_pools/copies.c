@@ -1,7 +1,7 @@
 /* Small files that are open: each mount keeps a copy, and watches the entry. */
 #include <stdlib.h>
 
-#include "client/dfs/older_pools/older_pools.h"
+#include "client/dfs/inode/older_pools/older_pools.h"
 #include "client/dfs/inode/rollback.h"
 
 /*

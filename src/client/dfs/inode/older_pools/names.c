@@ -1,5 +1,5 @@
 /* The dfuse of earlier releases relies on the name of a directory for DFS_DIR_NAME_MS. */
-#include "client/dfs/older_pools/older_pools.h"
+#include "client/dfs/inode/older_pools/older_pools.h"
 
 static _Atomic uint64_t *
 vacated_of(dfs_t *dfs, const struct dfs_inode *dir, const char *name)

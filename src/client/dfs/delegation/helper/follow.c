@@ -1,8 +1,7 @@
 /* The mount's side of its helpers' changes: its cache treats them as its own direct ones. */
 #include "client/dfs/delegation/table.h"
-#include "client/dfs/helper/helper.h"
-#include "client/dfs/helper/hooks.h"
-#include "client/dfs/inode/inode.h"
+#include "client/dfs/delegation/helper/helper.h"
+#include "client/dfs/delegation/helper/hooks.h"
 
 enum { ACTIVITY_NR = 4096, GONE_MAX = 1 << 18, WORD_NR = SHARED_CHANGE_NR / 64 };
 

@@ -2,7 +2,7 @@
 #ifndef CLIENT_DFS_HELPER_HOOKS_H
 #define CLIENT_DFS_HELPER_HOOKS_H
 
-#include "client/dfs/helper/helper.h"
+#include "client/dfs/delegation/helper/helper.h"
 #include "client/dfs/entry/entry.h"
 
 struct cached;
@@ -15,10 +15,8 @@ struct item;
 void helpers_open_count(struct dfs_inode *inode, int delta);
 void helpers_free(dfs_t *dfs);
 
-/* --- publish.c; all but the first with the lock of the delegations --- */
+/* --- publish.c; with the lock of the delegations --- */
 
-/* Publish a file again, because its access time may have changed. */
-void attrs_republish(dfs_obj_t *obj);
 /* Publish an item of this directory, unless it is published. */
 void item_publish(struct delegs *r, struct item *item, daos_obj_id_t dir);
 void item_withdraw(struct delegs *r, struct item *item);
@@ -27,9 +25,7 @@ void lease_publish(struct delegs *r, const struct cached *c, uint64_t until_ns);
 
 /* --- call.c --- */
 
-/* Is the running job within dfs_helper_run()? */
-bool helper_is_calling(const dfs_t *dfs);
-/* Does that call end with ETXTBSY when the target says that a file is open? */
+/* Does the running dfs_helper_run() end with ETXTBSY when the target says that a file is open? */
 bool helper_yields(const dfs_t *dfs);
 /* Check an entry that is about to lose its name. EBUSY: only the mount may do that. */
 int helper_entry_check(const dfs_t *dfs, const struct dfs_entry *e);
