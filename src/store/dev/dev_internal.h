@@ -22,8 +22,5 @@ struct dev_names {
 };
 /* For list(), with a struct dev_names. */
 int dev_names_add(const char *name, uint64_t size, void *arg);
-/* list() over several directories together. */
-int co_fn dev_dirs_list(struct dev_dir *const *dirs, uint32_t nr,
-			int (*fn)(const char *name, uint64_t size, void *arg), void *arg);
 
 #endif

@@ -5,6 +5,8 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "store/dev/dev.h"
+
 static bool
 ends_with(const char *name, const char *suffix)
 {
@@ -93,4 +95,10 @@ dev_roles_load(const struct dev_roles *roles, uint32_t device, uint32_t role, ui
 	for (uint32_t t = 0; t < target_nr; t++)
 		nr += dev_roles_device(roles, role, t) == device;
 	return nr;
+}
+
+enum dev_tier
+dev_tier_of(const char *name)
+{
+	return dev_role_of(name) == DEV_ROLE_DATA ? DEV_TIER_BULK : DEV_TIER_META;
 }

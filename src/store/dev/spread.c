@@ -30,6 +30,7 @@ struct spread {
 	uint32_t target_nr;
 	uint32_t nr;
 	struct dev_roles roles;
+	uint32_t bulk_roles; /* not 0: the parts are two tiers, and the second has these roles */
 	struct part parts[];
 };
 
@@ -94,6 +95,8 @@ part_of(struct dev_dir *dir, const char *name)
 	uint32_t target = dot != NULL ? strtoul(dot + 1, NULL, 10) : 0;
 	uint32_t own = dev_roles_device(&s->roles, dev_role_of(name), target);
 
+	if (s->bulk_roles != 0)
+		return use_begin(s, (dev_role_of(name) & s->bulk_roles) != 0);
 	assert(s->nr > 0);
 	if (own == s->nr)
 		own = target % s->nr;
@@ -149,6 +152,8 @@ spread_rename(struct dev_dir *dir, const char *from, const char *to)
 
 	if (part.dir == NULL)
 		return -DER_IO;
+	if (other.idx != part.idx && part.s->bulk_roles != 0)
+		return -DER_INVAL;
 	if (other.idx != part.idx && holds(&other, to))
 		return -DER_EXIST;
 	return part.dir->ops->rename(part.dir, from, to);
@@ -163,27 +168,51 @@ spread_resize(struct dev_dir *dir, const char *name, uint64_t size)
 	return part.dir == NULL ? -DER_IO : dev_dir_resize(part.dir, name, size);
 }
 
+int
+dev_names_add(const char *name, uint64_t size, void *arg)
+{
+	struct dev_names *n = arg;
+
+	if (n->nr == n->cap) {
+		size_t cap = n->cap == 0 ? 32 : n->cap * 2;
+		void *p = mem_realloc(n->names, cap, sizeof(*n->names));
+
+		if (p == NULL)
+			return -DER_NOMEM;
+		n->names = p;
+		n->cap = cap;
+	}
+	strncpy(n->names[n->nr].text, name, sizeof(n->names[n->nr].text) - 1);
+	n->names[n->nr].text[sizeof(n->names[n->nr].text) - 1] = '\0';
+	n->names[n->nr++].size = size;
+	return 0;
+}
+
+static int
+names_cmp(const void *a, const void *b)
+{
+	return strcmp(((const struct dev_name *)a)->text, ((const struct dev_name *)b)->text);
+}
+
 static int co_fn
 spread_list(struct dev_dir *dir, int (*fn)(const char *name, uint64_t size, void *arg), void *arg)
 {
 	struct spread *s = to_spread(dir);
-	CLEANUP(freep)
-	struct use *uses = mem_calloc(s->nr, sizeof(*uses));
-	CLEANUP(freep)
-	struct dev_dir **dirs = mem_calloc(s->nr, sizeof(struct dev_dir *));
-	uint32_t nr = 0;
-	int rc;
+	struct dev_names n = {0};
+	int rc = 0;
 
-	if (uses == NULL || dirs == NULL)
-		return -DER_NOMEM;
-	for (uint32_t i = 0; i < s->nr; i++) {
-		uses[nr] = use_begin(s, i);
-		dirs[nr] = uses[nr].dir;
-		nr += dirs[nr] != NULL;
+	for (uint32_t i = 0; rc == 0 && i < s->nr; i++) {
+		CLEANUP(use_end)
+		struct use part = use_begin(s, i);
+
+		if (part.dir != NULL)
+			rc = part.dir->ops->list(part.dir, dev_names_add, &n);
 	}
-	rc = dev_dirs_list(dirs, nr, fn, arg);
-	while (nr > 0)
-		use_end(&uses[--nr]);
+	if (rc == 0 && n.nr > 0)
+		qsort(n.names, n.nr, sizeof(*n.names), names_cmp);
+	for (size_t i = 0; rc == 0 && i < n.nr; i++)
+		rc = fn(n.names[i].text, n.names[i].size, arg);
+	free(n.names);
 	return rc;
 }
 
@@ -370,4 +399,49 @@ dev_dir_open_spread(const char *const *paths, uint32_t nr, uint32_t target_nr, b
 	}
 	*ret_dir = dir;
 	return 0;
+}
+
+/* --- the two tiers of an engine --- */
+
+static int co_fn
+tiers_space(struct dev_dir *dir, uint64_t *ret_free, uint64_t *ret_total)
+{
+	return dev_spread_part_space(dir, DEV_TIER_META, ret_free, ret_total);
+}
+
+static void
+tiers_close(struct dev_dir *dir)
+{
+	to_spread(dir)->nr = 0; /* the parts are their owners' */
+	spread_close(dir);
+}
+
+int
+dev_dir_tiers(struct dev_dir *scm, struct dev_dir *nvme, struct dev_dir **ret_dir)
+{
+	static const struct dev_dir_ops ops = {
+	    .create = spread_create,
+	    .open = spread_open,
+	    .unlink = spread_unlink,
+	    .rename = spread_rename,
+	    .resize = spread_resize,
+	    .list = spread_list,
+	    .space = tiers_space,
+	    .close = tiers_close,
+	};
+	int rc = dev_spread_create(DEV_TIER_NR, 0, ret_dir);
+
+	if (rc != 0)
+		return rc;
+	(*ret_dir)->ops = &ops;
+	dev_spread_attach(*ret_dir, DEV_TIER_META, scm);
+	dev_spread_attach(*ret_dir, DEV_TIER_BULK, nvme);
+	dev_tiers_set_roles(*ret_dir, DEV_ROLE_DATA);
+	return 0;
+}
+
+void
+dev_tiers_set_roles(struct dev_dir *dir, uint32_t mask)
+{
+	to_spread(dir)->bulk_roles = mask;
 }
