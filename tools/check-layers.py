@@ -23,8 +23,8 @@ FORBIDDEN = [
 ]
 # Folders from the lowest to the highest; "" is the parent itself. A subfolder belongs to its parent. Unit tests may use any of them.
 STACKS = {
-    "client/dfs/": ["", "core", "atime", "widen", "entry", "stream", "delayed", "delegation", "inode", "attr", "data", "names", "behind",
-                    "mount", "sys", "find", "export", "diff", "migrate", "check"],
+    "client/dfs/": ["", "core", "atime", "widen", "entry", "stream", "delayed", "delegation", "inode", "attr", "data", "names", "find",
+                    "behind", "mount", "sys", "export", "diff", "migrate", "check"],
     "server/": ["topo", "mgmt", "pool", "cont", "quota", "share", "dtx", "ec", "object", "rebuild", "engine", "control", "agent", "vos_dump"],
 }
 TEST = re.compile(r"/(test_|fuzz_|tests/)")

@@ -19,6 +19,7 @@ dfs_sources = files(
   'data/ahead.c', 'data/changes.c', 'data/io.c', 'data/seek.c', 'data/size.c', 'data/small.c',
   'names/batch.c', 'names/cont_link.c', 'names/dir.c', 'names/dir_grow.c', 'names/lookup.c', 'names/move.c', 'names/obj.c', 'names/open.c',
   'names/project.c', 'names/remove.c', 'names/reopen.c', 'names/reserved.c', 'names/setattr.c',
+  'find/filtered.c', 'find/size.c', 'find/walk.c',
   'behind/buffer.c', 'behind/file.c', 'behind/mount.c', 'behind/store.c', 'behind/watch.c',
   'mount/connect.c', 'mount/cont.c', 'mount/mount.c', 'mount/upgrade.c',
   'sys/sys.c',
@@ -37,14 +38,14 @@ dfs_versions = custom_target(input: 'libdfs.symbols', output: 'libdfs.map', comm
 # can wrap them.
 libdfs = shared_library('dfs', dfs_sources,
   'export/hints.c', 'export/position.c',
-  'find/filtered.c', 'find/pipeline.c', 'find/walk.c', 'names/whole.c',
+  'find/pipeline.c', 'names/whole.c',
   link_whole: dfs_cold,
   link_args: '-Wl,--version-script=' + dfs_versions.full_path(), link_depends: dfs_versions,
   c_args: warm_args,
   include_directories: inc,
   dependencies: [base_dep, libdaos_dep, daos_common_dep, gurt_dep, dependency('threads'), dependency('uuid')],
   install: true, install_rpath: '$ORIGIN')
-dfs_objects = libdfs.extract_objects(dfs_sources) # for tests that put something else below it; without check/, diff/ and find/
+dfs_objects = libdfs.extract_objects(dfs_sources) # for tests that put something else below it; without check/ and diff/
 dfs_all_objects = [libdfs.extract_all_objects(recursive: false), dfs_cold.extract_all_objects(recursive: false)]
 libdfs_dep = declare_dependency(link_with: libdfs, include_directories: inc,
   dependencies: [libdaos_dep, daos_common_dep, gurt_dep])
@@ -53,7 +54,7 @@ libdfs_dep = declare_dependency(link_with: libdfs, include_directories: inc,
 memdaos_dir = '../../../tests/support/memdaos'
 memdaos_inc = include_directories('../../../tests/support', memdaos_dir)
 memdaos_sources = []
-foreach f : ['memdaos.c', 'array.c', 'cont.c', 'event.c', 'obj.c', 'deleg.c', 'directory.c', 'store.c', 'tx.c', 'use.c']
+foreach f : ['memdaos.c', 'array.c', 'cont.c', 'event.c', 'obj.c', 'deleg.c', 'directory.c', 'pipeline.c', 'store.c', 'tx.c', 'use.c']
   memdaos_sources += memdaos_dir / f
 endforeach
 dfs_test_lib = static_library('dfs_test', memdaos_sources, objects: dfs_objects,

@@ -61,6 +61,8 @@ struct dfs_found {
 	uint64_t *raw_sum, own_raw_sum; /* a second number of the same kind */
 };
 
+enum { DFS_WALK_DEPTH_MAX = 4096 };
+
 enum dfs_walk_next { DFS_WALK_ON, DFS_WALK_PRUNE, DFS_WALK_STOP };
 
 struct dfs_walk {

@@ -17,7 +17,7 @@
 #include "client/dfs/attr/permit.h"
 #include "client/dfs/find/filtered.h"
 
-enum { SCANS_MAX = 32, COMPLETERS_MAX = 64, DEPTH_MAX = 4096, RAW_PAGE_NR = 128 };
+enum { SCANS_MAX = 32, COMPLETERS_MAX = 64, RAW_PAGE_NR = 128 };
 
 struct dir {
 	struct dir *parent;
@@ -180,7 +180,7 @@ scan_read(void *arg, uint32_t i)
 	s->page.scanned_nr = 0;
 	if (k->w->raw)
 		s->rc = raw_read(k->dfs, s->task, &s->page);
-	else if (d->depth >= DEPTH_MAX)
+	else if (d->depth >= DFS_WALK_DEPTH_MAX)
 		s->rc = ELOOP;
 	else if ((s->rc = may_access(k->dfs, d->obj->inode, R_OK | X_OK)) == 0)
 		s->rc = filtered_read(k->dfs, d->obj->inode, k->filter, &s->task->anchor,
@@ -436,7 +436,8 @@ dfs_walk(dfs_t *dfs, dfs_obj_t *top, const char *path, struct dfs_walk *w)
 {
 	struct walker k = {.dfs = dfs, .w = w, .began_ns = mono_ns()};
 	/* The servers would compare other ids than those of a user namespace. */
-	int rc = entry_filter_create(idmap_is_identity() ? w->cond : NULL, true, &k.filter);
+	int rc =
+	    w->raw ? 0 : entry_filter_create(idmap_is_identity() ? w->cond : NULL, true, &k.filter);
 
 	if (rc == E2BIG)
 		rc = entry_filter_create(NULL, true, &k.filter);

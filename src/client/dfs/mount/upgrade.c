@@ -10,6 +10,7 @@
 #include <daos/common.h>
 
 #include "client/dfs/core/superblock.h"
+#include "client/dfs/find/find.h"
 #include "client/dfs/names/names.h"
 
 static int
@@ -26,27 +27,56 @@ stamped_fn(struct edit *ed, void *arg)
 	return 0;
 }
 
+struct upgrading {
+	struct dfs_walk walk; /* the first member */
+	struct dfs_upgrade *u;
+	int rc;
+};
+
 static int
-convert(dfs_t *dfs, dfs_obj_t *obj, void *arg)
+convert(dfs_obj_t *dir, struct dfs_upgrade *u)
 {
-	struct dfs_upgrade *u = arg;
 	struct stat st;
 	int rc;
 
-	if (!S_ISDIR(obj->mode))
-		return 0;
 	u->dir_nr++;
 	if (u->progress != NULL)
 		u->progress(u);
-	if ((inode_entry(obj->inode).flags & E_STAMPED) != 0)
+	if ((inode_entry(dir->inode).flags & E_STAMPED) != 0)
 		return 0;
-	rc = dfs_ostat(dfs, obj, &st);
-	return rc == 0 ? inode_edit(dfs, obj->inode, 0, stamped_fn, &st) : rc;
+	rc = dfs_ostat(dir->dfs, dir, &st);
+	return rc == 0 ? inode_edit(dir->dfs, dir->inode, 0, stamped_fn, &st) : rc;
+}
+
+static void
+upgrade_fail(struct dfs_walk *walk, const char *path, int rc)
+{
+	struct upgrading *g = (struct upgrading *)walk;
+
+	if (g->rc == 0)
+		g->rc = rc;
+}
+
+static enum dfs_walk_next
+upgrade_visit(struct dfs_walk *walk, struct dfs_found *f)
+{
+	struct upgrading *g = (struct upgrading *)walk;
+
+	if (g->rc == 0 && S_ISDIR(f->st.st_mode)) {
+		if (f->parent != NULL)
+			inode_note(f->obj->dfs, f->obj->inode, f->entry, NULL,
+				   &(struct sighting){
+				       .at = AT_NAME, .dir = f->parent->inode, .name = f->name});
+		g->rc = f->depth > DFS_WALK_DEPTH_MAX ? ELOOP : convert(f->obj, g->u);
+	}
+	return g->rc == 0 ? DFS_WALK_ON : DFS_WALK_STOP;
 }
 
 int
 dfs_cont_upgrade(daos_handle_t poh, daos_handle_t coh, struct dfs_upgrade *u)
 {
+	struct upgrading g = {.walk = {.raw = true, .visit = upgrade_visit, .fail = upgrade_fail},
+			      .u = u};
 	dfs_t *dfs;
 	int rc = dfs_mount_as_made(poh, coh, O_RDWR, &dfs);
 
@@ -58,9 +88,7 @@ dfs_cont_upgrade(daos_handle_t poh, daos_handle_t coh, struct dfs_upgrade *u)
 	if (rc == 0)
 		rc = dfs_sb_upgrade(dfs);
 	if (rc == 0)
-		rc = convert(dfs, dfs->root, u);
-	if (rc == 0)
-		rc = tree_walk(dfs, dfs->root, convert, u);
+		rc = dfs_walk(dfs, dfs->root, "", &g.walk);
 	dfs_umount(dfs);
-	return rc;
+	return rc != 0 ? rc : g.rc;
 }

@@ -13,7 +13,6 @@
 
 enum {
 	INODES_AT_ONCE = 32,
-	TREE_DEPTH_MAX = 2048,
 };
 
 static int
@@ -351,47 +350,6 @@ dfs_subdirs_count(dfs_t *dfs, dfs_obj_t *obj, int *ret_nr)
 	return rc;
 }
 
-/* --- whole trees --- */
-
-static int
-tree_walk_at(dfs_t *dfs, dfs_obj_t *dir, tree_fn_t fn, void *arg, uint32_t depth)
-{
-	struct {
-		struct dirent dirs[ENTRIES_PAGE];
-		dfs_obj_t *objs[ENTRIES_PAGE];
-		daos_anchor_t anchor;
-	} *p = depth > TREE_DEPTH_MAX ? NULL : calloc(1, sizeof(*p));
-	int rc = p != NULL ? 0 : depth > TREE_DEPTH_MAX ? ELOOP : ENOMEM;
-
-	while (rc == 0 && !daos_anchor_is_eof(&p->anchor)) {
-		uint32_t nr = ENTRIES_PAGE;
-		int lost = 0;
-
-		rc = list(dfs, dir, &p->anchor, &nr, p->dirs, NULL, p->objs, NULL, &lost);
-		if (rc != 0)
-			break;
-		for (uint32_t i = 0; i < nr; i++) {
-			if (p->objs[i] == NULL)
-				continue;
-			if (rc == 0)
-				rc = fn(dfs, p->objs[i], arg);
-			if (rc == 0 && S_ISDIR(p->objs[i]->mode))
-				rc = tree_walk_at(dfs, p->objs[i], fn, arg, depth + 1);
-			dfs_release(p->objs[i]);
-		}
-		if (rc == 0)
-			rc = lost;
-	}
-	free(p);
-	return rc;
-}
-
-int
-tree_walk(dfs_t *dfs, dfs_obj_t *dir, tree_fn_t fn, void *arg)
-{
-	return tree_walk_at(dfs, dir, fn, arg, 0);
-}
-
 /* --- parts --- */
 
 int
@@ -425,61 +383,4 @@ dfs_dir_anchor_set(dfs_obj_t *obj, const char name[], daos_anchor_t *anchor)
 		return ENOTDIR;
 	rc = name_check(name, NULL);
 	return rc != 0 ? rc : dir_anchor_of(obj->inode, name, anchor);
-}
-
-/* --- finding a file by its id --- */
-
-enum { FOUND = -1 };
-
-struct wanted {
-	daos_obj_id_t oid;
-	daos_size_t size;
-};
-
-static int
-wanted_fn(dfs_t *dfs, dfs_obj_t *obj, void *arg)
-{
-	struct wanted *w = arg;
-
-	if (!same_oid(inode_array(obj->inode), w->oid))
-		return 0;
-	w->size = inode_entry(obj->inode).body_len;
-	return FOUND;
-}
-
-/* The id of a small file does not say where its entry is. The last resort is a search. */
-static int
-small_size_by_oid(dfs_t *dfs, daos_obj_id_t oid, daos_size_t *ret_size)
-{
-	struct wanted w = {.oid = oid};
-	struct dfs_inode *inode;
-	struct dfs_entry e = {0};
-	int rc = inode_get(dfs, oid, S_IFREG, &inode);
-
-	if (rc != 0)
-		return rc;
-	rc = inode_read(dfs, inode, DAOS_TX_NONE, NULL, &e, NULL);
-	inode_put(dfs, inode);
-	w.size = e.body_len;
-	if (rc == ENOTSUP)
-		rc = tree_walk(dfs, dfs->root, wanted_fn, &w);
-	*ret_size = w.size;
-	return rc == FOUND || rc == ENOENT ? 0 : rc;
-}
-
-int
-dfs_get_size_by_oid(dfs_t *dfs, daos_obj_id_t oid, daos_size_t chunk_size, daos_size_t *size)
-{
-	const struct dfs_entry e = {.mode = S_IFREG, .oid = oid, .chunk_size = chunk_size};
-	struct measure m;
-	int rc;
-
-	if (dfs == NULL || size == NULL || daos_obj_id2type(oid) != DAOS_OT_ARRAY_BYTE)
-		return EINVAL;
-	buffered_flush_all(dfs);
-	rc = entry_measure(dfs, &e, &m);
-	if (rc != 0)
-		return rc;
-	*size = m.size;
-	return m.changed == 0 && dfs->layout >= 4 ? small_size_by_oid(dfs, oid, size) : 0;
 }

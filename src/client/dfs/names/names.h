@@ -49,12 +49,6 @@ void paths_changed(dfs_t *dfs, mode_t mode);
 /* May a name be changed there? *parent NULL: becomes the root. */
 int name_prepare(dfs_t *dfs, dfs_obj_t **parent, const char *name);
 
-/* --- dir.c --- */
-
-/* Call fn for every entry below a directory, parents first, until it returns something but 0. */
-typedef int (*tree_fn_t)(dfs_t *dfs, dfs_obj_t *obj, void *arg);
-int tree_walk(dfs_t *dfs, dfs_obj_t *dir, tree_fn_t fn, void *arg);
-
 /* --- dir_grow.c --- */
 
 /* Count a name that the mount has added, and widen the directory if that is due. */
