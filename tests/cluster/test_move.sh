@@ -231,6 +231,7 @@ move_names_other_objects() { # and none of those that libdfs keeps for itself
 	old daos filesystem migrate --path "$at/migrated" --chunk-size 64KiB
 	exec 3<"$at/open"
 	rm "$at/open"
+	old daos container create-snap marsh mixed --snap early
 	move --exclude excluded
 	exec 3<&-
 	unmount "$at"
@@ -240,7 +241,9 @@ move_names_other_objects() { # and none of those that libdfs keeps for itself
 	fails_with DER_NONEXIST daos container query marsh mixed
 	noted move --final --ignore-objects | grep complete
 	grep "objects beside the files of POSIX containers are left out" notices
-	[ "$(snapshot_nr old daos -j container list-snaps marsh mixed)" = 0 ]
+	[ "$(snapshot_nr old daos -j container list-snaps marsh mixed)" = 1 ]
+	mount_new mixed
+	cmp "$work"/at-new/{migrated,.snapshots/early/excluded/file} # the last run excludes nothing
 }
 
 move_unlisted_akeys() {

@@ -4,6 +4,7 @@
 
 #include <daos/common.h>
 
+#include "base/hash.h"
 #include "cli/daos/mover/move/move.h"
 #include "cli/daos/mover/objects.h"
 #include "client/lib/for_dfs.h"
@@ -292,6 +293,51 @@ snapshot_move(struct moving *g, const struct dfs_snapshot *snap, const char *key
 	return record_save(g);
 }
 
+/* Return the options of this run that make a copy differ from its source, as keys. */
+static json_t *
+omissions_list(const struct move *m)
+{
+	json_t *all = json_object();
+	const char *pattern;
+	char key[40];
+
+	for (uint32_t i = 0; (pattern = cli_value_nth(m->cli, "exclude", i)) != NULL; i++) {
+		snprintf(key, sizeof(key), "exclude %" PRIx64,
+			 hash_bytes(pattern, strlen(pattern), 0));
+		json_object_set_new(all, key, json_true());
+	}
+	if (m->ignores_links)
+		json_object_set_new(all, "ignore-links", json_true());
+	return all;
+}
+
+/* Snapshots that lack more than this run leaves out are destroyed, and so moved again. */
+static int
+omissions_review(struct moving *g, json_t *moved)
+{
+	json_t *now = omissions_list(g->move), *value;
+	const char *key;
+	bool lack_more = false;
+	int rc = 0;
+
+	json_object_foreach(json_object_get(g->record, "omissions"), key, value)
+	{
+		lack_more |= json_object_get(now, key) == NULL;
+	}
+	json_object_foreach(lack_more ? moved : NULL, key, value)
+	{
+		if (rc == 0)
+			rc = copy_snapshot_destroy(g, json_integer_value(value));
+	}
+	if (rc == 0 && lack_more)
+		json_object_clear(moved);
+	if (rc == 0)
+		json_object_set(g->record, "omissions", now);
+	json_decref(now);
+	return rc != 0 || !lack_more ? step(g, rc, "destroy a snapshot of the copy")
+				     : record_save(g);
+}
+
 /* The copy follows the source also in losing snapshots. own_epoch: that of the move's snapshot. */
 static int
 snapshots_move(struct moving *g, daos_epoch_t own_epoch)
@@ -351,6 +397,9 @@ contents_move(struct moving *g)
 	if (rc != 0)
 		return step(g, rc, "read its superblock");
 	g->is_live = attr.da_mode == DFS_BALANCED && !source_is_ours(g->src.remote);
+	if (is_posix(g) && !g->move->dry &&
+	    (rc = omissions_review(g, json_object_get(g->record, "snapshots"))) != 0)
+		return rc;
 	if (g->move->dry || (g->is_live && !seeks_strays(g))) {
 		rc = snapshots_move(g, epoch);
 		return rc == 0 && is_posix(g) ? files_move(g, 0) : rc;
