@@ -8,6 +8,7 @@ GET /dump/BUCKET returns a bucket as JSON. The bucket "stored" is loaded from th
 The bucket "versioned" keeps versions, whose times all lie in one second, and goes on listing the prefixes of deleted objects.
 Only the bucket "public" serves requests without a signature. GET /count returns the number of requests since the last one, without
 those that have failed on purpose. While the bucket has the key "full", it refuses larger uploads, and removals make no room.
+While it has the key "sealed", it refuses to read the state of a backup.
 """
 import hashlib
 import json
@@ -126,6 +127,8 @@ def answer(method, objects, key, query, headers, body):
         return error(403, "AccessDenied")
     if key not in objects:
         return error(404, "NoSuchKey")
+    if key.endswith("state.json") and "sealed" in objects:
+        return error(400, "KMS.DisabledException")
     data, meta = objects[key]
     meta = {**meta, "ETag": etag(data), "Last-Modified": "Mon, 01 Jun 2020 00:00:00 GMT"}
     if objects is buckets["versioned"]:

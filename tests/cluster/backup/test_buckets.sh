@@ -4,7 +4,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests dataset_comes_in
-full_tests hidden_keys_on_minio resumed_from_other_state
+full_tests hidden_keys_on_minio resumed_from_other_state refused_state_is_told equal_inodes_stay_apart
 full_tests earlier_states earlier_states_on_minio bucket_is_full backup_after_disaster copy_in_parts gateway_as_source
 
 copy() { daos filesystem copy --src "$1" --dst "${@:2}"; }
@@ -189,4 +189,32 @@ gateway_as_source() { # it has directories without objects
 	grep 'linked: it links to another container' said
 	diff -r -x linked served served.back
 	unmount "$work/served"
+}
+
+refused_state_is_told() {
+	moody_s3
+	mounted tank sealed
+	mkdir sealed/dir
+	echo data >sealed/dir/file
+	backup sealed s3://bucket/backup
+	unmount "$work/sealed"
+	eventually s3 bucket/sealed -X PUT -d ''
+	says "verifies no checksums" copy s3://bucket/backup/dir unsealed
+}
+
+equal_inodes_stay_apart() { # a later copy stores another file under the same inode number, size and time
+	moody_s3
+	mkdir staging
+	echo one >staging/a
+	ln staging/{a,b}
+	ln staging/a outside
+	touch -d @1000 staging/a
+	copy staging/. s3://bucket/staged/
+	mv staging/{a,c}
+	mv staging/{b,d}
+	echo two >staging/c
+	touch -d @1000 staging/c
+	copy staging/. s3://bucket/staged/
+	copy s3://bucket/staged unstaged
+	[ "$(cat unstaged/{a,b,c,d} | xargs)" = "one one two two" ]
 }

@@ -178,6 +178,11 @@ backup_notice(struct run *r)
 			    "the state of the backup is missing, damaged or of a later "
 			    "release, " UNVERIFIED);
 	}
+	if (rc == EIO) {
+		r->unverified = true;
+		copy_notice(&r->copy, &r->top.dir, r->src.text,
+			    "an error hides whether it is part of a backup, " UNVERIFIED);
+	}
 	if (rc == 0 && state.is_suspect)
 		copy_notice(&r->copy, &r->top.dir, r->src.text,
 			    SUSPECT_TEXT ", so this copy may be wrong; check the files that were "

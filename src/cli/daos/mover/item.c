@@ -281,6 +281,33 @@ file_make(struct file_pair *pair, const char *temp)
 	return fs_close(&pair->dst);
 }
 
+/* Objects of different runs can have one inode number, and only a manifest says that they agree. */
+static bool
+may_link(struct file_pair *pair, const char *target)
+{
+	const struct copy_item *item = pair->item;
+	const char *name = path_name(item->same_path);
+	const mode_t mode = item->entry->st.st_mode;
+	struct fs_node dir = {0};
+	char first[PATH_MAX];
+	bool same;
+
+	if (item->dir->src.fs->s3 == NULL || item->record != NULL ||
+	    (!S_ISREG(mode) && !S_ISLNK(mode)))
+		return true;
+	same = fs_open_below(item->same_top, item->same_path, (size_t)(name - item->same_path),
+			     &dir) == 0;
+	if (same && S_ISLNK(mode))
+		same = dir.fs->ops->read_link(&dir, name, first) == 0 && strcmp(first, target) == 0;
+	else if (same)
+		same = source_open(pair) == 0 &&
+		       dir.fs->ops->open(&dir, name, O_RDONLY, &pair->dst) == 0 &&
+		       data_compare(pair) == 0;
+	fs_close(&pair->dst);
+	fs_close(&dir);
+	return same;
+}
+
 /* EEXIST: something else has the temporary name. */
 static int
 temp_make(struct file_pair *pair, const char *temp, const char *target)
@@ -289,12 +316,13 @@ temp_make(struct file_pair *pair, const char *temp, const char *target)
 	const struct fs_node *dir = &item->dir->dst;
 	int rc;
 
-	pair->step = "create the copy";
-	if (item->same_path != NULL) {
+	if (item->same_path != NULL && may_link(pair, target)) {
+		pair->step = "create the copy";
 		rc = dir->fs->ops->link(item->same_top, item->same_path, dir, temp);
 		if (rc == 0 || rc == EEXIST)
 			return rc;
 	}
+	pair->step = "create the copy";
 	if (S_ISREG(item->entry->st.st_mode))
 		return file_make(pair, temp);
 	rc = dir->fs->ops->create_special(dir, temp, &item->entry->st, target);

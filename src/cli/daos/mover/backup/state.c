@@ -205,6 +205,9 @@ state_find(const struct fs *fs, char *path, struct fs_node *ret_top, struct back
 			return rc;
 		if (rc == EBADMSG || (rc == EACCES && missing == ENOENT))
 			missing = rc == EBADMSG ? EUCLEAN : rc;
+		else if (rc != ENOENT && rc != EACCES && rc != ENOTDIR && rc != ELOOP &&
+			 rc != ENAMETOOLONG && ret_top->fs != NULL && missing != EUCLEAN)
+			missing = EIO;
 		s3_trouble_forget(fs);
 		fs_close(ret_top);
 		if (strcmp(path, "/") == 0)

@@ -73,7 +73,7 @@ int state_load(const struct fs_node *top, struct backup_state *ret);
 /*
  * Find the nearest backup at or above an absolute path, which is cut to its top. Close *ret_top in
  * every case. ENOENT: there is none. EACCES: none that the user may read. EBADMSG: path itself has
- * a damaged state. EUCLEAN: a directory above it has.
+ * a damaged state. EUCLEAN: a directory above it has. EIO: an error hides whether there is one.
  */
 int state_find(const struct fs *fs, char *path, struct fs_node *ret_top, struct backup_state *ret);
 /* Replace the backup's state atomically and durably. */
