@@ -3,6 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
+full_tests running_backup_is_not_overtaken
 full_tests backup_damaged backup_excludes backup_dry_run backup_lost_parts backup_full_disk backup_manifest_cost
 full_tests restore_verifies backup_nested backup_parts_beside_encoding
 full_tests restore_layout restore_s3_objects backup_of_last_release backup_after_truncate backup_troubles
@@ -520,4 +521,26 @@ backup_parts_beside_encoding() { # the servers encode the files meanwhile, which
 		sleep 4
 		user_fs backup "$home1/encoded" "$home1/encoded.backup" --part 3/3 | grep "Successfully backed up"
 	done
+}
+
+running_backup_is_not_overtaken() {
+	local name pid
+	for name in first second; do
+		mkdir "$name"
+		seq -f "$name %g" 400 | split -l 1 - "$name/"
+		daos filesystem copy --src "$name/." --dst "daos://tank/$name"
+	done
+	daos filesystem backup daos://tank/first contested --threads 1 2>said.first &
+	pid=$!
+	until compgen -G 'contested/*' >/dev/null; do :; done
+	kill -STOP $pid
+	refused 'another backup to contested is running' backup daos://tank/second contested --full --force
+
+	# A backup of another system shows no lock here.
+	sed -i 's|daos://tank/|daos://elsewhere/|' contested/.daos-backup/state.json
+	backup daos://tank/second contested --full --force
+	kill -CONT $pid
+	not wait $pid
+	backup daos://tank/second contested
+	diff -r --exclude=.daos-backup second contested
 }

@@ -237,6 +237,8 @@ destination_claim(struct backup *b)
 		return 0;
 	if (found == 0 && !(b->full && b->force))
 		return refuse_other_source(b);
+	if (found == 0 && !b->copy.dry && (rc = lock_other_test(b)) != 0)
+		return rc;
 	if (found == EBADMSG && !b->full)
 		return cli_fail(
 		    b->cli, -DER_INVAL,

@@ -68,6 +68,8 @@ struct lock {
 int lock_wait(struct backup *b, const char *key, struct lock *lock);
 /* Fail if another process does this part, or shares the work in another way. */
 int lock_part(struct backup *b, struct lock *lock);
+/* Fail if the backup of another source, which b->state describes, is seen to be running. */
+int lock_other_test(struct backup *b);
 /* Wait until no other process sends the share of this part, or with all any share. */
 int lock_shares(struct backup *b, bool all, struct lock *lock);
 void lock_release(struct backup *b, struct lock *lock);

@@ -117,6 +117,34 @@ lock_part(struct backup *b, struct lock *lock)
 	return lock_take(b, &claim, PART_WAIT_MS, lock);
 }
 
+/* Its source may be gone, closed to this user, or in another system. */
+int
+lock_other_test(struct backup *b)
+{
+	char pool[DAOS_PROP_MAX_LABEL_BUF_LEN] = "", cont[DAOS_UUID_STR_SIZE];
+	struct claimer who = {.token = dc_cont_token, .silence = dc_cont_silence};
+	struct claim claim = {0};
+	daos_handle_t poh;
+	int rc = 0;
+
+	snprintf(claim.family, sizeof(claim.family), LOCK_PREFIX "%s.part.", b->state.id);
+	uuid_unparse_lower(b->state.container, cont);
+	if (sscanf(b->state.source, "daos://%127[^/]", pool) != 1 ||
+	    daos_pool_connect(pool, NULL, DAOS_PC_RO, &poh, NULL, NULL) != 0)
+		return 0;
+	if (daos_cont_open(poh, cont, DAOS_COO_RO, &who.coh, NULL, NULL) == 0) {
+		for (uint32_t ms = 0;
+		     (rc = claim_test(&who, &claim)) == -DER_BUSY && ms < PART_WAIT_MS;
+		     ms += PAUSE_MAX_MS)
+			dc_sleep(PAUSE_MAX_MS * 1000000ULL);
+		daos_cont_close(who.coh, NULL);
+	}
+	daos_pool_disconnect(poh, NULL);
+	return rc == -DER_BUSY
+		   ? cli_fail(b->cli, rc, "another backup to %s is running", b->dst.text)
+		   : 0;
+}
+
 int
 lock_shares(struct backup *b, bool all, struct lock *lock)
 {

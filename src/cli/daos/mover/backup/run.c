@@ -33,6 +33,16 @@ state_record(struct backup *b, bool after_changes)
 	return rc == 0 ? 0 : dst_fail(b, rc);
 }
 
+/* This process may have overwritten files of the backup that has taken its place. The next run of
+ * that backup then compares everything. */
+static void
+successor_warn(struct backup *b, struct backup_state *theirs)
+{
+	base_drop(theirs);
+	theirs->target = 0;
+	state_save(&b->dst_top, theirs);
+}
+
 /* Keep the other parts away, and read what they have recorded. */
 static int
 state_lock(struct backup *b, struct lock *lock)
@@ -43,8 +53,11 @@ state_lock(struct backup *b, struct lock *lock)
 	if (rc != 0)
 		return rc;
 	rc = state_load(&b->dst_top, &b->state);
-	if (rc == 0 && strcmp(b->state.id, known.id) != 0)
+	if (rc == 0 && strcmp(b->state.id, known.id) != 0) {
+		successor_warn(b, &b->state);
+		b->state = known;
 		return cli_fail(b->cli, -DER_BUSY, "another backup has taken over %s", b->dst.text);
+	}
 	if (b->keep_nr != 0)
 		b->state.keep_nr = (uint32_t)b->keep_nr;
 	return rc == 0 ? 0 : dst_fail(b, rc);
@@ -245,6 +258,8 @@ checkpoint(struct backup *b, uint64_t *ret_draft)
 		     ? ETIMEDOUT
 		     : state_load(&b->dst_top, &s);
 
+	if (rc == 0 && strcmp(s.id, b->state.id) != 0)
+		successor_warn(b, &s);
 	if (rc == 0)
 		rc = s.target == b->state.target ? draft_extend(b, &s) : ESTALE;
 	if (rc == 0)
