@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-full_tests running_backup_is_not_overtaken
+full_tests running_backup_is_not_overtaken inner_backup_is_incomplete
 full_tests backup_damaged backup_excludes backup_dry_run backup_lost_parts backup_full_disk backup_manifest_cost
 full_tests restore_verifies backup_nested backup_parts_beside_encoding
 full_tests restore_layout restore_s3_objects backup_of_last_release backup_after_truncate backup_troubles
@@ -538,9 +538,17 @@ running_backup_is_not_overtaken() {
 
 	# A backup of another system shows no lock here.
 	sed -i 's|daos://tank/|daos://elsewhere/|' contested/.daos-backup/state.json
-	backup daos://tank/second contested --full --force
+	says 'this backup gets a new id' backup daos://tank/second contested --full --force
 	kill -CONT $pid
 	not wait $pid
 	backup daos://tank/second contested
 	diff -r --exclude=.daos-backup second contested
+}
+
+inner_backup_is_incomplete() { # although the backup that holds it is complete
+	daos filesystem copy --src "$small_tree/." --dst daos://tank/results
+	daos container create --type=POSIX tank archive
+	backup daos://tank/results daos://tank/archive/results --part 1/2
+	backup daos://tank/archive tape
+	fails_with 'is an incomplete backup' daos filesystem copy --src tape/results --dst from-tape
 }

@@ -152,7 +152,7 @@ static int
 backup_notice(struct run *r)
 {
 	const bool is_literal = r->restores && !r->src.is_bucket; /* it brings the state too */
-	struct backup_state state;
+	struct backup_state state = {0}, nearest;
 	struct fs_node top = {0};
 	char path[PATH_MAX], real[PATH_MAX];
 	bool is_top;
@@ -170,6 +170,7 @@ backup_notice(struct run *r)
 		rc = state_find(&r->src.fs, path, &top, &state);
 	}
 	is_top = strcmp(path, real) == 0;
+	nearest = state;
 	if (rc == 0 && r->earlier_len == 0)
 		outer_prefer(r, path, &top, &state);
 	if (rc == EBADMSG || rc == EUCLEAN) {
@@ -183,7 +184,7 @@ backup_notice(struct run *r)
 		copy_notice(&r->copy, &r->top.dir, r->src.text,
 			    "an error hides whether it is part of a backup, " UNVERIFIED);
 	}
-	if (rc == 0 && state.is_suspect)
+	if (rc == 0 && (state.is_suspect || nearest.is_suspect))
 		copy_notice(&r->copy, &r->top.dir, r->src.text,
 			    SUSPECT_TEXT ", so this copy may be wrong; check the files that were "
 					 "renamed or have hard links");
@@ -197,7 +198,8 @@ backup_notice(struct run *r)
 	if (rc == 0 || rc == EBADMSG) {
 		r->copy.skips_state = !is_literal && is_top;
 		r->copy.compare = r->copy.exact = r->copy.keeps_layout = true;
-		r->incomplete = rc != 0 || !state_is_complete(&state);
+		r->incomplete =
+		    rc != 0 || !state_is_complete(&state) || !state_is_complete(&nearest);
 	}
 	if (rc == EACCES && r->src.is_bucket && s3_is_copy(&r->top.dir.src))
 		copy_notice(

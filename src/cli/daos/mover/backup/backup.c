@@ -265,6 +265,12 @@ destination_claim(struct backup *b)
 	b->state.doubt = empty ? DOUBT_NONE : DOUBT_CONTENTS;
 	if (b->copy.dry)
 		return 0;
+	if (found != ENOENT)
+		copy_notice(
+		    &b->copy, &(struct copy_dir){.path = ""}, b->dst.text,
+		    "this backup gets a new id, so no run lists or destroys the snapshots of "
+		    "the former one; `daos container list-snaps` shows them, and --snap "
+		    "restores them");
 	if (empty && !b->dst.is_bucket) /* every new entry would inherit it */
 		b->dst.fs.ops->set_xattr(&b->dst_top, ACL_DEFAULT, NULL, 0);
 	return dst_fail(b, state_save(&b->dst_top, &b->state));
