@@ -4,7 +4,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests dataset_comes_in
-full_tests hidden_keys_on_minio resumed_from_other_state refused_state_is_told equal_inodes_stay_apart
+full_tests hidden_keys_on_minio resumed_from_other_state refused_state_is_told equal_inodes_stay_apart parts_read_one_state
 full_tests earlier_states earlier_states_on_minio bucket_is_full backup_after_disaster copy_in_parts gateway_as_source
 
 copy() { daos filesystem copy --src "$1" --dst "${@:2}"; }
@@ -217,4 +217,18 @@ equal_inodes_stay_apart() { # a later copy stores another file under the same in
 	copy staging/. s3://bucket/staged/
 	copy s3://bucket/staged unstaged
 	[ "$(cat unstaged/{a,b,c,d} | xargs)" = "one one two two" ]
+}
+
+parts_read_one_state() {
+	local day
+	mounted tank nightly
+	for day in 1 2; do
+		echo $day | tee nightly/{a..l} >/dev/null
+		backup nightly nightly.backup
+		[ $day = 2 ] || copy nightly.backup/. nightly.back --part 1/2
+	done
+	fails_with "1 of its parts have copied another state" copy nightly.backup/. nightly.back --part 2/2
+	copy nightly.backup/. nightly.back --part 1/2
+	equal nightly nightly.back
+	unmount "$work/nightly"
 }

@@ -387,9 +387,15 @@ copy_run(struct run *r)
 		copy_threads_far(r->cli, &r->copy);
 	r->copy.progress = progress_begin(r->cli, "copying", "files");
 	if (r->copy.part_nr > 1)
-		rc = share_copy(&r->copy, &r->top, r->part_idx, &r->parts_left_nr);
+		rc = share_copy(&r->copy, &r->top, r->part_idx, r->version ?: r->src.fs.epoch,
+				&r->parts_left_nr);
 	else if (r->top.only == NULL || !excludes_match(&r->copy.excludes, r->source.name, false))
 		rc = tree_copy(&r->copy, &r->top);
+	if (rc == ESTALE && r->copy.part_nr > 1)
+		return cli_fail(r->cli, -DER_BUSY,
+				"%s is a mix: %u of its parts have copied another state of %s; run "
+				"those again, or all with one --snap",
+				r->dst.text, r->parts_left_nr, r->src.text);
 	if (rc != 0)
 		return run_dst_fail(r, rc);
 	if (r->top.only == NULL)

@@ -334,7 +334,9 @@ int copy_part_parse(struct cli *cli, uint32_t *ret_idx, uint32_t *ret_nr);
 /* Does dst share a name with the first page of src? A part that is repeated after the copy is
  * complete finds no marker, and would make a second copy inside the first. */
 bool parts_have_copied(const struct fs_node *src, const struct fs_node *dst);
-/* tree_copy() of one share. The top lacks its attributes even when no part is left. */
-int share_copy(struct copy *c, struct copy_top *top, uint32_t idx, uint32_t *ret_left_nr);
+/* tree_copy() of one share. The top lacks its attributes even when no part is left. ESTALE:
+ * the parts that are left have copied another version of the source. */
+int share_copy(struct copy *c, struct copy_top *top, uint32_t idx, uint64_t version,
+	       uint32_t *ret_left_nr);
 
 #endif

@@ -25,6 +25,7 @@ struct run {
 	/* With --snap in a bucket: that backup, and the length of its top's path. */
 	struct backup_state earlier;
 	size_t earlier_len;
+	uint64_t version; /* a hash of the name of the backup that is the source, or 0 */
 	uint32_t part_idx, parts_left_nr;
 };
 

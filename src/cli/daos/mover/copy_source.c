@@ -192,8 +192,10 @@ backup_notice(struct run *r)
 	 * that. */
 	if (is_literal && rc != ETIMEDOUT && (rc != 0 || !snapshot_is_named(r, state.name)))
 		rc = ENOENT;
-	if (rc == 0)
+	if (rc == 0) {
 		manifest_take(r, &top, &state, real + strlen(path));
+		r->version = hash_bytes(state.name, strlen(state.name), 0);
+	}
 	fs_close(&top);
 	if (rc == 0 || rc == EBADMSG) {
 		r->copy.skips_state = !is_literal && is_top;

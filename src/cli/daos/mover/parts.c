@@ -1,13 +1,15 @@
 /*
  * daos filesystem copy --part. Each part copies its share of the files and leaves a mark in the
  * destination. The part that finds all marks gives the directories their attributes, because until
- * then other parts change their times, and need to write them.
+ * then other parts change their times, and need to write them. A mark holds the version of
+ * the source, so that parts of different backups or snapshots do not make one copy.
  */
+#include <endian.h>
 #include <errno.h>
 #include <stdlib.h>
 
 #include "cli/daos/daos_cmd.h"
-#include "cli/daos/mover/copy.h"
+#include "cli/daos/mover/backup/state.h"
 
 int
 copy_part_parse(struct cli *cli, uint32_t *ret_idx, uint32_t *ret_nr)
@@ -62,28 +64,37 @@ mark_remove(const struct copy *c, const struct fs_node *top, uint32_t idx)
 }
 
 static int
-mark_make(const struct copy *c, const struct fs_node *top, uint32_t idx)
+mark_make(const struct copy *c, const struct fs_node *top, uint32_t idx, uint64_t version)
 {
 	char name[TEMP_NAME_SIZE];
-	struct fs_node mark = {0};
-	int rc = top->fs->ops->create(top, mark_name(c, idx, name), S_IFREG, &mark);
 
-	fs_close(&mark);
-	return rc == EEXIST ? 0 : rc;
+	version = htole64(version);
+	return state_file_write(top, mark_name(c, idx, name),
+				(struct fs_range){.buf = &version, .len = sizeof(version)}, false);
 }
 
+/* ESTALE: all parts have run, but some on another version. */
 static int
-marks_count(const struct copy *c, const struct fs_node *top, uint32_t *left_nr)
+marks_count(const struct copy *c, const struct fs_node *top, uint64_t version, uint32_t *left_nr)
 {
-	for (uint32_t i = 0; i < c->part_nr; i++) {
-		char name[TEMP_NAME_SIZE];
-		int rc = top->fs->ops->stat(top, mark_name(c, i, name), &(struct stat){0});
+	uint32_t other_nr = 0;
 
-		if (rc != 0 && rc != ENOENT)
+	version = htole64(version);
+	for (uint32_t i = 0; i < c->part_nr; i++) {
+		struct fs_range mark = {0};
+		char name[TEMP_NAME_SIZE];
+		int rc = state_file_read(top, mark_name(c, i, name), sizeof(version), &mark);
+
+		if (rc == 0 && mark.len == sizeof(version) &&
+		    memcmp(mark.buf, &version, sizeof(version)) == 0)
+			--*left_nr;
+		else if (rc == 0 || rc == EBADMSG)
+			other_nr++;
+		free(mark.buf);
+		if (rc != 0 && rc != ENOENT && rc != EBADMSG)
 			return rc;
-		*left_nr -= rc == 0;
 	}
-	return 0;
+	return other_nr > 0 && other_nr == *left_nr ? ESTALE : 0;
 }
 
 static int
@@ -103,7 +114,8 @@ dirs_complete(struct copy *c, struct copy_top *top)
 }
 
 int
-share_copy(struct copy *c, struct copy_top *top, uint32_t idx, uint32_t *ret_left_nr)
+share_copy(struct copy *c, struct copy_top *top, uint32_t idx, uint64_t version,
+	   uint32_t *ret_left_nr)
 {
 	const struct fs_node *dst = &top->dir.dst;
 	bool shares[COPY_PARTS_MAX] = {0};
@@ -120,9 +132,9 @@ share_copy(struct copy *c, struct copy_top *top, uint32_t idx, uint32_t *ret_lef
 	c->parts = NULL;
 	if (rc != 0 || c->dry || c->failed_nr > 0)
 		return rc;
-	rc = mark_make(c, dst, idx);
+	rc = mark_make(c, dst, idx, version);
 	if (rc == 0)
-		rc = marks_count(c, dst, ret_left_nr);
+		rc = marks_count(c, dst, version, ret_left_nr);
 	if (rc != 0 || *ret_left_nr > 0)
 		return rc;
 	rc = dirs_complete(c, top);
