@@ -10,9 +10,11 @@
  */
 #include <ctype.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 #include <strings.h>
 
 #include "base/err.h"
@@ -579,6 +581,10 @@ cli_main(const struct cli_tool *tool, int argc, char **argv)
 		fprintf(stderr, "ERROR: %s: out of memory\n", tool->name);
 		return 1;
 	}
+	/* A socket or a file must not take the place of a closed standard descriptor. */
+	for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++)
+		if (fcntl(fd, F_GETFD) < 0)
+			open("/dev/null", O_RDWR);
 	cli->tool = tool;
 	cli->out = stdout;
 	rc = parse_line(cli, argc, argv);

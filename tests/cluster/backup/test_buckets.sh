@@ -196,7 +196,7 @@ refused_state_is_told() {
 	mounted tank sealed
 	mkdir sealed/dir
 	echo data >sealed/dir/file
-	backup sealed s3://bucket/backup
+	backup sealed s3://bucket/backup <&- >&- 2>&- # its notice must not go into a socket
 	unmount "$work/sealed"
 	eventually s3 bucket/sealed -X PUT -d ''
 	says "verifies no checksums" copy s3://bucket/backup/dir unsealed

@@ -10,8 +10,6 @@
 #include "cli/daos/daos_cmd.h"
 #include "cli/daos/mover/s3/s3.h"
 
-#define STATE_TEMP "state.new"
-
 enum { STATE_BYTES_MAX = 16 << 10, READ_TRIES = 20 };
 
 static json_t *
@@ -244,14 +242,15 @@ state_dir_open(const struct fs_node *top, const char *name, struct fs_node *ret)
 }
 
 static int
-file_replace(const struct fs_node *dir, const char *name, struct fs_range text, bool durable)
+file_replace(const struct fs_node *dir, const char *temp, const char *name, struct fs_range text,
+	     bool durable)
 {
 	const struct fs_ops *ops = dir->fs->ops;
 	struct fs_node file = {0};
-	int rc = ops->create(dir, STATE_TEMP, S_IFREG, &file), close_rc;
+	int rc = ops->create(dir, temp, S_IFREG, &file), close_rc;
 
-	if (rc == EEXIST && (rc = ops->unlink(dir, STATE_TEMP)) == 0)
-		rc = ops->create(dir, STATE_TEMP, S_IFREG, &file);
+	if (rc == EEXIST && (rc = ops->unlink(dir, temp)) == 0)
+		rc = ops->create(dir, temp, S_IFREG, &file);
 	if (rc == 0) {
 		ops->set_attr(&file, NULL, &(struct stat){.st_mode = S_IFREG | 0644}, FS_MODE);
 		rc = ops->write(&file, text);
@@ -260,7 +259,7 @@ file_replace(const struct fs_node *dir, const char *name, struct fs_range text, 
 		rc = ops->sync(&file);
 	close_rc = fs_close(&file);
 	if (rc == 0)
-		rc = close_rc != 0 ? close_rc : ops->rename(dir, STATE_TEMP, dir, name);
+		rc = close_rc != 0 ? close_rc : ops->rename(dir, temp, dir, name);
 	if (rc == 0 && durable && (rc = ops->sync(dir)) == EINVAL)
 		rc = 0; /* not every file system can sync a directory */
 	return rc;
@@ -268,10 +267,10 @@ file_replace(const struct fs_node *dir, const char *name, struct fs_range text, 
 
 /* A container makes the file durable at once. */
 static int
-file_put(const struct fs_node *dir, const char *name, struct fs_range bytes)
+file_put(const struct fs_node *dir, const char *temp, const char *name, struct fs_range bytes)
 {
 	struct fs_whole file = {
-	    .temp = STATE_TEMP,
+	    .temp = temp,
 	    .name = name,
 	    .st = {.st_mode = S_IFREG | 0644, .st_size = (off_t)bytes.len},
 	    .data = bytes.buf,
@@ -282,11 +281,14 @@ file_put(const struct fs_node *dir, const char *name, struct fs_range bytes)
 }
 
 int
-state_file_write(const struct fs_node *dir, const char *name, struct fs_range bytes, bool durable)
+state_file_write(const struct fs_node *dir, const char *temp, const char *name,
+		 struct fs_range bytes, bool durable)
 {
 	if (dir->fs->s3 != NULL)
 		return s3_put_bytes(dir, name, bytes);
-	return file_put(dir, name, bytes) == 0 ? 0 : file_replace(dir, name, bytes, durable);
+	return file_put(dir, temp, name, bytes) == 0
+		   ? 0
+		   : file_replace(dir, temp, name, bytes, durable);
 }
 
 int
@@ -300,7 +302,7 @@ state_save(const struct fs_node *top, const struct backup_state *s)
 		const struct fs_range all = {.buf = text, .len = strlen(text) + 1};
 
 		text[all.len - 1] = '\n';
-		rc = state_file_write(&dir, STATE_FILE, all, true);
+		rc = state_file_write(&dir, STATE_TEMP, STATE_FILE, all, true);
 	}
 	fs_close(&dir);
 	free(text);

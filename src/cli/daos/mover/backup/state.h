@@ -7,6 +7,7 @@
 #include "cli/daos/mover/copy.h"
 
 #define STATE_FILE "state.json"
+#define STATE_TEMP "state.new"
 
 enum { STATE_VERSION = 4 };
 enum { BACKUP_ID_SIZE = 13, BACKUP_PARTS_MAX = COPY_PARTS_MAX, BACKUP_KEEP_MAX = 1000 };
@@ -81,9 +82,9 @@ int state_save(const struct fs_node *top, const struct backup_state *s);
 /* Read a whole file. Free ret->buf in every case. EBADMSG: it is empty, too long, or no file. */
 int state_file_read(const struct fs_node *dir, const char *name, uint64_t max_bytes,
 		    struct fs_range *ret);
-/* Replace a file of dir atomically. */
-int state_file_write(const struct fs_node *dir, const char *name, struct fs_range bytes,
-		     bool durable);
+/* Replace a file of dir atomically, by way of the name temp. */
+int state_file_write(const struct fs_node *dir, const char *temp, const char *name,
+		     struct fs_range bytes, bool durable);
 /* Open a directory in BACKUP_DIR, or with name NULL that itself. Both are created if necessary. */
 int state_dir_open(const struct fs_node *top, const char *name, struct fs_node *ret);
 
