@@ -344,7 +344,22 @@ shared_with_6_0_0() { # the library of one release never uses the handles of the
 	fails_with root@c1 dmg pool upgrade tank
 	replace_client c1 "$prefix"
 	replace_client c2 "$prefix"
+	on c1 touch /srv/rp/locked
+	on c2 mkdir /srv/reader
+	on c2 dfuse -m /srv/reader --pool tank --cont rp --read-only
+	mkfifo go
+	on c2 flock -s /srv/reader/locked sh -c "echo >$work/go; read -r _ <$work/go" &
+	read -r _ <go
 	eventually dmg pool upgrade tank
+	keeps_writer_out() { # the next lock reaches the servers, and takes the older one along
+		on c2 flock -s /srv/reader/locked true
+		not on c1 flock -n -x /srv/rp/locked true
+	}
+	eventually keeps_writer_out
+	echo >go
+	wait $!
+	on c1 flock -w 30 -x /srv/rp/locked true
+	on c2 fusermount3 -u /srv/reader
 	fails_with "cannot use an upgraded pool" on c1 "$old/bin/dfuse" --replace /srv/rp
 }
 

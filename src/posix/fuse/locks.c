@@ -548,6 +548,7 @@ take_once(struct handle *h, const struct lock *wanted, struct refusal *r)
 	const struct lock *blocker;
 	struct locks *locks, next;
 	uint64_t session;
+	bool upgrades;
 	int rc = session_of(h->node->vol, &session);
 
 	*r = (struct refusal){.by = BY_SILENCE};
@@ -558,8 +559,11 @@ take_once(struct handle *h, const struct lock *wanted, struct refusal *r)
 		rc = locks_enter(h->node, &locks);
 	if (rc != 0)
 		return rc;
-	if (locks->nr == 0 && !locks->unstored)
+	/* Locks from before an upgrade of the pool are stored together with this one. */
+	upgrades = locks->nr > 0 && locks->session == 0 && session != 0;
+	if (upgrades || (locks->nr == 0 && !locks->unstored))
 		locks->session = session;
+	locks->unstored |= upgrades;
 	if (session != 0)
 		h->node->vol->saved->lock_session = session;
 	blocker = blocker_of(locks, wanted);
@@ -574,6 +578,10 @@ take_once(struct handle *h, const struct lock *wanted, struct refusal *r)
 		rc = EAGAIN;
 	} else if ((rc = locks_after(locks, *wanted, true, &next)) == 0) {
 		rc = locks_change(h, locks, &next, &wanted->range, &r->other);
+	}
+	if (upgrades && rc == EAGAIN) {
+		locks->session = 0;
+		locks->unstored = false;
 	}
 	locks_leave(h->node, locks);
 	if (rc == ESHUTDOWN)

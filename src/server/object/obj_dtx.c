@@ -470,6 +470,7 @@ keep_fence(struct obj_svc *svc, struct cont_shard *cont, const struct obj_head *
 void
 obj_keep_update_handle(struct rpc_in *in, void *arg)
 {
+	struct obj_frame *frame = in->priv;
 	struct obj_svc *svc = arg;
 	struct cont_shard *cont = NULL;
 	struct obj_scratch scratch;
@@ -484,7 +485,8 @@ obj_keep_update_handle(struct rpc_in *in, void *arg)
 	rc = obj_rw_decode(commits.rest, commits.rest_len, &scratch, &m);
 	obj_changes_only(in, &m.dkey);
 	/* The leader has checked what a reader may store. */
-	((struct obj_frame *)in->priv)->of_locks = rc == 0 && obj_locks_are_all(&m);
+	frame->of_locks = rc == 0 && obj_locks_are_all(&m);
+	frame->keeps_inode = frame->of_locks && m.iod_nr == 1;
 	if (rc == 0)
 		rc = keep_check(&m.head);
 	if (rc == 0)

@@ -17,6 +17,7 @@ struct obj_frame {
 	struct iovec late_reply; /* a copy, which is sent when share.debt is repaid */
 	bool remains;            /* a fetch from a lost group */
 	bool of_locks;           /* it changes only locks, which a reader may */
+	bool keeps_inode;        /* of those: it changes nothing that a mount caches */
 	bool exempt;             /* see obj_locks_exempt() */
 	struct cont_update update;
 	struct delegs_pass pass;

@@ -222,7 +222,8 @@ begin(struct obj_svc *svc, struct rpc_in *in, const struct obj_head *head, uint6
 	    !cont_cap_may_write(svc->conts, head->cap_id))
 		rc = obj_atime_admit(cont);
 	if (rc == 0 && of_object && in->opc != OPC_TX_PREPARE && in->opc != OPC_OBJ_DELEG)
-		rc = obj_delegs_admit(svc, in, cont, head, head->oid, (rights & CAP_WRITE) != 0);
+		rc = obj_delegs_admit(svc, in, cont, head, head->oid,
+				      (rights & CAP_WRITE) != 0 && !frame->keeps_inode);
 	if (rc == 0 && of_object && (rights & CAP_WRITE) != 0)
 		rc = obj_precedence_admit(svc, cont, head, head->oid, frame->dkey);
 	return entered(svc, head, now_ns, rc, cont, ret_cont);

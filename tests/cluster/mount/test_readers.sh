@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 default_tests reader_locks_hold
-full_tests reader_fences_nobody reader_locks_without_room open_file_outlives_restart open_file_outlives_its_home
+full_tests locks_leave_caches reader_fences_nobody reader_locks_without_room open_file_outlives_restart open_file_outlives_its_home
 
 setup() {
 	qs --ranks 3 --size 1GiB --no-copy
@@ -56,7 +56,11 @@ reader_locks_hold() {
 	exec 7<&-
 	wait $!
 	[ "$(xargs <got)" = "data more" ]
-	as_user flock -x "$home1/shared/g" true
+	as_user flock -x "$home1/shared/g" sh -c "echo >$work/go; read -r _ <$work/go" &
+	read -r _ <go
+	not flock -n -s owner/g true
+	echo >go
+	wait $!
 	as_user python3 - "$home1/shared/g" <<'P'
 import errno, fcntl, sys
 file = open(sys.argv[1])
@@ -72,6 +76,31 @@ P
 	unmount "$work/owner"
 	daos container check tank shared
 	daos filesystem check tank shared
+}
+
+locks_leave_caches() { # a lock of another node recalls no directory, and is still seen
+	local before
+	pair cached --properties=rd_fac:1
+	echo data >cached.w/f
+	exec 7<cached.r/f
+	flock -s 7 # the first lock changes the inode
+	exec 7<&-
+	is_cached() {
+		flock cached.w/f true
+		before=$(metric daos_target_requests_total fetch)
+		for _ in {1..50}; do test -s cached.r/f; done
+		[ $(($(metric daos_target_requests_total fetch) - before)) -lt 10 ]
+	}
+	eventually is_cached
+	python3 - <<'P'
+import fcntl, struct
+with open("cached.w/f", "r+") as writer, open("cached.r/f") as reader:
+    fcntl.lockf(writer, fcntl.LOCK_EX)
+    found = fcntl.fcntl(reader, fcntl.F_GETLK, struct.pack("hhqqi4x", fcntl.F_RDLCK, 0, 0, 0, 0))
+    assert struct.unpack_from("h", found)[0] == fcntl.F_WRLCK
+P
+	unmount "$work/cached.r"
+	unmount "$work/cached.w"
 }
 
 reader_fences_nobody() { # it waits for a silent writer, but not for a dead one

@@ -3,8 +3,8 @@
  *
  * The locks of a file are a value in its inode's entry, which the entry's leader changes
  * (server/object/locks). A lock names its holder's session. A client that meets the lock of a
- * silent session has that fenced, and then removes all of its locks. A read-only mount has only
- * shared locks, and waits until such a session has ended.
+ * silent session has that fenced, and then removes all of its locks. A read-only mount waits
+ * until such a session has ended.
  */
 #include <errno.h>
 #include <stdlib.h>
@@ -36,14 +36,12 @@ lock_of(const struct lock_record *r)
 static struct lock_record
 record_of(const struct dfs_range_lock *l, uint64_t client, const dfs_t *dfs)
 {
-	const bool exclusive = l->exclusive && dfs->amode != O_RDONLY;
-
 	return (struct lock_record){.session = htole64(client),
 				    .mount = htole64(dfs->id),
 				    .first = htole64(l->first),
 				    .last = htole64(l->last),
 				    .pid = htole32(l->pid),
-				    .flags = htole32((exclusive ? LOCK_F_EXCLUSIVE : 0) |
+				    .flags = htole32((l->exclusive ? LOCK_F_EXCLUSIVE : 0) |
 						     (l->is_flock ? LOCK_F_FLOCK : 0) |
 						     (l->closing ? LOCK_F_CLOSING : 0))};
 }

@@ -167,10 +167,11 @@ merge_locked(struct lock_call *c, const struct lock_record *own)
 	return 0;
 }
 
+/* As in Linux, an exclusive flock() needs only read access. */
 static bool
-is_exclusive(const struct lock_record *r)
+needs_write_access(const struct lock_record *r)
 {
-	return (le32toh(r->flags) & LOCK_F_EXCLUSIVE) != 0;
+	return (le32toh(r->flags) & (LOCK_F_EXCLUSIVE | LOCK_F_FLOCK)) == LOCK_F_EXCLUSIVE;
 }
 
 static int co_fn
@@ -187,7 +188,7 @@ own_receive(struct lock_call *c, struct lock_record *own)
 	for (uint32_t i = 0; rc == 0 && i < c->m.req.record_nr; i++)
 		if (!lock_same_holder(&own[i], &c->m.req.wanted))
 			rc = -DER_INVAL;
-		else if (c->of_reader && is_exclusive(&own[i]))
+		else if (c->of_reader && needs_write_access(&own[i]))
 			rc = -DER_NO_PERM;
 	return rc;
 }
@@ -216,7 +217,7 @@ merge(struct lock_call *c)
 	return rc;
 }
 
-/* A reader changes only its own locks, which are shared, and removes those of ended sessions. */
+/* A reader changes only its own locks, and removes those of ended sessions. */
 static int co_fn
 reader_check(struct lock_call *c)
 {
@@ -226,7 +227,7 @@ reader_check(struct lock_call *c)
 	int rc;
 
 	if ((pool_map_features(c->cont->pool->map) & FEAT_LEVEL_7) == 0 ||
-	    is_exclusive(&req->wanted))
+	    needs_write_access(&req->wanted))
 		return -DER_NO_PERM;
 	if (req->op == LOCK_OP_WAIT)
 		return 0;
@@ -247,6 +248,7 @@ call_begin(struct lock_call *c)
 		return rc;
 	obj_changes_only(c->in, &c->m.dkey);
 	((struct obj_frame *)c->in->priv)->of_locks = true;
+	((struct obj_frame *)c->in->priv)->keeps_inode = true; /* see lock_records_write() */
 	rc = (c->m.req.op == LOCK_OP_WAIT ? obj_begin_cont : obj_begin)(c->svc, c->in, &c->m.head,
 									CAP_WRITE, &c->cont);
 	if (rc != 0)

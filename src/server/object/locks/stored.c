@@ -226,6 +226,16 @@ sums_add(struct lock_call *c, struct obj_rw *m, struct value_sums *sums)
 	return 0;
 }
 
+/* No mount caches locks, but they cache the inode. That includes the mount that asks. */
+static int co_fn
+inode_recall(struct lock_call *c)
+{
+	struct obj_head head = c->m.head;
+
+	head.holder = 0;
+	return obj_delegs_admit(c->svc, c->in, c->cont, &head, head.oid, true);
+}
+
 int co_fn
 lock_records_write(struct lock_call *c, struct lock_record *records, uint32_t nr)
 {
@@ -253,6 +263,7 @@ lock_records_write(struct lock_call *c, struct lock_record *records, uint32_t nr
 	int rc = is_flagged(c) || both != NULL ? 0 : -DER_NOMEM;
 
 	if (both != NULL) {
+		rc = inode_recall(c);
 		inode_flag(c, both);
 		memcpy(both + sizeof(c->inode), records, bytes);
 		m.iod_nr = 2;
