@@ -300,6 +300,18 @@ parts_append(struct append *a)
 	return rc;
 }
 
+/* After a failure, the list shows the parts that were stored, as it shows the result of a fetch. */
+static void
+sgl_cut(d_sg_list_t *sgl, uint64_t bytes)
+{
+	for (sgl->sg_nr_out = 0; bytes > 0; sgl->sg_nr_out++) {
+		d_iov_t *iov = &sgl->sg_iovs[sgl->sg_nr_out];
+
+		iov->iov_len = MIN(iov->iov_len, bytes);
+		bytes -= iov->iov_len;
+	}
+}
+
 int
 dc_array_append(daos_handle_t oh, d_sg_list_t *sgl, int (*check)(daos_handle_t th, void *arg),
 		void *arg, daos_off_t *ret_off)
@@ -315,6 +327,8 @@ dc_array_append(daos_handle_t oh, d_sg_list_t *sgl, int (*check)(daos_handle_t t
 	rc = sgl_to_vec(sgl, false, a.bytes, &a.data);
 	if (rc == 0)
 		rc = parts_append(&a);
+	if (rc != 0)
+		sgl_cut(sgl, a.done);
 	sgl_vec_fini(&a.data);
 	array_hdl_put(a.array->client, oh);
 	return rc;

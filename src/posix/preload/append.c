@@ -126,6 +126,6 @@ append_io(const struct transfer *t, ssize_t *ret)
 	if (err == PASS && place == RWF_NOAPPEND && mount_met(dev_of(&stx)))
 		err = EOPNOTSUPP; /* the mount would append */
 	if (err != PASS)
-		*ret = err == 0 ? len : result_of(err);
+		*ret = err == 0 ? (ssize_t)a.bytes : result_of(err);
 	return err != PASS;
 }

@@ -59,6 +59,12 @@ vector_io(dfs_obj_t *obj, const struct iovec *iov, int iov_nr, off_t *off, bool 
 		err = libdfs.dfs_write(dfs, obj, &sgl, *off, NULL);
 	else
 		err = libdfs.dfs_read(dfs, obj, &sgl, *off, &bytes, NULL);
+	/* Only an append stores its first parts without the rest. */
+	if (write && (err == ENOSPC || err == EDQUOT) && sgl.sg_nr_out > 0) {
+		err = 0;
+		for (bytes = 0; sgl.sg_nr_out > 0;)
+			bytes += sgl.sg_iovs[--sgl.sg_nr_out].iov_len;
+	}
 	if (sgl.sg_iovs != few)
 		free(sgl.sg_iovs);
 	*inout_bytes = err == 0 ? bytes : 0;

@@ -300,7 +300,7 @@ file_write(struct file *f, int fd, const struct iovec *iov, int iov_nr, off_t at
 	if (err != 0 && reserves)
 		REAL(lseek)(fd, -len, SEEK_CUR);
 	else if (err == 0 && !reserves && at == AT_POSITION)
-		REAL(lseek)(fd, off + len, SEEK_SET);
+		REAL(lseek)(fd, off + (off_t)*bytes, SEEK_SET);
 	return err == 0 ? set_id_clear(f) : err;
 }
 

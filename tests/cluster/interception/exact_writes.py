@@ -45,6 +45,14 @@ def appends():
     assert os.pread(fd, 99, 0) == open(f"{there}/noappend", "rb").read() == b"01xy45z789!"
 
 
+def append_without_room():
+    """The result of a write that does not fit is what it has stored."""
+    fd, data = os.open(f"{here}/full", os.O_WRONLY | os.O_APPEND | os.O_CREAT), b"x" * (50 << 20)
+    assert 0 < os.writev(fd, [data] * 4) == os.lseek(fd, 0, os.SEEK_CUR) == os.stat(f"{there}/full").st_size < 4 * len(data)
+    os.close(fd)
+    os.unlink(f"{there}/full")
+
+
 def mapping():
     """The other node keeps changing the mapped file, so dfuse drops its pages during the reads."""
     size = 8 << 20

@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 default_tests library_unpolled library_driver_buffers
-full_tests library_appends library_reads_into_mapping library_lazy_children
+full_tests library_appends library_append_without_room library_reads_into_mapping library_lazy_children
 
 sources=$helpers/interception
 pil4dfs=$prefix/lib64/libpil4dfs.so ioil=$prefix/lib64/libioil.so
@@ -39,6 +39,20 @@ library_driver_buffers() {
 library_appends() {
 	with_second_mount appends LD_PRELOAD="$ioil"
 	with_second_mount appends LD_PRELOAD="$pil4dfs"
+}
+
+library_append_without_room() {
+	dmg pool create --scm-size=32MiB --nvme-size=128MiB --ranks=0 small
+	daos container create --type=POSIX small full
+	start-dfuse.sh -m "$work/full" --pool small --cont full
+	LD_PRELOAD=$ioil python3 -B "$sources/exact_writes.py" append_without_room full full
+	unmount "$work/full"
+	dmg pool destroy --recursive small
+	dmg pool create --scm-size=32MiB --nvme-size=128MiB --ranks=0 small
+	daos container create --type=POSIX small full
+	LD_PRELOAD=$pil4dfs D_IL_MOUNT_POINT=$work/none D_IL_POOL=small D_IL_CONTAINER=full \
+		python3 -B "$sources/exact_writes.py" append_without_room "$work/none" "$work/none"
+	dmg pool destroy --recursive small
 }
 
 library_reads_into_mapping() { with_second_mount mapping LD_PRELOAD="$ioil"; }
