@@ -358,6 +358,16 @@ il_handles() { # the uid alone gets no handle
 	as_user cmp -n 3M /dev/zero "$place/direct"
 	as_user rm "$place/direct"
 	unmount "$home1/guarded"
+
+	# A library may read the secret before a replacement of dfuse, and ask after it.
+	user_mount "$home1/replaced" il
+	as_user env LD_PRELOAD="$pil4dfs" strace -s 99 -o "$home1/calls" -e trace=getxattr,fgetxattr \
+		dd if=/dev/zero of="$home1/replaced/direct" bs=1M count=3 status=none
+	name=$(grep -om 1 'system.daos.pool [0-9a-f]*' "$home1/calls")
+	as_user dfuse --replace "$home1/replaced"
+	as_user getfattr -n "$name" "$home1/replaced" >/dev/null
+	as_user rm "$place/direct"
+	unmount "$home1/replaced"
 }
 il_read_only() { # a user whose ACL is r
 	need_users

@@ -98,7 +98,8 @@ segments_inherit(struct bypass *b)
 	if (pthread_mutex_lock(&b->state->alive) == EOWNERDEAD)
 		pthread_mutex_consistent(&b->state->alive);
 	b->state->unstored_nr = 0;
-	b->shared->secret = b->secret;
+	/* A request with the predecessor's secret may be waiting. */
+	b->shared->secret = b->secret = b->shared->secret ?: b->secret;
 	b->shared->generation++;
 	bypass_writes_init(b->shared);
 	for (uint32_t i = 0; i < IL_BUSY_NR; i++)
