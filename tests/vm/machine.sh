@@ -82,7 +82,7 @@ power_on() { # power_on DRIVE...
 	# -icount: the guest's clock counts its instructions, so a busy host causes no time-outs in it.
 	nice qemu-system-x86_64 -accel tcg -icount shift=2 -machine pc -cpu Nehalem -m 4G -nodefaults -nic none -display none -no-reboot \
 		-kernel "$image/vmlinux" -initrd "$scratch/initrd" \
-		-append 'console=ttyS0 quiet panic=-1 hostname=guest mitigations=off nowatchdog tsc=reliable no_timer_check cryptomgr.notests init_on_alloc=0' \
+		-append "console=ttyS0 quiet panic=-1 hostname=guest mitigations=off nowatchdog tsc=reliable no_timer_check cryptomgr.notests init_on_alloc=0 ${kernel_options:-}" \
 		-serial "file:$scratch/console" -serial "pipe:$scratch/shell" -monitor "pipe:$scratch/monitor" "${options[@]}" </dev/null &
 	echo $! >"$scratch/qemu.pid"
 	disown

@@ -1,9 +1,11 @@
 """Writers that are killed in a write of many chunks, while one engine may be behind the others.
 
 Every byte of a write that has returned must stay. A sole writer that extends a file leaves a beginning of its write, and nothing else.
+Beside other data a gap may stay, and dfuse must then log it.
 """
 import itertools
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -35,13 +37,28 @@ def runs(data):
     return " ".join(f"{sum(1 for _ in group)}*{chr(value)!r}" for value, group in itertools.groupby(data))
 
 
-def kill_one(site, mounts, random, name):
+def gap_check(log, name, data, first):
+    """Whether the data has a gap inside the killed write."""
+    gap, last = data.find(0, first), data.rfind(b"k")
+    if not 0 <= gap < last:
+        return False
+    with open(log) as file:
+        told = re.search(rf"killed while it wrote '{name}', and bytes (\d+) to (\d+) ", file.read())
+    if not told or int(told[1]) > gap or int(told[2]) < last:
+        raise Violation(f"{name} has a gap at {gap}, and data up to {last}; {log} says {told and told[0]}")
+    return True
+
+
+def kill_one(site, mounts, random, name, wants_gap=False):
+    """Whether a gap has stayed."""
     client = random.choice([client for client in site.clients if client.environment])
     company, first, length = random.choice(COMPANY), random.randrange(6 * MIB, 9 * MIB), random.randrange(6 * MIB, 14 * MIB)
     engine, delay = random.choice([None, *site.engines()]), random.random()
     path, other, reader = (f"{mount.path}/{name}" for mount in random.choices(mounts, k=3))
     marks = {"behind": first + length + 5, "inside": first + length - random.randrange(1, 3 * MIB)}
     object_class = random.choice(CLASSES)
+    if wants_gap:
+        company, object_class, engine = "behind", "SX", random.choice(site.engines())
     subprocess.run(["daos", "filesystem", "set-attr", "--path", path, "--oclass", object_class], check=True, stdout=subprocess.DEVNULL)
     if company == "preallocated":
         os.truncate(path, first + length)
@@ -63,8 +80,8 @@ def kill_one(site, mounts, random, name):
             os.kill(engine, signal.SIGCONT)
     returned = bool(job.communicate()[0])
     size = os.stat(reader).st_size
-    fd = os.open(reader, os.O_RDONLY | os.O_DIRECT)  # a read of a gap that stays would wait for 10 s
-    data = os.pread(fd, 32 * MIB if company == "none" or returned else first, 0)
+    fd = os.open(reader, os.O_RDONLY | os.O_DIRECT)  # a read of a gap would wait for 10 s if the killed write has made the end
+    data = os.pread(fd, 32 * MIB if company in ("none", "behind") or returned else first, 0)
     mark = os.pread(fd, 1, marks[company]) if company in marks else b""
     os.close(fd)
     os.unlink(path)
@@ -80,6 +97,7 @@ def kill_one(site, mounts, random, name):
         raise Violation(f"{client.name} was killed in a write of {length} bytes at {first} of {object_class}, "
                         f"with the company '{company}'; "
                         f"the size is {size}, the mark is {mark}, and the file begins with {runs(data)}")
+    return gap_check(os.path.dirname(path) + ".log", name, data, first)
 
 
 def killed_writers(site, histories, random):
@@ -90,8 +108,9 @@ def killed_writers(site, histories, random):
                    check=True, stdout=subprocess.DEVNULL)
     mounts = [site.mount(f"killed{n}", container) for n in range(2)]
     try:
-        for n in range(12):
-            kill_one(site, mounts, random, f"file{n}")
+        gaps = [kill_one(site, mounts, random, f"file{n}") for n in range(12)]
+        if not any(gaps) and not any(kill_one(site, mounts, random, f"gap{n}", wants_gap=True) for n in range(12)):
+            raise Violation("no kill has left a gap, so the log was not tested")
     finally:
         for mount in mounts:
             mount.stop()
