@@ -125,6 +125,41 @@ caller_may_run(pid_t tid, unsigned long *ret_user_ticks)
 	       sscanf(end, ") R %*d %*d %*d %*d %*d %*u %*u %*u %*u %*u %lu", ret_user_ticks) == 1;
 }
 
+/* In the /proc of an outer namespace, the thread's own id is the last one of NSpid. */
+static bool
+is_own_thread(const char *task, pid_t tid)
+{
+	char path[NAME_MAX + 32], line[256];
+	bool found = false;
+	FILE *f;
+
+	snprintf(path, sizeof(path), "/proc/self/task/%s/status", task);
+	f = fopen(path, "re");
+	if (f == NULL)
+		return false;
+	while (!found && fgets(line, sizeof(line), f) != NULL)
+		found = strncmp(line, "NSpid:\t", strlen("NSpid:\t")) == 0 &&
+			atoi(strrchr(line, '\t')) == tid;
+	fclose(f);
+	return found;
+}
+
+bool
+own_thread_may_run(const struct dfuse *d, pid_t tid)
+{
+	DIR *dir = d->sees_callers ? NULL : opendir("/proc/self/task");
+	const struct dirent *e;
+
+	if (dir != NULL) {
+		do
+			e = readdir(dir);
+		while (e != NULL && !is_own_thread(e->d_name, tid));
+		tid = e != NULL ? atoi(e->d_name) : 0;
+		closedir(dir);
+	}
+	return tid != 0 && caller_may_run(tid, &(unsigned long){0});
+}
+
 /* --- processes --- */
 
 enum { RELATIVE_NR = 256, INODE_LIST_NR = 64 };
@@ -280,28 +315,4 @@ caller_lock_call(pid_t tid)
 	if (number == SYS_fcntl)
 		return args[1] == F_OFD_SETLKW ? CALL_OF_DESCRIPTION : CALL_OF_PROCESS;
 	return number == SYSCALL_RUNNING ? CALL_RUNNING : CALL_UNKNOWN;
-}
-
-/* An entry has the thread, the second of the check, and the result. */
-enum caller_access
-caller_access(pid_t tid)
-{
-	static _Atomic uint64_t known[THREAD_SLOT_NR];
-	const uint64_t key = (uint64_t)tid << 32 | (uint32_t)(dfuse_now_ns() / SECOND_NS << 2);
-	const uint64_t entry = known[(uint32_t)tid % THREAD_SLOT_NR];
-	enum caller_access access = CALLER_HIDDEN;
-	unsigned long args[SYSCALL_ARG_NR];
-	char path[32], target;
-
-	if (tid == 0)
-		return CALLER_HIDDEN;
-	if ((entry & ~3ULL) == key)
-		return entry & 3;
-	snprintf(path, sizeof(path), "/proc/%d/exe", tid); /* it is guarded like the descriptors */
-	if (caller_syscall(tid, args) != SYSCALL_UNKNOWN)
-		access = CALLER_TRACED;
-	else if (readlink(path, &target, 1) >= 0)
-		access = CALLER_SEEN;
-	known[(uint32_t)tid % THREAD_SLOT_NR] = key | access;
-	return access;
 }

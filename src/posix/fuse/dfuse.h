@@ -314,6 +314,7 @@ struct handle {
 	_Atomic enum { HANDLE_KERNEL, HANDLE_LIBRARY, HANDLE_DISOWNED } user;
 	bool direct;          /* its reads and writes bypass the page cache */
 	_Atomic bool in_read; /* the kernel has prepared a read() since its last lock */
+	_Atomic bool opening; /* no program has it yet */
 	bool closing;         /* nobody may pin it any more */
 	bool delays;          /* it has created a file with write-behind */
 	pid_t opener;         /* the thread */
@@ -347,8 +348,9 @@ struct dfuse {
 	bool async_direct;  /* it sends asynchronous I/O in the background even without O_DIRECT */
 	bool expires_names; /* it can drop a name without dropping what is mounted there */
 	_Atomic bool told_of_appends;
-	bool sees_callers; /* the ids in requests are those of /proc */
-	dev_t device;      /* of the mount; 0: not known */
+	bool sees_callers;     /* the ids in requests are those of /proc */
+	dev_t device;          /* of the mount; 0: dfuse does not know where that is */
+	uint64_t alias_secret; /* see pages/alias.c */
 	struct server *server;
 	struct kernel_cache *kernel_cache;
 	pthread_mutex_t lock; /* of all below */
@@ -591,6 +593,8 @@ bool request_is_repeated(void);
 void request_replay(const struct fuse_in_header *in);
 /* The thread that has sent it; -1: one that dfuse cannot see. */
 pid_t request_tid(void);
+/* Is that a thread of dfuse? Only a mount that dfuse has made itself can tell. */
+bool request_is_own(void);
 /* What its answer lets the kernel keep (kernel_cache.h). */
 struct cache_entry **request_cache_entries(void);
 /* What session_admit() has found for the running request. NULL outside of one. */
@@ -635,6 +639,8 @@ bool caller_is_gone(pid_t tid);
 int caller_in_group(fuse_req_t req, gid_t gid);
 /* False if the thread is asleep or gone. Its time in user mode is set if that is known. */
 bool caller_may_run(pid_t tid, unsigned long *ret_user_ticks);
+/* The same for a thread of dfuse, by its id in dfuse's own PID namespace. */
+bool own_thread_may_run(const struct dfuse *d, pid_t tid);
 /* The process of a thread, and then its ancestors. Returns how many, or 0 if unknown. */
 uint32_t caller_lineage(pid_t tid, pid_t ret_pids[LINEAGE_MAX]);
 /* The inode numbers of the descriptors of a process, on any file system. They may be a second
@@ -647,10 +653,6 @@ enum { SYSCALL_UNKNOWN = -1, SYSCALL_RUNNING = -2 };
 long caller_syscall(pid_t tid, unsigned long ret_args[SYSCALL_ARG_NR]);
 /* Outside of jobs: the same, once the thread has begun to wait for its answer. */
 long caller_syscall_await(pid_t tid, unsigned long ret_args[SYSCALL_ARG_NR]);
-/* May dfuse read the descriptors of a thread, and its system call too? The answer may be a second
- * old. */
-enum caller_access { CALLER_HIDDEN, CALLER_SEEN, CALLER_TRACED };
-enum caller_access caller_access(pid_t tid);
 /* What a thread waits for that has sent a request for a lock. */
 enum lock_call { CALL_UNKNOWN, CALL_RUNNING, CALL_OF_PROCESS, CALL_OF_DESCRIPTION };
 enum lock_call caller_lock_call(pid_t tid);

@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include "client/dfs/stream/ahead.h"
@@ -12,6 +11,7 @@
 #include "posix/fuse/charge.h"
 #include "posix/fuse/kernel_cache.h"
 #include "posix/fuse/dfuse.h"
+#include "posix/fuse/pages/pages.h"
 #include "posix/fuse/snapshots/snapshots.h"
 #include "posix/fuse/start/start.h"
 #include "posix/fuse/takeover/takeover.h"
@@ -136,7 +136,6 @@ session_open(struct dfuse *d, char *err, size_t err_len)
 static int
 session_serve(struct dfuse *d, char *err, size_t err_len)
 {
-	struct statx st;
 	bool notifies;
 	int rc;
 
@@ -145,9 +144,7 @@ session_serve(struct dfuse *d, char *err, size_t err_len)
 			     "the mount");
 	if (!d->resuming)
 		keeper_appoint(d->keeper);
-	/* With this flag the kernel answers by itself. */
-	if (d->sees_callers && statx(AT_FDCWD, d->conf.mountpoint, AT_STATX_DONT_SYNC, 0, &st) == 0)
-		d->device = makedev(st.stx_dev_major, st.stx_dev_minor);
+	alias_init(d);
 	rc = notifier_start(d);
 	notifies = rc == 0;
 	if (rc == 0)

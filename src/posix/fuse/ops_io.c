@@ -285,11 +285,14 @@ op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 		dfs_release(obj);
 	if (rc == 0)
 		rc = handle_open(req, n, obj, fi, false);
+	if (rc == 0)
+		handle_of(fi)->opening = true;
 	if (rc == 0 && !truncates && (rc = open_pages(handle_of(fi), &state, fi)) != 0)
 		handle_release(handle_of(fi));
 	if (rc == 0) {
 		access_note(n->vol, n->obj, fi->flags);
 		handle_of(fi)->ready_ns = dfuse_now_ns();
+		handle_of(fi)->opening = false;
 		if (fuse_reply_open(req, fi) == -ENOENT)
 			handle_release(handle_of(fi));
 	} else {

@@ -155,6 +155,8 @@ op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 		fuse_reply_err(req, ENAMETOOLONG);
 	} else if (parent == FUSE_ROOT_ID && is_too_early(dfuse_of(req))) {
 		fuse_reply_err(req, ESTALE);
+	} else if (parent == FUSE_ROOT_ID && alias_lookup(req, name)) {
+		return;
 	} else if (dir->obj != NULL) {
 		if (!bypass_lookup(req, dir, name))
 			lookup_in(req, dir, name);

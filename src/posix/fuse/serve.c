@@ -19,6 +19,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+#include "base/compat.h"
 #include "base/sanitize.h"
 #include "client/dfs/delegation/helper/helper.h"
 #include "client/object/caller.h"
@@ -234,6 +235,12 @@ pid_t
 request_tid(void)
 {
 	return job_self()->in != NULL && job_self()->in->pid != 0 ? (pid_t)job_self()->in->pid : -1;
+}
+
+bool
+request_is_own(void)
+{
+	return job_self()->worker->d->device != 0 && tgkill(getpid(), request_tid(), 0) == 0;
 }
 
 struct cache_entry **

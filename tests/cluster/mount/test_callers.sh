@@ -2,7 +2,8 @@
 # Mounts whose dfuse cannot see its callers, because it has a PID namespace of its own, or may not trace them.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
-full_tests hidden_callers_succeed untraced_callers_are_safe hidden_callers_are_safe
+full_tests hidden_callers_succeed untraced_callers_are_safe hidden_callers_are_safe passed_mount_is_safe
+full_tests remedies_bring_the_cache_back hidden_caller_keeps_setgid
 full_tests hidden_caller_is_interrupted hidden_caller_is_fenced
 
 setup() { qs --ranks 1 --size 1GiB --no-copy; }
@@ -10,7 +11,7 @@ setup() { qs --ranks 1 --size 1GiB --no-copy; }
 mount_hidden() { # mount_hidden NAME [OPTION...]: sets $pid
 	unshare --pid --fork true || skip "this machine does not allow PID namespaces"
 	mkdir "$1"
-	unshare --pid --fork dfuse -f -m "$work/$1" --pool tank --cont home "${@:2}" &
+	unshare --pid --fork dfuse -f -m "$work/$1" --pool tank --cont "${container:-home}" "${@:2}" &
 	pid=$!
 	eventually mountpoint -q "$1"
 }
@@ -25,32 +26,85 @@ hidden_callers_succeed() {
 	wait "$pid"
 }
 
+mount_untraced() { # mount_untraced NAME [OPTION...]: sets $pid
+	[ -e untraced.so ] || gcc -shared -fPIC -o untraced.so "$helpers/programs/untraced.c"
+	mkdir "$1"
+	LD_PRELOAD=$work/untraced.so dfuse -f -m "$work/$1" --pool tank --cont "${container:-home}" "${@:2}" &
+	pid=$!
+	eventually mountpoint -q "$1"
+}
+mount_passed() { # mount_passed NAME [OPTION...]: as Apptainer does it; sets $pid
+	mkdir "$1"
+	{
+		mount -i -t fuse -o fd=7,rootmode=40000,user_id=0,group_id=0 "$1" "$1"
+		dfuse --pool tank --cont "${container:-home}" /dev/fd/7 -f "${@:2}" &
+	} 7<>/dev/fuse
+	pid=$!
+}
+mount_end() {
+	umount "$1"
+	wait "$pid"
+	rmdir "$1"
+}
 uninspected() { # uninspected MOUNT CASE...
 	local case
-	for case in "${@:2}" mapping_remedies shrunk_mapping claim_remedies; do
-		python3 "$helpers/programs/uninspected.py" "$case" "$work/$1" "$mnt"
+	for case in "${@:2}"; do python3 "$helpers/programs/uninspected.py" "$case" "$work/$1" "$mnt"; done
+}
+
+is_safe() { # is_safe SETTING [CASE...]: also tries each remedy of the manual, on this kernel and on one before 6.6
+	local case remedies=(mapping_remedies claim_remedies extension_remedy append_remedies follower_remedy)
+	"mount_$1" "$1"
+	[ "$1" = passed ] || uninspected "$1" driver_buffer
+	! kernel_is_at_least 6.6 || uninspected "$1" extensions
+	uninspected "$1" execution input_as_before shrunk_mapping size_after_truncation copies "${remedies[@]}" "${@:2}"
+	for case in appends mapping; do
+		mkdir "$mnt/$1.$case"
+		LD_PRELOAD=$prefix/lib64/libioil.so python3 -B "$helpers/interception/exact_writes.py" $case {"$work/$1","$mnt"}/"$1.$case"
+		rm -r "$mnt/$1.$case"
 	done
+	mount_end "$1"
+	DAOS_TEST_KERNEL=6.5 "mount_$1" "$1" --atomic-append
+	uninspected "$1" all_cache shrunk_mapping copies "${remedies[@]}" atomic_append_remedy "${@:2}"
+	mount_end "$1"
+	DAOS_TEST_KERNEL=6.5 "mount_$1" "$1" --disable-caching
+	uninspected "$1" copies size_after_truncation
+	mount_end "$1"
 }
-maps_direct_files() { kernel_is_at_least 6.6; }
-
-untraced_callers_are_safe() {
-	maps_direct_files || skip "before Linux 6.6, all descriptors that can read are cached"
-	gcc -shared -fPIC -o untraced.so "$helpers/programs/untraced.c"
-	LD_PRELOAD=$work/untraced.so start-dfuse.sh -m "$work/untraced" --pool tank --cont home
-	uninspected untraced untraced
-	unmount "$work/untraced"
+untraced_callers_are_safe() { is_safe untraced trimmed_mapping; }
+hidden_callers_are_safe() { is_safe hidden trimmed_mapping; }
+passed_mount_is_safe() {
+	is_safe passed
+	mount_passed buffers --driver-buffers
+	uninspected buffers driver_buffer
+	mount_end buffers
 }
 
-hidden_callers_are_safe() {
-	maps_direct_files || skip "before Linux 6.6, all descriptors that can read are cached"
+hidden_caller_keeps_setgid() {
 	need_users
 	mount_hidden pod --multi-user
-	uninspected pod hidden
 	install -d -m 2770 -o "$user1" -g 4242 pod/shared
 	setpriv --reuid "$user1" --regid "$user1" --groups 4242 setfacl -m u:4243:r pod/shared
 	test -g "$mnt/shared"
-	fusermount3 -u pod
-	wait "$pid"
+	mount_end pod
+}
+
+remedies_bring_the_cache_back() { # a site-wide mount, also where a runtime binds it; cache times
+	local program=(/usr/bin/python3 "$helpers/programs/uninspected.py" all_cache)
+	need_users
+	daos container create --type=POSIX tank inputs
+	for name in site other; do start-dfuse.sh -m "$work/$name" --pool tank --cont inputs --multi-user; done
+	chmod 777 site
+	as_user "${program[@]}" "$work/site" "$work/other"
+	mkdir bound
+	unshare --pid --fork --mount-proc sh -c 'mount --bind site bound && exec "$@"' - "${program[@]}" bound other
+	unmount "$work/site"
+	daos container set-attr tank inputs dfuse-attr-time:5m,dfuse-dentry-time:5m,dfuse-data-cache:on
+	for setting in untraced hidden passed; do
+		container=inputs "mount_$setting" timed
+		"${program[@]}" timed other
+		mount_end timed
+	done
+	unmount "$work/other"
 }
 
 hidden_caller_is_interrupted() { # only the one that gets a signal

@@ -51,12 +51,14 @@ concurrent_with_takeovers() {
 
 concurrent_with_hidden_callers() {
 	unshare --pid --fork true || skip "this machine does not allow PID namespaces"
-	check_concurrent hidden --calls=8000 --pid-namespace modes locked names contested
+	check_concurrent hidden --calls=12000 --rest=50 --pid-namespace records modes locked truncate rewrite emptied sendfile names contested
+	check_concurrent hidden_6_1 --calls=8000 --rest=0 --pid-namespace --kernel=6.1 locked truncate rewrite emptied
+	check_concurrent passed --calls=12000 --rest=50 --passed-mount modes locked truncate rewrite emptied sendfile
 }
 
 concurrent_with_remedies() { # the manual's options help also where dfuse knows nothing of its callers
 	unshare --pid --fork true || skip "this machine does not allow PID namespaces"
-	check_concurrent uncached --calls=9000 --rest=0 --pid-namespace --kernel=6.1 --dfuse-option=--disable-caching truncate rewrite emptied
+	check_concurrent uncached --calls=9000 --rest=0 --passed-mount --kernel=6.1 --dfuse-option=--disable-caching truncate rewrite emptied
 	check_concurrent parallel --calls=6000 --rest=100 --pid-namespace --dfuse-option=--parallel-writes records modes
 }
 

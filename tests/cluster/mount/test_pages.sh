@@ -7,7 +7,7 @@ default_tests dirty_last_byte lock_gives_size shared_last_page unaligned_write_i
 default_tests shrunk_beside_writers async_writes_beside_reader appends_on_older_kernel
 default_tests neighbours_share_a_page mappings_take_turns
 default_tests mapping_restores_old_bytes mapping_without_copies copy_into_mapping fstat_refreshes_the_size
-full_tests reader_mapping_follows turns_beside_dirty_pages rewritten_file_is_not_sparse
+full_tests reader_mapping_follows uncached_mapping_follows turns_beside_dirty_pages rewritten_file_is_not_sparse
 full_tests scattered_changes_beside_writer successor_keeps_dirty_pages punch_beside_mapping mapping_without_descriptor
 full_tests mapping_beyond_the_hashes writes_run_in_parallel delegation_decides_caching stalled_write lockers_after_truncation
 
@@ -36,6 +36,12 @@ turns_beside_dirty_pages() { pages; }
 rewritten_file_is_not_sparse() { pages; }
 copy_into_mapping() { pages; }
 fstat_refreshes_the_size() { pages; }
+
+uncached_mapping_follows() {
+	start-dfuse.sh -m "$work/uncached" --pool tank --cont home --disable-caching
+	mnt=$work/uncached pages
+	unmount "$work/uncached"
+}
 
 mapping_without_copies() {
 	mkdir logged
@@ -66,13 +72,15 @@ stalled_write() { # older kernels let every writer use the cache
 	unmount "$work/slow"
 }
 
-lockers_after_truncation() { # without the callers' descriptors, only a short read lowers the size
-	unshare --pid --fork true || skip "this machine does not allow PID namespaces"
-	mkdir hidden
-	unshare --pid --fork dfuse -f -m "$work/hidden" --pool tank --cont home &
-	eventually mountpoint -q hidden
-	mnt=$work/hidden pages
-	unmount "$work/hidden"
+lockers_after_truncation() { # on a mount that dfuse cannot reach, only a short read lowers the size
+	mkdir passed
+	{
+		mount -i -t fuse -o fd=7,rootmode=40000,user_id=0,group_id=0 passed passed
+		dfuse --pool tank --cont home /dev/fd/7 -f &
+	} 7<>/dev/fuse
+	mnt=$work/passed pages
+	umount passed
+	wait $!
 }
 
 async_writes_beside_reader() { # the writes can take all places that the kernel has for read-ahead

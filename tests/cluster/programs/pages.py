@@ -47,14 +47,15 @@ def lock_gives_size():
         fcntl.lockf(own, fcntl.LOCK_UN)
 
 
+def shows(mapping, byte):
+    give_up_at = time.monotonic() + 60
+    while mapping[:1] != byte and time.monotonic() < give_up_at:
+        time.sleep(0.1)
+    return mapping[:1] == byte
+
+
 def reader_mapping_follows():
     """A read-only mapping sees the first change of a quiet file at once, and all others by itself."""
-    def shows(mapping, byte):
-        give_up_at = time.monotonic() + 60
-        while mapping[:1] != byte and time.monotonic() < give_up_at:
-            time.sleep(0.1)
-        return mapping[:1] == byte
-
     for size in 300_000, 5000:
         path = Path(f"{there}.{size}")
         path.write_bytes(b"a" * size)
@@ -68,6 +69,20 @@ def reader_mapping_follows():
         assert mapping[:1] == b"b" or (size == 5000 and shows(mapping, b"b"))
         os.pwrite(other, b"c", 0)
         assert shows(mapping, b"c")
+
+
+def uncached_mapping_follows():
+    """So does one on a mount without delegations."""
+    for size in 300_000, 5000:
+        path = Path(f"{there}.{size}")
+        path.write_bytes(b"a" * size)
+        with open(f"{here}.{size}", "rb") as file:
+            mapping = mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ)
+        other = opened(path, os.O_WRONLY)
+        for byte in b"b", b"c":
+            assert mapping[:1] != byte
+            os.pwrite(other, byte, 0)
+            assert shows(mapping, byte)
 
 
 def write_records(rank):

@@ -36,15 +36,6 @@ is_output(struct node *n, int flags)
 	       conf->parallel_writes || file_state_known(n, 0).size == 0;
 }
 
-/* Only a caller's descriptor lowers the kernel's size for sure (lower.c), and only its system call
- * shows a read beside a cached write (eof_hole.c). */
-static bool
-caller_may_cache(const struct node *n, bool writes)
-{
-	return !others_may_write(n->vol) || caller_access(caller_id(n->vol->d, request_tid())) >=
-						(writes ? CALLER_TRACED : CALLER_SEEN);
-}
-
 bool
 opens_direct(struct node *n, int flags)
 {
@@ -62,6 +53,8 @@ opens_direct(struct node *n, int flags)
 		return false;
 	if (!d->direct_maps)
 		return writes && (flags & O_APPEND) != 0 && d->conf.atomic_append;
-	return (writes && is_output(n, flags)) || !is_quiet(n, writes) ||
-	       !caller_may_cache(n, writes);
+	/* eof_hole.c has to reach the file through the mount. */
+	if (writes && d->device == 0 && others_may_write(n->vol))
+		return true;
+	return (writes && is_output(n, flags)) || !is_quiet(n, writes);
 }

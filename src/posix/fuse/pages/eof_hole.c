@@ -6,24 +6,39 @@
  * long after the raise. It holds the lock of the inode all that time, so dfuse waits for this lock
  * and drops the pages again before it lets a program read them.
  */
+#include <fcntl.h>
 #include <sys/param.h>
 #include <sys/syscall.h>
-#include <sys/xattr.h>
 
 #include "posix/fuse/pages/pages.h"
 
 struct reader {
 	pid_t tid;
 	uint64_t ino;
+	fuse_ino_t id;
 	bool locks;
 };
+
+static bool
+may_be_in_write_locked(const struct opened *o)
+{
+	const struct list *pos;
+
+	list_for_each (pos, &o->handles) {
+		const struct handle *h = list_entry(pos, struct handle, link);
+
+		if (!h->direct && (h->flags & O_ACCMODE) != O_RDONLY && !h->opening)
+			return true;
+	}
+	return false;
+}
 
 void
 eof_hole_note_locked(struct node *n, uint64_t off, uint64_t end)
 {
 	struct opened *o = n->opened;
 
-	if (o->cached_writer_nr == 0)
+	if (o->cached_writer_nr == 0 || !may_be_in_write_locked(o))
 		return;
 	o->eof_hole_off = o->eof_hole_off < o->eof_hole_end ? MIN(o->eof_hole_off, off) : off;
 	o->eof_hole_end = MAX(o->eof_hole_end, end);
@@ -35,45 +50,30 @@ has_eof_hole_locked(const struct node *n)
 	return n->opened->eof_hole_off < MIN(n->opened->eof_hole_end, n->size.least);
 }
 
-/* Returns -1 for any other call. A seek holds the lock of the inode itself. */
-static int
-descriptor_of_read(pid_t tid)
-{
-	unsigned long args[SYSCALL_ARG_NR];
-
-	switch (caller_syscall_await(tid, args)) {
-	case SYS_read:
-	case SYS_readv:
-	case SYS_pread64:
-	case SYS_preadv:
-	case SYS_preadv2:
-		return (int)args[0];
-	default:
-		return -1;
-	}
-}
-
-/* The kernel takes the lock before it finds that no file can have this attribute. */
+/*
+ * A seek sends the same request as a read, but holds the lock itself. If the call is unknown, a
+ * seek therefore waits in vain. That would be frequent before Linux 6.6, where appenders use the
+ * cache too.
+ */
 static void
-inode_lock_await(const struct dfuse *d, void *data)
+writer_await(const struct dfuse *d, void *data)
 {
 	const struct reader *r = data;
-	int fd = r->locks ? descriptor_find(d, r->tid, r->ino) : descriptor_of_read(r->tid);
-	char path[48];
-	uint64_t ino;
+	unsigned long args[SYSCALL_ARG_NR];
+	const long call = r->locks ? SYS_flock : caller_syscall_await(r->tid, args);
 
-	if (fd < 0 || !caller_descriptor(r->tid, fd, &ino, &(off_t){0}) || ino != r->ino)
-		return;
-	snprintf(path, sizeof(path), "/proc/%d/fd/%d", r->tid, fd);
-	(void)removexattr(path, "system.dfuse");
+	if (call != SYS_lseek && (call >= 0 || d->direct_maps))
+		inode_lock_await(d, r->tid, r->ino, r->id);
 }
 
 int
 eof_hole_drop(struct node *n, bool for_lock)
 {
 	struct dfuse *d = n->vol->d;
-	struct reader r = {
-	    .tid = caller_id(d, request_tid()), .ino = node_ino(n), .locks = for_lock};
+	struct reader r = {.tid = caller_id(d, request_tid()),
+			   .ino = node_ino(n),
+			   .id = node_id(n),
+			   .locks = for_lock};
 	struct opened *o = n->opened;
 	uint64_t off, end, shrunk_ns;
 	bool has_cleared;
@@ -88,9 +88,8 @@ eof_hole_drop(struct node *n, bool for_lock)
 	if (off >= end)
 		return 0;
 	/* The holder of the lock may be waiting for absent servers. */
-	if (!has_cleared && r.tid != 0)
-		call_with_inode_lock(d, inode_lock_await, &r, sizeof(r),
-				     dfuse_now_ns() + SECOND_NS);
+	if (!has_cleared && d->device != 0)
+		call_with_inode_lock(d, writer_await, &r, sizeof(r), dfuse_now_ns() + SECOND_NS);
 	rc = pages_evict(n, (off_t)off, (off_t)(end - off));
 	node_lock(n);
 	if (rc == 0 && shrunk_ns == n->size.shrunk_ns)

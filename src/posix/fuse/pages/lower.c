@@ -2,16 +2,17 @@
  * Lowering the size that the kernel has of a file that another node has truncated.
  *
  * An answer with attributes does that, and the kernel does not say whether it has taken one. A
- * thread of dfuse therefore calls stat() on the caller's descriptor, until the kernel's cached size
- * is right. The kernel stores the size first, and then waits for the pages beyond it. A load of
- * those pages can thus hold back its answer until no reader will look at their zeros.
+ * thread of dfuse therefore calls stat() on the caller's descriptor, or else on the file's alias,
+ * until the kernel's cached size is right. The kernel stores the size first, and then waits for the
+ * pages beyond it. A load of those pages can thus hold back its answer until no reader will look at
+ * their zeros.
  */
 #include <dirent.h>
 #include <fcntl.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <sys/param.h>
 #include <sys/sysmacros.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include "base/compat.h"
@@ -27,12 +28,13 @@ enum {
 };
 
 struct probe {
-	pid_t tid;
+	pid_t tid;       /* 0: it uses the alias */
 	bool has_handle; /* without one, the thread probably has no descriptor of the file */
 	bool allowed;    /* dfuse may see the thread's descriptors */
 	int fd;          /* -1: not found */
 	long position;   /* in their directory, where the search goes on; 0: it has ended */
 	uint64_t ino, size;
+	fuse_ino_t id;
 };
 
 /* One stat() that asks dfuse. */
@@ -43,18 +45,33 @@ struct lowering {
 };
 
 static bool
-descriptor_stat(const struct dfuse *d, struct probe *p, int fd, int flags)
+path_stat(const struct dfuse *d, struct probe *p, const char *path, int flags)
 {
 	struct statx st;
+
+	if (statx(AT_FDCWD, path, flags, STATX_SIZE, &st) != 0)
+		return false;
+	p->size = st.stx_size;
+	return st.stx_ino == p->ino && makedev(st.stx_dev_major, st.stx_dev_minor) == d->device;
+}
+
+static bool
+alias_stat(const struct dfuse *d, struct probe *p, int flags)
+{
+	char path[PATH_MAX];
+
+	return alias_path(d, p->id, path) && path_stat(d, p, path, flags);
+}
+
+static bool
+descriptor_stat(const struct dfuse *d, struct probe *p, int fd, int flags)
+{
 	char path[48];
 	uint64_t ino;
 
 	snprintf(path, sizeof(path), "/proc/%d/fd/%d", p->tid, fd);
-	if (!caller_descriptor(p->tid, fd, &ino, &(off_t){0}) || ino != p->ino ||
-	    statx(AT_FDCWD, path, flags, STATX_SIZE, &st) != 0)
-		return false;
-	p->size = st.stx_size;
-	return st.stx_ino == ino && makedev(st.stx_dev_major, st.stx_dev_minor) == d->device;
+	return caller_descriptor(p->tid, fd, &ino, &(off_t){0}) && ino == p->ino &&
+	       path_stat(d, p, path, flags);
 }
 
 /* Try the descriptor that was found last, and then the first argument of the thread's call. */
@@ -99,15 +116,22 @@ cached_size_get(const struct dfuse *d, void *data)
 	closedir(dir);
 }
 
-int
-descriptor_find(const struct dfuse *d, pid_t tid, uint64_t ino)
+/* The kernel takes the lock before it finds that no file can have this attribute. */
+bool
+inode_lock_await(const struct dfuse *d, pid_t tid, uint64_t ino, fuse_ino_t id)
 {
-	struct probe p = {.tid = tid, .fd = -1, .ino = ino};
+	struct probe p = {.tid = tid, .fd = -1, .ino = ino, .id = id};
+	char path[PATH_MAX];
 
 	do
 		cached_size_get(d, &p);
 	while (p.position != 0);
-	return p.fd;
+	if (p.fd >= 0)
+		snprintf(path, sizeof(path), "/proc/%d/fd/%d", tid, p.fd);
+	else if (!alias_path(d, id, path) || !path_stat(d, &p, path, AT_STATX_DONT_SYNC))
+		return false;
+	(void)removexattr(path, "system.dfuse");
+	return true;
 }
 
 static struct probe
@@ -118,20 +142,43 @@ probe_of(const struct node *n, pid_t requester, bool has_handle)
 	return (struct probe){.tid = tid,
 			      .has_handle = has_handle,
 			      .fd = n->vol->d->found_fds[tid % THREAD_SLOT_NR],
-			      .ino = node_ino(n)};
+			      .ino = node_ino(n),
+			      .id = node_id(n)};
+}
+
+static void
+alias_size_get(const struct dfuse *d, void *data)
+{
+	struct probe *p = data;
+
+	p->allowed = alias_stat(d, p, AT_STATX_DONT_SYNC);
+}
+
+/* The walk of the path asks dfuse, and may wait for the lock of the top directory. */
+static bool
+alias_probe_run(struct node *n, struct probe *p)
+{
+	p->tid = 0;
+	p->allowed = false;
+	if (n->vol->d->device != 0)
+		call_with_inode_lock(n->vol->d, alias_size_get, p, sizeof(*p),
+				     dfuse_now_ns() + SECOND_NS);
+	return p->allowed;
 }
 
 /* A thread in execve() can hold up /proc while it waits for a page. */
 static bool
 probe_run(struct node *n, struct probe *p)
 {
+	if (p->tid == 0)
+		return alias_probe_run(n, p);
 	do
 		if (call_briefly(n->vol->d, cached_size_get, p, sizeof(*p)) != 0)
 			return false;
 	while (p->position != 0 && p->has_handle);
 	if (p->fd >= 0)
 		n->vol->d->found_fds[p->tid % THREAD_SLOT_NR] = p->fd;
-	return p->fd >= 0;
+	return p->allowed ? p->fd >= 0 : alias_probe_run(n, p);
 }
 
 static void
@@ -155,7 +202,10 @@ size_refresh(const struct dfuse *d, void *data)
 {
 	struct probe *p = data;
 
-	descriptor_stat(d, p, p->fd, AT_STATX_FORCE_SYNC);
+	if (p->tid != 0)
+		descriptor_stat(d, p, p->fd, AT_STATX_FORCE_SYNC);
+	else
+		alias_stat(d, p, AT_STATX_FORCE_SYNC);
 }
 
 static void
@@ -196,8 +246,8 @@ lower_once(struct node *n, const struct probe *p)
 	node_unlock(n);
 	for (uint64_t i = 1; rc == 0 && !done && o->lowered_ns < began_ns; i++)
 		rc = i < POLL_NR ? job_wait(&o->lowered_ns, i * POLL_NS) : EBUSY;
-	if (rc == 0 && !done)
-		rc = answer_await(n->vol->d, o->lowerer, o->lowered_ns);
+	for (uint64_t i = 1; rc == 0 && !done && own_thread_may_run(n->vol->d, o->lowerer); i++)
+		rc = i < POLL_NR ? job_wait(&o->lowered_ns, i * POLL_NS) : EBUSY;
 	if (!done)
 		l->done = NULL;
 	return rc == 0;
@@ -213,7 +263,7 @@ size_lower_answer(fuse_req_t req, struct node *n)
 	node_lock(n);
 	lowers = n->opened != NULL && n->opened->lowering_nr > 0;
 	node_unlock(n);
-	if (!lowers || tgkill(getpid(), request_tid(), 0) != 0 || node_open(n) != 0)
+	if (!lowers || !request_is_own() || node_open(n) != 0)
 		return false;
 	node_stat_known(n, &st);
 	node_lock(n);
@@ -276,7 +326,7 @@ lower_for_caller(struct node *n, struct probe *p, uint64_t size, bool is_news)
 	if (visible)
 		size_inherit(n, p, size);
 	if (is_news && p->allowed && (!visible || p->size > n->size.newest) && n->paged &&
-	    n->opened->cached_nr > 0) {
+	    n->opened->reader_nr > 0) {
 		notify_range(n, (off_t)n->size.newest, 0);
 		node_lock(n);
 		n->size.too_large = false; /* without a descriptor, the next read lowers it */
@@ -297,7 +347,8 @@ size_lower(struct node *n, const struct file_state *state, bool has_handle)
 	bool lowers = false, is_news = false;
 
 	node_lock(n);
-	if (n->opened != NULL && p.tid != 0 && (state->asked_ns != 0 || s->most != SIZE_UNKNOWN)) {
+	if (n->opened != NULL && n->vol->d->device != 0 &&
+	    (state->asked_ns != 0 || s->most != SIZE_UNKNOWN)) {
 		size_found_locked(n, state->size, state->asked_ns);
 		is_news = s->too_large;
 		if (has_handle)
@@ -322,14 +373,14 @@ size_lower(struct node *n, const struct file_state *state, bool has_handle)
 
 /* The thread of a raise has stored the size when it waits for a page. */
 static bool
-is_rising_locked(const struct opened *o)
+is_rising_locked(const struct dfuse *d, const struct opened *o)
 {
 	const struct list *pos;
 
 	list_for_each (pos, &o->raises) {
 		pid_t sender = list_entry(pos, const struct raise, link)->sender;
 
-		if (sender == 0 || caller_may_run(sender, &(unsigned long){0}))
+		if (sender == 0 || own_thread_may_run(d, sender))
 			return true;
 	}
 	return o->unanswered_nr > 0 || has_page_io_locked(o, PAGE_IO_CACHED);
@@ -345,7 +396,7 @@ rises_await_locked(struct node *n)
 	uint64_t wrote_ns;
 	pid_t writer;
 
-	for (uint64_t i = 1; rc == 0 && is_rising_locked(o); i++) {
+	for (uint64_t i = 1; rc == 0 && is_rising_locked(d, o); i++) {
 		node_unlock(n);
 		rc = i < POLL_NR ? job_wait(&rc, i * POLL_NS) : EBUSY;
 		node_lock(n);
@@ -383,7 +434,7 @@ probe_run_any(struct node *n, struct probe *p)
 		if (p->tid != 0 && probe_run(n, p))
 			return true;
 	}
-	return false;
+	return alias_probe_run(n, p);
 }
 
 int
@@ -392,7 +443,7 @@ size_lower_for_load_locked(struct node *n, uint64_t end, uint64_t asked_ns)
 	struct probe p = probe_of(n, request_tid(), true);
 	struct opened *o = n->opened;
 
-	for (int i = 0; n->vol->d->sees_callers && i < ATTEMPT_NR; i++) {
+	for (int i = 0; n->vol->d->device != 0 && i < ATTEMPT_NR; i++) {
 		uint64_t wrote_ns = o->wrote_ns;
 		int rc = rises_await_locked(n);
 		bool visible, lowered;
@@ -413,5 +464,5 @@ size_lower_for_load_locked(struct node *n, uint64_t end, uint64_t asked_ns)
 		if (lowered && wrote_ns == o->wrote_ns)
 			return has_grown_locked(n, end, asked_ns) ? EAGAIN : 0;
 	}
-	return n->vol->d->sees_callers ? EBUSY : ENOENT;
+	return n->vol->d->device != 0 ? EBUSY : ENOENT;
 }

@@ -6,7 +6,8 @@
  *
  * The kernel asks for nothing before it uses a mapped page, and does not say which files are
  * mapped. The pages of every file that is open only for reading therefore go when its delegation is
- * recalled. Without a delegation, dfuse polls the file.
+ * recalled. Without a delegation, dfuse polls the file. It leaves a writable mapping alone:
+ * the kernel would also drop the pages that a direct read or an adapter is filling.
  */
 #include <sys/param.h>
 
@@ -203,7 +204,9 @@ reader_poll(void *arg)
 		node_lock(n);
 		changed = n->data_ns == 0 || n->version != state.known.version;
 		node_unlock(n);
-		if (changed || generation != 0)
+		if (changed && !others_may_write(n->vol) && !pages_still_good(n))
+			pages_evict(n, 0, 0);
+		else if (changed || generation != 0)
 			pages_refresh(n, &state, FOR_MAPPING);
 	}
 	node_lock(n);
@@ -229,6 +232,16 @@ job_start_locked(void (*fn)(void *arg), struct node *n)
 
 /* A read() checks the pages too, and sets data_ns. */
 static void
+poll_if_due(struct node *n, struct round *r)
+{
+	struct opened *o = n->opened;
+
+	if (!r->of_recall && MAX(o->polled_ns, n->data_ns) < dfuse_now_ns() - POLL_MS * MS_NS &&
+	    r->poll_nr++ < POLLS_AT_ONCE && job_start_locked(reader_poll, n))
+		o->polled_ns = UINT64_MAX;
+}
+
+static void
 reader_maintain(struct node *n, struct round *r)
 {
 	const uint64_t generation = n->generation;
@@ -241,9 +254,8 @@ reader_maintain(struct node *n, struct round *r)
 			return;
 		o->ended_generation = generation;
 		n->vol->d->mapping_check_nr += job_start_locked(reader_recall, n);
-	} else if (MAX(o->polled_ns, n->data_ns) < dfuse_now_ns() - POLL_MS * MS_NS &&
-		   r->poll_nr++ < POLLS_AT_ONCE && job_start_locked(reader_poll, n)) {
-		o->polled_ns = UINT64_MAX;
+	} else {
+		poll_if_due(n, r);
 	}
 }
 
@@ -252,9 +264,12 @@ mapping_maintain(struct handle *h, void *round)
 {
 	struct node *n = h->node;
 	struct opened *o = n->opened;
+	const bool is_read = o->mapper_nr == 0 && o->reader_nr > 0 && n->paged;
 
-	if (o->mapper_nr == 0 && o->reader_nr > 0 && n->paged && others_may_write(n->vol))
+	if (is_read && others_may_write(n->vol))
 		reader_maintain(n, round);
+	else if (is_read && n->vol->d->conf.disable_caching && n->vol->dfs->epoch == 0)
+		poll_if_due(n, round);
 	else if (o->mapper_nr > 0 && o->mapped_generation != 0 &&
 		 o->mapped_generation != dfs_obj_cover(n->obj, false))
 		n->vol->d->mapping_check_nr += job_start_locked(mapping_check, n);

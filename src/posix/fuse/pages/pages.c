@@ -5,6 +5,7 @@
 #include "posix/fuse/pages/pages.h"
 
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "client/dfs/mount/resume.h"
 
@@ -107,12 +108,14 @@ is_left_to_answer_locked(const struct node *n, uint64_t size)
 }
 
 /* With the smaller size the kernel would clear the rest of the last page, which sendfile() may have
- * in its pipe. lower.c drops that page only for cached handles. */
+ * in its pipe. lower.c drops that page only for cached handles, and only if it reaches the mount.
+ */
 static bool
 must_cut_locked(const struct node *n)
 {
 	return n->size.too_large && n->paged && n->opened->reader_nr > 0 &&
-	       n->opened->cached_nr == 0;
+	       (n->opened->cached_nr == 0 ||
+		(n->vol->d->device == 0 && n->size.newest % getpagesize() != 0));
 }
 
 /* The version counts only once the pages are gone, because other requests rely on it at once. */

@@ -108,13 +108,23 @@ void zeroings_free(struct opened *o);
 /* Lower the kernel's size if the file has shrunk. Call before pages_refresh(). */
 void size_lower(struct node *n, const struct file_state *state, bool has_handle);
 /* Make sure, with the lock released, that the kernel's size is at most the end that a load has
- * found. EAGAIN: the file has grown. ENOENT: dfuse sees no descriptor. EBUSY: the kernel keeps its
- * size. */
+ * found. EAGAIN: the file has grown. ENOENT: dfuse cannot reach the file. EBUSY: the kernel keeps
+ * its size. */
 int size_lower_for_load_locked(struct node *n, uint64_t end, uint64_t asked_ns);
 /* Answer a request for attributes if one of those two has caused it. */
 bool size_lower_answer(fuse_req_t req, struct node *n);
-/* Return a descriptor that the thread has of this file, or -1. Do not call it in a job. */
-int descriptor_find(const struct dfuse *d, pid_t tid, uint64_t ino);
+/* For call_with_inode_lock(): wait until the present holder has released the lock of an open file.
+ * The thread may have a descriptor of it. False: dfuse cannot reach the file. */
+bool inode_lock_await(const struct dfuse *d, pid_t tid, uint64_t ino, fuse_ino_t id);
+
+/* --- alias.c --- */
+
+/* Set dfuse.device if dfuse can reach its mount. Call once the mount exists. */
+void alias_init(struct dfuse *d);
+/* Make the path by which a thread of dfuse reaches an open file. False: there is none. */
+bool alias_path(const struct dfuse *d, fuse_ino_t id, char path[PATH_MAX]);
+/* Answer a lookup in the top directory if it is for such a path. */
+bool alias_lookup(fuse_req_t req, const char *name);
 
 /* --- eof_hole.c --- */
 

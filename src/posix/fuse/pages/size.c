@@ -359,7 +359,15 @@ is_undisturbed_locked(const struct opened *o, const struct page_io *load)
 	       (uint64_t)load->off >= o->refused_off && (uint64_t)load->off < o->refused_end;
 }
 
-/* May a notification, or an answer with the old size, have come since the kernel sent this load? */
+/* Does dfuse lower the size neither before this handle's reads nor at its open? */
+static bool
+is_unchecked(const struct handle *h)
+{
+	return h->direct || h->node->vol->d->device == 0;
+}
+
+/* May a notification, or an answer with a larger size, have come since the kernel sent this load?
+ */
 static bool
 may_be_overtaken_locked(const struct handle *h)
 {
@@ -377,28 +385,31 @@ is_cut_off_locked(const struct handle *h, const struct page_io *load, uint64_t e
 {
 	const uint64_t shrunk_ns = h->node->size.shrunk_ns;
 
-	return h->direct && load->size <= (size_t)getpagesize() && end == (uint64_t)load->off &&
-	       shrunk_ns > h->ready_ns && dfuse_now_ns() < shrunk_ns + SECOND_NS;
+	return is_unchecked(h) && load->size <= (size_t)getpagesize() &&
+	       end == (uint64_t)load->off && shrunk_ns > h->ready_ns &&
+	       dfuse_now_ns() < shrunk_ns + SECOND_NS;
 }
 
 /*
  * Without the caller's descriptor, the short read itself has to lower the size. Beside writes,
  * dfuse knows only for a second attempt what has happened since the kernel asked. A page fault must
- * not fail, and may have zeros beyond the end. Through a direct handle it looks like sendfile(),
- * which must get none, so it fails if both its attempts meet a truncation.
+ * not fail, and may have zeros beyond the end. But it looks like sendfile(), which must get
+ * none, so it fails if both its attempts meet a truncation.
  */
 static int
 short_read_check_locked(struct handle *h, const struct page_io *load, uint64_t end, bool found,
 			bool *unsure)
 {
 	struct opened *o = h->node->opened;
-	const bool overtaken = h->direct && may_be_overtaken_locked(h);
+	const bool overtaken = is_unchecked(h) && may_be_overtaken_locked(h);
 	const bool must_succeed =
 	    (!h->in_read || h->holder.keeps) && load->size <= (size_t)getpagesize() && !overtaken;
 
 	*unsure |= (overtaken || is_being_written_locked(o)) && !is_undisturbed_locked(o, load);
 	if ((*unsure && !must_succeed) || is_cut_off_locked(h, load, end)) {
 		refusal_note_locked(o, load, found);
+		/* The answer before the next read() gets another chance to lower the size. */
+		h->node->size.too_large |= !h->direct && is_unchecked(h);
 		return EINTR;
 	}
 	if (!*unsure && o->drop_nr == 0)
@@ -445,6 +456,8 @@ size_check_read(struct handle *h, struct page_io *load, uint64_t end, uint64_t a
 			rc = 0;
 		if (rc == 0 && too_large) {
 			o->shrunk = true;
+			if (end > s->newest) /* it overtakes the loads of lower pages */
+				o->notified_ns = dfuse_now_ns();
 			load->setting = size_set_begin_locked(n);
 		}
 	}

@@ -23,9 +23,10 @@ struct zeroing {
 	pid_t tid;           /* has got the answer */
 	pid_t later_writer;  /* has begun a write after applied_ns */
 	bool harmless;
+	bool watched; /* its job still uses it */
 };
 
-/* Only a write ends the suspicion, because a writer can stand still for any time. */
+/* Only a write or a free lock ends the suspicion, because a writer can stand still for any time. */
 static void
 prune_locked(struct opened *o)
 {
@@ -36,7 +37,7 @@ prune_locked(struct opened *o)
 	list_for_each_safe (pos, next, &o->zeroings) {
 		struct zeroing *z = list_entry(pos, struct zeroing, link);
 
-		if (z->applied_ns == 0)
+		if (z->watched)
 			continue;
 		if (!z->harmless && ++nr <= APPLIED_MAX) {
 			last = z;
@@ -54,6 +55,20 @@ prune_locked(struct opened *o)
 	}
 }
 
+struct passage {
+	uint64_t ino;
+	fuse_ino_t id;
+	bool passed;
+};
+
+static void
+writer_await(const struct dfuse *d, void *data)
+{
+	struct passage *p = data;
+
+	p->passed = inode_lock_await(d, 0, p->ino, p->id);
+}
+
 /* The thread clears the page when it has applied the answer, and has got the page's lock. */
 static void
 watch(void *arg)
@@ -61,6 +76,7 @@ watch(void *arg)
 	struct zeroing *z = arg;
 	struct node *n = z->node;
 	struct dfuse *d = n->vol->d;
+	struct passage p = {.ino = node_ino(n), .id = node_id(n)};
 	uint64_t sent_ns = dfuse_now_ns();
 
 	answer_await(d, z->tid, sent_ns);
@@ -70,6 +86,12 @@ watch(void *arg)
 	answer_await(d, z->tid, sent_ns);
 	node_lock(n);
 	z->applied_ns = dfuse_now_ns();
+	node_unlock(n);
+	if (d->device != 0 && n->opened->cached_writer_nr > 0)
+		call_with_inode_lock(d, writer_await, &p, sizeof(p), z->applied_ns + SECOND_NS);
+	node_lock(n);
+	z->harmless |= p.passed;
+	z->watched = false;
 	node_unlock(n);
 	node_close(n);
 }
@@ -84,7 +106,7 @@ zeroing_begin_locked(struct node *n, uint64_t size)
 		free(z);
 		return;
 	}
-	*z = (struct zeroing){.node = n, .size = size, .tid = request_tid()};
+	*z = (struct zeroing){.node = n, .size = size, .tid = request_tid(), .watched = true};
 	list_push_back(&n->opened->zeroings, &z->link);
 	n->opened->handle_nr++;
 	n->refs++;
@@ -130,13 +152,15 @@ looks_zeroed(const struct zeroing *z, const char *data, uint64_t off, size_t len
 	return zeroed;
 }
 
-/* Callers in another PID namespace all look the same, so their sign counts only after a while. */
+/* Callers in another PID namespace all look the same, so their sign counts only after a while,
+ * and only if dfuse cannot take the lock. */
 static bool
 has_begun_later(const struct zeroing *z, pid_t tid)
 {
 	if (tid > 0)
 		return tid == z->tid || tid == z->later_writer;
-	return tid == z->later_writer && dfuse_now_ns() > z->applied_ns + SECOND_NS;
+	return z->node->vol->d->device == 0 && tid == z->later_writer &&
+	       dfuse_now_ns() > z->applied_ns + SECOND_NS;
 }
 
 /* An answer causes only one refusal, because the program may really be writing zeros. */

@@ -316,8 +316,18 @@ is_alone_on_node(const struct call *c)
 	return true;
 }
 
+static bool
+follows_interrupted_call(const struct call *c)
+{
+	for (const struct call *o = c; o-- > shared->calls;)
+		if (o->process == c->process)
+			return o->result == -EINTR;
+	return false;
+}
+
 /* The kernel takes no smaller size during a write through its cache, and dfuse cannot make it take
- * one for a hidden caller. dfuse then fails the request for a page rather than pass on zeros. */
+ * one on a mount that was passed to it. dfuse then fails the request for a page rather than pass on
+ * zeros. */
 static bool
 is_interrupted_by_truncation(const struct call *c)
 {
@@ -325,10 +335,11 @@ is_interrupted_by_truncation(const struct call *c)
 					     (c->off + c->result) % getpagesize() == 0);
 
 	ended = ended && getenv("MODEL_DIRECT") == NULL &&
-		(getenv("MODEL_HIDDEN") != NULL || meets_cached_write(c));
+		(getenv("MODEL_PASSED") != NULL || meets_cached_write(c));
 	for (int i = 1; ended && (c->kind == READ || c->kind == WRITE) && i < changes.nr; i++)
 		if (changes.at[i]->kind == TRUNCATE && changes.at[i]->began < c->returned &&
-		    (!is_due(changes.at[i], c) || !is_alone_on_node(c)))
+		    (!is_due(changes.at[i], c) || !is_alone_on_node(c) ||
+		     (getenv("MODEL_PASSED") != NULL && follows_interrupted_call(c))))
 			return true;
 	return false;
 }

@@ -13,11 +13,12 @@
 #   --libraries                one process on each node uses an interception library
 #   --replace, --crash         a takeover in every fourth round
 #   --pid-namespace            hide the callers from dfuse; not with takeovers
+#   --passed-mount             pass dfuse its mount, as Apptainer does; not with takeovers
 #   --dfuse-option=OPTION      for the nodes' mounts; may be repeated
 #   --keep-going               go on with a scenario after a round has failed
 set -euo pipefail
 usage() {
-	sed -n '2,17s/^# \{0,1\}//p' "$0" >&2
+	sed -n '2,18s/^# \{0,1\}//p' "$0" >&2
 	exit 2
 }
 [ $# -ge 5 ] || usage
@@ -35,7 +36,8 @@ for word in "${@:6}"; do
 	--kernel=6.1 | --kernel=5.14) kernel=${word#*=} ;;
 	--preempt) scheduler=(chrt --idle 0) ;;
 	--libraries) MODEL_LIBRARIES=$(dirname "$(command -v dfuse)")/../lib64 && export MODEL_LIBRARIES ;;
-	--pid-namespace) wrapper=(unshare --pid --fork) && export MODEL_HIDDEN=1 ;;
+	--pid-namespace) wrapper=(unshare --pid --fork) ;;
+	--passed-mount) wrapper=(passing) && export MODEL_PASSED=1 ;;
 	--dfuse-option=*) dfuse_options+=("${word#*=}") ;;
 	--*) usage ;;
 	*) scenarios+=("$word") ;;
@@ -64,6 +66,11 @@ replace() { on_node "$1" timeout 120 dfuse --replace "$scratch/$1"; }
 crash() { kill -KILL "$(dfuse_pids "$1" --oldest)" && await timeout 60 stat -f --printf '' "$scratch/$1"; }
 export -f dfuse_pids on_node await replace crash
 
+passing() { # passing dfuse -m DIR OPTION...: the name of the process is for dfuse_pids
+	exec 7<>/dev/fuse
+	mount -i -t fuse -o fd=7,rootmode=40000,user_id=0,group_id=0 passed "$3"
+	exec -a "${*:1:3}" dfuse /dev/fd/7 "${@:4}"
+}
 mount_start() { # mount_start NAME OPTION...
 	mkdir -p "$scratch/$1"
 	("${wrapper[@]}" dfuse -m "$scratch/$1" --pool "$pool" --cont "$container" --foreground "${@:2}" >"$scratch/$1.log" 2>&1 &)

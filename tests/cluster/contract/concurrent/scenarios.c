@@ -340,8 +340,8 @@ locked_change(struct process *p)
 		struct call *c;
 		long position;
 
-		/* dfuse lowers the size at a lock through the caller's descriptor. */
-		if (shared->round.shrunk && getenv("MODEL_HIDDEN") != NULL)
+		/* To lower the size at a lock, dfuse has to reach its own mount. */
+		if (shared->round.shrunk && getenv("MODEL_PASSED") != NULL)
 			file_size(p);
 		c = file_append(p, size, len);
 		position = lseek(p->fd, 0, SEEK_CUR);
