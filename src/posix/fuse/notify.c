@@ -31,6 +31,16 @@ struct call {
 	max_align_t data[];
 };
 
+static _Atomic uint32_t sending_nr;
+static _Atomic bool halted;
+
+bool
+notifiers_halt(void)
+{
+	halted = true;
+	return sending_nr > 0;
+}
+
 static void *
 notifier_run(void *arg)
 {
@@ -52,7 +62,11 @@ notifier_run(void *arg)
 		pthread_mutex_unlock(&t->lock);
 		if (notice == NULL)
 			return NULL;
+		sending_nr++;
+		while (halted)
+			pause();
 		notice->send(t->d, notice);
+		sending_nr--;
 		pthread_mutex_lock(&t->lock);
 		t->unsent_nr--;
 		if (notice->wait != NULL) {

@@ -34,6 +34,8 @@ int notifier_start(struct dfuse *d);
 /* Stop the threads that send notifications. Call after the unmount, which ends a notification that
  * waits. */
 void notifier_stop(struct dfuse *d);
+/* For a signal handler: begin no further notification. Returns whether one is under way. */
+bool notifiers_halt(void);
 /* Takes a notice from malloc() and frees it. */
 void notify(struct dfuse *d, struct notice *notice);
 /* In a job: queue a notification, and wait until it is sent. False: the time is over, and it is

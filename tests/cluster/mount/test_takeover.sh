@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 default_tests takeover_locks takeover_libraries
-full_tests takeover_open_files
+full_tests takeover_open_files takeover_after_core_dump
 full_tests takeover_once takeover_late takeover_losses takeover_fails takeover_volumes takeover_old_kernel takeover_programs
 
 mount_at() { # mount_at NAME [OPTION...]: a new container at $m
@@ -42,6 +42,35 @@ locks_survive() { # locks_survive CONTAINER: $m is its mount
 	[ "$(cat waited)" = last ]
 	flock "$other/locked" true
 	unmount "$other"
+}
+
+takeover_after_core_dump() { # a thread of dfuse waits for a page, whose load waits for the servers
+	local pid
+	mount_at dumped
+	head -c 1M /dev/urandom >"$m/file"
+	pid=$(server)
+	mkfifo dumped.go
+	python3 -c 'import fcntl, mmap, os, sys, time
+fd = os.open(sys.argv[1], os.O_RDWR)
+fcntl.flock(fd, fcntl.LOCK_EX)
+mapping = mmap.mmap(fd, 0)
+open("dumped.ready", "w").close()
+open("dumped.go").read()
+if (child := os.fork()) == 0:
+    os._exit(mapping[0] & 0)
+while "State:\tD" not in open(f"/proc/{child}/status").read():
+    time.sleep(0.05)
+fcntl.flock(fd, fcntl.LOCK_UN)' "$m/file" &
+	eventually test -e dumped.ready
+	signal_engines STOP
+	: >dumped.go
+	eventually grep -qs '^State:.D' /proc/"$pid"/task/*/status
+	kill -ABRT "$pid"
+	signal_engines CONT
+	eventually not test -e "/proc/$pid/exe"
+	wait $! || true # its lock has ended with dfuse
+	[ "$(wc -c <"$m/file")" = $((1 << 20)) ]
+	unmount "$m"
 }
 
 takeover_locks() { # a replacement keeps the process id, locks and their waiters; the last dfuse closes the container

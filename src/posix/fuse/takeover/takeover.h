@@ -64,6 +64,11 @@ int create_once(struct node *dir, const char *name, struct dfs_new *what, dfs_ob
 int link_once(struct node *n, struct node *dir, const char *name);
 int append_once(struct handle *h, d_sg_list_t *sgl, daos_off_t *ret_off);
 
+/* --- crash.c --- */
+
+/* Keep a core dump from hanging. Call before the keeper and the threads start. */
+void crashes_watch(const struct dfuse_conf *conf);
+
 /* --- keeper.c --- */
 
 /* Create the state, or attach it and set conf->role. Call it first in main(). Returns 0, or 1 after
