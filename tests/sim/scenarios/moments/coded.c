@@ -485,15 +485,15 @@ scene_parity_outdated(uint64_t seed)
 }
 
 /* Both parity members miss a write of the full stripe, and a data member is lost. The second one
- * resyncs from the first, and must also keep the parity of a snapshot from before that write. */
-void
-scene_snapshot_parity(uint64_t seed)
+ * resyncs from the first, and must also keep the parity of a snapshot from before that write.
+ * It is down at the loss. Otherwise it would empty its shard, and compute that parity anew. */
+static void
+snapshot_parity(uint64_t seed, uint32_t partial_nr)
 {
 	static const daos_oclass_id_t classes[] = {OC_EC_2P2G1};
 	struct stage *s = stage_open(seed, 5, 2, classes, 1, 1);
-	const uint32_t partial_nr = seed % 2 == 0 ? 100 : 0;
 	daos_handle_t coh = s->sc.clients[0].coh, th;
-	uint32_t nodes[SC_ENGINES_MAX];
+	uint32_t nodes[SC_ENGINES_MAX], lost;
 	daos_epoch_t epoch;
 	daos_key_t dkey;
 
@@ -513,14 +513,16 @@ scene_snapshot_parity(uint64_t seed)
 	write_cells(s, 2 * CELL_REC, 2);
 	sim_run_for(s->sc.sim, 10 * SC_SEC);
 	sim_net_lose_if(s->sc.sn, catches_up, NULL);
-	for (uint32_t i = 0; i < 2; i++)
-		sc_start(&s->sc, nodes[i]);
-	SC_CHECK(sc_wait_joined(&s->sc, 60 * SC_SEC));
-	sc_crash(&s->sc, nodes[2 + seed / 2 % 2]);
-	sc_wipe(&s->sc, nodes[2 + seed / 2 % 2]);
+	sc_start(&s->sc, nodes[1]);
+	sim_run_for(s->sc.sim, 3 * SC_SEC);
+	lost = nodes[2 + seed % 2];
+	sc_crash(&s->sc, lost);
+	sc_wipe(&s->sc, lost);
 	sim_run_for(s->sc.sim, 10 * SC_SEC);
-	s->sc.nodes[nodes[2 + seed / 2 % 2]].replace = true;
-	sc_start(&s->sc, nodes[2 + seed / 2 % 2]);
+	s->sc.nodes[lost].replace = true;
+	sc_start(&s->sc, lost);
+	sim_run_for(s->sc.sim, 10 * SC_SEC);
+	sc_start(&s->sc, nodes[0]);
 	SC_CHECK(sc_wait_joined(&s->sc, 60 * SC_SEC));
 	sim_net_lose_if(s->sc.sn, NULL, NULL);
 	SC_CHECK(sc_wait_whole(&s->sc, "tank", 120 * SC_SEC));
@@ -542,4 +544,11 @@ scene_snapshot_parity(uint64_t seed)
 	}
 	SC_RC(daos_tx_close(th, NULL));
 	stage_close(s);
+}
+
+void
+scene_snapshot_parity(uint64_t seed)
+{
+	snapshot_parity(seed, 0);
+	snapshot_parity(seed, 100);
 }
