@@ -20,6 +20,7 @@
 
 #include "base/crc.h"
 #include "base/err.h"
+#include "base/invariant.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "proto/feature.h"
@@ -141,6 +142,8 @@ release_all(struct ec_bound *b, const struct ec_key *key, uint64_t stripe, uint6
 	uint32_t nr;
 	int rc = ec_needed(&b->g, key, stripe, epoch, &needed, &nr);
 
+	/* Nothing is released while a member may need the old parity. */
+	INVARIANT(b->away == 0 && !b->moves);
 	if (rc != 0)
 		return;
 	for (uint32_t m = 0; m < b->g.l.k; m++)
@@ -255,6 +258,7 @@ fold_commit(struct dtx_change *c, uint64_t epoch)
 	struct vos_update *up = x->up;
 	int rc;
 
+	INVARIANT(epoch == x->f.epoch + 1); /* the cells were read and pinned for this epoch */
 	x->up = NULL;
 	vos_update_set_epoch(up, epoch);
 	rc = vos_update_end(up);
@@ -269,6 +273,9 @@ fold_stripe(struct ec_bound *b, const struct ec_key *key, uint64_t stripe, bool 
 	uint64_t epoch;
 	int rc;
 
+	/* All members take part, of which one may be resyncing and have copied this dkey. */
+	INVARIANT(ec_is_parity(&b->g.l, b->g.me) && b->away == 0 && !b->moves);
+	INVARIANT(__builtin_popcount(b->copied) <= 1 && (b->copied == 0 || b->g.older_to == 0));
 	if (x == NULL)
 		return -DER_NOMEM;
 	x->b = b;

@@ -32,6 +32,7 @@
 #include <string.h>
 
 #include "base/code_probe.h"
+#include "base/invariant.h"
 #include "server/cont/cont_snaps.h"
 #include "server/ec/ec_internal.h"
 #include "server/dtx/move.h"
@@ -180,6 +181,7 @@ enter(const struct cell *c, const uint8_t *data, bool lost)
 	daos_iod_t iod = c->io->iods[0];
 	struct vos_io io = *c->io;
 
+	INVARIANT(ec_extents_count(c->extents, recx) == recx.rx_nr); /* no zeros for a hole */
 	iod.iod_nr = 1;
 	iod.iod_recxs = &recx;
 	io.iods = &iod;

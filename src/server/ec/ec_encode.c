@@ -10,6 +10,7 @@
 
 #include <sys/param.h>
 
+#include "base/invariant.h"
 #include "proto/object/ec_proto.h"
 #include "proto/opcodes.h"
 #include "server/cont/cont_pins.h"
@@ -276,6 +277,9 @@ parity_write(const struct stripe *s, const struct ec_fold *f)
 	uint32_t nr;
 	int rc;
 
+	/* The parity covers the version that it replaces, and all data members have given cells. */
+	INVARIANT(f->epoch >= s->io->epoch && f->epoch > s->parity.epoch);
+	INVARIANT((s->b.away & ((1u << s->b.g.l.k) - 1)) == 0);
 	io.epoch = f->epoch;
 	io.op_nr = EC_OP_ALONE;
 	io.gives_back |= s->parity.recx.rx_nr + s->replica_rec >= f->recxs[0].rx_nr &&

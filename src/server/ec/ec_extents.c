@@ -15,6 +15,7 @@
 
 #include <daos_errno.h>
 
+#include "base/invariant.h"
 #include "base/mem.h"
 
 static uint64_t
@@ -41,6 +42,9 @@ ec_extents_add(struct ec_extents *e, const struct ec_layout *l, daos_recx_t recx
 {
 	uint64_t reach = MIN(recx.rx_idx % l->cell_rec + recx.rx_nr, l->cell_rec);
 
+	INVARIANT(recx.rx_nr > 0 && (e->nr == 0 || end_of(&e->v[e->nr - 1]) <= recx.rx_idx));
+	INVARIANT(ec_stripe_of(l, end_of(&recx) - 1) ==
+		  ec_stripe_of(l, e->nr > 0 ? e->v[0].rx_idx : recx.rx_idx));
 	if (e->nr > 0 && end_of(&e->v[e->nr - 1]) == recx.rx_idx) {
 		e->v[e->nr - 1].rx_nr += recx.rx_nr;
 	} else {

@@ -15,6 +15,7 @@
 
 #include <sys/param.h>
 
+#include "base/invariant.h"
 #include "store/vos/vos_reserve.h"
 
 enum {
@@ -272,6 +273,24 @@ punch_add(struct ec_fold *f, daos_recx_t recx)
 	f->recxs[f->data_nr + f->punch_nr++] = recx;
 }
 
+static bool
+holes_are_zeros(const struct ec_layout *l, const struct ec_extents *records, const struct cells *c,
+		uint64_t stripe)
+{
+	for (uint32_t m = 0; m < l->k; m++) {
+		daos_recx_t left = {ec_cell_recx(l, stripe, m).rx_idx, c->width}, gap;
+
+		while (ec_extents_next_gap(records, &left, &gap)) {
+			const uint8_t *hole = record_at(l, c, gap.rx_idx);
+
+			if (hole[0] != 0 ||
+			    memcmp(hole, hole + 1, gap.rx_nr * c->rec_size - 1) != 0)
+				return false;
+		}
+	}
+	return true;
+}
+
 static int
 fold_encode(const struct ec_group *g, const struct plan *p, const struct cells *c,
 	    struct ec_fold *f)
@@ -280,6 +299,9 @@ fold_encode(const struct ec_group *g, const struct plan *p, const struct cells *
 	const uint8_t *data[EC_DATA_MAX];
 	uint8_t *parity[EC_PARITY_MAX];
 
+	/* The parity encodes the listed records, and zeros for all others. */
+	INVARIANT(c->width == p->now.parity.rx_nr && p->now.nr > 0 && p->now.nr <= EC_EXTENTS_MAX);
+	INVARIANT(holes_are_zeros(&g->l, &p->now, c, f->stripe));
 	f->data_bytes = c->width * f->rec_size;
 	f->data = mem_alloc(g->l.p * f->data_bytes);
 	f->recxs = mem_calloc(3 + p->now.nr, sizeof(*f->recxs));
@@ -318,6 +340,8 @@ unfold_encode(const struct ec_group *g, const struct plan *p, const struct cells
 			f->recxs[f->data_nr++] = recx;
 		}
 	}
+	/* Every record that only the parity had becomes a replica. */
+	INVARIANT(f->data_bytes == (p->now.rec_nr - p->replica_rec) * f->rec_size);
 	punch_add(f, ec_parity_recx(&g->l, f->stripe));
 	/* This includes the holes that only the old list knew. A rebuilt data member needs them to
 	 * hide what snapshots keep there. */
@@ -608,6 +632,7 @@ ec_needed(const struct ec_group *g, const struct ec_key *key, uint64_t stripe, u
 		rc = ec_since(g, key, &recx, 0, keep[i], 1, true, &part, &part_nr);
 		if (rc != 0)
 			break;
+		INVARIANT(part_nr == 0 || part[0].epoch <= keep[i]); /* the snapshot's parity */
 		if (part_nr == 1 && !part[0].hole && (nr == 0 || needed[nr - 1] != part[0].epoch))
 			needed[nr++] = part[0].epoch;
 		free(part);

@@ -15,6 +15,8 @@
 #define LOG_FACILITY "ec"
 #include "server/ec/ec_internal.h"
 
+#include "base/invariant.h"
+
 enum { ROUNDS_MAX = 16, IGNORE_MAX = 64 };
 
 /* --- looking at the own shard --------------------------------------------------------------- */
@@ -93,6 +95,9 @@ ec_state_get(const struct ec_group *g, const struct ec_key *key, const daos_recx
 		rc = extents_own(g, key, ec_stripe_of(&g->l, recx->rx_idx), st.parity, &st.extents);
 	if (rc == 0)
 		rc = ec_since(g, key, recx, st.parity, epoch, 0, strict, &st.part, &st.nr);
+	/* Only later writes overlay the parity. The hole of its own epoch is no user's punch. */
+	for (uint32_t i = 0; invariants_are_checked() && rc == 0 && i < st.nr; i++)
+		INVARIANT(st.part[i].epoch > st.parity && st.part[i].epoch <= epoch);
 	if (rc == 0)
 		*ret_st = st;
 	else
@@ -278,6 +283,7 @@ gather_once(struct ec_gather *x, uint32_t want, uint8_t *const *cells)
 	if (ask == 0)
 		ask = pick(x, have, all & ~(x->lost | have));
 	while (ask != 0 && (want & ~have) != 0) {
+		INVARIANT((ask & (x->lost | empty_members(x))) == 0);
 		(void)ec_ask(x, ask, all_cells, &failed);
 		have |= ask & ~failed;
 		away |= failed;

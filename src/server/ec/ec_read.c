@@ -8,6 +8,8 @@
 #define LOG_FACILITY "ec"
 #include "server/ec/ec_internal.h"
 
+#include "base/invariant.h"
+
 enum {
 	AGAIN_MAX = 8,
 	PAR_MAX = 8, /* cells under way for one read; each takes k times its size while computed */
@@ -233,6 +235,17 @@ still_newest(const struct ec_group *g, const struct ec_key *key, const daos_recx
 	return rc;
 }
 
+static bool
+has_each_record_once(const struct ec_data *d, const daos_recx_t *recx)
+{
+	uint64_t pos = recx->rx_idx;
+
+	for (uint32_t i = 0; i < d->nr; pos += d->run[i++].recx.rx_nr)
+		if (d->run[i].recx.rx_idx != pos)
+			return false;
+	return pos == recx->rx_idx + recx->rx_nr;
+}
+
 static int co_fn
 cell_read(const struct ec_group *g, const struct ec_key *key, const daos_recx_t *recx,
 	  uint64_t epoch, uint32_t lost, struct ec_data *ret_d)
@@ -247,6 +260,7 @@ cell_read(const struct ec_group *g, const struct ec_key *key, const daos_recx_t 
 		if (rc != 0)
 			return rc;
 		rc = cell_take(g, key, recx, epoch, &st, lost, ret_d);
+		INVARIANT(rc != 0 || has_each_record_once(ret_d, recx));
 		rc2 = ec_state_holds(g, key, recx, epoch, &st, &holds);
 		if (rc2 == 0 && holds && g->fleeting && st.parity != 0)
 			rc2 = still_newest(g, key, recx, &st);

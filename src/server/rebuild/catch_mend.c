@@ -33,6 +33,7 @@
 
 #include "base/code_probe.h"
 #include "base/hlc.h"
+#include "base/invariant.h"
 #include "server/rebuild/catch.h"
 #include "server/rebuild/rebuild.h"
 
@@ -176,6 +177,7 @@ copy_make(struct copy *c)
 
 	if (rc != 0)
 		return rc;
+	INVARIANT(c->cont->replaced == NULL); /* EC aggregation spares only that one object */
 	c->cont->replaced = &c->oid;
 	c->lo = 0;
 	c->closed = false;

@@ -16,6 +16,7 @@
 #include "base/cleanup.h"
 #include "base/code_probe.h"
 #include "base/csum.h"
+#include "base/invariant.h"
 #include "server/cont/cont_snaps.h"
 #include "server/ec/ec_extents.h"
 #include "server/rebuild/catch.h"
@@ -139,6 +140,7 @@ static void
 value_head(struct catch_walk *k, enum catch_rec rec, const struct vos_change *ch, uint64_t idx,
 	   uint64_t nr)
 {
+	INVARIANT(!is_beyond(k, ch->at.epoch));
 	codec_wr_u8(k->w, rec);
 	codec_wr_u64(k->w, ch->at.epoch);
 	codec_wr_varint(k->w, ch->at.op);

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "base/invariant.h"
 #include "cluster/map/bypass.h"
 #include "proto/feature.h"
 #include "server/rebuild/resync_pass.h"
@@ -384,6 +385,7 @@ scan(struct source *s, uint64_t lo, enum scan_goal goal)
 		rc = interrupted(s);
 		if (rc == 0)
 			rc = vos_changes(s->vos, &q, &anchor, object_see, s);
+		INVARIANT(rc != -DER_TX_RESTART); /* aggregation has stayed below copied_to */
 		if (rc == 0 && s->entry_nr > 0 && (page_is_full(s) || anchor.state == 2)) {
 			rc = page_offer(s);
 			if (rc == 0)

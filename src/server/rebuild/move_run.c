@@ -12,6 +12,7 @@
 #include <sys/param.h>
 
 #include "base/code_probe.h"
+#include "base/invariant.h"
 #include "proto/feature.h"
 #include "proto/object/obj_groups.h"
 #include "server/rebuild/resync_pass.h"
@@ -40,6 +41,12 @@ outdated(const struct pass *p)
 }
 
 /* --- purge --- */
+
+static bool
+is_former(const struct pass *p)
+{
+	return (pool_map_target_find(p->pool->map, p->pool->self_id).copy & TGT_COPY_FORMER) != 0;
+}
 
 struct strays {
 	const struct pass *p;
@@ -101,6 +108,8 @@ stray_drop(struct pass *p, struct cont_shard *cont, struct vos_cont *vos, const 
 	int rc;
 
 	co_mutex_lock(&cont->opening);
+	INVARIANT(outdated(p) || (move_is_stray(p->svc, cont, oid) && !move_keeps_copy(cont, oid) &&
+				  !is_former(p)));
 	rc = outdated(p) ? -DER_AGAIN : vos_obj_drop(vos, oid);
 	co_mutex_unlock(&cont->opening);
 	return rc;
@@ -216,6 +225,10 @@ copy(struct pass *p)
 	const struct map_move *move = pool_map_move(p->pool->map);
 	int rc = 0;
 
+	/* The index has every write of older maps, and all later ones are above copied_to. */
+	INVARIANT(p->pool->move.ready_ver == p->map_ver && !has_older_writes(p));
+	INVARIANT(p->pool->move.ready_clock > move->copied_to ||
+		  !map_role_has_shards(pool_map_target_find(p->pool->map, p->pool->self_id).role));
 	p->lo = move->copied_to;
 	snprintf(p->at, sizeof(p->at), "list of objects");
 	/* A new owner needs a clock above everything that was read from the former owners. */
@@ -251,7 +264,7 @@ step_run(struct pass *p, enum step step)
 {
 	if (step != STEP_PURGE)
 		return step == STEP_READY ? get_ready(p) : copy(p);
-	if ((pool_map_target_find(p->pool->map, p->pool->self_id).copy & TGT_COPY_FORMER) != 0)
+	if (is_former(p))
 		return 0;
 	/* A copy for an earlier map that still waits for its source would store a shard afterwards.
 	 */

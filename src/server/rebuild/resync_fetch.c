@@ -9,8 +9,10 @@
 #include "base/cleanup.h"
 #include "base/hash.h"
 #include "base/hlc.h"
+#include "base/invariant.h"
 #include "cluster/map/bypass.h"
 #include "proto/feature.h"
+#include "proto/object/obj_groups.h"
 #include "server/rebuild/resync_pass.h"
 #include "server/dtx/move.h"
 #include "server/rebuild/position.h"
@@ -456,6 +458,19 @@ source_idx(const struct pass *p)
 	return (uint32_t)(p->source - p->pool->resync.sources);
 }
 
+/* A pass writes only to a shard of which this target is the future owner or a resyncing member. */
+static bool
+is_not_serving(const struct pass *p, const struct cont_shard *cont, const struct vos_oid *oid)
+{
+	struct dtx_group g;
+
+	if (p->wants != NULL)
+		return move_comes_here(p->svc, cont, oid->id, oid->shard);
+	return dtx_group_of(cont, oid->id, oid->shard, &g) == 0 &&
+	       g.members[oid->shard - g.first].target_id == p->pool->self_id &&
+	       g.members[oid->shard - g.first].absent;
+}
+
 static int co_fn
 obj_begin_fetch(struct pass *p, uint32_t target_id, struct cont_shard *cont, struct codec_rd *rd,
 		struct co_group *group)
@@ -488,6 +503,7 @@ obj_begin_fetch(struct pass *p, uint32_t target_id, struct cont_shard *cont, str
 		free(punch);
 		return want;
 	}
+	INVARIANT(to.shard == OBJ_SHARD_GROUPS || is_not_serving(p, cont, &to));
 	if (nr > 0)
 		rc = cont_vos(cont, true, &vos);
 	if (rc == 0 && nr > 0)

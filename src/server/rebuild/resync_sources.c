@@ -12,6 +12,7 @@
 
 #include "base/cleanup.h"
 #include "base/hash.h"
+#include "base/invariant.h"
 #include "proto/feature.h"
 #include "server/rebuild/position.h"
 #include "server/rebuild/resync_pass.h"
@@ -191,6 +192,8 @@ source_conts(struct pass *p)
 {
 	struct resync_source *s = p->source;
 
+	/* The source has named its bound, and no position passes over the writes above that. */
+	INVARIANT(over(p) || !has_bounds(p) || (s->hi != 0 && p->pool->resync.settled <= s->hi));
 	p->hi = s->hi;
 	for (; s->at.cont_idx < s->cont_nr; s->at.cont_idx++) {
 		int rc = cont_visit(p, p->pool->resync.conts.v[s->first_cont + s->at.cont_idx],

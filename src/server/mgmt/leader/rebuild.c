@@ -13,6 +13,7 @@
 #include <sys/param.h>
 
 #include "base/err.h"
+#include "base/invariant.h"
 #include "base/log.h"
 #include "proto/object/catch_proto.h"
 #include "proto/msg.h"
@@ -407,6 +408,10 @@ advance(struct driver *d, const struct st_pool *pool, const struct poll *poll)
 	} else if (poll->all_done && phase == MOVE_COPY) {
 		round_ended(d, poll, took_ms);
 	} else if (poll->all_done) {
+		/* The layout changes only after a last round, and with no member left to wait for.
+		 */
+		INVARIANT(phase == MOVE_SWITCH && pool->move.copied_to != 0);
+		INVARIANT(d->start_ver == pool->map_version && state_move_waits_for(pool) == NULL);
 		d->round_ms = 0;
 		step(d, MOVE_PURGE, 0, 0);
 	}

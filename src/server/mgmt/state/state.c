@@ -20,6 +20,7 @@
 #include "server/mgmt/history/store.h"
 #include "server/mgmt/state/census.h"
 #include "server/mgmt/quota/limits.h"
+#include "server/mgmt/state/state_move.h"
 #include "proto/cont_alias.h"
 
 /* --- small things ---------------------------------------------------------------------------- */
@@ -740,6 +741,22 @@ state_target(const struct st_pool *pool, uint32_t rank, uint32_t index)
 	return NULL;
 }
 
+static bool
+is_plainly_down(const struct st_target *t)
+{
+	return t->role == TGT_ROLE_IN && t->state == TGT_ST_DOWN && st_target_intact(t);
+}
+
+static bool
+lacks_less_than_later(const struct st_pool *pool, const struct st_target *t)
+{
+	for (const struct st_target *o = pool->targets;
+	     is_plainly_down(t) && o < st_records_end(pool); o++)
+		if (is_plainly_down(o) && o->fseq > t->fseq && o->lacks_from < t->lacks_from)
+			return true;
+	return false;
+}
+
 static const char *
 record_check(const struct st_pool *pool, const struct st_target *t)
 {
@@ -749,6 +766,8 @@ record_check(const struct st_pool *pool, const struct st_target *t)
 		return "targets and gaps are out of order";
 	if (own == NULL || own->id != t->id)
 		return "it is a gap without a target";
+	if (lacks_less_than_later(pool, t))
+		return "it lacks less than a target that went down after it";
 	return st_target_check(t, pool->map_version);
 }
 

@@ -104,6 +104,8 @@ layout_check(const struct st_target *t)
 	if (t->part == PART_RELEASED && (t->state != TGT_ST_DOWN || map_role_has_shards(t->role) ||
 					 t->goal != t->role || t->copy_to != 0))
 		return "it has given its space back, but the pool counts on it";
+	if (st_target_given_up(t) && t->state == TGT_ST_UPIN)
+		return "it was given up, and serves";
 	if (t->exclusion == EXCLUSION_PENDING && t->state != TGT_ST_DOWN)
 		return "it runs, and its exclusion is pending";
 	return NULL;
