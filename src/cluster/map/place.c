@@ -81,6 +81,7 @@ struct placer {
 	struct perm perm;      /* its sbox is NULL until a walk needs it */
 	uint32_t rack_limit;   /* 0: none */
 	uint32_t avoided_rack; /* only with a limit */
+	uint32_t id_end;       /* walks and rendezvous see only the targets below it */
 	bool by_ring;
 	uint32_t used[PLACE_SHARD_MAX]; /* domains of the other members */
 	uint32_t used_nr;
@@ -208,7 +209,7 @@ walk(const struct placer *pl, uint32_t slot)
 		const struct map_run *run;
 
 		slot = perm_next(&pl->perm, slot);
-		if (slot >= map->id_nr || map->run_of_id[slot] == MAP_NO_RUN)
+		if (slot >= pl->id_end || map->run_of_id[slot] == MAP_NO_RUN)
 			continue;
 		run = map_run_of(map, slot);
 		if (run->first.role == TGT_ROLE_NEW)
@@ -244,7 +245,7 @@ rendezvous_in(const struct placer *pl, const struct map_domain *dom, uint64_t ke
 	for (uint32_t r = 0; r < dom->run_nr; r++) {
 		const struct map_run *run = &pl->map->runs[dom->runs[r]];
 
-		if (!usable(pl, run))
+		if (run->first.id >= pl->id_end || !usable(pl, run))
 			continue;
 		for (uint32_t id = run->first.id; id < run->first.id + run->nr; id++) {
 			uint64_t h = hash_u64(key + id);
@@ -259,6 +260,19 @@ rendezvous_in(const struct placer *pl, const struct map_domain *dom, uint64_t ke
 }
 
 static uint32_t
+weight_of(const struct placer *pl, const struct map_domain *dom)
+{
+	uint32_t weight = dom->member_nr;
+
+	for (uint32_t r = 0; pl->id_end < pl->map->id_nr && r < dom->run_nr; r++) {
+		const struct map_run *run = &pl->map->runs[dom->runs[r]];
+
+		weight -= run->first.id >= pl->id_end ? run->nr : 0;
+	}
+	return weight;
+}
+
+static uint32_t
 rendezvous(const struct placer *pl, uint32_t shard)
 {
 	uint64_t key = hash_combine(pl->seed, shard);
@@ -267,23 +281,24 @@ rendezvous(const struct placer *pl, uint32_t shard)
 
 	for (uint32_t d = 0; d < pl->dom_nr; d++) {
 		const struct map_domain *dom = &pl->doms[d];
+		const uint32_t weight = weight_of(pl, dom);
 		uint64_t score;
 		uint32_t id;
 
-		if (dom->member_nr == 0 || domain_used(pl, d) ||
+		if (weight == 0 || domain_used(pl, d) ||
 		    (pl->rack_limit != 0 && rack_is_full(pl, dom->rack)))
 			continue;
 		/* the smallest score per weight wins */
 		score = neg_log2(hash_u64(key ^ dom->key));
 		if (best != MAP_NO_TARGET && (unsigned __int128)score * best_weight >=
-						 (unsigned __int128)best_score * dom->member_nr)
+						 (unsigned __int128)best_score * weight)
 			continue;
 		id = rendezvous_in(pl, dom, key);
 		if (id == MAP_NO_TARGET)
 			continue;
 		best = id;
 		best_score = score;
-		best_weight = dom->member_nr;
+		best_weight = weight;
 	}
 	return best;
 }
@@ -299,36 +314,54 @@ find(struct placer *pl, uint32_t slot, uint32_t shard)
 	return id != MAP_NO_TARGET ? id : rendezvous(pl, shard);
 }
 
-/* The targets before any departure. False: there are fewer domains than members. */
-static bool
-members_choose(struct placer *pl, uint32_t group, uint32_t *ids)
+/* Find a target for each member that has none. False: there are fewer domains than members. */
+static inline __attribute__((always_inline)) bool
+members_find(struct placer *pl, uint32_t group, uint32_t *ids, bool sampled)
 {
 	const uint32_t size = pl->shape->group_size;
 
-	if (pl->by_ring) {
-		bool complete = true;
-
-		ring_group((struct ring_object){pl->map, pl->shape, pl->seed}, group, ids);
-		for (uint32_t i = 0; i < size; i++) {
-			complete &= ids[i] != MAP_NO_TARGET;
-			pl->used[i] = ids[i] != MAP_NO_TARGET
-					  ? map_run_of(pl->map, ids[i])->dom[pl->lvl]
-					  : UINT32_MAX;
-		}
-		pl->used_nr = size;
-		if (complete)
-			return true;
-	}
+	for (uint32_t i = 0; sampled && i < size; i++)
+		pl->used[i] = ids[i] != MAP_NO_TARGET ? map_run_of(pl->map, ids[i])->dom[pl->lvl]
+						      : UINT32_MAX;
+	pl->used_nr = sampled ? size : 0;
 	for (uint32_t i = 0, shard = group * size; i < size; i++, shard++) {
-		if (pl->by_ring && ids[i] != MAP_NO_TARGET)
+		if (sampled && ids[i] != MAP_NO_TARGET)
 			continue;
 		ids[i] = find(pl, shard & (uint32_t)((1ull << pl->map->slot_bits) - 1), shard);
 		if (ids[i] == MAP_NO_TARGET)
 			return false;
 		pl->used[i] = map_run_of(pl->map, ids[i])->dom[pl->lvl];
-		pl->used_nr += !pl->by_ring;
+		pl->used_nr += !sampled;
 	}
 	return true;
+}
+
+/* A walk skips the domains that the group uses, which favours the small ones. So it finds only
+ * among the targets from before the ranks differed, and the later rings replace their share. */
+static void __attribute__((noinline)) members_mix(struct placer *pl, uint32_t *ids)
+{
+	const struct ring_object obj = {pl->map, pl->shape, pl->seed};
+
+	pl->id_end = ring_sampled_from(obj);
+	if (pl->id_end != 0 && members_find(pl, 0, ids, false))
+		ring_extend(obj, ids);
+	else
+		ring_group(obj, 0, ids);
+	pl->id_end = pl->map->id_nr;
+}
+
+/* The targets before any departure. Returns as members_find(). */
+static bool
+members_choose(struct placer *pl, uint32_t group, uint32_t *ids)
+{
+	if (pl->by_ring)
+		ring_group((struct ring_object){pl->map, pl->shape, pl->seed}, group, ids);
+	else if (pl->map->rings[pl->lvl]->unequal_id < pl->id_end && pl->shape->group_nr == 1 &&
+		 pl->shape->group_size > 1)
+		members_mix(pl, ids);
+	else
+		return members_find(pl, group, ids, false);
+	return members_find(pl, group, ids, true);
 }
 
 static uint32_t
@@ -737,6 +770,7 @@ place_in(const struct pool_map *map, daos_obj_id_t oid, const struct oclass_shap
 	pl.seed = oid_hash(oid);
 	pl.perm.sbox = NULL;
 	pl.rack_limit = 0;
+	pl.id_end = map->id_nr;
 	pl.by_ring = map->by_racks ? shape->group_size > 1 : ring_places(oid, shape);
 	pl.used_nr = 0;
 	pl.replay = pl.part = pl.no_object = false;

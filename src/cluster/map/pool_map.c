@@ -631,6 +631,7 @@ layout_create(const Mgmt__PoolMap *msg, struct moment at, uint32_t below_seq,
 		return -DER_NOMEM;
 	atomic_init(&map->refs, 1);
 	map->version = msg->version;
+	map->features = msg->features;
 	map->by_racks = msg->by_racks;
 	memcpy(map->uuid, msg->pool_uuid.data, sizeof(uuid_t));
 	rc = take_ranks(map, msg);
@@ -755,7 +756,6 @@ pool_map_from_msg(const struct Mgmt__PoolMap *msg, struct pool_map **ret_map)
 	    .rest = msg->rest,
 	    .goal_rest = msg->goal_rest,
 	};
-	map->features = msg->features;
 	map->packed_len = mgmt__pool_map__get_packed_size(msg);
 	map->packed = mem_alloc(map->packed_len);
 	if (map->packed == NULL)

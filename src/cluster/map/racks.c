@@ -52,20 +52,67 @@ stride_find(const struct rings *t, const struct ring *ring, struct rack_plan *pl
 	return fits;
 }
 
+/* A rack that is listed whole has its arcs at fixed positions. */
+static void
+added_find(const struct rings *t, const struct ring *ring, struct rack_plan *plan)
+{
+	const struct rack_window *w = plan->windows;
+	uint32_t from = plan->length, to = 0, pos = 0;
+
+	for (uint32_t i = 0; i < ring->arc_nr; i++) {
+		const struct ring_arc *a = &t->arcs[ring->first_arc + i];
+		const uint32_t length = a->dom_nr * MIN(a->size, plan->stride);
+
+		if (i > 0 && a->rack != a[-1].rack)
+			pos = (++w)->start;
+		if (a->size > a->old_size) {
+			const bool whole = w[1].start - w->start == w->length;
+
+			from = MIN(from, whole ? pos : w->start);
+			to = whole ? pos + length : w[1].start;
+		}
+		pos += length;
+	}
+	plan->added_start = from;
+	plan->added_length = to - from;
+}
+
+/* The share of all members that the fullest target gets, with the windows of that stride. */
+static double
+largest_share(const struct rings *t, const struct ring *ring, struct rack_plan *plan,
+	      uint32_t stride)
+{
+	const struct rack_window *w = plan->windows;
+	double most = 0;
+
+	plan->stride = stride;
+	plan->length = windows_fill(t, ring, plan);
+	for (uint32_t i = 0; i < ring->arc_nr; i++) {
+		const struct ring_arc *a = &t->arcs[ring->first_arc + i];
+
+		w += i > 0 && a->rack != a[-1].rack;
+		most = MAX(most, (double)(w[1].start - w->start) / w->length *
+				     MIN(a->size, stride) / a->size);
+	}
+	return most / plan->length;
+}
+
 /* The limit is the lowest one that costs at most half of the space. */
 static void
 plan_make(const struct rings *t, const struct ring *ring, struct rack_plan *plan,
 	  uint32_t group_size)
 {
 	const uint32_t free_stride = stride_find(t, ring, plan, group_size, group_size);
-	const uint32_t free_length = windows_fill(t, ring, plan);
-	uint32_t limit = (group_size + ring->rack_nr - 1) / ring->rack_nr;
+	const double free_share = largest_share(t, ring, plan, free_stride);
+	uint32_t limit = (group_size + ring->rack_nr - 1) / ring->rack_nr, stride;
 
-	while (2 * stride_find(t, ring, plan, group_size, limit) < free_stride)
+	while (2 * (stride = stride_find(t, ring, plan, group_size, limit)) < free_stride)
 		limit++;
-	plan->length = windows_fill(t, ring, plan);
+	plan->usable_pct =
+	    (uint32_t)(100 * free_share / largest_share(t, ring, plan, stride) + 0.5);
+	plan->usable_pct = MIN(plan->usable_pct, 100);
+	added_find(t, ring, plan);
 	plan->racks_per_target = ((uint64_t)ring->rack_nr << 32) / plan->length;
-	plan->usable_pct = (uint32_t)MIN(100, 100ull * plan->length / free_length);
 }
 
 int

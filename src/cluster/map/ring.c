@@ -280,26 +280,24 @@ struct crowd {
 };
 enum { SCORE_ONE = 1 << 20 };
 
+/* Returns the member that is then the most crowded. */
 static inline uint32_t
-most_crowded(const struct crowd *c, uint32_t size)
-{
-	uint32_t worst = 0;
-
-	for (uint32_t m = 1; m < size; m++)
-		if (c->scores[m] > c->scores[worst])
-			worst = m;
-	return worst;
-}
-
-static inline void
 crowd_leave(struct crowd *c, uint32_t size, uint32_t member, uint32_t new_rack)
 {
 	const uint32_t rack = c->racks[member];
+	int32_t most = INT32_MIN;
 
-	for (uint32_t m = 0; m < size; m++)
-		c->scores[m] -= c->racks[m] == rack ? SCORE_ONE : 0;
 	c->scores[member] = -1;
 	c->racks[member] = new_rack;
+	for (uint32_t m = 0; m < size; m++) {
+		if (c->racks[m] == rack)
+			c->scores[m] -= SCORE_ONE;
+		if (c->scores[m] > most) {
+			most = c->scores[m];
+			member = m;
+		}
+	}
+	return member;
 }
 
 /*
@@ -313,22 +311,23 @@ racks_level(const struct ring_object *obj, const struct sample *s, const struct 
 	const uint32_t size = obj->shape->group_size, limit = s->plan->limit;
 	uint64_t draw = s->key + s->start;
 	struct crowd c;
-	uint32_t m, count = 0;
+	uint32_t m = 0, count = 0;
 
-	for (uint32_t i = 0; i < size + added_nr; i++)
-		c.racks[i] = rack_of(obj, i < size ? ids[i] : added[i - size]);
-	for (m = 0; m < size; m++) {
-		if (m == 0 || c.racks[m] != c.racks[m - 1])
-			count = count_of(c.racks, size + added_nr, c.racks[m]);
+	for (uint32_t i = 0; i < size; i++)
+		c.racks[i] = rack_of(obj, ids[i]);
+	for (uint32_t i = 0; i < added_nr; i++)
+		c.racks[size + i] = map_run_of(obj->map, added[i])->rack;
+	for (uint32_t i = 0; i < size; i++) {
+		if (i == 0 || c.racks[i] != c.racks[i - 1])
+			count = count_of(c.racks, size + added_nr, c.racks[i]);
 		draw = draw * DRAW_FACTOR + 1;
-		c.scores[m] = replaced[m] ? -1 : (int32_t)(count * SCORE_ONE + (draw >> 44));
+		c.scores[i] = replaced[i] ? -1 : (int32_t)(count * SCORE_ONE + (draw >> 44));
+		m = c.scores[i] > c.scores[m] ? i : m;
 	}
 	for (uint32_t i = 0; i < added_nr; i++) {
-		m = most_crowded(&c, size);
 		ids[m] = added[i];
-		crowd_leave(&c, size, m, c.racks[size + i]);
+		m = crowd_leave(&c, size, m, c.racks[size + i]);
 	}
-	m = most_crowded(&c, size);
 	for (uint32_t i = 0; c.scores[m] >= (int32_t)(limit + 1) * SCORE_ONE && i < size; i++) {
 		const uint32_t id = point_at(s, i, ring->arc_nr).id;
 
@@ -336,9 +335,18 @@ racks_level(const struct ring_object *obj, const struct sample *s, const struct 
 		    member_beside(obj, ids, id) != size)
 			continue;
 		ids[m] = id;
-		crowd_leave(&c, size, m, rack_of(obj, id));
-		m = most_crowded(&c, size);
+		m = crowd_leave(&c, size, m, rack_of(obj, id));
 	}
+}
+
+static inline bool
+may_be_added(const struct sample *s, uint32_t i)
+{
+	uint32_t pos = s->start + i * s->stride;
+
+	while (pos >= s->length)
+		pos -= s->length;
+	return pos - s->plan->added_start < s->plan->added_length;
 }
 
 /* An added target replaces the member in its own domain, or else any that is not replaced yet.
@@ -356,9 +364,12 @@ extension_apply(const struct ring_object *obj, uint32_t ring_idx, uint32_t group
 	memset(replaced, 0, size);
 	for (uint32_t i = 0; i < size; i++) {
 		uint32_t pos, m;
-		const struct ring_arc *a = arc_at(&s, i, ring->grown_nr, &pos);
+		const struct ring_arc *a;
 		struct point p;
 
+		if (s.plan != NULL && !may_be_added(&s, i))
+			continue;
+		a = arc_at(&s, i, ring->grown_nr, &pos);
 		if (a == NULL || a->size == a->old_size)
 			continue;
 		p = point_in(&s, a, pos);
@@ -410,6 +421,23 @@ ring_group(struct ring_object obj, uint32_t group, uint32_t *ret_ids)
 	}
 	for (uint32_t r = first + 1, limit = s.plan != NULL ? s.plan->limit : size; r < t->nr; r++)
 		extension_apply(&obj, r, group, ret_ids, &limit);
+}
+
+uint32_t
+ring_sampled_from(struct ring_object obj)
+{
+	const struct rings *t = obj.map->rings[level_of(&obj)];
+
+	return first_ring(t, obj.shape) < t->unequal ? t->unequal_id : 0;
+}
+
+void
+ring_extend(struct ring_object obj, uint32_t *ids)
+{
+	const struct rings *t = obj.map->rings[level_of(&obj)];
+
+	for (uint32_t r = t->unequal, limit = obj.shape->group_size; r < t->nr; r++)
+		extension_apply(&obj, r, 0, ids, &limit);
 }
 
 /* Would the shards of so many targets pile up on the spares? Two servers that leave together

@@ -39,6 +39,7 @@ struct rack_window {
 struct rack_plan {
 	uint32_t limit; /* members in one rack */
 	uint32_t stride, length;
+	uint32_t added_start, added_length; /* no position outside these has a new target */
 	uint32_t usable_pct;
 	uint64_t racks_per_target;   /* on average, in units of 2^-32 */
 	struct rack_window *windows; /* one for each rack, and one for the end */
@@ -53,7 +54,10 @@ struct rings {
 	struct ring_span *spans;
 	uint32_t *departed; /* the runs that have left the layout */
 	uint32_t departed_nr;
-	uint32_t entered;        /* the last ring that has */
+	uint32_t entered; /* the last ring that has */
+	/* The first ring whose ranks differ in size, and its first new id. Without one: nr, and the
+	 * end of the ids. */
+	uint32_t unequal, unequal_id;
 	struct rack_plan *plans; /* NULL in version 2 */
 	struct rack_window *windows;
 };
@@ -94,6 +98,11 @@ struct ring_object {
 /* Compute the group's targets before any departure. A member whose target is NEW gets
  * MAP_NO_TARGET. */
 void ring_group(struct ring_object obj, uint32_t group, uint32_t *ret_ids);
+/* For an object of version 1 with one group. Return the id from which its targets are sampled and
+ * not found by a walk. */
+uint32_t ring_sampled_from(struct ring_object obj);
+/* Put those of them into the group whose other members a walk has found. */
+void ring_extend(struct ring_object obj, uint32_t *ids);
 /* Return a target that ring_group() gives to no group, for the shard that lost_id gives up in the
  * departure seq. Callers count the attempt from 0. MAP_NO_TARGET: there is no further one. */
 uint32_t ring_spare(struct ring_object obj, uint32_t lost_id, uint32_t seq, uint32_t attempt);

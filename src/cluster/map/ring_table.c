@@ -14,6 +14,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "cluster/map/ring.h"
+#include "proto/feature.h"
 
 struct domain {
 	uint32_t number; /* in the map */
@@ -166,6 +167,26 @@ ring_end(struct builder *b, struct ring *ring)
 	return rc;
 }
 
+/* Older pools have no such ranks. */
+static bool
+differs_in_size(const struct pool_map *map, const struct map_run *run)
+{
+	return (map->features & FEAT_LEVEL_7) != 0 &&
+	       map->ranks[run->dom[MAP_LVL_RANK]].target_nr !=
+		   map->ranks[map->runs->dom[MAP_LVL_RANK]].target_nr;
+}
+
+static void
+unequal_find(const struct pool_map *map, struct rings *t)
+{
+	for (uint32_t r = 0; r < map->run_nr && !differs_in_size(map, &map->runs[r]); r++) {
+		if (ends_ring(map, r)) {
+			t->unequal++;
+			t->unequal_id = map->runs[r].first.id + map->runs[r].nr;
+		}
+	}
+}
+
 static int
 rings_fill(struct builder *b)
 {
@@ -206,6 +227,7 @@ level_create(struct pool_map *map, enum map_level lvl)
 	b.sorted_idx = mem_calloc(b.dom_nr, sizeof(uint32_t));
 	if (b.rings->first_span != NULL && b.doms != NULL && b.sorted_idx != NULL) {
 		domains_sort(&b);
+		unequal_find(map, b.rings);
 		rc = rings_fill(&b);
 	}
 	free(b.doms);

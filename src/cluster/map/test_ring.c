@@ -11,6 +11,7 @@
 
 #include "base/hash.h"
 #include "cluster/map/map_testing.h"
+#include "proto/feature.h"
 #include "proto/mgmt.pb-c.h"
 
 enum { TARGETS_MAX = 4608 };
@@ -267,6 +268,62 @@ test_random_histories(void **state)
 	}
 }
 
+/* The load of the fullest target, in percent of the mean. */
+static uint32_t
+fullest_pct(const struct test_map *tm, const struct oclass_shape *shape)
+{
+	enum { OBJECT_NR = 20000 };
+	struct pool_map *map = test_map_make(tm);
+	uint32_t load[TARGETS_MAX] = {0}, most = 0;
+	struct layout l;
+
+	for (uint32_t n = 0; n < OBJECT_NR; n++) {
+		layout_get(map, oid_of(n), shape, &l);
+		for (uint32_t m = 0; m < l.nr; m++)
+			load[l.ids[m]]++;
+	}
+	for (uint32_t id = 0; id < tm->msg->n_targets; id++)
+		most = MAX(most, load[id]);
+	pool_map_put(map);
+	return (uint32_t)(100 * most * tm->msg->n_targets / OBJECT_NR / shape->group_size);
+}
+
+/* Objects with one group on engines of several sizes, from the start or after extensions. */
+static void
+test_unequal_engines(void **state)
+{
+	for (uint32_t size = 2; size <= 6; size++) {
+		const struct oclass_shape shape = {.group_size = size, .group_nr = 1, .data_nr = 1};
+		struct test_map tm;
+
+		test_map_init(&tm, 8, 1, (uint32_t[]){2, 4}, 2);
+		tm.msg->features = FEAT_LEVEL_7;
+		assert_in_range(fullest_pct(&tm, &shape), 100, 106);
+		test_map_fini(&tm);
+
+		test_map_init(&tm, 6, 1, (uint32_t[]){2}, 1);
+		tm.msg->features = FEAT_LEVEL_7;
+		extend(&tm, 6, 3, 4);
+		assert_in_range(fullest_pct(&tm, &shape), 100, 106);
+		extend(&tm, 9, 2, 1);
+		assert_in_range(fullest_pct(&tm, &shape), 100, 106);
+		test_map_fini(&tm);
+	}
+	for (uint64_t n = 0, seed = 1; n < 1000; n++) {
+		const uint32_t node_nr = 2 + draw(&seed, 8);
+		const struct oclass_shape shape = {
+		    .group_size = 2 + draw(&seed, node_nr - 1), .group_nr = 1, .data_nr = 1};
+		struct test_map tm;
+
+		/* The first extension makes the engines unequal. */
+		test_map_init(&tm, node_nr, 1, (uint32_t[]){10 + n % 2}, 1);
+		tm.msg->features = FEAT_LEVEL_7;
+		for (int step = 0; step < 3; step++)
+			extension_check(&tm, &seed, &shape, 0);
+		test_map_fini(&tm);
+	}
+}
+
 /* Also for each member alone, and for the partners of a target, which rebuild it. */
 static void
 test_fair_shares(void **state)
@@ -372,7 +429,7 @@ main(int argc, char **argv)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(test_against_version_1), cmocka_unit_test(test_second_failure),
 	    cmocka_unit_test(test_random_histories),  cmocka_unit_test(test_fair_shares),
-	    cmocka_unit_test(test_stored_vectors),
+	    cmocka_unit_test(test_unequal_engines),   cmocka_unit_test(test_stored_vectors),
 	};
 
 	vectors_path = argc > 1 ? argv[1] : "vectors.txt";

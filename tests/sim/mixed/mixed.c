@@ -5,8 +5,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/map/racks.h"
 #include "leaks.h"
 #include "proto/feature.h"
+#include "server/pool/pool_shard.h"
 #include "stores.h"
 #include "trace.h"
 
@@ -136,6 +138,18 @@ containers_create(struct mixed *mx)
 	daos_prop_free(prop);
 }
 
+/* The pool of an older release ignores racks, but the service spreads over them. */
+static void
+racks_check(struct mixed *mx)
+{
+	const struct pool_shard *shard = drive_shard(&mx->st.sc, (struct drive){0}, mx->st.pool);
+
+	if (!plan_has(&mx->plan, WITH_RACKS))
+		return;
+	SC_CHECK(pool_map_rack_nr(shard->map) == (mx->held_back == 0 ? mx->st.sc.conf.rack_nr : 0));
+	took_effect(mx, WITH_RACKS);
+}
+
 /* Returns the baseline of leaks.h. */
 static uint64_t
 system_open(struct mixed *mx, const struct storm_conf *conf)
@@ -169,8 +183,7 @@ system_open(struct mixed *mx, const struct storm_conf *conf)
 	baseline = leaks_baseline(&st->sc, true);
 	containers_create(mx);
 	small_conts_create(mx);
-	if (st->sc.conf.rack_nr > 0)
-		took_effect(mx, WITH_RACKS);
+	racks_check(mx);
 	if (st->copies)
 		storm_store_widest(st);
 	SC_CHECK(sc_wait_replicas(&st->sc, storm_replica_nr(st), 60 * SC_SEC));

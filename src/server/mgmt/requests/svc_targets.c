@@ -170,11 +170,12 @@ check_new_ranks(struct change *c, const struct st_pool *pool)
 			return refuse(c, -DER_ALREADY, "rank %u is in this pool already",
 				      rank->rank);
 		if (rank->target_nr != state_pool_first_nr(pool) &&
-		    (st->features & FEAT_LEVEL_7) == 0)
+		    (pool->features & FEAT_LEVEL_7) == 0)
 			return refuse(c, -DER_INVAL,
 				      "rank %u has %u targets, the pool's ranks have %u; run 'dmg "
-				      "system upgrade' first",
-				      rank->rank, rank->target_nr, state_pool_first_nr(pool));
+				      "pool upgrade %s' first",
+				      rank->rank, rank->target_nr, state_pool_first_nr(pool),
+				      c->msg->pool);
 	}
 	return 0;
 }
