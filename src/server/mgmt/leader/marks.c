@@ -307,7 +307,7 @@ cost_from(struct mgmt *mgmt, uint32_t rank, uint32_t rd_fac)
 {
 	const struct state *st = mgmt->st;
 	struct suspicion s = {mgmt, storage_of(mgmt, rank, false)->judged_ns};
-	struct target_set set = {.ranks = &rank, .rank_nr = 1};
+	struct target_set set = {.ranks = &rank, .rank_nr = 1, .only = state_copy_counts};
 	struct loss_question q = {.set = &set, .in_doubt = is_suspect, .arg = &s};
 	uint32_t cost = 0;
 

@@ -61,6 +61,9 @@ void state_loss_accept(struct state *st, struct st_cont *cont);
  */
 void state_targets_outdated(struct state *st, struct st_pool *pool, const struct loss_question *q,
 			    uint64_t spared_to);
+/* For target_set.only. No storage of a target that was given up counts, not even a backup, because
+ * it may have writes that the pool has gone on without. */
+bool state_copy_counts(const void *arg, const struct st_target *t);
 /* Do its classes tolerate the failure of the targets that pass the test? */
 bool state_cont_tolerates(const struct state *st, const struct st_cont *cont,
 			  bool (*test)(const void *arg, const struct st_target *t),

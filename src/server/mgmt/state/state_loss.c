@@ -447,6 +447,32 @@ state_targets_wiped(struct state *st, struct st_pool *pool, const struct target_
 	state_move_plan(st, pool, true);
 }
 
+bool
+state_copy_counts(const void *arg, const struct st_target *t)
+{
+	return t->need != NEED_GIVEN_UP;
+}
+
+static bool
+is_in_set(const void *set, const struct st_target *t)
+{
+	return target_set_has(set, t);
+}
+
+static void
+reverted_record(const struct state *st, struct st_pool *pool, struct loss_question q,
+		uint64_t epoch)
+{
+	struct target_set set = *q.set;
+
+	/* Without the level, such a target is reclaimed, and resyncs until it is excluded again. */
+	if ((st->features & FEAT_LEVEL_7) != 0)
+		set.only = state_copy_counts;
+	q.set = &set;
+	if (state_census(st, pool, BY_RANK, is_in_set, &set) > 0)
+		state_loss_record_reverted(st, pool, &q, epoch);
+}
+
 void
 state_targets_outdated(struct state *st, struct st_pool *pool, const struct loss_question *q,
 		       uint64_t spared_to)
@@ -457,7 +483,7 @@ state_targets_outdated(struct state *st, struct st_pool *pool, const struct loss
 		if (st_target_former(t) && target_set_has(q->set, t))
 			st_target_forget_copy(t);
 	if (spared_to != 0)
-		state_loss_record_reverted(st, pool, q, spared_to);
+		reverted_record(st, pool, *q, spared_to);
 	for (uint32_t i = 0; i < st_record_nr(pool); i++) {
 		struct st_target *t = &pool->targets[i];
 

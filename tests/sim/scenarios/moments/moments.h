@@ -126,6 +126,7 @@ void scene_reverted_running(uint64_t seed);
 void scene_restored_pools(uint64_t seed);
 void scene_two_restored(uint64_t seed);
 void scene_restored_beside_down(uint64_t seed);
+void scene_given_up_restored(uint64_t seed);
 void scene_restored_at_once(uint64_t seed);
 void scene_restored_replica(uint64_t seed);
 void scene_restored_first(uint64_t seed);

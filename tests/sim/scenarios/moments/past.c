@@ -560,6 +560,84 @@ scene_restored_beside_down(uint64_t seed)
 	stage_close(s);
 }
 
+static void
+expect_values(struct stage *s)
+{
+	for (struct obj *o = s->objs; o < s->objs + s->obj_nr; o++)
+		expect(o, DAOS_TX_NONE, o->value, "after the loss was accepted");
+}
+
+static void
+other_pool_create(struct stage *s)
+{
+	struct daos_prop_entry rd_fac = {.dpe_type = DAOS_PROP_CO_REDUN_FAC, .dpe_val = 1};
+	daos_handle_t poh;
+
+	SC_RC(sc_pool_create(&s->sc, "other", 32 << 20, 0));
+	sc_use(&s->sc, 0);
+	SC_RC(daos_pool_connect("other", NULL, DAOS_PC_RW, &poh, NULL, NULL));
+	SC_RC(daos_cont_create_with_label(
+	    poh, "other", &(daos_prop_t){.dpp_nr = 1, .dpp_entries = &rd_fac}, NULL, NULL));
+	SC_RC(daos_pool_disconnect(poh, NULL));
+}
+
+/* A rank is given up for the older copy of one that is down, and then returns from a backup. That
+ * has writes which were given up, so it must not count. Another pool may still need the backup. */
+static void
+given_up_restored(uint64_t seed, bool other_pool)
+{
+	struct stage *s = stage_open(seed, 5, 1, redundant, 1, OBJ_NR);
+	struct sc *sc = &s->sc;
+	const uint32_t node = node_of(s, 3), down = node_of(s, 4);
+	struct mem_disk *copy;
+	struct sc_value v;
+
+	sc_value_init(&v, NULL, 0);
+	for (struct obj *o = s->objs; o < s->objs + OBJ_NR; o++) {
+		uint32_t nodes[SC_ENGINES_MAX];
+
+		sc_members(sc, o->oid, &v.dkey, nodes);
+		o->value = (1u << nodes[0] | 1u << nodes[1]) == (1u << node | 1u << down) ? 1 : 3;
+	}
+	if (other_pool)
+		other_pool_create(s);
+	put_all(s, 0, 1);
+	sc_crash(sc, down);
+	put_all(s, 0, 2);
+	sim_run_for(sc->sim, 4 * SC_SEC);
+	copy = copy_of(s, node);
+	put_all(s, 0, 3);
+	sim_run_for(sc->sim, 4 * SC_SEC);
+	revert(s, node, copy);
+	sim_run_for(sc->sim, 10 * SC_SEC);
+	SC_RC(sc_targets(sc, "tank", TARGETS_EXCLUDE, 1u << node, true, 60 * SC_SEC));
+	sc_use(sc, 0);
+	SC_RC(daos_cont_status_clear(sc->clients[0].coh, NULL));
+	sc_start(sc, node);
+	sim_run_for(sc->sim, 15 * SC_SEC);
+
+	SC_CHECK(serves(sc, node) == !other_pool);
+	accept_storage(sc, node);
+	sim_run_for(sc->sim, 5 * SC_SEC);
+	sc_start(sc, down);
+	SC_CHECK(sc_wait_joined(sc, 60 * SC_SEC) && sc_wait_rebuilt(sc, "tank", 120 * SC_SEC));
+	sc_use(sc, 0);
+	SC_RC(daos_cont_status_clear(sc->clients[0].coh, NULL));
+	expect_values(s);
+	SC_RC(sc_targets(sc, "tank", TARGETS_REINTEGRATE, 1u << node, false, 60 * SC_SEC));
+	SC_CHECK(sc_wait_rebuilt(sc, "tank", 120 * SC_SEC));
+	SC_CHECK(!other_pool || sc_wait_whole(sc, "other", 60 * SC_SEC));
+	without_each(s, expect_values);
+	stage_close(s);
+}
+
+void
+scene_given_up_restored(uint64_t seed)
+{
+	given_up_restored(seed, false);
+	given_up_restored(seed, true);
+}
+
 static bool
 knows_outdated(void *arg)
 {

@@ -82,6 +82,7 @@ static const struct sc_scene scenes[] = {
     {"restored-pools", scene_restored_pools},
     {"two-restored", scene_two_restored},
     {"restored-beside-down", scene_restored_beside_down},
+    {"given-up-restored", scene_given_up_restored},
     {"restored-at-once", scene_restored_at_once},
     {"restored-replica", scene_restored_replica},
     {"restored-first", scene_restored_first},
