@@ -16,6 +16,7 @@
 #include "cli/dmg/dmg.h"
 #include "cli/pool/pool_text.h"
 #include "cli/props/props.h"
+#include "cluster/map/fault_path.h"
 
 #define SCM_RATIO_DEFAULT 0.06
 
@@ -263,6 +264,53 @@ create_sizes(struct cli *cli, json_t *req)
 	return 0;
 }
 
+/* Servers whose paths name no rack count as one rack. */
+static bool
+in_same_rack(const json_t *a, const json_t *b)
+{
+	const char *x = json_str(a, "fault_domain"), *y = json_str(b, "fault_domain");
+
+	return (fault_path_depth(x) < 2 && fault_path_depth(y) < 2) ||
+	       fault_path_cmp_racks(x, y) == 0;
+}
+
+/* Each round takes the lowest rank that is left in each rack. */
+static json_t *
+ranks_choose(const json_t *system, size_t want)
+{
+	json_t *ranks = json_array(), *left = json_array(), *m;
+	size_t i;
+
+	json_array_foreach(json_object_get(system, "members"), i, m)
+	{
+		if (takes_new_pools(system, m))
+			json_array_append(left, m);
+	}
+	while (json_array_size(left) > 0 && json_array_size(ranks) < want) {
+		json_t *taken = json_array(), *rest = json_array();
+
+		json_array_foreach(left, i, m)
+		{
+			size_t k = 0;
+
+			while (k < json_array_size(taken) &&
+			       !in_same_rack(m, json_array_get(taken, k)))
+				k++;
+			if (k == json_array_size(taken) && json_array_size(ranks) < want) {
+				json_array_append(ranks, json_object_get(m, "rank"));
+				json_array_append(taken, m);
+			} else {
+				json_array_append(rest, m);
+			}
+		}
+		json_decref(taken);
+		json_decref(left);
+		left = rest;
+	}
+	json_decref(left);
+	return ranks;
+}
+
 static int
 create_ranks(struct cli *cli, json_t *req)
 {
@@ -278,10 +326,9 @@ create_ranks(struct cli *cli, json_t *req)
 		return cli_fail(cli, -DER_INVAL, "--nranks and --ranks cannot be combined");
 	}
 	if (nranks != NULL) {
-		json_t *rep = NULL, *m;
+		json_t *rep = NULL;
 		char *end;
 		unsigned long want = strtoul(nranks, &end, 10);
-		size_t i;
 
 		if (*end != '\0' || want == 0 || nranks[0] == '-')
 			return cli_fail(cli, -DER_INVAL, "--nranks: '%s' is not a number of ranks",
@@ -290,12 +337,7 @@ create_ranks(struct cli *cli, json_t *req)
 			      "pool create failed", &rep);
 		if (rc != 0)
 			return rc;
-		ranks = json_array();
-		json_array_foreach(json_object_get(rep, "members"), i, m)
-		{
-			if (takes_new_pools(rep, m) && json_array_size(ranks) < want)
-				json_array_append_new(ranks, json_integer(json_u64(m, "rank")));
-		}
+		ranks = ranks_choose(rep, want);
 		json_decref(rep);
 		if (json_array_size(ranks) < want) {
 			rc = cli_fail(
@@ -690,7 +732,7 @@ static const struct cli_opt create_opts[] = {
     {"meta-size", 0, "SIZE", "another name of --scm-size", false},
     {"data-size", 0, "SIZE", "another name of --nvme-size", false},
     DMG_OPT_MEM_RATIO,
-    {"nranks", 'k', "N", "on so many ranks", false},
+    {"nranks", 'k', "N", "on so many ranks, spread over the racks", false},
     {"ranks", 'r', "RANKS", "on these ranks, as in 0-3,7", false},
     {"nsvc", 'v', "N", "replicas of the pool's service",
      .no_effect = "pools are served by the replicas of the management service"},

@@ -249,8 +249,12 @@ health_service_after_failure(struct health *h)
 			  : health_text(h, "It has %u of %u replicas", all.voter_nr,
 					2 * promised + 1);
 	else if (promised > 0 && vital_domain(h, &all) != NULL)
-		why = health_text(h, "Its majority depends on fault domain %s",
-				  vital_domain(h, &all));
+		why = health_text(
+		    h,
+		    "Its majority depends on fault domain %s, until %u of its %u replicas can "
+		    "be on servers outside it. Add such servers if there are fewer%s",
+		    vital_domain(h, &all), all.voter_nr / 2 + 1, all.voter_nr,
+		    promised > 1 ? ", or create all pools with --properties=svc_rf:1" : "");
 	else
 		return;
 	f.text =
