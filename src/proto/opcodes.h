@@ -37,6 +37,7 @@ enum proto_opc {
 
 	OPC_MS_TARGET_OUT = 0x0120,      /* the device of a target has failed, or works again */
 	OPC_MS_ABSENCE_CONFIRM = 0x0124, /* a group is about to go on without a member */
+	OPC_MS_CONT_WIDE = 0x0125, /* a class that would not survive a rack is about to be stored */
 
 	OPC_MS_HEALTH = 0x0128,        /* proto/health.proto */
 	OPC_MS_SERVER_REPORT = 0x0129, /* likewise */

@@ -318,6 +318,7 @@ ask_rest(struct sc *sc)
 	conf.pool = snaps.pool = eng_destroy.pool = msg_uuid(pool.pi_uuid);
 	conf.cont = snaps.cont = msg_uuid(cont.ci_uuid);
 	remember_msg(OPC_MS_CONT_CONF, &conf.base);
+	remember_msg(OPC_MS_CONT_WIDE, &conf.base);
 	parted.pool = conf.pool;
 	parted.cont = conf.cont;
 	parted.groups = &(uint64_t){1};

@@ -201,8 +201,8 @@ test('sim_clocks',
 
 test_sim_racks = executable('test_sim_racks', 'scenarios/scale/test_racks.c', link_with: sim_dfs_lib,
   dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
-test('sim_racks', test_sim_racks, args: 'replicas', env: unperturbed, suite: 'sim', timeout: 600)
-test('sim_racks_lost', test_sim_racks, args: ['nine', 'rebuilt', 'large'], env: unperturbed, suite: ['sim', 'full', 'bulk'], timeout: 1200)
+test('sim_racks', test_sim_racks, args: ['replicas', 'promises'], env: [unperturbed, 'SIM_RUNS=2'], suite: 'sim', timeout: 600)
+test('sim_racks_lost', test_sim_racks, args: ['nine', 'rebuilt', 'large', 'burnt'], env: unperturbed, suite: ['sim', 'full', 'bulk'], timeout: 1200)
 test('sim_files',
   executable('test_sim_files', 'scenarios/test_files.c', link_with: sim_dfs_lib,
     dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep]),

@@ -83,21 +83,36 @@ static void
 survival_print(FILE *out, const json_t *racks)
 {
 	const json_t *classes = json_object_get(racks, "default_classes");
-	uint32_t nr = 0;
+	const unsigned away_nr = (unsigned)u64(racks, "servers_away");
+	const unsigned wide_nr = (unsigned)u64(racks, "wide_containers");
+	unsigned nr = 0;
 
 	if (!json_is_object(racks))
 		return;
-	fprintf(out, "- Loss of one rack (the pool is in %llu): ",
-		(unsigned long long)u64(racks, "count"));
-	for (size_t i = 0; i < json_array_size(classes); i++)
-		if (json_is_true(json_object_get(json_array_get(classes, i), "survives_rack")))
-			fprintf(out, "%s%llu",
+	fprintf(out, "- Loss of one rack (the pool is in %u", (unsigned)u64(racks, "count"));
+	if (away_nr > 0)
+		fprintf(out, ", and already lacks data on %u server%s", away_nr,
+			away_nr > 1 ? "s" : "");
+	fprintf(out, "): ");
+	for (size_t i = 0; i < json_array_size(classes); i++) {
+		const json_t *c = json_array_get(classes, i);
+
+		if (json_is_true(json_object_get(c, "survives_rack")))
+			fprintf(out, "%s%u",
 				nr++ == 0 ? "the default classes survive it with rd_fac " : ", ",
-				(unsigned long long)u64(json_array_get(classes, i), "rd_fac"));
+				(unsigned)u64(c, "rd_fac"));
+	}
 	if (nr == 0)
 		fprintf(out, "containers survive only rd_fac servers%s",
 			json_is_true(json_object_get(racks, "by_racks")) ? ""
 									 : " (by_racks is off)");
+	if (nr > 0 && wide_nr > 0)
+		fprintf(out, ", but the wider ones in container %s",
+			str(racks, "first_wide_container"));
+	if (nr > 0 && wide_nr > 1)
+		fprintf(out, " and %u more", wide_nr - 1);
+	if (nr > 0 && wide_nr > 0)
+		fprintf(out, " may not");
 	fprintf(out, "; the management service %s\n",
 		json_is_true(json_object_get(racks, "service_survives_rack")) ? "survives it"
 									      : "may stop");

@@ -11,9 +11,12 @@
 
 #include <daos_errno.h>
 
+#include "base/ec.h"
 #include "base/mem.h"
 #include "cluster/map/bypass.h"
 #include "cluster/map/ring.h"
+
+enum { CLASS_PARITY_MAX = 3 };
 
 /* --- plans --- */
 
@@ -215,26 +218,55 @@ rack_has_room(const struct pool_map *map, uint32_t rack, enum map_level lvl, uin
 	return usable_nr >= MIN(limit, dom_nr) && !rack_is_depleted(map, rack, UINT32_MAX);
 }
 
+/* Replacements for a rack's own targets never add to its members. */
+static bool
+all_have_left_from(const struct pool_map *map, uint32_t rack)
+{
+	for (const struct map_run *run = map->runs; run < map->runs + map->run_nr; run++) {
+		if (run->rack == rack)
+			continue;
+		if (run->first.role != TGT_ROLE_IN && run->first.role != TGT_ROLE_NEW)
+			return false;
+		for (const struct map_rule *r = map->rules; r < map->rules + map->rule_nr; r++)
+			if (r->kind == RULE_PART && r->id < run->first.id + run->nr &&
+			    r->id + r->nr > run->first.id)
+				return false;
+	}
+	return true;
+}
+
+static bool
+departures_have_room(const struct pool_map *map, bool rank_level, uint32_t limit)
+{
+	const struct rings *t = rings_of(map, rank_level);
+
+	for (const struct map_rule *rule = map->rules; rule < map->rules + map->rule_nr; rule++)
+		if (rule->kind == RULE_PART || rule->kind == RULE_BYPASS)
+			return false; /* a rebuild is half done */
+	for (uint32_t i = 0; i < t->departed_nr; i++)
+		if (!rack_has_room(map, map->runs[t->departed[i]].rack,
+				   rank_level ? MAP_LVL_RANK : MAP_LVL_NODE, limit))
+			return false;
+	return true;
+}
+
 bool
-pool_map_rack_limit_holds(const struct pool_map *map, uint32_t group_size, bool rank_level)
+pool_map_rack_limit_holds(const struct pool_map *map, uint32_t group_size, bool rank_level,
+			  uint32_t target_id)
 {
 	const uint32_t limit = pool_map_rack_limit(map, group_size, rank_level);
 
 	if (!map->by_racks)
 		return false;
-	for (const struct map_rule *rule = map->rules; rule < map->rules + map->rule_nr; rule++)
-		if (rule->kind == RULE_PART || rule->kind == RULE_BYPASS)
-			return false; /* a rebuild is half done */
 	for (; map != NULL; map = map->rest) {
 		for (const struct pool_map *layout = map; layout != NULL; layout = layout->before) {
-			const struct rings *t = rings_of(layout, rank_level);
-
 			if (pool_map_rack_limit(layout, group_size, rank_level) > limit)
 				return false;
-			for (uint32_t i = 0; i < t->departed_nr; i++)
-				if (!rack_has_room(layout, layout->runs[t->departed[i]].rack,
-						   rank_level ? MAP_LVL_RANK : MAP_LVL_NODE, limit))
-					return false;
+			if (target_id != RACK_ANY &&
+			    all_have_left_from(layout, map_run_of(layout, target_id)->rack))
+				continue;
+			if (!departures_have_room(layout, rank_level, limit))
+				return false;
 		}
 	}
 	return true;
@@ -242,10 +274,46 @@ pool_map_rack_limit_holds(const struct pool_map *map, uint32_t group_size, bool 
 
 bool
 pool_map_rack_survives(const struct pool_map *map, uint32_t data_nr, uint32_t tolerated,
-		       bool rank_level)
+		       uint32_t away_nr, bool rank_level)
 {
-	return pool_map_rack_limit(map, data_nr + tolerated, rank_level) <= tolerated &&
-	       pool_map_rack_limit_holds(map, data_nr + tolerated, rank_level);
+	return pool_map_rack_limit(map, data_nr + tolerated, rank_level) + away_nr <= tolerated &&
+	       pool_map_rack_limit_holds(map, data_nr + tolerated, rank_level, RACK_ANY);
+}
+
+bool
+pool_map_rack_is_wide(const struct pool_map *map, const struct oclass_shape *shape)
+{
+	return map->by_racks && shape->group_size > 1 &&
+	       pool_map_rack_limit(map, shape->group_size, shape->rank_level) >
+		   (shape->parity_nr > 0 ? shape->parity_nr : shape->group_size - 1);
+}
+
+static bool
+was_ever_narrow(const struct rings *t, uint32_t group_size, uint32_t tolerated)
+{
+	for (uint32_t r = 0; r <= t->entered; r++) {
+		const struct rack_plan *plan = rack_plan_of(t, r, group_size);
+
+		if (t->v[r].has_entered && plan != NULL && plan->limit <= tolerated)
+			return true;
+	}
+	return false;
+}
+
+bool
+pool_map_rack_narrow_survive(const struct pool_map *map, uint32_t tolerated, bool rank_level,
+			     uint32_t target_id)
+{
+	for (uint32_t data_nr = 1; data_nr <= EC_DATA_MAX; data_nr *= 2) {
+		const uint32_t most = data_nr == 1 ? RACK_GROUP_MAX - 1 : CLASS_PARITY_MAX;
+
+		for (uint32_t p = tolerated; p <= most; p++)
+			if (was_ever_narrow(rings_of(map, rank_level), data_nr + p, p) &&
+			    (pool_map_rack_limit(map, data_nr + p, rank_level) > p ||
+			     !pool_map_rack_limit_holds(map, data_nr + p, rank_level, target_id)))
+				return false;
+	}
+	return map->by_racks;
 }
 
 uint32_t

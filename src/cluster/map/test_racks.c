@@ -85,6 +85,7 @@ survey(const struct site *s, daos_oclass_id_t class, uint32_t object_nr)
 {
 	struct pool_map *map = test_map_make(&s->tm);
 	uint64_t load[TARGET_MAX] = {0}, total = 0, most_load = 0;
+	uint32_t most_in[RACK_MAX] = {0};
 	struct survey found = {0};
 	struct oclass_shape shape;
 
@@ -111,6 +112,8 @@ survey(const struct site *s, daos_oclass_id_t class, uint32_t object_nr)
 				assert_int_equal(t.role, TGT_ROLE_IN);
 				in_rack[s->rack_of[t.rank]]++;
 				found.most = MAX(found.most, in_rack[s->rack_of[t.rank]]);
+				most_in[s->rack_of[t.rank]] =
+				    MAX(most_in[s->rack_of[t.rank]], in_rack[s->rack_of[t.rank]]);
 				found.repeats |= used[t.id];
 				found.digest = hash_combine(found.digest, t.id);
 				on_node[t.rank] = used[t.id] = true;
@@ -121,7 +124,15 @@ survey(const struct site *s, daos_oclass_id_t class, uint32_t object_nr)
 		}
 	}
 	found.fullest = total > 0 ? (double)most_load * pool_map_target_active_nr(map) / total : 0;
-	if (shape.group_size > 0 && pool_map_rack_limit_holds(map, shape.group_size, false))
+	for (uint32_t id = 0; shape.group_size > 0 && id < pool_map_target_nr(map); id++) {
+		const struct map_target t = pool_map_target_find(map, id);
+
+		if (t.index == 0 && pool_map_rack_limit_holds(map, shape.group_size, false, id))
+			assert_in_range(most_in[s->rack_of[t.rank]], 0,
+					pool_map_rack_limit(map, shape.group_size, false));
+	}
+	if (shape.group_size > 0 &&
+	    pool_map_rack_limit_holds(map, shape.group_size, false, RACK_ANY))
 		assert_in_range(found.most, 1, pool_map_rack_limit(map, shape.group_size, false));
 	pool_map_put(map);
 	return found;
@@ -142,11 +153,16 @@ test_equal_racks(void **state)
 {
 	for (uint32_t rack_nr = 2; rack_nr <= 7; rack_nr++) {
 		for (uint32_t server_nr = 1; server_nr <= 7; server_nr += 2) {
+			struct pool_map *map;
 			struct site s;
 
 			site_init(&s);
 			racks_add(&s, 0, rack_nr, server_nr, 1 + (rack_nr + server_nr) % 4);
 			assert_least_in_a_rack(&s, rack_nr);
+			map = test_map_make(&s.tm);
+			for (uint32_t size = 2; size <= RACK_GROUP_MAX; size++)
+				assert_int_equal(pool_map_rack_usable_pct(map, size, false), 100);
+			pool_map_put(map);
 			assert_false(survey(&s, OC_EC_2P1GX, OBJECT_NR).repeats && rack_nr > 2);
 			test_map_fini(&s.tm);
 		}
@@ -167,7 +183,9 @@ test_even(void **state)
 		for (const daos_oclass_id_t *c = classes; c < classes + CLASS_NR; c++) {
 			const struct survey found = survey(&s, *c, 200000);
 
-			assert_true(found.fullest < (step < 2 ? 1.10 : 1.15));
+			/* Five racks lower the limit for groups of four. */
+			assert_true(found.fullest <
+				    (step == 2 && found.group_size == 4 ? 1.15 : 1.08));
 			assert_false(step == 0 && found.repeats);
 		}
 		assert_least_in_a_rack(&s, step < 2 ? 3 : 5);

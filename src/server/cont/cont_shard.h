@@ -101,6 +101,7 @@ struct cont_shard {
 	bool known;          /* what follows is; a capability, or cont_learn(), told it */
 	uint8_t place_flags; /* the capability's */
 	uint32_t ec_cell;    /* the capability's */
+	bool wide;           /* the service is known to have marked it so (dtx_wide_confirm()) */
 	bool viewed;         /* history is kept for transactions (cont_snaps.c) */
 	struct list work[CONT_WORK_NR]; /* in a queue of the table while it waits for that */
 	uint64_t written_ns;            /* monotonic, of the last write */

@@ -38,6 +38,8 @@ struct dtx_svc_ops {
 	/* OPC_MS_ABSENCE_CONFIRM, by the pool's present map. */
 	int co_fn (*confirm)(void *arg, struct pool_shard *pool, uint32_t tolerated,
 			     uint64_t epoch);
+	/* OPC_MS_CONT_WIDE. */
+	int co_fn (*wide)(void *arg, struct cont_shard *cont);
 	/* Have cont_learn() called, and the container's losses brought up to date. */
 	int co_fn (*learn)(void *arg, struct cont_shard *cont);
 };

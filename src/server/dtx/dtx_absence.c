@@ -46,6 +46,17 @@ dtx_absence_confirm(struct dtx_svc *svc, struct pool_shard *pool, uint32_t map_v
 	return 0;
 }
 
+int co_fn
+dtx_wide_confirm(struct dtx_svc *svc, struct cont_shard *cont, uint32_t map_ver)
+{
+	if (cont->wide)
+		return 0;
+	if (svc->ops->wide(svc->ops_arg, cont) != 0)
+		return -DER_AGAIN;
+	cont->wide = true;
+	return cont->pool->map_ver == map_ver ? 0 : -DER_AGAIN;
+}
+
 void co_fn
 dtx_absence_cover(struct dtx_svc *svc, struct pool_shard *pool, const struct map_target *t,
 		  uint64_t epoch, enum absence_cover how)

@@ -20,6 +20,9 @@ uint32_t dtx_absence_of(const struct dtx_group *g);
  */
 int co_fn dtx_absence_confirm(struct dtx_svc *svc, struct pool_shard *pool, uint32_t map_ver,
 			      uint32_t tolerated);
+/* Have the service mark the container, or return -DER_AGAIN. Call it before an object of a wide
+ * class (cluster/map/racks.h) is written under that map. It yields only the first time. */
+int co_fn dtx_wide_confirm(struct dtx_svc *svc, struct cont_shard *cont, uint32_t map_ver);
 /* Ask for a map in which the target's resync covers this epoch, because an attempt waits for that.
  * The request has `how` in place of `tolerated`. */
 void co_fn dtx_absence_cover(struct dtx_svc *svc, struct pool_shard *pool,

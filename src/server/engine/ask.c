@@ -152,6 +152,32 @@ engine_absence_confirm(struct engine *e, const struct confirmation *c)
 	return rc;
 }
 
+/* The writers that have waited for the same container share one request. */
+int co_fn
+engine_cont_wide(struct engine *e, const uuid_t pool, const uuid_t cont)
+{
+	const uint64_t until_ns = xs_now_ns(e->sys) + LEASE_MS * 1000000ull;
+	Mgmt__ContConfReq req = MGMT__CONT_CONF_REQ__INIT;
+	const uint32_t nr = e->absence.wide_nr;
+	int rc = -DER_AGAIN;
+
+	req.pool = msg_uuid(pool);
+	req.cont = msg_uuid(cont);
+	co_mutex_lock(&e->absence.lock);
+	if (e->absence.wide_nr != nr && uuid_compare(e->absence.wide_pool, pool) == 0 &&
+	    uuid_compare(e->absence.wide_cont, cont) == 0)
+		rc = 0;
+	else if (xs_now_ns(e->sys) < until_ns)
+		rc = ask_service(e, OPC_MS_CONT_WIDE, &req.base, NULL, NULL);
+	if (rc == 0) {
+		e->absence.wide_nr++;
+		uuid_copy(e->absence.wide_pool, pool);
+		uuid_copy(e->absence.wide_cont, cont);
+	}
+	co_mutex_unlock(&e->absence.lock);
+	return rc;
+}
+
 int co_fn
 engine_target_anew(struct engine *e, const uuid_t pool, uint32_t index, enum anew_how how,
 		   uint32_t *ret_version)

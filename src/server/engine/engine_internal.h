@@ -129,6 +129,8 @@ struct engine {
 		struct confirmation asked;
 		uint32_t nr;
 		int rc;
+		uint32_t wide_nr;            /* requests OPC_MS_CONT_WIDE that have succeeded */
+		uuid_t wide_pool, wide_cont; /* of the last one */
 	} absence;
 	_Atomic uint64_t epoch_ceiling;
 	_Atomic uint64_t time_asked_ns; /* monotonic: the request whose answer last set the clock */
@@ -271,6 +273,7 @@ void co_fn engine_refresh_map(struct engine *e, const uuid_t pool, uint32_t know
 /* A target has caught up in a pool: if all have, the management service is told. */
 int co_fn engine_caught_up(struct engine *e, const uuid_t pool, uint32_t up_ver, bool blocked);
 int co_fn engine_absence_confirm(struct engine *e, const struct confirmation *c);
+int co_fn engine_cont_wide(struct engine *e, const uuid_t pool, const uuid_t cont);
 /* What a target had of a pool is lost. 0: from *ret_version on the maps say so, and the targets
  * have been given one. -DER_NO_PERM: not all of it is elsewhere. */
 enum anew_how { ANEW_IF_SAFE, ANEW_ONLY_ASK, ANEW_FAILED }; /* as in Mgmt.TargetAnewReq */

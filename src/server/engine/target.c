@@ -288,6 +288,25 @@ dtx_confirm(void *arg, struct pool_shard *pool, uint32_t tolerated, uint64_t epo
 	return xs_call_remote(t->engine->sys, confirm_run, &ask);
 }
 
+static int co_fn
+wide_run(void *arg)
+{
+	struct conf_ask *ask = arg;
+
+	return engine_cont_wide(ask->engine, ask->pool, ask->cont);
+}
+
+static int co_fn
+dtx_wide(void *arg, struct cont_shard *cont)
+{
+	struct target *t = arg;
+	struct conf_ask ask = {.engine = t->engine};
+
+	uuid_copy(ask.pool, cont->pool->uuid);
+	uuid_copy(ask.cont, cont->uuid);
+	return xs_call_remote(t->engine->sys, wide_run, &ask);
+}
+
 static const struct dtx_svc_ops dtx_ops = {
     .may_serve = target_may_serve,
     .is_self = dtx_is_us,
@@ -299,6 +318,7 @@ static const struct dtx_svc_ops dtx_ops = {
     .learn = dtx_learn,
     .caught_up = dtx_caught_up,
     .confirm = dtx_confirm,
+    .wide = dtx_wide,
 };
 
 /* --- shards that were lost and come back --- */

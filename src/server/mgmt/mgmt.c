@@ -57,6 +57,7 @@ const struct ms_row ms_rows[] = {
     {OPC_MS_CAUGHT_UP, &mgmt__caught_up_req__descriptor, svc_caught_up, MS_CHANGE},
     {OPC_MS_ABSENCE_CONFIRM, &mgmt__absence_confirm_req__descriptor, svc_absence_confirm, MS_CHANGE,
      FEAT_ABSENCES},
+    {OPC_MS_CONT_WIDE, &mgmt__cont_conf_req__descriptor, svc_cont_wide, MS_CHANGE, FEAT_LEVEL_7},
     {OPC_MS_RANK_DIED, &mgmt__rank_died_req__descriptor, svc_rank_died, MS_CHANGE},
     {OPC_MS_TARGET_ANEW, &mgmt__target_anew_req__descriptor, svc_target_anew, MS_CHANGE},
     {OPC_MS_TARGET_OUT, &mgmt__target_out_req__descriptor, svc_target_out, MS_CHANGE,

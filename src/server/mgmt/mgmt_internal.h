@@ -469,6 +469,7 @@ int svc_attrs_reply(struct ms_req *req, const struct blob *list, bool names_only
 /* --- handlers (svc_*.c) ---------------------------------------------------------------------- */
 int co_fn svc_caught_up(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_absence_confirm(struct mgmt *mgmt, struct ms_req *req);
+int co_fn svc_cont_wide(struct mgmt *mgmt, struct ms_req *req); /* racks.c */
 int co_fn svc_target_anew(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_target_out(struct mgmt *mgmt, struct ms_req *req); /* svc_device.c */
 bool ms_device_failed(struct mgmt *mgmt, uint32_t rank);

@@ -32,6 +32,8 @@ each_rack_is_lost() {
 	query_says plain 'containers survive only rd_fac servers (by_racks is off)'
 	not dmg pool set-prop plain by_racks:on
 	dmg pool destroy plain
+	[ "$(dmg -j pool create --scm-size=32MiB --nvme-size=32MiB --nranks=4 four | jq -c .response.tgt_ranks)" = '[0,1,3,6]' ]
+	dmg pool destroy four
 	on c1 daos container create --type=POSIX --properties=rd_fac:1 tank one
 	on c1 daos container create --type=POSIX --properties=rd_fac:2 tank two
 	for n in c1 c2; do
@@ -51,7 +53,11 @@ each_rack_is_lost() {
 	done
 	stop_writers
 	stays_usable last
+	on c1 daos container create --type=POSIX --properties=rd_fac:1 --file-oclass=EC_4P1G1 tank wide
+	on c1 daos filesystem copy --src "$small_tree" --dst daos://tank/wide
+	query_says tank 'but the wider ones in container wide may not'
 	stop_server s9
+	eventually query_says tank 'already lacks data on 1 server): containers survive only rd_fac servers'
 	set_path s9 /rack0/s9
 	start_server s9
 	eventually finding fault_path_changed 'has the fault_path /rack0/s9, but /rack2/s9 stays in force'

@@ -132,9 +132,12 @@ racks_add(json_t *pool, const Mgmt__Racks *racks)
 						(int)c->usable_pct));
 	}
 	json_object_set_new(pool, "racks",
-			    json_pack("{s:i,s:b,s:b,s:o}", "count", (int)racks->nr, "by_racks",
-				      racks->by_racks, "service_survives_rack",
-				      racks->service_survives, "default_classes", classes));
+			    json_pack("{s:i,s:i,s:i,s:s,s:b,s:b,s:o}", "count", (int)racks->nr,
+				      "servers_away", (int)racks->away_nr, "wide_containers",
+				      (int)racks->wide_nr, "first_wide_container",
+				      racks->wide_first, "by_racks", racks->by_racks,
+				      "service_survives_rack", racks->service_survives,
+				      "default_classes", classes));
 }
 
 static json_t *
@@ -491,8 +494,8 @@ do_pool_create(struct call *call)
 		    "on each target; give a smaller --scm-size or --nvme-size");
 	if (rc == -DER_NOTSUPPORTED)
 		return fail_der(call, rc,
-				"cannot give a target more than 8 TiB of NVMe, or set protect or "
-				"keep_destroyed");
+				"cannot give a target more than 8 TiB of NVMe, or set protect, "
+				"keep_destroyed or by_racks");
 	if (rc == -DER_OVERFLOW)
 		return fail(call, rc,
 			    "pool create failed: a rank holds at most 1,024 pools, and a system "

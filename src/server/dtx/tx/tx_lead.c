@@ -491,7 +491,9 @@ tx_lead(struct dtx_svc *svc, struct dtx_tx *tx, uint64_t *ret_epoch)
 		at->members[i] = (struct member){.at = at, .part = &plan->part[i]};
 	c->map_ver = plan->map_ver;
 	dtx_active_enter(svc, c);
-	rc = dtx_absence_confirm(svc, c->cont->pool, plan->map_ver, plan->absence);
+	rc = plan->wide ? dtx_wide_confirm(svc, c->cont, plan->map_ver) : 0;
+	if (rc == 0)
+		rc = dtx_absence_confirm(svc, c->cont->pool, plan->map_ver, plan->absence);
 	if (rc == 0)
 		rc = look_back(svc, c, &done);
 	if (rc != 0 && rc != -DER_TX_ID_REUSED && rc != -DER_TX_RESTART && rc != -DER_NO_HDL &&

@@ -13,6 +13,7 @@
 
 #include <stdlib.h>
 
+#include "cluster/map/racks.h"
 #include "server/dtx/dtx_absence.h"
 #include "server/dtx/dtx_internal.h"
 #include "server/dtx/tx/tx.h"
@@ -258,6 +259,8 @@ tx_plan_create(struct dtx_svc *svc, const struct cont_shard *cont, const struct 
 		rc = place_of(cont, &items[i], &p);
 		if (rc == 0 && dtx_absence_of(&p.group) < plan->absence)
 			plan->absence = dtx_absence_of(&p.group);
+		if (rc == 0 && !items[i].read)
+			plan->wide |= pool_map_rack_is_wide(cont->pool->map, &p.group.shape);
 		if (rc == 0)
 			rc = items[i].read ? read_add(plan, &p, i) : change_add(plan, &p, i);
 	}

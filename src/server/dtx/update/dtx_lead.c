@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "base/hlc.h"
+#include "cluster/map/racks.h"
 #include "net/rpc/rpc_alive.h"
 #include "net/rpc/rpc_start.h"
 #include "server/cont/cont_change.h"
@@ -168,6 +169,7 @@ struct attempt {
 	struct dtx_change *c;
 	uint32_t map_ver;
 	uint32_t absence;  /* dtx_absence_of() */
+	bool wide;         /* pool_map_rack_is_wide() */
 	bool outsider;     /* the change does not concern the leader */
 	bool damaged;      /* somebody cannot even look for what is to be aborted */
 	uint64_t held;     /* epoch at which our own part is kept; 0: it is not */
@@ -582,6 +584,7 @@ members_find(struct attempt *at)
 	at->map_ver = c->cont->pool->map_ver;
 	c->map_ver = at->map_ver;
 	at->absence = dtx_absence_of(&group);
+	at->wide = pool_map_rack_is_wide(c->cont->pool->map, &group.shape);
 	at->outsider = !dtx_concerns(c->parts, leader);
 	if (at->outsider)
 		c->parts |= 1u << leader;
@@ -693,6 +696,8 @@ dtx_lead(struct dtx_svc *svc, struct dtx_change *c, uint64_t *ret_epoch)
 	list_init(&at->votes);
 	active_enter(svc, c);
 	rc = members_find(at);
+	if (rc == 0 && at->wide)
+		rc = dtx_wide_confirm(svc, c->cont, at->map_ver);
 	if (rc == 0)
 		rc = dtx_absence_confirm(svc, c->cont->pool, at->map_ver, at->absence);
 	if (rc == 0)

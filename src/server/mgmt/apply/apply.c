@@ -76,6 +76,7 @@ static const apply_fn apply_fns[] = {
     [MS_CMD_RANK_REMOVE] = apply_rank_remove,
     [MS_CMD_CAUGHT_UP] = apply_caught_up,
     [MS_CMD_ABSENCE_CONFIRM] = apply_absence_confirm,
+    [MS_CMD_CONT_WIDE] = apply_cont_wide,
     [MS_CMD_TARGET_ANEW] = apply_target_anew,
     [MS_CMD_TARGET_FAILED] = apply_target_failed,
     [MS_CMD_TARGET_OUT] = apply_target_out,

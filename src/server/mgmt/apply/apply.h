@@ -106,6 +106,7 @@ int apply_rank_down(struct ap *a);
 int apply_rank_remove(struct ap *a);
 int apply_caught_up(struct ap *a);
 int apply_absence_confirm(struct ap *a);
+int apply_cont_wide(struct ap *a);
 int apply_target_anew(struct ap *a);
 int apply_replica_add(struct ap *a);
 int apply_replica_del(struct ap *a);

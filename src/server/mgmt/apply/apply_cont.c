@@ -77,6 +77,17 @@ apply_cont_create(struct ap *a)
 	return rc;
 }
 
+int
+apply_cont_wide(struct ap *a)
+{
+	struct st_cont *cont = any_cont_of(a);
+
+	if (cont == NULL)
+		return -DER_NONEXIST;
+	cont->wide = true;
+	return 0;
+}
+
 /* Replaces the record by a tombstone, which makes the ranks delete the data. */
 static void
 cont_remove(struct ap *a, struct st_cont *cont)

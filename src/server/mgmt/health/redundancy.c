@@ -1,9 +1,9 @@
 /* What a rebuild cannot repair: why it does not begin, and the data that stays out of reach. */
 #include "cluster/map/fault_path.h"
 #include "server/mgmt/health/health.h"
-#include "server/mgmt/requests/racks.h"
 #include "server/mgmt/state/state_exclusion.h"
 #include "server/mgmt/state/state_groups.h"
+#include "server/mgmt/state/state_racks.h"
 
 typedef bool target_test(const struct health *h, const struct st_cont *cont,
 			 const struct st_target *t);
@@ -228,13 +228,13 @@ only_rack_missing(const struct health *h, const struct st_pool *pool)
 	return found;
 }
 
-/* The service knows no objects, so it can vouch only for the default classes. */
 static bool
 rack_judge(struct health *h, const struct st_cont *cont, struct awaited *awaited, struct finding f)
 {
 	const char *path = only_rack_missing(h, cont->pool);
 
-	if (path == NULL || (!awaited->rack_told && !racks_protect(h->st, cont)))
+	if (path == NULL || rd_fac(cont) == 0 ||
+	    (!awaited->rack_told && !state_rack_tolerates(h->st, cont, is_missing, h)))
 		return false;
 	if (awaited->rack_told)
 		return true;
@@ -243,12 +243,12 @@ rack_judge(struct health *h, const struct st_cont *cont, struct awaited *awaited
 	f.severity = HEALTH_WARNING;
 	f.pool = cont->pool;
 	f.cont = NULL;
-	f.text = health_text(h,
-			     "Pool %s lacks ranks %s, all in rack %.*s. In containers with rd_fac "
-			     "%u, objects of the default classes "
-			     "stay usable. Wider classes may wait until the ranks are back.",
-			     health_pool_name(h, f.pool), health_ranks_text(h, f.ranks, f.rank_nr),
-			     (int)fault_path_rack(path), path, (unsigned)rd_fac(cont));
+	f.text =
+	    health_text(h,
+			"Pool %s lacks ranks %s, all in rack %.*s. Its containers with rd_fac %u "
+			"stay usable, unless another finding names them.",
+			health_pool_name(h, f.pool), health_ranks_text(h, f.ranks, f.rank_nr),
+			(int)fault_path_rack(path), path, (unsigned)rd_fac(cont));
 	f.command = health_start_command(h, f.ranks, f.rank_nr);
 	health_add(h, &f);
 	return true;
@@ -263,7 +263,7 @@ cont_judge(struct health *h, const struct st_cont *cont, struct awaited *awaited
 	if (awaited->known) {
 		f.ranks = awaited->ranks;
 		f.rank_nr = awaited->nr;
-	} else if (rd_fac(cont) == 0 || !state_cont_tolerates_without(h->st, cont, is_missing, h)) {
+	} else if (rd_fac(cont) == 0 || !state_cont_margin_covers(h->st, cont, is_missing, h)) {
 		f.rank_nr = ranks_with(h, cont->pool, cont, is_out_of_reach);
 	} else {
 		f.rank_nr = ranks_with(h, cont->pool, cont, keeps_out_of_reach);

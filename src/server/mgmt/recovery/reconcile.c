@@ -1,4 +1,5 @@
 /* The state of a recovered service: see reconcile.h. */
+#include "proto/undelete.h"
 #include "server/mgmt/recovery/reconcile.h"
 
 #include <inttypes.h>
@@ -447,6 +448,8 @@ pool_reinit(const struct state *st, struct st_pool *pool, const struct rebirth *
 		struct st_cont *cont = pool->conts.v[i];
 
 		id_use_doubt(cont);
+		/* Engines do not tell that twice. */
+		cont->wide = prop_num(&pool->props, PROP_PO_BY_RACKS, 0) != 0;
 		cont->oid_next +=
 		    cont->oid_next < UINT64_MAX - OID_LEAP ? OID_LEAP : UINT64_MAX - cont->oid_next;
 		if ((pool->features & FEAT_QUOTAS) != 0)

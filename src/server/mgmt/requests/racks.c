@@ -2,6 +2,7 @@
 #include "server/mgmt/requests/racks.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include <daos_errno.h>
 
@@ -10,9 +11,12 @@
 #include "cluster/map/racks.h"
 #include "proto/feature.h"
 #include "proto/undelete.h"
+#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/state/census.h"
 #include "server/mgmt/state/prop.h"
 #include "server/mgmt/state/state_groups.h"
 #include "server/mgmt/state/state_move.h"
+#include "server/mgmt/state/state_racks.h"
 
 enum { RD_FAC_SHOWN = 3 };
 
@@ -71,63 +75,80 @@ racks_default(const struct state *st, struct arena *a, const uint32_t *ranks, si
 	return 0;
 }
 
-static void
-as_it_is(const struct st_pool *pool, const void *arg, const struct st_target *t, Mgmt__Target *m)
+static bool
+is_silent(struct mgmt *mgmt, uint32_t rank)
 {
-	m->state = TGT_ST_UPIN;
+	return state_rank(mgmt->st, rank)->state != SYS_ST_JOINED || ms_rank_gone(mgmt, rank);
 }
 
-/* NULL unless the pool places by racks. */
-static struct pool_map *
-layout_of(const struct state *st, const struct st_pool *pool)
+/* The groups of a PARTIAL target lack members, whatever its state. */
+static bool
+is_away(const void *mgmt, const struct st_target *t)
 {
-	struct pool_map *map = NULL;
-	struct arena arena = {0};
-
-	if (prop_num(&pool->props, PROP_PO_BY_RACKS, 0) != 0)
-		(void)pool_map_from_msg(state_layout_msg(&arena, st, pool, as_it_is, NULL), &map);
-	arena_fini(&arena);
-	return map;
+	return t->role == TGT_ROLE_PARTIAL ||
+	       (t->role == TGT_ROLE_IN &&
+		(!st_target_works(t) || is_silent((struct mgmt *)mgmt, t->rank)));
 }
 
 static void
-class_describe(const struct pool_map *map, uint32_t rd_fac, bool rank_level, Mgmt__RackClass *c)
+class_describe(const struct pool_map *map, uint32_t rd_fac, uint32_t away_nr, Mgmt__RackClass *c)
 {
-	const uint32_t domain_nr = pool_map_usable_domain_nr(map, rank_level);
+	const uint32_t domain_nr = pool_map_usable_domain_nr(map, false);
 
 	mgmt__rack_class__init(c);
 	c->rd_fac = rd_fac;
 	c->data_nr =
-	    oclass_default_data_nr(rd_fac, domain_nr, pool_map_rack_width(map, rd_fac, rank_level));
+	    oclass_default_data_nr(rd_fac, domain_nr, pool_map_rack_width(map, rd_fac, false));
 	c->plain_data_nr = oclass_default_data_nr(rd_fac, domain_nr, 0);
-	c->usable_pct = pool_map_rack_usable_pct(map, c->data_nr + rd_fac, rank_level);
-	c->survives = pool_map_rack_survives(map, 1, rd_fac, rank_level) &&
-		      pool_map_rack_survives(map, c->data_nr, rd_fac, rank_level);
+	c->usable_pct = pool_map_rack_usable_pct(map, c->data_nr + rd_fac, false);
+	c->survives = pool_map_rack_survives(map, 1, rd_fac, away_nr, false) &&
+		      pool_map_rack_survives(map, c->data_nr, rd_fac, away_nr, false) &&
+		      pool_map_rack_narrow_survive(map, rd_fac, false, RACK_ANY);
+}
+
+static void
+wide_describe(struct arena *a, const struct st_pool *pool, Mgmt__Racks *racks)
+{
+	for (uint32_t i = 0; i < pool->conts.nr; i++) {
+		const struct st_cont *cont = pool->conts.v[i];
+		char uuid[UUID_STR_LEN];
+		const char *name = cont->label[0] != '\0' ? cont->label : uuid;
+
+		if (!cont->wide || st_cont_is_destroyed(cont) || racks->wide_nr++ > 0)
+			continue;
+		uuid_unparse_lower(cont->uuid, uuid);
+		racks->wide_first = arena_dup(a, name, strlen(name) + 1) ?: "";
+	}
 }
 
 static bool
-service_survives(const struct state *st)
+service_survives(struct mgmt *mgmt)
 {
-	const char *paths[64];
-	uint32_t nr = 0;
+	const char *paths[RNODE_SERVERS_MAX];
+	uint32_t nr = 0, running_nr = 0;
 
-	for (uint32_t i = 0; i < st->rank_nr && nr < sizeof(paths) / sizeof(*paths); i++)
-		if (st->ranks[i]->raft_id != 0)
-			paths[nr++] = st->ranks[i]->fault_domain;
-	for (uint32_t i = 0; i < nr; i++) {
+	for (uint32_t i = 0; i < mgmt->st->rank_nr && nr < RNODE_SERVERS_MAX; i++) {
+		const struct st_rank *rank = mgmt->st->ranks[i];
+
+		nr += rank->raft_id != 0;
+		if (rank->raft_id != 0 && !is_silent(mgmt, rank->rank))
+			paths[running_nr++] = rank->fault_domain;
+	}
+	for (uint32_t i = 0; i < running_nr; i++) {
 		uint32_t left = 0;
 
-		for (uint32_t k = 0; k < nr; k++)
+		for (uint32_t k = 0; k < running_nr; k++)
 			left += fault_path_cmp_racks(paths[i], paths[k]) != 0;
 		if (2 * left <= nr)
 			return false;
 	}
-	return nr > 0;
+	return running_nr > 0;
 }
 
 Mgmt__Racks *
-racks_describe(const struct state *st, struct arena *a, const struct st_pool *pool)
+racks_describe(struct mgmt *mgmt, struct arena *a, const struct st_pool *pool)
 {
+	const struct state *st = mgmt->st;
 	Mgmt__Racks *racks = arena_alloc(a, sizeof(*racks));
 	Mgmt__RackClass *classes = arena_alloc(a, RD_FAC_SHOWN * sizeof(*classes));
 	Mgmt__RackClass **list = arena_alloc(a, RD_FAC_SHOWN * sizeof(Mgmt__RackClass *));
@@ -138,29 +159,47 @@ racks_describe(const struct state *st, struct arena *a, const struct st_pool *po
 		return NULL;
 	mgmt__racks__init(racks);
 	racks->nr = racks_count(st, a, pool->ranks, pool->rank_nr);
-	racks->service_survives = service_survives(st);
+	racks->away_nr = state_census(st, pool, BY_DOMAIN, is_away, mgmt);
+	racks->service_survives = service_survives(mgmt);
 	racks->classes = list;
-	map = layout_of(st, pool);
+	wide_describe(a, pool, racks);
+	map = state_racks_layout(st, pool);
 	racks->by_racks = map != NULL;
 	for (uint32_t i = 0;
 	     map != NULL && i < RD_FAC_SHOWN && i + 1 < pool_map_usable_domain_nr(map, false);
 	     i++) {
-		class_describe(map, i + 1, false, &classes[i]);
+		class_describe(map, i + 1, racks->away_nr, &classes[i]);
 		list[racks->n_classes++] = &classes[i];
 	}
 	pool_map_put(map);
 	return racks;
 }
 
-bool
-racks_protect(const struct state *st, const struct st_cont *cont)
+static int co_fn
+wide_mark(struct mgmt *mgmt, const Mgmt__ContConfReq *msg)
 {
-	const struct protection of = state_protection(cont);
-	struct pool_map *map = of.rd_fac > 0 ? layout_of(st, cont->pool) : NULL;
-	Mgmt__RackClass class = MGMT__RACK_CLASS__INIT;
+	const struct st_pool *pool = state_pool(mgmt->st, msg->pool.data);
+	const struct st_cont *cont = pool != NULL ? state_cont(pool, msg->cont.data) : NULL;
+	Ms__Cmd cmd;
 
-	if (map != NULL && state_cont_margin(st, cont) >= of.rd_fac)
-		class_describe(map, of.rd_fac, of.rank_level, &class);
-	pool_map_put(map);
-	return class.survives;
+	if (cont != NULL && cont->wide)
+		return 0;
+	ms_cmd_start(mgmt, &cmd, MS_CMD_CONT_WIDE);
+	cmd.pool = msg->pool;
+	cmd.cont = msg->cont;
+	return ms_commit(mgmt, &cmd, NULL);
+}
+
+int co_fn
+svc_cont_wide(struct mgmt *mgmt, struct ms_req *req)
+{
+	const Mgmt__ContConfReq *msg = req->msg;
+	int rc;
+
+	if (msg->pool.len != sizeof(uuid_t) || msg->cont.len != sizeof(uuid_t))
+		return -DER_INVAL;
+	co_mutex_lock(&mgmt->absence_lock); /* all engines ask at once, and one command suffices */
+	rc = wide_mark(mgmt, msg);
+	co_mutex_unlock(&mgmt->absence_lock);
+	return rc;
 }

@@ -5,12 +5,12 @@
 #include "server/mgmt/arena.h"
 #include "server/mgmt/state/state.h"
 
+struct mgmt;
+
 /* Add the property by_racks to the request if it has none, and these ranks are in several racks. */
 int racks_default(const struct state *st, struct arena *a, const uint32_t *ranks, size_t rank_nr,
 		  Mgmt__PoolCreateReq *msg);
 /* Return NULL for a system without racks, or without memory. */
-Mgmt__Racks *racks_describe(const struct state *st, struct arena *a, const struct st_pool *pool);
-/* Do the default classes of this container survive the loss of any one rack? */
-bool racks_protect(const struct state *st, const struct st_cont *cont);
+Mgmt__Racks *racks_describe(struct mgmt *mgmt, struct arena *a, const struct st_pool *pool);
 
 #endif

@@ -291,7 +291,7 @@ create_reply(struct mgmt *mgmt, struct ms_req *req, const uuid_t uuid)
 	    ms_target_counts(a, pool, pool->rank_nr, pool->target_nr, &rep->unequal) != 0)
 		return -DER_NOMEM;
 	rep->svc_leader = ms_leader_rank(mgmt);
-	rep->racks = racks_describe(mgmt->st, a, pool);
+	rep->racks = racks_describe(mgmt, a, pool);
 	return ms_replica_ranks(mgmt, a, &rep->svc_ranks, &rep->n_svc_ranks);
 }
 
@@ -807,7 +807,7 @@ svc_pool_query(struct mgmt *mgmt, struct ms_req *req)
 		return -DER_NOMEM;
 	req->reply = &rep->base;
 	if (msg->pool_handle.len == 0) /* the API of programs has no place for it */
-		rep->racks = racks_describe(mgmt->st, &req->arena, pool);
+		rep->racks = racks_describe(mgmt, &req->arena, pool);
 	return query_rebuild(mgmt, &req->arena, pool, rep);
 }
 

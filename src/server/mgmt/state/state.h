@@ -42,6 +42,7 @@ enum ms_cmd_kind { /* part of the log's format: never reused */
 		   MS_CMD_TARGET_OUT = 90,
 		   MS_CMD_TARGET_BACK = 91,
 		   MS_CMD_ABSENCE_CONFIRM = 95,
+		   MS_CMD_CONT_WIDE = 96,
 		   MS_CMD_LOSS_RESET = 156,
 		   MS_CMD_LOSS_PROGRAMS = 157,
 		   MS_CMD_LOSS_PARTED = 158,
@@ -258,6 +259,7 @@ struct st_cont {
 	struct blob losses;    /* Mgmt.Losses, oldest first */
 	uint32_t loss_ver;     /* map version of the last one */
 	uint32_t accepted_ver; /* of the last one that an administrator has accepted */
+	bool wide;             /* it may have objects of a wide class (cluster/map/racks.h) */
 	uint64_t oid_next;     /* next to be given out by alloc_oids */
 	struct blob id_use;    /* packed Mgmt__IdUse */
 	uint64_t revoked_at;   /* sys_version of the last revocation of its capabilities, or 0 */

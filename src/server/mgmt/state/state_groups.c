@@ -20,6 +20,7 @@ struct protection
 state_protection(const struct st_cont *cont)
 {
 	return (struct protection){
+	    .wide = cont->wide,
 	    .rd_fac = (uint32_t)prop_num(&cont->props, DAOS_PROP_CO_REDUN_FAC, 0),
 	    .rank_level =
 		prop_num(&cont->props, DAOS_PROP_CO_REDUN_LVL, 0) == DAOS_PROP_CO_REDUN_RANK};
@@ -30,7 +31,7 @@ state_protection_idx(const struct st_cont *cont)
 {
 	struct protection p = state_protection(cont);
 
-	return 2 * MIN(p.rd_fac, DAOS_PROP_CO_REDUN_RF4) + p.rank_level;
+	return 4 * MIN(p.rd_fac, DAOS_PROP_CO_REDUN_RF4) + 2 * p.wide + p.rank_level;
 }
 
 bool
@@ -72,6 +73,7 @@ state_layout_msg(struct arena *a, const struct state *st, const struct st_pool *
 	map->version = pool->map_version;
 	map->layout_ver = pool->move.layout_ver;
 	map->width = pool->move.width;
+	map->features = pool->features & FEAT_LEVEL_7; /* placement reads it */
 	map->by_racks = prop_num(&pool->props, PROP_PO_BY_RACKS, 0) != 0;
 	map->rest = map->goal_rest = pool->move.rest;
 	map->targets = must(arena_alloc(a, st_record_nr(pool) * sizeof(Mgmt__Target *)));

@@ -27,9 +27,9 @@ struct st_group {
 /* Containers with the same protection have the same possible groups. */
 struct protection {
 	uint32_t rd_fac;
-	bool rank_level;
+	bool rank_level, wide;
 };
-enum { PROTECTION_NR = 2 * (DAOS_PROP_CO_REDUN_RF4 + 1) };
+enum { PROTECTION_NR = 4 * (DAOS_PROP_CO_REDUN_RF4 + 1) };
 struct protection state_protection(const struct st_cont *cont);
 /* Return the container's protection as an index below PROTECTION_NR. */
 uint32_t state_protection_idx(const struct st_cont *cont);

@@ -16,6 +16,7 @@
 #include "server/mgmt/apply/apply.h"
 #include "server/mgmt/state/prop.h"
 #include "server/mgmt/state/state_cost.h"
+#include "server/mgmt/state/state_racks.h"
 #include "server/mgmt/state/state_rule.h"
 #include "server/mgmt/older_pools/older.h"
 #include "server/mgmt/state/state_groups.h"
@@ -141,13 +142,21 @@ state_pool_incomplete(const struct state *st, const struct st_pool *pool)
 }
 
 bool
-state_cont_tolerates_without(const struct state *st, const struct st_cont *cont,
-			     bool (*test)(const void *arg, const struct st_target *t),
-			     const void *arg)
+state_cont_margin_covers(const struct state *st, const struct st_cont *cont,
+			 bool (*test)(const void *arg, const struct st_target *t), const void *arg)
 {
 	uint32_t margin = state_cont_margin(st, cont);
 
 	return domains_with(st, cont->pool, is_rank_level(cont), test, arg, margin + 1) <= margin;
+}
+
+bool
+state_cont_tolerates_without(const struct state *st, const struct st_cont *cont,
+			     bool (*test)(const void *arg, const struct st_target *t),
+			     const void *arg)
+{
+	return state_cont_margin_covers(st, cont, test, arg) ||
+	       state_rack_tolerates(st, cont, test, arg);
 }
 
 bool
@@ -168,8 +177,9 @@ is_away(const void *arg, const struct st_target *t)
 bool
 state_all_tolerate_absent(const struct state *st, const struct st_pool *pool)
 {
-	for (uint32_t i = 0; i < pool->conts.nr; i++)
-		if (!state_cont_tolerates_without(st, pool->conts.v[i], is_away, NULL))
+	for (uint32_t i = 0, seen = 0; i < pool->conts.nr; i++)
+		if (!state_protection_seen(pool->conts.v[i], &seen) &&
+		    !state_cont_tolerates_without(st, pool->conts.v[i], is_away, NULL))
 			return false;
 	return true;
 }

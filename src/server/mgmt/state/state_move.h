@@ -205,8 +205,11 @@ uint32_t state_cont_margin(const struct state *st, const struct st_cont *cont);
 /* May the container have shards on this target, which has left the layout? */
 bool state_target_keeps(const struct state *st, const struct st_cont *cont,
 			const struct st_target *t);
-/* Does that margin cover the targets that pass the test? If not, state_groups_tolerate() may still.
- */
+/* Does that margin cover the targets that pass the test? */
+bool state_cont_margin_covers(const struct state *st, const struct st_cont *cont,
+			      bool (*test)(const void *arg, const struct st_target *t),
+			      const void *arg);
+/* The same, or state_rack_tolerates(). If not, state_groups_tolerate() may still. */
 bool state_cont_tolerates_without(const struct state *st, const struct st_cont *cont,
 				  bool (*test)(const void *arg, const struct st_target *t),
 				  const void *arg);

@@ -84,6 +84,8 @@ struct site {
 	uint8_t fills[WRITER_NR][FILE_NR]; /* of each file; 0: it does not exist */
 	uint32_t call_nr;
 	bool stop;
+	daos_handle_t cohs[2];
+	dfs_t *mounts[2];
 };
 
 /* Check a file, and then write it again or remove it. */
@@ -187,15 +189,11 @@ rack_lose(struct site *s, uint32_t rack, uint32_t gone)
 	SC_CHECK(sc_wait_joined(sc, LIMIT_NS) && sc_wait_rebuilt(sc, "tank", LIMIT_NS));
 }
 
-/* No call fails. gone: a server that is rebuilt elsewhere first, or SC_ANY_NODE. */
-static void
-racks_fail(uint64_t seed, uint32_t server_nr, uint32_t gone)
+static struct site *
+site_open(uint64_t seed, uint32_t server_nr)
 {
 	struct sc_conf conf = sc_conf_large(RACK_NR * server_nr, 1, 1);
 	struct site *s = calloc(1, sizeof(*s));
-	Mgmt__PoolQueryRep *rep;
-	daos_handle_t cohs[2];
-	dfs_t *mounts[2];
 
 	SC_CHECK(s != NULL);
 	conf.seed = seed;
@@ -206,12 +204,37 @@ racks_fail(uint64_t seed, uint32_t server_nr, uint32_t gone)
 				  .dpp_entries = &(struct daos_prop_entry){
 				      .dpe_type = DAOS_PROP_CO_REDUN_FAC, .dpe_val = 2}});
 	for (uint32_t i = 0; i < 2; i++)
-		mounts[i] = cont_mount(&s->sc, i == 0 ? "one" : "two", i + 1, &cohs[i]);
+		s->mounts[i] = cont_mount(&s->sc, i == 0 ? "one" : "two", i + 1, &s->cohs[i]);
 	for (uint32_t i = 0; i < WRITER_NR; i++) {
-		s->writers[i] = (struct writer){s, i, mounts[i % 2]};
+		s->writers[i] = (struct writer){s, i, s->mounts[i % 2]};
 		sc_spawn(&s->sc, 0, writer_run, &s->writers[i]);
 	}
 	work(s);
+	return s;
+}
+
+static void
+site_close(struct site *s)
+{
+	s->stop = true;
+	SC_CHECK(sc_join(&s->sc, LIMIT_NS));
+	sc_use(&s->sc, 0);
+	for (uint32_t i = 0; i < 2; i++) {
+		SC_RC(dfs_umount(s->mounts[i]));
+		SC_RC(daos_cont_close(s->cohs[i], NULL));
+	}
+	sc_disconnect(&s->sc);
+	sc_close(&s->sc);
+	free(s);
+}
+
+/* No call fails. gone: a server that is rebuilt elsewhere first, or SC_ANY_NODE. */
+static void
+racks_fail(uint64_t seed, uint32_t server_nr, uint32_t gone)
+{
+	struct site *s = site_open(seed, server_nr);
+	Mgmt__PoolQueryRep *rep;
+
 	if (gone != SC_ANY_NODE) {
 		sc_power_off(&s->sc, gone, false);
 		sim_run_for(s->sc.sim, 10 * SC_SEC);
@@ -225,16 +248,70 @@ racks_fail(uint64_t seed, uint32_t server_nr, uint32_t gone)
 		mgmt__pool_query_rep__free_unpacked(rep, NULL);
 		rack_lose(s, rack, gone);
 	}
-	s->stop = true;
-	SC_CHECK(sc_join(&s->sc, LIMIT_NS));
-	sc_use(&s->sc, 0);
-	for (uint32_t i = 0; i < 2; i++) {
-		SC_RC(dfs_umount(mounts[i]));
-		SC_RC(daos_cont_close(cohs[i], NULL));
+	site_close(s);
+}
+
+/* EC_4P1 has two members in some rack of three. */
+static void
+wide_write(struct sc *sc, bool in_tx)
+{
+	daos_handle_t oh, th = DAOS_TX_NONE;
+	daos_obj_id_t oid = {.lo = 1};
+	uint64_t value = 7;
+	struct sc_value v;
+
+	sc_value_init(&v, &value, sizeof(value));
+	sc_use(sc, 0);
+	SC_RC(daos_obj_generate_oid(sc->clients[0].coh, &oid, DAOS_OT_MULTI_HASHED, OC_EC_4P1G1, 0,
+				    0));
+	SC_RC(daos_obj_open(sc->clients[0].coh, oid, DAOS_OO_RW, &oh, NULL));
+	if (in_tx)
+		SC_RC(daos_tx_open(sc->clients[0].coh, &th, 0, NULL));
+	SC_RC(daos_obj_update(oh, th, 0, &v.dkey, 1, &v.iod, &v.sgl, NULL));
+	if (in_tx) {
+		SC_RC(daos_tx_commit(th, NULL));
+		SC_RC(daos_tx_close(th, NULL));
 	}
-	sc_disconnect(&s->sc);
-	sc_close(&s->sc);
-	free(s);
+	SC_RC(daos_obj_close(oh, NULL));
+}
+
+static void
+rack_power(struct sc *sc, uint32_t rack, bool on)
+{
+	for (uint32_t n = rack; n < sc->conf.engine_nr; n += RACK_NR)
+		on ? sc_start(sc, n) : sc_power_off(sc, n, false);
+	sim_run_for(sc->sim, 15 * SC_SEC);
+}
+
+/* A rack is rebuilt on the others, which then bear a further failure. Another is given up. */
+static void
+scene_burnt(uint64_t seed)
+{
+	enum { RACK_0 = 1 << 0 | 1 << 3 | 1 << 6 };
+	struct site *s = site_open(seed, 3);
+	struct sc *sc = &s->sc;
+	struct sc_whole whole;
+
+	for (uint32_t rack = 0; rack < 2; rack++) {
+		sim_run_for(sc->sim, 60 * SC_SEC); /* the service's replicas spread */
+		rack_power(sc, rack, false);
+		SC_RC(sc_targets(sc, "tank", rack == 0 ? TARGETS_REBUILD_START : TARGETS_EXCLUDE,
+				 rack == 0 ? 0 : RACK_0 << rack, false, LIMIT_NS));
+		SC_CHECK(sc_wait_rebuilt(sc, "tank", LIMIT_NS));
+		SC_RC(sc_ask_whole(sc, "tank", &whole));
+		SC_CHECK(!whole.degraded &&
+			 sc_finding_nr(sc, "container_unreadable", SC_ANY_NODE) == 0);
+		sim_run_for(sc->sim, 120 * SC_SEC);
+		sc_crash(sc, 8);
+		work(s);
+		sc_start(sc, 8);
+		rack_power(sc, rack, true);
+		SC_CHECK(sc_wait_joined(sc, LIMIT_NS) && sc_wait_rebuilt(sc, "tank", LIMIT_NS));
+		(void)sc_targets(sc, "tank", TARGETS_REINTEGRATE, RACK_0 << rack, false, LIMIT_NS);
+		SC_CHECK(sc_wait_whole(sc, "tank", LIMIT_NS) &&
+			 sc_wait_rebuilt(sc, "tank", LIMIT_NS));
+	}
+	site_close(s);
 }
 
 static void
@@ -255,12 +332,102 @@ scene_large(uint64_t seed)
 	racks_fail(seed, 12, SC_ANY_NODE);
 }
 
+/* --- what a query promises --- */
+
+/* survivors: a bit for each rd_fac from 1 on. */
+static void
+promise_check(struct sc *sc, uint32_t survivors, uint32_t wide_nr, uint32_t away_nr)
+{
+	Mgmt__PoolQueryRep *rep = sc_pool_query(sc, "tank");
+
+	SC_CHECK((rep->racks->classes[0]->survives | rep->racks->classes[1]->survives << 1) ==
+		 (int)survivors);
+	SC_CHECK(rep->racks->wide_nr == wide_nr && rep->racks->away_nr == away_nr);
+	mgmt__pool_query_rep__free_unpacked(rep, NULL);
+}
+
+static bool
+service_is_promised(struct sc *sc)
+{
+	Mgmt__PoolQueryRep *rep = sc_pool_query(sc, "tank");
+	const bool survives = rep->racks->service_survives;
+
+	mgmt__pool_query_rep__free_unpacked(rep, NULL);
+	return survives;
+}
+
+/* A container from the time of two racks keeps its wider class, and servers that are away count. */
+static void
+scene_promises(uint64_t seed)
+{
+	struct sc_conf conf = {.seed = seed,
+			       .engine_nr = 9,
+			       .spare_nr = 3,
+			       .target_nr = 1,
+			       .client_nr = 1,
+			       .rack_nr = 2,
+			       .rebuild_delay_s = 3600};
+	daos_prop_t prop = {.dpp_nr = 1,
+			    .dpp_entries = &(struct daos_prop_entry){
+				.dpe_type = DAOS_PROP_CO_REDUN_FAC, .dpe_val = 1}};
+	uint32_t replica;
+	struct sc sc;
+
+	sc_open(&sc, &conf);
+	SC_CHECK(sc_wait_joined(&sc, LIMIT_NS));
+	for (uint32_t n = 6; n < 9; n++) {
+		sprintf(sc.nodes[n].domain, "/rack2/node%u", n);
+		restart(&sc, n);
+	}
+	SC_RC(sc_pool_create(&sc, "tank", 32 << 20, 0));
+	sc_connect(&sc, "tank", "old", &prop);
+	promise_check(&sc, 2, 0, 0);
+	wide_write(&sc, seed % 2 == 0);
+	sc_disconnect(&sc);
+	SC_RC(sc_extend(&sc, "tank"));
+	SC_CHECK(sc_wait_rebuilt(&sc, "tank", LIMIT_NS));
+	sc_connect(&sc, "tank", "new", &prop);
+	sim_run_for(sc.sim, 120 * SC_SEC);
+	for (uint32_t n = 0; n < 9; n++)
+		restart(&sc, n);
+	SC_CHECK(sc_wait_whole(&sc, "tank", LIMIT_NS));
+	promise_check(&sc, 3, 1, 0);
+
+	for (uint32_t n = 6; n < 9; n++)
+		sc_crash(&sc, n);
+	sim_run_for(sc.sim, 15 * SC_SEC);
+	SC_CHECK(sc_wait_finding(&sc, "rack_down", 8, true, LIMIT_NS));
+	SC_CHECK(sc_finding_nr(&sc, "container_unreadable", SC_ANY_NODE) == 1);
+	SC_CHECK(sc_targets(&sc, "tank", TARGETS_EXCLUDE, 7 << 6, false, LIMIT_NS) == -DER_RF);
+	for (uint32_t n = 6; n < 9; n++)
+		sc_start(&sc, n);
+	SC_CHECK(sc_wait_whole(&sc, "tank", LIMIT_NS));
+	sc_use(&sc, 0);
+	SC_RC(daos_cont_destroy(sc.clients[0].poh, "old", 0, NULL));
+	sim_run_for(sc.sim, 120 * SC_SEC);
+	promise_check(&sc, 3, 0, 0);
+
+	SC_CHECK(service_is_promised(&sc));
+	replica = __builtin_ctzll(replica_nodes(&sc));
+	sc_crash(&sc, replica);
+	SC_CHECK(sc_wait_one_lacks(&sc, "tank", LIMIT_NS));
+	promise_check(&sc, 0, 0, 1);
+	SC_CHECK(!service_is_promised(&sc));
+	sc_disconnect(&sc);
+	sc_close(&sc);
+}
+
 int
 main(int argc, char **argv)
 {
 	static const struct sc_scene scenes[] = {
-	    {"replicas", scene_replicas}, {"nine", scene_nine}, {"rebuilt", scene_rebuilt},
-	    {"large", scene_large},       {NULL, NULL},
+	    {"replicas", scene_replicas},
+	    {"nine", scene_nine},
+	    {"rebuilt", scene_rebuilt},
+	    {"large", scene_large},
+	    {"promises", scene_promises},
+	    {"burnt", scene_burnt},
+	    {NULL, NULL},
 	};
 
 	sc_run_scenes(argc, argv, 1, scenes);

@@ -1,0 +1,70 @@
+/* See state_racks.h. */
+#include "server/mgmt/state/state_racks.h"
+
+#include <sys/param.h>
+
+#include "cluster/map/fault_path.h"
+#include "cluster/map/racks.h"
+#include "proto/undelete.h"
+#include "server/mgmt/apply/apply.h"
+#include "server/mgmt/arena.h"
+#include "server/mgmt/state/prop.h"
+#include "server/mgmt/state/state_groups.h"
+#include "server/mgmt/state/state_move.h"
+
+static void
+as_it_is(const struct st_pool *pool, const void *arg, const struct st_target *t, Mgmt__Target *m)
+{
+	m->state = TGT_ST_UPIN;
+}
+
+static bool
+is_by_racks(const struct st_pool *pool)
+{
+	return prop_num(&pool->props, PROP_PO_BY_RACKS, 0) != 0;
+}
+
+struct pool_map *
+state_racks_layout(const struct state *st, const struct st_pool *pool)
+{
+	struct pool_map *map = NULL;
+	struct arena arena = {0};
+
+	if (is_by_racks(pool))
+		must0(pool_map_from_msg(state_layout_msg(&arena, st, pool, as_it_is, NULL), &map));
+	arena_fini(&arena);
+	return map;
+}
+
+bool
+state_rack_tolerates(const struct state *st, const struct st_cont *cont,
+		     bool (*test)(const void *arg, const struct st_target *t), const void *arg)
+{
+	const struct protection of = state_protection(cont);
+	const uint32_t tolerated = MAX(of.rd_fac, 1);
+	const struct st_pool *pool = cont->pool;
+	const struct st_target *first = NULL;
+	struct pool_map *map;
+	bool survives;
+
+	if (of.wide || !is_by_racks(pool) || state_cont_margin(st, cont) < tolerated ||
+	    state_pool_narrow(st, pool))
+		return false;
+	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
+		/* Such a former owner stands in for a member of any rack. */
+		if (t->recalled != 0)
+			return false;
+		if (!test(arg, t))
+			continue;
+		first = first != NULL ? first : t;
+		if (fault_path_cmp_racks(state_rank(st, t->rank)->fault_domain,
+					 state_rank(st, first->rank)->fault_domain) != 0)
+			return false;
+	}
+	if (first == NULL)
+		return true;
+	map = state_racks_layout(st, pool);
+	survives = pool_map_rack_narrow_survive(map, tolerated, of.rank_level, first->id);
+	pool_map_put(map);
+	return survives;
+}
