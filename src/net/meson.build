@@ -22,8 +22,10 @@ net_src = files(
   'fabric/tls_handshake.c',
   'fabric/tls_record.c',
   'rpc/key.c',
+  'rpc/rpc_ahead.c',
   'rpc/rpc_bulk.c',
   'rpc/rpc_call.c',
+  'rpc/rpc_credit.c',
   'rpc/rpc_ep.c',
   'rpc/rpc_parts.c',
   'rpc/rpc_peer.c',
@@ -84,6 +86,9 @@ test('fabric_tls',
   suite: 'net')
 test('rpc_many',
   executable('test_rpc_many', 'rpc/test_rpc_many.c', dependencies: [net_dep, cmocka_dep]),
+  suite: 'net')
+test('rpc_credit',
+  executable('test_rpc_credit', 'rpc/test_rpc_credit.c', dependencies: [net_dep, cmocka_dep]),
   suite: 'net')
 test('rpc_trust',
   executable('test_rpc_trust', 'rpc/test_rpc_trust.c', dependencies: [net_dep, cmocka_dep]),

@@ -112,6 +112,9 @@ test('sim_small_punch', executable('test_sim_small_punch', 'scenarios/scale/test
   suite: 'sim', timeout: 600)
 test('sim_streams', executable('test_sim_streams', 'scenarios/scale/test_streams.c', dependencies: sim_cluster_dep),
   suite: 'sim', timeout: 600)
+test_sim_credit = executable('test_sim_credit', 'scenarios/scale/test_credit.c', dependencies: sim_cluster_dep)
+test('sim_credit', test_sim_credit, args: ['trips'], suite: 'sim')
+test('sim_credit_crowd', test_sim_credit, args: ['crowd'], env: unperturbed, suite: ['sim', 'full', 'bulk'], timeout: 600)
 test('sim_direct', executable('test_sim_direct', 'scenarios/test_direct.c', dependencies: sim_cluster_dep),
   suite: ['sim', 'full'], timeout: sim_plain ? 120 : 600, priority: 10)
 test('sim_csum', executable('test_sim_csum', 'scenarios/test_csum.c', dependencies: sim_cluster_dep),

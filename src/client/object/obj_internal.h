@@ -60,7 +60,7 @@ struct obj_rpc {
 	void (*end)(struct obj_rpc *r);
 	const struct iovec *tail;
 	uint32_t tail_nr;
-	const struct rpc_bulk *bulk; /* set by build(): see RPC_BULK_COUNTED */
+	struct rpc_bulk *bulk; /* set by build(), for rpc_call.bulk */
 	/* Reads: a reply was not what its checksums say (set by reply(), which then returns
 	 * -DER_CSUM); and so the next attempt is to be read from the device (for build()). */
 	bool mismatch;

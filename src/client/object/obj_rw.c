@@ -27,6 +27,7 @@
 #include "proto/opcodes.h"
 #include "runtime/turn.h"
 #include "net/rpc/rpc_attended.h"
+#include "net/rpc/rpc_credit.h"
 
 enum {
 	INLINE_PIECES_MAX = 48, /* more are gathered before they are sent */
@@ -109,6 +110,10 @@ rw_bulk_create(struct rw *rw)
 	}
 	if (rw->rpc.change && is_blocking(rw->rpc.op))
 		access |= RPC_BULK_ATTENDED;
+	/* Of larger stripes the leader needs only its own cells. */
+	if (rw->rpc.change && (rw->io->parity_bytes == 0 ||
+			       rw->bytes / rw->rpc.obj->shape.group_size <= OBJ_INLINE_MAX))
+		access |= RPC_BULK_AHEAD;
 	if (rw->bounce == NULL)
 		access |= RPC_BULK_OR_COPY;
 	if (rw->bounce == NULL && rw->io->keeps_holes)

@@ -17,6 +17,7 @@
 #include "client/object/obj_csum.h"
 #include "client/object/obj_internal.h"
 #include "client/tx/tx_rw.h"
+#include "net/rpc/rpc_credit.h"
 #include "proto/feature.h"
 #include "proto/opcodes.h"
 
@@ -234,10 +235,12 @@ commit_build(struct obj_rpc *r, const struct obj_head *head, struct codec_wr *w)
 	cm->iov = (struct iovec){.iov_base = cm->list.base, .iov_len = cm->list.len};
 	if (cm->list.len > TX_LIST_INLINE_MAX) {
 		struct rpc_bulk_desc desc;
-		int rc = rpc_bulk_create(r->op->ctx->ep, &cm->iov, 1, RPC_BULK_READ, &cm->bulk);
+		int rc = rpc_bulk_create(r->op->ctx->ep, &cm->iov, 1,
+					 RPC_BULK_READ | RPC_BULK_AHEAD, &cm->bulk);
 
 		if (rc != 0)
 			return rc;
+		r->bulk = cm->bulk;
 		desc = rpc_bulk_describe(cm->bulk);
 		m.bulk = desc.bytes;
 		m.bulk_len = desc.len;

@@ -72,6 +72,7 @@ struct fab_events {
 enum fab_access {
 	FAB_REMOTE_READ = 1,
 	FAB_REMOTE_WRITE = 2,
+	FAB_PLACED = 4, /* only if fab_ep.ordered: the owner sets place() and put_ended() */
 };
 
 /* Registered memory. (key, addr + n) is how a peer names its n-th byte. */
@@ -82,6 +83,12 @@ struct fab_mr {
 	/* For the owner to set: told of each piece that a peer wrote, when it is there. Must not
 	 * call the fabric. A network that does not see what peers write tells nothing. */
 	void (*wrote)(void *arg, const void *buf, size_t len);
+	/* Say where the bytes from off on belong, or some of them, in at most FAB_RMA_IOV_MAX
+	 * pieces. The answer holds until the network returns to its caller. 0: the rest of the put
+	 * is dropped. */
+	uint32_t (*place)(void *arg, uint64_t off, uint64_t len, struct iovec *iov);
+	void (*put_ended)(void *arg); /* after `written` has grown, or has not */
+	bool pauses; /* set by the owner: its coroutines should run before more bytes are placed */
 	void *arg;
 };
 

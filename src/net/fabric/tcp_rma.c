@@ -130,7 +130,7 @@ tcp_mr_open(struct fab_ep *base, void *buf, size_t len, uint32_t access, struct 
 	list_init(&mr->items);
 	list_init(&mr->conns);
 	htable_insert(&ep->mrs, &mr->node, hash_u64(mr->mr.key));
-	ep->writable_nr += (access & FAB_REMOTE_WRITE) != 0;
+	ep->writable_nr += (access & (FAB_REMOTE_WRITE | FAB_PLACED)) == FAB_REMOTE_WRITE;
 	*ret_mr = &mr->mr;
 	return 0;
 }
@@ -153,7 +153,8 @@ tcp_mr_close(struct fab_ep *base, struct fab_mr *fmr)
 		conn->rx_rc = -DER_CANCELED;
 	}
 	htable_remove(&tcp_ep(base)->mrs, &mr->node);
-	tcp_ep(base)->writable_nr -= (mr->access & FAB_REMOTE_WRITE) != 0;
+	tcp_ep(base)->writable_nr -=
+	    (mr->access & (FAB_REMOTE_WRITE | FAB_PLACED)) == FAB_REMOTE_WRITE;
 	free(mr);
 }
 

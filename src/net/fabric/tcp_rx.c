@@ -273,14 +273,29 @@ payload_advance(struct tcp_conn *conn, size_t n)
 	conn->trail_nr = 0;
 }
 
+/* Ask the owner of a registration with FAB_PLACED where the next bytes go. */
+static void
+payload_place(struct tcp_conn *conn)
+{
+	const struct tcp_mr *mr = conn->rx_mr;
+
+	if (conn->rx != RX_PAYLOAD || mr == NULL || mr->mr.place == NULL || conn->iov_nr == 0)
+		return;
+	conn->iov_idx = 0;
+	conn->iov_nr =
+	    mr->mr.place(mr->mr.arg, get64(conn->head + 24) + get32(conn->head + 4) - conn->left,
+			 conn->left, conn->iov);
+}
+
 static size_t
 payload_read(struct tcp_conn *conn, const uint8_t *p, size_t n)
 {
 	size_t m = n < conn->left ? n : conn->left;
 
+	payload_place(conn);
 	if (conn->iov_idx < conn->iov_nr)
-		iov_from_buf(conn->iov + conn->iov_idx, (int)(conn->iov_nr - conn->iov_idx), 0, p,
-			     m);
+		m = iov_from_buf(conn->iov + conn->iov_idx, (int)(conn->iov_nr - conn->iov_idx), 0,
+				 p, m);
 	payload_advance(conn, m);
 	return m;
 }
@@ -301,6 +316,8 @@ trailer_take(struct tcp_conn *conn)
 	}
 	if (conn->rx_mr != NULL && !is_void)
 		conn->rx_mr->mr.written += get32(conn->head + 4);
+	if (conn->rx_mr != NULL && conn->rx_mr->mr.put_ended != NULL)
+		conn->rx_mr->mr.put_ended(conn->rx_mr->mr.arg);
 	list_del(&conn->mr_link);
 	conn->rx_mr = NULL;
 	if (!is_void && id != 0)
@@ -351,7 +368,7 @@ tcp_conn_parse(struct tcp_conn *conn, const uint8_t *p, size_t n)
 static size_t
 block_room(const struct tcp_conn *conn, bool first)
 {
-	bool expects = !list_empty(&conn->rmas) || conn->ep->writable_nr > 0;
+	bool expects = !list_empty(&conn->rmas) || conn->ep->writable_nr > 0 || conn->rx_mr != NULL;
 
 	return expects && (conn->rx == RX_PAYLOAD ? conn->iov_nr > 0 : first) ? TCP_RX_HEADS
 									      : TCP_RX_READ;
@@ -365,6 +382,7 @@ rx_gather(struct tcp_conn *conn, size_t room, struct iovec *iov, size_t *ret_dir
 	uint32_t i;
 
 	*ret_direct = 0;
+	payload_place(conn);
 	if (conn->rx == RX_MSG && conn->msg != NULL)
 		iov[nr++] = (struct iovec){.iov_base = conn->msg->bytes + conn->msg_nr,
 					   .iov_len = conn->msg_len - conn->msg_nr};
@@ -403,6 +421,16 @@ tcp_block_ready(struct tcp_ep *ep)
 	return ep->rx != NULL;
 }
 
+static bool
+read_pauses(struct tcp_conn *conn)
+{
+	const bool pauses = !conn->closed && conn->rx_mr != NULL && conn->rx_mr->mr.pauses;
+
+	if (pauses)
+		conn->rx_mr->mr.pauses = false;
+	return pauses;
+}
+
 /* Read what there is, within bounds; returns the number of reads that brought something. */
 uint32_t
 tcp_conn_read(struct tcp_conn *conn)
@@ -436,7 +464,7 @@ tcp_conn_read(struct tcp_conn *conn)
 			tcp_conn_parse(conn, conn->ep->rx->bytes, (size_t)got - n);
 		total += (size_t)got;
 		/* Less than asked for: there is no more at present. */
-		if ((size_t)got < direct + room)
+		if (read_pauses(conn) || (size_t)got < direct + room)
 			break;
 	}
 	return reads;

@@ -3,7 +3,8 @@
  *
  * A request: fixed header (magic, version, opcode, request id, sender's address, tag, map version,
  * hybrid clock, lengths) plus an inline body of at most RPC_INLINE_MAX bytes. Larger data never
- * travels in a body: the client registers its memory (rpc_bulk) and the server pulls or pushes it.
+ * travels in a body: the client registers its memory (rpc_bulk) and the server pulls or pushes it;
+ * rpc_credit.h saves the round trip of a pull.
  * The body's encoding is the business of proto/.
  *
  * One rpc_ep per xstream: it owns the fabric endpoint, the table of calls under way, the handlers
@@ -131,6 +132,8 @@ struct rpc_ep_stats {
 	uint64_t dropped_nr;   /* replies dropped because their receiver does not take them */
 	uint64_t unreach_nr;   /* times a peer was given up */
 	uint64_t reset_nr;     /* connections broken to be sure of a caller's memory */
+	uint64_t credit_bytes; /* of the credits that exist now (rpc_credit.h) */
+	uint64_t ahead_bytes;  /* that pulls have found in credits */
 };
 void rpc_ep_stats(const struct rpc_ep *ep, struct rpc_ep_stats *ret_stats);
 /* Requests with this opcode that have arrived, if it has a handler. */
@@ -208,8 +211,8 @@ struct rpc_call {
 	uint64_t hlc;             /* sender's hybrid clock, 0 = none */
 	const struct iovec *body; /* pieces of the request body, copied or sent before return */
 	uint32_t body_nr;
-	uint64_t deadline_ns;        /* monotonic; 0 = RPC_DEADLINE_DEFAULT_MS from now */
-	const struct rpc_bulk *bulk; /* with RPC_BULK_COUNTED, or NULL */
+	uint64_t deadline_ns;  /* monotonic; 0 = RPC_DEADLINE_DEFAULT_MS from now */
+	struct rpc_bulk *bulk; /* with RPC_BULK_COUNTED or RPC_BULK_AHEAD, or NULL */
 	/* out */
 	int status; /* the handler's code, valid when rpc_call_send returned 0 */
 	uint32_t reply_map_ver;

@@ -46,7 +46,13 @@ rpc_alive_cut_off(struct rpc_peer *peer)
 {
 	struct list *pos;
 
-	list_for_each (pos, &peer->ins)
-		list_entry(pos, struct rpc_in_state, link)->cut_off = true;
+	list_for_each (pos, &peer->ins) {
+		struct rpc_in_state *is = list_entry(pos, struct rpc_in_state, link);
+
+		is->cut_off = true;
+		rpc_credit_stop(is->credit);
+	}
+	rpc_credits_withdraw(peer);
+	rpc_allowances_forget(peer);
 	co_waitq_wake_all(&peer->ponged);
 }

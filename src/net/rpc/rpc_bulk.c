@@ -47,6 +47,7 @@ enum {
 	/* beside enum rpc_bulk_access */
 	BULK_SHAREABLE = 4, /* its owner need not know who reads it */
 	BULK_GUARDED = 8,
+	BULK_WANTS_CREDIT = 64, /* servers that have none ignore it */
 };
 
 struct rpc_bulk {
@@ -56,7 +57,9 @@ struct rpc_bulk {
 	struct rpc_bulk_desc desc;
 	_Atomic uint64_t guard; /* little-endian; 0 when closed */
 	struct fab_mr *guard_mr;
-	uint8_t *copy; /* what is registered instead of the caller's memory, or NULL */
+	uint8_t *copy;       /* what is registered instead of the caller's memory, or NULL */
+	struct iovec *ahead; /* its segments, if it is to be sent ahead */
+	struct list puts;
 	uint32_t mr_nr;
 	struct fab_mr *mr[];
 };
@@ -135,6 +138,11 @@ bulk_encode(struct rpc_bulk *bulk, const struct iovec *iov, uint32_t access)
 
 	if (!fab->ordered)
 		access &= ~(uint32_t)RPC_BULK_COUNTED;
+	if (fab->ordered && (access & RPC_BULK_AHEAD) != 0 && bulk->mr_nr > 0) {
+		bulk->ahead = mem_dup(iov, bulk->mr_nr * sizeof(*iov));
+		access |= bulk->ahead != NULL ? BULK_WANTS_CREDIT : 0;
+	}
+	access &= ~(uint32_t)RPC_BULK_AHEAD;
 	if ((fab->revokes && !fab->unshared) ||
 	    (fab->pins && (access & ~(uint32_t)RPC_BULK_ATTENDED) == RPC_BULK_READ))
 		access |= BULK_SHAREABLE;
@@ -222,8 +230,8 @@ rpc_bulk_create(struct rpc_ep *ep, const struct iovec *iov, uint32_t iov_nr, uin
 	if ((access & RPC_BULK_WATCHED) != 0 && !ep->fab->ordered)
 		return -DER_OVERFLOW;
 	access &= ~(uint32_t)RPC_BULK_WATCHED;
-	if (rights == 0 ||
-	    (access & ~(rights | RPC_BULK_COUNTED | RPC_BULK_OR_COPY | RPC_BULK_ATTENDED)) != 0)
+	if (rights == 0 || (access & ~(rights | RPC_BULK_COUNTED | RPC_BULK_OR_COPY |
+				       RPC_BULK_ATTENDED | RPC_BULK_AHEAD)) != 0)
 		return -DER_INVAL;
 	if (ep->closing)
 		return -DER_CANCELED;
@@ -235,6 +243,7 @@ rpc_bulk_create(struct rpc_ep *ep, const struct iovec *iov, uint32_t iov_nr, uin
 		return -DER_NOMEM;
 	bulk->ep = ep;
 	bulk->seq = ep->call_seq;
+	list_init(&bulk->puts);
 	list_push_back(&ep->bulks, &bulk->link);
 	rc = bulk_register(bulk, segs, nr, rights, access & RPC_BULK_OR_COPY);
 	if (rc == 0)
@@ -266,11 +275,24 @@ rpc_bulk_written(const struct rpc_bulk *bulk)
 	return bytes;
 }
 
+uint64_t
+rpc_bulk_ahead_bytes(const struct rpc_bulk *bulk)
+{
+	return bulk != NULL && bulk->ahead != NULL ? iov_total(bulk->ahead, (int)bulk->mr_nr) : 0;
+}
+
+void
+rpc_bulk_send_ahead(struct rpc_bulk *bulk, struct rpc_peer *peer, struct rpc_allowance to)
+{
+	rpc_puts_start(peer, to, bulk->ahead, bulk->mr_nr, &bulk->puts);
+}
+
 static void
 bulk_close(struct rpc_bulk *bulk)
 {
 	uint32_t i;
 
+	rpc_puts_cancel(&bulk->puts);
 	if (bulk->guard_mr != NULL) {
 		atomic_store(&bulk->guard, 0);
 		fab_mr_close(bulk->ep->fab, bulk->guard_mr);
@@ -311,6 +333,7 @@ rpc_bulk_destroy(struct rpc_bulk *bulk)
 			(void)rpc_peer_break(peer);
 	}
 	free((void *)bulk->desc.bytes);
+	free(bulk->ahead);
 	free(bulk->copy);
 	free(bulk);
 }
@@ -470,7 +493,7 @@ rpc_bulk_desc_slice(const struct rpc_bulk_desc *desc, const struct rpc_bulk_rang
 			remote_skip(&r, segs[nr].len);
 		}
 	}
-	return desc_encode(segs, nr, r.access, &r.guard, ret_desc);
+	return desc_encode(segs, nr, r.access & ~(uint32_t)BULK_WANTS_CREDIT, &r.guard, ret_desc);
 }
 
 /* --- moving ----------------------------------------------------------------------------------- */
@@ -660,6 +683,7 @@ rpc_bulk_wake(struct rpc_in_state *is, int rc)
 	struct xfer *x;
 	struct list *pos;
 
+	rpc_credit_stop(is->credit);
 	list_for_each (pos, &is->xfers) {
 		x = list_entry(pos, struct xfer, link);
 		if (x->rc == 0)
@@ -679,10 +703,6 @@ bulk_move(struct rpc_in *in, struct rpc_peer *owner, const struct rpc_bulk_desc 
 	int rc;
 
 	assert(!is->replied);
-	if (is->cancelled)
-		return -DER_CANCELED;
-	if (in->ep->closing)
-		return -DER_SHUTDOWN;
 	rc = remote_init(&x.remote, desc);
 	if (rc != 0)
 		return rc;
@@ -691,6 +711,21 @@ bulk_move(struct rpc_in *in, struct rpc_peer *owner, const struct rpc_bulk_desc 
 		return -DER_NO_PERM;
 	if (remote_off > x.remote.total || x.left > x.remote.total - remote_off)
 		return -DER_INVAL;
+	if (deadline_ns == 0)
+		deadline_ns = xs_now_ns(in->ep->xs) + RPC_DEADLINE_DEFAULT_MS * MSEC;
+	if (!put && owner == in->peer && in->ep->fab->ordered &&
+	    (x.remote.access & BULK_WANTS_CREDIT) != 0) {
+		is->ahead_bytes = x.remote.total;
+		is->pulled_bytes += x.left;
+		if (rpc_credit_pull(is->credit, remote_off, local, local_nr, deadline_ns)) {
+			in->ep->stats.ahead_bytes += x.left;
+			return 0;
+		}
+	}
+	if (is->cancelled)
+		return -DER_CANCELED;
+	if (in->ep->closing)
+		return -DER_SHUTDOWN;
 	remote_skip(&x.remote, remote_off);
 	iov_iter_init(&x.local, local, (int)local_nr);
 	x.is = is;
@@ -705,8 +740,6 @@ bulk_move(struct rpc_in *in, struct rpc_peer *owner, const struct rpc_bulk_desc 
 	for (i = 0; i < BULK_WINDOW; i++)
 		x.free[i] = (uint8_t)i;
 	co_waitq_init(&x.wq);
-	if (deadline_ns == 0)
-		deadline_ns = xs_now_ns(in->ep->xs) + RPC_DEADLINE_DEFAULT_MS * MSEC;
 	list_push_back(&is->xfers, &x.link);
 	xfer_run(&x, deadline_ns);
 	if (x.rc == 0 && !put && (x.remote.access & BULK_GUARDED))

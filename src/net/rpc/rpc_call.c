@@ -217,6 +217,18 @@ rpc_call_reply(struct rpc_peer *peer, const struct wire_frame *frame, struct fab
 	rpc_peer_answered(peer);
 }
 
+/* Two calls must never use one credit, so a frame that the network has doubled counts once. */
+void
+rpc_call_credit(struct rpc_peer *peer, const struct wire_frame *frame)
+{
+	struct rpc_call_state *st = call_find(peer, frame->id);
+
+	if (st == NULL || st->credited)
+		return;
+	st->credited = true;
+	rpc_allowance_add(peer, frame);
+}
+
 void
 rpc_call_unknown(struct rpc_peer *peer, uint64_t id)
 {
@@ -337,6 +349,28 @@ rpc_calls_resume(struct rpc_peer *peer)
 	}
 }
 
+/* The request leaves first, so that its handler can say where the data belongs. */
+static int
+request_queue(struct rpc_call_state *st, const struct rpc_call *call, struct wire_frame *frame)
+{
+	struct rpc_peer *peer = st->peer;
+	struct rpc_allowance credit;
+	int rc;
+
+	if (!rpc_peer_has_room(peer, frame->body_len))
+		return -DER_AGAIN;
+	credit = rpc_allowance_take(peer, rpc_bulk_ahead_bytes(call->bulk));
+	frame->pushed = credit.bytes > 0 ? wire_credit_id(credit.key) : 0;
+	rc = rpc_peer_queue(peer, frame, call->body, call->body_nr);
+	if (rc != 0 || credit.bytes == 0)
+		return rc;
+	st->waiter = NULL; /* a failure ends the call, and this coroutine is running */
+	rpc_peer_flush(peer);
+	if (!st->done)
+		rpc_bulk_send_ahead(call->bulk, peer, credit);
+	return 0;
+}
+
 /* Queue the request, waiting for room while the peer is slow. */
 static int co_fn
 call_queue(struct rpc_call_state *st, const struct rpc_call *call, uint32_t body_len)
@@ -363,7 +397,7 @@ call_queue(struct rpc_call_state *st, const struct rpc_call *call, uint32_t body
 		left_ms = (st->deadline_ns - now + MSEC - 1) / MSEC;
 		frame.left_ms = left_ms < UINT32_MAX ? (uint32_t)left_ms : UINT32_MAX;
 		st->inc = st->peer->doubt ? 0 : st->peer->inc;
-		rc = rpc_peer_queue(st->peer, &frame, call->body, call->body_nr);
+		rc = request_queue(st, call, &frame);
 		if (rc != -DER_AGAIN)
 			return rc;
 		co_sleep_ns(MSEC);

@@ -131,7 +131,7 @@ ping_answer(struct rpc_peer *peer, const struct wire_frame *ping)
 
 	for (i = 0; i < ping->body_len / 8; i++) {
 		id = wire_frame_id_at(ping, i);
-		if (stuck || !rpc_serve_knows(peer, id))
+		if (stuck || !rpc_serve_pinged(peer, id))
 			ids[nr++] = htole64(id);
 	}
 	body.iov_len = nr * sizeof(ids[0]);
@@ -163,6 +163,9 @@ frame_take(struct rpc_peer *peer, const struct wire_frame *frame, enum rpc_role 
 		break;
 	case WIRE_CANCELLED:
 		rpc_call_cancelled(peer, frame->id);
+		break;
+	case WIRE_CREDIT:
+		rpc_call_credit(peer, frame);
 		break;
 	case WIRE_RESET: /* the packet's incarnation said it all */
 	case WIRE_PROOF:
@@ -291,6 +294,8 @@ rpc_ep_open(const struct rpc_ep_conf *conf, struct rpc_ep **ret_ep)
 	list_init(&ep->states);
 	list_init(&ep->state_pool);
 	list_init(&ep->in_pool);
+	list_init(&ep->credits);
+	ep->credit_bytes_max = RPC_CREDIT_BYTES;
 	list_init(&ep->bulks);
 	list_init(&ep->unsettled);
 	co_waitq_init(&ep->idle);

@@ -7,6 +7,8 @@
  *	rpc_serve.c  requests this side handles
  *	rpc_parts.c  replies in several frames
  *	rpc_bulk.c   registered memory and transfers
+ *	rpc_ahead.c  data that a caller sends behind its request
+ *	rpc_credit.c the server's memory for that
  *	rpc_trust.c  proofs of a key; the bound on peers that have shown no right
  */
 #ifndef NET_RPC_INTERNAL_H
@@ -16,6 +18,7 @@
 #include "base/list.h"
 #include "net/fabric/fabric.h"
 #include "net/rpc/rpc.h"
+#include "net/rpc/rpc_credit.h"
 #include "net/rpc/rpc_drop.h"
 #include "net/rpc/rpc_host.h"
 #include "net/rpc/wire.h"
@@ -74,6 +77,11 @@ struct rpc_proof {
 	uint8_t mac[WIRE_PROOF_BYTES];
 };
 
+/* A credit as its holder knows it. */
+struct rpc_allowance {
+	uint64_t key, addr, bytes;
+};
+
 struct rpc_slot {
 	struct rpc_call_state *call; /* NULL = free */
 	uint64_t gen;                /* of the present or next user; never 0 */
@@ -122,6 +130,9 @@ struct rpc_ep {
 	struct list in_pool;
 	uint32_t in_pool_nr;
 	uint32_t rx_held_nr;
+
+	struct list credits; /* granted and unused, oldest first */
+	uint64_t credit_bytes_max;
 
 	struct list bulks;
 	struct list unsettled; /* calls that ended without an answer, see rpc_call.c */
@@ -173,6 +184,11 @@ struct rpc_peer {
 	uint64_t *seen;
 	uint32_t seen_nr;
 
+	struct list credits;              /* granted to it and unused, oldest first */
+	uint64_t credit_bytes;            /* also of those in use */
+	struct rpc_allowance *allowances; /* granted by it, oldest first */
+	uint32_t allowance_nr, allowance_room;
+
 	uint64_t heard_ns;       /* last time anything came from it */
 	uint64_t ping_ns;        /* last ping sent, 0 = none */
 	uint64_t ping_silent_ns; /* first ping since it was last heard, 0 = none */
@@ -202,6 +218,7 @@ struct rpc_call_state {
 	uint64_t deadline_ns;
 	int rc;
 	bool done;
+	bool credited;
 	bool greeting;           /* not sent before the peer has proved its key */
 	struct rpc_parts *parts; /* of a large reply, while they arrive */
 	struct fab_rx *rx;       /* holds the reply, or */
@@ -223,6 +240,9 @@ struct rpc_in_state {
 	uint32_t rma_nr;   /* pieces of transfers under way */
 	struct list xfers; /* its transfers, see rpc_bulk.c */
 	uint32_t pushed;   /* bytes that nobody has confirmed */
+	struct rpc_credit *credit;
+	uint64_t ahead_bytes;  /* of its bulk with RPC_BULK_AHEAD, once a pull has begun */
+	uint64_t pulled_bytes; /* from that bulk */
 	uint32_t reply_map_ver;
 	uint64_t reply_hlc;
 	struct fab_rx *rx;
@@ -272,6 +292,8 @@ void rpc_peer_answered(struct rpc_peer *peer);
 int rpc_peer_break(struct rpc_peer *peer);
 /* Liveness of one active peer; returns when to look again. */
 uint64_t rpc_peer_check(struct rpc_peer *peer, uint64_t now);
+/* Hand the peer's messages to the fabric now. */
+void rpc_peer_flush(struct rpc_peer *peer);
 void rpc_peers_flush(struct rpc_ep *ep);
 void rpc_peers_retry(struct rpc_ep *ep);
 void rpc_peer_pong(struct rpc_peer *peer, const struct wire_frame *frame);
@@ -279,6 +301,7 @@ void rpc_peers_close(struct rpc_ep *ep);
 
 /* --- rpc_call.c ------------------------------------------------------------------------------- */
 void rpc_call_reply(struct rpc_peer *peer, const struct wire_frame *frame, struct fab_rx *rx);
+void rpc_call_credit(struct rpc_peer *peer, const struct wire_frame *frame);
 /* The peer has proved its key: send the calls that waited for that. */
 void rpc_calls_resume(struct rpc_peer *peer);
 void rpc_call_end(struct rpc_call_state *st, int rc);
@@ -296,7 +319,8 @@ void rpc_serve_refuse(struct rpc_peer *peer, uint64_t id, int status);
 void rpc_alive_pong(struct rpc_peer *peer, uint64_t seq);
 void rpc_alive_cut_off(struct rpc_peer *peer);
 void rpc_serve_cancel(struct rpc_peer *peer, uint64_t id);
-bool rpc_serve_knows(const struct rpc_peer *peer, uint64_t id);
+/* A ping has named the request. False: it is unknown. */
+bool rpc_serve_pinged(const struct rpc_peer *peer, uint64_t id);
 void rpc_serve_settle(struct rpc_in_state *is);
 /* Closing: end the transfers of all handlers. */
 void rpc_serve_close(struct rpc_ep *ep);
@@ -325,8 +349,36 @@ void rpc_parts_destroy(struct rpc_parts *parts);
 /* --- rpc_bulk.c ------------------------------------------------------------------------------- */
 /* Bytes that peers have written; bulk may be NULL. */
 uint64_t rpc_bulk_written(const struct rpc_bulk *bulk);
+/* Return the size of a bulk that is to be sent ahead, or else 0; bulk may be NULL. */
+uint64_t rpc_bulk_ahead_bytes(const struct rpc_bulk *bulk);
+void rpc_bulk_send_ahead(struct rpc_bulk *bulk, struct rpc_peer *peer, struct rpc_allowance to);
 void rpc_bulks_fini(struct rpc_ep *ep);
 /* End the transfers made for a request with rc. */
 void rpc_bulk_wake(struct rpc_in_state *is, int rc);
+
+/* --- rpc_ahead.c ------------------------------------------------------------------------------ */
+void rpc_allowance_add(struct rpc_peer *peer, const struct wire_frame *frame);
+/* Take a credit for so many bytes. Its size is 0 if there is none. */
+struct rpc_allowance rpc_allowance_take(struct rpc_peer *peer, uint64_t bytes);
+void rpc_allowances_forget(struct rpc_peer *peer);
+/* Write iov into the credit. The transfers are in puts until they have left. */
+void rpc_puts_start(struct rpc_peer *peer, struct rpc_allowance to, const struct iovec *iov,
+		    uint32_t iov_nr, struct list *puts);
+void rpc_puts_cancel(struct list *puts);
+
+/* --- rpc_credit.c. A credit may be NULL. ------------------------------------------------------ */
+/* Give a request the credit that it names. NULL: it has been withdrawn. */
+struct rpc_credit *rpc_credit_take(struct rpc_peer *peer, uint32_t id);
+/* Fill iov with the bytes from off on. False: they must be pulled. */
+bool co_fn rpc_credit_pull(struct rpc_credit *c, uint64_t off, const struct iovec *iov,
+			   uint32_t iov_nr, uint64_t deadline_ns);
+void rpc_credit_stop(struct rpc_credit *c);
+/* No more bytes will arrive. */
+void rpc_credit_overtaken(struct rpc_credit *c);
+void rpc_credit_end(struct rpc_credit *c);
+/* Before a reply: end the request's credit, and grant a new one if that is of use. */
+void rpc_credit_renew(struct rpc_in_state *is);
+/* End the peer's unused credits. */
+void rpc_credits_withdraw(struct rpc_peer *peer);
 
 #endif

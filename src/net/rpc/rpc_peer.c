@@ -93,6 +93,8 @@ peer_unhash(struct rpc_peer *peer)
 
 	htable_remove(&ep->by_uri, &peer->uri_node);
 	rpc_stranger_forget(peer);
+	rpc_credits_withdraw(peer);
+	rpc_allowances_forget(peer);
 	list_del(&peer->link);
 	list_del(&peer->active_link);
 	list_del(&peer->dirty_link);
@@ -163,6 +165,7 @@ rpc_peer_get(struct rpc_ep *ep, const char *uri, struct rpc_peer **ret_peer)
 	list_init(&peer->txq);
 	list_init(&peer->calls);
 	list_init(&peer->ins);
+	list_init(&peer->credits);
 	co_waitq_init(&peer->ponged);
 	list_push_back(&ep->peers, &peer->link);
 	htable_insert(&ep->by_uri, &peer->uri_node, addr_hash(addr, len));
@@ -543,14 +546,20 @@ peer_flush(struct rpc_peer *peer)
 }
 
 void
+rpc_peer_flush(struct rpc_peer *peer)
+{
+	if (peer->blocked_ns == 0)
+		peer_flush(peer);
+}
+
+void
 rpc_peers_flush(struct rpc_ep *ep)
 {
 	struct rpc_peer *peer;
 
 	while ((peer = list_first(&ep->dirty, struct rpc_peer, dirty_link)) != NULL) {
 		list_del(&peer->dirty_link);
-		if (peer->blocked_ns == 0)
-			peer_flush(peer);
+		rpc_peer_flush(peer);
 	}
 }
 

@@ -156,6 +156,8 @@ reply_within(struct rpc_in *in, int status, const struct iovec *body, uint32_t b
 	is->replied = true;
 	if (status == 0 && !is->needs_role)
 		in->ep->progress_ns = xs_now_ns(in->ep->xs);
+	if (is->credit != NULL || is->ahead_bytes != 0)
+		rpc_credit_renew(is);
 	reply_send(in->peer, &frame, body, body_nr);
 	list_del(&is->link);
 	/* After the copy above: the reply may be made of the request. */
@@ -296,6 +298,8 @@ serve_start(struct rpc_peer *peer, const struct rpc_op *op, const struct wire_fr
 		in_put(ep, is);
 		return rc;
 	}
+	if (frame->pushed != 0)
+		is->credit = rpc_credit_take(peer, frame->pushed);
 	ep->stream_nr++;
 	rpc_peer_hold(peer);
 	list_push_back(&peer->ins, &is->link);
@@ -313,6 +317,8 @@ rpc_serve_request(struct rpc_peer *peer, const struct wire_frame *frame, enum rp
 		op->received_nr++;
 	if (rc == 0)
 		rc = serve_start(peer, op, frame, role, rx);
+	if (rc != 0 && frame->pushed != 0)
+		rpc_credit_end(rpc_credit_take(peer, frame->pushed));
 	if (rc == -DER_ALREADY)
 		peer->ep->stats.stale_nr++;
 	else if (rc != 0)
@@ -335,10 +341,15 @@ in_find(const struct rpc_peer *peer, uint64_t id)
 	return NULL;
 }
 
+/* The ping was sent behind the request's data, so what has not come yet is lost. */
 bool
-rpc_serve_knows(const struct rpc_peer *peer, uint64_t id)
+rpc_serve_pinged(const struct rpc_peer *peer, uint64_t id)
 {
-	return in_find(peer, id) != NULL;
+	struct rpc_in_state *is = in_find(peer, id);
+
+	if (is != NULL)
+		rpc_credit_overtaken(is->credit);
+	return is != NULL;
 }
 
 static void

@@ -181,13 +181,20 @@ test_bad_frames(void **state)
 		uint8_t val;
 		bool known; /* still known to be request 0x0102… */
 	} bad[] = {
-	    {0, 0, false},          {0, WIRE_TYPE_END, false},
-	    {1, 1, true},           {2, 1, true},
-	    {3, 1, true},           {4, 9, true},
-	    {5, 1, true},           {7, 0xff, true},
-	    {36, 1, true},          {45, 1, true},
-	    {47, 1, true},          {0, WIRE_CANCEL, false},
-	    {0, WIRE_RESET, false}, {0, WIRE_PING, false},
+	    {0, 0, false},
+	    {0, WIRE_TYPE_END, false},
+	    {1, 1, true},
+	    {2, 1, true},
+	    {3, 1, true},
+	    {4, 9, true},
+	    {5, 1, true},
+	    {7, 0xff, true},
+	    {0, WIRE_CREDIT, false},
+	    {45, 1, true},
+	    {47, 1, true},
+	    {0, WIRE_CANCEL, false},
+	    {0, WIRE_RESET, false},
+	    {0, WIRE_PING, false},
 	    {0, WIRE_REPLY, false},
 	};
 	struct wire_frame f, empty = request;

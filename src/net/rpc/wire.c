@@ -156,6 +156,8 @@ frame_ok(const struct wire_frame *f)
 		return f->body_len == 0;
 	case WIRE_PROOF:
 		return f->body_len == WIRE_PROOF_BYTES;
+	case WIRE_CREDIT:
+		return f->id != 0 && f->body_len == WIRE_CREDIT_BYTES;
 	default:
 		return false;
 	}
@@ -186,7 +188,7 @@ wire_frame_next(struct wire_pkt *pkt, struct wire_frame *ret_frame, bool *ret_kn
 	*ret_known = ret_frame->type == WIRE_REQUEST && ret_frame->id != 0;
 	if (p[1] != 0 || get16(p + 2) != 0 ||
 	    (ret_frame->pushed != 0 && ret_frame->type != WIRE_REPLY &&
-	     ret_frame->type != WIRE_PART))
+	     ret_frame->type != WIRE_PART && ret_frame->type != WIRE_REQUEST))
 		goto bad;
 	if (ret_frame->body_len > left - WIRE_FRAME_HDR)
 		goto bad;

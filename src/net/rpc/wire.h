@@ -15,7 +15,8 @@
  *	28 u32 CRC-32C of the packet, these four		24 u64 hybrid clock
  *	   bytes taken as zero
  *	32 addr_len bytes: sender's address		32 u32 milliseconds left until the deadline
- *	   without "provider://"			36 u32 reply: unconfirmed bytes pushed
+ *	   without "provider://"			36 u32 reply: unconfirmed bytes pushed;
+ *							   request: wire_credit_id(), or 0
  *	   zeros up to a multiple of 8			40 body_len bytes, zeros up to a multiple of
  *8
  *
@@ -40,6 +41,7 @@ enum {
 	WIRE_IDS_MAX = 512, /* ids in one ping or pong */
 	WIRE_SLOT_BITS = 16,
 	WIRE_PROOF_BYTES = 16,
+	WIRE_CREDIT_BYTES = 24,
 };
 
 enum wire_type {
@@ -56,6 +58,9 @@ enum wire_type {
 	/* First in a packet between endpoints with keys (rpc_trust.c). id: key.expires_s. Body:
 	 * WIRE_PROOF_BYTES. */
 	WIRE_PROOF,
+	/* Before the reply to request id, if its bulk has asked for one (rpc_credit.h). Body: the
+	 * u64 key, address and size of the memory. */
+	WIRE_CREDIT,
 	WIRE_TYPE_END,
 };
 
@@ -85,6 +90,13 @@ static inline uint32_t
 wire_id_slot(uint64_t id)
 {
 	return (uint32_t)(id & ((1u << WIRE_SLOT_BITS) - 1));
+}
+
+/* Return how a request names the credit with this key. */
+static inline uint32_t
+wire_credit_id(uint64_t key)
+{
+	return (uint32_t)key | 1;
 }
 
 /* Room a packet header and a frame take, padding included. */

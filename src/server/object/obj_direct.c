@@ -33,6 +33,7 @@
 #include "base/log.h"
 #include "cluster/map/ec_layout.h"
 #include "net/rpc/rpc_attended.h"
+#include "net/rpc/rpc_credit.h"
 #include "server/object/obj_internal.h"
 #include "store/vos/vos_stream.h"
 
@@ -53,7 +54,8 @@ bool
 obj_direct_open(struct obj_svc *svc, const struct rpc_in *in, const struct rpc_bulk_desc *desc,
 		uint32_t range_nr)
 {
-	return xs_now_ns(svc->xs) >= slot_of(svc, rpc_peer_uri(in->peer))->relay_until_ns &&
+	return !rpc_in_has_data(in) &&
+	       xs_now_ns(svc->xs) >= slot_of(svc, rpc_peer_uri(in->peer))->relay_until_ns &&
 	       rpc_bulk_desc_shareable(desc, range_nr);
 }
 

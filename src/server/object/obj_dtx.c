@@ -22,6 +22,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "cluster/map/ec_layout.h"
+#include "net/rpc/rpc_credit.h"
 #include "proto/object/dtx_proto.h"
 #include "server/object/directory/directory.h"
 #include "server/object/wide/wide_internal.h"
@@ -66,6 +67,7 @@ update_build(struct dtx_change *c, const struct obj_head *head, struct codec_wr 
 	} else if (u->bulk != NULL) {
 		struct rpc_bulk_desc desc = rpc_bulk_describe(u->bulk);
 
+		c->bulk = u->bulk;
 		m.rw_flags |= OBJ_RW_BULK;
 		m.bulk = desc.bytes;
 		m.bulk_len = desc.len;
@@ -160,7 +162,7 @@ update_expose_bulk(struct update *u)
 		more[nr++] = (struct iovec){.iov_base = u->sums.own, .iov_len = u->sums.bytes};
 		iov = more;
 	}
-	return rpc_bulk_create(u->c.in->ep, iov, nr, RPC_BULK_READ, &u->bulk);
+	return rpc_bulk_create(u->c.in->ep, iov, nr, RPC_BULK_READ | RPC_BULK_AHEAD, &u->bulk);
 }
 
 static int co_fn

@@ -23,6 +23,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "cluster/map/ec_layout.h"
+#include "net/rpc/rpc_credit.h"
 #include "server/ec/ec_svc.h"
 #include "server/object/obj_ec_parts.h"
 #include "server/object/wide/wide_internal.h"
@@ -206,6 +207,7 @@ update_build(struct dtx_change *c, const struct obj_head *head, struct codec_wr 
 	} else if (u->bulk[member] != NULL) {
 		struct rpc_bulk_desc desc = rpc_bulk_describe(u->bulk[member]);
 
+		c->bulk = u->bulk[member];
 		m.rw_flags |= OBJ_RW_BULK;
 		m.bulk = desc.bytes;
 		m.bulk_len = desc.len;
@@ -282,7 +284,8 @@ part_expose(struct update *u, uint32_t member)
 	memcpy(iov, p->iov, p->iov_nr * sizeof(*iov));
 	if (sums)
 		iov[p->iov_nr] = (struct iovec){.iov_base = p->sums, .iov_len = p->sums_nr};
-	return rpc_bulk_create(u->c.in->ep, iov, p->iov_nr + sums, RPC_BULK_READ, &u->bulk[member]);
+	return rpc_bulk_create(u->c.in->ep, iov, p->iov_nr + sums, RPC_BULK_READ | RPC_BULK_AHEAD,
+			       &u->bulk[member]);
 }
 
 /* Where a member's part is in the client's memory. */

@@ -465,8 +465,8 @@ sc_value_init(struct sc_value *v, void *buf, size_t bytes)
 	d_iov_set(&v->iov, buf, bytes);
 }
 
-static uint32_t
-client_node(const struct sc *sc, uint32_t idx)
+uint32_t
+sc_client_node(const struct sc *sc, uint32_t idx)
 {
 	return (sc->conf.large ? LARGE_ADMIN_NODE + 1 : SC_CLIENT_NODE) + idx;
 }
@@ -484,7 +484,7 @@ client_open(struct sc *sc, uint32_t idx)
 	if (sc->conf.users != NULL)
 		conf.user = sc->conf.users[idx];
 	c->sc = sc;
-	c->net = net_make(sc, client_node(sc, idx));
+	c->net = net_make(sc, sc_client_node(sc, idx));
 	conf.env = sc->sim != NULL ? env_make(sc, 0) : NULL;
 	conf.net = c->net;
 	conf.agent_key = sc->conf.secure ? &sc->agent_key : NULL;
@@ -545,7 +545,7 @@ sc_kill(struct sc *sc, uint32_t client)
 	struct list *pos;
 
 	c->dead = true;
-	sim_net_node_down(sc->sn, client_node(sc, client), sim_rand_below(sc->sim, 2) == 0);
+	sim_net_node_down(sc->sn, sc_client_node(sc, client), sim_rand_below(sc->sim, 2) == 0);
 	list_for_each (pos, &c->ctx->ops)
 		op_abort(list_entry(pos, struct op, link));
 }

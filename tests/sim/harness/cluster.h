@@ -218,6 +218,7 @@ int co_fn sc_pool_destroy_co(struct sc *sc, void *label);
 void sc_open_tank(struct sc *sc, const struct sc_conf *conf, uint64_t scm_bytes,
 		  uint64_t nvme_bytes);
 
+uint32_t sc_client_node(const struct sc *sc, uint32_t idx);
 /* Make a client the one behind the public functions. */
 void sc_use(struct sc *sc, uint32_t client);
 

@@ -8,6 +8,7 @@
 #include <daos_prop.h>
 
 #include "cluster.h"
+#include "net/rpc/rpc_credit.h"
 #include "server/engine/engine_internal.h"
 #include "stores.h"
 
@@ -148,6 +149,16 @@ write_whole(uint8_t version, uint64_t limit_ns)
 	SC_CHECK(sc_join(&sc, limit_ns));
 	SC_CHECK(version_read() == version);
 	return direct_nr() > before;
+}
+
+/* With credit, a leader gets the data unasked and relays it. */
+static void
+site_open(struct sc_conf *conf, enum sim_net_kind kind)
+{
+	sc_open_tank(&sc, conf, 32 << 20, 64 << 20);
+	sim_net_set_kind(sc.sn, kind);
+	for (uint32_t node = 0; node < ENGINE_NR; node++)
+		rpc_ep_set_credit(sc.nodes[node].engine->targets[0].ep, 0);
 }
 
 /* The first engine leads it. */
@@ -342,8 +353,7 @@ verified_copies(struct sc_conf *conf, enum sim_net_kind kind)
 	    {.dpe_type = DAOS_PROP_CO_CSUM_SERVER_VERIFY, .dpe_val = DAOS_PROP_CO_CSUM_SV_ON},
 	};
 
-	sc_open_tank(&sc, conf, 32 << 20, 64 << 20);
-	sim_net_set_kind(sc.sn, kind);
+	site_open(conf, kind);
 	sc_connect(&sc, "tank", "verified", &(daos_prop_t){.dpp_nr = 3, .dpp_entries = props});
 	for (uint32_t coded = 0; coded < 2; coded++) {
 		object_new(coded ? OC_EC_2P1G1 : OC_RP_3G1);
@@ -380,8 +390,7 @@ run_seed(uint64_t seed)
 	enum sim_net_kind kind = seed % SIM_NET_KIND_NR;
 	bool direct = kind != SIM_NET_RESETS;
 
-	sc_open_tank(&sc, &conf, 32 << 20, 64 << 20);
-	sim_net_set_kind(sc.sn, kind);
+	site_open(&conf, kind);
 	sc_connect(&sc, "tank", "direct", &(daos_prop_t){.dpp_nr = 2, .dpp_entries = props});
 	for (uint32_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		offset = cases[i].offset;

@@ -224,6 +224,7 @@ member_start(struct member *m, struct rpc_peer *peer)
 	head.shard = m->shard;
 	head.epoch = c->epoch;
 	codec_wr_init(&w, RPC_INLINE_MAX);
+	c->bulk = NULL;
 	rc = c->build(c, &head, &w, &tail, &tail_nr);
 	if (rc == 0)
 		rc = codec_wr_err(&w);
@@ -235,6 +236,7 @@ member_start(struct member *m, struct rpc_peer *peer)
 		    .body = body,
 		    .body_nr = 1,
 		    .deadline_ns = at->until_ns,
+		    .bulk = c->bulk,
 		};
 		body[0] = (struct iovec){.iov_base = w.base, .iov_len = w.len};
 		for (uint32_t i = 0; tail != NULL && i < tail_nr; i++)

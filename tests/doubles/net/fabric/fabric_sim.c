@@ -481,6 +481,22 @@ rma_flip(struct sim_net *sn, const struct sim_ep *to, const struct fab_rma *op)
 	sn->stats.rma_flip_nr++;
 }
 
+/* The bytes, with any wrong bit, lie in the registered memory, where their owner leaves room. */
+static void
+rma_place(struct sim_mr *mr, uint64_t off, uint64_t left)
+{
+	struct iovec iov[FAB_RMA_IOV_MAX];
+	uint32_t nr;
+
+	while (left > 0 && (nr = mr->mr.place(mr->mr.arg, off, left, iov)) > 0) {
+		for (uint32_t i = 0; i < nr; off += iov[i].iov_len, left -= iov[i++].iov_len) {
+			memmove(iov[i].iov_base, mr->buf + off, iov[i].iov_len);
+			mr->mr.wrote(mr->mr.arg, iov[i].iov_base, iov[i].iov_len);
+		}
+	}
+	mr->mr.put_ended(mr->mr.arg);
+}
+
 static void
 rma_tell(const struct sim_ep *to, const struct fab_rma *op)
 {
@@ -488,7 +504,9 @@ rma_tell(const struct sim_ep *to, const struct fab_rma *op)
 
 	if (op->put)
 		mr->mr.written += iov_total(op->iov, (int)op->iov_nr);
-	if (op->put && to->base.ordered && mr->mr.wrote != NULL)
+	if (op->put && mr->mr.place != NULL)
+		rma_place(mr, op->addr, iov_total(op->iov, (int)op->iov_nr));
+	else if (op->put && to->base.ordered && mr->mr.wrote != NULL)
 		mr->mr.wrote(mr->mr.arg, mr->buf + op->addr, iov_total(op->iov, (int)op->iov_nr));
 }
 
