@@ -27,6 +27,7 @@ executable('obj_io', 'obj_io.c', load_phase, include_directories: inc, dependenc
 executable('obj_pause', 'obj_pause.c', load_phase, include_directories: inc, dependencies: bench_dfs)
 executable('obj_updates', 'obj_updates.c', load_phase, include_directories: inc, dependencies: bench_dfs)
 executable('delay_link', 'delay_link.c', load_phase, include_directories: inc)
+executable('count_trips', '../tests/cluster/programs/count_trips.c')
 executable('obj_tx', 'obj_tx.c', load_phase, include_directories: inc, dependencies: bench_dfs)
 executable('vos_bench', 'store/vos_bench.c', 'store/vos_bench_growth.c', 'store/vos_bench_scale.c', include_directories: inc, dependencies: [vos_dep])
 executable('rpc_bench', 'rpc_bench.c', dependencies: net_dep)

@@ -68,6 +68,7 @@ class System:
             self.link.used_ports.add(base)
         host = self.link.server_host
         self.telemetry_port = base + 1
+        self.fabric_ports = ports[2:]
         common = f"name: daos_server\nport: {base}\n"
         yml = common + self.transport("server") + (f"mgmt_svc_replicas: [{host}]\nprovider: ofi+tcp\nsocket_dir: {self.path('run')}\n"
                                                    f"control_iface: {self.link.interface}\ntelemetry_port: {self.telemetry_port}\n"

@@ -10,6 +10,7 @@ GROUPS = {
     "job": "the IO500's phases and a dataset over TCP; below each rate, the costs of one operation (and the least that it needs)",
     "growth": "more processes, targets, data and pieces, a writer and busy cores, each beside the smaller job",
     "network": "libdfs over TCP between two network namespaces, on one target in memory without checksums",
+    "trips": "the round trips that data work waits for, one after another, and below each the bytes that it moves",
     "mount": "dfuse beside libfuse's passthrough_ll, with the storage in memory unless a row says otherwise",
     "everyday": "tar, git, Python, du, grep and rm on a tree of software, on 4 ranks on the disk",
     "interception": "libpil4dfs beside libdfs and the mount, one operation after the other",
