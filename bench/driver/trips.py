@@ -161,7 +161,7 @@ def run_trips(bench: Any) -> None:
     works = [work for work in WORKS if work.command != IMPORT or TORCH.exists()]
     if len(works) < len(WORKS):
         print("  The imports are left out, because Debian's python3-torch is missing.")
-    for setting, ranks, targets, options in ("plain", 1, 3, ("--properties=rd_fac:0",)), ("guide", GUIDE.server_nr, 1, GUIDE.options):
+    for setting, ranks, targets, options in ("plain", 1, 3, ("--properties=rd_fac:0",)), ("guide", GUIDE.server_nr, 1, GUIDE.container):
         rows = [(f"{setting}, {way}: {work.name}", work, way) for work in works for way in work.ways]
         rows = [row for row in rows if any(text in row[0] for text in (bench.args.only or "").split("|"))]
         if not rows:

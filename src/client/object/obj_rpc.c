@@ -316,8 +316,9 @@ attempt_send(struct attempt *at, struct rpc_peer *peer, void **buf, enum verdict
 
 	*ret_verdict = V_FINAL;
 	call.hlc = client_hlc(r->op->ctx->client);
-	/* A new target would ask for the capability, and nobody may poll to send it. */
-	if (whole_of(r->op)->data == OP_DATA_NEXT && rpc_peer_heard_ns(peer) == 0)
+	/* A new target would ask for the capability. That costs a round trip, and nobody may poll
+	 * to send it. */
+	if (rpc_peer_heard_ns(peer) == 0)
 		at->send_cap = true;
 	rc = body_build(at, *buf, iov, &call.body_nr);
 	if (rc == -DER_AGAIN)
