@@ -210,6 +210,7 @@ move_into_tight_pool() { # two versions of a file do not fit
 	old daos container create --type=POSIX --properties=rd_fac:0 puddle full
 	mount_old full
 	for i in 1 2 3; do head -c 38M /dev/urandom >"$work/at-old/$i"; done
+	ln "$work"/at-old/{1,4}
 	move
 	for i in 1 2 3; do echo more >>"$work/at-old/$i"; done
 	(cd "$work/at-old" && md5sum ./?) >sums

@@ -93,12 +93,17 @@ relinked_get_xattr(const struct fs_node *node, const char *name, void *buf, size
 static int
 twin_find(const struct fs_level *l, const struct fs_entry *e)
 {
+	const struct copy *c = l->visitor->arg;
 	struct stat st;
 	int rc = l->twin.fs->ops->stat(&l->twin, e->name, &st);
 
 	if (rc == 0 &&
 	    (S_ISDIR(st.st_mode) != S_ISDIR(e->st.st_mode) ||
 	     copy_omits(l->visitor->arg, l->path, e->name, S_ISDIR(st.st_mode)) != OMIT_NOT))
+		return ENOENT;
+	/* The old version of a file makes room only when all its names are gone. */
+	if (rc == 0 && c->makes_room && S_ISREG(e->st.st_mode) && e->st.st_nlink > 1 &&
+	    !looks_copied(&st, &e->st))
 		return ENOENT;
 	return rc;
 }
