@@ -180,6 +180,7 @@ direct_apply(struct delegs *r, const struct change *ch, int rc)
 		born->born_ns = mono_ns();
 	if (c == NULL)
 		return;
+	INVARIANT(rc != 0 || item == NULL || item->seq <= r->stored_seq);
 	if (rc == 0 && item != NULL && !item->torn) {
 		item_change(r, item, ch);
 	} else if (rc == 0 && item != NULL) {
@@ -195,6 +196,8 @@ direct_unmark(struct delegs *r, const struct change *ch)
 	struct cached *c = cached_find(r, ch->oid, false);
 	struct item *item = ch->kind != CHANGE_PUNCH ? item_find(r, c, ch->name, false) : NULL;
 
+	INVARIANT(c->busy_nr > 0 && (item != NULL ? item->busy_nr : c->punch_nr) > 0);
+	INVARIANT(item == NULL || item->shared_seq == 0);
 	parts_clear(r, ch);
 	c->busy_nr--;
 	c->punch_nr -= item == NULL;

@@ -646,6 +646,22 @@ delegs_leave(struct delegs *r, bool write)
 	delegs_unlock(r);
 }
 
+/* Others may change the objects, or see them, as soon as the targets hear of the release. */
+static void
+release_check(struct delegs *r, const struct leaving *l)
+{
+	delegs_lock(r);
+	for (uint32_t i = 0; i < l->nr; i++) {
+		const struct cached *c = l->v[i];
+
+		INVARIANT(c->state == DELEG_LEAVING && !c->draining);
+		INVARIANT(!lease_is_published(r, c));
+		INVARIANT(!oid_is_dir(c->oid) || c->seq <= r->stored_seq);
+		INVARIANT(c->delay == NULL);
+	}
+	delegs_unlock(r);
+}
+
 void
 delegs_release(struct delegs *r, bool write)
 {
@@ -655,6 +671,8 @@ delegs_release(struct delegs *r, bool write)
 	leaving_choose(r, &r->releasing[write], &l);
 	if (!r->ops->ending(r->host) || r->dfs->hands_over)
 		r->inodes->announce(r->dfs, is_leaving, &l);
+	if (invariants_are_checked())
+		release_check(r, &l);
 	target_leases_release(r, l.v, l.nr);
 
 	delegs_lock(r);

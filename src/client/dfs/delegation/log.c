@@ -218,6 +218,8 @@ change_apply(struct delegs *r, struct change *ch)
 		cached_find(r, ch->inode->oid, false)->seq = ch->seq;
 		return;
 	}
+	INVARIANT(!oid_is_dir(c->oid) ||
+		  (c->write && c->state == DELEG_HELD && !deleg_lacks_groups(c)));
 	parts_clear(r, ch);
 	c->seq = ch->seq;
 	c->change_nr = ++r->counter;
@@ -228,6 +230,7 @@ change_apply(struct delegs *r, struct change *ch)
 		return;
 	}
 	item = item_find(r, c, ch->name, false);
+	INVARIANT(item->busy_nr == 0);
 	ch->inserts = item->state == ITEM_ABSENT;
 	ch->of_widened = c->extended != NULL;
 	item->seq = ch->seq;
@@ -261,6 +264,7 @@ log_link(struct delegs *r, struct change *first)
 	r->seq++;
 	*r->last = first;
 	for (struct change *ch = first; ch != NULL; ch = ch->next) {
+		INVARIANT(ch->has_room || ch->kind == CHANGE_DATA);
 		ch->seq = r->seq;
 		ch->made_ns = now_ns;
 		change_apply(r, ch);
@@ -562,12 +566,23 @@ object_forget(struct delegs *r, daos_obj_id_t oid)
 	deleg_leave(r, c, false);
 }
 
+static bool
+is_unclaimed(struct delegs *r, daos_obj_id_t dir)
+{
+	const struct cached *c = cached_find(r, dir, false);
+
+	return c != NULL && c->claim == DELEG_NEW;
+}
+
 /* With the lock: take the changes up to last from the log. */
 static struct change *
 log_cut(struct delegs *r, struct change *last, bool lost)
 {
 	struct change *first = r->first;
 
+	INVARIANT(first->seq == r->stored_seq + 1);
+	INVARIANT(last->next == NULL || (!lost && last->next->seq == last->seq + 1));
+	INVARIANT(lost || last->seq <= r->closed_seq);
 	r->first = last->next;
 	if (r->first == NULL) {
 		r->last = &r->first;
@@ -577,6 +592,7 @@ log_cut(struct delegs *r, struct change *last, bool lost)
 	r->stored_seq = last->seq;
 	r->failing_ns = 0;
 	for (const struct change *ch = first; ch != NULL; ch = ch->next) {
+		INVARIANT(lost || !makes_dir(ch) || !is_unclaimed(r, ch->e.oid));
 		r->change_nr--;
 		r->change_bytes -= change_bytes(ch);
 		r->room_bytes += change_bytes(ch);

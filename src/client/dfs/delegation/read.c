@@ -19,6 +19,10 @@ item_give(const struct item *item, struct entry_more *more, struct dfs_entry *re
 	const struct dfs_entry *e = &item->e;
 	bool has_values = (e->flags & (E_XATTRS | E_LOCKS)) != 0;
 
+	INVARIANT(item->busy_nr == 0);
+	/* The lease may have run out since the caller looked, so this checks only the tenure. */
+	INVARIANT((item->of->state == DELEG_HELD && !item->of->recalled) ||
+		  (!oid_is_dir(item->of->oid) && item->seq != 0));
 	if (item->state != ITEM_PRESENT)
 		return item->state == ITEM_ABSENT ? ENOENT : DELEGS_MISS;
 	if (more != NULL && more->body != NULL && e->body_len > 0) {

@@ -14,6 +14,7 @@
 
 #include "base/hash.h"
 #include "base/htable.h"
+#include "base/invariant.h"
 #include "base/list.h"
 #include "client/dfs/core/helper_memory.h"
 #include "client/dfs/delayed/state.h"

@@ -333,6 +333,24 @@ may_change_names(uint32_t opc, const struct obj_head *head)
 					opc != OPC_OBJ_LOCK && opc != OPC_OBJ_DELEG);
 }
 
+/* Does another session hold the object, or a part that the change concerns? */
+static bool
+change_is_excluded(const struct access *a, const struct record *r)
+{
+	const struct list *pos;
+
+	list_for_each (pos, &r->parts) {
+		const struct record *part = list_entry(pos, const struct record, parts);
+
+		if ((a->dkey == NULL ||
+		     part->oid.lo == deleg_part_id(r->oid, a->dkey->iov_buf, a->dkey->iov_len).lo ||
+		     (a->of_names && part->oid.lo == deleg_part_id(r->oid, "", 0).lo)) &&
+		    record_is_held_by_others(part, a->head->holder, UINT64_MAX, false))
+			return true;
+	}
+	return record_is_held_by_others(r, a->head->holder, UINT64_MAX, false);
+}
+
 int co_fn
 obj_delegs_admit(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont,
 		 const struct obj_head *head, daos_obj_id_t oid, bool change)
@@ -365,6 +383,7 @@ obj_delegs_admit(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont
 	if (rc != 0 || !change)
 		return rc;
 	r = record_of(svc, cont, oid, false);
+	INVARIANT(r == NULL || !change_is_excluded(&a, r));
 	/* Another change has overtaken it, so it must come back with a later time. */
 	if (waited && head->note.time_ns != 0 &&
 	    head->note.time_ns < record_time(r, xs_now_ns(svc->xs)))

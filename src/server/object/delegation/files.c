@@ -134,6 +134,7 @@ file_deleg_new(struct obj_delegs *t, const struct file_deleg *like, uint64_t now
 	if (f->mode == FILE_OPEN)
 		r->opener = r->file_nr[FILE_OPEN] == 0 || r->opener == f->user ? f->user : 0;
 	r->file_nr[f->mode]++;
+	INVARIANT(htable_nr(&t->file_grants) <= FILES_MAX);
 	record_update(t, r);
 	return f;
 }
@@ -336,6 +337,9 @@ home_change(struct call *c, struct record *r)
 		return -DER_NOMEM;
 	record_changed(t, r, c->m.head.holder);
 	rc = delegs_recall(c, 1ull << c->m.key);
+	INVARIANT(rc != 0 ||
+		  !record_is_held_by_others(record_of(c->svc, c->cont, c->m.head.oid, false),
+					    c->m.head.holder, 1ull << c->m.key, false));
 	if (others_open(t, record_of(c->svc, c->cont, c->m.head.oid, false), DELEG_KEY_ALL,
 			c->m.user))
 		c->rep.flags |= DELEG_OPENED;

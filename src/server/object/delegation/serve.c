@@ -123,6 +123,9 @@ give(struct call *c, struct record *r, uint64_t files, uint64_t now_ns)
 	deleg->until_ns = now_ns + DELEG_LEASE_MS * MS;
 	deleg->holder->user = m->user;
 	deleg->holder->client = m->client;
+	INVARIANT(!record_is_held_by_others(r, c->session, UINT64_MAX, !deleg->write));
+	INVARIANT((m->flags & (DELEG_NEW | DELEG_RECLAIM)) != 0 ||
+		  (!deleg->recalled && !c->svc->delegs.handing_over));
 	return deleg;
 }
 
@@ -200,6 +203,7 @@ part_get(struct call *c, struct record *whole, uint64_t unknown, uint64_t now_ns
 		grant(c, part, UINT64_MAX, now_ns);
 	if ((c->rep.flags & DELEG_GRANTED) == 0)
 		return 0;
+	INVARIANT(!record_is_held_by_others(whole, c->session, UINT64_MAX, true));
 	if (part->whole == NULL)
 		list_push_back(&whole->parts, &part->parts);
 	part->whole = whole;

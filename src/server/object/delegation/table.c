@@ -27,6 +27,7 @@ hash_in(const struct domain *d, uint64_t a, uint64_t b)
 static void
 record_free(struct obj_delegs *t, struct record *r)
 {
+	INVARIANT(list_empty(&r->delegs) && r->file_nr[FILE_OPEN] + r->file_nr[FILE_WRITE] == 0);
 	htable_remove(&t->records, &r->node);
 	list_del(&r->of_domain);
 	list_del(&r->unheld);
@@ -208,6 +209,7 @@ opens_keep(struct obj_delegs *t, const struct deleg *deleg, uint64_t now_ns)
 void
 deleg_revoke(struct obj_delegs *t, struct deleg *deleg, uint64_t now_ns)
 {
+	INVARIANT(deleg_lapsed(deleg, now_ns));
 	opens_keep(t, deleg, now_ns);
 	deleg->holder->era = ++t->counter;
 	deleg_release(t, deleg);
@@ -253,6 +255,23 @@ deleg_find(const struct record *r, uint64_t session)
 			return deleg;
 	}
 	return NULL;
+}
+
+bool
+record_is_held_by_others(const struct record *r, uint64_t session, uint64_t files, bool only_writes)
+{
+	const struct list *pos;
+
+	if (r == NULL)
+		return false;
+	list_for_each (pos, &r->delegs) {
+		const struct deleg *deleg = list_entry(pos, const struct deleg, of_record);
+
+		if (deleg->holder->session != session && (deleg->files & files) != 0 &&
+		    (deleg->write || !only_writes))
+			return true;
+	}
+	return false;
 }
 
 /* Look at the holder that was renewed longest ago. Its write delegations stay until a fence. */

@@ -3,6 +3,7 @@
 #ifndef SERVER_OBJ_DELEGS_TABLE_H
 #define SERVER_OBJ_DELEGS_TABLE_H
 
+#include "base/invariant.h"
 #include "proto/deleg_proto.h"
 #include "proto/session.h"
 #include "server/object/obj_internal.h"
@@ -159,6 +160,9 @@ struct holder *holder_find(struct obj_delegs *t, struct domain *d, uint64_t sess
 void holder_put(struct obj_delegs *t, struct holder *h);
 void holder_renew(struct obj_delegs *t, struct holder *h, uint64_t now_ns);
 struct deleg *deleg_find(const struct record *r, uint64_t session);
+/* Has another session a delegation of one of these files? r may be NULL. This is for invariants. */
+bool record_is_held_by_others(const struct record *r, uint64_t session, uint64_t files,
+			      bool only_writes);
 /* Return the session's delegation, which is new if it had none. NULL: the table is full. */
 struct deleg *deleg_add(struct obj_delegs *t, struct record *r, uint64_t session, uint64_t now_ns);
 void deleg_release(struct obj_delegs *t, struct deleg *deleg);

@@ -22,6 +22,7 @@ void item_publish(struct delegs *r, struct item *item, daos_obj_id_t dir);
 void item_withdraw(struct delegs *r, struct item *item);
 /* Publish when a delegation ends; with 0, it has ended. */
 void lease_publish(struct delegs *r, const struct cached *c, uint64_t until_ns);
+bool lease_is_published(const struct delegs *r, const struct cached *c);
 
 /* --- call.c --- */
 

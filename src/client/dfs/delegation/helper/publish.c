@@ -36,6 +36,14 @@ lease_publish(struct delegs *r, const struct cached *c, uint64_t until_ns)
 		*word = value;
 }
 
+bool
+lease_is_published(const struct delegs *r, const struct cached *c)
+{
+	const uint64_t lease = lease_of(c);
+
+	return r->shared != NULL && r->shared->leases[lease % SHARED_LEASE_NR] >> 32 == lease >> 32;
+}
+
 /* False: stat() needs more than the entry. */
 static bool
 attrs_get(const dfs_t *dfs, const struct dfs_entry *e, struct shared_attrs *attrs)
