@@ -8,7 +8,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include <daos_api.h>
+
 #include "base/crc.h"
+#include "base/invariant.h"
 #include "base/iov.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -373,6 +376,8 @@ tx_commit(struct op *op, struct tx_rw *rw)
 	struct obj_full full = {0};
 	int rc;
 
+	INVARIANT(rw->state == TX_COMMITTING);
+	INVARIANT((rw->flags & DAOS_TF_RDONLY) == 0 || list_empty(&rw->changes));
 	op->tx = &rw->tx; /* -DER_TX_RESTART is an answer */
 	if (list_empty(&rw->changes)) {
 		if (rw->tx.epoch == 0)
@@ -393,6 +398,7 @@ tx_commit(struct op *op, struct tx_rw *rw)
 		rc = commit_send(&cm);
 	while (only_removes(rw) && obj_full_again(op, &full, rc));
 	op->tx = NULL; /* it is pinned by who called */
+	INVARIANT(rc != 0 || rw->read_nr == 0 || cm.rep.epoch > rw->tx.epoch);
 	if (rc == 0)
 		rw->tx.epoch = cm.rep.epoch;
 	return rc;

@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/invariant.h"
 #include "base/iov.h"
 #include "base/mem.h"
 #include "client/object/obj_internal.h"
@@ -70,6 +71,7 @@ tx_fetch_base(struct op *op, struct obj *obj, struct obj_io *io)
 	    co_mutex_trylock(&rw->first)) {
 		op->epoch = OBJ_EPOCH_NOW;
 		rc = obj_fetch_plain(op, obj, io);
+		INVARIANT(rw->tx.epoch == 0); /* all reads have one epoch */
 		if (op->epoch != OBJ_EPOCH_NOW)
 			rw->tx.epoch = op->epoch;
 		op->epoch = rw->tx.epoch;

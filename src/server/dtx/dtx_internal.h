@@ -6,6 +6,7 @@
 
 #include "base/err.h"
 #include "base/hash.h"
+#include "base/invariant.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "proto/leases.h"

@@ -307,6 +307,7 @@ decide(struct orphan *o)
 	if (rc != 0 || vos == NULL)
 		return rc;
 	rc = fate == FATE_COMMIT ? vos_dtx_commit(vos, &vref) : vos_dtx_abort(vos, &vref);
+	INVARIANT(rc != -DER_NOSPACE);
 	if (o->begun_here)
 		dtx_log_state(&vref,
 			      fate == FATE_COMMIT ? "committed where it began"

@@ -311,6 +311,15 @@ refuse(struct attempt *at, int rc)
 	return at->damaged ? -DER_CSUM : rc == -DER_MISMATCH ? -DER_TX_RESTART : rc;
 }
 
+static bool
+all_have_prepared(const struct attempt *at)
+{
+	for (const struct member *m = at->members; m < at->members + at->tx->plan->nr; m++)
+		if (m->part->read_nr + m->part->change_nr > 0 && m->vote.answer != ANS_YES)
+			return false;
+	return true;
+}
+
 /* All have answered yes. */
 static int co_fn
 decide(struct attempt *at)
@@ -326,9 +335,11 @@ decide(struct attempt *at)
 	if (c->cont->pool->map_ver != at->tx->plan->map_ver || !svc->ops->may_serve(svc->ops_arg) ||
 	    xs_now_ns(svc->xs) >= at->until_ns)
 		return -DER_AGAIN;
+	INVARIANT(c->epoch > at->tx->since && all_have_prepared(at));
 	rc = cont_vos(c->cont, true, &vos);
 	if (rc == 0)
 		rc = dtx_is_lean(c->cont) ? vos_dtx_enter(vos, &vref) : vos_dtx_commit(vos, &vref);
+	INVARIANT(rc != -DER_NOSPACE);
 	dtx_log_state(&vref, "committed by its coordinator", rc);
 	if (rc != 0)
 		return -DER_AGAIN;

@@ -50,6 +50,7 @@ dtx_active_find(struct dtx_svc *svc, const struct cont_shard *cont, const uint64
 static void
 active_enter(struct dtx_svc *svc, struct dtx_change *c)
 {
+	INVARIANT(dtx_active_find(svc, c->cont, c->head->client, c->head->seq) == NULL);
 	htable_insert(&svc->active, &c->node, ident_hash(c->head->client, c->head->seq));
 	list_push_back(&svc->by_age, &c->age);
 }
@@ -438,6 +439,7 @@ own_enter(struct attempt *at)
 
 	if (rc == 0)
 		rc = vos_dtx_enter(vos, &vref);
+	INVARIANT(rc != -DER_NOSPACE);
 	return rc != 0 ? -DER_AGAIN : 0;
 }
 
@@ -453,6 +455,36 @@ own_commit(struct attempt *at)
 	return rc != 0 ? refuse(at, rc) : 0;
 }
 
+static bool
+has_voted_yes(const struct attempt *at, uint32_t shard)
+{
+	for (const struct member *m = at->members; m < at->members + at->nr; m++)
+		if (m->shard == shard)
+			return m->vote.answer == ANS_YES;
+	return shard == at->c->head->shard && (!keeps_own(at) || at->own.vote.answer == ANS_YES);
+}
+
+/* A commit needs an available group, all its participants, and nothing that it excludes. */
+static void
+decision_check(const struct attempt *at)
+{
+	const struct dtx_change *c = at->c;
+	uint32_t absent_nr = 0;
+	struct dtx_group g;
+
+	INVARIANT(!must_wait(at->svc, c));
+	/* What is known of losses can change the group within one map. */
+	if (c->cont->losses.nr > 0 || dtx_group_of(c->cont, c->head->oid, c->head->shard, &g) != 0)
+		return;
+	for (uint32_t i = 0; i < g.shape.group_size; i++) {
+		absent_nr += g.members[i].absent;
+		INVARIANT(!dtx_concerns(c->parts, i) || !dtx_takes_part(&g.members[i]) ||
+			  has_voted_yes(at, g.first + i));
+	}
+	INVARIANT(!g.members[c->head->shard - g.first].absent);
+	INVARIANT(absent_nr <= g.shape.group_size - g.shape.data_nr);
+}
+
 static int co_fn
 decide(struct attempt *at)
 {
@@ -464,6 +496,8 @@ decide(struct attempt *at)
 	if (at->c->cont->pool->map_ver != at->map_ver || !svc->ops->may_serve(svc->ops_arg) ||
 	    xs_now_ns(svc->xs) >= at->until_ns)
 		return -DER_AGAIN;
+	if (invariants_are_checked())
+		decision_check(at);
 	rc = keeps_own(at) ? own_enter(at) : own_commit(at);
 	if (rc != 0)
 		return rc;
@@ -503,6 +537,7 @@ attempt_begin(struct attempt *at)
 
 	if (svc->ops->epoch(svc->ops_arg, &c->epoch) != 0)
 		return -DER_AGAIN; /* never final: others may hold an earlier attempt */
+	INVARIANT(c->epoch > at->held);
 	rc = c->refusal;
 	if (rc == 0 && c->would != NULL)
 		rc = not_if_mended(svc, c, c->would(c, c->epoch));

@@ -300,6 +300,7 @@ apply_state(struct dtx_svc *svc, struct cont_shard *cont, const struct dtx_ref *
 	switch (state) {
 	case DTX_ST_COMMITTED:
 		rc = vos_dtx_enter(vos, &vref);
+		INVARIANT(rc != -DER_NOSPACE);
 		dtx_log_state(&vref, "committed after asking", rc);
 		svc->ops->wrote(svc->ops_arg, cont);
 		break;
@@ -565,6 +566,7 @@ resolve_told(struct dtx_svc *svc, struct cont_shard *cont, const struct dtx_reso
 		if (m->verb == DTX_COMMIT) {
 			int entered = vos_dtx_enter(vos, &ref);
 
+			INVARIANT(entered != -DER_NOSPACE);
 			dtx_log_state(&ref, "committed as told", entered);
 		} else {
 			rc = vos_dtx_abort(vos, &ref);
