@@ -16,6 +16,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "base/invariant.h"
 #include "base/iov.h"
 #include "base/mem.h"
 #include "base/stripe.h"
@@ -286,6 +287,9 @@ make_all(struct maker *m, const struct obj *obj, const struct obj_io *io)
 		m->s->bytes[i] = (uint32_t)((m->nr - first) * m->s->csum.len);
 	}
 	assert(m->nr * m->s->csum.len == m->s->total);
+	/* Every whole stripe has got its parity, and nothing else has. */
+	INVARIANT(m->code == NULL ||
+		  m->parity == (uint8_t *)io->iov[io->iov_nr - 1].iov_base + io->parity_bytes);
 }
 
 int

@@ -18,6 +18,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/invariant.h"
 #include "client/object/ec/obj_ec_lost.h"
 #include "client/object/obj_internal.h"
 #include "base/cleanup.h"
@@ -202,6 +203,7 @@ cut_array(struct gather *g, uint32_t i, struct iov_iter *it)
 			uint64_t bytes = iod->iod_size == 0 ? room : recx.rx_nr * iod->iod_size;
 			struct part *p = &g->parts[member];
 
+			INVARIANT(member < g->obj->ec.k && recx.rx_nr <= g->obj->ec.cell_rec);
 			if (!cell_wanted(g, member, &recx)) {
 				iov_iter_skip(it, bytes);
 				off += bytes;

@@ -21,6 +21,7 @@
 #include "base/cleanup.h"
 #include "base/ec.h"
 #include "base/err.h"
+#include "base/invariant.h"
 #include "base/log.h"
 #include "base/mem.h"
 
@@ -115,6 +116,8 @@ stripes_fill(struct ec_lost *lost)
 		const daos_recx_t *recx = &iod->iod_recxs[r];
 		uint64_t first, nr = ec_whole_stripes(l, recx, &first);
 
+		INVARIANT(nr == 0 || lost->stripe_nr == 0 ||
+			  lost->stripe[lost->stripe_nr - 1].nr < first);
 		for (uint64_t n = 0; n < nr; n++)
 			lost->stripe[lost->stripe_nr++] = (struct stripe){
 			    .nr = first + n,
@@ -308,9 +311,13 @@ stripe_compute(struct ec_lost *lost, const struct ec_code *code, uint32_t s)
 	for (uint32_t m = 0; m < l->k; m++)
 		cells[m] = base + m * lost->cell_bytes;
 	for (uint32_t i = 0; i < lost->lost_nr; i++) {
+		INVARIANT(lost->stripe[s].parity != 0 &&
+			  lost->epochs[i * lost->stripe_nr + s] == lost->stripe[s].parity);
 		cells[lost->asked[i]] = lost->parity[i] + s * lost->cell_bytes;
 		have |= 1u << lost->asked[i];
 	}
+	INVARIANT(__builtin_popcount(have) == l->k && (have & lost->members) == 0);
+	INVARIANT(lost->stripe[s].off + l->k * lost->cell_bytes <= lost->io->iov[0].iov_len);
 	return ec_recover(code, lost->cell_bytes, have, lost->members, cells);
 }
 

@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/invariant.h"
 #include "client/object/obj_internal.h"
 #include "base/cleanup.h"
 #include "base/ec.h"
@@ -140,6 +141,8 @@ parts_compute(const struct reader *r)
 	uint8_t *data = NULL;
 	int rc;
 
+	/* All parts are of one epoch. */
+	INVARIANT(__builtin_popcount(r->have) == l->k && (r->have & r->older) == 0);
 	if (want == 0)
 		return 0;
 	rc = obj_code(s->obj, &code);
