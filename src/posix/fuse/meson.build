@@ -8,7 +8,7 @@ dfuse = executable('dfuse', 'bypass/bypass.c', 'bypass/files.c', 'bypass/names.c
   'handles.c', 'locks.c', 'node.c', 'notify.c', 'ops_attr.c', 'ops_dir.c', 'ops_io.c',
   'ops_name.c', 'ops_xattr.c', 'kernel_cache.c', 'gone.c', 'rename_race.c', 'renew.c', 'delegation.c', 'serve.c', 'session.c', 'setgid.c', 'tend.c', 'visit.c', 'volume.c',
   'export.c', 'pages/ahead.c', 'pages/alias.c', 'pages/eof_hole.c', 'pages/lower.c', 'pages/mapped_read.c', 'pages/pages.c', 'pages/size.c', 'pages/page_io.c',
-  'pages/zeroing.c', 'pages/direct.c', 'pages/mapped.c', 'pages/originals.c', 'pages/writeback.c', '../../base/htable.c',
+  'pages/zeroing.c', 'pages/direct.c', 'pages/mapped.c', 'pages/originals.c', 'pages/writeback.c', '../../base/htable.c', '../../base/invariant.c',
   'takeover/journal.c', 'takeover/state.c',
   'atime.c', 'bypass/killed.c', 'bypass/memory.c', 'charge.c', 'charge_job.c', 'path_walk.c',
   link_whole: dfuse_cold,

@@ -234,6 +234,7 @@ originals_put(struct node *n, off_t off, size_t size, const char *data, size_t l
 	size_t done = 0;
 	int rc = 0;
 
+	INVARIANT(off % page_bytes == 0);
 	for (; rc == 0 && done + page_bytes <= len; done += page_bytes)
 		rc = page_put(n, off + (off_t)done, data + done, generation);
 	if (done < size && (padded = malloc(page_bytes)) == NULL)

@@ -83,6 +83,7 @@ page_io_begin(struct node *n, struct page_io *pio)
 static void
 mark_stored_locked(struct opened *o, struct page_io *pio, off_t at)
 {
+	INVARIANT(pio->kind == PAGE_IO_DIRECT && !pio->stored);
 	pio->off = at;
 	pio->stored = true;
 	for (struct list *pos = pio->link.next; pos != &o->page_ios; pos = pos->next) {
@@ -231,6 +232,7 @@ page_io_end(struct node *n, struct page_io *pio, off_t at, int rc)
 		notify_pages(n, NULL);
 	}
 	node_lock(n);
+	INVARIANT(rc != 0 || !must_wait_locked(o, pio)); /* it has overtaken nothing */
 	if (is_call && rc == 0)
 		size_written_locked(n, off, at, pio->size);
 	if (is_call && rc == 0 && o->shrunk)

@@ -2,6 +2,7 @@
 #ifndef POSIX_FUSE_PAGES_H
 #define POSIX_FUSE_PAGES_H
 
+#include "base/invariant.h"
 #include "posix/fuse/pages/page_io.h"
 
 /* --- pages.c --- */

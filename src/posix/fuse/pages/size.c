@@ -242,6 +242,7 @@ size_set_end(struct node *n)
 	if (n == NULL)
 		return;
 	node_lock(n);
+	INVARIANT(n->opened->setter_nr > 0);
 	n->opened->setter_nr--;
 	n->opened->overtaken = true;
 	n->opened->setter = request_tid();
@@ -309,6 +310,7 @@ size_answer(struct node *n, off_t *size, uint64_t asked_ns, bool shown)
 		*size = (off_t)s->newest;
 	if (!ignored)
 		answered_locked(n);
+	INVARIANT(s->least <= s->newest && s->least <= s->most);
 	same &= s->most == s->newest;
 	node_unlock(n);
 	if (ignored)

@@ -153,6 +153,7 @@ original_get(struct writeback *w, size_t skip)
 	const char *page = w->pages + skip, *stored = w->stored + skip;
 	char *original = w->originals + skip;
 
+	INVARIANT(o.hash != 0 || state_get()->start_nr > 0);
 	if (original_read(o, original))
 		return true;
 	memcpy(original, original_hash(page) == o.hash ? page : stored, getpagesize());
@@ -267,6 +268,7 @@ writeback_store(struct handle *h, const char *data, size_t size, size_t len, off
 	uint64_t generation = 0;
 	int rc = 0;
 
+	INVARIANT(off % getpagesize() == 0 && len <= size);
 	if (!dfs_delay_write(n->obj, data, len, &(off_t){off}, false, &rc)) {
 		if (h->holder.loss != LOST_NOTHING)
 			return EIO;
