@@ -128,6 +128,7 @@ destroy_there(struct target *t, void *arg)
 	rc = pool_shard_close(&t->pools, w->uuid, drop_pool, t);
 	if (rc != 0 && rc != -DER_NONEXIST)
 		return rc;
+	obj_delegs_forget(&t->objs, w->uuid, NULL);
 	return pool_shard_unlink(&t->pools, w->uuid);
 }
 

@@ -64,7 +64,7 @@ int co_fn target_ask_sessions(void *target, const struct cont_shard *cont,
 
 void obj_delegs_init(struct obj_delegs *t);
 void obj_delegs_fini(struct obj_delegs *t);
-/* Drop what is known of a container that was destroyed. */
+/* Drop what is known of a container that was destroyed, or with cont NULL of a whole pool. */
 void obj_delegs_forget(struct obj_svc *svc, const uuid_t pool, const uuid_t cont);
 /* Answer the WAITs of the pool, so that its holders learn of the map. */
 void obj_delegs_map_changed(struct obj_delegs *t, const struct pool_map *map);

@@ -452,7 +452,8 @@ obj_delegs_forget(struct obj_svc *svc, const uuid_t pool, const uuid_t cont)
 	list_for_each_safe (pos, next, &svc->delegs.all_domains) {
 		struct domain *d = list_entry(pos, struct domain, link);
 
-		if (uuid_compare(d->cont, cont) != 0 || uuid_compare(d->pool, pool) != 0)
+		if ((cont != NULL && uuid_compare(d->cont, cont) != 0) ||
+		    uuid_compare(d->pool, pool) != 0)
 			continue;
 		domain_clear(&svc->delegs, d, 0);
 		if (domain_is_idle(svc, d))

@@ -1,4 +1,4 @@
-/* The table of delegations keeps nothing of destroyed containers. */
+/* The table of delegations keeps nothing of destroyed containers and pools. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -31,6 +31,8 @@ test_destroyed_container_is_forgotten(void **state)
 	assert_non_null(deleg_find(record_of(&svc, &conts[1], oid, false), 7));
 	assert_int_equal(svc.delegs.deleg_nr, 1);
 	assert_int_equal(svc.delegs.unheld_nr, 1);
+	obj_delegs_forget(&svc, pool.uuid, NULL);
+	assert_int_equal(svc.delegs.deleg_nr + svc.delegs.unheld_nr, 0);
 	obj_delegs_fini(&svc.delegs);
 	xs_destroy(svc.xs);
 }
