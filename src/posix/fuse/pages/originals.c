@@ -17,7 +17,6 @@
 #include "posix/fuse/pages/pages.h"
 
 enum {
-	COPIES_BYTES = 1 << 20, /* of one record */
 	COPIES_MAX = 32,
 	BLOCK_MAX = 1 << 16,
 	STATE_SHARE = 8,   /* of a small state, copies and hashes each take only this part */

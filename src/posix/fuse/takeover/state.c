@@ -266,6 +266,10 @@ state_adopt(void)
 {
 	if (!bounds_are_sound())
 		return false;
+	for (struct record *r = NULL; (r = record_after(r)) != NULL;)
+		r->local = r;
+	if (!records_are_sound())
+		return false;
 	memory.state->start_nr++;
 	for (struct record *r = NULL; (r = record_after(r)) != NULL;) {
 		r->local = NULL;

@@ -84,7 +84,8 @@ struct saved_lock {
 	struct dfs_range_lock range;
 };
 
-enum { SAVED_PAGE_NR = 61 }; /* the record then has 1 KiB */
+enum { SAVED_PAGE_NR = 61 };     /* the record then has 1 KiB */
+enum { COPIES_BYTES = 1 << 20 }; /* of one record */
 
 /* The originals of neighbouring pages of a file (pages/originals.h). */
 struct saved_pages {
@@ -164,8 +165,11 @@ int state_create(void);
  * used. */
 int state_attach(int fd);
 /* Take over the state of a predecessor that has ended: forget its pointers, and use its free
- * records. Returns false if the bounds of the records are damaged. */
+ * records. Returns false if the records are damaged. */
 bool state_adopt(void);
+/* Can a successor follow all sizes, names and offsets in the records? Their bounds must be sound,
+ * and each must have its own address in `local`. */
+bool records_are_sound(void);
 
 /* Allocate a zeroed record, which counts as free until the caller sets its kind. NULL: the state is
  * full. */
