@@ -43,6 +43,9 @@ done <<-END
 	tests/fuzz/parsers/fuzz_handles
 	tests/fuzz/parsers/fuzz_takeover
 	tests/fuzz/parsers/fuzz_backup
+	tests/fuzz/parsers/fuzz_bucket
+	tests/fuzz/parsers/fuzz_child
+	tests/fuzz/parsers/fuzz_fault_paths
 END
 echo "fuzz runs: $all"
 exit $failed

@@ -539,3 +539,29 @@ dc_cont_discard(daos_handle_t poh, const char *name, bool force)
 {
 	return daos_cont_destroy(poh, name, force, NULL);
 }
+
+/* --- what the mover's child calls too, and memdaos lacks --- */
+
+int
+daos_cont_create_snap(daos_handle_t coh, daos_epoch_t *epoch, char *name, daos_event_t *ev)
+{
+	return -DER_NOSYS;
+}
+
+int
+daos_cont_destroy_snap(daos_handle_t coh, daos_epoch_range_t epr, daos_event_t *ev)
+{
+	return -DER_NOSYS;
+}
+
+int
+daos_cont_list_attr(daos_handle_t coh, char *buffer, size_t *size, daos_event_t *ev)
+{
+	return -DER_NOSYS;
+}
+
+int
+daos_cont_del_attr(daos_handle_t coh, int n, char const *const names[], daos_event_t *ev)
+{
+	return -DER_NOSYS;
+}
