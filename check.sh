@@ -45,6 +45,8 @@ case $tier in
 full) full=1 tier_option=(--full) in_tier=(--tier={default,full}) ;;
 long) full=1 long=1 tier_option=(--long) in_tier=(--tier={default,full,long}) ;;
 esac
+unreleased=()
+[ $full = 1 ] || unreleased=(--unreleased)
 [ $restart -le $full ] || refuse "--restart needs --full or --long"
 
 export DAOS_TEST_LONG=$long
@@ -104,7 +106,7 @@ compare_digests() { # compare_digests BUILD: one seed gives one run, whatever co
 part_style() {
 	on_debian_12 || { count skip "style (runs on Debian 12 only)"; return; }
 	step "style: layers" "${idly[@]}" python3 tools/check-layers.py
-	step "style: format" "${idly[@]}" tools/check-format.sh
+	step "style: format" "${idly[@]}" tools/check-format.sh "${unreleased[@]}"
 	step "style: the mutants fit the source" "${idly[@]}" tests/mutants/run.py --all --check
 	step "style: the manual and its links" "${idly[@]}" tools/manual/build.py
 }
@@ -112,8 +114,7 @@ part_lint() {
 	on_debian_12 || { count skip "lint (runs on Debian 12 only)"; return; }
 	local depth=()
 	[ $long = 1 ] || depth+=(--no-analyzer)
-	[ $full = 1 ] || depth+=(--unreleased)
-	configure gcc && step lint "${idly[@]}" tools/lint.py "${depth[@]}"
+	configure gcc && step lint "${idly[@]}" tools/lint.py "${depth[@]}" "${unreleased[@]}"
 }
 gcc_units() { run_tests gcc "unit tests" "${units[@]}" "${in_tier[@]}"; }
 gcc_searches() { niceness=19 run_tests gcc "simulator and crash tests" "${searches[@]}" "${in_tier[@]}"; }

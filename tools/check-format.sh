@@ -1,11 +1,17 @@
 #!/usr/bin/env bash
 # Every C file is formatted as .clang-format says. Prints the files that are not; `--fix` rewrites them.
+# `--unreleased` omits the files that are the same as in the latest release, if the clone has that.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 mapfile -t files < <(git ls-files '*.c' '*.h')
 [ ${#files[@]} -gt 0 ] || { echo "git names no files here"; exit 1; }
 if [ "${1:-}" = --fix ]; then
 	exec clang-format -i "${files[@]}"
+fi
+release=$(sed -n 's/^LATEST_RELEASE = "\(.*\)".*/\1/p' tools/lint.py)
+if [ "${1:-}" = --unreleased ] && git diff --quiet "$release" -- .clang-format 2>/dev/null; then
+	mapfile -t files < <(git diff --name-only --diff-filter=d "$release" -- '*.c' '*.h')
+	[ ${#files[@]} -gt 0 ] || exit 0
 fi
 # many files a process: starting one takes longer than a file
 said=$(printf '%s\0' "${files[@]}" | xargs -0 -n 50 -P "$(nproc)" clang-format --dry-run -Werror 2>&1) && exit 0

@@ -6,6 +6,7 @@
 
 passed=0 failed=0 skipped=0
 durations=()  # "SECONDS NAME" of every test
+cpu_times=()  # "SECONDS PART" of every part that has run
 skips=()      # "PART: NAME (REASON)" of every skipped test
 repeats=()    # a command for each failure
 retried=()    # the tests that failed in an earlier run with this journal
@@ -53,6 +54,7 @@ supervise() { # supervise PART SECONDS RUNNER...: passes SIGTERM on to the runne
 	wait "$runner"
 	status=$?
 	wait "$recorder"
+	times >"$(log_of "$1 times")"
 	return $status
 }
 
@@ -101,6 +103,7 @@ finish() { # finish PART: waits for it and counts its results; fails unless it r
 	wait "${pid_of[$part]}"
 	status=$?
 	unset "pid_of[$part]"
+	cpu_times+=("$(awk -F '[ms ]+' '{ sum += 60 * ($1 + $3) + $2 + $4 } END { print int(sum) }' "$(log_of "$part times")") $part")
 	if [[ $status = 124 && -n $deadline ]]; then
 		unfinished+=("$part")
 	elif [[ $failed = "$failed_before" && ($status != 0 || $nr -lt ${plan:-1}) ]]; then
@@ -127,10 +130,13 @@ step() { # step PART COMMAND...: one check that passes or fails as a whole
 		esac' "$(log_of "$1 output")" "${@:2}"
 }
 
+ten_longest() { printf '%s\n' "$@" | sort -rn | awk 'NR <= 10 { seconds = $1; $1 = ""; printf "%6d s %s\n", seconds, $0 }'; }
 summary() { # prints the last lines, and fails if a test has failed
 	if [ ${#durations[@]} -gt 1 ]; then
 		echo "The slowest tests:"
-		printf '%s\n' "${durations[@]}" | sort -rn | awk 'NR <= 10 { seconds = $1; $1 = ""; printf "%6d s %s\n", seconds, $0 }'
+		ten_longest "${durations[@]}"
+		echo "The parts that took the most CPU time, without their daemons:"
+		ten_longest "${cpu_times[@]}"
 	fi
 	if [ ${#skips[@]} -gt 0 ]; then
 		echo "These tests were skipped:"
