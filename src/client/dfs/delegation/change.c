@@ -187,6 +187,7 @@ direct_apply(struct delegs *r, const struct change *ch, int rc)
 		item_forget(r, item);
 	} else if (deleg_possible(c->oid)) {
 		slot_doubt(r, c->oid, ch->name, rc != 0);
+		c->removed |= rc == 0 && ch->kind == CHANGE_PUNCH; /* so that its record is freed */
 	}
 }
 

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/dfs/delegation/table.h"
 #include "client/lib/losses.h"
 #include "host.h"
 #include "proto/opcodes.h"
@@ -446,6 +447,30 @@ healthy_sweep(uint64_t seed)
 	site_close(s);
 }
 
+static int
+dirs_come_and_go(void *site)
+{
+	dfs_t *dfs = ((struct site *)site)->remover.dfs;
+
+	host_delegate(&((struct site *)site)->remover, HOST_CACHES);
+	for (int i = 0; i < ROUND_NR; i++) {
+		OK(dfs_mkdir(dfs, NULL, "d", 0755, 0));
+		OK(dfs_remove(dfs, NULL, "d", false, NULL));
+	}
+	return 0;
+}
+
+static void
+removed_dirs_are_forgotten(uint64_t seed)
+{
+	struct site *s = site_open(seed);
+
+	on(s, &s->remover, dirs_come_and_go);
+	sim_run_for(s->sc.sim, SC_SEC);
+	SC_CHECK(htable_nr(&s->remover.dfs->delegs->objects) < ROUND_NR / 4);
+	site_close(s);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -456,6 +481,7 @@ main(int argc, char **argv)
 	    {"threads_of_the_remover", threads_of_the_remover},
 	    {"opened_before_its_batch", opened_before_its_batch},
 	    {"healthy_sweep", healthy_sweep},
+	    {"removed_dirs_are_forgotten", removed_dirs_are_forgotten},
 	    {NULL, NULL}};
 
 	sc_run_scenes(argc, argv, 2, scenes);
