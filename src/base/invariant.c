@@ -2,6 +2,7 @@
 #include "base/invariant.h"
 
 #include <fcntl.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -35,5 +36,7 @@ invariant_failed(const char *file, int line, const char *condition)
 	if (fd >= 0)
 		dprintf(fd, "%s:%d: invariant violated: %s\n", file, line, condition);
 	dprintf(STDERR_FILENO, "%s:%d: invariant violated: %s\n", file, line, condition);
+	if (fd >= 0) /* a core dump of dfuse would wait for threads that wait for dfuse */
+		raise(SIGKILL);
 	abort();
 }
