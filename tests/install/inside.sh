@@ -150,8 +150,9 @@ clone() {
 		[ ! -e daos/build/quick ]
 	fi
 }
+install_for_build() { /home/user/daos/tools/install-packages.sh; }
 install_dependencies() {
-	/home/user/daos/tools/install-packages.sh
+	install_for_build
 	install environment-modules mpich libmpich-dev # for the example job
 }
 use_prefix() {
@@ -163,7 +164,7 @@ use_prefix() {
 }
 install_for_tests() { /home/user/daos/tools/install-packages.sh --test; }
 run_tests() { /home/user/daos/check.sh; }
-contained() { /home/user/daos/tests/install/contained.py "/home/user/daos/$1" "${@:2}"; }
+contained() { time /home/user/daos/tests/install/contained.py "/home/user/daos/$1" "${@:2}"; }
 start_contained() {
 	contained quickstart.sh | tee started
 	grep 'all copies equal their sources' started

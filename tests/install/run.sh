@@ -118,7 +118,7 @@ check_container() {
 	new_root bookworm
 	inside online root install_git
 	inside offline user clone
-	inside online root install_dependencies
+	inside online root install_for_build
 	inside offline root start_contained
 	inside online root install_for_tests
 	inside offline root test_contained
