@@ -16,7 +16,7 @@
 #include "cli/dmg/dmg.h"
 #include "cli/pool/pool_text.h"
 #include "cli/props/props.h"
-#include "cluster/map/fault_path.h"
+#include "proto/fault_path.h"
 
 #define SCM_RATIO_DEFAULT 0.06
 

@@ -18,7 +18,7 @@
 #include "base/cleanup.h"
 #include "base/hash.h"
 #include "base/mem.h"
-#include "cluster/map/fault_path.h"
+#include "proto/fault_path.h"
 #include "cluster/map/map_msg.h"
 #include "cluster/map/ring.h"
 

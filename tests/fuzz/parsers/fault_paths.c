@@ -4,7 +4,7 @@
  */
 #include <sys/param.h>
 
-#include "cluster/map/fault_path.h"
+#include "proto/fault_path.h"
 #include "cluster/map/map_testing.h"
 #include "cluster/map/racks.h"
 #include "parser.h"

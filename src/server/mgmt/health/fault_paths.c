@@ -1,5 +1,5 @@
 /* Fault paths that do not say what their author probably meant. */
-#include "cluster/map/fault_path.h"
+#include "proto/fault_path.h"
 #include "server/mgmt/health/health.h"
 
 static void

@@ -1,5 +1,5 @@
 /* What a rebuild cannot repair: why it does not begin, and the data that stays out of reach. */
-#include "cluster/map/fault_path.h"
+#include "proto/fault_path.h"
 #include "server/mgmt/health/health.h"
 #include "server/mgmt/state/state_exclusion.h"
 #include "server/mgmt/state/state_groups.h"

@@ -3,7 +3,7 @@
  * This one takes each fault that the system promises to survive, and demands evidence of what it
  * would then rely on. README.md has the table.
  */
-#include "cluster/map/fault_path.h"
+#include "proto/fault_path.h"
 #include "cluster/map/map.h"
 #include "server/mgmt/health/health.h"
 #include "server/mgmt/state/pool_size.h"

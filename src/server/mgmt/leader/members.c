@@ -21,7 +21,7 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/log.h"
-#include "cluster/map/fault_path.h"
+#include "proto/fault_path.h"
 #include "proto/feature.h"
 #include "proto/opcodes.h"
 #include "server/mgmt/mgmt_internal.h"

@@ -7,7 +7,7 @@
 #include <daos_errno.h>
 
 #include "cluster/map/default_class.h"
-#include "cluster/map/fault_path.h"
+#include "proto/fault_path.h"
 #include "cluster/map/racks.h"
 #include "proto/feature.h"
 #include "proto/undelete.h"

@@ -3,7 +3,7 @@
 
 #include <sys/param.h>
 
-#include "cluster/map/fault_path.h"
+#include "proto/fault_path.h"
 #include "cluster/map/racks.h"
 #include "proto/undelete.h"
 #include "server/mgmt/apply/apply.h"

@@ -2,8 +2,8 @@
  * Fault paths such as "/room1/rack2/node3" form a tree. The whole path names a node. The rest
  * without its last part names a rack, and a node with a path of one part is a rack of its own.
  */
-#ifndef CLUSTER_MAP_FAULT_PATH_H
-#define CLUSTER_MAP_FAULT_PATH_H
+#ifndef PROTO_FAULT_PATH_H
+#define PROTO_FAULT_PATH_H
 
 #include <stdint.h>
 #include <string.h>
