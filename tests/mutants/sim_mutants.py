@@ -290,7 +290,7 @@ MUTANTS = [
     ("the coordinator decides before the others answer", TL,
      "rc = round_run(at, false); if (rc == 0) rc = decide(at);", "rc = decide(at); if (rc == 0) rc = round_run(at, false);", "midway"),
     ("nobody knows of a transaction under way", TL,
-     "dtx_active_enter(svc, c); rc = dtx_absence_confirm", "rc = dtx_absence_confirm", "bank;tx_api"),
+     "dtx_active_enter(svc, c); rc = plan->wide", "rc = plan->wide", "bank;tx_api"),
     ("an identity is not looked up before it is tried", TL,
      "*ret_done = rc == 0 && info.state == VOS_DTX_COMMITTED;", "*ret_done = false;", "back"),
     ("all changes of a transaction have one number", OT,
