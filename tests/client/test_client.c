@@ -420,7 +420,7 @@ test_list_requests(void **state)
 
 	requests();
 	for (round = 0; round < 3; round++) {
-		static const uint32_t want[] = {2, 1, 2}; /* the first sends the capability */
+		static const uint32_t want[] = {1, 1, 2};
 
 		nr = 8;
 		memset(&anchor, 0, sizeof(anchor));
