@@ -21,7 +21,7 @@ tutorial() {
 
 findings_are_explained() { # a kind is a string of lower-case words, and begins with its subject
 	local subjects='certificate|client|clock|container|data|device|engine|file|io|large|master|metadata|old|pool|ranks?|rebuild|repair|roles|rolling'
-	subjects+='|fault|rack|server|service|snapshot|storage|system|targets?'
+	subjects+='|drives|fault|neighbour|rack|server|service|snapshot|storage|system|targets?'
 	diff <(sed -n 's/^### //p' "$root/docs/findings.md" | sort) \
-		<(cat "$root"/src/{server/mgmt,server/control,client}/health/*.c | grep -oE "\"($subjects)_[a-z_]+\"" | tr -d '"' | grep -vx service_up | sort -u)
+		<(cat "$root"/src/{server/mgmt,server/control,client}/health/*.c | grep -oE "\"($subjects)_[a-z_]+\"" | tr -d '"' | grep -vxE 'service_up|client_nodes' | sort -u)
 }

@@ -22,7 +22,7 @@ one_judgement() {
 	eventually judged "False container_unprotected [3] $start; rank_stopped [3] $start; pool_degraded [3] dmg pool rebuild start tank;"
 	health_says '^warning: Rank 3 is stopped.$'
 	dmg system query 2>&1 >/dev/null | grep -x '  Run: dmg system start --ranks=3'
-	health_says '^  Where: rank 3 on [^ ]* .127.0.0.1:'
+	dmg system query 2>&1 >/dev/null | grep -A 2 -x 'warning: Rank 3 is stopped.' | grep '^  Where: rank 3 on [^ ]* .127.0.0.1:'
 	dmg support collect-log -t "$work/collected"
 	grep -rh '^daos_health_finding{kind="rank_stopped",severity="warning"' "$work/collected"
 	dmg system start --ranks=3

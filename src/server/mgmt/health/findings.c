@@ -104,7 +104,6 @@ findings_add(struct findings *f, const Health__Finding *finding)
 	m->text = copy(f, finding->text);
 	m->command = copy(f, finding->command);
 	m->loses = copy(f, finding->loses);
-	m->hosts = copy(f, finding->hosts);
 	m->ranks = allocate(f, finding->n_ranks * sizeof(*m->ranks));
 	for (; m->ranks != NULL && m->n_ranks < finding->n_ranks; m->n_ranks++)
 		m->ranks[m->n_ranks] = finding->ranks[m->n_ranks];

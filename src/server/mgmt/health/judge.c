@@ -134,7 +134,6 @@ health_add(struct health *h, const struct finding *finding)
 					  ? (char *)health_cont_name(h, finding->cont)
 					  : NULL,
 			 .text = (char *)text,
-			 .hosts = hosts_text(h, finding->ranks, finding->rank_nr),
 			 .loses = (char *)finding->loses,
 			 .command = (char *)finding->command,
 		     });
@@ -202,6 +201,8 @@ reply_make(struct health *h, struct ms_req *req)
 		return -DER_NOMEM;
 	rep->findings = h->findings->list;
 	rep->n_findings = h->findings->nr;
+	for (Health__Finding **f = rep->findings; f < rep->findings + rep->n_findings; f++)
+		(*f)->hosts = hosts_text(h, (*f)->ranks, (*f)->n_ranks);
 	rep->tells_losses = true;
 	rep->clients_case = HEALTH__REPLY__CLIENTS_CLIENT_NODE_NR;
 	rep->client_node_nr = h->st->nodes.nr;
