@@ -103,6 +103,8 @@ ofi_err(ssize_t rc)
 int
 ofi_failed(const struct ofi_net *net, const char *what, ssize_t rc)
 {
+	if (rc == -FI_EIO && errno == EMFILE) /* the providers for TCP report it in this way */
+		rc = -FI_EMFILE;
 	log_err("%s: %s (%zd)", what, net->lib.strerror((int)-rc), rc);
 	return ofi_err(rc);
 }
