@@ -6,7 +6,7 @@
 #   tests/cluster/run.sh NAME...     these tests, or those of test_NAME.sh that are in the tier
 #   tests/cluster/run.sh --list      print file, tier and name of the selected tests, and run nothing
 #   tests/cluster/run.sh --jobs N    run N files at a time (default: 3, or 5 with --full)
-#   tests/cluster/run.sh --seed N    draw the shapes of the systems from N; 0 draws nothing (default: 1 in the default tier, else 0)
+#   tests/cluster/run.sh --seed N    draw the shapes of the systems from N; 0 draws nothing (default: 1)
 #   tests/cluster/run.sh --except F  leave out the tests that file F names, one on each line
 #   tests/cluster/run.sh --packaged  test a build with the packages' options (build/packaged) instead of the quickstart's
 #
@@ -20,8 +20,8 @@ die() {
 	exit 2
 }
 
-unset DAOS_TEST_PREFIX DAOS_TEST_NO_MOUNT
-out=$root/out tiers=default jobs="" seed="" list=0 except=/dev/null names=()
+unset DAOS_TEST_FULL DAOS_TEST_PREFIX DAOS_TEST_NO_MOUNT
+out=$root/out tiers=default jobs="" seed=1 list=0 except=/dev/null names=()
 while [ $# -gt 0 ]; do
 	case $1 in
 	--full) tiers="default full" ;;
@@ -80,7 +80,8 @@ if [ $list = 1 ]; then
 	cut -d ' ' -f 1-3 <<<"$selected"
 	exit 0
 fi
-if grep -qE '^\S+ (full|long) ' <<<"$selected"; then export DAOS_TEST_SHAPE=${seed:-0}; else export DAOS_TEST_SHAPE=${seed:-1}; fi
+export DAOS_TEST_SHAPE=$seed
+if [ "$tiers" != default ] || grep -qE '^\S+ (full|long) ' <<<"$selected"; then export DAOS_TEST_FULL=1; fi
 skipped=""
 if ! obstacle=$("$root/src/cli/local/daos-local.sh" check --dir "/tmp/daos-cluster.$$" --mount "/tmp/daos-cluster.$$" 2>&1); then
 	export DAOS_TEST_NO_MOUNT=1

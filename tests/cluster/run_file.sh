@@ -91,7 +91,7 @@ explain() { # explain NAME LOG
 		grep -sE ' (WARN|ERR|CRIT) ' "$log" | tail -n 3 | cut -c 1-400 | sed "s/^/| ${log##*/}: /"
 	done
 } >&2
-repeat() { echo "repeat tests/cluster/run.sh --seed $seed $([ "${DAOS_TEST_LONG:-0}" = 0 ] || echo '--long ')$*"; }
+repeat() { echo "repeat tests/cluster/run.sh --seed $seed ${DAOS_TEST_FULL:+--full }$([ "${DAOS_TEST_LONG:-0}" = 0 ] || echo '--long ')$*"; }
 
 [ $isolated = 0 ] || add_users
 log=$root/build/system-$file.setup.log

@@ -10,7 +10,12 @@ draw_shape() { # draw_shape SEED FILE: exports it. Seed 0 leaves everything to t
 	draw DAOS_TEST_TARGETS 1 1 2 3
 	draw DAOS_TEST_TRANSPORT local local tcp tcp libfabric
 	draw DAOS_TEST_KERNEL "" "" 6.8 6.5 5.14
+	[[ -n ${DAOS_TEST_FULL:-} && " ${any_shape[*]} " != *" $2 "* ]] || return 0
+	unset DAOS_TEST_{TARGETS,KERNEL}
+	[ "$DAOS_TEST_TRANSPORT" != libfabric ] || DAOS_TEST_TRANSPORT=tcp
 }
+# The full tier of the other files may assume one target, the machine's kernel and the built-in TCP.
+any_shape=(pages takeover)
 shape_variables=(DAOS_TEST_{THREADS,TARGETS,TRANSPORT,KERNEL})
 draw() { # draw VARIABLE CHOICE...: uses up a part of the caller's digest
 	local choices=("${@:2}")

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # The daos and dmg commands: their output and their errors.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
-unset DAOS_TEST_TRANSPORT # libfabric reports some lack of descriptors as EIO, and loading it would slow down hundreds of commands
+unset DAOS_TEST_TRANSPORT # loading libfabric would slow down hundreds of commands
 
 default_tests bad_input few_files long_attributes outputs storage_query versions
 full_tests limits_are_named
