@@ -74,6 +74,14 @@ eventually() { # eventually COMMAND...: repeats it until it succeeds, for at lea
 	echo "never succeeded: $*" >&2
 	return 1
 }
+within() { # within SECONDS COMMAND...: for a time that the product promises. The attempt that begins after it has to succeed
+	local end_us=$((${EPOCHREALTIME/[.,]/} + $1 * 1000000))
+	while [ "${EPOCHREALTIME/[.,]/}" -lt $end_us ]; do
+		if "${@:2}"; then return 0; fi
+		sleep 0.5
+	done
+	"${@:2}"
+}
 has_entries() { [ "$(find "$1" 2>/dev/null | wc -l)" -ge "$2" ]; } # has_entries TREE N: a copy has come that far
 
 # --- earlier releases ---

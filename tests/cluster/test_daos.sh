@@ -124,7 +124,7 @@ daos_fix_sb() {
 	not daos filesystem fix-sb tank super 2>said
 	grep 'not damaged' said
 	"$work/damage" tank super punch /
-	not reads_whole super
+	fails_with 'failed to mount' reads_whole super
 	daos filesystem fix-root tank super
 	reads_whole super
 	"$work/damage" tank super punch DFS_SB_METADATA
@@ -142,7 +142,7 @@ daos_fix_entry() {
 	daos filesystem copy -s "$small_tree/." -d daos://tank/entries
 	for name in file1 dir2 link; do
 		"$work/damage" tank entries mode $name
-		not reads_whole entries
+		fails_with '1 error' reads_whole entries
 		daos filesystem fix-entry tank entries --dfs-path /$name --type
 		reads_whole entries
 	done

@@ -35,7 +35,7 @@ greedy_job_is_slowed() {
 	dmg system set-limit --job 4711 --requests 1000
 	dmg -j system list-limits | jq -e '.response.limits | map([.bytes_per_second, .requests_per_second]) == [[400000, 1000]]'
 	eventually top_has 'any(.job == "4711" and .limited and .bytes_per_second < 6e5 and .wait_seconds > 0.1)'
-	not run_as "$user1" flock -n "$work/$user1/m/lock" true
+	fails_with 'failed to get lock' run_as "$user1" flock --verbose -n "$work/$user1/m/lock" true
 	dmg system del-limit --job 4711 | grep 'No user or job'
 	eventually top_has '.[0].bytes_per_second > 1e6'
 

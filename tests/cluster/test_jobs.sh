@@ -67,7 +67,7 @@ modules() {
 			[ \$DAOS_PREFIX = $prefix ]
 			daos pool query $pool
 			module unload $module
-			[ -z \"\$(env | grep DAOS_ | grep -v DAOS_TEST_)\$(command -v daos)\" ]"
+			[ -z \"\$(env | grep DAOS_ | grep -v -e DAOS_TEST_ -e DAOS_CHECK_INVARIANTS)\$(command -v daos)\" ]"
 	done
 
 	with_modules "module load daos
@@ -169,9 +169,9 @@ launch_on_nodes() { # two nodes, each a mount namespace
 	done
 	# The other nodes are served when one does not answer.
 	printf 'a.invalid\ndown.invalid\n' >nodes
-	not launch-dfuse.sh "$pool:root"
+	fails_with 'down.invalid' launch-dfuse.sh "$pool:root"
 	on a test -e "$dir/ssh"
-	not clean-dfuse.sh "$pool:root"
+	fails_with 'down.invalid' clean-dfuse.sh "$pool:root"
 	not on a mountpoint -q "$dir"
 }
 
@@ -215,11 +215,11 @@ launch_two_users() {
 	as_user sh -c 'umask 077; launch-dfuse.sh "$1"' - "$pool:one"
 	as_other_user launch-dfuse.sh "$pool:two"
 	as_other_user touch "$top/two/file"
-	not as_other_user ls "$top/one"
+	fails_with 'Permission denied' as_other_user ls "$top/one"
 	refuses "mounted already by user $user1" as_other_user launch-dfuse.sh "$pool:one"
 	refuses "mount of user $user1" as_other_user clean-dfuse.sh "$pool:one"
 	as_user clean-dfuse.sh "$pool:one"
-	not as_other_user rmdir "$top/one"
+	not test -e "$top/one"
 
 	# The next user of the same container
 	as_user daos container update-acl "$pool" one -e "A::$user2@:rwt"

@@ -26,7 +26,7 @@ stored_layouts() {
 
 upgrade() {
 	D_LOG_FILE=$work/dfuse.log start-dfuse.sh -m "$work/m" --pool tank --cont layout3
-	not ln "$work/m/d/small" "$work/m/second"
+	fails_with 'not supported' ln "$work/m/d/small" "$work/m/second"
 	grep 'daos fs upgrade' "$work"/dfuse.log*
 	mkdir "$work/special"
 	mkfifo "$work/special/fifo"

@@ -164,7 +164,7 @@ move_refusals() {
 
 	# Nobody writes an unfinished copy without the move's knowledge.
 	copy=$(unfinished files)
-	not daos filesystem copy --src "$small_tree" --dst "daos://pond/$copy"
+	fails_with 'not permitted' daos filesystem copy --src "$small_tree" --dst "daos://pond/$copy"
 	mount_new "$copy" --read-only
 	only=files fails_with "is in use" move
 	unmount "$work/at-new"

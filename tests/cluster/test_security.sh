@@ -32,7 +32,7 @@ share_with() { # share_with CONT ENTRY: the guide's steps, and then both users w
 	mount_as "$user1" "$1"
 	as_user mkdir "$dir1"
 	as_user chgrp team "$dir1"
-	not mount_as "$user2" "$1"
+	fails_with DER_NO_PERM mount_as "$user2" "$1"
 	as_user daos container get-prop tank "$1" | grep 'Access Control List (acl) *A::OWNER@:rwdtTaAo, A:G:GROUP@:rwtT *$'
 	as_user daos cont update-acl -e "$2" tank "$1"
 	as_user daos container get-prop tank "$1" | grep -F "$2"
@@ -51,15 +51,15 @@ share_with() { # share_with CONT ENTRY: the guide's steps, and then both users w
 	eventually as_user diff -r "$small_tree" "$dir1/$user2"
 	eventually as_other_user diff -r "$small_tree" "$dir2/$user1"
 	[ "$(as_other_user sort -u "$dir2/log" | wc -l)" = 200 ]
-	not mount_as "$user3" "$1"
+	fails_with DER_NO_PERM mount_as "$user3" "$1"
 
 	# The owner takes the right away and evicts: the other user's mount stops working at once.
 	as_user daos cont delete-acl -P "$3" tank "$1"
 	unmount "$home1/$1"
 	as_user daos cont evict --all tank "$1"
-	not as_other_user touch "$dir2/late"
+	fails_with 'endpoint shutdown' as_other_user touch "$dir2/late"
 	unmount "$home2/$1"
-	not mount_as "$user2" "$1"
+	fails_with DER_NO_PERM mount_as "$user2" "$1"
 }
 sharing() {
 	need_users
@@ -121,7 +121,7 @@ each_right() { # through libdaos, then daos, then dfuse
 		daos container update-acl tank one -e "A::$user1@:${perms#-}"
 
 		if [ "$mounts" = - ]; then
-			not mount_as "$user1" one
+			fails_with 'container one: ' mount_as "$user1" one
 		else
 			mount_as "$user1" one
 			[ "$(as_user cat "$home1/one/file")" = text ]

@@ -170,7 +170,7 @@ upgrade_while_running() {
 	on c1 flock /srv/rp/lock sh -c 'touch locked; until [ -e upgraded ]; do sleep 0.1; done' &
 	eventually test -e "$work/locked"
 	eventually says fencing dmg pool upgrade tank
-	not on c2 flock -n /srv/rp/lock true
+	fails_with 'failed to get lock' on c2 flock --verbose -n /srv/rp/lock true
 	touch "$work/upgraded"
 	wait $!
 	on c2 flock /srv/rp/lock true

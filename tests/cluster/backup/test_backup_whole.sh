@@ -239,7 +239,7 @@ backup_full_disk() {
 	rm large/huge
 	backup large small
 	# Not even the state fits.
-	not cp /dev/zero small/filler
+	fails_with 'No space left' cp /dev/zero small/filler
 	touch large/d
 	refused 'is full.*--force' backup large small
 	backup large small --force

@@ -37,7 +37,7 @@ destroy_is_undone() {
 	dfuse -m "$work/m" --pool tank --cont thesis --disable-caching
 	refusal DER_BUSY daos container destroy tank thesis
 	as_user daos container destroy --force tank thesis 2>&1 | grep 'keeps it for 7d'
-	not sh -c 'echo late >m/tree/late'
+	fails_with 'endpoint shutdown' sh -c 'echo late >m/tree/late'
 	unmount "$work/m"
 	daos container list tank | not grep thesis
 	daos container list --destroyed tank | grep "thesis .*iB *root@ *$user1@"

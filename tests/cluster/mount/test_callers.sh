@@ -135,8 +135,8 @@ hidden_caller_is_fenced() {
 	kill -STOP $agent
 	flock "$mnt/lock" sh -c "echo newer >$mnt/journal" 9>&-
 	kill -CONT $agent
-	not sh -c 'echo late >away/journal'
-	not rm away/journal
+	fails_with 'Input/output error' sh -c 'echo late >away/journal'
+	fails_with 'Input/output error' rm away/journal
 	[ "$(cat "$mnt/journal")" = newer ]
 	exec 9>&-
 	eventually rm away/journal

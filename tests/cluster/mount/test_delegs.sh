@@ -66,7 +66,7 @@ delegs_delayed_tree() { # another mount and libdfs see everything at once, witho
 	cmp large "$mnt/large"
 	[ $(($(metric daos_target_requests_total 'update|punch') - before)) -lt 400 ]
 	rm -r all/copy all/large
-	not ls "$mnt/copy/"
+	fails_with 'No such file' ls "$mnt/copy/"
 	unmount "$work/all"
 }
 
@@ -265,8 +265,8 @@ delegs_refused_write() { # it leaves no trace in times or pages, and renames and
 	mkdir refusing/{0..6}
 	touch -d @5 refusing/file refusing/0/moved
 	daos filesystem set-attr --path="$work/refusing/ballast" --oclass=RP_2G1 # EC aggregation would free some of the quota
-	not dd if=/dev/zero of=refusing/ballast bs=64k
-	not dd if=/dev/zero of=refusing/file bs=512k seek=1 count=1 conv=notrunc
+	fails_with 'quota exceeded' dd if=/dev/zero of=refusing/ballast bs=64k
+	fails_with 'quota exceeded' dd if=/dev/zero of=refusing/file bs=512k seek=1 count=1 conv=notrunc
 	[ "$(stat -c '%s %Y' refusing/file)" = "100000 5" ]
 	python3 -c 'import mmap, os
 os.chdir("refusing")
@@ -316,8 +316,8 @@ delegs_regained() { # a mount that has been idle confirms hard-linked files with
 	echo new >"$mnt/packages/99/a"
 	rm "$mnt/environment/98/a"
 	[ "$(cat reader/environment/{70,99}/a | xargs)" = "new new" ]
-	not stat reader/environment/71/a
-	not stat reader/environment/98/a
+	fails_with 'No such file' stat reader/environment/71/a
+	fails_with 'No such file' stat reader/environment/98/a
 	unmount "$work/reader"
 }
 
@@ -380,7 +380,7 @@ delegs_dead_writer() { # what was synced stays, a renamed file is whole, and the
 		kill -CONT "$pid" || true
 		[ "$(uniq seen | wc -l)" = 1 ]
 		if [[ $signal = STOP && $stored != *unsynced* ]]; then
-			not sync "dying/$signal"
+			fails_with 'Input/output error' sync "dying/$signal"
 			grep "a delayed change of '/STOP/.*' is lost: this node was silent" dying.log
 			echo again >dying/again
 			[ "$(cat "$mnt/again")" = again ]
@@ -502,8 +502,8 @@ delegs_renames_when_full() { # the data of small files moves although its tier i
 	mount_as filled filled home
 	head -c 30000 /dev/urandom | tee first >filled/first
 	head -c 30000 /dev/urandom | tee second >filled/second
-	not dd if=/dev/zero of=filled/ballast bs=1M
-	not dd if=/dev/zero of=filled/rest bs=16k
+	fails_with 'No space left' dd if=/dev/zero of=filled/ballast bs=1M
+	fails_with 'No space left' dd if=/dev/zero of=filled/rest bs=16k
 	exec 7<filled/second
 	mv filled/first filled/second
 	cmp - second <&7

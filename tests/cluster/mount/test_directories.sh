@@ -31,11 +31,11 @@ widened_under_commands() {
 	fill m/d 21 40
 	[ "$(stat -c %i other/d)" = "$inode" ]
 	has other/d 1 40
-	not flock -n other/d/1 true
+	fails_with 'failed to get lock' flock --verbose -n other/d/1 true
 	exec {old}<&-
 	flock m/d/40 bash -c '! flock -n other/d/40 true'
 	rm other/d/{1..20} # the base is empty now
-	not rmdir other/d
+	fails_with 'not empty' rmdir other/d
 	daos container create-snap tank c --snap=wide
 	[ "$(daos filesystem find m/d -type f | wc -l)" = 20 ]
 	[ "$(daos filesystem diff m --from narrow --to wide | grep -c 'd/[0-9]')" = 22 ]
@@ -123,7 +123,7 @@ widened_in_full_pool() {
 	start-dfuse.sh -m "$work/plain" --pool small --cont f
 	mkdir plain/d
 	fill plain/d 1 20
-	not dd if=/dev/zero of=plain/ballast bs=64k status=none
+	fails_with 'No space left' dd if=/dev/zero of=plain/ballast bs=64k status=none
 	mount_at m f small
 	while [ $nr -lt 100 ] && touch "m/d/new$nr"; do nr=$((nr + 1)); done
 	echo "$nr names have fitted"

@@ -208,7 +208,7 @@ il_no_mount() {
 	as_user daos container update-acl tank il -e "A::$user3@:rwt"
 	dmg pool update-acl tank -e "A::$user3@:r"
 	[ "$(user1=$user3 unmounted il cat none/by_acl)" = text ]
-	user1=$user3 not unmounted il cat none/private
+	user1=$user3 fails_with 'Permission denied' unmounted il cat none/private
 	[ "$(unmounted il dd if=none/by_acl iflag=noatime status=none)" = text ]
 	[[ $(user1=$user3 unmounted il dd if=none/by_acl iflag=noatime 2>&1) = *"not permitted"* ]]
 	# A mount at that place serves all calls.
@@ -340,9 +340,9 @@ il_bad_input() {
 	echo secret | install -m 600 /dev/stdin "$work/multi/public/secret"
 	as_user env LD_PRELOAD="$pil4dfs" dd if=/dev/zero of="$work/multi/public/own" bs=1M count=1 status=none 2>said
 	one_line "another user" said
-	not as_user env LD_PRELOAD="$pil4dfs" cat "$work/multi/public/secret"
-	not as_user env LD_PRELOAD="$pil4dfs" rm -f "$work/multi/public/secret"
-	not as_user getfattr -n system.daos.cont "$work/multi"
+	fails_with 'Permission denied' as_user env LD_PRELOAD="$pil4dfs" cat "$work/multi/public/secret"
+	fails_with 'not permitted' as_user env LD_PRELOAD="$pil4dfs" rm -f "$work/multi/public/secret"
+	fails_with 'not permitted' as_user getfattr -n system.daos.cont "$work/multi"
 	unmount "$work/multi"
 }
 il_handles() { # the uid alone gets no handle

@@ -152,7 +152,7 @@ dead_mount() { # a killed dfuse leaves its lock, its delayed file and its remove
 	head -c 1M /dev/zero >"$mnt/removed"
 	exec 7>"$m/locked" 8>"$m/delayed" 9<"$m/removed"
 	flock 7
-	not flock -n "$mnt/locked" true
+	fails_with 'failed to get lock' flock --verbose -n "$mnt/locked" true
 	rm "$mnt/removed"
 	kill -9 "$pid"
 	timeout 10 flock "$mnt/locked" cat "$mnt/delayed"
@@ -167,15 +167,15 @@ without_container() { # containers by name, and through a link in another one
 	echo inside >"$mnt/linked/f"
 	dfuse -m "$m"
 	[ "$(cat "$m/tank/inner/f" "$m/tank/home/linked/f")" = $'inside\ninside' ]
-	not stat "$m/tank/nosuch"
-	not mkdir "$m/tank/new"
+	fails_with 'No such file' stat "$m/tank/nosuch"
+	fails_with 'not supported' mkdir "$m/tank/new"
 	mv "$m/tank/inner/f" "$m/tank/home/moved"
 	unmount "$m"
 	dfuse -m "$m" --pool tank
 	[ "$(cat "$m/home/moved")" = inside ]
 	unmount "$m"
 	daos container destroy --force --path="$mnt/linked"
-	not stat "$mnt/linked"
+	fails_with 'No such file' stat "$mnt/linked"
 }
 
 saved_handles() {
@@ -184,7 +184,7 @@ saved_handles() {
 	[ "$(stat -c %a "$work/handles")" = 600 ]
 	dfuse -m "$work/m2" --read-handles="$work/handles"
 	echo second >"$work/m2/by-handles"
-	not flock "$work/m1/by-handles" flock -n "$work/m2/by-handles" true
+	fails_with 'failed to get lock' flock "$work/m1/by-handles" flock --verbose -n "$work/m2/by-handles" true
 	unmount "$work/m2"
 	[ "$(cat "$work/m1/by-handles")" = second ]
 	unmount "$work/m1"
@@ -231,7 +231,7 @@ ordinary_users() { # a user creates a container and mounts it; another user cann
 	as_user cp -r "$small_tree" "$m/tree"
 	as_user diff -r --no-dereference "$small_tree" "$m/tree"
 	[ "$(as_user stat -c %U "$m/tree/file0")" = "$user1" ]
-	not as_other_user ls "$m"
+	fails_with 'Permission denied' as_other_user ls "$m"
 	as_other_user daos container list tank | grep mine
 	unmount "$m"
 	as_user daos container destroy tank mine

@@ -25,7 +25,7 @@ pair() { # pair CONTAINER [OPTION-OF-CREATE...]: mounted at CONTAINER.w, and rea
 keeps_out() { # keeps_out READERS-PATH WRITERS-PATH
 	exec 7<"$1"
 	flock -s 7
-	not flock -n -x "$2" true
+	fails_with 'failed to get lock' flock --verbose -n -x "$2" true
 	flock -n -s "$2" true
 	exec 7<&-
 	flock -w 30 -x "$2" true
@@ -45,12 +45,12 @@ reader_locks_hold() {
 	as_user flock -s "$home1/shared/f" sh -c "echo >$work/go; read -r _ <$work/go" &
 	read -r _ <go
 	mv owner/f owner/g
-	not flock -n -x owner/g true
+	fails_with 'failed to get lock' flock --verbose -n -x owner/g true
 	echo >go
 	wait $!
 	exec 7<owner/g
 	flock -w 30 -x 7
-	not as_user flock -n -s "$home1/shared/g" true
+	fails_with 'failed to get lock' as_user flock --verbose -n -s "$home1/shared/g" true
 	as_user flock -s "$home1/shared/g" cat "$home1/shared/g" >got 7<&- &
 	echo more >>owner/g
 	exec 7<&-
@@ -117,8 +117,8 @@ reader_fences_nobody() { # it waits for a silent writer, but not for a dead one
 	exec 9<>away/f
 	flock 9
 	kill -STOP $agent
-	not flock -w 11 -s silent.r/f true
-	not flock -n -s silent.r/f true
+	fails_with 'timeout while waiting' flock --verbose -w 11 -s silent.r/f true
+	fails_with 'failed to get lock' flock --verbose -n -s silent.r/f true
 	kill -CONT $agent
 	echo new >&9
 	kill -KILL $writer
@@ -134,12 +134,12 @@ reader_locks_without_room() {
 	touch tight.w/{1,2,3,4}
 	head -c 8M /dev/urandom >tight.w/data
 	daos container set-prop tank tight quota:1MiB
-	eventually not dd if=/dev/urandom of=tight.w/more bs=1M count=1
+	eventually fails_with 'quota exceeded' dd if=/dev/urandom of=tight.w/more bs=1M count=1
 	keeps_out tight.r/1 tight.w/1
 	keeps_out tight.w/2 tight.w/2
 	daos container set-prop tank tight quota:none
 	eventually dd if=/dev/urandom of=tight.w/more bs=1M count=1
-	not dd if=/dev/zero of=tight.w/more bs=4M
+	fails_with 'No space left' dd if=/dev/zero of=tight.w/more bs=4M
 	[ -z "${DAOS_TEST_LONG:-}" ] || not python3 -c 'import itertools, pathlib
 for n in itertools.count(): pathlib.Path(f"tight.w/small{n}").write_bytes(bytes(3900))' # the metadata tier too
 	keeps_out tight.r/3 tight.w/3

@@ -44,14 +44,14 @@ job_signals() {
 	not has_ended "$first"
 	as_user touch "$dir/checkpoint"
 	unmount "$dir"
-	not as_user touch "$dir/stray"
+	fails_with 'Permission denied' as_user touch "$dir/stray"
 
 	as_user dfuse "$dir" tank job
 	as_user test -e "$dir/checkpoint"
 	pid=$(dfuse_of "$dir")
 	kill -TERM "$pid"
 	eventually has_ended "$pid"
-	not as_user touch "$dir/stray"
+	fails_with 'Permission denied' as_user touch "$dir/stray"
 }
 
 fstab_options() {
@@ -76,8 +76,8 @@ fstab_options() {
 	not mount --fstab fstab -o remount,rw "$work/boot" 2>said
 	grep 'cannot change its options' said
 	unmount "$work/boot"
-	not fstab_mount boot pool=tank,container=nosuch,hard # no reason to wait
-	not fstab_mount boot pool=tank,container=home,snap-epoch=x
+	fails_with DER_NONEXIST fstab_mount boot pool=tank,container=nosuch,hard # no reason to wait
+	fails_with 'not an epoch' fstab_mount boot pool=tank,container=home,snap-epoch=x
 }
 
 fstab_late_servers() { # and a late agent

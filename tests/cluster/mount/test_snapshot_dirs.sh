@@ -150,8 +150,7 @@ rollback_times() {
 	as_user mkdir "$at/dir/second"
 	not has_old_time
 	as_user daos container rollback tank times --snap=old
-	sleep 1
-	has_old_time
+	within 1 has_old_time
 	unmount "$at"
 }
 
@@ -167,7 +166,7 @@ rollback_full_pool() {
 	state >"$work/then"
 	daos container create-snap tight files --snap=then
 	rm -r "$top/large" "$top/tree"
-	not dd if=/dev/zero of="$top/filler" bs=1M
+	fails_with 'No space left' dd if=/dev/zero of="$top/filler" bs=1M
 	state >"$work/now"
 	refused 'unchanged: the bulk tier of rank 0' daos container rollback tight files --snap=then
 	state | cmp - "$work/now"

@@ -34,8 +34,8 @@ locks_survive() { # locks_survive CONTAINER: $m is its mount
 	eventually is_blocked "$waiter"
 	replace
 	[ "$(server)" = "$pid" ]
-	not flock -n "$other/locked" true
-	not flock -n "$m/locked" true
+	fails_with 'failed to get lock' flock --verbose -n "$other/locked" true
+	fails_with 'failed to get lock' flock --verbose -n "$m/locked" true
 	echo last >&7
 	exec 7>&-
 	wait "$waiter"
@@ -239,7 +239,7 @@ takeover_losses() { # after a crash, only descriptors that had locks or delayed 
 		fcntl.lockf(os.open("locked", os.O_RDWR), fcntl.LOCK_EX)
 	PY
 	kill_mount "$(server)"
-	not stat -f "$m"
+	fails_with connect stat -f "$m" # aborted, or not connected
 	fusermount3 -uz "$m"
 }
 

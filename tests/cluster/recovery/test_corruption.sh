@@ -209,8 +209,8 @@ flipped_in_memory() { # storage on tmpfs is mapped: it survives killed engines, 
 	whole tank
 	copies 2
 	change
-	not dd if="$m/file" of=/dev/null bs=1M count=1
-	not dd if="$m/file" of=/dev/null bs=100 skip=600 count=1
+	fails_with 'Input/output error' dd if="$m/file" of=/dev/null bs=1M count=1
+	fails_with 'Input/output error' dd if="$m/file" of=/dev/null bs=100 skip=600 count=1
 	dd if="$m/file" bs=1M skip=1 | cmp - <(tail -c +1048577 "$work/lines")
 	grep 'checksum mismatch' "$ram"/sys/log/engine*.log
 }

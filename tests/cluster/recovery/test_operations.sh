@@ -57,7 +57,7 @@ after() { # after COMMAND...: one that ends all handles. It finds files open and
 	stop_workload
 	launch c2 flock /srv/rp/ref/sub/1 sleep infinity
 	holder=$!
-	eventually not on c1 flock -n /srv/rp/ref/sub/1 true
+	eventually fails_with 'failed to get lock' on c1 flock --verbose -n /srv/rp/ref/sub/1 true
 	echo "$(date +%T) after: $*"
 	"$@"
 	pkill -P $holder

@@ -30,7 +30,7 @@ each_rack_is_lost() {
 	grep 'by_racks:off' "$work/created"
 	dmg pool create --size=1GiB --tier-ratio=40,60 --properties=by_racks:off plain | not grep rack
 	query_says plain 'containers survive only rd_fac servers (by_racks is off)'
-	not dmg pool set-prop plain by_racks:on
+	fails_with fixed dmg pool set-prop plain by_racks:on
 	dmg pool destroy plain
 	[ "$(dmg -j pool create --scm-size=32MiB --nvme-size=32MiB --nranks=4 four | jq -c .response.tgt_ranks)" = '[0,1,3,6]' ]
 	dmg pool destroy four

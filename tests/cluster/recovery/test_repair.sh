@@ -102,9 +102,9 @@ bulk_mib() { dmg -j pool query lean | jq '.response.tier_stats[1] | (0.95 * .tot
 snapshot_frees() {
 	daos container create-snap lean c --snap=s
 	daos container destroy-snap lean c --snap=s
-	sleep 2
-	[ "$(bulk_mib)" -lt 12 ]
+	within 2 is_lean
 }
+is_lean() { [ "$(bulk_mib)" -lt 12 ]; }
 leftovers_go() { # orphans go without a mount, df counts what is stored, and the checker keeps the access times of files
 	dmg pool create --scm-size=8MiB --nvme-size=256MiB lean
 	daos container create --type=POSIX lean c

@@ -50,7 +50,7 @@ lost_root() {
 	daos container create-snap root c --snap=old
 	daos filesystem backup daos://root/c backup
 	lose "$(rank_of /)"
-	not check
+	fails_with 'damaged files and directories = 1' check
 	repair
 	grep 'repairing damaged directory: /$' said
 	dmg system history | grep 'container repair'
@@ -178,8 +178,8 @@ chunk_sizes_are_proven() {
 	lose "$(rank_of /)"
 	not check --flags=evict,unlink,relink --dir-name=f >said
 	[ "$(grep -c 'chunk size is unknown' said)" = 2 ]
-	not check --flags=remove
-	not check --flags=relink --dir-name=f --chunk-size=4MiB --oid="$holes"
+	fails_with 'is not removed: its chunk size is unknown' check --flags=remove
+	fails_with 'kept without a name' check --flags=relink --dir-name=f --chunk-size=4MiB --oid="$holes"
 	check --flags=relink --dir-name=f --chunk-size=1MiB
 	mounted sh -ec "cd m/lost+found/f; cmp $holes $work/holes; cmp $large $work/large; cmp $largest $work/large"
 }
@@ -189,8 +189,8 @@ names_store() {
 	for i in $(seq "$1"); do echo "$i" >"m/d/$i"; done
 }
 listings_fail() {
-	not ls -f m/d >/dev/null
-	not env LD_PRELOAD="$prefix/lib64/libpil4dfs.so" ls -f "$work/m/d" >/dev/null
+	fails_with 'Input/output error' ls -f m/d
+	fails_with 'Input/output error' env LD_PRELOAD="$prefix/lib64/libpil4dfs.so" ls -f "$work/m/d"
 	fails_with 'Input/output error' daos filesystem find "$work/m/d"
 	fails_with 'Input/output error' daos filesystem copy --src "daos://$pool/c/d" --dst copy
 	{ cat m/d/{1..200} 2>/dev/null || true; } | sort >readable

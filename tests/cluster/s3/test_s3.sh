@@ -121,8 +121,7 @@ s3_keys() {
 	fails_with DER_NO_PERM as_other_user daos s3 key create tank --buckets '*'
 	fails_with 'takes labels' as_user daos s3 key create tank --buckets 'a b'
 	as_user daos s3 key delete tank "$AWS_ACCESS_KEY_ID"
-	sleep 9 # the promise is 10 s
-	check answers GET /home 403 InvalidAccessKeyId
+	within 9 check answers GET /home 403 InvalidAccessKeyId # the promise is 10 s
 
 	# The files' modes apply to the gateway's user.
 	eval "$(as_user daos s3 key create tank --buckets home,users)"
