@@ -178,6 +178,8 @@ struct il_write {
 	pthread_mutex_t running;
 	_Atomic uint64_t name; /* dc_array_write_name(); it is set last */
 	_Atomic uint64_t ino, off, len;
+	_Atomic uint64_t
+	    cut; /* UINT64_MAX until an attempt of dfuse to finish the write has failed */
 };
 
 /* What every user may read, and only dfuse writes. */

@@ -544,6 +544,8 @@ MUTANTS = [
      "keep = req->stored.former_end;", "keep = 0;", "failed_write"),
     ("failed write: the cells of another writer are punched", "../server/object/wide/end.c",
      "rc == 0 && nr > 0 && modified > m->head.epoch ? -DER_NONEXIST : rc", "rc", "failed_write"),
+    ("failed write: the cut waits for a target that is away", "../client/array/array_io.c",
+     "shape.group_size == 1;", "shape.group_size == 0;", "failed_write"),
     ("small punch: a member with data is left out", "../server/object/obj_ec_punch.c",
      "*members |= 1u << member;", "*members |= 1u << member % 2;", "small_punch"),
     ("small punch: the extent list is ignored", "../server/object/obj_ec_punch.c",

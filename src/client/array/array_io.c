@@ -254,6 +254,7 @@ chunk_send(struct array_io *io, struct chunk_req *req)
 			     .iov_nr = req->vec.nr,
 			     .span = req->span,
 			     .abandons = io->args->kind == IO_ABANDON,
+			     .no_wait = io->no_wait,
 			     .on_reply = chunk_on_reply,
 			     .arg = &cf};
 	int rc;
@@ -429,27 +430,56 @@ write_undo(struct array_io *io)
 	(void)op_for_each(io->req_nr, CHUNK_PAR_MAX, chunk_undo, io);
 }
 
-/* The leaders repeat the replies that the writer has not lived to use. If the array goes on behind
- * the write, an undo would only widen the gap. */
 static int co_fn
-write_abandon(struct array_io *io, uint64_t *ret_gap)
+abandon_send(void *arg, uint32_t i)
 {
-	const daos_range_t *range = io->args->iod->arr_rgs;
-	uint64_t size;
-	int rc = 0;
+	struct array_io *io = arg;
+	int rc = array_io_send(io, i);
 
-	if (obj_has_names(io->array->obj))
-		rc = op_for_each(io->req_nr, CHUNK_PAR_MAX, array_io_send, io);
-	gap_find(io);
-	if (rc != 0 || io->cells == UINT64_MAX)
+	if (rc != -DER_UNREACH || !io->no_wait)
+		return rc;
+	io->unreached = true;
+	return 0;
+}
+
+/*
+ * The leaders repeat the replies that the writer has not lived to use. Without redundancy, a target
+ * may be away for long, and a program that waits for the size gets it as soon as the target is
+ * back. Its chunks therefore count as missing, and the others are taken back before that.
+ */
+static int co_fn
+replies_recover(struct array_io *io)
+{
+	int rc;
+
+	io->no_wait = io->array->obj->shape.group_size == 1;
+	rc = op_for_each(io->req_nr, CHUNK_PAR_MAX, abandon_send, io);
+	if (rc != 0 || !io->unreached)
+		return rc;
+	write_undo(io);
+	io->no_wait = false;
+	return op_for_each(io->req_nr, CHUNK_PAR_MAX, abandon_send, io);
+}
+
+/* If the array goes on behind the write, an undo would only widen the gap. */
+static int co_fn
+write_abandon(struct array_io *io, struct dc_dead_write *write)
+{
+	const uint64_t end = write->range.rg_idx + write->range.rg_len;
+	int rc = obj_has_names(io->array->obj) ? replies_recover(io) : 0;
+	uint64_t size;
+
+	if (rc == 0)
+		gap_find(io);
+	if (rc != 0 || io->cells >= end)
 		return rc;
 	rc = array_last(io->op, io->array, &size, &(struct obj_found){0});
-	if (rc == 0 && size > io->cells && size <= range->rg_idx + range->rg_len) {
+	write->was_longer = rc == 0 && size > io->cells;
+	if (write->was_longer && size <= end) {
 		write_undo(io);
 		rc = array_last(io->op, io->array, &size, &(struct obj_found){0});
 	}
-	if (rc == 0 && size > io->cells)
-		*ret_gap = io->cells;
+	write->is_longer = rc == 0 && size > io->cells;
 	return rc;
 }
 
@@ -660,7 +690,7 @@ daos_array_punch(daos_handle_t oh, daos_handle_t th, daos_array_iod_t *iod, daos
 
 struct abandon_args {
 	struct array_io_args io;
-	uint64_t *ret_gap;
+	struct dc_dead_write *write;
 };
 
 static int co_fn
@@ -670,7 +700,7 @@ abandon_op(struct op *op, void *arg)
 	struct array_io io = {.op = op,
 			      .array = array_hdl_get(op->ctx->client, args->io.oh),
 			      .args = &args->io,
-			      .cells = UINT64_MAX,
+			      .cells = args->write->cut,
 			      .undoable = true};
 	int rc;
 
@@ -680,20 +710,21 @@ abandon_op(struct op *op, void *arg)
 	io.chunk_cells = atomic_load(&io.array->chunk_cells);
 	rc = io_cut(&io, args->io.iod, NULL);
 	if (rc == 0 && io.req_nr > 1)
-		rc = write_abandon(&io, args->ret_gap);
+		rc = write_abandon(&io, args->write);
+	args->write->cut = io.cells;
 	array_io_fini(&io);
 	array_hdl_put(op->ctx->client, args->io.oh);
 	return rc;
 }
 
 int
-dc_array_abandon(daos_handle_t oh, uint64_t name, daos_range_t range, uint64_t *ret_gap)
+dc_array_abandon(daos_handle_t oh, struct dc_dead_write *write)
 {
-	daos_array_iod_t iod = {.arr_nr = 1, .arr_rgs = &range};
-	struct abandon_args args = {.io = {.oh = oh, .iod = &iod, .kind = IO_ABANDON, .name = name},
-				    .ret_gap = ret_gap};
+	daos_array_iod_t iod = {.arr_nr = 1, .arr_rgs = &write->range};
+	struct abandon_args args = {
+	    .io = {.oh = oh, .iod = &iod, .kind = IO_ABANDON, .name = write->name}, .write = write};
 
-	*ret_gap = UINT64_MAX;
+	write->was_longer = write->is_longer = false;
 	return op_run(NULL, abandon_op, &args, sizeof(args));
 }
 

@@ -55,6 +55,8 @@ struct array_io {
 	struct array_io_args *args;
 	uint64_t cells; /* from here on the ranges mean nothing */
 	bool undoable;  /* a write of several requests */
+	bool no_wait;   /* for a target that is away */
+	bool unreached; /* a request has met one */
 	struct chunk_req *reqs;
 	uint32_t req_nr;
 	uint32_t req_max;

@@ -15,12 +15,20 @@ void dc_job_data_next(void);
 
 /* Give the following array writes of this thread a random name, or with 0 none. */
 void dc_array_write_name(uint64_t name);
-/*
- * Finish the write of that name and range, whose process has died, as if it had failed. Only what
- * it has added to the array is removed. *ret_gap is the first cell that the write may have missed
- * although the array goes on, or UINT64_MAX.
- */
-int dc_array_abandon(daos_handle_t oh, uint64_t name, daos_range_t range, uint64_t *ret_gap);
+
+struct dc_dead_write {
+	uint64_t name;
+	daos_range_t range;
+	/* From this cell on, the write counts as missing. It is UINT64_MAX at first. A call that
+	 * fails may have removed cells already, so the next one needs the value that it leaves. */
+	uint64_t cut;
+	bool was_longer; /* result: the array went on behind cut when all targets had answered */
+	bool is_longer;  /* result: it still does */
+};
+
+/* Finish a write whose process has died, as if it had failed. Only what it has added to the array
+ * is removed. */
+int dc_array_abandon(daos_handle_t oh, struct dc_dead_write *write);
 
 #pragma GCC visibility pop
 

@@ -212,6 +212,7 @@ recorded_write(struct file *f, struct io *io, off_t off)
 	w->ino = f->ino;
 	w->off = off;
 	w->len = io->bytes;
+	w->cut = UINT64_MAX;
 	w->name = libdfs.dc_random() | 1;
 	libdfs.dc_array_write_name(w->name);
 	err = vector_io(f->obj, io->iov, io->iov_nr, &off, true, &io->bytes);

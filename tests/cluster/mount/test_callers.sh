@@ -52,7 +52,7 @@ uninspected() { # uninspected MOUNT CASE...
 }
 
 is_safe() { # is_safe SETTING [CASE...]: also tries each remedy of the manual, on this kernel and on one before 6.6
-	local case remedies=(mapping_remedies claim_remedies extension_remedy append_remedies follower_remedy)
+	local case kernel remedies=(mapping_remedies claim_remedies extension_remedy append_remedies follower_remedy)
 	"mount_$1" "$1"
 	[ "$1" = passed ] || uninspected "$1" driver_buffer
 	! kernel_is_at_least 6.6 || uninspected "$1" extensions
@@ -66,9 +66,11 @@ is_safe() { # is_safe SETTING [CASE...]: also tries each remedy of the manual, o
 	DAOS_TEST_KERNEL=6.5 "mount_$1" "$1" --atomic-append
 	uninspected "$1" all_cache shrunk_mapping copies "${remedies[@]}" atomic_append_remedy "${@:2}"
 	mount_end "$1"
-	DAOS_TEST_KERNEL=6.5 "mount_$1" "$1" --disable-caching
-	uninspected "$1" copies size_after_truncation
-	mount_end "$1"
+	for kernel in "${DAOS_TEST_KERNEL:-}" 6.5; do
+		DAOS_TEST_KERNEL=$kernel "mount_$1" "$1" --disable-caching
+		uninspected "$1" copies size_after_truncation extensions
+		mount_end "$1"
+	done
 }
 untraced_callers_are_safe() { is_safe untraced trimmed_mapping; }
 hidden_callers_are_safe() { is_safe hidden trimmed_mapping; }

@@ -5,8 +5,10 @@
 #include <daos_array.h>
 #include <daos_fs.h>
 
+#include "client/lib/writes.h"
+
 /* dc_array_abandon() for an open file. Returns an errno value. */
-__attribute__((visibility("default"))) int
-dfs_write_abandon(dfs_obj_t *obj, uint64_t name, daos_range_t range, daos_off_t *ret_gap);
+__attribute__((visibility("default"))) int dfs_write_abandon(dfs_obj_t *obj,
+							     struct dc_dead_write *write);
 
 #endif

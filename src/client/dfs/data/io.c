@@ -424,12 +424,11 @@ dfs_writex(dfs_t *dfs, dfs_obj_t *obj, dfs_iod_t *iod, d_sg_list_t *sgl, daos_ev
 }
 
 int
-dfs_write_abandon(dfs_obj_t *obj, uint64_t name, daos_range_t range, daos_off_t *ret_gap)
+dfs_write_abandon(dfs_obj_t *obj, struct dc_dead_write *write)
 {
 	daos_handle_t oh;
 	int rc = io_check(obj->dfs, obj, true);
 
-	*ret_gap = UINT64_MAX;
 	if (rc == 0 && (inode_entry(obj->inode).flags & E_SMALL) != 0)
 		rc = dfs_obj_check(obj); /* the writer may have moved the data */
 	if (rc != 0 || (inode_entry(obj->inode).flags & E_SMALL) != 0)
@@ -437,7 +436,7 @@ dfs_write_abandon(dfs_obj_t *obj, uint64_t name, daos_range_t range, daos_off_t 
 	rc = array_prepare(obj->dfs, obj->inode, true, &oh);
 	if (rc != 0)
 		return rc;
-	rc = daos_der2errno(dc_array_abandon(oh, name, range, ret_gap));
+	rc = daos_der2errno(dc_array_abandon(oh, write));
 	return array_changed(obj->dfs, obj->inode, oh, rc);
 }
 

@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "client/dfs/data/abandon.h"
 #include "posix/fuse/dfuse.h"
@@ -32,7 +33,7 @@ bypass_writes_init(struct il_shared *segment)
 }
 
 static void
-gap_tell(struct node *n, uint64_t gap, uint64_t end, int rc)
+gap_tell(struct node *n, uint64_t gap, uint64_t end, const char *reason)
 {
 	char name[DFS_MAX_NAME + 1] = "", text[DFS_MAX_NAME + 320];
 
@@ -41,7 +42,7 @@ gap_tell(struct node *n, uint64_t gap, uint64_t end, int rc)
 	    text, sizeof(text),
 	    "a program was killed while it wrote '%s', and bytes %" PRIu64 " to %" PRIu64
 	    " may have zeros or old data. The file was not cut there (%s); write that part again",
-	    name, gap, end - 1, rc != 0 ? strerror(rc) : "other data may follow");
+	    name, gap, end - 1, reason);
 	user_tell(n->vol->d, text);
 }
 
@@ -49,21 +50,32 @@ gap_tell(struct node *n, uint64_t gap, uint64_t end, int rc)
 static void
 write_finish(struct handle *h, struct il_write *w, uint64_t name, bool last)
 {
-	const daos_range_t range = {.rg_idx = w->off, .rg_len = w->len};
+	struct dc_dead_write dead = {
+	    .name = name, .range = {.rg_idx = w->off, .rg_len = w->len}, .cut = w->cut};
+	const uint64_t off = dead.range.rg_idx, end = off + dead.range.rg_len;
+	const bool is_late = dead.cut != UINT64_MAX;
 	struct node *n = h->node;
-	daos_off_t gap = UINT64_MAX;
 	int rc = 0;
 
 	if (!last)
 		request_grace(CLOSE_S * SECOND_NS);
-	if (range.rg_len <= IL_CALL_BYTES_MAX && range.rg_idx <= INT64_MAX - range.rg_len)
-		rc = dfs_write_abandon(h->obj, name, range, &gap);
+	if (dead.range.rg_len <= IL_CALL_BYTES_MAX && off <= INT64_MAX - dead.range.rg_len)
+		rc = dfs_write_abandon(h->obj, &dead);
 	node_changed(n);
 	node_attrs_drop(n);
-	if ((rc != 0 && !last) || !atomic_compare_exchange_strong(&w->name, &name, 0))
+	if (rc != 0 && !last) {
+		if (w->name == name)
+			w->cut = MIN(dead.cut, end);
 		return;
-	if (rc != 0 || gap != UINT64_MAX)
-		gap_tell(n, rc != 0 ? range.rg_idx : gap, range.rg_idx + range.rg_len, rc);
+	}
+	if (!atomic_compare_exchange_strong(&w->name, &name, 0))
+		return;
+	if (rc != 0)
+		gap_tell(n, off, end, strerror(rc));
+	else if (dead.is_longer)
+		gap_tell(n, dead.cut, end, "other data may follow");
+	else if (dead.was_longer && is_late) /* another job may have seen the size meanwhile */
+		gap_tell(n, dead.cut, end, "or only after the program had ended");
 }
 
 void

@@ -12,6 +12,7 @@
 #include "cluster.h"
 
 enum {
+	ENGINE_NR = 4,
 	SCM_BYTES = 8 << 20, /* per target */
 	CHUNK_CELLS = 128 << 10,
 	LEN_MAX = 24 * CHUNK_CELLS,
@@ -25,7 +26,8 @@ struct writer {
 	daos_handle_t oh;
 	daos_range_t range;
 	int rc;
-	struct dc_job *job; /* while a doomed write runs */
+	struct dc_job *job; /* while a doomed call runs */
+	struct dc_dead_write dead;
 	uint8_t buf[2 * LEN_MAX];
 };
 
@@ -126,7 +128,6 @@ kill_writers(struct sc *sc, struct writer *w, struct writer *reader)
 	for (uint64_t name = 1; name <= KILL_NR || cut_nr == 0; name++) {
 		const uint64_t first = 1 + sim_rand_below(sc->sim, 2 * CHUNK_CELLS);
 		daos_size_t before, size, later;
-		uint64_t gap;
 
 		SC_RC(daos_array_set_size(w->oh, DAOS_TX_NONE, 0, NULL));
 		SC_RC(transfer(w, (daos_range_t){.rg_len = first}, true));
@@ -138,17 +139,82 @@ kill_writers(struct sc *sc, struct writer *w, struct writer *reader)
 			dc_job_cancel(w->job, true);
 		dc_array_write_name(0);
 		SC_RC(daos_array_get_size(w->oh, DAOS_TX_NONE, &before, NULL));
-		SC_RC(dc_array_abandon(w->oh, name, w->range, &gap));
+		w->dead =
+		    (struct dc_dead_write){.name = name, .range = w->range, .cut = UINT64_MAX};
+		SC_RC(dc_array_abandon(w->oh, &w->dead));
 		SC_RC(daos_array_get_size(w->oh, DAOS_TX_NONE, &size, NULL));
 		SC_CHECK(sc_join(sc, 600 * SC_SEC));
 		SC_RC(dc_sleep(11 * SC_SEC)); /* for late updates */
 		SC_RC(daos_array_get_size(w->oh, DAOS_TX_NONE, &later, NULL));
-		SC_CHECK(gap == UINT64_MAX && later == size);
+		SC_CHECK(!w->dead.is_longer && later == size);
 		SC_CHECK(size >= first + (w->rc == 0 ? w->range.rg_len : 0));
 		is_filled(reader, 0, size);
 		cut_nr += size < before;
 		SC_CHECK(name < 30 * KILL_NR);
 	}
+}
+
+static int
+abandon_job(void *arg)
+{
+	struct writer *w = arg;
+
+	w->job = dc_job_self();
+	w->rc = dc_array_abandon(w->oh, &w->dead);
+	w->job = NULL;
+	return 0;
+}
+
+static void co_fn
+abandon_run(void *arg)
+{
+	SC_RC(dc_session_run(0, abandon_job, arg));
+}
+
+static void
+run_in_vain(struct sc *sc, void co_fn (*fn)(void *arg), struct writer *w, uint64_t ns)
+{
+	sc_spawn(sc, 0, fn, w);
+	SC_RC(dc_sleep(ns));
+	if (w->job != NULL)
+		dc_job_cancel(w->job, true);
+	SC_CHECK(sc_join(sc, 600 * SC_SEC));
+}
+
+/* A write hangs because an engine is away, and its writer is killed. The next one gets the size as
+ * soon as the engine is back, before the write has been finished. */
+static void
+kill_in_outages(struct sc *sc, struct writer *w, struct writer *reader)
+{
+	uint32_t cut_nr = 0;
+
+	SC_CHECK(sc_wait_replicas(sc, 3, 60 * SC_SEC));
+	for (uint32_t node = 0; node < ENGINE_NR; node++) {
+		const uint64_t first = 1 + sim_rand_below(sc->sim, 2 * CHUNK_CELLS);
+		daos_size_t size, later;
+
+		SC_RC(daos_array_set_size(w->oh, DAOS_TX_NONE, 0, NULL));
+		SC_RC(transfer(w, (daos_range_t){.rg_len = first}, true));
+		w->range = (daos_range_t){.rg_idx = first, .rg_len = 20 * CHUNK_CELLS};
+		w->dead =
+		    (struct dc_dead_write){.name = 1 + node, .range = w->range, .cut = UINT64_MAX};
+		sc_power_off(sc, node, sim_rand_below(sc->sim, 2) == 0);
+		dc_array_write_name(w->dead.name);
+		run_in_vain(sc, doomed_run, w, SC_SEC);
+		dc_array_write_name(0);
+		run_in_vain(sc, abandon_run, w, 15 * SC_SEC);
+		SC_CHECK(w->rc != 0);
+		cut_nr += w->dead.cut != UINT64_MAX && w->dead.cut > first;
+		sc_start(sc, node);
+		SC_CHECK(sc_wait_whole(sc, "tank", 120 * SC_SEC));
+		SC_RC(daos_array_get_size(w->oh, DAOS_TX_NONE, &size, NULL));
+		SC_CHECK(size >= first);
+		is_filled(reader, 0, size);
+		SC_RC(dc_array_abandon(w->oh, &w->dead));
+		SC_RC(daos_array_get_size(w->oh, DAOS_TX_NONE, &later, NULL));
+		SC_CHECK(!w->dead.was_longer && later == size);
+	}
+	SC_CHECK(cut_nr > 0);
 }
 
 static void
@@ -160,7 +226,8 @@ run(uint64_t seed, daos_oclass_id_t class,
 	daos_obj_id_t oid = {.lo = seed};
 
 	sc_open_tank(
-	    &sc, &(struct sc_conf){.seed = seed, .engine_nr = 4, .target_nr = 2, .client_nr = 1},
+	    &sc,
+	    &(struct sc_conf){.seed = seed, .engine_nr = ENGINE_NR, .target_nr = 2, .client_nr = 1},
 	    SCM_BYTES, 0);
 	sc_connect(&sc, "tank", "home", NULL);
 	SC_RC(daos_obj_generate_oid(sc.clients[0].coh, &oid, DAOS_OT_ARRAY_BYTE, class, 0, 0));
@@ -199,6 +266,12 @@ killed(uint64_t seed)
 	run(seed, OC_EC_2P1GX, kill_writers);
 }
 
+static void
+killed_in_outage(uint64_t seed)
+{
+	run(seed, OC_SX, kill_in_outages);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -206,6 +279,7 @@ main(int argc, char **argv)
 						 {"replicated", replicated},
 						 {"coded", coded},
 						 {"killed", killed},
+						 {"killed_in_outage", killed_in_outage},
 						 {NULL, NULL}};
 
 	sc_run_scenes(argc, argv, 2, scenes);
