@@ -263,7 +263,7 @@ chunk_send(struct array_io *io, struct chunk_req *req)
 	array_akey(&iod.iod_name);
 	if (io->undoable)
 		oio.ret_stored = &req->stored;
-	if (io->undoable && io->args->name != 0 && obj_has_names(io->array->obj))
+	if (io->args->name != 0 && io->op->tx == NULL && obj_has_names(io->array->obj))
 		oio.name = io->args->name;
 	if (io->args->kind != IO_READ) {
 		rc = obj_update(io->op, io->array->obj, &oio);
@@ -452,7 +452,7 @@ replies_recover(struct array_io *io)
 {
 	int rc;
 
-	io->no_wait = io->array->obj->shape.group_size == 1;
+	io->no_wait = io->req_nr > 1 && io->array->obj->shape.group_size == 1;
 	rc = op_for_each(io->req_nr, CHUNK_PAR_MAX, abandon_send, io);
 	if (rc != 0 || !io->unreached)
 		return rc;
@@ -471,7 +471,7 @@ write_abandon(struct array_io *io, struct dc_dead_write *write)
 
 	if (rc == 0)
 		gap_find(io);
-	if (rc != 0 || io->cells >= end)
+	if (rc != 0 || io->cells >= end || io->req_nr == 1)
 		return rc;
 	rc = array_last(io->op, io->array, &size, &(struct obj_found){0});
 	write->was_longer = rc == 0 && size > io->cells;
@@ -709,7 +709,7 @@ abandon_op(struct op *op, void *arg)
 	io.reqs = &io.first;
 	io.chunk_cells = atomic_load(&io.array->chunk_cells);
 	rc = io_cut(&io, args->io.iod, NULL);
-	if (rc == 0 && io.req_nr > 1)
+	if (rc == 0 && io.req_nr > 0)
 		rc = write_abandon(&io, args->write);
 	args->write->cut = io.cells;
 	array_io_fini(&io);

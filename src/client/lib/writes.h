@@ -26,8 +26,8 @@ struct dc_dead_write {
 	bool is_longer;  /* result: it still does */
 };
 
-/* Finish a write whose process has died, as if it had failed. Only what it has added to the array
- * is removed. */
+/* Finish a write whose process has died, as if it had failed. No part of it arrives afterwards.
+ * Only what it has added to the array is removed. */
 int dc_array_abandon(daos_handle_t oh, struct dc_dead_write *write);
 
 #pragma GCC visibility pop

@@ -42,6 +42,20 @@ rpc_alive_pong(struct rpc_peer *peer, uint64_t seq)
 }
 
 void
+rpc_caller_drop(struct rpc_peer *peer)
+{
+	struct list *pos;
+
+	list_for_each (pos, &peer->ins) {
+		struct rpc_in_state *is = list_entry(pos, struct rpc_in_state, link);
+
+		is->cancelled = true;
+		rpc_bulk_wake(is, -DER_CANCELED);
+	}
+	rpc_peer_fail(peer);
+}
+
+void
 rpc_alive_cut_off(struct rpc_peer *peer)
 {
 	struct list *pos;

@@ -7,5 +7,7 @@
 /* The peer is gone: all that waits for it ends with -DER_UNREACH, what is queued is dropped, its
  * connection is broken. */
 void rpc_peer_fail(struct rpc_peer *peer);
+/* The same, and its running requests count as cancelled, so none of them connects to it again. */
+void rpc_caller_drop(struct rpc_peer *peer);
 
 #endif

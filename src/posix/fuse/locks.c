@@ -457,6 +457,8 @@ late_changes_await(const struct handle *h)
 	request_insist();
 	while (d->late_change_nr > 0 && h->holder.session != 0 && !serve_ending(d))
 		job_wait(&d->late_change_nr, PAUSE_MAX_NS);
+	if (h->node->opened->lock_session != 0)
+		bypass_killed_await(d);
 }
 
 static int

@@ -91,6 +91,9 @@ def kill_one(site, mounts, random, name, wants_gap=False):
     holds = size >= least and data.startswith(b"a" * first + b"k" * length * returned)
     if company == "none":
         holds = holds and data[first:] == b"k" * (size - first)
+        with open(os.path.dirname(path) + ".log") as log:
+            if told := re.search(rf".*killed while it wrote '{name}'.*", log.read()):
+                raise Violation(f"the file of a sole writer was not cut in time: {told[0]}")
     elif company in marks:
         holds = holds and mark in (b"o", b"k" if company == "inside" else b"o")
     if not holds:

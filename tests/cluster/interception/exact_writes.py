@@ -95,14 +95,4 @@ def children():
     assert [open(f"{there}/out{n}").read() for n in range(91, 100)] == ["hello\n"] * 9
 
 
-def hanging_write():
-    """The test stops a rank between the two uses of the FIFO "step"."""
-    fd = os.open(f"{here}/saved", os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o644)
-    os.write(fd, b"a" * (2 << 20))
-    os.ftruncate(fd, 1000)
-    open("step", "w").close()
-    open("step").read()
-    os.pwrite(fd, b"k" * (16 << 20), 1000)
-
-
 globals()[case]()

@@ -4,7 +4,7 @@
 
 default_tests library_unpolled library_driver_buffers
 full_tests library_appends library_append_without_room library_reads_into_mapping library_lazy_children
-full_tests library_killed_in_outage
+full_tests library_killed_with_successor library_killed_in_outage
 
 sources=$helpers/interception
 pil4dfs=$prefix/lib64/libpil4dfs.so ioil=$prefix/lib64/libioil.so
@@ -60,20 +60,35 @@ library_reads_into_mapping() { with_second_mount mapping LD_PRELOAD="$ioil"; }
 
 library_lazy_children() { with_second_mount children LD_PRELOAD="$pil4dfs" D_IL_LAZY_OPEN=1; }
 
+mount_killer() { # mount_killer CONTAINER: at killer, whose process is $dfuse, and at next
+	daos container create --type=POSIX --file-oclass=SX tank "$1"
+	mkdir -p killer
+	dfuse -f -m "$work/killer" --pool tank --cont "$1" 2>>killer.log &
+	dfuse=$!
+	eventually mountpoint -q killer
+	start-dfuse.sh -m "$work/next" --pool tank --cont "$1"
+	no_rebuilds
+}
+
+library_killed_with_successor() {
+	local case
+	mount_killer succession
+	for case in next_step lock_file shared_descriptor; do
+		# shellcheck disable=SC2046
+		LD_PRELOAD=$ioil python3 -B "$sources/killed_writes.py" $case killer next $(engines)
+	done
+	unmount "$work/killer"
+	unmount "$work/next"
+}
+
 # The job hangs in a write, and is killed. Its mount is paused while the rank returns, so the next job comes first.
 # The cut needs the ranks of the directory, the delegations and the first chunk, so at least one of four ranks is left.
 library_killed_in_outage() {
-	local rank job dfuse cut_nr=0
-	daos container create --type=POSIX --file-oclass=SX tank outage
-	mkdir killer
-	dfuse -f -m "$work/killer" --pool tank --cont outage 2>>killer.log &
-	dfuse=$!
-	eventually mountpoint -q killer
-	start-dfuse.sh -m "$work/next" --pool tank --cont outage
-	no_rebuilds
+	local rank job cut_nr=0
+	mount_killer outage
 	mkfifo step
 	for rank in 0 1 2 3; do
-		LD_PRELOAD=$ioil python3 -B "$sources/exact_writes.py" hanging_write killer next &
+		LD_PRELOAD=$ioil python3 -B "$sources/killed_writes.py" hanging_write killer next &
 		job=$!
 		cat step
 		dmg system stop --ranks $rank

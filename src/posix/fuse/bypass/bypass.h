@@ -41,6 +41,7 @@ struct bypass_file {
 	uint32_t kernel_nr, kernel_writer_nr;
 	uint32_t page_io_nr; /* reads and writes that the kernel has sent */
 	bool written;        /* libraries write directly, so the kernel may keep no attributes */
+	uint64_t skipped_off, skipped_end; /* what a killed write has not stored; see killed.c */
 };
 
 /* --- memory.c: the shared memory --- */
@@ -121,6 +122,8 @@ void bypass_writes_init(struct il_shared *segment);
 /* Remove the gaps that killed writes have left in the handle's file. last: there is no later
  * attempt. */
 void bypass_killed_finish(struct handle *h, bool last);
+/* Finish the killed writes of all files. Call before a lock is released. */
+void bypass_killed_await(struct dfuse *d);
 
 /* --- files.c: open files --- */
 

@@ -46,21 +46,54 @@ gap_tell(struct node *n, uint64_t gap, uint64_t end, const char *reason)
 	user_tell(n->vol->d, text);
 }
 
+static void
+skipped_set(struct node *n, uint64_t off, uint64_t end)
+{
+	node_lock(n);
+	n->opened->bypass.skipped_off = off;
+	n->opened->bypass.skipped_end = end;
+	node_unlock(n);
+}
+
+/* A library moves the position before it writes, and dfuse cannot move it back. A program that
+ * shares the descriptor therefore goes on behind the killed write. */
+static void
+skipped_check(struct handle *h, uint64_t off, uint64_t end)
+{
+	struct node *n = h->node;
+	char byte;
+	d_iov_t iov = {.iov_buf = &byte, .iov_buf_len = 1, .iov_len = 1};
+	daos_size_t got = 0;
+	dfs_obj_t *obj;
+
+	if (dfs_dup(n->vol->dfs, h->obj, O_RDWR, &obj) != 0)
+		return;
+	if (dfs_read(n->vol->dfs, obj, &(d_sg_list_t){.sg_nr = 1, .sg_iovs = &iov}, end - 1, &got,
+		     NULL) == 0 &&
+	    got > 0) {
+		skipped_set(n, 0, 0);
+		if (byte == 0)
+			gap_tell(n, off, end, "or a later write has begun behind that range");
+	}
+	dfs_release(obj);
+}
+
 /* The user of the segment can write anything into it, so the range is only what to ask about. */
 static void
-write_finish(struct handle *h, struct il_write *w, uint64_t name, bool last)
+write_finish(struct node *n, dfs_obj_t *obj, struct il_write *w, uint64_t name, bool last)
 {
 	struct dc_dead_write dead = {
 	    .name = name, .range = {.rg_idx = w->off, .rg_len = w->len}, .cut = w->cut};
 	const uint64_t off = dead.range.rg_idx, end = off + dead.range.rg_len;
 	const bool is_late = dead.cut != UINT64_MAX;
-	struct node *n = h->node;
 	int rc = 0;
 
+	if (w->name != name) /* the range may be that of a later write */
+		return;
 	if (!last)
 		request_grace(CLOSE_S * SECOND_NS);
 	if (dead.range.rg_len <= IL_CALL_BYTES_MAX && off <= INT64_MAX - dead.range.rg_len)
-		rc = dfs_write_abandon(h->obj, &dead);
+		rc = dfs_write_abandon(obj, &dead);
 	node_changed(n);
 	node_attrs_drop(n);
 	if (rc != 0 && !last) {
@@ -76,26 +109,79 @@ write_finish(struct handle *h, struct il_write *w, uint64_t name, bool last)
 		gap_tell(n, dead.cut, end, "other data may follow");
 	else if (dead.was_longer && is_late) /* another job may have seen the size meanwhile */
 		gap_tell(n, dead.cut, end, "or only after the program had ended");
+	else if (dead.cut < end)
+		skipped_set(n, dead.cut, end);
+}
+
+static uint64_t
+killed_name(const struct il_write *w)
+{
+	const uint64_t name = w->name;
+
+	return name != 0 && !il_is_held(&w->running) && w->name == name ? name : 0;
 }
 
 void
 bypass_killed_finish(struct handle *h, bool last)
 {
 	struct node *n = h->node;
-	struct il_shared *segment = NULL;
+	struct bypass_file b;
 
 	if ((h->flags & O_ACCMODE) == O_RDONLY)
 		return;
 	node_lock(n);
-	if (h->user != HANDLE_KERNEL && n->opened->bypass.file != NULL && n->opened->bypass.written)
-		segment = n->opened->bypass.segment;
+	b = n->opened->bypass;
+	b.written &= h->user != HANDLE_KERNEL && b.file != NULL;
 	node_unlock(n);
-	for (uint32_t i = 0; segment != NULL && i < IL_WRITE_NR; i++) {
-		struct il_write *w = &segment->writes[i];
-		const uint64_t name = w->name;
+	if (b.skipped_end != 0 && !last)
+		skipped_check(h, b.skipped_off, b.skipped_end);
+	for (uint32_t i = 0; b.written && i < IL_WRITE_NR; i++) {
+		struct il_write *w = &b.segment->writes[i];
+		const uint64_t name = killed_name(w);
 
-		if (name != 0 && w->ino == node_ino(n) && !il_is_held(&w->running) &&
-		    w->name == name)
-			write_finish(h, w, name, last);
+		if (name != 0 && w->ino == node_ino(n))
+			write_finish(n, h->obj, w, name, last);
+	}
+}
+
+struct search {
+	uint64_t ino;
+	struct node *node; /* open, if there is obj */
+	dfs_obj_t *obj;
+};
+
+static void
+writer_find(struct handle *h, void *arg)
+{
+	struct search *s = arg;
+	struct node *n = h->node;
+	dfs_obj_t *obj;
+
+	if (s->obj != NULL || node_ino(n) != s->ino || (h->flags & O_ACCMODE) == O_RDONLY ||
+	    dfs_dup(n->vol->dfs, h->obj, O_RDWR, &obj) != 0)
+		return;
+	*s = (struct search){.ino = s->ino, .node = n, .obj = obj};
+	n->opened->handle_nr++;
+	n->refs++;
+}
+
+/* A dying process may close its lock file first. Guests do not write directly beside locks. */
+void
+bypass_killed_await(struct dfuse *d)
+{
+	for (uint32_t i = 0; d->bypass.shared != NULL && i < IL_WRITE_NR; i++) {
+		struct il_write *w = &d->bypass.shared->writes[i];
+		const uint64_t name = killed_name(w);
+		struct search s = {0};
+
+		if (name == 0)
+			continue;
+		s.ino = w->ino;
+		handles_visit(d, writer_find, &s);
+		if (s.obj == NULL)
+			continue;
+		write_finish(s.node, s.obj, w, name, true);
+		dfs_release(s.obj);
+		node_close(s.node);
 	}
 }

@@ -21,6 +21,7 @@ struct named_update {
 	struct rpc_peer *writer; /* of a running request, or NULL */
 	uint32_t running_nr;
 	bool abandoned;
+	bool is_kept; /* after its end; nobody takes back the only update of a write */
 };
 
 struct named_table {
@@ -78,6 +79,7 @@ obj_named_begin(struct obj_svc *svc, const struct rpc_in *in, const struct obj_r
 	if (u != NULL && u->abandoned)
 		return -DER_NONEXIST;
 	if (u != NULL) {
+		u->is_kept |= (m->rw_flags & OBJ_RW_FORMER_END) != 0;
 		u->running_nr++;
 		u->writer = in->peer;
 	}
@@ -97,6 +99,8 @@ obj_named_end(struct named_update *update, uint64_t epoch, uint64_t former_end)
 		update->epoch = epoch;
 		update->former_end = former_end;
 	}
+	if (update->running_nr == 0 && !update->is_kept && !update->abandoned)
+		update->serial = 0;
 }
 
 int co_fn
@@ -113,7 +117,7 @@ obj_named_abandon(struct obj_svc *svc, const struct rpc_in *in, struct cont_shar
 		return -DER_AGAIN;
 	/* A dying process closes its sockets after its files, so a transfer would wait in vain. */
 	if (u->writer != NULL && !u->abandoned)
-		rpc_peer_fail(u->writer);
+		rpc_caller_drop(u->writer);
 	u->abandoned = true;
 	if (u->running_nr > 0)
 		return -DER_AGAIN;

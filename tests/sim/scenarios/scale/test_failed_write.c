@@ -119,12 +119,30 @@ doomed_run(void *arg)
 	SC_RC(dc_session_run(0, doomed_job, arg));
 }
 
+/* The only update of a write arrives after its writer has died, and its lock has gone to another.
+ */
+static void
+delay_small_write(struct writer *w)
+{
+	const daos_range_t range = {.rg_idx = 10, .rg_len = 100};
+	daos_size_t size;
+
+	w->dead = (struct dc_dead_write){.name = UINT64_MAX, .range = range, .cut = UINT64_MAX};
+	SC_RC(dc_array_abandon(w->oh, &w->dead));
+	dc_array_write_name(w->dead.name);
+	SC_CHECK(transfer(w, range, true) == -DER_NONEXIST);
+	dc_array_write_name(0);
+	SC_RC(daos_array_get_size(w->oh, DAOS_TX_NONE, &size, NULL));
+	SC_CHECK(size == 0);
+}
+
 /* A cancelled call sends nothing more, so it cannot undo its write. */
 static void
 kill_writers(struct sc *sc, struct writer *w, struct writer *reader)
 {
 	uint32_t cut_nr = 0;
 
+	delay_small_write(w);
 	for (uint64_t name = 1; name <= KILL_NR || cut_nr == 0; name++) {
 		const uint64_t first = 1 + sim_rand_below(sc->sim, 2 * CHUNK_CELLS);
 		daos_size_t before, size, later;
