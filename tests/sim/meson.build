@@ -151,7 +151,7 @@ test_sim_undelete = executable('test_sim_undelete', 'scenarios/mistakes/test_und
 test('sim_undelete', test_sim_undelete, env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)
 test('sim_undelete_many', test_sim_undelete, env: long_run + {'SIM_RUNS': '30'}, suite: ['sim', 'full', 'bulk'], timeout: 1200)
 test_sim_resume = executable('test_sim_resume', 'scenarios/scale/test_resume.c', dependencies: sim_cluster_dep)
-test('sim_resume', test_sim_resume, args: 'resync', env: unperturbed, suite: 'sim', timeout: 600)
+test('sim_resume', test_sim_resume, args: 'resync', env: [unperturbed, 'SIM_RUNS=2'], suite: 'sim', timeout: 600)
 test('sim_resume_all', test_sim_resume, env: unperturbed, suite: ['sim', 'full', 'bulk'], timeout: 1200)
 test_sim_resync_cost = executable('test_sim_resync_cost', 'scenarios/scale/test_resync_cost.c', dependencies: sim_cluster_dep)
 test('sim_resync_cost', test_sim_resync_cost, args: ['writers', 'containers'], env: unperturbed, suite: 'sim', timeout: 600)

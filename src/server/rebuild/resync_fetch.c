@@ -297,8 +297,18 @@ other_giver(struct fetch *f)
 	return true;
 }
 
+static void
+turn_offer(struct resync_shared *shared)
+{
+	struct fetch *first = list_first(&shared->waiting, struct fetch, turn);
+
+	if (first != NULL && shared->free_nr > 0)
+		co_waitq_wake_all(&first->admitted);
+}
+
 /* The lowest object of all sources begins first. They thus advance together, and a stored position
- * covers nearly all that was copied. */
+ * covers nearly all that was copied. A source that is woken looks again, because the one before it
+ * may have come back with a lower object. */
 static void co_fn
 turn_take(struct fetch *f)
 {
@@ -307,10 +317,6 @@ turn_take(struct fetch *f)
 
 	if (shared == NULL) {
 		co_sem_get(&f->p->budget->objects);
-		return;
-	}
-	if (shared->free_nr > 0) {
-		shared->free_nr--;
 		return;
 	}
 	for (; l != &shared->waiting; l = l->next) {
@@ -322,24 +328,21 @@ turn_take(struct fetch *f)
 	}
 	list_push_back(l, &f->turn);
 	co_waitq_init(&f->admitted);
-	while (!list_empty(&f->turn))
+	while (shared->free_nr == 0 || shared->waiting.next != &f->turn)
 		co_waitq_wait(&f->admitted, 0);
+	list_del(&f->turn);
+	shared->free_nr--;
+	turn_offer(shared);
 }
 
 static void
 turn_give(struct catch_budget *budget)
 {
-	struct fetch *next = budget->shared != NULL
-				 ? list_first(&budget->shared->waiting, struct fetch, turn)
-				 : NULL;
-
 	if (budget->shared == NULL) {
 		co_sem_put(&budget->objects);
-	} else if (next == NULL) {
-		budget->shared->free_nr++;
 	} else {
-		list_del(&next->turn);
-		co_waitq_wake_all(&next->admitted);
+		budget->shared->free_nr++;
+		turn_offer(budget->shared);
 	}
 }
 
