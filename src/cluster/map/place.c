@@ -314,16 +314,24 @@ find(struct placer *pl, uint32_t slot, uint32_t shard)
 	return id != MAP_NO_TARGET ? id : rendezvous(pl, shard);
 }
 
+static void
+used_note(struct placer *pl, const uint32_t *ids)
+{
+	pl->used_nr = pl->shape->group_size;
+	for (uint32_t i = 0; i < pl->used_nr; i++)
+		pl->used[i] = ids[i] != MAP_NO_TARGET ? map_run_of(pl->map, ids[i])->dom[pl->lvl]
+						      : UINT32_MAX;
+}
+
 /* Find a target for each member that has none. False: there are fewer domains than members. */
 static inline __attribute__((always_inline)) bool
 members_find(struct placer *pl, uint32_t group, uint32_t *ids, bool sampled)
 {
 	const uint32_t size = pl->shape->group_size;
 
-	for (uint32_t i = 0; sampled && i < size; i++)
-		pl->used[i] = ids[i] != MAP_NO_TARGET ? map_run_of(pl->map, ids[i])->dom[pl->lvl]
-						      : UINT32_MAX;
-	pl->used_nr = sampled ? size : 0;
+	pl->used_nr = 0;
+	if (sampled)
+		used_note(pl, ids);
 	for (uint32_t i = 0, shard = group * size; i < size; i++, shard++) {
 		if (sampled && ids[i] != MAP_NO_TARGET)
 			continue;
@@ -361,7 +369,10 @@ members_choose(struct placer *pl, uint32_t group, uint32_t *ids)
 		members_mix(pl, ids);
 	else
 		return members_find(pl, group, ids, false);
-	return members_find(pl, group, ids, true);
+	for (uint32_t i = 0; i < pl->shape->group_size; i++)
+		if (ids[i] == MAP_NO_TARGET)
+			return members_find(pl, group, ids, true);
+	return true;
 }
 
 static uint32_t
@@ -608,8 +619,7 @@ part_replay(struct placer *pl, struct members *g)
 	if (!has_gap_then(pl, *g))
 		return;
 	*g = before;
-	for (uint32_t i = 0; i < pl->shape->group_size; i++)
-		pl->used[i] = map_run_of(pl->map, g->ids[i])->dom[pl->lvl];
+	used_note(pl, g->ids);
 }
 
 static bool
@@ -788,6 +798,7 @@ place_in(const struct pool_map *map, daos_obj_id_t oid, const struct oclass_shap
 	if (lost || map->rule_nr > 0) {
 		g.first_shard = first_shard;
 		g.hash = place_group_hash(oid, group);
+		used_note(&pl, g.ids);
 		history_replay(&pl, &g, 0);
 	}
 	*ret_stays = later != NULL && stays_before(&pl, &g, later->join_seq);

@@ -304,11 +304,12 @@ crowd_leave(struct crowd *c, uint32_t size, uint32_t member, uint32_t new_rack)
  * Version 3: the added targets replace members of the most crowded racks. If a rack is still above
  * the limit, its members move to the old targets of the sample, which keeps to that limit.
  */
-static void
+static inline __attribute__((always_inline)) void
 racks_level(const struct ring_object *obj, const struct sample *s, const struct ring *ring,
-	    uint32_t *ids, const bool *replaced, const uint32_t *added, uint32_t added_nr)
+	    uint32_t size, uint32_t *ids, const bool *replaced, const uint32_t *added,
+	    uint32_t added_nr)
 {
-	const uint32_t size = obj->shape->group_size, limit = s->plan->limit;
+	const uint32_t limit = s->plan->limit;
 	uint64_t draw = s->key + s->start;
 	struct crowd c;
 	uint32_t m = 0, count = 0;
@@ -351,13 +352,12 @@ may_be_added(const struct sample *s, uint32_t i)
 
 /* An added target replaces the member in its own domain, or else any that is not replaced yet.
  * *limit is the one that the members keep to in each rack. */
-static void
-extension_apply(const struct ring_object *obj, uint32_t ring_idx, uint32_t group, uint32_t *ids,
-		uint32_t *limit)
+static inline __attribute__((always_inline)) void
+extension_apply(const struct ring_object *obj, uint32_t ring_idx, uint32_t group, uint32_t size,
+		uint32_t *ids, uint32_t *limit)
 {
 	const struct sample s = sample_of(obj, ring_idx, group);
 	const struct ring *ring = &s.rings->v[ring_idx];
-	const uint32_t size = obj->shape->group_size;
 	uint32_t others[PLACE_SHARD_MAX], other_nr = 0;
 	bool replaced[PLACE_SHARD_MAX];
 
@@ -385,7 +385,7 @@ extension_apply(const struct ring_object *obj, uint32_t ring_idx, uint32_t group
 	}
 	if (s.plan != NULL) {
 		if (ring->has_entered && (other_nr > 0 || s.plan->limit < *limit))
-			racks_level(obj, &s, ring, ids, replaced, others, other_nr);
+			racks_level(obj, &s, ring, size, ids, replaced, others, other_nr);
 		*limit = ring->has_entered ? s.plan->limit : *limit;
 		return;
 	}
@@ -402,11 +402,11 @@ ring_places(daos_obj_id_t oid, const struct oclass_shape *shape)
 	       (!shape->version_1 || (oid.hi & OID_FMT_PLACEMENT_MARK) != 0);
 }
 
-void
-ring_group(struct ring_object obj, uint32_t group, uint32_t *ret_ids)
+static inline __attribute__((always_inline)) void
+group_sample(struct ring_object obj, uint32_t group, uint32_t size, uint32_t *restrict ret_ids)
 {
 	const struct rings *t = obj.map->rings[level_of(&obj)];
-	const uint32_t first = first_ring(t, obj.shape), size = obj.shape->group_size;
+	const uint32_t first = first_ring(t, obj.shape);
 	struct sample s;
 
 	if (first == t->nr) {
@@ -420,7 +420,18 @@ ring_group(struct ring_object obj, uint32_t group, uint32_t *ret_ids)
 		ret_ids[m] = is_member(&obj, id) ? id : MAP_NO_TARGET;
 	}
 	for (uint32_t r = first + 1, limit = s.plan != NULL ? s.plan->limit : size; r < t->nr; r++)
-		extension_apply(&obj, r, group, ret_ids, &limit);
+		extension_apply(&obj, r, group, size, ret_ids, &limit);
+}
+
+/* The compiler unrolls the loops for pairs. After an extension, they would otherwise cost a third
+ * more than a walk. */
+void
+ring_group(struct ring_object obj, uint32_t group, uint32_t *ret_ids)
+{
+	if (obj.shape->group_size == 2)
+		group_sample(obj, group, 2, ret_ids);
+	else
+		group_sample(obj, group, obj.shape->group_size, ret_ids);
 }
 
 uint32_t
@@ -437,7 +448,7 @@ ring_extend(struct ring_object obj, uint32_t *ids)
 	const struct rings *t = obj.map->rings[level_of(&obj)];
 
 	for (uint32_t r = t->unequal, limit = obj.shape->group_size; r < t->nr; r++)
-		extension_apply(&obj, r, 0, ids, &limit);
+		extension_apply(&obj, r, 0, obj.shape->group_size, ids, &limit);
 }
 
 /* Would the shards of so many targets pile up on the spares? Two servers that leave together
