@@ -50,6 +50,7 @@ run(void *arg)
 	    {"backup and news", NULL, copies_check},
 	    {"gaps and rules", NULL, groups_check},
 	    {"unequal ranks", NULL, sizes_check},
+	    {"racks", NULL, racks_check},
 	};
 	size_t i;
 	int bad = 0;

@@ -24,6 +24,7 @@ int co_fn service_check(struct dev_dir *dir, struct xs *xs);
 int co_fn copies_check(struct dev_dir *dir, struct xs *xs);
 int co_fn groups_check(struct dev_dir *dir, struct xs *xs);
 int co_fn sizes_check(struct dev_dir *dir, struct xs *xs);
+int co_fn racks_check(struct dev_dir *dir, struct xs *xs);
 
 struct vos_pool;
 int co_fn stripe_make(struct vos_pool *pool);

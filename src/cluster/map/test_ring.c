@@ -412,6 +412,12 @@ test_stored_vectors(void **state)
 	states_set(&tm, 8, 12, TGT_ST_DOWNOUT);
 	test_map_state(&tm, 180, TGT_ST_DOWNOUT, 3);
 	vectors_print(made, "after the loss of a rank, and then of a target", &tm);
+	tm.msg->features = FEAT_LEVEL_7;
+	vectors_print(made, "the same with the rule for ranks of different sizes", &tm);
+	test_map_fini(&tm);
+	test_map_init(&tm, 22, 1, (uint32_t[]){2, 4}, 2);
+	tm.msg->features = FEAT_LEVEL_7;
+	vectors_print(made, "22 nodes with 2 or 4 targets, by that rule", &tm);
 	test_map_fini(&tm);
 	rewind(made);
 	while (fgets(is, sizeof(is), made) != NULL) {
