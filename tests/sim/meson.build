@@ -206,6 +206,7 @@ test_sim_racks = executable('test_sim_racks', 'scenarios/scale/test_racks.c', li
   dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
 test('sim_racks', test_sim_racks, args: ['replicas', 'promises'], env: [unperturbed, 'SIM_RUNS=2'], suite: 'sim', timeout: 600)
 test('sim_racks_lost', test_sim_racks, args: ['nine', 'rebuilt', 'large', 'burnt'], env: unperturbed, suite: ['sim', 'full', 'bulk'], timeout: 1200)
+test('sim_racks_marked', test_sim_racks, args: 'marked', env: [unperturbed, 'SIM_RUNS=24'], suite: ['sim', 'full', 'bulk'], timeout: 600)
 test('sim_files',
   executable('test_sim_files', 'scenarios/test_files.c', link_with: sim_dfs_lib,
     dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep]),
@@ -389,6 +390,7 @@ pinned_seeds = {
   'limit-refunds-failed-attempt': [test_sim_limits, ['storm'], '1271'],
   'full-resync-purges': [test_sim_heal, ['full-extended'], '700221'],
   'held-group-released': [test_sim_heal, ['undecided'], '6'],
+  'rack-excluded-before-mark': [test_sim_racks, ['marked'], '1'],
   'copy-had-no-turn': [test_sim_pairs, three_faults, '0x5f'],
   'diverged-source-without-records': [test_sim_pairs, three_faults, '0x37'],
   'member-goes-during-failed-write': [test_sim_pairs, three_faults, '8'],

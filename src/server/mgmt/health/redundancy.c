@@ -186,7 +186,7 @@ is_missing(const void *h, const struct st_target *t)
 struct awaited {
 	struct health *h;
 	bool known;
-	bool rack_told; /* one finding stands for all containers with this protection */
+	bool rack_judged, rack_told; /* once for all containers with this protection */
 	uint32_t ranks[GROUP_SUSPECT_MAX], nr;
 };
 
@@ -231,13 +231,14 @@ only_rack_missing(const struct health *h, const struct st_pool *pool)
 static bool
 rack_judge(struct health *h, const struct st_cont *cont, struct awaited *awaited, struct finding f)
 {
-	const char *path = only_rack_missing(h, cont->pool);
+	const char *path;
 
-	if (path == NULL || rd_fac(cont) == 0 ||
-	    (!awaited->rack_told && !state_rack_tolerates(h->st, cont, is_missing, h)))
+	if (awaited->rack_judged)
+		return awaited->rack_told;
+	awaited->rack_judged = true;
+	path = only_rack_missing(h, cont->pool);
+	if (path == NULL || rd_fac(cont) == 0 || !state_rack_tolerates(h->st, cont, is_missing, h))
 		return false;
-	if (awaited->rack_told)
-		return true;
 	awaited->rack_told = true;
 	f.kind = "rack_down";
 	f.severity = HEALTH_WARNING;

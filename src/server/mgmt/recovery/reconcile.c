@@ -1,5 +1,4 @@
 /* The state of a recovered service: see reconcile.h. */
-#include "proto/undelete.h"
 #include "server/mgmt/recovery/reconcile.h"
 
 #include <inttypes.h>
@@ -13,6 +12,7 @@
 #include "base/mem.h"
 #include "base/oid_range.h"
 #include "cluster/map/map.h"
+#include "proto/undelete.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/quota/limits.h"
 #include "server/mgmt/state/id_use.h"

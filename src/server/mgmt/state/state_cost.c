@@ -495,8 +495,9 @@ restart_diverged(struct st_pool *pool, const struct loss *loss)
 {
 	bool useless = loss->reverted_to != 0;
 
-	for (uint32_t i = 0; useless && i < pool->conts.nr; i++)
+	for (uint32_t i = 0, seen = 0; useless && i < pool->conts.nr; i++)
 		useless =
+		    state_protection_seen(pool->conts.v[i], &seen) ||
 		    state_cont_tolerates_without(loss->st, pool->conts.v[i], is_other_absent, loss);
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		if (!diverges(pool, loss, t))

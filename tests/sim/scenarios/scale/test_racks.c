@@ -7,6 +7,7 @@
 #include <daos_fs.h>
 #include <fcntl.h>
 
+#include "base/code_probe.h"
 #include "findings.h"
 #include "proto/mgmt_defs.h"
 
@@ -332,6 +333,95 @@ scene_large(uint64_t seed)
 	racks_fail(seed, 12, SC_ANY_NODE);
 }
 
+/* --- the first wide objects of a container --- */
+
+enum { WIDE_NR = 12, MOMENT_US = 3000 };
+
+struct wide {
+	struct sc *sc;
+	uint64_t nr, delay_ns;
+};
+
+static void
+wide_visit(struct wide *w, bool writes)
+{
+	const daos_handle_t coh = w->sc->clients[0].coh;
+	daos_obj_id_t oid = {.lo = w->nr};
+	uint64_t value = writes ? w->nr : 0;
+	struct sc_value v;
+	daos_handle_t oh;
+
+	sc_value_init(&v, &value, sizeof(value));
+	SC_RC(daos_obj_generate_oid(coh, &oid, DAOS_OT_MULTI_HASHED, OC_EC_4P1G1, 0, 0));
+	SC_RC(daos_obj_open(coh, oid, DAOS_OO_RW, &oh, NULL));
+	SC_RC(writes ? daos_obj_update(oh, DAOS_TX_NONE, 0, &v.dkey, 1, &v.iod, &v.sgl, NULL)
+		     : daos_obj_fetch(oh, DAOS_TX_NONE, 0, &v.dkey, 1, &v.iod, &v.sgl, NULL, NULL));
+	SC_CHECK(value == w->nr);
+	SC_RC(daos_obj_close(oh, NULL));
+}
+
+static void co_fn
+wide_run(void *arg)
+{
+	co_sleep_ns(((struct wide *)arg)->delay_ns);
+	wide_visit(arg, true);
+}
+
+/* Let them begin shortly before or after the moment at which this returns. */
+static void
+wides_start(struct sc *sc, struct wide *wides)
+{
+	const uint64_t delay_ns = sim_rand_below(sc->sim, 4 * MOMENT_US) * 1000;
+
+	for (uint32_t i = 0; i < WIDE_NR; i++) {
+		wides[i] = (struct wide){sc, i + 1, delay_ns};
+		sc_spawn(sc, 0, wide_run, &wides[i]);
+	}
+	sim_run_for(sc->sim, 2 * MOMENT_US * 1000);
+}
+
+/* They race with the loss of a rack, or with its exclusion. If that needs no force, all are read
+ * without the rack and a further server. */
+static void
+scene_marked(uint64_t seed)
+{
+	enum { RACK_0 = 1 << 0 | 1 << 3 | 1 << 6 };
+	struct sc_conf conf = sc_conf_large(RACK_NR * 3, 1, 1);
+	struct wide wides[WIDE_NR];
+	struct sc sc;
+	int rc;
+
+	conf.seed = seed;
+	conf.rack_nr = RACK_NR;
+	conf.rebuild_delay_s = 60; /* then the service replaces its replicas in that rack */
+	sc_open_tank(&sc, &conf, 32 << 20, 0);
+	sc_connect(&sc, "tank", "one",
+		   &(daos_prop_t){.dpp_nr = 1,
+				  .dpp_entries = &(struct daos_prop_entry){
+				      .dpe_type = DAOS_PROP_CO_REDUN_FAC, .dpe_val = 1}});
+	sim_run_for(sc.sim, 60 * SC_SEC); /* the service's replicas spread */
+	if (seed % 2 == 0)
+		wides_start(&sc, wides);
+	rack_power(&sc, 0, false);
+	if (seed % 2 != 0)
+		wides_start(&sc, wides);
+	rc = sc_targets(&sc, "tank", TARGETS_EXCLUDE, RACK_0, false, LIMIT_NS);
+	CODE_PROBE("rack-excluded-before-mark", rc == 0);
+	if (rc == -DER_RF)
+		rack_power(&sc, 0, true);
+	else
+		SC_RC(rc);
+	SC_CHECK(sc_wait_rebuilt(&sc, "tank", LIMIT_NS) && sc_join(&sc, LIMIT_NS));
+	sim_run_for(sc.sim, 120 * SC_SEC);
+	SC_CHECK(sc_finding_nr(&sc, "container_unreadable", SC_ANY_NODE) == 0);
+	sc_crash(&sc, 1 + seed / 2 % 3 * RACK_NR);
+	sc_use(&sc, 0);
+	for (uint32_t i = 0; i < WIDE_NR; i++)
+		wide_visit(&wides[i], false);
+	sc_disconnect(&sc);
+	sc_close(&sc);
+}
+
 /* --- what a query promises --- */
 
 /* survivors: a bit for each rd_fac from 1 on. */
@@ -421,13 +511,10 @@ int
 main(int argc, char **argv)
 {
 	static const struct sc_scene scenes[] = {
-	    {"replicas", scene_replicas},
-	    {"nine", scene_nine},
-	    {"rebuilt", scene_rebuilt},
-	    {"large", scene_large},
-	    {"promises", scene_promises},
-	    {"burnt", scene_burnt},
-	    {NULL, NULL},
+	    {"replicas", scene_replicas}, {"nine", scene_nine},
+	    {"rebuilt", scene_rebuilt},   {"large", scene_large},
+	    {"promises", scene_promises}, {"burnt", scene_burnt},
+	    {"marked", scene_marked},     {NULL, NULL},
 	};
 
 	sc_run_scenes(argc, argv, 1, scenes);
