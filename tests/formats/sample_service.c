@@ -333,6 +333,7 @@ service_make(struct dev_dir *dir, struct xs *xs)
 	check_rc(rlog_format(xs, dir, "ms", &ident, &conf, &log), 0);
 	raft_configuration_close(&conf);
 	/* as a replica does before it appends */
+	rlog_upgrade(log);
 	check_rc(rlog_load(log, &snap, &start, &entries, &nr), 0);
 	check(snap == NULL && nr == 1);
 	entries_free(entries, nr);

@@ -145,7 +145,8 @@ meta_write_copy(struct rlog *log, uint64_t term, uint64_t vote)
 		return -DER_NOMEM;
 	memset(df, 0, DEV_BLOCK);
 	df->magic = htole32(RLOG_META_MAGIC);
-	df->version = htole32(RLOG_VERSION);
+	df->version = htole32(log->upgraded ? RLOG_META_VERSION : RLOG_VERSION);
+	df->seg_last = htole32(log->seg_last);
 	df->seq = htole64(log->meta_seq + 1);
 	df->term = htole64(term);
 	df->vote = htole64(vote);
@@ -164,12 +165,47 @@ meta_write_copy(struct rlog *log, uint64_t term, uint64_t vote)
 }
 
 /* Both copies: a vote that was given is not forgotten when one of them rots. */
-int co_fn
-rlog_meta_set(struct rlog *log, uint64_t term, uint64_t vote)
+static int co_fn
+meta_write_locked(struct rlog *log, uint64_t term, uint64_t vote)
 {
 	int rc = meta_write_copy(log, term, vote);
 
 	return rc != 0 ? rc : meta_write_copy(log, term, vote);
+}
+
+int co_fn
+rlog_meta_set(struct rlog *log, uint64_t term, uint64_t vote)
+{
+	int rc;
+
+	co_mutex_lock(&log->meta_lock);
+	rc = meta_write_locked(log, term, vote);
+	co_mutex_unlock(&log->meta_lock);
+	return rc;
+}
+
+/* Without this record, a replica whose last segments are gone would vote with a shorter log. */
+static int co_fn
+seg_last_set(struct rlog *log, uint64_t seq)
+{
+	uint32_t was = log->seg_last;
+	int rc;
+
+	if (!log->upgraded || seq == was)
+		return 0;
+	co_mutex_lock(&log->meta_lock);
+	log->seg_last = (uint32_t)seq;
+	rc = meta_write_locked(log, log->term, log->vote);
+	if (rc != 0)
+		log->seg_last = was;
+	co_mutex_unlock(&log->meta_lock);
+	return rc;
+}
+
+void
+rlog_upgrade(struct rlog *log)
+{
+	log->upgraded = true;
 }
 
 /* Take the newer copy; the other is written again if it does not say the same. */
@@ -182,11 +218,14 @@ meta_take(struct rlog *log, const struct rlog_meta_df df[2], const bool valid[2]
 	if (!valid[0] || (valid[1] && le64toh(df[1].seq) > le64toh(df[0].seq)))
 		best = &df[1];
 	log->meta_seq = le64toh(best->seq);
+	log->upgraded = le32toh(best->version) == RLOG_META_VERSION;
+	log->seg_last = le32toh(best->seg_last);
 	log->term = le64toh(best->term);
 	log->vote = le64toh(best->vote);
 	log->ident.id = le64toh(best->id);
 	memcpy(log->ident.group, best->group, sizeof(best->group));
-	if (!valid[0] || !valid[1] || df[0].term != df[1].term || df[0].vote != df[1].vote)
+	if (!valid[0] || !valid[1] || df[0].term != df[1].term || df[0].vote != df[1].vote ||
+	    df[0].seg_last != df[1].seg_last)
 		rc = meta_write_copy(log, log->term, log->vote);
 	if (damaged)
 		log_err("%s.meta: a copy is damaged, or a crash interrupted its writing; written "
@@ -215,7 +254,8 @@ meta_read(struct rlog *log)
 		memcpy(&df[i], buf + i * DEV_BLOCK, sizeof(df[i]));
 		valid[i] = le32toh(df[i].magic) == RLOG_META_MAGIC &&
 			   le32toh(df[i].crc) == meta_crc(&df[i]);
-		if (valid[i] && le32toh(df[i].version) != RLOG_VERSION)
+		if (valid[i] && le32toh(df[i].version) != RLOG_VERSION &&
+		    le32toh(df[i].version) != RLOG_META_VERSION)
 			rc = -DER_DF_INCOMPT;
 		bad_nr += !valid[i] && (df[i].magic | df[i].crc) != 0;
 	}
@@ -260,6 +300,9 @@ rlog_seg_drop_first(struct rlog *log)
 	int rc;
 
 	if (log->seg_nr == 1) {
+		rc = seg_last_set(log, 0);
+		if (rc != 0)
+			return rc;
 		dev_close(log->tail);
 		log->tail = NULL;
 	}
@@ -354,6 +397,9 @@ batch_write(struct rlog *log, uint64_t index_first, const struct raft_entry *ent
 		if (rc != 0)
 			return rc;
 	}
+	rc = seg_last_set(log, log->segs[log->seg_nr - 1].seq);
+	if (rc != 0)
+		return rc;
 	buf = dev_buf_alloc(bytes);
 	if (buf == NULL)
 		return -DER_NOMEM;
@@ -468,6 +514,7 @@ rlog_alloc(struct xs *xs, struct dev_dir *dir, const char *prefix, struct rlog *
 	log = mem_new(struct rlog);
 	if (log == NULL)
 		return -DER_NOMEM;
+	co_mutex_init(&log->meta_lock);
 	log->xs = xs;
 	log->dir = dir;
 	strcpy(log->prefix, prefix);

@@ -74,6 +74,10 @@ uint64_t rlog_live_bytes(const struct rlog *log); /* in segments not yet removed
 int co_fn rlog_snap_save(struct rlog *log, const struct raft_snapshot *snap, uint32_t trailing);
 /* The newest one; -DER_NONEXIST. */
 int co_fn rlog_snap_load(struct rlog *log, struct raft_snapshot **ret_snap);
+/* From the next append on, record how far the log reaches. Release 6.0.0 cannot open it then. */
+void rlog_upgrade(struct rlog *log);
+/* Return the last index of the stored snapshot, or 0 if there is none. */
+uint64_t rlog_snap_index(const struct rlog *log, uint64_t *ret_term);
 void rlog_snap_free(struct raft_snapshot *snap);
 
 #endif

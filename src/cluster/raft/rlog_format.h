@@ -17,6 +17,7 @@
 
 enum {
 	RLOG_VERSION = 1,
+	RLOG_META_VERSION = 2,         /* with seg_last; written after rlog_upgrade() */
 	RLOG_META_MAGIC = 0x4154454d,  /* "META" */
 	RLOG_SEG_MAGIC = 0x4745534c,   /* "LSEG" */
 	RLOG_BATCH_MAGIC = 0x54414242, /* "BBAT" */
@@ -27,7 +28,7 @@ struct rlog_meta_df {
 	uint32_t magic;
 	uint32_t crc; /* of the rest of the struct */
 	uint32_t version;
-	uint32_t flags; /* none yet */
+	uint32_t seg_last; /* the log reaches at least this segment; 0 in version 1 */
 	uint64_t seq;
 	uint64_t term;
 	uint64_t vote; /* 0: nobody */

@@ -26,6 +26,9 @@ struct rlog {
 	uint64_t meta_seq;
 	uint64_t term;
 	uint64_t vote;
+	bool upgraded;             /* the meta blocks get RLOG_META_VERSION */
+	uint32_t seg_last;         /* as in rlog_meta_df */
+	struct co_mutex meta_lock; /* held during a write */
 
 	struct rlog_seg *segs; /* oldest first */
 	uint32_t seg_nr;

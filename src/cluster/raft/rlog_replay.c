@@ -304,6 +304,10 @@ load(struct rlog *log, const struct rlog_found *f, struct replay *r,
 			return rc;
 		}
 	}
+	if (log->seg_last > (log->seg_nr > 0 ? log->segs[log->seg_nr - 1].seq : 0)) {
+		log_err("%s: segment %x is missing", log->prefix, log->seg_last);
+		return -DER_CSUM;
+	}
 	if (*ret_snap != NULL) {
 		const struct raft_entry *e = replay_get(r, (*ret_snap)->index);
 		uint64_t last = r->nr != 0 ? r->start + r->nr - 1 : 0;

@@ -307,3 +307,10 @@ rlog_snap_save(struct rlog *log, const struct raft_snapshot *snap, uint32_t trai
 		rc = rlog_seg_drop_first(log);
 	return rc;
 }
+
+uint64_t
+rlog_snap_index(const struct rlog *log, uint64_t *ret_term)
+{
+	*ret_term = log->snap_term;
+	return log->snap_index;
+}

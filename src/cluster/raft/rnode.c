@@ -659,6 +659,12 @@ rnode_id(const struct rnode *node)
 }
 
 void
+rnode_upgrade_log(struct rnode *node)
+{
+	rlog_upgrade(node->log);
+}
+
+void
 rnode_group(const struct rnode *node, uint8_t ret_group[16])
 {
 	memcpy(ret_group, rlog_ident(node->log)->group, 16);

@@ -103,6 +103,7 @@ void co_fn rnode_stop_begin(struct rnode *node);
 void co_fn rnode_stop(struct rnode *node);
 
 uint64_t rnode_id(const struct rnode *node);
+void rnode_upgrade_log(struct rnode *node); /* as rlog_upgrade() */
 void rnode_group(const struct rnode *node, uint8_t ret_group[16]);
 /* Leader, and ready to serve. */
 bool rnode_is_leader(const struct rnode *node);

@@ -114,6 +114,25 @@ is_useless(struct rnode *node, uint64_t from, const struct raft_message *msg)
 	}
 }
 
+/* libraft takes entries from index 1 on for new if a snapshot has replaced them, and appends them
+ * to the end of its log. The snapshot is committed, so the sender's log has its last entry. */
+static void
+compacted_skip(const struct rnode *node, struct raft_message *msg)
+{
+	struct raft_append_entries *ae = &msg->append_entries;
+	uint64_t term, index = rlog_snap_index(node->log, &term);
+	struct raft_message heartbeat = *msg;
+
+	if (msg->type != RAFT_IO_APPEND_ENTRIES || ae->prev_log_index != 0 || index == 0)
+		return;
+	heartbeat.append_entries.prev_log_index = index;
+	heartbeat.append_entries.prev_log_term = term;
+	heartbeat.append_entries.entries = NULL;
+	heartbeat.append_entries.n_entries = 0;
+	rcodec_msg_fini(msg);
+	*msg = heartbeat;
+}
+
 static void
 deliver(struct rnode *node, uint64_t from, const char *addr, struct raft_message *msg)
 {
@@ -124,6 +143,7 @@ deliver(struct rnode *node, uint64_t from, const char *addr, struct raft_message
 		rcodec_msg_fini(msg);
 		return;
 	}
+	compacted_skip(node, msg);
 	msg->server_id = from;
 	msg->server_address = addr;
 	if (msg->type == RAFT_IO_APPEND_ENTRIES) {

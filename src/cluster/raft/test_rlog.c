@@ -519,6 +519,7 @@ body_crash(struct ctx *c)
 		int rc;
 
 		assert_int_equal(rlog_format(c->xs, c->dir, "ms", &ident, NULL, &c->log), 0);
+		rlog_upgrade(c->log);
 		assert_int_equal(load(c, &l), 0);
 		memset(&before, 0, sizeof(before));
 		after = before;
@@ -572,6 +573,28 @@ test_crash(void **state)
 	assert_true(crash_states > 200);
 }
 
+/* The term and the id are still there, so it would vote as if it had promised nothing. */
+static int
+body_segment_lost(struct ctx *c)
+{
+	struct loaded l;
+
+	assert_int_equal(rlog_format(c->xs, c->dir, "ms", &ident, NULL, &c->log), 0);
+	assert_int_equal(append(c->log, 1, 3, 1, 1), 0);
+	rlog_upgrade(c->log);
+	assert_int_equal(append(c->log, 4, 1, 1, 4), 0);
+	assert_int_equal(reopen(c), 0);
+	assert_int_equal(c->dir->ops->unlink(c->dir, "ms.log.0000000000000001"), 0);
+	assert_int_equal(load(c, &l), -DER_CSUM);
+	return 0;
+}
+
+static void
+test_segment_lost(void **state)
+{
+	assert_int_equal(in_co(*state, body_segment_lost), 0);
+}
+
 int
 main(void)
 {
@@ -580,6 +603,7 @@ main(void)
 	    cmocka_unit_test_setup_teardown(test_snapshots, setup, teardown),
 	    cmocka_unit_test_setup_teardown(test_damage, setup, teardown),
 	    cmocka_unit_test_setup_teardown(test_meta, setup, teardown),
+	    cmocka_unit_test_setup_teardown(test_segment_lost, setup, teardown),
 	    cmocka_unit_test_setup_teardown(test_crash, setup, teardown),
 	};
 

@@ -142,9 +142,13 @@ node_open_rdb(struct node *n)
 		    .arg = n,
 		},
 	};
+	int rc;
 
 	n->nr = 0;
-	return rdb_open(&conf, &n->rdb);
+	rc = rdb_open(&conf, &n->rdb);
+	if (rc == 0)
+		rnode_upgrade_log(rdb_node(n->rdb));
+	return rc;
 }
 
 static int
