@@ -122,7 +122,7 @@ roles_on_directories() {
 	start_server srv1
 	on srv1 dmg storage format
 	fill --meta-size=64MiB --data-size=100MiB
-	[ "$(on srv1 ls /srv/b | cut -d . -f 2- | xargs)" = "1.data 1.heap 1.wal 3.data 3.heap 3.wal" ]
+	[ "$(on srv1 ls -I "mirror.*" /srv/b | cut -d . -f 2- | xargs)" = "1.data 1.heap 1.wal 3.data 3.heap 3.wal" ]
 	stop_server srv1
 	configure_tiers srv1 "$ram" "{class: file, bdev_list: [/srv/b, /srv/a], bdev_size: 1}"
 	restart

@@ -21,6 +21,7 @@
 #include "base/mem.h"
 #include "runtime/io_thread.h"
 #include "server/engine/storage/devices.h"
+#include "server/engine/storage/mirror.h"
 #include "server/engine/life.h"
 #include "server/mgmt/recovery/image.h"
 #include "store/crypt/crypt.h"
@@ -162,21 +163,23 @@ meta_is_full(const struct engine_checks *c)
 /* --- files --- */
 
 struct losses {
-	bool copy, replica;
+	bool copy, replica, mirror;
 	char name[LOST_NAME_LEN]; /* the first of the others */
 };
 
-/* The engine writes its copy again, and the service replaces a replica. */
+/* The engine writes its copy and its mirrors again, and the service replaces a replica. */
 static bool
 note_lost(const char *name, void *arg)
 {
 	struct losses *l = arg;
 	bool copy = strcmp(name, COPY_FILE) == 0 || strcmp(name, NEWS_FILE) == 0;
 	bool replica = strncmp(name, MS_PREFIX ".", strlen(MS_PREFIX ".")) == 0;
+	bool mirror = strncmp(name, DEV_MIRROR_PREFIX, strlen(DEV_MIRROR_PREFIX)) == 0;
 
+	l->mirror |= mirror;
 	l->copy |= copy;
 	l->replica |= replica;
-	if (copy || replica || strcmp(name, STAMPS_FILE) == 0 ||
+	if (copy || replica || mirror || strcmp(name, STAMPS_FILE) == 0 ||
 	    strncmp(name, KEPT_PREFIX, strlen(KEPT_PREFIX)) == 0)
 		return true;
 	if (l->name[0] == '\0' || strcmp(name, l->name) < 0)
@@ -205,6 +208,8 @@ check_files(struct engine *e, enum dev_tier tier)
 	}
 	if (l.copy && l.name[0] == '\0')
 		e->copy.copy_due = e->copy.news_due = true;
+	for (uint32_t i = 0; l.mirror && i < e->conf.device_nr; i++)
+		engine_mirror_attached(e, i);
 }
 
 /* --- the master key --- */
@@ -319,6 +324,7 @@ check_run(void *arg)
 	case CHECK_META_FILES:
 		space_ask(e, DEV_TIER_META);
 		check_files(e, DEV_TIER_META);
+		engine_mirror_retry(e);
 		break;
 	case CHECK_BULK_FILES:
 		check_files(e, DEV_TIER_BULK);
@@ -434,6 +440,7 @@ engine_checks_describe(struct engine *e, Met__Reply *rep, Met__Checks *msg)
 	msg->log_write_bytes = e->conf.log_write_bytes;
 	msg->replica_damaged = e->mgmt != NULL && mgmt_raft_id(e->mgmt) == c->damaged_raft_id;
 	msg->n_unanswered = life_reach_unanswered(e, &msg->unanswered);
+	engine_mirror_describe(e, msg);
 	rep->checks = msg;
 }
 

@@ -17,6 +17,8 @@
 
 #include "base/err.h"
 #include "base/log.h"
+#include "server/engine/storage/mirror.h"
+#include "store/vos/dtx/vos_ts_floor.h"
 
 enum { CLOCK_WAIT_MAX_MS = 2000, CLOCK_WAIT_SLACK_MS = 100, CLOCK_POLL_MS = 20 };
 
@@ -74,6 +76,28 @@ life_set_clock(struct engine *e)
 		e->sb->whole_to = life_epoch_before(ceiling, CEILING_AHEAD_MS + WHOLE_BEFORE_MS);
 	e->whole_to = e->sb->whole_to;
 	return engine_each_target(e, floor_there, &ceiling);
+}
+
+static void
+shard_reads_end(struct pool_shard *shard, void *arg)
+{
+	if (shard->vos != NULL)
+		vos_pool_ts_floor(shard->vos, *(const uint64_t *)arg);
+}
+
+static int co_fn
+reads_end_there(struct target *t, void *arg)
+{
+	pool_tab_walk(&t->pools, shard_reads_end, arg);
+	return floor_there(t, arg);
+}
+
+int co_fn
+life_assume_all_read(struct engine *e)
+{
+	uint64_t now = hlc_from_ns(env_real_ns(e->env));
+
+	return engine_each_target(e, reads_end_there, &now);
 }
 
 static int co_fn
@@ -238,10 +262,12 @@ engine_ceiling_raise(struct engine *e, uint64_t epoch)
 	else if (marks || epoch > was || life_ceiling_is_due(e) ||
 		 want > was + ms_to_hlc(CEILING_AHEAD_MS - CEILING_RENEW_MS) / 2)
 		rc = ceiling_store_locked(e, want > was ? want : was + 1);
-	if (marks && rc == 0)
+	if (marks && rc == 0) {
 		e->mark = atomic_load(&e->epoch_ceiling);
-	else if (marks)
+		engine_mirror_changed(e, MIRROR_ENGINE);
+	} else if (marks) {
 		atomic_store(&e->wrote, true);
+	}
 	co_mutex_unlock(&e->ceiling_ops);
 	return rc;
 }

@@ -23,6 +23,7 @@
 #include "proto/msg.h"
 #include "proto/opcodes.h"
 #include "runtime/io_thread.h"
+#include "server/engine/storage/mirror.h"
 #include "server/mgmt/recovery/image.h"
 
 enum { FETCH_MS = 5000, RETRY_MS = 2000, POLL_MS = 50, NEWS_NS_PER_BYTE = 60 };
@@ -199,8 +200,10 @@ copy_work(void *arg)
 			news_pause(e);
 		*due = false;
 		rc = due == &c->news_due ? news_write(e) : copy_renew(e);
-		if (rc == 0)
+		if (rc == 0) {
+			engine_mirror_changed(e, MIRROR_SERVICE);
 			continue;
+		}
 		if (e->stopping)
 			break;
 		if (has_lease(e))

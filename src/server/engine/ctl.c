@@ -22,6 +22,7 @@
 #include "server/engine/checks.h"
 #include "server/engine/storage/devices.h"
 #include "server/engine/storage/keys.h"
+#include "server/engine/storage/mirror.h"
 #include "server/rebuild/rebuild.h"
 
 enum {
@@ -138,6 +139,7 @@ destroy_files_and_key(struct engine *e, struct pool_work *w)
 	int rc = engine_each_target(e, destroy_there, w);
 	int key_rc = engine_pool_key_destroy(e, w->uuid);
 
+	engine_mirror_sync(e);
 	engine_space_refresh(e);
 	return rc != 0 ? rc : key_rc;
 }
@@ -218,6 +220,8 @@ pool_create_locked(struct engine *e, const struct sb_pool *pool)
 	}
 	if (rc != 0)
 		destroy_files_and_key(e, &w);
+	else
+		engine_mirror_sync(e);
 	return rc;
 }
 
@@ -429,6 +433,8 @@ pool_grow(struct engine *e, struct sb_pool have, struct sb_pool want)
 		rc = sb_write(e->sb);
 		if (rc != 0)
 			*sb_pool_find(e->sb, want.uuid) = have;
+		else
+			engine_mirror_sync(e);
 	}
 	return rc != 0 ? rc : engine_each_target(e, grow_there, &want);
 }

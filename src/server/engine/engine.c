@@ -16,6 +16,7 @@
 #include "server/engine/checks.h"
 #include "server/engine/storage/devices.h"
 #include "server/engine/storage/keys.h"
+#include "server/engine/storage/mirror.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -155,6 +156,7 @@ engine_free(struct engine *e)
 	free(e->uris);
 	engine_maps_fini(e);
 	answers_destroy(e->answers);
+	engine_mirror_fini(e);
 	engine_devices_fini(e);
 	share_limits_fini(&e->limits);
 	engine_checks_fini(e);
@@ -328,6 +330,7 @@ stop_sys(struct engine *e, bool life)
 		e->sb->closing = (engine_features(e) & FEAT_LAST_COPIES) != 0;
 		sb_write(e->sb);
 	}
+	engine_mirror_stop(e);
 	sb_close(steal_ptr(e->sb));
 }
 
@@ -398,6 +401,8 @@ engine_start(const struct engine_conf *conf, struct engine **ret_engine)
 		rc = engine_devices_init(e);
 	if (rc == 0)
 		rc = engine_checks_init(e);
+	if (rc == 0)
+		rc = engine_mirror_init(e);
 	if (rc == 0 && conf->bulk_dir != NULL) {
 		rc = dev_dir_tiers(conf->dir, conf->bulk_dir, &e->tiers);
 		e->dir = e->tiers;

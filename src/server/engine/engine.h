@@ -56,6 +56,8 @@ struct engine_conf {
 	uint32_t device_nr;
 	const char *const *device_paths; /* read only by engine_start() */
 	bool log_drives;                 /* the logs are on block devices that hold nothing else */
+	const char *dir_path;            /* of dir, for the mirrors; NULL: none. Not copied. */
+	bool restored;                   /* dir was restored from them, and has not joined since */
 	bool dir_in_memory;              /* a reboot loses its directory, which its drives need */
 	uint32_t log_write_bytes;        /* the largest preferred write size of its logs' drives */
 	bool roles_differ; /* bdev_roles asks for another layout than the storage has */

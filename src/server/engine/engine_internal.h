@@ -155,6 +155,7 @@ struct engine {
 	struct dev_watch watch; /* of its device */
 	struct tier_seen seen;
 	struct engine_checks *checks;
+	struct engine_mirror *mirror; /* NULL: it keeps none */
 	struct engine_bench *bench;
 	/* life_join() sleeps until the service has an address. */
 	bool awaits_uri;

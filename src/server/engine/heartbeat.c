@@ -24,6 +24,7 @@
 #include "server/engine/checks.h"
 #include "server/engine/storage/devices.h"
 #include "server/engine/storage/keys.h"
+#include "server/engine/storage/mirror.h"
 #include "server/engine/storage/unopened.h"
 #include "server/engine/usage.h"
 
@@ -278,9 +279,12 @@ take_features(struct engine *e, uint64_t features)
 		return 0;
 	e->sb->features |= features;
 	rc = sb_write(e->sb);
-	if (rc == 0)
-		atomic_store(&e->features, e->sb->features);
-	return rc;
+	if (rc != 0)
+		return rc;
+	atomic_store(&e->features, e->sb->features);
+	life_upgrade_replica(e);
+	engine_mirror_retry(e);
+	return 0;
 }
 
 /* The engine has taken a page of news. next NULL: it was the last one. */
@@ -344,6 +348,10 @@ take_join(struct engine *e, const Mgmt__JoinRep *rep, uint64_t sent_ns)
 		rc = life_drop_outdated_replica(e);
 	if (rc == 0)
 		rc = take_features(e, rep->features);
+	if (rc == 0 && !atomic_load(&e->has_joined))
+		engine_mirror_sync(e);
+	if (rc == 0 && !atomic_load(&e->has_joined) && e->conf.restored)
+		rc = life_assume_all_read(e);
 	if (rc == 0)
 		rc = take_key(e, &rep->cap_key);
 	if (rc == 0)
@@ -649,6 +657,7 @@ heartbeats_run(struct engine *e, struct pulse *pulse)
 		if (life_ceiling_is_due(e))
 			engine_ceiling_raise(e, 0);
 		life_mark(e);
+		engine_mirror_await(e);
 		switch (beat_once(e)) {
 		case BEAT_MORE:
 			continue;

@@ -126,6 +126,7 @@ open_superblock(struct engine *e)
 		return rc;
 	}
 	e->sb = sb;
+	sb->pools_doubtful |= e->conf.restored;
 	atomic_store(&e->features, sb->features);
 	if (is_new && !e->conf.replace && has_pool_files(e)) {
 		await_format(
@@ -169,6 +170,17 @@ life_refused(struct engine *e, int rc)
 {
 	bool empty = e->sb->rank == MGMT_RANK_NONE && e->mgmt == NULL;
 
+	if ((rc == -DER_BAD_TARGET || rc == -DER_OP_NOT_PERMITTED) && e->conf.restored) {
+		life_fail(
+		    e,
+		    "the drives are those of rank %u, which %s; correct 'bdev_list', or erase "
+		    "them with 'dmg storage format --force'",
+		    e->sb->rank,
+		    rc == -DER_BAD_TARGET ? "belongs to another system of the same name"
+					  : "was removed from the system");
+		life_tell_state(e, SYS_ST_ERRORED);
+		return true;
+	}
 	if (rc == -DER_BAD_TARGET) {
 		life_fail(e,
 			  "storage belongs to another system of the same name; to reuse it, empty "
@@ -401,6 +413,13 @@ mgmt_conf_of(struct engine *e)
 	return mc;
 }
 
+void
+life_upgrade_replica(struct engine *e)
+{
+	if (e->mgmt != NULL && (engine_features(e) & FEAT_LEVEL_7) != 0)
+		mgmt_upgrade_log(e->mgmt);
+}
+
 static void
 revive_later(struct engine *e)
 {
@@ -429,6 +448,7 @@ start_mgmt(struct engine *e)
 		e->mgmt = NULL;
 	e->ms_tried = true;
 	co_mutex_unlock(&e->ms_start);
+	life_upgrade_replica(e);
 	life_vetting_started(e);
 	if (rc == 0)
 		return 0;
@@ -474,6 +494,7 @@ life_revive_mgmt(struct engine *e)
 		revive_later(e);
 	}
 	co_mutex_unlock(&e->ms_start);
+	life_upgrade_replica(e);
 	life_vetting_started(e);
 }
 
@@ -518,6 +539,7 @@ engine_start_member(struct engine *e, uint64_t raft_id, char *const *uris, size_
 		if (rc != 0)
 			e->mgmt = NULL;
 	}
+	life_upgrade_replica(e);
 	/* Whoever this engine asked until now may be gone before it names the others. */
 	if (rc == 0 && e->ms != NULL) {
 		const char *own = e->uri;

@@ -15,6 +15,8 @@ void co_fn life_sleep(struct engine *e, uint64_t until_ns);
 uint64_t life_next_period_ns(const struct engine *e, uint64_t now_ns, uint32_t period_ms);
 /* The end of this life; the process decides what to do. */
 void life_fail(struct engine *e, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+/* Tell the replica, if there is one, which formats the features allow. */
+void life_upgrade_replica(struct engine *e);
 /* End the replica, if there is one (that failed). */
 void co_fn life_end_mgmt(struct engine *e, bool only_failed);
 /* The service does not answer: start one that failed again, from what it has stored. A service that
@@ -29,6 +31,8 @@ uint64_t life_epoch_before(uint64_t epoch, uint64_t ms);
 int co_fn life_set_clock(struct engine *e);
 /* After the pools are open. */
 int co_fn life_note_stored(struct engine *e);
+/* A restored ceiling does not cover the last reads. Call it when the system time is known. */
+int co_fn life_assume_all_read(struct engine *e);
 /* Must it store its whole_to before the next heartbeat? The others then drop older history. */
 bool life_ceiling_is_due(const struct engine *e);
 void life_clock_report(struct engine *e, Mgmt__ClockReport *ret_report);

@@ -187,6 +187,7 @@ enum option_id {
 	OPT_LOG_DRIVES,
 	OPT_LOG_WRITE_BYTES,
 	OPT_DIR_IN_MEMORY,
+	OPT_RESTORED,
 	OPT_NVME_BYTES,
 	OPT_NVME_DISCARD,
 	OPT_MEMORY_BYTES,
@@ -229,6 +230,7 @@ static const struct option long_options[] = {
     {"log-drives", no_argument, NULL, OPT_LOG_DRIVES},
     {"log-write-bytes", required_argument, NULL, OPT_LOG_WRITE_BYTES},
     {"dir-in-memory", no_argument, NULL, OPT_DIR_IN_MEMORY},
+    {"restored", no_argument, NULL, OPT_RESTORED},
     {"nvme-bytes", required_argument, NULL, OPT_NVME_BYTES},
     {"nvme-discard", no_argument, NULL, OPT_NVME_DISCARD},
     {"memory-bytes", required_argument, NULL, OPT_MEMORY_BYTES},
@@ -276,6 +278,7 @@ usage(FILE *f)
 		   "  --log-drives           the logs have block devices of their own\n"
 		   "  --log-write-bytes N    report that their devices prefer such writes\n"
 		   "  --dir-in-memory        report that a reboot would lose --scm\n"
+		   "  --restored             --scm was restored from the devices\n"
 		   "  --nvme-bytes N\n"
 		   "  --nvme-discard         give freed space back to its file system\n"
 		   "  --memory-bytes N       its budget; default: a share of the memory\n"
@@ -437,6 +440,9 @@ option_set(int id, const char *text, struct options *o)
 		return true;
 	case OPT_DIR_IN_MEMORY:
 		o->conf.dir_in_memory = true;
+		return true;
+	case OPT_RESTORED:
+		o->conf.restored = true;
 		return true;
 	case OPT_CORES:
 		return option_cores(text, o);
@@ -718,6 +724,7 @@ run(struct process *p, struct options *o, const sigset_t *signals)
 		o->conf.env = &env;
 		o->conf.net = net;
 		o->conf.dir = scm;
+		o->conf.dir_path = o->scm_path;
 		o->conf.bulk_dir = nvme;
 		o->conf.device_nr = o->nvme_nr;
 		o->conf.device_paths = o->nvme_paths;

@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "proto/opcodes.h"
+#include "server/engine/storage/mirror.h"
 #include "server/engine/storage/stamps.h"
 
 enum { PAUSE_MS = 750, COARSE_MS = 50 };
@@ -30,6 +31,7 @@ filing_run(void *arg)
 	struct engine *e = arg;
 
 	(void)stamps_file(e->sb, e->sys, e->conf.dir);
+	engine_mirror_changed(e, MIRROR_SERVICE);
 	e->filing_stamps = false;
 	engine_helper_end(e);
 }
@@ -62,6 +64,7 @@ telling_run(void *arg)
 	struct engine *e = arg;
 
 	if (e->mark != 0 && engine_ceiling_raise(e, 0) == 0 && !e->stopping) {
+		engine_mirror_await(e);
 		life_storage_report(e, &report);
 		req.rank = e->sb->rank;
 		req.incarnation = e->incarnation;

@@ -852,6 +852,12 @@ mgmt_erase(struct dev_dir *dir)
 	return rc == -DER_NONEXIST ? 0 : rc;
 }
 
+void
+mgmt_upgrade_log(struct mgmt *mgmt)
+{
+	rnode_upgrade_log(rdb_node(mgmt->rdb));
+}
+
 uint64_t
 mgmt_raft_id(const struct mgmt *mgmt)
 {

@@ -73,6 +73,8 @@ bool co_fn mgmt_is_stored(struct xs *xs, struct dev_dir *dir);
 /* The replica that is stored here, and does not run, never starts again. */
 int co_fn mgmt_erase(struct dev_dir *dir);
 uint64_t mgmt_raft_id(const struct mgmt *mgmt);
+/* Let its log use the format of FEAT_LEVEL_7. */
+void mgmt_upgrade_log(struct mgmt *mgmt);
 /* Is it a replica of a service that a recovery has replaced by this generation? */
 bool mgmt_is_before(const struct mgmt *mgmt, uint64_t generation);
 /* Another replica may have moved to this address. mgmt may be NULL. */

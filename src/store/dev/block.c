@@ -32,6 +32,7 @@
 #include "store/dev/block_label.h"
 #include "store/dev/dev_internal.h"
 #include "store/dev/discard.h"
+#include "store/dev/roles.h"
 
 struct block_dir {
 	struct dev_dir dir;
@@ -528,8 +529,13 @@ dev_block_probe(const char *path, struct dev_block_info *ret_info)
 	    .label_rc = rc == 0 && unit_nr < label.unit_nr ? -DER_DF_INVAL : rc,
 	    .id.generation = label.seq >> BLOCK_GENERATION_SHIFT,
 	    .size_bytes = unit_nr * BLOCK_UNIT_BYTES,
-	    .has_files = label.file_nr > 0,
 	};
+	for (const struct block_file *f = label.files; f < label.files + label.file_nr; f++) {
+		bool mirror = strncmp(f->name, DEV_MIRROR_PREFIX, strlen(DEV_MIRROR_PREFIX)) == 0;
+
+		ret_info->has_files |= !mirror;
+		ret_info->has_mirror |= mirror;
+	}
 	memcpy(ret_info->id.set, label.set, sizeof(label.set));
 	find_unusable(fd, ret_info->unusable, sizeof(ret_info->unusable));
 	rc = dev_signature_find(path, outside_label, &label, &sig);

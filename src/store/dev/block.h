@@ -22,7 +22,8 @@ struct dev_block_info {
 	int label_rc; /* as of dev_dir_open_block() */
 	struct dev_block_id id;
 	uint64_t size_bytes;
-	bool has_files;
+	bool has_files; /* other than mirrors */
+	bool has_mirror;
 	char unusable[160]; /* why no engine can use it, to follow its name; or "" */
 	/* Somebody else has written this signature. "": nobody. */
 	char foreign[DEV_SIGNATURE_LEN];

@@ -16,6 +16,8 @@ enum dev_role {
 };
 enum { DEV_ROLES_DEVICE_MAX = 128 };
 
+#define DEV_MIRROR_PREFIX "mirror." /* of the files that an engine keeps on each device */
+
 struct dev_roles {
 	uint32_t nr;
 	uint8_t of[DEV_ROLES_DEVICE_MAX]; /* each device */

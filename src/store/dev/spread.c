@@ -326,6 +326,16 @@ dev_spread_roles(struct dev_dir *dir)
 	return &to_spread(dir)->roles;
 }
 
+int co_fn
+dev_spread_call(struct dev_dir *dir, uint32_t idx, int co_fn (*fn)(struct dev_dir *part, void *arg),
+		void *arg)
+{
+	CLEANUP(use_end)
+	struct use part = use_begin(to_spread(dir), idx);
+
+	return part.dir == NULL ? -DER_IO : fn(part.dir, arg);
+}
+
 void
 dev_spread_attach(struct dev_dir *dir, uint32_t idx, struct dev_dir *part)
 {

@@ -23,6 +23,9 @@ void co_fn dev_spread_space(struct dev_dir *dir, uint32_t role, uint64_t *ret_fr
 /* Gives the space of one part. -DER_NONEXIST: it is absent. */
 int co_fn dev_spread_part_space(struct dev_dir *dir, uint32_t idx, uint64_t *ret_free,
 				uint64_t *ret_total);
+/* Call fn with one part, which stays open meanwhile. -DER_IO: it is absent. */
+int co_fn dev_spread_call(struct dev_dir *dir, uint32_t idx,
+			  int co_fn (*fn)(struct dev_dir *part, void *arg), void *arg);
 /* Takes the part over, which must be absent. */
 void dev_spread_attach(struct dev_dir *dir, uint32_t idx, struct dev_dir *part);
 /* Closes the part, if it is there, when no call uses it. Its open files stay open. */

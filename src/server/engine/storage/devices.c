@@ -18,6 +18,7 @@
 #include "proto/opcodes.h"
 #include "runtime/io_thread.h"
 #include "runtime/uring.h"
+#include "server/engine/storage/mirror.h"
 #include "store/dev/spread.h"
 
 enum {
@@ -220,18 +221,27 @@ shard_bytes(const struct sb_pool *p, uint32_t roles)
 	       ((roles & DEV_ROLE_WAL) != 0 ? MIN(p->scm_bytes / 2, VOS_LOG_BASE_MAX) : 0);
 }
 
-static bool co_fn
-has_room(const struct engine *e, uint32_t index, struct dev_dir *part)
+uint64_t
+engine_pool_bytes_on(const struct engine *e, uint32_t index)
 {
-	uint64_t needed = 0, free_bytes, total;
+	uint64_t bytes = 0;
 
 	for (uint32_t t = 0; e->sb != NULL && t < e->target_nr; t++) {
 		uint32_t roles = dev_roles_for(engine_roles(e), index, t);
 
 		for (uint32_t i = 0; i < e->sb->pool_nr; i++)
-			needed += shard_bytes(&e->sb->pools[i], roles);
+			bytes += shard_bytes(&e->sb->pools[i], roles);
 	}
-	return part->ops->space(part, &free_bytes, &total) == 0 && free_bytes >= needed;
+	return bytes;
+}
+
+static bool co_fn
+has_room(const struct engine *e, uint32_t index, struct dev_dir *part)
+{
+	uint64_t free_bytes, total;
+
+	return part->ops->space(part, &free_bytes, &total) == 0 &&
+	       free_bytes >= engine_pool_bytes_on(e, index);
 }
 
 struct opening {
@@ -272,6 +282,7 @@ attach(struct engine *e, Eng__DeviceReq *req)
 	e->device_paths[req->index] = path;
 	dev_spread_attach(e->conf.bulk_dir, req->index, part);
 	log_note("device %s is attached", path);
+	engine_mirror_attached(e, req->index);
 	for (uint32_t i = 0; i < e->target_nr; i++)
 		if (roles_on(&e->targets[i], req) != 0)
 			target_device_changed(&e->targets[i]);
@@ -288,7 +299,10 @@ device_handle(struct rpc_in *in, void *arg)
 
 	if (rc == 0) {
 		co_mutex_lock(&e->device_ops);
-		rc = req->path[0] != '\0' ? attach(e, req) : detach(e, req);
+		if (req->only_mirror)
+			engine_mirror_sync(e);
+		else
+			rc = req->path[0] != '\0' ? attach(e, req) : detach(e, req);
 		co_mutex_unlock(&e->device_ops);
 		engine_helper_end(e);
 	}

@@ -32,5 +32,7 @@ enum vos_log_room engine_log_room(const struct engine *e);
 /* Tells whether drives that hold only logs can extend those of a new pool, and still have room for
  * the base logs of as many pools as an engine can have. */
 bool co_fn engine_has_spare_log_room(const struct engine *e, uint64_t scm_bytes);
+/* Return about how many bytes the pools need on a device. */
+uint64_t engine_pool_bytes_on(const struct engine *e, uint32_t index);
 
 #endif

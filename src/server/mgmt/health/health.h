@@ -88,6 +88,7 @@ void health_metadata_devices(struct health *h);
 void health_io_threads(struct health *h);
 void health_device_roles(struct health *h);
 void health_machines(struct health *h);
+void health_mirrors(struct health *h);
 
 /* survival.c */
 void health_unchecked(struct health *h);

@@ -12,7 +12,8 @@ static void (*const system_kinds[])(struct health *h) = {
     health_after_restart, health_after_theft,      health_service_after_failure,
     health_certificates,  health_system_upgrade,   health_rolling_restart,
     health_clocks,        health_io_threads,       health_device_roles,
-    health_machines,      health_records,          health_fault_paths,
+    health_machines,      health_mirrors,          health_records,
+    health_fault_paths,
 };
 
 static void (*const pool_kinds[])(struct health *h, const struct st_pool *pool) = {

@@ -1,4 +1,5 @@
-/* Limits of the servers' kernels and drives. The engines' answers tell of them. */
+/* Limits of the servers' kernels and drives, and the mirrors on those drives.
+ * The engines' answers tell of them. */
 #include "server/mgmt/health/health.h"
 
 static bool
@@ -30,4 +31,41 @@ health_machines(struct health *h)
 			 "those drives faster. Watch their wear with 'nvme smart-log'.",
 			 "have their logs on drives that prefer writes above 4 KiB, which wears "
 			 "those drives faster. Watch their wear with 'nvme smart-log'.");
+}
+
+static void
+mirrors_judge(struct health *h, const struct health_rank *r, const Met__Checks *checks)
+{
+	struct finding f = {.kind = "drives_not_enough",
+			    .severity = HEALTH_NOTICE,
+			    .ranks = &r->rank->rank,
+			    .rank_nr = 1};
+
+	if (checks->unmirrored[0] != '\0') {
+		f.text = health_text(h,
+				     "Rank %u may not return from its drives if its server is "
+				     "reinstalled: %s. Keep the engine's directory.",
+				     r->rank->rank, checks->unmirrored);
+		health_add(h, &f);
+	}
+	f.kind = "device_has_old_keys";
+	f.severity = HEALTH_WARNING;
+	for (size_t i = 0; i < checks->n_old_keys; i++) {
+		if (checks->old_keys[i] >= r->engine->n_devices)
+			continue;
+		f.text = health_text(h,
+				     "Device %s of rank %u has missed a change of the keys, so it "
+				     "may hold those of destroyed pools, or open with an earlier "
+				     "master key. Take it back, or erase it before it leaves.",
+				     r->engine->devices[checks->old_keys[i]], r->rank->rank);
+		health_add(h, &f);
+	}
+}
+
+void
+health_mirrors(struct health *h)
+{
+	for (const struct health_rank *r = h->ranks; r < h->ranks + h->st->rank_nr; r++)
+		if (r->engine != NULL && r->engine->checks != NULL)
+			mirrors_judge(h, r, r->engine->checks);
 }

@@ -150,6 +150,19 @@ seal(const ProtobufCMessage *msg, struct blob *ret_sealed)
 	return 0;
 }
 
+uint64_t
+sealed_len(const void *block)
+{
+	struct codec_rd rd;
+	uint64_t magic, len;
+
+	codec_rd_init(&rd, block, SEALED_HEAD_BYTES);
+	magic = codec_rd_u64(&rd);
+	(void)codec_rd_u64(&rd);
+	len = codec_rd_u64(&rd);
+	return magic == SEALED_MAGIC && len <= SEALED_MAX ? SEALED_HEAD_BYTES + len : 0;
+}
+
 int
 unseal(struct arena *a, const void *buf, size_t len, const ProtobufCMessageDescriptor *desc,
        void *ret_msg)

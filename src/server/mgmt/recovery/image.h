@@ -48,6 +48,8 @@ int co_fn image_seal(const struct state *st, uint64_t term, uint64_t index,
 int image_state(const Rec__Image *image, struct state **ret_st);
 
 int seal(const ProtobufCMessage *msg, struct blob *ret_sealed);
+/* Return the length of the sealed message that begins with this block, or 0 if none does. */
+uint64_t sealed_len(const void *block);
 /*
  * Verify and unpack a sealed message. -DER_DF_INVAL: it is something else; -DER_DF_INCOMPT: of a
  * later release; -DER_CSUM: it is damaged or cut short. ret_msg points to a pointer to a message.

@@ -8,6 +8,7 @@
  */
 #define LOG_FACILITY "vos"
 #include "store/vos/dtx/vos_ts.h"
+#include "store/vos/dtx/vos_ts_floor.h"
 
 #include "base/hash.h"
 #include "base/vmem.h"
@@ -199,6 +200,13 @@ vos_ts_fini(struct vos_pool *pool)
 		vmem_clear(pool->ts->bucket, (pool->ts->mask + 1) * sizeof(struct bucket));
 	free(pool->ts);
 	pool->ts = NULL;
+}
+
+void
+vos_pool_ts_floor(struct vos_pool *pool, uint64_t epoch)
+{
+	if (epoch > pool->ts_floor)
+		pool->ts_floor = epoch;
 }
 
 void
