@@ -35,6 +35,7 @@
 #include "server/control/config/server_conf.h"
 #include "server/control/storage/commands.h"
 #include "server/control/storage/keys.h"
+#include "server/control/storage/restore.h"
 #include "server/control/supervise.h"
 #include "server/topo/topo.h"
 
@@ -347,6 +348,7 @@ start_check(struct cli *cli, struct server *s)
 				   s->err);
 	if (rc == 0)
 		rc = keys_check(s->conf, s->err);
+	(void)restore_all(s->conf, true);
 	if (rc == 0)
 		rc = storage_attach_check(s->conf, s->err);
 	if (rc == 0)
@@ -393,6 +395,13 @@ run_start(struct cli *cli)
 	signal(SIGPIPE, SIG_IGN);
 	log_set_level(cli_flag(cli, "debug") ? LOG_LVL_DEBUG
 					     : LOG_LVL_NONE); /* s.err says it all */
+	if (restore_all(s.conf, false)) { /* the restored files decide what the tiers mean */
+		conf_free(s.conf->file);
+		rc = conf_read(cli, &s);
+		if (rc != 0)
+			return rc;
+		(void)restore_all(s.conf, true);
+	}
 	http_use_certs(s.conf->transport_config);
 	rc = find_engine(&s);
 	if (rc == 0 && s.conf->transport_config != NULL)

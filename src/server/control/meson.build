@@ -1,7 +1,7 @@
 microhttpd_dep = dependency('libmicrohttpd')
 control_server_deps = [base_dep, runtime_dep, net_dep, proto_dep, client_control_dep, client_core_dep, client_cmdline_dep,
   client_health_dep, client_quota_dep, client_undelete_dep, declare_dependency(link_with: findings_lib),
-  mgmt_dep, superblock_dep, store_low_dep, topo_dep, hardware_dep, web_dep, client_metrics_dep,
+  mgmt_dep, superblock_dep, mirror_dep, store_low_dep, topo_dep, hardware_dep, web_dep, client_metrics_dep,
   microhttpd_dep, dependency('gnutls'), jansson_dep, daos_common_dep, dependency('uuid'), dependency('threads')]
 subdir('monitor')
 control_server_lib = static_library('control_server',
@@ -47,6 +47,7 @@ control_server_lib = static_library('control_server',
   'storage/keys.c',
   'storage/layout.c',
   'storage/original.c',
+  'storage/restore.c',
   'storage/smd.c',
   'storage/storage.c',
   'storage/storage_space.c',

@@ -26,6 +26,7 @@
 #include "server/control/storage/bulk.h"
 #include "server/control/storage/disks.h"
 #include "server/control/storage/layout.h"
+#include "server/control/storage/restore.h"
 #include "server/control/certs/identity.h"
 #include "server/control/supervise.h"
 
@@ -51,8 +52,8 @@ struct child {
 	uint64_t started_ms;
 	uint64_t start_at_ms; /* 0 = not scheduled */
 	uint32_t pause_ms;
-	bool stop_asked; /* by the management service */
-	bool want_start; /* under the lock */
+	_Atomic bool stop_asked; /* by the management service, or for a format */
+	bool want_start;         /* under the lock */
 	bool may_format; /* under the lock: by an administrator, until the engine has joined */
 	struct format_opts opts;        /* likewise */
 	bool began_empty;               /* under the lock: the storage of the process */
@@ -190,6 +191,8 @@ args_fill(const struct sup *sup, uint32_t idx, int status_fd, int ms_fd, struct 
 		arg_add(a, "--log-write-bytes=%u", layout_log_write_bytes(e));
 	if (layout_is_in_memory(e))
 		arg_add(a, "--dir-in-memory");
+	if (restore_is_pending(e, NULL))
+		arg_add(a, "--restored");
 	if (e->nvme_bytes != 0)
 		arg_add(a, "--nvme-bytes=%llu", (unsigned long long)e->nvme_bytes);
 	if (e->nvme_discard)
@@ -304,6 +307,9 @@ storage_prepare(struct sup *sup, struct child *c)
 		await_format(sup, c, why);
 		return false;
 	}
+	if (restore_is_pending(e, why))
+		log_warn("engine %u: its directory was empty, so %s", (unsigned)(c - sup->children),
+			 why);
 	for (unsigned i = 0; i < e->bulk_nr; i++) {
 		int rc = 0;
 
@@ -410,6 +416,8 @@ status_line(struct sup *sup, struct child *c, const char *line)
 		if (state == SYS_ST_JOINED && c->pub.state != SYS_ST_JOINED)
 			log_note("engine %u: joined as rank %u, %llu ms after its start", idx, rank,
 				 (unsigned long long)(now_ms() - c->started_ms));
+		if (state == SYS_ST_JOINED)
+			restore_confirm(c->conf);
 		if (state == SYS_ST_JOINED || state == SYS_ST_AWAIT_FORMAT)
 			format_withdraw_locked(c);
 		if (state == SYS_ST_AWAIT_FORMAT || state == SYS_ST_ERRORED)
@@ -687,6 +695,8 @@ awaits_format(struct sup *sup, uint32_t idx)
 		return (state == STORAGE_INCOMPLETE && !allowed) || listens_first(sup, c);
 	if (allowed || sup->c.auto_format)
 		return listens_first(sup, c) || held_by_others(sup, c, allowed);
+	if (c->conf->unrestorable != NULL)
+		await_format(sup, c, c->conf->unrestorable);
 	c->start_at_ms = 0;
 	state_set(sup, c, SYS_ST_AWAIT_FORMAT);
 	log_note("engine %u: %s is not formatted; waiting for 'dmg storage format'", idx,
@@ -883,7 +893,8 @@ describe(void *arg)
 		struct sup_engine e;
 
 		sup_snapshot(sup, i, &e);
-		if (e.rank == MGMT_RANK_NONE || e.pid == 0 || e.uri[0] == '\0')
+		if (e.rank == MGMT_RANK_NONE || e.pid == 0 || e.uri[0] == '\0' ||
+		    restore_is_pending(sup->children[i].conf, NULL))
 			continue;
 		json_array_append_new(uris, json_string(e.uri));
 		if (storage_has_replica(sup->children[i].conf->scm_dir))
@@ -979,6 +990,7 @@ sup_is_member(struct sup *sup)
 	pthread_mutex_lock(&sup->lock);
 	for (const struct child *c = sup->children; c < sup->children + sup->nr; c++)
 		member |= storage_formatted(c->conf->scm_dir) &&
+			  !restore_is_pending(c->conf, NULL) &&
 			  (c->pub.rank != MGMT_RANK_NONE ||
 			   (!c->began_empty && c->pub.state != SYS_ST_READY));
 	pthread_mutex_unlock(&sup->lock);
@@ -1018,6 +1030,28 @@ sup_start_ranks(struct sup *sup, const uint32_t *ranks, uint32_t nr)
 	return found;
 }
 
+void
+sup_stop_restored(struct sup *sup)
+{
+	enum { PAUSE_MS = 10 };
+
+	pthread_mutex_lock(&sup->lock);
+	for (struct child *c = sup->children; c < sup->children + sup->nr; c++) {
+		int pid = c->pub.pid;
+
+		if (pid == 0 || !restore_is_pending(c->conf, NULL))
+			continue;
+		c->stop_asked = true;
+		kill(pid, SIGKILL);
+		for (uint32_t ms = 0; c->pub.pid == pid && ms < STOP_MS; ms += PAUSE_MS) {
+			pthread_mutex_unlock(&sup->lock);
+			usleep(PAUSE_MS * 1000);
+			pthread_mutex_lock(&sup->lock);
+		}
+	}
+	pthread_mutex_unlock(&sup->lock);
+}
+
 static bool
 wants_format_locked(const struct child *c)
 {
@@ -1030,12 +1064,27 @@ int
 sup_format(struct sup *sup, struct format_opts opts, char err[CONF_ERR_LEN])
 {
 	struct child *end = sup->children + sup->nr;
+	bool undone[SERVER_ENGINE_MAX] = {false};
 	int found = 0, rc = 0;
 
 	pthread_mutex_lock(&sup->lock);
+	for (uint32_t i = 0; (opts.force || opts.replace) && i < sup->nr; i++) {
+		const struct child *c = &sup->children[i];
+
+		undone[i] = c->pub.pid == 0 && c->pub.state != SYS_ST_STARTING && !c->want_start &&
+			    restore_is_pending(c->conf, NULL);
+		if (undone[i])
+			restore_undo(sup->c.conf, i);
+	}
 	for (struct child *c = sup->children; rc == 0 && c < end; c++)
 		if (wants_format_locked(c))
 			rc = storage_format_check(sup->c.conf, c->conf, opts, err);
+	for (uint32_t i = 0; i < sup->nr; i++) {
+		if (undone[i] && rc != 0)
+			restore_redo(sup->c.conf, i);
+		else if (undone[i])
+			sup->children[i].pub.rank = MGMT_RANK_NONE;
+	}
 	for (struct child *c = sup->children; rc == 0 && c < end; c++) {
 		if (!wants_format_locked(c))
 			continue;

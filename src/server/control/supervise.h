@@ -68,8 +68,11 @@ uint32_t sup_replicas(struct sup *sup, char ret_uris[SUP_REPLICA_MAX][RPC_URI_MA
 bool sup_is_member(struct sup *sup);
 /* Start stopped engines whose rank is in the list (nr 0: all); returns how many. */
 uint32_t sup_start_ranks(struct sup *sup, const uint32_t *ranks, uint32_t nr);
-/* Let engines in AWAIT_FORMAT format their storage and begin; returns how many. If one of them
- * would be refused, none begins: the result is negative, and err says why. */
+/* End the engines whose directory counts as restored (storage/restore.h), and wait for that. */
+void sup_stop_restored(struct sup *sup);
+/* Let engines in AWAIT_FORMAT, and restored ones that have ended, format their storage and begin;
+ * returns how many. If one would be refused, none begins: the result is negative, and err says why.
+ */
 int sup_format(struct sup *sup, struct format_opts opts, char err[CONF_ERR_LEN]);
 
 #endif

@@ -336,6 +336,20 @@ attach(struct call *call, const struct rank *r, const struct place *p)
 	return rc != 0 ? fail_der(call, rc, "cannot attach the device") : 0;
 }
 
+/* If the engine misses this, it mirrors the mark with its next change. */
+static int
+mark_set(struct call *call, const struct rank *r, unsigned idx, struct bulk_mark mark,
+	 char err[CONF_ERR_LEN])
+{
+	Eng__DeviceReq req = ENG__DEVICE_REQ__INIT;
+	int rc = bulk_mark_set(r->conf, idx, mark, err);
+
+	req.only_mirror = true;
+	if (rc == 0 && r->conf->by_roles)
+		(void)engine_call(call, r, OPC_ENG_DEVICE, &req.base, NULL, CHANGE_MS);
+	return rc;
+}
+
 /* Put what is at p->name in the place. The mark changes last, so that the old device stays valid
  * until the new one has proved usable. */
 static int
@@ -362,7 +376,7 @@ exchange(struct call *call, const struct rank *r, const struct place *p, struct 
 		mark.generation = bulk_next_generation(r->conf, p->idx);
 	if (bulk_rename(conf, r->idx, p->idx, p->name) != 0)
 		return fail(call, -DER_NOMEM, "out of memory");
-	rc = bulk_mark_set(r->conf, p->idx, mark, err);
+	rc = mark_set(call, r, p->idx, mark, err);
 	if (rc != 0)
 		return fail(call, rc, "%s", err);
 	log_note("engine %u: %s is its device %u from now on", r->idx, p->name, p->idx);
@@ -441,7 +455,7 @@ set_faulty(struct call *call)
 	if (rc != 0 && rc != -DER_BUSY)
 		return rc;
 	p.mark.faulty = true;
-	if (bulk_mark_set(r.conf, p.idx, p.mark, err) != 0)
+	if (mark_set(call, &r, p.idx, p.mark, err) != 0)
 		return fail(call, -DER_IO, "%s", err);
 	log_note("engine %u: its device %u is marked as faulty", r.idx, p.idx);
 	if (rc == 0)

@@ -18,6 +18,7 @@
 #include "server/control/api/api_internal.h"
 #include "server/control/storage/bulk.h"
 #include "server/control/storage/disks.h"
+#include "server/control/storage/restore.h"
 #include "server/topo/topo.h"
 
 int
@@ -132,6 +133,24 @@ waiting_count(struct call *call, bool formatted)
 	return nr;
 }
 
+static int
+nothing_to_format(struct call *call, bool replace)
+{
+	const struct server_conf *conf = call->api->c.conf;
+	char text[CONF_ERR_LEN];
+
+	for (uint32_t i = 0; i < conf->engines_count; i++)
+		if (restore_is_pending(&conf->engines[i], text))
+			return fail(
+			    call, -DER_EXIST,
+			    "engine %u: %.200s, and waits to join; see 'dmg system query' and "
+			    "'daos_server ms status', or erase the drives with --force",
+			    i, text);
+	return fail(call, -DER_ALREADY,
+		    replace ? "no storage of this server is empty or damaged"
+			    : "storage format invoked on a running system");
+}
+
 int
 do_storage_format(struct call *call)
 {
@@ -143,6 +162,8 @@ do_storage_format(struct call *call)
 	int nr, waiting_nr, rc;
 
 	await_started(sup);
+	if (opts.force)
+		sup_stop_restored(sup);
 	rc = devices_format(call, opts, &done);
 	if (rc == 0 && replace)
 		rc = replace_failed(call, &done.target_nr);
@@ -155,9 +176,7 @@ do_storage_format(struct call *call)
 	if (nr < 0)
 		return fail(call, nr, "%s", err);
 	if (rc == 0 && nr == 0 && done.target_nr == 0 && done.device_nr == 0)
-		return fail(call, -DER_ALREADY,
-			    replace ? "no storage of this server is empty or damaged"
-				    : "storage format invoked on a running system");
+		return nothing_to_format(call, replace);
 	if (nr > 0 && system_appears(call->api->c.peers))
 		wait_states(call, NULL, 0, true);
 	waiting_nr = waiting_count(call, nr > 0);

@@ -74,6 +74,11 @@ struct conf_engine {
 	struct dev_roles roles; /* of the places in bulk */
 	bool by_roles;          /* logs or metadata are on those devices (storage/layout.h) */
 	bool roles_differ;      /* the storage was formatted otherwise than bdev_roles says */
+	/* bulk and roles before the stored places were applied (storage/restore.h) */
+	struct conf_bulk listed_bulk[SERVER_BULK_MAX];
+	struct dev_roles listed_roles;
+	bool restorable;          /* scm_dir is empty, and the drives can restore it */
+	const char *unrestorable; /* why they cannot, if they have mirrors; or NULL */
 	uint64_t nvme_bytes;
 	bool nvme_discard;
 	bool has_vmd;           /* an address in bdev_list has no drive, so it may be a VMD */

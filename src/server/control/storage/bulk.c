@@ -12,10 +12,8 @@
 #include "base/cleanup.h"
 #include "base/err.h"
 #include "server/control/storage/storage_internal.h"
+#include "server/engine/storage/mirror_file.h"
 #include "store/dev/spread.h"
-
-/* In the metadata tier: a line "GENERATION FAULTY" for each place. Without it, all are zero. */
-#define MARKS_FILE ".bdev_marks"
 
 /* --- marks --- */
 

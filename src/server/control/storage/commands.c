@@ -62,7 +62,7 @@ device_inspect(FILE *out, const char *name)
 	char why[CONF_ERR_LEN], set[37] = "";
 	const char *holds;
 	struct device d;
-	bool busy;
+	bool busy, mirror;
 	int rc = device_probe(name, &d, why);
 
 	if (rc == 0 && d.info.unusable[0] != '\0')
@@ -74,14 +74,16 @@ device_inspect(FILE *out, const char *name)
 	}
 	holds = content_text(&d.info);
 	busy = volume_idle(d.path) != 0;
+	mirror = d.info.has_mirror && d.info.foreign[0] == '\0';
 	if (d.info.label_rc == 0)
 		uuid_unparse(d.info.id.set, set);
-	fprintf(out, "%s: %s%s%s\n", name, holds[0] != '\0' ? "holds " : "blank", holds,
+	fprintf(out, "%s: %s%s%s%s\n", name, holds[0] != '\0' ? "holds " : "blank", holds,
+		mirror ? ", and a mirror of the engine's files" : "",
 		busy ? "; mounted or in use" : "");
-	return json_pack("{s:o,s:o,s:I,s:o,s:b,s:b,s:s}", "name", cli_json_text(name), "path",
+	return json_pack("{s:o,s:o,s:I,s:o,s:b,s:b,s:b,s:s}", "name", cli_json_text(name), "path",
 			 cli_json_text(d.path), "size", (json_int_t)d.info.size_bytes, "holds",
-			 cli_json_text(holds), "in_use", busy, "has_pools", d.info.has_files, "set",
-			 set);
+			 cli_json_text(holds), "in_use", busy, "has_pools", d.info.has_files,
+			 "has_mirror", mirror, "set", set);
 }
 
 static int

@@ -12,8 +12,7 @@
 #include "server/control/storage/disks.h"
 #include "server/control/storage/storage_internal.h"
 #include "server/control/storage/volume.h"
-
-#define ROLES_FILE ".bdev_roles" /* in the engine's directory, as of dev_roles_text() */
+#include "server/engine/storage/mirror_file.h"
 
 static bool
 has_file_system(const char *device)
@@ -50,9 +49,8 @@ layout_choose(struct server_conf *conf, struct conf_engine *e, uint32_t wanted,
 	return 0;
 }
 
-/* The order does not count, because each device's label tells its place. */
-static bool
-roles_equal(const struct dev_roles *a, const struct dev_roles *b)
+bool
+layout_roles_equal(const struct dev_roles *a, const struct dev_roles *b)
 {
 	uint32_t in_a[DEV_ROLE_ALL + 1] = {0}, in_b[DEV_ROLE_ALL + 1] = {0};
 
@@ -72,6 +70,8 @@ layout_restore(const struct server_conf *conf, struct conf_engine *e, const char
 	CLEANUP(close_fdp)
 	int fd = -1;
 
+	memcpy(e->listed_bulk, e->bulk, sizeof(e->bulk));
+	e->listed_roles = e->roles;
 	if (!e->by_roles || !storage_formatted(e->scm_dir))
 		return 0;
 	snprintf(path, sizeof(path), "%s/" ROLES_FILE, e->scm_dir);
@@ -87,7 +87,7 @@ layout_restore(const struct server_conf *conf, struct conf_engine *e, const char
 				"the engine was formatted with %u devices, and %u are listed; list "
 				"one for each, also for those that have failed",
 				stored.nr, e->bulk_nr);
-	e->roles_differ = !roles_equal(&stored, &e->roles);
+	e->roles_differ = !layout_roles_equal(&stored, &e->roles);
 	e->roles = stored;
 	return 0;
 }

@@ -23,6 +23,8 @@ int layout_choose(struct server_conf *conf, struct conf_engine *e, uint32_t want
 int layout_restore(const struct server_conf *conf, struct conf_engine *e, const char *key,
 		   char err[CONF_ERR_LEN]);
 
+/* The order does not count, because each device's label tells its place. */
+bool layout_roles_equal(const struct dev_roles *a, const struct dev_roles *b);
 /* Tells whether the engine has roles, and a reboot would lose its own files. */
 bool layout_is_in_memory(const struct conf_engine *e);
 /* Tells whether its logs are on block devices that hold nothing else. */

@@ -20,11 +20,10 @@
 #include "server/control/storage/storage_internal.h"
 #include "server/control/storage/vmd.h"
 #include "server/control/storage/volume.h"
+#include "server/engine/storage/mirror_file.h"
 #include "server/engine/storage/superblock.h"
 #include "server/mgmt/mgmt.h"
 #include "server/mgmt/recovery/image.h"
-
-#define SET_FILE ".bdev_set" /* in the metadata tier: the 16 bytes of the set */
 
 /*
  * An engine whose files were deleted goes on creating these until it stops. They hold no data of
@@ -209,12 +208,17 @@ device_may_overwrite(const struct server_conf *conf, const struct conf_engine *e
 		    "%.200s holds data of pools from another engine, or from before it was "
 		    "replaced; to overwrite it, add --force",
 		    d->name);
+	if (d->info.has_files && !opts.replace && e->unrestorable != NULL)
+		return refuse(err, -DER_EXIST,
+			      "%.420s, or give the data up with --replace (same rank) or --force",
+			      e->unrestorable);
 	if (d->info.has_files && !opts.replace)
 		return refuse(
 		    err, -DER_EXIST,
-		    "%.200s holds data of pools, whose metadata is not in %.100s; mount that, or "
+		    "%.200s holds data of pools, whose metadata is not in %.100s; mount that%s, or "
 		    "give the data up with --replace (same rank) or --force",
-		    d->name, e->scm_dir);
+		    d->name, e->scm_dir,
+		    e->by_roles ? ", restart daos_server to restore it from the drives" : "");
 	return 0;
 }
 
@@ -440,14 +444,16 @@ bulk_attach(const struct server_conf *conf, const struct conf_engine *e, const s
 	if (!b->device)
 		return 0;
 	if ((e->roles.of[b - e->bulk] & DEV_ROLE_WAL) != 0 && !storage_formatted(e->scm_dir) &&
-	    disks_write_bytes("/sys", b->name) > DEV_BLOCK)
+	    !e->restorable && disks_write_bytes("/sys", b->name) > DEV_BLOCK)
 		conf_warn(conf->file, b->key,
 			  "%.200s prefers writes of %u KiB, so the logs' writes of 4 KiB wear it "
 			  "faster; give the role 'wal' to other drives, if there are any",
 			  b->name, disks_write_bytes("/sys", b->name) >> 10);
 	if (device_probe(b->name, &d, why) == 0)
 		return seen_add(conf, seen, &d, b->key, err);
-	return storage_formatted(e->scm_dir) ? 0 : conf_bad(err, conf->file, b->key, "%s", why);
+	return storage_formatted(e->scm_dir) || e->restorable
+		   ? 0
+		   : conf_bad(err, conf->file, b->key, "%s", why);
 }
 
 int

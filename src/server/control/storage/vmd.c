@@ -11,8 +11,7 @@
 #include "base/cleanup.h"
 #include "server/control/storage/disks.h"
 #include "server/control/storage/storage_internal.h"
-
-#define NAMES_FILE ".bdev_vmd" /* in the engine's directory: a line for each device */
+#include "server/engine/storage/mirror_file.h"
 
 static json_t *
 recorded_behind(const struct conf_engine *e, const char *address)
@@ -23,7 +22,7 @@ recorded_behind(const struct conf_engine *e, const char *address)
 
 	if (e->scm_dir == NULL || !storage_formatted(e->scm_dir))
 		return names;
-	snprintf(line, sizeof(line), "%s/" NAMES_FILE, e->scm_dir);
+	snprintf(line, sizeof(line), "%s/" VMD_FILE, e->scm_dir);
 	f = fopen(line, "re");
 	while (f != NULL && fgets(line, sizeof(line), f) != NULL)
 		if (disks_is_behind_vmd(line, address))
@@ -94,12 +93,11 @@ vmd_store(const struct conf_engine *e, char err[CONF_ERR_LEN])
 		return 0;
 	dir = open(e->scm_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (dir >= 0)
-		fd = openat(dir, NAMES_FILE, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+		fd = openat(dir, VMD_FILE, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
 	ok = fd >= 0;
 	for (unsigned i = 0; ok && i < e->bulk_nr; i++)
 		ok = dprintf(fd, "%s\n", (const char *)e->bulk[i].name) > 0;
 	if (!ok || fsync(fd) != 0 || fsync(dir) != 0)
-		return refuse(err, -DER_IO, "%.200s/" NAMES_FILE ": %s", e->scm_dir,
-			      strerror(errno));
+		return refuse(err, -DER_IO, "%.200s/" VMD_FILE ": %s", e->scm_dir, strerror(errno));
 	return 0;
 }
