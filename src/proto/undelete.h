@@ -1,4 +1,4 @@
-/* The properties keep_destroyed and protect, which DAOS does not have. Their numbers are stored. */
+/* Properties that DAOS does not have, such as protect. Their numbers are stored. */
 #ifndef PROTO_UNDELETE_H
 #define PROTO_UNDELETE_H
 
@@ -12,6 +12,7 @@
 #define PROP_PO_KEEP_DESTROYED PROP_PO_OWN_MIN /* in seconds; 0: off */
 #define PROP_PO_PROTECT        (PROP_PO_OWN_MIN + 1)
 #define PROP_PO_BY_RACKS       (PROP_PO_OWN_MIN + 2) /* version 3 of placement */
+#define PROP_PO_PRIVATE        (PROP_PO_OWN_MIN + 3) /* default ACLs lack GROUP@ */
 
 enum { KEEP_DESTROYED_MAX_S = 3650 * 86400 };
 

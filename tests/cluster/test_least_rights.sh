@@ -1,8 +1,8 @@
 # shellcheck shell=bash
-# Users who may use a container's data, but may not read its properties.
+# Users with few rights: to a container's data but not its properties, or only through its owner's group.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-default_tests data_without_properties
+default_tests data_without_properties private_containers
 full_tests misplaced_data_is_read
 
 setup() { DAOS_LOCAL_TARGETS=3 qs --ranks 4 --size 1GiB --no-copy; } # with few targets, the versions of placement often agree
@@ -23,6 +23,20 @@ data_without_properties() { # they find data where the owner has put it, and the
 	as_other_user daos filesystem copy --src "$work/files" --dst daos://tank/lent/written
 	daos filesystem copy --src daos://tank/lent/written --dst written
 	diff -r files written
+}
+
+private_containers() { # a colleague has the owner's primary group
+	as_colleague() { setpriv --reuid="$user2" --regid="$user1" --clear-groups "$@"; }
+	need_users
+	allow_users tank
+	as_user daos container create --type=POSIX tank before
+	dmg pool set-prop tank private_containers:on
+	as_user daos container create --type=POSIX tank after
+	as_user daos container query tank after
+	omits GROUP@ as_user daos container get-acl tank after
+	as_colleague daos container query tank before
+	fails_with NO_PERM as_colleague daos container query tank after
+	dmg pool set-prop tank private_containers:off
 }
 
 misplaced_data_is_read() { # what such a user has written with the servers of 6.0.0

@@ -200,6 +200,7 @@ static const struct prop_desc own_descs[] = {
     {.type = PROP_CO_SNAP_SCHEDULE, .name = "snap_schedule", .flags = RW, .max = UINT64_MAX},
     {.type = PROP_CO_PROTECT, .name = "protect", .flags = RW, .words = switch_words, .max = 1},
     {.type = PROP_PO_PROTECT, .name = "protect", .flags = RW, .words = switch_words, .max = 1},
+    {.type = PROP_PO_PRIVATE, .name = "private_containers", .flags = RW, .words = switch_words, .max = 1},
     {.type = PROP_PO_BY_RACKS, .name = "by_racks", .flags = PROP_CREATE, .words = switch_words, .max = 1},
     {.type = PROP_PO_KEEP_DESTROYED, .name = "keep_destroyed", .flags = RW, .words = off_words,
      .max = KEEP_DESTROYED_MAX_S},

@@ -495,7 +495,7 @@ do_pool_create(struct call *call)
 	if (rc == -DER_NOTSUPPORTED)
 		return fail_der(call, rc,
 				"cannot give a target more than 8 TiB of NVMe, or set protect, "
-				"keep_destroyed or by_racks");
+				"keep_destroyed, by_racks or private_containers");
 	if (rc == -DER_OVERFLOW)
 		return fail(call, rc,
 			    "pool create failed: a rank holds at most 1,024 pools, and a system "

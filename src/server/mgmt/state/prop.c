@@ -103,6 +103,7 @@ static const struct prop_def pool_defs[] = {
 	DAOS_PROP_PO_SVC_OPS_ENTRY_AGE_MIN, DAOS_PROP_PO_SVC_OPS_ENTRY_AGE_MAX),
     OWN(PROP_PO_KEEP_DESTROYED, KEEP_DESTROYED_MAX_S, FEAT_UNDELETE),
     OWN(PROP_PO_PROTECT, 1, FEAT_UNDELETE),
+    OWN(PROP_PO_PRIVATE, 1, FEAT_LEVEL_7),
     {.type = PROP_PO_BY_RACKS,
      .kind = PROP_KIND_NUM,
      .flags = PF_CREATE | PF_RARE,
@@ -480,11 +481,13 @@ prop_num(const struct blob *list, uint32_t type, uint64_t otherwise)
 
 /* The ACL of what was created without one, as it lies in memory. */
 static size_t
-default_acl(bool is_cont, uint8_t buf[sizeof(struct daos_acl) + 2 * sizeof(struct daos_ace)])
+default_acl(bool is_cont, bool with_group,
+	    uint8_t buf[sizeof(struct daos_acl) + 2 * sizeof(struct daos_ace)])
 {
 	static const uint64_t cont_group = DAOS_ACL_PERM_READ | DAOS_ACL_PERM_WRITE |
 					   DAOS_ACL_PERM_GET_PROP | DAOS_ACL_PERM_SET_PROP;
-	struct daos_acl acl = {.dal_ver = DAOS_ACL_VERSION, .dal_len = 2 * sizeof(struct daos_ace)};
+	struct daos_acl acl = {.dal_ver = DAOS_ACL_VERSION,
+			       .dal_len = (1 + with_group) * sizeof(struct daos_ace)};
 	struct daos_ace ace[2] = {
 	    {
 		.dae_access_types = DAOS_ACL_ACCESS_ALLOW,
@@ -502,7 +505,7 @@ default_acl(bool is_cont, uint8_t buf[sizeof(struct daos_acl) + 2 * sizeof(struc
 
 	memcpy(buf, &acl, sizeof(acl));
 	memcpy(buf + sizeof(acl), ace, sizeof(ace));
-	return sizeof(acl) + sizeof(ace);
+	return sizeof(acl) + acl.dal_len;
 }
 
 int
@@ -513,6 +516,7 @@ prop_complete(Mgmt__Prop *const *given, size_t nr, bool is_cont, const struct bl
 	size_t def_nr = is_cont ? CONT_DEF_NR : POOL_DEF_NR;
 	Mgmt__PropGetRep *pool = from != NULL ? prop_unpack(from) : NULL;
 	uint8_t acl[sizeof(struct daos_acl) + 2 * sizeof(struct daos_ace)];
+	bool with_group = from == NULL || prop_num(from, PROP_PO_PRIVATE, 0) == 0;
 	Mgmt__Prop made[POOL_DEF_NR + CONT_DEF_NR];
 	Mgmt__Prop *all[POOL_DEF_NR + CONT_DEF_NR];
 	size_t all_nr = 0;
@@ -543,7 +547,7 @@ prop_complete(Mgmt__Prop *const *given, size_t nr, bool is_cont, const struct bl
 				if (def->type == DAOS_PROP_CO_ROOTS)
 					continue; /* they depend on the others (svc_cont.c) */
 				made[all_nr].blob.data = acl;
-				made[all_nr].blob.len = default_acl(is_cont, acl);
+				made[all_nr].blob.len = default_acl(is_cont, with_group, acl);
 				break;
 			default:
 				continue;
