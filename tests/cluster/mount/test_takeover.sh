@@ -44,9 +44,13 @@ locks_survive() { # locks_survive CONTAINER: $m is its mount
 	unmount "$other"
 }
 
-takeover_after_core_dump() { # a thread of dfuse waits for a page, whose load waits for the servers
+takeover_after_core_dump() {
+	dump_core ABRT
+	dump_core XCPU
+}
+dump_core() { # dump_core SIGNAL: while a thread of dfuse waits for a page, whose load waits for the servers
 	local pid
-	mount_at dumped
+	mount_at "dumped$1"
 	head -c 1M /dev/urandom >"$m/file"
 	pid=$(server)
 	mkfifo dumped.go
@@ -65,11 +69,12 @@ fcntl.flock(fd, fcntl.LOCK_UN)' "$m/file" &
 	signal_engines STOP
 	: >dumped.go
 	eventually grep -qs '^State:.D' /proc/"$pid"/task/*/status
-	kill -ABRT "$pid"
+	kill "-$1" "$pid"
 	signal_engines CONT
 	eventually not test -e "/proc/$pid/exe"
 	wait $! || true # its lock has ended with dfuse
 	[ "$(wc -c <"$m/file")" = $((1 << 20)) ]
+	rm dumped.go dumped.ready
 	unmount "$m"
 }
 

@@ -30,7 +30,8 @@ crash_handle(int number, siginfo_t *info, void *context)
 void
 crashes_watch(const struct dfuse_conf *conf)
 {
-	static const int numbers[] = {SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGSEGV};
+	static const int numbers[] = {SIGABRT, SIGBUS,  SIGFPE,  SIGILL,  SIGSEGV,
+				      SIGSYS,  SIGTRAP, SIGQUIT, SIGXCPU, SIGXFSZ};
 	const struct sigaction action = {.sa_sigaction = crash_handle,
 					 .sa_flags = SA_SIGINFO | SA_RESTART};
 	struct sigaction before;
@@ -42,5 +43,8 @@ crashes_watch(const struct dfuse_conf *conf)
 		if (sigaction(numbers[i], NULL, &before) == 0 && before.sa_handler == SIG_DFL &&
 		    sigaction(numbers[i], &action, NULL) == 0)
 			sigaddset(&handled, numbers[i]);
+	sigdelset(&handled, SIGQUIT); /* these are no faults, and a job's mount may block them */
+	sigdelset(&handled, SIGXCPU);
+	sigdelset(&handled, SIGXFSZ);
 	pthread_sigmask(SIG_UNBLOCK, &handled, NULL);
 }
