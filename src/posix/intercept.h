@@ -50,6 +50,8 @@ enum {
 #define IL_XATTR_CONT   IL_XATTR "cont"   /* the container's, */
 #define IL_XATTR_DFS    IL_XATTR "dfs"    /* and that of the DFS mount */
 #define IL_XATTR_CALLER IL_XATTR "caller" /* the pid_t by which dfuse knows the thread */
+/* For fremovexattr(), followed by an index of il_shared.writes: see fuse/bypass/appends.c. */
+#define IL_XATTR_TURN IL_XATTR "turn."
 /* A request for a handle ends with il_shared.secret in this form. */
 #define IL_SECRET_FORMAT " %016" PRIx64
 
@@ -173,13 +175,14 @@ struct il_mailbox {
 };
 
 /* A direct write that is under way. Its thread holds the robust mutex while name is not 0, so a
- * name without a holder is that of a killed write. */
+ * name without a holder is that of a write that was killed or interrupted. */
 struct il_write {
 	pthread_mutex_t running;
 	_Atomic uint64_t name; /* dc_array_write_name(); it is set last */
 	_Atomic uint64_t ino, off, len;
-	_Atomic uint64_t
-	    cut; /* UINT64_MAX until an attempt of dfuse to finish the write has failed */
+	_Atomic uint64_t cut;  /* as in struct dc_dead_write */
+	_Atomic uint64_t turn; /* not 0: the write needs a turn among the file's appends */
+	_Atomic bool is_late;  /* its process may have ended before the cut */
 };
 
 /* What every user may read, and only dfuse writes. */

@@ -700,7 +700,7 @@ abandon_op(struct op *op, void *arg)
 	struct array_io io = {.op = op,
 			      .array = array_hdl_get(op->ctx->client, args->io.oh),
 			      .args = &args->io,
-			      .cells = args->write->cut,
+			      .cells = UINT64_MAX,
 			      .undoable = true};
 	int rc;
 
@@ -709,6 +709,7 @@ abandon_op(struct op *op, void *arg)
 	io.reqs = &io.first;
 	io.chunk_cells = atomic_load(&io.array->chunk_cells);
 	rc = io_cut(&io, args->io.iod, NULL);
+	io.cells = args->write->cut; /* the requests also cover what lies behind it */
 	if (rc == 0 && io.req_nr > 0)
 		rc = write_abandon(&io, args->write);
 	args->write->cut = io.cells;

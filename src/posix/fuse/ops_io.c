@@ -581,6 +581,8 @@ op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t of
 	/* As for reads. O_DIRECT also bypasses the cache. */
 	if ((in->write_flags & FUSE_WRITE_LOCKOWNER) != 0)
 		pio.kind = PAGE_IO_DIRECT;
+	if (rc == 0 && append)
+		rc = bypass_append_await(n);
 	if (page_io_begin(n, &pio) != 0)
 		rc = ECANCELED;
 	bypass_page_io(n, pio.kind != PAGE_IO_DIRECT);

@@ -163,6 +163,8 @@ op_removexattr(fuse_req_t req, fuse_ino_t ino, const char *name)
 	struct node *n = request_node();
 	int rc;
 
+	if (bypass_append_turn(req, n, name))
+		return;
 	if (surely_lacks(n, name))
 		rc = ENODATA;
 	else

@@ -5,12 +5,15 @@
  * The library opens the file itself for such a write, as a client of its own. The mount's caches
  * then follow as they do for the write of another node.
  */
+#include <stdio.h>
+
 #include "posix/preload/preload.h"
 
 struct append {
 	const struct transfer *t;
 	struct mount *mount;
 	dfs_obj_t *obj;
+	uint64_t ino;
 	off_t off; /* AT_END until the write has chosen one */
 	size_t bytes;
 	int err;
@@ -33,12 +36,34 @@ is_one_request(const struct transfer *t)
 	return bytes <= IL_APPEND_BYTES && page_nr <= IL_APPEND_PAGES;
 }
 
+/* The append must not come between the requests of one that the kernel has divided. */
+static void
+turn_take(const struct append *a, struct il_write *w)
+{
+	char name[sizeof(IL_XATTR_TURN) + 16];
+
+	snprintf(name, sizeof(name), IL_XATTR_TURN "%d", (int)(w - a->mount->shared->writes));
+	w->turn = libdfs.dc_random() | 1;
+	REAL(fremovexattr)(a->t->fd, name);
+}
+
 static int
 write_run(void *arg)
 {
 	struct append *a = arg;
+	struct il_write *w = record_claim(a->mount->shared);
+	struct transfer t = *a->t;
 
-	a->err = vector_io(a->obj, a->t->iov, a->t->iov_nr, &a->off, true, &a->bytes);
+	if (w == NULL)
+		return 0;
+	t.off = a->off;
+	if (a->off == AT_END) {
+		turn_take(a, w);
+		a->err = vector_io(a->obj, t.iov, t.iov_nr, &a->off, true, &a->bytes);
+	} else {
+		a->err = recorded_write(w, a->ino, a->obj, &t, &a->bytes);
+	}
+	record_release(w);
 	return 0;
 }
 
@@ -55,6 +80,7 @@ append_guarded(void *arg)
 
 	if (dfs == NULL || ioctl(a->t->fd, IL_IOC_DESCRIBE, &object) != 0)
 		return;
+	a->ino = object.ino;
 	session = m->state->lock_session;
 	/* Only the owner's handles can join the mount's session. */
 	if (mount_lets_write(m) && (session == 0 || m->info.cont[0] == '\0'))

@@ -180,8 +180,8 @@ is_fenced(const struct file *f, const struct io *io)
 	return libdfs.dc_session_ended(f->mount->dfs->coh, io->session, false);
 }
 
-/* Returns NULL if all records are in use. That of a killed write stays until dfuse has seen it. */
-static struct il_write *
+/* The record of a killed write stays until dfuse has seen it. */
+struct il_write *
 record_claim(struct il_shared *shared)
 {
 	static THREAD_LOCAL uint32_t idx;
@@ -192,6 +192,8 @@ record_claim(struct il_shared *shared)
 
 		if (err == EOWNERDEAD)
 			err = pthread_mutex_consistent(&w->running);
+		if (err == 0)
+			w->turn = 0;
 		if (err == 0 && w->name == 0)
 			return w;
 		if (err == 0)
@@ -200,25 +202,60 @@ record_claim(struct il_shared *shared)
 	return NULL;
 }
 
-/* If the process is killed meanwhile, dfuse finds the record (fuse/bypass/killed.c). */
-static int
-recorded_write(struct file *f, struct io *io, off_t off)
+void
+record_release(struct il_write *w)
 {
+	w->turn = 0;
+	pthread_mutex_unlock(&w->running);
+}
+
+/* If the process is killed meanwhile, dfuse finds the record (fuse/bypass/killed.c). A signal also
+ * stops the undo of the write, so the record then stays, unless the thread repeats the write. */
+int
+recorded_write(struct il_write *w, uint64_t ino, dfs_obj_t *obj, const struct transfer *t,
+	       size_t *bytes)
+{
+	static THREAD_LOCAL struct il_write *interrupted;
+	static THREAD_LOCAL uint64_t interrupted_name;
+	const uint64_t name = libdfs.dc_random() | 1;
+	off_t off = t->off;
+	int err;
+
+	w->ino = ino;
+	w->off = off;
+	w->len = *bytes;
+	w->cut = UINT64_MAX;
+	w->is_late = false;
+	w->name = name;
+	libdfs.dc_array_write_name(name);
+	err = vector_io(obj, t->iov, t->iov_nr, &off, true, bytes);
+	libdfs.dc_array_write_name(0);
+	if (err != 0 && guard_give_up()) {
+		w->cut = off;
+		interrupted = w;
+		interrupted_name = name;
+		return err;
+	}
+	if (err == 0 && interrupted != NULL && interrupted->ino == ino &&
+	    interrupted->off == w->off && interrupted->len <= w->len) {
+		atomic_compare_exchange_strong(&interrupted->name, &interrupted_name, 0);
+		interrupted = NULL;
+	}
+	w->name = 0;
+	return err;
+}
+
+static int
+file_write(struct file *f, struct io *io, off_t off)
+{
+	const struct transfer t = {io->fd, io->iov, io->iov_nr, off, true, 0};
 	struct il_write *w = record_claim(f->mount->shared);
 	int err;
 
 	if (w == NULL)
 		return PASS;
-	w->ino = f->ino;
-	w->off = off;
-	w->len = io->bytes;
-	w->cut = UINT64_MAX;
-	w->name = libdfs.dc_random() | 1;
-	libdfs.dc_array_write_name(w->name);
-	err = vector_io(f->obj, io->iov, io->iov_nr, &off, true, &io->bytes);
-	libdfs.dc_array_write_name(0);
-	w->name = 0;
-	pthread_mutex_unlock(&w->running);
+	err = recorded_write(w, f->ino, f->obj, &t, &io->bytes);
+	record_release(w);
 	return err;
 }
 
@@ -237,7 +274,7 @@ direct_write(struct file *f, struct io *io)
 		writer_leave(f->shared);
 		return PASS;
 	}
-	err = recorded_write(f, io, off);
+	err = file_write(f, io, off);
 	f->shared->version++;
 	/* After ESTALE, dfuse's copy of a removed small file is still right. */
 	if (err == 0 || (err != ESTALE && err != ENOSPC && err != EDQUOT && !is_fenced(f, io)))

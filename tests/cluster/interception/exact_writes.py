@@ -45,6 +45,26 @@ def appends():
     assert os.pread(fd, 99, 0) == open(f"{there}/noappend", "rb").read() == b"01xy45z789!"
 
 
+def beside_kernel_appends():
+    """A process without a library appends on the same node. The kernel divides its records."""
+    size, record_nr = (3 << 20) + 1, 12
+    program = f"""import os, sys
+fd, record = os.open(sys.argv[1], os.O_WRONLY | os.O_APPEND | os.O_CREAT), sys.argv[2].encode() * {size}
+print(flush=True); sys.stdin.read()
+for _ in range({record_nr}): os.write(fd, record)"""
+    jobs = [subprocess.Popen([sys.executable, "-c", program, f"{here}/mixed", letter], env=os.environ | environment,
+                             stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+            for letter, environment in (("a", {}), ("b", {}), ("k", {"LD_PRELOAD": ""}))]
+    for job in jobs:
+        job.stdout.readline()
+    for job in jobs:
+        job.stdin.close()
+    assert not any([job.wait() for job in jobs])
+    with open(f"{there}/mixed", "rb") as file:
+        whole = [record == record[:1] * size for record in iter(lambda: file.read(size), b"")]
+    assert whole == [True] * record_nr * len(jobs), whole
+
+
 def append_without_room():
     """The result of a write that does not fit is what it has stored."""
     fd, data = os.open(f"{here}/full", os.O_WRONLY | os.O_APPEND | os.O_CREAT), b"x" * (50 << 20)

@@ -3,10 +3,12 @@ import contextlib
 import fcntl
 import os
 import signal
+import subprocess
 import sys
+import threading
 import time
 
-MIB = 1 << 20
+MIB, RWF_NOAPPEND = 1 << 20, 0x20
 case, here, there, *engines = sys.argv[1:]
 
 
@@ -20,7 +22,7 @@ def hanging_write():
     os.pwrite(fd, b"k" * 16 * MIB, 1000)
 
 
-def job_start(prepare):
+def job_start(prepare, write=os.write):
     """Return a process that has written the first part to the descriptor from prepare(), and has stopped."""
     if pid := os.fork():
         assert os.WIFSTOPPED(os.waitpid(pid, os.WUNTRACED)[1])
@@ -29,17 +31,17 @@ def job_start(prepare):
     for _ in range(2):
         os.write(fd, b"a" * 4 * MIB)
     os.kill(os.getpid(), signal.SIGSTOP)
-    os.write(fd, data)
+    write(fd, data)
     os._exit(0)
 
 
 @contextlib.contextmanager
-def killed_beside(engine, pid):
+def killed_beside(engine, pid, how=signal.SIGKILL):
     os.kill(int(engine), signal.SIGSTOP)
     try:
         os.kill(pid, signal.SIGCONT)
         time.sleep(0.7)
-        os.kill(pid, signal.SIGKILL)
+        os.kill(pid, how)
         yield
     finally:
         os.kill(int(engine), signal.SIGCONT)
@@ -56,15 +58,57 @@ def check(name):
     assert 0 not in data and data.endswith(b"s") and f"'{name}'" not in said, (data.find(0), len(data), said)
 
 
-def next_step():
+def next_step(how=signal.SIGKILL, flags=0, write=os.write):
     """The next job begins when the killed one has ended."""
-    for engine in engines:
-        fd = os.open(f"{there}/step{engine}", os.O_WRONLY | os.O_CREAT)
-        with killed_beside(engine, job_start(lambda: os.open(f"{here}/step{engine}", os.O_WRONLY))):
-            time.sleep(0.3)
+    for name, engine in ((case + engine, engine) for engine in engines[:2]):
+        fd = os.open(f"{there}/{name}", os.O_WRONLY | os.O_CREAT)
+        with killed_beside(engine, job_start(lambda: os.open(f"{here}/{name}", os.O_WRONLY | flags), write), how):
+            time.sleep(1)
         resume(fd)
         os.close(fd)
-        check(f"step{engine}")
+        check(name)
+
+
+def terminated():
+    next_step(signal.SIGTERM)
+
+
+def not_appended():
+    next_step(flags=os.O_APPEND, write=lambda fd, data: os.pwritev(fd, [data], 8 * MIB, RWF_NOAPPEND))
+
+
+def is_cut_or_logged(name):
+    with open(f"{there}/{name}", "rb") as file, open(here + ".log") as log:
+        return 0 not in file.read() or f"killed while it wrote '{name}'" in log.read()
+
+
+def closed_meanwhile():
+    """Another thread closes the descriptor during the write, so the kill closes nothing."""
+    def write(fd, data):
+        threading.Timer(0.3, os.close, [fd]).start()
+        os.write(fd, data)
+
+    with killed_beside(engines[0], job_start(lambda: os.open(f"{here}/{case}", os.O_WRONLY | os.O_CREAT), write)):
+        time.sleep(0.3)
+    assert any(is_cut_or_logged(case) for _ in range(6))  # each read of a gap waits for it
+
+
+def replaced_meanwhile():
+    """The write has outlasted its lease when dfuse is replaced."""
+    job = job_start(lambda: os.open(f"{here}/{case}", os.O_WRONLY | os.O_CREAT))
+    os.kill(int(engines[0]), signal.SIGSTOP)
+    try:
+        os.kill(job, signal.SIGCONT)
+        time.sleep(0.7)
+        os.kill(job, signal.SIGSTOP)
+        os.waitpid(job, os.WUNTRACED)
+    finally:
+        os.kill(int(engines[0]), signal.SIGCONT)
+    time.sleep(6)
+    subprocess.run(["dfuse", "--replace", here], check=True, env=os.environ | {"LD_PRELOAD": ""})
+    os.kill(job, signal.SIGKILL)
+    os.waitpid(job, 0)
+    assert is_cut_or_logged(case)
 
 
 def lock_file():

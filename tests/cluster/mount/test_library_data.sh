@@ -40,6 +40,7 @@ library_driver_buffers() {
 library_appends() {
 	with_second_mount appends LD_PRELOAD="$ioil"
 	with_second_mount appends LD_PRELOAD="$pil4dfs"
+	with_second_mount beside_kernel_appends LD_PRELOAD="$ioil"
 }
 
 library_append_without_room() {
@@ -73,7 +74,7 @@ mount_killer() { # mount_killer CONTAINER: at killer, whose process is $dfuse, a
 library_killed_with_successor() {
 	local case
 	mount_killer succession
-	for case in next_step lock_file shared_descriptor; do
+	for case in next_step terminated not_appended closed_meanwhile lock_file shared_descriptor replaced_meanwhile; do
 		# shellcheck disable=SC2046
 		LD_PRELOAD=$ioil python3 -B "$sources/killed_writes.py" $case killer next $(engines)
 	done

@@ -33,6 +33,11 @@ struct bypass {
 	struct early_open *_Atomic early_opens[IL_MAILBOX_NR]; /* by mailbox; may be NULL */
 };
 
+struct append_turn {
+	const struct il_write *write; /* NULL: no library has had a turn */
+	uint64_t id, until_ns;
+};
+
 /* Of an open node; under its lock. */
 struct bypass_file {
 	struct il_file *file;      /* from the first adoption until the last release */
@@ -42,6 +47,8 @@ struct bypass_file {
 	uint32_t page_io_nr; /* reads and writes that the kernel has sent */
 	bool written;        /* libraries write directly, so the kernel may keep no attributes */
 	uint64_t skipped_off, skipped_end; /* what a killed write has not stored; see killed.c */
+	struct il_shared *described;       /* of the last user of IL_IOC_DESCRIBE */
+	struct append_turn turn;
 };
 
 /* --- memory.c: the shared memory --- */
@@ -119,11 +126,19 @@ bool bypass_early_opens_end(struct dfuse *d, bool all);
 
 /* Prepare a segment's records of writes, unless a predecessor has. segment may be NULL. */
 void bypass_writes_init(struct il_shared *segment);
+bool bypass_has_write(const struct il_shared *segment, const struct node *n);
 /* Remove the gaps that killed writes have left in the handle's file. last: there is no later
  * attempt. */
 void bypass_killed_finish(struct handle *h, bool last);
 /* Finish the killed writes of all files. Call before a lock is released. */
 void bypass_killed_await(struct dfuse *d);
+
+/* --- appends.c --- */
+
+/* Answer a removexattr request for IL_XATTR_TURN. False: it is another one. */
+bool bypass_append_turn(fuse_req_t req, struct node *n, const char *name);
+/* Wait until no library has its turn. Call before an append of the kernel. */
+int bypass_append_await(struct node *n);
 
 /* --- files.c: open files --- */
 

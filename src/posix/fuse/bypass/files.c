@@ -179,8 +179,9 @@ bypass_resume_locked(struct handle *h, int shm_id, uint32_t file_idx)
 		h->user = HANDLE_KERNEL;
 	}
 	if (h->user == HANDLE_LIBRARY) {
-		b->written |=
-		    (h->flags & O_ACCMODE) != O_RDONLY && il_before(b->file->write_ms, IL_LEASE_MS);
+		b->written |= (h->flags & O_ACCMODE) != O_RDONLY &&
+			      (il_before(b->file->write_ms, IL_LEASE_MS) ||
+			       bypass_has_write(segment, h->node));
 		dfs_obj_share(h->obj);
 	}
 	bypass_busy(h->node, 1);
@@ -325,11 +326,15 @@ ioctl_adopt(fuse_req_t req, struct il_shared *segment, struct handle *h, uint32_
 
 /* The mount treats such a write like that of another node. */
 static void
-ioctl_describe(fuse_req_t req, struct handle *h)
+ioctl_describe(fuse_req_t req, struct il_shared *segment, struct handle *h)
 {
 	struct il_object object = {0};
 	struct node *n = h->node;
 
+	node_lock(n);
+	if ((h->flags & O_ACCMODE) != O_RDONLY)
+		n->opened->bypass.described = segment;
+	node_unlock(n);
 	if ((h->flags & O_ACCMODE) != O_RDONLY && n->vol->d->lost_nr == 0 &&
 	    (node_mode_within(n, SET_ID_LEASE_MS) & (S_ISUID | S_ISGID)) == 0 &&
 	    delay_end(n) == 0 && dfs_obj_sync(h->obj) == 0 && bypass_describe(n, &object) == 0)
@@ -472,7 +477,7 @@ op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned int cmd, void *arg, struct fus
 	else if (ours && cmd == IL_IOC_WRITE)
 		ioctl_write(req, handle_of(fi));
 	else if (ours && cmd == IL_IOC_DESCRIBE)
-		ioctl_describe(req, handle_of(fi));
+		ioctl_describe(req, segment, handle_of(fi));
 	else if (ours && cmd == IL_IOC_READ)
 		ioctl_read(req, handle_of(fi));
 	else if (ours && cmd == IL_IOC_KEEP)

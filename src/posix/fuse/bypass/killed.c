@@ -12,7 +12,7 @@
 #include "posix/fuse/dfuse.h"
 
 /* The process cannot end before its close is answered. After this time, the release goes on. */
-enum { CLOSE_S = 15 };
+enum { CLOSE_S = 15, POLL_MS = 5 };
 
 void
 bypass_writes_init(struct il_shared *segment)
@@ -85,7 +85,7 @@ write_finish(struct node *n, dfs_obj_t *obj, struct il_write *w, uint64_t name, 
 	struct dc_dead_write dead = {
 	    .name = name, .range = {.rg_idx = w->off, .rg_len = w->len}, .cut = w->cut};
 	const uint64_t off = dead.range.rg_idx, end = off + dead.range.rg_len;
-	const bool is_late = dead.cut != UINT64_MAX;
+	const bool is_late = w->is_late;
 	int rc = 0;
 
 	if (w->name != name) /* the range may be that of a later write */
@@ -97,8 +97,10 @@ write_finish(struct node *n, dfs_obj_t *obj, struct il_write *w, uint64_t name, 
 	node_changed(n);
 	node_attrs_drop(n);
 	if (rc != 0 && !last) {
-		if (w->name == name)
-			w->cut = MIN(dead.cut, end);
+		if (w->name == name) {
+			w->cut = dead.cut;
+			w->is_late = true;
+		}
 		return;
 	}
 	if (!atomic_compare_exchange_strong(&w->name, &name, 0))
@@ -121,6 +123,44 @@ killed_name(const struct il_write *w)
 	return name != 0 && !il_is_held(&w->running) && w->name == name ? name : 0;
 }
 
+bool
+bypass_has_write(const struct il_shared *segment, const struct node *n)
+{
+	for (const struct il_write *w = segment->writes; w < segment->writes + IL_WRITE_NR; w++)
+		if (w->name != 0 && w->ino == node_ino(n))
+			return true;
+	return false;
+}
+
+/* Another thread has closed the descriptor during this write, so no close would follow a kill. */
+static void
+write_await(struct il_write *w)
+{
+	const uint64_t name = w->name;
+
+	while (name != 0 && w->name == name && il_is_held(&w->running) &&
+	       dfuse_now_ns() < request_began_ns() + CLOSE_S * SECOND_NS &&
+	       job_wait(w, POLL_MS * MS_NS) == 0)
+		if (killed_name(w) == name)
+			w->is_late = true;
+}
+
+static void
+writes_finish(struct handle *h, struct il_shared *segment, bool last, bool closes_file)
+{
+	for (struct il_write *w = segment->writes; w < segment->writes + IL_WRITE_NR; w++) {
+		uint64_t name;
+
+		if (w->name == 0 || w->ino != node_ino(h->node))
+			continue;
+		if (closes_file)
+			write_await(w);
+		name = killed_name(w);
+		if (name != 0 && w->ino == node_ino(h->node))
+			write_finish(h->node, h->obj, w, name, last);
+	}
+}
+
 void
 bypass_killed_finish(struct handle *h, bool last)
 {
@@ -135,13 +175,11 @@ bypass_killed_finish(struct handle *h, bool last)
 	node_unlock(n);
 	if (b.skipped_end != 0 && !last)
 		skipped_check(h, b.skipped_off, b.skipped_end);
-	for (uint32_t i = 0; b.written && i < IL_WRITE_NR; i++) {
-		struct il_write *w = &b.segment->writes[i];
-		const uint64_t name = killed_name(w);
-
-		if (name != 0 && w->ino == node_ino(n))
-			write_finish(n, h->obj, w, name, last);
-	}
+	if (b.written)
+		writes_finish(h, b.segment, last,
+			      last && h->user == HANDLE_LIBRARY && b.library_nr == 1);
+	if (b.described != NULL && !(b.written && b.described == b.segment))
+		writes_finish(h, b.described, last, false);
 }
 
 struct search {
