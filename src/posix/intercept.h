@@ -203,6 +203,8 @@ struct il_state {
 	_Atomic uint64_t lock_session;
 	/* Not 0: dfuse has delayed changes, which a direct write could overtake or outlive. */
 	_Atomic uint32_t unstored_nr;
+	/* As dfuse has measured it, or 0. A library may make no request that is small enough. */
+	_Atomic uint32_t round_trip_us;
 };
 
 /* The owner and root have one of these. Each guest has another, of which only writes and files are

@@ -60,6 +60,7 @@ struct client {
 	const struct hold_ops *hold_ops; /* NULL: handles have no lease */
 	void *hold_arg;
 	_Atomic uint64_t hlc;
+	_Atomic uint64_t round_trip_ns;
 	struct client_time time;
 
 	pthread_mutex_t lock; /* all below */
@@ -350,6 +351,25 @@ client_hlc_note(struct client *client, uint64_t hlc)
 	       !atomic_compare_exchange_weak_explicit(&client->hlc, &old, hlc, memory_order_relaxed,
 						      memory_order_relaxed))
 		;
+}
+
+uint64_t
+client_round_trip_ns(const struct client *client)
+{
+	return atomic_load_explicit(&client->round_trip_ns, memory_order_relaxed);
+}
+
+/* A queue can only add to the time, so the estimate falls fast and rises slowly. It ignores small
+ * differences, because all threads share it. */
+void
+client_round_trip_note(struct client *client, uint64_t ns)
+{
+	const uint64_t old = client_round_trip_ns(client);
+
+	if (old != 0 && ns > old - old / 4 && ns < old + old / 2)
+		return;
+	ns = old == 0 ? ns : ns < old ? (old + ns) / 2 : old + old / 8 + 1;
+	atomic_store_explicit(&client->round_trip_ns, ns, memory_order_relaxed);
 }
 
 uint64_t

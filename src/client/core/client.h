@@ -108,6 +108,10 @@ void client_learn_rank(struct client *client, const char *uri, uint32_t rank);
 uint64_t client_hlc(const struct client *client);
 void client_hlc_note(struct client *client, uint64_t hlc);
 
+/* How long a small read of a target has taken lately, if nothing held it up. 0: none was made. */
+uint64_t client_round_trip_ns(const struct client *client);
+void client_round_trip_note(struct client *client, uint64_t ns);
+
 /*
  * Whom a program works for may lose interest while a blocking call waits: every GIVE_UP_MS the
  * waiting thread asks, and if the answer is yes the call ends with -DER_OP_CANCELED. To be set

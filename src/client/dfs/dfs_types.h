@@ -364,6 +364,7 @@ void dc_together_yield(void); /* only the libpil4dfs of earlier releases calls i
 void dc_give_up_when(bool (*asked)(void));
 bool dc_given_up(void);
 uint64_t dc_clock_ns(bool wall);
+uint64_t dc_round_trip_ns(void);
 /* client/object/obj.h */
 int dc_obj_update_seen(daos_handle_t oh, uint64_t flags, daos_key_t *dkey, unsigned int nr,
 		       daos_iod_t *iods, d_sg_list_t *sgls, const daos_iod_t *seen,

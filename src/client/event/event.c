@@ -462,6 +462,14 @@ dc_clock_ns(bool wall)
 	return wall ? env_real_ns(&real) : env_mono_ns(&real);
 }
 
+uint64_t
+dc_round_trip_ns(void)
+{
+	const struct client *client = client_default();
+
+	return client != NULL ? client_round_trip_ns(client) : 0;
+}
+
 int
 op_done(daos_event_t *event, int rc)
 {

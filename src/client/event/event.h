@@ -47,5 +47,7 @@ __attribute__((visibility("default"))) bool dc_given_up(void);
 /* The clocks of the default client, which the simulator replaces: ns since 1970, or monotonic ones.
  * Likewise. */
 __attribute__((visibility("default"))) uint64_t dc_clock_ns(bool wall);
+/* client_round_trip_ns(), for libdfs. */
+__attribute__((visibility("default"))) uint64_t dc_round_trip_ns(void);
 
 #endif

@@ -312,6 +312,7 @@ attempt_send(struct attempt *at, struct rpc_peer *peer, void **buf, enum verdict
 	struct iovec iov[1 + TAIL_MAX];
 	struct rpc_call call = {.opc = r->opc, .map_ver = at->map_ver, .body = iov};
 	uint8_t short_body[SHORT_BYTES];
+	uint64_t sent_ns = 0;
 	int rc;
 
 	*ret_verdict = V_FINAL;
@@ -335,6 +336,8 @@ attempt_send(struct attempt *at, struct rpc_peer *peer, void **buf, enum verdict
 		at->ident->open = true;
 		receipt_sending(r, at->ident, at->map_ver);
 	}
+	if ((r->opc == OPC_OBJ_FETCH || r->opc == OPC_OBJ_LIST) && r->bulk == NULL && !at->send_cap)
+		sent_ns = xs_now_fresh_ns(r->op->ctx->xs);
 	rc = attempt_call(at, peer, &call);
 	if (rc != 0) {
 		*ret_verdict = judge_transport(rc);
@@ -343,6 +346,9 @@ attempt_send(struct attempt *at, struct rpc_peer *peer, void **buf, enum verdict
 		return rc;
 	}
 	client_hlc_note(r->op->ctx->client, call.reply_hlc);
+	if (sent_ns != 0)
+		client_round_trip_note(r->op->ctx->client,
+				       xs_now_fresh_ns(r->op->ctx->xs) - sent_ns);
 	rc = call.status;
 	*ret_verdict = judge_status(rc);
 	/* What its device cannot read the others may have. */

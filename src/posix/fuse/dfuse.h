@@ -193,6 +193,8 @@ struct opened {
 	uint64_t eof_hole_off, eof_hole_end; /* see pages/eof_hole.c */
 	uint64_t looked_ns; /* of the last lookup that keeps it open (gone.c); 0: none does */
 	struct bypass_file bypass;
+	struct dfs_ahead *ahead; /* it ends with the last handle */
+	uint64_t emptied_ns;     /* when an open last made the kernel drop the pages */
 };
 
 /* The kernel's size of a file lies from least to most, because it may have ignored an answer. */
@@ -327,7 +329,6 @@ struct handle {
 	uint32_t conflict_nr; /* that of its file when it was opened, or last reported one */
 	struct holder holder;
 	struct dir_name *name; /* by which it was opened, if locks are stored; may be NULL */
-	struct dfs_ahead *ahead;
 	uint64_t read_ns;
 };
 

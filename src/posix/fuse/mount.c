@@ -173,7 +173,8 @@ handle_close(struct hnode *entry, void *arg)
 {
 	struct handle *h = container_of(entry, struct handle, of_mount);
 
-	dfs_ahead_destroy(h->ahead);
+	dfs_ahead_destroy(h->node->opened->ahead);
+	h->node->opened->ahead = NULL;
 	dfs_release(h->obj);
 	free(h->name);
 	free(h);

@@ -77,11 +77,19 @@ handle_link(struct handle *h)
 static void
 handle_unlink(struct handle *h)
 {
+	struct opened *o = h->node->opened;
+	struct dfs_ahead *ahead = NULL;
+
 	shards_remove(h->node->vol->d->handles, &h->of_mount);
 	node_lock(h->node);
 	list_del(&h->link);
 	handle_count_locked(h, -1);
+	if (list_empty(&o->handles)) {
+		ahead = o->ahead;
+		o->ahead = NULL;
+	}
 	node_unlock(h->node);
+	dfs_ahead_destroy(ahead);
 }
 
 struct handle *
@@ -178,7 +186,7 @@ handle_release(struct handle *h)
 		delay_end(n);
 	bypass_killed_finish(h, true);
 	locks_drop(h, NULL);
-	dfs_ahead_destroy(h->ahead);
+	dfs_ahead_leave(__atomic_load_n(&n->opened->ahead, __ATOMIC_ACQUIRE), h, h->obj);
 	bypass_writes_note(n);
 	node_lock(n);
 	record_free(fh_record(h->fh));
@@ -266,6 +274,8 @@ open_pages(struct handle *h, struct file_state *state, struct fuse_file_info *fi
 	struct node *n = h->node;
 
 	fi->keep_cache = others_may_write(n->vol) || pages_still_good(n);
+	if (!fi->keep_cache)
+		ahead_drop(n);
 	size_lower(n, state, false);
 	return pages_refresh(n, state, FOR_MAPPING);
 }

@@ -344,6 +344,7 @@ reply_created(fuse_req_t req, struct node *dir, const char *name, struct node *n
 		reply_rc(req, rc);
 		return;
 	}
+	ahead_drop(n);
 	if (n->told != 0 && (fi->flags & O_TRUNC) == 0)
 		state.asked_ns = request_began_ns();
 	pages_refresh(n, &state, FOR_MAPPING);

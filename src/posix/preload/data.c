@@ -311,6 +311,7 @@ ahead_serves(struct file *f, const struct io *io, struct dfs_ahead_read *rd)
 					     .depth_bytes = 512 << 10,
 					     .credit_bytes = 64 << 10,
 					     .max_bytes = 2 << 20,
+					     .scale_max = 8,
 					     .fetch = ahead_fetch};
 
 	if (io->iov_nr > 1 || (io->flags & O_DIRECT) != 0 ||
@@ -324,7 +325,10 @@ ahead_serves(struct file *f, const struct io *io, struct dfs_ahead_read *rd)
 static int
 read_at(struct file *f, struct io *io, off_t off, bool may_pass)
 {
-	struct dfs_ahead_read rd = {.obj = f->obj, .off = off, .len = (int64_t)io->bytes};
+	struct dfs_ahead_read rd = {.obj = f->obj,
+				    .off = off,
+				    .len = (int64_t)io->bytes,
+				    .round_trip_ns = f->mount->state->round_trip_us * 1000ULL};
 	int err = 0;
 
 	if (off < 0 || off > LONG_MAX - (off_t)io->bytes ||

@@ -333,6 +333,12 @@ dc_sleep(uint64_t ns)
 }
 
 uint64_t
+dc_round_trip_ns(void)
+{
+	return 0;
+}
+
+uint64_t
 dc_random(void)
 {
 	static _Atomic uint64_t nr;

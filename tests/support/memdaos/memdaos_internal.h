@@ -204,6 +204,7 @@ void users_clear_locked(void);
 
 extern _Thread_local bool mem_later; /* the thread runs a job that nobody waits for */
 uint64_t dc_clock_ns(bool wall);
+uint64_t dc_round_trip_ns(void);
 int mem_run(const struct call *c, daos_event_t *ev);
 
 /* Open a transaction in the container of a handle of that type. */

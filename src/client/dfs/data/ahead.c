@@ -14,8 +14,12 @@ dfs_ahead_stream(struct dfs_ahead **ahead, dfs_obj_t *obj, int64_t file_bytes, v
 		 int64_t len, int64_t off)
 {
 	static struct dfs_ahead_host host = {
-	    .window_bytes = 2 << 20, .depth_bytes = 2 << 20, .max_bytes = 32 << 20};
-	struct dfs_ahead_read rd = {.obj = obj, .off = off, .len = len, .file_bytes = file_bytes};
+	    .window_bytes = 2 << 20, .depth_bytes = 2 << 20, .max_bytes = 32 << 20, .scale_max = 4};
+	struct dfs_ahead_read rd = {.obj = obj,
+				    .off = off,
+				    .len = len,
+				    .round_trip_ns = dc_round_trip_ns(),
+				    .file_bytes = file_bytes};
 
 	return dfs_ahead_note(&host, ahead, &rd) && dfs_ahead_copy(&rd, buf) && rd.bytes == len;
 }

@@ -4,8 +4,11 @@
  * back, and every read of a run earns a fraction of its size. So the windows grow while they are
  * used, and what is never used stays below that fraction.
  *
- * A reader is under the lock of its shard, which is not held during a fetch or a copy. The list and
- * the bytes of a host are under DFS_LOCK_AHEAD.
+ * The readers of a file follow each other: a read that continues another reader's run counts for
+ * that one. Processes that map the same file take turns at loading its next pages.
+ *
+ * A file's readers are under the lock of its shard, which is not held during a fetch or a copy. The
+ * list and the bytes of a host are under DFS_LOCK_AHEAD.
  */
 #include "client/dfs/stream/ahead.h"
 
@@ -22,6 +25,8 @@ enum {
 	EARN_DIVISOR = 4,
 	EARN_FROM_START_DIVISOR = 2, /* most such runs read the whole file */
 	RUN_FACTOR = 8,              /* a run is ahead by at most so many times its length */
+	FOLLOWED_NR = 8,             /* the other readers that a read is compared with */
+	WIRE_BYTES_PER_NS = 16,      /* a run is ahead by what this rate moves in a round trip */
 };
 #define OFFSET_MAX (INT64_MAX / 4 / RECORDS_MAX) /* no sum overflows below it */
 
@@ -33,6 +38,7 @@ struct records {
 struct window {
 	struct list link; /* of the host, while it has data */
 	struct dfs_ahead *ahead;
+	struct reader *of;
 	dfs_obj_t *obj;
 	char *data;
 	int64_t cap;
@@ -44,13 +50,20 @@ struct window {
 	uint32_t reader_nr;
 };
 
+struct reader {
+	struct list link;
+	const void *name;
+	bool has_left; /* the next new reader takes its place */
+	struct read_pattern pattern;
+	int64_t credit;
+	struct window windows[WINDOW_NR];
+};
+
 struct dfs_ahead {
 	struct dfs_ahead_host *host;
 	file_io_fn fetch;
 	uint64_t process;
-	struct read_pattern pattern;
-	int64_t credit;
-	struct window windows[WINDOW_NR];
+	struct list readers; /* the last one to read comes first */
 };
 
 static uint32_t
@@ -74,9 +87,9 @@ is_spent(const struct window *w)
 }
 
 static struct window *
-window_find(struct dfs_ahead *a, int64_t off)
+window_find(struct reader *r, int64_t off)
 {
-	for (struct window *w = a->windows; w < a->windows + WINDOW_NR; w++)
+	for (struct window *w = r->windows; w < r->windows + WINDOW_NR; w++)
 		if (w->valid && off >= w->at.off && (off - w->at.off) / w->at.stride < w->at.nr &&
 		    (off - w->at.off) % w->at.stride < w->at.len)
 			return w;
@@ -88,7 +101,7 @@ windows_expire(const struct dfs_ahead_read *rd)
 {
 	const uint64_t now_ns = rd->max_age_ns != 0 ? mono_ns() : 0;
 
-	for (struct window *w = rd->ahead->windows; w < rd->ahead->windows + WINDOW_NR; w++)
+	for (struct window *w = rd->follows->windows; w < rd->follows->windows + WINDOW_NR; w++)
 		if (memcmp(w->version, rd->version, sizeof(w->version)) != 0 ||
 		    (rd->max_age_ns != 0 && now_ns - w->asked_ns >= rd->max_age_ns))
 			w->valid = false;
@@ -132,7 +145,7 @@ window_evict_locked(const struct dfs_ahead *a, struct window *w)
 static void
 window_touch(struct window *w)
 {
-	w->tick = w->ahead->pattern.tick;
+	w->tick = w->of->pattern.tick;
 	dfs_lock(DFS_LOCK_AHEAD);
 	list_del(&w->link);
 	list_push_back(&w->ahead->host->windows, &w->link);
@@ -141,11 +154,11 @@ window_touch(struct window *w)
 
 /* Memory that has been used before costs no page faults. */
 static struct window *
-window_choose(struct dfs_ahead *a)
+window_choose(struct reader *r)
 {
 	struct window *oldest = NULL;
 
-	for (struct window *w = a->windows; w < a->windows + WINDOW_NR; w++) {
+	for (struct window *w = r->windows; w < r->windows + WINDOW_NR; w++) {
 		if (is_busy(w))
 			continue;
 		if (w->data != NULL && is_spent(w))
@@ -157,9 +170,11 @@ window_choose(struct dfs_ahead *a)
 }
 
 static bool
-window_allocate(struct dfs_ahead *a, struct window *w, int64_t bytes)
+window_allocate(const struct dfs_ahead_read *rd, struct window *w, int64_t bytes)
 {
+	struct dfs_ahead *a = rd->ahead;
 	struct dfs_ahead_host *host = a->host;
+	const int64_t max_bytes = MAX(host->max_bytes, 4 * rd->depth_bytes);
 	struct list *pos, *next;
 
 	window_free(w);
@@ -167,12 +182,13 @@ window_allocate(struct dfs_ahead *a, struct window *w, int64_t bytes)
 	if (host->windows.next == NULL)
 		list_init(&host->windows);
 	list_for_each_safe (pos, next, &host->windows) {
-		if (host->bytes + bytes <= host->max_bytes)
+		if (host->bytes + bytes <= max_bytes)
 			break;
 		window_evict_locked(a, list_entry(pos, struct window, link));
 	}
-	if (host->bytes + bytes <= host->max_bytes && (w->data = malloc(bytes)) != NULL) {
+	if (host->bytes + bytes <= max_bytes && (w->data = malloc(bytes)) != NULL) {
 		w->ahead = a;
+		w->of = rd->follows;
 		w->cap = bytes;
 		host->bytes += bytes;
 		list_push_back(&host->windows, &w->link);
@@ -186,10 +202,9 @@ static struct window *
 window_begin(const struct dfs_ahead_read *rd, struct records at)
 {
 	const int64_t bytes = at.len * at.nr;
-	struct dfs_ahead *a = rd->ahead;
-	struct window *w = window_choose(a);
+	struct window *w = window_choose(rd->follows);
 
-	if (w == NULL || (w->cap < bytes && !window_allocate(a, w, bytes)))
+	if (w == NULL || (w->cap < bytes && !window_allocate(rd, w, bytes)))
 		return NULL;
 	w->obj = rd->obj;
 	w->at = at;
@@ -198,7 +213,7 @@ window_begin(const struct dfs_ahead_read *rd, struct records at)
 	w->asked_ns = mono_ns();
 	memcpy(w->version, rd->version, sizeof(w->version));
 	window_touch(w);
-	a->credit -= bytes;
+	w->of->credit -= bytes;
 	return w;
 }
 
@@ -221,7 +236,7 @@ window_fetch(struct window *w)
 	rc = w->ahead->fetch(w->obj, &iod, &sgl, &got);
 	shard_lock(shard_of(w->ahead));
 	if (rc == 0) /* what lies beyond the end has cost nothing */
-		w->ahead->credit += w->unread - (int64_t)got;
+		w->of->credit += w->unread - (int64_t)got;
 	w->unread = w->got = (int64_t)got;
 	w->valid &= rc == 0;
 	w->fetching = false;
@@ -260,11 +275,11 @@ window_await(const struct dfs_ahead_host *host, struct window *w)
 static int64_t
 allowance(const struct dfs_ahead_read *rd, int64_t ahead_bytes)
 {
-	const struct dfs_ahead *a = rd->ahead;
-	int64_t depth = MIN(a->host->depth_bytes, RUN_FACTOR * rd->run.bytes);
+	const int64_t depth = MIN(rd->depth_bytes, RUN_FACTOR * rd->run.bytes);
 
-	return rd->run.bytes < a->host->start_bytes ? 0
-						    : MAX(MIN(a->credit, depth - ahead_bytes), 0);
+	if (rd->run.bytes < rd->ahead->host->start_bytes)
+		return 0;
+	return MAX(MIN(rd->follows->credit, depth - ahead_bytes), 0);
 }
 
 static struct records
@@ -301,7 +316,7 @@ run_next(const struct dfs_ahead_read *rd)
 	const struct read_run *r = &rd->run;
 	int64_t off = r->strided ? r->off + r->step : r->end;
 
-	for (const struct window *w; (w = window_find(rd->ahead, off)) != NULL;) {
+	for (const struct window *w; (w = window_find(rd->follows, off)) != NULL;) {
 		const int64_t end = w->at.off + (w->at.nr - 1) * w->at.stride + w->at.len;
 
 		if (r->strided && r->step < 0)
@@ -323,8 +338,8 @@ job_start_next(const struct dfs_ahead_read *rd)
 	const struct read_run *r = &rd->run;
 	const int64_t off = run_next(rd);
 	const int64_t has = r->strided ? ((off - r->off) / r->step - 1) * r->len : off - r->end;
-	const int64_t whole = r->strided ? MIN(host->window_bytes, RECORDS_MAX * r->len)
-					 : host->window_bytes - off % host->window_bytes;
+	const int64_t whole = r->strided ? MIN(rd->window_bytes, RECORDS_MAX * r->len)
+					 : rd->window_bytes - off % rd->window_bytes;
 	const int64_t may = allowance(rd, has) / r->len * r->len;
 	const struct records at = records_plan(rd, off, MIN(may, whole));
 	struct window *w;
@@ -344,7 +359,7 @@ miss_fetch(struct dfs_ahead_read *rd, int64_t off)
 {
 	const struct dfs_ahead_host *host = rd->ahead->host;
 	const int64_t rest = rd->off + rd->len - off;
-	const int64_t more = MIN(allowance(rd, 0), host->window_bytes - rest) / rd->len * rd->len;
+	const int64_t more = MIN(allowance(rd, 0), rd->window_bytes - rest) / rd->len * rd->len;
 	struct records at = records_plan(rd, off, rest + more);
 	struct window *w;
 
@@ -361,17 +376,88 @@ miss_fetch(struct dfs_ahead_read *rd, int64_t off)
 	return w;
 }
 
+/* --- readers --- */
+
+static struct reader *
+reader_at(struct list *pos)
+{
+	return list_entry(pos, struct reader, link);
+}
+
+static bool
+is_idle(const struct reader *r)
+{
+	for (const struct window *w = r->windows; w < r->windows + WINDOW_NR; w++)
+		if (is_busy(w))
+			return false;
+	return true;
+}
+
+static bool
+expects(struct reader *r, int64_t off)
+{
+	return pattern_expects(&r->pattern, off) || window_find(r, off) != NULL;
+}
+
+/* Return the reader of that name, which may be new. NULL: there is no memory. */
+static struct reader *
+reader_get(struct dfs_ahead *a, const void *name)
+{
+	struct reader *r = NULL;
+	struct list *pos;
+
+	list_for_each (pos, &a->readers) {
+		if (!reader_at(pos)->has_left && reader_at(pos)->name == name)
+			return reader_at(pos);
+		if (reader_at(pos)->has_left && is_idle(reader_at(pos)))
+			r = reader_at(pos);
+	}
+	if (r == NULL && (r = calloc(1, sizeof(*r))) != NULL)
+		list_push_back(&a->readers, &r->link);
+	if (r == NULL)
+		return NULL;
+	for (struct window *w = r->windows; w < r->windows + WINDOW_NR; w++)
+		w->valid = false;
+	r->name = name;
+	r->has_left = false;
+	r->pattern = (struct read_pattern){0};
+	r->credit = a->host->credit_bytes;
+	return r;
+}
+
+/* Return the reader for which a read counts. NULL: there is no memory. */
+static struct reader *
+reader_choose(struct dfs_ahead *a, const struct dfs_ahead_read *rd)
+{
+	struct reader *r = reader_get(a, rd->reader);
+	struct list *pos = a->readers.next;
+
+	if (r == NULL)
+		return NULL;
+	for (int i = 0; i < FOLLOWED_NR && pos != &a->readers; i++, pos = pos->next)
+		if (reader_at(pos) != r && expects(reader_at(pos), rd->off)) {
+			r = expects(r, rd->off) ? r : reader_at(pos);
+			break;
+		}
+	list_del(&r->link);
+	list_push_front(&a->readers, &r->link);
+	return r;
+}
+
 /* --- reading --- */
 
 /* The threads that were using the parent's windows do not exist in its child. */
 static void
 fork_check(struct dfs_ahead *a)
 {
+	struct list *pos;
+
 	if (!is_of_a_parent(a->process))
 		return;
 	a->process = this_process();
-	for (int i = 0; i < WINDOW_NR; i++)
-		window_free(&a->windows[i]);
+	list_for_each (pos, &a->readers)
+		for (int i = 0; i < WINDOW_NR; i++)
+			window_free(&reader_at(pos)->windows[i]);
 }
 
 static struct dfs_ahead *
@@ -384,11 +470,11 @@ ahead_create(struct dfs_ahead_host *host, file_io_fn fetch)
 	a->host = host;
 	a->fetch = fetch;
 	a->process = this_process();
-	a->credit = host->credit_bytes;
+	list_init(&a->readers);
 	return a;
 }
 
-/* Return the reader at that place, and create it if no other thread has. NULL: no memory. */
+/* Return the read-ahead at that place, and create it if no other thread has. NULL: no memory. */
 static struct dfs_ahead *
 ahead_at(struct dfs_ahead_host *host, file_io_fn fetch, struct dfs_ahead **place)
 {
@@ -406,17 +492,34 @@ ahead_at(struct dfs_ahead_host *host, file_io_fn fetch, struct dfs_ahead **place
 static bool
 read_note(struct dfs_ahead *a, struct dfs_ahead_read *rd)
 {
-	const struct read_run *r = pattern_note(&a->pattern, rd->off, rd->len, rd->paged);
+	const struct read_run *run;
+	struct reader *r;
 
 	fork_check(a);
 	rd->ahead = a;
-	if (r != NULL) {
-		rd->run = *r;
-		a->credit += MAX(rd->len, PATTERN_PAGE_BYTES) /
-			     (r->from_start ? EARN_FROM_START_DIVISOR : EARN_DIVISOR);
-		a->credit = MIN(a->credit, 2 * a->host->depth_bytes);
+	rd->follows = r = reader_choose(a, rd);
+	if (r == NULL)
+		return false;
+	run = pattern_note(&r->pattern, rd->off, rd->len, rd->paged);
+	if (run != NULL) {
+		rd->run = *run;
+		r->credit += MAX(rd->len, PATTERN_PAGE_BYTES) /
+			     (run->from_start ? EARN_FROM_START_DIVISOR : EARN_DIVISOR);
+		r->credit = MIN(r->credit, 2 * rd->depth_bytes);
 	}
-	return allowance(rd, 0) >= rd->len || window_find(a, rd->off) != NULL;
+	return allowance(rd, 0) >= rd->len || window_find(r, rd->off) != NULL;
+}
+
+static void
+depth_choose(const struct dfs_ahead_host *host, struct dfs_ahead_read *rd)
+{
+	int scale = 1;
+
+	while (scale < host->scale_max &&
+	       (uint64_t)host->depth_bytes * 2 * scale <= rd->round_trip_ns * WIRE_BYTES_PER_NS)
+		scale *= 2;
+	rd->window_bytes = host->window_bytes * scale;
+	rd->depth_bytes = host->depth_bytes * scale;
 }
 
 /* A read of more than a quarter of the depth gains less than its copy costs. */
@@ -427,7 +530,8 @@ ahead_note(struct dfs_ahead_host *host, file_io_fn fetch, struct dfs_ahead **ahe
 	struct dfs_ahead *a;
 	bool wanted;
 
-	if (rd->len <= 0 || rd->len > host->depth_bytes / 4 || rd->off < 0 || rd->off >= OFFSET_MAX)
+	depth_choose(host, rd);
+	if (rd->len <= 0 || rd->len > rd->depth_bytes / 4 || rd->off < 0 || rd->off >= OFFSET_MAX)
 		return false;
 	a = ahead_at(host, fetch, ahead);
 	if (a == NULL)
@@ -451,7 +555,7 @@ part_add(struct dfs_ahead_read *rd, struct window *w, int64_t off)
 	rd->parts[rd->part_nr - 1] = (struct iovec){.iov_base = w->data + at, .iov_len = len};
 	rd->bytes += len;
 	w->unread -= fresh;
-	rd->ahead->credit += fresh;
+	w->of->credit += fresh;
 	window_touch(w);
 	return len < asked;
 }
@@ -466,7 +570,7 @@ parts_gather(struct dfs_ahead_read *rd)
 
 		if (rd->part_nr > 0)
 			windows_expire(rd);
-		w = window_find(rd->ahead, off);
+		w = window_find(rd->follows, off);
 		if (w == NULL && (w = miss_fetch(rd, off)) == NULL)
 			return false;
 		w->reader_nr++;
@@ -523,18 +627,51 @@ dfs_ahead_copy(struct dfs_ahead_read *rd, void *buf)
 	return true;
 }
 
+/* Wait until no window is busy that was fetched through obj, or with NULL through any. */
+static void
+windows_await(struct dfs_ahead *a, const dfs_obj_t *obj)
+{
+	struct list *pos = a->readers.next;
+
+	while (a->host->start != NULL && pos != &a->readers) {
+		struct window *w = reader_at(pos)->windows, *end = w + WINDOW_NR;
+
+		while (w < end && !(is_busy(w) && (obj == NULL || (w->fetching && w->obj == obj))))
+			w++;
+		if (w < end && !window_await(a->host, w))
+			a->host->insist();
+		pos = w < end ? a->readers.next : pos->next; /* a wait changes their order */
+	}
+}
+
+void
+dfs_ahead_leave(struct dfs_ahead *ahead, const void *reader, const dfs_obj_t *obj)
+{
+	struct list *pos;
+
+	if (ahead == NULL)
+		return;
+	shard_lock(shard_of(ahead));
+	list_for_each (pos, &ahead->readers)
+		reader_at(pos)->has_left |= reader_at(pos)->name == reader;
+	windows_await(ahead, obj);
+	shard_unlock(shard_of(ahead));
+}
+
 void
 dfs_ahead_destroy(struct dfs_ahead *ahead)
 {
+	struct list *pos, *next;
+
 	if (ahead == NULL)
 		return;
 	shard_lock(shard_of(ahead));
 	fork_check(ahead);
-	for (struct window *w = ahead->windows; w < ahead->windows + WINDOW_NR; w++) {
-		while (ahead->host->start != NULL && is_busy(w))
-			if (!window_await(ahead->host, w))
-				ahead->host->insist();
-		window_free(w);
+	windows_await(ahead, NULL);
+	list_for_each_safe (pos, next, &ahead->readers) {
+		for (int i = 0; i < WINDOW_NR; i++)
+			window_free(&reader_at(pos)->windows[i]);
+		free(reader_at(pos));
 	}
 	shard_unlock(shard_of(ahead));
 	free(ahead);

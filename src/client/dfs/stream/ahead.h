@@ -17,7 +17,9 @@ struct dfs_ahead_host {
 	int64_t depth_bytes;  /* the most that a run is ahead */
 	int64_t start_bytes;  /* of a run, before anything is fetched for it */
 	int64_t credit_bytes; /* of a new reader */
-	int64_t max_bytes;    /* of the windows of all readers */
+	int64_t max_bytes;    /* of the windows of all readers, or four depths if that is more */
+	/* Long round trips multiply the window and the depth, by up to this power of two. */
+	int scale_max;
 	/* NULL: libdfs reads the file itself. */
 	file_io_fn fetch;
 	/* As in struct dfs_behind_host. Without these, only a read that has to wait fetches. */
@@ -31,14 +33,16 @@ struct dfs_ahead_host {
 	int64_t bytes;
 };
 
-/* One reader of one file. */
+/* The readers of one file. */
 struct dfs_ahead;
 
 enum { AHEAD_PART_MAX = 4 };
 
 struct dfs_ahead_read {
-	dfs_obj_t *obj; /* with start(), it must stay open until dfs_ahead_destroy() */
+	dfs_obj_t *obj;     /* with start(), it must stay open until its reader leaves */
+	const void *reader; /* any value that tells the file's readers apart */
 	int64_t off, len;
+	uint64_t round_trip_ns; /* dc_round_trip_ns() of this node; 0: not known */
 	bool paged; /* the kernel has rounded it to pages, and may reorder it; needs start() */
 	/* These may be set after dfs_ahead_note(): */
 	int64_t file_bytes;  /* nothing is fetched ahead beyond it; 0: not known */
@@ -53,6 +57,8 @@ struct dfs_ahead_read {
 
 	/* These belong to libdfs. */
 	struct dfs_ahead *ahead;
+	struct reader *follows;
+	int64_t window_bytes, depth_bytes;
 	struct read_run run; /* its bytes are 0 if the read continues none */
 	struct window *windows[AHEAD_PART_MAX];
 };
@@ -69,7 +75,9 @@ bool dfs_ahead_get(struct dfs_ahead_read *rd);
 void dfs_ahead_put(struct dfs_ahead_read *rd);
 /* Call dfs_ahead_get(), copy the data to buf, and call dfs_ahead_put(). */
 bool dfs_ahead_copy(struct dfs_ahead_read *rd, void *buf);
-/* Free the read-ahead. It waits for the reader's fetches, and accepts NULL. */
+/* A reader has made its last read. Wait for the fetches that use its obj. It accepts NULL. */
+void dfs_ahead_leave(struct dfs_ahead *ahead, const void *reader, const dfs_obj_t *obj);
+/* Free the read-ahead. It waits for all fetches, and accepts NULL. */
 void dfs_ahead_destroy(struct dfs_ahead *ahead);
 
 /* Call dfs_ahead_note() and dfs_ahead_copy() for a stream of pydaos, which assumes that its file

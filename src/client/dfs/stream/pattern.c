@@ -86,3 +86,12 @@ pattern_note(struct read_pattern *p, int64_t off, int64_t len, bool paged)
 	r->tick = ++p->tick;
 	return follows ? r : NULL;
 }
+
+bool
+pattern_expects(const struct read_pattern *p, int64_t off)
+{
+	for (const struct read_run *r = p->runs; r < p->runs + PATTERN_RUN_NR && r->tick != 0; r++)
+		if (off == (r->strided ? r->off + r->step : r->end))
+			return true;
+	return false;
+}

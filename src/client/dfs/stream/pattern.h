@@ -31,4 +31,7 @@ struct read_pattern {
 /* Return the run that the read continues, or NULL. paged: see struct dfs_ahead_read. */
 const struct read_run *pattern_note(struct read_pattern *p, int64_t off, int64_t len, bool paged);
 
+/* Does a read at off continue a run exactly? It notes nothing. */
+bool pattern_expects(const struct read_pattern *p, int64_t off);
+
 #endif

@@ -17,7 +17,8 @@ static unsigned seed;
 static void (*job_fn)(void *arg);
 static void *jobs[JOB_MAX];
 static int job_nr;
-static bool paged;
+static bool paged, one_file; /* the readers share the first read-ahead */
+static uint64_t round_trip_ns;
 
 /* Only every SAMPLE_BYTES-th byte of the file is set and checked, which saves time. */
 static char
@@ -71,13 +72,15 @@ begin(bool with_jobs)
 {
 	host = (struct dfs_ahead_host){.window_bytes = MIB,
 				       .depth_bytes = with_jobs ? 4 * MIB : MIB,
-				       .max_bytes = 8 * MIB,
+				       .max_bytes = with_jobs ? 16 * MIB : 8 * MIB,
+				       .scale_max = 4,
 				       .fetch = fetch,
 				       .start = with_jobs ? job_start : NULL,
 				       .await = with_jobs ? job_await : NULL};
 	file_bytes = MIB * MIB;
 	bad_off = -1;
-	paged = false;
+	paged = one_file = false;
+	round_trip_ns = 0;
 	asked = fetched = wait_nr = 0;
 }
 
@@ -95,16 +98,21 @@ static void
 read_check(int reader, int64_t off, int64_t len)
 {
 	static char buf[MIB];
-	struct dfs_ahead_read rd = {
-	    .off = off, .len = len, .paged = paged, .version = {0, version}};
+	struct dfs_ahead_read rd = {.reader = &readers[reader],
+				    .off = off,
+				    .len = len,
+				    .round_trip_ns = round_trip_ns,
+				    .paged = paged,
+				    .version = {0, version}};
 
 	asked += len;
-	if (!dfs_ahead_note(&host, &readers[reader], &rd) || !dfs_ahead_copy(&rd, buf)) {
+	if (!dfs_ahead_note(&host, &readers[one_file ? 0 : reader], &rd) ||
+	    !dfs_ahead_copy(&rd, buf)) {
 		fetched += len;
 		wait_nr++;
 		return;
 	}
-	assert_true(host.bytes <= host.max_bytes);
+	assert_true(host.bytes <= host.max_bytes * (round_trip_ns != 0 ? host.scale_max : 1));
 	rc_is(rd.bytes, MAX(MIN(len, file_bytes - off), 0));
 	for (int64_t at = roundup(off, SAMPLE_BYTES); at < off + rd.bytes; at += SAMPLE_BYTES)
 		if (buf[at - off] != byte_at(at))
@@ -156,6 +164,56 @@ test_interleaved_runs(void **state)
 }
 
 static void
+test_long_round_trips_deepen(void **state)
+{
+	for (int with_jobs = 0; with_jobs < 2; with_jobs++) {
+		int64_t wait_nrs[2];
+
+		for (int far = 0; far < 2; far++) {
+			begin(with_jobs);
+			round_trip_ns = far ? 2 * MS_NS : MS_NS / 50;
+			for (int64_t off = 0; off < 256 * MIB; off += MIB / 8)
+				read_check(0, off, MIB / 8);
+			end();
+			wait_nrs[far] = wait_nr;
+		}
+		assert_true(2 * wait_nrs[1] < wait_nrs[0]);
+	}
+}
+
+/* As processes do that map one file. */
+static void
+test_readers_take_turns(void **state)
+{
+	int64_t wait_nrs[2];
+
+	for (int several = 0; several < 2; several++) {
+		begin(true);
+		one_file = paged = true;
+		for (int64_t off = 0; off < 64 * MIB; off += MIB / 8)
+			read_check(several ? rand_r(&seed) % READER_NR : 0, off, MIB / 8);
+		end();
+		wait_nrs[several] = wait_nr;
+	}
+	rc_is(wait_nrs[1], wait_nrs[0]);
+}
+
+/* There are more of them than one reader has runs. */
+static void
+test_readers_keep_their_runs(void **state)
+{
+	begin(true);
+	one_file = true;
+	host.max_bytes = 128 * MIB;
+	for (int k = 0; k < 200 * READER_NR; k++)
+		read_check(k % READER_NR, 1000 * MIB * (k % READER_NR) + k / READER_NR * 3 * RECORD,
+			   RECORD);
+	end();
+	assert_in_range(wait_nr, 1, 200 * READER_NR / 8);
+	assert_in_range(fetched, asked, asked * 3 / 2);
+}
+
+static void
 test_short_runs_waste_little(void **state)
 {
 	for (int i = 2; i < 40; i++) {
@@ -196,6 +254,9 @@ test_random(void **state)
 			int reader = rand_r(&seed) % READER_NR;
 
 			paged = with_jobs && run % 3 == 0;
+			one_file = run % 5 < 2;
+			if (run % 7 == 0)
+				dfs_ahead_leave(readers[0], &readers[reader], NULL);
 			for (int k = rand_r(&seed) % 40; k > 0 && off >= 0; k--, off += step) {
 				if (rand_r(&seed) % 300 == 0) {
 					version++;
@@ -216,6 +277,9 @@ main(int argc, char **argv)
 	    cmocka_unit_test(test_runs_seldom_wait),
 	    cmocka_unit_test(test_strides_in_pages),
 	    cmocka_unit_test(test_interleaved_runs),
+	    cmocka_unit_test(test_long_round_trips_deepen),
+	    cmocka_unit_test(test_readers_take_turns),
+	    cmocka_unit_test(test_readers_keep_their_runs),
 	    cmocka_unit_test(test_short_runs_waste_little),
 	    cmocka_unit_test(test_age),
 	    cmocka_unit_test(test_random),

@@ -149,6 +149,8 @@ bypass_open(struct handle *h, struct il_mailbox *opener)
 
 	h->user = (h->flags & O_APPEND) != 0 ? HANDLE_DISOWNED : HANDLE_KERNEL;
 	bypass_busy(n, 1);
+	if (n->vol->d->bypass.shared != NULL && (h->flags & O_ACCMODE) != O_WRONLY)
+		n->vol->d->bypass.state->round_trip_us = dc_round_trip_ns() / 1000;
 	if (opener != NULL && bypass_describe(n, &object) != 0)
 		opener = NULL;
 	node_lock(n);

@@ -16,6 +16,7 @@ static struct dfs_ahead_host host = {.window_bytes = DFUSE_MAX_IO,
 				     .start_bytes = 256 << 10,
 				     .credit_bytes = 128 << 10,
 				     .max_bytes = 128 << 20,
+				     .scale_max = 4,
 				     .start = job_start_charged,
 				     .await = job_await,
 				     .wake = job_wake,
@@ -29,7 +30,21 @@ needs_delegation(const struct handle *h, const struct page_io *read)
 	return h->direct || read->recorded;
 }
 
-/* The first part of the version is this mount's last change of the file. */
+void
+ahead_drop(struct node *n)
+{
+	node_lock(n);
+	n->opened->emptied_ns = dfuse_now_ns();
+	node_unlock(n);
+}
+
+/* The first part of the version. */
+static uint64_t
+outdated_ns_locked(const struct node *n)
+{
+	return MAX(n->changed_ns, n->opened->emptied_ns);
+}
+
 static bool
 node_allows(struct handle *h, struct dfs_ahead_read *rd, bool delegated)
 {
@@ -38,7 +53,7 @@ node_allows(struct handle *h, struct dfs_ahead_read *rd, bool delegated)
 
 	node_lock(n);
 	rd->file_bytes = (int64_t)n->size.newest;
-	rd->version[0] = n->changed_ns;
+	rd->version[0] = outdated_ns_locked(n);
 	allows = n->size.newest > (h->direct ? DFS_SMALL_MAX : DFUSE_MAX_IO) &&
 		 !n->opened->bypass.written &&
 		 (!n->size.unchecked || rd->off + rd->len <= rd->file_bytes) &&
@@ -86,19 +101,23 @@ ahead_read(fuse_req_t req, struct handle *h, struct page_io *read)
 {
 	const struct fuse_read_in *in = request_body();
 	const bool loads = (in->read_flags & FUSE_READ_LOCKOWNER) == 0;
-	struct dfs_ahead_read rd = {
-	    .obj = h->obj, .off = read->off, .len = (int64_t)read->size, .paged = loads};
+	struct dfs_ahead_read rd = {.obj = h->obj,
+				    .reader = h,
+				    .off = read->off,
+				    .len = (int64_t)read->size,
+				    .round_trip_ns = dc_round_trip_ns(),
+				    .paged = loads};
 	struct node *n = h->node;
 	bool good;
 
 	if ((h->flags & O_DIRECT) != 0 || !n->vol->cache.pages || read_may_be_mapped(h))
 		return false;
 	if (!node_allows(h, &rd, needs_delegation(h, read)) ||
-	    !dfs_ahead_note(&host, &h->ahead, &rd) ||
+	    !dfs_ahead_note(&host, &n->opened->ahead, &rd) ||
 	    !others_allow(h, &rd, needs_delegation(h, read)) || !dfs_ahead_get(&rd))
 		return false;
 	node_lock(n);
-	good = rd.bytes == rd.len && n->changed_ns == rd.version[0] && !read->stale &&
+	good = rd.bytes == rd.len && outdated_ns_locked(n) == rd.version[0] && !read->stale &&
 	       !read_may_be_mapped(h);
 	node_unlock(n);
 	good = good && (!read->recorded || parts_record(n, read, &rd));

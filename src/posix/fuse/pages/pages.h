@@ -146,6 +146,8 @@ bool opens_direct(struct node *n, int flags);
 
 /* Answer a read from the read-ahead. Returns false if the caller has to. */
 bool ahead_read(fuse_req_t req, struct handle *h, struct page_io *read);
+/* An open makes the kernel drop the file's pages. Nothing older may take their place. */
+void ahead_drop(struct node *n);
 
 /* --- writeback.c --- */
 
