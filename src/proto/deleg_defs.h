@@ -67,6 +67,7 @@ enum deleg_rep_flags {
 };
 
 enum { DELEG_ONLY_ASK = 1 }; /* as the grant of a FREE: the file is not going to be freed */
+enum { DELEG_AHEAD = 1 };    /* as the tag of a GET: no call waits for it, so it recalls nothing */
 
 /* A holder numbers its grants in ascending order, so that a late release ends no newer one. */
 struct deleg_ref {

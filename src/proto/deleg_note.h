@@ -16,7 +16,10 @@ enum deleg_note_flags {
 	NOTE_REMOVES = 1 << 2,
 	NOTE_RENAMES = 1 << 3,  /* the same, but only in the data tier */
 	NOTE_OF_FILES = 1 << 4, /* none of its names is that of a directory (FEAT_DIRECTORIES) */
-	NOTE_FLAGS = 31,
+	/* A read of a directory or its header: -DER_BUSY unless the target has given the caller's
+	 * session a delegation of the directory, by this grant or a later one (FEAT_LEVEL_7). */
+	NOTE_COVERED = 1 << 5,
+	NOTE_FLAGS = 63,
 };
 
 struct deleg_note {
@@ -24,7 +27,7 @@ struct deleg_note {
 	uint8_t flags; /* enum deleg_note_flags */
 	/* With NOTE_OPENS: */
 	uint32_t tag;    /* a hash of the file's id, or 0 if that is not known yet */
-	uint64_t grant;  /* names the delegation */
+	uint64_t grant;  /* names the delegation; also with NOTE_COVERED */
 	uint64_t client; /* client_token() */
 	/* Not 0: the request changes names, and this becomes the time of their directories. */
 	uint64_t time_ns;

@@ -26,7 +26,9 @@ struct deleg_req {
 	/* With DELEG_EXTENDED: */
 	uint64_t user, client; /* as in struct deleg_note, like tag */
 	uint64_t key;          /* the number of a file in its home, or deleg_key() of an entry */
-	uint32_t tag; /* CLOSE: also end the open delegations of so many predecessors of the user */
+	/* CLOSE: also end the open delegations of so many predecessors of the user. GET: 0 or
+	 * DELEG_AHEAD. */
+	uint32_t tag;
 };
 
 /* The key of a whole object. */

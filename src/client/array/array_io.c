@@ -386,6 +386,16 @@ dense_part(void *arg, uint32_t i)
 	return rc == 0 && size != io->args->iod->arr_rgs[0].rg_len ? -DER_MISMATCH : rc;
 }
 
+static void
+first_hole_find(const struct array_io *io)
+{
+	daos_array_iod_t *iod = io->args->iod;
+
+	iod->arr_nr_read = iod->arr_rgs[0].rg_len;
+	for (uint32_t i = 0; i < io->hole_nr; i++)
+		iod->arr_nr_read = MIN(iod->arr_nr_read, io->holes[i].cell);
+}
+
 /* --- a failed write: the array does not grow past the first part that is missing --- */
 
 static int co_fn
@@ -621,7 +631,9 @@ array_io_run(struct op *op, struct array *array, struct array_io_args *args)
 	if ((rc == -DER_NOSPACE || rc == -DER_QUOTA_LIMIT) && io.reqs->span.end != 0)
 		(void)obj_will_punch(op, array->obj,
 				     (struct obj_span){0}); /* its holes will stay */
-	if (rc == 0 && args->kind == IO_READ)
+	if (rc == 0 && args->first)
+		first_hole_find(&io);
+	else if (rc == 0 && args->kind == IO_READ)
 		rc = array_read_finish(&io, end_seen);
 	array_io_fini(&io);
 	return rc;
@@ -741,4 +753,20 @@ dc_array_read_dense(daos_handle_t oh, void *buf, daos_size_t size)
 				     .dense = true};
 
 	return array_io_start(&args, NULL);
+}
+
+int
+dc_array_read_first(daos_handle_t oh, void *buf, daos_size_t *inout_len)
+{
+	d_iov_t iov = {.iov_buf = buf, .iov_buf_len = *inout_len, .iov_len = *inout_len};
+	daos_array_iod_t iod = {.arr_nr = 1, .arr_rgs = &(daos_range_t){.rg_len = *inout_len}};
+	struct array_io_args args = {.oh = oh,
+				     .iod = &iod,
+				     .sgl = &(d_sg_list_t){.sg_nr = 1, .sg_iovs = &iov},
+				     .kind = IO_READ,
+				     .first = true};
+	const int rc = array_io_start(&args, NULL);
+
+	*inout_len = rc == 0 ? iod.arr_nr_read : 0;
+	return rc;
 }

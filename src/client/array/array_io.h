@@ -19,6 +19,7 @@ struct array_io_args {
 	enum { IO_READ, IO_WRITE, IO_PUNCH, IO_ABANDON } kind;
 	uint64_t name; /* dc_array_write_name() */
 	bool dense;    /* dc_array_read_dense() */
+	bool first;    /* dc_array_read_first() */
 };
 
 struct array_io;

@@ -1,4 +1,4 @@
-/* Reading a whole array of a known size, for libdfs. */
+/* Reads of an array of bytes that take one round trip, for libdfs. */
 #ifndef CLIENT_ARRAY_DENSE_H
 #define CLIENT_ARRAY_DENSE_H
 
@@ -8,5 +8,8 @@
  * another size, or a hole; buf is undefined then. */
 __attribute__((visibility("default"))) int dc_array_read_dense(daos_handle_t oh, void *buf,
 							       daos_size_t size);
+/* Read from the beginning up to the first hole or the end, and at most *inout_len bytes. */
+__attribute__((visibility("default"))) int dc_array_read_first(daos_handle_t oh, void *buf,
+							       daos_size_t *inout_len);
 
 #endif

@@ -24,6 +24,7 @@ struct dc_deleg {
 	uint8_t flags;    /* enum deleg_req_flags */
 	uint64_t version; /* that the caller has a copy of, or 0; then the present one */
 	uint32_t map_ver; /* of the pool map by which it was asked for */
+	bool ahead;       /* DELEG_AHEAD */
 	bool unchanged, wide;
 	bool opened;             /* DELEG_OPENED, of any member */
 	uint64_t files, time_ns; /* as in struct deleg_rep */
@@ -74,10 +75,13 @@ int dc_holder_report(daos_handle_t coh, uint64_t session, struct dc_report *repo
 /* --- of any user, in a pool with FEAT_DELEGATIONS --- */
 
 bool dc_delegs_enabled(daos_handle_t coh);
+/* Has the pool FEAT_LEVEL_7, which deleg_note.h and DELEG_AHEAD need? */
+bool dc_delegs_have_level_7(daos_handle_t coh);
 
 struct dc_note {
 	struct deleg_note m; /* libdaos fills in the client */
-	/* The requests that carry it are about this dkey; with NULL, they are fn's own commits. */
+	/* The requests that carry it are about this dkey; with NULL, they are fn's own commits.
+	 * With NOTE_COVERED they are fn's own reads of the directory, and of its header. */
 	const char *name;
 	daos_obj_id_t oid;
 	/* If not NULL: a request that has had to wait gets a new m.time_ns, and it is put here. */

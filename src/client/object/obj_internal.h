@@ -228,6 +228,8 @@ int obj_check_akey(const struct obj *obj, const daos_key_t *akey);
 void obj_note_fill(const struct obj_rpc *r, uint32_t rank, uint32_t index,
 		   struct deleg_note *ret_note);
 void obj_note_put_off(const struct obj_rpc *r);
+/* Will the request carry NOTE_COVERED? */
+bool obj_read_is_covered(const struct obj_rpc *r);
 
 /* obj_dir.c: what a request says of its directory, and what the reply has advised. */
 struct dir_view obj_dir_view(const struct obj *obj);

@@ -458,7 +458,8 @@ static int
 attempt_member(struct attempt *at, struct obj_layout *layout, struct obj_target *ret_target)
 {
 	struct obj_rpc *r = at->r;
-	uint32_t leader = obj_leader_of(r->obj, r->dkey), size, i;
+	/* The first member is the one that grants a read delegation. */
+	uint32_t leader = obj_read_is_covered(r) ? 0 : obj_leader_of(r->obj, r->dkey), size, i;
 	bool doubts = false;
 	int rc = joint_find(at, layout);
 
@@ -519,7 +520,7 @@ is_impatient(const struct obj_rpc *r)
 {
 	const struct op *outermost = co_local();
 
-	return !r->change && outermost != NULL && outermost->impatient;
+	return !r->change && outermost != NULL && (outermost->impatient || obj_read_is_covered(r));
 }
 
 /* Find the target, send. */

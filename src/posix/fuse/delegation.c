@@ -4,6 +4,7 @@
 
 #include "posix/fuse/kernel_cache.h"
 #include "posix/fuse/pages/pages.h"
+#include "posix/fuse/path_walk.h"
 
 /* With less free space, a pool without grants gets no delayed changes, so that the call that fills
  * the pool gets the error. */
@@ -51,6 +52,14 @@ host_recall(void *host, const daos_obj_id_t *oids, uint32_t nr)
 	kernel_cache_recall(host, oids, nr);
 }
 
+static bool
+host_opens_to_read(void *host)
+{
+	const struct volume *vol = host;
+
+	return vol->cache.coherent && path_walk_opens_to_read(vol->d);
+}
+
 void
 delegs_begin(struct volume *vol)
 {
@@ -58,6 +67,7 @@ delegs_begin(struct volume *vol)
 					    .sleep = host_sleep,
 					    .ending = host_ending,
 					    .recall = host_recall,
+					    .opens_to_read = host_opens_to_read,
 					    .waits_without_limit = host_is_hard,
 					    .has_room = host_has_room};
 

@@ -572,6 +572,8 @@ void job_kick(void *worker);
 uint32_t job_thread_idx(void);
 /* Return the node in the header of the running request. It is valid until the answer. */
 struct node *request_node(void);
+/* Return the opcode of the running job's request, or 0 outside of one. */
+uint32_t request_opcode(void);
 /* The body of the running job's request, as the kernel sent it. */
 const void *request_body(void);
 /*

@@ -401,6 +401,9 @@ read_now(struct handle *h, char *buf, size_t size, off_t off, daos_size_t *ret_s
 	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
 
 	d_iov_set(&iov, buf, read_bytes(h, size, off));
+	*ret_size = iov.iov_len;
+	if (dfs_read_first_chunk(h->obj, buf, iov.iov_len, off))
+		return 0;
 	return read_known(h, buf, iov.iov_len, off, ret_size)
 		   ? 0
 		   : dfs_read(h->node->vol->dfs, h->obj, &sgl, off, ret_size, NULL);

@@ -5,6 +5,7 @@
  */
 #include "posix/fuse/path_walk.h"
 
+#include <fcntl.h>
 #include <sched.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -26,17 +27,33 @@ static const long calls_without_attrs[] = {
     SYS_utimensat,  SYS_getxattr,  SYS_lgetxattr,
 };
 
+static long
+call_of(pid_t tid, unsigned long ret_args[SYSCALL_ARG_NR])
+{
+	const long call = caller_syscall(tid, ret_args);
+
+	if (call != SYSCALL_RUNNING)
+		return call;
+	sched_yield(); /* this thread may have preempted it before its sleep */
+	return caller_syscall(tid, ret_args);
+}
+
+bool
+path_walk_opens_to_read(const struct dfuse *d)
+{
+	unsigned long args[SYSCALL_ARG_NR];
+
+	return request_opcode() == FUSE_LOOKUP &&
+	       call_of(caller_id(d, request_tid()), args) == SYS_openat &&
+	       (args[2] & (O_ACCMODE | O_PATH | O_DIRECT | O_DIRECTORY | O_TRUNC)) == O_RDONLY;
+}
+
 static bool
 caller_needs_no_times(fuse_req_t req)
 {
-	const pid_t tid = caller_id(dfuse_of(req), fuse_req_ctx(req)->pid);
 	unsigned long args[SYSCALL_ARG_NR];
-	long call = caller_syscall(tid, args);
+	const long call = call_of(caller_id(dfuse_of(req), fuse_req_ctx(req)->pid), args);
 
-	if (call == SYSCALL_RUNNING) { /* this thread may have preempted it before its sleep */
-		sched_yield();
-		call = caller_syscall(tid, args);
-	}
 	if (call == SYS_statx) /* the libraries identify the directory of each name in this way */
 		return (args[3] & (STATX_ATIME | STATX_MTIME | STATX_CTIME | STATX_NLINK)) == 0;
 	for (size_t i = 0; i < sizeof(calls_without_attrs) / sizeof(long); i++)

@@ -174,6 +174,14 @@ request_node(void)
 	return job_self()->node;
 }
 
+uint32_t
+request_opcode(void)
+{
+	const struct job *job = job_self();
+
+	return job != NULL && job->in != NULL ? job->in->opcode : 0;
+}
+
 const void *
 request_body(void)
 {

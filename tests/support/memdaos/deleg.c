@@ -62,6 +62,12 @@ dc_delegs_enabled(daos_handle_t coh)
 	return false;
 }
 
+bool
+dc_delegs_have_level_7(daos_handle_t coh)
+{
+	return false;
+}
+
 int
 dc_noted(struct dc_note *note, dc_job_fn_t fn, void *arg)
 {

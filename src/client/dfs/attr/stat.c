@@ -5,6 +5,7 @@
 #include <daos/common.h>
 
 #include "base/oid_range.h"
+#include "client/array/dense.h"
 #include "client/array/listed.h"
 #include "client/dfs/atime/atime.h"
 #include "client/dfs/attr/attr.h"
@@ -31,13 +32,19 @@ emptied_before_rollback(dfs_t *dfs, const struct dfs_entry *e, const struct meas
 }
 
 static int
+array_open(dfs_t *dfs, const struct dfs_entry *e, daos_handle_t *ret_oh)
+{
+	return daos_array_open_with_attr(dfs->coh, entry_array(e), DAOS_TX_NONE,
+					 DAOS_OO_RO | DC_OO_STORED_SIZE, 1,
+					 chunk_for_new(dfs, NULL, e->chunk_size), ret_oh, NULL);
+}
+
+static int
 array_measure(dfs_t *dfs, const struct dfs_entry *e, struct measure *m)
 {
 	uint64_t chunk_nr = 0;
 	daos_handle_t oh;
-	int rc = daos_array_open_with_attr(dfs->coh, entry_array(e), DAOS_TX_NONE,
-					   DAOS_OO_RO | DC_OO_STORED_SIZE, 1,
-					   chunk_for_new(dfs, NULL, e->chunk_size), &oh, NULL);
+	int rc = array_open(dfs, e, &oh);
 
 	if (rc != 0)
 		return open_errno(rc);
@@ -212,23 +219,64 @@ may_be_freed(const struct dfs_inode *inode, const struct dfs_entry *e, daos_size
 	       (array_is_doubtful(inode) || (told && !is_kept(inode)));
 }
 
+struct opening_read {
+	dfs_t *dfs;
+	const struct dfs_entry *e;
+	struct measure *m;
+	char *data;
+	daos_size_t len;
+};
+
+/* Whoever needs the bytes that fail here reads them again, and gets the error then. */
+static int
+opening_read_part(void *arg, uint32_t i)
+{
+	struct opening_read *r = arg;
+	daos_handle_t oh;
+
+	if (i == 0)
+		return entry_measure(r->dfs, r->e, r->m);
+	r->data = malloc(FIRST_CHUNK_BYTES);
+	if (r->data == NULL || array_open(r->dfs, r->e, &oh) != 0)
+		return 0;
+	r->len = min(chunk_for_new(r->dfs, NULL, r->e->chunk_size), FIRST_CHUNK_BYTES);
+	(void)dc_array_read_first(oh, r->data, &r->len);
+	daos_array_close(oh, NULL);
+	return 0;
+}
+
+/* entry_measure() of a file that is about to be read. */
+static int
+measure_for_reader(struct dfs_inode *inode, const struct dfs_entry *e, uint64_t asked_ns,
+		   struct measure *ret_m)
+{
+	struct opening_read r = {.dfs = inode->dfs, .e = e, .m = ret_m};
+	const int rc = together(2, opening_read_part, &r);
+
+	first_chunk_keep(inode, asked_ns, r.data, rc == 0 ? min(r.len, ret_m->size) : 0);
+	return rc;
+}
+
 static int
 file_measure(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e)
 {
 	struct generation_probe probe = {0};
 	uint64_t asked_ns;
 	struct measure m;
-	bool known, doubted;
-	int rc;
+	bool known, doubted, cold;
+	int rc = 0;
 
 	if ((e->flags & E_HANDED_OUT) == 0)
 		probe = generation_probe(inode);
 	inode_lock(inode);
 	known = probe.generation != 0 && inode->measure.generation == probe.generation;
+	cold = probe.generation != 0 && !inode->measure.told && (e->flags & E_DELAYED) == 0;
 	inode_unlock(inode);
 	asked_ns = mono_ns();
 	known |= measure_is_final(dfs, inode); /* the log may have got data during the probe */
-	rc = known ? 0 : entry_measure(dfs, e, &m);
+	if (!known)
+		rc = cold && first_chunk_is_wanted(dfs) ? measure_for_reader(inode, e, asked_ns, &m)
+							: entry_measure(dfs, e, &m);
 	doubted = !known && rc == 0 && may_be_freed(inode, e, m.size);
 	if (doubted)
 		(void)inode_read(dfs, inode, DAOS_TX_NONE, NULL, &(struct dfs_entry){0}, NULL);

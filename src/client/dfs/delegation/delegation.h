@@ -76,6 +76,12 @@ uint64_t delegs_generation(dfs_t *dfs, daos_obj_id_t oid, enum generation_kind k
 /* May other mounts have files of the slot's directory open? */
 bool delegs_others_open(struct slot s);
 
+enum { FIRST_CHUNK_BYTES = 256 << 10 };
+/* Should the running job fetch the beginning of a file together with its size? */
+bool first_chunk_is_wanted(const dfs_t *dfs);
+/* Keep the bytes that have come with the measure of asked_ns. It takes data, which may be NULL. */
+void first_chunk_keep(struct dfs_inode *inode, uint64_t asked_ns, char *data, size_t len);
+
 /* --- directories --- */
 
 struct listed_name {

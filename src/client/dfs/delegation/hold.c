@@ -119,6 +119,7 @@ struct asking {
 	uint32_t kind;           /* enum get_kind */
 	daos_obj_id_t extension; /* or nil */
 	struct dc_deleg deleg;
+	struct first_page *first; /* may be NULL */
 };
 
 static uint32_t
@@ -166,6 +167,8 @@ is_worth_asking(struct delegs *r, struct cached *c, const struct asking *a)
 		return false;
 	if (want == WANT_PART)
 		return r->link_nr < LINKS_MANY && ++c->miss_nr >= PART_MISSES_MIN;
+	if (want == WANT_AHEAD)
+		return r->link_nr < LINKS_MANY;
 	if (c->version != 0 || want == WANT_ALL || write)
 		return true;
 	if (want == WANT_TIME)
@@ -308,7 +311,7 @@ ask_and_lock(struct delegs *r, struct cached *c, struct asking *a)
 	struct dc_deleg deleg = a->deleg;
 	struct deleg_list further = {0};
 	struct extension_get *groups = NULL;
-	bool extends = (a->kind & GET_EXTENSION) != 0;
+	bool extends = (a->kind & GET_EXTENSION) != 0, has_page, has;
 	int rc = session_choose(r, a->want == WANT_WRITE, &deleg.session);
 	uint64_t sent_ns;
 
@@ -323,7 +326,8 @@ ask_and_lock(struct delegs *r, struct cached *c, struct asking *a)
 	delegs_unlock(r);
 	sent_ns = mono_ns();
 	if (rc == 0)
-		rc = dc_right_get(r->dfs->coh, a->s.oid, &deleg);
+		rc = a->first != NULL ? first_page_ask(a->first, &deleg)
+				      : dc_right_get(r->dfs->coh, a->s.oid, &deleg);
 	extends &= rc == 0;
 	if (extends)
 		groups = extension_ask(r, c, a->extension, &deleg);
@@ -338,7 +342,12 @@ ask_and_lock(struct delegs *r, struct cached *c, struct asking *a)
 	if (rc == 0 && deleg.unchanged)
 		regain_count(r);
 	further_note(r, &deleg, sent_ns, rc);
-	return answer_note(r, c, &deleg, a->kind, sent_ns, rc);
+	has_page = first_page_is_current(a->first, c);
+	has = answer_note(r, c, &deleg, a->kind, sent_ns, rc);
+	if (has && has_page)
+		first_page_note(r, c, a->first);
+	c->ahead = has && a->want == WANT_AHEAD;
+	return has;
 }
 
 /* Decide most cases without the lock of the mount. True: obtain() decides, and counts the miss. */
@@ -373,13 +382,14 @@ obtain(struct slot s, enum want want, uint64_t key)
 	    .want = want,
 	    .deleg = {.flags = want == WANT_WRITE ? DELEG_WRITE : 0,
 		      .user = delegs_user(r),
+		      .ahead = want == WANT_AHEAD,
 		      .name = deleg_possible(s.oid) && deleg_is_super(s.oid) ? ROOT_NAME : NULL,
 		      .key = key}};
 	daos_obj_id_t id = s.oid;
 	struct dfs_inode *dir;
 	struct cached *c;
 	uint32_t tenure;
-	bool has;
+	bool has, reads;
 	int rc;
 
 	if (dc_job_self() == NULL)
@@ -397,6 +407,8 @@ obtain(struct slot s, enum want want, uint64_t key)
 		a.extension = extension_known(s.dir);
 	if (!may_be_worth_asking(r, id, &a))
 		return false;
+	reads = want < WANT_WRITE && s.dir != NULL && !dir_is_widened(s.dir) && a.deleg.user != 0 &&
+		dc_delegs_have_level_7(s.dfs->coh);
 	delegs_lock(r);
 	c = cached_find(r, id, want != WANT_KNOWN);
 	a.kind = kind_choose(c, &a);
@@ -414,6 +426,7 @@ obtain(struct slot s, enum want want, uint64_t key)
 			a.deleg.flags = DELEG_BRIEF;
 		if (a.kind == (GET_WRITE | GET_EXTENSION))
 			a.deleg.flags |= DELEG_ALL_GROUPS;
+		a.first = reads ? first_page_create(r, c, s.dir) : NULL;
 	}
 	table_trim(r);
 	delegs_unlock(r);
@@ -430,6 +443,8 @@ obtain(struct slot s, enum want want, uint64_t key)
 	c->pin_nr++;
 	delegs_unlock(r);
 	inode_put(s.dfs, dir);
+	free(a.first);
+	table_trim_if_full(r);
 	jobs_start(r);
 
 	/* From now on nobody can remove the directory, but somebody may have before. */

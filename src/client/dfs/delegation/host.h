@@ -16,6 +16,9 @@ struct dfs_host {
 	/* The mount is giving up the delegations of these directories and homes. Return when the
 	 * host keeps nothing under them. May be NULL. */
 	void (*recall)(void *host, const daos_obj_id_t *oids, uint32_t nr);
+	/* Is the running job the lookup of a file that its caller opens for reading? May be NULL.
+	 */
+	bool (*opens_to_read)(void *host);
 	/* These are needed only by a mount that delays changes. */
 	bool (*waits_without_limit)(void *host);
 	bool (*has_room)(void *host);
@@ -52,6 +55,8 @@ bool dfs_data_trust(dfs_obj_t *obj, struct dfs_trust *ret_trust);
 /* Return a number that stays the same while no other client can have changed the file's array. 0:
  * the mount has no read delegation of the file. obtain: ask for one. */
 uint64_t dfs_obj_cover(dfs_obj_t *obj, bool obtain);
+/* Read bytes that have come with the file's size, if the mount has all of them. */
+bool dfs_read_first_chunk(dfs_obj_t *obj, void *buf, size_t len, uint64_t off);
 /* Ask for a delegation that covers a directory's time. False: each look at it costs requests. */
 bool dfs_dir_time_cover(dfs_obj_t *dir);
 

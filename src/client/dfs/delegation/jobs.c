@@ -18,6 +18,7 @@ keep(struct delegs *r, uint32_t tick)
 	bool all;
 
 	r->ops->sleep(r->host, DELEGS_TICK_MS * MS_NS);
+	first_chunks_trim(r, false);
 	delegs_lock(r);
 	links_follow_map(r);
 	session = r->session;
@@ -133,9 +134,9 @@ delegs_start(dfs_t *dfs, const struct delegs_inodes *inodes, const struct dfs_ho
 	pthread_mutex_init(&r->lock, NULL);
 	htable_init(&r->objects);
 	delegs_shards_init(r);
-	for (struct list **l =
-		 (struct list *[]){&r->by_use, &r->held, &r->leaving[0], &r->leaving[1],
-				   &r->releasing[0], &r->releasing[1], &r->claims, &r->links, NULL};
+	for (struct list **l = (struct list *[]){&r->by_use, &r->held, &r->leaving[0],
+						 &r->leaving[1], &r->releasing[0], &r->releasing[1],
+						 &r->claims, &r->links, &r->first_chunks, NULL};
 	     *l != NULL; l++)
 		list_init(*l);
 	for (enum job job = 0; job < JOB_NR; job++)

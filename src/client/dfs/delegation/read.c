@@ -2,7 +2,6 @@
 #include "client/dfs/delegation/table.h"
 
 enum {
-	PAGE_NR = 128,
 	LOAD_MAX = 1 << 16,  /* names of a directory that are read ahead */
 	MISSES_PER_PAGE = 2, /* so reading ahead adds at most half to the requests */
 	BODY_CREDIT = 8,     /* lookups that also read the data, after one file was read */
@@ -95,15 +94,8 @@ item_read(struct delegs *r, struct slot s, struct entry_more *more, struct dfs_e
 
 /* --- pages --- */
 
-struct page {
-	struct dirent dirs[PAGE_NR];
-	struct dfs_entry entries[PAGE_NR];
-	daos_anchor_t anchor;
-	uint32_t nr;
-};
-
 /* An item that exists is newer than the page. */
-static bool
+bool
 page_add(struct delegs *r, struct cached *c, const struct page *p)
 {
 	for (uint32_t i = 0; i < p->nr; i++) {
@@ -405,13 +397,15 @@ dfs_listing_get(dfs_obj_t *dir)
 
 	if (r == NULL)
 		return NULL;
-	deleg_obtain(s, WANT_ALL);
+	walk_obtain(dir->inode, WANT_ALL);
 	deleg_obtain(s, WANT_LISTING);
 	while (page_load(r, s))
 		;
 	object_lock(r, dir->oid);
 	c = whole_find(r, dir->inode);
 	l = c != NULL ? listing_make(c) : NULL;
+	if (c != NULL)
+		c->listed = true;
 	object_unlock(r, dir->oid);
 	return l;
 }

@@ -200,6 +200,9 @@ void
 cached_use(struct delegs *r, struct cached *c)
 {
 	c->used_ns = mono_ns();
+	if (c->ahead)
+		walk_earn(r);
+	c->ahead = false;
 	if (c->used_ns - c->sorted_ns >= SORT_MS * MS_NS)
 		cached_sort(r, c);
 	if (c->item_nr[ITEM_UNKNOWN] + c->item_nr[ITEM_ABSENT] + c->item_nr[ITEM_PRESENT] >
@@ -225,7 +228,7 @@ cached_clear(struct delegs *r, struct cached *c)
 	}
 	free(c->anchor);
 	c->anchor = NULL;
-	c->complete = c->stamp_known = false;
+	c->complete = c->stamp_known = c->listed = c->ahead = false;
 	c->stamp_ns = c->body_miss_nr = 0;
 	c->cleared_nr = r->shared != NULL ? r->shared->posted_nr : 0;
 	c->change_nr = c->content_nr = ++r->counter;
@@ -318,6 +321,7 @@ table_free(struct delegs *r)
 {
 	struct list *pos, *next;
 
+	first_chunks_trim(r, true);
 	r->stored_seq = UINT64_MAX;
 	list_for_each_safe (pos, next, &r->by_use) {
 		cached_clear(r, list_entry(pos, struct cached, by_use));

@@ -74,6 +74,8 @@ struct cached {
 	uint32_t item_nr[ITEM_STATE_NR];
 	bool complete; /* a name without an item does not exist */
 	bool loading, removed, stamp_known;
+	bool listed;           /* by a program */
+	bool ahead;            /* a walk has fetched it, and no program has used it yet */
 	daos_anchor_t *anchor; /* of the names that are yet to be read; NULL: the first */
 	uint64_t version;      /* that the target gave for the items; 0: they are of none */
 	struct dc_deleg_target grantor; /* that target */
@@ -219,7 +221,11 @@ struct delegs {
 	pthread_mutex_t lock;
 
 	struct deleg_shard shards[DELEG_SHARD_NR], *enabled;
-	pthread_mutex_t use_lock; /* for the order of by_use and held; it comes last */
+	/* For first_chunks, and the order of by_use and held. It comes last. */
+	pthread_mutex_t use_lock;
+	struct list first_chunks; /* the oldest first */
+	_Atomic size_t first_chunk_bytes;
+	_Atomic uint32_t walk_credit;
 	_Atomic size_t bytes;
 	_Atomic uint64_t counter;
 	struct dfs_shared *_Atomic shared; /* NULL until there is a helper */
@@ -353,6 +359,7 @@ enum want {
 	WANT_NAME,
 	WANT_TIME,
 	WANT_ALL,
+	WANT_AHEAD, /* no call waits for it */
 	WANT_WRITE,
 	WANT_FILE,
 	WANT_PART,
@@ -441,6 +448,15 @@ int jobs_pause(uint64_t *ns);
 
 /* --- read.c --- */
 
+enum { PAGE_NR = 128 };
+
+struct page {
+	struct dirent dirs[PAGE_NR];
+	struct dfs_entry entries[PAGE_NR];
+	daos_anchor_t anchor;
+	uint32_t nr;
+};
+
 /* What a read that the cache could not answer has to know. */
 struct probe {
 	uint64_t seq;       /* wait for this change before asking the servers */
@@ -458,6 +474,33 @@ int item_read(struct delegs *r, struct slot s, struct entry_more *more, struct d
 int slot_read(struct delegs *r, struct slot s, struct entry_more *more, struct dfs_entry *ret_e);
 /* Read one more page of the slot's directory. False: that has not happened. */
 bool page_load(struct delegs *r, struct slot s);
+/* With the lock: cache a page that the delegation covers. False: there is no memory. */
+bool page_add(struct delegs *r, struct cached *c, const struct page *p);
+
+/* --- first_page.c; all but first_page_ask() with the lock --- */
+
+struct first_page;
+
+/* Prepare the reads that go with a GET of dir. NULL: they are of no use. Free it with free(). */
+struct first_page *first_page_create(struct delegs *r, const struct cached *c,
+				     struct dfs_inode *dir);
+/* dc_right_get(), and the reads. */
+int first_page_ask(struct first_page *p, struct dc_deleg *deleg);
+/* Before the grant is noted: may the mount use the answers? p may be NULL. */
+bool first_page_is_current(const struct first_page *p, const struct cached *c);
+void first_page_note(struct delegs *r, struct cached *c, const struct first_page *p);
+
+/* --- walk.c --- */
+
+/* deleg_obtain() of a directory, and in a walk also of those that come next. */
+bool walk_obtain(struct dfs_inode *dir, enum want want);
+/* A program has used a directory that was fetched ahead. */
+void walk_earn(struct delegs *r);
+
+/* --- first_chunk.c --- */
+
+/* Free those that nobody has read in time, or all. */
+void first_chunks_trim(struct delegs *r, bool all);
 
 /* --- change.c --- */
 

@@ -65,7 +65,7 @@ time_generation(struct dfs_inode *dir)
 	if (covered || dir->dfs->epoch != 0)
 		return covered;
 	dir_call(dir, DAOS_TX_NONE, groups_count, &group_nr);
-	return deleg_obtain(slot_in(dir, ""), group_nr > 1 ? WANT_ALL : WANT_TIME) ||
+	return walk_obtain(dir, group_nr > 1 ? WANT_ALL : WANT_TIME) ||
 	       deleg_obtain(slot_in(dir, ""), WANT_PART);
 }
 

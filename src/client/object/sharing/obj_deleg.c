@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "base/dir_header.h"
 #include "client/cont/cont_internal.h"
 #include "client/core/clock.h"
 #include "client/event/event.h"
@@ -160,7 +161,8 @@ member_ask(void *arg, uint32_t i)
 		  .grant = deleg->grant,
 		  .version = g->version,
 		  .user = deleg->user,
-		  .key = deleg->key},
+		  .key = deleg->key,
+		  .tag = deleg->ahead ? DELEG_AHEAD : 0},
 	    .rep = &rep,
 	};
 	int rc;
@@ -490,16 +492,28 @@ dc_deleg_close_former(daos_handle_t coh, uint64_t user, uint32_t nr)
 
 /* --- requests of any user about one file or directory --- */
 
-bool
-dc_delegs_enabled(daos_handle_t coh)
+static bool
+has_feature(daos_handle_t coh, uint64_t feature)
 {
 	struct client *client = client_default();
 	struct cont *cont = client == NULL ? NULL : cont_hdl_get(client, coh);
-	bool enabled = cont != NULL && (pool_features(cont->pool) & FEAT_DELEGATIONS) != 0;
+	bool enabled = cont != NULL && (pool_features(cont->pool) & feature) != 0;
 
 	if (cont != NULL)
 		cont_hdl_put(client, coh);
 	return enabled;
+}
+
+bool
+dc_delegs_enabled(daos_handle_t coh)
+{
+	return has_feature(coh, FEAT_DELEGATIONS);
+}
+
+bool
+dc_delegs_have_level_7(daos_handle_t coh)
+{
+	return has_feature(coh, FEAT_LEVEL_7);
 }
 
 struct asking {
@@ -676,6 +690,10 @@ dc_noted(struct dc_note *note, dc_job_fn_t fn, void *arg)
 static bool
 note_fits(const struct dc_note *note, const struct obj_rpc *r)
 {
+	if ((note->m.flags & NOTE_COVERED) != 0)
+		return !r->change && note->co_id == co_self_id() &&
+		       r->obj->oid.lo == note->oid.lo &&
+		       dir_of_header(r->obj->oid).hi == note->oid.hi;
 	if (note->name == NULL || r->opc == OPC_TX_COMMIT)
 		return note->name == NULL && r->opc == OPC_TX_COMMIT && note->co_id == co_self_id();
 	return r->dkey != NULL && r->obj->oid.lo == note->oid.lo &&
@@ -692,6 +710,14 @@ note_of(const struct obj_rpc *r)
 	while (note != NULL && !note_fits(note, r))
 		note = note->next;
 	return note;
+}
+
+bool
+obj_read_is_covered(const struct obj_rpc *r)
+{
+	const struct dc_note *note = r->change ? NULL : note_of(r);
+
+	return note != NULL && (note->m.flags & NOTE_COVERED) != 0;
 }
 
 void

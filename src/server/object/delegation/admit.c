@@ -5,6 +5,7 @@
 
 #include "proto/feature.h"
 #include "proto/watch.h"
+#include "base/dir_header.h"
 #include "base/hash.h"
 #include "server/dtx/dtx_internal.h"
 #include "server/object/delegation/table.h"
@@ -16,6 +17,7 @@ enum {
 	ASK_GAP_MS = 2000,
 	CHANGES_MS = 100, /* how long a grant waits for the changes under way */
 	CHANGES_POLL_NS = 200000,
+	OVERTAKEN_NS = 100000, /* how long a covered read waits for its GET */
 };
 
 static uint64_t
@@ -351,6 +353,29 @@ change_is_excluded(const struct access *a, const struct record *r)
 	return record_is_held_by_others(r, a->head->holder, UINT64_MAX, false);
 }
 
+static bool
+is_covered(struct obj_svc *svc, const struct cont_shard *cont, const struct obj_head *head)
+{
+	struct record *r = record_of(svc, cont, dir_of_header(head->oid), false);
+	const struct deleg *own = r != NULL ? deleg_find(r, head->holder) : NULL;
+
+	return own != NULL && !own->recalled && own->grant >= head->note.grant;
+}
+
+/* The read was sent together with its GET. It may have overtaken that, and the GET may itself still
+ * wait for earlier changes. */
+static int co_fn
+covered_admit(struct obj_svc *svc, struct cont_shard *cont, const struct obj_head *head)
+{
+	const struct obj_head of_dir = {.oid = dir_of_header(head->oid), .shard = head->shard};
+
+	if (!is_covered(svc, cont, head))
+		co_sleep_ns(OVERTAKEN_NS);
+	if (!is_covered(svc, cont, head))
+		return -DER_BUSY;
+	return changes_await(svc, cont, &of_dir, NULL, head->holder);
+}
+
 int co_fn
 obj_delegs_admit(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont,
 		 const struct obj_head *head, daos_obj_id_t oid, bool change)
@@ -367,6 +392,8 @@ obj_delegs_admit(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont
 	struct record *r;
 	int rc;
 
+	if ((head->note.flags & NOTE_COVERED) != 0 && !change)
+		return covered_admit(svc, cont, head);
 	if ((head->note.flags & NOTE_UNOPENED) != 0)
 		opens_inquire(svc, cont, NULL);
 	/* A member that is resyncing has granted nothing, and the others enforce. */

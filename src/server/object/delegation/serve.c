@@ -170,7 +170,8 @@ dir_get(struct call *c, struct record *r, uint64_t unknown, uint64_t now_ns)
 	if (asks_all && (c->rep.flags & DELEG_GRANTED) != 0)
 		record_changed(&c->svc->delegs, r, c->session);
 	r->asked = true;
-	visit_note(&r->uses, c->session, now_ns);
+	if (c->m.tag != DELEG_AHEAD)
+		visit_note(&r->uses, c->session, now_ns);
 	if ((r->file_nr[FILE_OPEN] > 0 && r->opener != c->m.user) ||
 	    opens_unknown(c->svc, c->cont, NULL))
 		c->rep.flags |= DELEG_OPENED;
@@ -281,7 +282,8 @@ get(struct call *c)
 		opens_inquire(c->svc, c->cont, NULL);
 	/* The caller's next read would recall a holder of delayed changes anyway. */
 	r = home ? NULL : record_of(c->svc, c->cont, m->head.oid, false);
-	if (r != NULL && m->flags == DELEG_EXTENDED && others_hold(c, r, xs_now_ns(c->svc->xs)))
+	if (r != NULL && m->flags == DELEG_EXTENDED && m->tag != DELEG_AHEAD &&
+	    others_hold(c, r, xs_now_ns(c->svc->xs)))
 		(void)obj_delegs_admit(c->svc, c->in, c->cont, &m->head, m->head.oid, false);
 	rc = delegs_unknown(c->svc, c->cont, 0, &unknown);
 	if (rc != 0)
