@@ -6,7 +6,10 @@
 #include "client/dfs/delayed/state.h"
 #include "client/dfs/names/names.h"
 
-enum { LARGE_BYTES = 1 << 20 };
+enum {
+	LARGE_BYTES = 1 << 20,
+	COPY_BYTES_PER_NS = 8, /* the rate of what a transaction adds to a write */
+};
 
 struct storing {
 	dfs_obj_t *obj;
@@ -107,7 +110,9 @@ size_note(const struct storing *s)
 	inode_unlock(inode);
 }
 
-/* Such a write is atomic, so it can follow the log without the copies that a transaction makes. */
+/* Such a write is atomic, so it can follow the log without the copies that a transaction makes. But
+ * the mount has only one in flight, so on a long round trip the log's larger batches are faster,
+ * unless it would store whole stripes as copies. */
 static bool
 is_whole_update(const struct storing *s)
 {
@@ -116,7 +121,9 @@ is_whole_update(const struct storing *s)
 	const daos_range_t *rg = s->iod.arr_rgs;
 
 	return s->iod.arr_nr == 1 && !s->ends && rg->rg_len >= LARGE_BYTES &&
-	       rg->rg_idx % chunk + rg->rg_len <= chunk;
+	       rg->rg_idx % chunk + rg->rg_len <= chunk &&
+	       (dc_round_trip_ns() * COPY_BYTES_PER_NS < rg->rg_len ||
+		class_is_ec(daos_obj_id2class(s->obj->oid)));
 }
 
 static int

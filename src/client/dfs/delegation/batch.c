@@ -101,22 +101,36 @@ slot_write(struct batch *b, daos_handle_t th, const struct change *c)
 	return rc == 0 && c->kind == CHANGE_PUT ? entry_store_new(s, th, &c->e, &more) : rc;
 }
 
+void
+batch_array_close(struct delegs *r)
+{
+	if (daos_handle_is_valid(r->array_oh))
+		daos_array_close(r->array_oh, NULL);
+	r->array_oh = DAOS_HDL_INVAL;
+}
+
 static int
-data_write(dfs_t *dfs, daos_handle_t th, const struct change *c)
+array_choose(struct delegs *r, const struct change *c)
+{
+	if (daos_handle_is_valid(r->array_oh) && same_oid(r->array_oid, c->oid))
+		return 0;
+	batch_array_close(r);
+	r->array_oid = c->oid;
+	return open_errno(daos_array_open_with_attr(r->dfs->coh, c->oid, DAOS_TX_NONE, DAOS_OO_RW,
+						    1, chunk_for_new(r->dfs, NULL, c->e.chunk_size),
+						    &r->array_oh, NULL));
+}
+
+static int
+data_write(struct delegs *r, daos_handle_t th, const struct change *c)
 {
 	daos_array_iod_t iod = {.arr_nr = c->range_nr, .arr_rgs = c->ranges};
 	d_iov_t iov;
 	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
-	daos_handle_t oh;
-	int rc = daos_array_open_with_attr(dfs->coh, c->oid, DAOS_TX_NONE, DAOS_OO_RW, 1,
-					   chunk_for_new(dfs, NULL, c->e.chunk_size), &oh, NULL);
+	const int rc = array_choose(r, c);
 
-	if (rc != 0)
-		return open_errno(rc);
 	d_iov_set(&iov, c->body->bytes, c->body->len);
-	rc = daos_array_write(oh, th, &iod, &sgl, NULL);
-	daos_array_close(oh, NULL);
-	return daos_der2errno(rc);
+	return rc != 0 ? rc : daos_der2errno(daos_array_write(r->array_oh, th, &iod, &sgl, NULL));
 }
 
 static int
@@ -125,8 +139,9 @@ attempt(struct batch *b, daos_handle_t th, bool apart)
 	int rc = 0;
 
 	for (const struct change *c = b->first; rc == 0 && c != NULL; c = batch_next(b, c))
-		rc = c->kind == CHANGE_DATA ? data_write(b->dfs, apart ? DAOS_TX_NONE : th, c)
-					    : slot_write(b, th, c);
+		rc = c->kind == CHANGE_DATA
+			 ? data_write(b->dfs->delegs, apart ? DAOS_TX_NONE : th, c)
+			 : slot_write(b, th, c);
 	if (rc != 0)
 		return rc;
 	rc = daos_tx_commit(th, NULL);

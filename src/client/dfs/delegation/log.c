@@ -12,7 +12,7 @@
 
 enum {
 	BATCH_NR = 1024,
-	BATCH_BYTES = 4 << 20,
+	BATCH_BYTES = 3 << 20, /* so that a batch fits the credit of net/rpc/rpc_credit.h */
 	LOG_NR = 4 * BATCH_NR, /* beyond these, callers wait */
 	LOG_BYTES = 12 << 20,
 	ROOM_MS = 10000,
@@ -700,6 +700,8 @@ log_store(struct delegs *r)
 	dc_session_bind(0);
 	(void)dc_caller_bind(NULL);
 
+	if (rc != 0 || last->kind != CHANGE_DATA || last->inode->delay == NULL)
+		batch_array_close(r);
 	if (rc == 0) {
 		delegs_lock(r);
 		r->batch_nr =

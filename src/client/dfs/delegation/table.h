@@ -264,6 +264,10 @@ struct delegs {
 	uint64_t failing_ns;  /* since when the servers do not answer; 0: they do */
 	uint64_t direct_ns;   /* until then nothing is delayed */
 	bool full;
+	/* Of the job that stores it: the last array, whose handle knows the groups that are in use.
+	 */
+	daos_obj_id_t array_oid;
+	daos_handle_t array_oh;
 	uint64_t room_ns, room_bytes; /* when it asked for room, and what it has stored since */
 };
 
@@ -562,5 +566,7 @@ void log_store(struct delegs *r);
  * them. apart: write the data of arrays beforehand. Returns an errno value. */
 int batch_store(struct delegs *r, struct change *first, const struct change *last, bool repeats,
 		bool apart);
+/* Close the array that the last batch has left open. */
+void batch_array_close(struct delegs *r);
 
 #endif

@@ -15,6 +15,7 @@
 
 #include "base/crc.h"
 #include "net/rpc/rpc_alive.h"
+#include "net/rpc/rpc_credit.h"
 #include "server/dtx/dtx_absence.h"
 #include "server/dtx/dtx_internal.h"
 #include "server/dtx/dtx_vote.h"
@@ -139,9 +140,10 @@ msg_send(struct member *m, struct rpc_peer *peer, struct tx_msg *msg, const stru
 	if (list_in_bulk(msg)) {
 		struct rpc_bulk_desc desc;
 
-		rc = rpc_bulk_create(at->svc->ep, &data, 1, RPC_BULK_READ, &bulk);
+		rc = rpc_bulk_create(at->svc->ep, &data, 1, RPC_BULK_READ | RPC_BULK_AHEAD, &bulk);
 		if (rc != 0)
 			return rc;
+		p.call.bulk = bulk;
 		desc = rpc_bulk_describe(bulk);
 		msg->bulk = desc.bytes;
 		msg->bulk_len = desc.len;
