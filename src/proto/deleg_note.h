@@ -10,7 +10,8 @@
 enum deleg_note_flags {
 	/* A fetch or an update: grant the open delegation of the dkey, whatever the outcome. */
 	NOTE_OPENS = 1 << 0,
-	/* A punch or a commit: -DER_EXIST if another user may have a punched dkey open. */
+	/* A punch or a commit: -DER_EXIST if another user may have a punched dkey open. With
+	 * FEAT_LEVEL_7 the same holds for the dkey of a conditional update. */
 	NOTE_UNOPENED = 1 << 1,
 	/* A commit that removes a name: its updates may use the room that is kept for removals. */
 	NOTE_REMOVES = 1 << 2,

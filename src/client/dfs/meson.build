@@ -20,7 +20,7 @@ dfs_sources = files(
   'names/batch.c', 'names/cont_link.c', 'names/dir.c', 'names/dir_grow.c', 'names/lookup.c', 'names/move.c', 'names/obj.c', 'names/open.c',
   'names/project.c', 'names/remove.c', 'names/reopen.c', 'names/reserved.c', 'names/setattr.c',
   'find/filtered.c', 'find/size.c', 'find/walk.c',
-  'behind/buffer.c', 'behind/file.c', 'behind/mount.c', 'behind/store.c', 'behind/watch.c',
+  'behind/buffer.c', 'behind/file.c', 'behind/mount.c', 'behind/overwrite.c', 'behind/store.c', 'behind/watch.c',
   'mount/connect.c', 'mount/cont.c', 'mount/mount.c', 'mount/upgrade.c',
   'sys/sys.c',
 )

@@ -96,6 +96,8 @@ write_behind_parse(const char *text)
 {
 	int on = switch_parse(text);
 
+	if (strcasecmp(text, "overwrites") == 0)
+		return WB_OVERWRITES;
 	return strcasecmp(text, "all") == 0 ? WB_ALL : on < 0 ? -1 : on ? WB_ON : WB_OFF;
 }
 
@@ -110,7 +112,7 @@ write_behind_read(daos_handle_t coh, int *ret_mode, char *err, size_t err_len)
 	if (*ret_mode >= 0)
 		return 0;
 	snprintf(err, err_len,
-		 "container attribute dfuse-write-behind: '%s' is neither on nor off nor all",
+		 "container attribute dfuse-write-behind: '%s' is not off, on, overwrites or all",
 		 text);
 	return EINVAL;
 }
@@ -174,7 +176,8 @@ cache_read(const struct dfuse_conf *conf, daos_handle_t coh, struct dfuse_cache 
 	ret_cache->pages |= conf->driver_buffers;
 	if (rc == 0 && conf->write_behind == WB_AS_CONTAINER)
 		rc = write_behind_read(coh, &write_behind, err, err_len);
-	ret_cache->write_behind = write_behind == WB_ON || write_behind == WB_ALL;
 	ret_cache->delays_all = write_behind == WB_ALL;
+	ret_cache->delays_overwrites = ret_cache->delays_all || write_behind == WB_OVERWRITES;
+	ret_cache->write_behind = ret_cache->delays_overwrites || write_behind == WB_ON;
 	return rc;
 }

@@ -117,10 +117,39 @@ behind_begin(struct volume *vol)
 		user_tell(vol->d, "write-behind is off, because there is no memory");
 }
 
+static bool
+flags_allow(int flags)
+{
+	return (flags & (O_SYNC | O_DSYNC | O_DIRECT)) == 0;
+}
+
 uint64_t
 delay_wanted(struct node *dir, const char *name, int flags)
 {
-	return (flags & (O_SYNC | O_DSYNC | O_DIRECT)) == 0 ? dfs_delay_session(dir->obj, name) : 0;
+	return flags_allow(flags) ? dfs_delay_session(dir->obj, name) : 0;
+}
+
+static bool
+has_handles(struct node *n)
+{
+	const struct list *pos;
+	bool has = false;
+
+	node_lock(n);
+	list_for_each (pos, &n->opened->handles)
+		has |= !list_entry(pos, const struct handle, link)->closing;
+	node_unlock(n);
+	return has;
+}
+
+/* A library that has the file open reads past the mount. One that comes later sees the delay. */
+void
+delay_overwrite(struct node *n, dfs_obj_t *obj, int flags)
+{
+	if (n->vol->cache.delays_overwrites && flags_allow(flags) &&
+	    (flags & O_ACCMODE) != O_RDONLY && !has_handles(n) && delay_end(n) == 0 &&
+	    dfs_delay_overwrite(obj) && has_handles(n))
+		(void)delay_end(n);
 }
 
 int

@@ -54,7 +54,8 @@ struct dfuse_cache {
 			  (kernel_cache.h) */
 	bool pages;    /* also while a file is open; false: reads and writes go straight through */
 	bool write_behind;
-	bool delays_all; /* write-behind for names and closed files too */
+	bool delays_overwrites; /* write-behind for files that are opened with O_TRUNC too */
+	bool delays_all;        /* write-behind for names and closed files too */
 };
 
 enum dfuse_role { ROLE_FIRST, ROLE_SUCCESSOR, ROLE_TRIAL };
@@ -93,7 +94,7 @@ struct dfuse_conf {
 	const char *source;   /* as the table of mounts shows it; NULL: dfuse */
 	char *kernel_options; /* further words of -o, escaped for libfuse; may be NULL */
 	bool exported;        /* it stores hints for file handles */
-	enum { WB_AS_CONTAINER, WB_ON, WB_OFF, WB_ALL } write_behind;
+	enum { WB_AS_CONTAINER, WB_ON, WB_OFF, WB_OVERWRITES, WB_ALL } write_behind;
 };
 
 /* What a volume has told the management service of its open files (renew.c). */
@@ -725,6 +726,8 @@ void contested_hold(struct node *n);
 void behind_begin(struct volume *vol);
 /* The session in which a file that is created with these flags has its writes delayed, or 0. */
 uint64_t delay_wanted(struct node *dir, const char *name, int flags);
+/* An open with these flags is about to empty the file. Delay its writes if that is possible. */
+void delay_overwrite(struct node *n, dfs_obj_t *obj, int flags);
 /* The error with which the handle has lost delayed writes, or 0. */
 int delay_error(const struct handle *h);
 void op_fsyncdir(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_file_info *fi);

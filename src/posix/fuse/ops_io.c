@@ -232,6 +232,7 @@ open_truncate(struct node *n, dfs_obj_t *obj, struct node **ret_setting)
 		return rc;
 	*ret_setting = size_set_begin(n);
 	node_close(n);
+	delay_overwrite(n, obj, (int)in->flags);
 	rc = node_truncate(n, obj);
 	node_lock(n);
 	if (rc == 0 && n->opened->handle_nr == 1)
@@ -306,6 +307,8 @@ op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 		if (fuse_reply_open(req, fi) == -ENOENT)
 			handle_release(handle_of(fi));
 	} else {
+		if (setting != NULL)
+			delay_end(n);
 		reply_rc(req, rc);
 	}
 	size_set_end(setting);

@@ -501,6 +501,8 @@ obj_keep_update_handle(struct rpc_in *in, void *arg)
 	m.rw_flags &= ~(uint32_t)(OBJ_RW_PARTS | OBJ_RW_HOLD | OBJ_RW_HOLD_HOLES | OBJ_RW_DIRECT);
 	if (rc == 0)
 		rc = update_check(&m, &bytes);
+	if (rc == 0 && obj_delegs_refuse(svc, in, cont, &m.head, m.head.oid, &m.dkey))
+		rc = -DER_EXIST;
 	if (rc == 0)
 		rc = obj_dir_layout_admit(svc, in, cont, &m.head, &m);
 	if (rc == 0)

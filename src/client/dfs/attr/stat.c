@@ -343,7 +343,7 @@ inode_refresh(dfs_t *dfs, struct dfs_inode *inode, uint8_t *body)
 		return rc != 0 ? rc : r.rc[0];
 	atime_refresh(dfs, &r.e);
 	return ((was.flags ^ r.e.flags) & (E_SMALL | E_STAMPED)) != 0 ||
-		       (S_ISDIR(was.mode) && was.serial != r.e.serial && dfs->delegs != NULL) ||
+		       (was.serial != r.e.serial && (S_ISREG(was.mode) || dfs->delegs != NULL)) ||
 		       ((was.flags | r.e.flags) & E_DELAYED) != 0 || array_has_changed(inode, &was)
 		   ? inode_measure(dfs, inode)
 		   : r.rc[1];

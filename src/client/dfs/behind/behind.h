@@ -32,6 +32,8 @@ void delay_count(struct delay *dl);
 
 /* --- file.c --- */
 
+/* dfs_delay_session() of an entry. The caller must not hold the lock. */
+uint64_t delay_session(struct behind *b, struct slot s);
 /* Store the file's changes and end its delay. The caller holds the lock, which is released
  * meanwhile. */
 void delay_end(struct delay *dl);

@@ -390,24 +390,28 @@ dfs_delay_resized(dfs_obj_t *obj, off_t size, bool only_up)
 /* --- the beginning and the end --- */
 
 uint64_t
-dfs_delay_session(dfs_obj_t *dir, const char *name)
+delay_session(struct behind *b, struct slot s)
 {
-	struct behind *b = dir->dfs->behind;
 	struct room *room = NULL;
 	uint64_t session;
 	bool may;
 
-	if (b == NULL)
-		return 0;
 	behind_lock(b);
 	may = b->delay_nr < FILES_MAX && !b->ending;
 	behind_unlock(b);
 	may = may && dc_holder_get(b->dfs->coh, &session) == 0 &&
 	      (!b->ordered || log_adopt_session(b->dfs, session)) &&
-	      room_take_slot(b, session, slot_object(slot_in(dir->inode, name)), name, 0, false,
-			     &room);
+	      room_take_slot(b, session, slot_object(s), s.key, 0, false, &room);
 	room_put(b, room);
 	return may ? session : 0;
+}
+
+uint64_t
+dfs_delay_session(dfs_obj_t *dir, const char *name)
+{
+	struct behind *b = dir->dfs->behind;
+
+	return b != NULL ? delay_session(b, slot_in(dir->inode, name)) : 0;
 }
 
 static bool
@@ -442,6 +446,7 @@ dfs_delay_begin(dfs_obj_t *obj)
 				     .watched_ns = mono_ns()};
 		list_init(&dl->sealed);
 		dfs_stat_known(obj, &dl->st);
+		dl->st.st_size = dl->st.st_blocks = 0;
 		dl->buffer_bytes =
 		    dl->st.st_blksize >= BUFFER_BYTES && dl->st.st_blksize <= BUFFER_MAX_BYTES
 			? dl->st.st_blksize
@@ -515,7 +520,8 @@ delay_fail(struct delay *dl, int err)
 static bool
 seems_done(const struct delay *dl)
 {
-	return dl->flags != 0 || (dl->written && dl->st.st_size <= (off_t)dl->buffer_bytes);
+	return dl->flags != 0 ||
+	       (dl->written_bytes > 0 && dl->st.st_size <= (off_t)dl->buffer_bytes);
 }
 
 int

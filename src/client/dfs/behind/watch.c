@@ -84,6 +84,9 @@ home_keep(struct delay *dl)
 		c->delay = dl;
 		dl->home = c;
 	}
+	/* The mount is still returning the home of the file's last delay, so nobody can recall it.
+	 */
+	holds |= c != NULL && c->removed && c->state == DELEG_LEAVING;
 	delegs_unlock(r);
 	return holds;
 }

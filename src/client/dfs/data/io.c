@@ -70,7 +70,9 @@ array_in_doubt(const dfs_obj_t *obj, bool write)
 
 	inode_lock(inode);
 	doubt =
-	    (inode->e.flags & E_SMALL) != 0 || (write && write_needs_guard_locked(inode)) ||
+	    (inode->e.flags & E_SMALL) != 0 ||
+	    ((inode->e.flags & E_DELAYED) != 0 && !inode->open->delaying && !obj->dfs->helps) ||
+	    (write && write_needs_guard_locked(inode)) ||
 	    (inode->open->user_nr == 0 && obj->dfs->epoch == 0 && now_ns >= inode->open->watch_ns);
 	inode_unlock(inode);
 	return doubt;
@@ -101,6 +103,8 @@ array_prepare(dfs_t *dfs, struct dfs_inode *inode, bool write, daos_handle_t *re
 
 	if (rc == 0)
 		rc = file_register(dfs, inode, false, NULL);
+	if (rc == 0 && !dfs->helps) /* its open delegation may have lapsed */
+		rc = file_recall(dfs, inode);
 	if (rc == 0 && write) /* the renewal may have found it small again, after a rollback */
 		rc = small_promote(dfs, inode);
 	if (rc == 0 && write)

@@ -49,6 +49,9 @@ void dfs_behind_check(dfs_t *dfs);
 uint64_t dfs_delay_session(dfs_obj_t *dir, const char *name);
 /* Follows the creation of a file with a delayer. False: the file delays nothing after all. */
 bool dfs_delay_begin(dfs_obj_t *obj);
+/* Delay the changes of an open file that the caller is about to empty, as if it were new. False:
+ * the file delays nothing, as when another client may have it open. */
+bool dfs_delay_overwrite(dfs_obj_t *obj);
 /* Does the file delay its changes? It takes no lock. */
 bool dfs_is_delaying(const dfs_obj_t *obj);
 

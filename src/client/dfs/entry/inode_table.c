@@ -285,6 +285,12 @@ inode_note(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e,
 		body_note_locked(inode, e, old, seen->body);
 		if (S_ISREG(inode->type) && !same_oid(entry_array(e), entry_array(&inode->e)))
 			array_retire_locked(inode);
+		/* Another mount may have overwritten the file with write-behind, which recalls no
+		 * delegation of the array. */
+		if (S_ISREG(inode->type) && !seen->own && e->serial != inode->e.serial) {
+			inode->change_nr++;
+			inode->measure.generation = 0;
+		}
 		inode->e = *e;
 		inode->at = seen->at;
 		inode->gone = false;

@@ -183,7 +183,8 @@ file_opened(dfs_t *dfs, struct dfs_inode *inode)
 	return rc == 0 ? file_register(dfs, inode, false, NULL) : rc;
 }
 
-/* A file has E_DELAYED only from its creation on, so a remembered inode without it is right. */
+/* A file gets E_DELAYED only while no other client has it open. One that has not must read the
+ * inode first. */
 int
 file_recall(dfs_t *dfs, struct dfs_inode *inode)
 {

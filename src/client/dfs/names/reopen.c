@@ -40,7 +40,12 @@ reopen_delegated(struct reopening *r, bool known)
 
 	if ((e.flags & E_SMALL) == 0) {
 		rc = together(known ? 1 : 2, delegated_part, r);
-		return array_has_changed(r->inode, &e) ? reopen_delegated(r, false) : rc;
+		if (array_has_changed(r->inode, &e))
+			return reopen_delegated(r, false);
+		/* The size may be from before another mount has stored its delayed writes. */
+		return rc == 0 && !known && inode_entry(r->inode).serial != e.serial
+			   ? inode_measure(r->dfs, r->inode)
+			   : rc;
 	}
 	if (!inode_is_covered(r->inode, GENERATION_OPENS) &&
 	    (r->body = malloc(DFS_SMALL_MAX)) == NULL)

@@ -157,9 +157,9 @@ usage(FILE *out)
 	    "     --disable-wb-cache   every write is durable when it returns (default, unless "
 	    "the\n"
 	    "                          container has the attribute dfuse-write-behind=on)\n"
-	    "     --write-behind=MODE  off or on, as those two; or all: also delay closed files "
-	    "and\n"
-	    "                          changes of names, until fsync or for 5 s at most\n"
+	    "     --write-behind=MODE  off or on, as those two; overwrites: also delay files that\n"
+	    "                          are opened with O_TRUNC; or all: also delay closed files\n"
+	    "                          and changes of names, until fsync or for 5 s at most\n"
 	    "     --enable-local-flock locks hold on this node only\n"
 	    "     --atomic-append      before Linux 6.6: keep appends in mode a+ whole, and "
 	    "refuse\n"
@@ -362,7 +362,7 @@ value_set(struct parser *p, int opt, char *value)
 		break;
 	case OPT_WRITE_BEHIND:
 		if (write_behind_parse(value) < 0)
-			return "is neither on nor off nor all";
+			return "is not off, on, overwrites or all";
 		c->write_behind = write_behind_parse(value);
 		break;
 	case OPT_DUMP_HANDLES:

@@ -230,6 +230,26 @@ step_open(struct site *s, struct descriptor *d, uint32_t name)
 	return rc;
 }
 
+/* An open with O_TRUNC of a file that is closed. */
+static int
+step_overwrite(struct site *s, struct descriptor *d, uint32_t name)
+{
+	dfs_obj_t *dir = dir_of(&s->writer, name);
+	int rc;
+
+	s->names[name]->size = 0;
+	call_begin(s);
+	rc = dfs_lookup_rel(dir->dfs, dir, NAME(name), O_RDWR, &d->obj, NULL, NULL);
+	if (rc != 0)
+		return rc;
+	(d->file = s->names[name])->refs++;
+	(void)dfs_delay_overwrite(d->obj);
+	rc = dfs_punch(dir->dfs, d->obj, 0, DFS_MAX_FSIZE);
+	if (rc == 0)
+		dfs_delay_resized(d->obj, 0, false);
+	return rc;
+}
+
 /* A direct write is atomic only within a chunk. */
 static int
 step_write(struct site *s, struct descriptor *d)
@@ -292,6 +312,9 @@ step(void *arg)
 
 	if (kind < 22 && s->names[name] != NULL) {
 		rc = step_move(s, name, kind < 14 ? name : roll(s, NAME_NR));
+	} else if (d->file == NULL && kind < 70 && s->names[name] != NULL &&
+		   s->names[name]->refs == 1) {
+		rc = step_overwrite(s, d, name);
 	} else if (d->file == NULL) {
 		rc = step_open(s, d, name);
 	} else if (kind < 72) {
