@@ -64,7 +64,14 @@ host_recall(void *host, const daos_obj_id_t *oids, uint32_t nr)
 		h->recall(h, oids, nr);
 }
 
+static bool
+host_opens_to_read(void *host)
+{
+	return ((struct host *)host)->opens_to_read;
+}
+
 static const struct dfs_host host_ops = {.start = host_start,
+					 .opens_to_read = host_opens_to_read,
 					 .recall = host_recall,
 					 .sleep = host_sleep,
 					 .ending = host_says_no,
