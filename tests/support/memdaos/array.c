@@ -284,9 +284,9 @@ dc_array_append(daos_handle_t oh, d_sg_list_t *sgl, int (*check)(daos_handle_t t
 
 /* Every write is atomic here. */
 int
-dc_array_abandon(daos_handle_t oh, uint64_t name, daos_range_t range, uint64_t *ret_gap)
+dc_array_abandon(daos_handle_t oh, struct dc_dead_write *write)
 {
-	*ret_gap = UINT64_MAX;
+	write->was_longer = write->is_longer = false;
 	return 0;
 }
 
