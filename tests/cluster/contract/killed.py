@@ -111,8 +111,8 @@ def killed_writers(site, histories, random):
                    check=True, stdout=subprocess.DEVNULL)
     mounts = [site.mount(f"killed{n}", container) for n in range(2)]
     try:
-        gaps = [kill_one(site, mounts, random, f"file{n}") for n in range(12)]
-        if not any(gaps) and not any(kill_one(site, mounts, random, f"gap{n}", wants_gap=True) for n in range(12)):
+        gaps = [kill_one(site, mounts, random, f"file{site.call_nr}") for _ in range(12)]
+        if not any(gaps) and not any(kill_one(site, mounts, random, f"gap{site.call_nr}", wants_gap=True) for _ in range(12)):
             raise Violation("no kill has left a gap, so the log was not tested")
     finally:
         for mount in mounts:
