@@ -27,6 +27,7 @@
 #include "base/cleanup.h"
 #include "base/err.h"
 #include "base/hash.h"
+#include "base/invariant.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "runtime/fork_gen.h"
@@ -961,6 +962,8 @@ op_ident_low(const struct op *op, const struct op_ident *id)
 
 	if (!ident_current(ctx, id))
 		return 0;
+	/* Members take a request below the mark for committed. */
+	INVARIANT(oldest != NULL && oldest->seq <= id->seq);
 	return oldest != NULL ? oldest->seq : ctx->seq + 1;
 }
 

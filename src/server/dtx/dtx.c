@@ -43,6 +43,21 @@ struct dtx_placed {
 	struct place_shard members[PLACED_MEMBERS_MAX];
 };
 
+static bool
+matches_map(const struct dtx_placed *p, const struct oclass_shape *shape)
+{
+	struct place_shard fresh[PLACED_MEMBERS_MAX];
+
+	if (dtx_place(p->map, p->oid, shape, p->first / shape->group_size, fresh) != 0)
+		return true; /* no memory */
+	for (uint32_t m = 0; m < shape->group_size; m++)
+		if (fresh[m].target_id != p->members[m].target_id ||
+		    fresh[m].absent != p->members[m].absent ||
+		    fresh[m].behind != p->members[m].behind)
+			return false;
+	return true;
+}
+
 static int
 members_place(const struct cont_shard *cont, daos_obj_id_t oid, struct dtx_group *g)
 {
@@ -67,6 +82,7 @@ members_place(const struct cont_shard *cont, daos_obj_id_t oid, struct dtx_group
 		p->first = g->first;
 		p->place_flags = cont->place_flags;
 	}
+	INVARIANT(matches_map(p, &g->shape)); /* as on every node that has this map */
 	memcpy(g->members, p->members, size * sizeof(*g->members));
 	return 0;
 }
