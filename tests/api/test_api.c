@@ -91,6 +91,34 @@ test_size_of_array(void **state)
 	}
 }
 
+/* The blocking read cannot wait for the first one, which advances only while its queue is polled.
+ */
+static void
+test_tx_mixed_calls(void **state)
+{
+	daos_handle_t oh = scene_open_obj(DAOS_OT_MULTI_HASHED, OC_S1), th, eq;
+	daos_event_t ev, *done;
+	struct scene_io o, other;
+	int rc;
+
+	assert_int_equal(daos_tx_open(scene.coh, &th, 0, NULL), 0);
+	assert_int_equal(daos_eq_create(&eq), 0);
+	assert_int_equal(daos_event_init(&ev, eq, NULL), 0);
+	scene_one_single(&o, "d", "a", NULL, DAOS_REC_ANY);
+	scene_one_single(&other, "d", "b", NULL, DAOS_REC_ANY);
+	assert_int_equal(daos_obj_fetch(oh, th, 0, &o.dkey, 1, &o.iod, NULL, NULL, &ev), 0);
+	rc = daos_obj_fetch(oh, th, 0, &other.dkey, 1, &other.iod, NULL, NULL, NULL);
+	assert_true(rc == 0 || rc == -DER_BUSY);
+	assert_int_equal(daos_eq_poll(eq, 1, DAOS_EQ_WAIT, 1, &done), 1);
+	assert_int_equal(ev.ev_error, 0);
+	assert_no_single_size(oh, th);
+	assert_int_equal(daos_tx_commit(th, NULL), 0);
+	assert_int_equal(daos_tx_close(th, NULL), 0);
+	assert_int_equal(daos_event_fini(&ev), 0);
+	assert_int_equal(daos_eq_destroy(eq, 0), 0);
+	assert_int_equal(daos_obj_close(oh, NULL), 0);
+}
+
 /* Every acknowledged write is there after each engine in turn lost its power. */
 static void
 test_kill_each(void **state)
@@ -350,6 +378,7 @@ main(int argc, char **argv)
 	    cmocka_unit_test(idiom_query_finds_nothing), cmocka_unit_test(idiom_empty_extents),
 	};
 	const struct CMUnitTest results[] = {
+	    cmocka_unit_test(test_tx_mixed_calls),
 	    cmocka_unit_test(result_hole_at_end),
 	    cmocka_unit_test(result_no_buffers),
 	    cmocka_unit_test(result_small_chunks),

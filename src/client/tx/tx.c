@@ -48,7 +48,9 @@ tx_join(struct op *op, const struct cont *cont, daos_handle_t th, bool change)
 	tx = tx_hdl_get(op->ctx->client, th);
 	if (tx == NULL)
 		return -DER_NO_HDL;
-	rc = tx_allows(tx, cont, change);
+	rc = tx->kind == TX_RW ? tx_rw_enter(tx, th, op->ctx) : 0;
+	if (rc == 0)
+		rc = tx_allows(tx, cont, change);
 	if (rc != 0) {
 		tx_hdl_put(op->ctx->client, th);
 		return rc;

@@ -31,8 +31,12 @@ tx_epoch_need(struct op *op, struct obj *obj)
 	int rc = 0;
 
 	if (rw->tx.epoch == 0) {
+		/* Nobody runs another context while this thread waits here. */
+		if (rw->first.owner != NULL && rw->first_ctx != op->ctx)
+			return -DER_BUSY;
 		d_iov_set(&dkey, &zero, sizeof(zero));
 		co_mutex_lock(&rw->first);
+		rw->first_ctx = op->ctx;
 		if (rw->tx.epoch == 0) {
 			rc = obj_epoch_now(op, obj, &dkey);
 			if (rc == 0)
@@ -69,6 +73,7 @@ tx_fetch_base(struct op *op, struct obj *obj, struct obj_io *io)
 	 * there is one answer. */
 	if (rw->tx.epoch == 0 && io->flags == 0 && !obj_is_ec(obj) &&
 	    co_mutex_trylock(&rw->first)) {
+		rw->first_ctx = op->ctx;
 		op->epoch = OBJ_EPOCH_NOW;
 		rc = obj_fetch_plain(op, obj, io);
 		INVARIANT(rw->tx.epoch == 0); /* all reads have one epoch */

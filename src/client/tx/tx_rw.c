@@ -32,6 +32,24 @@ tx_rw_allows(const struct tx *tx, bool change)
 }
 
 int
+tx_rw_enter(struct tx *tx, daos_handle_t th, const struct ctx *ctx)
+{
+	struct tx_rw *rw = container_of(tx, struct tx_rw, tx);
+	bool busy;
+
+	pthread_mutex_lock(&rw->user_lock);
+	busy = rw->user_ctx != NULL && rw->user_ctx != ctx &&
+	       !pthread_equal(rw->user_thread, pthread_self()) &&
+	       handle_pins(client_handles(tx->client), th) > 1;
+	if (!busy) {
+		rw->user_ctx = ctx;
+		rw->user_thread = pthread_self();
+	}
+	pthread_mutex_unlock(&rw->user_lock);
+	return busy ? -DER_BUSY : 0;
+}
+
+int
 tx_result(struct tx_rw *rw, int rc)
 {
 	if (rc == -DER_TX_RESTART && (rw->state == TX_OPEN || rw->state == TX_COMMITTING))
@@ -76,6 +94,7 @@ tx_rw_open(struct cont *cont, uint64_t flags, daos_handle_t *th)
 	list_init(&rw->cursors);
 	htable_init(&rw->reads);
 	co_mutex_init(&rw->first);
+	pthread_mutex_init(&rw->user_lock, NULL);
 	rc = tx_publish(&rw->tx, rw_free, th);
 	if (rc != 0)
 		rw_free(&rw->tx);

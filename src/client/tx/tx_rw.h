@@ -61,6 +61,11 @@ struct tx_rw {
 	struct co_mutex first; /* held by the read that gets the epoch */
 	uint32_t restart_nr;
 	uint64_t restarted_ns; /* for the first time, by the system's clock */
+
+	const struct ctx *first_ctx; /* of the holder of first */
+	pthread_mutex_t user_lock;
+	const struct ctx *user_ctx; /* of the operation that has joined last, and its thread */
+	pthread_t user_thread;
 };
 
 /* The transaction that an operation is part of, or NULL. */
@@ -75,6 +80,8 @@ tx_rw_of(const struct op *op)
 /* daos_tx_open(), whose flags have been checked. */
 int tx_rw_open(struct cont *cont, uint64_t flags, daos_handle_t *th);
 int tx_rw_allows(const struct tx *tx, bool change);
+/* Return -DER_BUSY if another thread is using the transaction. The caller has pinned th. */
+int tx_rw_enter(struct tx *tx, daos_handle_t th, const struct ctx *ctx);
 /* What an operation returned: a conflict ends the transaction's life until a restart. */
 int tx_result(struct tx_rw *rw, int rc);
 /* Forget what was read and changed. */
