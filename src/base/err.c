@@ -78,6 +78,7 @@ err_from_errno(int err)
 	    {EHOSTUNREACH, -DER_UNREACH},
 	    {ENOSPC, -DER_NOSPACE},
 	    {EDQUOT, -DER_NOSPACE},
+	    {EFBIG, -DER_NOSPACE},
 	    {EALREADY, -DER_ALREADY},
 	    {ENOMEM, -DER_NOMEM},
 	    {ENOSYS, -DER_NOSYS},
@@ -100,6 +101,9 @@ err_from_errno(int err)
 		err = -err;
 	if (err == EMFILE)
 		file_limit_say();
+	if (err == EFBIG)
+		log_every(10000, LOG_LVL_ERR,
+			  "a file would exceed 'ulimit -f', or what its file system allows");
 	for (i = 0; i < sizeof(map) / sizeof(map[0]); i++) {
 		if (map[i].err == err)
 			return map[i].rc;

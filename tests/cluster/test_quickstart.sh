@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests first_run stop_start socket_means_ready
-full_tests two_systems no_right_to_mount failed_start compiler_warns
+full_tests two_systems no_right_to_mount two_starts unfit_places failed_start compiler_warns
 full_tests ordinary_user twenty_ranks
 
 setup() { # first_run starts the system itself
@@ -103,6 +103,22 @@ no_right_to_mount() { # it says why and goes on; with --mount it fails, and leav
 		daos-local status "${own[@]}"
 		daos-local stop "${own[@]}"
 	done
+}
+
+two_starts() { # of one system at once
+	local own=(--dir "$work/twice" --no-mount --port $((port + 1)) --ranks 1 --size 256MiB)
+	trap 'daos-local remove --dir "$work/twice"' EXIT
+	daos-local start "${own[@]}" &
+	daos-local start "${own[@]}"
+	wait $!
+	DAOS_AGENT_DRPC_DIR=$work/twice/run/agent daos container query tank home
+	flock -n "$work/twice/run" true # no daemon holds the lock
+}
+
+unfit_places() { # they are refused before the build
+	fails_with 'choose a shorter --dir' "$root/quickstart.sh" --no-mount --dir "/tmp/$(printf %077d 0)"
+	daos-local check --no-mount --dir "/tmp/$(printf %076d 0)"
+	fails_with 'ulimit -f' prlimit --fsize=100000000 "$root/quickstart.sh" --no-mount --dir "$work/limited"
 }
 
 failed_start() { # it ends what it began, and nothing else

@@ -113,7 +113,7 @@ running() { # running PIDFILE PROGRAM: is the process of the pid file that progr
 launched=() # the latest first
 launch() { # launch PIDFILE LOG PROGRAM ARGS...: a daemon; for a moment after the fork it is not that program yet
 	launched=("$3" "${launched[@]}")
-	setsid "${@:3}" >"$2" 2>&1 </dev/null &
+	setsid "${@:3}" >"$2" 2>&1 </dev/null 9<&- &
 	echo $! >"$1"
 	while [ -e "/proc/$!/exe" ] && ! running "$1" "$3"; do sleep 0.01; done
 }
@@ -191,6 +191,10 @@ check_start() { # what can be known before anything is started
 			die "$(printf %q "$path") has a control character or is not UTF-8; choose another directory"
 		fi
 	done
+	[ "$(printf %s "$dir" | wc -c)" -le 81 ] ||
+		die "$dir has more than 81 bytes, which is too long for the agent's socket; choose a shorter --dir"
+	[[ $(ulimit -f) = unlimited || -e $dir/etc/daos_server.yml || -n $size || $(ulimit -f) -ge $((4096 * 1024 / ${ranks:-4})) ]] ||
+		die "files may have only $(ulimit -f) KiB; raise the limit with 'ulimit -f unlimited', or give a small --size"
 	[ -n "$no_mount" ] || no_mount=$(mount_obstacle)
 	! $must_mount || [ -z "$no_mount" ] || die "$no_mount"
 	creatable "$dir" || die "cannot create $dir; choose another directory with --dir"
@@ -331,6 +335,8 @@ $(transport_config admin)
 YAML
 }
 mkdir -p "$dir"/{etc,log,run,storage,run/agent} || die "cannot create directories in $dir"
+exec 9<"$dir/run" # the daemons must not inherit it
+flock -n -E 75 9 2>/dev/null || [ $? != 75 ] || { say "waiting for another start of this system" && flock 9; }
 # as long as nothing is stored, ranks and port may still be chosen
 has_key() { grep -qsE '^[ -]*encryption_key_(file|command):' "$dir/etc/daos_server.yml"; }
 if [ ! -s "$dir/etc/daos_server.yml" ] || { [ -n "$port$ranks" ] && [ -z "$(ls -A "$dir/storage")" ]; }; then
@@ -455,7 +461,7 @@ mount_home() { # sets no_mount if the machine turns out to forbid it, as AppArmo
 	mounted "$mnt" && return
 	echo "$mnt" >"$dir/run/mountpoint"
 	has_mounted=true last_mnt=$mnt
-	LC_ALL=C start-dfuse.sh -m "$mnt" --pool "$pool" --cont "$cont" >"$step_log" 2>&1 && return
+	LC_ALL=C start-dfuse.sh -m "$mnt" --pool "$pool" --cont "$cont" >"$step_log" 2>&1 9<&- && return
 	rm "$dir/run/mountpoint"
 	no_mount=$(grep -m 1 -oE 'mount failed: (Operation not permitted|Permission denied)' "$step_log") || die "cannot mount $mnt" "$step_log"
 	no_mount="this machine forbids it ($no_mount): in a container, check its AppArmor or seccomp profile"
