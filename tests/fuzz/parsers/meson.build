@@ -17,6 +17,8 @@ foreach name, target : parser_targets
   test('fuzz_' + name, executable('fuzz_@0@_runs'.format(name), name + '.c', 'main.c', '../fuzz_runs.c', kwargs: common,
     c_args: '-DFUZZ_RUNS=@0@'.format(target[2]), link_args: wraps), suite: 'parsers')
   if get_option('fuzz')
-    fuzzers += executable('fuzz_' + name, name + '.c', 'main.c', kwargs: common, link_args: fuzz_args + wraps)
+    # libFuzzer and the objects of a program both define main(), and neither is called.
+    fuzzers += executable('fuzz_' + name, name + '.c', 'main.c', kwargs: common,
+      link_args: [fuzz_args, wraps, '-Wl,--allow-multiple-definition'])
   endif
 endforeach

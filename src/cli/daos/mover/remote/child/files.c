@@ -74,13 +74,16 @@ node_reply(struct request *q, struct handle *from, dfs_obj_t *obj, mode_t type)
 static int
 data_reply(struct request *q, dfs_t *dfs, dfs_obj_t *obj, uint64_t off, size_t len)
 {
-	d_iov_t iov = {.iov_buf = codec_wr_ref(&q->reply, len), .iov_buf_len = len, .iov_len = len};
+	d_iov_t iov = {.iov_buf_len = len, .iov_len = len};
 	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
 	daos_size_t got = 0;
 	int rc;
 
-	if (len == 0 || iov.iov_buf == NULL)
-		return len == 0 ? 0 : ENOMEM;
+	if (len == 0)
+		return 0;
+	iov.iov_buf = codec_wr_ref(&q->reply, len);
+	if (iov.iov_buf == NULL)
+		return ENOMEM;
 	rc = dfs_read(dfs, obj, &sgl, off, &got, NULL);
 	if (rc == 0)
 		q->reply.len -= len - got;
