@@ -364,6 +364,27 @@ test_rank_down(void **state)
 	long_keys_survive(lose_rank);
 }
 
+/* The rank is still down, so most of these fetches begin as degraded reads. */
+static void
+test_bad_extent_degraded(void **state)
+{
+	daos_recx_t recxs[] = {{0, MIB}, {1ull << 63, 31 * MIB}};
+	char *buf = calloc(32, MIB);
+	struct scene_io o;
+
+	assert_non_null(buf);
+	for (int i = 0; i < 12; i++) {
+		daos_handle_t oh = scene_open_obj(DAOS_OT_MULTI_HASHED, OC_EC_2P1G1);
+
+		scene_one_array(&o, "d", "a", 0, buf, 32 * MIB);
+		o.iod.iod_recxs = recxs;
+		o.iod.iod_nr = 2;
+		assert_int_equal(scene_get(oh, &o, 0), -DER_INVAL);
+		assert_int_equal(daos_obj_close(oh, NULL), 0);
+	}
+	free(buf);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -403,7 +424,7 @@ main(int argc, char **argv)
 	const struct CMUnitTest faults[] = {
 	    cmocka_unit_test(test_kill_each), cmocka_unit_test(test_lossy),
 	    cmocka_unit_test(test_seen),      cmocka_unit_test(test_kill_under_load),
-	    cmocka_unit_test(test_rank_down),
+	    cmocka_unit_test(test_rank_down), cmocka_unit_test(test_bad_extent_degraded),
 	};
 	int rc;
 

@@ -98,10 +98,11 @@ stripes_count(const struct obj *obj, const struct obj_io *io)
 	    iod->iod_type != DAOS_IOD_ARRAY || iod->iod_size == DAOS_REC_ANY ||
 	    !ec_iods_plain(io->iods, 1))
 		return 0;
-	for (uint32_t r = 0; r < iod->iod_nr; r++)
-		nr += ec_recx_ok(&iod->iod_recxs[r])
-			  ? ec_whole_stripes(&obj->ec, &iod->iod_recxs[r], &first)
-			  : 0;
+	for (uint32_t r = 0; r < iod->iod_nr; r++) {
+		if (!ec_recx_ok(&iod->iod_recxs[r]))
+			return 0; /* the fetch refuses it later */
+		nr += ec_whole_stripes(&obj->ec, &iod->iod_recxs[r], &first);
+	}
 	return nr;
 }
 
