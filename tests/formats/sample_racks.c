@@ -22,7 +22,8 @@ racks_check(struct dev_dir *dir, struct xs *xs)
 	check_rc(image_state(image, &st), 0);
 	pool = state_pool_by_label(st, "tank");
 	check(pool != NULL && pool->conts.nr == 2 && state_check(st, 0));
-	check(state_rack_tolerates(st, state_cont_by_label(pool, "narrow"), is_in_first_rack, NULL));
+	check(
+	    state_rack_tolerates(st, state_cont_by_label(pool, "narrow"), is_in_first_rack, NULL));
 	check(!state_rack_tolerates(st, state_cont_by_label(pool, "wide"), is_in_first_rack, NULL));
 	state_destroy(st);
 	arena_fini(&a);
