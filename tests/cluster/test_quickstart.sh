@@ -105,7 +105,7 @@ no_right_to_mount() { # it says why and goes on; with --mount it fails, and leav
 	done
 }
 
-two_starts() { # of one system at once
+two_starts() { # of one system at once; then with a foreign interface, and of a copy
 	local own=(--dir "$work/twice" --no-mount --port $((port + 1)) --ranks 1 --size 256MiB)
 	trap 'daos-local remove --dir "$work/twice"' EXIT
 	daos-local start "${own[@]}" &
@@ -113,11 +113,16 @@ two_starts() { # of one system at once
 	wait $!
 	DAOS_AGENT_DRPC_DIR=$work/twice/run/agent daos container query tank home
 	flock -n "$work/twice/run" true # no daemon holds the lock
+	D_INTERFACE=nosuch0 fails_with nosuch0 daos-local start "${own[@]}"
+	mkdir "$work/copied"
+	cp -a "$work/twice/etc" "$work/copied"
+	fails_with "was created in $work/twice" daos-local start --no-mount --dir "$work/copied"
 }
 
 unfit_places() { # they are refused before the build
 	fails_with 'choose a shorter --dir' "$root/quickstart.sh" --no-mount --dir "/tmp/$(printf %077d 0)"
 	daos-local check --no-mount --dir "/tmp/$(printf %076d 0)"
+	fails_with "not 'banana'" "$root/quickstart.sh" --no-mount --dir "$work/limited" --size banana
 	fails_with 'ulimit -f' prlimit --fsize=100000000 "$root/quickstart.sh" --no-mount --dir "$work/limited"
 }
 

@@ -179,10 +179,19 @@ mount_obstacle() { # prints why this process cannot mount, as far as that is kno
 		echo "fusermount3 cannot gain the right to mount, because this process has no_new_privs: run it as root, or without that setting"
 	fi
 }
-creatable() { # creatable DIR: is it, or the nearest directory above it that exists, writable?
+nearest() { # nearest DIR: prints it, or the nearest path above it that exists
 	local at=$1
 	while [ ! -e "$at" ] && [ "$at" != / ]; do at=$(dirname -- "$at"); done
-	[ -d "$at" ] && [ -w "$at" ]
+	echo "$at"
+}
+creatable() { [[ -d $(nearest "$1") && -w $(nearest "$1") ]]; }
+mib_free() { echo $(($(df -B1 --output=avail "$(nearest "$dir")" | tail -n 1) / 1048576)); }
+need_room() { [ $(($(mib_free) / 2 / $1)) -ge 192 ] || die "$dir has only $(mib_free) MiB free; $1 ranks need $(($1 * 400))"; }
+check_place() { # the configuration has absolute paths, so a copy would run on the files of the original
+	local was
+	was=$(sed -nE "s/^runtime_dir: *'?(\/.*)\/run\/agent'?\$/\1/p" "$dir/etc/daos_agent.yml" 2>/dev/null | sed "s/''/'/g")
+	[[ -z $was || $was -ef $dir ]] ||
+		die "the system in $dir was created in $was: move it back, or replace that path in $dir/etc/*.yml"
 }
 check_start() { # what can be known before anything is started
 	local path
@@ -193,11 +202,16 @@ check_start() { # what can be known before anything is started
 	done
 	[ "$(printf %s "$dir" | wc -c)" -le 81 ] ||
 		die "$dir has more than 81 bytes, which is too long for the agent's socket; choose a shorter --dir"
-	[[ $(ulimit -f) = unlimited || -e $dir/etc/daos_server.yml || -n $size || $(ulimit -f) -ge $((4096 * 1024 / ${ranks:-4})) ]] ||
-		die "files may have only $(ulimit -f) KiB; raise the limit with 'ulimit -f unlimited', or give a small --size"
+	[[ -z $size || $size = [0-9.]* ]] || die "--size takes a size such as 8GiB, not '$size'"
+	check_place
 	[ -n "$no_mount" ] || no_mount=$(mount_obstacle)
 	! $must_mount || [ -z "$no_mount" ] || die "$no_mount"
 	creatable "$dir" || die "cannot create $dir; choose another directory with --dir"
+	if [[ -z $size && ! -e $dir/etc/daos_server.yml ]]; then
+		need_room "${ranks:-4}"
+		[[ $(ulimit -f) = unlimited || $(ulimit -f) -ge $((4096 * 1024 / ${ranks:-4})) ]] ||
+			die "files may have only $(ulimit -f) KiB; raise the limit with 'ulimit -f unlimited', or give a small --size"
+	fi
 	# "remove" deletes what is there
 	[ -e "$dir/etc/daos_server.yml" ] || [ ! -e "$dir" ] || [ -z "$(find "$dir" ! -type d -print -quit)" ] ||
 		die "$dir has files, but no system: choose a directory that is empty or does not exist"
@@ -429,14 +443,15 @@ done
 say "$n ranks have joined"
 
 step_log=$log/daos-local.log
+is_missing() { grep -q '^ERROR.*DER_NONEXIST' "$step_log"; } # a line of the log may say that of an interface
 if ! daos pool query "$pool" >"$step_log" 2>&1; then
-	grep -q DER_NONEXIST "$step_log" || die "cannot look for pool $pool" "$step_log"
-	free_mib=$(($(df -B1 --output=avail "$dir" | tail -n 1) / 1048576))
+	is_missing || die "cannot look for pool $pool" "$step_log"
+	free_mib=$(mib_free)
 	if [ -n "$size" ]; then
 		sizes=(--size="$size" "--tier-ratio=12.5,87.5")
 	else
 		# per rank, in MiB: at most half of what is free now, and no more than a trial needs
-		[ $((free_mib / 2 / n)) -ge 192 ] || die "$dir has only $free_mib MiB free; $n ranks need $((n * 400))"
+		need_room "$n"
 		nvme=$(((free_mib / 2 < 4096 ? free_mib / 2 : 4096) / n - 40)) # the logs take the rest
 		scm=$((nvme / 8 > 64 ? nvme / 8 : 64))
 		nvme=$((nvme - scm))
@@ -449,7 +464,7 @@ elif [ -n "$size" ]; then
 	say "pool $pool is there already; --size has no effect"
 fi
 if ! daos container query "$pool" "$cont" >"$step_log" 2>&1; then
-	grep -q DER_NONEXIST "$step_log" || die "cannot look for container $cont" "$step_log"
+	is_missing || die "cannot look for container $cont" "$step_log"
 	daos container create --type=POSIX "$pool" "$cont" >"$step_log" 2>&1 ||
 		die "cannot create container $cont" "$step_log"
 	say "created container $cont"
@@ -528,7 +543,7 @@ The system is up. What you can do next:
   export PATH=$(q "$prefix")/bin:\$PATH
   export DAOS_AGENT_DRPC_DIR=$(q "$DAOS_AGENT_DRPC_DIR")
   $store
-  module use $(q "$prefix")/share/modulefiles; module load daos   after that: headers, libraries and pydaos
+  module use $(q "$prefix")/share/modulefiles; module load daos   with Environment Modules: headers, libraries and pydaos
   dmg -o $(q "$dir")/etc/daos_control.yml pool update-acl $pool -e A::USER@:rc   let USER create containers
   daos container create --type=POSIX $pool mine   another container
   daos container list $pool
