@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "cli/daos/mover/s3/s3.h"
+#include "client/lib/for_dfs.h"
 
 const char *
 temp_name(const char *name, char temp[TEMP_NAME_SIZE])
@@ -396,10 +397,13 @@ replace(struct file_pair *pair, const char *target)
 		rc = item_verify(pair);
 	if (rc == 0)
 		rc = put(pair, target);
-	if ((rc == ENOSPC || rc == EDQUOT) && item->copy->makes_room &&
-	    dir->fs->ops->unlink(dir, item->dst_name) == 0)
-		rc = put(pair, target);
-	return rc;
+	if ((rc != ENOSPC && rc != EDQUOT) || !item->copy->makes_room)
+		return rc;
+	if (dir->fs->ops->unlink(dir, item->dst_name) != 0 && dir->fs->s3 != NULL)
+		return rc;
+	/* libdfs frees this file and those before it in the background. */
+	(void)dc_later_wait(0);
+	return put(pair, target);
 }
 
 static bool
