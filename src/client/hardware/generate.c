@@ -58,9 +58,10 @@ devices_describe(struct plan *p, const struct http_answer *scan, bool nvme)
 		else
 			json_array_append_new(
 			    unused,
-			    json_pack("{s:s,s:I,s:I}", "name", name, "NumaNode",
+			    json_pack("{s:s,s:I,s:I,s:I}", "name", name, "NumaNode",
 				      (json_int_t)json_u64(d, nvme ? "socket_id" : "numa_node"),
-				      "size", (json_int_t)json_u64(first, "size")));
+				      "size", (json_int_t)json_u64(first, "size"), "write_bytes",
+				      (json_int_t)json_u64(first, "preferred_write_size")));
 	}
 	return unused;
 }
@@ -81,7 +82,9 @@ server_describe(struct plan *p, const struct http_answer *network,
 	    (cli_value(p->cli, "control-metadata-path") == NULL || json_array_size(drives) == 0);
 	json_array_append_new(
 	    servers,
-	    json_pack("{s:o,s:O?,s:o,s:o}", "host", cli_json_text(network->host), "fabric",
+	    json_pack("{s:b,s:o,s:O?,s:o,s:o}", "roles",
+		      cli_value(p->cli, "control-metadata-path") != NULL, "host",
+		      cli_json_text(network->host), "fabric",
 		      json_object_get(network->response, "HostFabric"), "drives", drives, "pmem",
 		      needs_pmem ? devices_describe(p, storage, false) : json_array()));
 	return 0;
@@ -90,9 +93,22 @@ server_describe(struct plan *p, const struct http_answer *network,
 /* --- writing --- */
 
 static void
+drives_write(FILE *out, const json_t *drives, const char *roles)
+{
+	if (json_array_size(drives) == 0)
+		return;
+	fprintf(out, "  - class: nvme\n    bdev_list:\n");
+	for (size_t i = 0; i < json_array_size(drives); i++)
+		fprintf(out, "    - \"%s\"\n", json_string_value(json_array_get(drives, i)));
+	if (roles != NULL)
+		fprintf(out, "    bdev_roles: [%s]\n", roles);
+}
+
+static void
 storage_write(FILE *out, const struct plan *p, uint32_t idx, const json_t *engine)
 {
-	const json_t *nvme = json_object_get(engine, "drives");
+	const json_t *nvme = json_object_get(engine, "drives"),
+		     *logs = json_object_get(engine, "logs");
 	bool on_ssds =
 	    cli_value(p->cli, "control-metadata-path") != NULL && json_array_size(nvme) > 0;
 
@@ -104,12 +120,11 @@ storage_write(FILE *out, const struct plan *p, uint32_t idx, const json_t *engin
 			idx, json_str(engine, "pmem"));
 	else
 		fprintf(out, "  - class: file\n    scm_mount: /var/lib/daos/engine%u\n", idx);
-	if (json_array_size(nvme) > 0)
-		fprintf(out, "  - class: nvme\n    bdev_list:\n");
-	for (size_t i = 0; i < json_array_size(nvme); i++)
-		fprintf(out, "    - \"%s\"\n", json_string_value(json_array_get(nvme, i)));
-	if (on_ssds)
-		fprintf(out, "    bdev_roles: [wal, meta, data]\n");
+	drives_write(out, logs, "wal");
+	drives_write(out, nvme,
+		     !on_ssds                    ? NULL
+		     : json_array_size(logs) > 0 ? "meta, data"
+						 : "wal, meta, data");
 }
 
 static void

@@ -11,6 +11,7 @@ enum {
 	CORES_PER_ENGINE_MIN = 2,
 	SAME_SIZE_PCT = 95, /* drives of one nominal size differ by less */
 	WELL_USED_PCT = 90,
+	LOG_WRITE_BYTES = 4096,
 };
 
 /* --- sockets --- */
@@ -76,12 +77,45 @@ engines_on(const struct plan_server *s, uint32_t socket)
 
 /* --- drives --- */
 
+/* Moves the drives that are there for the logs out of a list: small ones beside large ones that
+ * prefer large writes. It leaves them if they are too few for an engine on each socket. */
+static json_t *
+logs_take(const struct plan_server *s, json_t *drives)
+{
+	json_auto_t *others = json_array();
+	json_t *logs = json_array(), *drive;
+	uint64_t least = UINT64_MAX;
+	size_t i, socket_nr = 0;
+
+	json_array_foreach(drives, i, drive)
+	{
+		if (json_u64(drive, "write_bytes") > LOG_WRITE_BYTES)
+			least = MIN(least, json_u64(drive, "size"));
+	}
+	json_array_foreach(drives, i, drive)
+	{
+		bool fits = least < UINT64_MAX && json_u64(drive, "size") < least / 2 &&
+			    json_u64(drive, "write_bytes") <= LOG_WRITE_BYTES;
+
+		json_array_append(fits ? logs : others, drive);
+	}
+	for (i = 0; i < json_array_size(s->sockets); i++)
+		socket_nr += devices_on(s, others, i) > 0;
+	if (!plan_flag(s->in, "roles") || json_array_size(logs) < socket_nr) {
+		json_array_clear(logs);
+	} else {
+		json_array_clear(drives);
+		json_array_extend(drives, others);
+	}
+	return logs;
+}
+
 /* Returns the drives that together give a pool the most space. All its targets have one size, so a
  * small drive can cost more than it adds. */
 static json_t *
-drives_select(struct plan_server *s)
+drives_select(struct plan_server *s, const json_t *all)
 {
-	json_t *all = json_object_get(s->in, "drives"), *taken = json_array(), *drive;
+	json_t *taken = json_array(), *drive;
 	uint64_t least = 0, most_bytes = 0;
 	char size[BYTES_STR_LEN];
 	size_t i;
@@ -112,20 +146,14 @@ drives_select(struct plan_server *s)
 	return taken;
 }
 
-static json_t *
-share_of(const struct plan_engine *e, bool pmem)
-{
-	return pmem ? e->pmem : e->drives;
-}
-
 /* Returns the engine with the fewest devices, or the most. socket UINT32_MAX: of any socket. */
 static json_t *
-share_find(const struct plan_server *s, bool pmem, uint32_t socket, bool most)
+share_find(const struct plan_server *s, enum plan_device kind, uint32_t socket, bool most)
 {
 	json_t *found = NULL;
 
 	for (uint32_t i = 0; i < s->engine_nr; i++) {
-		json_t *share = share_of(&s->engines[i], pmem);
+		json_t *share = s->engines[i].devices[kind];
 		size_t nr = json_array_size(share);
 
 		if ((socket == UINT32_MAX || s->engines[i].socket == socket) &&
@@ -139,7 +167,7 @@ share_find(const struct plan_server *s, bool pmem, uint32_t socket, bool most)
 /* A device goes to an engine of its socket. The engines get equal numbers instead if that is asked
  * for, or if one would have none. */
 static void
-devices_deal(struct plan_server *s, const json_t *devices, bool pmem, bool equal)
+devices_deal(struct plan_server *s, const json_t *devices, enum plan_device kind, bool equal)
 {
 	json_t *device, *few, *many;
 	size_t i;
@@ -147,16 +175,16 @@ devices_deal(struct plan_server *s, const json_t *devices, bool pmem, bool equal
 	for (int far = 0; far < 2; far++) {
 		json_array_foreach(devices, i, device)
 		{
-			json_t *near = share_find(s, pmem, socket_of(s, device), false);
+			json_t *near = share_find(s, kind, socket_of(s, device), false);
 
 			if (far == (near == NULL))
-				json_array_append(near ?: share_find(s, pmem, UINT32_MAX, false),
+				json_array_append(near ?: share_find(s, kind, UINT32_MAX, false),
 						  device);
 		}
 	}
-	equal |= json_array_size(share_find(s, pmem, UINT32_MAX, false)) == 0;
-	while (equal && json_array_size(many = share_find(s, pmem, UINT32_MAX, true)) >
-			    json_array_size(few = share_find(s, pmem, UINT32_MAX, false)) + 1) {
+	equal |= json_array_size(share_find(s, kind, UINT32_MAX, false)) == 0;
+	while (equal && json_array_size(many = share_find(s, kind, UINT32_MAX, true)) >
+			    json_array_size(few = share_find(s, kind, UINT32_MAX, false)) + 1) {
 		json_array_append(few, json_array_get(many, json_array_size(many) - 1));
 		json_array_remove(many, json_array_size(many) - 1);
 	}
@@ -224,15 +252,16 @@ engines_place(struct plan_server *s, uint32_t nr, const json_t *drives)
 			if (engines_on(s, i) + devices_on(s, s->ports, i) == 0 &&
 			    devices_on(s, drives, i) > 0)
 				socket = i;
-		s->engines[s->engine_nr] =
-		    (struct plan_engine){s, port, socket, json_array(), json_array()};
+		s->engines[s->engine_nr] = (struct plan_engine){
+		    s, port, socket, {json_array(), json_array(), json_array()}};
 	}
 }
 
 static bool
 engines_choose(struct plan *p, struct plan_server *s, bool equal)
 {
-	json_auto_t *drives = drives_select(s);
+	json_auto_t *all = json_copy(json_object_get(s->in, "drives")), *logs = logs_take(s, all);
+	json_auto_t *drives = drives_select(s, all);
 	const json_t *pmem = json_object_get(s->in, "pmem");
 	uint32_t nr = json_array_size(json_object_get(s->in, "interfaces"));
 
@@ -246,8 +275,9 @@ engines_choose(struct plan *p, struct plan_server *s, bool equal)
 		return false;
 	}
 	engines_place(s, nr, drives);
-	devices_deal(s, drives, false, equal);
-	devices_deal(s, pmem, true, true);
+	devices_deal(s, drives, PLAN_DRIVE, equal);
+	devices_deal(s, logs, PLAN_LOG, false);
+	devices_deal(s, pmem, PLAN_PMEM, true);
 	return true;
 }
 
@@ -256,17 +286,17 @@ engines_choose(struct plan *p, struct plan_server *s, bool equal)
 static uint32_t
 drive_nr_of(const struct plan_engine *e)
 {
-	return MAX(json_array_size(e->drives), 1);
+	return MAX(json_array_size(e->devices[PLAN_DRIVE]), 1);
 }
 
 /* Returns the size of its smallest drive, and 0 if it has none. */
 static uint64_t
 drive_bytes_of(const struct plan_engine *e)
 {
-	uint64_t least = json_u64(json_array_get(e->drives, 0), "size");
+	uint64_t least = json_u64(json_array_get(e->devices[PLAN_DRIVE], 0), "size");
 
-	for (size_t i = 1; i < json_array_size(e->drives); i++)
-		least = MIN(least, json_u64(json_array_get(e->drives, i), "size"));
+	for (size_t i = 1; i < json_array_size(e->devices[PLAN_DRIVE]); i++)
+		least = MIN(least, json_u64(json_array_get(e->devices[PLAN_DRIVE], i), "size"));
 	return least;
 }
 
@@ -308,6 +338,7 @@ targets_choose(struct plan *p, bool equal)
 
 		if (drive_bytes_of(e) > 0 && target_bytes > 0)
 			nr = MIN(nr, drive_bytes_of(e) / SAME_SIZE_PCT * 100 / target_bytes);
+		nr = MAX(nr, howmany(json_array_size(e->devices[PLAN_LOG]), drive_nr_of(e)));
 		e->target_nr = MAX(nr, 1) * drive_nr_of(e);
 		fewest = MIN(fewest, e->target_nr);
 		most_drives = MAX(most_drives, drive_nr_of(e));
@@ -348,7 +379,7 @@ drives_explain(struct plan_server *s, const struct plan_engine *e, uint64_t targ
 	json_t *device;
 	size_t i;
 
-	json_array_foreach(e->drives, i, device)
+	json_array_foreach(e->devices[PLAN_DRIVE], i, device)
 	{
 		const char *name = json_str(device, "name");
 		uint64_t size = json_u64(device, "size");
@@ -363,10 +394,11 @@ drives_explain(struct plan_server *s, const struct plan_engine *e, uint64_t targ
 			    json_sprintf("a pool on all engines can fill only %u %% of drive %s",
 					 (unsigned)(used * 100 / size), name));
 	}
-	for (i = 1; i < json_array_size(e->pmem); i++)
-		json_array_append_new(s->notes,
-				      json_sprintf("%s is left out: an engine takes one namespace",
-						   json_str(json_array_get(e->pmem, i), "name")));
+	for (i = 1; i < json_array_size(e->devices[PLAN_PMEM]); i++)
+		json_array_append_new(
+		    s->notes,
+		    json_sprintf("%s is left out: an engine takes one namespace",
+				 json_str(json_array_get(e->devices[PLAN_PMEM], i), "name")));
 }
 
 static void
@@ -392,18 +424,27 @@ omissions_explain(struct plan *p)
 /* --- the plan --- */
 
 static json_t *
+names_of(const json_t *devices)
+{
+	json_t *names = json_array();
+
+	for (size_t i = 0; i < json_array_size(devices); i++)
+		json_array_append(names, json_object_get(json_array_get(devices, i), "name"));
+	return names;
+}
+
+static json_t *
 engine_json(const struct plan_server *s, const struct plan_engine *e)
 {
-	json_t *drives = json_array(), *node = json_object_get(e->port, "NumaNode");
+	const json_t *node = json_object_get(e->port, "NumaNode");
 
 	if (socket_of(s, e->port) != e->socket)
 		node = json_array_get(nodes_of(s, e->socket), 0);
-	for (size_t i = 0; i < json_array_size(e->drives); i++)
-		json_array_append(drives, json_object_get(json_array_get(e->drives, i), "name"));
-	return json_pack("{s:i,s:I,s:s,s:o,s:O?}", "targets", (int)e->target_nr, "node",
+	return json_pack("{s:i,s:I,s:s,s:o,s:o,s:O?}", "targets", (int)e->target_nr, "node",
 			 json_integer_value(node), "interface", json_str(e->port, "Device"),
-			 "drives", drives, "pmem",
-			 json_object_get(json_array_get(e->pmem, 0), "name"));
+			 "drives", names_of(e->devices[PLAN_DRIVE]), "logs",
+			 names_of(e->devices[PLAN_LOG]), "pmem",
+			 json_object_get(json_array_get(e->devices[PLAN_PMEM], 0), "name"));
 }
 
 static json_t *
@@ -460,8 +501,8 @@ hardware_plan(const json_t *site)
 		return json_pack("{s:s}", "error", nr > 0 ? "out of memory" : "there is no server");
 	result = plan_make(&p) ? plan_json(&p) : json_pack("{s:o}", "error", p.error);
 	for (struct plan_engine *e = next_engine(&p, NULL); e != NULL; e = next_engine(&p, e)) {
-		json_decref(e->drives);
-		json_decref(e->pmem);
+		for (int kind = 0; kind < PLAN_DEVICE_NR; kind++)
+			json_decref(e->devices[kind]);
 	}
 	for (size_t i = 0; i < nr; i++) {
 		json_decref(servers[i].sockets);

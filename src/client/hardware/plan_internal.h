@@ -7,11 +7,13 @@
 #include "client/cmdline/json_fields.h"
 #include "client/hardware/plan.h"
 
+enum plan_device { PLAN_DRIVE, PLAN_LOG, PLAN_PMEM, PLAN_DEVICE_NR };
+
 struct plan_engine {
 	struct plan_server *server;
 	const json_t *port;
 	uint32_t socket; /* index into the server's sockets */
-	json_t *drives, *pmem;
+	json_t *devices[PLAN_DEVICE_NR];
 	uint32_t target_nr;
 };
 
