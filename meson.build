@@ -38,7 +38,7 @@ libraries = {
     ['libmicrohttpd', '0.9.72', 'libmicrohttpd-dev', 'libmicrohttpd-devel'],
     ['libprotobuf-c', '1.3', 'libprotobuf-c-dev', 'protobuf-c-devel'],
     ['libxxhash', '0.8', 'libxxhash-dev', 'xxhash-devel'],
-    ['uuid', get_option('server') ? '2.36' : '2.32', 'uuid-dev', 'libuuid-devel'],
+    ['uuid', '2.32', 'uuid-dev', 'libuuid-devel'],
     ['yaml-0.1', '0.1.7', 'libyaml-dev', 'libyaml-devel'],
   ],
   'server': [

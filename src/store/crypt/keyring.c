@@ -116,12 +116,12 @@ keyring_has(struct keyring *ring, const uuid_t pool)
 static const char *
 pool_of_name(const char *name, uuid_t ret_pool)
 {
+	char text[UUID_LEN + 1];
+
 	if (strncmp(name, LOST_PREFIX, strlen(LOST_PREFIX)) == 0)
 		name += strlen(LOST_PREFIX);
-	return strcspn(name, ".") == UUID_LEN &&
-		       uuid_parse_range(name, name + UUID_LEN, ret_pool) == 0
-		   ? name
-		   : NULL;
+	snprintf(text, sizeof(text), "%s", name);
+	return strcspn(name, ".") == UUID_LEN && uuid_parse(text, ret_pool) == 0 ? name : NULL;
 }
 
 static int
