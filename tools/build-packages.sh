@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
 # Build the packages of this tree into build/packages. It needs root only to install what the build needs.
 #
-#   tools/build-packages.sh [--deb | --rpm] [--client]
+#   tools/build-packages.sh [--deb | --rpm | --archive] [--client]
 #
 #   --deb, --rpm   the format (default: --deb where dpkg is installed)
+#   --archive      one archive for any Linux with glibc 2.34; build it on Debian 12
 #   --client       omit daos-server, and do without its libraries
 set -euo pipefail
 die() { echo "ERROR: build-packages.sh: $1" >&2; exit 1; }
@@ -12,9 +13,9 @@ has() { command -v "$1" >/dev/null; }
 format="" client=""
 for word; do
 	case $word in
-	--deb | --rpm) [ -z "$format" ] || die "give only one of --deb and --rpm"; format=${word#--} ;;
+	--deb | --rpm | --archive) [ -z "$format" ] || die "give only one of --deb, --rpm and --archive"; format=${word#--} ;;
 	--client) client=yes ;;
-	-h | --help) exec sed -n '2,7s/^# \{0,1\}//p' "$0" ;;
+	-h | --help) exec sed -n '2,8s/^# \{0,1\}//p' "$0" ;;
 	*) die "unknown option '$word' (--help shows them)" ;;
 	esac
 done
@@ -47,9 +48,21 @@ build_rpm() {
 	mv "$work"/RPMS/*/*.rpm "$out"
 }
 
+build_archive() {
+	meson setup "$work" --prefix=/opt/daos -Dtests=false -Dwerror=false
+	meson install -C "$work" --quiet --destdir "$work/root"
+	tools/archive/make.py "$work/root/opt/daos" "$out" >/dev/null
+}
+
+suffix=$format
+if [ "$format" = archive ]; then
+	suffix=tar.gz
+	[ -z "$client" ] || die "the archive always has the server; leave out --client"
+	has dpkg || die "build the archive on Debian 12, whose libraries it carries"
+fi
 ! has dpkg || tools/install-packages.sh --packaging ${client:+--client}
-rm -rf "$work" "$out"/*."$format"
+rm -rf "$work" "$out"/*."$suffix"
 mkdir -p "$work"
 "build_$format"
 echo "The packages:"
-ls build/packages/*."$format"
+ls build/packages/*."$suffix"

@@ -5,6 +5,7 @@
 #
 #   packages        build the Debian packages; use them in a bare Debian 12, then remove them
 #   rpm             the same with the RPM packages, which rpm installs there without their dependencies
+#   archive         build the relocatable archive; use it with glibc 2.34, and in Debian 13
 #   upgrade         replace the Debian packages of the last release while its services and a mount run
 #   prefix          in a bare Debian 12, clone a file:// URL and install it to a prefix, as an ordinary user
 #   debian13        run ./check.sh in Debian 13
@@ -80,6 +81,11 @@ check_rpm() {
 	inside offline user find_data
 }
 
+check_archive() {
+	"$top/tools/build-packages.sh" --archive
+	"$here/archive.sh" "$top"/build/packages/*.tar.gz
+}
+
 check_upgrade() {
 	local old=$top/build/packages-$last_release
 	if ! compgen -G "$old/build/packages/*.deb" >/dev/null; then
@@ -127,8 +133,8 @@ check_container() {
 [ $# -gt 0 ] || set -- --help
 for check in "$@"; do
 	case $check in
-	packages | rpm | upgrade | prefix | debian13 | container) [ "$EUID" = 0 ] || die "run it as root: it mounts, and enters other systems" ;;
-	-h | --help) exec sed -n '2,13s/^# \{0,1\}//p' "$0" ;;
+	packages | rpm | archive | upgrade | prefix | debian13 | container) [ "$EUID" = 0 ] || die "run it as root: it mounts, and enters other systems" ;;
+	-h | --help) exec sed -n '2,14s/^# \{0,1\}//p' "$0" ;;
 	*) die "no check is called '$check' (--help shows them)" ;;
 	esac
 done

@@ -12,6 +12,7 @@ foreach daemon : server + ['daos_agent']
   install_data(daemon + '.logrotate', rename: daemon, install_dir: 'share/daos/logrotate', install_mode: 'rw-r--r--')
 endforeach
 
+install_data('set-up-host.sh', install_dir: 'share/daos', install_mode: 'rwxr-xr-x')
 install_data('60-daos.conf', install_dir: 'share/daos/sysctl', install_mode: 'rw-r--r--')
 
 foreach command : ['daos', 'daos-deploy', 'dmg', 'daos_agent', 'daos_s3', 'dfuse', 'self_test'] + (have['server'] ? ['daos_server', 'daos-local'] : [])
