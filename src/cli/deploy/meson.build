@@ -2,6 +2,10 @@ install_data('daos-deploy', install_dir: get_option('bindir'), install_mode: 'rw
 install_subdir('collection', strip_directory: true, install_dir: 'share/ansible/collections/ansible_collections/daos/deploy',
   install_mode: 'rw-r--r--')
 
-foreach name : ['command', 'plan']
-  test('deploy_' + name, find_program('test_' + name + '.py'), suite: ['cli', 'deploy'])
+helper = executable('daos-deploy-helper', 'helper.c', c_args: cold_args, include_directories: inc, dependencies: hardware_dep,
+  install: true, install_dir: get_option('libdir') / 'daos')
+
+foreach name : ['command', 'plan', 'planner']
+  test('deploy_' + name, find_program('test_' + name + '.py'), env: {'DAOS_DEPLOY_HELPER': helper.full_path()}, depends: helper,
+    suite: ['cli', 'deploy'])
 endforeach

@@ -76,7 +76,10 @@ class Command(InDirectory):
         Path("ansible-playbook").chmod(0o755)
         self.enterContext(mock.patch.dict(os.environ, PATH=f"{Path.cwd()}:/usr/bin:/bin", ANSIBLE_HOST_KEY_CHECKING="0"))
         plan = {"steps": ["a: format"], "notes": [], "faults": [], "hosts": {"a": {}}, "system": {"dmg_host": "a", "format": {}},
-                "choices": choices.complete({"servers": ["a"], "server_options": {"fabric_auth_key": "secret"}}, Path())}
+                "choices": choices.complete({"servers": ["a"], "server_options": {"fabric_auth_key": "secret"}}, Path()),
+                "new": ["a"], "dropped": []}
+        self.plan = plan
+        plan["choices_after"] = plan["choices"]
         self.answer("check", {"event": "ok", "plan": plan})
         self.answer("apply", {"event": "task", "name": "Format", "tags": ["daos_format"]}, {"event": "ok", "plan": None})
 
@@ -102,7 +105,9 @@ class Command(InDirectory):
         self.assertEqual(choices.load(FILE)["formatted"], ["a"])
 
     def test_wrong_options(self):
-        for words in ["", "--servers=", "--file=none", *("--servers=a " + one for one in ("--clients=", "--force", "--packages=x", "--x"))]:
+        for words in ["", "--servers=", "--file=none", *("--servers=a " + one for one in (
+                "--clients=", "--force", "--packages=x", "--x", "--limit=b", "--remove=b", "--destroy=other", "--destroy=", "--export=x",
+                "--remove=a --save", "--renew-certificates --limit=a", "--users=root", "--status-page=all"))]:
             self.assertEqual(self.deploy(*words.split()), (2, [], False))
             self.assertRegex(self.err, r"\AERROR: daos-deploy: .*\n\Z")
 
@@ -110,6 +115,20 @@ class Command(InDirectory):
         self.answer("check", *({"event": "unreachable", "host": host, "text": "Host key verification failed."} for host in ("a2", "a1")))
         self.assertEqual(self.deploy("--servers=a[1-3]", "--yes"), (1, ["check"], False))
         self.assertIn("a[1-2]: its host key is not known", self.err)
+        self.assertIn("add --skip-absent", self.err)
+
+    def test_absent_hosts_are_listed(self):
+        Path("ansible-playbook").write_text(STAND_IN.replace('cat "', 'grep -q "c2: " inventory && exec cat dead; cat "'))
+        self.answer("dead", {"event": "unreachable", "host": "c2", "text": "ssh: connect: No route to host"})
+        self.assertEqual(self.deploy("--servers=a", "--clients=c[1-2]", "--skip-absent", "-n", "-j")[:2], (0, ["check", "check"]))
+        self.assertIn("ABSENT: c2: ssh does not reach it (No route to host)", self.err)
+        self.assertEqual(list(json.loads(self.out)["response"]["absent"]), ["c2"])
+        self.assertEqual(self.deploy("--servers=a", "--clients=c[1-2]", "--limit=c1", "-n")[:2], (0, ["check"]))
+
+    def test_a_lost_file_drops_no_key(self):
+        self.answer("check", {"event": "ok", "plan": {**self.plan, "dropped": ["transport_config.encrypt_fabric"]}})
+        self.assertEqual(self.deploy("--servers=a", "--yes"), (1, ["check"], False))
+        self.assertRegex(self.err, "encrypt_fabric.*--restore")
 
     def test_what_ansible_gets(self):
         self.deploy("--servers=a", "--certificates=/{{ x }}", "-n")
@@ -120,7 +139,7 @@ class Command(InDirectory):
     def test_options_add_hosts(self):
         FILE.write_text("servers: a[1-2]\npool: p\n")
         chosen = command.gather(command.make_parser().parse_args(["--servers=a0,a2", "--pool=q"]))
-        self.assertEqual([chosen[key] for key in ("servers", "admins", "pool")], [["a1", "a2", "a0"], ["a1"], "q"])
+        self.assertEqual([chosen[key] for key in ("servers", "admins", "pool")], [["a1", "a2", "a0"], [], "q"])
 
     def test_an_option_does_not_replace_the_drives_of_one_server(self):
         FILE.write_text("servers: a,b\ndrives: /dev/sdc\nhardware: {b: {drives: /dev/sdb}}\n")

@@ -7,9 +7,10 @@ from types import SimpleNamespace
 from unittest import mock
 
 from collection.plugins.module_utils import drives, packaging
-from collection.plugins.module_utils.common import MARK, SERVER_YML, Refusal, confirm_file
-from collection.plugins.plugin_utils import choices, files
+from collection.plugins.module_utils.common import CERTS, MARK, SERVER_YML, Refusal, confirm_file
+from collection.plugins.plugin_utils import certificates, choices, files, restore
 from collection.plugins.plugin_utils.plan import make_plan
+from collection.plugins.plugin_utils.site import Options
 
 ADDRESSES = {**{f"s{i}": f"10.0.0.{i}" for i in range(1, 7)}, "c1": "10.0.1.1"}
 STOPPED = {"kind": "rank_stopped", "severity": "warning", "text": "Rank 1 is stopped.", "command": "dmg system start"}
@@ -17,20 +18,24 @@ STOPPED = {"kind": "rank_stopped", "severity": "warning", "text": "Rank 1 is sto
 
 def drive(i, **more):
     return {"name": f"0000:0{i}:00.0", "path": f"/dev/nvme{i}n1", "device": f"/dev/nvme{i}n1", "size": 10**12, "holds": "", "in_use": False,
-            "node": 0, "partitions": [], "set": "", "wwid": "", "partition": "", "unknown_data": False, **more}
+            "node": 0, "write_bytes": 0, "partitions": [], "set": "", "wwid": "", "partition": "", "unknown_data": False, **more}
 
 
 def bare(host):
     return {"version": "6", "installed": None, "packages": ["p.deb"], "hostname": host, "clock": [-1, 1], "files": {}, "hand_written": [],
-            "addresses": {"127.0.0.1": "lo", ADDRESSES[host]: "eth0"},
+            "addresses": {"127.0.0.1": "lo", ADDRESSES[host]: "eth0", ADDRESSES[host].replace("10.0", "10.1"): "eth1"},
             "sees": {name: {"address": address, "error": ""} for name, address in ADDRESSES.items()},
             "units": {unit: dict.fromkeys(("active", "enabled", "restart", "reload"), False)
                       for unit in ("daos_server", "daos_agent", "scratch.mount")},
-            "config": "", "ports": [22], "formatted": False, "sample_formatted": False, "memory": 64 << 30, "free": 9 << 30,
-            "file_system": "xfs", "limits": {"fs.nr_open": 1 << 20, "vm.max_map_count": 65530}, "drives": [drive(1), drive(2)],
-            "fabric": {"Interfaces": [{"Provider": "ofi+tcp", "Device": f"eth{i}", "NumaNode": i} for i in (0, 1)],
+            "texts": {}, "ca": "", "unreached": {}, "firewall": {}, "providers": ["ofi+tcp"], "unknown_groups": [],
+            "ports": [22], "formatted": False, "restored": False, "sample_formatted": False, "memory": 64 << 30,
+            "free": 9 << 30, "file_system": "xfs",
+            "limits": {"fs.nr_open": 1 << 20, "vm.max_map_count": 65530}, "drives": [drive(1), drive(2)],
+            "fabric": {"Interfaces": [{"Provider": "ofi+tcp", "Device": f"eth{i}", "NumaNode": i, "Subnet": f"10.{i}.0.0/16"}
+                                      for i in (0, 1)],
+                       "Sockets": [{"Nodes": [i], "Cores": 8} for i in (0, 1)],
                        "Providers": ["ofi+tcp"], "NumaCount": 2, "CoresPerNuma": 8},
-            "sets": [], "wwids": [], "generated": "provider: ofi+tcp\nengines: [{fabric_iface: eth0}]",
+            "sets": [], "wwids": [],
             "mount": {"type": "", "unfit": False, "fuse": True, "in_fstab": False, "dead": False}}
 
 
@@ -40,11 +45,12 @@ class Plans(unittest.TestCase):
         self.given = {"servers": "s[1-3]", "clients": "c1"}
         self.hosts = {host: bare(host) for host in ADDRESSES}
 
-    def plan(self, force=False, allow_pause=False, **more):
+    def plan(self, absent="", **more):
+        options = Options(**{key: more.pop(key) for key in Options._fields if key in more})
         chosen = choices.complete(choices.check({**self.given, **more}, self.base), self.base)
         surveys = {host: {**self.hosts[host], "sees": {name: self.hosts[host]["sees"][name] for name in chosen["servers"]}}
-                   for host in choices.all_hosts(chosen)}
-        return make_plan(chosen, surveys, force, allow_pause)
+                   for host in choices.all_hosts(chosen) if host not in absent.split()}
+        return make_plan(chosen, surveys, options)
 
     def refused(self, pattern, **more):
         self.assertRaisesRegex(Refusal, pattern, self.plan, **more)
@@ -52,23 +58,22 @@ class Plans(unittest.TestCase):
     def deploy(self, **more):
         """Changes the surveys as the roles would change the hosts."""
         plan = self.plan(**more)
-        (self.base / "daos-certs").mkdir()
-        for name in files.CERTIFICATES:
-            (self.base / "daos-certs" / name).write_text(name)
+        certificates.change(self.base / "daos-certs", "make")
         for host, parts in plan["hosts"].items():
             survey = self.hosts[host]
             survey.update(installed="6", packages=[], formatted=True)
             for state in survey["units"].values():
                 state.update(active=True, enabled=True)
-            for file in (file for name in parts.keys() & {"server", "admin", "agent", "mount"} for file in parts[name]["files"]):
+            for file in (file for name in parts.keys() & {"server", "choices", "admin", "agent", "mount"} for file in parts[name]["files"]):
                 survey["files"][file["path"]] = [files.digest(file), file["mode"], file["owner"]]
-                if file["path"] == SERVER_YML:
-                    survey["config"] = file["content"]
+                survey["ca"] = (self.base / "daos-certs/daosCA.crt").read_text()
+                if "content" in file:
+                    survey["texts"][file["path"]] = file["content"]
         self.given = plan["choices"]
         members = [{"rank": i, "addr": ADDRESSES[host] + ":10001", "state": "joined", "fault_domain": host}
                    for i, host in enumerate(self.given["servers"])]
-        self.hosts["s1"]["system"] = {"members": members, "findings": [], "pool": {
-            "properties": {"rd_fac": str(self.given["rd_fac"]), "keep_destroyed": "7d"}, "size": "90%",
+        self.hosts["s1"]["system"] = {"members": members, "findings": [], "pools": ["tank"], "pool": {
+            "properties": {"rd_fac": str(self.given["rd_fac"]), "keep_destroyed": "7d"}, "size": "90%", "acl": [], "users": [],
             "total_targets": 6 * len(members), "tier_stats": [{"total": 18 * 10**11 * len(members)}],
             "enabled_ranks": list(range(len(members))), "disabled_ranks": []}}
 
@@ -91,7 +96,7 @@ class Plans(unittest.TestCase):
                              ({"limits": {"fs.nr_open": 1024, "vm.max_map_count": 65530}}, "fs.nr_open"), ({"drives": []}, "no blank"),
                              ({"drives": [drive(1, size=1 << 20)]}, "smaller"), ({"hostname": "s1.site"}, "same host name"),
                              ({"hand_written": [SERVER_YML]}, "did not write"), ({"sample_formatted": True}, "by hand"),
-                             ({"files": {"/etc/daos/certs/daosCA.crt": ["other"]}}, "--certificates")]:
+                             ({"ca": "other"}, "--certificates")]:
             self.hosts["s2"] = {**bare("s2"), **change}
             self.refused(f"^s2: .*{text}")
 
@@ -175,6 +180,42 @@ class Plans(unittest.TestCase):
         self.assertNotIn("format", self.plan(force=True, formatted="s[1-3]")["system"])
         self.refused("^s2: .*may be a member", force=True)
 
+    def test_a_reinstalled_member_gets_the_same_engines(self):
+        self.hosts["s2"]["drives"] = [drive(i, node=min(i - 1, 1), write_bytes=65536) for i in (1, 2, 3)]
+        self.hosts["s2"]["drives"] += [drive(i, node=i - 4, size=10**11) for i in (4, 5)]
+        self.deploy()
+        before = self.hosts["s2"]["texts"][SERVER_YML]
+        self.assertEqual(before.count("bdev_roles: [wal]"), 2)
+        self.hosts["s2"] = {**bare("s2"), "drives": [drive(1, holds="data of pools"), {"name": "0000:02:00.0", "error": "it is dead"}]}
+        self.assertEqual(self.plan()["hosts"]["s2"]["server"]["files"][-1]["content"], before)
+
+    def reinstall(self, *hosts):
+        self.hosts.update({host: {**bare(host), "drives": [drive(1, holds="data of pools", has_mirror=True)]} for host in hosts})
+
+    def test_reinstalled_servers_return_from_their_drives(self):
+        self.deploy()
+        self.given["formatted"] = self.given["servers"]
+        self.reinstall("s2")
+        plan = self.plan()
+        self.assertIn("s2: bring it back from its drives, without a format", plan["steps"])
+        self.assertEqual((plan["system"]["health"], plan["system"].keys() & {"format", "recover"}), ({"wait": True}, set()))
+        self.reinstall("s1")
+        self.assertNotIn("recover", self.plan()["system"])  # s3 may have a replica
+        self.assertIn("daos_server ms status", str(self.plan()["notes"]))
+        self.reinstall("s3")
+        self.assertNotIn("recover", self.plan(absent="s3")["system"])
+        plan = self.plan()
+        self.assertEqual((plan["hosts"]["s1"]["recover"], plan["hosts"]["c1"]["mount"]["remount"]), (True, True))
+        self.assertNotIn("format", plan["system"])
+
+    def test_a_restored_label_is_not_erased(self):
+        (self.base / "daos_engine0").mkdir()
+        (self.base / "daos_engine0/.bdev_set").write_bytes(bytes(16))
+        with mock.patch.multiple(drives, STATE=self.base):
+            self.assertEqual(len(drives.own_sets()), 1)
+            (self.base / "daos_engine0/.restored").touch()
+            self.assertEqual(drives.own_sets(), [])
+
     def test_a_spare_drive_does_not_make_a_member_new(self):
         self.deploy()
         self.hosts["s1"] = {**bare("s1"), "drives": [drive(1, holds="data of pools"), drive(2)]}
@@ -257,6 +298,138 @@ class Plans(unittest.TestCase):
         self.hosts["s3"]["units"]["daos_server"]["restart"] = True
         self.refused("--allow-pause")
         self.assertEqual(self.plan(allow_pause=True)["steps"], ["s[1-3]: restart one after the other"])
+
+    def speed_up(self):
+        for survey in self.hosts.values():
+            for one, speed in zip(survey["fabric"]["Interfaces"], (1000, 100000)):
+                one["SpeedMbps"] = speed
+
+    def test_the_fastest_network_that_all_hosts_reach(self):
+        self.speed_up()
+        plan = self.plan()
+        self.assertEqual(plan["choices"]["hardware"]["s2"]["interfaces"][0], "eth1")
+        self.assertEqual(self.config(plan, "s2")["control_iface"], "eth0")
+        self.assertEqual({one["address"] for one in plan["trials"]["engines"]}, {"10.1.0.1", "10.1.0.2", "10.1.0.3"})
+        self.hosts["c1"]["unreached"] = {"10.1.0.2": "no answer"}
+        plan = self.plan()
+        self.assertEqual(plan["choices"]["hardware"]["s1"]["interfaces"], ["eth0"])
+        self.assertIn("s2: port eth1 (100 Gb/s) is left out: c1 cannot reach it (no answer)", plan["notes"])
+
+    def test_a_member_changes_its_interface(self):
+        self.deploy()
+        self.speed_up()
+        plan = self.plan()
+        self.assertEqual((plan["steps"], plan["trials"]["hosts"]), ([], {}))
+        self.assertIn("port eth1 (100 Gb/s) is left out", str(plan["notes"]))
+        self.assertEqual(self.plan(servers="s[1-4]")["choices"]["hardware"]["s4"]["interfaces"], ["eth0"])
+        plan = self.plan(hardware={"s[1-3]": {"interfaces": "eth1"}})
+        self.assertIn("s[1-3]: in daos_server.yml, set engines[0].fabric_iface to eth1", plan["steps"])
+        self.assertEqual((plan["system"]["restart"]["ranks"], len(plan["trials"]["hosts"])), ([], 4))
+        self.refused("works on eth0, eth1", hardware={"s1": {"interfaces": "ib0"}})
+
+    def test_a_plan_shows_each_changed_key_and_no_secret(self):
+        self.deploy(server_options={"fabric_auth_key": "secret", "transport_config": {"encrypt_fabric": True}})
+        plan = self.plan(server_options={"fabric_auth_key": "secret2"})
+        self.assertIn("s[1-3]: in daos_server.yml, change fabric_auth_key", plan["steps"])
+        self.assertEqual(set(plan["dropped"]), {"transport_config.encrypt_fabric"})
+        self.assertNotIn("secret", str(plan["steps"]))
+
+    def test_an_older_system_gets_no_port_and_no_key(self):
+        self.assertIn("s[1-3]: serve the status page on port 9191 to everybody with a login on the server", self.plan()["steps"])
+        self.assertEqual(self.plan(servers="s[1-5]")["choices"]["admins"], ["s1", "s2", "s3"])
+        self.deploy(admins="s1", status_page="off")
+        plan = self.plan(admins=None, status_page=None)
+        self.assertEqual((plan["steps"], plan["choices"]["admins"]), ([], ["s1"]))
+        self.assertIn("to everybody who reaches that port", str(self.plan(status_page="any")["steps"]))
+
+    def test_absent_hosts(self):
+        self.refused("^s2: a new system needs all", absent="s2")
+        self.hosts["s1"]["sees"]["s1"]["address"] = "127.0.1.1"
+        self.deploy(admins="s1")
+        self.refused("add --admins s2", absent="s1")
+        plan = self.plan(absent="s1", admins="s[1-2]")
+        self.assertEqual((plan["system"]["dmg_host"], set(plan["hosts"]["s2"]), plan["hosts"]["c1"].keys() - {"container"}),
+                         ("s2", {"admin", "choices"}, set()))
+        self.assertIn("[10.0.0.1, s2, s3]", plan["hosts"]["s2"]["admin"]["files"][-1]["content"])
+        self.assertEqual(plan["choices"]["hardware"], self.given["hardware"])
+
+    def test_a_limit(self):
+        self.deploy()
+        for survey in self.hosts.values():
+            survey.update(version="7", packages=["p.deb"])
+        plan = self.plan(limit=["s2"])
+        self.assertEqual(([host for host, parts in plan["hosts"].items() if parts], plan["system"]["restart"]["ranks"]), (["s2"], [1]))
+
+    def test_removal(self):
+        self.deploy()
+        self.hosts["s3"]["configured_drives"] = [drive(1, own=True), drive(2, own=False, holds="xfs")]
+        plan = self.plan(remove=["s3"])
+        self.assertEqual((plan["system"]["remove"], plan["hosts"]["s3"]["retire"]["erase"]), ({"ranks": [2]}, ["0000:01:00.0"]))
+        self.assertEqual((plan["choices"]["servers"][-1], plan["choices_after"]["servers"][-1]), ("s3", "s2"))
+        self.assertIn("0000:02:00.0 holds xfs", str(plan["notes"]))
+        self.assertNotIn("restart", plan["system"])
+        self.refused("needs 2 fault domains", remove=["s2", "s3"])
+        self.refused("--destroy daos_server", remove=["s1", "s2", "s3"])
+        del self.hosts["s1"]["system"]["members"][2]
+        self.assertEqual(self.plan()["steps"], [])
+        self.assertIn("--remove s3", str(self.plan()["notes"]))
+        self.hosts["s1"]["system"] = {"error": "no answer"}
+        self.refused("^s3: the system does not answer", remove=["s3"])
+
+    def test_destruction(self):
+        self.deploy()
+        plan = self.plan(destroy="daos_server")
+        self.assertEqual((plan["steps"][0], plan["choices_after"]["formatted"]), ("DESTROY pool tank with all its data", []))
+        self.assertEqual(plan["hosts"]["c1"]["retire"]["units"], ["scratch.mount", "daos_agent"])
+        self.refused("belongs to the system daos_server", destroy="other", name="other")
+        self.hosts["s1"]["system"]["protections"] = ["pool tank is protected"]
+        self.refused("is protected", destroy="daos_server", force=True)
+        self.hosts["s1"]["system"] = {"error": "no answer"}
+        self.refused("add --force", destroy="daos_server")
+        self.hosts["c1"].update(ca="other", files={})
+        self.refused("^c1: .* is not from", destroy="daos_server", force=True)
+
+    def test_users(self):
+        self.deploy()
+        self.assertEqual(self.plan(users="physics")["system"]["pool"]["users"], ["physics"])
+        self.hosts["s1"]["system"]["findings"] = [{"kind": "system_not_upgraded", "severity": "notice"}]
+        self.refused("dmg system upgrade", users="physics")
+        self.hosts["s1"]["system"]["findings"] = []
+        self.hosts["s1"]["system"]["pool"].update(acl=["A:G:physics@:rc"], users=["physics"])
+        self.assertNotIn("pool", self.plan(users="physics")["system"])
+        self.assertIn("take the access to pool tank from group physics", self.plan()["steps"])
+        self.hosts["c1"]["unknown_groups"] = ["physics"]
+        self.refused("^c1: it knows no group physics", users="physics")
+
+    def test_firewalld(self):
+        self.hosts["s2"]["firewall"] = {"default": "public", "zones": {"public": {"interfaces": [], "ports": ["31000-32000/udp"]}}}
+        self.hosts["c1"]["sees"]["s2"]["error"] = "No route to host"
+        self.refused("run on s2: firewall-cmd --permanent --zone=public --add-port=10001/tcp --add-port=31416-31422/tcp;")
+        self.assertEqual(self.plan(firewall="open")["hosts"]["s2"]["firewall"], {"zones": {"public": ["10001/tcp", "31416-31422/tcp"]}})
+
+    def test_renewal_and_replacement(self):
+        self.deploy()
+        self.assertIn("c1: write agent.crt", self.plan(certificates="renew")["steps"])
+        self.refused("--allow-pause", certificates="replace")
+        before = self.plan(certificates="replace", allow_pause=True)
+        certificates.change(self.base / "daos-certs", "replace")
+        self.assertEqual(self.plan()["steps"], before["steps"][1:])
+        self.assertTrue(before["hosts"]["s2"]["stop"] and before["hosts"]["c1"]["mount"]["remount"] and "restart" not in before["system"])
+
+    def test_a_lost_directory(self):
+        self.deploy(server_options={"transport_config": {"encrypt_fabric": True}}, engine_options={"log_mask": "INFO"})
+        directory = self.base / "daos-certs"
+        found = {"s2": {**self.hosts["s2"]["texts"], **{f"{CERTS}/{name}": (directory / name).read_text()
+                                                        for name in ("daosCA.crt", "server.crt", "server.key")}}}
+        directory.rename(self.base / "lost")
+        self.refused("--restore")
+        restore.restore_certificates(found, directory)
+        self.given = restore.stored_choices(found, ["s2"])
+        self.assertEqual(self.plan()["steps"], ["s[1-3]: write daosCA.crt", "s[1-3]: write daosCA.crt, admin.crt, admin.key",
+                                                "c1: write daosCA.crt, agent.crt, agent.key"])
+        self.refused("does not trust the new CA", certificates="renew")
+        derived = restore.stored_choices({"s2": {SERVER_YML: found["s2"][SERVER_YML]}}, ["s2"])
+        self.assertEqual(derived["server_options"]["transport_config"], {"encrypt_fabric": True})
 
     def test_packages(self):
         def select(installed):

@@ -80,11 +80,12 @@ const struct cli_cmd dmg_check_cmds[] = {
 int
 run_system_erase(struct cli *cli)
 {
-	return cli_fail(cli, -DER_NOTSUPPORTED,
-			"the system's database is part of the engines' storage and cannot be "
-			"erased alone; to start anew, "
-			"stop the servers, empty every scm_mount, start them and run 'dmg storage "
-			"format --force'");
+	return cli_fail(
+	    cli, -DER_NOTSUPPORTED,
+	    "the system's database is part of the engines' storage and cannot be "
+	    "erased alone; to start anew, "
+	    "run 'daos-deploy --destroy', or stop the servers, empty every scm_mount and "
+	    "control_metadata path, start them and run 'dmg storage format --force'");
 }
 
 /* --- devices, which the kernel drives --- */

@@ -5,6 +5,7 @@ from pathlib import Path
 from ..module_utils.common import Json
 from ..plugin_utils import choices
 from ..plugin_utils.action import Action
+from ..plugin_utils.site import Options
 
 
 class ActionModule(Action):
@@ -13,7 +14,10 @@ class ActionModule(Action):
         chosen = choices.complete(choices.check(args["choices"], base), base)
         wanted = {key: value for key, value in chosen.items() if key not in ("clients", "hardware")}
         wanted.update(chosen["hardware"].get(host, {}), roles=[role for role in ("servers", "clients", "admins") if host in chosen[role]])
-        offered = choices.package_files(chosen)
+        options = Options(**args["options"])
+        wanted.update(present=[one for one in chosen["servers"] if one in self.variables["ansible_play_batch"]],
+                      destroying=bool(options.destroy), leaving=bool(options.destroy) or host in options.remove)
+        offered = [] if wanted["leaving"] else choices.package_files(chosen)
         before = time.time()
         result = self.module("survey", wanted=wanted, offered=offered)
         if "send" in result:

@@ -11,6 +11,10 @@ CERTS = "/etc/daos/certs"
 STATE = "/var/lib/daos_server"
 SERVER_YML, AGENT_YML, CONTROL_YML = (f"/etc/daos/daos_{name}.yml" for name in ("server", "agent", "control"))
 SERVER_DROP_IN = "/etc/systemd/system/daos_server.service.d/deploy.conf"
+CHOICES_YML = "/etc/daos/daos-deploy.yml"
+CONFIGS = (SERVER_YML, AGENT_YML, CONTROL_YML, SERVER_DROP_IN, CHOICES_YML)
+ARCHIVE_PREFIX = "/opt/daos"
+FIRST_PORT = 31416
 
 
 class Refusal(Exception):

@@ -1,7 +1,9 @@
 """What the drives of a host hold."""
 import contextlib
+import fcntl
 import json
 import os
+import struct
 import uuid
 from pathlib import Path
 from typing import Any
@@ -10,15 +12,23 @@ from .common import STATE, Json, Refusal
 from .host import attempt, failure
 
 SAMPLE_NR, SAMPLE_BYTES = 16, 1 << 20
+LABEL_BYTES, BLKDISCARD = 2 << 20, 0x1277
+RESTORED = ".restored"
 
 
 def is_formatted() -> bool:
     return any(Path(STATE).glob("daos_engine*/[!.]*"))
 
 
+def is_restored() -> bool:
+    """Tells whether an engine has got its directory from its drives, and has not joined since."""
+    return any(Path(STATE).glob(f"daos_engine*/{RESTORED}"))
+
+
 def own_sets() -> list[str]:
-    """Returns the UUIDs with which this host's engines label their drives."""
-    return [str(uuid.UUID(bytes=file.read_bytes())) for file in Path(STATE).glob("daos_engine*/.bdev_set") if file.stat().st_size == 16]
+    """Returns the UUIDs with which this host's engines label their drives. Until it joins, a restored one may be another system's."""
+    return [str(uuid.UUID(bytes=file.read_bytes())) for file in Path(STATE).glob("daos_engine*/.bdev_set")
+            if file.stat().st_size == 16 and not file.with_name(RESTORED).exists()]
 
 
 def identity(entry: Path) -> Json:
@@ -56,9 +66,25 @@ def inspect(tool: Any, names: list[str], **options: Any) -> list[Json]:
     if not drives:
         raise Refusal(f"these packages cannot inspect drives; use release 6.0.0 or later ({failure(done)})")
     for drive in drives:
-        if drive.get("set") in own_sets() and drive["holds"] == "the label of an engine":
+        drive["own"] = drive.get("set") in own_sets() and drive["holds"] in ("the label of an engine", "data of pools")
+        if drive["own"] and drive["holds"] == "the label of an engine":
             drive["holds"] = ""
     return drives
+
+
+def wipe(drive: Json) -> None:
+    """Takes the label off a drive, and discards the data where the drive can do that."""
+    with open(os.open(drive["path"], os.O_WRONLY | os.O_EXCL), "wb", buffering=0) as device:
+        with contextlib.suppress(OSError):
+            fcntl.ioctl(device, BLKDISCARD, struct.pack("QQ", LABEL_BYTES, drive["size"] - LABEL_BYTES))
+        device.write(bytes(LABEL_BYTES))
+        os.fsync(device.fileno())
+
+
+def erase(name: str) -> None:
+    drive = inspect("daos_server", [name])[0]
+    if drive["own"]:
+        wipe(drive)
 
 
 def confirm(planned: list[Json]) -> Json:
@@ -72,3 +98,12 @@ def confirm(planned: list[Json]) -> Json:
             raise Refusal(f"{old['name']} has changed since the plan was made, and holds {new['holds'] or 'nothing'}; "
                           "no drive was formatted, so run daos-deploy again for a new plan")
     return {}
+
+
+def unlabel(planned: list[Json]) -> Json:
+    """Erases the planned drives that another engine has labelled, because a server that starts with them would become that engine."""
+    confirm(planned)
+    for drive in inspect("daos_server", [drive["name"] for drive in planned]):
+        if drive["set"] and drive["holds"]:
+            wipe(drive)
+    return {"changed": True}

@@ -31,7 +31,8 @@ def serve(module: Any, work: Callable[..., Json], changes: bool = True) -> None:
     """Calls work with the module's parameters. It first waits for a module that an interrupted run has left running."""
     os.umask(0o022)
     os.chdir("/")
-    os.environ.update(LC_ALL="C.UTF-8", DEBIAN_FRONTEND="noninteractive", NEEDRESTART_SUSPEND="1", PATH="/usr/sbin:/usr/bin:/sbin:/bin")
+    os.environ.update(LC_ALL="C.UTF-8", DEBIAN_FRONTEND="noninteractive", NEEDRESTART_SUSPEND="1",
+                      PATH="/usr/sbin:/usr/bin:/sbin:/bin:/usr/local/bin")
     try:
         if changes:
             RUN.mkdir(0o700, exist_ok=True)
@@ -40,6 +41,10 @@ def serve(module: Any, work: Callable[..., Json], changes: bool = True) -> None:
         module.exit_json(**work(**module.params))
     except (Refusal, OSError, subprocess.TimeoutExpired) as error:
         module.fail_json(msg=str(error))
+
+
+def read(path: object) -> str:
+    return Path(str(path)).read_bytes().decode(errors="replace") if os.path.isfile(str(path)) else ""
 
 
 def attempt(*command: Any, **options: Any) -> "subprocess.CompletedProcess[str]":
@@ -71,6 +76,10 @@ def ends_within(seconds: float, *command: str) -> bool:
     if process.returncode != 0:
         raise failure(subprocess.CompletedProcess(command, process.returncode, *output))
     return True
+
+
+def mount_type(directory: str) -> str:
+    return next((row[2] for row in map(str.split, reversed(read("/proc/mounts").splitlines())) if row[1] == directory), "")
 
 
 def mount_is_dead(directory: str) -> bool:

@@ -1,4 +1,5 @@
 """A host's addresses and ports, and its view of the servers."""
+import contextlib
 import ctypes
 import socket
 from concurrent.futures import ThreadPoolExecutor
@@ -6,7 +7,8 @@ from pathlib import Path
 
 from .common import Json
 
-CONNECT_S = 10
+CONNECT_S, PARALLEL = 10, 256
+IP_RECVERR, IPV6_RECVERR = 11, 25
 
 
 class InterfaceAddress(ctypes.Structure):
@@ -34,20 +36,37 @@ def listening_ports() -> list[int]:
     return sorted({int(row[1].rpartition(":")[2], 16) for row in rows if row[3] == "0A"})
 
 
-def reach(servers: list[str], port: int) -> Json:
-    """Returns the address of each server, and why its port cannot be reached. A refused connection has arrived."""
+def try_one(address: str, port: int) -> str:
+    """Returns why a connection does not arrive, or "". A host resets one that nothing listens for, and a firewall refuses it with ICMP."""
+    ipv6 = ":" in address
+    with socket.socket(socket.AF_INET6 if ipv6 else socket.AF_INET) as probe:
+        probe.setsockopt(*((socket.IPPROTO_IPV6, IPV6_RECVERR) if ipv6 else (socket.IPPROTO_IP, IP_RECVERR)), 1)
+        probe.settimeout(CONNECT_S)
+        try:
+            probe.connect((address, port))
+        except ConnectionRefusedError:
+            probe.setblocking(False)
+            with contextlib.suppress(OSError):
+                probe.recvmsg(1, 512, socket.MSG_ERRQUEUE)
+                return "rejected"
+        except OSError as error:
+            return error.strerror or "no answer"
+    return ""
+
+
+def try_all(endpoints: list[tuple[str, int]]) -> dict[tuple[str, int], str]:
+    with ThreadPoolExecutor(PARALLEL) as pool:
+        return dict(zip(endpoints, pool.map(lambda endpoint: try_one(*endpoint), endpoints)))
+
+
+def reach(servers: list[str], present: list[str], port: int) -> Json:
+    """Returns the address of each server, and why the port of a present one cannot be reached."""
     def one(server: str) -> Json:
         try:
             address = min(socket.getaddrinfo(server, port, type=socket.SOCK_STREAM), key=lambda entry: entry[0])[4][0]
         except OSError:
             return {"address": "", "error": ""}
-        try:
-            socket.create_connection((address, port), CONNECT_S).close()
-        except ConnectionRefusedError:
-            pass
-        except OSError as error:
-            return {"address": address, "error": error.strerror or "no answer"}
-        return {"address": address, "error": ""}
+        return {"address": address, "error": try_one(address, port) if server in present else ""}
 
-    with ThreadPoolExecutor(32) as pool:
+    with ThreadPoolExecutor(PARALLEL) as pool:
         return dict(zip(servers, pool.map(one, servers)))

@@ -3,11 +3,14 @@ import os
 import platform
 import re
 import shutil
+import tarfile
+import tempfile
+import zlib
 from pathlib import Path
 from typing import Union
 
-from .common import Refusal
-from .host import attempt, run
+from .common import ARCHIVE_PREFIX, Refusal, replace_file
+from .host import attempt, read, run
 
 OURS = ("daos-client", "daos-server", "daos-s3", "daos-dev", "daos-devel", "python3-daos", "daos-examples")
 ORIGINAL = ("daos", "daos-admin", "libdaos0", "libdaos2")
@@ -75,20 +78,73 @@ class Dnf:
         run(*self.command, "install", *files)
 
 
-def manager() -> Union[Apt, Dnf]:
-    if shutil.which("dnf") and not Path("/etc/debian_version").exists():
-        return Dnf()
-    if shutil.which("apt-get"):
-        return Apt()
-    raise Refusal("it has neither apt nor dnf; set it up by hand, as the manual's page 'Setting up servers' says")
+class Archive:
+    """The relocatable archive. Its one file stands for all packages."""
+    prefix, unfinished = Path(ARCHIVE_PREFIX), False
+    mark = "share/doc/daos/libraries"  # only an archive has it
+    record = prefix / "share/daos/installed-version"
+
+    def __init__(self) -> None:
+        self.kind = f"linux-{platform.machine()}.tar.gz"
+        self.pattern = rf"(daos)-(.+)-{self.kind}"
+        self.installed = dict.fromkeys(OURS[:2], read(self.record)) if self.record.exists() else {}
+        self.original = ["/usr/bin/daos"] * os.path.exists("/usr/bin/daos")
+
+    def older(self, one: str, other: str) -> bool:
+        return list(map(int, re.findall(r"\d+", one))) < list(map(int, re.findall(r"\d+", other)))
+
+    def extract(self, file: Path, to: Path) -> None:
+        with tempfile.TemporaryDirectory(dir=to.parent, prefix=".daos.") as work:
+            try:
+                with tarfile.open(file) as archive:
+                    archive.extractall(work)
+            except (tarfile.TarError, EOFError, zlib.error) as error:
+                raise Refusal(f"{file.name} is damaged ({error}); copy it again") from None
+            top = next(Path(work).iterdir(), Path(work))
+            if not (top / self.mark).exists():
+                raise Refusal(f"{file.name} is not the archive of this project; build it with tools/build-packages.sh --archive")
+            if to.exists():
+                to.rename(Path(work, "replaced"))
+            top.rename(to)
+
+    def unpack(self, files: list[Path], work: Path) -> None:
+        if self.prefix.exists() and not (self.prefix / self.mark).exists():
+            raise Refusal(f"{self.prefix} is not from the archive; move it away")
+        (work / "root").mkdir()
+        self.extract(files[0], work / "root/usr")
+        loaded = attempt("ldd", *(work / "root/usr/bin" / name for name in ("daos", "daos_agent", "daos_server"))).stdout
+        missing = sorted(set(re.findall(r"(\S+) => not found", loaded) + re.findall(r"`(GLIBC_\S+)' not found", loaded)))
+        if missing := missing + ["fusermount3"] * (not shutil.which("fusermount3")):
+            raise Refusal(f"the archive needs {', '.join(missing)} from the distribution; install that")
+
+    def install(self, files: list[Path]) -> None:
+        self.prefix.parent.mkdir(exist_ok=True)
+        self.extract(files[0], self.prefix)
+        run(self.prefix / "share/daos/set-up-host.sh")
+        os.sync()
+        replace_file(self.record, re.sub(self.pattern, r"\2", files[0].name), 0o644)
 
 
-def select(system: Union[Apt, Dnf], offered: list[str], needed: list[str]) -> tuple[str, list[str]]:
+Manager = Union[Apt, Dnf, Archive]
+
+
+def manager(offered: list[str]) -> Manager:
+    """A host stays with what it has. Otherwise its distribution's packages come first."""
+    native = Dnf() if shutil.which("dnf") and not Path("/etc/debian_version").exists() else Apt() if shutil.which("apt-get") else None
+    has_archive = any(name.endswith(".tar.gz") for name in offered)
+    if native is None or (Archive.prefix / Archive.mark).exists():
+        return Archive()
+    return native if native.installed or not has_archive or any(name.endswith(native.kind) for name in offered) else Archive()
+
+
+def select(system: Manager, offered: list[str], needed: list[str]) -> tuple[str, list[str]]:
     """Returns the newest version among the offered files, and the files that bring the host to it."""
     if system.original:
         raise Refusal(f"the original DAOS is installed ({', '.join(system.original)}), whose data this one cannot read; "
                       "copy the data and remove its packages, as the manual's page 'Coming from DAOS' says")
     files = {(match[1], match[2]): name for name in offered if (match := re.fullmatch(system.pattern, name))}
+    if isinstance(system, Archive):
+        files = {(part, version): name for (_, version), name in files.items() for part in OURS}
     newest = ""
     for name, version in files:
         if name == "daos-client" and (not newest or system.older(newest, version)):
@@ -99,5 +155,6 @@ def select(system: Union[Apt, Dnf], offered: list[str], needed: list[str]) -> tu
     names = [name for name in dict.fromkeys([*needed, *system.installed]) if system.installed.get(name) != newest or system.unfinished]
     for name in names:
         if (name, newest) not in files:
-            raise Refusal(f"the directory of packages has no {name}*{newest}*{system.kind}; build it with tools/build-packages.sh")
-    return newest, [files[name, newest] for name in names]
+            raise Refusal(f"the directory of packages has no {'daos' if isinstance(system, Archive) else name}*{newest}*{system.kind}; "
+                          "build it with tools/build-packages.sh")
+    return newest, list(dict.fromkeys(files[name, newest] for name in names))

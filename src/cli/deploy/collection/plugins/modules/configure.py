@@ -4,7 +4,7 @@ from pathlib import Path
 from typing import Optional
 
 from ansible_collections.daos.deploy.plugins.module_utils.common import Json, Refusal, confirm_file, replace_file
-from ansible_collections.daos.deploy.plugins.module_utils.host import RUN, attempt, ends_within, run, serve, unit_state
+from ansible_collections.daos.deploy.plugins.module_utils.host import RUN, attempt, ends_within, mount_type, run, serve, unit_state
 from ansible_collections.daos.deploy.plugins.module_utils.module import UnloggedModule
 
 START_S = 180
@@ -20,9 +20,12 @@ def start(unit: str) -> None:
         raise Refusal(f"{unit} does not start{reason}; see: journalctl -u '{unit}'") from None
 
 
-def configure(unit: Optional[str], files: list[Json], rolling: bool, mount: Optional[str]) -> Json:
+def configure(unit: Optional[str], files: list[Json], rolling: bool, mount: Optional[str], remount: bool) -> Json:
     for file in files:
         confirm_file(Path(file["path"]), file["content"], file["replaces"])
+    if remount and mount and mount_type(mount):
+        run("umount", "--no-canonicalize", "--lazy", mount)
+        attempt("systemctl", "stop", unit)
     for file in files:
         if unit and file["needs"]:
             (RUN / f"{unit}.{file['needs']}").touch()
@@ -46,4 +49,4 @@ def configure(unit: Optional[str], files: list[Json], rolling: bool, mount: Opti
 if __name__ == "__main__":
     FILE = {"path": {}, "content": {"no_log": True}, "mode": {"type": "int"}, "owner": {}, "needs": {}, "replaces": {}}
     serve(UnloggedModule({"unit": {}, "files": {"type": "list", "elements": "dict", "options": FILE}, "mount": {},
-                          "rolling": {"type": "bool", "default": False}}), configure)
+                          "rolling": {"type": "bool", "default": False}, "remount": {"type": "bool", "default": False}}), configure)

@@ -1,12 +1,14 @@
 """Carries out one step of the plan with dmg or daos."""
 import contextlib
 import time
+from collections.abc import Iterable
 from typing import Callable
 
-from ansible_collections.daos.deploy.plugins.module_utils import drives
+from ansible_collections.daos.deploy.plugins.module_utils import drives, firewall
 from ansible_collections.daos.deploy.plugins.module_utils.common import Json, Refusal, address_of, faults, outage
 from ansible_collections.daos.deploy.plugins.module_utils.host import ask, run, serve
 from ansible_collections.daos.deploy.plugins.module_utils.module import UnloggedModule
+from ansible_collections.daos.deploy.plugins.module_utils.system import attribute, attributes, pools, protections
 
 SETTLE_S = 120
 UNFINISHED = "daos-deploy.unfinished"  # an attribute of a container whose root does not have its mode yet
@@ -32,14 +34,41 @@ def health(wait: bool = True) -> Json:
     return {}
 
 
-def restart(allow_pause: bool) -> Json:
+def numbers(ranks: Iterable[int]) -> str:
+    return "--ranks=" + ",".join(map(str, sorted(ranks)))
+
+
+def restart(allow_pause: bool, ranks: list[int]) -> Json:
     # After an interruption, dmg itself starts the ranks that it has stopped.
     await_system(lambda system: [] if any(one["kind"] == "rolling_restart" for one in system["findings"]) else faults(system))
     try:
-        run("dmg", "system", "restart", "--rolling", *["--force"] * allow_pause)
+        run("dmg", "system", "restart", "--rolling", *["--force"] * allow_pause, *[numbers(ranks)] * bool(ranks))
     except Refusal as error:
         raise Refusal(str(error).replace("--force", "--allow-pause")) from None
     return {**health(), "changed": True}
+
+
+def recover() -> Json:
+    """Runs on a server. "ms recover" refuses if a server is silent, or if anything could be lost."""
+    deadline = time.monotonic() + SETTLE_S
+    while True:
+        with contextlib.suppress(Refusal):
+            status = ask("daos_server", "ms", "status")
+            if status["service"] in ("running", "recovering"):
+                return {}
+            if all(rank["engine"] != "no answer" for rank in status["ranks"]):
+                break
+        if time.monotonic() > deadline:
+            break
+        time.sleep(1)
+    run("systemctl", "stop", "daos_server")
+    try:
+        run("daos_server", "ms", "recover")
+    except Refusal as error:
+        raise Refusal(f"{error}; see the manual's page 'Recovering the management service'") from None
+    finally:
+        run("systemctl", "start", "daos_server")
+    return {"changed": True}
 
 
 def known_ranks(members: list[str], joining: bool) -> list[Json]:
@@ -64,25 +93,67 @@ def format_servers(servers: list[Json], members: list[str], joining: bool) -> Js
     return {"changed": True}
 
 
-def pool(label: str, size: str, rd_fac: int, keep_destroyed: str, engine_nr: int) -> Json:
+def grant(label: str, users: list[str]) -> None:
+    """Notes each group before it gets its entry, so that a later run knows which entries it may take away."""
+    name, entries = attribute("users", label), ask("dmg", "pool", "get-acl", label)["ACL"]["entries"]
+    noted = attributes().get(name, "").split()
+    listed = {entry.split(":")[2].removesuffix("@") for entry in entries if entry.startswith("A:G:")}
+    for group in listed.intersection(noted).difference(users):
+        run("dmg", "pool", "delete-acl", label, f"--principal=g:{group}@")
+    ours = [group for group in users if group in noted or group not in listed]
+    if ours != noted:
+        run("dmg", "system", *(("set-attr", f"{name}:{' '.join(ours)}") if ours else ("del-attr", name)))
+    for group in set(users) - listed:
+        run("dmg", "pool", "set-prop", label, "private_containers:on")
+        run("dmg", "pool", "update-acl", label, f"--entry=A:G:{group}@:rc")
+
+
+def pool(label: str, size: str, rd_fac: int, keep_destroyed: str, engine_nr: int, users: list[str], leaving: list[int]) -> Json:
     def missing(system: Json) -> list[str]:
         if outage(system):
             return faults(system)
         nr = sum(member["state"] not in ("starting", "ready") for member in system["members"])
-        return [f"only {nr} of {engine_nr} engines have joined; see 'journalctl -u daos_server' on the servers"] if nr < engine_nr else []
+        return [f"only {nr} of {engine_nr} engines have joined; see /var/log/daos_server on the servers"] if nr < engine_nr else []
 
     joined = {member["rank"] for member in await_system(missing)["members"] if member["state"] == "joined"}
-    found = next((one for one in ask("dmg", "pool", "list")["pools"] or [] if one["label"] == label), None)
-    if not found:
+    if all(one["label"] != label for one in pools()):
         health()
-        run("dmg", "system", "set-attr", f"deploy.size.{label.replace(':', '_')}:{size}")
+        run("dmg", "system", "set-attr", f"{attribute('size', label)}:{size}")
         run("dmg", "pool", "create", f"--size={size}", f"--properties=rd_fac:{rd_fac},keep_destroyed:{keep_destroyed}", label)
-        return {"changed": True}
-    run("dmg", "pool", "set-prop", label, f"keep_destroyed:{keep_destroyed}")
-    found = ask("dmg", "pool", "query", "--show-enabled", label)  # the list lacks the ranks of a pool that is slow to answer
-    new = joined.difference(found["enabled_ranks"], found["disabled_ranks"] or [])
-    if new:
-        run("dmg", "pool", "extend", label, "--ranks=" + ",".join(map(str, sorted(new))))
+    else:
+        run("dmg", "pool", "set-prop", label, f"keep_destroyed:{keep_destroyed}")
+        found = ask("dmg", "pool", "query", "--show-enabled", label)  # the list lacks the ranks of a pool that is slow to answer
+        if new := joined.difference(found["enabled_ranks"], found["disabled_ranks"] or [], leaving):
+            run("dmg", "pool", "extend", label, numbers(new), *["--wait"] * bool(leaving))
+    grant(label, users)
+    return {"changed": True}
+
+
+def remove(ranks: list[int]) -> Json:
+    """dmg refuses what would lose data or the management service."""
+    states = {one["rank"]: one["state"] for one in await_system(outage)["members"] if one["rank"] in ranks}
+    try:
+        if "joined" in states.values():
+            run("dmg", "system", "drain", "--wait", numbers(rank for rank, state in states.items() if state == "joined"))
+        if states:
+            run("dmg", "system", "remove", numbers(states))
+    except Refusal as error:
+        raise Refusal(f"nothing was erased, because {error}".replace("--force", "dmg's --force")) from None
+    return {"changed": True}
+
+
+def destroy() -> Json:
+    for text in protections():
+        raise Refusal(text)
+    for one in pools():
+        run("dmg", "pool", "destroy", "--recursive", "--force", one["uuid"])
+    return {"changed": True}
+
+
+def evict() -> Json:
+    await_system(outage)
+    for one in pools():
+        run("dmg", "pool", "evict", one["uuid"])
     return {"changed": True}
 
 
@@ -99,6 +170,7 @@ def container(pool: str, label: str, file_class: str) -> Json:
 
 if __name__ == "__main__":
     STEPS: Json = {"health": health, "restart": restart, "drives": drives.confirm, "format": format_servers, "pool": pool,
-                   "container": container}
+                   "container": container, "remove": remove, "destroy": destroy, "evict": evict, "firewall": firewall.open_ports,
+                   "unlabel": drives.unlabel, "recover": recover}
     serve(UnloggedModule({"step": {"choices": list(STEPS)}, "settings": {"type": "dict", "default": {}}}),
           lambda step, settings: STEPS[step](**settings))

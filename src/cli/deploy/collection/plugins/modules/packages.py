@@ -8,7 +8,7 @@ from ansible_collections.daos.deploy.plugins.module_utils.module import Unlogged
 
 
 def install(files: list[str], received: str) -> Json:
-    packaging.manager().install([Path(received, file) for file in files])
+    packaging.manager(files).install([Path(received, file) for file in files])
     return {"changed": True}
 
 

@@ -1,4 +1,5 @@
 """Reports what the plan needs to know about a host, and changes nothing."""
+import grp
 import hashlib
 import json
 import os
@@ -9,15 +10,12 @@ import time
 from pathlib import Path
 from typing import Optional
 
-from ansible_collections.daos.deploy.plugins.module_utils import drives, network, packaging
+from ansible_collections.daos.deploy.plugins.module_utils import drives, firewall, network, packaging, system
 from ansible_collections.daos.deploy.plugins.module_utils.common import (
-    AGENT_YML, CERTS, CONTROL_YML, MARK, SERVER_DROP_IN, SERVER_YML, STATE, Json, Refusal, mount_unit)
-from ansible_collections.daos.deploy.plugins.module_utils.host import ask, attempt, failure, mount_is_dead, run, serve, unit_state
+    ARCHIVE_PREFIX, CERTS, CONFIGS, CONTROL_YML, MARK, SERVER_YML, STATE, Json, Refusal, mount_unit)
+from ansible_collections.daos.deploy.plugins.module_utils.host import (
+    ask, attempt, failure, mount_is_dead, mount_type, read, run, serve, unit_state)
 from ansible_collections.daos.deploy.plugins.module_utils.module import UnloggedModule
-
-
-def read(path: object) -> str:
-    return Path(str(path)).read_text(errors="replace") if os.path.isfile(str(path)) else ""
 
 
 def digests(paths: list[str]) -> Json:
@@ -29,8 +27,8 @@ def hand_written(path: str) -> bool:
     """Tells whether a file is neither ours nor a sample with only the package's settings."""
     def settings(text: str) -> list[str]:
         return re.sub("#.*", "", text).split()
-    sample = read(f"/usr/share/daos/config/{Path(path).name}")
-    return not read(path).startswith(MARK) and settings(read(path)) not in ([], settings(sample))
+    samples = [settings(read(f"{prefix}/share/daos/config/{Path(path).name}")) for prefix in ("/usr", ARCHIVE_PREFIX)]
+    return not read(path).startswith(MARK) and settings(read(path)) not in ([], *samples)
 
 
 def stable_name(name: str) -> str:
@@ -41,12 +39,18 @@ def stable_name(name: str) -> str:
     return min((link for link in links if re.fullmatch(r"/dev/disk/by-id/(wwn|nvme|ata|scsi|virtio)-[\w.:+@=-]+", link)), default=name)
 
 
+def node_of_block(device: str) -> int:
+    """Returns the NUMA node of the bus on which a drive or its partition is."""
+    numbers = (read(parent / "numa_node") for parent in Path("/sys/class/block", Path(device).name).resolve().parents)
+    return max(0, int(next(filter(None, numbers), 0)))
+
+
 def program(name: str, work: Path) -> tuple[Path, Json]:
     """Returns the path and environment of a program that is unpacked in work, or else installed."""
     root = work / "root"
     libraries = [root / "usr/lib64", root / "lib64", *root.glob("usr/lib/*-linux-gnu"), *root.glob("lib/*-linux-gnu")]
     path = root / "usr/bin" / name
-    return path if path.exists() else Path("/usr/bin", name), {**os.environ, "LD_LIBRARY_PATH": ":".join(map(str, libraries))}
+    return path if path.exists() else Path(name), {**os.environ, "LD_LIBRARY_PATH": ":".join(map(str, libraries))}
 
 
 def check_options(name: str, config: Json, keys: str, work: Path) -> None:
@@ -63,18 +67,19 @@ def hardware(wanted: Json, work: Path, member: bool) -> Json:
     check_options("daos_server", {**wanted["server_options"], "engines": [engine]}, "server_options or engine_options", work)
     provider = ["-p", wanted["provider"]] if wanted["provider"] else []
     found = {"fabric": ask(tool, "network", "scan", *provider, env=env), "drives": []}
-    if member or not found["fabric"]["Interfaces"]:
+    if member:
         return found
-    found["generated"] = run(tool, "config", "generate", *provider, env=env)
     controllers = [one for one in ask(tool, "nvme", "scan", env=env) or [] if one["namespaces"]]
-    node_of = {f"/dev/{space['blockdev']}": one["socket_id"] for one in controllers for space in one["namespaces"]}
+    scanned = {os.path.realpath(f"/dev/{space['blockdev']}"): {**one, **space} for one in controllers for space in one["namespaces"]}
     names = wanted["drives"] or [one["pci_addr"] for one in controllers]
     if names:
         found["drives"] = drives.inspect(tool, names, env=env)
     for drive in found["drives"]:
         if "error" not in drive:
             device = os.path.realpath(drive["path"])
-            drive.update(path=stable_name(drive["path"]), device=device, node=node_of.get(device),
+            facts = scanned.get(device, {})
+            drive.update(path=stable_name(drive["path"]), device=device, write_bytes=facts.get("preferred_write_size", 0),
+                         node=facts.get("socket_id") or node_of_block(device),
                          partitions=[f"/dev/{file.parent.name}" for file in Path("/sys/block", Path(device).name).glob("*/partition")])
             drive["unknown_data"] = not drive["holds"] and not drive["set"] and not drives.looks_empty(device)
             drive.update(drives.identity(Path("/sys/class/block", Path(device).name)))
@@ -86,64 +91,81 @@ def server_state() -> Json:
     space = os.statvfs(directory)
     memory = int(read("/proc/meminfo").split()[1]) << 10
     limit = read("/sys/fs/cgroup/memory.max").strip()
-    return {"config": read(SERVER_YML) if read(SERVER_YML).startswith(MARK) else "", "ports": network.listening_ports(),
-            "formatted": drives.is_formatted(), "sample_formatted": any(Path(STATE).glob("engine*/scm/*")),
+    return {"firewall": firewall.state(), "ports": network.listening_ports(),
+            "formatted": drives.is_formatted(), "restored": drives.is_restored(),
+            "sample_formatted": any(Path(STATE).glob("engine*/scm/*")),
             "memory": min(memory, int(limit)) if limit.isdigit() else memory, "free": space.f_bavail * space.f_frsize,
             "file_system": run("stat", "-f", "-c", "%T", directory).strip(), "sets": drives.own_sets(),
             "wwids": sorted({drives.identity(entry)["wwid"] for entry in Path("/sys/class/block").glob("*")} - {""}),
             "limits": {name: int(read("/proc/sys/" + name.replace(".", "/"))) for name in ("fs.nr_open", "vm.max_map_count")}}
 
 
-def system_state(label: str) -> Json:
-    try:
-        # The list comes first, because it waits for the election of a leader.
-        pool = next((one for one in ask("dmg", "pool", "list")["pools"] or [] if one["label"] == label), None)
-        system = ask("dmg", "system", "query", "-v")
-        if pool:
-            pool["properties"] = {one["name"]: str(one["value"]) for one in ask("dmg", "pool", "get-prop", label)}
-            pool["size"] = (ask("dmg", "system", "get-attr")["attributes"] or {}).get(f"deploy.size.{label.replace(':', '_')}")
-        return {**system, "pool": pool}
-    except (Refusal, FileNotFoundError) as error:
-        return {"error": str(error)}
+def configured_drives() -> list[Json]:
+    """Inspects the drives in our daos_server.yml. Python has no YAML, but daos-deploy writes each list in brackets."""
+    names = re.findall(r"[^\s,']+", " ".join(re.findall(r"(?s)bdev_list: \[(.*?)\]", read(SERVER_YML))))
+    return drives.inspect("daos_server", names) if names and read(SERVER_YML).startswith(MARK) else []
 
 
 def mount_state(directory: str) -> Json:
     """Does not list a mounted directory, because a hard mount waits for its servers."""
-    types = [row[2] for row in map(str.split, read("/proc/mounts").splitlines()) if row[1] == directory]
-    unfit = not types and (os.path.realpath(directory) != directory or os.path.exists(directory) and
-                           (not os.path.isdir(directory) or bool(os.listdir(directory))))
-    return {"type": types[-1] if types else "", "unfit": unfit, "fuse": os.path.exists("/dev/fuse"),
-            "dead": types[-1:] == ["fuse.daos"] and mount_is_dead(directory),
+    kind = mount_type(directory)
+    unfit = not kind and (os.path.realpath(directory) != directory or os.path.exists(directory) and
+                          (not os.path.isdir(directory) or bool(os.listdir(directory))))
+    return {"type": kind, "unfit": unfit, "fuse": os.path.exists("/dev/fuse"), "dead": kind == "fuse.daos" and mount_is_dead(directory),
             "in_fstab": any(line.split("#")[0].split()[1:2] == [directory] for line in read("/etc/fstab").splitlines())}
+
+
+def is_group(name: str) -> bool:
+    try:
+        return bool(grp.getgrnam(name))
+    except KeyError:
+        return False
+
+
+def client_state(wanted: Json, work: Path) -> Json:
+    check_options("daos_agent", wanted["agent_options"], "agent_options", work)
+    tool, env = program("daos_agent", work)
+    return {"mount": mount_state(wanted["mount"]), "providers": ask(tool, "net-scan", env=env)["Providers"],
+            "unknown_groups": [name for name in wanted["users"] or [] if not is_group(name)]}
+
+
+def software(wanted: Json, offered: list[str], received: Optional[str]) -> Json:
+    """Checks the host with the programs that the run would install. It may first ask for their files."""
+    roles, manager = wanted["roles"], packaging.manager(offered)
+    version, files = packaging.select(manager, offered, ["daos-client"] + ["daos-server"] * ("servers" in roles))
+    if files and not received:
+        return {"send": files}
+    found = {"version": version, "installed": manager.installed.get("daos-client"), "packages": files}
+    with tempfile.TemporaryDirectory(prefix="daos-deploy.", dir="/var/cache") as name:  # /tmp is often mounted noexec
+        if files:
+            manager.unpack([Path(str(received), file) for file in files], Path(name))
+        if "servers" in roles:
+            found.update(hardware(wanted, Path(name), drives.is_formatted()))
+        if "clients" in roles:
+            found.update(client_state(wanted, Path(name)))
+    return found
 
 
 def survey(wanted: Json, offered: list[str], received: Optional[str]) -> Json:
     began = time.time()
     if not os.path.isdir("/run/systemd/system"):
         raise Refusal("systemd does not run there; set it up by hand, as the manual's page 'Setting up servers' says")
-    roles, system = wanted["roles"], packaging.manager()
-    version, files = packaging.select(system, offered, ["daos-client"] + ["daos-server"] * ("servers" in roles))
-    if files and not received:
-        return {"send": files}
+    found = {"configured_drives": configured_drives()} if wanted["leaving"] else software(wanted, offered, received)
+    if "send" in found:
+        return found
     unit = mount_unit(wanted["mount"])
-    configs = [SERVER_YML, AGENT_YML, CONTROL_YML, SERVER_DROP_IN, f"/etc/systemd/system/{unit}"]
-    found: Json = {
-        "version": version, "installed": system.installed.get("daos-client"), "packages": files, "hostname": socket.gethostname(),
-        "addresses": network.addresses(), "sees": network.reach(wanted["servers"], wanted["port"]),
+    configs = [*CONFIGS, f"/etc/systemd/system/{unit}"]
+    found.update({
+        "hostname": socket.gethostname(), "addresses": network.addresses(), "ca": read(f"{CERTS}/daosCA.crt"),
+        "sees": network.reach(wanted["servers"], wanted["present"], wanted["port"]),
         "files": digests(configs + list(map(str, Path(CERTS).glob("*")))), "hand_written": list(filter(hand_written, configs)),
+        "texts": {path: read(path) for path in configs if read(path).startswith(MARK)},
         "units": {name: unit_state(name) for name in ("daos_server", "daos_agent", unit)},
-    }
-    with tempfile.TemporaryDirectory(prefix="daos-deploy.", dir="/var/cache") as name:  # /tmp is often mounted noexec
-        if files:
-            system.unpack([Path(str(received), file) for file in files], Path(name))
-        if "servers" in roles:
-            found.update(server_state())
-            found.update(hardware(wanted, Path(name), found["formatted"]))
-        if "clients" in roles:
-            check_options("daos_agent", wanted["agent_options"], "agent_options", Path(name))
-            found["mount"] = mount_state(wanted["mount"])
-    if "admins" in roles and read(CONTROL_YML).startswith(MARK):
-        found["system"] = system_state(wanted["pool"])
+    })
+    if "servers" in wanted["roles"]:
+        found.update(server_state())
+    if CONTROL_YML in found["texts"] and wanted["roles"] != ["clients"]:
+        found["system"] = system.state(wanted["pool"], wanted["destroying"])
     return {"found": {**found, "clock": [began, time.time()]}}
 
 

@@ -16,6 +16,8 @@ def clocks(site: Site) -> None:
     least = statistics.median_low(site.surveys[host]["clock"][0] for host in site.servers)
     most = statistics.median_low(site.surveys[host]["clock"][1] for host in site.servers)
     for host, survey in site.surveys.items():
+        if host not in site.staying:
+            continue
         ahead, behind = survey["clock"][0] - most, least - survey["clock"][1]
         if max(ahead, behind) > (SERVER_CLOCK_S if host in site.servers else CLIENT_CLOCK_S):
             site.problems.add(host, f"its clock is {max(ahead, behind):.0f} s {'ahead of' if ahead > behind else 'behind'} the servers'; "
@@ -24,18 +26,16 @@ def clocks(site: Site) -> None:
 
 def names(site: Site) -> None:
     for host, survey in site.surveys.items():
-        unknown = [server for server, seen in survey["sees"].items() if not seen["address"]]
+        sees = {server: survey["sees"][server] for server in site.servers if host in site.staying}
+        unknown = [server for server, seen in sees.items() if not seen["address"]]
         if unknown:
             site.problems.add(host, f"it cannot resolve {fold(unknown)}; correct DNS or /etc/hosts")
-        for server, seen in survey["sees"].items():
+        for server, seen in sees.items():
             if not seen["address"] or server == host and is_loopback(seen["address"]):
                 continue
             if seen["address"] != site.address(server) or is_loopback(seen["address"]):
                 site.problems.add(host, f"it resolves {server} to {seen['address']}, where that server will not listen; "
                                   "correct DNS or /etc/hosts")
-            elif seen["error"]:
-                site.problems.add(host, f"it cannot reach port {site.choices['port']} of {server} ({seen['error']}); "
-                                  "open that port and those from 31416 on in the firewall")
     first: dict[str, str] = {}
     for host in site.servers:
         name = site.surveys[host]["hostname"].partition(".")[0]
@@ -43,14 +43,26 @@ def names(site: Site) -> None:
             site.problems.add(host, f"it has the same host name as {first[name]}; list each server once, or rename it with hostnamectl")
 
 
+def presence(site: Site) -> None:
+    """Stops a run for which too much is absent, removed or outside its limit."""
+    left_out = [host for host in site.choices["servers"] if host in site.staying and host not in site.changeable]
+    if site.options.remove and not any(map(site.is_member, site.listed)):
+        site.problems.add("", f"no formatted server would be left; to give up all data, run: daos-deploy --destroy {site.choices['name']}")
+    elif not site.servers or left_out and not site.members:
+        site.problems.add(fold(left_out), "a new system needs all its servers, and an existing one at least one member")
+    elif not site.dmg_host:
+        site.problems.add("", f"no host with the administrator's key is left; add --admins {site.servers[0]}")
+    site.stop_on_problems()
+
+
 def membership(site: Site) -> None:
     listed = {one["rank"] for ranks in site.ranks.values() for one in ranks}
     for one in site.system.get("members", []):
         if one["rank"] not in listed and one["state"] == "joined":
-            site.problems.add(address_of(one), "this member is not in 'servers'; add it, or first retire its ranks with dmg")
-    if site.members and not site.system:
+            site.problems.add(address_of(one), "this member is not in 'servers'; add it, and use --remove if it should go")
+    if site.members and not site.system and not site.needs_recovery:
         site.notes.add("", "the system does not answer, so the plan knows neither its pool nor whether new servers fit; "
-                       f"run on {site.choices['admins'][0]}: dmg system query")
+                       f"run on {site.dmg_host}: dmg system query")
     if site.choices["formatted"] and not site.members:
         site.problems.add("", "no server of 'formatted' is in 'servers'; for another system, name another --file and --certificates")
     for host in site.servers:

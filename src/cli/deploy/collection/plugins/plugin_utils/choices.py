@@ -14,6 +14,10 @@ Check = Callable[[Any], Any]
 HOST_LISTS = ("servers", "clients", "admins", "formatted")
 PATHS = ("packages", "certificates", "ssh_config")
 HEADING = "# The choices of daos-deploy(8). Edit this file and run the command again.\n"
+SERVER_KEYS = ("name", "port", "provider", "mgmt_svc_replicas", "access_points", "control_iface", "control_metadata", "fault_path",
+               "engines")
+ENGINE_KEYS = ("targets", "rank", "provider", "fabric_iface", "fabric_iface_port", "fault_path", "storage")
+AGENT_KEYS = ("name", "port", "access_points", "runtime_dir")
 UNIT_S = {"w": 604800, "d": 86400, "h": 3600, "m": 60, "s": 1}
 
 
@@ -37,10 +41,10 @@ def words(value: Any) -> list[str]:
     return [text("(?s).*", "text")(item) for item in (value if isinstance(value, list) else [value])]
 
 
-def list_of(check_one: Check) -> Check:
+def list_of(check_one: Check, repeats: bool = False) -> Check:
     def check(value: Any) -> list[str]:
         items = [check_one(item) for word in words(value) for item in hostlist.expand(word)]
-        if not items or len(set(items)) < len(items):
+        if not items or len(set(items)) < len(items) and not repeats:
             raise Refusal("the list names something twice" if items else "the list is empty")
         return items
     return check
@@ -55,6 +59,10 @@ def duration(value: Any) -> str:
     if seconds > 3650 * UNIT_S["d"]:
         raise Refusal(f"{value} is longer than 3650d")
     return next(f"{seconds // UNIT_S[unit]}{unit}" for unit in "dhms" if seconds % UNIT_S[unit] == 0)
+
+
+def one_of(*allowed: str) -> Check:
+    return lambda value: text("|".join(allowed), " or ".join(allowed))("off" if value is False else value)
 
 
 def mapping(value: Any) -> Json:
@@ -100,8 +108,17 @@ label = text(r"(?i)(?![0-9a-f]{8}(-[0-9a-f]{4}){4}[0-9a-f]{8})\w[\w.:-]{0,126}",
              "a label of letters, digits and . _ : - that does not begin with a UUID")
 path = text(r"[^\x00-\x1f\ud800-\udfff]+", "a path")
 drives = list_of(text(r"/dev/[\w./:+@=-]+|([0-9a-fA-F]{4,5}:)?[0-9a-fA-F]{2}:[0-9a-fA-F]{2}\.[0-7]", "a path in /dev or a PCI address"))
-interfaces = list_of(text(r"\w[\w.-]{0,14}", "the name of an interface"))
-PER_SERVER = {"drives": drives, "interfaces": interfaces, "fault_path": text(r"(/[\w.-]+)+", "a fault domain such as /rack1")}
+interfaces = list_of(text(r"\w[\w.-]{0,14}", "the name of an interface"), repeats=True)
+groups = list_of(text(r"(?!root$)\w[\w.-]{0,63}", "the name of a group other than root"))
+
+
+def layout(value: Any) -> Json:
+    """How a member's drives and cores were divided: one number for each engine in each list."""
+    return checked(value, dict.fromkeys(("targets", "drives", "logs", "nodes"), lambda some: list(map(number(0, 4096), words(some)))))
+
+
+PER_SERVER = {"drives": drives, "interfaces": interfaces, "fault_path": text(r"(/[\w.-]+)+", "a fault domain such as /rack1"),
+              "layout": layout}
 
 
 def hardware(value: Any) -> Json:
@@ -126,15 +143,15 @@ class Key(NamedTuple):
 KEYS = {
     "servers": Key(words, [], "HOSTS", "the servers"),
     "clients": Key(words, [], "HOSTS", "the nodes that mount the container"),
-    "admins": Key(words, [], "HOSTS", "the hosts on which root may run dmg (default: the first server)"),
-    "packages": Key(path, ".", "DIR", "the directory with the packages"),
+    "admins": Key(words, [], "HOSTS", "the hosts on which root may run dmg (default: the first three servers)"),
+    "packages": Key(path, ".", "DIR", "the directory with the packages or the archive"),
     "certificates": Key(path, "daos-certs", "DIR", "the directory that keeps the certificates and keys"),
     "ssh_user": Key(text(r"\w[\w.@-]*", "the name of a user"), None, "USER", "root, or a user whose sudo needs no password"),
     "ssh_config": Key(path, None, "FILE", "the configuration of ssh, for keys, ports and jump hosts"),
     "name": Key(text(r"\w[\w.-]{0,14}", "a name of up to 15 letters, digits and . _ -"), "daos_server", "NAME", "the name of the system"),
     "port": Key(number(1024, 31415), 10001, "PORT", "the port of the management API"),
     "provider": Key(text(r"\w[\w+;]*", "a provider such as ofi+tcp"), None, "NAME", "the transport for data (default: the fastest)"),
-    "interfaces": Key(interfaces, None, "NAMES", "one for each engine of a new server (default: one in each NUMA node)"),
+    "interfaces": Key(interfaces, None, "NAMES", "one for each engine (default: those of the fastest network)"),
     "drives": Key(drives, None, "DRIVES", "paths or PCI addresses on a new server (default: its blank NVMe drives)"),
     "targets": Key(number(1, 128), None, "N", "the targets of each engine (default: by cores and drives)"),
     "pool": Key(label, "tank", "LABEL", "the pool"),
@@ -144,11 +161,12 @@ KEYS = {
     "keep_destroyed": Key(duration, "7d", "TIME", "how long a destroyed container can be brought back"),
     "container": Key(label, "scratch", "LABEL", "the container"),
     "mount": Key(mount_point, "/scratch", "DIR", "where the clients mount the container"),
-    "server_options": Key(options("name", "port", "provider", "mgmt_svc_replicas", "access_points", "control_iface", "control_metadata",
-                                  "fault_path", "engines"), {}, "", "further keys of daos_server.yml"),
-    "engine_options": Key(options("targets", "rank", "provider", "fabric_iface", "fabric_iface_port", "fault_path", "storage"), {}, "",
-                          "further keys of each engine"),
-    "agent_options": Key(options("name", "port", "access_points", "runtime_dir"), {}, "", "further keys of daos_agent.yml"),
+    "users": Key(groups, None, "GROUPS", "the groups whose members may create containers of their own"),
+    "status_page": Key(one_of("loopback", "any", "off"), None, "WHO", "loopback, any or off (default: loopback in a new system)"),
+    "firewall": Key(one_of("keep", "open"), "keep", "HOW", "keep firewalld as it is, or open the servers' ports in it"),
+    "server_options": Key(options(*SERVER_KEYS), {}, "", "further keys of daos_server.yml"),
+    "engine_options": Key(options(*ENGINE_KEYS), {}, "", "further keys of each engine"),
+    "agent_options": Key(options(*AGENT_KEYS), {}, "", "further keys of daos_agent.yml"),
     "hardware": Key(hardware, {}, "", "the drives, interfaces and fault_path of single servers, which take precedence"),
     "formatted": Key(words, [], "", "the servers that daos-deploy never formats again"),
 }
@@ -172,7 +190,6 @@ def complete(given: Json, base: Path) -> Json:
         raise Refusal("no servers are named; add --servers 'srv[1-3]', or name the file of an earlier run with --file")
     for host in result["hardware"].keys() - result["servers"]:
         raise Refusal(f"hardware: {host} is not a server; add it to 'servers', or remove it here")
-    result["admins"] = result["admins"] or result["servers"][:1]
     return result
 
 
@@ -272,7 +289,9 @@ def save(file: Path, new: Json) -> None:
 
 
 def package_files(choices: Json) -> list[str]:
-    names = sorted(file.name for file in Path(choices["packages"]).glob("*daos*") if re.fullmatch(r"[\w.+~-]+\.(deb|rpm)", file.name))
-    if not any(name.startswith("daos-client") for name in names):
-        raise Refusal(f"{choices['packages']} has no package daos-client; name the directory of the packages with --packages")
+    names = sorted(file.name for file in Path(choices["packages"]).glob("*daos*")
+                   if re.fullmatch(r"[\w.+~-]+\.(deb|rpm|tar\.gz)", file.name))
+    if not any(re.fullmatch(r"daos-client.*|daos-.*-linux-.*", name) for name in names):
+        raise Refusal(f"{choices['packages']} has neither the package daos-client nor the archive; "
+                      "name the directory of the packages with --packages")
     return names

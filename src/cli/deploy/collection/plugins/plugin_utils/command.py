@@ -8,17 +8,19 @@ import signal
 import sys
 import tempfile
 from pathlib import Path
-from typing import NoReturn
+from typing import NoReturn, Optional
 
 from ..module_utils.common import Json, Refusal
-from . import choices
+from . import certificates, choices, files, hostlist, restore
 from .hostlist import fold
-from .runner import Runner
+from .runner import Runner, Unreachable
+from .site import Options, Remarks
 
 DEFAULT_FILE = "daos-deploy.yml"
 # The tasks for each entry of a plan have the tag "daos_" and its name.
-STEPS = ("server_packages", "certificates", "server", "admin", "restart", "drives", "format", "pool", "client_upgrade", "client_packages",
-         "agent", "container", "mount")
+STEPS = ("server_packages", "certificates", "firewall", "unlabel", "stop", "server", "choices", "admin", "recover", "evict", "restart",
+         "drives", "format", "pool", "remove", "destroy", "retire", "retired", "client_upgrade", "client_packages", "agent", "container",
+         "mount", "health")
 
 
 class Parser(argparse.ArgumentParser):
@@ -28,53 +30,100 @@ class Parser(argparse.ArgumentParser):
 
 def make_parser() -> Parser:
     parser = Parser(prog="daos-deploy", usage="%(prog)s --servers HOSTS [--clients HOSTS] [OPTIONS]", allow_abbrev=False,
-                    description="Set up, extend or upgrade a system over ssh. HOSTS is a list such as 'srv[1-5],srv9', or @FILE.",
+                    description="Set up, change or destroy a system over ssh. HOSTS is a list such as 'srv[1-5],srv9', or @FILE.",
                     formatter_class=lambda prog: argparse.HelpFormatter(prog, max_help_position=26, width=120))
     parser.add_argument("--file", default=DEFAULT_FILE, help=f"the file that keeps the choices (default: {DEFAULT_FILE})")
     mode = parser.add_mutually_exclusive_group()
     mode.add_argument("-n", "--dry-run", action="store_true", help="check the hosts and show the plan, but change nothing")
     mode.add_argument("--save", action="store_true", help="the same, but write the file of choices")
+    mode.add_argument("--export", metavar="DIR", help="only write the files of a client node there, for a node image")
+    mode.add_argument("--restore", action="store_true", help="only make lost choices and certificates again, from the named servers")
     parser.add_argument("-y", "--yes", action="store_true", help="do not ask")
     parser.add_argument("--force", action="store_true", help="erase what the named drives of new servers hold")
     parser.add_argument("--allow-pause", action="store_true", help="restart servers even if I/O pauses meanwhile")
     parser.add_argument("-j", "--json", action="store_true", help="print one JSON document")
+    parser.add_argument("--skip-absent", action="store_true", help="go on without the hosts that ssh cannot log in to, and list them")
+    parser.add_argument("--limit", metavar="HOSTS", action="extend", nargs="+", help="change only these hosts")
+    task = parser.add_mutually_exclusive_group()
+    task.add_argument("--remove", metavar="HOSTS", action="extend", nargs="+", help="move the data off these hosts, and clear them")
+    task.add_argument("--destroy", metavar="NAME", help="destroy the system of this name with all its data, and clear its hosts")
+    task.add_argument("--renew-certificates", action="store_true", help="issue new certificates for the same keys")
+    task.add_argument("--replace-certificates", action="store_true", help="make new keys too, which stops the system and its programs")
     group = parser.add_argument_group("choices, which the file keeps")
     for name, key in choices.KEYS.items():
         if key.value_name:
             text = key.help + (f" (default: {key.default})" if key.default else "")
-            many: Json = {"action": "extend", "nargs": "+"} if key.value_name in ("HOSTS", "DRIVES", "NAMES") else {}
+            many: Json = {"action": "extend", "nargs": "+"} if key.value_name in ("HOSTS", "DRIVES", "NAMES", "GROUPS") else {}
             group.add_argument("--" + name.replace("_", "-"), metavar=key.value_name, help=text.replace("%", "%%"), **many)
     return parser
 
 
+def merged(kept: Json, given: Json) -> Json:
+    """An option replaces a value, but adds to a list of hosts."""
+    return {**kept, **given, **{name: list(dict.fromkeys(kept.get(name, []) + given[name])) for name in given.keys() & choices.HOST_LISTS}}
+
+
+def given_choices(args: argparse.Namespace) -> Json:
+    return choices.check({name: getattr(args, name, None) for name in choices.KEYS}, Path())
+
+
 def gather(args: argparse.Namespace) -> Json:
-    """Returns the choices of the file and the options. An option replaces a value, but adds to a list of hosts."""
-    file = Path(args.file)
+    """Returns the choices of the file and the options."""
+    file, given = Path(args.file), given_choices(args)
     kept = choices.load(file) if file.exists() or args.file != DEFAULT_FILE and not args.servers else {}
-    given = choices.check({name: getattr(args, name, None) for name in choices.KEYS}, Path())
-    for name in given.keys() & choices.HOST_LISTS:
-        given[name] = list(dict.fromkeys(kept.get(name, []) + given[name]))
-    chosen = choices.complete({**kept, **given}, file.parent)
+    chosen = choices.complete(merged(kept, given), file.parent)
     new = [host for host in chosen["servers"] if host not in chosen["formatted"]]
+    if "interfaces" in given and not new:
+        limit = hosts_of(args, "limit", chosen)
+        chosen["hardware"] = {**chosen["hardware"], **{host: {**chosen["hardware"].get(host, {}), "interfaces": given["interfaces"]}
+                                                       for host in chosen["servers"] if limit is None or host in limit}}
     for name in given.keys() & choices.PER_SERVER:
-        if not new and given[name] != kept.get(name):
+        if not new and name == "drives" and given[name] != kept.get(name):
             raise Refusal(f"--{name} is for new servers, and all are formatted; leave it out, or add a server")
         others = [host for host in new if chosen["hardware"].get(host, {}).get(name, given[name]) != given[name]]
         if others and given[name] != kept.get(name):
             raise Refusal(f"{file} names other {name} for {fold(others)} under 'hardware'; remove them there, "
                           f"or keep them and write '{name}' into the file instead of giving --{name}")
-    if args.force and not chosen["drives"] and not any("drives" in one for one in chosen["hardware"].values()):
+    if args.force and not args.destroy and not chosen["drives"] and not any("drives" in one for one in chosen["hardware"].values()):
         raise Refusal("--force erases only drives that you name; add --drives")
-    choices.package_files(chosen)
+    if not args.destroy and not args.restore:
+        choices.package_files(chosen)
     return chosen
+
+
+def hosts_of(args: argparse.Namespace, option: str, chosen: Json) -> Optional[list[str]]:
+    if getattr(args, option) is None:
+        return None
+    hosts = list(dict.fromkeys(host for word in getattr(args, option) for host in hostlist.parse(word)))
+    if unknown := [host for host in hosts if host not in choices.all_hosts(chosen)]:
+        raise Refusal(f"--{option}: {args.file} has no host {fold(unknown)}; write the names as they are there")
+    return hosts
+
+
+def run_options(args: argparse.Namespace, chosen: Json) -> Options:
+    how = "renew" if args.renew_certificates else "replace" if args.replace_certificates else ""
+    task = "--remove" if args.remove else "--destroy" if args.destroy is not None else f"--{how}-certificates" if how else ""
+    other = next((name for name in ("save", "export", "restore", "limit") if getattr(args, name) not in (None, False)), "")
+    if task and other:
+        raise Refusal(f"{task} and --{other} cannot be combined; run them one after the other")
+    if args.destroy not in (None, chosen["name"]):
+        raise Refusal(f"--destroy: the system of {args.file} is called {chosen['name']}, not {args.destroy[:80]!r}")
+    if args.export is not None and not (args.export and chosen["clients"]):
+        raise Refusal("--export needs a directory, and one node in --clients, which creates the container")
+    if args.restore and Path(args.file).exists() and not certificates.are_missing(Path(chosen["certificates"])):
+        raise Refusal(f"--restore: neither {args.file} nor {chosen['certificates']} is missing")
+    return Options(args.force, args.allow_pause, True, [] if args.export else hosts_of(args, "limit", chosen),
+                   hosts_of(args, "remove", chosen) or [], args.destroy or "", how)
 
 
 class Deployment:
     def __init__(self, args: argparse.Namespace) -> None:
         self.args, self.file = args, Path(args.file)
         self.chosen = gather(args)
+        self.options = run_options(args, self.chosen)
         self.plan: Json = {}
-        self.changed = False
+        self.absent: dict[str, str] = {}
+        self.changed, self.outcome = False, "No host was changed."
 
     def say(self, *lines: str) -> None:
         print(*lines, sep="\n", file=sys.stderr if self.args.json else sys.stdout, flush=True)
@@ -95,8 +144,10 @@ class Deployment:
         self.plan = event["plan"] or self.plan
         if "daos_format" in tags:
             final = self.plan["choices"]
-            final["formatted"] = list(dict.fromkeys(final["formatted"] + final["servers"]))
+            final["formatted"] = list(dict.fromkeys(final["formatted"] + self.plan["new"]))
             choices.save(self.file, final)
+        elif "daos_retired" in tags:
+            choices.save(self.file, self.plan["choices_after"])
 
     def confirm(self) -> None:
         print("Carry out this plan? [y/N] ", end="", file=sys.stderr, flush=True)
@@ -106,12 +157,66 @@ class Deployment:
         if answer.strip().lower() not in ("y", "yes"):
             raise Refusal("the plan was not accepted; answer yes, or add --yes")
 
+    def visit(self, runner: Runner, playbook: str, hosts: list[str], variables: Json) -> None:
+        """Runs a playbook that changes nothing. It begins again without the hosts that may be absent."""
+        limit = self.options.limit
+        while present := [host for host in hosts if host not in self.absent]:
+            try:
+                return runner.play(playbook, dict.fromkeys(present), variables, [], self.on_ok)
+            except Unreachable as error:
+                needed = [host for host in error.hosts if host not in self.options.remove and (limit is None or host in limit)]
+                if set(error.hosts) >= set(present) and playbook == "check":
+                    raise
+                if needed and not self.args.skip_absent:
+                    raise Refusal(f"{error}\nto go on without {fold(sorted(needed, key=hosts.index))}, add --skip-absent") from None
+                self.absent.update(error.hosts)
+
+    def list_absent(self) -> None:
+        remarks = Remarks()
+        for host in sorted(self.absent, key=lambda host: (len(host), host)):
+            remarks.add(host, self.absent[host])
+        for line in remarks.lines():
+            self.say(f"ABSENT: {line}")
+
+    def restore(self, runner: Runner) -> None:
+        directory = runner.work / "collected"
+        directory.mkdir()
+
+        def collect(chosen: Json) -> dict[str, Json]:
+            hosts = choices.all_hosts(chosen)
+            self.visit(runner, "collect", [host for host in hosts if not (directory / host).exists()], {"daos_directory": str(directory)})
+            return {host: json.loads((directory / host).read_text()) for host in hosts if host not in self.absent}
+
+        if not self.file.exists():
+            stored = restore.stored_choices(collect(self.chosen), self.chosen["servers"])
+            self.chosen = choices.complete(merged(stored, given_choices(self.args)), self.file.parent)
+        if certificates.are_missing(Path(self.chosen["certificates"])):
+            restore.restore_certificates(collect(self.chosen), Path(self.chosen["certificates"]))
+        choices.save(self.file, self.chosen)
+        self.list_absent()
+        self.say(f"{self.file} and {self.chosen['certificates']} are back. No host was changed; run daos-deploy now, and read its plan.")
+
+    def export(self) -> None:
+        if not self.plan["image"]:
+            raise Refusal(f"there is no pool {self.chosen['pool']} that answers; run daos-deploy without --export first")
+        files.export(self.plan["image"], Path(self.args.export))
+        self.say(f"Install the client in the image, and copy {self.args.export}/etc into it. Keep it secret: it has the agents' key.")
+
     def run(self, runner: Runner) -> None:
-        args = self.args
-        variables = {"daos_choices": self.chosen, "daos_force": args.force, "daos_allow_pause": args.allow_pause}
-        runner.play("check", dict.fromkeys(choices.all_hosts(self.chosen)), variables, [], self.on_ok)
+        args, chosen, limit = self.args, self.chosen, self.options.limit
+        if args.restore:
+            return self.restore(runner)
+        hosts = [host for host in choices.all_hosts(chosen) if limit is None or host in limit + chosen["servers"] + chosen["admins"]]
+        variables = {f"daos_{key}": value for key, value in {"choices": chosen, **self.options._asdict()}.items()}
+        self.visit(runner, "check", hosts, variables)
+        if args.export:
+            return self.export()
         steps = self.plan["steps"]
         self.say("Plan:" if steps else "Nothing to do.", *(f"  {step}" for step in steps), *(f"NOTE: {one}" for one in self.plan["notes"]))
+        self.list_absent()
+        if self.plan["dropped"] and not self.file.exists():
+            raise Refusal(f"the hosts have {', '.join(dict.fromkeys(self.plan['dropped']))}, and {self.file} is missing; "
+                          "name it with --file, or make it again with --restore")
         if args.dry_run:
             return
         if steps and not args.yes and not args.save:
@@ -125,17 +230,25 @@ class Deployment:
             raise Refusal("\n".join(f"the system is not healthy: {text}" for text in self.plan["faults"]))
 
     def apply(self, runner: Runner) -> None:
-        system, chosen = self.plan["system"], self.chosen
-        hosts = {host: {"daos_host": parts} for host, parts in self.plan["hosts"].items()
-                 if parts or host == system["dmg_host"] or "restart" in system and host in chosen["servers"]}
+        system, chosen = self.plan["system"], self.plan["choices_after"]
+        hosts = {host: {"daos_host": parts} for host, parts in self.plan["hosts"].items() if parts or host == system["dmg_host"]}
         needed = set(system).union(*self.plan["hosts"].values())
-        self.changed = True
-        runner.play("apply", hosts, {"daos_system": system}, [f"daos_{step}" for step in STEPS if step not in needed], self.on_ok)
+        self.changed, self.outcome = True, "The next run finishes the rest" + "; give it the same option" * ("retired" in needed) + "."
+        try:
+            runner.play("apply", hosts, {"daos_system": system}, [f"daos_{step}" for step in STEPS if step not in needed], self.on_ok)
+        except Refusal:
+            if "daos_health" in runner.tags:
+                self.outcome = "All steps of the plan are done."
+            raise
+        if self.options.destroy:
+            return self.say(f"The system is destroyed. daos-deploy makes a new one from {self.file}.")
         self.say(f"The system is healthy. Root can run dmg on {fold(chosen['admins'])}.")
-        if chosen["clients"]:
-            self.say(f"Container {chosen['pool']}/{chosen['container']} is mounted at {chosen['mount']} on {fold(chosen['clients'])}.")
+        if clients := [host for host in chosen["clients"] if host in self.plan["hosts"]]:
+            self.say(f"Container {chosen['pool']}/{chosen['container']} is mounted at {chosen['mount']} on {fold(clients)}.")
         if "client_upgrade" in needed or needed >= {"restart", "server_packages"}:
             self.say(f"New features stay off until you run 'dmg system upgrade' and 'dmg pool upgrade {chosen['pool']}'.")
+        if self.absent.keys() - self.options.remove:
+            self.say(f"Run daos-deploy again for {fold(host for host in choices.all_hosts(chosen) if host in self.absent)}.")
         self.say(f"Keep {self.file} and {chosen['certificates']} for the next run.")
 
 
@@ -160,11 +273,12 @@ def main(argv: list[str], collections: Path) -> int:
     for line in error.splitlines():
         print(f"ERROR: daos-deploy: {line}", file=sys.stderr)
     if error and deployment:
-        print("The next run finishes the rest." if deployment.changed else "No host was changed.", file=sys.stderr)
+        print(deployment.outcome, file=sys.stderr)
     if deployment.args.json if deployment else "-j" in argv or "--json" in argv:
         response = None
         if deployment and deployment.plan:
             shown = {name: value for name, value in deployment.plan["choices"].items() if not name.endswith("_options")}  # may be secret
-            response = {"changed": deployment.changed, **{key: deployment.plan[key] for key in ("steps", "notes")}, "choices": shown}
+            response = {"changed": deployment.changed, **{key: deployment.plan[key] for key in ("steps", "notes")}, "choices": shown,
+                        "absent": deployment.absent}
         print(json.dumps({"response": response, "error": error or None, "status": status}, indent=2))
     return status

@@ -1,36 +1,33 @@
-"""Chooses the interfaces, drives and targets of each server's engines."""
-from ..module_utils.common import SERVER_YML, STATE, Json
-from .choices import from_yaml
+"""Describes the servers to the planner of "config generate", and turns its answer into the engines of daos_server.yml."""
+from ..module_utils.common import FIRST_PORT, SERVER_YML, STATE, Json, Refusal
+from . import helper, ports
+from .hostlist import fold
 from .site import Site
 
-FIRST_PORT, PORT_STEP, TARGETS_MAX = 31416, 200, 128
+PORT_STEP = 200
+POOL_PCT = 90  # of a new server's drives, at most
+
+
+def size_text(size: float) -> str:
+    return f"{size / 1e12:.1f} TB" if size >= 1e12 else f"{size / 1e9:.1f} GB"
 
 
 def drives_of(engines: list[Json]) -> list[str]:
     return [name for engine in engines for tier in engine["storage"] for name in tier.get("bdev_list", [])]
 
 
-def choose_provider(site: Site) -> str:
-    """Returns that of the members, or the fastest one that all servers have."""
-    offers = [site.surveys[host]["fabric"]["Providers"] for host in site.servers]
-    common = [name for name in offers[0] if all(name in offer for offer in offers)]
-    return site.choices["provider"] or next(iter([config["provider"] for config in site.configs.values()] + common), "ofi+tcp")
+def works_on(site: Site, host: str, provider: str) -> list[str]:
+    return list(dict.fromkeys(one["Device"] for one in site.surveys[host]["fabric"]["Interfaces"] if provider in ("", one["Provider"])))
 
 
-def choose_interfaces(site: Site, host: str, provider: str) -> list[Json]:
-    survey = site.surveys[host]
-    usable = {one["Device"]: one for one in survey["fabric"]["Interfaces"] if one["Provider"] == provider}
-    names = site.setting(host, "interfaces")
-    if not names and usable:
-        generated = from_yaml(survey["generated"])
-        names = [one["fabric_iface"] for one in generated["engines"]] if generated["provider"] == provider else list(usable)[:1]
-    if not names or not usable.keys() >= set(names):
-        site.problems.add(host, f"{provider} works on {', '.join(usable) or 'no interface'}; correct --interfaces or --provider")
-        return []
-    return [usable[name] for name in names]
+def check_interfaces(site: Site, host: str, provider: str, names: list[str]) -> None:
+    usable = works_on(site, host, provider)
+    if not usable or not set(names) <= set(usable):
+        site.problems.add(host, f"{provider or 'the fabric'} works on {', '.join(usable) or 'no interface'}; "
+                          "correct --interfaces or --provider")
 
 
-def choose_drives(site: Site, host: str, force: bool) -> list[Json]:
+def usable_drives(site: Site, host: str) -> list[Json]:
     """Takes a drive that is not blank only if it is named and forced, or if the server will not be formatted."""
     named = bool(site.setting(host, "drives"))
     taken: list[Json] = []
@@ -45,7 +42,7 @@ def choose_drives(site: Site, host: str, force: bool) -> list[Json]:
             reason, remedy = f"{name} overlaps another drive of the list", "name each drive once"
         elif drive["in_use"]:
             reason, remedy = f"{name} is mounted or in use", "release it or leave it out, because not even --force takes it"
-        elif drive["holds"] and not (named and (force or host in site.members)):
+        elif drive["holds"] and not (named and (site.options.force or host in site.members)):
             reason, remedy = f"{name} holds {drive['holds']}", "leave it out, or add --force to erase it"
         else:
             taken.append(drive)
@@ -60,66 +57,130 @@ def choose_drives(site: Site, host: str, force: bool) -> list[Json]:
     return taken
 
 
-def divide(interfaces: list[Json], drives: list[Json]) -> list[list[Json]]:
-    """Gives each drive to an engine of its NUMA node, unless the engines would then differ in size."""
-    near = [[drive for drive in drives if drive["node"] == interface["NumaNode"]] for interface in interfaces]
-    if len({one["NumaNode"] for one in interfaces}) == len(interfaces) and all(len(some) * len(near) == len(drives) for some in near):
-        return near
-    return [drives[i::len(interfaces)] for i in range(len(interfaces))]
-
-
-def choose_targets(site: Site, shares: dict[str, list[list[Json]]]) -> int:
-    """Follows "config generate", but for all servers at once, because a pool needs the same number on each engine."""
-    present = [int(config["engines"][0]["targets"]) for config in site.configs.values()]
-    if site.choices["targets"] or present:
-        return site.choices["targets"] or present[0]
-    cores = min(TARGETS_MAX, *(site.surveys[host]["fabric"]["CoresPerNuma"] - 1 for host in shares))
-    drive_nr = max(1, *(len(some) for share in shares.values() for some in share))
-    return max(drive_nr, cores - cores % drive_nr)
-
-
-def new_engine(site: Site, host: str, index: int, interface: Json, drives: list[Json], targets: int) -> Json:
-    if not drives:
-        site.problems.add(host, f"no drive is left for the engine on {interface['Device']}; name fewer --interfaces")
-    elif len(drives) > targets:
-        site.problems.add(host, f"an engine has {len(drives)} drives but {targets} targets; name fewer drives, "
-                          "or raise --targets in a new system")
-    for drive in drives:
-        least_mib = 16 + 64 * -(-targets // len(drives))
-        if drive["size"] < least_mib << 20:
-            site.problems.add(host, f"{drive['name']} is smaller than {least_mib} MiB; leave it out with --drives")
-    by_address = not any(drive["name"].startswith("/") for drive in drives)
-    pinning = {"pinned_numa_node": interface["NumaNode"]} if site.surveys[host]["fabric"]["NumaCount"] > 1 else {}
-    return {"targets": targets, **pinning, "fabric_iface": interface["Device"], "fabric_iface_port": FIRST_PORT + index * PORT_STEP,
-            "storage": [{"class": "ram", "scm_mount": f"{STATE}/scm{index}"},
-                        {"class": "nvme" if by_address else "kdev", "bdev_list": [d["name" if by_address else "path"] for d in drives],
-                         "bdev_roles": ["wal", "meta", "data"]}]}
-
-
-def kept_engines(site: Site, host: str, targets: int) -> list[Json]:
-    """Returns a member's engines as its own file has them."""
+def kept_engines(site: Site, host: str, provider: str) -> list[Json]:
+    """Returns a member's engines as its own file has them. Only their interfaces can change."""
     numbers = ("targets", "pinned_numa_node", "fabric_iface_port")
     engines = [{key: int(value) if key in numbers else value for key, value in one.items() if key in (*numbers, "fabric_iface", "storage")}
                for one in site.configs[host]["engines"]]
-    chosen = {**site.choices["hardware"].get(host, {}), "targets": [str(targets)]}
-    present = {"drives": drives_of(engines), "interfaces": [str(one["fabric_iface"]) for one in engines],
-               "targets": [str(engines[0]["targets"])]}
-    for key, values in present.items():
+    chosen = {**site.choices["hardware"].get(host, {}), **({"targets": [str(site.choices["targets"])]} if site.choices["targets"] else {})}
+    for key, values in {"drives": drives_of(engines), "targets": [str(one["targets"]) for one in engines]}.items():
         if set(chosen.get(key, values)) != set(values):
             site.problems.add(host, f"its {SERVER_YML} has '{key}: {', '.join(values)}', which daos-deploy does not change on a member; "
                               "make that your choice")
+    names = chosen.get("interfaces", [])
+    if names and sorted(names) != sorted(one["fabric_iface"] for one in engines):
+        check_interfaces(site, host, provider, names)
+        if len(names) not in (1, len(engines)):
+            site.problems.add(host, f"it has {len(engines)} engines; name one interface for each, or one for all")
+        for engine, name in zip(engines, names * len(engines)):
+            engine["fabric_iface"] = name
     return engines
 
 
-def choose(site: Site, provider: str, force: bool) -> tuple[Json, Json]:
-    """Returns the engines of all servers, and the drives of those that have no configuration to keep."""
+def engine_section(index: int, targets: int, nodes: list[int], interface: str, drives: list[str], log_nr: int) -> Json:
+    """nodes: its NUMA node, or nothing. The first log_nr drives hold only the logs."""
+    kind = "kdev" if any(name.startswith("/") for name in drives) else "nvme"
+    tiers = [(drives[:log_nr], ["wal"]), (drives[log_nr:], ["meta", "data"])] if log_nr else [(drives, ["wal", "meta", "data"])]
+    return {"targets": targets, **{"pinned_numa_node": node for node in nodes}, "fabric_iface": interface,
+            "fabric_iface_port": FIRST_PORT + index * PORT_STEP,
+            "storage": [{"class": "ram", "scm_mount": f"{STATE}/scm{index}"},
+                        *({"class": kind, "bdev_list": names, "bdev_roles": roles} for names, roles in tiers)]}
+
+
+def record(engines: list[Json]) -> Json:
+    """Returns what the choices keep of a server's engines, so that it gets the same ones after the loss of its system disk."""
+    layout = {"targets": [one["targets"] for one in engines], "drives": [len(drives_of([one])) for one in engines],
+              "logs": [len(drives_of([one])) - len(one["storage"][-1]["bdev_list"]) for one in engines],
+              "nodes": [one["pinned_numa_node"] for one in engines if "pinned_numa_node" in one]}
+    return {"interfaces": [one["fabric_iface"] for one in engines], "drives": drives_of(engines),
+            "layout": {key: numbers for key, numbers in layout.items() if numbers and (key != "logs" or any(numbers))}}
+
+
+def recorded_engines(site: Site, host: str, provider: str) -> list[Json]:
+    """Looks at no drive, because an engine returns without one that has died."""
+    layout, drives, names = (site.choices["hardware"][host].get(key, []) for key in ("layout", "drives", "interfaces"))
+    counts = layout.get("drives", [])
+    check_interfaces(site, host, provider, names)
+    if sum(counts) != len(drives) or not len(names) == len(counts) == len(layout.get("targets", [])) > 0:
+        site.problems.add(host, "its drives and interfaces under 'hardware' do not fit its 'layout'; restore them")
+        return []
+    return [engine_section(i, targets, layout.get("nodes", [])[i:i + 1], names[i], drives[sum(counts[:i]):sum(counts[:i + 1])],
+                           sum(layout.get("logs", [])[i:i + 1])) for i, targets in enumerate(layout["targets"])]
+
+
+def fabric_of(site: Site, host: str) -> Json:
+    """Returns the scan of a server's network, with the hosts that could not reach each port."""
+    fabric, interfaces = site.surveys[host]["fabric"], []
+    for one in fabric["Interfaces"]:
+        address = ports.address_on(site, host, one["Device"])
+        errors = {other: "it has that address too" if address in survey["addresses"] else survey["unreached"].get(address)
+                  for other, survey in site.surveys.items() if other != host and other in site.servers + site.clients}
+        errors = {other: error for other, error in errors.items() if error}
+        interfaces.append({**one, "Unreached": f"{fold(errors)} cannot reach it ({min(errors.values())})"} if errors else one)
+    return {**fabric, "Interfaces": interfaces}
+
+
+def ask_planner(site: Site, provider: str, kept: Json, drives: Json) -> Json:
+    servers: list[Json] = [{
+        "host": host, "fabric": fabric_of(site, host), "interfaces": site.setting(host, "interfaces"),
+        "drives": [{"name": one["name"], "NumaNode": one["node"], "size": one["size"], "write_bytes": one["write_bytes"]}
+                   for one in some],
+        "roles": True, "drives_named": bool(site.setting(host, "drives"))} for host, some in drives.items()]
+    for host, engines in kept.items():
+        names = [one["fabric_iface"] for one in engines]
+        if set(names) <= set(works_on(site, host, provider)):
+            servers.append({"host": host, "fabric": site.surveys[host]["fabric"], "interfaces": names, "formatted": True})
+    present = {one["targets"] for engines in kept.values() for one in engines}
+    try:
+        return helper.call("plan", {"servers": servers, "provider": provider, "tried": True,
+                                    "target_bytes": site.target_bytes() * 100 // POOL_PCT,
+                                    "clients": [{"host": host, "providers": site.surveys[host]["providers"]} for host in site.clients],
+                                    "targets": site.choices["targets"] or (min(present) if len(present) == 1 else 0)})
+    except Refusal as error:
+        if not drives:
+            return {"provider": provider, "servers": []}  # it would only have given advice
+        for server in servers:
+            for one in server["fabric"]["Interfaces"]:
+                if "Unreached" in one:
+                    site.problems.add(server["host"], f"{one['Device']}: {one['Unreached']}")
+        raise Refusal("\n".join([f"{error}; correct the network, --interfaces or --drives", *site.problems.lines()])) from None
+
+
+def new_engine(site: Site, host: str, index: int, planned: Json, drives: list[Json]) -> Json:
+    targets, log_nr = planned["targets"], len(planned["logs"])
+    if len(drives) - log_nr > targets:
+        site.problems.add(host, f"an engine has {len(drives) - log_nr} drives but {targets} targets; name fewer drives, "
+                          "or raise --targets in a new system")
+    for drive in drives:
+        least_mib = 16 + 64 * -(-targets // (len(drives) - log_nr))
+        if drive["size"] < least_mib << 20:
+            site.problems.add(host, f"{drive['name']} is smaller than {least_mib} MiB; leave it out with --drives")
+    by_address = not any(drive["name"].startswith("/") for drive in drives)
+    return engine_section(index, targets, [planned["node"]] * (site.surveys[host]["fabric"]["NumaCount"] > 1), planned["interface"],
+                          [drive["name" if by_address else "path"] for drive in drives], log_nr)
+
+
+def choose(site: Site) -> tuple[str, Json, Json]:
+    """Returns the provider, the engines of all servers, and the drives of those that have no configuration to keep."""
     problem_nr = len(site.problems)
-    fresh = [host for host in site.servers if host not in site.configs and not site.surveys[host]["formatted"]]
-    interfaces = {host: choose_interfaces(site, host, provider) for host in fresh}
-    drives = {host: choose_drives(site, host, force) for host in fresh if interfaces[host]}
-    if len(site.problems) > problem_nr or len(fresh) + len(site.configs) < len(site.servers):
+    provider = site.choices["provider"] or next((config["provider"] for config in site.configs.values()), "")
+    bare = [host for host in site.servers if host not in site.configs and not site.surveys[host]["formatted"]]
+    fresh = [host for host in bare if host in site.new or "layout" not in site.choices["hardware"].get(host, {})]
+    for host in fresh:
+        check_interfaces(site, host, provider, site.setting(host, "interfaces"))
+    drives = {host: usable_drives(site, host) for host in fresh}
+    engines = {host: kept_engines(site, host, provider) for host in site.configs}
+    engines.update({host: recorded_engines(site, host, provider) for host in bare if host not in fresh})
+    if len(site.problems) > problem_nr or len(bare) + len(site.configs) < len(site.servers):
         site.stop_on_problems()
-    shares = {host: divide(interfaces[host], drives[host]) for host in fresh}
-    targets = choose_targets(site, shares)
-    return {host: [new_engine(site, host, i, interfaces[host][i], some, targets) for i, some in enumerate(shares[host])]
-            if host in fresh else kept_engines(site, host, targets) for host in site.servers}, drives
+    plan = ask_planner(site, provider, engines, drives)
+    for server in plan["servers"]:
+        host = server["host"]
+        for text in server["notes"]:
+            site.notes.add(host, text + "; --interfaces changes that" * (host not in fresh))
+        if host in fresh:
+            known = {drive["name"]: drive for drive in drives[host]}
+            engines[host] = [new_engine(site, host, i, one, [known[name] for name in one["logs"] + one["drives"]])
+                             for i, one in enumerate(server["engines"])]
+            drives[host] = [known[name] for one in server["engines"] for name in one["logs"] + one["drives"]]
+    return plan["provider"], {host: engines[host] for host in site.servers}, drives

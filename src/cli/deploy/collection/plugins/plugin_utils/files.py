@@ -2,12 +2,21 @@
 import hashlib
 import os
 from pathlib import Path
+from typing import Any
 
-from ..module_utils.common import AGENT_YML, CERTS, CONTROL_YML, MARK, SERVER_DROP_IN, SERVER_YML, STATE, Json, mount_unit
-from .choices import from_yaml, to_yaml
+from ..module_utils.common import (
+    AGENT_YML, CERTS, CHOICES_YML, CONTROL_YML, MARK, SERVER_DROP_IN, SERVER_YML, STATE, Json, mount_unit, replace_file)
+from . import certificates
+from .choices import HOST_LISTS, PATHS, from_yaml, to_yaml
+from .hostlist import fold
 from .site import Site
 
-CERTIFICATES = ["daosCA.crt", *(f"{role}.{kind}" for role in ("server", "agent", "admin") for kind in ("crt", "key"))]
+LOGS, TELEMETRY_PORT = "/var/log/daos_server", 9191
+# A plan shows the values of these keys. Those of the administrator's further keys may be secret.
+PUBLIC_KEYS = ("mgmt_svc_replicas", "hostlist", "access_points", "control_iface", "fabric_iface", "telemetry_port", "telemetry_iface",
+               "status_page", "encrypt_fabric")
+# A running member knows the other servers without that list, and its logs can wait for the next start.
+LAZY_KEYS = ("mgmt_svc_replicas", "control_log_file", "log_file")
 MOUNT_UNIT = """[Unit]
 Description=DAOS container {pool}/{container}
 Wants=daos_agent.service
@@ -29,8 +38,12 @@ def text_file(path: str, content: str, needs: str = "") -> Json:
     return {"path": path, "content": MARK + content, "mode": 0o644, "owner": "root", "needs": needs}
 
 
-def credentials(site: Site, role: str, user: str) -> list[Json]:
-    return [{"path": f"{CERTS}/{name}", "source": f"{site.choices['certificates']}/{name}", "mode": mode, "owner": owner, "needs": "reload"}
+def credentials(site: Site, host: str, role: str, user: str) -> list[Json]:
+    """A file with "renewed" will differ from its source once the run has issued the certificates."""
+    renewed = {"renew": [f"{role}.crt"], "replace": certificates.FILES}.get(site.options.certificates, [])
+    return [{"path": f"{CERTS}/{name}", "source": f"{site.choices['certificates']}/{name}", "mode": mode, "owner": owner,
+             "needs": "restart" if role == "agent" and host and certificates.are_replaced(site, host) else "reload",
+             "renewed": name in renewed}
             for name, mode, owner in (("daosCA.crt", 0o644, "root"), (f"{role}.crt", 0o644, "root"), (f"{role}.key", 0o400, user))]
 
 
@@ -44,31 +57,33 @@ def outdated(site: Site, host: str, files: list[Json]) -> list[Json]:
     """Returns the files that the host lacks or has in another form. Somebody else's files are problems."""
     survey = site.surveys[host]
     for file in files:
-        present = survey["files"].get(file["path"])
         if file["path"] in survey["hand_written"]:
             site.problems.add(host, f"daos-deploy did not write {file['path']}; move it away if no other system needs it")
-        elif present and file["path"].endswith(("daosCA.crt", "server.key")) and present[0] != digest(file):
-            site.problems.add(host, f"its {CERTS} is not from {site.choices['certificates']}; name the directory of its system with "
-                              "--certificates, or move it away if no system needs it")
-    return [{**file, "replaces": survey["files"].get(file["path"], [""])[0]}
-            for file in files if survey["files"].get(file["path"]) != [digest(file), file["mode"], file["owner"]]]
+    return [{**{key: value for key, value in file.items() if key != "renewed"}, "replaces": survey["files"].get(file["path"], [""])[0]}
+            for file in files if file.get("renewed") or survey["files"].get(file["path"]) != [digest(file), file["mode"], file["owner"]]]
 
 
-def needs_certificates(site: Site) -> bool:
-    directory = Path(site.choices["certificates"])
-    if not directory.exists() or directory.is_dir() and not os.listdir(directory):
-        if not os.access(directory.parent, os.W_OK):
-            site.problems.add("", f"cannot create {directory}; name another directory with --certificates")
-        return True
-    missing = [name for name in CERTIFICATES if not os.access(directory / name, os.R_OK)]
-    if missing:
-        site.problems.add("", f"{directory} has no readable {', '.join(missing)}; restore that, or name another one with --certificates")
-    return False
+def flat(value: Any, path: str = "") -> Json:
+    """Returns the values of a configuration by their paths, as in engines[0].targets."""
+    if isinstance(value, dict):
+        return {key: item for name, some in value.items() for key, item in flat(some, f"{path}.{name}".lstrip(".")).items()}
+    if isinstance(value, list) and any(isinstance(item, dict) for item in value):
+        return {key: item for i, some in enumerate(value) for key, item in flat(some, f"{path}[{i}]").items()}
+    return {path: ",".join(map(str, value)) if isinstance(value, list) else value}
+
+
+def changed_keys(site: Site, host: str, file: Json) -> dict[str, str]:
+    """Says for each key what a new form of an existing file does to it."""
+    if file["path"] not in (SERVER_YML, AGENT_YML, CONTROL_YML) or file["path"] not in site.surveys[host]["texts"]:
+        return {}
+    old, new = flat(site.config(host, file["path"])), flat(from_yaml(file["content"]))
+    return {key: f"REMOVE {key}" if key not in new else f"set {key} to {new[key]}" if key.rpartition(".")[2] in PUBLIC_KEYS
+            else f"{'change' if key in old else 'add'} {key}" for key in {**old, **new} if old.get(key, ()) != new.get(key, ())}
 
 
 def replicas(site: Site) -> list[str]:
     """Keeps the first server in its place, because a new one there could form a second system."""
-    endpoints = [site.endpoint(host) for host in site.members + site.new]
+    endpoints = [site.endpoint(host) for host in sorted(site.listed, key=lambda host: host in site.new)]
     kept = [name for config in site.configs.values() for name in config["mgmt_svc_replicas"] if name in endpoints]
     return list(dict.fromkeys(kept + endpoints))[:3]
 
@@ -82,33 +97,82 @@ def encrypts(config: Json) -> list[bool]:
     return [not {"encryption_key_file", "encryption_key_command"}.isdisjoint([*config, *engine]) for engine in config["engines"]]
 
 
-def for_server(site: Site, host: str, provider: str, engines: list[Json], first: list[str]) -> list[Json]:
+def status_page(site: Site) -> str:
+    """Returns the choice. Without one, an existing system stays as it is."""
+    present = [config.get("status_page", "off") for config in site.configs.values() if "status_page" not in site.choices["server_options"]]
+    return site.choices["status_page"] or next(iter(present), "off" if site.members else "loopback")
+
+
+def readers(config: Json) -> str:
+    """Says who can read the status page and the metrics of a server with this configuration."""
+    if "telemetry_port" not in config:
+        return ""
+    inside, page = "everybody with a login on the server", config.get("status_page", "loopback")
+    reach = inside if config.get("telemetry_iface") == "lo" else "everybody who reaches that port"
+    who = {"off": "nobody", "any": reach}.get(page, inside)
+    return f"serve the status page on port {config['telemetry_port']} to {who}" + f", and the metrics to {reach}" * (reach != who)
+
+
+def server_config(site: Site, host: str, provider: str, engines: list[Json], first: list[str]) -> Json:
+    options, page = site.choices["server_options"], status_page(site)
     config = {**system_keys(site), "mgmt_svc_replicas": first, "control_iface": site.surveys[host]["addresses"][site.address(host)],
-              "provider": provider, "control_metadata": {"path": STATE}, **site.choices["server_options"]}
-    fault_path = site.choices["hardware"].get(host, {}).get("fault_path")
-    if fault_path:
+              "provider": provider, "control_metadata": {"path": STATE}, "control_log_file": f"{LOGS}/daos_server.log"}
+    if page != "off":
+        config.update(telemetry_port=TELEMETRY_PORT, status_page=page)
+    if page == "loopback" and "telemetry_port" not in options:
+        config["telemetry_iface"] = "lo"
+    config.update(options)
+    if fault_path := site.choices["hardware"].get(host, {}).get("fault_path"):
         config["fault_path"] = fault_path
-    if host in site.configs and site.configs[host].get("fault_path") != fault_path:
-        site.problems.add(host, f"it was formatted with 'fault_path: {site.configs[host].get('fault_path', '')}'; restore that choice")
-    content = to_yaml({**config, "engines": [{**engine, **site.choices["engine_options"]} for engine in engines]})
-    if site.surveys[host]["formatted"] and encrypts(site.configs[host]) != encrypts(from_yaml(content)):
-        site.problems.add(host, f"it was formatted {'with' if any(encrypts(site.configs[host])) else 'without'} a key for its storage; "
+    return {**config, "engines": [{**engine, "log_file": f"{LOGS}/daos_engine{i}.log", **site.choices["engine_options"]}
+                                  for i, engine in enumerate(engines)]}
+
+
+def for_server(site: Site, host: str, config: Json) -> list[Json]:
+    present = site.configs.get(host)
+    if present and present.get("fault_path") != config.get("fault_path"):
+        site.problems.add(host, f"it was formatted with 'fault_path: {present.get('fault_path', '')}'; restore that choice")
+    if present and site.surveys[host]["formatted"] and encrypts(present) != encrypts(config):
+        site.problems.add(host, f"it was formatted {'with' if any(encrypts(present)) else 'without'} a key for its storage; "
                           "restore that choice, or first convert it as the manual's section 'Encrypt an existing system' says")
-    # A running member knows the other servers without that list.
-    same = from_yaml(content) == {**site.configs.get(host, {}), "mgmt_svc_replicas": first}
-    return [*credentials(site, "server", "daos_server"), text_file(SERVER_DROP_IN, "[Service]\nSupplementaryGroups=disk\n"),
-            {**text_file(SERVER_YML, content, "" if same else "restart"), "mode": 0o400, "owner": "daos_server"}]  # options may be secret
+    file = {**text_file(SERVER_YML, to_yaml(config)), "mode": 0o400, "owner": "daos_server"}  # options may be secret
+    lazy = [name for name in LAZY_KEYS if name not in {**site.choices["server_options"], **site.choices["engine_options"]}]
+    if not present or any(key.rpartition(".")[2] not in lazy for key in changed_keys(site, host, file)):
+        file["needs"] = "restart"
+    return [*credentials(site, host, "server", "daos_server"), text_file(SERVER_DROP_IN, "[Service]\nSupplementaryGroups=disk\n"), file]
 
 
-def for_admin(site: Site) -> list[Json]:
-    config = {**system_keys(site), "hostlist": [site.endpoint(host) for host in site.servers]}
-    return [*credentials(site, "admin", "root"), text_file(CONTROL_YML, to_yaml(config))]
+def for_choices(choices: Json) -> list[Json]:
+    """Returns the copy from which --restore makes the file of choices again. Members know themselves that they are formatted."""
+    kept = {key: fold(value) if key in HOST_LISTS else value for key, value in choices.items()
+            if value not in (None, [], {}) and key not in (*PATHS, "ssh_user", "formatted")}
+    return [{**text_file(CHOICES_YML, to_yaml(kept)), "mode": 0o400}]
 
 
-def for_agent(site: Site, first: list[str]) -> list[Json]:
+def for_admin(site: Site, host: str) -> list[Json]:
+    config = {**system_keys(site), "hostlist": [site.endpoint(server) for server in site.listed]}
+    return [*credentials(site, host, "admin", "root"), text_file(CONTROL_YML, to_yaml(config))]
+
+
+def for_agent(site: Site, host: str, first: list[str]) -> list[Json]:
+    """host: "" for a node image."""
     config = {**system_keys(site), "access_points": first, **site.choices["agent_options"]}
-    return [*credentials(site, "agent", "daos_agent"), text_file(AGENT_YML, to_yaml(config), "restart")]
+    return [*credentials(site, host, "agent", "daos_agent"), text_file(AGENT_YML, to_yaml(config), "restart")]
 
 
 def for_mount(site: Site) -> list[Json]:
     return [text_file(f"/etc/systemd/system/{mount_unit(site.choices['mount'])}", MOUNT_UNIT.format(**site.choices))]
+
+
+def export(files: list[Json], root: Path) -> None:
+    """Writes a client's files below root, with their units enabled. Only the image knows the number of the agent's user."""
+    owners = text_file("/etc/tmpfiles.d/daos-deploy.conf", f"z {CERTS}/agent.key 0400 daos_agent daos_agent\n")
+    for file in [*files, owners]:
+        path = root / file["path"][1:]
+        path.parent.mkdir(parents=True, exist_ok=True)
+        replace_file(path, file.get("content") or Path(file["source"]).read_text(), file["mode"])
+        if path.suffix == ".mount":  # it starts the agent
+            link = path.parent / "remote-fs.target.wants" / path.name
+            link.parent.mkdir(exist_ok=True)
+            link.unlink(missing_ok=True)
+            link.symlink_to(file["path"])

@@ -1,12 +1,12 @@
 """Lists of hosts as people write them, and the text files that hold them."""
 import codecs
 import ipaddress
-import itertools
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from pathlib import Path
 
 from ..module_utils.common import Refusal
+from . import helper
 
 HOSTS_MAX = 16384
 FILE_BYTES_MAX = 4 << 20
@@ -28,22 +28,15 @@ def read_text(path: Path) -> str:
     return re.sub(r"\r\n?", "\n", text).replace("\N{NO-BREAK SPACE}", " ")
 
 
-def numbers(ranges: str) -> Iterator[str]:
-    for part in ranges.split(","):
-        match = re.fullmatch(r"\s*([0-9]{1,9})\s*(?:[-:]\s*([0-9]{1,9})\s*)?", part)
-        if not match or int(match[2] or match[1]) < int(match[1]):
-            raise Refusal(f"{'[' + ranges + ']'!r} is not a rising range such as [1-5,8]")
-        for number in range(int(match[1]), int(match[2] or match[1]) + 1):
-            yield str(number).zfill(len(match[1]))
-
-
 def expand(text: str) -> list[str]:
-    """Splits at commas, semicolons and spaces, and expands the ranges in brackets."""
-    names: list[str] = []
+    """Splits at commas, semicolons and spaces. dmg's parser expands the ranges, which may also be written as Ansible does."""
+    names = []
     for word in re.findall(r"(?:\[[^][]*\]|[^\s,;])+", text):
-        parts = re.split(r"\[([^][]*)\]", word)
-        choices = [itertools.islice(numbers(part), HOSTS_MAX + 1) if i % 2 else [part] for i, part in enumerate(parts)]
-        names += map("".join, itertools.islice(itertools.product(*choices), HOSTS_MAX + 1))
+        plain = re.sub(r"\[[^]]*\]", lambda ranges: "".join(ranges[0].split()).replace(":", "-"), word)
+        try:
+            names += helper.call("hosts", {"list": plain})["hosts"] if "[" in word else [word]
+        except Refusal as error:
+            raise Refusal(f"{word[:80]!r} is not a list; {error}") from None
         if len(names) > HOSTS_MAX:
             raise Refusal(f"{word!r} makes the list longer than {HOSTS_MAX} names")
     return names

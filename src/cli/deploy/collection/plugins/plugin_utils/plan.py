@@ -1,43 +1,34 @@
 """Compares the choices with the surveys of the hosts, and says what the roles must do."""
 import os
+from pathlib import Path
 from typing import Optional
 
 from ..module_utils.common import Json, faults, mount_unit
-from . import checks, engines, files
+from . import certificates, checks, engines, files, ports, retire
+from .engines import size_text
 from .hostlist import fold
-from .site import Remarks, Site
-
-
-def size_text(size: int) -> str:
-    return f"{size / 1e12:.1f} TB" if size >= 1e12 else f"{size / 1e9:.1f} GB"
-
-
-def size_bytes(size: str) -> float:
-    number = size.rstrip("MGTPiB")
-    return float(number) * (1024 if "i" in size else 1000) ** (2 + "MGTP".index(size[len(number)]))
+from .pool import PoolPlanner
+from .site import Options, Remarks, Site
 
 
 class Planner:
     """Each step has a line in "steps", and an entry for the roles in "hosts" or "system"."""
 
-    def __init__(self, site: Site, force: bool) -> None:
-        self.site, self.choices = site, site.choices
-        self.provider = engines.choose_provider(site)
-        self.engines, self.drives = engines.choose(site, self.provider, force)
+    def __init__(self, site: Site) -> None:
+        self.site, self.choices, self.steps = site, site.choices, Remarks()
+        self.provider, self.engines, self.drives = engines.choose(site)
         self.replicas = files.replicas(site)
-        self.steps = Remarks()
+        self.configs = {host: files.server_config(site, host, self.provider, some, self.replicas) for host, some in self.engines.items()}
+        self.pool = PoolPlanner(site, self.steps, self.engines, self.drives)
         self.hosts: Json = {host: {} for host in site.surveys}
-        self.system: Json = {"dmg_host": self.choices["admins"][0]}
-        self.pool: Json = site.system.get("pool") or {}
-        self.domain_nr = len({self.choices["hardware"].get(host, {}).get("fault_path", host) for host in site.servers})
-        self.rd_fac = self.choices["rd_fac"]
-        if self.rd_fac is None:
-            self.rd_fac = int(self.pool["properties"]["rd_fac"]) if self.pool else (self.domain_nr >= 2) + (self.domain_nr >= 5)
+        self.system: Json = {"dmg_host": site.dmg_host}
+        self.dropped: list[str] = []  # the keys that the hosts have, and the choices lack
 
     def packages(self) -> None:
-        for host, survey in self.site.surveys.items():
-            if survey["packages"]:
-                part = "server_packages" if host in self.site.servers + self.choices["admins"] else "client_packages"
+        site = self.site
+        for host, survey in site.surveys.items():
+            if host in site.changeable and survey["packages"]:
+                part = "server_packages" if host in site.servers + site.admins else "client_packages"
                 self.hosts[host][part] = {"directory": self.choices["packages"], "files": survey["packages"]}
                 old = f" in place of {survey['installed']}" if survey["installed"] not in (None, survey["version"]) else ""
                 self.steps.add(host, f"install version {survey['version']}{old}")
@@ -45,49 +36,90 @@ class Planner:
                     self.system["client_upgrade"] = True
 
     def certificates(self) -> None:
-        if files.needs_certificates(self.site):
-            self.hosts[self.site.servers[0]]["certificates"] = self.choices["certificates"]
-            self.steps.add("", f"make certificates in {self.choices['certificates']}")
+        site, directory = self.site, Path(self.choices["certificates"])
+        how = "make" if certificates.are_missing(directory) else site.options.certificates
+        if how:
+            self.system["certificates"] = {"directory": str(directory), "how": how}
+            self.steps.add("", f"{how} {'all keys and ' * (how == 'replace')}certificates in {directory}")
+        for host in site.servers:
+            if host in site.changeable and certificates.are_replaced(site, host):
+                self.hosts[host]["stop"] = True
+                self.steps.add(host, "stop daos_server, and start it with the new keys")
+        if how == "replace" or (directory / certificates.EVICT).exists():
+            self.system["evict"] = str(directory)
+            self.steps.add("", "close all handles of all pools, so that running programs fail")
+        if how == "replace" and not site.options.allow_pause:
+            site.problems.add("", "new keys need a stop of the system, and running programs fail; add --allow-pause to accept that")
 
     def service(self, host: str, part: str, wanted: list[Json], unit: Optional[str], rolling: bool = False) -> bool:
         """Plans the files and the unit of one part of a host. Returns whether the running unit needs a restart."""
+        if host not in self.site.changeable:
+            return False
         survey, changed = self.site.surveys[host], files.outdated(self.site, host, wanted)
         doings = ["write " + ", ".join(os.path.basename(file["path"]) for file in changed)] if changed else []
         stale = False
+        remount = part == "mount" and (certificates.are_replaced(self.site, host) or "recover" in self.system)
         if unit:
             state = survey["units"][unit]
             stale = state["active"] and (state["restart"] or survey["installed"] != survey["version"] or
                                          any(file["needs"] == "restart" for file in changed))
             if not state["active"] or not state["enabled"]:
                 doings.append(f"start {unit}, also at boot")
+            elif remount:
+                doings.append(f"mount {self.choices['mount']} again")
             elif stale and not rolling:
                 doings.append("replace dfuse under its mount" if part == "mount" else f"restart {unit}")
             elif state["reload"]:
                 doings.append(f"reload {unit}")
         if doings:
-            self.hosts[host][part] = {"unit": unit, "files": changed, "rolling": rolling}
+            self.hosts[host][part] = {"unit": unit, "files": changed, "rolling": rolling, "remount": remount}
             self.steps.add(host, "; ".join(doings))
+        for file in changed:
+            for key, text in files.changed_keys(self.site, host, file).items():
+                self.steps.add(host, f"in {os.path.basename(file['path'])}, {text}")
+                self.dropped += [key] * text.startswith("REMOVE")
         return stale
 
-    def servers(self, allow_pause: bool) -> None:
+    def servers(self, stored: Json) -> None:
         site, restart = self.site, False
         for host in site.servers:
             checks.resources(site, host, self.engines[host])
-            wanted = files.for_server(site, host, self.provider, self.engines[host], self.replicas)
-            rolling = site.surveys[host]["formatted"]
-            restart |= self.service(host, "server", wanted, "daos_server", rolling) and rolling
-        for host in self.choices["admins"]:
-            self.service(host, "admin", files.for_admin(site), None)
+            rolling = site.surveys[host]["formatted"] and "stop" not in self.hosts[host]
+            restart |= self.service(host, "server", files.for_server(site, host, self.configs[host]), "daos_server", rolling) and rolling
+            self.service(host, "choices", files.for_choices(stored), None)
+            if host in site.changeable and files.readers(self.configs[host]) not in ("", files.readers(site.configs.get(host, {}))):
+                self.steps.add(host, files.readers(self.configs[host]))
+        for host in site.admins:
+            self.service(host, "admin", files.for_admin(site, host), None)
         if restart:
-            self.system["restart"] = {"allow_pause": allow_pause}
-            self.steps.add(fold(site.members), "restart one after the other")
-            if not allow_pause and (self.rd_fac == 0 or sum(len(self.engines[host]) for host in site.members) < 3):
-                site.problems.add("", "this system lacks the redundancy to restart while I/O goes on; add --allow-pause to accept that")
+            self.restart()
         # Once an upgrade has begun, the next run must finish it, and the restart itself waits for health.
         surveys = [site.surveys[host] for host in site.members if host not in site.lost]
-        if surveys and all(survey["installed"] not in (None, survey["version"]) for survey in surveys):
+        if restart and all(survey["installed"] not in (None, survey["version"]) for survey in surveys):
             for text in self.faults():
                 site.problems.add("", f"an upgrade needs a healthy system: {text}")
+        if len(site.admins) == 1 < len(site.members):
+            site.notes.add("", f"only {site.admins[0]} has the administrator's key, so dmg works nowhere if it fails; add --admins")
+
+    def restart(self) -> None:
+        site, hosts = self.site, [host for host in self.site.members if host in self.site.changeable]
+        ranks = [one["rank"] for host in hosts for one in site.ranks[host]] if hosts != site.members else []
+        self.system["restart"] = {"allow_pause": site.options.allow_pause, "ranks": ranks}
+        self.steps.add(fold(hosts), "restart one after the other")
+        for host in hosts:
+            self.hosts[host]["restarted"] = True
+        if hosts != site.members and not ranks:
+            site.problems.add("", "the system does not answer, so single servers cannot be restarted; leave out --limit")
+        if not site.options.allow_pause and (self.pool.rd_fac == 0 or sum(len(self.engines[host]) for host in site.members) < 3):
+            site.problems.add("", "this system lacks the redundancy to restart while I/O goes on; add --allow-pause to accept that")
+
+    def firewalls(self) -> Json:
+        opened, trials = ports.plan(self.site, self.configs)
+        for host, zones in opened.items():
+            self.hosts[host]["firewall"] = {"zones": zones}
+            for zone, some in zones.items():
+                self.steps.add(host, f"open {', '.join(some)} in zone {zone} of firewalld")
+        return trials
 
     def faults(self) -> list[str]:
         return faults(self.site.system) if self.site.system else [f"It does not answer. Run on {self.system['dmg_host']}: dmg system query"]
@@ -107,6 +139,8 @@ class Planner:
             listed = engines.drives_of(self.engines[host])
             self.hosts[host]["drives"] = {"planned": [{"name": drive["name" if drive["name"] in listed else "path"], "size": drive["size"],
                                                        "holds": drive["holds"], "set": drive["set"]} for drive in self.drives[host]]}
+            if any(drive["set"] for drive in erased):
+                self.hosts[host]["unlabel"] = self.hosts[host]["drives"]
             servers.append({"host": site.endpoint(host), "addresses": [host, *site.addresses(host)], "force": bool(erased)})
         for host in site.new:
             parts = [f"{', '.join(engines.drives_of([one]))} for {one['targets']} target{'s' * (one['targets'] > 1)} "
@@ -115,56 +149,33 @@ class Planner:
         if servers:
             self.system["format"] = {"servers": servers, "joining": self.replicas[0] != servers[0]["host"],
                                      "members": [site.endpoint(host) for host in site.members if host not in site.lost]}
-        for host in site.lost:
+
+    def reinstalled(self) -> None:
+        """daos_server itself brings an engine back from its drives. The replicas of the management service are not on them."""
+        site = self.site
+        hopeless = [host for host in site.lost if host not in site.returning]
+        for host in hopeless:
             site.notes.add(host, "this member has lost its storage, and daos-deploy does not format it again; "
                            f"restore that, or run on {self.system['dmg_host']}: dmg -l {site.endpoint(host)} storage format --replace")
-        self.system["health"] = {"wait": not site.lost}
-
-    def make_pool(self) -> None:
-        site, label, size, keep = self.site, self.choices["pool"], self.choices["pool_size"], self.choices["keep_destroyed"]
-        step_nr = len(self.steps)
-        if self.pool and "enabled_ranks" not in self.pool:
-            site.problems.add("", f"pool {label} does not answer; run on {self.system['dmg_host']}: dmg pool query {label}")
-        elif self.pool:
-            if int(self.pool["properties"]["rd_fac"]) != self.rd_fac:
-                site.problems.add("", f"pool {label} has 'rd_fac: {self.pool['properties']['rd_fac']}' for good; restore that choice")
-            if self.pool["size"] not in (None, size):
-                site.problems.add("", f"pool {label} was created with 'pool_size: {self.pool['size']}'; restore that choice, "
-                                  "and use 'dmg pool resize'")
-            if self.pool["properties"]["keep_destroyed"] != keep:
-                self.steps.add("", f"set keep_destroyed of pool {label} to {keep}")
-            share = sum(tier["total"] for tier in self.pool.get("tier_stats") or []) // max(1, self.pool["total_targets"])
-            for host in site.new:
-                needed = share * sum(one["targets"] for one in self.engines[host])
-                if len(self.drives[host]) * min((drive["size"] for drive in self.drives[host]), default=0) < needed:
-                    site.problems.add(host, f"pool {label} needs {size_text(needed)} there, spread evenly over the drives; "
-                                      "give it more or larger drives")
-            inside = self.pool["enabled_ranks"] + self.pool["disabled_ranks"]
-            for host, ranks in site.ranks.items():
-                if not ranks or any(one["state"] == "joined" and one["rank"] not in inside for one in ranks):
-                    self.steps.add(host, f"add to pool {label}, which then moves data in the background")
-        elif self.rd_fac >= self.domain_nr:
-            site.problems.add("", f"rd_fac {self.rd_fac} needs {self.rd_fac + 1} fault domains; add servers, or lower --rd-fac")
-        else:
-            room = sum(drive["size"] for some in self.drives.values() for drive in some)
-            if not site.members and not size.endswith("%") and size_bytes(size) > room:
-                site.problems.add("", f"the drives have only {size_text(room)} for a pool of {size}; lower --pool-size")
-            unless = ", unless it exists" if site.members and not site.system else ""
-            self.steps.add("", f"create pool {label} with size {size}, rd_fac {self.rd_fac} and keep_destroyed {keep}{unless}")
-            if self.rd_fac == 0:
-                site.notes.add("", f"pool {label} has no redundancy, so one failed drive loses data")
-        if len(self.steps) > step_nr:
-            self.system["pool"] = {"label": label, "size": size, "rd_fac": self.rd_fac, "keep_destroyed": keep,
-                                   "engine_nr": sum(map(len, self.engines.values()))}
+        for host in site.returning:
+            if host in site.lost and host in site.changeable:
+                self.steps.add(host, "bring it back from its drives, without a format")
+        if site.needs_recovery and site.changeable.issuperset(site.listed):
+            self.system["recover"] = site.members[0]
+            self.hosts[site.members[0]]["recover"] = True
+            self.steps.add("", "recover the management service from the drives, which closes all handles")
+        elif site.returning and not site.system:
+            site.notes.add("", f"if the system stays down, run on {site.returning[0]}: daos_server ms status")
+        self.system["health"] = {"wait": not hopeless and site.servers == site.listed}
 
     def clients(self) -> None:
-        site, clients, unit = self.site, self.choices["clients"], mount_unit(self.choices["mount"])
-        agent, mount = files.for_agent(site, self.replicas), files.for_mount(site)
+        site, clients, unit = self.site, self.site.clients, mount_unit(self.choices["mount"])
+        mount = files.for_mount(site)
         for host in clients:
-            self.service(host, "agent", agent, "daos_agent")
-        if clients and not (self.pool and any(site.surveys[host]["units"][unit]["active"] for host in clients)):
+            self.service(host, "agent", files.for_agent(site, host, self.replicas), "daos_agent")
+        if clients and not (self.pool.pool and any(site.surveys[host]["units"][unit]["active"] for host in clients)):
             # The default class would span all servers here, and leave none to rebuild on.
-            file_class = {(1, 3): "RP_2GX", (2, 4): "RP_3GX"}.get((self.rd_fac, self.domain_nr), "")
+            file_class = {(1, 3): "RP_2GX", (2, 4): "RP_3GX"}.get((self.pool.rd_fac, self.pool.domain_nr), "")
             self.hosts[clients[0]]["container"] = {"pool": self.choices["pool"], "label": self.choices["container"],
                                                    "file_class": file_class}
             self.steps.add("", f"create container {self.choices['container']} for all users{', unless it exists' * bool(site.members)}")
@@ -174,30 +185,47 @@ class Planner:
         self.system["mount_point"] = self.choices["mount"]
 
     def final_choices(self) -> Json:
-        hardware = {host: {**self.choices["hardware"].get(host, {}), "interfaces": [one["fabric_iface"] for one in some],
-                           "drives": engines.drives_of(some)} for host, some in self.engines.items()}
-        return {**self.choices, "provider": self.provider, "rd_fac": self.rd_fac, "hardware": hardware,
-                "targets": self.engines[self.site.servers[0]][0]["targets"],
-                "formatted": list(dict.fromkeys(self.choices["formatted"] + self.site.members))}
+        site, hardware = self.site, dict(self.choices["hardware"])
+        for host, some in self.engines.items():
+            hardware[host] = {**hardware.get(host, {}), **engines.record(some)}
+        targets = {one["targets"] for some in self.engines.values() for one in some}
+        return {**self.choices, "admins": self.choices["admins"] or site.admins, "provider": self.provider, "rd_fac": self.pool.rd_fac,
+                "targets": targets.pop() if len(targets) == 1 and site.servers == site.listed else self.choices["targets"],
+                "status_page": files.status_page(site),
+                "hardware": {host: hardware[host] for host in self.choices["servers"] if host in hardware},
+                "formatted": list(dict.fromkeys(self.choices["formatted"] + site.members))}
 
 
-def make_plan(choices: Json, surveys: Json, force: bool = False, allow_pause: bool = False) -> Json:
+def make_plan(choices: Json, surveys: Json, options: Options = Options()) -> Json:
     """Returns the plan, or raises a Refusal with one line for each problem."""
-    site = Site(choices, surveys)
+    site = Site(choices, surveys, options)
+    certificates.check(site)
+    if options.destroy:
+        checks.membership(site)
+        return retire.destroy(site)
+    checks.presence(site)
     checks.clocks(site)
     checks.names(site)
     checks.membership(site)
-    planner = Planner(site, force)
+    planner = Planner(site)
+    final = planner.final_choices()
+    after = retire.without({**final, "formatted": final["formatted"] + site.new}, options.remove)
     checks.shared_drives(site, planner.drives)
     planner.packages()
     planner.certificates()
-    planner.servers(allow_pause)
+    trials = planner.firewalls()
+    planner.servers(after)
     planner.format()
-    planner.make_pool()
+    planner.reinstalled()
+    if settings := planner.pool.plan():
+        planner.system["pool"] = settings
+    retire.remove(site, planner.steps, planner.hosts, planner.system)
     planner.clients()
     site.stop_on_problems()
-    if planner.steps and site.system:
+    if planner.steps and site.system and not options.remove:
         for text in planner.faults():
             site.notes.add("", f"the run will fail unless the system becomes healthy: {text}")
-    return {"steps": planner.steps.lines(), "notes": site.notes.lines(), "faults": planner.faults(), "choices": planner.final_choices(),
-            "hosts": planner.hosts, "system": planner.system}
+    return {"steps": planner.steps.lines(), "notes": site.notes.lines(), "faults": planner.faults(), "choices": final,
+            "choices_after": after, "hosts": planner.hosts, "system": planner.system, "trials": trials, "new": site.new,
+            "dropped": planner.dropped,
+            "image": files.for_agent(site, "", planner.replicas) + files.for_mount(site) if planner.pool.pool else []}

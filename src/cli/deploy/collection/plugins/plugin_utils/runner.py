@@ -42,11 +42,20 @@ def ssh_problem(text: str) -> str:
     return f"ssh does not reach it ({reason}); check its name, and that it runs sshd"
 
 
+class Unreachable(Refusal):
+    """No host has failed in another way. "hosts" has the reason for each."""
+
+    def __init__(self, text: str, hosts: dict[str, str]) -> None:
+        super().__init__(text)
+        self.hosts = hosts
+
+
 class Runner:
     def __init__(self, collections: Path, choices: Json, work: Path) -> None:
         if not shutil.which("ansible-playbook"):
             raise Refusal("ansible-playbook is not installed; install the package ansible-core")
         self.work, self.began = work, time.monotonic()
+        self.tags: list[str] = []  # of the last task that has begun
         ssh = ["-o", "StrictHostKeyChecking=yes", "-o", "BatchMode=yes", "-o", "ServerAliveInterval=30", "-o", "ControlMaster=auto",
                "-o", "ControlPersist=60s", "-o", "UpdateHostKeys=no"]
         if choices["ssh_config"]:
@@ -69,7 +78,7 @@ class Runner:
         inventory = self.work / "inventory.yml"
         inventory.write_text(yaml.serialize(as_text({"all": {"hosts": hosts, "vars": variables}})))
         command = ["ansible-playbook", "-i", str(inventory), *(f"--skip-tags={tag}" for tag in skip), f"daos.deploy.{name}"]
-        failures, tags = [], []
+        failures, unreachable, tags = [], {}, []
         with open(self.work / "errors", "w+", errors="replace") as errors, subprocess.Popen(
                 command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=errors, env=self.environment, errors="replace",
                 start_new_session=True) as process:
@@ -77,20 +86,24 @@ class Runner:
                 for line in process.stdout or ():
                     event = json.loads(line) if line.startswith('{"event"') else {"event": ""}
                     if event["event"] == "task":
-                        tags = event["tags"]
+                        tags = self.tags = event["tags"]
                         if "daos_quiet" not in tags:
                             print(f"[{time.monotonic() - self.began:4.0f} s] {event['name']}", file=sys.stderr, flush=True)
                     elif event["event"] == "ok":
                         on_ok(tags, event)
+                    elif event["event"] == "unreachable":
+                        unreachable[event["host"]] = ssh_problem(event["text"])
                     elif event["event"]:
-                        failures.append((event["host"], event["text"] if event["event"] == "failed" else ssh_problem(event["text"])))
+                        lines = event["text"].splitlines() if "daos_lines" in tags else [event["text"]]
+                        failures += [(event["host"], line) for line in lines]
             except BaseException:
                 with contextlib.suppress(ProcessLookupError):
                     os.killpg(process.pid, signal.SIGTERM)
                 raise
-            if process.wait() != 0 or failures:
+            if process.wait() != 0 or failures or unreachable:
                 problems = Remarks()
-                for host, text in sorted(failures, key=lambda failure: (len(failure[0]), failure[0])):
+                for host, text in sorted([*failures, *unreachable.items()], key=lambda failure: (len(failure[0]), failure[0])):
                     problems.add(host, " ".join(text.split()) if host else text)
                 errors.seek(0)
-                raise Refusal("\n".join(problems.lines()) or "ansible-playbook failed: " + " ".join(errors.read().split()))
+                text = "\n".join(problems.lines()) or "ansible-playbook failed: " + " ".join(errors.read().split())
+                raise Unreachable(text, unreachable) if unreachable and not failures else Refusal(text)

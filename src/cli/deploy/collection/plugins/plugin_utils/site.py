@@ -1,9 +1,23 @@
 """The input of a plan, and the problems and notes that come up while it is made."""
 import ipaddress
+from typing import NamedTuple, Optional
 
-from ..module_utils.common import SERVER_YML, Json, Refusal, address_of, outage
+from ..module_utils.common import AGENT_YML, CERTS, CONTROL_YML, SERVER_YML, Json, Refusal, address_of, outage
 from . import hostlist
-from .choices import from_yaml
+from .choices import all_hosts, from_yaml
+
+ADMIN_NR = 3
+
+
+class Options(NamedTuple):
+    """What holds for one run. The file of choices keeps none of it."""
+    force: bool = False
+    allow_pause: bool = False
+    skip_absent: bool = False
+    limit: Optional[list[str]] = None
+    remove: list[str] = []
+    destroy: str = ""  # the name of the system
+    certificates: str = ""  # "renew" or "replace"
 
 
 class Remarks(dict[str, list[str]]):
@@ -20,43 +34,89 @@ def is_loopback(address: str) -> bool:
     return bool(address) and ipaddress.ip_address(address).is_loopback
 
 
+def bracketed(name: str) -> str:
+    return f"[{name}]" if ":" in name else name
+
+
 class Site:
-    def __init__(self, choices: Json, surveys: Json) -> None:
-        self.choices, self.surveys = choices, surveys
+    """A host without a survey is absent. Only "listed" and "ranks" have such servers, and only "ranks" has those that are removed."""
+
+    def __init__(self, choices: Json, surveys: Json, options: Options) -> None:
+        self.choices, self.surveys, self.options = choices, surveys, options
         self.problems, self.notes = Remarks(), Remarks()
-        self.servers: list[str] = choices["servers"]
-        answers = [surveys[host]["system"] for host in choices["admins"] if "system" in surveys[host]]
-        self.system: Json = next((answer for answer in answers if "error" not in answer and not outage(answer)), {})
+        self.parsed: dict[str, Json] = {}
+        self.staying = {host for host in all_hosts(choices) if host not in options.remove}
+        self.changeable = self.staying.intersection(surveys, surveys if options.limit is None else options.limit)
+        answers = {host: answer for host, survey in surveys.items()
+                   if "error" not in (answer := survey.get("system", {"error": ""})) and not outage(answer)}
+        self.system: Json = next(iter(answers.values()), {})
         self.ranks = {host: [one for one in self.system.get("members", []) if address_of(one) in [host, *self.addresses(host)]]
-                      for host in self.servers}
-        # Any of three records makes a member, because a host that has lost its system disk looks new.
-        self.members = [host for host in self.servers if surveys[host]["formatted"] or self.ranks[host] or host in choices["formatted"]]
+                      for host in choices["servers"]}
+        self.listed = [host for host in choices["servers"] if host in self.staying and
+                       (self.is_member(host) or host in self.changeable or host not in surveys and self.known_as(host))]
+        self.servers = [host for host in self.listed if host in surveys]
+        self.members = list(filter(self.is_member, self.servers))
         self.new = [host for host in self.servers if host not in self.members]
         self.lost = [host for host in self.members if not surveys[host]["formatted"]]
-        self.configs: Json = {}
-        for host in self.members:
-            try:
-                if surveys[host]["config"]:
-                    self.configs[host] = from_yaml(surveys[host]["config"])
-            except Refusal as error:
-                self.problems.add(host, f"correct {SERVER_YML}: {error}")
+        self.returning = [host for host in self.members if surveys[host]["restored"] or
+                          host in self.lost and any(drive.get("has_mirror") for drive in surveys[host]["drives"])]
+        self.needs_recovery = bool(self.members) and self.returning == self.members and not self.system
+        self.clients = [host for host in choices["clients"] if host in self.changeable]
+        self.configs = {host: config for host in self.members if (config := self.config(host, SERVER_YML))}
+        self.admins = [host for host in choices["admins"] or self.default_admins() if host in self.staying]
+        present = [host for host in self.admins if host in surveys]
+        self.dmg_host = next((host for host in present if host in answers), next(iter(present), ""))
+
+    def is_member(self, host: str) -> bool:
+        """Any of three records makes a member, because a host that has lost its system disk looks new."""
+        return bool(self.surveys.get(host, {}).get("formatted") or self.ranks[host] or host in self.choices["formatted"])
+
+    def default_admins(self) -> list[str]:
+        """An existing system hands out no further key unasked."""
+        if not any(map(self.is_member, self.choices["servers"])):
+            return self.servers[:ADMIN_NR]
+        return [host for host in self.servers if f"{CERTS}/admin.key" in self.surveys[host]["files"]] or self.choices["servers"][:1]
+
+    def config(self, host: str, path: str) -> Json:
+        """Returns a file that daos-deploy has written on a host, if there is one."""
+        text = self.surveys[host]["texts"].get(path, "")
+        try:
+            return self.parsed[text] if text in self.parsed else self.parsed.setdefault(text, from_yaml(text))
+        except Refusal as error:
+            self.problems.add(host, f"correct {path}: {error}")
+            return {}
+
+    def seen(self, server: str) -> list[str]:
+        return [address for survey in self.surveys.values() if (address := survey["sees"][server]["address"])]
 
     def addresses(self, server: str) -> list[str]:
-        return [address for address in self.surveys[server]["addresses"] if len(self.servers) == 1 or not is_loopback(address)]
+        known = self.surveys[server]["addresses"] if server in self.surveys else self.seen(server)
+        return [address for address in known if len(self.choices["servers"]) == 1 or not is_loopback(address)]
 
     def address(self, server: str) -> str:
         """Returns the address by which the other hosts know a server."""
-        seen = [survey["sees"][server]["address"] for survey in self.surveys.values()]
-        seen += self.surveys[server]["addresses"]  # for a system of one host
-        return next((one for one in seen if one in self.surveys[server]["addresses"] and not is_loopback(one)), "127.0.0.1")
+        own = self.addresses(server)  # the last resort, for a system of one host
+        return next((one for one in self.seen(server) + own if one in own and not is_loopback(one)), "127.0.0.1")
 
     def endpoint(self, server: str) -> str:
         """Returns what configuration files call a server. Debian maps a host's own name to 127.0.1.1, where no server listens."""
-        name = self.address(server) if is_loopback(self.surveys[server]["sees"][server]["address"]) else server
-        return f"[{name}]" if ":" in name else name
+        if server not in self.surveys:
+            return self.known_as(server) or bracketed(server)
+        return bracketed(self.address(server) if is_loopback(self.surveys[server]["sees"][server]["address"]) else server)
+
+    def known_as(self, server: str) -> str:
+        """Returns what the files of the present hosts call a server, if they name it."""
+        lists = ((CONTROL_YML, "hostlist"), (SERVER_YML, "mgmt_svc_replicas"), (AGENT_YML, "access_points"))
+        named = {name for host in self.surveys for path, key in lists for name in self.config(host, path).get(key, [])}
+        return next((name for name in map(bracketed, [server, *self.addresses(server)]) if name in named), "")
 
     def setting(self, server: str, key: str) -> list[str]:
         return self.choices["hardware"].get(server, {}).get(key) or self.choices[key] or []
+
+    def target_bytes(self) -> int:
+        """Returns what the pool has on each target, or 0."""
+        pool = self.system.get("pool") or {}
+        return sum(tier["total"] for tier in pool.get("tier_stats") or []) // max(1, pool.get("total_targets", 0))
 
     def stop_on_problems(self) -> None:
         if self.problems:

@@ -2,3 +2,8 @@
 # daos_choices has no default. It has the keys of daos-deploy.yml.
 daos_force: false
 daos_allow_pause: false
+daos_skip_absent: false
+daos_limit: null
+daos_remove: []
+daos_destroy: ""
+daos_certificates: ""

@@ -2,14 +2,31 @@
 - name: Check the hosts
   daos.deploy.survey:
     choices: "{{ daos_choices }}"
+    options: "{{ daos_options }}"
   become: "{{ daos_become }}"
   register: daos_survey
+
+- name: List the networks of the new servers  # noqa: run-once[task]
+  daos.deploy.plan:
+    choices: "{{ daos_choices }}"
+    options: "{{ daos_options }}"
+    networks: true
+  run_once: true
+  register: daos_candidates
+  tags: [daos_quiet]
+
+- name: Try those networks
+  daos.deploy.reach:
+    addresses: "{{ daos_candidates.addresses }}"
+  become: "{{ daos_become }}"
+  when: daos_candidates.addresses | length > 0
+  register: daos_networks
+  tags: [daos_quiet]
 
 - name: Make the plan  # noqa: run-once[task]
   daos.deploy.plan:
     choices: "{{ daos_choices }}"
-    force: "{{ daos_force | bool }}"
-    allow_pause: "{{ daos_allow_pause | bool }}"
+    options: "{{ daos_options }}"
   run_once: true
   register: daos_planned
   tags: [daos_quiet]
@@ -19,3 +36,11 @@
     daos_host: "{{ daos_planned.plan.hosts[inventory_hostname] }}"
     daos_system: "{{ daos_planned.plan.system }}"
   tags: [daos_quiet]
+
+- name: Try the ports of the engines
+  daos.deploy.reach:
+    engines: "{{ daos_planned.plan.trials.engines }}"
+    scope: "{{ daos_planned.plan.trials.hosts[inventory_hostname] }}"
+  become: "{{ daos_become }}"
+  when: inventory_hostname in daos_planned.plan.trials.hosts
+  tags: [daos_quiet, daos_lines]

@@ -29,5 +29,6 @@
         unit: "{{ daos_host.mount.unit }}"
         files: "{{ daos_host.mount.files }}"
         mount: "{{ daos_system.mount_point }}"
+        remount: "{{ daos_host.mount.remount }}"
       when: daos_host.mount is defined
       tags: [daos_mount]

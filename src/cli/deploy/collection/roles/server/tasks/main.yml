@@ -10,12 +10,33 @@
       when: daos_host.server_packages is defined
       tags: [daos_server_packages]
 
-    - name: Make the certificates
+    - name: Issue the certificates
       daos.deploy.certificates:
-        directory: "{{ daos_host.certificates }}"
-      no_log: "{{ ansible_verbosity > 0 }}"
-      when: daos_host.certificates is defined
+        directory: "{{ daos_system.certificates.directory }}"
+        how: "{{ daos_system.certificates.how }}"
+      when: daos_system.certificates is defined and inventory_hostname == daos_system.dmg_host
       tags: [daos_certificates]
+
+    - name: Open the ports
+      daos.deploy.manage:
+        step: firewall
+        settings: "{{ daos_host.firewall }}"
+      when: daos_host.firewall is defined
+      tags: [daos_firewall]
+
+    - name: Erase the drives of other engines
+      daos.deploy.manage:
+        step: unlabel
+        settings: "{{ daos_host.unlabel }}"
+      when: daos_host.unlabel is defined
+      tags: [daos_unlabel]
+
+    - name: Stop the servers
+      ansible.builtin.systemd:
+        name: daos_server
+        state: stopped
+      when: daos_host.stop is defined
+      tags: [daos_stop]
 
     - name: Configure and start the servers
       daos.deploy.configure:
@@ -24,6 +45,12 @@
         rolling: "{{ daos_host.server.rolling }}"
       when: daos_host.server is defined
       tags: [daos_server]
+
+    - name: Store the choices on the servers
+      daos.deploy.configure:
+        files: "{{ daos_host.choices.files }}"
+      when: daos_host.choices is defined
+      tags: [daos_choices]
 
     - name: Configure dmg
       daos.deploy.configure:

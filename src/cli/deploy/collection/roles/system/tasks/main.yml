@@ -3,6 +3,25 @@
   become: "{{ daos_become }}"
   when: not ansible_check_mode
   block:
+    - name: Recover the management service
+      daos.deploy.manage:
+        step: recover
+      when: daos_host.recover is defined
+      tags: [daos_recover]
+
+    - name: Close the handles from before the new keys
+      daos.deploy.manage:
+        step: evict
+      when: daos_system.evict is defined and inventory_hostname == daos_system.dmg_host
+      tags: [daos_evict]
+
+    - name: Record that they are closed
+      daos.deploy.certificates:
+        directory: "{{ daos_system.evict }}"
+        how: evicted
+      when: daos_system.evict is defined and inventory_hostname == daos_system.dmg_host
+      tags: [daos_evict, daos_quiet]
+
     - name: Restart the servers one after the other
       daos.deploy.manage:
         step: restart
@@ -14,7 +33,7 @@
       ansible.builtin.file:
         path: /run/daos-deploy/daos_server.restart
         state: absent
-      when: daos_system.restart is defined
+      when: daos_host.restarted is defined
       tags: [daos_restart, daos_quiet]
 
     - name: Compare the drives with the plan
@@ -37,6 +56,35 @@
         settings: "{{ daos_system.pool }}"
       when: daos_system.pool is defined and inventory_hostname == daos_system.dmg_host
       tags: [daos_pool]
+
+    - name: Move the data and remove the ranks; dmg pool query shows the progress
+      daos.deploy.manage:
+        step: remove
+        settings: "{{ daos_system.remove }}"
+      when: daos_system.remove is defined and inventory_hostname == daos_system.dmg_host
+      tags: [daos_remove]
+
+    - name: Destroy the pools
+      daos.deploy.manage:
+        step: destroy
+      when: daos_system.destroy is defined and inventory_hostname == daos_system.dmg_host
+      tags: [daos_destroy]
+
+    - name: Clear the hosts
+      daos.deploy.retire:
+        mount: "{{ daos_host.retire.mount }}"
+        lazy: "{{ daos_host.retire.lazy }}"
+        units: "{{ daos_host.retire.units }}"
+        erase: "{{ daos_host.retire.erase }}"
+        files: "{{ daos_host.retire.files }}"
+      when: daos_host.retire is defined
+      tags: [daos_retire]
+
+    - name: Report that they are clear
+      ansible.builtin.set_fact:
+        daos_cleared: true
+      when: daos_system.retired is defined
+      tags: [daos_retired, daos_quiet]
 
     - name: Check the health before the clients are upgraded
       daos.deploy.manage:

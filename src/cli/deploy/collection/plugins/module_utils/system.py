@@ -1,0 +1,50 @@
+"""What dmg tells of the system."""
+from .common import Json, Refusal
+from .host import ask, attempt
+
+
+def attribute(kind: str, label: str) -> str:
+    """Returns the name of the system's attribute in which daos-deploy notes something about a pool."""
+    return f"deploy.{kind}.{label.replace(':', '_')}"
+
+
+def pools() -> list[Json]:
+    return ask("dmg", "pool", "list")["pools"] or []
+
+
+def attributes() -> dict[str, str]:
+    return ask("dmg", "system", "get-attr")["attributes"] or {}
+
+
+def properties(pool: str, *names: str) -> dict[str, str]:
+    return {one["name"]: str(one["value"]) for one in ask("dmg", "pool", "get-prop", pool, *names)}
+
+
+def protections() -> list[str]:
+    """Returns what keeps each pool from being destroyed, with the command that lifts it."""
+    found, names = [], [one["label"] or one["uuid"] for one in pools()]
+    can_list = attempt("dmg", "container", "list-protected", "--help").returncode == 0
+    for pool in names:
+        if properties(pool, "protect")["protect"] == "on":
+            found.append(f"pool {pool} is protected; to give it up, run: dmg pool set-prop {pool} protect:off")
+        for one in ask("dmg", "container", "list-protected", pool) if can_list else []:
+            name = one["label"] or one["uuid"]
+            found.append(f"container {pool}/{name} is protected; to give it up, run: dmg container unprotect {pool} {name}")
+    if not can_list and len(names) > 1:  # the first pool would be gone when the second one refuses
+        found.append("this release cannot list the protected containers; upgrade first, or destroy all pools but one with dmg")
+    return found
+
+
+def state(label: str, destroying: bool) -> Json:
+    try:
+        listed = pools()  # this comes first, because it waits for the election of a leader
+        system, pool = ask("dmg", "system", "query", "-v"), next((one for one in listed if one["label"] == label), None)
+        if pool:
+            noted = attributes()
+            pool.update(properties=properties(label), size=noted.get(attribute("size", label)),
+                        users=noted.get(attribute("users", label), "").split(),
+                        acl=ask("dmg", "pool", "get-acl", label)["ACL"]["entries"])
+        return {**system, "pool": pool, "pools": [one["label"] or one["uuid"] for one in listed],
+                "protections": protections() if destroying else []}
+    except (Refusal, FileNotFoundError) as error:
+        return {"error": str(error)}

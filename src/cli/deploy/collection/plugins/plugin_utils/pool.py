@@ -1,0 +1,98 @@
+"""Plans the pool: its creation, its extension, and who may use it."""
+from ..module_utils.common import Json
+from .engines import size_text
+from .site import Remarks, Site
+
+
+def size_bytes(size: str) -> float:
+    number = size.rstrip("MGTPiB")
+    return float(number) * (1024 if "i" in size else 1000) ** (2 + "MGTP".index(size[len(number)]))
+
+
+class PoolPlanner:
+    def __init__(self, site: Site, steps: Remarks, engines: Json, drives: Json) -> None:
+        self.site, self.steps, self.engines, self.drives = site, steps, engines, drives
+        self.choices, self.label = site.choices, site.choices["pool"]
+        self.pool: Json = site.system.get("pool") or {}
+        self.domain_nr = len({self.choices["hardware"].get(host, {}).get("fault_path", host) for host in site.listed})
+        self.rd_fac = self.choices["rd_fac"]
+        if self.rd_fac is None:
+            self.rd_fac = int(self.pool["properties"]["rd_fac"]) if self.pool else (self.domain_nr >= 2) + (self.domain_nr >= 5)
+
+    def extend(self) -> None:
+        site, pool, label, keep = self.site, self.pool, self.label, self.choices["keep_destroyed"]
+        if int(pool["properties"]["rd_fac"]) != self.rd_fac:
+            site.problems.add("", f"pool {label} has 'rd_fac: {pool['properties']['rd_fac']}' for good; restore that choice")
+        if pool["size"] not in (None, self.choices["pool_size"]):
+            site.problems.add("", f"pool {label} was created with 'pool_size: {pool['size']}'; restore that choice, "
+                              "and use 'dmg pool resize'")
+        if pool["properties"]["keep_destroyed"] != keep:
+            self.steps.add("", f"set keep_destroyed of pool {label} to {keep}")
+        if site.options.remove and self.rd_fac >= self.domain_nr:
+            site.problems.add("", f"pool {label} needs {self.rd_fac + 1} fault domains, and {self.domain_nr} would be left; "
+                              "add a server first")
+        for host in site.new:
+            sizes = {name: drive["size"] for drive in self.drives[host] for name in (drive["name"], drive["path"])}
+            rooms = [(one["targets"], [sizes[name] for name in one["storage"][-1]["bdev_list"]]) for one in self.engines[host]]
+            if any(len(some) * min(some, default=0) < nr * site.target_bytes() for nr, some in rooms):
+                site.problems.add(host, f"pool {label} needs {size_text(site.target_bytes() * sum(nr for nr, _ in rooms))} there, "
+                                  "spread evenly over the drives; give it more or larger drives")
+        inside = pool["enabled_ranks"] + pool["disabled_ranks"]
+        for host in site.servers:
+            if host in site.new or any(one["state"] == "joined" and one["rank"] not in inside for one in site.ranks[host]):
+                self.steps.add(host, f"add to pool {label}, which then moves data in the background")
+            elif not site.ranks[host]:
+                site.notes.add(host, f"it is formatted, but has no rank; if it was retired, run: daos-deploy --remove {host}")
+
+    def create(self) -> None:
+        site, label, size = self.site, self.label, self.choices["pool_size"]
+        room = sum(drive["size"] for some in self.drives.values() for drive in some)
+        if self.rd_fac >= self.domain_nr:
+            site.problems.add("", f"rd_fac {self.rd_fac} needs {self.rd_fac + 1} fault domains; add servers, or lower --rd-fac")
+        elif not site.members and not size.endswith("%") and size_bytes(size) > room:
+            site.problems.add("", f"the drives have only {size_text(room)} for a pool of {size}; lower --pool-size")
+        unless = ", unless it exists" if site.members and not site.system else ""
+        self.steps.add("", f"create pool {label} with size {size}, rd_fac {self.rd_fac} and keep_destroyed "
+                       f"{self.choices['keep_destroyed']}{unless}")
+        if self.rd_fac == 0:
+            site.notes.add("", f"pool {label} has no redundancy, so one failed drive loses data")
+
+    def has_level_7(self) -> bool:
+        surveys = [self.site.surveys[host] for host in self.site.servers]
+        releases = [survey["installed"] if survey["formatted"] else survey["version"] for survey in surveys]
+        return not any(str(release).startswith("6.") for release in releases) and \
+            all(one["kind"] != "system_not_upgraded" for one in self.site.system.get("findings", []))
+
+    def access(self) -> None:
+        """Leaves the entries of the ACL alone that somebody else has made."""
+        users = self.choices["users"] or []
+        for group in users:
+            if not any(entry.startswith(f"A:G:{group}@:") for entry in self.pool.get("acl", [])):
+                self.steps.add("", f"let group {group} create containers of its own in pool {self.label}")
+                self.steps.add("", f"set private_containers in pool {self.label}, so that a new container admits only its owner")
+                if not self.has_level_7():
+                    self.site.problems.add("", "--users needs release 7.0.0; upgrade without it, and run 'dmg system upgrade' first")
+            for host in self.site.clients:
+                if group in self.site.surveys[host]["unknown_groups"]:
+                    self.site.problems.add(host, f"it knows no group {group}; add that, or correct 'users'")
+        for group in self.pool.get("users", []):
+            if group not in users:
+                self.steps.add("", f"take the access to pool {self.label} from group {group}")
+
+    def plan(self) -> Json:
+        """Returns the settings of the step "pool", if it has work."""
+        site, step_nr = self.site, len(self.steps)
+        if self.pool and "enabled_ranks" not in self.pool:
+            site.problems.add("", f"pool {self.label} does not answer; run on {site.dmg_host}: dmg pool query {self.label}")
+        elif self.pool:
+            self.extend()
+        else:
+            self.create()
+        self.access()
+        others = sum(len(ranks) for host, ranks in site.ranks.items() if host not in site.servers)
+        engine_nr = sum(len(self.engines[host]) for host in site.servers if host in site.new or site.ranks[host] or not self.pool)
+        leaving = [one["rank"] for host in site.options.remove for one in site.ranks.get(host, [])]
+        if len(self.steps) == step_nr:
+            return {}
+        return {"label": self.label, "size": self.choices["pool_size"], "rd_fac": self.rd_fac, "users": self.choices["users"] or [],
+                "keep_destroyed": self.choices["keep_destroyed"], "engine_nr": engine_nr + others, "leaving": leaving}

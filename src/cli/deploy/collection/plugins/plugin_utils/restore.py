@@ -1,0 +1,39 @@
+"""Makes a lost file of choices and a lost directory of certificates again, from the files that the hosts have."""
+from pathlib import Path
+
+from ..module_utils.common import AGENT_YML, CERTS, CHOICES_YML, SERVER_YML, Json, Refusal
+from . import certificates, choices
+
+
+def stored_choices(found: dict[str, Json], servers: list[str]) -> Json:
+    """Returns the copy on the first server that has one. 6.0.0 stored none, so its choices are read from the configuration."""
+    for host in servers:
+        if CHOICES_YML in found.get(host, {}):
+            return choices.check(choices.from_yaml(found[host][CHOICES_YML]), Path())
+    configs = {host: choices.from_yaml(some[SERVER_YML]) for host, some in found.items() if SERVER_YML in some}
+    if not configs:
+        raise Refusal("daos-deploy has set up none of these servers; correct --servers")
+    config = next(iter(configs.values()))
+    agent: Json = next((choices.from_yaml(some[AGENT_YML]) for some in found.values() if AGENT_YML in some), {})
+    return choices.check({
+        **{key: config[key] for key in ("name", "port", "provider")},
+        "server_options": {key: value for key, value in config.items() if key not in choices.SERVER_KEYS},
+        "engine_options": {key: value for key, value in config["engines"][0].items()
+                           if key not in (*choices.ENGINE_KEYS, "pinned_numa_node")},
+        "agent_options": {key: value for key, value in agent.items() if key not in choices.AGENT_KEYS},
+        "hardware": {host: {"fault_path": one["fault_path"]} for host, one in configs.items() if "fault_path" in one},
+    }, Path())
+
+
+def restore_certificates(found: dict[str, Json], directory: Path) -> None:
+    """Keeps the keys that the hosts have. The key of the CA is lost, so a new CA joins the old one, and signs what is missing."""
+    authority = next((some[f"{CERTS}/{certificates.CA}"] for some in found.values() if f"{CERTS}/server.key" in some), "")
+    if not authority:
+        raise Refusal(f"none of these servers has its keys in {CERTS}; name one that has them with --servers")
+    kept = {certificates.CA: authority}
+    for some in found.values():
+        for role in certificates.ROLES:
+            pair = {name: some.get(f"{CERTS}/{name}") for name in (f"{role}.crt", f"{role}.key")}
+            if all(pair.values()) and some.get(f"{CERTS}/{certificates.CA}") == authority:
+                kept = {**pair, **kept}
+    certificates.generate(directory, kept)

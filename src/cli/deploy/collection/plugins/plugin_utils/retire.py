@@ -1,0 +1,79 @@
+"""Plans the removal of hosts, and the destruction of the whole system."""
+from ..module_utils.common import CERTS, CONFIGS, SERVER_YML, Json, mount_unit
+from . import certificates
+from .choices import HOST_LISTS
+from .hostlist import fold
+from .site import Remarks, Site
+
+
+def clear_host(site: Site, host: str, steps: Remarks) -> Json:
+    """Returns the settings of the module "retire". It takes only the files of daos-deploy, and the drives with this system's label."""
+    survey, mount = site.surveys[host], site.choices["mount"]
+    units = {mount_unit(mount): f"/etc/systemd/system/{mount_unit(mount)}", **{f"daos_{name}": f"/etc/daos/daos_{name}.yml"
+                                                                               for name in ("agent", "server")}}
+    units = {unit: path for unit, path in units.items() if path in survey["texts"]}
+    erase = []
+    for drive in survey.get("configured_drives", []):
+        if drive["own"]:
+            erase.append(drive["name"])
+            steps.add(host, f"ERASE {drive['name']}")
+        elif drive.get("holds") or "error" in drive:
+            site.notes.add(host, (drive.get("error") or f"{drive['name']} holds {drive['holds']}") +
+                           "; it has no label that this server knows, and is left alone")
+    files = [f"{CERTS}/{name}" for name in certificates.FILES] + [path for path in (*units.values(), *CONFIGS) if path in survey["texts"]]
+    files = sorted(set(files).intersection(survey["files"]), key=lambda path: (path == SERVER_YML, path))
+    if units or files:
+        steps.add(host, f"stop {', '.join(units)}; " * bool(units) + "delete the configuration and the keys")
+    return {"mount": mount, "lazy": bool(site.options.destroy), "units": list(units), "erase": erase, "files": files}
+
+
+def without(choices: Json, hosts: list[str]) -> Json:
+    return {**choices, **{key: [host for host in choices[key] if host not in hosts] for key in HOST_LISTS},
+            "hardware": {host: settings for host, settings in choices["hardware"].items() if host not in hosts}}
+
+
+def remove(site: Site, steps: Remarks, hosts: Json, system: Json) -> None:
+    members = [host for host in site.options.remove if host in site.ranks and site.is_member(host)]
+    if members and not site.system:
+        site.problems.add(fold(members), "the system does not answer, so the data cannot be moved; start it, or name a host that runs "
+                          "with --admins, and run daos-deploy without --remove first")
+    for host in site.options.remove:
+        ranks = site.ranks.get(host, [])
+        for one in ranks:
+            system.setdefault("remove", {"ranks": []})["ranks"].append(one["rank"])
+        if ranks:
+            running = any(one["state"] == "joined" for one in ranks)
+            steps.add(host, f"{'move its data to' if running else 'rebuild its data on'} the other servers, and remove it from the system")
+        if host in site.surveys:
+            hosts[host]["retire"] = clear_host(site, host, steps)
+        else:
+            site.notes.add(host, "it does not answer, so it keeps its keys and data; erase it, or run --replace-certificates afterwards")
+        steps.add(host, "drop it from the choices")
+        system["retired"] = True
+    if members and len(site.listed) < 3:
+        site.notes.add("", "with fewer than three servers, the management service does not survive the loss of one")
+
+
+def destroy(site: Site) -> Json:
+    steps, name = Remarks(), site.options.destroy
+    absent = [host for host in site.choices["servers"] if host not in site.surveys]
+    for host, config in site.configs.items():
+        if config["name"] != name:
+            site.problems.add(host, f"it belongs to the system {config['name']}, not to {name}; correct the servers")
+    if name != site.choices["name"]:
+        site.problems.add("", f"this system is called {site.choices['name']}, not {name}")
+    if site.members and not site.system and not site.options.force:
+        site.problems.add("", "the system does not answer, so nothing tells whether its data is protected; start it, or add --force")
+    for text in site.system.get("protections", []):
+        site.problems.add("", text)
+    for pool in site.system.get("pools", []):
+        steps.add("", f"DESTROY pool {pool} with all its data")
+    hosts = {host: {"retire": clear_host(site, host, steps)} for host in site.surveys}
+    for host in absent:
+        site.notes.add(host, "it keeps its keys and data, and is dropped from the choices")
+    site.stop_on_problems()
+    if not steps and site.choices["formatted"]:
+        steps.add("", "note in the choices that no server is formatted")
+    return {"steps": steps.lines(), "notes": site.notes.lines(), "faults": [], "dropped": [], "choices": site.choices,
+            "choices_after": {**without(site.choices, absent), "formatted": []}, "hosts": hosts, "trials": {"engines": [], "hosts": {}},
+            "system": {"dmg_host": site.dmg_host, "retired": True, **({"destroy": True} if site.system else {})}}

@@ -1,0 +1,9 @@
+---
+daos_options:
+  force: "{{ daos_force | bool }}"
+  allow_pause: "{{ daos_allow_pause | bool }}"
+  skip_absent: "{{ daos_skip_absent | bool }}"
+  limit: "{{ daos_limit }}"
+  remove: "{{ daos_remove }}"
+  destroy: "{{ daos_destroy }}"
+  certificates: "{{ daos_certificates }}"

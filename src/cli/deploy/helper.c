@@ -1,0 +1,76 @@
+/*
+ * Gives daos-deploy the code that it shares with dmg and daos_server, on a machine that may have
+ * neither. It reads one JSON object, and prints one with the result or with "error".
+ *
+ *	hosts		{"list"} -> {"hosts"}
+ *	plan		see client/hardware/README.md
+ *	certificates	{"directory", "renew"} -> {"certificates"}
+ */
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+#include "client/cmdline/cli.h"
+#include "client/cmdline/json_fields.h"
+#include "client/control/certgen.h"
+#include "client/control/hostlist.h"
+#include "client/hardware/plan.h"
+
+static json_t *
+hosts_run(const json_t *request)
+{
+	char **hosts = NULL;
+	uint32_t nr = 0;
+	json_t *names;
+
+	if (hosts_expand(json_str(request, "list"), &hosts, &nr) != 0)
+		return json_pack("{s:o}", "error",
+				 json_sprintf("write rising ranges such as [1-5,8], for at most %d "
+					      "names",
+					      HOSTS_MAX));
+	names = json_array();
+	for (uint32_t i = 0; i < nr; i++)
+		json_array_append_new(names, cli_json_text(hosts[i]));
+	hosts_free(hosts, nr);
+	return json_pack("{s:o}", "hosts", names);
+}
+
+static json_t *
+certificates_run(const json_t *request)
+{
+	struct certgen_conf conf = {.dir = json_str(request, "directory"),
+				    .now_s = time(NULL),
+				    .days = CERTGEN_DAYS_DEFAULT,
+				    .renew = json_is_true(json_object_get(request, "renew"))};
+	json_auto_t *report = json_array();
+	char err[CONF_ERR_LEN];
+
+	if (certgen_run(&conf, report, err) != 0)
+		return json_pack("{s:o}", "error", cli_json_text(err));
+	return json_pack("{s:O}", "certificates", report);
+}
+
+int
+main(int argc, char **argv)
+{
+	static const struct {
+		const char *name;
+		json_t *(*run)(const json_t *request);
+	} verbs[] = {
+	    {"hosts", hosts_run}, {"plan", hardware_plan}, {"certificates", certificates_run}};
+
+	for (size_t i = 0; argc == 2 && i < sizeof(verbs) / sizeof(verbs[0]); i++) {
+		if (strcmp(argv[1], verbs[i].name) == 0) {
+			json_error_t error;
+			json_auto_t *request = json_loadf(stdin, 0, &error);
+			json_auto_t *result =
+			    request != NULL
+				? verbs[i].run(request)
+				: json_pack("{s:o}", "error", cli_json_text(error.text));
+
+			return json_dumpf(result, stdout, JSON_COMPACT) != 0 || fflush(stdout) != 0;
+		}
+	}
+	fputs("ERROR: daos-deploy-helper: only daos-deploy runs this program\n", stderr);
+	return 2;
+}
