@@ -7,10 +7,12 @@ cd "$work/$name"
 switch=/proc/$(<"$work/switch")/ns/net
 hostname "$name"
 ip link set lo up
-nsenter --net="$switch" ip link delete "$name" 2>/dev/null || true # the link of the last boot may linger
-nsenter --net="$switch" ip link add "$name" up master switch type veth peer name eth0 netns 1
-ip address add "10.92.0.$3/24" dev eth0
-ip link set eth0 address "$(printf 02:00:00:00:00:%02x "$3")" up # the neighbours remember it across a reboot
+for i in 0 1; do # the network for management, and the one for data
+	nsenter --net="$switch" ip link delete "$name-$i" 2>/dev/null || true # the link of the last boot may linger
+	nsenter --net="$switch" ip link add "$name-$i" up master switch$i type veth peer name eth$i netns 1
+	ip address add "10.$((92 + i)).0.$3/24" dev eth$i
+	ip link set eth$i address "$(printf 02:00:00:00:%02x:%02x $i "$3")" up # the neighbours remember it across a reboot
+done
 
 mount -t overlay -o lowerdir=image/,upperdir=files,workdir=overlay overlay root
 cd root
@@ -34,6 +36,8 @@ for dir in class/net devices/virtual/net devices/system; do
 	mount --bind mnt/$dir sys/$dir
 done
 umount mnt
+echo 1000 >sys/slow
+mount --bind sys/slow sys/devices/virtual/net/eth0/speed
 mkdir -p sys/{class/nvme,bus,fs/cgroup}
 i=0
 while read -r loop; do

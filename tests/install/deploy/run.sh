@@ -59,7 +59,7 @@ for step in "${steps[@]}"; do
 done
 step=""
 if [ $shell = 1 ]; then
-	{ declare -p top work cgroups images number_of; declare -f; } >"$work/functions"
+	{ declare -p top work cgroups images number_of first; declare -f; } >"$work/functions"
 	echo "Other shells get the functions with: . $work/functions"
 	bash --rcfile "$work/functions" -i
 fi
