@@ -373,6 +373,106 @@ parity_doubt(const struct apply *a, uint64_t pins_to, const struct vos_range *pa
 	return rc == -DER_INVAL ? 0 : rc;
 }
 
+static int co_fn
+single_is_here(struct vos_cont *vos, const struct vos_io *io)
+{
+	struct vos_fetch *f;
+	int rc =
+	    vos_fetch_begin(vos, io, VOS_FETCH_VERSION | VOS_FETCH_EXACT | VOS_FETCH_SIZE_ONLY, &f);
+
+	if (rc != 0)
+		return rc;
+	rc = vos_fetch_size(f, 0) == io->iods->iod_size ? 0 : -DER_NONEXIST;
+	vos_fetch_end(f);
+	return rc;
+}
+
+/* A version may have been entered in pieces. */
+static int co_fn
+extent_is_here(struct vos_cont *vos, const struct vos_io *io)
+{
+	struct vos_range left = {.oid = io->oid,
+				 .dkey = io->dkey,
+				 .akey = &io->iods->iod_name,
+				 .recx = *io->iods->iod_recxs};
+
+	while (left.recx.rx_nr > 0) {
+		struct vos_part part;
+		int rc = vos_first_at(vos, &left, io->epoch, &blind, &part);
+
+		if (rc != 0)
+			return rc;
+		if (part.hole || part.recx.rx_idx != left.recx.rx_idx ||
+		    part.rec_size != io->iods->iod_size)
+			return -DER_NONEXIST;
+		left.recx.rx_idx += part.recx.rx_nr;
+		left.recx.rx_nr -= part.recx.rx_nr;
+	}
+	return 0;
+}
+
+/* Whatever keeps the value from being found, copying it is right. */
+static int co_fn
+apply_head(const struct apply *a, const struct change *c, const struct vos_io *io)
+{
+	int rc =
+	    is_single(c->rec) ? single_is_here(a->into->vos, io) : extent_is_here(a->into->vos, io);
+
+	return rc == 0 ? 0 : RESYNC_MISSING;
+}
+
+/* The records of a version that have not been seen here yet. */
+struct search {
+	const struct vos_io *io;
+	daos_recx_t left;
+};
+
+static int
+version_see(const struct vos_change *ch, void *arg)
+{
+	struct search *s = arg;
+	const uint64_t end = s->left.rx_idx + s->left.rx_nr;
+	const uint64_t to = ch->single ? end : MIN(end, ch->recx.rx_idx + ch->recx.rx_nr);
+
+	if (s->left.rx_nr == 0 || (!ch->single && ch->recx.rx_idx > s->left.rx_idx))
+		return 1;
+	if (ch->at.epoch == s->io->epoch && ch->at.op == s->io->op_nr && !ch->punched &&
+	    ch->rec_size == s->io->iods->iod_size && to > s->left.rx_idx)
+		s->left = (daos_recx_t){.rx_idx = to, .rx_nr = end - to};
+	return 0;
+}
+
+/* Only a listing tells the versions of one epoch apart. */
+static bool co_fn
+version_is_here(const struct apply *a, const struct change *c, const struct vos_io *io)
+{
+	const bool single = is_single(c->rec);
+	const struct vos_changes q = {.kind = single ? VOS_LIST_SINGLE : VOS_LIST_RECX,
+				      .oid = io->oid,
+				      .lo = io->epoch - 1,
+				      .hi = UINT64_MAX,
+				      .dkey = io->dkey,
+				      .akey = &io->iods->iod_name,
+				      .order = &blind};
+	struct search s = {io, single ? (daos_recx_t){.rx_nr = 1} : c->recx};
+
+	if (io->op_nr == 0)
+		return apply_head(a, c, io) == 0;
+	return vos_changes(a->into->vos, &q, &(struct vos_anchor){0}, version_see, &s) == 0 &&
+	       s.left.rx_nr == 0;
+}
+
+/* The store takes room before it finds that it has a version, and a full target has none. */
+static int co_fn
+value_write(const struct apply *a, const struct change *c, const struct vos_io *io)
+{
+	int rc = dtx_catch_write(a->into->vos, io, c->data);
+
+	if (rc != -DER_NOSPACE || c->len == 0 || dtx_resync_doubts(a->into->cont, a->into->vos, io))
+		return rc;
+	return version_is_here(a, c, io) ? 0 : rc;
+}
+
 /* The parity that came with a copy's stripe is here. Compute it again if its bytes may not be. */
 static int co_fn
 parity_renew(const struct apply *a, const struct vos_range *parity, const struct vos_io *copy)
@@ -412,21 +512,20 @@ apply_copy(const struct apply *a, const struct vos_range *parity, struct vos_io 
 	   const struct change *c)
 {
 	const struct catch_into *into = a->into;
-	const uint8_t *data = c->data;
 	struct vos_part part;
 	int rc = parity_doubt(a, c->pins_to, parity, io);
 
 	if (rc == 0)
 		rc = vos_first_at(into->vos, parity, io->epoch, &blind, &part);
 	if (rc == -DER_NONEXIST || rc == -DER_INVAL) /* or it is still a single value here */
-		return dtx_catch_write(into->vos, io, data);
+		return value_write(a, c, io);
 	if (rc == 0 && !part.hole && !ec_is_parity(&into->coded.l, into->coded.from))
 		return parity_renew(a, parity, io);
 	if (rc == 0 && !part.hole)
 		rc = parity_punch(into->vos, parity, io);
 	if (io->lost && io->op_nr == 0) /* else the hole would stay, as what is here already */
 		io->op_nr = 1;
-	return rc != 0 ? rc : dtx_catch_write(into->vos, io, data);
+	return rc != 0 ? rc : dtx_catch_write(into->vos, io, c->data);
 }
 
 /* As it was kept when it was new (server/object/obj_ec.c). */
@@ -495,54 +594,6 @@ apply_computed(struct apply *a, const struct change *c, const struct vos_io *io,
 		a->into->computed_bytes += io->iods->iod_recxs->rx_nr * io->iods->iod_size;
 	a->into->computed = a->into->computed || rc == DTX_COMPUTED;
 	return rc > 0 ? 0 : rc;
-}
-
-static int co_fn
-single_is_here(struct vos_cont *vos, const struct vos_io *io)
-{
-	struct vos_fetch *f;
-	int rc =
-	    vos_fetch_begin(vos, io, VOS_FETCH_VERSION | VOS_FETCH_EXACT | VOS_FETCH_SIZE_ONLY, &f);
-
-	if (rc != 0)
-		return rc;
-	rc = vos_fetch_size(f, 0) == io->iods->iod_size ? 0 : -DER_NONEXIST;
-	vos_fetch_end(f);
-	return rc;
-}
-
-/* A version may have been entered in pieces. */
-static int co_fn
-extent_is_here(struct vos_cont *vos, const struct vos_io *io)
-{
-	struct vos_range left = {.oid = io->oid,
-				 .dkey = io->dkey,
-				 .akey = &io->iods->iod_name,
-				 .recx = *io->iods->iod_recxs};
-
-	while (left.recx.rx_nr > 0) {
-		struct vos_part part;
-		int rc = vos_first_at(vos, &left, io->epoch, &blind, &part);
-
-		if (rc != 0)
-			return rc;
-		if (part.hole || part.recx.rx_idx != left.recx.rx_idx ||
-		    part.rec_size != io->iods->iod_size)
-			return -DER_NONEXIST;
-		left.recx.rx_idx += part.recx.rx_nr;
-		left.recx.rx_nr -= part.recx.rx_nr;
-	}
-	return 0;
-}
-
-/* Whatever keeps the value from being found, copying it is right. */
-static int co_fn
-apply_head(const struct apply *a, const struct change *c, const struct vos_io *io)
-{
-	int rc =
-	    is_single(c->rec) ? single_is_here(a->into->vos, io) : extent_is_here(a->into->vos, io);
-
-	return rc == 0 ? 0 : RESYNC_MISSING;
 }
 
 static uint64_t
@@ -656,7 +707,7 @@ apply_value(struct apply *a, struct change *c)
 	}
 	if (parity_of(a, c, &parity))
 		return apply_copy(a, &parity, &io, c);
-	return dtx_catch_write(a->into->vos, &io, c->data);
+	return value_write(a, c, &io);
 }
 
 /* The same, unless the value would take the space that is left to writers. */

@@ -204,6 +204,63 @@ scene_back(uint64_t seed)
 	world_close(w);
 }
 
+/* Write a single value, and two arrays of which one ends inside a stripe. */
+static void
+put_kinds(struct world *w, daos_handle_t oh, daos_handle_t th, uint64_t first)
+{
+	for (uint64_t number = first; number < first + 3; number++) {
+		daos_recx_t recx = {.rx_nr = number == first ? LARGE - BLOCK : LARGE};
+		struct sc_value v;
+
+		memset(w->buf, (int)(1 + number), LARGE);
+		sc_value_init(&v, w->buf, recx.rx_nr);
+		d_iov_set(&v.dkey, &number, sizeof(number));
+		if (number < first + 2) {
+			v.iod.iod_type = DAOS_IOD_ARRAY;
+			v.iod.iod_size = 1;
+			v.iod.iod_recxs = &recx;
+		}
+		SC_RC(daos_obj_update(oh, th, 0, &v.dkey, 1, &v.iod, &v.sgl, NULL));
+	}
+}
+
+/* A full engine restarts. Its resync gets the last writes again, and needs no room for them. */
+static void
+scene_again(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_RP_2G1, OC_EC_2P1G1, OC_EC_2P2G1};
+	struct daos_prop_entry cell = {.dpe_type = DAOS_PROP_CO_EC_CELL_SZ, .dpe_val = LARGE / 4};
+	struct world *w = world_open(seed);
+	const uint32_t full = w->nodes[3];
+	daos_handle_t ballast, th;
+
+	sc_disconnect(&w->sc);
+	sc_connect(&w->sc, "tank", "cells", &(daos_prop_t){.dpp_nr = 1, .dpp_entries = &cell});
+	for (uint32_t i = 0; i < 3; i++) {
+		const uint32_t members[] = {w->nodes[1], w->nodes[2], full};
+
+		/* It is each kind of member in turn. */
+		for (uint32_t nr = 1; nr <= (i == 0 ? 1 : 3); nr++) {
+			daos_handle_t oh = open_at(w, classes[i], members + 3 - nr, nr);
+
+			put_kinds(w, oh, DAOS_TX_NONE, 0);
+			SC_RC(daos_tx_open(w->sc.clients[0].coh, &th, 0, NULL));
+			put_kinds(w, oh, th, 3);
+			SC_RC(daos_tx_commit(th, NULL));
+			SC_RC(daos_tx_close(th, NULL));
+			SC_RC(daos_obj_close(oh, NULL));
+		}
+	}
+	ballast = open_at(w, OC_S1, &full, 1);
+	fill(w, ballast);
+	sc_stop(&w->sc, full);
+	sim_run_for(w->sc.sim, 8 * SC_SEC);
+	sc_start(&w->sc, full);
+	SC_CHECK(sc_wait_whole(&w->sc, "tank", 120 * SC_SEC));
+	SC_RC(daos_obj_close(ballast, NULL));
+	world_close(w);
+}
+
 /*
  * Snapshots fill two engines, and are destroyed while one is away. Aggregation rests until it has
  * caught up; but the other one has room again, and so has this one for what it missed.
@@ -718,11 +775,14 @@ scene_reader(uint64_t seed)
 /* --- */
 
 static const struct sc_scene scenes[] = {
-    {"member", scene_member},     {"back", scene_back},           {"cut", scene_cut},
-    {"marks", scene_marks},       {"late", scene_late},           {"twice", scene_twice},
-    {"beside", scene_beside},     {"crowd", scene_crowd},         {"viewed", scene_viewed},
-    {"kept", scene_kept},         {"futile", scene_futile},       {"reader", scene_reader},
-    {"prepared", scene_prepared}, {"last-copy", scene_last_copy}, {NULL, NULL},
+    {"member", scene_member},     {"back", scene_back},
+    {"cut", scene_cut},           {"marks", scene_marks},
+    {"late", scene_late},         {"twice", scene_twice},
+    {"beside", scene_beside},     {"crowd", scene_crowd},
+    {"viewed", scene_viewed},     {"kept", scene_kept},
+    {"futile", scene_futile},     {"reader", scene_reader},
+    {"prepared", scene_prepared}, {"last-copy", scene_last_copy},
+    {"again", scene_again},       {NULL, NULL},
 };
 
 int
