@@ -288,7 +288,7 @@ scene_samples = {
   'moments': [test_sim_moments, ['refused', 'order', 'back', 'adopted-while-led', 'last-to-go', 'abandoned', 'deaf', 'cells', 'untold',
     'briefly-back', 'asking', 'held-back', 'damaged', 'starved', 'fold', 'parity-untold', 'punch-forgotten', 'log-fails', 'interrupted',
     'knocking', 'ahead', 'step-then-silent', 'client-clock', 'reverted', 'restored-service', 'retyped', 'combed', 'view', 'snapshot-missed',
-    'parity-void', 'old-parity', 'drained', 'drained-parts', 'wiped', 'removed']],
+    'parity-void', 'old-parity', 'drained', 'drained-parts', 'drained-times', 'wiped', 'removed']],
   'heal': [test_sim_heal, ['power-cut', 'first-returns', 'one-stays-off', 'undecided', 'corrupt-source', 'flapping', 'roomless', 'refill', 'taken-back']],
   'fair': [test_sim_fair, ['deep', 'one-log']],
   'limits': [test_sim_limits, ['storm']],

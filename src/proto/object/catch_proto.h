@@ -21,6 +21,8 @@
  *		  LOST, LOST_SINGLE: as RECX and SINGLE, without data: it is damaged here
  *		  PINNING: as RECX, with an epoch 8 before the data: this write has dropped no cell
  *		  for parity up to that epoch. Only in a group that uses older copies
+ *		  MODIFIED: epoch 8, of the shard's last change. It ends a stream from epoch 0;
+ *		  FEAT_LEVEL_7
  *		AKEY lies below the last DKEY, values below the last AKEY. A value whose op is an
  *		encoding (vos_modified.h) has the modification epoch 8 before its data or blob.
  *	HEADS	the same, and
@@ -67,6 +69,7 @@ enum catch_rec {
 	CATCH_HEAD_SINGLE,
 	CATCH_PINNING,
 	CATCH_SHORT_PARITY,
+	CATCH_MODIFIED,
 };
 enum { CATCH_POS_MAX = 512, CATCH_BULK_DESC_MAX = 1024, CATCH_KEYS_MAX = 16 * 1024 };
 

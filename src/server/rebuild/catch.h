@@ -80,6 +80,7 @@ struct catch_walk {
 	uint64_t head_bytes; /* of the values whose heads are in the stream */
 	uint64_t modified;   /* the shard's modification epoch, which goes with each encoding */
 	bool tells_pins;     /* CATCH_PINNING is understood, and of use */
+	bool tells_modified; /* CATCH_MODIFIED is understood */
 	bool more;
 	bool gave;     /* the stream has data */
 	bool left_out; /* parity that is not in force */
@@ -144,12 +145,13 @@ struct catch_into {
 	bool follows;        /* move_follows_encoder() */
 	/* Not 0: under this map, the leader may aggregate each dkey that has been copied. */
 	uint32_t folds_ver;
-	bool more;        /* the stream's last dkey may continue in the next one */
-	bool computed;    /* something came of it that is DTX_COMPUTED */
-	bool full;        /* there was no room for something */
-	bool leaves_room; /* as in struct pass */
-	bool missed;      /* out: a value was left out, see move_misses_good_copy() */
-	bool from_others; /* out: something was to be computed from what other members keep */
+	bool more;         /* the stream's last dkey may continue in the next one */
+	bool computed;     /* something came of it that is DTX_COMPUTED */
+	bool full;         /* there was no room for something */
+	bool leaves_room;  /* as in struct pass */
+	bool missed;       /* out: a value was left out, see move_misses_good_copy() */
+	bool from_others;  /* out: something was to be computed from what other members keep */
+	uint64_t modified; /* of CATCH_MODIFIED, or 0 */
 	uint64_t computed_bytes; /* out: of cells, which are not in the stream */
 	uint64_t rec_nr;         /* out: values that were entered */
 	uint64_t work;           /* out: move_work() of all values, also of those that were here */

@@ -190,6 +190,13 @@ value_read(struct reader *r, struct change *c)
 }
 
 static int
+modified_read(struct reader *r, struct change *c)
+{
+	c->epoch = codec_rd_u64(&r->rd);
+	return c->epoch != 0 && c->epoch != UINT64_MAX ? 0 : -DER_PROTO;
+}
+
+static int
 change_read(struct reader *r, struct change *c)
 {
 	int rc = -DER_PROTO;
@@ -197,6 +204,8 @@ change_read(struct reader *r, struct change *c)
 	*c = (struct change){.rec = codec_rd_u8(&r->rd), .recx.rx_nr = 1};
 	if (is_key(c->rec))
 		rc = key_read(r, c);
+	else if (c->rec == CATCH_MODIFIED)
+		rc = modified_read(r, c);
 	else if (is_single(c->rec) || is_lost(c->rec) || is_computed(c->rec) || is_head(c->rec) ||
 		 c->rec == CATCH_RECX || c->rec == CATCH_PINNING || c->rec == CATCH_HELD)
 		rc = value_read(r, c);
@@ -810,6 +819,8 @@ run_apply(struct apply *a, bool alone)
 			rc = catch_punch(into->vos, &into->oid, &a->r.dkey,
 					 c.rec == CATCH_DKEY ? NULL : &a->r.akey, c.punch,
 					 c.punch_nr);
+		} else if (rc == 0 && c.rec == CATCH_MODIFIED) {
+			into->modified = c.epoch;
 		} else if (rc == 0) {
 			rc = apply_in_turn(a, &c);
 			if (rc == 0 && c.modified != 0)
@@ -923,5 +934,9 @@ catch_apply(struct catch_into *into, const uint8_t *buf, uint64_t len)
 	int rc = into->full ? -DER_NOSPACE : crew_apply(into, buf, len, false);
 
 	/* one after the other they need less */
-	return rc == -DER_NOSPACE ? crew_apply(into, buf, len, true) : rc;
+	if (rc == -DER_NOSPACE)
+		rc = crew_apply(into, buf, len, true);
+	if (rc != 0 || into->modified == 0 || into->full)
+		return rc;
+	return vos_modified_note(into->vos, &into->oid, into->modified);
 }

@@ -19,6 +19,7 @@
 #include "base/code_probe.h"
 #include "base/crc.h"
 #include "cluster/map/bypass.h"
+#include "proto/feature.h"
 #include "server/dtx/tx/tx.h"
 #include "server/rebuild/catch.h"
 #include "server/rebuild/resync_pass.h"
@@ -521,6 +522,7 @@ give_pull(struct give *g, struct cont_shard *cont, struct vos_cont *vos)
 	if (rc != 0)
 		return rc;
 	k.tells_pins = move_went_back(cont, k.oid.id, k.oid.shard, 0);
+	k.tells_modified = (pool_map_features(cont->pool->map) & FEAT_LEVEL_7) != 0;
 	if (g->m->pos_len == sizeof(k.pos))
 		memcpy(&k.pos, g->m->pos, sizeof(k.pos));
 	if (g->room > CATCH_BUF_BYTES && !k.heads && codec_wr_ref(&g->w, g->room) != NULL)

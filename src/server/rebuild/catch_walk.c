@@ -611,6 +611,29 @@ akeys_walk(struct catch_walk *k, const daos_key_t *dkey, bool *ret_full)
 	return rc;
 }
 
+/* The last change may have been a punch that aggregation has removed. A file's time must not go
+ * back on the copy. */
+static int co_fn
+modified_give(struct catch_walk *k, bool *ret_full)
+{
+	const struct catch_coded *c = &k->coded;
+	uint64_t epoch;
+	int rc;
+
+	/* A data member has no part in the changes of other cells. */
+	if (c->l.p > 0 && c->to != c->from && !ec_is_parity(&c->l, c->to))
+		return 0;
+	rc = vos_modified_get(k->vos, &k->oid, &epoch);
+	if (rc != 0 || epoch == 0 || is_beyond(k, epoch))
+		return rc;
+	*ret_full = room_left(k) < 1 + sizeof(epoch);
+	if (!*ret_full) {
+		codec_wr_u8(k->w, CATCH_MODIFIED);
+		codec_wr_u64(k->w, epoch);
+	}
+	return 0;
+}
+
 int co_fn
 catch_walk(struct catch_walk *k)
 {
@@ -648,6 +671,8 @@ catch_walk(struct catch_walk *k)
 		}
 		item_fini(&it);
 	}
+	if (rc == 0 && !full && k->tells_modified && k->lo == 0)
+		rc = modified_give(k, &full);
 	k->more = full;
 	return rc != 0 ? rc : codec_wr_err(k->w);
 }

@@ -24,5 +24,8 @@ vos_op_is_encoding(uint32_t op)
 int co_fn vos_modified_get(struct vos_cont *cont, const struct vos_oid *oid, uint64_t *ret_epoch);
 /* Pass on the modification epoch of the shard from which an encoding was just copied. */
 int co_fn vos_modified_raise(struct vos_cont *cont, const struct vos_oid *oid, uint64_t epoch);
+/* Record that a shard was changed at this epoch, by a punch of which aggregation has left nothing.
+ * A missing shard stays missing. */
+int co_fn vos_modified_note(struct vos_cont *cont, const struct vos_oid *oid, uint64_t epoch);
 
 #endif

@@ -6,6 +6,7 @@
 
 #include <sys/param.h>
 
+#include "store/vos/index/vos_changed.h"
 #include "store/vos/index/vos_key.h"
 
 int
@@ -76,15 +77,31 @@ raise_tx(struct vos_tx *t, void *arg)
 	return vos_key_touch(t, obj.off, VOS_KEY_OBJ, 0, MIN(r->epoch, obj.chg_epoch));
 }
 
-int co_fn
-vos_modified_raise(struct vos_cont *cont, const struct vos_oid *oid, uint64_t epoch)
+static int
+change_tx(struct vos_tx *t, void *arg)
+{
+	const struct raise *r = arg;
+	struct vos_path path = {.oid = r->oid};
+	int rc = vos_obj_find(t->cont, r->oid, &path.obj);
+
+	if (rc != 0 || path.obj == 0)
+		return rc;
+	rc = vos_path_get(t, &path); /* a compact record has only the epoch of its value */
+	if (rc == 0)
+		rc = vos_changed_path(t, &path);
+	return rc != 0 ? rc : vos_key_touch(t, path.obj, VOS_KEY_OBJ, 0, r->epoch);
+}
+
+static int co_fn
+raise_run(struct vos_cont *cont, const struct vos_oid *oid, uint64_t epoch, bool is_change)
 {
 	struct raise r = {.oid = oid, .epoch = epoch};
 	struct vos_tx_args args = {.pool = cont->pool,
 				   .cont = cont,
+				   .ord.epoch = is_change ? epoch : 0,
 				   .flags = HEAP_RESV_TRIM,
-				   .trim = true,
-				   .fn = raise_tx,
+				   .trim = !is_change,
+				   .fn = is_change ? change_tx : raise_tx,
 				   .arg = &r};
 	uint64_t present;
 	int rc;
@@ -95,4 +112,16 @@ vos_modified_raise(struct vos_cont *cont, const struct vos_oid *oid, uint64_t ep
 		rc = vos_tx_run(&args);
 	vos_cont_close(cont);
 	return rc;
+}
+
+int co_fn
+vos_modified_raise(struct vos_cont *cont, const struct vos_oid *oid, uint64_t epoch)
+{
+	return raise_run(cont, oid, epoch, false);
+}
+
+int co_fn
+vos_modified_note(struct vos_cont *cont, const struct vos_oid *oid, uint64_t epoch)
+{
+	return raise_run(cont, oid, epoch, true);
 }

@@ -177,6 +177,7 @@ void scene_uncomputable(uint64_t seed);
 void scene_drained_untold(uint64_t seed);
 void scene_drained(uint64_t seed);
 void scene_drained_parts(uint64_t seed);
+void scene_drained_times(uint64_t seed);
 void scene_drained_repeated(uint64_t seed);
 void scene_drained_many(uint64_t seed);
 void scene_wiped(uint64_t seed);

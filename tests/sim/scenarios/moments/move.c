@@ -105,6 +105,43 @@ scene_drained(uint64_t seed)
 	stage_close(s);
 }
 
+static daos_epoch_t
+modified_of(const struct obj *o)
+{
+	daos_epoch_t epoch;
+
+	SC_RC(daos_obj_query_max_epoch(o->oh[0], DAOS_TX_NONE, &epoch, NULL));
+	return epoch;
+}
+
+/* The last change of each object is a punch, of which aggregation leaves nothing to copy. */
+void
+scene_drained_times(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_S1, OC_RP_2G1, OC_EC_2P1G1};
+	struct stage *s = stage_open(seed, ENGINE_NR, 0, classes, 3, 48);
+	daos_epoch_t punched[OBJ_MAX];
+	uint8_t bytes[8] = {0};
+
+	for (uint32_t i = 0; i < s->obj_nr; i++)
+		SC_RC(cells_io(&s->objs[i], 0, DAOS_TX_NONE, true, 0, sizeof(bytes), bytes));
+	put_all(s, 0, 1);
+	for (uint32_t i = 0; i < s->obj_nr; i++) {
+		struct sc_value v;
+
+		sc_value_init(&v, NULL, 0);
+		SC_RC(daos_obj_punch_dkeys(s->objs[i].oh[0], DAOS_TX_NONE, 0, 1, &v.dkey, NULL));
+		punched[i] = modified_of(&s->objs[i]);
+	}
+	sim_run_for(s->sc.sim, 120 * SC_SEC);
+	SC_RC(sc_targets(&s->sc, "tank", TARGETS_DRAIN, 1u << node_of(s, 3), false, 10 * SC_SEC));
+	SC_CHECK(sc_wait_rebuilt(&s->sc, "tank", 60 * SC_SEC));
+	sc_use(&s->sc, 0);
+	for (uint32_t i = 0; i < s->obj_nr; i++)
+		SC_CHECK(modified_of(&s->objs[i]) == punched[i]);
+	stage_close(s);
+}
+
 /* Each member has a part of a large single value, but only some know of every such value. */
 void
 scene_drained_parts(uint64_t seed)

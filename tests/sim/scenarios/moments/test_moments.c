@@ -106,6 +106,7 @@ static const struct sc_scene scenes[] = {
     {"drained-untold", scene_drained_untold},
     {"drained", scene_drained},
     {"drained-parts", scene_drained_parts},
+    {"drained-times", scene_drained_times},
     {"drained-repeated", scene_drained_repeated},
     {"drained-many", scene_drained_many},
     {"punched-moved", scene_punched_moved},
