@@ -413,6 +413,7 @@ api_stop(struct api *api)
 {
 	if (api == NULL)
 		return;
+	sessions_give_up();
 	for (uint32_t i = 0; i < LISTENERS_MAX && api->daemons[i] != NULL; i++)
 		MHD_stop_daemon(api->daemons[i]);
 	reporter_stop(api->reporter);

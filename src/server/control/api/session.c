@@ -20,6 +20,8 @@ static struct {
 	uint32_t turn; /* who is asked first while none is known */
 } leader = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
+static atomic_bool ending;
+
 struct session {
 	struct env env;
 	struct xs *xs;
@@ -89,6 +91,19 @@ session_cmd_id(struct session *s)
 	return &s->cmd.id;
 }
 
+void
+sessions_give_up(void)
+{
+	ending = true;
+}
+
+static void
+service_lost(struct ms_conn *conn, void *arg)
+{
+	if (ending)
+		ms_conn_cancel(conn);
+}
+
 static int
 open_at(struct net *net, const char *first, const char *const *uris, uint32_t uri_nr,
 	struct session **ret_session)
@@ -111,12 +126,12 @@ open_at(struct net *net, const char *first, const char *const *uris, uint32_t ur
 		rc = ms_conn_create(s->ep, &first, 1, &s->conn);
 	if (rc == 0)
 		rc = ms_conn_set_uris(s->conn, uris, uri_nr);
-	if (rc == 0)
-		ms_conn_give_up_after(s->conn, &s->silence, GIVE_UP_NS);
 	if (rc != 0) {
 		session_close(s);
 		return rc;
 	}
+	ms_conn_give_up_after(s->conn, &s->silence, GIVE_UP_NS);
+	ms_conn_on_lost(s->conn, service_lost, NULL);
 	*ret_session = s;
 	return 0;
 }
