@@ -51,6 +51,7 @@ static int
 map_try(char *const *paths, uint32_t nr)
 {
 	struct place_shard members[MEMBER_NR];
+	char own_names[SERVERS_MAX][24], *names[SERVERS_MAX];
 	struct pool_map *map = NULL;
 	struct oclass_shape shape;
 	struct test_map tm;
@@ -58,14 +59,17 @@ map_try(char *const *paths, uint32_t nr)
 
 	test_map_init(&tm, 0, 1, &(uint32_t){1}, 1);
 	tm.msg->by_racks = true;
-	for (uint32_t i = 0; i < nr; i++)
+	for (uint32_t i = 0; i < nr; i++) {
 		test_map_add_rank(&tm, paths[i], 1 + i % 2);
+		sprintf(own_names[i], "/rank%u", i); /* of a rank without a path */
+		names[i] = paths[i][0] != '\0' ? paths[i] : own_names[i];
+	}
 	rc = pool_map_from_msg(tm.msg, &map);
 	if (rc == 0)
 		rc = oclass_shape(map, OC_RP_3G1, 0, &shape);
 	for (uint64_t lo = 0; rc == 0 && lo < OBJECT_NR; lo++) {
 		must(place_group(map, (daos_obj_id_t){.lo = lo}, &shape, 0, members) == 0);
-		group_check(map, paths, members);
+		group_check(map, names, members);
 	}
 	if (map != NULL)
 		pool_map_put(map);
