@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests first_run stop_start socket_means_ready
-full_tests two_systems no_right_to_mount two_starts unfit_places failed_start compiler_warns
+full_tests two_systems no_right_to_mount two_starts trial_is_ended unfit_places failed_start compiler_warns
 full_tests ordinary_user twenty_ranks
 
 setup() { # first_run starts the system itself
@@ -114,9 +114,23 @@ two_starts() { # of one system at once; then with a foreign interface, and of a 
 	DAOS_AGENT_DRPC_DIR=$work/twice/run/agent daos container query tank home
 	flock -n "$work/twice/run" true # no daemon holds the lock
 	D_INTERFACE=nosuch0 fails_with nosuch0 daos-local start "${own[@]}"
-	mkdir "$work/copied"
-	cp -a "$work/twice/etc" "$work/copied"
+	mkdir -p "$work/copied/storage"
+	cp -a "$work"/twice/{etc,run} "$work/copied"
 	fails_with "was created in $work/twice" daos-local start --no-mount --dir "$work/copied"
+	daos-local remove --dir "$work/copied"
+	DAOS_AGENT_DRPC_DIR=$work/twice/run/agent daos container query tank home
+}
+
+trial_is_ended() { # by a signal to daos-local alone. The lines of a log do not pass for stored files
+	trap 'daos-local remove --dir "$work/ended"' EXIT
+	D_LOG_MASK=INFO daos-local start --dir "$work/ended" --mount "$work/ended.mnt" --port $((port + 1)) --ranks 1 --size 1GiB \
+		--copy "$small_tree" >said 2>&1 &
+	eventually grep 'write-behind=all: copying' said
+	kill $!
+	not wait $!
+	not grep 'did not end' said
+	not grep "$work/ended" /proc/mounts
+	eventually not own_processes "$work/ended"
 }
 
 unfit_places() { # they are refused before the build

@@ -104,11 +104,13 @@ server_pid_file=$dir/run/daos_server.pid
 agent_pid_file=$dir/run/daos_agent.pid
 s3_pid_file=$dir/run/daos_s3.pid s3_settings=$dir/etc/s3.env
 
-running() { # running PIDFILE PROGRAM: is the process of the pid file that program?
-	local pid
+running() { # running PIDFILE PROGRAM: is the process of the pid file that program, and not another system's?
+	local pid its
 	# one that has ended, but that nobody has asked for its status, still has a comm
 	pid=$(cat "$1" 2>/dev/null) && [ -n "$pid" ] && [ "$(cat "/proc/$pid/comm" 2>/dev/null)" = "$2" ] &&
-		grep -qs '^State:[[:space:]]*[^ZX[:space:]]' "/proc/$pid/status"
+		grep -qs '^State:[[:space:]]*[^ZX[:space:]]' "/proc/$pid/status" || return 1
+	its=$(sed -zn 's/^DAOS_AGENT_DRPC_DIR=//p' "/proc/$pid/environ" 2>/dev/null | tr -d '\0')
+	[[ ! -d $its || $its -ef $DAOS_AGENT_DRPC_DIR ]] # the pid file may be a copy
 }
 launched=() # the latest first
 launch() { # launch PIDFILE LOG PROGRAM ARGS...: a daemon; for a moment after the fork it is not that program yet
@@ -126,7 +128,7 @@ ours() { # is the dfuse there this system's? One that has ended is nobody's
 	while read -r p; do
 		grep -qszxF -- "$1" "${p%comm}cmdline" || continue
 		grep -qszxF "DAOS_AGENT_DRPC_DIR=$DAOS_AGENT_DRPC_DIR" "${p%comm}environ"
-		return
+		return $? # within a trap, a plain return would give an earlier status
 	done < <(grep -lsx dfuse /proc/[0-9]*/comm)
 }
 unmount() { # where this system is mounted, if it is; another one may be there when it is not
@@ -210,7 +212,7 @@ check_start() { # what can be known before anything is started
 	if [[ -z $size && ! -e $dir/etc/daos_server.yml ]]; then
 		need_room "${ranks:-4}"
 		[[ $(ulimit -f) = unlimited || $(ulimit -f) -ge $((4096 * 1024 / ${ranks:-4})) ]] ||
-			die "files may have only $(ulimit -f) KiB; raise the limit with 'ulimit -f unlimited', or give a small --size"
+			die "files may have only $(ulimit -f) KiB; raise the limit with 'ulimit -f unlimited', or give a --size that stays below it on each rank"
 	fi
 	# "remove" deletes what is there
 	[ -e "$dir/etc/daos_server.yml" ] || [ ! -e "$dir" ] || [ -z "$(find "$dir" ! -type d -print -quit)" ] ||
@@ -385,8 +387,11 @@ dmg() { command dmg -o "$dir/etc/daos_control.yml" "$@"; }
 # --- start -------------------------------------------------------------------------------------------------------------
 has_mounted=false
 undo_start() { # ends what this command has started, and leaves what was running before
-	local program
+	local program trial
 	trap '' INT TERM HUP PIPE
+	if trial=$(pgrep -o -P $$ -f /local-trial.sh) && kill "$trial"; then # it needs the servers to end its step and to unmount
+		for _ in {1..600}; do [ ! -e "/proc/$trial/exe" ] || sleep 0.1; done
+	fi
 	! $has_mounted || (unmount -uz)
 	for program in "${launched[@]}"; do stop_pid "$dir/run/$program.pid" "$program" 60; done
 }
@@ -444,7 +449,14 @@ say "$n ranks have joined"
 
 step_log=$log/daos-local.log
 is_missing() { grep -q '^ERROR.*DER_NONEXIST' "$step_log"; } # a line of the log may say that of an interface
-if ! daos pool query "$pool" >"$step_log" 2>&1; then
+has_pool() { # the service finishes a creation that an earlier start has begun
+	local give_up_at=$((SECONDS + 60))
+	until daos pool query "$pool" >"$step_log" 2>&1; do
+		[ $SECONDS -lt $give_up_at ] && grep -q '^ERROR.*DER_BUSY' "$step_log" || return 1
+		sleep 0.2
+	done
+}
+if ! has_pool; then
 	is_missing || die "cannot look for pool $pool" "$step_log"
 	free_mib=$(mib_free)
 	if [ -n "$size" ]; then
@@ -515,9 +527,9 @@ start_s3() { # the key is made once; no engine takes the port
 stored() { daos filesystem find "daos://$pool/$cont" -mindepth 1 "$@"; }
 if [ ${#sources[@]} -eq 0 ]; then
 	say "ready"
-elif [ -e "$dir/etc/copying" ] || [ -z "$(stored -print -quit 2>&1)" ]; then
+elif [ -e "$dir/etc/copying" ] || { entry=$(stored -print -quit 2>"$step_log") && [ -z "$entry" ]; }; then
 	: >"$dir/etc/copying" # an interrupted trial starts again
-	"$prefix/share/daos/local-trial.sh" "$pool" "$cont" "$mnt" "$dir/run/stream" "${sources[@]}" 2>"$step_log" |
+	"$prefix/share/daos/local-trial.sh" "$pool" "$cont" "$mnt" "$dir/run/stream" "${sources[@]}" 2>"$step_log" 9<&- |
 		while read -r line; do say "$line"; done || die "the trial copy failed" "$step_log"
 	rm "$dir/etc/copying"
 else

@@ -43,6 +43,7 @@ clean_up() {
 }
 
 trap clean_up EXIT
+trap 'exit 1' TERM # only when the present command has ended
 head -c ${stream_mib}M /dev/urandom >"$stream"
 # LD_PRELOAD cannot name a path with spaces or colons; the loader finds the library through this descriptor.
 exec {lib_dir}<"$prefix/lib64"
