@@ -868,6 +868,7 @@ rnode_start(const struct rnode_conf *conf, struct rnode **ret_node)
 	list_init(&node->peers);
 	list_init(&node->confs);
 	list_init(&node->deferred);
+	list_init(&node->pulls);
 	co_waitq_init(&node->loop_wq);
 	co_waitq_init(&node->writer_wq);
 	co_waitq_init(&node->idle_wq);

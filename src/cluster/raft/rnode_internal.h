@@ -167,6 +167,7 @@ struct rnode {
 	struct rnode_in *cur_in; /* request being handled in the loop */
 	struct list deferred;
 	uint32_t deferred_nr;
+	struct list pulls;         /* requests whose message is being read as bulk */
 	raft_time leader_heard_ms; /* when the last message of a leader came */
 
 	/* leadership */

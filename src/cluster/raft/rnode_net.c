@@ -28,11 +28,13 @@
 #include <daos_errno.h>
 
 #include "base/cleanup.h"
+#include "base/code_probe.h"
 #include "base/crc.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "cluster/raft/rnode_internal.h"
+#include "net/rpc/rpc_drop.h"
 #include "proto/opcodes.h"
 
 /* --- peers ----------------------------------------------------------------------------------- */
@@ -345,6 +347,12 @@ handle_request(struct rnode *node, struct rpc_in *rpc, const uint8_t *bytes, siz
 	codec_wr_fini(&in.reply);
 }
 
+/* A replica that stops must not wait for a link that loses large frames. */
+struct pull {
+	struct list link;
+	struct rpc_in *rpc;
+};
+
 static void co_fn
 handle_bulk(struct rnode *node, struct rpc_in *rpc, struct codec_rd *rd)
 {
@@ -352,6 +360,7 @@ handle_bulk(struct rnode *node, struct rpc_in *rpc, struct codec_rd *rd)
 	uint32_t crc = codec_rd_u32(rd);
 	size_t desc_len;
 	struct rpc_bulk_desc desc = {.bytes = codec_rd_blob(rd, RPC_INLINE_MAX, &desc_len)};
+	struct pull pull = {.rpc = rpc};
 	struct iovec iov;
 	uint8_t *buf;
 	int rc = codec_rd_end(rd);
@@ -365,7 +374,10 @@ handle_bulk(struct rnode *node, struct rpc_in *rpc, struct codec_rd *rd)
 	}
 	buf = malloc(len);
 	iov = (struct iovec){.iov_base = buf, .iov_len = len};
+	list_push_back(&node->pulls, &pull.link);
 	rc = buf != NULL ? rpc_bulk_pull(rpc, &desc, 0, &iov, 1, rpc->deadline_ns) : -DER_NOMEM;
+	list_del(&pull.link);
+	CODE_PROBE("replica-stops-during-pull", node->closing && rc == -DER_CANCELED);
 	if (rc == 0 && crc != crc32c(0, buf, len))
 		rc = -DER_AGAIN;
 	if (rc == 0)
@@ -928,5 +940,7 @@ rnode_net_cancel(struct rnode *node)
 		if (peer->confirm_call != NULL)
 			rpc_call_cancel(peer->confirm_call);
 	}
+	list_for_each (pos, &node->pulls)
+		rpc_request_drop(list_entry(pos, struct pull, link)->rpc);
 	rnode_net_undefer(node);
 }

@@ -42,16 +42,21 @@ rpc_alive_pong(struct rpc_peer *peer, uint64_t seq)
 }
 
 void
+rpc_request_drop(struct rpc_in *in)
+{
+	struct rpc_in_state *is = container_of(in, struct rpc_in_state, in);
+
+	is->cancelled = true;
+	rpc_bulk_wake(is, -DER_CANCELED);
+}
+
+void
 rpc_caller_drop(struct rpc_peer *peer)
 {
 	struct list *pos;
 
-	list_for_each (pos, &peer->ins) {
-		struct rpc_in_state *is = list_entry(pos, struct rpc_in_state, link);
-
-		is->cancelled = true;
-		rpc_bulk_wake(is, -DER_CANCELED);
-	}
+	list_for_each (pos, &peer->ins)
+		rpc_request_drop(&list_entry(pos, struct rpc_in_state, link)->in);
 	rpc_peer_fail(peer);
 }
 

@@ -9,5 +9,7 @@
 void rpc_peer_fail(struct rpc_peer *peer);
 /* The same, and its running requests count as cancelled, so none of them connects to it again. */
 void rpc_caller_drop(struct rpc_peer *peer);
+/* End the transfers of one running request with -DER_CANCELED, and refuse further ones. */
+void rpc_request_drop(struct rpc_in *in);
 
 #endif

@@ -297,6 +297,33 @@ planned_stop(uint64_t seed)
 	end(r);
 }
 
+/* A replica of the service is stopped while it reads entries that cannot arrive. */
+static void
+stop_in_transfer(uint64_t seed)
+{
+	static const uint8_t value[500];
+	struct run *r = begin(seed);
+	const uint32_t leader = leader_of(r);
+	uint32_t idx = other(r, 1);
+	uint64_t begin_ns;
+
+	while (r->sc.nodes[idx].engine->mgmt == NULL)
+		idx = (idx + 1) % ENGINE_NR;
+	sc_stop(&r->sc, idx);
+	sc_use(&r->sc, 0);
+	for (uint32_t i = 0; i < 200; i++)
+		SC_RC(daos_cont_set_attr(r->sc.clients[0].coh, 1, (const char *[]){"large"},
+					 (const void *[]){value}, (size_t[]){sizeof(value)}, NULL));
+	SC_RC(sim_net_narrow(r->sc.sn, leader, idx, FRAME));
+	sc_start(&r->sc, idx);
+	sim_run_for(r->sc.sim, 2 * SC_SEC);
+	begin_ns = sim_now_ns(r->sc.sim);
+	sc_stop(&r->sc, idx);
+	SC_CHECK(sim_now_ns(r->sc.sim) - begin_ns < 5 * SC_SEC);
+	sc_start(&r->sc, idx);
+	end(r);
+}
+
 static void
 cut_off(uint64_t seed)
 {
@@ -347,6 +374,7 @@ main(int argc, char **argv)
 	    {"idle-link", idle_link},
 	    {"beyond-redundancy", beyond_redundancy},
 	    {"planned-stop", planned_stop},
+	    {"stop-in-transfer", stop_in_transfer},
 	    {"cut-off", cut_off},
 	    {"old-leader", old_leader},
 	    {0},
