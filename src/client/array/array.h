@@ -32,6 +32,10 @@ int co_fn array_mark_end(struct op *op, struct array *array, uint64_t cell);
  */
 int co_fn array_take_back(struct op *op, struct array *array, uint64_t cell, uint64_t nr,
 			  uint64_t epoch);
+/* Make every transaction fail that has read the present end. The contents stay as they are. */
+int co_fn array_end_touch(struct op *op, struct array *array);
+/* Return the last argument of dc_array_write_name() in this thread. */
+uint64_t array_write_name(void);
 
 /* The name of the akey that holds cells, and, under dkey 0, the array's description. */
 void array_akey(daos_key_t *ret_akey);

@@ -46,6 +46,7 @@ struct append {
 	void *check_arg;
 	uint64_t owner; /* of the append lock, or 0 */
 	uint32_t conflict_nr;
+	bool is_named; /* dc_array_abandon() can stop it only if it is a transaction */
 	/* The next part: all that is left, unless no transaction can hold that. */
 	uint64_t off, len;
 	struct op *op; /* of the transaction */
@@ -216,7 +217,7 @@ part_op(struct op *op, void *arg)
 	dc_receipt_track(true);
 	/* An empty chunk does not show that the array was punched, which takes the lock only if
 	 * there is a summary. */
-	if (!obj_has_append(obj) || a->check != NULL || first != last ||
+	if (!obj_has_append(obj) || a->check != NULL || a->is_named || first != last ||
 	    a->len > UPDATE_BYTES_MAX ||
 	    (a->off > 0 && a->off % a->chunk_cells == 0 && !found.summarized))
 		return NEEDS_TX;
@@ -323,6 +324,7 @@ dc_array_append(daos_handle_t oh, d_sg_list_t *sgl, int (*check)(daos_handle_t t
 	if (rc != 0)
 		return rc;
 	a.chunk_cells = chunk_cells_of(a.array);
+	a.is_named = array_write_name() != 0;
 	sgl_vec_init(&a.data);
 	rc = sgl_to_vec(sgl, false, a.bytes, &a.data);
 	if (rc == 0)

@@ -673,6 +673,12 @@ dc_array_write_name(uint64_t name)
 	write_name = name;
 }
 
+uint64_t
+array_write_name(void)
+{
+	return write_name;
+}
+
 int
 daos_array_read(daos_handle_t oh, daos_handle_t th, daos_array_iod_t *iod, d_sg_list_t *sgl,
 		daos_event_t *ev)
@@ -724,6 +730,8 @@ abandon_op(struct op *op, void *arg)
 	io.cells = args->write->cut; /* the requests also cover what lies behind it */
 	if (rc == 0 && io.req_nr > 0)
 		rc = write_abandon(&io, args->write);
+	else if (rc == 0 && obj_has_append(io.array->obj))
+		rc = array_end_touch(op, io.array);
 	args->write->cut = io.cells;
 	array_io_fini(&io);
 	array_hdl_put(op->ctx->client, args->io.oh);

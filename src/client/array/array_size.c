@@ -159,6 +159,22 @@ array_take_back(struct op *op, struct array *array, uint64_t cell, uint64_t nr, 
 	return obj_update(op, array->obj, &c.io);
 }
 
+/* If the condition fails, another change has had the same effect. */
+int co_fn
+array_end_touch(struct op *op, struct array *array)
+{
+	struct cell_io c;
+	uint64_t size;
+	int rc = array_last(op, array, &size, &(struct obj_found){0});
+
+	if (rc != 0)
+		return rc;
+	cells_punch_init(&c, array, size, 1);
+	c.io.flags = OBJ_COND_AT_END;
+	rc = obj_update(op, array->obj, &c.io);
+	return rc == -DER_NONEXIST ? 0 : rc;
+}
+
 static void
 cell_on_reply(struct obj_io *io, const struct obj_rw_rep *rep)
 {

@@ -18,7 +18,7 @@ void dc_array_write_name(uint64_t name);
 
 struct dc_dead_write {
 	uint64_t name;
-	daos_range_t range;
+	daos_range_t range; /* empty for an append */
 	/* From this cell on, the write counts as missing. It may be UINT64_MAX. A call that
 	 * fails may have removed cells already, so the next one needs the value that it leaves. */
 	uint64_t cut;

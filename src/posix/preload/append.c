@@ -52,17 +52,12 @@ write_run(void *arg)
 {
 	struct append *a = arg;
 	struct il_write *w = record_claim(a->mount->shared);
-	struct transfer t = *a->t;
 
 	if (w == NULL)
 		return 0;
-	t.off = a->off;
-	if (a->off == AT_END) {
+	if (a->off == AT_END)
 		turn_take(a, w);
-		a->err = vector_io(a->obj, t.iov, t.iov_nr, &a->off, true, &a->bytes);
-	} else {
-		a->err = recorded_write(w, a->ino, a->obj, &t, &a->bytes);
-	}
+	a->err = recorded_write(w, a->ino, a->obj, a->t, &a->off, &a->bytes);
 	record_release(w);
 	return 0;
 }

@@ -213,25 +213,24 @@ record_release(struct il_write *w)
  * stops the undo of the write, so the record then stays, unless the thread repeats the write. */
 int
 recorded_write(struct il_write *w, uint64_t ino, dfs_obj_t *obj, const struct transfer *t,
-	       size_t *bytes)
+	       off_t *off, size_t *bytes)
 {
 	static THREAD_LOCAL struct il_write *interrupted;
 	static THREAD_LOCAL uint64_t interrupted_name;
 	const uint64_t name = libdfs.dc_random() | 1;
-	off_t off = t->off;
 	int err;
 
 	w->ino = ino;
-	w->off = off;
-	w->len = *bytes;
+	w->off = *off != AT_END ? *off : 0;
+	w->len = *off != AT_END ? *bytes : 0;
 	w->cut = UINT64_MAX;
 	w->is_late = false;
 	w->name = name;
 	libdfs.dc_array_write_name(name);
-	err = vector_io(obj, t->iov, t->iov_nr, &off, true, bytes);
+	err = vector_io(obj, t->iov, t->iov_nr, off, true, bytes);
 	libdfs.dc_array_write_name(0);
 	if (err != 0 && guard_give_up()) {
-		w->cut = off;
+		w->cut = w->off;
 		interrupted = w;
 		interrupted_name = name;
 		return err;
@@ -254,7 +253,7 @@ file_write(struct file *f, struct io *io, off_t off)
 
 	if (w == NULL)
 		return PASS;
-	err = recorded_write(w, f->ino, f->obj, &t, &io->bytes);
+	err = recorded_write(w, f->ino, f->obj, &t, &off, &io->bytes);
 	record_release(w);
 	return err;
 }

@@ -264,10 +264,10 @@ uint64_t size_limit(void);
 /* Take a record for a direct write. Returns NULL if all are in use. */
 struct il_write *record_claim(struct il_shared *shared);
 void record_release(struct il_write *w);
-/* vector_io() for a write at an offset, which dfuse finishes if this thread does not. */
+/* vector_io() for a write, which dfuse finishes if this thread does not. */
 struct transfer;
 int recorded_write(struct il_write *w, uint64_t ino, dfs_obj_t *obj, const struct transfer *t,
-		   size_t *bytes);
+		   off_t *off, size_t *bytes);
 /* Should the mount repeat a call that failed in libdfs? Otherwise *err is the call's error. */
 bool mount_decides(int *err);
 /* May the process write to the mount's container by itself at this moment? It is connected. */

@@ -435,9 +435,8 @@ dfs_write_abandon(dfs_obj_t *obj, struct dc_dead_write *write)
 
 	if (rc == 0 && (inode_entry(obj->inode).flags & E_SMALL) != 0)
 		rc = dfs_obj_check(obj); /* the writer may have moved the data */
-	if (rc != 0 || (inode_entry(obj->inode).flags & E_SMALL) != 0)
-		return rc;
-	rc = array_prepare(obj->dfs, obj->inode, true, &oh);
+	if (rc == 0) /* a small file moves to its array, so that a late edit of its entry fails */
+		rc = array_prepare(obj->dfs, obj->inode, true, &oh);
 	if (rc != 0)
 		return rc;
 	rc = daos_der2errno(dc_array_abandon(oh, write));

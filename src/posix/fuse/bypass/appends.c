@@ -24,7 +24,8 @@ bypass_append_await(struct node *n)
 	if (n->opened != NULL)
 		turn = n->opened->bypass.turn;
 	node_unlock(n);
-	for (uint64_t ns = PAUSE_MIN_NS; turn.write != NULL && turn.write->turn == turn.id &&
+	for (uint64_t ns = PAUSE_MIN_NS;
+	     turn.write != NULL && turn.write->turn == turn.id &&
 	     il_is_held(&turn.write->running) && dfuse_now_ns() < turn.until_ns;
 	     ns = MIN(ns + ns / 4, PAUSE_MAX_NS))
 		if (job_wait(&turn, ns) != 0)
@@ -63,8 +64,10 @@ bypass_append_turn(fuse_req_t req, struct node *n, const char *name)
 		node_lock(n);
 		if (n->opened != NULL && w->turn != 0 &&
 		    may_write_locked(n, segment, fuse_req_ctx(req)->uid))
-			n->opened->bypass.turn = (struct append_turn){
-			    .write = w, .id = w->turn, .until_ns = dfuse_now_ns() + TURN_S * SECOND_NS};
+			n->opened->bypass.turn =
+			    (struct append_turn){.write = w,
+						 .id = w->turn,
+						 .until_ns = dfuse_now_ns() + TURN_S * SECOND_NS};
 		node_unlock(n);
 	}
 	fuse_reply_err(req, ENODATA);

@@ -103,7 +103,7 @@ write_finish(struct node *n, dfs_obj_t *obj, struct il_write *w, uint64_t name, 
 		}
 		return;
 	}
-	if (!atomic_compare_exchange_strong(&w->name, &name, 0))
+	if (!atomic_compare_exchange_strong(&w->name, &name, 0) || off == end)
 		return;
 	if (rc != 0)
 		gap_tell(n, off, end, strerror(rc));

@@ -136,6 +136,27 @@ delay_small_write(struct writer *w)
 	SC_CHECK(size == 0);
 }
 
+/* The same for the commit of an append, which has read the end as dc_array_end_guard() does. */
+static void
+delay_append(struct sc *sc, struct writer *w, daos_size_t end)
+{
+	daos_array_iod_t iod = {.arr_nr = 1,
+				.arr_rgs = &(daos_range_t){.rg_idx = end, .rg_len = 1}};
+	d_iov_t iov = {.iov_buf = w->buf, .iov_buf_len = 1, .iov_len = 1};
+	daos_size_t size;
+	daos_handle_t th;
+
+	SC_RC(daos_array_set_size(w->oh, DAOS_TX_NONE, end, NULL));
+	SC_RC(daos_tx_open(sc->clients[0].coh, &th, 0, NULL));
+	SC_RC(dc_array_end_guard(w->oh, th));
+	SC_RC(daos_array_write(w->oh, th, &iod, &(d_sg_list_t){.sg_nr = 1, .sg_iovs = &iov}, NULL));
+	SC_RC(dc_array_abandon(w->oh, &(struct dc_dead_write){.name = 1, .cut = UINT64_MAX}));
+	SC_CHECK(daos_tx_commit(th, NULL) == -DER_TX_RESTART);
+	SC_RC(daos_tx_close(th, NULL));
+	SC_RC(daos_array_get_size(w->oh, DAOS_TX_NONE, &size, NULL));
+	SC_CHECK(size == end);
+}
+
 /* A cancelled call sends nothing more, so it cannot undo its write. */
 static void
 kill_writers(struct sc *sc, struct writer *w, struct writer *reader)
@@ -143,6 +164,8 @@ kill_writers(struct sc *sc, struct writer *w, struct writer *reader)
 	uint32_t cut_nr = 0;
 
 	delay_small_write(w);
+	for (daos_size_t end = 0; end <= 2 * CHUNK_CELLS; end += CHUNK_CELLS / 2)
+		delay_append(sc, w, end);
 	for (uint64_t name = 1; name <= KILL_NR || cut_nr == 0; name++) {
 		const uint64_t first = 1 + sim_rand_below(sc->sim, 2 * CHUNK_CELLS);
 		daos_size_t before, size, later;
