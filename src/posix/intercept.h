@@ -183,6 +183,7 @@ struct il_write {
 	_Atomic uint64_t cut;  /* as in struct dc_dead_write */
 	_Atomic uint64_t turn; /* not 0: the write needs a turn among the file's appends */
 	_Atomic bool is_late;  /* its process may have ended before the cut */
+	_Atomic int32_t pid;   /* 0: dfuse knows the process by another id */
 };
 
 /* What every user may read, and only dfuse writes. */

@@ -449,6 +449,20 @@ writes_publish(struct handle *h, bool pages)
 	return rc == 0 ? dfs_obj_sync(h->obj) : rc;
 }
 
+static bool
+may_have_lock(struct node *n, pid_t pid)
+{
+	struct locks *locks;
+	bool has = false;
+
+	if (locks_enter(n, &locks) != 0)
+		return true;
+	for (const struct lock *l = locks->v; l < locks->v + locks->nr; l++)
+		has |= l->range.pid == 0 || (pid_t)l->range.pid == pid;
+	locks_leave(n, locks);
+	return has;
+}
+
 static void
 late_changes_await(const struct handle *h)
 {
@@ -458,7 +472,7 @@ late_changes_await(const struct handle *h)
 	while (d->late_change_nr > 0 && h->holder.session != 0 && !serve_ending(d))
 		job_wait(&d->late_change_nr, PAUSE_MAX_NS);
 	if (h->node->opened->lock_session != 0)
-		bypass_killed_await(d);
+		bypass_killed_await(h->node, may_have_lock);
 }
 
 static int

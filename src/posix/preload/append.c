@@ -51,7 +51,7 @@ static int
 write_run(void *arg)
 {
 	struct append *a = arg;
-	struct il_write *w = record_claim(a->mount->shared);
+	struct il_write *w = record_claim(a->mount);
 
 	if (w == NULL)
 		return 0;

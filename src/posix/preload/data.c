@@ -182,9 +182,10 @@ is_fenced(const struct file *f, const struct io *io)
 
 /* The record of a killed write stays until dfuse has seen it. */
 struct il_write *
-record_claim(struct il_shared *shared)
+record_claim(const struct mount *m)
 {
 	static THREAD_LOCAL uint32_t idx;
+	struct il_shared *shared = m->shared;
 
 	for (uint32_t i = 0; i < shared->write_nr; i++, idx++) {
 		struct il_write *w = &shared->writes[idx % IL_WRITE_NR];
@@ -194,8 +195,10 @@ record_claim(struct il_shared *shared)
 			err = pthread_mutex_consistent(&w->running);
 		if (err == 0)
 			w->turn = 0;
-		if (err == 0 && w->name == 0)
+		if (err == 0 && w->name == 0) {
+			w->pid = m->other_tids ? 0 : guard_pid();
 			return w;
+		}
 		if (err == 0)
 			pthread_mutex_unlock(&w->running);
 	}
@@ -248,7 +251,7 @@ static int
 file_write(struct file *f, struct io *io, off_t off)
 {
 	const struct transfer t = {io->fd, io->iov, io->iov_nr, off, true, 0};
-	struct il_write *w = record_claim(f->mount->shared);
+	struct il_write *w = record_claim(f->mount);
 	int err;
 
 	if (w == NULL)

@@ -69,6 +69,12 @@ guard_own_process(void)
 	return own_pid == getpid();
 }
 
+pid_t
+guard_pid(void)
+{
+	return own_pid;
+}
+
 static void
 work_run(void *arg)
 {

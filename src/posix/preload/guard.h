@@ -37,6 +37,8 @@ bool guard_run(void (*work)(void *arg), void *arg);
 /* Is this the process that owns the library's state? A child of vfork() is not: it has its parent's
  * memory but descriptors of its own. */
 bool guard_own_process(void);
+/* getpid() inside a guard, without a system call. */
+pid_t guard_pid(void);
 /* Refuse all further work, and wait until no other thread is in a guard. */
 void guard_shut(void);
 /* For dc_give_up_when(): should the thread stop waiting for the servers? */

@@ -262,7 +262,7 @@ int vector_io(dfs_obj_t *obj, const struct iovec *iov, int iov_nr, off_t *off, b
 /* Return the process's RLIMIT_FSIZE, which it may change at any time. */
 uint64_t size_limit(void);
 /* Take a record for a direct write. Returns NULL if all are in use. */
-struct il_write *record_claim(struct il_shared *shared);
+struct il_write *record_claim(const struct mount *m);
 void record_release(struct il_write *w);
 /* vector_io() for a write, which dfuse finishes if this thread does not. */
 struct transfer;

@@ -129,6 +129,27 @@ def lock_file():
         check(engine)
 
 
+def other_lock():
+    """Another program's lock does not wait for the cut. Some engine has a chunk, and nothing that the lock needs."""
+    def use():
+        fcntl.flock(fd, fcntl.LOCK_EX)
+        fcntl.flock(fd, fcntl.LOCK_UN)
+
+    fd = os.open(f"{here}/other.lock", os.O_RDWR | os.O_CREAT)
+    for engine in engines:
+        use()
+        job, user = job_start(lambda: os.open(f"{here}/other{engine}", os.O_WRONLY | os.O_CREAT)), threading.Thread(target=use)
+        with killed_beside(engine, job):
+            time.sleep(0.3)
+            user.start()
+            user.join(10)
+            came_first = not user.is_alive() and os.waitid(os.P_PID, job, os.WEXITED | os.WNOHANG | os.WNOWAIT) is None
+        user.join()
+        if came_first:
+            return
+    sys.exit("the lock has always waited for the killed writer")
+
+
 def shared_descriptor():
     """The position is behind the killed write, so the parent's next write leaves a gap. dfuse must log it."""
     gap_nr = 0

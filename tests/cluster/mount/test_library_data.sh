@@ -74,7 +74,7 @@ mount_killer() { # mount_killer CONTAINER: at killer, whose process is $dfuse, a
 library_killed_with_successor() {
 	local case
 	mount_killer succession
-	for case in next_step terminated not_appended closed_meanwhile lock_file shared_descriptor replaced_meanwhile; do
+	for case in next_step terminated not_appended closed_meanwhile lock_file other_lock shared_descriptor replaced_meanwhile; do
 		# shellcheck disable=SC2046
 		LD_PRELOAD=$ioil python3 -B "$sources/killed_writes.py" $case killer next $(engines)
 	done

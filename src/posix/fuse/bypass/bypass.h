@@ -130,8 +130,9 @@ bool bypass_has_write(const struct il_shared *segment, const struct node *n);
 /* Remove the gaps that killed writes have left in the handle's file. last: there is no later
  * attempt. */
 void bypass_killed_finish(struct handle *h, bool last);
-/* Finish the killed writes of all files. Call before a lock is released. */
-void bypass_killed_await(struct dfuse *d);
+/* Finish the killed writes of a node, and those in any file of the processes that lock it. Call
+ * before a lock is released. */
+void bypass_killed_await(struct node *n, bool (*locks)(struct node *n, pid_t pid));
 
 /* --- appends.c --- */
 

@@ -40,7 +40,8 @@ gap_tell(struct node *n, uint64_t gap, uint64_t end, const char *reason)
 	node_parent_id(n, name);
 	snprintf(
 	    text, sizeof(text),
-	    "a program was killed while it wrote '%s', and bytes %" PRIu64 " to %" PRIu64
+	    "a program was interrupted or killed while it wrote '%s', and bytes %" PRIu64
+	    " to %" PRIu64
 	    " may have zeros or old data. The file was not cut there (%s); write that part again",
 	    name, gap, end - 1, reason);
 	user_tell(n->vol->d, text);
@@ -205,14 +206,16 @@ writer_find(struct handle *h, void *arg)
 
 /* A dying process may close its lock file first. Guests do not write directly beside locks. */
 void
-bypass_killed_await(struct dfuse *d)
+bypass_killed_await(struct node *n, bool (*locks)(struct node *n, pid_t pid))
 {
+	struct dfuse *d = n->vol->d;
+
 	for (uint32_t i = 0; d->bypass.shared != NULL && i < IL_WRITE_NR; i++) {
 		struct il_write *w = &d->bypass.shared->writes[i];
 		const uint64_t name = killed_name(w);
 		struct search s = {0};
 
-		if (name == 0)
+		if (name == 0 || (w->ino != node_ino(n) && w->pid != 0 && !locks(n, w->pid)))
 			continue;
 		s.ino = w->ino;
 		handles_visit(d, writer_find, &s);
