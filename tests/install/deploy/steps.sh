@@ -342,7 +342,9 @@ all_reinstalled() {
 	as_alice daos container destroy tank plain
 }
 
-unrecorded_member() { # srv1 has lost all its disks and with them dmg, and the file does not say that it was formatted
+unrecorded_member() { # srv1 has lost all its disks, dmg works nowhere, and the file does not say that srv1 was formatted
+	local name
+	for name in srv2 srv3; do on $name rm /etc/daos/daos_control.yml; done
 	on admin sed -i '/^formatted:/d' daos-deploy.yml
 	on srv1 sh -ec 'systemctl stop daos_server; rm -r /var/lib/daos_server /etc/daos/*; blkdiscard /dev/nvme0n1; blkdiscard /dev/nvme1n1'
 	not deploy --yes
