@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests first_run stop_start socket_means_ready
-full_tests two_systems no_right_to_mount two_starts trial_is_ended unfit_places failed_start compiler_warns
+full_tests two_systems no_right_to_mount two_starts trial_is_ended moved_while_running unfit_places failed_start compiler_warns
 full_tests ordinary_user twenty_ranks
 
 setup() { # first_run starts the system itself
@@ -133,10 +133,19 @@ trial_is_ended() { # by a signal to daos-local alone. The lines of a log do not 
 	eventually not own_processes "$work/ended"
 }
 
+moved_while_running() { # the stop still finds the daemons and the mount
+	trap 'daos-local remove --dir "$work/after"' EXIT
+	daos-local start --dir "$work/before" --mount "$work/before.mnt" --port $((port + 1)) --ranks 1 --size 256MiB
+	mv "$work/before" "$work/after"
+	daos-local stop --dir "$work/after"
+	not grep "$work/before" /proc/mounts
+	eventually not own_processes "$work/before"
+}
+
 unfit_places() { # they are refused before the build
 	fails_with 'choose a shorter --dir' "$root/quickstart.sh" --no-mount --dir "/tmp/$(printf %077d 0)"
 	daos-local check --no-mount --dir "/tmp/$(printf %076d 0)"
-	fails_with "not 'banana'" "$root/quickstart.sh" --no-mount --dir "$work/limited" --size banana
+	fails_with "not '8XB'" "$root/quickstart.sh" --no-mount --dir "$work/limited" --size 8XB
 	fails_with 'ulimit -f' prlimit --fsize=100000000 "$root/quickstart.sh" --no-mount --dir "$work/limited"
 }
 

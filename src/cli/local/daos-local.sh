@@ -104,13 +104,19 @@ server_pid_file=$dir/run/daos_server.pid
 agent_pid_file=$dir/run/daos_agent.pid
 s3_pid_file=$dir/run/daos_s3.pid s3_settings=$dir/etc/s3.env
 
+dir_of() { # dir_of PID: prints the directory of its system. A daemon with keys hides its environment
+	{
+		sed -zn 's|^DAOS_AGENT_DRPC_DIR=\(.*\)/run/agent$|\1|p' "/proc/$1/environ"
+		sed -zn 's,/etc/daos_\(server\|agent\)\.yml$,,p' "/proc/$1/cmdline"
+	} 2>/dev/null | sed -zn 1p | tr -d '\0'
+}
+is_foreign() { [[ -d $1 && ! $1 -ef $dir ]]; } # is_foreign DIR: one that is gone may have been moved here
 running() { # running PIDFILE PROGRAM: is the process of the pid file that program, and not another system's?
-	local pid its
+	local pid
 	# one that has ended, but that nobody has asked for its status, still has a comm
 	pid=$(cat "$1" 2>/dev/null) && [ -n "$pid" ] && [ "$(cat "/proc/$pid/comm" 2>/dev/null)" = "$2" ] &&
 		grep -qs '^State:[[:space:]]*[^ZX[:space:]]' "/proc/$pid/status" || return 1
-	its=$(sed -zn 's/^DAOS_AGENT_DRPC_DIR=//p' "/proc/$pid/environ" 2>/dev/null | tr -d '\0')
-	[[ ! -d $its || $its -ef $DAOS_AGENT_DRPC_DIR ]] # the pid file may be a copy
+	! is_foreign "$(dir_of "$pid")" # the pid file may be a copy
 }
 launched=() # the latest first
 launch() { # launch PIDFILE LOG PROGRAM ARGS...: a daemon; for a moment after the fork it is not that program yet
@@ -124,10 +130,11 @@ mounted() {
 	grep -qsF " ${listed// /\\040} fuse" /proc/mounts
 }
 ours() { # is the dfuse there this system's? One that has ended is nobody's
-	local p
+	local p its
 	while read -r p; do
 		grep -qszxF -- "$1" "${p%comm}cmdline" || continue
-		grep -qszxF "DAOS_AGENT_DRPC_DIR=$DAOS_AGENT_DRPC_DIR" "${p%comm}environ"
+		its=$(dir_of "${p//[^0-9]/}")
+		[ -n "$its" ] && ! is_foreign "$its"
 		return $? # within a trap, a plain return would give an earlier status
 	done < <(grep -lsx dfuse /proc/[0-9]*/comm)
 }
@@ -161,8 +168,10 @@ stop_pid() { # stop_pid PIDFILE PROGRAM SECONDS: ask, wait, insist
 	kill -KILL "$pid" 2>/dev/null
 	rm -f "$1"
 }
+unmount_trial() { ! mounted "$dir/run/stream.mount" || fusermount3 -uz "$dir/run/stream.mount"; } # a killed trial has left it
 stop_all() {
 	unmount -u
+	unmount_trial
 	stop_pid "$s3_pid_file" daos_s3 20
 	stop_pid "$agent_pid_file" daos_agent 10
 	stop_pid "$server_pid_file" daos_server 60
@@ -204,7 +213,7 @@ check_start() { # what can be known before anything is started
 	done
 	[ "$(printf %s "$dir" | wc -c)" -le 81 ] ||
 		die "$dir has more than 81 bytes, which is too long for the agent's socket; choose a shorter --dir"
-	[[ -z $size || $size = [0-9.]* ]] || die "--size takes a size such as 8GiB, not '$size'"
+	[[ -z $size || ${size,,} =~ ^[0-9.]*[0-9]\.?\ *([kmgtpe]?i?b?|%)$ ]] || die "--size takes a size such as 8GiB, not '$size'"
 	check_place
 	[ -n "$no_mount" ] || no_mount=$(mount_obstacle)
 	! $must_mount || [ -z "$no_mount" ] || die "$no_mount"
@@ -392,6 +401,7 @@ undo_start() { # ends what this command has started, and leaves what was running
 	if trial=$(pgrep -o -P $$ -f /local-trial.sh) && kill "$trial"; then # it needs the servers to end its step and to unmount
 		for _ in {1..600}; do [ ! -e "/proc/$trial/exe" ] || sleep 0.1; done
 	fi
+	unmount_trial
 	! $has_mounted || (unmount -uz)
 	for program in "${launched[@]}"; do stop_pid "$dir/run/$program.pid" "$program" 60; done
 }

@@ -36,6 +36,7 @@ work() { # work DIRECTORY HOW [LIBRARY]: write into a directory at the top of th
 	LD_PRELOAD=${3:-} rm "$to/stream"
 }
 clean_up() {
+	trap '' TERM
 	[ ! -d "$fetched" ] || chmod -R u+w "$fetched"
 	rm -rf -- "$stream" "$fetched"
 	[ -z "$mnt" ] || fusermount3 -uqz "$behind" || true
