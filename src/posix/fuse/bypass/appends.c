@@ -3,7 +3,8 @@
  *
  * The kernel sends a large append in several requests, under the lock of the inode. A library asks
  * for its turn by a call that takes that lock too, so no such append is under way then. The
- * kernel's next append waits until the library's record shows the end of the turn.
+ * kernel's next append waits until the library's record shows the end of the turn. No timer ends
+ * it, because a suspended process would go on with its append.
  */
 #include <fcntl.h>
 #include <stdlib.h>
@@ -12,8 +13,7 @@
 
 #include "posix/fuse/dfuse.h"
 
-/* A process that is suspended in its turn holds up the others for TURN_S. */
-enum { TURN_S = 15, PAUSE_MIN_NS = 100000, PAUSE_MAX_NS = 10000000 };
+enum { PAUSE_MIN_NS = 100000, PAUSE_MAX_NS = 10000000 };
 
 int
 bypass_append_await(struct node *n)
@@ -25,10 +25,9 @@ bypass_append_await(struct node *n)
 		turn = n->opened->bypass.turn;
 	node_unlock(n);
 	for (uint64_t ns = PAUSE_MIN_NS;
-	     turn.write != NULL && turn.write->turn == turn.id &&
-	     il_is_held(&turn.write->running) && dfuse_now_ns() < turn.until_ns;
+	     turn.write != NULL && turn.write->turn == turn.id && il_is_held(&turn.write->running);
 	     ns = MIN(ns + ns / 4, PAUSE_MAX_NS))
-		if (job_wait(&turn, ns) != 0)
+		if (job_wait(&turn, ns) != 0 || serve_ending(n->vol->d))
 			return ECANCELED;
 	return 0;
 }
@@ -64,10 +63,7 @@ bypass_append_turn(fuse_req_t req, struct node *n, const char *name)
 		node_lock(n);
 		if (n->opened != NULL && w->turn != 0 &&
 		    may_write_locked(n, segment, fuse_req_ctx(req)->uid))
-			n->opened->bypass.turn =
-			    (struct append_turn){.write = w,
-						 .id = w->turn,
-						 .until_ns = dfuse_now_ns() + TURN_S * SECOND_NS};
+			n->opened->bypass.turn = (struct append_turn){.write = w, .id = w->turn};
 		node_unlock(n);
 	}
 	fuse_reply_err(req, ENODATA);

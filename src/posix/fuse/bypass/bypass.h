@@ -35,7 +35,7 @@ struct bypass {
 
 struct append_turn {
 	const struct il_write *write; /* NULL: no library has had a turn */
-	uint64_t id, until_ns;
+	uint64_t id;
 };
 
 /* Of an open node; under its lock. */
