@@ -57,7 +57,11 @@ each_rack_is_lost() {
 	on c1 daos filesystem copy --src "$small_tree" --dst daos://tank/wide
 	query_says tank 'but the wider ones in container wide may not'
 	stop_server s9
-	eventually query_says tank 'already lacks data on 1 server): containers survive only rd_fac servers'
+	# RP_4 has at most two members in one rack, so it tolerates one further server, but not two.
+	eventually query_says tank 'already lacks data on 1 server): the default classes survive it with rd_fac 3, but'
+	stop_server s8
+	eventually query_says tank 'already lacks data on 2 servers): containers survive only rd_fac servers'
+	start_server s8
 	set_path s9 /rack0/s9
 	start_server s9
 	eventually finding fault_path_changed 'has the fault_path /rack0/s9, but /rack2/s9 stays in force'
