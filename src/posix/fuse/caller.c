@@ -160,6 +160,26 @@ own_thread_may_run(const struct dfuse *d, pid_t tid)
 	return tid != 0 && caller_may_run(tid, &(unsigned long){0});
 }
 
+pid_t
+own_thread_id(void)
+{
+	char text[64] = "";
+	int tid = 0;
+
+	if (readlink("/proc/thread-self", text, sizeof(text) - 1) > 0)
+		sscanf(text, "%*d/task/%d", &tid);
+	return tid;
+}
+
+bool
+thread_is_blocked(pid_t tid)
+{
+	char text[TEXT_BYTES];
+	const char *end = proc_read(tid, "stat", text) ? strrchr(text, ')') : NULL;
+
+	return end != NULL && strncmp(end, ") D", 3) == 0;
+}
+
 /* --- processes --- */
 
 enum { RELATIVE_NR = 256, INODE_LIST_NR = 64 };
@@ -303,6 +323,40 @@ caller_syscall_await(pid_t tid, unsigned long ret_args[SYSCALL_ARG_NR])
 		number = caller_syscall(tid, ret_args);
 	}
 	return number;
+}
+
+enum { I386_RENAME = 38, I386_RENAMEAT = 302, I386_RENAMEAT2 = 353 };
+
+static const struct rename_call {
+	long number;
+	int arg_nr;
+} rename_calls[] = {
+#if defined(__x86_64__)
+    {SYS_rename, 2},    {I386_RENAME, 2}, {I386_RENAMEAT, 4}, {I386_RENAMEAT2, 5},
+#endif
+#if defined(SYS_renameat)
+    {SYS_renameat, 4},
+#endif
+    {SYS_renameat2, 5},
+};
+
+int
+caller_rename_names(pid_t tid, struct rename_name ret_names[2])
+{
+	const struct rename_call *c = rename_calls, *end = c + sizeof(rename_calls) / sizeof(*c);
+	unsigned long args[SYSCALL_ARG_NR];
+	const long number = caller_syscall_await(tid, args);
+
+	while (c < end && c->number != number)
+		c++;
+	if (c == end)
+		return number < 0 ? -1 : 0;
+	for (size_t i = 0; i < 2; i++)
+		ret_names[i] = (struct rename_name){
+		    .dir_fd = c->arg_nr == 2 ? AT_FDCWD : (int)args[2 * i],
+		    .address = args[c->arg_nr == 2 ? i : 2 * i + 1],
+		    .exchanged = c->arg_nr == 5 && (args[4] & RENAME_EXCHANGE) != 0};
+	return 1;
 }
 
 /* FUSE sends both kinds of lock alike. */

@@ -645,6 +645,10 @@ int caller_in_group(fuse_req_t req, gid_t gid);
 bool caller_may_run(pid_t tid, unsigned long *ret_user_ticks);
 /* The same for a thread of dfuse, by its id in dfuse's own PID namespace. */
 bool own_thread_may_run(const struct dfuse *d, pid_t tid);
+/* The id in /proc of the thread that calls this, or 0. */
+pid_t own_thread_id(void);
+/* Is the thread in a sleep that no signal ends, as for a lock of the kernel? */
+bool thread_is_blocked(pid_t tid);
 /* The process of a thread, and then its ancestors. Returns how many, or 0 if unknown. */
 uint32_t caller_lineage(pid_t tid, pid_t ret_pids[LINEAGE_MAX]);
 /* The inode numbers of the descriptors of a process, on any file system. They may be a second
@@ -657,6 +661,14 @@ enum { SYSCALL_UNKNOWN = -1, SYSCALL_RUNNING = -2 };
 long caller_syscall(pid_t tid, unsigned long ret_args[SYSCALL_ARG_NR]);
 /* Outside of jobs: the same, once the thread has begun to wait for its answer. */
 long caller_syscall_await(pid_t tid, unsigned long ret_args[SYSCALL_ARG_NR]);
+/* One of the two paths of a rename, in the caller's memory. */
+struct rename_name {
+	int dir_fd;
+	unsigned long address;
+	bool exchanged;
+};
+/* Outside of jobs: 1 if the thread is in a rename, 0 if it is not, and -1 if that is unknown. */
+int caller_rename_names(pid_t tid, struct rename_name ret_names[2]);
 /* What a thread waits for that has sent a request for a lock. */
 enum lock_call { CALL_UNKNOWN, CALL_RUNNING, CALL_OF_PROCESS, CALL_OF_DESCRIPTION };
 enum lock_call caller_lock_call(pid_t tid);

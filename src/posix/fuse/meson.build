@@ -6,7 +6,7 @@ dfuse_cold = static_library('dfuse_cold',
   c_args: cold_args, include_directories: inc, dependencies: [fuse3_dep, libdfs_dep])
 dfuse = executable('dfuse', 'bypass/bypass.c', 'bypass/files.c', 'bypass/names.c', 'bypass/open.c', 'cache.c', 'caller.c', 'delay.c',
   'handles.c', 'locks.c', 'node.c', 'notify.c', 'ops_attr.c', 'ops_dir.c', 'ops_io.c',
-  'ops_name.c', 'ops_xattr.c', 'kernel_cache.c', 'gone.c', 'rename_race.c', 'renew.c', 'delegation.c', 'serve.c', 'session.c', 'setgid.c', 'tend.c', 'visit.c', 'volume.c',
+  'ops_name.c', 'ops_xattr.c', 'kernel_cache.c', 'gone.c', 'rename_race.c', 'moved.c', 'renew.c', 'delegation.c', 'serve.c', 'session.c', 'setgid.c', 'tend.c', 'visit.c', 'volume.c',
   'export.c', 'pages/ahead.c', 'pages/alias.c', 'pages/eof_hole.c', 'pages/lower.c', 'pages/mapped_read.c', 'pages/pages.c', 'pages/size.c', 'pages/page_io.c',
   'pages/zeroing.c', 'pages/direct.c', 'pages/mapped.c', 'pages/originals.c', 'pages/writeback.c', '../../base/htable.c', '../../base/invariant.c',
   'takeover/journal.c', 'takeover/state.c',

@@ -253,11 +253,11 @@ call_briefly(struct dfuse *d, void (*fn)(const struct dfuse *d, void *data), voi
 }
 
 /* The holder of the lock may need any other thread. */
-void
+int
 call_with_inode_lock(struct dfuse *d, void (*fn)(const struct dfuse *d, void *data), void *data,
 		     size_t bytes, uint64_t until_ns)
 {
-	call_until(&d->inode_lock_threads, fn, data, bytes, until_ns);
+	return call_until(&d->inode_lock_threads, fn, data, bytes, until_ns);
 }
 
 /* Not every libfuse can send the flag. */
@@ -425,8 +425,10 @@ nothing_send(struct dfuse *d, struct notice *notice)
 {
 }
 
-static void
-moved_await(struct dfuse *d)
+/* A rename may hold the lock of the former parent. Its second attempt looks up the parents again
+ * without that lock, and waits here until the name has gone. */
+void
+former_names_await(struct dfuse *d)
 {
 	struct notice *last = moved_nr > 0 ? calloc(1, sizeof(*last)) : NULL;
 
@@ -436,40 +438,15 @@ moved_await(struct dfuse *d)
 	}
 }
 
-/*
- * The kernel has one name for a directory. It cannot move that during a rename, and gives ESTALE.
- * The rename may hold the lock of the former parent. Its second attempt looks up the parents
- * again without that lock, and waits here until the name has gone.
- */
 void
-notify_moved(struct node *n, const struct node *dir)
+notify_former_name(struct node *dir, const char *name)
 {
-	struct dfuse *d = n->vol->d;
-	struct node *former, *named;
-	struct drop *drop = NULL;
-	daos_obj_id_t parent = {0};
+	struct drop *drop = malloc(sizeof(*drop));
 
-	moved_await(d);
-	node_lock(n);
-	if (n->vol == dir->vol && n->dir_name != NULL &&
-	    !same_oid(n->dir_name->parent, dir->obj->oid) &&
-	    (drop = malloc(sizeof(*drop))) != NULL) {
-		*drop = (struct drop){.notice.send = moved_send};
-		parent = n->dir_name->parent;
-		snprintf(drop->name, sizeof(drop->name), "%s", n->dir_name->text);
-	}
-	node_unlock(n);
-	former = drop != NULL ? node_by_oid(n->vol, parent) : NULL;
-	named = former != NULL ? node_by_name(former, drop->name) : NULL;
-	if (named != NULL && named == n) {
-		drop->id = node_id(former);
-		moved_nr++;
-		notify_until(d, &drop->notice, dfuse_now_ns() + LOCKED_WAIT_MS * MS_NS);
-	} else {
-		free(drop);
-	}
-	if (named != NULL)
-		node_forget(named, 1);
-	if (former != NULL)
-		node_forget(former, 1);
+	if (drop == NULL)
+		return;
+	*drop = (struct drop){.notice.send = moved_send, .id = node_id(dir)};
+	snprintf(drop->name, sizeof(drop->name), "%s", name);
+	moved_nr++;
+	notify_until(dir->vol->d, &drop->notice, dfuse_now_ns() + LOCKED_WAIT_MS * MS_NS);
 }

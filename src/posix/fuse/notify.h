@@ -49,9 +49,9 @@ int call_in_thread(struct dfuse *d, void (*fn)(const struct dfuse *d, void *data
 int call_briefly(struct dfuse *d, void (*fn)(const struct dfuse *d, void *data), void *data,
 		 size_t bytes);
 /* Run a function that takes the kernel's lock of an inode or a page, as call_in_thread() does, but
- * wait only until a given time. */
-void call_with_inode_lock(struct dfuse *d, void (*fn)(const struct dfuse *d, void *data),
-			  void *data, size_t bytes, uint64_t until_ns);
+ * wait only until a given time. EIO: it has yet to end. ENOMEM: it will not run. */
+int call_with_inode_lock(struct dfuse *d, void (*fn)(const struct dfuse *d, void *data), void *data,
+			 size_t bytes, uint64_t until_ns);
 /* For send(): make the kernel look the name up again before it uses it. */
 void name_expire(struct dfuse *d, fuse_ino_t dir, const char *name);
 /* Drop the kernel's pages and attributes of n, and then answer req, if any, with success. */
@@ -67,7 +67,9 @@ int notify_size(struct node *n, uint64_t size, _Atomic pid_t *ret_sender);
 void notify_entry(struct node *dir, const char *name);
 /* Make the kernel forget the name of the directory n. */
 void notify_name(struct node *n);
-/* In a job: before a lookup shows the directory n in dir, drop the name that it has in another. */
-void notify_moved(struct node *n, const struct node *dir);
+/* In a job: drop the name that a moved directory had in dir, and wait briefly for that. */
+void notify_former_name(struct node *dir, const char *name);
+/* In a job: wait briefly until all such names are dropped. */
+void former_names_await(struct dfuse *d);
 
 #endif

@@ -4,6 +4,7 @@
 #include "client/dfs/attr/removed.h"
 #include "client/dfs/inode/set_id.h"
 #include "posix/fuse/kernel_cache.h"
+#include "posix/fuse/moved.h"
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/path_walk.h"
 
@@ -35,9 +36,10 @@ node_stat_known(struct node *n, struct stat *st)
 static double
 attr_timeout_locked(struct node *n, uint64_t asked_ns)
 {
-	double timeout = S_ISDIR(n->mode) && n->obj != NULL && n->nlink == 0
-			     ? 0
-			     : bypass_attr_timeout_locked(n, asked_ns);
+	double timeout =
+	    S_ISDIR(n->mode) && n->obj != NULL && (n->nlink == 0 || moved_is_arriving(n))
+		? 0
+		: bypass_attr_timeout_locked(n, asked_ns);
 
 	if (timeout == 0 || n->obj == NULL || !others_may_write(n->vol))
 		return timeout;
@@ -338,6 +340,7 @@ op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 		file_getattr(req, n, fi != NULL ? handle_of(fi) : NULL);
 		return;
 	}
+	moved_await(dfuse_of(req));
 	if (ino == FUSE_ROOT_ID)
 		dfuse_of(req)->root_known = true;
 	if (n->obj != NULL && !echoes(n, &asked_ns)) {

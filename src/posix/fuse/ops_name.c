@@ -8,6 +8,7 @@
 #include "posix/fuse/charge.h"
 #include "posix/fuse/atime.h"
 #include "posix/fuse/kernel_cache.h"
+#include "posix/fuse/moved.h"
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/snapshots/snapshots.h"
 #include "posix/fuse/takeover/takeover.h"
@@ -102,15 +103,15 @@ lookup_in(fuse_req_t req, struct node *dir, const char *name)
 		rc = node_of_obj(vol, obj, &n);
 	refusal = lookup_check_move(dir, name, rc == 0 && n->vol == vol ? n : NULL,
 				    rc == 0 && !S_ISDIR(obj->mode) && st.st_nlink > 1);
+	if (rc == 0 && S_ISDIR(n->mode))
+		moved_check(n, dir, name);
 	if (refusal != 0) {
 		node_forget(n, 1);
 		rc = refusal;
 	}
 	held = rc == 0 && contested && obj->is_open && node_open(n) == 0;
 	if (rc == 0) {
-		if (S_ISDIR(n->mode))
-			notify_moved(n, dir);
-		else if (vol->d->conf.multi_user)
+		if (!S_ISDIR(n->mode) && vol->d->conf.multi_user)
 			charge_visit(fuse_req_ctx(req)->uid, node_id(n), false);
 		node_count(n);
 		size_fall_await(n);
@@ -149,6 +150,7 @@ op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 	struct node *dir = request_node(), *n;
 	int rc;
 
+	moved_await(dfuse_of(req));
 	if (strcmp(name, ".") == 0 || strcmp(name, "..") == 0) {
 		export_lookup(req, parent, name[1] != '\0');
 	} else if (strlen(name) > DFS_MAX_NAME) {

@@ -10,12 +10,7 @@
  *
  * The kernel may take the first name from its cache. dfuse then sees only that a file has moved.
  */
-#include <stdio.h>
-#include <sys/syscall.h>
-
 #include "posix/fuse/dfuse.h"
-
-enum { I386_RENAME = 38, I386_RENAMEAT = 302, I386_RENAMEAT2 = 353 };
 
 enum { SET_NR = 512, WAY_NR = 8 };
 
@@ -35,37 +30,22 @@ static struct last_lookup {
 	_Atomic bool repeats;        /* the call that has got ESTALE may still be under way */
 } last_lookups[SET_NR][WAY_NR];
 
-static const long rename_calls[] = {
-#if defined(__x86_64__)
-    SYS_rename,    I386_RENAME, I386_RENAMEAT, I386_RENAMEAT2,
-#endif
-#if defined(SYS_renameat)
-    SYS_renameat,
-#endif
-    SYS_renameat2,
-};
-
 /* Other calls must not get the refusal: the kernel does not repeat a mkdir() or a bind(). */
 static bool
 caller_renames(struct dfuse *d, bool if_unknown)
 {
-	unsigned long args[SYSCALL_ARG_NR];
-	const long call = caller_syscall_await(caller_id(d, request_tid()), args);
+	struct rename_name names[2];
+	const int renames = caller_rename_names(caller_id(d, request_tid()), names);
 
-	for (size_t i = 0; i < sizeof(rename_calls) / sizeof(long); i++)
-		if (rename_calls[i] == call)
-			return true;
-	return call < 0 && if_unknown;
+	return renames < 0 ? if_unknown : renames > 0;
 }
 
 static bool
 caller_exchanges(struct dfuse *d)
 {
-	unsigned long args[SYSCALL_ARG_NR];
-	const long call = caller_syscall_await(caller_id(d, request_tid()), args);
+	struct rename_name names[2];
 
-	return (call == SYS_renameat2 || call == I386_RENAMEAT2) &&
-	       (args[4] & RENAME_EXCHANGE) != 0;
+	return caller_rename_names(caller_id(d, request_tid()), names) > 0 && names[0].exchanged;
 }
 
 static void

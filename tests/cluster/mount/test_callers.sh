@@ -2,6 +2,7 @@
 # Mounts whose dfuse cannot see its callers, because it has a PID namespace of its own, or may not trace them.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
+default_tests held_directories_move_on
 full_tests hidden_callers_succeed untraced_callers_are_safe hidden_callers_are_safe passed_mount_is_safe
 full_tests remedies_bring_the_cache_back hidden_caller_keeps_setgid
 full_tests hidden_caller_is_interrupted hidden_caller_is_fenced
@@ -41,6 +42,19 @@ mount_passed() { # mount_passed NAME [OPTION...]: as Apptainer does it; sets $pi
 	} 7<>/dev/fuse
 	pid=$!
 }
+
+held_directories_move_on() {
+	local setting
+	start-dfuse.sh -m "$work/other" --pool tank --cont home
+	python3 "$helpers/programs/held_directories.py" "$mnt" other traced
+	for setting in untraced hidden; do
+		"mount_$setting" "$setting"
+		python3 "$helpers/programs/held_directories.py" "$setting" other "$setting"
+		mount_end "$setting"
+	done
+	unmount "$work/other"
+}
+
 mount_end() {
 	umount "$1"
 	wait "$pid"

@@ -1,0 +1,14 @@
+/* Directories that another node has moved while this kernel knew them (moved.c). */
+#ifndef POSIX_FUSE_MOVED_H
+#define POSIX_FUSE_MOVED_H
+
+#include "posix/fuse/dfuse.h"
+
+/* Call before a lookup shows the directory n as name in dir, even if it then refuses to. */
+void moved_check(struct node *n, struct node *dir, const char *name);
+/* Call before a request by which the kernel walks a path. */
+void moved_await(struct dfuse *d);
+/* While this holds, the kernel must not keep the attributes of dir. */
+bool moved_is_arriving(const struct node *dir);
+
+#endif
