@@ -390,6 +390,7 @@ dir_change(struct call *c)
 	visit_note(&r->changes, c->m.head.holder, now_ns);
 	if (c->m.key != 0) {
 		r->noted_ns = now_ns;
+		r->wide = true;
 		c->m.head.note.user = c->m.user;
 	}
 	obj_changes_only(c->in, &no_name);

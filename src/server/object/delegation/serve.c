@@ -58,14 +58,14 @@ may_add(const struct call *c, const struct deleg *own)
 	       !move_is_near(c->cont->pool, xs_now_ns(c->svc->xs));
 }
 
-/* A directory's entry changes a few times while a job sets it up, and every path below needs it. */
+/* A directory changes a few times while a job sets it up. Every path below needs its entry, and
+ * stat() of such a path its time too. */
 static bool
-is_calm_entry(const struct call *c, const struct record *r)
+is_calm_part(const struct call *c, const struct record *r)
 {
 	enum { RECALL_MAX = 3 };
 
 	return deleg_is_part(r->oid) && !r->awaited && r->recall_nr <= RECALL_MAX &&
-	       r->oid.lo != deleg_part_id(c->m.head.oid, "", 0).lo &&
 	       r->oid.lo != deleg_part_id(c->m.head.oid, ".", 1).lo;
 }
 
@@ -86,7 +86,7 @@ may_grant(struct call *c, struct record *r, uint64_t unknown, uint64_t now_ns)
 		return false;
 	return may_add(c, own) && (unknown & (write ? SESSION_KINDS : SESSION_MAY_DELAY)) == 0 &&
 	       (!r->asked || !others_lately(write ? &r->uses : &r->changes, c->session, now_ns) ||
-		is_calm_entry(c, r));
+		is_calm_part(c, r));
 }
 
 /* The caller's copy has followed its own changes. */
@@ -158,6 +158,14 @@ grant_confirm(struct call *c, bool of_all_groups)
 	return (c->m.flags & DELEG_WRITE) != 0 || dir_writes_unknown(c) ? -DER_BUSY : 0;
 }
 
+/* The time of the last change may not be stored yet. */
+static void
+time_tell(struct call *c)
+{
+	c->rep.time_ns =
+	    record_time(record_of(c->svc, c->cont, c->m.head.oid, false), xs_now_ns(c->svc->xs));
+}
+
 static int co_fn
 dir_get(struct call *c, struct record *r, uint64_t unknown, uint64_t now_ns)
 {
@@ -178,8 +186,7 @@ dir_get(struct call *c, struct record *r, uint64_t unknown, uint64_t now_ns)
 	if ((c->rep.flags & (DELEG_GRANTED | DELEG_UNCHANGED)) == DELEG_GRANTED &&
 	    (c->m.flags & (DELEG_NEW | DELEG_RECLAIM)) == 0)
 		rc = grant_confirm(c, !asks_all && !deleg_is_super(c->m.head.oid));
-	c->rep.time_ns =
-	    record_time(record_of(c->svc, c->cont, c->m.head.oid, false), xs_now_ns(c->svc->xs));
+	time_tell(c);
 	return rc;
 }
 
@@ -190,9 +197,10 @@ part_get(struct call *c, struct record *whole, uint64_t unknown, uint64_t now_ns
 	daos_obj_id_t id = deleg_part_id(whole->oid, "", 0);
 	bool of_time = c->m.key == id.lo;
 	struct record *part;
+	int rc;
 
 	if (others_hold(c, whole, now_ns) ||
-	    (of_time && is_within(now_ns, whole->noted_ns, QUIET_MS)))
+	    (of_time && whole->wide && is_within(now_ns, whole->noted_ns, QUIET_MS)))
 		return 0;
 	record_update(t, whole); /* so that the part does not push it out */
 	id.lo = c->m.key;
@@ -209,7 +217,10 @@ part_get(struct call *c, struct record *whole, uint64_t unknown, uint64_t now_ns
 		list_push_back(&whole->parts, &part->parts);
 	part->whole = whole;
 	record_update(t, whole);
-	return grant_confirm(c, of_time);
+	rc = grant_confirm(c, of_time);
+	if (of_time)
+		time_tell(c);
+	return rc;
 }
 
 /* After a recall, a holder gets only the file that it asks for, so that a writer of the next files

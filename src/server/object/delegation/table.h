@@ -70,6 +70,7 @@ struct record {
 	};
 	bool asked;   /* a mount has wanted the directory, so a recall may have been needed */
 	bool divided; /* a mount has wanted a part */
+	bool wide;    /* a client has announced changes of names, which other groups then get */
 	/* Parts: a change waits for a recall; how many have had to since the last quiet time. */
 	bool awaited;
 	uint8_t recall_nr;

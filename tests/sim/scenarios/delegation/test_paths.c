@@ -396,6 +396,42 @@ cheap(uint64_t seed)
 	site_close(s);
 }
 
+static int
+time_check_often(void *arg)
+{
+	for (int i = 0; i < 200; i++)
+		time_check(arg);
+	return 0;
+}
+
+static int
+name_add(void *arg)
+{
+	char name[16];
+
+	return dfs_release(name_create(arg, S_IFREG, name));
+}
+
+/* A job's directories have just been made by other nodes, and each stat() passes through them. */
+static void
+time_after_few_changes(uint64_t seed)
+{
+	struct site *s = site_open(seed * SHAPE_NR + NARROW, HOST_CACHES);
+	struct user *other = &s->users[NODE_NR - 1];
+
+	OK(host_run(&s->users->host, time_check_often, s->users));
+	sim_net_on_message(s->sc.sn, requests_count, s);
+	for (int i = 0; i < 3; i++) {
+		sim_run_for(s->sc.sim, 10 * TICK_MS * SC_MS);
+		OK(host_run(&other->host, name_add, other));
+		s->request_nr = 0;
+		OK(host_run(&s->users->host, time_check_often, s->users));
+		SC_CHECK(s->request_nr < 50);
+	}
+	sim_net_on_message(s->sc.sn, NULL, NULL);
+	site_close(s);
+}
+
 /* --- a change that outlasts its lease --- */
 
 static int
@@ -509,9 +545,13 @@ overtaken(uint64_t seed)
 int
 main(int argc, char **argv)
 {
-	static const struct sc_scene scenes[] = {{"cheap", cheap},         {"late", late},
-						 {"kept_open", kept_open}, {"overtaken", overtaken},
-						 {"model", model},         {NULL, NULL}};
+	static const struct sc_scene scenes[] = {{"cheap", cheap},
+						 {"late", late},
+						 {"kept_open", kept_open},
+						 {"overtaken", overtaken},
+						 {"model", model},
+						 {"time_after_few_changes", time_after_few_changes},
+						 {NULL, NULL}};
 
 	sc_run_scenes(argc, argv, SHAPE_NR, scenes);
 	return 0;
