@@ -692,6 +692,22 @@ rpc_bulk_wake(struct rpc_in_state *is, int rc)
 	}
 }
 
+static bool
+wants_credit(const struct rpc_in *in, const struct remote *r)
+{
+	return in->ep->fab->ordered && (r->access & BULK_WANTS_CREDIT) != 0;
+}
+
+void
+rpc_credit_earn(struct rpc_in *in, const struct rpc_bulk_desc *desc)
+{
+	struct rpc_in_state *is = container_of(in, struct rpc_in_state, in);
+	struct remote r;
+
+	if (remote_init(&r, desc) == 0 && wants_credit(in, &r))
+		is->ahead_bytes = is->pulled_bytes = r.total;
+}
+
 static int co_fn
 bulk_move(struct rpc_in *in, struct rpc_peer *owner, const struct rpc_bulk_desc *desc,
 	  uint64_t remote_off, const struct iovec *local, uint32_t local_nr, uint64_t deadline_ns,
@@ -713,8 +729,7 @@ bulk_move(struct rpc_in *in, struct rpc_peer *owner, const struct rpc_bulk_desc 
 		return -DER_INVAL;
 	if (deadline_ns == 0)
 		deadline_ns = xs_now_ns(in->ep->xs) + RPC_DEADLINE_DEFAULT_MS * MSEC;
-	if (!put && owner == in->peer && in->ep->fab->ordered &&
-	    (x.remote.access & BULK_WANTS_CREDIT) != 0) {
+	if (!put && owner == in->peer && wants_credit(in, &x.remote)) {
 		is->ahead_bytes = x.remote.total;
 		is->pulled_bytes += x.left;
 		if (rpc_credit_pull(is->credit, remote_off, local, local_nr, deadline_ns)) {

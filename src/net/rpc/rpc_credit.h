@@ -21,6 +21,8 @@ enum {
 
 /* Replace RPC_CREDIT_BYTES for later credits. */
 void rpc_ep_set_credit(struct rpc_ep *ep, uint64_t bytes);
+/* Grant a credit with the reply as if the handler had pulled all of the bulk, which others have. */
+void rpc_credit_earn(struct rpc_in *in, const struct rpc_bulk_desc *desc);
 /* Is the request's bulk arriving with it? */
 bool rpc_in_has_data(const struct rpc_in *in);
 

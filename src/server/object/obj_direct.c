@@ -121,9 +121,11 @@ obj_direct_origin(const struct rpc_in *in, const struct obj_rw *m, const struct 
 }
 
 void
-obj_direct_ended(struct obj_svc *svc, const struct rpc_in *in, int rc)
+obj_direct_ended(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m, int rc)
 {
 	svc->stats.direct_nr += rc == 0;
+	if (rc == 0 && m != NULL)
+		rpc_credit_earn(in, &(struct rpc_bulk_desc){.bytes = m->bulk, .len = m->bulk_len});
 	if (rc == -DER_AGAIN)
 		slot_of(svc, rpc_peer_uri(in->peer))->relay_until_ns =
 		    xs_now_ns(svc->xs) + RELAY_MS * 1000000ull;

@@ -614,7 +614,7 @@ obj_ec_update_lead(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *
 	if (rc == 0)
 		rc = update_run(u, bytes, ret_epoch);
 	if (u->direct && !u->put_off)
-		obj_direct_ended(svc, in, rc);
+		obj_direct_ended(svc, in, u->m, rc);
 	if (rc == 0 && ec_is_parity(&u->cut.ec, u->leader) && leaves_parts(u, &part_bytes)) {
 		ec_note(svc->ec, cont, m->head.oid, m->head.shard, &m->dkey, part_bytes);
 		parity_drop_if_empty(u, cont);

@@ -230,8 +230,8 @@ bool obj_direct_attended(const struct obj_rw *m);
 int co_fn obj_direct_pull_own(struct obj_svc *svc, struct rpc_in *in,
 			      const struct rpc_bulk_desc *desc, struct vos_update *up,
 			      uint32_t iod_nr);
-/* How such a change ended. */
-void obj_direct_ended(struct obj_svc *svc, const struct rpc_in *in, int rc);
+/* How such a change ended. m is NULL for a transaction. */
+void obj_direct_ended(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m, int rc);
 /* Member: from the client at uri. -DER_AGAIN: the data have to be relayed. */
 int co_fn obj_direct_pull(struct obj_svc *svc, struct rpc_in *in, const char *uri,
 			  const struct rpc_bulk_desc *desc, const struct iovec *iov,

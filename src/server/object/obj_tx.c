@@ -853,7 +853,7 @@ commit_serve(struct obj_svc *svc, struct rpc_in *in, const struct tx_msg *m,
 		rc = tx_lead(svc->dtx, &cm->tx, ret_epoch);
 	obj_charge_end(&cm->charge, cm->refusal == 0);
 	if (cm->direct)
-		obj_direct_ended(svc, in, rc);
+		obj_direct_ended(svc, in, NULL, rc);
 	tx_plan_destroy((struct tx_plan *)cm->tx.plan);
 	list_fini(&cm->list);
 	free(cm);
