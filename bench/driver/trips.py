@@ -144,7 +144,8 @@ class Trips:
         self.bench.table.add(GROUP, "", moved / MIB, "MiB", Limit("the data", work.least_bytes / MIB, True))
 
     def run(self, rows: list[tuple[str, Work, str]], options: tuple[str, ...]) -> None:
-        self.system.call([*self.system.mgmt, "pool", "create", "--size=90%", self.system.POOL])
+        sizes = ["--size=90%"] if self.system.ranks == 1 else ["--scm-size=128MiB", "--nvme-size=256MiB"]  # all of it is memory
+        self.system.call([*self.system.mgmt, "pool", "create", *sizes, self.system.POOL])
         self.system.call(["daos", "container", "create", "--type=POSIX", *options, self.system.POOL, GROUP])
         self.system.call(["daos", "filesystem", "copy", "--src", f"{self.local}/in/.", "--dst", f"daos://{self.system.POOL}/{GROUP}"], 900)
         with self.mounted() as where:

@@ -157,6 +157,7 @@ struct dfs {
 	struct inode_shard shards[DFS_SHARD_NR];
 	_Atomic size_t refs; /* one for each inode, and one until it is unmounted */
 	_Atomic bool unmounted;
+	_Atomic uint8_t series_credit;             /* core/series.c */
 	struct dir_layout *layouts[DFS_LAYOUT_NR]; /* widen/layout.c; under DFS_LOCK_TREE */
 	_Atomic uint64_t layout_nr;
 	/* names/dir_grow.c: */

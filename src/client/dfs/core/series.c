@@ -1,10 +1,12 @@
 /*
  * A directory earns credit with each large new file, spends some on each guess, and loses all with
- * a small file. At most CREDIT_MAX guesses in a row are therefore wrong.
+ * a small file. At most CREDIT_MAX guesses in a row are therefore wrong. The mount has such a
+ * credit too, for trees with few files in each directory.
  */
 #include "client/dfs/core/series.h"
 
 enum {
+	CREDIT_LOST = 1, /* the last file was small */
 	CREDIT_EARNED = 2,
 	CREDIT_MIN = 8 * CREDIT_EARNED,
 	CREDIT_MAX = 48,
@@ -12,15 +14,33 @@ enum {
 	LINGER_MAX_BYTES = 256 << 10,
 };
 
+static bool
+credit_take(_Atomic uint8_t *of)
+{
+	uint8_t credit = *of;
+
+	while (credit >= CREDIT_MIN)
+		if (atomic_compare_exchange_weak(of, &credit, credit - 1))
+			return true;
+	return false;
+}
+
+/* Returns whether the credit allows a guess. */
+static bool
+credit_note(_Atomic uint8_t *of, bool large)
+{
+	if (!large)
+		*of = CREDIT_LOST;
+	else if (*of < CREDIT_MAX)
+		*of += CREDIT_EARNED;
+	return *of >= CREDIT_MIN;
+}
+
 bool
 series_take(struct dfs_inode *dir)
 {
-	uint8_t credit = dir->series_credit;
-
-	while (credit >= CREDIT_MIN)
-		if (atomic_compare_exchange_weak(&dir->series_credit, &credit, credit - 1))
-			return true;
-	return false;
+	return credit_take(&dir->series_credit) ||
+	       (dir->series_credit != CREDIT_LOST && credit_take(&dir->dfs->series_credit));
 }
 
 void
@@ -38,12 +58,12 @@ series_closed_locked(struct dfs_inode *inode)
 {
 	struct dfs_open *o = inode->open;
 	struct dfs_inode *dir = inode->dir;
+	const bool large = o->written_end > DFS_SMALL_MAX;
+	bool goes_on;
 
 	if (!atomic_exchange(&o->created, false) || dir == NULL)
 		return false;
-	if (o->written_end <= DFS_SMALL_MAX)
-		dir->series_credit = 0;
-	else if (dir->series_credit < CREDIT_MAX)
-		dir->series_credit += CREDIT_EARNED;
-	return dir->series_credit >= CREDIT_MIN && o->written_end <= LINGER_MAX_BYTES;
+	goes_on = credit_note(&dir->series_credit, large);
+	goes_on |= credit_note(&inode->dfs->series_credit, large);
+	return goes_on && o->written_end <= LINGER_MAX_BYTES;
 }

@@ -1,7 +1,8 @@
 /*
  * Series of large files. Moving a new file from its entry to its array costs an update of the
- * entry. When the last files that a mount made in a directory all outgrew their entries, the next
- * one therefore starts in its array. A wrong guess costs only speed, and ends the series.
+ * entry. When the last files that a mount made, in one directory or anywhere, all outgrew their
+ * entries, the next one therefore starts in its array. A wrong guess costs only speed, and ends the
+ * series.
  */
 #ifndef CLIENT_DFS_CORE_SERIES_H
 #define CLIENT_DFS_CORE_SERIES_H

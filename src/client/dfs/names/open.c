@@ -347,11 +347,25 @@ insert_or_ask(void *arg, uint32_t i)
 	return 0;
 }
 
+/* A delegation that the mount had before the file got its name vouches that the array is empty. */
+static void
+empty_note(struct dfs_inode *inode, uint64_t generation)
+{
+	inode_lock(inode);
+	if (!inode->measure.told)
+		inode->measure =
+		    (struct measure){.told = true,
+				     .generation = generation_of_locked(
+					 inode, (struct generation_probe){generation, 0})};
+	inode_unlock(inode);
+}
+
 /* ret_obj may be NULL. */
 static int
 create(dfs_t *dfs, struct creation *c, int flags, dfs_obj_t **ret_obj)
 {
 	dfs_obj_t *obj = NULL;
+	uint64_t generation = 0;
 	bool large = false;
 	int rc = may_create(dfs, c->dir, c->name, &c->what);
 
@@ -366,8 +380,12 @@ create(dfs_t *dfs, struct creation *c, int flags, dfs_obj_t **ret_obj)
 		c->opened = obj->inode;
 		rc = file_begin(obj, c->what.delayer != 0);
 	}
+	if (rc == 0 && c->opened != NULL && (c->e.flags & (E_SMALL | E_DELAYED)) == 0)
+		generation = delegs_generation(dfs, c->e.oid, GENERATION_KNOWN);
 	if (rc == 0)
 		rc = large && !dfs->helps ? together(2, insert_or_ask, c) : insert(dfs, c);
+	if (rc == 0 && generation != 0)
+		empty_note(c->opened, generation);
 	creation_fini(c);
 	if (rc != 0 && obj != NULL)
 		dfs_release(obj);

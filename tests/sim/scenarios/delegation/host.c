@@ -159,10 +159,14 @@ host_open(struct host *h, struct sc *sc, uint32_t idx, dfs_attr_t *attr)
 	process_start(p, h->node, true);
 	SC_RC(daos_pool_connect("tank", NULL, DAOS_PC_RW, &p->poh, NULL, NULL));
 	if (attr != NULL) {
-		attr->da_props = daos_prop_alloc(1);
+		attr->da_props = daos_prop_alloc(h->verifies ? 2 : 1);
 		SC_CHECK(attr->da_props != NULL);
 		attr->da_props->dpp_entries[0] = (struct daos_prop_entry){
 		    .dpe_type = DAOS_PROP_CO_REDUN_FAC, .dpe_val = attr->da_dir_oclass_id != OC_S1};
+		if (h->verifies)
+			attr->da_props->dpp_entries[1] =
+			    (struct daos_prop_entry){.dpe_type = DAOS_PROP_CO_CSUM_SERVER_VERIFY,
+						     .dpe_val = DAOS_PROP_CO_CSUM_SV_ON};
 		OK(dfs_cont_create_with_label(p->poh, "home", attr, NULL, NULL, NULL));
 		daos_prop_free(attr->da_props);
 	}

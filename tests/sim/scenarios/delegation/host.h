@@ -18,6 +18,7 @@ struct host {
 	dfs_t *dfs;
 	void (*recall)(struct host *h, const daos_obj_id_t *oids, uint32_t nr); /* may be NULL */
 	bool opens_to_read; /* what it says of every lookup */
+	bool verifies;      /* the container that it creates has srv_cksum:on */
 	int unstored_nr;
 	uint32_t loss_nr, lock_loss_nr;
 	uint32_t failed_nr; /* the first files that have lost changes while they were open */

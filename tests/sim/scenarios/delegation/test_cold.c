@@ -68,6 +68,7 @@ site_open(uint64_t seed, enum host_mode writer, uint64_t jitter_ns)
 
 	SC_CHECK(s != NULL);
 	sc_open_tank(&s->sc, &conf, 16 << 20, 64 << 20);
+	s->writer.verifies = seed % 4 >= 2;
 	host_open(&s->writer, &s->sc, 0, &attr);
 	OK(host_run(&s->writer, tree_make, s));
 	host_delegate(&s->writer, writer);
@@ -269,6 +270,18 @@ size_check(void *arg)
 	return 0;
 }
 
+/* The mount's own write leaves its delegation as it is. */
+static int
+file_change(void *arg)
+{
+	struct site *s = arg;
+	dfs_obj_t *obj;
+
+	OK(dfs_lookup_rel(s->reader.dfs, NULL, "file", O_RDWR, &obj, NULL, NULL));
+	OK(io_buffer(obj->dfs, obj, "x", 1, FILE_BYTES - 1, NULL, true, NULL));
+	return dfs_release(obj);
+}
+
 static void
 first_chunk_comes_with_size(uint64_t seed)
 {
@@ -281,6 +294,15 @@ first_chunk_comes_with_size(uint64_t seed)
 	OK(host_run(&s->reader, file_release, s));
 
 	s->reader.opens_to_read = true;
+	OK(host_run(&s->reader, file_look_up, s));
+	OK(host_run(&s->reader, first_chunk_read, s));
+	OK(host_run(&s->reader, file_change, s));
+	OK(host_run(&s->reader, size_check, s));
+	SC_CHECK(host_run(&s->reader, first_chunk_read, s) == ENODATA);
+	OK(host_run(&s->reader, file_release, s));
+
+	OK(host_run(&s->writer, file_save, s));
+	sim_run_for(s->sc.sim, 6 * SC_SEC);
 	OK(host_run(&s->reader, file_look_up, s));
 	OK(host_run(&s->reader, first_chunk_read, s));
 	OK(host_run(&s->writer, file_save, s));
@@ -309,6 +331,7 @@ overwrite_is_seen(uint64_t seed)
 	OK(host_run(&s->reader, file_look_up, s));
 	for (int i = 0; i < 3; i++) {
 		sim_run_for(s->sc.sim, 10 * SC_SEC);
+		OK(host_run(&s->reader, size_check, s));
 		OK(host_run(&s->writer, file_save, s));
 		SC_CHECK(s->delayed);
 		sim_run_for(s->sc.sim, roll(s, 100 * SC_MS));
@@ -326,6 +349,90 @@ overwrite_is_seen(uint64_t seed)
 	site_close(s);
 }
 
+/* --- new files --- */
+
+enum { NEW_BYTES = 64 << 10 };
+
+static int
+new_file_write(struct host *h, uint32_t idx, int flags)
+{
+	static char bytes[NEW_BYTES];
+	dfs_obj_t *dir = dir_open(h, idx, 0), *obj;
+	struct stat st;
+
+	OK(dfs_open(h->dfs, dir, "file", S_IFREG | 0644, O_RDWR | flags, 0, 0, NULL, &obj));
+	OK(dfs_ostat(h->dfs, obj, &st));
+	SC_CHECK(st.st_size == 0);
+	OK(io_buffer(h->dfs, obj, bytes, sizeof(bytes), 0, NULL, true, NULL));
+	OK(dfs_release(obj));
+	return dfs_release(dir);
+}
+
+static int
+new_file_add(void *arg)
+{
+	struct site *s = arg;
+
+	return new_file_write(&s->reader, s->idx, O_CREAT | O_EXCL);
+}
+
+static int
+new_file_fill(void *arg)
+{
+	struct site *s = arg;
+
+	return new_file_write(&s->writer, s->idx, 0);
+}
+
+static int
+new_file_open(void *arg)
+{
+	struct site *s = arg;
+	dfs_obj_t *dir = dir_open(&s->reader, s->idx, 0);
+
+	OK(dfs_open(dir->dfs, dir, "file", S_IFREG | 0644, O_RDWR | O_CREAT, 0, 0, NULL, &s->file));
+	SC_CHECK((inode_entry(s->file->inode).flags & E_SMALL) == 0);
+	return dfs_release(dir);
+}
+
+static int
+new_size_check(void *arg)
+{
+	const struct site *s = arg;
+	struct stat st;
+
+	OK(dfs_ostat(s->reader.dfs, s->file, &st));
+	SC_CHECK(st.st_size == NEW_BYTES);
+	return dfs_release(s->file);
+}
+
+/* Each directory gets one file. The name, the data and the time of a coded file take a trip each.
+ */
+static void
+new_file_takes_three_trips(uint64_t seed)
+{
+	enum { SLOW_MS = 20, COUNTED_NR = 10 };
+	const struct sim_link slow = {.delay_min_ns = SLOW_MS * SC_MS,
+				      .delay_max_ns = SLOW_MS * SC_MS};
+	struct site *s = site_open(seed, HOST_PLAIN, 0);
+	uint64_t began_ns;
+
+	sim_net_set_link(s->sc.sn, SIM_NODE_ANY, SIM_NODE_ANY, &(struct sim_link){0});
+	(void)visit_trips(s, 0, DIR_NR);
+	for (s->idx = 0; s->idx < DIR_NR - 1 - COUNTED_NR; s->idx++)
+		OK(host_run(&s->reader, new_file_add, s));
+	sim_net_set_link(s->sc.sn, s->reader.node->id, SIM_NODE_ANY, &slow);
+	for (began_ns = sim_now_ns(s->sc.sim); s->idx < DIR_NR - 1; s->idx++)
+		OK(host_run(&s->reader, new_file_add, s));
+	SC_CHECK((sim_now_ns(s->sc.sim) - began_ns) / (SLOW_MS * SC_MS) <=
+		 COUNTED_NR * (2 + seed % 2) + 2);
+
+	OK(host_run(&s->reader, new_file_open, s));
+	OK(host_run(&s->writer, new_file_fill, s));
+	OK(host_run(&s->reader, new_size_check, s));
+	site_close(s);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -335,6 +442,7 @@ main(int argc, char **argv)
 	    {"walk_fetches_ahead", walk_fetches_ahead},
 	    {"first_chunk_comes_with_size", first_chunk_comes_with_size},
 	    {"overwrite_is_seen", overwrite_is_seen},
+	    {"new_file_takes_three_trips", new_file_takes_three_trips},
 	    {NULL, NULL}};
 
 	sc_run_scenes(argc, argv, 4, scenes);
