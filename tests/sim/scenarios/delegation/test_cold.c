@@ -9,7 +9,7 @@
 
 #include "host.h"
 
-enum { DIR_NR = 40, FILE_BYTES = 100000, TRIP_MS = 2 };
+enum { ENGINE_NR = 3, DIR_NR = 40, FILE_BYTES = 100000, TRIP_MS = 2 };
 
 struct site {
 	struct sc sc;
@@ -57,7 +57,7 @@ static struct site *
 site_open(uint64_t seed, enum host_mode writer, uint64_t jitter_ns)
 {
 	const struct sc_conf conf = {.seed = seed,
-				     .engine_nr = 3,
+				     .engine_nr = ENGINE_NR,
 				     .target_nr = 1,
 				     .client_nr = 1,
 				     .node_lease_s = 60,
@@ -330,12 +330,20 @@ overwrite_is_seen(uint64_t seed)
 	OK(host_run(&s->writer, file_save, s));
 	OK(host_run(&s->reader, file_look_up, s));
 	for (int i = 0; i < 3; i++) {
+		struct call checking = {.fn = size_check, .arg = s};
+
 		sim_run_for(s->sc.sim, 10 * SC_SEC);
-		OK(host_run(&s->reader, size_check, s));
+		if (i == 1) /* it then has the file's delegation */
+			OK(host_run(&s->reader, size_check, s));
 		OK(host_run(&s->writer, file_save, s));
 		SC_CHECK(s->delayed);
-		sim_run_for(s->sc.sim, roll(s, 100 * SC_MS));
-		OK(host_run(&s->reader, size_check, s));
+		sim_run_for(s->sc.sim, i == 0 ? 2 * TRIP_MS * SC_MS : roll(s, 100 * SC_MS));
+		host_absent(&s->writer, PAUSED,
+			    true); /* the size comes before the data is stored */
+		host_spawn(&s->reader, &checking);
+		sim_run_for(s->sc.sim, i == 2 ? 0 : 100 * SC_MS);
+		host_absent(&s->writer, PAUSED, false);
+		OK(host_await(&s->reader, &checking, 10));
 		OK(host_run(&s->reader, size_check, s));
 	}
 	OK(host_run(&s->reader, file_release, s));
@@ -412,20 +420,23 @@ static void
 new_file_takes_three_trips(uint64_t seed)
 {
 	enum { SLOW_MS = 20, COUNTED_NR = 10 };
-	const struct sim_link slow = {.delay_min_ns = SLOW_MS * SC_MS,
-				      .delay_max_ns = SLOW_MS * SC_MS};
+	const struct sim_link slow = {.delay_min_ns = SLOW_MS * SC_MS / 2,
+				      .delay_max_ns = SLOW_MS * SC_MS / 2};
 	struct site *s = site_open(seed, HOST_PLAIN, 0);
-	uint64_t began_ns;
+	uint64_t began_ns, trip_nr;
 
 	sim_net_set_link(s->sc.sn, SIM_NODE_ANY, SIM_NODE_ANY, &(struct sim_link){0});
 	(void)visit_trips(s, 0, DIR_NR);
 	for (s->idx = 0; s->idx < DIR_NR - 1 - COUNTED_NR; s->idx++)
 		OK(host_run(&s->reader, new_file_add, s));
-	sim_net_set_link(s->sc.sn, s->reader.node->id, SIM_NODE_ANY, &slow);
+	for (uint32_t engine = 0; engine < ENGINE_NR; engine++) {
+		SC_RC(sim_net_set_link(s->sc.sn, s->reader.node->id, engine, &slow));
+		SC_RC(sim_net_set_link(s->sc.sn, engine, s->reader.node->id, &slow));
+	}
 	for (began_ns = sim_now_ns(s->sc.sim); s->idx < DIR_NR - 1; s->idx++)
 		OK(host_run(&s->reader, new_file_add, s));
-	SC_CHECK((sim_now_ns(s->sc.sim) - began_ns) / (SLOW_MS * SC_MS) <=
-		 COUNTED_NR * (2 + seed % 2) + 2);
+	trip_nr = (sim_now_ns(s->sc.sim) - began_ns) / (SLOW_MS * SC_MS);
+	SC_CHECK(trip_nr >= COUNTED_NR && trip_nr <= COUNTED_NR * (2 + seed % 2) + 2);
 
 	OK(host_run(&s->reader, new_file_open, s));
 	OK(host_run(&s->writer, new_file_fill, s));
