@@ -180,6 +180,7 @@ struct fab_ep {
 	bool unshared;  /* only the peers that it has called can reach its memory */
 	uint32_t rma_iov_max; /* local segments of one RMA operation: 1 to FAB_RMA_IOV_MAX */
 	uint32_t rx_hold_max; /* of fab_rx_hold() at a time; 0: the buffers are few */
+	uint64_t token;       /* that servers append to this client's address, or 0 */
 	char uri[FAB_URI_MAX];
 };
 

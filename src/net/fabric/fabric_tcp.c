@@ -439,8 +439,10 @@ tcp_ep_open(struct net *base, const struct fab_ep_conf *conf, struct fab_ep **re
 	ep->key = base->key;
 	ep->fork_gen = fork_gen();
 	ep->is_client = conf->bounded;
-	if (ep->is_client)
+	if (ep->is_client) {
 		env_rand_fill(xs_env(conf->xs), ep->secret, sizeof(ep->secret));
+		ep->base.token = tcp_token_of(ep->secret);
+	}
 	if (net->budget.max != 0) {
 		ep->budget = &net->budget;
 		atomic_fetch_add(&ep->budget->ep_nr, 1);

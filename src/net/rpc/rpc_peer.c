@@ -360,17 +360,17 @@ static struct fab_tx *
 peer_tx(struct rpc_peer *peer, uint32_t size)
 {
 	struct rpc_ep *ep = peer->ep;
-	uint32_t proof = rpc_trust_wants_proof(peer) ? wire_frame_size(WIRE_PROOF_BYTES) : 0;
+	const uint32_t proof_nr = rpc_trust_proof_nr(peer);
 	struct fab_tx *tx;
 	uint32_t need;
 
 	if (!list_empty(&peer->txq)) {
 		tx = list_entry(peer->txq.prev, struct fab_tx, link);
 		if (tx->len + size <= FAB_MSG_MAX && tx->frame_nr < UINT16_MAX &&
-		    (proof == 0 || tx_proof(ep, tx) != NULL))
+		    (proof_nr == 0 || tx_proof(ep, tx) != NULL))
 			return tx->len + size <= tx->cap ? tx : tx_enlarge(peer, tx);
 	}
-	need = wire_pkt_size(ep->addr_len) + proof + size;
+	need = wire_pkt_size(ep->addr_len) + proof_nr * wire_frame_size(WIRE_PROOF_BYTES) + size;
 	if (need <= RPC_TX_SMALL && list_empty(&peer->txq))
 		need = RPC_TX_SMALL;
 	else
@@ -380,11 +380,11 @@ peer_tx(struct rpc_peer *peer, uint32_t size)
 		return NULL;
 	tx->len = wire_pkt_encode(tx->buf, ep->inc, peer->inc, ep->addr, ep->addr_len);
 	tx->frame_nr = 0;
-	if (proof != 0) { /* filled in when the message leaves */
+	while (tx->frame_nr < proof_nr) { /* filled in when the message leaves */
 		wire_frame_encode(
 		    tx->buf + tx->len,
 		    &(struct wire_frame){.type = WIRE_PROOF, .body_len = WIRE_PROOF_BYTES});
-		tx->len += proof;
+		tx->len += wire_frame_size(WIRE_PROOF_BYTES);
 		tx->frame_nr++;
 	}
 	tx->since_ns = xs_now_ns(ep->xs);

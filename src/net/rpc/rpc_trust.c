@@ -5,10 +5,17 @@
  * addresses and incarnations of both ends, so whoever receives one cannot use it anywhere else. It
  * does not cover the packet's contents, and so costs one comparison. A request counts as proved
  * only if its packet names the receiver's incarnation; a caller learns that from a ping first.
+ *
+ * Behind NAT, an agent does not know the address that a server sees. Over TCP it therefore adds a
+ * second proof, which names it by its token (fabric/tcp_identity.c). Only who has the secret of
+ * that token can use it. The server answers in the form that it has accepted. Releases up to 6.0.0
+ * ignore the second proof.
  */
 #define LOG_FACILITY "rpc"
 
 #include <endian.h>
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -35,10 +42,37 @@ role_of_key(uint64_t key_id)
 
 /* --- proofs --- */
 
-/* Fills in proof->mac. False: this endpoint cannot derive the key that the proof names. */
 static bool
-proof_make(const struct rpc_ep *ep, const char *src, const char *dst, struct rpc_proof *proof)
+is_agent_with_token(const struct rpc_ep *ep)
 {
+	return role_of_key(ep->key.expires_s) == RPC_AGENT && ep->fab->token != 0;
+}
+
+/* Write what a proof calls the two ends. False: it is by token, and no end is an agent with one. */
+static bool
+ends_name(const struct rpc_peer *peer, const struct rpc_proof *proof, char *own, char *other)
+{
+	const struct rpc_ep *ep = peer->ep;
+	const char *addr = rpc_peer_addr(peer), *token = strchr(addr, '/');
+
+	if (proof->by_token && is_agent_with_token(ep))
+		snprintf(own, WIRE_ADDR_MAX, "/%016" PRIx64, ep->fab->token);
+	else
+		memcpy(own, ep->addr, strcspn(ep->addr, "/"));
+	if (!proof->by_token || is_agent_with_token(ep))
+		memcpy(other, addr, strcspn(addr, "/"));
+	else if (token != NULL && role_of_key(proof->key_id) == RPC_AGENT)
+		snprintf(other, WIRE_ADDR_MAX, "%s", token);
+	else
+		return false;
+	return true;
+}
+
+/* Fills in proof->mac. False: this endpoint cannot make such a proof. */
+static bool
+proof_make(const struct rpc_peer *peer, bool sends, struct rpc_proof *proof)
+{
+	const struct rpc_ep *ep = peer->ep;
 	struct {
 		uint64_t src_inc, dst_inc;
 		char src[WIRE_ADDR_MAX + 1], dst[WIRE_ADDR_MAX + 1];
@@ -46,12 +80,11 @@ proof_make(const struct rpc_ep *ep, const char *src, const char *dst, struct rpc
 	uint8_t mac[MAC_BYTES];
 	struct mac_key key = ep->key;
 
+	if (!ends_name(peer, proof, sends ? ends.src : ends.dst, sends ? ends.dst : ends.src))
+		return false;
 	if (proof->key_id != key.expires_s &&
 	    (key.expires_s != 0 || key_of_agent(&ep->key, proof->key_id, &key) != 0))
 		return false;
-	/* A client does not know the token behind its own address (fabric/tcp_identity.c). */
-	memcpy(ends.src, src, strcspn(src, "/"));
-	memcpy(ends.dst, dst, strcspn(dst, "/"));
 	if (key_mac(&key, "packet", &ends, sizeof(ends), mac) != 0)
 		return false;
 	memcpy(proof->mac, mac, sizeof(proof->mac));
@@ -61,13 +94,29 @@ proof_make(const struct rpc_ep *ep, const char *src, const char *dst, struct rpc
 static bool
 same_ends(const struct rpc_proof *a, const struct rpc_proof *b)
 {
-	return a->src_inc == b->src_inc && a->dst_inc == b->dst_inc && a->key_id == b->key_id;
+	return a->src_inc == b->src_inc && a->dst_inc == b->dst_inc && a->key_id == b->key_id &&
+	       a->by_token == b->by_token;
 }
 
-bool
-rpc_trust_wants_proof(const struct rpc_peer *peer)
+uint32_t
+rpc_trust_proof_nr(const struct rpc_peer *peer)
 {
-	return peer->ep->has_key && (peer->role != RPC_ANYONE || !list_empty(&peer->calls));
+	if (!peer->ep->has_key || (peer->role == RPC_ANYONE && list_empty(&peer->calls)))
+		return 0;
+	return is_agent_with_token(peer->ep) ? 2 : 1;
+}
+
+static void
+proof_write(struct rpc_peer *peer, struct rpc_proof proof, void *frame_buf)
+{
+	const struct wire_frame frame = {
+	    .type = WIRE_PROOF, .id = proof.key_id, .body_len = WIRE_PROOF_BYTES};
+
+	if (same_ends(&proof, &peer->proof_out))
+		proof = peer->proof_out;
+	else if (proof_make(peer, true, &proof))
+		peer->proof_out = proof;
+	memcpy(wire_frame_encode(frame_buf, &frame), proof.mac, sizeof(proof.mac));
 }
 
 void
@@ -76,30 +125,42 @@ rpc_trust_prove(struct rpc_peer *peer, uint64_t dst_inc, void *frame_buf)
 	const struct rpc_ep *ep = peer->ep;
 	struct rpc_proof proof = {
 	    .src_inc = ep->inc, .dst_inc = dst_inc, .key_id = ep->key.expires_s};
-	struct wire_frame frame = {.type = WIRE_PROOF, .body_len = WIRE_PROOF_BYTES};
 
-	/* An agent can check only what was made with its own key. */
-	if (peer->role == RPC_AGENT && list_empty(&peer->calls))
+	if (is_agent_with_token(ep)) {
+		proof_write(peer, proof, frame_buf);
+		proof.by_token = true;
+		frame_buf = (uint8_t *)frame_buf + wire_frame_size(WIRE_PROOF_BYTES);
+	} else if (peer->role == RPC_AGENT && list_empty(&peer->calls)) {
+		/* An agent can check only what was made with its own key. */
 		proof.key_id = peer->proof_in.key_id;
-	if (same_ends(&proof, &peer->proof_out))
-		proof = peer->proof_out;
-	else if (proof_make(ep, ep->addr, rpc_peer_addr(peer), &proof))
-		peer->proof_out = proof;
-	frame.id = proof.key_id;
-	memcpy(wire_frame_encode(frame_buf, &frame), proof.mac, sizeof(proof.mac));
+		proof.by_token = peer->proof_in.by_token;
+	}
+	proof_write(peer, proof, frame_buf);
 }
 
-/* The role that the packet's first frame proves, with the proof in *ret_proof. */
+/* Does the frame have this proof, whose mac is then filled in? */
+static bool
+proof_check(const struct rpc_peer *peer, const struct wire_frame *frame, struct rpc_proof *proof)
+{
+	if (same_ends(proof, &peer->proof_in))
+		*proof = peer->proof_in;
+	else if (!proof_make(peer, false, proof))
+		return false;
+	return CRYPTO_memcmp(proof->mac, frame->body, WIRE_PROOF_BYTES) == 0;
+}
+
+/* The role that the packet's first frames prove. A valid proof goes to *ret_proof. */
 static enum rpc_role
 packet_role(const struct rpc_peer *peer, struct wire_pkt pkt, struct rpc_proof *ret_proof)
 {
 	const struct rpc_ep *ep = peer->ep;
-	struct wire_frame frame;
+	struct wire_frame frame, second;
+	struct rpc_proof proof;
 	bool known;
 
 	if (wire_frame_next(&pkt, &frame, &known) <= 0 || frame.type != WIRE_PROOF)
 		return RPC_ANYONE;
-	*ret_proof =
+	proof =
 	    (struct rpc_proof){.src_inc = pkt.src_inc, .dst_inc = pkt.dst_inc, .key_id = frame.id};
 	/* Either of an engine's clocks may be far ahead. */
 	if (frame.id != 0 && frame.id <= env_real_ns(xs_env(ep->xs)) / SEC &&
@@ -108,15 +169,26 @@ packet_role(const struct rpc_peer *peer, struct wire_pkt pkt, struct rpc_proof *
 			  frame.id == ep->key.expires_s ? ep->fab->uri : peer->uri);
 		return RPC_ANYONE;
 	}
-	if (same_ends(ret_proof, &peer->proof_in))
-		*ret_proof = peer->proof_in;
-	else if (!proof_make(ep, rpc_peer_addr(peer), ep->addr, ret_proof))
-		return RPC_ANYONE;
-	if (CRYPTO_memcmp(ret_proof->mac, frame.body, WIRE_PROOF_BYTES) == 0)
-		return role_of_key(frame.id);
-	log_every(10000, LOG_LVL_WARN,
-		  "%s has another key; all servers of a system need the same server.key",
-		  peer->uri);
+	if (proof_check(peer, &frame, &proof)) {
+		*ret_proof = proof;
+		return role_of_key(proof.key_id);
+	}
+	proof.by_token = true;
+	if (wire_frame_next(&pkt, &second, &known) > 0 && second.type == WIRE_PROOF)
+		frame = second;
+	if (proof_check(peer, &frame, &proof)) {
+		*ret_proof = proof;
+		return role_of_key(proof.key_id);
+	}
+	if (role_of_key(proof.key_id) == RPC_AGENT && role_of_key(ep->key.expires_s) == RPC_MEMBER)
+		log_every(10000, LOG_LVL_WARN,
+			  "the agent at %s has the key of another system, or is behind NAT, which "
+			  "needs TCP and an agent of release 7.0.0 or later",
+			  peer->uri);
+	else
+		log_every(10000, LOG_LVL_WARN,
+			  "%s has another key; all servers of a system need the same server.key",
+			  peer->uri);
 	return RPC_ANYONE;
 }
 

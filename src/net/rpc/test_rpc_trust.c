@@ -254,6 +254,33 @@ claimed_server(void)
 	close(to_client);
 }
 
+/* Behind NAT, a server sees another address than the agent's own. The secret decides. */
+static void co_fn
+translated_agent(void)
+{
+	struct rpc_ep *server = ep_open(&system_key, true, 0), *agent, *other;
+	struct mac_key key;
+
+	assert_int_equal(key_of_agent(&system_key, env_real_ns(&w.env) / SEC + 3600, &key), 0);
+	agent = ep_open(&key, false, 0);
+	other = ep_open(&key, false, 0);
+	agent->addr = other->addr = "192.0.2.1:1";
+	agent->addr_len = other->addr_len = strlen(agent->addr);
+	assert_int_equal(call(agent, server, OPC_AGENT), RPC_AGENT);
+	assert_int_equal(call(agent, server, OPC_MEMBER), -DER_NO_PERM);
+
+	/* It sends the very proofs of the agent, but has another secret. */
+	other->inc = agent->inc;
+	other->fab->token = agent->fab->token;
+	assert_true(call_within(other, server, OPC_AGENT, 50 * MSEC) < 0);
+	assert_int_equal(w.served_nr, 1);
+
+	/* As releases up to 6.0.0, it sends only the proof of its address. */
+	other = ep_open(&key, false, 0);
+	other->fab->token = 0;
+	assert_int_equal(call(other, server, OPC_AGENT), RPC_AGENT);
+}
+
 /* Connections that show no right make room for each other, and not at the cost of one that has. */
 static void co_fn
 strangers(void)
@@ -318,7 +345,7 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    SCENE(roles),          SCENE(restart),   SCENE(claimed_client),
-	    SCENE(claimed_server), SCENE(strangers),
+	    SCENE(claimed_server), SCENE(strangers), SCENE(translated_agent),
 	};
 
 	log_set_level(LOG_LVL_NONE);
