@@ -75,7 +75,7 @@ service_requests() { # intercepted processes ask an engine, which asks the servi
 marked_handles() { # the agent marks a handle if its round falls between the hold and the open
 	local pid hold holds
 	pid=$(pgrep -f -- "^([^ ]*/)?dfuse .*$mnt( |\$)")
-	holds=$(grep -o '/dev/shm/daos_agent\..*' "/proc/$pid/maps")
+	holds=$(grep -o '/.*/daos_agent\..*' "/proc/$pid/maps")
 	for hold in $holds; do printf '\1' 1<>"$hold"; done
 	service_requests marked
 }

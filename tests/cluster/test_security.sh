@@ -269,7 +269,7 @@ quiet_logs() { # at the most talkative level, no log has a key or a handle, whic
 	secrets=$(
 		python3 "$helpers/programs/methods.py" $((port + 1)) "$work/own/etc/certs/daosCA.crt" "$work/own/etc/certs/agent" --key | cut -d : -f 2 | cut -c 1-16
 		sed -sn 2p "$work"/own/etc/certs/*.key | cut -c 49-
-		find "/proc/$(cat "$work/own/run/daos_agent.pid")/fd" -lname '/dev/shm/*' -printf '%l\n' | grep -oE '[0-9a-f]{12}$'
+		find "/proc/$(cat "$work/own/run/daos_agent.pid")/fd" -lname '*/daos_agent.*/*' -printf '%l\n' | grep -oE '[0-9a-f]{12}$'
 	)
 	[ "$(wc -l <<<"$secrets")" -ge 6 ]
 	command dmg -o "$work/own/etc/daos_control.yml" pool evict tank

@@ -556,7 +556,9 @@ net_conf_of(const struct client *client)
 	if (client->info != NULL && client->info->n_ranks > 0)
 		conf.toward = client->info->ranks[0]->uri;
 	conf.domain = fabric_setting("D_DOMAIN");
-	if (conf.interface == NULL && client->info != NULL && client->info->interface[0] != '\0') {
+	/* A container has other interfaces than the agent. */
+	if (conf.interface == NULL && client->info != NULL && client->info->interface[0] != '\0' &&
+	    if_nametoindex(client->info->interface) != 0) {
 		conf.interface = client->info->interface;
 		if (conf.domain == NULL && client->info->domain[0] != '\0')
 			conf.domain = client->info->domain;

@@ -419,6 +419,7 @@ leases_start(struct agent *agent, const struct agent_conf *conf, const char *run
 	char *dir = realpath(runtime_dir, NULL);
 	CLEANUP(freep)
 	char *key = NULL;
+	const char *parent = conf->handles_dir;
 	int rc;
 
 	if (asprintf(&key, "%s %u %s", agent->system,
@@ -427,11 +428,18 @@ leases_start(struct agent *agent, const struct agent_conf *conf, const char *run
 		key = NULL;
 		return -DER_NOMEM;
 	}
-	rc = holds_open(AGENT_HOLDS_DIR, key, &agent->holds);
+	if (parent == NULL)
+		parent = holds_parent(runtime_dir, key);
+	rc = holds_open(parent, key, &agent->holds);
+	if (rc != 0 && conf->handles_dir != NULL) {
+		snprintf(err, CONF_ERR_LEN, "handles_dir %s: cannot make a directory there: %s",
+			 parent, strerror(-rc));
+		return -DER_NO_PERM;
+	}
 	if (rc != 0) {
-		log_err("cannot make a directory in " AGENT_HOLDS_DIR ": %s. Handles of killed "
-			"programs will stay open until they are evicted",
-			strerror(-rc));
+		log_err("cannot make a directory in %s: %s. Handles of killed programs will stay "
+			"open until they are evicted",
+			parent, strerror(-rc));
 		return 0;
 	}
 	rc = keeper_start(conf, agent->attach, agent->holds, &agent->keeper);

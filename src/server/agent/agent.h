@@ -15,7 +15,6 @@
 #include "client/control/conf.h"
 
 #define AGENT_RUNTIME_DIR_DEFAULT "/var/run/daos_agent"
-#define AGENT_HOLDS_DIR           "/dev/shm"
 
 enum {
 	AGENT_CACHE_MS_DEFAULT = 10000,
@@ -41,6 +40,7 @@ struct agent_conf {
 	unsigned access_points_count;
 	uint32_t *port;
 	char *runtime_dir;
+	char *handles_dir; /* NULL: holds_parent() chooses */
 	char *log_file;
 	char *control_log_mask;
 	struct conf_transport *transport_config; /* NULL: insecure */

@@ -23,6 +23,7 @@ static const struct conf_field agent_fields[] = {
     {CONF_LIST_KEY(CONF_HOSTS, struct agent_conf, access_points)},
     {CONF_PORT_KEY(struct agent_conf, port)},
     {AGENT(CONF_STRING, runtime_dir)},
+    {AGENT(CONF_STRING, handles_dir)},
     {AGENT(CONF_STRING, log_file)},
     {AGENT(CONF_STRING, control_log_mask)},
     {CONF_TRANSPORT_KEY(struct agent_conf)},

@@ -61,6 +61,8 @@ uint32_t nics_list(struct nics *nics, const char *server_uri, pid_t pid, struct 
 /* --- holds.c: which handles the processes of this node have; for any thread --- */
 
 struct holds;
+/* Choose the directory in which the next agent will find the files: runtime_dir or /dev/shm. */
+const char *holds_parent(const char *runtime_dir, const char *key);
 /* Takes over what the last agent with the same key left in parent. 0 or -errno. */
 int holds_open(const char *parent, const char *key, struct holds **ret_holds);
 /* Free the table and remove its directory. The directory stays if a process still has a handle. */

@@ -7,14 +7,17 @@
  * gone, so fork() passes it on, and exec and death end it. A handle is held while its file is
  * locked. No process id is involved, and the next agent finds the same locks.
  *
- * The files are in /dev/shm and not in the runtime directory, which service managers empty at a
- * restart, and which may be on overlayfs, where a mapping does not keep a lock. The agent keeps
- * each file open, so a cleaner that deletes them does no harm until the agent restarts.
+ * On a host the files are in /dev/shm, because service managers empty the runtime directory at a
+ * restart. A container loses its /dev/shm when it is replaced, and keeps the runtime directory,
+ * which it shares with the clients. The agent keeps each file open, so a cleaner that deletes them
+ * does no harm until the agent restarts.
  */
+#define LOG_FACILITY "agent"
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <linux/magic.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -22,15 +25,20 @@
 #include <sys/file.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
+#include <sys/sysmacros.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include <daos_errno.h>
 
 #include "base/cleanup.h"
+#include "base/log.h"
 #include "base/mem.h"
 #include "server/agent/agent_internal.h"
 
-#define NODE_LINK "node" /* a symbolic link whose text is the uuid of the node */
+#define NODE_LINK           "node" /* a symbolic link whose text is the uuid of the node */
+#define SHARED_MEMORY       "/dev/shm"
+#define FIRST_PID_NAMESPACE 0xEFFFFFFCU /* its inode number, which Linux never changes */
 
 enum {
 	HELD_MAX = 65536,
@@ -254,17 +262,80 @@ dir_claim(const char *path)
 	return -EEXIST;
 }
 
-static int
-dir_open(struct holds *holds, const char *parent, const char *key)
+static void
+dir_name(const char *parent, const char *key, uint32_t idx, char path[PATH_MAX])
 {
 	char name[UUID_STR_LEN];
 	uuid_t hash;
 
 	uuid_generate_sha1(hash, *uuid_get_template("url"), key, strlen(key));
 	uuid_unparse_lower(hash, name);
+	snprintf(path, PATH_MAX, "%s/daos_agent.%u.%.13s.%u", parent, geteuid(), name, idx);
+}
+
+static bool
+was_left_in(const char *parent, const char *key)
+{
+	char path[PATH_MAX];
+	struct stat st;
+
+	dir_name(parent, key, 0, path);
+	return lstat(path, &st) == 0 && st.st_uid == geteuid();
+}
+
+/* It has a PID namespace of its own, or another /dev/shm than process 1. */
+static bool
+is_in_container(void)
+{
+	FILE *f = fopen("/proc/1/mountinfo", "re");
+	char line[2 * PATH_MAX], point[16];
+	unsigned int major, minor;
+	dev_t of_host = 0;
+	struct stat st;
+
+	while (f != NULL && fgets(line, sizeof(line), f) != NULL)
+		if (sscanf(line, "%*d %*d %u:%u %*s %15s", &major, &minor, point) == 3 &&
+		    strcmp(point, SHARED_MEMORY) == 0)
+			of_host = makedev(major, minor);
+	if (f != NULL)
+		(void)fclose(f);
+	return (of_host != 0 && stat(SHARED_MEMORY, &st) == 0 && st.st_dev != of_host) ||
+	       (stat("/proc/self/ns/pid", &st) == 0 && st.st_ino != FIRST_PID_NAMESPACE);
+}
+
+/* On overlayfs a mapping keeps no lock, and other nodes would share a network file system. */
+static bool
+keeps_locks(const char *dir)
+{
+	struct statfs fs;
+
+	return statfs(dir, &fs) == 0 &&
+	       (fs.f_type == TMPFS_MAGIC || fs.f_type == EXT4_SUPER_MAGIC ||
+		fs.f_type == XFS_SUPER_MAGIC || fs.f_type == BTRFS_SUPER_MAGIC);
+}
+
+const char *
+holds_parent(const char *runtime_dir, const char *key)
+{
+	if (was_left_in(runtime_dir, key))
+		return runtime_dir;
+	/* systemd sets the variable for a directory that it may empty. */
+	if (was_left_in(SHARED_MEMORY, key) || getenv("RUNTIME_DIRECTORY") != NULL ||
+	    !is_in_container())
+		return SHARED_MEMORY;
+	if (keeps_locks(runtime_dir))
+		return runtime_dir;
+	log_note("the handles of this node are recorded in " SHARED_MEMORY ". If this container is "
+		 "replaced under running programs, they lose their locks; put runtime_dir or "
+		 "handles_dir on a volume of tmpfs, ext4, XFS or Btrfs");
+	return SHARED_MEMORY;
+}
+
+static int
+dir_open(struct holds *holds, const char *parent, const char *key)
+{
 	for (uint32_t i = 0; i < DIR_NR_MAX && holds->dir_fd < 0; i++) {
-		snprintf(holds->path, sizeof(holds->path), "%s/daos_agent.%u.%.13s.%u", parent,
-			 geteuid(), name, i);
+		dir_name(parent, key, i, holds->path);
 		holds->dir_fd = dir_claim(holds->path);
 	}
 	return holds->dir_fd < 0 ? holds->dir_fd : 0;
