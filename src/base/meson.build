@@ -6,6 +6,7 @@ configure_file(input: 'release.h.in', output: 'release.h', configuration: {'VERS
 
 base_src = files(
   'bytes.c',
+  'cgroup.c',
   'codec.c',
   'crc.c',
   'csum.c',

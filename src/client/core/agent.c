@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "client/core/agent.h"
+#include "client/core/hold_watch.h"
 #include "base/cleanup.h"
 #include "base/err.h"
 #include "base/log.h"
@@ -279,6 +280,14 @@ agent_try_credential(const char *system, Mgmt__Credential **ret_cred)
 
 /* --- holds --- */
 
+static void (*hold_watcher)(const void *hold, int fd);
+
+void
+dc_holds_watch(void (*fn)(const void *hold, int fd))
+{
+	hold_watcher = fn;
+}
+
 /* The mapping keeps the file open and locked after the descriptor is closed. */
 static int
 hold_map(const Agent__Response *rep, int fd, struct hold *hold)
@@ -296,6 +305,8 @@ hold_map(const Agent__Response *rep, int fd, struct hold *hold)
 	if (map != MAP_FAILED) {
 		uuid_copy(hold->node, msg->node.data);
 		hold->doubts = map;
+		if (hold_watcher != NULL)
+			hold_watcher(map, fd);
 	}
 	agent__hold__free_unpacked(msg, NULL);
 	return err;
@@ -347,6 +358,8 @@ agent_hold_try(void *arg, const uuid_t handle, struct hold *hold)
 static void
 agent_hold_drop(void *arg, struct hold *hold)
 {
+	if (hold_watcher != NULL)
+		hold_watcher((const void *)hold->doubts, -1);
 	munmap((void *)hold->doubts, 1);
 }
 

@@ -1,6 +1,6 @@
 dfs_sources = files(
   '../../base/htable.c',
-  'core/acl.c', 'core/basics.c', 'core/class.c', 'core/fork.c', 'core/homes.c', 'core/idmap.c', 'core/ids.c', 'core/jobs.c', 'core/layout.c',
+  'core/acl.c', 'core/basics.c', 'core/cache_size.c', 'core/class.c', 'core/fork.c', 'core/homes.c', 'core/idmap.c', 'core/ids.c', 'core/jobs.c', 'core/layout.c',
   'core/series.c', 'core/snapshots.c', 'core/value.c',
   'atime/atime.c', 'atime/blocks.c', 'atime/prune.c',
   'widen/budget.c', 'widen/layout.c', 'widen/record.c', 'widen/route.c', 'widen/widen.c',

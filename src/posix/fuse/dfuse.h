@@ -89,6 +89,7 @@ struct dfuse_conf {
 	bool hard;          /* calls wait for absent servers without limit */
 	bool of_job;        /* no signal ends it but SIGKILL */
 	bool no_atime;
+	bool no_links;        /* a link to another container shows as a plain directory */
 	bool keeps_handles;   /* the libraries of all users open the container themselves */
 	uint32_t wait_s;      /* for the agent and the servers, before mounting */
 	const char *source;   /* as the table of mounts shows it; NULL: dfuse */

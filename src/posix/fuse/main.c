@@ -101,7 +101,9 @@ main(int argc, char **argv)
 		conf.mountpoint = state_get()->mountpoint;
 		return dfuse_run(&conf, -1, err, sizeof(err)) != 0 ? start_fail("%s", err) : 0;
 	}
-	if (mountpoint_check(&conf) != 0 || servers_await(&conf) != 0)
+	if (is_supervised())
+		signals_mask(conf.of_job);
+	if (supervisor_ask(&conf) != 0 || mountpoint_check(&conf) != 0 || servers_await(&conf) != 0)
 		return 1;
 	if (!conf.foreground)
 		return run_background(&conf, inherited);

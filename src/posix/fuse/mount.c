@@ -12,6 +12,7 @@
 #include "posix/fuse/kernel_cache.h"
 #include "posix/fuse/dfuse.h"
 #include "posix/fuse/pages/pages.h"
+#include "posix/fuse/pressure.h"
 #include "posix/fuse/snapshots/snapshots.h"
 #include "posix/fuse/start/start.h"
 #include "posix/fuse/takeover/takeover.h"
@@ -143,8 +144,11 @@ session_serve(struct dfuse *d, char *err, size_t err_len)
 	if (d->conf.keeper && (d->keeper = keeper_fork(&d->conf)) == 0)
 		user_tell(d, "the limits of this process allow no keeper, so a crash of dfuse ends "
 			     "the mount");
-	if (!d->resuming)
+	supervision_sessions_begin();
+	if (!d->resuming) {
 		keeper_appoint(d->keeper);
+		supervisor_tell(NEWS_SERVING);
+	}
 	alias_init(d);
 	rc = notifier_start(d);
 	notifies = rc == 0;
@@ -192,6 +196,7 @@ dfuse_run(const struct dfuse_conf *conf, int ready_fd, char *err, size_t err_len
 	memset(d, 0, sizeof(*d));
 	mallopt(M_MMAP_THRESHOLD, MMAP_MIN_BYTES);
 	mallopt(M_TRIM_THRESHOLD, TRIM_MIN_BYTES);
+	pressure_init();
 	d->conf = *conf;
 	d->ready_fd = ready_fd;
 	d->uid = getuid();

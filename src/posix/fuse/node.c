@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "posix/fuse/dfuse.h"
 #include "posix/fuse/pages/pages.h"
+#include "posix/fuse/pressure.h"
 #include "posix/fuse/takeover/takeover.h"
 
 struct timespec
@@ -381,6 +382,8 @@ node_get(struct volume *vol, dfs_obj_t *obj, struct node **ret_node)
 
 	if (n == NULL || n->obj != obj)
 		dfs_release(obj);
+	else
+		pressure_note_node(vol->d);
 	*ret_node = n;
 	return n != NULL ? 0 : ENOMEM;
 }

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "posix/fuse/pages/pages.h"
+#include "posix/fuse/pressure.h"
 #include "posix/fuse/renew.h"
 #include "posix/fuse/snapshots/snapshots.h"
 
@@ -74,6 +75,7 @@ tend(void *arg)
 
 	while (more && job_wait(&d->tending, TICK_MS * MS_NS) == 0 && !serve_ending(d)) {
 		d->tend_due = false;
+		pressure_check(d);
 		sessions_maintain(d);
 		rollbacks_poll(d);
 		more = d->renewing;

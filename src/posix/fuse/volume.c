@@ -468,7 +468,7 @@ volume_follow(struct volume *vol, dfs_obj_t *dir, struct node **ret_node)
 	daos_size_t len = sizeof(text) - 1;
 	struct dfs_known known;
 
-	if (!S_ISDIR(dir->mode))
+	if (!S_ISDIR(dir->mode) || vol->d->conf.no_links)
 		return ENODATA;
 	dfs_obj_known(dir, &known);
 	if ((known.e.flags & E_XATTRS) == 0 || vol->dfs->epoch != 0 ||

@@ -4,7 +4,7 @@
 
 default_tests held_directories_move_on
 full_tests hidden_callers_succeed untraced_callers_are_safe hidden_callers_are_safe passed_mount_is_safe
-full_tests remedies_bring_the_cache_back hidden_caller_keeps_setgid
+full_tests remedies_bring_the_cache_back hidden_caller_keeps_setgid hidden_caller_reads_snapshots
 full_tests hidden_caller_is_interrupted hidden_caller_is_fenced
 
 setup() { qs --ranks 1 --size 1GiB --no-copy; }
@@ -25,6 +25,22 @@ hidden_callers_succeed() {
 	diff -r "$helpers/programs" "$mnt/copy"
 	fusermount3 -u plain
 	wait "$pid"
+}
+
+hidden_caller_reads_snapshots() { # a supplementary group admits it, as fsGroup does in a pod
+	local member=(setpriv --reuid 1234 --regid 1234 --groups 5000)
+	mkdir -p "$mnt"/{team,opened}/sub
+	echo old | tee "$mnt"/{team,opened}/sub/file
+	chgrp 5000 "$mnt/team"
+	chmod 2770 "$mnt"/{team,opened}
+	daos container create-snap tank home --snap=before
+	chgrp 5000 "$mnt/opened"
+	mount_hidden groups --multi-user
+	says old "${member[@]}" cat groups/team/sub/.snapshots/before/file
+	fails_with "Permission denied" "${member[@]}" cat groups/opened/sub/.snapshots/before/file
+	fusermount3 -u groups
+	wait "$pid"
+	daos container destroy-snap tank home --snap=before
 }
 
 mount_untraced() { # mount_untraced NAME [OPTION...]: sets $pid

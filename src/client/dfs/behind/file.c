@@ -3,6 +3,7 @@
  * another client wants it. Meanwhile the mount answers for its size and attributes.
  */
 #include "client/dfs/behind/behind.h"
+#include "client/dfs/core/cache_size.h"
 #include "client/dfs/data/data.h"
 #include "client/dfs/delayed/state.h"
 #include "client/object/caller.h"
@@ -276,7 +277,7 @@ dfs_delay_write(dfs_obj_t *obj, const void *data, size_t size, off_t *off, bool 
 		    dl->open->writes.high % dl->buffer_bytes == 0)
 			buffer_seal(dl);
 	}
-	if (*ret_rc == 0 && b->bytes > MOUNT_MAX_BYTES)
+	if (*ret_rc == 0 && b->bytes > dfs_cache_bytes(MOUNT_MAX_BYTES))
 		*ret_rc = drain(dl);
 	user_leave(dl);
 	/* A recall would wait for a direct write of a delayed file, and a limit makes that slow. */

@@ -1,6 +1,7 @@
 /* The cached objects and their items, within a bound. */
 #include "client/dfs/delegation/table.h"
 
+#include "client/dfs/core/cache_size.h"
 #include "client/dfs/core/superblock.h"
 #include "client/dfs/delegation/helper/hooks.h"
 
@@ -281,20 +282,20 @@ table_outdate(struct delegs *r)
 static bool
 bodies_drop(struct delegs *r, struct cached *c)
 {
-	for (struct list *pos = c->items.next; pos != &c->items && r->bytes > TRIMMED_BYTES;
-	     pos = pos->next) {
+	for (struct list *pos = c->items.next;
+	     pos != &c->items && r->bytes > dfs_cache_bytes(TRIMMED_BYTES); pos = pos->next) {
 		struct item *item = list_entry(pos, struct item, link);
 
 		if (item->seq <= r->stored_seq)
 			blob_assign(r, &item->body, NULL);
 	}
-	return r->bytes <= TRIMMED_BYTES;
+	return r->bytes <= dfs_cache_bytes(TRIMMED_BYTES);
 }
 
 void
 table_trim(struct delegs *r)
 {
-	for (uint32_t i = 0; i < TRIM_STEPS && r->bytes > CACHE_BYTES; i++) {
+	for (uint32_t i = 0; i < TRIM_STEPS && r->bytes > dfs_cache_bytes(CACHE_BYTES); i++) {
 		struct cached *c = list_entry(r->by_use.next, struct cached, by_use);
 
 		list_del(&c->by_use);
@@ -309,7 +310,7 @@ table_trim(struct delegs *r)
 void
 table_trim_if_full(struct delegs *r)
 {
-	if (r->bytes <= CACHE_BYTES)
+	if (r->bytes <= dfs_cache_bytes(CACHE_BYTES))
 		return;
 	delegs_lock(r);
 	table_trim(r);

@@ -17,6 +17,7 @@
 #include <sys/param.h>
 
 #include "base/hash.h"
+#include "client/dfs/core/cache_size.h"
 #include "client/dfs/entry/inode_table.h"
 
 enum {
@@ -174,7 +175,8 @@ window_allocate(const struct dfs_ahead_read *rd, struct window *w, int64_t bytes
 {
 	struct dfs_ahead *a = rd->ahead;
 	struct dfs_ahead_host *host = a->host;
-	const int64_t max_bytes = MAX(host->max_bytes, 4 * rd->depth_bytes);
+	const int64_t max_bytes =
+	    MAX((int64_t)dfs_cache_bytes(host->max_bytes), 4 * rd->depth_bytes);
 	struct list *pos, *next;
 
 	window_free(w);

@@ -153,6 +153,8 @@ bypass_init(struct dfuse *d)
 
 	b->files_lock = BRIEF_LOCK;
 	b->memory_bytes = (uint64_t)sysconf(_SC_PHYS_PAGES) * getpagesize();
+	if (is_supervised()) /* the next dfuse may have another IPC namespace */
+		return;
 	b->free_files = calloc(IL_FILE_NR, sizeof(*b->free_files));
 	if (b->free_files == NULL || getrandom(&cookie, sizeof(cookie), 0) != sizeof(cookie) ||
 	    getrandom(&b->secret, sizeof(b->secret), 0) != sizeof(b->secret))

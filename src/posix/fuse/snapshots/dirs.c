@@ -200,7 +200,7 @@ snapdir_get(fuse_req_t req, const struct snapdir *s, const char *path, daos_epoc
 {
 	int rc = volume_get(s->catalog, s->dir, path, epoch, ret_view);
 
-	if (rc == 0 && (rc = ancestors_permit(req, (*ret_view)->top)) != 0)
+	if (rc == 0 && (rc = ancestors_permit(req, (*ret_view)->top, s->catalog->vol, path)) != 0)
 		volume_put(&(*ret_view)->vol);
 	return rc;
 }

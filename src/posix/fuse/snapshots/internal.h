@@ -58,7 +58,8 @@ int snapdir_get(fuse_req_t req, const struct snapdir *s, const char *path, daos_
 
 /* --- permit.c --- */
 
-/* Check that the caller of req may search every directory above dir, or return EACCES. */
-int ancestors_permit(fuse_req_t req, dfs_obj_t *dir);
+/* Check that the caller of req may search every directory above dir, or return EACCES. base has
+ * the present state. */
+int ancestors_permit(fuse_req_t req, dfs_obj_t *dir, struct volume *base, const char *path);
 
 #endif

@@ -6,7 +6,9 @@
 #include <linux/limits.h>
 #include <linux/posix_acl.h>
 #include <linux/posix_acl_xattr.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/param.h>
 
 #include "posix/fuse/snapshots/internal.h"
@@ -88,17 +90,37 @@ dir_permits(struct caller *c, dfs_obj_t *dir)
 	return (e->mode & S_IXOTH) != 0 && !c->unknown ? 0 : EACCES;
 }
 
-int
-ancestors_permit(fuse_req_t req, dfs_obj_t *dir)
+/* Does the path lead to a directory that admits the same groups as dir did, and no others? */
+static bool
+is_unchanged(dfs_obj_t *dir, struct volume *base, const char *path)
 {
-	struct caller c = {.req = req};
+	struct dfs_known then, now;
+	dfs_obj_t *present;
+
+	if (dfs_lookup(base->dfs, path, O_RDONLY | O_NOFOLLOW, &present, NULL, NULL) != 0)
+		return false;
+	dfs_obj_known(dir, &then);
+	dfs_obj_known(present, &now);
+	dfs_release(present);
+	return ((then.e.flags | now.e.flags) & E_XATTRS) == 0 && (then.e.mode & S_IXGRP) != 0 &&
+	       then.e.mode == now.e.mode && then.e.uid == now.e.uid && then.e.gid == now.e.gid;
+}
+
+/* The kernel has let the caller through the present directories. That decides for one whose groups
+ * are unknown, unless a directory has changed since. */
+int
+ancestors_permit(fuse_req_t req, dfs_obj_t *dir, struct volume *base, const char *path)
+{
+	char above[PATH_MAX];
 	char name[DFS_MAX_NAME + 1];
 	dfs_obj_t *at = dir;
 	int rc = 0;
 
 	if (fuse_req_ctx(req)->uid == 0)
 		return 0;
+	snprintf(above, sizeof(above), "/%s", path);
 	while (rc == 0 && !same_oid(at->oid, dir->dfs->root_oid)) {
+		struct caller c = {.req = req};
 		dfs_obj_t *parent;
 
 		rc = dfs_obj_parent(at, &parent, name);
@@ -108,6 +130,9 @@ ancestors_permit(fuse_req_t req, dfs_obj_t *dir)
 			dfs_release(at);
 		at = parent;
 		rc = dir_permits(&c, at);
+		above[MAX(strrchr(above, '/') - above, 1)] = '\0';
+		if (rc == EACCES && c.unknown && is_unchanged(at, base, above))
+			rc = 0;
 	}
 	if (at != dir)
 		dfs_release(at);

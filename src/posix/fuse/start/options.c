@@ -32,6 +32,7 @@ enum opt {
 	OPT_DUMP_HANDLES,
 	OPT_READ_HANDLES,
 	OPT_KEEP_HANDLES,
+	OPT_NO_LINKS,
 	OPT_HARD,
 	OPT_SOFT,
 	OPT_WAIT,
@@ -69,6 +70,7 @@ static const struct option options[] = {
     {"parallel-writes", no_argument, NULL, OPT_PARALLEL_WRITES},
     {"driver-buffers", no_argument, NULL, OPT_DRIVER_BUFFERS},
     {"disable-handle-sharing", no_argument, NULL, OPT_KEEP_HANDLES},
+    {"disable-links", no_argument, NULL, OPT_NO_LINKS},
     {"multi-user", no_argument, NULL, OPT_MULTI_USER},
     {"read-only", no_argument, NULL, OPT_READ_ONLY},
     {"hard", no_argument, NULL, OPT_HARD},
@@ -172,6 +174,7 @@ usage(FILE *out)
 	    "     --multi-user         let other users in (needs user_allow_other in fuse.conf)\n"
 	    "     --disable-handle-sharing\n"
 	    "                          give the mount's handles to no interception library\n"
+	    "     --disable-links     follow no link to another container\n"
 	    "     --export             for NFS servers: find files by their handles quickly\n"
 	    "     --read-only          mount read-only\n"
 	    "     --hard               wait for absent servers without limit; signals interrupt\n"
@@ -288,6 +291,9 @@ flag_set(struct parser *p, int opt)
 		break;
 	case OPT_KEEP_HANDLES:
 		c->keeps_handles = true;
+		break;
+	case OPT_NO_LINKS:
+		c->no_links = true;
 		break;
 	case OPT_MULTI_USER:
 		c->multi_user = true;

@@ -92,6 +92,7 @@ takeover_init(int argc, char **argv, struct dfuse_conf *conf)
 	if (text == NULL) {
 		if (readlink(OWN_PROGRAM, state_get()->program, PATH_MAX - 1) < 0)
 			snprintf(state_get()->program, PATH_MAX, "%s", argv[0]);
+		supervision_begin();
 		return library_check();
 	}
 	preload_drop(argv);
@@ -111,6 +112,7 @@ takeover_init(int argc, char **argv, struct dfuse_conf *conf)
 	prctl(PR_SET_NAME, "dfuse");
 	if (conf->role == ROLE_SUCCESSOR) {
 		fcntl(state_get()->device_fd, F_SETFD, FD_CLOEXEC);
+		supervision_begin();
 		if (!state_adopt())
 			return start_fail(
 			    "the state of the mount is damaged, so it has to be made again");
@@ -228,13 +230,15 @@ program_choose(void)
 									   : OWN_PROGRAM;
 }
 
+/* parent 0: it has ended already. */
 static void
 keep(pid_t parent, bool hard)
 {
 	pid_t next = 0;
 
 	while (next == 0) {
-		death_await(parent);
+		if (parent != 0)
+			death_await(parent);
 		if (!is_needed(hard))
 			return;
 		parent = getpid();
@@ -261,6 +265,16 @@ keeper_fork(const struct dfuse_conf *conf)
 	descriptors_limit(true);
 	keep(parent, conf->hard);
 	_exit(1);
+}
+
+void
+keeper_become(const struct dfuse_conf *conf)
+{
+	title_set();
+	descriptors_limit(true);
+	state_get()->keeper = getpid();
+	state_get()->failure_nr = 0;
+	keep(0, conf->hard);
 }
 
 void

@@ -73,6 +73,8 @@ request_check(const struct dfuse *d, const struct fuse_ctx *caller, const char *
 
 	if (caller->uid != d->uid && caller->uid != 0)
 		return "only the user who has mounted it, or root, may replace its dfuse";
+	if (is_supervised() && !shares_mounts(caller->pid))
+		return "only its supervisor may replace this dfuse";
 	if (program[0] != '/' || memchr(program, '\0', PATH_MAX) == NULL)
 		return "the new program has no absolute path";
 	if (strcmp(program, state_get()->program) != 0 && !shares_mounts(caller->pid))
@@ -248,20 +250,20 @@ way_make(struct dfuse *d, const char *program)
 	const char *reason;
 
 	state_get()->version = STATE_VERSION_REPLACING;
-	reason = trial_run(d, program);
+	reason = is_supervised() ? NULL : trial_run(d, program);
 	state_get()->version = STATE_VERSION;
 	if (reason != NULL)
 		return reason;
 	kernel_cache_await(d);
 	reason = requests_drain(d);
-	if (reason == NULL)
+	if (reason == NULL && !is_supervised())
 		reason = volumes_hand_over(d);
 	if (reason != NULL)
 		return reason;
 	bypass_unmounted(d);
 	handles_each(d, handle_hand_over);
 	closings_send(d);
-	state_get()->version = STATE_VERSION_REPLACING;
+	state_get()->version = is_supervised() ? STATE_VERSION : STATE_VERSION_REPLACING;
 	return NULL;
 }
 
@@ -282,9 +284,13 @@ replace_serve(fuse_req_t req, const char *program)
 		fuse_reply_ioctl(req, 0, reason, strlen(reason) + 1);
 		return;
 	}
-	memcpy(state_get()->next_program, program, PATH_MAX);
-	state_get()->replace_unique = in->unique;
-	journal_end(in->unique);
+	if (is_supervised()) { /* the command's container may have to end before a successor runs */
+		fuse_reply_ioctl(req, 0, "", 1);
+	} else {
+		memcpy(state_get()->next_program, program, PATH_MAX);
+		state_get()->replace_unique = in->unique;
+		journal_end(in->unique);
+	}
 	d->leaving = LEAVING_NOW;
 	serve_end(d);
 }
@@ -314,6 +320,11 @@ replace_finish(struct dfuse *d)
 	if (d->loss_nr > 0)
 		nodes_visit(d, loss_save, NULL);
 	handles_visit(d, handle_and_locks_save, &clean);
+	if (is_supervised()) {
+		keeper_appoint(0);
+		state_get()->clean = supervisor_tell(NEWS_LEAVING) && clean;
+		_exit(0);
+	}
 	keeper = keeper_fork(&d->conf);
 	if (keeper != 0)
 		keeper_appoint(keeper);

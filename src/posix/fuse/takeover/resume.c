@@ -264,6 +264,7 @@ mount_resume(struct dfuse *d)
 	d->resuming = false;
 	bypass_resumed(d);
 	keeper_appoint(d->keeper);
+	supervisor_tell(NEWS_SERVING);
 	state_get()->version = STATE_VERSION;
 	if (clean)
 		release_tell(d);

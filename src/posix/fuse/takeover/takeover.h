@@ -78,10 +78,27 @@ int takeover_init(int argc, char **argv, struct dfuse_conf *conf);
 pid_t keeper_fork(const struct dfuse_conf *conf);
 /* End the former keeper. pid may be 0. */
 void keeper_appoint(pid_t pid);
+/* Act as the keeper of a dfuse that has ended. Returns only if no successor starts. */
+void keeper_become(const struct dfuse_conf *conf);
 /* Returns only if it fails, with the reason in the state. */
 void successor_exec(const char *program, enum dfuse_role role);
 /* End this successor or trial, and leave the mount as it is. */
 void successor_fail(const struct dfuse *d, const char *reason) __attribute__((noreturn));
+
+/* --- supervisor.c: without a supervisor, these do nothing --- */
+
+enum supervisor_news { NEWS_SERVING = 'S', NEWS_LEAVING = 'L' };
+
+bool is_supervised(void);
+/* Wait until no other dfuse uses the state. Call before the records or the library are used. */
+void supervision_begin(void);
+/* Note that later holds must end with this process, as the keeper lacks them too. */
+void supervision_sessions_begin(void);
+/* Get the supervisor's order, and become the successor if it sends a mount. Returns 0 to make a
+ * new mount, or 1. */
+int supervisor_ask(const struct dfuse_conf *conf);
+/* Send the device, the state and the holds. False: the supervisor lacks some. */
+bool supervisor_tell(enum supervisor_news news);
 
 /* --- replace.c --- */
 

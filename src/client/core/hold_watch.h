@@ -1,0 +1,9 @@
+/* For a process that passes its holds (hold.h) to another one. */
+#ifndef CLIENT_HOLD_WATCH_H
+#define CLIENT_HOLD_WATCH_H
+
+/* Have fn called with the descriptor of each new hold, and with -1 when that hold ends. A copy of
+ * the descriptor keeps the hold. Call it before daos_init(). Any thread may run fn. */
+__attribute__((visibility("default"))) void dc_holds_watch(void (*fn)(const void *hold, int fd));
+
+#endif

@@ -1,0 +1,10 @@
+/* See cache_size.h. */
+#include "client/dfs/core/cache_size.h"
+
+_Atomic unsigned int dfs_cache_shift;
+
+void
+dfs_caches_shrink(unsigned int halving_nr)
+{
+	dfs_cache_shift = halving_nr;
+}

@@ -1,0 +1,212 @@
+/* A supervisor keeps the descriptors of a mount outside of dfuse's container (README.md). */
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "client/core/hold_watch.h"
+#include "posix/fuse/start/start.h"
+#include "posix/fuse/takeover/takeover.h"
+
+enum {
+	DEVICE_IDX,
+	STATE_IDX,
+	HOLDS_IDX,
+	FD_MAX = 253, /* of one message */
+	HOLD_MAX = FD_MAX - HOLDS_IDX,
+	POLL_MS = 5,
+	THREADS_WAIT_MS = 1000,
+};
+
+union control {
+	struct cmsghdr header;
+	char bytes[CMSG_SPACE(FD_MAX * sizeof(int))];
+};
+
+static struct {
+	pthread_mutex_t lock;
+	struct kept_hold {
+		const void *hold;
+		int fd;
+		bool lasting; /* it is older than all sessions */
+	} v[HOLD_MAX];
+	uint32_t nr;
+	bool sessions_begun, incomplete;
+} holds = {.lock = PTHREAD_MUTEX_INITIALIZER};
+
+bool
+is_supervised(void)
+{
+	return getenv("DFUSE_SUPERVISED") != NULL;
+}
+
+/* --- one dfuse at a time: each locks the byte of the state that has its process id --- */
+
+static bool
+main_thread_runs(off_t pid)
+{
+	char path[48], state = 'X';
+	FILE *f;
+
+	snprintf(path, sizeof(path), "/proc/%lld/status", (long long)pid);
+	f = fopen(path, "re");
+	if (f == NULL)
+		return errno != ENOENT && errno != ESRCH;
+	for (char line[256]; fgets(line, sizeof(line), f) != NULL;)
+		(void)sscanf(line, "State: %c", &state);
+	(void)fclose(f);
+	return state != 'Z' && state != 'X';
+}
+
+/* Return the lowest id above `after` of another process with a lock, or 0. */
+static off_t
+other_next(off_t after)
+{
+	struct flock lock = {.l_type = F_WRLCK, .l_start = after + 1};
+	off_t found = 0;
+
+	while (found != after + 1 && fcntl(state_fd(), F_GETLK, &lock) == 0 &&
+	       lock.l_type != F_UNLCK) {
+		found = lock.l_start;
+		lock = (struct flock){
+		    .l_type = F_WRLCK, .l_start = after + 1, .l_len = found - after - 1};
+	}
+	return found;
+}
+
+static void
+byte_lock(off_t byte, short type)
+{
+	struct flock lock = {.l_type = type, .l_start = byte, .l_len = 1};
+
+	while (fcntl(state_fd(), F_SETLKW, &lock) != 0)
+		poll(NULL, 0, POLL_MS);
+}
+
+/* A thread that sends a notification can outlive the others, and keeps the lock until a successor
+ * serves. Byte 0 orders those who wait. The caller must have no lock yet. */
+static void
+others_await(void)
+{
+	byte_lock(0, F_WRLCK);
+	for (off_t pid = 0; (pid = other_next(pid)) != 0;)
+		while (other_next(pid - 1) == pid && main_thread_runs(pid))
+			poll(NULL, 0, POLL_MS);
+	for (int ms = 0; other_next(0) != 0 && ms < THREADS_WAIT_MS; ms += POLL_MS)
+		poll(NULL, 0, POLL_MS);
+	byte_lock(getpid(), F_WRLCK);
+	byte_lock(0, F_UNLCK);
+}
+
+/* --- holds --- */
+
+static void
+hold_note(const void *hold, int fd)
+{
+	pthread_mutex_lock(&holds.lock);
+	if (fd < 0) {
+		for (uint32_t i = 0; i < holds.nr; i++) {
+			if (holds.v[i].hold == hold) {
+				close(holds.v[i].fd);
+				holds.v[i] = holds.v[--holds.nr];
+			}
+		}
+	} else if (holds.nr < HOLD_MAX && (fd = fcntl(fd, F_DUPFD_CLOEXEC, 0)) >= 0) {
+		holds.v[holds.nr++] = (struct kept_hold){hold, fd, !holds.sessions_begun};
+	} else {
+		holds.incomplete = true;
+	}
+	pthread_mutex_unlock(&holds.lock);
+}
+
+void
+supervision_begin(void)
+{
+	if (!is_supervised() || state_fd() < 0)
+		return;
+	others_await();
+	dc_holds_watch(hold_note);
+}
+
+void
+supervision_sessions_begin(void)
+{
+	holds.sessions_begun = true;
+}
+
+/* --- messages --- */
+
+bool
+supervisor_tell(enum supervisor_news news)
+{
+	int fds[FD_MAX] = {[DEVICE_IDX] = state_get()->device_fd, [STATE_IDX] = state_fd()};
+	union control control = {.bytes = {0}};
+	char letter = (char)news;
+	struct iovec iov = {.iov_base = &letter, .iov_len = 1};
+	struct msghdr msg = {.msg_iov = &iov, .msg_iovlen = 1, .msg_control = &control};
+	size_t nr = HOLDS_IDX;
+	bool sent;
+
+	if (!is_supervised())
+		return false;
+	pthread_mutex_lock(&holds.lock);
+	for (uint32_t i = 0; i < holds.nr; i++)
+		if (holds.v[i].lasting || news == NEWS_LEAVING)
+			fds[nr++] = holds.v[i].fd;
+	control.header = (struct cmsghdr){.cmsg_level = SOL_SOCKET,
+					  .cmsg_type = SCM_RIGHTS,
+					  .cmsg_len = CMSG_LEN(nr * sizeof(int))};
+	memcpy(CMSG_DATA(&control.header), fds, nr * sizeof(int));
+	msg.msg_controllen = CMSG_SPACE(nr * sizeof(int));
+	sent = sendmsg(STDIN_FILENO, &msg, MSG_NOSIGNAL) == 1 && !holds.incomplete;
+	pthread_mutex_unlock(&holds.lock);
+	return sent;
+}
+
+/* The state names the device by its number. */
+static int
+mount_inherit(const struct dfuse_conf *conf, const int fds[HOLDS_IDX])
+{
+	char program[PATH_MAX];
+	int device_fd, fd;
+
+	memcpy(program, state_get()->program, PATH_MAX);
+	if (pread(fds[STATE_IDX], &device_fd, sizeof(device_fd),
+		  offsetof(struct state, device_fd)) != sizeof(device_fd) ||
+	    device_fd <= STDERR_FILENO || (fd = fcntl(fds[STATE_IDX], F_DUPFD, device_fd + 1)) < 0 ||
+	    state_attach(fd) != 0 || dup2(fds[DEVICE_IDX], device_fd) < 0)
+		return start_fail("the state of %s is damaged or of a later release, so the mount "
+				  "has to be made again",
+				  conf->mountpoint);
+	others_await();
+	byte_lock(getpid(), F_UNLCK); /* the successor takes it again */
+	memcpy(state_get()->program, program, PATH_MAX);
+	keeper_become(conf);
+	return 1;
+}
+
+int
+supervisor_ask(const struct dfuse_conf *conf)
+{
+	union control control = {.bytes = {0}};
+	int fds[HOLDS_IDX];
+	char letter;
+	struct iovec iov = {.iov_base = &letter, .iov_len = 1};
+	struct msghdr msg = {.msg_iov = &iov,
+			     .msg_iovlen = 1,
+			     .msg_control = &control,
+			     .msg_controllen = CMSG_SPACE(sizeof(fds))};
+
+	if (!is_supervised())
+		return 0;
+	if (!conf->foreground || recvmsg(STDIN_FILENO, &msg, 0) != 1)
+		return start_fail("DFUSE_SUPERVISED is set, but there is no supervisor; unset it");
+	if (msg.msg_controllen == 0)
+		return 0;
+	if (control.header.cmsg_len != CMSG_LEN(sizeof(fds)))
+		return start_fail("the supervisor has not sent two descriptors");
+	memcpy(fds, CMSG_DATA(&control.header), sizeof(fds));
+	return mount_inherit(conf, fds);
+}
