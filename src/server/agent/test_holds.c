@@ -15,7 +15,7 @@
 
 #include "server/agent/agent_internal.h"
 
-static char parent[] = AGENT_HOLDS_DIR "/test_holds.XXXXXX";
+static char parent[] = "/dev/shm/test_holds.XXXXXX";
 static const uuid_t first = {1}, second = {2};
 
 /* As a client does it. */
