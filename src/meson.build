@@ -11,6 +11,7 @@ modules = [
   'posix',
   's3',
   'cli',
+  'csi',
 ]
 foreach m : modules
   if m != 'store' or have['server']

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Install what building and running needs: the Debian packages named in tools/packages.txt, with --test also those of
 # tools/packages-test.txt and of the manual, and with --full those of tools/packages-full.txt as well. --manual, --deploy, --packaging,
-# --vm and --arm add those of the list with that name. --client, as the last option, omits what only the server needs.
+# --kubernetes, --vm and --arm add those of the list with that name. --client, as the last option, omits what only the server needs.
 # Does nothing, and needs neither root nor a network, when all of them are there already.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
@@ -9,7 +9,7 @@ lists=("$here/packages.txt")
 case ${1:-} in
 --test) lists+=("$here"/packages-{test,manual}.txt) ;;
 --full) lists+=("$here"/packages-{test,manual,full}.txt) ;;
---manual | --deploy | --packaging | --vm | --arm) lists+=("$here/packages-${1#--}.txt") ;;
+--manual | --deploy | --packaging | --kubernetes | --vm | --arm) lists+=("$here/packages-${1#--}.txt") ;;
 esac
 if ! command -v dpkg-query >/dev/null; then # "meson setup" names the libraries that are missing
 	for program in gcc meson ninja pkg-config; do

@@ -98,7 +98,7 @@ check_upgrade() {
 	mkdir "$root/srv/new"
 	cp "$old"/build/packages/*.deb "$root/srv"
 	cp "$top"/build/packages/*.deb "$root/srv/new"
-	rm -f "$root"/srv/new/{*-dbgsym,daos-deploy}_*
+	rm -f "$root"/srv/new/{*-dbgsym,daos-csi,daos-deploy}_*
 	inside online root install_packages
 	inside online root fetch_upgrade
 	booted upgrade_services

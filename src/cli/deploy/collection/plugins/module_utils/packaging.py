@@ -12,7 +12,7 @@ from typing import Union
 from .common import ARCHIVE_PREFIX, Refusal, replace_file
 from .host import attempt, read, run
 
-OURS = ("daos-client", "daos-server", "daos-s3", "daos-dev", "daos-devel", "python3-daos", "daos-examples")
+OURS = ("daos-client", "daos-server", "daos-s3", "daos-csi", "daos-dev", "daos-devel", "python3-daos", "daos-examples")
 ORIGINAL = ("daos", "daos-admin", "libdaos0", "libdaos2")
 
 

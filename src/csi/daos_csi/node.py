@@ -1,0 +1,170 @@
+"""The node service. Staging starts the volume's dfuse, and publishing binds its mount into the directory of a pod.
+
+This process never enters a mount, where it could wait for ever. It reads the table of mounts, and leaves the rest to programs.
+"""
+import contextlib
+import os
+import re
+import sys
+from pathlib import Path
+from typing import NamedTuple, Optional
+
+from .calls import Message, Refusal, Reply, Turns, invalid, require, run, shown
+from .supervisor import Supervisor
+from .volume import Volume, check_keys, mount_group, mount_options
+
+STAGE_UNSTAGE_VOLUME, GET_VOLUME_STATS, VOLUME_MOUNT_GROUP = 1, 2, 6
+BYTES, INODES = 1, 2
+DFUSE = ["--foreground", "--keeper", "--job", "--multi-user", "--disable-handle-sharing", "--disable-links"]
+END_WAIT_S = 5
+
+
+class Mounted(NamedTuple):
+    device: str
+    read_only: bool
+    ours: bool
+
+
+def mounted(path: str) -> Optional[Mounted]:
+    """Return the topmost mount at a path."""
+    listed = re.sub(rb"[ \t\n\\]", lambda found: b"\\%03o" % found[0][0], os.fsencode(path))
+    for line in reversed(Path("/proc/self/mountinfo").read_bytes().split(b"\n")[:-1]):
+        fields = line.split(b" ")
+        if fields[4] == listed:
+            return Mounted(fields[2].decode(), fields[5].startswith(b"ro"), fields[fields.index(b"-") + 1] == b"fuse.daos")
+    return None
+
+
+def place(path: str) -> str:
+    """Return a path as the table of mounts has it."""
+    parent, name = os.path.split(path.rstrip("/"))
+    if not path.startswith("/") or "\0" in path or name in ("", ".", ".."):
+        raise invalid(f"{shown(path)} is not the absolute path of a directory")
+    return os.path.join(os.path.realpath(parent), name)
+
+
+def dfuse_arguments(volume: Volume, options: list[str]) -> list[str]:
+    arguments = [*DFUSE, f"--pool={volume.pool}", f"--container={volume.container}", *(f"-o{word}" for word in options)]
+    if re.fullmatch(r"0x[0-9a-f]{1,16}", volume.snapshot):
+        return [*arguments, f"--snap-epoch={volume.snapshot}"]
+    return [*arguments, f"--snap={volume.snapshot}"] if volume.snapshot else arguments
+
+
+class Node:
+    def __init__(self, node_id: str, supervisor: Supervisor, timeout_s: float) -> None:
+        self.node_id = node_id
+        self.supervisor = supervisor
+        self.timeout_s = timeout_s
+        self.turns = Turns(timeout_s)
+
+    def unmount(self, path: str) -> None:
+        while found := mounted(path):
+            if not found.ours:
+                raise Refusal("FAILED_PRECONDITION", f"another file system is mounted at {path}")
+            done = run(["umount", "--no-canonicalize", "--internal-only", "--lazy", "--no-mtab", path], self.timeout_s)
+            if done.returncode != 0 and mounted(path):
+                raise Refusal("INTERNAL", done.stderr)
+
+    def stage(self, request: Message) -> tuple[str, Mounted]:
+        """Make sure that a dfuse serves the volume at its staging path."""
+        volume, path = Volume.parse(request.volume_id), place(request.staging_target_path)
+        options = mount_options(request.volume_capability)
+        check_keys(request.volume_context, (), "volume attribute")
+        with self.turns.take(path):
+            mount = self.supervisor.find(path)
+            if mount is not None and mount.fds and mounted(path) is None:  # only the binds of pods are left
+                mount = None
+            if mount is None:
+                self.unmount(path)  # its dfuse has gone for good
+                if os.path.islink(path) or not os.path.isdir(path):
+                    raise Refusal("FAILED_PRECONDITION", f"the staging path {path} is not a directory")
+                mount = self.supervisor.start(request.volume_id, path, dfuse_arguments(volume, options))
+            if mount.volume_id != request.volume_id:
+                raise Refusal("ALREADY_EXISTS", f"the volume {shown(mount.volume_id)} is staged at {path}")
+            self.supervisor.await_start(mount, self.timeout_s)
+            found = mounted(path)
+        if found is None or not found.ours:
+            raise Refusal("INTERNAL", f"the mount at {path} is not visible to the driver; its directory needs mount propagation")
+        return path, found
+
+    def is_live(self, found: Mounted) -> bool:
+        staged = [mounted(path) for path in self.supervisor.paths()]
+        return any(other is not None and other.device == found.device for other in staged)
+
+    def bind(self, request: Message, source: str, device: str, target: str) -> None:
+        with contextlib.suppress(FileExistsError):
+            os.mkdir(target, 0)
+        if os.path.islink(target):
+            raise invalid(f"the target path {target} is a symbolic link")
+        try:
+            done = run([sys.executable, "-IS", str(Path(__file__).with_name("bind.py")), source, device, target,
+                        "ro" if request.readonly else "rw", mount_group(request.volume_capability),
+                        *Volume.parse(request.volume_id).directory], self.timeout_s)
+            if done.returncode != 0:
+                code, _, reason = done.stderr.partition(" ")
+                raise Refusal(code, f"cannot publish {shown(request.volume_id)}: {reason}")
+        except Refusal:
+            with contextlib.suppress(OSError):
+                os.rmdir(target)
+            raise
+
+    def NodeGetCapabilities(self, request: Message) -> Reply:
+        return {"capabilities": [{"rpc": {"type": kind}} for kind in (STAGE_UNSTAGE_VOLUME, GET_VOLUME_STATS, VOLUME_MOUNT_GROUP)]}
+
+    def NodeGetInfo(self, request: Message) -> Reply:
+        return {"node_id": self.node_id}
+
+    def NodeStageVolume(self, request: Message) -> Reply:
+        require(request, "volume_id", "staging_target_path", "volume_capability")
+        self.stage(request)
+        return {}
+
+    def NodeUnstageVolume(self, request: Message) -> Reply:
+        require(request, "volume_id", "staging_target_path")
+        path = place(request.staging_target_path)
+        with self.turns.take(path):
+            mount = self.supervisor.find(path)
+            if mount is not None and mount.volume_id != request.volume_id:
+                return {}
+            if mount is not None and not mount.fds:
+                raise Refusal("ABORTED", f"dfuse is still trying to mount {path}; try again")
+            self.unmount(path)
+            if mount is not None:  # it stores what it has delayed, and closes the container
+                self.supervisor.await_end(mount, min(END_WAIT_S, self.timeout_s))
+        return {}
+
+    def NodePublishVolume(self, request: Message) -> Reply:
+        require(request, "volume_id", "target_path", "volume_capability", "staging_target_path")
+        mount_group(request.volume_capability)
+        target = place(request.target_path)
+        source, staged = self.stage(request)  # the kubelet does not stage again after a mount has died
+        with self.turns.take(target):
+            found = mounted(target)
+            if found is not None and (found.device, found.read_only) == (staged.device, staged.read_only or request.readonly):
+                return {}
+            if found is not None and self.is_live(found):
+                raise Refusal("ALREADY_EXISTS", f"{target} has another volume, or another value of readOnly")
+            self.unmount(target)
+            self.bind(request, source, staged.device, target)
+        return {}
+
+    def NodeUnpublishVolume(self, request: Message) -> Reply:
+        require(request, "volume_id", "target_path")
+        target = place(request.target_path)
+        with self.turns.take(target):
+            self.unmount(target)
+            with contextlib.suppress(FileNotFoundError):
+                os.rmdir(target)
+        return {}
+
+    def NodeGetVolumeStats(self, request: Message) -> Reply:
+        require(request, "volume_id", "volume_path")
+        found = mounted(place(request.volume_path)) if request.volume_path.startswith("/") else None
+        if found is None or not found.ours:
+            raise Refusal("NOT_FOUND", f"no volume is mounted at {shown(request.volume_path)}")
+        done = run(["stat", "--file-system", "--format=%S %b %f %a %c %d", request.volume_path], self.timeout_s)
+        if done.returncode != 0:
+            raise Refusal("UNAVAILABLE", done.stderr)
+        unit, blocks, free, available, files, free_files = map(int, done.stdout.split())
+        return {"usage": [{"unit": BYTES, "total": blocks * unit, "used": (blocks - free) * unit, "available": available * unit},
+                          {"unit": INODES, "total": files, "used": files - free_files, "available": free_files}]}

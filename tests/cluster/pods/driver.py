@@ -1,0 +1,393 @@
+"""driver.py CLASS: test daos-csi without Kubernetes, on the system of lib.sh. A session of processes stands for a container."""
+import contextlib
+import errno
+import fcntl
+import json
+import os
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import csi
+
+PREFIX = Path(shutil.which("daos-csi")).parent.parent
+MIB = 1 << 20
+HOSTILE = "--force $(touch made) `touch made`;,'\"\n../é"
+
+
+def capability(mode=5, **mount):
+    return {"mount": mount, "access_mode": {"mode": mode}}
+
+
+def daos(*words):
+    return json.loads(subprocess.run(["daos", "-j", *words], check=True, stdout=subprocess.PIPE).stdout)["response"]
+
+
+def labels(*options):
+    return sorted(container["label"] for container in daos("container", "list", *options, "tank") or [])
+
+
+def eventually(condition):
+    give_up_at = time.monotonic() + 120
+    while not (result := condition()):
+        assert time.monotonic() < give_up_at, "it never happened"
+        time.sleep(0.05)
+    return result
+
+
+def process_status(pid):
+    """The name, the state and the session."""
+    with contextlib.suppress(OSError):
+        name, rest = Path(f"/proc/{pid}/stat").read_text().split("(", 1)[1].rsplit(")", 1)
+        return name, rest.split()[0], int(rest.split()[3])
+    return "", "Z", 0
+
+
+def dfuses(container):
+    found = {int(pid): process_status(pid) for pid in os.listdir("/proc") if pid.isdigit()}
+    return [pid for pid, (name, state, session) in found.items() if (name, session) == ("dfuse", container.pid) and state != "Z"]
+
+
+class Case(unittest.TestCase):
+    commands = []
+
+    @classmethod
+    def setUpClass(cls):
+        cls.dir = Path(tempfile.mkdtemp(prefix="c ", dir=".")).resolve()
+        cls.dir.chmod(0o755)
+        cls.containers = {}
+        cls.addClassCleanup(cls.clean)
+        cls.start(*cls.commands)
+
+    @classmethod
+    def clean(cls):
+        for command in list(cls.containers):
+            cls.kill(command)
+        for path in cls.dir.iterdir():
+            subprocess.run(["umount", "-cilq", path], stderr=subprocess.DEVNULL)
+
+    @classmethod
+    def start(cls, *commands, timeout=120):
+        for command in commands:
+            log = cls.dir / f"{command}.log"
+            options = [] if command == "mounts" else [f"--timeout={timeout}"]
+            with log.open("w") as file:
+                cls.containers[command] = subprocess.Popen(["daos-csi", command, "--dir", cls.dir, *options], stderr=file,
+                                                           start_new_session=True)
+        for command in commands:
+            eventually(lambda: "has started" in (cls.dir / f"{command}.log").read_text() or cls.containers[command].poll() is not None)
+
+    @classmethod
+    def kill(cls, command):
+        container = cls.containers.pop(command)
+        with contextlib.suppress(ProcessLookupError):
+            os.killpg(container.pid, signal.SIGKILL)
+        container.wait()
+        sys.stderr.write((cls.dir / f"{command}.log").read_text())
+
+    def call(self, method, **fields):
+        return csi.call(PREFIX, self.dir / ("node.sock" if method.startswith("Node") else "controller.sock"), method, fields)
+
+    def twice(self, method, **fields):
+        reply = self.call(method, **fields)
+        self.assertEqual(self.call(method, **fields), reply)
+        return reply
+
+    def refuses(self, pattern):
+        return self.assertRaisesRegex(csi.Failed, pattern)
+
+    def fails(self, number, function, *args):
+        with self.assertRaises(OSError) as raised:
+            function(*args)
+        self.assertEqual(raised.exception.errno, number)
+
+    def create(self, name, size=8 * MIB, parameters=None, call=None, **fields):
+        fields = {"volume_capabilities": [capability()], "capacity_range": {"required_bytes": size}, **fields}
+        parameters = {"pool": "tank", **(parameters or {})}
+        return (call or self.call)("CreateVolume", name=name, parameters=parameters, **fields)["volume"]["volume_id"]
+
+    def make(self, name):
+        with contextlib.suppress(FileExistsError):
+            (self.dir / name).mkdir()
+
+    def stage(self, volume, name, how=None, **fields):
+        self.make(name)
+        self.twice("NodeStageVolume", volume_id=volume, staging_target_path=str(self.dir / name), volume_capability=how or capability(),
+                   **fields)
+
+    def publish(self, volume, staged, name, how=None, **fields):
+        self.make(staged)
+        self.twice("NodePublishVolume", volume_id=volume, staging_target_path=str(self.dir / staged), target_path=str(self.dir / name),
+                   volume_capability=how or capability(), **fields)
+        return self.dir / name
+
+    def release(self, volume, staged, *names):
+        for name in names:
+            self.twice("NodeUnpublishVolume", volume_id=volume, target_path=str(self.dir / name))
+            self.assertNotIn(name, os.listdir(self.dir))
+        self.twice("NodeUnstageVolume", volume_id=volume, staging_target_path=str(self.dir / staged))
+        self.assertEqual(os.listdir(self.dir / staged), [])
+
+
+class Controller(Case):
+    commands = ["controller"]
+
+    def test_life(self):
+        before = labels()
+        volume = self.create(HOSTILE, parameters={"properties": "rd_fac:1,protect:on"}, call=self.twice)
+        label = volume.removeprefix("tank/")
+        self.assertEqual(labels(), sorted([*before, label]))
+        self.assertFalse(os.path.exists("made"))
+        self.assertTrue(16 * MIB < daos("container", "query", "tank", label)["usage"]["quota_bytes"] <= 24 * MIB)
+        with self.refuses("ALREADY_EXISTS.*size"):
+            self.create(HOSTILE, 9 * MIB, {"properties": "rd_fac:1,protect:on"})
+        with self.refuses("ALREADY_EXISTS.*parameters"):
+            self.create(HOSTILE)
+        for size in (64 * MIB, 32 * MIB):
+            reply = self.twice("ControllerExpandVolume", volume_id=volume, capacity_range={"required_bytes": size})
+            self.assertEqual(int(reply["capacity_bytes"]), 64 * MIB)
+        self.assertTrue(128 * MIB < daos("container", "query", "tank", label)["usage"]["quota_bytes"] <= 160 * MIB)
+        with self.refuses("FAILED_PRECONDITION.*protect:on"):
+            self.call("DeleteVolume", volume_id=volume)
+        daos("container", "set-prop", "tank", label, "protect:off")
+        for part in ("/.snapshots", "@monday"):
+            with self.refuses("FAILED_PRECONDITION.*not created"):
+                self.call("DeleteVolume", volume_id=volume + part)
+        self.twice("DeleteVolume", volume_id=volume)
+        self.assertEqual(labels(), before)
+        self.assertIn(label, labels("--destroyed"))
+
+    def test_interrupted_creation(self):
+        volume = self.create("interrupted")
+        self.call("DeleteVolume", volume_id=volume)
+        daos("container", "create", *volume.split("/"))
+        with ThreadPoolExecutor() as pool:
+            self.assertEqual(set(pool.map(self.create, ["interrupted"] * 3)), {volume})
+        self.assertEqual(daos("container", "query", *volume.split("/"))["container_type"], "POSIX")
+
+    def test_other_containers(self):
+        for label in ("home", "csi-claim-01234567"):
+            if label != "home":
+                daos("container", "create", "--attrs=csi-volume:1-0", "tank", label)
+            with self.refuses("FAILED_PRECONDITION.*not created"):
+                self.call("DeleteVolume", volume_id=f"tank/{label}")
+            with self.refuses("INVALID_ARGUMENT.*not created"):
+                self.call("ControllerExpandVolume", volume_id=f"tank/{label}", capacity_range={"required_bytes": MIB})
+            self.assertIn(label, labels())
+        for volume in ("tank/absent", "absent/home", HOSTILE):
+            self.call("DeleteVolume", volume_id=volume)
+
+    def test_bad_input(self):
+        before = labels()
+        for parameters, text in [({"colour": "red"}, "unknown parameter 'colour'"), ({"pool": HOSTILE}, "'pool'"), ({"pool": ""}, "'pool'"),
+                                 ({"pool": "--help"}, "no pool '--help'"), ({"properties": "colour:red"}, "colour"),
+                                 ({"properties": "rd_fac:1,label:home"}, "'label'"), ({"properties": "quota:1"}, "'quota'"),
+                                 ({"file-oclass": "--help"}, "--help"), ({"chunk-size": "1\0"}, "'chunk-size'")]:
+            with self.subTest(parameters), self.refuses(f"INVALID_ARGUMENT.*{text}"):
+                self.create("bad", parameters=parameters)
+        for how, text in [({"block": {}, "access_mode": {"mode": 1}}, "Filesystem"), (capability(0), "access mode"),
+                          (capability(fs_type="ext4"), "'ext4'"), (capability(mount_flags=["ro,pool=other"]), "'pool=other'")]:
+            with self.subTest(how), self.refuses(f"INVALID_ARGUMENT.*{text}"):
+                self.create("bad", volume_capabilities=[how])
+        for size, text in [(-1, "INVALID_ARGUMENT"), (2**63 - 1, "OUT_OF_RANGE")]:
+            with self.refuses(text):
+                self.create("bad", size)
+        with self.refuses("INVALID_ARGUMENT.*dataSource"):
+            self.create("bad", volume_content_source={})
+        with self.refuses("INVALID_ARGUMENT.*lacks name"):
+            self.create("")
+        self.assertEqual(labels(), before)
+
+
+class Node(Case):
+    commands = ["mounts", "node", "controller"]
+
+    def test_two_pods(self):
+        volume = self.create("shared", parameters={"properties": "rd_fac:1"})
+        self.stage(volume, "stage")
+        writer = self.publish(volume, "stage", "writer", capability(volume_mount_group="5000"))
+        reader = self.publish(volume, "stage", "reader", readonly=True)
+        subprocess.run(["sh", "-c", "mkdir d && head -c 8M /dev/urandom >d/file"], cwd=writer, user=1234, group=1234, check=True)
+        status = (reader / "d/file").stat()
+        self.assertEqual((status.st_size, status.st_gid, status.st_dev), (8 * MIB, 5000, writer.stat().st_dev))
+        self.fails(errno.EROFS, (reader / "d/file").unlink)
+        self.assertEqual(os.statvfs(writer).f_flag & (os.ST_NOSUID | os.ST_NODEV), os.ST_NOSUID | os.ST_NODEV)
+        with self.refuses("ALREADY_EXISTS"):
+            self.publish(volume, "stage", "reader")
+        with self.refuses("ALREADY_EXISTS"):
+            self.stage("tank/home", "stage")
+        self.publish(volume, "stage", "third", capability(volume_mount_group="6000"))
+        self.assertEqual((writer.stat().st_gid, (writer / "d").stat().st_gid), (6000, 5000))
+        space = self.call("NodeGetVolumeStats", volume_id=volume, volume_path=str(reader))["usage"][0]
+        self.assertTrue(16 * MIB < int(space["total"]) <= 24 * MIB)
+        with self.refuses("FAILED_PRECONDITION"):
+            self.call("DeleteVolume", volume_id=volume)
+        self.release(volume, "stage", "writer", "reader", "third")
+        with self.refuses("NOT_FOUND"):
+            self.call("NodeGetVolumeStats", volume_id=volume, volume_path=str(reader))
+
+    def test_static(self):
+        home = Path("mnt")
+        (home / "data set").mkdir()
+        (home / "data set/file").write_text("old")
+        (home / "out").symlink_to("/")
+        (home / "up").symlink_to("..")
+        daos("container", "create-snap", "--snap=a b,rw", "tank", "home")
+        (home / "data set/file").write_text("new")
+        for volume, how, text in [("tank/home/data set", capability(3), "new"),
+                                  ("tank/home@a b,rw/data set/", capability(volume_mount_group="7"), "old")]:
+            pod = self.publish(volume, "static", "pod", how)
+            self.assertEqual((pod / "file").read_text(), text)
+            self.fails(errno.EROFS, (pod / "new").mkdir)
+            self.release(volume, "static", "pod")
+        for volume, text in [("tank/home/out/etc", "NOT_FOUND.*'out'"), ("tank/home/up", "NOT_FOUND.*'up'"),
+                             ("tank/home/data set/../..", r"INVALID_ARGUMENT.*'\.\.'"), ("tank/home/data set/file", "NOT_FOUND.*'file'"),
+                             ("tank/absent", "NOT_FOUND"), ("tank/home@absent", "NOT_FOUND"), ("tank", "INVALID_ARGUMENT"),
+                             ("tank/home,pool=x", "INVALID_ARGUMENT"), (HOSTILE, "INVALID_ARGUMENT")]:
+            with self.subTest(volume), self.refuses(text):
+                self.publish(volume, "static", "pod")
+            self.assertNotIn("pod", os.listdir(self.dir))
+            self.release(volume, "static", "pod")
+
+    def test_root_in_a_pod(self):
+        volume = self.create("confined")
+        pod = self.publish(volume, "confined", "root")
+        Path("mnt/secret").touch()
+        (pod / "link").mkdir(0o755)
+        os.setxattr(pod / "link", "user.daos", os.getxattr("mnt", "user.daos"))
+        for name in ("pool", "cont", "dfs"):
+            self.fails(errno.EPERM, os.getxattr, pod, f"system.daos.{name}")
+        refused = subprocess.run(["unshare", "--mount", "dfuse", "--replace", pod], stderr=subprocess.PIPE, text=True)
+        self.assertIn("only its supervisor", refused.stderr)
+        self.release(volume, "confined", "root")
+        self.assertEqual(os.listdir(self.publish(volume, "confined", "root") / "link"), [])
+        self.release(volume, "confined", "root")
+
+    def test_bad_input(self):
+        for word in ("dump-handles=/tmp/handles", "path=/", "allow-suid", "noatime,container=other", "thread-count=0", HOSTILE):
+            with self.subTest(word), self.refuses("INVALID_ARGUMENT: unknown mount option"):
+                self.stage("tank/home", "bad", capability(mount_flags=[word]))
+        with self.refuses("INVALID_ARGUMENT.*'colour'"):
+            self.stage("tank/home", "bad", volume_context={"colour": "red"})
+        with self.refuses("INVALID_ARGUMENT.*fsGroup"):
+            self.publish("tank/home", "bad", "pod", capability(volume_mount_group="-1"))
+        with self.refuses("INVALID_ARGUMENT.*absolute"):
+            self.call("NodeUnpublishVolume", volume_id="tank/home", target_path="mnt")
+        self.assertEqual(os.listdir(self.dir / "bad"), [])
+
+
+class Takeover(Case):
+    commands = ["mounts", "node"]
+
+    def setUp(self):
+        self.pod = self.publish("tank/home", "stage", "pod", capability(mount_flags=["write-behind=on"]))
+        self.name = self._testMethodName
+        self.plain = os.open(self.pod / f"{self.name}.plain", os.O_CREAT | os.O_RDWR | os.O_SYNC)
+        self.locked = os.open(self.pod / self.name, os.O_CREAT | os.O_RDWR)
+        fcntl.flock(self.locked, fcntl.LOCK_EX)
+        self.served_by("mounts")
+        self.count = 0
+
+    def tearDown(self):
+        for fd in (self.plain, self.locked):
+            with contextlib.suppress(OSError):
+                os.close(fd)
+        self.release("tank/home", "stage", "pod")
+        eventually(lambda: not any(map(dfuses, self.containers.values())))
+
+    def served_by(self, command):
+        eventually(lambda: all(bool(dfuses(container)) == (name == command) for name, container in self.containers.items()))
+
+    def check(self, locked=True):
+        self.count += 1
+        os.pwrite(self.plain, b"x" * self.count, 0)
+        self.assertEqual(Path(f"mnt/{self.name}.plain").read_bytes(), b"x" * self.count)
+        with open(f"mnt/{self.name}") as other:
+            if locked:
+                self.fails(errno.EWOULDBLOCK, fcntl.flock, other, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                os.write(self.locked, b"delayed")
+            else:
+                self.fails(errno.EIO, os.write, self.locked, b"late")
+                fcntl.flock(other, fcntl.LOCK_EX)
+
+    def test_upgrades(self):
+        self.check()
+        for commands in (["node"], ["mounts"], ["node", "mounts"], ["mounts", "node"]):
+            for command in commands:
+                self.containers[command].terminate()
+            while commands:
+                ended = eventually(lambda: [command for command in commands if self.containers[command].poll() is not None])
+                self.assertEqual([self.containers[command].returncode for command in ended], [0])
+                self.kill(ended[0])
+                self.check()
+                self.start(ended[0])
+                commands.remove(ended[0])
+            self.served_by("mounts")
+            self.check()
+        os.fsync(self.locked)
+        self.assertEqual(Path(f"mnt/{self.name}").read_bytes(), b"delayed" * self.count)
+
+    def test_kills(self):
+        self.kill("node")
+        self.check()
+        self.start("node")
+        for _ in range(2):
+            self.kill("mounts")
+            self.check(locked=False)
+            self.start("mounts")
+            self.served_by("mounts")
+        os.kill(eventually(lambda: dfuses(self.containers["mounts"]))[0], signal.SIGKILL)
+        self.check(locked=False)
+
+    def test_both_killed(self):
+        for container in self.containers.values():
+            os.killpg(container.pid, signal.SIGSTOP)
+        self.kill("node")
+        self.kill("mounts")
+        self.start("mounts", "node")
+        self.fails(errno.ENOTCONN, (self.pod / "lost").mkdir)
+        self.assertIn(self.name, os.listdir(self.publish("tank/home", "stage", "pod")))
+
+
+class WithoutServers(Case):
+    commands = ["mounts", "node", "controller"]
+
+    def test_calls_end(self):
+        volume = self.create("stranded")
+        pod = self.publish(volume, "stage", "pod")
+        (pod / "file").write_text("kept")
+        for command in ("node", "controller"):
+            self.kill(command)
+        self.start("node", "controller", timeout=2)
+        for pid in os.environ["ENGINES"].split():
+            os.kill(int(pid), signal.SIGSTOP)
+            self.addCleanup(os.kill, int(pid), signal.SIGCONT)
+        for attempt in [lambda: self.create("never"), lambda: self.call("DeleteVolume", volume_id=volume),
+                        lambda: self.call("ControllerExpandVolume", volume_id=volume, capacity_range={"required_bytes": 9 * MIB}),
+                        lambda: self.call("NodeGetVolumeStats", volume_id=volume, volume_path=str(pod)),
+                        lambda: self.publish("tank/home", "other", "second"),
+                        lambda: self.publish(volume, "stage", "second", capability(volume_mount_group="5"))]:
+            with self.refuses("UNAVAILABLE: no answer in 2 s"):
+                attempt()
+            self.assertNotIn("second", os.listdir(self.dir))
+        eventually(lambda: self.succeeds(self.release, volume, "stage", "pod"))
+        self.doCleanups()
+        eventually(lambda: self.succeeds(self.release, "tank/home", "other"))
+        eventually(lambda: self.succeeds(self.publish, volume, "stage", "pod"))
+        self.assertEqual((pod / "file").read_text(), "kept")
+
+    def succeeds(self, function, *args):
+        with contextlib.suppress(csi.Failed):
+            function(*args)
+            return True
+        return False
+
+
+if __name__ == "__main__":
+    unittest.main()
