@@ -3,6 +3,7 @@ import contextlib
 import dataclasses
 import itertools
 import os
+import re
 import shutil
 import struct
 import subprocess
@@ -24,7 +25,7 @@ GROUP = "trips"
 TREE_DIR_NR, TREE_FILE_NR, CREATE_NR = 84, 527, 100
 PROGRAM = f"{sys.executable} -S {Path(__file__).resolve().parents[1] / 'trips_io.py'}"
 TORCH = Path("/usr/lib/python3/dist-packages/torch")
-IMPORT = "PYTHONDONTWRITEBYTECODE=1 PYTHONPATH=$PWD/site /usr/bin/python3 -c 'import torch'"
+IMPORT = "PYTHONDONTWRITEBYTECODE=1 PYTHONPATH=$PWD/site LD_LIBRARY_PATH=$PWD/site/lib /usr/bin/python3 -c 'import torch'"
 WAYS = {"mount": (), "library": (), "on": ("--write-behind=on",), "all": ("--write-behind=all",)}
 READERS, WRITERS = ("mount", "library"), tuple(WAYS)
 
@@ -45,7 +46,7 @@ def dd(block: str, count: int) -> str:
 
 
 WORKS = [
-    Work("import torch", IMPORT, 1000, 167 * MIB),
+    Work("import torch", IMPORT, 300, 70 * MIB),
     Work("import torch again", IMPORT, 1, 0, before=IMPORT),
     Work("model of 128 MiB", f"{PROGRAM} model model 1", 32, 128 * MIB),
     Work("model, 8 processes", f"{PROGRAM} model model 8", 32, 128 * MIB),
@@ -74,6 +75,15 @@ WORKS = [
 ]
 
 
+def copy_torch(site: Path) -> None:
+    """As in a wheel or a conda environment, the shared libraries lie beside the modules."""
+    shutil.copytree(TORCH, site / "torch", ignore=lambda parent, names: [name for name in names if Path(parent, name).is_symlink()
+                                                                         and not name.startswith("libtorch_global_deps")])
+    (site / "lib").mkdir()
+    for soname, path in re.findall(r"(lib(?:torch|c10|dnnl)\S*) => (/\S+)", call(["ldd", str(next(TORCH.glob("_C.*.so")))])):
+        shutil.copy(path, site / "lib" / soname)
+
+
 def write_inputs(local: Path, with_torch: bool) -> None:
     sizes = {"model": 128 * MIB, "stream": 64 * MIB}
     sizes.update({f"{name}/{i}": size for name, size in (("small", 8000), ("large", 110000)) for i in range(500)})
@@ -88,7 +98,7 @@ def write_inputs(local: Path, with_torch: bool) -> None:
             tar.add(local / "in" / name, name)
     call(["git", "init", "--quiet", "--bare", str(local / "git")])
     if with_torch:
-        shutil.copytree(TORCH, local / "in/site/torch")
+        copy_torch(local / "in/site")
 
 
 class Trips:
