@@ -5,7 +5,7 @@
  * test runners set.
  *
  * assert() runs everywhere. It is for cheap facts that no request, stored byte or caller can
- * change.
+ * change. D_ASSERT() stands in the few helpers of DAOS's interface that cannot return an error.
  */
 #ifndef BASE_INVARIANT_H
 #define BASE_INVARIANT_H

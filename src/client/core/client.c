@@ -286,6 +286,19 @@ client_create(const struct client_conf *conf, struct client **ret_client)
 	return 0;
 }
 
+bool
+client_is_in_call(struct client *client)
+{
+	struct list *pos;
+	bool found = false;
+
+	pthread_mutex_lock(&client->lock);
+	list_for_each (pos, &client->ctxs)
+		found |= ctx_is_driven(list_entry(pos, struct ctx, link));
+	pthread_mutex_unlock(&client->lock);
+	return found;
+}
+
 void
 client_destroy(struct client *client)
 {
@@ -297,8 +310,10 @@ client_destroy(struct client *client)
 	pthread_mutex_lock(&live_lock);
 	list_del(&client->live_link);
 	pthread_mutex_unlock(&live_lock);
-	list_for_each (pos, &client->ctxs)
+	list_for_each (pos, &client->ctxs) { /* operations hold handles */
 		ctx_end_left(list_entry(pos, struct ctx, link));
+		ctx_end_ops(list_entry(pos, struct ctx, link));
+	}
 	handle_tbl_destroy(client->handles);
 	while (!list_empty(&client->ctxs))
 		ctx_destroy(list_first(&client->ctxs, struct ctx, link));

@@ -53,6 +53,8 @@ struct client_conf {
 };
 
 int client_create(const struct client_conf *conf, struct client **ret_client);
+/* Does a thread wait in a call, poll a queue or run a completion callback? */
+bool client_is_in_call(struct client *client);
 /* Closes what is still open here (servers are not told). No call may be under way. */
 void client_destroy(struct client *client);
 

@@ -35,4 +35,9 @@ struct op_rpc_call {
 	const struct rpc_peer *peer;
 };
 
+/* See client_is_in_call(). */
+bool ctx_is_driven(struct ctx *ctx);
+/* The first part of ctx_destroy(): abort the operations, and complete them. */
+void ctx_end_ops(struct ctx *ctx);
+
 #endif

@@ -36,7 +36,8 @@ struct ctx_private {
 	struct ctx ctx;                     /* first, so that freeing it frees all */
 	struct rpc_ep *eps[CLIENT_NET_MAX]; /* by the client's networks; ctx.ep is one of them */
 	uint32_t own_idx;
-	uint64_t check_ns; /* when a request next looks at the links */
+	_Atomic bool in_call; /* its thread waits in a blocking call */
+	uint64_t check_ns;    /* when a request next looks at the links */
 };
 enum { LINK_CHECK_NS = 1000000000 };
 
@@ -358,18 +359,26 @@ ctx_end_left(struct ctx *ctx)
 
 static void ctx_complete(struct ctx *ctx);
 
+bool
+ctx_is_driven(struct ctx *ctx)
+{
+	bool busy;
+
+	if (ctx->fork_gen != fork_gen())
+		return false;
+	pthread_mutex_lock(&ctx->lock);
+	busy = ctx->busy;
+	pthread_mutex_unlock(&ctx->lock);
+	return busy || container_of(ctx, struct ctx_private, ctx)->in_call;
+}
+
 void
-ctx_destroy(struct ctx *ctx)
+ctx_end_ops(struct ctx *ctx)
 {
 	struct list *pos;
 
-	client_ctx_unlink(ctx->client, ctx);
-	if (ctx->fork_gen != fork_gen()) {
-		/* The parent's: its descriptors, rings and connections are not ours to close. */
-		xs_destroy(ctx->xs);
-		free(ctx);
+	if (ctx->fork_gen != fork_gen())
 		return;
-	}
 	list_for_each (pos, &ctx->ops)
 		atomic_store(&list_entry(pos, struct op, link)->aborted, true);
 	if (ctx->ms != NULL)
@@ -378,6 +387,19 @@ ctx_destroy(struct ctx *ctx)
 	if (!list_empty(&ctx->ops))
 		xs_run_until(ctx->xs, ctx_no_ops, ctx, 0);
 	ctx_complete(ctx);
+}
+
+void
+ctx_destroy(struct ctx *ctx)
+{
+	client_ctx_unlink(ctx->client, ctx);
+	if (ctx->fork_gen != fork_gen()) {
+		/* The parent's: its descriptors, rings and connections are not ours to close. */
+		xs_destroy(ctx->xs);
+		free(ctx);
+		return;
+	}
+	ctx_end_ops(ctx);
 	xs_call(ctx->xs, ctx_close_net, ctx);
 	htable_fini(&ctx->peers);
 	while (ctx->bufs != NULL) {
@@ -463,6 +485,14 @@ dc_call_is_interrupted(void)
 	return in_call || turn_is_running();
 }
 
+static void
+in_call_set(struct ctx *ctx, bool inside)
+{
+	in_call = inside;
+	atomic_store_explicit(&container_of(ctx, struct ctx_private, ctx)->in_call, inside,
+			      memory_order_release);
+}
+
 static int
 op_wait(struct client *client, op_fn_t fn, void *args)
 {
@@ -482,16 +512,18 @@ op_wait(struct client *client, op_fn_t fn, void *args)
 	rc = client_thread_ctx(client, &op.ctx);
 	if (rc != 0)
 		return rc;
+	if (co_self() == NULL && container_of(op.ctx, struct ctx_private, ctx)->in_call)
+		return -DER_BUSY; /* a signal handler has interrupted that call */
 	op_prepare(&op);
 	if (co_self() != NULL) { /* a scenario of the simulator that calls public functions */
 		assert(co_xs() == op.ctx->xs);
 		op_entry(&op);
 		return op.rc;
 	}
-	in_call = true;
+	in_call_set(op.ctx, true);
 	rc = co_spawn(op.ctx->xs, op_entry, &op);
 	if (rc != 0) {
-		in_call = false;
+		in_call_set(op.ctx, false);
 		list_del(&op.link);
 		return rc;
 	}
@@ -505,7 +537,7 @@ op_wait(struct client *client, op_fn_t fn, void *args)
 		/* The simulator found that nothing can ever happen again: a bug. */
 		assert(op.ended || rc == 0 || client_env(client)->sim == NULL);
 	}
-	in_call = false;
+	in_call_set(op.ctx, false);
 	return op.rc;
 }
 

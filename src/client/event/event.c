@@ -218,7 +218,8 @@ ev_forget_kind(struct ev *ev)
 static bool
 parent_child_done_locked(struct ev *parent, int rc, int *ret_rc)
 {
-	assert(parent->child_running_nr > 0);
+	if (parent->child_running_nr == 0) /* the program has initialized it again */
+		return false;
 	parent->child_running_nr--;
 	parent->child_done_nr++;
 	if (event_of(parent)->ev_error == 0 && rc != 0)
@@ -756,6 +757,8 @@ daos_event_test(struct daos_event *event, int64_t timeout, bool *flag)
 		return -DER_INVAL;
 	if (wait.ev->parent != NULL)
 		return -DER_NO_PERM;
+	if (daos_handle_is_inval(wait.ev->eqh) && client_default() == NULL)
+		return -DER_UNINIT;
 	/* The context is the queue's, which another thread may destroy meanwhile. */
 	eqh = wait.ev->eqh;
 	if (daos_handle_is_valid(eqh) && eq_get(eqh) == NULL)

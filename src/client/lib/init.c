@@ -96,11 +96,13 @@ daos_fini(void)
 {
 	int rc = 0;
 
-	if (!closing_announce())
+	if (dc_call_is_interrupted() || !closing_announce())
 		return -DER_BUSY;
 	pthread_mutex_lock(&init_lock);
 	if (init_nr == 0) {
 		rc = -DER_UNINIT;
+	} else if (init_nr == 1 && client_is_in_call(client_default())) {
+		rc = -DER_BUSY;
 	} else if (--init_nr == 0) {
 		client_destroy(client_set_default(NULL));
 		listed_forget_all();

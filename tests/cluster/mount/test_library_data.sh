@@ -2,7 +2,8 @@
 # Data that the libraries must handle themselves: appends, special memory, children, and writes that nobody polls for.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
-default_tests library_unpolled library_driver_buffers
+full_tests early_fini
+default_tests long_hole library_unpolled library_driver_buffers
 full_tests library_appends library_append_without_room library_reads_into_mapping library_lazy_children
 full_tests library_killed_with_successor library_killed_in_outage
 
@@ -113,4 +114,24 @@ library_killed_in_outage() {
 	[ $cut_nr != 0 ]
 	unmount "$work/killer"
 	unmount "$work/next"
+}
+
+early_fini() {
+	gcc -D_GNU_SOURCE -O1 -o early_fini "$helpers/programs/early_fini.c" -I"$prefix/include" -L"$prefix/lib64" -Wl,-rpath,"$prefix/lib64" -ldaos
+	# shellcheck disable=SC2046
+	./early_fini tank $(engines)
+}
+
+long_hole() { # it costs only the chunks that exist, and ends where it should
+	python3 - "$mnt/sparse" <<-'END'
+		import os, subprocess, sys
+		fd, far = os.open(sys.argv[1], os.O_RDWR | os.O_CREAT), 1 << 50
+		for at in 100, 5 << 20, far // 2, far, far + (9 << 20):
+		    os.pwrite(fd, b"abcd", at)
+		subprocess.run(["fallocate", "-p", "-o", "102", "-l", str(far - 100), sys.argv[1]], check=True)
+		found = [os.pread(fd, 4, at) for at in (100, 5 << 20, far // 2, far, far + (9 << 20))]
+		assert found == [b"ab\0\0", bytes(4), bytes(4), b"\0\0cd", b"abcd"], found
+		assert os.fstat(fd).st_size == far + (9 << 20) + 4
+	END
+	rm "$mnt/sparse"
 }

@@ -175,8 +175,9 @@ mount_inherit(const struct dfuse_conf *conf, const int fds[HOLDS_IDX])
 	memcpy(program, state_get()->program, PATH_MAX);
 	if (pread(fds[STATE_IDX], &device_fd, sizeof(device_fd),
 		  offsetof(struct state, device_fd)) != sizeof(device_fd) ||
-	    device_fd <= STDERR_FILENO || (fd = fcntl(fds[STATE_IDX], F_DUPFD, device_fd + 1)) < 0 ||
-	    state_attach(fd) != 0 || dup2(fds[DEVICE_IDX], device_fd) < 0)
+	    device_fd <= STDERR_FILENO ||
+	    (fd = fcntl(fds[STATE_IDX], F_DUPFD, device_fd + 1)) < 0 || state_attach(fd) != 0 ||
+	    dup2(fds[DEVICE_IDX], device_fd) < 0)
 		return start_fail("the state of %s is damaged or of a later release, so the mount "
 				  "has to be made again",
 				  conf->mountpoint);
