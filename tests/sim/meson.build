@@ -288,7 +288,7 @@ scene_samples = {
   'moments': [test_sim_moments, ['refused', 'order', 'back', 'adopted-while-led', 'last-to-go', 'abandoned', 'deaf', 'cells', 'untold',
     'briefly-back', 'asking', 'held-back', 'damaged', 'starved', 'fold', 'parity-untold', 'punch-forgotten', 'log-fails', 'interrupted',
     'knocking', 'ahead', 'step-then-silent', 'client-clock', 'reverted', 'restored-service', 'retyped', 'combed', 'view', 'snapshot-missed',
-    'parity-void', 'old-parity', 'drained', 'drained-parts', 'drained-times', 'wiped', 'removed']],
+    'parity-void', 'old-parity', 'drained', 'drained-parts', 'drained-times', 'drain-called-off', 'wiped', 'removed']],
   'heal': [test_sim_heal, ['power-cut', 'first-returns', 'one-stays-off', 'undecided', 'corrupt-source', 'flapping', 'roomless', 'refill', 'taken-back']],
   'fair': [test_sim_fair, ['deep', 'one-log']],
   'limits': [test_sim_limits, ['storm']],
@@ -399,7 +399,7 @@ pinned_seeds = {
   'mixed-after-renumbering': [test_sim_pairs, three_faults, '0x30'],
   'severed-victim-aggregates': [test_sim_pairs, three_faults, '0x76'],
   'parity-before-hole': [test_sim_pairs, ['third-stopped'], '0x284'],
-  'purge-awaits-copy': [test_sim_storm, ['--load', 'mixed'], '0x6b38dbe3020b'],
+  'purge-awaits-copy': [test_sim_moments, ['drain-called-off'], '1'],
   'hung-log-given-up': [test_sim_storm, ['--faults', 'power,absence,cut,dead-drive,slow-drive', '--load', 'slots'], '0x450'],
 }
 foreach probe, pin : pinned_seeds

@@ -180,6 +180,7 @@ void scene_drained_parts(uint64_t seed);
 void scene_drained_times(uint64_t seed);
 void scene_drained_repeated(uint64_t seed);
 void scene_drained_many(uint64_t seed);
+void scene_drain_called_off(uint64_t seed);
 void scene_wiped(uint64_t seed);
 
 /* load.c */

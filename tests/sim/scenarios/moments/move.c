@@ -295,6 +295,81 @@ scene_drained_many(uint64_t seed)
 	stage_close(s);
 }
 
+struct slow_source {
+	uint32_t node;
+	bool asked;
+};
+
+static bool
+notes_cell_read(const struct sim_net_msg *msg, void *arg)
+{
+	struct slow_source *source = arg;
+
+	source->asked |= msg->to_node == source->node && sc_msg_has(msg, OPC_EC_READ, 0);
+	return false;
+}
+
+static bool
+was_asked(void *arg)
+{
+	return ((const struct slow_source *)arg)->asked;
+}
+
+static void
+links_set(struct stage *s, uint32_t from, const struct sim_link *link)
+{
+	for (uint32_t node = 0; node < ENGINE_NR; node++)
+		if (node != from)
+			SC_RC(sim_net_set_link(s->sc.sn, from, node, link));
+}
+
+static uint32_t
+first_member_of(const struct obj *o)
+{
+	const struct pool_map *map = shard_of(o->s->sc.nodes[0].engine)->map;
+	struct place_shard members[PLACE_SHARD_MAX];
+	struct oclass_shape shape;
+
+	SC_RC(oclass_shape(map, daos_obj_id2class(o->oid), false, &shape));
+	SC_RC(place_group(map, o->oid, &shape, 0, members));
+	return node_of(o->s, pool_map_target_find(map, members[0].target_id).rank);
+}
+
+/* A drain is called off while the future owner waits for a cell. It must not keep that cell,
+ * because no punch would free it. With one object, it has no offers of its own that delay its
+ * purge. */
+void
+scene_drain_called_off(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_EC_2P1G1};
+	static const struct sim_link slow = {.delay_min_ns = 300 * SC_MS,
+					     .delay_max_ns = 300 * SC_MS};
+	static uint8_t cells[2 * CELL_REC];
+	struct stage *s = stage_open(seed, ENGINE_NR, 1, classes, 1, 1);
+	const struct obj *o = s->objs;
+	struct slow_source source = {.node = first_member_of(o)};
+
+	SC_RC(cells_io(o, 0, DAOS_TX_NONE, true, 0, sizeof(cells), cells));
+	sim_run_for(s->sc.sim, SC_SEC);
+	sim_net_lose_if(s->sc.sn, notes_cell_read, &source);
+	SC_RC(sc_targets(&s->sc, "tank", TARGETS_DRAIN, 1u << source.node, false, 10 * SC_SEC));
+	SC_RC(sim_run_until(s->sc.sim, was_asked, &source, sim_now_ns(s->sc.sim) + 60 * SC_SEC));
+	sim_net_lose_if(s->sc.sn, NULL, NULL);
+	/* Only the reply with the cell is late, because the command needs this engine too. */
+	links_set(s, source.node, &slow);
+	sim_run_for(s->sc.sim, SC_MS);
+	links_set(s, source.node, &sim_link_default);
+	SC_RC(
+	    sc_targets(&s->sc, "tank", TARGETS_REINTEGRATE, 1u << source.node, false, 10 * SC_SEC));
+	SC_CHECK(sc_wait_rebuilt(&s->sc, "tank", 60 * SC_SEC));
+	sc_use(&s->sc, 0);
+	SC_RC(daos_obj_punch(o->oh[0], DAOS_TX_NONE, 0, NULL));
+	sim_run_for(s->sc.sim, 90 * SC_SEC);
+	for (uint32_t node = 0; node < ENGINE_NR; node++)
+		SC_CHECK(bulk_used(s, node) == 0);
+	stage_close(s);
+}
+
 /* An engine that was down comes back with an empty disk: it lacks more than what it missed. */
 void
 scene_wiped(uint64_t seed)

@@ -109,6 +109,7 @@ static const struct sc_scene scenes[] = {
     {"drained-times", scene_drained_times},
     {"drained-repeated", scene_drained_repeated},
     {"drained-many", scene_drained_many},
+    {"drain-called-off", scene_drain_called_off},
     {"punched-moved", scene_punched_moved},
     {"decoded-once", scene_decoded_once},
     {"relayed", scene_relayed},
