@@ -37,6 +37,7 @@
 #include "server/ec/ec_internal.h"
 #include "server/dtx/move.h"
 #include "store/vos/vos_modified.h"
+#include "store/vos/vos_pin.h"
 
 enum {
 	TRIES_MAX = 40,
@@ -356,6 +357,16 @@ cell_catch(const struct cell *c)
 	return rc;
 }
 
+/* An extent beside a hole may have lost its pin. Unlike a new copy, a pin takes no room. */
+static int co_fn
+edges_pin(const struct cell *c)
+{
+	struct vos_range whole = c->at;
+
+	whole.recx = recx_of(&c->b->g.l, c->stripe, c->b->g.me);
+	return borders_hole(c) ? vos_hold_kept(c->b->g.vos, &whole, c->io->epoch) : 0;
+}
+
 /* This member has stored its cell, or confirmed it for a fold, but its storage may have lost that
  * since. It keeps its own cell if the others cannot compute one. */
 static int co_fn
@@ -374,7 +385,7 @@ cell_compare(const struct cell *c, bool folded)
 	rc = cell_get(c, buf, &released);
 	if (rc != 0)
 		rc = released || rc == -DER_DATA_LOSS ? DTX_THERE : rc;
-	else if (borders_hole(c) || /* it may have lost its pin */
+	else if (edges_pin(c) != 0 ||
 		 ec_local_read(vos, &c->at.oid, &c->key, &c->at.recx, c->io->epoch, rec_size,
 			       buf + len, NULL, NULL) != 0 ||
 		 memcmp(buf, buf + len, len) != 0)

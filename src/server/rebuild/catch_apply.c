@@ -482,6 +482,42 @@ value_write(const struct apply *a, const struct change *c, const struct vos_io *
 	return version_is_here(a, c, io) ? 0 : rc;
 }
 
+/* Do newer versions here hide all of this one from the next snapshot on? */
+static bool co_fn
+is_hidden(const struct catch_into *into, const struct vos_io *io)
+{
+	const struct vos_range range = {.oid = io->oid,
+					.dkey = io->dkey,
+					.akey = &io->iods->iod_name,
+					.recx = *io->iods->iod_recxs};
+	CLEANUP(freep)
+	struct vos_part *parts = NULL;
+	uint64_t hi = UINT64_MAX, hidden_nr = 0;
+	uint32_t nr;
+
+	while (snapshot_before(into->vos, hi) >= io->epoch)
+		hi = snapshot_before(into->vos, hi);
+	if (cont_snaps_unsure(into->cont, into->vos) ||
+	    vos_since(into->vos, &range, io->epoch, hi, 0, &blind, &parts, &nr) != 0)
+		return false;
+	for (uint32_t i = 0; i < nr; i++)
+		hidden_nr += parts[i].recx.rx_nr;
+	return hidden_nr == range.recx.rx_nr;
+}
+
+/* A parity member that is full does without a replica that newer parity or replicas have replaced.
+ * Only transactions could read it, and they then have to restart. */
+static int co_fn
+replica_write(const struct apply *a, const struct change *c, const struct vos_io *io)
+{
+	int rc = value_write(a, c, io);
+
+	if (rc != -DER_NOSPACE || !is_hidden(a->into, io))
+		return rc;
+	a->into->from_others = true;
+	return 0;
+}
+
 /* The parity that came with a copy's stripe is here. Compute it again if its bytes may not be. */
 static int co_fn
 parity_renew(const struct apply *a, const struct vos_range *parity, const struct vos_io *copy)
@@ -527,7 +563,7 @@ apply_copy(const struct apply *a, const struct vos_range *parity, struct vos_io 
 	if (rc == 0)
 		rc = vos_first_at(into->vos, parity, io->epoch, &blind, &part);
 	if (rc == -DER_NONEXIST || rc == -DER_INVAL) /* or it is still a single value here */
-		return value_write(a, c, io);
+		return replica_write(a, c, io);
 	if (rc == 0 && !part.hole && !ec_is_parity(&into->coded.l, into->coded.from))
 		return parity_renew(a, parity, io);
 	if (rc == 0 && !part.hole)

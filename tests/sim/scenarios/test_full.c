@@ -226,7 +226,7 @@ put_kinds(struct world *w, daos_handle_t oh, daos_handle_t th, uint64_t first)
 
 /* A full engine restarts. Its resync gets the last writes again, and needs no room for them. */
 static void
-scene_again(uint64_t seed)
+restart_full(uint64_t seed, uint64_t rest_ns)
 {
 	static const daos_oclass_id_t classes[] = {OC_RP_2G1, OC_EC_2P1G1, OC_EC_2P2G1};
 	struct daos_prop_entry cell = {.dpe_type = DAOS_PROP_CO_EC_CELL_SZ, .dpe_val = LARGE / 4};
@@ -251,6 +251,7 @@ scene_again(uint64_t seed)
 			SC_RC(daos_obj_close(oh, NULL));
 		}
 	}
+	sim_run_for(w->sc.sim, rest_ns);
 	ballast = open_at(w, OC_S1, &full, 1);
 	fill(w, ballast);
 	sc_stop(&w->sc, full);
@@ -259,6 +260,15 @@ scene_again(uint64_t seed)
 	SC_CHECK(sc_wait_whole(&w->sc, "tank", 120 * SC_SEC));
 	SC_RC(daos_obj_close(ballast, NULL));
 	world_close(w);
+}
+
+/* EC aggregation encodes the complete stripes after 3 s, and the others after 12 s. */
+static void
+scene_again(uint64_t seed)
+{
+	restart_full(seed, 0);
+	restart_full(seed, 5 * SC_SEC);
+	restart_full(seed, 16 * SC_SEC);
 }
 
 /*
