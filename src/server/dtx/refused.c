@@ -26,7 +26,7 @@ refused_find(const struct refused *r, const struct obj_head *head)
 void
 refused_note(struct refused *r, const struct obj_head *head, int rc)
 {
-	if (head->seq == 0 || (rc != -DER_EXIST && rc != -DER_NONEXIST && !refused_for_room(rc)))
+	if (head->seq == 0 || !refused_is_final(rc))
 		return;
 	r->slots[slot_of(head)] = (struct refused_entry){
 	    .client = {head->client[0], head->client[1]}, .seq = head->seq, .rc = rc};

@@ -36,4 +36,10 @@ refused_for_room(int rc)
 	return rc == -DER_NOSPACE || rc == -DER_QUOTA_LIMIT;
 }
 
+static inline bool
+refused_is_final(int rc)
+{
+	return rc == -DER_EXIST || rc == -DER_NONEXIST || refused_for_room(rc);
+}
+
 #endif

@@ -188,6 +188,8 @@ int co_fn ec_fold_make(const struct ec_group *g, const struct ec_key *key, uint6
 /* What it would be now, without any reading of data. ret_bytes, unless NULL: of its replicas. */
 int co_fn ec_fold_peek(const struct ec_group *g, const struct ec_key *key, uint64_t stripe,
 		       enum ec_step *ret_step, uint64_t *ret_bytes);
+/* Tell whether the update that writes this parity also punches all replicas of its stripe. */
+bool ec_fold_punches_stripe(const struct ec_layout *l, const struct ec_fold *f);
 /* The bytes for parity member i (0 ... p - 1), data_bytes of them. */
 const uint8_t *ec_fold_data(const struct ec_fold *f, uint32_t i);
 /* Set the iods and pins of the update that writes these nr extents of a fold. */

@@ -114,6 +114,7 @@ fold_ready(struct fold *x)
 	    .order = &x->order,
 	    .gives_back = x->f.gives_back,
 	};
+	INVARIANT(ec_fold_punches_stripe(&b->g.l, &x->f));
 	ec_fold_io(x->key->akey, x->f.rec_size, x->f.recxs, x->f.data_nr,
 		   x->f.data_nr + x->f.punch_nr, x->iods, &x->io);
 	rc = vos_update_begin(b->g.vos, &x->io, &x->up);

@@ -280,6 +280,7 @@ parity_write(const struct stripe *s, const struct ec_fold *f)
 	/* The parity covers the version that it replaces, and all data members have given cells. */
 	INVARIANT(f->epoch >= s->io->epoch && f->epoch > s->parity.epoch);
 	INVARIANT((s->b.away & ((1u << s->b.g.l.k) - 1)) == 0);
+	INVARIANT(ec_fold_punches_stripe(&s->b.g.l, f));
 	io.epoch = f->epoch;
 	io.op_nr = EC_OP_ALONE;
 	io.gives_back |= s->parity.recx.rx_nr + s->replica_rec >= f->recxs[0].rx_nr &&

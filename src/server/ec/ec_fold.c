@@ -503,6 +503,15 @@ ec_fold_io(const daos_key_t *akey, uint32_t rec_size, daos_recx_t *recxs, uint32
 	}
 }
 
+bool
+ec_fold_punches_stripe(const struct ec_layout *l, const struct ec_fold *f)
+{
+	const daos_recx_t stripe = ec_stripe_recx(l, f->stripe), *hole = &f->recxs[f->data_nr];
+
+	return f->step != EC_STEP_FOLD ||
+	       (f->punch_nr > 0 && hole->rx_idx == stripe.rx_idx && hole->rx_nr == stripe.rx_nr);
+}
+
 const uint8_t *
 ec_fold_data(const struct ec_fold *f, uint32_t i)
 {

@@ -26,6 +26,7 @@
 #include <daos_errno.h>
 
 #include "base/csum.h"
+#include "base/invariant.h"
 #include "base/iov.h"
 #include "base/mem.h"
 
@@ -447,6 +448,25 @@ part_settle(const struct obj_ec_parts *all, struct obj_ec_part *p)
 	return 0;
 }
 
+/* A parity member that gets the parity of a stripe also gets a hole over its replicas. */
+static bool
+has_holes_under_parity(const struct ec_layout *l, const struct obj_ec_part *p)
+{
+	unsigned __int128 parity_rec = 0, hole_rec = 0;
+
+	for (const daos_iod_t *iod = p->iods; iod < p->iods + p->iod_nr; iod++) {
+		for (uint32_t r = 0; iod->iod_type == DAOS_IOD_ARRAY && r < iod->iod_nr; r++) {
+			const daos_recx_t *recx = &iod->iod_recxs[r];
+
+			if (iod->iod_size != 0 && recx->rx_idx >= EC_PARITY_BIT)
+				parity_rec += recx->rx_nr;
+			else if (iod->iod_size == 0 && recx->rx_idx < EC_PARITY_BIT)
+				hole_rec += recx->rx_nr;
+		}
+	}
+	return hole_rec >= parity_rec * l->k;
+}
+
 int
 obj_ec_parts_make(struct obj_ec_parts *all, const struct obj_rw *m, uint8_t *data, uint8_t *parity,
 		  const struct obj_sums_in *sums)
@@ -479,6 +499,7 @@ obj_ec_parts_make(struct obj_ec_parts *all, const struct obj_rw *m, uint8_t *dat
 	}
 	for (uint32_t n = 0; rc == 0 && n < all->ec.k + all->ec.p; n++) {
 		rc = part_settle(all, &all->part[n]);
+		INVARIANT(rc != 0 || has_holes_under_parity(&all->ec, &all->part[n]));
 		if (all->part[n].iod_nr > 0 || ec_is_parity(&all->ec, n))
 			all->among |= 1u << n;
 	}

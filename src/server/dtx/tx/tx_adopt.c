@@ -272,6 +272,16 @@ absences_cover(const struct orphan *o)
 					   : ABSENCE_COVER_ANY);
 }
 
+/* A commit anywhere is final. Without one, an abandoned attempt never commits. */
+static bool
+fate_is_allowed(const struct orphan *o, enum fate fate)
+{
+	for (const struct fellow *f = o->fellows; f < o->fellows + o->nr; f++)
+		if (f->state == DTX_ST_COMMITTED)
+			return fate == FATE_COMMIT;
+	return fate == FATE_ABORT || (fate == FATE_COMMIT && !o->abandoned);
+}
+
 static int co_fn
 decide(struct orphan *o)
 {
@@ -295,6 +305,7 @@ decide(struct orphan *o)
 	if (fate == FATE_WAIT || fate == FATE_NOT_NOW ||
 	    dtx_absence_confirm(svc, o->cont->pool, o->map_ver, absence_of(o)) != 0)
 		return -DER_AGAIN;
+	INVARIANT(fate_is_allowed(o, fate));
 	if (fate == FATE_ABORT && o->begun_here &&
 	    (o->cont->pool->map_ver != o->map_ver || tx_abandon(o->cont, &o->id) != 0))
 		return -DER_AGAIN;

@@ -21,7 +21,7 @@
 #include "server/dtx/dtx_vote.h"
 #include "server/dtx/tx/tx.h"
 #include "server/dtx/tx/tx_who.h"
-#include "store/vos/vos.h"
+#include "store/vos/dtx/vos_coordinator.h"
 
 struct member {
 	struct dtx_vote vote;
@@ -313,6 +313,23 @@ refuse(struct attempt *at, int rc)
 	return at->damaged ? -DER_CSUM : rc == -DER_MISMATCH ? -DER_TX_RESTART : rc;
 }
 
+/* A coordinator with a newer map may prepare or abort an attempt here at any time. */
+static bool
+is_overtaken(const struct attempt *at)
+{
+	const struct cont_shard *cont = at->tx->c.cont;
+
+	return cont->pool->map_ver != at->tx->plan->map_ver || cont->losses.nr > 0;
+}
+
+static bool
+holds_own(const struct attempt *at)
+{
+	const struct vos_dtx_id id = id_of(&at->tx->c);
+
+	return at->tx->c.cont->vos != NULL && vos_dtx_is_prepared(at->tx->c.cont->vos, &id);
+}
+
 static bool
 all_have_prepared(const struct attempt *at)
 {
@@ -342,6 +359,7 @@ decide(struct attempt *at)
 	if (rc == 0)
 		rc = dtx_is_lean(c->cont) ? vos_dtx_enter(vos, &vref) : vos_dtx_commit(vos, &vref);
 	INVARIANT(rc != -DER_NOSPACE);
+	INVARIANT((rc != -DER_NONEXIST && rc != -DER_MISMATCH) || is_overtaken(at));
 	dtx_log_state(&vref, "committed by its coordinator", rc);
 	if (rc != 0)
 		return -DER_AGAIN;
@@ -366,6 +384,9 @@ round_run(struct attempt *at, bool reads)
 	for (uint32_t i = 0; i < at->tx->plan->nr; i++) {
 		struct member *m = &at->members[i];
 
+		/* Nobody else prepares before all reads are valid and the own part is accepted. */
+		INVARIANT(reads || m->part->read_nr == 0 || m->vote.answer == ANS_YES);
+		INVARIANT(reads || !keeps(m) || holds_own(at) || is_overtaken(at));
 		if (reads ? m->part->read_nr > 0 : m->part->change_nr > 0)
 			list_push_back(&votes, &m->vote.link);
 	}
@@ -393,6 +414,7 @@ attempt_run(struct attempt *at, bool *ret_again)
 	enum dtx_answer answer;
 	int rc;
 
+	INVARIANT(!holds_own(at) || is_overtaken(at)); /* older attempts have been decided */
 	at->clock = 0;
 	at->until_ns = xs_now_fresh_ns(at->svc->xs) + DTX_AGE_MS * 1000000ull;
 	if (at->tx->c.in->deadline_ns != 0 && at->tx->c.in->deadline_ns < at->until_ns)

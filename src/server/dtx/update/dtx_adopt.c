@@ -293,6 +293,8 @@ decide(struct dtx_svc *svc, struct orphan *o, struct vos_cont *vos, uint32_t map
 		rc = abort_all(svc, o, map_ver);
 	if (rc != 0 || o->cont->pool->map_ver != map_ver || !svc->ops->may_serve(svc->ops_arg))
 		return -DER_AGAIN;
+	/* An up-to-date member decides. */
+	INVARIANT(!o->group.members[o->leader].absent);
 	rc = fate == FATE_COMMIT ? vos_dtx_commit(vos, &vref) : vos_dtx_abort(vos, &vref);
 	INVARIANT(rc != -DER_NOSPACE);
 	dtx_log_state(&vref, fate == FATE_COMMIT ? "committed by adoption" : "aborted by adoption",

@@ -20,7 +20,7 @@
 #include "server/dtx/dtx_internal.h"
 #include "server/dtx/dtx_vote.h"
 #include "server/dtx/move.h"
-#include "store/vos/vos.h"
+#include "store/vos/dtx/vos_coordinator.h"
 
 /* --- what is under way --- */
 
@@ -173,6 +173,7 @@ struct attempt {
 	bool wide;         /* pool_map_rack_is_wide() */
 	bool outsider;     /* the change does not concern the leader */
 	bool damaged;      /* somebody cannot even look for what is to be aborted */
+	bool refused;      /* every member has aborted it */
 	uint64_t held;     /* epoch at which our own part is kept; 0: it is not */
 	uint64_t until_ns; /* when it is too old; monotonic */
 	uint64_t clock;    /* the highest of those that said ANS_EPOCH */
@@ -424,7 +425,15 @@ refuse(struct attempt *at, int rc)
 	if (co_group_join(&g) != 0 || rc2 != 0 || own_abort(at) != 0)
 		return -DER_AGAIN;
 	at->svc->stats.abort_nr++;
+	at->refused = true;
 	return at->damaged ? -DER_CSUM : rc;
+}
+
+/* What is known of losses can change the group within one map. */
+static bool
+has_same_group(const struct attempt *at)
+{
+	return at->c->cont->pool->map_ver == at->map_ver && at->c->cont->losses.nr == 0;
 }
 
 /* What all hold, ourselves included, nobody can lose any more: it need not be durable in the index
@@ -439,7 +448,9 @@ own_enter(struct attempt *at)
 
 	if (rc == 0)
 		rc = vos_dtx_enter(vos, &vref);
+	/* Only a leader with a newer map can have taken the attempt away. */
 	INVARIANT(rc != -DER_NOSPACE);
+	INVARIANT((rc != -DER_NONEXIST && rc != -DER_MISMATCH) || !has_same_group(at));
 	return rc != 0 ? -DER_AGAIN : 0;
 }
 
@@ -464,7 +475,25 @@ has_voted_yes(const struct attempt *at, uint32_t shard)
 	return shard == at->c->head->shard && (!keeps_own(at) || at->own.vote.answer == ANS_YES);
 }
 
-/* A commit needs an available group, all its participants, and nothing that it excludes. */
+/* All parity members take part, and a data member leads only if none of them is up to date. */
+static void
+parity_check(const struct dtx_change *c, const struct dtx_group *g)
+{
+	for (uint32_t i = g->shape.data_nr; i < g->shape.group_size; i++) {
+		INVARIANT(dtx_concerns(c->parts, i));
+		INVARIANT(c->head->shard - g->first >= g->shape.data_nr || g->members[i].absent);
+	}
+}
+
+static uint32_t
+leader_of(const struct dtx_change *c, const struct dtx_group *g)
+{
+	return dtx_leader_of(g, c->head->oid, c->dkey != NULL ? c->dkey->iov_buf : NULL,
+			     c->dkey != NULL ? c->dkey->iov_len : 0, 0);
+}
+
+/* A commit needs the leader of the attempt's map, an available group, all its participants, and
+ * nothing that it excludes. */
 static void
 decision_check(const struct attempt *at)
 {
@@ -473,15 +502,19 @@ decision_check(const struct attempt *at)
 	struct dtx_group g;
 
 	INVARIANT(!must_wait(at->svc, c));
-	/* What is known of losses can change the group within one map. */
-	if (c->cont->losses.nr > 0 || dtx_group_of(c->cont, c->head->oid, c->head->shard, &g) != 0)
+	INVARIANT(c->cont->pool->map_ver == at->map_ver &&
+		  at->until_ns - xs_now_ns(at->svc->xs) <= DTX_AGE_MS * 1000000ull);
+	if (!has_same_group(at) || dtx_group_of(c->cont, c->head->oid, c->head->shard, &g) != 0)
 		return;
 	for (uint32_t i = 0; i < g.shape.group_size; i++) {
 		absent_nr += g.members[i].absent;
 		INVARIANT(!dtx_concerns(c->parts, i) || !dtx_takes_part(&g.members[i]) ||
 			  has_voted_yes(at, g.first + i));
 	}
-	INVARIANT(!g.members[c->head->shard - g.first].absent);
+	INVARIANT(c->head->shard == g.first + leader_of(c, &g));
+	INVARIANT(dtx_concerns(c->parts, c->head->shard - g.first));
+	if (g.shape.parity_nr > 0)
+		parity_check(c, &g);
 	INVARIANT(absent_nr <= g.shape.group_size - g.shape.data_nr);
 }
 
@@ -523,6 +556,15 @@ not_if_mended(struct dtx_svc *svc, const struct dtx_change *c, int rc)
 		   : rc;
 }
 
+static struct vos_dtx_id
+id_of(const struct dtx_change *c)
+{
+	return (struct vos_dtx_id){
+	    .client = {c->head->client[0], c->head->client[1]},
+	    .seq = c->head->seq,
+	};
+}
+
 /*
  * Conditions are looked at before the members are asked, and cannot change until the decision
  * (excludes()): so a new leader may commit what all members hold without knowing of them.
@@ -533,8 +575,12 @@ attempt_begin(struct attempt *at)
 	struct dtx_svc *svc = at->svc;
 	struct dtx_change *c = at->c;
 	uint64_t age_end = xs_now_fresh_ns(svc->xs) + DTX_AGE_MS * 1000000ull;
+	const struct vos_dtx_id id = id_of(c);
 	int rc;
 
+	/* What an earlier leader left here has been decided. */
+	INVARIANT(at->held != 0 || !has_same_group(at) || c->cont->vos == NULL ||
+		  !vos_dtx_is_prepared(c->cont->vos, &id));
 	if (svc->ops->epoch(svc->ops_arg, &c->epoch) != 0)
 		return -DER_AGAIN; /* never final: others may hold an earlier attempt */
 	INVARIANT(c->epoch > at->held);
@@ -602,8 +648,7 @@ members_find(struct attempt *at)
 	rc = dtx_group_of(c->cont, c->head->oid, c->head->shard, &group);
 	if (rc != 0)
 		return rc;
-	leader = dtx_leader_of(&group, c->head->oid, c->dkey != NULL ? c->dkey->iov_buf : NULL,
-			       c->dkey != NULL ? c->dkey->iov_len : 0, 0);
+	leader = leader_of(c, &group);
 	if (leader == PLACE_NONE)
 		return -DER_AGAIN;
 	if (c->head->shard < group.first || c->head->shard - group.first >= group.shape.group_size)
@@ -640,15 +685,6 @@ members_find(struct attempt *at)
 	if (keeps_own(at))
 		list_push_back(&at->votes, &at->own.vote.link);
 	return 0;
-}
-
-static struct vos_dtx_id
-id_of(const struct dtx_change *c)
-{
-	return (struct vos_dtx_id){
-	    .client = {c->head->client[0], c->head->client[1]},
-	    .seq = c->head->seq,
-	};
 }
 
 /* Was it committed before? What is left of an attempt that was given up is decided first. */
@@ -756,6 +792,7 @@ dtx_lead(struct dtx_svc *svc, struct dtx_change *c, uint64_t *ret_epoch)
 			c->refusal = refused_find(svc->refused, c->head);
 		if (rc == 0)
 			rc = attempts_run(at);
+		INVARIANT(at->refused || !refused_is_final(rc));
 		if (rc == -DER_NOSPACE && c->room_comes != NULL &&
 		    refused_find(svc->refused, c->head) == 0 && c->room_comes(c))
 			rc = -DER_AGAIN;

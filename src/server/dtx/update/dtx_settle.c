@@ -138,7 +138,9 @@ dtx_keep(struct dtx_svc *svc, struct cont_shard *cont, const struct obj_head *he
 		dtx_log_state(&ref, "kept", rc);
 	if (rc == 0 && op->op_nr < EC_OP_FOLD)
 		cont_note_change(cont, head->oid);
-	return kept(svc, cont, head, map_ver, rc, &conflict, ret_clock);
+	rc = kept(svc, cont, head, map_ver, rc, &conflict, ret_clock);
+	INVARIANT(rc != 0 || cont->pool->map_ver == map_ver); /* a yes needs the leader's map */
+	return rc;
 }
 
 int co_fn
@@ -269,6 +271,8 @@ ask_leader(struct dtx_svc *svc, struct cont_shard *cont, struct found *f, uint32
 
 	if (leader == PLACE_NONE || cont->pool->map_ver != f->map_ver)
 		return -DER_AGAIN;
+	/* "Forgotten" would not mean "committed" for an attempt from before an absence. */
+	INVARIANT(!f->stale[i]);
 	svc->stats.settled_nr++;
 	if (dtx_is_self(svc, cont, leader))
 		return dtx_state_of(svc, cont, &f->refs[i], ret_state);

@@ -15,10 +15,12 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include <daos_errno.h>
 
 #include "base/err.h"
+#include "base/invariant.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "proto/opcodes.h"
@@ -198,6 +200,10 @@ put_down(struct mgmt *mgmt, uint32_t rank)
 	Ms__Cmd cmd;
 	int rc;
 
+	/* The rank can no longer serve under a lease of this leader or of an earlier one. */
+	INVARIANT(b->died_ns != 0 || b->yielded ||
+		  xs_now_fresh_ns(mgmt->xs) - MAX(b->served_ns, mgmt->lead_since_ns) >
+		      LEASE_MS * 1000000ull);
 	ms_cmd_start(mgmt, &cmd, MS_CMD_RANK_DOWN);
 	cmd.rank = rank;
 	cmd.incarnation = r->incarnation;

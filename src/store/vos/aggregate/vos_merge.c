@@ -35,6 +35,7 @@
 #include "store/vos/aggregate/vos_merge.h"
 
 #include "base/err.h"
+#include "base/invariant.h"
 #include "base/log.h"
 #include "store/vos/usage/vos_charge.h"
 
@@ -62,7 +63,12 @@ layers_init(struct vos_merge *m)
 			if (vos_ord_cmp(ord, ly->oldest) < 0)
 				ly->oldest = ord;
 			ly->bytes += ver_bytes(v, group_seg(m, i)->len);
+			INVARIANT(m->nr == 1 || (v->df.op_kept & VOS_VER_KEPT) == 0);
 		}
+		/* Tombstones and parity keep their epochs, as pinned versions do. */
+		INVARIANT(
+		    vos_ord_cmp(ly->ord, ly->oldest) == 0 ||
+		    (first->df.kind != VOS_VER_PUNCH && group_seg(m, 0)->start < VOS_EXACT_IDX));
 		ly->kind = first->df.kind == VOS_VER_PUNCH             ? VOS_VER_PUNCH
 			   : vos_goes_inline(m->trim->cont, ly->bytes) ? VOS_VER_INLINE
 								       : VOS_VER_NVME;

@@ -6,6 +6,7 @@
 #define LOG_FACILITY "vos"
 #include "store/vos/aggregate/vos_trim_walk.h"
 
+#include "base/invariant.h"
 #include "store/vos/index/vos_key.h"
 
 static void
@@ -94,9 +95,16 @@ stack_decide(struct walk *w, struct stack *s, const struct vos_punches *p)
 		it->drop = true;
 		left--;
 	}
-	for (i = 0; i < s->nr; i++)
-		if (!s->item[i].drop)
-			retain(w, s->item[i].ord.epoch);
+	for (i = 0; i < s->nr; i++) {
+		const struct ver_item *it = &s->item[i];
+
+		/* A pinned version, or a visible pinned tombstone, goes only with its key. */
+		INVARIANT(!it->drop || !(it->kept || (it->stays && i == 0)) ||
+			  w->trim->mode == VOS_TRIM_ALL ||
+			  vos_punch_after(p, it->ord, &(struct vos_ord){0}));
+		if (!it->drop)
+			retain(w, it->ord.epoch);
+	}
 	return left;
 }
 

@@ -13,5 +13,7 @@ int co_fn vos_dtx_prepare_unsynced(struct vos_cont *cont, const struct vos_dtx_r
  * prepared. This needs no space. */
 int co_fn vos_dtx_abandon(struct vos_cont *cont, const struct vos_dtx_id *id);
 int co_fn vos_dtx_is_abandoned(struct vos_cont *cont, const struct vos_dtx_id *id, bool *ret_yes);
+/* Tell whether an attempt of this id is prepared. This does not yield. */
+bool vos_dtx_is_prepared(const struct vos_cont *cont, const struct vos_dtx_id *id);
 
 #endif

@@ -20,6 +20,7 @@
 
 #include "base/err.h"
 #include "base/hlc.h"
+#include "base/invariant.h"
 #include "base/log.h"
 
 enum {
@@ -257,6 +258,12 @@ place_choose(struct prepare *p, const struct vos_dtx_df *df, const struct vos_in
 	return p->slot_missed ? HEAP_MISS : 0;
 }
 
+static bool
+is_newer(const struct vos_dtx_ref *a, const struct vos_dtx_ref *b)
+{
+	return vos_dtx_try_cmp(a->map_ver, a->attempt, b->map_ver, b->attempt) > 0;
+}
+
 /* One attempt, without a yield. */
 static int
 prepare_once(struct prepare *p)
@@ -289,6 +296,9 @@ prepare_once(struct prepare *p)
 	if (rc != 0)
 		return rc;
 	old = vos_intent_find(cont, &p->in->ref.id);
+	/* An attempt replaces only an older one, and cannot change what a snapshot sees. */
+	INVARIANT(old == NULL || is_newer(&p->in->ref, &old->ref));
+	INVARIANT(p->in->ref.epoch > cont->closed);
 	rc = place_choose(p, &df, old);
 	if (rc != 0)
 		return rc;
@@ -833,6 +843,20 @@ vos_dtx_is_abandoned(struct vos_cont *cont, const struct vos_dtx_id *id, bool *r
 	return rc;
 }
 
+bool
+vos_dtx_is_prepared(const struct vos_cont *cont, const struct vos_dtx_id *id)
+{
+	return vos_intent_find(cont, id) != NULL;
+}
+
+static bool
+holds_up_to(const struct vos_cont *cont, const struct vos_dtx_ref *ref)
+{
+	const struct vos_intent *in = vos_intent_find(cont, &ref->id);
+
+	return in != NULL && !is_newer(&in->ref, ref);
+}
+
 struct abort {
 	const struct vos_dtx_ref *ref;
 	struct decided decided;
@@ -914,6 +938,8 @@ vos_dtx_abort(struct vos_cont *cont, const struct vos_dtx_ref *ref)
 	cont->aborting_nr++;
 	rc = vos_tx_call(&args);
 	cont->aborting_nr--;
+	/* An abort needs no space, and leaves no attempt up to this one. */
+	INVARIANT(rc != -DER_NOSPACE && (rc != 0 || !holds_up_to(cont, ref)));
 	vos_cont_close(cont);
 	return rc;
 }
