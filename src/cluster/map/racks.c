@@ -55,13 +55,21 @@ stride_find(const struct rings *t, const struct ring *ring, struct rack_plan *pl
 	return fits;
 }
 
+static void
+added_mark(struct rack_plan *plan, uint32_t from, uint32_t to)
+{
+	for (uint32_t i = rack_sector_of(plan, from); i <= rack_sector_of(plan, to - 1); i++)
+		plan->may_be_added[i] = true;
+}
+
 /* A rack that is listed whole has its arcs at fixed positions. */
 static void
 added_find(const struct rings *t, const struct ring *ring, struct rack_plan *plan)
 {
 	const struct rack_window *w = plan->windows;
-	uint32_t from = plan->length, to = 0, pos = 0;
+	uint32_t pos = 0;
 
+	plan->sectors_per_target = ((uint64_t)RACK_SECTOR_NR << 32) / plan->length;
 	for (uint32_t i = 0; i < ring->arc_nr; i++) {
 		const struct ring_arc *a = &t->arcs[ring->first_arc + i];
 		const uint32_t length = a->dom_nr * MIN(a->size, plan->stride);
@@ -71,13 +79,10 @@ added_find(const struct rings *t, const struct ring *ring, struct rack_plan *pla
 		if (a->size > a->old_size) {
 			const bool whole = w[1].start - w->start == w->length;
 
-			from = MIN(from, whole ? pos : w->start);
-			to = whole ? pos + length : w[1].start;
+			added_mark(plan, whole ? pos : w->start, whole ? pos + length : w[1].start);
 		}
 		pos += length;
 	}
-	plan->added_start = from;
-	plan->added_length = to - from;
 }
 
 /* The share of all members that the fullest target gets, with the windows of that stride. */

@@ -126,7 +126,7 @@ stride_shorten(struct sample *s, const struct ring *ring, uint32_t group_size)
 	}
 }
 
-static inline struct sample
+static inline __attribute__((always_inline)) struct sample
 sample_of(const struct ring_object *obj, uint32_t ring_idx, uint32_t group)
 {
 	const struct rings *t = obj->map->rings[level_of(obj)];
@@ -261,137 +261,219 @@ rack_of(const struct ring_object *obj, uint32_t id)
 	return id != MAP_NO_TARGET ? map_run_of(obj->map, id)->rack : UINT32_MAX;
 }
 
-static inline uint32_t
-count_of(const uint32_t *racks, uint32_t nr, uint32_t rack)
-{
-	uint32_t found = 0;
+/* How many members of a group are in which rack. It lasts through all extensions. */
+struct crowd {
+	uint32_t limit;   /* that the members keep to in each rack */
+	uint32_t rack_nr; /* 0: nobody has been counted yet */
+	uint32_t racks[2 * RACK_GROUP_MAX];
+	uint32_t counts[2 * RACK_GROUP_MAX];
+	uint8_t of_member[RACK_GROUP_MAX]; /* an index into both */
+};
 
-	for (uint32_t i = 0; i < nr; i++)
-		found += racks[i] == rack;
-	return found;
+/* A member's score is its rack's count, then 20 random bits, and then its number. */
+enum { MEMBER_BITS = 5, MEMBER_MASK = 31, COUNT_SHIFT = 25, STAYS = INT32_MIN };
+
+/* Return the index of the rack, which is added if need be. */
+static inline uint32_t
+crowd_find(struct crowd *c, uint32_t rack)
+{
+	uint32_t i;
+
+	for (i = c->rack_nr; i-- > 0;) /* mostly it is the last one */
+		if (c->racks[i] == rack)
+			return i;
+	i = c->rack_nr;
+	if (c->rack_nr < 2 * RACK_GROUP_MAX)
+		c->rack_nr++;
+	else
+		for (i = 0; c->counts[i] != 0;)
+			i++;
+	c->racks[i] = rack;
+	c->counts[i] = 0;
+	return i;
 }
 
-/* The racks of a group's members, and then those of the targets that are to replace some. */
-struct crowd {
-	uint32_t racks[2 * RACK_GROUP_MAX];
-	/* How many of them are in the member's rack, above a random fraction that breaks ties. It
-	 * is negative if the member stays. */
-	int32_t scores[RACK_GROUP_MAX];
-};
-enum { SCORE_ONE = 1 << 20 };
-
-/* Returns the member that is then the most crowded. */
 static inline uint32_t
-crowd_leave(struct crowd *c, uint32_t size, uint32_t member, uint32_t new_rack)
+crowd_enter(struct crowd *c, uint32_t rack)
 {
-	const uint32_t rack = c->racks[member];
+	const uint32_t i = crowd_find(c, rack);
+
+	c->counts[i]++;
+	return i;
+}
+
+/* Return the member whose rack has the highest count, and that count. ties decides among equals.
+ * The count is negative if all members stay. */
+static inline uint32_t
+most_crowded(const struct crowd *c, const int32_t *ties, uint32_t size, int32_t *ret_count)
+{
 	int32_t most = INT32_MIN;
 
-	c->scores[member] = -1;
-	c->racks[member] = new_rack;
-	for (uint32_t m = 0; m < size; m++) {
-		if (c->racks[m] == rack)
-			c->scores[m] -= SCORE_ONE;
-		if (c->scores[m] > most) {
-			most = c->scores[m];
-			member = m;
-		}
-	}
-	return member;
+#pragma GCC unroll 19
+	for (uint32_t m = 0; m < size; m++)
+		most = MAX(most, (int32_t)(c->counts[c->of_member[m]] << COUNT_SHIFT) + ties[m]);
+	*ret_count = most >> COUNT_SHIFT;
+	return MEMBER_MASK - (most & MEMBER_MASK);
 }
 
-/*
- * Version 3: the added targets replace members of the most crowded racks. If a rack is still above
- * the limit, its members move to the old targets of the sample, which keeps to that limit.
- */
-static inline __attribute__((always_inline)) void
-racks_level(const struct ring_object *obj, const struct sample *s, const struct ring *ring,
-	    uint32_t size, uint32_t *ids, const bool *replaced, const uint32_t *added,
-	    uint32_t added_nr)
+/* The members of racks above the limit move to the old targets of the sample, which keeps to it. */
+static void
+excess_move(const struct ring_object *obj, const struct sample *s, const struct ring *ring,
+	    struct crowd *c, int32_t *ties, uint32_t *ids)
 {
-	const uint32_t limit = s->plan->limit;
-	uint64_t draw = s->key + s->start;
-	struct crowd c;
-	uint32_t m = 0, count = 0;
+	const uint32_t size = obj->shape->group_size;
+	int32_t count;
+	uint32_t m = most_crowded(c, ties, size, &count);
 
-	for (uint32_t i = 0; i < size; i++)
-		c.racks[i] = rack_of(obj, ids[i]);
-	for (uint32_t i = 0; i < added_nr; i++)
-		c.racks[size + i] = map_run_of(obj->map, added[i])->rack;
-	for (uint32_t i = 0; i < size; i++) {
-		if (i == 0 || c.racks[i] != c.racks[i - 1])
-			count = count_of(c.racks, size + added_nr, c.racks[i]);
-		draw = draw * DRAW_FACTOR + 1;
-		c.scores[i] = replaced[i] ? -1 : (int32_t)(count * SCORE_ONE + (draw >> 44));
-		m = c.scores[i] > c.scores[m] ? i : m;
-	}
-	for (uint32_t i = 0; i < added_nr; i++) {
-		ids[m] = added[i];
-		m = crowd_leave(&c, size, m, c.racks[size + i]);
-	}
-	for (uint32_t i = 0; c.scores[m] >= (int32_t)(limit + 1) * SCORE_ONE && i < size; i++) {
+	for (uint32_t i = 0; count > (int32_t)s->plan->limit && i < size; i++) {
 		const uint32_t id = point_at(s, i, ring->arc_nr).id;
+		const uint32_t from = c->of_member[m], to = crowd_find(c, rack_of(obj, id));
 
-		if (!is_member(obj, id) || count_of(c.racks, size, rack_of(obj, id)) >= limit ||
+		if (!is_member(obj, id) || c->counts[to] >= s->plan->limit ||
 		    member_beside(obj, ids, id) != size)
 			continue;
 		ids[m] = id;
-		m = crowd_leave(&c, size, m, rack_of(obj, id));
+		ties[m] = STAYS;
+		c->counts[from]--;
+		c->counts[to]++;
+		c->of_member[m] = (uint8_t)to;
+		m = most_crowded(c, ties, size, &count);
 	}
 }
 
 static inline bool
-may_be_added(const struct sample *s, uint32_t i)
+has_excess(const struct crowd *c, uint32_t limit)
 {
-	uint32_t pos = s->start + i * s->stride;
-
-	while (pos >= s->length)
-		pos -= s->length;
-	return pos - s->plan->added_start < s->plan->added_length;
+	for (uint32_t i = 0; i < c->rack_nr; i++)
+		if (c->counts[i] > limit)
+			return true;
+	return false;
 }
 
-/* An added target replaces the member in its own domain, or else any that is not replaced yet.
- * *limit is the one that the members keep to in each rack. */
+/* Version 3: the added targets replace members of the most crowded racks. replaced has a bit for
+ * each member that stays. */
 static inline __attribute__((always_inline)) void
-extension_apply(const struct ring_object *obj, uint32_t ring_idx, uint32_t group, uint32_t size,
-		uint32_t *ids, uint32_t *limit)
+racks_level(const struct ring_object *obj, const struct sample *s, const struct ring *ring,
+	    uint32_t size, uint32_t *ids, struct crowd *c, uint32_t replaced, const uint32_t *added,
+	    uint32_t added_nr)
 {
-	const struct sample s = sample_of(obj, ring_idx, group);
-	const struct ring *ring = &s.rings->v[ring_idx];
+	uint64_t draw = s->key + s->start;
+	uint32_t of_added[RACK_GROUP_MAX];
+	int32_t ties[RACK_GROUP_MAX], count = INT32_MAX;
+
+	if (c->rack_nr == 0)
+		for (uint32_t m = 0; m < size; m++)
+			c->of_member[m] = (uint8_t)crowd_enter(c, rack_of(obj, ids[m]));
+	for (uint32_t i = 0; i < added_nr; i++)
+		of_added[i] = crowd_enter(c, map_run_of(obj->map, added[i])->rack);
+#pragma GCC unroll 19
+	for (uint32_t m = 0; m < size; m++) {
+		draw = draw * DRAW_FACTOR + 1;
+		ties[m] = (int32_t)(draw >> 44 << MEMBER_BITS | (MEMBER_MASK - m));
+	}
+	for (; replaced != 0; replaced &= replaced - 1)
+		ties[__builtin_ctz(replaced)] = STAYS;
+	for (uint32_t i = 0; i < added_nr; i++) {
+		const uint32_t m = most_crowded(c, ties, size, &count);
+
+		ids[m] = added[i];
+		ties[m] = STAYS;
+		c->counts[c->of_member[m]]--;
+		c->of_member[m] = (uint8_t)of_added[i];
+	}
+	if (count > (int32_t)s->plan->limit && has_excess(c, s->plan->limit))
+		excess_move(obj, s, ring, c, ties, ids);
+}
+
+/* Return the sample's target number i if the extension has added it, and otherwise MAP_NO_TARGET.
+ * *ret_member is the member in its domain, or the group's size. */
+static inline __attribute__((always_inline)) uint32_t
+added_at(const struct ring_object *obj, const struct sample *s, const struct ring *ring, uint32_t i,
+	 const uint32_t *ids, uint32_t *ret_member)
+{
+	uint32_t pos;
+	const struct ring_arc *a = arc_at(s, i, ring->grown_nr, &pos);
+	struct point p;
+
+	if (a == NULL || a->size == a->old_size)
+		return MAP_NO_TARGET;
+	p = point_in(s, a, pos);
+	if (!p.added || !is_member(obj, p.id))
+		return MAP_NO_TARGET;
+	*ret_member = p.has_old_domain ? member_beside(obj, ids, p.id) : obj->shape->group_size;
+	return p.id;
+}
+
+/* An added target replaces the member in its own domain, or else any that is not replaced yet. */
+static inline __attribute__((always_inline)) void
+extension_apply(const struct ring_object *obj, const struct sample *s, const struct ring *ring,
+		uint32_t size, uint32_t *ids)
+{
 	uint32_t others[PLACE_SHARD_MAX], other_nr = 0;
 	bool replaced[PLACE_SHARD_MAX];
 
 	memset(replaced, 0, size);
-	for (uint32_t i = 0; i < size; i++) {
-		uint32_t pos, m;
-		const struct ring_arc *a;
-		struct point p;
+	for (uint32_t i = 0, m; i < size; i++) {
+		const uint32_t id = added_at(obj, s, ring, i, ids, &m);
 
-		if (s.plan != NULL && !may_be_added(&s, i))
-			continue;
-		a = arc_at(&s, i, ring->grown_nr, &pos);
-		if (a == NULL || a->size == a->old_size)
-			continue;
-		p = point_in(&s, a, pos);
-		if (!p.added || !is_member(obj, p.id))
-			continue;
-		m = p.has_old_domain ? member_beside(obj, ids, p.id) : size;
-		if (m == size) {
-			others[other_nr++] = p.id;
-		} else {
-			ids[m] = p.id;
+		if (id != MAP_NO_TARGET && m == size) {
+			others[other_nr++] = id;
+		} else if (id != MAP_NO_TARGET) {
+			ids[m] = id;
 			replaced[m] = true;
 		}
 	}
-	if (s.plan != NULL) {
-		if (ring->has_entered && (other_nr > 0 || s.plan->limit < *limit))
-			racks_level(obj, &s, ring, size, ids, replaced, others, other_nr);
-		*limit = ring->has_entered ? s.plan->limit : *limit;
-		return;
-	}
-	for (uint32_t m = s.first_member; other_nr > 0; m = (m + 1) % size)
+	for (uint32_t m = s->first_member; other_nr > 0; m = (m + 1) % size)
 		if (!replaced[m])
 			ids[m] = others[--other_nr];
+}
+
+/* The same with a limit for each rack. The plan's sectors rule most targets out at little cost. */
+static inline __attribute__((always_inline)) void
+extension_apply_by_racks(const struct ring_object *obj, const struct sample *s,
+			 const struct ring *ring, uint32_t size, uint32_t *ids, struct crowd *c)
+{
+	uint32_t candidates[RACK_GROUP_MAX], *end = candidates;
+	uint32_t others[RACK_GROUP_MAX], other_nr = 0, replaced = 0;
+
+#pragma GCC unroll 19
+	for (uint32_t i = 0, pos = s->start; i < size; i++, pos += s->stride) {
+		pos = pos < s->length ? pos : pos - s->length;
+		*end = i;
+		end += s->plan->may_be_added[rack_sector_of(s->plan, pos)];
+	}
+	for (uint32_t *i = candidates, m; i < end; i++) {
+		const uint32_t id = added_at(obj, s, ring, *i, ids, &m);
+
+		if (id != MAP_NO_TARGET && m == size) {
+			others[other_nr++] = id;
+		} else if (id != MAP_NO_TARGET) {
+			ids[m] = id;
+			replaced |= 1u << m;
+		}
+	}
+	if (ring->has_entered && (other_nr > 0 || s->plan->limit < c->limit))
+		racks_level(obj, s, ring, size, ids, c, replaced, others, other_nr);
+	c->limit = ring->has_entered ? s->plan->limit : c->limit;
+}
+
+static inline __attribute__((always_inline)) void
+extensions_apply(const struct ring_object *obj, uint32_t from, uint32_t group, uint32_t size,
+		 uint32_t *ids, uint32_t limit)
+{
+	const struct rings *t = obj->map->rings[level_of(obj)];
+	struct crowd c;
+
+	c.limit = limit;
+	c.rack_nr = 0;
+	for (uint32_t r = from; r < t->nr; r++) {
+		const struct sample s = sample_of(obj, r, group);
+
+		if (s.plan != NULL)
+			extension_apply_by_racks(obj, &s, &t->v[r], size, ids, &c);
+		else
+			extension_apply(obj, &s, &t->v[r], size, ids);
+	}
 }
 
 /* Version 1 has no repeats in an object with one group, or with one member in each. */
@@ -419,8 +501,8 @@ group_sample(struct ring_object obj, uint32_t group, uint32_t size, uint32_t *re
 
 		ret_ids[m] = is_member(&obj, id) ? id : MAP_NO_TARGET;
 	}
-	for (uint32_t r = first + 1, limit = s.plan != NULL ? s.plan->limit : size; r < t->nr; r++)
-		extension_apply(&obj, r, group, size, ret_ids, &limit);
+	extensions_apply(&obj, first + 1, group, size, ret_ids,
+			 s.plan != NULL ? s.plan->limit : size);
 }
 
 /* The compiler unrolls the loops for pairs. After an extension, they would otherwise cost a third
@@ -447,8 +529,7 @@ ring_extend(struct ring_object obj, uint32_t *ids)
 {
 	const struct rings *t = obj.map->rings[level_of(&obj)];
 
-	for (uint32_t r = t->unequal, limit = obj.shape->group_size; r < t->nr; r++)
-		extension_apply(&obj, r, 0, obj.shape->group_size, ids, &limit);
+	extensions_apply(&obj, t->unequal, 0, obj.shape->group_size, ids, obj.shape->group_size);
 }
 
 /* Would the shards of so many targets pile up on the spares? Two servers that leave together

@@ -35,14 +35,17 @@ struct rack_window {
 	uint32_t first_arc;
 };
 
+enum { RACK_SECTOR_NR = 256 };
+
 /* One ring of version 3, for one size of groups. */
 struct rack_plan {
 	uint32_t limit; /* members in one rack */
 	uint32_t stride, length;
-	uint32_t added_start, added_length; /* no position outside these has a new target */
 	uint32_t usable_pct;
-	uint64_t racks_per_target;   /* on average, in units of 2^-32 */
-	struct rack_window *windows; /* one for each rack, and one for the end */
+	uint64_t racks_per_target;         /* on average, in units of 2^-32 */
+	uint64_t sectors_per_target;       /* likewise */
+	bool may_be_added[RACK_SECTOR_NR]; /* false: that sector has no new target */
+	struct rack_window *windows;       /* one for each rack, and one for the end */
 };
 
 /* The rings of a map at one level of fault domains, oldest first. */
@@ -67,6 +70,12 @@ struct rings {
 int rack_plans_create(struct rings *t);
 /* Has the rack lost more than half of its targets by this departure? */
 bool rack_is_depleted(const struct pool_map *map, uint32_t rack, uint32_t seq);
+
+static inline uint32_t
+rack_sector_of(const struct rack_plan *plan, uint32_t pos)
+{
+	return (uint32_t)(pos * plan->sectors_per_target >> 32);
+}
 
 /* NULL if racks set no limit for such groups. */
 static inline const struct rack_plan *
