@@ -82,7 +82,7 @@ main(int argc, char **argv)
 	assert(daos_event_register_comp_cb(&ev, fini_in_callback, NULL) == 0);
 	assert(query(&ev) == 0 && daos_event_test(&ev, DAOS_EQ_WAIT, &done) == 0 && done);
 
-	signal(SIGUSR1, fini_in_handler);
+	assert(sigaction(SIGUSR1, &(struct sigaction){.sa_handler = fini_in_handler}, NULL) == 0);
 	engines_signal(argv + 2, SIGSTOP);
 	assert(pthread_create(&caller, NULL, caller_run, NULL) == 0);
 	while (!caller_sleeps())
