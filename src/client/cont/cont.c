@@ -95,6 +95,18 @@ cont_hdl_put(struct client *client, daos_handle_t coh)
 	handle_put(client_handles(client), coh);
 }
 
+bool
+cont_hdl_has_feature(daos_handle_t coh, uint64_t feature)
+{
+	struct client *client = client_default();
+	struct cont *cont = client == NULL ? NULL : cont_hdl_get(client, coh);
+	bool has = cont != NULL && (pool_features(cont->pool) & feature) != 0;
+
+	if (cont != NULL)
+		cont_hdl_put(client, coh);
+	return has;
+}
+
 static int
 cont_new(struct pool *pool, const uint8_t *uuid, struct cont **ret_cont)
 {

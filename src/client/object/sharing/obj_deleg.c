@@ -492,28 +492,16 @@ dc_deleg_close_former(daos_handle_t coh, uint64_t user, uint32_t nr)
 
 /* --- requests of any user about one file or directory --- */
 
-static bool
-has_feature(daos_handle_t coh, uint64_t feature)
-{
-	struct client *client = client_default();
-	struct cont *cont = client == NULL ? NULL : cont_hdl_get(client, coh);
-	bool enabled = cont != NULL && (pool_features(cont->pool) & feature) != 0;
-
-	if (cont != NULL)
-		cont_hdl_put(client, coh);
-	return enabled;
-}
-
 bool
 dc_delegs_enabled(daos_handle_t coh)
 {
-	return has_feature(coh, FEAT_DELEGATIONS);
+	return cont_hdl_has_feature(coh, FEAT_DELEGATIONS);
 }
 
 bool
 dc_delegs_have_level_7(daos_handle_t coh)
 {
-	return has_feature(coh, FEAT_LEVEL_7);
+	return cont_hdl_has_feature(coh, FEAT_LEVEL_7);
 }
 
 struct asking {

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "client/cont/cont_internal.h"
 #include "client/event/event.h"
 #include "client/object/obj_internal.h"
 #include "proto/feature.h"
@@ -87,26 +88,14 @@ dc_obj_lock(daos_handle_t oh, const char *key, const struct lock_req *req, struc
 	return op_run(NULL, lock_op, &l, sizeof(l));
 }
 
-static bool
-has_feature(daos_handle_t coh, uint64_t feature)
-{
-	struct client *client = client_default();
-	struct cont *cont = client == NULL ? NULL : cont_hdl_get(client, coh);
-	bool has = cont != NULL && (pool_features(cont->pool) & feature) != 0;
-
-	if (cont != NULL)
-		cont_hdl_put(client, coh);
-	return has;
-}
-
 bool
 dc_cont_has_target_locks(daos_handle_t coh)
 {
-	return has_feature(coh, FEAT_TARGET_LOCKS);
+	return cont_hdl_has_feature(coh, FEAT_TARGET_LOCKS);
 }
 
 bool
 dc_cont_has_reader_locks(daos_handle_t coh)
 {
-	return has_feature(coh, FEAT_LEVEL_7);
+	return cont_hdl_has_feature(coh, FEAT_LEVEL_7);
 }
