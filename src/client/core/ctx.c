@@ -22,6 +22,7 @@
 #include "client/lib/changes.h"
 #include "client/lib/closing.h"
 #include "net/rpc/rpc_silence.h"
+#include "net/rpc/rpc_attended.h"
 #include "net/rpc/rpc_start.h"
 #include "runtime/turn.h"
 #include "base/cleanup.h"
@@ -704,17 +705,43 @@ data_is_gone(void *arg)
 	return true;
 }
 
+/* It also holds if the context has other operations, which a wait would hold up. */
+static bool
+bulks_are_gone(void *arg)
+{
+	const struct op *op = arg;
+	const struct list *pos, *cpos;
+	bool gone = true;
+
+	list_for_each (pos, &op->ctx->ops) {
+		const struct op *part = list_entry(pos, struct op, link);
+
+		if (part != op && part->whole != op && !part->left)
+			return true;
+		list_for_each (cpos, &part->calls) {
+			const struct rpc_call *call =
+			    list_entry(cpos, struct op_rpc_call, link)->call;
+
+			gone &= call->bulk == NULL || !rpc_bulk_needs_owner(call->bulk);
+		}
+	}
+	return gone || op->ended;
+}
+
 /* No thread runs the context until the program polls, so the launch makes the requests that have to
- * precede the data. Silent servers must not turn it into a blocking call. */
+ * precede the data. Such a launch also lets the servers pull the data. Silent servers must not turn
+ * it into a blocking call. */
 static void
 data_await(struct op *op)
 {
 	struct ctx *ctx = op->ctx;
+	uint64_t until_ns;
 
 	if (data_is_gone(op) || ctx->stalled || co_self() != NULL)
 		return;
-	ctx->stalled =
-	    xs_run_until(ctx->xs, data_is_gone, op, xs_now_fresh_ns(ctx->xs) + LAUNCH_NS) != 0;
+	until_ns = xs_now_fresh_ns(ctx->xs) + LAUNCH_NS;
+	ctx->stalled = xs_run_until(ctx->xs, data_is_gone, op, until_ns) != 0 ||
+		       xs_run_until(ctx->xs, bulks_are_gone, op, until_ns) != 0;
 	ctx_step(ctx);
 }
 

@@ -80,6 +80,8 @@ struct fab_mr {
 	uint64_t key;
 	uint64_t addr;
 	uint64_t written; /* bytes that peers have put there, if fab_ep.ordered */
+	uint64_t
+	    unread; /* bytes that have yet to leave for a reader, if that needs the owner's loop */
 	/* For the owner to set: told of each piece that a peer wrote, when it is there. Must not
 	 * call the fabric. A network that does not see what peers write tells nothing. */
 	void (*wrote)(void *arg, const void *buf, size_t len);

@@ -106,6 +106,8 @@ enum item_kind {
 struct tcp_item {
 	struct list link;    /* conn->txq, or ep->answers */
 	struct list mr_link; /* DATA: mr->items */
+	struct fab_mr *mr;   /* while it is in that list */
+	uint32_t mr_bytes;
 	enum item_kind kind;
 	uint8_t head_len;
 	uint8_t head_off;

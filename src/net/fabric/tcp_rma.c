@@ -124,6 +124,7 @@ tcp_mr_open(struct fab_ep *base, void *buf, size_t len, uint32_t access, struct 
 		return -DER_NOMEM;
 	/* Never used twice, and not to be guessed from one another. */
 	mr->mr.key = hash_u64(ep->next_key++);
+	mr->mr.unread = len;
 	mr->buf = buf;
 	mr->len = len;
 	mr->access = access;
@@ -190,6 +191,8 @@ tcp_read_serve(struct tcp_conn *conn, uint64_t id, uint64_t key, uint64_t addr, 
 		tcp_head_put_long(item, BLOCK_DATA, want, id, 0, 0);
 		item->piece = (struct iovec){.iov_base = mr->buf + addr, .iov_len = want};
 		item->trail_len = TCP_TRAILER;
+		item->mr = &mr->mr;
+		item->mr_bytes = want;
 		list_push_back(&mr->items, &item->mr_link);
 		tcp_conn_admit(conn);
 	}

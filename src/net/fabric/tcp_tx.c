@@ -4,6 +4,7 @@
  */
 #include <errno.h>
 #include <sys/epoll.h>
+#include <sys/param.h>
 
 #include "net/fabric/tcp_ring.h"
 #include "net/fabric/tcp_tls.h"
@@ -151,6 +152,8 @@ item_sent(struct tcp_conn *conn, struct tcp_item *item)
 	case ITEM_ANSWER:
 		if (is_switch(item))
 			tcp_ring_switch_sent(conn);
+		if (!list_empty(&item->mr_link))
+			item->mr->unread -= MIN(item->mr->unread, item->mr_bytes);
 		conn->answer_nr--;
 		tcp_item_put(conn->ep, item);
 		break;

@@ -11,5 +11,7 @@
 enum { RPC_BULK_ATTENDED = 128 }; /* beside enum rpc_bulk_access */
 
 bool rpc_bulk_desc_attended(const struct rpc_bulk_desc *desc);
+/* Return whether a server that reads all of the bulk would still have to wait for its owner. */
+bool rpc_bulk_needs_owner(const struct rpc_bulk *bulk);
 
 #endif

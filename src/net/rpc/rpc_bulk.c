@@ -60,6 +60,7 @@ struct rpc_bulk {
 	uint8_t *copy;       /* what is registered instead of the caller's memory, or NULL */
 	struct iovec *ahead; /* its segments, if it is to be sent ahead */
 	struct list puts;
+	bool went_ahead;
 	uint32_t mr_nr;
 	struct fab_mr *mr[];
 };
@@ -285,6 +286,18 @@ void
 rpc_bulk_send_ahead(struct rpc_bulk *bulk, struct rpc_peer *peer, struct rpc_allowance to)
 {
 	rpc_puts_start(peer, to, bulk->ahead, bulk->mr_nr, &bulk->puts);
+	bulk->went_ahead = true;
+}
+
+bool
+rpc_bulk_needs_owner(const struct rpc_bulk *bulk)
+{
+	if (bulk->went_ahead)
+		return !list_empty(&bulk->puts);
+	for (uint32_t i = 0; i < bulk->mr_nr; i++)
+		if (bulk->mr[i]->unread > 0)
+			return true;
+	return false;
 }
 
 static void

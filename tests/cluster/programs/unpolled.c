@@ -11,25 +11,25 @@
 #include <daos.h>
 #include <daos_fs.h>
 
-enum { WRITE_NR = 8, BYTES_MAX = 20000, LOOK_MAX = 3000 };
+enum { WRITE_NR = 8, BYTES_MAX = 3 << 20, LOOK_MAX = 3000 };
 
 static char data[BYTES_MAX];
 
 static bool
-has_arrived(const char *path, size_t len, size_t stride)
+has_arrived(const char *path, int write_nr, size_t len, size_t stride)
 {
 	static char found[BYTES_MAX];
 	int fd = open(path, O_RDONLY), nr = 0;
 
-	while (nr < WRITE_NR && pread(fd, found, len, nr * stride) == (ssize_t)len &&
+	while (nr < write_nr && pread(fd, found, len, nr * stride) == (ssize_t)len &&
 	       memcmp(found, data, len) == 0)
 		nr++;
 	close(fd);
-	return nr == WRITE_NR;
+	return nr == write_nr;
 }
 
 static void
-write_file(dfs_t *dfs, const char *mount, size_t len, size_t stride)
+write_file(dfs_t *dfs, const char *mount, int write_nr, size_t len, size_t stride)
 {
 	d_iov_t iov = {data, len, len};
 	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
@@ -43,14 +43,14 @@ write_file(dfs_t *dfs, const char *mount, size_t len, size_t stride)
 	puts(name);
 	assert(daos_eq_create(&eq) == 0);
 	assert(dfs_open(dfs, NULL, name, S_IFREG | 0644, O_RDWR | O_CREAT, 0, 0, NULL, &file) == 0);
-	for (int i = 0; i < WRITE_NR; i++) {
+	for (int i = 0; i < write_nr; i++) {
 		assert(daos_event_init(&events[i], eq, NULL) == 0);
 		events[i].ev_debug = i;
 		assert(dfs_write(dfs, file, &sgl, i * stride, &events[i]) == 0);
 	}
-	for (int i = 0; !has_arrived(path, len, stride); i++)
+	for (int i = 0; !has_arrived(path, write_nr, len, stride); i++)
 		assert(i < LOOK_MAX && usleep(10000) == 0);
-	for (int i = 0; i < WRITE_NR; i++) {
+	for (int i = 0; i < write_nr; i++) {
 		assert(daos_eq_poll(eq, 1, DAOS_EQ_WAIT, 1, &ev) == 1 && ev->ev_error == 0);
 		assert(daos_event_fini(ev) == 0 && ev->ev_debug == (uint64_t)(ev - events));
 	}
@@ -65,8 +65,10 @@ main(int argc, char **argv)
 	setbuf(stdout, NULL);
 	memset(data, 'x', sizeof(data));
 	assert(dfs_init() == 0 && dfs_connect(argv[1], NULL, argv[2], O_RDWR, NULL, &dfs) == 0);
-	write_file(dfs, argv[3], 100, 100);
-	write_file(dfs, argv[3], BYTES_MAX, BYTES_MAX);
-	write_file(dfs, argv[3], 4096, 1 << 20);
+	write_file(dfs, argv[3], WRITE_NR, 100, 100);
+	write_file(dfs, argv[3], WRITE_NR, 20000, 20000);
+	write_file(dfs, argv[3], WRITE_NR, 4096, 1 << 20);
+	write_file(dfs, argv[3], 1, 100000, 0); /* the servers pull these */
+	write_file(dfs, argv[3], 1, BYTES_MAX, 0);
 	return dfs_disconnect(dfs) != 0 || dfs_fini() != 0;
 }
