@@ -64,6 +64,8 @@ enum {
 
 /* For a write that the library makes as a client of its own. EBUSY: only the mount may make it. */
 #define IL_IOC_DESCRIBE _IOR(0xA3, 6, struct il_object)
+/* A write of this file has failed, and its record has stayed. */
+#define IL_IOC_CUT _IO(0xA3, 7)
 
 /* Flags in the number of IL_IOC_ADOPT. */
 enum {
@@ -175,15 +177,15 @@ struct il_mailbox {
 };
 
 /* A direct write that is under way. Its thread holds the robust mutex while name is not 0, so a
- * name without a holder is that of a write that was killed or interrupted. */
+ * name without a holder is that of a write that was killed or has failed. */
 struct il_write {
 	pthread_mutex_t running;
 	_Atomic uint64_t name; /* dc_array_write_name(); it is set last */
 	_Atomic uint64_t ino, off, len;
-	_Atomic uint64_t cut;  /* as in struct dc_dead_write */
-	_Atomic uint64_t turn; /* not 0: the write needs a turn among the file's appends */
-	_Atomic bool is_late;  /* its process may have ended before the cut */
-	_Atomic int32_t pid;   /* 0: dfuse knows the process by another id */
+	_Atomic uint64_t cut;    /* dc_cut.cell */
+	_Atomic uint64_t turn;   /* not 0: the write needs a turn among the file's appends */
+	_Atomic bool has_failed; /* it has returned an error, and has moved no position */
+	_Atomic int32_t pid;     /* 0: dfuse knows the process by another id */
 };
 
 /* What every user may read, and only dfuse writes. */
@@ -218,7 +220,8 @@ struct il_shared {
 	_Atomic uint64_t secret;
 	_Atomic uint64_t write_nr; /* of writes: 0 until dfuse has prepared them */
 	struct il_write writes[IL_WRITE_NR];
-	uint8_t unused[(24 << 16) - 16 - IL_WRITE_NR * sizeof(struct il_write)];
+	_Atomic uint64_t write_end; /* no record from this one on has ever been used */
+	uint8_t unused[(24 << 16) - 24 - IL_WRITE_NR * sizeof(struct il_write)];
 	/* By il_busy_idx(): how many directories the kernel knows and how many handles are open. */
 	_Atomic uint32_t busy_nr[IL_BUSY_NR];
 	struct il_mailbox mailboxes[IL_MAILBOX_NR];

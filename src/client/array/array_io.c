@@ -38,6 +38,7 @@ req_init(struct chunk_req *req, struct array_io *io, uint64_t chunk)
 	memset(req, 0, sizeof(*req));
 	req->io = io;
 	req->chunk = chunk;
+	req->name = io->args->name;
 	req->recxs = req->recx_fixed;
 	req->recx_max = RECX_FIXED;
 	sgl_vec_init(&req->vec);
@@ -103,8 +104,8 @@ io_add(struct array_io *io, uint64_t chunk, uint64_t idx, uint64_t cells, struct
 	struct chunk_req *req = io->req_nr == 0 ? NULL : &io->reqs[io->req_nr - 1];
 	int rc;
 
-	if (req == NULL || req->chunk != chunk || req->recx_nr == CHUNK_RECX_MAX ||
-	    req->bytes + left > CHUNK_BYTES_MAX) {
+	if (req == NULL || req->chunk != chunk || req->name != io->args->name ||
+	    req->recx_nr == CHUNK_RECX_MAX || req->bytes + left > CHUNK_BYTES_MAX) {
 		if (io->req_nr > 0 && io->req_nr >= io->req_max) {
 			rc = reqs_grow(io);
 			if (rc != 0)
@@ -127,8 +128,8 @@ io_add(struct array_io *io, uint64_t chunk, uint64_t idx, uint64_t cells, struct
 	return rc;
 }
 
-static int
-io_cut(struct array_io *io, const daos_array_iod_t *iod, struct iov_iter *it)
+int
+array_io_cut(struct array_io *io, const daos_array_iod_t *iod, struct iov_iter *it)
 {
 	uint64_t chunk_cells = io->chunk_cells;
 	uint64_t most = CHUNK_BYTES_MAX / io->array->cell_bytes;
@@ -254,20 +255,20 @@ chunk_send(struct array_io *io, struct chunk_req *req)
 			     .iov_nr = req->vec.nr,
 			     .span = req->span,
 			     .abandons = io->args->kind == IO_ABANDON,
-			     .no_wait = io->no_wait,
+			     .no_wait = req->no_wait,
 			     .on_reply = chunk_on_reply,
 			     .arg = &cf};
 	int rc;
 
 	d_iov_set(&dkey, &dkey_val, sizeof(dkey_val));
 	array_akey(&iod.iod_name);
-	if (io->undoable)
+	if (io->undoable && !req->answered)
 		oio.ret_stored = &req->stored;
-	if (io->args->name != 0 && io->op->tx == NULL && obj_has_names(io->array->obj))
-		oio.name = io->args->name;
+	if (req->name != 0 && io->op->tx == NULL && obj_has_names(io->array->obj))
+		oio.name = req->name;
 	if (io->args->kind != IO_READ) {
 		rc = obj_update(io->op, io->array->obj, &oio);
-		req->written = rc == 0 && (!oio.abandons || req->stored.epoch != 0);
+		req->written = oio.abandons ? req->stored.epoch != 0 : rc == 0;
 		return rc;
 	}
 	rc = obj_fetch(io->op, io->array->obj, &oio);
@@ -424,72 +425,69 @@ chunk_undo(void *arg, uint32_t i)
 	return 0;
 }
 
-static void
-gap_find(struct array_io *io)
+void co_fn
+array_io_undo(struct array_io *io)
 {
 	for (const struct chunk_req *req = io->reqs; req < io->reqs + io->req_nr; req++)
 		if (!req->written)
 			io->cells =
 			    MIN(io->cells, req->chunk * io->chunk_cells + req->recxs[0].rx_idx);
-}
-
-static void co_fn
-write_undo(struct array_io *io)
-{
-	gap_find(io);
 	(void)op_for_each(io->req_nr, CHUNK_PAR_MAX, chunk_undo, io);
 }
 
-static int co_fn
-abandon_send(void *arg, uint32_t i)
-{
-	struct array_io *io = arg;
-	int rc = array_io_send(io, i);
+/* --- a write that a truncation has overtaken --- */
 
-	if (rc != -DER_UNREACH || !io->no_wait)
-		return rc;
-	io->unreached = true;
-	return 0;
+/* A write of several chunks: have all their groups entered by one request. */
+static int co_fn
+io_announce(struct array_io *io)
+{
+	uint64_t first = UINT64_MAX, last = 0;
+	uint32_t i;
+
+	for (i = 0; i < io->req_nr; i++) {
+		uint64_t chunk = io->reqs[i].chunk;
+
+		first = chunk < first ? chunk : first;
+		last = chunk > last ? chunk : last;
+	}
+	return obj_will_write(io->op, io->array->obj, first + 1, last + 1);
 }
 
-/*
- * The leaders repeat the replies that the writer has not lived to use. Without redundancy, a target
- * may be away for long, and a program that waits for the size gets it as soon as the target is
- * back. Its chunks therefore count as missing, and the others are taken back before that.
- */
-static int co_fn
-replies_recover(struct array_io *io)
+/* May a truncation have removed some chunks, while others have arrived after it? */
+static bool
+is_overtaken(const struct array_io *io)
 {
+	uint64_t oldest = UINT64_MAX, truncated = 0;
+
+	for (const struct chunk_req *req = io->reqs; req < io->reqs + io->req_nr; req++) {
+		if (req->stored.epoch != 0)
+			oldest = MIN(oldest, req->stored.epoch);
+		truncated = MAX(truncated, req->stored.truncated);
+	}
+	return oldest < truncated;
+}
+
+/* The write then counts as the later call. Truncations take the lock too, so one round is enough
+ * unless a client has stalled. */
+static int co_fn
+write_repeat(struct array_io *io)
+{
+	uint64_t owner = 0, pause_ms = 0;
 	int rc;
 
-	io->no_wait = io->req_nr > 1 && io->array->obj->shape.group_size == 1;
-	rc = op_for_each(io->req_nr, CHUNK_PAR_MAX, abandon_send, io);
-	if (rc != 0 || !io->unreached)
-		return rc;
-	write_undo(io);
-	io->no_wait = false;
-	return op_for_each(io->req_nr, CHUNK_PAR_MAX, abandon_send, io);
-}
-
-/* If the array goes on behind the write, an undo would only widen the gap. */
-static int co_fn
-write_abandon(struct array_io *io, struct dc_dead_write *write)
-{
-	const uint64_t end = write->range.rg_idx + write->range.rg_len;
-	int rc = obj_has_names(io->array->obj) ? replies_recover(io) : 0;
-	uint64_t size;
-
-	if (rc == 0)
-		gap_find(io);
-	if (rc != 0 || io->cells >= end || io->req_nr == 1)
-		return rc;
-	rc = array_last(io->op, io->array, &size, &(struct obj_found){0});
-	write->was_longer = rc == 0 && size > io->cells;
-	if (write->was_longer && size <= end) {
-		write_undo(io);
-		rc = array_last(io->op, io->array, &size, &(struct obj_found){0});
-	}
-	write->is_longer = rc == 0 && size > io->cells;
+	do {
+		rc = pause_ms > 0 ? op_sleep(io->op, pause_ms * 1000000) : 0;
+		pause_ms = MIN(4 * pause_ms + 1, OBJ_APPEND_LOCK_MS);
+		if (rc == 0)
+			rc = obj_append_lock(io->op, io->array->obj, OBJ_APPEND_LOCK_MS, &owner);
+		if (rc == 0)
+			rc = io_announce(io);
+		for (uint32_t i = 0; rc == 0 && i < io->req_nr; i++)
+			io->reqs[i].written = false;
+		if (rc == 0)
+			rc = op_for_each(io->req_nr, CHUNK_PAR_MAX, array_io_send, io);
+		obj_append_unlock(io->op, io->array->obj, owner);
+	} while (rc == 0 && is_overtaken(io));
 	return rc;
 }
 
@@ -516,7 +514,7 @@ punch_end(struct array_io *io)
 	int rc = array_measure(io->op, io->array, OBJ_QUERY_LAST | OBJ_QUERY_SPAN, &size, &found);
 
 	if (rc == 0 && ranges_meet(iod, found.span))
-		rc = obj_will_punch(io->op, io->array->obj, (struct obj_span){0});
+		rc = obj_spans_end(io->op, io->array->obj);
 	if (rc != 0)
 		return rc;
 	io->cells = size > 0 ? size - 1 : 0;
@@ -571,22 +569,6 @@ spans_set(struct array_io *io)
 	}
 }
 
-/* A write of several chunks: have all their groups entered by one request. */
-static int co_fn
-io_announce(struct array_io *io)
-{
-	uint64_t first = UINT64_MAX, last = 0;
-	uint32_t i;
-
-	for (i = 0; i < io->req_nr; i++) {
-		uint64_t chunk = io->reqs[i].chunk;
-
-		first = chunk < first ? chunk : first;
-		last = chunk > last ? chunk : last;
-	}
-	return obj_will_write(io->op, io->array->obj, first + 1, last + 1);
-}
-
 static int co_fn
 array_io_run(struct op *op, struct array *array, struct array_io_args *args)
 {
@@ -615,7 +597,7 @@ array_io_run(struct op *op, struct array *array, struct array_io_args *args)
 	iov_iter_init(&it, vec.iov, (int)vec.nr);
 	rc = args->kind == IO_PUNCH ? punch_end(&io) : 0;
 	if (rc == 0)
-		rc = io_cut(&io, args->iod, args->sgl == NULL ? NULL : &it);
+		rc = array_io_cut(&io, args->iod, args->sgl == NULL ? NULL : &it);
 	if (rc == 0 && args->kind == IO_WRITE && io.req_nr > 1) {
 		io.undoable = op->tx == NULL && obj_has_append(array->obj);
 		if (op->tx == NULL && obj_has_spans(array->obj))
@@ -626,11 +608,12 @@ array_io_run(struct op *op, struct array *array, struct array_io_args *args)
 		rc = op_for_each(io.req_nr + 1, CHUNK_PAR_MAX, dense_part, &io);
 	else if (rc == 0 && io.req_nr > 0)
 		rc = op_for_each(io.req_nr, CHUNK_PAR_MAX, array_io_send, &io);
+	if (rc == 0 && io.undoable && is_overtaken(&io))
+		rc = write_repeat(&io);
 	if (rc != 0 && io.undoable)
-		write_undo(&io);
+		array_io_undo(&io);
 	if ((rc == -DER_NOSPACE || rc == -DER_QUOTA_LIMIT) && io.reqs->span.end != 0)
-		(void)obj_will_punch(op, array->obj,
-				     (struct obj_span){0}); /* its holes will stay */
+		(void)obj_spans_end(op, array->obj); /* its holes will stay */
 	if (rc == 0 && args->first)
 		first_hole_find(&io);
 	else if (rc == 0 && args->kind == IO_READ)
@@ -704,49 +687,6 @@ daos_array_punch(daos_handle_t oh, daos_handle_t th, daos_array_iod_t *iod, daos
 	struct array_io_args args = {.oh = oh, .th = th, .iod = iod, .kind = IO_PUNCH};
 
 	return array_io_start(&args, ev);
-}
-
-struct abandon_args {
-	struct array_io_args io;
-	struct dc_dead_write *write;
-};
-
-static int co_fn
-abandon_op(struct op *op, void *arg)
-{
-	struct abandon_args *args = arg;
-	struct array_io io = {.op = op,
-			      .array = array_hdl_get(op->ctx->client, args->io.oh),
-			      .args = &args->io,
-			      .cells = UINT64_MAX,
-			      .undoable = true};
-	int rc;
-
-	if (io.array == NULL)
-		return -DER_NO_HDL;
-	io.reqs = &io.first;
-	io.chunk_cells = atomic_load(&io.array->chunk_cells);
-	rc = io_cut(&io, args->io.iod, NULL);
-	io.cells = args->write->cut; /* the requests also cover what lies behind it */
-	if (rc == 0 && io.req_nr > 0)
-		rc = write_abandon(&io, args->write);
-	else if (rc == 0 && obj_has_append(io.array->obj))
-		rc = array_end_touch(op, io.array);
-	args->write->cut = io.cells;
-	array_io_fini(&io);
-	array_hdl_put(op->ctx->client, args->io.oh);
-	return rc;
-}
-
-int
-dc_array_abandon(daos_handle_t oh, struct dc_dead_write *write)
-{
-	daos_array_iod_t iod = {.arr_nr = 1, .arr_rgs = &write->range};
-	struct abandon_args args = {
-	    .io = {.oh = oh, .iod = &iod, .kind = IO_ABANDON, .name = write->name}, .write = write};
-
-	write->was_longer = write->is_longer = false;
-	return op_run(NULL, abandon_op, &args, sizeof(args));
 }
 
 int

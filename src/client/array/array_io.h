@@ -34,7 +34,10 @@ struct chunk_req {
 	daos_recx_t recx_fixed[RECX_FIXED];
 	uint64_t bytes;
 	uint64_t data_end; /* reads: cell behind the last one that had data */
+	uint64_t name;     /* of its write, or 0 */
 	bool written;
+	bool no_wait;  /* for a target that is away */
+	bool answered; /* IO_ABANDON: its leader has told what it knows */
 	struct obj_span span;
 	struct obj_stored stored; /* its epoch is 0 if the write cannot be taken back */
 	struct sgl_vec vec;
@@ -56,8 +59,6 @@ struct array_io {
 	struct array_io_args *args;
 	uint64_t cells; /* from here on the ranges mean nothing */
 	bool undoable;  /* a write of several requests */
-	bool no_wait;   /* for a target that is away */
-	bool unreached; /* a request has met one */
 	struct chunk_req *reqs;
 	uint32_t req_nr;
 	uint32_t req_max;
@@ -69,6 +70,13 @@ struct array_io {
 	uint32_t hole_max;
 };
 
+struct iov_iter;
+
+/* Add the requests for these ranges. it is their memory, or NULL. */
+int array_io_cut(struct array_io *io, const daos_array_iod_t *iod, struct iov_iter *it);
+/* Lower io->cells to the first request that is not written, and take back what the requests have
+ * added to the array from there on. */
+void co_fn array_io_undo(struct array_io *io);
 /* Add a request for the first cells of a hole that another read has found, into the same memory. */
 int array_io_add_hole(struct array_io *io, const struct hole *hole, uint64_t cells);
 /* Send request i. The argument is a struct array_io. */

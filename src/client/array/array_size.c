@@ -288,18 +288,37 @@ trim_chunk(struct op *op, struct array *array, uint64_t size)
 	return obj_update(op, array->obj, &c.io);
 }
 
+/* last is the last dkey, and found has the groups. */
+static int co_fn
+chunks_remove(struct op *op, struct array *array, uint64_t size, uint64_t last,
+	      const struct obj_found *found)
+{
+	uint64_t chunk_cells = atomic_load(&array->chunk_cells);
+	uint64_t kept = size / chunk_cells + (size % chunk_cells != 0);
+	uint64_t first = kept + 1; /* dkey that goes whole */
+	int rc;
+
+	if (last >= first && last - first >= by_number_max(op, found))
+		rc = punch_listed(op, array, first);
+	else
+		rc = punch_range(op, array, found, first, last);
+	return rc == 0 ? trim_chunk(op, array, size) : rc;
+}
+
 static int co_fn
 array_shrink(struct op *op, struct array *array, uint64_t size, uint64_t cur,
 	     const struct obj_found *found)
 {
-	uint64_t chunk_cells = atomic_load(&array->chunk_cells);
-	bool has_meta = daos_obj_id2type(array->obj->oid) == DAOS_OT_ARRAY;
-	uint64_t kept = size / chunk_cells + (size % chunk_cells != 0);
-	uint64_t first = kept + 1; /* dkey that goes whole */
-	uint64_t last = (cur - 1) / chunk_cells + 1;
+	uint64_t last = (cur - 1) / atomic_load(&array->chunk_cells) + 1;
+	struct obj_found told;
 	bool there = true, unmarked;
 	int rc;
 
+	/* The condition makes the punch a truncation, which it announces itself. */
+	if (size == 0 && daos_obj_id2type(array->obj->oid) != DAOS_OT_ARRAY) {
+		rc = obj_punch(op, array->obj, op->tx == NULL ? DAOS_COND_PUNCH : 0, NULL, 0, NULL);
+		return rc == -DER_NONEXIST ? 0 : rc;
+	}
 	/* What may need room comes first: if there is none the array stays as it is. */
 	rc = size > 0 ? array_has_cell(op, array, size - 1, &there) : 0;
 	if (rc == 0 && !there)
@@ -307,19 +326,11 @@ array_shrink(struct op *op, struct array *array, uint64_t size, uint64_t cur,
 	unmarked = rc == -DER_NONEXIST;
 	if (rc != 0 && !unmarked)
 		return rc;
-	rc = last >= first && last > 1
-		 ? obj_will_punch(op, array->obj, (struct obj_span){size, UINT64_MAX})
-		 : 0;
-	if (rc != 0)
-		return rc;
-	if (size == 0 && !has_meta)
-		return obj_punch(op, array->obj, 0, NULL, 0, NULL);
-	if (last >= first && last - first >= by_number_max(op, found))
-		rc = punch_listed(op, array, first);
-	else
-		rc = punch_range(op, array, found, first, last);
+	rc = obj_truncation_begin(op, array->obj, size, &told);
 	if (rc == 0)
-		rc = trim_chunk(op, array, size);
+		rc = chunks_remove(op, array, size, MAX(last, told.dkey),
+				   told.dkey != 0 ? &told : found);
+	obj_truncation_end(op, array->obj, &told);
 	return rc == 0 && unmarked ? array_extend(op, array, size) : rc;
 }
 

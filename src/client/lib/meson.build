@@ -3,6 +3,7 @@
 client_sources = files(
   '../array/array.c',
   '../array/array_end.c',
+  '../array/array_abandon.c',
   '../array/array_holes.c',
   '../array/merge.c',
   '../array/array_io.c',

@@ -19,16 +19,21 @@ void dc_array_write_name(uint64_t name);
 struct dc_dead_write {
 	uint64_t name;
 	daos_range_t range; /* empty for an append */
-	/* From this cell on, the write counts as missing. It may be UINT64_MAX. A call that
-	 * fails may have removed cells already, so the next one needs the value that it leaves. */
-	uint64_t cut;
-	bool was_longer; /* result: the array went on behind cut when all targets had answered */
-	bool is_longer;  /* result: it still does */
 };
 
-/* Finish a write whose process has died, as if it had failed. No part of it arrives afterwards.
- * Only what it has added to the array is removed. */
-int dc_array_abandon(daos_handle_t oh, struct dc_dead_write *write);
+struct dc_cut {
+	/* From this cell on, the writes count as missing. It may be UINT64_MAX. A call that fails
+	 * may have removed cells already, so the next one needs the value that it leaves. */
+	uint64_t cell;
+	bool was_exposed; /* result: other clients may have got the size from before the cut */
+	bool is_longer;   /* result: the array still goes on behind that cell */
+};
+
+/* Finish writes whose processes have died, as if they were one write that had failed. No part of
+ * them arrives afterwards. Only what they have added to the array is removed. They must be in the
+ * order of their offsets. */
+int dc_array_abandon(daos_handle_t oh, const struct dc_dead_write *writes, uint32_t nr,
+		     struct dc_cut *cut);
 
 #pragma GCC visibility pop
 

@@ -76,6 +76,9 @@ enum obj_from {
 struct obj_stored {
 	uint64_t epoch;
 	uint64_t former_end; /* never too low */
+	/* An epoch above all that the group's last truncation has removed, or 0. UINT64_MAX: it is
+	 * still in progress. */
+	uint64_t truncated;
 };
 
 /*
@@ -157,11 +160,17 @@ int co_fn obj_query(struct op *op, struct obj *obj, uint64_t flags, const daos_k
 
 /* Do the targets keep the spans of this object? */
 bool obj_has_spans(const struct obj *obj);
-/* Do they remember its named writes? */
+/* Do they remember its named writes, and tell writers of its truncations? */
 bool obj_has_names(const struct obj *obj);
-/* Tell all used groups that cells will be punched, before the first request that does so. Only a
- * truncation has a span. It does nothing in a transaction, or without obj_has_spans(). */
-int co_fn obj_will_punch(struct op *op, struct obj *obj, struct obj_span span);
+/* End the spans in all used groups, before a hole is punched or left in one. It does nothing in a
+ * transaction, or without obj_has_spans(). */
+int co_fn obj_spans_end(struct op *op, struct obj *obj);
+/* Tell all used groups of a truncation, before its first punch. *ret_found gets the groups and the
+ * last dkey, which the truncation has to cover. Its set is empty if no group was told. */
+int co_fn obj_truncation_begin(struct op *op, struct obj *obj, uint64_t size,
+			       struct obj_found *ret_found);
+/* Tell those groups that it has ended, also if it has failed. */
+void co_fn obj_truncation_end(struct op *op, struct obj *obj, const struct obj_found *found);
 
 /* May the group of this dkey hold something, according to a query's result? */
 bool obj_found_has(const struct obj *obj, const struct obj_found *found, uint64_t dkey);

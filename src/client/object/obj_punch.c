@@ -165,6 +165,7 @@ struct punch_all {
 	bool found; /* something there, for DAOS_COND_PUNCH */
 	bool done;  /* the home group was all, and is punched */
 	bool set_stays;
+	struct obj_found told; /* of the truncation */
 };
 
 struct punch_many {
@@ -242,11 +243,11 @@ punch_many(struct punch_all *all, enum obj_punch_groups groups, bool with_home)
 /* libdfs sets the condition to empty a file that may have readers, and not to free a removed one.
  */
 static int co_fn
-truncation_announce(const struct punch_all *all)
+truncation_announce(struct punch_all *all)
 {
 	if ((all->flags & DAOS_COND_PUNCH) == 0)
 		return 0;
-	return obj_will_punch(all->op, all->obj, (struct obj_span){.end = UINT64_MAX});
+	return obj_truncation_begin(all->op, all->obj, 0, &all->told);
 }
 
 /* All groups of the set, the home group last. */
@@ -269,6 +270,7 @@ punch_set(struct punch_all *all)
 		if (!all->set_stays)
 			break;
 	}
+	obj_truncation_end(all->op, all->obj, &all->told);
 	return rc;
 }
 
@@ -319,6 +321,7 @@ punch_summarized(struct punch_all *all)
 		rc = truncation_announce(all);
 	if (rc == 0)
 		rc = punch_summarized_locked(all);
+	obj_truncation_end(all->op, all->obj, &all->told);
 	obj_append_unlock(all->op, all->obj, owner);
 	return rc;
 }
@@ -365,12 +368,28 @@ punch_obj(struct op *op, struct obj *obj, uint64_t flags)
 		rc = truncation_announce(&all);
 		if (rc == 0)
 			rc = punch_many(&all, OBJ_PUNCH_MEMBER, true);
+		obj_truncation_end(op, obj, &all.told);
 	} else {
 		op_ident_begin(op, &ident);
 		rc = punch_used(&all);
 		op_ident_end(op, &ident);
 	}
 	return rc == 0 && (flags & DAOS_COND_PUNCH) && !all.found ? -DER_NONEXIST : rc;
+}
+
+/* The punch is one request, but it can come between two of a write. */
+static int co_fn
+punch_only_group(struct op *op, struct obj *obj, uint64_t flags)
+{
+	struct punch_all all = {.op = op, .obj = obj, .flags = flags};
+	struct punch p;
+	int rc = obj_has_names(obj) ? truncation_announce(&all) : 0;
+
+	punch_init(&p, op, obj, 0, flags);
+	if (rc == 0)
+		rc = punch_run(&p);
+	obj_truncation_end(op, obj, &all.told);
+	return rc;
 }
 
 /* --- keys --- */
@@ -401,16 +420,12 @@ int co_fn
 obj_punch(struct op *op, struct obj *obj, uint64_t flags, const daos_key_t *dkey, uint32_t akey_nr,
 	  daos_key_t *akeys)
 {
-	struct punch p;
-
 	if (tx_rw_of(op) != NULL)
 		return tx_punch(op, obj, flags, dkey, akey_nr, akeys);
 	if (dkey != NULL)
 		return punch_keys(op, obj, flags, dkey, akey_nr, akeys);
-	if (obj->shape.group_nr > 1)
-		return punch_obj(op, obj, flags);
-	punch_init(&p, op, obj, 0, flags);
-	return punch_run(&p);
+	return obj->shape.group_nr > 1 ? punch_obj(op, obj, flags)
+				       : punch_only_group(op, obj, flags);
 }
 
 int co_fn

@@ -284,9 +284,9 @@ query_in_tx(struct query_all *all, uint64_t flags, struct obj_found *found)
 	return rc != 0 ? rc : query_set(all, &found->set);
 }
 
-int co_fn
-obj_query(struct op *op, struct obj *obj, uint64_t flags, const daos_key_t *dkey,
-	  const daos_key_t *akey, struct obj_found *ret_found)
+static int co_fn
+query_once(struct op *op, struct obj *obj, uint64_t flags, const daos_key_t *dkey,
+	   const daos_key_t *akey, struct obj_found *ret_found)
 {
 	struct query_all all = {
 	    .op = op,
@@ -302,8 +302,6 @@ obj_query(struct op *op, struct obj *obj, uint64_t flags, const daos_key_t *dkey
 	struct obj_found found = {0};
 	int rc = 0;
 
-	if (rw != NULL && flags != 0 && tx_changed(rw, obj, dkey))
-		return tx_result(rw, tx_query_merged(op, obj, flags, dkey, akey, ret_found));
 	if (obj->shape.group_nr == 1 || dkey != NULL) {
 		if (rw != NULL && flags != 0)
 			rc = tx_query(op, obj, dkey, NULL);
@@ -325,6 +323,25 @@ obj_query(struct op *op, struct obj *obj, uint64_t flags, const daos_key_t *dkey
 	found.punch_stamp = all.best.punch_stamp;
 	if (rc == 0)
 		*ret_found = found;
+	return rc;
+}
+
+/* A group is busy while the write of a dead process is being cut. The answers of the others may be
+ * from before the cut, so all are asked again. */
+int co_fn
+obj_query(struct op *op, struct obj *obj, uint64_t flags, const daos_key_t *dkey,
+	  const daos_key_t *akey, struct obj_found *ret_found)
+{
+	struct tx_rw *rw = tx_rw_of(op);
+	uint64_t pause_ms = PAUSE_MIN_MS;
+	int rc;
+
+	if (rw != NULL && flags != 0 && tx_changed(rw, obj, dkey))
+		return tx_result(rw, tx_query_merged(op, obj, flags, dkey, akey, ret_found));
+	while ((rc = query_once(op, obj, flags, dkey, akey, ret_found)) == -DER_BUSY &&
+	       (rc = op_sleep(op, pause_ms * 1000000)) == 0)
+		if (pause_ms < PAUSE_MAX_MS / 2)
+			pause_ms *= 2;
 	return rw != NULL ? tx_result(rw, rc) : rc;
 }
 
@@ -357,17 +374,57 @@ obj_has_names(const struct obj *obj)
 }
 
 /* A handle that may only write cannot query, and a damaged array must still be removable. */
-int co_fn
-obj_will_punch(struct op *op, struct obj *obj, struct obj_span span)
+static int co_fn
+punch_announce(struct query_all *all, struct obj_found *ret_found)
 {
-	struct query_all all = {.op = op, .obj = obj, .m = {.punches = true, .span = span}};
+	struct obj_found found = {.set = obj_groups_first(1)};
 	int rc;
 
-	if (op->tx != NULL || !obj_has_spans(obj))
+	*ret_found = (struct obj_found){0};
+	if (all->op->tx != NULL || !obj_has_spans(all->obj))
 		return 0;
-	rc = obj->shape.group_nr == 1 ? query_group(&all, 0, &all.best)
-				      : query_used(&all, 0, &(struct obj_found){0});
+	rc = all->obj->shape.group_nr == 1 ? query_group(all, 0, &all->best)
+					   : query_used(all, 0, &found);
+	found.dkey = all->best.found ? all->best.dkey : 0;
+	if (rc != -DER_NO_PERM)
+		*ret_found = found;
 	return rc == -DER_NO_PERM || rc == -DER_DATA_LOSS || rc == -DER_CSUM ? 0 : rc;
+}
+
+int co_fn
+obj_spans_end(struct op *op, struct obj *obj)
+{
+	return punch_announce(&(struct query_all){.op = op, .obj = obj, .m.punches = true},
+			      &(struct obj_found){0});
+}
+
+int co_fn
+obj_truncation_begin(struct op *op, struct obj *obj, uint64_t size, struct obj_found *ret_found)
+{
+	struct query_all all = {.op = op,
+				.obj = obj,
+				.m = {.query_flags = DAOS_GET_MAX | DAOS_GET_DKEY,
+				      .punches = true,
+				      .span = {size, UINT64_MAX}}};
+
+	return punch_announce(&all, ret_found);
+}
+
+/* This client's clock has passed the epochs of the punches. A group that misses the end waits for
+ * the span to expire. */
+void co_fn
+obj_truncation_end(struct op *op, struct obj *obj, const struct obj_found *found)
+{
+	struct query_all all = {.op = op,
+				.obj = obj,
+				.m = {.punches = true, .span.first = client_hlc(op->ctx->client)}};
+	const uint64_t deadline_ns = op->deadline_ns;
+
+	if (found->set.prefix == 0 || !obj_has_names(obj))
+		return;
+	op->deadline_ns = xs_now_ns(op->ctx->xs) + OBJ_SPAN_MS * 1000000ull;
+	(void)query_set(&all, &found->set);
+	op->deadline_ns = deadline_ns;
 }
 
 /* Any read will do: this one is of the size of a value. */

@@ -394,9 +394,11 @@ update_reply(struct obj_rpc *r, int status, const uint8_t *buf, size_t len)
 	if (obj_rw_rep_decode(buf, len, &scratch, &rep) == 0) {
 		obj_dir_advised(r->obj, rep.dir_advice);
 		pool_fill_note(r->obj->cont->pool, rep.target_id, rep.fill);
-		if (stored != NULL && rep.iod_nr == 1)
+		if (stored != NULL && rep.iod_nr >= 1)
 			*stored =
-			    (struct obj_stored){.epoch = rep.epoch, .former_end = rep.sizes[0]};
+			    (struct obj_stored){.epoch = rep.epoch,
+						.former_end = rep.sizes[0],
+						.truncated = rep.iod_nr > 1 ? rep.sizes[1] : 0};
 	}
 	obj_scratch_fini(&scratch);
 	return 0;

@@ -330,6 +330,8 @@ op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	int rc = 0;
 
 	bypass_killed_finish(h, false);
+	if (dfuse_of(req)->conf.local_locks)
+		bypass_killed_closing(req);
 	if (writes(h->flags) || h->delays)
 		rc = writes_finish(h, dfs_delay_flush(h->obj, DFS_FLUSH_CLOSE));
 	if (rc == 0)

@@ -484,6 +484,8 @@ request_admit(struct dfuse *d, struct job *job)
 	if (rc == 0)
 		rc = frame_refusal(job->node, in);
 	if (rc == 0)
+		rc = bypass_killed_admit(job->node);
+	if (rc == 0)
 		rc = session_admit(d, in, &job->admission);
 	return rc == 0 ? repeat_admit(d, in) : rc;
 }

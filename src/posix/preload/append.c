@@ -58,7 +58,7 @@ write_run(void *arg)
 	if (a->off == AT_END)
 		turn_take(a, w);
 	a->err = recorded_write(w, a->ino, a->obj, a->t, &a->off, &a->bytes);
-	record_release(w);
+	record_release(w, a->t->fd);
 	return 0;
 }
 

@@ -71,17 +71,21 @@ vector_io(dfs_obj_t *obj, const struct iovec *iov, int iov_nr, off_t *off, bool 
 	return err;
 }
 
+static bool
+is_answer(int err)
+{
+	return err == ESTALE || err == ENOSPC || err == EDQUOT;
+}
+
 /* The mount may succeed where this process cannot, and it fails in its own way: with a short
- * write on a full pool, for one. It must not repeat a wait that was in vain, but these errors are
- * answers of the servers. */
+ * write on a full pool, for one. It must not repeat a wait that was in vain, unless the servers
+ * have answered. */
 bool
 mount_decides(int *err)
 {
 	if (guard_give_up())
 		*err = EINTR;
-	if (*err == ESTALE || *err == ENOSPC || *err == EDQUOT)
-		return true;
-	return *err != EINTR && !guard_waited();
+	return is_answer(*err) || (*err != EINTR && !guard_waited());
 }
 
 uint64_t
@@ -196,6 +200,11 @@ record_claim(const struct mount *m)
 		if (err == 0)
 			w->turn = 0;
 		if (err == 0 && w->name == 0) {
+			for (uint64_t end = shared->write_end;
+			     end <= idx % IL_WRITE_NR &&
+			     !atomic_compare_exchange_weak(&shared->write_end, &end,
+							   idx % IL_WRITE_NR + 1);)
+				;
 			w->pid = m->other_tids ? 0 : guard_pid();
 			return w;
 		}
@@ -206,20 +215,22 @@ record_claim(const struct mount *m)
 }
 
 void
-record_release(struct il_write *w)
+record_release(struct il_write *w, int fd)
 {
+	const bool stays = w->name != 0;
+
 	w->turn = 0;
 	pthread_mutex_unlock(&w->running);
+	if (stays)
+		ioctl(fd, IL_IOC_CUT);
 }
 
-/* If the process is killed meanwhile, dfuse finds the record (fuse/bypass/killed.c). A signal also
- * stops the undo of the write, so the record then stays, unless the thread repeats the write. */
+/* If the process is killed meanwhile, dfuse finds the record (fuse/bypass/killed.c). A signal or an
+ * absent server also stops the undo of the write, so the record then stays too. */
 int
 recorded_write(struct il_write *w, uint64_t ino, dfs_obj_t *obj, const struct transfer *t,
 	       off_t *off, size_t *bytes)
 {
-	static THREAD_LOCAL struct il_write *interrupted;
-	static THREAD_LOCAL uint64_t interrupted_name;
 	const uint64_t name = libdfs.dc_random() | 1;
 	int err;
 
@@ -227,23 +238,17 @@ recorded_write(struct il_write *w, uint64_t ino, dfs_obj_t *obj, const struct tr
 	w->off = *off != AT_END ? *off : 0;
 	w->len = *off != AT_END ? *bytes : 0;
 	w->cut = UINT64_MAX;
-	w->is_late = false;
+	w->has_failed = false;
 	w->name = name;
 	libdfs.dc_array_write_name(name);
 	err = vector_io(obj, t->iov, t->iov_nr, off, true, bytes);
 	libdfs.dc_array_write_name(0);
-	if (err != 0 && guard_give_up()) {
+	if (err != 0 && (guard_give_up() || (guard_waited() && !is_answer(err)))) {
 		w->cut = w->off;
-		interrupted = w;
-		interrupted_name = name;
-		return err;
+		w->has_failed = true;
+	} else {
+		w->name = 0;
 	}
-	if (err == 0 && interrupted != NULL && interrupted->ino == ino &&
-	    interrupted->off == w->off && interrupted->len <= w->len) {
-		atomic_compare_exchange_strong(&interrupted->name, &interrupted_name, 0);
-		interrupted = NULL;
-	}
-	w->name = 0;
 	return err;
 }
 
@@ -257,7 +262,7 @@ file_write(struct file *f, struct io *io, off_t off)
 	if (w == NULL)
 		return PASS;
 	err = recorded_write(w, f->ino, f->obj, &t, &off, &io->bytes);
-	record_release(w);
+	record_release(w, io->fd);
 	return err;
 }
 

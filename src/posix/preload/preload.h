@@ -263,7 +263,8 @@ int vector_io(dfs_obj_t *obj, const struct iovec *iov, int iov_nr, off_t *off, b
 uint64_t size_limit(void);
 /* Take a record for a direct write. Returns NULL if all are in use. */
 struct il_write *record_claim(const struct mount *m);
-void record_release(struct il_write *w);
+/* fd is a descriptor of the file. */
+void record_release(struct il_write *w, int fd);
 /* vector_io() for a write, which dfuse finishes if this thread does not. */
 struct transfer;
 int recorded_write(struct il_write *w, uint64_t ino, dfs_obj_t *obj, const struct transfer *t,

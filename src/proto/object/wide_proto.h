@@ -18,6 +18,17 @@
 #define OBJ_COND_UNCHANGED (1ull << 28)
 #define OBJ_COND_END_MASK  (OBJ_COND_AT_END | OBJ_COND_PAST_END | OBJ_COND_UNCHANGED)
 
+/*
+ * With FEAT_LEVEL_7, spans also have these uses (server/object/wide/README.md):
+ * - A query that `punches` ends a truncation if its span has no end, and an epoch as its beginning.
+ * - The reply to OBJ_RW_FORMER_END may have that epoch in sizes[1], or UINT64_MAX before the end.
+ * - OBJ_RW_ABANDON with a span holds up the shard's queries for a dkey, and without one ends that.
+ *
+ * A call may have to outlast the lease of a failed engine. Others wait as long for a client that
+ * has died in its call.
+ */
+enum { OBJ_SPAN_MS = 10000 };
+
 /* --- OPC_OBJ_SUMMARY, to the leader of the summary object, which the head names --- */
 
 enum summary_verb {

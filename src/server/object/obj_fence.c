@@ -24,6 +24,7 @@
 #include "server/dtx/dtx_internal.h"
 #include "server/dtx/tx/tx.h"
 #include "server/object/directory/directory.h"
+#include "server/object/wide/wide_internal.h"
 
 enum { FENCE_MS = 1000 }; /* then the client asks again, perhaps by a map without the silent one */
 
@@ -72,6 +73,8 @@ obj_fence_handle(struct rpc_in *in, void *arg)
 		rc = obj_member_begin(svc, in, pool, uuid, &m.head, &cont);
 	if (rc == 0)
 		(void)obj_dir_pause(svc, cont, &m.head);
+	if (rc == 0 && m.punches)
+		rc = obj_span_punch(svc, cont, &m);
 	/* The fence would not wait for an update above its epoch. */
 	if (rc == 0 && m.revoke != 0 && obj_groups_revoke(svc, &m.head, m.revoke) > m.head.epoch)
 		rc = -DER_AGAIN;
@@ -175,7 +178,7 @@ fence_put(struct fence *f, const struct dtx_group *group, uint32_t first)
 static int co_fn
 fence_run(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 	  const struct obj_head *head, const daos_key_t *dkey, const daos_key_t *akey,
-	  uint64_t revoke)
+	  const struct obj_query *like)
 {
 	struct fence f = {
 	    .svc = svc,
@@ -186,7 +189,9 @@ fence_run(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 		       .dir = head->dir,
 		       .client = {head->client[0], head->client[1]},
 		       .seq = head->seq},
-	    .m.revoke = revoke,
+	    .m.revoke = like->revoke,
+	    .m.punches = like->punches,
+	    .m.span = like->span,
 	    .map_ver = cont->pool->map_ver,
 	    .deadline_ns = xs_now_ns(svc->xs) + FENCE_MS * 1000000ull,
 	};
@@ -212,14 +217,24 @@ int co_fn
 obj_fence(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 	  const struct obj_head *head, const daos_key_t *dkey, const daos_key_t *akey)
 {
-	return fence_run(svc, in, cont, head, dkey, akey, 0);
+	return fence_run(svc, in, cont, head, dkey, akey, &(struct obj_query){0});
 }
 
 int co_fn
 obj_fence_revoking(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 		   const struct obj_head *head, uint64_t proof)
 {
-	return fence_run(svc, in, cont, head, NULL, NULL, proof);
+	return fence_run(svc, in, cont, head, NULL, NULL, &(struct obj_query){.revoke = proof});
+}
+
+int co_fn
+obj_fence_punching(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
+		   const struct obj_query *m)
+{
+	struct obj_head head = m->head;
+	const int rc = obj_epoch_next(svc, &head.epoch);
+
+	return rc != 0 ? rc : fence_run(svc, in, cont, &head, NULL, NULL, m);
 }
 
 int co_fn

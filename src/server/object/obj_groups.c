@@ -38,7 +38,7 @@
 #include "base/log.h"
 #include "proto/opcodes.h"
 #include "server/object/groups_format.h"
-#include "server/object/obj_internal.h"
+#include "server/object/wide/wide_internal.h"
 
 /* --- what happened lately --- */
 
@@ -278,6 +278,8 @@ enter_serve(struct obj_svc *svc, struct rpc_in *in, const struct obj_enter *m,
 	map_ver = pool_plain_begin((*ret_cont)->pool);
 	co_mutex_lock(&slot->lock);
 	rc = enter_run(svc, m, *ret_cont, rep);
+	if (rc == 0 && obj_span_truncated(svc, *ret_cont, &m->head) == UINT64_MAX)
+		rc = -DER_AGAIN; /* the truncation has told only the groups that it has found */
 	if (rc == 0) {
 		/* After the set is durable: who looked before this moment may not have seen it. */
 		slot->entered = hlc_now(&svc->hlc, env_real_ns(xs_env(svc->xs)));

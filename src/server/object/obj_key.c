@@ -5,6 +5,7 @@
 
 #include "cluster/map/ec_layout.h"
 #include "net/rpc/rpc_alive.h"
+#include "proto/feature.h"
 #include "server/cont/cont_change.h"
 #include "server/object/directory/directory.h"
 #include "server/object/wide/wide_internal.h"
@@ -249,6 +250,18 @@ query_run(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont,
 	return 0;
 }
 
+static int co_fn
+punch_note(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont,
+	   const struct obj_query *m)
+{
+	const int rc = obj_span_punch(svc, cont, m);
+
+	return rc != 0 || !dtx_redundant(m->head.oid) || (m->span.first | m->span.end) == 0 ||
+		       (pool_map_features(cont->pool->map) & FEAT_LEVEL_7) == 0
+		   ? rc
+		   : obj_fence_punching(svc, in, cont, m);
+}
+
 /* A query that revokes proofs reads at an epoch above all that they have let in. */
 static int co_fn
 query_begin(struct obj_svc *svc, struct rpc_in *in, struct obj_query *m,
@@ -258,6 +271,11 @@ query_begin(struct obj_svc *svc, struct rpc_in *in, struct obj_query *m,
 	    obj_begin(svc, in, &m->head,
 		      m->revoke != 0 || m->punches ? CAP_READ | CAP_WRITE : CAP_READ, ret_cont);
 
+	if (rc == 0 && (~m->query_flags & (DAOS_GET_DKEY | DAOS_GET_RECX)) == 0 &&
+	    obj_span_is_held(svc, *ret_cont, &m->head))
+		rc = -DER_BUSY;
+	if (rc == 0 && m->punches)
+		rc = punch_note(svc, in, *ret_cont, m);
 	if (rc != 0)
 		return rc;
 	if (m->revoke == 0)
@@ -289,10 +307,10 @@ obj_query_handle(struct rpc_in *in, void *arg)
 		rc = summary_tell(svc, in, cont, &m.head, &rep);
 	if (rc == 0)
 		rc = obj_read_damaged(svc, cont, &m.head, query_run(svc, in, cont, &m, &rep));
-	if (rc == 0)
-		rc = obj_span_query(svc, cont, &m, &rep);
-	if (rc == 0)
+	if (rc == 0) {
+		obj_span_query(svc, cont, &m, &rep);
 		svc->stats.query_nr++;
+	}
 	codec_wr_init_fixed(&wr, buf, sizeof(buf));
 	obj_query_rep_encode(&wr, &rep);
 	body = (struct iovec){.iov_base = wr.base, .iov_len = wr.len};

@@ -340,10 +340,10 @@ obj_update_handle(struct rpc_in *in, void *arg)
 {
 	struct obj_svc *svc = arg;
 	struct cont_shard *cont = NULL;
-	uint64_t former_end = 0;
-	struct obj_rw_rep rep = {.sizes = &former_end};
+	uint64_t sizes[2] = {0};
+	struct obj_rw_rep rep = {.sizes = sizes};
 	struct obj_scratch scratch;
-	uint8_t buf[32];
+	uint8_t buf[48];
 	struct codec_wr wr;
 	struct iovec body;
 	struct obj_rw m;
@@ -366,9 +366,11 @@ obj_update_handle(struct rpc_in *in, void *arg)
 	if (rc == 0) {
 		rep.iod_nr = (m.rw_flags & OBJ_RW_FORMER_END) != 0;
 		rc = (m.rw_flags & OBJ_RW_ABANDON) != 0
-			 ? obj_named_abandon(svc, in, cont, &m, &rep.epoch, &former_end)
-			 : update_serve(svc, in, &m, cont, &rep.epoch, &former_end);
+			 ? obj_named_abandon(svc, in, cont, &m, &rep.epoch, &sizes[0])
+			 : update_serve(svc, in, &m, cont, &rep.epoch, &sizes[0]);
 	}
+	if (rc == 0 && rep.iod_nr == 1 && (sizes[1] = obj_span_truncated(svc, cont, &m.head)) != 0)
+		rep.iod_nr = 2;
 	if (rc == 0)
 		rep.dir_advice = obj_dir_advice(svc, cont, &m, true);
 	if (rc == 0 && daos_obj_id2type(m.head.oid) == DAOS_OT_ARRAY_BYTE &&

@@ -77,6 +77,65 @@ def not_appended():
     next_step(flags=os.O_APPEND, write=lambda fd, data: os.pwritev(fd, [data], 8 * MIB, RWF_NOAPPEND))
 
 
+def two_threads():
+    def write(fd, data):
+        threading.Thread(target=os.write, args=(fd, data[:6 * MIB + 5])).start()
+        os.write(fd, data[:6 * MIB + 5])
+
+    next_step(write=write)
+
+
+def handled():
+    """The write fails after ten seconds. The job adds a last record at once, and the engine returns only then."""
+    def write(fd, data):
+        def fail(*_):
+            raise TimeoutError
+
+        signal.signal(signal.SIGTERM, fail)
+        with contextlib.suppress(TimeoutError):
+            os.write(fd, data)
+        os.close(told)
+        os.lseek(fd, 0, whence)
+        os.write(fd, b"s")
+
+    for whence, engine in zip((os.SEEK_END, os.SEEK_CUR), engines):
+        heard, told = os.pipe()
+        job = job_start(lambda: os.open(f"{here}/{case}{whence}", os.O_WRONLY | os.O_CREAT), write)
+        os.close(told)
+        with killed_beside(engine, job, signal.SIGTERM):
+            os.read(heard, 1)
+            time.sleep(0.3)
+        check(f"{case}{whence}")
+        assert os.stat(f"{there}/{case}{whence}").st_size == 8 * MIB + 1
+
+
+def absent_server():
+    """One engine misses the write, and another is away from after its chunks until the killed job has ended."""
+    def resume_and_close():
+        resume(fd)
+        os.close(fd)
+
+    for slow, absent in zip(engines[:2], engines[1:]):
+        name = case + absent
+        fd, successor = os.open(f"{there}/{name}", os.O_WRONLY | os.O_CREAT), threading.Thread(target=resume_and_close)
+        job = job_start(lambda: os.open(f"{here}/{name}", os.O_WRONLY))
+        try:
+            os.kill(int(slow), signal.SIGSTOP)
+            os.kill(job, signal.SIGCONT)
+            time.sleep(0.7)
+            os.kill(int(absent), signal.SIGSTOP)
+            os.kill(job, signal.SIGKILL)
+            os.kill(int(slow), signal.SIGCONT)
+            os.waitpid(job, 0)
+            successor.start()
+            time.sleep(1)
+        finally:
+            for engine in slow, absent:
+                os.kill(int(engine), signal.SIGCONT)
+        successor.join()
+        check(name)
+
+
 def is_cut_or_logged(name):
     with open(f"{there}/{name}", "rb") as file, open(here + ".log") as log:
         return 0 not in file.read() or f"killed while it wrote '{name}'" in log.read()
@@ -111,7 +170,7 @@ def replaced_meanwhile():
     assert is_cut_or_logged(case)
 
 
-def lock_file():
+def lock_file(directory=there):
     """The next job waits for an fcntl lock on another file, and resumes at the size."""
     def prepare(directory, name):
         fds = [os.open(f"{directory}/{name}{suffix}", os.O_RDWR | os.O_CREAT) for suffix in (".lock", "")]
@@ -121,12 +180,17 @@ def lock_file():
     for engine in engines:
         job = job_start(lambda: prepare(here, engine))
         if not (successor := os.fork()):
-            resume(prepare(there, engine))
+            resume(prepare(directory, engine))
             os._exit(0)
         with killed_beside(engine, job):
             time.sleep(1)
         assert os.waitpid(successor, 0)[1] == 0
         check(engine)
+
+
+def local_lock():
+    """The same with the kernel's own locks, and the next job on the same mount."""
+    lock_file(here)
 
 
 def other_lock():

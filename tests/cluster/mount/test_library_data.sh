@@ -5,7 +5,7 @@
 full_tests early_fini
 default_tests long_hole library_unpolled library_driver_buffers
 full_tests library_appends library_append_without_room library_reads_into_mapping library_lazy_children
-full_tests library_killed_with_successor library_killed_in_outage
+full_tests library_killed_with_successor library_killed_in_outage library_killed_beside_absent_server library_killed_with_local_lock
 
 sources=$helpers/interception
 pil4dfs=$prefix/lib64/libpil4dfs.so ioil=$prefix/lib64/libioil.so
@@ -62,25 +62,40 @@ library_reads_into_mapping() { with_second_mount mapping LD_PRELOAD="$ioil"; }
 
 library_lazy_children() { with_second_mount children LD_PRELOAD="$pil4dfs" D_IL_LAZY_OPEN=1; }
 
-mount_killer() { # mount_killer CONTAINER: at killer, whose process is $dfuse, and at next
+mount_killer() { # mount_killer CONTAINER [OPTION...]: at killer, whose process is $dfuse, and at next
 	daos container create --type=POSIX --file-oclass=SX tank "$1"
 	mkdir -p killer
-	dfuse -f -m "$work/killer" --pool tank --cont "$1" 2>>killer.log &
+	dfuse -f -m "$work/killer" --pool tank --cont "$1" "${@:2}" 2>>killer.log &
 	dfuse=$!
 	eventually mountpoint -q killer
 	start-dfuse.sh -m "$work/next" --pool tank --cont "$1"
 	no_rebuilds
 }
 
-library_killed_with_successor() {
+kill_writers() { # kill_writers CASE...: of killed_writes.py
 	local case
-	mount_killer succession
-	for case in next_step terminated not_appended closed_meanwhile lock_file other_lock shared_descriptor replaced_meanwhile; do
+	for case; do
+		whole tank
 		# shellcheck disable=SC2046
-		LD_PRELOAD=$ioil python3 -B "$sources/killed_writes.py" $case killer next $(engines)
+		LD_PRELOAD=$ioil python3 -B "$sources/killed_writes.py" "$case" killer next $(engines)
 	done
 	unmount "$work/killer"
 	unmount "$work/next"
+}
+
+library_killed_with_successor() {
+	mount_killer succession
+	kill_writers next_step terminated not_appended two_threads closed_meanwhile lock_file other_lock shared_descriptor replaced_meanwhile
+}
+
+library_killed_beside_absent_server() {
+	mount_killer absence
+	kill_writers handled absent_server
+}
+
+library_killed_with_local_lock() {
+	mount_killer local --enable-local-flock
+	kill_writers local_lock
 }
 
 # The job hangs in a write, and is killed. Its mount is paused while the rank returns, so the next job comes first.

@@ -284,9 +284,10 @@ dc_array_append(daos_handle_t oh, d_sg_list_t *sgl, int (*check)(daos_handle_t t
 
 /* Every write is atomic here. */
 int
-dc_array_abandon(daos_handle_t oh, struct dc_dead_write *write)
+dc_array_abandon(daos_handle_t oh, const struct dc_dead_write *writes, uint32_t nr,
+		 struct dc_cut *cut)
 {
-	write->was_longer = write->is_longer = false;
+	cut->was_exposed = cut->is_longer = false;
 	return 0;
 }
 

@@ -9,6 +9,7 @@
 
 /* dc_array_abandon() for an open file. Returns an errno value. */
 __attribute__((visibility("default"))) int dfs_write_abandon(dfs_obj_t *obj,
-							     struct dc_dead_write *write);
+							     const struct dc_dead_write *writes,
+							     uint32_t nr, struct dc_cut *cut);
 
 #endif

@@ -427,19 +427,25 @@ dfs_writex(dfs_t *dfs, dfs_obj_t *obj, dfs_iod_t *iod, d_sg_list_t *sgl, daos_ev
 	return io_many(obj, &(struct io){.sgl = sgl, .write = true}, iod, ev);
 }
 
+/* The cut comes before the requests about the inode, whose server may be the one that is away. */
 int
-dfs_write_abandon(dfs_obj_t *obj, struct dc_dead_write *write)
+dfs_write_abandon(dfs_obj_t *obj, const struct dc_dead_write *writes, uint32_t nr,
+		  struct dc_cut *cut)
 {
+	const bool small = (inode_entry(obj->inode).flags & E_SMALL) != 0;
 	daos_handle_t oh;
 	int rc = io_check(obj->dfs, obj, true);
 
-	if (rc == 0 && (inode_entry(obj->inode).flags & E_SMALL) != 0)
+	if (rc == 0 && small)
 		rc = dfs_obj_check(obj); /* the writer may have moved the data */
 	if (rc == 0) /* a small file moves to its array, so that a late edit of its entry fails */
-		rc = array_prepare(obj->dfs, obj->inode, true, &oh);
+		rc = small ? array_prepare(obj->dfs, obj->inode, true, &oh)
+			   : file_array(obj->dfs, obj->inode, &oh);
 	if (rc != 0)
 		return rc;
-	rc = daos_der2errno(dc_array_abandon(oh, write));
+	rc = daos_der2errno(dc_array_abandon(oh, writes, nr, cut));
+	if (rc == 0)
+		rc = array_prepare(obj->dfs, obj->inode, true, &(daos_handle_t){0});
 	return array_changed(obj->dfs, obj->inode, oh, rc);
 }
 

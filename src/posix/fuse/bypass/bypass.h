@@ -46,6 +46,8 @@ struct bypass_file {
 	uint32_t kernel_nr, kernel_writer_nr;
 	uint32_t page_io_nr; /* reads and writes that the kernel has sent */
 	bool written;        /* libraries write directly, so the kernel may keep no attributes */
+	bool cutting;        /* a job is finishing killed writes */
+	bool cut_is_late;    /* their programs have not waited for it */
 	uint64_t skipped_off, skipped_end; /* what a killed write has not stored; see killed.c */
 	struct il_shared *described;       /* of the last user of IL_IOC_DESCRIBE */
 	struct append_turn turn;
@@ -126,10 +128,18 @@ bool bypass_early_opens_end(struct dfuse *d, bool all);
 
 /* Prepare a segment's records of writes, unless a predecessor has. segment may be NULL. */
 void bypass_writes_init(struct il_shared *segment);
-bool bypass_has_write(const struct il_shared *segment, const struct node *n);
-/* Remove the gaps that killed writes have left in the handle's file. last: there is no later
- * attempt. */
+bool bypass_has_write(struct il_shared *segment, const struct node *n);
+/* Remove the gaps that killed writes have left in the handle's file. Call for each close, with last
+ * for the release. */
 void bypass_killed_finish(struct handle *h, bool last);
+/* Wait until a node has no such gap, if the running request could make one last. Returns an errno
+ * value. */
+int bypass_killed_admit(struct node *n);
+/* Serve IL_IOC_CUT. */
+void bypass_write_failed(struct handle *h);
+/* Finish the killed writes of the process that closes a file, in any file. Call for each close if
+ * the kernel manages the locks. */
+void bypass_killed_closing(fuse_req_t req);
 /* Finish the killed writes of a node, and those in any file of the processes that lock it. Call
  * before a lock is released. */
 void bypass_killed_await(struct node *n, bool (*locks)(struct node *n, pid_t pid));

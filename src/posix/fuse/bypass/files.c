@@ -46,7 +46,7 @@ publish_locked(const struct node *n)
 		return;
 	if (!b->written || n->paged)
 		flags |= IL_FILE_CACHED;
-	if (b->kernel_nr > 0 || (n->mode & (S_ISUID | S_ISGID)) != 0)
+	if (b->kernel_nr > 0 || b->cutting || (n->mode & (S_ISUID | S_ISGID)) != 0)
 		flags |= IL_FILE_KERNEL_WRITES;
 	if (!b->written && n->vol->cache.pages &&
 	    n->size.newest <= n->vol->d->bypass.memory_bytes / 2)
@@ -444,6 +444,13 @@ ioctl_write(fuse_req_t req, struct handle *h)
 }
 
 static void
+ioctl_cut(fuse_req_t req, struct handle *h)
+{
+	bypass_write_failed(h);
+	fuse_reply_ioctl(req, 0, NULL, 0);
+}
+
+static void
 ioctl_read(fuse_req_t req, struct handle *h)
 {
 	struct node *n = h->node;
@@ -480,6 +487,8 @@ op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned int cmd, void *arg, struct fus
 		ioctl_write(req, handle_of(fi));
 	else if (ours && cmd == IL_IOC_DESCRIBE)
 		ioctl_describe(req, segment, handle_of(fi));
+	else if (ours && cmd == IL_IOC_CUT)
+		ioctl_cut(req, handle_of(fi));
 	else if (ours && cmd == IL_IOC_READ)
 		ioctl_read(req, handle_of(fi));
 	else if (ours && cmd == IL_IOC_KEEP)

@@ -1,17 +1,22 @@
 /*
  * The direct writes of processes that were killed. The chunks of a write travel side by side, so
- * the last may have arrived without the first. A library publishes each write, and when the dying
- * process closes the file, dfuse has the servers take back what lies beyond the first gap.
+ * the last may have arrived without the first. A library publishes each write, and dfuse has the
+ * servers take back what lies beyond the first gap. The same holds for a write that has failed
+ * while it waited for a server.
+ *
+ * A job makes that cut, for all such writes of a file together. The dying process waits for it when
+ * it closes the file, and so does every request of this node that uses or changes the size.
  */
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 
 #include "client/dfs/data/abandon.h"
 #include "posix/fuse/dfuse.h"
 
-/* The process cannot end before its close is answered. After this time, the release goes on. */
+/* The process cannot end before its close is answered. The cut goes on after this time. */
 enum { CLOSE_S = 15, POLL_MS = 5 };
 
 void
@@ -79,41 +84,14 @@ skipped_check(struct handle *h, uint64_t off, uint64_t end)
 	dfs_release(obj);
 }
 
-/* The user of the segment can write anything into it, so the range is only what to ask about. */
-static void
-write_finish(struct node *n, dfs_obj_t *obj, struct il_write *w, uint64_t name, bool last)
-{
-	struct dc_dead_write dead = {
-	    .name = name, .range = {.rg_idx = w->off, .rg_len = w->len}, .cut = w->cut};
-	const uint64_t off = dead.range.rg_idx, end = off + dead.range.rg_len;
-	const bool is_late = w->is_late;
-	int rc = 0;
+/* --- records --- */
 
-	if (w->name != name) /* the range may be that of a later write */
-		return;
-	if (!last)
-		request_grace(CLOSE_S * SECOND_NS);
-	if (dead.range.rg_len <= IL_CALL_BYTES_MAX && off <= INT64_MAX - dead.range.rg_len)
-		rc = dfs_write_abandon(obj, &dead);
-	node_changed(n);
-	node_attrs_drop(n);
-	if (rc != 0 && !last) {
-		if (w->name == name) {
-			w->cut = dead.cut;
-			w->is_late = true;
-		}
-		return;
-	}
-	if (!atomic_compare_exchange_strong(&w->name, &name, 0) || off == end)
-		return;
-	if (rc != 0)
-		gap_tell(n, off, end, strerror(rc));
-	else if (dead.is_longer)
-		gap_tell(n, dead.cut, end, "other data may follow");
-	else if (dead.was_longer && is_late) /* another job may have seen the size meanwhile */
-		gap_tell(n, dead.cut, end, "or only after the program had ended");
-	else if (dead.cut < end)
-		skipped_set(n, dead.cut, end);
+static struct il_write *
+writes_end(struct il_shared *segment)
+{
+	const uint64_t end = segment->write_end;
+
+	return segment->writes + MIN(end, IL_WRITE_NR);
 }
 
 static uint64_t
@@ -125,104 +103,413 @@ killed_name(const struct il_write *w)
 }
 
 bool
-bypass_has_write(const struct il_shared *segment, const struct node *n)
+bypass_has_write(struct il_shared *segment, const struct node *n)
 {
-	for (const struct il_write *w = segment->writes; w < segment->writes + IL_WRITE_NR; w++)
+	for (const struct il_write *w = segment->writes; w < writes_end(segment); w++)
 		if (w->name != 0 && w->ino == node_ino(n))
 			return true;
 	return false;
 }
 
-/* Another thread has closed the descriptor during this write, so no close would follow a kill. */
-static void
-write_await(struct il_write *w)
+/* Those whose users may write an open file. Any of them may be NULL. */
+struct segments {
+	struct il_shared *v[3];
+};
+
+static struct segments
+segments_locked(const struct node *n)
+{
+	const struct bypass_file *b = &n->opened->bypass;
+	struct segments s = {{n->vol->d->bypass.shared}};
+
+	if (b->written && b->file != NULL && b->segment != s.v[0])
+		s.v[1] = b->segment;
+	if (b->described != s.v[0] && b->described != s.v[1])
+		s.v[2] = b->described;
+	return s;
+}
+
+/* Return the file's record after w, or with NULL its first. */
+static struct il_write *
+record_next_of(const struct segments *s, const struct node *n, struct il_write *w)
+{
+	for (size_t i = 0; i < sizeof(s->v) / sizeof(s->v[0]); i++) {
+		struct il_shared *segment = s->v[i];
+
+		if (segment == NULL ||
+		    (w != NULL && (uintptr_t)w - (uintptr_t)segment >= sizeof(*segment)))
+			continue;
+		for (w = w != NULL ? w + 1 : segment->writes; w < writes_end(segment); w++)
+			if (w->name != 0 && w->ino == node_ino(n))
+				return w;
+		w = NULL;
+	}
+	return NULL;
+}
+
+/* Wait for the end of a write that is running. Returns whether it was killed. */
+static bool
+write_await(struct dfuse *d, const struct il_write *w, uint64_t until_ns)
 {
 	const uint64_t name = w->name;
 
-	while (name != 0 && w->name == name && il_is_held(&w->running) &&
-	       dfuse_now_ns() < request_began_ns() + CLOSE_S * SECOND_NS &&
-	       job_wait(w, POLL_MS * MS_NS) == 0)
-		if (killed_name(w) == name)
-			w->is_late = true;
+	if (name == 0 || !il_is_held(&w->running))
+		return false;
+	while (w->name == name && il_is_held(&w->running) && dfuse_now_ns() < until_ns &&
+	       !serve_ending(d) && job_wait(w, POLL_MS * MS_NS) == 0)
+		;
+	return killed_name(w) == name;
+}
+
+/* --- the cut --- */
+
+struct cut {
+	struct node *node; /* open */
+	dfs_obj_t *obj;
+	struct segments segments;
+	struct dc_cut result;
+	uint64_t off, end; /* of all writes */
+	bool skips;        /* one of them may have moved a position */
+	uint32_t nr;
+	struct dc_dead_write writes[IL_WRITE_NR]; /* by their offsets */
+	struct il_write *records[IL_WRITE_NR];
+};
+
+/* The user of the segment can write anything into it, so the range is only what to ask about. */
+static void
+cut_add(struct cut *c, struct il_write *w, uint64_t name)
+{
+	const daos_range_t range = {.rg_idx = w->off, .rg_len = w->len};
+	const uint64_t cell = w->cut;
+	const bool has_failed = w->has_failed;
+	uint32_t i = c->nr;
+
+	if (w->name != name || w->ino != node_ino(c->node)) /* it may be a later write by now */
+		return;
+	if (range.rg_len > IL_CALL_BYTES_MAX || range.rg_idx > INT64_MAX - range.rg_len) {
+		atomic_compare_exchange_strong(&w->name, &name, 0);
+		return;
+	}
+	for (c->nr++; i > 0 && c->writes[i - 1].range.rg_idx > range.rg_idx; i--) {
+		c->writes[i] = c->writes[i - 1];
+		c->records[i] = c->records[i - 1];
+	}
+	c->writes[i] = (struct dc_dead_write){.name = name, .range = range};
+	c->records[i] = w;
+	if (range.rg_len == 0)
+		return;
+	c->result.cell = MIN(c->result.cell, cell);
+	c->off = MIN(c->off, range.rg_idx);
+	c->end = MAX(c->end, range.rg_idx + range.rg_len);
+	c->skips |= !has_failed;
+}
+
+/* Returns whether there are further killed writes. */
+static bool
+cut_collect(struct cut *c)
+{
+	const uint32_t former_nr = c->nr;
+
+	for (struct il_write *w = NULL;
+	     c->nr < IL_WRITE_NR && (w = record_next_of(&c->segments, c->node, w)) != NULL;) {
+		const uint64_t name = killed_name(w);
+		uint32_t i = 0;
+
+		while (i < c->nr && c->records[i] != w)
+			i++;
+		if (name != 0 && i == c->nr)
+			cut_add(c, w, name);
+	}
+	return c->nr > former_nr;
+}
+
+/* The threads of a process do not die at the same moment. */
+static void
+siblings_await(struct cut *c)
+{
+	const uint64_t until_ns = dfuse_now_ns() + CLOSE_S * SECOND_NS;
+
+	for (struct il_write *w = NULL; (w = record_next_of(&c->segments, c->node, w)) != NULL;)
+		for (uint32_t i = 0; i < c->nr; i++)
+			if (c->records[i]->pid == w->pid)
+				write_await(c->node->vol->d, w, until_ns);
 }
 
 static void
-writes_finish(struct handle *h, struct il_shared *segment, bool last, bool closes_file)
+cut_report(struct cut *c, int rc, bool is_late)
 {
-	for (struct il_write *w = segment->writes; w < segment->writes + IL_WRITE_NR; w++) {
-		uint64_t name;
+	const uint64_t cell = c->result.cell;
 
-		if (w->name == 0 || w->ino != node_ino(h->node))
-			continue;
-		if (closes_file)
-			write_await(w);
-		name = killed_name(w);
-		if (name != 0 && w->ino == node_ino(h->node))
-			write_finish(h->node, h->obj, w, name, last);
+	if (c->end == 0)
+		return;
+	if (rc != 0)
+		gap_tell(c->node, c->off, c->end, strerror(rc));
+	else if (c->result.is_longer)
+		gap_tell(c->node, cell, c->end, "other data may follow");
+	else if (c->result.was_exposed && is_late)
+		gap_tell(c->node, cell, c->end, "or only after the program had ended");
+	else if (cell < c->end && c->skips)
+		skipped_set(c->node, cell, c->end);
+}
+
+/* A successor of this dfuse finds the records that stay. */
+static void
+cut_run(void *arg)
+{
+	struct cut *c = arg;
+	struct node *n = c->node;
+	bool is_late, stays;
+	int rc = 0;
+
+	while (rc == 0 && cut_collect(c)) {
+		rc = dfs_write_abandon(c->obj, c->writes, c->nr, &c->result);
+		if (rc == 0 && c->result.is_longer)
+			siblings_await(c);
 	}
+	node_changed(n);
+	node_attrs_drop(n);
+	stays = rc != 0 && n->vol->d->leaving == LEAVING_NOW;
+	for (uint32_t i = 0; i < c->nr; i++)
+		if (!stays)
+			atomic_compare_exchange_strong(&c->records[i]->name, &c->writes[i].name, 0);
+		else if (c->records[i]->name == c->writes[i].name)
+			c->records[i]->cut = c->result.cell;
+	node_lock(n);
+	is_late = n->opened->bypass.cut_is_late;
+	node_unlock(n);
+	if (!stays)
+		cut_report(c, rc, is_late);
+	dfs_release(c->obj);
+	free(c);
+	node_lock(n);
+	n->opened->bypass.cutting = n->opened->bypass.cut_is_late = false;
+	bypass_locks_changed_locked(n);
+	node_unlock(n);
+	job_wake(&n->opened->bypass.cutting);
+	node_close(n);
+}
+
+static bool
+has_killed_write(const struct segments *s, const struct node *n)
+{
+	for (struct il_write *w = NULL; (w = record_next_of(s, n, w)) != NULL;)
+		if (killed_name(w) != 0)
+			return true;
+	return false;
+}
+
+static struct cut *
+cut_create_locked(struct node *n)
+{
+	const struct segments segments = segments_locked(n);
+	const struct list *pos;
+	struct cut *c;
+
+	if (!has_killed_write(&segments, n) || (c = calloc(1, sizeof(*c))) == NULL)
+		return NULL;
+	list_for_each (pos, &n->opened->handles) {
+		const struct handle *h = list_entry(pos, struct handle, link);
+
+		if ((h->flags & O_ACCMODE) == O_RDONLY ||
+		    dfs_dup(n->vol->dfs, h->obj, O_RDWR, &c->obj) != 0)
+			continue;
+		c->node = n;
+		c->segments = segments;
+		c->off = c->result.cell = UINT64_MAX;
+		n->opened->handle_nr++;
+		n->refs++;
+		n->opened->bypass.cutting = true;
+		bypass_locks_changed_locked(n);
+		return c;
+	}
+	free(c);
+	return NULL;
+}
+
+/* Cut the file if it has killed writes. Returns ETIMEDOUT or ECANCELED if that goes on. */
+static int
+cut_await(struct node *n, uint64_t until_ns)
+{
+	int rc = 0;
+
+	for (;;) {
+		const void *key = NULL;
+		struct cut *c = NULL;
+
+		node_lock(n);
+		if (n->opened != NULL && !n->opened->bypass.cutting)
+			c = cut_create_locked(n);
+		if (n->opened != NULL && n->opened->bypass.cutting) {
+			key = &n->opened->bypass.cutting;
+			n->opened->bypass.cut_is_late |= rc != 0;
+		}
+		node_unlock(n);
+		if (c != NULL && job_start(cut_run, c) != 0)
+			cut_run(c);
+		if (key == NULL || rc != 0)
+			return key == NULL ? 0 : rc;
+		rc = job_wait(key, POLL_MS * MS_NS);
+		if (rc == 0 && dfuse_now_ns() >= until_ns)
+			rc = ETIMEDOUT;
+	}
+}
+
+/* --- who waits for it --- */
+
+static bool
+libraries_have_written(const struct dfuse *d)
+{
+	return d->bypass.shared != NULL &&
+	       (d->bypass.shared->write_end > 0 || d->bypass.guests != NULL);
+}
+
+int
+bypass_killed_admit(struct node *n)
+{
+	const struct fuse_write_in *write = request_body();
+
+	if (n->opened == NULL || !libraries_have_written(n->vol->d))
+		return 0;
+	switch (request_opcode()) {
+	case FUSE_WRITE:
+		return (write->write_flags & FUSE_WRITE_CACHE) != 0 ? 0 : cut_await(n, UINT64_MAX);
+	case FUSE_OPEN:
+	case FUSE_GETATTR:
+	case FUSE_SETATTR:
+	case FUSE_LSEEK:
+	case FUSE_FALLOCATE:
+		return cut_await(n, UINT64_MAX);
+	default:
+		return 0;
+	}
+}
+
+/* By then the targets that are there hold size queries up. */
+void
+bypass_write_failed(struct handle *h)
+{
+	cut_await(h->node, request_began_ns() + SECOND_NS);
+}
+
+/* Another thread may have closed the descriptor during a write, so no close would follow a kill. */
+static void
+running_writes_await(struct handle *h)
+{
+	struct node *n = h->node;
+	struct segments s = {0};
+
+	node_lock(n);
+	if (h->user == HANDLE_LIBRARY && n->opened->bypass.library_nr == 1 &&
+	    n->opened->bypass.written)
+		s.v[0] = n->opened->bypass.segment;
+	node_unlock(n);
+	for (struct il_write *w = NULL; (w = record_next_of(&s, n, w)) != NULL;)
+		if (write_await(n->vol->d, w, request_began_ns() + CLOSE_S * SECOND_NS)) {
+			node_lock(n);
+			n->opened->bypass.cut_is_late = true;
+			node_unlock(n);
+		}
+}
+
+/* The request of a killed program is cancelled unless it has a grace. */
+static uint64_t
+close_end_ns(void)
+{
+	request_grace(CLOSE_S * SECOND_NS);
+	return request_began_ns() + CLOSE_S * SECOND_NS;
+}
+
+static bool
+cut_is_due(struct node *n)
+{
+	struct segments segments;
+	bool due;
+
+	node_lock(n);
+	segments = segments_locked(n);
+	due = n->opened->bypass.cutting || has_killed_write(&segments, n);
+	node_unlock(n);
+	return due;
 }
 
 void
 bypass_killed_finish(struct handle *h, bool last)
 {
 	struct node *n = h->node;
-	struct bypass_file b;
+	uint64_t off, end;
 
-	if ((h->flags & O_ACCMODE) == O_RDONLY)
+	if ((h->flags & O_ACCMODE) == O_RDONLY || !libraries_have_written(n->vol->d))
 		return;
+	if (last) {
+		running_writes_await(h);
+		cut_await(n, UINT64_MAX);
+		return;
+	}
 	node_lock(n);
-	b = n->opened->bypass;
-	b.written &= h->user != HANDLE_KERNEL && b.file != NULL;
+	off = n->opened->bypass.skipped_off;
+	end = n->opened->bypass.skipped_end;
 	node_unlock(n);
-	if (b.skipped_end != 0 && !last)
-		skipped_check(h, b.skipped_off, b.skipped_end);
-	if (b.written)
-		writes_finish(h, b.segment, last,
-			      last && h->user == HANDLE_LIBRARY && b.library_nr == 1);
-	if (b.described != NULL && !(b.written && b.described == b.segment))
-		writes_finish(h, b.described, last, false);
+	if (end != 0)
+		skipped_check(h, off, end);
+	if (cut_is_due(n))
+		cut_await(n, close_end_ns());
 }
 
 struct search {
 	uint64_t ino;
-	struct node *node; /* open, if there is obj */
-	dfs_obj_t *obj;
+	struct node *node; /* with a reference */
 };
 
 static void
-writer_find(struct handle *h, void *arg)
+node_find(struct handle *h, void *arg)
 {
 	struct search *s = arg;
-	struct node *n = h->node;
-	dfs_obj_t *obj;
 
-	if (s->obj != NULL || node_ino(n) != s->ino || (h->flags & O_ACCMODE) == O_RDONLY ||
-	    dfs_dup(n->vol->dfs, h->obj, O_RDWR, &obj) != 0)
+	if (s->node == NULL && node_ino(h->node) == s->ino) {
+		s->node = h->node;
+		node_ref(s->node);
+	}
+}
+
+static void
+record_await(struct dfuse *d, const struct il_write *w, uint64_t until_ns)
+{
+	struct search s = {.ino = w->ino};
+
+	handles_visit(d, node_find, &s);
+	if (s.node == NULL)
 		return;
-	*s = (struct search){.ino = s->ino, .node = n, .obj = obj};
-	n->opened->handle_nr++;
-	n->refs++;
+	cut_await(s.node, until_ns);
+	node_forget(s.node, 1);
 }
 
 /* A dying process may close its lock file first. Guests do not write directly beside locks. */
 void
 bypass_killed_await(struct node *n, bool (*locks)(struct node *n, pid_t pid))
 {
-	struct dfuse *d = n->vol->d;
+	struct il_shared *segment = n->vol->d->bypass.shared;
 
-	for (uint32_t i = 0; d->bypass.shared != NULL && i < IL_WRITE_NR; i++) {
-		struct il_write *w = &d->bypass.shared->writes[i];
-		const uint64_t name = killed_name(w);
-		struct search s = {0};
+	if (segment == NULL)
+		return;
+	for (const struct il_write *w = segment->writes; w < writes_end(segment); w++)
+		if (killed_name(w) != 0 &&
+		    (w->ino == node_ino(n) || w->pid == 0 || locks(n, w->pid)))
+			record_await(n->vol->d, w, UINT64_MAX);
+}
 
-		if (name == 0 || (w->ino != node_ino(n) && w->pid != 0 && !locks(n, w->pid)))
-			continue;
-		s.ino = w->ino;
-		handles_visit(d, writer_find, &s);
-		if (s.obj == NULL)
-			continue;
-		write_finish(s.node, s.obj, w, name, true);
-		dfs_release(s.obj);
-		node_close(s.node);
-	}
+/* The kernel releases the locks of fcntl() when the close has its answer. */
+void
+bypass_killed_closing(fuse_req_t req)
+{
+	struct dfuse *d = dfuse_of(req);
+	struct il_shared *segment = libraries_have_written(d) ? bypass_segment(req, NULL) : NULL;
+	pid_t pids[LINEAGE_MAX];
+
+	if (segment == NULL)
+		return;
+	for (const struct il_write *w = segment->writes; w < writes_end(segment); w++)
+		if (killed_name(w) != 0 &&
+		    (w->pid == 0 || caller_lineage(caller_id(d, request_tid()), pids) == 0 ||
+		     pids[0] == w->pid))
+			record_await(d, w, close_end_ns());
 }

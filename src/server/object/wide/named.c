@@ -112,6 +112,7 @@ obj_named_abandon(struct obj_svc *svc, const struct rpc_in *in, struct cont_shar
 
 	if (!is_chunk_update(m))
 		return -DER_INVAL;
+	obj_span_hold(svc, cont, m);
 	u = entry_get(svc, m);
 	if (u == NULL)
 		return -DER_AGAIN;

@@ -253,6 +253,17 @@ request_check(const struct summary_req *m)
 		   : -DER_INVAL;
 }
 
+/* A truncation has told only the groups that were used when it began. */
+static bool
+must_wait(const struct call *c)
+{
+	const struct obj_head array = {.oid = summary_array(c->m.head.oid),
+				       .shard = c->m.head.shard};
+
+	return (c->m.verb == SUMMARY_ENTER || c->m.verb == SUMMARY_EXTEND) &&
+	       obj_span_truncated(c->svc, c->cont, &array) == UINT64_MAX;
+}
+
 void
 obj_summary_handle(struct rpc_in *in, void *arg)
 {
@@ -269,9 +280,11 @@ obj_summary_handle(struct rpc_in *in, void *arg)
 		struct co_mutex *lock = obj_groups_lock(c.svc, &c.m.head);
 
 		co_mutex_lock(lock);
-		rc = call_run_locked(&c);
+		rc = must_wait(&c) ? -DER_AGAIN : call_run_locked(&c);
 		co_mutex_unlock(lock);
 	}
+	if (rc == 0 && must_wait(&c))
+		rc = -DER_AGAIN;
 	codec_wr_init_fixed(&w, buf, sizeof(buf));
 	summary_rep_encode(&w, &c.summary);
 	obj_reply(c.svc, in, c.cont, rc, &(struct iovec){.iov_base = w.base, .iov_len = w.len},

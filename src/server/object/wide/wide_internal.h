@@ -31,8 +31,21 @@ int co_fn obj_named_abandon(struct obj_svc *svc, const struct rpc_in *in, struct
 
 /* Record the span of an update, or that it has none. Call before it is stored. */
 int obj_span_update(struct obj_svc *svc, const struct cont_shard *cont, const struct obj_rw *m);
-/* Record the span of a query, or add the wanted one to its reply. */
-int obj_span_query(struct obj_svc *svc, const struct cont_shard *cont, const struct obj_query *m,
-		   struct obj_query_rep *rep);
+/* Add the wanted span to the reply of a query. */
+void obj_span_query(struct obj_svc *svc, const struct cont_shard *cont, const struct obj_query *m,
+		    struct obj_query_rep *rep);
+/* Record what a query that `punches` tells. Call before it reads. */
+int obj_span_punch(struct obj_svc *svc, const struct cont_shard *cont, const struct obj_query *m);
+/* Pass such a query on to the members that may lead updates (obj_fence.c). */
+int co_fn obj_fence_punching(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
+			     const struct obj_query *m);
+/* Return the epoch with which the last truncation of the shard has ended, or 0. UINT64_MAX: it is
+ * in progress. */
+uint64_t obj_span_truncated(struct obj_svc *svc, const struct cont_shard *cont,
+			    const struct obj_head *head);
+/* Begin, renew or end the hold of an update with OBJ_RW_ABANDON. */
+void obj_span_hold(struct obj_svc *svc, const struct cont_shard *cont, const struct obj_rw *m);
+bool obj_span_is_held(const struct obj_svc *svc, const struct cont_shard *cont,
+		      const struct obj_head *head);
 
 #endif

@@ -2,7 +2,8 @@
  * Writes of many chunks fill a pool. After each one that fails:
  *	- the array has not shrunk, and has every cell that was acknowledged, also to another writer
  *	- with one writer, no cell below the size is a hole
- * The same holds for a write that is abandoned after its writer has died.
+ * The same holds for writes that are abandoned after their writer has died. A write beside a
+ * truncation stays whole or goes whole.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -18,6 +19,7 @@ enum {
 	LEN_MAX = 24 * CHUNK_CELLS,
 	FAILURE_NR = 12,
 	KILL_NR = 30,
+	TRUNCATION_NR = 40,
 	KILL_NS = 1000000,
 	FILLER = 0x5a,
 };
@@ -28,6 +30,8 @@ struct writer {
 	int rc;
 	struct dc_job *job; /* while a doomed call runs */
 	struct dc_dead_write dead;
+	struct dc_cut cut;
+	uint64_t delay_ns;
 	uint8_t buf[2 * LEN_MAX];
 };
 
@@ -102,6 +106,14 @@ fill(struct sc *sc, struct writer *w, struct writer *rival)
 	}
 }
 
+static int co_fn
+abandon(struct writer *w, struct dc_dead_write dead)
+{
+	w->dead = dead;
+	w->cut.cell = UINT64_MAX;
+	return dc_array_abandon(w->oh, &w->dead, 1, &w->cut);
+}
+
 static int
 doomed_job(void *arg)
 {
@@ -127,8 +139,7 @@ delay_small_write(struct writer *w)
 	const daos_range_t range = {.rg_idx = 10, .rg_len = 100};
 	daos_size_t size;
 
-	w->dead = (struct dc_dead_write){.name = UINT64_MAX, .range = range, .cut = UINT64_MAX};
-	SC_RC(dc_array_abandon(w->oh, &w->dead));
+	SC_RC(abandon(w, (struct dc_dead_write){.name = UINT64_MAX, .range = range}));
 	dc_array_write_name(w->dead.name);
 	SC_CHECK(transfer(w, range, true) == -DER_NONEXIST);
 	dc_array_write_name(0);
@@ -150,7 +161,7 @@ delay_append(struct sc *sc, struct writer *w, daos_size_t end)
 	SC_RC(daos_tx_open(sc->clients[0].coh, &th, 0, NULL));
 	SC_RC(dc_array_end_guard(w->oh, th));
 	SC_RC(daos_array_write(w->oh, th, &iod, &(d_sg_list_t){.sg_nr = 1, .sg_iovs = &iov}, NULL));
-	SC_RC(dc_array_abandon(w->oh, &(struct dc_dead_write){.name = 1, .cut = UINT64_MAX}));
+	SC_RC(abandon(w, (struct dc_dead_write){.name = 1}));
 	SC_CHECK(daos_tx_commit(th, NULL) == -DER_TX_RESTART);
 	SC_RC(daos_tx_close(th, NULL));
 	SC_RC(daos_array_get_size(w->oh, DAOS_TX_NONE, &size, NULL));
@@ -180,18 +191,64 @@ kill_writers(struct sc *sc, struct writer *w, struct writer *reader)
 			dc_job_cancel(w->job, true);
 		dc_array_write_name(0);
 		SC_RC(daos_array_get_size(w->oh, DAOS_TX_NONE, &before, NULL));
-		w->dead =
-		    (struct dc_dead_write){.name = name, .range = w->range, .cut = UINT64_MAX};
-		SC_RC(dc_array_abandon(w->oh, &w->dead));
+		SC_RC(abandon(w, (struct dc_dead_write){.name = name, .range = w->range}));
 		SC_RC(daos_array_get_size(w->oh, DAOS_TX_NONE, &size, NULL));
 		SC_CHECK(sc_join(sc, 600 * SC_SEC));
 		SC_RC(dc_sleep(11 * SC_SEC)); /* for late updates */
 		SC_RC(daos_array_get_size(w->oh, DAOS_TX_NONE, &later, NULL));
-		SC_CHECK(!w->dead.is_longer && later == size);
+		SC_CHECK(!w->cut.is_longer && later == size);
 		SC_CHECK(size >= first + (w->rc == 0 ? w->range.rg_len : 0));
 		is_filled(reader, 0, size);
 		cut_nr += size < before;
 		SC_CHECK(name < 30 * KILL_NR);
+	}
+}
+
+static void co_fn
+named_run(void *arg)
+{
+	struct writer *w = arg;
+
+	SC_RC(dc_sleep(w->delay_ns));
+	dc_array_write_name(w->dead.name);
+	doomed_run(w);
+}
+
+/* Two threads die in writes that share a chunk, and either may have begun first. */
+static void
+kill_threads(struct sc *sc, struct writer *w, struct writer *next)
+{
+	uint32_t cut_nr = 0;
+
+	for (uint64_t round = 1; round <= KILL_NR || cut_nr == 0; round++) {
+		const uint64_t first = 1 + sim_rand_below(sc->sim, CHUNK_CELLS - 1);
+		struct writer *both[] = {w, next};
+		struct dc_cut cut = {.cell = UINT64_MAX};
+		daos_size_t before, size;
+
+		SC_RC(daos_array_set_size(w->oh, DAOS_TX_NONE, 0, NULL));
+		SC_RC(transfer(w, (daos_range_t){.rg_len = first}, true));
+		for (uint64_t i = 0; i < 2; i++) {
+			both[i]->range = (daos_range_t){.rg_idx = first + i * 4 * CHUNK_CELLS,
+							.rg_len = 4 * CHUNK_CELLS};
+			both[i]->dead = (struct dc_dead_write){2 * round + i, both[i]->range};
+			both[i]->delay_ns = 1 + sim_rand_below(sc->sim, KILL_NS / 10);
+			sc_spawn(sc, 0, named_run, both[i]);
+		}
+		SC_RC(dc_sleep(KILL_NS / 5 + sim_rand_below(sc->sim, 2 * KILL_NS)));
+		for (int i = 0; i < 2; i++)
+			if (both[i]->job != NULL)
+				dc_job_cancel(both[i]->job, true);
+		SC_CHECK(sc_join(sc, 600 * SC_SEC));
+		dc_array_write_name(0);
+		SC_RC(daos_array_get_size(w->oh, DAOS_TX_NONE, &before, NULL));
+		SC_RC(dc_array_abandon(w->oh, (struct dc_dead_write[]){w->dead, next->dead}, 2,
+				       &cut));
+		SC_RC(daos_array_get_size(w->oh, DAOS_TX_NONE, &size, NULL));
+		SC_CHECK(!cut.is_longer && size >= first + (w->rc == 0 ? w->range.rg_len : 0));
+		is_filled(w, 0, size);
+		cut_nr += size < next->range.rg_idx && before > next->range.rg_idx;
+		SC_CHECK(round < 30 * KILL_NR);
 	}
 }
 
@@ -201,7 +258,7 @@ abandon_job(void *arg)
 	struct writer *w = arg;
 
 	w->job = dc_job_self();
-	w->rc = dc_array_abandon(w->oh, &w->dead);
+	w->rc = dc_array_abandon(w->oh, &w->dead, 1, &w->cut);
 	w->job = NULL;
 	return 0;
 }
@@ -237,25 +294,116 @@ kill_in_outages(struct sc *sc, struct writer *w, struct writer *reader)
 		SC_RC(daos_array_set_size(w->oh, DAOS_TX_NONE, 0, NULL));
 		SC_RC(transfer(w, (daos_range_t){.rg_len = first}, true));
 		w->range = (daos_range_t){.rg_idx = first, .rg_len = 20 * CHUNK_CELLS};
-		w->dead =
-		    (struct dc_dead_write){.name = 1 + node, .range = w->range, .cut = UINT64_MAX};
+		w->dead = (struct dc_dead_write){.name = 1 + node, .range = w->range};
+		w->cut.cell = UINT64_MAX;
 		sc_power_off(sc, node, sim_rand_below(sc->sim, 2) == 0);
 		dc_array_write_name(w->dead.name);
 		run_in_vain(sc, doomed_run, w, SC_SEC);
 		dc_array_write_name(0);
 		run_in_vain(sc, abandon_run, w, 15 * SC_SEC);
 		SC_CHECK(w->rc != 0);
-		cut_nr += w->dead.cut != UINT64_MAX && w->dead.cut > first;
+		cut_nr += w->cut.cell != UINT64_MAX && w->cut.cell > first;
 		sc_start(sc, node);
 		SC_CHECK(sc_wait_whole(sc, "tank", 120 * SC_SEC));
 		SC_RC(daos_array_get_size(w->oh, DAOS_TX_NONE, &size, NULL));
 		SC_CHECK(size >= first);
 		is_filled(reader, 0, size);
-		SC_RC(dc_array_abandon(w->oh, &w->dead));
+		SC_RC(dc_array_abandon(w->oh, &w->dead, 1, &w->cut));
 		SC_RC(daos_array_get_size(w->oh, DAOS_TX_NONE, &later, NULL));
-		SC_CHECK(!w->dead.was_longer && later == size);
+		SC_CHECK(!w->cut.is_longer && later == size);
 	}
 	SC_CHECK(cut_nr > 0);
+}
+
+static void co_fn
+size_run(void *arg)
+{
+	struct writer *w = arg;
+
+	SC_RC(daos_array_get_size(w->oh, DAOS_TX_NONE, &w->range.rg_len, NULL));
+}
+
+static void
+link_cut(struct sc *sc, uint32_t node, bool cut)
+{
+	SC_RC(sim_net_cut(sc->sn, SC_CLIENT_NODE, node, cut));
+	SC_RC(sim_net_cut(sc->sn, node, SC_CLIENT_NODE, cut));
+}
+
+/* An engine has stored chunks behind a gap when it is cut off. The next job has asked for the size
+ * long before that engine returns. */
+static void
+kill_before_outages(struct sc *sc, struct writer *w, struct writer *reader)
+{
+	SC_CHECK(sc_wait_replicas(sc, 3, 60 * SC_SEC));
+	for (uint32_t node = 0; node < ENGINE_NR; node++) {
+		const uint64_t first = 1 + sim_rand_below(sc->sim, CHUNK_CELLS - 1);
+
+		SC_RC(daos_array_set_size(w->oh, DAOS_TX_NONE, 0, NULL));
+		SC_RC(transfer(w, (daos_range_t){.rg_len = first}, true));
+		w->dead = (struct dc_dead_write){1 + node, {first, 20 * CHUNK_CELLS - first}};
+		w->cut.cell = UINT64_MAX;
+		dc_array_write_name(w->dead.name);
+		SC_RC(transfer(w, (daos_range_t){2 * CHUNK_CELLS, 18 * CHUNK_CELLS}, true));
+		dc_array_write_name(0);
+		link_cut(sc, node, true);
+		sc_spawn(sc, 0, abandon_run, w);
+		SC_RC(dc_sleep(15 * SC_SEC));
+		sc_spawn(sc, 0, size_run, reader);
+		SC_RC(dc_sleep(10 * SC_SEC + sim_rand_below(sc->sim, 5 * SC_SEC)));
+		link_cut(sc, node, false);
+		SC_CHECK(sc_join(sc, 600 * SC_SEC));
+		SC_CHECK(w->rc == 0 && !w->cut.is_longer && !w->cut.was_exposed);
+		SC_CHECK(reader->range.rg_len == first);
+		SC_CHECK(sc_wait_whole(sc, "tank", 120 * SC_SEC));
+	}
+}
+
+static void co_fn
+delayed_write_run(void *arg)
+{
+	struct writer *w = arg;
+
+	SC_RC(dc_sleep(w->delay_ns));
+	SC_RC(transfer(w, w->range, true));
+}
+
+static void co_fn
+truncation_run(void *arg)
+{
+	struct writer *w = arg;
+
+	SC_RC(dc_sleep(w->delay_ns));
+	SC_RC(daos_array_set_size(w->oh, DAOS_TX_NONE, w->range.rg_idx, NULL));
+}
+
+/* The result must be that of one of the two orders. */
+static void
+truncate_beside(struct sc *sc, struct writer *w, struct writer *cutter)
+{
+	uint32_t kept_nr = 0;
+
+	for (int round = 0; round < TRUNCATION_NR; round++) {
+		const uint64_t first = 2 + sim_rand_below(sc->sim, 3 * CHUNK_CELLS);
+		daos_size_t size;
+
+		SC_RC(daos_array_set_size(w->oh, DAOS_TX_NONE, 0, NULL));
+		SC_RC(transfer(w, (daos_range_t){.rg_len = first}, true));
+		w->range.rg_idx = first;
+		w->range.rg_len = CHUNK_CELLS + sim_rand_below(sc->sim, 5 * CHUNK_CELLS);
+		cutter->range.rg_idx = round % 2 == 0 ? 0 : sim_rand_below(sc->sim, first);
+		w->delay_ns = 1 + sim_rand_below(sc->sim, KILL_NS);
+		cutter->delay_ns = 1 + sim_rand_below(sc->sim, 4 * KILL_NS);
+		sc_spawn(sc, 0, delayed_write_run, w);
+		sc_spawn(sc, 0, truncation_run, cutter);
+		SC_CHECK(sc_join(sc, 5 * SC_SEC)); /* nobody waits for a span to expire */
+		SC_RC(daos_array_get_size(w->oh, DAOS_TX_NONE, &size, NULL));
+		SC_CHECK(size == cutter->range.rg_idx || size == first + w->range.rg_len);
+		if (size > first)
+			is_filled(w, first, size);
+		kept_nr += size > first;
+	}
+	SC_CHECK(kept_nr > 0);
 }
 
 static void
@@ -311,6 +459,24 @@ static void
 killed_in_outage(uint64_t seed)
 {
 	run(seed, OC_SX, kill_in_outages);
+	run(seed, OC_SX, kill_before_outages);
+}
+
+static void
+threads(uint64_t seed)
+{
+	run(seed, OC_SX, kill_threads);
+	run(seed, OC_RP_2GX, kill_threads);
+}
+
+static void
+truncated(uint64_t seed)
+{
+	const daos_oclass_id_t classes[] = {OC_SX,     OC_S1,       OC_RP_2GX,
+					    OC_RP_2G1, OC_EC_2P1GX, OC_EC_2P2G1};
+
+	for (size_t i = 0; i < sizeof(classes) / sizeof(classes[0]); i++)
+		run(seed, classes[i], truncate_beside);
 }
 
 int
@@ -321,6 +487,8 @@ main(int argc, char **argv)
 						 {"coded", coded},
 						 {"killed", killed},
 						 {"killed_in_outage", killed_in_outage},
+						 {"threads", threads},
+						 {"truncated", truncated},
 						 {NULL, NULL}};
 
 	sc_run_scenes(argc, argv, 2, scenes);
