@@ -3,7 +3,7 @@
 #
 #   tests/install/deploy/run.sh [--packages DIR] [--shell]
 #
-#   --packages DIR   use these Debian packages (default: packages of the installation in out/)
+#   --packages DIR   use these Debian packages, and the archive if it is there (default: they are made from out/)
 #   --shell          run a shell instead of the steps; it has the functions of machines.sh and steps.sh, as in "on admin daos-deploy"
 #
 # Each step prints "ok NAME (N s)" or "fail NAME (N s)", and logs to build/deploy-NAME.log. A failure ends the test.

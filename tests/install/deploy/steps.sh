@@ -2,7 +2,7 @@
 # The steps of run.sh, which follow one system through its life. The administrator works on the machine "admin".
 steps=(machines ansible_lint unfit_hosts used_drives closed_ports dry_run old_system unhealthy_upgrade upgrade second_run dead_mount
 	faster_network added_server users lost_first_server lost_directory reboot_all own_playbook one_reinstalled all_reinstalled
-	removed_server new_keys unrecorded_member destroyed from_archive node_image archive_upgrade)
+	removed_server new_keys unrecorded_member destroyed from_packages from_archive node_image archive_upgrade)
 first=(--servers 'srv[1-3]' --clients cn1 --packages '/srv/shared/new {{ 1 + 1 }} $(x)')
 last_release=d372f110
 
@@ -367,11 +367,26 @@ destroyed() {
 	[ "$(drive_sum srv1 /dev/nvme2n1)" = "$(<"$work/foreign")" ]
 }
 
-from_archive() { # a new system, with firewalld on one server
-	local name options=(--servers 'srv[1-3]' --clients cn1 --packages /srv/shared/archive --users physics)
-	"$top/tools/archive/make.py" "$top/out" "$work/shared/archive"
+start_again() {
+	local name
 	for name in srv{1..3} cn1; do on "$name" dpkg --purge daos-{examples,dev,server,client}; done
 	on admin rm -r daos-deploy.yml daos-certs
+}
+
+from_packages() { # a new system, as in the manual's first deployment
+	start_again
+	deploy --servers 'srv[1-3]' --clients cn1 --packages /srv/shared/new --yes
+	healthy
+	as_alice cp /usr/bin/python3 /scratch/first
+	on cn1 systemctl restart scratch.mount
+	data_is_intact
+	deploy --destroy daos_server --yes
+}
+
+from_archive() { # a new system, with firewalld on one server
+	local name options=(--servers 'srv[1-3]' --clients cn1 --packages /srv/shared/archive --users physics)
+	cp "$packages"/daos-*-linux-*.tar.gz "$work/shared/archive" 2>/dev/null || "$top/tools/archive/make.py" "$top/out" "$work/shared/archive"
+	start_again
 	on srv2 systemctl start firewalld
 	refused "${options[@]}" --yes
 	said 'run on srv2: firewall-cmd --permanent --zone=public --add-port=10001/tcp'
