@@ -28,6 +28,7 @@
 #include "base/list.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/vmem.h"
 #include "runtime/xs.h"
 #include "store/dev/block_label.h"
 #include "store/dev/dev_internal.h"
@@ -209,18 +210,17 @@ dir_open(struct dev_dir *dir, struct xs *xs, const char *name, bool read_only, s
 static int
 extents_zero(int fd, const struct block_file *f)
 {
-	void *zeros = dev_buf_alloc(BLOCK_UNIT_BYTES);
+	void *zeros = vmem_map(BLOCK_UNIT_BYTES);
 	int rc = 0;
 
 	if (zeros == NULL)
 		return -DER_NOMEM;
-	memset(zeros, 0, BLOCK_UNIT_BYTES);
 	for (const struct block_extent *x = f->extents; x < f->extents + f->extent_nr; x++)
 		for (uint64_t u = x->start; rc == 0 && u < x->start + x->nr; u++)
 			if (pwrite(fd, zeros, BLOCK_UNIT_BYTES, u * BLOCK_UNIT_BYTES) !=
 			    BLOCK_UNIT_BYTES)
 				rc = -DER_IO;
-	dev_buf_free(zeros, BLOCK_UNIT_BYTES);
+	vmem_unmap(zeros, BLOCK_UNIT_BYTES);
 	return rc == 0 && fdatasync(fd) != 0 ? -DER_IO : rc;
 }
 

@@ -16,6 +16,7 @@
 #include "base/codec.h"
 #include "base/crc.h"
 #include "base/mem.h"
+#include "base/vmem.h"
 
 static uint64_t
 units_for(uint64_t bytes)
@@ -316,7 +317,7 @@ copy_read(int fd, int idx, uint8_t *buf, struct block_label *label, uint32_t *re
 int
 block_label_read(int fd, struct block_label *ret_label, bool *ret_both)
 {
-	uint8_t *buf = dev_buf_alloc(BLOCK_UNIT_BYTES);
+	uint8_t *buf = vmem_map(BLOCK_UNIT_BYTES);
 	struct block_label copies[2] = {{.seq = 0}, {.seq = 0}};
 	uint32_t bytes[2] = {0};
 	int rcs[2], best;
@@ -325,7 +326,7 @@ block_label_read(int fd, struct block_label *ret_label, bool *ret_both)
 		return -DER_NOMEM;
 	for (int i = 0; i < 2; i++)
 		rcs[i] = copy_read(fd, i, buf, &copies[i], &bytes[i]);
-	dev_buf_free(buf, BLOCK_UNIT_BYTES);
+	vmem_unmap(buf, BLOCK_UNIT_BYTES);
 	best = rcs[0] == -DER_UNINIT ||
 	       (rcs[1] == 0 && (rcs[0] != 0 || copies[1].seq > copies[0].seq));
 	*ret_both = rcs[0] == 0 && rcs[1] == 0 && copies[0].seq == copies[1].seq;
@@ -341,14 +342,13 @@ block_label_read(int fd, struct block_label *ret_label, bool *ret_both)
 int
 block_label_write(int fd, struct block_label *label)
 {
-	uint8_t *buf = dev_buf_alloc(BLOCK_UNIT_BYTES);
+	uint8_t *buf = vmem_map(BLOCK_UNIT_BYTES);
 	struct codec_wr head, body, trailer;
 	ssize_t len;
 	int rc;
 
 	if (buf == NULL)
 		return -DER_NOMEM;
-	memset(buf, 0, BLOCK_UNIT_BYTES);
 	codec_wr_init_fixed(&body, buf + BLOCK_HEAD_BYTES,
 			    BLOCK_UNIT_BYTES - BLOCK_HEAD_BYTES - BLOCK_TRAILER_BYTES);
 	body_encode(label, &body);
@@ -370,6 +370,6 @@ block_label_write(int fd, struct block_label *label)
 	for (off_t i = 0; rc == 0 && i < 2; i++)
 		if (pwrite(fd, buf, len, i * BLOCK_UNIT_BYTES) != len || fdatasync(fd) != 0)
 			rc = -DER_IO;
-	dev_buf_free(buf, BLOCK_UNIT_BYTES);
+	vmem_unmap(buf, BLOCK_UNIT_BYTES);
 	return rc;
 }

@@ -413,22 +413,22 @@ dir_open(struct dev_dir *dir, struct xs *xs, const char *name, bool read_only, s
 
 /* --- creation -------------------------------------------------------------------------------- */
 
+/* Any I/O thread may run this, and malloc() would keep the buffer resident for each of them. */
 static int
 fill_zero(struct file_dev *fdev)
 {
 	uint64_t off, size = fdev->dev.size_bytes;
-	uint8_t *buf = dev_buf_alloc(ZERO_CHUNK);
+	uint8_t *buf = vmem_map(ZERO_CHUNK);
 	int rc = 0;
 
 	if (buf == NULL)
 		return -DER_NOMEM;
-	memset(buf, 0, ZERO_CHUNK);
 	for (off = 0; rc == 0 && off < size; off += ZERO_CHUNK) {
 		uint64_t len = size - off < ZERO_CHUNK ? size - off : ZERO_CHUNK;
 
 		rc = dev_write(&fdev->dev, off, buf, len, 0);
 	}
-	dev_buf_free(buf, ZERO_CHUNK);
+	vmem_unmap(buf, ZERO_CHUNK);
 	return rc;
 }
 

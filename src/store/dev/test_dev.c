@@ -1,5 +1,6 @@
 /* Devices: the same rules for files and for the in-memory twin; crash behaviour and faults of the
  * twin. */
+#include <malloc.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -533,10 +534,36 @@ test_verify(void **state)
 	assert_int_equal(xs_call(f->xs, do_verify, f), 0);
 }
 
+static int
+do_zeroing(void *arg)
+{
+	struct fixture *f = arg;
+	size_t before = mallinfo2().arena;
+	struct dev *dev;
+
+	/* After the first large block is freed, malloc() keeps the next ones in its arena. */
+	for (int i = 0; i < 3; i++) {
+		assert_int_equal(f->dir->ops->create(f->dir, f->xs, "a", MIB, true, &dev), 0);
+		dev_close(dev);
+		assert_int_equal(f->dir->ops->unlink(f->dir, "a"), 0);
+	}
+	assert_true(mallinfo2().arena < before + MIB);
+	return 0;
+}
+
+static void
+test_zeroing_keeps_no_memory(void **state)
+{
+	struct fixture *f = *state;
+
+	assert_int_equal(xs_call(f->xs, do_zeroing, f), 0);
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
+	    cmocka_unit_test_setup_teardown(test_zeroing_keeps_no_memory, setup_files, teardown),
 	    cmocka_unit_test_setup_teardown(test_common, setup_mem, teardown),
 	    cmocka_unit_test_setup_teardown(test_common, setup_files, teardown),
 	    cmocka_unit_test_setup_teardown(test_files_lock, setup_files, teardown),
