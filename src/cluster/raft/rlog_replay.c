@@ -223,6 +223,8 @@ seg_replay(struct rlog *log, uint64_t seq, bool is_last, struct replay *r)
 	}
 	if (le32toh(df.version) != RLOG_VERSION)
 		return -DER_DF_INCOMPT;
+	if (dev->size_bytes < RLOG_SEG_BYTES) /* it was cut, and that looks like the log's end */
+		return -DER_CSUM;
 	if (log->seg_nr == 0)
 		log->batch_next = le64toh(df.batch_first);
 	else if (le64toh(df.batch_first) != log->batch_next)

@@ -341,6 +341,29 @@ test_damage(void **state)
 	assert_int_equal(in_co(*state, body_damage), 0);
 }
 
+static int
+body_cut_short(struct ctx *c)
+{
+	struct loaded l;
+
+	assert_int_equal(rlog_format(c->xs, c->dir, "ms", &ident, NULL, &c->log), 0);
+	assert_int_equal(load(c, &l), 0);
+	for (uint64_t i = 1; i <= 10; i++)
+		assert_int_equal(append(c->log, i, 1, 1, 11), 0);
+	assert_int_equal(reopen(c), 0);
+	assert_int_equal(dev_dir_resize(c->dir, "ms.log.0000000000000001", 5 * 4096), 0);
+	assert_int_equal(load(c, &l), -DER_CSUM);
+	rlog_close(c->log);
+	c->log = NULL;
+	return 0;
+}
+
+static void
+test_cut_short(void **state)
+{
+	assert_int_equal(in_co(*state, body_cut_short), 0);
+}
+
 /* --- term and vote --------------------------------------------------------------------------- */
 
 static void
@@ -602,6 +625,7 @@ main(void)
 	    cmocka_unit_test_setup_teardown(test_round_trip, setup, teardown),
 	    cmocka_unit_test_setup_teardown(test_snapshots, setup, teardown),
 	    cmocka_unit_test_setup_teardown(test_damage, setup, teardown),
+	    cmocka_unit_test_setup_teardown(test_cut_short, setup, teardown),
 	    cmocka_unit_test_setup_teardown(test_meta, setup, teardown),
 	    cmocka_unit_test_setup_teardown(test_segment_lost, setup, teardown),
 	    cmocka_unit_test_setup_teardown(test_crash, setup, teardown),
