@@ -350,6 +350,8 @@ start_check(struct cli *cli, struct server *s)
 		rc = keys_check(s->conf, s->err);
 	(void)restore_all(s->conf, true);
 	if (rc == 0)
+		rc = restore_check_complete(s->conf, s->err);
+	if (rc == 0)
 		rc = storage_attach_check(s->conf, s->err);
 	if (rc == 0)
 		pinning_plan(s->conf); /* for its warnings */
@@ -409,6 +411,8 @@ run_start(struct cli *cli)
 		    identity_load(s.conf->transport_config, s.conf->name, &s.conf->identity, s.err);
 	if (rc == 0)
 		rc = storage_attach(s.conf, s.err);
+	if (rc == 0)
+		rc = restore_check_complete(s.conf, s.err);
 	if (rc == 0)
 		rc = open_network(&s);
 	if (rc == 0)

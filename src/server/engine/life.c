@@ -20,6 +20,7 @@
 #include "base/mem.h"
 #include "server/engine/checks.h"
 #include "server/engine/storage/keys.h"
+#include "server/engine/storage/mirror.h"
 #include "server/engine/storage/stamps.h"
 #include "store/crypt/crypt.h"
 
@@ -584,6 +585,8 @@ boot(struct engine *e)
 	rc = engine_keys_open(e);
 	if (rc == 0)
 		rc = open_superblock(e);
+	if (rc == 0)
+		rc = engine_mirror_check(e);
 	if (rc == 0)
 		rc = engine_keys_check(e);
 	if (rc != 0)

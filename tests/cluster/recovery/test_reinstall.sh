@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../cluster.sh"
 
 full_tests server_reinstalled all_reinstalled reinstalled_with_older_drives reinstalled_with_other_drives
-full_tests keys_on_every_drive mirrors_after_upgrade updates_write_no_mirror replica_without_log
+full_tests keys_on_every_drive mirrors_after_upgrade updates_write_no_mirror replica_without_log system_disk_from_backup
 
 target_nr=2 drive_size=200M
 conf=/etc/daos/daos_server.yml
@@ -134,6 +134,32 @@ all_reinstalled() { # after a power cut; encrypted, and one drive has died
 	omits tank dmg pool list
 }
 
+system_disk_from_backup() { # the backup knows neither the pool nor its key
+	make_servers 1
+	set_keys "$(openssl rand -hex 32)"
+	format_cluster
+	stop_server s1
+	on s1 cp -a /srv/control /srv/backup
+	start_server s1
+	eventually healthy
+	make_pool plain
+	write plain
+	on s1 daos_server start --check
+	stop_server s1
+	on s1 rm /srv/control/daos_engine0/engine.keys
+	fails_with "daos_engine0 has lost its engine.keys; move" on s1 daos_server start
+	on s1 truncate -s 0 /srv/control/daos_engine0/engine.sb
+	fails_with "daos_engine0 has lost its engine.sb; move" on s1 daos_server start
+	on s1 sh -ec 'rm -r /srv/control; mv /srv/backup /srv/control'
+	start_server s1
+	eventually logged s1 "daos_engine0 is older than its drives"
+	stop_server s1
+	reinstall s1
+	recover_on s1
+	eventually joined adm 1
+	is_whole plain
+}
+
 reinstalled_with_older_drives() {
 	make_servers 3
 	format_cluster
@@ -257,6 +283,7 @@ mirrors_after_upgrade() { # of release 6.0.0, whose pools have filled the drives
 	start_server s1
 	eventually joined adm 1
 	omits "a mirror" on s1 daos_server nvme inspect "${a[s1]}"
+	eventually says "needs 'dmg system upgrade'" finding drives_not_enough
 	dmg system upgrade
 	eventually says "has no room" finding drives_not_enough
 	dmg pool destroy rest

@@ -17,6 +17,7 @@
 #include "server/control/storage/volume.h"
 #include "server/engine/storage/mirror_file.h"
 #include "server/engine/storage/superblock.h"
+#include "store/crypt/crypt.h"
 
 #define RESTORED_FILE ".restored" /* a line for the log; written before the other files */
 
@@ -312,18 +313,24 @@ exists(const struct conf_engine *e, const char *name)
 	return access(path_of(e, name, path), F_OK) == 0;
 }
 
+/* A restoration that was interrupted begins again. */
+static bool
+is_empty(const struct conf_engine *e)
+{
+	return !storage_formatted(e->scm_dir) ||
+	       (restore_is_pending(e, NULL) && !exists(e, SB_DEV_NAME));
+}
+
 bool
 restore_all(struct server_conf *conf, bool only_check)
 {
 	bool any = false;
 
 	for (struct conf_engine *e = conf->engines; e < conf->engines + conf->engines_count; e++) {
-		bool interrupted = restore_is_pending(e, NULL) && !exists(e, SB_DEV_NAME);
 		char why[CONF_ERR_LEN];
 		int rc;
 
-		if ((dev_roles_any(&e->roles) & DEV_ROLE_META) == 0 ||
-		    (storage_formatted(e->scm_dir) && !interrupted))
+		if ((dev_roles_any(&e->roles) & DEV_ROLE_META) == 0 || !is_empty(e))
 			continue;
 		rc = restore(conf, e, only_check, why);
 		e->restorable = rc == 1;
@@ -333,6 +340,49 @@ restore_all(struct server_conf *conf, bool only_check)
 		any |= e->restorable && !only_check;
 	}
 	return any;
+}
+
+static bool
+is_missing(const Rec__Mirror *own, const char *name)
+{
+	const Rec__MirrorPiece *piece = mirror_piece(own, name);
+
+	return piece == NULL || piece->file_bytes == 0;
+}
+
+static int
+complete_check(const struct conf_engine *e, char why[CONF_ERR_LEN])
+{
+	CLEANUP(holdings_fini)
+	struct holdings h = {.e = e};
+	Rec__Mirror own = REC__MIRROR__INIT;
+	int rc = mirror_gather(&h.arena, e->scm_dir, MIRROR_ENGINE, &own);
+	const Rec__MirrorPiece *set = mirror_piece(&own, SET_FILE);
+	const char *name = is_missing(&own, SB_DEV_NAME) ? SB_DEV_NAME : KEYRING_FILE;
+
+	if ((rc != 0 && rc != -DER_NONEXIST) || set == NULL || set->data.len != sizeof(uuid_t) ||
+	    !is_missing(&own, name) ||
+	    (!is_missing(&own, SB_DEV_NAME) && !key_source_is_set(e->keys)))
+		return 0;
+	if (holdings_load(&h) != 0 || h.newest == NULL ||
+	    !has_set(h.newest->mirror, set->data.data) || is_missing(h.newest->mirror, name))
+		return 0;
+	return refuse(why, -DER_NONEXIST,
+		      "%.200s has lost its %s; move the directory away and restart daos_server, "
+		      "which restores it from the mirror on %.100s",
+		      e->scm_dir, name, h.newest->name);
+}
+
+int
+restore_check_complete(const struct server_conf *conf, char why[CONF_ERR_LEN])
+{
+	int rc = 0;
+
+	for (const struct conf_engine *e = conf->engines;
+	     rc == 0 && e < conf->engines + conf->engines_count; e++)
+		if ((dev_roles_any(&e->roles) & DEV_ROLE_META) != 0 && !is_empty(e))
+			rc = complete_check(e, why);
+	return rc;
 }
 
 bool

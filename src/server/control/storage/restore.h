@@ -13,6 +13,10 @@
  * or .unrestorable; with only_check that is all. True: load the configuration again. */
 bool restore_all(struct server_conf *conf, bool only_check);
 
+/* Refuse a directory that has lost its superblock or its key ring, if the drives have them. The
+ * engine could only advise to give the data up. */
+int restore_check_complete(const struct server_conf *conf, char why[CONF_ERR_LEN]);
+
 /* Tell whether the directory counts as restored. text, unless NULL, gets a line for the log. */
 bool restore_is_pending(const struct conf_engine *e, char text[CONF_ERR_LEN]);
 /* The engine has joined. */

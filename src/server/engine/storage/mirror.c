@@ -253,6 +253,7 @@ gather(struct reading *r)
 			return rc;
 		if (e->keys != NULL && mirror_piece(&r->msg, KEYRING_FILE) == NULL)
 			return -DER_NONEXIST;
+		r->msg.sb_seq = seq;
 		if (seq == e->sb->seq && e->sb->lock.owner == NULL)
 			return 0;
 	}
@@ -329,6 +330,52 @@ reader_run(void *arg)
 	s->since_ns = 0;
 	series_go_on(s);
 	return 0;
+}
+
+/* --- the start --- */
+
+/* Of the engine's mirrors on the drives that were read so far. */
+struct newest {
+	const struct engine *e;
+	uint64_t seq, sb_seq;
+};
+
+static int co_fn
+newest_take(struct dev_dir *drive, void *arg)
+{
+	struct newest *n = arg;
+	struct arena arena = {0};
+	Rec__Mirror *stored;
+	uint32_t slot;
+	int rc = mirror_read(&arena, drive, MIRROR_ENGINE, &stored, &slot);
+
+	if (rc == 0 && uuid_compare(stored->uuid.data, n->e->sb->uuid) == 0 &&
+	    stored->seq > n->seq) {
+		n->seq = stored->seq;
+		n->sb_seq = stored->sb_seq;
+	}
+	arena_fini(&arena);
+	return rc;
+}
+
+int co_fn
+engine_mirror_check(struct engine *e)
+{
+	struct newest n = {.e = e};
+
+	for (uint32_t i = 0; e->mirror != NULL && i < e->conf.device_nr; i++)
+		if (dev_spread_call(e->conf.bulk_dir, i, newest_take, &n) == -DER_NOMEM) {
+			life_fail(e, "cannot read the mirrors on the drives: out of memory");
+			return -DER_NOMEM;
+		}
+	/* Each change is written twice, so a damaged copy leaves the directory one behind. */
+	if (n.sb_seq <= e->sb->seq + 1)
+		return 0;
+	life_fail(e,
+		  "%s is older than its drives, as if it came from a backup; move it away and "
+		  "restart daos_server, which restores it from the drives",
+		  e->conf.dir_path);
+	return -DER_STALE;
 }
 
 /* --- the calls --- */
@@ -471,6 +518,8 @@ engine_mirror_describe(struct engine *e, Met__Checks *msg)
 	if (m == NULL && e->conf.dir_path != NULL &&
 	    (dev_roles_any(engine_roles(e)) & DEV_ROLE_WAL) != 0)
 		msg->unmirrored = "no drive has the role 'meta'";
+	if (m != NULL && (engine_features(e) & FEAT_LEVEL_7) == 0)
+		msg->unmirrored = "that needs 'dmg system upgrade'";
 	if (!is_on(e) || own == NULL)
 		return;
 	m->why[0] = '\0';

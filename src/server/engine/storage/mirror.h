@@ -10,6 +10,9 @@
 int engine_mirror_init(struct engine *e);
 void engine_mirror_fini(struct engine *e);
 
+/* Fail the engine if its superblock is older than that of the newest mirror. It would delete the
+ * pools that it does not name, and their keys. */
+int co_fn engine_mirror_check(struct engine *e);
 /* Files of this kind have changed. Two drives get them in the background. */
 void engine_mirror_changed(struct engine *e, enum mirror_kind kind);
 /* Wait for that before a mark leaves the engine, unless the drives are slow. */
