@@ -100,6 +100,11 @@ class Planner(unittest.TestCase):
         racks[1]["fabric"]["Interfaces"][1]["Unreached"] = "c1 cannot reach it"
         self.assertEqual(self.plan(*racks, tried=True)[2][0][0], "eno1")
 
+    def test_a_routed_network_beats_a_bridge_of_containers(self):
+        docker = port("docker0", 0, "172.17/16", Address="172.17.0.1")
+        routed = [server(1, 1, 8, [docker, port("eth0", 0, f"10.0.0.{i}/32", Address=f"10.0.0.{i}")], [(0, 1)]) for i in (1, 2)]
+        self.assertEqual([some[0][0] for some in self.plan(*routed)], ["eth0", "eth0"])
+
     def test_what_rules_a_port_out(self):
         self.assertEqual(self.plan(XEON, clients=[{"host": "c1", "providers": [TCP]}])[0][0][0], "ib0")
         self.assertEqual(self.provider, TCP)

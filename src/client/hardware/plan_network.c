@@ -5,7 +5,7 @@
 
 #include "client/hardware/plan_internal.h"
 
-enum { RDMA_UNKNOWN_MBPS = 10000, SPEED_TEXT_LEN = 32 };
+enum { LOCAL_WORTH = 1, UNKNOWN_WORTH = 2, RDMA_UNKNOWN_MBPS = 10000, SPEED_TEXT_LEN = 32 };
 
 struct search {
 	struct plan *plan;
@@ -60,10 +60,11 @@ port_worth(const struct search *q, const json_t *port)
 	const char *address = json_str(port, "Address");
 
 	if (address[0] != '\0' && json_u64(q->sharers, address) > 1)
-		return 1;
+		return LOCAL_WORTH;
 	if (json_u64(port, "SpeedMbps") > 0)
 		return json_u64(port, "SpeedMbps");
-	return strcmp(json_str(port, "Provider"), "ofi+tcp") != 0 ? RDMA_UNKNOWN_MBPS : 2;
+	return strcmp(json_str(port, "Provider"), "ofi+tcp") != 0 ? RDMA_UNKNOWN_MBPS
+								  : UNKNOWN_WORTH;
 }
 
 /* Returns why the planner does not choose the port by itself, or NULL. */
@@ -219,7 +220,8 @@ plan_network_choose(struct plan *p)
 	for (i = 0; i < p->server_nr; i++)
 		sharers_count(sharers, &p->servers[i]);
 	/* Only a trial shows that a route exists, so without one it is the last resort. */
-	for (int routed = 0; routed <= (best == NULL || plan_flag(p->in, "tried")); routed++) {
+	for (int routed = 0; routed <= (best_worth <= LOCAL_WORTH || plan_flag(p->in, "tried"));
+	     routed++) {
 		json_array_foreach(ports_of(&p->servers[0]), i, port)
 		{
 			uint64_t worth = network_worth(&q, port, routed, false);
