@@ -35,7 +35,7 @@ def bare(host):
                                       for i in (0, 1)],
                        "Sockets": [{"Nodes": [i], "Cores": 8} for i in (0, 1)],
                        "Providers": ["ofi+tcp"], "NumaCount": 2, "CoresPerNuma": 8},
-            "sets": [], "wwids": [],
+            "sets": [], "wwids": [], "uuids": [], "root_keys": [],
             "mount": {"type": "", "unfit": False, "fuse": True, "in_fstab": False, "dead": False}}
 
 
@@ -61,7 +61,7 @@ class Plans(unittest.TestCase):
         certificates.change(self.base / "daos-certs", "make")
         for host, parts in plan["hosts"].items():
             survey = self.hosts[host]
-            survey.update(installed="6", packages=[], formatted=True)
+            survey.update(installed="6", packages=[], formatted=True, uuids=[f"of {host}"])
             for state in survey["units"].values():
                 state.update(active=True, enabled=True)
             for file in (file for name in parts.keys() & {"server", "choices", "admin", "agent", "mount"} for file in parts[name]["files"]):
@@ -70,7 +70,7 @@ class Plans(unittest.TestCase):
                 if "content" in file:
                     survey["texts"][file["path"]] = file["content"]
         self.given = plan["choices"]
-        members = [{"rank": i, "addr": ADDRESSES[host] + ":10001", "state": "joined", "fault_domain": host}
+        members = [{"rank": i, "addr": ADDRESSES[host] + ":10001", "state": "joined", "fault_domain": host, "uuid": f"of {host}"}
                    for i, host in enumerate(self.given["servers"])]
         self.hosts["s1"]["system"] = {"members": members, "findings": [], "pools": ["tank"], "pool": {
             "properties": {"rd_fac": str(self.given["rd_fac"]), "keep_destroyed": "7d"}, "size": "90%", "acl": [], "users": [],
@@ -200,8 +200,12 @@ class Plans(unittest.TestCase):
         self.assertIn("s2: bring it back from its drives, without a format", plan["steps"])
         self.assertEqual((plan["system"]["health"], plan["system"].keys() & {"format", "recover"}), ({"wait": True}, set()))
         self.reinstall("s1")
-        self.assertNotIn("recover", self.plan()["system"])  # s3 may have a replica
-        self.assertIn("daos_server ms status", str(self.plan()["notes"]))
+        for known in ([], ["10.0.0.3"]):  # s3 has a replica, and cannot name the others or needs none
+            self.hosts["s3"]["replicas"] = known
+            self.assertNotIn("recover", self.plan()["system"])
+            self.assertIn("daos_server ms status", str(self.plan()["notes"]))
+        self.hosts["s3"]["replicas"] = ["10.0.0.1", "10.0.0.2", "10.0.0.3"]
+        self.assertEqual(self.plan()["system"]["recover"], "s3")
         self.reinstall("s3")
         self.assertNotIn("recover", self.plan(absent="s3")["system"])
         plan = self.plan()
@@ -364,7 +368,7 @@ class Plans(unittest.TestCase):
         self.deploy()
         self.hosts["s3"]["configured_drives"] = [drive(1, own=True), drive(2, own=False, holds="xfs")]
         plan = self.plan(remove=["s3"])
-        self.assertEqual((plan["system"]["remove"], plan["hosts"]["s3"]["retire"]["erase"]), ({"ranks": [2]}, ["0000:01:00.0"]))
+        self.assertEqual((plan["system"]["remove_first"], plan["hosts"]["s3"]["retire"]["erase"]), ({"ranks": [2]}, ["0000:01:00.0"]))
         self.assertEqual((plan["choices"]["servers"][-1], plan["choices_after"]["servers"][-1]), ("s3", "s2"))
         self.assertIn("0000:02:00.0 holds xfs", str(plan["notes"]))
         self.assertNotIn("restart", plan["system"])
@@ -375,6 +379,43 @@ class Plans(unittest.TestCase):
         self.assertIn("--remove s3", str(self.plan()["notes"]))
         self.hosts["s1"]["system"] = {"error": "no answer"}
         self.refused("^s3: the system does not answer", remove=["s3"])
+
+    def test_removal_makes_room_first(self):
+        self.deploy()
+        self.assertEqual(self.plan(servers="s[1-4]", remove=["s3"])["system"]["remove"], {"ranks": [2]})
+
+    def test_removal_after_a_change_of_address(self):
+        self.deploy()
+        self.given["formatted"] = self.given["servers"]
+        members = self.hosts["s1"]["system"]["members"]
+        members[1].update(addr="10.0.0.3:10001", state="stopped")
+        members[2].update(addr="10.0.0.9:10001", state="stopped")
+        self.assertEqual(self.plan(remove=["s3"])["system"]["remove_first"], {"ranks": [2]})
+        self.refused("^s3: it may be rank 2.*dmg system remove --ranks=2", remove=["s3"], absent="s3")
+
+    def test_a_new_server_may_differ(self):
+        self.deploy(hardware={f"s{i}": {"fault_path": f"/rack{i}/s{i}"} for i in (1, 2, 3)})
+        self.refused("does not change on a member", targets=2)
+        plan = self.plan(servers="s[1-4]", targets=2)
+        self.assertEqual([one["targets"] for one in self.config(plan, "s4")["engines"]], ["2"])
+        self.assertIsNone(plan["choices"]["targets"])
+        self.assertIn("s4: it has no fault_path", str(plan["notes"]))
+
+    def test_a_master_key_goes_to_the_server(self):
+        self.hosts["s2"]["root_keys"] = ["/etc/daos/storage.key"]
+        plan = self.plan()
+        self.assertEqual([plan["hosts"][host]["server"]["root_keys"] for host in ("s1", "s2")], [[], ["/etc/daos/storage.key"]])
+        self.assertIn("give /etc/daos/storage.key to the user daos_server", str(plan["steps"]))
+
+    def test_a_master_key_stays_on_a_removed_server(self):
+        self.deploy(server_options={"encryption_key_file": "/etc/daos/storage.key"})
+        self.assertIn("s3: it keeps its master key /etc/daos/storage.key", str(self.plan(remove=["s3"])["notes"]))
+
+    def test_expired_certificates(self):
+        self.deploy()
+        self.hosts["s1"]["system"] = {"error": "dmg failed: the certificate has expired"}
+        self.refused("add --renew-certificates")
+        self.assertIn("certificates", self.plan(certificates="renew")["system"])
 
     def test_destruction(self):
         self.deploy()

@@ -281,6 +281,7 @@ lost_directory() {
 removed_server() {
 	refused --remove 'srv[2-4]' --yes
 	said 'pool tank needs 2 fault domains'
+	dmg system query -v | grep "$(on srv4 od -An -tx1 -j 32 -N 4 /var/lib/daos_server/daos_engine0/engine.sb | tr -d ' ')-"
 	deploy --remove srv4 --yes
 	[ "$(ranks addr | grep -c .) $(keys_on srv4)" = "3 " ]
 	on srv4 daos_server nvme inspect /dev/nvme0n1 | grep blank
@@ -373,14 +374,21 @@ start_again() {
 	on admin rm -r daos-deploy.yml daos-certs
 }
 
-from_packages() { # a new system, as in the manual's first deployment
+put_key() { local name; for name; do on "$name" sh -ec 'mkdir -p /etc/daos; umask 077; printf "%064d\n" 7 >/etc/daos/storage.key'; done; }
+from_packages() { # a new, encrypted system, which then loses most replicas of its service
 	start_again
+	put_key srv{1..3}
+	echo 'server_options: {encryption_key_file: /etc/daos/storage.key}' | on admin tee daos-deploy.yml
 	deploy --servers 'srv[1-3]' --clients cn1 --packages /srv/shared/new --yes
-	healthy
+	dmg system query -v | grep -c storage: | grep -x 3
 	as_alice cp /usr/bin/python3 /scratch/first
-	on cn1 systemctl restart scratch.mount
+	reinstall srv1 srv2
+	put_key srv1 srv2
+	deploy --yes
+	said 'recover the management service'
 	data_is_intact
 	deploy --destroy daos_server --yes
+	for name in srv{1..3}; do on $name rm /etc/daos/storage.key; done
 }
 
 from_archive() { # a new system, with firewalld on one server

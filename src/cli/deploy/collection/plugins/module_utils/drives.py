@@ -31,6 +31,12 @@ def own_sets() -> list[str]:
             if file.stat().st_size == 16 and not file.with_name(RESTORED).exists()]
 
 
+def engine_uuids() -> list[str]:
+    """Returns the UUID that follows the head of each copy of a superblock. Those of encrypted storage match no member."""
+    found = {file.read_bytes()[at:at + 16] for file in Path(STATE).glob("daos_engine*/engine.sb") for at in (32, 65536 + 32)}
+    return sorted(str(uuid.UUID(bytes=one)) for one in found if len(one) == 16 and any(one))
+
+
 def identity(entry: Path) -> Json:
     """Returns the worldwide name, if any, and the partition number of an entry of /sys/class/block."""
     def attribute(path: Path) -> str:

@@ -1,5 +1,7 @@
 """What dmg tells of the system."""
-from .common import Json, Refusal
+from pathlib import Path
+
+from .common import STATE, Json, Refusal, address_of
 from .host import ask, attempt
 
 
@@ -33,6 +35,18 @@ def protections() -> list[str]:
     if not can_list and len(names) > 1:  # the first pool would be gone when the second one refuses
         found.append("this release cannot list the protected containers; upgrade first, or destroy all pools but one with dmg")
     return found
+
+
+def has_replica() -> bool:
+    return any(Path(STATE).glob("daos_engine*/ms.meta"))
+
+
+def replicas() -> list[str]:
+    """Returns the addresses of the service's replicas, as this server's own replica knows them. The service need not run."""
+    try:
+        return [address_of({"addr": rank["server"]}) for rank in ask("daos_server", "ms", "status")["ranks"] if rank["is_replica"]]
+    except (Refusal, FileNotFoundError):
+        return []
 
 
 def state(label: str, destroying: bool) -> Json:

@@ -1,4 +1,5 @@
 """Writes the files of a systemd unit, and has the unit run with them. With "rolling", it leaves a restart to dmg."""
+import shutil
 import subprocess
 from pathlib import Path
 from typing import Optional
@@ -20,7 +21,7 @@ def start(unit: str) -> None:
         raise Refusal(f"{unit} does not start{reason}; see: journalctl -u '{unit}'") from None
 
 
-def configure(unit: Optional[str], files: list[Json], rolling: bool, mount: Optional[str], remount: bool) -> Json:
+def configure(unit: Optional[str], files: list[Json], rolling: bool, mount: Optional[str], remount: bool, keys: list[str]) -> Json:
     for file in files:
         confirm_file(Path(file["path"]), file["content"], file["replaces"])
     if remount and mount and mount_type(mount):
@@ -31,6 +32,8 @@ def configure(unit: Optional[str], files: list[Json], rolling: bool, mount: Opti
             (RUN / f"{unit}.{file['needs']}").touch()
         Path(file["path"]).parent.mkdir(parents=True, exist_ok=True)
         replace_file(Path(file["path"]), file["content"], file["mode"], file["owner"])
+    for path in keys:
+        shutil.chown(path, "daos_server")
     if unit:
         run("systemctl", "enable", unit)  # it also reloads systemd
         state = unit_state(unit)
@@ -49,4 +52,5 @@ def configure(unit: Optional[str], files: list[Json], rolling: bool, mount: Opti
 if __name__ == "__main__":
     FILE = {"path": {}, "content": {"no_log": True}, "mode": {"type": "int"}, "owner": {}, "needs": {}, "replaces": {}}
     serve(UnloggedModule({"unit": {}, "files": {"type": "list", "elements": "dict", "options": FILE}, "mount": {},
+                          "keys": {"type": "list", "elements": "str", "default": [], "no_log": False},
                           "rolling": {"type": "bool", "default": False}, "remount": {"type": "bool", "default": False}}), configure)

@@ -12,7 +12,7 @@ from typing import Optional
 
 from ansible_collections.daos.deploy.plugins.module_utils import drives, firewall, network, packaging, system
 from ansible_collections.daos.deploy.plugins.module_utils.common import (
-    ARCHIVE_PREFIX, CERTS, CONFIGS, CONTROL_YML, MARK, SERVER_YML, STATE, Json, Refusal, mount_unit)
+    ARCHIVE_PREFIX, CERTS, CONFIGS, CONTROL_YML, MARK, SERVER_YML, STATE, Json, Refusal, mount_unit, outage)
 from ansible_collections.daos.deploy.plugins.module_utils.host import (
     ask, attempt, failure, mount_is_dead, mount_type, read, run, serve, unit_state)
 from ansible_collections.daos.deploy.plugins.module_utils.module import UnloggedModule
@@ -95,9 +95,18 @@ def server_state() -> Json:
             "formatted": drives.is_formatted(), "restored": drives.is_restored(),
             "sample_formatted": any(Path(STATE).glob("engine*/scm/*")),
             "memory": min(memory, int(limit)) if limit.isdigit() else memory, "free": space.f_bavail * space.f_frsize,
-            "file_system": run("stat", "-f", "-c", "%T", directory).strip(), "sets": drives.own_sets(),
+            "file_system": run("stat", "-f", "-c", "%T", directory).strip(), "sets": drives.own_sets(), "uuids": drives.engine_uuids(),
             "wwids": sorted({drives.identity(entry)["wwid"] for entry in Path("/sys/class/block").glob("*")} - {""}),
             "limits": {name: int(read("/proc/sys/" + name.replace(".", "/"))) for name in ("fs.nr_open", "vm.max_map_count")}}
+
+
+def key_files(wanted: Json) -> list[str]:
+    return sorted({str(wanted[key].get("encryption_key_file") or "") for key in ("server_options", "engine_options")} - {""})
+
+
+def is_only_roots(path: str) -> bool:
+    """Tells whether only root can read a file. A bare host has no other user to give a master key to."""
+    return os.path.isfile(path) and os.stat(path).st_uid == 0 and os.stat(path).st_mode & 0o077 == 0
 
 
 def configured_drives() -> list[Json]:
@@ -162,10 +171,13 @@ def survey(wanted: Json, offered: list[str], received: Optional[str]) -> Json:
         "texts": {path: read(path) for path in configs if read(path).startswith(MARK)},
         "units": {name: unit_state(name) for name in ("daos_server", "daos_agent", unit)},
     })
-    if "servers" in wanted["roles"]:
-        found.update(server_state())
     if CONTROL_YML in found["texts"] and wanted["roles"] != ["clients"]:
         found["system"] = system.state(wanted["pool"], wanted["destroying"])
+    if "servers" in wanted["roles"]:
+        answer = found.get("system", {"error": ""})
+        found.update(server_state(), root_keys=list(filter(is_only_roots, key_files(wanted))))
+        if system.has_replica():
+            found["replicas"] = system.replicas() if "error" in answer or outage(answer) else []
     return {"found": {**found, "clock": [began, time.time()]}}
 
 

@@ -56,13 +56,15 @@ def presence(site: Site) -> None:
 
 
 def membership(site: Site) -> None:
-    listed = {one["rank"] for ranks in site.ranks.values() for one in ranks}
-    for one in site.system.get("members", []):
-        if one["rank"] not in listed and one["state"] == "joined":
+    for one in site.strays:
+        if one["state"] == "joined":
             site.problems.add(address_of(one), "this member is not in 'servers'; add it, and use --remove if it should go")
     if site.members and not site.system and not site.needs_recovery:
         site.notes.add("", "the system does not answer, so the plan knows neither its pool nor whether new servers fit; "
                        f"run on {site.dmg_host}: dmg system query")
+    if not site.system and not site.options.certificates and any("expired" in survey.get("system", {}).get("error", "")
+                                                                 for survey in site.surveys.values()):
+        site.problems.add("", "a certificate has expired, or a clock is wrong; check the clocks, and add --renew-certificates")
     if site.choices["formatted"] and not site.members:
         site.problems.add("", "no server of 'formatted' is in 'servers'; for another system, name another --file and --certificates")
     for host in site.servers:

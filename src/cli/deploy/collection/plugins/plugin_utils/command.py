@@ -18,9 +18,9 @@ from .site import Options, Remarks
 
 DEFAULT_FILE = "daos-deploy.yml"
 # The tasks for each entry of a plan have the tag "daos_" and its name.
-STEPS = ("server_packages", "certificates", "firewall", "unlabel", "stop", "server", "choices", "admin", "recover", "evict", "restart",
-         "drives", "format", "pool", "remove", "destroy", "retire", "retired", "client_upgrade", "client_packages", "agent", "container",
-         "mount", "health")
+STEPS = ("remove_first", "server_packages", "certificates", "firewall", "unlabel", "stop", "server", "choices", "admin", "recover",
+         "evict", "restart", "drives", "format", "pool", "remove", "destroy", "retire", "retired", "client_upgrade", "client_packages",
+         "agent", "container", "mount", "health")
 
 
 class Parser(argparse.ArgumentParser):
@@ -239,6 +239,8 @@ class Deployment:
         except Refusal:
             if "daos_health" in runner.tags:
                 self.outcome = "All steps of the plan are done."
+            elif "daos_remove_first" in runner.tags:
+                self.outcome = "No file of any host was changed."
             raise
         if self.options.destroy:
             return self.say(f"The system is destroyed. daos-deploy makes a new one from {self.file}.")

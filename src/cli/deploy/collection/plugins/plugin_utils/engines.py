@@ -62,7 +62,9 @@ def kept_engines(site: Site, host: str, provider: str) -> list[Json]:
     numbers = ("targets", "pinned_numa_node", "fabric_iface_port")
     engines = [{key: int(value) if key in numbers else value for key, value in one.items() if key in (*numbers, "fabric_iface", "storage")}
                for one in site.configs[host]["engines"]]
-    chosen = {**site.choices["hardware"].get(host, {}), **({"targets": [str(site.choices["targets"])]} if site.choices["targets"] else {})}
+    chosen = dict(site.choices["hardware"].get(host, {}))
+    if site.choices["targets"] and not site.new:  # otherwise the choice is for the new servers
+        chosen["targets"] = [str(site.choices["targets"])]
     for key, values in {"drives": drives_of(engines), "targets": [str(one["targets"]) for one in engines]}.items():
         if set(chosen.get(key, values)) != set(values):
             site.problems.add(host, f"its {SERVER_YML} has '{key}: {', '.join(values)}', which daos-deploy does not change on a member; "
@@ -150,7 +152,7 @@ def new_engine(site: Site, host: str, index: int, planned: Json, drives: list[Js
     targets, log_nr = planned["targets"], len(planned["logs"])
     if len(drives) - log_nr > targets:
         site.problems.add(host, f"an engine has {len(drives) - log_nr} drives but {targets} targets; name fewer drives, "
-                          "or raise --targets in a new system")
+                          "or raise --targets")
     for drive in drives:
         least_mib = 16 + 64 * -(-targets // (len(drives) - log_nr))
         if drive["size"] < least_mib << 20:
@@ -168,6 +170,8 @@ def choose(site: Site) -> tuple[str, Json, Json]:
     fresh = [host for host in bare if host in site.new or "layout" not in site.choices["hardware"].get(host, {})]
     for host in fresh:
         check_interfaces(site, host, provider, site.setting(host, "interfaces"))
+        if "fault_path" not in site.choices["hardware"].get(host, {}) and any("fault_path" in one for one in site.configs.values()):
+            site.notes.add(host, "it has no fault_path under 'hardware', unlike the members, so it is in none of their racks")
     drives = {host: usable_drives(site, host) for host in fresh}
     engines = {host: kept_engines(site, host, provider) for host in site.configs}
     engines.update({host: recorded_engines(site, host, provider) for host in bare if host not in fresh})

@@ -57,6 +57,8 @@ class Planner:
             return False
         survey, changed = self.site.surveys[host], files.outdated(self.site, host, wanted)
         doings = ["write " + ", ".join(os.path.basename(file["path"]) for file in changed)] if changed else []
+        root_keys = survey["root_keys"] if part == "server" and not survey["units"]["daos_server"]["active"] else []
+        doings += [f"give {path} to the user daos_server" for path in root_keys]
         stale = False
         remount = part == "mount" and (certificates.are_replaced(self.site, host) or "recover" in self.system)
         if unit:
@@ -72,7 +74,7 @@ class Planner:
             elif state["reload"]:
                 doings.append(f"reload {unit}")
         if doings:
-            self.hosts[host][part] = {"unit": unit, "files": changed, "rolling": rolling, "remount": remount}
+            self.hosts[host][part] = {"unit": unit, "files": changed, "rolling": rolling, "remount": remount, "root_keys": root_keys}
             self.steps.add(host, "; ".join(doings))
         for file in changed:
             for key, text in files.changed_keys(self.site, host, file).items():
@@ -161,8 +163,9 @@ class Planner:
             if host in site.lost and host in site.changeable:
                 self.steps.add(host, "bring it back from its drives, without a format")
         if site.needs_recovery and site.changeable.issuperset(site.listed):
-            self.system["recover"] = site.members[0]
-            self.hosts[site.members[0]]["recover"] = True
+            source = next(iter(site.with_replica or site.returning))
+            self.system["recover"] = source
+            self.hosts[source]["recover"] = True
             self.steps.add("", "recover the management service from the drives, which closes all handles")
         elif site.returning and not site.system:
             site.notes.add("", f"if the system stays down, run on {site.returning[0]}: daos_server ms status")
@@ -189,9 +192,9 @@ class Planner:
         for host, some in self.engines.items():
             hardware[host] = {**hardware.get(host, {}), **engines.record(some)}
         targets = {one["targets"] for some in self.engines.values() for one in some}
+        common = None if len(targets) > 1 else targets.pop() if site.servers == site.listed else self.choices["targets"]
         return {**self.choices, "admins": self.choices["admins"] or site.admins, "provider": self.provider, "rd_fac": self.pool.rd_fac,
-                "targets": targets.pop() if len(targets) == 1 and site.servers == site.listed else self.choices["targets"],
-                "status_page": files.status_page(site),
+                "targets": common, "status_page": files.status_page(site),
                 "hardware": {host: hardware[host] for host in self.choices["servers"] if host in hardware},
                 "formatted": list(dict.fromkeys(self.choices["formatted"] + site.members))}
 

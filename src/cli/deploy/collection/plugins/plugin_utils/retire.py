@@ -1,5 +1,5 @@
 """Plans the removal of hosts, and the destruction of the whole system."""
-from ..module_utils.common import CERTS, CONFIGS, SERVER_YML, Json, mount_unit
+from ..module_utils.common import CERTS, CONFIGS, SERVER_YML, Json, address_of, mount_unit
 from . import certificates
 from .choices import HOST_LISTS
 from .hostlist import fold
@@ -22,6 +22,9 @@ def clear_host(site: Site, host: str, steps: Remarks) -> Json:
                            "; it has no label that this server knows, and is left alone")
     files = [f"{CERTS}/{name}" for name in certificates.FILES] + [path for path in (*units.values(), *CONFIGS) if path in survey["texts"]]
     files = sorted(set(files).intersection(survey["files"]), key=lambda path: (path == SERVER_YML, path))
+    for key in {site.choices[name].get("encryption_key_file") for name in ("server_options", "engine_options")} - {None}:
+        if "daos_server" in units:
+            site.notes.add(host, f"it keeps its master key {key}; delete that if nothing needs it")
     if units or files:
         steps.add(host, f"stop {', '.join(units)}; " * bool(units) + "delete the configuration and the keys")
     return {"mount": mount, "lazy": bool(site.options.destroy), "units": list(units), "erase": erase, "files": files}
@@ -37,10 +40,15 @@ def remove(site: Site, steps: Remarks, hosts: Json, system: Json) -> None:
     if members and not site.system:
         site.problems.add(fold(members), "the system does not answer, so the data cannot be moved; start it, or name a host that runs "
                           "with --admins, and run daos-deploy without --remove first")
+    for one in site.strays if (unmatched := [host for host in members if not site.ranks[host]]) else []:
+        site.problems.add(fold(unmatched), f"it may be rank {one['rank']}, whose address {address_of(one)} no server has; "
+                          f"start that rank, or first run on {site.dmg_host}: dmg system remove --ranks={one['rank']}")
+    # dmg may refuse, so it goes before any other step, unless one of those must make room or bring a server back.
+    step = "remove" if system.keys() & {"format", "pool", "certificates"} or site.returning or not site.dmg_answers else "remove_first"
     for host in site.options.remove:
         ranks = site.ranks.get(host, [])
         for one in ranks:
-            system.setdefault("remove", {"ranks": []})["ranks"].append(one["rank"])
+            system.setdefault(step, {"ranks": []})["ranks"].append(one["rank"])
         if ranks:
             running = any(one["state"] == "joined" for one in ranks)
             steps.add(host, f"{'move its data to' if running else 'rebuild its data on'} the other servers, and remove it from the system")

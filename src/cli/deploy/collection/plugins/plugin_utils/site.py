@@ -50,8 +50,9 @@ class Site:
         answers = {host: answer for host, survey in surveys.items()
                    if "error" not in (answer := survey.get("system", {"error": ""})) and not outage(answer)}
         self.system: Json = next(iter(answers.values()), {})
-        self.ranks = {host: [one for one in self.system.get("members", []) if address_of(one) in [host, *self.addresses(host)]]
-                      for host in choices["servers"]}
+        self.ranks: dict[str, list[Json]] = {host: [] for host in choices["servers"]}
+        self.strays: list[Json] = []  # the ranks of no server
+        self.assign_ranks()
         self.listed = [host for host in choices["servers"] if host in self.staying and
                        (self.is_member(host) or host in self.changeable or host not in surveys and self.known_as(host))]
         self.servers = [host for host in self.listed if host in surveys]
@@ -60,12 +61,32 @@ class Site:
         self.lost = [host for host in self.members if not surveys[host]["formatted"]]
         self.returning = [host for host in self.members if surveys[host]["restored"] or
                           host in self.lost and any(drive.get("has_mirror") for drive in surveys[host]["drives"])]
-        self.needs_recovery = bool(self.members) and self.returning == self.members and not self.system
+        self.with_replica = [host for host in self.members if "replicas" in surveys[host]]
+        self.needs_recovery = bool(self.returning) and not self.system and self.has_lost_most_replicas()
         self.clients = [host for host in choices["clients"] if host in self.changeable]
         self.configs = {host: config for host in self.members if (config := self.config(host, SERVER_YML))}
         self.admins = [host for host in choices["admins"] or self.default_admins() if host in self.staying]
         present = [host for host in self.admins if host in surveys]
         self.dmg_host = next((host for host in present if host in answers), next(iter(present), ""))
+        self.dmg_answers = self.dmg_host in answers
+
+    def assign_ranks(self) -> None:
+        """A rank that is stopped keeps its last address, which its server may have lost. So its storage decides first."""
+        addresses = {host: [host, *self.addresses(host)] for host in self.ranks}
+        uuids = {host: self.surveys.get(host, {}).get("uuids", []) for host in self.ranks}
+        for one in self.system.get("members", []):
+            stored = [host for host in self.ranks if one["uuid"] in uuids[host]]
+            hosts = [host for host in stored or self.ranks if address_of(one) in addresses[host]] or stored
+            for host in hosts:
+                self.ranks[host].append(one)
+            self.strays += [one] * (not hosts)
+
+    def has_lost_most_replicas(self) -> bool:
+        if not self.with_replica:
+            return True
+        gone = {address for host in self.returning + self.lost for address in self.addresses(host)}
+        lists = [self.surveys[host]["replicas"] for host in self.with_replica]
+        return all(some and 2 * sum(address in gone for address in some) >= len(some) for some in lists)
 
     def is_member(self, host: str) -> bool:
         """Any of three records makes a member, because a host that has lost its system disk looks new."""

@@ -3,6 +3,13 @@
   become: "{{ daos_become }}"
   when: not ansible_check_mode
   block:
+    - name: Move the data and remove the ranks; dmg pool query shows the progress
+      daos.deploy.manage:
+        step: remove
+        settings: "{{ daos_system.remove_first }}"
+      when: daos_system.remove_first is defined and inventory_hostname == daos_system.dmg_host
+      tags: [daos_remove_first]
+
     - name: Install the packages on the servers
       daos.deploy.packages:
         directory: "{{ daos_host.server_packages.directory }}"
@@ -43,6 +50,7 @@
         unit: "{{ daos_host.server.unit }}"
         files: "{{ daos_host.server.files }}"
         rolling: "{{ daos_host.server.rolling }}"
+        keys: "{{ daos_host.server.root_keys }}"
       when: daos_host.server is defined
       tags: [daos_server]
 
