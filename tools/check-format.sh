@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
-# Every C file is formatted as .clang-format says. Prints the files that are not; `--fix` rewrites them.
+# Every C file is formatted as .clang-format says. Prints the files that are not; `--fix [FILE...]` rewrites them.
 # `--unreleased` omits the files that are the same as in the latest release, if the clone has that.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 mapfile -t files < <(git ls-files '*.c' '*.h')
 [ ${#files[@]} -gt 0 ] || { echo "git names no files here"; exit 1; }
 if [ "${1:-}" = --fix ]; then
+	[ $# = 1 ] || files=("${@:2}")
 	exec clang-format -i "${files[@]}"
 fi
 release=$(sed -n 's/^LATEST_RELEASE = "\(.*\)".*/\1/p' tools/lint.py)

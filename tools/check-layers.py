@@ -34,6 +34,8 @@ USE = re.compile(r"(?<![\w.>])(?<!struct )(?<!enum )(\w+(?=\()|\w+_\w+)")
 # posix and cli live on the public API; what they may take besides
 INCLUDE = re.compile(r'^\s*#\s*include\s*"([^"]+)"')
 OUTSIDE = re.compile(r"(?<![\w.>])(clock_gettime|gettimeofday|time|getrandom|rand|random|uuid_generate\w*)\(")
+# The lines that may match one of those two. Plain words are found much faster.
+NOTABLE = re.compile(r"include|time|rand|uuid_generate")
 # the edge itself, and what the simulator does not run
 UNSIMULATED = re.compile(r"^(runtime/env\.c|base/log(_recent|_file)?\.c|server/(agent/|control/|engine/main\.c)"
                          r"|cli/|posix/|s3/|client/(control|gurt|common)/)|/(test|fuzz)_")
@@ -107,7 +109,7 @@ def complaints(root):
                 path = os.path.join(d, f)
                 rel = os.path.relpath(path, os.path.join(root, "src"))
                 with open(path, errors="replace") as fh:
-                    for line in fh:
+                    for line in filter(NOTABLE.search, fh):
                         c = check_edge(rel, line) if top == "src" else None
                         if c:
                             yield c
