@@ -172,7 +172,7 @@ part_released() { # programs and stored data of every release still work
 	[ $full = 1 ] || depth=(--ends) # the oldest and the latest
 	if [ ! -e $check ]; then
 		count skip "released (there is no $check)"
-	elif ! src/cli/local/daos-local.sh check --size 1GiB --dir /tmp/daos-none.$$ --mount /tmp/daos-none.$$ >/dev/null 2>&1; then
+	elif ! src/cli/local/daos-local.sh check --size 1GiB --dir /tmp/daos-none.$$ --mount /tmp/daos-none.$$.mnt >/dev/null 2>&1; then
 		count skip "released (this machine allows no mount)"
 	else
 		step released bash $check "${depth[@]}"
@@ -226,6 +226,7 @@ source_state() { # prints a name for the commit with the changes and new files o
 }
 
 mkdir -p build
+tools/forget-moved-builds.sh
 if [ $full = 1 ]; then
 	open_journal "build/passed/$tier"
 	[ $restart = 0 ] || rm -f "$journal/$only"*

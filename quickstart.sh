@@ -59,6 +59,7 @@ cd "$here" || exit 1
 export GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0=safe.directory GIT_CONFIG_VALUE_0=$here
 mkdir -p build || die "cannot create $here/build"
 tools/install-packages.sh || exit 1
+[ -n "${DAOS_TEST_PREFIX:-}" ] || tools/forget-moved-builds.sh
 built_state() { { git rev-parse HEAD || date +%N; git status --porcelain -uno; git diff HEAD; } 2>/dev/null | sha256sum; }
 build_installed() { # what is installed, and not the tests
 	local -a files

@@ -83,7 +83,7 @@ fi
 export DAOS_TEST_SHAPE=$seed
 if [ "$tiers" != default ] || grep -qE '^\S+ (full|long) ' <<<"$selected"; then export DAOS_TEST_FULL=1; fi
 skipped=""
-if ! obstacle=$("$root/src/cli/local/daos-local.sh" check --size 1GiB --dir "/tmp/daos-cluster.$$" --mount "/tmp/daos-cluster.$$" 2>&1); then
+if ! obstacle=$("$root/src/cli/local/daos-local.sh" check --size 1GiB --dir "/tmp/daos-cluster.$$" --mount "/tmp/daos-cluster.$$.mnt" 2>&1); then
 	export DAOS_TEST_NO_MOUNT=1
 	obstacle=${obstacle#ERROR: daos-local: } runnable=mountless
 	[ "$(id -u)" -eq 0 ] || obstacle="they need root" runnable=none

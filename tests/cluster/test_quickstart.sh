@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests first_run stop_start socket_means_ready
-full_tests two_systems no_right_to_mount two_starts trial_is_ended moved_while_running unfit_places failed_start compiler_warns
+full_tests two_systems no_right_to_mount two_starts trial_is_ended moved_while_running other_namespaces unfit_places failed_start compiler_warns
 full_tests ordinary_user twenty_ranks
 
 setup() { # first_run starts the system itself
@@ -142,17 +142,38 @@ moved_while_running() { # the stop still finds the daemons and the mount
 	eventually not own_processes "$work/before"
 }
 
+other_namespaces() { # a start from another container, a foreign dfuse at the same path, and a second mount
+	local dir=$work/shared action
+	trap 'daos-local remove --dir "$work/shared"' EXIT
+	fails_with "would hide $dir/sys" daos-local check --dir "$dir/sys" --mount "$dir"
+	cp "$(type -P bash)" dfuse
+	DAOS_AGENT_DRPC_DIR=$work/sys/run/agent ./dfuse -c 'sleep infinity; :' "$dir.mnt" &
+	daos-local start --dir "$dir" --mount "$dir.mnt" --port $((port + 1)) --ranks 1 --size 256MiB
+	for action in start remove; do
+		fails_with 'runs on another machine or in another container' unshare -npf --mount-proc daos-local $action --dir "$dir"
+	done
+	says "mounted at $dir.mnt" daos-local status --dir "$dir"
+	DAOS_AGENT_DRPC_DIR=$dir/run/agent start-dfuse.sh -m "$dir.second" --pool tank --cont home
+	says "unmounted $dir.second" daos-local remove --dir "$dir"
+	not grep "$dir" /proc/mounts
+}
+
 unfit_places() { # they are refused before the build
 	fails_with 'choose a shorter --dir' "$root/quickstart.sh" --no-mount --dir "/tmp/$(printf %077d 0)"
 	daos-local check --no-mount --dir "/tmp/$(printf %076d 0)"
 	fails_with "not '8XB'" "$root/quickstart.sh" --no-mount --dir "$work/limited" --size 8XB
+	fails_with 'at least 128MiB for 4 ranks' "$root/quickstart.sh" --no-mount --dir "$work/limited" --size 1KiB
+	fails_with 'MiB free; lower --size' "$root/quickstart.sh" --no-mount --dir "$work/limited" --size 900EiB
+	fails_with '1% to 100%' "$root/quickstart.sh" --no-mount --dir "$work/limited" --size 101%
+	daos-local check --no-mount --dir "$work/limited" --size 0.14GB
+	fails_with "two directories of --copy are called 'bin'" daos-local check --no-mount --dir "$work/limited" --copy /usr/bin --copy "$prefix/bin"
 	fails_with 'ulimit -f' prlimit --fsize=100000000 "$root/quickstart.sh" --no-mount --dir "$work/limited"
 }
 
 failed_start() { # it ends what it began, and nothing else
 	local own=(--dir "$work/failed" --mount "$work/failed.mnt" --port $((port + 1)) --ranks 1)
 	trap 'daos-local remove --dir "$work/failed"' EXIT
-	fails_with 'cannot create pool' daos-local start "${own[@]}" --size 1MiB
+	fails_with 'cannot create pool' prlimit --fsize=100000000 daos-local start "${own[@]}" --size 256MiB
 	not own_processes "$work/failed"
 	mkdir -p unfit
 	mkfifo unfit/pipe # diff takes no two pipes for equal
@@ -168,11 +189,14 @@ compiler_warns() { # a project of one file with a warning stands for this one
 	mkdir -p "a clone"/{tools,src/cli/local}
 	cd "a clone" || return
 	cp "$root/quickstart.sh" .
+	cp "$root/tools/forget-moved-builds.sh" tools
 	ln -s /bin/true tools/install-packages.sh
 	ln -s /bin/true src/cli/local/daos-local.sh
 	echo 'int main(void) { int unused; return 0; }' >main.c
 	printf '%s\n' "project('warns', 'c', default_options: ['werror=true'])" "executable('daos-local', 'main.c', install: true)" >meson.build
 	env -u DAOS_TEST_PREFIX ./quickstart.sh | grep 'building again without -Werror'
+	cp -a . ../copy
+	says 'build/quick was configured in' env -u DAOS_TEST_PREFIX ../copy/quickstart.sh
 	echo broken >>main.c
 	fails_with 'the build failed' env -u DAOS_TEST_PREFIX ./quickstart.sh
 }

@@ -100,7 +100,7 @@ where="" # the option that finds this system again
 export PATH=$bin:$PATH
 export DAOS_AGENT_DRPC_DIR=$dir/run/agent
 log=$dir/log certs=$dir/etc/certs storage_key=$dir/etc/storage.key
-server_pid_file=$dir/run/daos_server.pid
+server_pid_file=$dir/run/daos_server.pid server_lock=$dir/run/daos_server.lock
 agent_pid_file=$dir/run/daos_agent.pid
 s3_pid_file=$dir/run/daos_s3.pid s3_settings=$dir/etc/s3.env
 
@@ -130,13 +130,30 @@ mounted() {
 	grep -qsF " ${listed// /\\040} fuse" /proc/mounts
 }
 ours() { # is the dfuse there this system's? One that has ended is nobody's
-	local p its
+	local p its rc=0
 	while read -r p; do
 		grep -qszxF -- "$1" "${p%comm}cmdline" || continue
 		its=$(dir_of "${p//[^0-9]/}")
-		[ -n "$its" ] && ! is_foreign "$its"
-		return $? # within a trap, a plain return would give an earlier status
+		[ -z "$its" ] || is_foreign "$its" || return 0
+		rc=1 # another mount namespace may have another dfuse at that path
 	done < <(grep -lsx dfuse /proc/[0-9]*/comm)
+	return $rc
+}
+other_mounts() { # prints where users have mounted containers of this system
+	local p word
+	while read -r p; do
+		[ "$(dir_of "${p//[^0-9]/}")" -ef "$dir" ] || continue
+		while IFS= read -rd '' word; do
+			[[ $word != /* ]] || ! mounted "$word" || echo "$word"
+		done <"${p%comm}cmdline"
+	done 2>/dev/null < <(grep -lsx dfuse /proc/[0-9]*/comm)
+}
+this_place() { cat /proc/sys/kernel/random/boot_id && readlink /proc/self/ns/pid; } 2>/dev/null
+check_not_elsewhere() { # the server holds a lock, which is visible where its process is not
+	[[ -s $server_lock && $(<"$server_lock") != "$(this_place)" ]] || return 0
+	flock -sn -E 75 "$server_lock" true 2>/dev/null
+	[ $? != 75 ] || running "$server_pid_file" daos_server ||
+		die "the system in $dir runs on another machine or in another container; use it there, or give this one its own --dir"
 }
 unmount() { # where this system is mounted, if it is; another one may be there when it is not
 	local device said shared=$prefix/share/daos/mount-points.sh
@@ -170,8 +187,14 @@ stop_pid() { # stop_pid PIDFILE PROGRAM SECONDS: ask, wait, insist
 }
 unmount_trial() { ! mounted "$dir/run/stream.mount" || fusermount3 -uz "$dir/run/stream.mount"; } # a killed trial has left it
 stop_all() {
+	local other
+	check_not_elsewhere
 	unmount -u
 	unmount_trial
+	while IFS= read -r other; do
+		[ "$action" = remove ] && fusermount3 -uz "$other" && say "unmounted $other" && continue
+		echo "daos-local: $other is still mounted, and waits for the servers; end it with: fusermount3 -u $(printf %q "$other")" >&2
+	done < <(other_mounts)
 	stop_pid "$s3_pid_file" daos_s3 20
 	stop_pid "$agent_pid_file" daos_agent 10
 	stop_pid "$server_pid_file" daos_server 60
@@ -204,6 +227,17 @@ check_place() { # the configuration has absolute paths, so a copy would run on t
 	[[ -z $was || $was -ef $dir ]] ||
 		die "the system in $dir was created in $was: move it back, or replace that path in $dir/etc/*.yml"
 }
+check_size() { # check_size NUMBER UNIT, for a new system. An eighth is for metadata, of which a target needs 4 MiB
+	local mib least=$((32 * ${ranks:-4})) letters=kmgtpe
+	if [ "$2" = % ]; then
+		awk -v n="$1" 'BEGIN { exit !(n > 0 && n <= 100) }' || die "--size takes 1% to 100%, not '$size'"
+		return
+	fi
+	[[ $2 = [$letters]* ]] && letters=${letters%%"${2:0:1}"*}. || letters=""
+	mib=$(awk -v n="$1" -v unit="$2" -v power=${#letters} 'BEGIN { printf "%.0f", n * (unit ~ /i/ ? 1024 : 1000) ^ power / 2 ^ 20 }')
+	[[ ${#mib} -le 15 && $mib -le $(mib_free) ]] || die "$dir has only $(mib_free) MiB free; lower --size, or choose another --dir"
+	[ "$mib" -ge $least ] || die "--size must be at least ${least}MiB for ${ranks:-4} ranks, not '$size'"
+}
 check_start() { # what can be known before anything is started
 	local path
 	for path in "$dir" "$mnt"; do # YAML holds only UTF-8, and the records of this script are lines
@@ -213,10 +247,18 @@ check_start() { # what can be known before anything is started
 	done
 	[ "$(printf %s "$dir" | wc -c)" -le 81 ] ||
 		die "$dir has more than 81 bytes, which is too long for the agent's socket; choose a shorter --dir"
-	[[ -z $size || ${size,,} =~ ^[0-9.]*[0-9]\.?\ *([kmgtpe]?i?b?|%)$ ]] || die "--size takes a size such as 8GiB, not '$size'"
+	if [ -n "$size" ]; then
+		[[ ${size,,} =~ ^([0-9]+\.?[0-9]*|\.[0-9]+)\ *([kmgtpe]?i?b?|%)$ ]] || die "--size takes a size such as 8GiB, not '$size'"
+		[ -e "$dir/etc/daos_server.yml" ] || check_size "${BASH_REMATCH[@]:1}"
+	fi
 	check_place
 	[ -n "$no_mount" ] || no_mount=$(mount_obstacle)
 	! $must_mount || [ -z "$no_mount" ] || die "$no_mount"
+	for path in "$dir" "$prefix"; do
+		[[ -n $no_mount || $path/ != "${mnt%/}"/* ]] || die "a mount at $mnt would hide $path; choose another place with --mount"
+	done
+	path=$(printf '%s\n' "${sources[@]##*/}" | sort | uniq -d | head -n 1)
+	[ -z "$path" ] || die "two directories of --copy are called '$path'; leave one out"
 	creatable "$dir" || die "cannot create $dir; choose another directory with --dir"
 	if [[ -z $size && ! -e $dir/etc/daos_server.yml ]]; then
 		need_room "${ranks:-4}"
@@ -275,6 +317,7 @@ remove)
 	;;
 status)
 	[ -e "$dir/etc/daos_server.yml" ] || { echo "There is no system in $dir."; exit 3; }
+	check_not_elsewhere
 	status
 	exit
 	;;
@@ -362,6 +405,7 @@ YAML
 mkdir -p "$dir"/{etc,log,run,storage,run/agent} || die "cannot create directories in $dir"
 exec 9<"$dir/run" # the daemons must not inherit it
 flock -n -E 75 9 2>/dev/null || [ $? != 75 ] || { say "waiting for another start of this system" && flock 9; }
+check_not_elsewhere
 # as long as nothing is stored, ranks and port may still be chosen
 has_key() { grep -qsE '^[ -]*encryption_key_(file|command):' "$dir/etc/daos_server.yml"; }
 if [ ! -s "$dir/etc/daos_server.yml" ] || { [ -n "$port$ranks" ] && [ -z "$(ls -A "$dir/storage")" ]; }; then
@@ -377,6 +421,7 @@ if $encrypt && ! has_key; then
 	die "$dir holds a system that is not encrypted; use --dir for another one, or leave out --encrypt"
 fi
 has_port=$(sed -n 's/^port: *//p' "$dir/etc/daos_server.yml")
+page_port=$(sed -n 's/^telemetry_port: *\([1-9][0-9]*\).*/\1/p' "$dir/etc/daos_server.yml")
 if [ -n "$ranks" ] && [ "$(grep -c '^- targets' "$dir/etc/daos_server.yml")" != "$ranks" ]; then
 	die "$dir holds a system of $(grep -c '^- targets' "$dir/etc/daos_server.yml") ranks; use --dir for another one, or delete this one first"
 elif [ -n "$port" ] && [ "$port" != "$has_port" ]; then
@@ -429,7 +474,15 @@ if ! running "$server_pid_file" daos_server; then
 		said=$(daos_server start --check -o "$dir/etc/daos_server.yml" 2>&1) || die "${said#ERROR: daos_server: }"
 	fi
 	say "starting $n ranks"
-	launch "$server_pid_file" "$log/daos_server.out" daos_server start -o "$dir/etc/daos_server.yml" --auto-format
+	if [ -n "$page_port" ] && (: <>"/dev/tcp/localhost/$page_port") 2>/dev/null; then
+		say "port $page_port is in use, so there is no status page; change telemetry_port in $dir/etc/daos_server.yml"
+		page_port=""
+	fi
+	{
+		flock -w 10 8 2>/dev/null # not every file system has locks
+		this_place >&8
+		launch "$server_pid_file" "$log/daos_server.out" daos_server start -o "$dir/etc/daos_server.yml" --auto-format
+	} 8>"$server_lock"
 elif dmg -j system query 2>/dev/null | grep -q '"state": "stopped"'; then
 	say "starting the ranks that were stopped"
 	dmg system start >"$log/daos-local.log" 2>&1 || die "cannot start the ranks" "$log/daos-local.log"
@@ -533,6 +586,7 @@ start_s3() { # the key is made once; no engine takes the port
 	say "S3 gateway at http://127.0.0.1:$s3_port"
 }
 ! $s3 || start_s3
+running "$s3_pid_file" daos_s3 || rm -f "$s3_pid_file" # of one that was killed
 
 stored() { daos filesystem find "daos://$pool/$cont" -mindepth 1 "$@"; }
 if [ ${#sources[@]} -eq 0 ]; then
@@ -543,7 +597,8 @@ elif [ -e "$dir/etc/copying" ] || { entry=$(stored -print -quit 2>"$step_log") &
 		while read -r line; do say "$line"; done || die "the trial copy failed" "$step_log"
 	rm "$dir/etc/copying"
 else
-	say "found $(stored -type f -printf . | wc -c) files"
+	file_nr=$(stored -type f -printf . 2>"$step_log" | wc -c) || die "cannot list the files of container $cont" "$step_log"
+	say "found $file_nr files"
 fi
 echo
 daos pool query "$pool" || die "cannot query pool $pool"
@@ -579,4 +634,4 @@ if $s3; then
 	sed 's/^/  /' "$s3_settings"
 	echo "  aws --endpoint-url \"\$AWS_ENDPOINT_URL\" s3 ls s3://$cont"
 fi
-sed -n 's|^telemetry_port: *\([1-9][0-9]*\).*|Status page and metrics: http://localhost:\1/|p' "$dir/etc/daos_server.yml"
+[ -z "$page_port" ] || echo "Status page and metrics: http://localhost:$page_port/"
